@@ -19,7 +19,7 @@ type Plan struct {
 	Scripts     int64 // running scripts of the application
 	IdleScripts int64 // interpreters between two calls
 	Requests    int64 // bodies of unanswered requests
-	Answers     int64 // answers of the application that are not sent yet
+	Answers     int64 // responses of the application that are not sent yet
 	// GovernanceAnswers is the same for /gov and /node.
 	GovernanceAnswers int64
 	Uncommitted       int64 // the application's writes that wait for commit

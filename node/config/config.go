@@ -2,8 +2,8 @@
 // CONCORDAT_* variables and --set flags override it.
 //
 // It knows every key of CCF 7's schema, and those of CCF 2 to 6. The log names a key that has no
-// effect here, with the reason in its tag "why". An unknown key is an error that names its place.
-// Nothing in the file is guessed: the error for a wrong type, size or time names its place. null
+// effect here, with the reason in its tag "why". An unknown key is an error that names its path.
+// Nothing in the file is guessed: the error for a wrong type, size or time names its path. null
 // means the same as leaving a key out.
 package config
 
@@ -218,8 +218,8 @@ type Attestation struct {
 	Environment      map[string]any      `key:"environment,idle" why:"write snp_security_policy_file, snp_uvm_endorsements_file and snp_endorsements_file instead"`
 	// Concordat's own: the platform. "" means to detect it.
 	Platform string `key:"platform,one of:|Virtual|SGX|SNP|TDX"`
-	// Concordat's own: a server with Intel's collateral, and a folder that keeps all answers about
-	// this machine.
+	// Concordat's own: a server with Intel's collateral, and a folder that keeps all responses
+	// about this machine.
 	PCCS      string `key:"pccs_url"`
 	Directory string `key:"collateral_directory,path"`
 	// Concordat's own: the first rows of the members' table of Intel platforms with flaws, by
@@ -249,7 +249,7 @@ type Ledger struct {
 	// Concordat's own: memory for the values that were last written, or read from that directory.
 	StateCache Size `key:"state_cache_size"`
 	// Concordat's own: the free disk space below which operators are warned, and below which users
-	// may not write. Package node/upkeep defines the rules for a small disk.
+	// may not write. Package node/capacity defines the rules for a small disk.
 	FreeWarning Size `key:"free_space_warning"`
 	FreeReserve Size `key:"free_space_reserve"`
 

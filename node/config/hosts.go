@@ -62,7 +62,7 @@ func (m Machine) Reach() string {
 // maxHosts keeps certificates short on machines with one address for each of many containers.
 const maxHosts = 32
 
-// Hosts returns the names with which clients may connect, Reach first.
+// Hosts returns the names with which clients may connect, ReachableHost first.
 func (m Machine) Hosts() []string {
 	list := []string{m.Reach()}
 	add := func(host string) {

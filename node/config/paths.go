@@ -41,8 +41,8 @@ func collectPaths(key string, v reflect.Value, isPath bool) (found []keyedPath) 
 		found = collectPaths(key, v.Elem(), isPath)
 	case reflect.Slice:
 		for i := range v.Len() {
-			found = append(found, collectPaths(fmt.Sprintf("%s[%d]", key, i), v.Index(i),
-				isPath)...)
+			found = append(found,
+				collectPaths(fmt.Sprintf("%s[%d]", key, i), v.Index(i), isPath)...)
 		}
 	case reflect.Map:
 		for name, value := range v.Seq2() {

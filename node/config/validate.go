@@ -70,7 +70,8 @@ func (n *Node) validate() error {
 	return nil
 }
 
-// minInterval is the shortest pause between repeated tasks, so that the node also does other work.
+// minInterval is the shortest interval between repeated tasks, so that the node also does other
+// work.
 const minInterval = time.Millisecond
 
 // validateFileSettings checks the settings for the regular creation and removal of files and rows.
@@ -116,8 +117,8 @@ func (m *Models) validate() error {
 	return nil
 }
 
-// minRefreshInterval is the shortest pause between requests to token issuers, so that a node does
-// not flood them.
+// minRefreshInterval is the shortest interval between requests to token issuers, so that a node
+// does not flood them.
 const minRefreshInterval = time.Second
 
 // Bounds of the timeouts. Below the first one a busy machine holds elections all the time. Above
@@ -145,7 +146,7 @@ func (c *Consensus) validate() error {
 	return nil
 }
 
-// minRetryInterval is the shortest pause between requests to join, so that a node does not flood
+// minRetryInterval is the shortest interval between requests to join, so that a node does not flood
 // its target.
 const minRetryInterval = time.Millisecond
 
@@ -332,7 +333,7 @@ func (i *Interface) validateSessionCaps(at string) error {
 // Bounds for the settings of an interface.
 const (
 	maxSessions   = 1 << 24
-	maxForwarding = 600_000 // milliseconds that a client waits for an answer of the primary
+	maxForwarding = 600_000 // milliseconds that a client waits for a response of the primary
 	maxHTTPSize   = 1 << 30 // bytes, of a body or a header
 	maxUnfinished = 1 << 40 // bytes, of all requests together
 	maxHeaders    = 1 << 16

@@ -13,7 +13,7 @@ var operatorFeatures = []string{
 }
 
 // Warnings returns sentences about valid settings that may surprise the operator: addresses that
-// others cannot reach, and certificates that end before anybody looks at them.
+// others cannot reach, and certificates that expire before anybody looks at them.
 func (n *Node) Warnings() []string {
 	list := []string{} // not null, in JSON
 	warnWildcard := func(at string, a Address) {
@@ -40,7 +40,7 @@ func (n *Node) Warnings() []string {
 	return append(list, n.shortValidityWarnings()...)
 }
 
-// shortValidityWarnings warns of certificates of one day, CCF's default. They end before members
+// shortValidityWarnings warns of certificates of one day, CCF's default. They expire before members
 // are used to renewing them. For a node that joins an open service, members decide the validity.
 func (n *Node) shortValidityWarnings() (list []string) {
 	warn := func(at, whose, action string, days uint64) {

@@ -69,8 +69,9 @@ type Config struct {
 	Settings *config.Node
 	Folder   config.Folder
 
-	// Governs and Applies report whether governance and the application are open. Unsealing reports
-	// whether the ledger secrets are open already, so that no more recovery shares are needed.
+	// GovernanceOpen and AppOpen report whether governance and the application are open. Unsealing
+	// reports whether the ledger secrets are open already, so that no more recovery shares are
+	// needed.
 	Governs, Applies, Unsealing func() bool
 
 	// Endpoints are native endpoints beside those of the JavaScript application. App makes the
@@ -168,7 +169,7 @@ func (s *Set) Follow(state *kv.Store) {
 	}
 }
 
-// Loaded does the work of the hooks of Follow for a state that came from a snapshot.
+// Loaded does the work of the hooks of RegisterHooks for a state that came from a snapshot.
 func (s *Set) Loaded() {
 	s.app.Deployed()
 	s.app.Applied()

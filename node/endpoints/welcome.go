@@ -40,9 +40,9 @@ type welcomeView struct {
 	File                     string // with the certificate to trust
 }
 
-// Welcome returns the answer to a person who opens a node's address in a browser: what it is, why
-// the browser warned, and where to go on. published returns the address of an interface, and shown
-// its certificate, nil for none.
+// Welcome returns the response to a person who opens a node's address in a browser: what it is, why
+// the browser warned, and where to go on. published returns the address of an interface, and
+// certificate its certificate, nil for none.
 func Welcome(published func(name string) string,
 	certificate func(*server.Interface) *x509.Certificate) func(*frontend.Context) {
 	return func(c *frontend.Context) {

@@ -80,7 +80,8 @@ func parseAcceptClause(clause string) (kind string, q float64) {
 	return kind, q
 }
 
-// Write returns the text of all series in a format of Format, with those of Go and the process.
+// Write returns the text of all series in a format of NegotiateFormat, with those of Go and the
+// process.
 func Write(format string, all []Series) ([]byte, error) {
 	registry := prometheus.NewRegistry()
 	// Without /proc, as in an enclave, there are no series of the process.

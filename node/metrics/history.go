@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// Pause is the time between two moments of a History.
+	// Pause is the time between two points of a History.
 	Pause = 10 * time.Second
-	// samplesPerDay is the number of moments in a day. They take about half a megabyte.
+	// samplesPerDay is the number of points in a day. They take about half a megabyte.
 	samplesPerDay = int(24 * time.Hour / Pause)
 )
 
@@ -22,20 +22,20 @@ type Moment struct {
 	Memory      uint64 // bytes
 	Uncommitted uint32 // transactions that wait for their commit
 	Connections uint32
-	// Answers came since the moment before, by class of status. Half of them took up to Middle
-	// seconds, and all but one in a hundred up to Slow.
+	// Answers counts the responses since the previous point, by class of status. Half of them took
+	// up to P50 seconds, and all but one in a hundred up to P99.
 	Answers      [Classes]uint32
 	Middle, Slow float32
 }
 
-// History has the moments of the last day. The zero value is ready. It is safe for concurrent use.
+// History has the points of the last day. The zero value is ready. It is safe for concurrent use.
 type History struct {
 	mu    sync.Mutex
 	ring  [samplesPerDay]Moment
 	count int // of all that were ever added
 }
 
-// Add adds a moment, in the place of the oldest one after a day.
+// Add adds a point, which replaces the oldest one after a day.
 func (h *History) Add(m Moment) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -43,7 +43,7 @@ func (h *History) Add(m Moment) {
 	h.count++
 }
 
-// After returns the moments later than a time, in their order.
+// After returns the points later than a time, in their order.
 func (h *History) After(at int64) []Moment {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -56,13 +56,13 @@ func (h *History) After(at int64) []Moment {
 	return list
 }
 
-// Tally is what was counted up to a time. Two of them tell what came between.
+// Tally is what was counted up to a time. The difference of two gives the counts in between.
 type Tally struct {
 	classes [Classes]uint64
 	buckets [numFiniteBuckets + 1]uint64
 }
 
-// Count adds up the answers of several frontends.
+// Count adds up the responses of several frontends.
 func (t *Tally) Count(a *Answers) {
 	for class := range a {
 		for i := range t.buckets {
@@ -73,7 +73,7 @@ func (t *Tally) Count(a *Answers) {
 	}
 }
 
-// Since writes what came after another tally into a moment.
+// Since writes the difference from an earlier tally into a point.
 func (t *Tally) Since(before *Tally, m *Moment) {
 	all := uint64(0)
 	for i := range m.Answers {
@@ -84,8 +84,8 @@ func (t *Tally) Since(before *Tally, m *Moment) {
 	m.Middle, m.Slow = t.quantileBound(before, all/2), t.quantileBound(before, all*99/100)
 }
 
-// quantileBound returns the bound of the bucket in which more than n answers are complete, 0 if
-// there are no more. Answers without a bound count as the longest one.
+// quantileBound returns the bound of the bucket in which more than n responses are complete, 0 if
+// there are no more. Responses without a bound count as the longest one.
 func (t *Tally) quantileBound(before *Tally, n uint64) float32 {
 	sum := uint64(0)
 	for i := range t.buckets {

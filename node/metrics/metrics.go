@@ -70,10 +70,10 @@ const (
 	FirstClass = 2
 )
 
-// Answers measures the answers of one frontend, by class of status.
+// Answers measures the responses of one frontend, by class of status.
 type Answers [Classes]Histogram
 
-// Add counts an answer, and the time that it took.
+// Add counts a response, and the time that it took.
 func (a *Answers) Add(status int, d time.Duration) {
 	a[min(max(status/100-FirstClass, 0), Classes-1)].Add(d)
 }

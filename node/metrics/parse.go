@@ -12,7 +12,7 @@ import (
 // Values are what a monitor read from a node.
 type Values map[string]*dto.MetricFamily
 
-// Read reads an answer in Prometheus' text format.
+// Read reads a response in Prometheus' text format.
 func Read(text []byte) (Values, error) {
 	p := expfmt.NewTextParser(model.UTF8Validation)
 	return p.TextToMetricFamilies(bytes.NewReader(text))

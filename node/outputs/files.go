@@ -5,8 +5,8 @@ import (
 	"os"
 )
 
-// Files has the files that End removes or restores: the PID file, and the certificate of another
-// service that a new one replaced. The zero value has none.
+// Files has the files that Cleanup removes or restores: the PID file, and the certificate of
+// another service that a new one replaced. The zero value has none.
 type Files struct {
 	pid *PID
 	// paths of the new service's certificate, and of the one that it replaced
@@ -19,9 +19,9 @@ func (f *Files) Claim(path string) (err error) {
 	return err
 }
 
-// Replace keeps the file at the path where the certificate of a new service is written next. It may
-// be the certificate of another service, which is needed to recover that one's ledger. Like Keep,
-// it returns the second name.
+// Replace preserves the file at the path where the certificate of a new service is written next. It
+// may be the certificate of another service, which is needed to recover that one's ledger. Like
+// Preserve, it returns the second name.
 func (f *Files) Replace(path string) (preserved string, err error) {
 	if preserved, err = Keep(path); err == nil {
 		f.service, f.preserved = path, preserved

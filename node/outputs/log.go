@@ -93,7 +93,8 @@ func (b *Log) recycleBuffer(lines []byte) {
 	}
 }
 
-// flushOrSchedule lets the waiting lines be written together with those that come within the pause.
+// flushOrSchedule lets the waiting lines be written together with those that come within
+// maxBatchDelay.
 func (b *Log) flushOrSchedule() error {
 	if b.scheduleFlush() {
 		return nil
@@ -126,8 +127,8 @@ func (b *Log) scheduleFlush() bool {
 
 type batchableKey struct{}
 
-// Patient marks lines that are logged with this context. Below the level of warnings they may wait
-// for others.
+// Patient marks lines that are logged with this context. Below the level of warnings they may be
+// batched with later ones.
 func Patient(ctx context.Context) context.Context {
 	return context.WithValue(ctx, batchableKey{}, true)
 }

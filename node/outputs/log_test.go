@@ -62,7 +62,7 @@ func expect(t *testing.T, p *writeRecorder, want ...string) {
 }
 
 // The first line is written at once. Those that follow soon are written together, at the latest
-// after the pause.
+// after maxBatchDelay.
 func TestLinesAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p, _, log := newTestLog()

@@ -2,7 +2,7 @@
 // its PID, sealed secrets, its log.
 //
 // Each file appears with its whole content, also after a power cut. Files of other programs are
-// never lost: see Keep and PID.
+// never lost: see Preserve and PIDFile.
 package outputs
 
 import (
@@ -57,7 +57,7 @@ func setMode(f chmoder, mode os.FileMode) error {
 	return nil
 }
 
-// CreateReadable does what os.CreateTemp does for a pattern with a star, with the mode Readable.
+// CreateReadable does what os.CreateTemp does for a pattern with a star, with ReadableMode.
 // Where modes cannot be changed, the umask applies.
 func CreateReadable(dir, pattern string) (*os.File, error) {
 	name := filepath.Join(dir, strings.Replace(pattern, "*", rand.Text(), 1))

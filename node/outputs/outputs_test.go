@@ -18,8 +18,8 @@ func installPIDFile(t *testing.T, path, text string) {
 	fixture.Write(t, path, text)
 }
 
-// holds checks that a folder has these files with these contents, and no others.
-func holds(t *testing.T, dir string, want map[string]string) {
+// expectFiles checks that a folder has these files with these contents, and no others.
+func expectFiles(t *testing.T, dir string, want map[string]string) {
 	t.Helper()
 	entries, err := os.ReadDir(dir)
 	if err != nil || len(entries) != len(want) {
@@ -37,12 +37,12 @@ func TestAFileReplacesAnother(t *testing.T) {
 	path := filepath.Join(dir, "cert.pem")
 	installPIDFile(t, path, "a longer one")
 	fixture.Check(t, outputs.Write(chunk.OS, path, []byte("new"), outputs.Readable))
-	holds(t, dir, map[string]string{"cert.pem": "new"})
+	expectFiles(t, dir, map[string]string{"cert.pem": "new"})
 	if info, err := os.Stat(path); err != nil || info.Mode() != outputs.Readable {
 		t.Errorf("%v %v", info.Mode(), err)
 	}
 	fixture.Fails(t, outputs.Write(chunk.OS, dir, nil, 0), "", "a folder was replaced")
-	holds(t, dir, map[string]string{"cert.pem": "new"})
+	expectFiles(t, dir, map[string]string{"cert.pem": "new"})
 }
 
 // TestNodesShareAFolder: each node writes its own certificate there.
@@ -58,10 +58,10 @@ func TestNodesShareAFolder(t *testing.T) {
 		})
 	}
 	all.Wait()
-	holds(t, filepath.Dir(path), map[string]string{"nodecert.pem": "certificate"})
+	expectFiles(t, filepath.Dir(path), map[string]string{"nodecert.pem": "certificate"})
 }
 
-func TestWhatIsReplacedIsKept(t *testing.T) {
+func TestReplacedFileIsPreserved(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "cert.pem")
 	keep := func(want string) {
@@ -77,7 +77,9 @@ func TestWhatIsReplacedIsKept(t *testing.T) {
 		fixture.Check(t, outputs.Write(chunk.OS, path, []byte(service), 0))
 		keep(path + map[string]string{"one": ".1", "two": ".2"}[service])
 	}
-	holds(t, dir, map[string]string{"cert.pem": "two", "cert.pem.1": "one", "cert.pem.2": "two"})
+	expectFiles(t, dir, map[string]string{
+		"cert.pem": "two", "cert.pem.1": "one", "cert.pem.2": "two",
+	})
 }
 
 // An old file does not count, even if its id is that of a running process, such as this one.
@@ -94,7 +96,7 @@ func TestAPIDFileCountsWhileItsNodeRuns(t *testing.T) {
 			t.Errorf("%q: %v", left, err)
 			continue
 		}
-		holds(t, filepath.Dir(path), map[string]string{"node.pid": self})
+		expectFiles(t, filepath.Dir(path), map[string]string{"node.pid": self})
 		for _, err := range []error{outputs.FreePID(path), second(outputs.WritePID(path))} {
 			if !fixture.Says(err, "the node with PID "+self+" runs") {
 				t.Errorf("beside a node that runs: %v", err)
@@ -103,7 +105,7 @@ func TestAPIDFileCountsWhileItsNodeRuns(t *testing.T) {
 		if err := p.Remove(); err != nil {
 			t.Error(err)
 		}
-		holds(t, filepath.Dir(path), nil)
+		expectFiles(t, filepath.Dir(path), nil)
 	}
 }
 
@@ -118,7 +120,7 @@ func TestAFileThatIsNoPIDFileStays(t *testing.T) {
 				t.Errorf("%q: %v", text, err)
 			}
 		}
-		holds(t, filepath.Dir(path), map[string]string{"key.pem": text})
+		expectFiles(t, filepath.Dir(path), map[string]string{"key.pem": text})
 	}
 }
 
@@ -132,7 +134,7 @@ func TestTheFileOfAnotherNodeStays(t *testing.T) {
 	if err := first.Remove(); err != nil {
 		t.Error(err)
 	}
-	holds(t, filepath.Dir(path), map[string]string{"node.pid": strconv.Itoa(os.Getpid())})
+	expectFiles(t, filepath.Dir(path), map[string]string{"node.pid": strconv.Itoa(os.Getpid())})
 	if err := next.Remove(); err != nil {
 		t.Error(err)
 	}
@@ -171,7 +173,7 @@ func TestOneOfManyStarts(t *testing.T) {
 }
 
 // The second name of a file may be too long.
-func TestWhatCouldNotBeKeptIsNotPutBack(t *testing.T) {
+func TestUnpreservedFileIsNotRestored(t *testing.T) {
 	path := filepath.Join(t.TempDir(), strings.Repeat("x", 254))
 	fixture.Write(t, path, "another service")
 	var f outputs.Files

@@ -49,7 +49,7 @@ func (p *Process) readDisk(dir string) (capacity.Disk, error) {
 }
 
 // hostStatfsPath returns the path for which EGo passes statfs on to the host. For all others it
-// answers with constants. Our manifests mount ./node of the host's working directory at /node, so
+// responds with constants. Our manifests mount ./node of the host's working directory at /node, so
 // a path in the enclave is the same below that directory.
 func hostStatfsPath(hostDir, inEnclave string) string {
 	return filepath.Join("/edg/hostfs", filepath.Join("/", hostDir, inEnclave))

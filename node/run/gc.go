@@ -1,4 +1,4 @@
-// collector.go sets how often Go collects a node's garbage: rarely, as long as that does not take
+// gc.go sets how often Go collects a node's garbage: rarely, as long as that does not take
 // much memory.
 
 package run

@@ -43,7 +43,8 @@ func (p *Process) markPermanent(err error) error {
 	return &ExitError{exitPermanent, err}
 }
 
-// classifyStartError judges an error of node.Start.
+// classifyStartError marks an error of node.Start as permanent if another start would meet it
+// again.
 func (p *Process) classifyStartError(err error) error {
 	_, held := errors.AsType[*node.HeldError](err)
 	_, outside := errors.AsType[*config.OutsideError](err)

@@ -1,4 +1,4 @@
-// memory.go keeps a node's memory off the disks. In a virtual machine whose memory is closed to the
+// swap.go keeps a node's memory off the disks. In a virtual machine whose memory is closed to the
 // host, the disks are not. The host can read and change whatever the kernel writes there.
 
 package run

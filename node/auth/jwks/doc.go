@@ -1,10 +1,11 @@
 // Package jwks keeps the signing keys of token issuers up to date. It covers each issuer that
-// members voted in with auto_refresh: it asks the issuer for its OpenID document and for the key
-// set (JWKS) that the document names, and stores the changes.
+// members voted in with auto_refresh: it fetches the issuer's OpenID document and the key set
+// (JWKS) that the document names, and stores the changes.
 //
-// Only the primary asks: when it is elected, after each committed change of the issuers or of the
-// bundles of CA certificates, and every jwt.key_refresh_interval. It also asks a single issuer, at
-// most once a minute, when any node gets a token under a key that the service does not have.
+// Only the primary fetches: when it is elected, after each committed change of the issuers or of
+// the bundles of CA certificates, and every jwt.key_refresh_interval. It also refreshes a single
+// issuer, at most once a minute, when any node gets a token under a key that the service does not
+// have.
 //
 // Trust in an issuer rests on the CA bundle that members voted for it. Requests use HTTPS only,
 // trust that bundle alone, follow no redirections or proxies, and are bounded in time and size. The

@@ -14,9 +14,10 @@ import (
 // minEarlyInterval is the least time between two early requests to one issuer.
 const minEarlyInterval = time.Minute
 
-// earlyRefresh says when an issuer may be asked outside a round, because a client showed a token
-// under a key that the service lacks (OpenID Connect Core 1.0, section 10.1.1). Anybody can send
-// such a token. So there is one early for each issuer that members named, and none for others.
+// earlyRefresh says when an issuer may be refreshed outside a round, because a client showed a
+// token under a key that the service lacks (OpenID Connect Core 1.0, section 10.1.1). Anybody can
+// send such a token. So there is one earlyRefresh for each issuer that members named, and none for
+// others.
 type earlyRefresh struct {
 	host      string
 	notBefore time.Time
@@ -45,8 +46,8 @@ func (w missingKeyPolicy) Authenticate(c *frontend.Context) (*frontend.Identity,
 	return id, err
 }
 
-// Want asks for the keys of a token's issuer before the next round. Members may know the issuer by
-// another name on the same host: tokens of Microsoft Entra name one tenant of many. Want does not
+// Want requests a refresh of a token's issuer before the next round. Members may know the issuer by
+// another name on the same host: tokens of Microsoft Entra name one tenant of many. It does not
 // wait, and does nothing for issuers that members did not name.
 func (r *Refresher) Want(issuer string) {
 	host, ok := jwtkeys.Host(issuer)
@@ -73,7 +74,8 @@ func (r *Refresher) Want(issuer string) {
 	}
 }
 
-// markPending marks an issuer as wanted, unless it was wanted recently. The caller holds the lock.
+// markPending marks an issuer for an early refresh, unless it was marked within minEarlyInterval.
+// The caller holds the lock.
 func (r *Refresher) markPending(e *earlyRefresh) bool {
 	now := r.cfg.Now()
 	if now.Before(e.notBefore) {
@@ -83,7 +85,7 @@ func (r *Refresher) markPending(e *earlyRefresh) bool {
 	return true
 }
 
-// takePending returns the issuers to ask early, and clears their marks.
+// takePending returns the issuers that are marked for an early refresh, and clears their marks.
 func (r *Refresher) takePending(list []issuerSnapshot) (pending []issuerSnapshot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -96,7 +98,7 @@ func (r *Refresher) takePending(list []issuerSnapshot) (pending []issuerSnapshot
 	return pending
 }
 
-// refreshPending asks the wanted issuers, or tells the primary to.
+// refreshPending refreshes the marked issuers; a backup notifies the primary of them instead.
 func (r *Refresher) refreshPending(ctx context.Context, l Ledger) {
 	pending := r.takePending(r.loadIssuers(l))
 	if l.CanReplicate() {

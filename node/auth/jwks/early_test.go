@@ -77,7 +77,7 @@ func TestEarlyRefresh(t *testing.T) {
 		s.want("")
 		s.want("https://evil.example/" + strings.Repeat("x", 10_000))
 		s.now = s.now.Add(minEarlyInterval - time.Second)
-		s.r.loadIssuers(s.ledger) // a change of the issuers keeps the pauses
+		s.r.loadIssuers(s.ledger) // a change of the issuers keeps the least intervals
 		s.want(a)
 		s.now = s.now.Add(time.Second)
 		s.want(a, a)

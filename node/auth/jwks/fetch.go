@@ -19,7 +19,7 @@ import (
 const (
 	// MaxBody bounds an OpenID document and a key set, in bytes.
 	MaxBody = 1 << 20
-	// maxHeader bounds the head of an answer, in bytes.
+	// maxHeader bounds the head of a response, in bytes.
 	maxHeader = 64 << 10
 	// DefaultTimeout bounds both requests to an issuer together.
 	DefaultTimeout = 10 * time.Second
@@ -32,7 +32,7 @@ type Issuer struct {
 	PEM    string // the bundle
 }
 
-// Fetcher asks issuers over HTTPS.
+// Fetcher fetches the key sets of issuers over HTTPS.
 type Fetcher struct {
 	// Timeout bounds both requests to an issuer together: 0 is DefaultTimeout.
 	Timeout time.Duration
@@ -143,7 +143,7 @@ func fetchBody(ctx context.Context, client *http.Client, at *url.URL,
 	return body, nil
 }
 
-// describeRequestError returns the reason why there is no answer.
+// describeRequestError returns the reason why there is no response.
 func describeRequestError(at *url.URL, bundle string, err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err // the rest repeats the URL, with its query

@@ -231,7 +231,7 @@ func TestDocumentURLs(t *testing.T) {
 	}
 }
 
-// An issuer's answer cannot fill the log, and a token in its URLs does not reach the log.
+// An issuer's response cannot fill the log, and a token in its URLs does not reach the log.
 func TestReasonsAreShortAndWithoutQueries(t *testing.T) {
 	w := newWorld(t)
 	w.issuer.describe(`{"jwks_uri":"` + w.issuer.URL + `/` + strings.Repeat("long", 1000) +

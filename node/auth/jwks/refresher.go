@@ -17,9 +17,9 @@ type Config struct {
 	Interval time.Duration
 	Now      func() time.Time
 	Log      *slog.Logger
-	// Fetch gets the key set of an issuer; nil is that of a Fetcher.
+	// Fetch fetches the key set of an issuer; nil is that of a Fetcher.
 	Fetch func(context.Context, Issuer) ([]byte, error)
-	// Tell sends Want to the primary, on a backup.
+	// Tell passes a call of Want on to the primary, on a backup.
 	Tell func(ctx context.Context, issuer string) error
 }
 
@@ -27,7 +27,7 @@ type Config struct {
 type Refresher struct {
 	cfg       Config
 	wake      chan struct{}
-	earlyWake chan struct{} // some issuer is wanted early
+	earlyWake chan struct{} // some issuer has a pending early refresh
 
 	mu struct {
 		sync.Mutex
@@ -37,7 +37,7 @@ type Refresher struct {
 	}
 }
 
-// maxParallel bounds how many issuers are asked at once, so that a slow one does not delay the
+// maxParallel bounds how many issuers are refreshed at once, so that a slow one does not delay the
 // others.
 const maxParallel = 4
 
@@ -80,8 +80,8 @@ func (r *Refresher) Run(ctx context.Context, l Ledger) {
 	}
 }
 
-// awaitNextRound returns when a round is due, and false when ctx ended. Tokens that want keys early
-// do not delay the round.
+// awaitNextRound returns when a round is due, and false when ctx ended. Early refreshes run
+// meanwhile, and do not delay the round.
 func (r *Refresher) awaitNextRound(ctx context.Context, l Ledger, due <-chan time.Time) bool {
 	for {
 		select {
@@ -110,12 +110,13 @@ func (r *Refresher) loadIssuers(l Ledger) []issuerSnapshot {
 	return list
 }
 
-// refreshAll asks every issuer once.
+// refreshAll is one round: it refreshes every issuer once.
 func (r *Refresher) refreshAll(ctx context.Context, l Ledger) {
 	r.refreshIssuers(ctx, l, r.loadIssuers(l))
 }
 
-// refreshIssuers asks issuers, and ends early when this node is no longer the primary.
+// refreshIssuers refreshes the listed issuers in parallel, and ends early when this node is no
+// longer the primary.
 func (r *Refresher) refreshIssuers(ctx context.Context, l Ledger, list []issuerSnapshot) {
 	if len(list) == 0 {
 		return
@@ -164,14 +165,13 @@ func (r *Refresher) refreshIssuer(ctx context.Context, l Ledger, s issuerSnapsho
 		r.cfg.Log.Info("a refresh of token keys was interrupted", "issuer", truncateForLog(s.URL),
 			"reason", errorText(err))
 	case err != nil:
-		r.cfg.Log.Warn("the token keys of an issuer were not refreshed", "issuer",
-			truncateForLog(s.URL),
-			"reason", errorText(err))
+		r.cfg.Log.Warn("the token keys of an issuer were not refreshed",
+			"issuer", truncateForLog(s.URL), "reason", errorText(err))
 	case id != ledger.TxID{}:
 		r.cfg.Log.Info("the token keys of an issuer changed",
 			"issuer", truncateForLog(s.URL), "tx", id.String())
 	case recovered:
-		r.cfg.Log.Info("the token keys of an issuer can be refreshed again", "issuer",
-			truncateForLog(s.URL))
+		r.cfg.Log.Info("the token keys of an issuer can be refreshed again",
+			"issuer", truncateForLog(s.URL))
 	}
 }

@@ -76,7 +76,7 @@ func TestARoundEndsWithTheLeadership(t *testing.T) {
 		w.r = w.refresher(func(ctx context.Context, i Issuer) ([]byte, error) {
 			asked <- i.URL
 			<-ctx.Done()
-			return []byte(set(key("a", ""))), nil // the answer arrives at this moment
+			return []byte(set(key("a", ""))), nil // the response arrives at this moment
 		})
 		done := make(chan struct{})
 		go func() { defer close(done); w.round() }()

@@ -49,7 +49,7 @@ func (r *Refresher) retainIssuers(list []issuerSnapshot) {
 	status, early := make(map[string]Status, len(list)), make(map[string]*earlyRefresh, len(list))
 	for _, s := range list {
 		if early[s.URL] = r.mu.earlyWake[s.URL]; early[s.URL] == nil {
-			host, _ := jwtkeys.Host(s.URL) // without a host it is never wanted
+			host, _ := jwtkeys.Host(s.URL) // without a host it is never refreshed early
 			early[s.URL] = &earlyRefresh{host: host}
 		}
 		if was, ok := r.mu.status[s.URL]; ok {

@@ -56,13 +56,13 @@ func importKeys(tx *kv.Tx, issuer string, jwks []byte) error {
 	return governance.ImportJWTKeys(tx, issuer, jwks)
 }
 
-// issuerSnapshot is an issuer, as in the tables when it was asked.
+// issuerSnapshot is an issuer, as in the tables before its keys were fetched.
 type issuerSnapshot struct {
 	Issuer
 	row string // row of the table of issuers
 }
 
-// readAutoRefreshIssuers lists the issuers to ask, in the order of their URLs.
+// readAutoRefreshIssuers lists the issuers with auto_refresh, in the order of their URLs.
 func readAutoRefreshIssuers(tx *kv.Tx) (list []issuerSnapshot, err error) {
 	err = tables.JWTIssuers.Each(tx, func(issuer string, row tables.JWTIssuer) bool {
 		if row.AutoRefresh {

@@ -42,7 +42,7 @@ func Issuer(authorization string) string {
 	return t.claims.iss
 }
 
-// Seen remembers accepted tokens by their text, since clients send one many times. A known token is
+// Seen caches accepted tokens by their text, since clients send one many times. A known token is
 // not parsed again. Its signature is not verified again as long as the row of its key is unchanged.
 // All other checks run each time.
 type Seen struct {
@@ -53,15 +53,15 @@ type Seen struct {
 // cachedToken is an accepted token with the key that verified it.
 type cachedToken struct {
 	token parsedToken // only the parts that validateClaims needs
-	key   jwtkeys.Key // its row is in Seen
+	key   jwtkeys.Key // its row is in TokenCache.rows
 	id    Identity
 }
 
-// maxRow bounds the rows that are remembered: several keys of 4096 bits fit.
+// maxRow bounds the rows that are cached: several keys of 4096 bits fit.
 const maxRow = 4 << 10
 
 // Authenticate checks the authorization header of a request; present is false when the request has
-// none. Exactly one of the results is nil. Without seen, nothing is remembered.
+// none. Exactly one of the results is nil. The cache may be nil.
 func Authenticate(authorization string, present bool, tables jwtkeys.Tables, now time.Time,
 	cache *Seen) (*Identity, *Failure) {
 	text, f := extractBearerToken(authorization, present)
@@ -112,7 +112,7 @@ func (s *Seen) lookupValid(text string, tables jwtkeys.Tables, now time.Time) *I
 	return a.id.clone()
 }
 
-// addToken remembers an accepted token, except under keys of the older tables, which are rare.
+// addToken caches an accepted token, except under keys of the older tables, which are rare.
 func (s *Seen) addToken(text string, t *parsedToken, key jwtkeys.Key, id Identity) {
 	if s == nil || key.Row == nil || len(key.Row) > maxRow {
 		return

@@ -74,7 +74,7 @@ func TestWhatMembersChangeCountsAtOnce(t *testing.T) {
 	}
 }
 
-// With and without a memory the answers are the same, in any order of events.
+// With and without a memory the responses are the same, in any order of events.
 func TestCacheChangesNoResult(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 11))
 	signers := []*signer{newSigner(t), signerOn(t, elliptic.P384(), nil)}

@@ -3,7 +3,7 @@
 // requests signed by members belong to the governance API.
 //
 // No policy validates a chain of certificates. Trust rests on the exact certificate that governance
-// registered, found by the digest of its bytes. Each answer depends only on the request and on
+// registered, found by the digest of its bytes. Each response depends only on the request and on
 // tables read in the request's own transaction.
 package policy
 
@@ -127,7 +127,7 @@ func (s Set) authenticateUser(c *frontend.Context) (*frontend.Identity, error) {
 	return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM(), Data: info.UserData}, nil
 }
 
-// maxCachedUserData bounds the data of a user that is remembered.
+// maxCachedUserData bounds the data of a user that a session caches.
 const maxCachedUserData = 4 << 10
 
 // cachedUser is the user of a session's certificate. The result holds as long as the tables of

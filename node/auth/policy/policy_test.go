@@ -170,7 +170,7 @@ func (w *world) forwarded(path string, as *testIdentity) string {
 	})
 }
 
-// formatResponse renders an answer on one line.
+// formatResponse renders a response on one line.
 func formatResponse(resp *server.Response) string {
 	out := fmt.Sprint(resp.Status)
 	if c := resp.Get("www-authenticate"); c != "" {

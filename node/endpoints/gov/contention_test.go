@@ -20,7 +20,7 @@ import (
 )
 
 // The number of scripts that one member can run at a time is limited.
-func TestBallotsAtOnce(t *testing.T) {
+func TestConcurrentBallots(t *testing.T) {
 	s := newService(t, "member0")
 	var ids []string
 	for i := range 12 {
@@ -29,7 +29,7 @@ func TestBallotsAtOnce(t *testing.T) {
 		s.decode(resp, &made)
 		ids = append(ids, made.ProposalID)
 	}
-	count := atOnce(len(ids), func(i int) int {
+	count := sendConcurrently(len(ids), func(i int) int {
 		id := ids[i]
 		path := fmt.Sprintf("/gov/members/proposals/%s/ballots/%s:submit", id,
 			s.people["member0"].id)
@@ -62,7 +62,7 @@ func TestManyProposalsKeepNobodyWaiting(t *testing.T) {
 			others.Go(func() {
 				fixture.Equal(t, propose("member1"), 200, "the other member's proposal")
 			})
-			synctest.Wait() // until the proposal is answered, or waits for its turn
+			synctest.Wait() // until the proposal is answered, or waits for the write lock
 		}
 		fixture.Equal(t, propose("member0"), 200, "after", disturbed, "others")
 		others.Wait()
@@ -71,7 +71,7 @@ func TestManyProposalsKeepNobodyWaiting(t *testing.T) {
 
 // A request that is due gets another answer, for example because this node is no longer the
 // primary. The next request does not wait for it.
-func TestNobodyWaitsForWhoIsGone(t *testing.T) {
+func TestRefusedRequestReleasesWriteLock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t, "member0", "member1")
 		propose := func(name string) int { return s.propose(name, 2000).Status }
@@ -99,7 +99,7 @@ func TestNobodyWaitsForWhoIsGone(t *testing.T) {
 }
 
 // Members take turns, even if one of them has many requests.
-func TestOneAfterTheOther(t *testing.T) {
+func TestWriteLockAlternatesBetweenMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f gov.Floor
 		if f.Listen() {
@@ -141,8 +141,8 @@ func TestOneAfterTheOther(t *testing.T) {
 	})
 }
 
-// A request that does not give the floor back loses it.
-func TestNobodySpeaksForEver(t *testing.T) {
+// A request that does not release the write lock loses it.
+func TestWriteLockExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f gov.Floor
 		start := time.Now()
@@ -162,9 +162,9 @@ func TestNobodySpeaksForEver(t *testing.T) {
 	})
 }
 
-// A node that forwards a request waits three seconds for the answer. The result of members' scripts
-// does not depend on that.
-func TestCallersWhoDoNotWait(t *testing.T) {
+// A node that forwards a request waits three seconds for the response. The result of members'
+// scripts does not depend on that.
+func TestProposalSurvivesCancelledContext(t *testing.T) {
 	s := newService(t)
 	ack := "/gov/members/state-digests/" + s.people["member0"].id + ":ack" + version
 	signed := map[string]any{"content-type": "application/cose"}

@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// differ compares JSON answers. It ignores stack traces, certificates of this run, and values that
-// the recording marks as volatile.
+// differ compares JSON responses. It ignores stack traces, certificates of this run, and values
+// that the recording marks as volatile.
 type differ struct {
 	*replay
 	record *record
@@ -20,8 +20,8 @@ var (
 	library = regexp.MustCompile(`\[json\.exception\.`)
 )
 
-// ours lists members whose values differ between runs.
-var ours = []string{
+// volatileMembers lists members whose values differ between runs.
+var volatileMembers = []string{
 	"certificate", "publicEncryptionKey", "encryptedShare", "stateDigest", "transactionId", "trace",
 	"rawQuote", "reportData", "hostData",
 }
@@ -38,7 +38,7 @@ func (d *differ) value(path string, got, want any) {
 	case string:
 		g, ok := got.(string)
 		if name := path[strings.LastIndex(path, "/")+1:]; ok &&
-			slices.Contains(ours, name) && g != "" {
+			slices.Contains(volatileMembers, name) && g != "" {
 			return
 		}
 		if !ok || !d.sameText(g, w) {

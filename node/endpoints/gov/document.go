@@ -11,7 +11,7 @@ import (
 )
 
 // Document serves GET /gov/api: with an api version the description of that version of this
-// interface, without one the answer of classic.
+// interface, without one the response of classic.
 func Document(classic func(*frontend.Context) error) func(*frontend.Context) error {
 	return func(c *frontend.Context) error {
 		if _, ok := c.Query.Lookup("api-version"); !ok {
@@ -73,12 +73,12 @@ func buildOpenAPI(version string) jsonObject {
 type apiOperation struct {
 	verb, path, summary string
 	result              string // name of a schema, "" for none
-	content             string // media type of the answer; JSON unless said
+	content             string // media type of the response; JSON unless said
 	signed              string // message type of a signed request
 	payload             string // schema of the signed payload
 	since               string
 	query               []jsonObject
-	// meaning of a 204 beside an answer with a body; "" when it is never sent
+	// meaning of a 204 beside a response with a body; "" when it is never sent
 	noContent string
 }
 
@@ -130,8 +130,8 @@ func (o apiOperation) toOpenAPI() jsonObject {
 		"summary":    o.summary,
 		"parameters": o.parameterSchemas(),
 		"responses": jsonObject{
-			o.successStatus(): o.successResponse(), "default": jsonBody("The request was refused.",
-				"Error"),
+			o.successStatus(): o.successResponse(),
+			"default":         jsonBody("The request was refused.", "Error"),
 		},
 	}
 	if o.noContent != "" {

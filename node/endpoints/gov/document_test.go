@@ -72,7 +72,7 @@ func apiEndpoint() frontend.Endpoint {
 		})}
 }
 
-// TestPathsOfEarlierVersions: they are unknown for every method, and the answer names the newer
+// TestPathsOfEarlierVersions: they are unknown for every method, and the response names the newer
 // path.
 func TestPathsOfEarlierVersions(t *testing.T) {
 	s := newService(t)

@@ -1,7 +1,7 @@
 // Package gov is the HTTP interface of governance, over package governance. It has every endpoint
 // below /gov of CCF 7, in both api versions.
 //
-// Answers are compact JSON with sorted keys. The accept header is ignored.
+// Responses are compact JSON with sorted keys. The accept header is ignored.
 package gov
 
 import (
@@ -21,8 +21,8 @@ type Handlers struct {
 	recovering func() bool
 	// refreshStatus returns the status of refreshing an issuer's keys on this node.
 	refreshStatus func(issuer string) (jwks.Status, bool)
-	// previews has the running previews; look returns this node's knowledge of other nodes, nil for
-	// none.
+	// previews has the running previews; observeNodes returns this node's knowledge of other nodes,
+	// nil for none.
 	previews      previewCache
 	observeNodes  func() preview.Nodes
 	signedRoots   SignedRoots
@@ -30,7 +30,7 @@ type Handlers struct {
 	memberLimiter memberLimiter
 	writeLock     Floor
 	errorLog      errorLogLimiter
-	// overviewSlot has a place for the one overview that is computed at a time.
+	// overviewSlot has a slot for the one overview that is computed at a time.
 	overviewSlot chan struct{}
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // TestRefreshesAreShown: the node that attempted them shows them, for issuers that are refreshed.
-// The rest of the answer does not change.
+// The rest of the response does not change.
 func TestRefreshesAreShown(t *testing.T) {
 	s := newService(t)
 	tx := s.Begin()

@@ -76,8 +76,8 @@ func (p pageRequest) nextLink(c *frontend.Context, last string) string {
 	return u.String()
 }
 
-// respondWithList answers with the rows of a table in the order of their keys. If view returns nil,
-// its row is left out. The row's bytes are valid only during the call.
+// respondWithList responds with the rows of a table in the order of their keys. If view returns
+// nil, its row is left out. The row's bytes are valid only during the call.
 func respondWithList(c *frontend.Context, table string,
 	view func(tx *kv.Tx, key string, row []byte) (any, error)) error {
 	p, err := parsePageRequest(c)

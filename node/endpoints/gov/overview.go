@@ -6,7 +6,7 @@ import (
 )
 
 // getOverview is Concordat's own. It reads all of governance, and anybody may ask. So callers wait
-// for their turn, and take no place of a preview: they cannot keep warnings from members.
+// for a slot of their own, and take none of the previews: they cannot keep warnings from members.
 func (h *Handlers) getOverview(c *frontend.Context) error {
 	select {
 	case h.overviewSlot <- struct{}{}:

@@ -26,8 +26,8 @@ const (
 	// maxPreviews is the number of previews that run at a time, for each member and for all other
 	// callers together. Each runs scripts.
 	maxPreviews = 2
-	// maxCachedPreviews is the number of previews that are kept, each for previewTTL: the answers
-	// of nodes change without a change of the tables.
+	// maxCachedPreviews is the number of previews that are cached, each for previewTTL: the
+	// responses of nodes change without a change of the tables.
 	maxCachedPreviews = 16
 	previewTTL        = 10 * time.Second
 	// totalBallotTimeout is for all ballots of one preview, and minBallotTimeout for each.
@@ -128,7 +128,8 @@ func loadOpenProposal(tx *kv.Tx, id string) (s preview.Subject, err error) {
 
 // beginPreview opens a separate transaction, since the request's own must not write.
 func beginPreview(c *frontend.Context) *kv.Tx {
-	c.Tx().Map(tables.ProposalsInfoTable) // the answer's header then names the state that was read
+	// the response's header then names the state that was read
+	c.Tx().Map(tables.ProposalsInfoTable)
 	return c.Ledger().Begin()
 }
 
@@ -153,8 +154,8 @@ func respondWithPreview(c *frontend.Context, r *preview.Result, err error) error
 	return respondJSON(c, r)
 }
 
-// previewCache has the running previews, and the last ones of stored proposals. Callers with the
-// same question share one answer, so that many callers do not keep others out.
+// previewCache has the running previews, and the last ones of stored proposals. Callers that
+// request the same preview share one result, so that many callers do not keep others out.
 type previewCache struct {
 	sync.Mutex
 	running    map[string]int           // by member, "" for all other callers
@@ -170,7 +171,7 @@ type previewEntry struct {
 	err       error
 }
 
-// acquireSlot takes a place for a preview.
+// acquireSlot takes one of the member's maxPreviews slots, or returns a 503.
 func (p *previewCache) acquireSlot(member string) (release func(), err error) {
 	p.Lock()
 	defer p.Unlock()
@@ -199,7 +200,7 @@ func (p *previewCache) acquireSlotLocked(member string) (release func(), err err
 }
 
 // findOrStart returns the preview of a proposal in this state. If there is none yet, the caller
-// gets a place and must run it.
+// gets a slot and must run it.
 func (p *previewCache) findOrStart(id, state, member string, now time.Time) (s *previewEntry,
 	release func(), err error) {
 	p.Lock()

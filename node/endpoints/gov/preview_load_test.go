@@ -35,8 +35,8 @@ func (g *gate) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 	return g.Scripts.Run(ctx, sc, args, h, l)
 }
 
-// previewing starts a service whose previews run these scripts.
-func previewing(t *testing.T, scripts governance.Scripts) *service {
+// newPreviewService starts a service whose previews run these scripts.
+func newPreviewService(t *testing.T, scripts governance.Scripts) *service {
 	s := newService(t, "member0", "member1")
 	engine := &governance.Engine{Scripts: scripts,
 		Node: &governance.Node{Secrets: &secret.Chain{}, Rand: rand.Reader, Now: func() time.Time {
@@ -46,8 +46,8 @@ func previewing(t *testing.T, scripts governance.Scripts) *service {
 	return s
 }
 
-// stored writes an open proposal to the ledger, with ballots.
-func (s *service) stored(digit string, ballots map[string]string) (path string) {
+// storeProposal writes an open proposal to the ledger, with ballots.
+func (s *service) storeProposal(digit string, ballots map[string]string) (path string) {
 	s.t.Helper()
 	id, tx := strings.Repeat(digit, 64), s.store.Begin()
 	tables.Proposals.Put(tx, id, []byte(setUserData))
@@ -59,21 +59,22 @@ func (s *service) stored(digit string, ballots map[string]string) (path string) 
 	return "/gov/members/proposals/" + id + "/preview" + version
 }
 
-// as sends a request without a body over a session with a client certificate.
-func (s *service) as(name, target string) *server.Response {
+// getAs sends a request without a body over a session with a client certificate.
+func (s *service) getAs(name, target string) *server.Response {
 	req := &server.Request{Method: "GET", Target: target}
 	return s.handle(context.Background(), pki.Parse(s.t, s.people[name].cert).Raw, req)
 }
 
-// Callers with the same question share one run, others are refused, and members have places of
+// Callers of the same preview share one run, others are refused, and members have slots of
 // their own.
-func TestACrowdDoesNotKeepMembersFromPreviews(t *testing.T) {
+func TestOtherCallersDoNotBlockMembersPreviews(t *testing.T) {
 	scripts := api.NewScripts()
 	defer scripts.Close()
 	g := &gate{scripts, make(chan struct{}, 8), make(chan struct{})}
-	s := previewing(t, g)
+	s := newPreviewService(t, g)
 	yes := map[string]string{s.people["member1"].id: "export function vote() { return true; }"}
-	first, second, third := s.stored("a", yes), s.stored("b", yes), s.stored("c", nil)
+	first, second, third := s.storeProposal("a", yes), s.storeProposal("b",
+		yes), s.storeProposal("c", nil)
 	var all sync.WaitGroup
 	ask := func(path string) {
 		all.Go(func() {
@@ -88,9 +89,9 @@ func TestACrowdDoesNotKeepMembersFromPreviews(t *testing.T) {
 		ask(first)
 	}
 	s.expect(s.get(third), 503, "TooManyPreviews") // a third one at the same time
-	s.expect(s.as("user0", third), 503)            // a user's
+	s.expect(s.getAs("user0", third), 503)         // a user's
 	s.expect(s.preview(setUserData), 200)          // a member's, signed
-	s.expect(s.as("member0", third), 200)          // a member's, by certificate
+	s.expect(s.getAs("member0", third), 200)       // a member's, by certificate
 	close(g.open)
 	all.Wait()
 	if len(g.began) > 0 {
@@ -98,30 +99,32 @@ func TestACrowdDoesNotKeepMembersFromPreviews(t *testing.T) {
 	}
 }
 
-// Overviews and previews have separate places, so neither can keep callers from the other. Founders
+// Overviews and previews have separate slots, so neither can keep callers from the other. Founders
 // who are not active yet count as any caller.
 func TestPreviewsDoNotKeepFoundersFromTheOverview(t *testing.T) {
 	scripts := api.NewScripts()
 	defer scripts.Close()
 	g := &gate{scripts, make(chan struct{}, 8), make(chan struct{})}
-	s := previewing(t, g)
+	s := newPreviewService(t, g)
 	yes := map[string]string{s.people["member1"].id: "export function vote() { return true; }"}
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer close(g.open)
-	for _, path := range []string{s.stored("a", yes), s.stored("b", yes)} {
+	for _, path := range []string{s.storeProposal("a", yes), s.storeProposal("b", yes)} {
 		all.Go(func() { s.expect(s.get(path), 200) })
 		<-g.began
 	}
 	const many = 24
-	count := atOnce(many, func(int) int { return s.get("/gov/service/overview" + version).Status })
+	count := sendConcurrently(many, func(int) int {
+		return s.get("/gov/service/overview" + version).Status
+	})
 	fixture.Equal(t, count[200], many, count)
 }
 
 // A preview is reused until a table of governance changes.
-func TestPreviewsAreKept(t *testing.T) {
+func TestPreviewsAreCached(t *testing.T) {
 	s := newService(t)
-	path := s.stored("a", nil)
+	path := s.storeProposal("a", nil)
 	ask := func() (p struct{ TransactionID string }) {
 		t.Helper()
 		s.decode(s.get(path), &p)
@@ -153,7 +156,7 @@ func TestEndlessBallotsLeaveAPreview(t *testing.T) {
 	}
 	fixture.Must(s.Submit(tx, frontend.SubmitOptions{}))(t)
 	const endless = "export function vote() { for (;;) {} }"
-	path := s.stored("a", map[string]string{
+	path := s.storeProposal("a", map[string]string{
 		s.people["member0"].id: endless, s.people["member1"].id: endless,
 		s.people["member2"].id:  endless,
 		strings.Repeat("f", 64): "export function vote() { return true; }",

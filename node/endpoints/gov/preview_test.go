@@ -74,10 +74,10 @@ func TestPreviewOfStoredProposal(t *testing.T) {
 }
 
 // Two run at a time. Others are told to come back, and leave nothing in memory.
-func TestPreviewsAtOnce(t *testing.T) {
+func TestConcurrentPreviews(t *testing.T) {
 	s := newService(t, "member0")
 	const many = 24
-	count := atOnce(many, func(int) int {
+	count := sendConcurrently(many, func(int) int {
 		resp := s.preview(setUserData)
 		if resp.Status == 503 && (!strings.Contains(string(resp.Body), "TooManyPreviews") ||
 			resp.Get("retry-after") != "1") {
@@ -104,8 +104,8 @@ func (s *service) preview(text string) *server.Response {
 	return s.signed("/gov/members/proposals:preview", "member0", cose.TypePreview, "", text)
 }
 
-// atOnce makes n requests at the same time, and counts their answers by status.
-func atOnce(n int, ask func(i int) int) map[int]int {
+// sendConcurrently makes n requests at the same time, and counts their responses by status.
+func sendConcurrently(n int, ask func(i int) int) map[int]int {
 	answers, count := make(chan int), map[int]int{}
 	for i := range n {
 		go func() { answers <- ask(i) }()

@@ -59,7 +59,7 @@ type retryState struct {
 	ticket  *Speaker
 }
 
-// Done is called when the request has any answer.
+// Done is called when the request has any response.
 func (k *retryState) Done() {
 	if k.ticket != nil {
 		k.ticket.Done()
@@ -83,11 +83,11 @@ func (h *Handlers) engineForRequest(c *frontend.Context) *governance.Engine {
 	return &e
 }
 
-// maxUnlockedAttempts is the number of conflicts after which a request asks for the floor.
+// maxUnlockedAttempts is the number of conflicts after which a request acquires the write lock.
 const maxUnlockedAttempts = 2
 
-// withWriteLock keeps requests from causing each other conflicts for ever: see floor.go. After a
-// wait the request's state is old, and it starts again.
+// withWriteLock keeps requests from causing each other conflicts for ever: see writelock.go. After
+// a wait the request's state is old, and it starts again.
 func (h *Handlers) withWriteLock(handler handlerFunc) handlerFunc {
 	return func(c *frontend.Context) error {
 		k, waited := h.ensureRetryState(c), false
@@ -121,7 +121,7 @@ type memberLimiter struct {
 	running map[string]int
 }
 
-// acquireSlot gives a member a turn; done ends it.
+// acquireSlot takes one of a member's maxRunningPerMember slots, or returns a 503; done frees it.
 func (t *memberLimiter) acquireSlot(member string) (done func(), err error) {
 	t.Lock()
 	defer t.Unlock()
@@ -208,9 +208,9 @@ func (h *Handlers) submitBallot(c *frontend.Context) error {
 	return respondWithProposal(c, p, err)
 }
 
-// listProposals answers with all proposals, as CCF does. Ballots can be large and the list does not
-// show them, so each row is freed after use. A row that cannot be read counts as closed, and the
-// next decision removes it.
+// listProposals responds with all proposals, as CCF does. Ballots can be large and the list does
+// not show them, so each row is freed after use. A row that cannot be read counts as closed, and
+// the next decision removes it.
 func listProposals(c *frontend.Context) error {
 	return respondWithList(c, tables.ProposalsInfoTable,
 		func(_ *kv.Tx, id string, row []byte) (any, error) {

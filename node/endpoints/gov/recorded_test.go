@@ -25,7 +25,7 @@ type record struct {
 	Headers      map[string]any `json:"request_headers"`
 	Body         *content       `json:"request_body"`
 	COSE         *signedBody
-	Status       int            // 0 for steps whose answer is stored elsewhere
+	Status       int            // 0 for steps whose response is stored elsewhere
 	RespHeaders  map[string]any `json:"response_headers"`
 	RespBody     *content       `json:"response_body"`
 	Volatile     []string
@@ -133,7 +133,7 @@ func (p *replay) fillJSON(text string) (string, bool) {
 }
 
 // Replays every recorded request to /gov, in order, against a service founded with the same
-// members, and compares the answers.
+// members, and compares the responses.
 func TestRecordedGovernance(t *testing.T) {
 	all := records(t)
 	p := &replay{service: newService(t), values: map[string]string{

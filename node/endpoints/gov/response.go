@@ -40,7 +40,7 @@ var statusByCode = map[governance.Code]int{
 	governance.VoteNotFound:        http.StatusNotFound,
 }
 
-// toHTTPError turns an error of package governance into an answer.
+// toHTTPError turns an error of package governance into a response.
 func toHTTPError(c *frontend.Context, err error) error {
 	var refused *governance.Error
 	if !errors.As(err, &refused) {
@@ -56,8 +56,8 @@ func toHTTPError(c *frontend.Context, err error) error {
 	return frontend.Errorf(status, string(refused.Code), "%s", refused.Message)
 }
 
-// withErrorLog writes every error answer to the node's log, as CCF does: members ask operators why
-// a request was refused.
+// withErrorLog writes every error response to the node's log, as CCF does: members ask operators
+// why a request was refused.
 func (h *Handlers) withErrorLog(handler handlerFunc) handlerFunc {
 	return func(c *frontend.Context) error {
 		err := handler(c)
@@ -93,7 +93,7 @@ func truncate(s string, limit int) string {
 	return strings.ToValidUTF8(s[:limit], "") + "…"
 }
 
-// errorLogLimiter counts the lines of the current second, and those left out.
+// errorLogLimiter counts the lines of the current second, and the suppressed ones.
 type errorLogLimiter struct {
 	mu                sync.Mutex
 	second            int64

@@ -55,7 +55,7 @@ func listOf(name string) jsonObject {
 
 func oneOf(values ...string) jsonObject { return jsonObject{"type": "string", "enum": values} }
 
-// schemas are the shapes of answers and payloads.
+// schemas are the shapes of responses and payloads.
 var schemas = jsonObject{
 	"Ballot": objectSchema(jsonObject{"ballot": text}),
 	"EncryptedShare": objectSchema(jsonObject{

@@ -222,7 +222,7 @@ const version = "?api-version=2024-07-01"
 
 func (s *service) get(target string) *server.Response { return s.call("GET", target, nil, nil) }
 
-// expect checks the status of an answer, and parts of its body.
+// expect checks the status of a response, and parts of its body.
 func (s *service) expect(r *server.Response, status int, parts ...string) {
 	s.t.Helper()
 	if r.Status != status {
@@ -231,7 +231,7 @@ func (s *service) expect(r *server.Response, status int, parts ...string) {
 	fixture.Contains(s.t, r.Body, parts...)
 }
 
-// decode reads an answer that is a success.
+// decode reads a response that is a success.
 func (s *service) decode(r *server.Response, v any) {
 	s.t.Helper()
 	s.expect(r, 200)

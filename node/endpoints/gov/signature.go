@@ -75,8 +75,8 @@ func (h *Handlers) findSignature(ctx context.Context, p *governance.Proposal,
 	if err := json.Unmarshal(row, &signed.Request); err != nil {
 		return nil, err
 	}
-	request, err := cose.ParseRecorded(signed.Request, writtenValue(writes, tables.ProposalsTable,
-		p.ID))
+	request, err := cose.ParseRecorded(signed.Request,
+		writtenValue(writes, tables.ProposalsTable, p.ID))
 	if err != nil {
 		return nil, err
 	}

@@ -1,9 +1,9 @@
-// floor.go runs conflicting requests of governance one after another. Each is a transaction that
-// starts again when another one changed a row it had read. So a member with many quick requests
-// could keep the long ones of others from ever ending. A request that met conflicts asks for the
-// floor: until it is done, no other request is submitted.
+// writelock.go runs conflicting requests of governance one after another. Each is a transaction
+// that starts again when another one changed a row it had read. So a member with many quick
+// requests could keep the long ones of others from ever ending. A request that met conflicts
+// acquires a lock: until it is done, no other request is submitted.
 //
-// Waiting requests get the floor in the order in which their members last had it, each for a
+// Waiting requests get the lock in the order in which their members last held it, each for a
 // limited time. So neither many requests nor long ones keep other members waiting.
 
 package gov
@@ -13,31 +13,37 @@ import (
 	"time"
 )
 
-// Limit bounds the time for which one request can have the floor. A node that forwarded a request
+// Limit bounds the time for which one request can hold the lock. A node that forwarded a request
 // to the primary waits longer.
 const Limit = 2 * time.Second
 
-// Floor belongs to one node; the zero value is free. It is safe for concurrent use.
+// Floor is the write lock of governance on one node; the zero value is free. It is safe for
+// concurrent use: mu guards all fields. Each request for the lock is a LockTicket:
+//
+//	waiting → holding   grantNext, when the lock is free; closes granted
+//	holding → released  Done, or the timer after MaxLockHold; closes released
+//
+// Invariant: there is at most one holder, and no ticket waits while the lock is free.
 type Floor struct {
 	mu      sync.Mutex
 	holder  *Speaker
 	waiting []*Speaker
-	// lastGrant says which member had the floor when, as a count. It is kept as long as any request
-	// waits.
+	// lastGrant says when each member last got the lock, as a value of grants. It is kept as long
+	// as any request waits.
 	lastGrant map[string]int
 	grants    int
 }
 
-// Speaker is a request that has, or had, the floor.
+// Speaker is a request that waits for the lock, holds it, or has released it.
 type Speaker struct {
 	lock     *Floor
 	member   string
-	granted  chan struct{} // closed when it gets the floor
-	released chan struct{} // closed when it loses the floor
+	granted  chan struct{} // closed when it gets the lock
+	released chan struct{} // closed when it loses the lock
 	expiry   *time.Timer
 }
 
-// Ask returns when the member's request has the floor. waited reports that other requests may have
+// Ask returns when the member's request holds the lock. waited reports that other requests may have
 // changed the tables meanwhile.
 func (f *Floor) Ask(member string) (s *Speaker, waited bool) {
 	s = &Speaker{
@@ -52,7 +58,8 @@ func (f *Floor) Ask(member string) (s *Speaker, waited bool) {
 	return s, waited
 }
 
-// Listen waits until the floor is free. It reports whether it had to wait.
+// Listen waits until the present holder, if any, releases the lock. It reports whether it had to
+// wait.
 func (f *Floor) Listen() (waited bool) {
 	f.mu.Lock()
 	holder := f.holder
@@ -64,7 +71,7 @@ func (f *Floor) Listen() (waited bool) {
 	return true
 }
 
-// grantNext gives the floor, if it is free, to the member who had it longest ago. The caller holds
+// grantNext gives the lock, if it is free, to the member who held it longest ago. The caller holds
 // mu.
 func (f *Floor) grantNext() {
 	if f.holder != nil {
@@ -91,7 +98,7 @@ func (f *Floor) grantNext() {
 	close(s.granted)
 }
 
-// Has reports whether s still has the floor. It is false for nil.
+// Has reports whether s still holds the lock. It is false for nil.
 func (s *Speaker) Has() bool {
 	if s == nil {
 		return false
@@ -101,7 +108,7 @@ func (s *Speaker) Has() bool {
 	return s.lock.holder == s
 }
 
-// Done gives the floor back. It has no effect after the first call, or after the time limit.
+// Done releases the lock. It has no effect after the first call, or after MaxLockHold.
 func (s *Speaker) Done() {
 	f := s.lock
 	f.mu.Lock()

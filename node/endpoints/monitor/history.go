@@ -10,7 +10,7 @@ import (
 	counted "concordat/node/metrics"
 )
 
-// Recorder looks at the counters every ten seconds, beside the way of requests, and keeps a day of
+// Recorder samples the counters every ten seconds, outside the path of requests, and keeps a day of
 // that in memory.
 type Recorder struct {
 	Connections func() int64
@@ -62,8 +62,8 @@ func processMemory() uint64 {
 	return s[0].Value.Uint64() - s[1].Value.Uint64()
 }
 
-// historyColumns are the moments of an answer, one list for each field, which is shorter than a
-// list of moments.
+// historyColumns has the points of a history, one list for each field, which is shorter than a list
+// of points.
 type historyColumns struct {
 	At          []int64             `json:"at"`
 	Committed   []uint64            `json:"committed_seqno"`
@@ -75,7 +75,7 @@ type historyColumns struct {
 	Memory      []uint64            `json:"memory_bytes"`
 }
 
-// Answer answers with the moments after the time in the parameter since, or all of the last day.
+// Answer responds with the points after the time in the parameter since, or all of the last day.
 func (r *Recorder) Answer(c *frontend.Context) error {
 	after := int64(0)
 	if text, ok := c.Query.Lookup("since"); ok {

@@ -54,7 +54,7 @@ type Node interface {
 	WholeLedger() bool
 }
 
-// Monitor answers monitors.
+// Monitor serves a node's series to Prometheus.
 type Monitor struct {
 	Node      Node
 	Version   string
@@ -76,8 +76,8 @@ type (
 	interfaceMetrics = server.InterfaceMetrics
 )
 
-// scrapeState has what the series of one answer are read from. The fields after counted are zero
-// while the node has no ledger.
+// scrapeState has what the series of one scrape are read from. The fields after frontendMetrics are
+// zero while the node has no ledger.
 type scrapeState struct {
 	*Monitor
 	frontendMetrics frontend.Metrics
@@ -87,7 +87,7 @@ type scrapeState struct {
 	standing        membership.Standing
 }
 
-// Answer answers in a format of package metrics.
+// Answer responds with all series in a format of package metrics.
 func (m *Monitor) Answer(c *frontend.Context, format string) error {
 	r := &scrapeState{Monitor: m, frontendMetrics: c.Frontend.Metrics(), ledger: c.Ledger()}
 	if r.ledger != nil {
@@ -126,7 +126,7 @@ func boolToFloat(b bool) float64 {
 	return 0
 }
 
-// boolSeries, count and times make series of one sample.
+// boolSeries, numberSeries and histogramSeries make series of one sample.
 func boolSeries(f func(*scrapeState) bool) sampleReader {
 	return func(r *scrapeState) []sample { return []sample{newSample(boolToFloat(f(r)))} }
 }
@@ -142,7 +142,7 @@ func histogramSeries(f func(*scrapeState) *metrics.Histogram) sampleReader {
 	}
 }
 
-// ledgerSeries is count for a node that has a ledger. Others have no such series.
+// ledgerSeries is numberSeries for a node that has a ledger. Others have no such series.
 func ledgerSeries(f func(*scrapeState) uint64) sampleReader {
 	return func(r *scrapeState) []sample {
 		if r.ledger == nil {
@@ -306,8 +306,7 @@ func nodesByStatus(r *scrapeState) []sample {
 	return samplesByLabel(n)
 }
 
-// replacementSeries makes a series that exists while members let nodes take the places of dead
-// ones.
+// replacementSeries makes a series that exists while members let nodes take the seats of dead ones.
 func replacementSeries(f func(*operator.Replacements) uint64) sampleReader {
 	return func(r *scrapeState) []sample {
 		if r.ledger == nil {

@@ -111,7 +111,7 @@ func newMemLedger(t *testing.T) memLedger {
 	return memLedger{Store: store}
 }
 
-// scrape returns the answer to Prometheus of a node with or without a ledger.
+// scrape returns the response to Prometheus of a node with or without a ledger.
 func scrape(t *testing.T, l frontend.Ledger) string {
 	t.Helper()
 	m := &Monitor{

@@ -76,8 +76,8 @@ type nodeAddress struct {
 	Address string `json:"address"`
 }
 
-// loadNodeList reads the rows of the nodes outside the request's transaction, since the answer of a
-// command names no transaction.
+// loadNodeList reads the rows of the nodes outside the request's transaction, since the response of
+// a command names no transaction.
 func (h *handlers) loadNodeList(c *frontend.Context) *membership.List {
 	tx := c.Ledger().Begin()
 	defer tx.Release()
@@ -119,7 +119,7 @@ type voterProgress struct {
 	Seqno        ledger.Seqno `json:"seqno"`
 }
 
-// consensusDetails is the answer of /node/consensus.
+// consensusDetails is the response of /node/consensus.
 type consensusDetails struct {
 	Acks            map[string]voterProgress `json:"acks"`
 	Configs         []voterConfig            `json:"configs"`
@@ -161,7 +161,7 @@ func (h *handlers) getConsensus(c *frontend.Context) error {
 	return c.JSON(map[string]any{"details": d})
 }
 
-// voterProgress are of all voters but this node.
+// voterProgress returns the progress of all voters but this node.
 func (h *handlers) voterProgress(s *membership.Standing) map[string]voterProgress {
 	m := map[string]voterProgress{}
 	for _, ids := range [][]string{s.Voters, s.Outgoing} {

@@ -6,8 +6,8 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// attachDocs adds the schemas of the answers for the OpenAPI document. The conformance runs check
-// every answer against them.
+// attachDocs adds the schemas of the responses for the OpenAPI document. The conformance runs check
+// every response against them.
 func attachDocs(list []frontend.Endpoint) []frontend.Endpoint {
 	for i := range list {
 		if d, ok := docsByRoute[list[i].Verb+" "+list[i].Path]; ok {

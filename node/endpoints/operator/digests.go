@@ -13,8 +13,8 @@ import (
 )
 
 // digestCache computes digests of files and of their parts. Any client can ask for them with a few
-// bytes, without reading the answer. So only one long part is processed at a time, and its digest
-// is remembered: files do not change.
+// bytes, without reading the response. So only one long part is processed at a time, and its digest
+// is cached: files do not change.
 type digestCache struct {
 	computeMu sync.Mutex // held while computing one of a long part
 

@@ -114,7 +114,7 @@ func (h *handlers) fileEndpoints() []frontend.Endpoint {
 	return list
 }
 
-// noStore is for answers that soon change.
+// noStore is for responses that soon change.
 var noStore = server.Field{Name: "cache-control", Value: "no-store"}
 
 // createSnapshot asks for a snapshot at the next signature transaction. It writes the request to
@@ -217,11 +217,11 @@ func parseSinceParam(c *frontend.Context) (ledger.Seqno, error) {
 	return since, nil
 }
 
-// maxEntriesBytes bounds an answer with entries.
+// maxEntriesBytes bounds a response with entries.
 const maxEntriesBytes = 1 << 20
 
-// getLedgerEntries answers with the committed entries from a seqno on. A follower asks many times a
-// second. The files of CCF's routes would have to be listed, read and hashed for each request.
+// getLedgerEntries responds with the committed entries from a seqno on. A follower asks many times
+// a second. The files of CCF's routes would have to be listed, read and hashed for each request.
 func (h *handlers) getLedgerEntries(c *frontend.Context) error {
 	since, err := parseSinceParam(c)
 	if err != nil {
@@ -328,7 +328,7 @@ func redirectError(location, text string) error {
 	return e
 }
 
-// serveFile answers with a file or a part of it. Interfaces that name the feature behave as
+// serveFile responds with a file or a part of it. Interfaces that name the feature behave as
 // released versions of CCF do, others as 7.0.0-dev5 (docs/CCF_COMPATIBILITY.md).
 func (s *fileServer) serveFile(c *frontend.Context, name string) error {
 	file, err := s.open(name)
@@ -375,7 +375,7 @@ func (s *fileServer) serveFile(c *frontend.Context, name string) error {
 	return c.Raw(status, "application/octet-stream", nil)
 }
 
-// copyRange writes the file. It runs when the answer is sent, so it opens the file itself.
+// copyRange writes the file. It runs when the response is sent, so it opens the file itself.
 func (s *fileServer) copyRange(to io.Writer, name string, w snapshots.Window) error {
 	file, err := s.open(name)
 	if err != nil {

@@ -14,7 +14,7 @@ import (
 // joinableStates are the states in which a node knows enough of the service to let others join.
 var joinableStates = []State{PartOfNetwork, PartOfPublicNetwork, ReadingPrivateLedger}
 
-// joinRefusals maps the reasons why a node may not join to CCF's answers. Joiners give up on any
+// joinRefusals maps the reasons why a node may not join to CCF's responses. Joiners give up on any
 // 4xx and try again on a 5xx.
 var joinRefusals = map[membership.Reason]struct {
 	status int
@@ -33,8 +33,8 @@ var joinRefusals = map[membership.Reason]struct {
 	membership.BadWarrant:    {http.StatusBadRequest, frontend.CodeInvalidInput},
 }
 
-// handleJoin answers a node that asks to join. Its answer must never be logged: for a trusted node
-// it has the service's private key.
+// handleJoin answers a node that asks to join. Its response must never be logged: for a trusted
+// node it has the service's private key.
 func (h *handlers) handleJoin(c *frontend.Context) error {
 	req, err := membership.ParseRequest(c.Req.Body)
 	if err != nil {
@@ -68,7 +68,7 @@ func (h *handlers) handleJoin(c *frontend.Context) error {
 	return c.JSON(jsondoc.Opaque(body))
 }
 
-// malformedJoinError returns the answer to a malformed request.
+// malformedJoinError returns the response to a malformed request.
 func malformedJoinError(c *frontend.Context, err error) error {
 	if _, ok := errors.AsType[*membership.FormError](err); ok {
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidInput, "%s", err.Error())

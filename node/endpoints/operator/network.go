@@ -43,7 +43,7 @@ type nodeInfo struct {
 	Warning *certs.Warning `json:"certificate_warning,omitempty"`
 }
 
-// networkInfo is the answer of /node/network.
+// networkInfo is the response of /node/network.
 type networkInfo struct {
 	Created     *string              `json:"current_service_create_txid"`
 	View        *ledger.View         `json:"current_view"`
@@ -62,7 +62,7 @@ type networkInfo struct {
 	Renewal *renewalStatus `json:"certificate_renewal,omitempty"`
 }
 
-// renewalStatus is the rule for certificates that end, and the newest use of any such rule.
+// renewalStatus is the rule for certificates that expire, and the newest use of any such rule.
 type renewalStatus struct {
 	tables.RenewalRule
 	Newest *tables.Renewal `json:"newest,omitempty"`
@@ -81,7 +81,7 @@ func readRenewalStatus(tx *kv.Tx) (*renewalStatus, error) {
 	return &renewalStatus{rule, &newest}, nil
 }
 
-// Replacements tells how often nodes took the places of dead ones by the rule in force.
+// Replacements tells how often nodes took the seats of dead ones by the rule in force.
 type Replacements struct {
 	Used   uint64              `json:"used"`
 	Left   uint64              `json:"left"`

@@ -174,7 +174,7 @@ func buildResponses(d *frontend.Doc) jsonObject {
 	return out
 }
 
-// addResponse adds an answer, or one more media type to an existing answer.
+// addResponse adds a response, or one more media type to an existing response.
 func addResponse(responses jsonObject, a frontend.AnswerDoc) {
 	status := strconv.Itoa(a.Status)
 	r, ok := responses[status].(jsonObject)

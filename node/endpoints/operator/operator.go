@@ -103,7 +103,7 @@ type Config struct {
 	Files *FileStore
 	// Series answers in a text format that Prometheus reads.
 	Series func(c *frontend.Context, format string) error
-	// History answers with what this node counted in the last day.
+	// History responds with what this node counted in the last day.
 	History func(c *frontend.Context) error
 }
 

@@ -148,8 +148,8 @@ func TestLifeOfARetirement(t *testing.T) {
 	step(none, 404, "ResourceNotFound")
 }
 
-// Until the service is open, the answer keeps the evidence of all nodes that could read a recovery
-// share. Members check it before they submit one.
+// Until the service is open, the response keeps the evidence of all nodes that could read a
+// recovery share. Members check it before they submit one.
 func TestNodesOfARecoveryAreRemembered(t *testing.T) {
 	w := newWorld(t, tables.ServiceRecovering)
 	m := newMachine(t, joiner)
@@ -199,7 +199,7 @@ func TestWhoBeganARecovery(t *testing.T) {
 	}
 }
 
-// The answers of a backup among three, and then of the retired one.
+// The responses of a backup among three, and then of the retired one.
 func TestConsensusAsRecorded(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	peers := map[string]string{"127.0.0.1:201": "", "127.0.0.1:202": ""}
@@ -295,7 +295,7 @@ func TestWhoIsPrimary(t *testing.T) {
 	}
 }
 
-// TestBeforeTheLedger: the answers are those of CCF's pending nodes.
+// TestBeforeTheLedger: the responses are those of CCF's pending nodes.
 func TestBeforeTheLedger(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	w.ledger, w.node.state, w.node.primary = nil, Pending, ""
@@ -375,7 +375,7 @@ func TestMetricsOfPeers(t *testing.T) {
 	fixture.Contains(t, w.get("/node/metrics").Body, `"peers":{"sent":3}`)
 }
 
-// TestWarningsOfCertificates: the answers have them, and are the same as CCF's while there are
+// TestWarningsOfCertificates: the responses have them, and are the same as CCF's while there are
 // none.
 func TestWarningsOfCertificates(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
@@ -415,7 +415,7 @@ func TestWarningsOfCertificates(t *testing.T) {
 		`"certificate_warnings":[{"certificate":"service","state":"expired"`)
 }
 
-// recordedBody returns the body of a transcript's answer.
+// recordedBody returns the body of a transcript's response.
 func recordedBody(t *testing.T, id string) string {
 	t.Helper()
 	var all []struct {
@@ -451,7 +451,7 @@ func TestBeforeThereIsALedger(t *testing.T) {
 	}
 }
 
-// TestMemoryIsReadWhileOthersWork: any client may ask for it at any rate, so the answer must not
+// TestMemoryIsReadWhileOthersWork: any client may ask for it at any rate, so the response must not
 // stop the world.
 func TestMemoryIsReadWhileOthersWork(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)

@@ -42,7 +42,7 @@ func TestConfigurationKnowsTheFeatures(t *testing.T) {
 	}
 }
 
-// TestAVoteIsShown: one answer shows it to other nodes, another to operators.
+// TestAVoteIsShown: one response shows it to other nodes, another to operators.
 func TestAVoteIsShown(t *testing.T) {
 	w := newWorld(t, tables.ServiceRecovering)
 	const shown = `"self_healing":{"service":"lost","address":"a:1","nodes":3,"vote":"b:1","waiting":"why"}`

@@ -70,7 +70,7 @@ func (h *handlers) getState(c *frontend.Context) error {
 	return c.JSON(out)
 }
 
-// touchServiceRow reads the service's row, so that the answer names the transaction of its state,
+// touchServiceRow reads the service's row, so that the response names the transaction of its state,
 // as CCF's does for these endpoints.
 func touchServiceRow(c *frontend.Context) {
 	if tx := c.Tx(); tx != nil {

@@ -237,7 +237,7 @@ func (w *world) expect(r *server.Response, status int, body string) {
 	}
 }
 
-// expectGet expects the answer to a GET.
+// expectGet expects the response to a GET.
 func (w *world) expectGet(path string, status int, body string) {
 	w.t.Helper()
 	w.expect(w.get(path), status, body)

@@ -14,7 +14,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// afterWorld has endpoints that answer after commit, and answers with bodies of several kinds.
+// afterWorld has endpoints that answer after commit, and responses with bodies of several kinds.
 func afterWorld(t *testing.T) *world {
 	write := func(kind, body string) func(*Context) error {
 		return func(c *Context) error {

@@ -36,7 +36,7 @@ type Context struct {
 	Attempt  int // 1 for the first run
 	Trace    any // what the handler recorded for Config.Observe
 	// what the handler needs when it runs again; a method Done, if it has one, is called when the
-	// request has its answer
+	// request has its response
 	Kept any
 
 	headRequest     *server.Request // the request itself while an endpoint for GET answers a HEAD
@@ -50,7 +50,7 @@ type Context struct {
 	wait            waitOptions
 	linearRead      linearizableRead
 	forwarded       bool          // another node forwarded the request to this one
-	relayed         bool          // the answer is the primary's
+	relayed         bool          // the response is the primary's
 	pinnedView      bool          // this request gave the session its view
 	totalBackoff    time.Duration // time spent waiting for another change of the nodes
 	began           time.Duration // on the clock of package metrics
@@ -114,8 +114,8 @@ func (c *Context) ForceChunk() { c.opts.ForceChunk = true }
 // ForceSnapshot asks for a snapshot at the next signature transaction.
 func (c *Context) ForceSnapshot() { c.opts.ForceSnapshot = true }
 
-// AfterCommit holds the answer back until the transaction is committed, as Endpoint.After does for
-// every answer.
+// AfterCommit holds the response back until the transaction is committed, as Endpoint.After does
+// for every response.
 func (c *Context) AfterCommit() { c.opts.Awaited = true }
 
 // WriteLast runs f after the handler, if its writes count. It is for rows that grow while the
@@ -123,7 +123,7 @@ func (c *Context) AfterCommit() { c.opts.Awaited = true }
 func (c *Context) WriteLast(f func()) { c.lastWrites = f }
 
 // OnLocalCommit runs f after the transaction got its id and before the response leaves. When f
-// fails the answer is a 500 that names the id.
+// fails the response is a 500 that names the id.
 func (c *Context) OnLocalCommit(f func(ledger.TxID) error) { c.localCommit = f }
 
 // Param returns a path parameter, not decoded, or "".
@@ -163,14 +163,14 @@ func (c *Context) rewriteHeadAsGet() {
 	c.Req, c.headRequest = &get, c.Req
 }
 
-// restoreHead turns it back.
+// restoreHead undoes rewriteHeadAsGet.
 func (c *Context) restoreHead() {
 	if c.headRequest != nil {
 		c.Req, c.headRequest = c.headRequest, nil
 	}
 }
 
-// releaseRetained calls Done on what the handler kept.
+// releaseRetained restores a HEAD request, and calls Done on Kept if it has that method.
 func (c *Context) releaseRetained() {
 	c.restoreHead()
 	if k, ok := c.Kept.(interface{ Done() }); ok {

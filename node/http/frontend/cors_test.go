@@ -47,7 +47,8 @@ const (
 		"vary: origin, access-control-request-method, access-control-request-headers"
 )
 
-// A browser lets a page that the operator named read all answers, and lets no other page read any.
+// A browser lets a page that the operator named read all responses, and lets no other page read
+// any.
 func TestCORSAllowedOrigins(t *testing.T) {
 	ask := corsSender(t, "https://first.example", shop)
 	for _, tt := range []struct{ what, got, want string }{

@@ -95,7 +95,7 @@ type Endpoint struct {
 	// Ungated endpoints are older than operator features. They also work on an interface whose
 	// configuration names no features.
 	Ungated bool
-	// After says what every answer waits for, without a request header. Receipt is the kind of
+	// After says what every response waits for, without a request header. Receipt is the kind of
 	// receipt, when After includes one.
 	After   After
 	Receipt ReceiptFormat
@@ -146,11 +146,11 @@ type Doc struct {
 	Query                []QueryDoc
 	Request, Response    any // JSON schema as a Go value, or nil
 	Success              int // 200 when 0
-	// Also lists further answers that have a JSON body, and errors.
+	// Also lists further responses that have a JSON body, and errors.
 	Also []AnswerDoc
 }
 
-// AnswerDoc describes one further answer. Without a media type it has no body.
+// AnswerDoc describes one further response. Without a media type it has no body.
 type AnswerDoc struct {
 	Status      int
 	Description string

@@ -9,23 +9,24 @@ import (
 	"concordat/ledger/refusal"
 )
 
-// retryPolicy says what happens to a request before a cause becomes its answer.
+// retryPolicy says whether a request runs again before a cause becomes its response.
 type retryPolicy uint8
 
 const (
 	noRetry  retryPolicy = iota
 	retryNow             // it runs again, at most maxAttempts times
-	// it runs again after pauses that are maxTotalBackoff long together
+	// it runs again with backoff, for at most maxTotalBackoff in all
 	retryWithBackoff
 )
 
-// errorMapping says how a request ends for a cause that is not its own mistake.
+// errorMapping gives the retry policy and the response for a cause that is not the client's
+// mistake.
 type errorMapping struct {
 	cause      error
 	policy     retryPolicy
 	status     int
 	code       string
-	text       string // %v stands for the facts: those of a because, or else the cause's own text
+	text       string // %v stands for the args of an errorWithArgs, or else the cause's own text
 	retryAfter string // retry-after in seconds, "" for none
 }
 
@@ -39,7 +40,7 @@ var (
 	errTooManySlow   = errors.New("too many slow requests wait for the primary")
 )
 
-// errorMappings is the only place where such causes become answers. None of them needs the client
+// errorMappings is the only place where such causes become responses. None of them needs the client
 // to change its request: with a retry-after, the same one succeeds later.
 var errorMappings = []errorMapping{
 	{refusal.ErrConflict, retryNow, unavailable, CodeTransactionCommitAttemptsExceeded,
@@ -76,7 +77,7 @@ var errorMappings = []errorMapping{
 		CodeRequestBodyTooLarge, "%v: send it to the primary", ""},
 }
 
-// errorWithArgs is a cause with the facts that its answer names.
+// errorWithArgs is a cause with the values that its message names.
 type errorWithArgs struct {
 	error
 	args []any
@@ -94,7 +95,8 @@ func findErrorMapping(err error) *errorMapping {
 	return nil
 }
 
-// retryPolicyFor says what to do about an error before it is answered.
+// retryPolicyFor returns the policy in an error's row; noRetry for an *Error and for an error
+// without a row.
 func retryPolicyFor(err error) retryPolicy {
 	if _, own := asError(err); own {
 		return noRetry
@@ -105,7 +107,7 @@ func retryPolicyFor(err error) retryPolicy {
 	return noRetry
 }
 
-// toHTTPError returns the answer to an error: an *Error as it is, a cause as its row says, and
+// toHTTPError returns the response to an error: an *Error as it is, a cause as its row says, and
 // anything else as a 500 with its text.
 func toHTTPError(err error) *Error {
 	if e, ok := asError(err); ok {

@@ -13,7 +13,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// Each cause has one answer, however often it was wrapped on its way here.
+// Each cause has one response, however often it was wrapped on its way here.
 func TestErrorMappings(t *testing.T) {
 	id := ledger.TxID{View: 2, Seqno: 15}
 	const lost = `503 {"error":{"code":"TransactionReplicationFailed","message":"Transaction failed to replicate."}}`
@@ -63,7 +63,8 @@ func (stoppingLedger) WaitCommitted(context.Context, ledger.TxID) error {
 	return fmt.Errorf("consensus: %w", refusal.ErrStopped)
 }
 
-// The transaction may still commit, so the answer is not that of a request that can be sent again.
+// The transaction may still commit, so the response is not that of a request that can be sent
+// again.
 func TestWaitOfANodeThatStops(t *testing.T) {
 	w := newWorld(t, nil)
 	w.app.install()

@@ -7,7 +7,7 @@ import (
 	"concordat/node/http/server"
 )
 
-// Error is an answer that is not a success, with CCF's OData body. Handlers return it. Any other
+// Error is a response that is not a success, with CCF's OData body. Handlers return it. Any other
 // error they return becomes a 500 InternalError with the error's text.
 type Error struct {
 	Status  int

@@ -21,7 +21,7 @@ const defaultForwardingTimeout = 3 * time.Second
 const maxForwardingTimeout = 10 * time.Minute
 
 // maxSlowForwards bounds the requests to slow endpoints that a backup forwards at once. It is half
-// of the calls that package peer makes to one node, so that other requests always find room.
+// of the calls that package peer makes to one node, so that other requests always find a free slot.
 const maxSlowForwards = 32
 
 // forwardIfNeeded decides where a request runs on an interface without redirections, and sends it
@@ -48,7 +48,7 @@ func (c *Context) forwardIfNeeded(r *compiledRules, primary bool) (bool, error) 
 	return true, c.forwardToPrimary(timeout)
 }
 
-// forwardSlowRequest waits for one of the places of slow requests.
+// forwardSlowRequest waits for one of the maxSlowForwards slots, and then forwards the request.
 func (c *Context) forwardSlowRequest(timeout time.Duration) error {
 	c.releaseTx()
 	ctx, cancel := context.WithTimeout(c.Ctx, c.Endpoint.Slow)
@@ -66,7 +66,7 @@ func (c *Context) forwardSlowRequest(timeout time.Duration) error {
 	return errTooManySlow
 }
 
-// forwardToPrimary sends the request to the primary and answers with its response. The timeout
+// forwardToPrimary sends the request to the primary and responds with its response. The timeout
 // bounds the primary's silence, not its work: a request has the time that it would have there.
 func (c *Context) forwardToPrimary(timeout time.Duration) error {
 	c.pinView()
@@ -86,7 +86,7 @@ func (c *Context) forwardToPrimary(timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	c.releaseTx() // the transaction is no longer used, and the answer may take long
+	c.releaseTx() // the transaction is no longer used, and the response may take long
 	c.Session.Forwards = true
 	forwarder := c.Frontend.cfg.Forwarder
 	ctx := c.Ctx
@@ -104,7 +104,7 @@ func (c *Context) forwardToPrimary(timeout time.Duration) error {
 	defer watchdog.Stop()
 	c.Session.Away()
 	response, err := forwarder.Forward(ctx, id, out)
-	c.Session.Back() // if it fails, the client is gone and the answer is dropped
+	c.Session.Back() // if it fails, the client is gone and the response is dropped
 	if err != nil {
 		return c.handleForwardFailure(ctx, id, err)
 	}
@@ -119,8 +119,8 @@ func (t forwardingTimeout) Error() string {
 	return fmt.Sprintf("no response was received after %dms", time.Duration(t).Milliseconds())
 }
 
-// pingPrimary pings the primary once in each period, for a request that has waited for some time.
-// It returns when a period passed without an answer, or at the limit.
+// pingPrimary pings the primary once in each interval, for a request that has waited for some time.
+// It returns when an interval passed without a response, or at the limit.
 func pingPrimary(ctx context.Context, f Forwarder, id string,
 	waited, interval, limit time.Duration) forwardingTimeout {
 	for {
@@ -167,7 +167,7 @@ func (c *Context) handleForwardFailure(ctx context.Context, id string, cause err
 	return c.Raw(http.StatusGatewayTimeout, "text/plain", []byte(text))
 }
 
-// relayResponse answers with the primary's response, unchanged. If the client asked to wait for
+// relayResponse responds with the primary's response, unchanged. If the client asked to wait for
 // commit, this node waits: it learns of commits itself.
 func (c *Context) relayResponse(response []byte) error {
 	in, err := ParseForwardedResponse(response)
@@ -203,7 +203,7 @@ func (c *Context) relayResponse(response []byte) error {
 var forwardedInterface = &server.Interface{}
 
 // Forwarded answers a request that another node sent on to this one as the primary. An error means
-// that the request could not be decoded. The answer's memory counts until call ends.
+// that the request could not be decoded. The response's memory counts until call ends.
 func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 	in, err := parseForwardedRequest(raw)
 	if err != nil {

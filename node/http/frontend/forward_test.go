@@ -18,7 +18,7 @@ type forwardingPair struct {
 	*world
 	at      *world // the primary
 	carried int
-	fail    error             // error of the channel, instead of an answer
+	fail    error             // error of the channel, instead of a response
 	answer  []byte            // answer of the primary, instead of its own
 	hang    bool              // the primary never answers
 	seen    *ForwardedRequest // the last one carried

@@ -10,9 +10,9 @@ import (
 	"concordat/node/http/server"
 )
 
-// This file encodes requests and answers that travel between a backup and the primary. A
+// This file encodes requests and responses that travel between a backup and the primary. A
 // backup whose interface has no redirections sends a request on over the encrypted node-to-node
-// channel, and relays the answer unchanged (docs/spec/http.md, Several nodes).
+// channel, and relays the response unchanged (docs/spec/http.md, Several nodes).
 //
 // The parsed request travels, not its bytes. The node that received it has applied its interface's
 // limits and CCF's rules for repeated and empty headers, so the primary sees exactly what the
@@ -44,13 +44,13 @@ type ForwardedRequest struct {
 	Body   []byte
 }
 
-// ForwardedResponse is the primary's answer.
+// ForwardedResponse is the primary's response.
 type ForwardedResponse struct {
 	Status int
 	Fields []server.Field
 	Body   []byte
-	Close  bool  // the client's connection ends with this answer
-	Length int64 // content-length of a HEAD answer; -1 when it is that of the body
+	Close  bool  // the client's connection ends with this response
+	Length int64 // content-length of a HEAD response; -1 when it is that of the body
 }
 
 // Errors of messages that are malformed.

@@ -100,7 +100,7 @@ func FuzzForwardedRequest(f *testing.F) {
 	})
 }
 
-// Checks the same for answers.
+// Checks the same for responses.
 func FuzzForwardedResponse(f *testing.F) {
 	for _, r := range sampleResponses() {
 		b := fixture.Must(r.Marshal())(f)

@@ -66,20 +66,20 @@ type Config struct {
 	NoRoom func(actor string) bool
 	// Budget bounds the memory of requests; nil for no bound.
 	Budget *budget.Budget
-	// Receipt renders the receipt of a committed transaction, for answers that wait for it; nil
+	// Receipt renders the receipt of a committed transaction, for responses that wait for it; nil
 	// when not offered. A signature transaction has no COSE receipt: receipt.ErrNoCOSE.
 	Receipt func(ctx context.Context, id ledger.TxID, f ReceiptFormat) ([]byte, error)
 	// Welcome, when set, answers a browser that asks for "/", unless the application has an
 	// endpoint there.
 	Welcome func(*Context)
 	// Observe, when set, is called after each request that this node ran or forwarded, with its
-	// answer. It is for development.
+	// response. It is for development.
 	Observe func(*Context)
 	Log     *slog.Logger
 }
 
-// Frontend answers requests. It is safe for concurrent use. Only its counters and its
-// memory of clients change after New.
+// Frontend answers requests. It is safe for concurrent use. Only its counters and its cache of
+// clients change after New.
 type Frontend struct {
 	cfg     Config
 	actors  map[string]*compiledActor
@@ -87,7 +87,7 @@ type Frontend struct {
 	clients keys.Memo[*server.Learned] // clients of forwarded requests, by certificate
 
 	conflicts atomic.Uint64
-	slowSlots chan struct{} // one for each slow request that waits for the primary's answer
+	slowSlots chan struct{} // one for each slow request that waits for the primary's response
 }
 
 type compiledActor struct {
@@ -176,7 +176,18 @@ func (f *Frontend) Handle(ctx context.Context, s *server.Session, req *server.Re
 	}
 }
 
-// serveWithRetries runs a request until it has an answer.
+// serveWithRetries runs a request until it has a response. Each attempt (runAttempt) ends in one of
+// these ways:
+//
+//   - with a response, which ends the loop;
+//   - with a conflict, a passed read barrier, or a rollback of what a linearizable read saw: the
+//     next attempt follows;
+//   - with a cause whose policy is retryWithBackoff: the next follows after waitBackoff;
+//   - without enough memory: the next follows once awaitMemory has got it.
+//
+// After maxAttempts the response is that of refusal.ErrConflict.
+//
+// Invariant: the client sees nothing of a discarded attempt, and none of its writes is sequenced.
 func (f *Frontend) serveWithRetries(c *Context) {
 	if f.cfg.Observe != nil {
 		defer f.cfg.Observe(c)

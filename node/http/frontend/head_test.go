@@ -12,7 +12,7 @@ import (
 )
 
 // serve runs a frontend on a plain socket. It returns a function that sends bytes and returns all
-// bytes of the answer, until the connection closes.
+// bytes of the response, until the connection closes.
 func serve(t *testing.T, iface *server.Interface, h server.Handler) func(raw string) string {
 	t.Helper()
 	ln := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)

@@ -336,7 +336,7 @@ func (w *world) handle(ctx context.Context, s *server.Session,
 	return &resp
 }
 
-// send is call, with the answer on one line.
+// send is call, with the response on one line.
 func (w *world) send(method, target, body string, header ...string) string {
 	return w.sendOn(w.session, method, target, body, header...)
 }

@@ -56,7 +56,7 @@ func lineAndColumn(body []byte, offset int) (line, column int) {
 	return 1 + bytes.Count(before, []byte("\n")), len(before) - 1 - last
 }
 
-// JSON answers 200 with v, and respects the accept header. A nil v answers 204. Keys of maps are
+// JSON responds 200 with v, and respects the accept header. A nil v answers 204. Keys of maps are
 // sorted; the fields of structs must be declared in the order of their names.
 func (c *Context) JSON(v any) error {
 	if v == nil {
@@ -75,7 +75,7 @@ func (c *Context) JSON(v any) error {
 	return c.Raw(http.StatusOK, applicationJSON, body)
 }
 
-// Raw answers with the given body and ignores the accept header. An empty contentType sends none.
+// Raw responds with the given body and ignores the accept header. An empty contentType sends none.
 func (c *Context) Raw(status int, mime string, body []byte) error {
 	c.Resp.Status, c.Resp.Body = status, body
 	if mime != "" {

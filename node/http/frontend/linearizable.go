@@ -17,7 +17,7 @@ import (
 //
 // How it works: the node asks the primary how far the service has committed, and the primary asks a
 // majority (Raft's ReadIndex). The node waits until it has applied that point, runs the endpoint on
-// its newest state, and holds the answer until that state is committed.
+// its newest state, and holds the response until that state is committed.
 const (
 	headerRead         = "x-concordat-read"
 	readLinearizable   = "linearizable"
@@ -77,7 +77,7 @@ func (c *Context) readNotConfirmedError() error {
 	return errorWithArgs{errNotConfirmed, []any{c.linearRead.timeout}}
 }
 
-// confirmRead holds the answer of a linearizable read until the state it saw is committed. It
+// confirmRead holds the response of a linearizable read until the state it saw is committed. It
 // returns false when that state was rolled back: the read must run again.
 func (c *Context) confirmRead() bool {
 	if !c.linearRead.passedBarrier || c.Resp.Close {

@@ -68,8 +68,8 @@ func TestLinearizableRead(t *testing.T) {
 	}
 }
 
-// The answer waits until the state it saw is committed, and the read runs again when that state was
-// rolled back.
+// The response waits until the state it saw is committed, and the read runs again when that state
+// was rolled back.
 func TestLinearizableReadHolds(t *testing.T) {
 	w := newWorld(t, nil)
 	w.app.install()

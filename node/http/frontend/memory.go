@@ -19,7 +19,8 @@ const (
 	// queueTimeout is how long a request waits for memory in all. It is below the time after which
 	// a node that forwarded the request gives up.
 	queueTimeout = 2 * time.Second
-	// maxUnchargedResponse is the size up to which an answer is part of what each connection takes.
+	// maxUnchargedResponse is the size up to which a response is part of what each connection
+	// takes.
 	maxUnchargedResponse = 16 << 10
 )
 
@@ -81,7 +82,7 @@ func (m *requestLeases) growLease(l *budget.Lease, size int64) bool {
 	return m.failed == nil
 }
 
-// ChargeScript asks for all the memory that the request's script will have. After false the handler
+// ChargeScript leases all the memory that the request's script will have. After false the handler
 // must return. Its result is dropped, and it may run again.
 func (c *Context) ChargeScript(size int64) bool {
 	b := c.Frontend.cfg.Budget
@@ -95,7 +96,7 @@ func (c *Context) ChargeScript(size int64) bool {
 	return m.growLease(&m.script, size)
 }
 
-// ChargeAnswer asks for memory that the answer will take beside Response.Body as the handler leaves
+// ChargeAnswer leases memory that the response will take beside Response.Body as the handler leaves
 // it. The handler must return an error that it gets, and may then run again.
 func (c *Context) ChargeAnswer(size int64) error {
 	if size <= maxUnchargedResponse || c.Frontend.cfg.Budget == nil {
@@ -107,7 +108,7 @@ func (c *Context) ChargeAnswer(size int64) error {
 	return nil
 }
 
-// chargeWrites asks for the memory that the application's writes take until they are flushed.
+// chargeWrites leases the memory that the application's writes take until they are flushed.
 func (c *Context) chargeWrites() error {
 	b := c.Frontend.cfg.Budget
 	if b == nil || c.Actor != appActor || !b.Uncommitted.Metered() && !b.Unflushed.Metered() {
@@ -131,7 +132,7 @@ func (c *Context) holdWriteLeases(id ledger.TxID) {
 // lacksMemory reports whether a lease could not grow in this run.
 func (c *Context) lacksMemory() bool { return c.memory != nil && c.memory.failed != nil }
 
-// releaseAttemptLeases returns the memory that a run needed, except that of its answer.
+// releaseAttemptLeases returns the memory that a run needed, except that of its response.
 func (c *Context) releaseAttemptLeases() {
 	if m := c.memory; m != nil {
 		m.script.Release()
@@ -167,8 +168,9 @@ func (c *Context) awaitMemory() error {
 	return nil
 }
 
-// attachResponseLease gives the finished answer the lease for its size. Answers that commit could
-// not charge in advance are replaced if there is no memory: errors, and those of the primary.
+// attachResponseLease gives the finished response the lease for its size. Responses that
+// applyTransaction could not charge in advance are replaced if there is no memory: errors, and
+// those of the primary.
 func (c *Context) attachResponseLease() {
 	c.releaseAttemptLeases()
 	size := int64(c.Resp.Size())
@@ -195,7 +197,7 @@ func (c *Context) attachResponseLease() {
 	c.Resp.Lease = lease
 }
 
-// dropResponse replaces an answer for which there is no memory. Only one that certainly wrote
+// dropResponse replaces a response for which there is no memory. Only one that certainly wrote
 // nothing asks the client to retry. A backup cannot tell by the endpoint: the primary may have a
 // newer one.
 func (c *Context) dropResponse() {

@@ -19,7 +19,7 @@ func (f *Frontend) Metrics() Metrics {
 	return m
 }
 
-// recordMetrics counts the answer of a request, unless that still waits for its commit.
+// recordMetrics counts the response of a request, unless that still waits for its commit.
 func (c *Context) recordMetrics() {
 	if c.Resp.Later != nil {
 		return

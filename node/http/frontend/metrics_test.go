@@ -9,7 +9,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// responseCounts returns the number of an actor's answers by class.
+// responseCounts returns the number of an actor's responses by class.
 func responseCounts(w *world, actor string) (n [metrics.Classes]uint64) {
 	for i := range n {
 		n[i] = metrics.Sum(&w.front.Metrics().Answers[actor][i]).Count

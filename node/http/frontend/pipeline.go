@@ -42,7 +42,7 @@ func (c *Context) runAttempt(a *compiledActor) (done bool) {
 	return c.confirmRead()
 }
 
-// serveWelcomePage lets a page answer the address alone, for a person who opened it in a browser.
+// serveWelcomePage serves the welcome page at "/", for a person who opened it in a browser.
 // Programs get the error.
 func (c *Context) serveWelcomePage(err error) bool {
 	if c.Path != "/" || c.Endpoint != nil || c.Frontend.cfg.Welcome == nil ||
@@ -68,7 +68,8 @@ const (
 	maxTotalBackoff = 2 * time.Second
 )
 
-// waitBackoff waits before the request runs again. It returns false once the allowed time is over.
+// waitBackoff waits before the request runs again. It returns false once maxTotalBackoff is used
+// up, or the context ends.
 func (c *Context) waitBackoff() bool {
 	d := min(max(minBackoff, c.totalBackoff), maxBackoff) // doubles the time waited so far
 	if c.totalBackoff += d; c.totalBackoff > maxTotalBackoff {
@@ -85,7 +86,7 @@ func (c *Context) waitBackoff() bool {
 }
 
 // runPipeline takes the steps of a request in CCF's order (docs/spec/http.md, Paths). Errors that
-// leave it become the answer, and drop the transaction.
+// leave it become the response, and drop the transaction.
 func (c *Context) runPipeline(a *compiledActor) error {
 	if err := c.checkAdmission(a); err != nil {
 		return err
@@ -369,7 +370,7 @@ func (c *Context) applyTransaction() error {
 }
 
 // headWritesError refuses a HEAD whose GET writes. The write may be a record of who read, so there
-// is no answer without it.
+// is no response without it.
 func (c *Context) headWritesError() error {
 	a := c.Frontend.actors[c.Actor]
 	dynamic, err := a.dynamicRoutes(c)

@@ -65,7 +65,7 @@ func TestRouting(t *testing.T) {
 	}
 }
 
-// Checks CCF's answers for endpoints that an application should not have.
+// Checks CCF's responses for endpoints that an application should not have.
 func TestBadTables(t *testing.T) {
 	w := newWorld(t, nil)
 	w.call("POST", "/app/put", "first") // the state needs an id

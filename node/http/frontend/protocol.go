@@ -16,10 +16,10 @@ type Protocol struct {
 	Offered func(c *Context) bool
 	// Error renders the body of an error.
 	Error func(message string) []byte
-	// Waits reports whether an answer is held as its endpoint's After says. It asks the answer,
+	// Waits reports whether a response is held as its endpoint's After says. It asks the response,
 	// since a node that forwarded the request has nothing else.
 	Waits func(resp *server.Response) bool
-	// Enclose puts a JSON receipt into an answer.
+	// Enclose puts a JSON receipt into a response.
 	Enclose func(resp *server.Response, receipt []byte)
 
 	routes *Routes

@@ -94,7 +94,7 @@ func TestABackupWaitsAsTheAnswerOfAProtocolSays(t *testing.T) {
 	}
 }
 
-// limitedForwarder is a channel to a primary that has few places, as a real one. Requests to the
+// limitedForwarder is a channel to a primary that has few slots, as a real one. Requests to the
 // protocol keep theirs until they are given up.
 type limitedForwarder struct{ slots chan struct{} }
 

@@ -189,7 +189,7 @@ func newRoutes(actorName string, endpoints []Endpoint, dynamic bool) *Routes {
 	return r
 }
 
-// firstError returns the first fault of the endpoints.
+// firstError returns the first error of the endpoints.
 func (r *Routes) firstError() error {
 	for _, t := range r.templates {
 		if r.err == nil && t.err != nil {

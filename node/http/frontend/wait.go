@@ -15,11 +15,11 @@ import (
 	"concordat/node/metrics"
 )
 
-// Answers that wait for commit. An endpoint may declare it (Endpoint.After). A client may ask for
+// Responses that wait for commit. An endpoint may declare it (Endpoint.After). A client may ask for
 // it with Concordat's own request header "x-concordat-wait: committed", or "committed+receipt" for
 // the receipt in the response header x-concordat-receipt, as base64url without padding.
 // ";timeout=5s" bounds the wait and ";format=cose" chooses the kind of receipt. When the time is
-// over, the answer is a 504 that names the transaction in header and body: it may still commit.
+// over, the response is a 504 that names the transaction in header and body: it may still commit.
 // Without the header, endpoints that declare nothing behave as in CCF.
 const (
 	headerWait    = "x-concordat-wait"
@@ -30,14 +30,14 @@ const (
 	maxWaitTimeout     = 60 * time.Second // of either header
 )
 
-// After says for what an endpoint's answers wait.
+// After says for what an endpoint's responses wait.
 type After uint8
 
 // Values of After.
 const (
 	AfterRun    After = iota // the run alone, as in CCF
 	AfterCommit              // the commit of the transaction that they name
-	// also its receipt: JSON objects carry it as member "receipt", other answers in
+	// also its receipt: JSON objects carry it as member "receipt", other responses in
 	// x-concordat-receipt
 	AfterCommitReceipt
 )
@@ -185,7 +185,7 @@ func (a *commitWaiter) finishResponse(resp *server.Response) {
 	}
 }
 
-// addReceipts adds the receipts in the places that were asked for.
+// addReceipts adds the receipts to the body, the header or both, as requested.
 func (a *commitWaiter) addReceipts(ctx context.Context, resp *server.Response) error {
 	if a.inBody {
 		r, err := a.buildReceipt(ctx, a.bodyFormat)
@@ -248,7 +248,7 @@ func (a *commitWaiter) respondWithError(ctx context.Context, resp *server.Respon
 	case ctx.Err() != nil:
 		cause = errorWithArgs{errCommitTimeout, []any{a.id, a.wait.timeout}}
 	default:
-		// No row of endings: those say that nothing was recorded, and this may still commit.
+		// No row of errorMappings: those say that nothing was recorded, and this may still commit.
 		cause = Errorf(http.StatusInternalServerError, CodeInternalError,
 			"Waiting for transaction %s: %v", a.id, cause)
 	}

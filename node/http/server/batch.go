@@ -9,11 +9,11 @@ import (
 const (
 	// recordBytes is the most that TLS sends at once.
 	recordBytes = 16 << 10
-	// batchBytes is the size at which gathered records are sent.
+	// batchBytes is the size at which batched records are sent.
 	batchBytes = 16 * recordBytes
 )
 
-// batchBuffer has room for one more record, with its tag.
+// batchBuffer has space for one more record, with its tag.
 type batchBuffer [batchBytes + 2*recordBytes]byte
 
 var batchBuffers = sync.Pool{New: func() any { return new(batchBuffer) }}
@@ -31,7 +31,7 @@ type batchingConn struct {
 	buffered int
 }
 
-// Write implements net.Conn. p is at most one record, unless nothing is coming.
+// Write implements net.Conn. p is at most one record, unless expectedBytes is used up.
 func (c *batchingConn) Write(p []byte) (int, error) {
 	more := c.expectedBytes.Load() > 0 && c.expectedBytes.Add(-int64(len(p))) > 0
 	if c.buffer == nil {

@@ -144,7 +144,7 @@ func runLoad(b *testing.B, addr string, depth int) {
 	b.ReportMetric(float64((fixture.CPU()-before).Microseconds())/float64(b.N), "cpu-µs/op")
 }
 
-// skipResponse reads one answer as cheaply as possible.
+// skipResponse reads one response as cheaply as possible.
 func skipResponse(r *bufio.Reader) error {
 	for {
 		line, err := r.ReadSlice('\n')

@@ -183,7 +183,7 @@ func TestStreamsShareTheBudget(t *testing.T) {
 	for range streams {
 		all.Go(func() { early <- send(&slowBody{DefaultMaxBody, done}) })
 	}
-	for range streams - budget/DefaultMaxBody { // those whose last byte is missing have no answer
+	for range streams - budget/DefaultMaxBody { // those whose last byte is missing have no response
 		fixture.Equal(t, <-early, 503, "beyond the budget")
 	}
 	close(done)
@@ -230,7 +230,7 @@ func TestWaitingForOthersIsNotRunning(t *testing.T) {
 		}
 		go ask("/wait") // its connection is closed
 		<-began
-		time.Sleep(5 * time.Millisecond) // beyond its patience
+		time.Sleep(5 * time.Millisecond) // beyond the eviction timeout
 		if status, err := ask("/quick"); status != 200 {
 			t.Errorf("%s: kept out by a request that waits: %d %v", name, status, err)
 		}

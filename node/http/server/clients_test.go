@@ -41,7 +41,7 @@ func plainHandler(_ context.Context, _ *Session, req *Request, resp *Response) {
 	}
 }
 
-// The server closes after the answer when the client asks for it, or speaks HTTP/1.0 without
+// The server closes after the response when the client asks for it, or speaks HTTP/1.0 without
 // keep-alive.
 func TestConnectionEnds(t *testing.T) {
 	_, addr := serveOn(t, nodeInterface(), plainHandler)

@@ -10,7 +10,17 @@ import (
 	"concordat/node/metrics"
 )
 
-// conn is one HTTP/1.1 connection. All fields belong to its goroutine.
+// conn is one HTTP/1.1 connection. All fields belong to its goroutine, which loops through:
+//
+//  1. readRequest: parses the buffered input, and reads from the socket if no request is whole.
+//  2. runHandler.
+//  3. queueResponse: appends the response to out, or to deferred if it or an earlier one has a
+//     Later.
+//
+// A requestFault, an error of the socket, an eviction or a response with Close ends the loop.
+//
+// Invariant: responses leave in the order of their requests, and deferred and out are drained
+// before the goroutine waits for input.
 type conn struct {
 	srv   *Server
 	iface *Interface
@@ -27,7 +37,7 @@ type conn struct {
 	head          headParser
 	req           Request
 	resp          Response
-	deferred      []deferredResponse // answers that are not finished, and all after them
+	deferred      []deferredResponse // responses that are not finished, and all after them
 	deferredBytes int                // their bytes
 
 	claim           memoryClaim // of the request that is being read or answered
@@ -36,13 +46,13 @@ type conn struct {
 	waitingSince    time.Time   // when it began to wait
 
 	readDeadlineSetAt, writeDeadlineSetAt time.Time
-	// respondedAt is the handler's reading of the clock at the end of its latest answer; 0 if it
+	// respondedAt is the handler's reading of the clock at the end of its latest response; 0 if it
 	// made none, or if the goroutine may have waited since.
 	respondedAt time.Duration
 }
 
 const (
-	// how long input is discarded after a final answer, so that the client can read it
+	// how long input is discarded after a final response, so that the client can read it
 	lingerTimeout  = time.Second
 	maxLingerBytes = 8 << 20
 	// CCF parses its input in blocks of this size and quotes the block with the error
@@ -56,7 +66,7 @@ type deferredResponse struct {
 	requestTraits
 }
 
-// requestTraits has the parts of a request that matter when its answer is sent.
+// requestTraits has the parts of a request that matter when its response is sent.
 type requestTraits struct {
 	isHead     bool   // a HEAD request
 	corsOrigin string // see CORS
@@ -97,14 +107,14 @@ func (c *conn) serveRequests(ctx context.Context) {
 		}
 		c.resp.Reset()
 		c.runHandler(ctx)
-		c.claim.release() // the client may never read the answer
+		c.claim.release() // the client may never read the response
 		c.req.Body = nil
 		last := c.head.isLastRequest()
 		c.resp.Close = c.resp.Close || last
 		if c.queueResponse() != nil {
 			return
 		}
-		if last { // Later replaced the answer by one that ends the connection
+		if last { // Later replaced the response by one that ends the connection
 			c.lingerAndClose()
 			return
 		}
@@ -122,7 +132,8 @@ func (c *conn) runHandler(ctx context.Context) {
 	}
 }
 
-// cachedNow returns the time before a read or a write. Right after an answer that costs no reading.
+// cachedNow returns the time before a read or a write. Right after a response it reuses the
+// handler's reading of the clock.
 func (c *conn) cachedNow() time.Time {
 	reading := c.respondedAt
 	if reading == 0 {
@@ -231,8 +242,8 @@ func (c *conn) writeBody(resp *Response) error {
 // replaceInvalidResponse replaces a response that must not be sent.
 func (c *conn) replaceInvalidResponse(resp *Response) {
 	if err := resp.Check(); err != nil {
-		c.srv.logger().Error("handler made an invalid response", "interface", c.iface.Name, "err",
-			err)
+		c.srv.logger().Error("handler made an invalid response",
+			"interface", c.iface.Name, "err", err)
 		setODataError(resp, 500, "InternalError", err.Error())
 	}
 }
@@ -278,7 +289,7 @@ func (c *conn) readRequest() (*requestFault, error) {
 }
 
 // sendContinue tells a client that waits for it to send the body. The 100 leaves before the next
-// read, after the answers to earlier requests.
+// read, after the responses to earlier requests.
 func (c *conn) sendContinue() error {
 	// the client did not wait, or there is nothing to wait for
 	if c.r < c.w || !c.head.chunked && c.head.length <= 0 {
@@ -314,7 +325,7 @@ func (c *conn) fillBuffer() error {
 }
 
 // nextBufferSize returns the best size of the buffer for the next read. A connection with little
-// traffic keeps a small one. With a large one, the answers to many pipelined requests leave
+// traffic keeps a small one. With a large one, the responses to many pipelined requests leave
 // together.
 func (c *conn) nextBufferSize() int {
 	size := len(c.buf)
@@ -342,8 +353,8 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 		return 0, err
 	}
 	now := c.cachedNow()
-	if c.iface.Idle > 0 && now.Sub(c.readDeadlineSetAt) >= min(deadlineResetInterval,
-		c.iface.Idle/8) {
+	if c.iface.Idle > 0 &&
+		now.Sub(c.readDeadlineSetAt) >= min(deadlineResetInterval, c.iface.Idle/8) {
 		if err := c.nc.SetReadDeadline(now.Add(c.iface.Idle)); err != nil {
 			return 0, err
 		}
@@ -365,7 +376,7 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 	return n, err
 }
 
-// flushOutput sends all finished answers.
+// flushOutput sends all finished responses.
 func (c *conn) flushOutput() error {
 	if len(c.out) == 0 {
 		return nil
@@ -426,7 +437,7 @@ func (c *conn) offendingBlock(at int) ([]byte, int) {
 	return c.buf[from:min(from+blockSize, c.w)], pos - from
 }
 
-// lingerAndClose writes the last answer and closes so that the client can read it: it ends the
+// lingerAndClose writes the last response and closes so that the client can read it: it ends the
 // output first, then discards input for a while.
 func (c *conn) lingerAndClose() {
 	if c.flushOutput() != nil {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// CORS says which pages of other origins may read the answers of an interface, in a browser.
+// CORS says which pages of other origins may read the responses of an interface, in a browser.
 type CORS struct {
 	// as browsers send them; a single "*" is any page, without the user's certificate
 	Origins []string
@@ -22,8 +22,8 @@ const (
 	maxHeaderListBytes  = 4 << 10 // bytes of the header names that a page wants to send
 )
 
-// allowedOrigin returns the origin that may read the answer to a request. It is "" when there is
-// none, and when the browser only asks what the page may send: the application answers that, or
+// allowedOrigin returns the origin that may read the response to a request. It is "" when there is
+// none, and for a preflight request: the application answers that, or
 // Preflight.
 func (p *CORS) allowedOrigin(method, origin, preflightMethod string) string {
 	if method == http.MethodOptions && preflightMethod != "" || !p.allowsOrigin(origin) {
@@ -38,7 +38,7 @@ func (p *CORS) allowsOrigin(origin string) bool {
 	return origin != "" && (p.allowsAnyOrigin() || slices.Contains(p.Origins, origin))
 }
 
-// addHeaders lets a page read an answer, errors of the server included. CORS headers of the
+// addHeaders lets a page read a response, errors of the server included. CORS headers of the
 // application stay unchanged.
 func (p *CORS) addHeaders(origin string, resp *Response) {
 	if resp.Get(headerAllowOrigin) != "" {
@@ -65,7 +65,7 @@ func (p *CORS) setAllowOrigin(origin string, resp *Response) {
 	resp.Set("access-control-allow-credentials", "true")
 }
 
-// addVary tells caches which request headers an answer depends on.
+// addVary tells caches which request headers a response depends on.
 func addVary(resp *Response, names string) {
 	if others := resp.Get("vary"); others != "" {
 		names = others + ", " + names

@@ -6,7 +6,7 @@ import (
 )
 
 // requestFault is the reason why a connection's input is refused. The connection closes after the
-// answer.
+// response.
 type requestFault struct {
 	kind    faultKind
 	name    string // llhttp's error name, for faultParsing
@@ -117,7 +117,7 @@ func (f *requestFault) formatParseError(chunk []byte, at int) []byte {
 	return append(b, chunk...)
 }
 
-// fillResponse writes the OData answer of a limit.
+// fillResponse writes the OData response of a limit.
 func (f *requestFault) fillResponse(resp *Response) {
 	switch f.kind {
 	case faultHeader:
@@ -136,7 +136,7 @@ func (f *requestFault) fillResponse(resp *Response) {
 	}
 }
 
-// applyErrorBody lets the owner of a target render the refusal of its body.
+// applyErrorBody lets Config.ErrorBody render the refusal of its body.
 func (s *Server) applyErrorBody(f *requestFault, method, target string, resp *Response) {
 	if f.kind != faultBody || s.cfg.ErrorBody == nil {
 		return

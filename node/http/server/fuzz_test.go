@@ -107,7 +107,7 @@ func (p *pipeConn) SetDeadline(time.Time) error      { return nil }
 func (p *pipeConn) SetReadDeadline(time.Time) error  { return nil }
 func (p *pipeConn) SetWriteDeadline(time.Time) error { return nil }
 
-// Feeds a whole connection. Every answer must be well-formed. The requests must not depend on how
+// Feeds a whole connection. Every response must be well-formed. The requests must not depend on how
 // the input is cut into reads. A final 400, 413 or 431 may only come last.
 func FuzzConnection(f *testing.F) {
 	for _, s := range seeds {
@@ -124,7 +124,7 @@ func FuzzConnection(f *testing.F) {
 	})
 }
 
-// runConnection returns the requests that the handler saw, one per line, and checks the answers.
+// runConnection returns the requests that the handler saw, one per line, and checks the responses.
 func runConnection(t *testing.T, in []byte, chunk int) (seen []string) {
 	lim := Limits{Body: Limit{100, "100B"}, Header: Limit{64, "64B"}, Headers: 8}
 	iface := &Interface{Name: "fuzz", Limits: lim.withDefaults()}
@@ -157,7 +157,7 @@ func checkResponses(t *testing.T, out []byte, requests int) {
 			out = rest[length:]
 			continue
 		}
-		if length > len(rest) { // the answer to HEAD carries no body
+		if length > len(rest) { // the response to HEAD carries no body
 			t.Fatalf("answer %d is cut: %q", n, out)
 		}
 		out = rest[length:]

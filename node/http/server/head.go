@@ -10,6 +10,14 @@ import (
 // start of the message, which stays in the read buffer until the head is complete. Each call
 // continues at the first unfinished line, so when bytes arrive one by one only that line is read
 // again.
+//
+// The stage only moves forward, until reset:
+//
+//	stageLine → stageFirstHeader               the request line is complete
+//	stageFirstHeader → stageHeader             a header line is complete
+//	stageFirstHeader, stageHeader → stageDone  the empty line
+//
+// Invariant: all bytes before pos are valid, and are not parsed again.
 type headParser struct {
 	pos     int // start of the line being parsed
 	scanned int // bytes of the request line that were scanned, while it has no end
@@ -31,7 +39,7 @@ type headParser struct {
 	expectsContinue bool // the client waits for a 100 before it sends the body
 }
 
-// isLastRequest reports whether the client wants the connection to end with the answer.
+// isLastRequest reports whether the client wants the connection to end with the response.
 func (h *headParser) isLastRequest() bool { return h.wantsClose || h.isHTTP10 && !h.wantsKeepAlive }
 
 type byteRange struct{ from, to int }

@@ -100,12 +100,12 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case h.overCap:
 		setODataError(&resp, 503, "SessionCapExhausted", busyText)
-		resp.Close = true // the connection has one of the few places above the soft cap
+		resp.Close = true // the connection has one of the few slots above the soft cap
 	case f != nil:
 		f.incrementCounter(&iface.counters)
 		f.fillResponse(&resp)
 		h.srv.applyErrorBody(f, r.Method, r.RequestURI, &resp)
-	case req == nil: // the stream ended early; the client reads no answer
+	case req == nil: // the stream ended early; the client reads no response
 		sess.slot.Answer()
 		return
 	default:
@@ -129,7 +129,7 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.addHeaders(origin, &resp)
 	}
 	if req != nil {
-		req.Body = nil // the client may never read the answer
+		req.Body = nil // the client may never read the response
 	}
 	mem.release()
 	sess.slot.Answer()
@@ -152,7 +152,8 @@ func readHTTP2Request(r *http.Request, lim *Limits, mem *memoryClaim) (*Request,
 			req.Fields = append(req.Fields, Field{strings.ToLower(name), r.Header[name][0]})
 		}
 	}
-	// a few bytes on the wire may be megabytes here, and would stay until the client has the answer
+	// a few bytes on the wire may be megabytes here, and would stay until the client has the
+	// response
 	clear(r.Header)
 	if f := lim.checkTarget(len(req.Target)); f != nil {
 		return nil, f

@@ -93,7 +93,7 @@ const (
 	protoHTTP2        = "HTTP/2"
 	// a client that cannot finish its handshake in this time blocks a session slot
 	handshakeTimeout = 20 * time.Second
-	writeTimeout     = 60 * time.Second // for a client that does not read its answers
+	writeTimeout     = 60 * time.Second // for a client that does not read its responses
 	// for an HTTP/2 stream without progress: enough for a handler and the wait for commit
 	streamIdleTimeout = 4 * time.Minute
 	// without Limits.Target, a request target would grow without end
@@ -108,7 +108,7 @@ const (
 	maxHeaderLines        = 1 << 14
 	readBufferSize        = 4 << 10 // of a connection with little traffic
 	writeBufferSize       = 1 << 10
-	maxRetainedBufferSize = 16 << 10 // for answers; a larger buffer is freed when they are sent
+	maxRetainedBufferSize = 16 << 10 // for responses; a larger buffer is freed when they are sent
 )
 
 // checkTarget refuses a request target of this length if it is over the operator's limit.
@@ -154,11 +154,11 @@ const (
 	minRead          = 4 << 10  // least free space for a read; with less, the buffer grows
 	largeRead        = 16 << 10 // a whole TLS record
 	initialBodyAlloc = 64 << 10 // first allocation for a body that is not in the buffer yet
-	// answers of one connection that may wait for commit at the same time
+	// responses of one connection that may wait for commit at the same time
 	maxDeferred = 256
-	// bytes of such answers; above it, the next request waits for them
+	// bytes of such responses; above it, the next request waits for them
 	maxDeferredBytes = 128 << 10
-	// answers to pipelined requests are sent when they reach this size, or earlier
+	// responses to pipelined requests are sent when they reach this size, or earlier
 	flushThreshold = 64 << 10
 )
 
@@ -167,7 +167,7 @@ type errorCounters struct {
 	parsing, headerTooLarge, bodyTooLarge, refused atomic.Int64
 }
 
-// shouldWarnFull limits how often the log says that the interface is full.
+// shouldWarnFull limits the log's warning that the interface is full to one a minute.
 func (i *Interface) shouldWarnFull(now time.Time) bool {
 	last := i.lastFullWarning.Load()
 	return now.Unix()-last >= 60 && i.lastFullWarning.CompareAndSwap(last, now.Unix())

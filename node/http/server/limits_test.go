@@ -98,7 +98,7 @@ func TestLimits(t *testing.T) {
 		"counters of small")
 }
 
-// Expects the answer although the announced body never comes.
+// Expects the response although the announced body never comes.
 func TestBodyLimitBeforeBody(t *testing.T) {
 	_, addr := serveOn(t, nodeInterface(), echo)
 	c := send(t, addr, "POST / HTTP/1.1\r\ncontent-length: 9223372036854775807\r\n\r\n")
@@ -212,7 +212,7 @@ func TestDeferredResponsesAreBounded(t *testing.T) {
 	}
 }
 
-// An answer that ends the connection does so also after one that waits. The client assumes that
+// A response that ends the connection does so also after one that waits. The client assumes that
 // later requests did not run, and sends them again elsewhere.
 func TestNothingRunsAfterTheEnd(t *testing.T) {
 	for _, first := range []string{"/", "/late"} {

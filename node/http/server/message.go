@@ -148,7 +148,7 @@ func (r *Response) Length() int64 {
 	return int64(len(r.Body))
 }
 
-// Handler answers one request. ctx ends when the session loses its place (see Away), or when the
+// Handler answers one request. ctx ends when the session is evicted (see Away), or when the
 // server stops. Handlers of one HTTP/1.1 connection run one after another.
 type Handler func(ctx context.Context, s *Session, req *Request, resp *Response)
 
@@ -170,10 +170,10 @@ type Session struct {
 	// content never changes, since other sessions may share it (Learn).
 	Caller any
 
-	// Heard is when the newest input of an HTTP/1.1 connection came, or its newest answer was
+	// Heard is when the newest input of an HTTP/1.1 connection came, or its newest response was
 	// ready, on the clock of package metrics. So pipelined requests share readings of the clock.
 	Heard time.Duration
-	// Answered is when the answer before the newest input was ready; 0 if there was none. The
+	// Answered is when the response before the newest input was ready; 0 if there was none. The
 	// client may have waited since then.
 	Answered time.Duration
 
@@ -195,7 +195,7 @@ func NewSession(iface *Interface, remote string, peerDER []byte) *Session {
 }
 
 // Recognise records that the caller is registered with the service. When the interface is full,
-// such sessions keep their places longer than others.
+// such sessions are evicted after others.
 func (s *Session) Recognise() {
 	if s.registered {
 		return
@@ -206,7 +206,7 @@ func (s *Session) Recognise() {
 }
 
 // Away says that the handler waits for other nodes until it calls Back. When the interface is full,
-// a session whose caller is unknown may lose its place meanwhile. The handler's context then ends.
+// a session whose caller is unknown may be evicted meanwhile. The handler's context then ends.
 func (s *Session) Away() {
 	switch {
 	case s.slot == nil:
@@ -217,7 +217,7 @@ func (s *Session) Away() {
 	}
 }
 
-// Back ends the wait. It returns false when the session has lost its place, so that there is no
+// Back ends the wait. It returns false when the session was evicted, so that there is no
 // client to answer.
 func (s *Session) Back() bool {
 	switch {

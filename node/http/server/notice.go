@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// plaintextNotice is the one answer of a Service interface that has no certificate yet.
+// plaintextNotice is the one response of a Service interface that has no certificate yet.
 type plaintextNotice struct {
 	requestPrefix string // how the request for it begins
 	json          func() []byte
@@ -19,7 +19,7 @@ type plaintextNotice struct {
 const maxNoticeRequest = 1 << 10
 
 // SetNotice makes Service interfaces answer GET of one path until they have a certificate. They do
-// so without TLS, and without the handler, so the answer must be public and proves nothing.
+// so without TLS, and without the handler, so the response must be public and proves nothing.
 func (s *Server) SetNotice(path string, json func() []byte) {
 	s.notice.Store(&plaintextNotice{"GET " + path + " ", json})
 }
@@ -34,7 +34,7 @@ func (s *Server) serveNotice(nc net.Conn) {
 	if begin, _ := in.Peek(len(n.requestPrefix)); string(begin) != n.requestPrefix {
 		return
 	}
-	// Closing a connection with unread bytes resets it, and the client may lose the answer.
+	// Closing a connection with unread bytes resets it, and the client may lose the response.
 	for lines := textproto.NewReader(in); ; {
 		if line, err := lines.ReadLine(); err != nil {
 			return

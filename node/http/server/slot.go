@@ -6,34 +6,36 @@ func (p *sessionSlot) setState(state int64, at time.Duration) {
 	p.state.Store(int64(at)<<stateBits | state)
 }
 
-// Wait says that the session waits for a request, and since when.
+// Wait records that the session waits for a request, and since when.
 func (p *sessionSlot) Wait(since time.Time) { p.setState(stateReading, since.Sub(p.pool.epoch)) }
 
-// Send says that the session waits for its client to take an answer, or for other nodes.
+// Send records that the session waits for its client to take a response, or for other nodes.
 func (p *sessionSlot) Send(now time.Time) { p.setState(stateResponding, now.Sub(p.pool.epoch)) }
 
-// Resume ends Wait or Send. It returns false when the session has lost its place meanwhile: then it
-// must not go on.
+// Resume ends markReading or markResponding. It returns false when the session was evicted
+// meanwhile: then it must not go on.
 func (p *sessionSlot) Resume() bool {
 	s := p.state.Load()
 	return s != stateEvicted && p.state.CompareAndSwap(s, stateRunning)
 }
 
-// Run says that a stream has a whole request, which runs now. It returns false when the session has
-// lost its place.
+// Run records that a stream has a whole request, which runs now. It returns false when the session
+// was evicted.
 func (p *sessionSlot) Run() bool { return p.updateStreams(1, 0) }
 
-// Answer says that a stream's request has run, and that its answer is being sent.
+// Answer records that a stream's request has run, and that its response is being sent.
 func (p *sessionSlot) Answer() { p.updateStreams(-1, 1) }
 
-// Again takes Answer back: the request goes on. It returns false when the session has lost its
-// place meanwhile.
+// Again undoes startStreamResponse: the request runs again. It returns false when the session was
+// evicted meanwhile.
 func (p *sessionSlot) Again() bool { return p.updateStreams(1, -1) }
 
-// Done says that the client has the answer.
+// Done records that the client has the response.
 func (p *sessionSlot) Done() { p.updateStreams(0, -1) }
 
-// updateStreams counts streams. A session with several runs while one of them does.
+// updateStreams adds to the numbers of running and of sending streams, and sets the state from
+// them. It returns false for an evicted session. A session with several runs while one of them
+// does.
 func (p *sessionSlot) updateStreams(run, send int) bool {
 	p.pool.mu.Lock() // evictUntilFits holds it too
 	defer p.pool.mu.Unlock()
@@ -67,8 +69,8 @@ func (p *sessionSlot) Known() {
 	}
 }
 
-// Move says that bytes of a stream's body move: its session counts as waiting only from now on. An
-// anonymous client that sends a body counts as waiting all the time.
+// Move records that bytes of a stream's body were transferred: its session counts as waiting only
+// from now on. An anonymous client that sends a body counts as waiting all the time.
 func (p *sessionSlot) Move(now time.Time) {
 	s := p.state.Load()
 	if kind := s & (1<<stateBits - 1); kind == stateResponding ||

@@ -27,17 +27,17 @@ const (
 	numResources
 )
 
-// defaultEvictionTimeout is how long a session may wait when others want its place, unless limits
-// say otherwise. For its first request it has a fifth of that, since clients send it as soon as
-// they are connected.
+// defaultEvictionTimeout is how long a session may wait before it can be evicted for another,
+// unless limits say otherwise. For its first request it has a fifth of that, since clients send it
+// as soon as they are connected.
 const defaultEvictionTimeout = 10 * time.Second
 
 // slotPool shares an interface's sessions, and its memory for large requests, among the addresses
 // of its clients.
 //
-// While places are free all clients get one, so all may come through one proxy. When none is free,
-// a session that waits for its client loses its place to a new one. So an anonymous or slow client
-// cannot keep others out. The method yields chooses the session.
+// While slots are free all clients get one, so all may come through one proxy. When none is free,
+// a session that waits for its client is evicted for a new one. So an anonymous or slow client
+// cannot keep others out. pickVictim chooses the session.
 type slotPool struct {
 	lim   poolLimits
 	epoch time.Time
@@ -58,7 +58,7 @@ type clientID struct {
 	addr        netip.Prefix
 }
 
-// newSlotPool makes a pool.
+// newSlotPool returns an empty pool, whose epoch is now.
 func newSlotPool(lim poolLimits) *slotPool {
 	return &slotPool{
 		lim: lim, epoch: time.Now(), now: time.Now, slots: map[*sessionSlot]struct{}{},
@@ -66,8 +66,9 @@ func newSlotPool(lim poolLimits) *slotPool {
 	}
 }
 
-// sessionSlot belongs to one session. The goroutine of an HTTP/1.1 connection calls Wait, Send and
-// Resume; those of HTTP/2 streams call Run, Answer and Done.
+// sessionSlot is one session's share of a slotPool. The goroutine of an HTTP/1.1 connection calls
+// markReading, markResponding and resumeRunning; those of HTTP/2 streams call startStream,
+// startStreamResponse, resumeStream and Done.
 type sessionSlot struct {
 	pool     *slotPool
 	addr     netip.Prefix
@@ -79,30 +80,39 @@ type sessionSlot struct {
 	// The pool's lock guards the rest.
 	client                         clientID
 	usage                          [numResources]int
-	runningStreams, sendingStreams int // streams
+	runningStreams, sendingStreams int
 }
 
-// States of a session. Only a waiting session ever loses its place, so no request is cut off while
-// it runs.
+// States of a sessionSlot. A new one is in stateReading.
+//
+//	reading, responding → running      resumeRunning; the first stream that runs
+//	running → reading                  markReading; no stream runs or sends
+//	running → responding               markResponding; streams send, and none runs
+//	reading ↔ responding               no stream runs, and the first sends or the last is done
+//	reading, responding → evicted      evictUntilFits, which also closes the connection
+//
+// Invariant: a running session is never evicted, so no request is cut off while it runs. Eviction
+// swaps the state word atomically under the pool's lock. An HTTP/1.1 session resumes by the same
+// compare-and-swap, and HTTP/2 streams change the word under that lock, so only one side wins.
 const (
 	stateRunning    = iota
-	stateReading    // for its client to send a whole request, since the last one was answered
-	stateResponding // for its client to take an answer, or for other nodes
-	stateEvicted    // it lost its place
+	stateReading    // waits for a whole request, since the last one was answered
+	stateResponding // waits for its client to take a response, or for other nodes
+	stateEvicted    // the pool took its slot and closed its connection
 	stateBits       = 2
 )
 
-// Ranks of sessions: the lowest loses its place first.
+// Ranks of sessions: the lowest is evicted first.
 const (
 	rankSilent int32 = iota // has not sent a whole request
 	rankAnonymous
 	rankRegistered // its caller is registered with the service
 )
 
-// Enter takes a place for a new connection, nil when there is none. When over is true, the session
-// must be answered 503 and closed. The last result counts the sessions that lost their places.
-func (p *slotPool) Enter(from net.Addr, closer func() error) (slot *sessionSlot, overCap bool,
-	evicted int) {
+// Enter takes a slot for a new connection, nil when there is none. When overCap is true, the
+// session must be answered 503 and closed. The last result counts the evicted sessions.
+func (p *slotPool) Enter(from net.Addr,
+	closer func() error) (slot *sessionSlot, overCap bool, evicted int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.now().Sub(p.epoch)
@@ -141,8 +151,7 @@ func (p *slotPool) Sessions() (open, peak int) {
 	return p.used[resourceSessions], p.peak
 }
 
-// evictUntilFits takes places from others until n more fit below the limit, or no session can lose
-// its own.
+// evictUntilFits evicts other sessions until n more fit below the limit, or none is evictable.
 func (p *slotPool) evictUntilFits(requester *sessionSlot, w resourceKind,
 	n, limit int) (evicted int) {
 	for p.used[w]+n > limit {
@@ -150,7 +159,7 @@ func (p *slotPool) evictUntilFits(requester *sessionSlot, w resourceKind,
 		if victim == nil {
 			return evicted
 		}
-		if victim.state.CompareAndSwap(state, stateEvicted) { // otherwise it has just gone on
+		if victim.state.CompareAndSwap(state, stateEvicted) { // otherwise it has just resumed
 			victim.releaseLocked()
 			_ = victim.close() // its goroutine ends either way
 			evicted++
@@ -159,7 +168,7 @@ func (p *slotPool) evictUntilFits(requester *sessionSlot, w resourceKind,
 	return evicted
 }
 
-// pickVictim finds the session that loses its place: among those of the lowest rank, the one that
+// pickVictim finds the session to evict: among those of the lowest rank, the one that
 // has waited longest.
 func (p *slotPool) pickVictim(requester *sessionSlot, w resourceKind,
 	n, limit int) (victim *sessionSlot, state int64) {
@@ -167,8 +176,8 @@ func (p *slotPool) pickVictim(requester *sessionSlot, w resourceKind,
 	var rank int32
 	for other := range p.slots {
 		s, r := other.state.Load(), other.rank.Load()
-		if other == requester || other.usage[w] == 0 || !p.isEvictable(other, s, requester, w, n,
-			limit, now) {
+		if other == requester || other.usage[w] == 0 ||
+			!p.isEvictable(other, s, requester, w, n, limit, now) {
 			continue
 		}
 		if victim == nil || r < rank || r == rank && s>>stateBits < state>>stateBits {
@@ -178,12 +187,11 @@ func (p *slotPool) pickVictim(requester *sessionSlot, w resourceKind,
 	return victim, state
 }
 
-// isEvictable reports whether a session may lose its place. One whose caller is unknown may when
+// isEvictable reports whether a session may be evicted. One whose caller is unknown may when
 // its address has more than that of the new one, or when it has waited for long. One whose caller
 // is known may only when it is idle and its address has more than half of everything.
 func (p *slotPool) isEvictable(candidate *sessionSlot, state int64, requester *sessionSlot,
-	w resourceKind, n, limit int,
-	now time.Duration) bool {
+	w resourceKind, n, limit int, now time.Duration) bool {
 	kind, rank := state&(1<<stateBits-1), candidate.rank.Load()
 	idle := now-time.Duration(state>>stateBits) >= p.lim.Patience
 	switch {
@@ -208,7 +216,7 @@ func (p *slotPool) usedByAddr(from netip.Prefix, w resourceKind) int {
 	return 0
 }
 
-// Leave gives back all that the session has.
+// Leave returns the session's slot and memory to the pool.
 func (p *sessionSlot) Leave() {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
@@ -252,7 +260,7 @@ func (p *sessionSlot) Identify(certificate []byte) {
 	p.client = c
 }
 
-// Take asks for n bytes of memory.
+// Take reserves n bytes of memory, evicting other sessions if necessary. It reports success.
 func (p *sessionSlot) Take(n int) bool {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
@@ -268,11 +276,11 @@ func (p *sessionSlot) Take(n int) bool {
 	return true
 }
 
-// Give returns n bytes.
+// Give returns n bytes of memory to the pool.
 func (p *sessionSlot) Give(n int) {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
-	if p.usage[resourceSessions] > 0 { // otherwise all was returned when it lost its place
+	if p.usage[resourceSessions] > 0 { // otherwise all was returned at its eviction
 		p.addUsage(resourceMemory, -n)
 	}
 }

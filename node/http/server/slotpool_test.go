@@ -80,7 +80,7 @@ const (
 
 const crowd, other, proxy = "10.0.0.1", "10.0.0.2", "10.0.0.3"
 
-// When all places are taken, which session loses its own to which.
+// When all slots are taken, which session is evicted for which.
 func TestWhichSessionIsEvicted(t *testing.T) {
 	running := func(p *sessionSlot) { p.Resume() }
 	sending := func(p *sessionSlot) { asAnonymous(p); p.Resume(); p.Send(p.pool.now()) }
@@ -114,7 +114,7 @@ func TestWhichSessionIsEvicted(t *testing.T) {
 	}
 }
 
-// Idle sessions of known callers lose places until other addresses have half, never more.
+// Idle sessions of known callers are evicted until other addresses have half, never more.
 func TestOneAddressLeavesHalf(t *testing.T) {
 	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 12})
 	h.fill(10, proxy, asRegistered)
@@ -125,7 +125,7 @@ func TestOneAddressLeavesHalf(t *testing.T) {
 	}
 }
 
-// An address that brings all clients gets all places. No session loses its own before they are
+// An address that brings all clients gets all slots. No session is evicted before they are
 // full.
 func TestSingleProxyMayUseAllSlots(t *testing.T) {
 	h := newPoolFixture(t, poolLimits{Soft: 1000, Hard: 1010, Memory: 1 << 30})
@@ -157,7 +157,7 @@ func TestLowestRankIsEvictedFirst(t *testing.T) {
 	}
 }
 
-// All sessions above the soft cap lose their places, so that the new one is served, not answered
+// All sessions above the soft cap are evicted, so that the new one is served, not answered
 // 503.
 func TestAFullHardCapIsCleared(t *testing.T) {
 	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 15})
@@ -180,7 +180,7 @@ func TestAFullHardCapIsCleared(t *testing.T) {
 	}
 }
 
-// The operator's bound holds even while places are free.
+// The operator's bound holds even while slots are free.
 func TestPerAddress(t *testing.T) {
 	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 12, PerAddress: 3})
 	h.fill(3, crowd, asRegistered)
@@ -247,7 +247,7 @@ func TestStreams(t *testing.T) {
 	}
 }
 
-// A session that goes on while others want its place either loses it or runs, never both.
+// A session that resumes while others want its slot is either evicted or runs, never both.
 func TestRunningSessionIsNeverEvicted(t *testing.T) {
 	pool := newSlotPool(poolLimits{Soft: 1, Hard: 1, PerAddress: 1, Patience: patience})
 	for range 2000 {
@@ -272,8 +272,8 @@ func TestRunningSessionIsNeverEvicted(t *testing.T) {
 	}
 }
 
-// An HTTP/2 body may take longer than the patience. While bytes move, its session is not idle,
-// whether a user sends the body or an anonymous client reads it.
+// An HTTP/2 body may take longer than the eviction timeout. While bytes move, its session is not
+// idle, whether a user sends the body or an anonymous client reads it.
 func TestStreamProgressDelaysEviction(t *testing.T) {
 	for name, as := range map[string]func(*sessionSlot){
 		"sent by a user":       asRegistered,

@@ -13,7 +13,7 @@ import (
 var errShortBody = errors.New("a response ended before its announced length")
 
 // streamBody sends a body that is not in memory. The client has as much time for each block as
-// otherwise for a whole answer.
+// otherwise for a whole response.
 func (c *conn) streamBody(resp *Response) error {
 	w := &bodyWriter{c: c, remaining: resp.Length()}
 	err := resp.Stream(w)
@@ -22,7 +22,7 @@ func (c *conn) streamBody(resp *Response) error {
 	}
 	if err != nil && w.connErr == nil { // otherwise the client is gone
 		c.srv.logger().Warn("a response broke off", "interface", c.iface.Name, "err", err)
-		_ = c.flushOutput() // earlier answers; the connection ends either way
+		_ = c.flushOutput() // earlier responses; the connection ends either way
 	}
 	return err
 }
@@ -34,7 +34,7 @@ type bodyWriter struct {
 	connErr   error // of the connection
 }
 
-// Write implements io.Writer. Small parts wait in the output, as answers do.
+// Write implements io.Writer. Small parts wait in the output, as responses do.
 func (w *bodyWriter) Write(p []byte) (int, error) {
 	if int64(len(p)) > w.remaining {
 		return 0, errors.New("a response is longer than announced")
@@ -87,7 +87,8 @@ func (c *http2BodyWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// streamDeadline is an HTTP/2 stream whose deadlines start again whenever bytes move.
+// streamDeadline is the deadline of an HTTP/2 stream, which is extended whenever bytes are
+// transferred.
 type streamDeadline struct {
 	w       http.ResponseWriter
 	slot    *sessionSlot
@@ -106,7 +107,7 @@ func (m *streamDeadline) extendDeadline() error {
 	return http.NewResponseController(m.w).SetWriteDeadline(now.Add(m.timeout))
 }
 
-// deadlineBody is the body of a request.
+// deadlineBody is a request body whose reads extend the stream's deadline.
 type deadlineBody struct {
 	io.ReadCloser
 	streamDeadline

@@ -121,7 +121,7 @@ func TestMalformed(t *testing.T) {
 	}
 }
 
-// Checks that offsets count from the block of input, and that earlier answers come first.
+// Checks that offsets count from the block of input, and that earlier responses come first.
 func TestMalformedAfterGood(t *testing.T) {
 	_, addr := serveOn(t, nodeInterface(), echo)
 	c := dial(t, addr, nil)
@@ -286,7 +286,7 @@ func TestResponses(t *testing.T) {
 	}
 }
 
-// After some statuses clients expect no body. They would take one for the answer to the next
+// After some statuses clients expect no body. They would take one for the response to the next
 // request.
 func TestBodyIsNeverMistakenForAResponse(t *testing.T) {
 	const forged = "HTTP/1.1 200 OK\r\nx-forged: yes\r\ncontent-length: 0\r\n\r\n"
@@ -311,7 +311,7 @@ func TestBodyIsNeverMistakenForAResponse(t *testing.T) {
 }
 
 // Checks that answers that wait keep their order and do not hold up later requests, and that
-// earlier answers leave before the wait.
+// earlier responses leave before the wait.
 func TestDeferredResponses(t *testing.T) {
 	started, release := make(chan string, 10), make(chan struct{})
 	_, addr := serveOn(t, nodeInterface(),

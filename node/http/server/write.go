@@ -83,13 +83,13 @@ func sortFields(f []Field) {
 }
 
 // forbidsBody reports a status after which clients expect no body (RFC 9112, 6.3). They would take
-// one for the answer to their next request.
+// one for the response to their next request.
 func forbidsBody(status int) bool {
 	return status == http.StatusNoContent || status == http.StatusNotModified
 }
 
 // Check refuses a response that would break the framing for the client: a status outside 200..599
-// (after those below, clients go on waiting for the answer), a header name that is no token, a
+// (after those below, clients go on waiting for the response), a header name that is no token, a
 // value with control characters, or a content-length of the handler's own. Pipelines call it before
 // they commit; the connection calls it again before it writes.
 func (r *Response) Check() error {
