@@ -13,10 +13,11 @@ import (
 
 	evidence "concordat/node/attest"
 	"concordat/node/attest/platform"
-	"concordat/node/tools/cli/attest"
-
 	"concordat/node/endpoints/native"
+	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/cli/follow"
 	"concordat/node/tools/cli/gov"
 	"concordat/node/tools/cli/model"
 	"concordat/node/tools/cli/operate"
@@ -172,9 +173,9 @@ func (a *app) root() *cobra.Command {
 	root.AddCommand(
 		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), web.Console(a.App),
 		a.appCmd(), model.Command(a.App), a.callCmd(), a.ledgerCmd(), web.Explore(a.App),
-		a.receiptCmd(), snapshotCommand(a.App), recovery.Backup(a.App), recovery.Command(a.App),
+		a.receiptCmd(), snapshotCommand(a.App), backup.Command(a.App), recovery.Command(a.App),
 		attest.Command(a.App), enclaveCommand(a.App), benchCommand(a.App), a.doctorCmd(),
-		operate.UpgradeCommand(a.App), recovery.Follow(a.App), recovery.Roots(a.App),
+		operate.UpgradeCommand(a.App), follow.Command(a.App), follow.RootsCommand(a.App),
 		a.versionCmd(),
 	)
 	root.SetHelpCommand(helpCmd(root))

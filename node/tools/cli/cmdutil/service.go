@@ -42,9 +42,19 @@ func (s *Service) AddExpired(c *cobra.Command) {
 		"accept expired certificates of the service and the node, to renew them")
 }
 
-// electionLimit is how long a command waits until its nodes have a primary: a few times the default
-// length of an election.
-const electionLimit = 20 * time.Second
+// PrimaryWaitTimeout is how long a command waits until its nodes have a primary: a few times the
+// default length of an election.
+const PrimaryWaitTimeout = 20 * time.Second
+
+// ReadServiceCert reads the certificate that --service-cert names, as PEM. It asks for no
+// passphrase.
+func ReadServiceCert(name string) ([]byte, error) {
+	cert, err := credential.Reader{}.Cert(name)
+	if err != nil {
+		return nil, fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
+	}
+	return cert, nil
+}
 
 // Connect makes a client that trusts only the service's certificate.
 func (s *Service) Connect() (*client.Client, error) {
@@ -56,7 +66,7 @@ func (s *Service) Connect() (*client.Client, error) {
 		URL: s.URL, ServiceCert: cert, Expired: s.Expired, Identity: s.Identity, Demand: s.Demand,
 	}
 	if strings.Contains(s.URL, ",") {
-		o.Retry = electionLimit
+		o.Retry = PrimaryWaitTimeout
 	}
 	return client.New(o)
 }

@@ -1,6 +1,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -194,7 +195,7 @@ func writeCopy(w io.Writer, c *recoveryplan.Copy) {
 		fmt.Fprintf(w, "  no ledger files\n")
 	} else {
 		fmt.Fprintf(w, "  %d files, %d KiB, entries %d to %d; signed up to %s\n", c.Files,
-			c.Bytes>>10, c.First, c.Last, or(cmdutil.IDText(c.LastSigned), "nothing"))
+			c.Bytes>>10, c.First, c.Last, cmp.Or(cmdutil.IDText(c.LastSigned), "nothing"))
 	}
 	if !c.Usable {
 		fmt.Fprintf(w, "  NOT usable: %s\n", c.Reason)
@@ -205,14 +206,15 @@ func writeCopy(w io.Writer, c *recoveryplan.Copy) {
 	if c.Dropped > 0 && c.Usable {
 		fmt.Fprintf(w,
 			"  dropped: %s after the last signature, which no client was told are committed\n",
-			count(c.Dropped, "entry", "entries"))
+			cmdutil.Plural(c.Dropped, "entry", "entries"))
 	}
 	if c.Torn != "" {
 		fmt.Fprintf(w, "  dropped: half an entry that was being written (%s)\n", c.Torn)
 	}
 	if len(c.Unfinished) > 0 {
 		fmt.Fprintf(w, "  set aside: %s of a recovery that did not end: %s\n",
-			count(uint64(len(c.Unfinished)), "file", "files"), strings.Join(c.Unfinished, ", "))
+			cmdutil.Plural(uint64(len(c.Unfinished)), "file", "files"),
+			strings.Join(c.Unfinished, ", "))
 	}
 	if d := c.Divergence; d != nil && d.Here != d.Best {
 		fmt.Fprintf(w, "  differs from the best copy from %d on: %s here, %s there\n",
@@ -222,7 +224,7 @@ func writeCopy(w io.Writer, c *recoveryplan.Copy) {
 	}
 	for _, s := range c.Snapshots {
 		if s.Read && !c.Foreign() {
-			fmt.Fprintf(w, "  snapshot of %d: %s\n", s.Seqno, or(s.Reason, "usable"))
+			fmt.Fprintf(w, "  snapshot of %d: %s\n", s.Seqno, cmp.Or(s.Reason, "usable"))
 		}
 	}
 	writeModels(w, c.Models)
@@ -250,7 +252,7 @@ func standing(c *recoveryplan.Copy) string {
 		return "as good as the best copy"
 	case c.Relation == recoveryplan.Behind:
 		return fmt.Sprintf("good, but it lacks %s of the best copy",
-			count(c.Missing, "transaction", "transactions"))
+			cmdutil.Plural(c.Missing, "transaction", "transactions"))
 	case c.Relation == recoveryplan.Diverged:
 		return "another history than the best copy's"
 	}
@@ -301,19 +303,5 @@ func recoveries(n uint64) string {
 	if n == 0 {
 		return "never recovered"
 	}
-	return "recovered " + count(n, "time", "times")
-}
-
-func count(n uint64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}
-
-func or(s, otherwise string) string {
-	if s == "" {
-		return otherwise
-	}
-	return s
+	return "recovered " + cmdutil.Plural(n, "time", "times")
 }

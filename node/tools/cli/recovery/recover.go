@@ -1,5 +1,5 @@
-// Package recovery is `concordat recover`, the commands for a service that lost its nodes, and
-// `concordat backup`, which prepares for that.
+// Package recovery is `concordat recover`, the commands for a service that lost its nodes: choose
+// a copy of the ledger, rehearse the recovery, and check and submit members' recovery shares.
 package recovery
 
 import (

@@ -1,9 +1,10 @@
 // watch.go has what a follower does for its organisation: the flags of its memory and alerts, and
 // the commands that tell how it is doing and acknowledge what it found.
 
-package recovery
+package follow
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -93,7 +94,7 @@ func (a app) status(dir string, age time.Duration) error {
 	has := func(is func(alert.Kind) bool) bool {
 		return slices.ContainsFunc(s.Alerts, func(a alert.Alert) bool { return is(a.Kind) })
 	}
-	some := errors.New("the follower has " + count(uint64(len(s.Alerts)), "alert", "alerts"))
+	some := errors.New("the follower has " + cmdutil.Plural(uint64(len(s.Alerts)), "alert", "alerts"))
 	switch {
 	case has(alert.Kind.Grave):
 		return cmdutil.Refused(some)
@@ -137,7 +138,7 @@ func (a app) acknowledge(dir, transaction string) error {
 	}
 	return a.Print(found, func(w io.Writer) {
 		fmt.Fprintf(w, "acknowledged %s, up to %s: the alert ends at the follower's next step\n",
-			count(uint64(found.Count), "discrepancy", "discrepancies"), id)
+			cmdutil.Plural(uint64(found.Count), "discrepancy", "discrepancies"), id)
 	})
 }
 
@@ -145,13 +146,13 @@ func writeStatus(w io.Writer, s *follow.Status) {
 	line := func(format string, args ...any) {
 		fmt.Fprintln(w, escape.Line(fmt.Sprintf(format, args...)))
 	}
-	line("verified up to %s, remembered up to %s, %s to go", or(s.Verified, "nothing"),
-		or(s.Remembered, "nothing"), count(s.Lag, "transaction", "transactions"))
+	line("verified up to %s, remembered up to %s, %s to go", cmp.Or(s.Verified, "nothing"),
+		cmp.Or(s.Remembered, "nothing"), cmdutil.Plural(s.Lag, "transaction", "transactions"))
 	if s.Recorded > 0 {
 		line("your root of %d is recorded on the ledger", s.Recorded)
 	}
 	for _, source := range s.Sources {
-		line("source %s: %s", source.Name, or(source.Fault, "committed "+or(source.Commit, "nothing")))
+		line("source %s: %s", source.Name, cmp.Or(source.Fault, "committed "+cmp.Or(source.Commit, "nothing")))
 	}
 	for _, p := range s.Peers {
 		line("%s", peerLine(p))
@@ -160,7 +161,7 @@ func writeStatus(w io.Writer, s *follow.Status) {
 		line("ALERT %s, since %s: %s", a.Kind, a.Since.Format(time.RFC3339), a.Text)
 	}
 	if d := s.Discrepancies; d != nil {
-		line("%s, the newest in %s", count(uint64(d.Count), "discrepancy", "discrepancies"), d.Last)
+		line("%s, the newest in %s", cmdutil.Plural(uint64(d.Count), "discrepancy", "discrepancies"), d.Last)
 	}
 	if len(s.Alerts) == 0 {
 		line("no alerts")

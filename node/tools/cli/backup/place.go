@@ -1,4 +1,4 @@
-package recovery
+package backup
 
 import (
 	"cmp"
@@ -7,7 +7,6 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,9 +14,6 @@ import (
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 )
-
-// electionLimit is how long a run waits while the nodes have no primary.
-const electionLimit = 20 * time.Second
 
 // placeFlags are the settings of a backup's place, besides its name.
 type placeFlags struct {

@@ -1,6 +1,6 @@
 // roots.go has the commands for what followers remember.
 
-package recovery
+package follow
 
 import (
 	"cmp"
@@ -23,8 +23,8 @@ import (
 	"concordat/node/tools/follow"
 )
 
-// Roots returns `concordat roots` with all its commands.
-func Roots(of *cmdutil.App) *cobra.Command {
+// RootsCommand returns `concordat roots` with all its commands.
+func RootsCommand(of *cmdutil.App) *cobra.Command {
 	a := app{of}
 	return cmdutil.Group(cobra.Command{
 		Use: "roots", Short: "Compare how far followers have seen the ledger, and check proofs of forks",

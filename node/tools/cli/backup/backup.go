@@ -1,7 +1,7 @@
-// backup.go has the commands that copy a service's files to a safe place, check the copies, and
-// restore them.
-
-package recovery
+// Package backup is `concordat backup`, the commands that copy a service's ledger, snapshots and
+// models to a directory or an S3 bucket, verify the copy, and restore it. It reads flags and prints
+// results; node/tools/backup does the work.
+package backup
 
 import (
 	"context"
@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/signal"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -17,15 +16,17 @@ import (
 	"concordat/governance/certs"
 	"concordat/ledger"
 	"concordat/node/client"
-	"concordat/node/client/credential"
 	"concordat/node/config"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 )
 
-// Backup returns `concordat backup` with all its commands.
-func Backup(of *cmdutil.App) *cobra.Command {
+// app is the call of the program that runs a command of this package.
+type app struct{ *cmdutil.App }
+
+// Command returns `concordat backup` with all its commands.
+func Command(of *cmdutil.App) *cobra.Command {
 	a := app{of}
 	return cmdutil.Group(cobra.Command{
 		Use: "backup", Short: "Copy a service's ledger and snapshots to a safe place, verified",
@@ -88,7 +89,7 @@ func (a app) run(ctx context.Context, f *runFlags, place string) error {
 	if err != nil {
 		return err
 	}
-	cert, err := readCert(f.cert)
+	cert, err := cmdutil.ReadServiceCert(f.cert)
 	if err != nil {
 		return err
 	}
@@ -99,10 +100,10 @@ func (a app) run(ctx context.Context, f *runFlags, place string) error {
 	defer os.RemoveAll(staging)
 	from, done, err := a.source(f, cert, staging)
 	if err != nil {
-		return coded(err)
+		return cmdutil.WithCopyExitCode(err)
 	}
 	defer done()
-	ctx, stop := interruptible(ctx)
+	ctx, stop := cmdutil.CancelOnSignal(ctx)
 	defer stop()
 	j := &backup.Job{
 		From: from, To: to, Staging: staging, ServiceCert: cert, NodeSignatures: f.place.nodes,
@@ -114,7 +115,7 @@ func (a app) run(ctx context.Context, f *runFlags, place string) error {
 			err = fmt.Errorf("%w (%d chunks were copied before; the next run continues after them)",
 				err, r.Chunks)
 		}
-		return coded(err)
+		return cmdutil.WithCopyExitCode(err)
 	}
 	now := time.Now()
 	out := &ran{
@@ -126,14 +127,6 @@ func (a app) run(ctx context.Context, f *runFlags, place string) error {
 		tell(w, &r.Lag, now)
 	})
 	return errors.Join(err, f.limits.judge(&r.Lag, now))
-}
-
-// interruptible makes a long run end between two files.
-func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
-	if ctx == nil {
-		ctx = context.Background()
-	}
-	return signal.NotifyContext(ctx, cmdutil.EndSignals()...)
 }
 
 // source opens the files to copy.
@@ -153,7 +146,9 @@ func (a app) source(f *runFlags, cert []byte, staging string) (from backup.Sourc
 	if f.url == "" {
 		return nil, nil, cmdutil.Usage("say what to copy: --ledger DIR of a node, or --url of one")
 	}
-	c, err := client.New(client.Options{URL: f.url, ServiceCert: cert, Retry: electionLimit})
+	c, err := client.New(client.Options{
+		URL: f.url, ServiceCert: cert, Retry: cmdutil.PrimaryWaitTimeout,
+	})
 	if err != nil {
 		return nil, nil, err
 	}
@@ -162,25 +157,6 @@ func (a app) source(f *runFlags, cert []byte, staging string) (from backup.Sourc
 			"the node ended a ledger file for a backup a moment ago: waiting %s until it does so again\n", certs.Span(d))
 	}
 	return &backup.Remote{Client: c, Waits: waits}, c.Close, nil
-}
-
-func readCert(name string) ([]byte, error) {
-	cert, err := credential.Reader{}.Cert(name)
-	if err != nil {
-		return nil, fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
-	}
-	return cert, nil
-}
-
-// coded adds the exit code to an error.
-func coded(err error) error {
-	switch {
-	case errors.Is(err, backup.ErrRefused):
-		return cmdutil.Refused(err)
-	case errors.Is(err, context.Canceled):
-		return cmdutil.NotReady(fmt.Errorf("interrupted: run the command again to go on: %w", err))
-	}
-	return err
 }
 
 // progressStep is the number of bytes between two lines of progress.
@@ -322,7 +298,7 @@ func (a app) check(ctx context.Context, f *checkFlags, place string,
 	if err != nil {
 		return err
 	}
-	cert, err := readCert(f.cert)
+	cert, err := cmdutil.ReadServiceCert(f.cert)
 	if err != nil {
 		return err
 	}
@@ -331,14 +307,14 @@ func (a app) check(ctx context.Context, f *checkFlags, place string,
 		return err
 	}
 	defer os.RemoveAll(staging)
-	ctx, stop := interruptible(ctx)
+	ctx, stop := cmdutil.CancelOnSignal(ctx)
 	defer stop()
 	out, err := do(ctx, &backup.Check{
 		From: from, Staging: staging, ServiceCert: cert, NodeSignatures: f.place.nodes,
 		AtLeast: atLeast, OnProgress: a.copied("verified"),
 	})
 	if err != nil {
-		return coded(err)
+		return cmdutil.WithCopyExitCode(err)
 	}
 	return a.Print(out, func(w io.Writer) { out.write(w) })
 }

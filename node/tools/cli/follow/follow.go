@@ -1,6 +1,7 @@
-// follow.go has the command that keeps a verified copy of a running ledger, and feeds consumers.
-
-package recovery
+// Package follow is `concordat follow`, which maintains a verified copy of a running ledger and
+// feeds consumers, and `concordat roots`, which compares the roots that followers verified and
+// checks proofs of forks. It reads flags and prints results; node/tools/follow does the work.
+package follow
 
 import (
 	"bytes"
@@ -54,8 +55,11 @@ type followFlags struct {
 	watch watchFlags
 }
 
-// Follow returns `concordat follow`.
-func Follow(of *cmdutil.App) *cobra.Command {
+// app is the call of the program that runs a command of this package.
+type app struct{ *cmdutil.App }
+
+// Command returns `concordat follow`.
+func Command(of *cmdutil.App) *cobra.Command {
 	a := app{of}
 	var f followFlags
 	c := &cobra.Command{
@@ -76,7 +80,7 @@ func Follow(of *cmdutil.App) *cobra.Command {
 			"  concordat follow ledger --to copy --once --feed feed.jsonl --kind governance",
 		Args: cmdutil.AtLeastOne("the addresses of nodes, or folders of ledger files"),
 		RunE: func(c *cobra.Command, args []string) error {
-			ctx, stop := interruptible(c.Context())
+			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()
 			if a.Env("GOGC") == "" {
 				defer debug.SetGCPercent(debug.SetGCPercent(followerGarbage))
@@ -157,7 +161,7 @@ func (f *followFlags) options(files credential.Reader,
 		Dir: f.dir, NodeSignatures: f.nodeSigned, MaxUnsigned: f.maxUnsigned << 20,
 		Verify: f.policy.Node,
 	}
-	if o.ServiceCert, err = readCert(f.cert); err != nil {
+	if o.ServiceCert, err = cmdutil.ReadServiceCert(f.cert); err != nil {
 		return o, err
 	}
 	for name := range strings.SplitSeq(strings.Join(args, ","), ",") {
@@ -404,5 +408,5 @@ func followCode(err error) error {
 	case errors.As(err, new(*follow.Fault)):
 		return cmdutil.NotReady(err)
 	}
-	return coded(err)
+	return cmdutil.WithCopyExitCode(err)
 }

@@ -4,12 +4,14 @@ package cmdutil
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"os"
+	"os/signal"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -18,6 +20,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/run"
+	"concordat/node/tools/backup"
 )
 
 // Exit codes, the same for every command.
@@ -58,6 +61,15 @@ func (s *Sink) Err() error { return s.err }
 // EndSignals returns the signals that stop a command: those that stop a node.
 func EndSignals() []os.Signal { return run.EndSignals() }
 
+// CancelOnSignal returns a context that is cancelled by a signal that stops a command, so that a
+// long run can end between two files. ctx may be nil.
+func CancelOnSignal(ctx context.Context) (context.Context, context.CancelFunc) {
+	if ctx == nil {
+		ctx = context.Background()
+	}
+	return signal.NotifyContext(ctx, EndSignals()...)
+}
+
 // App is one call of the binary, as its commands see it.
 type App struct {
 	Stdio
@@ -79,6 +91,17 @@ func Refused(err error) error { return &run.ExitError{Code: ExitRefused, Err: er
 
 // Behind marks an error as that of a backup that lacks more than its limit.
 func Behind(err error) error { return &run.ExitError{Code: ExitBehind, Err: err} }
+
+// WithCopyExitCode adds the exit code to an error of copying a ledger, by a backup or a follower.
+func WithCopyExitCode(err error) error {
+	switch {
+	case errors.Is(err, backup.ErrRefused):
+		return Refused(err)
+	case errors.Is(err, context.Canceled):
+		return NotReady(fmt.Errorf("interrupted: run the command again to go on: %w", err))
+	}
+	return err
+}
 
 // CodeOf returns the exit code of an error. A service that cannot be reached or is not open yet is
 // not ready: a later call may succeed.
@@ -201,4 +224,12 @@ func Short(id string) string {
 		return id
 	}
 	return id[:8] + "…"
+}
+
+// Plural returns a count with the matching form of its noun: "1 file", "2 files".
+func Plural(n uint64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
 }
