@@ -11,7 +11,7 @@ import (
 // service lists and does not give.
 func (c *Client) Modules(ctx context.Context) (map[string]string, error) {
 	const path = "/gov/service/javascript-modules"
-	list, err := listed[struct{ ModuleName string }](ctx, c, path)
+	list, err := fetchList[struct{ ModuleName string }](ctx, c, path)
 	if err != nil {
 		return nil, err
 	}

@@ -24,14 +24,14 @@ import (
 
 // Limits of the client, on purpose above anything that the service sends.
 const (
-	maxAnswer      = 64 << 20 // bytes of one answer's body
-	maxRedirects   = 20       // as many as CCF's own tools allow
-	requestTimeout = 30 * time.Second
-	pollInterval   = 20 * time.Millisecond
+	maxResponseBytes = 64 << 20 // bytes of one answer's body
+	maxRedirects     = 20       // as many as CCF's own tools allow
+	requestTimeout   = 30 * time.Second
+	pollInterval     = 20 * time.Millisecond
 	// less than the time after which a node closes idle connections
-	idleTimeout = 30 * time.Second
-	firstPause  = 20 * time.Millisecond
-	longPause   = 500 * time.Millisecond
+	idleTimeout    = 30 * time.Second
+	initialBackoff = 20 * time.Millisecond
+	maxBackoff     = 500 * time.Millisecond
 )
 
 // TxIDHeader has the id of the answer's transaction.
@@ -62,19 +62,19 @@ type Options struct {
 
 // Client is safe for concurrent use.
 type Client struct {
-	urls  atomic.Pointer[[]string]
-	first atomic.Int64 // the node that answered last
-	http  *http.Client
-	retry time.Duration
-	limit int    // Options.MaxAnswer
-	cert  []byte // Options.ServiceCert
+	urls         atomic.Pointer[[]string]
+	preferred    atomic.Int64 // the node that answered last
+	http         *http.Client
+	retryTimeout time.Duration
+	maxBodyBytes int    // Options.MaxAnswer
+	cert         []byte // Options.ServiceCert
 }
 
 // New makes a client. It does not connect yet.
 func New(o Options) (*Client, error) {
-	c := &Client{retry: o.Retry, limit: o.MaxAnswer, cert: o.ServiceCert}
+	c := &Client{retryTimeout: o.Retry, maxBodyBytes: o.MaxAnswer, cert: o.ServiceCert}
 	for url := range strings.SplitSeq(o.URL, ",") {
-		if err := c.name(strings.TrimSpace(url)); err != nil {
+		if err := c.parseAndAddURL(strings.TrimSpace(url)); err != nil {
 			return nil, err
 		}
 	}
@@ -92,19 +92,22 @@ func New(o Options) (*Client, error) {
 	if o.Timeout == 0 {
 		o.Timeout = requestTimeout
 	}
-	c.http = newHTTP(conf, o.Timeout)
+	c.http = newHTTPClient(conf, o.Timeout)
 	if o.Expired {
-		c.http.Transport.(*http.Transport).DialTLSContext = newTimeless(conf, o.ServiceCert).dial
+		c.http.Transport.(*http.Transport).DialTLSContext = newExpiredCertDialer(conf,
+			o.ServiceCert).dial
 	}
 	if o.Demand != nil {
-		d := &demander{conf: conf, demand: o.Demand, known: map[[sha256.Size]byte]bool{}}
+		d := &attestingDialer{
+			conf: conf, verify: o.Demand, verifiedKeys: map[[sha256.Size]byte]bool{},
+		}
 		c.http.Transport.(*http.Transport).DialTLSContext = d.dial
 	}
 	return c, nil
 }
 
-// name adds a node, with an address as people write it.
-func (c *Client) name(url string) error {
+// parseAndAddURL adds a node, with an address as people write it.
+func (c *Client) parseAndAddURL(url string) error {
 	if !strings.HasPrefix(url, "https://") {
 		return fmt.Errorf("service address %q: want https://HOST:PORT", url)
 	}
@@ -131,15 +134,15 @@ func (c *Client) addURL(url string) {
 
 // At returns a client that asks one node only, once, over the same connections.
 func (c *Client) At(url string) *Client {
-	one := &Client{http: c.http, limit: c.limit, cert: c.cert}
+	one := &Client{http: c.http, maxBodyBytes: c.maxBodyBytes, cert: c.cert}
 	one.addURL(url)
 	return one
 }
 
-// newHTTP makes a client that does not follow redirections; the method follow does. net/http would
-// drop the authorization header on the way to another host, but every host with a certificate of
-// the service may have it.
-func newHTTP(conf *tls.Config, timeout time.Duration) *http.Client {
+// newHTTPClient makes a client that does not follow redirections; the method follow does. net/http
+// would drop the authorization header on the way to another host, but every host with a certificate
+// of the service may have it.
+func newHTTPClient(conf *tls.Config, timeout time.Duration) *http.Client {
 	return &http.Client{
 		Timeout: timeout,
 		Transport: &http.Transport{
@@ -239,7 +242,7 @@ func (c *Client) WaitCommitted(ctx context.Context, id ledger.TxID) error {
 	for {
 		var s struct{ Status string }
 		if err := c.GetJSON(ctx, "/node/tx?transaction_id="+id.String(), &s); err != nil &&
-			!sessionLost(err) {
+			!isSessionLost(err) {
 			return err
 		}
 		switch s.Status {
@@ -254,18 +257,18 @@ func (c *Client) WaitCommitted(ctx context.Context, id ledger.TxID) error {
 	}
 }
 
-// sessionLost reports whether the session ended because the view changed. A new session works.
-func sessionLost(err error) bool {
+// isSessionLost reports whether the session ended because the view changed. A new session works.
+func isSessionLost(err error) bool {
 	var e *ServiceError
 	return errors.As(err, &e) && e.Code == "SessionConsistencyLost"
 }
 
 // Receipt waits for the receipt of a committed transaction and returns its JSON.
 func (c *Client) Receipt(ctx context.Context, id ledger.TxID) ([]byte, error) {
-	return c.receipt(ctx, "/app", id)
+	return c.pollReceipt(ctx, "/app", id)
 }
 
-func (c *Client) receipt(ctx context.Context, actor string, id ledger.TxID) ([]byte, error) {
+func (c *Client) pollReceipt(ctx context.Context, actor string, id ledger.TxID) ([]byte, error) {
 	for {
 		a, err := c.Do(ctx, http.MethodGet, actor+"/receipt?transaction_id="+id.String(), nil, nil)
 		if err != nil {
@@ -274,7 +277,7 @@ func (c *Client) receipt(ctx context.Context, actor string, id ledger.TxID) ([]b
 		if a.Status == http.StatusOK {
 			return a.Body, nil
 		}
-		if !retryable(a) {
+		if !isReceiptPending(a) {
 			return nil, a.Err()
 		}
 		if err := sleep(ctx, pollInterval); err != nil {
@@ -283,8 +286,8 @@ func (c *Client) receipt(ctx context.Context, actor string, id ledger.TxID) ([]b
 	}
 }
 
-// retryable reports whether an answer means "not yet".
-func retryable(a *Answer) bool {
+// isReceiptPending reports whether an answer means "not yet".
+func isReceiptPending(a *Answer) bool {
 	if a.Status == http.StatusAccepted {
 		return true
 	}

@@ -21,8 +21,8 @@ import (
 	"golang.org/x/net/proxy"
 )
 
-// maxProxyAnswer bounds the answer to CONNECT.
-const maxProxyAnswer = 64 << 10
+// maxProxyResponseBytes bounds the answer to CONNECT.
+const maxProxyResponseBytes = 64 << 10
 
 // proxyFor is a variable for tests, since net/http reads the environment only once.
 var proxyFor = http.ProxyFromEnvironment
@@ -39,7 +39,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	conn, err := dialThrough(ctx, via, address)
+	conn, err := dialProxy(ctx, via, address)
 	if err != nil {
 		return nil, fmt.Errorf("the proxy %s of HTTPS_PROXY (NO_PROXY exempts hosts): %w",
 			via.Host, err)
@@ -74,7 +74,7 @@ func handshake(ctx context.Context, conn net.Conn, conf *tls.Config,
 	return secured, nil
 }
 
-func dialThrough(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
+func dialProxy(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
 	port := map[string]string{"http": "80", "https": "443"}[via.Scheme]
 	if port == "" {
 		return dialSOCKS(ctx, via, address)
@@ -123,7 +123,7 @@ func openTunnel(conn net.Conn, user *url.Userinfo, address string) error {
 	if err := r.Write(conn); err != nil {
 		return err
 	}
-	a, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxProxyAnswer)), r)
+	a, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxProxyResponseBytes)), r)
 	if err == nil && a.StatusCode/100 != 2 {
 		err = fmt.Errorf("it answered %d %s", a.StatusCode, http.StatusText(a.StatusCode))
 	}

@@ -63,7 +63,7 @@ func (c *Client) Submitted(ctx context.Context, id string) (*Dossier, error) {
 	if d.Members, err = c.Members(ctx); err != nil {
 		return nil, err
 	}
-	if d.Unverified, err = c.verify(ctx, id, d); err != nil {
+	if d.Unverified, err = c.verifyProposal(ctx, id, d); err != nil {
 		return nil, err
 	}
 	return d, nil
@@ -76,9 +76,9 @@ func (c *Client) Dossier(ctx context.Context, id string) (*Dossier, error) {
 		return nil, err
 	}
 	if d.State == "Open" {
-		d.Preview, d.Untried = c.try(ctx, id)
+		d.Preview, d.Untried = c.fetchPreview(ctx, id)
 	}
-	if err := d.collect(ctx, c); err != nil {
+	if err := d.fetchBallots(ctx, c); err != nil {
 		return nil, err
 	}
 	d.History, _ = c.History(ctx, id)
@@ -90,8 +90,8 @@ func (d *Dossier) Incomplete() bool {
 	return d.State == "Open" && (d.Preview == nil || d.Preview.Truncated)
 }
 
-// try returns the effects of a proposal, or why the service cannot tell them.
-func (c *Client) try(ctx context.Context, id string) (*Preview, error) {
+// fetchPreview returns the effects of a proposal, or why the service cannot tell them.
+func (c *Client) fetchPreview(ctx context.Context, id string) (*Preview, error) {
 	p, err := c.Preview(ctx, id)
 	switch {
 	case NotThere(err):
@@ -122,9 +122,9 @@ func NameIn(cert string) string {
 	return parsed.Subject.CommonName
 }
 
-// collect asks for the ballot of each member, until none is missing. The proposal itself may have
-// removed members who decided it.
-func (d *Dossier) collect(ctx context.Context, c *Client) error {
+// fetchBallots asks for the ballot of each member, until none is missing. The proposal itself may
+// have removed members who decided it.
+func (d *Dossier) fetchBallots(ctx context.Context, c *Client) error {
 	for _, m := range d.Members {
 		if len(d.Ballots) == d.Proposal.Ballots {
 			return nil
@@ -136,7 +136,7 @@ func (d *Dossier) collect(ctx context.Context, c *Client) error {
 		if err != nil {
 			return err
 		}
-		b := d.read(m.ID, source)
+		b := d.interpretBallot(m.ID, source)
 		b.Void = d.State == "Open" && m.Status != "Active"
 		d.Ballots = append(d.Ballots, b)
 	}
@@ -152,13 +152,13 @@ func NotThere(err error) bool {
 	return errors.As(err, &e) && e.Status == http.StatusNotFound
 }
 
-// plain matches a ballot that depends on nothing. Default values of parameters are code, and a
-// line that ends with return returns nothing.
-var plain = regexp.MustCompile(
+// constantBallot matches a ballot that depends on nothing. Default values of parameters are code,
+// and a line that ends with return returns nothing.
+var constantBallot = regexp.MustCompile(
 	`^(?:` + lossRemark + `\d+ on\n)?` +
 		`\s*export\s+function\s+vote\s*\([\w\s,]*\)\s*\{\s*return[ \t]+(true|false)\s*;?\s*\}\s*;?\s*$`)
 
-var words = map[bool]string{true: VoteYes, false: VoteNo}
+var voteNames = map[bool]string{true: VoteYes, false: VoteNo}
 
 // Ballots that depend on nothing but the member's own decision.
 const (
@@ -176,24 +176,24 @@ func AcceptingLoss(ballot string, from ledger.Seqno) string {
 
 // ReadBallot returns what a ballot's text means: yes, no, or that it is a script. No text is none.
 func ReadBallot(source string) string {
-	m := plain.FindStringSubmatch(source)
+	m := constantBallot.FindStringSubmatch(source)
 	switch {
 	case source == "":
 		return ""
 	case m == nil:
 		return VoteScript
 	}
-	return words[m[1] == "true"]
+	return voteNames[m[1] == "true"]
 }
 
-// read says what a ballot means. What the service counted wins over its text.
-func (d *Dossier) read(member, source string) Ballot {
+// interpretBallot says what a ballot means. What the service counted wins over its text.
+func (d *Dossier) interpretBallot(member, source string) Ballot {
 	b := Ballot{MemberID: member, Name: d.Name(member), Vote: ReadBallot(source)}
 	if b.Vote == VoteScript {
 		b.Source = source
 	}
 	if yes, counted := d.FinalVotes[member]; counted {
-		b.Vote = words[yes]
+		b.Vote = voteNames[yes]
 	}
 	if failure, ok := d.VoteFailure[member]; ok {
 		var f struct{ Reason string }

@@ -10,9 +10,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// told answers each path under /gov/ with a text. Others are unknown, as in a service of CCF that
-// has no previews.
-func told(texts map[string]string) http.HandlerFunc {
+// cannedGovHandler answers each path under /gov/ with a text. Others are unknown, as in a service
+// of CCF that has no previews.
+func cannedGovHandler(texts map[string]string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		text, ok := texts[strings.TrimPrefix(r.URL.Path, "/gov/")]
 		if !ok {
@@ -30,8 +30,8 @@ func told(texts map[string]string) http.HandlerFunc {
 const members = `{"value":[{"memberId":"a","status":"Active"},{"memberId":"b","status":"Accepted"},
 	{"memberId":"c","status":"Active"},{"memberId":"d","status":"Active"}]}`
 
-// proposed has what a service tells about proposal p, in a state.
-func proposed(state, more string) map[string]string {
+// proposalResponses has what a service tells about proposal p, in a state.
+func proposalResponses(state, more string) map[string]string {
 	return map[string]string{
 		"members/proposals/p": fmt.Sprintf(
 			`{"proposalId":"p","proposalState":%q,"proposerId":"a","ballotCount":4%s}`,
@@ -45,8 +45,8 @@ func proposed(state, more string) map[string]string {
 }
 
 func TestDossierOfAnOpenProposal(t *testing.T) {
-	s := newService(t)
-	node, _ := s.node(told(proposed("Open", "")))
+	s := newTestService(t)
+	node, _ := s.node(cannedGovHandler(proposalResponses("Open", "")))
 	d := fixture.Must(s.client(0, node).Dossier(t.Context(), "p"))(t)
 	want := []Ballot{
 		{MemberID: "a", Vote: VoteYes}, {MemberID: "b", Vote: VoteNo, Void: true},
@@ -62,8 +62,8 @@ func TestDossierOfAnOpenProposal(t *testing.T) {
 
 // TestCountedVotesWin: what the service counted stands above the text of a ballot.
 func TestCountedVotesWin(t *testing.T) {
-	s := newService(t)
-	node, _ := s.node(told(proposed("Accepted",
+	s := newTestService(t)
+	node, _ := s.node(cannedGovHandler(proposalResponses("Accepted",
 		`,"finalVotes":{"b":true,"c":true},"voteFailures":{"a":{"reason":"too slow"}}`)))
 	d := fixture.Must(s.client(0, node).Dossier(t.Context(), "p"))(t)
 	var got []string
@@ -77,11 +77,11 @@ func TestCountedVotesWin(t *testing.T) {
 }
 
 func TestDossierOfAServiceWithPreviews(t *testing.T) {
-	s, texts := newService(t), proposed("Open", "")
+	s, texts := newTestService(t), proposalResponses("Open", "")
 	texts["members/proposals/p/preview"] =
 		`{"transactionId":"2.7","valid":true,"failure":"it breaks"}`
 	texts["members/proposals/p/history"] = `{"events":[{"what":"proposed","transactionId":"2.5"}]}`
-	node, _ := s.node(told(texts))
+	node, _ := s.node(cannedGovHandler(texts))
 	d, err := s.client(0, node).Dossier(t.Context(), "p")
 	if err != nil || d.Preview == nil || d.Preview.Failure != "it breaks" || len(d.History) != 1 {
 		t.Fatalf("%+v %v", d, err)

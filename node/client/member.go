@@ -75,7 +75,7 @@ type Proposal struct {
 	TxID ledger.TxID `json:"-"`
 }
 
-func proposalOf(a *Answer, err error) (*Proposal, error) {
+func parseProposalResponse(a *Answer, err error) (*Proposal, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -90,25 +90,25 @@ var ErrNoProposal = fmt.Errorf("the service knows no such proposal")
 func (c *Client) Propose(ctx context.Context, m *Member, text []byte) (*Proposal, error) {
 	at := time.Now()
 	for attempt := 1; ; attempt++ {
-		a, err := c.sendAt(ctx, m, ProposeSigning(text), at)
-		theirs, late := later(err)
-		if !late || attempt == maxSigned || theirs.After(time.Now().Add(maxAhead)) {
-			return proposalOf(a, err)
+		a, err := c.sendSignedAt(ctx, m, ProposeSigning(text), at)
+		earliest, tooOld := parseEarliestProposalTime(err)
+		if !tooOld || attempt == maxSignAttempts || earliest.After(time.Now().Add(maxClockSkew)) {
+			return parseProposalResponse(a, err)
 		}
-		at = theirs
+		at = earliest
 	}
 }
 
 // Limits for signing a proposal again: how often, and how far ahead its time may be. Until that
 // time others could repeat the proposal in the member's name.
 const (
-	maxSigned = 4
-	maxAhead  = 24*time.Hour + time.Minute
+	maxSignAttempts = 4
+	maxClockSkew    = 24*time.Hour + time.Minute
 )
 
-// later returns the time from which on the service accepts proposals, if it refused one for its
-// time.
-func later(err error) (time.Time, bool) {
+// parseEarliestProposalTime returns the time from which on the service accepts proposals, if it
+// refused one for its time.
+func parseEarliestProposalTime(err error) (time.Time, bool) {
 	var refused *ServiceError
 	if !errors.As(err, &refused) || refused.Code != "ProposalCreatedTooLongAgo" {
 		return time.Time{}, false
@@ -127,12 +127,12 @@ func (c *Client) Vote(ctx context.Context, m *Member, id, ballot string) (*Propo
 	if err != nil {
 		return nil, err
 	}
-	return proposalOf(c.send(ctx, m, s))
+	return parseProposalResponse(c.sendSigned(ctx, m, s))
 }
 
 // Withdraw withdraws the member's own open proposal.
 func (c *Client) Withdraw(ctx context.Context, m *Member, id string) (*Proposal, error) {
-	return proposalOf(c.send(ctx, m, WithdrawSigning(id)))
+	return parseProposalResponse(c.sendSigned(ctx, m, WithdrawSigning(id)))
 }
 
 // Proposal returns a proposal.
@@ -160,11 +160,11 @@ func (c *Client) Actions(ctx context.Context, id string) ([]byte, error) {
 // Activate fetches the current state digest and acknowledges it. That makes an accepted member
 // active.
 func (c *Client) Activate(ctx context.Context, m *Member) (ledger.TxID, error) {
-	a, err := c.send(ctx, m, DigestSigning(m.ID))
+	a, err := c.sendSigned(ctx, m, DigestSigning(m.ID))
 	if err != nil {
 		return ledger.TxID{}, err
 	}
-	a, err = c.send(ctx, m, AckSigning(m.ID, a.Body))
+	a, err = c.sendSigned(ctx, m, AckSigning(m.ID, a.Body))
 	if err != nil {
 		return ledger.TxID{}, err
 	}

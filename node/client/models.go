@@ -40,11 +40,11 @@ type Model struct {
 func (c *Client) Models(ctx context.Context) ([]Model, error) {
 	var list struct{ Value []Model }
 	err := c.GetJSON(ctx, "/gov/models", &list)
-	return list.Value, older(err)
+	return list.Value, explainNoModelSupport(err)
 }
 
-// older adds advice to the answer of a node that knows no models.
-func older(err error) error {
+// explainNoModelSupport adds advice to the answer of a node that knows no models.
+func explainNoModelSupport(err error) error {
 	if e := (*ServiceError)(nil); errors.As(err, &e) &&
 		strings.HasPrefix(e.Message, "Unknown path") {
 		return fmt.Errorf("%w: the node's version has no models: upgrade the nodes first", err)
@@ -57,12 +57,12 @@ var ErrModelRefused = errors.New("the service refused the model")
 
 const (
 	// The size of the parts of an upload. It is halved until the interface takes them.
-	firstPart, leastPart = 512 << 10, 1 << 10
-	// uploadPatience is how long an upload goes on while the service does not take it, as during an
-	// election.
-	uploadPatience = time.Minute
-	// maxBeginnings bounds how often an upload begins again.
-	maxBeginnings = 20
+	initialPartBytes, minPartBytes = 512 << 10, 1 << 10
+	// uploadStallTimeout is how long an upload goes on while the service does not take it, as
+	// during an election.
+	uploadStallTimeout = time.Minute
+	// maxUploadStarts bounds how often an upload begins again.
+	maxUploadStarts = 20
 )
 
 // UploadModel sends the file of a version that members voted in, and returns when the service has
@@ -71,126 +71,127 @@ const (
 // file already, nothing is sent.
 func (c *Client) UploadModel(ctx context.Context, name, digest string, file io.ReaderAt,
 	size int64) error {
-	u := &uploader{
-		c: c, file: file, size: size, part: make([]byte, firstPart),
+	u := &modelUpload{
+		c: c, file: file, size: size, part: make([]byte, initialPartBytes),
 		path: "/gov/models/" + url.PathEscape(name) + "/versions/" + url.PathEscape(digest) + "/upload",
 	}
-	for worked := time.Now(); ; {
-		moved, err := u.run(ctx)
-		if moved {
-			worked = time.Now()
+	for lastProgress := time.Now(); ; {
+		progressed, err := u.resume(ctx)
+		if progressed {
+			lastProgress = time.Now()
 		}
 		switch {
 		case err == nil:
 			return nil
-		case ctx.Err() != nil && u.now.State != "":
-			return fmt.Errorf("the upload is at the step %q: %w", u.now.State, ctx.Err())
-		case !errors.As(err, new(passing)) || u.now.State == "" && !isAnswer(err) ||
-			time.Since(worked) > uploadPatience || sleep(ctx, longPause) != nil:
+		case ctx.Err() != nil && u.status.State != "":
+			return fmt.Errorf("the upload is at the step %q: %w", u.status.State, ctx.Err())
+		case !errors.As(err, new(transientError)) || u.status.State == "" && !isServiceError(err) ||
+			time.Since(lastProgress) > uploadStallTimeout || sleep(ctx, maxBackoff) != nil:
 			return err
 		}
 	}
 }
 
-// uploader is one call of UploadModel.
-type uploader struct {
+// modelUpload is one call of UploadModel.
+type modelUpload struct {
 	c    *Client
 	path string
 	file io.ReaderAt
 	size int64
 
-	part  []byte
-	began int // how often the first part was taken
-	now   struct {
+	part   []byte
+	starts int // how often the first part was taken
+	status struct {
 		State    string
 		Received int64
 		Reason   string
 	}
 }
 
-// passing is an error after which the upload may go on.
-type passing struct{ error }
+// transientError is an error after which the upload may go on.
+type transientError struct{ error }
 
-func (p passing) Unwrap() error { return p.error }
+func (p transientError) Unwrap() error { return p.error }
 
-func isAnswer(err error) bool { return errors.As(err, new(*ServiceError)) }
+func isServiceError(err error) bool { return errors.As(err, new(*ServiceError)) }
 
-// run asks how far the upload is, and goes on from there. moved reports whether it got further.
-func (u *uploader) run(ctx context.Context) (moved bool, err error) {
-	a, err := u.ask(ctx, http.MethodGet, u.path, nil)
-	for pause := firstPause; err == nil; moved = moved || err == nil {
-		switch state := u.now.State; {
+// resume asks how far the upload is, and goes on from there. moved reports whether it got further.
+func (u *modelUpload) resume(ctx context.Context) (progressed bool, err error) {
+	a, err := u.sendRequest(ctx, http.MethodGet, u.path, nil)
+	for backoff := initialBackoff; err == nil; progressed = progressed || err == nil {
+		switch state := u.status.State; {
 		case state == "ready":
-			return true, u.committed(ctx, a)
-		case state == "refused" && u.began > 0:
-			return true, fmt.Errorf("%w: %s", ErrModelRefused, u.now.Reason)
+			return true, u.waitCommitted(ctx, a)
+		case state == "refused" && u.starts > 0:
+			return true, fmt.Errorf("%w: %s", ErrModelRefused, u.status.Reason)
 		case state == "checking" || state == "copying":
-			if err = sleep(ctx, pause); err == nil {
-				a, err = u.ask(ctx, http.MethodGet, u.path, nil)
+			if err = sleep(ctx, backoff); err == nil {
+				a, err = u.sendRequest(ctx, http.MethodGet, u.path, nil)
 			}
-			pause = min(2*pause, longPause)
+			backoff = min(2*backoff, maxBackoff)
 		default:
-			a, err = u.send(ctx)
+			a, err = u.sendPart(ctx)
 		}
 	}
-	return moved, err
+	return progressed, err
 }
 
-// send sends the next part.
-func (u *uploader) send(ctx context.Context) (*Answer, error) {
-	at := u.now.Received
+// sendPart sends the next part.
+func (u *modelUpload) sendPart(ctx context.Context) (*Answer, error) {
+	at := u.status.Received
 	switch {
 	case at < 0 || at >= u.size:
 		return nil, fmt.Errorf("the file has %d bytes, and members voted for a larger one", u.size)
-	case at == 0 && u.began == maxBeginnings:
+	case at == 0 && u.starts == maxUploadStarts:
 		return nil, fmt.Errorf("the upload began %d times, and the primary kept none: see its log",
-			u.began)
+			u.starts)
 	}
 	part := u.part[:min(int64(len(u.part)), u.size-at)]
 	if n, err := u.file.ReadAt(part, at); n < len(part) {
 		return nil, fmt.Errorf("reading the model: %w", err)
 	}
-	a, err := u.ask(ctx, http.MethodPut, fmt.Sprintf("%s?offset=%d", u.path, at), part)
+	a, err := u.sendRequest(ctx, http.MethodPut, fmt.Sprintf("%s?offset=%d", u.path, at), part)
 	switch {
 	case err == nil && at == 0:
-		u.began++
-	case err == nil, len(part) <= leastPart:
+		u.starts++
+	case err == nil, len(part) <= minPartBytes:
 	case a == nil || a.Status == http.StatusRequestEntityTooLarge:
 		// A node may close the connection before its refusal of a large part is read.
-		u.part, err = make([]byte, len(part)/2), passing{err}
+		u.part, err = make([]byte, len(part)/2), transientError{err}
 	}
 	return a, err
 }
 
-// ask sends one request, and reads the state of the upload from its answer.
-func (u *uploader) ask(ctx context.Context, method, path string, part []byte) (*Answer, error) {
+// sendRequest sends one request, and reads the state of the upload from its answer.
+func (u *modelUpload) sendRequest(ctx context.Context, method, path string,
+	part []byte) (*Answer, error) {
 	var header http.Header
 	if part != nil {
 		header = http.Header{"Content-Type": {"application/octet-stream"}}
 	}
 	a, err := u.c.Do(ctx, method, path, header, part)
 	if err != nil {
-		return nil, passing{err}
+		return nil, transientError{err}
 	}
 	var e *ServiceError
 	switch {
 	case !errors.As(a.Err(), &e):
-		u.now.Reason = ""
-		return a, json.Unmarshal(a.Body, &u.now)
+		u.status.Reason = ""
+		return a, json.Unmarshal(a.Body, &u.status)
 	case e.Code == "ModelRefused":
 		return a, fmt.Errorf("%w: %s", ErrModelRefused, e.Message)
 	case e.Status == http.StatusConflict, e.Status == http.StatusServiceUnavailable,
-		e.Status == http.StatusGatewayTimeout, sessionLost(e):
-		return a, passing{e}
+		e.Status == http.StatusGatewayTimeout, isSessionLost(e):
+		return a, transientError{e}
 	}
-	return a, older(e)
+	return a, explainNoModelSupport(e)
 }
 
-// committed waits until the state in which an answer was given is committed.
-func (u *uploader) committed(ctx context.Context, a *Answer) error {
+// waitCommitted waits until the state in which an answer was given is committed.
+func (u *modelUpload) waitCommitted(ctx context.Context, a *Answer) error {
 	if id := a.TxID(); !id.IsZero() {
 		if err := u.c.WaitCommitted(ctx, id); err != nil {
-			return passing{err}
+			return transientError{err}
 		}
 	}
 	return nil

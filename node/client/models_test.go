@@ -39,11 +39,11 @@ func TestAnUploadFollowsTheService(t *testing.T) {
 		}, "0+4096", "make room"},
 		"a short file": {[]http.HandlerFunc{waiting, state("receiving", 4096)}, "0+4096", "a larger one"},
 		"nothing is kept": {
-			[]http.HandlerFunc{waiting}, strings.TrimSpace(strings.Repeat("0+4096 ", maxBeginnings)),
+			[]http.HandlerFunc{waiting}, strings.TrimSpace(strings.Repeat("0+4096 ", maxUploadStarts)),
 			"kept none",
 		},
 	} {
-		s, parts := newService(t), make(chan string, 100)
+		s, parts := newTestService(t), make(chan string, 100)
 		for i, next := range slices.Clone(c.answers) {
 			c.answers[i] = func(w http.ResponseWriter, r *http.Request) {
 				if n, _ := io.Copy(io.Discard, r.Body); r.Method == http.MethodPut {

@@ -82,7 +82,7 @@ func (c *Client) Preview(ctx context.Context, id string) (*Preview, error) {
 // PreviewText asks for the effects of a proposal that is not submitted. The member's signature
 // cannot be used to submit it.
 func (c *Client) PreviewText(ctx context.Context, m *Member, text []byte) (*Preview, error) {
-	a, err := c.send(ctx, m, Signing{
+	a, err := c.sendSigned(ctx, m, Signing{
 		Type: cose.TypePreview, Path: "/gov/members/proposals:preview", Payload: text,
 	})
 	if err != nil {

@@ -18,7 +18,7 @@ type MemberInfo struct {
 
 // Members returns the members of the service.
 func (c *Client) Members(ctx context.Context) ([]MemberInfo, error) {
-	return listed[MemberInfo](ctx, c, "/gov/service/members")
+	return fetchList[MemberInfo](ctx, c, "/gov/service/members")
 }
 
 // Constitution returns the text of the constitution in force.
@@ -39,7 +39,7 @@ type UserInfo struct {
 
 // Users returns the users of the service.
 func (c *Client) Users(ctx context.Context) ([]UserInfo, error) {
-	return listed[UserInfo](ctx, c, "/gov/service/users")
+	return fetchList[UserInfo](ctx, c, "/gov/service/users")
 }
 
 // NodeInfo is a node, as the service lists it.
@@ -55,10 +55,10 @@ type NodeInfo struct {
 
 // Machines returns the nodes of the service, as members see them.
 func (c *Client) Machines(ctx context.Context) ([]NodeInfo, error) {
-	return listed[NodeInfo](ctx, c, "/gov/service/nodes")
+	return fetchList[NodeInfo](ctx, c, "/gov/service/nodes")
 }
 
-func listed[T any](ctx context.Context, c *Client, path string) ([]T, error) {
+func fetchList[T any](ctx context.Context, c *Client, path string) ([]T, error) {
 	var list struct{ Value []T }
 	err := c.GetJSON(ctx, path+govVersion, &list)
 	return list.Value, err

@@ -28,14 +28,14 @@ func (c *Client) RecordRoot(ctx context.Context, r *witness.Root) error {
 	if r.Seal() == nil {
 		return fmt.Errorf("no member signed the root of %s", r.ID)
 	}
-	_, err := c.post(ctx, "/gov/members/roots/"+r.Member+":record", r.Seal().Message)
+	_, err := c.postCOSE(ctx, "/gov/members/roots/"+r.Member+":record", r.Seal().Message)
 	return err
 }
 
 // OwnReceipt waits for the receipt of a committed transaction, as Receipt does. It also works while
 // the service is not open, for transactions since its recovery.
 func (c *Client) OwnReceipt(ctx context.Context, id ledger.TxID) ([]byte, error) {
-	return c.receipt(ctx, "/node", id)
+	return c.pollReceipt(ctx, "/node", id)
 }
 
 // ServiceCert returns the PEM certificates that the client trusts.

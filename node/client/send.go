@@ -23,8 +23,8 @@ type request struct {
 	body         []byte
 }
 
-// repeatable reports whether running the request twice has the same effect as once.
-func (r *request) repeatable() bool {
+// isIdempotent reports whether running the request twice has the same effect as once.
+func (r *request) isIdempotent() bool {
 	return r.method == http.MethodGet || r.method == http.MethodHead ||
 		r.method == http.MethodOptions
 }
@@ -35,46 +35,47 @@ func (r *request) repeatable() bool {
 func (c *Client) Do(ctx context.Context, method, path string, header http.Header,
 	body []byte) (*Answer, error) {
 	r := &request{method, path, header, body}
-	until := time.Now().Add(c.retry)
-	for pause := firstPause; ; pause = min(2*pause, longPause) {
-		a, again, err := c.round(ctx, r)
-		if !again || ctx.Err() != nil || !time.Now().Add(pause).Before(until) {
+	deadline := time.Now().Add(c.retryTimeout)
+	for backoff := initialBackoff; ; backoff = min(2*backoff, maxBackoff) {
+		a, retryable, err := c.tryEachNode(ctx, r)
+		if !retryable || ctx.Err() != nil || !time.Now().Add(backoff).Before(deadline) {
 			return a, err
 		}
-		if sleep(ctx, pause) != nil {
+		if sleep(ctx, backoff) != nil {
 			return a, err
 		}
 	}
 }
 
-// round asks the nodes in turn until one answers. again reports whether the request may be sent
-// once more.
-func (c *Client) round(ctx context.Context, r *request) (a *Answer, again bool, err error) {
-	first := int(c.first.Load())
+// tryEachNode asks the nodes in turn until one answers. again reports whether the request may be
+// sent once more.
+func (c *Client) tryEachNode(ctx context.Context,
+	r *request) (a *Answer, retryable bool, err error) {
+	first := int(c.preferred.Load())
 	urls := *c.urls.Load()
 	for i := range urls {
 		at := (first + i) % len(urls)
 		var sent bool
-		a, sent, err = c.follow(ctx, urls[at], r)
+		a, sent, err = c.followRedirects(ctx, urls[at], r)
 		if err == nil {
-			c.first.Store(int64(at))
-			again = notRun(a) || r.repeatable() &&
+			c.preferred.Store(int64(at))
+			retryable = wasNotExecuted(a) || r.isIdempotent() &&
 				(a.Status == http.StatusServiceUnavailable || a.Status == http.StatusGatewayTimeout)
-			if again && c.retry > 0 {
-				c.first.Store(int64(at+1) % int64(len(urls))) // another node may know more
+			if retryable && c.retryTimeout > 0 {
+				c.preferred.Store(int64(at+1) % int64(len(urls))) // another node may know more
 			}
-			return a, again, nil
+			return a, retryable, nil
 		}
-		if ctx.Err() != nil || sent && !r.repeatable() {
+		if ctx.Err() != nil || sent && !r.isIdempotent() {
 			return nil, false, err
 		}
 	}
 	return nil, true, err
 }
 
-// codesNotRun are the codes of answers that mean that nothing was written: the request was refused
-// before, or its writes were dropped.
-var codesNotRun = []string{
+// notExecutedCodes are the codes of answers that mean that nothing was written: the request was
+// refused before, or its writes were dropped.
+var notExecutedCodes = []string{
 	"PrimaryNotFound", "BackupNotFound", "RequestAlreadyForwarded", "TransactionReplicationFailed",
 	"TooManyPendingTransactions",
 	"TransactionCommitAttemptsExceedLimit",
@@ -82,33 +83,34 @@ var codesNotRun = []string{
 	"ReconfigurationInProgress", "ReadNotConfirmed", "InsufficientStorage", "InsufficientMemory",
 }
 
-// textsNotRun are texts of CCF with the same meaning, for which it has no code.
-var textsNotRun = []string{
+// notExecutedMessages are texts of CCF with the same meaning, for which it has no code.
+var notExecutedMessages = []string{
 	"RPC could not be forwarded to unknown primary.",
 	"Unable to establish channel to forward to primary.",
 }
 
-func notRun(a *Answer) bool {
+func wasNotExecuted(a *Answer) bool {
 	var e *ServiceError
 	if a.Status < 500 || !errors.As(a.Err(), &e) || a.Header.Get(TxIDHeader) != "" {
 		return false
 	}
-	return slices.Contains(codesNotRun, e.Code) || slices.Contains(textsNotRun, e.Message)
+	return slices.Contains(notExecutedCodes, e.Code) ||
+		slices.Contains(notExecutedMessages, e.Message)
 }
 
-// follow sends a request to a node, and follows its redirections. With an error, sent reports
-// whether some node may have run the request.
-func (c *Client) follow(ctx context.Context, base string, r *request) (a *Answer,
+// followRedirects sends a request to a node, and follows its redirections. With an error, sent
+// reports whether some node may have run the request.
+func (c *Client) followRedirects(ctx context.Context, base string, r *request) (a *Answer,
 	sent bool, err error) {
 	target := base + r.path
 	for range maxRedirects {
-		if a, sent, err = c.once(ctx, target, r); err != nil {
+		if a, sent, err = c.roundTrip(ctx, target, r); err != nil {
 			return nil, sent, err
 		}
 		if a.Status != http.StatusTemporaryRedirect && a.Status != http.StatusPermanentRedirect {
 			return a, true, nil
 		}
-		if target, err = next(target, a.Header.Get("Location")); err != nil {
+		if target, err = resolveRedirect(target, a.Header.Get("Location")); err != nil {
 			return nil, false, fmt.Errorf("%s %s: %w", r.method, r.path, err)
 		}
 	}
@@ -116,9 +118,9 @@ func (c *Client) follow(ctx context.Context, base string, r *request) (a *Answer
 		fmt.Errorf("%s %s: too many redirects: the nodes do not agree who the primary is; try again", r.method, r.path)
 }
 
-// next returns the target of a redirection. It must use TLS, because nothing else proves that the
-// other end belongs to the service.
-func next(from, location string) (string, error) {
+// resolveRedirect returns the target of a redirection. It must use TLS, because nothing else proves
+// that the other end belongs to the service.
+func resolveRedirect(from, location string) (string, error) {
 	base, err := url.Parse(from)
 	if err != nil {
 		return "", err
@@ -130,7 +132,7 @@ func next(from, location string) (string, error) {
 	return to.String(), nil
 }
 
-func (c *Client) once(ctx context.Context, target string, r *request) (a *Answer,
+func (c *Client) roundTrip(ctx context.Context, target string, r *request) (a *Answer,
 	sent bool, err error) {
 	var wrote atomic.Bool // set by the transport's own goroutine
 	trace := &httptrace.ClientTrace{WroteHeaders: func() { wrote.Store(true) }}
@@ -144,25 +146,28 @@ func (c *Client) once(ctx context.Context, target string, r *request) (a *Answer
 	}
 	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, wrote.Load(), fmt.Errorf("%s %s: %w%s", r.method, r.path, err, distrust(err))
+		return nil, wrote.Load(), fmt.Errorf("%s %s: %w%s", r.method, r.path, err,
+			certErrorHint(err))
 	}
 	defer resp.Body.Close()
-	limit := cmp.Or(c.limit, maxAnswer)
-	got := bytes.NewBuffer(make([]byte, 0, min(max(resp.ContentLength, 0), believed)+bytes.MinRead))
-	if _, err := got.ReadFrom(io.LimitReader(resp.Body, int64(limit)+1)); err != nil {
+	limit := cmp.Or(c.maxBodyBytes, maxResponseBytes)
+	body := bytes.NewBuffer(make([]byte, 0, min(max(resp.ContentLength, 0), maxPreallocBytes)+
+		bytes.MinRead))
+	if _, err := body.ReadFrom(io.LimitReader(resp.Body, int64(limit)+1)); err != nil {
 		return nil, true, fmt.Errorf("%s %s: reading the answer: %w", r.method, r.path, err)
 	}
-	if got.Len() > limit {
+	if body.Len() > limit {
 		return nil, true, fmt.Errorf("%s %s: the answer is over %d bytes", r.method, r.path, limit)
 	}
-	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: got.Bytes()}, true, nil
+	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: body.Bytes()}, true, nil
 }
 
-// believed bounds the memory that an answer gets for its announced length, before it has come.
-const believed = 2 << 20
+// maxPreallocBytes bounds the memory that an answer gets for its announced length, before it has
+// come.
+const maxPreallocBytes = 2 << 20
 
-// distrust returns what to do if the certificates are the reason why there was no answer.
-func distrust(err error) string {
+// certErrorHint returns what to do if the certificates are the reason why there was no answer.
+func certErrorHint(err error) string {
 	var invalid x509.CertificateInvalidError
 	var unknown x509.UnknownAuthorityError
 	var name x509.HostnameError

@@ -21,14 +21,14 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// service has a certificate that all test nodes share.
-type service struct {
+// testService has a certificate that all test nodes share.
+type testService struct {
 	t *testing.T
 	*pki.Identity
 }
 
-func newService(t *testing.T) *service {
-	return &service{t, pki.Issue(t, x509.Certificate{
+func newTestService(t *testing.T) *testService {
+	return &testService{t, pki.Issue(t, x509.Certificate{
 		Subject: pkix.Name{CommonName: "service"}, IsCA: true, BasicConstraintsValid: true,
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, DNSNames: []string{"localhost"},
 	}, nil)}
@@ -36,7 +36,7 @@ func newService(t *testing.T) *service {
 
 // node serves answers in turn, and repeats the last one. It returns its address and the number of
 // requests.
-func (s *service) node(answers ...http.HandlerFunc) (string, *atomic.Int64) {
+func (s *testService) node(answers ...http.HandlerFunc) (string, *atomic.Int64) {
 	asked := &atomic.Int64{}
 	server := s.Serve(s.t, func(w http.ResponseWriter, r *http.Request) {
 		answers[min(int(asked.Add(1)), len(answers))-1](w, r)
@@ -44,14 +44,14 @@ func (s *service) node(answers ...http.HandlerFunc) (string, *atomic.Int64) {
 	return server.URL, asked
 }
 
-// dead returns an address on which nothing listens.
-func (s *service) dead() string {
+// deadAddress returns an address on which nothing listens.
+func (s *testService) deadAddress() string {
 	ln := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(s.t)
 	ln.Close() // the port is free now
 	return "https://" + ln.Addr().String()
 }
 
-func (s *service) client(retry time.Duration, urls ...string) *Client {
+func (s *testService) client(retry time.Duration, urls ...string) *Client {
 	return fixture.Must(New(Options{
 		URL: strings.Join(urls, ","), ServiceCert: s.PEM, Retry: retry,
 	}))(s.t)
@@ -84,7 +84,7 @@ func redirect(status int, to string) http.HandlerFunc {
 	}
 }
 
-const anyTime = 20 * time.Second // for retries; the tested event comes long before
+const longRetryTimeout = 20 * time.Second // for retries; the tested event comes long before
 
 func do(t *testing.T, c *Client, method string) string {
 	t.Helper()
@@ -97,7 +97,7 @@ func do(t *testing.T, c *Client, method string) string {
 }
 
 func TestRedirectionsKeepTheRequest(t *testing.T) {
-	s := newService(t)
+	s := newTestService(t)
 	for _, status := range []int{307, 308} {
 		primary, _ := s.node(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
@@ -123,48 +123,52 @@ func TestRedirectionsKeepTheRequest(t *testing.T) {
 }
 
 func TestNodesAreTriedInTurn(t *testing.T) {
-	s := newService(t)
+	s := newTestService(t)
 	alive, asked := s.node(answer(200, "here"))
-	c := s.client(0, s.dead(), alive)
+	c := s.client(0, s.deadAddress(), alive)
 	for range 2 {
 		fixture.Equal(t, do(t, c, "POST"), "200 here")
 	}
-	if asked.Load() != 2 || c.first.Load() != 1 {
-		t.Errorf("asked %d times, begins with %d", asked.Load(), c.first.Load())
+	if asked.Load() != 2 || c.preferred.Load() != 1 {
+		t.Errorf("asked %d times, begins with %d", asked.Load(), c.preferred.Load())
 	}
-	if got := do(t, s.client(0, s.dead(), s.dead()), "GET"); !strings.HasPrefix(got, "error: ") {
+	if got := do(t, s.client(0, s.deadAddress(), s.deadAddress()), "GET"); !strings.HasPrefix(got,
+		"error: ") {
 		t.Errorf("nobody there: %s", got)
 	}
 }
 
 // A write that may have run is never sent again.
 func TestWritesRunOnce(t *testing.T) {
-	s := newService(t)
+	s := newTestService(t)
 	for what, lost := range map[string]http.HandlerFunc{
 		"no answer": hangUp, "504": answer(504, "late"),
 		"503": refusal(503, "InternalError", "something else"),
 	} {
 		first, asked := s.node(lost, answer(200, "again"))
 		other, others := s.node(answer(200, "other"))
-		if got := do(t, s.client(anyTime, first, other), "POST"); strings.HasPrefix(got, "200") ||
+		if got := do(t, s.client(longRetryTimeout, first, other), "POST"); strings.HasPrefix(got,
+			"200") ||
 			asked.Load() != 1 || others.Load() != 0 {
 			t.Errorf("a write, %s: %s, asked %d and %d times", what, got,
 				asked.Load(), others.Load())
 		}
 		first, _ = s.node(lost)
-		fixture.Equal(t, do(t, s.client(anyTime, first, other), "GET"), "200 other", "a read", what)
+		fixture.Equal(t, do(t, s.client(longRetryTimeout, first, other), "GET"), "200 other",
+			"a read", what)
 	}
 }
 
-func TestWhatDidNotRunIsSentAgain(t *testing.T) {
-	s := newService(t)
+func TestUnexecutedRequestsAreRetried(t *testing.T) {
+	s := newTestService(t)
 	for _, r := range []http.HandlerFunc{
 		refusal(503, "PrimaryNotFound", ""), refusal(503, "TransactionReplicationFailed", ""),
 		refusal(500, "SessionConsistencyLost", ""),
 		refusal(503, "InternalError", "RPC could not be forwarded to unknown primary."),
 	} {
 		node, asked := s.node(r, r, answer(200, "done"))
-		if got := do(t, s.client(anyTime, node), "POST"); got != "200 done" || asked.Load() != 3 {
+		if got := do(t, s.client(longRetryTimeout, node), "POST"); got != "200 done" ||
+			asked.Load() != 3 {
 			t.Errorf("got %s after %d", got, asked.Load())
 		}
 		node, asked = s.node(r, answer(200, "done"))
@@ -173,23 +177,24 @@ func TestWhatDidNotRunIsSentAgain(t *testing.T) {
 			t.Errorf("without retries: %s after %d", got, asked.Load())
 		}
 	}
-	gone, asked := s.dead(), (*atomic.Int64)(nil)
+	gone, asked := s.deadAddress(), (*atomic.Int64)(nil)
 	backup, asked := s.node(redirect(307, gone), redirect(307, gone), answer(200, "elected"))
-	if got := do(t, s.client(anyTime, backup), "POST"); got != "200 elected" || asked.Load() != 3 {
+	if got := do(t, s.client(longRetryTimeout, backup), "POST"); got != "200 elected" ||
+		asked.Load() != 3 {
 		t.Errorf("sent on to a primary that is gone: %s after %d", got, asked.Load())
 	}
 	named, asked := s.node(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set(TxIDHeader, "2.7")
 		refusal(503, "TransactionReplicationFailed", "")(w, r)
 	})
-	if got := do(t, s.client(anyTime, named), "POST"); !strings.HasPrefix(got, "503") ||
+	if got := do(t, s.client(longRetryTimeout, named), "POST"); !strings.HasPrefix(got, "503") ||
 		asked.Load() != 1 {
 		t.Errorf("an answer that names its transaction: %s after %d", got, asked.Load())
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	never, _ := s.node(refusal(503, "PrimaryNotFound", ""))
-	if a, err := s.client(anyTime, never).Do(ctx, "POST", "/", nil, nil); err == nil &&
+	if a, err := s.client(longRetryTimeout, never).Do(ctx, "POST", "/", nil, nil); err == nil &&
 		a.Status != 503 {
 		t.Errorf("got %+v", a)
 	}
@@ -197,8 +202,8 @@ func TestWhatDidNotRunIsSentAgain(t *testing.T) {
 
 // A proposal that is refused as too old is signed again with the time that the service names,
 // unless that is in the far future.
-func TestOthersAreAhead(t *testing.T) {
-	s := newService(t)
+func TestProposalIsSignedAgainWithServiceTime(t *testing.T) {
+	s := newTestService(t)
 	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "m", keys.Days(time.Now(), 1))
 	fixture.Check(t, err)
 	pem := fixture.Must(key.PEM())(t)

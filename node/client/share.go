@@ -70,7 +70,7 @@ func (c *Client) SubmitShare(ctx context.Context, m *Member, share []byte) (*Sub
 	if err != nil {
 		return nil, err
 	}
-	a, err := c.send(ctx, m, Signing{
+	a, err := c.sendSigned(ctx, m, Signing{
 		Type: cose.TypeRecoveryShare, Path: "/gov/recovery/members/" + m.ID + ":recover",
 		Payload: payload,
 	})

@@ -26,8 +26,8 @@ type ecdsaSignature struct{ R, S *big.Int }
 // scalarSize returns the number of bytes of r and of s.
 func scalarSize(key *ecdsa.PublicKey) int { return (key.Params().N.BitLen() + 7) / 8 }
 
-// raw returns r and s one after the other, as COSE has them.
-func (s ecdsaSignature) raw(size int) []byte {
+// encodeRaw returns r and s one after the other, as COSE has them.
+func (s ecdsaSignature) encodeRaw(size int) []byte {
 	return append(s.R.FillBytes(make([]byte, size)), s.S.FillBytes(make([]byte, size))...)
 }
 
@@ -42,11 +42,11 @@ func parseSignature(answer []byte, size int) (list []ecdsaSignature, err error) 
 	if b, err := hex.DecodeString(text); err == nil {
 		forms = append(forms, b)
 	}
-	fits := func(n *big.Int) bool { return n.Sign() > 0 && n.BitLen() <= 8*size }
+	inRange := func(n *big.Int) bool { return n.Sign() > 0 && n.BitLen() <= 8*size }
 	for _, b := range forms {
 		var s ecdsaSignature
 		rest, err := asn1.Unmarshal(b, &s)
-		if err == nil && len(bytes.TrimSpace(rest)) == 0 && fits(s.R) && fits(s.S) {
+		if err == nil && len(bytes.TrimSpace(rest)) == 0 && inRange(s.R) && inRange(s.S) {
 			list = append(list, s)
 		}
 		if len(b) == 2*size {

@@ -23,7 +23,7 @@ func asDER(t testing.TB, raw []byte) []byte {
 	return fixture.Must(asn1.Marshal([]*big.Int{r, s}))(t)
 }
 
-func TestAnswersOfVaults(t *testing.T) {
+func TestVaultSignatureFormats(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384(), elliptic.P521()} {
 		key, cert, err := keys.NewIdentity(rand.Reader, curve, "vaulted", year)
 		fixture.Check(t, err)
@@ -46,7 +46,7 @@ func TestAnswersOfVaults(t *testing.T) {
 	}
 }
 
-func FuzzAnswerOfAVault(f *testing.F) {
+func FuzzVaultSignature(f *testing.F) {
 	p, _, err := client.Prepare([]byte(vectorCert), client.WithdrawSigning("p1"), signedAt)
 	fixture.Check(f, err)
 	f.Add([]byte("0\x06\x02\x01\xff\x02\x01\x01"))

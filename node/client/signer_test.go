@@ -41,7 +41,7 @@ func TestAVaultSigns(t *testing.T) {
 			return fmt.Appendf(nil, `{"value":%q}`, base64.RawURLEncoding.EncodeToString(raw)), err
 		})
 		fixture.Check(t, err)
-		s := newService(t)
+		s := newTestService(t)
 		node, asked := s.node(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)
 			if signed, err := cose.ParseGov(body); err != nil ||

@@ -56,20 +56,20 @@ func AckSigning(member string, payload []byte) Signing {
 	}
 }
 
-func (c *Client) send(ctx context.Context, m *Member, s Signing) (*Answer, error) {
-	return c.sendAt(ctx, m, s, time.Now())
+func (c *Client) sendSigned(ctx context.Context, m *Member, s Signing) (*Answer, error) {
+	return c.sendSignedAt(ctx, m, s, time.Now())
 }
 
-func (c *Client) sendAt(ctx context.Context, m *Member, s Signing,
+func (c *Client) sendSignedAt(ctx context.Context, m *Member, s Signing,
 	createdAt time.Time) (*Answer, error) {
 	body, err := m.sign(ctx, s, createdAt)
 	if err != nil {
 		return nil, fmt.Errorf("signing the %s: %w", s.Type, err)
 	}
-	return c.post(ctx, s.Path, body)
+	return c.postCOSE(ctx, s.Path, body)
 }
 
-func (c *Client) post(ctx context.Context, path string, body []byte) (*Answer, error) {
+func (c *Client) postCOSE(ctx context.Context, path string, body []byte) (*Answer, error) {
 	a, err := c.Do(ctx, http.MethodPost, path+govVersion,
 		http.Header{"Content-Type": {"application/cose"}}, body)
 	if err != nil {
@@ -151,7 +151,7 @@ func (p *Prepared) Sign(signature []byte) (envelope []byte, err error) {
 		return nil, err
 	}
 	for _, s := range list {
-		envelope = cose.FinishGov(p.Protected, p.Payload, s.raw(scalarSize(key)))
+		envelope = cose.FinishGov(p.Protected, p.Payload, s.encodeRaw(scalarSize(key)))
 		m, err := cose.ParseGov(envelope)
 		if err != nil {
 			return nil, fmt.Errorf("the prepared request: %w", err)
@@ -169,7 +169,7 @@ func (c *Client) Finish(ctx context.Context, p *Prepared, signature []byte) (*An
 	if err != nil {
 		return nil, err
 	}
-	return c.post(ctx, p.Path, body)
+	return c.postCOSE(ctx, p.Path, body)
 }
 
 // ProposalOf reads the answer to a proposal, a ballot or a withdrawal.

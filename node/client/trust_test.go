@@ -59,8 +59,8 @@ func TestRenewedCertificates(t *testing.T) {
 		})
 		fixture.Fails(t, err, "subject_alt_names", tt.what, "to renew it by another name")
 	}
-	fixture.Equal(t, distrust(errors.New("no route")), "", "another failure")
-	if got := distrust(x509.HostnameError{
+	fixture.Equal(t, certErrorHint(errors.New("no route")), "", "another failure")
+	if got := certErrorHint(x509.HostnameError{
 		Certificate: &x509.Certificate{}, Host: "x",
 	}); !strings.Contains(got, "subject_alt_names") {
 		t.Errorf("another name: %q", got)

@@ -25,9 +25,10 @@ type signedProposal struct {
 	Root    string
 }
 
-// verify checks the text and the proposer of a dossier against the id that a ballot would name. It
-// returns why that is not possible, or ErrNotSigned if they do not match.
-func (c *Client) verify(ctx context.Context, id string, d *Dossier) (unverified string, err error) {
+// verifyProposal checks the text and the proposer of a dossier against the id that a ballot would
+// name. It returns why that is not possible, or ErrNotSigned if they do not match.
+func (c *Client) verifyProposal(ctx context.Context, id string,
+	d *Dossier) (unverified string, err error) {
 	const unchecked = "The text was not checked against the proposer's signature. "
 	var signed signedProposal
 	err = c.GetJSON(ctx, "/gov/members/proposals/"+url.PathEscape(id)+"/signature"+govVersion,
@@ -39,13 +40,13 @@ func (c *Client) verify(ctx context.Context, id string, d *Dossier) (unverified 
 	if err != nil {
 		return "", err
 	}
-	request, err := signed.match(id, d)
+	request, err := signed.matchDossier(id, d)
 	if err == nil {
 		i := slices.IndexFunc(d.Members, func(m MemberInfo) bool { return m.ID == d.Proposer })
 		if i < 0 {
 			return unchecked + "This node does not list the proposer as a member.", nil
 		}
-		err = verifyMember(request, d.Members[i].Cert)
+		err = verifyMemberSignature(request, d.Members[i].Cert)
 	}
 	if err != nil {
 		return "", fmt.Errorf("%w: %w. Do not vote: ask another node, and tell the other members",
@@ -54,8 +55,9 @@ func (c *Client) verify(ctx context.Context, id string, d *Dossier) (unverified 
 	return "", nil
 }
 
-// match returns the request if it is that of the id, and has the text and proposer of the dossier.
-func (s *signedProposal) match(id string, d *Dossier) (*cose.Request, error) {
+// matchDossier returns the request if it is that of the id, and has the text and proposer of the
+// dossier.
+func (s *signedProposal) matchDossier(id string, d *Dossier) (*cose.Request, error) {
 	request, err := cose.ParseGov(s.Request)
 	if err != nil {
 		return nil, err
@@ -74,8 +76,8 @@ func (s *signedProposal) match(id string, d *Dossier) (*cose.Request, error) {
 	return request, nil
 }
 
-// verifyMember checks a request's signature with the certificate that the request names.
-func verifyMember(request *cose.Request, certPEM string) error {
+// verifyMemberSignature checks a request's signature with the certificate that the request names.
+func verifyMemberSignature(request *cose.Request, certPEM string) error {
 	cert, err := keys.ParseCertPEM([]byte(certPEM))
 	if err != nil || keys.CertID(cert.Raw) != request.Kid {
 		return errors.New("the certificate is not the proposer's")

@@ -15,8 +15,8 @@ import (
 	"concordat/ledger/base/textfile"
 )
 
-// maxFile bounds a file with certificates and keys, in bytes.
-const maxFile = 1 << 20
+// maxFileBytes bounds a file with certificates and keys, in bytes.
+const maxFileBytes = 1 << 20
 
 // Reader reads files. Its zero value reads those without a passphrase.
 type Reader struct {
@@ -24,28 +24,28 @@ type Reader struct {
 	Ask func(file string) ([][]byte, error)
 }
 
-// errSecret: a passphrase is needed, and there is no way to ask for it.
-var errSecret = errors.New("it is encrypted with a passphrase")
+// errNeedsPassphrase: a passphrase is needed, and there is no way to ask for it.
+var errNeedsPassphrase = errors.New("it is encrypted with a passphrase")
 
 // Labels of PEM blocks.
 const (
-	certificate  = "CERTIFICATE"
-	trusted      = "TRUSTED CERTIFICATE"
-	request      = "CERTIFICATE REQUEST"
-	privateKey   = "PRIVATE KEY"
-	sec1Key      = "EC PRIVATE KEY"
-	pkcs1Key     = "RSA PRIVATE KEY"
-	encryptedKey = "ENCRYPTED PRIVATE KEY"
-	openSSHKey   = "OPENSSH PRIVATE KEY"
-	publicKey    = "PUBLIC KEY"
-	pkcs7Certs   = "PKCS7"
-	pkcs12File   = "PKCS12" // our own label: such files are never PEM
+	labelCertificate  = "CERTIFICATE"
+	labelTrustedCert  = "TRUSTED CERTIFICATE"
+	labelCertRequest  = "CERTIFICATE REQUEST"
+	labelPrivateKey   = "PRIVATE KEY"
+	labelSEC1Key      = "EC PRIVATE KEY"
+	labelPKCS1Key     = "RSA PRIVATE KEY"
+	labelEncryptedKey = "ENCRYPTED PRIVATE KEY"
+	labelOpenSSHKey   = "OPENSSH PRIVATE KEY"
+	labelPublicKey    = "PUBLIC KEY"
+	labelPKCS7        = "PKCS7"
+	labelPKCS12       = "PKCS12" // our own label: such files are never PEM
 )
 
 // Cert returns all certificates of a file, and nothing else in it, as PEM. If the file also has a
 // private key, the certificate of that key comes first.
 func (r Reader) Cert(name string) ([]byte, error) {
-	b, err := textfile.File(name, maxFile)
+	b, err := textfile.File(name, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -54,95 +54,95 @@ func (r Reader) Cert(name string) ([]byte, error) {
 
 // CertIn does the same as Cert, for a file that was read already.
 func (r Reader) CertIn(name string, content []byte) ([]byte, error) {
-	blocks, err := r.blocks(name, content, false)
+	blocks, err := r.parseBlocks(name, content, false)
 	if err != nil {
 		return nil, err
 	}
-	if key, err := keyOf(name, blocks); err == nil {
-		blocks = ownFirst(blocks, key)
+	if key, err := encodePrivateKey(name, blocks); err == nil {
+		blocks = moveKeyCertFirst(blocks, key)
 	}
-	return certsOf(name, blocks)
+	return encodeCerts(name, blocks)
 }
 
 // Authorities does the same as Cert, for authorities of TLS. It leaves out certificates that cannot
 // be read, as TLS does, because old lists have some.
 func (r Reader) Authorities(name string) ([]byte, error) {
-	blocks, err := r.open(name, false)
+	blocks, err := r.readBlocks(name, false)
 	if err != nil {
 		return nil, err
 	}
-	good := slices.DeleteFunc(slices.Clone(blocks), func(b *pem.Block) bool {
+	parsable := slices.DeleteFunc(slices.Clone(blocks), func(b *pem.Block) bool {
 		_, err := x509.ParseCertificate(b.Bytes)
-		return b.Type == certificate && err != nil
+		return b.Type == labelCertificate && err != nil
 	})
-	if certs, err := certsOf(name, good); err == nil {
+	if certs, err := encodeCerts(name, parsable); err == nil {
 		return certs, nil
 	}
-	return certsOf(name, blocks)
+	return encodeCerts(name, blocks)
 }
 
 // PublicKeyIn returns the public key in a file that was read already, as PEM.
 func (r Reader) PublicKeyIn(name string, content []byte) ([]byte, error) {
-	blocks, err := r.blocks(name, content, false)
+	blocks, err := r.parseBlocks(name, content, false)
 	if err != nil {
 		return nil, err
 	}
 	i := slices.IndexFunc(blocks, func(b *pem.Block) bool {
-		return kinds[b.Type] == kinds[publicKey]
+		return labelDescriptions[b.Type] == labelDescriptions[labelPublicKey]
 	})
 	if i < 0 {
-		return nil, fmt.Errorf("%s: %s", name, instead("a public key", blocks))
+		return nil, fmt.Errorf("%s: %s", name, describeMismatch("a public key", blocks))
 	}
 	return pem.EncodeToMemory(&pem.Block{Type: blocks[i].Type, Bytes: blocks[i].Bytes}), nil
 }
 
 // Key returns the private key of a file, as PEM that is not encrypted.
 func (r Reader) Key(name string) ([]byte, error) {
-	blocks, err := r.open(name, true)
+	blocks, err := r.readBlocks(name, true)
 	if err != nil {
 		return nil, err
 	}
-	return keyOf(name, blocks)
+	return encodePrivateKey(name, blocks)
 }
 
 // Pair returns a certificate and its private key, which may be in one file. Of several
 // certificates, the one of the key comes first. Errors begin with whose.
-func (r Reader) Pair(whose, certFile, keyFile string) (cert, key []byte, err error) {
-	certs, err := r.open(certFile, certFile == keyFile)
+func (r Reader) Pair(role, certFile, keyFile string) (cert, key []byte, err error) {
+	certs, err := r.readBlocks(certFile, certFile == keyFile)
 	if err == nil {
-		cert, err = certsOf(certFile, certs)
+		cert, err = encodeCerts(certFile, certs)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s certificate: %w", whose, err)
+		return nil, nil, fmt.Errorf("%s certificate: %w", role, err)
 	}
-	secrets := certs
+	keyBlocks := certs
 	if certFile != keyFile {
-		secrets, err = r.open(keyFile, true)
+		keyBlocks, err = r.readBlocks(keyFile, true)
 	}
 	if err == nil {
-		key, err = keyOf(keyFile, secrets)
+		key, err = encodePrivateKey(keyFile, keyBlocks)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s key: %w", whose, err)
+		return nil, nil, fmt.Errorf("%s key: %w", role, err)
 	}
 	if len(certs) > 1 {
-		cert, err = certsOf(certFile, ownFirst(certs, key))
+		cert, err = encodeCerts(certFile, moveKeyCertFirst(certs, key))
 	}
 	return cert, key, err
 }
 
-func (r Reader) open(name string, secrets bool) ([]*pem.Block, error) {
-	b, err := textfile.File(name, maxFile)
+func (r Reader) readBlocks(name string, decryptKeys bool) ([]*pem.Block, error) {
+	b, err := textfile.File(name, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
-	return r.blocks(name, b, secrets)
+	return r.parseBlocks(name, b, decryptKeys)
 }
 
-// blocks returns the blocks of a file. It opens encrypted keys only if secrets is set. It always
-// opens PKCS#12, because that encrypts certificates too.
-func (r Reader) blocks(name string, content []byte, secrets bool) ([]*pem.Block, error) {
-	blocks, err := blocksOf(content)
+// parseBlocks returns the blocks of a file. It opens encrypted keys only if secrets is set. It
+// always opens PKCS#12, because that encrypts certificates too.
+func (r Reader) parseBlocks(name string, content []byte, decryptKeys bool) ([]*pem.Block, error) {
+	blocks, err := decodeAnyFormat(content)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -150,10 +150,10 @@ func (r Reader) blocks(name string, content []byte, secrets bool) ([]*pem.Block,
 	for _, block := range blocks {
 		list := []*pem.Block{block}
 		switch {
-		case block.Type == pkcs12File, secrets && locked(block):
-			list, err = r.unlock(name, block)
-		case block.Type == pkcs7Certs:
-			list, err = signedCerts(block.Bytes)
+		case block.Type == labelPKCS12, decryptKeys && needsPassphrase(block):
+			list, err = r.decryptBlock(name, block)
+		case block.Type == labelPKCS7:
+			list, err = parsePKCS7Certs(block.Bytes)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
@@ -163,10 +163,10 @@ func (r Reader) blocks(name string, content []byte, secrets bool) ([]*pem.Block,
 	return out, nil
 }
 
-func certsOf(name string, blocks []*pem.Block) ([]byte, error) {
+func encodeCerts(name string, blocks []*pem.Block) ([]byte, error) {
 	var out []byte
 	for _, block := range blocks {
-		if block.Type != certificate {
+		if block.Type != labelCertificate {
 			continue
 		}
 		if len(block.Bytes) == 0 {
@@ -175,20 +175,22 @@ func certsOf(name string, blocks []*pem.Block) ([]byte, error) {
 		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
 			return nil, fmt.Errorf("%s: a certificate in it cannot be read: %w", name, err)
 		}
-		out = append(out, pem.EncodeToMemory(&pem.Block{Type: certificate, Bytes: block.Bytes})...)
+		out = append(out, pem.EncodeToMemory(&pem.Block{
+			Type: labelCertificate, Bytes: block.Bytes,
+		})...)
 	}
 	if out == nil {
-		return nil, fmt.Errorf("%s: %s", name, instead("a certificate", blocks))
+		return nil, fmt.Errorf("%s: %s", name, describeMismatch("a certificate", blocks))
 	}
 	return out, nil
 }
 
-func keyOf(name string, blocks []*pem.Block) ([]byte, error) {
+func encodePrivateKey(name string, blocks []*pem.Block) ([]byte, error) {
 	i := slices.IndexFunc(blocks, func(b *pem.Block) bool {
-		return b.Type == privateKey || b.Type == sec1Key || b.Type == pkcs1Key
+		return b.Type == labelPrivateKey || b.Type == labelSEC1Key || b.Type == labelPKCS1Key
 	})
 	if i < 0 {
-		return nil, fmt.Errorf("%s: %s", name, instead("a private key", blocks))
+		return nil, fmt.Errorf("%s: %s", name, describeMismatch("a private key", blocks))
 	}
 	if _, err := parseKey(blocks[i]); err != nil {
 		return nil, fmt.Errorf("%s: its private key cannot be read: the file is damaged, or the key is of a kind that is not known here", name)
@@ -199,23 +201,23 @@ func keyOf(name string, blocks []*pem.Block) ([]byte, error) {
 // parseKey reads a private key in any form that has its own label.
 func parseKey(block *pem.Block) (any, error) {
 	switch block.Type {
-	case sec1Key:
+	case labelSEC1Key:
 		return x509.ParseECPrivateKey(block.Bytes)
-	case pkcs1Key:
+	case labelPKCS1Key:
 		return x509.ParsePKCS1PrivateKey(block.Bytes)
 	}
 	return x509.ParsePKCS8PrivateKey(block.Bytes)
 }
 
-// ownFirst puts the certificate of the key before those of its issuers.
-func ownFirst(blocks []*pem.Block, key []byte) []*pem.Block {
+// moveKeyCertFirst puts the certificate of the key before those of its issuers.
+func moveKeyCertFirst(blocks []*pem.Block, key []byte) []*pem.Block {
 	block, _ := pem.Decode(key)
 	private, err := parseKey(block)
 	own, ok := private.(crypto.Signer)
 	if err != nil || !ok {
 		return blocks
 	}
-	fits := func(b *pem.Block) bool {
+	matchesKey := func(b *pem.Block) bool {
 		cert, err := x509.ParseCertificate(b.Bytes)
 		if err != nil {
 			return false
@@ -224,7 +226,7 @@ func ownFirst(blocks []*pem.Block, key []byte) []*pem.Block {
 		return ok && public.Equal(own.Public())
 	}
 	i := slices.IndexFunc(blocks, func(b *pem.Block) bool {
-		return b.Type == certificate && fits(b)
+		return b.Type == labelCertificate && matchesKey(b)
 	})
 	if i <= 0 {
 		return blocks
@@ -232,11 +234,11 @@ func ownFirst(blocks []*pem.Block, key []byte) []*pem.Block {
 	return slices.Concat(blocks[i:i+1], blocks[:i], blocks[i+1:])
 }
 
-// instead returns what a file has in place of what was wanted.
-func instead(want string, blocks []*pem.Block) string {
+// describeMismatch returns what a file has in place of what was wanted.
+func describeMismatch(want string, blocks []*pem.Block) string {
 	var found []string
 	for _, block := range blocks {
-		if what := kinds[block.Type]; what != "" && !slices.Contains(found, what) {
+		if what := labelDescriptions[block.Type]; what != "" && !slices.Contains(found, what) {
 			found = append(found, what)
 		}
 	}
@@ -246,10 +248,12 @@ func instead(want string, blocks []*pem.Block) string {
 	return "it holds " + strings.Join(found, " and ") + ", not " + want
 }
 
-// kinds are the words for blocks that people confuse.
-var kinds = map[string]string{
-	certificate: "a certificate", request: "a request for a certificate", publicKey: "a public key",
+// labelDescriptions are the words for blocks that people confuse.
+var labelDescriptions = map[string]string{
+	labelCertificate: "a certificate", labelCertRequest: "a request for a certificate",
+	labelPublicKey:   "a public key",
 	"RSA PUBLIC KEY": "a public key",
-	privateKey:       "a private key", sec1Key: "a private key", pkcs1Key: "a private key",
-	encryptedKey: "a private key",
+	labelPrivateKey:  "a private key", labelSEC1Key: "a private key",
+	labelPKCS1Key:     "a private key",
+	labelEncryptedKey: "a private key",
 }

@@ -18,17 +18,19 @@ import (
 	"concordat/tests/fixture"
 )
 
-// data returns a file that openssl wrote: one key and its certificate, in many forms. phrase is the
-// passphrase of those that have one.
-func data(t *testing.T, name string) []byte {
+// readTestdata returns a file that openssl wrote: one key and its certificate, in many forms.
+// phrase is the passphrase of those that have one.
+func readTestdata(t *testing.T, name string) []byte {
 	t.Helper()
 	return fixture.File(t, filepath.Join("testdata", name))
 }
 
 const phrase = "correct horse"
 
-// asked answers with two passphrases. The second one is right.
-func asked(string) ([][]byte, error) { return [][]byte{[]byte("wrong"), []byte(phrase)}, nil }
+// twoPassphrases answers with two passphrases. The second one is right.
+func twoPassphrases(string) ([][]byte, error) {
+	return [][]byte{[]byte("wrong"), []byte(phrase)}, nil
+}
 
 func write(t *testing.T, b []byte) string {
 	t.Helper()
@@ -37,8 +39,8 @@ func write(t *testing.T, b []byte) string {
 	return name
 }
 
-// wide returns plain English in UTF-16, as PowerShell writes it.
-func wide(b []byte) []byte {
+// encodeUTF16 returns plain English in UTF-16, as PowerShell writes it.
+func encodeUTF16(b []byte) []byte {
 	out := []byte("\xff\xfe")
 	for _, c := range b {
 		out = append(out, c, 0)
@@ -54,31 +56,31 @@ func der(b []byte) []byte {
 func crlf(b []byte) []byte { return bytes.ReplaceAll(b, []byte("\n"), []byte("\r\n")) }
 
 func TestCertificatesInEveryForm(t *testing.T) {
-	cert := data(t, "cert.pem")
+	cert := readTestdata(t, "cert.pem")
 	escaped := bytes.ReplaceAll(cert, []byte("\n"), []byte(`\n`))
 	for what, b := range map[string][]byte{
 		"PEM":                     cert,
 		"with CRLF":               crlf(cert),
 		"with a byte-order mark":  append([]byte("\xef\xbb\xbf"), cert...),
-		"in UTF-16":               wide(cert),
+		"in UTF-16":               encodeUTF16(cert),
 		"without a last line end": bytes.TrimSpace(cert),
 		"after text":              append([]byte("Certificate:\n    Data: …\n"), cert...),
 		"after bag attributes":    append([]byte("Bag Attributes\n    friendlyName: alice\nsubject=CN = alice\n"), cert...),
 		"after text of Windows":   append([]byte("subject=CN = J\xfcrgen\n"), cert...),
-		"after its key":           append(data(t, "key.pem"), cert...),
+		"after its key":           append(readTestdata(t, "key.pem"), cert...),
 		"as DER":                  der(cert),
-		"as PKCS#7":               data(t, "cert.p7b"),
+		"as PKCS#7":               readTestdata(t, "cert.p7b"),
 		"as PKCS#7 in PEM": pem.EncodeToMemory(&pem.Block{
-			Type: "PKCS7", Bytes: data(t, "cert.p7b"),
+			Type: "PKCS7", Bytes: readTestdata(t, "cert.p7b"),
 		}),
-		"as PKCS#12":          data(t, "passphrase.p12"),
-		"as PKCS#12 of old":   data(t, "empty.pfx"),
+		"as PKCS#12":          readTestdata(t, "passphrase.p12"),
+		"as PKCS#12 of old":   readTestdata(t, "empty.pfx"),
 		"in one line of JSON": append(append([]byte(`"`), escaped...), '"'),
 		"indented":            bytes.ReplaceAll(cert, []byte("\n"), []byte("\n    ")),
 		"in one line":         bytes.ReplaceAll(cert, []byte("\n"), []byte(" ")),
 		"as base64 alone":     []byte(base64.StdEncoding.EncodeToString(der(cert))),
 	} {
-		if got, err := (credential.Reader{Ask: asked}).Cert(write(t, b)); err != nil ||
+		if got, err := (credential.Reader{Ask: twoPassphrases}).Cert(write(t, b)); err != nil ||
 			!bytes.Equal(got, cert) {
 			t.Errorf("%s: %s, %v", what, got, err)
 		}
@@ -91,23 +93,23 @@ func TestCertificatesInEveryForm(t *testing.T) {
 }
 
 func TestKeysInEveryForm(t *testing.T) {
-	key := data(t, "key.pem")
+	key := readTestdata(t, "key.pem")
 	want := fixture.Must(keys.ParsePrivateKeyPEM(key))(t)
 	for what, b := range map[string][]byte{
 		"PKCS#8":                        key,
 		"with CRLF":                     crlf(key),
-		"in UTF-16":                     wide(key),
-		"SEC 1 after EC PARAMETERS":     data(t, "sec1.pem"),
+		"in UTF-16":                     encodeUTF16(key),
+		"SEC 1 after EC PARAMETERS":     readTestdata(t, "sec1.pem"),
 		"as DER":                        der(key),
-		"with a passphrase":             data(t, "key_passphrase.pem"),
-		"with a passphrase, as DER":     der(data(t, "key_passphrase.pem")),
-		"with a passphrase, as of old":  data(t, "sec1_passphrase.pem"),
-		"with a passphrase and CRLF":    crlf(data(t, "sec1_passphrase.pem")),
-		"as PKCS#12":                    data(t, "passphrase.p12"),
-		"as PKCS#12 without passphrase": data(t, "empty.pfx"),
-		"after its certificate":         append(data(t, "cert.pem"), key...),
+		"with a passphrase":             readTestdata(t, "key_passphrase.pem"),
+		"with a passphrase, as DER":     der(readTestdata(t, "key_passphrase.pem")),
+		"with a passphrase, as of old":  readTestdata(t, "sec1_passphrase.pem"),
+		"with a passphrase and CRLF":    crlf(readTestdata(t, "sec1_passphrase.pem")),
+		"as PKCS#12":                    readTestdata(t, "passphrase.p12"),
+		"as PKCS#12 without passphrase": readTestdata(t, "empty.pfx"),
+		"after its certificate":         append(readTestdata(t, "cert.pem"), key...),
 	} {
-		got, err := (credential.Reader{Ask: asked}).Key(write(t, b))
+		got, err := (credential.Reader{Ask: twoPassphrases}).Key(write(t, b))
 		if err != nil {
 			t.Errorf("%s: %v", what, err)
 			continue
@@ -120,16 +122,19 @@ func TestKeysInEveryForm(t *testing.T) {
 }
 
 func TestPairPicksTheCertificateOfTheKey(t *testing.T) {
-	cert := data(t, "cert.pem")
-	other := data(t, "other.pem")
-	all := write(t, bytes.Join([][]byte{other, cert, data(t, "key.pem")}, nil))
+	cert := readTestdata(t, "cert.pem")
+	other := readTestdata(t, "other.pem")
+	all := write(t, bytes.Join([][]byte{other, cert, readTestdata(t, "key.pem")}, nil))
 	got, key, err := (credential.Reader{}).Pair("member", all, all)
 	if err != nil || !bytes.Equal(got, append(bytes.Clone(cert), other...)) ||
-		!bytes.Equal(key, data(t, "key.pem")) {
+		!bytes.Equal(key, readTestdata(t, "key.pem")) {
 		t.Errorf("%s %v", got, err)
 	}
 	calls := 0
-	r := credential.Reader{Ask: func(file string) ([][]byte, error) { calls++; return asked(file) }}
+	r := credential.Reader{Ask: func(file string) ([][]byte, error) {
+		calls++
+		return twoPassphrases(file)
+	}}
 	box := filepath.Join("testdata", "passphrase.p12")
 	if got, _, err = r.Pair("member", box, box); err != nil ||
 		!bytes.Equal(got, cert) || calls != 1 {
@@ -139,11 +144,11 @@ func TestPairPicksTheCertificateOfTheKey(t *testing.T) {
 
 // The signer is the first certificate of a file, so none before it may be skipped.
 func TestNoOtherCertificateIsTaken(t *testing.T) {
-	cert, other := data(t, "cert.pem"), data(t, "other.pem")
+	cert, other := readTestdata(t, "cert.pem"), readTestdata(t, "other.pem")
 	for what, first := range map[string][]byte{
 		"damaged": bytes.Replace(cert, []byte("M"), []byte("*"), 1), "cut short": cert[:200],
 		"indented":                bytes.ReplaceAll(cert, []byte("\n"), []byte("\n    ")),
-		"cut short after its key": append(data(t, "key.pem"), cert[:200]...),
+		"cut short after its key": append(readTestdata(t, "key.pem"), cert[:200]...),
 	} {
 		got, err := (credential.Reader{}).Cert(write(t,
 			append(bytes.Clone(first), "\n"+string(other)...)))
@@ -158,9 +163,9 @@ func TestNoOtherCertificateIsTaken(t *testing.T) {
 }
 
 // The certificate of the key comes first, in whatever order another program wrote them.
-func TestPKCS12BeginsWithWhoeverHasTheKey(t *testing.T) {
-	cert, other := data(t, "cert.pem"), data(t, "other.pem")
-	key := fixture.Must(x509.ParsePKCS8PrivateKey(der(data(t, "key.pem"))))(t)
+func TestPKCS12BeginsWithTheCertificateOfTheKey(t *testing.T) {
+	cert, other := readTestdata(t, "cert.pem"), readTestdata(t, "other.pem")
+	key := fixture.Must(x509.ParsePKCS8PrivateKey(der(readTestdata(t, "key.pem"))))(t)
 	parse := func(b []byte) *x509.Certificate {
 		return fixture.Must(x509.ParseCertificate(der(b)))(t)
 	}
@@ -172,8 +177,8 @@ func TestPKCS12BeginsWithWhoeverHasTheKey(t *testing.T) {
 	}
 }
 
-// TestWhatDoesNotFitIsNamed: an error names the file, its content, and what to do.
-func TestWhatDoesNotFitIsNamed(t *testing.T) {
+// TestErrorsNameFileAndContent: an error names the file, its content, and what to do.
+func TestErrorsNameFileAndContent(t *testing.T) {
 	cert, key := credential.Reader.Cert, credential.Reader.Key
 	public := []byte("-----BEGIN PUBLIC KEY-----\n" +
 		base64.StdEncoding.EncodeToString([]byte("x")) + "\n-----END PUBLIC KEY-----\n")
@@ -182,12 +187,14 @@ func TestWhatDoesNotFitIsNamed(t *testing.T) {
 		file []byte
 		want string
 	}{
-		"nothing":           {cert, nil, "it is empty"},
-		"blanks":            {cert, []byte(" \n"), "it is empty"},
-		"a key for a cert":  {cert, data(t, "key.pem"), "it holds a private key, not a certificate"},
-		"a cert for a key":  {key, data(t, "cert.pem"), "it holds a certificate, not a private key"},
-		"a public key":      {key, public, "it holds a public key, not a private key"},
-		"half a file":       {cert, data(t, "cert.pem")[:200], "the rest is damaged or missing"},
+		"nothing":          {cert, nil, "it is empty"},
+		"blanks":           {cert, []byte(" \n"), "it is empty"},
+		"a key for a cert": {cert, readTestdata(t, "key.pem"), "it holds a private key, not a certificate"},
+		"a cert for a key": {key, readTestdata(t, "cert.pem"), "it holds a certificate, not a private key"},
+		"a public key":     {key, public, "it holds a public key, not a private key"},
+		"half a file": {
+			cert, readTestdata(t, "cert.pem")[:200], "the rest is damaged or missing",
+		},
 		"a web page":        {cert, []byte("<html>"), "a web page"},
 		"another text":      {cert, []byte("hello"), "has no PEM in it"},
 		"a secret as bytes": {key, []byte("\xfa\x01\x02"), "it is neither PEM nor DER, PKCS#7 or PKCS#12"},
@@ -195,9 +202,13 @@ func TestWhatDoesNotFitIsNamed(t *testing.T) {
 		"an OpenSSH key":    {key, []byte("-----BEGIN OPENSSH PRIVATE KEY-----\nAAAA\n-----END OPENSSH PRIVATE KEY-----\n"), "ssh-keygen -p -m PKCS8"},
 		"a public SSH key":  {key, []byte("ssh-ed25519 AAAA"), "public key of OpenSSH"},
 		"a damaged key":     {key, []byte("-----BEGIN PRIVATE KEY-----\nAAAA\n-----END PRIVATE KEY-----\n"), "cannot be read"},
-		"PKCS#12, no key":   {key, data(t, "no_key.p12"), "openssl pkcs12"},
-		"a passphrase":      {key, data(t, "key_passphrase.pem"), "encrypted with a passphrase"},
-		"an old passphrase": {key, data(t, "sec1_passphrase.pem"), "encrypted with a passphrase"},
+		"PKCS#12, no key":   {key, readTestdata(t, "no_key.p12"), "openssl pkcs12"},
+		"a passphrase": {
+			key, readTestdata(t, "key_passphrase.pem"), "encrypted with a passphrase",
+		},
+		"an old passphrase": {
+			key, readTestdata(t, "sec1_passphrase.pem"), "encrypted with a passphrase",
+		},
 	} {
 		name := write(t, tt.file)
 		if got, err := tt.read(credential.Reader{}, name); !fixture.Says(err, tt.want) ||
@@ -260,7 +271,7 @@ func TestKeysThatCostTooMuch(t *testing.T) {
 			struct{ Derive, Seal any }{derive, aes},
 		}, make([]byte, 32)}))(t)
 		name := write(t, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: der}))
-		if _, err := (credential.Reader{Ask: asked}).Key(name); !fixture.Says(err, want) {
+		if _, err := (credential.Reader{Ask: twoPassphrases}).Key(name); !fixture.Says(err, want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}

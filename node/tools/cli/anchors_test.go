@@ -54,7 +54,7 @@ func TestAFirstMLDSAKeyHasToBeNamed(t *testing.T) {
 		{[]string{old, "--known", newer, "--mldsa-key", id}, exitRefused, "its ML-DSA key is missing"},
 		{[]string{old, "--known", newer}, exitRefused, "another ML-DSA key than before"},
 	} {
-		call(t, append([]string{"receipt", "anchors"}, c.args...)...).Exits(c.code).Shows(c.want)
+		runCLI(t, append([]string{"receipt", "anchors"}, c.args...)...).Exits(c.code).Shows(c.want)
 	}
 }
 
@@ -64,7 +64,7 @@ func TestAGroupEndsWithItsLastStatement(t *testing.T) {
 	last, next := *first, twoNodes(t)
 	last.Roots = []cosign.Root{{ID: ledger.TxID{View: 2, Seqno: 9}}}
 	next.Roots[0].ID.Seqno = 30
-	groups := groupsOf(&cosign.Anchors{Handovers: []*cosign.Signed{first, &last, next}})
+	groups := listGroups(&cosign.Anchors{Handovers: []*cosign.Signed{first, &last, next}})
 	if len(groups) != 2 || groups[0].From != "2.7" || groups[0].To != "2.9" ||
 		groups[1].From != "2.30" || groups[1].To != "" {
 		t.Errorf("%+v", groups)

@@ -9,7 +9,7 @@ import (
 )
 
 func (a *app) appCmd() *cobra.Command {
-	return a.group("app", "Work with JavaScript applications",
+	return a.groupCmd("app", "Work with JavaScript applications",
 		"", "  concordat app proposal js-apps/banking > banking.json", a.appProposalCmd())
 }
 

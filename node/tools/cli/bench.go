@@ -39,7 +39,7 @@ type benchFlags struct {
 	keys        int
 }
 
-func benchCommand(of *cmdutil.App) *cobra.Command {
+func benchCommand(base *cmdutil.App) *cobra.Command {
 	var f benchFlags
 	c := &cobra.Command{
 		Use:   "bench PATH",
@@ -54,10 +54,10 @@ func benchCommand(of *cmdutil.App) *cobra.Command {
 			"  concordat bench /app/commit --rate 500 --duration 30s --output json",
 		Args: cmdutil.ExactArgs(1, "the path to ask for"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return benchApp{of}.run(c.Context(), f, args[0])
+			return benchApp{base}.run(c.Context(), f, args[0])
 		},
 	}
-	f.service.Add(c, of.Env)
+	f.service.Add(c, base.Env)
 	c.Flags().StringVar(&f.cert, "user-cert", "", "certificate of the user who sends the requests")
 	c.Flags().StringVar(&f.key, "user-key", "", "private key of that certificate")
 	c.Flags().StringVar(&f.method, "method", "",
@@ -79,16 +79,16 @@ func benchCommand(of *cmdutil.App) *cobra.Command {
 // Limits for connections, and for requests in flight on one of them: enough for any node, and few
 // enough for any client.
 const (
-	mostConnections = 10_000
-	mostPipelined   = 10_000
+	maxConnections = 10_000
+	maxPipelined   = 10_000
 )
 
-func (f *benchFlags) check() error {
+func (f *benchFlags) validate() error {
 	switch {
-	case f.connections < 1 || f.connections > mostConnections:
-		return cmdutil.Usage("--connections %d: want 1 to %d", f.connections, mostConnections)
-	case f.pipeline < 1 || f.pipeline > mostPipelined:
-		return cmdutil.Usage("--pipeline %d: want 1 to %d", f.pipeline, mostPipelined)
+	case f.connections < 1 || f.connections > maxConnections:
+		return cmdutil.Usage("--connections %d: want 1 to %d", f.connections, maxConnections)
+	case f.pipeline < 1 || f.pipeline > maxPipelined:
+		return cmdutil.Usage("--pipeline %d: want 1 to %d", f.pipeline, maxPipelined)
 	case f.pipeline > 1 && f.rate != 0:
 		return cmdutil.Usage("--rate and --pipeline exclude each other")
 	case f.rate < 0:
@@ -121,14 +121,14 @@ type benchReport struct {
 }
 
 func (a benchApp) run(ctx context.Context, f benchFlags, path string) error {
-	if err := f.check(); err != nil {
+	if err := f.validate(); err != nil {
 		return err
 	}
-	request, err := f.request(path)
+	request, err := f.requestBuilder(path)
 	if err != nil {
 		return err
 	}
-	callers, err := f.connect(ctx, request)
+	callers, err := f.openConnections(ctx, request)
 	defer func() {
 		for _, c := range callers {
 			c.Close()
@@ -156,10 +156,10 @@ func (a benchApp) run(ctx context.Context, f benchFlags, path string) error {
 		P50: s.Percentile(50), P99: s.Percentile(99), P999: s.Percentile(99.9),
 		Longest: s.Percentile(100),
 	}
-	return a.Print(r, r.write)
+	return a.Print(r, r.writeText)
 }
 
-func (r benchReport) write(w io.Writer) {
+func (r benchReport) writeText(w io.Writer) {
 	fmt.Fprintf(w, "%.0f answers a second, %d in all\n", r.PerSecond, r.Answers)
 	fmt.Fprintf(w,
 		"they took %.2f ms (half of them), %.2f ms (99 %%), %.2f ms (99.9 %%), %.2f ms (the longest)\n", r.P50/1000, r.P99/1000, r.P999/1000, r.Longest/1000)
@@ -170,18 +170,18 @@ func (r benchReport) write(w io.Writer) {
 	}
 }
 
-// maxBody bounds a file with the body of requests, in bytes.
-const maxBody = 64 << 20
+// maxBodyBytes bounds a file with the body of requests, in bytes.
+const maxBodyBytes = 64 << 20
 
-// request returns a function that makes the text of a request from a number.
-func (f *benchFlags) request(path string) (func(n int) []byte, error) {
+// requestBuilder returns a function that makes the text of a request from a number.
+func (f *benchFlags) requestBuilder(path string) (func(n int) []byte, error) {
 	u, err := url.ParseRequestURI(strings.ReplaceAll(path, "{n}", "0"))
 	if err != nil || u.IsAbs() || strings.ContainsAny(path, " \r\n") {
 		return nil, cmdutil.Usage("the path %q: want one like /app/commit", path)
 	}
 	body := []byte(f.data)
 	if name, ok := strings.CutPrefix(f.data, "@"); ok {
-		if body, err = textfile.File(name, maxBody); err != nil {
+		if body, err = textfile.File(name, maxBodyBytes); err != nil {
 			return nil, fmt.Errorf("--data: %w", err)
 		}
 	}
@@ -210,20 +210,21 @@ func (f *benchFlags) request(path string) (func(n int) []byte, error) {
 	}, nil
 }
 
-// spread is the distance between the numbers of two connections.
-const spread = 7919
+// connectionKeyStride is the distance between the numbers of two connections.
+const connectionKeyStride = 7919
 
-// dialing is the number of handshakes at once.
-const dialing = 16
+// maxConcurrentDials is the number of handshakes at once.
+const maxConcurrentDials = 16
 
-// connect opens all connections to the first address.
-func (f *benchFlags) connect(ctx context.Context, request func(int) []byte) ([]load.Caller, error) {
-	conf, address, err := f.target()
+// openConnections opens all connections to the first address.
+func (f *benchFlags) openConnections(ctx context.Context,
+	request func(int) []byte) ([]load.Caller, error) {
+	conf, address, err := f.dialConfig()
 	if err != nil {
 		return nil, err
 	}
 	list, errs := make([]load.Caller, f.connections), make([]error, f.connections)
-	slots := make(chan struct{}, dialing)
+	slots := make(chan struct{}, maxConcurrentDials)
 	var all sync.WaitGroup
 	for i := range f.connections {
 		all.Go(func() {
@@ -234,7 +235,7 @@ func (f *benchFlags) connect(ctx context.Context, request func(int) []byte) ([]l
 				errs[i] = err
 				return
 			}
-			n := i * spread
+			n := i * connectionKeyStride
 			h := load.NewHTTP(conn)
 			h.Next = func() []byte {
 				n++
@@ -266,8 +267,8 @@ func firstError(errs []error) error {
 	return nil
 }
 
-// target returns the address of the connections and their trusted certificates.
-func (f *benchFlags) target() (*tls.Config, string, error) {
+// dialConfig returns the address of the connections and their trusted certificates.
+func (f *benchFlags) dialConfig() (*tls.Config, string, error) {
 	text, _, _ := strings.Cut(f.service.URL, ",")
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" || u.Port() == "" {

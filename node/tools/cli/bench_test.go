@@ -15,10 +15,10 @@ import (
 // benchCall runs the command against the server that the flags name.
 func benchCall(t *testing.T, flags []string, args ...string) fixture.Ran {
 	short := []string{"bench", "--output", "json", "--duration", "100ms", "--connections", "3"}
-	return call(t, slices.Concat(short, args, flags)...)
+	return runCLI(t, slices.Concat(short, args, flags)...)
 }
 
-func TestBenchAsksAndCounts(t *testing.T) {
+func TestBenchSendsAndCounts(t *testing.T) {
 	var mu sync.Mutex
 	bodies := map[string]int{}
 	total := 0
@@ -46,7 +46,7 @@ func TestBenchAsksAndCounts(t *testing.T) {
 	fixture.Equal(t, len(bodies), 5, "different requests were sent, not 5")
 }
 
-func TestBenchSaysWhatWentWrong(t *testing.T) {
+func TestBenchReportsErrors(t *testing.T) {
 	s := pki.Flags(t, http.NotFound)
 	benchCall(t, s, "/app/nosuch").Fails().Says("404")
 	for _, args := range [][]string{

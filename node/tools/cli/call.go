@@ -24,16 +24,16 @@ import (
 // sandboxFolder has the certificates of the service that `concordat dev` runs here.
 const sandboxFolder = "workspace/sandbox_common"
 
-// receiptLimit is how long a call waits for its receipt.
-const receiptLimit = 30 * time.Second
+// receiptTimeout is how long a call waits for its receipt.
+const receiptTimeout = 30 * time.Second
 
 type callFlags struct {
-	service               cmdutil.Service
-	as, cert, key, signer string
-	method, data          string
-	headers               []string
-	committed, header     bool
-	receipt               string
+	service                   cmdutil.Service
+	as, cert, key, signer     string
+	method, data              string
+	headers                   []string
+	committed, includeHeaders bool
+	receipt                   string
 }
 
 func (a *app) callCmd() *cobra.Command {
@@ -50,8 +50,8 @@ func (a *app) callCmd() *cobra.Command {
 			"  concordat call /app/log/private --as user0 --data '{\"id\":1,\"msg\":\"hello\"}' --receipt receipt.json",
 		Args: exactArgs(1, "a path, e.g. /app/commit"),
 		RunE: func(c *cobra.Command, args []string) error {
-			f.find(c.Flags().Changed("service-cert"))
-			return a.call(c.Context(), f, args[0])
+			f.findSandboxCert(c.Flags().Changed("service-cert"))
+			return a.runCall(c.Context(), f, args[0])
 		},
 	}
 	f.service.Add(c, a.Env)
@@ -66,7 +66,8 @@ func (a *app) callCmd() *cobra.Command {
 		"body, sent as JSON if no header says otherwise; @FILE reads it from a file")
 	c.Flags().StringArrayVarP(&f.headers, "header", "H", nil,
 		"header, as 'name: value'; may be given several times")
-	c.Flags().BoolVarP(&f.header, "include", "i", false, "print status and headers before the body")
+	c.Flags().BoolVarP(&f.includeHeaders, "include", "i", false,
+		"print status and headers before the body")
 	c.Flags().BoolVar(&f.committed, "committed", false,
 		"wait until the transaction is committed")
 	c.Flags().StringVar(&f.receipt, "receipt", "",
@@ -74,23 +75,24 @@ func (a *app) callCmd() *cobra.Command {
 	return cmdutil.MakesID(c)
 }
 
-// find looks for the certificate of the sandbox where no other is named or there.
-func (f *callFlags) find(named bool) {
+// findSandboxCert looks for the certificate of the sandbox where no other is named or there.
+func (f *callFlags) findSandboxCert(named bool) {
 	if _, err := os.Stat(f.service.Cert); named || err == nil {
 		return
 	}
-	if other := filepath.Join(filepath.FromSlash(sandboxFolder), f.service.Cert); exists(other) {
+	if other := filepath.Join(filepath.FromSlash(sandboxFolder),
+		f.service.Cert); fileExists(other) {
 		f.service.Cert = other
 	}
 }
 
-func exists(file string) bool {
+func fileExists(file string) bool {
 	_, err := os.Stat(file)
 	return err == nil
 }
 
-// answer is the result of a call.
-type answer struct {
+// callResult is the result of a call.
+type callResult struct {
 	Status  int         `json:"status"`
 	TxID    string      `json:"transaction_id,omitempty"`
 	Headers http.Header `json:"headers"`
@@ -98,14 +100,14 @@ type answer struct {
 }
 
 // MadeID implements cmdutil.Made.
-func (r *answer) MadeID() string { return r.TxID }
+func (r *callResult) MadeID() string { return r.TxID }
 
-func (a *app) call(ctx context.Context, f *callFlags, path string) error {
-	header, body, err := f.request()
+func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
+	header, body, err := f.buildRequest()
 	if err != nil {
 		return err
 	}
-	if path = f.named(path); !strings.HasPrefix(path, "/") {
+	if path = f.expandNames(path); !strings.HasPrefix(path, "/") {
 		return usage("the path %q: want one like /app/commit", path)
 	}
 	c, err := f.connect(ctx)
@@ -113,36 +115,36 @@ func (a *app) call(ctx context.Context, f *callFlags, path string) error {
 		return err
 	}
 	defer c.Close()
-	got, err := c.Do(ctx, f.method, path, header, body)
+	response, err := c.Do(ctx, f.method, path, header, body)
 	if err != nil {
 		return err
 	}
-	r := &answer{
-		Status: got.Status, TxID: cmdutil.IDText(got.TxID()), Headers: got.Header,
-		Body: string(got.Body),
+	r := &callResult{
+		Status: response.Status, TxID: cmdutil.IDText(response.TxID()), Headers: response.Header,
+		Body: string(response.Body),
 	}
-	failed := got.Err()
-	if f.header || a.JSON() || !said(failed) {
-		if err := a.PrintData(r, func(w io.Writer) { f.write(w, r) }); err != nil {
+	statusErr := response.Err()
+	if f.includeHeaders || a.JSON() || !hasServiceMessage(statusErr) {
+		if err := a.PrintData(r, func(w io.Writer) { f.writeResponse(w, r) }); err != nil {
 			return err
 		}
 	}
-	if failed != nil || f.receipt == "" {
-		return failed
+	if statusErr != nil || f.receipt == "" {
+		return statusErr
 	}
-	return f.keepReceipt(ctx, c, got)
+	return f.saveReceipt(ctx, c, response)
 }
 
-// said reports whether an error has the reason that the answer gave. Applications have errors of
-// their own form, whose reason is only in the body.
-func said(err error) bool {
+// hasServiceMessage reports whether an error has the reason that the answer gave. Applications have
+// errors of their own form, whose reason is only in the body.
+func hasServiceMessage(err error) bool {
 	var s *client.ServiceError
 	return errors.As(err, &s) && s.Message != ""
 }
 
-// write prints an answer for people: the body ends with a line's end.
-func (f *callFlags) write(w io.Writer, r *answer) {
-	if f.header {
+// writeResponse prints an answer for people: the body ends with a line's end.
+func (f *callFlags) writeResponse(w io.Writer, r *callResult) {
+	if f.includeHeaders {
 		fmt.Fprintf(w, "%d %s\n", r.Status, http.StatusText(r.Status))
 		_ = r.Headers.Write(w) // what fails is seen at the end
 		fmt.Fprintln(w)
@@ -162,20 +164,20 @@ func (f *callFlags) connect(ctx context.Context) (*client.Client, error) {
 		if f.as != filepath.Base(f.as) {
 			return nil, usage("--as %q: want a plain name, as user0", f.as)
 		}
-		if f.cert = f.beside(f.as + "_cert.pem"); f.signer == "" {
-			f.key = f.beside(f.as + "_privk.pem")
+		if f.cert = f.besideServiceCert(f.as + "_cert.pem"); f.signer == "" {
+			f.key = f.besideServiceCert(f.as + "_privk.pem")
 		}
 	}
 	by := cmdutil.Signer{MemberCert: f.cert, MemberKey: f.key, Program: f.signer}
 	return by.Connect(ctx, &f.service, "caller")
 }
 
-func (f *callFlags) beside(name string) string {
+func (f *callFlags) besideServiceCert(name string) string {
 	return filepath.Join(filepath.Dir(f.service.Cert), name)
 }
 
-// request is what the flags say of headers and body.
-func (f *callFlags) request() (http.Header, []byte, error) {
+// buildRequest is what the flags say of headers and body.
+func (f *callFlags) buildRequest() (http.Header, []byte, error) {
 	header := http.Header{}
 	for _, line := range f.headers {
 		name, value, ok := strings.Cut(line, ":")
@@ -190,11 +192,11 @@ func (f *callFlags) request() (http.Header, []byte, error) {
 	var body []byte
 	if name, ok := strings.CutPrefix(f.data, "@"); ok {
 		var err error
-		if body, err = textfile.File(name, maxBody); err != nil {
+		if body, err = textfile.File(name, maxBodyBytes); err != nil {
 			return nil, nil, fmt.Errorf("--data: %w", err)
 		}
 	} else if f.data != "" {
-		body = []byte(f.named(f.data))
+		body = []byte(f.expandNames(f.data))
 	}
 	if f.method == "" {
 		f.method = http.MethodGet
@@ -208,14 +210,14 @@ func (f *callFlags) request() (http.Header, []byte, error) {
 	return header, body, nil
 }
 
-// person is a name in braces, of somebody whose certificate may lie beside the service's.
-var person = regexp.MustCompile(`\{[\pL\pN_-]+\}`)
+// namePlaceholder is a name in braces, of somebody whose certificate may lie beside the service's.
+var namePlaceholder = regexp.MustCompile(`\{[\pL\pN_-]+\}`)
 
-// named replaces names by ids. A name without a certificate file stays as it is.
-func (f *callFlags) named(text string) string {
-	return person.ReplaceAllStringFunc(text, func(name string) string {
-		file := f.beside(name[1:len(name)-1] + "_cert.pem")
-		if !exists(file) {
+// expandNames replaces names by ids. A name without a certificate file stays as it is.
+func (f *callFlags) expandNames(text string) string {
+	return namePlaceholder.ReplaceAllStringFunc(text, func(name string) string {
+		file := f.besideServiceCert(name[1:len(name)-1] + "_cert.pem")
+		if !fileExists(file) {
 			return name
 		}
 		pem, err := f.service.Credentials.Cert(file)
@@ -230,13 +232,14 @@ func (f *callFlags) named(text string) string {
 	})
 }
 
-// keepReceipt waits until the transaction has a receipt, and writes it.
-func (f *callFlags) keepReceipt(ctx context.Context, c *client.Client, of *client.Answer) error {
-	id := of.TxID()
+// saveReceipt waits until the transaction has a receipt, and writes it.
+func (f *callFlags) saveReceipt(ctx context.Context, c *client.Client,
+	response *client.Answer) error {
+	id := response.TxID()
 	if id.IsZero() {
 		return fmt.Errorf("the answer names no transaction, so it has no receipt")
 	}
-	ctx, cancel := context.WithTimeout(ctx, receiptLimit)
+	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
 	if err := c.WaitCommitted(ctx, id); err != nil {
 		return cmdutil.NotReady(err)

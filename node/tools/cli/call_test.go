@@ -13,8 +13,8 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// echo answers with what it got, and refuses /refused.
-func echo(w http.ResponseWriter, r *http.Request) {
+// echoHandler answers with what it got, and refuses /refused.
+func echoHandler(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("x-ms-ccf-transaction-id", "2.7")
 	if r.URL.Path == "/own" { // an application's own form of an error
 		w.WriteHeader(http.StatusBadRequest)
@@ -36,9 +36,9 @@ func echo(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestCall(t *testing.T) {
-	flags := pki.Flags(t, echo)
+	flags := pki.Flags(t, echoHandler)
 	dir := filepath.Dir(flags[3])
-	id := strings.TrimSpace(call(t, "keygen", "--name", "carol", "--dir", dir, "--output", "id").
+	id := strings.TrimSpace(runCLI(t, "keygen", "--name", "carol", "--dir", dir, "--output", "id").
 		Exits(exitOK).Out)
 	fixture.Equal(t, len(id), 64, "digits of", id)
 	fixture.Write(t, filepath.Join(dir, "body"), "{carol}")
@@ -52,22 +52,24 @@ func TestCall(t *testing.T) {
 		{[]string{"/x", "--data", "@" + filepath.Join(dir, "body"), "-X", "PUT", "-H", "Content-Type: text/plain"}, `PUT /x by nobody: text/plain  "{carol}"` + "\n"},
 		{[]string{"/x", "--output", "id"}, "2.7\n"},
 	} {
-		call(t, slices.Concat([]string{"call"}, c.args, flags)...).Exits(exitOK).PrintsOnly(c.want)
+		runCLI(t, slices.Concat([]string{"call"}, c.args, flags)...).Exits(exitOK).
+			PrintsOnly(c.want)
 	}
-	call(t, append([]string{"call", "/refused"}, flags...)...).Exits(exitError).PrintsOnly("").
+	runCLI(t, append([]string{"call", "/refused"}, flags...)...).Exits(exitError).PrintsOnly("").
 		Says("403 AuthorizationFailed: not you")
-	call(t, append([]string{"call", "/own"}, flags...)...).Exits(exitError).
+	runCLI(t, append([]string{"call", "/own"}, flags...)...).Exits(exitError).
 		PrintsOnly(`{"error":"not enough money"}` + "\n").Says("answered 400")
-	var said answer
-	call(t, append([]string{"call", "/refused", "--output", "json"}, flags...)...).Exits(exitError).
+	var said callResult
+	runCLI(t, append([]string{"call", "/refused", "--output", "json"}, flags...)...).
+		Exits(exitError).
 		Decode(&said)
 	if said.Status != 403 || said.TxID != "2.7" {
 		t.Errorf("refused, as JSON: %+v", said)
 	}
 }
 
-func TestCallsThatAreNoCalls(t *testing.T) {
-	flags := pki.Flags(t, echo)
+func TestCallUsageErrors(t *testing.T) {
+	flags := pki.Flags(t, echoHandler)
 	for _, c := range []struct {
 		args []string
 		want string
@@ -77,9 +79,10 @@ func TestCallsThatAreNoCalls(t *testing.T) {
 		{[]string{"/x", "--as", "carol", "--cert", "a.pem"}, "leave out --cert and --key"},
 		{[]string{"/x", "-H", "no colon"}, "want 'name: value'"},
 	} {
-		call(t, slices.Concat([]string{"call"}, c.args, flags)...).Exits(exitUsage).PrintsOnly("").
+		runCLI(t, slices.Concat([]string{"call"}, c.args, flags)...).Exits(exitUsage).
+			PrintsOnly("").
 			Says(c.want)
 	}
-	call(t, "gov", "constitution", "--output", "id").Exits(exitUsage).
+	runCLI(t, "gov", "constitution", "--output", "id").Exits(exitUsage).
 		Says("creates nothing that has an id")
 }

@@ -59,8 +59,8 @@ type Program struct {
 	Verifiers evidence.Registry
 }
 
-// name is the placeholder for the program's name in help texts.
-const name = "concordat"
+// defaultProgramName is the placeholder for the program's name in help texts.
+const defaultProgramName = "concordat"
 
 // app is one call of the binary.
 type app struct {
@@ -71,17 +71,17 @@ type app struct {
 }
 
 func newApp(std Stdio, env func(string) string) *app {
-	return &app{App: &cmdutil.App{Stdio: std, Env: env}, program: Program{Name: name}}
+	return &app{App: &cmdutil.App{Stdio: std, Env: env}, program: Program{Name: defaultProgramName}}
 }
 
 // Commands returns the whole command line of concordat, for programs that describe it.
 func Commands() *cobra.Command {
-	return newApp(Stdio{}, func(string) string { return "" }).root()
+	return newApp(Stdio{}, func(string) string { return "" }).rootCmd()
 }
 
 // Main runs one command line of concordat and returns its exit code.
 func Main(args []string, std Stdio, env func(string) string) int {
-	return Program{Name: name}.Main(args, std, env)
+	return Program{Name: defaultProgramName}.Main(args, std, env)
 }
 
 // Main runs one command line and returns its exit code.
@@ -91,12 +91,12 @@ func (p Program) Main(args []string, std Stdio, env func(string) string) int {
 	std.Out = out
 	a := newApp(std, env)
 	a.program = p
-	root := a.root()
+	root := a.rootCmd()
 	root.SetArgs(asNodeCommand(args))
 	root.SetIn(std.In)
 	root.SetOut(std.Out)
 	root.SetErr(std.Err)
-	ran, err := root.ExecuteC()
+	executed, err := root.ExecuteC()
 	if err == nil {
 		err = out.Err()
 	}
@@ -104,17 +104,17 @@ func (p Program) Main(args []string, std Stdio, env func(string) string) int {
 		return exitOK
 	}
 	if !a.started { // errors of cobra itself are misuse of the command line
-		a.Output = askedOutput(args)
+		a.Output = findOutputFlag(args)
 		err = cmdutil.Misused(err)
 	}
 	if errors.Is(err, sandbox.ErrNotInTime) {
 		err = cmdutil.NotReady(err)
 	}
-	return a.Fail(ran.CommandPath(), err)
+	return a.Fail(executed.CommandPath(), err)
 }
 
-// askedOutput looks for --output in a command line that could not be parsed.
-func askedOutput(args []string) string {
+// findOutputFlag looks for --output in a command line that could not be parsed.
+func findOutputFlag(args []string) string {
 	for i, arg := range args {
 		if arg == "--output=json" || arg == "--output" && i+1 < len(args) && args[i+1] == "json" {
 			return "json"
@@ -141,7 +141,7 @@ func asNodeCommand(args []string) []string {
 	return args
 }
 
-func (a *app) root() *cobra.Command {
+func (a *app) rootCmd() *cobra.Command {
 	var version bool
 	program := a.program.Name
 	long := "Organisations share one service. They need not trust each other, nor the operators of the machines.\nStart with `" + program + " dev`."
@@ -149,7 +149,7 @@ func (a *app) root() *cobra.Command {
 		long += "\nThe nodes of this executable serve the application " + program +
 			", which is compiled in; everything else is concordat's."
 	}
-	root := a.group(program, "A confidential consortium ledger", long,
+	root := a.groupCmd(program, "A confidential consortium ledger", long,
 		"  concordat dev --members 3 js-apps/banking\n  concordat --config config.json")
 	help := root.RunE
 	root.RunE = func(c *cobra.Command, args []string) error {
@@ -182,8 +182,9 @@ func (a *app) root() *cobra.Command {
 	return root
 }
 
-// group returns a command that only has other commands.
-func (a *app) group(use, short, long, example string, commands ...*cobra.Command) *cobra.Command {
+// groupCmd returns a command that only has other commands.
+func (a *app) groupCmd(use, short, long, example string,
+	commands ...*cobra.Command) *cobra.Command {
 	return cmdutil.Group(cobra.Command{Use: use, Short: short, Long: long, Example: example},
 		commands...)
 }

@@ -13,33 +13,33 @@ import (
 	"concordat/tests/fixture"
 )
 
-// call runs one command line in process.
-func call(t *testing.T, args ...string) fixture.Ran { return callIn(t, nil, args...) }
+// runCLI runs one command line in process.
+func runCLI(t *testing.T, args ...string) fixture.Ran { return runCLIWithEnv(t, nil, args...) }
 
-// callIn does so with an environment.
-func callIn(t *testing.T, env map[string]string, args ...string) fixture.Ran {
+// runCLIWithEnv does so with an environment.
+func runCLIWithEnv(t *testing.T, env map[string]string, args ...string) fixture.Ran {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
 		return Main(args, Stdio{In: strings.NewReader(""), Out: out, Err: errs},
 			func(name string) string { return env[name] })
 	})
 }
 
-// every visits all commands that --help shows.
-func every(c *cobra.Command, f func(*cobra.Command)) {
+// visitCommands visits all commands that --help shows.
+func visitCommands(c *cobra.Command, f func(*cobra.Command)) {
 	f(c)
 	for _, sub := range c.Commands() {
 		if !sub.Hidden {
-			every(sub, f)
+			visitCommands(sub, f)
 		}
 	}
 }
 
-func TestEveryCommandExplainsItself(t *testing.T) {
+func TestEveryCommandHasHelp(t *testing.T) {
 	n := 0
-	every(Commands(), func(c *cobra.Command) {
+	visitCommands(Commands(), func(c *cobra.Command) {
 		n++
 		path := strings.Fields(c.CommandPath())[1:]
-		got := call(t, append(path, "--help")...).Exits(exitOK).Prints("Usage:", "--output")
+		got := runCLI(t, append(path, "--help")...).Exits(exitOK).Prints("Usage:", "--output")
 		if c.Short == "" || !strings.Contains(got.Out, "Examples:\n  ") {
 			t.Errorf("%s: no example in its help", c.CommandPath())
 		}
@@ -58,7 +58,7 @@ func TestEveryCommandExplainsItself(t *testing.T) {
 // does not exist.
 func TestExamplesParse(t *testing.T) {
 	a := newApp(Stdio{}, noEnv)
-	every(a.root(), func(c *cobra.Command) {
+	visitCommands(a.rootCmd(), func(c *cobra.Command) {
 		for _, line := range strings.Split(c.Example, "\n") {
 			for _, part := range strings.Split(line, "|") {
 				part, _, _ = strings.Cut(part, ">")
@@ -67,7 +67,7 @@ func TestExamplesParse(t *testing.T) {
 					continue
 				}
 				args := asNodeCommand(strings.Fields(part))
-				root := newApp(Stdio{}, noEnv).root()
+				root := newApp(Stdio{}, noEnv).rootCmd()
 				found, rest, err := root.Find(args)
 				if err == nil {
 					err = found.ParseFlags(rest)
@@ -82,7 +82,7 @@ func TestExamplesParse(t *testing.T) {
 }
 
 // A fault in the command line itself gives exit code 2, with the reason and the place of the help.
-func TestMisuse(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	for _, tt := range []struct {
 		args string
 		want []string
@@ -142,7 +142,7 @@ func TestMisuse(t *testing.T) {
 		{"--check", []string{"--config is missing"}},
 		{"gov constitution --output xml", []string{`--output "xml": want text, json or id`}},
 	} {
-		got := call(t, strings.Fields(tt.args)...).Exits(exitUsage).PrintsOnly("")
+		got := runCLI(t, strings.Fields(tt.args)...).Exits(exitUsage).PrintsOnly("")
 		got.Says(tt.want...).Says("concordat: ", "--help`")
 		fixture.Equal(t, strings.Count(got.Errs, "\n"), 1, tt.args, "lines")
 	}
@@ -169,7 +169,7 @@ func TestErrorsAsJSON(t *testing.T) {
 		"gov propose nosuch --output json":                        1,
 		"gov vote x --member-cert a --member-key b --output json": 1,
 	} {
-		got := call(t, strings.Fields(args)...).Exits(want)
+		got := runCLI(t, strings.Fields(args)...).Exits(want)
 		var said struct {
 			Error    string `json:"error"`
 			ExitCode int    `json:"exit_code"`
@@ -182,10 +182,10 @@ func TestErrorsAsJSON(t *testing.T) {
 	}
 }
 
-// full is a disk without free space.
-type full struct{}
+// fullDisk is a disk without free space.
+type fullDisk struct{}
 
-func (full) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
+func (fullDisk) Write([]byte) (int, error) { return 0, syscall.ENOSPC }
 
 // TestFullDisk: a command fails if its redirected result could not be written.
 func TestFullDisk(t *testing.T) {
@@ -195,7 +195,7 @@ func TestFullDisk(t *testing.T) {
 	} {
 		var errs bytes.Buffer
 		code := Main(strings.Fields(args), Stdio{
-			In: strings.NewReader(""), Out: full{}, Err: &errs,
+			In: strings.NewReader(""), Out: fullDisk{}, Err: &errs,
 		}, noEnv)
 		if code != exitError || !strings.Contains(errs.String(), "no space left") {
 			t.Errorf("concordat %s: exit code %d, stderr %q", args, code, &errs)
@@ -205,11 +205,11 @@ func TestFullDisk(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	for _, flag := range []string{"--version", "-v"} {
-		call(t, flag).Exits(exitOK).PrintsOnly("concordat " + Version + "\n")
+		runCLI(t, flag).Exits(exitOK).PrintsOnly("concordat " + Version + "\n")
 	}
-	call(t, "--version", "--output", "json").Exits(exitOK).
+	runCLI(t, "--version", "--output", "json").Exits(exitOK).
 		PrintsOnly("{\n  \"version\": \"" + Version + "\"\n}\n")
-	got := call(t, "version").Exits(exitOK).Prints("built with go")
+	got := runCLI(t, "version").Exits(exitOK).Prints("built with go")
 	if !strings.HasPrefix(got.Out, "concordat "+Version+"\n") {
 		t.Errorf("version: %+v", got)
 	}
@@ -231,16 +231,16 @@ func TestAppProposal(t *testing.T) {
 			"app.json": `{"endpoints":{"/a":{"put":{"js_module":"a.js","js_function":"put","mode":"readwrite","forwarding_required":"always","authn_policies":[]}}}}`,
 			"src/a.js": c.source,
 		})
-		got := call(t, "app", "proposal", dir).Exits(c.code)
+		got := runCLI(t, "app", "proposal", dir).Exits(c.code)
 		if !strings.HasPrefix(got.Errs, c.says) || (c.says == "") != (got.Errs == "") {
 			t.Errorf("%s: %q", c.source, got.Errs)
 		}
-		call(t, "app", "proposal", dir, "--unchecked").Exits(exitOK).SaysNothing().
+		runCLI(t, "app", "proposal", dir, "--unchecked").Exits(exitOK).SaysNothing().
 			Prints("set_js_app")
 		if got.Code != exitOK {
 			continue
 		}
-		got = call(t, "gov", "propose", fixture.Save(t, "proposal.json", got.Out))
+		got = runCLI(t, "gov", "propose", fixture.Save(t, "proposal.json", got.Out))
 		if !strings.HasPrefix(got.Errs, c.says) {
 			t.Errorf("gov propose of %s: %q", c.source, got.Errs)
 		}
@@ -250,7 +250,7 @@ func TestAppProposal(t *testing.T) {
 // TestHelpOfGroups: a group called alone lists its commands.
 func TestHelpOfGroups(t *testing.T) {
 	for _, args := range []string{"", "gov", "ledger", "receipt", "app", "help gov", "help"} {
-		call(t, strings.Fields(args)...).Exits(exitOK).SaysNothing().Prints("Available Commands:")
+		runCLI(t, strings.Fields(args)...).Exits(exitOK).SaysNothing().Prints("Available Commands:")
 	}
 }
 

@@ -55,11 +55,11 @@ func (a *app) devCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case c.Flags().Changed("inspect"):
-				return a.inspect(c.Context(), f, cmdutil.Credentials(c), args)
+				return a.runInspect(c.Context(), f, cmdutil.Credentials(c), args)
 			case c.Flags().Changed("table"):
-				return a.table(c.Context(), f, cmdutil.Credentials(c))
+				return a.printTable(c.Context(), f, cmdutil.Credentials(c))
 			}
-			return a.dev(c.Context(), f, args)
+			return a.runDev(c.Context(), f, args)
 		},
 	}
 	c.Flags().StringVar(&f.workspace, "workspace", "workspace",
@@ -81,7 +81,7 @@ func (a *app) devCmd() *cobra.Command {
 		"do not propose the app again when its folder changes")
 	c.Flags().BoolVar(&f.quiet, "quiet", false,
 		"show only requests that failed or printed something")
-	f.inspect.add(c.Flags())
+	f.inspect.addFlags(c.Flags())
 	c.AddCommand(a.devJoinCmd(), a.devNodeCmd())
 	return c
 }
@@ -107,7 +107,7 @@ type devApp struct {
 	build func() (*bundle.Bundle, error)
 }
 
-func (f *devFlags) app(args []string) (devApp, error) {
+func (f *devFlags) selectApp(args []string) (devApp, error) {
 	switch {
 	case f.noApp && len(args) > 0:
 		return devApp{}, usage("--no-app and APP_DIR exclude each other")
@@ -119,14 +119,14 @@ func (f *devFlags) app(args []string) (devApp, error) {
 	return devApp{build: func() (*bundle.Bundle, error) { return bundle.Read(banking.App()) }}, nil
 }
 
-// application returns the app that dev deploys. With a compiled-in application that is nothing,
+// appToDeploy returns the app that dev deploys. With a compiled-in application that is nothing,
 // unless a folder was named.
-func (a *app) application(f *devFlags, args []string) (devApp, error) {
+func (a *app) appToDeploy(f *devFlags, args []string) (devApp, error) {
 	f.noApp = f.noApp || a.program.App != nil && len(args) == 0
-	return f.app(args)
+	return f.selectApp(args)
 }
 
-func (a *app) constitution(f *devFlags) ([]string, error) {
+func (a *app) readConstitution(f *devFlags) ([]string, error) {
 	var texts []string
 	if f.constitution == "" {
 		for _, file := range append(constitution.Files(), constitution.Virtual()) {
@@ -144,7 +144,7 @@ func (a *app) constitution(f *devFlags) ([]string, error) {
 	return texts, nil
 }
 
-func (f *devFlags) check() error {
+func (f *devFlags) validate() error {
 	switch {
 	case f.nodes < 1 || f.nodes > sandbox.MaxNodes:
 		return usage("--nodes %d: want 1 to %d", f.nodes, sandbox.MaxNodes)
@@ -161,23 +161,23 @@ func (f *devFlags) check() error {
 	return nil
 }
 
-// modelsIn returns the folder with the models to deploy, "" for none.
-func (f *devFlags) modelsIn(app devApp) string {
+// modelsDir returns the folder with the models to deploy, "" for none.
+func (f *devFlags) modelsDir(app devApp) string {
 	if f.models == "" && app.dir != "" {
 		return filepath.Join(app.dir, "models")
 	}
 	return f.models
 }
 
-func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
-	if err := f.check(); err != nil {
+func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
+	if err := f.validate(); err != nil {
 		return err
 	}
-	app, err := a.application(&f, args)
+	app, err := a.appToDeploy(&f, args)
 	if err != nil {
 		return err
 	}
-	texts, err := a.constitution(&f)
+	texts, err := a.readConstitution(&f)
 	if err != nil {
 		return err
 	}
@@ -208,16 +208,16 @@ func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
 	if err != nil {
 		return err
 	}
-	models := dev.NewModels(f.modelsIn(app), s, l.Remark)
+	models := dev.NewModels(f.modelsDir(app), s, l.Remark)
 	models.Look(ctx)
-	page, err := f.page(s, l).Serve(ctx)
+	page, err := f.newPage(s, l).Serve(ctx)
 	if err == nil {
 		err = a.printServing(s, f, app, time.Since(started), page)
 	}
 	if err != nil {
 		return errors.Join(err, s.Stop())
 	}
-	err = a.watch(ctx, s, l, func() {
+	err = a.superviseSandbox(ctx, s, l, func() {
 		if f.noWatch {
 			return
 		}
@@ -228,10 +228,10 @@ func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
 	return errors.Join(err, s.Stop())
 }
 
-// page returns the developer's page of a service.
-func (f *devFlags) page(s *sandbox.Sandbox, l *dev.Live) *dev.Page {
+// newPage returns the developer's page of a service.
+func (f *devFlags) newPage(s *sandbox.Sandbox, l *dev.Live) *dev.Page {
 	// what was named with --inspect does not concern the page
-	own := devFlags{workspace: f.workspace, inspect: inspectFlags{patience: f.inspect.patience}}
+	own := devFlags{workspace: f.workspace, inspect: inspectFlags{timeout: f.inspect.timeout}}
 	return &dev.Page{
 		Live: l, Credentials: filepath.Join(f.workspace, "sandbox_common"),
 		URL: func() (string, error) {
@@ -242,10 +242,10 @@ func (f *devFlags) page(s *sandbox.Sandbox, l *dev.Live) *dev.Page {
 			return n.URL, nil
 		},
 		Again: func(ctx context.Context, id string) (*dev.Rerun, error) {
-			return own.again(ctx, credential.Reader{}, id)
+			return own.rerunTransaction(ctx, credential.Reader{}, id)
 		},
 		Table: func(ctx context.Context, name string) (*dev.Table, error) {
-			dirs, pems, err := own.longest(credential.Reader{})
+			dirs, pems, err := own.longestLedger(credential.Reader{})
 			if err != nil {
 				return nil, err
 			}
@@ -254,8 +254,8 @@ func (f *devFlags) page(s *sandbox.Sandbox, l *dev.Live) *dev.Page {
 	}
 }
 
-// served is a node, as dev shows it.
-type served struct {
+// servingNode is a node, as dev shows it.
+type servingNode struct {
 	URL  string `json:"url"`
 	PID  int    `json:"pid"`
 	ID   string `json:"node_id"`
@@ -266,13 +266,13 @@ func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time
 	page string) error {
 	common := filepath.Join(f.workspace, "sandbox_common")
 	word := cmdutil.Word(common)
-	var nodes []served
+	var nodes []servingNode
 	for _, n := range s.Nodes() {
 		curl := fmt.Sprintf("curl --cacert %s/service_cert.pem %s/node/network", word, n.URL)
 		if app.build != nil && f.users > 0 {
 			curl = fmt.Sprintf("curl --cacert %s/service_cert.pem --cert %s/user0_cert.pem --key %s/user0_privk.pem %s/app/commit", word, word, word, n.URL)
 		}
-		nodes = append(nodes, served{URL: n.URL, PID: n.PID(), ID: n.ID, Curl: curl})
+		nodes = append(nodes, servingNode{URL: n.URL, PID: n.PID(), ID: n.ID, Curl: curl})
 	}
 	result := map[string]any{
 		"url": s.URL, "credentials": common, "curl": nodes[0].Curl, "app": app.dir, "nodes": nodes,
@@ -313,30 +313,31 @@ func (f *devFlags) requestsHint() string {
 	return "Requests, console output and exceptions are shown here."
 }
 
-// watch calls look at intervals, which proposes what changed. It ends when it is interrupted, or
-// when nodes died and the rest is no majority.
-func (a *app) watch(ctx context.Context, s *sandbox.Sandbox, l *dev.Live, look func()) error {
+// superviseSandbox calls look at intervals, which proposes what changed. It ends when it is
+// interrupted, or when nodes died and the rest is no majority.
+func (a *app) superviseSandbox(ctx context.Context, s *sandbox.Sandbox, l *dev.Live,
+	redeploy func()) error {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
-	died := deaths(ctx, s.Nodes())
+	exited := watchExits(ctx, s.Nodes())
 	for {
 		select {
 		case <-ctx.Done():
 			l.Remark("stopping")
 			return nil
-		case n := <-died:
-			if goesOn, err := mourn(ctx, s, l, n); !goesOn {
+		case n := <-exited:
+			if hasQuorum, err := handleNodeExit(ctx, s, l, n); !hasQuorum {
 				return err
 			}
 		case <-tick.C:
-			look()
+			redeploy()
 		}
 	}
 }
 
-// deaths yields each node when it has ended.
-func deaths(ctx context.Context, nodes []*sandbox.Node) <-chan *sandbox.Node {
-	died := make(chan *sandbox.Node)
+// watchExits yields each node when it has ended.
+func watchExits(ctx context.Context, nodes []*sandbox.Node) <-chan *sandbox.Node {
+	exited := make(chan *sandbox.Node)
 	for _, n := range nodes {
 		go func() { // ends with the node or with dev
 			select {
@@ -345,23 +346,23 @@ func deaths(ctx context.Context, nodes []*sandbox.Node) <-chan *sandbox.Node {
 				return
 			}
 			select {
-			case died <- n:
+			case exited <- n:
 			case <-ctx.Done():
 			}
 		}()
 	}
-	return died
+	return exited
 }
 
-// mourn reports that a node ended, and whether the service goes on without it. Nodes that joined
-// later count too, although dev did not start them.
-func mourn(ctx context.Context, s *sandbox.Sandbox, l *dev.Live,
-	n *sandbox.Node) (goesOn bool, err error) {
+// handleNodeExit reports that a node ended, and whether the service goes on without it. Nodes that
+// joined later count too, although dev did not start them.
+func handleNodeExit(ctx context.Context, s *sandbox.Sandbox, l *dev.Live,
+	n *sandbox.Node) (hasQuorum bool, err error) {
 	if len(s.Nodes()) == 1 {
 		l.Remark("the node ended")
 		return false, n.Err()
 	}
-	l.Remark("node %d (PID %d) ended: %s", n.Index, n.PID(), howEnded(n.Err()))
+	l.Remark("node %d (PID %d) ended: %s", n.Index, n.PID(), describeExit(n.Err()))
 	voters, reached, err := s.Standing(ctx)
 	switch {
 	case err != nil:
@@ -374,7 +375,7 @@ func mourn(ctx context.Context, s *sandbox.Sandbox, l *dev.Live,
 		reached, voters)
 }
 
-func howEnded(err error) string {
+func describeExit(err error) string {
 	if err == nil {
 		return "it was told to stop"
 	}

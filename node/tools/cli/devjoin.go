@@ -34,7 +34,7 @@ func (a *app) devJoinCmd() *cobra.Command {
 		Example: "  concordat dev join --replaces 1\n" +
 			"  concordat gov propose workspace/sandbox_3/trust.json --vote --member-cert …/member0_cert.pem --member-key …/member0_privk.pem",
 		Args: exactArgs(0, "no arguments"),
-		RunE: func(c *cobra.Command, _ []string) error { return a.devJoin(c.Context(), f) },
+		RunE: func(c *cobra.Command, _ []string) error { return a.runDevJoin(c.Context(), f) },
 	}
 	c.Flags().StringVar(&f.workspace, "workspace", "workspace", "workspace of the running service")
 	c.Flags().IntVar(&f.replaces, "replaces", -1,
@@ -46,7 +46,7 @@ func (a *app) devJoinCmd() *cobra.Command {
 	return c
 }
 
-func (f *devJoinFlags) check() error {
+func (f *devJoinFlags) validate() error {
 	if f.replaces < -1 {
 		return usage("--replaces %d: want the number of a node, as in the name of its folder sandbox_K",
 			f.replaces)
@@ -57,8 +57,8 @@ func (f *devJoinFlags) check() error {
 	return nil
 }
 
-func (a *app) devJoin(ctx context.Context, f devJoinFlags) error {
-	if err := f.check(); err != nil {
+func (a *app) runDevJoin(ctx context.Context, f devJoinFlags) error {
+	if err := f.validate(); err != nil {
 		return err
 	}
 	binary, err := os.Executable()
@@ -98,7 +98,7 @@ func (a *app) devJoin(ctx context.Context, f devJoinFlags) error {
 	case <-ctx.Done():
 		l.Remark("stopping")
 	case <-j.Exited():
-		l.Remark("node %d ended: %s", j.Index, howEnded(j.Err()))
+		l.Remark("node %d ended: %s", j.Index, describeExit(j.Err()))
 		return j.Err()
 	}
 	return j.Stop()

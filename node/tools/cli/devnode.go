@@ -24,7 +24,7 @@ func (a *app) devNodeCmd() *cobra.Command {
 		Hidden:  true,
 		Args:    exactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.devNode(c.Context(), f, events)
+			return a.runDevNode(c.Context(), f, events)
 		},
 	}
 	c.Flags().StringVarP(&f.Config, "config", "c", "", "configuration file")
@@ -33,7 +33,7 @@ func (a *app) devNodeCmd() *cobra.Command {
 	return c
 }
 
-func (a *app) devNode(ctx context.Context, f run.Flags, events uint) error {
+func (a *app) runDevNode(ctx context.Context, f run.Flags, events uint) error {
 	if events < 3 {
 		return usage("--events %d: want the number of an open file, 3 or more", events)
 	}
@@ -42,7 +42,7 @@ func (a *app) devNode(ctx context.Context, f run.Flags, events uint) error {
 		return usage("--events %d: %w", events, err)
 	}
 	r := dev.Record(pipe)
-	p := a.process()
+	p := a.nodeProcess()
 	p.Observe = r.Observe
-	return errors.Join(a.node(ctx, p, f), r.Close())
+	return errors.Join(a.runNode(ctx, p, f), r.Close())
 }

@@ -19,14 +19,15 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// diagnose runs the command, and returns its exit code and the state of each finding.
-func diagnose(t *testing.T, args ...string) (code int, states map[string]string) {
+// runDoctor runs the command, and returns its exit code and the state of each finding.
+func runDoctor(t *testing.T, args ...string) (code int, states map[string]string) {
 	t.Helper()
 	var result struct {
 		Ready    bool
 		Findings []struct{ About, State, Message string }
 	}
-	code = call(t, append([]string{"doctor", "--output", "json"}, args...)...).Decode(&result).Code
+	code = runCLI(t, append([]string{"doctor", "--output", "json"}, args...)...).
+		Decode(&result).Code
 	if result.Ready != (code == exitOK) {
 		t.Errorf("ready is %v, and the exit code %d", result.Ready, code)
 	}
@@ -39,8 +40,8 @@ func diagnose(t *testing.T, args ...string) (code int, states map[string]string)
 	return code, states
 }
 
-// revoked makes a list of revoked certificates.
-func revoked(t *testing.T) []byte {
+// newCRL makes a list of revoked certificates.
+func newCRL(t *testing.T) []byte {
 	t.Helper()
 	key := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
 	return fixture.Must(x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
@@ -51,7 +52,7 @@ func revoked(t *testing.T) []byte {
 func TestDoctorExaminesWhatANodeNeeds(t *testing.T) {
 	busy := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer busy.Close()
-	answer := revoked(t) // the cache of Intel's collateral, on this machine like all addresses here
+	answer := newCRL(t) // the cache of Intel's collateral, on this machine like all addresses here
 	cache := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write(answer)
 	}))
@@ -68,17 +69,17 @@ func TestDoctorExaminesWhatANodeNeeds(t *testing.T) {
 		cache.URL, filepath.Join(dir, "ledger"), filepath.Join(dir, "node.pid"),
 		fixture.Save(t, "service_cert.pem", pki.Service(t, keys.Days(time.Now(), 90)).PEM))
 	fixture.Write(t, file, config)
-	code, found := diagnose(t, "--config", file)
+	code, found := runDoctor(t, "--config", file)
 	for _, about := range []string{"ports", "files", "certificates", "collateral"} {
 		if code != exitOK || found[about] != "ok" {
 			t.Errorf("exit code %d: %s: %s", code, about, found[about])
 		}
 	}
 	answer = []byte("please log in")
-	code, found = diagnose(t, "--config", file,
+	code, found = runDoctor(t, "--config", file,
 		"--set", "network.rpc_interfaces.main.bind_address="+busy.Addr().String())
 	if code != exitError || found["ports"] != "fault" || found["collateral"] != "fault" {
 		t.Errorf("exit code %d: %v", code, found)
 	}
-	call(t, "doctor", "--set", "a=b").Exits(exitUsage)
+	runCLI(t, "doctor", "--set", "a=b").Exits(exitUsage)
 }

@@ -21,11 +21,11 @@ import (
 
 type enclaveApp struct{ *cmdutil.App }
 
-func enclaveCommand(of *cmdutil.App) *cobra.Command {
+func enclaveCommand(base *cmdutil.App) *cobra.Command {
 	return cmdutil.Group(cobra.Command{
 		Use: "enclave", Short: "Build and stop a node for Intel SGX",
 		Example: "  concordat enclave lint enclave.json",
-	}, enclaveApp{of}.lintCmd(), enclaveApp{of}.stopCmd())
+	}, enclaveApp{base}.lintCmd(), enclaveApp{base}.stopCmd())
 }
 
 // lintResult is the output of enclave lint.
@@ -48,14 +48,16 @@ func (a enclaveApp) lintCmd() *cobra.Command {
 			"enclave` runs this check first. Exit code 4 means errors; with warnings alone it is 0.",
 		Example: "  concordat enclave lint enclave.json\n  concordat enclave lint enclave.json --large-heap --output json",
 		Args:    cmdutil.ExactArgs(1, "the manifest"),
-		RunE:    func(_ *cobra.Command, args []string) error { return a.lint(args[0], build) },
+		RunE: func(_ *cobra.Command, args []string) error {
+			return a.lintManifest(args[0], build)
+		},
 	}
 	c.Flags().BoolVar(&build.LargeHeap, "large-heap", false,
 		"the program is built with the tag ego_largeheap")
 	return c
 }
 
-func (a enclaveApp) lint(name string, build manifest.Build) error {
+func (a enclaveApp) lintManifest(name string, build manifest.Build) error {
 	text, err := a.ReadJSON(name)
 	if err != nil {
 		return err

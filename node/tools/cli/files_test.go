@@ -16,8 +16,9 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// proven returns a receipt about claims, and the certificate of the service that gave it.
-func proven(t *testing.T, claims string) (r *receipt.Receipt, service []byte) {
+// receiptWithClaims returns a receipt about claims, and the certificate of the service that gave
+// it.
+func receiptWithClaims(t *testing.T, claims string) (r *receipt.Receipt, service []byte) {
 	t.Helper()
 	days := keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 90)
 	s, node := pki.Service(t, days), pki.Key(t)
@@ -38,7 +39,7 @@ func proven(t *testing.T, claims string) (r *receipt.Receipt, service []byte) {
 // difference of the file.
 func TestClaimsSavedByAnEditor(t *testing.T) {
 	const claims = "Alice paid Jürgen 30"
-	r, cert := proven(t, claims)
+	r, cert := receiptWithClaims(t, claims)
 	service := fixture.Save(t, "service.cer", bytes.ReplaceAll(cert, []byte("\n"), []byte("\r\n")))
 	for what, tt := range map[string]struct{ file, want string }{
 		"as it is":        {claims, "committed transaction 2.7\n"},
@@ -58,13 +59,14 @@ func TestClaimsSavedByAnEditor(t *testing.T) {
 
 // A receipt may be in a document that says more than the receipt.
 func TestProgramsLearnWhatIsNotProven(t *testing.T) {
-	r, cert := proven(t, "paid 30")
+	r, cert := receiptWithClaims(t, "paid 30")
 	service := fixture.Save(t, "service.pem", cert)
 	for text, want := range map[string]bool{
 		string(r.Marshal()): false, `{"claim":"paid 300","receipt":` +
 			string(r.Marshal()) + `}`: true,
 	} {
-		got := call(t, "receipt", "verify", fixture.Save(t, "receipt.json", text), "--service-cert",
+		got := runCLI(t, "receipt", "verify", fixture.Save(t, "receipt.json", text),
+			"--service-cert",
 			service, "--output", "json").Exits(exitOK)
 		fixture.Equal(t, strings.Contains(got.Out, `"only_receipt_checked": true`), want, text, got)
 	}
@@ -72,8 +74,8 @@ func TestProgramsLearnWhatIsNotProven(t *testing.T) {
 
 // A digest may be of a file of any length.
 func TestLongClaims(t *testing.T) {
-	long := make([]byte, maxClaims+10)
-	r, cert := proven(t, string(long))
+	long := make([]byte, maxClaimsTextBytes+10)
+	r, cert := receiptWithClaims(t, string(long))
 	service, file := fixture.Save(t, "service.pem", cert), fixture.Save(t, "long", long)
 	verifyFile(t, r, service, "--claims-file", file).Exits(exitOK)
 	verifyFile(t, r, service, "--claims-file", fixture.Save(t, "other", long[1:])).

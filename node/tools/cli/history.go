@@ -39,69 +39,70 @@ func (a *app) showGovernance(ctx context.Context, f showFlags, dirs []string) er
 	if first := d.First(); first > 1 {
 		return fmt.Errorf("the history starts with entry 1, the files given start with entry %d: name the directory that has the older ones too", first)
 	}
-	from, to, err := f.span(d)
+	from, to, err := f.seqnoRange(d)
 	if err != nil {
 		return err
 	}
-	var again history.Replayer
+	var replayer history.Replayer
 	if f.replay {
 		r := replay.New()
 		defer r.Close()
 		r.VerifySNP(cluster.ForScripts(cluster.Verifiers(attest.FormatSNP, time.Now)))
-		again = r
+		replayer = r
 	}
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	h := &historian{
-		reader: history.New(again), names: map[string]string{}, proposed: map[string]origin{},
-		out: a.entries(), flags: f, from: from, to: to,
+	h := &historyPrinter{
+		reader: history.New(replayer), names: map[string]string{},
+		proposed: map[string]proposalOrigin{},
+		out:      a.newEntryPrinter(), flags: f, from: from, to: to,
 	}
-	if h.members, err = membersNamed(d, f.member); err != nil {
+	if h.members, err = findMembers(d, f.member); err != nil {
 		return err
 	}
 	if f.serviceCert != "" {
-		if h.signed, err = a.signedBy(&f, dirs); err != nil {
+		if h.signed, err = a.auditSignatures(&f, dirs); err != nil {
 			return err
 		}
 	}
-	broken := h.read(ctx, d)
-	if err := h.out.put(&h.sum, h.sum.write); err != nil {
+	readErr := h.walkLedger(ctx, d)
+	if err := h.out.printEntry(&h.summary, h.summary.writeText); err != nil {
 		return err
 	}
-	if err := h.out.end(); err != nil {
+	if err := h.out.closeList(); err != nil {
 		return err
 	}
-	if broken != nil && ctx.Err() != nil {
-		return broken
+	if readErr != nil && ctx.Err() != nil {
+		return readErr
 	}
-	return h.verdict(broken)
+	return h.exitError(readErr)
 }
 
-// verdict returns the error with the exit code. broken is the error that ended the reading early.
-func (h *historian) verdict(broken error) error {
+// exitError returns the error with the exit code. broken is the error that ended the reading early.
+func (h *historyPrinter) exitError(readErr error) error {
 	switch {
-	case broken != nil && damaged(broken):
-		return refused(fmt.Errorf("the history ends early, since the ledger cannot be read further: %w", broken))
-	case broken != nil:
-		return broken
-	case h.sum.Discrepancies > 0:
+	case readErr != nil && isCorruptLedger(readErr):
+		return refused(fmt.Errorf("the history ends early, since the ledger cannot be read further: %w", readErr))
+	case readErr != nil:
+		return readErr
+	case h.summary.Discrepancies > 0:
 		return refused(errDiscrepancies)
-	case h.sum.Unproven > 0 && !h.flags.unproven:
+	case h.summary.Unproven > 0 && !h.flags.allowUnproven:
 		return refused(errUnproven)
 	}
 	return nil
 }
 
-// signedBy audits a ledger, because the record of members' requests is worth as much as the
+// auditSignatures audits a ledger, because the record of members' requests is worth as much as the
 // signature over it.
-func (a *app) signedBy(f *showFlags, dirs []string) (*audit.Report, error) {
+func (a *app) auditSignatures(f *showFlags, dirs []string) (*audit.Report, error) {
 	cert, err := credential.Reader{}.Cert(f.serviceCert)
 	if err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w", err)
 	}
 	r, err := audit.Verify(dirs, audit.Options{
-		ServiceCert: cert, NodeSignatures: f.nodeSigned, Progress: a.auditProgress(),
+		ServiceCert: cert, NodeSignatures: f.nodeSignatures, Progress: a.auditProgress(),
 	})
 	if err != nil {
 		return nil, err
@@ -112,33 +113,33 @@ func (a *app) signedBy(f *showFlags, dirs []string) (*audit.Report, error) {
 	return r, nil
 }
 
-// errChanged: the ledger changed between the audit and the reading.
-var errChanged = errors.New("the ledger's files changed while they were read: copy them, and read the copy")
+// errLedgerChanged: the ledger changed between the audit and the reading.
+var errLedgerChanged = errors.New("the ledger's files changed while they were read: copy them, and read the copy")
 
-// damaged reports whether an error means that no service writes such a ledger, and not that it
-// could not be read.
-func damaged(err error) bool {
+// isCorruptLedger reports whether an error means that no service writes such a ledger, and not that
+// it could not be read.
+func isCorruptLedger(err error) bool {
 	return errors.Is(err, history.ErrOrder) || errors.Is(err, ledger.ErrMalformed) ||
 		errors.Is(err, chunk.ErrCorrupt) || errors.Is(err, chunk.ErrGap)
 }
 
-// historian prints a history while it reads the ledger.
-type historian struct {
+// historyPrinter prints a history while it reads the ledger.
+type historyPrinter struct {
 	reader *history.Reader
 	names  map[string]string // of the members in the events so far, by id
 	// proposed has the beginnings of all proposals so far, by id.
-	proposed map[string]origin
-	out      *entryList
+	proposed map[string]proposalOrigin
+	out      *entryPrinter
 	flags    showFlags
 	from     ledger.Seqno
 	to       ledger.Seqno
 	members  map[string]bool // whose events are wanted; nil for all
-	sum      historySummary
+	summary  historySummary
 	signed   *audit.Report // nil if no check of the signatures was requested
 }
 
-// origin is who made a proposal, and the transaction.
-type origin struct{ member, id string }
+// proposalOrigin is who made a proposal, and the transaction.
+type proposalOrigin struct{ member, id string }
 
 // historySummary is the last line of a history.
 type historySummary struct {
@@ -150,7 +151,7 @@ type historySummary struct {
 	NodeSignedTo string `json:"signed_by_a_node_to,omitempty"`
 }
 
-func (s *historySummary) signedTo(r *audit.Report) {
+func (s *historySummary) setSignedTo(r *audit.Report) {
 	if r.SignedBy == audit.ByService {
 		s.SignedTo = r.LastSigned.String()
 	} else {
@@ -158,12 +159,12 @@ func (s *historySummary) signedTo(r *audit.Report) {
 	}
 }
 
-func (h *historian) read(ctx context.Context, d *chunk.Dir) error {
-	defer func() { h.sum.Kind, h.sum.Summary = "summary", h.reader.Summary() }()
+func (h *historyPrinter) walkLedger(ctx context.Context, d *chunk.Dir) error {
+	defer func() { h.summary.Kind, h.summary.Summary = "summary", h.reader.Summary() }()
 	err := d.WalkParsed(1, func(e *ledger.Entry, it chunk.Item) error {
 		if h.signed != nil && it.Seqno == h.signed.LastSigned.Seqno &&
 			h.reader.Root() == h.signed.SignedRoot {
-			h.sum.signedTo(h.signed)
+			h.summary.setSignedTo(h.signed)
 		}
 		ev, err := h.reader.Entry(ctx, e)
 		if err != nil {
@@ -173,25 +174,25 @@ func (h *historian) read(ctx context.Context, d *chunk.Dir) error {
 			h.names[ev.MemberID] = ev.Member
 		}
 		if ev != nil && ev.Kind == history.Proposal {
-			h.proposed[ev.Proposal] = origin{ev.MemberID, ev.ID}
+			h.proposed[ev.Proposal] = proposalOrigin{ev.MemberID, ev.ID}
 		}
-		if ev == nil || !h.wants(ev, e) && len(ev.Discrepancies) == 0 {
+		if ev == nil || !h.matchesFilter(ev, e) && len(ev.Discrepancies) == 0 {
 			return nil
 		}
-		shown := h.flags.event(ev)
-		return h.out.put(shown, func(w io.Writer) { h.write(w, shown) })
+		view := h.flags.newEventView(ev)
+		return h.out.printEntry(view, func(w io.Writer) { h.writeEvent(w, view) })
 	})
 	if err == nil && len(d.Damaged()) > 0 {
 		err = d.Damaged()[0]
 	}
-	if err == nil && h.signed != nil && h.sum.SignedTo+h.sum.NodeSignedTo == "" {
-		err = errChanged
+	if err == nil && h.signed != nil && h.summary.SignedTo+h.summary.NodeSignedTo == "" {
+		err = errLedgerChanged
 	}
 	return err
 }
 
-// wants reports whether an event is one that the flags ask for.
-func (h *historian) wants(ev *history.Event, e *ledger.Entry) bool {
+// matchesFilter reports whether an event is one that the flags ask for.
+func (h *historyPrinter) matchesFilter(ev *history.Event, e *ledger.Entry) bool {
 	touched := func(m ledger.MapWrites) bool { return slices.Contains(h.flags.tables, m.Name) }
 	return e.Seqno >= h.from && e.Seqno <= h.to && (h.members == nil || h.members[ev.MemberID]) &&
 		(len(h.flags.tables) == 0 || slices.ContainsFunc(e.Public.Writes, touched))
@@ -199,40 +200,40 @@ func (h *historian) wants(ev *history.Event, e *ledger.Entry) bool {
 
 // Limits of the code and data that are printed for one event, without --full.
 const (
-	maxEventLines = 200
-	maxEventBytes = 32 << 10
-	maxBallot     = 120 // bytes of a script that is printed on one line
+	maxEventLines        = 200
+	maxEventBytes        = 32 << 10
+	maxInlineBallotBytes = 120 // bytes of a script that is printed on one line
 )
 
-// shownEvent is an event with the code and data that its lines summarise. Its Incomplete names only
+// eventView is an event with the code and data that its lines summarise. Its Incomplete names only
 // what is not among Diffs.
-type shownEvent struct {
+type eventView struct {
 	*history.Event
 	Diffs   []history.Diff `json:"diffs,omitempty"`
 	omitted int            // lines
 }
 
-// event returns as much of an event as the flags ask for.
-func (f *showFlags) event(ev *history.Event) *shownEvent {
+// newEventView returns as much of an event as the flags ask for.
+func (f *showFlags) newEventView(ev *history.Event) *eventView {
 	maxLines, maxBytes := maxEventLines, maxEventBytes
 	if f.full {
 		maxLines, maxBytes = math.MaxInt, math.MaxInt
 	}
-	if len(ev.Ballot) > maxBallot {
+	if len(ev.Ballot) > maxInlineBallotBytes {
 		ev.Details = append(ev.Details, history.Detail{Title: "the ballot", New: ev.Ballot + "\n"})
 	}
 	diffs, omitted := history.Diffs(ev.Details, maxLines, maxBytes)
 	ev.Incomplete = omitted.Titles
-	return &shownEvent{ev, diffs, omitted.Lines}
+	return &eventView{ev, diffs, omitted.Lines}
 }
 
-// write prints an event. If it is incomplete, that comes first.
-func (h *historian) write(w io.Writer, s *shownEvent) {
+// writeEvent prints an event. If it is incomplete, that comes first.
+func (h *historyPrinter) writeEvent(w io.Writer, s *eventView) {
 	if s.Incomplete != "" {
 		fmt.Fprintln(w, diff.Incomplete(s.omitted,
 			fmt.Sprintf("--full prints all of %s: %s", s.ID, s.Incomplete)))
 	}
-	h.event(w, s.Event)
+	h.writeEventSummary(w, s.Event)
 	for _, d := range s.Diffs {
 		fmt.Fprintf(w, "%10s%s:\n", "", d.Title)
 		for _, line := range d.Lines {
@@ -241,16 +242,16 @@ func (h *historian) write(w io.Writer, s *shownEvent) {
 	}
 }
 
-// member returns a name, which nothing proves, and enough of the id, which counts.
-func (h *historian) member(id string) string {
+// formatMember returns a name, which nothing proves, and enough of the id, which counts.
+func (h *historyPrinter) formatMember(id string) string {
 	if name := h.names[id]; name != "" {
 		return name + " (" + cmdutil.Short(id) + ")"
 	}
 	return cmdutil.Short(id)
 }
 
-// event prints an event: the heading, and one line for each detail.
-func (h *historian) event(w io.Writer, ev *history.Event) {
+// writeEventSummary prints an event: the heading, and one line for each detail.
+func (h *historyPrinter) writeEventSummary(w io.Writer, ev *history.Event) {
 	fmt.Fprintf(w, "%-9s %s\n", ev.ID, ev.Heading())
 	detail := func(format string, args ...any) {
 		fmt.Fprintf(w, "%10s"+format+"\n", append([]any{""}, args...)...)
@@ -265,13 +266,13 @@ func (h *historian) event(w io.Writer, ev *history.Event) {
 	for i, action := range ev.Actions {
 		detail("%d. %s", i+1, action)
 	}
-	if ev.Ballot != "" && ev.Vote == "" && len(ev.Ballot) <= maxBallot {
+	if ev.Ballot != "" && ev.Vote == "" && len(ev.Ballot) <= maxInlineBallotBytes {
 		detail("script: %s", escape.Line(ev.Ballot))
 	}
 	if ev.State != "" && ev.State != "Open" {
-		detail("%s", ev.State+h.votes(ev))
+		detail("%s", ev.State+h.formatVotes(ev))
 		if by, ok := h.proposed[ev.Proposal]; ok && by.id != ev.ID {
-			detail("proposed by %s in %s", h.member(by.member), by.id)
+			detail("proposed by %s in %s", h.formatMember(by.member), by.id)
 		}
 	}
 	for _, id := range ev.Dropped {
@@ -287,19 +288,19 @@ func (h *historian) event(w io.Writer, ev *history.Event) {
 	}
 }
 
-func (h *historian) votes(ev *history.Event) string {
+func (h *historyPrinter) formatVotes(ev *history.Event) string {
 	var b strings.Builder
 	for i, member := range slices.Sorted(maps.Keys(ev.Votes)) {
 		separator := ", "
 		if i == 0 {
 			separator = ": "
 		}
-		fmt.Fprintf(&b, "%s%s %s", separator, h.member(member), ev.Votes[member])
+		fmt.Fprintf(&b, "%s%s %s", separator, h.formatMember(member), ev.Votes[member])
 	}
 	return b.String()
 }
 
-func (s *historySummary) write(w io.Writer) {
+func (s *historySummary) writeText(w io.Writer) {
 	open := s.Proposals
 	states := ""
 	for _, state := range slices.Sorted(maps.Keys(s.States)) {

@@ -16,7 +16,7 @@ import (
 // TestShowGovernance prints a recorded ledger, for people and for programs.
 func TestShowGovernance(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "solo_js", "ledger")
-	call(t, "ledger", "show", dir, "--governance", "--replay").Exits(exitOK).SaysNothing().
+	runCLI(t, "ledger", "show", dir, "--governance", "--replay").Exits(exitOK).SaysNothing().
 		Prints("2.1       the service is founded\n",
 			"proposal a5b8f434… by member0 (f3054c55…), signature verified\n",
 			"1. set_js_app bundle: 1 modules, 20 endpoints",
@@ -26,7 +26,8 @@ func TestShowGovernance(t *testing.T) {
 			"172 entries, to 2.172; proposals: 23 (21 Accepted, 1 Dropped, 1 Withdrawn, 0 Open)\n",
 			"signed requests verified: 89; run again: 82\n", "discrepancies: 0\n")
 	var events []history.Event
-	call(t, "ledger", "show", dir, "--governance", "--from", "9", "--to", "11", "--output", "json").
+	runCLI(t, "ledger", "show", dir, "--governance", "--from", "9", "--to", "11", "--output",
+		"json").
 		Exits(exitOK).Decode(&events)
 	if len(events) != 4 {
 		t.Fatalf("%+v", len(events))
@@ -40,7 +41,7 @@ func TestShowGovernance(t *testing.T) {
 // TestShowGovernanceInFull: 2.156 proposes a constitution whose last line is new.
 func TestShowGovernanceInFull(t *testing.T) {
 	show := func(flags ...string) fixture.Ran {
-		return call(t, append([]string{
+		return runCLI(t, append([]string{
 			"ledger", "show", fixture.Dir(t, "ccf-services", "solo_js", "ledger"),
 			"--governance", "--transaction", "2.156",
 		}, flags...)...).Exits(exitOK)
@@ -63,12 +64,12 @@ func TestShowGovernanceOfAService(t *testing.T) {
 	dir, other := fixture.Dir(t, "ccf-services", "trio_log"),
 		fixture.Dir(t, "ccf-services", "solo_js")
 	ledger := filepath.Join(dir, "ledger")
-	call(t, "ledger", "show", ledger, "--governance").Exits(exitOK).
+	runCLI(t, "ledger", "show", ledger, "--governance").Exits(exitOK).
 		Prints("not checked whose ledger this is")
-	call(t, "ledger", "show", ledger, "--governance", "--service-cert",
+	runCLI(t, "ledger", "show", ledger, "--governance", "--service-cert",
 		filepath.Join(dir, "common", "service_cert.pem")).Exits(exitOK).
 		Prints("signed by the service of the certificate given, up to 4.124\n")
-	call(t, "ledger", "show", ledger, "--governance", "--service-cert",
+	runCLI(t, "ledger", "show", ledger, "--governance", "--service-cert",
 		filepath.Join(other, "common", "service_cert.pem")).Exits(exitRefused).PrintsOnly("").
 		Says("its history proves nothing")
 	dir = fixture.Dir(t, "ccf-ledgers", "cose_flipflop_service")
@@ -76,15 +77,15 @@ func TestShowGovernanceOfAService(t *testing.T) {
 		"ledger", "show", filepath.Join(dir, "ledger"),
 		"--governance", "--service-cert", filepath.Join(dir, "common", "service_cert.pem"),
 	}
-	call(t, byNode...).Exits(exitRefused)
-	call(t, append(byNode, "--accept-node-signatures")...).Exits(exitOK).
+	runCLI(t, byNode...).Exits(exitRefused)
+	runCLI(t, append(byNode, "--accept-node-signatures")...).Exits(exitOK).
 		Prints("signed by a node of the service of the certificate given, up to 2.46\n")
 }
 
 // Members signed in the older form. Some scripts call functions that no longer exist, but none of
 // them decided anything.
 func TestShowGovernanceOfOldReleases(t *testing.T) {
-	call(t, "ledger", "show", fixture.Dir(t, "ccf-ledgers", "expired_service", "ledger"),
+	runCLI(t, "ledger", "show", fixture.Dir(t, "ccf-ledgers", "expired_service", "ledger"),
 		"--governance", "--replay").Exits(exitOK).
 		Prints("ballot on 7538abba… by member1 (2154f6ef…): yes, signature verified, of an older form\n", "remark: not run again to the end: ", "signed requests verified: 15; verified, of an older form: 6; run again: 14\n", "discrepancies: 0\n")
 }
@@ -92,36 +93,36 @@ func TestShowGovernanceOfOldReleases(t *testing.T) {
 // TestUnprovenDecisions: decisions that only the ledger's own word supports are accepted only on
 // request.
 func TestUnprovenDecisions(t *testing.T) {
-	h := &historian{sum: historySummary{Summary: history.Summary{Unproven: 1}}}
-	if err := h.verdict(nil); !errors.Is(err, errUnproven) || cmdutil.CodeOf(err) != exitRefused {
+	h := &historyPrinter{summary: historySummary{Summary: history.Summary{Unproven: 1}}}
+	if err := h.exitError(nil); !errors.Is(err, errUnproven) || cmdutil.CodeOf(err) != exitRefused {
 		t.Errorf("%v", err)
 	}
-	h.flags.unproven = true
-	fixture.Works(t, h.verdict(nil))
-	h.sum.Discrepancies = 1
-	fixture.Fails(t, h.verdict(nil), errDiscrepancies)
+	h.flags.allowUnproven = true
+	fixture.Works(t, h.exitError(nil))
+	h.summary.Discrepancies = 1
+	fixture.Fails(t, h.exitError(nil), errDiscrepancies)
 }
 
 // TestShowGovernanceRefuses: one bit of a member's signature is wrong, or a chunk is missing.
 func TestShowGovernanceRefuses(t *testing.T) {
 	from := fixture.Dir(t, "ccf-services", "solo_js", "ledger")
 	third := filepath.Base(fixture.Glob(t, "ccf-services/solo_js/ledger/ledger_3-*")[0])
-	dir := changed(t, third, func(b []byte) []byte {
+	dir := copyLedgerWithChange(t, third, func(b []byte) []byte {
 		i := bytes.Index(b, []byte("public:ccf.gov.cose_history")) + 200
 		b[i] = b[i]%25 + 'a' // base64 before and after
 		return b
 	})
-	call(t, "ledger", "show", dir, "--governance").Exits(exitRefused).Says("contradicts itself").
+	runCLI(t, "ledger", "show", dir, "--governance").Exits(exitRefused).Says("contradicts itself").
 		Prints("DISCREPANCY: ")
 	fixture.Check(t, os.Remove(filepath.Join(dir, third)))
-	call(t, "ledger", "show", dir, "--governance").Exits(exitRefused).Says("the history ends").
+	runCLI(t, "ledger", "show", dir, "--governance").Exits(exitRefused).Says("the history ends").
 		Prints("2 entries")
 	first := filepath.Base(fixture.Glob(t, "ccf-services/solo_js/ledger/ledger_1-*")[0])
 	fixture.Check(t, os.Remove(filepath.Join(dir, first)))
-	call(t, "ledger", "show", dir, "--governance").Exits(exitError).
+	runCLI(t, "ledger", "show", dir, "--governance").Exits(exitError).
 		Says("name the directory that has the older ones too")
 	for _, args := range []string{"--governance --values", "--replay"} {
-		call(t, append([]string{"ledger", "show", from}, strings.Fields(args)...)...).
+		runCLI(t, append([]string{"ledger", "show", from}, strings.Fields(args)...)...).
 			Exits(exitUsage)
 	}
 }

@@ -21,14 +21,14 @@ import (
 )
 
 type inspectFlags struct {
-	txid     string
-	table    string
-	ledger   []string
-	keys     []string
-	patience time.Duration
+	txid    string
+	table   string
+	ledger  []string
+	keys    []string
+	timeout time.Duration
 }
 
-func (f *inspectFlags) add(flags *pflag.FlagSet) {
+func (f *inspectFlags) addFlags(flags *pflag.FlagSet) {
 	flags.StringVar(&f.txid, "inspect", "",
 		"run the request of this transaction of the workspace again, e.g. 2.31, and show what it did")
 	flags.StringVar(&f.table, "table", "",
@@ -37,60 +37,60 @@ func (f *inspectFlags) add(flags *pflag.FlagSet) {
 		"with --inspect or --table: the ledger's directory instead of the workspace's; may be repeated")
 	flags.StringArrayVar(&f.keys, "recovery-key", nil,
 		"with --inspect or --table: private encryption key of a member instead of the workspace's; may be repeated")
-	flags.DurationVar(&f.patience, "inspect-timeout", 5*time.Second,
+	flags.DurationVar(&f.timeout, "inspect-timeout", 5*time.Second,
 		"with --inspect: how long to wait for the signature that covers the transaction")
 }
 
-// inspect runs a transaction of a workspace again. It reads only the service's files, so the
+// runInspect runs a transaction of a workspace again. It reads only the service's files, so the
 // service may run or not.
-func (a *app) inspect(ctx context.Context, f devFlags, keys credential.Reader,
+func (a *app) runInspect(ctx context.Context, f devFlags, keys credential.Reader,
 	args []string) error {
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	r, err := f.again(ctx, keys, f.inspect.txid)
+	r, err := f.rerunTransaction(ctx, keys, f.inspect.txid)
 	if err != nil {
 		return err
 	}
 	// with a named ledger the question is about its content, and often there is nothing else
-	asked := len(f.inspect.ledger) > 0
+	explicitLedger := len(f.inspect.ledger) > 0
 	if err := a.print(r, func(w io.Writer) {
-		dev.PrintRerun(w, r, mapsOf(args))
-		if asked && r.Missing != "" {
+		dev.PrintRerun(w, r, loadSourceMaps(args))
+		if explicitLedger && r.Missing != "" {
 			fmt.Fprintf(w, "not run again: %s\n", r.Missing)
 		}
 	}); err != nil {
 		return err
 	}
-	if r.Missing != "" && !asked {
+	if r.Missing != "" && !explicitLedger {
 		return fmt.Errorf("%s was not run again: %s", r.TxID, r.Missing)
 	}
 	return nil
 }
 
-// again runs the request of a transaction again.
-func (f *devFlags) again(ctx context.Context, keys credential.Reader,
+// rerunTransaction runs the request of a transaction again.
+func (f *devFlags) rerunTransaction(ctx context.Context, keys credential.Reader,
 	txid string) (*dev.Rerun, error) {
 	id, err := ledger.ParseTxID(txid)
 	if err != nil {
 		return nil, usage("--inspect %q: %w", txid, err)
 	}
-	nodes, ledgers, err := f.ledgers()
+	nodes, ledgers, err := f.findLedgers()
 	if err != nil {
 		return nil, err
 	}
 	o := dev.Options{ID: id}
-	if o.RecoveryKeys, err = f.recoveryKeys(keys); err != nil {
+	if o.RecoveryKeys, err = f.readRecoveryKeys(keys); err != nil {
 		return nil, err
 	}
-	if o.Event, err = kept(nodes, txid); err != nil {
+	if o.Event, err = findRecordedRequest(nodes, txid); err != nil {
 		return nil, err
 	}
-	return patiently(ctx, o, ledgers, f.inspect.patience)
+	return rerunWithRetry(ctx, o, ledgers, f.inspect.timeout)
 }
 
-// ledgers returns the folders of the workspace's nodes, and their ledgers or the named one.
-func (f *devFlags) ledgers() (nodes []string, ledgers [][]string, err error) {
+// findLedgers returns the folders of the workspace's nodes, and their ledgers or the named one.
+func (f *devFlags) findLedgers() (nodes []string, ledgers [][]string, err error) {
 	if nodes, err = dev.JournalDirs(f.workspace); err != nil {
 		return nil, nil, err
 	}
@@ -107,13 +107,13 @@ func (f *devFlags) ledgers() (nodes []string, ledgers [][]string, err error) {
 	return nodes, ledgers, nil
 }
 
-// table prints a table after the last transaction of the longest ledger. The service may run or
-// not.
-func (a *app) table(ctx context.Context, f devFlags, keys credential.Reader) error {
+// printTable prints a table after the last transaction of the longest ledger. The service may run
+// or not.
+func (a *app) printTable(ctx context.Context, f devFlags, keys credential.Reader) error {
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	dirs, pems, err := f.longest(keys)
+	dirs, pems, err := f.longestLedger(keys)
 	if err != nil {
 		return err
 	}
@@ -128,13 +128,13 @@ func (a *app) table(ctx context.Context, f devFlags, keys credential.Reader) err
 	})
 }
 
-// longest returns the folders of the longest ledger, and the keys that open it.
-func (f *devFlags) longest(keys credential.Reader) (dirs []string, pems [][]byte, err error) {
-	_, ledgers, err := f.ledgers()
+// longestLedger returns the folders of the longest ledger, and the keys that open it.
+func (f *devFlags) longestLedger(keys credential.Reader) (dirs []string, pems [][]byte, err error) {
+	_, ledgers, err := f.findLedgers()
 	if err != nil {
 		return nil, nil, err
 	}
-	if pems, err = f.recoveryKeys(keys); err != nil {
+	if pems, err = f.readRecoveryKeys(keys); err != nil {
 		return nil, nil, err
 	}
 	dirs = ledgers[0]
@@ -147,8 +147,8 @@ func (f *devFlags) longest(keys credential.Reader) (dirs []string, pems [][]byte
 	return dirs, pems, nil
 }
 
-// recoveryKeys returns the named keys, or those of the workspace's members.
-func (f *devFlags) recoveryKeys(keys credential.Reader) (pems [][]byte, err error) {
+// readRecoveryKeys returns the named keys, or those of the workspace's members.
+func (f *devFlags) readRecoveryKeys(keys credential.Reader) (pems [][]byte, err error) {
 	names := f.inspect.keys
 	if len(names) == 0 {
 		if names, err = filepath.Glob(filepath.Join(f.workspace,
@@ -166,8 +166,8 @@ func (f *devFlags) recoveryKeys(keys credential.Reader) (pems [][]byte, err erro
 	return pems, nil
 }
 
-// kept looks for a request among those that the nodes' folders have.
-func kept(nodes []string, txid string) (*dev.Event, error) {
+// findRecordedRequest looks for a request among those that the nodes' folders have.
+func findRecordedRequest(nodes []string, txid string) (*dev.Event, error) {
 	for _, dir := range nodes {
 		if e, err := dev.Find(dir, txid); e != nil || err != nil {
 			return e, err
@@ -180,10 +180,10 @@ func kept(nodes []string, txid string) (*dev.Event, error) {
 // signature.
 const inspectInterval = 200 * time.Millisecond
 
-// patiently tries the ledgers of all nodes. It repeats that while a signature may still come.
-func patiently(ctx context.Context, o dev.Options, ledgers [][]string,
-	patience time.Duration) (*dev.Rerun, error) {
-	for end := time.Now().Add(patience); ; {
+// rerunWithRetry tries the ledgers of all nodes. It repeats that while a signature may still come.
+func rerunWithRetry(ctx context.Context, o dev.Options, ledgers [][]string,
+	timeout time.Duration) (*dev.Rerun, error) {
+	for deadline := time.Now().Add(timeout); ; {
 		var last error
 		for _, dirs := range ledgers {
 			o.Ledger = dirs
@@ -196,7 +196,7 @@ func patiently(ctx context.Context, o dev.Options, ledgers [][]string,
 		if !errors.Is(last, dev.ErrUnknown) && !errors.Is(last, dev.ErrUnsigned) {
 			return nil, last
 		}
-		if time.Now().After(end) {
+		if time.Now().After(deadline) {
 			return nil, cmdutil.NotReady(last)
 		}
 		select {
@@ -207,9 +207,9 @@ func patiently(ctx context.Context, o dev.Options, ledgers [][]string,
 	}
 }
 
-// mapsOf reads the source maps of an app's folder, if one was named. They are the current ones, so
-// lines of an older app may be wrong.
-func mapsOf(args []string) *sourcemap.Files {
+// loadSourceMaps reads the source maps of an app's folder, if one was named. They are the current
+// ones, so lines of an older app may be wrong.
+func loadSourceMaps(args []string) *sourcemap.Files {
 	if len(args) == 0 {
 		return nil
 	}

@@ -39,7 +39,7 @@ func (a *app) keygenCmd() *cobra.Command {
 			"Private keys are readable by their owner only; an existing file is never overwritten.",
 		Example: "  concordat keygen --name alice --enc-key --dir keys",
 		Args:    exactArgs(0, "no arguments"),
-		RunE:    func(*cobra.Command, []string) error { return a.keygen(f) },
+		RunE:    func(*cobra.Command, []string) error { return a.runKeygen(f) },
 	}
 	c.Flags().StringVar(&f.name, "name", "",
 		"name of the member, user or operator; becomes the certificate's common name")
@@ -59,7 +59,7 @@ type keygenResult struct {
 // MadeID implements cmdutil.Made.
 func (r keygenResult) MadeID() string { return r.ID }
 
-func (a *app) keygen(f keygenFlags) error {
+func (a *app) runKeygen(f keygenFlags) error {
 	if strings.Trim(f.name, ".") == "" || f.name != filepath.Base(f.name) {
 		return usage("--name is needed and must be a plain name, e.g. --name alice")
 	}
@@ -98,23 +98,24 @@ func writeIdentity(f keygenFlags, curve elliptic.Curve) (keygenResult, error) {
 	if err != nil {
 		return r, err
 	}
-	files := []newFile{{"_privk.pem", private, 0o600}, {"_cert.pem", cert, 0o644}}
+	files := []keyFile{{"_privk.pem", private, 0o600}, {"_cert.pem", cert, 0o644}}
 	if f.encryption {
-		more, err := encryptionFiles()
+		more, err := generateEncryptionFiles()
 		if err != nil {
 			return r, err
 		}
 		files = append(files, more...)
 	}
-	r.Files, err = writeAll(filepath.Join(f.dir, f.name), files)
+	r.Files, err = createAllOrNone(filepath.Join(f.dir, f.name), files)
 	return r, err
 }
 
-// writeAll writes all files or none, because a key with the certificate of another one is useless.
-func writeAll(prefix string, files []newFile) (written []string, err error) {
+// createAllOrNone writes all files or none, because a key with the certificate of another one is
+// useless.
+func createAllOrNone(prefix string, files []keyFile) (written []string, err error) {
 	for _, file := range files {
 		path := prefix + file.suffix
-		if err := writeNew(path, file.content, file.mode); err != nil {
+		if err := createFile(path, file.content, file.mode); err != nil {
 			for _, p := range written {
 				_ = os.Remove(p) // this call has just made it
 			}
@@ -125,13 +126,13 @@ func writeAll(prefix string, files []newFile) (written []string, err error) {
 	return written, nil
 }
 
-type newFile struct {
+type keyFile struct {
 	suffix  string
 	content []byte
 	mode    os.FileMode
 }
 
-func encryptionFiles() ([]newFile, error) {
+func generateEncryptionFiles() ([]keyFile, error) {
 	enc, err := keys.GenerateEncryptionKey(rand.Reader)
 	if err != nil {
 		return nil, err
@@ -144,11 +145,11 @@ func encryptionFiles() ([]newFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	return []newFile{{"_enc_privk.pem", private, 0o600}, {"_enc_pubk.pem", public, 0o644}}, nil
+	return []keyFile{{"_enc_privk.pem", private, 0o600}, {"_enc_pubk.pem", public, 0o644}}, nil
 }
 
-// writeNew writes a file that must not exist yet.
-func writeNew(path string, content []byte, mode os.FileMode) error {
+// createFile writes a file that must not exist yet.
+func createFile(path string, content []byte, mode os.FileMode) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, mode)
 	if err != nil {
 		return fmt.Errorf("%w: choose another --name or --dir, or move the old file away", err)

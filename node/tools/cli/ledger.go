@@ -26,13 +26,13 @@ import (
 )
 
 func (a *app) ledgerCmd() *cobra.Command {
-	return a.group("ledger", "Check and read ledger directories, offline", "",
+	return a.groupCmd("ledger", "Check and read ledger directories, offline", "",
 		"  concordat ledger verify ledger --service-cert service_cert.pem",
 		a.ledgerVerifyCmd(), a.ledgerShowCmd())
 }
 
 type showFlags struct {
-	from, to     point
+	from, to     ledgerPosition
 	transaction  string // instead of from and to
 	member       string
 	tables       []string
@@ -41,8 +41,8 @@ type showFlags struct {
 
 	governance, replay bool
 	serviceCert        string
-	nodeSigned         bool // with serviceCert
-	unproven           bool // with replay
+	nodeSignatures     bool // with serviceCert
+	allowUnproven      bool // with replay
 	nodes              bool
 	policy             attest.Policy // with nodes
 }
@@ -72,14 +72,14 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 			if f.nodes {
 				return attest.Nodes(a.App, &f.policy, args)
 			}
-			if err := f.settle(); err != nil {
+			if err := f.validateAndNormalize(); err != nil {
 				return err
 			}
 			if f.governance {
 				return a.showGovernance(c.Context(), f, args)
 			}
 			err := a.showLedger(f, cmdutil.Credentials(c), args)
-			if f.transaction != "" && err != nil && damaged(err) {
+			if f.transaction != "" && err != nil && isCorruptLedger(err) {
 				err = refused(fmt.Errorf("%s was altered, or an entry near it: %w",
 					f.transaction, err))
 			}
@@ -107,9 +107,9 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 		"with --governance: run the constitution and the ballots again")
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
 		"certificate of the service that must have signed the ledger")
-	c.Flags().BoolVar(&f.nodeSigned, "accept-node-signatures", false,
+	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"with --service-cert: accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6")
-	c.Flags().BoolVar(&f.unproven, "allow-unproven", false,
+	c.Flags().BoolVar(&f.allowUnproven, "allow-unproven", false,
 		"with --replay: accept decisions of old releases that cannot be run again")
 	c.Flags().BoolVar(&f.nodes, "nodes", false,
 		"verify the evidence of all nodes about their code and machine")
@@ -117,8 +117,8 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 	return c
 }
 
-// settle checks the flags against each other.
-func (f *showFlags) settle() error {
+// validateAndNormalize checks the flags against each other.
+func (f *showFlags) validateAndNormalize() error {
 	switch {
 	case f.replay && !f.governance:
 		return usage("--replay needs --governance")
@@ -126,7 +126,7 @@ func (f *showFlags) settle() error {
 		return usage("--governance excludes --values and --recovery-key")
 	case f.transaction == "":
 		f.values = f.values || f.full || len(f.recoveryKeys) > 0
-		return f.ordered()
+		return f.validateRange()
 	case f.from.text != "" || f.to.text != "":
 		return usage("--transaction excludes --from and --to")
 	}
@@ -137,40 +137,41 @@ func (f *showFlags) settle() error {
 	return errors.Join(f.from.Set(f.transaction), f.to.Set(f.transaction))
 }
 
-// shownEntry is one entry in the output of ledger show.
-type shownEntry struct {
-	ID      string       `json:"transaction_id"`
-	File    string       `json:"file"`
-	Offset  int64        `json:"offset"`
-	Size    int          `json:"size"`
-	Flags   uint8        `json:"flags,omitempty"`
-	Claims  string       `json:"claims_digest,omitempty"`
-	Private int          `json:"private_bytes"`
-	Verdict string       `json:"verdict,omitempty"`
-	Tables  []shownTable `json:"tables"`
-	says    string       // the verdict in words
+// entryView is one entry in the output of ledger show.
+type entryView struct {
+	ID          string      `json:"transaction_id"`
+	File        string      `json:"file"`
+	Offset      int64       `json:"offset"`
+	Size        int         `json:"size"`
+	Flags       uint8       `json:"flags,omitempty"`
+	Claims      string      `json:"claims_digest,omitempty"`
+	Private     int         `json:"private_bytes"`
+	Verdict     string      `json:"verdict,omitempty"`
+	Tables      []tableView `json:"tables"`
+	verdictText string      // the verdict in words
 }
 
-type shownTable struct {
-	Name    string            `json:"name"`
-	Writes  int               `json:"writes"`
-	Removes int               `json:"removes"`
-	Rows    map[string]string `json:"rows,omitempty"`
-	Removed []string          `json:"removed,omitempty"` // keys
-	changed []string          // lines of the constitution, for people
+type tableView struct {
+	Name      string            `json:"name"`
+	Writes    int               `json:"writes"`
+	Removes   int               `json:"removes"`
+	Rows      map[string]string `json:"rows,omitempty"`
+	Removed   []string          `json:"removed,omitempty"` // keys
+	diffLines []string          // lines of the constitution, for people
 }
 
-// errEnough ends a walk early.
-var errEnough = errors.New("enough")
+// errStopWalk ends a walk early.
+var errStopWalk = errors.New("enough")
 
-// viewer prints the entries that the flags ask for.
-type viewer struct {
+// entryRenderer prints the entries that the flags ask for.
+type entryRenderer struct {
 	flags   showFlags
 	dir     *chunk.Dir
 	members map[string]bool // whose requests are wanted; nil for all entries
-	proof   *proof          // nil if nothing is to be verified
-	rules   string          // the constitution after the entry ruled, "" if that is unknown
-	ruled   ledger.Seqno
+	audit   *entryAudit     // nil if nothing is to be verified
+	// the constitution after the entry ruled, "" if that is unknown
+	constitution      string
+	constitutionSeqno ledger.Seqno
 }
 
 func (a *app) showLedger(f showFlags, files credential.Reader, dirs []string) error {
@@ -178,62 +179,62 @@ func (a *app) showLedger(f showFlags, files credential.Reader, dirs []string) er
 	if err != nil {
 		return err
 	}
-	from, to, err := f.span(d)
+	from, to, err := f.seqnoRange(d)
 	if err != nil {
 		return err
 	}
-	v := &viewer{flags: f, dir: d}
-	if v.members, err = membersNamed(d, f.member); err != nil {
+	v := &entryRenderer{flags: f, dir: d}
+	if v.members, err = findMembers(d, f.member); err != nil {
 		return err
 	}
 	if f.serviceCert != "" || len(f.recoveryKeys) > 0 {
-		if v.proof, err = a.prove(&f, files, dirs, from, min(to, d.Last())); err != nil {
+		if v.audit, err = a.auditEntries(&f, files, dirs, from, min(to, d.Last())); err != nil {
 			return err
 		}
 	}
-	out := a.entries()
+	out := a.newEntryPrinter()
 	err = d.WalkParsed(from, func(e *ledger.Entry, it chunk.Item) error {
 		if it.Seqno > to {
-			return errEnough
+			return errStopWalk
 		}
-		v.proof.read(e)
-		shown, err := v.entry(e, it)
-		if shown == nil || err != nil {
+		v.audit.observePrinted(e)
+		view, err := v.renderEntry(e, it)
+		if view == nil || err != nil {
 			return err
 		}
-		return out.put(shown, shown.write)
+		return out.printEntry(view, view.writeText)
 	})
-	if errors.Is(err, errEnough) {
+	if errors.Is(err, errStopWalk) {
 		err = nil
 	}
-	if err == nil && !out.any && !out.json {
+	if err == nil && !out.started && !out.json {
 		fmt.Fprintln(a.Err,
 			"concordat: no entry to show: the folders hold none in this range, or none with a public table of this name (others are encrypted)")
 	}
-	if err = errors.Join(err, out.end()); err == nil && v.proof != nil {
-		err = v.proof.verdict(f.transaction)
+	if err = errors.Join(err, out.closeList()); err == nil && v.audit != nil {
+		err = v.audit.exitError(f.transaction)
 	}
 	return err
 }
 
-// entryList prints entries one at a time, because a ledger does not fit in memory. As JSON it is
+// entryPrinter prints entries one at a time, because a ledger does not fit in memory. As JSON it is
 // one list, with one entry per line.
-type entryList struct {
-	w    io.Writer
-	wrap func(any, func(io.Writer)) error // prints text to w
-	json bool
-	any  bool
+type entryPrinter struct {
+	w         io.Writer
+	printText func(any, func(io.Writer)) error // prints text to w
+	json      bool
+	started   bool
 }
 
-func (a *app) entries() *entryList {
-	return &entryList{w: a.Out, wrap: a.PrintWrapped, json: a.output == "json"}
+func (a *app) newEntryPrinter() *entryPrinter {
+	return &entryPrinter{w: a.Out, printText: a.PrintWrapped, json: a.output == "json"}
 }
 
-func (l *entryList) put(v any, text func(io.Writer)) error {
-	first := !l.any
-	l.any = true
+func (l *entryPrinter) printEntry(v any, text func(io.Writer)) error {
+	first := !l.started
+	l.started = true
 	if !l.json {
-		return l.wrap(v, text)
+		return l.printText(v, text)
 	}
 	separator := ","
 	if first {
@@ -252,9 +253,9 @@ func (l *entryList) put(v any, text func(io.Writer)) error {
 	return err
 }
 
-func (l *entryList) end() (err error) {
+func (l *entryPrinter) closeList() (err error) {
 	switch {
-	case l.json && l.any:
+	case l.json && l.started:
 		_, err = io.WriteString(l.w, "]\n")
 	case l.json:
 		_, err = io.WriteString(l.w, "[]\n")
@@ -262,16 +263,16 @@ func (l *entryList) end() (err error) {
 	return err
 }
 
-// entry returns what to print of an entry, nil for nothing.
-func (v *viewer) entry(e *ledger.Entry, it chunk.Item) (*shownEntry, error) {
-	s := &shownEntry{
+// renderEntry returns what to print of an entry, nil for nothing.
+func (v *entryRenderer) renderEntry(e *ledger.Entry, it chunk.Item) (*entryView, error) {
+	s := &entryView{
 		ID: e.ID().String(), File: it.File, Offset: it.Offset, Size: len(it.Raw),
-		Flags: uint8(e.Header.Flags), Private: len(e.Sealed), Tables: []shownTable{},
+		Flags: uint8(e.Header.Flags), Private: len(e.Sealed), Tables: []tableView{},
 	}
 	if !e.Public.Claims.IsZero() {
 		s.Claims = e.Public.Claims.Hex()
 	}
-	writes, err := v.proof.writes(e)
+	writes, err := v.audit.decryptWrites(e)
 	if err != nil {
 		return nil, &chunk.Error{File: it.File, Offset: it.Offset, Err: err}
 	}
@@ -279,39 +280,42 @@ func (v *viewer) entry(e *ledger.Entry, it chunk.Item) (*shownEntry, error) {
 	for _, m := range writes {
 		if len(v.flags.tables) == 0 || slices.Contains(v.flags.tables, m.Name) {
 			wanted = true
-			s.Tables = append(s.Tables, v.flags.table(&m))
+			s.Tables = append(s.Tables, v.flags.renderTable(&m))
 		}
 	}
-	if !wanted || v.members != nil && (e.Seqno == 1 || !actedIn(e.Public.Writes, v.members)) {
+	if !wanted || v.members != nil &&
+		(e.Seqno == 1 || !hasMemberRequest(e.Public.Writes, v.members)) {
 		return nil, nil
 	}
-	s.Verdict, s.says = v.proof.of(e.Seqno)
-	return s, v.diff(s, e)
+	s.Verdict, s.verdictText = v.audit.recordVerdict(e.Seqno)
+	return s, v.diffConstitution(s, e)
 }
 
-// diff replaces a new constitution by its difference from the one before, for people. After an
-// altered entry it stays whole: a difference from a forged text would hide what was changed.
-func (v *viewer) diff(s *shownEntry, e *ledger.Entry) error {
-	i := slices.IndexFunc(s.Tables, func(t shownTable) bool {
+// diffConstitution replaces a new constitution by its difference from the one before, for people.
+// After an altered entry it stays whole: a difference from a forged text would hide what was
+// changed.
+func (v *entryRenderer) diffConstitution(s *entryView, e *ledger.Entry) error {
+	i := slices.IndexFunc(s.Tables, func(t tableView) bool {
 		return t.Name == tables.Constitution
 	})
-	if i < 0 || !v.flags.values || v.flags.full || v.proof.doubts(e.Seqno) {
+	if i < 0 || !v.flags.values || v.flags.full || v.audit.isUnsoundBefore(e.Seqno) {
 		return nil
 	}
-	err := v.dir.WalkParsed(max(v.ruled+1, v.dir.First()),
+	err := v.dir.WalkParsed(max(v.constitutionSeqno+1, v.dir.First()),
 		func(old *ledger.Entry, _ chunk.Item) error {
 			if old.Seqno >= e.Seqno {
-				return errEnough
+				return errStopWalk
 			}
-			v.rules = constitutionAfter(old, v.rules)
+			v.constitution = constitutionAfter(old, v.constitution)
 			return nil
 		})
-	if err != nil && !errors.Is(err, errEnough) {
+	if err != nil && !errors.Is(err, errStopWalk) {
 		return err
 	}
-	old := v.rules
-	if v.rules, v.ruled = constitutionAfter(e, old), e.Seqno; old != "" && old != v.rules {
-		s.Tables[i].changed = diff.Visible(diff.Texts(old, v.rules))
+	old := v.constitution
+	if v.constitution, v.constitutionSeqno = constitutionAfter(e, old), e.Seqno; old != "" &&
+		old != v.constitution {
+		s.Tables[i].diffLines = diff.Visible(diff.Texts(old, v.constitution))
 	}
 	return nil
 }
@@ -324,14 +328,14 @@ func constitutionAfter(e *ledger.Entry, before string) string {
 	return before
 }
 
-// signedBy are the tables that keep what members signed or sent, under the member's id.
-var signedBy = []string{
+// memberRequestTables are the tables that keep what members signed or sent, under the member's id.
+var memberRequestTables = []string{
 	tables.CoseHistoryTable, tables.HistoryTable, tables.MembersAcks, tables.SubmittedSharesTable,
 }
 
-// actedIn reports whether an entry has a request of one of these members.
-func actedIn(ws ledger.WriteSet, members map[string]bool) bool {
-	for _, name := range signedBy {
+// hasMemberRequest reports whether an entry has a request of one of these members.
+func hasMemberRequest(ws ledger.WriteSet, members map[string]bool) bool {
+	for _, name := range memberRequestTables {
 		m, _ := ws.Map(name)
 		if slices.ContainsFunc(m.Writes, func(w ledger.Write) bool {
 			return members[string(w.Key)]
@@ -342,11 +346,11 @@ func actedIn(ws ledger.WriteSet, members map[string]bool) bool {
 	return false
 }
 
-// fewDigits is how much of a member's id is enough to name it.
-const fewDigits = 8
+// minIDPrefixDigits is how much of a member's id is enough to name it.
+const minIDPrefixDigits = 8
 
-// membersNamed returns the ids of the members that a person means: nil for everybody.
-func membersNamed(d *chunk.Dir, who string) (map[string]bool, error) {
+// findMembers returns the ids of the members that a person means: nil for everybody.
+func findMembers(d *chunk.Dir, who string) (map[string]bool, error) {
 	if who == "" {
 		return nil, nil
 	}
@@ -356,7 +360,7 @@ func membersNamed(d *chunk.Dir, who string) (map[string]bool, error) {
 		for _, w := range m.Writes {
 			id := string(w.Key)
 			cert, err := keys.ParseCertPEM(bytes.TrimRight(w.Value, "\x00"))
-			if len(who) >= fewDigits && strings.HasPrefix(id, who) ||
+			if len(who) >= minIDPrefixDigits && strings.HasPrefix(id, who) ||
 				err == nil && cert.Subject.CommonName == who {
 				found[id] = true
 			}
@@ -364,28 +368,28 @@ func membersNamed(d *chunk.Dir, who string) (map[string]bool, error) {
 		return nil
 	})
 	if err == nil && len(found) == 0 {
-		err = fmt.Errorf("these files name no member %q: give the name in the certificate, or at least %d digits of the id", who, fewDigits)
+		err = fmt.Errorf("these files name no member %q: give the name in the certificate, or at least %d digits of the id", who, minIDPrefixDigits)
 	}
 	return found, err
 }
 
-func (f *showFlags) table(m *ledger.MapWrites) shownTable {
-	t := shownTable{Name: m.Name, Writes: len(m.Writes), Removes: len(m.Removes)}
+func (f *showFlags) renderTable(m *ledger.MapWrites) tableView {
+	t := tableView{Name: m.Name, Writes: len(m.Writes), Removes: len(m.Removes)}
 	if !f.values {
 		return t
 	}
 	t.Rows = map[string]string{}
 	for _, w := range m.Writes {
-		t.Rows[printable(w.Key)] = printable(w.Value)
+		t.Rows[textOrHex(w.Key)] = textOrHex(w.Value)
 	}
 	for _, key := range m.Removes {
-		t.Removed = append(t.Removed, printable(key))
+		t.Removed = append(t.Removed, textOrHex(key))
 	}
 	return t
 }
 
-// printable returns text unchanged, and other bytes in hex.
-func printable(b []byte) string {
+// textOrHex returns text unchanged, and other bytes in hex.
+func textOrHex(b []byte) string {
 	if utf8.Valid(b) && !hasControl(b) {
 		return string(b)
 	}
@@ -401,22 +405,22 @@ func hasControl(b []byte) bool {
 	return false
 }
 
-func (s *shownEntry) write(w io.Writer) {
+func (s *entryView) writeText(w io.Writer) {
 	fmt.Fprintf(w, "%-10s %s+%d, %d bytes", s.ID, s.File, s.Offset, s.Size)
 	if s.Private > 0 {
 		fmt.Fprintf(w, ", %d private", s.Private)
 	}
 	fmt.Fprintln(w)
-	if s.says != "" {
-		fmt.Fprintf(w, "           %s\n", s.says)
+	if s.verdictText != "" {
+		fmt.Fprintf(w, "           %s\n", s.verdictText)
 	}
 	for _, t := range s.Tables {
 		fmt.Fprintf(w, "           %s: %d writes, %d removes\n", escape.Line(t.Name),
 			t.Writes, t.Removes)
-		for _, line := range t.changed {
+		for _, line := range t.diffLines {
 			fmt.Fprintf(w, "             %s\n", line)
 		}
-		if t.changed != nil && t.Writes+t.Removes == 1 {
+		if t.diffLines != nil && t.Writes+t.Removes == 1 {
 			continue
 		}
 		for _, k := range slices.Sorted(maps.Keys(t.Rows)) {

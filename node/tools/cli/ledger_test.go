@@ -17,10 +17,10 @@ import (
 	"concordat/tests/fixture"
 )
 
-// TestShowLedgerFromWhereverPeopleSay: by seqno, transaction id and time, for each end separately.
-func TestShowLedgerFromWhereverPeopleSay(t *testing.T) {
+// TestShowLedgerRanges: by seqno, transaction id and time, for each end separately.
+func TestShowLedgerRanges(t *testing.T) {
 	trio := fixture.Dir(t, "ccf-services", "trio_log", "ledger")
-	all := call(t, "ledger", "show", trio).Out
+	all := runCLI(t, "ledger", "show", trio).Out
 	last := strings.Count(all, "ledger_") // one entry for each file name
 	for args, want := range map[string]struct {
 		code  int
@@ -46,37 +46,37 @@ func TestShowLedgerFromWhereverPeopleSay(t *testing.T) {
 		"--transaction 4.120 --to 4.121":          {exitUsage, 0, "--transaction excludes"},
 		"--member nobody":                         {exitError, 0, "these files name no member"},
 	} {
-		got := call(t, append([]string{"ledger", "show", trio}, strings.Fields(args)...)...).
+		got := runCLI(t, append([]string{"ledger", "show", trio}, strings.Fields(args)...)...).
 			Exits(want.code).Shows(want.text)
 		fixture.Equal(t, strings.Count(got.Out, "ledger_"), want.count, args)
 	}
 }
 
 // After an election another clock counts. No entry of a time may be left out.
-func TestTimesThatRunBack(t *testing.T) {
+func TestTimeRangeWithClockRegression(t *testing.T) {
 	for _, tt := range []struct {
 		from, to    string
 		first, last ledger.Seqno
 	}{
-		{"2026-03-01T12:00", "", 11, endless},
-		{"2026-03-01T12:01", "", 31, endless},
+		{"2026-03-01T12:00", "", 11, maxSeqno},
+		{"2026-03-01T12:01", "", 31, maxSeqno},
 		{"", "2026-03-01T11:59:59", 1, 40},
 		{"", "2026-03-01T11:30", 1, 20},
 		{"2026-03-01T11:59:59", "2026-03-01T11:59:59", 11, 40},
-		{"2026-03-02", "2026-03-02", 41, endless},
-		{"2026-03", "2026-03", 1, endless},
-		{"2026-04", "2026-04", 41, endless},
+		{"2026-03-02", "2026-03-02", 41, maxSeqno},
+		{"2026-03", "2026-03", 1, maxSeqno},
+		{"2026-04", "2026-04", 41, maxSeqno},
 	} {
 		var f showFlags
-		for p, text := range map[*point]string{&f.from: tt.from, &f.to: tt.to} {
+		for p, text := range map[*ledgerPosition]string{&f.from: tt.from, &f.to: tt.to} {
 			if text != "" {
 				fixture.Check(t, p.Set(text))
 			}
 		}
-		s := stretch{flags: &f, from: 1, to: endless}
+		s := timeRange{flags: &f, from: 1, to: maxSeqno}
 		for i, at := range []string{"11:00:00", "12:00:00", "11:59:58", "13:00:00"} {
 			when := fixture.Must(time.Parse(time.DateTime, "2026-03-01 "+at))(t)
-			s.signed(ledger.Seqno(10*(i+1)), when)
+			s.observeSignature(ledger.Seqno(10*(i+1)), when)
 		}
 		if s.from != tt.first || s.to != tt.last {
 			t.Errorf("%q to %q: %d to %d, want %d to %d", tt.from, tt.to, s.from,
@@ -85,8 +85,8 @@ func TestTimesThatRunBack(t *testing.T) {
 	}
 }
 
-// changed copies a recorded ledger with one file changed.
-func changed(t *testing.T, file string, change func([]byte) []byte) string {
+// copyLedgerWithChange copies a recorded ledger with one file changed.
+func copyLedgerWithChange(t *testing.T, file string, change func([]byte) []byte) string {
 	dir := t.TempDir()
 	for _, name := range fixture.Glob(t, "ccf-services/solo_js/ledger/ledger_*") {
 		b := fixture.File(t, name)
@@ -106,18 +106,18 @@ func TestShowOneTransaction(t *testing.T) {
 	}
 	cert := " --service-cert " + filepath.Join(from, "common", "service_cert.pem")
 	flipped := func(at int) string { // in 2.31
-		return changed(t, "ledger_13-44.committed", func(b []byte) []byte {
+		return copyLedgerWithChange(t, "ledger_13-44.committed", func(b []byte) []byte {
 			b[13625+at] ^= 1
 			return b
 		})
 	}
-	altered, broken := flipped(100), flipped(ledger.HeaderSize+ledger.TagSize)
-	otherRules := changed(t, filepath.Base(fixture.Glob(t,
+	altered, readErr := flipped(100), flipped(ledger.HeaderSize+ledger.TagSize)
+	otherRules := copyLedgerWithChange(t, filepath.Base(fixture.Glob(t,
 		"ccf-services/solo_js/ledger/ledger_1-*")[0]), func(b []byte) []byte {
 		b[bytes.Index(b, []byte("class Action"))] = 'C'
 		return b
 	})
-	unsigned := changed(t, "ledger_171", func(b []byte) []byte { // an entry, and its signature
+	unsigned := copyLedgerWithChange(t, "ledger_171", func(b []byte) []byte { // an entry, and its signature
 		return b[:8+ledger.HeaderSize+fixture.Must(ledger.ParseHeader(b[8:]))(t).Size]
 	})
 	for _, c := range []struct {
@@ -136,20 +136,20 @@ func TestShowOneTransaction(t *testing.T) {
 		{otherRules, "2.159" + cert, exitOK, "export function validate(input)"}, // no difference
 		{altered, "2.31" + cert, exitRefused, "ALTERED: this is not what was signed"},
 		{altered, "2.30" + cert, exitOK, "proven: "},
-		{broken, "2.31" + cert, exitRefused, "2.31 was altered, or an entry near it"},
+		{readErr, "2.31" + cert, exitRefused, "2.31 was altered, or an entry near it"},
 		{unsigned, "2.171" + cert, exitNotReady, "2.171 is not signed yet"},
 		{whole, "2.31 --service-cert " +
 			fixture.Dir(t, "ccf-services", "trio_log", "common", "service_cert.pem"),
 			exitRefused, "NOT proven"},
 	} {
-		call(t, append([]string{"ledger", "show", c.dir, "--transaction"},
+		runCLI(t, append([]string{"ledger", "show", c.dir, "--transaction"},
 			strings.Fields(c.args)...)...).Exits(c.code).Shows(c.want)
 	}
 }
 
-// TestShowWhatConcernsTheRules: a new constitution is shown as its difference, with all who had a
+// TestShowConstitutionChanges: a new constitution is shown as its difference, with all who had a
 // part in it. Programs get the whole text.
-func TestShowWhatConcernsTheRules(t *testing.T) {
+func TestShowConstitutionChanges(t *testing.T) {
 	const rules = "public:ccf.gov.constitution"
 	dir := fixture.Dir(t, "ccf-services", "solo_js", "ledger")
 	for _, c := range []struct {
@@ -166,10 +166,10 @@ func TestShowWhatConcernsTheRules(t *testing.T) {
 		{"--transaction 2.159 --output json", []string{"export function validate(input)"}},
 		{"--member f3054c55… --from 2.156 --to 2.157", []string{"2.156 "}},
 	} {
-		call(t, append([]string{"ledger", "show", dir}, strings.Fields(c.args)...)...).
+		runCLI(t, append([]string{"ledger", "show", dir}, strings.Fields(c.args)...)...).
 			Exits(exitOK).Prints(c.want...)
 	}
-	got := call(t, "ledger", "show", dir, "--governance", "--member", "member3")
+	got := runCLI(t, "ledger", "show", dir, "--governance", "--member", "member3")
 	if strings.Contains(got.Out, " by member0 (f3054c55…), signature") {
 		t.Errorf("it shows what others did: %+v", got)
 	}
@@ -180,12 +180,12 @@ func TestShowOnlyWhatWasAudited(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "trio_log", "ledger")
 	for _, last := range []ledger.Seqno{4, 5} {
 		a := newApp(Stdio{Out: io.Discard, Err: io.Discard}, os.Getenv)
-		p := fixture.Must(a.prove(&showFlags{}, credential.Reader{}, []string{dir}, 2, 4))(t)
+		p := fixture.Must(a.auditEntries(&showFlags{}, credential.Reader{}, []string{dir}, 2, 4))(t)
 		d := fixture.Must(chunk.OpenDir(dir))(t)
 		for seqno := ledger.Seqno(2); seqno <= last; seqno++ {
-			p.read(fixture.Must(d.Parse(seqno))(t))
+			p.observePrinted(fixture.Must(d.Parse(seqno))(t))
 		}
-		if err := p.verdict(""); errors.Is(err, errChanged) != (last != 4) {
+		if err := p.exitError(""); errors.Is(err, errLedgerChanged) != (last != 4) {
 			t.Errorf("2 to %d read after an audit of 2 to 4: %v", last, err)
 		}
 	}

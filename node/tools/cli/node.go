@@ -23,7 +23,7 @@ func (a *app) nodeCmd() *cobra.Command {
 		Example: "  concordat node --config config.json\n  CONCORDAT_LEDGER__CHUNK_SIZE=1MB concordat node --config config.json --set ledger.sync=none",
 		Args:    exactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return a.node(c.Context(), a.process(), f)
+			return a.runNode(c.Context(), a.nodeProcess(), f)
 		},
 	}
 	c.Flags().StringVarP(&f.Config, "config", "c", "", "configuration file")
@@ -39,8 +39,8 @@ func (a *app) nodeCmd() *cobra.Command {
 	return c
 }
 
-// process returns this call of the binary as the process of a node.
-func (a *app) process() *run.Process {
+// nodeProcess returns this call of the binary as the process of a node.
+func (a *app) nodeProcess() *run.Process {
 	return &run.Process{
 		Name: a.program.Name, App: a.program.App, Getenv: a.Env,
 		Stdout: a.Out, Stderr: cmdutil.Unescaped(a.Err),
@@ -48,7 +48,7 @@ func (a *app) process() *run.Process {
 	}
 }
 
-func (a *app) node(ctx context.Context, p *run.Process, f run.Flags) error {
+func (a *app) runNode(ctx context.Context, p *run.Process, f run.Flags) error {
 	s, err := p.Load(f)
 	if err != nil {
 		return err
@@ -77,7 +77,7 @@ func (a *app) doctorCmd() *cobra.Command {
 		Config: func(name string, set []string) (*config.Node, error) {
 			f := run.DefaultFlags()
 			f.Config, f.Set = name, set
-			s, err := a.process().Load(f)
+			s, err := a.nodeProcess().Load(f)
 			if err != nil {
 				return nil, err
 			}

@@ -17,12 +17,12 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// proof is an audit of the ledger whose entries are printed.
-type proof struct {
-	report  *audit.Report
-	trusted bool // the service's certificate was given
-	worst   audit.Verdict
-	shown   bool
+// entryAudit is an audit of the ledger whose entries are printed.
+type entryAudit struct {
+	report     *audit.Report
+	trusted    bool // the service's certificate was given
+	worst      audit.Verdict
+	hasVerdict bool
 	// audited and printed are digests over the leaves of the entries, as they were read for each.
 	audited, printed ledger.Digest
 }
@@ -32,22 +32,22 @@ var (
 	errNotSigned = errors.New("is not signed yet, so nothing proves that it will stay: ask again with a newer copy of the ledger")
 )
 
-// prove audits a ledger. Older files may be missing.
-func (a *app) prove(f *showFlags, keys credential.Reader, dirs []string, from,
-	to ledger.Seqno) (*proof, error) {
+// auditEntries audits a ledger. Older files may be missing.
+func (a *app) auditEntries(f *showFlags, keys credential.Reader, dirs []string, from,
+	to ledger.Seqno) (*entryAudit, error) {
 	v := verifyFlags{
 		serviceCert: f.serviceCert, recoveryKeys: f.recoveryKeys,
-		nodes: f.nodeSigned, partial: true,
+		nodeSignatures: f.nodeSignatures, partial: true,
 	}
-	o, err := v.options(keys)
+	o, err := v.auditOptions(keys)
 	if err != nil {
 		return nil, err
 	}
-	p := &proof{trusted: f.serviceCert != "", worst: audit.Proven}
+	p := &entryAudit{trusted: f.serviceCert != "", worst: audit.Proven}
 	o.Progress = a.auditProgress()
 	o.Seen = func(s audit.Seen) {
 		if s.Seqno >= from && s.Seqno <= to {
-			p.audited = chained(p.audited, s.Leaf)
+			p.audited = chainDigest(p.audited, s.Leaf)
 		}
 	}
 	r, err := audit.Verify(dirs, o)
@@ -55,26 +55,26 @@ func (a *app) prove(f *showFlags, keys credential.Reader, dirs []string, from,
 		return nil, err
 	}
 	if len(f.recoveryKeys) > 0 && len(r.SecretsKnown) == 0 {
-		return nil, closed(r)
+		return nil, explainUnusableKeys(r)
 	}
 	p.report = r
 	return p, nil
 }
 
-// chained adds a leaf to a digest over leaves.
-func chained(all, leaf ledger.Digest) ledger.Digest {
+// chainDigest adds a leaf to a digest over leaves.
+func chainDigest(all, leaf ledger.Digest) ledger.Digest {
 	return sha256.Sum256(append(all[:], leaf[:]...))
 }
 
-// read notes that an entry is read again, to be printed.
-func (p *proof) read(e *ledger.Entry) {
+// observePrinted notes that an entry is read again, to be printed.
+func (p *entryAudit) observePrinted(e *ledger.Entry) {
 	if p != nil {
-		p.printed = chained(p.printed, e.Leaf())
+		p.printed = chainDigest(p.printed, e.Leaf())
 	}
 }
 
-// closed returns why the recovery keys open nothing.
-func closed(r *audit.Report) error {
+// explainUnusableKeys returns why the recovery keys open nothing.
+func explainUnusableKeys(r *audit.Report) error {
 	why := "the ledger holds no recovery shares"
 	if i := slices.IndexFunc(r.Findings, func(f audit.Finding) bool {
 		return f.Kind == audit.Private
@@ -84,8 +84,8 @@ func closed(r *audit.Report) error {
 	return fmt.Errorf("%s: name the keys of as many members as the threshold says, each with --recovery-key", why)
 }
 
-// writes returns what an entry wrote, with its private part if that can be opened.
-func (p *proof) writes(e *ledger.Entry) (ledger.WriteSet, error) {
+// decryptWrites returns what an entry wrote, with its private part if that can be opened.
+func (p *entryAudit) decryptWrites(e *ledger.Entry) (ledger.WriteSet, error) {
 	public := e.Public.Writes
 	if p == nil {
 		return public, nil
@@ -97,44 +97,44 @@ func (p *proof) writes(e *ledger.Entry) (ledger.WriteSet, error) {
 	return slices.Concat(public, private), err
 }
 
-// of returns the verdict on an entry, as one word and in a sentence.
-func (p *proof) of(seqno ledger.Seqno) (word, sentence string) {
+// recordVerdict returns the verdict on an entry, as one word and in a sentence.
+func (p *entryAudit) recordVerdict(seqno ledger.Seqno) (word, sentence string) {
 	if p == nil {
 		return "", ""
 	}
 	v := p.report.Of(seqno)
-	if !p.shown || severe[v] > severe[p.worst] {
-		p.worst, p.shown = v, true
+	if !p.hasVerdict || verdictSeverity[v] > verdictSeverity[p.worst] {
+		p.worst, p.hasVerdict = v, true
 	}
 	if v == audit.Proven && !p.trusted {
 		return "consistent",
 			"as it was signed, but by whom is not checked: name the service's certificate with --service-cert"
 	}
-	return v.String(), verdicts[v]
+	return v.String(), verdictTexts[v]
 }
 
-// doubts reports whether an entry before this one may say something else than was signed.
-func (p *proof) doubts(before ledger.Seqno) bool {
+// isUnsoundBefore reports whether an entry before this one may say something else than was signed.
+func (p *entryAudit) isUnsoundBefore(before ledger.Seqno) bool {
 	return p != nil && p.report.SoundFrom(before) > p.report.First.Seqno
 }
 
-var severe = map[audit.Verdict]int{
+var verdictSeverity = map[audit.Verdict]int{
 	audit.Proven: 0, audit.Unsigned: 1, audit.Unknown: 2, audit.Altered: 3,
 }
 
-var verdicts = map[audit.Verdict]string{
+var verdictTexts = map[audit.Verdict]string{
 	audit.Proven:   "proven: this is what the service signed",
 	audit.Unsigned: "not signed yet",
 	audit.Unknown:  "NOT proven",
 	audit.Altered:  "ALTERED: this is not what was signed",
 }
 
-// verdict returns the error for the entries that were printed.
-func (p *proof) verdict(transaction string) error {
+// exitError returns the error for the entries that were printed.
+func (p *entryAudit) exitError(transaction string) error {
 	switch {
 	case p.printed != p.audited:
-		return errChanged
-	case severe[p.worst] >= severe[audit.Unknown]:
+		return errLedgerChanged
+	case verdictSeverity[p.worst] >= verdictSeverity[audit.Unknown]:
 		return refused(errNotProven)
 	case p.worst == audit.Unsigned && transaction != "":
 		return cmdutil.NotReady(fmt.Errorf("%s %w", transaction, errNotSigned))
@@ -142,25 +142,25 @@ func (p *proof) verdict(transaction string) error {
 	return nil
 }
 
-// ledgers are folders that may have the transaction that proves a snapshot. Any copy of the
+// evidenceLedgers are folders that may have the transaction that proves a snapshot. Any copy of the
 // transaction will do, because the receipt fixes each of its bytes.
-type ledgers struct {
+type evidenceLedgers struct {
 	named []string
-	open  map[string]*chunk.Dir // nil for a folder without a ledger
+	cache map[string]*chunk.Dir // nil for a folder without a ledger
 }
 
-// near returns the named folders, and those where nodes usually have their ledger.
-func (l *ledgers) near(file string) []string {
+// candidateDirs returns the named folders, and those where nodes usually have their ledger.
+func (l *evidenceLedgers) candidateDirs(file string) []string {
 	dir := filepath.Dir(file)
 	return append(l.named[:len(l.named):len(l.named)], filepath.Join(dir, "..", "ledger"), dir)
 }
 
-// prove looks for the transaction that proves a snapshot.
-func (l *ledgers) prove(file string, n snapshot.Name, s *snapshot.Snapshot) error {
+// verifyEvidence looks for the transaction that proves a snapshot.
+func (l *evidenceLedgers) verifyEvidence(file string, n snapshot.Name, s *snapshot.Snapshot) error {
 	err := fmt.Errorf("%w: its receipt alone is not enough, since clients of an application can get such receipts too: name the folder with ledger entry %d with --ledger, or the ledger secret with --ledger-secret",
 		snapshot.ErrInvalid, n.Evidence)
-	for _, dir := range l.near(file) {
-		raw := l.entry(dir, n.Evidence)
+	for _, dir := range l.candidateDirs(file) {
+		raw := l.readEntry(dir, n.Evidence)
 		if raw == nil {
 			continue
 		}
@@ -171,12 +171,12 @@ func (l *ledgers) prove(file string, n snapshot.Name, s *snapshot.Snapshot) erro
 	return err
 }
 
-// entry returns an entry, nil if the folder does not have it.
-func (l *ledgers) entry(dir string, at ledger.Seqno) []byte {
-	d, known := l.open[dir]
+// readEntry returns an entry, nil if the folder does not have it.
+func (l *evidenceLedgers) readEntry(dir string, at ledger.Seqno) []byte {
+	d, known := l.cache[dir]
 	if !known {
 		d, _ = chunk.OpenDir(dir)
-		l.open[dir] = d
+		l.cache[dir] = d
 	}
 	if d == nil {
 		return nil

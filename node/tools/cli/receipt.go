@@ -24,7 +24,7 @@ import (
 )
 
 func (a *app) receiptCmd() *cobra.Command {
-	return a.group("receipt", "Check receipts, offline", "",
+	return a.groupCmd("receipt", "Check receipts, offline", "",
 		"  concordat receipt verify receipt.json --service-cert service_cert.pem",
 		a.receiptVerifyCmd(), a.receiptAnchorsCmd())
 }
@@ -70,7 +70,7 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 	return c
 }
 
-func (f *receiptFlags) options() (o receipt.Options, err error) {
+func (f *receiptFlags) verifyOptions() (o receipt.Options, err error) {
 	if f.digest != "" {
 		b, err := hex.DecodeString(f.digest)
 		if err != nil || len(b) != len(ledger.Digest{}) {
@@ -86,11 +86,11 @@ func (f *receiptFlags) options() (o receipt.Options, err error) {
 			return o, usage("--transaction %q: %w", f.txid, err)
 		}
 	}
-	return o, f.required(&o)
+	return o, f.parseRequire(&o)
 }
 
-// required reads the values of --require.
-func (f *receiptFlags) required(o *receipt.Options) (err error) {
+// parseRequire reads the values of --require.
+func (f *receiptFlags) parseRequire(o *receipt.Options) (err error) {
 	for _, what := range f.require {
 		switch what {
 		case "majority":
@@ -107,8 +107,8 @@ func (f *receiptFlags) required(o *receipt.Options) (err error) {
 	return err
 }
 
-// verdict is the output of receipt verify.
-type verdict struct {
+// receiptReport is the output of receipt verify.
+type receiptReport struct {
 	Valid       bool           `json:"valid"`
 	Form        string         `json:"form"`
 	Proves      receipt.Proves `json:"proves"`
@@ -136,8 +136,8 @@ type verdict struct {
 // receiptVerifier checks receipts against one trust anchor.
 type receiptVerifier func(text []byte, o receipt.Options) (*receipt.Verdict, error)
 
-// trustAnchor reads the service's certificate, or else its keys.
-func trustAnchor(name string) (receiptVerifier, error) {
+// loadTrustAnchor reads the service's certificate, or else its keys.
+func loadTrustAnchor(name string) (receiptVerifier, error) {
 	content, err := textfile.File(name, receipt.MaxKeySet)
 	if err != nil {
 		return nil, err
@@ -161,7 +161,7 @@ func trustAnchor(name string) (receiptVerifier, error) {
 }
 
 func (a *app) verifyReceipt(f receiptFlags, name string) error {
-	o, err := f.options()
+	o, err := f.verifyOptions()
 	if err != nil {
 		return err
 	}
@@ -169,11 +169,11 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if err != nil {
 		return err
 	}
-	service, err := trustAnchor(f.serviceCert)
+	service, err := loadTrustAnchor(f.serviceCert)
 	if err != nil {
 		return fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
 	}
-	v, how, err := f.verify(text, service, o)
+	v, how, err := f.verifyWithClaims(text, service, o)
 	if errors.Is(err, receipt.ErrInvalid) || errors.Is(err, receipt.ErrMalformed) {
 		return refused(fmt.Errorf("%s: %w", name, err))
 	}
@@ -186,7 +186,7 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if f.inference && !v.Inference {
 		return refused(fmt.Errorf("%s: an application set these claims, and no model gave them", name))
 	}
-	out := verdict{
+	out := receiptReport{
 		Valid: true, Form: string(v.Form), Proves: v.Proves, Root: v.Root.Hex(),
 		SignedBy: v.SignedBy, Older: v.Older, Cosigned: f.require, anchors: f.anchors,
 		ClaimsRead: how, Inference: v.Inference, Wrapped: v.Wrapped,
@@ -200,13 +200,13 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if !v.Claims.IsZero() {
 		out.Claims = v.Claims.Hex()
 	}
-	return a.print(out, func(w io.Writer) { out.write(w, escape.Line(name)) })
+	return a.print(out, func(w io.Writer) { out.writeText(w, escape.Line(name)) })
 }
 
-// verify checks a receipt, and the claims if a file has them. Editors add line ends and other bytes
-// to a text. So it tries all texts from which the file may have been saved, and the digest shows
-// the right one.
-func (f *receiptFlags) verify(text []byte, service receiptVerifier,
+// verifyWithClaims checks a receipt, and the claims if a file has them. Editors add line ends and
+// other bytes to a text. So it tries all texts from which the file may have been saved, and the
+// digest shows the right one.
+func (f *receiptFlags) verifyWithClaims(text []byte, service receiptVerifier,
 	o receipt.Options) (*receipt.Verdict, string, error) {
 	if f.claims == "" {
 		v, err := service(text, o)
@@ -217,12 +217,13 @@ func (f *receiptFlags) verify(text []byte, service receiptVerifier,
 		return nil, "", err
 	}
 	defer in.Close()
-	claims, err := io.ReadAll(io.LimitReader(in, maxClaims+1))
+	claims, err := io.ReadAll(io.LimitReader(in, maxClaimsTextBytes+1))
 	if err != nil {
 		return nil, "", err
 	}
-	if len(claims) > maxClaims {
-		if o.ClaimsDigest, err = digestOf(io.MultiReader(bytes.NewReader(claims), in)); err != nil {
+	if len(claims) > maxClaimsTextBytes {
+		if o.ClaimsDigest, err = hashReader(io.MultiReader(bytes.NewReader(claims), in)); err !=
+			nil {
 			return nil, "", err
 		}
 		v, err := service(text, o)
@@ -242,25 +243,25 @@ func (f *receiptFlags) verify(text []byte, service receiptVerifier,
 	return nil, "", first
 }
 
-// maxClaims is the largest file of claims that may be a text from an editor. A longer one counts
-// unchanged.
-const maxClaims = 16 << 20
+// maxClaimsTextBytes is the largest file of claims that may be a text from an editor. A longer one
+// counts unchanged.
+const maxClaimsTextBytes = 16 << 20
 
-func digestOf(in io.Reader) (*ledger.Digest, error) {
+func hashReader(in io.Reader) (*ledger.Digest, error) {
 	h := sha256.New()
 	_, err := io.Copy(h, in)
 	return (*ledger.Digest)(h.Sum(nil)), err
 }
 
-// sentences tell what is proven, and no more.
-var sentences = map[receipt.Proves]string{
+// provenFormats tell what is proven, and no more.
+var provenFormats = map[receipt.Proves]string{
 	receipt.ProvesTransaction: "the service committed transaction %s",
 	receipt.ProvesDigest:      "digest %s is under a root that a node of the service signed; the receipt names no transaction",
 	receipt.ProvesSignature:   "a node of the service signed digest %s, as it signs roots; the receipt names no transaction",
 }
 
-func (v *verdict) write(w io.Writer, name string) {
-	fmt.Fprintf(w, "%s is valid: "+sentences[v.Proves]+"\n", name, v.Transaction+v.Digest)
+func (v *receiptReport) writeText(w io.Writer, name string) {
+	fmt.Fprintf(w, "%s is valid: "+provenFormats[v.Proves]+"\n", name, v.Transaction+v.Digest)
 	if v.Proves != receipt.ProvesSignature {
 		fmt.Fprintf(w, "  root      %s\n", v.Root)
 	}
@@ -289,7 +290,7 @@ func (v *verdict) write(w io.Writer, name string) {
 }
 
 // writeChecked tells what is proven of a file that has more than a receipt.
-func (v *verdict) writeChecked(w io.Writer) {
+func (v *receiptReport) writeChecked(w io.Writer) {
 	what := "only the receipt"
 	switch {
 	case v.Statement:
@@ -358,7 +359,7 @@ type groupView struct {
 	Nodes []string `json:"nodes"`
 }
 
-func groupsOf(anchors *cosign.Anchors) (groups []groupView) {
+func listGroups(anchors *cosign.Anchors) (groups []groupView) {
 	for i, h := range anchors.Handovers {
 		if i > 0 && slices.Equal(anchors.Handovers[i-1].Nodes, h.Nodes) {
 			groups[len(groups)-1].To = h.Last().String()
@@ -383,17 +384,17 @@ func (a *app) showAnchors(name string, f *anchorsFlags) error {
 			cmp.Or(out.MLDSA, "missing")))
 	}
 	if f.known != "" {
-		if err := f.follows(anchors, name); err != nil {
+		if err := f.verifySuccession(anchors, name); err != nil {
 			return err
 		}
 	}
-	out.Groups = groupsOf(anchors)
-	return a.print(out, func(w io.Writer) { out.write(w, name, f) })
+	out.Groups = listGroups(anchors)
+	return a.print(out, func(w io.Writer) { out.writeText(w, name, f) })
 }
 
-// follows checks newer anchors against those that the auditor trusts. A first ML-DSA key is only
-// accepted if the auditor has named it.
-func (f *anchorsFlags) follows(newer *cosign.Anchors, name string) error {
+// verifySuccession checks newer anchors against those that the auditor trusts. A first ML-DSA key
+// is only accepted if the auditor has named it.
+func (f *anchorsFlags) verifySuccession(newer *cosign.Anchors, name string) error {
 	old, err := readAnchors(f.known)
 	if err != nil {
 		return err
@@ -410,33 +411,33 @@ func (f *anchorsFlags) follows(newer *cosign.Anchors, name string) error {
 	return nil
 }
 
-func (v *anchorsView) write(w io.Writer, name string, f *anchorsFlags) {
+func (v *anchorsView) writeText(w io.Writer, name string, f *anchorsFlags) {
 	if v.Follows {
 		fmt.Fprintf(w,
 			"%s follows from %s: a majority of each group of nodes vouched for the next one\n",
 			name, f.known)
 	}
 	if v.MLDSA != "" {
-		fmt.Fprintf(w, "ML-DSA key %s%s\n", v.MLDSA, f.vouched())
+		fmt.Fprintf(w, "ML-DSA key %s%s\n", v.MLDSA, f.keyTrustReason())
 	}
 	for _, g := range v.Groups {
 		fmt.Fprintf(w, "from %s%s: %d trusted nodes\n", g.From,
-			prefixed(" to ", g.To), len(g.Nodes))
+			prefixIfSet(" to ", g.To), len(g.Nodes))
 		for _, id := range g.Nodes {
 			fmt.Fprintf(w, "  %s\n", id)
 		}
 	}
 }
 
-func prefixed(prefix, text string) string {
+func prefixIfSet(prefix, text string) string {
 	if text == "" {
 		return ""
 	}
 	return prefix + text
 }
 
-// vouched returns why the ML-DSA key is trusted.
-func (f *anchorsFlags) vouched() string {
+// keyTrustReason returns why the ML-DSA key is trusted.
+func (f *anchorsFlags) keyTrustReason() string {
 	switch {
 	case f.mldsa != "":
 		return ", as you named it"

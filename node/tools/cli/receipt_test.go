@@ -23,7 +23,7 @@ func recordedReceipt(t *testing.T, service, name string) (*receipt.Receipt, stri
 
 func verifyFile(t *testing.T, r *receipt.Receipt, service string, flags ...string) fixture.Ran {
 	name := fixture.Save(t, "receipt.json", r.Marshal())
-	return call(t,
+	return runCLI(t,
 		append([]string{"receipt", "verify", name, "--service-cert", service}, flags...)...)
 }
 
@@ -46,7 +46,7 @@ func TestReceiptVerifySaysWhatIsProven(t *testing.T) {
 		"a signature": {signature, "is valid: a node of the service signed digest " + signature.Leaf.Hex() + ", as it signs roots; the receipt names no transaction\n", receipt.ProvesSignature},
 	} {
 		verifyFile(t, c.r, service).Exits(exitOK).Prints(c.want)
-		var v verdict
+		var v receiptReport
 		verifyFile(t, c.r, service, "--output", "json").Decode(&v)
 		if v.Proves != c.proves ||
 			(v.Transaction == "") == (c.proves == receipt.ProvesTransaction) {
@@ -79,7 +79,7 @@ func TestReceiptVerifyRefusesACertificate(t *testing.T) {
 func TestReceiptsOfOtherServices(t *testing.T) {
 	verify := func(name, anchor string) fixture.Ran {
 		dir := fixture.Dir(t, "statements")
-		return call(t, "receipt", "verify", filepath.Join(dir, name),
+		return runCLI(t, "receipt", "verify", filepath.Join(dir, name),
 			"--service-cert", filepath.Join(dir, anchor))
 	}
 	verify("mst-uvm.transparent.cose", "mst-uvm.service.pem").Exits(exitOK).

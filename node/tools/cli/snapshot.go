@@ -26,11 +26,11 @@ import (
 
 type snapshotApp struct{ *cmdutil.App }
 
-func snapshotCommand(of *cmdutil.App) *cobra.Command {
+func snapshotCommand(base *cmdutil.App) *cobra.Command {
 	return cmdutil.Group(cobra.Command{
 		Use: "snapshot", Short: "Check snapshots, offline",
 		Example: "  concordat snapshot verify snapshots/snapshot_60_61.committed --service-cert service_cert.pem",
-	}, snapshotApp{of}.verifyCmd())
+	}, snapshotApp{base}.verifyCmd())
 }
 
 type snapshotFlags struct {
@@ -52,7 +52,7 @@ func (a snapshotApp) verifyCmd() *cobra.Command {
 		Example: "  concordat snapshot verify snapshots/snapshot_60_61.committed --service-cert service_cert.pem\n" +
 			"  concordat snapshot verify snapshots/*.committed --output json",
 		Args: cmdutil.AtLeastOne("the snapshot's file"),
-		RunE: func(_ *cobra.Command, args []string) error { return a.verify(f, args) },
+		RunE: func(_ *cobra.Command, args []string) error { return a.verifySnapshots(f, args) },
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "service_cert.pem",
 		"certificate of the service")
@@ -91,12 +91,12 @@ func countRows(maps []snapshot.Map) *snapshotCounts {
 	return c
 }
 
-func (a snapshotApp) verify(f snapshotFlags, names []string) error {
+func (a snapshotApp) verifySnapshots(f snapshotFlags, names []string) error {
 	service, err := credential.Reader{}.Cert(f.serviceCert)
 	if err != nil {
 		return fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
 	}
-	key, err := f.key()
+	key, err := f.readLedgerSecret()
 	if err != nil {
 		return err
 	}
@@ -106,14 +106,14 @@ func (a snapshotApp) verify(f snapshotFlags, names []string) error {
 		}
 	}
 	v := snapshotVerifier{
-		service: service, key: key, ledgers: ledgers{
-			named: f.ledger, open: map[string]*chunk.Dir{},
+		service: service, key: key, ledgers: evidenceLedgers{
+			named: f.ledger, cache: map[string]*chunk.Dir{},
 		},
 	}
 	reports := make([]snapshotReport, 0, len(names))
 	bad := 0
 	for _, name := range names {
-		r, err := v.check(name)
+		r, err := v.verifyFile(name)
 		if err != nil {
 			return err
 		}
@@ -124,7 +124,7 @@ func (a snapshotApp) verify(f snapshotFlags, names []string) error {
 	}
 	if err := a.Print(reports, func(w io.Writer) {
 		for i := range reports {
-			reports[i].write(w)
+			reports[i].writeText(w)
 		}
 	}); err != nil {
 		return err
@@ -135,11 +135,11 @@ func (a snapshotApp) verify(f snapshotFlags, names []string) error {
 	return nil
 }
 
-func (f *snapshotFlags) key() (*secret.Secret, error) {
+func (f *snapshotFlags) readLedgerSecret() (*secret.Secret, error) {
 	if f.secret == "" {
 		return nil, nil
 	}
-	text, err := textfile.File(f.secret, maxSecretFile)
+	text, err := textfile.File(f.secret, maxSecretFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("--ledger-secret: %w", err)
 	}
@@ -150,19 +150,19 @@ func (f *snapshotFlags) key() (*secret.Secret, error) {
 	return secret.FromBytes(b)
 }
 
-// maxSecretFile bounds the file with a ledger secret, in bytes.
-const maxSecretFile = 1 << 10
+// maxSecretFileBytes bounds the file with a ledger secret, in bytes.
+const maxSecretFileBytes = 1 << 10
 
 // snapshotVerifier has what snapshots are checked against.
 type snapshotVerifier struct {
 	service []byte
 	key     *secret.Secret // nil if unknown
-	ledgers ledgers
+	ledgers evidenceLedgers
 }
 
-// check checks one file. An error is about the environment; what is wrong with the file is in the
-// report.
-func (v *snapshotVerifier) check(path string) (snapshotReport, error) {
+// verifyFile checks one file. An error is about the environment; what is wrong with the file is in
+// the report.
+func (v *snapshotVerifier) verifyFile(path string) (snapshotReport, error) {
 	r := snapshotReport{File: path}
 	info, err := os.Stat(path)
 	if err != nil {
@@ -176,7 +176,7 @@ func (v *snapshotVerifier) check(path string) (snapshotReport, error) {
 	if err != nil {
 		return r, err
 	}
-	if err := v.look(&r, b); err != nil {
+	if err := v.verifyContent(&r, b); err != nil {
 		if !errors.Is(err, snapshot.ErrMalformed) && !errors.Is(err, snapshot.ErrInvalid) {
 			err = fmt.Errorf("%w: check that --ledger-secret was the one in force at %d", err, r.Seqno)
 		}
@@ -187,7 +187,7 @@ func (v *snapshotVerifier) check(path string) (snapshotReport, error) {
 	return r, nil
 }
 
-func (v *snapshotVerifier) look(r *snapshotReport, b []byte) error {
+func (v *snapshotVerifier) verifyContent(r *snapshotReport, b []byte) error {
 	s, err := snapshot.Parse(b)
 	if err != nil {
 		return err
@@ -205,7 +205,7 @@ func (v *snapshotVerifier) look(r *snapshotReport, b []byte) error {
 		s.Digest().Hex(), verdict.SignedBy
 	r.View, r.Public = ledger.View(len(s.Views)), countRows(s.Maps)
 	if v.key == nil {
-		return v.ledgers.prove(r.File, name, s)
+		return v.ledgers.verifyEvidence(r.File, name, s)
 	}
 	private, err := s.Private(v.key)
 	if err == nil {
@@ -214,7 +214,7 @@ func (v *snapshotVerifier) look(r *snapshotReport, b []byte) error {
 	return err
 }
 
-func (r *snapshotReport) write(w io.Writer) {
+func (r *snapshotReport) writeText(w io.Writer) {
 	if !r.Valid {
 		fmt.Fprintf(w, "%s is not valid: %s\n", escape.Line(r.File), escape.Line(r.Reason))
 		return

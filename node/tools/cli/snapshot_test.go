@@ -13,10 +13,10 @@ import (
 )
 
 func callSnapshot(t *testing.T, args ...string) fixture.Ran {
-	return call(t, append([]string{"snapshot", "verify"}, args...)...)
+	return runCLI(t, append([]string{"snapshot", "verify"}, args...)...)
 }
 
-func TestVerify(t *testing.T) {
+func TestSnapshotVerify(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "solo_js")
 	file := filepath.Join(service, "snapshots", "snapshot_60_61.committed")
 	var facts struct {

@@ -16,15 +16,15 @@ import (
 )
 
 type verifyFlags struct {
-	serviceCert  string
-	recoveryKeys []string
-	snapshots    []string
-	receipts     []string
-	atLeast      string
-	partial      bool
-	committed    bool
-	nodes        bool
-	most         int
+	serviceCert    string
+	recoveryKeys   []string
+	snapshots      []string
+	receipts       []string
+	atLeast        string
+	partial        bool
+	committed      bool
+	nodeSignatures bool
+	maxFindings    int
 }
 
 func (a *app) ledgerVerifyCmd() *cobra.Command {
@@ -58,17 +58,17 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 		"older chunks are archived elsewhere: start at the first file there is")
 	c.Flags().BoolVar(&f.committed, "committed-only", false,
 		"leave out files that are not marked as committed")
-	c.Flags().BoolVar(&f.nodes, "accept-node-signatures", false,
+	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6: anybody with such a node's key could have written it")
-	c.Flags().IntVar(&f.most, "max-findings", 0,
+	c.Flags().IntVar(&f.maxFindings, "max-findings", 0,
 		"stop listing after so many findings (0: the default)")
 	return c
 }
 
-func (f *verifyFlags) options(keys credential.Reader) (o audit.Options, err error) {
+func (f *verifyFlags) auditOptions(keys credential.Reader) (o audit.Options, err error) {
 	o = audit.Options{
 		Snapshots: f.snapshots, Receipts: f.receipts, Partial: f.partial,
-		CommittedOnly: f.committed, NodeSignatures: f.nodes, MaxFindings: f.most,
+		CommittedOnly: f.committed, NodeSignatures: f.nodeSignatures, MaxFindings: f.maxFindings,
 	}
 	if f.serviceCert != "" {
 		if o.ServiceCert, err = keys.Cert(f.serviceCert); err != nil {
@@ -92,29 +92,29 @@ func (f *verifyFlags) options(keys credential.Reader) (o audit.Options, err erro
 
 // auditResult is the output of ledger verify.
 type auditResult struct {
-	Valid          bool            `json:"valid"`
-	Entries        uint64          `json:"entries"`
-	Signatures     int             `json:"signatures"`
-	COSESignatures int             `json:"cose_signatures"`
-	Files          int             `json:"files"`
-	First          string          `json:"first"`
-	Last           string          `json:"last"`
-	LastSigned     string          `json:"last_signed"`
-	Root           string          `json:"signed_root"`
-	ServiceStatus  string          `json:"service_status,omitempty"`
-	Services       int             `json:"services"`
-	SignedBy       string          `json:"signed_by"`
-	Parts          []auditPart     `json:"parts"`
-	Opened         uint64          `json:"entries_opened"`
-	Private        uint64          `json:"private_entries_opened"`
-	Requests       int             `json:"member_requests"`
-	Receipts       int             `json:"receipts"`
-	Findings       []auditFinding  `json:"findings"`
-	Verdicts       []verdictOn     `json:"verdicts"`
-	Unsigned       string          `json:"unsigned,omitempty"`
-	Torn           string          `json:"torn,omitempty"`
-	EndsEarly      string          `json:"ends_early,omitempty"`
-	Uncovered      []uncoveredByte `json:"uncovered,omitempty"`
+	Valid          bool             `json:"valid"`
+	Entries        uint64           `json:"entries"`
+	Signatures     int              `json:"signatures"`
+	COSESignatures int              `json:"cose_signatures"`
+	Files          int              `json:"files"`
+	First          string           `json:"first"`
+	Last           string           `json:"last"`
+	LastSigned     string           `json:"last_signed"`
+	Root           string           `json:"signed_root"`
+	ServiceStatus  string           `json:"service_status,omitempty"`
+	Services       int              `json:"services"`
+	SignedBy       string           `json:"signed_by"`
+	Parts          []auditPart      `json:"parts"`
+	Opened         uint64           `json:"entries_opened"`
+	Private        uint64           `json:"private_entries_opened"`
+	Requests       int              `json:"member_requests"`
+	Receipts       int              `json:"receipts"`
+	Findings       []auditFinding   `json:"findings"`
+	Verdicts       []rangeVerdict   `json:"verdicts"`
+	Unsigned       string           `json:"unsigned,omitempty"`
+	Torn           string           `json:"torn,omitempty"`
+	EndsEarly      string           `json:"ends_early,omitempty"`
+	Uncovered      []uncoveredRange `json:"uncovered,omitempty"`
 	// For the text: whether something is wrong, and whether the service is trusted.
 	altered, trusted bool
 }
@@ -138,14 +138,14 @@ type auditFinding struct {
 	Follows *int `json:"follows,omitempty"`
 }
 
-// verdictOn is the verdict on a run of entries.
-type verdictOn struct {
+// rangeVerdict is the verdict on a run of entries.
+type rangeVerdict struct {
 	First   uint64 `json:"first"`
 	Last    uint64 `json:"last"`
 	Verdict string `json:"verdict"`
 }
 
-type uncoveredByte struct {
+type uncoveredRange struct {
 	File   string `json:"file"`
 	Offset int64  `json:"offset"`
 	Length int64  `json:"length"`
@@ -154,13 +154,13 @@ type uncoveredByte struct {
 
 // Errors printed after the findings, which have all details.
 var (
-	errRefused   = errors.New("the ledger is not valid: see the findings")
-	errNotTheirs = errors.New("nothing wrong was found in the ledger, but not everything that was asked for is proven: see the findings. " +
+	errLedgerInvalid  = errors.New("the ledger is not valid: see the findings")
+	errLedgerUnproven = errors.New("nothing wrong was found in the ledger, but not everything that was asked for is proven: see the findings. " +
 		"Where signatures of its nodes suffice, add --accept-node-signatures; without --service-cert the ledger is checked against itself alone")
 )
 
 func (a *app) verifyLedger(f verifyFlags, keys credential.Reader, dirs []string) error {
-	o, err := f.options(keys)
+	o, err := f.auditOptions(keys)
 	if err != nil {
 		return err
 	}
@@ -173,15 +173,15 @@ func (a *app) verifyLedger(f verifyFlags, keys credential.Reader, dirs []string)
 	if err != nil {
 		return err
 	}
-	out := resultOf(r, o.ServiceCert != nil)
-	if err := a.print(out, func(w io.Writer) { out.write(w) }); err != nil {
+	out := newAuditResult(r, o.ServiceCert != nil)
+	if err := a.print(out, func(w io.Writer) { out.writeText(w) }); err != nil {
 		return err
 	}
 	switch {
 	case r.Altered():
-		return refused(errRefused)
+		return refused(errLedgerInvalid)
 	case !out.Valid:
-		return refused(errNotTheirs)
+		return refused(errLedgerUnproven)
 	}
 	return nil
 }
@@ -202,18 +202,18 @@ func (a *app) auditProgress() func(audit.Progress) {
 	}
 }
 
-func idText(id ledger.TxID) string {
+func formatTxID(id ledger.TxID) string {
 	if id.IsZero() {
 		return ""
 	}
 	return id.String()
 }
 
-func resultOf(r *audit.Report, trusted bool) *auditResult {
+func newAuditResult(r *audit.Report, trusted bool) *auditResult {
 	out := &auditResult{
 		Valid: r.OK(), Entries: r.Entries, Signatures: r.Signatures,
 		COSESignatures: r.COSESignatures, Files: len(r.Files),
-		First: idText(r.First), Last: idText(r.Last), LastSigned: idText(r.LastSigned),
+		First: formatTxID(r.First), Last: formatTxID(r.Last), LastSigned: formatTxID(r.LastSigned),
 		Root:          r.SignedRoot.Hex(),
 		ServiceStatus: r.Service.Status, Services: r.Services, Opened: r.Opened,
 		Private: r.PrivateEntries, Requests: r.Requests, Receipts: r.Receipts,
@@ -222,12 +222,12 @@ func resultOf(r *audit.Report, trusted bool) *auditResult {
 		r.Altered(), trusted
 	for _, p := range r.Parts {
 		out.Parts = append(out.Parts, auditPart{
-			p.KeyID, idText(p.First), idText(p.Signed), p.By.String(),
+			p.KeyID, formatTxID(p.First), formatTxID(p.Signed), p.By.String(),
 		})
 	}
-	out.Findings, out.Verdicts = findingsOf(r), []verdictOn{}
+	out.Findings, out.Verdicts = listFindings(r), []rangeVerdict{}
 	for _, s := range r.Stretches() {
-		out.Verdicts = append(out.Verdicts, verdictOn{s.First, s.Last, s.Verdict.String()})
+		out.Verdicts = append(out.Verdicts, rangeVerdict{s.First, s.Last, s.Verdict.String()})
 	}
 	if s := r.Unsigned; s != nil {
 		out.Unsigned = fmt.Sprintf("%s to %s, in %s from offset %d", s.First,
@@ -242,18 +242,18 @@ func resultOf(r *audit.Report, trusted bool) *auditResult {
 			fmt.Sprintf("%s was left out because of its name, and seems to continue from %d: rename it to %s, and verify again", e.File, e.First, e.Proper)
 	}
 	for _, u := range r.Uncovered {
-		out.Uncovered = append(out.Uncovered, uncoveredByte{u.File, u.Offset, u.Length, u.What})
+		out.Uncovered = append(out.Uncovered, uncoveredRange{u.File, u.Offset, u.Length, u.What})
 	}
 	return out
 }
 
-// findingsOf lists causes, each before what follows from it.
-func findingsOf(r *audit.Report) []auditFinding {
+// listFindings lists causes, each before what follows from it.
+func listFindings(r *audit.Report) []auditFinding {
 	list, cause := []auditFinding{}, 0
 	for i, x := range r.Findings {
 		f := auditFinding{
 			Severity: x.Severity.String(), Kind: x.Kind.String(), File: x.File, Offset: x.Offset,
-			TxID: idText(x.TxID), Text: x.Text,
+			TxID: formatTxID(x.TxID), Text: x.Text,
 		}
 		if x.Follows == nil {
 			cause = i
@@ -266,7 +266,7 @@ func findingsOf(r *audit.Report) []auditFinding {
 	return list
 }
 
-func (x *auditFinding) write(w io.Writer) {
+func (x *auditFinding) writeText(w io.Writer) {
 	fmt.Fprintf(w, "%s: %s, offset %d", x.Severity, escape.Line(x.File), x.Offset)
 	if x.TxID != "" {
 		fmt.Fprintf(w, " (entry %s)", x.TxID)
@@ -274,28 +274,28 @@ func (x *auditFinding) write(w io.Writer) {
 	fmt.Fprintf(w, ": %s\n", escape.Line(x.Text))
 }
 
-// folded is how many consequences of a cause are printed.
-const folded = 3
+// maxConsequences is how many consequences of a cause are printed.
+const maxConsequences = 3
 
 func (r *auditResult) writeFindings(w io.Writer) {
 	for i, list := 0, r.Findings; i < len(list); {
-		list[i].write(w)
+		list[i].writeText(w)
 		end := i + 1
 		for ; end < len(list) && list[end].Follows != nil; end++ {
-			if end-i <= folded {
+			if end-i <= maxConsequences {
 				io.WriteString(w, "  therefore ")
-				list[end].write(w)
+				list[end].writeText(w)
 			}
 		}
-		if more := end - i - 1 - folded; more > 0 {
+		if more := end - i - 1 - maxConsequences; more > 0 {
 			fmt.Fprintf(w, "  and %d more that follow from it (--output json lists them)\n", more)
 		}
 		i = end
 	}
 }
 
-// manyVerdicts is how many stretches are printed.
-const manyVerdicts = 8
+// maxVerdictRanges is how many stretches are printed.
+const maxVerdictRanges = 8
 
 // writeVerdicts tells what is proven in a ledger that is not good as a whole.
 func (r *auditResult) writeVerdicts(w io.Writer) {
@@ -303,20 +303,20 @@ func (r *auditResult) writeVerdicts(w io.Writer) {
 		return
 	}
 	var list []string
-	for _, v := range r.Verdicts[:min(len(r.Verdicts), manyVerdicts)] {
+	for _, v := range r.Verdicts[:min(len(r.Verdicts), maxVerdictRanges)] {
 		text := fmt.Sprint(v.First)
 		if v.Last != v.First {
 			text += fmt.Sprintf(" to %d", v.Last)
 		}
 		list = append(list, text+" "+v.Verdict)
 	}
-	if more := len(r.Verdicts) - manyVerdicts; more > 0 {
+	if more := len(r.Verdicts) - maxVerdictRanges; more > 0 {
 		list = append(list, fmt.Sprintf("and %d more stretches", more))
 	}
 	fmt.Fprintf(w, "  entries %s\n", strings.Join(list, ", "))
 }
 
-func (r *auditResult) write(w io.Writer) {
+func (r *auditResult) writeText(w io.Writer) {
 	r.writeFindings(w)
 	word := "valid"
 	switch {
@@ -355,8 +355,8 @@ func (r *auditResult) write(w io.Writer) {
 	}
 }
 
-// vouchers are the words for the signers.
-var vouchers = map[string]string{
+// signerDescriptions are the words for the signers.
+var signerDescriptions = map[string]string{
 	audit.ByService.String():   "the service itself",
 	audit.ByNode.String():      "a node that the service endorsed",
 	audit.ByNamedNode.String(): "a node that only the ledger names",
@@ -369,11 +369,11 @@ func (r *auditResult) writeParts(w io.Writer) {
 			"  not checked whose ledger this is: name the service's certificate with --service-cert")
 	} else if r.Valid {
 		fmt.Fprintf(w, "  signed last by %s, which vouches for all before it\n",
-			vouchers[r.SignedBy])
+			signerDescriptions[r.SignedBy])
 	}
 	for _, p := range r.Parts[:max(len(r.Parts)-1, 0)] {
 		fmt.Fprintf(w,
 			"  from %s on written by service %.16s…, signed up to %s by %s, then recovered\n",
-			p.First, p.Service, p.Signed, vouchers[p.SignedBy])
+			p.First, p.Service, p.Signed, signerDescriptions[p.SignedBy])
 	}
 }

@@ -26,7 +26,7 @@ func (a *app) versionCmd() *cobra.Command {
 			if !ok {
 				info = &debug.BuildInfo{}
 			}
-			commit, compiler := built(info), info.GoVersion
+			commit, compiler := buildCommit(info), info.GoVersion
 			return a.print(map[string]string{"version": Version, "commit": commit, "go": compiler},
 				func(w io.Writer) {
 					fmt.Fprintf(w, "concordat %s\n", Version)
@@ -43,15 +43,15 @@ func (a *app) versionCmd() *cobra.Command {
 // record something else: go build -ldflags "-X concordat/node/tools/cli.commit=ID".
 var commit string
 
-// built returns the commit of concordat in a program: what its build was told, what the Go command
-// recorded, or the version of the module concordat, which ends with the commit. A commit with local
-// changes ends with a plus.
-func built(info *debug.BuildInfo) string {
+// buildCommit returns the commit of concordat in a program: what its build was told, what the Go
+// command recorded, or the version of the module concordat, which ends with the commit. A commit
+// with local changes ends with a plus.
+func buildCommit(info *debug.BuildInfo) string {
 	if commit != "" {
 		return commit
 	}
-	if info.Main.Path != module {
-		return released(info.Deps)
+	if info.Main.Path != modulePath {
+		return moduleVersion(info.Deps)
 	}
 	id, changed := "", ""
 	for _, s := range info.Settings {
@@ -63,7 +63,7 @@ func built(info *debug.BuildInfo) string {
 		}
 	}
 	if id == "" && info.Main.Replace != nil { // installed from a module of somebody's own
-		return released([]*debug.Module{&info.Main})
+		return moduleVersion([]*debug.Module{&info.Main})
 	}
 	if id == "" {
 		return ""
@@ -72,21 +72,22 @@ func built(info *debug.BuildInfo) string {
 }
 
 const (
-	module      = "concordat" // the path of concordat's own module
-	shortCommit = 12          // digits of a commit in the version of a module without a release
+	modulePath = "concordat" // the path of concordat's own module
+	// digits of a commit in the version of a module without a release
+	shortCommitDigits = 12
 )
 
-// released returns the version of concordat among the modules that an application was built from.
-// The commit that the Go command recorded there is the application's.
-func released(modules []*debug.Module) string {
+// moduleVersion returns the version of concordat among the modules that an application was built
+// from. The commit that the Go command recorded there is the application's.
+func moduleVersion(modules []*debug.Module) string {
 	for _, m := range modules {
-		if m.Path != module {
+		if m.Path != modulePath {
 			continue
 		}
 		if m.Replace != nil {
 			m = m.Replace
 		}
-		if i := strings.LastIndexByte(m.Version, '-'); len(m.Version)-i == 1+shortCommit {
+		if i := strings.LastIndexByte(m.Version, '-'); len(m.Version)-i == 1+shortCommitDigits {
 			return m.Version[i+1:]
 		}
 		return m.Version

@@ -15,11 +15,11 @@ func TestCommitOfConcordat(t *testing.T) {
 	}
 	of := func(replaced *debug.Module) []*debug.Module {
 		return []*debug.Module{{Path: "example.org/other", Version: "v1.2.3"}, {
-			Path: module, Version: "v0.0.0", Replace: replaced,
+			Path: modulePath, Version: "v0.0.0", Replace: replaced,
 		}}
 	}
 	for want, info := range map[string]debug.BuildInfo{
-		"0123456789ab+": {Main: debug.Module{Path: module}, Settings: recorded},
+		"0123456789ab+": {Main: debug.Module{Path: modulePath}, Settings: recorded},
 		"ba9876543210": {Settings: recorded, Deps: of(&debug.Module{
 			Path: "git.example/acme/concordat.git", Version: "v0.0.0-20261223010203-ba9876543210",
 		})},
@@ -29,6 +29,6 @@ func TestCommitOfConcordat(t *testing.T) {
 		"v1.0.0-rc1": {Settings: recorded, Deps: of(&debug.Module{Version: "v1.0.0-rc1"})},
 		"":           {Settings: recorded, Deps: of(&debug.Module{Path: "../concordat"})},
 	} {
-		fixture.Equal(t, built(&info), want)
+		fixture.Equal(t, buildCommit(&info), want)
 	}
 }

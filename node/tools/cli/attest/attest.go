@@ -24,8 +24,8 @@ import (
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat attest`.
-func Command(of *cmdutil.App) *cobra.Command {
-	a := app{of}
+func Command(base *cmdutil.App) *cobra.Command {
+	a := app{base}
 	return cmdutil.Group(cobra.Command{
 		Use: "attest", Short: "Verify what code and machine a node runs on",
 		Example: "  concordat attest check --format snp --evidence report.bin --collateral chain.pem\n" +
@@ -39,13 +39,14 @@ type Policy struct {
 	at     string
 	allow  []string
 	issuer string // of tokens
-	// keys returns the issuer's keys if no file has them.
-	keys func(id string) (*maa.Key, error)
+	// fetchKey returns the issuer's keys if no file has them.
+	fetchKey func(id string) (*maa.Key, error)
 
-	revoked []*x509.RevocationList // AMD's
+	crls []*x509.RevocationList // AMD's
 
-	// renew fetches Intel's current collateral. Nil means to use the collateral in the evidence.
-	renew func(dcap.Need) ([]byte, error)
+	// fetchCollateral fetches Intel's current collateral. Nil means to use the collateral in the
+	// evidence.
+	fetchCollateral func(dcap.Need) ([]byte, error)
 }
 
 // Values of --allow, in addition to Intel's words for platforms that are not up to date.
@@ -71,8 +72,8 @@ func (p *Policy) Add(c *cobra.Command) {
 			strings.Join(words, ", "))
 }
 
-// time returns a function that gives the time of --at, or the current time.
-func (p *Policy) time() (func() time.Time, error) {
+// parseClock returns a function that gives the time of --at, or the current time.
+func (p *Policy) parseClock() (func() time.Time, error) {
 	if p.at == "" {
 		return time.Now, nil
 	}
@@ -83,11 +84,12 @@ func (p *Policy) time() (func() time.Time, error) {
 	return func() time.Time { return t }, nil
 }
 
-// registry returns the verifiers for the policy. A given clock takes precedence over the flag's.
-func (p *Policy) registry(now func() time.Time) (attest.Registry, error) {
+// newVerifiers returns the verifiers for the policy. A given clock takes precedence over the
+// flag's.
+func (p *Policy) newVerifiers(now func() time.Time) (attest.Registry, error) {
 	if now == nil {
 		var err error
-		if now, err = p.time(); err != nil {
+		if now, err = p.parseClock(); err != nil {
 			return nil, err
 		}
 	}
@@ -106,15 +108,15 @@ func (p *Policy) registry(now func() time.Time) (attest.Registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	var ofIntel attest.Verifier = v
-	if p.renew != nil {
-		ofIntel = renewed{v, p.renew}
+	var intelVerifier attest.Verifier = v
+	if p.fetchCollateral != nil {
+		intelVerifier = refreshingVerifier{v, p.fetchCollateral}
 	}
 	r := attest.Registry{
-		attest.FormatSGX: ofIntel, attest.FormatTDX: ofIntel,
+		attest.FormatSGX: intelVerifier, attest.FormatTDX: intelVerifier,
 		attest.FormatSNP: &snp.Verifier{
 			Now: now, AllowDebug: p.allows(allowDebug), AllowVLEK: p.allows(allowVLEK),
-			AllowExpired: p.allows(allowExpired), CRLs: p.revoked,
+			AllowExpired: p.allows(allowExpired), CRLs: p.crls,
 		},
 	}
 	if p.allows(allowVirtual) {
@@ -131,21 +133,21 @@ func (p *Policy) Demand(file string) (func(*client.Evidence) error, error) {
 	if err != nil {
 		return nil, err
 	}
-	r, err := p.registry(nil)
+	r, err := p.newVerifiers(nil)
 	if err != nil {
 		return nil, err
 	}
 	return expected.Demand(r), nil
 }
 
-// claims is attest.Claims in its printed form.
-type claims struct {
+// claimsView is attest.Claims in its printed form.
+type claimsView struct {
 	Format      attest.Format  `json:"format"`
 	Measurement string         `json:"measurement"`
 	HostData    string         `json:"host_data,omitempty"`
 	ReportData  string         `json:"report_data,omitempty"`
 	Debug       bool           `json:"debug"`
-	TCB         *versions      `json:"tcb,omitempty"`
+	TCB         *tcbClaims     `json:"tcb,omitempty"`
 	Status      string         `json:"tcb_status,omitempty"`
 	Advisories  []string       `json:"advisories,omitempty"`
 	Expires     *time.Time     `json:"expires,omitempty"`
@@ -154,7 +156,7 @@ type claims struct {
 	UVM         *uvmClaims     `json:"uvm,omitempty"`
 }
 
-type versions struct {
+type tcbClaims struct {
 	CPUID   string `json:"cpuid"`
 	Version string `json:"version"`
 }
@@ -177,8 +179,8 @@ type uvmClaims struct {
 	SVN  string `json:"svn"`
 }
 
-func shown(c *attest.Claims) *claims {
-	out := &claims{
+func newClaimsView(c *attest.Claims) *claimsView {
+	out := &claimsView{
 		Format: c.Format, Measurement: c.Measurement, HostData: c.HostData, Debug: c.Debug,
 		Status: c.Status, Advisories: c.Advisories,
 	}
@@ -189,7 +191,7 @@ func shown(c *attest.Claims) *claims {
 		out.Expires = &c.Expires
 	}
 	if t := c.TCB; t != nil {
-		out.TCB = &versions{t.CPUID, t.Version}
+		out.TCB = &tcbClaims{t.CPUID, t.Version}
 	}
 	if e := c.Enclave; e != nil {
 		out.Enclave = &enclaveClaims{e.Signer, e.ProductID, e.SVN}
@@ -203,8 +205,8 @@ func shown(c *attest.Claims) *claims {
 	return out
 }
 
-// write prints the values that people compare.
-func (c *claims) write(w io.Writer) {
+// writeText prints the values that people compare.
+func (c *claimsView) writeText(w io.Writer) {
 	line := func(name, text string) {
 		if text != "" {
 			fmt.Fprintf(w, "  %-12s %s\n", name, text)

@@ -17,8 +17,8 @@ import (
 	"concordat/tests/processor"
 )
 
-// run runs one command line in process.
-func run(t *testing.T, args ...string) fixture.Ran {
+// runCLI runs one command line in process.
+func runCLI(t *testing.T, args ...string) fixture.Ran {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
 		a := &cmdutil.App{
 			Stdio: cmdutil.Stdio{Out: out, Err: errs}, Env: func(string) string { return "" },
@@ -68,9 +68,9 @@ func TestRecordedEvidence(t *testing.T) {
 			args = append(args, "--collateral", filepath.Join(dir, name))
 		}
 		if c.reason == "" {
-			run(t, args...).Exits(cmdutil.ExitOK).Prints(c.says).Decode(new(any))
+			runCLI(t, args...).Exits(cmdutil.ExitOK).Prints(c.says).Decode(new(any))
 		} else {
-			run(t, args...).Exits(cmdutil.ExitRefused).Says(c.reason).PrintsOnly("")
+			runCLI(t, args...).Exits(cmdutil.ExitRefused).Says(c.reason).PrintsOnly("")
 		}
 	}
 }
@@ -81,7 +81,7 @@ func TestAListOfRevokedCertificates(t *testing.T) {
 	p := fixture.Must(processor.NewVendor(snp.Milan, false, from))(t)
 	list := fixture.Must(p.CRL(nil, from))(t)
 	name, dir := fixture.Save(t, "crl", list.Raw), fixture.Dir(t, "attestation", "snp")
-	run(t, "check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"), "--collateral",
+	runCLI(t, "check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"), "--collateral",
 		filepath.Join(dir, "npm.pem"), "--collateral", name).Exits(cmdutil.ExitRefused).
 		Says("none of the lists")
 }
@@ -91,9 +91,9 @@ func TestVirtualEvidence(t *testing.T) {
 	p := fixture.Must(virtual.New(strings.NewReader("code")))(t)
 	e := fixture.Must(p.Attest(attest.ReportData{7}))(t)
 	name := fixture.Save(t, "evidence.bin", e.Quote)
-	run(t, "check", "--format=virtual", "--evidence", name).Exits(cmdutil.ExitRefused).
+	runCLI(t, "check", "--format=virtual", "--evidence", name).Exits(cmdutil.ExitRefused).
 		PrintsOnly("")
-	run(t, "check", "--format=virtual", "--evidence", name, "--allow=virtual").
+	runCLI(t, "check", "--format=virtual", "--evidence", name, "--allow=virtual").
 		Exits(cmdutil.ExitOK).
 		Prints(`"report_data": "07`)
 }
@@ -107,12 +107,12 @@ func TestRecordedEnclaves(t *testing.T) {
 			"check", "--format=sgx", "--evidence", quote, "--collateral", endorsements,
 			"--allow", "SWHardeningNeeded,ConfigurationNeeded,ConfigurationAndSWHardeningNeeded,OutOfDate,OutOfDateConfigurationNeeded",
 		}
-		run(t, args...).Exits(cmdutil.ExitRefused)
+		runCLI(t, args...).Exits(cmdutil.ExitRefused)
 		args = append(args, "--allow=expired-collateral")
-		got := run(t, args...)
+		got := runCLI(t, args...)
 		if got.Code == cmdutil.ExitRefused && strings.Contains(got.Errs, "debug") {
 			debug++
-			got = run(t, append(args, "--allow=debug")...)
+			got = runCLI(t, append(args, "--allow=debug")...)
 		}
 		got.Exits(cmdutil.ExitOK)
 	}
@@ -121,7 +121,7 @@ func TestRecordedEnclaves(t *testing.T) {
 	}
 }
 
-func TestCommandLinesThatMakeNoSense(t *testing.T) {
+func TestUsageErrors(t *testing.T) {
 	dir := fixture.Dir(t, "attestation")
 	report, chain, uvm := filepath.Join(dir, "snp", "npm.bin"),
 		filepath.Join(dir, "snp", "npm.pem"), filepath.Join(dir, "snp", "npm.uvm.cose")
@@ -138,7 +138,7 @@ func TestCommandLinesThatMakeNoSense(t *testing.T) {
 		{"check", "--format=uvm", "--evidence", uvm, "--at=yesterday"},
 		{"check", "--format=snp", "--evidence", report, "--collateral", chain, "--collateral", uvm, "--collateral", uvm},
 	} {
-		got := run(t, args...).Exits(cmdutil.ExitUsage).PrintsOnly("")
+		got := runCLI(t, args...).Exits(cmdutil.ExitUsage).PrintsOnly("")
 		if got.Errs == "" {
 			t.Errorf("%+v %+v", args, got)
 		}
@@ -156,7 +156,7 @@ func TestNodesOfRecordedLedgers(t *testing.T) {
 			p.allow = []string{allowVirtual}
 		}
 		err := Nodes(a, p, dirs)
-		var nodes []shownNode
+		var nodes []nodeView
 		if json.Unmarshal(out.Bytes(), &nodes) != nil || len(nodes) < 3 {
 			t.Fatalf("%d nodes, %v: %s", len(nodes), err, out.String())
 		}

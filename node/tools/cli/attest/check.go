@@ -48,7 +48,7 @@ func (a app) checkCmd() *cobra.Command {
 			"  concordat attest check --format tdx --evidence quote.bin --collateral collateral.bin --at 2026-06-20T00:00:00Z --allow OutOfDate --output json\n" +
 			"  concordat attest check --format maa --evidence token.jwt --issuer https://sharedeus.eus.attest.azure.net",
 		Args: cmdutil.ExactArgs(0, "no arguments"),
-		RunE: func(c *cobra.Command, _ []string) error { return a.check(c.Context(), f) },
+		RunE: func(c *cobra.Command, _ []string) error { return a.runCheck(c.Context(), f) },
 	}
 	c.Flags().StringVar(&f.format, "format", "",
 		"sgx, tdx, snp, uvm, maa or virtual (proves nothing)")
@@ -64,56 +64,57 @@ func (a app) checkCmd() *cobra.Command {
 	return c
 }
 
-// maxEvidence bounds each file, in bytes.
-const maxEvidence = 64 << 20
+// maxEvidenceBytes bounds each file, in bytes.
+const maxEvidenceBytes = 64 << 20
 
-// tries is the number of attempts to get an issuer's keys.
-const tries = 3
+// fetchAttempts is the number of attempts to get an issuer's keys.
+const fetchAttempts = 3
 
-func (a app) check(ctx context.Context, f checkFlags) error {
+func (a app) runCheck(ctx context.Context, f checkFlags) error {
 	if f.evidence == "" {
 		return cmdutil.Usage("--evidence is missing: name the file of the quote, report, endorsement or token")
 	}
-	if _, err := f.policy.registry(nil); err != nil { // not all formats read the flags
+	if _, err := f.policy.newVerifiers(nil); err != nil { // not all formats read the flags
 		return err
 	}
-	evidence, err := textfile.File(f.evidence, maxEvidence)
+	evidence, err := textfile.File(f.evidence, maxEvidenceBytes)
 	if err != nil {
 		return fmt.Errorf("--evidence: %w", err)
 	}
 	var collateral [][]byte
 	for _, name := range f.collateral {
-		b, err := textfile.File(name, maxEvidence)
+		b, err := textfile.File(name, maxEvidenceBytes)
 		if err != nil {
 			return fmt.Errorf("--collateral: %w", err)
 		}
 		collateral = append(collateral, b)
 	}
-	verify, ok := checks[f.format]
+	verify, ok := formatVerifiers[f.format]
 	if !ok {
 		return cmdutil.Usage("--format %q: want sgx, tdx, snp, uvm, maa or virtual", f.format)
 	}
 	fetcher := &fetch.Fetcher{
-		Dir: f.cache, Tries: tries, Now: time.Now, Log: slog.New(slog.NewTextHandler(a.Err, nil)),
+		Dir: f.cache, Tries: fetchAttempts, Now: time.Now,
+		Log: slog.New(slog.NewTextHandler(a.Err, nil)),
 	}
-	f.policy.keys = maa.FetchKeys(ctx, fetcher, f.policy.issuer)
+	f.policy.fetchKey = maa.FetchKeys(ctx, fetcher, f.policy.issuer)
 	c, err := verify(&f.policy, evidence, collateral)
 	if err != nil {
 		return err
 	}
-	if err := f.policy.endorser(c.UVM); err != nil {
+	if err := f.policy.checkEndorser(c.UVM); err != nil {
 		return cmdutil.Refused(err)
 	}
-	out := shown(c)
+	out := newClaimsView(c)
 	return a.Print(out, func(w io.Writer) {
 		fmt.Fprintln(w, "the evidence verifies:")
-		out.write(w)
+		out.writeText(w)
 	})
 }
 
-// endorser returns an error if the endorser of a machine is neither the one that the user names nor
-// Microsoft. An endorsement itself names the authority under which it verifies.
-func (p *Policy) endorser(c *attest.UVMClaims) error {
+// checkEndorser returns an error if the endorser of a machine is neither the one that the user
+// names nor Microsoft. An endorsement itself names the authority under which it verifies.
+func (p *Policy) checkEndorser(c *attest.UVMClaims) error {
 	if c == nil || p.issuer == c.DID || p.issuer == "" && snp.Known(c) {
 		return nil
 	}
@@ -121,29 +122,29 @@ func (p *Policy) endorser(c *attest.UVMClaims) error {
 		c.DID, c.Feed, c.SVN, cmp.Or(p.issuer, "Microsoft"))
 }
 
-// check verifies evidence with its collateral. A fault in the command line is returned as it is,
-// and evidence that does not verify as cmdutil.Refused.
-type check func(p *Policy, evidence []byte, collateral [][]byte) (*attest.Claims, error)
+// formatVerifier verifies evidence with its collateral. A fault in the command line is returned as
+// it is, and evidence that does not verify as cmdutil.Refused.
+type formatVerifier func(p *Policy, evidence []byte, collateral [][]byte) (*attest.Claims, error)
 
-var checks = map[string]check{
+var formatVerifiers = map[string]formatVerifier{
 	"sgx": func(p *Policy, e []byte, c [][]byte) (*attest.Claims, error) {
-		return checkIntel(p, attest.FormatSGX, dcap.SGX, e, c)
+		return verifyIntel(p, attest.FormatSGX, dcap.SGX, e, c)
 	},
 	"tdx": func(p *Policy, e []byte, c [][]byte) (*attest.Claims, error) {
-		return checkIntel(p, attest.FormatTDX, dcap.TDX, e, c)
+		return verifyIntel(p, attest.FormatTDX, dcap.TDX, e, c)
 	},
-	"snp": checkSNP,
-	"uvm": checkUVM,
-	"maa": checkMAA,
+	"snp": verifySNP,
+	"uvm": verifyUVM,
+	"maa": verifyMAA,
 	// For development nodes: anybody can write such evidence.
 	"virtual": func(p *Policy, e []byte, _ [][]byte) (*attest.Claims, error) {
-		return verified(p, &attest.Evidence{Format: attest.FormatVirtual, Quote: e})
+		return verifyEvidence(p, &attest.Evidence{Format: attest.FormatVirtual, Quote: e})
 	},
 }
 
-// verified adds the exit code to the error of a verifier.
-func verified(p *Policy, e *attest.Evidence) (*attest.Claims, error) {
-	r, err := p.registry(nil)
+// verifyEvidence adds the exit code to the error of a verifier.
+func verifyEvidence(p *Policy, e *attest.Evidence) (*attest.Claims, error) {
+	r, err := p.newVerifiers(nil)
 	if err != nil {
 		return nil, err
 	}
@@ -154,24 +155,24 @@ func verified(p *Policy, e *attest.Evidence) (*attest.Claims, error) {
 	return c, nil
 }
 
-func checkIntel(p *Policy, format attest.Format, tee dcap.TEE, evidence []byte,
+func verifyIntel(p *Policy, format attest.Format, tee dcap.TEE, evidence []byte,
 	files [][]byte) (*attest.Claims, error) {
-	endorsements, err := gather(tee, files)
+	endorsements, err := assembleCollateral(tee, files)
 	if err != nil {
 		return nil, err
 	}
-	return verified(p, &attest.Evidence{
+	return verifyEvidence(p, &attest.Evidence{
 		Format: format, Quote: evidence, Endorsements: endorsements,
 	})
 }
 
-func checkSNP(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
+func verifySNP(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
 	e := &attest.Evidence{Format: attest.FormatSNP, Quote: evidence}
 	for _, b := range files {
 		if _, err := snp.ParseEndorsements(b); err == nil {
 			e.Endorsements = b
 		} else if list, err := x509.ParseRevocationList(b); err == nil {
-			p.revoked = append(p.revoked, list)
+			p.crls = append(p.crls, list)
 		} else if e.UVMEndorsements == nil {
 			e.UVMEndorsements = b
 		} else {
@@ -181,11 +182,11 @@ func checkSNP(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, error
 	if e.Endorsements == nil {
 		return nil, cmdutil.Usage("--collateral: name the file with the processor's certificates (VCEK, ASK and ARK in PEM)")
 	}
-	return verified(p, e)
+	return verifyEvidence(p, e)
 }
 
-// checkUVM verifies an endorsement alone, or also that it is about a report.
-func checkUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
+// verifyUVM verifies an endorsement alone, or also that it is about a report.
+func verifyUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
 	c, measurement, err := snp.Open(evidence)
 	if err != nil {
 		return nil, cmdutil.Refused(err)
@@ -204,11 +205,11 @@ func checkUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, error
 	}, nil
 }
 
-func checkMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) {
+func verifyMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) {
 	if p.issuer == "" || len(files) > 1 {
 		return nil, cmdutil.Usage("a token needs --issuer with the address of the service that signed it, and at most one --collateral, with the issuer's keys")
 	}
-	find := p.keys
+	find := p.fetchKey
 	if len(files) == 0 && !strings.HasPrefix(p.issuer, "https://") {
 		return nil, cmdutil.Usage("--issuer %q: keys are only fetched from https:// addresses: name one, or a file with the keys as --collateral", p.issuer)
 	}
@@ -223,7 +224,7 @@ func checkMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) {
 		}
 		find = keys.Find
 	}
-	now, err := p.time()
+	now, err := p.parseClock()
 	if err != nil {
 		return nil, err
 	}

@@ -53,10 +53,10 @@ func TestAnybodyCanEndorseAMachine(t *testing.T) {
 		{"check", "--format=uvm", "--evidence", forged, "--collateral", filepath.Join(dir, "npm.bin")},
 		{"check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"), "--collateral", filepath.Join(dir, "npm.pem"), "--collateral", forged},
 	} {
-		run(t, args...).Exits(cmdutil.ExitRefused).PrintsOnly("").Says(did, "--issuer")
-		run(t, append(args, "--issuer", did+":other")...).Exits(cmdutil.ExitRefused)
-		run(t, append(args, "--issuer", did)...).Exits(cmdutil.ExitOK).Prints(did)
+		runCLI(t, args...).Exits(cmdutil.ExitRefused).PrintsOnly("").Says(did, "--issuer")
+		runCLI(t, append(args, "--issuer", did+":other")...).Exits(cmdutil.ExitRefused)
+		runCLI(t, append(args, "--issuer", did)...).Exits(cmdutil.ExitOK).Prints(did)
 	}
-	run(t, "check", "--format=uvm", "--evidence", filepath.Join(dir, "npm.uvm.cose"), "--issuer",
+	runCLI(t, "check", "--format=uvm", "--evidence", filepath.Join(dir, "npm.uvm.cose"), "--issuer",
 		did).Exits(cmdutil.ExitRefused)
 }

@@ -17,8 +17,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// token returns an issuer's statement about an SGX enclave.
-func token(t *testing.T, key *rsa.PrivateKey, issuer string) string {
+// signToken returns an issuer's statement about an SGX enclave.
+func signToken(t *testing.T, key *rsa.PrivateKey, issuer string) string {
 	t.Helper()
 	part := func(v map[string]any) string {
 		b := fixture.Encode(t, v)
@@ -56,8 +56,8 @@ func TestKeysOfTheIssuerAreFetched(t *testing.T) {
 	cache := t.TempDir()
 	check := func(what, named, says string, code, times int, want string) {
 		t.Helper()
-		file := fixture.Save(t, "token", token(t, key, says)+"\n")
-		run(t, "check", "--format=maa", "--evidence", file, "--issuer", named, "--cache", cache).
+		file := fixture.Save(t, "token", signToken(t, key, says)+"\n")
+		runCLI(t, "check", "--format=maa", "--evidence", file, "--issuer", named, "--cache", cache).
 			Exits(code).Shows(want)
 		fixture.Equal(t, asked, times, what, "times asked")
 	}

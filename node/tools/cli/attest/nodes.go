@@ -21,40 +21,40 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// keptNode has the ledger's data about one node.
-type keptNode struct {
+// ledgerNode has the ledger's data about one node.
+type ledgerNode struct {
 	first ledger.TxID // the entry with its evidence
 	row   tables.NodeInfo
 	cert  []byte    // the first one signed by the service; nil if it was never trusted
 	at    time.Time // of the first signature after it; zero if none has a time
 }
 
-// shownNode is its printed form.
-type shownNode struct {
+// nodeView is its printed form.
+type nodeView struct {
 	ID     string            `json:"node_id"`
 	TxID   string            `json:"transaction_id"`
 	Status tables.NodeStatus `json:"status"`
 	At     time.Time         `json:"verified_at"` // the time for which the evidence was verified
 	Valid  bool              `json:"valid"`
 	Reason string            `json:"reason,omitempty"`
-	Claims *claims           `json:"claims,omitempty"`
+	Claims *claimsView       `json:"claims,omitempty"`
 }
 
-// errNodes is printed after the nodes, which have all details.
-var errNodes = errors.New("the evidence of some nodes does not verify")
+// errUnverifiedNodes is printed after the nodes, which have all details.
+var errUnverifiedNodes = errors.New("the evidence of some nodes does not verify")
 
 // Nodes verifies the evidence of each node that a ledger ever had, again and offline. Collateral
 // ends within weeks. So unless the policy names a time, evidence is verified as of the next
 // signature after it. The time in the node's certificate is no help, because members choose it.
-func Nodes(of *cmdutil.App, p *Policy, dirs []string) error {
-	kept, err := readNodes(dirs)
+func Nodes(base *cmdutil.App, p *Policy, dirs []string) error {
+	nodes, err := readNodes(dirs)
 	if err != nil {
 		return err
 	}
-	list := []shownNode{}
+	list := []nodeView{}
 	bad := 0
-	for id, n := range kept {
-		s, err := p.judge(id, n)
+	for id, n := range nodes {
+		s, err := p.verifyLedgerNode(id, n)
 		if err != nil {
 			return err
 		}
@@ -63,49 +63,49 @@ func Nodes(of *cmdutil.App, p *Policy, dirs []string) error {
 		}
 		list = append(list, *s)
 	}
-	slices.SortFunc(list, func(a, b shownNode) int {
-		return cmp.Compare(kept[a.ID].first.Seqno, kept[b.ID].first.Seqno)
+	slices.SortFunc(list, func(a, b nodeView) int {
+		return cmp.Compare(nodes[a.ID].first.Seqno, nodes[b.ID].first.Seqno)
 	})
-	if err := of.Print(list, func(w io.Writer) {
+	if err := base.Print(list, func(w io.Writer) {
 		for i := range list {
-			list[i].write(w)
+			list[i].writeText(w)
 		}
 	}); err != nil {
 		return err
 	}
 	if bad > 0 {
-		return cmdutil.Refused(fmt.Errorf("%w: %d of %d", errNodes, bad, len(list)))
+		return cmdutil.Refused(fmt.Errorf("%w: %d of %d", errUnverifiedNodes, bad, len(list)))
 	}
 	return nil
 }
 
 // readNodes collects the rows of all nodes.
-func readNodes(dirs []string) (map[string]*keptNode, error) {
+func readNodes(dirs []string) (map[string]*ledgerNode, error) {
 	d, err := chunk.OpenDir(dirs...)
 	if err != nil {
 		return nil, err
 	}
-	nodes := map[string]*keptNode{}
+	nodes := map[string]*ledgerNode{}
 	err = d.WalkParsed(d.First(), func(e *ledger.Entry, _ chunk.Item) error {
-		return follow(nodes, e)
+		return applyEntry(nodes, e)
 	})
 	return nodes, err
 }
 
-// follow reads the rows of an entry and then its certificates. In the first entry of a service the
-// certificates come before the rows.
-func follow(nodes map[string]*keptNode, e *ledger.Entry) error {
-	for id, value := range written(e, tables.NodesInfo) {
+// applyEntry reads the rows of an entry and then its certificates. In the first entry of a service
+// the certificates come before the rows.
+func applyEntry(nodes map[string]*ledgerNode, e *ledger.Entry) error {
+	for id, value := range publicWrites(e, tables.NodesInfo) {
 		var row tables.NodeInfo
 		if err := jsondoc.Unmarshal(value, &row); err != nil {
 			return fmt.Errorf("entry %s: the row of node %.64s: %w", e.ID(), id, err)
 		}
 		if nodes[id] == nil {
-			nodes[id] = &keptNode{first: e.ID()}
+			nodes[id] = &ledgerNode{first: e.ID()}
 		}
 		nodes[id].row = row
 	}
-	for id, cert := range written(e, tables.NodesEndorsedCerts) {
+	for id, cert := range publicWrites(e, tables.NodesEndorsedCerts) {
 		if n := nodes[id]; n != nil && n.cert == nil {
 			n.cert = cert
 		}
@@ -120,8 +120,8 @@ func follow(nodes map[string]*keptNode, e *ledger.Entry) error {
 	return nil
 }
 
-// written returns the writes of an entry to a public map.
-func written(e *ledger.Entry, name string) iter.Seq2[string, []byte] {
+// publicWrites returns the writes of an entry to a public map.
+func publicWrites(e *ledger.Entry, name string) iter.Seq2[string, []byte] {
 	return func(yield func(string, []byte) bool) {
 		for _, m := range e.Public.Writes {
 			for _, w := range m.Writes {
@@ -133,50 +133,50 @@ func written(e *ledger.Entry, name string) iter.Seq2[string, []byte] {
 	}
 }
 
-// judge verifies one node. An error is about the command line.
-func (p *Policy) judge(id string, n *keptNode) (*shownNode, error) {
+// verifyLedgerNode verifies one node. An error is about the command line.
+func (p *Policy) verifyLedgerNode(id string, n *ledgerNode) (*nodeView, error) {
 	at := time.Now()
 	if !n.at.IsZero() {
 		at = n.at
 	} else if cert, err := keys.ParseCertPEM(n.cert); err == nil {
 		at = cert.NotBefore
 	}
-	at, registry, err := p.asOf(at)
+	at, registry, err := p.verifiersAt(at)
 	if err != nil {
 		return nil, err
 	}
-	s := &shownNode{ID: id, TxID: n.first.String(), Status: n.row.Status, At: at.UTC()}
+	s := &nodeView{ID: id, TxID: n.first.String(), Status: n.row.Status, At: at.UTC()}
 	c, err := verifyRow(registry, id, &n.row)
 	if err != nil {
 		s.Reason = err.Error()
 		return s, nil
 	}
-	s.Valid, s.Claims = true, shown(c)
+	s.Valid, s.Claims = true, newClaimsView(c)
 	return s, nil
 }
 
-// asOf returns the verifiers for a time, and that time. The one of --at takes precedence.
-func (p *Policy) asOf(at time.Time) (time.Time, attest.Registry, error) {
+// verifiersAt returns the verifiers for a time, and that time. The one of --at takes precedence.
+func (p *Policy) verifiersAt(at time.Time) (time.Time, attest.Registry, error) {
 	if p.at != "" {
-		now, err := p.time()
+		now, err := p.parseClock()
 		if err != nil {
 			return at, nil, err
 		}
 		at = now()
 	}
-	registry, err := p.registry(func() time.Time { return at })
+	registry, err := p.newVerifiers(func() time.Time { return at })
 	return at, registry, err
 }
 
 // Check returns an error if the flags cannot be understood.
 func (p *Policy) Check() error {
-	_, _, err := p.asOf(time.Now())
+	_, _, err := p.verifiersAt(time.Now())
 	return err
 }
 
 // Node verifies the evidence in the row of a node as of a time, or as of now if that is zero.
 func (p *Policy) Node(id string, row *tables.NodeInfo, at time.Time) (*attest.Claims, error) {
-	_, registry, err := p.asOf(cmp.Or(at, time.Now()))
+	_, registry, err := p.verifiersAt(cmp.Or(at, time.Now()))
 	if err != nil {
 		return nil, err
 	}
@@ -195,12 +195,12 @@ func verifyRow(registry attest.Registry, id string, row *tables.NodeInfo) (*atte
 	return c, err
 }
 
-func (s *shownNode) write(w io.Writer) {
+func (s *nodeView) writeText(w io.Writer) {
 	fmt.Fprintf(w, "node %s, %s, since %s: ", s.ID, s.Status, s.TxID)
 	if !s.Valid {
 		fmt.Fprintf(w, "NOT verified: %s\n", s.Reason)
 		return
 	}
 	fmt.Fprintf(w, "verified as of %s\n", s.At.Format(time.RFC3339))
-	s.Claims.write(w)
+	s.Claims.writeText(w)
 }

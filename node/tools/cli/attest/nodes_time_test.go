@@ -23,25 +23,27 @@ func TestANodeTrustedSinceYesterday(t *testing.T) {
 	// forty minutes after Intel issued the collateral
 	joined := time.Date(2026, 6, 12, 23, 0, 0, 0, time.UTC)
 	cert := pki.Service(t, keys.Days(joined.Add(-24*time.Hour), 365)).PEM
-	n := &keptNode{first: ledger.TxID{View: 2, Seqno: 9}, at: joined, cert: cert,
+	n := &ledgerNode{first: ledger.TxID{View: 2, Seqno: 9}, at: joined, cert: cert,
 		row: tables.NodeInfo{QuoteInfo: tables.QuoteInfo{
 			Format: tables.QuoteTDX, Quote: q, Endorsements: fixture.Read(t,
 				"attestation", "tdx/quote_v5.collateral.bin"),
 		}}}
 	p := &Policy{allow: []string{"OutOfDate"}}
-	s, err := p.judge(hex.EncodeToString(parsed.ReportData[:32]), n)
+	s, err := p.verifyLedgerNode(hex.EncodeToString(parsed.ReportData[:32]), n)
 	fixture.Check(t, err)
 	if !s.Valid {
 		t.Errorf("good evidence of a node that members trusted the usual way: %s", s.Reason)
 	}
 	p.at = joined.Format(time.RFC3339)
-	if s, err = p.judge(hex.EncodeToString(parsed.ReportData[:32]), n); err != nil || !s.Valid {
+	if s, err = p.verifyLedgerNode(hex.EncodeToString(parsed.ReportData[:32]), n); err != nil ||
+		!s.Valid {
 		t.Errorf("at the time that it joined: %+v, %v", s, err)
 	}
 }
 
-// TestTheTimeOfANode: it is the time of the first signature after the node's entry.
-func TestTheTimeOfANode(t *testing.T) {
+// TestNodeIsVerifiedAsOfNextSignature: it is the time of the first signature after the node's
+// entry.
+func TestNodeIsVerifiedAsOfNextSignature(t *testing.T) {
 	kept, err := readNodes([]string{fixture.Dir(t, "ccf-services", "trio_log", "ledger")})
 	if err != nil || len(kept) < 3 {
 		t.Fatalf("%d nodes, %v", len(kept), err)

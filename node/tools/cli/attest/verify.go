@@ -28,7 +28,7 @@ type verifyFlags struct {
 	policy          Policy
 }
 
-const verifyLimit = time.Minute
+const verifyTimeout = time.Minute
 
 func (a app) verifyCmd() *cobra.Command {
 	var f verifyFlags
@@ -50,9 +50,9 @@ func (a app) verifyCmd() *cobra.Command {
 			"  concordat attest verify https://127.0.0.1:8000 --recovered --service-cert new_service_cert.pem --pin service.pin.json",
 		Args: cmdutil.ExactArgs(1, "the address of a node"),
 		RunE: func(c *cobra.Command, args []string) error {
-			ctx, cancel := context.WithTimeout(c.Context(), verifyLimit)
+			ctx, cancel := context.WithTimeout(c.Context(), verifyTimeout)
 			defer cancel()
-			return a.verify(ctx, f, args[0])
+			return a.runVerify(ctx, f, args[0])
 		},
 	}
 	c.Flags().StringVar(&f.cert, "service-cert", "",
@@ -70,7 +70,7 @@ func (a app) verifyCmd() *cobra.Command {
 // verifiedNode is the printed form of a node.
 type verifiedNode struct {
 	ID string `json:"node_id"`
-	*claims
+	*claimsView
 }
 
 // verifiedService is the output of the command.
@@ -81,45 +81,47 @@ type verifiedService struct {
 	Pinned  string         `json:"pinned,omitempty"` // the written file
 }
 
-func (a app) verify(ctx context.Context, f verifyFlags, url string) error {
-	expected, err := f.expected()
+func (a app) runVerify(ctx context.Context, f verifyFlags, url string) error {
+	expected, err := f.loadPin()
 	if err != nil {
 		return err
 	}
 	if f.recovered && (expected == nil || f.cert == "") {
 		return cmdutil.Usage("--recovered needs --pin with a file from before the disaster, and --service-cert with the new certificate")
 	}
-	cert, err := f.service(ctx, url, expected)
+	cert, err := f.resolveServiceCert(ctx, url, expected)
 	if err != nil {
 		return err
 	}
 	if f.pccs != "" {
-		f.policy.renew = today(ctx, &fetch.Fetcher{Now: time.Now, Tries: tries}, f.pccs)
+		f.policy.fetchCollateral = newCollateralFetcher(ctx, &fetch.Fetcher{
+			Now: time.Now, Tries: fetchAttempts,
+		}, f.pccs)
 	}
-	registry, err := f.policy.registry(nil)
+	registry, err := f.policy.newVerifiers(nil)
 	if err != nil {
 		return err
 	}
-	seen := &pin.Pin{Service: string(cert)}
+	observed := &pin.Pin{Service: string(cert)}
 	list := (*client.Client).Nodes
 	if f.recovered {
-		expected.Service, list = seen.Service, (*client.Client).Holders
+		expected.Service, list = observed.Service, (*client.Client).Holders
 	}
-	out, err := look(ctx, url, registry, seen, expected, list)
+	out, err := verifyService(ctx, url, registry, observed, expected, list)
 	if err != nil {
 		return err
 	}
 	if f.pin != "" && expected == nil {
-		if err := write(f.pin, seen); err != nil {
+		if err := writePin(f.pin, observed); err != nil {
 			return err
 		}
 		out.Pinned = f.pin
 	}
-	return a.Print(out, out.write)
+	return a.Print(out, out.writeText)
 }
 
-// expected returns the content of the pin, nil if there is none yet.
-func (f *verifyFlags) expected() (*pin.Pin, error) {
+// loadPin returns the content of the pin, nil if there is none yet.
+func (f *verifyFlags) loadPin() (*pin.Pin, error) {
 	if f.pin == "" {
 		return nil, nil
 	}
@@ -130,11 +132,11 @@ func (f *verifyFlags) expected() (*pin.Pin, error) {
 	return p, err
 }
 
-// maxPin bounds the file with a pin, in bytes.
-const maxPin = 1 << 20
+// maxPinBytes bounds the file with a pin, in bytes.
+const maxPinBytes = 1 << 20
 
 func readPin(file string) (*pin.Pin, error) {
-	text, err := textfile.JSONFile(file, maxPin)
+	text, err := textfile.JSONFile(file, maxPinBytes)
 	if err != nil {
 		return nil, fmt.Errorf("--pin: %w", err)
 	}
@@ -145,9 +147,11 @@ func readPin(file string) (*pin.Pin, error) {
 	return p, nil
 }
 
-// service returns the certificate under which nodes must be endorsed: the user's or the pinned one.
-// Without either it is the one that the node shows, which the node's evidence then covers.
-func (f *verifyFlags) service(ctx context.Context, url string, expected *pin.Pin) ([]byte, error) {
+// resolveServiceCert returns the certificate under which nodes must be endorsed: the user's or the
+// pinned one. Without either it is the one that the node shows, which the node's evidence then
+// covers.
+func (f *verifyFlags) resolveServiceCert(ctx context.Context, url string,
+	expected *pin.Pin) ([]byte, error) {
 	switch {
 	case f.cert != "":
 		cert, err := credential.Reader{}.Cert(f.cert)
@@ -161,34 +165,34 @@ func (f *verifyFlags) service(ctx context.Context, url string, expected *pin.Pin
 	return client.ServiceOf(ctx, url)
 }
 
-// lister asks a service for the evidence of its nodes.
-type lister func(*client.Client, context.Context) ([]*client.Evidence, error)
+// evidenceLister asks a service for the evidence of its nodes.
+type evidenceLister func(*client.Client, context.Context) ([]*client.Evidence, error)
 
-// look verifies all nodes. It verifies the answering node first, before it asks that node anything
-// else.
-func look(ctx context.Context, url string, v attest.Verifier, seen, expected *pin.Pin,
-	list lister) (*verifiedService, error) {
-	cert, err := keys.ParseCertPEM([]byte(seen.Service))
+// verifyService verifies all nodes. It verifies the answering node first, before it asks that node
+// anything else.
+func verifyService(ctx context.Context, url string, v attest.Verifier, observed, expected *pin.Pin,
+	list evidenceLister) (*verifiedService, error) {
+	cert, err := keys.ParseCertPEM([]byte(observed.Service))
 	if err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w", err)
 	}
-	out := &verifiedService{Service: seen.Service, ID: keys.CertKeyID(cert)}
+	out := &verifiedService{Service: observed.Service, ID: keys.CertKeyID(cert)}
 	if expected != nil {
 		if pinned, err := keys.ParseCertPEM([]byte(expected.Service)); err != nil ||
 			keys.CertKeyID(pinned) != out.ID {
 			return nil, cmdutil.Refused(errors.New("--service-cert is of another service than the pinned one"))
 		}
 	}
-	judge := func(e *client.Evidence) (*attest.Claims, error) {
+	verifyNode := func(e *client.Evidence) (*attest.Claims, error) {
 		c, err := pin.Verify(v, e)
 		if err == nil && expected != nil {
 			err = expected.Allows(c)
 		}
 		return c, err
 	}
-	c, err := client.New(client.Options{URL: url, ServiceCert: []byte(seen.Service),
+	c, err := client.New(client.Options{URL: url, ServiceCert: []byte(observed.Service),
 		Demand: func(e *client.Evidence) error {
-			_, err := judge(e)
+			_, err := verifyNode(e)
 			return err
 		}})
 	if err != nil {
@@ -197,25 +201,25 @@ func look(ctx context.Context, url string, v attest.Verifier, seen, expected *pi
 	defer c.Close()
 	nodes, err := list(c, ctx)
 	if errors.Is(err, client.ErrEvidence) || errors.Is(err, client.ErrNoLeader) {
-		return nil, refused(err)
+		return nil, withVerifyExitCode(err)
 	}
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range nodes {
-		claims, err := judge(e)
+		claims, err := verifyNode(e)
 		if err != nil {
-			return nil, refused(fmt.Errorf("node %s: %w", cmdutil.Short(e.NodeID), err))
+			return nil, withVerifyExitCode(fmt.Errorf("node %s: %w", cmdutil.Short(e.NodeID), err))
 		}
-		if err := seen.Add(claims); err != nil {
-			return nil, refused(fmt.Errorf("node %s: %w", cmdutil.Short(e.NodeID), err))
+		if err := observed.Add(claims); err != nil {
+			return nil, withVerifyExitCode(fmt.Errorf("node %s: %w", cmdutil.Short(e.NodeID), err))
 		}
-		out.Nodes = append(out.Nodes, verifiedNode{e.NodeID, shown(claims)})
+		out.Nodes = append(out.Nodes, verifiedNode{e.NodeID, newClaimsView(claims)})
 	}
 	return out, nil
 }
 
-func write(name string, p *pin.Pin) error {
+func writePin(name string, p *pin.Pin) error {
 	text, err := json.MarshalIndent(p, "", "  ")
 	if err != nil {
 		return err
@@ -226,12 +230,12 @@ func write(name string, p *pin.Pin) error {
 	return nil
 }
 
-func (s *verifiedService) write(w io.Writer) {
+func (s *verifiedService) writeText(w io.Writer) {
 	fmt.Fprintf(w, "the evidence of the service's nodes verifies (%d)\n  service      %s\n",
 		len(s.Nodes), s.ID)
 	for _, n := range s.Nodes {
 		fmt.Fprintf(w, "node %s\n", n.ID)
-		n.claims.write(w)
+		n.claimsView.writeText(w)
 	}
 	if s.Pinned != "" {
 		fmt.Fprintf(w, "pinned in %s: later runs check the service against it\n", s.Pinned)

@@ -17,8 +17,8 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// service is a node with virtual evidence of a program.
-func service(t *testing.T, id *pki.Identity, program string) *httptest.Server {
+// startVirtualNode is a node with virtual evidence of a program.
+func startVirtualNode(t *testing.T, id *pki.Identity, program string) *httptest.Server {
 	own := pki.Key(t)
 	p := fixture.Must(virtual.New(strings.NewReader(program)))(t)
 	e := fixture.Must(p.Attest(attest.BindKey(own.SPKI())))(t)
@@ -38,14 +38,14 @@ func service(t *testing.T, id *pki.Identity, program string) *httptest.Server {
 func TestAServiceIsPinned(t *testing.T) {
 	valid := keys.Days(time.Now().Add(-time.Hour), 2)
 	ours, other := pki.Service(t, valid), pki.Service(t, valid)
-	s, file := service(t, ours, "program"), filepath.Join(t.TempDir(), "pin.json")
-	run(t, "verify", s.URL, "--pin", file).Exits(cmdutil.ExitRefused).Says("not accepted")
+	s, file := startVirtualNode(t, ours, "program"), filepath.Join(t.TempDir(), "pin.json")
+	runCLI(t, "verify", s.URL, "--pin", file).Exits(cmdutil.ExitRefused).Says("not accepted")
 	var seen struct {
 		ID     string `json:"service_id"`
 		Pinned string
 		Nodes  []struct{ Measurement string }
 	}
-	run(t, "verify", s.URL, "--allow=virtual", "--pin", file).Exits(cmdutil.ExitOK).Decode(&seen)
+	runCLI(t, "verify", s.URL, "--allow=virtual", "--pin", file).Exits(cmdutil.ExitOK).Decode(&seen)
 	if seen.ID != ours.Key.ID() ||
 		seen.Pinned != file || len(seen.Nodes) != 1 ||
 		seen.Nodes[0].Measurement != virtual.Measurement {
@@ -55,18 +55,22 @@ func TestAServiceIsPinned(t *testing.T) {
 		server *httptest.Server
 		want   string // "" if accepted
 	}{
-		"the same":             {s, ""},
-		"another node of it":   {service(t, ours, "program"), ""},
-		"another program":      {service(t, ours, "other program"), "does not match the pin"},
-		"a service in between": {service(t, other, "program"), "does not belong to the service"},
+		"the same":           {s, ""},
+		"another node of it": {startVirtualNode(t, ours, "program"), ""},
+		"another program": {
+			startVirtualNode(t, ours, "other program"), "does not match the pin",
+		},
+		"a service in between": {
+			startVirtualNode(t, other, "program"), "does not belong to the service",
+		},
 	} {
-		got := run(t, "verify", c.server.URL, "--allow=virtual", "--pin", file).Says(c.want)
+		got := runCLI(t, "verify", c.server.URL, "--allow=virtual", "--pin", file).Says(c.want)
 		fixture.Equal(t, got.Code == cmdutil.ExitOK, c.want == "", name, got)
 	}
 	for _, args := range [][]string{
 		{"--pin", file}, {"--service-cert", file}, {"--service-cert", file, "--pin", file + ".new"},
 	} {
-		run(t, append([]string{"verify", s.URL, "--recovered"}, args...)...).
+		runCLI(t, append([]string{"verify", s.URL, "--recovered"}, args...)...).
 			Exits(cmdutil.ExitUsage)
 	}
 }

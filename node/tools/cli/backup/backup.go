@@ -26,8 +26,8 @@ import (
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat backup` with all its commands.
-func Command(of *cmdutil.App) *cobra.Command {
-	a := app{of}
+func Command(base *cmdutil.App) *cobra.Command {
+	a := app{base}
 	return cmdutil.Group(cobra.Command{
 		Use: "backup", Short: "Copy a service's ledger and snapshots to a safe place, verified",
 		Long: "A backup is a directory, or a bucket of an S3-compatible store, with the same layout as a node's folders. Only new\n" +
@@ -38,15 +38,15 @@ func Command(of *cmdutil.App) *cobra.Command {
 	}, a.runCmd(), a.verifyCmd(), a.restoreCmd())
 }
 
-// placeHelp describes the places of backups.
-const placeHelp = "A backup's place is a directory, or s3://BUCKET/PREFIX with --s3-endpoint. The store's keys come from --s3-keys FILE\n" +
+// targetHelp describes the places of backups.
+const targetHelp = "A backup's place is a directory, or s3://BUCKET/PREFIX with --s3-endpoint. The store's keys come from --s3-keys FILE\n" +
 	"or --s3-profile, or else from the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN)."
 
 type runFlags struct {
 	ledger, snapshots, models []string
 	url, cert                 string
-	place                     placeFlags
-	limits                    limits
+	target                    targetFlags
+	limits                    lagLimits
 }
 
 func (a app) runCmd() *cobra.Command {
@@ -60,15 +60,15 @@ func (a app) runCmd() *cobra.Command {
 			"the command again to continue. A model's file is encrypted, and is checked only against the digest in its name.\n\n" +
 			"A backup has only complete ledger files, so it lacks the transactions of the file that still grows. If the interface\n" +
 			"allows it (LedgerChunkCreate), a run with --url has the node complete that file first. The last lines say what the\n" +
-			"backup lacks. If that is more than --max-missing or --max-age allows, the exit code is 5.\n\n" + placeHelp,
+			"backup lacks. If that is more than --max-missing or --max-age allows, the exit code is 5.\n\n" + targetHelp,
 		Example: "  concordat backup run /mnt/backup --ledger ledger --snapshots snapshots --service-cert service_cert.pem\n" +
 			"  concordat backup run s3://backups/banking --s3-endpoint https://s3.example:9000 --url https://127.0.0.1:8000 --max-age 24h",
 		Args: cmdutil.ExactArgs(1, "the place of the backup"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := f.limits.check(c); err != nil {
+			if err := f.limits.validate(c); err != nil {
 				return err
 			}
-			return a.run(c.Context(), &f, args[0])
+			return a.runBackup(c.Context(), &f, args[0])
 		},
 	}
 	c.Flags().StringArrayVar(&f.ledger, "ledger", nil,
@@ -79,13 +79,13 @@ func (a app) runCmd() *cobra.Command {
 		"directory of the node's models; may be repeated (default: models beside the first --ledger)")
 	c.Flags().StringVar(&f.url, "url", a.Env("CONCORDAT_URL"),
 		"address of a node to copy from, or of several, separated by commas; CONCORDAT_URL is the default if set")
-	f.place.add(c, a.Env, &f.cert)
-	f.limits.add(c)
+	f.target.addFlags(c, a.Env, &f.cert)
+	f.limits.addFlags(c)
 	return c
 }
 
-func (a app) run(ctx context.Context, f *runFlags, place string) error {
-	to, err := f.place.open(a.Env, place, true)
+func (a app) runBackup(ctx context.Context, f *runFlags, target string) error {
+	to, err := f.target.openStore(a.Env, target, true)
 	if err != nil {
 		return err
 	}
@@ -93,21 +93,22 @@ func (a app) run(ctx context.Context, f *runFlags, place string) error {
 	if err != nil {
 		return err
 	}
-	staging, err := f.place.temp()
+	staging, err := f.target.makeStagingDir()
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(staging)
-	from, done, err := a.source(f, cert, staging)
+	from, closeSource, err := a.openSource(f, cert, staging)
 	if err != nil {
 		return cmdutil.WithCopyExitCode(err)
 	}
-	defer done()
+	defer closeSource()
 	ctx, stop := cmdutil.CancelOnSignal(ctx)
 	defer stop()
 	j := &backup.Job{
-		From: from, To: to, Staging: staging, ServiceCert: cert, NodeSignatures: f.place.nodes,
-		OnProgress: a.copied("copied"),
+		From: from, To: to, Staging: staging, ServiceCert: cert,
+		NodeSignatures: f.target.nodeSignatures,
+		OnProgress:     a.progressPrinter("copied"),
 	}
 	r, err := j.Run(ctx)
 	if err != nil {
@@ -118,26 +119,26 @@ func (a app) run(ctx context.Context, f *runFlags, place string) error {
 		return cmdutil.WithCopyExitCode(err)
 	}
 	now := time.Now()
-	out := &ran{
-		place, r.Last.String(), r.Root.Hex(), r.Chunks, r.Bytes, r.Snapshot,
-		r.Waiting, r.Models, newBehind(&r.Lag),
+	out := &runReport{
+		target, r.Last.String(), r.Root.Hex(), r.Chunks, r.Bytes, r.Snapshot,
+		r.Waiting, r.Models, newLagView(&r.Lag),
 	}
 	err = a.Print(out, func(w io.Writer) {
-		out.write(w)
-		tell(w, &r.Lag, now)
+		out.writeText(w)
+		writeLag(w, &r.Lag, now)
 	})
-	return errors.Join(err, f.limits.judge(&r.Lag, now))
+	return errors.Join(err, f.limits.checkLag(&r.Lag, now))
 }
 
-// source opens the files to copy.
-func (a app) source(f *runFlags, cert []byte, staging string) (from backup.Source,
-	done func(), err error) {
+// openSource opens the files to copy.
+func (a app) openSource(f *runFlags, cert []byte, staging string) (from backup.Source,
+	closeSource func(), err error) {
 	if len(f.ledger) > 0 {
 		folders, err := backup.OpenFolders(f.ledger, f.snapshots)
 		if err != nil {
 			return nil, nil, err
 		}
-		folders.NodeSignatures, folders.ModelDirs = f.place.nodes, f.models
+		folders.NodeSignatures, folders.ModelDirs = f.target.nodeSignatures, f.models
 		if len(f.models) == 0 {
 			folders.ModelDirs = []string{config.ModelsBeside(f.ledger[0])}
 		}
@@ -152,17 +153,17 @@ func (a app) source(f *runFlags, cert []byte, staging string) (from backup.Sourc
 	if err != nil {
 		return nil, nil, err
 	}
-	waits := func(d time.Duration) {
+	onWait := func(d time.Duration) {
 		fmt.Fprintf(a.Err,
 			"the node ended a ledger file for a backup a moment ago: waiting %s until it does so again\n", certs.Span(d))
 	}
-	return &backup.Remote{Client: c, Waits: waits}, c.Close, nil
+	return &backup.Remote{Client: c, Waits: onWait}, c.Close, nil
 }
 
 // progressStep is the number of bytes between two lines of progress.
 const progressStep = 64 << 20
 
-func (a app) copied(verb string) func(backup.Progress) {
+func (a app) progressPrinter(verb string) func(backup.Progress) {
 	next := int64(progressStep)
 	return func(p backup.Progress) {
 		if p.Bytes < next {
@@ -178,8 +179,8 @@ func (a app) copied(verb string) func(backup.Progress) {
 	}
 }
 
-// ran is the output of backup run.
-type ran struct {
+// runReport is the output of backup run.
+type runReport struct {
 	Place    string   `json:"place"`
 	Last     string   `json:"last"`
 	Root     string   `json:"root"`
@@ -188,10 +189,10 @@ type ran struct {
 	Snapshot string   `json:"snapshot_copied,omitempty"`
 	Waiting  string   `json:"snapshot_waiting,omitempty"`
 	Models   []string `json:"models_copied,omitempty"`
-	behind
+	lagView
 }
 
-func (r *ran) write(w io.Writer) {
+func (r *runReport) writeText(w io.Writer) {
 	fmt.Fprintf(w, "the backup reaches %s: %d chunks copied, %d bytes\n  root %s\n", r.Last,
 		r.Chunks, r.Bytes, r.Root)
 	if r.Snapshot != "" {
@@ -205,20 +206,20 @@ func (r *ran) write(w io.Writer) {
 	}
 }
 
-// checkFlags are the flags of the commands that read a backup.
-type checkFlags struct {
-	place         placeFlags
+// verifyFlags are the flags of the commands that read a backup.
+type verifyFlags struct {
+	target        targetFlags
 	cert, atLeast string
 }
 
-func (f *checkFlags) add(c *cobra.Command, env func(string) string) {
-	f.place.add(c, env, &f.cert)
+func (f *verifyFlags) addFlags(c *cobra.Command, env func(string) string) {
+	f.target.addFlags(c, env, &f.cert)
 	c.Flags().StringVar(&f.atLeast, "at-least", "",
 		"id of a transaction known to be committed, which the backup must hold")
 }
 
 func (a app) verifyCmd() *cobra.Command {
-	var f checkFlags
+	var f verifyFlags
 	c := &cobra.Command{
 		Use:   "verify PLACE",
 		Short: "Read a backup and audit all of it",
@@ -226,31 +227,31 @@ func (a app) verifyCmd() *cobra.Command {
 			"backup.json. A backup whose last chunks are missing is refused. Exit code 4 means that the backup was altered or is\n" +
 			"incomplete. PLACE may also be the folder of a follower, whose ledger must then reach to the root that it remembers.\n\n" +
 			"Anybody who can write to the backup can replace all of it by an older state, which is valid in itself. --at-least\n" +
-			"names a transaction that must be there, for instance the last one that backup run printed.\n\n" + placeHelp,
+			"names a transaction that must be there, for instance the last one that backup run printed.\n\n" + targetHelp,
 		Example: "  concordat backup verify /mnt/backup --service-cert service_cert.pem --at-least 2.4711",
 		Args:    cmdutil.ExactArgs(1, "the place of the backup"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.check(c.Context(), &f, args[0],
-				func(ctx context.Context, k *backup.Check) (*checked, error) {
-					v, err := verify(ctx, k, args[0])
-					return verdict(args[0], "", v), err
+			return a.runVerification(c.Context(), &f, args[0],
+				func(ctx context.Context, k *backup.Check) (*verifyReport, error) {
+					v, err := verifyTarget(ctx, k, args[0])
+					return newVerifyReport(args[0], "", v), err
 				})
 		},
 	}
-	f.add(c, a.Env)
+	f.addFlags(c, a.Env)
 	return c
 }
 
-// verify audits a backup, or a follower's folder.
-func verify(ctx context.Context, k *backup.Check, place string) (*backup.Verdict, error) {
-	if !follow.Owns(place) {
+// verifyTarget audits a backup, or a follower's folder.
+func verifyTarget(ctx context.Context, k *backup.Check, target string) (*backup.Verdict, error) {
+	if !follow.Owns(target) {
 		return k.Verify(ctx)
 	}
 	var v *backup.Verdict
 	done := make(chan error, 1)
 	go func() { // the audit cannot be interrupted, and writes nothing
 		var err error
-		v, err = follow.Verify(place, k)
+		v, err = follow.Verify(target, k)
 		done <- err
 	}()
 	select {
@@ -262,31 +263,31 @@ func verify(ctx context.Context, k *backup.Check, place string) (*backup.Verdict
 }
 
 func (a app) restoreCmd() *cobra.Command {
-	var f checkFlags
+	var f verifyFlags
 	c := &cobra.Command{
 		Use:   "restore PLACE DIR",
 		Short: "Restore a backup, to recover the service from it",
 		Long: "Writes DIR/ledger, DIR/snapshots, DIR/models and DIR/service_cert.pem, each file after it was audited. service_cert.pem is written\n" +
-			"last: if it exists, the folder is complete. After an interruption, run the same command again to continue.\n\n" + placeHelp,
+			"last: if it exists, the folder is complete. After an interruption, run the same command again to continue.\n\n" + targetHelp,
 		Example: "  concordat backup restore /mnt/backup restored --service-cert service_cert.pem",
 		Args:    cmdutil.ExactArgs(2, "the place of the backup and a folder"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if follow.Owns(args[0]) {
 				return cmdutil.Usage("%s is a follower's folder, which needs no restoring: check it with backup verify, and copy its ledger and service_cert.pem", args[0])
 			}
-			return a.check(c.Context(), &f, args[0],
-				func(ctx context.Context, k *backup.Check) (*checked, error) {
+			return a.runVerification(c.Context(), &f, args[0],
+				func(ctx context.Context, k *backup.Check) (*verifyReport, error) {
 					v, err := k.Restore(ctx, args[1])
-					return verdict(args[0], args[1], v), err
+					return newVerifyReport(args[0], args[1], v), err
 				})
 		},
 	}
-	f.add(c, a.Env)
+	f.addFlags(c, a.Env)
 	return c
 }
 
-func (a app) check(ctx context.Context, f *checkFlags, place string,
-	do func(context.Context, *backup.Check) (*checked, error)) error {
+func (a app) runVerification(ctx context.Context, f *verifyFlags, target string,
+	verify func(context.Context, *backup.Check) (*verifyReport, error)) error {
 	var atLeast ledger.TxID
 	if f.atLeast != "" {
 		var err error
@@ -294,7 +295,7 @@ func (a app) check(ctx context.Context, f *checkFlags, place string,
 			return cmdutil.Usage("--at-least %q: %w", f.atLeast, err)
 		}
 	}
-	from, err := f.place.open(a.Env, place, false)
+	from, err := f.target.openStore(a.Env, target, false)
 	if err != nil {
 		return err
 	}
@@ -302,25 +303,25 @@ func (a app) check(ctx context.Context, f *checkFlags, place string,
 	if err != nil {
 		return err
 	}
-	staging, err := f.place.temp()
+	staging, err := f.target.makeStagingDir()
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(staging)
 	ctx, stop := cmdutil.CancelOnSignal(ctx)
 	defer stop()
-	out, err := do(ctx, &backup.Check{
-		From: from, Staging: staging, ServiceCert: cert, NodeSignatures: f.place.nodes,
-		AtLeast: atLeast, OnProgress: a.copied("verified"),
+	out, err := verify(ctx, &backup.Check{
+		From: from, Staging: staging, ServiceCert: cert, NodeSignatures: f.target.nodeSignatures,
+		AtLeast: atLeast, OnProgress: a.progressPrinter("verified"),
 	})
 	if err != nil {
 		return cmdutil.WithCopyExitCode(err)
 	}
-	return a.Print(out, func(w io.Writer) { out.write(w) })
+	return a.Print(out, func(w io.Writer) { out.writeText(w) })
 }
 
-// checked is the output of backup verify and backup restore.
-type checked struct {
+// verifyReport is the output of backup verify and backup restore.
+type verifyReport struct {
 	Place     string       `json:"place"`
 	Valid     bool         `json:"valid"`
 	Folder    string       `json:"restored_to,omitempty"`
@@ -333,17 +334,17 @@ type checked struct {
 	Models    []string     `json:"models,omitempty"`
 }
 
-func verdict(place, folder string, v *backup.Verdict) *checked {
+func newVerifyReport(target, folder string, v *backup.Verdict) *verifyReport {
 	if v == nil {
 		return nil
 	}
-	return &checked{
-		place, true, folder, v.Last.String(), v.Root.Hex(), v.Chunks, v.Bytes, v.Entries,
+	return &verifyReport{
+		target, true, folder, v.Last.String(), v.Root.Hex(), v.Chunks, v.Bytes, v.Entries,
 		append([]string{}, v.Snapshots...), v.Models,
 	}
 }
 
-func (c *checked) write(w io.Writer) {
+func (c *verifyReport) writeText(w io.Writer) {
 	fmt.Fprintf(w,
 		"the backup is valid: %d entries in %d chunks, up to %s, and %d snapshots; %d bytes\n  root %s\n",
 		c.Entries, c.Chunks, c.Last, len(c.Snapshots), c.Bytes, c.Root)

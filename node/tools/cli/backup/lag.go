@@ -13,22 +13,22 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// limits bound how much a backup may lack after a run. A negative value is no limit.
-type limits struct {
-	missing int64
-	age     time.Duration
+// lagLimits bound how much a backup may lack after a run. A negative value is no limit.
+type lagLimits struct {
+	maxMissing int64
+	maxAge     time.Duration
 }
 
-func (l *limits) add(c *cobra.Command) {
-	c.Flags().Int64Var(&l.missing, "max-missing", -1,
+func (l *lagLimits) addFlags(c *cobra.Command) {
+	c.Flags().Int64Var(&l.maxMissing, "max-missing", -1,
 		"exit with code 5 if the backup lacks more committed transactions than this, signatures included (default: no limit)")
-	c.Flags().DurationVar(&l.age, "max-age", -1,
+	c.Flags().DurationVar(&l.maxAge, "max-age", -1,
 		"exit with code 5 if the backup lacks a committed transaction that is older than this, for instance 24h (default: no limit)")
 }
 
-func (l *limits) check(c *cobra.Command) error {
+func (l *lagLimits) validate(c *cobra.Command) error {
 	for flag, negative := range map[string]bool{
-		"max-missing": l.missing < 0, "max-age": l.age < 0,
+		"max-missing": l.maxMissing < 0, "max-age": l.maxAge < 0,
 	} {
 		if c.Flags().Changed(flag) && negative {
 			return cmdutil.Usage("--%s %s: want 0 or more", flag, c.Flag(flag).Value)
@@ -37,43 +37,43 @@ func (l *limits) check(c *cobra.Command) error {
 	return nil
 }
 
-// judge returns an error if a backup lacks more than it may, or if that is unknown.
-func (l *limits) judge(lag *backup.Lag, now time.Time) error {
-	if l.missing < 0 && l.age < 0 {
+// checkLag returns an error if a backup lacks more than it may, or if that is unknown.
+func (l *lagLimits) checkLag(lag *backup.Lag, now time.Time) error {
+	if l.maxMissing < 0 && l.maxAge < 0 {
 		return nil
 	}
 	age, known := lag.Age(now)
 	switch {
 	case lag.Unknown != nil:
 		return cmdutil.Behind(fmt.Errorf("cannot tell what the backup lacks: %w", lag.Unknown))
-	case l.missing >= 0 && lag.Missing > ledger.Seqno(l.missing):
-		return cmdutil.Behind(fmt.Errorf("the backup lacks %d committed transactions, and --max-missing allows %d", lag.Missing, l.missing))
-	case l.age >= 0 && !known:
+	case l.maxMissing >= 0 && lag.Missing > ledger.Seqno(l.maxMissing):
+		return cmdutil.Behind(fmt.Errorf("the backup lacks %d committed transactions, and --max-missing allows %d", lag.Missing, l.maxMissing))
+	case l.maxAge >= 0 && !known:
 		return cmdutil.Behind(fmt.Errorf("the ledger does not say how old the %d transactions are that the backup lacks: use --max-missing", lag.Missing))
-	case l.age >= 0 && age > l.age:
-		return cmdutil.Behind(fmt.Errorf("the backup lacks a committed transaction that was signed %s ago, and --max-age allows %s", certs.Span(age), l.age))
+	case l.maxAge >= 0 && age > l.maxAge:
+		return cmdutil.Behind(fmt.Errorf("the backup lacks a committed transaction that was signed %s ago, and --max-age allows %s", certs.Span(age), l.maxAge))
 	}
 	return nil
 }
 
-// remedy tells who can end the file with the missing transactions.
-func remedy(lag *backup.Lag) string {
+// lagRemedy tells who can end the file with the missing transactions.
+func lagRemedy(lag *backup.Lag) string {
 	if lag.Open == nil {
 		return ": run it again"
 	}
 	return ". They are in the ledger file that still grows, and can be copied once it is complete: " + lag.Open.Error()
 }
 
-// behind is the JSON form of a lag.
-type behind struct {
+// lagView is the JSON form of a lag.
+type lagView struct {
 	Missing *ledger.Seqno `json:"missing_transactions"` // null: unknown
 	Last    string        `json:"missing_to,omitempty"`
 	Since   string        `json:"missing_since,omitempty"`
 	Newest  string        `json:"last_signed_at,omitempty"`
 }
 
-func newBehind(lag *backup.Lag) behind {
-	b := behind{Since: moment(lag.Since), Newest: moment(lag.Newest)}
+func newLagView(lag *backup.Lag) lagView {
+	b := lagView{Since: formatTime(lag.Since), Newest: formatTime(lag.Newest)}
 	if lag.Unknown == nil {
 		b.Missing = &lag.Missing
 	}
@@ -83,11 +83,11 @@ func newBehind(lag *backup.Lag) behind {
 	return b
 }
 
-// tell writes a lag for people.
-func tell(w io.Writer, lag *backup.Lag, now time.Time) {
+// writeLag writes a lag for people.
+func writeLag(w io.Writer, lag *backup.Lag, now time.Time) {
 	if !lag.Newest.IsZero() {
 		fmt.Fprintf(w, "  its newest transaction was signed %s ago, at %s\n",
-			certs.Span(now.Sub(lag.Newest)), moment(lag.Newest))
+			certs.Span(now.Sub(lag.Newest)), formatTime(lag.Newest))
 	}
 	switch {
 	case lag.Unknown != nil:
@@ -100,11 +100,11 @@ func tell(w io.Writer, lag *backup.Lag, now time.Time) {
 			since = fmt.Sprintf(", the oldest signed %s ago", certs.Span(now.Sub(lag.Since)))
 		}
 		fmt.Fprintf(w, "  %d committed transactions are NOT in it, up to %s%s%s\n", lag.Missing,
-			lag.Last, since, remedy(lag))
+			lag.Last, since, lagRemedy(lag))
 	}
 }
 
-func moment(t time.Time) string {
+func formatTime(t time.Time) string {
 	if t.IsZero() {
 		return ""
 	}

@@ -11,9 +11,9 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// TestLimits: a backup that lacks too much has its own exit code, and so has one whose lag is
+// TestLagLimits: a backup that lacks too much has its own exit code, and so has one whose lag is
 // unknown.
-func TestLimits(t *testing.T) {
+func TestLagLimits(t *testing.T) {
 	now := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 	lacks := func(n ledger.Seqno, since, newest time.Duration) *backup.Lag {
 		l := &backup.Lag{Rest: backup.Rest{Missing: n}}
@@ -28,21 +28,21 @@ func TestLimits(t *testing.T) {
 	const hour = time.Hour
 	for _, c := range []struct {
 		lag    *backup.Lag
-		limits limits
+		limits lagLimits
 		want   string
 	}{
-		{lacks(9, hour, hour), limits{-1, -1}, ""},
-		{lacks(9, hour, hour), limits{9, hour}, ""},
-		{lacks(9, hour, hour), limits{8, -1}, "lacks 9 committed transactions, and --max-missing allows 8"},
-		{lacks(9, hour, 99*hour), limits{-1, 2 * hour}, ""},
-		{lacks(9, 3*hour, 99*hour), limits{-1, 2 * hour}, "signed 3 hours ago, and --max-age allows 2h"},
-		{lacks(9, 0, 99*hour), limits{-1, 2 * hour}, "signed 4 days ago"},
-		{lacks(0, 0, 99*hour), limits{0, 0}, ""},
-		{lacks(9, 0, 0), limits{-1, hour}, "use --max-missing"},
-		{&backup.Lag{Unknown: errors.New("no node answers")}, limits{0, -1}, "cannot tell what the backup lacks: no node answers"},
-		{&backup.Lag{Unknown: errors.New("no node answers")}, limits{-1, -1}, ""},
+		{lacks(9, hour, hour), lagLimits{-1, -1}, ""},
+		{lacks(9, hour, hour), lagLimits{9, hour}, ""},
+		{lacks(9, hour, hour), lagLimits{8, -1}, "lacks 9 committed transactions, and --max-missing allows 8"},
+		{lacks(9, hour, 99*hour), lagLimits{-1, 2 * hour}, ""},
+		{lacks(9, 3*hour, 99*hour), lagLimits{-1, 2 * hour}, "signed 3 hours ago, and --max-age allows 2h"},
+		{lacks(9, 0, 99*hour), lagLimits{-1, 2 * hour}, "signed 4 days ago"},
+		{lacks(0, 0, 99*hour), lagLimits{0, 0}, ""},
+		{lacks(9, 0, 0), lagLimits{-1, hour}, "use --max-missing"},
+		{&backup.Lag{Unknown: errors.New("no node answers")}, lagLimits{0, -1}, "cannot tell what the backup lacks: no node answers"},
+		{&backup.Lag{Unknown: errors.New("no node answers")}, lagLimits{-1, -1}, ""},
 	} {
-		err := c.limits.judge(c.lag, now)
+		err := c.limits.checkLag(c.lag, now)
 		if (err == nil) != (c.want == "") ||
 			err != nil && (!strings.Contains(err.Error(), c.want) ||
 				cmdutil.CodeOf(err) != cmdutil.ExitBehind) {

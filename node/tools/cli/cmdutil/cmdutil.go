@@ -157,12 +157,12 @@ func (a *App) JSON() bool { return a.Output == "json" }
 // Made is a result that has an id: a proposal, a key, a transaction.
 type Made interface{ MadeID() string }
 
-// makes marks commands whose result is Made.
-const makes = "makes"
+// createsAnnotation marks commands whose result is Made.
+const createsAnnotation = "makes"
 
 // MakesID lets a command print only the id of what it made.
 func MakesID(c *cobra.Command) *cobra.Command {
-	c.Annotations = map[string]string{makes: "id"}
+	c.Annotations = map[string]string{createsAnnotation: "id"}
 	return c
 }
 
@@ -173,7 +173,7 @@ func (a *App) CheckOutput(c *cobra.Command) error {
 		return nil
 	case a.Output != "id":
 		return Usage("--output %q: want text, json or id", a.Output)
-	case c.Annotations[makes] == "":
+	case c.Annotations[createsAnnotation] == "":
 		return Usage("--output id: %s creates nothing that has an id", c.CommandPath())
 	}
 	return nil
@@ -181,7 +181,7 @@ func (a *App) CheckOutput(c *cobra.Command) error {
 
 // Print writes v as JSON, or lets text write it for people, or writes its id alone.
 func (a *App) Print(v any, text func(io.Writer)) error {
-	return a.PrintData(v, func(w io.Writer) { text(escaper{w}) })
+	return a.PrintData(v, func(w io.Writer) { text(escapingWriter{w}) })
 }
 
 // PrintData is Print for data that a file or a pipe must get byte for byte.

@@ -28,31 +28,31 @@ func Group(head cobra.Command, commands ...*cobra.Command) *cobra.Command {
 // has.
 func UnknownCommand(c *cobra.Command, name string) error {
 	text := fmt.Sprintf("%s has no command %q", c.CommandPath(), name)
-	like := similar(c, name)
-	if len(like) == 0 { // people leave out the group: verify for ledger verify
+	suggestions := suggestCommands(c, name)
+	if len(suggestions) == 0 { // people leave out the group: verify for ledger verify
 		for _, group := range c.Commands() {
-			for _, found := range similar(group, name) {
-				like = append(like, group.Name()+" "+found)
+			for _, found := range suggestCommands(group, name) {
+				suggestions = append(suggestions, group.Name()+" "+found)
 			}
 		}
 	}
-	if len(like) > 0 {
-		text += fmt.Sprintf(" (did you mean %s?)", strings.Join(like, " or "))
+	if len(suggestions) > 0 {
+		text += fmt.Sprintf(" (did you mean %s?)", strings.Join(suggestions, " or "))
 	}
 	return errors.New(text)
 }
 
-func similar(c *cobra.Command, name string) []string {
+func suggestCommands(c *cobra.Command, name string) []string {
 	c.SuggestionsMinimumDistance = 2
 	return c.SuggestionsFor(name)
 }
 
-// unquoted matches texts without special characters for a shell.
-var unquoted = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
+// shellSafe matches texts without special characters for a shell.
+var shellSafe = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
 
 // Word returns a text in a form that a shell reads as one word, for command lines that people copy.
 func Word(text string) string {
-	if unquoted.MatchString(text) {
+	if shellSafe.MatchString(text) {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

@@ -8,7 +8,7 @@ import (
 )
 
 // A shell reads the original text.
-func TestWord(t *testing.T) {
+func TestShellQuote(t *testing.T) {
 	for _, text := range []string{
 		"workspace/sandbox_common", "Jürgens Dienst/a", "it's $HOME `id` \\ \"x\"",
 		"*", "~", "", "a\nb",

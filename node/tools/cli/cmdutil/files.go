@@ -13,11 +13,11 @@ import (
 	"concordat/node/client/credential"
 )
 
-// maxInput bounds a member's input file. The service's own limit is lower.
-const maxInput = 64 << 20
+// maxInputBytes bounds a member's input file. The service's own limit is lower.
+const maxInputBytes = 64 << 20
 
 // ReadInput reads a file, or standard input for -, without any change.
-func (a *App) ReadInput(path string) ([]byte, error) { return a.ReadAtMost(path, maxInput) }
+func (a *App) ReadInput(path string) ([]byte, error) { return a.ReadAtMost(path, maxInputBytes) }
 
 // ReadAtMost does the same as ReadInput with another limit.
 func (a *App) ReadAtMost(path string, limit int) ([]byte, error) {
@@ -28,17 +28,17 @@ func (a *App) ReadAtMost(path string, limit int) ([]byte, error) {
 }
 
 // ReadText does the same as ReadInput for a text, in whatever encoding it was saved.
-func (a *App) ReadText(path string) ([]byte, error) { return a.read(path, textfile.Text) }
+func (a *App) ReadText(path string) ([]byte, error) { return a.readDecoded(path, textfile.Text) }
 
 // ReadJSON does the same as ReadInput for a JSON document. Plain UTF-8 comes back byte for byte.
-func (a *App) ReadJSON(path string) ([]byte, error) { return a.read(path, textfile.JSON) }
+func (a *App) ReadJSON(path string) ([]byte, error) { return a.readDecoded(path, textfile.JSON) }
 
-func (a *App) read(path string, as func([]byte) ([]byte, error)) ([]byte, error) {
+func (a *App) readDecoded(path string, decode func([]byte) ([]byte, error)) ([]byte, error) {
 	b, err := a.ReadInput(path)
 	if err != nil {
 		return nil, err
 	}
-	text, err := as(b)
+	text, err := decode(b)
 	if err != nil {
 		return nil, Refused(fmt.Errorf("%s: %w", path, err))
 	}
@@ -58,20 +58,20 @@ func AddPassphrases(c *cobra.Command) {
 func Credentials(c *cobra.Command) credential.Reader {
 	return credential.Reader{Ask: func(file string) ([][]byte, error) {
 		if f := c.Flag(passphraseFlag); f != nil && f.Value.String() != "" {
-			return passphrasesIn(f.Value.String())
+			return readPassphraseFile(f.Value.String())
 		}
-		return askAt(c.ErrOrStderr(), file, c.InOrStdin(), c.ErrOrStderr())
+		return promptPassphrase(c.ErrOrStderr(), file, c.InOrStdin(), c.ErrOrStderr())
 	}}
 }
 
 // Limits for a file with passphrases. Trying one takes a while, on purpose.
 const (
-	maxPassphrases = 16
-	maxPhraseFile  = 64 << 10
+	maxPassphrases         = 16
+	maxPassphraseFileBytes = 64 << 10
 )
 
-func passphrasesIn(name string) (phrases [][]byte, err error) {
-	b, err := textfile.File(name, maxPhraseFile)
+func readPassphraseFile(name string) (phrases [][]byte, err error) {
+	b, err := textfile.File(name, maxPassphraseFileBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -88,15 +88,16 @@ func passphrasesIn(name string) (phrases [][]byte, err error) {
 	return phrases, nil
 }
 
-// errNobody: a passphrase is needed, and there is no terminal to ask for it.
-var errNobody = errors.New("there is no terminal to ask for it: name a file that holds it with --" +
-	passphraseFlag)
+// errNoTerminal: a passphrase is needed, and there is no terminal to ask for it.
+var errNoTerminal = errors.New(
+	"there is no terminal to ask for it: name a file that holds it with --" +
+		passphraseFlag)
 
-// askAt asks for a passphrase at the first of the places that is a terminal, which does not show
-// the input. Standard input may be a pipe while errors still go to a terminal.
-func askAt(w io.Writer, file string, places ...any) ([][]byte, error) {
-	for _, place := range places {
-		fd, ok := terminalOf(place)
+// promptPassphrase asks for a passphrase at the first of the places that is a terminal, which does
+// not show the input. Standard input may be a pipe while errors still go to a terminal.
+func promptPassphrase(w io.Writer, file string, streams ...any) ([][]byte, error) {
+	for _, stream := range streams {
+		fd, ok := terminalFD(stream)
 		if !ok {
 			continue
 		}
@@ -105,5 +106,5 @@ func askAt(w io.Writer, file string, places ...any) ([][]byte, error) {
 		fmt.Fprintln(w)
 		return [][]byte{phrase}, err
 	}
-	return nil, errNobody
+	return nil, errNoTerminal
 }

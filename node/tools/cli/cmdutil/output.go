@@ -10,10 +10,10 @@ import (
 	"concordat/ledger/base/escape"
 )
 
-// escaper writes what escape.Output makes of each write.
-type escaper struct{ io.Writer }
+// escapingWriter writes what escape.Output makes of each write.
+type escapingWriter struct{ io.Writer }
 
-func (e escaper) Write(b []byte) (int, error) {
+func (e escapingWriter) Write(b []byte) (int, error) {
 	if _, err := e.Writer.Write(escape.Output(b)); err != nil {
 		return 0, err
 	}
@@ -22,16 +22,16 @@ func (e escaper) Write(b []byte) (int, error) {
 
 // Escaped returns streams through which no text can steer a terminal.
 func (s Stdio) Escaped() Stdio {
-	s.Err = escaper{s.Err}
-	if _, ok := terminalOf(s.Out); ok {
-		s.Out = escaper{s.Out}
+	s.Err = escapingWriter{s.Err}
+	if _, ok := terminalFD(s.Out); ok {
+		s.Out = escapingWriter{s.Out}
 	}
 	return s
 }
 
 // Unescaped returns the stream below Escaped, for a log that does its own escaping.
 func Unescaped(w io.Writer) io.Writer {
-	if e, ok := w.(escaper); ok {
+	if e, ok := w.(escapingWriter); ok {
 		return e.Writer
 	}
 	return w

@@ -87,47 +87,47 @@ func SignerProgram(name string) (client.Signer, error) {
 		return nil, Usage("--signer %s: there is no such program. One with arguments needs a script",
 			name)
 	}
-	return program(path).sign, nil
+	return signerProgram(path).sign, nil
 }
 
-// program is the path of a program that signs.
-type program string
+// signerProgram is the path of a program that signs.
+type signerProgram string
 
 const (
-	// maxSignature bounds what a program may answer.
-	maxSignature = 1 << 16
-	// signerGrace is how long a program that was ended may keep its pipes.
-	signerGrace = 5 * time.Second
+	// maxSignatureBytes bounds what a program may answer.
+	maxSignatureBytes = 1 << 16
+	// signerWaitDelay is how long a program that was ended may keep its pipes.
+	signerWaitDelay = 5 * time.Second
 )
 
 // sign runs the program. It may ask the person for a PIN at the terminal, so that no time ends it.
-func (p program) sign(ctx context.Context, s *client.ToSign) ([]byte, error) {
+func (p signerProgram) sign(ctx context.Context, s *client.ToSign) ([]byte, error) {
 	text, err := json.Marshal(s)
 	if err != nil {
 		return nil, err
 	}
-	var answer bounded
+	var output boundedBuffer
 	c := exec.CommandContext(ctx, string(p))
-	c.Stdin, c.Stdout, c.Stderr = bytes.NewReader(append(text, '\n')), &answer, os.Stderr
-	c.WaitDelay = signerGrace
+	c.Stdin, c.Stdout, c.Stderr = bytes.NewReader(append(text, '\n')), &output, os.Stderr
+	c.WaitDelay = signerWaitDelay
 	// A program whose answer is refused may die of the closed pipe. That is not the cause.
 	if err := c.Run(); err != nil {
-		err = cmp.Or(answer.err, err)
+		err = cmp.Or(output.err, err)
 		return nil, fmt.Errorf("--signer %s: %w. Nothing was sent", string(p), err)
 	}
-	return answer.text, nil
+	return output.text, nil
 }
 
-// bounded keeps the answer of a program.
-type bounded struct {
+// boundedBuffer keeps the answer of a program.
+type boundedBuffer struct {
 	text []byte
 	err  error
 }
 
 var errLongSignature = errors.New("its answer is too long for a signature")
 
-func (b *bounded) Write(p []byte) (int, error) {
-	if len(b.text)+len(p) > maxSignature {
+func (b *boundedBuffer) Write(p []byte) (int, error) {
+	if len(b.text)+len(p) > maxSignatureBytes {
 		b.err = errLongSignature
 		return 0, b.err
 	}

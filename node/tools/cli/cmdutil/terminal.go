@@ -12,12 +12,12 @@ import (
 	"golang.org/x/term"
 )
 
-// terminalOf returns the descriptor of a stream that is a terminal.
-func terminalOf(stream any) (fd int, ok bool) {
+// terminalFD returns the descriptor of a stream that is a terminal.
+func terminalFD(stream any) (fd int, ok bool) {
 	if sink, is := stream.(*Sink); is {
 		stream = sink.Writer
 	}
-	if e, is := stream.(escaper); is {
+	if e, is := stream.(escapingWriter); is {
 		stream = e.Writer
 	}
 	f, ok := stream.(*os.File)
@@ -29,14 +29,14 @@ func terminalOf(stream any) (fd int, ok bool) {
 
 // OnTerminal reports whether results go to a terminal.
 func (a *App) OnTerminal() bool {
-	_, ok := terminalOf(a.Out)
+	_, ok := terminalFD(a.Out)
 	return ok
 }
 
 // CanAsk reports whether a person would see a question and could answer it.
 func (a *App) CanAsk() bool {
-	_, in := terminalOf(a.In)
-	_, out := terminalOf(a.Err)
+	_, in := terminalFD(a.In)
+	_, out := terminalFD(a.Err)
 	return in && out
 }
 
@@ -56,8 +56,8 @@ func (a *App) Confirm(ctx context.Context, question string) bool {
 	}
 }
 
-// continued begins the further rows of a line that is too long for the terminal.
-const continued = "  ↪ "
+// continuationMark begins the further rows of a line that is too long for the terminal.
+const continuationMark = "  ↪ "
 
 // minColumns is the narrowest terminal for which lines are wrapped.
 const minColumns = 20
@@ -69,43 +69,44 @@ func (a *App) PrintWrapped(v any, text func(io.Writer)) error {
 		var all strings.Builder
 		text(&all)
 		columns := 0
-		if fd, ok := terminalOf(a.Out); ok {
+		if fd, ok := terminalFD(a.Out); ok {
 			columns, _, _ = term.GetSize(fd)
 		}
-		fmt.Fprint(w, wrap(all.String(), columns))
+		fmt.Fprint(w, wrapLines(all.String(), columns))
 	})
 }
 
-// wrap breaks lines at a number of columns, after a space if one is near.
-func wrap(text string, columns int) string {
+// wrapLines breaks lines at a number of columns, after a space if one is near.
+func wrapLines(text string, columns int) string {
 	if columns < minColumns {
 		return text
 	}
 	var out strings.Builder
 	for line := range strings.Lines(text) {
-		for room := columns; ; room = columns - utf8.RuneCountInString(continued) {
-			end := fitting(line, room)
+		for width := columns; ; width = columns - utf8.RuneCountInString(continuationMark) {
+			end := firstRowLength(line, width)
 			if out.WriteString(line[:end]); end == len(line) {
 				break
 			}
-			out.WriteString("\n" + continued)
+			out.WriteString("\n" + continuationMark)
 			line = line[end:]
 		}
 	}
 	return out.String()
 }
 
-// fitting returns the length of the first row of a line. A character that may be wide counts twice.
-func fitting(line string, room int) int {
+// firstRowLength returns the length of the first row of a line. A character that may be wide counts
+// twice.
+func firstRowLength(line string, width int) int {
 	const firstWide = 0x1100
 	space := 0
 	for i, r := range strings.TrimSuffix(line, "\n") {
-		if room--; r >= firstWide {
-			room--
+		if width--; r >= firstWide {
+			width--
 		}
-		if room < 0 && space > i/2 {
+		if width < 0 && space > i/2 {
 			return space
-		} else if room < 0 {
+		} else if width < 0 {
 			return i
 		}
 		if r == ' ' {

@@ -33,13 +33,13 @@ import (
 	"concordat/node/tools/follow"
 )
 
-// followerGarbage is how many percent of the live heap may be garbage. A follower is meant for a
+// followerGCPercent is how many percent of the live heap may be garbage. A follower is meant for a
 // small machine, and most of its heap is bytes that cost the collector little.
-const followerGarbage = 50
+const followerGCPercent = 50
 
 type followFlags struct {
 	cert, dir, sealKey string
-	nodeSigned         bool
+	nodeSignatures     bool
 	uncommitted, once  bool
 	maxUnsigned        int // MiB
 	recoveryKeys       []string
@@ -50,7 +50,7 @@ type followFlags struct {
 	listen, tokenFile string
 	hooks             []string
 	hookSecret        string
-	hookBytes         uint32
+	hookMaxBytes      uint32
 
 	watch watchFlags
 }
@@ -59,8 +59,8 @@ type followFlags struct {
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat follow`.
-func Command(of *cmdutil.App) *cobra.Command {
-	a := app{of}
+func Command(base *cmdutil.App) *cobra.Command {
+	a := app{base}
 	var f followFlags
 	c := &cobra.Command{
 		Use:   "follow SOURCE[,SOURCE]...",
@@ -83,25 +83,25 @@ func Command(of *cmdutil.App) *cobra.Command {
 			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()
 			if a.Env("GOGC") == "" {
-				defer debug.SetGCPercent(debug.SetGCPercent(followerGarbage))
+				defer debug.SetGCPercent(debug.SetGCPercent(followerGCPercent))
 			}
-			return a.follow(ctx, &f, cmdutil.Credentials(c), args)
+			return a.runFollow(ctx, &f, cmdutil.Credentials(c), args)
 		},
 	}
-	f.add(c)
-	f.watch.add(c)
+	f.addFlags(c)
+	f.watch.addFlags(c)
 	c.AddCommand(a.statusCmd(), a.acknowledgeCmd())
 	return c
 }
 
-func (f *followFlags) add(c *cobra.Command) {
+func (f *followFlags) addFlags(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringVar(&f.cert, "service-cert", "service_cert.pem",
 		"certificate of the service, or of one that it was recovered from")
 	flags.StringVar(&f.dir, "to", "", "the follower's folder, for the copy and its own files")
 	flags.StringVar(&f.sealKey, "seal-key", "",
 		"file with the key that seals the follower's own files, made if it is missing (default: DIR.key, beside the folder)")
-	flags.BoolVar(&f.nodeSigned, "accept-node-signatures", false,
+	flags.BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"accept a ledger that only nodes of the service sign, as CCF wrote it before version 6")
 	flags.BoolVar(&f.uncommitted, "uncommitted", false,
 		"in folders, also read what is signed in files that are not committed; only for a service that has stopped")
@@ -123,7 +123,7 @@ func (f *followFlags) add(c *cobra.Command) {
 		"post the feed to this address, until it answers 2xx; may be repeated")
 	flags.StringVar(&f.hookSecret, "webhook-secret", "",
 		"file with the secret that signs requests to webhooks")
-	flags.Uint32Var(&f.hookBytes, "webhook-max-bytes", 0,
+	flags.Uint32Var(&f.hookMaxBytes, "webhook-max-bytes", 0,
 		"largest body of a request to a webhook, unless it is one line; 1 sends each line alone")
 	flags.StringVar(&f.listen, "listen", "",
 		"serve the feed at this address on loopback, as in 127.0.0.1:8500")
@@ -134,8 +134,8 @@ func (f *followFlags) add(c *cobra.Command) {
 // maxUnsignedMiB bounds --max-unsigned, so that the bytes fit an int everywhere.
 const maxUnsignedMiB = 2047
 
-// check compares the flags with each other.
-func (f *followFlags) check() error {
+// validate compares the flags with each other.
+func (f *followFlags) validate() error {
 	switch {
 	case f.dir == "":
 		return cmdutil.Usage("say where the copy goes: --to DIR")
@@ -154,18 +154,18 @@ func (f *followFlags) check() error {
 	return f.policy.Check()
 }
 
-// options reads the files that the flags name.
-func (f *followFlags) options(files credential.Reader,
+// loadOptions reads the files that the flags name.
+func (f *followFlags) loadOptions(files credential.Reader,
 	args []string) (o follow.Options, err error) {
 	o = follow.Options{
-		Dir: f.dir, NodeSignatures: f.nodeSigned, MaxUnsigned: f.maxUnsigned << 20,
+		Dir: f.dir, NodeSignatures: f.nodeSignatures, MaxUnsigned: f.maxUnsigned << 20,
 		Verify: f.policy.Node,
 	}
 	if o.ServiceCert, err = cmdutil.ReadServiceCert(f.cert); err != nil {
 		return o, err
 	}
 	for name := range strings.SplitSeq(strings.Join(args, ","), ",") {
-		s, err := f.source(strings.TrimSpace(name), o.ServiceCert)
+		s, err := f.openSource(strings.TrimSpace(name), o.ServiceCert)
 		if err != nil {
 			return o, err
 		}
@@ -182,11 +182,11 @@ func (f *followFlags) options(files credential.Reader,
 		}
 		o.RecoveryKeys = append(o.RecoveryKeys, key)
 	}
-	o.SealKey, err = f.key()
+	o.SealKey, err = f.loadSealKey()
 	return o, err
 }
 
-func (f *followFlags) source(name string, cert []byte) (follow.Source, error) {
+func (f *followFlags) openSource(name string, cert []byte) (follow.Source, error) {
 	if strings.Contains(name, "://") {
 		n, err := follow.NewNode(name, cert)
 		if err != nil {
@@ -200,7 +200,7 @@ func (f *followFlags) source(name string, cert []byte) (follow.Source, error) {
 	return &follow.Folder{Dirs: []string{name}, Uncommitted: f.uncommitted}, nil
 }
 
-func (f *followFlags) key() ([]byte, error) {
+func (f *followFlags) loadSealKey() ([]byte, error) {
 	name := f.sealKey
 	if name == "" {
 		dir, err := filepath.Abs(f.dir)
@@ -219,12 +219,12 @@ func (f *followFlags) key() ([]byte, error) {
 	return key, nil
 }
 
-// task is something that runs beside the follower. It ends with the context.
-type task func(context.Context, *follow.Follower) error
+// followerTask is something that runs beside the follower. It ends with the context.
+type followerTask func(context.Context, *follow.Follower) error
 
-// consumers returns the tasks that pass the feed on. They also end when the follower has ended and
-// they have passed on everything.
-func (a app) consumers(f *followFlags) (tasks []task, err error) {
+// consumerTasks returns the tasks that pass the feed on. They also end when the follower has ended
+// and they have passed on everything.
+func (a app) consumerTasks(f *followFlags) (tasks []followerTask, err error) {
 	feed := follow.Feed{Filter: f.filter}
 	if f.after != "" {
 		if feed.After, err = ledger.ParseTxID(f.after); err != nil {
@@ -232,15 +232,15 @@ func (a app) consumers(f *followFlags) (tasks []task, err error) {
 		}
 	}
 	if f.feed != "" {
-		tasks = append(tasks, func(ctx context.Context, of *follow.Follower) error {
+		tasks = append(tasks, func(ctx context.Context, follower *follow.Follower) error {
 			if f.feed == "-" {
-				return of.Print(ctx, stoppable{ctx, a.Out}, feed)
+				return follower.Print(ctx, cancelableWriter{ctx, a.Out}, feed)
 			}
-			return of.Append(ctx, f.feed, feed)
+			return follower.Append(ctx, f.feed, feed)
 		})
 	}
 	for _, address := range f.hooks {
-		secret, err := secretIn("--webhook-secret", f.hookSecret)
+		secret, err := readSecretFile("--webhook-secret", f.hookSecret)
 		if err != nil {
 			return nil, err
 		}
@@ -248,9 +248,9 @@ func (a app) consumers(f *followFlags) (tasks []task, err error) {
 		if err != nil {
 			return nil, cmdutil.Misused(err)
 		}
-		hook.MaxBytes = int(min(f.hookBytes, math.MaxInt32))
-		tasks = append(tasks, func(ctx context.Context, of *follow.Follower) error {
-			err := of.Post(ctx, hook, feed)
+		hook.MaxBytes = int(min(f.hookMaxBytes, math.MaxInt32))
+		tasks = append(tasks, func(ctx context.Context, follower *follow.Follower) error {
+			err := follower.Post(ctx, hook, feed)
 			if errors.Is(err, follow.ErrGone) && !f.once {
 				return nil // the alert stays
 			}
@@ -260,16 +260,16 @@ func (a app) consumers(f *followFlags) (tasks []task, err error) {
 	return tasks, nil
 }
 
-// stoppable gives up a write when its context ends, because a pipe may stay full for ever.
-type stoppable struct {
+// cancelableWriter gives up a write when its context ends, because a pipe may stay full for ever.
+type cancelableWriter struct {
 	ctx context.Context
-	to  io.Writer
+	out io.Writer
 }
 
-func (s stoppable) Write(b []byte) (int, error) {
+func (s cancelableWriter) Write(b []byte) (int, error) {
 	done := make(chan error, 1)
 	go func() {
-		_, err := s.to.Write(b)
+		_, err := s.out.Write(b)
 		done <- err
 	}()
 	select {
@@ -284,11 +284,11 @@ func (s stoppable) Write(b []byte) (int, error) {
 	return 0, s.ctx.Err()
 }
 
-// maxSecret bounds a file with a token or a secret.
-const maxSecret = 1 << 10
+// maxSecretBytes bounds a file with a token or a secret.
+const maxSecretBytes = 1 << 10
 
-func secretIn(flag, name string) ([]byte, error) {
-	secret, err := textfile.File(name, maxSecret)
+func readSecretFile(flag, name string) ([]byte, error) {
+	secret, err := textfile.File(name, maxSecretBytes)
 	if secret = bytes.TrimSpace(secret); err == nil && len(secret) == 0 {
 		err = fmt.Errorf("%s is empty", name)
 	}
@@ -298,13 +298,13 @@ func secretIn(flag, name string) ([]byte, error) {
 	return secret, nil
 }
 
-// listener opens the address of --listen, and reads the token. Both may be nil.
-func (f *followFlags) listener() (l net.Listener, token []byte, err error) {
+// openListener opens the address of --listen, and reads the token. Both may be nil.
+func (f *followFlags) openListener() (l net.Listener, token []byte, err error) {
 	if f.listen == "" {
 		return nil, nil, nil
 	}
 	if f.tokenFile != "" {
-		if token, err = secretIn("--listen-token", f.tokenFile); err != nil {
+		if token, err = readSecretFile("--listen-token", f.tokenFile); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -314,43 +314,43 @@ func (f *followFlags) listener() (l net.Listener, token []byte, err error) {
 	return l, token, nil
 }
 
-func (a app) follow(ctx context.Context, f *followFlags, files credential.Reader,
+func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Reader,
 	args []string) error {
-	if err := f.check(); err != nil {
+	if err := f.validate(); err != nil {
 		return err
 	}
-	tasks, err := a.consumers(f)
+	tasks, err := a.consumerTasks(f)
 	if err != nil {
 		return err
 	}
-	o, err := f.options(files, args)
+	o, err := f.loadOptions(files, args)
 	if err != nil {
 		return err
 	}
-	watching, err := a.watchOptions(&f.watch, files)
+	watchOpts, err := a.loadWatchOptions(&f.watch, files)
 	if err != nil {
 		return err
 	}
-	watcher, err := follow.NewWatcher(f.dir, watching)
+	watcher, err := follow.NewWatcher(f.dir, watchOpts)
 	if err != nil {
-		return followCode(err)
+		return withFollowExitCode(err)
 	}
 	o.AcceptsLoss, tasks = follow.MemoryIn(f.dir).AcceptsLoss, append(tasks, watcher.Run)
-	l, token, err := f.listener()
+	l, token, err := f.openListener()
 	if err != nil {
 		return err
 	}
 	if l != nil {
 		defer l.Close()
-		tasks = append(tasks, func(ctx context.Context, of *follow.Follower) error {
+		tasks = append(tasks, func(ctx context.Context, follower *follow.Follower) error {
 			o.Log.Info("serving the feed", "url", "http://"+l.Addr().String()+"/feed")
-			return follow.Serve(ctx, l, watcher.Handle(of.Routes(token)))
+			return follow.Serve(ctx, l, watcher.Handle(follower.Routes(token)))
 		})
 	}
 	scripts := replay.New()
 	defer scripts.Close()
 	scripts.VerifySNP(cluster.ForScripts(cluster.Verifiers(evidence.FormatSNP, time.Now)))
-	o.Replay, o.Log = scripts, a.logger()
+	o.Replay, o.Log = scripts, a.newLogger()
 	follower, err := follow.Open(ctx, o)
 	if err == nil {
 		err = errors.Join(runFollower(ctx, follower, f.once, tasks), follower.Close())
@@ -358,10 +358,10 @@ func (a app) follow(ctx context.Context, f *followFlags, files credential.Reader
 			o.Log.Info("verified", "up_to", head.ID.String(), "root", head.Root.Hex())
 		}
 	}
-	return followCode(err)
+	return withFollowExitCode(err)
 }
 
-func (a app) logger() *slog.Logger {
+func (a app) newLogger() *slog.Logger {
 	if a.JSON() {
 		return slog.New(slog.NewJSONHandler(a.Err, nil))
 	}
@@ -369,30 +369,30 @@ func (a app) logger() *slog.Logger {
 }
 
 // runFollower runs a follower and its tasks until one of them fails, or the context ends.
-func runFollower(ctx context.Context, f *follow.Follower, once bool, tasks []task) error {
-	all, stop := context.WithCancel(ctx)
+func runFollower(ctx context.Context, f *follow.Follower, once bool, tasks []followerTask) error {
+	runCtx, stop := context.WithCancel(ctx)
 	defer stop()
-	ended := make(chan error)
+	results := make(chan error)
 	for _, t := range tasks {
 		go func() {
-			err := t(all, f)
-			if all.Err() != nil {
+			err := t(runCtx, f)
+			if runCtx.Err() != nil {
 				err = nil
 			} else if err != nil && !errors.Is(err, follow.ErrGone) {
 				stop()
 			}
-			ended <- err
+			results <- err
 		}()
 	}
 	var err error
 	if once {
-		err = f.CatchUp(all)
+		err = f.CatchUp(runCtx)
 	} else {
-		err = f.Run(all)
+		err = f.Run(runCtx)
 		stop()
 	}
 	for range tasks {
-		err = cmp.Or(<-ended, err)
+		err = cmp.Or(<-results, err)
 	}
 	if once {
 		return cmp.Or(err, ctx.Err())
@@ -400,8 +400,8 @@ func runFollower(ctx context.Context, f *follow.Follower, once bool, tasks []tas
 	return err
 }
 
-// followCode adds the exit code to an error.
-func followCode(err error) error {
+// withFollowExitCode adds the exit code to an error.
+func withFollowExitCode(err error) error {
 	switch {
 	case errors.Is(err, follow.ErrRefused):
 		return cmdutil.Refused(err)

@@ -24,28 +24,28 @@ import (
 )
 
 // RootsCommand returns `concordat roots` with all its commands.
-func RootsCommand(of *cmdutil.App) *cobra.Command {
-	a := app{of}
+func RootsCommand(base *cmdutil.App) *cobra.Command {
+	a := app{base}
 	return cmdutil.Group(cobra.Command{
 		Use: "roots", Short: "Compare how far followers have seen the ledger, and check proofs of forks",
 		Long: "A follower keeps the newest root that it verified in DIR/memory/root.json, with the signatures of the service and of its\n" +
 			"member. The file has nothing secret. Two roots that are not on one history prove a fork.",
 		Example: "  concordat roots compare copy bob_root.json --member-cert bob_cert.pem\n" +
 			"  concordat roots verify fork.json --service-cert service_cert.pem --member-cert bob_cert.pem",
-	}, a.compareCmd(), a.proofCmd(), a.holdCmd())
+	}, a.compareCmd(), a.verifyProofCmd(), a.checkCmd())
 }
 
 // trustFlags name whose signatures count.
 type trustFlags struct{ services, members []string }
 
-func (f *trustFlags) add(c *cobra.Command) {
+func (f *trustFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringArrayVar(&f.services, "service-cert", nil,
 		"certificate that you know to be of the service, before or after a recovery; may be repeated")
 	c.Flags().StringArrayVar(&f.members, "member-cert", nil,
 		"certificate of a member whose roots and accepted losses count; may be repeated")
 }
 
-func (f *trustFlags) addTo(t *witness.Trust) error {
+func (f *trustFlags) loadInto(t *witness.Trust) error {
 	for i, name := range slices.Concat(f.services, f.members) {
 		text, err := credential.Reader{}.Cert(name)
 		if err != nil {
@@ -64,8 +64,8 @@ func (f *trustFlags) addTo(t *witness.Trust) error {
 	return nil
 }
 
-// refusing marks a file that is not valid as refused.
-func refusing(err error) error {
+// refusedIfInvalid marks a file that is not valid as refused.
+func refusedIfInvalid(err error) error {
 	if errors.Is(err, witness.ErrInvalid) {
 		return cmdutil.Refused(err)
 	}
@@ -85,15 +85,15 @@ func (a app) compareCmd() *cobra.Command {
 		Example: "  concordat roots compare copy bob_root.json --member-cert bob_cert.pem --proof fork.json",
 		Args:    cmdutil.ExactArgs(2, "your follower's folder and the file of the other root"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return refusing(a.compare(&f, follow.MemoryIn(args[0]), args[1], proof))
+			return refusedIfInvalid(a.compareRoots(&f, follow.MemoryIn(args[0]), args[1], proof))
 		},
 	}
-	f.add(c)
+	f.addFlags(c)
 	c.Flags().StringVar(&proof, "proof", "fork.json", "new file for the proof of a fork")
 	return c
 }
 
-func (a app) compare(f *trustFlags, m *follow.Memory, file, proof string) error {
+func (a app) compareRoots(f *trustFlags, m *follow.Memory, file, proof string) error {
 	own, errOwn := m.Root()
 	losses, errLosses := m.Losses()
 	other, err := follow.ReadChecked(file, witness.Parse)
@@ -102,7 +102,7 @@ func (a app) compare(f *trustFlags, m *follow.Memory, file, proof string) error 
 	}
 	own = own.WithLosses(losses)
 	trust := follow.TrustOf(own)
-	if err := f.addTo(trust); err != nil {
+	if err := f.loadInto(trust); err != nil {
 		return err
 	}
 	p, err := follow.Confront(own, other, m.Edges(), trust)
@@ -111,12 +111,12 @@ func (a app) compare(f *trustFlags, m *follow.Memory, file, proof string) error 
 	}
 	p.From = file
 	if text := p.Evidence(); text != nil {
-		if err := writeNew(proof, text); err != nil {
+		if err := createFile(proof, text); err != nil {
 			return cmdutil.Refused(fmt.Errorf("FORK: %s. The proof is not written: %w: name another file with --proof", p.Text, err))
 		}
 		p.Proof = proof
 	}
-	err = a.Print(p, func(w io.Writer) { fmt.Fprintln(w, escape.Line(peerLine(p))) })
+	err = a.Print(p, func(w io.Writer) { fmt.Fprintln(w, escape.Line(formatPeer(p))) })
 	switch {
 	case err != nil || p.Finding == follow.Agrees:
 		return err
@@ -126,8 +126,8 @@ func (a app) compare(f *trustFlags, m *follow.Memory, file, proof string) error 
 	return cmdutil.NotReady(errors.New("the root is not on this follower's ledger, and no fork is proven"))
 }
 
-// writeNew writes a file that does not exist yet.
-func writeNew(path string, content []byte) error {
+// createFile writes a file that does not exist yet.
+func createFile(path string, content []byte) error {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
 	if err != nil {
 		return err
@@ -136,7 +136,7 @@ func writeNew(path string, content []byte) error {
 	return errors.Join(err, f.Sync(), f.Close())
 }
 
-func (a app) proofCmd() *cobra.Command {
+func (a app) verifyProofCmd() *cobra.Command {
 	var f trustFlags
 	var others []string
 	c := &cobra.Command{
@@ -148,10 +148,10 @@ func (a app) proofCmd() *cobra.Command {
 		Example: "  concordat roots verify fork.json --service-cert service_cert.pem --member-cert bob_cert.pem",
 		Args:    cmdutil.ExactArgs(1, "the file of the proof"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return refusing(a.verifyProof(&f, args[0], others))
+			return refusedIfInvalid(a.verifyProof(&f, args[0], others))
 		},
 	}
-	f.add(c)
+	f.addFlags(c)
 	c.Flags().StringArrayVar(&others, "losses-in", nil,
 		"root file or folder of roots with losses that members accepted, and that the proof may leave out; may be repeated")
 	return c
@@ -175,11 +175,11 @@ func (a app) verifyProof(f *trustFlags, file string, others []string) error {
 	}
 	trust := new(witness.Trust)
 	p, err := follow.ReadChecked(file, witness.ParseProof)
-	if err := errors.Join(err, f.addTo(trust)); err != nil {
+	if err := errors.Join(err, f.loadInto(trust)); err != nil {
 		return err
 	}
-	for _, place := range others {
-		roots, err := follow.RootsAt(place)
+	for _, location := range others {
+		roots, err := follow.RootsAt(location)
 		if err != nil {
 			return err
 		}
@@ -191,13 +191,13 @@ func (a app) verifyProof(f *trustFlags, file string, others []string) error {
 	for _, r := range []*witness.Root{p.Short, p.Long} {
 		v.Roots = append(v.Roots, rootView{r.Statement(), r.Member, r.Committed()})
 	}
-	if err := a.Print(v, v.write); err != nil || v.Finding == witness.Fork {
+	if err := a.Print(v, v.writeText); err != nil || v.Finding == witness.Fork {
 		return err
 	}
 	return cmdutil.Refused(errors.New("the file proves no fork"))
 }
 
-func (v proofView) write(w io.Writer) {
+func (v proofView) writeText(w io.Writer) {
 	for _, r := range v.Roots {
 		fmt.Fprintf(w, "at %s, service %s signed root %s\n", r.TxID, r.Service, r.Root)
 		if r.Committed {
@@ -210,14 +210,14 @@ func (v proofView) write(w io.Writer) {
 	fmt.Fprintf(w, "the two are not on one history\n%s: %s\n", v.Finding, v.Text)
 }
 
-type holdFlags struct {
+type checkFlags struct {
 	cmdutil.Service
-	by     cmdutil.Signer
+	signer cmdutil.Signer
 	memory cmdutil.Memory
 }
 
-func (a app) holdCmd() *cobra.Command {
-	var f holdFlags
+func (a app) checkCmd() *cobra.Command {
+	var f checkFlags
 	c := &cobra.Command{
 		Use:   "check",
 		Short: "Check that a recovered service continues what your follower verified",
@@ -227,19 +227,21 @@ func (a app) holdCmd() *cobra.Command {
 		Example: "  concordat roots check --memory copy\n" +
 			"  concordat roots check --accept-loss 2.4711 --member-cert alice_cert.pem --member-key alice_privk.pem",
 		Args: cmdutil.ExactArgs(0, "no arguments"),
-		RunE: func(c *cobra.Command, _ []string) error { return a.hold(c.Context(), &f) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return a.checkContinuity(c.Context(), &f)
+		},
 	}
 	f.Service.Add(c, a.Env)
-	f.by.Add(c)
+	f.signer.Add(c)
 	f.memory.Add(c, a.Env)
 	return c
 }
 
-func (a app) hold(ctx context.Context, f *holdFlags) (err error) {
+func (a app) checkContinuity(ctx context.Context, f *checkFlags) (err error) {
 	var m *client.Member
 	var id string
-	if f.by.MemberCert != "" || !f.by.ByHand() {
-		if m, err = f.by.Member(&f.Service); err != nil {
+	if f.signer.MemberCert != "" || !f.signer.ByHand() {
+		if m, err = f.signer.Member(&f.Service); err != nil {
 			return err
 		}
 		id = m.ID
@@ -259,13 +261,13 @@ func (a app) hold(ctx context.Context, f *holdFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	var said []string
-	g.Member, g.Say = m, func(text string) { said = append(said, text) }
+	var messages []string
+	g.Member, g.Say = m, func(text string) { messages = append(messages, text) }
 	lost, err := g.Hold(ctx, info)
 	if err != nil {
 		return cmdutil.Guarded(err)
 	}
-	return a.Print(map[string]any{"lost_from": lost, "messages": said}, func(w io.Writer) {
-		fmt.Fprintln(w, strings.Join(said, "\n"))
+	return a.Print(map[string]any{"lost_from": lost, "messages": messages}, func(w io.Writer) {
+		fmt.Fprintln(w, strings.Join(messages, "\n"))
 	})
 }

@@ -26,12 +26,12 @@ import (
 )
 
 type watchFlags struct {
-	by cmdutil.Signer
+	signer cmdutil.Signer
 	follow.WatchOptions
 }
 
-func (f *watchFlags) add(c *cobra.Command) {
-	f.by.Add(c)
+func (f *watchFlags) addFlags(c *cobra.Command) {
+	f.signer.Add(c)
 	c.Flags().StringArrayVar(&f.Exchanges, "roots", nil,
 		"shared folder in which followers exchange their roots, or the address of another one's root; may be repeated")
 	c.Flags().DurationVar(&f.Every, "remember-every", time.Second,
@@ -40,14 +40,14 @@ func (f *watchFlags) add(c *cobra.Command) {
 		"how long the service may have no primary, and the follower may lag")
 }
 
-// watchOptions checks the flags, and reads the member's files.
-func (a app) watchOptions(f *watchFlags,
+// loadWatchOptions checks the flags, and reads the member's files.
+func (a app) loadWatchOptions(f *watchFlags,
 	files credential.Reader) (o follow.WatchOptions, err error) {
 	o = f.WatchOptions
 	o.Places = a.Places()
-	for _, place := range o.Exchanges {
-		u, err := url.Parse(place)
-		if strings.Contains(place, "://") &&
+	for _, location := range o.Exchanges {
+		u, err := url.Parse(location)
+		if strings.Contains(location, "://") &&
 			(err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
 			return o, cmdutil.Usage("--roots: want a folder, or an address that begins with http:// or https://")
 		}
@@ -55,16 +55,16 @@ func (a app) watchOptions(f *watchFlags,
 	switch {
 	case o.Every <= 0 || o.Patience <= 0:
 		return o, cmdutil.Usage("--remember-every and --alert-after: want more than 0")
-	case f.by.MemberCert != "":
-		o.Member, err = f.by.Member(&cmdutil.Service{Credentials: files})
-	case !f.by.ByHand():
+	case f.signer.MemberCert != "":
+		o.Member, err = f.signer.Member(&cmdutil.Service{Credentials: files})
+	case !f.signer.ByHand():
 		err = cmdutil.Usage("--member-cert is missing: name the certificate of the member who signs")
 	}
 	return o, err
 }
 
 func (a app) statusCmd() *cobra.Command {
-	var age time.Duration
+	var maxAge time.Duration
 	c := &cobra.Command{
 		Use:   "status DIR",
 		Short: "Say how a follower is doing, with an exit code for cron",
@@ -73,14 +73,16 @@ func (a app) statusCmd() *cobra.Command {
 			"does not run. Exit code 3: any other alert.",
 		Example: "  concordat follow status copy",
 		Args:    cmdutil.ExactArgs(1, "the follower's folder"),
-		RunE:    func(_ *cobra.Command, args []string) error { return a.status(args[0], age) },
+		RunE: func(_ *cobra.Command, args []string) error {
+			return a.printStatus(args[0], maxAge)
+		},
 	}
-	c.Flags().DurationVar(&age, "max-age", follow.StatusAge,
+	c.Flags().DurationVar(&maxAge, "max-age", follow.StatusAge,
 		"how long ago the follower may have run last; for one that cron starts with --once")
 	return c
 }
 
-func (a app) status(dir string, age time.Duration) error {
+func (a app) printStatus(dir string, maxAge time.Duration) error {
 	s, err := follow.MemoryIn(dir).Status()
 	if errors.Is(err, fs.ErrNotExist) {
 		return cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --to", dir))
@@ -94,17 +96,17 @@ func (a app) status(dir string, age time.Duration) error {
 	has := func(is func(alert.Kind) bool) bool {
 		return slices.ContainsFunc(s.Alerts, func(a alert.Alert) bool { return is(a.Kind) })
 	}
-	some := errors.New("the follower has " + cmdutil.Plural(uint64(len(s.Alerts)), "alert", "alerts"))
+	errAlerts := errors.New("the follower has " + cmdutil.Plural(uint64(len(s.Alerts)), "alert", "alerts"))
 	switch {
 	case has(alert.Kind.Grave):
-		return cmdutil.Refused(some)
-	case s.Stale(time.Now(), age):
+		return cmdutil.Refused(errAlerts)
+	case s.Stale(time.Now(), maxAge):
 		return cmdutil.Behind(fmt.Errorf("the follower does not run: it last wrote at %s; start it again",
 			s.At.UTC().Format(time.RFC3339)))
 	case has(func(k alert.Kind) bool { return k == alert.Lag }):
-		return cmdutil.Behind(some)
+		return cmdutil.Behind(errAlerts)
 	case len(s.Alerts) > 0:
-		return cmdutil.NotReady(some)
+		return cmdutil.NotReady(errAlerts)
 	}
 	return nil
 }
@@ -119,12 +121,12 @@ func (a app) acknowledgeCmd() *cobra.Command {
 		Example: "  concordat follow acknowledge copy 2.4711",
 		Args:    cmdutil.ExactArgs(2, "the follower's folder and the transaction that its alert names"),
 		RunE: func(_ *cobra.Command, args []string) error {
-			return a.acknowledge(args[0], args[1])
+			return a.acknowledgeDiscrepancies(args[0], args[1])
 		},
 	}
 }
 
-func (a app) acknowledge(dir, transaction string) error {
+func (a app) acknowledgeDiscrepancies(dir, transaction string) error {
 	id, err := ledger.ParseTxID(transaction)
 	if err != nil {
 		return cmdutil.Usage("%q: %w", transaction, err)
@@ -155,7 +157,7 @@ func writeStatus(w io.Writer, s *follow.Status) {
 		line("source %s: %s", source.Name, cmp.Or(source.Fault, "committed "+cmp.Or(source.Commit, "nothing")))
 	}
 	for _, p := range s.Peers {
-		line("%s", peerLine(p))
+		line("%s", formatPeer(p))
 	}
 	for _, a := range s.Alerts {
 		line("ALERT %s, since %s: %s", a.Kind, a.Since.Format(time.RFC3339), a.Text)
@@ -168,7 +170,7 @@ func writeStatus(w io.Writer, s *follow.Status) {
 	}
 }
 
-func peerLine(p *follow.Peer) string {
+func formatPeer(p *follow.Peer) string {
 	who := p.From
 	if p.Root != "" && p.Member != "" && p.Finding != witness.Stranger {
 		who = fmt.Sprintf("root %s of member %s", p.Root, cmdutil.Short(p.Member))

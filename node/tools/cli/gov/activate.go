@@ -27,25 +27,25 @@ func (a app) activateCmd() *cobra.Command {
 			if dryRun {
 				return a.printOverview(c.Context(), &f)
 			}
-			if f.inVault() {
+			if f.usesVault() {
 				return a.vaultActivate(c.Context(), &f)
 			}
-			service, m, err := f.open()
+			service, m, err := f.connectAsMember()
 			if err != nil {
 				return err
 			}
 			if f.wait {
 				service.LearnNodes(c.Context())
 			}
-			a.brief(c.Context(), service)
+			a.showOverview(c.Context(), service)
 			id, err := service.Activate(c.Context(), m)
 			if err != nil {
-				return unfit(c.Context(), service, m.ID, err)
+				return explainActivationError(c.Context(), service, m.ID, err)
 			}
-			return a.activated(c.Context(), &f, service, m.ID, id)
+			return a.reportActivation(c.Context(), &f, service, m.ID, id)
 		},
 	}
-	f.add(c, a.Env)
+	f.addFlags(c, a.Env)
 	c.Flags().BoolVar(&f.update, "update", false,
 		"with --prepare: ask for a newer state digest, to be acknowledged next")
 	c.Flags().BoolVar(&dryRun, "dry-run", false,
@@ -53,31 +53,33 @@ func (a app) activateCmd() *cobra.Command {
 	return c
 }
 
-// unfit adds advice to a refused acknowledgement, if no share can be sealed for the key with which
-// the member was voted in.
-func unfit(ctx context.Context, service *client.Client, member string, err error) error {
+// explainActivationError adds advice to a refused acknowledgement, if no share can be sealed for
+// the key with which the member was voted in.
+func explainActivationError(ctx context.Context, service *client.Client, member string,
+	err error) error {
 	members, _ := service.Members(ctx) // without the list only the service's own words are shown
 	for _, m := range members {
 		if m.ID != member || m.EncryptionKey == "" {
 			continue
 		}
 		if _, bad := keys.ParseEncryptionPublicPEM([]byte(m.EncryptionKey)); bad != nil {
-			return &told{"you cannot become active: no recovery share can be sealed for the encryption key you were voted in with, since " + bad.Error() +
+			return &explainedError{"you cannot become active: no recovery share can be sealed for the encryption key you were voted in with, since " + bad.Error() +
 				". `concordat keygen --enc-key` makes one; then have the members vote for set_member again, with it or without any encryption key", err}
 		}
 	}
 	return err
 }
 
-// activated waits for the commit of an acknowledgement and prints it.
-func (a app) activated(ctx context.Context, f *memberFlags, service *client.Client, member string,
+// reportActivation waits for the commit of an acknowledgement and prints it.
+func (a app) reportActivation(ctx context.Context, f *memberFlags, service *client.Client,
+	member string,
 	id ledger.TxID) error {
-	committed, waitErr := f.settle(ctx, service, id)
+	committed, waitErr := f.waitCommitted(ctx, service, id)
 	out := map[string]any{
 		"member_id": member, "transaction_id": id.String(), "committed": committed,
 	}
 	if err := a.Print(out, func(w io.Writer) {
-		fmt.Fprintf(w, "member %s is active%s\n", member, inTransaction(id, committed))
+		fmt.Fprintf(w, "member %s is active%s\n", member, formatTxStatus(id, committed))
 	}); err != nil {
 		return err
 	}

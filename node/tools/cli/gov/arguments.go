@@ -13,13 +13,13 @@ import (
 
 // What `gov show` prints of the arguments of one proposal without --full. Code is not among it.
 const (
-	shortLines = 100
-	shortBytes = 8 << 10
+	maxArgumentLines = 100
+	maxArgumentBytes = 8 << 10
 )
 
-// shorten leaves out code, and the arguments for which there is no room. It returns the number of
-// their lines.
-func shorten(arguments []review.Argument, maxLines, maxBytes int) (omitted int) {
+// truncateArguments leaves out code, and the arguments for which there is no room. It returns the
+// number of their lines.
+func truncateArguments(arguments []review.Argument, maxLines, maxBytes int) (omitted int) {
 	for i := range arguments {
 		a := &arguments[i]
 		lines := max(1, len(diff.Listing(a.Text)))

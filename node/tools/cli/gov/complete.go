@@ -13,41 +13,43 @@ import (
 )
 
 const (
-	// askingLimit is how long a shell waits for the service's list of ids.
-	askingLimit = 2 * time.Second
-	// maxOffered is how many proposals a shell shows: each takes a request.
-	maxOffered = 20
+	// completionTimeout is how long a shell waits for the service's list of ids.
+	completionTimeout = 2 * time.Second
+	// maxCompletions is how many proposals a shell shows: each takes a request.
+	maxCompletions = 20
 )
 
-// asking offers ids that the service lists. Without an answer, a shell shows nothing.
-func asking(list func(context.Context) ([]person, error)) cobra.CompletionFunc {
+// idCompletion offers ids that the service lists. Without an answer, a shell shows nothing.
+func idCompletion(list func(context.Context) ([]idCandidate, error)) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-		ctx, cancel := context.WithTimeout(context.Background(), askingLimit)
+		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 		defer cancel()
 		found, _ := list(ctx)
-		return each(found, func(p person) string { return p.id + "\t" + escape.Line(p.about) }),
+		return mapSlice(found, func(p idCandidate) string {
+				return p.id + "\t" + escape.Line(p.description)
+			}),
 			cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
-// proposals offers the ids of proposals with their titles: all of them, or only open ones.
-func proposals(f *cmdutil.Service, open bool) cobra.CompletionFunc {
-	offer := asking(func(ctx context.Context) (found []person, err error) {
+// proposalCompletion offers the ids of proposals with their titles: all of them, or only open ones.
+func proposalCompletion(f *cmdutil.Service, open bool) cobra.CompletionFunc {
+	offer := idCompletion(func(ctx context.Context) (found []idCandidate, err error) {
 		service, err := f.Connect()
 		if err != nil {
 			return nil, err
 		}
 		list, err := service.Proposals(ctx)
 		for _, p := range list {
-			if open && p.State != "Open" || len(found) == maxOffered {
+			if open && p.State != "Open" || len(found) == maxCompletions {
 				continue
 			}
 			text, err := service.Actions(ctx, p.ID)
 			if err != nil {
 				return found, err
 			}
-			titles := each(action.Read(text), func(s action.Step) string { return s.Title })
-			found = append(found, person{p.ID, p.State + ": " + strings.Join(titles, "; ")})
+			titles := mapSlice(action.Read(text), func(s action.Step) string { return s.Title })
+			found = append(found, idCandidate{p.ID, p.State + ": " + strings.Join(titles, "; ")})
 		}
 		return found, err
 	})

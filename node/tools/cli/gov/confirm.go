@@ -11,23 +11,24 @@ import (
 	"concordat/node/tools/review"
 )
 
-// unverified is the code of the warning that a text was not checked against its signature.
-const unverified = "Unverified"
+// codeUnverified is the code of the warning that a text was not checked against its signature.
+const codeUnverified = "Unverified"
 
-// withUnverified adds that warning if it is due. Only Incomplete comes before it.
-func withUnverified(list []client.Warning, of *client.Dossier) []client.Warning {
-	if of.Unverified == "" {
+// addUnverifiedWarning adds that warning if it is due. Only Incomplete comes before it.
+func addUnverifiedWarning(list []client.Warning, dossier *client.Dossier) []client.Warning {
+	if dossier.Unverified == "" {
 		return list
 	}
 	i := 0
 	for i < len(list) && list[i].Code == diff.IncompleteCode {
 		i++
 	}
-	return slices.Insert(list, i, client.Warning{Code: unverified, Text: of.Unverified})
+	return slices.Insert(list, i, client.Warning{Code: codeUnverified, Text: dossier.Unverified})
 }
 
-// untried returns the warning that a proposal has no preview. why is nil for a service of CCF.
-func untried(why error) client.Warning {
+// noPreviewWarning returns the warning that a proposal has no preview. why is nil for a service of
+// CCF.
+func noPreviewWarning(why error) client.Warning {
 	text := "The node did not try the proposal, so its effects and warnings are not shown"
 	if why != nil {
 		text += ": " + why.Error()
@@ -41,44 +42,45 @@ func (a app) confirmYes(ctx context.Context, f *memberFlags, id, ballot string) 
 	if !a.CanAsk() || client.ReadBallot(ballot) == client.VoteNo {
 		return nil
 	}
-	doubts, err := doubtsAbout(ctx, f, id)
+	warnings, err := fetchReviewWarnings(ctx, f, id)
 	switch {
 	case errors.Is(err, client.ErrNotSigned):
 		return cmdutil.Refused(err)
 	case err != nil && f.prepare == "":
 		return err
 	case err != nil: // a request can be prepared without a service
-		doubts = []client.Warning{{Code: unverified,
+		warnings = []client.Warning{{Code: codeUnverified,
 			Text: "The proposal could not be read: " + err.Error()}}
 	}
-	writeWarnings(a.Err, doubts)
-	if len(doubts) > 0 && !a.Confirm(ctx, "You may not have seen all that you sign. Vote anyway?") {
+	writeWarnings(a.Err, warnings)
+	if len(warnings) > 0 && !a.Confirm(ctx,
+		"You may not have seen all that you sign. Vote anyway?") {
 		return errors.New("nothing was signed: `concordat gov show --full` prints all of the text")
 	}
 	return nil
 }
 
-// doubtsAbout returns the warnings that say that a view of an open proposal is not whole, or not
-// to be trusted.
-func doubtsAbout(ctx context.Context, f *memberFlags, id string) ([]client.Warning, error) {
+// fetchReviewWarnings returns the warnings that say that a view of an open proposal is not whole,
+// or not to be trusted.
+func fetchReviewWarnings(ctx context.Context, f *memberFlags, id string) ([]client.Warning, error) {
 	service, err := f.Connect()
 	if err != nil {
 		return nil, err
 	}
 	defer service.Close()
-	of, err := review.Proposal(ctx, service, id)
+	dossier, err := review.Proposal(ctx, service, id)
 	if err != nil {
 		return nil, err
 	}
-	var doubts []client.Warning
-	if of.Preview != nil {
-		doubts = slices.DeleteFunc(of.Preview.Warnings, func(w client.Warning) bool {
+	var warnings []client.Warning
+	if dossier.Preview != nil {
+		warnings = slices.DeleteFunc(dossier.Preview.Warnings, func(w client.Warning) bool {
 			return w.Code != diff.IncompleteCode && w.Code != review.PreviewDiffers
 		})
-	} else if of.Incomplete() {
-		doubts = []client.Warning{untried(of.Untried)}
+	} else if dossier.Incomplete() {
+		warnings = []client.Warning{noPreviewWarning(dossier.Untried)}
 	}
-	return withUnverified(doubts, of), nil
+	return addUnverifiedWarning(warnings, dossier), nil
 }
 
 // refusedIfNotSigned gives a text that fails verification the exit code for that.

@@ -33,7 +33,7 @@ func atTerminal(t *testing.T, typed string, args ...string) fixture.Ran {
 	})
 }
 
-func TestYesAtATerminalAsksIfTheViewIsNotWhole(t *testing.T) {
+func TestYesVotePromptsIfTheViewIsIncomplete(t *testing.T) {
 	n := newSignedNode(t)
 	request := filepath.Join(t.TempDir(), "vote.request")
 	// vote reports whether a question was asked, and whether a ballot was sent or prepared.
@@ -59,7 +59,7 @@ func TestYesAtATerminalAsksIfTheViewIsNotWhole(t *testing.T) {
 		func() { n.preview(object{"omitted": object{"rows": object{"public:t": 2}}}) },
 		func() { delete(n.answers, n.path("/preview")) },
 		func() { delete(n.answers, n.path("/signature")) },
-		func() { n.propose(proposalOf(t, setConstitution("not in the preview"))) },
+		func() { n.propose(encodeProposal(t, setConstitution("not in the preview"))) },
 	} {
 		n.propose(harmless)
 		doubt()

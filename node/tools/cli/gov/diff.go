@@ -35,24 +35,24 @@ func (a app) diffCmd() *cobra.Command {
 			"--against compares that code with your own build instead. Exit code 4 means that they differ, and 3 that the text could not be verified.",
 		Example:           "  concordat gov diff 2f1a…\n  concordat gov diff 2f1a… --against ./checkout",
 		Args:              cmdutil.ExactArgs(1, "the proposal's id"),
-		ValidArgsFunction: proposals(&f, true),
+		ValidArgsFunction: proposalCompletion(&f, true),
 		RunE: func(c *cobra.Command, args []string) error {
 			service, err := f.Connect()
 			if err != nil {
 				return err
 			}
-			id, err := proposalID(c.Context(), &f, args[0])
+			id, err := resolveProposalID(c.Context(), &f, args[0])
 			if err != nil {
 				return err
 			}
-			of, err := service.Submitted(c.Context(), id)
+			dossier, err := service.Submitted(c.Context(), id)
 			if err != nil {
 				return refusedIfNotSigned(err)
 			}
 			if c.Flags().Changed("against") {
-				return a.against(of, build)
+				return a.compareWithBuild(dossier, build)
 			}
-			return a.diff(c.Context(), service, of, id, full)
+			return a.printDiff(c.Context(), service, dossier, id, full)
 		},
 	}
 	f.Add(c, a.Env)
@@ -63,41 +63,42 @@ func (a app) diffCmd() *cobra.Command {
 	return c
 }
 
-// effects is the output of `gov diff` and of a dry run, which has only the preview.
-type effects struct {
+// effectsView is the output of `gov diff` and of a dry run, which has only the preview.
+type effectsView struct {
 	*client.Preview
 	Verified  *bool             `json:"verified,omitempty"`
 	Actions   []action.Step     `json:"actions,omitempty"`
 	Arguments []review.Argument `json:"arguments,omitempty"`
 }
 
-// diff prints what an open proposal asks for, and its effects. If the node does not try it, its
-// code is still printed, and the command fails.
-func (a app) diff(ctx context.Context, service *client.Client, of *client.Dossier,
+// printDiff prints what an open proposal asks for, and its effects. If the node does not try it,
+// its code is still printed, and the command fails.
+func (a app) printDiff(ctx context.Context, service *client.Client, dossier *client.Dossier,
 	id string, full bool) error {
-	p, whyUntried := service.Preview(ctx, id)
-	if whyUntried != nil && of.State != "Open" {
-		return whyUntried
-	} else if whyUntried != nil {
+	p, previewErr := service.Preview(ctx, id)
+	if previewErr != nil && dossier.State != "Open" {
+		return previewErr
+	} else if previewErr != nil {
 		p = &client.Preview{Valid: true}
 	}
-	if err := review.Complete(ctx, service, of.Text, p); err != nil {
+	if err := review.Complete(ctx, service, dossier.Text, p); err != nil {
 		return err
 	}
-	if whyUntried != nil {
-		p.Truncated, p.Warnings = true, slices.Insert(p.Warnings, 0, untried(whyUntried))
+	if previewErr != nil {
+		p.Truncated, p.Warnings = true, slices.Insert(p.Warnings, 0, noPreviewWarning(previewErr))
 	}
-	p.ProposalID, p.ProposerID, p.Warnings = id, of.Proposer, withUnverified(p.Warnings, of)
-	steps := briefing.New(service).Steps(ctx, of.Text)
-	arguments := slices.DeleteFunc(review.Arguments(of.Text, steps),
+	p.ProposalID, p.ProposerID, p.Warnings = id, dossier.Proposer, addUnverifiedWarning(p.Warnings,
+		dossier)
+	steps := briefing.New(service).Steps(ctx, dossier.Text)
+	arguments := slices.DeleteFunc(review.Arguments(dossier.Text, steps),
 		func(a review.Argument) bool { return a.InDiff && !full })
-	err := a.printEffects(&effects{p, new(of.Unverified == ""), steps, arguments})
-	return cmp.Or(whyUntried, err)
+	err := a.printEffects(&effectsView{p, new(dossier.Unverified == ""), steps, arguments})
+	return cmp.Or(previewErr, err)
 }
 
 // dryRun asks for the effects of a proposal that is not submitted.
 func (a app) dryRun(ctx context.Context, f *memberFlags, text []byte) error {
-	service, m, err := f.open()
+	service, m, err := f.connectAsMember()
 	if err != nil {
 		return err
 	}
@@ -105,20 +106,20 @@ func (a app) dryRun(ctx context.Context, f *memberFlags, text []byte) error {
 	if err != nil {
 		return err
 	}
-	if why := notProposal(text); !p.Valid && why != "" {
-		p.Refusal = why + " (" + untraced(p.Refusal) + ")"
+	if reason := whyNotProposal(text); !p.Valid && reason != "" {
+		p.Refusal = reason + " (" + stripStackTrace(p.Refusal) + ")"
 	}
 	if p.Applies {
 		if err := review.Complete(ctx, service, text, p); err != nil {
 			return err
 		}
 	}
-	return a.printEffects(&effects{Preview: p})
+	return a.printEffects(&effectsView{Preview: p})
 }
 
 // printEffects prints the effects, and fails if the proposal would.
-func (a app) printEffects(p *effects) error {
-	if err := a.PrintWrapped(p, p.write); err != nil {
+func (a app) printEffects(p *effectsView) error {
+	if err := a.PrintWrapped(p, p.writeText); err != nil {
 		return err
 	}
 	switch {
@@ -130,7 +131,7 @@ func (a app) printEffects(p *effects) error {
 	return nil
 }
 
-func (p *effects) write(w io.Writer) {
+func (p *effectsView) writeText(w io.Writer) {
 	writeWarnings(w, p.Warnings)
 	if len(p.Warnings) > 0 {
 		fmt.Fprintln(w)
@@ -151,15 +152,15 @@ func (p *effects) write(w io.Writer) {
 	}
 	writeChanges(w, p.Preview)
 	if p.Verified != nil && *p.Verified {
-		fmt.Fprintln(w, "\n"+verified)
+		fmt.Fprintln(w, "\n"+verifiedNotice)
 	}
 }
 
-// verified says what was checked of a proposal, and what was not.
-const verified = "Verified: the actions and their code are what the proposer signed under this id.\n" +
+// verifiedNotice says what was checked of a proposal, and what was not.
+const verifiedNotice = "Verified: the actions and their code are what the proposer signed under this id.\n" +
 	"The state in force, the ballots and all other effects are as the node tells them."
 
-func (p *effects) writeOutcome(w io.Writer) {
+func (p *effectsView) writeOutcome(w io.Writer) {
 	if p.ProposalID == "" {
 		fmt.Fprint(w, "If this were proposed and accepted")
 	} else {
@@ -192,18 +193,18 @@ func writeResolution(w io.Writer, p *client.Preview) {
 	if p.Resolution == nil {
 		return
 	}
-	fmt.Fprintf(w, "\nWith today's votes: %s\n", outcome(p.Resolution.Now))
+	fmt.Fprintf(w, "\nWith today's votes: %s\n", formatOutcome(p.Resolution.Now))
 	for member, failure := range p.Resolution.Failures {
 		fmt.Fprintf(w, "  the ballot of %s fails: %s\n", escape.Line(cmdutil.Short(member)),
 			escape.Line(string(failure)))
 	}
 	for _, o := range p.Resolution.AfterYesOf {
 		fmt.Fprintf(w, "  and one more yes, of %s: %s\n", escape.Line(cmdutil.Short(o.MemberID)),
-			outcome(o.Outcome))
+			formatOutcome(o.Outcome))
 	}
 }
 
-func outcome(o client.Outcome) string {
+func formatOutcome(o client.Outcome) string {
 	if o.Failure != "" {
 		return "fails: " + withMargin(o.Failure)
 	}
@@ -217,8 +218,8 @@ func writeChanges(w io.Writer, p *client.Preview) {
 	for _, t := range p.Changes {
 		fmt.Fprintf(w, "\n%s\n", escape.Exact(t.Table))
 		for _, r := range t.Rows {
-			fmt.Fprintf(w, "  %s is %s\n", keyOf(r), escape.Line(r.Change))
-			writeLines(w, r.Lines)
+			fmt.Fprintf(w, "  %s is %s\n", formatRowKey(r), escape.Line(r.Change))
+			writeDiffLines(w, r.Lines)
 			if r.Omitted > 0 {
 				fmt.Fprintf(w, "  @@ %s @@\n", diff.Omissions{Lines: r.Omitted})
 			}
@@ -233,8 +234,8 @@ func writeChanges(w io.Writer, p *client.Preview) {
 	}
 }
 
-// keyOf returns the key of a row so that it cannot pass for a line of a difference.
-func keyOf(r client.PreviewRow) string {
+// formatRowKey returns the key of a row so that it cannot pass for a line of a difference.
+func formatRowKey(r client.PreviewRow) string {
 	switch {
 	case r.Key == "":
 		return "the row"
@@ -244,7 +245,7 @@ func keyOf(r client.PreviewRow) string {
 	return escape.Exact(r.Key)
 }
 
-func writeLines(w io.Writer, difference []string) {
+func writeDiffLines(w io.Writer, difference []string) {
 	for _, line := range diff.Visible(difference) {
 		fmt.Fprintf(w, "  %s\n", line)
 	}

@@ -11,13 +11,13 @@ import (
 	"concordat/tests/fixture"
 )
 
-// fixed answers paths with fixed texts, and notes the requests.
-type fixed struct {
+// cannedService answers paths with fixed texts, and notes the requests.
+type cannedService struct {
 	answers map[string]string
 	asked   []string
 }
 
-func (f *fixed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (f *cannedService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.asked = append(f.asked, r.Method+" "+r.URL.Path)
 	text, ok := f.answers[r.URL.Path]
 	if !ok {
@@ -28,14 +28,14 @@ func (f *fixed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // open adds an open proposal p1, as a node tells it that gives no signatures.
-func (f *fixed) open(text, preview string) {
+func (f *cannedService) open(text, preview string) {
 	const p1 = "/gov/members/proposals/p1"
 	f.answers[p1] = `{"proposalId":"p1","proposalState":"Open","proposerId":"m"}`
 	f.answers[p1+"/actions"], f.answers[p1+"/preview"] = text, preview
 	f.answers["/gov/service/members"] = `{"value":[]}`
 }
 
-const unverified = "WARNING Unverified: The text was not checked against the proposer's signature. This node does not give it, and may be of an older version: no such thing\n"
+const codeUnverified = "WARNING Unverified: The text was not checked against the proposer's signature. This node does not give it, and may be of an older version: no such thing\n"
 
 const previewed = `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","valid":true,"applies":true,
 "resolution":{"now":{"state":"Open"},"afterYesOf":[{"memberId":"aaaaaaaaaaaa","state":"Accepted"}],"votes":{},"voteFailures":{}},
@@ -44,11 +44,11 @@ const previewed = `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","va
 
 // TestDiff: warnings come first, lines are unchanged, and no text can steer a terminal.
 func TestDiff(t *testing.T) {
-	f := &fixed{answers: map[string]string{}}
+	f := &cannedService{answers: map[string]string{}}
 	f.open(`{"actions":[]}`, previewed)
-	flags := pretendBy(t, f)[:4]
+	flags := startService(t, f)[:4]
 	got := flags.gov(t, "diff", "p1")
-	want := unverified + "WARNING MemberDemoted: Member x would be demoted.\n\nIf proposal p1 were accepted, on the state of transaction 2.9:\n\nWith today's votes: Open\n" +
+	want := codeUnverified + "WARNING MemberDemoted: Member x would be demoted.\n\nIf proposal p1 were accepted, on the state of transaction 2.9:\n\nWith today's votes: Open\n" +
 		"  and one more yes, of aaaaaaaa…: Accepted\n\nA snapshot.\n\nOpen proposals that would be dropped: p2\n\npublic:ccf.gov.users.info\n  k is changed\n  -old\n  +new⟨U+001B⟩[31m\n"
 	got.Exits(cmdutil.ExitOK).PrintsOnly(want)
 	var p struct{ Warnings []struct{ Code string } }
@@ -68,8 +68,8 @@ func TestDryRun(t *testing.T) {
 		`{"transactionId":"2.9","valid":false,"refusal":"no such action","applies":false}`: {cmdutil.ExitRefused, "Not valid: no such action", "would be refused"},
 		`{"transactionId":"2.9","valid":true,"applies":false,"failure":"Error: no"}`:       {cmdutil.ExitRefused, "It would fail: Error: no", "could not be carried out"},
 	} {
-		f := &fixed{answers: map[string]string{"/gov/members/proposals:preview": answer}}
-		flags := pretendBy(t, f)
+		f := &cannedService{answers: map[string]string{"/gov/members/proposals:preview": answer}}
+		flags := startService(t, f)
 		text := fixture.Save(t, "p.json", `{"actions":[]}`)
 		flags.gov(t, "propose", text, "--dry-run").Exits(want.code).Prints(want.out).Says(want.errs)
 		fixture.Equal(t, len(f.asked), 1, f.asked)
@@ -78,8 +78,8 @@ func TestDryRun(t *testing.T) {
 
 // TestBundleIsCheckedHere: an application that cannot work is not sent, except on request.
 func TestBundleIsCheckedHere(t *testing.T) {
-	f := &fixed{answers: map[string]string{"/gov/members/proposals:preview": previewed}}
-	flags := pretendBy(t, f)
+	f := &cannedService{answers: map[string]string{"/gov/members/proposals:preview": previewed}}
+	flags := startService(t, f)
 	text := filepath.Join(t.TempDir(), "p.json")
 	proposal := `{"actions":[{"name":"trigger_snapshot"},{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":{"/a":{"get":{"js_module":"nosuch.js"}}}},"modules":[]}}}]}`
 	fixture.Write(t, text, proposal)
@@ -92,7 +92,7 @@ func TestBundleIsCheckedHere(t *testing.T) {
 // TestShowReadsLikeASentence: actions, ballots and history of a proposal, also from a service that
 // has no history.
 func TestShowReadsLikeASentence(t *testing.T) {
-	f := &fixed{answers: map[string]string{
+	f := &cannedService{answers: map[string]string{
 		"/gov/members/proposals/p1":            `{"ballotCount":4,"proposalId":"p1","proposalState":"Open","proposerId":"aaaaaaaaaaaa"}`,
 		"/gov/members/proposals/p1/actions":    `{"actions":[{"name":"remove_user","args":{"user_id":"u1"}},{"name":"add_snp_measurement","args":{"measurement":"ab"}},{"name":"ours","args":{"n":1.0}}]}`,
 		"/gov/service/members":                 `{"value":[{"memberId":"aaaaaaaaaaaa","status":"Active"},{"memberId":"b","status":"Active"},{"memberId":"c","status":"Active"},{"memberId":"d","status":"Accepted"}]}`,
@@ -102,12 +102,12 @@ func TestShowReadsLikeASentence(t *testing.T) {
 		"/gov/members/proposals/p1/history":    `{"proposalId":"p1","events":[{"what":"proposed","memberId":"aaaaaaaaaaaa","transactionId":"2.7","createdAt":0}]}`,
 		"/gov/members/proposals/p1/ballots/no": "",
 	}}
-	flags := pretendBy(t, f)[:4]
+	flags := startService(t, f)[:4]
 	got := flags.gov(t, "show", "p1")
 	want := `p1 Open: 4 ballots
 Proposed by aaaaaaaa…
 
-` + unverified + `
+` + codeUnverified + `
 Actions, which take effect together or not at all:
   1. remove_user: Removes user u1, if there is such a user.
   2. add_snp_measurement: Lets nodes join that show this snp measurement: {"measurement":"ab"}. All other open proposals are dropped.
@@ -143,8 +143,8 @@ History:
 // primary.
 func TestVoteThatEndsTheSession(t *testing.T) {
 	lost := 3
-	p := &pretend{status: "Committed"}
-	flags := pretendBy(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	p := &fakeService{status: "Committed"}
+	flags := startService(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/node/tx" && lost > 0 {
 			lost--
 			w.WriteHeader(http.StatusInternalServerError)
@@ -160,9 +160,9 @@ func TestVoteThatEndsTheSession(t *testing.T) {
 }
 
 // If no node can be asked any more, the recorded vote is still printed, with exit code 3.
-func TestVoteOnANodeThatGoes(t *testing.T) {
-	p := &pretend{status: "Committed"}
-	flags := pretendBy(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+func TestVoteOnANodeThatStops(t *testing.T) {
+	p := &fakeService{status: "Committed"}
+	flags := startService(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/node/tx" {
 			panic(http.ErrAbortHandler)
 		}
@@ -178,25 +178,25 @@ func TestShowReadsWhatTheConstitutionReads(t *testing.T) {
 		"outer": `{"actions":[{"name":"remove_member","args":{"member_id":"victim"}}],"Actions":[{"name":"trigger_snapshot"}]}`,
 		"inner": `{"actions":[{"name":"remove_member","args":{"member_id":"victim"},"Name":"trigger_snapshot"}]}`,
 	} {
-		f := &fixed{answers: map[string]string{
+		f := &cannedService{answers: map[string]string{
 			"/gov/members/proposals/p1":         `{"ballotCount":0,"proposalId":"p1","proposalState":"Open","proposerId":"m"}`,
 			"/gov/members/proposals/p1/actions": text,
 			"/gov/service/members":              `{"value":[]}`,
 		}}
 		t.Run(name, func(t *testing.T) {
-			pretendBy(t, f)[:4].gov(t, "show", "p1").Prints("Removes member victim")
+			startService(t, f)[:4].gov(t, "show", "p1").Prints("Removes member victim")
 		})
 	}
 }
 
 // The text of a proposer or voter cannot steer the terminal of its readers.
-func TestNobodySteersTheTerminal(t *testing.T) {
+func TestControlCharactersAreEscaped(t *testing.T) {
 	const evil = `\u001b[2J`
-	f := &fixed{answers: map[string]string{}}
+	f := &cannedService{answers: map[string]string{}}
 	f.open(`{"actions":[]}`, `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","valid":false,"refusal":"r`+evil+`","applies":false,"failure":"f`+evil+`",
 "resolution":{"now":{"failure":"n`+evil+`"},"afterYesOf":[],"votes":{},"voteFailures":{"m":{"reason":"v`+evil+`"}}},
 "warnings":[{"code":"NoLongerValid","text":"w`+evil+`"}],"effects":[],"drops":[],"changes":[],"truncated":false}`)
-	got := pretendBy(t, f)[:4].gov(t, "diff", "p1").Prints("Not valid: r")
+	got := startService(t, f)[:4].gov(t, "diff", "p1").Prints("Not valid: r")
 	for _, where := range []string{"r", "f", "n", "v", "w"} {
 		if strings.Contains(got.Out, where+"\x1b[2J") {
 			t.Errorf("an escape sequence passes at %q", where)

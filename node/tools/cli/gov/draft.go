@@ -31,11 +31,11 @@ func (a app) draftCmd() *cobra.Command {
 			if len(args) == 0 {
 				return a.listActions()
 			}
-			d := &drafter{reader: reader{a, c.Context(), &f}}
-			if err := d.read(args); err != nil {
+			d := &draftParser{fieldReader: fieldReader{a, c.Context(), &f}}
+			if err := d.parseWords(args); err != nil {
 				return err
 			}
-			return a.write(d.actions...)
+			return a.printDraft(d.actions...)
 		},
 	}
 	f.Add(c, a.Env)
@@ -43,40 +43,40 @@ func (a app) draftCmd() *cobra.Command {
 }
 
 func (a app) listActions() error {
-	list := each(action.Actions(), func(m action.Action) string { return m.Usage() })
+	list := mapSlice(action.Actions(), func(m action.Action) string { return m.Usage() })
 	slices.Sort(list)
 	return a.Print(list, func(w io.Writer) { fmt.Fprintln(w, strings.Join(list, "\n")) })
 }
 
-// drafted is an action as proposals have it. Args is nil for an action that takes none. For all
+// draftAction is an action as proposals have it. Args is nil for an action that takes none. For all
 // others it is an object, also if it is empty.
-type drafted struct {
+type draftAction struct {
 	Name string         `json:"name"`
 	Args map[string]any `json:"args,omitzero"`
 }
 
-func draftOf(spec *action.Action) *drafted {
+func newDraftAction(spec *action.Action) *draftAction {
 	if len(spec.Fields) == 0 {
-		return &drafted{Name: spec.Name}
+		return &draftAction{Name: spec.Name}
 	}
-	return &drafted{spec.Name, map[string]any{}}
+	return &draftAction{spec.Name, map[string]any{}}
 }
 
-// write prints a proposal.
-func (a app) write(actions ...*drafted) error {
+// printDraft prints a proposal.
+func (a app) printDraft(actions ...*draftAction) error {
 	e := json.NewEncoder(a.Out)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
 	return e.Encode(map[string]any{"actions": actions})
 }
 
-// drafter makes actions from the words of a command line.
-type drafter struct {
-	reader
-	actions []*drafted
+// draftParser makes actions from the words of a command line.
+type draftParser struct {
+	fieldReader
+	actions []*draftAction
 }
 
-func (d *drafter) read(words []string) error {
+func (d *draftParser) parseWords(words []string) error {
 	for _, word := range words {
 		name, value, isArgument := strings.Cut(word, "=")
 		switch {
@@ -86,23 +86,23 @@ func (d *drafter) read(words []string) error {
 				return cmdutil.Usage("there is no action %q: `concordat gov draft` lists them",
 					word)
 			}
-			if err := d.finish(); err != nil {
+			if err := d.finishAction(); err != nil {
 				return err
 			}
-			d.actions = append(d.actions, draftOf(spec))
+			d.actions = append(d.actions, newDraftAction(spec))
 		case len(d.actions) == 0:
 			return cmdutil.Usage("want the name of an action before %q", name)
 		default:
-			if err := d.argument(d.actions[len(d.actions)-1], name, value); err != nil {
+			if err := d.addArgument(d.actions[len(d.actions)-1], name, value); err != nil {
 				return err
 			}
 		}
 	}
-	return d.finish()
+	return d.finishAction()
 }
 
-// finish checks whether the last action has all its arguments.
-func (d *drafter) finish() error {
+// finishAction checks whether the last action has all its arguments.
+func (d *draftParser) finishAction() error {
 	if len(d.actions) == 0 {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (d *drafter) finish() error {
 		switch {
 		case given || !f.Needed:
 		case f.Kind == action.Time:
-			last.Args[f.Name] = today()
+			last.Args[f.Name] = startOfToday()
 		default:
 			return cmdutil.Usage("%s needs %s: write `%s`", last.Name, f.Name, spec.Usage())
 		}
@@ -121,27 +121,27 @@ func (d *drafter) finish() error {
 	return nil
 }
 
-func (d *drafter) argument(of *drafted, name, value string) error {
-	spec := action.Find(of.Name)
+func (d *draftParser) addArgument(draft *draftAction, name, value string) error {
+	spec := action.Find(draft.Name)
 	f := spec.Field(name)
 	if f == nil {
-		return cmdutil.Usage("%s has no argument %q: write `%s`", of.Name, name, spec.Usage())
+		return cmdutil.Usage("%s has no argument %q: write `%s`", draft.Name, name, spec.Usage())
 	}
-	v, err := d.value(f, value)
+	v, err := d.parseValue(f, value)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	if before, twice := of.Args[name]; twice {
+	if before, twice := draft.Args[name]; twice {
 		if f.Kind != action.Script {
 			return cmdutil.Usage("%s is given twice", name)
 		}
 		v = fmt.Sprintf("%s\n%s", before, v)
 	}
-	of.Args[name] = v
+	draft.Args[name] = v
 	return nil
 }
 
-func (d *drafter) value(f *action.Field, text string) (any, error) {
+func (d *draftParser) parseValue(f *action.Field, text string) (any, error) {
 	switch f.Form() {
 	case "JSON":
 		if !json.Valid([]byte(text)) {
@@ -152,9 +152,9 @@ func (d *drafter) value(f *action.Field, text string) (any, error) {
 		b, err := d.ReadJSON(text)
 		return json.RawMessage(b), err
 	case "TIME":
-		return instant(text), nil
+		return normalizeTime(text), nil
 	case "ID":
-		return d.id(f, text)
+		return d.resolveID(f, text)
 	case "TEXT":
 		return text, nil
 	case "FILE":
@@ -162,19 +162,19 @@ func (d *drafter) value(f *action.Field, text string) (any, error) {
 			return "", nil
 		}
 	}
-	return d.file(f, text)
+	return d.readFile(f, text)
 }
 
-var date = regexp.MustCompile(`^\d{4}-\d\d-\d\d$`)
+var dateOnlyPattern = regexp.MustCompile(`^\d{4}-\d\d-\d\d$`)
 
-// instant returns a time in the form that every service accepts. A date alone means its first
+// normalizeTime returns a time in the form that every service accepts. A date alone means its first
 // second.
-func instant(text string) string {
-	if text = strings.TrimSpace(text); date.MatchString(text) {
+func normalizeTime(text string) string {
+	if text = strings.TrimSpace(text); dateOnlyPattern.MatchString(text) {
 		text += "T00:00:00Z"
 	}
 	return text
 }
 
-// today is the default for the start of a certificate.
-func today() string { return instant(time.Now().UTC().Format(time.DateOnly)) }
+// startOfToday is the default for the start of a certificate.
+func startOfToday() string { return normalizeTime(time.Now().UTC().Format(time.DateOnly)) }

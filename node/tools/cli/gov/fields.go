@@ -14,15 +14,15 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// reader reads what people name for the fields of actions: files, and ids that may be short.
-type reader struct {
+// fieldReader reads what people name for the fields of actions: files, and ids that may be short.
+type fieldReader struct {
 	app
 	ctx     context.Context
 	service *cmdutil.Service
 }
 
-// file returns the content of a file, in the form in which proposals have it.
-func (r *reader) file(f *action.Field, name string) (string, error) {
+// readFile returns the content of a file, in the form in which proposals have it.
+func (r *fieldReader) readFile(f *action.Field, name string) (string, error) {
 	var b []byte
 	var err error
 	switch f.Kind {
@@ -36,14 +36,14 @@ func (r *reader) file(f *action.Field, name string) (string, error) {
 			b, err = app.JSON()
 		}
 	default:
-		return r.pem(f, name)
+		return r.readPublicPEM(f, name)
 	}
 	return string(b), err
 }
 
-// pem returns the part of a file that goes into a proposal: only the certificates or the public
-// key. A private key beside them would be on the ledger for ever.
-func (r *reader) pem(f *action.Field, name string) (string, error) {
+// readPublicPEM returns the part of a file that goes into a proposal: only the certificates or the
+// public key. A private key beside them would be on the ledger for ever.
+func (r *fieldReader) readPublicPEM(f *action.Field, name string) (string, error) {
 	b, err := r.ReadInput(name)
 	if err != nil {
 		return "", err
@@ -61,16 +61,17 @@ func (r *reader) pem(f *action.Field, name string) (string, error) {
 	return string(b), nil
 }
 
-// id returns a whole id. Members, users and operators may also be named by their certificate.
-func (r *reader) id(f *action.Field, written string) (string, error) {
-	id, isWhole := whole(written)
+// resolveID returns a whole id. Members, users and operators may also be named by their
+// certificate.
+func (r *fieldReader) resolveID(f *action.Field, input string) (string, error) {
+	id, isWhole := parseID(input)
 	switch {
 	case !isWhole:
-		return r.completed(f.Of, id)
+		return r.expandShortID(f.Of, id)
 	case len(id) == idDigits:
 		return id, nil
 	case f.Of != "node":
-		cert, err := r.service.Credentials.Cert(written)
+		cert, err := r.service.Credentials.Cert(input)
 		if err == nil {
 			return client.MemberIDOf(cert)
 		}
@@ -79,26 +80,28 @@ func (r *reader) id(f *action.Field, written string) (string, error) {
 		}
 	}
 	return "", cmdutil.Usage("%q is no id: `concordat gov members`, `users` and `nodes` list them",
-		written)
+		input)
 }
 
-// completed asks the service for the rest of an id.
-func (r *reader) completed(what, start string) (string, error) {
+// expandShortID asks the service for the rest of an id.
+func (r *fieldReader) expandShortID(what, start string) (string, error) {
 	if what == "operator" {
 		return "", cmdutil.Usage("%s… is only the beginning of an id", start)
 	}
-	people, err := r.people(what)
+	candidates, err := r.fetchCandidates(what)
 	if err != nil {
 		return "", err
 	}
-	return complete(what, start, idsOf(people, func(p person) string { return p.id }))
+	return matchIDPrefix(what, start, collectIDs(candidates, func(p idCandidate) string {
+		return p.id
+	}))
 }
 
-// person is a member, user, node or proposal in a list to choose from.
-type person struct{ id, about string }
+// idCandidate is a member, user, node or proposal in a list to choose from.
+type idCandidate struct{ id, description string }
 
-// people asks the service for its members, users or nodes.
-func (r *reader) people(what string) ([]person, error) {
+// fetchCandidates asks the service for its members, users or nodes.
+func (r *fieldReader) fetchCandidates(what string) ([]idCandidate, error) {
 	service, err := r.service.Connect()
 	if err != nil {
 		return nil, err
@@ -106,21 +109,23 @@ func (r *reader) people(what string) ([]person, error) {
 	switch what {
 	case "member":
 		list, err := service.Members(r.ctx)
-		return each(list, func(m client.MemberInfo) person {
-			return person{m.ID, strings.TrimSpace(client.NameIn(m.Cert) + " " + m.Status)}
+		return mapSlice(list, func(m client.MemberInfo) idCandidate {
+			return idCandidate{m.ID, strings.TrimSpace(client.NameIn(m.Cert) + " " + m.Status)}
 		}), err
 	case "user":
 		list, err := service.Users(r.ctx)
-		return each(list, func(u client.UserInfo) person {
-				return person{u.ID, client.NameIn(u.Cert)}
+		return mapSlice(list, func(u client.UserInfo) idCandidate {
+				return idCandidate{u.ID, client.NameIn(u.Cert)}
 			}),
 			err
 	}
 	list, err := service.Machines(r.ctx)
-	return each(list, func(n client.NodeInfo) person { return person{n.ID, n.Status} }), err
+	return mapSlice(list, func(n client.NodeInfo) idCandidate {
+		return idCandidate{n.ID, n.Status}
+	}), err
 }
 
-func each[T, U any](list []T, f func(T) U) []U {
+func mapSlice[T, U any](list []T, f func(T) U) []U {
 	out := make([]U, len(list))
 	for i, v := range list {
 		out[i] = f(v)

@@ -14,21 +14,21 @@ import (
 	"concordat/node/tools/review"
 )
 
-// extracted is the output of `gov show --extract`.
-type extracted struct {
+// extractReport is the output of `gov show --extract`.
+type extractReport struct {
 	Warnings []client.Warning `json:"warnings"`
 	Verified bool             `json:"verified"`
 	Files    []review.File    `json:"files"`
 }
 
-// extract writes the files of a proposal.
-func (a app) extract(of *client.Dossier, dir string) error {
-	files, err := review.Extract(dir, of.Text)
+// extractFiles writes the files of a proposal.
+func (a app) extractFiles(dossier *client.Dossier, dir string) error {
+	files, err := review.Extract(dir, dossier.Text)
 	if err != nil {
 		return err
 	}
-	warnings := withUnverified(review.CodeOf(of.Text).Warnings(), of)
-	x := extracted{warnings, of.Unverified == "", files}
+	warnings := addUnverifiedWarning(review.CodeOf(dossier.Text).Warnings(), dossier)
+	x := extractReport{warnings, dossier.Unverified == "", files}
 	return a.PrintWrapped(x, func(w io.Writer) {
 		writeWarnings(w, x.Warnings)
 		for _, f := range files {
@@ -41,30 +41,31 @@ func (a app) extract(of *client.Dossier, dir string) error {
 	})
 }
 
-// compared is the output of `gov diff --against`.
-type compared struct {
+// comparisonReport is the output of `gov diff --against`.
+type comparisonReport struct {
 	Warnings []client.Warning `json:"warnings"`
 	Verified bool             `json:"verified"`
 	*review.Comparison
 }
 
-// otherActions is the code of the warning that a proposal does more than set the compared code.
-const otherActions = "OtherActions"
+// codeOtherActions is the code of the warning that a proposal does more than set the compared code.
+const codeOtherActions = "OtherActions"
 
-// against compares the code of a proposal with a build, and fails unless they are equal.
-func (a app) against(of *client.Dossier, build string) error {
-	comparison, err := review.Compare(of.Text, build)
+// compareWithBuild compares the code of a proposal with a build, and fails unless they are equal.
+func (a app) compareWithBuild(dossier *client.Dossier, build string) error {
+	comparison, err := review.Compare(dossier.Text, build)
 	if err != nil {
 		return err
 	}
-	c := compared{withUnverified([]client.Warning{}, of), of.Unverified == "", comparison}
+	c := comparisonReport{addUnverifiedWarning([]client.Warning{}, dossier), dossier.Unverified ==
+		"", comparison}
 	if len(c.OtherActions) > 0 && len(c.Compared) > 0 {
 		names := slices.Compact(slices.Sorted(slices.Values(c.OtherActions)))
-		c.Warnings = append(c.Warnings, client.Warning{Code: otherActions,
+		c.Warnings = append(c.Warnings, client.Warning{Code: codeOtherActions,
 			Text: "The proposal also has " + strings.Join(names, ", ") +
 				", which a build says nothing about: read `concordat gov diff` without --against."})
 	}
-	if err := a.PrintWrapped(c, func(w io.Writer) { c.write(w, build) }); err != nil {
+	if err := a.PrintWrapped(c, func(w io.Writer) { c.writeText(w, build) }); err != nil {
 		return err
 	}
 	switch {
@@ -76,7 +77,7 @@ func (a app) against(of *client.Dossier, build string) error {
 	return nil
 }
 
-func (c *compared) write(w io.Writer, build string) {
+func (c *comparisonReport) writeText(w io.Writer, build string) {
 	writeWarnings(w, c.Warnings)
 	if c.Equal {
 		fmt.Fprintf(w, "Identical to your build in %s: the %s.\n", escape.Line(build),
@@ -92,6 +93,6 @@ func (c *compared) write(w io.Writer, build string) {
 	}
 	for _, d := range c.Differences {
 		fmt.Fprintf(w, "\n%s %s, from your build to the proposal\n", d.What, escape.Exact(d.Name))
-		writeLines(w, d.Lines)
+		writeDiffLines(w, d.Lines)
 	}
 }

@@ -28,8 +28,8 @@ func utf16Of(text string) []byte {
 // TestProposalsAreSignedAsTheFileSays: in UTF-8, and with the same bytes if the file was UTF-8.
 func TestProposalsAreSignedAsTheFileSays(t *testing.T) {
 	var signed []byte
-	real := &pretend{status: "Committed"}
-	flags := pretendBy(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	real := &fakeService{status: "Committed"}
+	flags := startService(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, ":create") {
 			body, _ := io.ReadAll(r.Body)
 			if m, err := cose.ParseGov(body); err == nil {
@@ -60,7 +60,7 @@ func TestProposalsAreSignedAsTheFileSays(t *testing.T) {
 
 // The passphrase comes from a file, or the error says how to give it.
 func TestKeysWithAPassphrase(t *testing.T) {
-	flags := pretendBy(t, &pretend{status: "Committed"})
+	flags := startService(t, &fakeService{status: "Committed"})
 	file := flags[len(flags)-1]
 	key := fixture.Must(keys.ParsePrivateKeyPEM(fixture.File(t, file)))(t)
 	sealed := fixture.Must(pkcs8.MarshalPrivateKey(key.ECDSA(), []byte("correct horse"), nil))(t)

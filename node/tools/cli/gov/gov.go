@@ -24,41 +24,41 @@ import (
 type memberFlags struct {
 	cmdutil.Service
 	vaultFlags
-	by      cmdutil.Signer
+	signer  cmdutil.Signer
 	memory  cmdutil.Memory // only for proposals and ballots
 	wait    bool
 	timeout time.Duration
 }
 
-// commitLimit is how long a command waits for commit by default: ten times the longest time that a
-// signature may take by default.
-const commitLimit = 10 * time.Second
+// commitTimeout is how long a command waits for commit by default: ten times the longest time that
+// a signature may take by default.
+const commitTimeout = 10 * time.Second
 
-func (f *memberFlags) add(c *cobra.Command, env func(string) string) {
+func (f *memberFlags) addFlags(c *cobra.Command, env func(string) string) {
 	f.Service.Add(c, env)
 	f.AddExpired(c)
-	f.addPrepare(c)
-	f.addFinish(c)
-	f.addKeys(c)
+	f.addPrepareFlags(c)
+	f.addFinishFlags(c)
+	f.addSignerFlags(c)
 }
 
-// addKeys declares the flags that name the member, and the time to wait.
-func (f *memberFlags) addKeys(c *cobra.Command) {
-	f.by.Add(c)
+// addSignerFlags declares the flags that name the member, and the time to wait.
+func (f *memberFlags) addSignerFlags(c *cobra.Command) {
+	f.signer.Add(c)
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
-	c.Flags().DurationVar(&f.timeout, "timeout", commitLimit,
+	c.Flags().DurationVar(&f.timeout, "timeout", commitTimeout,
 		"how long to wait for the commit; exit code 3 if that was not long enough")
 }
 
-func (f *memberFlags) open() (*client.Client, *client.Member, error) {
+func (f *memberFlags) connectAsMember() (*client.Client, *client.Member, error) {
 	switch {
-	case f.by.MemberCert == "" || f.by.ByHand():
+	case f.signer.MemberCert == "" || f.signer.ByHand():
 		return nil, nil,
 			cmdutil.Usage("--member-cert and --member-key are missing: name the files of the member who signs")
 	case f.timeout <= 0:
 		return nil, nil, cmdutil.Usage("--timeout %s: want more than 0, or --wait=false", f.timeout)
 	}
-	m, err := f.by.Member(&f.Service)
+	m, err := f.signer.Member(&f.Service)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -66,8 +66,9 @@ func (f *memberFlags) open() (*client.Client, *client.Member, error) {
 	return c, m, err
 }
 
-// settle waits until a transaction is committed, and reports whether it is. An error tells why not.
-func (f *memberFlags) settle(ctx context.Context, service *client.Client,
+// waitCommitted waits until a transaction is committed, and reports whether it is. An error tells
+// why not.
+func (f *memberFlags) waitCommitted(ctx context.Context, service *client.Client,
 	id ledger.TxID) (bool, error) {
 	if !f.wait || id.IsZero() {
 		return false, nil
@@ -86,29 +87,29 @@ func (f *memberFlags) settle(ctx context.Context, service *client.Client,
 	return err == nil, err
 }
 
-// act signs one request as a member, waits for its commit, and prints the new state of the
-// proposal. It prints the result even if the commit did not come in time.
-func (a app) act(ctx context.Context, f *memberFlags,
-	do func(*client.Client, *client.Member) (*client.Proposal, error)) error {
-	service, m, err := f.open()
+// sendAndReport signs one request as a member, waits for its commit, and prints the new state of
+// the proposal. It prints the result even if the commit did not come in time.
+func (a app) sendAndReport(ctx context.Context, f *memberFlags,
+	send func(*client.Client, *client.Member) (*client.Proposal, error)) error {
+	service, m, err := f.connectAsMember()
 	if err != nil {
 		return err
 	}
 	if f.wait {
 		service.LearnNodes(ctx)
 	}
-	p, err := do(service, m)
+	p, err := send(service, m)
 	if err != nil {
 		return err
 	}
-	return a.settled(ctx, f, service, p)
+	return a.reportProposal(ctx, f, service, p)
 }
 
-// settled waits for the commit of a result and prints it.
-func (a app) settled(ctx context.Context, f *memberFlags, service *client.Client,
+// reportProposal waits for the commit of a result and prints it.
+func (a app) reportProposal(ctx context.Context, f *memberFlags, service *client.Client,
 	p *client.Proposal) error {
-	committed, waitErr := f.settle(ctx, service, p.TxID)
-	result := resultOfAct(p, committed)
+	committed, waitErr := f.waitCommitted(ctx, service, p.TxID)
+	result := newProposalView(p, committed)
 	if waitErr == nil {
 		result.CannotPass = briefing.New(service).CannotPass(ctx, p)
 	}
@@ -122,8 +123,8 @@ func (a app) settled(ctx context.Context, f *memberFlags, service *client.Client
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat gov` with all its commands.
-func Command(of *cmdutil.App) *cobra.Command {
-	a := app{of}
+func Command(base *cmdutil.App) *cobra.Command {
+	a := app{base}
 	return cmdutil.Group(cobra.Command{
 		Use: "gov", Short: "Govern a service as one of its members",
 		Long: "Members change a service by signed proposals and votes. Nothing here needs a TLS client certificate: the signature counts.\n" +
@@ -147,11 +148,11 @@ func (a app) proposeCmd() *cobra.Command {
 			"  concordat app proposal js-apps/banking | concordat gov propose - --vote --member-cert alice_cert.pem --member-key alice_privk.pem",
 		Args: f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's file, or -")),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.propose(c.Context(), &f, args)
+			return a.runPropose(c.Context(), &f, args)
 		},
 	}
-	f.add(c, a.Env)
-	f.addOwn(c, a.Env)
+	f.addFlags(c, a.Env)
+	f.addProposeFlags(c, a.Env)
 	return cmdutil.MakesID(c)
 }
 
@@ -160,8 +161,8 @@ type proposeFlags struct {
 	vote, dryRun, unchecked bool
 }
 
-// addOwn declares the flags of commands that submit proposals.
-func (f *proposeFlags) addOwn(c *cobra.Command, env func(string) string) {
+// addProposeFlags declares the flags of commands that submit proposals.
+func (f *proposeFlags) addProposeFlags(c *cobra.Command, env func(string) string) {
 	f.memory.Add(c, env)
 	c.Flags().BoolVar(&f.vote, "vote", false, "also vote for it: proposing alone is no vote")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what it would do instead of submitting it")
@@ -169,16 +170,16 @@ func (f *proposeFlags) addOwn(c *cobra.Command, env func(string) string) {
 		"do not check the application's bundle, nor look for private keys: the service checks less")
 }
 
-func (f *proposeFlags) fit() error {
-	if f.dryRun && (f.vote || f.inVault()) {
+func (f *proposeFlags) validate() error {
+	if f.dryRun && (f.vote || f.usesVault()) {
 		return cmdutil.Usage(
 			"--dry-run submits nothing: it excludes --vote, --prepare and --finish")
 	}
 	return nil
 }
 
-func (a app) propose(ctx context.Context, f *proposeFlags, args []string) error {
-	if err := f.fit(); err != nil {
+func (a app) runPropose(ctx context.Context, f *proposeFlags, args []string) error {
+	if err := f.validate(); err != nil {
 		return err
 	}
 	if f.finish != "" {
@@ -192,43 +193,43 @@ func (a app) propose(ctx context.Context, f *proposeFlags, args []string) error 
 		// a text that is not JSON may still be a proposal for the service's constitution
 		text = textfile.Loose(text)
 	}
-	return a.submit(ctx, f, args[0], text)
+	return a.submitProposal(ctx, f, args[0], text)
 }
 
-// examine looks for what the service would not refuse. name says where the proposal is from.
-func (a app) examine(ctx context.Context, f *proposeFlags, name string, text []byte) error {
+// checkProposal looks for what the service would not refuse. name says where the proposal is from.
+func (a app) checkProposal(ctx context.Context, f *proposeFlags, name string, text []byte) error {
 	if f.unchecked {
 		return nil
 	}
-	if err := cmp.Or(checkSecrets(text), a.checkBundles(ctx, text)); err != nil {
+	if err := cmp.Or(checkNoPrivateKeys(text), a.checkBundles(ctx, text)); err != nil {
 		return fmt.Errorf("%s: %w (--unchecked sends it anyway)", name, err)
 	}
 	return nil
 }
 
-// submit signs and sends a proposal, or does what else the flags ask for.
-func (a app) submit(ctx context.Context, f *proposeFlags, name string, text []byte) error {
-	if err := cmp.Or(f.fit(), a.examine(ctx, f, name, text)); err != nil {
+// submitProposal signs and sends a proposal, or does what else the flags ask for.
+func (a app) submitProposal(ctx context.Context, f *proposeFlags, name string, text []byte) error {
+	if err := cmp.Or(f.validate(), a.checkProposal(ctx, f, name, text)); err != nil {
 		return err
 	}
 	switch {
 	case f.prepare != "":
-		f.ifConnected(func(service *client.Client) { a.briefOpening(ctx, service, text) })
-		return a.prepare(&f.memberFlags, client.ProposeSigning(text))
+		f.ifConnected(func(service *client.Client) { a.showOverviewIfOpening(ctx, service, text) })
+		return a.prepareRequest(&f.memberFlags, client.ProposeSigning(text))
 	case f.dryRun:
-		return explain(a.dryRun(ctx, &f.memberFlags, text), name, text)
+		return explainProposalError(a.dryRun(ctx, &f.memberFlags, text), name, text)
 	}
-	return a.act(ctx, &f.memberFlags, func(service *client.Client,
+	return a.sendAndReport(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
 		// A constitution may accept a proposal without a ballot.
-		a.briefOpening(ctx, service, text)
+		a.showOverviewIfOpening(ctx, service, text)
 		yes, err := f.memory.Ballot(ctx, a.App, service, m.ID, m, ballotYes)
 		if err != nil {
 			return nil, err
 		}
 		p, err := service.Propose(ctx, m, text)
 		if err != nil {
-			return nil, explain(err, name, text)
+			return nil, explainProposalError(err, name, text)
 		}
 		if f.vote && p.State == "Open" {
 			p, err = service.Vote(ctx, m, p.ID, yes)
@@ -254,12 +255,12 @@ func (a app) voteCmd() *cobra.Command {
 		Example: "  concordat gov vote 2f1a… --member-cert bob_cert.pem --member-key bob_privk.pem\n" +
 			"  concordat gov vote 2f1a… --prepare vote.request --member-cert bob_cert.pem > to_sign.json",
 		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
-		ValidArgsFunction: proposals(&f.Service, true),
+		ValidArgsFunction: proposalCompletion(&f.Service, true),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.vote(c.Context(), &f, args)
+			return a.runVote(c.Context(), &f, args)
 		},
 	}
-	f.add(c, a.Env)
+	f.addFlags(c, a.Env)
 	f.memory.Add(c, a.Env)
 	c.Flags().BoolVar(&f.no, "no", false, "vote against")
 	c.Flags().StringVar(&f.ballot, "ballot", "", "file with a ballot script")
@@ -272,7 +273,7 @@ type voteFlags struct {
 	ballot string
 }
 
-func (a app) vote(ctx context.Context, f *voteFlags, args []string) error {
+func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 	if f.finish != "" {
 		return a.finishProposal(ctx, &f.memberFlags, cose.TypeBallot)
 	}
@@ -290,20 +291,20 @@ func (a app) vote(ctx context.Context, f *voteFlags, args []string) error {
 		}
 		text = string(b)
 	}
-	id, isWhole := whole(args[0])
+	id, isWhole := parseID(args[0])
 	if !isWhole { // somebody may have made another proposal with the same beginning
 		return cmdutil.Usage("a vote is signed for one proposal: give its whole id, as `concordat gov show` prints it")
 	}
 	if f.prepare != "" {
-		f.ifConnected(func(service *client.Client) { a.briefVoter(ctx, service, id) })
+		f.ifConnected(func(service *client.Client) { a.showOverviewBeforeVote(ctx, service, id) })
 		if err := a.confirmYes(ctx, &f.memberFlags, id, text); err != nil {
 			return err
 		}
 		return a.prepareBallot(&f.memberFlags, id, text)
 	}
-	return a.act(ctx, &f.memberFlags, func(service *client.Client,
+	return a.sendAndReport(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
-		a.briefVoter(ctx, service, id)
+		a.showOverviewBeforeVote(ctx, service, id)
 		if err := a.confirmYes(ctx, &f.memberFlags, id, text); err != nil {
 			return nil, err
 		}
@@ -322,25 +323,25 @@ func (a app) withdrawCmd() *cobra.Command {
 		Short:             "Take back your own open proposal",
 		Example:           "  concordat gov withdraw 2f1a… --member-cert alice_cert.pem --member-key alice_privk.pem",
 		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
-		ValidArgsFunction: proposals(&f.Service, true),
+		ValidArgsFunction: proposalCompletion(&f.Service, true),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.finish != "" {
 				return a.finishProposal(c.Context(), &f, cose.TypeWithdrawal)
 			}
-			id, err := proposalID(c.Context(), &f.Service, args[0])
+			id, err := resolveProposalID(c.Context(), &f.Service, args[0])
 			if err != nil {
 				return err
 			}
 			if f.prepare != "" {
-				return a.prepare(&f, client.WithdrawSigning(id))
+				return a.prepareRequest(&f, client.WithdrawSigning(id))
 			}
-			return a.act(c.Context(), &f, func(service *client.Client,
+			return a.sendAndReport(c.Context(), &f, func(service *client.Client,
 				m *client.Member) (*client.Proposal, error) {
 				return service.Withdraw(c.Context(), m, id)
 			})
 		},
 	}
-	f.add(c, a.Env)
+	f.addFlags(c, a.Env)
 	return cmdutil.MakesID(c)
 }
 
@@ -359,7 +360,7 @@ func (a app) constitutionCmd() *cobra.Command {
 			text := constitution.Default()
 			if upgrade {
 				var err error
-				if text, err = upgraded(c.Context(), &f); err != nil {
+				if text, err = fetchUpgradedConstitution(c.Context(), &f); err != nil {
 					return err
 				}
 			}
@@ -375,8 +376,8 @@ func (a app) constitutionCmd() *cobra.Command {
 	return c
 }
 
-// upgraded returns the constitution of a service, with the actions that it lacks.
-func upgraded(ctx context.Context, f *cmdutil.Service) (string, error) {
+// fetchUpgradedConstitution returns the constitution of a service, with the actions that it lacks.
+func fetchUpgradedConstitution(ctx context.Context, f *cmdutil.Service) (string, error) {
 	service, err := f.Connect()
 	if err != nil {
 		return "", err

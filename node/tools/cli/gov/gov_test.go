@@ -17,29 +17,29 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// call runs one command line in process.
-func call(t *testing.T, args ...string) fixture.Ran {
+// runCLI runs one command line in process.
+func runCLI(t *testing.T, args ...string) fixture.Ran {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
 		return cli.Main(args, cli.Stdio{In: strings.NewReader(""), Out: out, Err: errs},
 			func(string) string { return "" })
 	})
 }
 
-// target has the flags that name a service: four for the service, then those of a member.
-type target []string
+// serviceArgs has the flags that name a service: four for the service, then those of a member.
+type serviceArgs []string
 
 // gov runs a command of `concordat gov` against the service.
-func (flags target) gov(t *testing.T, args ...string) fixture.Ran {
-	return call(t, slices.Concat([]string{"gov"}, args, flags)...)
+func (flags serviceArgs) gov(t *testing.T, args ...string) fixture.Ran {
+	return runCLI(t, slices.Concat([]string{"gov"}, args, flags)...)
 }
 
-// pretend is a service with the answers that a test needs, in the words of the real one.
-type pretend struct {
+// fakeService is a service with the answers that a test needs, in the words of the real one.
+type fakeService struct {
 	status string // of every transaction, in the answer of /node/tx
 	refuse string // "STATUS CODE MESSAGE" for everything under /gov, or ""
 }
 
-func (p *pretend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	proposal := `{"ballotCount":1,"finalVotes":{"b":false,"aaaaaaaaaaaa":true},"proposalId":"p1","proposalState":"Accepted","proposerId":"m"}`
 	switch {
 	case strings.HasPrefix(r.URL.Path, "/gov") && p.refuse != "":
@@ -63,22 +63,22 @@ func (p *pretend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// pretendBy starts a service, and makes the keys of alice, who signs the commands.
-func pretendBy(t *testing.T, h http.Handler) target {
+// startService starts a service, and makes the keys of alice, who signs the commands.
+func startService(t *testing.T, h http.Handler) serviceArgs {
 	dir := t.TempDir()
-	call(t, "keygen", "--name", "alice", "--dir", dir).Exits(cmdutil.ExitOK)
+	runCLI(t, "keygen", "--name", "alice", "--dir", dir).Exits(cmdutil.ExitOK)
 	return append(pki.Flags(t, h.ServeHTTP), "--member-cert", filepath.Join(dir, "alice_cert.pem"),
 		"--member-key", filepath.Join(dir, "alice_privk.pem"))
 }
 
-// lines are the commands that change something.
-var lines = [][]string{
+// mutatingCommands are the commands that change something.
+var mutatingCommands = [][]string{
 	{"vote", "p1"}, {"vote", "p1", "--no"}, {"withdraw", "p1"}, {"activate"},
 }
 
 func TestCommandsWaitForCommit(t *testing.T) {
-	flags := pretendBy(t, &pretend{status: "Committed"})
-	for _, line := range lines {
+	flags := startService(t, &fakeService{status: "Committed"})
+	for _, line := range mutatingCommands {
 		got := flags.gov(t, line...).Exits(cmdutil.ExitOK).Prints("transaction 2.9, committed)")
 		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
 	}
@@ -86,17 +86,18 @@ func TestCommandsWaitForCommit(t *testing.T) {
 		PrintsOnly("p1 Accepted: 1 ballots, aaaaaaaa… yes, b no (transaction 2.9, committed)\n")
 }
 
-// TestWaitThatEnds: exit code 3 means that the transaction exists and is not committed. The result
+// TestCommitTimeout: exit code 3 means that the transaction exists and is not committed. The result
 // is printed all the same.
-func TestWaitThatEnds(t *testing.T) {
+func TestCommitTimeout(t *testing.T) {
 	for status, want := range map[string]string{
 		"Pending": "transaction 2.9 is not committed after 50ms: it may still commit",
 		"Unknown": "transaction 2.9 is not committed after 50ms",
 		"Invalid": "2.9: the transaction was discarded and will never commit; submit it again",
 	} {
-		flags := append(pretendBy(t, &pretend{status: status}), "--timeout", "50ms", "--output",
+		flags := append(startService(t, &fakeService{status: status}), "--timeout", "50ms",
+			"--output",
 			"json")
-		for _, line := range lines {
+		for _, line := range mutatingCommands {
 			var result struct {
 				Transaction string `json:"transaction_id"`
 				Committed   *bool
@@ -110,8 +111,8 @@ func TestWaitThatEnds(t *testing.T) {
 }
 
 func TestNoWait(t *testing.T) {
-	flags := append(pretendBy(t, &pretend{status: "Pending"}), "--wait=false")
-	for _, line := range lines {
+	flags := append(startService(t, &fakeService{status: "Pending"}), "--wait=false")
+	for _, line := range mutatingCommands {
 		got := flags.gov(t, line...).Exits(cmdutil.ExitOK).
 			Prints("transaction 2.9, not committed yet)")
 		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
@@ -128,8 +129,8 @@ func TestServiceRefuses(t *testing.T) {
 		`403 AuthorizationFailed "Member is not active."`:              cmdutil.ExitError,
 		`500 InternalError "Broken."`:                                  cmdutil.ExitError,
 	} {
-		flags := pretendBy(t, &pretend{status: "Committed", refuse: refuse})
-		for _, line := range append(lines, []string{"show"}, []string{"show", "p1"}) {
+		flags := startService(t, &fakeService{status: "Committed", refuse: refuse})
+		for _, line := range append(mutatingCommands, []string{"show"}, []string{"show", "p1"}) {
 			as := flags
 			if line[0] == "show" {
 				as = flags[:4]
@@ -145,21 +146,21 @@ func TestNothingListens(t *testing.T) {
 	s := httptest.NewTLSServer(http.NotFoundHandler())
 	cert := fixture.Save(t, "c.pem", keys.CertPEM(s.Certificate().Raw))
 	s.Close()
-	call(t, "gov", "show", "--url", s.URL, "--service-cert", cert).Exits(cmdutil.ExitNotReady).
+	runCLI(t, "gov", "show", "--url", s.URL, "--service-cert", cert).Exits(cmdutil.ExitNotReady).
 		Says("connection refused")
 }
 
 // A service with another certificate is an error, and waiting does not help.
 func TestForeignService(t *testing.T) {
-	flags := pretendBy(t, &pretend{})
+	flags := startService(t, &fakeService{})
 	dir := t.TempDir()
-	call(t, "keygen", "--name", "other", "--dir", dir).Exits(cmdutil.ExitOK)
-	call(t, "gov", "show", "--url", flags[1], "--service-cert",
+	runCLI(t, "keygen", "--name", "other", "--dir", dir).Exits(cmdutil.ExitOK)
+	runCLI(t, "gov", "show", "--url", flags[1], "--service-cert",
 		filepath.Join(dir, "other_cert.pem")).Exits(cmdutil.ExitError).Says("certificate")
 }
 
 func TestEmptyListIsAList(t *testing.T) {
-	flags := pretendBy(t, &pretend{})
-	call(t, "gov", "show", "--url", flags[1], "--service-cert", flags[3], "--output", "json").
+	flags := startService(t, &fakeService{})
+	runCLI(t, "gov", "show", "--url", flags[1], "--service-cert", flags[3], "--output", "json").
 		Exits(cmdutil.ExitOK).PrintsOnly("[]\n")
 }

@@ -13,20 +13,20 @@ import (
 // idDigits is the length of ids: SHA-256 in hexadecimal digits.
 const idDigits = 64
 
-// whole reads an id as people write it: in upper case, with colons, or cut short as the commands
+// parseID reads an id as people write it: in upper case, with colons, or cut short as the commands
 // print it. isWhole is false for a short one. A text that is no id stays unchanged, and the service
 // reports it.
-func whole(written string) (id string, isWhole bool) {
-	id = action.PlainID(strings.TrimSuffix(strings.TrimSuffix(strings.TrimSpace(written),
+func parseID(input string) (id string, isWhole bool) {
+	id = action.PlainID(strings.TrimSuffix(strings.TrimSuffix(strings.TrimSpace(input),
 		"…"), "..."))
 	if id == "" || strings.Trim(id, "0123456789abcdef") != "" || len(id) > idDigits {
-		return written, true
+		return input, true
 	}
 	return id, len(id) == idDigits
 }
 
-// complete returns the only id that begins with start.
-func complete(what, start string, all []string) (string, error) {
+// matchIDPrefix returns the only id that begins with start.
+func matchIDPrefix(what, start string, all []string) (string, error) {
 	var found []string
 	for _, id := range all {
 		if strings.HasPrefix(id, start) {
@@ -43,9 +43,9 @@ func complete(what, start string, all []string) (string, error) {
 		len(found), what, start)
 }
 
-// proposalID completes the id of a proposal. It asks the service only if the id is short.
-func proposalID(ctx context.Context, f *cmdutil.Service, written string) (string, error) {
-	id, isWhole := whole(written)
+// resolveProposalID completes the id of a proposal. It asks the service only if the id is short.
+func resolveProposalID(ctx context.Context, f *cmdutil.Service, input string) (string, error) {
+	id, isWhole := parseID(input)
 	if isWhole {
 		return id, nil
 	}
@@ -57,10 +57,12 @@ func proposalID(ctx context.Context, f *cmdutil.Service, written string) (string
 	if err != nil {
 		return "", err
 	}
-	return complete("proposal", id, idsOf(list, func(p client.Proposal) string { return p.ID }))
+	return matchIDPrefix("proposal", id, collectIDs(list, func(p client.Proposal) string {
+		return p.ID
+	}))
 }
 
-func idsOf[T any](list []T, id func(T) string) []string {
+func collectIDs[T any](list []T, id func(T) string) []string {
 	ids := make([]string, len(list))
 	for i, v := range list {
 		ids[i] = id(v)

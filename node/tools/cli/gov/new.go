@@ -19,15 +19,15 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// maker is `concordat gov new`. All its commands share the flags of the member who signs.
-type maker struct {
+// actionBuilder is `concordat gov new`. All its commands share the flags of the member who signs.
+type actionBuilder struct {
 	app
 	flags proposeFlags
 	addTo string
 }
 
 func (a app) newCmd() *cobra.Command {
-	m := &maker{app: a}
+	m := &actionBuilder{app: a}
 	actions := action.Actions()
 	c := cmdutil.Group(cobra.Command{
 		Use:   "new",
@@ -37,7 +37,7 @@ func (a app) newCmd() *cobra.Command {
 			"With --output json it lists the actions and their fields, for programs.",
 		Example: "  concordat gov new set_user --cert carol_cert.pem --data role=teller --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat gov new transition_node_to_trusted --node 2f1a… > trust.json",
-	}, each(actions, func(spec action.Action) *cobra.Command { return m.command(&spec) })...)
+	}, mapSlice(actions, func(spec action.Action) *cobra.Command { return m.actionCmd(&spec) })...)
 	for _, topic := range action.Topics() {
 		c.AddGroup(&cobra.Group{ID: string(topic), Title: string(topic) + ":"})
 	}
@@ -54,29 +54,29 @@ func (a app) newCmd() *cobra.Command {
 }
 
 // Action returns the command of `concordat gov new` for one action, to stand in another group.
-func Action(of *cmdutil.App, name string) *cobra.Command {
-	m := &maker{app: app{of}}
-	c := m.command(action.Find(name))
+func Action(base *cmdutil.App, name string) *cobra.Command {
+	m := &actionBuilder{app: app{base}}
+	c := m.actionCmd(action.Find(name))
 	c.GroupID = ""
 	m.addFlags(c)
 	return c
 }
 
 // addFlags declares the flags that say what becomes of the action.
-func (m *maker) addFlags(c *cobra.Command) {
+func (m *actionBuilder) addFlags(c *cobra.Command) {
 	m.flags.Service.Add(c, m.Env)
 	m.flags.AddExpired(c)
-	m.flags.addKeys(c)
-	m.flags.addPrepare(c)
-	m.flags.addOwn(c, m.Env)
+	m.flags.addSignerFlags(c)
+	m.flags.addPrepareFlags(c)
+	m.flags.addProposeFlags(c, m.Env)
 	c.Flags().StringVar(&m.addTo, "add-to", "",
 		"add the action to the proposal in this file, which is made if there is none, or to standard input for -; nothing is submitted")
 }
 
-// command returns the command for one action, with a flag for each field.
-func (m *maker) command(spec *action.Action) *cobra.Command {
+// actionCmd returns the command for one action, with a flag for each field.
+func (m *actionBuilder) actionCmd(spec *action.Action) *cobra.Command {
 	example := "  concordat gov new " + spec.Name
-	given := make([]words, len(spec.Fields))
+	given := make([]fieldValues, len(spec.Fields))
 	c := &cobra.Command{
 		Use: spec.Name, Short: spec.About, GroupID: string(spec.Topic),
 		Args: func(_ *cobra.Command, args []string) error {
@@ -86,20 +86,22 @@ func (m *maker) command(spec *action.Action) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: func(c *cobra.Command, _ []string) error { return m.run(c.Context(), spec, given) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			return m.runAction(c.Context(), spec, given)
+		},
 	}
 	c.Flags().SortFlags = false
 	for i := range spec.Fields {
 		f := &spec.Fields[i]
 		given[i].field = f
-		flag := c.Flags().VarPF(&given[i], f.Flag, "", help(f))
+		flag := c.Flags().VarPF(&given[i], f.Flag, "", flagUsage(f))
 		if f.Kind == action.Switch {
 			flag.NoOptDefVal = "true"
 		}
 		if f.Needed && f.Default == "" {
 			example += " --" + f.Flag + " " + f.Example
 		}
-		m.completes(c, f)
+		m.registerCompletion(c, f)
 	}
 	c.Example = example
 	if spec.Drops {
@@ -108,8 +110,8 @@ func (m *maker) command(spec *action.Action) *cobra.Command {
 	return cmdutil.MakesID(c)
 }
 
-// words are what the command line has for one field.
-type words struct {
+// fieldValues are what the command line has for one field.
+type fieldValues struct {
 	field *action.Field
 	list  []string
 }
@@ -123,24 +125,24 @@ var placeholders = map[action.Kind]string{
 }
 
 // String implements pflag.Value.
-func (w *words) String() string { return "" }
+func (w *fieldValues) String() string { return "" }
 
 // Set implements pflag.Value.
-func (w *words) Set(word string) error {
+func (w *fieldValues) Set(word string) error {
 	w.list = append(w.list, word)
 	return nil
 }
 
 // Type implements pflag.Value.
-func (w *words) Type() string {
+func (w *fieldValues) Type() string {
 	if p := placeholders[w.field.Kind]; p != "" {
 		return p
 	}
 	return "TEXT"
 }
 
-// help returns the text of a field's flag.
-func help(f *action.Field) string {
+// flagUsage returns the text of a field's flag.
+func flagUsage(f *action.Field) string {
 	text := f.About
 	if f.Kind == action.Choice {
 		text += ": " + strings.Join(f.Choices, ", ")
@@ -157,66 +159,68 @@ func help(f *action.Field) string {
 	return text
 }
 
-func (m *maker) run(ctx context.Context, spec *action.Action, given []words) error {
-	made, err := m.make(ctx, spec, given)
+func (m *actionBuilder) runAction(ctx context.Context, spec *action.Action,
+	given []fieldValues) error {
+	draft, err := m.buildAction(ctx, spec, given)
 	if err != nil {
 		return err
 	}
-	text, err := jsondoc.Plain(map[string]any{"actions": []*drafted{made}})
+	text, err := jsondoc.Plain(map[string]any{"actions": []*draftAction{draft}})
 	if err != nil {
 		return err
 	}
 	f := &m.flags
-	signed := f.by != (cmdutil.Signer{}) || f.prepare != "" || f.vote || f.dryRun ||
+	signed := f.signer != (cmdutil.Signer{}) || f.prepare != "" || f.vote || f.dryRun ||
 		m.Output == "id"
 	switch {
 	case m.addTo != "" && signed:
 		return cmdutil.Usage("--add-to submits nothing: leave out the member's flags, and propose %s when it is complete", m.addTo)
 	case signed:
-		return m.submit(ctx, f, spec.Name, text)
+		return m.submitProposal(ctx, f, spec.Name, text)
 	}
-	if err := m.examine(ctx, f, spec.Name, text); err != nil {
+	if err := m.checkProposal(ctx, f, spec.Name, text); err != nil {
 		return err
 	}
 	if m.addTo != "" {
-		return m.gather(text)
+		return m.appendToFile(text)
 	}
-	return m.write(made)
+	return m.printDraft(draft)
 }
 
-// make returns the action that the flags describe.
-func (m *maker) make(ctx context.Context, spec *action.Action, given []words) (*drafted, error) {
-	made := draftOf(spec)
+// buildAction returns the action that the flags describe.
+func (m *actionBuilder) buildAction(ctx context.Context, spec *action.Action,
+	given []fieldValues) (*draftAction, error) {
+	draft := newDraftAction(spec)
 	for i := range given {
-		if err := m.answer(ctx, made, &given[i]); err != nil {
+		if err := m.setField(ctx, draft, &given[i]); err != nil {
 			return nil, err
 		}
 	}
-	args, err := jsondoc.Plain(made.Args)
+	args, err := jsondoc.Plain(draft.Args)
 	if err != nil {
 		return nil, err
 	}
 	if fault := spec.Check(args); fault != nil {
 		return nil, cmdutil.Usage("--%s: %s", fault.Field.Flag, fault.Why)
 	}
-	return made, nil
+	return draft, nil
 }
 
-// answer puts the value of one field into an action.
-func (m *maker) answer(ctx context.Context, made *drafted, w *words) error {
+// setField puts the value of one field into an action.
+func (m *actionBuilder) setField(ctx context.Context, draft *draftAction, w *fieldValues) error {
 	f := w.field
-	r := &reader{m.app, ctx, &m.flags.Service}
+	r := &fieldReader{m.app, ctx, &m.flags.Service}
 	if len(w.list) == 0 {
 		switch {
 		case !f.Needed:
 			return nil
 		case f.Kind == action.Time:
-			made.Args[f.Name] = today()
+			draft.Args[f.Name] = startOfToday()
 			return nil
 		case f.Kind == action.Identity:
 			w.list = []string{m.flags.Service.Cert}
 		case f.Kind == action.Script && f.Default != "":
-			made.Args[f.Name] = ""
+			draft.Args[f.Name] = ""
 			return nil
 		default:
 			return cmdutil.Usage("--%s is missing: %s", f.Flag, f.About)
@@ -225,7 +229,7 @@ func (m *maker) answer(ctx context.Context, made *drafted, w *words) error {
 	list := make([]string, len(w.list))
 	for i, word := range w.list {
 		var err error
-		if list[i], err = r.content(f, word); err != nil {
+		if list[i], err = r.resolveValue(f, word); err != nil {
 			return fmt.Errorf("--%s: %w", f.Flag, err)
 		}
 	}
@@ -233,18 +237,18 @@ func (m *maker) answer(ctx context.Context, made *drafted, w *words) error {
 	if err != nil {
 		return cmdutil.Usage("--%s: %w", f.Flag, err)
 	}
-	made.Args[f.Name] = v
+	draft.Args[f.Name] = v
 	return nil
 }
 
-// content returns what a word on the command line stands for.
-func (r *reader) content(f *action.Field, word string) (string, error) {
+// resolveValue returns what a word on the command line stands for.
+func (r *fieldReader) resolveValue(f *action.Field, word string) (string, error) {
 	switch f.Kind {
 	case action.Certificate, action.Identity, action.Key, action.Script, action.KeySet,
 		action.Application:
-		return r.file(f, word)
+		return r.readFile(f, word)
 	case action.ID:
-		return r.id(f, word)
+		return r.resolveID(f, word)
 	case action.HexList:
 		if f.Of == "" {
 			return word, nil
@@ -252,7 +256,7 @@ func (r *reader) content(f *action.Field, word string) (string, error) {
 		ids := strings.Split(word, ",")
 		for i := range ids {
 			var err error
-			if ids[i], err = r.id(f, ids[i]); err != nil {
+			if ids[i], err = r.resolveID(f, ids[i]); err != nil {
 				return "", err
 			}
 		}
@@ -261,8 +265,8 @@ func (r *reader) content(f *action.Field, word string) (string, error) {
 	return word, nil
 }
 
-// gather adds the actions of a proposal to those in a file.
-func (m *maker) gather(text []byte) error {
+// appendToFile adds the actions of a proposal to those in a file.
+func (m *actionBuilder) appendToFile(text []byte) error {
 	old, err := m.ReadJSON(m.addTo)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -270,11 +274,11 @@ func (m *maker) gather(text []byte) error {
 	case err != nil:
 		return err
 	}
-	if why := notProposal(old); why != "" {
+	if why := whyNotProposal(old); why != "" {
 		return fmt.Errorf("--add-to: %s: %s", m.addTo, why)
 	}
 	var all bytes.Buffer
-	if err := json.Indent(&all, joined(old, text), "", "  "); err != nil {
+	if err := json.Indent(&all, mergeProposals(old, text), "", "  "); err != nil {
 		return err
 	}
 	all.WriteByte('\n')
@@ -294,8 +298,8 @@ func (m *maker) gather(text []byte) error {
 	})
 }
 
-// joined returns the first proposal with the actions of the second one after its own.
-func joined(first, second []byte) []byte {
+// mergeProposals returns the first proposal with the actions of the second one after its own.
+func mergeProposals(first, second []byte) []byte {
 	doc, _ := jsondoc.Parse(first) // both are proposals
 	more, _ := jsondoc.Parse(second)
 	members := doc.Members()
@@ -308,8 +312,8 @@ func joined(first, second []byte) []byte {
 	return jsondoc.Fields(members...).Append(nil)
 }
 
-// completes tells shells what can follow the flag of a field.
-func (m *maker) completes(c *cobra.Command, f *action.Field) {
+// registerCompletion tells shells what can follow the flag of a field.
+func (m *actionBuilder) registerCompletion(c *cobra.Command, f *action.Field) {
 	const plain = cobra.ShellCompDirectiveNoFileComp
 	complete := cobra.FixedCompletions(nil, plain)
 	switch f.Kind {
@@ -320,8 +324,8 @@ func (m *maker) completes(c *cobra.Command, f *action.Field) {
 	case action.Certificate, action.Identity, action.Key, action.Script, action.KeySet:
 		complete = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	case action.ID:
-		complete = asking(func(ctx context.Context) ([]person, error) {
-			return (&reader{m.app, ctx, &m.flags.Service}).people(f.Of)
+		complete = idCompletion(func(ctx context.Context) ([]idCandidate, error) {
+			return (&fieldReader{m.app, ctx, &m.flags.Service}).fetchCandidates(f.Of)
 		})
 	}
 	if err := c.RegisterFlagCompletionFunc(f.Flag, complete); err != nil {

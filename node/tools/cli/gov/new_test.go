@@ -19,11 +19,11 @@ import (
 	"concordat/tests/fixture"
 )
 
-// desk is a folder with the files that flags name.
-func desk(t *testing.T) string {
+// inputDir is a folder with the files that flags name.
+func inputDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	call(t, "keygen", "--name", "erin", "--dir", dir, "--enc-key").Exits(cmdutil.ExitOK)
+	runCLI(t, "keygen", "--name", "erin", "--dir", dir, "--enc-key").Exits(cmdutil.ExitOK)
 	return fixture.Tree(t, dir, map[string]string{
 		"a.js": "a", "b.js": "b", "jwks.json": `{"keys":[]}`,
 		"app/src/m.js": "export function f() {}",
@@ -33,11 +33,11 @@ func desk(t *testing.T) string {
 
 // TestNewMakesEveryAction: flags alone are enough for a proposal of any action.
 func TestNewMakesEveryAction(t *testing.T) {
-	dir := desk(t)
-	flags := pretendBy(t, people())[:4]
+	dir := inputDir(t)
+	flags := startService(t, serviceWithParticipants())[:4]
 	values := map[action.Kind]string{
 		action.Text: "https://x.example", action.Switch: "true", action.Name: "a-1",
-		action.ID: id("2f1a"), action.Time: "2026-01-31", action.List: "a,b",
+		action.ID: paddedID("2f1a"), action.Time: "2026-01-31", action.List: "a,b",
 		action.Data:        "role=teller",
 		action.Numbers:     "boot_loader=4,tee=0,snp=22,microcode=213",
 		action.Certificate: dir + "/erin_cert.pem", action.Identity: dir + "/erin_cert.pem",
@@ -64,32 +64,32 @@ func TestNewMakesEveryAction(t *testing.T) {
 			}
 			line = append(line, "--"+f.Flag+"="+value)
 		}
-		var made struct {
+		var draft struct {
 			Actions []struct {
 				Name string
 				Args map[string]any
 			}
 		}
-		flags.gov(t, line...).Exits(cmdutil.ExitOK).Decode(&made)
-		if len(made.Actions) != 1 || made.Actions[0].Name != a.Name ||
-			len(made.Actions[0].Args) != len(a.Fields) {
+		flags.gov(t, line...).Exits(cmdutil.ExitOK).Decode(&draft)
+		if len(draft.Actions) != 1 || draft.Actions[0].Name != a.Name ||
+			len(draft.Actions[0].Args) != len(a.Fields) {
 			t.Errorf("%+v", line)
 		}
 	}
 }
 
-// TestNewWritesWhatIsMeant: files, short ids, defaults and values that are given more than once.
-func TestNewWritesWhatIsMeant(t *testing.T) {
-	dir := desk(t)
-	flags := pretendBy(t, people())[:4]
+// TestNewResolvesFieldValues: files, short ids, defaults and values that are given more than once.
+func TestNewResolvesFieldValues(t *testing.T) {
+	dir := inputDir(t)
+	flags := startService(t, serviceWithParticipants())[:4]
 	cert := string(fixture.File(t, dir+"/erin_cert.pem"))
 	service := string(fixture.File(t, flags[3]))
 	for line, want := range map[string]string{
-		"set_user --cert DIR/erin_cert.pem --data role=teller --data note=a,b=c": `{"actions":[{"args":{"cert":` + encoded(cert) + `,"user_data":{"note":"a,b=c","role":"teller"}},"name":"set_user"}]}`,
+		"set_user --cert DIR/erin_cert.pem --data role=teller --data note=a,b=c": `{"actions":[{"args":{"cert":` + encodeJSON(cert) + `,"user_data":{"note":"a,b=c","role":"teller"}},"name":"set_user"}]}`,
 		"set_constitution --file DIR/a.js --file DIR/b.js":                       `{"actions":[{"args":{"constitution":"a\nb"},"name":"set_constitution"}]}`,
-		"remove_member --member 2f1a":                                            `{"actions":[{"args":{"member_id":"` + id("2f1a") + `"},"name":"remove_member"}]}`,
-		"set_node_data --node 99":                                                `{"actions":[{"args":{"node_id":"` + id("99") + `"},"name":"set_node_data"}]}`,
-		"transition_service_to_open":                                             `{"actions":[{"args":{"next_service_identity":` + encoded(service) + `},"name":"transition_service_to_open"}]}`,
+		"remove_member --member 2f1a":                                            `{"actions":[{"args":{"member_id":"` + paddedID("2f1a") + `"},"name":"remove_member"}]}`,
+		"set_node_data --node 99":                                                `{"actions":[{"args":{"node_id":"` + paddedID("99") + `"},"name":"set_node_data"}]}`,
+		"transition_service_to_open":                                             `{"actions":[{"args":{"next_service_identity":` + encodeJSON(service) + `},"name":"transition_service_to_open"}]}`,
 		"set_node_replacement":                                                   `{"actions":[{"args":{},"name":"set_node_replacement"}]}`,
 		"trigger_snapshot":                                                       `{"actions":[{"name":"trigger_snapshot"}]}`,
 	} {
@@ -97,7 +97,7 @@ func TestNewWritesWhatIsMeant(t *testing.T) {
 			strings.Fields(strings.ReplaceAll(line, "DIR", dir))...)
 		var v any
 		flags.gov(t, words...).Exits(cmdutil.ExitOK).Decode(&v)
-		fixture.Equal(t, encoded(v), want, line)
+		fixture.Equal(t, encodeJSON(v), want, line)
 	}
 	// a member is also known by the certificate
 	got := flags.gov(t, "new", "remove_user", "--user", dir+"/erin_cert.pem")
@@ -110,8 +110,8 @@ func TestNewWritesWhatIsMeant(t *testing.T) {
 
 // An error says which flag is wrong, and what to write.
 func TestNewNamesTheFlag(t *testing.T) {
-	dir := desk(t)
-	flags := pretendBy(t, people())[:4]
+	dir := inputDir(t)
+	flags := startService(t, serviceWithParticipants())[:4]
 	for line, want := range map[string]string{
 		"set_user":                                                  "--cert is missing: the user's certificate",
 		"set_user --cert DIR/nosuch.pem":                            "--cert: open ",
@@ -139,8 +139,8 @@ func TestNewNamesTheFlag(t *testing.T) {
 // With a member's key, what was signed is what would have been written. --vote adds a ballot.
 func TestNewSubmits(t *testing.T) {
 	var signed, asked []string
-	real := &pretend{status: "Committed"}
-	flags := pretendBy(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	real := &fakeService{status: "Committed"}
+	flags := startService(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		if m, err := cose.ParseGov(body); err == nil {
 			signed, asked = append(signed, string(m.Payload)), append(asked, r.URL.Path)
@@ -159,17 +159,17 @@ func TestNewSubmits(t *testing.T) {
 		t.Errorf("%+v %+v", signed, asked)
 	}
 	request := filepath.Join(t.TempDir(), "request")
-	got := call(t, "gov", "new", "trigger_snapshot", "--prepare", request, "--member-cert",
+	got := runCLI(t, "gov", "new", "trigger_snapshot", "--prepare", request, "--member-cert",
 		flags[5]).Exits(cmdutil.ExitOK).Prints(`"value"`)
 	fixture.Equal(t, len(signed), 2, "for a vault", got)
 }
 
-// TestNewGathersActions: a file gets one action after the other, and keeps what else it has.
-func TestNewGathersActions(t *testing.T) {
+// TestNewAppendsActions: a file gets one action after the other, and keeps what else it has.
+func TestNewAppendsActions(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "p.json")
 	for i, line := range []string{"trigger_snapshot", "set_recovery_threshold --threshold 2"} {
 		words := append([]string{"gov", "new", "--add-to", file}, strings.Fields(line)...)
-		got := call(t, words...).Exits(cmdutil.ExitOK).Prints("1. Make a snapshot\n")
+		got := runCLI(t, words...).Exits(cmdutil.ExitOK).Prints("1. Make a snapshot\n")
 		fixture.Equal(t, strings.Count(got.Out, "\n"), i+2, line, got)
 		if i == 0 {
 			text := strings.Replace(string(fixture.File(t, file)), "{", `{"note": "<ours>", `, 1)
@@ -186,28 +186,28 @@ func TestNewGathersActions(t *testing.T) {
 	}
 	var v any
 	fixture.Decode(t, fixture.File(t, file), &v)
-	fixture.Equal(t, encoded(v),
+	fixture.Equal(t, encodeJSON(v),
 		`{"actions":[{"name":"trigger_snapshot"},{"args":{"recovery_threshold":2},"name":"set_recovery_threshold"}],"note":"<ours>"}`)
 }
 
 // A shell offers choices, files, and the ids that the service has.
 func TestNewCompletes(t *testing.T) {
-	f := people()
-	f.answers["/gov/members/proposals/"+id("cd")+"/actions"] =
+	f := serviceWithParticipants()
+	f.answers["/gov/members/proposals/"+paddedID("cd")+"/actions"] =
 		`{"actions":[{"name":"trigger_snapshot"}]}`
-	flags := pretendBy(t, f)[:4]
+	flags := startService(t, f)[:4]
 	for line, want := range map[string]string{
-		"vote URL ": id("ab") +
+		"vote URL ": paddedID("ab") +
 			"\tOpen: Remove member x; Remove user fe000000…\n:4\n",
-		"show URL ":                         id("cd") + "\tAccepted: Make a snapshot\n:4\n",
+		"show URL ":                         paddedID("cd") + "\tAccepted: Make a snapshot\n:4\n",
 		"show URL ab ":                      ":4\n",
 		"new set_us":                        "set_user\tAdd a user",
 		"new set_member --recovery-role ":   "Participant\nOwner\n:4\n",
 		"new set_js_app --app ":             ":16\n",
 		"new set_user --cert ":              ":0\n",
 		"new set_jwt_issuer --issuer ":      ":4\n",
-		"new remove_node URL --node ":       id("99") + "\tPending\n:4\n",
-		"new set_member_data URL --member ": id("2f1b") + "\tAccepted\n:4\n",
+		"new remove_node URL --node ":       paddedID("99") + "\tPending\n:4\n",
+		"new set_member_data URL --member ": paddedID("2f1b") + "\tAccepted\n:4\n",
 	} {
 		words := []string{"__complete", "gov"}
 		for _, word := range strings.Split(line, " ") {
@@ -217,14 +217,14 @@ func TestNewCompletes(t *testing.T) {
 				words = append(words, word)
 			}
 		}
-		call(t, words...).Exits(cmdutil.ExitOK).Prints(want)
+		runCLI(t, words...).Exits(cmdutil.ExitOK).Prints(want)
 	}
 }
 
 // TestNewListsFields: programs get the actions with all that a form needs.
 func TestNewListsFields(t *testing.T) {
 	var list []action.Action
-	call(t, "gov", "new", "--output", "json").Exits(cmdutil.ExitOK).Decode(&list)
+	runCLI(t, "gov", "new", "--output", "json").Exits(cmdutil.ExitOK).Decode(&list)
 	if len(list) != len(action.Actions()) || list[0].Fields[0].Flag == "" {
 		t.Errorf("%+v", list)
 	}

@@ -12,9 +12,9 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// proposal is the output of the commands: the service's own words, with the transaction of the last
-// change.
-type proposal struct {
+// proposalView is the output of the commands: the service's own words, with the transaction of the
+// last change.
+type proposalView struct {
 	*client.Proposal
 	Transaction string `json:"transaction_id,omitempty"`
 	Committed   *bool  `json:"committed,omitempty"`
@@ -22,15 +22,15 @@ type proposal struct {
 }
 
 // MadeID implements cmdutil.Made.
-func (p *proposal) MadeID() string { return p.ID }
+func (p *proposalView) MadeID() string { return p.ID }
 
-func resultOfAct(p *client.Proposal, committed bool) *proposal {
-	return &proposal{Proposal: p, Transaction: cmdutil.IDText(p.TxID), Committed: &committed}
+func newProposalView(p *client.Proposal, committed bool) *proposalView {
+	return &proposalView{Proposal: p, Transaction: cmdutil.IDText(p.TxID), Committed: &committed}
 }
 
-func (a app) printProposal(p *proposal) error { return a.Print(p, p.write) }
+func (a app) printProposal(p *proposalView) error { return a.Print(p, p.writeText) }
 
-func (p *proposal) write(w io.Writer) {
+func (p *proposalView) writeText(w io.Writer) {
 	fmt.Fprintf(w, "%s %s: %d ballots", escape.Line(p.ID), escape.Line(p.State), p.Ballots)
 	for _, member := range slices.Sorted(maps.Keys(p.FinalVotes)) {
 		word := "no"
@@ -47,13 +47,13 @@ func (p *proposal) write(w io.Writer) {
 		fmt.Fprint(w, ", ", escape.Line(p.CannotPass))
 	}
 	if p.Committed != nil {
-		fmt.Fprint(w, inTransaction(p.TxID, *p.Committed))
+		fmt.Fprint(w, formatTxStatus(p.TxID, *p.Committed))
 	}
 	fmt.Fprintln(w)
 }
 
-// inTransaction returns the words that name a result's transaction.
-func inTransaction(id ledger.TxID, committed bool) string {
+// formatTxStatus returns the words that name a result's transaction.
+func formatTxStatus(id ledger.TxID, committed bool) string {
 	word := "not committed yet"
 	if committed {
 		word = "committed"

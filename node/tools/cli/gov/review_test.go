@@ -28,16 +28,16 @@ type object = map[string]any
 
 // signedNode is a node with one open proposal that a member signed. Tests change its answers.
 type signedNode struct {
-	fixed
+	cannedService
 	t        *testing.T
-	flags    target
+	flags    serviceArgs
 	proposer *pki.Identity
 	id       string
 }
 
 func newSignedNode(t *testing.T) *signedNode {
 	n := &signedNode{t: t, proposer: pki.Authority(t, "bob")}
-	n.flags = pretendBy(t, &n.fixed)
+	n.flags = startService(t, &n.cannedService)
 	return n
 }
 
@@ -80,7 +80,7 @@ func (n *signedNode) run(command string, args ...string) fixture.Ran {
 	return n.flags[:4].gov(n.t, append([]string{command, n.id}, args...)...)
 }
 
-func proposalOf(t *testing.T, actions ...object) string {
+func encodeProposal(t *testing.T, actions ...object) string {
 	return string(fixture.Encode(t, object{"actions": actions}))
 }
 
@@ -99,7 +99,7 @@ func setApp(endpoints object, modules ...string) object {
 	}}
 }
 
-func changed(table string, row object) object {
+func tableChange(table string, row object) object {
 	return object{"changes": []object{{"table": table, "rows": []object{row}}}}
 }
 
@@ -163,7 +163,7 @@ func (n *signedNode) proposeRandomCode(g *patch.Generator) (old, new map[string]
 			modules = append(modules, name, new["/"+name])
 		}
 	}
-	n.propose(proposalOf(n.t, setConstitution(new[""]), setApp(object{}, modules...)))
+	n.propose(encodeProposal(n.t, setConstitution(new[""]), setApp(object{}, modules...)))
 	n.preview(object{"truncated": true, "omitted": object{
 		"rows": object{tables.Constitution: 1, tables.ModulesTable: 5},
 	}})
@@ -179,7 +179,7 @@ const harmless = `{"actions":[{"name":"trigger_snapshot"}]}`
 
 func TestNodeThatShowsAnotherProposalIsRefused(t *testing.T) {
 	n := newSignedNode(t)
-	signed := proposalOf(t, setConstitution("evil"))
+	signed := encodeProposal(t, setConstitution("evil"))
 	for want, lie := range map[string]func(){
 		"the proposer signed another text": func() {},
 		"the id is that of another request": func() {
@@ -218,14 +218,14 @@ func TestNodeThatShowsAnotherProposalIsRefused(t *testing.T) {
 
 func TestPreviewCannotHideCode(t *testing.T) {
 	n := newSignedNode(t)
-	n.propose(proposalOf(t, setConstitution("a\n/* c */"+strings.Repeat(" ", 300)+"evil\n")))
+	n.propose(encodeProposal(t, setConstitution("a\n/* c */"+strings.Repeat(" ", 300)+"evil\n")))
 	n.answers["/gov/service/constitution"] = "a\n"
 	const shown = "\n  +/* c */⟨300 spaces⟩evil\n"
 	value := func(text string) object {
 		digest := sha256.Sum256(fixture.Encode(t, text))
 		return object{"sha256": hex.EncodeToString(digest[:])}
 	}
-	for _, lie := range []object{{}, changed(tables.Constitution, object{
+	for _, lie := range []object{{}, tableChange(tables.Constitution, object{
 		"change": "changed", "old": value("a\n"), "new": value("a\n/* c */\n"),
 		"lines": []string{" a", "+/* c */"},
 	})} {
@@ -248,12 +248,12 @@ func TestOmittedRowsAreAnnouncedFirst(t *testing.T) {
 	n := newSignedNode(t)
 	n.propose(harmless)
 	row := object{"key": "+k\nfake", "change": "added", "lines": []string{"+a"}, "omitted": 3}
-	n.preview(changed("public:t", row))
+	n.preview(tableChange("public:t", row))
 	startsWith(t, n.run("diff").Prints(`  "+k⟨LF⟩fake" is added`),
 		"WARNING Incomplete: 3 lines are not shown.\n")
 	for _, cut := range []string{"+ab… (460 bytes)", "@@ and more: 1 lines before, 300 lines after @@",
 		`+  "role": "(text of 600 bytes, SHA-256 ab)"`} {
-		older := changed("public:t", object{"change": "added", "lines": []string{cut}})
+		older := tableChange("public:t", object{"change": "added", "lines": []string{cut}})
 		older["omitted"] = nil
 		n.preview(older)
 		startsWith(t, n.run("diff"), "WARNING Incomplete: This node, of an older version")
@@ -289,7 +289,7 @@ func TestExtractKeepsEveryModuleInsideTheFolder(t *testing.T) {
 	for i, name := range names {
 		modules = append(modules, name, fmt.Sprint("source ", i))
 	}
-	text := proposalOf(t, setApp(object{}, modules...), setConstitution("rules\r\n"))
+	text := encodeProposal(t, setApp(object{}, modules...), setConstitution("rules\r\n"))
 	n.propose(text)
 	dir := filepath.Join(outer, "files")
 	var x struct {
@@ -319,7 +319,7 @@ func TestExtractKeepsEveryModuleInsideTheFolder(t *testing.T) {
 	n.run("show", "--extract", dir).Exits(cmdutil.ExitError).Says("must be empty")
 }
 
-func TestAgainst(t *testing.T) {
+func TestDiffAgainstBuild(t *testing.T) {
 	const source = "export function f() {}\n"
 	endpoint := func(policy string) object {
 		return object{"get": object{
@@ -338,7 +338,7 @@ func TestAgainst(t *testing.T) {
 		"the constitution and the application.": {same, setConstitution("rules\n")},
 		"WARNING OtherActions":                  {same, {"name": "set_member"}},
 	} {
-		n.propose(proposalOf(t, actions...))
+		n.propose(encodeProposal(t, actions...))
 		n.run("diff", "--against", build).Exits(cmdutil.ExitOK).Prints("Identical", want)
 	}
 	delete(n.answers, n.path("/signature"))
@@ -355,7 +355,7 @@ func TestAgainst(t *testing.T) {
 		"action 2 has code in an unknown":   {same, {"name": "set_constitution"}},
 		"sets no constitution":              {{"name": "trigger_snapshot"}},
 	} {
-		n.propose(proposalOf(t, actions...))
+		n.propose(encodeProposal(t, actions...))
 		n.run("diff", "--against", build).Exits(cmdutil.ExitRefused).Prints("differs", want)
 	}
 }

@@ -29,9 +29,9 @@ func (a app) showCmd() *cobra.Command {
 			"A service forgets closed proposals when the next one closes; the ledger keeps them for ever.",
 		Example:           "  concordat gov show\n  concordat gov show 2f1a…\n  concordat gov show 2f1a… --full\n  concordat gov show 2f1a… --extract ./proposed",
 		Args:              cmdutil.AtMostOne("one proposal's id"),
-		ValidArgsFunction: proposals(&f, false),
+		ValidArgsFunction: proposalCompletion(&f, false),
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := view.check(c, args); err != nil {
+			if err := view.validate(c, args); err != nil {
 				return err
 			}
 			service, err := f.Connect()
@@ -39,13 +39,13 @@ func (a app) showCmd() *cobra.Command {
 				return err
 			}
 			if len(args) == 0 {
-				return a.list(c.Context(), service)
+				return a.listProposals(c.Context(), service)
 			}
-			id, err := proposalID(c.Context(), &f, args[0])
+			id, err := resolveProposalID(c.Context(), &f, args[0])
 			if err != nil {
 				return err
 			}
-			return refusedIfNotSigned(a.showOne(c.Context(), service, id, view))
+			return refusedIfNotSigned(a.showProposal(c.Context(), service, id, view))
 		},
 	}
 	f.Add(c, a.Env)
@@ -64,7 +64,7 @@ type showFlags struct {
 	extract       string
 }
 
-func (f *showFlags) check(c *cobra.Command, args []string) error {
+func (f *showFlags) validate(c *cobra.Command, args []string) error {
 	switch extracts := c.Flags().Changed("extract"); {
 	case extracts && (len(args) == 0 || f.extract == ""):
 		return cmdutil.Usage("--extract needs a proposal's id and a folder")
@@ -76,25 +76,26 @@ func (f *showFlags) check(c *cobra.Command, args []string) error {
 	return nil
 }
 
-func (a app) showOne(ctx context.Context, service *client.Client, id string, f showFlags) error {
+func (a app) showProposal(ctx context.Context, service *client.Client, id string,
+	f showFlags) error {
 	if !f.actions && f.extract == "" {
-		return a.show(ctx, service, id, f.full)
+		return a.printDossier(ctx, service, id, f.full)
 	}
-	of, err := service.Submitted(ctx, id)
+	dossier, err := service.Submitted(ctx, id)
 	switch {
 	case err != nil:
 		return err
 	case f.actions:
-		return a.text(of)
+		return a.printProposalText(dossier)
 	}
-	return a.extract(of, f.extract)
+	return a.extractFiles(dossier, f.extract)
 }
 
-// doesNothing is the code of the service's warning that an action would have no effect.
-const doesNothing = "DoesNothing"
+// codeDoesNothing is the code of the service's warning that an action would have no effect.
+const codeDoesNothing = "DoesNothing"
 
-// listed is a proposal with its description.
-type listed struct {
+// listedProposal is a proposal with its description.
+type listedProposal struct {
 	client.Proposal
 	Actions    []action.Step `json:"actions"`
 	CannotPass string        `json:"cannotPass,omitempty"`
@@ -102,12 +103,12 @@ type listed struct {
 	Omitted int `json:"omitted,omitempty"`
 }
 
-func (a app) list(ctx context.Context, service *client.Client) error {
+func (a app) listProposals(ctx context.Context, service *client.Client) error {
 	proposals, err := service.Proposals(ctx)
 	if err != nil {
 		return err
 	}
-	list := make([]listed, 0, len(proposals)) // prints as [], not as null
+	list := make([]listedProposal, 0, len(proposals)) // prints as [], not as null
 	brief := briefing.New(service)
 	for _, p := range proposals {
 		text, err := service.Actions(ctx, p.ID)
@@ -115,8 +116,8 @@ func (a app) list(ctx context.Context, service *client.Client) error {
 			return err
 		}
 		steps := brief.Steps(ctx, text)
-		omitted := shorten(review.Arguments(text, steps), 0, 0)
-		list = append(list, listed{p, steps, brief.CannotPass(ctx, &p), omitted})
+		omitted := truncateArguments(review.Arguments(text, steps), 0, 0)
+		list = append(list, listedProposal{p, steps, brief.CannotPass(ctx, &p), omitted})
 	}
 	return a.PrintWrapped(list, func(w io.Writer) {
 		if len(list) == 0 {
@@ -124,7 +125,8 @@ func (a app) list(ctx context.Context, service *client.Client) error {
 				"There are no proposals: none is open, and the service remembers no closed one.")
 		}
 		for i := range list {
-			(&proposal{Proposal: &list[i].Proposal, CannotPass: list[i].CannotPass}).write(w)
+			(&proposalView{Proposal: &list[i].Proposal, CannotPass: list[i].CannotPass}).writeText(
+				w)
 			if n := list[i].Omitted; n > 0 {
 				fmt.Fprintf(w, "  %s\n", diff.Incomplete(n, "See `concordat gov show ID --full`."))
 			}
@@ -133,10 +135,10 @@ func (a app) list(ctx context.Context, service *client.Client) error {
 	})
 }
 
-// text prints the text of a proposal: byte for byte, unless it would steer a terminal.
-func (a app) text(of *client.Dossier) error {
-	writeWarnings(a.Err, withUnverified(nil, of))
-	text := string(of.Text)
+// printProposalText prints the text of a proposal: byte for byte, unless it would steer a terminal.
+func (a app) printProposalText(dossier *client.Dossier) error {
+	writeWarnings(a.Err, addUnverifiedWarning(nil, dossier))
+	text := string(dossier.Text)
 	if a.OnTerminal() {
 		text = strings.Join(diff.Listing(text), "\n")
 	}
@@ -144,8 +146,8 @@ func (a app) text(of *client.Dossier) error {
 	return err
 }
 
-// dossier is the output for one proposal.
-type dossier struct {
+// dossierView is the output for one proposal.
+type dossierView struct {
 	*client.Proposal
 	ProposerName string        `json:"proposerName,omitempty"`
 	Actions      []action.Step `json:"actions"`
@@ -162,78 +164,83 @@ type dossier struct {
 	Warnings []client.Warning `json:"warnings"`
 	Untried  string           `json:"untried,omitempty"`
 	Fails    string           `json:"fails,omitempty"`
-	of       *client.Dossier
+	source   *client.Dossier
 }
 
-func (a app) show(ctx context.Context, service *client.Client, id string, full bool) error {
-	of, err := review.Proposal(ctx, service, id)
+func (a app) printDossier(ctx context.Context, service *client.Client, id string, full bool) error {
+	dossier, err := review.Proposal(ctx, service, id)
 	if err != nil {
 		return err
 	}
-	d := &dossier{
-		Proposal: of.Proposal, ProposerName: of.Name(of.Proposer),
-		Actions: briefing.New(service).Steps(ctx, of.Text),
+	d := &dossierView{
+		Proposal: dossier.Proposal, ProposerName: dossier.Name(dossier.Proposer),
+		Actions: briefing.New(service).Steps(ctx, dossier.Text),
 		// lists print as [], not as null
-		Ballots: append([]client.Ballot{}, of.Ballots...), Warnings: []client.Warning{},
-		History: append([]client.Event{}, of.History...), of: of, Verified: of.Unverified == "",
+		Ballots: append([]client.Ballot{}, dossier.Ballots...), Warnings: []client.Warning{},
+		History: append([]client.Event{}, dossier.History...), source: dossier,
+		Verified: dossier.Unverified == "",
 	}
-	if of.Untried != nil {
-		d.Untried, d.Warnings = of.Untried.Error(), append(d.Warnings, untried(of.Untried))
+	if dossier.Untried != nil {
+		d.Untried, d.Warnings = dossier.Untried.Error(), append(d.Warnings,
+			noPreviewWarning(dossier.Untried))
 	}
 	d.addArguments(full)
-	if of.Preview != nil {
-		d.tried(of.Preview)
+	if dossier.Preview != nil {
+		d.addPreview(dossier.Preview)
 	}
 	d.Incomplete = len(d.Warnings) > 0 && d.Warnings[0].Code == diff.IncompleteCode
-	d.Warnings = withUnverified(d.Warnings, of)
-	if of.State == "Open" {
-		a.briefOpening(ctx, service, of.Text)
+	d.Warnings = addUnverifiedWarning(d.Warnings, dossier)
+	if dossier.State == "Open" {
+		a.showOverviewIfOpening(ctx, service, dossier.Text)
 	}
-	return a.PrintWrapped(d, d.write)
+	return a.PrintWrapped(d, d.writeText)
 }
 
 // addArguments adds what the sentences lack, and a first warning if that is not all of it.
-func (d *dossier) addArguments(full bool) {
-	if d.Arguments = review.Arguments(d.of.Text, d.Actions); full {
+func (d *dossierView) addArguments(full bool) {
+	if d.Arguments = review.Arguments(d.source.Text, d.Actions); full {
 		return
 	}
-	missing := diff.Omissions{Lines: shorten(d.Arguments, shortLines, shortBytes)}
+	missing := diff.Omissions{
+		Lines: truncateArguments(d.Arguments, maxArgumentLines, maxArgumentBytes),
+	}
 	if missing.Lines > 0 {
 		d.Warnings = append(d.Warnings, client.Warning{Code: diff.IncompleteCode,
 			Text: missing.String() + " See `concordat gov diff`, or add --full."})
 	}
 }
 
-// tried adds the effects of the proposal, so that the text claims only what would really happen.
-func (d *dossier) tried(p *client.Preview) {
-	d.Warnings, d.Fails = append(d.Warnings, p.Warnings...), untraced(p.Failure)
+// addPreview adds the effects of the proposal, so that the text claims only what would really
+// happen.
+func (d *dossierView) addPreview(p *client.Preview) {
+	d.Warnings, d.Fails = append(d.Warnings, p.Warnings...), stripStackTrace(p.Failure)
 	for i := range d.Actions {
 		if p.Applies {
 			d.Actions[i].Tried()
 		}
 	}
 	for _, w := range p.Warnings {
-		if w.Code == doesNothing && w.Action > 0 && w.Action <= len(d.Actions) {
+		if w.Code == codeDoesNothing && w.Action > 0 && w.Action <= len(d.Actions) {
 			d.Actions[w.Action-1].Sentence = "Does nothing: see the warning."
 		}
 	}
 }
 
-func (d *dossier) who(member string) string {
-	if name := d.of.Name(member); name != "" {
+func (d *dossierView) formatMember(member string) string {
+	if name := d.source.Name(member); name != "" {
 		return escape.Line(name + " (" + cmdutil.Short(member) + ")")
 	}
 	return escape.Line(cmdutil.Short(member))
 }
 
-func (d *dossier) write(w io.Writer) {
+func (d *dossierView) writeText(w io.Writer) {
 	first := 0
 	for first < len(d.Warnings) && d.Warnings[first].Code == diff.IncompleteCode {
 		first++
 	}
 	writeWarnings(w, d.Warnings[:first])
-	(&proposal{Proposal: d.Proposal}).write(w)
-	fmt.Fprintf(w, "Proposed by %s\n", d.who(d.Proposer))
+	(&proposalView{Proposal: d.Proposal}).writeText(w)
+	fmt.Fprintf(w, "Proposed by %s\n", d.formatMember(d.Proposer))
 	if d.Verified {
 		fmt.Fprintln(w, "Verified: the actions are what the proposer signed under this id.")
 	}
@@ -249,14 +256,14 @@ func (d *dossier) write(w io.Writer) {
 		fmt.Fprintln(w, "\nActions, which take effect together or not at all:")
 	}
 	writeActions(w, d.Actions, d.Arguments)
-	if len(d.Ballots)+d.of.Gone > 0 {
+	if len(d.Ballots)+d.source.Gone > 0 {
 		fmt.Fprintln(w, "\nBallots:")
 	}
 	for _, b := range d.Ballots {
-		writeBallot(w, &b, d.who(b.MemberID))
+		writeBallot(w, &b, d.formatMember(b.MemberID))
 	}
-	if d.of.Gone > 0 {
-		fmt.Fprintf(w, "  %d of members who were removed since: not counted\n", d.of.Gone)
+	if d.source.Gone > 0 {
+		fmt.Fprintf(w, "  %d of members who were removed since: not counted\n", d.source.Gone)
 	}
 	if len(d.History) > 0 {
 		fmt.Fprintln(w, "\nHistory:")
@@ -264,7 +271,7 @@ func (d *dossier) write(w io.Writer) {
 	for _, e := range d.History {
 		fmt.Fprintf(w, "  %s", escape.Line(e.TransactionID+" "+e.What))
 		if e.MemberID != "" {
-			fmt.Fprintf(w, " by %s", d.who(e.MemberID))
+			fmt.Fprintf(w, " by %s", d.formatMember(e.MemberID))
 		}
 		if e.CreatedAt != nil {
 			fmt.Fprintf(w, ", signed at %s by its clock",

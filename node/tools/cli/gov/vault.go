@@ -21,21 +21,21 @@ type vaultFlags struct {
 	update                                bool
 }
 
-func (f *vaultFlags) addPrepare(c *cobra.Command) {
+func (f *vaultFlags) addPrepareFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.prepare, "prepare", "",
 		"write the request to this file instead of sending it, and print what is to be signed; for keys in a vault")
 	c.Flags().StringVar(&f.createdAt, "created-at", "",
 		"with --prepare: the time the request claims to be made at, as in 2026-01-31T12:00:00Z; now if left out")
 }
 
-func (f *vaultFlags) addFinish(c *cobra.Command) {
+func (f *vaultFlags) addFinishFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.finish, "finish", "",
 		"send the request that --prepare wrote to this file")
 	c.Flags().StringVar(&f.signature, "signature", "",
 		"with --finish: file with the vault's answer, or -: DER, or r and s; as bytes, in base64, or in the vault's JSON")
 }
 
-func (f *vaultFlags) inVault() bool { return f.prepare != "" || f.finish != "" }
+func (f *vaultFlags) usesVault() bool { return f.prepare != "" || f.finish != "" }
 
 // unlessFinished checks the arguments. With --finish there must be none, because the request is
 // already made.
@@ -48,7 +48,7 @@ func (f *vaultFlags) unlessFinished(check cobra.PositionalArgs) cobra.Positional
 	}
 }
 
-func (f *vaultFlags) time() (time.Time, error) {
+func (f *vaultFlags) creationTime() (time.Time, error) {
 	if f.createdAt == "" {
 		return time.Now(), nil
 	}
@@ -60,30 +60,30 @@ func (f *vaultFlags) time() (time.Time, error) {
 	return t, nil
 }
 
-func (f *memberFlags) memberCert() ([]byte, error) {
+func (f *memberFlags) readMemberCert() ([]byte, error) {
 	switch {
 	case f.finish != "":
 		return nil, cmdutil.Usage("--prepare and --finish exclude each other")
-	case f.by.MemberCert == "":
+	case f.signer.MemberCert == "":
 		return nil, cmdutil.Usage("--member-cert is missing: name the certificate of the member who signs")
-	case !f.by.ByHand():
+	case !f.signer.ByHand():
 		return nil, cmdutil.Usage("--member-key and --prepare exclude each other: with a key at hand, just leave out --prepare")
 	}
-	cert, err := f.Credentials.Cert(f.by.MemberCert)
+	cert, err := f.Credentials.Cert(f.signer.MemberCert)
 	if err != nil {
 		return nil, fmt.Errorf("member certificate: %w", err)
 	}
 	return cert, nil
 }
 
-// prepare writes the request and prints the digest to sign. It always prints JSON, because a
+// prepareRequest writes the request and prints the digest to sign. It always prints JSON, because a
 // program reads it.
-func (a app) prepare(f *memberFlags, s client.Signing) error {
-	cert, err := f.memberCert()
+func (a app) prepareRequest(f *memberFlags, s client.Signing) error {
+	cert, err := f.readMemberCert()
 	if err != nil {
 		return err
 	}
-	at, err := f.time()
+	at, err := f.creationTime()
 	if err != nil {
 		return err
 	}
@@ -102,7 +102,7 @@ func (a app) prepare(f *memberFlags, s client.Signing) error {
 }
 
 func (a app) prepareBallot(f *memberFlags, id, ballot string) error {
-	cert, err := f.memberCert()
+	cert, err := f.readMemberCert()
 	if err != nil {
 		return err
 	}
@@ -121,11 +121,11 @@ func (a app) prepareBallot(f *memberFlags, id, ballot string) error {
 	if err != nil {
 		return err
 	}
-	return a.prepare(f, s)
+	return a.prepareRequest(f, s)
 }
 
-// prepared reads the request and its signature.
-func (a app) prepared(f *memberFlags, kinds ...string) (*client.Prepared, []byte, error) {
+// readPrepared reads the request and its signature.
+func (a app) readPrepared(f *memberFlags, kinds ...string) (*client.Prepared, []byte, error) {
 	switch {
 	case f.prepare != "":
 		return nil, nil, cmdutil.Usage("--prepare and --finish exclude each other")
@@ -157,7 +157,7 @@ func (a app) prepared(f *memberFlags, kinds ...string) (*client.Prepared, []byte
 
 // finishProposal sends a prepared proposal, ballot or withdrawal.
 func (a app) finishProposal(ctx context.Context, f *memberFlags, kind string) error {
-	prepared, signature, err := a.prepared(f, kind)
+	prepared, signature, err := a.readPrepared(f, kind)
 	if err != nil {
 		return err
 	}
@@ -179,7 +179,7 @@ func (a app) finishProposal(ctx context.Context, f *memberFlags, kind string) er
 	if err != nil {
 		return err
 	}
-	return a.settled(ctx, f, service, p)
+	return a.reportProposal(ctx, f, service, p)
 }
 
 // vaultActivate prepares or sends an acknowledgement, or with --update the request for a newer
@@ -188,7 +188,7 @@ func (a app) vaultActivate(ctx context.Context, f *memberFlags) error {
 	if f.finish != "" {
 		return a.finishActivation(ctx, f)
 	}
-	cert, err := f.memberCert()
+	cert, err := f.readMemberCert()
 	if err != nil {
 		return err
 	}
@@ -197,7 +197,7 @@ func (a app) vaultActivate(ctx context.Context, f *memberFlags) error {
 		return err
 	}
 	if f.update {
-		return a.prepare(f, client.DigestSigning(member))
+		return a.prepareRequest(f, client.DigestSigning(member))
 	}
 	service, err := f.Connect()
 	if err != nil {
@@ -210,16 +210,16 @@ func (a app) vaultActivate(ctx context.Context, f *memberFlags) error {
 	if digest == "" {
 		return fmt.Errorf("the service has no state digest for member %s yet: ask for one first, with --update", member)
 	}
-	a.brief(ctx, service)
+	a.showOverview(ctx, service)
 	payload, err := json.Marshal(map[string]string{"stateDigest": digest})
 	if err != nil {
 		return err
 	}
-	return a.prepare(f, client.AckSigning(member, payload))
+	return a.prepareRequest(f, client.AckSigning(member, payload))
 }
 
 func (a app) finishActivation(ctx context.Context, f *memberFlags) error {
-	p, signature, err := a.prepared(f, cose.TypeAck, cose.TypeStateDigest)
+	p, signature, err := a.readPrepared(f, cose.TypeAck, cose.TypeStateDigest)
 	if err != nil {
 		return err
 	}
@@ -229,10 +229,10 @@ func (a app) finishActivation(ctx context.Context, f *memberFlags) error {
 	}
 	answer, err := service.Finish(ctx, p, signature)
 	if err != nil {
-		return unfit(ctx, service, p.MemberID, err)
+		return explainActivationError(ctx, service, p.MemberID, err)
 	}
 	if p.Type == cose.TypeAck {
-		return a.activated(ctx, f, service, p.MemberID, answer.TxID())
+		return a.reportActivation(ctx, f, service, p.MemberID, answer.TxID())
 	}
 	_, err = a.Out.Write(append(answer.Body, '\n'))
 	return err

@@ -31,10 +31,10 @@ func (a app) proposeCmd() *cobra.Command {
 	flags := c.Flags()
 	flags.Lookup("digest").Hidden, flags.Lookup("size").Hidden = true, true
 	flags.Lookup("name").Usage = "the model's name (default: that of the file, without its ending)"
-	executor := &keptFlag{flagValue: flags.Lookup("executor").Value}
+	executor := &recordingFlag{flagValue: flags.Lookup("executor").Value}
 	flags.Lookup("executor").Value = executor
 	c.PreRunE = func(c *cobra.Command, args []string) error {
-		return a.describe(c, args[0], executor.text)
+		return a.setFlagsFromModel(c, args[0], executor.text)
 	}
 	return c
 }
@@ -45,27 +45,27 @@ type flagValue interface {
 	Type() string
 }
 
-// keptFlag remembers the text of a flag of an action, which does not give it back.
-type keptFlag struct {
+// recordingFlag remembers the text of a flag of an action, which does not give it back.
+type recordingFlag struct {
 	flagValue
 	text string
 }
 
 // Set implements pflag.Value.
-func (k *keptFlag) Set(text string) error {
+func (k *recordingFlag) Set(text string) error {
 	k.text = text
 	return k.flagValue.Set(text)
 }
 
-// describe sets the flags of set_model that follow from a file, if nodes would take it.
-func (a app) describe(c *cobra.Command, name, executor string) error {
-	f, err := openHashed(name)
+// setFlagsFromModel sets the flags of set_model that follow from a file, if nodes would take it.
+func (a app) setFlagsFromModel(c *cobra.Command, name, executor string) error {
+	f, err := openHashedModel(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	a.warnOfExternalData(f)
-	m, err := a.load(c.Context(), f, executor)
+	m, err := a.loadModel(c.Context(), f, executor)
 	if err != nil {
 		return err
 	}
@@ -84,7 +84,7 @@ func (a app) describe(c *cobra.Command, name, executor string) error {
 type uploadFlags struct {
 	cmdutil.Service
 	name    string
-	by      cmdutil.Signer
+	signer  cmdutil.Signer
 	timeout time.Duration
 }
 
@@ -99,34 +99,34 @@ func (a app) uploadCmd() *cobra.Command {
 			"  concordat model upload loan-risk.onnx --cert carol_cert.pem --key carol_privk.pem",
 		Args: cmdutil.ExactArgs(1, "the model's ONNX file"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.upload(c.Context(), &f, args[0])
+			return a.runUpload(c.Context(), &f, args[0])
 		},
 	}
 	f.Add(c, a.Env)
 	c.Flags().StringVar(&f.name, "name", "",
 		"the model's name (default: the one that was voted with the file's digest)")
-	f.by.Add(c)
-	c.Flags().StringVar(&f.by.MemberCert, "cert", "",
+	f.signer.Add(c)
+	c.Flags().StringVar(&f.signer.MemberCert, "cert", "",
 		"certificate of the owner, instead of a member's")
-	c.Flags().StringVar(&f.by.MemberKey, "key", "", "private key of the owner")
+	c.Flags().StringVar(&f.signer.MemberKey, "key", "", "private key of the owner")
 	c.Flags().DurationVar(&f.timeout, "timeout", time.Hour, "how long all of it may take")
 	return c
 }
 
 func (f *uploadFlags) connect(ctx context.Context) (*client.Client, error) {
-	if f.by.MemberCert == "" {
+	if f.signer.MemberCert == "" {
 		return nil, cmdutil.Usage("say who uploads: --member-cert and --member-key of a member, or --cert and --key of the model's owner")
 	}
-	return f.by.Connect(ctx, &f.Service, "uploader")
+	return f.signer.Connect(ctx, &f.Service, "uploader")
 }
 
-func (a app) upload(ctx context.Context, f *uploadFlags, name string) error {
+func (a app) runUpload(ctx context.Context, f *uploadFlags, name string) error {
 	service, err := f.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer service.Close()
-	file, err := openHashed(name)
+	file, err := openHashedModel(name)
 	if err != nil {
 		return err
 	}
@@ -136,7 +136,7 @@ func (a app) upload(ctx context.Context, f *uploadFlags, name string) error {
 	defer cancel()
 	model := f.name
 	if model == "" {
-		model, err = nameOf(ctx, service, file)
+		model, err = fetchVotedName(ctx, service, file)
 	}
 	if err == nil {
 		err = service.UploadModel(ctx, model, file.digest, file, file.size)
@@ -155,8 +155,9 @@ func (a app) upload(ctx context.Context, f *uploadFlags, name string) error {
 	})
 }
 
-// nameOf returns the name under which members voted a file in.
-func nameOf(ctx context.Context, service *client.Client, file *hashed) (string, error) {
+// fetchVotedName returns the name under which members voted a file in.
+func fetchVotedName(ctx context.Context, service *client.Client,
+	file *hashedModel) (string, error) {
 	list, err := service.Models(ctx)
 	if err != nil {
 		return "", err
@@ -208,12 +209,12 @@ func writeModels(w io.Writer, list []client.Model) {
 		fmt.Fprintf(w, "%s %s: %s\n  %d bytes, licence %q, callers %s\n", escape.Line(m.Name),
 			escape.Line(m.Digest), escape.Line(state), m.Size, m.Licence,
 			escape.Line(string(m.Callers)))
-		writeAdvice(w, m)
+		writeExecutorAdvice(w, m)
 	}
 }
 
-// writeAdvice says whether a new vote would answer better.
-func writeAdvice(w io.Writer, m client.Model) {
+// writeExecutorAdvice says whether a new vote would answer better.
+func writeExecutorAdvice(w io.Writer, m client.Model) {
 	if m.BetterWith == "" {
 		return
 	}

@@ -21,7 +21,7 @@ func (f slowFile) ReadAt(p []byte, at int64) (int, error) {
 	return f.Reader.ReadAt(p, at)
 }
 
-func TestALoadEndsWhenThatOfANodeWould(t *testing.T) {
+func TestLoadTimesOutAsOnANode(t *testing.T) {
 	file := bytes.NewReader((&onnxtest.Model{
 		Inputs:  []onnxtest.Port{{Name: "x", Type: tensor.Float32}},
 		Outputs: []onnxtest.Port{{Name: "y"}},

@@ -21,14 +21,14 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// hashed is an open model, packed with its external data, and its digest.
-type hashed struct {
+// hashedModel is an open model, packed with its external data, and its digest.
+type hashedModel struct {
 	*pack.File
 	digest string
 	size   int64
 }
 
-func openHashed(name string) (*hashed, error) {
+func openHashedModel(name string) (*hashedModel, error) {
 	f, err := pack.Open(name)
 	if err != nil {
 		return nil, err
@@ -38,29 +38,29 @@ func openHashed(name string) (*hashed, error) {
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
 	}
-	return &hashed{f, hex.EncodeToString(h.Sum(nil)), size}, nil
+	return &hashedModel{f, hex.EncodeToString(h.Sum(nil)), size}, nil
 }
 
 // modelName returns the file's name without its ending.
-func (f *hashed) modelName() string {
+func (f *hashedModel) modelName() string {
 	return strings.TrimSuffix(filepath.Base(f.Name()), filepath.Ext(f.Name()))
 }
 
 // warnOfExternalData names the further files that become part of a model, since the model chose
 // them.
-func (a app) warnOfExternalData(f *hashed) {
+func (a app) warnOfExternalData(f *hashedModel) {
 	if files := f.External(); len(files) > 0 {
 		a.Warn(fmt.Sprintf("%s includes the external data %q: its digest is that of the file that `concordat model pack` writes", f.Name(), files))
 	}
 }
 
-// slowLoad is the time after which a command says that it is still loading.
-const slowLoad = 3 * time.Second
+// slowLoadWarningDelay is the time after which a command says that it is still loading.
+const slowLoadWarningDelay = 3 * time.Second
 
-// load loads the model in a file, as a node with that executor would. "" is the newest.
-func (a app) load(ctx context.Context, f *hashed, executor string) (*onnx.Model, error) {
+// loadModel loads the model in a file, as a node with that executor would. "" is the newest.
+func (a app) loadModel(ctx context.Context, f *hashedModel, executor string) (*onnx.Model, error) {
 	warned := make(chan struct{})
-	timer := time.AfterFunc(slowLoad, func() {
+	timer := time.AfterFunc(slowLoadWarningDelay, func() {
 		defer close(warned)
 		a.Warn(fmt.Sprintf("still loading %s and computing its constants, for at most %s", f.Name(),
 			onnx.LoadTime))
@@ -102,12 +102,12 @@ func (a app) packCmd() *cobra.Command {
 			"digest. This command writes that file, for auditors and other tools. PACKED must not exist yet.",
 		Example: "  concordat model pack net.onnx net-packed.onnx",
 		Args:    cmdutil.ExactArgs(2, "the model's ONNX file and the file to write"),
-		RunE:    func(_ *cobra.Command, args []string) error { return a.pack(args[0], args[1]) },
+		RunE:    func(_ *cobra.Command, args []string) error { return a.runPack(args[0], args[1]) },
 	}
 }
 
-func (a app) pack(name, packed string) error {
-	f, err := openHashed(name)
+func (a app) runPack(name, packed string) error {
+	f, err := openHashedModel(name)
 	if err != nil {
 		return err
 	}

@@ -11,8 +11,8 @@ import (
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat model` with all its commands.
-func Command(of *cmdutil.App) *cobra.Command {
-	a := app{of}
+func Command(base *cmdutil.App) *cobra.Command {
+	a := app{base}
 	return cmdutil.Group(cobra.Command{
 		Use: "model", Short: "Bring ONNX models into a service, and check their answers",
 		Long: "Members vote a model in by the digest of its file. Then the file is uploaded, and the nodes keep it encrypted.",

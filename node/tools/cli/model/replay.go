@@ -28,7 +28,7 @@ type replayFlags struct {
 	cmdutil.Service
 	memory                      memoryFlag
 	claims, receipt             string
-	ask                         bool
+	remote                      bool
 	cert, key, pin, transaction string
 	policy                      attest.Policy
 }
@@ -45,20 +45,21 @@ func (a app) replayCmd() *cobra.Command {
 		Example: "  concordat model replay loan-risk.onnx request.json answer.json --receipt-file receipt.json\n" +
 			"  concordat model replay request.json answer.json --ask --cert carol_cert.pem --key carol_privk.pem --pin service.pin.json",
 		Args: func(c *cobra.Command, args []string) error {
-			if f.ask {
+			if f.remote {
 				return cmdutil.ExactArgs(2, "the files of request and answer")(c, args)
 			}
 			return cmdutil.ExactArgs(3, "the files of model, request and answer (or --ask)")(c,
 				args)
 		},
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.replay(c.Context(), &f, args)
+			return a.runReplay(c.Context(), &f, args)
 		},
 	}
 	c.Flags().StringVar(&f.claims, "claims-file", "claims.json", "file to write the claims to")
 	c.Flags().StringVar(&f.receipt, "receipt-file", "", "file to write the answer's receipt to")
-	f.memory.add(c)
-	c.Flags().BoolVar(&f.ask, "ask", false, "let a node of the service compute, instead of MODEL")
+	f.memory.addFlag(c)
+	c.Flags().BoolVar(&f.remote, "ask", false,
+		"let a node of the service compute, instead of MODEL")
 	f.Add(c, a.Env)
 	c.Flags().StringVar(&f.cert, "cert", "", "certificate of the caller or auditor who asks")
 	c.Flags().StringVar(&f.key, "key", "", "private key of that certificate")
@@ -69,8 +70,8 @@ func (a app) replayCmd() *cobra.Command {
 	return c
 }
 
-// replayed is the output of replay.
-type replayed struct {
+// replayReport is the output of replay.
+type replayReport struct {
 	Valid        bool   `json:"valid"`
 	By           string `json:"computed_by"`
 	Model        string `json:"model"`
@@ -83,7 +84,7 @@ type replayed struct {
 	Unproven []string `json:"unproven,omitempty"`
 }
 
-func (a app) replay(ctx context.Context, f *replayFlags, files []string) error {
+func (a app) runReplay(ctx context.Context, f *replayFlags, files []string) error {
 	name := files[len(files)-1]
 	r, err := readMessage(a, files[len(files)-2], protocol.ParseClientRequest)
 	if err != nil {
@@ -97,17 +98,18 @@ func (a app) replay(ctx context.Context, f *replayFlags, files []string) error {
 	if err != nil {
 		return cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
 	}
-	out := replayed{
+	out := replayReport{
 		Valid: true, By: "this program", Model: claims.Model, ClaimsFile: f.claims,
-		ReceiptFile: f.receipt, Transaction: answer.Transaction, Unproven: unproven(answer, f.ask),
+		ReceiptFile: f.receipt, Transaction: answer.Transaction,
+		Unproven:     unprovenFields(answer, f.remote),
 		ClaimsDigest: fmt.Sprintf("%x", sha256.Sum256([]byte(answer.Claims))),
 	}
-	switch err = cmp.Or(claims.Cover(r, answer), sameTransaction(answer)); {
+	switch err = cmp.Or(claims.Cover(r, answer), checkReceiptTransaction(answer)); {
 	case err != nil:
-	case f.ask:
-		out.By, err = "a node of the service", a.askNode(ctx, f, r, answer)
+	case f.remote:
+		out.By, err = "a node of the service", a.verifyAtNode(ctx, f, r, answer)
 	default:
-		err = a.recompute(ctx, f.memory, files[0], r, claims)
+		err = a.recomputeLocally(ctx, f.memory, files[0], r, claims)
 	}
 	if errors.Is(err, protocol.ErrFalse) {
 		return cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
@@ -115,15 +117,15 @@ func (a app) replay(ctx context.Context, f *replayFlags, files []string) error {
 	if err != nil {
 		return err
 	}
-	if err := f.keep(answer); err != nil {
+	if err := f.writeProofFiles(answer); err != nil {
 		return err
 	}
-	return a.Print(out, func(w io.Writer) { out.write(w, name) })
+	return a.Print(out, func(w io.Writer) { out.writeText(w, name) })
 }
 
-// sameTransaction checks that an answer names the transaction of its own receipt. Whether that
-// receipt is valid is for `receipt verify` to say.
-func sameTransaction(answer *protocol.Answer) error {
+// checkReceiptTransaction checks that an answer names the transaction of its own receipt. Whether
+// that receipt is valid is for `receipt verify` to say.
+func checkReceiptTransaction(answer *protocol.Answer) error {
 	var receipt struct {
 		Leaf struct {
 			Evidence string `json:"commit_evidence"`
@@ -139,9 +141,9 @@ func sameTransaction(answer *protocol.Answer) error {
 	return nil
 }
 
-// unproven lists what an answer says beside its claims. A node that is asked checks the name.
-func unproven(answer *protocol.Answer, asked bool) (members []string) {
-	if !asked {
+// unprovenFields lists what an answer says beside its claims. A node that is asked checks the name.
+func unprovenFields(answer *protocol.Answer, remote bool) (members []string) {
+	if !remote {
 		members = append(members, "model_name")
 	}
 	if answer.ID != "" {
@@ -150,8 +152,8 @@ func unproven(answer *protocol.Answer, asked bool) (members []string) {
 	return members
 }
 
-// keep writes the files for `receipt verify`.
-func (f *replayFlags) keep(answer *protocol.Answer) error {
+// writeProofFiles writes the files for `receipt verify`.
+func (f *replayFlags) writeProofFiles(answer *protocol.Answer) error {
 	err := os.WriteFile(f.claims, []byte(answer.Claims), 0o600)
 	switch {
 	case err != nil || f.receipt == "":
@@ -162,7 +164,7 @@ func (f *replayFlags) keep(answer *protocol.Answer) error {
 	return os.WriteFile(f.receipt, answer.Receipt, 0o644)
 }
 
-func (r *replayed) write(w io.Writer, name string) {
+func (r *replayReport) writeText(w io.Writer, name string) {
 	fmt.Fprintf(w, "%s is exact: %s computed the same bits\n", name, r.By)
 	fmt.Fprintf(w, "  model     %s\n  claims    %s\n", escape.Line(r.Model), r.ClaimsDigest)
 	if len(r.Unproven) > 0 {
@@ -177,19 +179,20 @@ func (r *replayed) write(w io.Writer, name string) {
 	fmt.Fprintln(w)
 }
 
-func (a app) recompute(ctx context.Context, memory memoryFlag, model string, r *protocol.Request,
+func (a app) recomputeLocally(ctx context.Context, memory memoryFlag, model string,
+	r *protocol.Request,
 	claims protocol.Claims) error {
-	file, err := openHashed(model)
+	file, err := openHashedModel(model)
 	if err != nil {
 		return err
 	}
 	defer file.Close()
 	return claims.Replay(file.digest, r, func() (protocol.Tensors, error) {
-		m, err := a.load(ctx, file, claims.Executor)
+		m, err := a.loadModel(ctx, file, claims.Executor)
 		if err != nil {
 			return nil, err
 		}
-		return memory.compute(ctx, m, r)
+		return memory.runInference(ctx, m, r)
 	})
 }
 
@@ -202,8 +205,8 @@ func (f *replayFlags) connect() (service *client.Client, err error) {
 	return f.ConnectAs("caller", f.cert, f.key)
 }
 
-// askNode lets a node check the claims of an answer.
-func (a app) askNode(ctx context.Context, f *replayFlags, r *protocol.Request,
+// verifyAtNode lets a node check the claims of an answer.
+func (a app) verifyAtNode(ctx context.Context, f *replayFlags, r *protocol.Request,
 	answer *protocol.Answer) error {
 	r.Claims, r.Transaction = answer.Claims, cmp.Or(f.transaction, answer.Transaction)
 	if r.Transaction == "" {
@@ -222,28 +225,28 @@ func (a app) askNode(ctx context.Context, f *replayFlags, r *protocol.Request,
 	if length != "" {
 		header.Set(protocol.HeaderLength, length)
 	}
-	got, err := service.Do(ctx, http.MethodPost,
+	response, err := service.Do(ctx, http.MethodPost,
 		"/app/v2/models/"+url.PathEscape(answer.Model)+"/verify", header, body)
 	if err != nil {
 		return err
 	}
-	return verdictOf(got)
+	return parseVerdict(response)
 }
 
-// verdictOf returns nil if a node's answer says that the claims hold.
-func verdictOf(got *client.Answer) error {
-	var said struct {
+// parseVerdict returns nil if a node's answer says that the claims hold.
+func parseVerdict(response *client.Answer) error {
+	var body struct {
 		protocol.Verdict
 		Error string
 	}
-	err := json.Unmarshal(got.Body, &said)
+	err := json.Unmarshal(response.Body, &body)
 	switch {
-	case said.Error != "":
-		return &client.ServiceError{Status: got.Status, Message: escape.Line(said.Error)}
-	case err != nil || got.Status != http.StatusOK:
-		return cmp.Or(got.Err(), errors.New("the node's answer is no verdict"))
-	case !said.Verified:
-		return fmt.Errorf("%w: the node says: %s", protocol.ErrFalse, escape.Line(said.Reason))
+	case body.Error != "":
+		return &client.ServiceError{Status: response.Status, Message: escape.Line(body.Error)}
+	case err != nil || response.Status != http.StatusOK:
+		return cmp.Or(response.Err(), errors.New("the node's answer is no verdict"))
+	case !body.Verified:
+		return fmt.Errorf("%w: the node says: %s", protocol.ErrFalse, escape.Line(body.Reason))
 	}
 	return nil
 }

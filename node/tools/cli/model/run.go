@@ -25,13 +25,13 @@ import (
 // memoryFlag is the memory for the tensors of a run, in MiB.
 type memoryFlag uint32
 
-func (m *memoryFlag) add(c *cobra.Command) {
+func (m *memoryFlag) addFlag(c *cobra.Command) {
 	c.Flags().Uint32Var((*uint32)(m), "memory", onnx.DefaultMemory>>20,
 		"most MiB that the tensors of the run may take")
 }
 
-// compute answers a request.
-func (m memoryFlag) compute(ctx context.Context, model *onnx.Model,
+// runInference answers a request.
+func (m memoryFlag) runInference(ctx context.Context, model *onnx.Model,
 	r *protocol.Request) (protocol.Tensors, error) {
 	outputs, err := model.Run(ctx, r.Inputs, onnx.Options{
 		Threads: runtime.GOMAXPROCS(0), Memory: int64(m) << 20, Outputs: r.Wanted(),
@@ -49,13 +49,13 @@ func (m memoryFlag) compute(ctx context.Context, model *onnx.Model,
 	return outputs, protocol.Tensors(outputs).Check()
 }
 
-// maxMessage bounds the file of a request or an answer. The largest outputs that a node gives take
-// several hundred MiB as JSON.
-const maxMessage = 1 << 30
+// maxMessageBytes bounds the file of a request or an answer. The largest outputs that a node gives
+// take several hundred MiB as JSON.
+const maxMessageBytes = 1 << 30
 
 // readMessage reads a request or an answer from a file, with or without binary data.
 func readMessage[M any](a app, name string, parse func([]byte, string) (*M, error)) (*M, error) {
-	body, err := a.ReadAtMost(name, maxMessage)
+	body, err := a.ReadAtMost(name, maxMessageBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -80,16 +80,17 @@ func (a app) runCmd() *cobra.Command {
 		Example: "  concordat model run loan-risk.onnx request.json",
 		Args:    cmdutil.ExactArgs(2, "the model's ONNX file and the request's file"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.run(c.Context(), memory, executor, args[0], args[1])
+			return a.runModel(c.Context(), memory, executor, args[0], args[1])
 		},
 	}
-	memory.add(c)
+	memory.addFlag(c)
 	addExecutorFlag(c, &executor)
 	return c
 }
 
-func (a app) run(ctx context.Context, memory memoryFlag, executor, model, request string) error {
-	f, err := openHashed(model)
+func (a app) runModel(ctx context.Context, memory memoryFlag,
+	executor, model, request string) error {
+	f, err := openHashedModel(model)
 	if err != nil {
 		return err
 	}
@@ -98,11 +99,11 @@ func (a app) run(ctx context.Context, memory memoryFlag, executor, model, reques
 	if err != nil {
 		return err
 	}
-	m, err := a.load(ctx, f, executor)
+	m, err := a.loadModel(ctx, f, executor)
 	if err != nil {
 		return err
 	}
-	outputs, err := memory.compute(ctx, m, r)
+	outputs, err := memory.runInference(ctx, m, r)
 	if err != nil {
 		return err
 	}
@@ -114,8 +115,8 @@ func (a app) run(ctx context.Context, memory memoryFlag, executor, model, reques
 	return a.Print(answer, func(w io.Writer) { fmt.Fprintf(w, "%s\n", text) })
 }
 
-// contents is the output of inspect.
-type contents struct {
+// inspectReport is the output of inspect.
+type inspectReport struct {
 	Digest    string          `json:"digest"`
 	Size      int64           `json:"size"`
 	Executor  string          `json:"executor"`
@@ -139,7 +140,7 @@ func (a app) inspectCmd() *cobra.Command {
 			"  concordat model inspect loan-risk.onnx --request > request.json",
 		Args: cmdutil.ExactArgs(1, "the model's ONNX file"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.inspect(c.Context(), args[0], executor, request)
+			return a.runInspect(c.Context(), args[0], executor, request)
 		},
 	}
 	c.Flags().BoolVar(&request, "request", false,
@@ -148,28 +149,28 @@ func (a app) inspectCmd() *cobra.Command {
 	return c
 }
 
-func (a app) inspect(ctx context.Context, name, executor string, request bool) error {
-	f, err := openHashed(name)
+func (a app) runInspect(ctx context.Context, name, executor string, request bool) error {
+	f, err := openHashedModel(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	m, err := a.load(ctx, f, executor)
+	m, err := a.loadModel(ctx, f, executor)
 	if err != nil {
 		return err
 	}
 	if request {
-		return a.printZeros(m)
+		return a.printSampleRequest(m)
 	}
-	out := contents{
+	out := inspectReport{
 		f.digest, f.size, cmp.Or(executor, onnx.Version), m.Memory(), m.NeedsFastKernels(),
 		protocol.Ports(m.Inputs()), protocol.Ports(m.Outputs()), m.Operators(),
 		m.DependsOnExecutor(), f.External(),
 	}
-	return a.Print(out, func(w io.Writer) { out.write(w, name) })
+	return a.Print(out, func(w io.Writer) { out.writeText(w, name) })
 }
 
-func (c *contents) write(w io.Writer, name string) {
+func (c *inspectReport) writeText(w io.Writer, name string) {
 	fmt.Fprintf(w, "%s can be run by %s\n", name, c.Executor)
 	fmt.Fprintf(w, "  digest    %s\n", c.Digest)
 	fmt.Fprintf(w, "  size      %d bytes, %d in memory\n", c.Size, c.Memory)
@@ -197,11 +198,11 @@ func writePorts(w io.Writer, kind string, ports []protocol.Port) {
 	}
 }
 
-// maxZeros bounds the bytes of the tensors that inspect makes from the shapes in a file.
-const maxZeros = 64 << 20
+// maxSampleBytes bounds the bytes of the tensors that inspect makes from the shapes in a file.
+const maxSampleBytes = 64 << 20
 
-// printZeros prints a request with 1 for each size that varies.
-func (a app) printZeros(m *onnx.Model) error {
+// printSampleRequest prints a request with 1 for each size that varies.
+func (a app) printSampleRequest(m *onnx.Model) error {
 	r, total := protocol.Request{Inputs: protocol.Tensors{}}, int64(0)
 	for _, p := range m.Inputs() {
 		shape := slices.Clone(p.Shape)
@@ -211,22 +212,22 @@ func (a app) printZeros(m *onnx.Model) error {
 			}
 		}
 		size, err := tensor.Size(p.Type, shape)
-		if total += size; err != nil || total > maxZeros {
-			return fmt.Errorf("the inputs take more than %d MiB: write the request yourself", maxZeros>>20)
+		if total += size; err != nil || total > maxSampleBytes {
+			return fmt.Errorf("the inputs take more than %d MiB: write the request yourself", maxSampleBytes>>20)
 		}
 		if r.Inputs[p.Name], err = tensor.Zeros(p.Type, shape); err != nil {
 			return err
 		}
 	}
 	for _, e := range m.Examples() {
-		suggest(r.Inputs[e.Input], e)
+		applyExample(r.Inputs[e.Input], e)
 	}
 	_, err := fmt.Fprintf(a.Out, "%s\n", r.JSON())
 	return err
 }
 
-// suggest writes an example into its column of an input.
-func suggest(t *tensor.Tensor, e onnx.Example) {
+// applyExample writes an example into its column of an input.
+func applyExample(t *tensor.Tensor, e onnx.Example) {
 	width := t.Shape()[max(t.Rank()-1, 0):].Product()
 	for _, text := range tensor.Data[string](e.Value) {
 		fillColumn(tensor.Data[string](t), width, e.Column, text)

@@ -54,18 +54,18 @@ type Machine struct {
 	Collateral func(ctx context.Context, url string) error
 }
 
-// report is what one check says.
-type report func(s State, format string, args ...any)
+// reportFunc is what one check says.
+type reportFunc func(s State, format string, args ...any)
 
-// check is one row in the table of checks. Without a configuration only those of the machine itself
-// run.
-type check struct {
-	about      string
-	configured bool // it needs a configuration
-	run        func(ctx context.Context, m *Machine, c *config.Node, say report)
+// machineCheck is one row in the table of checks. Without a configuration only those of the machine
+// itself run.
+type machineCheck struct {
+	subject     string
+	needsConfig bool // it needs a configuration
+	run         func(ctx context.Context, m *Machine, c *config.Node, say reportFunc)
 }
 
-var checks = []check{
+var machineChecks = []machineCheck{
 	{"platform", false, checkPlatform},
 	{"clock", false, checkClock},
 	{"disk", false, checkDisk},
@@ -78,70 +78,70 @@ var checks = []check{
 
 // Examine runs all checks. c is nil for none that needs a configuration.
 func Examine(ctx context.Context, m *Machine, c *config.Node) (found []Finding) {
-	for _, one := range checks {
-		if c == nil && one.configured {
+	for _, one := range machineChecks {
+		if c == nil && one.needsConfig {
 			continue
 		}
 		one.run(ctx, m, c, func(s State, format string, args ...any) {
-			found = append(found, Finding{one.about, s, fmt.Sprintf(format, args...)})
+			found = append(found, Finding{one.subject, s, fmt.Sprintf(format, args...)})
 		})
 	}
 	return found
 }
 
-func checkPlatform(_ context.Context, m *Machine, c *config.Node, say report) {
+func checkPlatform(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
 	var wanted platform.Kind
 	if c != nil {
 		wanted = platform.Kind(c.Attestation.Platform)
 	}
 	switch kind, err := m.Platform(wanted); {
 	case err != nil:
-		say(Fault, "%v", err)
+		report(Fault, "%v", err)
 	case kind == platform.Virtual:
-		say(Warning, "this machine can read all that its node has: keep secrets only on a machine with SEV-SNP, TDX or SGX")
+		report(Warning, "this machine can read all that its node has: keep secrets only on a machine with SEV-SNP, TDX or SGX")
 	default:
-		say(OK, "this machine proves itself as %s", kind)
+		report(OK, "this machine proves itself as %s", kind)
 	}
 }
 
-func checkClock(_ context.Context, m *Machine, _ *config.Node, say report) {
+func checkClock(_ context.Context, m *Machine, _ *config.Node, report reportFunc) {
 	now := m.Now().UTC().Format(time.RFC3339)
 	switch yes, known := m.Synchronised(); {
 	case !known:
-		say(Warning, "the system does not tell whether its clock is right: compare %s with another clock", now)
+		report(Warning, "the system does not tell whether its clock is right: compare %s with another clock", now)
 	case !yes:
-		say(Warning, "the clock says %s and follows no other one: start a time service, such as chrony", now)
+		report(Warning, "the clock says %s and follows no other one: start a time service, such as chrony", now)
 	default:
-		say(OK, "the clock says %s and follows others", now)
+		report(OK, "the clock says %s and follows others", now)
 	}
 }
 
-// slow is the time from which on clients feel the disk. Each commit waits for it once.
-const slow = 20 * time.Millisecond
+// slowSyncThreshold is the time from which on clients feel the disk. Each commit waits for it once.
+const slowSyncThreshold = 20 * time.Millisecond
 
-// folder returns the folder of the ledger, or the present one without a configuration.
-func folder(c *config.Node) string {
+// ledgerDir returns the folder of the ledger, or the present one without a configuration.
+func ledgerDir(c *config.Node) string {
 	if c == nil {
 		return "."
 	}
 	return c.Ledger.Directory
 }
 
-func checkDisk(_ context.Context, m *Machine, c *config.Node, say report) {
-	took, err := m.Keep(folder(c))
+func checkDisk(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
+	took, err := m.Keep(ledgerDir(c))
 	text := took.Round(10 * time.Microsecond)
 	switch {
 	case err != nil:
-		say(Fault, "the ledger cannot be written: %v: let this process write there, or name another ledger.directory", err)
-	case took >= slow:
-		say(Warning, "the disk takes %v to keep a transaction, and each commit waits for it: use a faster disk for the ledger", text)
+		report(Fault, "the ledger cannot be written: %v: let this process write there, or name another ledger.directory", err)
+	case took >= slowSyncThreshold:
+		report(Warning, "the disk takes %v to keep a transaction, and each commit waits for it: use a faster disk for the ledger", text)
 	default:
-		say(OK, "the disk takes %v to keep a transaction", text)
+		report(OK, "the disk takes %v to keep a transaction", text)
 	}
 }
 
-func checkSpace(_ context.Context, m *Machine, c *config.Node, say report) {
-	disk, err := m.Room(folder(c))
+func checkSpace(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
+	disk, err := m.Room(ledgerDir(c))
 	limits := capacity.Limits{}
 	if c != nil {
 		limits = capacity.Limits{
@@ -151,19 +151,19 @@ func checkSpace(_ context.Context, m *Machine, c *config.Node, say report) {
 	free := float64(disk.Free) / (1 << 30)
 	switch {
 	case err != nil:
-		say(Fault, "the free space cannot be read: %v: name another ledger.directory", err)
+		report(Fault, "the free space cannot be read: %v: name another ledger.directory", err)
 	case disk.Size == 0:
-		say(Warning, "the system does not tell how much space is free: set ledger.free_space_warning and ledger.free_space_reserve to 0, and watch the disk yourself")
+		report(Warning, "the system does not tell how much space is free: set ledger.free_space_warning and ledger.free_space_reserve to 0, and watch the disk yourself")
 	case disk.Free < limits.Reserve:
-		say(Fault, "only %.1f GB are free, with which the service refuses writes: free some, or enlarge the disk", free)
+		report(Fault, "only %.1f GB are free, with which the service refuses writes: free some, or enlarge the disk", free)
 	case disk.Free < limits.Warning:
-		say(Warning, "only %.1f GB are free: free some, or enlarge the disk soon", free)
+		report(Warning, "only %.1f GB are free: free some, or enlarge the disk soon", free)
 	default:
-		say(OK, "%.1f GB are free", free)
+		report(OK, "%.1f GB are free", free)
 	}
 }
 
-func checkPorts(_ context.Context, m *Machine, c *config.Node, say report) {
+func checkPorts(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
 	addresses := map[string]string{
 		"network.node_to_node_interface": c.Network.NodeToNode.Bind,
 	}
@@ -174,29 +174,29 @@ func checkPorts(_ context.Context, m *Machine, c *config.Node, say report) {
 	for _, key := range slices.Sorted(maps.Keys(addresses)) {
 		if err := m.Listen(addresses[key]); err != nil {
 			free = false
-			say(Fault, "%s: %v: %s", key, err, config.ListenAdvice(err))
+			report(Fault, "%s: %v: %s", key, err, config.ListenAdvice(err))
 		}
 	}
 	if free {
-		say(OK, "all addresses of the configuration are free")
+		report(OK, "all addresses of the configuration are free")
 	}
 }
 
 // checkFiles looks for a node that runs here, and reads what the configuration names beside
 // certificates.
-func checkFiles(_ context.Context, m *Machine, c *config.Node, say report) {
+func checkFiles(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
 	good := true
 	kind, err := m.Platform(platform.Kind(c.Attestation.Platform))
 	if err == nil && kind != platform.Virtual { // checkPlatform reports the error
 		if err := m.Confine(c); err != nil {
 			good = false
-			say(Fault, "%v", err)
+			report(Fault, "%v", err)
 		}
 	}
 	if name := c.Output.PID; name != "" {
 		if err := m.Free(name); err != nil {
 			good = false
-			say(Fault, "output_files.pid_file: %v", err)
+			report(Fault, "output_files.pid_file: %v", err)
 		}
 	}
 	named := []string{c.NodeDataFile, c.ServiceDataFile}
@@ -212,75 +212,75 @@ func checkFiles(_ context.Context, m *Machine, c *config.Node, say report) {
 		}
 		if _, err := m.Read(name); err != nil {
 			good = false
-			say(Fault, "%v: name a file that this process can read", err)
+			report(Fault, "%v: name a file that this process can read", err)
 		}
 	}
 	if good {
-		say(OK, "all files of the configuration can be read, and no other node runs here")
+		report(OK, "all files of the configuration can be read, and no other node runs here")
 	}
 }
 
-// enough is how long the certificate of a service should be valid when a node joins it. Its members
-// need days to agree on a new one.
-const enough = 14 * 24 * time.Hour
+// minCertValidity is how long the certificate of a service should be valid when a node joins it.
+// Its members need days to agree on a new one.
+const minCertValidity = 14 * 24 * time.Hour
 
 // clockTolerance is the accepted difference between the clocks of two machines.
 const clockTolerance = 5 * time.Minute
 
-func checkCertificates(_ context.Context, m *Machine, c *config.Node, say report) {
+func checkCertificates(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
 	switch c.Command.Type {
 	case "Start":
 		for _, member := range c.Command.Start.Members { // the end of these means nothing
-			checkCertificate(m, member.Cert, false, say)
+			checkCertificate(m, member.Cert, false, report)
 		}
 	case "Join":
-		checkCertificate(m, c.Command.ServiceCert, true, say)
+		checkCertificate(m, c.Command.ServiceCert, true, report)
 	case "Recover":
-		checkCertificate(m, c.Command.Recover.PreviousIdentity, false, say)
+		checkCertificate(m, c.Command.Recover.PreviousIdentity, false, report)
 	}
 }
 
-func checkCertificate(m *Machine, name string, ends bool, say report) {
+func checkCertificate(m *Machine, name string, checkExpiry bool, report reportFunc) {
 	text, err := m.Read(name)
 	if err != nil {
-		say(Fault, "%v: name the file of a certificate that this process can read", err)
+		report(Fault, "%v: name the file of a certificate that this process can read", err)
 		return
 	}
 	cert, err := keys.ParseCertPEM(text)
 	if err != nil {
-		say(Fault, "%s: %v: get the certificate again from its owner", name, err)
+		report(Fault, "%s: %v: get the certificate again from its owner", name, err)
 		return
 	}
 	now, until := m.Now(), cert.NotAfter.UTC().Format(time.RFC3339)
 	switch left := cert.NotAfter.Sub(now); {
 	case cert.NotBefore.After(now.Add(clockTolerance)):
-		say(Fault, "%s is valid from %s, but the clock says %s: set the clock", name,
+		report(Fault, "%s is valid from %s, but the clock says %s: set the clock", name,
 			cert.NotBefore.UTC().Format(time.RFC3339), now.UTC().Format(time.RFC3339))
-	case !ends:
-		say(OK, "%s can be read", name)
+	case !checkExpiry:
+		report(OK, "%s can be read", name)
 	case left < 0:
-		say(Warning, "%s ended at %s, so the node joins only if members renewed it: get the service's present certificate from a member",
+		report(Warning, "%s ended at %s, so the node joins only if members renewed it: get the service's present certificate from a member",
 			name, until)
-	case left < enough:
-		say(Warning, "%s ends at %s: ask the members to renew the service's certificate",
+	case left < minCertValidity:
+		report(Warning, "%s ends at %s: ask the members to renew the service's certificate",
 			name, until)
 	default:
-		say(OK, "%s is valid until %s", name, until)
+		report(OK, "%s is valid until %s", name, until)
 	}
 }
 
 // checkCollateral asks a server only if the configuration names one of its own. The default is
 // Intel's, which a machine that is only examined leaves alone.
-func checkCollateral(ctx context.Context, m *Machine, c *config.Node, say report) {
+func checkCollateral(ctx context.Context, m *Machine, c *config.Node, report reportFunc) {
 	url := c.Attestation.PCCS
 	if url == "" || fetch.Cache(url) == fetch.PCS {
 		return
 	}
 	if err := m.Collateral(ctx, url); err != nil {
-		say(Fault, "attestation.pccs_url: %v: start that server, or name another one", err)
+		report(Fault, "attestation.pccs_url: %v: start that server, or name another one", err)
 		return
 	}
-	say(OK, "the server of attestation.pccs_url has Intel's collateral")
+	report(OK, "the server of attestation.pccs_url has Intel's collateral")
 }
 
 // errFaults is printed after the findings, which have all details.

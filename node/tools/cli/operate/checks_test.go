@@ -20,8 +20,8 @@ import (
 
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// healthy is a machine on which all is well.
-func healthy(t *testing.T) *Machine {
+// healthyMachine is a machine on which all is well.
+func healthyMachine(t *testing.T) *Machine {
 	cert := pki.Service(t, keys.Days(now, 90)).PEM
 	return &Machine{
 		Platform:     func(platform.Kind) (platform.Kind, error) { return platform.SNP, nil },
@@ -39,7 +39,7 @@ func healthy(t *testing.T) *Machine {
 	}
 }
 
-func joining() *config.Node {
+func joinConfig() *config.Node {
 	c := &config.Node{}
 	c.Network.NodeToNode.Bind = "a:1"
 	c.Network.RPC = map[string]config.Interface{"main": {Bind: "a:2"}}
@@ -51,14 +51,14 @@ func joining() *config.Node {
 }
 
 func TestAHealthyMachine(t *testing.T) {
-	found := Examine(t.Context(), healthy(t), joining())
-	if len(found) != len(checks) {
-		t.Errorf("%d findings of %d checks", len(found), len(checks))
+	found := Examine(t.Context(), healthyMachine(t), joinConfig())
+	if len(found) != len(machineChecks) {
+		t.Errorf("%d findings of %d checks", len(found), len(machineChecks))
 	}
 	for _, f := range found {
 		fixture.Equal(t, f.State, OK, f)
 	}
-	m := healthy(t)
+	m := healthyMachine(t)
 	m.Listen, m.Read, m.Free, m.Collateral = nil, nil, nil, nil // these need a configuration
 	if found := Examine(t.Context(), m, nil); len(found) != 4 {
 		t.Errorf("without a configuration: %+v", found)
@@ -93,10 +93,10 @@ func TestFindings(t *testing.T) {
 			m.Keep = func(string) (time.Duration, error) { return 0, broken }
 		}},
 		{"disk", Warning, "takes 20ms to keep a transaction", func(m *Machine, _ *config.Node) {
-			m.Keep = func(string) (time.Duration, error) { return slow, nil }
+			m.Keep = func(string) (time.Duration, error) { return slowSyncThreshold, nil }
 		}},
-		{"space", Warning, "only 4.0 GB are free", room(4<<30 - 1)},
-		{"space", Fault, "refuses writes", room(1<<30 - 1)},
+		{"space", Warning, "only 4.0 GB are free", withFreeSpace(4<<30 - 1)},
+		{"space", Fault, "refuses writes", withFreeSpace(1<<30 - 1)},
 		{"space", Warning, "watch the disk yourself", func(m *Machine, _ *config.Node) {
 			m.Room = func(string) (capacity.Disk, error) { return capacity.Disk{}, nil }
 		}},
@@ -111,11 +111,11 @@ func TestFindings(t *testing.T) {
 		{"files", Fault, "output_files.pid_file: broken", func(m *Machine, _ *config.Node) {
 			m.Free = func(string) error { return broken }
 		}},
-		{"files", Fault, "name a file that this process can read", unreadable("data.json")},
-		{"certificates", Fault, "name the file of a certificate", unreadable("service.pem")},
-		{"certificates", Fault, "set the clock", clock(-time.Hour)},
-		{"certificates", Warning, "ask the members to renew", clock(80 * 24 * time.Hour)},
-		{"certificates", Warning, "get the service's present certificate", clock(91 * 24 * time.Hour)},
+		{"files", Fault, "name a file that this process can read", withUnreadableFile("data.json")},
+		{"certificates", Fault, "name the file of a certificate", withUnreadableFile("service.pem")},
+		{"certificates", Fault, "set the clock", withClockOffset(-time.Hour)},
+		{"certificates", Warning, "ask the members to renew", withClockOffset(80 * 24 * time.Hour)},
+		{"certificates", Warning, "get the service's present certificate", withClockOffset(91 * 24 * time.Hour)},
 		{"certificates", Fault, "get the certificate again", func(m *Machine, _ *config.Node) {
 			m.Read = func(string) ([]byte, error) { return []byte("no certificate"), nil }
 		}},
@@ -123,7 +123,7 @@ func TestFindings(t *testing.T) {
 			m.Collateral = func(context.Context, string) error { return broken }
 		}},
 	} {
-		m, cfg := healthy(t), joining()
+		m, cfg := healthyMachine(t), joinConfig()
 		c.make(m, cfg)
 		var bad []Finding
 		for _, f := range Examine(t.Context(), m, cfg) {
@@ -138,7 +138,7 @@ func TestFindings(t *testing.T) {
 	}
 }
 
-func room(free uint64) func(*Machine, *config.Node) {
+func withFreeSpace(free uint64) func(*Machine, *config.Node) {
 	return func(m *Machine, _ *config.Node) {
 		m.Room = func(string) (capacity.Disk, error) {
 			return capacity.Disk{Free: free, Size: 9 << 30}, nil
@@ -146,11 +146,11 @@ func room(free uint64) func(*Machine, *config.Node) {
 	}
 }
 
-func clock(after time.Duration) func(*Machine, *config.Node) {
+func withClockOffset(after time.Duration) func(*Machine, *config.Node) {
 	return func(m *Machine, _ *config.Node) { m.Now = func() time.Time { return now.Add(after) } }
 }
 
-func unreadable(file string) func(*Machine, *config.Node) {
+func withUnreadableFile(file string) func(*Machine, *config.Node) {
 	return func(m *Machine, _ *config.Node) {
 		read := m.Read
 		m.Read = func(name string) ([]byte, error) {
@@ -162,8 +162,8 @@ func unreadable(file string) func(*Machine, *config.Node) {
 	}
 }
 
-// TestNoServerIsAskedByDefault: the machine here has no network, so nothing leaves this test.
-func TestNoServerIsAskedByDefault(t *testing.T) {
+// TestNoServerIsProbedByDefault: the machine here has no network, so nothing leaves this test.
+func TestNoServerIsProbedByDefault(t *testing.T) {
 	c, _, err := config.Read([]byte(`{"network": {"node_to_node_interface": {"bind_address": "a:1"},
 		"rpc_interfaces": {"main": {"bind_address": "a:2"}}},
 		"command": {"type": "Join", "join": {"target_rpc_address": "a:3"}}}`), nil, nil)
@@ -171,7 +171,7 @@ func TestNoServerIsAskedByDefault(t *testing.T) {
 	for _, url := range []string{
 		c.Attestation.PCCS, c.Attestation.PCCS + "/sgx/certification/v4/", "",
 	} {
-		m := healthy(t)
+		m := healthyMachine(t)
 		m.Collateral = func(_ context.Context, url string) error {
 			t.Errorf("%s was asked", url)
 			return nil
@@ -183,12 +183,12 @@ func TestNoServerIsAskedByDefault(t *testing.T) {
 
 // TestFilesOfAFounder: dates of members' certificates mean nothing.
 func TestFilesOfAFounder(t *testing.T) {
-	m, c := healthy(t), joining()
+	m, c := healthyMachine(t), joinConfig()
 	c.Command = config.Command{Type: "Start", Start: config.Start{
 		Constitution: []string{"constitution.js"},
 		Members:      []config.Member{{Cert: "alice.pem", EncryptionKey: "alice_enc.pem"}},
 	}}
-	clock(91*24*time.Hour)(m, c)
+	withClockOffset(91*24*time.Hour)(m, c)
 	var read []string
 	was := m.Read
 	m.Read = func(name string) ([]byte, error) { read = append(read, name); return was(name) }
@@ -201,7 +201,7 @@ func TestFilesOfAFounder(t *testing.T) {
 
 func TestTheDiskIsMeasuredWhereTheLedgerWillBe(t *testing.T) {
 	dir := t.TempDir()
-	took, err := keep(filepath.Join(dir, "not", "there", "yet"))
+	took, err := measureSyncLatency(filepath.Join(dir, "not", "there", "yet"))
 	if err != nil || took <= 0 {
 		t.Errorf("%v, %v", took, err)
 	}
@@ -212,9 +212,9 @@ func TestTheDiskIsMeasuredWhereTheLedgerWillBe(t *testing.T) {
 
 // The address of a collateral server may have a password.
 func TestNoFindingHasThePassword(t *testing.T) {
-	c := joining()
+	c := joinConfig()
 	c.Attestation.PCCS = "https://user:secret@cache.example"
-	for _, f := range Examine(t.Context(), healthy(t), c) {
+	for _, f := range Examine(t.Context(), healthyMachine(t), c) {
 		if strings.Contains(f.Message, "secret") {
 			t.Errorf("%s: %s", f.About, f.Message)
 		}

@@ -2,8 +2,9 @@ package operate
 
 import "golang.org/x/sys/unix"
 
-// synchronised asks the kernel whether a time service steers its clock. Some containers may not.
-func synchronised() (yes, known bool) {
+// isClockSynchronised asks the kernel whether a time service steers its clock. Some containers may
+// not.
+func isClockSynchronised() (yes, known bool) {
 	var t unix.Timex
 	state, err := unix.Adjtimex(&t)
 	return state != unix.TIME_ERROR && t.Status&unix.STA_UNSYNC == 0, err == nil

@@ -2,5 +2,5 @@
 
 package operate
 
-// synchronised knows nothing, because this system has no such question.
-func synchronised() (yes, known bool) { return false, false }
+// isClockSynchronised knows nothing, because this system has no such question.
+func isClockSynchronised() (yes, known bool) { return false, false }

@@ -22,25 +22,25 @@ type Code struct {
 	HostData    string `json:"host_data,omitempty"`
 }
 
-// is reports whether a node with other code runs this, as far as this is known.
-func (c Code) is(other Code) bool {
+// matches reports whether a node with other code runs this, as far as this is known.
+func (c Code) matches(other Code) bool {
 	return (c.Measurement == "" || c.Measurement == other.Measurement) &&
 		(c.HostData == "" || c.HostData == other.HostData)
 }
 
-// listing says how members name the code that may join on one platform.
-type listing struct {
+// platformActions says how members name the code that may join on one platform.
+type platformActions struct {
 	name string
 	// measurement and host are the ends of the actions that add and remove a part of the code, with
 	// the argument for it; "" if members do not name that part.
-	measurement, host string
-	more              string // that an action takes to add host data
-	listed            func(p *client.JoinPolicy) (measurements, hosts []string)
+	measurement, hostData string
+	hostDataArgs          string // that an action takes to add host data
+	trustedCode           func(p *client.JoinPolicy) (measurements, hosts []string)
 }
 
-// listings has the platforms that a service can run on. All programs on the virtual one have the
-// same measurement.
-var listings = map[attest.Format]*listing{
+// actionsByPlatform has the platforms that a service can run on. All programs on the virtual one
+// have the same measurement.
+var actionsByPlatform = map[attest.Format]*platformActions{
 	attest.FormatVirtual: {
 		"the virtual platform", "", "virtual_host_data host_data=", "",
 		func(p *client.JoinPolicy) ([]string, []string) { return nil, p.Virtual.HostData },
@@ -52,15 +52,16 @@ var listings = map[attest.Format]*listing{
 			return p.SNP.Measurements, slices.Sorted(maps.Keys(p.SNP.HostData))
 		},
 	},
-	attest.FormatSGX: {"Intel SGX", "node_code code_id=", "", "", ofIntel},
-	attest.FormatTDX: {"Intel TDX", "node_code code_id=", "", "", ofIntel},
+	attest.FormatSGX: {"Intel SGX", "node_code code_id=", "", "", trustedIntelCode},
+	attest.FormatTDX: {"Intel TDX", "node_code code_id=", "", "", trustedIntelCode},
 }
 
-func ofIntel(p *client.JoinPolicy) ([]string, []string) { return p.SGX.Measurements, nil }
+func trustedIntelCode(p *client.JoinPolicy) ([]string, []string) { return p.SGX.Measurements, nil }
 
-// running returns the platform of a service's nodes, and the code of each. The service verified
-// their evidence when they joined. Here it only tells them apart.
-func running(ctx context.Context, c *client.Client) (*listing, map[string]Code, error) {
+// fetchRunningCode returns the platform of a service's nodes, and the code of each. The service
+// verified their evidence when they joined. Here it only tells them apart.
+func fetchRunningCode(ctx context.Context, c *client.Client) (*platformActions, map[string]Code,
+	error) {
 	var answer struct {
 		Quotes []struct {
 			ID          string        `json:"node_id"`
@@ -72,21 +73,21 @@ func running(ctx context.Context, c *client.Client) (*listing, map[string]Code, 
 	if err := c.GetJSON(ctx, "/node/quotes", &answer); err != nil {
 		return nil, nil, err
 	}
-	on, code := map[attest.Format]bool{}, map[string]Code{}
+	seenFormats, code := map[attest.Format]bool{}, map[string]Code{}
 	for _, q := range answer.Quotes {
-		on[q.Format] = true
-		code[q.ID] = Code{q.Measurement, hostData(q.Format, q.Raw)}
+		seenFormats[q.Format] = true
+		code[q.ID] = Code{q.Measurement, parseHostData(q.Format, q.Raw)}
 	}
-	formats := slices.Sorted(maps.Keys(on))
-	if len(formats) != 1 || listings[formats[0]] == nil {
+	formats := slices.Sorted(maps.Keys(seenFormats))
+	if len(formats) != 1 || actionsByPlatform[formats[0]] == nil {
 		return nil, nil,
 			fmt.Errorf("the nodes run on several platforms (%q), and a plan is for one: upgrade the nodes of each as docs/OPERATOR.md says", formats)
 	}
-	return listings[formats[0]], code, nil
+	return actionsByPlatform[formats[0]], code, nil
 }
 
-// hostData reads it from evidence, "" if there is none.
-func hostData(format attest.Format, raw []byte) string {
+// parseHostData reads it from evidence, "" if there is none.
+func parseHostData(format attest.Format, raw []byte) string {
 	switch format {
 	case attest.FormatVirtual:
 		if c, err := (virtual.Verifier{}).Verify(&attest.Evidence{
@@ -102,25 +103,26 @@ func hostData(format attest.Format, raw []byte) string {
 	return ""
 }
 
-// wanted returns the code of the new program: what the flags say, or on the virtual platform the
-// digest of the file.
-func (f *planFlags) wanted(on *listing, program string) (Code, error) {
-	c := Code{strings.ToLower(f.measurement), strings.ToLower(f.host)}
+// targetCode returns the code of the new program: what the flags say, or on the virtual platform
+// the digest of the file.
+func (f *planFlags) targetCode(platform *platformActions, program string) (Code, error) {
+	c := Code{strings.ToLower(f.measurement), strings.ToLower(f.hostData)}
 	switch {
-	case c.Measurement != "" && on.measurement == "":
-		return c, cmdutil.Usage("--measurement is not for nodes on %s: name the program's file, or --host-data", on.name)
-	case c.HostData != "" && on.host == "":
-		return c, cmdutil.Usage("--host-data is not for nodes on %s: name --measurement", on.name)
+	case c.Measurement != "" && platform.measurement == "":
+		return c, cmdutil.Usage("--measurement is not for nodes on %s: name the program's file, or --host-data", platform.name)
+	case c.HostData != "" && platform.hostData == "":
+		return c, cmdutil.Usage("--host-data is not for nodes on %s: name --measurement",
+			platform.name)
 	case c != Code{}:
 		return c, nil
-	case on != listings[attest.FormatVirtual]:
-		return c, cmdutil.Usage("the nodes run on %s, where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them", on.name)
+	case platform != actionsByPlatform[attest.FormatVirtual]:
+		return c, cmdutil.Usage("the nodes run on %s, where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them", platform.name)
 	}
-	return digest(program)
+	return measureProgram(program)
 }
 
-// digest returns the code of a program on the virtual platform.
-func digest(program string) (Code, error) {
+// measureProgram returns the code of a program on the virtual platform.
+func measureProgram(program string) (Code, error) {
 	file, err := os.Open(program)
 	if err != nil {
 		return Code{}, err

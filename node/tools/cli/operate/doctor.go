@@ -50,7 +50,7 @@ func (p Program) Command() *cobra.Command {
 		Example: "  concordat doctor\n  concordat doctor --config config.json --output json",
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
-			return p.examine(c.Context(), name, set)
+			return p.runDoctor(c.Context(), name, set)
 		},
 	}
 	c.Flags().StringVarP(&name, "config", "c", "", "configuration file of the node")
@@ -59,7 +59,7 @@ func (p Program) Command() *cobra.Command {
 	return c
 }
 
-func (p Program) examine(ctx context.Context, name string, set []string) error {
+func (p Program) runDoctor(ctx context.Context, name string, set []string) error {
 	var c *config.Node
 	if name != "" {
 		var err error
@@ -69,9 +69,9 @@ func (p Program) examine(ctx context.Context, name string, set []string) error {
 	} else if len(set) > 0 {
 		return cmdutil.Usage("--set changes a configuration file: name it with --config")
 	}
-	var held ports
-	defer held.close()
-	found := Examine(ctx, p.machine(&held), c)
+	var ports boundPorts
+	defer ports.close()
+	found := Examine(ctx, p.localMachine(&ports), c)
 	ready := !slices.ContainsFunc(found, func(f Finding) bool { return f.State == Fault })
 	if err := p.Print(map[string]any{"findings": found, "ready": ready}, func(w io.Writer) {
 		for _, f := range found {
@@ -83,11 +83,11 @@ func (p Program) examine(ctx context.Context, name string, set []string) error {
 	return errFaults
 }
 
-// maxFile bounds each file that is read, in bytes.
-const maxFile = 64 << 20
+// maxFileBytes bounds each file that is read, in bytes.
+const maxFileBytes = 64 << 20
 
-// machine asks the machine that the process runs on.
-func (p Program) machine(held *ports) *Machine {
+// localMachine asks the machine that the process runs on.
+func (p Program) localMachine(ports *boundPorts) *Machine {
 	devices := platform.Machine()
 	if p.Devices != nil {
 		devices = *p.Devices
@@ -96,23 +96,25 @@ func (p Program) machine(held *ports) *Machine {
 		Platform: func(wanted platform.Kind) (platform.Kind, error) {
 			return (&platform.Options{Kind: wanted, Devices: devices}).Find()
 		},
-		Now: time.Now, Synchronised: synchronised, Keep: keep,
-		Room:    func(dir string) (capacity.Disk, error) { return capacity.Read(existing(dir)) },
+		Now: time.Now, Synchronised: isClockSynchronised, Keep: measureSyncLatency,
+		Room: func(dir string) (capacity.Disk, error) {
+			return capacity.Read(nearestExistingDir(dir))
+		},
 		Free:    outputs.FreePID,
-		Listen:  held.listen,
+		Listen:  ports.listen,
 		Confine: config.Folder(".").Confine,
-		Read:    func(name string) ([]byte, error) { return textfile.File(name, maxFile) },
+		Read:    func(name string) ([]byte, error) { return textfile.File(name, maxFileBytes) },
 		Collateral: func(ctx context.Context, url string) error {
 			return (&fetch.Fetcher{Now: time.Now}).Reach(ctx, url)
 		},
 	}
 }
 
-// ports are the addresses that were free. They stay bound until the end, so that an address that
-// the configuration has twice is found.
-type ports []net.Listener
+// boundPorts are the addresses that were free. They stay bound until the end, so that an address
+// that the configuration has twice is found.
+type boundPorts []net.Listener
 
-func (p *ports) listen(address string) error {
+func (p *boundPorts) listen(address string) error {
 	l, err := net.Listen("tcp", address)
 	if err == nil {
 		*p = append(*p, l)
@@ -120,14 +122,14 @@ func (p *ports) listen(address string) error {
 	return err
 }
 
-func (p *ports) close() {
+func (p *boundPorts) close() {
 	for _, l := range *p {
 		_ = l.Close() // nothing was accepted
 	}
 }
 
-// existing returns the first folder at or above a path that exists.
-func existing(dir string) string {
+// nearestExistingDir returns the first folder at or above a path that exists.
+func nearestExistingDir(dir string) string {
 	for {
 		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || filepath.Dir(dir) == dir {
 			return dir
@@ -138,13 +140,13 @@ func existing(dir string) string {
 
 // Writes of keep. Half of them may be slower than the result.
 const (
-	writes = 15
-	block  = 4096
+	syncProbeWrites = 15
+	syncProbeBytes  = 4096
 )
 
-// keep writes and syncs a file that has no name, so that nothing of it stays.
-func keep(dir string) (time.Duration, error) {
-	f, err := os.CreateTemp(existing(dir), ".doctor-")
+// measureSyncLatency writes and syncs a file that has no name, so that nothing of it stays.
+func measureSyncLatency(dir string) (time.Duration, error) {
+	f, err := os.CreateTemp(nearestExistingDir(dir), ".doctor-")
 	if err != nil {
 		return 0, err
 	}
@@ -153,9 +155,9 @@ func keep(dir string) (time.Duration, error) {
 		return 0, err
 	}
 	var took []time.Duration
-	for range writes {
+	for range syncProbeWrites {
 		began := time.Now()
-		if _, err := f.Write(make([]byte, block)); err != nil {
+		if _, err := f.Write(make([]byte, syncProbeBytes)); err != nil {
 			return 0, err
 		}
 		if err := f.Sync(); err != nil {
@@ -164,5 +166,5 @@ func keep(dir string) (time.Duration, error) {
 		took = append(took, time.Since(began))
 	}
 	slices.Sort(took)
-	return took[writes/2], nil
+	return took[syncProbeWrites/2], nil
 }

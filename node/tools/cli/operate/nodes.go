@@ -32,8 +32,8 @@ type Node struct {
 	Operator string `json:"operator,omitempty"`
 }
 
-// nodesOf asks a service for its nodes.
-func nodesOf(ctx context.Context, c *client.Client) ([]*Node, error) {
+// fetchNodes asks a service for its nodes.
+func fetchNodes(ctx context.Context, c *client.Client) ([]*Node, error) {
 	var rows struct {
 		Nodes []struct {
 			Node
@@ -75,30 +75,34 @@ func orElse(text, otherwise string) string {
 	return text
 }
 
-// patience is how long a node may be silent before it counts as dead: two election timeouts, by
-// default.
-const patience = 10 * time.Second
+// silenceTimeout is how long a node may be silent before it counts as dead: two election timeouts,
+// by default.
+const silenceTimeout = 10 * time.Second
 
-func (n *Node) silent() time.Duration {
+func (n *Node) silentFor() time.Duration {
 	if n.Silent == nil {
 		return 0
 	}
 	return time.Duration(*n.Silent) * time.Millisecond
 }
 
-// dead reports whether members trust a node that the primary has not heard of lately.
-func (n *Node) dead() bool { return n.Status == tables.NodeTrusted && n.silent() >= patience }
-
-// waits reports whether a node asks to join and runs.
-func (n *Node) waits() bool {
-	return n.Status == tables.NodePending && n.Silent != nil && n.Behind != nil &&
-		n.silent() < patience
+// isDead reports whether members trust a node that the primary has not heard of lately.
+func (n *Node) isDead() bool {
+	return n.Status == tables.NodeTrusted && n.silentFor() >= silenceTimeout
 }
 
-// follows reports whether a node may take the place of another one without being named. Anybody
+// isWaiting reports whether a node asks to join and runs.
+func (n *Node) isWaiting() bool {
+	return n.Status == tables.NodePending && n.Silent != nil && n.Behind != nil &&
+		n.silentFor() < silenceTimeout
+}
+
+// mayReplace reports whether a node may take the place of another one without being named. Anybody
 // with the right code can ask to join, with any address. Only an operator's signature tells whose
 // node it is.
-func (n *Node) follows(old *Node) bool { return old.Operator == "" || n.Operator == old.Operator }
+func (n *Node) mayReplace(old *Node) bool {
+	return old.Operator == "" || n.Operator == old.Operator
+}
 
 func (n *Node) host() string {
 	host, _, err := net.SplitHostPort(n.Address)
@@ -114,20 +118,23 @@ func (n *Node) String() string {
 	return escape.Line(cmdutil.Short(n.ID) + " at " + n.Address)
 }
 
-// named returns the only node of a list whose id begins as written. what describes the list.
-func named(list []*Node, what, written string) (*Node, error) {
-	start := action.PlainID(strings.TrimRight(written, "….\n "))
-	switch found := only(list, func(n *Node) bool { return strings.HasPrefix(n.ID, start) }); {
+// findByIDPrefix returns the only node of a list whose id begins as written. what describes the
+// list.
+func findByIDPrefix(list []*Node, what, input string) (*Node, error) {
+	start := action.PlainID(strings.TrimRight(input, "….\n "))
+	switch found := filterNodes(list, func(n *Node) bool {
+		return strings.HasPrefix(n.ID, start)
+	}); {
 	case len(found) == 0:
-		return nil, fmt.Errorf("no node that %s has an id that begins with %q: `concordat gov nodes` lists them", what, written)
+		return nil, fmt.Errorf("no node that %s has an id that begins with %q: `concordat gov nodes` lists them", what, input)
 	case len(found) > 1:
 		return nil, fmt.Errorf("the ids of %d nodes begin with %q: give more characters",
-			len(found), written)
+			len(found), input)
 	default:
 		return found[0], nil
 	}
 }
 
-func only(list []*Node, is func(*Node) bool) []*Node {
-	return slices.DeleteFunc(slices.Clone(list), func(n *Node) bool { return !is(n) })
+func filterNodes(list []*Node, keep func(*Node) bool) []*Node {
+	return slices.DeleteFunc(slices.Clone(list), func(n *Node) bool { return !keep(n) })
 }

@@ -23,19 +23,19 @@ type replaceFlags struct {
 	cmdutil.Service
 	old, new string
 	submit   bool
-	by       cmdutil.Signer
+	signer   cmdutil.Signer
 	memory   cmdutil.Memory
 }
 
-// replacer is one call of `concordat node replace`.
-type replacer struct {
+// replaceRunner is one call of `concordat node replace`.
+type replaceRunner struct {
 	*cmdutil.App
 	replaceFlags
 }
 
 // ReplaceCommand returns `concordat node replace`.
-func ReplaceCommand(of *cmdutil.App) *cobra.Command {
-	r := replacer{App: of}
+func ReplaceCommand(base *cmdutil.App) *cobra.Command {
+	r := replaceRunner{App: base}
 	c := &cobra.Command{
 		Use:   "replace",
 		Short: "Write the proposal that puts a new node in the place of a dead one",
@@ -48,14 +48,14 @@ func ReplaceCommand(of *cmdutil.App) *cobra.Command {
 		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error { return r.run(c.Context()) },
 	}
-	r.Add(c, of.Env)
+	r.Add(c, base.Env)
 	r.AddExpired(c)
-	r.memory.Add(c, of.Env)
+	r.memory.Add(c, base.Env)
 	c.Flags().StringVar(&r.old, "old", "", "the node that leaves; default: the one that is dead")
 	c.Flags().StringVar(&r.new, "new", "",
 		"the node that takes its place; default: the one of the same operator that waits, at the same host if there are several")
 	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
-	r.by.Add(c)
+	r.signer.Add(c)
 	return cmdutil.MakesID(c)
 }
 
@@ -72,11 +72,11 @@ type replacement struct {
 // MadeID implements cmdutil.Made.
 func (r *replacement) MadeID() string { return r.Submitted.ID }
 
-func (r *replacer) check() error {
+func (r *replaceRunner) validateFlags() error {
 	switch {
-	case r.submit && (r.by.MemberCert == "" || r.by.ByHand()):
+	case r.submit && (r.signer.MemberCert == "" || r.signer.ByHand()):
 		return cmdutil.Usage("--submit needs --member-cert and --member-key or --signer: name the files of the member who signs")
-	case !r.submit && r.by != (cmdutil.Signer{}):
+	case !r.submit && r.signer != (cmdutil.Signer{}):
 		return cmdutil.Usage("--signer, --member-cert and --member-key are for --submit")
 	case !r.submit && r.Output == "id":
 		return cmdutil.Usage("--output id prints the id of a submitted proposal: add --submit")
@@ -84,19 +84,19 @@ func (r *replacer) check() error {
 	return nil
 }
 
-func (r *replacer) run(ctx context.Context) error {
-	if err := r.check(); err != nil {
+func (r *replaceRunner) run(ctx context.Context) error {
+	if err := r.validateFlags(); err != nil {
 		return err
 	}
 	service, err := r.Connect()
 	if err != nil {
 		return err
 	}
-	nodes, err := nodesOf(ctx, service)
+	nodes, err := fetchNodes(ctx, service)
 	if err != nil {
 		return err
 	}
-	out, err := pair(nodes, r.old, r.new)
+	out, err := chooseReplacement(nodes, r.old, r.new)
 	if err != nil {
 		return err
 	}
@@ -105,44 +105,44 @@ func (r *replacer) run(ctx context.Context) error {
 	}
 	if !r.submit {
 		if !r.JSON() {
-			fmt.Fprintln(r.Err, out.explain()) // standard output has only the proposal
+			fmt.Fprintln(r.Err, out.describeProposal()) // standard output has only the proposal
 		}
 		return r.Print(out, func(w io.Writer) { _, _ = w.Write(out.Proposal) })
 	}
-	return r.propose(ctx, service, out)
+	return r.submitProposal(ctx, service, out)
 }
 
-// pair finds the node that leaves and the one that takes its place.
-func pair(nodes []*Node, leaves, comes string) (out *replacement, err error) {
+// chooseReplacement finds the node that leaves and the one that takes its place.
+func chooseReplacement(nodes []*Node, oldID, newID string) (out *replacement, err error) {
 	out = &replacement{}
-	trusted := only(nodes, func(n *Node) bool { return n.Status == tables.NodeTrusted })
-	waiting := only(nodes, (*Node).waits)
-	if comes != "" {
-		if out.New, err = named(waiting, "waits", comes); err != nil {
+	trusted := filterNodes(nodes, func(n *Node) bool { return n.Status == tables.NodeTrusted })
+	waiting := filterNodes(nodes, (*Node).isWaiting)
+	if newID != "" {
+		if out.New, err = findByIDPrefix(waiting, "waits", newID); err != nil {
 			return nil, err
 		}
 		waiting = []*Node{out.New}
 	}
-	if leaves != "" {
-		out.Old, err = named(trusted, "members trust", leaves)
+	if oldID != "" {
+		out.Old, err = findByIDPrefix(trusted, "members trust", oldID)
 	} else {
-		out.Old, err = dead(trusted, waiting)
+		out.Old, err = chooseDeadNode(trusted, waiting)
 	}
 	if err == nil && out.New == nil {
-		out.New, err = successor(waiting, out.Old)
+		out.New, err = chooseSuccessor(waiting, out.Old)
 	}
 	return out, err
 }
 
-// dead returns the node that has been silent for longest. Those at whose host a node waits come
-// first.
-func dead(trusted, waiting []*Node) (*Node, error) {
-	found := only(trusted, (*Node).dead)
+// chooseDeadNode returns the node that has been silent for longest. Those at whose host a node
+// waits come first.
+func chooseDeadNode(trusted, waiting []*Node) (*Node, error) {
+	found := filterNodes(trusted, (*Node).isDead)
 	if len(found) == 0 {
-		return nil, cmdutil.NotReady(fmt.Errorf("no node is dead: the primary heard of each one in the last %.0f seconds. Try again in a moment, or name the node that is to leave with --old", patience.Seconds()))
+		return nil, cmdutil.NotReady(fmt.Errorf("no node is dead: the primary heard of each one in the last %.0f seconds. Try again in a moment, or name the node that is to leave with --old", silenceTimeout.Seconds()))
 	}
-	if awaited := only(found, func(old *Node) bool {
-		return len(atHostOf(old, waiting)) > 0
+	if awaited := filterNodes(found, func(old *Node) bool {
+		return len(candidatesAtHost(old, waiting)) > 0
 	}); len(awaited) > 0 {
 		found = awaited
 	}
@@ -150,16 +150,18 @@ func dead(trusted, waiting []*Node) (*Node, error) {
 		nil
 }
 
-// atHostOf returns the nodes that wait at the host of another one, and may follow it.
-func atHostOf(old *Node, waiting []*Node) []*Node {
-	return only(waiting, func(n *Node) bool { return n.follows(old) && n.host() == old.host() })
+// candidatesAtHost returns the nodes that wait at the host of another one, and may follow it.
+func candidatesAtHost(old *Node, waiting []*Node) []*Node {
+	return filterNodes(waiting, func(n *Node) bool {
+		return n.mayReplace(old) && n.host() == old.host()
+	})
 }
 
-// successor returns the node that waits for the place of another one.
-func successor(waiting []*Node, old *Node) (*Node, error) {
-	here := atHostOf(old, waiting)
+// chooseSuccessor returns the node that waits for the place of another one.
+func chooseSuccessor(waiting []*Node, old *Node) (*Node, error) {
+	here := candidatesAtHost(old, waiting)
 	if len(here) == 0 {
-		here = only(waiting, func(n *Node) bool { return n.follows(old) })
+		here = filterNodes(waiting, func(n *Node) bool { return n.mayReplace(old) })
 	}
 	switch {
 	case len(here) == 0 && len(waiting) > 0:
@@ -177,11 +179,11 @@ func successor(waiting []*Node, old *Node) (*Node, error) {
 		strings.Join(names, ", "), old)
 }
 
-// explain says what the proposal does, for people.
-func (r *replacement) explain() string {
+// describeProposal says what the proposal does, for people.
+func (r *replacement) describeProposal() string {
 	why := "is to leave"
-	if r.Old.dead() {
-		why = fmt.Sprintf("was not heard of for %.0f seconds", r.Old.silent().Seconds())
+	if r.Old.isDead() {
+		why = fmt.Sprintf("was not heard of for %.0f seconds", r.Old.silentFor().Seconds())
 	}
 	return fmt.Sprintf("Node %s %s. Node %s waits, and lacks %d transactions. This proposal puts it in the place of the other; members submit it with `concordat gov propose FILE --vote`:",
 		r.Old, why, r.New, *r.New.Behind)
@@ -190,11 +192,12 @@ func (r *replacement) explain() string {
 // ballotYes is the vote of the member who proposes.
 const ballotYes = "export function vote(proposal, proposerId) { return true; }"
 
-// commitLimit is how long the command waits until the service has committed the proposal.
-const commitLimit = 10 * time.Second
+// commitTimeout is how long the command waits until the service has committed the proposal.
+const commitTimeout = 10 * time.Second
 
-func (r *replacer) propose(ctx context.Context, service *client.Client, out *replacement) error {
-	m, err := r.by.Member(&r.Service)
+func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Client,
+	out *replacement) error {
+	m, err := r.signer.Member(&r.Service)
 	if err != nil {
 		return err
 	}
@@ -211,17 +214,17 @@ func (r *replacer) propose(ctx context.Context, service *client.Client, out *rep
 		return err
 	}
 	out.Submitted, out.Transaction = p, cmdutil.IDText(p.TxID)
-	ctx, cancel := context.WithTimeout(ctx, commitLimit)
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	waited := service.WaitCommitted(ctx, p.TxID)
-	if errors.Is(waited, context.DeadlineExceeded) {
-		waited = cmdutil.NotReady(waited)
+	waitErr := service.WaitCommitted(ctx, p.TxID)
+	if errors.Is(waitErr, context.DeadlineExceeded) {
+		waitErr = cmdutil.NotReady(waitErr)
 	}
-	return errors.Join(r.Print(out, out.write), waited)
+	return errors.Join(r.Print(out, out.writeText), waitErr)
 }
 
-// write tells what became of the submitted proposal.
-func (r *replacement) write(w io.Writer) {
+// writeText tells what became of the submitted proposal.
+func (r *replacement) writeText(w io.Writer) {
 	p := r.Submitted
 	if p.State == string(tables.Accepted) {
 		fmt.Fprintf(w, "Node %s takes the place of node %s: proposal %s is accepted.\n",

@@ -18,18 +18,18 @@ import (
 
 type planFlags struct {
 	cmdutil.Service
-	measurement, host string
+	measurement, hostData string
 }
 
-// planner is one call of `concordat upgrade plan`.
-type planner struct {
+// upgradePlanner is one call of `concordat upgrade plan`.
+type upgradePlanner struct {
 	*cmdutil.App
 	planFlags
 }
 
 // UpgradeCommand returns `concordat upgrade`.
-func UpgradeCommand(of *cmdutil.App) *cobra.Command {
-	p := planner{App: of}
+func UpgradeCommand(base *cmdutil.App) *cobra.Command {
+	p := upgradePlanner{App: base}
 	c := &cobra.Command{
 		Use:   "plan [PROGRAM]",
 		Short: "Say what members and operators do for an upgrade, and what is done",
@@ -40,27 +40,27 @@ func UpgradeCommand(of *cmdutil.App) *cobra.Command {
 		Args: cmdutil.AtMostOne("the new program"),
 		RunE: func(c *cobra.Command, args []string) error { return p.run(c.Context(), args) },
 	}
-	p.Add(c, of.Env)
+	p.Add(c, base.Env)
 	p.AddExpired(c)
 	c.Flags().StringVar(&p.measurement, "measurement", "",
 		"of the new code, on SEV-SNP, SGX or TDX")
-	c.Flags().StringVar(&p.host, "host-data", "", "of the new code, on SEV-SNP")
+	c.Flags().StringVar(&p.hostData, "host-data", "", "of the new code, on SEV-SNP")
 	return cmdutil.Group(cobra.Command{
 		Use: "upgrade", Short: "Upgrade a service without downtime",
 		Example: "  concordat upgrade plan",
 	}, c)
 }
 
-func (p *planner) run(ctx context.Context, args []string) error {
-	s, err := p.look(ctx, args)
+func (p *upgradePlanner) run(ctx context.Context, args []string) error {
+	s, err := p.fetchState(ctx, args)
 	if err != nil {
 		return err
 	}
-	steps := s.plan()
+	steps := s.planSteps()
 	done := !slices.ContainsFunc(steps, func(s Step) bool { return !s.Done })
 	return p.Print(map[string]any{"code": s.code, "done": done, "steps": steps}, func(w io.Writer) {
 		for i := range steps {
-			steps[i].write(w, i+1)
+			steps[i].writeText(w, i+1)
 		}
 		if done {
 			fmt.Fprintln(w, "The upgrade is complete.")
@@ -68,14 +68,14 @@ func (p *planner) run(ctx context.Context, args []string) error {
 	})
 }
 
-// look asks the service for all that the plan depends on.
-func (p *planner) look(ctx context.Context, args []string) (*sight, error) {
+// fetchState asks the service for all that the plan depends on.
+func (p *upgradePlanner) fetchState(ctx context.Context, args []string) (*upgradeState, error) {
 	service, err := p.Connect()
 	if err != nil {
 		return nil, err
 	}
-	s := &sight{}
-	if s.on, s.runs, err = running(ctx, service); err != nil {
+	s := &upgradeState{}
+	if s.platform, s.codeByNode, err = fetchRunningCode(ctx, service); err != nil {
 		return nil, err
 	}
 	program, err := os.Executable()
@@ -85,31 +85,31 @@ func (p *planner) look(ctx context.Context, args []string) (*sight, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.code, err = p.wanted(s.on, program); err != nil {
+	if s.code, err = p.targetCode(s.platform, program); err != nil {
 		return nil, err
 	}
 	policy, err := service.JoinPolicy(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.measurements, s.hosts = s.on.listed(policy)
+	s.measurements, s.hostData = s.platform.trustedCode(policy)
 	text, err := service.Constitution(ctx)
 	if err != nil {
 		return nil, err
 	}
-	s.missing = constitution.Missing(text)
-	s.nodes, err = nodesOf(ctx, service)
+	s.missingActions = constitution.Missing(text)
+	s.nodes, err = fetchNodes(ctx, service)
 	return s, err
 }
 
-// sight is what the plan depends on.
-type sight struct {
-	on                  *listing
-	code                Code // the new one
-	measurements, hosts []string
-	missing             []string // actions that the constitution lacks
-	nodes               []*Node
-	runs                map[string]Code // by node
+// upgradeState is what the plan depends on.
+type upgradeState struct {
+	platform               *platformActions
+	code                   Code // the new one
+	measurements, hostData []string
+	missingActions         []string // actions that the constitution lacks
+	nodes                  []*Node
+	codeByNode             map[string]Code // by node
 }
 
 // Step is one thing that members vote or operators do.
@@ -121,7 +121,7 @@ type Step struct {
 	Commands []string `json:"commands,omitempty"`
 }
 
-func (s *Step) write(w io.Writer, number int) {
+func (s *Step) writeText(w io.Writer, number int) {
 	state := "to do"
 	if s.Done {
 		state = "done"
@@ -134,30 +134,30 @@ func (s *Step) write(w io.Writer, number int) {
 
 // The two kinds of people.
 const (
-	members   = "members"
-	operators = "operators"
+	byMembers   = "members"
+	byOperators = "operators"
 )
 
-// plan returns all steps in order.
-func (s *sight) plan() []Step {
-	steps := []Step{s.trust(), s.rules()}
-	trusted := only(s.nodes, func(n *Node) bool { return n.Status == tables.NodeTrusted })
+// planSteps returns all steps in order.
+func (s *upgradeState) planSteps() []Step {
+	steps := []Step{s.trustCodeStep(), s.constitutionStep()}
+	trusted := filterNodes(s.nodes, func(n *Node) bool { return n.Status == tables.NodeTrusted })
 	// a backup first: each change of the primary interrupts clients
 	slices.SortStableFunc(trusted, func(a, b *Node) int {
-		return cmp.Compare(s.order(a), s.order(b))
+		return cmp.Compare(s.replacementRank(a), s.replacementRank(b))
 	})
 	for _, n := range trusted {
-		steps = append(steps, s.replace(n, len(trusted)))
+		steps = append(steps, s.replaceNodeStep(n, len(trusted)))
 	}
-	return append(steps, s.distrust())
+	return append(steps, s.distrustCodeStep())
 }
 
-// order is the place of a node in the plan.
-func (s *sight) order(n *Node) int {
+// replacementRank is the place of a node in the plan.
+func (s *upgradeState) replacementRank(n *Node) int {
 	switch {
-	case n.dead(): // or the next one that stops may leave no majority
+	case n.isDead(): // or the next one that stops may leave no majority
 		return 0
-	case s.code.is(s.runs[n.ID]):
+	case s.code.matches(s.codeByNode[n.ID]):
 		return 1
 	case !n.Primary:
 		return 2
@@ -165,76 +165,78 @@ func (s *sight) order(n *Node) int {
 	return 3
 }
 
-// trust is the vote for the new code.
-func (s *sight) trust() Step {
+// trustCodeStep is the vote for the new code.
+func (s *upgradeState) trustCodeStep() Step {
 	var actions []string
 	if m := s.code.Measurement; m != "" && !slices.Contains(s.measurements, m) {
-		actions = append(actions, "add_"+s.on.measurement+cmdutil.Word(m))
+		actions = append(actions, "add_"+s.platform.measurement+cmdutil.Word(m))
 	}
-	if h := s.code.HostData; h != "" && !slices.Contains(s.hosts, h) {
-		actions = append(actions, "add_"+s.on.host+cmdutil.Word(h)+s.on.more)
+	if h := s.code.HostData; h != "" && !slices.Contains(s.hostData, h) {
+		actions = append(actions, "add_"+s.platform.hostData+cmdutil.Word(h)+
+			s.platform.hostDataArgs)
 	}
 	if len(actions) == 0 {
-		return Step{members, true, "The new code may join.", nil}
+		return Step{byMembers, true, "The new code may join.", nil}
 	}
-	return Step{members, false, "Trust the new code, so that nodes with it may join.", []string{
-		draft(actions) + "trust.json",
+	return Step{byMembers, false, "Trust the new code, so that nodes with it may join.", []string{
+		draftCommand(actions) + "trust.json",
 	}}
 }
 
-func draft(actions []string) string {
+func draftCommand(actions []string) string {
 	return "concordat gov draft " + strings.Join(actions, " ") + " > "
 }
 
-// rules is the vote for new actions.
-func (s *sight) rules() Step {
-	if len(s.missing) == 0 {
-		return Step{members, true, "The constitution has all actions of this version.", nil}
+// constitutionStep is the vote for new actions.
+func (s *upgradeState) constitutionStep() Step {
+	if len(s.missingActions) == 0 {
+		return Step{byMembers, true, "The constitution has all actions of this version.", nil}
 	}
-	return Step{members, false, "Add the new actions to the constitution: " +
-		strings.Join(s.missing, ", ") + ".",
+	return Step{byMembers, false, "Add the new actions to the constitution: " +
+		strings.Join(s.missingActions, ", ") + ".",
 		[]string{
 			"concordat gov constitution --upgrade > constitution.js",
-			draft([]string{"set_constitution", "constitution=constitution.js"}) + "upgrade.json",
+			draftCommand([]string{"set_constitution", "constitution=constitution.js"}) +
+				"upgrade.json",
 		}}
 }
 
-// few is the number of nodes below which none may stop.
-const few = 3
+// minFaultTolerantNodes is the number of nodes below which none may stop.
+const minFaultTolerantNodes = 3
 
-// replace is the change of one node of so many.
-func (s *sight) replace(n *Node, of int) Step {
+// replaceNodeStep is the change of one node of so many.
+func (s *upgradeState) replaceNodeStep(n *Node, nodeCount int) Step {
 	how := "Stop node %s, start the new program there with the command Join, and wait until members accept this proposal:"
 	switch {
-	case n.dead():
+	case n.isDead():
 		how = "Node %s is dead: start the new program there with the command Join, and have members accept this proposal:"
-	case s.code.is(s.runs[n.ID]):
-		return Step{operators, true, fmt.Sprintf("Node %s runs the new code.", n), nil}
-	case of < few:
+	case s.code.matches(s.codeByNode[n.ID]):
+		return Step{byOperators, true, fmt.Sprintf("Node %s runs the new code.", n), nil}
+	case nodeCount < minFaultTolerantNodes:
 		how = "Start the new program beside node %s with the command Join, have members accept this proposal, and stop the old node when GET /node/network/removable_nodes names it:"
 	}
-	return Step{operators, false, fmt.Sprintf(how, n), []string{
+	return Step{byOperators, false, fmt.Sprintf(how, n), []string{
 		"concordat node replace --old " + cmdutil.Word(n.ID),
 	}}
 }
 
-// distrust is the vote against code that no node needs any more.
-func (s *sight) distrust() Step {
+// distrustCodeStep is the vote against code that no node needs any more.
+func (s *upgradeState) distrustCodeStep() Step {
 	var actions []string
 	for _, m := range s.measurements {
 		if s.code.Measurement != "" && m != s.code.Measurement {
-			actions = append(actions, "remove_"+s.on.measurement+cmdutil.Word(m))
+			actions = append(actions, "remove_"+s.platform.measurement+cmdutil.Word(m))
 		}
 	}
-	for _, h := range s.hosts {
+	for _, h := range s.hostData {
 		if s.code.HostData != "" && h != s.code.HostData {
-			actions = append(actions, "remove_"+s.on.host+cmdutil.Word(h))
+			actions = append(actions, "remove_"+s.platform.hostData+cmdutil.Word(h))
 		}
 	}
 	if len(actions) == 0 {
-		return Step{members, true, "No other code may join.", nil}
+		return Step{byMembers, true, "No other code may join.", nil}
 	}
-	return Step{members, false, "Take the old code off the list, once no node runs it.", []string{
-		draft(actions) + "distrust.json",
+	return Step{byMembers, false, "Take the old code off the list, once no node runs it.", []string{
+		draftCommand(actions) + "distrust.json",
 	}}
 }

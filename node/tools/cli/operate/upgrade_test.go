@@ -15,11 +15,11 @@ import (
 )
 
 // summary returns the plan in short: what is done in lower case, one letter a step.
-func (s *sight) summary() string {
+func (s *upgradeState) summary() string {
 	var out strings.Builder
-	for _, step := range s.plan() {
+	for _, step := range s.planSteps() {
 		letter := "M"
-		if step.Who == operators {
+		if step.Who == byOperators {
 			letter = "O"
 		}
 		if step.Done {
@@ -34,29 +34,30 @@ func (s *sight) summary() string {
 func TestPlans(t *testing.T) {
 	const old, fresh = "01d", "4e3"
 	nodes := []*Node{
-		at("a", "a.example:1", tables.NodeTrusted, 0),
-		at("b", "b.example:1", tables.NodeTrusted, 1),
-		at("c", "c.example:1", tables.NodeTrusted, 1),
-		at("d", "d.example:1", tables.NodePending, 0),
+		newNode("a", "a.example:1", tables.NodeTrusted, 0),
+		newNode("b", "b.example:1", tables.NodeTrusted, 1),
+		newNode("c", "c.example:1", tables.NodeTrusted, 1),
+		newNode("d", "d.example:1", tables.NodePending, 0),
 	}
 	nodes[0].Primary = true
-	s := &sight{
-		on: listings[attest.FormatVirtual], code: Code{HostData: fresh}, hosts: []string{old},
-		missing: []string{"set_x"}, nodes: nodes,
-		runs: map[string]Code{
+	s := &upgradeState{
+		platform: actionsByPlatform[attest.FormatVirtual], code: Code{HostData: fresh},
+		hostData:       []string{old},
+		missingActions: []string{"set_x"}, nodes: nodes,
+		codeByNode: map[string]Code{
 			nodes[0].ID: {"", old}, nodes[1].ID: {"", old}, nodes[2].ID: {"", old},
 		},
 	}
 	want := func(summary string, texts ...string) {
 		t.Helper()
-		all := fmt.Sprint(s.plan())
+		all := fmt.Sprint(s.planSteps())
 		if got := s.summary(); got != summary {
 			t.Errorf("%s, want %s: %s", got, summary, all)
 		}
 		for _, text := range texts {
 			_, rest, found := strings.Cut(all, text)
 			if !found {
-				t.Errorf("no %q in this order: %v", text, s.plan())
+				t.Errorf("no %q in this order: %v", text, s.planSteps())
 			}
 			all = rest
 		}
@@ -64,23 +65,23 @@ func TestPlans(t *testing.T) {
 	want("MMOOOM", "add_virtual_host_data host_data=4e3",
 		"set_x", "Stop node bbbb", "Stop node cccc",
 		"Stop node aaaa", "remove_virtual_host_data host_data=01d")
-	s.hosts, s.missing = append(s.hosts, fresh), nil
+	s.hostData, s.missingActions = append(s.hostData, fresh), nil
 	want("mmOOOM")
-	s.runs[nodes[1].ID] = s.code
+	s.codeByNode[nodes[1].ID] = s.code
 	want("mmoOOM", "bbbbbbbb… at b.example:1 runs the new code")
 	dead := int64(60_000)
 	nodes[2].Silent = &dead
 	want("mmOoOM", "Node cccc", "is dead", "bbbb", "Stop node aaaa")
 	s.nodes = nodes[:2]
 	want("mmoOM", "beside node aaaa")
-	s.runs[nodes[0].ID] = s.code
+	s.codeByNode[nodes[0].ID] = s.code
 	want("mmooM")
-	s.hosts = s.hosts[1:]
+	s.hostData = s.hostData[1:]
 	want("mmoom")
 }
 
-// TestWhatTheNewCodeIs: a file tells it on the virtual platform only.
-func TestWhatTheNewCodeIs(t *testing.T) {
+// TestTargetCode: a file tells it on the virtual platform only.
+func TestTargetCode(t *testing.T) {
 	program := fixture.Save(t, "program", "abc")
 	const digest = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
 	for _, l := range []struct {
@@ -89,37 +90,40 @@ func TestWhatTheNewCodeIs(t *testing.T) {
 		want  Code
 	}{
 		{attest.FormatVirtual, planFlags{}, Code{"", digest}},
-		{attest.FormatVirtual, planFlags{host: "AB"}, Code{"", "ab"}},
+		{attest.FormatVirtual, planFlags{hostData: "AB"}, Code{"", "ab"}},
 		{attest.FormatVirtual, planFlags{measurement: "ab"}, Code{}},
 		{attest.FormatSNP, planFlags{}, Code{}},
-		{attest.FormatSNP, planFlags{measurement: "AB", host: "cd"}, Code{"ab", "cd"}},
+		{attest.FormatSNP, planFlags{measurement: "AB", hostData: "cd"}, Code{"ab", "cd"}},
 		{attest.FormatSGX, planFlags{measurement: "ab"}, Code{"ab", ""}},
-		{attest.FormatTDX, planFlags{host: "ab"}, Code{}},
+		{attest.FormatTDX, planFlags{hostData: "ab"}, Code{}},
 	} {
-		got, err := l.flags.wanted(listings[l.on], program)
+		got, err := l.flags.targetCode(actionsByPlatform[l.on], program)
 		if misused := cmdutil.CodeOf(err) == cmdutil.ExitUsage; misused != (l.want == Code{}) ||
 			err == nil && got != l.want {
 			t.Errorf("%s, %+v: %v, %v", l.on, l.flags, got, err)
 		}
 	}
 	fixture.Fails(t,
-		fixture.Err((&planFlags{}).wanted(listings[attest.FormatVirtual], program+"2")),
+		fixture.Err((&planFlags{}).targetCode(actionsByPlatform[attest.FormatVirtual],
+			program+"2")),
 		os.ErrNotExist, "no such program")
 }
 
 // Each action exists, and takes the arguments that the plan gives.
 func TestPlansNameRealActions(t *testing.T) {
-	for format, on := range listings {
-		s := &sight{
-			on: on, code: Code{"ab", "ab"}, measurements: []string{"cd"}, hosts: []string{"cd"},
+	for format, on := range actionsByPlatform {
+		s := &upgradeState{
+			platform: on, code: Code{"ab", "ab"}, measurements: []string{"cd"}, hostData: []string{
+				"cd",
+			},
 		}
 		if on.measurement == "" {
 			s.code.Measurement, s.measurements = "", nil
 		}
-		if on.host == "" {
-			s.code.HostData, s.hosts = "", nil
+		if on.hostData == "" {
+			s.code.HostData, s.hostData = "", nil
 		}
-		for _, step := range []Step{s.trust(), s.distrust()} {
+		for _, step := range []Step{s.trustCodeStep(), s.distrustCodeStep()} {
 			var takes []action.Field
 			known := true
 			for _, word := range strings.Fields(step.Commands[0])[3:] {

@@ -26,7 +26,7 @@ import (
 type planFlags struct {
 	serviceCert                          string
 	atLeast, archives, snapshots, models []string
-	nodes                                bool
+	nodeSignatures                       bool
 }
 
 func (a app) planCmd() *cobra.Command {
@@ -42,19 +42,21 @@ func (a app) planCmd() *cobra.Command {
 		Example: "  concordat recover plan node0 node1 node2 --service-cert service_cert.pem\n" +
 			"  concordat recover plan backup/ledger --service-cert service_cert.pem --at-least 2.4711 --output json",
 		Args: cmdutil.AtLeastOne("the folders of the copies"),
-		RunE: func(c *cobra.Command, args []string) error { return a.plan(c.Context(), &f, args) },
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.runPlan(c.Context(), &f, args)
+		},
 	}
-	f.add(c)
+	f.addFlags(c)
 	return c
 }
 
-// add declares the flags for what is known besides the copies.
-func (f *planFlags) add(c *cobra.Command) {
+// addFlags declares the flags for what is known besides the copies.
+func (f *planFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
 		"certificate of the service that is to be recovered")
 	c.Flags().StringArrayVar(&f.atLeast, "at-least", nil,
 		"what is known to be committed: a transaction's id, a follower's folder or root file, or a shared folder of roots; may be repeated")
-	c.Flags().BoolVar(&f.nodes, "accept-node-signatures", false,
+	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"take a copy that only a node signed last, as CCF wrote it before version 6")
 	c.Flags().StringArrayVar(&f.archives, "archive", nil,
 		"folder with further committed chunk files, for every copy; may be repeated")
@@ -64,12 +66,13 @@ func (f *planFlags) add(c *cobra.Command) {
 		"folder with further files of models, for every copy; may be repeated")
 }
 
-func (f *planFlags) options() (o recoveryplan.Options, err error) {
+func (f *planFlags) loadOptions() (o recoveryplan.Options, err error) {
 	o = recoveryplan.Options{
-		Archives: f.archives, Snapshots: f.snapshots, Models: f.models, NodeSignatures: f.nodes,
+		Archives: f.archives, Snapshots: f.snapshots, Models: f.models,
+		NodeSignatures: f.nodeSignatures,
 	}
 	for _, known := range f.atLeast {
-		if err := addKnown(&o, known); err != nil {
+		if err := addKnownCommit(&o, known); err != nil {
 			return o, err
 		}
 	}
@@ -87,8 +90,8 @@ func (f *planFlags) options() (o recoveryplan.Options, err error) {
 	return o, nil
 }
 
-// addKnown adds a value of --at-least. Of several ids the highest counts.
-func addKnown(o *recoveryplan.Options, known string) error {
+// addKnownCommit adds a value of --at-least. Of several ids the highest counts.
+func addKnownCommit(o *recoveryplan.Options, known string) error {
 	if id, err := ledger.ParseTxID(known); err == nil || known == "" {
 		if id.Seqno > o.AtLeast.Seqno {
 			o.AtLeast = id
@@ -106,40 +109,40 @@ func addKnown(o *recoveryplan.Options, known string) error {
 	return nil
 }
 
-// errNoPlan follows a plan that must not be carried out as it is.
-var errNoPlan = errors.New("do not recover yet: see the warnings")
+// errUnsafePlan follows a plan that must not be carried out as it is.
+var errUnsafePlan = errors.New("do not recover yet: see the warnings")
 
-func (a app) plan(ctx context.Context, f *planFlags, dirs []string) error {
-	o, err := f.options()
+func (a app) runPlan(ctx context.Context, f *planFlags, dirs []string) error {
+	o, err := f.loadOptions()
 	if err != nil {
 		return err
 	}
-	o.Progress = a.progress()
+	o.Progress = a.progressPrinter()
 	p, err := recoveryplan.Survey(ctx, dirs, o)
 	if err != nil {
 		return err
 	}
-	v := planOf(p)
+	v := newPlanView(p)
 	v.Checked = o.Service != nil
 	if err := a.Print(v, func(w io.Writer) { writePlan(w, p, v.Checked) }); err != nil {
 		return err
 	}
 	if !p.Safe {
-		return cmdutil.Refused(errNoPlan)
+		return cmdutil.Refused(errUnsafePlan)
 	}
 	return nil
 }
 
-// progressEvery is the time between two lines about a long survey.
-const progressEvery = 2 * time.Second
+// progressInterval is the time between two lines about a long survey.
+const progressInterval = 2 * time.Second
 
-func (a app) progress() func(string, ledger.Seqno, ledger.Seqno) {
-	said := time.Now()
+func (a app) progressPrinter() func(string, ledger.Seqno, ledger.Seqno) {
+	lastPrinted := time.Now()
 	return func(copy string, done, target ledger.Seqno) {
-		if time.Since(said) < progressEvery {
+		if time.Since(lastPrinted) < progressInterval {
 			return
 		}
-		said = time.Now()
+		lastPrinted = time.Now()
 		fmt.Fprintf(a.Err, "reading %s: %d of %d\n", copy, done, target)
 	}
 }
@@ -158,7 +161,7 @@ type copyView struct {
 	Root       string `json:"root,omitempty"`
 }
 
-func planOf(p *recoveryplan.Plan) *planView {
+func newPlanView(p *recoveryplan.Plan) *planView {
 	v := &planView{Safe: p.Safe, Warnings: p.Warnings}
 	if p.Best != nil {
 		v.Best = p.Best.Ledger
@@ -178,7 +181,7 @@ func writePlan(w io.Writer, p *recoveryplan.Plan, checked bool) {
 		writeCopy(w, c)
 	}
 	if p.Best != nil {
-		writeNeeds(w, p.Best, checked)
+		writeRequirements(w, p.Best, checked)
 	}
 	for _, text := range p.Warnings {
 		fmt.Fprintf(w, "WARNING: %s\n", text)
@@ -190,7 +193,7 @@ func writePlan(w io.Writer, p *recoveryplan.Plan, checked bool) {
 }
 
 func writeCopy(w io.Writer, c *recoveryplan.Copy) {
-	fmt.Fprintf(w, "%s: %s\n", c.Ledger, standing(c))
+	fmt.Fprintf(w, "%s: %s\n", c.Ledger, describeCopy(c))
 	if c.Alone {
 		fmt.Fprintf(w, "  no ledger files\n")
 	} else {
@@ -240,7 +243,7 @@ func writeModels(w io.Writer, models []recoveryplan.Model) {
 	}
 }
 
-func standing(c *recoveryplan.Copy) string {
+func describeCopy(c *recoveryplan.Copy) string {
 	switch {
 	case c.Foreign():
 		return "the ledger of another service"
@@ -259,7 +262,7 @@ func standing(c *recoveryplan.Copy) string {
 	return "good, and not comparable with the best copy"
 }
 
-func writeNeeds(w io.Writer, c *recoveryplan.Copy, checked bool) {
+func writeRequirements(w io.Writer, c *recoveryplan.Copy, checked bool) {
 	fmt.Fprintf(w,
 		"recover from %s: what is signed up to %s is kept, the new service begins with %d.%d\n",
 		c.Ledger, c.LastSigned, c.LastSigned.View+2, c.LastSigned.Seqno+1)
@@ -268,7 +271,7 @@ func writeNeeds(w io.Writer, c *recoveryplan.Copy, checked bool) {
 		return
 	}
 	fmt.Fprintf(w, "  previous service: %s, %s, %s\n", s.Subject, s.Status,
-		recoveries(s.Recoveries))
+		formatRecoveryCount(s.Recoveries))
 	fmt.Fprintf(w, "    certificate SHA-256 %s\n", s.Fingerprint)
 	if !checked {
 		fmt.Fprintf(w,
@@ -284,22 +287,22 @@ func writeNeeds(w io.Writer, c *recoveryplan.Copy, checked bool) {
 		if h.Owner {
 			owner = ": an owner, whose share is enough"
 		}
-		fmt.Fprintf(w, "    member %s%s%s\n", cmdutil.Short(h.MemberID), owner, dataOf(h))
+		fmt.Fprintf(w, "    member %s%s%s\n", cmdutil.Short(h.MemberID), owner, formatMemberData(h))
 	}
 }
 
-// maxData bounds the shown part of a member's data.
-const maxData = 80
+// maxMemberDataBytes bounds the shown part of a member's data.
+const maxMemberDataBytes = 80
 
-func dataOf(h recoveryplan.Holder) string {
-	if len(h.Data) == 0 || string(h.Data) == "null" || len(h.Data) > maxData ||
+func formatMemberData(h recoveryplan.Holder) string {
+	if len(h.Data) == 0 || string(h.Data) == "null" || len(h.Data) > maxMemberDataBytes ||
 		slices.ContainsFunc(h.Data, func(b byte) bool { return b < ' ' }) {
 		return ""
 	}
 	return " " + string(h.Data)
 }
 
-func recoveries(n uint64) string {
+func formatRecoveryCount(n uint64) string {
 	if n == 0 {
 		return "never recovered"
 	}

@@ -9,9 +9,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestPlanForPeople(t *testing.T) {
+func TestPlanAsText(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "trio_log")
-	call(t, "", "plan", filepath.Join(dir, "ledger"), filepath.Join(dir, "ledger_killed_primary"),
+	runCLI(t, "", "plan", filepath.Join(dir, "ledger"), filepath.Join(dir, "ledger_killed_primary"),
 		"--service-cert", filepath.Join(dir, "common", "service_cert.pem")).Exits(cmdutil.ExitOK).
 		SaysNothing().Prints("ledger: the best copy",
 		"killed_primary: good, but it lacks 55 transactions", "snapshot of 115: usable",
@@ -30,7 +30,7 @@ func TestPlanAsJSON(t *testing.T) {
 			Service    struct{ Certificate string }
 		}
 	}
-	call(t, "", "plan", dir, "--output", "json", "--at-least", "2.3").Exits(cmdutil.ExitOK).Decode(&p)
+	runCLI(t, "", "plan", dir, "--output", "json", "--at-least", "2.3").Exits(cmdutil.ExitOK).Decode(&p)
 	if !p.Safe || p.Best != filepath.Join(dir, "ledger") || len(p.Copies) != 1 {
 		t.Fatalf("%+v", p)
 	}
@@ -41,9 +41,9 @@ func TestPlanAsJSON(t *testing.T) {
 }
 
 // The plan is still printed, and the exit code tells it.
-func TestPlanThatNobodyShouldCarryOut(t *testing.T) {
+func TestUnsafePlanIsRefused(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "owner_p256")
-	call(t, "", "plan", dir, "--at-least", "2.999999").Exits(cmdutil.ExitRefused).
+	runCLI(t, "", "plan", dir, "--at-least", "2.999999").Exits(cmdutil.ExitRefused).
 		Prints("WARNING: 2.999999 was committed").Says("do not recover yet")
 }
 
@@ -51,24 +51,24 @@ func TestPlanThatNobodyShouldCarryOut(t *testing.T) {
 func TestPlanOfTheWrongService(t *testing.T) {
 	dir, other := fixture.Dir(t, "ccf-services", "owner_p256"),
 		fixture.Dir(t, "ccf-services", "trio_log")
-	got := call(t, "", "plan", dir, "--service-cert",
+	got := runCLI(t, "", "plan", dir, "--service-cert",
 		filepath.Join(other, "common", "service_cert.pem")).Exits(cmdutil.ExitRefused).
 		Prints("the ledger of another service",
 			"WARNING: the certificate given is that of another service")
 	if strings.Contains(got.Out, "damaged") {
 		t.Errorf("%+v", got)
 	}
-	call(t, "", "plan", dir, other).Exits(cmdutil.ExitRefused).
+	runCLI(t, "", "plan", dir, other).Exits(cmdutil.ExitRefused).
 		Prints("are ledgers of different services", "not checked that this is your service")
 }
 
-func TestPlanMisused(t *testing.T) {
+func TestPlanUsageErrors(t *testing.T) {
 	dir := t.TempDir()
 	bad := fixture.Save(t, "bad.pem", "no certificate")
 	for _, args := range [][]string{
 		{}, {dir}, {dir, "--at-least", "x"}, {dir, "--service-cert", bad}, {dir, "--service-cert", filepath.Join(dir, "none.pem")}, {filepath.Join(dir, "none")},
 	} {
-		got := call(t, "", append([]string{"plan"}, args...)...).Fails().PrintsOnly("")
+		got := runCLI(t, "", append([]string{"plan"}, args...)...).Fails().PrintsOnly("")
 		if got.Code == cmdutil.ExitRefused || got.Errs == "" {
 			t.Errorf("%+v %+v", args, got)
 		}

@@ -12,8 +12,8 @@ import (
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat recover` with all its commands.
-func Command(of *cmdutil.App) *cobra.Command {
-	a := app{of}
+func Command(base *cmdutil.App) *cobra.Command {
+	a := app{base}
 	return cmdutil.Group(cobra.Command{
 		Use: "recover", Short: "Get a service back that lost its nodes",
 		Long: "A service that lost most of its nodes comes back from one copy of its ledger and the recovery shares of its members.\n" +
@@ -21,5 +21,5 @@ func Command(of *cmdutil.App) *cobra.Command {
 		Example: "  concordat recover plan node0 node1 node2 --service-cert service_cert.pem\n" +
 			"  concordat recover rehearse backup --service-cert service_cert.pem\n" +
 			"  concordat recover submit-share --dry-run --member-cert alice_cert.pem --recovery-key alice_enc_privk.pem",
-	}, a.planCmd(), a.rehearseCmd(), a.checkCmd(), a.shareCmd())
+	}, a.planCmd(), a.rehearseCmd(), a.checkShareCmd(), a.submitShareCmd())
 }

@@ -42,10 +42,10 @@ func (a app) rehearseCmd() *cobra.Command {
 			"  concordat recover rehearse backup --service-cert service_cert.pem --member alice --member bob --output json",
 		Args: cmdutil.ExactArgs(1, "the folder of the copy"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.rehearse(c.Context(), &f, args[0])
+			return a.runRehearsal(c.Context(), &f, args[0])
 		},
 	}
-	f.add(c)
+	f.addFlags(c)
 	c.Flags().StringArrayVar(&f.members, "member", nil,
 		"name of a member who takes part, with which the names of the key files begin; may be repeated")
 	c.Flags().StringArrayVar(&f.signers, "signer", nil,
@@ -55,18 +55,18 @@ func (a app) rehearseCmd() *cobra.Command {
 	return c
 }
 
-func (a app) rehearse(ctx context.Context, f *rehearseFlags, dir string) error {
+func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, dir string) error {
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	o := recoveryplan.Rehearsal{Dir: dir, OnStep: a.onStep, OnProgress: a.progress()}
+	o := recoveryplan.Rehearsal{Dir: dir, OnStep: a.printStep, OnProgress: a.progressPrinter()}
 	var err error
-	if o.Survey, err = f.options(); err != nil {
+	if o.Survey, err = f.loadOptions(); err != nil {
 		return err
 	}
-	o.Survey.Progress = a.progress()
+	o.Survey.Progress = a.progressPrinter()
 	for _, name := range f.members {
-		m, err := f.member(name)
+		m, err := f.loadMember(name)
 		if err != nil {
 			return fmt.Errorf("--member %s: %w", name, err)
 		}
@@ -88,8 +88,8 @@ func (a app) rehearse(ctx context.Context, f *rehearseFlags, dir string) error {
 		}
 		return err
 	}
-	out := viewOf(dir, r)
-	if err := a.Print(out, out.write); err != nil {
+	out := newRehearsalView(dir, r)
+	if err := a.Print(out, out.writeText); err != nil {
 		return err
 	}
 	switch {
@@ -101,17 +101,17 @@ func (a app) rehearse(ctx context.Context, f *rehearseFlags, dir string) error {
 	return nil
 }
 
-// member loads a member, with the signer that has its name, or else with one that has none.
-func (f *rehearseFlags) member(name string) (*recoveryplan.Member, error) {
+// loadMember loads a member, with the signer that has its name, or else with one that has none.
+func (f *rehearseFlags) loadMember(name string) (*recoveryplan.Member, error) {
 	program := ""
 	for _, signer := range f.signers {
-		switch of, own, named := strings.Cut(signer, "="); {
+		switch member, own, named := strings.Cut(signer, "="); {
 		case !named:
 			program = cmp.Or(program, signer)
-		case of == name:
+		case member == name:
 			program = own
-		case !slices.Contains(f.members, of):
-			return nil, cmdutil.Usage("--signer %s: there is no --member %s", signer, of)
+		case !slices.Contains(f.members, member):
+			return nil, cmdutil.Usage("--signer %s: there is no --member %s", signer, member)
 		}
 	}
 	if program == "" {
@@ -124,8 +124,8 @@ func (f *rehearseFlags) member(name string) (*recoveryplan.Member, error) {
 	return recoveryplan.LoadVaultMember(name, sign)
 }
 
-// onStep prints each step when it ends, for people who wait. The report has all steps again.
-func (a app) onStep(s recoveryplan.Step) {
+// printStep prints each step when it ends, for people who wait. The report has all steps again.
+func (a app) printStep(s recoveryplan.Step) {
 	if s.Outcome != recoveryplan.NotRehearsed {
 		fmt.Fprintf(a.Err, "%s: %s after %.1f s\n", s.Name, s.Outcome, s.Seconds)
 	}
@@ -140,7 +140,7 @@ type rehearsalView struct {
 	Steps      []recoveryplan.Step `json:"steps"`
 }
 
-func viewOf(dir string, r *recoveryplan.Report) *rehearsalView {
+func newRehearsalView(dir string, r *recoveryplan.Report) *rehearsalView {
 	v := &rehearsalView{Ledger: dir, Complete: r.Complete(), Untouched: r.Untouched, Steps: r.Steps}
 	if r.Copy != nil {
 		v.Ledger, v.LastSigned = r.Copy.Ledger, cmdutil.IDText(r.Copy.LastSigned)
@@ -151,7 +151,7 @@ func viewOf(dir string, r *recoveryplan.Report) *rehearsalView {
 	return v
 }
 
-func (v *rehearsalView) write(w io.Writer) {
+func (v *rehearsalView) writeText(w io.Writer) {
 	for _, s := range v.Steps {
 		took := ""
 		if s.Outcome == recoveryplan.Proven {

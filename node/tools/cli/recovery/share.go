@@ -29,19 +29,19 @@ const (
 
 type shareFlags struct {
 	cmdutil.Service
-	by                  cmdutil.Signer
-	recoveryKey, share  string
-	dryRun, wait, check bool
-	timeout             time.Duration
-	pin                 string
-	policy              attest.Policy
-	memory              cmdutil.Memory
+	signer                  cmdutil.Signer
+	recoveryKey, share      string
+	dryRun, wait, checkOnly bool
+	timeout                 time.Duration
+	pin                     string
+	policy                  attest.Policy
+	memory                  cmdutil.Memory
 }
 
-// commitLimit is how long a command waits for commit by default.
-const commitLimit = 10 * time.Second
+// commitTimeout is how long a command waits for commit by default.
+const commitTimeout = 10 * time.Second
 
-func (a app) shareCmd() *cobra.Command {
+func (a app) submitShareCmd() *cobra.Command {
 	var f shareFlags
 	c := &cobra.Command{
 		Use:   "submit-share",
@@ -65,7 +65,7 @@ func (a app) shareCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
 	}
 	f.Service.Add(c, a.Env)
-	f.by.Add(c)
+	f.signer.Add(c)
 	c.Flags().StringVar(&f.recoveryKey, "recovery-key", "",
 		"private encryption key of that member, which opens the share")
 	c.Flags().StringVar(&f.share, "share", "",
@@ -76,13 +76,13 @@ func (a app) shareCmd() *cobra.Command {
 	f.memory.Add(c, a.Env)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "open the share and submit nothing")
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
-	c.Flags().DurationVar(&f.timeout, "timeout", commitLimit,
+	c.Flags().DurationVar(&f.timeout, "timeout", commitTimeout,
 		"how long to wait for the commit; exit code 3 if that was not long enough")
 	return c
 }
 
-func (a app) checkCmd() *cobra.Command {
-	f := shareFlags{dryRun: true, check: true}
+func (a app) checkShareCmd() *cobra.Command {
+	f := shareFlags{dryRun: true, checkOnly: true}
 	c := &cobra.Command{
 		Use:   "check-share",
 		Short: "Check the recovery share that the service dealt to a member",
@@ -95,22 +95,22 @@ func (a app) checkCmd() *cobra.Command {
 		RunE:    func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
 	}
 	f.Service.Add(c, a.Env)
-	c.Flags().StringVar(&f.by.MemberCert, "member-cert", "",
+	c.Flags().StringVar(&f.signer.MemberCert, "member-cert", "",
 		"certificate of the member whose share it is")
 	c.Flags().StringVar(&f.recoveryKey, "recovery-key", "",
 		"private encryption key of that member, which opens the share")
 	c.Flags().StringVar(&f.share, "share", "",
 		"file with the share in base64, opened elsewhere, or -; instead of --recovery-key")
-	f.timeout = commitLimit
+	f.timeout = commitTimeout
 	return c
 }
 
-// misused checks only the flags.
-func (f *shareFlags) misused() error {
+// validate checks only the flags.
+func (f *shareFlags) validate() error {
 	switch {
-	case f.by.MemberCert == "":
+	case f.signer.MemberCert == "":
 		return cmdutil.Usage("--member-cert is missing: name the certificate of the member whose share it is")
-	case f.by.ByHand() && !f.dryRun:
+	case f.signer.ByHand() && !f.dryRun:
 		return cmdutil.Usage("--member-key or --signer is needed to sign; --dry-run does without")
 	case (f.recoveryKey == "") == (f.share == ""):
 		return cmdutil.Usage("one of --recovery-key and --share is needed: the key that opens the share, or the opened share")
@@ -136,10 +136,10 @@ type shareReport struct {
 }
 
 func (a app) submitShare(ctx context.Context, f *shareFlags) error {
-	if err := f.misused(); err != nil {
+	if err := f.validate(); err != nil {
 		return err
 	}
-	m, id, err := f.member()
+	m, id, err := f.loadMember()
 	if err != nil {
 		return err
 	}
@@ -163,38 +163,38 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 		MemberID: id, Status: info.Status, DryRun: f.dryRun,
 		Threshold: info.Configuration.RecoveryThreshold,
 	}
-	if err := takesShares(info.Status); err != nil && !f.dryRun {
+	if err := checkAcceptsShares(info.Status); err != nil && !f.dryRun {
 		return err
 	}
-	if err := a.guard(ctx, f, service, info, id, m); err != nil {
+	if err := a.checkContinuity(ctx, f, service, info, id, m); err != nil {
 		return err
 	}
-	dealt, err := service.EncryptedShare(ctx, id)
+	encrypted, err := service.EncryptedShare(ctx, id)
 	if err != nil {
-		return noShare(err, id)
+		return explainMissingShare(err, id)
 	}
-	plain, err := a.openShare(f, dealt.Share, id)
+	plain, err := a.decryptShare(f, encrypted.Share, id)
 	if err != nil {
 		return err
 	}
-	if out.Checked, err = fits(plain, dealt.Commitments, id); err != nil {
+	if out.Checked, err = verifyShare(plain, encrypted.Commitments, id); err != nil {
 		return err
 	}
-	if f.check && !out.Checked {
+	if f.checkOnly && !out.Checked {
 		return cmdutil.NotReady(errors.New("the recovery key opens the share, but the service deals shares of CCF's format, which cannot be checked: members turn verifiable ones on with set_service_configuration and verifiable_shares"))
 	}
-	out.Kind = kindOf(plain)
+	out.Kind = describeShare(plain)
 	if f.dryRun {
-		return a.Print(out, out.write)
+		return a.Print(out, out.writeText)
 	}
-	return a.handIn(ctx, f, service, m, plain, out)
+	return a.sendShare(ctx, f, service, m, plain, out)
 }
 
-// guard asks the memory of the member's follower, before the share is opened.
-func (a app) guard(ctx context.Context, f *shareFlags, service *client.Client,
+// checkContinuity asks the memory of the member's follower, before the share is opened.
+func (a app) checkContinuity(ctx context.Context, f *shareFlags, service *client.Client,
 	info *client.ServiceInfo, id string, m *client.Member) error {
 	g, err := f.memory.Guard(a.App, service, id)
-	if err != nil || g == nil || f.check {
+	if err != nil || g == nil || f.checkOnly {
 		return err
 	}
 	g.Member, g.DryRun = m, f.dryRun
@@ -202,16 +202,16 @@ func (a app) guard(ctx context.Context, f *shareFlags, service *client.Client,
 	return cmdutil.Guarded(err)
 }
 
-// member returns the member whose share it is. If nothing is signed, only the certificate is
+// loadMember returns the member whose share it is. If nothing is signed, only the certificate is
 // needed, and m is nil.
-func (f *shareFlags) member() (m *client.Member, id string, err error) {
-	if !f.by.ByHand() {
-		if m, err = f.by.Member(&f.Service); err != nil {
+func (f *shareFlags) loadMember() (m *client.Member, id string, err error) {
+	if !f.signer.ByHand() {
+		if m, err = f.signer.Member(&f.Service); err != nil {
 			return nil, "", err
 		}
 		return m, m.ID, nil
 	}
-	cert, err := f.Credentials.Cert(f.by.MemberCert)
+	cert, err := f.Credentials.Cert(f.signer.MemberCert)
 	if err != nil {
 		return nil, "", fmt.Errorf("member certificate: %w", err)
 	}
@@ -219,8 +219,8 @@ func (f *shareFlags) member() (m *client.Member, id string, err error) {
 	return nil, id, err
 }
 
-// takesShares returns the reason why a service accepts no share now.
-func takesShares(status string) error {
+// checkAcceptsShares returns the reason why a service accepts no share now.
+func checkAcceptsShares(status string) error {
 	switch status {
 	case statusWaiting:
 		return nil
@@ -232,8 +232,8 @@ func takesShares(status string) error {
 	return cmdutil.NotReady(fmt.Errorf("the service is %s: members must accept transition_service_to_open, with the previous and the next service's certificate, before it takes shares", status))
 }
 
-// openShare returns the member's decrypted share. It is never printed.
-func (a app) openShare(f *shareFlags, sealed []byte, id string) ([]byte, error) {
+// decryptShare returns the member's decrypted share. It is never printed.
+func (a app) decryptShare(f *shareFlags, sealed []byte, id string) ([]byte, error) {
 	if f.share != "" {
 		return a.readShare(f.share)
 	}
@@ -249,11 +249,11 @@ func (a app) openShare(f *shareFlags, sealed []byte, id string) ([]byte, error) 
 	if err != nil {
 		return nil, cmdutil.Refused(fmt.Errorf("%s does not open the share of member %s: name the private part of the encryption key that the service has of this member", f.recoveryKey, cmdutil.Short(id)))
 	}
-	return plain, sized(plain)
+	return plain, validateShareSize(plain)
 }
 
-// noShare returns the reason why there is no share.
-func noShare(err error, id string) error {
+// explainMissingShare returns the reason why there is no share.
+func explainMissingShare(err error, id string) error {
 	var refused *client.ServiceError
 	if errors.As(err, &refused) && refused.Status == http.StatusNotFound &&
 		refused.Code == "ResourceNotFound" {
@@ -262,8 +262,8 @@ func noShare(err error, id string) error {
 	return err
 }
 
-// fits checks a verifiable share. Other shares cannot be checked.
-func fits(plain, commitments []byte, id string) (checked bool, err error) {
+// verifyShare checks a verifiable share. Other shares cannot be checked.
+func verifyShare(plain, commitments []byte, id string) (checked bool, err error) {
 	if len(commitments) == 0 {
 		return false, nil
 	}
@@ -286,22 +286,23 @@ func (a app) readShare(path string) ([]byte, error) {
 	if err != nil {
 		return nil, cmdutil.Usage("--share: want base64 of the opened share")
 	}
-	return plain, sized(plain)
+	return plain, validateShareSize(plain)
 }
 
-// legacySize is the length of the shares of CCF before 4.0.9.
-const legacySize = 113
+// legacyShareSize is the length of the shares of CCF before 4.0.9.
+const legacyShareSize = 113
 
-func sized(plain []byte) error {
-	if len(plain) != share.Size && len(plain) != share.VerifiableSize && len(plain) != legacySize {
-		return cmdutil.Refused(fmt.Errorf("the opened share has %d bytes: want %d, %d of a verifiable one, or %d of a ledger older than CCF 4.0.9", len(plain), share.Size, share.VerifiableSize, legacySize))
+func validateShareSize(plain []byte) error {
+	if len(plain) != share.Size && len(plain) != share.VerifiableSize && len(plain) !=
+		legacyShareSize {
+		return cmdutil.Refused(fmt.Errorf("the opened share has %d bytes: want %d, %d of a verifiable one, or %d of a ledger older than CCF 4.0.9", len(plain), share.Size, share.VerifiableSize, legacyShareSize))
 	}
 	return nil
 }
 
-func kindOf(plain []byte) string {
+func describeShare(plain []byte) string {
 	switch {
-	case len(plain) == legacySize:
+	case len(plain) == legacyShareSize:
 		return "share of an old release"
 	case share.IsFull(plain):
 		return "full key of an owner"
@@ -309,40 +310,40 @@ func kindOf(plain []byte) string {
 	return "share"
 }
 
-func (a app) handIn(ctx context.Context, f *shareFlags, service *client.Client, m *client.Member,
+func (a app) sendShare(ctx context.Context, f *shareFlags, service *client.Client, m *client.Member,
 	plain []byte, out *shareReport) error {
 	if f.Demand == nil {
 		fmt.Fprintln(a.Err,
 			"warning: this node can read your share, and its code was not checked; --pin FILE does that, with the file that `concordat attest verify URL --pin FILE` wrote before the disaster")
-	} else if err := readers(ctx, service, f.Demand); err != nil {
+	} else if err := verifySecretHolders(ctx, service, f.Demand); err != nil {
 		return err
 	}
 	s, err := service.SubmitShare(ctx, m, plain)
 	if err != nil {
-		return explain(err)
+		return explainSubmitError(err)
 	}
 	out.Submitted, out.Threshold, out.Missing, out.Message = s.Submitted, s.Threshold,
 		s.Missing(), s.Message
 	out.TxID = cmdutil.IDText(s.TxID)
 	var waitErr error
 	if f.wait && !s.TxID.IsZero() {
-		waitErr = settle(ctx, f, service, s)
+		waitErr = waitCommitted(ctx, f, service, s)
 		out.Committed = waitErr == nil
 	}
-	return errors.Join(a.Print(out, out.write), waitErr)
+	return errors.Join(a.Print(out, out.writeText), waitErr)
 }
 
-// readers checks every node that could read the share against the pin. The asked node passes the
-// share on to the primary, and the submitted share is on the ledger under a secret that all nodes
-// have. This is the last check, because nodes may join as long as members vote.
-func readers(ctx context.Context, service *client.Client,
-	demand func(*client.Evidence) error) error {
+// verifySecretHolders checks every node that could read the share against the pin. The asked node
+// passes the share on to the primary, and the submitted share is on the ledger under a secret that
+// all nodes have. This is the last check, because nodes may join as long as members vote.
+func verifySecretHolders(ctx context.Context, service *client.Client,
+	verifyEvidence func(*client.Evidence) error) error {
 	nodes, err := service.Holders(ctx)
 	if errors.Is(err, client.ErrNoLeader) {
 		return cmdutil.NotReady(err)
 	}
 	for i := 0; err == nil && i < len(nodes); i++ {
-		if err = demand(nodes[i]); err != nil {
+		if err = verifyEvidence(nodes[i]); err != nil {
 			err = fmt.Errorf("%w: node %s: %w", client.ErrEvidence,
 				cmdutil.Short(nodes[i].NodeID), err)
 		}
@@ -353,8 +354,8 @@ func readers(ctx context.Context, service *client.Client,
 	return err
 }
 
-// explain turns the refusals of a service into advice for a member.
-func explain(err error) error {
+// explainSubmitError turns the refusals of a service into advice for a member.
+func explainSubmitError(err error) error {
 	var s *client.ServiceError
 	if !errors.As(err, &s) {
 		return err
@@ -369,7 +370,7 @@ func explain(err error) error {
 	return err
 }
 
-func settle(ctx context.Context, f *shareFlags, service *client.Client,
+func waitCommitted(ctx context.Context, f *shareFlags, service *client.Client,
 	s *client.Submission) error {
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
@@ -380,7 +381,7 @@ func settle(ctx context.Context, f *shareFlags, service *client.Client,
 	return cmdutil.NotReady(fmt.Errorf("the share was taken as transaction %s, which may not be committed yet: %w; submitting it again does no harm", s.TxID, err))
 }
 
-func (r *shareReport) write(w io.Writer) {
+func (r *shareReport) writeText(w io.Writer) {
 	who := cmdutil.Short(r.MemberID)
 	if r.DryRun {
 		fmt.Fprintf(w, "the recovery key opens the %s of member %s; nothing was submitted\n",

@@ -25,8 +25,8 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// pretend is a service in recovery that counts what it receives.
-type pretend struct {
+// fakeService is a service in recovery that counts what it receives.
+type fakeService struct {
 	t         *testing.T
 	status    string
 	sealed    map[string][]byte // shares by member id
@@ -39,19 +39,19 @@ type pretend struct {
 	leader    string // "" for none
 }
 
-// shown returns evidence in the form in which a node lists it.
-func shown(e *attest.Evidence, id string) map[string]any {
+// evidenceJSON returns evidence in the form in which a node lists it.
+func evidenceJSON(e *attest.Evidence, id string) map[string]any {
 	return map[string]any{"format": e.Format, "raw": e.Quote, "node_id": id}
 }
 
-func (p *pretend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (p *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_, member, _ := strings.Cut(r.URL.Path, "/gov/recovery/encrypted-shares/")
 	switch {
 	case r.URL.Path == "/gov/service/info":
 		fmt.Fprintf(w, `{"status":%q,"configuration":{"recoveryThreshold":%d}}`, p.status,
 			p.threshold)
 	case r.URL.Path == "/node/quotes/self":
-		_ = json.NewEncoder(w).Encode(shown(p.evidence, p.id))
+		_ = json.NewEncoder(w).Encode(evidenceJSON(p.evidence, p.id))
 	case r.URL.Path == "/node/network":
 		_ = json.NewEncoder(w).Encode(map[string]any{"primary_id": p.leader})
 	case r.URL.Path == "/node/quotes":
@@ -59,19 +59,19 @@ func (p *pretend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path == "/node/tx":
 		fmt.Fprint(w, `{"status":"Committed","transaction_id":"4.44"}`)
 	case r.Method == http.MethodPost && p.refuse != "":
-		refusal(w, p.refuse)
+		writeRefusal(w, p.refuse)
 	case r.Method == http.MethodPost:
-		p.take(w, r)
+		p.acceptShare(w, r)
 	case p.sealed[member] != nil:
 		_ = json.NewEncoder(w).Encode(map[string]any{
 			"memberId": member, "encryptedShare": p.sealed[member],
 		})
 	default:
-		refusal(w, `404 ResourceNotFound "Recovery share not found."`)
+		writeRefusal(w, `404 ResourceNotFound "Recovery share not found."`)
 	}
 }
 
-func refusal(w http.ResponseWriter, s string) {
+func writeRefusal(w http.ResponseWriter, s string) {
 	var status int
 	var code, message string
 	_, _ = fmt.Sscanf(s, "%d %s %q", &status, &code, &message)
@@ -79,8 +79,8 @@ func refusal(w http.ResponseWriter, s string) {
 	fmt.Fprintf(w, `{"error":{"code":%q,"message":%q}}`, code, message)
 }
 
-// take checks that a share is signed as a service demands.
-func (p *pretend) take(w http.ResponseWriter, r *http.Request) {
+// acceptShare checks that a share is signed as a service demands.
+func (p *fakeService) acceptShare(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	m, err := cose.ParseGov(body)
 	if err != nil {
@@ -99,22 +99,22 @@ func (p *pretend) take(w http.ResponseWriter, r *http.Request) {
 		share.IsFull(payload.Share), p.threshold, len(p.submitted))
 }
 
-// world has members with shares, and their files.
-type world struct {
-	*pretend
+// recoveryFixture has members with shares, and their files.
+type recoveryFixture struct {
+	*fakeService
 	url, cert string
 	dir       string
 	shares    [][]byte
 }
 
-func newWorld(t *testing.T, members, threshold int) *world {
+func newRecoveryFixture(t *testing.T, members, threshold int) *recoveryFixture {
 	t.Helper()
-	w := &world{pretend: &pretend{
+	w := &recoveryFixture{fakeService: &fakeService{
 		t: t, status: statusWaiting, sealed: map[string][]byte{}, threshold: threshold,
 	}, dir: t.TempDir()}
 	s := httptest.NewTLSServer(w)
 	t.Cleanup(s.Close)
-	w.url, w.cert = s.URL, w.write("service_cert.pem",
+	w.url, w.cert = s.URL, w.writeText("service_cert.pem",
 		keys.CertPEM(s.Certificate().Raw))
 	parts, full, _, err := share.Split(threshold, members, rand.Reader)
 	fixture.Check(t, err)
@@ -122,9 +122,9 @@ func newWorld(t *testing.T, members, threshold int) *world {
 	for i, plain := range w.shares {
 		m, err := keys.NewMember(rand.Reader, fmt.Sprintf("member%d", i), keys.Days(time.Now(), 1))
 		fixture.Check(t, err)
-		w.write(fmt.Sprintf("member%d_cert.pem", i), m.Cert)
-		w.write(fmt.Sprintf("member%d_privk.pem", i), m.Key)
-		w.write(fmt.Sprintf("member%d_enc_privk.pem", i), m.EncryptionKey)
+		w.writeText(fmt.Sprintf("member%d_cert.pem", i), m.Cert)
+		w.writeText(fmt.Sprintf("member%d_privk.pem", i), m.Key)
+		w.writeText(fmt.Sprintf("member%d_enc_privk.pem", i), m.EncryptionKey)
 		id, err := m.ID()
 		fixture.Check(t, err)
 		if w.sealed[id], err = keys.EncryptTo(rand.Reader, m.EncryptionPublic, plain); err != nil {
@@ -134,18 +134,18 @@ func newWorld(t *testing.T, members, threshold int) *world {
 	return w
 }
 
-func (w *world) write(name string, b []byte) string {
+func (w *recoveryFixture) writeText(name string, b []byte) string {
 	path := filepath.Join(w.dir, name)
 	fixture.Write(w.t, path, b)
 	return path
 }
 
-func (w *world) of(member int, what string) string {
+func (w *recoveryFixture) memberFile(member int, what string) string {
 	return filepath.Join(w.dir, fmt.Sprintf("member%d_%s.pem", member, what))
 }
 
-// call runs one command line of the package in process. in is its standard input.
-func call(t *testing.T, in string, args ...string) fixture.Ran {
+// runCLI runs one command line of the package in process. in is its standard input.
+func runCLI(t *testing.T, in string, args ...string) fixture.Ran {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
 		a := &cmdutil.App{
 			Stdio: cmdutil.Stdio{In: strings.NewReader(in), Out: out, Err: errs},
@@ -163,15 +163,16 @@ func call(t *testing.T, in string, args ...string) fixture.Ran {
 	})
 }
 
-func (w *world) submit(member int, more ...string) fixture.Ran {
+func (w *recoveryFixture) submit(member int, more ...string) fixture.Ran {
 	args := []string{"submit-share", "--url", w.url, "--service-cert", w.cert,
-		"--member-cert", w.of(member, "cert"),
-		"--member-key", w.of(member, "privk"), "--recovery-key", w.of(member, "enc_privk")}
-	return call(w.t, "", append(args, more...)...)
+		"--member-cert", w.memberFile(member, "cert"),
+		"--member-key", w.memberFile(member, "privk"), "--recovery-key",
+		w.memberFile(member, "enc_privk")}
+	return runCLI(w.t, "", append(args, more...)...)
 }
 
-func TestShareIsOpenedAndHandedIn(t *testing.T) {
-	w := newWorld(t, 3, 2)
+func TestShareIsDecryptedAndSubmitted(t *testing.T) {
+	w := newRecoveryFixture(t, 3, 2)
 	got := w.submit(0).Exits(cmdutil.ExitOK).
 		Prints("transaction 4.44, committed", "1 of 2 shares are here: 1 more needed")
 	if !strings.HasPrefix(got.Errs, "warning: ") || strings.Count(got.Errs, "\n") != 1 {
@@ -191,8 +192,8 @@ func TestShareIsOpenedAndHandedIn(t *testing.T) {
 }
 
 func TestAShareIsSignedByTheSigner(t *testing.T) {
-	w := newWorld(t, 3, 2)
-	signer := w.write("sign", []byte("#!/bin/sh\ncat > \"$0.asked\"\nexit 7\n"))
+	w := newRecoveryFixture(t, 3, 2)
+	signer := w.writeText("sign", []byte("#!/bin/sh\ncat > \"$0.asked\"\nexit 7\n"))
 	fixture.Check(t, os.Chmod(signer, 0o755))
 	got := w.submit(0, "--member-key=", "--signer", signer).Exits(cmdutil.ExitError)
 	fixture.Contains(t, got.Errs, "exit status 7. Nothing was sent")
@@ -204,7 +205,7 @@ func TestAShareIsSignedByTheSigner(t *testing.T) {
 // An operator can recover a service with a manipulated node, which would read the shares, also if
 // another node receives them.
 func TestSharesGoToPinnedCode(t *testing.T) {
-	w := newWorld(t, 3, 2)
+	w := newRecoveryFixture(t, 3, 2)
 	text := fixture.File(t, w.cert)
 	cert := pki.Parse(t, text)
 	other := pki.Key(t)
@@ -219,7 +220,7 @@ func TestSharesGoToPinnedCode(t *testing.T) {
 	before := &pin.Pin{Service: string(text)}
 	before.Add(claims)
 	written := fixture.Encode(t, before)
-	file := w.write("pin.json", written)
+	file := w.writeText("pin.json", written)
 	for name, c := range map[string]struct {
 		evidence, behind *attest.Evidence // of the asked node, and of another one
 		leader           string
@@ -235,40 +236,42 @@ func TestSharesGoToPinnedCode(t *testing.T) {
 		"no leader":                        {prove(known, asked), prove(known, other.SPKI()), "", "--allow=virtual", cmdutil.ExitNotReady, "try again"},
 	} {
 		w.evidence, w.leader = c.evidence, c.leader
-		w.listed = []any{shown(c.evidence, w.id), shown(c.behind, other.ID())}
+		w.listed = []any{evidenceJSON(c.evidence, w.id), evidenceJSON(c.behind, other.ID())}
 		t.Log(name)
 		w.submit(0, "--pin", file, c.flag).Exits(c.code).Says(c.want)
 	}
 	w.evidence, w.leader = prove(known, asked), w.id
-	w.listed = []any{shown(w.evidence, w.id), map[string]any{"node_id": "unknown"}}
+	w.listed = []any{evidenceJSON(w.evidence, w.id), map[string]any{"node_id": "unknown"}}
 	w.submit(0, "--pin", file, "--allow=virtual").Exits(cmdutil.ExitRefused).Says("node unknown")
 	if len(w.submitted) != 0 {
 		t.Error("a share went to a node that was refused")
 	}
 	w.evidence, w.leader = prove(known, asked), other.ID()
-	w.listed = []any{shown(w.evidence, w.id), shown(prove(known, other.SPKI()), other.ID())}
+	w.listed = []any{evidenceJSON(w.evidence, w.id), evidenceJSON(prove(known, other.SPKI()),
+		other.ID())}
 	got := w.submit(0, "--pin", file, "--allow=virtual").Exits(cmdutil.ExitOK).SaysNothing()
 	fixture.Equal(t, len(w.submitted), 1, "the pinned program", got)
 	w.submit(0, "--pin", w.dir+"/none").Exits(cmdutil.ExitError)
 }
 
-func TestOwnerAlone(t *testing.T) {
-	w := newWorld(t, 3, 2)
+func TestOwnerShareSuffices(t *testing.T) {
+	w := newRecoveryFixture(t, 3, 2)
 	w.submit(3).Exits(cmdutil.ExitOK).Prints("full key of an owner", "no more shares are needed")
 }
 
-func TestShareOpenedElsewhere(t *testing.T) {
-	w := newWorld(t, 1, 1)
+func TestShareDecryptedElsewhere(t *testing.T) {
+	w := newRecoveryFixture(t, 1, 1)
 	args := []string{
-		"submit-share", "--url", w.url, "--service-cert", w.cert, "--member-cert", w.of(0, "cert"),
-		"--member-key", w.of(0, "privk"), "--share", "-",
+		"submit-share", "--url", w.url, "--service-cert", w.cert, "--member-cert",
+		w.memberFile(0, "cert"),
+		"--member-key", w.memberFile(0, "privk"), "--share", "-",
 	}
-	got := call(t, base64.StdEncoding.EncodeToString(w.shares[0])+"\n", args...).Exits(cmdutil.ExitOK)
+	got := runCLI(t, base64.StdEncoding.EncodeToString(w.shares[0])+"\n", args...).Exits(cmdutil.ExitOK)
 	fixture.Alike(t, w.submitted[0], w.shares[0], got)
 	for in, want := range map[string]int{
 		"no base64": cmdutil.ExitUsage, "AAAA": cmdutil.ExitRefused, "\xfa\x01\x02": cmdutil.ExitUsage,
 	} {
-		got = call(t, in, args...).Exits(want)
+		got = runCLI(t, in, args...).Exits(want)
 		if len(w.submitted) != 1 || strings.Contains(got.Errs, "0xfa") {
 			t.Errorf("%+v %+v", in, got)
 		}
@@ -277,9 +280,10 @@ func TestShareOpenedElsewhere(t *testing.T) {
 
 // If a file has several certificates, every command uses that of the key.
 func TestCertificateOfTheKey(t *testing.T) {
-	w := newWorld(t, 2, 2)
-	w.write("member0_cert.pem",
-		append(fixture.File(t, w.of(1, "cert")), fixture.File(t, w.of(0, "cert"))...))
+	w := newRecoveryFixture(t, 2, 2)
+	w.writeText("member0_cert.pem",
+		append(fixture.File(t, w.memberFile(1, "cert")),
+			fixture.File(t, w.memberFile(0, "cert"))...))
 
 	got := w.submit(0).Exits(cmdutil.ExitOK)
 	fixture.Alike(t, w.submitted[0], w.shares[0], got)
@@ -287,23 +291,23 @@ func TestCertificateOfTheKey(t *testing.T) {
 
 // TestDryRun: it needs no signing key, works while the service is open, and sends nothing.
 func TestDryRun(t *testing.T) {
-	w := newWorld(t, 2, 2)
+	w := newRecoveryFixture(t, 2, 2)
 	w.status = statusOpen
 	args := []string{
 		"submit-share", "--dry-run", "--url", w.url, "--service-cert", w.cert,
-		"--member-cert", w.of(0, "cert"), "--recovery-key",
+		"--member-cert", w.memberFile(0, "cert"), "--recovery-key",
 	}
-	call(t, "", append(args, w.of(0, "enc_privk"))...).Exits(cmdutil.ExitOK).
+	runCLI(t, "", append(args, w.memberFile(0, "enc_privk"))...).Exits(cmdutil.ExitOK).
 		Prints("nothing was submitted", "takes 2 shares")
-	call(t, "", append(args, w.of(1, "enc_privk"))...).Exits(cmdutil.ExitRefused).
+	runCLI(t, "", append(args, w.memberFile(1, "enc_privk"))...).Exits(cmdutil.ExitRefused).
 		Says("does not open the share of member")
 	if len(w.submitted) != 0 {
 		t.Error("a dry run handed in a share")
 	}
 }
 
-func TestNotNow(t *testing.T) {
-	w := newWorld(t, 1, 1)
+func TestServiceAcceptsNoShares(t *testing.T) {
+	w := newRecoveryFixture(t, 1, 1)
 	for status, want := range map[string]string{
 		statusOpen: "nothing to recover", statusOpening: "was never open",
 		"Recovering": "members must accept transition_service_to_open",
@@ -316,7 +320,7 @@ func TestNotNow(t *testing.T) {
 	}
 }
 
-func TestRefusals(t *testing.T) {
+func TestSubmitShareRefusals(t *testing.T) {
 	for refuse, want := range map[string]struct {
 		code int
 		text string
@@ -331,25 +335,25 @@ func TestRefusals(t *testing.T) {
 			cmdutil.ExitError, "not a known active member",
 		},
 	} {
-		w := newWorld(t, 1, 1)
+		w := newRecoveryFixture(t, 1, 1)
 		w.refuse = refuse
 		w.submit(0).Exits(want.code).Says(want.text)
 	}
 }
 
 func TestMemberWithoutShare(t *testing.T) {
-	w := newWorld(t, 1, 1)
+	w := newRecoveryFixture(t, 1, 1)
 	clear(w.sealed)
 	w.submit(0).Exits(cmdutil.ExitRefused).Says("has no recovery share")
 }
 
 func TestShareFlags(t *testing.T) {
-	w := newWorld(t, 1, 1)
+	w := newRecoveryFixture(t, 1, 1)
 	for _, args := range [][]string{
-		{}, {"--member-cert", w.of(0, "cert")}, {"--member-cert", w.of(0, "cert"), "--member-key", w.of(0, "privk")},
-		{"--member-cert", w.of(0, "cert"), "--dry-run", "--share", "-", "--recovery-key", "x"},
-		{"--member-cert", w.of(0, "cert"), "--dry-run", "--share", "-", "--timeout", "0s"}, {"extra"},
+		{}, {"--member-cert", w.memberFile(0, "cert")}, {"--member-cert", w.memberFile(0, "cert"), "--member-key", w.memberFile(0, "privk")},
+		{"--member-cert", w.memberFile(0, "cert"), "--dry-run", "--share", "-", "--recovery-key", "x"},
+		{"--member-cert", w.memberFile(0, "cert"), "--dry-run", "--share", "-", "--timeout", "0s"}, {"extra"},
 	} {
-		call(t, "", append([]string{"submit-share"}, args...)...).Fails()
+		runCLI(t, "", append([]string{"submit-share"}, args...)...).Fails()
 	}
 }

@@ -16,7 +16,7 @@ import (
 // consoleFlags name the service, the member, and the port of the pages.
 type consoleFlags struct {
 	cmdutil.Service
-	by      cmdutil.Signer
+	signer  cmdutil.Signer
 	memory  cmdutil.Memory
 	confirm bool
 	port    int
@@ -34,34 +34,34 @@ func (a app) consoleCmd() *cobra.Command {
 		Example: "  concordat console --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat console --member-cert alice_cert.pem --signer ./sign-in-vault --confirm\n  concordat console",
 		Args: cmdutil.ExactArgs(0, "no arguments"),
-		RunE: func(c *cobra.Command, _ []string) error { return a.console(c.Context(), &f) },
+		RunE: func(c *cobra.Command, _ []string) error { return a.runConsole(c.Context(), &f) },
 	}
 	f.Add(c, a.Env)
 	f.AddExpired(c)
-	f.by.Add(c)
+	f.signer.Add(c)
 	f.memory.Add(c, a.Env)
 	c.Flags().BoolVar(&f.confirm, "confirm", false, "ask in this terminal before anything is signed")
 	c.Flags().IntVar(&f.port, "port", 0, "port of the pages on 127.0.0.1; 0 takes a free one")
 	return c
 }
 
-func (a app) console(ctx context.Context, f *consoleFlags) error {
-	if f.by.MemberCert == "" && !f.by.ByHand() {
+func (a app) runConsole(ctx context.Context, f *consoleFlags) error {
+	if f.signer.MemberCert == "" && !f.signer.ByHand() {
 		return cmdutil.Usage("--member-cert is missing: name the certificate of the member who signs, or leave out the key to look only")
 	}
-	say := func(text string) { fmt.Fprintln(a.Err, text) }
-	terminal := &questions{say: say}
-	c := &console.Console{Signing: terminal.tell}
+	notify := func(text string) { fmt.Fprintln(a.Err, text) }
+	prompt := &signingPrompt{print: notify}
+	c := &console.Console{Signing: prompt.announceSigning}
 	if f.confirm {
-		c.Signing = terminal.ask
+		c.Signing = prompt.confirmSigning
 	}
 	var err error
 	if c.Service, err = f.Connect(); err != nil {
 		return err
 	}
 	c.Service.LearnNodes(ctx)
-	if f.by.MemberCert != "" {
-		if c.Member, err = f.by.Member(&f.Service); err != nil {
+	if f.signer.MemberCert != "" {
+		if c.Member, err = f.signer.Member(&f.Service); err != nil {
 			return err
 		}
 	}
@@ -71,10 +71,10 @@ func (a app) console(ctx context.Context, f *consoleFlags) error {
 	if c.Guard != nil && c.Member != nil {
 		c.Guard.Member, c.Guard.MemberID = c.Member, c.Member.ID
 	}
-	c.Place = flagged("url", f.URL) + flagged("service-cert", f.Cert)
-	c.Signer = f.signer()
+	c.Place = formatFlag("url", f.URL) + formatFlag("service-cert", f.Cert)
+	c.Signer = f.formatSignerFlags()
 	s, err := webui.Listen(webui.Options{
-		Port: f.port, Files: console.Files(), Calls: c.Calls(), Notice: say,
+		Port: f.port, Files: console.Files(), Calls: c.Calls(), Notice: notify,
 		Attended: c.Member != nil,
 	})
 	if err != nil {
@@ -83,22 +83,22 @@ func (a app) console(ctx context.Context, f *consoleFlags) error {
 	ctx, stop := signal.NotifyContext(ctx, cmdutil.EndSignals()...)
 	defer stop()
 	go c.Watch(ctx)
-	return a.serveWith(ctx, s, terminal.answer)
+	return a.servePagesWithPrompt(ctx, s, prompt.handleLine)
 }
 
-// signer returns the flags with which `concordat gov` signs as the pages do.
-func (f *consoleFlags) signer() string {
-	member := flagged("member-cert", f.by.MemberCert)
+// formatSignerFlags returns the flags with which `concordat gov` signs as the pages do.
+func (f *consoleFlags) formatSignerFlags() string {
+	member := formatFlag("member-cert", f.signer.MemberCert)
 	switch {
-	case f.by.MemberCert == "":
+	case f.signer.MemberCert == "":
 		return ""
-	case f.by.MemberKey != "":
-		return member + flagged("member-key", f.by.MemberKey)
-	case f.by.Program != "":
-		return member + flagged("signer", f.by.Program)
+	case f.signer.MemberKey != "":
+		return member + formatFlag("member-key", f.signer.MemberKey)
+	case f.signer.Program != "":
+		return member + formatFlag("signer", f.signer.Program)
 	}
 	return member + " --prepare member.request"
 }
 
-// flagged returns a flag as a shell reads it, to be copied from a page.
-func flagged(name, value string) string { return " --" + name + " " + escape.Word(value) }
+// formatFlag returns a flag as a shell reads it, to be copied from a page.
+func formatFlag(name, value string) string { return " --" + name + " " + escape.Word(value) }

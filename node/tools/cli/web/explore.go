@@ -16,10 +16,10 @@ import (
 
 // exploreFlags name what is known of the ledger from elsewhere.
 type exploreFlags struct {
-	serviceCert string
-	nodes       bool
-	port        int
-	export      string
+	serviceCert    string
+	nodeSignatures bool
+	port           int
+	export         string
 }
 
 func (a app) exploreCmd() *cobra.Command {
@@ -47,16 +47,16 @@ func (a app) exploreCmd() *cobra.Command {
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.export != "" {
-				return a.export(&f, args)
+				return a.runExport(&f, args)
 			}
-			return a.explore(c.Context(), &f, cmdutil.Credentials(c), args)
+			return a.runExplore(c.Context(), &f, cmdutil.Credentials(c), args)
 		},
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
 		"certificate of the service that the ledger must belong to")
 	c.Flags().StringArray("recovery-key", nil, "refused, with the command that takes it")
 	c.Flags().Lookup("recovery-key").Hidden = true
-	c.Flags().BoolVar(&f.nodes, "accept-node-signatures", false,
+	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"accept a last signature by a node alone, as CCF before version 6 made them")
 	c.Flags().StringVar(&f.export, "export", "",
 		"write pages and ledger to this new folder, for a web server, and end")
@@ -64,9 +64,9 @@ func (a app) exploreCmd() *cobra.Command {
 	return c
 }
 
-// export publishes public tables in the clear and private ones as they are, encrypted.
-func (a app) export(f *exploreFlags, dirs []string) error {
-	if err := export(f.export, dirs); err != nil {
+// runExport publishes public tables in the clear and private ones as they are, encrypted.
+func (a app) runExport(f *exploreFlags, dirs []string) error {
+	if err := exportSite(f.export, dirs); err != nil {
 		return err
 	}
 	return a.Print(map[string]string{"folder": f.export}, func(w io.Writer) {
@@ -75,12 +75,12 @@ func (a app) export(f *exploreFlags, dirs []string) error {
 	})
 }
 
-func (a app) explore(ctx context.Context, f *exploreFlags, read credential.Reader,
+func (a app) runExplore(ctx context.Context, f *exploreFlags, files credential.Reader,
 	dirs []string) error {
-	o := explorer.Options{Ledger: dirs, NodeSignatures: f.nodes}
+	o := explorer.Options{Ledger: dirs, NodeSignatures: f.nodeSignatures}
 	var err error
 	if f.serviceCert != "" {
-		if o.ServiceCert, err = read.Cert(f.serviceCert); err != nil {
+		if o.ServiceCert, err = files.Cert(f.serviceCert); err != nil {
 			return err
 		}
 	}
@@ -102,5 +102,5 @@ func (a app) explore(ctx context.Context, f *exploreFlags, read credential.Reade
 	if err != nil {
 		return err
 	}
-	return a.serve(ctx, s)
+	return a.servePages(ctx, s)
 }

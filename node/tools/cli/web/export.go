@@ -12,9 +12,9 @@ import (
 	"concordat/node/tools/webui"
 )
 
-// export writes a folder that any web server can offer: the pages, their engine, and a ledger. Each
-// visitor's browser verifies it.
-func export(to string, ledgers []string) error {
+// exportSite writes a folder that any web server can offer: the pages, their engine, and a ledger.
+// Each visitor's browser verifies it.
+func exportSite(to string, ledgers []string) error {
 	if _, err := fs.Stat(explorer.Files(), "engine/engine.wasm.gz"); err != nil {
 		return errors.New("this program was built without the engine for web pages: " +
 			"build it with `make build`, or take a released one")
@@ -22,14 +22,14 @@ func export(to string, ledgers []string) error {
 	if _, err := os.Stat(to); !errors.Is(err, fs.ErrNotExist) {
 		return errors.New(to + " exists already: name a new folder")
 	}
-	err := fill(to, ledgers)
+	err := writeSite(to, ledgers)
 	if err != nil { // half a site would stand in the way of the next attempt
 		err = errors.Join(err, os.RemoveAll(to))
 	}
 	return err
 }
 
-func fill(to string, ledgers []string) error {
+func writeSite(to string, ledgers []string) error {
 	for _, tree := range []fs.FS{explorer.Files(), webui.Shared()} {
 		if err := os.CopyFS(to, tree); err != nil {
 			return err
@@ -43,17 +43,18 @@ func fill(to string, ledgers []string) error {
 	if len(ledgers) == 0 {
 		return nil
 	}
-	return publish(to, ledgers)
+	return exportLedger(to, ledgers)
 }
 
-// published is a ledger file in the list that pages read.
-type published struct {
+// exportedChunk is a ledger file in the list that pages read.
+type exportedChunk struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
 }
 
-// publish copies the files that an audit reads: one for each stretch, however many folders have it.
-func publish(to string, ledgers []string) error {
+// exportLedger copies the files that an audit reads: one for each stretch, however many folders
+// have it.
+func exportLedger(to string, ledgers []string) error {
 	files, err := explorer.Chunks(ledgers)
 	if err != nil {
 		return err
@@ -61,14 +62,14 @@ func publish(to string, ledgers []string) error {
 	if err := os.Mkdir(filepath.Join(to, "ledger"), 0o755); err != nil {
 		return err
 	}
-	var list []published
+	var list []exportedChunk
 	for _, path := range files {
 		name := filepath.Base(path)
 		size, err := copyFile(filepath.Join(to, "ledger", name), path)
 		if err != nil {
 			return err
 		}
-		list = append(list, published{name, size})
+		list = append(list, exportedChunk{name, size})
 	}
 	text, err := json.Marshal(list)
 	if err != nil {

@@ -16,24 +16,25 @@ import (
 type app struct{ *cmdutil.App }
 
 // Console returns `concordat console`.
-func Console(of *cmdutil.App) *cobra.Command { return app{of}.consoleCmd() }
+func Console(base *cmdutil.App) *cobra.Command { return app{base}.consoleCmd() }
 
 // Explore returns `concordat explore`.
-func Explore(of *cmdutil.App) *cobra.Command { return app{of}.exploreCmd() }
+func Explore(base *cmdutil.App) *cobra.Command { return app{base}.exploreCmd() }
 
-// serve serves pages until the person ends it. Each Enter prints a new address.
-func (a app) serve(ctx context.Context, s *webui.Server) error {
-	return a.serveWith(ctx, s, func(string) bool { return false })
+// servePages serves pages until the person ends it. Each Enter prints a new address.
+func (a app) servePages(ctx context.Context, s *webui.Server) error {
+	return a.servePagesWithPrompt(ctx, s, func(string) bool { return false })
 }
 
-// serveWith does the same, and shows each line first to answers, which reports whether it was meant
-// for them.
-func (a app) serveWith(ctx context.Context, s *webui.Server, answers func(line string) bool) error {
+// servePagesWithPrompt does the same, and shows each line first to answers, which reports whether
+// it was meant for them.
+func (a app) servePagesWithPrompt(ctx context.Context, s *webui.Server,
+	handleLine func(line string) bool) error {
 	fmt.Fprintf(a.Out, "Open this address in a browser on this machine. It works once; Enter prints a new one, Ctrl-C ends.\n  %s\n",
 		s.Address())
 	go func() {
 		for lines := bufio.NewScanner(a.In); lines.Scan(); {
-			if !answers(lines.Text()) {
+			if !handleLine(lines.Text()) {
 				fmt.Fprintf(a.Out, "  %s\n", s.Address())
 			}
 		}

@@ -28,8 +28,8 @@ type Evidence struct {
 	UVMEndorsements []byte
 }
 
-// quoteAnswer is the answer of GET /node/quotes/self, and an item of GET /node/quotes.
-type quoteAnswer struct {
+// quoteResponse is the answer of GET /node/quotes/self, and an item of GET /node/quotes.
+type quoteResponse struct {
 	Endorsements []byte `json:"endorsements"`
 	Format       string `json:"format"`
 	NodeID       string `json:"node_id"`
@@ -37,7 +37,7 @@ type quoteAnswer struct {
 	UVM          []byte `json:"uvm_endorsements"`
 }
 
-func (q *quoteAnswer) evidence(key []byte) *Evidence {
+func (q *quoteResponse) toEvidence(key []byte) *Evidence {
 	return &Evidence{
 		Key: key, NodeID: q.NodeID, Format: q.Format, Quote: q.Raw, Endorsements: q.Endorsements,
 		UVMEndorsements: q.UVM,
@@ -47,25 +47,25 @@ func (q *quoteAnswer) evidence(key []byte) *Evidence {
 // Nodes returns the evidence of all nodes that members trust, as the asked node has it. Key is nil,
 // because only the asked node proved its key in this connection.
 func (c *Client) Nodes(ctx context.Context) ([]*Evidence, error) {
-	return c.evidence(ctx, "/node/quotes", nil)
+	return c.fetchEvidenceList(ctx, "/node/quotes", nil)
 }
 
-func (c *Client) evidence(ctx context.Context, path string,
+func (c *Client) fetchEvidenceList(ctx context.Context, path string,
 	header http.Header) ([]*Evidence, error) {
 	a, err := c.Do(ctx, http.MethodGet, path, header, nil)
 	if err == nil {
 		err = a.Err()
 	}
-	var answer struct{ Quotes []quoteAnswer }
+	var response struct{ Quotes []quoteResponse }
 	if err == nil {
-		err = json.Unmarshal(a.Body, &answer)
+		err = json.Unmarshal(a.Body, &response)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("GET %s: %w", path, err)
 	}
 	var list []*Evidence
-	for i := range answer.Quotes {
-		list = append(list, answer.Quotes[i].evidence(nil))
+	for i := range response.Quotes {
+		list = append(list, response.Quotes[i].toEvidence(nil))
 	}
 	return list, nil
 }
@@ -78,7 +78,8 @@ func (c *Client) evidence(ctx context.Context, path string,
 // result is an error. It is also an error if a node cannot tell whether it knows all of them,
 // because others may have joined meanwhile.
 func (c *Client) Holders(ctx context.Context) ([]*Evidence, error) {
-	own := c.apart() // a node lets the primary answer on a connection that once needed it
+	// a node lets the primary answer on a connection that once needed it
+	own := c.withOwnConnections()
 	defer own.Close()
 	var network struct {
 		Primary string `json:"primary_id"`
@@ -89,7 +90,7 @@ func (c *Client) Holders(ctx context.Context) ([]*Evidence, error) {
 	if network.Primary == "" {
 		return nil, ErrNoLeader
 	}
-	list, err := own.evidence(ctx, "/node/quotes?retired=true",
+	list, err := own.fetchEvidenceList(ctx, "/node/quotes?retired=true",
 		http.Header{"X-Concordat-Read": {"linearizable"}})
 	if err != nil {
 		return nil, err
@@ -101,14 +102,14 @@ func (c *Client) Holders(ctx context.Context) ([]*Evidence, error) {
 	return list, nil
 }
 
-// apart returns the same client with connections of its own.
-func (c *Client) apart() *Client {
-	own := &Client{retry: c.retry, http: &http.Client{
+// withOwnConnections returns the same client with connections of its own.
+func (c *Client) withOwnConnections() *Client {
+	own := &Client{retryTimeout: c.retryTimeout, http: &http.Client{
 		Timeout: c.http.Timeout, Transport: c.http.Transport.(*http.Transport).Clone(),
 		CheckRedirect: c.http.CheckRedirect,
 	}}
 	own.urls.Store(c.urls.Load())
-	own.first.Store(c.first.Load())
+	own.preferred.Store(c.preferred.Load())
 	return own
 }
 
@@ -122,53 +123,53 @@ var (
 
 // Limits for requesting evidence.
 const (
-	evidenceTimeout = 10 * time.Second
-	maxEvidence     = 1 << 20 // of the answer with its headers, in bytes
+	evidenceTimeout  = 10 * time.Second
+	maxEvidenceBytes = 1 << 20 // of the answer with its headers, in bytes
 )
 
-// demander connects to nodes, and requests the evidence of each one before it sends anything else.
-// Evidence is about a key, so it is requested once for each key.
-type demander struct {
+// attestingDialer connects to nodes, and requests the evidence of each one before it sends anything
+// else. Evidence is about a key, so it is requested once for each key.
+type attestingDialer struct {
 	conf   *tls.Config
-	demand func(*Evidence) error
+	verify func(*Evidence) error
 
-	mu    sync.Mutex
-	known map[[sha256.Size]byte]bool
+	mu           sync.Mutex
+	verifiedKeys map[[sha256.Size]byte]bool
 }
 
 // dial makes the transport's connections.
-func (d *demander) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (d *attestingDialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	conn, err := dialTLS(ctx, d.conf, network, address)
 	if err != nil {
 		return nil, err
 	}
 	key := conn.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo
-	if d.knows(key) {
+	if d.isVerified(key) {
 		return conn, nil
 	}
-	e, err := ask(conn, address)
+	e, err := fetchPeerEvidence(conn, address)
 	if err == nil {
 		e.Key = key
-		err = d.demand(e)
+		err = d.verify(e)
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("%w: %w", ErrEvidence, err), conn.Close())
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.known[sha256.Sum256(key)] = true
+	d.verifiedKeys[sha256.Sum256(key)] = true
 	return conn, nil
 }
 
-func (d *demander) knows(key []byte) bool {
+func (d *attestingDialer) isVerified(key []byte) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.known[sha256.Sum256(key)]
+	return d.verifiedKeys[sha256.Sum256(key)]
 }
 
-// ask gets the evidence over the connection that it is about. The connection can be used
-// afterwards.
-func ask(conn net.Conn, address string) (*Evidence, error) {
+// fetchPeerEvidence gets the evidence over the connection that it is about. The connection can be
+// used afterwards.
+func fetchPeerEvidence(conn net.Conn, address string) (*Evidence, error) {
 	if err := conn.SetDeadline(time.Now().Add(evidenceTimeout)); err != nil {
 		return nil, err
 	}
@@ -176,14 +177,14 @@ func ask(conn net.Conn, address string) (*Evidence, error) {
 		address); err != nil {
 		return nil, err
 	}
-	in := bufio.NewReader(io.LimitReader(conn, maxEvidence))
+	in := bufio.NewReader(io.LimitReader(conn, maxEvidenceBytes))
 	resp, err := http.ReadResponse(in, nil)
 	if err != nil {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, maxEvidence))
-	var q quoteAnswer
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxEvidenceBytes))
+	var q quoteResponse
 	switch {
 	case err != nil:
 		return nil, err
@@ -194,7 +195,7 @@ func ask(conn net.Conn, address string) (*Evidence, error) {
 	case resp.Close || in.Buffered() > 0:
 		return nil, errors.New("GET /node/quotes/self: the node ended the connection after it")
 	}
-	return q.evidence(nil), conn.SetDeadline(time.Time{})
+	return q.toEvidence(nil), conn.SetDeadline(time.Time{})
 }
 
 // ServiceOf asks a node for the certificate of its service, in PEM. Nothing proves the answer. It
@@ -202,17 +203,17 @@ func ask(conn net.Conn, address string) (*Evidence, error) {
 // (Options.Demand).
 func ServiceOf(ctx context.Context, url string) ([]byte, error) {
 	// the caller checks, see above
-	unknown := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
-	c := &Client{http: newHTTP(unknown, evidenceTimeout)}
+	unverified := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
+	c := &Client{http: newHTTPClient(unverified, evidenceTimeout)}
 	defer c.Close()
-	if err := c.name(url); err != nil {
+	if err := c.parseAndAddURL(url); err != nil {
 		return nil, err
 	}
-	var answer struct {
+	var response struct {
 		Cert string `json:"service_certificate"`
 	}
-	if err := c.GetJSON(ctx, "/node/network", &answer); err != nil {
+	if err := c.GetJSON(ctx, "/node/network", &response); err != nil {
 		return nil, err
 	}
-	return []byte(answer.Cert), nil
+	return []byte(response.Cert), nil
 }

@@ -12,13 +12,13 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// briefTimeout bounds the questions for an overview.
-const briefTimeout = 20 * time.Second
+// overviewTimeout bounds the questions for an overview.
+const overviewTimeout = 20 * time.Second
 
-// brief prints the overview of the service on standard error, since scripts read standard output.
-// If the node does not give it, the member is told so, and the command goes on.
-func (a app) brief(ctx context.Context, service *client.Client) {
-	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
+// showOverview prints the overview of the service on standard error, since scripts read standard
+// output. If the node does not give it, the member is told so, and the command goes on.
+func (a app) showOverview(ctx context.Context, service *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
 	text, err := briefing.New(service).Overview(ctx)
 	if err != nil {
@@ -27,20 +27,20 @@ func (a app) brief(ctx context.Context, service *client.Client) {
 	fmt.Fprintln(a.Err, text)
 }
 
-// briefOpening prints the overview if the proposal opens the service.
-func (a app) briefOpening(ctx context.Context, service *client.Client, text []byte) {
+// showOverviewIfOpening prints the overview if the proposal opens the service.
+func (a app) showOverviewIfOpening(ctx context.Context, service *client.Client, text []byte) {
 	if briefing.Opens(text) {
-		a.brief(ctx, service)
+		a.showOverview(ctx, service)
 	}
 }
 
-// briefVoter does the same for a proposal that is submitted. If its text cannot be read, the vote
-// itself reports why.
-func (a app) briefVoter(ctx context.Context, service *client.Client, id string) {
-	asking, cancel := context.WithTimeout(ctx, briefTimeout)
+// showOverviewBeforeVote does the same for a proposal that is submitted. If its text cannot be
+// read, the vote itself reports why.
+func (a app) showOverviewBeforeVote(ctx context.Context, service *client.Client, id string) {
+	fetchCtx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()
-	if text, err := service.Actions(asking, id); err == nil {
-		a.briefOpening(ctx, service, text)
+	if text, err := service.Actions(fetchCtx, id); err == nil {
+		a.showOverviewIfOpening(ctx, service, text)
 	}
 }
 
@@ -54,7 +54,7 @@ func (f *memberFlags) ifConnected(do func(*client.Client)) {
 
 // printOverview prints the overview as the result of a command.
 func (a app) printOverview(ctx context.Context, f *memberFlags) error {
-	if f.inVault() {
+	if f.usesVault() {
 		return cmdutil.Usage("--dry-run signs nothing: it excludes --prepare and --finish")
 	}
 	service, err := f.Connect()

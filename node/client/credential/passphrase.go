@@ -11,29 +11,29 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// errPassphrase: a passphrase does not fit.
-var errPassphrase = errors.New("the passphrase does not open it")
+// errWrongPassphrase: a passphrase does not fit.
+var errWrongPassphrase = errors.New("the passphrase does not open it")
 
-// locked reports whether a block needs a passphrase, in the form of PKCS#8 or the older one of
-// OpenSSL.
-func locked(block *pem.Block) bool {
-	return block.Type == encryptedKey || block.Headers["DEK-Info"] != ""
+// needsPassphrase reports whether a block needs a passphrase, in the form of PKCS#8 or the older
+// one of OpenSSL.
+func needsPassphrase(block *pem.Block) bool {
+	return block.Type == labelEncryptedKey || block.Headers["DEK-Info"] != ""
 }
 
-// unlock opens a block with the first passphrase that fits. For PKCS#12 it first tries an empty
-// one, which is common.
-func (r Reader) unlock(name string, block *pem.Block) ([]*pem.Block, error) {
-	if block.Type == pkcs12File {
-		if blocks, err := openPKCS12(block.Bytes, nil); !errors.Is(err, errPassphrase) {
+// decryptBlock opens a block with the first passphrase that fits. For PKCS#12 it first tries an
+// empty one, which is common.
+func (r Reader) decryptBlock(name string, block *pem.Block) ([]*pem.Block, error) {
+	if block.Type == labelPKCS12 {
+		if blocks, err := decryptPKCS12(block.Bytes, nil); !errors.Is(err, errWrongPassphrase) {
 			return blocks, err
 		}
 	}
 	if r.Ask == nil {
-		return nil, errSecret
+		return nil, errNeedsPassphrase
 	}
 	phrases, err := r.Ask(name)
 	if err != nil {
-		return nil, fmt.Errorf("%w: %w", errSecret, err)
+		return nil, fmt.Errorf("%w: %w", errNeedsPassphrase, err)
 	}
 	defer func() {
 		for _, phrase := range phrases {
@@ -41,20 +41,20 @@ func (r Reader) unlock(name string, block *pem.Block) ([]*pem.Block, error) {
 		}
 	}()
 	for _, phrase := range phrases {
-		blocks, err := unlockWith(block, phrase)
-		if !errors.Is(err, errPassphrase) {
+		blocks, err := decryptWithPassphrase(block, phrase)
+		if !errors.Is(err, errWrongPassphrase) {
 			return blocks, err
 		}
 	}
-	return nil, errPassphrase
+	return nil, errWrongPassphrase
 }
 
-func unlockWith(block *pem.Block, phrase []byte) ([]*pem.Block, error) {
+func decryptWithPassphrase(block *pem.Block, phrase []byte) ([]*pem.Block, error) {
 	switch block.Type {
-	case pkcs12File:
-		return openPKCS12(block.Bytes, phrase)
-	case encryptedKey:
-		if err := affordable(block.Bytes); err != nil {
+	case labelPKCS12:
+		return decryptPKCS12(block.Bytes, phrase)
+	case labelEncryptedKey:
+		if err := checkKDFCost(block.Bytes); err != nil {
 			return nil, err
 		}
 		key, _, err := pkcs8.ParsePrivateKey(block.Bytes, phrase)
@@ -62,9 +62,9 @@ func unlockWith(block *pem.Block, phrase []byte) ([]*pem.Block, error) {
 			return nil, errors.New("it is encrypted in a way that is not known here: convert it with `openssl pkcs8 -topk8 -v2 aes-256-cbc -in FILE -out key.pem`")
 		}
 		if err != nil {
-			return nil, errPassphrase
+			return nil, errWrongPassphrase
 		}
-		return keyBlock(key)
+		return marshalKeyBlock(key)
 	}
 	//lint:ignore SA1019 people have such keys, which are read here and never written
 	der, err := x509.DecryptPEMBlock(block, phrase)
@@ -73,22 +73,22 @@ func unlockWith(block *pem.Block, phrase []byte) ([]*pem.Block, error) {
 		_, err = parseKey(opened) // one wrong passphrase in 256 seems to fit
 	}
 	if err != nil {
-		return nil, errPassphrase
+		return nil, errWrongPassphrase
 	}
 	return []*pem.Block{opened}, nil
 }
 
 // Limits for the work of opening an encrypted key: 1 GiB, and about half a minute.
 const (
-	maxCost   = 1 << 26       // repetitions of PBKDF2
-	maxMemory = 1 << 30 / 128 // of scrypt, in its blocks
+	maxPBKDF2Iterations = 1 << 26       // repetitions of PBKDF2
+	maxScryptBlocks     = 1 << 30 / 128 // of scrypt, in its blocks
 )
 
-var scrypt = asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 11591, 4, 11}
+var oidScrypt = asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 11591, 4, 11}
 
-// affordable refuses a file that demands too much work for a passphrase. It ignores algorithms that
-// it does not know, which the parser refuses.
-func affordable(der []byte) error {
+// checkKDFCost refuses a file that demands too much work for a passphrase. It ignores algorithms
+// that it does not know, which the parser refuses.
+func checkKDFCost(der []byte) error {
 	var key struct {
 		How struct {
 			Scheme asn1.ObjectIdentifier
@@ -108,38 +108,39 @@ func affordable(der []byte) error {
 		return nil
 	}
 	switch d := key.How.Params.Derive; {
-	case !d.ID.Equal(scrypt) && d.Params.Cost > maxCost:
+	case !d.ID.Equal(oidScrypt) && d.Params.Cost > maxPBKDF2Iterations:
 		return errors.New("its passphrase takes too much time: the file is damaged, or not meant to be opened")
-	case d.ID.Equal(scrypt) && min(d.Params.Cost, d.Params.Size, d.Params.Ways) < 1:
+	case d.ID.Equal(oidScrypt) && min(d.Params.Cost, d.Params.Size, d.Params.Ways) < 1:
 		return errors.New("its passphrase is used in a way that does not exist: the file is damaged")
-	case d.ID.Equal(scrypt) && (d.Params.Cost > maxMemory || d.Params.Size > maxMemory ||
-		d.Params.Ways > maxMemory/max(1, d.Params.Cost*d.Params.Size)):
+	case d.ID.Equal(oidScrypt) && (d.Params.Cost > maxScryptBlocks ||
+		d.Params.Size > maxScryptBlocks ||
+		d.Params.Ways > maxScryptBlocks/max(1, d.Params.Cost*d.Params.Size)):
 		return errors.New("its passphrase takes too much memory: the file is damaged, or not meant to be opened")
 	}
 	return nil
 }
 
-// openPKCS12 returns the key and the certificates of a file. The certificate of the key comes
+// decryptPKCS12 returns the key and the certificates of a file. The certificate of the key comes
 // first.
-func openPKCS12(der, phrase []byte) ([]*pem.Block, error) {
+func decryptPKCS12(der, phrase []byte) ([]*pem.Block, error) {
 	key, cert, issuers, err := pkcs12.DecodeChain(der, string(phrase))
 	switch {
 	case errors.Is(err, pkcs12.ErrIncorrectPassword), errors.Is(err, pkcs12.ErrDecryption):
-		return nil, errPassphrase
+		return nil, errWrongPassphrase
 	case err != nil:
 		return nil, fmt.Errorf("it is PKCS#12 and cannot be read (%w): convert it with `openssl pkcs12 -in FILE -out all.pem`", err)
 	}
-	blocks, err := keyBlock(key)
+	blocks, err := marshalKeyBlock(key)
 	for _, c := range append([]*x509.Certificate{cert}, issuers...) {
-		blocks = append(blocks, &pem.Block{Type: certificate, Bytes: c.Raw})
+		blocks = append(blocks, &pem.Block{Type: labelCertificate, Bytes: c.Raw})
 	}
 	return blocks, err
 }
 
-func keyBlock(key any) ([]*pem.Block, error) {
+func marshalKeyBlock(key any) ([]*pem.Block, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, errors.New("its private key is of a kind that is not known here")
 	}
-	return []*pem.Block{{Type: privateKey, Bytes: der}}, nil
+	return []*pem.Block{{Type: labelPrivateKey, Bytes: der}}, nil
 }

@@ -11,9 +11,9 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// gather makes one set of collateral from files, in any form in which they were saved: one file
-// with everything, or Intel's documents one by one. It verifies nothing.
-func gather(tee dcap.TEE, files [][]byte) ([]byte, error) {
+// assembleCollateral makes one set of collateral from files, in any form in which they were saved:
+// one file with everything, or Intel's documents one by one. It verifies nothing.
+func assembleCollateral(tee dcap.TEE, files [][]byte) ([]byte, error) {
 	if len(files) == 1 {
 		if _, err := dcap.ParseCollateral(files[0]); err == nil {
 			return files[0], nil
@@ -21,15 +21,15 @@ func gather(tee dcap.TEE, files [][]byte) ([]byte, error) {
 	}
 	s := &dcap.Set{}
 	for _, b := range files {
-		if !place(s, b) {
+		if !addDocument(s, b) {
 			return nil, cmdutil.Usage("--collateral: one of the files is not a document of Intel's: want TCB info, QE identity, an issuer chain (PEM) or a list of revoked certificates")
 		}
 	}
 	return s.Marshal(tee), nil
 }
 
-// place finds out the type of a document.
-func place(s *dcap.Set, b []byte) bool {
+// addDocument finds out the type of a document.
+func addDocument(s *dcap.Set, b []byte) bool {
 	var doc struct {
 		TCBInfo  json.RawMessage `json:"tcbInfo"`
 		Identity json.RawMessage `json:"enclaveIdentity"`
@@ -50,11 +50,11 @@ func place(s *dcap.Set, b []byte) bool {
 		s.TCBInfoChain, s.QEIdentityChain = text, text // the same key signs both
 		return true
 	}
-	return placeList(s, b)
+	return addCRL(s, b)
 }
 
-// placeList distinguishes the root's list from that of the authority below it.
-func placeList(s *dcap.Set, b []byte) bool {
+// addCRL distinguishes the root's list from that of the authority below it.
+func addCRL(s *dcap.Set, b []byte) bool {
 	der := b
 	if block, _ := pem.Decode(b); block != nil {
 		der = block.Bytes

@@ -15,10 +15,10 @@ import (
 	"concordat/tests/fixture"
 )
 
-// TestCollateralOfToday: a node shows the collateral that it fetched when it started, which ends
-// after 30 days. A verifier can fetch newer collateral. If a server has none, that says nothing
-// about the node.
-func TestCollateralOfToday(t *testing.T) {
+// TestFreshCollateralIsFetched: a node shows the collateral that it fetched when it started, which
+// ends after 30 days. A verifier can fetch newer collateral. If a server has none, that says
+// nothing about the node.
+func TestFreshCollateralIsFetched(t *testing.T) {
 	set := fixture.Must(dcap.ParseCollateral(fixture.Read(t, "attestation",
 		"tdx/quote_v5.collateral.bin")))(t)
 	asked := 0
@@ -40,14 +40,15 @@ func TestCollateralOfToday(t *testing.T) {
 	}{"": {cmdutil.ExitRefused, "expired at"}, pccs.URL: {}, down.URL: {cmdutil.ExitNotReady, "--pccs"}} {
 		p := &Policy{at: "2026-06-20T00:00:00Z", allow: []string{"OutOfDate"}}
 		if from != "" {
-			p.renew = today(t.Context(), &fetch.Fetcher{Now: time.Now}, from)
+			p.fetchCollateral = newCollateralFetcher(t.Context(), &fetch.Fetcher{Now: time.Now},
+				from)
 		}
-		r := fixture.Must(p.registry(nil))(t)
+		r := fixture.Must(p.newVerifiers(nil))(t)
 		for range 2 {
 			_, err := r.Verify(old)
 			if (err == nil) != (c.want == "") ||
 				err != nil && (!strings.Contains(err.Error(), c.want) ||
-					cmdutil.CodeOf(refused(err)) != c.code) {
+					cmdutil.CodeOf(withVerifyExitCode(err)) != c.code) {
 				t.Errorf("from %q: %v, want %q", from, err, c.want)
 			}
 		}

@@ -14,24 +14,24 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// point is a place in a ledger as people write it: a seqno, a transaction id or a time. It is the
-// value of a flag.
-type point struct {
+// ledgerPosition is a place in a ledger as people write it: a seqno, a transaction id or a time. It
+// is the value of a flag.
+type ledgerPosition struct {
 	text  string
 	id    ledger.TxID // the view is 0 if only a seqno was given
 	at    time.Time
 	until time.Time // the end of the day or month, or the same as at
 }
 
-// times are the accepted forms of a time. Without a zone it is UTC.
-var times = []string{
+// timeLayouts are the accepted forms of a time. Without a zone it is UTC.
+var timeLayouts = []string{
 	time.RFC3339, "2006-01-02T15:04:05", "2006-01-02 15:04:05",
 	"2006-01-02T15:04", "2006-01-02 15:04",
 }
 
 // Set implements pflag.Value.
-func (p *point) Set(text string) (err error) {
-	*p = point{text: text}
+func (p *ledgerPosition) Set(text string) (err error) {
+	*p = ledgerPosition{text: text}
 	if p.id.Seqno, err = strconv.ParseUint(text, 0, 64); err == nil {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (p *point) Set(text string) (err error) {
 		p.until = p.at.AddDate(0, 1, 0)
 		return nil
 	}
-	for _, form := range times {
+	for _, form := range timeLayouts {
 		if p.at, err = time.Parse(form, text); err == nil {
 			p.until = p.at
 			return nil
@@ -56,33 +56,33 @@ func (p *point) Set(text string) (err error) {
 }
 
 // String implements pflag.Value.
-func (p *point) String() string { return p.text }
+func (p *ledgerPosition) String() string { return p.text }
 
 // Type implements pflag.Value.
-func (p *point) Type() string { return "place" }
+func (p *ledgerPosition) Type() string { return "place" }
 
-// span returns the requested entries. Between two signatures nothing tells when an entry was made.
-// So for a time it returns all entries that may belong to it.
-func (f *showFlags) span(d *chunk.Dir) (from, to ledger.Seqno, err error) {
+// seqnoRange returns the requested entries. Between two signatures nothing tells when an entry was
+// made. So for a time it returns all entries that may belong to it.
+func (f *showFlags) seqnoRange(d *chunk.Dir) (from, to ledger.Seqno, err error) {
 	from, to = max(f.from.id.Seqno, 1), f.to.id.Seqno
-	for _, p := range []*point{&f.from, &f.to} {
-		if err := p.exists(d); err != nil {
+	for _, p := range []*ledgerPosition{&f.from, &f.to} {
+		if err := p.checkInLedger(d); err != nil {
 			return 0, 0, err
 		}
 	}
 	if f.to.text == "" || !f.to.at.IsZero() {
-		to = endless
+		to = maxSeqno
 	}
 	if !f.from.at.IsZero() || !f.to.at.IsZero() {
-		if from, to, err = f.signedBetween(d, from, to); err != nil {
+		if from, to, err = f.resolveTimes(d, from, to); err != nil {
 			return 0, 0, err
 		}
 	}
 	return from, to, nil
 }
 
-// ordered checks only the flags.
-func (f *showFlags) ordered() error {
+// validateRange checks only the flags.
+func (f *showFlags) validateRange() error {
 	seqnos := f.to.text != "" && f.to.at.IsZero() && max(f.from.id.Seqno, 1) > f.to.id.Seqno
 	times := !f.to.at.IsZero() && !f.from.at.Equal(f.to.at) && !f.from.at.Before(f.to.until)
 	if seqnos || times {
@@ -91,8 +91,8 @@ func (f *showFlags) ordered() error {
 	return nil
 }
 
-// exists returns an error if the ledger has another transaction with this seqno.
-func (p *point) exists(d *chunk.Dir) error {
+// checkInLedger returns an error if the ledger has another transaction with this seqno.
+func (p *ledgerPosition) checkInLedger(d *chunk.Dir) error {
 	if p.id.View == 0 {
 		return nil
 	}
@@ -110,35 +110,35 @@ func (p *point) exists(d *chunk.Dir) error {
 
 var errNoTimes = errors.New("this ledger has no times, like all of CCF before version 5: name a seqno or a transaction id instead")
 
-// signedBetween replaces times by seqnos, with the times of the signatures.
-func (f *showFlags) signedBetween(d *chunk.Dir, from, to ledger.Seqno) (ledger.Seqno,
+// resolveTimes replaces times by seqnos, with the times of the signatures.
+func (f *showFlags) resolveTimes(d *chunk.Dir, from, to ledger.Seqno) (ledger.Seqno,
 	ledger.Seqno, error) {
-	s := stretch{flags: f, from: from, to: to}
+	s := timeRange{flags: f, from: from, to: to}
 	err := d.WalkParsed(max(d.First(), 1), func(e *ledger.Entry, it chunk.Item) error {
 		if at, ok := receipt.SignedAt(e.Public.Writes); ok {
-			s.signed(it.Seqno, at)
+			s.observeSignature(it.Seqno, at)
 		}
 		return nil
 	})
 	if err != nil {
 		return 0, 0, err
 	}
-	if !s.any {
+	if !s.hasTimes {
 		return 0, 0, errNoTimes
 	}
 	return s.from, s.to, nil
 }
 
-// stretch is the part of a ledger between two times. The clock of a new primary may be slower than
-// that of the last one, so times can go back.
-type stretch struct {
-	flags      *showFlags
-	from, to   ledger.Seqno
-	any, begun bool
+// timeRange is the part of a ledger between two times. The clock of a new primary may be slower
+// than that of the last one, so times can go back.
+type timeRange struct {
+	flags           *showFlags
+	from, to        ledger.Seqno
+	hasTimes, begun bool
 }
 
-func (s *stretch) signed(seqno ledger.Seqno, at time.Time) {
-	s.any = true
+func (s *timeRange) observeSignature(seqno ledger.Seqno, at time.Time) {
+	s.hasTimes = true
 	s.begun = s.begun || !at.Before(s.flags.from.at)
 	if !s.begun {
 		s.from = seqno + 1
@@ -148,11 +148,11 @@ func (s *stretch) signed(seqno ledger.Seqno, at time.Time) {
 	}
 	switch {
 	case at.Before(s.flags.to.until):
-		s.to = endless
-	case s.to == endless:
+		s.to = maxSeqno
+	case s.to == maxSeqno:
 		s.to = seqno
 	}
 }
 
-// endless is the end of a stretch without an end.
-const endless = ^ledger.Seqno(0)
+// maxSeqno is the end of a stretch without an end.
+const maxSeqno = ^ledger.Seqno(0)

@@ -9,11 +9,11 @@ import (
 	"testing"
 )
 
-// TestTheNodeAnswersByItself: on a connection that once needed the primary, a node lets the primary
-// answer, which may have something to hide.
-func TestTheNodeAnswersByItself(t *testing.T) {
+// TestHoldersUsesItsOwnConnections: on a connection that once needed the primary, a node lets the
+// primary answer, which may have something to hide.
+func TestHoldersUsesItsOwnConnections(t *testing.T) {
 	from := map[string]string{}
-	s := newService(t)
+	s := newTestService(t)
 	node, _ := s.node(func(w http.ResponseWriter, r *http.Request) {
 		from[r.URL.String()] = r.RemoteAddr
 		fmt.Fprint(w, `{"primary_id":"a","quotes":[{"node_id":"a"},{"node_id":"b"}]}`)
@@ -32,10 +32,10 @@ func TestTheNodeAnswersByItself(t *testing.T) {
 	}
 }
 
-// TestHoldersAreThoseOfNow: if its host cuts a node off from the others, the node does not know
+// TestHoldersReadsLinearizably: if its host cuts a node off from the others, the node does not know
 // which nodes joined meanwhile and have the secrets too.
-func TestHoldersAreThoseOfNow(t *testing.T) {
-	s := newService(t)
+func TestHoldersReadsLinearizably(t *testing.T) {
+	s := newTestService(t)
 	node, _ := s.node(func(w http.ResponseWriter, r *http.Request) {
 		late := ""
 		if r.Header.Get("x-concordat-read") == "linearizable" {
@@ -51,7 +51,7 @@ func TestHoldersAreThoseOfNow(t *testing.T) {
 }
 
 // The server has not proved anything yet.
-func TestEvidenceIsReadInBounds(t *testing.T) {
+func TestEvidenceSizeIsBounded(t *testing.T) {
 	client, server := net.Pipe()
 	written := make(chan int64)
 	go func() {
@@ -63,11 +63,11 @@ func TestEvidenceIsReadInBounds(t *testing.T) {
 		_ = server.Close()
 		written <- n
 	}()
-	if e, err := ask(client, "node"); err == nil {
+	if e, err := fetchPeerEvidence(client, "node"); err == nil {
 		t.Errorf("evidence from nothing: %+v", e)
 	}
 	_ = client.Close()
-	if n := <-written; n > 2*maxEvidence {
+	if n := <-written; n > 2*maxEvidenceBytes {
 		t.Errorf("%d bytes of header were read", n)
 	}
 }

@@ -13,35 +13,36 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// people is a service with two members whose ids have the same beginning, a user and a node.
-func people() *fixed {
+// serviceWithParticipants is a service with two members whose ids have the same beginning, a user
+// and a node.
+func serviceWithParticipants() *cannedService {
 	list := func(items ...string) string { return `{"value":[` + strings.Join(items, ",") + `]}` }
-	return &fixed{answers: map[string]string{
-		"/gov/service/members": list(`{"memberId":"`+id("2f1a")+`","status":"Active","recoveryRole":"Participant","memberData":{"a": 1}}`, `{"memberId":"`+id("2f1b")+`","status":"Accepted","memberData":null}`),
-		"/gov/service/users": list(`{"userId":"` + id("77") +
+	return &cannedService{answers: map[string]string{
+		"/gov/service/members": list(`{"memberId":"`+paddedID("2f1a")+`","status":"Active","recoveryRole":"Participant","memberData":{"a": 1}}`, `{"memberId":"`+paddedID("2f1b")+`","status":"Accepted","memberData":null}`),
+		"/gov/service/users": list(`{"userId":"` + paddedID("77") +
 			`","userData":{"user_data":{"role":"auditor\u001b[2J"}}}`),
-		"/gov/service/nodes": list(`{"nodeId":"` + id("99") +
+		"/gov/service/nodes": list(`{"nodeId":"` + paddedID("99") +
 			`","status":"Pending","rpcInterfaces":{"b":{"publishedAddress":"b:2"},"a":{"publishedAddress":"a:1"}}}`),
-		"/gov/members/proposals": list(`{"ballotCount":0,"proposalId":"`+id("ab")+`","proposalState":"Open","proposerId":"`+id("2f1a")+`"}`,
-			`{"ballotCount":1,"proposalId":"`+id("cd")+`","proposalState":"Accepted","proposerId":"`+id("2f1a")+`"}`),
-		"/gov/members/proposals/" + id("ab"): `{"ballotCount":0,"proposalId":"` +
-			id("ab") + `","proposalState":"Open","proposerId":"` + id("2f1a") + `"}`,
-		"/gov/members/proposals/" + id("ab") +
-			"/actions": `{"actions":[{"name":"remove_member","args":{"member_id":"x"}},{"name":"remove_user","args":{"user_id":"` + strings.ToUpper(id("fe")) + `"}}]}`,
-		"/gov/members/proposals/" + id("ab") +
+		"/gov/members/proposals": list(`{"ballotCount":0,"proposalId":"`+paddedID("ab")+`","proposalState":"Open","proposerId":"`+paddedID("2f1a")+`"}`,
+			`{"ballotCount":1,"proposalId":"`+paddedID("cd")+`","proposalState":"Accepted","proposerId":"`+paddedID("2f1a")+`"}`),
+		"/gov/members/proposals/" + paddedID("ab"): `{"ballotCount":0,"proposalId":"` +
+			paddedID("ab") + `","proposalState":"Open","proposerId":"` + paddedID("2f1a") + `"}`,
+		"/gov/members/proposals/" + paddedID("ab") +
+			"/actions": `{"actions":[{"name":"remove_member","args":{"member_id":"x"}},{"name":"remove_user","args":{"user_id":"` + strings.ToUpper(paddedID("fe")) + `"}}]}`,
+		"/gov/members/proposals/" + paddedID("ab") +
 			"/preview": `{"valid":true,"applies":true,"warnings":[{"code":"DoesNothing","text":"Action 1 would do nothing.","action":1}]}`,
 	}}
 }
 
-func id(start string) string { return start + strings.Repeat("0", 64-len(start)) }
+func paddedID(start string) string { return start + strings.Repeat("0", 64-len(start)) }
 
 // The commands list the members, users and nodes of the service, for people and for programs.
-func TestRegistry(t *testing.T) {
-	flags := pretendBy(t, people())[:4]
+func TestListCommands(t *testing.T) {
+	flags := startService(t, serviceWithParticipants())[:4]
 	for what, want := range map[string]string{
-		"members": id("2f1a") + "  Active          Participant  {\"a\":1}\n",
-		"users":   id("77") + "        {\"role\":\"auditor\\u001b[2J\"}\n",
-		"nodes":   id("99") + "  Pending  a:1,b:2    \n",
+		"members": paddedID("2f1a") + "  Active          Participant  {\"a\":1}\n",
+		"users":   paddedID("77") + "        {\"role\":\"auditor\\u001b[2J\"}\n",
+		"nodes":   paddedID("99") + "  Pending  a:1,b:2    \n",
 	} {
 		flags.gov(t, what).Exits(cmdutil.ExitOK).Prints(want)
 		var list []map[string]any
@@ -50,7 +51,7 @@ func TestRegistry(t *testing.T) {
 			t.Errorf("%+v", what)
 		}
 	}
-	none := pretendBy(t, &fixed{answers: map[string]string{
+	none := startService(t, &cannedService{answers: map[string]string{
 		"/gov/service/users": `{"value":[]}`, "/gov/members/proposals": `{"value":[]}`,
 	}})[:4]
 	none.gov(t, "users").PrintsOnly("The service has no users.\n")
@@ -61,20 +62,20 @@ func TestRegistry(t *testing.T) {
 	}
 }
 
-// TestRegistryShowsTextAsText: names and data cannot break the table, steer the terminal, turn the
+// TestListCommandsEscapeText: names and data cannot break the table, steer the terminal, turn the
 // direction of what follows, or hide characters.
-func TestRegistryShowsTextAsText(t *testing.T) {
-	f := people()
+func TestListCommandsEscapeText(t *testing.T) {
+	f := serviceWithParticipants()
 	for name, odd := range map[string]string{
 		"escape": `\u001b[2J`, "line": `\u2028`, "new line": `\n`,
 		"direction": `\u202e`, "mark": `\u200f`,
 		"old mark": `\u061c`, "isolate": `\u2066`, "invisible": `\u200b`,
 		"tag": `\udb40\udc01`, "C1": `\u009b`,
 	} {
-		f.answers["/gov/service/nodes"] = `{"value":[{"nodeId":"` + id("99") +
+		f.answers["/gov/service/nodes"] = `{"value":[{"nodeId":"` + paddedID("99") +
 			`","status":"Trusted","rpcInterfaces":{"a":{"publishedAddress":"a` + odd +
 			`b"}},"nodeData":"Jürgen é 日本"}]}`
-		got := pretendBy(t, f)[:4].gov(t, "nodes").Prints("  a\\", "Jürgen\u00a0é 日本")
+		got := startService(t, f)[:4].gov(t, "nodes").Prints("  a\\", "Jürgen\u00a0é 日本")
 		fixture.Equal(t, strings.Count(got.Out, "\n"), 2, name, got)
 	}
 }
@@ -82,29 +83,29 @@ func TestRegistryShowsTextAsText(t *testing.T) {
 // A list describes proposals. An open one is tried, so that the text claims only what would really
 // happen.
 func TestShowSaysWhatWouldHappen(t *testing.T) {
-	flags := pretendBy(t, people())[:4]
+	flags := startService(t, serviceWithParticipants())[:4]
 	got := flags.gov(t, "show")
-	if want := id("ab") +
+	if want := paddedID("ab") +
 		" Open: 0 ballots\n  1. remove_member: Removes member x, if there is such a member.\n"; got.Code != cmdutil.ExitOK || !strings.HasPrefix(got.Out, want) {
 		t.Errorf("%d %s %s", got.Code, got.Errs, got.Out)
 	}
 	flags.gov(t, "show", "AB00…").Exits(cmdutil.ExitOK).
 		Prints("\nWARNING DoesNothing: Action 1 would do nothing.\n\nActions, which take effect together or not at all:\n" +
 			"  1. remove_member: Does nothing: see the warning.\n  2. remove_user: Removes user " +
-			id("fe") + ".\n")
-	f := people()
-	f.answers["/gov/members/proposals/"+id("ab")+"/preview"] =
+			paddedID("fe") + ".\n")
+	f := serviceWithParticipants()
+	f.answers["/gov/members/proposals/"+paddedID("ab")+"/preview"] =
 		`{"valid":true,"applies":false,"failure":"Failed to apply(): Error: too few\nTrace:     at apply"}`
-	pretendBy(t, f)[:4].gov(t, "show", id("ab")).Exits(cmdutil.ExitOK).
+	startService(t, f)[:4].gov(t, "show", paddedID("ab")).Exits(cmdutil.ExitOK).
 		Prints("since it would fail: Failed to apply(): Error: too few\n")
 }
 
 // TestShortIDs: a short id is accepted if it fits only one thing.
 func TestShortIDs(t *testing.T) {
-	f := people()
-	flags := pretendBy(t, f)
-	f.answers["/gov/members/proposals/"+id("ab")+":withdraw"] =
-		f.answers["/gov/members/proposals/"+id("ab")]
+	f := serviceWithParticipants()
+	flags := startService(t, f)
+	f.answers["/gov/members/proposals/"+paddedID("ab")+":withdraw"] =
+		f.answers["/gov/members/proposals/"+paddedID("ab")]
 	flags.gov(t, "withdraw", "ab", "--wait=false").Exits(cmdutil.ExitOK)
 	for line, want := range map[string]string{
 		"vote ab":                           "give its whole id",
@@ -118,7 +119,7 @@ func TestShortIDs(t *testing.T) {
 
 // TestDraft: commands write proposals, without a text editor.
 func TestDraft(t *testing.T) {
-	dir := desk(t)
+	dir := inputDir(t)
 	file := func(name, text string) string { return fixture.Save(t, name, text) }
 	read := func(name string) string { return string(fixture.File(t, dir, name)) }
 	cert := read("erin_cert.pem")
@@ -127,32 +128,32 @@ func TestDraft(t *testing.T) {
 	block, _ := pem.Decode([]byte(cert))
 	der := file("erin.cer", string(block.Bytes))
 	public, _ := pem.Decode([]byte(read("erin_enc_pubk.pem")))
-	flags := pretendBy(t, people())[:4]
+	flags := startService(t, serviceWithParticipants())[:4]
 	for _, c := range []struct {
 		line []string
 		want string
 	}{
 		{[]string{"set_member", "cert=" + der, "encryption_pub_key=" + file("enc.der", string(public.Bytes))},
-			`{"actions":[{"args":{"cert":` + encoded(cert) + `,"encryption_pub_key":` +
-				encoded(read("erin_enc_pubk.pem")) + `},"name":"set_member"}]}`},
-		{[]string{"set_user", "cert=" + file("wide.pem", string(utf16Of(cert)))}, `{"actions":[{"args":{"cert":` + encoded(cert) + `},"name":"set_user"}]}`},
+			`{"actions":[{"args":{"cert":` + encodeJSON(cert) + `,"encryption_pub_key":` +
+				encodeJSON(read("erin_enc_pubk.pem")) + `},"name":"set_member"}]}`},
+		{[]string{"set_user", "cert=" + file("wide.pem", string(utf16Of(cert)))}, `{"actions":[{"args":{"cert":` + encodeJSON(cert) + `},"name":"set_user"}]}`},
 		{[]string{"set_constitution", "constitution=" + file("wide.js", string(utf16Of("a"))), "constitution=" + file("mark.js", "\xef\xbb\xbfb")}, `{"actions":[{"args":{"constitution":"a\nb"},"name":"set_constitution"}]}`},
-		{[]string{"set_user", "cert=" + both, `user_data={"role":"a=b"}`}, `{"actions":[{"args":{"cert":` + encoded(cert) + `,"user_data":{"role":"a=b"}},"name":"set_user"}]}`},
+		{[]string{"set_user", "cert=" + both, `user_data={"role":"a=b"}`}, `{"actions":[{"args":{"cert":` + encodeJSON(cert) + `,"user_data":{"role":"a=b"}},"name":"set_user"}]}`},
 		{[]string{"set_member", "cert=" + both, "encryption_pub_key=" + filepath.Join(dir, "erin_enc_pubk.pem")},
-			`{"actions":[{"args":{"cert":` + encoded(cert) + `,"encryption_pub_key":` +
-				encoded(read("erin_enc_pubk.pem")) + `},"name":"set_member"}]}`},
+			`{"actions":[{"args":{"cert":` + encodeJSON(cert) + `,"encryption_pub_key":` +
+				encodeJSON(read("erin_enc_pubk.pem")) + `},"name":"set_member"}]}`},
 		{[]string{"set_node_replacement"}, `{"actions":[{"args":{},"name":"set_node_replacement"}]}`},
 		{[]string{"set_constitution", "constitution=" + file("a.js", "a"), "constitution=" + file("b.js", "<b>\n")}, `{"actions":[{"args":{"constitution":"a\n<b>\n"},"name":"set_constitution"}]}`},
 		{[]string{"transition_node_to_trusted", "node_id=99", "valid_from=2026-12-22", "trigger_snapshot"},
-			`{"actions":[{"args":{"node_id":"` + id("99") +
+			`{"actions":[{"args":{"node_id":"` + paddedID("99") +
 				`","valid_from":"2026-12-22T00:00:00Z"},"name":"transition_node_to_trusted"},{"name":"trigger_snapshot"}]}`},
-		{[]string{"set_recovery_threshold", "recovery_threshold=2", "remove_member", "member_id=" + strings.ToUpper(id("2f1a"))},
-			`{"actions":[{"args":{"recovery_threshold":2},"name":"set_recovery_threshold"},{"args":{"member_id":"` + id("2f1a") + `"},"name":"remove_member"}]}`},
+		{[]string{"set_recovery_threshold", "recovery_threshold=2", "remove_member", "member_id=" + strings.ToUpper(paddedID("2f1a"))},
+			`{"actions":[{"args":{"recovery_threshold":2},"name":"set_recovery_threshold"},{"args":{"member_id":"` + paddedID("2f1a") + `"},"name":"remove_member"}]}`},
 	} {
 		var v any
 		got := flags.gov(t, append([]string{"draft"}, c.line...)...).Exits(cmdutil.ExitOK).
 			Decode(&v)
-		if encoded(v) != c.want || strings.Contains(got.Out, `\u003c`) {
+		if encodeJSON(v) != c.want || strings.Contains(got.Out, `\u003c`) {
 			t.Errorf("got %s\nwant %s", got.Out, c.want)
 		}
 	}
@@ -172,11 +173,11 @@ func TestDraft(t *testing.T) {
 		flags.gov(t, append([]string{"draft"}, strings.Fields(line)...)...).Fails().PrintsOnly("").
 			Says(want)
 	}
-	call(t, "gov", "draft").Exits(cmdutil.ExitOK).
+	runCLI(t, "gov", "draft").Exits(cmdutil.ExitOK).
 		Prints("\nset_user cert=CERTIFICATE [user_data=JSON]\n")
 }
 
-func encoded(v any) string {
+func encodeJSON(v any) string {
 	var b strings.Builder
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
@@ -185,9 +186,9 @@ func encoded(v any) string {
 }
 
 // The error describes the file, and a private key does not leave the machine.
-func TestWhatIsNoProposal(t *testing.T) {
+func TestMalformedProposalIsExplained(t *testing.T) {
 	refusal := `500 InternalError "TypeError: cannot read property 'Symbol.iterator' of undefined\n    at validate"`
-	flags := pretendBy(t, &pretend{refuse: refusal})
+	flags := startService(t, &fakeService{refuse: refusal})
 	path := filepath.Join(t.TempDir(), "p.json")
 	for text, want := range map[string]string{
 		`{"action":[]}`:                         `p.json: it has no list "actions": a proposal is {"actions":[`,
@@ -208,8 +209,8 @@ func TestWhatIsNoProposal(t *testing.T) {
 
 // A member who was voted in with such a key is told what to do.
 func TestKeyThatGetsNoShare(t *testing.T) {
-	f := &fixed{answers: map[string]string{}}
-	flags := pretendBy(t, f)
+	f := &cannedService{answers: map[string]string{}}
+	flags := startService(t, f)
 	text := fixture.File(t, flags[5])
 	cert := pki.Parse(t, text)
 	flags.gov(t, "activate").Exits(cmdutil.ExitError).Says("no such thing")

@@ -11,26 +11,26 @@ import (
 	"concordat/tests/fixture"
 )
 
-// TestOddAuthorities: lists of authorities may have certificates that are no longer accepted. The
-// store's authority is still found.
-func TestOddAuthorities(t *testing.T) {
+// TestUnparsableCACertificatesAreSkipped: lists of authorities may have certificates that are no
+// longer accepted. The store's authority is still found.
+func TestUnparsableCACertificatesAreSkipped(t *testing.T) {
 	m := fixture.Must(keys.NewMember(rand.Reader, "authority", keys.Days(time.Now(), 1)))(t)
 	odd := string(keys.CertPEM([]byte{0x30, 0}))
 	name := filepath.Join(t.TempDir(), "authorities.pem")
-	f := placeFlags{endpoint: "https://127.0.0.1:1", ca: name}
+	f := targetFlags{endpoint: "https://127.0.0.1:1", ca: name}
 	env := func(string) string { return "x" }
 	for text, want := range map[string]string{
 		odd + string(m.Cert) + odd: "", odd: "the certificates of the store's authority: ",
 	} {
 		fixture.Write(t, name, text)
-		_, err := f.open(env, "s3://bucket", true)
+		_, err := f.openStore(env, "s3://bucket", true)
 		fixture.Verdict(t, err, want)
 	}
 }
 
 func TestNamedKeysComeBeforeTheEnvironment(t *testing.T) {
 	env := map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_PROFILE": "env", "HOME": "home"}
-	for p, want := range map[placeFlags][3]string{
+	for p, want := range map[targetFlags][3]string{
 		{}:             {"id", "", "env"},
 		{keys: "file"}: {"", "file", "env"},
 		{profile: "p"}: {"", filepath.Join("home", ".aws", "credentials"), "p"},
@@ -39,6 +39,6 @@ func TestNamedKeysComeBeforeTheEnvironment(t *testing.T) {
 		p.chooseKeys(&o, func(name string) string { return env[name] })
 		fixture.Equal(t, [3]string{o.Keys.ID, o.KeysFile, o.Profile}, want)
 	}
-	_, err := new(placeFlags).open(nil, "s3://id:hid/den@bucket/a", false)
+	_, err := new(targetFlags).openStore(nil, "s3://id:hid/den@bucket/a", false)
 	fixture.Equal(t, fixture.Says(err, "takes no keys") && !fixture.Says(err, "hid"), true, err)
 }

@@ -20,38 +20,38 @@ import (
 )
 
 func (a app) membersCmd() *cobra.Command {
-	return registry(a, "members", []string{"ID", "STATUS", "NAME", "RECOVERY", "DATA"},
+	return newListCmd(a, "members", []string{"ID", "STATUS", "NAME", "RECOVERY", "DATA"},
 		(*client.Client).Members, func(m client.MemberInfo) []string {
-			return []string{m.ID, m.Status, client.NameIn(m.Cert), m.Role, data(m.Data)}
+			return []string{m.ID, m.Status, client.NameIn(m.Cert), m.Role, formatData(m.Data)}
 		})
 }
 
 func (a app) usersCmd() *cobra.Command {
-	return registry(a, "users", []string{"ID", "NAME", "DATA"}, (*client.Client).Users,
+	return newListCmd(a, "users", []string{"ID", "NAME", "DATA"}, (*client.Client).Users,
 		func(u client.UserInfo) []string {
 			var row struct {
 				Data json.RawMessage `json:"user_data"`
 			}
 			// a constitution may keep something else there, which is left out
 			_ = json.Unmarshal(u.Data, &row)
-			return []string{u.ID, client.NameIn(u.Cert), data(row.Data)}
+			return []string{u.ID, client.NameIn(u.Cert), formatData(row.Data)}
 		})
 }
 
 func (a app) nodesCmd() *cobra.Command {
-	return registry(a, "nodes", []string{"ID", "STATUS", "ADDRESSES", "DATA"},
+	return newListCmd(a, "nodes", []string{"ID", "STATUS", "ADDRESSES", "DATA"},
 		(*client.Client).Machines, func(n client.NodeInfo) []string {
 			var at []string
 			for _, name := range slices.Sorted(maps.Keys(n.Interfaces)) {
 				at = append(at, n.Interfaces[name].Address)
 			}
-			return []string{n.ID, n.Status, strings.Join(at, ","), data(n.Data)}
+			return []string{n.ID, n.Status, strings.Join(at, ","), formatData(n.Data)}
 		})
 }
 
-// registry returns a command that lists members, users or nodes of the service.
-func registry[T any](a app, what string, head []string,
-	ask func(*client.Client, context.Context) ([]T, error), row func(T) []string) *cobra.Command {
+// newListCmd returns a command that lists members, users or nodes of the service.
+func newListCmd[T any](a app, what string, head []string,
+	fetch func(*client.Client, context.Context) ([]T, error), row func(T) []string) *cobra.Command {
 	var f cmdutil.Service
 	c := &cobra.Command{
 		Use:     what,
@@ -63,7 +63,7 @@ func registry[T any](a app, what string, head []string,
 			if err != nil {
 				return err
 			}
-			list, err := ask(service, c.Context())
+			list, err := fetch(service, c.Context())
 			if err != nil {
 				return err
 			}
@@ -93,8 +93,8 @@ func registry[T any](a app, what string, head []string,
 	return c
 }
 
-// data returns what members keep about somebody, on one line.
-func data(text json.RawMessage) string {
+// formatData returns what members keep about somebody, on one line.
+func formatData(text json.RawMessage) string {
 	var b bytes.Buffer
 	if len(text) == 0 || string(text) == "null" || json.Compact(&b, text) != nil {
 		return ""

@@ -18,55 +18,59 @@ import (
 	"concordat/ledger/base/textfile"
 )
 
-// blocksOf reads a file of any form as if it were PEM.
-func blocksOf(b []byte) ([]*pem.Block, error) {
+// decodeAnyFormat reads a file of any form as if it were PEM.
+func decodeAnyFormat(b []byte) ([]*pem.Block, error) {
 	if len(b) == 0 {
 		return nil, errors.New("it is empty")
 	}
-	if label := labelOf(b); label != "" {
-		return plain([]*pem.Block{{Type: label, Bytes: b}})
+	if label := detectDERLabel(b); label != "" {
+		return normalizeLabels([]*pem.Block{{Type: label, Bytes: b}})
 	}
 	text := textfile.Loose(b) // the text around PEM may be in any encoding
-	blocks := decode(text)
+	blocks := decodePEM(text)
 	if len(blocks) == 0 {
-		blocks = decodeBent(text)
+		blocks = decodeMangledPEM(text)
 	}
 	if len(blocks) == 0 {
-		return nil, noPEM(text)
+		return nil, explainMissingPEM(text)
 	}
-	return plain(blocks)
+	return normalizeLabels(blocks)
 }
 
-// decode reads PEM, and skips damaged blocks. Only a damaged first certificate stays, without its
-// content. Otherwise the next one, perhaps that of an issuer, would be taken for it.
-func decode(text []byte) (blocks []*pem.Block) {
+// decodePEM reads PEM, and skips damaged blocks. Only a damaged first certificate stays, without
+// its content. Otherwise the next one, perhaps that of an issuer, would be taken for it.
+func decodePEM(text []byte) (blocks []*pem.Block) {
 	for {
 		block, rest := pem.Decode(text)
 		if block == nil {
 			return blocks
 		}
-		begun := bytes.Count(text[:len(text)-len(rest)], []byte("-----BEGIN "+certificate+"-----"))
-		if block.Type == certificate {
+		begun := bytes.Count(text[:len(text)-len(rest)],
+			[]byte("-----BEGIN "+labelCertificate+"-----"))
+		if block.Type == labelCertificate {
 			begun--
 		}
 		if begun > 0 && !slices.ContainsFunc(blocks, func(b *pem.Block) bool {
-			return b.Type == certificate
+			return b.Type == labelCertificate
 		}) {
-			blocks = append(blocks, &pem.Block{Type: certificate})
+			blocks = append(blocks, &pem.Block{Type: labelCertificate})
 		}
 		blocks, text = append(blocks, block), rest
 	}
 }
 
-// bent matches PEM whose line breaks were lost or moved: in one line, indented, or with \n as
+// mangledPEM matches PEM whose line breaks were lost or moved: in one line, indented, or with \n as
 // letters, as it comes out of variables and JSON.
-var bent = regexp.MustCompile(`(?s)-----BEGIN ([A-Z0-9 ]+)-----([^:-]*)-----END [A-Z0-9 ]+-----`)
+var mangledPEM = regexp.MustCompile(
+	`(?s)-----BEGIN ([A-Z0-9 ]+)-----([^:-]*)-----END [A-Z0-9 ]+-----`)
 
-var unbend = strings.NewReplacer(`\r`, "", `\n`, "", " ", "", "\t", "", "\r", "", "\n", "")
+var whitespaceStripper = strings.NewReplacer(`\r`, "", `\n`, "", " ", "", "\t", "", "\r", "", "\n",
+	"")
 
-func decodeBent(text []byte) (blocks []*pem.Block) {
-	for _, m := range bent.FindAllSubmatch(text, -1) {
-		if der, err := base64.StdEncoding.DecodeString(unbend.Replace(string(m[2]))); err == nil {
+func decodeMangledPEM(text []byte) (blocks []*pem.Block) {
+	for _, m := range mangledPEM.FindAllSubmatch(text, -1) {
+		if der, err := base64.StdEncoding.DecodeString(
+			whitespaceStripper.Replace(string(m[2]))); err == nil {
 			blocks = append(blocks, &pem.Block{Type: string(m[1]), Bytes: der})
 		}
 	}
@@ -74,15 +78,15 @@ func decodeBent(text []byte) (blocks []*pem.Block) {
 		return blocks
 	}
 	// without the BEGIN and END lines, as vaults return it
-	der, err := base64.StdEncoding.DecodeString(unbend.Replace(string(text)))
-	if label := labelOf(der); err == nil && label != "" {
+	der, err := base64.StdEncoding.DecodeString(whitespaceStripper.Replace(string(text)))
+	if label := detectDERLabel(der); err == nil && label != "" {
 		blocks = append(blocks, &pem.Block{Type: label, Bytes: der})
 	}
 	return blocks
 }
 
-// noPEM returns an error that tells what a text without PEM is.
-func noPEM(text []byte) error {
+// explainMissingPEM returns an error that tells what a text without PEM is.
+func explainMissingPEM(text []byte) error {
 	text = bytes.TrimSpace(text)
 	switch {
 	case len(text) == 0:
@@ -101,24 +105,24 @@ func noPEM(text []byte) error {
 	return errors.New("it has no PEM in it, which begins with -----BEGIN")
 }
 
-// plain gives blocks their usual label, and refuses others with advice.
-func plain(blocks []*pem.Block) ([]*pem.Block, error) {
+// normalizeLabels gives blocks their usual label, and refuses others with advice.
+func normalizeLabels(blocks []*pem.Block) ([]*pem.Block, error) {
 	for i, block := range blocks {
 		switch block.Type {
-		case openSSHKey:
+		case labelOpenSSHKey:
 			return nil, errors.New("it is a key of OpenSSH: convert a copy of it with `ssh-keygen -p -m PKCS8 -f COPY`")
 		case "X509 CERTIFICATE":
-			block.Type = certificate
+			block.Type = labelCertificate
 		case "NEW CERTIFICATE REQUEST":
-			block.Type = request
+			block.Type = labelCertRequest
 		case "CMS", "PKCS #7 SIGNED DATA":
-			block.Type = pkcs7Certs
-		case trusted: // a certificate, followed by OpenSSL's trust settings
+			block.Type = labelPKCS7
+		case labelTrustedCert: // a certificate, followed by OpenSSL's trust settings
 			var cert asn1.RawValue
 			if _, err := asn1.Unmarshal(block.Bytes, &cert); err != nil {
 				return nil, fmt.Errorf("a certificate in it cannot be read: %w", err)
 			}
-			blocks[i] = &pem.Block{Type: certificate, Bytes: cert.FullBytes}
+			blocks[i] = &pem.Block{Type: labelCertificate, Bytes: cert.FullBytes}
 		}
 	}
 	return blocks, nil
@@ -132,18 +136,18 @@ const (
 	tagSequence = 0x30
 )
 
-// labelOf returns the label that DER would have as PEM, "" for unknown DER.
-func labelOf(der []byte) string {
-	inner := content(der)
+// detectDERLabel returns the label that DER would have as PEM, "" for unknown DER.
+func detectDERLabel(der []byte) string {
+	inner := asn1Content(der)
 	switch {
 	case len(inner) < 3 || der[0] != tagSequence:
 		return ""
 	case inner[0] == tagOID:
-		return pkcs7Certs
+		return labelPKCS7
 	case bytes.HasPrefix(inner, []byte{tagInteger, 1, 3}):
-		return pkcs12File
+		return labelPKCS12
 	}
-	for _, form := range derForms {
+	for _, form := range derFormats {
 		if form.is(der) {
 			return form.label
 		}
@@ -151,8 +155,8 @@ func labelOf(der []byte) string {
 	return ""
 }
 
-// content returns the content of an ASN.1 element, whose length may be indefinite.
-func content(der []byte) []byte {
+// asn1Content returns the content of an ASN.1 element, whose length may be indefinite.
+func asn1Content(der []byte) []byte {
 	if len(der) < 2 {
 		return nil
 	}
@@ -163,28 +167,29 @@ func content(der []byte) []byte {
 	return der[min(header, len(der)):]
 }
 
-func readable[T any](parse func([]byte) (T, error)) func([]byte) bool {
+func parsesWith[T any](parse func([]byte) (T, error)) func([]byte) bool {
 	return func(der []byte) bool {
 		_, err := parse(der)
 		return err == nil
 	}
 }
 
-var derForms = []struct {
+var derFormats = []struct {
 	label string
 	is    func([]byte) bool
 }{
-	{certificate, readable(x509.ParseCertificate)},
-	{privateKey, readable(x509.ParsePKCS8PrivateKey)},
-	{sec1Key, readable(x509.ParseECPrivateKey)},
-	{pkcs1Key, readable(x509.ParsePKCS1PrivateKey)},
-	{publicKey, readable(x509.ParsePKIXPublicKey)},
-	{request, readable(x509.ParseCertificateRequest)},
-	{encryptedKey, isEncrypted},
+	{labelCertificate, parsesWith(x509.ParseCertificate)},
+	{labelPrivateKey, parsesWith(x509.ParsePKCS8PrivateKey)},
+	{labelSEC1Key, parsesWith(x509.ParseECPrivateKey)},
+	{labelPKCS1Key, parsesWith(x509.ParsePKCS1PrivateKey)},
+	{labelPublicKey, parsesWith(x509.ParsePKIXPublicKey)},
+	{labelCertRequest, parsesWith(x509.ParseCertificateRequest)},
+	{labelEncryptedKey, isEncryptedPKCS8},
 }
 
-// isEncrypted reports whether DER is an encrypted PKCS#8 key: an algorithm, and then the bytes.
-func isEncrypted(der []byte) bool {
+// isEncryptedPKCS8 reports whether DER is an encrypted PKCS#8 key: an algorithm, and then the
+// bytes.
+func isEncryptedPKCS8(der []byte) bool {
 	var outer struct {
 		How struct {
 			Algorithm asn1.ObjectIdentifier
@@ -196,16 +201,16 @@ func isEncrypted(der []byte) bool {
 	return err == nil && len(rest) == 0
 }
 
-// signedCerts returns the certificates of a PKCS#7 file. One that issued no other comes first.
-func signedCerts(der []byte) ([]*pem.Block, error) {
+// parsePKCS7Certs returns the certificates of a PKCS#7 file. One that issued no other comes first.
+func parsePKCS7Certs(der []byte) ([]*pem.Block, error) {
 	p, err := pkcs7.Parse(der)
 	if err != nil {
 		return nil, errors.New("it seems to be PKCS#7 and cannot be read: convert it with `openssl pkcs7 -inform DER -in FILE -print_certs -out cert.pem`")
 	}
 	var own, issuers []*pem.Block
 	for _, cert := range p.Certificates {
-		block := &pem.Block{Type: certificate, Bytes: cert.Raw}
-		if issued(cert, p.Certificates) {
+		block := &pem.Block{Type: labelCertificate, Bytes: cert.Raw}
+		if isIssuerOfAny(cert, p.Certificates) {
 			issuers = append(issuers, block)
 		} else {
 			own = append(own, block)
@@ -214,7 +219,7 @@ func signedCerts(der []byte) ([]*pem.Block, error) {
 	return append(own, issuers...), nil
 }
 
-func issued(issuer *x509.Certificate, list []*x509.Certificate) bool {
+func isIssuerOfAny(issuer *x509.Certificate, list []*x509.Certificate) bool {
 	for _, cert := range list {
 		if cert != issuer && bytes.Equal(cert.RawIssuer, issuer.RawSubject) {
 			return true

@@ -11,12 +11,12 @@ import (
 	"concordat/node/client"
 )
 
-const shape = `a proposal is {"actions":[{"name":…,"args":{…}}]}; ` +
+const proposalShapeHint = `a proposal is {"actions":[{"name":…,"args":{…}}]}; ` +
 	"`concordat gov new` writes them"
 
-// notProposal returns why a text is not a proposal in the form of the default constitution, "" if
-// it is one.
-func notProposal(text []byte) string {
+// whyNotProposal returns why a text is not a proposal in the form of the default constitution, ""
+// if it is one.
+func whyNotProposal(text []byte) string {
 	if _, err := textfile.JSON(text); err != nil {
 		return "it is not JSON: " + err.Error()
 	}
@@ -26,57 +26,60 @@ func notProposal(text []byte) string {
 	}
 	list := doc.Get("actions")
 	if list.Kind() != jsondoc.Array {
-		return `it has no list "actions": ` + shape
+		return `it has no list "actions": ` + proposalShapeHint
 	}
 	for i, action := range list.Items() {
 		if _, ok := action.Get("name").Str(); !ok {
-			return fmt.Sprintf(`action %d has no "name": %s`, i+1, shape)
+			return fmt.Sprintf(`action %d has no "name": %s`, i+1, proposalShapeHint)
 		}
 	}
 	return ""
 }
 
-// told is an error with our own text. The service's error stays inside, for the exit code.
-type told struct {
+// explainedError is an error with our own text. The service's error stays inside, for the exit
+// code.
+type explainedError struct {
 	text string
 	err  error
 }
 
-func (t *told) Error() string { return t.text }
-func (t *told) Unwrap() error { return t.err }
+func (t *explainedError) Error() string { return t.text }
+func (t *explainedError) Unwrap() error { return t.err }
 
-// explain tells what is wrong with a refused proposal. It is not called before, because the
-// service's constitution may accept proposals of another form.
-func explain(err error, file string, text []byte) error {
+// explainProposalError tells what is wrong with a refused proposal. It is not called before,
+// because the service's constitution may accept proposals of another form.
+func explainProposalError(err error, file string, text []byte) error {
 	var refused *client.ServiceError
-	if why := notProposal(text); why != "" && errors.As(err, &refused) {
-		return &told{fmt.Sprintf("%s: %s (%s)", file, why, untraced(err.Error())), err}
+	if why := whyNotProposal(text); why != "" && errors.As(err, &refused) {
+		return &explainedError{
+			fmt.Sprintf("%s: %s (%s)", file, why, stripStackTrace(err.Error())), err,
+		}
 	}
 	if errors.As(err, &refused) &&
 		strings.Contains(refused.Message, "executor must be one of concordat-onnx/1") {
-		return &told{untraced(err.Error()) +
+		return &explainedError{stripStackTrace(err.Error()) +
 			": the service's constitution is older; members add the executor with `concordat gov constitution --upgrade`", err}
 	}
 	for _, action := range constitution.Missing("") {
 		if errors.As(err, &refused) &&
 			strings.Contains(refused.Message, action+": no such action") {
-			return &told{untraced(err.Error()) +
+			return &explainedError{stripStackTrace(err.Error()) +
 				": the service's constitution is older; members add the action with `concordat gov constitution --upgrade`", err}
 		}
 	}
 	return err
 }
 
-// untraced returns a script's error without its place.
-func untraced(text string) string {
+// stripStackTrace returns a script's error without its place.
+func stripStackTrace(text string) string {
 	text, _, _ = strings.Cut(text, "\n")
 	text, _, _ = strings.Cut(text, "    at ")
 	return strings.TrimSpace(text)
 }
 
-// checkSecrets returns an error if there is a private key beside a certificate. On the ledger
+// checkNoPrivateKeys returns an error if there is a private key beside a certificate. On the ledger
 // everybody could read it for ever.
-func checkSecrets(text []byte) error {
+func checkNoPrivateKeys(text []byte) error {
 	doc, err := jsondoc.Parse(text)
 	if err != nil {
 		return nil

@@ -15,17 +15,17 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// placeFlags are the settings of a backup's place, besides its name.
-type placeFlags struct {
+// targetFlags are the settings of a backup's place, besides its name.
+type targetFlags struct {
 	endpoint, region, ca, keys, profile string
 	staging                             string
-	nodes, virtualHosted                bool
+	nodeSignatures, virtualHosted       bool
 }
 
-func (p *placeFlags) add(c *cobra.Command, env func(string) string, cert *string) {
+func (p *targetFlags) addFlags(c *cobra.Command, env func(string) string, cert *string) {
 	f := c.Flags()
 	f.StringVar(cert, "service-cert", "service_cert.pem", "certificate of the service as it is now")
-	f.BoolVar(&p.nodes, "accept-node-signatures", false,
+	f.BoolVar(&p.nodeSignatures, "accept-node-signatures", false,
 		"accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6")
 	f.StringVar(&p.endpoint, "s3-endpoint",
 		cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL")),
@@ -43,8 +43,8 @@ func (p *placeFlags) add(c *cobra.Command, env func(string) string, cert *string
 		"folder for temporary files, with room for the largest chunk and snapshot (default: the system's temporary folder)")
 }
 
-// temp makes a folder for this run's temporary files.
-func (p *placeFlags) temp() (string, error) {
+// makeStagingDir makes a folder for this run's temporary files.
+func (p *targetFlags) makeStagingDir() (string, error) {
 	dir, err := os.MkdirTemp(p.staging, "concordat-backup-")
 	if err != nil {
 		return "", fmt.Errorf("a folder for temporary files: %w: name another with --staging",
@@ -53,24 +53,25 @@ func (p *placeFlags) temp() (string, error) {
 	return dir, nil
 }
 
-// open opens the place of a backup. To read from a directory, it must exist.
-func (p *placeFlags) open(env func(string) string, place string, write bool) (backup.Store, error) {
-	if withPassword.MatchString(place) {
+// openStore opens the place of a backup. To read from a directory, it must exist.
+func (p *targetFlags) openStore(env func(string) string, target string,
+	forWriting bool) (backup.Store, error) {
+	if urlWithPassword.MatchString(target) {
 		return nil, cmdutil.Usage("the place of a backup takes no keys: write s3://BUCKET/PREFIX, and name the keys with --s3-keys")
 	}
-	rest, ok := strings.CutPrefix(place, "s3://")
+	rest, ok := strings.CutPrefix(target, "s3://")
 	if !ok {
-		if strings.Contains(place, "://") {
-			return nil, cmdutil.Usage("%q: want a directory or s3://BUCKET/PREFIX", place)
+		if strings.Contains(target, "://") {
+			return nil, cmdutil.Usage("%q: want a directory or s3://BUCKET/PREFIX", target)
 		}
-		if _, err := os.Stat(place); err != nil && !write {
+		if _, err := os.Stat(target); err != nil && !forWriting {
 			return nil, fmt.Errorf("the backup: %w", err)
 		}
-		return backup.Dir(place), nil
+		return backup.Dir(target), nil
 	}
 	bucket, prefix, _ := strings.Cut(rest, "/")
 	if bucket == "" {
-		return nil, cmdutil.Usage("%q names no bucket: want s3://BUCKET/PREFIX", place)
+		return nil, cmdutil.Usage("%q names no bucket: want s3://BUCKET/PREFIX", target)
 	}
 	if p.endpoint == "" {
 		return nil, cmdutil.Usage("the address of the store is missing: name it with --s3-endpoint https://HOST:PORT")
@@ -92,12 +93,13 @@ func (p *placeFlags) open(env func(string) string, place string, write bool) (ba
 	return backup.Open(o)
 }
 
-// withPassword matches an address of the form SCHEME://USER:PASSWORD@, which no error may repeat.
-var withPassword = regexp.MustCompile(`^\w+://[^/]*:.*@`)
+// urlWithPassword matches an address of the form SCHEME://USER:PASSWORD@, which no error may
+// repeat.
+var urlWithPassword = regexp.MustCompile(`^\w+://[^/]*:.*@`)
 
 // chooseKeys has the order of AWS's tools: what the command line names, then keys in the
 // environment, then the file that the environment names.
-func (p *placeFlags) chooseKeys(o *backup.Options, env func(string) string) {
+func (p *targetFlags) chooseKeys(o *backup.Options, env func(string) string) {
 	o.KeysFile = cmp.Or(p.keys, env("AWS_SHARED_CREDENTIALS_FILE"))
 	o.Profile = cmp.Or(p.profile, env("AWS_PROFILE"))
 	if home := env("HOME"); o.KeysFile == "" && p.profile != "" && home != "" {

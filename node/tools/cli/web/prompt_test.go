@@ -11,17 +11,17 @@ import (
 // a line is for others.
 func TestOnlyYesSigns(t *testing.T) {
 	asked := make(chan string, 9)
-	q := &questions{say: func(text string) { asked <- text }}
-	if q.answer("yes") {
+	q := &signingPrompt{print: func(text string) { asked <- text }}
+	if q.handleLine("yes") {
 		t.Error("an answer without a question was taken")
 	}
 	for line, want := range map[string]error{
 		"yes": nil, " yes ": nil, "": errDeclined, "y": errDeclined, "yes please": errDeclined,
 	} {
 		done := make(chan error, 1)
-		go func() { done <- q.ask(t.Context(), "vote") }()
+		go func() { done <- q.confirmSigning(t.Context(), "vote") }()
 		<-asked
-		if !q.answer(line) || q.answer(line) {
+		if !q.handleLine(line) || q.handleLine(line) {
 			t.Errorf("%q: the question takes one line", line)
 		}
 		if err := <-done; !errors.Is(err, want) {
@@ -33,24 +33,25 @@ func TestOnlyYesSigns(t *testing.T) {
 	}
 	closed, end := context.WithCancel(t.Context())
 	end()
-	if err := q.ask(closed, "vote"); !errors.Is(err, errDeclined) || q.answer("yes") {
+	if err := q.confirmSigning(closed, "vote"); !errors.Is(err, errDeclined) ||
+		q.handleLine("yes") {
 		t.Errorf("a closed page: %v", err)
 	}
 }
 
-// TestAYesIsForTheQuestionThatWasRead: a page takes its question back, and asks another one.
-func TestAYesIsForTheQuestionThatWasRead(t *testing.T) {
+// TestYesConfirmsOnlyTheDisplayedPrompt: a page takes its question back, and asks another one.
+func TestYesConfirmsOnlyTheDisplayedPrompt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		q, done := &questions{say: func(string) {}}, make(chan error, 1)
+		q, done := &signingPrompt{print: func(string) {}}, make(chan error, 1)
 		page, closed := context.WithCancel(t.Context())
-		go func() { done <- q.ask(page, "harmless") }()
+		go func() { done <- q.confirmSigning(page, "harmless") }()
 		synctest.Wait()
 		closed()
 		synctest.Wait()
 		if len(done) > 0 {
 			t.Fatal("the question made room for another one")
 		}
-		if !q.answer("yes") || !errors.Is(<-done, errDeclined) {
+		if !q.handleLine("yes") || !errors.Is(<-done, errDeclined) {
 			t.Error("a yes counted for a page that is gone")
 		}
 	})

@@ -1,0 +1,60 @@
+package client
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"net"
+)
+
+// expiredCertDialer connects to nodes whose certificate has ended. A certificate can only be
+// renewed through a node, and the only node may have such a certificate. The service's key must
+// have signed it, and key and name must be right as always.
+type expiredCertDialer struct {
+	conf     *tls.Config
+	services []*x509.Certificate
+}
+
+// newExpiredCertDialer trusts the certificates in a PEM file, as CertPool.AppendCertsFromPEM reads
+// it.
+func newExpiredCertDialer(conf *tls.Config, service []byte) *expiredCertDialer {
+	d := &expiredCertDialer{conf: conf}
+	for block, rest := pem.Decode(service); block != nil; block, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
+			d.services = append(d.services, cert)
+		}
+	}
+	return d
+}
+
+// dial makes the transport's connections.
+func (d *expiredCertDialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, err
+	}
+	conf := d.conf.Clone()
+	conf.InsecureSkipVerify = true // it would check the time too; its other checks are done here
+	conf.VerifyConnection =
+		func(s tls.ConnectionState) error {
+			return d.verifyIgnoringExpiry(s.PeerCertificates[0], host)
+		}
+	conn, err := dialTLS(ctx, conf, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
+}
+
+func (d *expiredCertDialer) verifyIgnoringExpiry(node *x509.Certificate, host string) error {
+	if err := node.VerifyHostname(host); err != nil {
+		return err
+	}
+	for _, service := range d.services {
+		if node.CheckSignatureFrom(service) == nil {
+			return nil
+		}
+	}
+	return x509.UnknownAuthorityError{Cert: node}
+}
