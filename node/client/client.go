@@ -24,7 +24,7 @@ import (
 
 // Limits of the client, on purpose above anything that the service sends.
 const (
-	maxResponseBytes = 64 << 20 // bytes of one answer's body
+	maxResponseBytes = 64 << 20 // bytes of one response's body
 	maxRedirects     = 20       // as many as CCF's own tools allow
 	requestTimeout   = 30 * time.Second
 	pollInterval     = 20 * time.Millisecond
@@ -34,13 +34,13 @@ const (
 	maxBackoff     = 500 * time.Millisecond
 )
 
-// TxIDHeader has the id of the answer's transaction.
+// TxIDHeader has the id of the response's transaction.
 const TxIDHeader = "x-ms-ccf-transaction-id"
 
 // Options name the service and the client's identity.
 type Options struct {
 	// URL is a node's address, for example https://127.0.0.1:8000. It may name several nodes of one
-	// service, with commas between them. If one cannot be reached, the client asks the next one.
+	// service, with commas between them. If one cannot be reached, the client tries the next one.
 	URL         string
 	ServiceCert []byte           // PEM of the service's certificate, the only trusted root
 	Identity    *tls.Certificate // client certificate, or nil for none
@@ -53,7 +53,7 @@ type Options struct {
 	Retry time.Duration
 	// Timeout bounds one attempt. 0 means 30 seconds.
 	Timeout time.Duration
-	// MaxAnswer bounds the bytes of one answer's body. 0 means 64 MiB.
+	// MaxAnswer bounds the bytes of one response's body. 0 means 64 MiB.
 	MaxAnswer int
 	// Demand, unless nil, decides by the evidence of a node whether anything is sent to it. It is
 	// called once for each node, possibly from several goroutines at once.
@@ -63,7 +63,7 @@ type Options struct {
 // Client is safe for concurrent use.
 type Client struct {
 	urls         atomic.Pointer[[]string]
-	preferred    atomic.Int64 // the node that answered last
+	preferred    atomic.Int64 // index in urls of the node to try first
 	http         *http.Client
 	retryTimeout time.Duration
 	maxBodyBytes int    // Options.MaxAnswer
@@ -94,8 +94,8 @@ func New(o Options) (*Client, error) {
 	}
 	c.http = newHTTPClient(conf, o.Timeout)
 	if o.Expired {
-		c.http.Transport.(*http.Transport).DialTLSContext = newExpiredCertDialer(conf,
-			o.ServiceCert).dial
+		d := newExpiredCertDialer(conf, o.ServiceCert)
+		c.http.Transport.(*http.Transport).DialTLSContext = d.dial
 	}
 	if o.Demand != nil {
 		d := &attestingDialer{
@@ -132,14 +132,14 @@ func (c *Client) addURL(url string) {
 	}
 }
 
-// At returns a client that asks one node only, once, over the same connections.
+// At returns a client that sends to one node only, without retries, over the same connections.
 func (c *Client) At(url string) *Client {
 	one := &Client{http: c.http, maxBodyBytes: c.maxBodyBytes, cert: c.cert}
 	one.addURL(url)
 	return one
 }
 
-// newHTTPClient makes a client that does not follow redirections; the method follow does. net/http
+// newHTTPClient makes a client that does not follow redirections; followRedirects does. net/http
 // would drop the authorization header on the way to another host, but every host with a certificate
 // of the service may have it.
 func newHTTPClient(conf *tls.Config, timeout time.Duration) *http.Client {
@@ -158,14 +158,14 @@ func newHTTPClient(conf *tls.Config, timeout time.Duration) *http.Client {
 // Close ends idle connections. The client may be used again.
 func (c *Client) Close() { c.http.CloseIdleConnections() }
 
-// Answer is an answer of the service.
+// Answer is an HTTP response of the service, with its whole body.
 type Answer struct {
 	Status int
 	Header http.Header
 	Body   []byte
 }
 
-// TxID returns the transaction that the answer names, zero if it names none.
+// TxID returns the transaction that the response names, zero if it names none.
 func (a *Answer) TxID() ledger.TxID {
 	id, err := ledger.ParseTxID(a.Header.Get(TxIDHeader))
 	if err != nil {
@@ -174,7 +174,7 @@ func (a *Answer) TxID() ledger.TxID {
 	return id
 }
 
-// ServiceError is an answer outside 2xx.
+// ServiceError is a response outside 2xx.
 type ServiceError struct {
 	Status  int
 	Code    string
@@ -196,7 +196,7 @@ func (e *ServiceError) Error() string {
 	return s
 }
 
-// Err returns nil for 2xx, else an error with the service's own words.
+// Err returns nil for 2xx, else an error with the service's code and message.
 func (a *Answer) Err() error {
 	if a.Status/100 == 2 {
 		return nil
@@ -218,7 +218,7 @@ func (a *Answer) Err() error {
 	return e
 }
 
-// GetJSON reads a resource into v. An answer outside 2xx is an error.
+// GetJSON reads a resource into v. A response outside 2xx is an error.
 func (c *Client) GetJSON(ctx context.Context, path string, v any) error {
 	a, err := c.Do(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
@@ -236,8 +236,8 @@ func (c *Client) GetJSON(ctx context.Context, path string, v any) error {
 // ErrInvalid: the transaction was replaced after an election and will never be committed.
 var ErrInvalid = errors.New("the transaction was discarded and will never commit; submit it again")
 
-// WaitCommitted asks until the service reports the transaction as committed. A new primary ends the
-// session with a node. Then it asks again on a new session.
+// WaitCommitted polls until the service reports the transaction as committed. A new primary ends
+// the session with a node. Then it polls again on a new session.
 func (c *Client) WaitCommitted(ctx context.Context, id ledger.TxID) error {
 	for {
 		var s struct{ Status string }
@@ -286,7 +286,7 @@ func (c *Client) pollReceipt(ctx context.Context, actor string, id ledger.TxID) 
 	}
 }
 
-// isReceiptPending reports whether an answer means "not yet".
+// isReceiptPending reports whether a response means "not yet".
 func isReceiptPending(a *Answer) bool {
 	if a.Status == http.StatusAccepted {
 		return true

@@ -21,7 +21,7 @@ import (
 	"golang.org/x/net/proxy"
 )
 
-// maxProxyResponseBytes bounds the answer to CONNECT.
+// maxProxyResponseBytes bounds the response to CONNECT.
 const maxProxyResponseBytes = 64 << 10
 
 // proxyFor is a variable for tests, since net/http reads the environment only once.

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/keys"
 )
 
-// Dossier is a proposal with everything that the service tells about it.
+// Dossier is a proposal with everything that the service reports about it.
 type Dossier struct {
 	*Proposal
 	Text []byte // as it was submitted
@@ -25,7 +25,8 @@ type Dossier struct {
 	Gone    int
 	History []Event // empty from services of CCF, which have no history
 	// Preview has the effects of an open proposal, on the newest state. It is nil if the service
-	// cannot tell them; Untried is the reason, or nil for services of CCF, which have no previews.
+	// cannot compute them; Untried is the reason, or nil for services of CCF, which have no
+	// previews.
 	Preview *Preview
 	Untried error
 }
@@ -49,8 +50,8 @@ const (
 	VoteFailed = "failed"
 )
 
-// Submitted asks for a proposal, its text and the members, and leaves the rest of the dossier
-// empty. It returns ErrNotSigned if the node shows another text than the id stands for.
+// Submitted fetches a proposal, its text and the members, and leaves the rest of the dossier empty.
+// It returns ErrNotSigned if the node shows another text than the id stands for.
 func (c *Client) Submitted(ctx context.Context, id string) (*Dossier, error) {
 	d := &Dossier{}
 	var err error
@@ -69,7 +70,7 @@ func (c *Client) Submitted(ctx context.Context, id string) (*Dossier, error) {
 	return d, nil
 }
 
-// Dossier asks for a proposal, as Submitted does, and for everything around it.
+// Dossier fetches a proposal, as Submitted does, and everything around it.
 func (c *Client) Dossier(ctx context.Context, id string) (*Dossier, error) {
 	d, err := c.Submitted(ctx, id)
 	if err != nil {
@@ -90,7 +91,7 @@ func (d *Dossier) Incomplete() bool {
 	return d.State == "Open" && (d.Preview == nil || d.Preview.Truncated)
 }
 
-// fetchPreview returns the effects of a proposal, or why the service cannot tell them.
+// fetchPreview returns the effects of a proposal, or why the service cannot compute them.
 func (c *Client) fetchPreview(ctx context.Context, id string) (*Preview, error) {
 	p, err := c.Preview(ctx, id)
 	switch {
@@ -122,7 +123,7 @@ func NameIn(cert string) string {
 	return parsed.Subject.CommonName
 }
 
-// fetchBallots asks for the ballot of each member, until none is missing. The proposal itself may
+// fetchBallots fetches the ballot of each member, until none is missing. The proposal itself may
 // have removed members who decided it.
 func (d *Dossier) fetchBallots(ctx context.Context, c *Client) error {
 	for _, m := range d.Members {
@@ -186,7 +187,8 @@ func ReadBallot(source string) string {
 	return voteNames[m[1] == "true"]
 }
 
-// interpretBallot says what a ballot means. What the service counted wins over its text.
+// interpretBallot returns the vote that a ballot stands for. What the service counted wins over its
+// text.
 func (d *Dossier) interpretBallot(member, source string) Ballot {
 	b := Ballot{MemberID: member, Name: d.Name(member), Vote: ReadBallot(source)}
 	if b.Vote == VoteScript {

@@ -28,7 +28,7 @@ type Evidence struct {
 	UVMEndorsements []byte
 }
 
-// quoteResponse is the answer of GET /node/quotes/self, and an item of GET /node/quotes.
+// quoteResponse is the response of GET /node/quotes/self, and an item of GET /node/quotes.
 type quoteResponse struct {
 	Endorsements []byte `json:"endorsements"`
 	Format       string `json:"format"`
@@ -44,8 +44,8 @@ func (q *quoteResponse) toEvidence(key []byte) *Evidence {
 	}
 }
 
-// Nodes returns the evidence of all nodes that members trust, as the asked node has it. Key is nil,
-// because only the asked node proved its key in this connection.
+// Nodes returns the evidence of all nodes that members trust, as the contacted node has it. Key is
+// nil, because only the contacted node proved its key in this connection.
 func (c *Client) Nodes(ctx context.Context) ([]*Evidence, error) {
 	return c.fetchEvidenceList(ctx, "/node/quotes", nil)
 }
@@ -74,11 +74,11 @@ func (c *Client) fetchEvidenceList(ctx context.Context, path string,
 // that members trust, and removed ones, as long as the service remembers them. Call it before
 // giving the service something that none of them may misuse, such as a recovery share.
 //
-// The asked node answers by itself, and names the primary. Without the primary's evidence the
+// The contacted node responds by itself, and names the primary. Without the primary's evidence the
 // result is an error. It is also an error if a node cannot tell whether it knows all of them,
 // because others may have joined meanwhile.
 func (c *Client) Holders(ctx context.Context) ([]*Evidence, error) {
-	// a node lets the primary answer on a connection that once needed it
+	// a node forwards requests to the primary on a connection that once needed it
 	own := c.withOwnConnections()
 	defer own.Close()
 	var network struct {
@@ -124,7 +124,7 @@ var (
 // Limits for requesting evidence.
 const (
 	evidenceTimeout  = 10 * time.Second
-	maxEvidenceBytes = 1 << 20 // of the answer with its headers, in bytes
+	maxEvidenceBytes = 1 << 20 // of the response with its headers, in bytes
 )
 
 // attestingDialer connects to nodes, and requests the evidence of each one before it sends anything
@@ -198,9 +198,9 @@ func fetchPeerEvidence(conn net.Conn, address string) (*Evidence, error) {
 	return q.toEvidence(nil), conn.SetDeadline(time.Time{})
 }
 
-// ServiceOf asks a node for the certificate of its service, in PEM. Nothing proves the answer. It
-// serves for a first look at a service, whose nodes must then show evidence under it
-// (Options.Demand).
+// ServiceOf fetches from a node the certificate of its service, in PEM. Nothing proves the
+// response. It serves for the first contact with a service, whose nodes must then show evidence
+// under it (Options.Demand).
 func ServiceOf(ctx context.Context, url string) ([]byte, error) {
 	// the caller checks, see above
 	unverified := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}

@@ -8,7 +8,7 @@ import (
 	"net"
 )
 
-// expiredCertDialer connects to nodes whose certificate has ended. A certificate can only be
+// expiredCertDialer connects to nodes whose certificate has expired. A certificate can only be
 // renewed through a node, and the only node may have such a certificate. The service's key must
 // have signed it, and key and name must be right as always.
 type expiredCertDialer struct {
@@ -36,10 +36,9 @@ func (d *expiredCertDialer) dial(ctx context.Context, network, address string) (
 	}
 	conf := d.conf.Clone()
 	conf.InsecureSkipVerify = true // it would check the time too; its other checks are done here
-	conf.VerifyConnection =
-		func(s tls.ConnectionState) error {
-			return d.verifyIgnoringExpiry(s.PeerCertificates[0], host)
-		}
+	conf.VerifyConnection = func(s tls.ConnectionState) error {
+		return d.verifyIgnoringExpiry(s.PeerCertificates[0], host)
+	}
 	conn, err := dialTLS(ctx, conf, network, address)
 	if err != nil {
 		return nil, err

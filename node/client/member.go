@@ -71,7 +71,7 @@ type Proposal struct {
 	Ballots     int                        `json:"ballotCount"`
 	FinalVotes  map[string]bool            `json:"finalVotes,omitempty"`
 	VoteFailure map[string]json.RawMessage `json:"voteFailures,omitempty"`
-	// TxID is the transaction of the answer, zero if it only read.
+	// TxID is the transaction of the response, zero if it only read.
 	TxID ledger.TxID `json:"-"`
 }
 

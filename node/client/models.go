@@ -28,7 +28,7 @@ type Model struct {
 
 	Ready   bool `json:"ready"`   // it is uploaded, and reached a majority of the nodes
 	Default bool `json:"default"` // it answers calls that name no version
-	// Unavailable is why the node that was asked cannot answer with it now.
+	// Unavailable is why the contacted node cannot answer with it now.
 	Unavailable string `json:"unavailable,omitempty"`
 	// BetterWith is the executor with which a new vote would correct some answers.
 	BetterWith string `json:"better_with,omitempty"`
@@ -43,7 +43,7 @@ func (c *Client) Models(ctx context.Context) ([]Model, error) {
 	return list.Value, explainNoModelSupport(err)
 }
 
-// explainNoModelSupport adds advice to the answer of a node that knows no models.
+// explainNoModelSupport adds advice to the response of a node that knows no models.
 func explainNoModelSupport(err error) error {
 	if e := (*ServiceError)(nil); errors.As(err, &e) &&
 		strings.HasPrefix(e.Message, "Unknown path") {
@@ -61,7 +61,7 @@ const (
 	// uploadStallTimeout is how long an upload goes on while the service does not take it, as
 	// during an election.
 	uploadStallTimeout = time.Minute
-	// maxUploadStarts bounds how often an upload begins again.
+	// maxUploadStarts bounds how often an upload starts from offset 0.
 	maxUploadStarts = 20
 )
 
@@ -92,7 +92,16 @@ func (c *Client) UploadModel(ctx context.Context, name, digest string, file io.R
 	}
 }
 
-// modelUpload is one call of UploadModel.
+// modelUpload is one call of UploadModel, whose goroutine owns it. The service has the state of the
+// upload; status is its last report, and decides the next step:
+//
+//	checking, copying         poll again, with backoff
+//	ready                     wait for the commit, and finish
+//	refused, with starts > 0  fail with ErrModelRefused
+//	anything else             send the part at status.Received
+//
+// After a transientError, UploadModel fetches the status again. The offset of a part always comes
+// from the service, so an upload continues where the service has it, also after an election.
 type modelUpload struct {
 	c    *Client
 	path string
@@ -108,14 +117,15 @@ type modelUpload struct {
 	}
 }
 
-// transientError is an error after which the upload may go on.
+// transientError is an error after which the upload is retried.
 type transientError struct{ error }
 
 func (p transientError) Unwrap() error { return p.error }
 
 func isServiceError(err error) bool { return errors.As(err, new(*ServiceError)) }
 
-// resume asks how far the upload is, and goes on from there. moved reports whether it got further.
+// resume fetches the status of the upload, and continues from there. progressed reports whether it
+// got further.
 func (u *modelUpload) resume(ctx context.Context) (progressed bool, err error) {
 	a, err := u.sendRequest(ctx, http.MethodGet, u.path, nil)
 	for backoff := initialBackoff; err == nil; progressed = progressed || err == nil {
@@ -162,7 +172,7 @@ func (u *modelUpload) sendPart(ctx context.Context) (*Answer, error) {
 	return a, err
 }
 
-// sendRequest sends one request, and reads the state of the upload from its answer.
+// sendRequest sends one request, and reads the state of the upload from its response.
 func (u *modelUpload) sendRequest(ctx context.Context, method, path string,
 	part []byte) (*Answer, error) {
 	var header http.Header
@@ -187,7 +197,7 @@ func (u *modelUpload) sendRequest(ctx context.Context, method, path string,
 	return a, explainNoModelSupport(e)
 }
 
-// waitCommitted waits until the state in which an answer was given is committed.
+// waitCommitted waits until the state in which a response was given is committed.
 func (u *modelUpload) waitCommitted(ctx context.Context, a *Answer) error {
 	if id := a.TxID(); !id.IsZero() {
 		if err := u.c.WaitCommitted(ctx, id); err != nil {

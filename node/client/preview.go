@@ -69,17 +69,17 @@ type PreviewRow struct {
 	Old    json.RawMessage `json:"old,omitempty"`
 	New    json.RawMessage `json:"new,omitempty"`
 	Lines  []string        `json:"lines"` // raw: they may have characters that do not print
-	// Omitted is the number of further lines, for which the preview had no room.
+	// Omitted is the number of further lines, which exceeded the preview's size limit.
 	Omitted int `json:"omitted,omitempty"`
 }
 
-// Preview asks for the effects of an open proposal.
+// Preview fetches the effects of an open proposal.
 func (c *Client) Preview(ctx context.Context, id string) (*Preview, error) {
 	p := new(Preview)
 	return p, c.GetJSON(ctx, "/gov/members/proposals/"+url.PathEscape(id)+"/preview"+govVersion, p)
 }
 
-// PreviewText asks for the effects of a proposal that is not submitted. The member's signature
+// PreviewText fetches the effects of a proposal that is not submitted. The member's signature
 // cannot be used to submit it.
 func (c *Client) PreviewText(ctx context.Context, m *Member, text []byte) (*Preview, error) {
 	a, err := c.sendSigned(ctx, m, Signing{
@@ -103,7 +103,7 @@ type Event struct {
 	CreatedAt     *uint64 `json:"createdAt,omitempty"`
 }
 
-// History returns what the service's newest state tells about a proposal's past.
+// History returns what the service's newest state records of a proposal's past.
 func (c *Client) History(ctx context.Context, id string) ([]Event, error) {
 	var h struct{ Events []Event }
 	return h.Events, c.GetJSON(ctx,
@@ -130,7 +130,7 @@ func (c *Client) StateDigest(ctx context.Context, member string) (digest string,
 	return d.StateDigest, err
 }
 
-// LearnNodes makes the client also ask the service's other nodes when the named ones cannot be
+// LearnNodes makes the client also try the service's other nodes when the named ones cannot be
 // reached. The vote that a node took may retire that node.
 func (c *Client) LearnNodes(ctx context.Context) {
 	var list struct {

@@ -74,7 +74,7 @@ type JoinPolicy struct {
 	}
 }
 
-// JoinPolicy returns it.
+// JoinPolicy fetches the measurements and host data that members trust.
 func (c *Client) JoinPolicy(ctx context.Context) (*JoinPolicy, error) {
 	p := new(JoinPolicy)
 	return p, c.GetJSON(ctx, "/gov/service/join-policy"+govVersion, p)

@@ -23,7 +23,7 @@ func (m *Member) Seal(ctx context.Context, kind string, payload []byte) (*witnes
 // Signs reports whether the member can sign without a person who brings the signature.
 func (m *Member) Signs() bool { return m.key != nil || m.signer != nil }
 
-// RecordRoot records a root on the ledger that a member has sealed.
+// RecordRoot records a root on the ledger that a member has signed.
 func (c *Client) RecordRoot(ctx context.Context, r *witness.Root) error {
 	if r.Seal() == nil {
 		return fmt.Errorf("no member signed the root of %s", r.ID)

@@ -31,7 +31,7 @@ func (r *request) isIdempotent() bool {
 
 // Do sends one request to the first node that can be reached, and follows redirections to other
 // nodes of the service. Only transport failures are errors; see Answer.Err. With Options.Retry it
-// repeats requests that certainly did not run, and reads that got no answer.
+// repeats requests that certainly did not run, and reads that got no response.
 func (c *Client) Do(ctx context.Context, method, path string, header http.Header,
 	body []byte) (*Answer, error) {
 	r := &request{method, path, header, body}
@@ -47,8 +47,8 @@ func (c *Client) Do(ctx context.Context, method, path string, header http.Header
 	}
 }
 
-// tryEachNode asks the nodes in turn until one answers. again reports whether the request may be
-// sent once more.
+// tryEachNode sends the request to one node after the other until one responds. retryable reports
+// whether the request may be sent once more.
 func (c *Client) tryEachNode(ctx context.Context,
 	r *request) (a *Answer, retryable bool, err error) {
 	first := int(c.preferred.Load())
@@ -73,7 +73,7 @@ func (c *Client) tryEachNode(ctx context.Context,
 	return nil, true, err
 }
 
-// notExecutedCodes are the codes of answers that mean that nothing was written: the request was
+// notExecutedCodes are the codes of responses that mean that nothing was written: the request was
 // refused before, or its writes were dropped.
 var notExecutedCodes = []string{
 	"PrimaryNotFound", "BackupNotFound", "RequestAlreadyForwarded", "TransactionReplicationFailed",
@@ -162,11 +162,11 @@ func (c *Client) roundTrip(ctx context.Context, target string, r *request) (a *A
 	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: body.Bytes()}, true, nil
 }
 
-// maxPreallocBytes bounds the memory that an answer gets for its announced length, before it has
+// maxPreallocBytes bounds the memory that a response gets for its announced length, before it has
 // come.
 const maxPreallocBytes = 2 << 20
 
-// certErrorHint returns what to do if the certificates are the reason why there was no answer.
+// certErrorHint returns what to do if the certificates are the reason why there was no response.
 func certErrorHint(err error) string {
 	var invalid x509.CertificateInvalidError
 	var unknown x509.UnknownAuthorityError

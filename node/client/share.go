@@ -23,7 +23,7 @@ type ServiceInfo struct {
 	} `json:"configuration"`
 }
 
-// ServiceInfo asks the service for it.
+// ServiceInfo fetches the service's status, certificate and recovery threshold.
 func (c *Client) ServiceInfo(ctx context.Context) (*ServiceInfo, error) {
 	info := new(ServiceInfo)
 	return info, c.GetJSON(ctx, "/gov/service/info"+govVersion, info)
@@ -44,13 +44,13 @@ func (c *Client) EncryptedShare(ctx context.Context, member string) (*EncryptedS
 		row)
 }
 
-// Submission is the answer to a recovery share.
+// Submission is the response to a recovery share.
 type Submission struct {
 	Full      bool   `json:"fullKeySubmitted"`
 	Message   string `json:"message"`
 	Threshold int    `json:"recoveryThreshold"`
 	Submitted int    `json:"submittedCount"`
-	// TxID is the transaction of the answer.
+	// TxID is the transaction of the response.
 	TxID ledger.TxID `json:"-"`
 }
 

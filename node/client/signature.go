@@ -1,4 +1,4 @@
-// signature.go reads an ECDSA signature in the forms in which vaults answer.
+// signature.go reads an ECDSA signature in the forms in which vaults return it.
 
 package client
 
@@ -31,7 +31,7 @@ func (s ecdsaSignature) encodeRaw(size int) []byte {
 	return append(s.R.FillBytes(make([]byte, size)), s.S.FillBytes(make([]byte, size))...)
 }
 
-// parseSignature returns every signature that an answer can mean. Forms overlap, so the caller
+// parseSignature returns every signature that a response can mean. Forms overlap, so the caller
 // takes the one that verifies.
 func parseSignature(answer []byte, size int) (list []ecdsaSignature, err error) {
 	text := signatureText(answer)
@@ -62,11 +62,11 @@ func parseSignature(answer []byte, size int) (list []ecdsaSignature, err error) 
 
 var (
 	toBase64URL = strings.NewReplacer("+", "-", "/", "_", "=", "")
-	// vaultPrefix is the version of the key in an answer of HashiCorp's Vault.
+	// vaultPrefix is the version of the key in a response of HashiCorp's Vault.
 	vaultPrefix = regexp.MustCompile(`^vault:v\d+:`)
 )
 
-// signatureText returns the encoded signature in an answer, without white space.
+// signatureText returns the encoded signature in a response, without white space.
 func signatureText(answer []byte) string {
 	answer = textfile.Loose(answer)
 	var in struct {

@@ -9,8 +9,7 @@ import (
 	"concordat/ledger/cose"
 )
 
-// Signer signs a digest with a key that is elsewhere. It answers in the form that Prepared.Sign
-// reads.
+// Signer signs a digest with a key that is elsewhere. It returns the form that Prepared.Sign reads.
 type Signer func(ctx context.Context, s *ToSign) (signature []byte, err error)
 
 // VaultMember returns a member whose key this process never has. Without a signer, each request

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/keys"
 )
 
-// Signing is a message to sign, with the place to send it.
+// Signing is a message to sign, with the path to send it to.
 type Signing struct {
 	Type       string
 	ProposalID string // for ballots and withdrawals
@@ -42,14 +42,14 @@ func WithdrawSigning(id string) Signing {
 	}
 }
 
-// DigestSigning returns the message that asks for a newer state digest.
+// DigestSigning returns the message that requests a newer state digest.
 func DigestSigning(member string) Signing {
 	return Signing{
 		Type: cose.TypeStateDigest, Path: "/gov/members/state-digests/" + member + ":update",
 	}
 }
 
-// AckSigning returns the message that acknowledges a state digest, the answer to DigestSigning.
+// AckSigning returns the message that acknowledges a state digest, the response to DigestSigning.
 func AckSigning(member string, payload []byte) Signing {
 	return Signing{
 		Type: cose.TypeAck, Path: "/gov/members/state-digests/" + member + ":ack", Payload: payload,
@@ -135,8 +135,8 @@ func MemberIDOf(cert []byte) (string, error) {
 // ErrSignature: the signature is not over the prepared request.
 var ErrSignature = errors.New("the signature does not verify: the member's key must sign the prepared request")
 
-// Sign adds a vault's answer: a signature in DER, or r and s one after the other. It may be bytes,
-// base64 or hex, alone or in the JSON of Azure, AWS, Google or HashiCorp's Vault.
+// Sign adds a vault's response: a signature in DER, or r and s one after the other. It may be
+// bytes, base64 or hex, alone or in the JSON of Azure, AWS, Google or HashiCorp's Vault.
 func (p *Prepared) Sign(signature []byte) (envelope []byte, err error) {
 	parsed, err := keys.ParseCertPEM([]byte(p.Cert))
 	if err != nil {
@@ -172,7 +172,7 @@ func (c *Client) Finish(ctx context.Context, p *Prepared, signature []byte) (*An
 	return c.postCOSE(ctx, p.Path, body)
 }
 
-// ProposalOf reads the answer to a proposal, a ballot or a withdrawal.
+// ProposalOf reads the response to a proposal, a ballot or a withdrawal.
 func ProposalOf(a *Answer) (*Proposal, error) {
 	if a.Status == http.StatusNoContent {
 		return nil, ErrNoProposal

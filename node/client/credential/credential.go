@@ -24,7 +24,7 @@ type Reader struct {
 	Ask func(file string) ([][]byte, error)
 }
 
-// errNeedsPassphrase: a passphrase is needed, and there is no way to ask for it.
+// errNeedsPassphrase: a passphrase is needed, and Reader.AskPassphrases is nil or failed.
 var errNeedsPassphrase = errors.New("it is encrypted with a passphrase")
 
 // Labels of PEM blocks.
@@ -52,7 +52,7 @@ func (r Reader) Cert(name string) ([]byte, error) {
 	return r.CertIn(name, b)
 }
 
-// CertIn does the same as Cert, for a file that was read already.
+// CertIn is like ReadCert, for a file that was read already.
 func (r Reader) CertIn(name string, content []byte) ([]byte, error) {
 	blocks, err := r.parseBlocks(name, content, false)
 	if err != nil {
@@ -64,8 +64,8 @@ func (r Reader) CertIn(name string, content []byte) ([]byte, error) {
 	return encodeCerts(name, blocks)
 }
 
-// Authorities does the same as Cert, for authorities of TLS. It leaves out certificates that cannot
-// be read, as TLS does, because old lists have some.
+// Authorities is like ReadCert, for TLS certificate authorities. It leaves out certificates that
+// cannot be read, as TLS does, because old lists have some.
 func (r Reader) Authorities(name string) ([]byte, error) {
 	blocks, err := r.readBlocks(name, false)
 	if err != nil {
@@ -106,7 +106,7 @@ func (r Reader) Key(name string) ([]byte, error) {
 }
 
 // Pair returns a certificate and its private key, which may be in one file. Of several
-// certificates, the one of the key comes first. Errors begin with whose.
+// certificates, the one of the key comes first. Errors begin with role.
 func (r Reader) Pair(role, certFile, keyFile string) (cert, key []byte, err error) {
 	certs, err := r.readBlocks(certFile, certFile == keyFile)
 	if err == nil {
@@ -139,8 +139,8 @@ func (r Reader) readBlocks(name string, decryptKeys bool) ([]*pem.Block, error) 
 	return r.parseBlocks(name, b, decryptKeys)
 }
 
-// parseBlocks returns the blocks of a file. It opens encrypted keys only if secrets is set. It
-// always opens PKCS#12, because that encrypts certificates too.
+// parseBlocks returns the blocks of a file. It decrypts encrypted keys only if decryptKeys is set.
+// It always decrypts PKCS#12, because that encrypts certificates too.
 func (r Reader) parseBlocks(name string, content []byte, decryptKeys bool) ([]*pem.Block, error) {
 	blocks, err := decodeAnyFormat(content)
 	if err != nil {
@@ -248,12 +248,14 @@ func describeMismatch(want string, blocks []*pem.Block) string {
 	return "it holds " + strings.Join(found, " and ") + ", not " + want
 }
 
-// labelDescriptions are the words for blocks that people confuse.
+// labelDescriptions name, for error messages, the PEM blocks that users confuse.
 var labelDescriptions = map[string]string{
-	labelCertificate: "a certificate", labelCertRequest: "a request for a certificate",
-	labelPublicKey:   "a public key",
-	"RSA PUBLIC KEY": "a public key",
-	labelPrivateKey:  "a private key", labelSEC1Key: "a private key",
+	labelCertificate:  "a certificate",
+	labelCertRequest:  "a request for a certificate",
+	labelPublicKey:    "a public key",
+	"RSA PUBLIC KEY":  "a public key",
+	labelPrivateKey:   "a private key",
+	labelSEC1Key:      "a private key",
 	labelPKCS1Key:     "a private key",
 	labelEncryptedKey: "a private key",
 }

@@ -64,8 +64,8 @@ func decodePEM(text []byte) (blocks []*pem.Block) {
 var mangledPEM = regexp.MustCompile(
 	`(?s)-----BEGIN ([A-Z0-9 ]+)-----([^:-]*)-----END [A-Z0-9 ]+-----`)
 
-var whitespaceStripper = strings.NewReplacer(`\r`, "", `\n`, "", " ", "", "\t", "", "\r", "", "\n",
-	"")
+var whitespaceStripper = strings.NewReplacer(
+	`\r`, "", `\n`, "", " ", "", "\t", "", "\r", "", "\n", "")
 
 func decodeMangledPEM(text []byte) (blocks []*pem.Block) {
 	for _, m := range mangledPEM.FindAllSubmatch(text, -1) {

@@ -11,7 +11,7 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 )
 
-// errWrongPassphrase: a passphrase does not fit.
+// errWrongPassphrase: a passphrase does not decrypt the block.
 var errWrongPassphrase = errors.New("the passphrase does not open it")
 
 // needsPassphrase reports whether a block needs a passphrase, in the form of PKCS#8 or the older
@@ -20,7 +20,7 @@ func needsPassphrase(block *pem.Block) bool {
 	return block.Type == labelEncryptedKey || block.Headers["DEK-Info"] != ""
 }
 
-// decryptBlock opens a block with the first passphrase that fits. For PKCS#12 it first tries an
+// decryptBlock decrypts a block with the first passphrase that works. For PKCS#12 it first tries an
 // empty one, which is common.
 func (r Reader) decryptBlock(name string, block *pem.Block) ([]*pem.Block, error) {
 	if block.Type == labelPKCS12 {
@@ -70,7 +70,7 @@ func decryptWithPassphrase(block *pem.Block, phrase []byte) ([]*pem.Block, error
 	der, err := x509.DecryptPEMBlock(block, phrase)
 	opened := &pem.Block{Type: block.Type, Bytes: der}
 	if err == nil {
-		_, err = parseKey(opened) // one wrong passphrase in 256 seems to fit
+		_, err = parseKey(opened) // one wrong passphrase in 256 seems to work
 	}
 	if err != nil {
 		return nil, errWrongPassphrase

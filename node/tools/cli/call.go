@@ -75,13 +75,14 @@ func (a *app) callCmd() *cobra.Command {
 	return cmdutil.MakesID(c)
 }
 
-// findSandboxCert looks for the certificate of the sandbox where no other is named or there.
+// findSandboxCert falls back to the sandbox's certificate if --service-cert was not given and the
+// default file is missing.
 func (f *callFlags) findSandboxCert(named bool) {
 	if _, err := os.Stat(f.service.Cert); named || err == nil {
 		return
 	}
-	if other := filepath.Join(filepath.FromSlash(sandboxFolder),
-		f.service.Cert); fileExists(other) {
+	other := filepath.Join(filepath.FromSlash(sandboxFolder), f.service.Cert)
+	if fileExists(other) {
 		f.service.Cert = other
 	}
 }
@@ -135,14 +136,14 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 	return f.saveReceipt(ctx, c, response)
 }
 
-// hasServiceMessage reports whether an error has the reason that the answer gave. Applications have
-// errors of their own form, whose reason is only in the body.
+// hasServiceMessage reports whether an error has the reason that the response gave. Applications
+// have errors of their own form, whose reason is only in the body.
 func hasServiceMessage(err error) bool {
 	var s *client.ServiceError
 	return errors.As(err, &s) && s.Message != ""
 }
 
-// writeResponse prints an answer for people: the body ends with a line's end.
+// writeResponse prints a response as text, and ends its body with a newline.
 func (f *callFlags) writeResponse(w io.Writer, r *callResult) {
 	if f.includeHeaders {
 		fmt.Fprintf(w, "%d %s\n", r.Status, http.StatusText(r.Status))
@@ -155,7 +156,7 @@ func (f *callFlags) writeResponse(w io.Writer, r *callResult) {
 	}
 }
 
-// connect is a client that shows the certificate of who calls, if anybody is named.
+// connect returns a client that presents the caller's certificate, if one is named.
 func (f *callFlags) connect(ctx context.Context) (*client.Client, error) {
 	if f.as != "" {
 		if f.cert != "" || f.key != "" {
@@ -176,7 +177,7 @@ func (f *callFlags) besideServiceCert(name string) string {
 	return filepath.Join(filepath.Dir(f.service.Cert), name)
 }
 
-// buildRequest is what the flags say of headers and body.
+// buildRequest returns the headers and body that the flags describe, and sets the default method.
 func (f *callFlags) buildRequest() (http.Header, []byte, error) {
 	header := http.Header{}
 	for _, line := range f.headers {

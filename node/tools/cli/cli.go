@@ -62,7 +62,7 @@ type Program struct {
 // defaultProgramName is the placeholder for the program's name in help texts.
 const defaultProgramName = "concordat"
 
-// app is one call of the binary.
+// app is one invocation of the binary.
 type app struct {
 	*cmdutil.App
 	program Program
@@ -207,5 +207,5 @@ func helpCmd(root *cobra.Command) *cobra.Command {
 	}
 }
 
-// print writes v as JSON, or calls text to write it for people.
+// print writes v as JSON, or calls text to write its text form.
 func (a *app) print(v any, text func(io.Writer)) error { return a.Print(v, text) }

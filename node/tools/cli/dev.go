@@ -313,7 +313,7 @@ func (f *devFlags) requestsHint() string {
 	return "Requests, console output and exceptions are shown here."
 }
 
-// superviseSandbox calls look at intervals, which proposes what changed. It ends when it is
+// superviseSandbox calls redeploy at intervals, which proposes what changed. It ends when it is
 // interrupted, or when nodes died and the rest is no majority.
 func (a *app) superviseSandbox(ctx context.Context, s *sandbox.Sandbox, l *dev.Live,
 	redeploy func()) error {

@@ -79,7 +79,8 @@ func (a *app) showGovernance(ctx context.Context, f showFlags, dirs []string) er
 	return h.exitError(readErr)
 }
 
-// exitError returns the error with the exit code. broken is the error that ended the reading early.
+// exitError returns the error with the exit code. readErr is the error that ended the reading
+// early.
 func (h *historyPrinter) exitError(readErr error) error {
 	switch {
 	case readErr != nil && isCorruptLedger(readErr):

@@ -52,7 +52,7 @@ func (a *app) runInspect(ctx context.Context, f devFlags, keys credential.Reader
 	if err != nil {
 		return err
 	}
-	// with a named ledger the question is about its content, and often there is nothing else
+	// with a named ledger the user wants its content, and often there is nothing else
 	explicitLedger := len(f.inspect.ledger) > 0
 	if err := a.print(r, func(w io.Writer) {
 		dev.PrintRerun(w, r, loadSourceMaps(args))

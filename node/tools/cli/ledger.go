@@ -148,7 +148,7 @@ type entryView struct {
 	Private     int         `json:"private_bytes"`
 	Verdict     string      `json:"verdict,omitempty"`
 	Tables      []tableView `json:"tables"`
-	verdictText string      // the verdict in words
+	verdictText string      // the verdict as a sentence
 }
 
 type tableView struct {
@@ -157,7 +157,7 @@ type tableView struct {
 	Removes   int               `json:"removes"`
 	Rows      map[string]string `json:"rows,omitempty"`
 	Removed   []string          `json:"removed,omitempty"` // keys
-	diffLines []string          // lines of the constitution, for people
+	diffLines []string          // diff of the constitution, for text output
 }
 
 // errStopWalk ends a walk early.
@@ -169,7 +169,7 @@ type entryRenderer struct {
 	dir     *chunk.Dir
 	members map[string]bool // whose requests are wanted; nil for all entries
 	audit   *entryAudit     // nil if nothing is to be verified
-	// the constitution after the entry ruled, "" if that is unknown
+	// the constitution after constitutionSeqno, "" if that is unknown
 	constitution      string
 	constitutionSeqno ledger.Seqno
 }
@@ -291,9 +291,9 @@ func (v *entryRenderer) renderEntry(e *ledger.Entry, it chunk.Item) (*entryView,
 	return s, v.diffConstitution(s, e)
 }
 
-// diffConstitution replaces a new constitution by its difference from the one before, for people.
-// After an altered entry it stays whole: a difference from a forged text would hide what was
-// changed.
+// diffConstitution replaces a new constitution by its difference from the one before, in text
+// output. After an altered entry it stays whole: a difference from a forged text would hide what
+// was changed.
 func (v *entryRenderer) diffConstitution(s *entryView, e *ledger.Entry) error {
 	i := slices.IndexFunc(s.Tables, func(t tableView) bool {
 		return t.Name == tables.Constitution
@@ -328,7 +328,7 @@ func constitutionAfter(e *ledger.Entry, before string) string {
 	return before
 }
 
-// memberRequestTables are the tables that keep what members signed or sent, under the member's id.
+// memberRequestTables are the tables that store what members signed or sent, under the member's id.
 var memberRequestTables = []string{
 	tables.CoseHistoryTable, tables.HistoryTable, tables.MembersAcks, tables.SubmittedSharesTable,
 }

@@ -1,4 +1,4 @@
-// place.go finds the entries that people mean by a seqno, a transaction id or a time.
+// position.go finds the entries that people mean by a seqno, a transaction id or a time.
 
 package cli
 
@@ -14,8 +14,8 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// ledgerPosition is a place in a ledger as people write it: a seqno, a transaction id or a time. It
-// is the value of a flag.
+// ledgerPosition is a position in a ledger as users write it: a seqno, a transaction id or a time.
+// It is the value of a flag.
 type ledgerPosition struct {
 	text  string
 	id    ledger.TxID // the view is 0 if only a seqno was given
@@ -154,5 +154,5 @@ func (s *timeRange) observeSignature(seqno ledger.Seqno, at time.Time) {
 	}
 }
 
-// maxSeqno is the end of a stretch without an end.
+// maxSeqno is the upper bound of an open-ended range.
 const maxSeqno = ^ledger.Seqno(0)

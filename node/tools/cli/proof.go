@@ -97,7 +97,8 @@ func (p *entryAudit) decryptWrites(e *ledger.Entry) (ledger.WriteSet, error) {
 	return slices.Concat(public, private), err
 }
 
-// recordVerdict returns the verdict on an entry, as one word and in a sentence.
+// recordVerdict returns the verdict on an entry, as one word and as a sentence, and records the
+// worst one for exitError.
 func (p *entryAudit) recordVerdict(seqno ledger.Seqno) (word, sentence string) {
 	if p == nil {
 		return "", ""

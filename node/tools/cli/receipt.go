@@ -253,7 +253,7 @@ func hashReader(in io.Reader) (*ledger.Digest, error) {
 	return (*ledger.Digest)(h.Sum(nil)), err
 }
 
-// provenFormats tell what is proven, and no more.
+// provenFormats state what is proven, and no more.
 var provenFormats = map[receipt.Proves]string{
 	receipt.ProvesTransaction: "the service committed transaction %s",
 	receipt.ProvesDigest:      "digest %s is under a root that a node of the service signed; the receipt names no transaction",
@@ -289,7 +289,7 @@ func (v *receiptReport) writeText(w io.Writer, name string) {
 	}
 }
 
-// writeChecked tells what is proven of a file that has more than a receipt.
+// writeChecked prints what is proven of a file that has more than a receipt.
 func (v *receiptReport) writeChecked(w io.Writer) {
 	what := "only the receipt"
 	switch {

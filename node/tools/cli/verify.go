@@ -119,7 +119,7 @@ type auditResult struct {
 	altered, trusted bool
 }
 
-// auditPart is the stretch that one service wrote, and who vouches for it.
+// auditPart is the range of entries that one service wrote, and who vouches for it.
 type auditPart struct {
 	Service  string `json:"service"`
 	First    string `json:"first"`
@@ -134,7 +134,7 @@ type auditFinding struct {
 	Offset   int64  `json:"offset"`
 	TxID     string `json:"transaction_id,omitempty"`
 	Text     string `json:"text"`
-	// Follows is the place in the list of the finding that explains this one, counted from 0.
+	// Follows is the index in the list of the finding that explains this one, counted from 0.
 	Follows *int `json:"follows,omitempty"`
 }
 
@@ -294,10 +294,10 @@ func (r *auditResult) writeFindings(w io.Writer) {
 	}
 }
 
-// maxVerdictRanges is how many stretches are printed.
+// maxVerdictRanges is how many ranges with one verdict are printed.
 const maxVerdictRanges = 8
 
-// writeVerdicts tells what is proven in a ledger that is not good as a whole.
+// writeVerdicts prints what is proven in a ledger that is not valid as a whole.
 func (r *auditResult) writeVerdicts(w io.Writer) {
 	if r.Valid || len(r.Verdicts) == 0 {
 		return
@@ -355,7 +355,7 @@ func (r *auditResult) writeText(w io.Writer) {
 	}
 }
 
-// signerDescriptions are the words for the signers.
+// signerDescriptions describe each kind of signer, for text output.
 var signerDescriptions = map[string]string{
 	audit.ByService.String():   "the service itself",
 	audit.ByNode.String():      "a node that the service endorsed",

@@ -1,5 +1,5 @@
 // Package attest has the commands that verify evidence: recorded in files, shown by a running
-// service, or kept on a ledger.
+// service, or stored on a ledger.
 package attest
 
 import (
@@ -49,7 +49,7 @@ type Policy struct {
 	fetchCollateral func(dcap.Need) ([]byte, error)
 }
 
-// Values of --allow, in addition to Intel's words for platforms that are not up to date.
+// Values of --allow, in addition to Intel's TCB statuses for platforms that are not up to date.
 const (
 	allowDebug   = "debug"
 	allowExpired = "expired-collateral"

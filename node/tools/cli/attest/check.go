@@ -122,8 +122,8 @@ func (p *Policy) checkEndorser(c *attest.UVMClaims) error {
 		c.DID, c.Feed, c.SVN, cmp.Or(p.issuer, "Microsoft"))
 }
 
-// formatVerifier verifies evidence with its collateral. A fault in the command line is returned as
-// it is, and evidence that does not verify as cmdutil.Refused.
+// formatVerifier verifies evidence with its collateral. A usage error is returned as it is, and
+// evidence that does not verify as cmdutil.Refused.
 type formatVerifier func(p *Policy, evidence []byte, collateral [][]byte) (*attest.Claims, error)
 
 var formatVerifiers = map[string]formatVerifier{
@@ -142,7 +142,7 @@ var formatVerifiers = map[string]formatVerifier{
 	},
 }
 
-// verifyEvidence adds the exit code to the error of a verifier.
+// verifyEvidence verifies evidence under the policy, and marks a failure as refused.
 func verifyEvidence(p *Policy, e *attest.Evidence) (*attest.Claims, error) {
 	r, err := p.newVerifiers(nil)
 	if err != nil {

@@ -28,7 +28,8 @@ func assembleCollateral(tee dcap.TEE, files [][]byte) ([]byte, error) {
 	return s.Marshal(tee), nil
 }
 
-// addDocument finds out the type of a document.
+// addDocument recognises the type of one of Intel's documents and adds it to the set. It returns
+// false for any other file.
 func addDocument(s *dcap.Set, b []byte) bool {
 	var doc struct {
 		TCBInfo  json.RawMessage `json:"tcbInfo"`
@@ -53,7 +54,8 @@ func addDocument(s *dcap.Set, b []byte) bool {
 	return addCRL(s, b)
 }
 
-// addCRL distinguishes the root's list from that of the authority below it.
+// addCRL adds a revocation list to the set. It distinguishes the root's list from that of the
+// authority below it.
 func addCRL(s *dcap.Set, b []byte) bool {
 	der := b
 	if block, _ := pem.Decode(b); block != nil {

@@ -29,7 +29,7 @@ type ledgerNode struct {
 	at    time.Time // of the first signature after it; zero if none has a time
 }
 
-// nodeView is its printed form.
+// nodeView is the printed result for one ledgerNode.
 type nodeView struct {
 	ID     string            `json:"node_id"`
 	TxID   string            `json:"transaction_id"`
@@ -44,7 +44,7 @@ type nodeView struct {
 var errUnverifiedNodes = errors.New("the evidence of some nodes does not verify")
 
 // Nodes verifies the evidence of each node that a ledger ever had, again and offline. Collateral
-// ends within weeks. So unless the policy names a time, evidence is verified as of the next
+// expires within weeks. So unless the policy names a time, evidence is verified as of the next
 // signature after it. The time in the node's certificate is no help, because members choose it.
 func Nodes(base *cmdutil.App, p *Policy, dirs []string) error {
 	nodes, err := readNodes(dirs)

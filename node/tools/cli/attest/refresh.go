@@ -36,8 +36,8 @@ func (r refreshingVerifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 // errCollateralFetch is an error about the server, which says nothing about the evidence.
 var errCollateralFetch = errors.New("--pccs: cannot fetch today's collateral")
 
-// newCollateralFetcher asks a server once for each kind of platform, because the nodes of a service
-// are mostly alike.
+// newCollateralFetcher returns a function that fetches Intel's collateral once for each kind of
+// platform and caches it, because the nodes of a service are mostly alike.
 func newCollateralFetcher(ctx context.Context, f *fetch.Fetcher,
 	from string) func(dcap.Need) ([]byte, error) {
 	var mu sync.Mutex // connections are made in parallel
@@ -57,8 +57,8 @@ func newCollateralFetcher(ctx context.Context, f *fetch.Fetcher,
 	}
 }
 
-// withVerifyExitCode returns the error for a node that does not verify, unless the server was at
-// fault.
+// withVerifyExitCode marks an error of verification as refused, or as not ready if the collateral
+// server failed or there is no primary.
 func withVerifyExitCode(err error) error {
 	if errors.Is(err, errCollateralFetch) || errors.Is(err, client.ErrNoLeader) {
 		return cmdutil.NotReady(err)

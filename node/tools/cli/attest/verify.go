@@ -165,11 +165,11 @@ func (f *verifyFlags) resolveServiceCert(ctx context.Context, url string,
 	return client.ServiceOf(ctx, url)
 }
 
-// evidenceLister asks a service for the evidence of its nodes.
+// evidenceLister fetches the evidence of a service's nodes.
 type evidenceLister func(*client.Client, context.Context) ([]*client.Evidence, error)
 
-// verifyService verifies all nodes. It verifies the answering node first, before it asks that node
-// anything else.
+// verifyService verifies all nodes. It verifies the contacted node first, before it sends that node
+// any other request.
 func verifyService(ctx context.Context, url string, v attest.Verifier, observed, expected *pin.Pin,
 	list evidenceLister) (*verifiedService, error) {
 	cert, err := keys.ParseCertPEM([]byte(observed.Service))

@@ -22,7 +22,7 @@ import (
 	"concordat/node/tools/follow"
 )
 
-// app is the call of the program that runs a command of this package.
+// app is the invocation of the program that runs a command of this package.
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat backup` with all its commands.
@@ -38,7 +38,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 	}, a.runCmd(), a.verifyCmd(), a.restoreCmd())
 }
 
-// targetHelp describes the places of backups.
+// targetHelp describes the targets of backups.
 const targetHelp = "A backup's place is a directory, or s3://BUCKET/PREFIX with --s3-endpoint. The store's keys come from --s3-keys FILE\n" +
 	"or --s3-profile, or else from the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN)."
 

@@ -56,7 +56,7 @@ func (l *lagLimits) checkLag(lag *backup.Lag, now time.Time) error {
 	return nil
 }
 
-// lagRemedy tells who can end the file with the missing transactions.
+// lagRemedy returns advice on how to copy the missing transactions.
 func lagRemedy(lag *backup.Lag) string {
 	if lag.Open == nil {
 		return ": run it again"
@@ -83,7 +83,7 @@ func newLagView(lag *backup.Lag) lagView {
 	return b
 }
 
-// writeLag writes a lag for people.
+// writeLag prints a lag as text.
 func writeLag(w io.Writer, lag *backup.Lag, now time.Time) {
 	if !lag.Newest.IsZero() {
 		fmt.Fprintf(w, "  its newest transaction was signed %s ago, at %s\n",

@@ -15,7 +15,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// targetFlags are the settings of a backup's place, besides its name.
+// targetFlags are the settings of a backup's target, besides its name.
 type targetFlags struct {
 	endpoint, region, ca, keys, profile string
 	staging                             string
@@ -53,7 +53,7 @@ func (p *targetFlags) makeStagingDir() (string, error) {
 	return dir, nil
 }
 
-// openStore opens the place of a backup. To read from a directory, it must exist.
+// openStore opens a backup's target. To read from a directory, it must exist.
 func (p *targetFlags) openStore(env func(string) string, target string,
 	forWriting bool) (backup.Store, error) {
 	if urlWithPassword.MatchString(target) {

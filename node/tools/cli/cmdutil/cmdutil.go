@@ -40,8 +40,8 @@ type Stdio struct {
 	Err io.Writer
 }
 
-// Sink remembers that a write failed. Text for people takes many small writes, which are not
-// checked one by one. But a redirected file that is incomplete must be an error.
+// Sink remembers that a write failed. Text output takes many small writes, which are not checked
+// one by one. But a redirected file that is incomplete must be an error.
 type Sink struct {
 	io.Writer
 	err error
@@ -70,7 +70,7 @@ func CancelOnSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	return signal.NotifyContext(ctx, EndSignals()...)
 }
 
-// App is one call of the binary, as its commands see it.
+// App is one invocation of the binary, as its commands see it.
 type App struct {
 	Stdio
 	Env    func(string) string
@@ -124,7 +124,7 @@ func isNotOpen(err error) bool {
 }
 
 // Fail prints the error once, in the requested form, and returns the exit code. command is the
-// command line's words, for the hint to the help.
+// command's path, for the hint to --help.
 func (a *App) Fail(command string, err error) int {
 	code := CodeOf(err)
 	text := err.Error()
@@ -179,7 +179,7 @@ func (a *App) CheckOutput(c *cobra.Command) error {
 	return nil
 }
 
-// Print writes v as JSON, or lets text write it for people, or writes its id alone.
+// Print writes v as JSON, or lets text write its text form, or writes its id alone.
 func (a *App) Print(v any, text func(io.Writer)) error {
 	return a.PrintData(v, func(w io.Writer) { text(escapingWriter{w}) })
 }

@@ -58,7 +58,7 @@ func Word(text string) string {
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }
 
-// ExactArgs does the same check as cobra's, with our own text.
+// ExactArgs is cobra.ExactArgs with an error that names what is wanted.
 func ExactArgs(n int, what string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) != n {

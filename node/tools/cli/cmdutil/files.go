@@ -19,7 +19,7 @@ const maxInputBytes = 64 << 20
 // ReadInput reads a file, or standard input for -, without any change.
 func (a *App) ReadInput(path string) ([]byte, error) { return a.ReadAtMost(path, maxInputBytes) }
 
-// ReadAtMost does the same as ReadInput with another limit.
+// ReadAtMost is like ReadInput with another limit.
 func (a *App) ReadAtMost(path string, limit int) ([]byte, error) {
 	if path == "-" {
 		return textfile.Bounded(a.In, "standard input", limit)
@@ -27,10 +27,10 @@ func (a *App) ReadAtMost(path string, limit int) ([]byte, error) {
 	return textfile.File(path, limit)
 }
 
-// ReadText does the same as ReadInput for a text, in whatever encoding it was saved.
+// ReadText is like ReadInput for a text, in whatever encoding it was saved.
 func (a *App) ReadText(path string) ([]byte, error) { return a.readDecoded(path, textfile.Text) }
 
-// ReadJSON does the same as ReadInput for a JSON document. Plain UTF-8 comes back byte for byte.
+// ReadJSON is like ReadInput for a JSON document. Plain UTF-8 comes back byte for byte.
 func (a *App) ReadJSON(path string) ([]byte, error) { return a.readDecoded(path, textfile.JSON) }
 
 func (a *App) readDecoded(path string, decode func([]byte) ([]byte, error)) ([]byte, error) {
@@ -93,8 +93,8 @@ var errNoTerminal = errors.New(
 	"there is no terminal to ask for it: name a file that holds it with --" +
 		passphraseFlag)
 
-// promptPassphrase asks for a passphrase at the first of the places that is a terminal, which does
-// not show the input. Standard input may be a pipe while errors still go to a terminal.
+// promptPassphrase reads a passphrase, without echo, from the first of the streams that is a
+// terminal. Standard input may be a pipe while errors still go to a terminal.
 func promptPassphrase(w io.Writer, file string, streams ...any) ([][]byte, error) {
 	for _, stream := range streams {
 		fd, ok := terminalFD(stream)

@@ -19,7 +19,7 @@ import (
 // service has its flags.
 type Memory struct{ Path, AcceptLoss string }
 
-// noMemory is the value of --memory that asks none.
+// noMemory is the value of --memory that turns the check off.
 const noMemory = "none"
 
 // Add declares the flags.
@@ -30,7 +30,7 @@ func (m *Memory) Add(c *cobra.Command, env func(string) string) {
 		"go on although the recovered service lacks the transactions from this one on; it is recorded")
 }
 
-// Places returns the folder in which this user's followers note where they are.
+// Places returns the folder in which this user's followers register their directories.
 func (a *App) Places() follow.Places {
 	state := a.Env("XDG_STATE_HOME")
 	if home := a.Env("HOME"); !filepath.IsAbs(state) && home != "" {
@@ -67,8 +67,9 @@ func (m *Memory) Guard(a *App, c *client.Client, member string) (*follow.Guard, 
 	}, nil
 }
 
-// Ballot asks the memory before a member's proposal or ballot is sent. It returns the ballot, with
-// a remark if the member accepts a loss. by is nil for a request that is signed already.
+// Ballot checks the service against the follower's memory before a member's proposal or ballot is
+// sent. It returns the ballot, with a remark if the member accepts a loss. by is nil for a request
+// that is signed already.
 func (m *Memory) Ballot(ctx context.Context, a *App, c *client.Client, member string,
 	by *client.Member, ballot string) (string, error) {
 	g, err := m.Guard(a, c, member)

@@ -1,6 +1,6 @@
-// output.go is the one place where commands write. Messages and text for people are always escaped.
-// Data, such as the body of an answer, is escaped on a terminal, and goes to a file or a pipe byte
-// for byte.
+// output.go escapes all that commands write. Messages and text output are always escaped. Data,
+// such as the body of a response, is escaped on a terminal, and goes to a file or a pipe byte for
+// byte.
 
 package cmdutil
 

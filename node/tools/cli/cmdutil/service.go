@@ -15,7 +15,7 @@ import (
 // Service names the service to use. Every command that talks to a service has its flags.
 type Service struct {
 	URL, Cert string
-	Expired   bool // certificates whose time is over are good enough
+	Expired   bool // accept expired certificates
 	// Identity is the certificate that the client shows; nil for none.
 	Identity *tls.Certificate
 	// Credentials reads the files that the command names.
@@ -71,8 +71,8 @@ func (s *Service) Connect() (*client.Client, error) {
 	return client.New(o)
 }
 
-// ConnectAs does the same for a client that shows a certificate, unless both names of files are
-// empty. role is for errors.
+// ConnectAs is like Connect for a client that presents a certificate, unless both names of files
+// are empty. role is for errors.
 func (s *Service) ConnectAs(role, certFile, keyFile string) (*client.Client, error) {
 	if certFile == "" && keyFile == "" {
 		return s.Connect()

@@ -94,13 +94,13 @@ func SignerProgram(name string) (client.Signer, error) {
 type signerProgram string
 
 const (
-	// maxSignatureBytes bounds what a program may answer.
+	// maxSignatureBytes bounds the output of a signer program.
 	maxSignatureBytes = 1 << 16
-	// signerWaitDelay is how long a program that was ended may keep its pipes.
+	// signerWaitDelay is how long a killed program may hold its pipes open.
 	signerWaitDelay = 5 * time.Second
 )
 
-// sign runs the program. It may ask the person for a PIN at the terminal, so that no time ends it.
+// sign runs the program. It may ask the person for a PIN at the terminal, so it has no timeout.
 func (p signerProgram) sign(ctx context.Context, s *client.ToSign) ([]byte, error) {
 	text, err := json.Marshal(s)
 	if err != nil {
@@ -110,7 +110,7 @@ func (p signerProgram) sign(ctx context.Context, s *client.ToSign) ([]byte, erro
 	c := exec.CommandContext(ctx, string(p))
 	c.Stdin, c.Stdout, c.Stderr = bytes.NewReader(append(text, '\n')), &output, os.Stderr
 	c.WaitDelay = signerWaitDelay
-	// A program whose answer is refused may die of the closed pipe. That is not the cause.
+	// A program whose output is refused may die of the closed pipe. That is not the cause.
 	if err := c.Run(); err != nil {
 		err = cmp.Or(output.err, err)
 		return nil, fmt.Errorf("--signer %s: %w. Nothing was sent", string(p), err)
@@ -118,7 +118,7 @@ func (p signerProgram) sign(ctx context.Context, s *client.ToSign) ([]byte, erro
 	return output.text, nil
 }
 
-// boundedBuffer keeps the answer of a program.
+// boundedBuffer collects the output of a signer program, up to maxSignatureBytes.
 type boundedBuffer struct {
 	text []byte
 	err  error

@@ -55,7 +55,7 @@ type followFlags struct {
 	watch watchFlags
 }
 
-// app is the call of the program that runs a command of this package.
+// app is the invocation of the program that runs a command of this package.
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat follow`.
@@ -219,7 +219,7 @@ func (f *followFlags) loadSealKey() ([]byte, error) {
 	return key, nil
 }
 
-// followerTask is something that runs beside the follower. It ends with the context.
+// followerTask runs in a goroutine beside the follower. It ends with the context.
 type followerTask func(context.Context, *follow.Follower) error
 
 // consumerTasks returns the tasks that pass the feed on. They also end when the follower has ended

@@ -53,11 +53,11 @@ func (a app) activateCmd() *cobra.Command {
 	return c
 }
 
-// explainActivationError adds advice to a refused acknowledgement, if no share can be sealed for
+// explainActivationError adds advice to a refused acknowledgement, if no share can be encrypted for
 // the key with which the member was voted in.
 func explainActivationError(ctx context.Context, service *client.Client, member string,
 	err error) error {
-	members, _ := service.Members(ctx) // without the list only the service's own words are shown
+	members, _ := service.Members(ctx) // without the list only the service's own error is shown
 	for _, m := range members {
 		if m.ID != member || m.EncryptionKey == "" {
 			continue
@@ -72,8 +72,7 @@ func explainActivationError(ctx context.Context, service *client.Client, member 
 
 // reportActivation waits for the commit of an acknowledgement and prints it.
 func (a app) reportActivation(ctx context.Context, f *memberFlags, service *client.Client,
-	member string,
-	id ledger.TxID) error {
+	member string, id ledger.TxID) error {
 	committed, waitErr := f.waitCommitted(ctx, service, id)
 	out := map[string]any{
 		"member_id": member, "transaction_id": id.String(), "committed": committed,

@@ -17,8 +17,8 @@ const (
 	maxArgumentBytes = 8 << 10
 )
 
-// truncateArguments leaves out code, and the arguments for which there is no room. It returns the
-// number of their lines.
+// truncateArguments leaves out code, and the arguments that exceed maxLines or maxBytes in total.
+// It returns the number of their lines.
 func truncateArguments(arguments []review.Argument, maxLines, maxBytes int) (omitted int) {
 	for i := range arguments {
 		a := &arguments[i]

@@ -10,8 +10,8 @@ import (
 )
 
 // checkBundles checks the applications that a proposal would deploy, and reports what is odd in
-// them. The service judges a text that is not JSON, or not a proposal in the form of the default
-// constitution.
+// them. It leaves to the service a text that is not JSON, or not a proposal in the form of the
+// default constitution.
 func (a app) checkBundles(ctx context.Context, text []byte) error {
 	var p struct {
 		Actions []struct {

@@ -19,7 +19,7 @@ const (
 	maxCompletions = 20
 )
 
-// idCompletion offers ids that the service lists. Without an answer, a shell shows nothing.
+// idCompletion offers ids that the service lists. Without a response, a shell shows nothing.
 func idCompletion(list func(context.Context) ([]idCandidate, error)) cobra.CompletionFunc {
 	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)

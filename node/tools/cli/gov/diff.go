@@ -87,8 +87,8 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 	if previewErr != nil {
 		p.Truncated, p.Warnings = true, slices.Insert(p.Warnings, 0, noPreviewWarning(previewErr))
 	}
-	p.ProposalID, p.ProposerID, p.Warnings = id, dossier.Proposer, addUnverifiedWarning(p.Warnings,
-		dossier)
+	p.ProposalID, p.ProposerID = id, dossier.Proposer
+	p.Warnings = addUnverifiedWarning(p.Warnings, dossier)
 	steps := briefing.New(service).Steps(ctx, dossier.Text)
 	arguments := slices.DeleteFunc(review.Arguments(dossier.Text, steps),
 		func(a review.Argument) bool { return a.InDiff && !full })
@@ -96,7 +96,7 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 	return cmp.Or(previewErr, err)
 }
 
-// dryRun asks for the effects of a proposal that is not submitted.
+// dryRun fetches and prints the effects of a proposal that is not submitted.
 func (a app) dryRun(ctx context.Context, f *memberFlags, text []byte) error {
 	service, m, err := f.connectAsMember()
 	if err != nil {

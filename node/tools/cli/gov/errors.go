@@ -46,8 +46,8 @@ type explainedError struct {
 func (t *explainedError) Error() string { return t.text }
 func (t *explainedError) Unwrap() error { return t.err }
 
-// explainProposalError tells what is wrong with a refused proposal. It is not called before,
-// because the service's constitution may accept proposals of another form.
+// explainProposalError adds to an error what is wrong with a refused proposal. It is not called
+// before, because the service's constitution may accept proposals of another form.
 func explainProposalError(err error, file string, text []byte) error {
 	var refused *client.ServiceError
 	if why := whyNotProposal(text); why != "" && errors.As(err, &refused) {
@@ -70,7 +70,7 @@ func explainProposalError(err error, file string, text []byte) error {
 	return err
 }
 
-// stripStackTrace returns a script's error without its place.
+// stripStackTrace returns a script's error without its source location.
 func stripStackTrace(text string) string {
 	text, _, _ = strings.Cut(text, "\n")
 	text, _, _ = strings.Cut(text, "    at ")

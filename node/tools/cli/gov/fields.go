@@ -83,7 +83,7 @@ func (r *fieldReader) resolveID(f *action.Field, input string) (string, error) {
 		input)
 }
 
-// expandShortID asks the service for the rest of an id.
+// expandShortID completes a short id from the service's list.
 func (r *fieldReader) expandShortID(what, start string) (string, error) {
 	if what == "operator" {
 		return "", cmdutil.Usage("%s… is only the beginning of an id", start)
@@ -100,7 +100,7 @@ func (r *fieldReader) expandShortID(what, start string) (string, error) {
 // idCandidate is a member, user, node or proposal in a list to choose from.
 type idCandidate struct{ id, description string }
 
-// fetchCandidates asks the service for its members, users or nodes.
+// fetchCandidates fetches the service's members, users or nodes.
 func (r *fieldReader) fetchCandidates(what string) ([]idCandidate, error) {
 	service, err := r.service.Connect()
 	if err != nil {

@@ -57,8 +57,9 @@ func (a app) compareWithBuild(dossier *client.Dossier, build string) error {
 	if err != nil {
 		return err
 	}
-	c := comparisonReport{addUnverifiedWarning([]client.Warning{}, dossier), dossier.Unverified ==
-		"", comparison}
+	c := comparisonReport{
+		addUnverifiedWarning([]client.Warning{}, dossier), dossier.Unverified == "", comparison,
+	}
 	if len(c.OtherActions) > 0 && len(c.Compared) > 0 {
 		names := slices.Compact(slices.Sorted(slices.Values(c.OtherActions)))
 		c.Warnings = append(c.Warnings, client.Warning{Code: codeOtherActions,

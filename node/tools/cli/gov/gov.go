@@ -119,7 +119,7 @@ func (a app) reportProposal(ctx context.Context, f *memberFlags, service *client
 	return waitErr
 }
 
-// app is the call of the program that runs a command of this package.
+// app is the invocation of the program that runs a command of this package.
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat gov` with all its commands.

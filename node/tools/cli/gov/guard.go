@@ -8,7 +8,8 @@ import (
 	"concordat/node/client"
 )
 
-// guardPrepared asks the memory of a member's follower before a request of --prepare is sent.
+// guardPrepared checks the service against the memory of a member's follower before a request of
+// --prepare is sent.
 func (a app) guardPrepared(ctx context.Context, f *memberFlags, service *client.Client,
 	p *client.Prepared) error {
 	var vote struct{ Ballot string }

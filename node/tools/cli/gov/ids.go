@@ -43,7 +43,8 @@ func matchIDPrefix(what, start string, all []string) (string, error) {
 		len(found), what, start)
 }
 
-// resolveProposalID completes the id of a proposal. It asks the service only if the id is short.
+// resolveProposalID completes the id of a proposal. It contacts the service only if the id is
+// short.
 func resolveProposalID(ctx context.Context, f *cmdutil.Service, input string) (string, error) {
 	id, isWhole := parseID(input)
 	if isWhole {

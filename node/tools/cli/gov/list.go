@@ -93,7 +93,7 @@ func newListCmd[T any](a app, what string, head []string,
 	return c
 }
 
-// formatData returns what members keep about somebody, on one line.
+// formatData returns the data of a member, user or node, on one line.
 func formatData(text json.RawMessage) string {
 	var b bytes.Buffer
 	if len(text) == 0 || string(text) == "null" || json.Compact(&b, text) != nil {

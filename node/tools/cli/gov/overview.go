@@ -12,7 +12,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// overviewTimeout bounds the questions for an overview.
+// overviewTimeout bounds the requests for an overview.
 const overviewTimeout = 20 * time.Second
 
 // showOverview prints the overview of the service on standard error, since scripts read standard
@@ -34,8 +34,8 @@ func (a app) showOverviewIfOpening(ctx context.Context, service *client.Client, 
 	}
 }
 
-// showOverviewBeforeVote does the same for a proposal that is submitted. If its text cannot be
-// read, the vote itself reports why.
+// showOverviewBeforeVote is like showOverviewIfOpening for a submitted proposal. If its text cannot
+// be read, the vote itself reports why.
 func (a app) showOverviewBeforeVote(ctx context.Context, service *client.Client, id string) {
 	fetchCtx, cancel := context.WithTimeout(ctx, overviewTimeout)
 	defer cancel()

@@ -12,8 +12,8 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// proposalView is the output of the commands: the service's own words, with the transaction of the
-// last change.
+// proposalView is the output of the commands: the proposal as the service reports it, with the
+// transaction of the last change.
 type proposalView struct {
 	*client.Proposal
 	Transaction string `json:"transaction_id,omitempty"`
@@ -52,7 +52,7 @@ func (p *proposalView) writeText(w io.Writer) {
 	fmt.Fprintln(w)
 }
 
-// formatTxStatus returns the words that name a result's transaction.
+// formatTxStatus returns the suffix that names a result's transaction and whether it is committed.
 func formatTxStatus(id ledger.TxID, committed bool) string {
 	word := "not committed yet"
 	if committed {

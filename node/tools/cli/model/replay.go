@@ -141,7 +141,8 @@ func checkReceiptTransaction(answer *protocol.Answer) error {
 	return nil
 }
 
-// unprovenFields lists what an answer says beside its claims. A node that is asked checks the name.
+// unprovenFields lists what an answer says beside its claims. A node that recomputes it checks the
+// name.
 func unprovenFields(answer *protocol.Answer, remote bool) (members []string) {
 	if !remote {
 		members = append(members, "model_name")
@@ -233,7 +234,7 @@ func (a app) verifyAtNode(ctx context.Context, f *replayFlags, r *protocol.Reque
 	return parseVerdict(response)
 }
 
-// parseVerdict returns nil if a node's answer says that the claims hold.
+// parseVerdict returns nil if a node's response says that the claims hold.
 func parseVerdict(response *client.Answer) error {
 	var body struct {
 		protocol.Verdict

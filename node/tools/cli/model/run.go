@@ -30,7 +30,7 @@ func (m *memoryFlag) addFlag(c *cobra.Command) {
 		"most MiB that the tensors of the run may take")
 }
 
-// runInference answers a request.
+// runInference computes the outputs for a request.
 func (m memoryFlag) runInference(ctx context.Context, model *onnx.Model,
 	r *protocol.Request) (protocol.Tensors, error) {
 	outputs, err := model.Run(ctx, r.Inputs, onnx.Options{

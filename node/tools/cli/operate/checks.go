@@ -32,16 +32,17 @@ type Finding struct {
 	Message string `json:"message"`
 }
 
-// Machine has the questions that the checks ask. Tests answer them themselves.
+// Machine has the probes through which the checks see the machine. Tests replace them.
 type Machine struct {
 	Platform func(platform.Kind) (platform.Kind, error)
 	Now      func() time.Time
 	// Synchronised reports whether the clock follows others; known is false if the system does not
 	// tell.
 	Synchronised func() (yes, known bool)
-	// Keep returns how long the disk of a folder takes to keep a few bytes.
+	// Keep returns how long the disk of a folder takes to write and sync a few bytes.
 	Keep func(dir string) (time.Duration, error)
-	// Room returns a zero Disk where the free space is unknown.
+	// Room returns the size and free space of a folder's disk, or a zero Disk where they are
+	// unknown.
 	Room func(dir string) (capacity.Disk, error)
 	// Free returns an error if a node that runs has this PID file.
 	Free func(pid string) error
@@ -50,11 +51,11 @@ type Machine struct {
 	Read   func(name string) ([]byte, error)
 	// Confine returns an error if a path of the configuration leaves the node's folder.
 	Confine func(*config.Node) error
-	// Collateral asks a server of Intel's collateral.
+	// Collateral probes a server of Intel's collateral.
 	Collateral func(ctx context.Context, url string) error
 }
 
-// reportFunc is what one check says.
+// reportFunc records one finding of a check.
 type reportFunc func(s State, format string, args ...any)
 
 // machineCheck is one row in the table of checks. Without a configuration only those of the machine
@@ -269,7 +270,7 @@ func checkCertificate(m *Machine, name string, checkExpiry bool, report reportFu
 	}
 }
 
-// checkCollateral asks a server only if the configuration names one of its own. The default is
+// checkCollateral probes a server only if the configuration names one of its own. The default is
 // Intel's, which a machine that is only examined leaves alone.
 func checkCollateral(ctx context.Context, m *Machine, c *config.Node, report reportFunc) {
 	url := c.Attestation.PCCS

@@ -2,5 +2,5 @@
 
 package operate
 
-// isClockSynchronised knows nothing, because this system has no such question.
+// isClockSynchronised reports that it is unknown, because this system has no call for it.
 func isClockSynchronised() (yes, known bool) { return false, false }

@@ -31,10 +31,10 @@ func (c Code) matches(other Code) bool {
 // platformActions says how members name the code that may join on one platform.
 type platformActions struct {
 	name string
-	// measurement and host are the ends of the actions that add and remove a part of the code, with
-	// the argument for it; "" if members do not name that part.
+	// measurement and hostData are the suffixes of the actions that add and remove a part of the
+	// code, with the argument for it; "" if members do not name that part.
 	measurement, hostData string
-	hostDataArgs          string // that an action takes to add host data
+	hostDataArgs          string // further arguments of the action that adds host data
 	trustedCode           func(p *client.JoinPolicy) (measurements, hosts []string)
 }
 
@@ -86,7 +86,7 @@ func fetchRunningCode(ctx context.Context, c *client.Client) (*platformActions, 
 	return actionsByPlatform[formats[0]], code, nil
 }
 
-// parseHostData reads it from evidence, "" if there is none.
+// parseHostData reads the host data from evidence, "" if there is none.
 func parseHostData(format attest.Format, raw []byte) string {
 	switch format {
 	case attest.FormatVirtual:

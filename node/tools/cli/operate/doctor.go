@@ -1,6 +1,6 @@
 // Package operate has the commands for people who run nodes: `concordat doctor` examines a machine
-// before a node starts there, `concordat node replace` puts a new node in the place of a dead one,
-// and `concordat upgrade plan` says what to do for a new version.
+// before a node starts there, `concordat node replace` replaces a dead node with a new one, and
+// `concordat upgrade plan` says what to do for a new version.
 //
 // checks.go has the checks of a machine, as rows of a table. They see it only through Machine.
 package operate
@@ -86,7 +86,7 @@ func (p Program) runDoctor(ctx context.Context, name string, set []string) error
 // maxFileBytes bounds each file that is read, in bytes.
 const maxFileBytes = 64 << 20
 
-// localMachine asks the machine that the process runs on.
+// localMachine returns the probes of the machine that the process runs on.
 func (p Program) localMachine(ports *boundPorts) *Machine {
 	devices := platform.Machine()
 	if p.Devices != nil {
@@ -138,7 +138,7 @@ func nearestExistingDir(dir string) string {
 	}
 }
 
-// Writes of keep. Half of them may be slower than the result.
+// Number and size of the writes of measureSyncLatency. Half of them may be slower than the result.
 const (
 	syncProbeWrites = 15
 	syncProbeBytes  = 4096

@@ -32,7 +32,7 @@ type Node struct {
 	Operator string `json:"operator,omitempty"`
 }
 
-// fetchNodes asks a service for its nodes.
+// fetchNodes fetches a service's nodes, with their lag.
 func fetchNodes(ctx context.Context, c *client.Client) ([]*Node, error) {
 	var rows struct {
 		Nodes []struct {
@@ -97,7 +97,7 @@ func (n *Node) isWaiting() bool {
 		n.silentFor() < silenceTimeout
 }
 
-// mayReplace reports whether a node may take the place of another one without being named. Anybody
+// mayReplace reports whether a node may take the seat of another one without being named. Anybody
 // with the right code can ask to join, with any address. Only an operator's signature tells whose
 // node it is.
 func (n *Node) mayReplace(old *Node) bool {

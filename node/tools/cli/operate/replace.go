@@ -112,7 +112,7 @@ func (r *replaceRunner) run(ctx context.Context) error {
 	return r.submitProposal(ctx, service, out)
 }
 
-// chooseReplacement finds the node that leaves and the one that takes its place.
+// chooseReplacement finds the node that leaves and the one that takes its seat.
 func chooseReplacement(nodes []*Node, oldID, newID string) (out *replacement, err error) {
 	out = &replacement{}
 	trusted := filterNodes(nodes, func(n *Node) bool { return n.Status == tables.NodeTrusted })
@@ -157,7 +157,7 @@ func candidatesAtHost(old *Node, waiting []*Node) []*Node {
 	})
 }
 
-// chooseSuccessor returns the node that waits for the place of another one.
+// chooseSuccessor returns the node that waits for the seat of another one.
 func chooseSuccessor(waiting []*Node, old *Node) (*Node, error) {
 	here := candidatesAtHost(old, waiting)
 	if len(here) == 0 {
@@ -179,7 +179,7 @@ func chooseSuccessor(waiting []*Node, old *Node) (*Node, error) {
 		strings.Join(names, ", "), old)
 }
 
-// describeProposal says what the proposal does, for people.
+// describeProposal returns a sentence that says what the proposal does.
 func (r *replacement) describeProposal() string {
 	why := "is to leave"
 	if r.Old.isDead() {
@@ -201,7 +201,7 @@ func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Clie
 	if err != nil {
 		return err
 	}
-	service.LearnNodes(ctx) // the node that is asked may be the one that leaves
+	service.LearnNodes(ctx) // the contacted node may be the one that leaves
 	yes, err := r.memory.Ballot(ctx, r.App, service, m.ID, m, ballotYes)
 	if err != nil {
 		return err
@@ -223,7 +223,7 @@ func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Clie
 	return errors.Join(r.Print(out, out.writeText), waitErr)
 }
 
-// writeText tells what became of the submitted proposal.
+// writeText prints what became of the submitted proposal.
 func (r *replacement) writeText(w io.Writer) {
 	p := r.Submitted
 	if p.State == string(tables.Accepted) {

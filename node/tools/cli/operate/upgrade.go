@@ -68,7 +68,7 @@ func (p *upgradePlanner) run(ctx context.Context, args []string) error {
 	})
 }
 
-// fetchState asks the service for all that the plan depends on.
+// fetchState fetches all that the plan depends on.
 func (p *upgradePlanner) fetchState(ctx context.Context, args []string) (*upgradeState, error) {
 	service, err := p.Connect()
 	if err != nil {
@@ -132,7 +132,7 @@ func (s *Step) writeText(w io.Writer, number int) {
 	}
 }
 
-// The two kinds of people.
+// Values of Step.Who.
 const (
 	byMembers   = "members"
 	byOperators = "operators"
@@ -152,7 +152,7 @@ func (s *upgradeState) planSteps() []Step {
 	return append(steps, s.distrustCodeStep())
 }
 
-// replacementRank is the place of a node in the plan.
+// replacementRank returns the rank of a node in the plan; lower ranks are replaced first.
 func (s *upgradeState) replacementRank(n *Node) int {
 	switch {
 	case n.isDead(): // or the next one that stops may leave no majority
@@ -165,7 +165,7 @@ func (s *upgradeState) replacementRank(n *Node) int {
 	return 3
 }
 
-// trustCodeStep is the vote for the new code.
+// trustCodeStep returns the vote for the new code.
 func (s *upgradeState) trustCodeStep() Step {
 	var actions []string
 	if m := s.code.Measurement; m != "" && !slices.Contains(s.measurements, m) {
@@ -187,7 +187,7 @@ func draftCommand(actions []string) string {
 	return "concordat gov draft " + strings.Join(actions, " ") + " > "
 }
 
-// constitutionStep is the vote for new actions.
+// constitutionStep returns the vote for new actions.
 func (s *upgradeState) constitutionStep() Step {
 	if len(s.missingActions) == 0 {
 		return Step{byMembers, true, "The constitution has all actions of this version.", nil}
@@ -204,7 +204,7 @@ func (s *upgradeState) constitutionStep() Step {
 // minFaultTolerantNodes is the number of nodes below which none may stop.
 const minFaultTolerantNodes = 3
 
-// replaceNodeStep is the change of one node of so many.
+// replaceNodeStep returns the replacement of one of nodeCount nodes.
 func (s *upgradeState) replaceNodeStep(n *Node, nodeCount int) Step {
 	how := "Stop node %s, start the new program there with the command Join, and wait until members accept this proposal:"
 	switch {
@@ -220,7 +220,7 @@ func (s *upgradeState) replaceNodeStep(n *Node, nodeCount int) Step {
 	}}
 }
 
-// distrustCodeStep is the vote against code that no node needs any more.
+// distrustCodeStep returns the vote against code that no node needs any more.
 func (s *upgradeState) distrustCodeStep() Step {
 	var actions []string
 	for _, m := range s.measurements {

@@ -8,7 +8,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// app is the call of the program that runs a command of this package.
+// app is the invocation of the program that runs a command of this package.
 type app struct{ *cmdutil.App }
 
 // Command returns `concordat recover` with all its commands.

@@ -190,7 +190,8 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 	return a.sendShare(ctx, f, service, m, plain, out)
 }
 
-// checkContinuity asks the memory of the member's follower, before the share is opened.
+// checkContinuity checks the service against the memory of the member's follower, before the share
+// is decrypted.
 func (a app) checkContinuity(ctx context.Context, f *shareFlags, service *client.Client,
 	info *client.ServiceInfo, id string, m *client.Member) error {
 	g, err := f.memory.Guard(a.App, service, id)
@@ -333,9 +334,9 @@ func (a app) sendShare(ctx context.Context, f *shareFlags, service *client.Clien
 	return errors.Join(a.Print(out, out.writeText), waitErr)
 }
 
-// verifySecretHolders checks every node that could read the share against the pin. The asked node
-// passes the share on to the primary, and the submitted share is on the ledger under a secret that
-// all nodes have. This is the last check, because nodes may join as long as members vote.
+// verifySecretHolders checks every node that could read the share against the pin. The contacted
+// node passes the share on to the primary, and the submitted share is on the ledger under a secret
+// that all nodes have. This is the last check, because nodes may join as long as members vote.
 func verifySecretHolders(ctx context.Context, service *client.Client,
 	verifyEvidence func(*client.Evidence) error) error {
 	nodes, err := service.Holders(ctx)

@@ -52,8 +52,8 @@ type exportedChunk struct {
 	Size int64  `json:"size"`
 }
 
-// exportLedger copies the files that an audit reads: one for each stretch, however many folders
-// have it.
+// exportLedger copies the files that an audit reads: one for each range of entries, however many
+// folders have it.
 func exportLedger(to string, ledgers []string) error {
 	files, err := explorer.Chunks(ledgers)
 	if err != nil {

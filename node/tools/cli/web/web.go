@@ -12,7 +12,7 @@ import (
 	"concordat/node/tools/webui"
 )
 
-// app is the call of the program that runs a command of this package.
+// app is the invocation of the program that runs a command of this package.
 type app struct{ *cmdutil.App }
 
 // Console returns `concordat console`.
@@ -26,8 +26,8 @@ func (a app) servePages(ctx context.Context, s *webui.Server) error {
 	return a.servePagesWithPrompt(ctx, s, func(string) bool { return false })
 }
 
-// servePagesWithPrompt does the same, and shows each line first to answers, which reports whether
-// it was meant for them.
+// servePagesWithPrompt is like servePages, and passes each line first to handleLine, which reports
+// whether it consumed it.
 func (a app) servePagesWithPrompt(ctx context.Context, s *webui.Server,
 	handleLine func(line string) bool) error {
 	fmt.Fprintf(a.Out, "Open this address in a browser on this machine. It works once; Enter prints a new one, Ctrl-C ends.\n  %s\n",
