@@ -18,20 +18,20 @@ func loadWith(t *testing.T, executor string, file []byte) (*Model, error) {
 	return Load(t.Context(), bytes.NewReader(file), int64(len(file)), Limits{Executor: executor})
 }
 
-// ofType returns a model from x, which has any shape, to y.
-func ofType(typ tensor.Type, weights tensors, list ...onnxtest.Node) onnxtest.Model {
+// typedModel returns a model from x, which has any shape, to y.
+func typedModel(typ tensor.Type, weights tensors, list ...onnxtest.Node) onnxtest.Model {
 	m := graph(weights, list...)
 	m.Inputs = []onnxtest.Port{{Name: "x", Type: typ}}
 	return m
 }
 
-func answer(t *testing.T, executor string, file []byte, inputs tensors) []float32 {
+func runWithExecutor(t *testing.T, executor string, file []byte, inputs tensors) []float32 {
 	t.Helper()
 	m := fixture.Must(loadWith(t, executor, file))(t)
 	return tensor.Data[float32](fixture.Must(m.Run(t.Context(), inputs, Options{}))(t)["y"])
 }
 
-func counting(n int) *tensor.Tensor {
+func iotaTensor(n int) *tensor.Tensor {
 	data := make([]float32, n)
 	for i := range data {
 		data[i] = float32(i)
@@ -41,7 +41,7 @@ func counting(n int) *tensor.Tensor {
 
 var floorAttrs = attrs{"coordinate_transformation_mode": "asymmetric", "nearest_mode": "floor"}
 
-func TestTheFirstExecutorKeepsItsWrongAnswers(t *testing.T) {
+func TestTheFirstExecutorKeepsItsWrongResults(t *testing.T) {
 	split := attrs{
 		"nodes_treeids": []int{0, 0, 0}, "nodes_nodeids": []int{0, 1, 2},
 		"nodes_featureids": []int{0, 0, 0}, "nodes_values": []float32{20240712, 0, 0},
@@ -65,7 +65,7 @@ func TestTheFirstExecutorKeepsItsWrongAnswers(t *testing.T) {
 			[]float32{1}, []float32{2},
 		},
 		"a scale of 0.7": {
-			counting(10), tensors{"s": tensor.Vector[float32](0.7)},
+			iotaTensor(10), tensors{"s": tensor.Vector[float32](0.7)},
 			node("Resize", "x - s", "y", floorAttrs),
 			[]float32{0, 1, 2, 4, 5, 7}, []float32{0, 1, 2, 4, 5, 7, 8},
 		},
@@ -75,9 +75,9 @@ func TestTheFirstExecutorKeepsItsWrongAnswers(t *testing.T) {
 			[]float32{0}, []float32{0.5},
 		},
 	} {
-		file := ofType(c.x.Type(), c.weights, c.node).Bytes()
-		fixture.Alike(t, answer(t, Version1, file, tensors{"x": c.x}), c.wrong, name)
-		fixture.Alike(t, answer(t, Version, file, tensors{"x": c.x}), c.right, name)
+		file := typedModel(c.x.Type(), c.weights, c.node).Bytes()
+		fixture.Alike(t, runWithExecutor(t, Version1, file, tensors{"x": c.x}), c.wrong, name)
+		fixture.Alike(t, runWithExecutor(t, Version, file, tensors{"x": c.x}), c.right, name)
 		m := fixture.Must(loadWith(t, Version1, file))(t)
 		fixture.Equal(t, m.DependsOnExecutor(), true, name)
 	}
@@ -85,7 +85,7 @@ func TestTheFirstExecutorKeepsItsWrongAnswers(t *testing.T) {
 		false, "a tree of floats")
 }
 
-func TestNearestPlacesAreThoseOfExactArithmetic(t *testing.T) {
+func TestNearestPositionsMatchExactArithmetic(t *testing.T) {
 	halves := attrs{"nearest_mode": "round_prefer_ceil"}
 	for _, c := range []struct {
 		attrs attrs
@@ -95,7 +95,7 @@ func TestNearestPlacesAreThoseOfExactArithmetic(t *testing.T) {
 		{halves, func(i, in, out int) int { return (2*i + 1) * in / (2 * out) }},
 	} {
 		for inputs, typ := range map[string]tensor.Type{"x - - s": tensor.Int64, "x - s": tensor.Float32} {
-			file := ofType(tensor.Float32, nil, node("Resize", inputs, "y", c.attrs))
+			file := typedModel(tensor.Float32, nil, node("Resize", inputs, "y", c.attrs))
 			file.Inputs = append(file.Inputs, onnxtest.Port{Name: "s", Type: typ})
 			m := mustLoad(t, file)
 			for pair := range 40 * 64 {
@@ -108,7 +108,7 @@ func TestNearestPlacesAreThoseOfExactArithmetic(t *testing.T) {
 				for i := range want {
 					want[i] = float32(c.place(i, in, out))
 				}
-				got := fixture.Must(m.Run(t.Context(), tensors{"x": counting(in), "s": s}, Options{}))(t)
+				got := fixture.Must(m.Run(t.Context(), tensors{"x": iotaTensor(in), "s": s}, Options{}))(t)
 				fixture.Alike(t, tensor.Data[float32](got["y"]), want, inputs, in, out)
 			}
 		}
@@ -116,7 +116,7 @@ func TestNearestPlacesAreThoseOfExactArithmetic(t *testing.T) {
 }
 
 func TestTheFirstExecutorRefusesWhatCameLater(t *testing.T) {
-	half := ofType(10, nil, node("Relu", "x", "y", nil))
+	half := typedModel(10, nil, node("Relu", "x", "y", nil))
 	for _, m := range []onnxtest.Model{
 		graph(nil, node("Elu", "x", "y", nil)), graph(nil, node("Cast", "x", "y", attrs{"to": 10})), half,
 	} {
@@ -141,15 +141,15 @@ func TestWeightsOfFloat16AreWidened(t *testing.T) {
 	raw := head().Bytes(9, fixture.Must(binary.Append(nil, binary.LittleEndian, bits))(t))
 	for _, weights := range []onnxtest.Message{listed, raw} {
 		for _, operator := range []string{"Mul", "MatMul"} {
-			m := ofType(tensor.Float32, nil, node(operator, "x w", "y", nil))
-			got := answer(t, Version, m.File(m.Graph().Bytes(5, weights)),
+			m := typedModel(tensor.Float32, nil, node(operator, "x w", "y", nil))
+			got := runWithExecutor(t, Version, m.File(m.Graph().Bytes(5, weights)),
 				tensors{"x": tensor.Vector[float32](1)})
 			fixture.Alike(t, got, want, operator)
 		}
 	}
-	cast := ofType(tensor.Float32, nil, node("Cast", "x", "y", attrs{"to": 10})).Bytes()
+	cast := typedModel(tensor.Float32, nil, node("Cast", "x", "y", attrs{"to": 10})).Bytes()
 	x := tensor.Vector[float32](2049, 2051, 65519, -65520, 0x1p-25, 0x3p-25)
-	fixture.Alike(t, answer(t, Version, cast, tensors{"x": x}),
+	fixture.Alike(t, runWithExecutor(t, Version, cast, tensors{"x": x}),
 		[]float32{2048, 2052, 65504, float32(math.Inf(-1)), 0, 0x1p-23})
 }
 
@@ -161,7 +161,7 @@ func TestAnUnknownCategoryNamesItsInput(t *testing.T) {
 		node("ai.onnx.ml.OneHotEncoder", "a", "y", strict),
 		node("Gather", "all j", "b", attrs{"axis": 1}),
 		node("ai.onnx.ml.OneHotEncoder", "b", "z", strict))
-	file.Outputs, file.Inputs = named("y", "z"), []onnxtest.Port{
+	file.Outputs, file.Inputs = namedPorts("y", "z"), []onnxtest.Port{
 		{Name: "home", Type: tensor.String, Shape: shape{-1, 1}},
 		{Name: "job", Type: tensor.String, Shape: shape{-1, 1}},
 		{Name: "pair", Type: tensor.String, Shape: shape{-1, 2}},
@@ -177,31 +177,31 @@ func TestAnUnknownCategoryNamesItsInput(t *testing.T) {
 	}
 	fixture.Equal(t, len(m.Examples()), 2)
 	fixture.Equal(t, m.Examples()[0].Input, "job")
-	same(t, m.Examples()[0].Value, tensor.Scalar("known"))
+	requireSameTensor(t, m.Examples()[0].Value, tensor.Scalar("known"))
 }
 
-// tokenizing returns a file that cuts x into the matches of an expression.
-func tokenizing(expression string) []byte {
-	m := ofType(tensor.String, nil, node("com.microsoft.Tokenizer", "x", "y",
+// tokenizerFile returns a file that cuts x into the matches of an expression.
+func tokenizerFile(expression string) []byte {
+	m := typedModel(tensor.String, nil, node("com.microsoft.Tokenizer", "x", "y",
 		attrs{"tokenexp": expression, "pad_value": "#"}))
 	return m.Bytes()
 }
 
 func TestATokenizerSeesWhatPrecedesAMatch(t *testing.T) {
-	m := fixture.Must(loadWith(t, Version, tokenizing(`\b\w\w`)))(t)
+	m := fixture.Must(loadWith(t, Version, tokenizerFile(`\b\w\w`)))(t)
 	got := fixture.Must(m.Run(t.Context(), tensors{"x": tensor.Vector("abcd é ef", "")}, Options{}))(t)
-	same(t, got["y"], matrix(2, "ab", "ef", "#", "#"))
-	_, err := loadWith(t, Version, tokenizing(`(abc){1000}`))
+	requireSameTensor(t, got["y"], matrix(2, "ab", "ef", "#", "#"))
+	_, err := loadWith(t, Version, tokenizerFile(`(abc){1000}`))
 	fixture.Fails(t, err, "too large")
 }
 
-// expiring is a context that ends after some questions.
-type expiring struct {
+// expiringContext is a context that ends after some questions.
+type expiringContext struct {
 	context.Context
 	left int
 }
 
-func (e *expiring) Err() error {
+func (e *expiringContext) Err() error {
 	if e.left--; e.left < 0 {
 		return context.Canceled
 	}
@@ -209,9 +209,9 @@ func (e *expiring) Err() error {
 }
 
 func TestATokenizerStopsWithinOneSearch(t *testing.T) {
-	m := fixture.Must(loadWith(t, Version, tokenizing(`a*b`)))(t)
+	m := fixture.Must(loadWith(t, Version, tokenizerFile(`a*b`)))(t)
 	x := tensor.Vector(strings.Repeat("a", 1<<20))
-	_, err := m.Run(&expiring{t.Context(), 10}, tensors{"x": x}, Options{})
+	_, err := m.Run(&expiringContext{t.Context(), 10}, tensors{"x": x}, Options{})
 	fixture.Fails(t, err, context.Canceled)
 }
 

@@ -19,10 +19,10 @@ import (
 
 const fuzzMemory = 1 << 20
 
-// dice turns bytes into choices. After the last byte it always takes the first.
-type dice []byte
+// fuzzSource turns bytes into choices. After the last byte it always takes the first.
+type fuzzSource []byte
 
-func choose[T any](d *dice, options ...T) T {
+func choose[T any](d *fuzzSource, options ...T) T {
 	if len(*d) == 0 {
 		return options[0]
 	}
@@ -31,7 +31,7 @@ func choose[T any](d *dice, options ...T) T {
 	return options[i]
 }
 
-func several[T any](d *dice, one func() T) []T {
+func chooseSeveral[T any](d *fuzzSource, one func() T) []T {
 	list := make([]T, choose(d, 1, 2, 2, 3, 4, 0))
 	for i := range list {
 		list[i] = one()
@@ -39,7 +39,7 @@ func several[T any](d *dice, one func() T) []T {
 	return list
 }
 
-func (d *dice) int() int {
+func (d *fuzzSource) int() int {
 	if choose(d, 0, 0, 0, 0, 0, 0, 0, 1) == 1 {
 		return choose(d, math.MinInt64, math.MaxInt64, math.MaxInt32, math.MinInt32, 1<<32, 1<<16,
 			100)
@@ -47,19 +47,21 @@ func (d *dice) int() int {
 	return choose(d, 1, 0, 0, 1, 2, -1, 3, -2)
 }
 
-func (d *dice) float() float32 { return choose(d, 1, 0, 0.5, 2, -3, 1e30, float32(math.NaN())) }
+func (d *fuzzSource) float() float32 {
+	return choose(d, 1, 0, 0.5, 2, -3, 1e30, float32(math.NaN()))
+}
 
-func (d *dice) size() int { return choose(d, 2, 1, 2, 1, 3, 9, 0) }
+func (d *fuzzSource) size() int { return choose(d, 2, 1, 2, 1, 3, 9, 0) }
 
-func (d *dice) typ() tensor.Type {
+func (d *fuzzSource) typ() tensor.Type {
 	return choose(d, tensor.Float32, tensor.Float32, tensor.Float32, tensor.Int64, tensor.Int64,
 		tensor.Uint8, tensor.Int8, tensor.Int32, tensor.Float64, tensor.Bool, tensor.String)
 }
 
 // tensor returns nil if the shape, in which -1 is any size, is too large.
-func (d *dice) tensor(typ tensor.Type, s shape) *tensor.Tensor {
+func (d *fuzzSource) tensor(typ tensor.Type, s shape) *tensor.Tensor {
 	if s = slices.Clone(s); s == nil {
-		s = several(d, d.size)
+		s = chooseSeveral(d, d.size)
 	}
 	for i := range s {
 		if s[i] < 0 {
@@ -86,7 +88,7 @@ func (d *dice) tensor(typ tensor.Type, s shape) *tensor.Tensor {
 }
 
 // attribute guesses the type of an attribute from its name.
-func (d *dice) attribute(name string) any {
+func (d *fuzzSource) attribute(name string) any {
 	has := func(words string) bool {
 		return slices.ContainsFunc(strings.Fields(words), func(w string) bool {
 			return strings.Contains(name, w)
@@ -99,24 +101,24 @@ func (d *dice) attribute(name string) any {
 		return choose(d, "SAME_UPPER", "VALID", "reflect", "wrap", "linear", "cubic", "L2", "RBF",
 			"SOFTMAX")
 	case has("strings"):
-		return several(d, func() string { return strconv.Itoa(d.int()) })
+		return chooseSeveral(d, func() string { return strconv.Itoa(d.int()) })
 	case has("floats coefficients intercepts rho prob_ offset scale support_ params"):
-		return several(d, d.float)
+		return chooseSeveral(d, d.float)
 	case has("alpha beta epsilon float threshold min max"):
 		return d.float()
 	case has("gamma bias lambd clip"):
 		return d.float()
 	case has("axes pads padding perm split starts ends strides dilations shape"),
 		has("int64s ints dimensions per_class"):
-		return several(d, d.int)
+		return chooseSeveral(d, d.int)
 	}
 	return d.int()
 }
 
 // model returns one node of an operator, with any inputs. Some of them are constant.
-func (d *dice) model(o *op.Operator) onnxtest.Model {
+func (d *fuzzSource) model(o *op.Operator) onnxtest.Model {
 	n := node(strings.TrimPrefix(o.Domain+"."+o.Name, "."), "", "y", attrs{})
-	m := onnxtest.Model{Opset: choose(d, 21, 29, 11), Outputs: named("y"), Weights: tensors{}}
+	m := onnxtest.Model{Opset: choose(d, 21, 29, 11), Outputs: namedPorts("y"), Weights: tensors{}}
 	typ := d.typ()
 	for i := range min(o.MinIn+choose(d, 0, 1, 2, 3, 4), max(o.MinIn, o.MaxIn)) {
 		name, of := strconv.Itoa(i), typ
@@ -143,12 +145,12 @@ func (d *dice) model(o *op.Operator) onnxtest.Model {
 	return m
 }
 
-// soil is what new buffers are filled with. A second run would find it in the same place.
-var soil = []byte{0x71, 0x71, 0x71, 0x71}
+// poisonPattern is what new buffers are filled with. A second run would find it in the same place.
+var poisonPattern = []byte{0x71, 0x71, 0x71, 0x71}
 
-// exercise loads and runs a file. Nothing may panic, errors must have their kinds, and a second run
-// in used memory must give the same. It reports whether the model has answered.
-func exercise(t *testing.T, file []byte, d *dice) bool {
+// loadAndRunTwice loads and runs a file. Nothing may panic, errors must have their kinds, and a
+// second run in used memory must give the same. It reports whether the model has answered.
+func loadAndRunTwice(t *testing.T, file []byte, d *fuzzSource) bool {
 	m, err := loadFile(t, file, fuzzMemory)
 	if err != nil {
 		fixture.Fails(t, err, ErrModel)
@@ -166,9 +168,10 @@ func exercise(t *testing.T, file []byte, d *dice) bool {
 	second := fixture.Must(m.Run(t.Context(), inputs, Options{Memory: fuzzMemory}))(t)
 	for _, p := range m.Outputs() {
 		fixture.Equal(t, first[p.Name].Type(), p.Type)
-		same(t, second[p.Name], first[p.Name])
-		if p.Type.Size() >= len(soil) && !bytes.Contains(file, soil) {
-			fixture.Equal(t, bytes.Contains(first[p.Name].Bytes(), soil), false, "is unwritten")
+		requireSameTensor(t, second[p.Name], first[p.Name])
+		if p.Type.Size() >= len(poisonPattern) && !bytes.Contains(file, poisonPattern) {
+			fixture.Equal(t, bytes.Contains(first[p.Name].Bytes(), poisonPattern), false,
+				"is unwritten")
 		}
 	}
 	return true
@@ -179,7 +182,7 @@ var allOperators = slices.SortedFunc(maps.Values(operators), func(a, b *op.Opera
 })
 
 func FuzzLoad(f *testing.F) {
-	body := onnxtest.Model{Inputs: named("row"), Outputs: named("w")}
+	body := onnxtest.Model{Inputs: namedPorts("row"), Outputs: namedPorts("w")}
 	w := tensors{"w": matrix[float32](2, 1, 2, 3, 4), "i": tensor.Vector[int64](1, -1),
 		"s": tensor.Vector("a")}
 	for _, list := range []nodes{
@@ -188,11 +191,13 @@ func FuzzLoad(f *testing.F) {
 			node("Softmax", "b", "y", nil),
 		},
 		{node("Scan", "x", "y", attrs{"body": body, "num_scan_inputs": 1})},
-		{node(regressor, "x", "y", stump(nil))},
+		{node(regressor, "x", "y", stumpAttrs(nil))},
 	} {
 		f.Add(graph(w, list...).Bytes(), []byte{})
 	}
-	f.Fuzz(func(t *testing.T, file, choices []byte) { exercise(t, file, (*dice)(&choices)) })
+	f.Fuzz(func(t *testing.T, file, choices []byte) {
+		loadAndRunTwice(t, file, (*fuzzSource)(&choices))
+	})
 }
 
 func FuzzOperators(f *testing.F) {
@@ -200,8 +205,8 @@ func FuzzOperators(f *testing.F) {
 		f.Add([]byte{byte(i)})
 	}
 	f.Fuzz(func(t *testing.T, choices []byte) {
-		d := (*dice)(&choices)
-		exercise(t, d.model(choose(d, allOperators...)).Bytes(), d)
+		d := (*fuzzSource)(&choices)
+		loadAndRunTwice(t, d.model(choose(d, allOperators...)).Bytes(), d)
 	})
 }
 
@@ -211,9 +216,9 @@ func TestOperatorsCheckTheirShapes(t *testing.T) {
 	for _, o := range allOperators {
 		t.Run(o.Name, func(t *testing.T) {
 			for range tries {
-				d := make(dice, 512)
+				d := make(fuzzSource, 512)
 				random.Read(d)
-				if exercise(t, d.model(o).Bytes(), &d) {
+				if loadAndRunTwice(t, d.model(o).Bytes(), &d) {
 					answers++
 				}
 			}

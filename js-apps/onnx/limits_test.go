@@ -12,7 +12,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func heap() int64 {
+func heapInUse() int64 {
 	var stats runtime.MemStats
 	runtime.GC()
 	runtime.GC()
@@ -42,9 +42,9 @@ func TestMemoryCoversWhatAModelKeeps(t *testing.T) {
 		})),
 	} {
 		file := g.Bytes()
-		before := heap()
+		before := heapInUse()
 		m := fixture.Must(loadFile(t, file, 0))(t)
-		if kept := heap() - before; kept > m.Memory()+size/8 {
+		if kept := heapInUse() - before; kept > m.Memory()+size/8 {
 			t.Errorf("%s: the model keeps %d bytes, and says %d", name, kept, m.Memory())
 		}
 		runtime.KeepAlive(file)
@@ -71,7 +71,7 @@ func TestErrorsOfRunsAreShort(t *testing.T) {
 		node("MaxPool", "x", "y", attrs{"kernel_shape": long}),
 		node("Reshape", "x long", "y", nil), node("Expand", "x long", "y", nil),
 	}) {
-		_, err := mustLoad(t, graph(w, n)).Run(t.Context(), rows(1, 2), Options{})
+		_, err := mustLoad(t, graph(w, n)).Run(t.Context(), inputRows(1, 2), Options{})
 		fixture.Fails(t, err, ErrInput)
 		fixture.Equal(t, len(err.Error()) < 200, true, n.Op)
 	}

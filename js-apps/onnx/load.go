@@ -26,8 +26,8 @@ func Load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model
 	if limits.Executor != "" && !Supports(limits.Executor) {
 		return nil, fmt.Errorf("%w: this program has no executor %.40q", ErrModel, limits.Executor)
 	}
-	source := &watched{r: r}
-	m, err := load(ctx, source, size, limits)
+	source := &errorTrackingReader{r: r}
+	m, err := compileModel(ctx, source, size, limits)
 	source.r = nil
 	switch {
 	case source.err != nil:
@@ -40,13 +40,13 @@ func Load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model
 	return nil, fmt.Errorf("%w: %w", ErrModel, err)
 }
 
-// watched keeps the error of a reader, which is no fault of the model.
-type watched struct {
+// errorTrackingReader keeps the error of a reader, which is no fault of the model.
+type errorTrackingReader struct {
 	r   io.ReaderAt
 	err error
 }
 
-func (w *watched) ReadAt(p []byte, at int64) (int, error) {
+func (w *errorTrackingReader) ReadAt(p []byte, at int64) (int, error) {
 	n, err := w.r.ReadAt(p, at)
 	if n < len(p) {
 		w.err = cmp.Or(err, io.ErrUnexpectedEOF)
@@ -54,27 +54,27 @@ func (w *watched) ReadAt(p []byte, at int64) (int, error) {
 	return n, err
 }
 
-func load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model, error) {
+func compileModel(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model, error) {
 	budget := &op.Budget{Limit: cmp.Or(limits.Memory, DefaultMemory)}
 	f, err := file.Read(ctx, r, size, budget)
 	if err != nil {
 		return nil, err
 	}
 	m := &Model{opsets: f.Opsets, longestText: f.LongestText}
-	if m.operators, err = supported(f); err != nil {
+	if m.operators, err = checkOperators(f); err != nil {
 		return nil, err
 	}
-	if m.inputs, err = ports(f.Graph.Inputs, budget); err != nil {
+	if m.inputs, err = convertPorts(f.Graph.Inputs, budget); err != nil {
 		return nil, err
 	}
-	if m.outputs, err = ports(f.Graph.Outputs, budget); err != nil {
+	if m.outputs, err = convertPorts(f.Graph.Outputs, budget); err != nil {
 		return nil, err
 	}
 	if len(m.outputs) == 0 {
 		return nil, errors.New("it has no output")
 	}
 	c := op.Compiler{
-		Context: ctx, Operators: operators, Opsets: f.Opsets, Rewrite: neural.Rewrite,
+		Context: ctx, Operators: operators, Opsets: f.Opsets, Rewrite: neural.FuseNodes,
 		Budget: budget, V1: limits.Executor == Version1, UsesV2: f.Float16,
 	}
 	if c.V1 && f.Float16 {
@@ -90,8 +90,8 @@ func load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model
 	return m, nil
 }
 
-// supported returns the names of a file's operators, or an error with those that are unknown.
-func supported(f *file.Model) ([]string, error) {
+// checkOperators returns the names of a file's operators, or an error with those that are unknown.
+func checkOperators(f *file.Model) ([]string, error) {
 	known, unknown := map[string]bool{}, map[string]bool{}
 	f.Graph.Walk(func(n *op.SourceNode) {
 		if operators[op.Key{Domain: n.Domain, Name: n.Op}] != nil {
@@ -122,7 +122,7 @@ const (
 // portSize is about the memory of a port without its name.
 const portSize = 256
 
-func ports(declared []op.Port, budget *op.Budget) ([]Port, error) {
+func convertPorts(declared []op.Port, budget *op.Budget) ([]Port, error) {
 	if len(declared) > maxPorts {
 		return nil, fmt.Errorf("it has more than %d inputs or outputs", maxPorts)
 	}
@@ -142,7 +142,7 @@ func ports(declared []op.Port, budget *op.Budget) ([]Port, error) {
 
 // describeOutputs adds what a file need not declare: types, and the columns of a ZipMap.
 func (m *Model) describeOutputs(s *op.Source, budget *op.Budget) error {
-	labels := ml.Columns(s)
+	labels := ml.ZipMapLabels(s)
 	for i := range m.outputs {
 		p := &m.outputs[i]
 		if p.Type, p.Labels = m.program.Types[i], labels[p.Name]; p.Labels != nil {

@@ -111,4 +111,4 @@ func (m *Model) Memory() int64 { return m.memory }
 func Fast() bool { return kernel.Fast() }
 
 // NeedsFastKernels reports whether the model is too slow to serve without the vector kernels.
-func (m *Model) NeedsFastKernels() bool { return m.program.Dense }
+func (m *Model) NeedsFastKernels() bool { return m.program.NeedsFastKernels }

@@ -27,7 +27,7 @@ func node(op, in, out string, a attrs) onnxtest.Node {
 	return onnxtest.Node{Op: op, In: in, Out: out, Attrs: a}
 }
 
-func named(names ...string) (list []onnxtest.Port) {
+func namedPorts(names ...string) (list []onnxtest.Port) {
 	for _, name := range names {
 		list = append(list, onnxtest.Port{Name: name})
 	}
@@ -38,7 +38,7 @@ func named(names ...string) (list []onnxtest.Port) {
 func graph(weights tensors, list ...onnxtest.Node) onnxtest.Model {
 	return onnxtest.Model{
 		Inputs:  []onnxtest.Port{{Name: "x", Type: tensor.Float32, Shape: shape{-1, 2}}},
-		Outputs: named("y"), Weights: weights, Nodes: list,
+		Outputs: namedPorts("y"), Weights: weights, Nodes: list,
 	}
 }
 
@@ -59,9 +59,9 @@ func matrix[T tensor.Element](columns int, data ...T) *tensor.Tensor {
 	return t
 }
 
-func rows(data ...float32) tensors { return tensors{"x": matrix(2, data...)} }
+func inputRows(data ...float32) tensors { return tensors{"x": matrix(2, data...)} }
 
-func same(t *testing.T, got, want *tensor.Tensor) {
+func requireSameTensor(t *testing.T, got, want *tensor.Tensor) {
 	t.Helper()
 	if !got.Equal(want) {
 		t.Errorf("got %s %x %q, want %s %x %q", got, got.Bytes(), tensor.Data[string](got),
@@ -69,8 +69,8 @@ func same(t *testing.T, got, want *tensor.Tensor) {
 	}
 }
 
-// stump returns the attributes of one tree with two leaves, with some changed.
-func stump(changed attrs) attrs {
+// stumpAttrs returns the attributes of one tree with two leaves, with some changed.
+func stumpAttrs(changed attrs) attrs {
 	a := attrs{
 		"nodes_treeids": []int{0, 0, 0}, "nodes_nodeids": []int{0, 1, 2},
 		"nodes_modes": []string{"BRANCH_LEQ", "LEAF", "LEAF"}, "nodes_values": []float32{0, 0, 0},
@@ -89,11 +89,11 @@ const regressor = "ai.onnx.ml.TreeEnsembleRegressor"
 func TestLoadRefusesBadGraphs(t *testing.T) {
 	w := tensors{"i": tensor.Vector[int64](1), "huge": tensor.Vector[int64](1<<40, 1<<40)}
 	tree := func(name string, list ...int) nodes {
-		return nodes{node(regressor, "x", "y", stump(attrs{name: list}))}
+		return nodes{node(regressor, "x", "y", stumpAttrs(attrs{name: list}))}
 	}
 	const classifier = "ai.onnx.ml.TreeEnsembleClassifier"
 	twoBases := attrs{"classlabels_int64s": []int{0, 1}, "base_values": []float32{1, 2}}
-	for name, value := range stump(nil) {
+	for name, value := range stumpAttrs(nil) {
 		twoBases[strings.Replace(name, "target", "class", 1)] = value
 	}
 	for says, list := range map[string]nodes{
@@ -128,7 +128,7 @@ func TestLoadRefusesBadGraphs(t *testing.T) {
 		`Regressor: a leaf votes for a target`:  tree("target_ids", 0, 1),
 		`Regressor: the lengths`:                tree("target_ids", 0),
 		`Regressor: the attribute base_values has the wrong`: {
-			node(regressor, "x", "y", stump(attrs{"base_values": 0.5})),
+			node(regressor, "x", "y", stumpAttrs(attrs{"base_values": 0.5})),
 		},
 		`Classifier: its trees give one score`: {node(classifier, "x", "y", twoBases)},
 	} {
@@ -202,15 +202,15 @@ func TestMemoryOfAModel(t *testing.T) {
 	}
 }
 
-// failing is a file of which only the first reads succeed.
-type failing struct {
+// failingReader is a file of which only the first reads succeed.
+type failingReader struct {
 	io.ReaderAt
 	left int
 }
 
 var errDisk = errors.New("the disk is gone")
 
-func (f *failing) ReadAt(p []byte, at int64) (int, error) {
+func (f *failingReader) ReadAt(p []byte, at int64) (int, error) {
 	if f.left--; f.left < 0 {
 		return 0, errDisk
 	}
@@ -221,7 +221,7 @@ func TestAReadersErrorIsNotTheModels(t *testing.T) {
 	w := tensors{"w": matrix(2, make([]float32, 1<<16)...)}
 	file := graph(w, node("Add", "x w", "y", nil)).Bytes()
 	for reads := range 3 { // the start, the end, the weights
-		_, err := Load(t.Context(), &failing{bytes.NewReader(file), reads}, int64(len(file)),
+		_, err := Load(t.Context(), &failingReader{bytes.NewReader(file), reads}, int64(len(file)),
 			Limits{})
 		fixture.Fails(t, err, errDisk, reads)
 		fixture.Equal(t, errors.Is(err, ErrModel), false)
@@ -233,13 +233,13 @@ func TestAModelDescribesItself(t *testing.T) {
 		node("Identity", "map", "y", nil),
 		node("ai.onnx.ml.ZipMap", "x", "map", attrs{"classlabels_strings": []string{"no", "yes"}})))
 	fixture.Equal(t, slices.Equal(m.Operators(), []string{"Identity", "ZipMap"}), true)
-	fixture.Equal(t, m.Inputs()[0].expected(), "float32 [-1,2]")
-	fixture.Equal(t, m.Outputs()[0].expected(), "float32 [-1,2]")
+	fixture.Equal(t, m.Inputs()[0].formatType(), "float32 [-1,2]")
+	fixture.Equal(t, m.Outputs()[0].formatType(), "float32 [-1,2]")
 	fixture.Equal(t, m.Opsets()[""], 21)
-	same(t, m.Outputs()[0].Labels, tensor.Vector("no", "yes"))
+	requireSameTensor(t, m.Outputs()[0].Labels, tensor.Vector("no", "yes"))
 }
 
-func TestRunSaysWhatItExpected(t *testing.T) {
+func TestRunErrorsNameTheExpectedInput(t *testing.T) {
 	m := mustLoad(t, graph(tensors{"w": matrix[float32](2, 1, 2, 3, 4)},
 		node("Add", "x w", "y", nil)))
 	for says, inputs := range map[string]tensors{
@@ -251,27 +251,27 @@ func TestRunSaysWhatItExpected(t *testing.T) {
 		`"x" is int64 [1,2]: expected float32 [-1,2]`:      {"x": matrix[int64](2, 1, 2)},
 		`"x" is float32 [2]: expected float32 [-1,2]`:      {"x": tensor.Vector[float32](1, 2)},
 		`"x" is float32 [2,1]: expected float32 [-1,2]`:    {"x": matrix[float32](1, 1, 2)},
-		`Add: the shapes [3,2] and [2,2] do not broadcast`: rows(1, 2, 3, 4, 5, 6),
+		`Add: the shapes [3,2] and [2,2] do not broadcast`: inputRows(1, 2, 3, 4, 5, 6),
 	} {
 		_, err := m.Run(t.Context(), inputs, Options{})
 		fixture.Fails(t, err, ErrInput, says)
 		fixture.Fails(t, err, says)
 	}
-	_, err := m.Run(t.Context(), rows(1, 2), Options{Outputs: []string{"z"}})
+	_, err := m.Run(t.Context(), inputRows(1, 2), Options{Outputs: []string{"z"}})
 	fixture.Fails(t, err, `there is no output "z": expected "y"`)
 }
 
 func TestOutputsAreChosenAndTheCallersOwn(t *testing.T) {
 	g := graph(tensors{"w": tensor.Vector[float32](7)}, node("Identity", "x", "y", nil))
 	g.Outputs = append(g.Outputs, onnxtest.Port{Name: "w"})
-	m, in := mustLoad(t, g), rows(1, 2)
+	m, in := mustLoad(t, g), inputRows(1, 2)
 	for _, out := range fixture.Must(m.Run(t.Context(), in, Options{}))(t) {
 		clear(out.Bytes())
 	}
-	same(t, in["x"], matrix[float32](2, 1, 2))
+	requireSameTensor(t, in["x"], matrix[float32](2, 1, 2))
 	out := fixture.Must(m.Run(t.Context(), in, Options{Outputs: []string{"w"}}))(t)
 	fixture.Equal(t, len(out), 1)
-	same(t, out["w"], tensor.Vector[float32](7))
+	requireSameTensor(t, out["w"], tensor.Vector[float32](7))
 }
 
 func TestMemoryOfARun(t *testing.T) {
@@ -281,7 +281,7 @@ func TestMemoryOfARun(t *testing.T) {
 		list = append(list, node("Add", name+" "+name, name+"a", nil))
 	}
 	m := mustLoad(t, graph(nil, append(list, node("Identity", list[19].Out, "y", nil))...))
-	in := rows(make([]float32, size/4)...)
+	in := inputRows(make([]float32, size/4)...)
 	for range 2 { // what earlier runs have left makes no difference
 		_, err := m.Run(t.Context(), in, Options{Memory: 2*size - 1})
 		fixture.Fails(t, err, ErrLimit)
@@ -298,13 +298,13 @@ func TestRepeatedTextsCountAsOutput(t *testing.T) {
 	fixture.Fails(t, err, ErrLimit)
 }
 
-// impatient is a context that ends after it has been asked some times.
-type impatient struct {
+// countdownContext is a context that ends after it has been asked some times.
+type countdownContext struct {
 	context.Context
 	left int
 }
 
-func (c *impatient) Err() error {
+func (c *countdownContext) Err() error {
 	if c.left--; c.left < 0 {
 		return context.DeadlineExceeded
 	}
@@ -312,16 +312,16 @@ func (c *impatient) Err() error {
 }
 
 func TestLongOperatorsStop(t *testing.T) {
-	body := onnxtest.Model{Inputs: named("row"), Outputs: named("row")}
+	body := onnxtest.Model{Inputs: namedPorts("row"), Outputs: namedPorts("row")}
 	w := tensors{"k": tensor.Vector[int64](1 << 17), "zero": tensor.Scalar[int64](0)}
 	for _, n := range (nodes{
 		node("Sin", "x", "y", nil), node("Pow", "x x", "y", nil), node("Transpose", "x", "y", nil),
 		node("TopK", "x k", "y", attrs{"axis": 0}), node("ArgMax", "x", "y", attrs{"axis": 1}),
-		node("Cast", "x", "y", attrs{"to": 8}), node(regressor, "x", "y", stump(nil)),
+		node("Cast", "x", "y", attrs{"to": 8}), node(regressor, "x", "y", stumpAttrs(nil)),
 		node("Scan", "x", "y", attrs{"body": body, "num_scan_inputs": 1}),
 	}) {
-		in := rows(make([]float32, 1<<18)...)
-		_, err := mustLoad(t, graph(w, n)).Run(&impatient{t.Context(), 5}, in, Options{})
+		in := inputRows(make([]float32, 1<<18)...)
+		_, err := mustLoad(t, graph(w, n)).Run(&countdownContext{t.Context(), 5}, in, Options{})
 		fixture.Equal(t, err, context.DeadlineExceeded, n.Op)
 	}
 }
@@ -334,7 +334,7 @@ func TestRunsAtOnceDoNotMix(t *testing.T) {
 	for i := range 8 {
 		all.Go(func() {
 			for range 200 {
-				out, err := m.Run(t.Context(), rows(float32(i), 1), Options{})
+				out, err := m.Run(t.Context(), inputRows(float32(i), 1), Options{})
 				if err != nil || !out["y"].Equal(matrix(2, float32(2*i), 2)) {
 					t.Errorf("run %d has another answer: %v", i, err)
 				}
@@ -346,8 +346,8 @@ func TestRunsAtOnceDoNotMix(t *testing.T) {
 
 func TestScanReadsFromOutsideAndSwapsStates(t *testing.T) {
 	body := onnxtest.Model{
-		Inputs:  named("p", "q", "row"),
-		Outputs: named("q", "p", "sum"),
+		Inputs:  namedPorts("p", "q", "row"),
+		Outputs: namedPorts("q", "p", "sum"),
 		Nodes:   nodes{node("Sum", "row p outer", "sum", nil)},
 	}
 	w := tensors{"a": tensor.Scalar[float32](10), "b": tensor.Scalar[float32](20)}
@@ -357,12 +357,12 @@ func TestScanReadsFromOutsideAndSwapsStates(t *testing.T) {
 			"scan_output_axes": []int{-1},
 		}),
 		node("ReduceMax", "x", "outer", attrs{"keepdims": 0})))
-	out := fixture.Must(m.Run(t.Context(), rows(1, 2, 3, 4, 5, 100), Options{}))(t)
-	same(t, out["y"], matrix[float32](3, 115, 123, 111, 210, 124, 112))
+	out := fixture.Must(m.Run(t.Context(), inputRows(1, 2, 3, 4, 5, 100), Options{}))(t)
+	requireSameTensor(t, out["y"], matrix[float32](3, 115, 123, 111, 210, 124, 112))
 }
 
 // These are the cases that Go or ONNX leave to the processor or to the implementation.
-func TestEdgesHaveOneAnswer(t *testing.T) {
+func TestEdgeCasesHaveOneResult(t *testing.T) {
 	nan, inf := math.Float32frombits(0x7fc00000), float32(math.Inf(1))
 	odd := tensor.Vector(math.Float32frombits(0xffc12345), inf, -inf, -1.9, 3e9)
 	lanes := tensor.Vector[float32](1<<24, 1, 1, 1, -1<<24, 1, 1, 1)
@@ -419,7 +419,7 @@ func TestEdgesHaveOneAnswer(t *testing.T) {
 		g.Inputs[0] = onnxtest.Port{Name: "x", Type: c.x.Type()}
 		t.Run(c.node.Op, func(t *testing.T) {
 			out := fixture.Must(mustLoad(t, g).Run(t.Context(), tensors{"x": c.x}, Options{}))(t)
-			same(t, out["y"], c.want)
+			requireSameTensor(t, out["y"], c.want)
 		})
 	}
 }

@@ -14,10 +14,10 @@ import (
 // one may give an operator another meaning.
 var newestOpset = map[string]int{op.Standard: 29, op.ML: 5}
 
-var operators = index(slices.Concat(
+var operators = indexOperators(slices.Concat(
 	standard.Operators, neural.Operators, ml.Operators, text.Operators))
 
-func index(list []op.Operator) map[op.Key]*op.Operator {
+func indexOperators(list []op.Operator) map[op.Key]*op.Operator {
 	byKey := make(map[op.Key]*op.Operator, len(list))
 	for i, o := range list {
 		byKey[op.Key{Domain: o.Domain, Name: o.Name}] = &list[i]

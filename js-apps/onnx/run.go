@@ -16,9 +16,9 @@ import (
 func (m *Model) Run(
 	ctx context.Context, inputs map[string]*tensor.Tensor, o Options,
 ) (map[string]*tensor.Tensor, error) {
-	ordered, err := m.order(inputs)
+	ordered, err := m.orderInputs(inputs)
 	if err == nil {
-		err = known(m.outputs, "output", o.Outputs)
+		err = checkPortNames(m.outputs, "output", o.Outputs)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInput, err)
@@ -42,41 +42,42 @@ func (m *Model) Run(
 	return outputs, nil
 }
 
-// order checks inputs, and returns them in the model's order.
-func (m *Model) order(inputs map[string]*tensor.Tensor) ([]*tensor.Tensor, error) {
+// orderInputs checks inputs, and returns them in the model's order.
+func (m *Model) orderInputs(inputs map[string]*tensor.Tensor) ([]*tensor.Tensor, error) {
 	ordered := make([]*tensor.Tensor, len(m.inputs))
 	for i, p := range m.inputs {
 		ordered[i] = inputs[p.Name]
 	}
 	if len(inputs) != len(ordered) || slices.Contains(ordered, nil) {
-		if err := known(m.inputs, "input", slices.Sorted(maps.Keys(inputs))); err != nil {
+		if err := checkPortNames(m.inputs, "input", slices.Sorted(maps.Keys(inputs))); err != nil {
 			return nil, err
 		}
 	}
 	for i, p := range m.inputs {
 		if t := ordered[i]; t == nil {
-			return nil, fmt.Errorf("the input %.64q is missing: expected %s", p.Name, p.expected())
-		} else if !p.takes(t) {
-			return nil, fmt.Errorf("the input %.64q is %s: expected %s", p.Name, t, p.expected())
+			return nil, fmt.Errorf("the input %.64q is missing: expected %s", p.Name,
+				p.formatType())
+		} else if !p.acceptsTensor(t) {
+			return nil, fmt.Errorf("the input %.64q is %s: expected %s", p.Name, t, p.formatType())
 		}
 	}
 	return ordered, nil
 }
 
-func (p Port) takes(t *tensor.Tensor) bool {
+func (p Port) acceptsTensor(t *tensor.Tensor) bool {
 	fits := func(want, have int) bool { return want < 0 || want == have }
 	return t.Type() == p.Type && (p.Shape == nil || slices.EqualFunc(p.Shape, t.Shape(), fits))
 }
 
-func (p Port) expected() string {
+func (p Port) formatType() string {
 	if p.Shape == nil {
 		return p.Type.String()
 	}
 	return p.Type.String() + " " + p.Shape.String()
 }
 
-// known returns an error for the first name that no port has.
-func known(ports []Port, kind string, names []string) error {
+// checkPortNames returns an error for the first name that no port has.
+func checkPortNames(ports []Port, kind string, names []string) error {
 	for _, name := range names {
 		if slices.ContainsFunc(ports, func(p Port) bool { return p.Name == name }) {
 			continue

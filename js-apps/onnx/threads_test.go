@@ -31,11 +31,11 @@ func TestABatchOnThreadsGivesTheBitsOfItsPieces(t *testing.T) {
 		"choice":     {cube, node("Less", "c row", "b", nil), node("Where", "b c column", "y", nil)},
 		"transpose":  {cube, node("Transpose", "c", "y", attrs{"perm": []int{0, 2, 1}})},
 		"copy":       {cube, node("Concat", "c c", "y", attrs{"axis": 2})},
-		"trees":      {node(regressor, "x", "y", stump(nil))},
+		"trees":      {node(regressor, "x", "y", stumpAttrs(nil))},
 	} {
 		m := mustLoad(t, graph(w, list...))
 		run := func(x []float32, threads int) []byte {
-			outputs, err := m.Run(t.Context(), rows(x...), Options{Threads: threads})
+			outputs, err := m.Run(t.Context(), inputRows(x...), Options{Threads: threads})
 			return fixture.Must(outputs, err)(t)["y"].Bytes()
 		}
 		var want []byte

@@ -53,9 +53,9 @@ func (m Message) Bytes(number int, b []byte) Message {
 	return append(binary.AppendUvarint(m, uint64(len(b))), b...)
 }
 
-func (m Message) text(number int, s string) Message { return m.Bytes(number, []byte(s)) }
+func (m Message) appendString(number int, s string) Message { return m.Bytes(number, []byte(s)) }
 
-func (m Message) float(number int, v float32) Message {
+func (m Message) appendFloat(number int, v float32) Message {
 	return binary.LittleEndian.AppendUint32(append(m, byte(number<<3|5)), math.Float32bits(v))
 }
 
@@ -66,23 +66,23 @@ func (m Model) Bytes() []byte { return m.File(m.Graph()) }
 func (m Model) File(graph Message) []byte {
 	file := Message{}.Int(1, 10).Bytes(7, graph).
 		Bytes(8, Message{}.Int(2, int64(cmp.Or(m.Opset, 21)))).
-		Bytes(8, Message{}.text(1, "ai.onnx.ml").Int(2, int64(cmp.Or(m.MLOpset, 3))))
+		Bytes(8, Message{}.appendString(1, "ai.onnx.ml").Int(2, int64(cmp.Or(m.MLOpset, 3))))
 	const microsoft = "com.microsoft"
 	inDomain := func(n Node) bool { return strings.HasPrefix(n.Op, microsoft) }
 	if slices.ContainsFunc(m.Nodes, inDomain) {
-		file = file.Bytes(8, Message{}.text(1, microsoft).Int(2, 1))
+		file = file.Bytes(8, Message{}.appendString(1, microsoft).Int(2, 1))
 	}
 	return file
 }
 
 // Graph returns the GraphProto.
 func (m Model) Graph() Message {
-	g := Message{}.text(2, "test")
+	g := Message{}.appendString(2, "test")
 	for _, n := range m.Nodes {
 		g = g.Bytes(1, n.encode())
 	}
 	for _, name := range slices.Sorted(maps.Keys(m.Weights)) {
-		g = g.Bytes(5, encodeTensor(m.Weights[name]).text(8, name))
+		g = g.Bytes(5, encodeTensor(m.Weights[name]).appendString(8, name))
 	}
 	for _, p := range m.Inputs {
 		g = g.Bytes(11, p.encode())
@@ -106,19 +106,19 @@ func (p Port) encode() Message {
 		}
 		typ = typ.Bytes(2, shape)
 	}
-	return Message{}.text(1, p.Name).Bytes(2, Message{}.Bytes(1, typ))
+	return Message{}.appendString(1, p.Name).Bytes(2, Message{}.Bytes(1, typ))
 }
 
 func (n Node) encode() (m Message) {
 	for number, names := range []string{1: n.In, 2: n.Out} {
 		for name := range strings.FieldsSeq(names) {
-			m = m.text(number, strings.TrimPrefix(name, "-"))
+			m = m.appendString(number, strings.TrimPrefix(name, "-"))
 		}
 	}
 	dot := strings.LastIndex(n.Op, ".")
-	m = m.text(4, n.Op[dot+1:]).text(7, n.Op[:max(dot, 0)])
+	m = m.appendString(4, n.Op[dot+1:]).appendString(7, n.Op[:max(dot, 0)])
 	for _, name := range slices.Sorted(maps.Keys(n.Attrs)) {
-		m = m.Bytes(5, encodeAttribute(n.Attrs[name]).text(1, name))
+		m = m.Bytes(5, encodeAttribute(n.Attrs[name]).appendString(1, name))
 	}
 	return m
 }
@@ -127,32 +127,33 @@ func encodeAttribute(value any) (m Message) {
 	const kind = 20
 	switch v := value.(type) {
 	case float32:
-		return m.Int(kind, 1).float(2, v)
+		return m.Int(kind, 1).appendFloat(2, v)
 	case float64:
-		return m.Int(kind, 1).float(2, float32(v))
+		return m.Int(kind, 1).appendFloat(2, float32(v))
 	case int:
 		return m.Int(kind, 2).Int(3, int64(v))
 	case string:
-		return m.Int(kind, 3).text(4, v)
+		return m.Int(kind, 3).appendString(4, v)
 	case *tensor.Tensor:
 		return m.Int(kind, 4).Bytes(5, encodeTensor(v))
 	case Model:
 		return m.Int(kind, 5).Bytes(6, v.Graph())
 	case []float32:
-		return repeat(m.Int(kind, 6), 7, v, Message.float)
+		return appendRepeated(m.Int(kind, 6), 7, v, Message.appendFloat)
 	case []int64:
-		return repeat(m.Int(kind, 7), 8, v, Message.Int)
+		return appendRepeated(m.Int(kind, 7), 8, v, Message.Int)
 	case []int:
-		return repeat(m.Int(kind, 7), 8, v, Message.size)
+		return appendRepeated(m.Int(kind, 7), 8, v, Message.appendInt)
 	case []string:
-		return repeat(m.Int(kind, 8), 9, v, Message.text)
+		return appendRepeated(m.Int(kind, 8), 9, v, Message.appendString)
 	}
 	panic(fmt.Sprintf("onnxtest: an attribute cannot be a %T", value))
 }
 
-func (m Message) size(number, v int) Message { return m.Int(number, int64(v)) }
+func (m Message) appendInt(number, v int) Message { return m.Int(number, int64(v)) }
 
-func repeat[T any](m Message, number int, list []T, add func(Message, int, T) Message) Message {
+func appendRepeated[T any](m Message, number int, list []T, add func(Message, int,
+	T) Message) Message {
 	for _, v := range list {
 		m = add(m, number, v)
 	}
@@ -160,9 +161,9 @@ func repeat[T any](m Message, number int, list []T, add func(Message, int, T) Me
 }
 
 func encodeTensor(t *tensor.Tensor) Message {
-	m := repeat(nil, 1, t.Shape(), Message.size).Int(2, int64(t.Type()))
+	m := appendRepeated(nil, 1, t.Shape(), Message.appendInt).Int(2, int64(t.Type()))
 	if t.Type() == tensor.String {
-		return repeat(m, 6, tensor.Data[string](t), Message.text)
+		return appendRepeated(m, 6, tensor.Data[string](t), Message.appendString)
 	}
 	return m.Bytes(9, t.Bytes())
 }

@@ -20,19 +20,19 @@ const (
 	maxEntry   = 4096 // bytes of a key or a value of external_data
 )
 
-// kind is a type of message.
-type kind int
+// messageKind is a type of message.
+type messageKind int
 
 const (
-	modelProto kind = iota + 1
+	modelProto messageKind = iota + 1
 	graphProto
 	nodeProto
 	attributeProto
 	tensorProto
 )
 
-// inner has the fields of each kind of message that lead to tensors.
-var inner = [tensorProto]map[uint64]kind{
+// nestedFields has the fields of each kind of message that lead to tensors.
+var nestedFields = [tensorProto]map[uint64]messageKind{
 	modelProto:     {7: graphProto},
 	graphProto:     {1: nodeProto, 5: tensorProto},
 	nodeProto:      {5: attributeProto},
@@ -60,20 +60,21 @@ type inliner struct {
 	start  int64 // of the window
 }
 
-// inline returns the pieces of the packed model. It leaves a malformed one for onnx.Load to refuse.
-func inline(
+// inlineExternalData returns the pieces of the packed model. It leaves a malformed one for
+// onnx.Load to refuse.
+func inlineExternalData(
 	model *io.SectionReader, open func(string) (*io.SectionReader, error),
-) (pieces, error) {
+) (sectionList, error) {
 	in := &inliner{model: model, open: open, window: make([]byte, 0, 4*maxEntry)}
-	parts, err := in.message(field{end: model.Size()}, modelProto, 0)
+	parts, err := in.inlineMessage(wireField{end: model.Size()}, modelProto, 0)
 	if parts == nil && err == nil || errors.Is(err, errMalformed) {
-		return pieces{model}, nil
+		return sectionList{model}, nil
 	}
 	return parts, err
 }
 
-// field is a field of a message, which begins at start. Its content is from at to end.
-type field struct {
+// wireField is a field of a message, which begins at start. Its content is from at to end.
+type wireField struct {
 	number, wire, value uint64
 	start, at, end      int64
 }
@@ -89,17 +90,17 @@ func (in *inliner) peek(at, end int64) ([]byte, error) {
 	return in.window[at-in.start : end-in.start], nil
 }
 
-// next reads the field at a place in a message.
-func (in *inliner) next(at, end int64) (field, error) {
+// readField reads the field at a place in a message.
+func (in *inliner) readField(at, end int64) (wireField, error) {
 	b, err := in.peek(at, min(at+2*binary.MaxVarintLen64, end))
 	if err != nil {
-		return field{}, err
+		return wireField{}, err
 	}
 	tag, n := binary.Uvarint(b)
 	if n <= 0 {
-		return field{}, errMalformed
+		return wireField{}, errMalformed
 	}
-	f := field{number: tag >> 3, wire: tag & 7, start: at, at: at + int64(n)}
+	f := wireField{number: tag >> 3, wire: tag & 7, start: at, at: at + int64(n)}
 	var size uint64
 	switch f.wire {
 	case 0, delimited:
@@ -121,9 +122,9 @@ func (in *inliner) next(at, end int64) (field, error) {
 	return f, nil
 }
 
-func (in *inliner) each(message field, visit func(field) error) error {
+func (in *inliner) forEachField(message wireField, visit func(wireField) error) error {
 	for at := message.at; at < message.end; {
-		f, err := in.next(at, message.end)
+		f, err := in.readField(at, message.end)
 		if err == nil {
 			err = visit(f)
 		}
@@ -134,32 +135,34 @@ func (in *inliner) each(message field, visit func(field) error) error {
 	return nil
 }
 
-func (in *inliner) copied(from, to int64) *io.SectionReader {
+func (in *inliner) originalRange(from, to int64) *io.SectionReader {
 	return io.NewSectionReader(in.model, from, to-from)
 }
 
-// header returns what precedes the content of a field.
-func header(number uint64, size int64) *io.SectionReader {
+// fieldHeader returns what precedes the content of a field.
+func fieldHeader(number uint64, size int64) *io.SectionReader {
 	b := binary.AppendUvarint(binary.AppendUvarint(nil, number<<3|delimited), uint64(size))
 	return io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b)))
 }
 
-// message returns the new content of a message, or nil if it has no external data.
-func (in *inliner) message(m field, of kind, depth int) (parts pieces, err error) {
+// inlineMessage returns the new content of a message, or nil if it has no external data.
+func (in *inliner) inlineMessage(m wireField, of messageKind,
+	depth int) (parts sectionList, err error) {
 	if depth > maxDepth {
 		return nil, errMalformed
 	}
 	if of == tensorProto {
-		return in.tensor(m)
+		return in.inlineTensor(m)
 	}
 	done := m.at
-	err = in.each(m, func(f field) error {
-		if f.wire != delimited || inner[of][f.number] == 0 {
+	err = in.forEachField(m, func(f wireField) error {
+		if f.wire != delimited || nestedFields[of][f.number] == 0 {
 			return nil
 		}
-		content, err := in.message(f, inner[of][f.number], depth+1)
+		content, err := in.inlineMessage(f, nestedFields[of][f.number], depth+1)
 		if content != nil {
-			parts = append(parts, in.copied(done, f.start), header(f.number, content.size()))
+			parts = append(parts, in.originalRange(done, f.start),
+				fieldHeader(f.number, content.totalSize()))
 			parts, done = append(parts, content...), f.end
 		}
 		return err
@@ -167,25 +170,26 @@ func (in *inliner) message(m field, of kind, depth int) (parts pieces, err error
 	if parts == nil || err != nil {
 		return nil, err
 	}
-	return append(parts, in.copied(done, m.end)), nil
+	return append(parts, in.originalRange(done, m.end)), nil
 }
 
-// tensor leaves out the fields about external data, and appends that data.
-func (in *inliner) tensor(m field) (parts pieces, err error) {
+// inlineTensor leaves out the fields about external data, and appends that data.
+func (in *inliner) inlineTensor(m wireField) (parts sectionList, err error) {
 	const maxFields = 8 // location, offset, length, checksum, basepath and data_location
 	entries, external, done := map[string]string{}, false, m.at
-	err = in.each(m, func(f field) error {
+	err = in.forEachField(m, func(f wireField) error {
 		if f.number != externalData && f.number != dataLocation {
 			return nil
 		}
-		if parts, done = append(parts, in.copied(done, f.start)), f.end; len(parts) > maxFields {
+		if parts, done = append(parts, in.originalRange(done, f.start)), f.end; len(parts) >
+			maxFields {
 			return errMalformed
 		}
 		if f.number == dataLocation {
 			external = f.value != 0
 			return nil
 		}
-		return in.entry(f, entries)
+		return in.readEntry(f, entries)
 	})
 	if !external || err != nil {
 		return nil, err
@@ -193,17 +197,18 @@ func (in *inliner) tensor(m field) (parts pieces, err error) {
 	if in.tensors++; in.tensors > maxTensors {
 		return nil, fmt.Errorf("more than %d tensors have external data", maxTensors)
 	}
-	data, err := in.data(entries)
+	data, err := in.openExternalData(entries)
 	if err != nil {
 		return nil, err
 	}
-	return append(parts, in.copied(done, m.end), header(rawData, data.Size()), data), nil
+	return append(parts, in.originalRange(done, m.end), fieldHeader(rawData, data.Size()),
+		data), nil
 }
 
-// entry reads a key and its value.
-func (in *inliner) entry(m field, entries map[string]string) error {
+// readEntry reads a key and its value.
+func (in *inliner) readEntry(m wireField, entries map[string]string) error {
 	var texts [3]string
-	err := in.each(m, func(f field) error {
+	err := in.forEachField(m, func(f wireField) error {
 		if f.number > 2 || f.end-f.at > maxEntry {
 			return errMalformed
 		}
@@ -215,8 +220,8 @@ func (in *inliner) entry(m field, entries map[string]string) error {
 	return err
 }
 
-// data returns the bytes that the entries of a tensor name.
-func (in *inliner) data(entries map[string]string) (*io.SectionReader, error) {
+// openExternalData returns the bytes that the entries of a tensor name.
+func (in *inliner) openExternalData(entries map[string]string) (*io.SectionReader, error) {
 	file, err := in.open(entries["location"])
 	if err != nil {
 		return nil, err

@@ -42,7 +42,7 @@ func Open(name string) (*File, error) {
 		return nil, err
 	}
 	f := &File{name: name, model: model, external: map[string]*io.SectionReader{}}
-	if err := f.pack(); err != nil {
+	if err := f.packModel(); err != nil {
 		return nil, errors.Join(fmt.Errorf("%s: %w", name, err), f.Close())
 	}
 	return f, nil
@@ -50,7 +50,7 @@ func Open(name string) (*File, error) {
 
 var errTooLarge = fmt.Errorf("a model has at most %d bytes", onnx.MaxFileSize)
 
-func (f *File) pack() error {
+func (f *File) packModel() error {
 	info, err := f.model.Stat()
 	switch {
 	case err != nil:
@@ -60,14 +60,14 @@ func (f *File) pack() error {
 	case info.Size() > onnx.MaxFileSize:
 		return errTooLarge
 	}
-	parts, err := inline(io.NewSectionReader(f.model, 0, info.Size()), f.open)
+	parts, err := inlineExternalData(io.NewSectionReader(f.model, 0, info.Size()), f.openExternal)
 	if err != nil {
 		return err
 	}
-	if parts.size() > onnx.MaxFileSize {
+	if parts.totalSize() > onnx.MaxFileSize {
 		return errTooLarge
 	}
-	f.SectionReader = parts.join()
+	f.SectionReader = parts.concatenate()
 	return nil
 }
 
@@ -86,9 +86,9 @@ func (f *File) Close() error {
 	return err
 }
 
-// open returns a file of external data. The model chooses the location and may be a stranger's, so
-// neither a path nor a link may leave its folder.
-func (f *File) open(location string) (*io.SectionReader, error) {
+// openExternal returns a file of external data. The model chooses the location and may be a
+// stranger's, so neither a path nor a link may leave its folder.
+func (f *File) openExternal(location string) (*io.SectionReader, error) {
 	location = path.Clean(location)
 	if data := f.external[location]; data != nil {
 		return data, nil
@@ -108,7 +108,7 @@ func (f *File) open(location string) (*io.SectionReader, error) {
 }
 
 func (f *File) openBeside(location string) (*io.SectionReader, error) {
-	if !fs.ValidPath(location) || hidden(location) {
+	if !fs.ValidPath(location) || isHiddenPath(location) {
 		return nil, errors.New("the path is hidden, or leaves the folder")
 	}
 	root, err := os.OpenRoot(filepath.Dir(f.name))
@@ -138,7 +138,7 @@ func (f *File) openBeside(location string) (*io.SectionReader, error) {
 	return io.NewSectionReader(file, 0, info.Size()), nil
 }
 
-func hidden(location string) bool { return strings.Contains("/"+location, "/.") }
+func isHiddenPath(location string) bool { return strings.Contains("/"+location, "/.") }
 
 // checkTarget refuses a location whose links lead to a hidden file.
 func checkTarget(dir, location string) error {
@@ -150,7 +150,7 @@ func checkTarget(dir, location string) error {
 	if err == nil {
 		target, err = filepath.Rel(dir, target)
 	}
-	if err == nil && hidden(filepath.ToSlash(target)) {
+	if err == nil && isHiddenPath(filepath.ToSlash(target)) {
 		return errors.New("it is a link to a hidden file")
 	}
 	return err
@@ -167,18 +167,18 @@ func mayBeKey(head []byte) bool {
 	return err == nil && len(rest) == 0 && len(head) >= shortestKey && head[0] == sequence
 }
 
-// pieces are the parts of a file or a message, in order.
-type pieces []*io.SectionReader
+// sectionList are the parts of a file or a message, in order.
+type sectionList []*io.SectionReader
 
-func (p pieces) size() (size int64) {
+func (p sectionList) totalSize() (size int64) {
 	for _, piece := range p {
 		size += piece.Size()
 	}
 	return size
 }
 
-func (p pieces) join() *io.SectionReader {
-	j, size := joined{pieces: p}, int64(0)
+func (p sectionList) concatenate() *io.SectionReader {
+	j, size := concatReader{sectionList: p}, int64(0)
 	for _, piece := range p {
 		size += piece.Size()
 		j.ends = append(j.ends, size)
@@ -186,20 +186,20 @@ func (p pieces) join() *io.SectionReader {
 	return io.NewSectionReader(j, 0, size)
 }
 
-type joined struct {
-	pieces
+type concatReader struct {
+	sectionList
 	ends []int64
 }
 
 // ReadAt implements io.ReaderAt.
-func (j joined) ReadAt(into []byte, at int64) (done int, err error) {
+func (j concatReader) ReadAt(into []byte, at int64) (done int, err error) {
 	for done < len(into) {
 		i := sort.Search(len(j.ends), func(i int) bool { return j.ends[i] > at })
 		if i == len(j.ends) {
 			return done, io.EOF
 		}
 		part := into[done:][:min(int64(len(into)-done), j.ends[i]-at)]
-		n, err := j.pieces[i].ReadAt(part, at-j.ends[i]+j.pieces[i].Size())
+		n, err := j.sectionList[i].ReadAt(part, at-j.ends[i]+j.sectionList[i].Size())
 		if done, at = done+n, at+int64(n); n < len(part) {
 			return done, fmt.Errorf("reading a file of the model: %w", err)
 		}

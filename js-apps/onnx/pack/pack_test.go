@@ -19,8 +19,8 @@ type message = onnxtest.Message
 
 var weights = tensor.Vector[float32](9, 1, 2).Bytes()
 
-// adding returns a model that adds two weights, which have these further fields.
-func adding(fields message) []byte {
+// addModel returns a model that adds two weights, which have these further fields.
+func addModel(fields message) []byte {
 	m := onnxtest.Model{
 		Inputs:  []onnxtest.Port{{Name: "x", Type: tensor.Float32}},
 		Outputs: []onnxtest.Port{{Name: "y"}},
@@ -30,7 +30,7 @@ func adding(fields message) []byte {
 	return m.File(m.Graph().Bytes(5, append(w, fields...)))
 }
 
-func external(pairs ...string) (m message) {
+func externalFields(pairs ...string) (m message) {
 	for i := 0; i < len(pairs); i += 2 {
 		m = m.Bytes(externalData, message{}.Bytes(1, []byte(pairs[i])).Bytes(2, []byte(pairs[i+1])))
 	}
@@ -39,8 +39,8 @@ func external(pairs ...string) (m message) {
 
 const pemKey = "-----BEGIN EC PRIVATE KEY-----"
 
-// open writes a model into a folder with data, beside which there is more.
-func open(t *testing.T, model []byte) (*File, error) {
+// writeAndOpen writes a model into a folder with data, beside which there is more.
+func writeAndOpen(t *testing.T, model []byte) (*File, error) {
 	dir := filepath.Join(t.TempDir(), "models")
 	fixture.Check(t, os.MkdirAll(filepath.Join(dir, "sub"), 0o700))
 	for name, content := range map[string][]byte{
@@ -61,12 +61,12 @@ func open(t *testing.T, model []byte) (*File, error) {
 }
 
 func TestExternalDataBecomesRawData(t *testing.T) {
-	want := adding(message{}.Bytes(rawData, weights[4:]))
+	want := addModel(message{}.Bytes(rawData, weights[4:]))
 	for _, model := range [][]byte{
-		want, adding(external("location", "sub/m.data", "offset", "4")),
-		adding(external("length", "8", "offset", "4", "location", "./sub/m.data")),
+		want, addModel(externalFields("location", "sub/m.data", "offset", "4")),
+		addModel(externalFields("length", "8", "offset", "4", "location", "./sub/m.data")),
 	} {
-		f := fixture.Must(open(t, model))(t)
+		f := fixture.Must(writeAndOpen(t, model))(t)
 		fixture.Check(t, iotest.TestReader(f, want))
 		fixture.Must(onnx.Load(t.Context(), f, f.Size(), onnx.Limits{}))(t)
 	}
@@ -79,30 +79,31 @@ func TestOnlyWeightsInTheFolderArePacked(t *testing.T) {
 		"link": "escapes", "sub": "no regular file", "gone": "external_data=False", "key": "PEM",
 		"sub/link": "hidden", "explained": "PEM", "utf16": "PEM", "der": "DER",
 	} {
-		_, err := open(t, adding(external("location", location)))
+		_, err := writeAndOpen(t, addModel(externalFields("location", location)))
 		fixture.Fails(t, err, want, location)
 	}
 	for _, pair := range [][2]string{{"offset", "13"}, {"offset", "-1"}, {"length", "13"}, {"length", "x"}} {
-		_, err := open(t, adding(external("location", "sub/m.data", pair[0], pair[1])))
+		_, err := writeAndOpen(t,
+			addModel(externalFields("location", "sub/m.data", pair[0], pair[1])))
 		fixture.Fails(t, err, "is cut", pair)
 	}
 }
 
 // Packing what is packed changes nothing.
 func FuzzInline(f *testing.F) {
-	f.Add(adding(external("location", "a", "offset", "4", "length", "8")))
-	f.Add(adding(nil)[:30])
+	f.Add(addModel(externalFields("location", "a", "offset", "4", "length", "8")))
+	f.Add(addModel(nil)[:30])
 	section := func(b []byte) *io.SectionReader {
 		return io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b)))
 	}
 	data := func(string) (*io.SectionReader, error) { return section(weights), nil }
 	f.Fuzz(func(t *testing.T, model []byte) {
-		parts, err := inline(section(model), data)
+		parts, err := inlineExternalData(section(model), data)
 		if err != nil {
 			return
 		}
-		once := fixture.Must(io.ReadAll(parts.join()))(t)
-		twice := fixture.Must(inline(section(once), data))(t)
-		fixture.Alike(t, fixture.Must(io.ReadAll(twice.join()))(t), once)
+		once := fixture.Must(io.ReadAll(parts.concatenate()))(t)
+		twice := fixture.Must(inlineExternalData(section(once), data))(t)
+		fixture.Alike(t, fixture.Must(io.ReadAll(twice.concatenate()))(t), once)
 	})
 }

@@ -27,7 +27,7 @@ type Answer struct {
 func (r *Request) Answer(model, version string, outputs Tensors) *Answer {
 	a := &Answer{Model: model, Version: version, ID: r.ID, Outputs: outputs, order: r.Outputs}
 	if a.order == nil && r.Binary {
-		a.order = outputs.all(true)
+		a.order = outputs.allOutputs(true)
 	}
 	return a
 }
@@ -39,11 +39,13 @@ func (a *Answer) Body() (body []byte, jsonLength string) { return a.Prepare()() 
 // Prepare does the costly part of Body: it renders all but the Proof. The function that it returns
 // adds the Proof as it is then.
 func (a *Answer) Prepare() func() (body []byte, jsonLength string) {
-	text, binary := a.render(a.order)
-	return func() ([]byte, string) { return join(append(a.Proof.append(text), '}'), binary) }
+	text, binary := a.renderWithoutProof(a.order)
+	return func() ([]byte, string) {
+		return joinBody(append(a.Proof.appendParameters(text), '}'), binary)
+	}
 }
 
-func join(text []byte, binary [][]byte) (body []byte, jsonLength string) {
+func joinBody(text []byte, binary [][]byte) (body []byte, jsonLength string) {
 	if binary == nil {
 		return text, ""
 	}
@@ -56,14 +58,14 @@ func (a *Answer) MarshalJSON() ([]byte, error) {
 	for i := range order {
 		order[i].Binary = false
 	}
-	text, _ := a.render(order)
-	return append(a.Proof.append(text), '}'), nil
+	text, _ := a.renderWithoutProof(order)
+	return append(a.Proof.appendParameters(text), '}'), nil
 }
 
-// render writes the answer up to its Proof.
-func (a *Answer) render(order []Output) (text []byte, binary [][]byte) {
+// renderWithoutProof writes the answer up to its Proof.
+func (a *Answer) renderWithoutProof(order []Output) (text []byte, binary [][]byte) {
 	if order == nil {
-		order = a.Outputs.all(false)
+		order = a.Outputs.allOutputs(false)
 	}
 	b := jsondoc.AppendString(append(make([]byte, 0, 1024), `{"model_name":`...), a.Model)
 	b = jsondoc.AppendString(append(b, `,"model_version":`...), a.Version)
@@ -91,32 +93,32 @@ func WithReceipt(body []byte, jsonLength string, receipt []byte) ([]byte, string
 
 // ParseAnswer reads an answer, as ParseRequest reads a request.
 func ParseAnswer(body []byte, jsonLength string) (*Answer, error) {
-	m, a := open(body, jsonLength), &Answer{}
-	m.answer = true
-	m.object(func(member string) {
+	m, a := newMessageParser(body, jsonLength), &Answer{}
+	m.isResponse = true
+	m.scanObject(func(member string) {
 		switch member {
 		case "model_name":
-			a.Model = m.string()
+			a.Model = m.scanString()
 		case "model_version":
-			a.Version = m.string()
+			a.Version = m.scanString()
 		case "id":
-			a.ID = m.string()
+			a.ID = m.scanString()
 		case "receipt":
 			from := m.at
-			m.skip(0)
+			m.skipValue(0)
 			a.Receipt = m.text[from:m.at]
 		case "outputs":
-			a.Outputs = m.tensors("output")
+			a.Outputs = m.parseTensors("output")
 		case "parameters":
-			m.object(func(name string) { a.parameter(m, name) })
+			m.scanObject(func(name string) { a.parseParameter(m, name) })
 		default:
-			m.skip(0)
+			m.skipValue(0)
 		}
 	})
 	if a.Outputs == nil {
 		m.fail(`it has no "outputs"`)
 	}
-	if err := m.close(); err != nil {
+	if err := m.finishParsing(); err != nil {
 		return nil, fmt.Errorf("not the answer of a model: %w", err)
 	}
 	return a, nil
@@ -125,23 +127,23 @@ func ParseAnswer(body []byte, jsonLength string) (*Answer, error) {
 // JSONLength finds the value of HeaderLength for a body that was saved without its headers. It
 // counts from the end, since the JSON may end with white space and the binary data begin with it.
 func JSONLength(body []byte) string {
-	m := open(body, "")
-	size, found := m.binarySize()
+	m := newMessageParser(body, "")
+	size, found := m.sumBinarySizes()
 	if m.err != nil || !found {
 		return ""
 	}
 	return strconv.FormatInt(max(int64(len(body))-size, int64(m.at)), 10)
 }
 
-// binarySize reads a message, and adds up the sizes of the tensors that have binary data.
-func (m *message) binarySize() (size int64, found bool) {
-	m.object(func(member string) {
+// sumBinarySizes reads a message, and adds up the sizes of the tensors that have binary data.
+func (m *messageParser) sumBinarySizes() (size int64, found bool) {
+	m.scanObject(func(member string) {
 		if member != "inputs" && member != "outputs" {
-			m.skip(0)
+			m.skipValue(0)
 			return
 		}
-		m.list(func() {
-			if n := m.description().binarySize; n >= 0 {
+		m.scanList(func() {
+			if n := m.parseTensorHeader().binarySize; n >= 0 {
 				size, found = size+int64(n), true
 			}
 		})
@@ -174,7 +176,7 @@ func (p Port) MarshalJSON() ([]byte, error) {
 	}
 	b := appendHead(nil, p.Name, p.Type, shape)
 	if p.Labels != nil {
-		b = datatypeOf(p.Labels.Type()).write(append(b, `,"labels":`...), p.Labels)
+		b = datatypeByType(p.Labels.Type()).write(append(b, `,"labels":`...), p.Labels)
 	}
 	return append(b, '}'), nil
 }

@@ -59,8 +59,8 @@ func (ts Tensors) Digest() string {
 	number := func(n int) { head = binary.LittleEndian.AppendUint64(head, uint64(n)) }
 	text := func(s string) { number(len(s)); head = append(head, s...) }
 	for _, name := range ts.Names() {
-		t := oneNaN(ts[name])
-		data := binaryOf(t)
+		t := canonicalizeNaNs(ts[name])
+		data := encodeBinary(t)
 		text(name)
 		text(Datatype(t.Type()))
 		number(t.Rank())
@@ -75,8 +75,9 @@ func (ts Tensors) Digest() string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// oneNaN returns a tensor whose NaNs all have the same bits, since JSON carries none of them.
-func oneNaN(t *tensor.Tensor) *tensor.Tensor {
+// canonicalizeNaNs returns a tensor whose NaNs all have the same bits, since JSON carries none of
+// them.
+func canonicalizeNaNs(t *tensor.Tensor) *tensor.Tensor {
 	switch t.Type() {
 	case tensor.Float32:
 		return replaceNaN[uint32](t, 0x7f80_0000, 0x7fc0_0000)
@@ -104,24 +105,24 @@ func replaceNaN[T uint32 | uint64](t *tensor.Tensor, infinity, nan T) *tensor.Te
 // ErrFalse is the kind of claims that do not hold.
 var ErrFalse = errors.New("the claims do not hold")
 
-func untrue(format string, args ...any) error {
+func falseClaimsError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrFalse, fmt.Sprintf(format, args...))
 }
 
 // Cover checks that the claims are about this request and answer. It computes nothing.
 func (c Claims) Cover(r *Request, a *Answer) error {
 	if a.Version != c.Model {
-		return untrue("the answer names another model than its claims")
+		return falseClaimsError("the answer names another model than its claims")
 	}
 	if a.Outputs.Digest() != c.Output {
-		return untrue("the outputs of the answer are not those of its claims")
+		return falseClaimsError("the outputs of the answer are not those of its claims")
 	}
-	return c.asked(r)
+	return c.checkInputs(r)
 }
 
-func (c Claims) asked(r *Request) error {
+func (c Claims) checkInputs(r *Request) error {
 	if r.Inputs.Digest() != c.Input {
-		return untrue("the inputs of the request are not those of the claims")
+		return falseClaimsError("the inputs of the request are not those of the claims")
 	}
 	return nil
 }
@@ -130,18 +131,19 @@ func (c Claims) asked(r *Request) error {
 // digest and the executor of the claims. It is called only if all else fits.
 func (c Claims) Replay(model string, r *Request, run func() (Tensors, error)) error {
 	if c.Model != model {
-		return untrue("they name the model %s, and this is %s", shown(c.Model), shown(model))
+		return falseClaimsError("they name the model %s, and this is %s", quoteName(c.Model),
+			quoteName(model))
 	}
 	if !onnx.Supports(c.Executor) {
 		return fmt.Errorf("the claims name the executor %s, and this program has %s: use a newer one",
-			shown(c.Executor), onnx.Version)
+			quoteName(c.Executor), onnx.Version)
 	}
-	if err := c.asked(r); err != nil {
+	if err := c.checkInputs(r); err != nil {
 		return err
 	}
 	outputs, err := run()
 	if err == nil && outputs.Digest() != c.Output {
-		return untrue("the model computes other outputs, or the request names others")
+		return falseClaimsError("the model computes other outputs, or the request names others")
 	}
 	return err
 }

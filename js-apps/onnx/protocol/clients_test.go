@@ -12,16 +12,17 @@ import (
 )
 
 func TestNullIsNaNOnlyInTheFloatsOfAClient(t *testing.T) {
-	r := fixture.Must(ParseClientRequest([]byte(input("FP64", "[2]", "[null,Infinity]")), ""))(t)
+	r := fixture.Must(ParseClientRequest([]byte(inputJSON("FP64", "[2]", "[null,Infinity]")),
+		""))(t)
 	x := tensor.Data[float64](r.Inputs["x"])
 	fixture.Equal(t, math.IsNaN(x[0]) && math.IsInf(x[1], 1), true)
-	_, err := ParseClientRequest([]byte(input("INT64", "[1]", "[null]")), "")
+	_, err := ParseClientRequest([]byte(inputJSON("INT64", "[1]", "[null]")), "")
 	fixture.Fails(t, err, "a whole number")
-	_, err = ParseAnswer([]byte(strings.Replace(input("FP32", "[1]", "[null]"), "inputs", "outputs", 1)), "")
+	_, err = ParseAnswer([]byte(strings.Replace(inputJSON("FP32", "[1]", "[null]"), "inputs", "outputs", 1)), "")
 	fixture.Fails(t, err, "a number that fits")
 }
 
-func TestAnAnswerHasNoMemberThatOnlyOtherReadersSee(t *testing.T) {
+func TestAResponseHasNoMemberThatOnlyOtherReadersSee(t *testing.T) {
 	const good = `{"outputs":[{"name":"y","datatype":"INT8","shape":[],"data":[0]}],"parameters":{}}`
 	fixture.Must(ParseAnswer([]byte(good), ""))(t)
 	for _, change := range [][2]string{

@@ -17,21 +17,26 @@ import (
 type datatype struct {
 	name  string
 	typ   tensor.Type
-	read  func(s *scanner, shape tensor.Shape) (*tensor.Tensor, error)
+	read  func(s *jsonScanner, shape tensor.Shape) (*tensor.Tensor, error)
 	write func(dst []byte, t *tensor.Tensor) []byte
 }
 
 var datatypes = []datatype{
-	of("FP32", float[float32], appendFloat), of("FP64", float[float64], appendFloat),
-	of("INT8", signed[int8], appendInt), of("INT16", signed[int16], appendInt),
-	of("INT32", signed[int32], appendInt), of("INT64", signed[int64], appendInt),
-	of("UINT8", unsigned[uint8], appendUint), of("UINT16", unsigned[uint16], appendUint),
-	of("UINT32", unsigned[uint32], appendUint), of("UINT64", unsigned[uint64], appendUint),
-	of("BOOL", (*scanner).bool, strconv.AppendBool),
-	of("BYTES", (*scanner).string, jsondoc.AppendString),
+	newDatatype("FP32", parseFloat[float32], appendFloat), newDatatype("FP64", parseFloat[float64],
+		appendFloat),
+	newDatatype("INT8", parseInt[int8], appendInt),
+	newDatatype("INT16", parseInt[int16], appendInt),
+	newDatatype("INT32", parseInt[int32], appendInt),
+	newDatatype("INT64", parseInt[int64], appendInt),
+	newDatatype("UINT8", parseUint[uint8], appendUint), newDatatype("UINT16", parseUint[uint16],
+		appendUint),
+	newDatatype("UINT32", parseUint[uint32], appendUint), newDatatype("UINT64", parseUint[uint64],
+		appendUint),
+	newDatatype("BOOL", (*jsonScanner).scanBool, strconv.AppendBool),
+	newDatatype("BYTES", (*jsonScanner).scanString, jsondoc.AppendString),
 }
 
-func named(name string) (*datatype, error) {
+func datatypeByName(name string) (*datatype, error) {
 	var names []string
 	for i := range datatypes {
 		if datatypes[i].name == name {
@@ -39,12 +44,12 @@ func named(name string) (*datatype, error) {
 		}
 		names = append(names, datatypes[i].name)
 	}
-	return nil, fmt.Errorf("the datatype is %s: want one of %s", shown(name),
+	return nil, fmt.Errorf("the datatype is %s: want one of %s", quoteName(name),
 		strings.Join(names, ", "))
 }
 
-// datatypeOf returns that of a type that a tensor can have.
-func datatypeOf(typ tensor.Type) *datatype {
+// datatypeByType returns that of a type that a tensor can have.
+func datatypeByType(typ tensor.Type) *datatype {
 	for i := range datatypes {
 		if datatypes[i].typ == typ {
 			return &datatypes[i]
@@ -54,49 +59,49 @@ func datatypeOf(typ tensor.Type) *datatype {
 }
 
 // Datatype returns the protocol's name for a type.
-func Datatype(typ tensor.Type) string { return datatypeOf(typ).name }
+func Datatype(typ tensor.Type) string { return datatypeByType(typ).name }
 
-// of makes a datatype from the functions for one element.
-func of[T tensor.Element](name string, read func(*scanner) T,
+// newDatatype makes a datatype from the functions for one element.
+func newDatatype[T tensor.Element](name string, read func(*jsonScanner) T,
 	write func([]byte, T) []byte) datatype {
 	return datatype{
 		name: name, typ: tensor.TypeOf[T](),
-		read: func(s *scanner, shape tensor.Shape) (*tensor.Tensor, error) {
-			return elements(s, shape, read)
+		read: func(s *jsonScanner, shape tensor.Shape) (*tensor.Tensor, error) {
+			return parseElements(s, shape, read)
 		},
 		write: func(dst []byte, t *tensor.Tensor) []byte {
 			dst = append(dst, '[')
 			for i, v := range tensor.Data[T](t) {
-				dst = write(comma(dst, i), v)
+				dst = write(appendComma(dst, i), v)
 			}
 			return append(dst, ']')
 		},
 	}
 }
 
-func comma(dst []byte, i int) []byte {
+func appendComma(dst []byte, i int) []byte {
 	if i > 0 {
 		return append(dst, ',')
 	}
 	return dst
 }
 
-// elements reads a flat list, or lists that are nested as the shape says. It allocates for no more
-// elements than the text can hold.
-func elements[T tensor.Element](s *scanner, shape tensor.Shape,
-	read func(*scanner) T) (*tensor.Tensor, error) {
-	data := make([]T, 0, min(shape.Product(), len(s.rest())/2))
+// parseElements reads a flat list, or lists that are nested as the shape says. It allocates for no
+// more elements than the text can hold.
+func parseElements[T tensor.Element](s *jsonScanner, shape tensor.Shape,
+	read func(*jsonScanner) T) (*tensor.Tensor, error) {
+	data := make([]T, 0, min(shape.Product(), len(s.remainingBytes())/2))
 	sizes := shape
-	if ahead := *s; !ahead.take('[') || ahead.peek() != '[' || len(shape) == 0 {
+	if ahead := *s; !ahead.acceptByte('[') || ahead.peek() != '[' || len(shape) == 0 {
 		sizes = tensor.Shape{shape.Product()}
 	}
 	var level func(sizes tensor.Shape)
 	level = func(sizes tensor.Shape) {
 		n := 0
-		s.list(func() {
+		s.scanList(func() {
 			switch n++; {
 			case n > sizes[0]:
-				s.skip(0)
+				s.skipValue(0)
 			case len(sizes) > 1:
 				level(sizes[1:])
 			default:
@@ -113,15 +118,16 @@ func elements[T tensor.Element](s *scanner, shape tensor.Shape,
 	return tensor.New(shape, data)
 }
 
-func bits[T tensor.Number]() int { return 8 * tensor.TypeOf[T]().Size() }
+func bitSize[T tensor.Number]() int { return 8 * tensor.TypeOf[T]().Size() }
 
-// float reads a number, or one of the three words that JSON has no number for, in quotes or not.
-func float[T tensor.Float](s *scanner) T {
+// parseFloat reads a number, or one of the three words that JSON has no number for, in quotes or
+// not.
+func parseFloat[T tensor.Float](s *jsonScanner) T {
 	var w []byte
 	if s.peek() == '"' {
-		w = s.quoted()
+		w = s.scanQuoted()
 	} else {
-		w = s.word()
+		w = s.scanLiteral()
 	}
 	switch string(w) {
 	case `NaN`, `"NaN"`:
@@ -135,27 +141,27 @@ func float[T tensor.Float](s *scanner) T {
 	case `-Infinity`, `"-Infinity"`:
 		return T(math.Inf(-1))
 	}
-	v, err := strconv.ParseFloat(string(w), bits[T]())
+	v, err := strconv.ParseFloat(string(w), bitSize[T]())
 	if err != nil || math.IsNaN(v) || math.IsInf(v, 0) {
-		s.unfit(w, "a number that fits the datatype")
+		s.rejectLiteral(w, "a number that fits the datatype")
 	}
 	return T(v)
 }
 
-func signed[T int8 | int16 | int32 | int64](s *scanner) T {
-	w := s.word()
-	v, err := strconv.ParseInt(string(w), 10, bits[T]())
+func parseInt[T int8 | int16 | int32 | int64](s *jsonScanner) T {
+	w := s.scanLiteral()
+	v, err := strconv.ParseInt(string(w), 10, bitSize[T]())
 	if err != nil {
-		s.unfit(w, "a whole number that fits the datatype")
+		s.rejectLiteral(w, "a whole number that fits the datatype")
 	}
 	return T(v)
 }
 
-func unsigned[T uint8 | uint16 | uint32 | uint64](s *scanner) T {
-	w := s.word()
-	v, err := strconv.ParseUint(string(w), 10, bits[T]())
+func parseUint[T uint8 | uint16 | uint32 | uint64](s *jsonScanner) T {
+	w := s.scanLiteral()
+	v, err := strconv.ParseUint(string(w), 10, bitSize[T]())
 	if err != nil {
-		s.unfit(w, "a whole number that fits the datatype")
+		s.rejectLiteral(w, "a whole number that fits the datatype")
 	}
 	return T(v)
 }
@@ -172,7 +178,7 @@ func appendFloat[T tensor.Float](dst []byte, v T) []byte {
 	case f == 0 && math.Signbit(f):
 		return append(dst, "-0.0"...) // Python reads -0 as an integer, which has no sign
 	default:
-		return strconv.AppendFloat(dst, f, 'g', -1, bits[T]())
+		return strconv.AppendFloat(dst, f, 'g', -1, bitSize[T]())
 	}
 }
 
@@ -190,8 +196,8 @@ const lengthSize = 4
 var errStrings = errors.New("the binary data must be the strings of the shape, " +
 	"each in UTF-8 after its length in four bytes")
 
-// fromBinary reads the binary form of a tensor.
-func fromBinary(typ tensor.Type, shape tensor.Shape, data []byte) (*tensor.Tensor, error) {
+// decodeBinary reads the binary form of a tensor.
+func decodeBinary(typ tensor.Type, shape tensor.Shape, data []byte) (*tensor.Tensor, error) {
 	if typ != tensor.String {
 		return tensor.FromBytes(typ, shape, data)
 	}
@@ -215,8 +221,8 @@ func fromBinary(typ tensor.Type, shape tensor.Shape, data []byte) (*tensor.Tenso
 	return tensor.New(shape, texts)
 }
 
-// binaryOf returns the binary form of a tensor, which may share its memory.
-func binaryOf(t *tensor.Tensor) []byte {
+// encodeBinary returns the binary form of a tensor, which may share its memory.
+func encodeBinary(t *tensor.Tensor) []byte {
 	data := t.Bytes()
 	for _, text := range tensor.Data[string](t) {
 		data = append(binary.LittleEndian.AppendUint32(data, uint32(len(text))), text...)

@@ -5,8 +5,8 @@ import (
 	"concordat/ledger/base/jsondoc"
 )
 
-// widest is the length of the longest element of each type in JSON.
-var widest = map[tensor.Type]int64{
+// maxElementWidth is the length of the longest element of each type in JSON.
+var maxElementWidth = map[tensor.Type]int64{
 	tensor.Float32: 15, tensor.Float64: 24, tensor.Bool: 5,
 	tensor.Int8: 4, tensor.Int16: 6, tensor.Int32: 11, tensor.Int64: 20,
 	tensor.Uint8: 3, tensor.Uint16: 5, tensor.Uint32: 10, tensor.Uint64: 20,
@@ -36,7 +36,7 @@ func PaddedSize(r *Request, a *Answer, longestText int) int64 {
 func (ts Tensors) paddedSize(block int64) (size int64) {
 	for name, t := range ts {
 		size += int64(len(appendHead(nil, name, t.Type(), t.Shape())) + len(`,"data":[]},`))
-		size += int64(t.Len()) * (widest[t.Type()] + 1)
+		size += int64(t.Len()) * (maxElementWidth[t.Type()] + 1)
 		for _, text := range tensor.Data[string](t) {
 			blocks := (max(int64(len(text)), 1) + block - 1) / block
 			size += max(2*blocks*block+2, quotedSize(text)) // twice, for escapes
@@ -46,6 +46,6 @@ func (ts Tensors) paddedSize(block int64) (size int64) {
 }
 
 func quotedSize(text string) int64 {
-	var room [128]byte
-	return int64(len(jsondoc.AppendString(room[:0], text)))
+	var buf [128]byte
+	return int64(len(jsondoc.AppendString(buf[:0], text)))
 }

@@ -15,12 +15,12 @@ import (
 	"concordat/tests/fixture"
 )
 
-func input(datatype, shape, data string) string {
+func inputJSON(datatype, shape, data string) string {
 	return fmt.Sprintf(`{"inputs":[{"name":"x","datatype":%q,"shape":%s,"data":%s}]}`,
 		datatype, shape, data)
 }
 
-func parse(t testing.TB, text string) *Request {
+func mustParseRequest(t testing.TB, text string) *Request {
 	t.Helper()
 	return fixture.Must(ParseRequest([]byte(text), ""))(t)
 }
@@ -28,21 +28,22 @@ func parse(t testing.TB, text string) *Request {
 func TestElementsOfEveryDatatype(t *testing.T) {
 	nan, inf := float32(math.NaN()), float32(math.Inf(1))
 	for text, want := range map[string]*tensor.Tensor{
-		input("FP32", "[3]", "[1, -2.5e-1, 16777217]"):   tensor.Vector[float32](1, -.25, 1<<24),
-		input("FP32", "[3]", `[NaN,"NaN",-Infinity]`):    tensor.Vector(nan, nan, -inf),
-		input("FP32", "[1]", `[-0]`):                     tensor.Vector(float32(math.Copysign(0, -1))),
-		input("FP64", "[]", "[0.1]"):                     tensor.Scalar(0.1),
-		input("INT8", "[2]", "[-128,127]"):               tensor.Vector[int8](-128, 127),
-		input("INT64", "[1]", "[9007199254740993]"):      tensor.Vector[int64](1<<53 + 1),
-		input("UINT64", "[1]", "[18446744073709551615]"): tensor.Vector[uint64](math.MaxUint64),
-		input("BOOL", "[2]", "[true,false]"):             tensor.Vector(true, false),
-		input("BYTES", "[2]", `["\u00e4\"",""]`):         tensor.Vector(`ä"`, ""),
-		input("UINT8", "[0]", "[]"):                      tensor.Vector[uint8](),
-		input("INT32", "[2,2]", "[[1,2], [3,4]]"): fixture.Must(
+		inputJSON("FP32", "[3]", "[1, -2.5e-1, 16777217]"): tensor.Vector[float32](1, -.25,
+			1<<24),
+		inputJSON("FP32", "[3]", `[NaN,"NaN",-Infinity]`):    tensor.Vector(nan, nan, -inf),
+		inputJSON("FP32", "[1]", `[-0]`):                     tensor.Vector(float32(math.Copysign(0, -1))),
+		inputJSON("FP64", "[]", "[0.1]"):                     tensor.Scalar(0.1),
+		inputJSON("INT8", "[2]", "[-128,127]"):               tensor.Vector[int8](-128, 127),
+		inputJSON("INT64", "[1]", "[9007199254740993]"):      tensor.Vector[int64](1<<53 + 1),
+		inputJSON("UINT64", "[1]", "[18446744073709551615]"): tensor.Vector[uint64](math.MaxUint64),
+		inputJSON("BOOL", "[2]", "[true,false]"):             tensor.Vector(true, false),
+		inputJSON("BYTES", "[2]", `["\u00e4\"",""]`):         tensor.Vector(`ä"`, ""),
+		inputJSON("UINT8", "[0]", "[]"):                      tensor.Vector[uint8](),
+		inputJSON("INT32", "[2,2]", "[[1,2], [3,4]]"): fixture.Must(
 			tensor.New(tensor.Shape{2, 2}, []int32{1, 2, 3, 4}))(t),
 		`{"id":null,"inputs":[{"data":[7],"more":{"a":[]},"shape":[1],"datatype":"INT16","name":"x"}]}`: tensor.Vector[int16](7),
 	} {
-		if got := parse(t, text).Inputs["x"]; !got.Equal(want) {
+		if got := mustParseRequest(t, text).Inputs["x"]; !got.Equal(want) {
 			t.Errorf("%s: %v %v", text, got, got.Bytes())
 		}
 	}
@@ -61,21 +62,21 @@ func TestWrongRequestsSayWhatWasExpected(t *testing.T) {
 		`{"inputs":[{"name":"x"}]}`:                      "want name, datatype and shape",
 		`{"inputs":[],"outputs":[{}]}`:                   "a name of its own",
 		`{"x":` + strings.Repeat("[", 100):               "more than 64 levels",
-		input("FP16", "[1]", "[1]"):                      "want one of FP32, FP64",
-		input("FP32", "[-1]", "[1]"):                     "want a size",
-		input("FP32", "[65536,65536]", "[1]"):            "too large",
-		input("FP32", "[2]", "[1,2,3]"):                  "has 3 items: the shape [2] needs 2",
-		input("FP32", "[2,2]", "[[1,2,3],[4]]"):          "has 3 items: the shape [2,2] needs 2",
-		input("FP32", "[1]", "[1e39]"):                   "a number that fits",
-		input("FP32", "[1]", "[null]"):                   "a number that fits",
-		input("FP32", "[1]", `["1"]`):                    "a number that fits",
-		input("FP32", "[1]", "[inf]"):                    "a number that fits",
-		input("FP32", "[1]", "[1,]"):                     "want a value",
-		input("INT8", "[1]", "[128]"):                    "a whole number that fits",
-		input("UINT8", "[1]", "[-1]"):                    "a whole number that fits",
-		input("INT64", "[1]", "[1.5]"):                   "a whole number that fits",
-		input("BOOL", "[1]", "[1]"):                      "true or false",
-		input("BYTES", "[1]", "[\"\xff\"]"):              "UTF-8",
+		inputJSON("FP16", "[1]", "[1]"):                  "want one of FP32, FP64",
+		inputJSON("FP32", "[-1]", "[1]"):                 "want a size",
+		inputJSON("FP32", "[65536,65536]", "[1]"):        "too large",
+		inputJSON("FP32", "[2]", "[1,2,3]"):              "has 3 items: the shape [2] needs 2",
+		inputJSON("FP32", "[2,2]", "[[1,2,3],[4]]"):      "has 3 items: the shape [2,2] needs 2",
+		inputJSON("FP32", "[1]", "[1e39]"):               "a number that fits",
+		inputJSON("FP32", "[1]", "[null]"):               "a number that fits",
+		inputJSON("FP32", "[1]", `["1"]`):                "a number that fits",
+		inputJSON("FP32", "[1]", "[inf]"):                "a number that fits",
+		inputJSON("FP32", "[1]", "[1,]"):                 "want a value",
+		inputJSON("INT8", "[1]", "[128]"):                "a whole number that fits",
+		inputJSON("UINT8", "[1]", "[-1]"):                "a whole number that fits",
+		inputJSON("INT64", "[1]", "[1.5]"):               "a whole number that fits",
+		inputJSON("BOOL", "[1]", "[1]"):                  "true or false",
+		inputJSON("BYTES", "[1]", "[\"\xff\"]"):          "UTF-8",
 		fmt.Sprintf(binaryHead, "FP32", "[1]", 4):        HeaderLength,
 		`{"inputs":[],"parameters":{"receipt":"never"}}`: `must be "later"`,
 		`{"inputs":[],"outputs":[{"name":"y","parameters":{"classification":2}}]}`: "not supported",
@@ -117,7 +118,7 @@ func TestShapesAllocateNothingThatTheMessageLacks(t *testing.T) {
 	for _, datatype := range []string{"FP64", "BYTES"} {
 		head := fmt.Sprintf(binaryHead, datatype, "[2000000000]", 0)
 		for text, length := range map[string]string{
-			input(datatype, "[2000000000]", "[]"): "", head: strconv.Itoa(len(head)),
+			inputJSON(datatype, "[2000000000]", "[]"): "", head: strconv.Itoa(len(head)),
 		} {
 			_, err := ParseRequest([]byte(text), length)
 			fixture.Fails(t, err, ErrRequest, text)
@@ -129,8 +130,8 @@ func TestShapesAllocateNothingThatTheMessageLacks(t *testing.T) {
 	}
 }
 
-// random returns a tensor of each type with any bits, among them those of NaNs.
-func random(t testing.TB, r *rand.Rand) Tensors {
+// randomTensors returns a tensor of each type with any bits, among them those of NaNs.
+func randomTensors(t testing.TB, r *rand.Rand) Tensors {
 	ts := Tensors{"BYTES": tensor.Vector("", "ä\n\x00\"", strconv.Itoa(r.Int()))}
 	for _, d := range datatypes[:len(datatypes)-1] {
 		x := fixture.Must(tensor.Zeros(d.typ, tensor.Shape{r.IntN(4), 40}))(t)
@@ -148,7 +149,7 @@ func random(t testing.TB, r *rand.Rand) Tensors {
 func TestJSONAndBinaryHaveOneDigest(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 100 {
-		ts := random(t, r)
+		ts := randomTensors(t, r)
 		for _, binary := range []bool{false, true} {
 			a := (&Request{ID: "7", Binary: binary}).Answer("m", "v", ts)
 			a.Proof = Proof{`{"a":1}`, "2.7"}
@@ -167,8 +168,8 @@ func TestJSONAndBinaryHaveOneDigest(t *testing.T) {
 	}
 }
 
-func TestOutputsComeAsTheRequestAsks(t *testing.T) {
-	r := parse(t, `{"inputs":[],"parameters":{"binary_data_output":true},
+func TestOutputsHaveTheRequestedOrderAndForm(t *testing.T) {
+	r := mustParseRequest(t, `{"inputs":[],"parameters":{"binary_data_output":true},
 		"outputs":[{"name":"b","parameters":{"binary_data":false}},{"name":"a"}]}`)
 	body, length := r.Answer("m", "v",
 		Tensors{"a": tensor.Vector[uint8]('A'), "b": tensor.Scalar(true)}).Body()
@@ -195,7 +196,9 @@ func TestDigestsTellApartNamesTypesAndShapes(t *testing.T) {
 }
 
 func TestReplayRefusesWhatDoesNotHold(t *testing.T) {
-	r, outputs := parse(t, input("INT8", "[1]", "[1]")), Tensors{"y": tensor.Scalar(true)}
+	r, outputs := mustParseRequest(t, inputJSON("INT8", "[1]", "[1]")), Tensors{
+		"y": tensor.Scalar(true),
+	}
 	c := NewClaims("m", r.Inputs.Digest(), outputs.Digest(), Salt{1})
 	fixture.Equal(t, fixture.Must(ParseClaims(c.String()))(t), c)
 	run := func() (Tensors, error) { return outputs, nil }
@@ -203,7 +206,9 @@ func TestReplayRefusesWhatDoesNotHold(t *testing.T) {
 	fixture.Check(t, c.Replay("m", r, run))
 	fixture.Check(t, c.Cover(r, r.Answer("name", "m", outputs)))
 
-	other, forged := parse(t, input("INT8", "[1]", "[2]")), Tensors{"y": tensor.Scalar(false)}
+	other, forged := mustParseRequest(t, inputJSON("INT8", "[1]", "[2]")), Tensors{
+		"y": tensor.Scalar(false),
+	}
 	fixture.Fails(t, c.Replay("n", r, never), ErrFalse)
 	fixture.Fails(t, c.Replay("m", other, never), ErrFalse)
 	fixture.Fails(t, NewClaims("m", c.Input, forged.Digest(), Salt{}).Replay("m", r, run), ErrFalse)
@@ -222,8 +227,8 @@ func TestReplayRefusesWhatDoesNotHold(t *testing.T) {
 
 // A request that is read is written as valid JSON with the same digest.
 func FuzzRequest(f *testing.F) {
-	f.Add([]byte(input("FP32", "[1,2]", `[[1e3,"NaN"]]`)), []byte{})
-	f.Add([]byte(input("BYTES", "[1]", `["\ud800"]`)), []byte{})
+	f.Add([]byte(inputJSON("FP32", "[1,2]", `[[1e3,"NaN"]]`)), []byte{})
+	f.Add([]byte(inputJSON("BYTES", "[1]", `["\ud800"]`)), []byte{})
 	f.Add([]byte(`{"inputs":[],"outputs":[{"name":"y"}],"parameters":{"claims":"c"}}`), []byte{})
 	f.Add(fmt.Appendf(nil, binaryHead, "BYTES", "[1]", 5), []byte("\x01\x00\x00\x00a"))
 	f.Add(fmt.Appendf(nil, binaryHead, "FP32", "[1]", 4), []byte("\x01\x00\xc0\xff"))
@@ -238,7 +243,7 @@ func FuzzRequest(f *testing.F) {
 		if !json.Valid(r.JSON()) {
 			t.Fatalf("%s", r.JSON())
 		}
-		fixture.Equal(t, parse(t, string(r.JSON())).Inputs.Digest(), r.Inputs.Digest())
+		fixture.Equal(t, mustParseRequest(t, string(r.JSON())).Inputs.Digest(), r.Inputs.Digest())
 		back := fixture.Must(ParseRequest(r.Shortest()))(t)
 		fixture.Equal(t, back.Inputs.Digest(), r.Inputs.Digest())
 	})

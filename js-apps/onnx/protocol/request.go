@@ -47,14 +47,14 @@ type Output struct {
 // ParseRequest reads a request. jsonLength is the value of HeaderLength, "" without that header.
 // It refuses null as an element: a script's JSON.stringify writes that for an infinity, too.
 func ParseRequest(body []byte, jsonLength string) (*Request, error) {
-	return open(body, jsonLength).request()
+	return newMessageParser(body, jsonLength).parseRequest()
 }
 
 // ParseClientRequest is ParseRequest for the clients of the protocol, which send NaN as null.
 func ParseClientRequest(body []byte, jsonLength string) (*Request, error) {
-	m := open(body, jsonLength)
+	m := newMessageParser(body, jsonLength)
 	m.nullIsNaN = true
-	return m.request()
+	return m.parseRequest()
 }
 
 // ParseRawRequest reads a body without JSON, for which HeaderLength is 0. It is the binary data of
@@ -65,7 +65,7 @@ func ParseRawRequest(body []byte, inputs []onnx.Port) (*Request, error) {
 	}
 	t, err := rawTensor(body, inputs[0])
 	if err != nil {
-		return nil, fmt.Errorf("%w: the input %s: %w", ErrRequest, shown(inputs[0].Name), err)
+		return nil, fmt.Errorf("%w: the input %s: %w", ErrRequest, quoteName(inputs[0].Name), err)
 	}
 	r := &Request{Inputs: Tensors{inputs[0].Name: t}, Binary: true}
 	if err := r.Check(); err != nil {
@@ -92,27 +92,27 @@ func rawTensor(data []byte, p onnx.Port) (*tensor.Tensor, error) {
 	return tensor.FromBytes(p.Type, shape, data)
 }
 
-func (m *message) request() (*Request, error) {
+func (m *messageParser) parseRequest() (*Request, error) {
 	r := &Request{}
 	var asJSON map[string]bool
-	m.object(func(member string) {
+	m.scanObject(func(member string) {
 		switch member {
 		case "id":
-			r.ID = m.string()
+			r.ID = m.scanString()
 		case "inputs":
-			r.Inputs = m.tensors("input")
+			r.Inputs = m.parseTensors("input")
 		case "outputs":
-			r.Outputs, asJSON = m.outputs()
+			r.Outputs, asJSON = m.parseOutputs()
 		case "parameters":
-			m.object(func(name string) { r.parameter(m, name) })
+			m.scanObject(func(name string) { r.parseParameter(m, name) })
 		default:
-			m.skip(0)
+			m.skipValue(0)
 		}
 	})
 	if r.Inputs == nil {
 		m.fail(`want "inputs": a list of tensors with name, datatype, shape and data`)
 	}
-	if err := m.close(); err != nil {
+	if err := m.finishParsing(); err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrRequest, err)
 	}
 	for i, o := range r.Outputs {
@@ -132,51 +132,53 @@ func (r *Request) Check() error {
 	return r.Inputs.Check()
 }
 
-// outputs reads the outputs of a request. asJSON marks those that refuse binary data.
-func (m *message) outputs() (list []Output, asJSON map[string]bool) {
+// parseOutputs reads the outputs of a request. asJSON marks those that refuse binary data.
+func (m *messageParser) parseOutputs() (list []Output, asJSON map[string]bool) {
 	asJSON = map[string]bool{}
-	m.list(func() {
+	m.scanList(func() {
 		var o Output
-		said := false
-		m.object(func(member string) {
+		explicit := false
+		m.scanObject(func(member string) {
 			switch member {
 			case "name":
-				o.Name = m.string()
+				o.Name = m.scanString()
 			case "parameters":
-				m.parameter("binary_data", func() { o.Binary, said = m.bool(), true })
+				m.parseTensorParameter("binary_data", func() {
+					o.Binary, explicit = m.scanBool(), true
+				})
 			default:
-				m.skip(0)
+				m.skipValue(0)
 			}
 		})
 		if _, twice := asJSON[o.Name]; twice || o.Name == "" || len(list) == MaxTensors {
 			m.fail("%w", errOutputs)
 		}
-		list, asJSON[o.Name] = append(list, o), said && !o.Binary
+		list, asJSON[o.Name] = append(list, o), explicit && !o.Binary
 	})
 	return list, asJSON
 }
 
-func (r *Request) parameter(m *message, name string) {
+func (r *Request) parseParameter(m *messageParser, name string) {
 	switch name {
 	case "binary_data_output":
-		r.Binary = m.bool()
+		r.Binary = m.scanBool()
 	case "receipt":
-		if r.Later = m.string() == "later"; !r.Later {
+		if r.Later = m.scanString() == "later"; !r.Later {
 			m.fail(`the parameter receipt must be "later", or left out`)
 		}
 	default:
-		r.Proof.parameter(m, name)
+		r.Proof.parseParameter(m, name)
 	}
 }
 
-func (p *Proof) parameter(m *message, name string) {
+func (p *Proof) parseParameter(m *messageParser, name string) {
 	switch name {
 	case "claims":
-		p.Claims = m.string()
+		p.Claims = m.scanString()
 	case "transaction_id":
-		p.Transaction = m.string()
+		p.Transaction = m.scanString()
 	default:
-		m.skip(0)
+		m.skipValue(0)
 	}
 }
 
@@ -191,7 +193,7 @@ func (r *Request) Wanted() (names []string) {
 // JSON returns what the request says to the model, and its Proof. It has no binary data and asks
 // for none.
 func (r *Request) JSON() []byte {
-	text, _ := r.render(false)
+	text, _ := r.renderParts(false)
 	return text
 }
 
@@ -199,26 +201,26 @@ func (r *Request) JSON() []byte {
 // value for HeaderLength.
 func (r *Request) Shortest() (body []byte, jsonLength string) {
 	text := r.JSON()
-	if body, jsonLength = join(r.render(true)); len(body) < len(text) {
+	if body, jsonLength = joinBody(r.renderParts(true)); len(body) < len(text) {
 		return body, jsonLength
 	}
 	return text, ""
 }
 
-func (r *Request) render(asBinary bool) (text []byte, binary [][]byte) {
-	b, binary := appendTensors([]byte(`{"inputs":`), r.Inputs, r.Inputs.all(asBinary))
+func (r *Request) renderParts(asBinary bool) (text []byte, binary [][]byte) {
+	b, binary := appendTensors([]byte(`{"inputs":`), r.Inputs, r.Inputs.allOutputs(asBinary))
 	if len(r.Outputs) > 0 {
 		b = append(b, `,"outputs":[`...)
 		for i, o := range r.Outputs {
-			b = append(jsondoc.AppendString(append(comma(b, i), `{"name":`...), o.Name), '}')
+			b = append(jsondoc.AppendString(append(appendComma(b, i), `{"name":`...), o.Name), '}')
 		}
 		b = append(b, ']')
 	}
-	return append(r.Proof.append(b), '}'), binary
+	return append(r.Proof.appendParameters(b), '}'), binary
 }
 
-// append writes the member "parameters", if there are claims.
-func (p *Proof) append(dst []byte) []byte {
+// appendParameters writes the member "parameters", if there are claims.
+func (p *Proof) appendParameters(dst []byte) []byte {
 	if p.Claims == "" {
 		return dst
 	}

@@ -51,24 +51,25 @@ func (ts Tensors) Check() error {
 	broken := func(text string) bool { return !utf8.ValidString(text) }
 	for name, t := range ts {
 		if t == nil {
-			return fmt.Errorf("the tensor %s is nil", shown(name))
+			return fmt.Errorf("the tensor %s is nil", quoteName(name))
 		}
 		if broken(name) || slices.ContainsFunc(tensor.Data[string](t), broken) {
-			return fmt.Errorf("the tensor %s has text that is not UTF-8", shown(name))
+			return fmt.Errorf("the tensor %s has text that is not UTF-8", quoteName(name))
 		}
 	}
 	return nil
 }
 
-// message is a request or an answer while it is read.
-type message struct {
-	scanner
+// messageParser is a request or an answer while it is read.
+type messageParser struct {
+	jsonScanner
 	binary []byte // the part after the JSON that no tensor has taken yet
 }
 
-// open splits a body. jsonLength is the value of the header HeaderLength, "" without one.
-func open(body []byte, jsonLength string) *message {
-	m := &message{scanner: scanner{text: body}}
+// newMessageParser splits a body. jsonLength is the value of the header HeaderLength, "" without
+// one.
+func newMessageParser(body []byte, jsonLength string) *messageParser {
+	m := &messageParser{jsonScanner: jsonScanner{text: body}}
 	if jsonLength == "" {
 		return m
 	}
@@ -82,28 +83,28 @@ func open(body []byte, jsonLength string) *message {
 	return m
 }
 
-// close returns the first error, or one about bytes that were not read.
-func (m *message) close() error {
-	if m.end(); len(m.binary) > 0 {
+// finishParsing returns the first error, or one about bytes that were not read.
+func (m *messageParser) finishParsing() error {
+	if m.expectEnd(); len(m.binary) > 0 {
 		m.fail("%d bytes of binary data belong to no tensor", len(m.binary))
 	}
 	return m.err
 }
 
-// tensors reads a list of tensors. kind is "input" or "output".
-func (m *message) tensors(kind string) Tensors {
+// parseTensors reads a list of tensors. kind is "input" or "output".
+func (m *messageParser) parseTensors(kind string) Tensors {
 	ts := Tensors{}
-	m.list(func() {
-		d := m.description()
+	m.scanList(func() {
+		d := m.parseTensorHeader()
 		if m.err != nil {
 			return
 		}
-		t, err := m.tensor(&d)
+		t, err := m.decodeTensor(&d)
 		switch {
 		case err != nil:
-			m.fail("the %s %s: %w", kind, shown(d.name), err)
+			m.fail("the %s %s: %w", kind, quoteName(d.name), err)
 		case ts[d.name] != nil:
-			m.fail("the %s %s comes twice", kind, shown(d.name))
+			m.fail("the %s %s comes twice", kind, quoteName(d.name))
 		case len(ts) == MaxTensors:
 			m.fail("there are more than %d %ss", MaxTensors, kind)
 		}
@@ -112,71 +113,71 @@ func (m *message) tensors(kind string) Tensors {
 	return ts
 }
 
-// description is a tensor before its elements are read: they may stand before its type and shape.
-type description struct {
+// tensorHeader is a tensor before its elements are read: they may stand before its type and shape.
+type tensorHeader struct {
 	name, datatype string
 	shape          tensor.Shape
-	data           scanner // at the elements in JSON; without text if there are none
-	binarySize     int     // -1 if it has no binary data
+	data           jsonScanner // at the elements in JSON; without text if there are none
+	binarySize     int         // -1 if it has no binary data
 }
 
-func (m *message) description() description {
-	d := description{binarySize: -1}
-	m.object(func(member string) {
+func (m *messageParser) parseTensorHeader() tensorHeader {
+	d := tensorHeader{binarySize: -1}
+	m.scanObject(func(member string) {
 		switch member {
 		case "name":
-			d.name = m.string()
+			d.name = m.scanString()
 		case "datatype":
-			d.datatype = m.string()
+			d.datatype = m.scanString()
 		case "shape":
-			d.shape = m.shape()
+			d.shape = m.scanShape()
 		case "data":
 			from := m.at
-			m.skip(0)
-			d.data = scanner{text: m.text[:m.at], at: from, nullIsNaN: m.nullIsNaN}
+			m.skipValue(0)
+			d.data = jsonScanner{text: m.text[:m.at], at: from, nullIsNaN: m.nullIsNaN}
 		case "parameters":
-			m.parameter("binary_data_size", func() { d.binarySize = m.size() })
+			m.parseTensorParameter("binary_data_size", func() { d.binarySize = m.scanSize() })
 		default:
-			m.skip(0)
+			m.skipValue(0)
 		}
 	})
 	return d
 }
 
-// parameter reads the parameters of a tensor, and calls read at the one that is wanted. It refuses
-// those of extensions that would change the meaning.
-func (m *message) parameter(wanted string, read func()) {
-	m.object(func(name string) {
+// parseTensorParameter reads the parameters of a tensor, and calls read at the one that is wanted.
+// It refuses those of extensions that would change the meaning.
+func (m *messageParser) parseTensorParameter(wanted string, read func()) {
+	m.scanObject(func(name string) {
 		switch name {
 		case wanted:
 			read()
 		case "classification", "shared_memory_region":
 			m.fail("the parameter %s is not supported: leave it out", name)
 		default:
-			m.skip(0)
+			m.skipValue(0)
 		}
 	})
 }
 
-func (s *scanner) shape() tensor.Shape {
+func (s *jsonScanner) scanShape() tensor.Shape {
 	shape := tensor.Shape{}
-	s.list(func() {
-		if shape = append(shape, s.size()); len(shape) > tensor.MaxRank {
+	s.scanList(func() {
+		if shape = append(shape, s.scanSize()); len(shape) > tensor.MaxRank {
 			s.fail("a shape has more than %d sizes", tensor.MaxRank)
 		}
 	})
 	return shape
 }
 
-func (m *message) tensor(d *description) (*tensor.Tensor, error) {
+func (m *messageParser) decodeTensor(d *tensorHeader) (*tensor.Tensor, error) {
 	if d.name == "" || d.datatype == "" || d.shape == nil {
 		return nil, errors.New("want name, datatype and shape")
 	}
-	typ, unknown := named(d.datatype)
-	_, absurd := d.shape.Len()
+	typ, unknown := datatypeByName(d.datatype)
+	_, badShape := d.shape.Len()
 	switch {
-	case unknown != nil || absurd != nil:
-		return nil, cmp.Or(unknown, absurd)
+	case unknown != nil || badShape != nil:
+		return nil, cmp.Or(unknown, badShape)
 	case (d.data.text == nil) == (d.binarySize < 0):
 		return nil, errors.New("want either data or the parameter binary_data_size")
 	case d.data.text != nil:
@@ -186,7 +187,7 @@ func (m *message) tensor(d *description) (*tensor.Tensor, error) {
 	}
 	data := m.binary[:d.binarySize]
 	m.binary = m.binary[d.binarySize:]
-	return fromBinary(typ.typ, d.shape, data)
+	return decodeBinary(typ.typ, d.shape, data)
 }
 
 // appendHead writes the members that a tensor and its description share, without the last brace.
@@ -201,20 +202,20 @@ func appendTensors(dst []byte, ts Tensors, list []Output) (text []byte, binary [
 	dst = append(dst, '[')
 	for i, o := range list {
 		t := ts[o.Name]
-		dst = appendHead(comma(dst, i), o.Name, t.Type(), t.Shape())
+		dst = appendHead(appendComma(dst, i), o.Name, t.Type(), t.Shape())
 		if o.Binary {
-			data := binaryOf(t)
+			data := encodeBinary(t)
 			binary = append(binary, data)
 			dst = fmt.Appendf(dst, `,"parameters":{"binary_data_size":%d}}`, len(data))
 			continue
 		}
-		dst = append(datatypeOf(t.Type()).write(append(dst, `,"data":`...), t), '}')
+		dst = append(datatypeByType(t.Type()).write(append(dst, `,"data":`...), t), '}')
 	}
 	return append(dst, ']'), binary
 }
 
-// all lists every tensor by name.
-func (ts Tensors) all(binary bool) []Output {
+// allOutputs lists every tensor by name.
+func (ts Tensors) allOutputs(binary bool) []Output {
 	list := make([]Output, 0, len(ts))
 	for _, name := range ts.Names() {
 		list = append(list, Output{name, binary})

@@ -77,7 +77,7 @@ type Tensor struct {
 	small [4]int         // holds most shapes, which saves an allocation
 }
 
-func at(typ Type, shape Shape, n int, data unsafe.Pointer) *Tensor {
+func wrapMemory(typ Type, shape Shape, n int, data unsafe.Pointer) *Tensor {
 	t := &Tensor{typ: typ, len: n, data: data}
 	t.shape = slices.Clip(append(t.small[:0], shape...))
 	return t
@@ -85,13 +85,13 @@ func at(typ Type, shape Shape, n int, data unsafe.Pointer) *Tensor {
 
 // New returns a tensor whose elements are data, which it does not copy.
 func New[T Element](shape Shape, data []T) (*Tensor, error) {
-	if err := holds(shape, len(data)); err != nil {
+	if err := checkElementCount(shape, len(data)); err != nil {
 		return nil, err
 	}
-	return at(TypeOf[T](), shape, len(data), unsafe.Pointer(unsafe.SliceData(data))), nil
+	return wrapMemory(TypeOf[T](), shape, len(data), unsafe.Pointer(unsafe.SliceData(data))), nil
 }
 
-func holds(shape Shape, elements int) error {
+func checkElementCount(shape Shape, elements int) error {
 	n, err := shape.Len()
 	if err == nil && n != elements {
 		err = fmt.Errorf("the shape %s has %d elements, not %d", shape.String(), n, elements)
@@ -100,11 +100,12 @@ func holds(shape Shape, elements int) error {
 }
 
 // Scalar returns a tensor without dimensions.
-func Scalar[T Element](v T) *Tensor { return at(TypeOf[T](), nil, 1, unsafe.Pointer(&v)) }
+func Scalar[T Element](v T) *Tensor { return wrapMemory(TypeOf[T](), nil, 1, unsafe.Pointer(&v)) }
 
 // Vector returns a tensor of one dimension whose elements are data.
 func Vector[T Element](data ...T) *Tensor {
-	return at(TypeOf[T](), Shape{len(data)}, len(data), unsafe.Pointer(unsafe.SliceData(data)))
+	return wrapMemory(TypeOf[T](), Shape{len(data)}, len(data),
+		unsafe.Pointer(unsafe.SliceData(data)))
 }
 
 // Size returns the bytes that the elements of such a tensor take.
@@ -137,7 +138,7 @@ func Over(typ Type, shape Shape, memory []uint64) (*Tensor, error) {
 	if typ == String || size > 8*int64(len(memory)) {
 		return nil, fmt.Errorf("%s %s does not fit its memory", typ, shape.String())
 	}
-	return at(typ, shape, shape.Product(), unsafe.Pointer(unsafe.SliceData(memory))), nil
+	return wrapMemory(typ, shape, shape.Product(), unsafe.Pointer(unsafe.SliceData(memory))), nil
 }
 
 // FromBytes returns a tensor with a copy of little-endian numbers, or of booleans as 0 and 1.
@@ -212,20 +213,20 @@ func (t *Tensor) Bytes() []byte {
 
 // Reshape returns a tensor of another shape that shares the elements.
 func (t *Tensor) Reshape(shape Shape) (*Tensor, error) {
-	if err := holds(shape, t.len); err != nil {
+	if err := checkElementCount(shape, t.len); err != nil {
 		return nil, err
 	}
-	return at(t.typ, shape, t.len, t.data), nil
+	return wrapMemory(t.typ, shape, t.len, t.data), nil
 }
 
 // Clone returns a copy that shares nothing that can be written.
 func (t *Tensor) Clone() *Tensor {
 	if t.typ == String {
 		texts := slices.Clone(Data[string](t))
-		return at(String, t.shape, t.len, unsafe.Pointer(unsafe.SliceData(texts)))
+		return wrapMemory(String, t.shape, t.len, unsafe.Pointer(unsafe.SliceData(texts)))
 	}
 	memory := make([]uint64, (len(t.Bytes())+7)/8)
-	c := at(t.typ, t.shape, t.len, unsafe.Pointer(unsafe.SliceData(memory)))
+	c := wrapMemory(t.typ, t.shape, t.len, unsafe.Pointer(unsafe.SliceData(memory)))
 	copy(c.Bytes(), t.Bytes())
 	return c
 }

@@ -13,26 +13,26 @@ import (
 
 // As returns the elements of t as T: its own if it has that type, else scratch.
 func As[T tensor.Element](c *op.Call, t *tensor.Tensor) ([]T, error) {
-	t, err := Converted(c, t, tensor.TypeOf[T]())
+	t, err := AsType(c, t, tensor.TypeOf[T]())
 	return tensor.Data[T](t), err
 }
 
-// Converted is As for a type that is known only at run time.
-func Converted(c *op.Call, t *tensor.Tensor, typ tensor.Type) (*tensor.Tensor, error) {
+// AsType is As for a type that is known only at run time.
+func AsType(c *op.Call, t *tensor.Tensor, typ tensor.Type) (*tensor.Tensor, error) {
 	if t.Type() == typ {
 		return t, nil
 	}
-	dst, err := c.Output(-1, typ, t.Shape())
+	dst, err := c.NewOutput(-1, typ, t.Shape())
 	if err != nil {
 		return nil, err
 	}
 	return dst, Convert(c, dst, t)
 }
 
-// Categories returns scratch with numbers as int64. NaN becomes the least one and not 0, so that a
-// missing value does not pass for the first category.
-func Categories(c *op.Call, t *tensor.Tensor) ([]int64, error) {
-	copied, err := c.Output(-1, tensor.Int64, t.Shape())
+// ToCategories returns scratch with numbers as int64. NaN becomes the least one and not 0, so that
+// a missing value does not pass for the first category.
+func ToCategories(c *op.Call, t *tensor.Tensor) ([]int64, error) {
+	copied, err := c.NewOutput(-1, tensor.Int64, t.Shape())
 	if err != nil {
 		return nil, err
 	}
@@ -57,38 +57,38 @@ func markMissing[T tensor.Float](dst []int64, x []T) {
 func Convert(c *op.Call, dst, src *tensor.Tensor) error {
 	switch src.Type() {
 	case tensor.Float32:
-		return from(c, dst, tensor.Data[float32](src))
+		return convertNumbers(c, dst, tensor.Data[float32](src))
 	case tensor.Float64:
-		return from(c, dst, tensor.Data[float64](src))
+		return convertNumbers(c, dst, tensor.Data[float64](src))
 	case tensor.Int8:
-		return from(c, dst, tensor.Data[int8](src))
+		return convertNumbers(c, dst, tensor.Data[int8](src))
 	case tensor.Int16:
-		return from(c, dst, tensor.Data[int16](src))
+		return convertNumbers(c, dst, tensor.Data[int16](src))
 	case tensor.Int32:
 		if dst.Type() == tensor.Float32 {
 			return Map(c, tensor.Data[float32](dst), tensor.Data[int32](src), kernel.Float)
 		}
-		return from(c, dst, tensor.Data[int32](src))
+		return convertNumbers(c, dst, tensor.Data[int32](src))
 	case tensor.Int64:
-		return from(c, dst, tensor.Data[int64](src))
+		return convertNumbers(c, dst, tensor.Data[int64](src))
 	case tensor.Uint8, tensor.Bool:
-		return from(c, dst, tensor.Bits[uint8](src))
+		return convertNumbers(c, dst, tensor.Bits[uint8](src))
 	case tensor.Uint16:
-		return from(c, dst, tensor.Data[uint16](src))
+		return convertNumbers(c, dst, tensor.Data[uint16](src))
 	case tensor.Uint32:
-		return from(c, dst, tensor.Data[uint32](src))
+		return convertNumbers(c, dst, tensor.Data[uint32](src))
 	case tensor.Uint64:
-		return from(c, dst, tensor.Data[uint64](src))
+		return convertNumbers(c, dst, tensor.Data[uint64](src))
 	}
-	return fromTexts(c, dst, tensor.Data[string](src))
+	return convertStrings(c, dst, tensor.Data[string](src))
 }
 
-func from[T tensor.Number](c *op.Call, dst *tensor.Tensor, src []T) error {
+func convertNumbers[T tensor.Number](c *op.Call, dst *tensor.Tensor, src []T) error {
 	switch dst.Type() {
 	case tensor.Float32:
-		return Map(c, tensor.Data[float32](dst), src, plain)
+		return Map(c, tensor.Data[float32](dst), src, castElements)
 	case tensor.Float64:
-		return Map(c, tensor.Data[float64](dst), src, plain)
+		return Map(c, tensor.Data[float64](dst), src, castElements)
 	case tensor.Int8:
 		return Map(c, tensor.Data[int8](dst), src, toInteger)
 	case tensor.Int16:
@@ -112,17 +112,17 @@ func from[T tensor.Number](c *op.Call, dst *tensor.Tensor, src []T) error {
 	if err := c.Reserve(longest * int64(len(src))); err != nil {
 		return err
 	}
-	return Map(c, tensor.Data[string](dst), src, toText)
+	return Map(c, tensor.Data[string](dst), src, formatNumbers)
 }
 
-func plain[R, T tensor.Number](dst []R, src []T) {
+func castElements[R, T tensor.Number](dst []R, src []T) {
 	for i, v := range src {
 		dst[i] = R(v)
 	}
 }
 
-// Bounds returns the least and the greatest value of a type, for floats the infinities.
-func Bounds[T tensor.Number]() (lo, hi T) {
+// TypeBounds returns the least and the greatest value of a type, for floats the infinities.
+func TypeBounds[T tensor.Number]() (lo, hi T) {
 	if tensor.TypeOf[T]().IsFloat() {
 		return T(math.Inf(-1)), T(math.Inf(1))
 	}
@@ -135,10 +135,10 @@ func Bounds[T tensor.Number]() (lo, hi T) {
 
 func toInteger[R tensor.Integer, T tensor.Number](dst []R, src []T) {
 	if !tensor.TypeOf[T]().IsFloat() {
-		plain(dst, src)
+		castElements(dst, src)
 		return
 	}
-	lo, hi := Bounds[R]()
+	lo, hi := TypeBounds[R]()
 	for i, v := range src {
 		dst[i] = saturate(float64(v), lo, hi)
 	}
@@ -149,7 +149,7 @@ func FromFloat[T tensor.Number]() func(float64) T {
 	if tensor.TypeOf[T]().IsFloat() {
 		return func(x float64) T { return T(x) }
 	}
-	lo, hi := Bounds[T]()
+	lo, hi := TypeBounds[T]()
 	return func(x float64) T { return saturate(x, lo, hi) }
 }
 
@@ -171,8 +171,8 @@ func toBool[T tensor.Number](dst []bool, src []T) {
 	}
 }
 
-// toText writes floats with eight digits, as onnxruntime does.
-func toText[T tensor.Number](dst []string, src []T) {
+// formatNumbers writes floats with eight digits, as onnxruntime does.
+func formatNumbers[T tensor.Number](dst []string, src []T) {
 	float := tensor.TypeOf[T]().IsFloat()
 	for i, v := range src {
 		switch x := float64(v); {
@@ -190,21 +190,23 @@ func toText[T tensor.Number](dst []string, src []T) {
 	}
 }
 
-func fromTexts(c *op.Call, dst *tensor.Tensor, src []string) error {
+func convertStrings(c *op.Call, dst *tensor.Tensor, src []string) error {
 	switch dst.Type() {
 	case tensor.Float32, tensor.Float64, tensor.Bool:
-		return parse(c, dst, src, func(s string) (float64, error) {
+		return parseNumbers(c, dst, src, func(s string) (float64, error) {
 			return strconv.ParseFloat(s, 64)
 		})
 	case tensor.Uint64:
-		return parse(c, dst, src, func(s string) (uint64, error) {
+		return parseNumbers(c, dst, src, func(s string) (uint64, error) {
 			return strconv.ParseUint(s, 10, 64)
 		})
 	}
-	return parse(c, dst, src, func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) })
+	return parseNumbers(c, dst, src, func(s string) (int64, error) {
+		return strconv.ParseInt(s, 10, 64)
+	})
 }
 
-func parse[T tensor.Number](
+func parseNumbers[T tensor.Number](
 	c *op.Call, dst *tensor.Tensor, src []string, read func(string) (T, error),
 ) error {
 	numbers, err := op.Scratch[T](c, len(src))
@@ -215,9 +217,9 @@ func parse[T tensor.Number](
 		if numbers[i], err = read(s); err != nil {
 			return errors.New("a string is not a number of the type asked for")
 		}
-		if err := c.Work(len(s)); err != nil {
+		if err := c.CountWork(len(s)); err != nil {
 			return err
 		}
 	}
-	return from(c, dst, numbers)
+	return convertNumbers(c, dst, numbers)
 }

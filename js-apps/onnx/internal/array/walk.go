@@ -15,8 +15,8 @@ type Layout struct {
 	Strides []int // by dimension; 0 repeats an element
 }
 
-// Dense returns the row-major layout of a shape.
-func Dense(shape tensor.Shape) Layout {
+// DenseLayout returns the row-major layout of a shape.
+func DenseLayout(shape tensor.Shape) Layout {
 	strides, stride := make([]int, len(shape)), 1
 	for i, d := range slices.Backward(shape) {
 		strides[i], stride = stride, stride*d
@@ -24,8 +24,8 @@ func Dense(shape tensor.Shape) Layout {
 	return Layout{Strides: strides}
 }
 
-// Stretched returns the layout of a tensor that is broadcast to a shape of that rank.
-func Stretched(shape tensor.Shape, rank int) Layout {
+// BroadcastLayout returns the layout of a tensor that is broadcast to a shape of that rank.
+func BroadcastLayout(shape tensor.Shape, rank int) Layout {
 	strides, stride := make([]int, rank), 1
 	for i, d := range slices.Backward(shape) {
 		if d != 1 {
@@ -35,34 +35,34 @@ func Stretched(shape tensor.Shape, rank int) Layout {
 	return Layout{Strides: strides}
 }
 
-// Places has a number for each layout of a Walk.
-type Places [4]int
+// Offsets has a number for each layout of a Walk.
+type Offsets [4]int
 
-type dimension struct {
+type walkAxis struct {
 	size    int
-	strides Places
+	strides Offsets
 }
 
 // Walk goes through a shape in several layouts at once, in rows that are as long as can be.
 type Walk struct {
 	// Step is the distance between the elements of a row.
-	Step Places
+	Step Offsets
 
 	length int // of a row
-	outer  []dimension
-	start  Places
+	outer  []walkAxis
+	start  Offsets
 }
 
-// Block is the most elements that a Walk gives at once. It bounds the time between two looks at
+// BlockSize is the most elements that a Walk gives at once. It bounds the time between two looks at
 // the context.
-const Block = op.TaskElements
+const BlockSize = op.TaskElements
 
 // NewWalk returns a walk in at most four layouts. It joins dimensions that lie in one line in all.
 func NewWalk(shape tensor.Shape, layouts ...Layout) Walk {
 	if slices.Contains(shape, 0) {
 		return Walk{}
 	}
-	w, row := Walk{}, dimension{size: 1}
+	w, row := Walk{}, walkAxis{size: 1}
 	for k, l := range layouts {
 		w.start[k] = l.Start
 	}
@@ -70,7 +70,7 @@ func NewWalk(shape tensor.Shape, layouts ...Layout) Walk {
 		if size == 1 {
 			continue
 		}
-		next, joins := dimension{size: size}, true
+		next, joins := walkAxis{size: size}, true
 		for k, l := range layouts {
 			next.strides[k] = l.Strides[i]
 			joins = joins && row.strides[k] == size*l.Strides[i]
@@ -86,25 +86,27 @@ func NewWalk(shape tensor.Shape, layouts ...Layout) Walk {
 	return w
 }
 
-// Rows calls f with the start and the length of each row, or of each Block of a longer one. It
-// does so on all threads of the run and in any order, so no two rows may write one element.
-func (w *Walk) Rows(c *op.Call, f func(worker int, at Places, n int)) error {
-	blocks := (w.length + Block - 1) / Block // of a row
-	return c.Spread(count(w.outer)*blocks, min(w.length, Block), func(worker, from, to int) {
-		if blocks == 1 {
-			w.some(w.outer, from, to, func(_ int, at Places) { f(worker, at, w.length) })
-			return
-		}
-		w.some(w.outer, from/blocks, from/blocks+1, func(_ int, at Places) { // a task is one Block
-			done := from % blocks * Block
-			at.advance(&w.Step, done)
-			f(worker, at, min(w.length-done, Block))
+// ForEachRow calls f with the start and the length of each row, or of each Block of a longer one.
+// It does so on all threads of the run and in any order, so no two rows may write one element.
+func (w *Walk) ForEachRow(c *op.Call, f func(worker int, at Offsets, n int)) error {
+	blocks := (w.length + BlockSize - 1) / BlockSize // of a row
+	return c.ParallelRanges(countIndices(w.outer)*blocks, min(w.length, BlockSize),
+		func(worker, from, to int) {
+			if blocks == 1 {
+				w.visitRange(w.outer, from, to, func(_ int, at Offsets) { f(worker, at, w.length) })
+				return
+			}
+			// a task is one Block
+			w.visitRange(w.outer, from/blocks, from/blocks+1, func(_ int, at Offsets) {
+				done := from % blocks * BlockSize
+				at.advance(&w.Step, done)
+				f(worker, at, min(w.length-done, BlockSize))
+			})
 		})
-	})
 }
 
-// count returns the number of indices of some dimensions.
-func count(outer []dimension) int {
+// countIndices returns the number of indices of some dimensions.
+func countIndices(outer []walkAxis) int {
 	n := 1
 	for _, d := range outer {
 		n *= d.size
@@ -112,24 +114,25 @@ func count(outer []dimension) int {
 	return n
 }
 
-// some calls f with the places of the indices from..to-1 of some dimensions.
-func (w *Walk) some(outer []dimension, from, to int, f func(i int, at Places)) {
+// visitRange calls f with the places of the indices from..to-1 of some dimensions.
+func (w *Walk) visitRange(outer []walkAxis, from, to int, f func(i int, at Offsets)) {
 	if len(outer) == 0 {
 		f(0, w.start)
 		return
 	}
 	last := &outer[len(outer)-1]
-	w.some(outer[:len(outer)-1], from/last.size, (to-1)/last.size+1, func(line int, at Places) {
-		first := max(from, line*last.size)
-		at.advance(&last.strides, first-line*last.size)
-		for i := first; i < min(to, (line+1)*last.size); i++ {
-			f(i, at)
-			at.advance(&last.strides, 1)
-		}
-	})
+	w.visitRange(outer[:len(outer)-1], from/last.size, (to-1)/last.size+1,
+		func(line int, at Offsets) {
+			first := max(from, line*last.size)
+			at.advance(&last.strides, first-line*last.size)
+			for i := first; i < min(to, (line+1)*last.size); i++ {
+				f(i, at)
+				at.advance(&last.strides, 1)
+			}
+		})
 }
 
-func (p *Places) advance(by *Places, times int) {
+func (p *Offsets) advance(by *Offsets, times int) {
 	for k := range p {
 		p[k] += by[k] * times
 	}
@@ -137,10 +140,10 @@ func (p *Places) advance(by *Places, times int) {
 
 // Map applies f to dst and src, which have one length, Block by Block.
 func Map[R, T any](c *op.Call, dst []R, src []T, f func(dst []R, src []T)) error {
-	for at := 0; at < len(dst); at += Block {
-		end := min(at+Block, len(dst))
+	for at := 0; at < len(dst); at += BlockSize {
+		end := min(at+BlockSize, len(dst))
 		f(dst[at:end], src[at:end])
-		if err := c.Work(end - at); err != nil {
+		if err := c.CountWork(end - at); err != nil {
 			return err
 		}
 	}

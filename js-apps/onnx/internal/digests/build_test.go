@@ -50,8 +50,9 @@ func (m *model) scalar(v float32) string { return m.weight(tensor.Scalar(v)) }
 
 func (m *model) ints(v ...int64) string { return m.weight(tensor.Vector(v...)) }
 
-// nodeOf adds a node with some outputs.
-func (m *model) nodeOf(outputs int, op string, a attrs, inputs ...string) (names []string) {
+// multiOutputNode adds a node with some outputs.
+func (m *model) multiOutputNode(outputs int, op string, a attrs,
+	inputs ...string) (names []string) {
 	for range outputs {
 		names = append(names, m.name())
 	}
@@ -62,10 +63,10 @@ func (m *model) nodeOf(outputs int, op string, a attrs, inputs ...string) (names
 }
 
 func (m *model) node(op string, a attrs, inputs ...string) string {
-	return m.nodeOf(1, op, a, inputs...)[0]
+	return m.multiOutputNode(1, op, a, inputs...)[0]
 }
 
-func (m *model) do(op string, inputs ...string) string { return m.node(op, nil, inputs...) }
+func (m *model) simpleNode(op string, inputs ...string) string { return m.node(op, nil, inputs...) }
 
 func (m *model) output(names ...string) {
 	for _, name := range names {
@@ -104,18 +105,18 @@ func (m *model) list(limit float64, n int) []float32 {
 	return tensor.Data[float32](m.floats(limit, n))
 }
 
-// odd are the numbers at which processors and libraries tend to differ.
-var odd = []float64{
+// specialValues are the numbers at which processors and libraries tend to differ.
+var specialValues = []float64{
 	0, math.Copysign(0, -1), 1, -1, 0.5, -2.5, 3, math.NaN(), math.Inf(1), math.Inf(-1),
 	1e-40, -1e-45, 5e-324, 1e-20, 88.7, -87.2, -100, 709.7, -740,
 	1 << 31, -1 << 31, 1 << 63, 1.5e19, -3e38,
 }
 
-// rough returns n numbers of which the first are odd ones: each step times in a row.
-func (m *model) rough(typ tensor.Type, step, n int) *tensor.Tensor {
+// withSpecialValues returns n numbers of which the first are odd ones: each step times in a row.
+func (m *model) withSpecialValues(typ tensor.Type, step, n int) *tensor.Tensor {
 	t := m.random(typ, 8, n)
-	for i := 0; typ.IsFloat() && i < min(n, len(odd)*len(odd)); i++ {
-		if v := odd[i/step%len(odd)]; typ == tensor.Float32 {
+	for i := 0; typ.IsFloat() && i < min(n, len(specialValues)*len(specialValues)); i++ {
+		if v := specialValues[i/step%len(specialValues)]; typ == tensor.Float32 {
 			tensor.Data[float32](t)[i] = float32(v)
 		} else {
 			tensor.Data[float64](t)[i] = v

@@ -35,7 +35,7 @@ func models() map[string]*model {
 	for name, build := range map[string]func(*model){
 		"casts": casts, "convolutional network": network, "convolutional network in int8": quantizedNetwork,
 		"normalisations": normalisations, "resizing": resizing, "trees": trees,
-		"linear models": linearModels, "support vector machines": machines,
+		"linear models": linearModels, "support vector machines": svmModels,
 	} {
 		put(name, 21, build)
 	}
@@ -51,22 +51,23 @@ func models() map[string]*model {
 }
 
 func functions(m *model, typ tensor.Type) {
-	x := m.input(m.rough(typ, 1, 1003))
+	x := m.input(m.withSpecialValues(typ, 1, 1003))
 	for op := range strings.FieldsSeq(`Abs Ceil Cos Erf Exp Floor HardSigmoid HardSwish LeakyRelu Log Neg
 		Reciprocal Relu Round Sigmoid Sign Sin Softplus Sqrt Tanh`) {
-		m.output(m.do(op, x))
+		m.output(m.simpleNode(op, x))
 	}
-	m.output(m.do("Clip", x, m.weight(m.random(typ, 1))))
+	m.output(m.simpleNode("Clip", x, m.weight(m.random(typ, 1))))
 }
 
 func pairs(m *model, typ tensor.Type) {
-	a, b := m.input(m.rough(typ, 1, 1003)), m.input(m.rough(typ, len(odd), 1003))
+	a, b := m.input(m.withSpecialValues(typ, 1, 1003)), m.input(m.withSpecialValues(typ,
+		len(specialValues), 1003))
 	for op := range strings.FieldsSeq("Add Sub Mul Div Max Min Pow") {
-		m.output(m.do(op, a, b), m.do(op, a, m.weight(m.random(typ, 4))))
+		m.output(m.simpleNode(op, a, b), m.simpleNode(op, a, m.weight(m.random(typ, 4))))
 	}
-	m.output(m.node("Mod", attrs{"fmod": 1}, a, b), m.do("Sum", a, b, a))
+	m.output(m.node("Mod", attrs{"fmod": 1}, a, b), m.simpleNode("Sum", a, b, a))
 	if typ.IsFloat() {
-		m.output(m.do("Mean", a, b, a))
+		m.output(m.simpleNode("Mean", a, b, a))
 	}
 }
 
@@ -81,7 +82,7 @@ func integerReductions(m *model) {
 
 func reductions(m *model, typ tensor.Type) {
 	x := m.input(m.random(typ, 2, 5, 11, 37))
-	rough := m.do("Reshape", m.input(m.rough(typ, 1, 77)), m.ints(1, 11, 7))
+	rough := m.simpleNode("Reshape", m.input(m.withSpecialValues(typ, 1, 77)), m.ints(1, 11, 7))
 	for _, x := range []string{x, rough} {
 		for _, axis := range []int{1, 2} {
 			for op := range strings.FieldsSeq("L1 L2 LogSum LogSumExp Max Mean Min Prod SumSquare") {
@@ -90,22 +91,23 @@ func reductions(m *model, typ tensor.Type) {
 			for op := range strings.FieldsSeq("Softmax LogSoftmax LpNormalization ArgMax ArgMin") {
 				m.output(m.node(op, attrs{"axis": axis}, x))
 			}
-			m.output(m.do("ReduceSum", x, m.ints(0, int64(axis))))
-			m.output(m.do("CumSum", x, m.weight(tensor.Scalar(int64(axis)))))
-			m.output(m.nodeOf(2, "TopK", attrs{"axis": axis}, x, m.ints(4))...)
+			m.output(m.simpleNode("ReduceSum", x, m.ints(0, int64(axis))))
+			m.output(m.simpleNode("CumSum", x, m.weight(tensor.Scalar(int64(axis)))))
+			m.output(m.multiOutputNode(2, "TopK", attrs{"axis": axis}, x, m.ints(4))...)
 		}
 	}
-	number := func(v float32) string { return m.do("CastLike", m.scalar(v), x) }
-	m.output(m.do("Range", m.do("Log", number(0.3)), number(9), m.do("Log", number(1.1))))
+	number := func(v float32) string { return m.simpleNode("CastLike", m.scalar(v), x) }
+	m.output(m.simpleNode("Range", m.simpleNode("Log", number(0.3)), number(9),
+		m.simpleNode("Log", number(1.1))))
 }
 
 func products(m *model, typ tensor.Type) {
 	a, b := m.input(m.random(typ, 1, 140, 300)), m.weight(m.random(typ, 1, 300, 19))
-	m.output(m.do("MatMul", a, b), m.node("Gemm", attrs{"transA": 1}, b, b))
+	m.output(m.simpleNode("MatMul", a, b), m.node("Gemm", attrs{"transA": 1}, b, b))
 	m.output(m.node("Gemm", attrs{"alpha": 0.3, "beta": 1.7}, a, b, m.input(m.random(typ, 1, 140, 1))))
 	tiny := m.input(m.random(typ, 0x1p-68, 20, 20)) // the products are subnormal in float32
-	rough := m.do("Reshape", m.input(m.rough(typ, 1, 50)), m.ints(25, 2))
-	m.output(m.do("MatMul", tiny, tiny), m.node("Gemm", attrs{"transB": 1}, rough, rough))
+	rough := m.simpleNode("Reshape", m.input(m.withSpecialValues(typ, 1, 50)), m.ints(25, 2))
+	m.output(m.simpleNode("MatMul", tiny, tiny), m.node("Gemm", attrs{"transB": 1}, rough, rough))
 }
 
 func casts(m *model) {
@@ -114,15 +116,16 @@ func casts(m *model) {
 		tensor.Int32, tensor.Uint32, tensor.Int64, tensor.Uint64,
 	}
 	for _, from := range types {
-		x := m.input(m.rough(from, 1, 701))
+		x := m.input(m.withSpecialValues(from, 1, 701))
 		for _, to := range append(types, tensor.Bool, tensor.String) {
 			m.output(m.node("Cast", attrs{"to": int(to)}, x))
 		}
 	}
-	x, scale := m.input(m.rough(tensor.Float32, 1, 701)), m.scalar(0.04)
+	x, scale := m.input(m.withSpecialValues(tensor.Float32, 1, 701)), m.scalar(0.04)
 	for _, to := range types[2:6] {
 		zero := m.weight(m.random(to, 0))
-		m.output(m.do("DequantizeLinear", m.do("QuantizeLinear", x, scale, zero), scale, zero))
+		m.output(m.simpleNode("DequantizeLinear", m.simpleNode("QuantizeLinear", x, scale, zero),
+			scale, zero))
 	}
 }
 
@@ -130,18 +133,19 @@ func casts(m *model) {
 type layer func(m *model, x string, k, n int) string
 
 func dense(m *model, x string, k, n int) string {
-	return m.do("Add", m.weight(m.floats(1, n)), m.do("MatMul", x, m.weight(m.floats(0.25, k, n))))
+	return m.simpleNode("Add", m.weight(m.floats(1, n)),
+		m.simpleNode("MatMul", x, m.weight(m.floats(0.25, k, n))))
 }
 
 // quantizedDense has small weights, which have a kernel of their own, if it is square.
 func quantizedDense(m *model, x string, k, n int) string {
-	w, q := m.random(tensor.Int8, 0, k, n), m.nodeOf(3, "DynamicQuantizeLinear", nil, x)
+	w, q := m.random(tensor.Int8, 0, k, n), m.multiOutputNode(3, "DynamicQuantizeLinear", nil, x)
 	for i := 0; i < k*n && k == n; i++ {
 		tensor.Data[int8](w)[i] /= 2
 	}
-	sums := m.node("Cast", attrs{"to": 1}, m.do("MatMulInteger", q[0], m.weight(w), q[2]))
-	scales := m.do("Mul", q[1], m.weight(m.floats(0x1p-8, n)))
-	return m.do("Add", m.weight(m.floats(1, n)), m.do("Mul", sums, scales))
+	sums := m.node("Cast", attrs{"to": 1}, m.simpleNode("MatMulInteger", q[0], m.weight(w), q[2]))
+	scales := m.simpleNode("Mul", q[1], m.weight(m.floats(0x1p-8, n)))
+	return m.simpleNode("Add", m.weight(m.floats(1, n)), m.simpleNode("Mul", sums, scales))
 }
 
 // transformer is a block of BERT, as PyTorch exports it.
@@ -149,43 +153,45 @@ func transformer(m *model, dense layer) {
 	const tokens, width, last = 21, 48, -1
 	norm := func(x string) string {
 		mean := func(x string) string { return m.node("ReduceMean", attrs{"axes": []int{last}}, x) }
-		d := m.do("Sub", x, mean(x))
-		y := m.do("Div", d, m.do("Sqrt", m.do("Add", mean(m.do("Pow", d, m.scalar(2))), m.scalar(1e-12))))
-		return m.do("Add", m.do("Mul", y, m.weight(m.floats(2, width))), m.weight(m.floats(1, width)))
+		d := m.simpleNode("Sub", x, mean(x))
+		y := m.simpleNode("Div", d, m.simpleNode("Sqrt", m.simpleNode("Add", mean(m.simpleNode("Pow", d, m.scalar(2))), m.scalar(1e-12))))
+		return m.simpleNode("Add", m.simpleNode("Mul", y, m.weight(m.floats(2, width))), m.weight(m.floats(1, width)))
 	}
 	x := m.input(m.floats(1, 2, tokens, width))
 	heads := func(order ...int) string {
-		y := m.do("Reshape", dense(m, x, width, width), m.ints(2, tokens, 4, width/4))
+		y := m.simpleNode("Reshape", dense(m, x, width, width), m.ints(2, tokens, 4, width/4))
 		return m.node("Transpose", attrs{"perm": order}, y)
 	}
-	scores := m.do("Div", m.do("MatMul", heads(0, 2, 1, 3), heads(0, 2, 3, 1)), m.scalar(3.4641))
-	y := m.do("MatMul", m.do("Softmax", scores), heads(0, 2, 1, 3))
-	y = m.do("Reshape", m.node("Transpose", attrs{"perm": []int{0, 2, 1, 3}}, y), m.ints(2, tokens, width))
-	x = norm(m.do("Add", dense(m, y, width, width), x))
+	scores := m.simpleNode("Div", m.simpleNode("MatMul", heads(0, 2, 1, 3), heads(0, 2, 3, 1)),
+		m.scalar(3.4641))
+	y := m.simpleNode("MatMul", m.simpleNode("Softmax", scores), heads(0, 2, 1, 3))
+	y = m.simpleNode("Reshape", m.node("Transpose", attrs{"perm": []int{0, 2, 1, 3}}, y), m.ints(2, tokens, width))
+	x = norm(m.simpleNode("Add", dense(m, y, width, width), x))
 	y = dense(m, x, width, 99)
-	erf := m.do("Erf", m.do("Div", y, m.scalar(math.Sqrt2)))
-	y = m.do("Mul", m.do("Mul", y, m.do("Add", erf, m.scalar(1))), m.scalar(0.5))
-	m.output(norm(m.do("Add", dense(m, y, 99, width), x)))
+	erf := m.simpleNode("Erf", m.simpleNode("Div", y, m.scalar(math.Sqrt2)))
+	y = m.simpleNode("Mul", m.simpleNode("Mul", y, m.simpleNode("Add", erf, m.scalar(1))),
+		m.scalar(0.5))
+	m.output(norm(m.simpleNode("Add", dense(m, y, 99, width), x)))
 }
 
 // statistics returns x with the other inputs of a batch normalisation.
 func statistics(m *model, x string, channels int) []string {
 	some := func() string { return m.weight(m.floats(1, channels)) }
-	return []string{x, some(), some(), some(), m.do("Abs", some())}
+	return []string{x, some(), some(), some(), m.simpleNode("Abs", some())}
 }
 
 func network(m *model) {
 	x := m.input(m.floats(1, 2, 3, 29, 27))
 	x = m.node("Conv", attrs{"pads": []int{2, 2, 2, 2}, "strides": []int{2, 2}}, x,
 		m.weight(m.floats(0.25, 36, 3, 5, 5)), m.weight(m.floats(1, 36)))
-	x = m.do("Relu", m.do("BatchNormalization", statistics(m, x, 36)...))
+	x = m.simpleNode("Relu", m.simpleNode("BatchNormalization", statistics(m, x, 36)...))
 	x = m.node("MaxPool", attrs{"kernel_shape": []int{3, 3}, "strides": []int{2, 2}, "ceil_mode": 1}, x)
 	y := m.node("Conv", attrs{"auto_pad": "SAME_UPPER"}, x, m.weight(m.floats(0.125, 36, 36, 3, 3)))
 	y = m.node("Conv", attrs{"auto_pad": "SAME_LOWER", "group": 36}, y, m.weight(m.floats(1, 36, 1, 2, 2)))
-	x = m.node("AveragePool", attrs{"kernel_shape": []int{3, 2}, "pads": []int{1, 0, 1, 1}}, m.do("Add", x, y))
-	y = m.do("Flatten", m.do("GlobalAveragePool", x))
+	x = m.node("AveragePool", attrs{"kernel_shape": []int{3, 2}, "pads": []int{1, 0, 1, 1}}, m.simpleNode("Add", x, y))
+	y = m.simpleNode("Flatten", m.simpleNode("GlobalAveragePool", x))
 	y = m.node("Gemm", attrs{"transB": 1}, y, m.weight(m.floats(1, 10, 36)), m.weight(m.floats(1, 10)))
-	m.output(x, m.do("GlobalMaxPool", x), y)
+	m.output(x, m.simpleNode("GlobalMaxPool", x), y)
 }
 
 func quantizedNetwork(m *model) {
@@ -196,17 +202,18 @@ func quantizedNetwork(m *model) {
 	y := m.node("QLinearConv", padded, x, m.scalar(0.02), zero,
 		filters, m.weight(m.floats(0x1p-6, 18)), none, m.scalar(0.2), zero)
 	m.output(m.node("ConvInteger", padded, x, filters, zero), y)
-	m.output(m.do("QLinearMatMul", y, m.scalar(0.2), zero,
+	m.output(m.simpleNode("QLinearMatMul", y, m.scalar(0.2), zero,
 		m.weight(m.random(tensor.Int8, 0, 12, 7)), m.scalar(0.003), none, m.scalar(0.11), none))
 }
 
 func normalisations(m *model) {
 	x := m.input(m.floats(8, 3, 5, 21))
-	m.output(m.nodeOf(3, "BatchNormalization", attrs{"training_mode": 1}, statistics(m, x, 5)...)...)
-	m.output(m.nodeOf(3, "LayerNormalization", nil, x, m.weight(m.floats(1, 21)), m.weight(m.floats(1, 21)))...)
-	single, double := m.rough(tensor.Float32, 1, 30), m.rough(tensor.Float64, 1, 99)
+	m.output(m.multiOutputNode(3, "BatchNormalization", attrs{"training_mode": 1}, statistics(m, x, 5)...)...)
+	m.output(m.multiOutputNode(3, "LayerNormalization", nil, x, m.weight(m.floats(1, 21)), m.weight(m.floats(1, 21)))...)
+	single, double := m.withSpecialValues(tensor.Float32, 1,
+		30), m.withSpecialValues(tensor.Float64, 1, 99)
 	for _, x := range []string{x, m.input(single), m.input(double)} {
-		m.output(m.do("Gelu", x), m.node("Gelu", attrs{"approximate": "tanh"}, x))
+		m.output(m.simpleNode("Gelu", x), m.node("Gelu", attrs{"approximate": "tanh"}, x))
 	}
 }
 
@@ -259,7 +266,7 @@ func trees(m *model) {
 		classes, targets := forest(m, "class"), forest(m, "target")
 		classes["classlabels_int64s"], classes["post_transform"] = []int{1, 2, 3}, transform
 		targets["n_targets"], targets["aggregate_function"] = 3, []string{"SUM", "AVERAGE", "MIN", "MAX"}[i%4]
-		m.output(m.nodeOf(2, domain+"TreeEnsembleClassifier", classes, x)...)
+		m.output(m.multiOutputNode(2, domain+"TreeEnsembleClassifier", classes, x)...)
 		m.output(m.node(domain+"TreeEnsembleRegressor", targets, x))
 	}
 	m.output(m.node(domain+"TreeEnsemble", attrs{
@@ -279,7 +286,7 @@ func linearModels(m *model) {
 		m.output(m.node(domain+"Normalizer", attrs{"norm": norm}, x))
 	}
 	for _, transform := range transforms {
-		m.output(m.nodeOf(2, domain+"LinearClassifier", attrs{
+		m.output(m.multiOutputNode(2, domain+"LinearClassifier", attrs{
 			"classlabels_strings": []string{"a", "b", "c"}, "post_transform": transform,
 			"coefficients": m.list(0.25, 3*13), "intercepts": m.list(1, 3),
 		}, x)...)
@@ -287,11 +294,11 @@ func linearModels(m *model) {
 	m.output(m.node(domain+"LinearRegressor", attrs{"coefficients": m.list(1, 13), "intercepts": m.list(1, 1)}, x))
 }
 
-func machines(m *model) {
+func svmModels(m *model) {
 	x := m.input(m.floats(1, 20, 7))
 	for _, kernel := range []string{"LINEAR", "POLY", "RBF", "SIGMOID"} {
 		params, vectors := []float32{0.3, 0.2, 3}, m.list(1, 12*7)
-		m.output(m.nodeOf(2, domain+"SVMClassifier", attrs{
+		m.output(m.multiOutputNode(2, domain+"SVMClassifier", attrs{
 			"kernel_type": kernel, "kernel_params": params, "support_vectors": vectors,
 			"classlabels_ints": []int{1, 2, 3}, "vectors_per_class": []int{3, 4, 5},
 			"coefficients": m.list(1, 2*12), "rho": m.list(1, 3), "prob_a": m.list(2, 3), "prob_b": m.list(1, 3),

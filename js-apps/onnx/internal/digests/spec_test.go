@@ -14,7 +14,7 @@ import (
 	"concordat/js-apps/onnx/internal/text"
 )
 
-func read(t *testing.T, name string) string {
+func readRepoFile(t *testing.T, name string) string {
 	content, err := os.ReadFile("../../../../" + name)
 	if err != nil {
 		t.Fatal(err)
@@ -23,7 +23,7 @@ func read(t *testing.T, name string) string {
 }
 
 func TestTheSpecificationListsAllOperators(t *testing.T) {
-	spec := read(t, "docs/spec/onnx.md")
+	spec := readRepoFile(t, "docs/spec/onnx.md")
 	for _, list := range [][]op.Operator{
 		neural.Operators, standard.Operators, ml.Operators, text.Operators,
 	} {
@@ -39,9 +39,9 @@ func TestTheSpecificationListsAllOperators(t *testing.T) {
 }
 
 func TestTheSpecificationHasTheCoefficients(t *testing.T) {
-	spec := read(t, "docs/spec/onnx.md")
+	spec := readRepoFile(t, "docs/spec/onnx.md")
 	lists := regexp.MustCompile(`var (\w+) = \S+{ (.*?), }`).
-		FindAllStringSubmatch(read(t, "js-apps/onnx/internal/kernel/fitted.go"), -1)
+		FindAllStringSubmatch(readRepoFile(t, "js-apps/onnx/internal/kernel/fitted.go"), -1)
 	if len(lists) != 5 {
 		t.Errorf("%d lists of coefficients were found", len(lists))
 	}

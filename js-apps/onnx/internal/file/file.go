@@ -32,18 +32,18 @@ const (
 
 // Read reads a model of size bytes. Its constants read from file when they are asked for.
 func Read(ctx context.Context, file io.ReaderAt, size int64, budget *op.Budget) (*Model, error) {
-	r := &reader{ctx: ctx, file: file, size: size, budget: budget}
+	r := &wireReader{ctx: ctx, file: file, size: size, budget: budget}
 	r.window = make([]byte, 0, windowSize)
 	m := &Model{Opsets: map[string]int{}}
-	for f := range (field{r: r, wire: delimited, end: size}).fields() {
+	for f := range (wireField{r: r, wire: delimited, end: size}).subfields() {
 		switch f.number {
 		case 7:
 			if m.Graph != nil { // other readers would merge the two
 				r.fail(errors.New("the file has two graphs"))
 			}
-			m.Graph = graph(f, 0)
+			m.Graph = parseGraph(f, 0)
 		case 8:
-			m.opset(f)
+			m.parseOpset(f)
 		}
 	}
 	m.Float16, m.LongestText = r.float16, r.longestText
@@ -53,15 +53,15 @@ func Read(ctx context.Context, file io.ReaderAt, size int64, budget *op.Budget) 
 	return m, r.err
 }
 
-// opset reads an import. Exporters write some twice, and some that no node uses.
-func (m *Model) opset(message field) {
+// parseOpset reads an import. Exporters write some twice, and some that no node uses.
+func (m *Model) parseOpset(message wireField) {
 	name, version := op.Standard, 0
-	for f := range message.fields() {
+	for f := range message.subfields() {
 		switch f.number {
 		case 1:
-			name = domain(f)
+			name = parseDomain(f)
 		case 2:
-			version = int(f.int())
+			version = int(f.asInt())
 		}
 	}
 	if name == op.Standard || name == op.ML || name == op.Microsoft {
@@ -69,32 +69,32 @@ func (m *Model) opset(message field) {
 	}
 }
 
-func domain(f field) string {
-	if name := f.text(); name != "ai.onnx" {
+func parseDomain(f wireField) string {
+	if name := f.asString(); name != "ai.onnx" {
 		return name
 	}
 	return op.Standard
 }
 
-func graph(message field, depth int) *op.Source {
+func parseGraph(message wireField, depth int) *op.Source {
 	r, s := message.r, &op.Source{Constants: map[string]*op.Constant{}}
 	if depth > maxDepth {
 		r.fail(fmt.Errorf("graphs are nested more than %d deep", maxDepth))
 	}
-	for f := range message.fields() {
+	for f := range message.subfields() {
 		switch f.number {
 		case 1:
-			s.Nodes = add(r, s.Nodes, 2*partSize, node(f, depth))
+			s.Nodes = appendCounted(r, s.Nodes, 2*partSize, parseNode(f, depth))
 		case 5:
-			name, c := constant(f)
+			name, c := parseConstant(f)
 			if name == "" || s.Constants[name] != nil {
 				r.fail(fmt.Errorf("the name of the weights %.64q is empty or not unique", name))
 			}
 			s.Constants[name] = c
 		case 11:
-			s.Inputs = add(r, s.Inputs, partSize, port(f, false))
+			s.Inputs = appendCounted(r, s.Inputs, partSize, parsePort(f, false))
 		case 12:
-			s.Outputs = add(r, s.Outputs, partSize, port(f, true))
+			s.Outputs = appendCounted(r, s.Outputs, partSize, parsePort(f, true))
 		case 15:
 			r.fail(errors.New("sparse weights are not supported"))
 		}
@@ -106,20 +106,20 @@ func graph(message field, depth int) *op.Source {
 	return s
 }
 
-func node(message field, depth int) *op.SourceNode {
+func parseNode(message wireField, depth int) *op.SourceNode {
 	n := &op.SourceNode{}
-	for f := range message.fields() {
+	for f := range message.subfields() {
 		switch f.number {
 		case 1:
-			n.Inputs = add(f.r, n.Inputs, 64, f.text())
+			n.Inputs = appendCounted(f.r, n.Inputs, 64, f.asString())
 		case 2:
-			n.Outputs = add(f.r, n.Outputs, partSize/2, f.text())
+			n.Outputs = appendCounted(f.r, n.Outputs, partSize/2, f.asString())
 		case 3:
-			n.Name = f.text()
+			n.Name = f.asString()
 		case 4:
-			n.Op = f.text()
+			n.Op = f.asString()
 		case 5:
-			name, value := attribute(f, depth)
+			name, value := parseAttribute(f, depth)
 			if n.Attrs == nil {
 				n.Attrs = map[string]any{}
 			}
@@ -128,17 +128,17 @@ func node(message field, depth int) *op.SourceNode {
 			}
 			n.Attrs[name] = value
 		case 7:
-			n.Domain = domain(f)
+			n.Domain = parseDomain(f)
 		}
 	}
 	return n
 }
 
-// other is an attribute of a type that no operator here takes.
-type other struct{}
+// unsupportedAttr is an attribute of a type that no operator here takes.
+type unsupportedAttr struct{}
 
-func attribute(message field, depth int) (name string, value any) {
-	message.r.reserve(partSize)
+func parseAttribute(message wireField, depth int) (name string, value any) {
+	message.r.reserveMemory(partSize)
 	var (
 		kind   int64
 		floats = []float32{}
@@ -146,29 +146,30 @@ func attribute(message field, depth int) (name string, value any) {
 		texts  = []string{}
 	)
 	// By AttributeType. A writer may leave out a value that is zero.
-	values := [...]any{other{}, float32(0), int64(0), "", other{}, other{}, nil, nil, nil}
-	for f := range message.fields() {
+	values := [...]any{unsupportedAttr{}, float32(0), int64(
+		0), "", unsupportedAttr{}, unsupportedAttr{}, nil, nil, nil}
+	for f := range message.subfields() {
 		switch f.number {
 		case 1:
-			name = f.text()
+			name = f.asString()
 		case 2:
-			values[1] = f.float()
+			values[1] = f.asFloat()
 		case 3:
-			values[2] = f.int()
+			values[2] = f.asInt()
 		case 4:
-			values[3] = f.value()
+			values[3] = f.asStringValue()
 		case 5:
-			_, values[4] = constant(f)
+			_, values[4] = parseConstant(f)
 		case 6:
-			values[5] = graph(f, depth+1)
+			values[5] = parseGraph(f, depth+1)
 		case 7:
-			floats = addNumbers(floats, f, fixed32, toFloat32)
+			floats = appendNumbers(floats, f, fixed32, toFloat32)
 		case 8:
-			ints = addNumbers(ints, f, varint, toInt64)
+			ints = appendNumbers(ints, f, varint, toInt64)
 		case 9:
-			texts = addText(texts, f)
+			texts = appendString(texts, f)
 		case 20:
-			kind = f.int()
+			kind = f.asInt()
 		}
 	}
 	values[6], values[7], values[8] = floats, ints, texts
@@ -178,18 +179,18 @@ func attribute(message field, depth int) (name string, value any) {
 	return name, values[kind]
 }
 
-// port reads a ValueInfoProto. The type of an output that is no tensor stays open: ZipMap's list
-// of maps is a tensor here, and no other operator gives such a thing.
-func port(message field, output bool) (p op.Port) {
+// parsePort reads a ValueInfoProto. The type of an output that is no tensor stays open: ZipMap's
+// list of maps is a tensor here, and no other operator gives such a thing.
+func parsePort(message wireField, output bool) (p op.Port) {
 	var err error
-	for f := range message.fields() {
+	for f := range message.subfields() {
 		switch f.number {
 		case 1:
-			p.Name = f.text()
+			p.Name = f.asString()
 		case 2:
-			for kind := range f.fields() {
+			for kind := range f.subfields() {
 				if kind.number == 1 {
-					p.Type, p.Shape, err = tensorType(kind)
+					p.Type, p.Shape, err = parseTensorType(kind)
 				} else if !output && kind.number != 6 { // 6 is a remark
 					err = errors.New("inputs must be tensors")
 				}
@@ -202,14 +203,14 @@ func port(message field, output bool) (p op.Port) {
 	return p
 }
 
-func tensorType(message field) (typ tensor.Type, shape tensor.Shape, err error) {
+func parseTensorType(message wireField) (typ tensor.Type, shape tensor.Shape, err error) {
 	var code int64
-	for f := range message.fields() {
+	for f := range message.subfields() {
 		switch f.number {
 		case 1:
-			code = f.int()
+			code = f.asInt()
 		case 2:
-			shape = declaredShape(f)
+			shape = parseShape(f)
 		}
 	}
 	least := slices.Clone(shape)
@@ -222,16 +223,16 @@ func tensorType(message field) (typ tensor.Type, shape tensor.Shape, err error) 
 	return typ, shape, err
 }
 
-func declaredShape(message field) tensor.Shape {
+func parseShape(message wireField) tensor.Shape {
 	shape := tensor.Shape{}
-	for dimension := range message.fields() {
+	for dimension := range message.subfields() {
 		size := -1
-		for f := range dimension.fields() {
+		for f := range dimension.subfields() {
 			if f.number == 1 {
-				size = max(int(f.int()), -1)
+				size = max(int(f.asInt()), -1)
 			}
 		}
-		shape = add(message.r, shape, 8, size)
+		shape = appendCounted(message.r, shape, 8, size)
 	}
 	return shape
 }

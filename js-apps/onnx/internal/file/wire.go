@@ -14,9 +14,9 @@ import (
 
 var errMalformed = errors.New("the file is not a whole ONNX model")
 
-// reader reads protobuf through a window. It keeps its first error, after which every message is
-// empty and every value zero.
-type reader struct {
+// wireReader reads protobuf through a window. It keeps its first error, after which every message
+// is empty and every value zero.
+type wireReader struct {
 	ctx    context.Context
 	file   io.ReaderAt
 	size   int64
@@ -32,14 +32,14 @@ type reader struct {
 
 const windowSize = 16 << 10
 
-func (r *reader) fail(err error) {
+func (r *wireReader) fail(err error) {
 	if r.err == nil {
 		r.err = err
 	}
 }
 
-// reserve counts memory before it is allocated.
-func (r *reader) reserve(bytes int64) bool {
+// reserveMemory counts memory before it is allocated.
+func (r *wireReader) reserveMemory(bytes int64) bool {
 	if r.fail(r.budget.Reserve(bytes)); r.err == nil {
 		r.parsed += bytes
 	}
@@ -47,10 +47,10 @@ func (r *reader) reserve(bytes int64) bool {
 }
 
 // peek returns the bytes from at to end, which are at most windowSize, until the next call.
-func (r *reader) peek(at, end int64) []byte {
+func (r *wireReader) peek(at, end int64) []byte {
 	if r.err == nil && (at < r.start || end > r.start+int64(len(r.window))) {
 		r.start, r.window = at, r.window[:min(windowSize, r.size-at)]
-		r.read(r.window, at)
+		r.readFull(r.window, at)
 	}
 	if r.err != nil {
 		return nil
@@ -58,7 +58,7 @@ func (r *reader) peek(at, end int64) []byte {
 	return r.window[at-r.start : end-r.start]
 }
 
-func (r *reader) read(into []byte, at int64) {
+func (r *wireReader) readFull(into []byte, at int64) {
 	if r.fail(r.ctx.Err()); r.err != nil || len(into) == 0 {
 		return
 	}
@@ -76,17 +76,17 @@ const (
 	fixed32   = 5
 )
 
-// field is a field of a message: a number in bits, or the bytes from at to end.
-type field struct {
-	r       *reader
+// wireField is a field of a message: a number in bits, or the bytes from at to end.
+type wireField struct {
+	r       *wireReader
 	number  uint64
 	wire    uint64
 	bits    uint64
 	at, end int64
 }
 
-// next takes a number of a wire type from the front of the field's bytes.
-func (f *field) next(wire uint64) (v uint64) {
+// nextNumber takes a number of a wire type from the front of the field's bytes.
+func (f *wireField) nextNumber(wire uint64) (v uint64) {
 	b, n := f.r.peek(f.at, min(f.at+binary.MaxVarintLen64, f.end)), 0
 	switch {
 	case wire == varint || wire == delimited:
@@ -104,19 +104,19 @@ func (f *field) next(wire uint64) (v uint64) {
 	return v
 }
 
-func (f field) is(wire uint64) bool {
+func (f wireField) checkWireType(wire uint64) bool {
 	if f.wire != wire {
 		f.r.fail(errMalformed)
 	}
 	return f.r.err == nil
 }
 
-// fields returns the fields of a message.
-func (f field) fields() iter.Seq[field] {
-	return func(yield func(field) bool) {
-		for rest := f; rest.is(delimited) && rest.at < rest.end; {
-			tag := rest.next(varint)
-			g := field{r: f.r, number: tag >> 3, wire: tag & 7, bits: rest.next(tag & 7)}
+// subfields returns the fields of a message.
+func (f wireField) subfields() iter.Seq[wireField] {
+	return func(yield func(wireField) bool) {
+		for rest := f; rest.checkWireType(delimited) && rest.at < rest.end; {
+			tag := rest.nextNumber(varint)
+			g := wireField{r: f.r, number: tag >> 3, wire: tag & 7, bits: rest.nextNumber(tag & 7)}
 			if g.number == 0 || g.wire == delimited && g.bits > uint64(rest.end-rest.at) {
 				f.r.fail(errMalformed)
 			} else if g.wire == delimited {
@@ -130,76 +130,79 @@ func (f field) fields() iter.Seq[field] {
 	}
 }
 
-func (f field) int() int64 {
-	f.is(varint)
+func (f wireField) asInt() int64 {
+	f.checkWireType(varint)
 	return int64(f.bits)
 }
 
-func (f field) float() float32 {
-	f.is(fixed32)
+func (f wireField) asFloat() float32 {
+	f.checkWireType(fixed32)
 	return toFloat32(f.bits)
 }
 
 func toFloat32(bits uint64) float32 { return math.Float32frombits(uint32(bits)) }
 func toInt64(bits uint64) int64     { return int64(bits) }
 
-func (f field) text() string {
+func (f wireField) asString() string {
 	size := f.end - f.at
-	if !f.is(delimited) || size == 0 || !f.r.reserve(size) {
+	if !f.checkWireType(delimited) || size == 0 || !f.r.reserveMemory(size) {
 		return ""
 	}
 	if size <= windowSize {
 		return string(f.r.peek(f.at, f.end))
 	}
-	if !f.r.reserve(size) {
+	if !f.r.reserveMemory(size) {
 		return ""
 	}
 	b := make([]byte, size)
-	f.r.read(b, f.at)
+	f.r.readFull(b, f.at)
 	return string(b)
 }
 
-// add appends to a list, and counts the memory by which it grows. An element has size bytes.
-func add[T any](r *reader, list []T, size int64, v T) []T {
+// appendCounted appends to a list, and counts the memory by which it grows. An element has size
+// bytes.
+func appendCounted[T any](r *wireReader, list []T, size int64, v T) []T {
 	if len(list) < cap(list) {
 		return append(list, v)
 	}
 	more := len(list)/2 + 2
-	if !r.reserve(int64(more) * size) {
+	if !r.reserveMemory(int64(more) * size) {
 		return list
 	}
 	return append(append(make([]T, 0, len(list)+more), list...), v)
 }
 
-// value is text for a string that the model may give or compare with, and not for a name.
-func (f field) value() string {
-	text := f.text()
+// asStringValue is text for a string that the model may give or compare with, and not for a name.
+func (f wireField) asStringValue() string {
+	text := f.asString()
 	f.r.longestText = max(f.r.longestText, len(text))
 	return text
 }
 
-func addText(list []string, f field) []string { return add(f.r, list, 16, f.value()) }
+func appendString(list []string, f wireField) []string {
+	return appendCounted(f.r, list, 16, f.asStringValue())
+}
 
 // elementType returns the type in which elements with a number of ONNX are computed.
-func (r *reader) elementType(number int64) (tensor.Type, error) {
+func (r *wireReader) elementType(number int64) (tensor.Type, error) {
 	if number == op.Float16 {
 		r.float16 = true
 		return tensor.Float32, nil
 	}
-	return op.Type(number)
+	return op.ElementType(number)
 }
 
-// addNumbers appends the numbers of a repeated field, which may be packed.
-func addNumbers[T any](list []T, f field, wire uint64, convert func(uint64) T) []T {
+// appendNumbers appends the numbers of a repeated field, which may be packed.
+func appendNumbers[T any](list []T, f wireField, wire uint64, convert func(uint64) T) []T {
 	size := int64(8)
 	if wire == fixed32 {
 		size = 4
 	}
-	if f.wire != delimited && f.is(wire) {
-		return add(f.r, list, size, convert(f.bits))
+	if f.wire != delimited && f.checkWireType(wire) {
+		return appendCounted(f.r, list, size, convert(f.bits))
 	}
 	for f.at < f.end && f.r.err == nil {
-		list = add(f.r, list, size, convert(f.next(wire)))
+		list = appendCounted(f.r, list, size, convert(f.nextNumber(wire)))
 	}
 	return list
 }

@@ -17,15 +17,15 @@ package kernel
 // hundred times as long.
 func Fast() bool { return fast }
 
-// need panics unless the arguments of a kernel fit each other.
-func need(ok bool) {
+// assertLengths panics unless the arguments of a kernel fit each other.
+func assertLengths(ok bool) {
 	if !ok {
 		panic("kernel: the lengths of the arguments do not fit")
 	}
 }
 
-// holds reports whether a slice of the given length has rows of cols elements, stride apart.
-func holds(length, rows, cols, stride int) bool {
+// matrixFits reports whether a slice of the given length has rows of cols elements, stride apart.
+func matrixFits(length, rows, cols, stride int) bool {
 	switch {
 	case rows < 0 || cols < 0 || stride < 0:
 		return false

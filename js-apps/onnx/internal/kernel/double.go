@@ -23,8 +23,9 @@ var inverseFactorial = func() (c [19]float64) {
 	return c
 }()
 
-// taylor returns 1/first! + x/(first+step)! + x²/(first+2 step)! + ..., up to the term with last!.
-func taylor(x float64, first, step, last int) float64 {
+// taylorSeries returns 1/first! + x/(first+step)! + x²/(first+2 step)! + ..., up to the term with
+// last!.
+func taylorSeries(x float64, first, step, last int) float64 {
 	p := inverseFactorial[last]
 	for n := last - step; n >= first; n -= step {
 		p = float64(p*x) + inverseFactorial[n]
@@ -36,7 +37,7 @@ func taylor(x float64, first, step, last int) float64 {
 func expParts(x float64) (p float64, k int) {
 	n := math.RoundToEven(x * math.Log2E)
 	r := math.FMA(-n, ln2B, math.FMA(-n, ln2A, x))
-	return float64(r * taylor(r, 1, 1, 14)), int(n)
+	return float64(r * taylorSeries(r, 1, 1, 14)), int(n)
 }
 
 // Exp64 returns e to the power x.
@@ -128,14 +129,14 @@ func Sin64(x float64) float64 {
 	if x == 0 {
 		return x
 	}
-	return sine(x, 0)
+	return shiftedSine(x, 0)
 }
 
 // Cos64 returns the cosine of x.
-func Cos64(x float64) float64 { return sine(x, 1) }
+func Cos64(x float64) float64 { return shiftedSine(x, 1) }
 
-// sine returns sin(x + quarters π/2). Beyond 2^45 its period is the float64 nearest to 2π.
-func sine(x float64, quarters int64) float64 {
+// shiftedSine returns sin(x + quarters π/2). Beyond 2^45 its period is the float64 nearest to 2π.
+func shiftedSine(x float64, quarters int64) float64 {
 	if math.Abs(x) > 0x1p45 {
 		x = math.Mod(x, 4*halfPiA)
 	}
@@ -147,9 +148,9 @@ func sine(x float64, quarters int64) float64 {
 	quarters += int64(n)
 	var y float64
 	if quarters&1 == 0 {
-		y = float64(r * taylor(-(r*r), 1, 2, 17))
+		y = float64(r * taylorSeries(-(r*r), 1, 2, 17))
 	} else {
-		y = taylor(-(r * r), 0, 2, 18)
+		y = taylorSeries(-(r * r), 0, 2, 18)
 	}
 	if quarters&2 != 0 {
 		return -y
@@ -165,9 +166,9 @@ func Pow64(x, y float64) float64 {
 		return 1
 	case integer && math.Abs(y) <= 64:
 		if y < 0 {
-			return 1 / power(x, int(-y))
+			return 1 / integerPower(x, int(-y))
 		}
-		return power(x, int(y))
+		return integerPower(x, int(y))
 	case x < 0 && !integer && !math.IsInf(x, 0):
 		return math.NaN()
 	case y == 0.5:
@@ -180,8 +181,8 @@ func Pow64(x, y float64) float64 {
 	return p
 }
 
-// power multiplies the squares x, x², x⁴, ... that the bits of n name, the lowest first.
-func power(x float64, n int) float64 {
+// integerPower multiplies the squares x, x², x⁴, ... that the bits of n name, the lowest first.
+func integerPower(x float64, n int) float64 {
 	p := 1.0
 	for ; n > 0; n >>= 1 {
 		if n&1 == 1 {

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// near reports whether got is within a relative error of want, or both are NaN.
-func near(got, want, tolerance float64) bool {
+// isNear reports whether got is within a relative error of want, or both are NaN.
+func isNear(got, want, tolerance float64) bool {
 	return got == want || got != got && want != want ||
 		!math.IsInf(want, 0) && math.Abs(got-want) <= tolerance*math.Abs(want)
 }
@@ -27,7 +27,7 @@ func TestFunctionsOfFloat32AreAccurate(t *testing.T) {
 	} {
 		check := func(x float32) {
 			got, want := float64(f.got(x)), float64(float32(f.want(float64(x))))
-			if !near(got, want, f.tolerance) && !(math.Abs(got-want) < 2e-38) {
+			if !isNear(got, want, f.tolerance) && !(math.Abs(got-want) < 2e-38) {
 				t.Fatalf("%s(%g) = %g, want %g", f.name, x, got, want)
 			}
 		}
@@ -56,7 +56,7 @@ func TestFunctionsOfFloat64AreAccurate(t *testing.T) {
 		}
 		for _, x := range xs {
 			for _, x := range []float64{x, -x} {
-				if got, want := f[0](x), f[1](x); !near(got, want, 1e-14) {
+				if got, want := f[0](x), f[1](x); !isNear(got, want, 1e-14) {
 					t.Fatalf("%s(%g) = %g, want %g", name, x, got, want)
 				}
 			}
@@ -72,7 +72,7 @@ func TestPowHasTheSpecialCasesOfIEEE754(t *testing.T) {
 	for _, x := range values {
 		for _, y := range values {
 			got, want := Pow64(x, y), math.Pow(x, y)
-			if !near(got, want, 1e-13) || got == got && math.Signbit(got) != math.Signbit(want) {
+			if !isNear(got, want, 1e-13) || got == got && math.Signbit(got) != math.Signbit(want) {
 				t.Errorf("pow(%g, %g) = %g, want %g", x, y, got, want)
 			}
 		}

@@ -16,16 +16,16 @@ type IntMatrix struct {
 // products in 16 bits, and 2 × 255 × 64 still fits.
 const maxSmall = 64
 
-// Ints describes a matrix of bytes with K rows and N columns.
-type Ints[T int8 | uint8] struct {
+// ByteMatrix describes a matrix of bytes with K rows and N columns.
+type ByteMatrix[T int8 | uint8] struct {
 	K, N                 int
 	Data                 []T // element (i, j) is Data[i*RowStride + j*ColStride]
 	RowStride, ColStride int
 	Zero                 []T // none, one, or one for each column
 }
 
-// each calls f with each element, less its zero point.
-func (b Ints[T]) each(f func(i, j int, v int32)) {
+// forEachElement calls f with each element, less its zero point.
+func (b ByteMatrix[T]) forEachElement(f func(i, j int, v int32)) {
 	for j := 0; j < b.N && b.K > 0; j++ {
 		var zero int32
 		if len(b.Zero) > 0 {
@@ -38,58 +38,60 @@ func (b Ints[T]) each(f func(i, j int, v int32)) {
 }
 
 // Pack packs b into memory from alloc, whose error it returns.
-func (b Ints[T]) Pack(alloc func(n int) ([]int32, error)) (IntMatrix, error) {
+func (b ByteMatrix[T]) Pack(alloc func(n int) ([]int32, error)) (IntMatrix, error) {
 	m := IntMatrix{k: b.K, n: b.N, small: true}
-	b.each(func(_, _ int, v int32) { m.small = m.small && -maxSmall <= v && v <= maxSmall })
-	steps, shift := m.steps(), m.shift()
+	b.forEachElement(func(_, _ int, v int32) {
+		m.small = m.small && -maxSmall <= v && v <= maxSmall
+	})
+	steps, shift := m.stepCount(), m.stepShift()
 	size := PackedLen(steps, b.N)
-	room, err := alloc(size + b.N)
+	buf, err := alloc(size + b.N)
 	if err != nil {
 		return IntMatrix{}, err
 	}
-	clear(room)
-	m.data, m.sums = room[:size], room[size:]
+	clear(buf)
+	m.data, m.sums = buf[:size], buf[size:]
 	bits := 32 >> shift
-	b.each(func(i, j int, v int32) {
+	b.forEachElement(func(i, j int, v int32) {
 		m.data[(j/Panel*steps+i>>shift)*Panel+j%Panel] |= v & (1<<bits - 1) << (i * bits & 31)
 		m.sums[j] += v
 	})
 	return m, nil
 }
 
-// shift returns the logarithm of the number of rows in a step.
-func (b IntMatrix) shift() int {
+// stepShift returns the logarithm of the number of rows in a step.
+func (b IntMatrix) stepShift() int {
 	if b.small {
 		return 2
 	}
 	return 1
 }
 
-func (b IntMatrix) steps() int { return (b.k + 1<<b.shift() - 1) >> b.shift() }
+func (b IntMatrix) stepCount() int { return (b.k + 1<<b.stepShift() - 1) >> b.stepShift() }
 
 // Size returns the number of rows and of columns.
 func (b IntMatrix) Size() (k, n int) { return b.k, b.n }
 
 // Columns returns the columns from..to-1. from must be a multiple of Panel.
 func (b IntMatrix) Columns(from, to int) IntMatrix {
-	need(from%Panel == 0 && 0 <= from && from <= to && to <= b.n)
-	return IntMatrix{b.k, to - from, b.small, b.data[from*b.steps():], b.sums[from:to]}
+	assertLengths(from%Panel == 0 && 0 <= from && from <= to && to <= b.n)
+	return IntMatrix{b.k, to - from, b.small, b.data[from*b.stepCount():], b.sums[from:to]}
 }
 
 // Stride returns the number of bytes in a row that Spread writes.
-func (b IntMatrix) Stride() int { return 4 * b.steps() }
+func (b IntMatrix) Stride() int { return 4 * b.stepCount() }
 
-// Direct reports whether Spread would change nothing.
-func (b IntMatrix) Direct() bool { return b.small && b.Stride() == b.k }
+// IsLeftRowPacked reports whether Spread would change nothing.
+func (b IntMatrix) IsLeftRowPacked() bool { return b.small && b.Stride() == b.k }
 
-// Spread writes a row of a left side in the form that IntMatMul reads beside b.
-func (b IntMatrix) Spread(dst, row []uint8) {
-	need(len(dst) == b.Stride() && len(row) == b.k)
+// PackLeftRow writes a row of a left side in the form that IntMatMul reads beside b.
+func (b IntMatrix) PackLeftRow(dst, row []uint8) {
+	assertLengths(len(dst) == b.Stride() && len(row) == b.k)
 	if b.small {
 		clear(dst[copy(dst, row):])
 		return
 	}
-	n := whole(len(row))
+	n := vectorizedLen(len(row))
 	if n > 0 {
 		widenAVX(dst, row[:n])
 	}
@@ -101,14 +103,14 @@ func (b IntMatrix) Spread(dst, row []uint8) {
 
 // IntMatMul sets c to (a - zero) b, modulo 2³². a has m rows from Spread; those of c are ldc apart.
 func IntMatMul(c []int32, ldc int, a []uint8, zero uint8, m int, b IntMatrix) {
-	b.multiply(asFloats(c), ldc, a, zero, m, Finish{})
+	b.multiplyRows(asFloats(c), ldc, a, zero, m, Epilogue{})
 }
 
 // ScaledIntMatMul is IntMatMul followed by a conversion, a factor and a term for each column.
 func ScaledIntMatMul(c []float32, ldc int, a []uint8, zero uint8, m int, b IntMatrix,
 	scale, shift []float32) {
-	need(len(scale) == b.n)
-	b.multiply(c, ldc, a, zero, m, Finish{Scale: scale, Shift: shift})
+	assertLengths(len(scale) == b.n)
+	b.multiplyRows(c, ldc, a, zero, m, Epilogue{Scale: scale, Shift: shift})
 }
 
 // asFloats returns the same memory, for code that only moves its elements.
@@ -116,10 +118,11 @@ func asFloats(x []int32) []float32 {
 	return unsafe.Slice((*float32)(unsafe.Pointer(unsafe.SliceData(x))), len(x))
 }
 
-// multiply writes the bits of integers to c, unless f has a scale.
-func (b IntMatrix) multiply(c []float32, ldc int, a []uint8, zero uint8, m int, f Finish) {
-	j := job{kind: words, lda: b.Stride(), steps: b.steps()}
-	need(holds(len(a), m, j.lda, j.lda) && holds(len(c), m, b.n, ldc) && f.fits(b.n))
+// multiplyRows writes the bits of integers to c, unless f has a scale.
+func (b IntMatrix) multiplyRows(c []float32, ldc int, a []uint8, zero uint8, m int, f Epilogue) {
+	j := job{kind: words, lda: b.Stride(), steps: b.stepCount()}
+	assertLengths(matrixFits(len(a), m, j.lda, j.lda) && matrixFits(len(c), m, b.n, ldc) &&
+		f.hasColumns(b.n))
 	if b.small {
 		j.kind = bytes
 	}
@@ -131,27 +134,27 @@ func (b IntMatrix) multiply(c []float32, ldc int, a []uint8, zero uint8, m int, 
 			for i, sum := range b.sums[col:][:width] {
 				bias[i] = -int32(zero) * sum
 			}
-			finish := f.Columns(col, col+width)
+			epilogue := f.Columns(col, col+width)
 			if fast && b.k > 0 {
 				j.a, j.b = unsafe.Pointer(&a[r*j.lda]), unsafe.Pointer(&panel[0])
-				finish.Bias = asFloats(bias[:])
-				j.run(c[r*ldc+col:], ldc, width, finish)
+				epilogue.Bias = asFloats(bias[:])
+				j.multiplyPanel(c[r*ldc+col:], ldc, width, epilogue)
 				continue
 			}
 			for row := r; row < r+j.rows; row++ {
 				sums, y := bias, c[row*ldc+col:][:width]
-				b.accumulate(&sums, a[row*j.lda:], panel)
+				b.accumulateRow(&sums, a[row*j.lda:], panel)
 				if copy(y, asFloats(sums[:])); f.Scale != nil {
 					Float(y, sums[:width])
-					finish.apply(y)
+					epilogue.applyToRow(y)
 				}
 			}
 		}
 	}
 }
 
-// accumulate adds the product of a row and a panel to sums, in plain Go.
-func (b IntMatrix) accumulate(sums *[Panel]int32, a []uint8, panel []int32) {
+// accumulateRow adds the product of a row and a panel to sums, in plain Go.
+func (b IntMatrix) accumulateRow(sums *[Panel]int32, a []uint8, panel []int32) {
 	for ; len(panel) > 0; a, panel = a[4:], panel[Panel:] {
 		a0, a1, a2, a3 := int32(a[0]), int32(a[1]), int32(a[2]), int32(a[3])
 		for j, w := range panel[:Panel] {

@@ -34,16 +34,17 @@ type job struct {
 	relu               bool
 }
 
-// run writes the first width columns of the product to c.
-func (j job) run(c []float32, ldc, width int, f Finish) {
+// multiplyPanel writes the first width columns of the product to c.
+func (j job) multiplyPanel(c []float32, ldc, width int, f Epilogue) {
 	if width == Panel {
-		j.inBlocks(c, ldc, f)
+		j.multiplyInBlocks(c, ldc, f)
 		return
 	}
 	var wide [RowBlock * Panel]float32
 	var bias, scale, shift [Panel]float32
-	j.inBlocks(wide[:], Panel,
-		Finish{padded(&bias, f.Bias), padded(&scale, f.Scale), padded(&shift, f.Shift), f.Relu})
+	j.multiplyInBlocks(wide[:], Panel,
+		Epilogue{padToPanel(&bias, f.Bias), padToPanel(&scale, f.Scale), padToPanel(&shift,
+			f.Shift), f.Relu})
 	for r := range j.rows {
 		for i := range width {
 			c[r*ldc+i] = wide[r*Panel+i]
@@ -51,25 +52,26 @@ func (j job) run(c []float32, ldc, width int, f Finish) {
 	}
 }
 
-func padded(room *[Panel]float32, x []float32) []float32 {
-	if copy(room[:], x) == 0 {
+func padToPanel(buf *[Panel]float32, x []float32) []float32 {
+	if copy(buf[:], x) == 0 {
 		return nil
 	}
-	return room[:]
+	return buf[:]
 }
 
-func first(x []float32) unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(x)) }
+func dataPointer(x []float32) unsafe.Pointer { return unsafe.Pointer(unsafe.SliceData(x)) }
 
-// inBlocks writes all columns of the product to c, in blocks of steps of about equal size.
-func (j job) inBlocks(c []float32, ldc int, f Finish) {
-	j.c, j.ldc, j.prefetchStride = first(c), 4*ldc, min(64, 4*64*6/j.rows)
+// multiplyInBlocks writes all columns of the product to c, in blocks of steps of about equal size.
+func (j job) multiplyInBlocks(c []float32, ldc int, f Epilogue) {
+	j.c, j.ldc, j.prefetchStride = dataPointer(c), 4*ldc, min(64, 4*64*6/j.rows)
 	blocks := (j.steps + stepBlock - 1) / stepBlock
 	size := ((j.steps+blocks-1)/blocks + 3) &^ 3
 	for done := 0; done < j.steps; done += size {
 		block := j // the assembly counts its rows down
 		block.b, block.resume = unsafe.Add(j.b, 64*done), done > 0
 		if block.steps = min(size, j.steps-done); done+size >= j.steps {
-			block.bias, block.scale, block.shift = first(f.Bias), first(f.Scale), first(f.Shift)
+			block.bias, block.scale, block.shift = dataPointer(f.Bias), dataPointer(f.Scale),
+				dataPointer(f.Shift)
 			block.relu = f.Relu
 		}
 		if j.kind == floatsAt {
@@ -77,11 +79,11 @@ func (j job) inBlocks(c []float32, ldc int, f Finish) {
 		} else {
 			block.a = unsafe.Add(j.a, 4*done)
 		}
-		block.multiply()
+		block.callAssembly()
 	}
 }
 
-func (j *job) multiply() {
+func (j *job) callAssembly() {
 	switch j.kind {
 	case floats:
 		floatsAVX(j)

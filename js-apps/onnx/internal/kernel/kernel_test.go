@@ -14,8 +14,8 @@ var special = []float32{
 	-math.MaxFloat32, math.SmallestNonzeroFloat32, -math.SmallestNonzeroFloat32, 0x1p-126,
 }
 
-// numbers returns ordinary numbers, with odd ones of every kind among them if rough is set.
-func numbers(r *rand.Rand, n int, rough bool) []float32 {
+// randomFloats returns ordinary numbers, with odd ones of every kind among them if rough is set.
+func randomFloats(r *rand.Rand, n int, rough bool) []float32 {
 	x := make([]float32, n)
 	for i := range x {
 		switch kind := r.IntN(12); {
@@ -30,18 +30,19 @@ func numbers(r *rand.Rand, n int, rough bool) []float32 {
 	return x
 }
 
-func same(a, b float32) bool {
+func sameFloat(a, b float32) bool {
 	return math.Float32bits(a) == math.Float32bits(b) || a != a && b != b
 }
 
-// both returns what f computes in assembly, if there is any, after comparing it with plain Go.
-func both(t *testing.T, name string, f func() []float32) []float32 {
+// runBothKernels returns what f computes in assembly, if there is any, after comparing it with
+// plain Go.
+func runBothKernels(t *testing.T, name string, f func() []float32) []float32 {
 	t.Helper()
 	got, had := f(), fast
 	fast = false
 	defer func() { fast = had }()
 	for i, want := range f() {
-		if !same(got[i], want) {
+		if !sameFloat(got[i], want) {
 			t.Fatalf("%s: element %d of %d is %g in assembly and %g in Go", name, i, len(got), got[i], want)
 		}
 	}
@@ -62,7 +63,7 @@ func TestAssemblyEqualsPlainGo(t *testing.T) {
 		"Relu": unary(Relu), "Sqrt": unary(Sqrt), "Exp": unary(Exp), "Erf": unary(Erf),
 		"Tanh": unary(Tanh), "Sigmoid": unary(Sigmoid), "Gelu": unary(Gelu), "Softmax": unary(Softmax),
 		"Sum":   func(dst, a, _ []float32) { dst[0] = Sum(a) },
-		"Range": func(dst, a, _ []float32) { dst[0], dst[len(dst)-1] = Range(a) },
+		"Range": func(dst, a, _ []float32) { dst[0], dst[len(dst)-1] = MinMax(a) },
 		"Float": func(dst, a, _ []float32) {
 			Float(dst, convert(a, func(v float32) int32 { return int32(math.Float32bits(v)) }))
 		},
@@ -75,8 +76,8 @@ func TestAssemblyEqualsPlainGo(t *testing.T) {
 		r := rand.New(rand.NewPCG(1, 2))
 		for round := range 2000 {
 			n := 1 + r.IntN(100)
-			a, b := numbers(r, n, round%2 == 0), numbers(r, n, round%2 == 0)
-			both(t, name, func() []float32 {
+			a, b := randomFloats(r, n, round%2 == 0), randomFloats(r, n, round%2 == 0)
+			runBothKernels(t, name, func() []float32 {
 				dst := append(slices.Clone(a), make([]float32, 32)...) // must stay zero
 				f(dst[:n], dst[:n], b)
 				return dst
@@ -107,7 +108,7 @@ func TestFMARoundsOnce(t *testing.T) {
 		}
 		sum := exact(a)
 		want, _ := sum.Add(sum.Mul(sum, exact(b)), exact(c)).Float32()
-		if got := FMA(a, b, c); !same(got, want) {
+		if got := FMA(a, b, c); !sameFloat(got, want) {
 			t.Fatalf("FMA(%x, %x, %x) = %x, want %x", a, b, c, got, want)
 		}
 		if float32(math.FMA(float64(a), float64(b), float64(c))) != want {
@@ -125,12 +126,13 @@ func TestProductsAreChains(t *testing.T) {
 		m, k := r.IntN(15)+round%50/49*RowBlock, r.IntN(14)+round%7/6*stepBlock
 		n, rough := r.IntN(40), round%3 == 0
 		lda, ldc := k+r.IntN(3), n+r.IntN(3)
-		a, w, bias := numbers(r, m*lda, rough), numbers(r, k*n, rough), numbers(r, n, rough)
+		a, w, bias := randomFloats(r, m*lda, rough), randomFloats(r, k*n, rough), randomFloats(r, n,
+			rough)
 		rowStride, colStride := n, 1
 		if round%2 == 0 {
 			rowStride, colStride, bias = 1, k, nil
 		}
-		b := Pack(numbers(r, PackedLen(k, n), true), w, k, n, rowStride, colStride)
+		b := Pack(randomFloats(r, PackedLen(k, n), true), w, k, n, rowStride, colStride)
 		want := make([]float32, m*ldc+Panel)
 		var starts, taps []int32
 		for i := range k {
@@ -148,22 +150,23 @@ func TestProductsAreChains(t *testing.T) {
 				}
 			}
 		}
-		finish := Finish{bias, numbers(r, n, rough), numbers(r, n, rough), round%5 > 1}
-		both(t, "Finish", func() []float32 {
+		epilogue := Epilogue{bias, randomFloats(r, n, rough), randomFloats(r, n, rough), round%5 >
+			1}
+		runBothKernels(t, "Finish", func() []float32 {
 			c := make([]float32, len(want))
-			MatMulAt(c, ldc, a, starts, NewTaps(taps), b, finish)
+			MatMulAt(c, ldc, a, starts, NewTaps(taps), b, epilogue)
 			return c
 		})
 		for name, f := range map[string]func(c []float32){
 			"MatMul":   func(c []float32) { MatMul(c, ldc, a, lda, m, b, bias) },
-			"MatMulAt": func(c []float32) { MatMulAt(c, ldc, a, starts, NewTaps(taps), b, Finish{Bias: bias}) },
+			"MatMulAt": func(c []float32) { MatMulAt(c, ldc, a, starts, NewTaps(taps), b, Epilogue{Bias: bias}) },
 		} {
-			got := both(t, name, func() []float32 {
+			got := runBothKernels(t, name, func() []float32 {
 				c := make([]float32, len(want))
 				f(c)
 				return c
 			})
-			if !slices.EqualFunc(got, want, same) {
+			if !slices.EqualFunc(got, want, sameFloat) {
 				t.Fatalf("%s of %d x %d x %d:\n%v, want\n%v", name, m, k, n, got, want)
 			}
 		}
@@ -175,7 +178,7 @@ func TestProductsOfIntegersAreExact(t *testing.T) {
 	for round := range 900 {
 		m, k, n := r.IntN(15)+round%50/49*RowBlock, r.IntN(40)+round%11/10*1030, 1+r.IntN(40)
 		limit, zero := []int{maxSmall, maxSmall + 1, 127}[round%3], uint8(r.Uint32())
-		w := Ints[int8]{K: k, N: n, Data: make([]int8, k*n), RowStride: n, ColStride: 1}
+		w := ByteMatrix[int8]{K: k, N: n, Data: make([]int8, k*n), RowStride: n, ColStride: 1}
 		w.Zero = make([]int8, n)
 		for i := range w.Data { // the ends of the ranges are frequent
 			w.Data[i] = int8(min(max(r.IntN(400)-200, -limit), limit))
@@ -191,10 +194,10 @@ func TestProductsOfIntegersAreExact(t *testing.T) {
 					want[i*n+j] += (int32(a[l]) - int32(zero)) * weight
 				}
 			}
-			b.Spread(spread[i*b.Stride():][:b.Stride()], a)
+			b.PackLeftRow(spread[i*b.Stride():][:b.Stride()], a)
 		}
-		scale, shift := numbers(r, n, true), numbers(r, n, true)
-		both(t, "IntMatMul", func() []float32 {
+		scale, shift := randomFloats(r, n, true), randomFloats(r, n, true)
+		runBothKernels(t, "IntMatMul", func() []float32 {
 			got := make([]int32, m*n)
 			if IntMatMul(got, n, spread, zero, m, b); !slices.Equal(got, want) {
 				t.Fatalf("%d x %d x %d within %d:\n%v, want\n%v", m, k, n, limit, got, want)
@@ -211,7 +214,8 @@ func TestTranspose(t *testing.T) {
 	for range 300 {
 		rows, cols := r.IntN(30), r.IntN(30)
 		lds, ldd := cols+r.IntN(3), rows+r.IntN(3)
-		src, got, want := numbers(r, rows*lds, false), make([]float32, 1000), make([]float32, 1000)
+		src, got, want := randomFloats(r, rows*lds, false), make([]float32, 1000), make([]float32,
+			1000)
 		for i := range rows * cols {
 			want[i%cols*ldd+i/cols] = src[i/cols*lds+i%cols]
 		}
@@ -222,10 +226,10 @@ func TestTranspose(t *testing.T) {
 }
 
 func TestShortSlicesNeverReachAssembly(t *testing.T) {
-	room := make([]float32, 1024) // so that only the check can notice
-	x, short := room[:256], room[:255]
+	buf := make([]float32, 1024) // so that only the check can notice
+	x, short := buf[:256], buf[:255]
 	b, taps := Packed(x, 16, 16), NewTaps(make([]int32, 16))
-	ints, _ := Ints[int8]{K: 16, N: 16, Data: []int8{0}}.Pack(func(n int) ([]int32, error) {
+	ints, _ := ByteMatrix[int8]{K: 16, N: 16, Data: []int8{0}}.Pack(func(n int) ([]int32, error) {
 		return make([]int32, n), nil
 	})
 	for name, f := range map[string]func(){
@@ -244,10 +248,10 @@ func TestShortSlicesNeverReachAssembly(t *testing.T) {
 		"stride":    func() { MatMul(x, 16, x, 1<<62, 5, b, nil) },
 		"backwards": func() { MatMul(x, -16, x, 16, 2, b, nil) },
 		"bias":      func() { MatMul(x, 16, x, 16, 16, b, x[:15]) },
-		"start":     func() { MatMulAt(x, 16, x, []int32{256}, taps, b, Finish{}) },
-		"before":    func() { MatMulAt(x, 16, x, []int32{-1}, taps, b, Finish{}) },
-		"taps":      func() { MatMulAt(x, 16, x, []int32{0}, NewTaps(make([]int32, 15)), b, Finish{}) },
-		"shift":     func() { MatMulAt(x, 16, x, nil, taps, b, Finish{Scale: x[:16]}) },
+		"start":     func() { MatMulAt(x, 16, x, []int32{256}, taps, b, Epilogue{}) },
+		"before":    func() { MatMulAt(x, 16, x, []int32{-1}, taps, b, Epilogue{}) },
+		"taps":      func() { MatMulAt(x, 16, x, []int32{0}, NewTaps(make([]int32, 15)), b, Epilogue{}) },
+		"shift":     func() { MatMulAt(x, 16, x, nil, taps, b, Epilogue{Scale: x[:16]}) },
 		"tap":       func() { NewTaps([]int32{-1}) },
 		"bytes":     func() { IntMatMul(make([]int32, 256), 16, make([]uint8, 255), 0, 16, ints) },
 		"sums":      func() { IntMatMul(make([]int32, 255), 16, make([]uint8, 256), 0, 16, ints) },
@@ -274,10 +278,11 @@ func BenchmarkProducts(b *testing.B) {
 			b.ReportMetric(2*m*k*n*float64(b.N)/float64(b.Elapsed()), "Gop/s")
 		})
 	}
-	a, c, w := numbers(r, m*k, false), make([]float32, m*n), Packed(numbers(r, k*n, false), k, n)
+	a, c, w := randomFloats(r, m*k, false), make([]float32,
+		m*n), Packed(randomFloats(r, k*n, false), k, n)
 	measure("float32", func() { MatMul(c, n, a, k, m, w, nil) })
 	for name, v := range map[string]int8{"small": 1, "int8": 100} {
-		w, _ := Ints[int8]{K: k, N: n, Data: []int8{v}}.Pack(func(n int) ([]int32, error) {
+		w, _ := ByteMatrix[int8]{K: k, N: n, Data: []int8{v}}.Pack(func(n int) ([]int32, error) {
 			return make([]int32, n), nil
 		})
 		a, c := make([]uint8, m*w.Stride()), make([]int32, m*n)

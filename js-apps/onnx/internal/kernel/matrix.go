@@ -16,21 +16,21 @@ type Matrix struct {
 	data []float32
 }
 
-func panels(n int) int { return (n + Panel - 1) / Panel }
+func panelCount(n int) int { return (n + Panel - 1) / Panel }
 
 // PackedLen returns the number of elements that Pack needs for k rows and n columns.
-func PackedLen(k, n int) int { return k * panels(n) * Panel }
+func PackedLen(k, n int) int { return k * panelCount(n) * Panel }
 
 // Packed returns the matrix of k rows and n columns that lies in data, or that is to be set there.
 func Packed(data []float32, k, n int) Matrix {
-	need(n >= 0 && n <= math.MaxInt32 && holds(len(data)/Panel, panels(n), k, k))
+	assertLengths(n >= 0 && n <= math.MaxInt32 && matrixFits(len(data)/Panel, panelCount(n), k, k))
 	return Matrix{k, n, data[:PackedLen(k, n)]}
 }
 
 // Pack copies a matrix of k rows and n columns into dst. Element (i, j) is b[i*rowStride +
 // j*colStride]; one of the strides must be 1.
 func Pack(dst, b []float32, k, n, rowStride, colStride int) Matrix {
-	need(rowStride == 1 || colStride == 1)
+	assertLengths(rowStride == 1 || colStride == 1)
 	m := Packed(dst, k, n)
 	if colStride == 1 {
 		m.SetRows(0, k, b, rowStride)
@@ -42,7 +42,7 @@ func Pack(dst, b []float32, k, n, rowStride, colStride int) Matrix {
 
 // SetRows sets the rows from..to-1 to those of src, which are stride apart.
 func (b Matrix) SetRows(from, to int, src []float32, stride int) {
-	need(0 <= from && to <= b.k && holds(len(src), to-from, b.n, stride))
+	assertLengths(0 <= from && to <= b.k && matrixFits(len(src), to-from, b.n, stride))
 	for j := 0; j < b.n; j += Panel {
 		width := min(Panel, b.n-j)
 		for i := from; i < to; i++ {
@@ -70,25 +70,25 @@ func (b Matrix) Size() (k, n int) { return b.k, b.n }
 
 // Columns returns the columns from..to-1. from must be a multiple of Panel.
 func (b Matrix) Columns(from, to int) Matrix {
-	need(from%Panel == 0 && 0 <= from && from <= to && to <= b.n)
+	assertLengths(from%Panel == 0 && 0 <= from && from <= to && to <= b.n)
 	return Matrix{b.k, to - from, b.data[from*b.k:]}
 }
 
-// A Finish is what follows a product while its sums are in registers: y = sum + Bias, then
+// A Epilogue is what follows a product while its sums are in registers: y = sum + Bias, then
 // y * Scale + Shift, then Relu. A list is nil or has an element for each column; Scale and Shift
 // come together.
-type Finish struct {
+type Epilogue struct {
 	Bias, Scale, Shift []float32
 	Relu               bool
 }
 
-func (f Finish) fits(n int) bool {
+func (f Epilogue) hasColumns(n int) bool {
 	return (f.Bias == nil || len(f.Bias) == n) &&
 		(f.Scale == nil || len(f.Scale) == n && len(f.Shift) == n)
 }
 
 // Columns returns the part for the columns from..to-1.
-func (f Finish) Columns(from, to int) Finish {
+func (f Epilogue) Columns(from, to int) Epilogue {
 	if f.Bias != nil {
 		f.Bias = f.Bias[from:to]
 	}
@@ -98,8 +98,8 @@ func (f Finish) Columns(from, to int) Finish {
 	return f
 }
 
-// apply finishes a row in plain Go.
-func (f Finish) apply(y []float32) {
+// applyToRow finishes a row in plain Go.
+func (f Epilogue) applyToRow(y []float32) {
 	if f.Bias != nil {
 		Add(y, y, f.Bias)
 	}
@@ -116,20 +116,21 @@ func (f Finish) apply(y []float32) {
 // one chain of fused multiply-adds from +0, in the order of b's rows. bias is added afterwards; it
 // is nil or has an element for each column.
 func MatMul(c []float32, ldc int, a []float32, lda, m int, b Matrix, bias []float32) {
-	f := Finish{Bias: bias}
-	need(holds(len(a), m, b.k, lda) && holds(len(c), m, b.n, ldc) && f.fits(b.n))
+	f := Epilogue{Bias: bias}
+	assertLengths(matrixFits(len(a), m, b.k, lda) && matrixFits(len(c), m, b.n, ldc) &&
+		f.hasColumns(b.n))
 	if b.n == 0 {
 		return
 	}
 	if !fast || b.k == 0 {
 		for r := range m {
-			b.row(c[r*ldc:], f, func(i int) float32 { return a[r*lda+i] })
+			b.multiplyRow(c[r*ldc:], f, func(i int) float32 { return a[r*lda+i] })
 		}
 		return
 	}
 	for r := 0; r < m; r += RowBlock {
 		j := job{kind: floats, a: unsafe.Pointer(&a[r*lda]), lda: 4 * lda, rows: min(RowBlock, m-r)}
-		b.block(j, c[r*ldc:], ldc, f)
+		b.multiplyBlock(j, c[r*ldc:], ldc, f)
 	}
 }
 
@@ -144,45 +145,45 @@ func NewTaps(offsets []int32) Taps {
 	if len(offsets) == 0 {
 		return Taps{}
 	}
-	need(slices.Min(offsets) >= 0)
+	assertLengths(slices.Min(offsets) >= 0)
 	return Taps{offsets, int(slices.Max(offsets))}
 }
 
 // MatMulAt is MatMul for rows that are scattered: element i of row r is a[starts[r] + taps[i]].
 // A convolution reads its windows so, without copying them.
-func MatMulAt(c []float32, ldc int, a []float32, starts []int32, taps Taps, b Matrix, f Finish) {
-	need(len(taps.offsets) == b.k && holds(len(c), len(starts), b.n, ldc))
-	need(f.fits(b.n) && len(a) <= math.MaxInt32)
+func MatMulAt(c []float32, ldc int, a []float32, starts []int32, taps Taps, b Matrix, f Epilogue) {
+	assertLengths(len(taps.offsets) == b.k && matrixFits(len(c), len(starts), b.n, ldc))
+	assertLengths(f.hasColumns(b.n) && len(a) <= math.MaxInt32)
 	if b.n == 0 {
 		return
 	}
 	if !fast || b.k == 0 {
 		for r, start := range starts {
-			b.row(c[r*ldc:], f, func(i int) float32 { return a[start+taps.offsets[i]] })
+			b.multiplyRow(c[r*ldc:], f, func(i int) float32 { return a[start+taps.offsets[i]] })
 		}
 		return
 	}
 	for r := 0; r < len(starts); r += RowBlock {
 		some := starts[r:min(r+RowBlock, len(starts))]
-		need(slices.Min(some) >= 0 && int(slices.Max(some)) < len(a)-taps.last)
+		assertLengths(slices.Min(some) >= 0 && int(slices.Max(some)) < len(a)-taps.last)
 		j := job{kind: floatsAt, a: unsafe.Pointer(&a[0]), rows: len(some)}
 		j.starts, j.taps = unsafe.Pointer(&some[0]), unsafe.Pointer(&taps.offsets[0])
-		b.block(j, c[r*ldc:], ldc, f)
+		b.multiplyBlock(j, c[r*ldc:], ldc, f)
 	}
 }
 
-// block multiplies the rows of j by all panels.
-func (b Matrix) block(j job, c []float32, ldc int, f Finish) {
+// multiplyBlock multiplies the rows of j by all panels.
+func (b Matrix) multiplyBlock(j job, c []float32, ldc int, f Epilogue) {
 	j.steps = b.k
 	for col := 0; col < b.n; col += Panel {
 		width, panel := min(Panel, b.n-col), b.data[col*b.k:][:b.k*Panel]
 		j.b = unsafe.Pointer(&panel[0])
-		j.run(c[col:], ldc, width, f.Columns(col, col+width))
+		j.multiplyPanel(c[col:], ldc, width, f.Columns(col, col+width))
 	}
 }
 
-// row computes one row of a product in plain Go.
-func (b Matrix) row(c []float32, f Finish, a func(i int) float32) {
+// multiplyRow computes one row of a product in plain Go.
+func (b Matrix) multiplyRow(c []float32, f Epilogue, a func(i int) float32) {
 	for col := 0; col < b.n; col += Panel {
 		sums := c[col:min(col+Panel, b.n)]
 		clear(sums)
@@ -193,5 +194,5 @@ func (b Matrix) row(c []float32, f Finish, a func(i int) float32) {
 			}
 		}
 	}
-	f.apply(c[:b.n])
+	f.applyToRow(c[:b.n])
 }

@@ -60,21 +60,21 @@ func Exp32(x float32) float32 {
 	n := (float32(x*log2e) + rounder) - rounder
 	r := (x - float32(n*ln2High)) - float32(n*ln2Low)
 	k := int32(n)
-	return float32(horner(expP[:], r) * twoTo(k>>1) * twoTo(k-k>>1))
+	return float32(horner(expP[:], r) * powerOfTwo(k>>1) * powerOfTwo(k-k>>1))
 }
 
-func twoTo(k int32) float32 { return math.Float32frombits(uint32(k+127) << 23) }
+func powerOfTwo(k int32) float32 { return math.Float32frombits(uint32(k+127) << 23) }
 
-// odd returns x p(x²) / q(x²), limited to -1..1.
-func odd(x float32, p, q []float32) float32 {
+// oddRational returns x p(x²) / q(x²), limited to -1..1.
+func oddRational(x float32, p, q []float32) float32 {
 	return clamp(x*horner(p, x*x)/horner(q, x*x), &unitRange)
 }
 
 // Erf32 returns the error function of x.
-func Erf32(x float32) float32 { return odd(clamp(x, &erfRange), erfP[:], erfQ[:]) }
+func Erf32(x float32) float32 { return oddRational(clamp(x, &erfRange), erfP[:], erfQ[:]) }
 
 // Tanh32 returns the hyperbolic tangent of x.
-func Tanh32(x float32) float32 { return odd(clamp(x, &tanhRange), tanhP[:], tanhQ[:]) }
+func Tanh32(x float32) float32 { return oddRational(clamp(x, &tanhRange), tanhP[:], tanhQ[:]) }
 
 // Sigmoid32 returns 1 / (1 + exp(-x)).
 func Sigmoid32(x float32) float32 { return one / (Exp32(-x) + one) }
@@ -88,44 +88,44 @@ func Log32(x float32) float32 { return float32(Log64(float64(x))) }
 // Pow returns x to the power y.
 func Pow(x, y float32) float32 { return float32(Pow64(float64(x), float64(y))) }
 
-// apply sets dst to f(x), with the help of f's assembly.
-func apply(dst, x []float32, f func(float32) float32, assembly func(dst, x []float32)) {
-	for i := head(assembly, dst, x); i < len(dst); i++ {
+// mapWithAssembly sets dst to f(x), with the help of f's assembly.
+func mapWithAssembly(dst, x []float32, f func(float32) float32, assembly func(dst, x []float32)) {
+	for i := unaryHead(assembly, dst, x); i < len(dst); i++ {
 		dst[i] = f(x[i])
 	}
 }
 
 // Exp applies Exp32.
-func Exp(dst, x []float32) { apply(dst, x, Exp32, expAVX) }
+func Exp(dst, x []float32) { mapWithAssembly(dst, x, Exp32, expAVX) }
 
 // Erf applies Erf32.
-func Erf(dst, x []float32) { apply(dst, x, Erf32, erfAVX) }
+func Erf(dst, x []float32) { mapWithAssembly(dst, x, Erf32, erfAVX) }
 
 // Tanh applies Tanh32.
-func Tanh(dst, x []float32) { apply(dst, x, Tanh32, tanhAVX) }
+func Tanh(dst, x []float32) { mapWithAssembly(dst, x, Tanh32, tanhAVX) }
 
 // Sigmoid applies Sigmoid32.
-func Sigmoid(dst, x []float32) { apply(dst, x, Sigmoid32, sigmoidAVX) }
+func Sigmoid(dst, x []float32) { mapWithAssembly(dst, x, Sigmoid32, sigmoidAVX) }
 
 // Gelu sets dst to x (erf(x / √2) + 1) / 2.
-func Gelu(dst, x []float32) { apply(dst, x, gelu32, geluAVX) }
+func Gelu(dst, x []float32) { mapWithAssembly(dst, x, gelu32, geluAVX) }
 
-// narrow sets dst to f(x), rounded to float32.
-func narrow(dst, x []float32, f func(float64) float64) {
-	need(len(x) == len(dst))
+// mapViaFloat64 sets dst to f(x), rounded to float32.
+func mapViaFloat64(dst, x []float32, f func(float64) float64) {
+	assertLengths(len(x) == len(dst))
 	for i, v := range x {
 		dst[i] = float32(f(float64(v)))
 	}
 }
 
 // Log applies Log32.
-func Log(dst, x []float32) { narrow(dst, x, Log64) }
+func Log(dst, x []float32) { mapViaFloat64(dst, x, Log64) }
 
 // Sin applies Sin64, and rounds.
-func Sin(dst, x []float32) { narrow(dst, x, Sin64) }
+func Sin(dst, x []float32) { mapViaFloat64(dst, x, Sin64) }
 
 // Cos applies Cos64, and rounds.
-func Cos(dst, x []float32) { narrow(dst, x, Cos64) }
+func Cos(dst, x []float32) { mapViaFloat64(dst, x, Cos64) }
 
 // Softplus applies Softplus64, and rounds.
-func Softplus(dst, x []float32) { narrow(dst, x, Softplus64) }
+func Softplus(dst, x []float32) { mapViaFloat64(dst, x, Softplus64) }

@@ -5,38 +5,39 @@ import "math"
 // lanes is the number of elements in a vector register, and of partial sums in Sum.
 const lanes = 8
 
-// whole returns how many of n elements the assembly takes. Plain Go does the rest.
-func whole(n int) int {
+// vectorizedLen returns how many of n elements the assembly takes. Plain Go does the rest.
+func vectorizedLen(n int) int {
 	if !fast {
 		return 0
 	}
 	return n &^ (lanes - 1)
 }
 
-// head runs the assembly f on whole registers, and returns the index of the first element left.
-func head[D, X any](f func(dst []D, x []X), dst []D, x []X) int {
-	need(len(x) == len(dst))
-	n := whole(len(dst))
+// unaryHead runs the assembly f on whole registers, and returns the index of the first element
+// left.
+func unaryHead[D, X any](f func(dst []D, x []X), dst []D, x []X) int {
+	assertLengths(len(x) == len(dst))
+	n := vectorizedLen(len(dst))
 	if n > 0 {
 		f(dst[:n], x)
 	}
 	return n
 }
 
-// head2 is head for two inputs.
-func head2(f func(dst, a, b []float32), dst, a, b []float32) int {
-	need(len(a) == len(dst) && len(b) == len(dst))
-	n := whole(len(dst))
+// binaryHead is head for two inputs.
+func binaryHead(f func(dst, a, b []float32), dst, a, b []float32) int {
+	assertLengths(len(a) == len(dst) && len(b) == len(dst))
+	n := vectorizedLen(len(dst))
 	if n > 0 {
 		f(dst[:n], a, b)
 	}
 	return n
 }
 
-// headScalar is head for an input and a number.
-func headScalar(f func(dst, x []float32, s float32), dst, x []float32, s float32) int {
-	need(len(x) == len(dst))
-	n := whole(len(dst))
+// scalarHead is head for an input and a number.
+func scalarHead(f func(dst, x []float32, s float32), dst, x []float32, s float32) int {
+	assertLengths(len(x) == len(dst))
+	n := vectorizedLen(len(dst))
 	if n > 0 {
 		f(dst[:n], x, s)
 	}
@@ -45,84 +46,84 @@ func headScalar(f func(dst, x []float32, s float32), dst, x []float32, s float32
 
 // Add sets dst to a + b.
 func Add(dst, a, b []float32) {
-	for i := head2(addAVX, dst, a, b); i < len(dst); i++ {
+	for i := binaryHead(addAVX, dst, a, b); i < len(dst); i++ {
 		dst[i] = a[i] + b[i]
 	}
 }
 
 // AddScalar sets dst to x + s.
 func AddScalar(dst, x []float32, s float32) {
-	for i := headScalar(addScalarAVX, dst, x, s); i < len(dst); i++ {
+	for i := scalarHead(addScalarAVX, dst, x, s); i < len(dst); i++ {
 		dst[i] = x[i] + s
 	}
 }
 
 // Sub sets dst to a - b.
 func Sub(dst, a, b []float32) {
-	for i := head2(subAVX, dst, a, b); i < len(dst); i++ {
+	for i := binaryHead(subAVX, dst, a, b); i < len(dst); i++ {
 		dst[i] = a[i] - b[i]
 	}
 }
 
 // SubScalar sets dst to x - s.
 func SubScalar(dst, x []float32, s float32) {
-	for i := headScalar(subScalarAVX, dst, x, s); i < len(dst); i++ {
+	for i := scalarHead(subScalarAVX, dst, x, s); i < len(dst); i++ {
 		dst[i] = x[i] - s
 	}
 }
 
 // Mul sets dst to a * b.
 func Mul(dst, a, b []float32) {
-	for i := head2(mulAVX, dst, a, b); i < len(dst); i++ {
+	for i := binaryHead(mulAVX, dst, a, b); i < len(dst); i++ {
 		dst[i] = a[i] * b[i]
 	}
 }
 
 // MulScalar sets dst to x * s.
 func MulScalar(dst, x []float32, s float32) {
-	for i := headScalar(mulScalarAVX, dst, x, s); i < len(dst); i++ {
+	for i := scalarHead(mulScalarAVX, dst, x, s); i < len(dst); i++ {
 		dst[i] = x[i] * s
 	}
 }
 
 // Div sets dst to a / b.
 func Div(dst, a, b []float32) {
-	for i := head2(divAVX, dst, a, b); i < len(dst); i++ {
+	for i := binaryHead(divAVX, dst, a, b); i < len(dst); i++ {
 		dst[i] = a[i] / b[i]
 	}
 }
 
 // DivScalar sets dst to x / s.
 func DivScalar(dst, x []float32, s float32) {
-	for i := headScalar(divScalarAVX, dst, x, s); i < len(dst); i++ {
+	for i := scalarHead(divScalarAVX, dst, x, s); i < len(dst); i++ {
 		dst[i] = x[i] / s
 	}
 }
 
 // Max sets dst to the larger of a and b. NaN wins, and +0 is larger than -0.
 func Max(dst, a, b []float32) {
-	for i := head2(maxAVX, dst, a, b); i < len(dst); i++ {
+	for i := binaryHead(maxAVX, dst, a, b); i < len(dst); i++ {
 		dst[i] = max(a[i], b[i])
 	}
 }
 
 // Relu sets dst to the larger of x and +0.
 func Relu(dst, x []float32) {
-	for i := head(reluAVX, dst, x); i < len(dst); i++ {
+	for i := unaryHead(reluAVX, dst, x); i < len(dst); i++ {
 		dst[i] = max(x[i], 0)
 	}
 }
 
 // Sqrt sets dst to the square root of x.
 func Sqrt(dst, x []float32) {
-	for i := head(sqrtAVX, dst, x); i < len(dst); i++ {
+	for i := unaryHead(sqrtAVX, dst, x); i < len(dst); i++ {
 		dst[i] = float32(math.Sqrt(float64(x[i])))
 	}
 }
 
 // Float sets dst to the numbers nearest to x.
 func Float(dst []float32, x []int32) {
-	for i := head(floatAVX, dst, x); i < len(dst); i++ {
+	for i := unaryHead(floatAVX, dst, x); i < len(dst); i++ {
 		dst[i] = float32(x[i])
 	}
 }
@@ -130,7 +131,7 @@ func Float(dst []float32, x []int32) {
 // Sum adds element i to lane i mod 8, and then the lanes to each other.
 func Sum(x []float32) float32 {
 	var lane [lanes]float32
-	n := whole(len(x))
+	n := vectorizedLen(len(x))
 	if n > 0 {
 		sumAVX(&lane, x[:n])
 	}
@@ -147,11 +148,11 @@ func finishSum[T float32 | float64](l *[lanes]T, rest []T) T {
 	return ((l[0] + l[4]) + (l[2] + l[6])) + ((l[1] + l[5]) + (l[3] + l[7]))
 }
 
-// Range returns the least and the greatest element that is not NaN, or +Inf and -Inf if there is
+// MinMax returns the least and the greatest element that is not NaN, or +Inf and -Inf if there is
 // none. A zero is returned as +0.
-func Range(x []float32) (lo, hi float32) {
+func MinMax(x []float32) (lo, hi float32) {
 	lo, hi = float32(math.Inf(1)), float32(math.Inf(-1))
-	n := whole(len(x))
+	n := vectorizedLen(len(x))
 	if n > 0 {
 		lo, hi = rangeAVX(x[:n], lo, hi)
 	}
@@ -175,7 +176,7 @@ func positiveZero(x float32) float32 {
 
 // Softmax sets dst to exp(x - max x), divided by its sum.
 func Softmax(dst, x []float32) {
-	_, hi := Range(x)
+	_, hi := MinMax(x)
 	SubScalar(dst, x, hi)
 	Exp(dst, dst)
 	DivScalar(dst, dst, Sum(dst))
@@ -184,8 +185,8 @@ func Softmax(dst, x []float32) {
 // Quantize sets dst to x / scale, rounded to the nearest integer with ties to even, plus zero, and
 // limited to 0..255. NaN becomes 0.
 func Quantize(dst []uint8, x []float32, scale float32, zero uint8) {
-	need(len(x) == len(dst))
-	n := whole(len(dst))
+	assertLengths(len(x) == len(dst))
+	n := vectorizedLen(len(dst))
 	if n > 0 {
 		quantizeAVX(dst[:n], x, scale, float32(zero))
 	}
@@ -207,8 +208,8 @@ func Saturate(x float32, zero, lo, hi int32) int32 {
 // Transpose writes the columns of src, which has rows of cols elements lds apart, as rows to dst,
 // ldd apart. The two must not overlap.
 func Transpose(dst []float32, ldd int, src []float32, lds, rows, cols int) {
-	need(holds(len(src), rows, cols, lds) && holds(len(dst), cols, rows, ldd))
-	r, c := whole(rows), whole(cols)
+	assertLengths(matrixFits(len(src), rows, cols, lds) && matrixFits(len(dst), cols, rows, ldd))
+	r, c := vectorizedLen(rows), vectorizedLen(cols)
 	for j := 0; j < c && r > 0; j += lanes {
 		transposeAVX(dst[j*ldd:], ldd, src[j:], lds, r)
 	}
@@ -223,9 +224,9 @@ func Transpose(dst []float32, ldd int, src []float32, lds, rows, cols int) {
 	}
 }
 
-// Canonical replaces each NaN by the one with the bits 7fc00000. Processors differ in the NaN that
-// they make, and in the one that they pass on. It writes nothing else.
-func Canonical(x []float32) {
+// CanonicalizeNaN replaces each NaN by the one with the bits 7fc00000. Processors differ in the NaN
+// that they make, and in the one that they pass on. It writes nothing else.
+func CanonicalizeNaN(x []float32) {
 	const nan = 0x7fc00000
 	for i, v := range x {
 		if v != v && math.Float32bits(v) != nan {
@@ -234,8 +235,8 @@ func Canonical(x []float32) {
 	}
 }
 
-// Canonical64 is Canonical in float64, with the bits 7ff8000000000000.
-func Canonical64(x []float64) {
+// CanonicalizeNaN64 is Canonical in float64, with the bits 7ff8000000000000.
+func CanonicalizeNaN64(x []float64) {
 	const nan = 0x7ff8 << 48
 	for i, v := range x {
 		if v != v && math.Float64bits(v) != nan {

@@ -7,32 +7,32 @@ import (
 	"concordat/js-apps/onnx/internal/op"
 )
 
-var linears = []op.Operator{
+var linearOperators = []op.Operator{
 	{
-		Name: "LinearClassifier", MaxOut: 2, Results: classifierTypes, Build: linearClassifier,
+		Name: "LinearClassifier", MaxOut: 2, Results: classifierTypes, Build: buildLinearClassifier,
 		Attrs: "classlabels_ints classlabels_strings coefficients intercepts " +
 			"multi_class post_transform",
 	},
 	{
-		Name: "LinearRegressor", Results: floats, Build: linearRegressor,
+		Name: "LinearRegressor", Results: float32Results, Build: buildLinearRegressor,
 		Attrs: "coefficients intercepts post_transform targets",
 	},
 }
 
-// linear is a matrix with a column for each target, and a bias.
-type linear struct {
+// linearModel is a matrix with a column for each target, and a bias.
+type linearModel struct {
 	features, targets int
 	weights           kernel.Matrix
 	bias              []float32 // may be nil
 }
 
-// newLinear packs coefficients, which have a row for each target.
-func newLinear(n *op.Node, coefficients, bias []float32, targets int) (*linear, error) {
+// newLinearModel packs coefficients, which have a row for each target.
+func newLinearModel(n *op.Node, coefficients, bias []float32, targets int) (*linearModel, error) {
 	if targets < 1 || len(coefficients) == 0 || len(coefficients)%targets != 0 ||
 		len(bias) != 0 && len(bias) != targets {
 		return nil, errLengths
 	}
-	l := &linear{features: len(coefficients) / targets, targets: targets}
+	l := &linearModel{features: len(coefficients) / targets, targets: targets}
 	size := kernel.PackedLen(l.features, targets)
 	if err := n.Reserve(4 * int64(size+len(bias))); err != nil {
 		return nil, err
@@ -42,13 +42,13 @@ func newLinear(n *op.Node, coefficients, bias []float32, targets int) (*linear, 
 	return l, nil
 }
 
-// scores makes output i, and fills its last columns.
-func (l *linear) scores(c *op.Call, i, columns int) (table[float32], error) {
-	x, err := samples(c, l.features)
+// computeScores makes output i, and fills its last columns.
+func (l *linearModel) computeScores(c *op.Call, i, columns int) (rowMatrix[float32], error) {
+	x, err := inputSamples(c, l.features)
 	if err != nil {
 		return x, err
 	}
-	out, err := newTable[float32](c, i, x.rows, columns)
+	out, err := newRowMatrix[float32](c, i, x.rows, columns)
 	for at := 0; at < x.rows && err == nil; at += kernel.RowBlock {
 		rows := min(kernel.RowBlock, x.rows-at)
 		kernel.MatMul(out.data[at*columns+columns-l.targets:], columns,
@@ -58,42 +58,44 @@ func (l *linear) scores(c *op.Call, i, columns int) (table[float32], error) {
 	return out, err
 }
 
-// classify gives the Func of a classifier. One target for two labels is the second one's margin.
-func (l *linear) classify(k classifier) (op.Func, error) {
+// buildClassifier gives the Func of a classifier. One target for two labels is the second one's
+// margin.
+func (l *linearModel) buildClassifier(k classifier) (op.Func, error) {
 	binary := l.targets == 1 && k.labels.Len() == 2
 	if !binary && l.targets != k.labels.Len() {
 		return nil, errLengths
 	}
 	return func(c *op.Call) error {
-		scores, err := l.scores(c, 1, k.labels.Len())
+		scores, err := l.computeScores(c, 1, k.labels.Len())
 		if err != nil {
 			return err
 		}
 		if binary {
-			complete(scores.data, 0)
+			fillComplementScores(scores.data, 0)
 		}
-		return k.decide(c, scores, scores)
+		return k.assignLabels(c, scores, scores)
 	}, nil
 }
 
-func linearClassifier(n *op.Node) (op.Func, error) {
+func buildLinearClassifier(n *op.Node) (op.Func, error) {
 	k, bias := newClassifier(n), n.Floats("intercepts")
-	l, err := newLinear(n, n.Floats("coefficients"), bias, cmp.Or(len(bias), k.labels.Len()))
+	l, err := newLinearModel(n, n.Floats("coefficients"), bias, cmp.Or(len(bias), k.labels.Len()))
 	if err != nil {
 		return nil, err
 	}
-	return l.classify(k)
+	return l.buildClassifier(k)
 }
 
-func linearRegressor(n *op.Node) (op.Func, error) {
-	wantNumbers(n)
-	after := transformOf(n)
-	l, err := newLinear(n, n.Floats("coefficients"), n.Floats("intercepts"), n.Int("targets", 1))
+func buildLinearRegressor(n *op.Node) (op.Func, error) {
+	requireNumbers(n)
+	after := readPostTransform(n)
+	l, err := newLinearModel(n, n.Floats("coefficients"), n.Floats("intercepts"),
+		n.Int("targets", 1))
 	return func(c *op.Call) error {
-		scores, err := l.scores(c, 0, l.targets)
+		scores, err := l.computeScores(c, 0, l.targets)
 		if err != nil {
 			return err
 		}
-		return finish(c, after, scores)
+		return applyPostTransform(c, after, scores)
 	}, err
 }

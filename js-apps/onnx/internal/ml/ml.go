@@ -14,33 +14,34 @@ import (
 )
 
 // Operators lists the operators of this package.
-var Operators = inDomain(slices.Concat(features, encoders, linears, machines, ensembles))
+var Operators = setMLDomain(slices.Concat(featureOperators, encoderOperators, linearOperators,
+	svmOperators, ensembleOperators))
 
-func inDomain(list []op.Operator) []op.Operator {
+func setMLDomain(list []op.Operator) []op.Operator {
 	for i := range list {
 		list[i].Domain, list[i].MinIn = op.ML, max(list[i].MinIn, 1)
 	}
 	return list
 }
 
-var floats = op.Gives(tensor.Float32)
+var float32Results = op.FixedResults(tensor.Float32)
 
-func wantNumbers(n *op.Node) {
+func requireNumbers(n *op.Node) {
 	for i := range n.Inputs {
-		n.Want(i, tensor.Float32, tensor.Float64, tensor.Int32, tensor.Int64)
+		n.RequireType(i, tensor.Float32, tensor.Float64, tensor.Int32, tensor.Int64)
 	}
 }
 
-// table is an input as rows of features.
-type table[T tensor.Number] struct {
+// rowMatrix is an input as rows of features.
+type rowMatrix[T tensor.Number] struct {
 	data          []T
 	rows, columns int
 }
 
-func (t table[T]) row(i int) []T { return t.data[i*t.columns:][:t.columns] }
+func (t rowMatrix[T]) row(i int) []T { return t.data[i*t.columns:][:t.columns] }
 
-// tableOf converts input i, which is a matrix or one row.
-func tableOf[T tensor.Number](c *op.Call, i int) (t table[T], err error) {
+// inputMatrix converts input i, which is a matrix or one row.
+func inputMatrix[T tensor.Number](c *op.Call, i int) (t rowMatrix[T], err error) {
 	switch shape := c.Input(i).Shape(); len(shape) {
 	case 1:
 		t.rows, t.columns = 1, shape[0]
@@ -53,28 +54,28 @@ func tableOf[T tensor.Number](c *op.Call, i int) (t table[T], err error) {
 	return t, err
 }
 
-// samples is tableOf for the input of a model that has a fixed number of features.
-func samples(c *op.Call, features int) (table[float32], error) {
-	t, err := tableOf[float32](c, 0)
+// inputSamples is inputMatrix for the input of a model that has a fixed number of features.
+func inputSamples(c *op.Call, features int) (rowMatrix[float32], error) {
+	t, err := inputMatrix[float32](c, 0)
 	if err == nil && t.columns != features {
-		err = wrongFeatures(t.columns, features)
+		err = featureCountError(t.columns, features)
 	}
 	return t, err
 }
 
-func wrongFeatures(have, want int) error {
+func featureCountError(have, want int) error {
 	return fmt.Errorf("a row has %d features: expected %d", have, want)
 }
 
-// newTable makes an output of rows and columns.
-func newTable[T tensor.Number](c *op.Call, i, rows, columns int) (table[T], error) {
-	data, err := op.Make[T](c, i, tensor.Shape{rows, columns})
-	return table[T]{data, rows, columns}, err
+// newRowMatrix makes an output of rows and columns.
+func newRowMatrix[T tensor.Number](c *op.Call, i, rows, columns int) (rowMatrix[T], error) {
+	data, err := op.MakeOutput[T](c, i, tensor.Shape{rows, columns})
+	return rowMatrix[T]{data, rows, columns}, err
 }
 
-// listOf returns the first of these attributes that a node has, as a tensor. Exporters write empty
-// lists for those that they do not use.
-func listOf(attrs map[string]any, names ...string) *tensor.Tensor {
+// firstListAttr returns the first of these attributes that a node has, as a tensor. Exporters write
+// empty lists for those that they do not use.
+func firstListAttr(attrs map[string]any, names ...string) *tensor.Tensor {
 	for _, name := range names {
 		var t *tensor.Tensor
 		switch list := attrs[name].(type) {
@@ -92,24 +93,24 @@ func listOf(attrs map[string]any, names ...string) *tensor.Tensor {
 	return nil
 }
 
-// needList is listOf for a list that the node cannot do without.
-func needList(n *op.Node, names ...string) *tensor.Tensor {
-	if t := listOf(n.Attrs, names...); t != nil {
+// requireListAttr is firstListAttr for a list that the node cannot do without.
+func requireListAttr(n *op.Node, names ...string) *tensor.Tensor {
+	if t := firstListAttr(n.Attrs, names...); t != nil {
 		return t
 	}
 	n.Fail(fmt.Errorf("it needs one of the attributes %v", names))
 	return tensor.Vector[int64]()
 }
 
-// keep returns a list of numbers that the Func keeps, and counts it.
-func keep(n *op.Node, name string) []float32 {
+// retainFloatsAttr returns a list of numbers that the Func keeps, and counts it.
+func retainFloatsAttr(n *op.Node, name string) []float32 {
 	list := n.Floats(name)
 	n.Fail(n.Reserve(4 * int64(cap(list))))
 	return list
 }
 
-// option returns the index of a string attribute among its choices. The first is the default.
-func option(n *op.Node, name string, choices ...string) int {
+// enumAttr returns the index of a string attribute among its choices. The first is the default.
+func enumAttr(n *op.Node, name string, choices ...string) int {
 	i := slices.Index(choices, n.Text(name, choices[0]))
 	if i < 0 {
 		n.Fail(fmt.Errorf("%s is none of %v", name, choices))

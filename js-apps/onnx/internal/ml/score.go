@@ -12,38 +12,38 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// transform is what is done to scores at the end. The numbers are those of TreeEnsemble.
-type transform int
+// postTransform is what is done to scores at the end. The numbers are those of TreeEnsemble.
+type postTransform int
 
 const (
-	none transform = iota
+	none postTransform = iota
 	softmax
 	logistic
 	softmaxZero
 	probit
 )
 
-func transformOf(n *op.Node) transform {
-	i := option(n, "post_transform", "NONE", "SOFTMAX", "LOGISTIC", "SOFTMAX_ZERO", "PROBIT")
-	return transform(i)
+func readPostTransform(n *op.Node) postTransform {
+	i := enumAttr(n, "post_transform", "NONE", "SOFTMAX", "LOGISTIC", "SOFTMAX_ZERO", "PROBIT")
+	return postTransform(i)
 }
 
-// finish transforms scores in place.
-func finish[T tensor.Float](c *op.Call, how transform, scores table[T]) error {
+// applyPostTransform transforms scores in place.
+func applyPostTransform[T tensor.Float](c *op.Call, how postTransform, scores rowMatrix[T]) error {
 	x := scores.data
 	switch how {
 	case logistic:
-		return array.Map(c, x, x, either[T](kernel.Sigmoid, kernel.Sigmoid64))
+		return array.Map(c, x, x, kernelOrFallback[T](kernel.Sigmoid, kernel.Sigmoid64))
 	case probit:
-		return array.Map(c, x, x, either[T](nil, quantile))
+		return array.Map(c, x, x, kernelOrFallback[T](nil, normalQuantile))
 	case softmax, softmaxZero:
-		return normalise(c, scores, how == softmaxZero)
+		return softmaxRows(c, scores, how == softmaxZero)
 	}
 	return nil
 }
 
-// either returns a float32 kernel if it fits T, or else applies a function of float64.
-func either[T tensor.Float](
+// kernelOrFallback returns a float32 kernel if it fits T, or else applies a function of float64.
+func kernelOrFallback[T tensor.Float](
 	single func(dst, x []float32), double func(float64) float64,
 ) func(dst, x []T) {
 	if f, ok := any(single).(func(dst, x []T)); ok && f != nil {
@@ -56,30 +56,30 @@ func either[T tensor.Float](
 	}
 }
 
-// normalise is softmax for each row, with a sum from left to right. With skipZeros, scores near
+// softmaxRows is softmax for each row, with a sum from left to right. With skipZeros, scores near
 // zero stay zero.
-func normalise[T tensor.Float](c *op.Call, scores table[T], skipZeros bool) error {
+func softmaxRows[T tensor.Float](c *op.Call, scores rowMatrix[T], skipZeros bool) error {
 	for row := range slices.Chunk(scores.data, scores.columns) {
-		top := row[greatest(row)]
+		top := row[argMax(row)]
 		for i, v := range row {
 			if row[i] = v - top; skipZeros && math.Abs(float64(v)) <= 1e-7 {
 				row[i] = T(math.Inf(-1))
 			}
 		}
 	}
-	err := array.Map(c, scores.data, scores.data, either[T](kernel.Exp, kernel.Exp64))
+	err := array.Map(c, scores.data, scores.data, kernelOrFallback[T](kernel.Exp, kernel.Exp64))
 	for row := range slices.Chunk(scores.data, scores.columns) {
 		var sum T
 		for _, v := range row {
 			sum += v
 		}
-		divide(row, row, sum)
+		divideRow(row, row, sum)
 	}
 	return err
 }
 
-// divide copies x if the divisor is zero.
-func divide[T tensor.Float](dst, x []T, by T) {
+// divideRow copies x if the divisor is zero.
+func divideRow[T tensor.Float](dst, x []T, by T) {
 	if by == 0 {
 		by = 1
 	}
@@ -88,8 +88,9 @@ func divide[T tensor.Float](dst, x []T, by T) {
 	}
 }
 
-// quantile inverts the normal distribution by Winitzki's approximation, as ONNX's reference does.
-func quantile(p float64) float64 {
+// normalQuantile inverts the normal distribution by Winitzki's approximation, as ONNX's reference
+// does.
+func normalQuantile(p float64) float64 {
 	const a = 0.147
 	x := float64(2*p) - 1
 	log := kernel.Log64((1 - x) * (1 + x))
@@ -101,8 +102,8 @@ func quantile(p float64) float64 {
 	return math.Sqrt2 * root
 }
 
-// greatest returns the index of the first greatest element.
-func greatest[T tensor.Number](row []T) (best int) {
+// argMax returns the index of the first greatest element.
+func argMax[T tensor.Number](row []T) (best int) {
 	top := row[0]
 	for i, v := range row {
 		if v > top {
@@ -114,7 +115,7 @@ func greatest[T tensor.Number](row []T) (best int) {
 
 // classLabels returns the labels of a classifier or a ZipMap.
 func classLabels(n *op.Node) *tensor.Tensor {
-	t := needList(n, labelAttributes...)
+	t := requireListAttr(n, labelAttributes...)
 	if t.Type() == tensor.Float32 {
 		n.Fail(errors.New("labels are integers or strings"))
 	}
@@ -130,36 +131,36 @@ func classifierTypes(n *op.Node) []tensor.Type {
 // classifier has what all classifiers share. Their outputs are a label and scores for each row.
 type classifier struct {
 	labels *tensor.Tensor
-	after  transform
+	after  postTransform
 }
 
 func newClassifier(n *op.Node) classifier {
-	wantNumbers(n)
-	k := classifier{classLabels(n), transformOf(n)}
+	requireNumbers(n)
+	k := classifier{classLabels(n), readPostTransform(n)}
 	n.Fail(n.Reserve(k.labels.Size()))
 	return k
 }
 
-// decide gives each row the label with the greatest merit, and then transforms the scores. merits
-// has a column for each label, and may be the scores.
-func (k classifier) decide(c *op.Call, merits, scores table[float32]) error {
+// assignLabels gives each row the label with the greatest merit, and then transforms the scores.
+// merits has a column for each label, and may be the scores.
+func (k classifier) assignLabels(c *op.Call, merits, scores rowMatrix[float32]) error {
 	winners, err1 := op.Scratch[int64](c, merits.rows)
-	dst, err2 := c.Output(0, k.labels.Type(), tensor.Shape{merits.rows})
+	dst, err2 := c.NewOutput(0, k.labels.Type(), tensor.Shape{merits.rows})
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
 	for i := range winners {
-		winners[i] = int64(greatest(merits.row(i)))
+		winners[i] = int64(argMax(merits.row(i)))
 	}
-	if err := array.Take(c, dst, k.labels, winners, k.labels.Len(), 1); err != nil {
+	if err := array.Gather(c, dst, k.labels, winners, k.labels.Len(), 1); err != nil {
 		return err
 	}
-	return finish(c, k.after, scores)
+	return applyPostTransform(c, k.after, scores)
 }
 
-// complete sets the first of two scores to whole minus the second. whole is 1 for probabilities,
-// and 0 for margins.
-func complete(scores []float32, whole float32) {
+// fillComplementScores sets the first of two scores to whole minus the second. whole is 1 for
+// probabilities, and 0 for margins.
+func fillComplementScores(scores []float32, whole float32) {
 	for i := 0; i < len(scores); i += 2 {
 		scores[i] = whole - scores[i+1]
 	}

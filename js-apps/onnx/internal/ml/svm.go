@@ -11,17 +11,17 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-const machineAttrs = "coefficients kernel_params kernel_type post_transform rho support_vectors "
+const svmAttrs = "coefficients kernel_params kernel_type post_transform rho support_vectors "
 
-var machines = []op.Operator{
+var svmOperators = []op.Operator{
 	{
-		Name: "SVMClassifier", MaxOut: 2, Results: classifierTypes, Build: svmClassifier,
-		Attrs: machineAttrs + "classlabels_ints classlabels_strings " +
+		Name: "SVMClassifier", MaxOut: 2, Results: classifierTypes, Build: buildSVMClassifier,
+		Attrs: svmAttrs + "classlabels_ints classlabels_strings " +
 			"prob_a prob_b vectors_per_class",
 	},
 	{
-		Name: "SVMRegressor", Results: floats, Build: svmRegressor,
-		Attrs: machineAttrs + "n_supports one_class",
+		Name: "SVMRegressor", Results: float32Results, Build: buildSVMRegressor,
+		Attrs: svmAttrs + "n_supports one_class",
 	},
 }
 
@@ -33,28 +33,28 @@ const (
 	sigmoidKernel
 )
 
-// supports compares a row with each support vector.
-type supports struct {
+// supportVectors compares a row with each support vector.
+type supportVectors struct {
 	count, features       int
 	kind                  int
 	gamma, offset, degree float32
-	products              *linear   // for all kinds but the radial one
-	byFeature             []float32 // for that: the vectors as columns
+	products              *linearModel // for all kinds but the radial one
+	byFeature             []float32    // for that: the vectors as columns
 }
 
-func newSupports(n *op.Node, vectors []float32, count int) (s *supports, err error) {
+func newSupportVectors(n *op.Node, vectors []float32, count int) (s *supportVectors, err error) {
 	params := n.Floats("kernel_params")
 	if count < 1 || len(vectors) == 0 || len(vectors)%count != 0 ||
 		len(params) != 0 && len(params) != 3 {
 		return nil, errLengths
 	}
-	s = &supports{count: count, features: len(vectors) / count}
+	s = &supportVectors{count: count, features: len(vectors) / count}
 	if len(params) > 0 {
 		s.gamma, s.offset, s.degree = params[0], params[1], params[2]
 	}
-	s.kind = option(n, "kernel_type", "LINEAR", "POLY", "RBF", "SIGMOID")
+	s.kind = enumAttr(n, "kernel_type", "LINEAR", "POLY", "RBF", "SIGMOID")
 	if s.kind != radialKernel {
-		s.products, err = newLinear(n, vectors, nil, count)
+		s.products, err = newLinearModel(n, vectors, nil, count)
 	} else if err = n.Reserve(4 * int64(len(vectors))); err == nil {
 		s.byFeature = make([]float32, len(vectors))
 		kernel.Transpose(s.byFeature, count, vectors, s.features, count, s.features)
@@ -62,25 +62,25 @@ func newSupports(n *op.Node, vectors []float32, count int) (s *supports, err err
 	return s, err
 }
 
-// each calls f with the values of the kernel function for each row.
-func (s *supports) each(
-	c *op.Call, x table[float32], f func(row int, values []float32) error,
+// forEachKernelRow calls f with the values of the kernel function for each row.
+func (s *supportVectors) forEachKernelRow(
+	c *op.Call, x rowMatrix[float32], f func(row int, values []float32) error,
 ) error {
-	room, err := op.Scratch[float32](c, 2, s.count)
+	scratch, err := op.Scratch[float32](c, 2, s.count)
 	for i := 0; i < x.rows && err == nil; i++ {
-		values := room[:s.count]
+		values := scratch[:s.count]
 		if s.kind == radialKernel {
-			s.radial(values, room[s.count:], x.row(i))
+			s.radialValues(values, scratch[s.count:], x.row(i))
 		} else {
-			s.ofProducts(values, x.row(i))
+			s.dotProductValues(values, x.row(i))
 		}
-		err = cmp.Or(f(i, values), c.Work(s.count*s.features))
+		err = cmp.Or(f(i, values), c.CountWork(s.count*s.features))
 	}
 	return err
 }
 
-// radial adds the squares of the differences in the order of the features.
-func (s *supports) radial(values, difference, row []float32) {
+// radialValues adds the squares of the differences in the order of the features.
+func (s *supportVectors) radialValues(values, difference, row []float32) {
 	clear(values)
 	for i, v := range row {
 		kernel.SubScalar(difference, s.byFeature[i*s.count:][:s.count], v)
@@ -91,7 +91,7 @@ func (s *supports) radial(values, difference, row []float32) {
 	kernel.Exp(values, values)
 }
 
-func (s *supports) ofProducts(values, row []float32) {
+func (s *supportVectors) dotProductValues(values, row []float32) {
 	kernel.MatMul(values, s.count, row, s.features, 1, s.products.weights, nil)
 	if s.kind == linearKernel {
 		return
@@ -107,18 +107,20 @@ func (s *supports) ofProducts(values, row []float32) {
 	}
 }
 
-// dot adds products in float64, from left to right.
-func dot[T tensor.Float](a, b []T) (sum float64) {
+// dotProduct adds products in float64, from left to right.
+func dotProduct[T tensor.Float](a, b []T) (sum float64) {
 	for i, v := range a {
 		sum += float64(float64(v) * float64(b[i]))
 	}
 	return sum
 }
 
-func svmRegressor(n *op.Node) (op.Func, error) {
-	wantNumbers(n)
-	vectors, weights, rho := n.Floats("support_vectors"), keep(n, "coefficients"), keep(n, "rho")
-	count, oneClass, after := n.Int("n_supports", 0), n.Bool("one_class", false), transformOf(n)
+func buildSVMRegressor(n *op.Node) (op.Func, error) {
+	requireNumbers(n)
+	vectors, weights, rho := n.Floats("support_vectors"), retainFloatsAttr(n, "coefficients"),
+		retainFloatsAttr(n, "rho")
+	count, oneClass, after := n.Int("n_supports", 0), n.Bool("one_class",
+		false), readPostTransform(n)
 	if count == 0 { // the coefficients are the one vector of a linear model
 		vectors, weights, count = weights, []float32{1}, 1
 		delete(n.Attrs, "kernel_type")
@@ -126,34 +128,35 @@ func svmRegressor(n *op.Node) (op.Func, error) {
 	if len(weights) != count || len(rho) == 0 {
 		return nil, errLengths
 	}
-	s, err := newSupports(n, vectors, count)
+	s, err := newSupportVectors(n, vectors, count)
 	return func(c *op.Call) error {
-		x, err1 := samples(c, s.features)
-		out, err2 := newTable[float32](c, 0, x.rows, 1)
+		x, err1 := inputSamples(c, s.features)
+		out, err2 := newRowMatrix[float32](c, 0, x.rows, 1)
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
-		err := s.each(c, x, func(i int, values []float32) error {
-			if out.data[i] = float32(dot(weights, values) + float64(rho[0])); oneClass {
-				out.data[i] = side(out.data[i])
+		err := s.forEachKernelRow(c, x, func(i int, values []float32) error {
+			if out.data[i] = float32(dotProduct(weights, values) + float64(rho[0])); oneClass {
+				out.data[i] = marginSign(out.data[i])
 			}
 			return nil
 		})
-		return cmp.Or(err, finish(c, after, out))
+		return cmp.Or(err, applyPostTransform(c, after, out))
 	}, err
 }
 
-func side(margin float32) float32 {
+func marginSign(margin float32) float32 {
 	if margin > 0 {
 		return 1
 	}
 	return -1
 }
 
-// contest is a classifier in which each pair of classes has a margin, and its winner gets a vote.
-type contest struct {
+// oneVsOneSVM is a classifier in which each pair of classes has a margin, and its winner gets a
+// vote.
+type oneVsOneSVM struct {
 	classifier
-	*supports
+	*supportVectors
 	classes      int
 	starts       []int     // of each class's vectors, and their end
 	weights      []float32 // a row for each class but one, a column for each vector
@@ -161,11 +164,13 @@ type contest struct {
 	probA, probB []float32 // by pair, or none
 }
 
-func svmClassifier(n *op.Node) (_ op.Func, err error) {
+func buildSVMClassifier(n *op.Node) (_ op.Func, err error) {
 	k := newClassifier(n)
-	m := &contest{
-		classifier: k, classes: k.labels.Len(), starts: []int{0}, weights: keep(n, "coefficients"),
-		rho: keep(n, "rho"), probA: keep(n, "prob_a"), probB: keep(n, "prob_b"),
+	m := &oneVsOneSVM{
+		classifier: k, classes: k.labels.Len(), starts: []int{0},
+		weights: retainFloatsAttr(n, "coefficients"),
+		rho:     retainFloatsAttr(n, "rho"), probA: retainFloatsAttr(n, "prob_a"),
+		probB: retainFloatsAttr(n, "prob_b"),
 	}
 	count := 0
 	for _, size := range n.Ints("vectors_per_class") {
@@ -176,56 +181,56 @@ func svmClassifier(n *op.Node) (_ op.Func, err error) {
 		m.starts = append(m.starts, count)
 	}
 	if count == 0 && len(m.rho) > 0 {
-		l, err := newLinear(n, m.weights, slices.Repeat(m.rho[:1], m.classes), m.classes)
+		l, err := newLinearModel(n, m.weights, slices.Repeat(m.rho[:1], m.classes), m.classes)
 		if err != nil {
 			return nil, err
 		}
-		return l.classify(k)
+		return l.buildClassifier(k)
 	}
 	if m.classes < 2 || len(m.starts) != m.classes+1 || len(m.rho) != m.classes*(m.classes-1)/2 ||
 		len(m.weights) != (m.classes-1)*count || len(m.probA) != len(m.probB) ||
 		len(m.probA) != 0 && len(m.probA) != len(m.rho) {
 		return nil, errLengths
 	}
-	m.supports, err = newSupports(n, n.Floats("support_vectors"), count)
+	m.supportVectors, err = newSupportVectors(n, n.Floats("support_vectors"), count)
 	return m.run, err
 }
 
 // run gives probabilities if the model has their parameters, and otherwise the pairs' margins.
-func (m *contest) run(c *op.Call) error {
+func (m *oneVsOneSVM) run(c *op.Call) error {
 	columns, pairs := max(len(m.rho), 2), 0
 	if len(m.probA) > 0 {
 		columns, pairs = m.classes, m.classes
 	}
-	x, err1 := samples(c, m.features)
-	scores, err2 := newTable[float32](c, 1, x.rows, columns)
-	votes, err3 := newTable[float32](c, -1, x.rows, m.classes)
+	x, err1 := inputSamples(c, m.features)
+	scores, err2 := newRowMatrix[float32](c, 1, x.rows, columns)
+	votes, err3 := newRowMatrix[float32](c, -1, x.rows, m.classes)
 	margins, err4 := op.Scratch[float32](c, len(m.rho))
-	room, err5 := newTable[float64](c, -1, pairs+2, pairs)
+	scratch, err5 := newRowMatrix[float64](c, -1, pairs+2, pairs)
 	if err := cmp.Or(err1, err2, err3, err4, err5); err != nil {
 		return err
 	}
-	err := m.each(c, x, func(i int, values []float32) error {
-		m.vote(votes.row(i), margins, values)
+	err := m.forEachKernelRow(c, x, func(i int, values []float32) error {
+		m.voteByPairs(votes.row(i), margins, values)
 		if len(m.probA) > 0 {
-			return m.couple(c, scores.row(i), margins, room)
+			return m.coupleProbabilities(c, scores.row(i), margins, scratch)
 		}
 		if copy(scores.row(i)[columns-len(margins):], margins) == 1 {
-			complete(scores.row(i), 0)
+			fillComplementScores(scores.row(i), 0)
 		}
-		return c.Work(len(m.weights))
+		return c.CountWork(len(m.weights))
 	})
 	if err != nil {
 		return err
 	}
-	return m.decide(c, votes, scores)
+	return m.assignLabels(c, votes, scores)
 }
 
-func (m *contest) vote(votes, margins, values []float32) {
+func (m *oneVsOneSVM) voteByPairs(votes, margins, values []float32) {
 	clear(votes)
 	share := func(class, row int) float64 {
 		from, to := m.starts[class], m.starts[class+1]
-		return dot(values[from:to], m.weights[row*m.count+from:])
+		return dotProduct(values[from:to], m.weights[row*m.count+from:])
 	}
 	pair := 0
 	for i := range m.classes {
@@ -240,30 +245,31 @@ func (m *contest) vote(votes, margins, values []float32) {
 	}
 }
 
-// couple turns the pairs' margins into probabilities, by the second method of Wu, Lin and Weng
-// (2004): it lowers pᵀQp one coordinate at a time. It stops where LIBSVM does, with which
+// coupleProbabilities turns the pairs' margins into probabilities, by the second method of Wu, Lin
+// and Weng (2004): it lowers pᵀQp one coordinate at a time. It stops where LIBSVM does, with which
 // scikit-learn computes them. room has Q's rows, and two more.
-func (m *contest) couple(c *op.Call, out, margins []float32, room table[float64]) error {
-	m.disagreement(room, margins)
-	p, qp := room.row(m.classes), room.row(m.classes+1)
+func (m *oneVsOneSVM) coupleProbabilities(c *op.Call, out, margins []float32,
+	scratch rowMatrix[float64]) error {
+	m.fillCouplingMatrix(scratch, margins)
+	p, qp := scratch.row(m.classes), scratch.row(m.classes+1)
 	array.Fill(p, 1/float64(m.classes))
 	for range 100 {
 		for i := range qp {
-			qp[i] = dot(room.row(i), p)
+			qp[i] = dotProduct(scratch.row(i), p)
 		}
-		level, near := dot(p, qp), 0.005/float64(m.classes)
+		level, near := dotProduct(p, qp), 0.005/float64(m.classes)
 		if !slices.ContainsFunc(qp, func(v float64) bool { return math.Abs(v-level) >= near }) {
 			break
 		}
 		for i := range p {
-			q := room.row(i)
-			step := (dot(p, qp) - qp[i]) / q[i]
+			q := scratch.row(i)
+			step := (dotProduct(p, qp) - qp[i]) / q[i]
 			p[i] += step
 			for j := range p {
 				p[j], qp[j] = p[j]/(1+step), (qp[j]+float64(step*q[j]))/(1+step)
 			}
 		}
-		if err := c.Work(len(room.data)); err != nil {
+		if err := c.CountWork(len(scratch.data)); err != nil {
 			return err
 		}
 	}
@@ -273,8 +279,8 @@ func (m *contest) couple(c *op.Call, out, margins []float32, room table[float64]
 	return nil
 }
 
-// disagreement fills Q from the probability that i wins against j.
-func (m *contest) disagreement(q table[float64], margins []float32) {
+// fillCouplingMatrix fills Q from the probability that i wins against j.
+func (m *oneVsOneSVM) fillCouplingMatrix(q rowMatrix[float64], margins []float32) {
 	clear(q.data)
 	pair := 0
 	for i := range m.classes {

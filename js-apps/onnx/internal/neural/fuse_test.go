@@ -13,8 +13,8 @@ import (
 func TestFusionsChangeNoBit(t *testing.T) {
 	r, last := rand.New(rand.NewPCG(4, 4)), attrs{"axes": []int{-1}}
 	in := tensors{
-		"x": floats(r, 2, 19, 13, 19), "matrix": floats(r, 19, 19), "filters": floats(r, 19, 19, 3, 3),
-		"u": floats(r, 19), "v": floats(r, 19), "variance": floats(r, 19),
+		"x": floatInput(r, 2, 19, 13, 19), "matrix": floatInput(r, 19, 19), "filters": floatInput(r, 19, 19, 3, 3),
+		"u": floatInput(r, 19), "v": floatInput(r, 19), "variance": floatInput(r, 19),
 		"bytes": random(r, tensor.Int8, 19, 19),
 		"root":  tensor.Scalar[float32](math.Sqrt2), "one": tensor.Scalar[float32](1),
 		"half": tensor.Scalar[float32](0.5), "two": tensor.Scalar[float32](2),

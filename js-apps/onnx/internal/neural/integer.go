@@ -10,41 +10,41 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// quantized says which inputs of a product of bytes are which. The left side is input 0.
-type quantized struct {
+// quantizedOp says which inputs of a product of bytes are which. The left side is input 0.
+type quantizedOp struct {
 	aZero, b, bZero int
 	scaled          bool // there are scales, and the result is bytes again
 	toFloat         bool // Cast, Mul by input bScale and Add of input floatBias follow
 }
 
 var (
-	integer = quantized{aZero: 2, b: 1, bZero: 3}
-	linear  = quantized{aZero: 2, b: 3, bZero: 5, scaled: true}
-	dynamic = quantized{aZero: 2, b: 1, bZero: 3, toFloat: true}
+	integerOp = quantizedOp{aZero: 2, b: 1, bZero: 3}
+	qLinearOp = quantizedOp{aZero: 2, b: 3, bZero: 5, scaled: true}
+	dynamicOp = quantizedOp{aZero: 2, b: 1, bZero: 3, toFloat: true}
 )
 
 // The further inputs of QLinearMatMul and QLinearConv, and of the fused MatMulInteger.
 const aScale, bScale, floatBias, yScale, yZero, convBias = 1, 4, 5, 6, 7, 8
 
-func linearResult(n *op.Node) []tensor.Type { return []tensor.Type{n.Type(yZero)} }
+func qLinearResultTypes(n *op.Node) []tensor.Type { return []tensor.Type{n.Type(yZero)} }
 
 type intWeights = []kernel.IntMatrix
 
-// load checks the types, and packs the right side if it and its zero points are constants.
-func (q quantized) load(n *op.Node,
-	layoutOf func(tensor.Shape) (layout, error)) (right[intWeights], error) {
-	n.Want(0, tensor.Uint8, tensor.Int8)
-	n.Want(q.b, tensor.Uint8, tensor.Int8)
-	n.Want(q.aZero, n.Type(0))
-	n.Want(q.bZero, n.Type(q.b))
+// loadWeights checks the types, and packs the right side if it and its zero points are constants.
+func (q quantizedOp) loadWeights(n *op.Node,
+	layoutOf func(tensor.Shape) (weightLayout, error)) (rightOperand[intWeights], error) {
+	n.RequireType(0, tensor.Uint8, tensor.Int8)
+	n.RequireType(q.b, tensor.Uint8, tensor.Int8)
+	n.RequireType(q.aZero, n.Type(0))
+	n.RequireType(q.bZero, n.Type(q.b))
 	if q.scaled {
 		for _, i := range []int{aScale, bScale, yScale} {
-			n.Want(i, tensor.Float32)
+			n.RequireType(i, tensor.Float32)
 		}
-		n.Want(yZero, tensor.Uint8, tensor.Int8)
-		n.Want(convBias, tensor.Int32)
+		n.RequireType(yZero, tensor.Uint8, tensor.Int8)
+		n.RequireType(convBias, tensor.Int32)
 	}
-	r := right[intWeights]{input: q.b}
+	r := rightOperand[intWeights]{input: q.b}
 	if n.Constant(q.b) == nil || n.Input(q.bZero) != nil && n.Constant(q.bZero) == nil {
 		return r, nil
 	}
@@ -53,7 +53,7 @@ func (q quantized) load(n *op.Node,
 		return r, n.Err()
 	}
 	l, err := layoutOf(b.Shape())
-	if err = cmp.Or(err, l.perColumn(zero)); err != nil {
+	if err = cmp.Or(err, l.checkPerColumn(zero)); err != nil {
 		return r, err
 	}
 	packed, err := l.packInts(b, zero, n.Reserve, func(size int) ([]int32, error) {
@@ -62,43 +62,45 @@ func (q quantized) load(n *op.Node,
 		}
 		return make([]int32, size), nil
 	})
-	n.Take(q.b)
+	n.ConsumeInput(q.b)
 	markDense(n, b.Shape())
 	r.shape, r.packed = b.Shape(), &packed
 	return r, err
 }
 
-// perColumn checks that zero points or scales are one for all columns, or one for each.
-func (l layout) perColumn(t *tensor.Tensor) error {
+// checkPerColumn checks that zero points or scales are one for all columns, or one for each.
+func (l weightLayout) checkPerColumn(t *tensor.Tensor) error {
 	if t == nil || t.Len() == 1 || t.Len() == l.count*l.n || t.Len() == l.n && !l.transposed {
 		return nil
 	}
 	return fmt.Errorf("zero points or scales are %s, for %d columns", t, l.n)
 }
 
-// weights returns the packed right side, and checks the scales.
-func (q quantized) weights(c *op.Call, b right[intWeights], l layout) (intWeights, error) {
+// packedWeights returns the packed right side, and checks the scales.
+func (q quantizedOp) packedWeights(c *op.Call, b rightOperand[intWeights],
+	l weightLayout) (intWeights, error) {
 	if q.scaled {
-		err := cmp.Or(l.perColumn(c.Input(bScale)), wantLen(c, yScale, 1), wantLen(c, yZero, 1))
+		err := cmp.Or(l.checkPerColumn(c.Input(bScale)), checkInputLen(c, yScale, 1),
+			checkInputLen(c, yZero, 1))
 		if err != nil {
 			return nil, err
 		}
 	}
-	return b.get(c, func(c *op.Call, input int) (intWeights, error) {
-		if err := l.perColumn(c.Input(q.bZero)); err != nil {
+	return b.getOrPack(c, func(c *op.Call, input int) (intWeights, error) {
+		if err := l.checkPerColumn(c.Input(q.bZero)); err != nil {
 			return nil, err
 		}
 		return l.packInts(c.Input(input), c.Input(q.bZero), c.Reserve,
 			func(size int) ([]int32, error) {
-				room, err := op.Scratch[int32](c, size)
-				return room, cmp.Or(err, c.Err())
+				buf, err := op.Scratch[int32](c, size)
+				return buf, cmp.Or(err, c.Err())
 			})
 	})
 }
 
-// unsigned returns the bytes of input i, with 128 added if they are signed. That changes no
+// unsignedInput returns the bytes of input i, with 128 added if they are signed. That changes no
 // difference between an element and its zero point, which is 0 if it is left out.
-func unsigned(c *op.Call, i int) ([]uint8, error) {
+func unsignedInput(c *op.Call, i int) ([]uint8, error) {
 	data := []uint8{0}
 	if t := c.Input(i); t != nil {
 		data = t.Bytes()
@@ -113,58 +115,58 @@ func unsigned(c *op.Call, i int) ([]uint8, error) {
 	return shifted, err
 }
 
-// operands are what the tiles of a product of bytes share.
-type operands struct {
+// intOperands are what the tiles of a product of bytes share.
+type intOperands struct {
 	a, zeros []uint8
 	sums     []int32 // the result, before any scaling
 	// With toFloat, the result instead, and the factor and the term of each column.
 	floats, scales, bias []float32
 }
 
-func (q quantized) operands(c *op.Call, shape tensor.Shape) (o operands, err error) {
-	if o.a, err = unsigned(c, 0); err != nil {
+func (q quantizedOp) prepareOperands(c *op.Call, shape tensor.Shape) (o intOperands, err error) {
+	if o.a, err = unsignedInput(c, 0); err != nil {
 		return o, err
 	}
-	if o.zeros, err = unsigned(c, q.aZero); err != nil {
+	if o.zeros, err = unsignedInput(c, q.aZero); err != nil {
 		return o, err
 	}
 	switch {
 	case q.scaled:
 		o.sums, err = op.Scratch[int32](c, shape...)
 	case q.toFloat:
-		o.bias = floats(c, floatBias)
-		if o.floats, err = op.Make[float32](c, 0, shape); err == nil {
-			o.scales, err = stretched[float32](c, bScale, shape, shape[len(shape)-1])
+		o.bias = floatInput(c, floatBias)
+		if o.floats, err = op.MakeOutput[float32](c, 0, shape); err == nil {
+			o.scales, err = broadcastInput[float32](c, bScale, shape, shape[len(shape)-1])
 		}
 	default:
-		o.sums, err = op.Make[int32](c, 0, shape)
+		o.sums, err = op.MakeOutput[int32](c, 0, shape)
 	}
 	return o, err
 }
 
-// spreadSize bounds the bytes of a row of k elements after kernel.IntMatrix.Spread.
-func spreadSize(k int) int { return 2*k + 2 }
+// packedRowSize bounds the bytes of a row of k elements after kernel.IntMatrix.PackLeftRow.
+func packedRowSize(k int) int { return 2*k + 2 }
 
-func (q quantized) matMul(n *op.Node) (op.Func, error) {
-	b, err := q.load(n, matrixLayout)
+func (q quantizedOp) buildMatMul(n *op.Node) (op.Func, error) {
+	b, err := q.loadWeights(n, matrixLayout)
 	return func(c *op.Call) error {
 		a := c.Input(0).Shape()
-		p, l, err := newProduct(a, b.shapeIn(c))
+		p, l, err := planMatMul(a, b.operandShape(c))
 		if err != nil {
 			return err
 		}
 		perRow := []int{1, a[max(0, len(a)-2) : len(a)-1].Product(), a[:len(a)-1].Product()}
-		if err = wantLen(c, q.aZero, perRow...); q.scaled {
-			err = cmp.Or(err, wantLen(c, aScale, perRow...))
+		if err = checkInputLen(c, q.aZero, perRow...); q.scaled {
+			err = cmp.Or(err, checkInputLen(c, aScale, perRow...))
 		}
 		if err != nil {
 			return err
 		}
-		w, err := q.weights(c, b, l)
+		w, err := q.packedWeights(c, b, l)
 		if err != nil {
 			return err
 		}
-		o, err := q.operands(c, p.shape)
+		o, err := q.prepareOperands(c, p.shape)
 		if err == nil {
 			err = p.multiplyInts(c, o, w)
 		}
@@ -172,33 +174,33 @@ func (q quantized) matMul(n *op.Node) (op.Func, error) {
 			return err
 		}
 		return requantize(c, o.sums, p.shape, p.n, func(line int) (row, col, step int) {
-			row, right := p.sides(tile{product: line / p.m, row: line % p.m})
+			row, right := p.operandIndices(tile{product: line / p.m, row: line % p.m})
 			return row, right * p.n, 1
 		})
 	}, err
 }
 
-func (p product) multiplyInts(c *op.Call, o operands, w intWeights) error {
-	lefts, err := newRooms[uint8](c, p.height(), spreadSize(p.k))
+func (p matMulPlan) multiplyInts(c *op.Call, o intOperands, w intWeights) error {
+	lefts, err := newWorkerScratch[uint8](c, p.tileHeight(), packedRowSize(p.k))
 	if err != nil {
 		return err
 	}
-	return p.run(c, func(worker int, t tile) {
-		row, right := p.sides(t)
+	return p.forEachTile(c, func(worker int, t tile) {
+		row, right := p.operandIndices(t)
 		b, left := w[right].Columns(t.col, t.col+t.cols), o.a[row*p.k:]
 		stride := b.Stride()
-		if !b.Direct() {
+		if !b.IsLeftRowPacked() {
 			for r := range t.rows {
-				b.Spread(lefts.of(worker)[r*stride:][:stride], left[r*p.k:][:p.k])
+				b.PackLeftRow(lefts.forWorker(worker)[r*stride:][:stride], left[r*p.k:][:p.k])
 			}
-			left = lefts.of(worker)
+			left = lefts.forWorker(worker)
 		}
 		step := t.rows
 		if len(o.zeros) > 1 {
 			step = 1
 		}
 		for r := 0; r < t.rows; r += step {
-			at, a, zero := p.corner(t)+r*p.n, left[r*stride:], cyclic(o.zeros, row+r)
+			at, a, zero := p.outputOffset(t)+r*p.n, left[r*stride:], cyclicAt(o.zeros, row+r)
 			if o.floats == nil {
 				kernel.IntMatMul(o.sums[at:], p.n, a, zero, step, b)
 			} else {
@@ -209,22 +211,22 @@ func (p product) multiplyInts(c *op.Call, o operands, w intWeights) error {
 	})
 }
 
-func (q quantized) conv(n *op.Node) (op.Func, error) {
-	v := convolution{}.read(n)
-	filters, err := q.load(n, v.layout)
+func (q quantizedOp) buildConv(n *op.Node) (op.Func, error) {
+	v := convolution{}.readAttrs(n)
+	filters, err := q.loadWeights(n, v.filterLayout)
 	return func(c *op.Call) error {
-		s, err := v.sweep(c, filters.shapeIn(c))
-		if err = cmp.Or(err, wantLen(c, q.aZero, 1)); err == nil && q.scaled {
-			err = cmp.Or(wantLen(c, aScale, 1), wantLen(c, convBias, s.shape[1]))
+		s, err := v.planConv(c, filters.operandShape(c))
+		if err = cmp.Or(err, checkInputLen(c, q.aZero, 1)); err == nil && q.scaled {
+			err = cmp.Or(checkInputLen(c, aScale, 1), checkInputLen(c, convBias, s.shape[1]))
 		}
 		if err != nil {
 			return err
 		}
-		w, err := q.weights(c, filters, s.layout)
+		w, err := q.packedWeights(c, filters, s.layout)
 		if err != nil {
 			return err
 		}
-		o, err := q.operands(c, s.shape)
+		o, err := q.prepareOperands(c, s.shape)
 		if err == nil && len(o.sums) > 0 {
 			err = s.convolveInts(c, o, w)
 		}
@@ -237,31 +239,33 @@ func (q quantized) conv(n *op.Node) (op.Func, error) {
 	}, err
 }
 
-func (s sweep) convolveInts(c *op.Call, o operands, w intWeights) error {
-	x, errX := padAll(c, s.window, o.a, s.count*s.channels, o.zeros[0])
-	lefts, errLefts := newRooms[uint8](c, s.height()+1, spreadSize(s.k))
-	tiles, errTiles := newRooms[int32](c, s.height(), s.n)
+func (s convPlan) convolveInts(c *op.Call, o intOperands, w intWeights) error {
+	x, errX := padPlanes(c, s.slidingWindow, o.a, s.count*s.channels, o.zeros[0])
+	lefts, errLefts := newWorkerScratch[uint8](c, s.tileHeight()+1, packedRowSize(s.k))
+	tiles, errTiles := newWorkerScratch[int32](c, s.tileHeight(), s.n)
 	if err := cmp.Or(errX, errLefts, errTiles); err != nil {
 		return err
 	}
 	bias, input := tensor.Data[int32](c.Input(convBias)), len(x)/s.count
 	// A task takes all filters, so that its windows are copied once.
-	return grid{s.count, s.m, s.k, 1}.run(c, func(worker int, t tile) {
-		b, sums := w[t.product%len(w)], tiles.of(worker)
-		window, left, stride := lefts.of(worker)[:s.k], lefts.of(worker)[s.k:], b.Stride()
+	return tileGrid{s.count, s.m, s.k, 1}.forEachTile(c, func(worker int, t tile) {
+		b, sums := w[t.product%len(w)], tiles.forWorker(worker)
+		window, left, stride := lefts.forWorker(worker)[:s.k], lefts.forWorker(worker)[s.k:],
+			b.Stride()
 		for r, start := range s.starts[t.row:][:t.rows] {
 			from := x[t.product*input+int(start):]
 			for i, tap := range s.taps {
 				window[i] = from[tap]
 			}
-			b.Spread(left[r*stride:][:stride], window)
+			b.PackLeftRow(left[r*stride:][:stride], window)
 		}
-		for col := 0; col < s.n && c.Err() == nil; col += s.width() {
+		for col := 0; col < s.n && c.Err() == nil; col += s.tileWidth() {
 			kernel.IntMatMul(sums[col:], s.n, left, o.zeros[0], t.rows,
-				b.Columns(col, min(s.n, col+s.width())))
+				b.Columns(col, min(s.n, col+s.tileWidth())))
 		}
 		for j := range s.n {
-			line, add := o.sums[s.corner(t)+j*s.m:][:t.rows], cyclic(bias, s.filter(t)+j)
+			line, add := o.sums[s.outputOffset(t)+j*s.m:][:t.rows], cyclicAt(bias,
+				s.firstFilter(t)+j)
 			for r := range line {
 				line[r] = sums[r*s.n+j] + add
 			}
@@ -274,21 +278,22 @@ func (s sweep) convolveInts(c *op.Call, o operands, w intWeights) error {
 func requantize(c *op.Call, sums []int32, shape tensor.Shape, width int,
 	scales func(line int) (row, col, step int)) error {
 	typ := c.Input(yZero).Type()
-	t, err := c.Output(0, typ, shape)
+	t, err := c.NewOutput(0, typ, shape)
 	if err != nil || t.Len() == 0 {
 		return err
 	}
-	out, a, b, y := t.Bytes(), floats(c, aScale), floats(c, bScale), floats(c, yScale)[0]
+	out, a, b, y := t.Bytes(), floatInput(c, aScale), floatInput(c, bScale), floatInput(c,
+		yScale)[0]
 	zero, lo := int32(c.Input(yZero).Bytes()[0]), int32(0)
 	if typ == tensor.Int8 {
 		zero, lo = int32(int8(zero)), math.MinInt8
 	}
-	return each(c, len(out)/width, width, func(_, line int) {
+	return parallelFor(c, len(out)/width, width, func(_, line int) {
 		row, col, step := scales(line)
 		var scale float32
 		for j, sum := range sums[line*width:][:width] {
 			if j == 0 || step > 0 && len(b) > 1 {
-				scale = cyclic(a, row) * cyclic(b, col+j) / y
+				scale = cyclicAt(a, row) * cyclicAt(b, col+j) / y
 			}
 			out[line*width+j] = uint8(kernel.Saturate(float32(sum)*scale, zero, lo, lo+255))
 		}

@@ -42,7 +42,7 @@ func random(r *rand.Rand, typ tensor.Type, shape ...int) *tensor.Tensor {
 	return t
 }
 
-func floats(r *rand.Rand, shape ...int) *tensor.Tensor {
+func floatInput(r *rand.Rand, shape ...int) *tensor.Tensor {
 	return random(r, tensor.Float32, shape...)
 }
 
@@ -90,8 +90,8 @@ func (g graph) result(t *testing.T) *tensor.Tensor {
 	return first["y"]
 }
 
-// number returns element i of a tensor of float32 or bytes.
-func number(t *tensor.Tensor, i int) float32 {
+// elementAt returns element i of a tensor of float32 or bytes.
+func elementAt(t *tensor.Tensor, i int) float32 {
 	switch t.Type() {
 	case tensor.Uint8:
 		return float32(t.Bytes()[i])
@@ -103,12 +103,13 @@ func number(t *tensor.Tensor, i int) float32 {
 	return tensor.Data[float32](t)[i]
 }
 
-// sides returns the operator for a round, and random tensors x and w with their zero points. The
-// sums of bytes stay small enough to be exact in float32.
-func sides(r *rand.Rand, operator string, x, w []int, columns int) (onnxtest.Node, tensors) {
+// productOperands returns the operator for a round, and random tensors x and w with their zero
+// points. The sums of bytes stay small enough to be exact in float32.
+func productOperands(r *rand.Rand, operator string, x, w []int,
+	columns int) (onnxtest.Node, tensors) {
 	if r.IntN(2) == 0 {
 		return onnxtest.Node{Op: operator, In: "x w", Out: "y"}, tensors{
-			"x": floats(r, x...), "w": floats(r, w...),
+			"x": floatInput(r, x...), "w": floatInput(r, w...),
 			"xz": tensor.Scalar[float32](0), "wz": tensor.Vector(make([]float32, columns)...),
 		}
 	}
@@ -134,7 +135,7 @@ func TestMatMulIsTheSpecifiedChain(t *testing.T) {
 			m, n = 140, 270
 		}
 		lefts, rights := 1+r.IntN(2), 1+r.IntN(3)
-		node, in := sides(r, "MatMul", []int{lefts, 1, m, k}, []int{rights, k, n}, n)
+		node, in := productOperands(r, "MatMul", []int{lefts, 1, m, k}, []int{rights, k, n}, n)
 		y := graph{nodes: nodes{node}, tensors: in, outputs: "y"}.result(t)
 		if want := (tensor.Shape{lefts, rights, m, n}); !slices.Equal(y.Shape(), want) {
 			t.Fatalf("%v: the result is %s", in, y)
@@ -143,10 +144,10 @@ func TestMatMulIsTheSpecifiedChain(t *testing.T) {
 			var want float32
 			row, right := i/(rights*m*n)*m+i/n%m, i/(m*n)%rights
 			for l := range k {
-				want = kernel.FMA(number(in["x"], row*k+l)-number(in["xz"], 0),
-					number(in["w"], (right*k+l)*n+i%n)-number(in["wz"], i%n), want)
+				want = kernel.FMA(elementAt(in["x"], row*k+l)-elementAt(in["xz"], 0),
+					elementAt(in["w"], (right*k+l)*n+i%n)-elementAt(in["wz"], i%n), want)
 			}
-			if got := number(y, i); got != want {
+			if got := elementAt(y, i); got != want {
 				t.Fatalf("%s of %v: element %d is %g, want %g", node.Op, in, i, got, want)
 			}
 		}
@@ -160,7 +161,7 @@ func TestConvIsTheSpecifiedChain(t *testing.T) {
 		groups, channels, filters := 1+r.IntN(3), 1+r.IntN(4), 1+r.IntN(20)
 		size, window, stride, dilation := pair(5, 12), pair(1, 3), pair(1, 2), pair(1, 2)
 		pads := append(pair(0, 3), pair(0, 3)...)
-		node, in := sides(r, "Conv", append([]int{2, groups * channels}, size...),
+		node, in := productOperands(r, "Conv", append([]int{2, groups * channels}, size...),
 			append([]int{groups * filters, channels}, window...), groups*filters)
 		node.Attrs = attrs{"group": groups, "strides": stride, "dilations": dilation, "pads": pads}
 		y := graph{nodes: nodes{node}, tensors: in, outputs: "y"}.result(t)
@@ -173,25 +174,25 @@ func TestConvIsTheSpecifiedChain(t *testing.T) {
 				row := i/width%height*stride[0] + l/window[1]%window[0]*dilation[0] - pads[0]
 				col := i%width*stride[1] + l%window[1]*dilation[1] - pads[1]
 				if row >= 0 && row < size[0] && col >= 0 && col < size[1] {
-					want = kernel.FMA(number(in["x"], (plane*size[0]+row)*size[1]+col)-number(in["xz"], 0),
-						number(in["w"], filter*taps+l)-number(in["wz"], filter), want)
+					want = kernel.FMA(elementAt(in["x"], (plane*size[0]+row)*size[1]+col)-elementAt(in["xz"], 0),
+						elementAt(in["w"], filter*taps+l)-elementAt(in["wz"], filter), want)
 				}
 			}
-			if got := number(y, i); got != want {
+			if got := elementAt(y, i); got != want {
 				t.Fatalf("%v of %v: element %d is %g, want %g", node, in, i, got, want)
 			}
 		}
 	}
 }
 
-// counting is a context that counts the looks at it, and ends at one of them.
-type counting struct {
+// countingContext is a context that counts the looks at it, and ends at one of them.
+type countingContext struct {
 	context.Context
 	looks atomic.Int64
 	end   int64
 }
 
-func (c *counting) Err() error {
+func (c *countingContext) Err() error {
 	if c.looks.Add(1) >= c.end {
 		return context.Canceled
 	}
@@ -200,25 +201,25 @@ func (c *counting) Err() error {
 
 func TestLongOperatorsStopAndCountTheirMemory(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 3))
-	image, pixels := floats(r, 1, 16, 256, 256), random(r, tensor.Uint8, 1, 16, 256, 256)
+	image, pixels := floatInput(r, 1, 16, 256, 256), random(r, tensor.Uint8, 1, 16, 256, 256)
 	window := attrs{"kernel_shape": []int{9, 9}}
 	for _, c := range []struct {
 		op, in string
 		attrs  attrs
 		x, w   *tensor.Tensor
 	}{
-		{"MatMul", "x w", nil, image, floats(r, 256, 256)},
+		{"MatMul", "x w", nil, image, floatInput(r, 256, 256)},
 		{"MatMulInteger", "x w", nil, pixels, random(r, tensor.Int8, 256, 256)},
-		{"Conv", "x w", nil, image, floats(r, 16, 16, 3, 3)},
+		{"Conv", "x w", nil, image, floatInput(r, 16, 16, 3, 3)},
 		{"ConvInteger", "x w", nil, pixels, random(r, tensor.Int8, 16, 16, 3, 3)},
 		{"MaxPool", "x", window, image, image}, {"AveragePool", "x", window, image, image},
 		{"Softmax", "x", nil, image, image}, {"Gelu", "x", nil, image, image},
-		{"LayerNormalization", "x w", nil, image, floats(r, 256)},
+		{"LayerNormalization", "x w", nil, image, floatInput(r, 256)},
 		{"Resize", "x - w", attrs{"mode": "cubic"}, image, tensor.Vector[float32](1, 1, 2, 2)},
 	} {
 		node := onnxtest.Node{Op: c.op, In: c.in, Out: "y", Attrs: c.attrs}
 		g := graph{nodes: nodes{node}, tensors: tensors{"x": c.x, "w": c.w}, outputs: "y"}
-		ctx := &counting{Context: t.Context(), end: 10}
+		ctx := &countingContext{Context: t.Context(), end: 10}
 		if _, err := g.run(ctx, onnx.Options{Threads: 2}); !errors.Is(err, context.Canceled) {
 			t.Errorf("%s did not stop: %v", c.op, err)
 		}
@@ -318,8 +319,9 @@ func anyGraph(r *rand.Rand) graph {
 	return graph{nodes{node}, in, node.Out, r.IntN(2) == 0}
 }
 
-// survive runs a graph. Whatever is wrong with it must give an error of a known kind, not a panic.
-func survive(t *testing.T, seed uint64) (operator string, ran bool) {
+// runRandomGraph runs a graph. Whatever is wrong with it must give an error of a known kind, not a
+// panic.
+func runRandomGraph(t *testing.T, seed uint64) (operator string, ran bool) {
 	g := anyGraph(rand.New(rand.NewPCG(seed, 0)))
 	defer func() {
 		if p := recover(); p != nil {
@@ -337,7 +339,7 @@ func survive(t *testing.T, seed uint64) (operator string, ran bool) {
 func TestAnyShapesAndAttributes(t *testing.T) {
 	ran := map[string]int{}
 	for seed := uint64(0); seed < 30000 && !t.Failed(); seed++ {
-		if operator, ok := survive(t, seed); ok {
+		if operator, ok := runRandomGraph(t, seed); ok {
 			ran[operator]++
 		}
 	}
@@ -350,5 +352,5 @@ func TestAnyShapesAndAttributes(t *testing.T) {
 
 func FuzzShapesAndAttributes(f *testing.F) {
 	f.Add(uint64(1))
-	f.Fuzz(func(t *testing.T, seed uint64) { survive(t, seed) })
+	f.Fuzz(func(t *testing.T, seed uint64) { runRandomGraph(t, seed) })
 }

@@ -23,28 +23,28 @@ const (
 	peepholes
 )
 
-// recurrent is a node. Its weights are one matrix for each direction and gate.
-type recurrent struct {
-	cell
+// recurrentOp is a node. Its weights are one matrix for each direction and gate.
+type recurrentOp struct {
+	rnnCell
 	directions        int
 	reverse           bool // the last direction goes backwards
 	batchFirst        bool
 	linearBeforeReset bool
-	hiddenSize        int          // 0 if the node leaves it to the weights
-	functions         []activation // of all directions
-	w, r              right[weights]
+	hiddenSize        int              // 0 if the node leaves it to the weights
+	functions         []activationFunc // of all directions
+	w, r              rightOperand[packedMatrices]
 }
 
-func (k cell) build(n *op.Node) (op.Func, error) {
+func (k rnnCell) buildRecurrent(n *op.Node) (op.Func, error) {
 	for i := range n.Inputs {
 		if i != sequenceLengths {
-			n.Want(i, tensor.Float32)
+			n.RequireType(i, tensor.Float32)
 		}
 	}
-	n.Want(sequenceLengths, tensor.Int32)
-	direction := choice(n, "direction", "forward", "reverse", "bidirectional")
-	r := &recurrent{
-		cell: k, directions: 1, reverse: direction != "forward", batchFirst: n.Bool("layout", false),
+	n.RequireType(sequenceLengths, tensor.Int32)
+	direction := enumAttr(n, "direction", "forward", "reverse", "bidirectional")
+	r := &recurrentOp{
+		rnnCell: k, directions: 1, reverse: direction != "forward", batchFirst: n.Bool("layout", false),
 		linearBeforeReset: n.Bool("linear_before_reset", false), hiddenSize: n.Int("hidden_size", 0),
 	}
 	if direction == "bidirectional" {
@@ -54,26 +54,26 @@ func (k cell) build(n *op.Node) (op.Func, error) {
 		return nil, errors.New("input_forget is not supported")
 	}
 	var err1, err2, err3 error
-	r.functions, err1 = k.activations(n, r.directions)
-	r.w, err2 = loadInput(n, inputWeights, r.layout)
-	r.r, err3 = loadInput(n, hiddenWeights, r.layout)
+	r.functions, err1 = k.readActivations(n, r.directions)
+	r.w, err2 = loadOperandAt(n, inputWeights, r.weightLayout)
+	r.r, err3 = loadOperandAt(n, hiddenWeights, r.weightLayout)
 	return r.run, cmp.Or(err1, err2, err3)
 }
 
-func (r *recurrent) layout(w tensor.Shape) (layout, error) {
+func (r *recurrentOp) weightLayout(w tensor.Shape) (weightLayout, error) {
 	if len(w) != 3 || w.Product() == 0 || w[0] != r.directions || w[1]%r.gates != 0 ||
 		r.hiddenSize != 0 && w[1]/r.gates != r.hiddenSize {
-		return layout{}, fmt.Errorf("weights of the shape %s do not fit the attributes", w)
+		return weightLayout{}, fmt.Errorf("weights of the shape %s do not fit the attributes", w)
 	}
-	return layout{w[0] * r.gates, w[2], w[1] / r.gates, true}, nil
+	return weightLayout{w[0] * r.gates, w[2], w[1] / r.gates, true}, nil
 }
 
-// sequences is one run of a node.
-type sequences struct {
-	*recurrent
+// recurrentRun is one run of a node.
+type recurrentRun struct {
+	*recurrentOp
 	c                  *op.Call
 	steps, batch, size int
-	input, hidden      weights
+	input, hidden      packedMatrices
 	lengths            []int32 // nil if all sequences have all steps
 
 	y     []float32    // nil if it is not needed
@@ -85,23 +85,23 @@ type sequences struct {
 	next      [2][]float32
 }
 
-func (r *recurrent) run(c *op.Call) error {
-	s := &sequences{recurrent: r, c: c, lengths: tensor.Data[int32](c.Input(sequenceLengths))}
-	err := s.check()
+func (r *recurrentOp) run(c *op.Call) error {
+	s := &recurrentRun{recurrentOp: r, c: c, lengths: tensor.Data[int32](c.Input(sequenceLengths))}
+	err := s.checkShapes()
 	if err == nil {
-		err = s.allocate()
+		err = s.allocateBuffers()
 	}
 	for d := 0; d < r.directions && s.batch > 0 && err == nil; d++ {
-		err = s.pass(d)
+		err = s.runDirection(d)
 	}
 	return err
 }
 
-// check finds the sizes, and compares all inputs with them.
-func (s *sequences) check() error {
+// checkShapes finds the sizes, and compares all inputs with them.
+func (s *recurrentRun) checkShapes() error {
 	c, x := s.c, s.c.Input(0).Shape()
-	w, err1 := s.layout(s.w.shapeIn(c))
-	r, err2 := s.layout(s.r.shapeIn(c))
+	w, err1 := s.weightLayout(s.w.operandShape(c))
+	r, err2 := s.weightLayout(s.r.operandShape(c))
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
@@ -119,30 +119,31 @@ func (s *sequences) check() error {
 			return fmt.Errorf("input %d is %s: expected the shape %s", i, t, s.stateShape())
 		}
 	}
-	s.input, err1 = s.w.get(c, w.pack)
-	s.hidden, err2 = s.r.get(c, r.pack)
-	return cmp.Or(err1, err2, wantLen(c, biases, 2*w.count*s.size),
-		wantLen(c, sequenceLengths, s.batch), wantLen(c, peepholes, 3*s.directions*s.size))
+	s.input, err1 = s.w.getOrPack(c, w.packInput)
+	s.hidden, err2 = s.r.getOrPack(c, r.packInput)
+	return cmp.Or(err1, err2, checkInputLen(c, biases, 2*w.count*s.size),
+		checkInputLen(c, sequenceLengths, s.batch),
+		checkInputLen(c, peepholes, 3*s.directions*s.size))
 }
 
-func (s *sequences) stateShape() tensor.Shape {
+func (s *recurrentRun) stateShape() tensor.Shape {
 	if s.batchFirst {
 		return tensor.Shape{s.batch, s.directions, s.size}
 	}
 	return tensor.Shape{s.directions, s.batch, s.size}
 }
 
-func (s *sequences) allocate() (err error) {
+func (s *recurrentRun) allocateBuffers() (err error) {
 	const scratch = -1
 	zeros := func(output int, shape ...int) []float32 {
-		data, failed := op.Make[float32](s.c, output, shape)
+		data, failed := op.MakeOutput[float32](s.c, output, shape)
 		err = cmp.Or(err, failed)
 		clear(data)
 		return data
 	}
-	if s.c.Needs(0) && s.batchFirst {
+	if s.c.NeedsOutput(0) && s.batchFirst {
 		s.y = zeros(0, s.batch, s.steps, s.directions, s.size)
-	} else if s.c.Needs(0) {
+	} else if s.c.NeedsOutput(0) {
 		s.y = zeros(0, s.steps, s.directions, s.batch, s.size)
 	}
 	s.projected = zeros(scratch, s.gates, s.steps, s.batch, s.size)
@@ -155,15 +156,15 @@ func (s *sequences) allocate() (err error) {
 }
 
 // stateRow returns the number of a row in the initial and final states.
-func (s *sequences) stateRow(direction, b int) int {
+func (s *recurrentRun) stateRow(direction, b int) int {
 	if s.batchFirst {
 		return b*s.directions + direction
 	}
 	return direction*s.batch + b
 }
 
-// rows returns the rows of X and Y that sequence b has in a step. ok is false after its end.
-func (s *sequences) rows(direction, step, b int) (x, y int, ok bool) {
+// rowIndices returns the rows of X and Y that sequence b has in a step. ok is false after its end.
+func (s *recurrentRun) rowIndices(direction, step, b int) (x, y int, ok bool) {
 	length := s.steps
 	if s.lengths != nil {
 		length = int(s.lengths[b])
@@ -178,50 +179,52 @@ func (s *sequences) rows(direction, step, b int) (x, y int, ok bool) {
 	return t*s.batch + b, (t*s.directions+direction)*s.batch + b, step < length
 }
 
-// bias returns that of a gate for the input (side 0) or for the hidden state (side 1), or nil.
-func (s *sequences) bias(direction, side, gate int) []float32 {
+// gateBias returns that of a gate for the input (side 0) or for the hidden state (side 1), or nil.
+func (s *recurrentRun) gateBias(direction, side, gate int) []float32 {
 	at := ((direction*2+side)*s.gates + gate) * s.size
-	return part(floats(s.c, biases), at, at+s.size)
+	return sliceOrNil(floatInput(s.c, biases), at, at+s.size)
 }
 
-// pass goes through all sequences in one direction.
-func (s *sequences) pass(direction int) error {
+// runDirection goes through all sequences in one direction.
+func (s *recurrentRun) runDirection(direction int) error {
 	rows := s.steps * s.batch
 	for g := 0; g < s.gates && rows > 0; g++ {
-		err := s.input.only(direction*s.gates+g).apply(s.c, row(s.projected, g, rows*s.size),
-			floats(s.c, 0), rows, s.bias(direction, 0, g))
+		err := s.input.selectMatrix(direction*s.gates+g).multiplyRows(s.c,
+			cyclicRow(s.projected, g, rows*s.size),
+			floatInput(s.c, 0), rows, s.gateBias(direction, 0, g))
 		if err != nil {
 			return err
 		}
 	}
 	for i, state := range s.state {
 		clear(state)
-		for b, initial := 0, floats(s.c, initialHidden+i); b < s.batch && initial != nil; b++ {
-			copy(row(state, b, s.size), row(initial, s.stateRow(direction, b), s.size))
+		for b, initial := 0, floatInput(s.c, initialHidden+i); b < s.batch && initial != nil; b++ {
+			copy(cyclicRow(state, b, s.size), cyclicRow(initial, s.stateRow(direction, b), s.size))
 		}
 	}
 	for number := range s.steps {
-		if err := cmp.Or(s.c.Err(), s.advance(step{s, direction, number})); err != nil {
+		if err := cmp.Or(s.c.Err(), s.advance(timeStep{s, direction, number})); err != nil {
 			return err
 		}
-		s.accept(direction, number)
+		s.storeNextState(direction, number)
 	}
 	return nil
 }
 
-// accept takes the next state of the sequences that have not ended.
-func (s *sequences) accept(direction, step int) {
+// storeNextState takes the next state of the sequences that have not ended.
+func (s *recurrentRun) storeNextState(direction, step int) {
 	for b := range s.batch {
-		_, y, ok := s.rows(direction, step, b)
+		_, y, ok := s.rowIndices(direction, step, b)
 		if !ok {
 			continue
 		}
 		for i, next := range s.next {
-			copy(row(s.state[i], b, s.size), row(next, b, s.size))
-			copy(row(s.final[i], s.stateRow(direction, b), s.size), row(next, b, s.size))
+			copy(cyclicRow(s.state[i], b, s.size), cyclicRow(next, b, s.size))
+			copy(cyclicRow(s.final[i], s.stateRow(direction, b), s.size),
+				cyclicRow(next, b, s.size))
 		}
 		if s.y != nil {
-			copy(row(s.y, y, s.size), row(s.next[0], b, s.size))
+			copy(cyclicRow(s.y, y, s.size), cyclicRow(s.next[0], b, s.size))
 		}
 	}
 }

@@ -11,8 +11,8 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// resize works on one axis after the other. Positions and weights are float64.
-type resize struct {
+// resizeOp works on one axis after the other. Positions and weights are float64.
+type resizeOp struct {
 	mode, transform, nearest, policy string
 	axes                             []int
 	antialias, excludeOutside        bool
@@ -28,13 +28,14 @@ const (
 )
 
 func buildResize(n *op.Node) (op.Func, error) {
-	r := resize{
-		mode: choice(n, "mode", "nearest", "linear", "cubic"),
-		transform: choice(n, "coordinate_transformation_mode", "half_pixel", "half_pixel_symmetric",
+	r := resizeOp{
+		mode: enumAttr(n, "mode", "nearest", "linear", "cubic"),
+		transform: enumAttr(n, "coordinate_transformation_mode", "half_pixel",
+			"half_pixel_symmetric",
 			"pytorch_half_pixel", "tf_half_pixel_for_nn", "align_corners", "asymmetric", crop),
-		nearest: choice(n, "nearest_mode",
+		nearest: enumAttr(n, "nearest_mode",
 			"round_prefer_floor", "round_prefer_ceil", "floor", "ceil"),
-		policy: choice(n, "keep_aspect_ratio_policy", "stretch", "not_larger", "not_smaller"),
+		policy: enumAttr(n, "keep_aspect_ratio_policy", "stretch", "not_larger", "not_smaller"),
 		axes:   n.Ints("axes"), cubic: float64(n.Float("cubic_coeff_a", -0.75)),
 		antialias: n.Bool("antialias", false), excludeOutside: n.Bool("exclude_outside", false),
 		outside: n.Float("extrapolation_value", 0), scalesInput: 2, snaps: n.V2(),
@@ -42,17 +43,17 @@ func buildResize(n *op.Node) (op.Func, error) {
 	if n.Opset < 11 {
 		r.transform, r.nearest, r.scalesInput = "asymmetric", oldNearest, 1
 	}
-	n.Want(0, tensor.Float32)
-	n.Want(r.scalesInput, tensor.Float32)
-	n.Want(3, tensor.Int64)
+	n.RequireType(0, tensor.Float32)
+	n.RequireType(r.scalesInput, tensor.Float32)
+	n.RequireType(3, tensor.Int64)
 	if r.transform == crop {
-		n.Want(1, tensor.Float32)
+		n.RequireType(1, tensor.Float32)
 	}
 	return r.run, nil
 }
 
-// A stretch is the change of one axis.
-type stretch struct {
+// A axisResize is the change of one axis.
+type axisResize struct {
 	axis, in, out int
 	scale         float64
 	exact         float64 // out, before it was rounded
@@ -66,9 +67,9 @@ const (
 	sizeTolerance  = 0x1p-50
 )
 
-// snap returns the nearest multiple of 1/2 if only the rounding of the scale keeps x from it. 0.7
-// is a little less in float32, and 10 elements must still become 7.
-func (s stretch) snap(x float64) float64 {
+// snapToHalf returns the nearest multiple of 1/2 if only the rounding of the scale keeps x from it.
+// 0.7 is a little less in float32, and 10 elements must still become 7.
+func (s axisResize) snapToHalf(x float64) float64 {
 	near := float64(math.RoundToEven(float64(2*x)) * 0.5)
 	if math.Abs(x-near) <= float64(math.Abs(near)*s.tolerance) {
 		return near
@@ -76,31 +77,31 @@ func (s stretch) snap(x float64) float64 {
 	return x
 }
 
-func (r resize) run(c *op.Call) error {
-	stretches, err := r.plan(c)
+func (r resizeOp) run(c *op.Call) error {
+	resizes, err := r.planAxes(c)
 	if err != nil {
 		return err
 	}
-	shape, x := slices.Clone(c.Input(0).Shape()), floats(c, 0)
+	shape, x := slices.Clone(c.Input(0).Shape()), floatInput(c, 0)
 	result := slices.Clone(shape)
-	for _, s := range stretches {
+	for _, s := range resizes {
 		result[s.axis] = s.out
 	}
-	out, err := op.Make[float32](c, 0, result)
+	out, err := op.MakeOutput[float32](c, 0, result)
 	if err != nil || len(out) == 0 {
 		return err
 	}
 	if len(x) == 0 {
 		return errors.New("an empty tensor cannot be enlarged")
 	}
-	for _, s := range stretches {
+	for _, s := range resizes {
 		if s.scale == 1 && s.from == 0 && s.to == 1 {
 			continue
 		}
 		shape[s.axis] = s.out
 		y, err := op.Scratch[float32](c, shape...)
 		if err == nil {
-			err = r.along(c, y, x, s, shape[s.axis+1:].Product())
+			err = r.resizeAxis(c, y, x, s, shape[s.axis+1:].Product())
 		}
 		if x = y; err != nil {
 			return err
@@ -110,14 +111,14 @@ func (r resize) run(c *op.Call) error {
 	return nil
 }
 
-// plan checks the inputs, and returns the stretches in the order of their axes.
-func (r resize) plan(c *op.Call) ([]stretch, error) {
-	all, err := r.chosen(c.Input(0).Shape())
+// planAxes checks the inputs, and returns the stretches in the order of their axes.
+func (r resizeOp) planAxes(c *op.Call) ([]axisResize, error) {
+	all, err := r.selectAxes(c.Input(0).Shape())
 	if err != nil {
 		return nil, err
 	}
-	scales, sizes := floats(c, r.scalesInput), tensor.Data[int64](c.Input(3))
-	roi := floats(c, 1)
+	scales, sizes := floatInput(c, r.scalesInput), tensor.Data[int64](c.Input(3))
+	roi := floatInput(c, 1)
 	if len(scales)+len(sizes) != len(all) || len(scales) > 0 && len(sizes) > 0 ||
 		r.transform == crop && len(roi) != 2*len(all) {
 		return nil, fmt.Errorf("scales or sizes, and any region, must be for %d axes", len(all))
@@ -138,33 +139,33 @@ func (r resize) plan(c *op.Call) ([]stretch, error) {
 			s.from, s.to = float64(roi[i]), float64(roi[len(all)+i])
 		}
 	}
-	if err := r.round(all, len(sizes) > 0 && r.policy != "stretch"); err != nil {
+	if err := r.roundSizes(all, len(sizes) > 0 && r.policy != "stretch"); err != nil {
 		return nil, err
 	}
-	slices.SortFunc(all, func(a, b stretch) int { return a.axis - b.axis })
+	slices.SortFunc(all, func(a, b axisResize) int { return a.axis - b.axis })
 	return all, nil
 }
 
-// chosen returns a stretch for each of the node's axes.
-func (r resize) chosen(shape tensor.Shape) (all []stretch, err error) {
+// selectAxes returns a stretch for each of the node's axes.
+func (r resizeOp) selectAxes(shape tensor.Shape) (all []axisResize, err error) {
 	axes := r.axes
 	for i := 0; len(r.axes) == 0 && i < len(shape); i++ {
 		axes = append(slices.Clip(axes), i)
 	}
 	for _, axis := range axes {
-		if axis, err = op.Axis(axis, len(shape)); err != nil {
+		if axis, err = op.NormalizeAxis(axis, len(shape)); err != nil {
 			return nil, err
 		}
-		if slices.ContainsFunc(all, func(s stretch) bool { return s.axis == axis }) {
+		if slices.ContainsFunc(all, func(s axisResize) bool { return s.axis == axis }) {
 			return nil, fmt.Errorf("the axis %d is named twice", axis)
 		}
-		all = append(all, stretch{axis: axis, in: shape[axis], to: 1})
+		all = append(all, axisResize{axis: axis, in: shape[axis], to: 1})
 	}
 	return all, nil
 }
 
-// round sets the new sizes. To keep the aspect ratio, it gives all axes one scale first.
-func (r resize) round(all []stretch, keepRatio bool) error {
+// roundSizes sets the new sizes. To keep the aspect ratio, it gives all axes one scale first.
+func (r resizeOp) roundSizes(all []axisResize, keepRatio bool) error {
 	var common float64
 	for i, s := range all {
 		if i == 0 || (s.scale < common) == (r.policy == "not_larger") {
@@ -173,10 +174,10 @@ func (r resize) round(all []stretch, keepRatio bool) error {
 	}
 	for i := range all {
 		s := &all[i]
-		s.exact = s.snap(s.exact)
+		s.exact = s.snapToHalf(s.exact)
 		size := s.exact
 		if keepRatio {
-			s.scale, s.exact = common, s.snap(float64(common*float64(s.in)))
+			s.scale, s.exact = common, s.snapToHalf(float64(common*float64(s.in)))
 			size = s.exact + 0.5
 		}
 		if !(s.scale >= 0 && size <= tensor.MaxLen) {
@@ -187,17 +188,17 @@ func (r resize) round(all []stretch, keepRatio bool) error {
 	return nil
 }
 
-// position returns where in the input index i of the output lies.
-func (r resize) position(s stretch, i int) float64 {
+// sourcePosition returns where in the input index i of the output lies.
+func (r resizeOp) sourcePosition(s axisResize, i int) float64 {
 	x, last := float64(i), float64(s.in-1)
 	switch r.transform {
 	case "asymmetric":
-		return s.snap(x / s.scale)
+		return s.snapToHalf(x / s.scale)
 	case "tf_half_pixel_for_nn":
-		return s.snap((x + 0.5) / s.scale)
+		return s.snapToHalf((x + 0.5) / s.scale)
 	case "half_pixel_symmetric":
 		offset := float64(float64(s.in) / 2 * (1 - float64(s.out)/s.exact))
-		return s.snap(offset+(x+0.5)/s.scale) - 0.5
+		return s.snapToHalf(offset+(x+0.5)/s.scale) - 0.5
 	case "align_corners", crop:
 		if s.out > 1 {
 			return x*(s.to-s.from)*last/float64(s.out-1) + float64(s.from*last)
@@ -211,11 +212,11 @@ func (r resize) position(s stretch, i int) float64 {
 			return 0
 		}
 	}
-	return s.snap((x+0.5)/s.scale) - 0.5
+	return s.snapToHalf((x+0.5)/s.scale) - 0.5
 }
 
-// along computes y from x, whose elements along the axis are inner apart.
-func (r resize) along(c *op.Call, y, x []float32, s stretch, inner int) error {
+// resizeAxis computes y from x, whose elements along the axis are inner apart.
+func (r resizeOp) resizeAxis(c *op.Call, y, x []float32, s axisResize, inner int) error {
 	if r.nearest == oldNearest {
 		if r.nearest = "floor"; s.scale < 1 {
 			r.nearest = "ceil"
@@ -227,16 +228,16 @@ func (r resize) along(c *op.Call, y, x []float32, s stretch, inner int) error {
 	}
 	reach := map[string]int{"linear": 1, "cubic": 2}[r.mode]
 	reach = int(math.Ceil(float64(reach) / zoom))
-	scratch, err := newRooms[float64](c, 2, reach)
+	scratch, err := newWorkerScratch[float64](c, 2, reach)
 	if err != nil {
 		return err
 	}
-	return each(c, s.out, len(y)/s.out*(1+2*reach), func(worker, i int) {
-		at, weights := r.position(s, i), scratch.of(worker)
+	return parallelFor(c, s.out, len(y)/s.out*(1+2*reach), func(worker, i int) {
+		at, weights := r.sourcePosition(s, i), scratch.forWorker(worker)
 		outside := r.transform == crop && !(at >= 0 && at <= float64(s.in-1))
 		first := 0
 		if !outside {
-			first = r.weigh(weights, at, zoom, s.in)
+			first = r.interpolationWeights(weights, at, zoom, s.in)
 		}
 		for outer := range len(y) / s.out / inner {
 			line := y[(outer*s.out+i)*inner:][:inner]
@@ -249,14 +250,14 @@ func (r resize) along(c *op.Call, y, x []float32, s stretch, inner int) error {
 			case reach == 0:
 				copy(line, input(0))
 			default:
-				blend(line, weights, input)
+				weightedSum(line, weights, input)
 			}
 		}
 	})
 }
 
-// blend sets line to the sum of the inputs that have a weight, each times its weight.
-func blend(line []float32, weights []float64, input func(j int) []float32) {
+// weightedSum sets line to the sum of the inputs that have a weight, each times its weight.
+func weightedSum(line []float32, weights []float64, input func(j int) []float32) {
 	clear(line)
 	for j, w := range weights {
 		if w == 0 {
@@ -268,16 +269,16 @@ func blend(line []float32, weights []float64, input func(j int) []float32) {
 	}
 }
 
-// weigh sets the weights of the elements around a position, and returns the index of the first.
-// Without weights it returns the index of the nearest element.
-func (r resize) weigh(weights []float64, at, zoom float64, size int) (first int) {
+// interpolationWeights sets the weights of the elements around a position, and returns the index of
+// the first. Without weights it returns the index of the nearest element.
+func (r resizeOp) interpolationWeights(weights []float64, at, zoom float64, size int) (first int) {
 	if len(weights) == 0 {
-		return r.nearestTo(at)
+		return r.nearestIndex(at)
 	}
 	first = int(math.Floor(at)) + 1 - len(weights)/2
 	var sum float64
 	for j := range weights {
-		weights[j] = r.filter(math.Abs(float64((float64(first+j) - at) * zoom)))
+		weights[j] = r.filterWeight(math.Abs(float64((float64(first+j) - at) * zoom)))
 		if r.excludeOutside && (first+j < 0 || first+j >= size) {
 			weights[j] = 0
 		}
@@ -289,7 +290,7 @@ func (r resize) weigh(weights []float64, at, zoom float64, size int) (first int)
 	return first
 }
 
-func (r resize) nearestTo(at float64) int {
+func (r resizeOp) nearestIndex(at float64) int {
 	switch r.nearest {
 	case "floor":
 		return int(math.Floor(at))
@@ -301,8 +302,8 @@ func (r resize) nearestTo(at float64) int {
 	return int(math.Ceil(at - 0.5))
 }
 
-// filter returns the weight of an element at the distance d.
-func (r resize) filter(d float64) float64 {
+// filterWeight returns the weight of an element at the distance d.
+func (r resizeOp) filterWeight(d float64) float64 {
 	switch a := r.cubic; {
 	case r.mode == "linear":
 		return max(0, 1-d)

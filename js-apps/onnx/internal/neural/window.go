@@ -10,15 +10,15 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// sliding has the attributes that convolution and pooling share. Lists may be empty.
-type sliding struct {
+// windowSpec has the attributes that convolution and pooling share. Lists may be empty.
+type windowSpec struct {
 	autoPad                          string
 	kernel, strides, dilations, pads []int
 	ceil                             bool
 }
 
-// sizes returns a list attribute whose values are from least to tensor.MaxLen.
-func sizes(n *op.Node, name string, least int) []int {
+// sizesAttr returns a list attribute whose values are from least to tensor.MaxLen.
+func sizesAttr(n *op.Node, name string, least int) []int {
 	values := n.Ints(name)
 	if len(values) > 0 && (slices.Min(values) < least || slices.Max(values) > tensor.MaxLen) {
 		n.Fail(fmt.Errorf("the attribute %s has a value that is too small or too large", name))
@@ -26,36 +26,38 @@ func sizes(n *op.Node, name string, least int) []int {
 	return values
 }
 
-func readSliding(n *op.Node) sliding {
-	list := func(name string, least int) []int { return sizes(n, name, least) }
-	return sliding{
-		autoPad: choice(n, "auto_pad", "NOTSET", "VALID", "SAME_UPPER", "SAME_LOWER", ""),
+func readWindowSpec(n *op.Node) windowSpec {
+	list := func(name string, least int) []int { return sizesAttr(n, name, least) }
+	return windowSpec{
+		autoPad: enumAttr(n, "auto_pad", "NOTSET", "VALID", "SAME_UPPER", "SAME_LOWER", ""),
 		kernel:  list("kernel_shape", 1), strides: list("strides", 1),
 		dilations: list("dilations", 1), pads: list("pads", 0), ceil: n.Bool("ceil_mode", false),
 	}
 }
 
-// A track is the way of a window along one axis.
-type track struct {
+// A windowAxis is the way of a window along one axis.
+type windowAxis struct {
 	size, kernel, stride, dilation int
 	before, after                  int // padding
 	out                            int // the number of positions
 }
 
-func (t track) span() int { return (t.kernel-1)*t.dilation + 1 }
+func (t windowAxis) dilatedSize() int { return (t.kernel-1)*t.dilation + 1 }
 
-// padded returns the size with padding, and with what the last position needs beyond that.
-func (t track) padded() int { return max(t.before+t.size+t.after, (t.out-1)*t.stride+t.span()) }
+// paddedSize returns the size with padding, and with what the last position needs beyond that.
+func (t windowAxis) paddedSize() int {
+	return max(t.before+t.size+t.after, (t.out-1)*t.stride+t.dilatedSize())
+}
 
-// place sets the padding and the number of positions.
-func (s sliding) place(t track) (track, error) {
-	if t.kernel < 1 || t.span() > tensor.MaxLen {
+// resolvePadding sets the padding and the number of positions.
+func (s windowSpec) resolvePadding(t windowAxis) (windowAxis, error) {
+	if t.kernel < 1 || t.dilatedSize() > tensor.MaxLen {
 		return t, errors.New("the window is empty or too large")
 	}
 	switch s.autoPad {
 	case "SAME_UPPER", "SAME_LOWER":
 		t.out = ceilDiv(t.size, t.stride)
-		total := max(0, (t.out-1)*t.stride+t.span()-t.size)
+		total := max(0, (t.out-1)*t.stride+t.dilatedSize()-t.size)
 		if t.before = total / 2; s.autoPad == "SAME_LOWER" {
 			t.before = total - t.before
 		}
@@ -64,55 +66,55 @@ func (s sliding) place(t track) (track, error) {
 	case "VALID":
 		t.before, t.after, s.ceil = 0, 0, false
 	}
-	room := t.before + t.size + t.after - t.span()
+	slack := t.before + t.size + t.after - t.dilatedSize()
 	if s.ceil {
-		room += t.stride - 1
+		slack += t.stride - 1
 	}
-	if room < 0 {
-		return t, fmt.Errorf("a window of %d does not fit a size of %d", t.span(), t.size)
+	if slack < 0 {
+		return t, fmt.Errorf("a window of %d does not fit a size of %d", t.dilatedSize(), t.size)
 	}
-	if t.out = room/t.stride + 1; s.ceil && (t.out-1)*t.stride >= t.before+t.size {
+	if t.out = slack/t.stride + 1; s.ceil && (t.out-1)*t.stride >= t.before+t.size {
 		t.out-- // the last position would begin after the input
 	}
 	return t, nil
 }
 
-// A window slides over the planes of a tensor: its dimensions after the first two.
-type window struct {
-	tracks      []track
+// A slidingWindow slides over the planes of a tensor: its dimensions after the first two.
+type slidingWindow struct {
+	axes        []windowAxis
 	out, padded tensor.Shape
 	plane       int // the elements of a plane without padding
 }
 
-// fits reports whether a tensor, the size of a window and the attributes have the same axes.
-func (s sliding) fits(x, size tensor.Shape) bool {
+// matchesAxes reports whether a tensor, the size of a window and the attributes have the same axes.
+func (s windowSpec) matchesAxes(x, size tensor.Shape) bool {
 	rank := len(size)
 	has := func(list []int, n int) bool { return len(list) == 0 || len(list) == n }
 	return rank > 0 && len(x) == rank+2 && (len(s.kernel) == 0 || slices.Equal(s.kernel, size)) &&
 		has(s.strides, rank) && has(s.dilations, rank) && has(s.pads, 2*rank)
 }
 
-// track returns what the attributes say about axis i.
-func (s sliding) track(i, rank, kernel int) track {
-	return track{
-		kernel: kernel, before: cyclic(s.pads, i), after: cyclic(s.pads, rank+i),
-		stride: max(1, cyclic(s.strides, i)), dilation: max(1, cyclic(s.dilations, i)),
+// specForAxis returns what the attributes say about axis i.
+func (s windowSpec) specForAxis(i, rank, kernel int) windowAxis {
+	return windowAxis{
+		kernel: kernel, before: cyclicAt(s.pads, i), after: cyclicAt(s.pads, rank+i),
+		stride: max(1, cyclicAt(s.strides, i)), dilation: max(1, cyclicAt(s.dilations, i)),
 	}
 }
 
-// over places a window of the given size on a tensor.
-func (s sliding) over(x, size tensor.Shape) (w window, err error) {
-	if !s.fits(x, size) {
+// placeWindow places a window of the given size on a tensor.
+func (s windowSpec) placeWindow(x, size tensor.Shape) (w slidingWindow, err error) {
+	if !s.matchesAxes(x, size) {
 		return w, fmt.Errorf("the shape %s does not fit the window %s or its attributes", x, size)
 	}
 	for i := range size {
-		t := s.track(i, len(size), size[i])
+		t := s.specForAxis(i, len(size), size[i])
 		t.size = x[2+i]
-		if t, err = s.place(t); err != nil {
+		if t, err = s.resolvePadding(t); err != nil {
 			return w, err
 		}
-		w.tracks, w.out = append(w.tracks, t), append(w.out, t.out)
-		w.padded = append(w.padded, t.padded())
+		w.axes, w.out = append(w.axes, t), append(w.out, t.out)
+		w.padded = append(w.padded, t.paddedSize())
 	}
 	if _, err := slices.Concat(x[:2], w.padded).Len(); err != nil {
 		return w, fmt.Errorf("the padded input is %w: %w", op.ErrLimit, err)
@@ -121,20 +123,24 @@ func (s sliding) over(x, size tensor.Shape) (w window, err error) {
 	return w, nil
 }
 
-// offsets returns where the windows start in a padded plane, and where the elements of a window
-// lie from there, in each of some planes. Both are in row-major order.
-func (w window) offsets(c *op.Call, planes int) (starts, taps []int32, err error) {
-	starts, err = w.lattice(c, 1, func(t track) (int, int) { return t.out, t.stride })
+// windowOffsets returns where the windows start in a padded plane, and where the elements of a
+// window lie from there, in each of some planes. Both are in row-major order.
+func (w slidingWindow) windowOffsets(c *op.Call, planes int) (starts, taps []int32, err error) {
+	starts, err = w.latticeOffsets(c, 1, func(t windowAxis) (int, int) { return t.out, t.stride })
 	if err == nil {
-		taps, err = w.lattice(c, planes, func(t track) (int, int) { return t.kernel, t.dilation })
+		taps, err = w.latticeOffsets(c, planes, func(t windowAxis) (int, int) {
+			return t.kernel, t.dilation
+		})
 	}
 	return starts, taps, err
 }
 
-// lattice returns the offsets of points in padded planes, with some number and step on each axis.
-func (w window) lattice(c *op.Call, planes int, along func(track) (n, step int)) ([]int32, error) {
+// latticeOffsets returns the offsets of points in padded planes, with some number and step on each
+// axis.
+func (w slidingWindow) latticeOffsets(c *op.Call, planes int,
+	along func(windowAxis) (n, step int)) ([]int32, error) {
 	sizes := []int{planes}
-	for _, t := range w.tracks {
+	for _, t := range w.axes {
 		n, _ := along(t)
 		sizes = append(sizes, n)
 	}
@@ -150,7 +156,7 @@ func (w window) lattice(c *op.Call, planes int, along func(track) (n, step int))
 		}
 		done *= n
 	}
-	for i, t := range slices.Backward(w.tracks) {
+	for i, t := range slices.Backward(w.axes) {
 		repeat(along(t))
 		unit *= w.padded[i]
 	}
@@ -158,10 +164,10 @@ func (w window) lattice(c *op.Call, planes int, along func(track) (n, step int))
 	return points, nil
 }
 
-// pad copies a plane into the middle of dst, and fills the rest with edge.
-func pad[T any](dst, src []T, tracks []track, edge T) {
-	t := tracks[0]
-	wide, narrow := len(dst)/t.padded(), len(src)/max(t.size, 1)
+// padPlane copies a plane into the middle of dst, and fills the rest with edge.
+func padPlane[T any](dst, src []T, axes []windowAxis, edge T) {
+	t := axes[0]
+	wide, narrow := len(dst)/t.paddedSize(), len(src)/max(t.size, 1)
 	array.Fill(dst[:t.before*wide], edge)
 	array.Fill(dst[(t.before+t.size)*wide:], edge)
 	if dst = dst[t.before*wide:]; wide == narrow {
@@ -170,17 +176,18 @@ func pad[T any](dst, src []T, tracks []track, edge T) {
 	}
 	for i := range t.size {
 		to, from := dst[i*wide:][:wide], src[i*narrow:][:narrow]
-		if before := tracks[1].before; len(tracks) == 2 { // a call for each row would take longer
+		if before := axes[1].before; len(axes) == 2 { // a call for each row would take longer
 			array.Fill(to[:before], edge)
 			array.Fill(to[before+copy(to[before:], from):], edge)
 		} else {
-			pad(to, from, tracks[1:], edge)
+			padPlane(to, from, axes[1:], edge)
 		}
 	}
 }
 
-// padAll returns all planes of x with padding.
-func padAll[T tensor.Element](c *op.Call, w window, x []T, planes int, edge T) ([]T, error) {
+// padPlanes returns all planes of x with padding.
+func padPlanes[T tensor.Element](c *op.Call, w slidingWindow, x []T, planes int,
+	edge T) ([]T, error) {
 	size := w.padded.Product()
 	if size == w.plane {
 		return x, nil
@@ -189,7 +196,7 @@ func padAll[T tensor.Element](c *op.Call, w window, x []T, planes int, edge T) (
 	if err != nil {
 		return nil, err
 	}
-	return all, each(c, planes, size, func(_, i int) {
-		pad(all[i*size:][:size], x[i*w.plane:][:w.plane], w.tracks, edge)
+	return all, parallelFor(c, planes, size, func(_, i int) {
+		padPlane(all[i*size:][:size], x[i*w.plane:][:w.plane], w.axes, edge)
 	})
 }

@@ -16,35 +16,35 @@ type Call struct {
 	Threads int
 
 	ctx     context.Context
-	pool    *pool
-	step    *step
-	slots   []slot
+	pool    *bufferPool
+	step    *programStep
+	slots   []valueSlot
 	scratch []*buffer
 	work    int   // since the context was looked at
 	inner   *Call // of a body
 }
 
-// slot holds a value during a run. Inputs and constants have no buffer.
-type slot struct {
+// valueSlot holds a value during a run. Inputs and constants have no buffer.
+type valueSlot struct {
 	tensor *tensor.Tensor
 	buffer *buffer
 }
 
-// step is a built node.
-type step struct {
-	op      string
-	run     Func
-	in, out []int         // slots; slot 0 is always empty
-	types   []tensor.Type // of the outputs
-	needed  []bool        // of the outputs
-	last    []int         // slots that no later step reads
+// programStep is a built node.
+type programStep struct {
+	op       string
+	run      Func
+	in, out  []int         // slots; slot 0 is always empty
+	types    []tensor.Type // of the outputs
+	needed   []bool        // of the outputs
+	lastUses []int         // slots that no later step reads
 }
 
 // Err returns an error once the run is to stop. Long operators ask every millisecond or so.
 func (c *Call) Err() error { return c.ctx.Err() }
 
-// Work counts simple operations, and returns Err after every few thousand.
-func (c *Call) Work(operations int) error {
+// CountWork counts simple operations, and returns Err after every few thousand.
+func (c *Call) CountWork(operations int) error {
 	if c.work += operations + 1; c.work < 1<<14 {
 		return nil
 	}
@@ -61,16 +61,16 @@ func (c *Call) Parallel(count int, f func(worker, task int)) error {
 // beside the cost of handing it out, and short enough for the threads to end together.
 const TaskElements = 1 << 13
 
-// Spread is Parallel for ranges of count items, each of which has size elements.
-func (c *Call) Spread(count, size int, f func(worker, from, to int)) error {
+// ParallelRanges is Parallel for ranges of count items, each of which has size elements.
+func (c *Call) ParallelRanges(count, size int, f func(worker, from, to int)) error {
 	step := max(1, TaskElements/max(size, 1))
 	return c.Parallel((count+step-1)/step, func(worker, task int) {
 		f(worker, task*step, min(count, (task+1)*step))
 	})
 }
 
-// Inputs returns the number of inputs, with those that are left out.
-func (c *Call) Inputs() int { return len(c.step.in) }
+// InputCount returns the number of inputs, with those that are left out.
+func (c *Call) InputCount() int { return len(c.step.in) }
 
 // Input returns an input, or nil if it is left out or taken. It has the type that Build saw.
 func (c *Call) Input(i int) *tensor.Tensor {
@@ -99,20 +99,20 @@ func (c *Call) Ints(i int) ([]int, error) {
 	}
 }
 
-// Needs reports whether output i is read. One that is not may be left unmade.
-func (c *Call) Needs(i int) bool { return i < len(c.step.out) && c.step.needed[i] }
+// NeedsOutput reports whether output i is read. One that is not may be left unmade.
+func (c *Call) NeedsOutput(i int) bool { return i < len(c.step.out) && c.step.needed[i] }
 
-// Output makes output i. Its memory has any content, also of earlier runs: write every element.
+// NewOutput makes output i. Its memory has any content, also of earlier runs: write every element.
 // An output that the node does not have is scratch.
-func (c *Call) Output(i int, typ tensor.Type, shape tensor.Shape) (*tensor.Tensor, error) {
-	s, err := c.allocate(typ, shape)
+func (c *Call) NewOutput(i int, typ tensor.Type, shape tensor.Shape) (*tensor.Tensor, error) {
+	s, err := c.allocateTensor(typ, shape)
 	if err == nil {
-		c.set(i, s)
+		c.setOutput(i, s)
 	}
 	return s.tensor, err
 }
 
-func (c *Call) set(i int, s slot) {
+func (c *Call) setOutput(i int, s valueSlot) {
 	if i < 0 || i >= len(c.step.out) {
 		c.scratch = append(c.scratch, s.buffer)
 		return
@@ -122,7 +122,7 @@ func (c *Call) set(i int, s slot) {
 	*to = s
 }
 
-func (c *Call) allocate(typ tensor.Type, shape tensor.Shape) (s slot, err error) {
+func (c *Call) allocateTensor(typ tensor.Type, shape tensor.Shape) (s valueSlot, err error) {
 	size, err := tensor.Size(typ, shape)
 	if errors.Is(err, tensor.ErrTooLarge) {
 		err = fmt.Errorf("a tensor is %w: %w", ErrLimit, err)
@@ -131,28 +131,30 @@ func (c *Call) allocate(typ tensor.Type, shape tensor.Shape) (s slot, err error)
 		return s, err
 	}
 	if typ == tensor.String {
-		if err = c.pool.count(size); err == nil {
+		if err = c.pool.reserveBytes(size); err == nil {
 			s.buffer = &buffer{bytes: size, refs: 1}
 			s.tensor, err = tensor.Zeros(typ, shape)
 		}
-	} else if s.buffer, err = c.pool.get(size); err == nil {
+	} else if s.buffer, err = c.pool.acquireBuffer(size); err == nil {
 		s.tensor, err = tensor.Over(typ, shape, s.buffer.words)
 	}
 	return s, err
 }
 
-// Make is Output for an operator that knows the Go type. It returns the elements.
-func Make[T tensor.Element](c *Call, i int, shape tensor.Shape) ([]T, error) {
-	t, err := c.Output(i, tensor.TypeOf[T](), shape)
+// MakeOutput is Output for an operator that knows the Go type. It returns the elements.
+func MakeOutput[T tensor.Element](c *Call, i int, shape tensor.Shape) ([]T, error) {
+	t, err := c.NewOutput(i, tensor.TypeOf[T](), shape)
 	return tensor.Data[T](t), err
 }
 
 // Scratch returns as many elements as the sizes multiply to, with any content, until the Func
 // returns.
-func Scratch[T tensor.Element](c *Call, sizes ...int) ([]T, error) { return Make[T](c, -1, sizes) }
+func Scratch[T tensor.Element](c *Call, sizes ...int) ([]T, error) {
+	return MakeOutput[T](c, -1, sizes)
+}
 
 // Reserve counts memory that the Func allocates itself, such as texts, until the run ends.
-func (c *Call) Reserve(bytes int64) error { return c.pool.count(bytes) }
+func (c *Call) Reserve(bytes int64) error { return c.pool.reserveBytes(bytes) }
 
 // View makes output i of the elements of an input, without a copy.
 func (c *Call) View(i, input int, shape tensor.Shape) error {
@@ -164,29 +166,30 @@ func (c *Call) View(i, input int, shape tensor.Shape) error {
 	if s.buffer != nil {
 		s.buffer.refs++
 	}
-	c.set(i, slot{t, s.buffer})
+	c.setOutput(i, valueSlot{t, s.buffer})
 	return nil
 }
 
-// Overwrite is Make for output 0 of an operator that reads each element of an input before it
-// writes the one at the same index, and not afterwards. It returns the memory of that input if
+// MakeOutputInPlace is Make for output 0 of an operator that reads each element of an input before
+// it writes the one at the same index, and not afterwards. It returns the memory of that input if
 // type and length fit and nothing else needs it.
-func Overwrite[T tensor.Element](c *Call, input int, shape tensor.Shape) ([]T, error) {
+func MakeOutputInPlace[T tensor.Element](c *Call, input int, shape tensor.Shape) ([]T, error) {
 	n, err := shape.Len()
 	if t := c.Input(input); err != nil || t == nil || t.Type() != tensor.TypeOf[T]() ||
-		t.Len() != n || !c.owns(c.step.in[input]) {
-		return Make[T](c, 0, shape)
+		t.Len() != n || !c.isLastReader(c.step.in[input]) {
+		return MakeOutput[T](c, 0, shape)
 	}
 	return tensor.Data[T](c.Input(input)), c.View(0, input, shape)
 }
 
-// owns reports whether this step reads a slot once, and is the last to need its memory.
-func (c *Call) owns(slot int) bool {
+// isLastReader reports whether this step reads a slot once, and is the last to need its memory.
+func (c *Call) isLastReader(slot int) bool {
 	b := c.slots[slot].buffer
-	return b != nil && b.refs == 1 && count(c.step.last, slot) == 1 && count(c.step.in, slot) == 1
+	return b != nil && b.refs == 1 && countOccurrences(c.step.lastUses, slot) == 1 &&
+		countOccurrences(c.step.in, slot) == 1
 }
 
-func count(list []int, v int) (n int) {
+func countOccurrences(list []int, v int) (n int) {
 	for _, have := range list {
 		if have == v {
 			n++

@@ -32,11 +32,11 @@ const (
 
 // Compile checks a graph, folds its constants, rewrites it and builds its nodes.
 func (c *Compiler) Compile(s *Source) (*Program, error) {
-	g, err := c.link(s)
+	g, err := c.linkGraph(s)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.each(g, c.fold); err != nil {
+	if err := c.forEachLiveNode(g, c.foldConstants); err != nil {
 		return nil, err
 	}
 	if c.Rewrite != nil {
@@ -45,14 +45,14 @@ func (c *Compiler) Compile(s *Source) (*Program, error) {
 		}
 	}
 	p := newProgram(g.Inputs)
-	if err := c.each(g, p.add); err != nil {
+	if err := c.forEachLiveNode(g, p.addStep); err != nil {
 		return nil, err
 	}
-	return p, p.finish(g.Outputs)
+	return p, p.bindOutputs(g.Outputs)
 }
 
-// each calls f for the live nodes in order.
-func (c *Compiler) each(g *Graph, f func(*Node) error) error {
+// forEachLiveNode calls f for the live nodes in order.
+func (c *Compiler) forEachLiveNode(g *Graph, f func(*Node) error) error {
 	for _, n := range g.Nodes {
 		if n.dead {
 			continue
@@ -61,15 +61,15 @@ func (c *Compiler) each(g *Graph, f func(*Node) error) error {
 			return err
 		}
 		if err := f(n); err != nil {
-			return describe(n.Op, n.Name, err)
+			return wrapNodeError(n.Op, n.Name, err)
 		}
 	}
-	g.Nodes = slices.DeleteFunc(g.Nodes, (*Node).Dead)
+	g.Nodes = slices.DeleteFunc(g.Nodes, (*Node).IsDead)
 	return nil
 }
 
-// fold computes a node whose inputs are all constant, within what is left of the budget.
-func (c *Compiler) fold(n *Node) error {
+// foldConstants computes a node whose inputs are all constant, within what is left of the budget.
+func (c *Compiler) foldConstants(n *Node) error {
 	if slices.ContainsFunc(n.Inputs, func(v *Value) bool { return v != nil && v.Constant == nil }) {
 		return nil
 	}
@@ -77,10 +77,10 @@ func (c *Compiler) fold(n *Node) error {
 	needed := slices.DeleteFunc(slices.Clone(n.Outputs), func(v *Value) bool {
 		return v.reads == 0
 	})
-	if err := p.add(n); err != nil {
+	if err := p.addStep(n); err != nil {
 		return err
 	}
-	if err := p.finish(needed); err != nil {
+	if err := p.bindOutputs(needed); err != nil {
 		return err
 	}
 	results, err := p.Run(c.Context, nil, 1, c.Budget.Limit-c.Budget.Used)
@@ -92,12 +92,12 @@ func (c *Compiler) fold(n *Node) error {
 	for _, v := range n.Inputs {
 		if v != nil {
 			v.slot = 0
-			v.Constant.release(v.reads)
+			v.Constant.releaseMemory(v.reads)
 		}
 	}
 	for i, v := range needed {
 		v.Producer, v.slot = nil, 0
-		if v.Constant, err = Held(c.Budget, results[i]); err != nil {
+		if v.Constant, err = NewMemoryConstant(c.Budget, results[i]); err != nil {
 			return err
 		}
 	}
@@ -106,15 +106,15 @@ func (c *Compiler) fold(n *Node) error {
 }
 
 func newProgram(inputs []*Value) *Program {
-	p := &Program{start: make([]slot, 1+len(inputs)), inputs: len(inputs)}
+	p := &Program{initialSlots: make([]valueSlot, 1+len(inputs)), inputs: len(inputs)}
 	for i, v := range inputs {
 		v.slot = 1 + i
 	}
 	return p
 }
 
-// add builds a node as the next step.
-func (p *Program) add(n *Node) error {
+// addStep builds a node as the next step.
+func (p *Program) addStep(n *Node) error {
 	if err := n.Reserve(stepSize + slotSize*int64(len(n.Inputs)+len(n.Outputs))); err != nil {
 		return err
 	}
@@ -123,10 +123,10 @@ func (p *Program) add(n *Node) error {
 	if n.Fail(err); n.err != nil {
 		return n.err
 	}
-	s := step{op: n.Op, run: run, in: make([]int, len(n.Inputs))}
+	s := programStep{op: n.Op, run: run, in: make([]int, len(n.Inputs))}
 	for i, v := range n.Inputs {
 		if v != nil && (n.taken == nil || !n.taken[i]) {
-			if s.in[i], err = p.slotOf(v); err != nil {
+			if s.in[i], err = p.assignSlot(v); err != nil {
 				return err
 			}
 		}
@@ -134,21 +134,22 @@ func (p *Program) add(n *Node) error {
 	for _, v := range n.Inputs {
 		if v != nil && v.Constant != nil {
 			if v.reads--; v.slot == 0 {
-				v.Constant.release(v.reads)
+				v.Constant.releaseMemory(v.reads)
 			}
 		}
 	}
 	for _, v := range n.Outputs {
-		v.slot, p.start = len(p.start), append(p.start, slot{})
+		v.slot, p.initialSlots = len(p.initialSlots), append(p.initialSlots, valueSlot{})
 		s.out, s.types = append(s.out, v.slot), append(s.types, v.Type)
 		s.needed = append(s.needed, v.reads > 0)
 	}
-	p.steps, p.Dense = append(p.steps, s), p.Dense || n.Dense || n.body != nil && n.body.Dense
+	p.steps, p.NeedsFastKernels = append(p.steps, s), p.NeedsFastKernels || n.NeedsFastKernels ||
+		n.body != nil && n.body.NeedsFastKernels
 	return nil
 }
 
-// slotOf returns the slot of a value. It loads a constant that has none yet.
-func (p *Program) slotOf(v *Value) (int, error) {
+// assignSlot returns the slot of a value. It loads a constant that has none yet.
+func (p *Program) assignSlot(v *Value) (int, error) {
 	if v.slot != 0 {
 		return v.slot, nil
 	}
@@ -156,20 +157,20 @@ func (p *Program) slotOf(v *Value) (int, error) {
 		return 0, fmt.Errorf("%.64q is read before it is computed", v.Name)
 	}
 	t, err := v.Constant.Tensor()
-	v.slot, p.start = len(p.start), append(p.start, slot{tensor: t})
+	v.slot, p.initialSlots = len(p.initialSlots), append(p.initialSlots, valueSlot{tensor: t})
 	return v.slot, err
 }
 
-// finish names the outputs, and works out after which step each other slot is free.
-func (p *Program) finish(outputs []*Value) error {
+// bindOutputs names the outputs, and works out after which step each other slot is free.
+func (p *Program) bindOutputs(outputs []*Value) error {
 	for _, v := range outputs {
-		slot, err := p.slotOf(v)
+		slot, err := p.assignSlot(v)
 		if err != nil {
 			return err
 		}
 		p.outputs, p.Types = append(p.outputs, slot), append(p.Types, v.Type)
 	}
-	later := make([]bool, len(p.start))
+	later := make([]bool, len(p.initialSlots))
 	for _, slot := range p.outputs {
 		later[slot] = true
 	}
@@ -177,7 +178,7 @@ func (p *Program) finish(outputs []*Value) error {
 		s := &p.steps[i]
 		for _, slot := range slices.Concat(s.in, s.out) {
 			if !later[slot] {
-				later[slot], s.last = true, append(s.last, slot)
+				later[slot], s.lastUses = true, append(s.lastUses, slot)
 			}
 		}
 	}
@@ -190,14 +191,14 @@ func (n *Node) Body() *Program {
 	if n.body != nil || n.err != nil {
 		return n.body
 	}
-	s := attr[*Source](n, "body", nil)
+	s := typedAttr[*Source](n, "body", nil)
 	if s == nil || len(s.Inputs) != len(n.Inputs) {
 		n.Fail(errors.New("it needs a body with as many inputs as it has"))
 		return nil
 	}
 	for i := range s.Inputs {
 		if declared := s.Inputs[i].Type; declared != 0 {
-			n.Want(i, declared)
+			n.RequireType(i, declared)
 		}
 		s.Inputs[i].Type = n.Type(i)
 	}
@@ -209,10 +210,10 @@ func (n *Node) Body() *Program {
 	return n.body
 }
 
-// Now returns a Call without inputs and outputs, with which Build can use what is written for a
-// Func. Its scratch is garbage afterwards, and must fit what is left of the model's memory.
-func (n *Node) Now() *Call {
+// LoadTimeCall returns a Call without inputs and outputs, with which Build can use what is written
+// for a Func. Its scratch is garbage afterwards, and must fit what is left of the model's memory.
+func (n *Node) LoadTimeCall() *Call {
 	budget := n.compiler.Budget
-	left := &pool{limit: budget.Limit - budget.Used}
-	return &Call{Threads: 1, ctx: n.compiler.Context, pool: left, step: &step{}}
+	left := &bufferPool{limit: budget.Limit - budget.Used}
+	return &Call{Threads: 1, ctx: n.compiler.Context, pool: left, step: &programStep{}}
 }

@@ -37,8 +37,8 @@ type Constant struct {
 	counted int64 // bytes of loaded in budget
 }
 
-// Stored returns a constant whose little-endian elements are size bytes of a file.
-func Stored(
+// NewFileConstant returns a constant whose little-endian elements are size bytes of a file.
+func NewFileConstant(
 	b *Budget, typ tensor.Type, shape tensor.Shape, file io.ReaderAt, offset, size int64,
 ) (*Constant, error) {
 	want, err := tensor.Size(typ, shape)
@@ -48,19 +48,19 @@ func Stored(
 	return &Constant{Type: typ, Shape: shape, file: file, offset: offset, budget: b}, err
 }
 
-// StoredFloat16 is Stored for elements of float16, which it reads as float32.
-func StoredFloat16(
+// NewFloat16FileConstant is Stored for elements of float16, which it reads as float32.
+func NewFloat16FileConstant(
 	b *Budget, shape tensor.Shape, file io.ReaderAt, offset, size int64,
 ) (*Constant, error) {
-	c, err := Stored(b, tensor.Float32, shape, file, offset, 2*size)
+	c, err := NewFileConstant(b, tensor.Float32, shape, file, offset, 2*size)
 	if c.half = true; err != nil {
 		err = fmt.Errorf("float16 %s does not have %d bytes", shape, size)
 	}
 	return c, err
 }
 
-// Held returns a constant whose elements are in memory, and counts them.
-func Held(b *Budget, t *tensor.Tensor) (*Constant, error) {
+// NewMemoryConstant returns a constant whose elements are in memory, and counts them.
+func NewMemoryConstant(b *Budget, t *tensor.Tensor) (*Constant, error) {
 	c := &Constant{Type: t.Type(), Shape: t.Shape(), loaded: t, budget: b, counted: t.Size()}
 	return c, b.Reserve(c.counted)
 }
@@ -77,7 +77,7 @@ func (c *Constant) Tensor() (*tensor.Tensor, error) {
 	}
 	t, err := tensor.Zeros(c.Type, c.Shape)
 	if err == nil {
-		err = c.read(0, t.Bytes())
+		err = c.readElements(0, t.Bytes())
 	}
 	if err != nil {
 		return nil, err
@@ -86,9 +86,9 @@ func (c *Constant) Tensor() (*tensor.Tensor, error) {
 	return t, nil
 }
 
-// Read fills piece with the elements from index from on, and keeps nothing. Reads in ascending
-// order are the cheapest.
-func Read[T tensor.Number](c *Constant, from int, piece []T) error {
+// ReadConstant fills piece with the elements from index from on, and keeps nothing. Reads in
+// ascending order are the cheapest.
+func ReadConstant[T tensor.Number](c *Constant, from int, piece []T) error {
 	if tensor.TypeOf[T]() != c.Type || from < 0 || len(piece) > c.Shape.Product()-from {
 		return fmt.Errorf("%s %s has no such elements", c.Type, c.Shape)
 	}
@@ -96,10 +96,10 @@ func Read[T tensor.Number](c *Constant, from int, piece []T) error {
 		copy(piece, tensor.Data[T](c.loaded)[from:])
 		return nil
 	}
-	return c.read(from, tensor.Vector(piece...).Bytes())
+	return c.readElements(from, tensor.Vector(piece...).Bytes())
 }
 
-func (c *Constant) read(from int, into []byte) error {
+func (c *Constant) readElements(from int, into []byte) error {
 	if c.file == nil {
 		return errors.New("a constant is read after its last reader")
 	}
@@ -125,8 +125,9 @@ func (c *Constant) read(from int, into []byte) error {
 	return nil
 }
 
-// release gives the memory of the elements back, unless reads are left that the file cannot serve.
-func (c *Constant) release(reads int) {
+// releaseMemory gives the memory of the elements back, unless reads are left that the file cannot
+// serve.
+func (c *Constant) releaseMemory(reads int) {
 	if reads == 0 || c.file != nil {
 		c.budget.Used -= c.counted
 		c.loaded, c.counted = nil, 0

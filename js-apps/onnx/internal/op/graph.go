@@ -21,9 +21,9 @@ type Value struct {
 // Reads returns how often nodes read the value. An output of the graph counts as one more.
 func (v *Value) Reads() int { return v.reads }
 
-// From returns the node that computes v if its operator is a standard one of that name, or nil.
-// Fusions match their pattern with it, from its last node upwards. v may be nil.
-func (v *Value) From(operator string) *Node {
+// ProducedBy returns the node that computes v if its operator is a standard one of that name, or
+// nil. Fusions match their pattern with it, from its last node upwards. v may be nil.
+func (v *Value) ProducedBy(operator string) *Node {
 	if v == nil || v.Producer == nil || v.Producer.Op != operator || v.Producer.Domain != Standard {
 		return nil
 	}
@@ -47,11 +47,11 @@ type Rewrite func(g *Graph) error
 func (n *Node) Replace(name string, build Build, inputs ...*Value) {
 	old := n.Inputs
 	n.Op, n.build, n.Inputs = name, build, slices.Clone(inputs)
-	read(inputs)
-	unread(old)
+	addReads(inputs)
+	dropReads(old)
 }
 
-func read(values []*Value) {
+func addReads(values []*Value) {
 	for _, v := range values {
 		if v != nil {
 			v.reads++
@@ -59,24 +59,24 @@ func read(values []*Value) {
 	}
 }
 
-// Dead reports whether a rewrite has made the node needless.
-func (n *Node) Dead() bool { return n.dead }
+// IsDead reports whether a rewrite has made the node needless.
+func (n *Node) IsDead() bool { return n.dead }
 
-// unread takes one read from each value, and ends the nodes whose outputs have none left.
-func unread(values []*Value) {
+// dropReads takes one read from each value, and ends the nodes whose outputs have none left.
+func dropReads(values []*Value) {
 	for todo := slices.Clone(values); len(todo) > 0; {
 		v := todo[len(todo)-1]
 		if todo = todo[:len(todo)-1]; v == nil {
 			continue
 		}
 		v.reads--
-		if n := v.Producer; v.reads == 0 && n != nil && !n.dead && !n.needed() {
+		if n := v.Producer; v.reads == 0 && n != nil && !n.dead && !n.hasReadOutput() {
 			n.dead = true
 			todo = append(todo, n.Inputs...)
 		}
 	}
 }
 
-func (n *Node) needed() bool {
+func (n *Node) hasReadOutput() bool {
 	return slices.ContainsFunc(n.Outputs, func(v *Value) bool { return v.reads > 0 })
 }

@@ -38,41 +38,41 @@ type Port struct {
 func (s *Source) Walk(f func(*SourceNode)) {
 	for _, n := range s.Nodes {
 		f(n)
-		if body := n.body(); body != nil {
+		if body := n.bodyGraph(); body != nil {
 			body.Walk(f)
 		}
 	}
 }
 
-func (n *SourceNode) body() *Source {
+func (n *SourceNode) bodyGraph() *Source {
 	body, _ := n.Attrs["body"].(*Source)
 	return body
 }
 
-// capture makes the values that a node's body reads from outside further inputs of both. It
-// returns their number.
-func (n *SourceNode) capture() int {
-	body := n.body()
+// captureOuterValues makes the values that a node's body reads from outside further inputs of both.
+// It returns their number.
+func (n *SourceNode) captureOuterValues() int {
+	body := n.bodyGraph()
 	if body == nil {
 		return 0
 	}
-	outer := body.undefined()
+	outer := body.undefinedNames()
 	for _, name := range outer {
 		n.Inputs, body.Inputs = append(n.Inputs, name), append(body.Inputs, Port{Name: name})
 	}
 	return len(outer)
 }
 
-// undefined returns the sorted names that the graph reads and does not define.
-func (s *Source) undefined() []string {
+// undefinedNames returns the sorted names that the graph reads and does not define.
+func (s *Source) undefinedNames() []string {
 	names := map[string]bool{}
 	for _, p := range s.Outputs {
 		names[p.Name] = true
 	}
 	for _, n := range s.Nodes {
 		reads := n.Inputs
-		if body := n.body(); body != nil {
-			reads = slices.Concat(reads, body.undefined())
+		if body := n.bodyGraph(); body != nil {
+			reads = slices.Concat(reads, body.undefinedNames())
 		}
 		for _, name := range reads {
 			names[name] = true
@@ -97,20 +97,20 @@ type linker struct {
 	*Compiler
 	graph   Graph
 	values  map[string]*Value
-	waiting map[string][]*pending // by the name that they lack
-	ready   []*pending
+	waiting map[string][]*pendingNode // by the name that they lack
+	ready   []*pendingNode
 }
 
-// pending is a node of which the first inputs are known.
-type pending struct {
+// pendingNode is a node of which the first inputs are known.
+type pendingNode struct {
 	*SourceNode
 	known    int
 	captured int
 }
 
-// link checks a Source, whose inputs all have types, and sorts its nodes.
-func (c *Compiler) link(s *Source) (*Graph, error) {
-	l := &linker{Compiler: c, values: map[string]*Value{}, waiting: map[string][]*pending{}}
+// linkGraph checks a Source, whose inputs all have types, and sorts its nodes.
+func (c *Compiler) linkGraph(s *Source) (*Graph, error) {
+	l := &linker{Compiler: c, values: map[string]*Value{}, waiting: map[string][]*pendingNode{}}
 	for name, constant := range s.Constants {
 		l.values[name] = &Value{Name: name, Type: constant.Type, Constant: constant}
 	}
@@ -123,42 +123,42 @@ func (c *Compiler) link(s *Source) (*Graph, error) {
 			v.port = &p
 		}
 		l.graph.Inputs = append(l.graph.Inputs, v)
-		if err := l.define(p.Name, v); err != nil {
+		if err := l.defineValue(p.Name, v); err != nil {
 			return nil, err
 		}
 	}
 	for _, n := range s.Nodes {
-		l.ready = append(l.ready, &pending{SourceNode: n, captured: n.capture()})
-		if err := l.drain(); err != nil {
+		l.ready = append(l.ready, &pendingNode{SourceNode: n, captured: n.captureOuterValues()})
+		if err := l.drainReady(); err != nil {
 			return nil, err
 		}
 	}
 	if len(l.waiting) > 0 {
-		return nil, l.stuck(s)
+		return nil, l.unresolvedError(s)
 	}
-	return &l.graph, l.outputs(s.Outputs)
+	return &l.graph, l.resolveOutputs(s.Outputs)
 }
 
-func (l *linker) stuck(s *Source) error {
+func (l *linker) unresolvedError(s *Source) error {
 	name, why := slices.Min(slices.Collect(maps.Keys(l.waiting))), "which depends on a cycle"
-	for _, missing := range s.undefined() {
+	for _, missing := range s.undefinedNames() {
 		if l.waiting[missing] != nil {
 			name, why = missing, "which nothing defines"
 			break
 		}
 	}
 	n := l.waiting[name][0]
-	return describe(n.Op, n.Name, fmt.Errorf("it reads %.64q, %s", name, why))
+	return wrapNodeError(n.Op, n.Name, fmt.Errorf("it reads %.64q, %s", name, why))
 }
 
-func describe(operator, name string, err error) error {
+func wrapNodeError(operator, name string, err error) error {
 	if name == "" {
 		return fmt.Errorf("%s: %w", operator, err)
 	}
 	return fmt.Errorf("%s %.64q: %w", operator, name, err)
 }
 
-func (l *linker) define(name string, v *Value) error {
+func (l *linker) defineValue(name string, v *Value) error {
 	if name == "" {
 		return nil
 	}
@@ -171,26 +171,26 @@ func (l *linker) define(name string, v *Value) error {
 	return nil
 }
 
-func (l *linker) has(name string) bool { return name == "" || l.values[name] != nil }
+func (l *linker) isDefined(name string) bool { return name == "" || l.values[name] != nil }
 
-// drain adds the nodes whose inputs are known, and lets the others wait.
-func (l *linker) drain() error {
+// drainReady adds the nodes whose inputs are known, and lets the others wait.
+func (l *linker) drainReady() error {
 	for len(l.ready) > 0 {
 		p := l.ready[0]
 		l.ready = l.ready[1:]
-		for p.known < len(p.Inputs) && l.has(p.Inputs[p.known]) {
+		for p.known < len(p.Inputs) && l.isDefined(p.Inputs[p.known]) {
 			p.known++
 		}
 		if p.known < len(p.Inputs) {
 			l.waiting[p.Inputs[p.known]] = append(l.waiting[p.Inputs[p.known]], p)
-		} else if err := l.add(p); err != nil {
-			return describe(p.Op, p.Name, err)
+		} else if err := l.addNode(p); err != nil {
+			return wrapNodeError(p.Op, p.Name, err)
 		}
 	}
 	return nil
 }
 
-func (l *linker) add(p *pending) error {
+func (l *linker) addNode(p *pendingNode) error {
 	o := l.Operators[Key{p.Domain, p.Op}]
 	if o == nil {
 		return errors.New("the operator is not supported")
@@ -199,15 +199,15 @@ func (l *linker) add(p *pending) error {
 		Op: p.Op, Domain: p.Domain, Name: p.Name, Opset: l.Opsets[p.Domain], Attrs: p.Attrs,
 		Captured: p.captured, build: o.Build, compiler: l.Compiler,
 	}
-	for _, name := range trim(p.Inputs) {
+	for _, name := range trimOmitted(p.Inputs) {
 		n.Inputs = append(n.Inputs, l.values[name])
 	}
-	outputs := trim(p.Outputs)
-	if err := o.check(n, len(outputs)); err != nil {
+	outputs := trimOmitted(p.Outputs)
+	if err := o.validateNode(n, len(outputs)); err != nil {
 		return err
 	}
-	if v := n.alias(outputs[0]); v != nil {
-		return l.define(outputs[0], v)
+	if v := n.aliasedValue(outputs[0]); v != nil {
+		return l.defineValue(outputs[0], v)
 	}
 	types := []tensor.Type{n.Type(0)}
 	if o.Results != nil {
@@ -219,15 +219,15 @@ func (l *linker) add(p *pending) error {
 	for i := 0; i < len(outputs) && n.err == nil; i++ {
 		v := &Value{Name: outputs[i], Type: types[min(i, len(types)-1)], Producer: n}
 		n.Outputs = append(n.Outputs, v)
-		n.Fail(l.define(v.Name, v))
+		n.Fail(l.defineValue(v.Name, v))
 	}
 	l.graph.Nodes = append(l.graph.Nodes, n)
 	return n.err
 }
 
-// alias returns the output of a node that computes nothing. So weights in a Constant node, and
-// those that several layers share through Identity, stay in the file until they are packed.
-func (n *Node) alias(name string) *Value {
+// aliasedValue returns the output of a node that computes nothing. So weights in a Constant node,
+// and those that several layers share through Identity, stay in the file until they are packed.
+func (n *Node) aliasedValue(name string) *Value {
 	if c, ok := n.Attrs["value"].(*Constant); ok && n.Op == "Constant" && len(n.Attrs) == 1 {
 		return &Value{Name: name, Type: c.Type, Constant: c}
 	}
@@ -237,17 +237,17 @@ func (n *Node) alias(name string) *Value {
 	return nil
 }
 
-func trim(names []string) []string {
+func trimOmitted(names []string) []string {
 	for len(names) > 0 && names[len(names)-1] == "" {
 		names = names[:len(names)-1]
 	}
 	return names
 }
 
-// check compares a node with what its operator declares.
-func (o *Operator) check(n *Node, outputs int) error {
+// validateNode compares a node with what its operator declares.
+func (o *Operator) validateNode(n *Node, outputs int) error {
 	needed := o.MinIn
-	if o.MaxIn == Many {
+	if o.MaxIn == Variadic {
 		needed = max(needed, len(n.Inputs))
 	}
 	switch since := max(o.Since, 1); {
@@ -271,8 +271,8 @@ func (o *Operator) check(n *Node, outputs int) error {
 	return nil
 }
 
-// outputs finds the graph's outputs, and counts the reads of all that they need.
-func (l *linker) outputs(ports []Port) error {
+// resolveOutputs finds the graph's outputs, and counts the reads of all that they need.
+func (l *linker) resolveOutputs(ports []Port) error {
 	for _, p := range ports {
 		v := l.values[p.Name]
 		if v == nil {
@@ -286,8 +286,8 @@ func (l *linker) outputs(ports []Port) error {
 		l.graph.Outputs = append(l.graph.Outputs, v)
 	}
 	for _, n := range slices.Backward(l.graph.Nodes) {
-		if n.dead = !n.needed(); !n.dead {
-			read(n.Inputs)
+		if n.dead = !n.hasReadOutput(); !n.dead {
+			addReads(n.Inputs)
 		}
 	}
 	return nil

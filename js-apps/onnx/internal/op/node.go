@@ -21,8 +21,8 @@ type Node struct {
 	Attrs   map[string]any
 	// Captured counts the last Inputs, which the graph in the attribute body reads by name.
 	Captured int
-	// Dense is set by Build if the node is too slow to serve without the vector kernels.
-	Dense bool
+	// NeedsFastKernels is set by Build if the node is too slow to serve without the vector kernels.
+	NeedsFastKernels bool
 
 	build    Build
 	taken    []bool // by input: Func does not get it
@@ -66,8 +66,8 @@ func (n *Node) Type(i int) tensor.Type {
 	return 0
 }
 
-// Want refuses the node if input i is there and has none of the types.
-func (n *Node) Want(i int, types ...tensor.Type) {
+// RequireType refuses the node if input i is there and has none of the types.
+func (n *Node) RequireType(i int, types ...tensor.Type) {
 	if n.Input(i) != nil && !slices.Contains(types, n.Type(i)) {
 		n.Fail(fmt.Errorf("input %d is %s: supported is %v", i, n.Type(i), types))
 	}
@@ -82,9 +82,9 @@ func (n *Node) Constant(i int) *Constant {
 }
 
 // Tensor returns the elements of input i if it is a constant, or nil.
-func (n *Node) Tensor(i int) *tensor.Tensor { return n.load(n.Constant(i)) }
+func (n *Node) Tensor(i int) *tensor.Tensor { return n.loadConstant(n.Constant(i)) }
 
-func (n *Node) load(c *Constant) *tensor.Tensor {
+func (n *Node) loadConstant(c *Constant) *tensor.Tensor {
 	if c == nil {
 		return nil
 	}
@@ -93,9 +93,9 @@ func (n *Node) load(c *Constant) *tensor.Tensor {
 	return t
 }
 
-// Take says that Build has made what it needs of constant input i. Func gets nil in its place,
-// and the constant takes no memory unless another node reads it.
-func (n *Node) Take(i int) {
+// ConsumeInput says that Build has made what it needs of constant input i. Func gets nil in its
+// place, and the constant takes no memory unless another node reads it.
+func (n *Node) ConsumeInput(i int) {
 	if n.taken == nil {
 		n.taken = make([]bool, len(n.Inputs))
 	}
@@ -107,8 +107,8 @@ func (n *Node) Take(i int) {
 // Reserve counts bytes that Build is about to allocate and keep against the model's memory.
 func (n *Node) Reserve(bytes int64) error { return n.compiler.Budget.Reserve(bytes) }
 
-// Borrow is Reserve for memory that is garbage when Build returns.
-func (n *Node) Borrow(bytes int64) error {
+// ReserveTemporary is Reserve for memory that is garbage when Build returns.
+func (n *Node) ReserveTemporary(bytes int64) error {
 	err := n.Reserve(bytes)
 	if err == nil {
 		n.borrowed += bytes
@@ -116,39 +116,43 @@ func (n *Node) Borrow(bytes int64) error {
 	return err
 }
 
-// Has reports whether the node has an attribute.
-func (n *Node) Has(name string) bool { return n.Attrs[name] != nil }
+// HasAttr reports whether the node has an attribute.
+func (n *Node) HasAttr(name string) bool { return n.Attrs[name] != nil }
 
-func attr[T any](n *Node, name string, otherwise T) T {
+func typedAttr[T any](n *Node, name string, otherwise T) T {
 	v, ok := n.Attrs[name].(T)
 	if ok {
 		return v
 	}
-	if n.Has(name) {
+	if n.HasAttr(name) {
 		n.Fail(fmt.Errorf("the attribute %s has the wrong type", name))
 	}
 	return otherwise
 }
 
 // Int returns an integer attribute. It can have any size: bound it before arithmetic.
-func (n *Node) Int(name string, otherwise int) int { return int(attr(n, name, int64(otherwise))) }
+func (n *Node) Int(name string, otherwise int) int {
+	return int(typedAttr(n, name, int64(otherwise)))
+}
 
 // Bool returns an integer attribute that is a switch.
 func (n *Node) Bool(name string, otherwise bool) bool {
-	if !n.Has(name) {
+	if !n.HasAttr(name) {
 		return otherwise
 	}
 	return n.Int(name, 0) != 0
 }
 
 // Float returns a floating-point attribute.
-func (n *Node) Float(name string, otherwise float32) float32 { return attr(n, name, otherwise) }
+func (n *Node) Float(name string, otherwise float32) float32 {
+	return typedAttr(n, name, otherwise)
+}
 
 // Text returns a string attribute.
-func (n *Node) Text(name, otherwise string) string { return attr(n, name, otherwise) }
+func (n *Node) Text(name, otherwise string) string { return typedAttr(n, name, otherwise) }
 
 // Int64s returns a list of integers, nil if there is none.
-func (n *Node) Int64s(name string) []int64 { return attr[[]int64](n, name, nil) }
+func (n *Node) Int64s(name string) []int64 { return typedAttr[[]int64](n, name, nil) }
 
 // Ints returns a copy of a list of integers, nil if there is none. The copy counts against the
 // model's memory, so a Func may keep it.
@@ -161,14 +165,14 @@ func (n *Node) Ints(name string) []int {
 }
 
 // Floats returns a list of floating-point numbers, nil if there is none.
-func (n *Node) Floats(name string) []float32 { return attr[[]float32](n, name, nil) }
+func (n *Node) Floats(name string) []float32 { return typedAttr[[]float32](n, name, nil) }
 
 // Texts returns a list of strings, nil if there is none.
-func (n *Node) Texts(name string) []string { return attr[[]string](n, name, nil) }
+func (n *Node) Texts(name string) []string { return typedAttr[[]string](n, name, nil) }
 
 // TensorAttr returns an attribute that is a tensor, nil if there is none.
 func (n *Node) TensorAttr(name string) *tensor.Tensor {
-	return n.load(attr[*Constant](n, name, nil))
+	return n.loadConstant(typedAttr[*Constant](n, name, nil))
 }
 
 func toInts[T int32 | int64](list []T) []int {

@@ -20,8 +20,8 @@ const (
 	Microsoft = "com.microsoft"
 )
 
-// Many is the MaxIn or MaxOut of an operator that takes or gives any number of tensors.
-const Many = 1 << 20
+// Variadic is the MaxIn or MaxOut of an operator that takes or gives any number of tensors.
+const Variadic = 1 << 20
 
 // ErrLimit is the error of a model or a run that needs more memory than it may have.
 var ErrLimit = errors.New("over the limit")
@@ -60,13 +60,14 @@ type Build func(n *Node) (Func, error)
 // Func computes a node's outputs. Several runs may call it at once.
 type Func func(c *Call) error
 
-// Gives returns the Results of an operator whose outputs always have these types.
-func Gives(types ...tensor.Type) func(*Node) []tensor.Type {
+// FixedResults returns the Results of an operator whose outputs always have these types.
+func FixedResults(types ...tensor.Type) func(*Node) []tensor.Type {
 	return func(*Node) []tensor.Type { return types }
 }
 
-// Axis returns an axis, which counts from the end if it is negative, as an index into a shape.
-func Axis(axis, rank int) (int, error) {
+// NormalizeAxis returns an axis, which counts from the end if it is negative, as an index into a
+// shape.
+func NormalizeAxis(axis, rank int) (int, error) {
 	if axis < -rank || axis >= rank {
 		return 0, fmt.Errorf("a tensor of %d dimensions has no axis %d", rank, axis)
 	}
@@ -99,8 +100,8 @@ const Float16 = 10
 // unsupported names the most common of ONNX's other types.
 var unsupported = map[int64]string{10: "float16", 14: "complex64", 15: "complex128", 16: "bfloat16"}
 
-// Type returns the type that has a number in ONNX.
-func Type(number int64) (tensor.Type, error) {
+// ElementType returns the type that has a number in ONNX.
+func ElementType(number int64) (tensor.Type, error) {
 	if t := tensor.Type(number); int64(t) == number && t.Valid() {
 		return t, nil
 	}

@@ -57,47 +57,47 @@ func (list Origins) String() string {
 // Origins traces input i. It follows single columns through the nodes with which exporters join
 // inputs and take them apart again.
 func (n *Node) Origins(i int) Origins {
-	t := tracer{left: maxTraced}
-	if t.trace(n.Input(i), anyColumn); t.left < 0 {
+	t := originTracer{left: maxTraced}
+	if t.traceValue(n.Input(i), anyColumn); t.left < 0 {
 		return nil // the input at fault might be missing
 	}
 	return t.found
 }
 
-// Suggest records a value that the model accepts at an origin.
-func (n *Node) Suggest(o Origin, value *tensor.Tensor) {
+// AddExample records a value that the model accepts at an origin.
+func (n *Node) AddExample(o Origin, value *tensor.Tensor) {
 	const exampleSize = 256
 	if n.Fail(n.Reserve(exampleSize + value.Size())); n.err == nil {
 		n.compiler.Examples = append(n.compiler.Examples, Example{o, value})
 	}
 }
 
-type tracer struct {
+type originTracer struct {
 	left  int
 	found Origins
 }
 
-func (t *tracer) trace(v *Value, column int) {
+func (t *originTracer) traceValue(v *Value, column int) {
 	if t.left--; v == nil || t.left < 0 {
 		return
 	}
 	switch n := v.Producer; {
 	case v.port != nil:
-		t.add(v, column)
+		t.addOrigin(v, column)
 	case n == nil:
 	case n.Op == "Cast":
-		t.trace(n.Input(0), column)
-	case n.Op == "ArrayFeatureExtractor", n.Op == "Gather" && n.alongColumns():
-		t.trace(n.Input(0), picked(n.Constant(1), column))
-	case n.Op == "Concat" && n.alongColumns() && column >= 0:
-		t.traceJoined(n, column)
+		t.traceValue(n.Input(0), column)
+	case n.Op == "ArrayFeatureExtractor", n.Op == "Gather" && n.isAlongColumns():
+		t.traceValue(n.Input(0), gatheredColumn(n.Constant(1), column))
+	case n.Op == "Concat" && n.isAlongColumns() && column >= 0:
+		t.traceConcat(n, column)
 	default:
 		t.traceAll(n)
 	}
 }
 
-func (t *tracer) add(v *Value, column int) {
-	if v.columns() == 1 {
+func (t *originTracer) addOrigin(v *Value, column int) {
+	if v.declaredColumns() == 1 {
 		column = anyColumn
 	}
 	if o := (Origin{v.Name, column}); !slices.Contains(t.found, o) {
@@ -105,35 +105,36 @@ func (t *tracer) add(v *Value, column int) {
 	}
 }
 
-func (t *tracer) traceAll(n *Node) {
+func (t *originTracer) traceAll(n *Node) {
 	for _, v := range n.Inputs[:min(len(n.Inputs), maxTraced)] {
-		t.trace(v, anyColumn)
+		t.traceValue(v, anyColumn)
 	}
 }
 
-// traceJoined finds the part of a Concat that has a column.
-func (t *tracer) traceJoined(n *Node, column int) {
+// traceConcat finds the part of a Concat that has a column.
+func (t *originTracer) traceConcat(n *Node, column int) {
 	for _, v := range n.Inputs[:min(len(n.Inputs), maxTraced)] {
-		if v.columns() < 0 {
+		if v.declaredColumns() < 0 {
 			break
 		}
-		if column < v.columns() {
-			t.trace(v, column)
+		if column < v.declaredColumns() {
+			t.traceValue(v, column)
 			return
 		}
-		column -= v.columns()
+		column -= v.declaredColumns()
 	}
 	t.traceAll(n)
 }
 
-func (n *Node) alongColumns() bool {
+func (n *Node) isAlongColumns() bool {
 	axis, _ := n.Attrs["axis"].(int64)
 	return axis == 1 || axis == -1
 }
 
-// columns returns the declared width of an input that is a matrix, also after a Cast, or -1.
-func (v *Value) columns() int {
-	if n := v.From("Cast"); n != nil {
+// declaredColumns returns the declared width of an input that is a matrix, also after a Cast, or
+// -1.
+func (v *Value) declaredColumns() int {
+	if n := v.ProducedBy("Cast"); n != nil {
 		v = n.Input(0)
 	}
 	if v.port == nil || len(v.port.Shape) != 2 {
@@ -142,8 +143,8 @@ func (v *Value) columns() int {
 	return v.port.Shape[1]
 }
 
-// picked returns the column that constant indices move to a column of the result.
-func picked(indices *Constant, column int) int {
+// gatheredColumn returns the column that constant indices move to a column of the result.
+func gatheredColumn(indices *Constant, column int) int {
 	if indices == nil {
 		return anyColumn
 	}

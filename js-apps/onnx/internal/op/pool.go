@@ -12,20 +12,20 @@ type buffer struct {
 	refs  int
 }
 
-// pool has the memory of one run at a time. Only the run's own goroutine uses it.
-type pool struct {
-	limit int64
-	live  int64     // bytes that tensors asked for
-	held  int64     // bytes of all buffers, live and free
-	free  []*buffer // in the order of their release
+// bufferPool has the memory of one run at a time. Only the run's own goroutine uses it.
+type bufferPool struct {
+	limit     int64
+	live      int64     // bytes that tensors asked for
+	allocated int64     // bytes of all buffers, live and free
+	free      []*buffer // in the order of their release
 }
 
 // maxFree bounds the search for a buffer.
 const maxFree = 64
 
-// count adds bytes to those in use. Only what was asked for counts, so whether a run fits its
-// limit does not depend on the runs before it.
-func (p *pool) count(bytes int64) error {
+// reserveBytes adds bytes to those in use. Only what was asked for counts, so whether a run fits
+// its limit does not depend on the runs before it.
+func (p *bufferPool) reserveBytes(bytes int64) error {
 	if bytes > p.limit-p.live {
 		return fmt.Errorf("the memory of this run is %w of %d bytes", ErrLimit, p.limit)
 	}
@@ -33,9 +33,10 @@ func (p *pool) count(bytes int64) error {
 	return nil
 }
 
-// get returns a buffer with any content. It prefers the one released last, which is still cached.
-func (p *pool) get(bytes int64) (*buffer, error) {
-	if err := p.count(bytes); err != nil {
+// acquireBuffer returns a buffer with any content. It prefers the one released last, which is still
+// cached.
+func (p *bufferPool) acquireBuffer(bytes int64) (*buffer, error) {
+	if err := p.reserveBytes(bytes); err != nil {
 		return nil, err
 	}
 	words := int((bytes + 7) / 8)
@@ -46,16 +47,16 @@ func (p *pool) get(bytes int64) (*buffer, error) {
 			return b, nil
 		}
 	}
-	p.held += 8 * int64(words)
-	for p.held > p.limit && len(p.free) > 0 {
+	p.allocated += 8 * int64(words)
+	for p.allocated > p.limit && len(p.free) > 0 {
 		p.dropOldest()
 	}
-	return &buffer{words: soiled(words), bytes: bytes, refs: 1}, nil
+	return &buffer{words: poisonedWords(words), bytes: bytes, refs: 1}, nil
 }
 
-// soiled returns memory that is not zero. So an operator that leaves an element unwritten fails its
-// first test, and does not pass on what an earlier run left there.
-func soiled(n int) []uint64 {
+// poisonedWords returns memory that is not zero. So an operator that leaves an element unwritten
+// fails its first test, and does not pass on what an earlier run left there.
+func poisonedWords(n int) []uint64 {
 	words := make([]uint64, n)
 	for i := range words {
 		words[i] = 0x7171717171717171
@@ -63,13 +64,13 @@ func soiled(n int) []uint64 {
 	return words
 }
 
-func (p *pool) dropOldest() {
-	p.held -= 8 * int64(len(p.free[0].words))
+func (p *bufferPool) dropOldest() {
+	p.allocated -= 8 * int64(len(p.free[0].words))
 	p.free = slices.Delete(p.free, 0, 1)
 }
 
-// release takes a reference from b, which may be nil.
-func (p *pool) release(b *buffer) {
+// releaseBuffer takes a reference from b, which may be nil.
+func (p *bufferPool) releaseBuffer(b *buffer) {
 	if b == nil {
 		return
 	}

@@ -12,14 +12,14 @@ import (
 
 // Program is a graph that is ready to run. Any number of goroutines may run it at once.
 type Program struct {
-	Types []tensor.Type // of the outputs
-	Dense bool          // as Node.Dense, for any node
+	Types            []tensor.Type // of the outputs
+	NeedsFastKernels bool          // as Node.NeedsFastKernels, for any node
 
-	steps   []step
-	start   []slot // the empty one, the inputs, then constants and results
-	inputs  int
-	outputs []int
-	idle    sync.Pool // of *Call, each with its pool; the collector empties it when runs cease
+	steps        []programStep
+	initialSlots []valueSlot // the empty one, the inputs, then constants and results
+	inputs       int
+	outputs      []int
+	idle         sync.Pool // of *Call, each with its pool; the collector empties it when runs cease
 }
 
 // stepError is the error of an operator. It leaves out the node's name, which is part of the model.
@@ -38,15 +38,15 @@ func (p *Program) Run(
 ) (outputs []*tensor.Tensor, err error) {
 	c, ok := p.idle.Get().(*Call)
 	if !ok {
-		c = &Call{pool: &pool{}}
+		c = &Call{pool: &bufferPool{}}
 	}
 	c.ctx, c.Threads, c.pool.limit, c.pool.live = ctx, max(threads, 1), memory, 0
-	err = p.run(c, inputs, func(results []*tensor.Tensor) error {
+	err = p.runSteps(c, inputs, func(results []*tensor.Tensor) error {
 		for i, t := range results {
 			if err := c.Reserve(t.Size()); err != nil {
 				return err
 			}
-			results[i] = canonical(t.Clone())
+			results[i] = canonicalizeNaNs(t.Clone())
 		}
 		outputs = results
 		return nil
@@ -56,22 +56,24 @@ func (p *Program) Run(
 	return outputs, err
 }
 
-// Run runs a node's body within the node's own limits. The results are valid until use returns.
-func (c *Call) Run(body *Program, inputs []*tensor.Tensor, use func([]*tensor.Tensor) error) error {
+// RunBody runs a node's body within the node's own limits. The results are valid until use returns.
+func (c *Call) RunBody(body *Program, inputs []*tensor.Tensor,
+	use func([]*tensor.Tensor) error) error {
 	if c.inner == nil {
 		c.inner = &Call{pool: c.pool}
 	}
 	c.inner.ctx, c.inner.Threads = c.ctx, c.Threads
-	err := body.run(c.inner, inputs, use)
+	err := body.runSteps(c.inner, inputs, use)
 	c.inner.ctx = nil
 	return err
 }
 
-func (p *Program) run(c *Call, inputs []*tensor.Tensor, use func([]*tensor.Tensor) error) error {
-	c.slots = append(c.slots[:0], p.start...)
+func (p *Program) runSteps(c *Call, inputs []*tensor.Tensor,
+	use func([]*tensor.Tensor) error) error {
+	c.slots = append(c.slots[:0], p.initialSlots...)
 	defer func() {
 		for i := range c.slots {
-			c.free(i)
+			c.freeSlot(i)
 		}
 	}()
 	for i := range p.inputs {
@@ -81,7 +83,7 @@ func (p *Program) run(c *Call, inputs []*tensor.Tensor, use func([]*tensor.Tenso
 		if err := c.Err(); err != nil {
 			return err
 		}
-		if err := c.do(&p.steps[i]); err != nil {
+		if err := c.runStep(&p.steps[i]); err != nil {
 			return &stepError{p.steps[i].op, err}
 		}
 	}
@@ -92,12 +94,12 @@ func (p *Program) run(c *Call, inputs []*tensor.Tensor, use func([]*tensor.Tenso
 	return use(results)
 }
 
-// do runs a step, and sees to it that later ones get the types that they were built for.
-func (c *Call) do(s *step) error {
+// runStep runs a step, and sees to it that later ones get the types that they were built for.
+func (c *Call) runStep(s *programStep) error {
 	c.step = s
 	err := s.run(c)
 	for _, b := range c.scratch {
-		c.pool.release(b)
+		c.pool.releaseBuffer(b)
 	}
 	c.scratch = slices.Delete(c.scratch, 0, len(c.scratch))
 	if err != nil {
@@ -108,21 +110,21 @@ func (c *Call) do(s *step) error {
 			return fmt.Errorf("output %d was not computed", i)
 		}
 	}
-	for _, slot := range s.last {
-		c.free(slot)
+	for _, slot := range s.lastUses {
+		c.freeSlot(slot)
 	}
 	return nil
 }
 
-func (c *Call) free(i int) {
-	c.pool.release(c.slots[i].buffer)
-	c.slots[i] = slot{}
+func (c *Call) freeSlot(i int) {
+	c.pool.releaseBuffer(c.slots[i].buffer)
+	c.slots[i] = valueSlot{}
 }
 
-// canonical gives every NaN the same bits. Processors differ in the sign and payload of the NaN
-// that an operation gives, and no operator looks at either.
-func canonical(t *tensor.Tensor) *tensor.Tensor {
-	kernel.Canonical(tensor.Data[float32](t))
-	kernel.Canonical64(tensor.Data[float64](t))
+// canonicalizeNaNs gives every NaN the same bits. Processors differ in the sign and payload of the
+// NaN that an operation gives, and no operator looks at either.
+func canonicalizeNaNs(t *tensor.Tensor) *tensor.Tensor {
+	kernel.CanonicalizeNaN(tensor.Data[float32](t))
+	kernel.CanonicalizeNaN64(tensor.Data[float64](t))
 	return t
 }

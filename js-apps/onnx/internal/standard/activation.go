@@ -9,56 +9,58 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-var activations = op.SinceV2(
-	activation("Elu", "alpha", func(n *op.Node) curve { return selu(attr(n, "alpha", 1), 1) }),
-	activation("Selu", "alpha gamma", func(n *op.Node) curve {
-		return selu(attr(n, "alpha", 1.67326319217681884765625),
-			attr(n, "gamma", 1.05070102214813232421875))
+var activationOperators = op.SinceV2(
+	activationOperator("Elu", "alpha", func(n *op.Node) activationFunc {
+		return newSelu(float64Attr(n, "alpha", 1), 1)
 	}),
-	activation("Celu", "alpha", celu),
-	activation("Mish", "", func(*op.Node) curve {
+	activationOperator("Selu", "alpha gamma", func(n *op.Node) activationFunc {
+		return newSelu(float64Attr(n, "alpha", 1.67326319217681884765625),
+			float64Attr(n, "gamma", 1.05070102214813232421875))
+	}),
+	activationOperator("Celu", "alpha", buildCelu),
+	activationOperator("Mish", "", func(*op.Node) activationFunc {
 		return func(x float64) float64 { return x * kernel.Tanh64(kernel.Softplus64(x)) }
 	}),
-	activation("Swish", "alpha", func(n *op.Node) curve {
-		alpha := attr(n, "alpha", 1)
+	activationOperator("Swish", "alpha", func(n *op.Node) activationFunc {
+		alpha := float64Attr(n, "alpha", 1)
 		return func(x float64) float64 { return x * kernel.Sigmoid64(float64(alpha*x)) }
 	}),
-	activation("Softsign", "", func(*op.Node) curve {
+	activationOperator("Softsign", "", func(*op.Node) activationFunc {
 		return func(x float64) float64 { return x / (1 + math.Abs(x)) }
 	}),
-	activation("ThresholdedRelu", "alpha", thresholdedRelu),
-	activation("Shrink", "bias lambd", shrink),
-	op.Operator{Name: "PRelu", Since: 7, MinIn: 2, Build: anyType(func(n *op.Node) op.Func {
-		wantOneType(n)
-		if wantFloats(n); n.Type(0) == tensor.Float32 {
-			return pairs(prelu[float32]).run
+	activationOperator("ThresholdedRelu", "alpha", buildThresholdedRelu),
+	activationOperator("Shrink", "bias lambd", buildShrink),
+	op.Operator{Name: "PRelu", Since: 7, MinIn: 2, Build: buildAnyType(func(n *op.Node) op.Func {
+		requireSameType(n)
+		if requireFloats(n); n.Type(0) == tensor.Float32 {
+			return newBinaryOp(prelu[float32]).run
 		}
-		return pairs(prelu[float64]).run
+		return newBinaryOp(prelu[float64]).run
 	})},
 	op.Operator{
 		Name: "IsInf", Since: 10, MinIn: 1, Attrs: "detect_negative detect_positive",
-		Results: bools, Build: anyType(func(n *op.Node) op.Func {
-			return ofFloats(n, isInf[float32](n), isInf[float64](n))
+		Results: boolResults, Build: buildAnyType(func(n *op.Node) op.Func {
+			return buildFloatMap(n, isInf[float32](n), isInf[float64](n))
 		}),
 	},
 )
 
-// A curve is an activation function. For float32 its result is rounded once.
-type curve func(x float64) float64
+// A activationFunc is an activation function. For float32 its result is rounded once.
+type activationFunc func(x float64) float64
 
-func activation(name, attrs string, read func(*op.Node) curve) op.Operator {
+func activationOperator(name, attrs string, read func(*op.Node) activationFunc) op.Operator {
 	build := func(n *op.Node) op.Func {
 		f := read(n)
-		return ofFloats(n, widened(f), each(f))
+		return buildFloatMap(n, viaFloat64(f), mapEach(f))
 	}
-	return op.Operator{Name: name, Since: 6, MinIn: 1, Attrs: attrs, Build: anyType(build)}
+	return op.Operator{Name: name, Since: 6, MinIn: 1, Attrs: attrs, Build: buildAnyType(build)}
 }
 
-func attr(n *op.Node, name string, otherwise float32) float64 {
+func float64Attr(n *op.Node, name string, otherwise float32) float64 {
 	return float64(n.Float(name, otherwise))
 }
 
-func selu(alpha, gamma float64) curve {
+func newSelu(alpha, gamma float64) activationFunc {
 	return func(x float64) float64 {
 		if x < 0 {
 			x = alpha * kernel.Expm164(x)
@@ -67,8 +69,8 @@ func selu(alpha, gamma float64) curve {
 	}
 }
 
-func celu(n *op.Node) curve {
-	alpha := attr(n, "alpha", 1)
+func buildCelu(n *op.Node) activationFunc {
+	alpha := float64Attr(n, "alpha", 1)
 	if !(alpha > 0) {
 		n.Fail(errors.New("alpha must be positive"))
 	}
@@ -80,8 +82,8 @@ func celu(n *op.Node) curve {
 	}
 }
 
-func thresholdedRelu(n *op.Node) curve {
-	alpha := attr(n, "alpha", 1)
+func buildThresholdedRelu(n *op.Node) activationFunc {
+	alpha := float64Attr(n, "alpha", 1)
 	return func(x float64) float64 {
 		if x > alpha {
 			return x
@@ -90,8 +92,8 @@ func thresholdedRelu(n *op.Node) curve {
 	}
 }
 
-func shrink(n *op.Node) curve {
-	bias, lambda := attr(n, "bias", 0), attr(n, "lambd", 0.5)
+func buildShrink(n *op.Node) activationFunc {
+	bias, lambda := float64Attr(n, "bias", 0), float64Attr(n, "lambd", 0.5)
 	return func(x float64) float64 {
 		switch {
 		case x < -lambda:

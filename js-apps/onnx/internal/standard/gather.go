@@ -11,67 +11,67 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// gathers are the operators that copy elements by indices in a tensor.
-var gathers = []op.Operator{
-	{Name: "Gather", MinIn: 2, Attrs: "axis", Build: anyType(gather)},
-	{Name: "GatherElements", MinIn: 2, Attrs: "axis", Build: anyType(gatherElements)},
-	{Name: "GatherND", MinIn: 2, Attrs: "batch_dims", Build: anyType(gatherND)},
-	{Name: "OneHot", MinIn: 3, Attrs: "axis", Results: likeInput(2), Build: anyType(oneHot)},
+// gatherOperators are the operators that copy elements by indices in a tensor.
+var gatherOperators = []op.Operator{
+	{Name: "Gather", MinIn: 2, Attrs: "axis", Build: buildAnyType(buildGather)},
+	{Name: "GatherElements", MinIn: 2, Attrs: "axis", Build: buildAnyType(buildGatherElements)},
+	{Name: "GatherND", MinIn: 2, Attrs: "batch_dims", Build: buildAnyType(buildGatherND)},
+	{Name: "OneHot", MinIn: 3, Attrs: "axis", Results: resultsLikeInput(2), Build: buildAnyType(buildOneHot)},
 }
 
-// take makes the output of the parts of x at checked indices of an axis.
-func take(
+// gatherOutput makes the output of the parts of x at checked indices of an axis.
+func gatherOutput(
 	c *op.Call, shape tensor.Shape, x *tensor.Tensor, indices []int64, axis int,
 ) (*tensor.Tensor, error) {
-	dst, err := c.Output(0, x.Type(), shape)
+	dst, err := c.NewOutput(0, x.Type(), shape)
 	if err != nil {
 		return nil, err
 	}
-	return dst, array.Take(c, dst, x, indices, x.Shape()[axis], x.Shape()[axis+1:].Product())
+	return dst, array.Gather(c, dst, x, indices, x.Shape()[axis], x.Shape()[axis+1:].Product())
 }
 
-func gather(n *op.Node) op.Func {
-	wantIndices(n, 1)
+func buildGather(n *op.Node) op.Func {
+	requireIndices(n, 1)
 	given := n.Int("axis", 0)
 	return func(c *op.Call) error {
 		x, in := c.Input(0), c.Input(0).Shape()
-		axis, err := op.Axis(given, len(in))
+		axis, err := op.NormalizeAxis(given, len(in))
 		if err != nil {
 			return err
 		}
-		indices, err := array.Indices(c, c.Input(1), in[axis:axis+1])
+		indices, err := array.NormalizeIndices(c, c.Input(1), in[axis:axis+1])
 		if err != nil {
 			return err
 		}
 		shape := slices.Concat(in[:axis], c.Input(1).Shape(), in[axis+1:])
-		_, err = take(c, shape, x, indices, axis)
+		_, err = gatherOutput(c, shape, x, indices, axis)
 		return err
 	}
 }
 
-func gatherElements(n *op.Node) op.Func {
-	wantIndices(n, 1)
+func buildGatherElements(n *op.Node) op.Func {
+	requireIndices(n, 1)
 	given := n.Int("axis", 0)
 	return func(c *op.Call) error {
 		x, shape := c.Input(0), c.Input(1).Shape()
-		axis, err := op.Axis(given, x.Rank())
+		axis, err := op.NormalizeAxis(given, x.Rank())
 		if err != nil {
 			return err
 		}
 		within := func(have, size int) bool { return have <= size }
-		if !slices.EqualFunc(shape, with(x.Shape(), axis, tensor.MaxLen), within) {
+		if !slices.EqualFunc(shape, withAxisSize(x.Shape(), axis, tensor.MaxLen), within) {
 			return fmt.Errorf("indices of the shape %s do not fit %s", shape, x)
 		}
-		indices, err1 := array.Indices(c, c.Input(1), x.Shape()[axis:axis+1])
-		dst, err2 := c.Output(0, x.Type(), shape)
+		indices, err1 := array.NormalizeIndices(c, c.Input(1), x.Shape()[axis:axis+1])
+		dst, err2 := c.NewOutput(0, x.Type(), shape)
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
-		from := array.Dense(x.Shape())
+		from := array.DenseLayout(x.Shape())
 		stride := int64(from.Strides[axis])
 		from.Strides[axis] = 0
-		w := array.NewWalk(shape, array.Dense(shape), from)
-		err = w.Rows(c, func(_ int, at array.Places, n int) {
+		w := array.NewWalk(shape, array.DenseLayout(shape), from)
+		err = w.ForEachRow(c, func(_ int, at array.Offsets, n int) {
 			for i := range n {
 				indices[at[0]+i] = indices[at[0]+i]*stride + int64(at[1]+i*w.Step[1])
 			}
@@ -79,12 +79,12 @@ func gatherElements(n *op.Node) op.Func {
 		if err != nil {
 			return err
 		}
-		return array.Take(c, dst, x, indices, x.Len(), 1)
+		return array.Gather(c, dst, x, indices, x.Len(), 1)
 	}
 }
 
-func gatherND(n *op.Node) op.Func {
-	wantIndices(n, 1)
+func buildGatherND(n *op.Node) op.Func {
+	requireIndices(n, 1)
 	batch := n.Int("batch_dims", 0)
 	return func(c *op.Call) error {
 		x, in, shape := c.Input(0), c.Input(0).Shape(), c.Input(1).Shape()
@@ -95,8 +95,8 @@ func gatherND(n *op.Node) op.Func {
 		}
 		depth := shape[last]
 		sizes, inner := in[batch:batch+depth], in[batch+depth:]
-		indices, err1 := array.Indices(c, c.Input(1), sizes)
-		dst, err2 := c.Output(0, x.Type(), slices.Concat(shape[:last], inner))
+		indices, err1 := array.NormalizeIndices(c, c.Input(1), sizes)
+		dst, err2 := c.NewOutput(0, x.Type(), slices.Concat(shape[:last], inner))
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
@@ -108,20 +108,20 @@ func gatherND(n *op.Node) op.Func {
 			}
 			flat[i] = at
 		}
-		return array.Take(c, dst, x, flat, in[:batch+depth].Product(), inner.Product())
+		return array.Gather(c, dst, x, flat, in[:batch+depth].Product(), inner.Product())
 	}
 }
 
-func oneHot(n *op.Node) op.Func {
-	if numerics[n.Type(0)] == nil || numerics[n.Type(1)] == nil {
+func buildOneHot(n *op.Node) op.Func {
+	if builderByType[n.Type(0)] == nil || builderByType[n.Type(1)] == nil {
 		n.Fail(errors.New("indices and depth must be numbers"))
 	}
 	given := n.Int("axis", -1)
 	return func(c *op.Call) error {
 		in, values := c.Input(0).Shape(), c.Input(2)
-		axis, err1 := op.Axis(given, len(in)+1)
-		depth, err2 := scalar(c, 1, int64(0))
-		indices, err3 := array.Categories(c, c.Input(0))
+		axis, err1 := op.NormalizeAxis(given, len(in)+1)
+		depth, err2 := scalarInput(c, 1, int64(0))
+		indices, err3 := array.ToCategories(c, c.Input(0))
 		if err := cmp.Or(err1, err2, err3); err != nil {
 			return err
 		}
@@ -130,7 +130,7 @@ func oneHot(n *op.Node) op.Func {
 		}
 		shape := slices.Concat(in[:axis], tensor.Shape{int(depth)}, in[axis:])
 		hot, err1 := op.Scratch[int64](c, shape...)
-		dst, err2 := c.Output(0, values.Type(), shape)
+		dst, err2 := c.NewOutput(0, values.Type(), shape)
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
@@ -141,6 +141,6 @@ func oneHot(n *op.Node) op.Func {
 				hot[(i/inner*int(depth)+int((index+depth)%depth))*inner+i%inner] = 1
 			}
 		}
-		return array.Take(c, dst, values, hot, 2, 1)
+		return array.Gather(c, dst, values, hot, 2, 1)
 	}
 }

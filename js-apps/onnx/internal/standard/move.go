@@ -11,41 +11,41 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// moves are the operators that copy elements to places which follow from shapes alone.
-var moves = []op.Operator{
-	{Name: "Transpose", MinIn: 1, Attrs: "perm", Build: anyType(transpose)},
-	{Name: "Expand", MinIn: 2, Build: anyType(expand)},
-	{Name: "Tile", MinIn: 2, Build: anyType(tile)},
-	{Name: "Concat", MinIn: 1, MaxIn: op.Many, Attrs: "axis", Build: anyType(concat)},
+// moveOperators are the operators that copy elements to places which follow from shapes alone.
+var moveOperators = []op.Operator{
+	{Name: "Transpose", MinIn: 1, Attrs: "perm", Build: buildAnyType(buildTranspose)},
+	{Name: "Expand", MinIn: 2, Build: buildAnyType(buildExpand)},
+	{Name: "Tile", MinIn: 2, Build: buildAnyType(buildTile)},
+	{Name: "Concat", MinIn: 1, MaxIn: op.Variadic, Attrs: "axis", Build: buildAnyType(buildConcat)},
 	{
-		Name: "Split", MinIn: 1, MaxIn: 2, MaxOut: op.Many, Attrs: "axis split num_outputs",
-		Build: anyType(split),
+		Name: "Split", MinIn: 1, MaxIn: 2, MaxOut: op.Variadic, Attrs: "axis split num_outputs",
+		Build: buildAnyType(buildSplit),
 	},
-	{Name: "Slice", MinIn: 1, MaxIn: 5, Attrs: "starts ends axes", Build: anyType(slice)},
-	{Name: "Pad", MinIn: 1, MaxIn: 4, Attrs: "mode pads value", Build: anyType(pad)},
-	{Name: "Trilu", MinIn: 1, MaxIn: 2, Attrs: "upper", Build: anyType(trilu)},
+	{Name: "Slice", MinIn: 1, MaxIn: 5, Attrs: "starts ends axes", Build: buildAnyType(buildSlice)},
+	{Name: "Pad", MinIn: 1, MaxIn: 4, Attrs: "mode pads value", Build: buildAnyType(buildPad)},
+	{Name: "Trilu", MinIn: 1, MaxIn: 2, Attrs: "upper", Build: buildAnyType(buildTrilu)},
 }
 
-// extract makes output i of the elements that a layout places in src.
-func extract(
+// copyToOutput makes output i of the elements that a layout places in src.
+func copyToOutput(
 	c *op.Call, i int, shape tensor.Shape, src *tensor.Tensor, from array.Layout,
 ) (*tensor.Tensor, error) {
-	dst, err := c.Output(i, src.Type(), shape)
+	dst, err := c.NewOutput(i, src.Type(), shape)
 	if err != nil {
 		return nil, err
 	}
-	return dst, array.Copy(c, shape, dst, array.Dense(shape), src, from)
+	return dst, array.Copy(c, shape, dst, array.DenseLayout(shape), src, from)
 }
 
-// along returns the row-major layout of a shape, from an index of one axis on.
-func along(shape tensor.Shape, axis, index int) array.Layout {
-	l := array.Dense(shape)
+// layoutFromIndex returns the row-major layout of a shape, from an index of one axis on.
+func layoutFromIndex(shape tensor.Shape, axis, index int) array.Layout {
+	l := array.DenseLayout(shape)
 	l.Start = index * l.Strides[axis]
 	return l
 }
 
-func transpose(n *op.Node) op.Func {
-	given := listOf(n, "perm", 1)
+func buildTranspose(n *op.Node) op.Func {
+	given := attrOrInputList(n, "perm", 1)
 	return func(c *op.Call) error {
 		x := c.Input(0)
 		perm, err1 := given(c)
@@ -59,13 +59,13 @@ func transpose(n *op.Node) op.Func {
 		if len(order) != x.Rank() {
 			return fmt.Errorf("%d axes do not fit %s", len(order), x)
 		}
-		_, err := array.Transposed(c, 0, x, order)
+		_, err := array.Transpose(c, 0, x, order)
 		return err
 	}
 }
 
-func expand(n *op.Node) op.Func {
-	wantIndices(n, 1)
+func buildExpand(n *op.Node) op.Func {
+	requireIndices(n, 1)
 	return func(c *op.Call) error {
 		x := c.Input(0)
 		sizes, err1 := c.Ints(1)
@@ -73,7 +73,7 @@ func expand(n *op.Node) op.Func {
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
-		dst, err := c.Output(0, x.Type(), shape)
+		dst, err := c.NewOutput(0, x.Type(), shape)
 		if err != nil {
 			return err
 		}
@@ -81,9 +81,9 @@ func expand(n *op.Node) op.Func {
 	}
 }
 
-// tile copies with twice the dimensions: before each one is another, which repeats it.
-func tile(n *op.Node) op.Func {
-	wantIndices(n, 1)
+// buildTile copies with twice the dimensions: before each one is another, which repeats it.
+func buildTile(n *op.Node) op.Func {
+	requireIndices(n, 1)
 	return func(c *op.Call) error {
 		x := c.Input(0)
 		repeats, err1 := c.Ints(1)
@@ -96,30 +96,30 @@ func tile(n *op.Node) op.Func {
 		}
 		var shape, twice tensor.Shape
 		var from array.Layout
-		for i, stride := range array.Dense(x.Shape()).Strides {
+		for i, stride := range array.DenseLayout(x.Shape()).Strides {
 			shape = append(shape, repeats[i]*x.Shape()[i])
 			twice = append(twice, repeats[i], x.Shape()[i])
 			from.Strides = append(from.Strides, 0, stride)
 		}
-		dst, err := c.Output(0, x.Type(), shape)
+		dst, err := c.NewOutput(0, x.Type(), shape)
 		if err != nil {
 			return err
 		}
-		return array.Copy(c, twice, dst, array.Dense(twice), x, from)
+		return array.Copy(c, twice, dst, array.DenseLayout(twice), x, from)
 	}
 }
 
-func concat(n *op.Node) op.Func {
-	wantOneType(n)
+func buildConcat(n *op.Node) op.Func {
+	requireSameType(n)
 	given := n.Int("axis", 1)
 	return func(c *op.Call) error {
 		first := c.Input(0)
-		axis, err := op.Axis(given, first.Rank())
+		axis, err := op.NormalizeAxis(given, first.Rank())
 		if err != nil {
 			return err
 		}
-		shape := with(first.Shape(), axis, 0)
-		for i := range c.Inputs() {
+		shape := withAxisSize(first.Shape(), axis, 0)
+		for i := range c.InputCount() {
 			part := c.Input(i).Shape()
 			if len(part) != len(shape) || !slices.Equal(part[:axis], shape[:axis]) ||
 				!slices.Equal(part[axis+1:], shape[axis+1:]) {
@@ -128,39 +128,41 @@ func concat(n *op.Node) op.Func {
 			}
 			shape[axis] += part[axis]
 		}
-		dst, err := c.Output(0, first.Type(), shape)
-		for i, at := 0, 0; i < c.Inputs() && err == nil; i++ {
+		dst, err := c.NewOutput(0, first.Type(), shape)
+		for i, at := 0, 0; i < c.InputCount() && err == nil; i++ {
 			part := c.Input(i).Shape()
-			err = array.Copy(c, part, dst, along(shape, axis, at), c.Input(i), array.Dense(part))
+			err = array.Copy(c, part, dst, layoutFromIndex(shape, axis, at), c.Input(i),
+				array.DenseLayout(part))
 			at += part[axis]
 		}
 		return err
 	}
 }
 
-func split(n *op.Node) op.Func {
-	given, lengths, count := n.Int("axis", 0), listOf(n, "split", 1), len(n.Outputs)
+func buildSplit(n *op.Node) op.Func {
+	given, lengths, count := n.Int("axis", 0), attrOrInputList(n, "split", 1), len(n.Outputs)
 	if n.Int("num_outputs", count) != count {
 		n.Fail(errors.New("num_outputs is not the number of its outputs"))
 	}
 	return func(c *op.Call) error {
 		x := c.Input(0)
-		axis, err1 := op.Axis(given, x.Rank())
+		axis, err1 := op.NormalizeAxis(given, x.Rank())
 		parts, err2 := lengths(c)
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
-		parts, err := partition(parts, count, x.Shape()[axis])
+		parts, err := splitLengths(parts, count, x.Shape()[axis])
 		for i, at := 0, 0; i < count && err == nil; i++ {
-			_, err = extract(c, i, with(x.Shape(), axis, parts[i]), x, along(x.Shape(), axis, at))
+			_, err = copyToOutput(c, i, withAxisSize(x.Shape(), axis, parts[i]), x,
+				layoutFromIndex(x.Shape(), axis, at))
 			at += parts[i]
 		}
 		return err
 	}
 }
 
-// partition checks the lengths of parts. Without any, the parts are equal but for the last.
-func partition(parts []int, count, size int) ([]int, error) {
+// splitLengths checks the lengths of parts. Without any, the parts are equal but for the last.
+func splitLengths(parts []int, count, size int) ([]int, error) {
 	if len(parts) == 0 {
 		parts = slices.Repeat([]int{(size + count - 1) / count}, count)
 		parts[count-1] = size - parts[0]*(count-1)
@@ -178,9 +180,10 @@ func partition(parts []int, count, size int) ([]int, error) {
 	return parts, nil
 }
 
-func slice(n *op.Node) op.Func {
-	lists := []list{
-		listOf(n, "starts", 1), listOf(n, "ends", 2), listOf(n, "axes", 3), listOf(n, "steps", 4),
+func buildSlice(n *op.Node) op.Func {
+	lists := []intListSource{
+		attrOrInputList(n, "starts", 1), attrOrInputList(n, "ends", 2),
+		attrOrInputList(n, "axes", 3), attrOrInputList(n, "steps", 4),
 	}
 	return func(c *op.Call) error {
 		starts, err1 := lists[0](c)
@@ -194,7 +197,7 @@ func slice(n *op.Node) op.Func {
 			steps = slices.Repeat([]int{1}, len(starts))
 		}
 		x := c.Input(0)
-		axes, err5 := axesOf(axes, x.Rank())
+		axes, err5 := normalizeAxes(axes, x.Rank())
 		if err := cmp.Or(err1, err2, err3, err4, err5); err != nil {
 			return err
 		}
@@ -202,30 +205,30 @@ func slice(n *op.Node) op.Func {
 			slices.Contains(steps, 0) {
 			return errors.New("starts, ends, axes and steps differ in length, or a step is 0")
 		}
-		shape, from := slices.Clone(x.Shape()), array.Dense(x.Shape())
+		shape, from := slices.Clone(x.Shape()), array.DenseLayout(x.Shape())
 		for i, axis := range axes {
 			step := clamp(steps[i], -tensor.MaxLen, tensor.MaxLen)
-			start, count := span(starts[i], ends[i], step, shape[axis])
+			start, count := sliceRange(starts[i], ends[i], step, shape[axis])
 			from.Start += start * from.Strides[axis]
 			shape[axis], from.Strides[axis] = count, step*from.Strides[axis]
 		}
-		_, err := extract(c, 0, shape, x, from)
+		_, err := copyToOutput(c, 0, shape, x, from)
 		return err
 	}
 }
 
-// span returns the first index and the number of indices that a slice takes of an axis.
-func span(start, end, step, size int) (first, count int) {
+// sliceRange returns the first index and the number of indices that a slice takes of an axis.
+func sliceRange(start, end, step, size int) (first, count int) {
 	if step > 0 {
-		first = position(start, size, 0, size)
-		return first, (position(end, size, first, size) - first + step - 1) / step
+		first = clampIndex(start, size, 0, size)
+		return first, (clampIndex(end, size, first, size) - first + step - 1) / step
 	}
-	first = position(start, size, 0, size-1)
-	return first, (first - position(end, size, -1, first) - step - 1) / -step
+	first = clampIndex(start, size, 0, size-1)
+	return first, (first - clampIndex(end, size, -1, first) - step - 1) / -step
 }
 
-// edges give the index of the element that stands at a place outside of an axis, by mode.
-var edges = map[string]func(at, size int) int{
+// edgeIndexByMode give the index of the element that stands at a place outside of an axis, by mode.
+var edgeIndexByMode = map[string]func(at, size int) int{
 	"constant": nil,
 	"edge":     func(at, size int) int { return clamp(at, 0, size-1) },
 	"wrap":     func(at, size int) int { return (at%size + size) % size },
@@ -236,16 +239,17 @@ var edges = map[string]func(at, size int) int{
 	},
 }
 
-func pad(n *op.Node) op.Func {
-	n.Want(2, n.Type(0))
-	given, givenAxes, value := listOf(n, "pads", 1), listOf(n, "axes", 3), n.Float("value", 0)
-	edge, ok := edges[n.Text("mode", "constant")]
+func buildPad(n *op.Node) op.Func {
+	n.RequireType(2, n.Type(0))
+	given, givenAxes, value := attrOrInputList(n, "pads", 1), attrOrInputList(n, "axes",
+		3), n.Float("value", 0)
+	edge, ok := edgeIndexByMode[n.Text("mode", "constant")]
 	if !ok {
 		n.Fail(errors.New("the mode is not constant, edge, reflect or wrap"))
 	}
 	filler, _ := tensor.Zeros(n.Type(0), nil)
-	if n.Has("value") {
-		wantFloats(n)
+	if n.HasAttr("value") {
+		requireFloats(n)
 		filler = tensor.Scalar(value)
 	}
 	return func(c *op.Call) error {
@@ -256,23 +260,23 @@ func pad(n *op.Node) op.Func {
 		if err := cmp.Or(err1, err2, err3); err != nil {
 			return err
 		}
-		p, err := newPadding(x.Shape(), axes, pads)
+		p, err := newPadPlan(x.Shape(), axes, pads)
 		if err != nil {
 			return err
 		}
 		if edge != nil {
-			return p.repeat(c, edge)
+			return p.padFromEdges(c, edge)
 		}
-		return p.fill(c, cmp.Or(c.Input(2), filler))
+		return p.padWithConstant(c, cmp.Or(c.Input(2), filler))
 	}
 }
 
-// padding has, by axis, what is cut off the start, what stays, what is put before it, and the size
+// padPlan has, by axis, what is cut off the start, what stays, what is put before it, and the size
 // of the result.
-type padding struct{ cut, kept, before, shape tensor.Shape }
+type padPlan struct{ cut, kept, before, shape tensor.Shape }
 
-func newPadding(in tensor.Shape, axes, pads []int) (padding, error) {
-	p := padding{make([]int, len(in)), slices.Clone(in), make([]int, len(in)), slices.Clone(in)}
+func newPadPlan(in tensor.Shape, axes, pads []int) (padPlan, error) {
+	p := padPlan{make([]int, len(in)), slices.Clone(in), make([]int, len(in)), slices.Clone(in)}
 	if len(pads) != 2*len(axes) {
 		return p, fmt.Errorf("%d pads do not fit %d axes", len(pads), len(axes))
 	}
@@ -289,33 +293,34 @@ func newPadding(in tensor.Shape, axes, pads []int) (padding, error) {
 	return p, nil
 }
 
-func corner(shape, index tensor.Shape) array.Layout {
-	l := array.Dense(shape)
+func layoutFromCorner(shape, index tensor.Shape) array.Layout {
+	l := array.DenseLayout(shape)
 	for axis, stride := range l.Strides {
 		l.Start += index[axis] * stride
 	}
 	return l
 }
 
-func (p padding) fill(c *op.Call, value *tensor.Tensor) error {
+func (p padPlan) padWithConstant(c *op.Call, value *tensor.Tensor) error {
 	x := c.Input(0)
 	if value.Len() != 1 {
 		return fmt.Errorf("the value is %s, not one value", value)
 	}
-	value, err := array.Converted(c, value, x.Type())
+	value, err := array.AsType(c, value, x.Type())
 	if err != nil {
 		return err
 	}
-	dst, err := extract(c, 0, p.shape, value, array.Stretched(nil, len(p.shape)))
+	dst, err := copyToOutput(c, 0, p.shape, value, array.BroadcastLayout(nil, len(p.shape)))
 	if err != nil {
 		return err
 	}
-	return array.Copy(c, p.kept, dst, corner(p.shape, p.before), x, corner(x.Shape(), p.cut))
+	return array.Copy(c, p.kept, dst, layoutFromCorner(p.shape, p.before), x,
+		layoutFromCorner(x.Shape(), p.cut))
 }
 
-// repeat pads one axis after the other. Each result replaces the output.
-func (p padding) repeat(c *op.Call, edge func(at, size int) int) error {
-	x, err := extract(c, 0, p.kept, c.Input(0), corner(c.Input(0).Shape(), p.cut))
+// padFromEdges pads one axis after the other. Each result replaces the output.
+func (p padPlan) padFromEdges(c *op.Call, edge func(at, size int) int) error {
+	x, err := copyToOutput(c, 0, p.kept, c.Input(0), layoutFromCorner(c.Input(0).Shape(), p.cut))
 	for axis, size := range p.kept {
 		if err != nil || size == p.shape[axis] {
 			continue
@@ -329,14 +334,14 @@ func (p padding) repeat(c *op.Call, edge func(at, size int) int) error {
 			indices[i] = int64(edge(i-p.before[axis], size))
 		}
 		if err == nil {
-			x, err = take(c, with(x.Shape(), axis, len(indices)), x, indices, axis)
+			x, err = gatherOutput(c, withAxisSize(x.Shape(), axis, len(indices)), x, indices, axis)
 		}
 	}
 	return err
 }
 
-func trilu(n *op.Node) op.Func {
-	wantIndices(n, 1)
+func buildTrilu(n *op.Node) op.Func {
+	requireIndices(n, 1)
 	upper := n.Bool("upper", true)
 	if n.Type(0) == tensor.String {
 		n.Fail(errors.New("it does not take strings"))
@@ -346,8 +351,8 @@ func trilu(n *op.Node) op.Func {
 		if x.Rank() < 2 {
 			return fmt.Errorf("%s is no matrix", x)
 		}
-		given, err1 := scalar(c, 1, int64(0))
-		dst, err2 := extract(c, 0, x.Shape(), x, array.Dense(x.Shape()))
+		given, err1 := scalarInput(c, 1, int64(0))
+		dst, err2 := copyToOutput(c, 0, x.Shape(), x, array.DenseLayout(x.Shape()))
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}

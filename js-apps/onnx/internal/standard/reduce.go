@@ -13,23 +13,24 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-var reductions = []op.Operator{
-	reduction("ReduceL1"), reduction("ReduceL2"), reduction("ReduceLogSum"),
-	reduction("ReduceLogSumExp"), reduction("ReduceMax"), reduction("ReduceMean"),
-	reduction("ReduceMin"), reduction("ReduceProd"), reduction("ReduceSum"),
-	reduction("ReduceSumSquare"),
-	{Name: "LpNormalization", MinIn: 1, Attrs: "axis p", Build: byType(numeric.normalize)},
-	{Name: "CumSum", MinIn: 2, Attrs: "exclusive reverse", Build: byType(numeric.cumSum)},
+var reductionOperators = []op.Operator{
+	reductionOperator("ReduceL1"), reductionOperator("ReduceL2"), reductionOperator("ReduceLogSum"),
+	reductionOperator("ReduceLogSumExp"), reductionOperator("ReduceMax"),
+	reductionOperator("ReduceMean"),
+	reductionOperator("ReduceMin"), reductionOperator("ReduceProd"), reductionOperator("ReduceSum"),
+	reductionOperator("ReduceSumSquare"),
+	{Name: "LpNormalization", MinIn: 1, Attrs: "axis p", Build: buildByType(numericBuilder.buildLpNormalization)},
+	{Name: "CumSum", MinIn: 2, Attrs: "exclusive reverse", Build: buildByType(numericBuilder.buildCumSum)},
 }
 
-func reduction(name string) op.Operator {
+func reductionOperator(name string) op.Operator {
 	return op.Operator{
 		Name: name, MinIn: 1, MaxIn: 2, Attrs: "axes keepdims noop_with_empty_axes",
 		Build: func(n *op.Node) (op.Func, error) {
 			if n.Type(0) == tensor.Bool && (name == "ReduceMax" || name == "ReduceMin") {
-				return reduceBools(n, name == "ReduceMax"), nil
+				return buildBoolReduce(n, name == "ReduceMax"), nil
 			}
-			return byType(numeric.reduce)(n)
+			return buildByType(numericBuilder.buildReduce)(n)
 		},
 	}
 }
@@ -41,34 +42,34 @@ type reducer[T tensor.Element] struct {
 	group  func(x []T) T
 }
 
-func reduceBools(n *op.Node, sought bool) op.Func {
+func buildBoolReduce(n *op.Node, sought bool) op.Func {
 	group := func(x []bool) bool { return slices.Contains(x, sought) == sought }
-	return reducer[bool]{group: group}.of(n)
+	return reducer[bool]{group: group}.buildFunc(n)
 }
 
-func (numbers[T]) reduce(n *op.Node) op.Func {
+func (typedBuilder[T]) buildReduce(n *op.Node) op.Func {
 	if n.Op == "ReduceLogSumExp" {
-		wantFloats(n)
+		requireFloats(n)
 	}
-	return reducerOf[T](n.Op).of(n)
+	return newReducer[T](n.Op).buildFunc(n)
 }
 
-func reducerOf[T tensor.Number](name string) reducer[T] {
-	if group := ofIntegers[T](name); group != nil {
+func newReducer[T tensor.Number](name string) reducer[T] {
+	if group := wideIntegerReduction[T](name); group != nil {
 		return reducer[T]{group: group}
 	}
-	lo, hi := array.Bounds[T]()
-	sum := pick[func([]T) T](kernel.Sum, kernel.Sum64, total[T, T])
-	times := faster(kernel.Mul, multiply[T])
+	lo, hi := array.TypeBounds[T]()
+	sum := firstOfType[func([]T) T](kernel.Sum, kernel.Sum64, sumAs[T, T])
+	times := kernelOrGeneric(kernel.Mul, multiplyRows[T])
 	square := func(dst, x []T) { times(dst, x, x) }
 	r := reducer[T]{group: sum}
 	switch name {
 	case "ReduceMax":
-		r.group = func(x []T) T { return extreme(x, lo, slices.Max) }
+		r.group = func(x []T) T { return extremeOrDefault(x, lo, slices.Max) }
 	case "ReduceMin":
-		r.group = func(x []T) T { return extreme(x, hi, slices.Min) }
+		r.group = func(x []T) T { return extremeOrDefault(x, hi, slices.Min) }
 	case "ReduceProd":
-		r.group = product
+		r.group = multiplyAll
 	case "ReduceMean":
 		r.group = func(x []T) T { return sum(x) / T(len(x)) }
 	case "ReduceL1":
@@ -85,43 +86,43 @@ func reducerOf[T tensor.Number](name string) reducer[T] {
 	return r
 }
 
-// ofIntegers returns the reductions of integers whose result can fit the type when the sum does
-// not. They add in a wider type. It returns nil for all others.
-func ofIntegers[T tensor.Number](name string) func(x []T) T {
+// wideIntegerReduction returns the reductions of integers whose result can fit the type when the
+// sum does not. They add in a wider type. It returns nil for all others.
+func wideIntegerReduction[T tensor.Number](name string) func(x []T) T {
 	round := array.FromFloat[T]()
-	switch lo, _ := array.Bounds[T](); {
+	switch lo, _ := array.TypeBounds[T](); {
 	case tensor.TypeOf[T]().IsFloat():
 	case name == "ReduceMean" && lo < 0:
 		return integerMean[int64, T]
 	case name == "ReduceMean":
 		return integerMean[uint64, T]
 	case name == "ReduceL2":
-		return func(x []T) T { return round(math.Sqrt(squares(x))) }
+		return func(x []T) T { return round(math.Sqrt(sumOfSquares(x))) }
 	case name == "ReduceLogSum":
-		return func(x []T) T { return round(kernel.Log64(total[float64](x))) }
+		return func(x []T) T { return round(kernel.Log64(sumAs[float64](x))) }
 	}
 	return nil
 }
 
 func integerMean[W int64 | uint64, T tensor.Number](x []T) T {
-	return T(total[W](x) / W(max(len(x), 1)))
+	return T(sumAs[W](x) / W(max(len(x), 1)))
 }
 
-func total[W, T tensor.Number](x []T) (sum W) {
+func sumAs[W, T tensor.Number](x []T) (sum W) {
 	for _, v := range x {
 		sum += W(v)
 	}
 	return sum
 }
 
-func squares[T tensor.Number](x []T) (sum float64) {
+func sumOfSquares[T tensor.Number](x []T) (sum float64) {
 	for _, v := range x {
 		sum += float64(float64(v) * float64(v))
 	}
 	return sum
 }
 
-func product[T tensor.Number](x []T) T {
+func multiplyAll[T tensor.Number](x []T) T {
 	p := T(1)
 	for _, v := range x {
 		p *= v
@@ -129,7 +130,7 @@ func product[T tensor.Number](x []T) T {
 	return p
 }
 
-func extreme[T tensor.Number](x []T, ofNone T, f func([]T) T) T {
+func extremeOrDefault[T tensor.Number](x []T, ofNone T, f func([]T) T) T {
 	if len(x) == 0 {
 		return ofNone
 	}
@@ -138,9 +139,9 @@ func extreme[T tensor.Number](x []T, ofNone T, f func([]T) T) T {
 
 // logSumExp subtracts the largest element first. It overwrites the group.
 func logSumExp[T tensor.Number](sum func([]T) T, lo, hi T) func([]T) T {
-	exp := pick[func(dst, x []T)](kernel.Exp, each(kernel.Exp64))
+	exp := firstOfType[func(dst, x []T)](kernel.Exp, mapEach(kernel.Exp64))
 	return func(x []T) T {
-		top := extreme(x, lo, slices.Max)
+		top := extremeOrDefault(x, lo, slices.Max)
 		if top == lo || top == hi {
 			return top
 		}
@@ -152,8 +153,8 @@ func logSumExp[T tensor.Number](sum func([]T) T, lo, hi T) func([]T) T {
 	}
 }
 
-func (r reducer[T]) of(n *op.Node) op.Func {
-	given := listOf(n, "axes", 1)
+func (r reducer[T]) buildFunc(n *op.Node) op.Func {
+	given := attrOrInputList(n, "axes", 1)
 	keep, noop := n.Bool("keepdims", true), n.Bool("noop_with_empty_axes", false)
 	return func(c *op.Call) error {
 		axes, err := given(c)
@@ -164,44 +165,44 @@ func (r reducer[T]) of(n *op.Node) op.Func {
 		if len(axes) == 0 && !noop {
 			axes = upTo(rank)
 		}
-		if axes, err = axesOf(axes, rank); err != nil {
+		if axes, err = normalizeAxes(axes, rank); err != nil {
 			return err
 		}
 		slices.Sort(axes)
-		_, err = reduce(c, 0, axes, keep, r.before, r.group)
+		_, err = reduceAxes(c, 0, axes, keep, r.before, r.group)
 		return err
 	}
 }
 
-// reduce makes output i with one element for each group along the sorted axes.
-func reduce[R, T tensor.Element](
+// reduceAxes makes output i with one element for each group along the sorted axes.
+func reduceAxes[R, T tensor.Element](
 	c *op.Call, i int, axes []int, keep bool, before func(dst, x []T), group func([]T) R,
 ) (*tensor.Tensor, error) {
 	in := c.Input(0).Shape()
-	shape := tensor.Shape(array.Pick(in, others(axes, len(in))))
+	shape := tensor.Shape(array.Pick(in, otherAxes(axes, len(in))))
 	if keep {
 		shape = slices.Clone(in)
 		for _, axis := range axes {
 			shape[axis] = 1
 		}
 	}
-	out, err1 := c.Output(i, tensor.TypeOf[R](), shape)
-	x, err2 := groups(c, axes, before)
+	out, err1 := c.NewOutput(i, tensor.TypeOf[R](), shape)
+	x, err2 := groupByAxes(c, axes, before)
 	err := cmp.Or(err1, err2)
 	dst, size := tensor.Data[R](out), tensor.Shape(array.Pick(in, axes)).Product()
 	for k := 0; k < len(dst) && err == nil; k++ {
 		dst[k] = group(x[k*size:][:size])
-		err = c.Work(size)
+		err = c.CountWork(size)
 	}
 	return out, err
 }
 
-// groups returns the first input with the axes moved to the end, and with f applied, if any.
-func groups[T tensor.Element](c *op.Call, axes []int, f func(dst, x []T)) (x []T, err error) {
+// groupByAxes returns the first input with the axes moved to the end, and with f applied, if any.
+func groupByAxes[T tensor.Element](c *op.Call, axes []int, f func(dst, x []T)) (x []T, err error) {
 	t := c.Input(0)
 	if len(axes) > 0 && axes[0] != t.Rank()-len(axes) {
-		order := append(others(axes, t.Rank()), axes...)
-		if t, err = array.Transposed(c, -1, t, order); err != nil {
+		order := append(otherAxes(axes, t.Rank()), axes...)
+		if t, err = array.Transpose(c, -1, t, order); err != nil {
 			return nil, err
 		}
 	}
@@ -217,36 +218,36 @@ func groups[T tensor.Element](c *op.Call, axes []int, f func(dst, x []T)) (x []T
 	return dst, array.Map(c, dst, x, f)
 }
 
-// normalize divides by the norm along an axis. Elements whose norm is zero stay.
-func (numbers[T]) normalize(n *op.Node) op.Func {
+// buildLpNormalization divides by the norm along an axis. Elements whose norm is zero stay.
+func (typedBuilder[T]) buildLpNormalization(n *op.Node) op.Func {
 	given, p := n.Int("axis", -1), n.Int("p", 2)
-	if wantFloats(n); p != 1 && p != 2 {
+	if requireFloats(n); p != 1 && p != 2 {
 		n.Fail(errors.New("p is not 1 or 2"))
 	}
-	r := reducerOf[T]("ReduceL" + strconv.Itoa(p))
+	r := newReducer[T]("ReduceL" + strconv.Itoa(p))
 	return func(c *op.Call) error {
-		axis, err := op.Axis(given, c.Input(0).Rank())
+		axis, err := op.NormalizeAxis(given, c.Input(0).Rank())
 		if err != nil {
 			return err
 		}
-		norms, err := reduce(c, -1, []int{axis}, true, r.before, func(x []T) T {
+		norms, err := reduceAxes(c, -1, []int{axis}, true, r.before, func(x []T) T {
 			return cmp.Or(r.group(x), 1)
 		})
 		if err != nil {
 			return err
 		}
-		return division[T]().with(c, norms)
+		return divisionOp[T]().runWith(c, norms)
 	}
 }
 
-func (numbers[T]) cumSum(n *op.Node) op.Func {
-	wantIndices(n, 1)
+func (typedBuilder[T]) buildCumSum(n *op.Node) op.Func {
+	requireIndices(n, 1)
 	exclusive, reverse := n.Bool("exclusive", false), n.Bool("reverse", false)
 	return func(c *op.Call) error {
 		shape := c.Input(0).Shape()
-		given, err1 := scalar(c, 1, int64(0))
-		axis, err2 := op.Axis(int(given), len(shape))
-		dst, err3 := op.Make[T](c, 0, shape)
+		given, err1 := scalarInput(c, 1, int64(0))
+		axis, err2 := op.NormalizeAxis(int(given), len(shape))
+		dst, err3 := op.MakeOutput[T](c, 0, shape)
 		if err := cmp.Or(err1, err2, err3); err != nil || len(dst) == 0 {
 			return err
 		}
@@ -256,8 +257,8 @@ func (numbers[T]) cumSum(n *op.Node) op.Func {
 			if reverse {
 				at, step = at+(size-1)*inner, -inner
 			}
-			accumulate(dst, x, at, step, size, exclusive)
-			if err := c.Work(size); err != nil {
+			cumSumLine(dst, x, at, step, size, exclusive)
+			if err := c.CountWork(size); err != nil {
 				return err
 			}
 		}
@@ -265,7 +266,7 @@ func (numbers[T]) cumSum(n *op.Node) op.Func {
 	}
 }
 
-func accumulate[T tensor.Number](dst, x []T, at, step, size int, exclusive bool) {
+func cumSumLine[T tensor.Number](dst, x []T, at, step, size int, exclusive bool) {
 	var sum T
 	for range size {
 		dst[at] = sum

@@ -11,8 +11,8 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-var scan = op.Operator{
-	Name: "Scan", Since: 9, MinIn: 1, MaxIn: op.Many, MaxOut: op.Many, Build: buildScan,
+var scanOperator = op.Operator{
+	Name: "Scan", Since: 9, MinIn: 1, MaxIn: op.Variadic, MaxOut: op.Variadic, Build: buildScan,
 	Attrs: "body num_scan_inputs scan_input_axes scan_input_directions " +
 		"scan_output_axes scan_output_directions",
 	Results: func(n *op.Node) []tensor.Type {
@@ -23,17 +23,17 @@ var scan = op.Operator{
 	},
 }
 
-// scanner runs a body once for each index of an axis. Its inputs are states, then tensors of which
+// scanOp runs a body once for each index of an axis. Its inputs are states, then tensors of which
 // each step gets a slice, then what the body captures. Its outputs are the last states, then
 // tensors to which each step gives a slice.
-type scanner struct {
+type scanOp struct {
 	body    *op.Program
 	states  int
-	in, out []course
+	in, out []scanAxis
 }
 
-// course says how the steps go through a tensor.
-type course struct {
+// scanAxis says how the steps go through a tensor.
+type scanAxis struct {
 	axis     int
 	backward bool
 }
@@ -44,18 +44,18 @@ func buildScan(n *op.Node) (op.Func, error) {
 		len(body.Types) < len(n.Outputs) {
 		return nil, errors.New("its inputs and outputs do not fit num_scan_inputs and the body")
 	}
-	s := &scanner{body: body, states: own - scanned}
+	s := &scanOp{body: body, states: own - scanned}
 	for i := range s.states {
-		n.Want(i, body.Types[i])
+		n.RequireType(i, body.Types[i])
 	}
-	s.in = courses(n, "scan_input", scanned)
-	s.out = courses(n, "scan_output", len(body.Types)-s.states)
+	s.in = readScanAxes(n, "scan_input", scanned)
+	s.out = readScanAxes(n, "scan_output", len(body.Types)-s.states)
 	return s.run, nil
 }
 
-func courses(n *op.Node, prefix string, count int) []course {
+func readScanAxes(n *op.Node, prefix string, count int) []scanAxis {
 	axes, directions := n.Ints(prefix+"_axes"), n.Ints(prefix+"_directions")
-	list := make([]course, count)
+	list := make([]scanAxis, count)
 	if len(axes) != 0 && len(axes) != count || len(directions) != 0 && len(directions) != count {
 		n.Fail(fmt.Errorf("%s_axes and %[1]s_directions need %d numbers", prefix, count))
 		return nil
@@ -69,8 +69,8 @@ func courses(n *op.Node, prefix string, count int) []course {
 	return list
 }
 
-// track is a tensor that the steps go through, or a state, which is the same place for all.
-type track struct {
+// scanView is a tensor that the steps go through, or a state, which is the same place for all.
+type scanView struct {
 	whole  *tensor.Tensor
 	shape  tensor.Shape // of a slice
 	layout array.Layout // of the first step's slice
@@ -78,13 +78,13 @@ type track struct {
 	steps  int
 }
 
-func (k course) through(t *tensor.Tensor) (track, error) {
-	axis, err := op.Axis(k.axis, t.Rank())
+func (k scanAxis) newView(t *tensor.Tensor) (scanView, error) {
+	axis, err := op.NormalizeAxis(k.axis, t.Rank())
 	if err != nil {
-		return track{}, err
+		return scanView{}, err
 	}
-	rest, strides := others([]int{axis}, t.Rank()), array.Dense(t.Shape()).Strides
-	r := track{
+	rest, strides := otherAxes([]int{axis}, t.Rank()), array.DenseLayout(t.Shape()).Strides
+	r := scanView{
 		whole: t, shape: array.Pick(t.Shape(), rest),
 		layout: array.Layout{Strides: array.Pick(strides, rest)},
 		stride: strides[axis], steps: t.Shape()[axis],
@@ -95,48 +95,48 @@ func (k course) through(t *tensor.Tensor) (track, error) {
 	return r, nil
 }
 
-func (r *track) at(step int) array.Layout {
+func (r *scanView) layoutAtStep(step int) array.Layout {
 	return array.Layout{Start: r.layout.Start + step*r.stride, Strides: r.layout.Strides}
 }
 
-// scanning is one run of a scanner.
-type scanning struct {
-	*scanner
+// scanRun is one run of a scanner.
+type scanRun struct {
+	*scanOp
 	c       *op.Call
 	inputs  []*tensor.Tensor // of the body
-	sources []track          // the states, then the scanned inputs
-	targets []track          // the states, then from the first step on the scanned outputs
+	sources []scanView       // the states, then the scanned inputs
+	targets []scanView       // the states, then from the first step on the scanned outputs
 	steps   int
 }
 
-func (s *scanner) run(c *op.Call) error {
-	r := &scanning{scanner: s, c: c}
-	err := r.begin()
+func (s *scanOp) run(c *op.Call) error {
+	r := &scanRun{scanOp: s, c: c}
+	err := r.prepareInputs()
 	for step := 0; step < r.steps && err == nil; step++ {
-		if err = cmp.Or(c.Err(), r.read(step)); err == nil {
-			err = c.Run(s.body, r.inputs, func(results []*tensor.Tensor) error {
-				return r.write(step, results)
+		if err = cmp.Or(c.Err(), r.readStepInputs(step)); err == nil {
+			err = c.RunBody(s.body, r.inputs, func(results []*tensor.Tensor) error {
+				return r.writeStepOutputs(step, results)
 			})
 		}
 	}
 	return err
 }
 
-func (r *scanning) begin() error {
-	for i := range r.c.Inputs() {
+func (r *scanRun) prepareInputs() error {
+	for i := range r.c.InputCount() {
 		r.inputs = append(r.inputs, r.c.Input(i))
 	}
 	for i, t := range r.inputs[:r.states] {
-		state, err := extract(r.c, i, t.Shape(), t, array.Dense(t.Shape()))
+		state, err := copyToOutput(r.c, i, t.Shape(), t, array.DenseLayout(t.Shape()))
 		if err != nil {
 			return err
 		}
-		fixed := track{whole: state, shape: t.Shape(), layout: array.Dense(t.Shape())}
+		fixed := scanView{whole: state, shape: t.Shape(), layout: array.DenseLayout(t.Shape())}
 		r.sources = append(r.sources, fixed)
 	}
 	r.targets = slices.Clone(r.sources)
 	for i, k := range r.in {
-		source, err := k.through(r.inputs[r.states+i])
+		source, err := k.newView(r.inputs[r.states+i])
 		if err != nil {
 			return err
 		}
@@ -147,18 +147,19 @@ func (r *scanning) begin() error {
 	}
 	for i, source := range r.sources {
 		var err error
-		if r.inputs[i], err = r.c.Output(-1, source.whole.Type(), source.shape); err != nil {
+		if r.inputs[i], err = r.c.NewOutput(-1, source.whole.Type(), source.shape); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// read copies a step's inputs. So its results, which may share their memory, can be written in any
-// order.
-func (r *scanning) read(step int) error {
+// readStepInputs copies a step's inputs. So its results, which may share their memory, can be
+// written in any order.
+func (r *scanRun) readStepInputs(step int) error {
 	for i, s := range r.sources {
-		err := array.Copy(r.c, s.shape, r.inputs[i], array.Dense(s.shape), s.whole, s.at(step))
+		err := array.Copy(r.c, s.shape, r.inputs[i], array.DenseLayout(s.shape), s.whole,
+			s.layoutAtStep(step))
 		if err != nil {
 			return err
 		}
@@ -166,7 +167,7 @@ func (r *scanning) read(step int) error {
 	return nil
 }
 
-func (r *scanning) write(step int, results []*tensor.Tensor) error {
+func (r *scanRun) writeStepOutputs(step int, results []*tensor.Tensor) error {
 	for i, t := range results {
 		if i == len(r.targets) {
 			if err := r.addTarget(t); err != nil {
@@ -177,7 +178,8 @@ func (r *scanning) write(step int, results []*tensor.Tensor) error {
 		if !slices.Equal(t.Shape(), to.shape) {
 			return fmt.Errorf("output %d of the body changes from %s to %s", i, to.shape, t.Shape())
 		}
-		err := array.Copy(r.c, to.shape, to.whole, to.at(step), t, array.Dense(to.shape))
+		err := array.Copy(r.c, to.shape, to.whole, to.layoutAtStep(step), t,
+			array.DenseLayout(to.shape))
 		if err != nil {
 			return err
 		}
@@ -186,18 +188,18 @@ func (r *scanning) write(step int, results []*tensor.Tensor) error {
 }
 
 // addTarget makes the next scanned output, of slices like the first step's.
-func (r *scanning) addTarget(first *tensor.Tensor) error {
+func (r *scanRun) addTarget(first *tensor.Tensor) error {
 	k := r.out[len(r.targets)-r.states]
-	axis, err := op.Axis(k.axis, first.Rank()+1)
+	axis, err := op.NormalizeAxis(k.axis, first.Rank()+1)
 	if err != nil {
 		return err
 	}
 	shape := slices.Insert(slices.Clone(first.Shape()), axis, r.steps)
-	whole, err := r.c.Output(len(r.targets), first.Type(), shape)
+	whole, err := r.c.NewOutput(len(r.targets), first.Type(), shape)
 	if err != nil {
 		return err
 	}
-	target, err := k.through(whole)
+	target, err := k.newView(whole)
 	r.targets = append(r.targets, target)
 	return err
 }

@@ -10,70 +10,71 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-var unaries = []op.Operator{
-	{Name: "Abs", MinIn: 1, Build: byType(numeric.unary)},
-	{Name: "Neg", MinIn: 1, Build: byType(numeric.unary)},
-	{Name: "Sign", MinIn: 1, Build: byType(numeric.unary)},
-	{Name: "Relu", MinIn: 1, Build: byType(numeric.unary)},
-	{Name: "Clip", MinIn: 1, MaxIn: 3, Attrs: "min max", Build: byType(numeric.clip)},
-	function("Ceil", widened(math.Ceil), each(math.Ceil)),
-	function("Floor", widened(math.Floor), each(math.Floor)),
-	function("Round", widened(math.RoundToEven), each(math.RoundToEven)),
-	function("Reciprocal", reciprocal[float32], reciprocal[float64]),
-	function("Sqrt", kernel.Sqrt, each(math.Sqrt)),
-	function("Exp", kernel.Exp, each(kernel.Exp64)),
-	function("Log", kernel.Log, each(kernel.Log64)),
-	function("Erf", kernel.Erf, each(kernel.Erf64)),
-	function("Tanh", kernel.Tanh, each(kernel.Tanh64)),
-	function("Sigmoid", kernel.Sigmoid, each(kernel.Sigmoid64)),
-	function("Softplus", kernel.Softplus, each(kernel.Softplus64)),
-	function("Sin", kernel.Sin, each(kernel.Sin64)),
-	function("Cos", kernel.Cos, each(kernel.Cos64)),
-	function("HardSwish", hardSwish[float32], hardSwish[float64]),
-	{Name: "HardSigmoid", MinIn: 1, Attrs: "alpha beta", Build: anyType(func(n *op.Node) op.Func {
+var unaryOperators = []op.Operator{
+	{Name: "Abs", MinIn: 1, Build: buildByType(numericBuilder.buildUnary)},
+	{Name: "Neg", MinIn: 1, Build: buildByType(numericBuilder.buildUnary)},
+	{Name: "Sign", MinIn: 1, Build: buildByType(numericBuilder.buildUnary)},
+	{Name: "Relu", MinIn: 1, Build: buildByType(numericBuilder.buildUnary)},
+	{Name: "Clip", MinIn: 1, MaxIn: 3, Attrs: "min max", Build: buildByType(numericBuilder.buildClip)},
+	floatOperator("Ceil", viaFloat64(math.Ceil), mapEach(math.Ceil)),
+	floatOperator("Floor", viaFloat64(math.Floor), mapEach(math.Floor)),
+	floatOperator("Round", viaFloat64(math.RoundToEven), mapEach(math.RoundToEven)),
+	floatOperator("Reciprocal", reciprocal[float32], reciprocal[float64]),
+	floatOperator("Sqrt", kernel.Sqrt, mapEach(math.Sqrt)),
+	floatOperator("Exp", kernel.Exp, mapEach(kernel.Exp64)),
+	floatOperator("Log", kernel.Log, mapEach(kernel.Log64)),
+	floatOperator("Erf", kernel.Erf, mapEach(kernel.Erf64)),
+	floatOperator("Tanh", kernel.Tanh, mapEach(kernel.Tanh64)),
+	floatOperator("Sigmoid", kernel.Sigmoid, mapEach(kernel.Sigmoid64)),
+	floatOperator("Softplus", kernel.Softplus, mapEach(kernel.Softplus64)),
+	floatOperator("Sin", kernel.Sin, mapEach(kernel.Sin64)),
+	floatOperator("Cos", kernel.Cos, mapEach(kernel.Cos64)),
+	floatOperator("HardSwish", hardSwish[float32], hardSwish[float64]),
+	{Name: "HardSigmoid", MinIn: 1, Attrs: "alpha beta", Build: buildAnyType(func(n *op.Node) op.Func {
 		alpha, beta := n.Float("alpha", 0.2), n.Float("beta", 0.5)
-		return ofFloats(n, hardSigmoid(alpha, beta), hardSigmoid(float64(alpha), float64(beta)))
+		return buildFloatMap(n, hardSigmoid(alpha, beta),
+			hardSigmoid(float64(alpha), float64(beta)))
 	})},
-	{Name: "LeakyRelu", MinIn: 1, Attrs: "alpha", Build: anyType(func(n *op.Node) op.Func {
+	{Name: "LeakyRelu", MinIn: 1, Attrs: "alpha", Build: buildAnyType(func(n *op.Node) op.Func {
 		alpha := n.Float("alpha", 0.01)
-		return ofFloats(n, leakyRelu(alpha), leakyRelu(float64(alpha)))
+		return buildFloatMap(n, leakyRelu(alpha), leakyRelu(float64(alpha)))
 	})},
-	{Name: "IsNaN", MinIn: 1, Results: bools, Build: anyType(func(n *op.Node) op.Func {
-		return ofFloats(n, isNaN[float32], isNaN[float64])
+	{Name: "IsNaN", MinIn: 1, Results: boolResults, Build: buildAnyType(func(n *op.Node) op.Func {
+		return buildFloatMap(n, isNaN[float32], isNaN[float64])
 	})},
-	{Name: "Not", MinIn: 1, Build: anyType(func(n *op.Node) op.Func {
-		n.Want(0, tensor.Bool)
-		return mapped(each(func(v bool) bool { return !v }))
+	{Name: "Not", MinIn: 1, Build: buildAnyType(func(n *op.Node) op.Func {
+		n.RequireType(0, tensor.Bool)
+		return elementwiseFunc(mapEach(func(v bool) bool { return !v }))
 	})},
 	{
-		Name: "Cast", MinIn: 1, Attrs: "to saturate round_mode", Results: castType,
-		Build: anyType(cast),
+		Name: "Cast", MinIn: 1, Attrs: "to saturate round_mode", Results: inferCastType,
+		Build: buildAnyType(buildCast),
 	},
 	{
-		Name: "CastLike", MinIn: 2, Attrs: "saturate round_mode", Results: likeInput(1),
-		Build: anyType(cast),
+		Name: "CastLike", MinIn: 2, Attrs: "saturate round_mode", Results: resultsLikeInput(1),
+		Build: buildAnyType(buildCast),
 	},
 }
 
-func function(
+func floatOperator(
 	name string, single func(dst, x []float32), double func(dst, x []float64),
 ) op.Operator {
-	build := func(n *op.Node) op.Func { return ofFloats(n, single, double) }
-	return op.Operator{Name: name, MinIn: 1, Build: anyType(build)}
+	build := func(n *op.Node) op.Func { return buildFloatMap(n, single, double) }
+	return op.Operator{Name: name, MinIn: 1, Build: buildAnyType(build)}
 }
 
-func ofFloats[R, S tensor.Element](
+func buildFloatMap[R, S tensor.Element](
 	n *op.Node, single func([]R, []float32), double func([]S, []float64),
 ) op.Func {
-	if wantFloats(n); n.Type(0) == tensor.Float32 {
-		return mapped(single)
+	if requireFloats(n); n.Type(0) == tensor.Float32 {
+		return elementwiseFunc(single)
 	}
-	return mapped(double)
+	return elementwiseFunc(double)
 }
 
-func mapped[R, T tensor.Element](f func(dst []R, x []T)) op.Func {
+func elementwiseFunc[R, T tensor.Element](f func(dst []R, x []T)) op.Func {
 	return func(c *op.Call) error {
-		dst, err := op.Overwrite[R](c, 0, c.Input(0).Shape())
+		dst, err := op.MakeOutputInPlace[R](c, 0, c.Input(0).Shape())
 		if err != nil {
 			return err
 		}
@@ -81,7 +82,7 @@ func mapped[R, T tensor.Element](f func(dst []R, x []T)) op.Func {
 	}
 }
 
-func each[T any](f func(T) T) func(dst, x []T) {
+func mapEach[T any](f func(T) T) func(dst, x []T) {
 	return func(dst, x []T) {
 		for i, v := range x {
 			dst[i] = f(v)
@@ -89,21 +90,21 @@ func each[T any](f func(T) T) func(dst, x []T) {
 	}
 }
 
-// widened applies a function of float64, and rounds its result.
-func widened(f func(float64) float64) func(dst, x []float32) {
-	return each(func(v float32) float32 { return float32(f(float64(v))) })
+// viaFloat64 applies a function of float64, and rounds its result.
+func viaFloat64(f func(float64) float64) func(dst, x []float32) {
+	return mapEach(func(v float32) float32 { return float32(f(float64(v))) })
 }
 
-func (numbers[T]) unary(n *op.Node) op.Func {
+func (typedBuilder[T]) buildUnary(n *op.Node) op.Func {
 	switch n.Op {
 	case "Abs":
-		return mapped(abs[T])
+		return elementwiseFunc(abs[T])
 	case "Neg":
-		return mapped(negate[T])
+		return elementwiseFunc(negate[T])
 	case "Sign":
-		return mapped(each(sign[T]))
+		return elementwiseFunc(mapEach(sign[T]))
 	}
-	return mapped(faster(kernel.Relu, each(func(v T) T { return max(v, 0) })))
+	return elementwiseFunc(kernelOrGeneric(kernel.Relu, mapEach(func(v T) T { return max(v, 0) })))
 }
 
 func abs[T tensor.Number](dst, x []T) {
@@ -182,20 +183,20 @@ func clamp[T cmp.Ordered](v, lo, hi T) T {
 	return v
 }
 
-func (numbers[T]) clip(n *op.Node) op.Func {
-	wantOneType(n)
-	least, most := array.Bounds[T]()
-	if n.Has("min") || n.Has("max") {
-		wantFloats(n)
+func (typedBuilder[T]) buildClip(n *op.Node) op.Func {
+	requireSameType(n)
+	least, most := array.TypeBounds[T]()
+	if n.HasAttr("min") || n.HasAttr("max") {
+		requireFloats(n)
 		least, most = T(n.Float("min", -math.MaxFloat32)), T(n.Float("max", math.MaxFloat32))
 	}
 	return func(c *op.Call) error {
-		lo, err1 := scalar(c, 1, least)
-		hi, err2 := scalar(c, 2, most)
+		lo, err1 := scalarInput(c, 1, least)
+		hi, err2 := scalarInput(c, 2, most)
 		if err := cmp.Or(err1, err2); err != nil {
 			return err
 		}
-		return mapped(func(dst, x []T) {
+		return elementwiseFunc(func(dst, x []T) {
 			for i, v := range x {
 				dst[i] = clamp(v, lo, hi)
 			}
@@ -203,25 +204,25 @@ func (numbers[T]) clip(n *op.Node) op.Func {
 	}
 }
 
-func castType(n *op.Node) []tensor.Type {
+func inferCastType(n *op.Node) []tensor.Type {
 	if n.Int("to", 0) == op.Float16 && n.V2() {
 		return []tensor.Type{tensor.Float32}
 	}
-	to, err := op.Type(int64(n.Int("to", 0)))
+	to, err := op.ElementType(int64(n.Int("to", 0)))
 	n.Fail(err)
 	return []tensor.Type{to}
 }
 
-func cast(n *op.Node) op.Func {
+func buildCast(n *op.Node) op.Func {
 	to := n.Outputs[0].Type
 	if n.Int("to", 0) == op.Float16 {
-		return castToFloat16
+		return runCastToFloat16
 	}
 	if to == n.Type(0) {
-		return identity
+		return runIdentity
 	}
 	return func(c *op.Call) error {
-		dst, err := c.Output(0, to, c.Input(0).Shape())
+		dst, err := c.NewOutput(0, to, c.Input(0).Shape())
 		if err != nil {
 			return err
 		}
@@ -229,9 +230,9 @@ func cast(n *op.Node) op.Func {
 	}
 }
 
-func castToFloat16(c *op.Call) error {
+func runCastToFloat16(c *op.Call) error {
 	x, err1 := array.As[float64](c, c.Input(0))
-	dst, err2 := op.Make[float32](c, 0, c.Input(0).Shape())
+	dst, err2 := op.MakeOutput[float32](c, 0, c.Input(0).Shape())
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ type pattern struct {
 	size  int // in instructions
 }
 
-func compile(n *op.Node, expression string) (*pattern, error) {
+func compilePattern(n *op.Node, expression string) (*pattern, error) {
 	tooLarge := fmt.Errorf("the expression %.64q is too large", expression)
 	if len(expression) > maxPattern {
 		return nil, tooLarge
@@ -36,7 +36,7 @@ func compile(n *op.Node, expression string) (*pattern, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the expression %.64q is not in the syntax of RE2", expression)
 	}
-	p := &pattern{size: instructions(tree)}
+	p := &pattern{size: estimateInstructions(tree)}
 	if p.size > maxInstructions {
 		return nil, tooLarge
 	}
@@ -54,14 +54,14 @@ func compile(n *op.Node, expression string) (*pattern, error) {
 	return p, nil
 }
 
-// instructions estimates the size of an expression's program, up to maxInstructions+1.
-func instructions(tree *syntax.Regexp) int {
+// estimateInstructions estimates the size of an expression's program, up to maxInstructions+1.
+func estimateInstructions(tree *syntax.Regexp) int {
 	size := 2
 	if tree.Op == syntax.OpLiteral {
 		size += len(tree.Rune)
 	}
 	for _, sub := range tree.Sub {
-		size += instructions(sub)
+		size += estimateInstructions(sub)
 	}
 	if tree.Op == syntax.OpRepeat {
 		size *= max(tree.Min, tree.Max, 1)
@@ -78,14 +78,14 @@ func classBytes(tree *syntax.Regexp) int64 {
 	return size
 }
 
-// find returns the first match that begins at from or later. start is -1 if there is none.
-func (p *pattern) find(c *op.Call, text string, from int) (start, end int, err error) {
+// findFrom returns the first match that begins at from or later. start is -1 if there is none.
+func (p *pattern) findFrom(c *op.Call, text string, from int) (start, end int, err error) {
 	re := p.first
 	if from > 0 {
 		_, size := utf8.DecodeLastRuneInString(text[:from])
 		re, from = p.later, from-size
 	}
-	input := &stoppable{c: c, rest: text[from:], cost: p.size}
+	input := &cancelableReader{c: c, rest: text[from:], cost: p.size}
 	match := re.FindReaderIndex(input)
 	if match == nil || input.err != nil {
 		return -1, -1, input.err
@@ -102,9 +102,9 @@ func runeSize(text string) int {
 	return max(size, 1)
 }
 
-// stoppable is a text that ends when the run is to stop. Finding all matches can take the square of
-// a text's length.
-type stoppable struct {
+// cancelableReader is a text that ends when the run is to stop. Finding all matches can take the
+// square of a text's length.
+type cancelableReader struct {
 	c    *op.Call
 	rest string
 	cost int // of a character
@@ -112,8 +112,8 @@ type stoppable struct {
 }
 
 // ReadRune implements io.RuneReader.
-func (s *stoppable) ReadRune() (rune, int, error) {
-	if s.err = cmp.Or(s.err, s.c.Work(s.cost)); s.err != nil || s.rest == "" {
+func (s *cancelableReader) ReadRune() (rune, int, error) {
+	if s.err = cmp.Or(s.err, s.c.CountWork(s.cost)); s.err != nil || s.rest == "" {
 		return 0, 0, io.EOF
 	}
 	r, size := utf8.DecodeRuneInString(s.rest)

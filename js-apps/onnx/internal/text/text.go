@@ -24,7 +24,7 @@ var Operators = op.SinceV2(
 		Attrs: "mark mincharnum pad_value separators tokenexp",
 	},
 	op.Operator{
-		Name: "TfIdfVectorizer", Since: 9, MinIn: 1, Results: op.Gives(tensor.Float32),
+		Name: "TfIdfVectorizer", Since: 9, MinIn: 1, Results: op.FixedResults(tensor.Float32),
 		Build: buildVectorizer,
 		Attrs: "max_gram_length max_skip_count min_gram_length mode ngram_counts ngram_indexes " +
 			"pool_int64s pool_strings weights",
@@ -34,21 +34,23 @@ var Operators = op.SinceV2(
 // entrySize is about the memory of an entry of a map, without the text of its key.
 const entrySize = 64
 
-func unchanged(s string) string { return s }
+func keepCase(s string) string { return s }
 
 var caseChanges = map[string]func(string) string{
-	"NONE": unchanged, "LOWER": strings.ToLower, "UPPER": strings.ToUpper,
+	"NONE": keepCase, "LOWER": strings.ToLower, "UPPER": strings.ToUpper,
 }
 
-// normalizer drops stop words, and changes the case of the other strings.
-type normalizer struct {
+// stringNormalizer drops stop words, and changes the case of the other strings.
+type stringNormalizer struct {
 	change, fold func(string) string
 	stopWords    map[string]bool // folded
 }
 
 func buildNormalizer(n *op.Node) (op.Func, error) {
-	n.Want(0, tensor.String)
-	z := normalizer{caseChanges[n.Text("case_change_action", "NONE")], unchanged, map[string]bool{}}
+	n.RequireType(0, tensor.String)
+	z := stringNormalizer{
+		caseChanges[n.Text("case_change_action", "NONE")], keepCase, map[string]bool{},
+	}
 	if z.change == nil {
 		return nil, errors.New("case_change_action must be NONE, LOWER or UPPER")
 	}
@@ -71,7 +73,7 @@ func buildNormalizer(n *op.Node) (op.Func, error) {
 // changedSize bounds the bytes of a text in another case. A byte that is not UTF-8 becomes three.
 func changedSize(text string) int64 { return 3 * int64(len(text)) }
 
-func (z normalizer) run(c *op.Call) error {
+func (z stringNormalizer) run(c *op.Call) error {
 	shape := slices.Clone(c.Input(0).Shape())
 	if len(shape) != 1 && (len(shape) != 2 || shape[0] != 1) {
 		return fmt.Errorf("%s is not one row of strings", c.Input(0))
@@ -82,7 +84,7 @@ func (z normalizer) run(c *op.Call) error {
 	}
 	kept = kept[:0]
 	for _, text := range tensor.Data[string](c.Input(0)) {
-		if err := cmp.Or(c.Work(len(text)), c.Reserve(changedSize(text))); err != nil {
+		if err := cmp.Or(c.CountWork(len(text)), c.Reserve(changedSize(text))); err != nil {
 			return err
 		}
 		if len(z.stopWords) == 0 || !z.stopWords[z.fold(text)] {
@@ -90,7 +92,7 @@ func (z normalizer) run(c *op.Call) error {
 		}
 	}
 	shape[len(shape)-1] = max(len(kept), 1) // one empty string stands for none
-	out, err := op.Make[string](c, 0, shape)
+	out, err := op.MakeOutput[string](c, 0, shape)
 	copy(out, kept)
 	return err
 }

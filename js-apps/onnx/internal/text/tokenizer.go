@@ -28,31 +28,31 @@ const (
 type tokenizer struct {
 	expression *pattern // nil if there are separators
 	separators []*pattern
-	least      int // characters of a token
+	minChars   int // characters of a token
 	mark       bool
 	padding    string
 }
 
 func buildTokenizer(n *op.Node) (_ op.Func, err error) {
-	n.Want(0, tensor.String)
+	n.RequireType(0, tensor.String)
 	t := &tokenizer{
-		least: n.Int("mincharnum", 1), mark: n.Bool("mark", false), padding: n.Text("pad_value", ""),
+		minChars: n.Int("mincharnum", 1), mark: n.Bool("mark", false), padding: n.Text("pad_value", ""),
 	}
 	expression, separators := n.Text("tokenexp", ""), n.Texts("separators")
 	if slices.Equal(separators, []string{""}) { // each character is a token
 		expression, separators = "(?s:.)", nil
 	}
-	if t.least < 1 || (expression == "") == (len(separators) == 0) ||
+	if t.minChars < 1 || (expression == "") == (len(separators) == 0) ||
 		len(separators) > maxSeparators {
 		return nil, fmt.Errorf("it needs a positive mincharnum, and tokenexp or 1 to %d separators",
 			maxSeparators)
 	}
 	if expression != "" {
-		t.expression, err = compile(n, expression)
+		t.expression, err = compilePattern(n, expression)
 	}
 	t.separators = make([]*pattern, len(separators))
 	for i := 0; i < len(separators) && err == nil; i++ {
-		t.separators[i], err = compile(n, separators[i])
+		t.separators[i], err = compilePattern(n, separators[i])
 	}
 	return t.run, cmp.Or(err, n.Reserve(int64(len(t.padding))))
 }
@@ -64,7 +64,7 @@ func (t *tokenizer) run(c *op.Call) error {
 	}
 	rows, width := make([][]string, len(texts)), 0
 	for i, text := range texts {
-		tokens, err := t.tokens(c, text)
+		tokens, err := t.tokenize(c, text)
 		if err != nil {
 			return err
 		}
@@ -73,7 +73,7 @@ func (t *tokenizer) run(c *op.Call) error {
 		}
 		rows[i], width = tokens, max(width, len(tokens))
 	}
-	out, err := op.Make[string](c, 0, append(slices.Clone(c.Input(0).Shape()), width))
+	out, err := op.MakeOutput[string](c, 0, append(slices.Clone(c.Input(0).Shape()), width))
 	if err != nil {
 		return err
 	}
@@ -84,18 +84,18 @@ func (t *tokenizer) run(c *op.Call) error {
 	return nil
 }
 
-func (t *tokenizer) tokens(c *op.Call, text string) (tokens []string, err error) {
+func (t *tokenizer) tokenize(c *op.Call, text string) (tokens []string, err error) {
 	if !utf8.ValidString(text) {
 		return nil, errors.New("a string is not UTF-8")
 	}
 	if t.expression != nil {
-		return t.matches(c, text)
+		return t.findMatches(c, text)
 	}
 	tokens = []string{text}
 	for _, separator := range t.separators {
 		var parts []string
 		for _, token := range tokens {
-			if parts, err = t.split(c, parts, token, separator); err != nil {
+			if parts, err = t.splitAtSeparator(c, parts, token, separator); err != nil {
 				return nil, err
 			}
 		}
@@ -104,17 +104,17 @@ func (t *tokenizer) tokens(c *op.Call, text string) (tokens []string, err error)
 	return tokens, nil
 }
 
-func (t *tokenizer) longEnough(token string) bool {
-	return utf8.RuneCountInString(token) >= t.least
+func (t *tokenizer) isLongEnough(token string) bool {
+	return utf8.RuneCountInString(token) >= t.minChars
 }
 
-func (t *tokenizer) matches(c *op.Call, text string) (tokens []string, err error) {
+func (t *tokenizer) findMatches(c *op.Call, text string) (tokens []string, err error) {
 	for from := 0; from < len(text); {
-		start, end, err := t.expression.find(c, text, from)
+		start, end, err := t.expression.findFrom(c, text, from)
 		if start < 0 {
 			return tokens, err
 		}
-		if !t.longEnough(text[start:end]) {
+		if !t.isLongEnough(text[start:end]) {
 			from = start + runeSize(text[start:])
 			continue
 		}
@@ -126,19 +126,19 @@ func (t *tokenizer) matches(c *op.Call, text string) (tokens []string, err error
 	return tokens, nil
 }
 
-// split appends the parts of a text between the matches of a separator.
-func (t *tokenizer) split(
+// splitAtSeparator appends the parts of a text between the matches of a separator.
+func (t *tokenizer) splitAtSeparator(
 	c *op.Call, parts []string, text string, separator *pattern,
 ) ([]string, error) {
 	for from := 0; from < len(text); {
-		start, end, err := separator.find(c, text, from)
+		start, end, err := separator.findFrom(c, text, from)
 		if err = cmp.Or(err, c.Reserve(tokenSize)); err != nil {
 			return nil, err
 		}
 		if start < 0 {
 			start, end = len(text), len(text)
 		}
-		if t.longEnough(text[from:start]) {
+		if t.isLongEnough(text[from:start]) {
 			parts = append(parts, text[from:start])
 		}
 		from = max(end, start+runeSize(text[start:]))

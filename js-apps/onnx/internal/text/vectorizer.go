@@ -11,11 +11,12 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// vectorizer counts n-grams. Its pool is a trie over the numbers of the tokens, which start at 1.
-type vectorizer struct {
+// tfidfVectorizer counts n-grams. Its pool is a trie over the numbers of the tokens, which start at
+// 1.
+type tfidfVectorizer struct {
 	texts   map[string]int32
 	numbers map[int64]int32
-	trie    map[edge]prefix
+	trie    map[trieEdge]trieNode
 
 	shortest, longest int // of the n-grams that count
 	skips             int
@@ -24,10 +25,10 @@ type vectorizer struct {
 	weights           []float32 // by column; nil for ones
 }
 
-// edge leads from a prefix, 0 for the empty one, to that with one more token.
-type edge struct{ prefix, token int32 }
+// trieEdge leads from a prefix, 0 for the empty one, to that with one more token.
+type trieEdge struct{ prefix, token int32 }
 
-type prefix struct {
+type trieNode struct {
 	number int32
 	column int32 // -1 if it is no n-gram of the pool
 }
@@ -35,9 +36,9 @@ type prefix struct {
 var errPool = errors.New("ngram_counts, ngram_indexes, weights and the pool do not fit each other")
 
 func buildVectorizer(n *op.Node) (op.Func, error) {
-	n.Want(0, tensor.String, tensor.Int32, tensor.Int64)
-	v := &vectorizer{
-		trie: map[edge]prefix{}, mode: n.Text("mode", ""), skips: n.Int("max_skip_count", 0),
+	n.RequireType(0, tensor.String, tensor.Int32, tensor.Int64)
+	v := &tfidfVectorizer{
+		trie: map[trieEdge]trieNode{}, mode: n.Text("mode", ""), skips: n.Int("max_skip_count", 0),
 		shortest: n.Int("min_gram_length", 0), longest: n.Int("max_gram_length", 0),
 	}
 	if !slices.Contains([]string{"TF", "IDF", "TFIDF"}, v.mode) ||
@@ -59,11 +60,11 @@ func buildVectorizer(n *op.Node) (op.Func, error) {
 		}
 	}
 	return v.run, cmp.Or(n.Reserve(4*int64(cap(v.weights))),
-		v.index(pool, n.Int64s("ngram_counts"), columns))
+		v.buildTrie(pool, n.Int64s("ngram_counts"), columns))
 }
 
 // readPool numbers the tokens of the pool.
-func (v *vectorizer) readPool(n *op.Node) (pool []int32, err error) {
+func (v *tfidfVectorizer) readPool(n *op.Node) (pool []int32, err error) {
 	texts, numbers := n.Texts("pool_strings"), n.Int64s("pool_int64s")
 	size := 2 * entrySize * int64(len(texts)+len(numbers)) // as a token, and in the trie
 	for _, text := range texts {
@@ -73,9 +74,9 @@ func (v *vectorizer) readPool(n *op.Node) (pool []int32, err error) {
 		return nil, err
 	}
 	if n.Type(0) == tensor.String {
-		v.texts, pool = enumerate(texts)
+		v.texts, pool = numberTokens(texts)
 	} else {
-		v.numbers, pool = enumerate(numbers)
+		v.numbers, pool = numberTokens(numbers)
 	}
 	if len(pool) == 0 {
 		return nil, fmt.Errorf("it has no pool for an input of %s", n.Type(0))
@@ -83,7 +84,7 @@ func (v *vectorizer) readPool(n *op.Node) (pool []int32, err error) {
 	return pool, nil
 }
 
-func enumerate[T comparable](tokens []T) (numbers map[T]int32, pool []int32) {
+func numberTokens[T comparable](tokens []T) (numbers map[T]int32, pool []int32) {
 	numbers, pool = map[T]int32{}, make([]int32, len(tokens))
 	for i, token := range tokens {
 		if numbers[token] == 0 {
@@ -94,8 +95,8 @@ func enumerate[T comparable](tokens []T) (numbers map[T]int32, pool []int32) {
 	return numbers, pool
 }
 
-// index fills the trie. The n-grams of length i+1 begin in the pool at starts[i].
-func (v *vectorizer) index(pool []int32, starts, columns []int64) error {
+// buildTrie fills the trie. The n-grams of length i+1 begin in the pool at starts[i].
+func (v *tfidfVectorizer) buildTrie(pool []int32, starts, columns []int64) error {
 	for i, start := range starts {
 		end := int64(len(pool))
 		if i+1 < len(starts) {
@@ -106,7 +107,7 @@ func (v *vectorizer) index(pool []int32, starts, columns []int64) error {
 			return errPool
 		}
 		for gram := range slices.Chunk(pool[start:end], i+1) {
-			if !v.insert(gram, int32(columns[0])) {
+			if !v.insertNGram(gram, int32(columns[0])) {
 				return errors.New("the pool has an n-gram twice")
 			}
 			columns = columns[1:]
@@ -115,46 +116,46 @@ func (v *vectorizer) index(pool []int32, starts, columns []int64) error {
 	return nil
 }
 
-// insert adds an n-gram, and reports whether it is new.
-func (v *vectorizer) insert(gram []int32, column int32) bool {
-	var e edge
-	var p prefix
+// insertNGram adds an n-gram, and reports whether it is new.
+func (v *tfidfVectorizer) insertNGram(gram []int32, column int32) bool {
+	var e trieEdge
+	var p trieNode
 	for _, token := range gram {
-		e = edge{p.number, token}
+		e = trieEdge{p.number, token}
 		if p = v.trie[e]; p.number == 0 {
-			p = prefix{int32(len(v.trie) + 1), -1}
+			p = trieNode{int32(len(v.trie) + 1), -1}
 			v.trie[e] = p
 		}
 	}
-	v.trie[e] = prefix{p.number, column}
+	v.trie[e] = trieNode{p.number, column}
 	return p.column < 0
 }
 
-func (v *vectorizer) run(c *op.Call) error {
+func (v *tfidfVectorizer) run(c *op.Call) error {
 	shape := slices.Clone(c.Input(0).Shape())
 	if len(shape) != 1 && len(shape) != 2 {
 		return fmt.Errorf("%s is not rows of tokens", c.Input(0))
 	}
 	width := shape[len(shape)-1]
 	shape[len(shape)-1] = v.columns
-	tokens, err1 := v.tokens(c)
-	out, err2 := op.Make[float32](c, 0, shape)
+	tokens, err1 := v.lookupTokens(c)
+	out, err2 := op.MakeOutput[float32](c, 0, shape)
 	if err := cmp.Or(err1, err2); err != nil {
 		return err
 	}
 	clear(out)
 	for i := range len(out) / v.columns {
 		counts := out[i*v.columns:][:v.columns]
-		if err := v.count(c, counts, tokens[i*width:][:width]); err != nil {
+		if err := v.countNGrams(c, counts, tokens[i*width:][:width]); err != nil {
 			return err
 		}
-		v.weigh(counts)
+		v.applyWeights(counts)
 	}
 	return nil
 }
 
-// tokens returns the numbers of the input's elements, 0 for those that the pool lacks.
-func (v *vectorizer) tokens(c *op.Call) ([]int32, error) {
+// lookupTokens returns the numbers of the input's elements, 0 for those that the pool lacks.
+func (v *tfidfVectorizer) lookupTokens(c *op.Call) ([]int32, error) {
 	tokens, err := op.Scratch[int32](c, c.Input(0).Len())
 	if err != nil {
 		return nil, err
@@ -167,7 +168,7 @@ func (v *vectorizer) tokens(c *op.Call) ([]int32, error) {
 		return tokens, err
 	}
 	for i, text := range tensor.Data[string](c.Input(0)) {
-		if err := c.Work(len(text)); err != nil {
+		if err := c.CountWork(len(text)); err != nil {
 			return nil, err
 		}
 		tokens[i] = v.texts[text]
@@ -175,14 +176,14 @@ func (v *vectorizer) tokens(c *op.Call) ([]int32, error) {
 	return tokens, nil
 }
 
-// count counts the n-grams of a row. Single tokens have no gaps, so they count once.
-func (v *vectorizer) count(c *op.Call, counts []float32, row []int32) error {
+// countNGrams counts the n-grams of a row. Single tokens have no gaps, so they count once.
+func (v *tfidfVectorizer) countNGrams(c *op.Call, counts []float32, row []int32) error {
 	for skip := 0; skip <= min(v.skips, len(row)) && (skip == 0 || v.longest > 1); skip++ {
 		for start := range row {
-			var p prefix
+			var p trieNode
 			length := 1
 			for at := start; at < len(row) && length <= v.longest; at += skip + 1 {
-				if p = v.trie[edge{p.number, row[at]}]; p.number == 0 {
+				if p = v.trie[trieEdge{p.number, row[at]}]; p.number == 0 {
 					break
 				}
 				if p.column >= 0 && length >= v.shortest && (length > 1 || skip == 0) {
@@ -190,7 +191,7 @@ func (v *vectorizer) count(c *op.Call, counts []float32, row []int32) error {
 				}
 				length++
 			}
-			if err := c.Work(length); err != nil {
+			if err := c.CountWork(length); err != nil {
 				return err
 			}
 		}
@@ -198,7 +199,7 @@ func (v *vectorizer) count(c *op.Call, counts []float32, row []int32) error {
 	return nil
 }
 
-func (v *vectorizer) weigh(counts []float32) {
+func (v *tfidfVectorizer) applyWeights(counts []float32) {
 	for i, count := range counts {
 		if v.mode == "IDF" {
 			counts[i] = min(count, 1)

@@ -10,12 +10,14 @@ import (
 
 func activations(m *model) {
 	for _, typ := range []tensor.Type{tensor.Float32, tensor.Float64} {
-		x := m.input(m.rough(typ, 1, 1003))
+		x := m.input(m.withSpecialValues(typ, 1, 1003))
 		for op := range strings.FieldsSeq("Elu Selu Celu Swish ThresholdedRelu") {
-			m.output(m.do(op, x), m.node(op, attrs{"alpha": 0.3}, x))
+			m.output(m.simpleNode(op, x), m.node(op, attrs{"alpha": 0.3}, x))
 		}
-		m.output(m.do("Mish", x), m.do("Softsign", x), m.node("Shrink", attrs{"bias": 0.3}, x),
-			m.do("PRelu", x, m.weight(m.random(typ, 1, 1003))), m.node("Cast", attrs{"to": 10}, x))
+		m.output(m.simpleNode("Mish", x), m.simpleNode("Softsign", x),
+			m.node("Shrink", attrs{"bias": 0.3}, x),
+			m.simpleNode("PRelu", x, m.weight(m.random(typ, 1, 1003))),
+			m.node("Cast", attrs{"to": 10}, x))
 	}
 }
 
@@ -32,12 +34,12 @@ func recurrent(m *model) {
 		}
 	}
 	const both = "bidirectional"
-	m.output(m.nodeOf(2, "RNN", attrs{"direction": both, "clip": 1.5}, inputs(1)...)...)
+	m.output(m.multiOutputNode(2, "RNN", attrs{"direction": both, "clip": 1.5}, inputs(1)...)...)
 	for linear := range 2 {
 		a := attrs{"direction": both, "linear_before_reset": linear}
-		m.output(m.nodeOf(2, "GRU", a, inputs(3)...)...)
+		m.output(m.multiOutputNode(2, "GRU", a, inputs(3)...)...)
 	}
-	m.output(m.nodeOf(3, "LSTM", attrs{"direction": both},
+	m.output(m.multiOutputNode(3, "LSTM", attrs{"direction": both},
 		append(inputs(4), state, m.weight(m.floats(1, 2, 3*size)))...)...)
 }
 
@@ -47,7 +49,7 @@ func decoder(m *model) {
 	y := m.node("ConvTranspose", a, m.input(m.floats(2, 2, 10, 9, 7)),
 		m.weight(m.floats(1, 10, 3, 3, 3)), channels())
 	m.output(y, m.node("GroupNormalization", attrs{"num_groups": 2}, y, channels(), channels()),
-		m.do("InstanceNormalization", y, channels(), channels()))
+		m.simpleNode("InstanceNormalization", y, channels(), channels()))
 }
 
 func termFrequencies(m *model) {
