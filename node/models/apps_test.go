@@ -13,10 +13,11 @@ import (
 	"concordat/tests/fixture"
 )
 
-// asking runs a handler of an application once, and once more for each conflict. It returns the
-// records of its transaction.
-func asking(t *testing.T, conflicts int, handler func(infer inferring)) (list []record) {
-	l, s := newConflicting(t, conflicts), &Service{Store: &echo{}, Random: rand.Reader}
+// runAppHandler runs a handler of an application once, and once more for each conflict. It returns
+// the records of its transaction.
+func runAppHandler(t *testing.T, conflicts int,
+	handler func(infer inferFunc)) (list []inferenceRecord) {
+	l, s := newConflictingLedger(t, conflicts), &Service{Store: &echoRunner{}, Random: rand.Reader}
 	l.post(t, "/app/ask", "", frontend.Actor{Name: "app", Endpoints: []frontend.Endpoint{{
 		Verb: "POST", Path: "/ask", Handler: func(c *frontend.Context) error {
 			handler(func(r *protocol.Request) (*protocol.Answer, error) {
@@ -32,10 +33,10 @@ func asking(t *testing.T, conflicts int, handler func(infer inferring)) (list []
 	return list
 }
 
-type inferring func(*protocol.Request) (*protocol.Answer, error)
+type inferFunc func(*protocol.Request) (*protocol.Answer, error)
 
-func TestAHandlerThatChangesItsOutputsChangesNoLaterAnswer(t *testing.T) {
-	list := asking(t, 1, func(infer inferring) {
+func TestAHandlerThatChangesItsOutputsChangesNoLaterResponse(t *testing.T) {
+	list := runAppHandler(t, 1, func(infer inferFunc) {
 		r := &protocol.Request{Inputs: protocol.Tensors{"x": tensor.Vector[int32](1)}}
 		a := fixture.Must(infer(r))(t)
 		fixture.Equal(t, tensor.Data[int32](a.Outputs["x"])[0], 1)
@@ -46,7 +47,7 @@ func TestAHandlerThatChangesItsOutputsChangesNoLaterAnswer(t *testing.T) {
 }
 
 func TestAHandlerCannotRecordARequestThatReplayWouldRefuse(t *testing.T) {
-	list := asking(t, 0, func(infer inferring) {
+	list := runAppHandler(t, 0, func(infer inferFunc) {
 		for _, outputs := range [][]protocol.Output{{{Name: "x"}, {Name: "x"}}, {{}}} {
 			_, err := infer(&protocol.Request{
 				Inputs: protocol.Tensors{"x": tensor.Vector[int32](1)}, Outputs: outputs,
@@ -62,7 +63,7 @@ func TestTheMemoryForRecordsGrowsOnlyWithTheirSize(t *testing.T) {
 	r := &protocol.Request{Inputs: protocol.Tensors{"x": tensor.Vector(strings.Repeat("a", each))}}
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	list := asking(t, 0, func(infer inferring) {
+	list := runAppHandler(t, 0, func(infer inferFunc) {
 		for range maxInferences {
 			fixture.Must(infer(r))(t)
 		}

@@ -9,58 +9,62 @@ import (
 	"concordat/js-apps/onnx"
 )
 
-// cache has the loaded models by digest and executor, and those that this node refused to load.
-type cache struct {
+// modelCache has the loaded models by digest and executor, and those that this node refused to
+// load.
+type modelCache struct {
 	// loading is held by the one load that runs, so that it may use all memory that is free.
 	loading chan struct{}
 
 	mu      sync.Mutex
-	entries map[modelID]*entry
+	entries map[modelID]*cacheEntry
 	clock   uint64 // counts uses
 }
 
 // modelID names a loaded model. Loading computes constants, so it depends on the executor.
 type modelID struct{ digest, executor string }
 
-func (v *Version) id() modelID { return modelID{v.Digest, v.Executor} }
+func (v *Version) cacheKey() modelID { return modelID{v.Digest, v.Executor} }
 
-// entry is one model. The fields model and err are set before done is closed.
-type entry struct {
+// cacheEntry is one model. The fields model and err are set before done is closed.
+type cacheEntry struct {
 	id    modelID
 	done  chan struct{}
 	model *onnx.Model
 	err   error
 
 	// Guarded by the cache's lock.
-	users   int    // while there are any, the model stays in memory
-	used    uint64 // the clock at the last use
-	memory  int64
-	refusal error // err, if another attempt would end the same
+	users    int    // while there are any, the model stays in memory
+	lastUsed uint64 // the clock at the last use
+	memory   int64
+	refusal  error // err, if another attempt would end the same
 }
 
-func (c *cache) init() { c.loading, c.entries = make(chan struct{}, 1), map[modelID]*entry{} }
+func (c *modelCache) init() {
+	c.loading, c.entries = make(chan struct{}, 1), map[modelID]*cacheEntry{}
+}
 
-// enter returns the entry of a model, for one more user. If it is new, the caller must finish it.
-func (c *cache) enter(id modelID) (e *entry, isNew bool) {
+// pinEntry returns the entry of a model, for one more user. If it is new, the caller must finish
+// it.
+func (c *modelCache) pinEntry(id modelID) (e *cacheEntry, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e = c.entries[id]; e == nil {
-		e, isNew = &entry{id: id, done: make(chan struct{})}, true
+		e, isNew = &cacheEntry{id: id, done: make(chan struct{})}, true
 		c.entries[id] = e
 	}
 	c.clock++
-	e.users, e.used = e.users+1, c.clock
+	e.users, e.lastUsed = e.users+1, c.clock
 	return e, isNew
 }
 
-func (c *cache) leave(e *entry) {
+func (c *modelCache) unpinEntry(e *cacheEntry) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e.users--
 }
 
-// finish ends a load. An error is kept only if it is final.
-func (c *cache) finish(e *entry, m *onnx.Model, err error, final bool) {
+// finishLoad ends a load. An error is kept only if it is final.
+func (c *modelCache) finishLoad(e *cacheEntry, m *onnx.Model, err error, final bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch e.model, e.err = m, err; {
@@ -74,9 +78,9 @@ func (c *cache) finish(e *entry, m *onnx.Model, err error, final bool) {
 	close(e.done)
 }
 
-// look returns a model if it is in memory, and why this node refused it if it did. The caller must
-// not run or keep the model.
-func (c *cache) look(id modelID) (loaded *onnx.Model, refusal error) {
+// peekModel returns a model if it is in memory, and why this node refused it if it did. The caller
+// must not run or keep the model.
+func (c *modelCache) peekModel(id modelID) (loaded *onnx.Model, refusal error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if e := c.entries[id]; e != nil {
@@ -85,21 +89,21 @@ func (c *cache) look(id modelID) (loaded *onnx.Model, refusal error) {
 	return nil, nil
 }
 
-// shrink drops unused models, the oldest first, until the rest takes at most so many bytes. It
+// evictDownTo drops unused models, the oldest first, until the rest takes at most so many bytes. It
 // returns what the rest takes.
-func (c *cache) shrink(most int64) int64 {
+func (c *modelCache) evictDownTo(maxBytes int64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for {
 		var taken int64
-		var oldest *entry
+		var oldest *cacheEntry
 		for _, e := range c.entries {
 			taken += e.memory
-			if e.users == 0 && e.memory > 0 && (oldest == nil || e.used < oldest.used) {
+			if e.users == 0 && e.memory > 0 && (oldest == nil || e.lastUsed < oldest.lastUsed) {
 				oldest = e
 			}
 		}
-		if taken <= most || oldest == nil {
+		if taken <= maxBytes || oldest == nil {
 			return taken
 		}
 		delete(c.entries, oldest.id)
@@ -107,10 +111,10 @@ func (c *cache) shrink(most int64) int64 {
 }
 
 // Memory returns the bytes that the loaded models take.
-func (s *Store) Memory() int64 { return s.loaded.shrink(math.MaxInt64) }
+func (s *Store) Memory() int64 { return s.loaded.evictDownTo(math.MaxInt64) }
 
-// forget drops the unused models with some digests.
-func (c *cache) forget(gone func(digest string) bool) {
+// evictDigests drops the unused models with some digests.
+func (c *modelCache) evictDigests(gone func(digest string) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for id, e := range c.entries {

@@ -17,11 +17,11 @@ type Version struct {
 	// Versions are the digests of all versions of that name, in the order of the row.
 	Versions []string
 
-	stored stored
+	row keyRow
 }
 
 // Ready reports whether the file was uploaded and checked, and reached a majority of the nodes.
-func (v *Version) Ready() bool { return v.stored.Ready != nil }
+func (v *Version) Ready() bool { return v.row.Ready != nil }
 
 // Caller is who asks for a model.
 type Caller struct {
@@ -42,12 +42,12 @@ func Any(tx *kv.Tx) (found bool) {
 // Find returns a version that the caller may use. Without a digest it returns the default one: the
 // version that was voted in last, of those that are ready and not on standby.
 func Find(tx *kv.Tx, name, digest string, c Caller) (*Version, error) {
-	v, err := find(tx, name, digest)
+	v, err := findVersion(tx, name, digest)
 	if err != nil {
 		return nil, err
 	}
 	switch {
-	case v.admits(tx, c):
+	case v.admitsCaller(tx, c):
 		return v, nil
 	case c.App:
 		return nil, frontend.Errorf(http.StatusForbidden, frontend.CodeAuthorizationFailed,
@@ -57,22 +57,23 @@ func Find(tx *kv.Tx, name, digest string, c Caller) (*Version, error) {
 		"This caller may not use model %s: members name the callers with set_model.", name)
 }
 
-func find(tx *kv.Tx, name, digest string) (*Version, error) {
+func findVersion(tx *kv.Tx, name, digest string) (*Version, error) {
 	m, _, err := tables.Models.Get(tx, name)
 	if err != nil {
 		return nil, err
 	}
-	return pick(tx, name, m, digest)
+	return selectVersion(tx, name, m, digest)
 }
 
-// pick finds a version in the row of a name.
-func pick(tx *kv.Tx, name string, m tables.Model, digest string) (found *Version, err error) {
+// selectVersion finds a version in the row of a name.
+func selectVersion(tx *kv.Tx, name string, m tables.Model,
+	digest string) (found *Version, err error) {
 	for _, terms := range slices.Backward(m.Versions) {
 		if digest == "" && terms.Standby || digest != "" && terms.Digest != digest {
 			continue
 		}
 		v := &Version{Name: name, ModelVersion: terms}
-		if v.stored, err = storedFor(tx, &terms); err != nil {
+		if v.row, err = readKeyRow(tx, &terms); err != nil {
 			return nil, err
 		}
 		if found == nil || v.Ready() { // if none is ready, the newest one says so
@@ -83,7 +84,7 @@ func pick(tx *kv.Tx, name string, m tables.Model, digest string) (found *Version
 		}
 	}
 	if found == nil {
-		return nil, notFound(name, digest, len(m.Versions))
+		return nil, notFoundError(name, digest, len(m.Versions))
 	}
 	for i := range m.Versions {
 		found.Versions = append(found.Versions, m.Versions[i].Digest)
@@ -91,7 +92,7 @@ func pick(tx *kv.Tx, name string, m tables.Model, digest string) (found *Version
 	return found, nil
 }
 
-func notFound(name, digest string, versions int) error {
+func notFoundError(name, digest string, versions int) error {
 	const status, code = http.StatusNotFound, frontend.CodeResourceNotFound
 	switch {
 	case versions == 0:
@@ -106,15 +107,15 @@ func notFound(name, digest string, versions int) error {
 		name, digest)
 }
 
-func (v *Version) admits(tx *kv.Tx, c Caller) bool {
+func (v *Version) admitsCaller(tx *kv.Tx, c Caller) bool {
 	if c.App {
 		return v.Callers.App
 	}
 	id := certID(c.Identity)
 	return v.Callers.Anyone ||
-		lists(v.Callers.Users, id) && isUser(tx, id) ||
-		lists(v.Callers.Members, id) && isMember(tx, id) ||
-		bears(c.Identity, v.Callers.Tokens) ||
+		allowsID(v.Callers.Users, id) && isUser(tx, id) ||
+		allowsID(v.Callers.Members, id) && isMember(tx, id) ||
+		hasMatchingToken(c.Identity, v.Callers.Tokens) ||
 		c.Auditor && v.Audits(tx, c.Identity)
 }
 
@@ -124,8 +125,8 @@ func (v *Version) Audits(tx *kv.Tx, who *frontend.Identity) bool {
 	return slices.Contains(v.Auditors, id) && (isUser(tx, id) || isMember(tx, id))
 }
 
-// uploads reports whether a caller may upload the version's file.
-func (v *Version) uploads(tx *kv.Tx, who *frontend.Identity) bool {
+// allowsUploadBy reports whether a caller may upload the version's file.
+func (v *Version) allowsUploadBy(tx *kv.Tx, who *frontend.Identity) bool {
 	id := certID(who)
 	return isMember(tx, id) || id == v.Owner && isUser(tx, id)
 }
@@ -138,7 +139,7 @@ func certID(who *frontend.Identity) string {
 	return who.ID
 }
 
-func lists(ids []string, id string) bool {
+func allowsID(ids []string, id string) bool {
 	return slices.Contains(ids, id) || slices.Contains(ids, tables.Everyone)
 }
 
@@ -149,8 +150,8 @@ func isMember(tx *kv.Tx, id string) bool {
 	return id != "" && ok && err == nil && m.Status == tables.MemberActive
 }
 
-// bears reports whether the caller has a token of that issuer for that audience.
-func bears(who *frontend.Identity, want *tables.TokenCallers) bool {
+// hasMatchingToken reports whether the caller has a token of that issuer for that audience.
+func hasMatchingToken(who *frontend.Identity, want *tables.TokenCallers) bool {
 	if want == nil || who == nil || who.JWT == nil || who.JWT.KeyIssuer != want.Issuer {
 		return false
 	}

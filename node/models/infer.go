@@ -20,8 +20,8 @@ import (
 
 // Bounds of one request, which an application may fill with many inferences.
 const (
-	maxInferences = 256
-	maxKept       = 64 << 20 // bytes of outputs that are kept for a run after a conflict
+	maxInferences    = 256
+	maxCachedOutputs = 64 << 20 // bytes of outputs that are kept for a run after a conflict
 )
 
 // renderFactor is about how many times their size tensors take as JSON, and the other way round.
@@ -48,10 +48,10 @@ type Runner interface {
 		outputs ...string) (map[string]*tensor.Tensor, error)
 }
 
-// calls is what a request keeps of its inferences, in frontend.Context.Kept.
-type calls struct {
+// requestInferences is what a request keeps of its inferences, in frontend.Context.Kept.
+type requestInferences struct {
 	// results outlive a conflict, so that the next run computes nothing again.
-	results map[question]result
+	results map[resultKey]inferenceResult
 	size    int64 // of their tensors
 
 	// The rest is about one run of the handler.
@@ -62,26 +62,28 @@ type calls struct {
 	claims   []ledger.Digest   // of the inferences in them
 }
 
-// question is all that decides a result.
-type question struct {
+// resultKey is all that decides a result.
+type resultKey struct {
 	model          modelID
 	input, outputs string
 }
 
-type result struct {
+type inferenceResult struct {
 	outputs     protocol.Tensors
 	digest      string
 	longestText int // of the model
 }
 
-func callsOf(c *frontend.Context) *calls {
-	k, ok := c.Kept.(*calls)
+func inferencesFor(c *frontend.Context) *requestInferences {
+	k, ok := c.Kept.(*requestInferences)
 	if !ok {
-		k = &calls{results: map[question]result{}}
+		k = &requestInferences{results: map[resultKey]inferenceResult{}}
 		c.Kept = k
 	}
 	if k.attempt != c.Attempt {
-		*k = calls{results: k.results, size: k.size, attempt: c.Attempt, rows: map[string][]byte{}}
+		*k = requestInferences{
+			results: k.results, size: k.size, attempt: c.Attempt, rows: map[string][]byte{},
+		}
 	}
 	return k
 }
@@ -99,66 +101,66 @@ func (s *Service) Infer(ctx context.Context, c *frontend.Context, name string,
 		return nil, err
 	}
 	if err := r.Check(); err != nil {
-		return nil, invalid(err)
+		return nil, invalidInputError(err)
 	}
-	var answer *protocol.Answer
-	err = s.infer(ctx, c, v, r, func(a *protocol.Answer) {
+	var response *protocol.Answer
+	err = s.inferAndRecord(ctx, c, v, r, func(a *protocol.Answer) {
 		a.Outputs = a.Outputs.Clone() // the request keeps them for the same question
-		answer = a
+		response = a
 	})
-	return answer, err
+	return response, err
 }
 
-// infer computes an answer with its claims, records it in the request's transaction, and passes it
-// to use. All of that happens within the inference's turn, unless the result is known.
-func (s *Service) infer(ctx context.Context, c *frontend.Context, v *Version,
+// inferAndRecord computes an answer with its claims, records it in the request's transaction, and
+// passes it to use. All of that happens within the inference's turn, unless the result is known.
+func (s *Service) inferAndRecord(ctx context.Context, c *frontend.Context, v *Version,
 	r *protocol.Request, use func(*protocol.Answer)) error {
-	k := callsOf(c)
+	k := inferencesFor(c)
 	if k.count++; k.count > maxInferences {
 		return fmt.Errorf("one request may ask models %d times: send many rows in one tensor",
 			maxInferences)
 	}
-	if err := recordable(c, v); err != nil {
+	if err := checkRecordable(c, v); err != nil {
 		return err
 	}
 	var salt protocol.Salt
 	if _, err := io.ReadFull(s.Random, salt[:]); err != nil {
 		return fmt.Errorf("making a salt: %w", err)
 	}
-	q := question{v.id(), r.Inputs.Digest(), strings.Join(r.Wanted(), "\xff")}
-	conclude := func(got result) error {
-		claims := protocol.NewClaims(v.Digest, q.input, got.digest, salt)
+	key := resultKey{v.cacheKey(), r.Inputs.Digest(), strings.Join(r.Wanted(), "\xff")}
+	respond := func(got inferenceResult) error {
+		claims := protocol.NewClaims(v.Digest, key.input, got.digest, salt)
 		claims.Executor = v.Executor
 		a := r.Answer(v.Name, v.Digest, got.outputs)
 		a.Claims = claims.String()
-		err := k.record(c, v, exchange{r, a, got.longestText})
+		err := k.recordInference(c, v, inferenceExchange{r, a, got.longestText})
 		if err == nil {
 			use(a)
 		}
 		return err
 	}
-	if got, ok := k.results[q]; ok {
-		return conclude(got)
+	if got, ok := k.results[key]; ok {
+		return respond(got)
 	}
-	return s.compute(ctx, c, v, r, func(got result) error {
+	return s.runModel(ctx, c, v, r, func(got inferenceResult) error {
 		if err := c.ChargeAnswer(k.size + renderFactor*got.outputs.Size()); err != nil {
 			return err
 		}
-		k.keep(q, got)
-		return conclude(got)
+		k.cacheResult(key, got)
+		return respond(got)
 	})
 }
 
-// keep remembers a result while there is room.
-func (k *calls) keep(q question, r result) {
-	if k.size += r.outputs.Size(); k.size <= maxKept {
+// cacheResult remembers a result while there is room.
+func (k *requestInferences) cacheResult(q resultKey, r inferenceResult) {
+	if k.size += r.outputs.Size(); k.size <= maxCachedOutputs {
 		k.results[q] = r
 	}
 }
 
-// compute runs a model, and calls finish within its turn. It stops when the client hangs up.
-func (s *Service) compute(ctx context.Context, c *frontend.Context, v *Version,
-	r *protocol.Request, finish func(result) error) error {
+// runModel runs a model, and calls finish within its turn. It stops when the client hangs up.
+func (s *Service) runModel(ctx context.Context, c *frontend.Context, v *Version,
+	r *protocol.Request, finish func(inferenceResult) error) error {
 	ctx, stop := c.Session.UntilHangup(ctx)
 	defer stop()
 	err := s.Store.RunJob(ctx, v, Job{
@@ -166,20 +168,20 @@ func (s *Service) compute(ctx context.Context, c *frontend.Context, v *Version,
 		Finish: func(m *onnx.Model, computed map[string]*tensor.Tensor) error {
 			outputs := protocol.Tensors(computed)
 			if outputs.Size() > protocol.MaxOutputs {
-				return invalid(protocol.ErrOutputsTooLarge)
+				return invalidInputError(protocol.ErrOutputsTooLarge)
 			}
 			if err := outputs.Check(); err != nil {
 				return err
 			}
-			return finish(result{outputs, outputs.Digest(), m.LongestText()})
+			return finish(inferenceResult{outputs, outputs.Digest(), m.LongestText()})
 		},
 	})
 	if errors.Is(err, onnx.ErrInput) {
-		return invalid(err)
+		return invalidInputError(err)
 	}
 	return err
 }
 
-func invalid(err error) error {
+func invalidInputError(err error) error {
 	return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidInput, "%s", err.Error())
 }

@@ -20,19 +20,19 @@ import (
 	"concordat/tests/fixture"
 )
 
-// echo is a Runner whose outputs are its inputs.
-type echo struct {
+// echoRunner is a Runner whose outputs are its inputs.
+type echoRunner struct {
 	Runner
 	runs int
 }
 
-func (e *echo) RunJob(_ context.Context, _ *Version, job Job) error {
+func (e *echoRunner) RunJob(_ context.Context, _ *Version, job Job) error {
 	e.runs++
 	return job.Finish(&onnx.Model{}, job.Inputs)
 }
 
-// conflicting is a ledger whose first transactions conflict. It keeps the one after them.
-type conflicting struct {
+// conflictingLedger is a ledger whose first transactions conflict. It keeps the one after them.
+type conflictingLedger struct {
 	frontend.Ledger
 	state     *kv.Store
 	conflicts int
@@ -40,11 +40,11 @@ type conflicting struct {
 	options   frontend.SubmitOptions
 }
 
-func (l *conflicting) Begin() *kv.Tx    { return l.state.Begin() }
-func (*conflicting) View() ledger.View  { return 2 }
-func (*conflicting) CanReplicate() bool { return true }
+func (l *conflictingLedger) Begin() *kv.Tx    { return l.state.Begin() }
+func (*conflictingLedger) View() ledger.View  { return 2 }
+func (*conflictingLedger) CanReplicate() bool { return true }
 
-func (l *conflicting) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
+func (l *conflictingLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
 	defer tx.Release()
 	if l.conflicts--; l.conflicts >= 0 {
 		return ledger.TxID{}, refusal.ErrConflict
@@ -53,9 +53,9 @@ func (l *conflicting) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, 
 	return ledger.TxID{View: 2, Seqno: 2}, nil
 }
 
-// newConflicting returns a ledger with the model m, which is for all and records its tensors.
-func newConflicting(t *testing.T, conflicts int) *conflicting {
-	l := &conflicting{state: kv.NewMemory(), conflicts: conflicts}
+// newConflictingLedger returns a ledger with the model m, which is for all and records its tensors.
+func newConflictingLedger(t *testing.T, conflicts int) *conflictingLedger {
+	l := &conflictingLedger{state: kv.NewMemory(), conflicts: conflicts}
 	t.Cleanup(func() { l.state.Close() })
 	tx := l.Begin()
 	defer tx.Release()
@@ -68,7 +68,8 @@ func newConflicting(t *testing.T, conflicts int) *conflicting {
 }
 
 // post lets an actor answer one request.
-func (l *conflicting) post(t *testing.T, target, body string, a frontend.Actor) *server.Response {
+func (l *conflictingLedger) post(t *testing.T, target, body string,
+	a frontend.Actor) *server.Response {
 	front := fixture.Must(frontend.New(frontend.Config{
 		Actors: []frontend.Actor{a}, Ledger: func() frontend.Ledger { return l },
 	}))(t)
@@ -80,7 +81,7 @@ func (l *conflicting) post(t *testing.T, target, body string, a frontend.Actor) 
 }
 
 func TestAConflictComputesNothingAgain(t *testing.T) {
-	l, runner := newConflicting(t, 2), &echo{}
+	l, runner := newConflictingLedger(t, 2), &echoRunner{}
 	s := &Service{Store: runner, Random: rand.Reader}
 	resp := l.post(t, "/app/v2/models/m/infer", `{"parameters":{"receipt":"later"},
 		"inputs":[{"name":"x","datatype":"BOOL","shape":[],"data":[true]}]}`,
@@ -92,7 +93,7 @@ func TestAConflictComputesNothingAgain(t *testing.T) {
 	fixture.Equal(t, fixture.Must(protocol.ParseClaims(a.Claims))(t).Executor, onnx.Version1)
 	fixture.Equal(t, l.options, frontend.SubmitOptions{Claims: claimsDigest(a.Claims), Stamp: true})
 	rows, _ := l.writes.Map(RecordsTable)
-	var list []record
+	var list []inferenceRecord
 	fixture.Check(t, json.Unmarshal(rows.Writes[0].Value, &list))
 	if len(list) != 1 || list[0].ClaimsDigest != l.options.Claims.Hex() {
 		t.Errorf("the transaction records %s", rows.Writes[0].Value)
@@ -100,13 +101,13 @@ func TestAConflictComputesNothingAgain(t *testing.T) {
 }
 
 func TestOutputsThatAreTooLargeAreNotRendered(t *testing.T) {
-	s := &Service{Store: &echo{}}
+	s := &Service{Store: &echoRunner{}}
 	for size, want := range map[int]any{
 		protocol.MaxOutputs: nil, protocol.MaxOutputs + 1: "400 InvalidInput: the outputs",
 	} {
 		r := &protocol.Request{Inputs: protocol.Tensors{"x": tensor.Vector(make([]int8, size)...)}}
 		c := &frontend.Context{Session: &server.Session{}}
-		err := s.compute(t.Context(), c, &Version{}, r, func(result) error { return nil })
+		err := s.runModel(t.Context(), c, &Version{}, r, func(inferenceResult) error { return nil })
 		if want == nil {
 			fixture.Check(t, err)
 		} else {
@@ -116,14 +117,15 @@ func TestOutputsThatAreTooLargeAreNotRendered(t *testing.T) {
 }
 
 func TestTheBearerOfATokenIsRecordedByIssuerAndSubject(t *testing.T) {
-	fixture.Equal(t, askerOf(&frontend.Identity{Policy: "jwt", JWT: &frontend.JWT{
+	fixture.Equal(t, identifyCaller(&frontend.Identity{Policy: "jwt", JWT: &frontend.JWT{
 		KeyIssuer: "i", Payload: []byte(`{"aud":"a","sub":"s"}`),
-	}}), asker{Policy: "jwt", ID: "s", Issuer: "i"})
+	}}), callerID{Policy: "jwt", ID: "s", Issuer: "i"})
 }
 
-// recordOf returns the row that an inference of one tensor writes.
-func recordOf(t *testing.T, datatype string, elements int, data string) ([]byte, *server.Response) {
-	l, s := newConflicting(t, 0), &Service{Store: &echo{}, Random: rand.Reader}
+// recordTensor returns the row that an inference of one tensor writes.
+func recordTensor(t *testing.T, datatype string, elements int,
+	data string) ([]byte, *server.Response) {
+	l, s := newConflictingLedger(t, 0), &Service{Store: &echoRunner{}, Random: rand.Reader}
 	resp := l.post(t, "/app/v2/models/m/infer", fmt.Sprintf(`{"parameters":{"receipt":"later"},
 		"inputs":[{"name":"x","datatype":%q,"shape":[%d],"data":[%s]}]}`, datatype, elements, data),
 		frontend.Actor{Name: "app", Protocol: s.Protocol(nil)})
@@ -139,8 +141,8 @@ func TestTheSizeOfARecordDoesNotFollowItsValues(t *testing.T) {
 		"BYTES": {`"positive"`, `"not detected"`}, "FP32": {"null", "-1.2345678e-10"},
 		"INT64": {"1", "-9223372036854775808"}, "BOOL": {"true", "false"},
 	} {
-		short, _ := recordOf(t, datatype, 1, values[0])
-		long, _ := recordOf(t, datatype, 1, values[1])
+		short, _ := recordTensor(t, datatype, 1, values[0])
+		long, _ := recordTensor(t, datatype, 1, values[1])
 		fixture.Equal(t, len(short), len(long), datatype)
 		fixture.Equal(t, json.Valid(short) && json.Valid(long), true, datatype)
 	}
@@ -148,7 +150,7 @@ func TestTheSizeOfARecordDoesNotFollowItsValues(t *testing.T) {
 
 func TestARecordThatWouldHoldUpConsensusIsRefused(t *testing.T) {
 	const elements = maxRecorded / 2 / 25 // of FP64, in request and answer
-	row, resp := recordOf(t, "FP64", elements, strings.Repeat("0,", elements-1)+"0")
+	row, resp := recordTensor(t, "FP64", elements, strings.Repeat("0,", elements-1)+"0")
 	fixture.Equal(t, resp.Status, 413)
 	fixture.Equal(t, len(row), 0)
 }

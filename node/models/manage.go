@@ -19,20 +19,20 @@ func (s *Store) Management(policies ...frontend.Policy) []frontend.Endpoint {
 		return frontend.Endpoint{
 			Verb: verb, Path: "/models/{name}/versions/{digest}/upload", Auth: policies,
 			Mode: frontend.ReadOnly, Forwarding: frontend.ForwardAlways,
-			Redirect: frontend.RedirectToPrimary, Hidden: true, Handler: s.forUploader(handler),
+			Redirect: frontend.RedirectToPrimary, Hidden: true, Handler: s.requireUploader(handler),
 		}
 	}
 	return []frontend.Endpoint{
 		{
 			Verb: http.MethodGet, Path: "/models", Mode: frontend.ReadOnly,
-			Forwarding: frontend.ForwardNever, Hidden: true, Handler: s.list,
+			Forwarding: frontend.ForwardNever, Hidden: true, Handler: s.handleList,
 		},
-		upload(http.MethodGet, s.getUpload), upload(http.MethodPut, s.putPart),
+		upload(http.MethodGet, s.handleGetUpload), upload(http.MethodPut, s.handlePutPart),
 	}
 }
 
-// listed is one version in the list of models.
-type listed struct {
+// listedVersion is one version in the list of models.
+type listedVersion struct {
 	Name string `json:"name"`
 	tables.ModelVersion
 	Ready   bool `json:"ready"`   // in the service
@@ -45,33 +45,33 @@ type listed struct {
 	BetterUnchecked bool   `json:"better_unchecked,omitempty"`
 }
 
-// list answers anybody, because the rows are public.
-func (s *Store) list(c *frontend.Context) error {
-	if !s.whole.Load() {
-		return errSealed
+// handleList answers anybody, because the rows are public.
+func (s *Store) handleList(c *frontend.Context) error {
+	if !s.hasPrivateState.Load() {
+		return errNoPrivateState
 	}
-	return c.JSON(map[string]any{"value": s.versions(c.Tx())})
+	return c.JSON(map[string]any{"value": s.listVersions(c.Tx())})
 }
 
-func (s *Store) versions(tx *kv.Tx) []listed {
-	all := []listed{}
+func (s *Store) listVersions(tx *kv.Tx) []listedVersion {
+	all := []listedVersion{}
 	tables.Models.Readable(tx, func(name string, m tables.Model) {
-		usual, _ := pick(tx, name, m, "") // there is none if all are on standby
+		defaultVersion, _ := selectVersion(tx, name, m, "") // there is none if all are on standby
 		for i := range m.Versions {
-			if v, err := pick(tx, name, m, m.Versions[i].Digest); err == nil {
-				all = append(all, s.describe(v, usual))
+			if v, err := selectVersion(tx, name, m, m.Versions[i].Digest); err == nil {
+				all = append(all, s.describeVersion(v, defaultVersion))
 			}
 		}
 	})
 	return all
 }
 
-func (s *Store) describe(v, usual *Version) listed {
-	l := listed{
+func (s *Store) describeVersion(v, defaultVersion *Version) listedVersion {
+	l := listedVersion{
 		Name: v.Name, ModelVersion: v.ModelVersion, Ready: v.Ready(),
-		Default: v.Ready() && usual != nil && usual.Digest == v.Digest,
+		Default: v.Ready() && defaultVersion != nil && defaultVersion.Digest == v.Digest,
 	}
-	loaded, refusal := s.loaded.look(v.id())
+	loaded, refusal := s.loaded.peekModel(v.cacheKey())
 	if v.Executor == onnx.Version1 && (loaded == nil || loaded.DependsOnExecutor()) {
 		l.BetterWith, l.BetterUnchecked = onnx.Version, loaded == nil
 	}
@@ -84,19 +84,19 @@ func (s *Store) describe(v, usual *Version) listed {
 	return l
 }
 
-// forUploader admits those who may upload the version in the path.
-func (s *Store) forUploader(
+// requireUploader admits those who may upload the version in the path.
+func (s *Store) requireUploader(
 	handler func(*frontend.Context, *Version) error,
 ) func(*frontend.Context) error {
 	return func(c *frontend.Context) error {
-		if !s.whole.Load() {
-			return errSealed
+		if !s.hasPrivateState.Load() {
+			return errNoPrivateState
 		}
-		v, err := find(c.Tx(), c.DecodedParam("name"), c.DecodedParam("digest"))
+		v, err := findVersion(c.Tx(), c.DecodedParam("name"), c.DecodedParam("digest"))
 		if err != nil {
 			return err
 		}
-		if !v.uploads(c.Tx(), c.Caller) {
+		if !v.allowsUploadBy(c.Tx(), c.Caller) {
 			return frontend.Errorf(http.StatusForbidden, frontend.CodeAuthorizationFailed,
 				"Only active members, and the user whom set_model names as owner, may upload model %s.", v.Name)
 		}
@@ -104,14 +104,14 @@ func (s *Store) forUploader(
 	}
 }
 
-func (s *Store) getUpload(c *frontend.Context, v *Version) error {
+func (s *Store) handleGetUpload(c *frontend.Context, v *Version) error {
 	s.uploads.mu.Lock()
-	p := s.progress(v, c.Caller.ID)
+	p := s.progressLocked(v, c.Caller.ID)
 	s.uploads.mu.Unlock()
 	return c.JSON(p)
 }
 
-func (s *Store) putPart(c *frontend.Context, v *Version) error {
+func (s *Store) handlePutPart(c *frontend.Context, v *Version) error {
 	text, _ := c.Query.Lookup("offset")
 	offset, err := strconv.ParseUint(text, 10, 63)
 	switch {
@@ -119,15 +119,15 @@ func (s *Store) putPart(c *frontend.Context, v *Version) error {
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidQueryParameterValue,
 			"The query parameter 'offset' must be the number of bytes before this part.")
 	case !onnx.Supports(v.Executor):
-		return otherExecutor(v)
+		return unsupportedExecutorError(v)
 	case v.Size < 1 || v.Size > s.cfg.Limits.File:
 		return frontend.Errorf(http.StatusBadRequest, CodeRefused,
 			"The model has %d bytes, and the primary takes 1 to %d (models.max_file_size).",
 			v.Size, s.cfg.Limits.File)
 	}
-	p, err := s.receive(v, c.Caller.ID, int64(offset), c.Req.Body)
+	p, err := s.receivePart(v, c.Caller.ID, int64(offset), c.Req.Body)
 	if err != nil {
-		return answerTo(err)
+		return uploadErrorResponse(err)
 	}
 	return c.JSON(p)
 }

@@ -28,79 +28,79 @@ const (
 	CodeMemory  = "ModelMemory"
 )
 
-func unavailable(code, format string, args ...any) error {
+func unavailableError(code, format string, args ...any) error {
 	return frontend.Errorf(http.StatusServiceUnavailable, code, format, args...)
 }
 
 var (
-	errBusy = unavailable(CodeBusy,
+	errBusy = unavailableError(CodeBusy,
 		"This node is busy with other models: ask again later.")
-	errSealed = unavailable(CodeNotReady,
+	errNoPrivateState = unavailableError(CodeNotReady,
 		"This node has not read the private part of the ledger yet: ask again later.")
-	errSlow = unavailable(CodeRefused,
+	errNoFastKernels = unavailableError(CodeRefused,
 		"This node serves only trees and linear models, because its processor has no AVX2 and FMA: ask a node that has them.")
 )
 
 // Ready returns why this node cannot answer with a version now, or nil.
 func (s *Store) Ready(v *Version) error {
-	if err := s.fit(v); err != nil {
+	if err := s.checkRunnable(v); err != nil {
 		return err
 	}
-	loaded, refusal := s.loaded.look(v.id())
+	loaded, refusal := s.loaded.peekModel(v.cacheKey())
 	if loaded != nil || refusal != nil {
 		return refusal
 	}
-	if c, _ := s.shelf.get(v.stored.Ready.Key.Name); c.held == nil {
-		return noCopy(c.failed)
+	if c, _ := s.files.copyState(v.row.Ready.Key.Name); c.info == nil {
+		return noCopyError(c.lastError)
 	}
 	return nil
 }
 
-// fit returns why this node cannot run a version, as far as the ledger tells.
-func (s *Store) fit(v *Version) error {
-	switch f := v.stored.Ready; {
+// checkRunnable returns why this node cannot run a version, as far as the ledger tells.
+func (s *Store) checkRunnable(v *Version) error {
+	switch f := v.row.Ready; {
 	case !onnx.Supports(v.Executor):
-		return otherExecutor(v)
-	case f == nil && v.stored.Copying != nil:
-		return unavailable(CodeNotReady,
+		return unsupportedExecutorError(v)
+	case f == nil && v.row.Copying != nil:
+		return unavailableError(CodeNotReady,
 			"Model %s is not ready: its file has not reached a majority of the nodes yet.", v.Name)
 	case f == nil:
-		return unavailable(CodeNotReady,
+		return unavailableError(CodeNotReady,
 			"Model %s is not ready: upload its file with `concordat model upload`.", v.Name)
 	case f.Neural && !s.cfg.Fast:
-		return errSlow
+		return errNoFastKernels
 	case f.Memory > s.cfg.Limits.Memory:
-		return s.tooLarge()
+		return s.tooLargeError()
 	}
 	return nil
 }
 
-func otherExecutor(v *Version) error {
-	return unavailable(CodeRefused, "Model %s was voted for the executor %.40q, and this node has %s: ask a node of another version.", v.Name, v.Executor, onnx.Version)
+func unsupportedExecutorError(v *Version) error {
+	return unavailableError(CodeRefused, "Model %s was voted for the executor %.40q, and this node has %s: ask a node of another version.", v.Name, v.Executor, onnx.Version)
 }
 
-func (s *Store) tooLarge() error {
-	return unavailable(CodeRefused, "The model needs more than the %d bytes of this node's models.max_memory: raise that, or ask another node.", s.cfg.Limits.Memory)
+func (s *Store) tooLargeError() error {
+	return unavailableError(CodeRefused, "The model needs more than the %d bytes of this node's models.max_memory: raise that, or ask another node.", s.cfg.Limits.Memory)
 }
 
-// noCopy tells a caller that the file is missing. The reason is in the log: it names paths.
-func noCopy(why error) error {
+// noCopyError tells a caller that the file is missing. The reason is in the log: it names paths.
+func noCopyError(why error) error {
 	if why == nil || errors.Is(why, errFetching) {
-		return unavailable(CodeNotReady,
+		return unavailableError(CodeNotReady,
 			"This node is still fetching the model's file: ask again later, or ask another node.")
 	}
-	return unavailable(CodeNotReady, "This node has no good copy of the model's file, and got none from the others: ask another node, or upload the file again.")
+	return unavailableError(CodeNotReady, "This node has no good copy of the model's file, and got none from the others: ask another node, or upload the file again.")
 }
 
 // Use calls f with the loaded model. f must not run it.
 func (s *Store) Use(ctx context.Context, v *Version, f func(*onnx.Model) error) error {
 	ctx, cancel := context.WithTimeout(ctx, s.cfg.Limits.Time)
 	defer cancel()
-	e, err := s.acquire(ctx, v)
+	e, err := s.acquireModel(ctx, v)
 	if err != nil {
 		return err
 	}
-	defer s.loaded.leave(e)
+	defer s.loaded.unpinEntry(e)
 	return f(e.model)
 }
 
@@ -131,24 +131,25 @@ func (s *Store) Run(ctx context.Context, v *Version, inputs map[string]*tensor.T
 func (s *Store) RunJob(ctx context.Context, v *Version, job Job) error {
 	waiting, cancel := context.WithTimeout(ctx, s.cfg.Limits.Time)
 	defer cancel()
-	e, err := s.acquire(waiting, v)
+	e, err := s.acquireModel(waiting, v)
 	if err != nil {
 		return err
 	}
-	defer s.loaded.leave(e)
-	caller := askerOf(job.Caller)
-	if !s.turns.take(waiting, caller) {
+	defer s.loaded.unpinEntry(e)
+	caller := identifyCaller(job.Caller)
+	if !s.slots.acquireSlot(waiting, caller) {
 		return errBusy
 	}
-	defer s.turns.release(caller)
-	outputs, err := s.compute(ctx, e.model, job.Inputs, job.Outputs)
+	defer s.slots.releaseSlot(caller)
+	outputs, err := s.runWithinLimits(ctx, e.model, job.Inputs, job.Outputs)
 	if err != nil {
 		return err
 	}
 	return job.Finish(e.model, outputs)
 }
 
-func (s *Store) compute(ctx context.Context, m *onnx.Model, inputs map[string]*tensor.Tensor,
+func (s *Store) runWithinLimits(ctx context.Context, m *onnx.Model,
+	inputs map[string]*tensor.Tensor,
 	outputs []string) (map[string]*tensor.Tensor, error) {
 	l := &s.cfg.Limits
 	running, cancel := context.WithTimeout(ctx, l.Time)
@@ -160,60 +161,61 @@ func (s *Store) compute(ctx context.Context, m *onnx.Model, inputs map[string]*t
 		return nil, frontend.Errorf(http.StatusBadRequest, CodeMemory,
 			"The inference needs more than the %d bytes of this node's models.max_run_memory: send fewer rows.", l.RunMemory)
 	case err != nil && ctx.Err() != nil:
-		return nil, unavailable(CodeTimeout, "The inference was stopped, because its request ended.")
+		return nil, unavailableError(CodeTimeout, "The inference was stopped, because its request ended.")
 	case err != nil && running.Err() != nil:
-		return nil, unavailable(CodeTimeout,
+		return nil, unavailableError(CodeTimeout,
 			"The inference was stopped after the %s of this node's models.timeout: send fewer rows.", l.Time)
 	}
 	return out, err
 }
 
-// take waits for one of the places of a channel. Waiters get them in the order in which they came.
-func take(ctx context.Context, places chan<- struct{}) bool {
+// acquireSemaphore waits for one of the places of a channel. Waiters get them in the order in which
+// they came.
+func acquireSemaphore(ctx context.Context, semaphore chan<- struct{}) bool {
 	select {
-	case places <- struct{}{}:
+	case semaphore <- struct{}{}:
 		return true
 	case <-ctx.Done():
 		return false
 	}
 }
 
-// acquire returns a loaded version, which the caller must leave. A file that turns out damaged is
-// fetched again meanwhile.
-func (s *Store) acquire(ctx context.Context, v *Version) (e *entry, err error) {
-	if err := s.fit(v); err != nil {
+// acquireModel returns a loaded version, which the caller must leave. A file that turns out damaged
+// is fetched again meanwhile.
+func (s *Store) acquireModel(ctx context.Context, v *Version) (e *cacheEntry, err error) {
+	if err := s.checkRunnable(v); err != nil {
 		return nil, err
 	}
-	f := v.stored.Ready
+	f := v.row.Ready
 	for range 2 {
-		if loaded, _ := s.loaded.look(v.id()); loaded == nil {
-			if err := s.shelf.await(ctx, f.Key.Name); err != nil {
-				return nil, noCopy(err)
+		if loaded, _ := s.loaded.peekModel(v.cacheKey()); loaded == nil {
+			if err := s.files.awaitCopy(ctx, f.Key.Name); err != nil {
+				return nil, noCopyError(err)
 			}
 		}
-		if e, err = s.load(ctx, f, v.Executor); !errors.Is(err, sealed.ErrDamaged) {
+		if e, err = s.pinOrLoad(ctx, f, v.Executor); !errors.Is(err, sealed.ErrDamaged) {
 			return e, err
 		}
 	}
-	return nil, noCopy(err)
+	return nil, noCopyError(err)
 }
 
-// load returns the model in a file, which the caller must leave. The load goes on when ctx ends, so
-// that a large model answers a later request.
-func (s *Store) load(ctx context.Context, f *file, executor string) (*entry, error) {
-	e, isNew := s.loaded.enter(modelID{f.Key.Name.Content.Hex(), executor})
-	if isNew && !s.start(func(ctx context.Context) { s.fill(ctx, e, f) }) {
-		s.loaded.finish(e, nil, errBusy, false)
+// pinOrLoad returns the model in a file, which the caller must leave. The load goes on when ctx
+// ends, so that a large model answers a later request.
+func (s *Store) pinOrLoad(ctx context.Context, f *modelFile, executor string) (*cacheEntry, error) {
+	e, isNew := s.loaded.pinEntry(modelID{f.Key.Name.Content.Hex(), executor})
+	if isNew && !s.startGoroutine(func(ctx context.Context) { s.loadEntry(ctx, e, f) }) {
+		s.loaded.finishLoad(e, nil, errBusy, false)
 	}
-	if err := e.await(ctx); err != nil {
-		s.loaded.leave(e)
+	if err := e.awaitLoad(ctx); err != nil {
+		s.loaded.unpinEntry(e)
 		return nil, err
 	}
 	return e, nil
 }
 
-// await returns the result of the load. One that has ended counts even if ctx has, too.
-func (e *entry) await(ctx context.Context) error {
+// awaitLoad returns the result of the load. One that has ended counts even if ctx has, too.
+func (e *cacheEntry) awaitLoad(ctx context.Context) error {
 	select {
 	case <-e.done:
 	case <-ctx.Done():
@@ -222,39 +224,40 @@ func (e *entry) await(ctx context.Context) error {
 	case <-e.done:
 		return e.err
 	default:
-		return unavailable(CodeBusy, "This node is still loading the model: ask again later.")
+		return unavailableError(CodeBusy, "This node is still loading the model: ask again later.")
 	}
 }
 
-// fill loads the model of an entry. It takes a turn, because a load computes, too.
-func (s *Store) fill(ctx context.Context, e *entry, f *file) {
-	if !take(ctx, s.loaded.loading) {
-		s.loaded.finish(e, nil, errBusy, false)
+// loadEntry loads the model of an entry. It takes a turn, because a load computes, too.
+func (s *Store) loadEntry(ctx context.Context, e *cacheEntry, f *modelFile) {
+	if !acquireSemaphore(ctx, s.loaded.loading) {
+		s.loaded.finishLoad(e, nil, errBusy, false)
 		return
 	}
 	defer func() { <-s.loaded.loading }()
-	if !s.turns.take(ctx, loader) {
-		s.loaded.finish(e, nil, errBusy, false)
+	if !s.slots.acquireSlot(ctx, loadCaller) {
+		s.loaded.finishLoad(e, nil, errBusy, false)
 		return
 	}
-	defer s.turns.release(loader)
-	m, err := s.fitIn(ctx, f, e.id.executor)
+	defer s.slots.releaseSlot(loadCaller)
+	m, err := s.loadWithinMemory(ctx, f, e.id.executor)
 	if errors.Is(err, sealed.ErrDamaged) {
-		s.doubt(f.Key.Name)
+		s.invalidateCopy(f.Key.Name)
 	}
 	var refusal *frontend.Error
-	s.loaded.finish(e, m, err, errors.As(err, &refusal) && refusal.Code == CodeRefused)
+	s.loaded.finishLoad(e, m, err, errors.As(err, &refusal) && refusal.Code == CodeRefused)
 }
 
-// fitIn loads a model into the memory that is free. If that is too little, it tries once more
-// without the models that are not in use.
-func (s *Store) fitIn(ctx context.Context, f *file, executor string) (*onnx.Model, error) {
+// loadWithinMemory loads a model into the memory that is free. If that is too little, it tries once
+// more without the models that are not in use.
+func (s *Store) loadWithinMemory(ctx context.Context, f *modelFile,
+	executor string) (*onnx.Model, error) {
 	limit := s.cfg.Limits.Memory
-	taken := s.loaded.shrink(limit - max(f.Memory, f.Key.Size))
-	m, err := s.read(ctx, f, onnx.Limits{Executor: executor, Memory: limit - taken})
+	taken := s.loaded.evictDownTo(limit - max(f.Memory, f.Key.Size))
+	m, err := s.loadSealedFile(ctx, f, onnx.Limits{Executor: executor, Memory: limit - taken})
 	if errors.Is(err, onnx.ErrLimit) && taken > 0 {
-		taken = s.loaded.shrink(0)
-		m, err = s.read(ctx, f, onnx.Limits{Executor: executor, Memory: limit - taken})
+		taken = s.loaded.evictDownTo(0)
+		m, err = s.loadSealedFile(ctx, f, onnx.Limits{Executor: executor, Memory: limit - taken})
 	}
 	switch {
 	case errors.Is(err, sealed.ErrDamaged):
@@ -262,23 +265,25 @@ func (s *Store) fitIn(ctx context.Context, f *file, executor string) (*onnx.Mode
 	case errors.Is(err, onnx.ErrLimit) && taken > 0, ctx.Err() != nil:
 		return nil, errBusy
 	case errors.Is(err, onnx.ErrLimit):
-		return nil, s.tooLarge()
+		return nil, s.tooLargeError()
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, unavailable(CodeTimeout, "The model did not load within %s.", onnx.LoadTime)
+		return nil, unavailableError(CodeTimeout, "The model did not load within %s.",
+			onnx.LoadTime)
 	case err != nil:
-		return nil, unavailable(CodeRefused, "This node cannot run the model: %v.", err)
+		return nil, unavailableError(CodeRefused, "This node cannot run the model: %v.", err)
 	case m.NeedsFastKernels() && !s.cfg.Fast:
-		return nil, errSlow
+		return nil, errNoFastKernels
 	}
 	return m, nil
 }
 
-// read loads a model from its sealed file, block by block.
-func (s *Store) read(ctx context.Context, f *file, limits onnx.Limits) (m *onnx.Model, err error) {
+// loadSealedFile loads a model from its sealed file, block by block.
+func (s *Store) loadSealedFile(ctx context.Context, f *modelFile,
+	limits onnx.Limits) (m *onnx.Model, err error) {
 	if limits.Memory <= 0 {
 		return nil, onnx.ErrLimit
 	}
-	onDisk, err := chunk.OS.Open(s.shelf.path(f.Key.Name))
+	onDisk, err := chunk.OS.Open(s.files.filePath(f.Key.Name))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", sealed.ErrDamaged, err)
 	}

@@ -15,21 +15,21 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestWhichVersionAnswersByDefault(t *testing.T) {
-	w := newWorld(t, 1)
-	first, second := adding(1, 1), adding(2, 1)
+func TestWhichVersionIsTheDefault(t *testing.T) {
+	w := newTestService(t, 1)
+	first, second := addModel(1, 1), addModel(2, 1)
 	w.deploy("m", first)
 	w.vote("m", termsOf(first), termsOf(second))
-	w.nodes[0].answers("m", 1)
-	refusedWith(t, w.nodes[0].Ready(w.find("m", digestOf(second))), CodeNotReady, "upload")
+	w.nodes[0].requireOutput("m", 1)
+	requireError(t, w.nodes[0].Ready(w.find("m", digestOf(second))), CodeNotReady, "upload")
 	w.upload("m", second)
-	w.settle()
-	w.nodes[0].answers("m", 2)
+	w.runUntilIdle()
+	w.nodes[0].requireOutput("m", 2)
 
 	standby := termsOf(second)
 	standby.Standby = true
 	w.vote("m", termsOf(first), standby)
-	w.nodes[0].answers("m", 1)
+	w.nodes[0].requireOutput("m", 1)
 	fixture.Check(t, w.nodes[0].Ready(w.find("m", standby.Digest)))
 	w.vote("m", standby)
 	tx := w.state.Begin()
@@ -38,12 +38,12 @@ func TestWhichVersionAnswersByDefault(t *testing.T) {
 		"standby": {"m", ""}, "no model": {"n", ""}, "no version": {"m", digestOf(first)},
 	} {
 		_, err := Find(tx, c[0], c[1], Caller{})
-		refusedWith(t, err, frontend.CodeResourceNotFound, words)
+		requireError(t, err, frontend.CodeResourceNotFound, words)
 	}
 }
 
 func TestWhoMayCallAndUpload(t *testing.T) {
-	w := newWorld(t, 1)
+	w := newTestService(t, 1)
 	w.write(func(tx *kv.Tx) error {
 		tables.UserCerts.Put(tx, "carol", []byte("PEM"))
 		tables.UserCerts.Put(tx, "erin", []byte("PEM"))
@@ -85,7 +85,7 @@ func TestWhoMayCallAndUpload(t *testing.T) {
 		for _, caller := range callers {
 			_, err := Find(tx, "m", "", caller)
 			calls += sign[err == nil]
-			uploads += sign[w.find("m", "").uploads(tx, caller.Identity)]
+			uploads += sign[w.find("m", "").allowsUploadBy(tx, caller.Identity)]
 		}
 		tx.Release()
 		if calls != c.calls || uploads != c.uploads {
@@ -94,74 +94,74 @@ func TestWhoMayCallAndUpload(t *testing.T) {
 	}
 }
 
-func TestModelsMakeRoomForEachOther(t *testing.T) {
+func TestModelsEvictEachOther(t *testing.T) {
 	const weights = 1 << 20 // of four bytes
-	w := newWorld(t, 1, func(c *Config) { c.Limits.Memory = 10 << 20 })
+	w := newTestService(t, 1, func(c *Config) { c.Limits.Memory = 10 << 20 })
 	n := w.nodes[0]
 	for i, name := range []string{"a", "b", "c"} {
-		w.deploy(name, adding(float32(i), weights))
+		w.deploy(name, addModel(float32(i), weights))
 	}
 	for i, name := range []string{"a", "b", "c"} {
-		n.answers(name, float32(i))
-		if taken := n.loaded.shrink(1 << 30); taken > n.cfg.Limits.Memory {
+		n.requireOutput(name, float32(i))
+		if taken := n.loaded.evictDownTo(1 << 30); taken > n.cfg.Limits.Memory {
 			t.Fatalf("models take %d bytes", taken)
 		}
 	}
 	fixture.Check(t, n.Use(t.Context(), w.find("b", ""), func(*onnx.Model) error {
 		return n.Use(t.Context(), w.find("c", ""), func(*onnx.Model) error {
 			_, err := n.run("a", 1)
-			refusedWith(t, err, CodeBusy, "busy")
+			requireError(t, err, CodeBusy, "busy")
 			return nil
 		})
 	}))
-	n.answers("a", 0)
+	n.requireOutput("a", 0)
 
-	w.deploy("d", adding(3, 3*weights))
-	w.is("d", stateRefused)
+	w.deploy("d", addModel(3, 3*weights))
+	w.requireUploadState("d", stateRefused)
 	small := w.join(func(c *Config) { c.Limits.Memory = 1 << 20 })
-	refusedWith(t, small.Ready(w.find("a", "")), CodeRefused, "models.max_memory")
+	requireError(t, small.Ready(w.find("a", "")), CodeRefused, "models.max_memory")
 }
 
 func TestInferencesKeepTheirLimits(t *testing.T) {
-	w := newWorld(t, 1, func(c *Config) { c.Limits.RunMemory = 8 << 20 })
+	w := newTestService(t, 1, func(c *Config) { c.Limits.RunMemory = 8 << 20 })
 	n := w.nodes[0]
 	w.deploy("m", large)
 	_, err := n.run("m", 100)
-	refusedWith(t, err, CodeMemory, "models.max_run_memory")
+	requireError(t, err, CodeMemory, "models.max_run_memory")
 	err = n.RunJob(t.Context(), w.find("m", ""), Job{})
 	fixture.Fails(t, err, onnx.ErrInput, "no input")
 
 	n.cfg.Limits.Time = time.Nanosecond
 	fixture.Check(t, n.Use(t.Context(), w.find("m", ""), func(m *onnx.Model) error {
-		_, err := n.compute(t.Context(), m, zeros(t, 1), nil)
-		refusedWith(t, err, CodeTimeout, "models.timeout")
+		_, err := n.runWithinLimits(t.Context(), m, zeros(t, 1), nil)
+		requireError(t, err, CodeTimeout, "models.timeout")
 		return nil
 	}))
-	n.turns.take(t.Context(), loader)
+	n.slots.acquireSlot(t.Context(), loadCaller)
 	_, err = n.run("m", 1)
-	refusedWith(t, err, CodeBusy, "busy")
-	n.turns.release(loader)
+	requireError(t, err, CodeBusy, "busy")
+	n.slots.releaseSlot(loadCaller)
 	n.cfg.Limits.Time = time.Minute
-	n.answers("m", 2)
+	n.requireOutput("m", 2)
 }
 
 func TestNodesRefuseWhatTheyCannotRun(t *testing.T) {
-	w := newWorld(t, 1)
+	w := newTestService(t, 1)
 	w.deploy("m", large)
 	slow := w.join(func(c *Config) { c.Fast = false })
-	w.settle()
-	slow.answers("m", 2)
+	w.runUntilIdle()
+	slow.requireOutput("m", 2)
 
 	neural := w.find("m", "")
-	neural.stored.Ready.Neural = true
+	neural.row.Ready.Neural = true
 	fixture.Check(t, w.nodes[0].Ready(neural))
-	refusedWith(t, slow.Ready(neural), CodeRefused, "AVX2")
+	requireError(t, slow.Ready(neural), CodeRefused, "AVX2")
 	neural.Executor = "concordat-onnx/3"
-	refusedWith(t, w.nodes[0].Ready(neural), CodeRefused, "concordat-onnx/3")
+	requireError(t, w.nodes[0].Ready(neural), CodeRefused, "concordat-onnx/3")
 }
 
-func TestOneFileAnswersWithTheExecutorOfEachVote(t *testing.T) {
-	w := newWorld(t, 1)
+func TestOneFileRunsWithTheExecutorOfEachVote(t *testing.T) {
+	w := newTestService(t, 1)
 	n := w.nodes[0]
 	counting := (&onnxtest.Model{ // the rows that are left of ten
 		Inputs:  []onnxtest.Port{{Name: "x", Type: tensor.Float32}},
@@ -173,27 +173,27 @@ func TestOneFileAnswersWithTheExecutorOfEachVote(t *testing.T) {
 		},
 	}).Bytes()
 	w.deploy("new", counting)
-	w.deploy("plain", adding(1, 1))
-	for name, file := range map[string][]byte{"old": counting, "plain": adding(1, 1)} {
+	w.deploy("plain", addModel(1, 1))
+	for name, file := range map[string][]byte{"old": counting, "plain": addModel(1, 1)} {
 		terms := termsOf(file)
 		terms.Executor = onnx.Version1
 		w.vote(name, terms)
-		fixture.Equal(t, n.describe(w.find(name, ""), nil).BetterUnchecked, true)
+		fixture.Equal(t, n.describeVersion(w.find(name, ""), nil).BetterUnchecked, true)
 	}
 	for name, want := range map[string]struct {
 		answer float32
 		better string
 	}{"old": {6, onnx.Version}, "new": {7, ""}, "plain": {1, ""}} {
 		fixture.Equal(t, fixture.Must(n.run(name, 10))(t), want.answer, name)
-		l := n.describe(w.find(name, ""), nil)
+		l := n.describeVersion(w.find(name, ""), nil)
 		fixture.Equal(t, l.BetterWith, want.better, name)
 		fixture.Equal(t, l.BetterUnchecked, false, name)
 	}
 }
 
-func TestCallersTakeTurns(t *testing.T) {
+func TestSlotsAreGrantedRoundRobin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var all turns
+		var all fairQueue
 		all.init(1)
 		gone, leave := context.WithCancel(t.Context())
 		order, proceed := make(chan string, 8), make(chan struct{})
@@ -203,10 +203,10 @@ func TestCallersTakeTurns(t *testing.T) {
 				if id == "gone" {
 					ctx = gone
 				}
-				if all.take(ctx, asker{ID: id}) {
+				if all.acquireSlot(ctx, callerID{ID: id}) {
 					order <- id
 					<-proceed
-					all.release(asker{ID: id})
+					all.releaseSlot(callerID{ID: id})
 				}
 			}()
 			synctest.Wait()

@@ -22,9 +22,9 @@ const headerLater = "x-concordat-later"
 // the callers.
 func (s *Service) Protocol(auth []frontend.Policy) *frontend.Protocol {
 	list := []frontend.Endpoint{
-		reader(http.MethodGet, "/v2", nil, s.about),
-		reader(http.MethodGet, "/v2/health/live", nil, live),
-		reader(http.MethodGet, "/v2/health/ready", nil, s.allReady),
+		readOnlyEndpoint(http.MethodGet, "/v2", nil, s.handleServerMetadata),
+		readOnlyEndpoint(http.MethodGet, "/v2/health/live", nil, handleLive),
+		readOnlyEndpoint(http.MethodGet, "/v2/health/ready", nil, s.handleServerReady),
 	}
 	slow := func(e frontend.Endpoint) frontend.Endpoint {
 		e.Slow = s.Slow
@@ -32,32 +32,33 @@ func (s *Service) Protocol(auth []frontend.Policy) *frontend.Protocol {
 	}
 	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {
 		list = append(list,
-			slow(reader(http.MethodGet, model, auth, s.metadata)),
-			reader(http.MethodGet, model+"/ready", auth, s.ready),
-			slow(reader(http.MethodPost, model+"/verify", auth, s.verify)),
-			reader(http.MethodGet, model+"/records", auth, s.recorded),
-			slow(reader(http.MethodGet, model+"/records/{transaction}", auth, s.records)),
+			slow(readOnlyEndpoint(http.MethodGet, model, auth, s.handleModelMetadata)),
+			readOnlyEndpoint(http.MethodGet, model+"/ready", auth, s.handleModelReady),
+			slow(readOnlyEndpoint(http.MethodPost, model+"/verify", auth, s.handleVerify)),
+			readOnlyEndpoint(http.MethodGet, model+"/records", auth, s.handleRecordedTransactions),
+			slow(readOnlyEndpoint(http.MethodGet, model+"/records/{transaction}", auth,
+				s.handleRecords)),
 			frontend.Endpoint{
-				Verb: http.MethodPost, Path: model + "/infer", Auth: auth, Handler: s.answer,
+				Verb: http.MethodPost, Path: model + "/infer", Auth: auth, Handler: s.handleInfer,
 				After: frontend.AfterCommitReceipt, Slow: s.Slow,
 			})
 	}
 	return &frontend.Protocol{
-		Prefix: "/v2", Endpoints: list, Error: protocol.ErrorBody, Enclose: enclose,
+		Prefix: "/v2", Endpoints: list, Error: protocol.ErrorBody, Enclose: encloseReceipt,
 		Offered: func(c *frontend.Context) bool { return Any(c.Tx()) },
 		Waits:   func(resp *server.Response) bool { return resp.Get(headerLater) == "" },
 	}
 }
 
-func reader(verb, path string, auth []frontend.Policy,
+func readOnlyEndpoint(verb, path string, auth []frontend.Policy,
 	h func(*frontend.Context) error) frontend.Endpoint {
 	return frontend.Endpoint{
 		Verb: verb, Path: path, Auth: auth, Handler: h, Mode: frontend.ReadOnly,
 	}
 }
 
-// admitted returns a version of the model of the request's path, if the caller is admitted.
-func admitted(c *frontend.Context, version string, auditors bool) (*Version, error) {
+// authorizeCaller returns a version of the model of the request's path, if the caller is admitted.
+func authorizeCaller(c *frontend.Context, version string, auditors bool) (*Version, error) {
 	v, err := Find(c.Tx(), c.DecodedParam("name"), version,
 		Caller{Identity: c.Caller, Auditor: auditors})
 	var e *frontend.Error
@@ -67,21 +68,21 @@ func admitted(c *frontend.Context, version string, auditors bool) (*Version, err
 	return v, err
 }
 
-func (s *Service) about(c *frontend.Context) error {
+func (s *Service) handleServerMetadata(c *frontend.Context) error {
 	return c.JSON(map[string]any{
 		"name": "concordat", "version": s.Program, "extensions": []string{"binary_tensor_data"},
 	})
 }
 
-func live(c *frontend.Context) error { return c.JSON(map[string]bool{"live": true}) }
+func handleLive(c *frontend.Context) error { return c.JSON(map[string]bool{"live": true}) }
 
-// allReady says whether this node can answer with the default version of every model. It answers
-// anybody, so it gives no reason: that may tell what is in a model.
-func (s *Service) allReady(c *frontend.Context) (err error) {
+// handleServerReady says whether this node can answer with the default version of every model. It
+// answers anybody, so it gives no reason: that may tell what is in a model.
+func (s *Service) handleServerReady(c *frontend.Context) (err error) {
 	tables.Models.Readable(c.Tx(), func(name string, m tables.Model) {
-		usual, _ := pick(c.Tx(), name, m, "") // there is none if all are on standby
-		if err == nil && usual != nil && s.Store.Ready(usual) != nil {
-			err = unavailable(CodeNotReady,
+		defaultVersion, _ := selectVersion(c.Tx(), name, m, "") // there is none if all are on standby
+		if err == nil && defaultVersion != nil && s.Store.Ready(defaultVersion) != nil {
+			err = unavailableError(CodeNotReady,
 				"Model %s is not ready on this node: `concordat model list` says why.", name)
 		}
 	})
@@ -91,8 +92,8 @@ func (s *Service) allReady(c *frontend.Context) (err error) {
 	return c.JSON(map[string]bool{"ready": true})
 }
 
-func (s *Service) ready(c *frontend.Context) error {
-	v, err := admitted(c, c.DecodedParam("version"), true)
+func (s *Service) handleModelReady(c *frontend.Context) error {
+	v, err := authorizeCaller(c, c.DecodedParam("version"), true)
 	if err != nil {
 		return err
 	}
@@ -102,8 +103,8 @@ func (s *Service) ready(c *frontend.Context) error {
 	return c.JSON(map[string]any{"name": v.Name, "ready": true})
 }
 
-func (s *Service) metadata(c *frontend.Context) error {
-	v, err := admitted(c, c.DecodedParam("version"), true)
+func (s *Service) handleModelMetadata(c *frontend.Context) error {
+	v, err := authorizeCaller(c, c.DecodedParam("version"), true)
 	if err != nil {
 		return err
 	}
@@ -129,46 +130,47 @@ func admitBody(c *frontend.Context) error {
 	return c.ChargeAnswer(renderFactor * int64(len(c.Req.Body)))
 }
 
-// request reads the body.
-func request(c *frontend.Context) (*protocol.Request, error) {
+// parseRequest reads the body.
+func parseRequest(c *frontend.Context) (*protocol.Request, error) {
 	if err := admitBody(c); err != nil {
 		return nil, err
 	}
 	r, err := protocol.ParseClientRequest(c.Req.Body, c.Req.Get(protocol.HeaderLength))
 	if err != nil {
-		return nil, invalid(err)
+		return nil, invalidInputError(err)
 	}
 	return r, nil
 }
 
-// requestFor also reads a body without JSON, whose input only the model can name.
-func (s *Service) requestFor(c *frontend.Context, v *Version) (r *protocol.Request, err error) {
+// parseRequestFor also reads a body without JSON, whose input only the model can name.
+func (s *Service) parseRequestFor(c *frontend.Context,
+	v *Version) (r *protocol.Request, err error) {
 	if c.Req.Get(protocol.HeaderLength) != "0" {
-		return request(c)
+		return parseRequest(c)
 	}
 	if err := admitBody(c); err != nil {
 		return nil, err
 	}
 	err = s.Store.Use(c.Ctx, v, func(m *onnx.Model) error {
 		if r, err = protocol.ParseRawRequest(c.Req.Body, m.Inputs()); err != nil {
-			return invalid(err)
+			return invalidInputError(err)
 		}
 		return nil
 	})
 	return r, err
 }
 
-// answer runs a model, and binds the claims to the transaction that records it.
-func (s *Service) answer(c *frontend.Context) error {
-	v, err := admitted(c, c.DecodedParam("version"), false)
+// handleInfer runs a model, and binds the claims to the transaction that records it.
+func (s *Service) handleInfer(c *frontend.Context) error {
+	v, err := authorizeCaller(c, c.DecodedParam("version"), false)
 	if err != nil {
 		return err
 	}
-	r, err := s.requestFor(c, v)
+	r, err := s.parseRequestFor(c, v)
 	if err != nil {
 		return err
 	}
-	return s.infer(c.Ctx, c, v, r, func(a *protocol.Answer) {
+	return s.inferAndRecord(c.Ctx, c, v, r, func(a *protocol.Answer) {
 		c.SetClaims(claimsDigest(a.Claims))
 		if r.Later {
 			c.Resp.Set(headerLater, "receipt")
@@ -193,38 +195,40 @@ func setBody(resp *server.Response, body []byte, jsonLength string) {
 	resp.Set(protocol.HeaderLength, jsonLength)
 }
 
-func enclose(resp *server.Response, receipt []byte) {
+func encloseReceipt(resp *server.Response, receipt []byte) {
 	body, jsonLength := protocol.WithReceipt(resp.Body, resp.Get(protocol.HeaderLength), receipt)
 	setBody(resp, body, jsonLength)
 }
 
-// verify says whether the claims of an earlier answer hold. It computes only what a committed
+// handleVerify says whether the claims of an earlier answer hold. It computes only what a committed
 // transaction has recorded. Otherwise a caller could guess outputs until one is confirmed, and so
 // ask the model without a record.
-func (s *Service) verify(c *frontend.Context) error {
-	r, err := request(c)
+func (s *Service) handleVerify(c *frontend.Context) error {
+	r, err := parseRequest(c)
 	if err != nil {
 		return err
 	}
 	claims, err := protocol.ParseClaims(r.Claims)
 	if err != nil {
-		return invalid(err)
+		return invalidInputError(err)
 	}
-	v, err := admitted(c, cmp.Or(c.DecodedParam("version"), claims.Model), true)
+	v, err := authorizeCaller(c, cmp.Or(c.DecodedParam("version"), claims.Model), true)
 	if err != nil {
 		return err
 	}
-	list, err := s.recordsIn(c, v, r.Transaction)
+	list, err := s.loadRecords(c, v, r.Transaction)
 	if err != nil {
 		return err
 	}
 	digest := claimsDigest(r.Claims).Hex()
-	if !slices.ContainsFunc(list, func(r record) bool { return r.ClaimsDigest == digest }) {
+	if !slices.ContainsFunc(list, func(r inferenceRecord) bool {
+		return r.ClaimsDigest == digest
+	}) {
 		return c.JSON(protocol.Verdict{Reason: "the transaction has no inference with these claims"})
 	}
 	v.Executor = claims.Executor // members may have voted for another one since
 	err = claims.Replay(v.Digest, r, func() (outputs protocol.Tensors, err error) {
-		err = s.compute(c.Ctx, c, v, r, func(got result) error {
+		err = s.runModel(c.Ctx, c, v, r, func(got inferenceResult) error {
 			outputs = got.outputs
 			return nil
 		})

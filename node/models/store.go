@@ -64,76 +64,81 @@ type Nodes interface {
 // Store has the models of one node. It is safe for concurrent use.
 type Store struct {
 	cfg     Config
-	shelf   shelf   // the files
-	loaded  cache   // the models in memory
-	uploads uploads // those that are under way, on the primary
-	turns   turns   // of the inferences and loads
-	// keeping and leading wake the two goroutines of Serve.
-	keeping, leading bell
-	// whole is true once the state has its private part, which it lacks during a recovery.
-	whole atomic.Bool
-	// surveyed is done when the folder was first compared with the ledger.
-	surveyed sync.Once
+	files   fileStore  // the files
+	loaded  modelCache // the models in memory
+	uploads uploadSet  // those that are under way, on the primary
+	slots   fairQueue  // of the inferences and loads
+	// wakeReconciler and leading wake the two goroutines of Serve.
+	wakeReconciler, wakePrimary wakeSignal
+	// hasPrivateState is true once the state has its private part, which it lacks during a
+	// recovery.
+	hasPrivateState atomic.Bool
+	// leftoverScan is done when the folder was first compared with the ledger.
+	leftoverScan sync.Once
 
-	life context.Context
-	end  context.CancelFunc
-	mu   sync.Mutex // orders the start of work and the end of life
-	work sync.WaitGroup
+	ctx        context.Context
+	cancel     context.CancelFunc
+	mu         sync.Mutex // orders the start of work and the end of life
+	goroutines sync.WaitGroup
 }
 
 // New makes a Store. It touches no file yet.
 func New(cfg Config) *Store {
 	s := &Store{
-		cfg: cfg, keeping: make(bell, 1), leading: make(bell, 1),
+		cfg: cfg, wakeReconciler: make(wakeSignal, 1), wakePrimary: make(wakeSignal, 1),
 	}
-	s.turns.init(cfg.Limits.AtOnce)
-	s.shelf.init(&s.cfg)
+	s.slots.init(cfg.Limits.AtOnce)
+	s.files.init(&s.cfg)
 	s.loaded.init()
-	s.uploads.all = map[uploadID]*upload{}
-	s.life, s.end = context.WithCancel(context.Background())
+	s.uploads.all = map[uploadID]*pendingUpload{}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s
 }
 
 // Follow registers what the Store does when the state changes.
 func (s *Store) Follow(state *kv.Store) {
-	for _, table := range []string{tables.ModelsTable, keys.Name} {
+	for _, table := range []string{tables.ModelsTable, keysTable.Name} {
 		state.OnApply(table, func(ledger.TxID, ledger.MapWrites) {
-			s.keeping.ring()
-			s.leading.ring()
+			s.wakeReconciler.notify()
+			s.wakePrimary.notify()
 		})
 	}
 }
 
 // Serve keeps the files in step with the ledger until ctx ends. It needs the whole state.
 func (s *Store) Serve(ctx context.Context) {
-	s.shelf.removeUnfinished()
-	s.whole.Store(true)
-	s.start(func(ctx context.Context) { s.repeat(ctx, s.keeping, s.keep) })
-	s.start(func(ctx context.Context) { s.repeat(ctx, s.leading, s.lead) })
+	s.files.removeTempFiles()
+	s.hasPrivateState.Store(true)
+	s.startGoroutine(func(ctx context.Context) {
+		s.runRounds(ctx, s.wakeReconciler, s.reconcileFiles)
+	})
+	s.startGoroutine(func(ctx context.Context) {
+		s.runRounds(ctx, s.wakePrimary, s.runPrimaryRound)
+	})
 	<-ctx.Done()
 	s.mu.Lock()
-	s.end()
+	s.cancel()
 	s.mu.Unlock()
-	s.work.Wait()
-	s.uploads.drop(func(*upload) bool { return true })
+	s.goroutines.Wait()
+	s.uploads.dropMatching(func(*pendingUpload) bool { return true })
 }
 
-// start runs f on a goroutine, unless the Store has ended.
-func (s *Store) start(f func(context.Context)) (started bool) {
+// startGoroutine runs f on a goroutine, unless the Store has ended.
+func (s *Store) startGoroutine(f func(context.Context)) (started bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.life.Err() != nil {
+	if s.ctx.Err() != nil {
 		return false
 	}
-	s.work.Go(func() { f(s.life) })
+	s.goroutines.Go(func() { f(s.ctx) })
 	return true
 }
 
-// bell wakes one goroutine.
-type bell chan struct{}
+// wakeSignal wakes one goroutine.
+type wakeSignal chan struct{}
 
-// ring never blocks.
-func (b bell) ring() {
+// notify never blocks.
+func (b wakeSignal) notify() {
 	select {
 	case b <- struct{}{}:
 	default:
@@ -142,26 +147,26 @@ func (b bell) ring() {
 
 // The pauses between two rounds of a goroutine. They are short after a change, and then grow.
 const (
-	shortPause = 20 * time.Millisecond
-	longPause  = time.Second
+	minRoundDelay = 20 * time.Millisecond
+	maxRoundDelay = time.Second
 )
 
-// repeat runs rounds until ctx ends. It logs an error once, however often it comes in a row.
-func (s *Store) repeat(ctx context.Context, wake bell, round func(context.Context) error) {
-	said := ""
-	for pause := longPause; ; pause = min(2*pause, longPause) {
+// runRounds runs rounds until ctx ends. It logs an error once, however often it comes in a row.
+func (s *Store) runRounds(ctx context.Context, wake wakeSignal, round func(context.Context) error) {
+	lastLogged := ""
+	for delay := maxRoundDelay; ; delay = min(2*delay, maxRoundDelay) {
 		if err := round(ctx); err == nil {
-			said = ""
-		} else if ctx.Err() == nil && err.Error() != said {
-			said = err.Error()
+			lastLogged = ""
+		} else if ctx.Err() == nil && err.Error() != lastLogged {
+			lastLogged = err.Error()
 			s.cfg.Log.Warn("the work on models is put off", "err", err)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-wake:
-			pause = shortPause / 2
-		case <-time.After(pause):
+			delay = minRoundDelay / 2
+		case <-time.After(delay):
 		}
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// abandoned is the time without a part after which an upload is dropped.
-const abandoned = 10 * time.Minute
+// uploadIdleTimeout is the time without a part after which an upload is dropped.
+const uploadIdleTimeout = 10 * time.Minute
 
 // The states of a version's file, in their order.
 const (
@@ -31,8 +31,8 @@ const (
 	stateReady     = "ready"
 )
 
-// progress tells how far the file of a version is.
-type progress struct {
+// uploadProgress tells how far the file of a version is.
+type uploadProgress struct {
 	State    string `json:"state"`
 	Received int64  `json:"received"` // the offset of the next part
 	Reason   string `json:"reason,omitempty"`
@@ -45,76 +45,77 @@ type uploadID struct {
 	caller string
 }
 
-// upload is a file on its way to the ledger. Its fields are guarded by the lock of uploads.
-type upload struct {
+// pendingUpload is a file on its way to the ledger. Its fields are guarded by the lock of uploads.
+type pendingUpload struct {
 	id uploadID
-	progress
-	touched time.Time
-	draft   *draft
-	writer  *sealed.Writer
+	uploadProgress
+	lastActivity time.Time
+	temp         *tempFile
+	writer       *sealed.Writer
 }
 
-// uploads are those that this node has taken. One lock is enough: a part takes milliseconds.
-type uploads struct {
+// uploadSet are those that this node has taken. One lock is enough: a part takes milliseconds.
+type uploadSet struct {
 	mu  sync.Mutex
-	all map[uploadID]*upload
+	all map[uploadID]*pendingUpload
 }
 
-// drop ends some uploads. Those that are being checked end by themselves.
-func (us *uploads) drop(which func(*upload) bool) {
+// dropMatching ends some uploads. Those that are being checked end by themselves.
+func (us *uploadSet) dropMatching(which func(*pendingUpload) bool) {
 	us.mu.Lock()
 	defer us.mu.Unlock()
 	for _, u := range us.all {
 		if u.State != stateChecking && which(u) {
-			us.remove(u)
+			us.removeLocked(u)
 		}
 	}
 }
 
-// remove needs the lock.
-func (us *uploads) remove(u *upload) {
-	u.draft.discard()
+// removeLocked needs the lock.
+func (us *uploadSet) removeLocked(u *pendingUpload) {
+	u.temp.discard()
 	delete(us.all, u.id)
 }
 
-// progress returns how far a caller's upload is. It needs the lock of uploads.
-func (s *Store) progress(v *Version, caller string) progress {
-	kept := s.kept(v)
-	if u := s.uploads.all[uploadID{v.Digest, v.Size, caller}]; u != nil && kept == stateWaiting {
-		return u.progress
+// progressLocked returns how far a caller's upload is. It needs the lock of uploads.
+func (s *Store) progressLocked(v *Version, caller string) uploadProgress {
+	state := s.storedState(v)
+	if u := s.uploads.all[uploadID{v.Digest, v.Size, caller}]; u != nil && state == stateWaiting {
+		return u.uploadProgress
 	}
-	if kept == stateWaiting {
-		return progress{State: kept}
+	if state == stateWaiting {
+		return uploadProgress{State: state}
 	}
-	return progress{State: kept, Received: v.Size}
+	return uploadProgress{State: state, Received: v.Size}
 }
 
-// kept returns the state of a version by the ledger and this node's copies. A file that this node
-// gets from nowhere counts as lost, so that it can be uploaded again.
-func (s *Store) kept(v *Version) string {
+// storedState returns the state of a version by the ledger and this node's copies. A file that this
+// node gets from nowhere counts as lost, so that it can be uploaded again.
+func (s *Store) storedState(v *Version) string {
 	state := stateWaiting
-	for _, f := range v.stored.files() {
-		c, _ := s.shelf.get(f.Key.Name)
-		if f == v.stored.Ready && s.shelf.holds(f.Key.Name) {
+	for _, f := range v.row.allFiles() {
+		c, _ := s.files.copyState(f.Key.Name)
+		if f == v.row.Ready && s.files.hasVerifiedCopy(f.Key.Name) {
 			return stateReady
 		}
-		if c.failed == nil {
+		if c.lastError == nil {
 			state = stateCopying
 		}
 	}
 	return state
 }
 
-// receive takes one part. It ignores a part that is not needed, so that parts can be repeated.
-func (s *Store) receive(v *Version, caller string, offset int64, part []byte) (progress, error) {
+// receivePart takes one part. It ignores a part that is not needed, so that parts can be repeated.
+func (s *Store) receivePart(v *Version, caller string, offset int64,
+	part []byte) (uploadProgress, error) {
 	s.uploads.mu.Lock()
 	defer s.uploads.mu.Unlock()
-	id, now := uploadID{v.Digest, v.Size, caller}, s.progress(v, caller)
+	id, now := uploadID{v.Digest, v.Size, caller}, s.progressLocked(v, caller)
 	switch {
 	case now.State == stateChecking || now.State == stateCopying || now.State == stateReady:
 		return now, nil
 	case offset == 0:
-		if err := s.begin(id); err != nil {
+		if err := s.beginUpload(id); err != nil {
 			return now, err
 		}
 	case offset != now.Received:
@@ -122,27 +123,27 @@ func (s *Store) receive(v *Version, caller string, offset int64, part []byte) (p
 			"The next part begins at offset %d, not at %d.", now.Received, offset)
 	}
 	u := s.uploads.all[id]
-	if err := s.append(u, part, v.Executor); err != nil {
-		s.uploads.remove(u)
+	if err := s.appendPart(u, part, v.Executor); err != nil {
+		s.uploads.removeLocked(u)
 		return now, err
 	}
-	return u.progress, nil
+	return u.uploadProgress, nil
 }
 
 // codeOffset means that a part does not continue the upload.
 const codeOffset = "UploadOffsetMismatch"
 
-// begin replaces a caller's upload by an empty one, with a new key.
-func (s *Store) begin(id uploadID) error {
+// beginUpload replaces a caller's upload by an empty one, with a new key.
+func (s *Store) beginUpload(id uploadID) error {
 	if old := s.uploads.all[id]; old != nil {
-		s.uploads.remove(old)
+		s.uploads.removeLocked(old)
 	}
 	digest, err := hex.DecodeString(id.digest)
 	if err != nil || len(digest) != len(ledger.Digest{}) ||
 		hex.EncodeToString(digest) != id.digest {
 		return fmt.Errorf("%w: the voted digest is no SHA-256", sealed.ErrContent)
 	}
-	d, err := s.shelf.begin(sealed.FileSize(id.size))
+	d, err := s.files.createTemp(sealed.FileSize(id.size))
 	if err != nil {
 		return err
 	}
@@ -151,17 +152,17 @@ func (s *Store) begin(id uploadID) error {
 		d.discard()
 		return err
 	}
-	s.uploads.all[id] = &upload{id: id, draft: d, writer: w}
+	s.uploads.all[id] = &pendingUpload{id: id, temp: d, writer: w}
 	return nil
 }
 
-// append seals a part. The last one starts the check, with an executor.
-func (s *Store) append(u *upload, part []byte, executor string) error {
+// appendPart seals a part. The last one starts the check, with an executor.
+func (s *Store) appendPart(u *pendingUpload, part []byte, executor string) error {
 	if _, err := u.writer.Write(part); err != nil {
 		return err
 	}
-	u.progress = progress{State: stateReceiving, Received: u.writer.Written()}
-	if u.touched = s.cfg.Now(); u.Received < u.id.size {
+	u.uploadProgress = uploadProgress{State: stateReceiving, Received: u.writer.Written()}
+	if u.lastActivity = s.cfg.Now(); u.Received < u.id.size {
 		return nil
 	}
 	key, err := u.writer.Key()
@@ -169,35 +170,38 @@ func (s *Store) append(u *upload, part []byte, executor string) error {
 		return err
 	}
 	u.State = stateChecking
-	check := func(ctx context.Context) { s.conclude(u, s.admit(ctx, u.draft, key, executor)) }
-	if !s.start(check) {
+	check := func(ctx context.Context) {
+		s.finishUpload(u, s.admitUpload(ctx, u.temp, key, executor))
+	}
+	if !s.startGoroutine(check) {
 		return errBusy
 	}
 	return nil
 }
 
-// admit loads an uploaded file, and writes its key to the ledger. The answer to the last part does
-// not wait for that, because a backup that forwarded it waits only for seconds.
-func (s *Store) admit(ctx context.Context, d *draft, key sealed.Key, executor string) (err error) {
-	s.shelf.expect(key.Name, unnamed)
+// admitUpload loads an uploaded file, and writes its key to the ledger. The answer to the last part
+// does not wait for that, because a backup that forwarded it waits only for seconds.
+func (s *Store) admitUpload(ctx context.Context, d *tempFile, key sealed.Key,
+	executor string) (err error) {
+	s.files.trackFile(key.Name, notOnLedger)
 	defer func() {
 		if err != nil {
-			err = errors.Join(err, s.shelf.remove(key.Name))
+			err = errors.Join(err, s.files.removeFile(key.Name))
 		}
 	}()
 	if err := d.publish(key.Name); err != nil {
 		return err
 	}
-	f := &file{Key: key}
-	e, err := s.load(ctx, f, executor)
+	f := &modelFile{Key: key}
+	e, err := s.pinOrLoad(ctx, f, executor)
 	if err != nil {
 		return err
 	}
 	f.Memory, f.Neural = e.model.Memory(), e.model.NeedsFastKernels()
-	s.loaded.leave(e)
-	id, err := s.record(f)
+	s.loaded.unpinEntry(e)
+	id, err := s.recordFileKey(f)
 	if err == nil {
-		s.shelf.update(key.Name, func(c *copyOf) { c.from = id.Seqno })
+		s.files.updateCopy(key.Name, func(c *localCopy) { c.namedFrom = id.Seqno })
 	}
 	return err
 }
@@ -205,15 +209,15 @@ func (s *Store) admit(ctx context.Context, d *draft, key sealed.Key, executor st
 // errNotRecorded ends an upload whose key did not get onto the ledger.
 var errNotRecorded = errors.New("the key of the file was not written")
 
-// record writes the key of a checked file.
-func (s *Store) record(f *file) (id ledger.TxID, err error) {
+// recordFileKey writes the key of a checked file.
+func (s *Store) recordFileKey(f *modelFile) (id ledger.TxID, err error) {
 	const attempts = 10
 	l, digest := s.cfg.Ledger(), f.Key.Name.Content.Hex()
 	for range attempts {
 		tx := l.Begin()
-		row, _, err := keys.Get(tx, digest)
+		row, _, err := keysTable.Get(tx, digest)
 		if err == nil {
-			err = row.replace(tx, digest, stored{Copying: f, Ready: row.Ready})
+			err = row.replaceRow(tx, digest, keyRow{Copying: f, Ready: row.Ready})
 		}
 		if err != nil {
 			tx.Release()
@@ -228,42 +232,44 @@ func (s *Store) record(f *file) (id ledger.TxID, err error) {
 	return id, errNotRecorded
 }
 
-// conclude ends the check of an upload. Only a refusal is kept, for the caller to read. After an
-// election the caller finds no upload, and begins again.
-func (s *Store) conclude(u *upload, err error) {
+// finishUpload ends the check of an upload. Only a refusal is kept, for the caller to read. After
+// an election the caller finds no upload, and begins again.
+func (s *Store) finishUpload(u *pendingUpload, err error) {
 	s.uploads.mu.Lock()
 	defer s.uploads.mu.Unlock()
 	if err == nil {
-		s.uploads.remove(u)
+		s.uploads.removeLocked(u)
 		return
 	}
-	s.cfg.Log.Warn("an uploaded model was not taken", "digest", u.id.digest, "err", private(err))
+	s.cfg.Log.Warn("an uploaded model was not taken", "digest", u.id.digest, "err",
+		redactError(err))
 	if errors.Is(err, errNotRecorded) {
-		s.uploads.remove(u)
+		s.uploads.removeLocked(u)
 		return
 	}
-	u.draft.discard()
-	u.progress = progress{State: stateRefused, Reason: answerTo(err).Message}
-	u.touched = s.cfg.Now()
+	u.temp.discard()
+	u.uploadProgress = uploadProgress{State: stateRefused, Reason: uploadErrorResponse(err).Message}
+	u.lastActivity = s.cfg.Now()
 }
 
-// private returns an error for the log. The host reads that, and must not learn what is in a model.
-func private(err error) error {
+// redactError returns an error for the log. The host reads that, and must not learn what is in a
+// model.
+func redactError(err error) error {
 	if e := (*frontend.Error)(nil); errors.As(err, &e) {
 		return errors.New(e.Code)
 	}
 	return err
 }
 
-// answerTo returns the answer to an upload that failed.
-func answerTo(err error) (e *frontend.Error) {
+// uploadErrorResponse returns the answer to an upload that failed.
+func uploadErrorResponse(err error) (e *frontend.Error) {
 	switch {
 	case errors.As(err, &e):
 		return e
 	case errors.Is(err, sealed.ErrContent):
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidInput,
 			"The upload is dropped, because %v: upload the file that members voted in.", err)
-	case errors.Is(err, errNoRoom):
+	case errors.Is(err, errDiskFull):
 		return frontend.Errorf(http.StatusInsufficientStorage, frontend.CodeInsufficientStorage,
 			"The upload is dropped, because on the primary %v.", err)
 	}

@@ -28,8 +28,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// world is a service whose nodes share one state. A test runs their rounds itself.
-type world struct {
+// testService is a service whose nodes share one state. A test runs their rounds itself.
+type testService struct {
 	t       *testing.T
 	state   *kv.Store
 	nodes   []*testNode
@@ -39,21 +39,21 @@ type world struct {
 	elapsed atomic.Int64 // nanoseconds; uploads read the clock in the background
 }
 
-func (w *world) now() time.Time          { return time.Unix(1e9, w.elapsed.Load()) }
-func (w *world) advance(d time.Duration) { w.elapsed.Add(int64(d)) }
+func (w *testService) now() time.Time          { return time.Unix(1e9, w.elapsed.Load()) }
+func (w *testService) advance(d time.Duration) { w.elapsed.Add(int64(d)) }
 
 // testNode is a Store with its view of the world.
 type testNode struct {
 	*Store
 	frontend.Ledger
-	w          *world
+	w          *testService
 	id         string
 	dead, full bool
 	log        bytes.Buffer
 }
 
-func newWorld(t *testing.T, nodes int, change ...func(*Config)) *world {
-	w := &world{t: t, state: kv.NewMemory()}
+func newTestService(t *testing.T, nodes int, change ...func(*Config)) *testService {
+	w := &testService{t: t, state: kv.NewMemory()}
 	t.Cleanup(func() { _ = w.state.Close() })
 	for range nodes {
 		w.join(change...)
@@ -61,7 +61,7 @@ func newWorld(t *testing.T, nodes int, change ...func(*Config)) *world {
 	return w
 }
 
-func (w *world) join(change ...func(*Config)) *testNode {
+func (w *testService) join(change ...func(*Config)) *testNode {
 	n := &testNode{w: w, id: fmt.Sprint(len(w.nodes))}
 	cfg := Config{
 		Dir:  filepath.Join(w.t.TempDir(), "models"),
@@ -77,8 +77,8 @@ func (w *world) join(change ...func(*Config)) *testNode {
 		f(&cfg)
 	}
 	n.Store = New(cfg)
-	n.whole.Store(true)
-	w.t.Cleanup(func() { n.end(); n.work.Wait() })
+	n.hasPrivateState.Store(true)
+	w.t.Cleanup(func() { n.cancel(); n.goroutines.Wait() })
 	w.nodes = append(w.nodes, n)
 	return n
 }
@@ -116,7 +116,7 @@ func (n *testNode) Lenders() (ids []string) {
 	return ids
 }
 
-func (w *world) node(id string) *testNode {
+func (w *testService) node(id string) *testNode {
 	return w.nodes[slices.IndexFunc(w.nodes, func(n *testNode) bool { return n.id == id })]
 }
 
@@ -134,20 +134,21 @@ func (n *testNode) HoldsModel(_ context.Context, node, name string) (bool, error
 	return n.w.node(node).Holds(name), nil
 }
 
-// settle lets the living nodes do their work, until there is none left.
-func (w *world) settle() {
+// runUntilIdle lets the living nodes do their work, until there is none left.
+func (w *testService) runUntilIdle() {
 	w.t.Helper()
 	for range 3 {
-		w.advance(longestRetry)
+		w.advance(maxFetchBackoff)
 		for _, n := range w.nodes {
-			if n.work.Wait(); !n.dead {
-				fixture.Check(w.t, errors.Join(n.keep(w.t.Context()), n.lead(w.t.Context())))
+			if n.goroutines.Wait(); !n.dead {
+				fixture.Check(w.t, errors.Join(n.reconcileFiles(w.t.Context()),
+					n.runPrimaryRound(w.t.Context())))
 			}
 		}
 	}
 }
 
-func (w *world) write(f func(tx *kv.Tx) error) {
+func (w *testService) write(f func(tx *kv.Tx) error) {
 	w.t.Helper()
 	tx := w.state.Begin()
 	fixture.Check(w.t, f(tx))
@@ -157,8 +158,8 @@ func (w *world) write(f func(tx *kv.Tx) error) {
 // secretText is in the file of every model of these tests.
 const secretText = "the_secret_weights"
 
-// adding returns a model that adds a number to its input, once for each of so many weights.
-func adding(number float32, weights int) []byte {
+// addModel returns a model that adds a number to its input, once for each of so many weights.
+func addModel(number float32, weights int) []byte {
 	return withOperator("Add", slices.Repeat([]float32{number}, weights))
 }
 
@@ -181,7 +182,7 @@ func termsOf(file []byte) tables.ModelVersion {
 }
 
 // vote replaces the versions of a name.
-func (w *world) vote(name string, versions ...tables.ModelVersion) {
+func (w *testService) vote(name string, versions ...tables.ModelVersion) {
 	w.t.Helper()
 	w.write(func(tx *kv.Tx) error {
 		if len(versions) == 0 {
@@ -192,48 +193,49 @@ func (w *world) vote(name string, versions ...tables.ModelVersion) {
 	})
 }
 
-func (w *world) find(name, digest string) *Version {
+func (w *testService) find(name, digest string) *Version {
 	w.t.Helper()
 	tx := w.state.Begin()
 	defer tx.Release()
-	return fixture.Must(find(tx, name, digest))(w.t)
+	return fixture.Must(findVersion(tx, name, digest))(w.t)
 }
 
 // put sends a part of the version with a digest to the primary.
-func (w *world) put(name, digest, caller string, offset int, part []byte) (progress, error) {
-	p, err := w.nodes[w.primary].receive(w.find(name, digest), caller, int64(offset), part)
+func (w *testService) put(name, digest, caller string, offset int,
+	part []byte) (uploadProgress, error) {
+	p, err := w.nodes[w.primary].receivePart(w.find(name, digest), caller, int64(offset), part)
 	if err != nil {
-		return p, answerTo(err)
+		return p, uploadErrorResponse(err)
 	}
 	return p, nil
 }
 
 // upload sends a file in three parts, and waits for its check.
-func (w *world) upload(name string, file []byte) {
+func (w *testService) upload(name string, file []byte) {
 	w.t.Helper()
 	offset := 0
 	for part := range slices.Chunk(file, len(file)/3+1) {
 		fixture.Must(w.put(name, digestOf(file), "alice", offset, part))(w.t)
 		offset += len(part)
 	}
-	w.nodes[w.primary].work.Wait()
+	w.nodes[w.primary].goroutines.Wait()
 }
 
 // deploy makes a file the only version of a name, and ready.
-func (w *world) deploy(name string, file []byte) {
+func (w *testService) deploy(name string, file []byte) {
 	w.t.Helper()
 	w.vote(name, termsOf(file))
 	w.upload(name, file)
-	w.settle()
+	w.runUntilIdle()
 }
 
-// is checks how far the primary says that the upload is.
-func (w *world) is(name, state string) progress {
+// requireUploadState checks how far the primary says that the upload is.
+func (w *testService) requireUploadState(name, state string) uploadProgress {
 	w.t.Helper()
 	n := w.nodes[w.primary]
 	n.uploads.mu.Lock()
 	defer n.uploads.mu.Unlock()
-	p := n.progress(w.find(name, ""), "alice")
+	p := n.progressLocked(w.find(name, ""), "alice")
 	if p.State != state {
 		w.t.Fatalf("model %s is %+v, want %s", name, p, state)
 	}
@@ -254,15 +256,15 @@ func (n *testNode) run(name string, rows int) (float32, error) {
 	return tensor.Data[float32](out["y"])[0], nil
 }
 
-func (n *testNode) answers(name string, want float32) {
+func (n *testNode) requireOutput(name string, want float32) {
 	n.w.t.Helper()
 	if got, err := n.run(name, 1); err != nil || got != want {
 		n.w.t.Fatalf("node %s answers %v, %v; want %v", n.id, got, err, want)
 	}
 }
 
-// files returns the paths of all files in the node's folder. None may have plain bytes.
-func (n *testNode) files(want int) []string {
+// requireFiles returns the paths of all files in the node's folder. None may have plain bytes.
+func (n *testNode) requireFiles(want int) []string {
 	n.w.t.Helper()
 	paths := fixture.Must(filepath.Glob(filepath.Join(n.cfg.Dir, "*")))(n.w.t)
 	if len(paths) != want {
@@ -276,8 +278,8 @@ func (n *testNode) files(want int) []string {
 	return paths
 }
 
-// refusedWith checks the code and some words of an answer.
-func refusedWith(t *testing.T, err error, code, words string) {
+// requireError checks the code and some words of an answer.
+func requireError(t *testing.T, err error, code, words string) {
 	t.Helper()
 	var e *frontend.Error
 	if !errors.As(err, &e) || e.Code != code || !strings.Contains(e.Message, words) {
