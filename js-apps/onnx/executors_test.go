@@ -195,7 +195,7 @@ func TestATokenizerSeesWhatPrecedesAMatch(t *testing.T) {
 	fixture.Fails(t, err, "too large")
 }
 
-// expiringContext is a context that ends after some questions.
+// expiringContext is a context that ends after some calls of Err.
 type expiringContext struct {
 	context.Context
 	left int

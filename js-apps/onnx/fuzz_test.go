@@ -149,7 +149,7 @@ func (d *fuzzSource) model(o *op.Operator) onnxtest.Model {
 var poisonPattern = []byte{0x71, 0x71, 0x71, 0x71}
 
 // loadAndRunTwice loads and runs a file. Nothing may panic, errors must have their kinds, and a
-// second run in used memory must give the same. It reports whether the model has answered.
+// second run in used memory must give the same. It reports whether the model gave outputs.
 func loadAndRunTwice(t *testing.T, file []byte, d *fuzzSource) bool {
 	m, err := loadFile(t, file, fuzzMemory)
 	if err != nil {

@@ -81,7 +81,7 @@ type Model struct {
 	examples        []Example
 }
 
-// DependsOnExecutor reports whether Version1 refuses the model, or may answer otherwise than
+// DependsOnExecutor reports whether Version1 refuses the model, or may compute other outputs than
 // Version.
 func (m *Model) DependsOnExecutor() bool { return m.usesV2 }
 

@@ -298,7 +298,7 @@ func TestRepeatedTextsCountAsOutput(t *testing.T) {
 	fixture.Fails(t, err, ErrLimit)
 }
 
-// countdownContext is a context that ends after it has been asked some times.
+// countdownContext is a context that ends after some calls of Err.
 type countdownContext struct {
 	context.Context
 	left int

@@ -90,7 +90,7 @@ func (in *inliner) peek(at, end int64) ([]byte, error) {
 	return in.window[at-in.start : end-in.start], nil
 }
 
-// readField reads the field at a place in a message.
+// readField reads the field at an offset in a message.
 func (in *inliner) readField(at, end int64) (wireField, error) {
 	b, err := in.peek(at, min(at+2*binary.MaxVarintLen64, end))
 	if err != nil {

@@ -167,7 +167,7 @@ func mayBeKey(head []byte) bool {
 	return err == nil && len(rest) == 0 && len(head) >= shortestKey && head[0] == sequence
 }
 
-// sectionList are the parts of a file or a message, in order.
+// sectionList has the parts of a file or a message, in order.
 type sectionList []*io.SectionReader
 
 func (p sectionList) totalSize() (size int64) {

@@ -21,7 +21,7 @@ const HeaderLength = "inference-header-content-length"
 // ErrRequest is the kind of a request that cannot be read.
 var ErrRequest = errors.New("the request is refused")
 
-// Request asks a model.
+// Request is an inference request.
 type Request struct {
 	ID      string
 	Inputs  Tensors

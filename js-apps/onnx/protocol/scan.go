@@ -19,7 +19,7 @@ const (
 
 // jsonScanner reads JSON without building a tree. It also takes NaN and Infinity as bare words,
 // which Python writes and encoding/json refuses. After the first error it reads nothing more.
-// Errors name places and never values, which are confidential.
+// Errors name offsets and never values, which are confidential.
 type jsonScanner struct {
 	text []byte
 	at   int
@@ -193,7 +193,7 @@ var inLiteral = func() (marks [256]bool) {
 	return marks
 }()
 
-// rejectLiteral fails for the word that was just read.
+// rejectLiteral fails for the literal that was just read.
 func (s *jsonScanner) rejectLiteral(word []byte, what string) {
 	s.fail("want %s at byte %d", what, s.at-len(word))
 }

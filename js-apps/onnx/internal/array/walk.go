@@ -35,7 +35,7 @@ func BroadcastLayout(shape tensor.Shape, rank int) Layout {
 	return Layout{Strides: strides}
 }
 
-// Offsets has a number for each layout of a Walk.
+// Offsets has an element offset or a stride for each layout of a Walk.
 type Offsets [4]int
 
 type walkAxis struct {
@@ -53,8 +53,8 @@ type Walk struct {
 	start  Offsets
 }
 
-// BlockSize is the most elements that a Walk gives at once. It bounds the time between two looks at
-// the context.
+// BlockSize is the most elements that a Walk gives at once. It bounds the time between two checks
+// of the context.
 const BlockSize = op.TaskElements
 
 // NewWalk returns a walk in at most four layouts. It joins dimensions that lie in one line in all.
@@ -86,7 +86,7 @@ func NewWalk(shape tensor.Shape, layouts ...Layout) Walk {
 	return w
 }
 
-// ForEachRow calls f with the start and the length of each row, or of each Block of a longer one.
+// ForEachRow calls f with the start and the length of each row, or of each block of a longer one.
 // It does so on all threads of the run and in any order, so no two rows may write one element.
 func (w *Walk) ForEachRow(c *op.Call, f func(worker int, at Offsets, n int)) error {
 	blocks := (w.length + BlockSize - 1) / BlockSize // of a row
@@ -96,7 +96,7 @@ func (w *Walk) ForEachRow(c *op.Call, f func(worker int, at Offsets, n int)) err
 				w.visitRange(w.outer, from, to, func(_ int, at Offsets) { f(worker, at, w.length) })
 				return
 			}
-			// a task is one Block
+			// a task is one block
 			w.visitRange(w.outer, from/blocks, from/blocks+1, func(_ int, at Offsets) {
 				done := from % blocks * BlockSize
 				at.advance(&w.Step, done)
@@ -114,7 +114,7 @@ func countIndices(outer []walkAxis) int {
 	return n
 }
 
-// visitRange calls f with the places of the indices from..to-1 of some dimensions.
+// visitRange calls f with the offsets of the indices from..to-1 of some dimensions.
 func (w *Walk) visitRange(outer []walkAxis, from, to int, f func(i int, at Offsets)) {
 	if len(outer) == 0 {
 		f(0, w.start)
@@ -138,7 +138,7 @@ func (p *Offsets) advance(by *Offsets, times int) {
 	}
 }
 
-// Map applies f to dst and src, which have one length, Block by Block.
+// Map applies f to dst and src, which have one length, in blocks of BlockSize.
 func Map[R, T any](c *op.Call, dst []R, src []T, f func(dst []R, src []T)) error {
 	for at := 0; at < len(dst); at += BlockSize {
 		end := min(at+BlockSize, len(dst))

@@ -1,4 +1,4 @@
-// second_test.go has the models of operators that concordat-onnx/2 added.
+// v2_test.go has the models of operators that concordat-onnx/2 added.
 
 package digests
 

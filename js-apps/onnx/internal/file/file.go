@@ -30,7 +30,7 @@ const (
 	partSize = 256 // about the memory of a node, a value or an attribute until it is compiled
 )
 
-// Read reads a model of size bytes. Its constants read from file when they are asked for.
+// Read reads a model of size bytes. Its constants read from file on demand.
 func Read(ctx context.Context, file io.ReaderAt, size int64, budget *op.Budget) (*Model, error) {
 	r := &wireReader{ctx: ctx, file: file, size: size, budget: budget}
 	r.window = make([]byte, 0, windowSize)
@@ -146,8 +146,10 @@ func parseAttribute(message wireField, depth int) (name string, value any) {
 		texts  = []string{}
 	)
 	// By AttributeType. A writer may leave out a value that is zero.
-	values := [...]any{unsupportedAttr{}, float32(0), int64(
-		0), "", unsupportedAttr{}, unsupportedAttr{}, nil, nil, nil}
+	values := [...]any{
+		unsupportedAttr{}, float32(0), int64(0), "", unsupportedAttr{}, unsupportedAttr{},
+		nil, nil, nil,
+	}
 	for f := range message.subfields() {
 		switch f.number {
 		case 1:

@@ -172,7 +172,8 @@ func appendCounted[T any](r *wireReader, list []T, size int64, v T) []T {
 	return append(append(make([]T, 0, len(list)+more), list...), v)
 }
 
-// asStringValue is text for a string that the model may give or compare with, and not for a name.
+// asStringValue is asString for a string that the model may give or compare with, and not for a
+// name.
 func (f wireField) asStringValue() string {
 	text := f.asString()
 	f.r.longestText = max(f.r.longestText, len(text))

@@ -2,7 +2,7 @@
 //
 // Each function gives the same bits on every processor. It runs in assembly where there is AVX2
 // with FMA, and in plain Go elsewhere or with the build tag purego. Only the sign and the payload
-// of a NaN may differ; Canonical removes that difference.
+// of a NaN may differ; CanonicalizeNaN removes that difference.
 //
 // Each function checks the lengths of its slices before assembly runs, and panics if they do not
 // fit: callers check shapes first. An element-wise function may write to one of its inputs.

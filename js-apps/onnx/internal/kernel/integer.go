@@ -78,10 +78,10 @@ func (b IntMatrix) Columns(from, to int) IntMatrix {
 	return IntMatrix{b.k, to - from, b.small, b.data[from*b.stepCount():], b.sums[from:to]}
 }
 
-// Stride returns the number of bytes in a row that Spread writes.
+// Stride returns the number of bytes in a row that PackLeftRow writes.
 func (b IntMatrix) Stride() int { return 4 * b.stepCount() }
 
-// IsLeftRowPacked reports whether Spread would change nothing.
+// IsLeftRowPacked reports whether PackLeftRow would change nothing.
 func (b IntMatrix) IsLeftRowPacked() bool { return b.small && b.Stride() == b.k }
 
 // PackLeftRow writes a row of a left side in the form that IntMatMul reads beside b.
@@ -101,7 +101,8 @@ func (b IntMatrix) PackLeftRow(dst, row []uint8) {
 	}
 }
 
-// IntMatMul sets c to (a - zero) b, modulo 2³². a has m rows from Spread; those of c are ldc apart.
+// IntMatMul sets c to (a - zero) b, modulo 2³². a has m rows from PackLeftRow; those of c are ldc
+// apart.
 func IntMatMul(c []int32, ldc int, a []uint8, zero uint8, m int, b IntMatrix) {
 	b.multiplyRows(asFloats(c), ldc, a, zero, m, Epilogue{})
 }

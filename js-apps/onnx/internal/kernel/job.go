@@ -29,7 +29,7 @@ type job struct {
 	resume         bool           // the sums begin at c, not at zero
 	prefetchStride int            // how far to read ahead after the panel, every four steps
 
-	// A Finish. Sums of integers have a bias of integers, and become floats before the scale.
+	// An Epilogue. Sums of integers have a bias of integers, and become floats before the scale.
 	bias, scale, shift unsafe.Pointer
 	relu               bool
 }

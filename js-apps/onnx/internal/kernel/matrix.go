@@ -74,7 +74,7 @@ func (b Matrix) Columns(from, to int) Matrix {
 	return Matrix{b.k, to - from, b.data[from*b.k:]}
 }
 
-// A Epilogue is what follows a product while its sums are in registers: y = sum + Bias, then
+// An Epilogue is what follows a product while its sums are in registers: y = sum + Bias, then
 // y * Scale + Shift, then Relu. A list is nil or has an element for each column; Scale and Shift
 // come together.
 type Epilogue struct {

@@ -24,7 +24,7 @@ func unaryHead[D, X any](f func(dst []D, x []X), dst []D, x []X) int {
 	return n
 }
 
-// binaryHead is head for two inputs.
+// binaryHead is unaryHead for two inputs.
 func binaryHead(f func(dst, a, b []float32), dst, a, b []float32) int {
 	assertLengths(len(a) == len(dst) && len(b) == len(dst))
 	n := vectorizedLen(len(dst))
@@ -34,7 +34,7 @@ func binaryHead(f func(dst, a, b []float32), dst, a, b []float32) int {
 	return n
 }
 
-// scalarHead is head for an input and a number.
+// scalarHead is unaryHead for an input and a number.
 func scalarHead(f func(dst, x []float32, s float32), dst, x []float32, s float32) int {
 	assertLengths(len(x) == len(dst))
 	n := vectorizedLen(len(dst))
@@ -235,7 +235,7 @@ func CanonicalizeNaN(x []float32) {
 	}
 }
 
-// CanonicalizeNaN64 is Canonical in float64, with the bits 7ff8000000000000.
+// CanonicalizeNaN64 is CanonicalizeNaN in float64, with the bits 7ff8000000000000.
 func CanonicalizeNaN64(x []float64) {
 	const nan = 0x7ff8 << 48
 	for i, v := range x {

@@ -229,7 +229,8 @@ func unknownCategoryError(n *op.Node, categories *tensor.Tensor) error {
 	return errors.New(message)
 }
 
-// buildZipMap gives its input as rows, not as a list of maps. Columns has the maps' keys.
+// buildZipMap builds ZipMap, which gives its input as rows, not as a list of maps. ZipMapLabels has
+// the maps' keys.
 func buildZipMap(n *op.Node) (op.Func, error) {
 	n.RequireType(0, tensor.Float32)
 	size := classLabels(n).Len()

@@ -52,7 +52,7 @@ func float64sAttr(n *op.Node, name string) []float64 {
 	return list
 }
 
-// specItemSize is about the memory of a node or a vote until the forest is planted.
+// specItemSize is about the memory of a node or a vote until the forest is built.
 const specItemSize = 160
 
 // readBranches returns branches with the attributes that all versions share. Their modes and links

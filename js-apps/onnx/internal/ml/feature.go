@@ -109,8 +109,8 @@ func checkColumnCount(shape tensor.Shape, values int) error {
 	return nil
 }
 
-// buildScaler computes (x - offset) * scale. It repeats both lists, so that the kernels get many
-// rows at once.
+// buildScaler builds Scaler, which computes (x - offset) * scale. It repeats both lists, so that
+// the kernels get many rows at once.
 func buildScaler(n *op.Node) (op.Func, error) {
 	requireNumbers(n)
 	offset, scale := n.Floats("offset"), n.Floats("scale")
@@ -191,7 +191,8 @@ func l1Norm(row []float32) (sum float32) {
 
 func l2Norm(row []float32) float32 { return float32(math.Sqrt(dotProduct(row, row))) }
 
-// buildFeatureVectorizer joins inputs, each cut or filled with zeros to its number of columns.
+// buildFeatureVectorizer builds FeatureVectorizer, which joins inputs, each cut or filled with
+// zeros to its number of columns.
 func buildFeatureVectorizer(n *op.Node) (op.Func, error) {
 	requireNumbers(n)
 	widths, columns := n.Ints("inputdimensions"), 0

@@ -78,7 +78,7 @@ func floatRank(v float64) int64 {
 	return size ^ sign - sign
 }
 
-// treeCursor is the place of a row in a tree.
+// treeCursor is the position of a row in a tree.
 type treeCursor struct{ node, ranks uint32 }
 
 // How many rows, and how many pairs of a tree and a row, are walked at once.
@@ -180,7 +180,7 @@ func (f *forest) initCursors(
 	return height
 }
 
-// descendLevel takes the active lanes one level down. Inlined, its loop would lack registers.
+// descendLevel takes the active cursors one level down. Inlined, its loop would lack registers.
 //
 //go:noinline
 func descendLevel(cursors *[maxCursors]treeCursor, active []uint8, nodes []treeNode,
@@ -193,7 +193,7 @@ func descendLevel(cursors *[maxCursors]treeCursor, active []uint8, nodes []treeN
 	}
 }
 
-// dropFinished keeps the active lanes that are not at a leaf.
+// dropFinished keeps the active cursors that are not at a leaf.
 //
 //go:noinline
 func dropFinished(cursors *[maxCursors]treeCursor, active []uint8, nodes []treeNode) []uint8 {
@@ -232,7 +232,7 @@ func (f *forest) addVotes(scores []float64, rows []treeCursor) {
 	}
 }
 
-// addSingleVotes is count for a simple forest.
+// addSingleVotes is addVotes for a forest with singleVote.
 //
 //go:noinline
 func addSingleVotes(scores []float64, targets int, rows []treeCursor, nodes []treeNode,

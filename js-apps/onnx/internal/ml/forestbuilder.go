@@ -51,7 +51,7 @@ type forestSpec struct {
 	combine   aggregateFunction
 }
 
-// testSize is the memory of the two nodes that a comparison leads to, with room to grow.
+// testSize is the memory of the two nodes that a comparison leads to, with spare capacity.
 const testSize = 40
 
 // maxHeight bounds the recursion, and ends it in a cycle.
@@ -59,7 +59,7 @@ const maxHeight = 4096
 
 var errTree = fmt.Errorf("a tree has a cycle, or more than %d levels", maxHeight)
 
-// forestBuilder makes a forest of a sketch. Branches may share what is below them.
+// forestBuilder makes a forest of a forestSpec. Branches may share what is below them.
 type forestBuilder struct {
 	*forestSpec
 	forest   *forest

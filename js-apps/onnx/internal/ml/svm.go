@@ -247,7 +247,7 @@ func (m *oneVsOneSVM) voteByPairs(votes, margins, values []float32) {
 
 // coupleProbabilities turns the pairs' margins into probabilities, by the second method of Wu, Lin
 // and Weng (2004): it lowers pᵀQp one coordinate at a time. It stops where LIBSVM does, with which
-// scikit-learn computes them. room has Q's rows, and two more.
+// scikit-learn computes them. scratch has Q's rows, and two more.
 func (m *oneVsOneSVM) coupleProbabilities(c *op.Call, out, margins []float32,
 	scratch rowMatrix[float64]) error {
 	m.fillCouplingMatrix(scratch, margins)

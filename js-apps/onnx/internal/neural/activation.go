@@ -9,7 +9,8 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// A lineFunc computes dst from x, which may be the same. It may overwrite room, of their length.
+// A lineFunc computes dst from x, which may be the same. It may overwrite its third argument, of
+// their length.
 type lineFunc[T any] func(dst, x, room []T)
 
 func buildSoftmax(n *op.Node) (op.Func, error) {

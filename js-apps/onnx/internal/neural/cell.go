@@ -10,7 +10,7 @@ import (
 	"concordat/js-apps/onnx/internal/op"
 )
 
-// A rnnCell is a kind of recurrent operator.
+// An rnnCell is a kind of recurrent operator.
 type rnnCell struct {
 	gates    int
 	defaults []string             // the activations of one direction

@@ -10,7 +10,7 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// quantizedOp says which inputs of a product of bytes are which. The left side is input 0.
+// quantizedOp has the positions of the inputs of a product of bytes. The left side is input 0.
 type quantizedOp struct {
 	aZero, b, bZero int
 	scaled          bool // there are scales, and the result is bytes again

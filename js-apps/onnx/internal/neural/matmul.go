@@ -72,7 +72,7 @@ func (p matMulPlan) multiplyFloats(c *op.Call, out, a []float32, w packedMatrice
 	})
 }
 
-// multiplyPlain is multiply for the types that have no kernel.
+// multiplyPlain is multiplyFloats for the types that have no kernel.
 func multiplyPlain[T tensor.Number](c *op.Call, p matMulPlan, l weightLayout, out, a, b []T) error {
 	rowStride, colStride := l.strides()
 	fused := tensor.TypeOf[T]() == tensor.Float64

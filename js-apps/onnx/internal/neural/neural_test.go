@@ -185,7 +185,7 @@ func TestConvIsTheSpecifiedChain(t *testing.T) {
 	}
 }
 
-// countingContext is a context that counts the looks at it, and ends at one of them.
+// countingContext is a context that counts the calls of Err, and ends at one of them.
 type countingContext struct {
 	context.Context
 	looks atomic.Int64

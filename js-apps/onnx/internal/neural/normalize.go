@@ -30,7 +30,7 @@ func subtractMean(dst, x, squares []float32) (average, variance float32) {
 // channelAffine is a batch normalisation as a factor and a term for each channel.
 type channelAffine struct{ factor, term []float32 }
 
-// newChannelAffine computes an affine in room, which has two elements for each channel.
+// newChannelAffine computes a channelAffine in buf, which has two elements for each channel.
 func newChannelAffine(buf, scale, bias, average, variance []float32,
 	epsilon float32) *channelAffine {
 	a := &channelAffine{buf[:len(scale)], buf[len(scale):]}

@@ -156,5 +156,5 @@ func broadcastInput[T tensor.Element](c *op.Call, i int, shape tensor.Shape,
 	})
 }
 
-// cyclicRow returns row r of the result of stretched.
+// cyclicRow returns row r of the result of broadcastInput.
 func cyclicRow[T any](x []T, r, width int) []T { return x[r*width%len(x):][:width] }

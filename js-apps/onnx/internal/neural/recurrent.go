@@ -23,7 +23,8 @@ const (
 	peepholes
 )
 
-// recurrentOp is a node. Its weights are one matrix for each direction and gate.
+// recurrentOp is a built RNN, GRU or LSTM node. Its weights are one matrix for each direction and
+// gate.
 type recurrentOp struct {
 	rnnCell
 	directions        int

@@ -19,7 +19,7 @@ type resizeOp struct {
 	cubic                            float64
 	outside                          float32
 	scalesInput                      int
-	snaps                            bool // see snap
+	snaps                            bool // see snapToHalf
 }
 
 const (
@@ -52,7 +52,7 @@ func buildResize(n *op.Node) (op.Func, error) {
 	return r.run, nil
 }
 
-// A axisResize is the change of one axis.
+// An axisResize is the change of one axis.
 type axisResize struct {
 	axis, in, out int
 	scale         float64
@@ -111,7 +111,7 @@ func (r resizeOp) run(c *op.Call) error {
 	return nil
 }
 
-// planAxes checks the inputs, and returns the stretches in the order of their axes.
+// planAxes checks the inputs, and returns the changes in the order of their axes.
 func (r resizeOp) planAxes(c *op.Call) ([]axisResize, error) {
 	all, err := r.selectAxes(c.Input(0).Shape())
 	if err != nil {
@@ -146,7 +146,7 @@ func (r resizeOp) planAxes(c *op.Call) ([]axisResize, error) {
 	return all, nil
 }
 
-// selectAxes returns a stretch for each of the node's axes.
+// selectAxes returns an axisResize for each of the node's axes.
 func (r resizeOp) selectAxes(shape tensor.Shape) (all []axisResize, err error) {
 	axes := r.axes
 	for i := 0; len(r.axes) == 0 && i < len(shape); i++ {

@@ -9,7 +9,7 @@ import (
 // taskProducts is the number of multiplications in a task of a product.
 const taskProducts = 1 << 20
 
-// parallelFor is Spread for a function of one item.
+// parallelFor is ParallelRanges for a function of one item.
 func parallelFor(c *op.Call, count, size int, f func(worker, i int)) error {
 	return c.ParallelRanges(count, size, func(worker, from, to int) {
 		for i := from; i < to; i++ {
@@ -26,7 +26,7 @@ type tileGrid struct{ count, m, k, n int }
 // A tile is a part of the result of one of a grid's products.
 type tile struct{ product, row, rows, col, cols int }
 
-// tileHeight and width return the size of a whole tile.
+// tileHeight and tileWidth return the size of a whole tile.
 func (g tileGrid) tileHeight() int { return max(1, min(g.m, kernel.RowBlock)) }
 
 func (g tileGrid) tileWidth() int {

@@ -12,7 +12,7 @@ import (
 )
 
 // convTranspose multiplies the channels of each pixel by the filters, and adds the products to a
-// window of the result. It is a convolution backwards: in its tracks, size is that of the result
+// window of the result. It is a convolution backwards: in its axes, size is that of the result
 // and out that of the input.
 type convTranspose struct {
 	windowSpec

@@ -35,7 +35,7 @@ func readWindowSpec(n *op.Node) windowSpec {
 	}
 }
 
-// A windowAxis is the way of a window along one axis.
+// A windowAxis is how a window moves along one axis.
 type windowAxis struct {
 	size, kernel, stride, dilation int
 	before, after                  int // padding

@@ -20,7 +20,7 @@ type Call struct {
 	step    *programStep
 	slots   []valueSlot
 	scratch []*buffer
-	work    int   // since the context was looked at
+	work    int   // since the context was checked
 	inner   *Call // of a body
 }
 
@@ -40,7 +40,7 @@ type programStep struct {
 	lastUses []int         // slots that no later step reads
 }
 
-// Err returns an error once the run is to stop. Long operators ask every millisecond or so.
+// Err returns an error once the run is to stop. Long operators call it every millisecond or so.
 func (c *Call) Err() error { return c.ctx.Err() }
 
 // CountWork counts simple operations, and returns Err after every few thousand.
@@ -141,7 +141,7 @@ func (c *Call) allocateTensor(typ tensor.Type, shape tensor.Shape) (s valueSlot,
 	return s, err
 }
 
-// MakeOutput is Output for an operator that knows the Go type. It returns the elements.
+// MakeOutput is NewOutput for an operator that knows the Go type. It returns the elements.
 func MakeOutput[T tensor.Element](c *Call, i int, shape tensor.Shape) ([]T, error) {
 	t, err := c.NewOutput(i, tensor.TypeOf[T](), shape)
 	return tensor.Data[T](t), err
@@ -170,9 +170,9 @@ func (c *Call) View(i, input int, shape tensor.Shape) error {
 	return nil
 }
 
-// MakeOutputInPlace is Make for output 0 of an operator that reads each element of an input before
-// it writes the one at the same index, and not afterwards. It returns the memory of that input if
-// type and length fit and nothing else needs it.
+// MakeOutputInPlace is MakeOutput for output 0 of an operator that reads each element of an input
+// before it writes the one at the same index, and not afterwards. It returns the memory of that
+// input if type and length fit and nothing else needs it.
 func MakeOutputInPlace[T tensor.Element](c *Call, input int, shape tensor.Shape) ([]T, error) {
 	n, err := shape.Len()
 	if t := c.Input(input); err != nil || t == nil || t.Type() != tensor.TypeOf[T]() ||

@@ -48,7 +48,7 @@ func NewFileConstant(
 	return &Constant{Type: typ, Shape: shape, file: file, offset: offset, budget: b}, err
 }
 
-// NewFloat16FileConstant is Stored for elements of float16, which it reads as float32.
+// NewFloat16FileConstant is NewFileConstant for elements of float16, which it reads as float32.
 func NewFloat16FileConstant(
 	b *Budget, shape tensor.Shape, file io.ReaderAt, offset, size int64,
 ) (*Constant, error) {
@@ -66,7 +66,8 @@ func NewMemoryConstant(b *Budget, t *tensor.Tensor) (*Constant, error) {
 }
 
 // Tensor returns all elements, which must not be written. They count against the model's memory
-// until the last node that reads them is built; if its Func keeps them, Build must not Take them.
+// until the last node that reads them is built; if its Func keeps them, Build must not call
+// ConsumeInput for them.
 func (c *Constant) Tensor() (*tensor.Tensor, error) {
 	if c.loaded != nil {
 		return c.loaded, nil

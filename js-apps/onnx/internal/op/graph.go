@@ -15,7 +15,7 @@ type Value struct {
 
 	port  *Port // of an input of the model
 	reads int   // by live nodes, and as an output of the graph
-	slot  int   // its place in a run, from 1 on
+	slot  int   // its slot in a run, from 1 on
 }
 
 // Reads returns how often nodes read the value. An output of the graph counts as one more.

@@ -43,8 +43,8 @@ func (n *Node) Fail(err error) {
 	}
 }
 
-// V2 reports whether the executor is concordat-onnx/2. Ask only where that changes the result: the
-// question marks the model as one that depends on its executor.
+// V2 reports whether the executor is concordat-onnx/2. Call it only where that changes the result:
+// the call marks the model as one that depends on its executor.
 func (n *Node) V2() bool {
 	n.compiler.UsesV2 = true
 	return !n.compiler.V1

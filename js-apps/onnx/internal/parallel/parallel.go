@@ -17,16 +17,16 @@ type workerGroup struct {
 	fromEnd        atomic.Int64 // the tasks that helpers have begun
 	panicked       atomic.Pointer[any]
 	callerBlocked  atomic.Bool // the caller has given up its thread to wait for helpers
-	// Helpers hold open for reading while they work. The caller takes it for good when it is done,
-	// so it waits for no helper that has not begun.
+	// Helpers hold joinLock for reading while they work. The caller locks it when it is done and
+	// never unlocks it, so it waits for no helper that has not begun.
 	joinLock sync.RWMutex
 }
 
-// spinLimit is how often a goroutine looks for something before it gives up its thread: for some
+// spinLimit is how often a goroutine polls before it gives up its thread: for some
 // tenths of a millisecond. Waking a thread takes about as long as a small operator.
 const spinLimit = 1 << 19
 
-// A mailbox gets a waiting helper its next team. It is set once.
+// A mailbox gets a waiting helper its next workerGroup. It is set once.
 type mailbox = atomic.Pointer[workerGroup]
 
 // idleHelpers has the mailboxes of helpers that wait, or that did so lately.
@@ -84,7 +84,7 @@ func (g *workerGroup) waitForHelpers() {
 	g.joinLock.Lock()
 }
 
-// addHelper hands the team to a waiting helper, or starts one.
+// addHelper hands the group to a waiting helper, or starts one.
 func (g *workerGroup) addHelper() {
 	for {
 		select {
@@ -99,7 +99,7 @@ func (g *workerGroup) addHelper() {
 	}
 }
 
-// runHelper works for one team after the other, and ends when none comes soon. It ends at once if
+// runHelper works for one group after the other, and ends when none comes soon. It ends at once if
 // it came too late or kept the caller waiting: then the processors are busy, and spinning would
 // harm.
 func runHelper(g *workerGroup) {

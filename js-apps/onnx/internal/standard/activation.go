@@ -45,7 +45,7 @@ var activationOperators = op.SinceV2(
 	},
 )
 
-// A activationFunc is an activation function. For float32 its result is rounded once.
+// An activationFunc is an activation function. For float32 its result is rounded once.
 type activationFunc func(x float64) float64
 
 func activationOperator(name, attrs string, read func(*op.Node) activationFunc) op.Operator {

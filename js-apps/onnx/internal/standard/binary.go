@@ -288,8 +288,10 @@ func integerPower[T tensor.Number](base T, exponent int64) T {
 }
 
 func comparisonOperator(name string) op.Operator {
-	return op.Operator{Name: name, MinIn: 2, Results: boolResults, Build: buildByType(
-		numericBuilder.buildComparison)}
+	return op.Operator{
+		Name: name, MinIn: 2, Results: boolResults,
+		Build: buildByType(numericBuilder.buildComparison),
+	}
 }
 
 func (typedBuilder[T]) buildComparison(n *op.Node) op.Func {
@@ -317,7 +319,7 @@ func buildEqual(n *op.Node) (op.Func, error) {
 	return buildByType(numericBuilder.buildComparison)(n)
 }
 
-// runEqualStrings looks at the context for each pair, since strings can be long.
+// runEqualStrings checks the context for each pair, since strings can be long.
 func runEqualStrings(c *op.Call) error {
 	return cmp.Or(newBinaryOp(func(a, b string) bool { return c.Err() == nil && a == b }).run(c),
 		c.Err())

@@ -81,7 +81,8 @@ func buildExpand(n *op.Node) op.Func {
 	}
 }
 
-// buildTile copies with twice the dimensions: before each one is another, which repeats it.
+// buildTile builds Tile, which copies with twice the dimensions: before each one is another, which
+// repeats it.
 func buildTile(n *op.Node) op.Func {
 	requireIndices(n, 1)
 	return func(c *op.Call) error {
@@ -227,7 +228,8 @@ func sliceRange(start, end, step, size int) (first, count int) {
 	return first, (first - clampIndex(end, size, -1, first) - step - 1) / -step
 }
 
-// edgeIndexByMode give the index of the element that stands at a place outside of an axis, by mode.
+// edgeIndexByMode gives the index of the element that stands at a place outside of an axis, by
+// mode.
 var edgeIndexByMode = map[string]func(at, size int) int{
 	"constant": nil,
 	"edge":     func(at, size int) int { return clamp(at, 0, size-1) },

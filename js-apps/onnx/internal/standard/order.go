@@ -59,7 +59,8 @@ func (typedBuilder[T]) buildArgMinMax(n *op.Node) op.Func {
 	}
 }
 
-// buildTopK always sorts. Of equal elements the one with the lower index comes first.
+// buildTopK builds TopK, which always sorts. Of equal elements the one with the lower index comes
+// first.
 func (typedBuilder[T]) buildTopK(n *op.Node) op.Func {
 	requireIndices(n, 1)
 	given, largest, fixed := n.Int("axis", -1), n.Bool("largest", true), int64(n.Int("k", -1))

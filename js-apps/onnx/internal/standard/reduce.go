@@ -218,7 +218,8 @@ func groupByAxes[T tensor.Element](c *op.Call, axes []int, f func(dst, x []T)) (
 	return dst, array.Map(c, dst, x, f)
 }
 
-// buildLpNormalization divides by the norm along an axis. Elements whose norm is zero stay.
+// buildLpNormalization builds LpNormalization, which divides by the norm along an axis. Elements
+// whose norm is zero stay.
 func (typedBuilder[T]) buildLpNormalization(n *op.Node) op.Func {
 	given, p := n.Int("axis", -1), n.Int("p", 2)
 	if requireFloats(n); p != 1 && p != 2 {

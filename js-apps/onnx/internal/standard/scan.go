@@ -99,7 +99,7 @@ func (r *scanView) layoutAtStep(step int) array.Layout {
 	return array.Layout{Start: r.layout.Start + step*r.stride, Strides: r.layout.Strides}
 }
 
-// scanRun is one run of a scanner.
+// scanRun is one run of a scanOp.
 type scanRun struct {
 	*scanOp
 	c       *op.Call

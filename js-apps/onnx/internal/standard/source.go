@@ -77,7 +77,7 @@ func buildConstantOfShape(n *op.Node) op.Func {
 	}
 }
 
-// buildRange gives start + i*delta, so that errors of rounding do not add up.
+// buildRange builds Range, which gives start + i*delta, so that errors of rounding do not add up.
 func (typedBuilder[T]) buildRange(n *op.Node) op.Func {
 	n.RequireType(0, tensor.Float32, tensor.Float64, tensor.Int16, tensor.Int32, tensor.Int64)
 	requireSameType(n)

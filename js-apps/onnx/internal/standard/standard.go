@@ -44,7 +44,8 @@ var builderByType = map[tensor.Type]numericBuilder{
 	tensor.Uint32: typedBuilder[uint32]{}, tensor.Uint64: typedBuilder[uint64]{},
 }
 
-// buildByType returns a Build that calls a method of numeric for the type of the first input.
+// buildByType returns a Build that calls a method of numericBuilder for the type of the first
+// input.
 func buildByType(method func(numericBuilder, *op.Node) op.Func) op.Build {
 	return func(n *op.Node) (op.Func, error) {
 		if of := builderByType[n.Type(0)]; of != nil {
