@@ -25,7 +25,9 @@ type modelID struct{ digest, executor string }
 
 func (v *Version) cacheKey() modelID { return modelID{v.Digest, v.Executor} }
 
-// cacheEntry is one model. The fields model and err are set before done is closed.
+// cacheEntry is one model. It is loading until done is closed; model and err are set before that.
+// Then it is loaded, or refused (a final error, which stays cached), or removed from the cache (any
+// other error). No entry is evicted while it has users.
 type cacheEntry struct {
 	id    modelID
 	done  chan struct{}
@@ -43,8 +45,8 @@ func (c *modelCache) init() {
 	c.loading, c.entries = make(chan struct{}, 1), map[modelID]*cacheEntry{}
 }
 
-// pinEntry returns the entry of a model, for one more user. If it is new, the caller must finish
-// it.
+// pinEntry returns the entry of a model, for one more user. If it is new, the caller must call
+// finishLoad.
 func (c *modelCache) pinEntry(id modelID) (e *cacheEntry, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -89,7 +91,7 @@ func (c *modelCache) peekModel(id modelID) (loaded *onnx.Model, refusal error) {
 	return nil, nil
 }
 
-// evictDownTo drops unused models, the oldest first, until the rest takes at most so many bytes. It
+// evictDownTo drops unused models, the oldest first, until the rest takes at most maxBytes. It
 // returns what the rest takes.
 func (c *modelCache) evictDownTo(maxBytes int64) int64 {
 	c.mu.Lock()
@@ -113,7 +115,7 @@ func (c *modelCache) evictDownTo(maxBytes int64) int64 {
 // Memory returns the bytes that the loaded models take.
 func (s *Store) Memory() int64 { return s.loaded.evictDownTo(math.MaxInt64) }
 
-// evictDigests drops the unused models with some digests.
+// evictDigests drops the unused models whose digest matches.
 func (c *modelCache) evictDigests(gone func(digest string) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

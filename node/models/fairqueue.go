@@ -6,7 +6,7 @@ import (
 	"sync"
 )
 
-// fairQueue limits how many inferences and loads run at once. Callers take turns in round robin, so
+// fairQueue limits how many inferences and loads run at once. Callers get slots in round robin, so
 // one with many requests does not starve the others. The requests of one caller run in their order.
 type fairQueue struct {
 	mu      sync.Mutex
@@ -18,7 +18,7 @@ type fairQueue struct {
 
 type callerState struct {
 	requests   int
-	lastServed uint64 // the clock when the caller arrived, or last began or ended a turn
+	lastServed uint64 // the clock when the caller arrived, or last began or ended the use of a slot
 }
 
 type slotWaiter struct {
@@ -31,8 +31,8 @@ var loadCaller = callerID{Policy: "load of a model"}
 
 func (q *fairQueue) init(slots int) { q.free, q.callers = slots, map[callerID]*callerState{} }
 
-// acquireSlot waits for a turn until ctx ends. If it reports true, the caller must release the
-// turn.
+// acquireSlot waits for a slot until ctx ends. If it reports true, the caller must release the
+// slot.
 func (q *fairQueue) acquireSlot(ctx context.Context, caller callerID) bool {
 	w := q.enqueue(caller)
 	select {
@@ -85,7 +85,7 @@ func (q *fairQueue) dropRequest(caller callerID) {
 	}
 }
 
-// grantSlot gives a free turn to the caller who was served longest ago.
+// grantSlot gives a free slot to the caller who was served longest ago.
 func (q *fairQueue) grantSlot() {
 	if q.free == 0 || len(q.waiting) == 0 {
 		return

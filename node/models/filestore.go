@@ -1,4 +1,4 @@
-// shelf.go has the folder of sealed files, and what this node knows about each of them.
+// filestore.go has the folder of sealed files, and what this node knows about each of them.
 
 package models
 
@@ -25,27 +25,35 @@ type fileStore struct {
 
 	mu      sync.Mutex
 	copies  map[sealed.Name]*localCopy // the files that the ledger names, or will soon
-	changed chan struct{}              // closed and replaced when a copy is held, or fails
+	changed chan struct{}              // closed and replaced at each updateCopy
 }
 
-// localCopy is this node's copy of a file. It is held, or has failed, or is on its way.
+// localCopy is this node's copy of a file. The fileStore's lock guards it. Its states:
+//
+//   - pending (neither info nor lastError), after trackFile;
+//   - verified (info), after markVerified, which also clears the error;
+//   - failed (lastError), after ensureCopy got no good copy; it tries again from retryAt on.
+//
+// invalidateCopy takes a verified copy back to pending. Invariant: info is set only for a file that
+// had the digest in its name.
 type localCopy struct {
 	// info describes the file as it was when its digest was checked; nil if there is no good copy.
 	info       fs.FileInfo
 	verifiedAt time.Time
-	// lastError is why the last attempt to get the file failed. The attempts fail since that time.
+	// lastError is why the last attempt to get the file failed. Attempts have failed since
+	// failingSince.
 	lastError             error
 	failingSince, retryAt time.Time
 	// onOtherNode is true if another node had the file after that attempt, which then failed for a
 	// reason such as a full disk.
 	onOtherNode bool
-	// nodeUnreachable is true if a node did not answer then, and may have the file.
+	// nodeUnreachable is true if a node did not respond then, and may have the file.
 	nodeUnreachable bool
 	// namedFrom is the seqno from which the ledger names the file. Only a later state can drop it.
 	namedFrom ledger.Seqno
 }
 
-// notOnLedger is the from of an upload that is not on the ledger yet.
+// notOnLedger is the namedFrom of an upload that is not on the ledger yet.
 const notOnLedger = ledger.Seqno(math.MaxUint64)
 
 // tempFilePattern is the pattern of the names of files that are still written.
@@ -70,7 +78,7 @@ func (s *fileStore) copyState(n sealed.Name) (c localCopy, changed <-chan struct
 	return c, s.changed
 }
 
-// updateCopy changes what is known about a file that the shelf has.
+// updateCopy changes what is known about a file that is tracked.
 func (s *fileStore) updateCopy(n sealed.Name, change func(*localCopy)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,7 +89,7 @@ func (s *fileStore) updateCopy(n sealed.Name, change func(*localCopy)) {
 	}
 }
 
-// trackFile adds a file to the shelf, unless it is there.
+// trackFile adds a pending copy of a file, unless it is tracked.
 func (s *fileStore) trackFile(n sealed.Name, from ledger.Seqno) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -162,7 +170,7 @@ func (s *fileStore) removeFile(n sealed.Name) error {
 	return nil
 }
 
-// untrackedFiles returns the sealed files in the folder that the shelf does not know.
+// untrackedFiles returns the sealed files in the folder that are not tracked.
 func (s *fileStore) untrackedFiles() (list []sealed.Name) {
 	names, _ := chunk.OS.List(s.cfg.Dir) // there is no folder before the first model
 	s.mu.Lock()
@@ -180,7 +188,7 @@ func (s *fileStore) removeTempFiles() {
 	names, _ := chunk.OS.List(s.cfg.Dir) // there is no folder before the first model
 	for _, name := range names {
 		if is, _ := filepath.Match(tempFilePattern, name); is {
-			_ = os.Remove(filepath.Join(s.cfg.Dir, name)) // else it only takes room
+			_ = os.Remove(filepath.Join(s.cfg.Dir, name)) // else it only takes disk space
 		}
 	}
 }
@@ -191,7 +199,7 @@ type tempFile struct {
 	file  *os.File
 }
 
-// createTemp makes an empty draft, if the disk has room for that size.
+// createTemp makes an empty temporary file, if the disk has free space for that size.
 func (s *fileStore) createTemp(size int64) (*tempFile, error) {
 	if err := chunk.OS.MkdirAll(s.cfg.Dir); err != nil {
 		return nil, fmt.Errorf("models.directory: %w", err)
@@ -218,7 +226,7 @@ func (d *tempFile) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// publish makes the draft durable under its name, and has the shelf hold it.
+// publish makes the file durable under its name, and marks it as verified.
 func (d *tempFile) publish(n sealed.Name) error {
 	s := d.files
 	if err := errors.Join(d.file.Sync(), d.file.Close()); err != nil {
@@ -236,7 +244,7 @@ func (d *tempFile) publish(n sealed.Name) error {
 	return err
 }
 
-// discard removes the draft. It does nothing after publish.
+// discard removes the temporary file. It does nothing after publish.
 func (d *tempFile) discard() {
 	_ = d.file.Close()
 	_ = os.Remove(d.file.Name())

@@ -23,10 +23,10 @@ type Version struct {
 // Ready reports whether the file was uploaded and checked, and reached a majority of the nodes.
 func (v *Version) Ready() bool { return v.row.Ready != nil }
 
-// Caller is who asks for a model.
+// Caller is who calls a model.
 type Caller struct {
 	Identity *frontend.Identity // nil without credentials
-	App      bool               // the application asks: then Identity does not count
+	App      bool               // the application calls: then Identity does not count
 	Auditor  bool               // the version's auditors are admitted too
 }
 

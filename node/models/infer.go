@@ -27,7 +27,7 @@ const (
 // renderFactor is about how many times their size tensors take as JSON, and the other way round.
 const renderFactor = 4
 
-// Service answers the calls of models, over HTTP and from applications, and records them. It is
+// Service handles the calls of models, over HTTP and from applications, and records them. It is
 // safe for concurrent use.
 type Service struct {
 	Store   Runner
@@ -35,7 +35,7 @@ type Service struct {
 	Index   *index.Index
 	Random  io.Reader // for salts
 	Program string    // its version
-	// Slow is the longest time of an inference, with the wait for its model and its turn.
+	// Slow is the longest time of an inference, with the wait for its model and its slot.
 	Slow time.Duration
 }
 
@@ -88,8 +88,8 @@ func inferencesFor(c *frontend.Context) *requestInferences {
 	return k
 }
 
-// Infer answers an application that runs the request c. The outputs are the caller's own. An input
-// that does not fit is a *frontend.Error of status 400.
+// Infer runs a model for an application that runs the request c. The outputs are the caller's own.
+// An input that does not fit is a *frontend.Error of status 400.
 func (s *Service) Infer(ctx context.Context, c *frontend.Context, name string,
 	r *protocol.Request) (*protocol.Answer, error) {
 	v, err := Find(c.Tx(), name, "", Caller{Identity: c.Caller, App: true})
@@ -105,14 +105,14 @@ func (s *Service) Infer(ctx context.Context, c *frontend.Context, name string,
 	}
 	var response *protocol.Answer
 	err = s.inferAndRecord(ctx, c, v, r, func(a *protocol.Answer) {
-		a.Outputs = a.Outputs.Clone() // the request keeps them for the same question
+		a.Outputs = a.Outputs.Clone() // the request caches them for the same resultKey
 		response = a
 	})
 	return response, err
 }
 
 // inferAndRecord computes an answer with its claims, records it in the request's transaction, and
-// passes it to use. All of that happens within the inference's turn, unless the result is known.
+// passes it to use. All of that happens within the inference's slot, unless the result is known.
 func (s *Service) inferAndRecord(ctx context.Context, c *frontend.Context, v *Version,
 	r *protocol.Request, use func(*protocol.Answer)) error {
 	k := inferencesFor(c)
@@ -151,14 +151,14 @@ func (s *Service) inferAndRecord(ctx context.Context, c *frontend.Context, v *Ve
 	})
 }
 
-// cacheResult remembers a result while there is room.
+// cacheResult remembers a result while the outputs stay within maxCachedOutputs.
 func (k *requestInferences) cacheResult(q resultKey, r inferenceResult) {
 	if k.size += r.outputs.Size(); k.size <= maxCachedOutputs {
 		k.results[q] = r
 	}
 }
 
-// runModel runs a model, and calls finish within its turn. It stops when the client hangs up.
+// runModel runs a model, and calls finish within its slot. It stops when the client hangs up.
 func (s *Service) runModel(ctx context.Context, c *frontend.Context, v *Version,
 	r *protocol.Request, finish func(inferenceResult) error) error {
 	ctx, stop := c.Session.UntilHangup(ctx)

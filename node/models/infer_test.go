@@ -67,7 +67,7 @@ func newConflictingLedger(t *testing.T, conflicts int) *conflictingLedger {
 	return l
 }
 
-// post lets an actor answer one request.
+// post lets an actor handle one request.
 func (l *conflictingLedger) post(t *testing.T, target, body string,
 	a frontend.Actor) *server.Response {
 	front := fixture.Must(frontend.New(frontend.Config{

@@ -36,8 +36,8 @@ type listedVersion struct {
 	Name string `json:"name"`
 	tables.ModelVersion
 	Ready   bool `json:"ready"`   // in the service
-	Default bool `json:"default"` // it answers calls that name no version
-	// Unavailable is why this node cannot answer with it now.
+	Default bool `json:"default"` // it serves calls that name no version
+	// Unavailable is why this node cannot serve it now.
 	Unavailable string `json:"unavailable,omitempty"`
 	// BetterWith is the executor with which a new vote would correct some answers. Unless this node
 	// has the model in memory, it cannot tell, and BetterUnchecked is true.
@@ -45,7 +45,7 @@ type listedVersion struct {
 	BetterUnchecked bool   `json:"better_unchecked,omitempty"`
 }
 
-// handleList answers anybody, because the rows are public.
+// handleList is open to anybody, because the rows are public.
 func (s *Store) handleList(c *frontend.Context) error {
 	if !s.hasPrivateState.Load() {
 		return errNoPrivateState

@@ -1,5 +1,5 @@
-// lead.go has the primary's part: it calls files ready, and deletes the keys of removed models.
-// All that it needs is on the ledger, so a new primary goes on where the old one stopped.
+// primary.go has the primary's part: it marks files as ready, and deletes the keys of removed
+// models. All that it needs is on the ledger, so a new primary goes on where the old one stopped.
 
 package models
 
@@ -14,7 +14,7 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// probeTimeout bounds a round of questions to the other nodes.
+// probeTimeout bounds a round of probes of the other nodes.
 const probeTimeout = 2 * time.Second
 
 // runPrimaryRound does one round of the primary's work. On every node it also frees what is left
@@ -72,9 +72,9 @@ func (s *Store) isOnMajority(ctx context.Context, n sealed.Name) bool {
 	return ok && hasMajority(voters) && (len(outgoing) == 0 || hasMajority(outgoing))
 }
 
-// probeCopies reports whether at least so many of the nodes have a file. It asks all at once, and
-// does not wait for those that it does not need. If too few have it, silent reports whether a node
-// did not answer.
+// probeCopies reports whether at least minCopies of the nodes have a file. It probes all at once,
+// and does not wait for those that it does not need. If too few have it, unreachable reports
+// whether a node did not respond.
 func (s *Store) probeCopies(ctx context.Context, nodes []string, minCopies int,
 	n sealed.Name) (held,
 	unreachable bool) {

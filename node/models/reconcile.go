@@ -1,4 +1,5 @@
-// keep.go keeps this node's files in step with the committed ledger, and lends them to other nodes.
+// reconcile.go keeps this node's files in step with the committed ledger, and sends them to other
+// nodes.
 
 package models
 
@@ -22,18 +23,18 @@ import (
 const (
 	// scrubInterval is how often a file is read whole, to find damage that leaves its date alone.
 	scrubInterval = 24 * time.Hour
-	// maxFetchBackoff bounds the pause between two attempts to get a file.
+	// maxFetchBackoff bounds the delay between two attempts to get a file.
 	maxFetchBackoff = time.Minute
-	// lostFileTimeout is how long a node that gets a file from nowhere still counts as fetching it.
+	// lostFileTimeout is how long a node that finds a file nowhere still counts as fetching it.
 	lostFileTimeout = 2 * time.Minute
-	// fetchIdleTimeout ends a transfer from another node.
+	// fetchIdleTimeout ends a transfer from another node that sends nothing for that long.
 	fetchIdleTimeout = 20 * time.Second
 	// copyBufferSize is the size of the pieces in which a file is read.
 	copyBufferSize = 1 << 20
 )
 
-// reconcileFiles removes the files that the ledger dropped, and gets those that it names. It acts
-// only on a committed state, because an election can take a removal back.
+// reconcileFiles removes the files that the ledger dropped, and fetches those that it names. It
+// acts only on a committed state, because an election can take a removal back.
 func (s *Store) reconcileFiles(ctx context.Context) error {
 	l := s.cfg.Ledger()
 	tx := l.Begin()
@@ -64,10 +65,9 @@ func (s *Store) reconcileFiles(ctx context.Context) error {
 	return err
 }
 
-// scanLeftoverFiles looks at the files that an earlier node left in the folder. It puts those that
-// the ledger dropped on the shelf, so that they are removed. Those that the ledger never named
-// stay, because they may be the only copies for another ledger, or for a longer one than was
-// recovered.
+// scanLeftoverFiles lists the files that an earlier node left in the folder. It tracks those that
+// the ledger dropped, so that they are removed. Those that the ledger never named stay, because
+// they may be the only copies for another ledger, or for a longer one than was recovered.
 func (s *Store) scanLeftoverFiles(tx *kv.Tx, want map[sealed.Name]int64) {
 	var unknown []string
 	for _, n := range s.files.untrackedFiles() {
@@ -158,7 +158,7 @@ func (s *Store) verifyLocalCopy(ctx context.Context, n sealed.Name) (fs.FileInfo
 		func(to io.Writer) error { return streamFile(ctx, s.files.filePath(n), to) })
 }
 
-// storeCopy puts what a source writes on the shelf, if it is that file.
+// storeCopy stores what a source writes, if it is that file.
 func (s *Store) storeCopy(n sealed.Name, size int64, source func(io.Writer) error) error {
 	d, err := s.files.createTemp(size)
 	if err != nil {
@@ -209,7 +209,7 @@ func streamFile(ctx context.Context, path string, to io.Writer) error {
 	return err
 }
 
-// fetchFromNode asks another node for a file, and gives up when that node falls silent.
+// fetchFromNode fetches a file, and gives up after fetchIdleTimeout without data.
 func (s *Store) fetchFromNode(ctx context.Context, node string, n sealed.Name, to io.Writer) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -19,12 +19,12 @@ import (
 )
 
 // RecordsTable is the private table that inferences write, and that applications cannot touch. A
-// version of a model has one row: the records of the last transaction that asked it. Earlier ones
+// version of a model has one row: the records of the last transaction that called it. Earlier ones
 // are read from the ledger, so the state does not grow. No request reads a row, so none conflicts.
 const RecordsTable = "ccf.internal.concordat.inferences"
 
 // maxRecorded bounds the records of one transaction. Consensus waits while an entry is encrypted,
-// written and replicated, and one of 60 MB can cost the primary its place.
+// written and replicated, and one of 60 MB can cost the primary its role.
 const maxRecorded = 16 << 20
 
 // inferenceRecord is what the ledger keeps of an inference. A row is a list of them.
@@ -192,7 +192,7 @@ func authorizeAuditor(c *frontend.Context) (*Version, error) {
 	return v, err
 }
 
-// handleRecords answers with the records of one transaction.
+// handleRecords responds with the records of one transaction.
 func (s *Service) handleRecords(c *frontend.Context) error {
 	v, err := authorizeAuditor(c)
 	if err != nil {
@@ -209,14 +209,14 @@ func (s *Service) handleRecords(c *frontend.Context) error {
 	return c.JSON(map[string]any{"records": list})
 }
 
-// transactionPage is a part of the list of the transactions that asked a version.
+// transactionPage is a part of the list of the transactions that called a version.
 type transactionPage struct {
 	Transactions []string `json:"transactions"`
 	// Next is the seqno from which to ask for the rest; 0 if the list is complete.
 	Next ledger.Seqno `json:"next,omitempty"`
 }
 
-// handleRecordedTransactions answers with the transactions that asked a version. The first such
+// handleRecordedTransactions responds with the transactions that called a version. The first such
 // request makes this node index the table, so that services without auditors do not pay for it.
 func (s *Service) handleRecordedTransactions(c *frontend.Context) error {
 	v, err := authorizeAuditor(c)

@@ -12,15 +12,15 @@ import (
 // the ledger secret protects it. Its name keeps applications and constitutions out.
 var keysTable = tables.Rows[keyRow]{Name: "ccf.internal.concordat.model_keys"}
 
-// droppedFilesTable has the names of the files that keys named once, and names no more. A node that
-// was down meanwhile learns from it which of its files to delete.
+// droppedFilesTable has the names of the files that keysTable named once, and names no more. A node
+// that was down meanwhile learns from it which of its files to delete.
 var droppedFilesTable = tables.Bytes{Name: "ccf.internal.concordat.dropped_model_files"}
 
-// keyRow is a row of keys. Both files are there while a lost model is uploaded again.
+// keyRow is a row of keysTable. Both files are there while a lost model is uploaded again.
 type keyRow struct {
 	// Copying was checked by the primary, and waits until a majority of the nodes has it.
 	Copying *modelFile `json:"copying,omitempty"`
-	// Ready is the file that answers.
+	// Ready is the file that is served.
 	Ready *modelFile `json:"ready,omitempty"`
 }
 

@@ -21,7 +21,7 @@ const (
 	CodeNotReady = "ModelNotReady"
 	// CodeRefused means that this node cannot run the model.
 	CodeRefused = "ModelRefused"
-	// CodeBusy means that other inferences took all turns or all memory.
+	// CodeBusy means that other inferences took all slots or all memory.
 	CodeBusy = "ModelBusy"
 	// CodeTimeout and CodeMemory mean that an inference was stopped at a limit.
 	CodeTimeout = "ModelTimeout"
@@ -41,7 +41,7 @@ var (
 		"This node serves only trees and linear models, because its processor has no AVX2 and FMA: ask a node that has them.")
 )
 
-// Ready returns why this node cannot answer with a version now, or nil.
+// Ready returns why this node cannot serve a version now, or nil.
 func (s *Store) Ready(v *Version) error {
 	if err := s.checkRunnable(v); err != nil {
 		return err
@@ -106,10 +106,10 @@ func (s *Store) Use(ctx context.Context, v *Version, f func(*onnx.Model) error) 
 
 // Job is one inference.
 type Job struct {
-	Caller  *frontend.Identity // whose turn it takes
+	Caller  *frontend.Identity // for whom the fair queue grants the slot
 	Inputs  map[string]*tensor.Tensor
 	Outputs []string // none is all
-	// Finish gets the outputs. It runs within the turn: rendering can cost more than computing.
+	// Finish gets the outputs. It runs within the slot: rendering can cost more than computing.
 	Finish func(m *onnx.Model, outputs map[string]*tensor.Tensor) error
 }
 
@@ -169,7 +169,7 @@ func (s *Store) runWithinLimits(ctx context.Context, m *onnx.Model,
 	return out, err
 }
 
-// acquireSemaphore waits for one of the places of a channel. Waiters get them in the order in which
+// acquireSemaphore waits for a slot of a buffered channel. Waiters get them in the order in which
 // they came.
 func acquireSemaphore(ctx context.Context, semaphore chan<- struct{}) bool {
 	select {
@@ -180,7 +180,7 @@ func acquireSemaphore(ctx context.Context, semaphore chan<- struct{}) bool {
 	}
 }
 
-// acquireModel returns a loaded version, which the caller must leave. A file that turns out damaged
+// acquireModel returns a loaded version, which the caller must unpin. A file that turns out damaged
 // is fetched again meanwhile.
 func (s *Store) acquireModel(ctx context.Context, v *Version) (e *cacheEntry, err error) {
 	if err := s.checkRunnable(v); err != nil {
@@ -200,8 +200,8 @@ func (s *Store) acquireModel(ctx context.Context, v *Version) (e *cacheEntry, er
 	return nil, noCopyError(err)
 }
 
-// pinOrLoad returns the model in a file, which the caller must leave. The load goes on when ctx
-// ends, so that a large model answers a later request.
+// pinOrLoad returns the model in a file, which the caller must unpin. The load goes on when ctx
+// ends, so that a large model serves a later request.
 func (s *Store) pinOrLoad(ctx context.Context, f *modelFile, executor string) (*cacheEntry, error) {
 	e, isNew := s.loaded.pinEntry(modelID{f.Key.Name.Content.Hex(), executor})
 	if isNew && !s.startGoroutine(func(ctx context.Context) { s.loadEntry(ctx, e, f) }) {
@@ -228,7 +228,7 @@ func (e *cacheEntry) awaitLoad(ctx context.Context) error {
 	}
 }
 
-// loadEntry loads the model of an entry. It takes a turn, because a load computes, too.
+// loadEntry loads the model of an entry. It takes a slot, because a load computes, too.
 func (s *Store) loadEntry(ctx context.Context, e *cacheEntry, f *modelFile) {
 	if !acquireSemaphore(ctx, s.loaded.loading) {
 		s.loaded.finishLoad(e, nil, errBusy, false)
@@ -292,7 +292,7 @@ func (s *Store) loadSealedFile(ctx context.Context, f *modelFile,
 	if err != nil {
 		return nil, err
 	}
-	defer func() { // no request is above this goroutine, so a fault would end the node
+	defer func() { // no request is above this goroutine, so a panic would end the node
 		if recover() != nil {
 			m, err = nil, errors.New("the executor failed while it loaded the file")
 		}

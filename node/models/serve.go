@@ -76,8 +76,8 @@ func (s *Service) handleServerMetadata(c *frontend.Context) error {
 
 func handleLive(c *frontend.Context) error { return c.JSON(map[string]bool{"live": true}) }
 
-// handleServerReady says whether this node can answer with the default version of every model. It
-// answers anybody, so it gives no reason: that may tell what is in a model.
+// handleServerReady says whether this node can serve the default version of every model. It is open
+// to anybody, so it gives no reason: that may tell what is in a model.
 func (s *Service) handleServerReady(c *frontend.Context) (err error) {
 	tables.Models.Readable(c.Tx(), func(name string, m tables.Model) {
 		defaultVersion, _ := selectVersion(c.Tx(), name, m, "") // there is none if all are on standby
@@ -120,7 +120,7 @@ func (s *Service) handleModelMetadata(c *frontend.Context) error {
 }
 
 // admitBody checks that the body can be read, and counts the memory of its tensors. They stay while
-// the inference waits for its turn.
+// the inference waits for its slot.
 func admitBody(c *frontend.Context) error {
 	if coding := c.Req.Get("content-encoding"); coding != "" && coding != "identity" {
 		return frontend.Errorf(http.StatusUnsupportedMediaType,
@@ -202,7 +202,7 @@ func encloseReceipt(resp *server.Response, receipt []byte) {
 
 // handleVerify says whether the claims of an earlier answer hold. It computes only what a committed
 // transaction has recorded. Otherwise a caller could guess outputs until one is confirmed, and so
-// ask the model without a record.
+// call the model without a record.
 func (s *Service) handleVerify(c *frontend.Context) error {
 	r, err := parseRequest(c)
 	if err != nil {

@@ -42,7 +42,7 @@ type testService struct {
 func (w *testService) now() time.Time          { return time.Unix(1e9, w.elapsed.Load()) }
 func (w *testService) advance(d time.Duration) { w.elapsed.Add(int64(d)) }
 
-// testNode is a Store with its view of the world.
+// testNode is a Store with its view of the service.
 type testNode struct {
 	*Store
 	frontend.Ledger
@@ -278,7 +278,7 @@ func (n *testNode) requireFiles(want int) []string {
 	return paths
 }
 
-// requireError checks the code and some words of an answer.
+// requireError checks the code and some words of an error.
 func requireError(t *testing.T, err error, code, words string) {
 	t.Helper()
 	var e *frontend.Error

@@ -42,7 +42,7 @@ type Limits struct {
 	File      int64         // bytes of an uploaded file
 	Memory    int64         // bytes of all loaded models
 	RunMemory int64         // bytes of the tensors of one inference
-	Time      time.Duration // of one inference, and of the wait for its turn
+	Time      time.Duration // of one inference, and of the wait for its slot
 	AtOnce    int           // inferences and loads
 	Threads   int           // of one inference
 }
@@ -54,7 +54,7 @@ type Nodes interface {
 	// FetchModel writes the file that a node has under that name.
 	FetchModel(ctx context.Context, node, name string, to io.Writer) error
 	// HoldsModel reports whether a node, which may be this one, has a file whole on its disk.
-	// An error means that the node did not answer.
+	// An error means that the node did not respond.
 	HoldsModel(ctx context.Context, node, name string) (bool, error)
 	// Voters returns the voting nodes and, during a change, those of the old group. ok is false
 	// unless this node is the primary.
@@ -68,7 +68,7 @@ type Store struct {
 	loaded  modelCache // the models in memory
 	uploads uploadSet  // those that are under way, on the primary
 	slots   fairQueue  // of the inferences and loads
-	// wakeReconciler and leading wake the two goroutines of Serve.
+	// wakeReconciler and wakePrimary wake the two goroutines of Serve.
 	wakeReconciler, wakePrimary wakeSignal
 	// hasPrivateState is true once the state has its private part, which it lacks during a
 	// recovery.
@@ -78,7 +78,7 @@ type Store struct {
 
 	ctx        context.Context
 	cancel     context.CancelFunc
-	mu         sync.Mutex // orders the start of work and the end of life
+	mu         sync.Mutex // orders the start of goroutines and the call of cancel
 	goroutines sync.WaitGroup
 }
 
@@ -145,7 +145,7 @@ func (b wakeSignal) notify() {
 	}
 }
 
-// The pauses between two rounds of a goroutine. They are short after a change, and then grow.
+// The delays between two rounds of a goroutine. They are short after a change, and then grow.
 const (
 	minRoundDelay = 20 * time.Millisecond
 	maxRoundDelay = time.Second

@@ -21,7 +21,15 @@ import (
 // uploadIdleTimeout is the time without a part after which an upload is dropped.
 const uploadIdleTimeout = 10 * time.Minute
 
-// The states of a version's file, in their order.
+// The states of a version's file, as its uploader sees them:
+//
+//	waiting → receiving → checking → copying → ready
+//
+// A part at offset 0 begins an upload, and the last part starts the check. A failed check leads to
+// refused. A part that cannot be stored, uploadIdleTimeout, or a key that did not reach the ledger
+// leads back to waiting. Receiving, checking and refused are in the primary's memory; copying and
+// ready follow from the ledger and this node's copies (storedState). Invariant: a key is written
+// only for a file that has the voted digest and that the primary has loaded.
 const (
 	stateWaiting   = "waiting" // for the first part
 	stateReceiving = "receiving"
@@ -45,7 +53,8 @@ type uploadID struct {
 	caller string
 }
 
-// pendingUpload is a file on its way to the ledger. Its fields are guarded by the lock of uploads.
+// pendingUpload is a file on its way to the ledger. Its fields are guarded by the lock of the
+// uploadSet.
 type pendingUpload struct {
 	id uploadID
 	uploadProgress
@@ -54,7 +63,8 @@ type pendingUpload struct {
 	writer       *sealed.Writer
 }
 
-// uploadSet are those that this node has taken. One lock is enough: a part takes milliseconds.
+// uploadSet has the uploads that this node has taken. One lock is enough: a part takes
+// milliseconds.
 type uploadSet struct {
 	mu  sync.Mutex
 	all map[uploadID]*pendingUpload
@@ -71,13 +81,13 @@ func (us *uploadSet) dropMatching(which func(*pendingUpload) bool) {
 	}
 }
 
-// removeLocked needs the lock.
+// removeLocked discards an upload and its temporary file. It needs the lock.
 func (us *uploadSet) removeLocked(u *pendingUpload) {
 	u.temp.discard()
 	delete(us.all, u.id)
 }
 
-// progressLocked returns how far a caller's upload is. It needs the lock of uploads.
+// progressLocked returns how far a caller's upload is. It needs the lock of the uploadSet.
 func (s *Store) progressLocked(v *Version, caller string) uploadProgress {
 	state := s.storedState(v)
 	if u := s.uploads.all[uploadID{v.Digest, v.Size, caller}]; u != nil && state == stateWaiting {
@@ -90,7 +100,7 @@ func (s *Store) progressLocked(v *Version, caller string) uploadProgress {
 }
 
 // storedState returns the state of a version by the ledger and this node's copies. A file that this
-// node gets from nowhere counts as lost, so that it can be uploaded again.
+// node finds nowhere counts as lost, so that it can be uploaded again.
 func (s *Store) storedState(v *Version) string {
 	state := stateWaiting
 	for _, f := range v.row.allFiles() {
@@ -179,8 +189,8 @@ func (s *Store) appendPart(u *pendingUpload, part []byte, executor string) error
 	return nil
 }
 
-// admitUpload loads an uploaded file, and writes its key to the ledger. The answer to the last part
-// does not wait for that, because a backup that forwarded it waits only for seconds.
+// admitUpload loads an uploaded file, and writes its key to the ledger. The response to the last
+// part does not wait for that, because a backup that forwarded it waits only for seconds.
 func (s *Store) admitUpload(ctx context.Context, d *tempFile, key sealed.Key,
 	executor string) (err error) {
 	s.files.trackFile(key.Name, notOnLedger)
@@ -261,7 +271,7 @@ func redactError(err error) error {
 	return err
 }
 
-// uploadErrorResponse returns the answer to an upload that failed.
+// uploadErrorResponse returns the response to an upload that failed.
 func uploadErrorResponse(err error) (e *frontend.Error) {
 	switch {
 	case errors.As(err, &e):
