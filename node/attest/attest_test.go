@@ -14,14 +14,14 @@ import (
 
 var registry = attest.Registry{attest.FormatVirtual: virtual.Verifier{}}
 
-func evidence(t testing.TB, spki []byte) *attest.Evidence {
+func virtualEvidence(t testing.TB, spki []byte) *attest.Evidence {
 	t.Helper()
 	p := fixture.Must(virtual.New(strings.NewReader("program")))(t)
 	return fixture.Must(p.Attest(attest.BindKey(spki)))(t)
 }
 
 func TestEvidenceThroughACertificate(t *testing.T) {
-	e := evidence(t, []byte("key"))
+	e := virtualEvidence(t, []byte("key"))
 	ext := fixture.Must(attest.MarshalExtension(e))(t)
 	c := fixture.Must(registry.VerifyExtension(ext))(t)
 	if c.Format != e.Format || c.Measurement != virtual.Measurement || c.HostData != e.HostData {
@@ -100,19 +100,20 @@ func TestExtensionsThatAreRefused(t *testing.T) {
 	}
 }
 
-type liar struct{}
+type wrongFormatVerifier struct{}
 
-func (liar) Verify(*attest.Evidence) (*attest.Claims, error) {
+func (wrongFormatVerifier) Verify(*attest.Evidence) (*attest.Claims, error) {
 	return &attest.Claims{Format: attest.FormatSNP}, nil
 }
 
-func TestARegistryBelievesOnlyWhatIsInIt(t *testing.T) {
-	e := evidence(t, []byte("key"))
+func TestRegistryAcceptsOnlyItsFormats(t *testing.T) {
+	e := virtualEvidence(t, []byte("key"))
 	for _, r := range []attest.Registry{nil, {}, {attest.FormatSNP: virtual.Verifier{}}} {
 		fixture.Fails(t, fixture.Err(r.Verify(e)), attest.ErrFormat,
 			"virtual evidence without a verifier")
 	}
-	fixture.Fails(t, fixture.Err((attest.Registry{attest.FormatVirtual: liar{}}).Verify(e)),
+	fixture.Fails(t,
+		fixture.Err((attest.Registry{attest.FormatVirtual: wrongFormatVerifier{}}).Verify(e)),
 		attest.ErrQuote, "claims of another format")
 	e.Format = attest.FormatSNP
 	fixture.Fails(t, fixture.Err((attest.Registry{attest.FormatSNP: virtual.Verifier{}}).Verify(e)),
@@ -125,7 +126,7 @@ func TestARegistryBelievesOnlyWhatIsInIt(t *testing.T) {
 
 // Extensions that parse are encoded the same again.
 func FuzzExtension(f *testing.F) {
-	ext := fixture.Must(attest.MarshalExtension(evidence(f, []byte("key"))))(f)
+	ext := fixture.Must(attest.MarshalExtension(virtualEvidence(f, []byte("key"))))(f)
 	f.Add(ext)
 	f.Add([]byte{0xda, 0x43, 0x4e, 0x43, 0x31, 0xa1})
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -16,7 +16,7 @@ func (s *KeySealer) Detach(boxes [][]byte) *KeySealer {
 		keys.byInfo[string(keys.newestInfo)] = keys.newest
 	}
 	for _, box := range boxes {
-		info, _, _, ok := split(box)
+		info, _, _, ok := splitBox(box)
 		if _, known := keys.byInfo[string(info)]; ok && !known {
 			key, err := s.keys.Again(info)
 			keys.byInfo[string(info)] = derivedKey{key, err}

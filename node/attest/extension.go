@@ -61,14 +61,14 @@ func MarshalExtension(e *Evidence) ([]byte, error) {
 			pairs++
 		}
 	}
-	out := head(head(nil, majorTag, extensionTag), majorMap, pairs)
-	out = head(head(out, majorUint, labelEvidence), majorArray, 2)
-	out = append(head(out, majorText, uint64(len(e.Format))), e.Format...)
-	out = append(head(out, majorBytes, uint64(len(e.Quote))), e.Quote...)
+	out := appendHead(appendHead(nil, majorTag, extensionTag), majorMap, pairs)
+	out = appendHead(appendHead(out, majorUint, labelEvidence), majorArray, 2)
+	out = append(appendHead(out, majorText, uint64(len(e.Format))), e.Format...)
+	out = append(appendHead(out, majorBytes, uint64(len(e.Quote))), e.Quote...)
 	for _, o := range optional {
 		if len(o.value) > 0 {
-			out = head(out, majorUint, o.label)
-			out = append(head(out, majorBytes, uint64(len(o.value))), o.value...)
+			out = appendHead(out, majorUint, o.label)
+			out = append(appendHead(out, majorBytes, uint64(len(o.value))), o.value...)
 		}
 	}
 	if len(out) > MaxExtension {
@@ -83,18 +83,18 @@ func ParseExtension(ext []byte) (*Evidence, error) {
 	if len(ext) > MaxExtension {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrExtension, len(ext), MaxExtension)
 	}
-	c := &cursor{b: ext}
-	c.exactly(majorTag, extensionTag)
-	pairs := c.expect(majorMap)
-	c.exactly(majorUint, labelEvidence)
-	c.exactly(majorArray, 2)
-	e := &Evidence{Format: Format(c.take(c.expect(majorText)))}
-	e.Quote = append([]byte(nil), c.take(c.expect(majorBytes))...)
+	c := &cborCursor{b: ext}
+	c.expectHead(majorTag, extensionTag)
+	pairs := c.readHead(majorMap)
+	c.expectHead(majorUint, labelEvidence)
+	c.expectHead(majorArray, 2)
+	e := &Evidence{Format: Format(c.readBytes(c.readHead(majorText)))}
+	e.Quote = append([]byte(nil), c.readBytes(c.readHead(majorBytes))...)
 	last := uint64(labelEvidence)
-	for i := uint64(1); i < pairs && !c.bad; i++ {
-		label := c.expect(majorUint)
-		value := append([]byte(nil), c.take(c.expect(majorBytes))...)
-		c.bad = c.bad || label <= last || len(value) == 0
+	for i := uint64(1); i < pairs && !c.failed; i++ {
+		label := c.readHead(majorUint)
+		value := append([]byte(nil), c.readBytes(c.readHead(majorBytes))...)
+		c.failed = c.failed || label <= last || len(value) == 0
 		last = label
 		switch label {
 		case labelEndorsements:
@@ -102,18 +102,18 @@ func ParseExtension(ext []byte) (*Evidence, error) {
 		case labelUVM:
 			e.UVMEndorsements = value
 		default:
-			c.bad = true
+			c.failed = true
 		}
 	}
-	if c.bad || len(c.b) != 0 || pairs == 0 || e.Format == "" || len(e.Format) > maxFormat ||
+	if c.failed || len(c.b) != 0 || pairs == 0 || e.Format == "" || len(e.Format) > maxFormat ||
 		!utf8.ValidString(string(e.Format)) || len(e.Quote) == 0 {
 		return nil, ErrExtension
 	}
 	return e, nil
 }
 
-// head writes the head of an item in its shortest form.
-func head(dst []byte, major byte, n uint64) []byte {
+// appendHead writes the head of an item in its shortest form.
+func appendHead(dst []byte, major byte, n uint64) []byte {
 	major <<= 5
 	switch {
 	case n < 24:
@@ -126,17 +126,17 @@ func head(dst []byte, major byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint32(append(dst, major|26), uint32(n)) // all numbers here fit
 }
 
-// cursor reads items of known types. After the first mismatch it stays failed.
-type cursor struct {
-	b   []byte
-	bad bool
+// cborCursor reads items of known types. After the first mismatch it stays failed.
+type cborCursor struct {
+	b      []byte
+	failed bool
 }
 
-// expect reads a head of this major type, shortest form only, and returns its
+// readHead reads a head of this major type, shortest form only, and returns its
 // argument.
-func (c *cursor) expect(major byte) uint64 {
-	if c.bad || len(c.b) == 0 || c.b[0]>>5 != major {
-		c.bad = true
+func (c *cborCursor) readHead(major byte) uint64 {
+	if c.failed || len(c.b) == 0 || c.b[0]>>5 != major {
+		c.failed = true
 		return 0
 	}
 	low, width := c.b[0]&0x1f, 0
@@ -148,26 +148,26 @@ func (c *cursor) expect(major byte) uint64 {
 		width = 1 << (low - 24)
 	}
 	if width == 0 || len(c.b) < 1+width {
-		c.bad = true
+		c.failed = true
 		return 0
 	}
 	var word [8]byte
 	copy(word[8-width:], c.b[1:1+width])
 	n := binary.BigEndian.Uint64(word[:])
-	c.bad = len(head(nil, major, n)) != 1+width
+	c.failed = len(appendHead(nil, major, n)) != 1+width
 	c.b = c.b[1+width:]
 	return n
 }
 
-func (c *cursor) exactly(major byte, n uint64) {
-	if c.expect(major) != n {
-		c.bad = true
+func (c *cborCursor) expectHead(major byte, n uint64) {
+	if c.readHead(major) != n {
+		c.failed = true
 	}
 }
 
-func (c *cursor) take(n uint64) []byte {
-	if c.bad || n > uint64(len(c.b)) {
-		c.bad = true
+func (c *cborCursor) readBytes(n uint64) []byte {
+	if c.failed || n > uint64(len(c.b)) {
+		c.failed = true
 		return nil
 	}
 	out := c.b[:n:n]

@@ -32,13 +32,13 @@ type SealingKeys interface {
 // Bounds and sizes, in bytes.
 const (
 	// MaxData bounds the data of one box: keys, not files.
-	MaxData  = 1 << 20
-	maxInfo  = 4 << 10
-	keySize  = 32
-	saltSize = 32
-	overhead = 16 // of GCM
-	format   = 1
-	sealHead = 1 + 2 // format and length of info
+	MaxData       = 1 << 20
+	maxInfo       = 4 << 10
+	keySize       = 32
+	saltSize      = 32
+	gcmOverhead   = 16 // of GCM
+	boxFormat     = 1
+	boxHeaderSize = 1 + 2 // format and length of info
 )
 
 // KeySealer implements Sealer.
@@ -63,23 +63,23 @@ func (s *KeySealer) Seal(data, label []byte) ([]byte, error) {
 		return nil, fmt.Errorf("sealing: the platform names its key with %d bytes, at most %d",
 			len(info), maxInfo)
 	}
-	box := binary.BigEndian.AppendUint16([]byte{format}, uint16(len(info)))
+	box := binary.BigEndian.AppendUint16([]byte{boxFormat}, uint16(len(info)))
 	box = append(box, info...)
 	salt := make([]byte, saltSize)
 	if _, err := io.ReadFull(s.random, salt); err != nil {
 		return nil, fmt.Errorf("sealing: %w", err)
 	}
 	box = append(box, salt...)
-	aead, err := once(key, salt)
+	aead, err := newBoxCipher(key, salt)
 	if err != nil {
 		return nil, fmt.Errorf("sealing: %w", err)
 	}
-	return aead.Seal(box, make([]byte, aead.NonceSize()), data, authenticated(box, label)), nil
+	return aead.Seal(box, make([]byte, aead.NonceSize()), data, additionalData(box, label)), nil
 }
 
 // Unseal implements Sealer.
 func (s *KeySealer) Unseal(box, label []byte) ([]byte, error) {
-	info, salt, sealed, ok := split(box)
+	info, salt, sealed, ok := splitBox(box)
 	if !ok {
 		return nil, fmt.Errorf("%w: these are not sealed bytes", ErrUnseal)
 	}
@@ -87,52 +87,53 @@ func (s *KeySealer) Unseal(box, label []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnseal, err)
 	}
-	aead, err := once(key, salt)
+	aead, err := newBoxCipher(key, salt)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnseal, err)
 	}
 	data, err := aead.Open(nil, make([]byte, aead.NonceSize()), sealed,
-		authenticated(box[:len(box)-len(sealed)], label))
+		additionalData(box[:len(box)-len(sealed)], label))
 	if err != nil {
 		return nil, fmt.Errorf("%w: it was sealed by other code, on another machine or for another purpose, or it was altered", ErrUnseal)
 	}
 	return data, nil
 }
 
-// split cuts a box into its parts, which share its memory.
-func split(box []byte) (info, salt, sealed []byte, ok bool) {
-	if len(box) < sealHead || len(box) > sealHead+maxInfo+saltSize+MaxData+overhead ||
-		box[0] != format {
+// splitBox cuts a box into its parts, which share its memory.
+func splitBox(box []byte) (info, salt, sealed []byte, ok bool) {
+	if len(box) < boxHeaderSize || len(box) > boxHeaderSize+maxInfo+saltSize+MaxData+gcmOverhead ||
+		box[0] != boxFormat {
 		return nil, nil, nil, false
 	}
 	n := int(binary.BigEndian.Uint16(box[1:]))
-	rest := box[sealHead:]
-	if n > maxInfo || len(rest) < n+saltSize+overhead {
+	rest := box[boxHeaderSize:]
+	if n > maxInfo || len(rest) < n+saltSize+gcmOverhead {
 		return nil, nil, nil, false
 	}
 	return rest[:n:n], rest[n : n+saltSize], rest[n+saltSize:], true
 }
 
-// authenticated joins front and label. The result is unambiguous, since the front of a box has its
+// additionalData joins front and label. The result is unambiguous, since the front of a box has its
 // own length.
-func authenticated(front, label []byte) []byte {
+func additionalData(front, label []byte) []byte {
 	return append(append(make([]byte, 0, len(front)+len(label)), front...), label...)
 }
 
-// errKey refuses a key of zeros. Some platforms return it when they have no key (EGo outside an
-// enclave does), and a key that everybody knows must never seal anything.
-var errKey = errors.New("the platform gave no usable key: it does not protect what is sealed here")
+// errUnusableKey refuses a key of zeros. Some platforms return it when they have no key (EGo
+// outside an enclave does), and a key that everybody knows must never seal anything.
+var errUnusableKey = errors.New(
+	"the platform gave no usable key: it does not protect what is sealed here")
 
-// once returns the cipher for one box.
-func once(key, salt []byte) (cipher.AEAD, error) {
+// newBoxCipher returns the cipher for one box.
+func newBoxCipher(key, salt []byte) (cipher.AEAD, error) {
 	if len(key) < keySize || len(bytes.Trim(key, "\x00")) == 0 {
-		return nil, errKey
+		return nil, errUnusableKey
 	}
-	own, err := hkdf.Key(sha256.New, key, salt, "concordat/seal/v1", keySize)
+	boxKey, err := hkdf.Key(sha256.New, key, salt, "concordat/seal/v1", keySize)
 	if err != nil {
 		return nil, err
 	}
-	block, err := aes.NewCipher(own)
+	block, err := aes.NewCipher(boxKey)
 	if err != nil {
 		return nil, err
 	}

@@ -10,18 +10,18 @@ import (
 	"concordat/tests/fixture"
 )
 
-// derived derives a key from the info, as SNP does from a TCB version.
-type derived struct {
+// fakeSealingKeys derives a key from the info, as SNP does from a TCB version.
+type fakeSealingKeys struct {
 	machine byte
 	info    []byte
 }
 
-func (k derived) Newest() (key, info []byte, err error) {
+func (k fakeSealingKeys) Newest() (key, info []byte, err error) {
 	key, err = k.Again(k.info)
 	return key, k.info, err
 }
 
-func (k derived) Again(info []byte) ([]byte, error) {
+func (k fakeSealingKeys) Again(info []byte) ([]byte, error) {
 	if bytes.Equal(info, []byte("zeros")) {
 		return make([]byte, 32), nil
 	}
@@ -29,14 +29,15 @@ func (k derived) Again(info []byte) ([]byte, error) {
 }
 
 func TestOnlyTheSameMachineAndLabelUnseal(t *testing.T) {
-	s := attest.NewSealer(derived{1, []byte("firmware 1")}, rand.Reader)
+	s := attest.NewSealer(fakeSealingKeys{1, []byte("firmware 1")}, rand.Reader)
 	box := fixture.Must(s.Seal([]byte("secret"), []byte("label")))(t)
-	updated := attest.NewSealer(derived{1, []byte("firmware 2")}, rand.Reader)
+	updated := attest.NewSealer(fakeSealingKeys{1, []byte("firmware 2")}, rand.Reader)
 	if data, err := updated.Unseal(box, []byte("label")); err != nil || string(data) != "secret" {
 		t.Errorf("after an update: %q, %v", data, err)
 	}
 	fixture.Fails(t,
-		fixture.Err(attest.NewSealer(derived{2, nil}, rand.Reader).Unseal(box, []byte("label"))),
+		fixture.Err(attest.NewSealer(fakeSealingKeys{2, nil}, rand.Reader).Unseal(box,
+			[]byte("label"))),
 		attest.ErrUnseal, "another machine")
 	fixture.Fails(t, fixture.Err(s.Unseal(box, []byte("labe"))), attest.ErrUnseal, "another label")
 	again, err := s.Seal([]byte("secret"), []byte("label"))
@@ -45,8 +46,8 @@ func TestOnlyTheSameMachineAndLabelUnseal(t *testing.T) {
 	}
 }
 
-func TestABoxThatWasTouchedStaysShut(t *testing.T) {
-	s := attest.NewSealer(derived{1, []byte("firmware")}, rand.Reader)
+func TestAlteredBoxIsRefused(t *testing.T) {
+	s := attest.NewSealer(fakeSealingKeys{1, []byte("firmware")}, rand.Reader)
 	box := fixture.Must(s.Seal([]byte("secret"), nil))(t)
 	for i := range box {
 		for bit := range 8 {
@@ -63,8 +64,8 @@ func TestABoxThatWasTouchedStaysShut(t *testing.T) {
 	fixture.Fails(t, fixture.Err(s.Unseal(append(box, 0), nil)), attest.ErrUnseal, "a byte more")
 }
 
-func TestAKeyThatEverybodyKnowsSealsNothing(t *testing.T) {
-	s := attest.NewSealer(derived{1, []byte("zeros")}, rand.Reader)
+func TestUnusableKeySealsNothing(t *testing.T) {
+	s := attest.NewSealer(fakeSealingKeys{1, []byte("zeros")}, rand.Reader)
 	if box, err := s.Seal([]byte("secret"), nil); err == nil {
 		t.Errorf("sealed under zeros: %x", box)
 	}
@@ -73,34 +74,35 @@ func TestAKeyThatEverybodyKnowsSealsNothing(t *testing.T) {
 	}
 }
 
-// counted counts the questions to a platform.
-type counted struct {
-	derived
+// countingKeys counts the questions to a platform.
+type countingKeys struct {
+	fakeSealingKeys
 	calls *int
 }
 
-func (k counted) Newest() (key, info []byte, err error) {
+func (k countingKeys) Newest() (key, info []byte, err error) {
 	*k.calls++
-	return k.derived.Newest()
+	return k.fakeSealingKeys.Newest()
 }
 
-func (k counted) Again(info []byte) ([]byte, error) {
+func (k countingKeys) Again(info []byte) ([]byte, error) {
 	*k.calls++
 	if string(info) == "too new" {
 		return nil, errors.New("the firmware refuses")
 	}
-	return k.derived.Again(info)
+	return k.fakeSealingKeys.Again(info)
 }
 
-func TestADetachedSealerAsksThePlatformNoMore(t *testing.T) {
+func TestDetachedSealerNeverCallsThePlatform(t *testing.T) {
 	sealedUnder := func(info string) []byte {
-		s := attest.NewSealer(derived{1, []byte(info)}, rand.Reader)
+		s := attest.NewSealer(fakeSealingKeys{1, []byte(info)}, rand.Reader)
 		return fixture.Must(s.Seal([]byte(info), nil))(t)
 	}
 	calls := 0
-	s := attest.NewSealer(counted{derived{1, []byte("now")}, &calls}, rand.Reader).Detach([][]byte{
-		sealedUnder("old"), sealedUnder("old"), sealedUnder("too new"), []byte("no box"),
-	})
+	s := attest.NewSealer(countingKeys{fakeSealingKeys{1, []byte("now")}, &calls}, rand.Reader).
+		Detach([][]byte{
+			sealedUnder("old"), sealedUnder("old"), sealedUnder("too new"), []byte("no box"),
+		})
 	fixture.Equal(t, calls, 3, "keys derived")
 
 	own := fixture.Must(s.Seal([]byte("now"), nil))(t)

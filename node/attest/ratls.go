@@ -47,20 +47,20 @@ func ClientExtensions(p Provider, own *Evidence, spki []byte) ([]pkix.Extension,
 	if err != nil {
 		return nil, fmt.Errorf("evidence for clients of other makes: %w", err)
 	}
-	value := head(head(nil, majorTag, tag), majorArray, 2)
-	value = appendBytes(appendBytes(value, plainQuote(e.Quote)), claims)
+	value := appendHead(appendHead(nil, majorTag, tag), majorArray, 2)
+	value = appendBytes(appendBytes(value, stripOEHeader(e.Quote)), claims)
 	list := []pkix.Extension{{Id: oidInterop, Value: value}}
 	if own.Format == FormatSGX {
-		if e, err = p.Attest(openEnclaveKey(spki)); err != nil {
+		if e, err = p.Attest(openEnclaveReportData(spki)); err != nil {
 			return nil, fmt.Errorf("evidence for clients of Open Enclave: %w", err)
 		}
-		list = append(list, pkix.Extension{Id: oidOpenEnclave, Value: headedQuote(e.Quote)})
+		list = append(list, pkix.Extension{Id: oidOpenEnclave, Value: addOEHeader(e.Quote)})
 	}
 	return list, nil
 }
 
-// openEnclaveKey returns the report data that Open Enclave's clients expect for a key.
-func openEnclaveKey(spki []byte) ReportData {
+// openEnclaveReportData returns the report data that Open Enclave's clients expect for a key.
+func openEnclaveReportData(spki []byte) ReportData {
 	return sha256.Sum256(append(pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: spki}), 0))
 }
 
@@ -69,13 +69,13 @@ func openEnclaveKey(spki []byte) ReportData {
 func interopClaims(spki []byte) []byte {
 	const name = "pubkey-hash"
 	digest := sha256.Sum256(spki)
-	entry := appendBytes(head(head(nil, majorArray, 2), majorUint, sha256ID), digest[:])
-	out := append(head(head(nil, majorMap, 1), majorText, uint64(len(name))), name...)
+	entry := appendBytes(appendHead(appendHead(nil, majorArray, 2), majorUint, sha256ID), digest[:])
+	out := append(appendHead(appendHead(nil, majorMap, 1), majorText, uint64(len(name))), name...)
 	return appendBytes(out, entry)
 }
 
 func appendBytes(dst, b []byte) []byte {
-	return append(head(dst, majorBytes, uint64(len(b))), b...)
+	return append(appendHead(dst, majorBytes, uint64(len(b))), b...)
 }
 
 // Open Enclave's header of a remote report: version 1, type 2, size of the quote.
@@ -87,8 +87,8 @@ func oeHeader(quote []byte) []byte {
 	return binary.LittleEndian.AppendUint64(h, uint64(len(quote)))
 }
 
-// plainQuote removes Open Enclave's header, and headedQuote adds it, if necessary.
-func plainQuote(quote []byte) []byte {
+// stripOEHeader removes Open Enclave's header, and addOEHeader adds it, if necessary.
+func stripOEHeader(quote []byte) []byte {
 	if len(quote) > oeHeaderSize && bytes.Equal(quote[:oeHeaderSize],
 		oeHeader(quote[oeHeaderSize:])) {
 		return quote[oeHeaderSize:]
@@ -96,7 +96,7 @@ func plainQuote(quote []byte) []byte {
 	return quote
 }
 
-func headedQuote(quote []byte) []byte {
-	q := plainQuote(quote)
+func addOEHeader(quote []byte) []byte {
+	q := stripOEHeader(quote)
 	return append(oeHeader(q), q...)
 }

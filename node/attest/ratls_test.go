@@ -12,15 +12,15 @@ import (
 	"concordat/tests/fixture"
 )
 
-// echo is a platform whose quotes are their report data after Open Enclave's header.
-type echo attest.Format
+// echoProvider is a platform whose quotes are their report data after Open Enclave's header.
+type echoProvider attest.Format
 
-func (f echo) Attest(d attest.ReportData) (*attest.Evidence, error) {
+func (f echoProvider) Attest(d attest.ReportData) (*attest.Evidence, error) {
 	q := binary.LittleEndian.AppendUint64([]byte{1, 0, 0, 0, 2, 0, 0, 0}, uint64(len(d)))
 	return &attest.Evidence{Format: attest.Format(f), Quote: append(q, d[:]...)}, nil
 }
 
-func TestEvidenceForClientsOfOtherMakes(t *testing.T) {
+func TestRATLSExtensions(t *testing.T) {
 	spki := []byte("key")
 	digest := sha256.Sum256(spki)
 	// {"pubkey-hash": h'[1, h'digest']'}
@@ -32,8 +32,8 @@ func TestEvidenceForClientsOfOtherMakes(t *testing.T) {
 	}{
 		attest.FormatSGX: {"d9ea60", 1}, attest.FormatTDX: {"d9ea60", 0}, attest.FormatSNP: {"da001a7504", 0},
 	} {
-		own := fixture.Must(echo(format).Attest(attest.BindKey(spki)))(t)
-		list, err := attest.ClientExtensions(echo(format), own, spki)
+		own := fixture.Must(echoProvider(format).Attest(attest.BindKey(spki)))(t)
+		list, err := attest.ClientExtensions(echoProvider(format), own, spki)
 		if err != nil || len(list) != 1+c.more {
 			t.Fatalf("%s: %d extensions, %v", format, len(list), err)
 		}
@@ -51,7 +51,8 @@ func TestEvidenceForClientsOfOtherMakes(t *testing.T) {
 		}
 	}
 	p := fixture.Must(virtual.New(bytes.NewReader(nil)))(t)
-	if list, err := attest.ClientExtensions(p, evidence(t, spki), spki); err != nil || list != nil {
+	if list, err := attest.ClientExtensions(p, virtualEvidence(t, spki), spki); err != nil ||
+		list != nil {
 		t.Errorf("virtual: %v, %v", list, err)
 	}
 }

@@ -102,7 +102,7 @@ type Registry map[Format]Verifier
 func (r Registry) Verify(e *Evidence) (*Claims, error) {
 	v := r[e.Format]
 	if v == nil {
-		return nil, fmt.Errorf("%w: %q", ErrFormat, bounded(string(e.Format)))
+		return nil, fmt.Errorf("%w: %q", ErrFormat, truncateText(string(e.Format)))
 	}
 	c, err := v.Verify(e)
 	if err != nil {
@@ -123,11 +123,11 @@ func (r Registry) VerifyExtension(ext []byte) (*Claims, error) {
 	return r.Verify(e)
 }
 
-// bounded keeps foreign text in an error short.
-func bounded(s string) string {
-	const most = 64
-	if len(s) > most {
-		return s[:most] + "..."
+// truncateText keeps foreign text in an error short.
+func truncateText(s string) string {
+	const maxLen = 64
+	if len(s) > maxLen {
+		return s[:maxLen] + "..."
 	}
 	return s
 }

@@ -28,8 +28,8 @@ func TestChart(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := startCluster(t)
-	c.must(t, namespace, "kubectl", "create", "-f", "-")
-	c.must(t, "", "helm", "lint", "--strict", "--kube-version=1.34.0", chart,
+	c.mustRun(t, namespace, "kubectl", "create", "-f", "-")
+	c.mustRun(t, "", "helm", "lint", "--strict", "--kube-version=1.34.0", chart,
 		"--set=service.certificate=-----BEGIN CERTIFICATE-----")
 	page, err := os.ReadFile("../../docs/KUBERNETES.md")
 	if err != nil {
@@ -38,18 +38,19 @@ func TestChart(t *testing.T) {
 	script := strings.NewReplacer("node/deploy/chart", chart, "concordat keygen",
 		concordat+" keygen", "concordat gov", concordat+" gov",
 		"kubectl create namespace ledger\n", "") // it is there, with its demands
-	for i, block := range blocks(string(page)) {
+	for i, block := range shellBlocks(string(page)) {
 		if strings.Contains(block, "rollout status") { // needs machines
-			c.write(t, "service_cert.pem", c.must(t, "", "cat", "alice_cert.pem"))
+			c.writeFile(t, "service_cert.pem", c.mustRun(t, "", "cat", "alice_cert.pem"))
 			continue
 		}
-		c.must(t, "", "bash", "-ec", script.Replace(block))
+		c.mustRun(t, "", "bash", "-ec", script.Replace(block))
 		t.Logf("block %d ran", i)
 		c.checkPod(t, concordat)
 		c.checkOperator(t)
 	}
 	for _, values := range []string{"values-snp.yaml", "values-sgx.yaml"} {
-		c.must(t, "", "helm", "upgrade", "ledger", chart, "--namespace", "ledger", "--reuse-values",
+		c.mustRun(t, "", "helm", "upgrade", "ledger", chart, "--namespace", "ledger",
+			"--reuse-values",
 			"--values", filepath.Join(chart, values))
 		c.checkPod(t, "")
 		c.checkFolder(t, values == "values-sgx.yaml")
@@ -61,7 +62,7 @@ func TestChart(t *testing.T) {
 func (c *cluster) checkFolder(t *testing.T, sgx bool) {
 	t.Helper()
 	get := func(kind, path string) string {
-		return c.must(t, "", "kubectl", "-n", "ledger", "get", kind, "ledger", "-o", "jsonpath="+path)
+		return c.mustRun(t, "", "kubectl", "-n", "ledger", "get", kind, "ledger", "-o", "jsonpath="+path)
 	}
 	folder, command, preStop, pidFile := "/data", `["/usr/bin/concordat-node"]`, "", ""
 	if sgx {
@@ -85,8 +86,8 @@ func (c *cluster) checkFolder(t *testing.T, sgx bool) {
 	}
 }
 
-// blocks returns the shell blocks of a page.
-func blocks(page string) (list []string) {
+// shellBlocks returns the shell blocks of a page.
+func shellBlocks(page string) (list []string) {
 	for _, part := range strings.Split(page, "```sh\n")[1:] {
 		block, _, _ := strings.Cut(part, "```")
 		list = append(list, block)
@@ -100,7 +101,8 @@ func (c *cluster) checkPod(t *testing.T, concordat string) {
 	var set struct {
 		Spec struct{ Template map[string]any }
 	}
-	text := c.must(t, "", "kubectl", "-n", "ledger", "get", "statefulset", "ledger", "-o", "json")
+	text := c.mustRun(t, "", "kubectl", "-n", "ledger", "get", "statefulset", "ledger", "-o",
+		"json")
 	if err := json.Unmarshal([]byte(text), &set); err != nil {
 		t.Fatal(err)
 	}
@@ -135,7 +137,8 @@ func (c *cluster) checkPod(t *testing.T, concordat string) {
 
 func (c *cluster) checkConfig(t *testing.T, concordat string, args []any) {
 	t.Helper()
-	c.write(t, "config.json", c.must(t, "", "kubectl", "-n", "ledger", "get", "configmap", "ledger",
+	c.writeFile(t, "config.json", c.mustRun(t, "", "kubectl", "-n", "ledger", "get", "configmap",
+		"ledger",
 		"-o", `jsonpath={.data.config\.json}`))
 	line := []string{concordat, "node", "--config=config.json", "--check"}
 	for _, a := range args {
@@ -144,7 +147,7 @@ func (c *cluster) checkConfig(t *testing.T, concordat string, args []any) {
 			line = append(line, set)
 		}
 	}
-	if out := c.must(t, "", line...); len(line) != 7 || !strings.Contains(out, "is valid") {
+	if out := c.mustRun(t, "", line...); len(line) != 7 || !strings.Contains(out, "is valid") {
 		t.Errorf("%q: %s", line, out)
 	}
 }
@@ -154,7 +157,8 @@ func (c *cluster) checkConfig(t *testing.T, concordat string, args []any) {
 func (c *cluster) checkOperator(t *testing.T) {
 	t.Helper()
 	get := func(kind, name, path string) string {
-		return c.must(t, "", "kubectl", "-n", "ledger", "get", kind, name, "-o", "jsonpath="+path)
+		return c.mustRun(t, "", "kubectl", "-n", "ledger", "get", kind, name, "-o",
+			"jsonpath="+path)
 	}
 	var config struct{ Operator map[string]string }
 	var secret struct {
@@ -175,7 +179,7 @@ func (c *cluster) checkOperator(t *testing.T) {
 	for key, file := range map[string]string{
 		"certificate_file": "operator_cert.pem", "private_key_file": "operator_privk.pem",
 	} {
-		if mounted[config.Operator[key]] != c.must(t, "", "base64", "-w0", file) {
+		if mounted[config.Operator[key]] != c.mustRun(t, "", "base64", "-w0", file) {
 			t.Errorf("operator.%s, %q, is not %s", key, config.Operator[key], file)
 		}
 	}

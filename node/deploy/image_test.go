@@ -19,8 +19,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// images builds the image for amd64 in a copy of the repository.
-func images(t *testing.T, repository string) (v1.Image, v1.Hash) {
+// buildImage builds the image for amd64 in a copy of the repository.
+func buildImage(t *testing.T, repository string) (v1.Image, v1.Hash) {
 	t.Helper()
 	out, err := exec.Command(filepath.Join(repository, "node/deploy/images"),
 		"amd64").CombinedOutput()
@@ -59,44 +59,44 @@ func readLayout(t *testing.T, dir string) (v1.Image, v1.Hash) {
 // TestImage runs the image as a cluster would: with a read-only root, without capabilities, as the
 // user that it names.
 func TestImage(t *testing.T) {
-	need(t, "runc")
+	requirePrograms(t, "runc")
 	if os.Geteuid() != 0 {
 		fixture.Missing(t, "root, for runc")
 	}
-	image, digest := images(t, "../..")
-	t.Run("same in a clone", func(t *testing.T) { sameInClone(t, digest) })
+	image, digest := buildImage(t, "../..")
+	t.Run("same in a clone", func(t *testing.T) { checkReproducible(t, digest) })
 	if err := validate.Image(image); err != nil {
 		t.Error(err)
 	}
 	c := &cluster{dir: t.TempDir(), env: os.Environ()}
-	address := loopback(t)
-	c.bundle(t, image, address)
+	address := freeAddress(t)
+	c.writeRuncBundle(t, image, address)
 	name := "concordat-" + strconv.Itoa(os.Getpid())
-	container := c.daemon(t, "runc", "run", "--bundle", c.dir, name)
+	container := c.startDaemon(t, "runc", "run", "--bundle", c.dir, name)
 	t.Cleanup(func() { _, _ = c.run("", "runc", "delete", "--force", name) })
-	await(t, container, "https://"+address+"/node/ready/gov", "")
-	out := c.must(t, "", "runc", "exec", name, "/usr/bin/concordat", "version")
+	awaitReady(t, container, "https://"+address+"/node/ready/gov", "")
+	out := c.mustRun(t, "", "runc", "exec", name, "/usr/bin/concordat", "version")
 	if !strings.Contains(out, "\ncommit ") {
 		t.Errorf("no commit is named: %s", out)
 	}
-	c.must(t, "", "runc", "exec", name, "/usr/bin/concordat-node", "--version")
-	c.must(t, "", "runc", "kill", name, "TERM")
+	c.mustRun(t, "", "runc", "exec", name, "/usr/bin/concordat-node", "--version")
+	c.mustRun(t, "", "runc", "kill", name, "TERM")
 	<-container.Done()
 	if err := context.Cause(container); !errors.Is(err, context.Canceled) {
 		t.Errorf("after SIGTERM: %v", err)
 	}
 }
 
-// sameInClone builds the image in a clone of the repository. It must have the same digest.
-func sameInClone(t *testing.T, here v1.Hash) {
+// checkReproducible builds the image in a clone of the repository. It must have the same digest.
+func checkReproducible(t *testing.T, here v1.Hash) {
 	changed, err := exec.Command("git", "status", "--porcelain").Output()
 	if err != nil || len(changed) > 0 {
 		t.Skipf("a clone lacks the changes of this working copy: commit them first (%v)", err)
 	}
 	dir := t.TempDir()
 	c := &cluster{env: os.Environ()}
-	c.must(t, "", "git", "clone", "--quiet", "../..", dir)
-	if _, there := images(t, dir); here != there {
+	c.mustRun(t, "", "git", "clone", "--quiet", "../..", dir)
+	if _, there := buildImage(t, dir); here != there {
 		t.Errorf("the image is %s, and in a clone %s", here, there)
 	}
 }
@@ -120,27 +120,28 @@ func (c *cluster) unpack(t *testing.T, image v1.Image) (etc, root string) {
 	return etc, root
 }
 
-// bundle unpacks an image for runc, with the configuration of a node that founds a service.
-func (c *cluster) bundle(t *testing.T, image v1.Image, address string) {
+// writeRuncBundle unpacks an image for runc, with the configuration of a node that founds a
+// service.
+func (c *cluster) writeRuncBundle(t *testing.T, image v1.Image, address string) {
 	t.Helper()
 	etc, root := c.unpack(t, image)
-	c.write(t, "etc/config.json", `{"command": {"type": "Start", "service_certificate_file": "/data/s.pem",
+	c.writeFile(t, "etc/config.json", `{"command": {"type": "Start", "service_certificate_file": "/data/s.pem",
 		"start": {"constitution_files": ["/etc/concordat/c.js"],
 			"members": [{"certificate_file": "/etc/concordat/m_cert.pem", "encryption_public_key_file": "/etc/concordat/m_enc_pubk.pem"}]}},
 		"network": {"node_to_node_interface": {"bind_address": "127.0.0.1:0"},
 			"rpc_interfaces": {"main": {"bind_address": "`+address+`"}}}}`)
 	program := filepath.Join(root, "usr/bin/concordat")
-	c.must(t, "", "bash", "-ec", "cd etc; "+program+" keygen --name m --enc-key; "+program+
+	c.mustRun(t, "", "bash", "-ec", "cd etc; "+program+" keygen --name m --enc-key; "+program+
 		" gov constitution > c.js; rm *_privk.pem; chmod 644 *")
 	file, err := image.ConfigFile()
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.write(t, "config.json", container(t, &file.Config, etc))
+	c.writeFile(t, "config.json", runcConfig(t, &file.Config, etc))
 }
 
-// container describes a container for runc. It shares the network of this machine, for loopback.
-func container(t *testing.T, image *v1.Config, etc string) string {
+// runcConfig describes a container for runc. It shares the network of this machine, for loopback.
+func runcConfig(t *testing.T, image *v1.Config, etc string) string {
 	t.Helper()
 	type object map[string]any
 	uid, gid, _ := strings.Cut(image.User, ":")

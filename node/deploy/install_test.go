@@ -10,8 +10,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// section returns the shell blocks of docs/INSTALL.md under a heading.
-func section(t *testing.T, heading string) []string {
+// installSection returns the shell blocks of docs/INSTALL.md under a heading.
+func installSection(t *testing.T, heading string) []string {
 	t.Helper()
 	page, err := os.ReadFile("../../docs/INSTALL.md")
 	if err != nil {
@@ -22,11 +22,11 @@ func section(t *testing.T, heading string) []string {
 		t.Fatalf("there is no %q", heading)
 	}
 	text, _, _ = strings.Cut(text, "\n## ")
-	return blocks(text)
+	return shellBlocks(text)
 }
 
-// aside runs a script on a copy of this machine's files, which ends with it.
-const aside = `mount -t tmpfs tmpfs "$1"
+// overlayScript runs a script on a copy of this machine's files, which ends with it.
+const overlayScript = `mount -t tmpfs tmpfs "$1"
 mkdir "$1"/upper "$1"/work "$1"/root
 mount -t overlay overlay -o "lowerdir=/,upperdir=$1/upper,workdir=$1/work" "$1/root"
 for dir in proc dev; do mount --rbind /$dir "$1/root/$dir"; done
@@ -34,8 +34,8 @@ mkdir "$1/root/mnt/dist"
 mount --bind "$2" "$1/root/mnt/dist"
 exec chroot "$1/root" bash -ec "cd /mnt; $3"`
 
-// tried uses what is installed, in a folder of its own.
-const tried = `(
+// smokeTestScript uses what is installed, in a folder of its own.
+const smokeTestScript = `(
 getent passwd concordat
 MANPAGER=cat man concordat-node | grep -c -- --config-timeout
 systemd-analyze verify concordat@alice.service
@@ -47,22 +47,23 @@ FIRST
 )
 `
 
-// gone checks that no file of a package is left.
-const gone = `
+// checkRemovedScript checks that no file of a package is left.
+const checkRemovedScript = `
 while read -r name; do [ ! -f "$name" ] || { echo "$name is left"; exit 1; }; done < /files
 echo nothing is left
 `
 
-// first returns the lines of docs/INSTALL.md that begin with a service and end with a receipt.
-func first(t *testing.T) string {
-	return strings.ReplaceAll(section(t, "A first receipt")[0], "do sleep",
+// firstServiceScript returns the lines of docs/INSTALL.md that begin with a service and end with a
+// receipt.
+func firstServiceScript(t *testing.T) string {
+	return strings.ReplaceAll(installSection(t, "A first receipt")[0], "do sleep",
 		"do kill -0 $SERVICE || { cat dev.log; exit 1; }; sleep")
 }
 
 // TestPackages installs the packages for Debian and for RPM as docs/INSTALL.md says, uses them, and
 // removes them.
 func TestPackages(t *testing.T) {
-	need(t, "unshare", "dpkg", "apt-get", "rpm")
+	requirePrograms(t, "unshare", "dpkg", "apt-get", "rpm")
 	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "true").Run() != nil {
 		fixture.Missing(t, "root and a mount namespace, for a copy of this machine's files")
 	}
@@ -71,16 +72,17 @@ func TestPackages(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Log(c.must(t, "", filepath.Join(root, "node/deploy/packages"), "linux/amd64"))
-	try := strings.ReplaceAll(tried, "FIRST", first(t))
+	t.Log(c.mustRun(t, "", filepath.Join(root, "node/deploy/packages"), "linux/amd64"))
+	try := strings.ReplaceAll(smokeTestScript, "FIRST", firstServiceScript(t))
 	// Debian's database of RPM knows no other packages.
-	rpm := strings.Replace(section(t, "Fedora, RHEL and SUSE")[0], "--install",
+	rpm := strings.Replace(installSection(t, "Fedora, RHEL and SUSE")[0], "--install",
 		"--install --nodeps", 1)
-	script := section(t, "Debian and Ubuntu")[0] + "dpkg -L concordat > /files\n" + try +
-		"apt-get remove -y concordat\n" + gone + "userdel concordat\n" +
-		rpm + "rpm -ql concordat > /files\n" + try + "rpm --erase concordat\n" + gone
-	out := c.must(t, "", "unshare", "--mount", "--propagation", "private", "bash", "-ec", aside,
-		"-", c.dir, filepath.Join(root, "dist"), onPort(t, c, script))
+	script := installSection(t, "Debian and Ubuntu")[0] + "dpkg -L concordat > /files\n" + try +
+		"apt-get remove -y concordat\n" + checkRemovedScript + "userdel concordat\n" +
+		rpm + "rpm -ql concordat > /files\n" + try + "rpm --erase concordat\n" + checkRemovedScript
+	out := c.mustRun(t, "", "unshare", "--mount", "--propagation", "private", "bash", "-ec",
+		overlayScript,
+		"-", c.dir, filepath.Join(root, "dist"), withFreePort(t, c, script))
 	for _, want := range []string{
 		"\ncommit ", "\nconcordat:x:", "receipt.json is valid", "\nnothing is left\n",
 	} {
@@ -90,10 +92,10 @@ func TestPackages(t *testing.T) {
 	}
 }
 
-// onPort makes a script use a port that is free.
-func onPort(t *testing.T, c *cluster, script string) string {
+// withFreePort makes a script use a port that is free.
+func withFreePort(t *testing.T, c *cluster, script string) string {
 	t.Helper()
-	_, port, _ := strings.Cut(loopback(t), ":")
+	_, port, _ := strings.Cut(freeAddress(t), ":")
 	c.env = append(c.env, "CONCORDAT_URL=https://127.0.0.1:"+port)
 	return strings.ReplaceAll(script, "concordat dev", "concordat dev --http-port "+port)
 }
@@ -107,15 +109,16 @@ func TestModules(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := &cluster{dir: dir, env: os.Environ()}
-	known := strings.Fields(c.must(t, "", "go", "env", "GOMODCACHE", "GOCACHE"))
+	known := strings.Fields(c.mustRun(t, "", "go", "env", "GOMODCACHE", "GOCACHE"))
 	c.env = append(c.env, "HOME="+dir, "GOPATH="+dir+"/go", "GOMODCACHE="+known[0],
 		"GOCACHE="+known[1], "GOPRIVATE=git.example", "GIT_SSH_COMMAND=false",
 		"GIT_CONFIG_COUNT=1", "GIT_CONFIG_KEY_0=url.file://"+dir+"/served.insteadOf",
 		"GIT_CONFIG_VALUE_0=https://git.example/acme/concordat")
-	c.must(t, "", "git", "clone", "--quiet", "--bare", root, "served.git")
-	c.must(t, "", "git", "-C", "served.git", "branch", "--force", "main", "HEAD")
-	lines := section(t, "With Go")
-	out := c.must(t, "", "bash", "-ec", onPort(t, c, lines[0]+first(t)+lines[1])+"./notes version")
+	c.mustRun(t, "", "git", "clone", "--quiet", "--bare", root, "served.git")
+	c.mustRun(t, "", "git", "-C", "served.git", "branch", "--force", "main", "HEAD")
+	lines := installSection(t, "With Go")
+	out := c.mustRun(t, "", "bash", "-ec",
+		withFreePort(t, c, lines[0]+firstServiceScript(t)+lines[1])+"./notes version")
 	for _, want := range []string{"receipt.json is valid", "\ncommit "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q: %s", want, out)
@@ -130,6 +133,6 @@ func TestOtherSystems(t *testing.T) {
 	for _, target := range []string{"darwin/arm64", "windows/amd64"} {
 		system, arch, _ := strings.Cut(target, "/")
 		c.env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch)
-		c.must(t, "", "go", "build", "-gcflags=all=-N -l -dwarf=false", "./node/tools/cli")
+		c.mustRun(t, "", "go", "build", "-gcflags=all=-N -l -dwarf=false", "./node/tools/cli")
 	}
 }

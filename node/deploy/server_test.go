@@ -30,28 +30,28 @@ type cluster struct {
 
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
-	need(t, "helm", "kubectl", "kube-apiserver", "etcd")
+	requirePrograms(t, "helm", "kubectl", "kube-apiserver", "etcd")
 	c := &cluster{dir: t.TempDir()}
 	c.env = append(os.Environ(), "KUBECONFIG="+filepath.Join(c.dir, "kubeconfig"), "HOME="+c.dir)
-	store, peer, port := loopback(t), loopback(t), loopback(t)
-	c.daemon(t, "etcd", "--data-dir=etcd", "--listen-client-urls=http://"+store,
+	store, peer, port := freeAddress(t), freeAddress(t), freeAddress(t)
+	c.startDaemon(t, "etcd", "--data-dir=etcd", "--listen-client-urls=http://"+store,
 		"--advertise-client-urls=http://"+store, "--listen-peer-urls=http://"+peer,
 		"--initial-advertise-peer-urls=http://"+peer, "--initial-cluster=default=http://"+peer)
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
 		t.Fatal(err)
 	}
-	c.write(t, "accounts.pem", string(pem.EncodeToMemory(&pem.Block{
+	c.writeFile(t, "accounts.pem", string(pem.EncodeToMemory(&pem.Block{
 		Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key),
 	})))
 	token := rand.Text()
-	c.write(t, "tokens.csv", token+",admin,1,system:masters\n")
-	c.write(t, "kubeconfig", fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "c",
+	c.writeFile(t, "tokens.csv", token+",admin,1,system:masters\n")
+	c.writeFile(t, "kubeconfig", fmt.Sprintf(`{"apiVersion": "v1", "kind": "Config", "current-context": "c",
 		"contexts": [{"name": "c", "context": {"cluster": "c", "user": "u"}}],
 		"clusters": [{"name": "c", "cluster": {"server": "https://%s", "insecure-skip-tls-verify": true}}],
 		"users": [{"name": "u", "user": {"token": %q}}]}`, port, token))
 	_, number, _ := net.SplitHostPort(port)
-	server := c.daemon(t, "kube-apiserver", "--etcd-servers=http://"+store, "--cert-dir=certs",
+	server := c.startDaemon(t, "kube-apiserver", "--etcd-servers=http://"+store, "--cert-dir=certs",
 		"--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port="+number,
 		"--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/16",
 		"--service-account-issuer=https://kubernetes.default",
@@ -59,12 +59,12 @@ func startCluster(t *testing.T) *cluster {
 		"--service-account-signing-key-file=accounts.pem",
 		"--authorization-mode=RBAC", "--token-auth-file=tokens.csv",
 		"--disable-admission-plugins=ServiceAccount")
-	await(t, server, "https://"+port+"/readyz", token)
+	awaitReady(t, server, "https://"+port+"/readyz", token)
 	return c
 }
 
-// need ends a test that lacks a program.
-func need(t *testing.T, programs ...string) {
+// requirePrograms ends a test that lacks a program.
+func requirePrograms(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, name := range programs {
 		if _, err := exec.LookPath(name); err != nil {
@@ -73,8 +73,8 @@ func need(t *testing.T, programs ...string) {
 	}
 }
 
-// loopback returns an address that was free just now.
-func loopback(t *testing.T) string {
+// freeAddress returns an address that was free just now.
+func freeAddress(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -84,16 +84,16 @@ func loopback(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func (c *cluster) write(t *testing.T, name, text string) {
+func (c *cluster) writeFile(t *testing.T, name, text string) {
 	t.Helper()
 	if err := os.WriteFile(filepath.Join(c.dir, name), []byte(text), 0o600); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// daemon runs a program until the test ends. The context that it returns ends with the
+// startDaemon runs a program until the test ends. The context that it returns ends with the
 // program, and has its error as cause.
-func (c *cluster) daemon(t *testing.T, name string, args ...string) context.Context {
+func (c *cluster) startDaemon(t *testing.T, name string, args ...string) context.Context {
 	t.Helper()
 	log, err := os.Create(filepath.Join(c.dir, name+".log"))
 	if err != nil {
@@ -117,8 +117,8 @@ func (c *cluster) daemon(t *testing.T, name string, args ...string) context.Cont
 	return running
 }
 
-// await asks until an address answers with success, or the server has ended.
-func await(t *testing.T, server context.Context, url, token string) {
+// awaitReady asks until an address answers with success, or the server has ended.
+func awaitReady(t *testing.T, server context.Context, url, token string) {
 	t.Helper()
 	client := http.Client{Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // a certificate that it just made
@@ -153,7 +153,7 @@ func (c *cluster) run(input string, args ...string) (string, error) {
 	return out.String(), nil
 }
 
-func (c *cluster) must(t *testing.T, input string, args ...string) string {
+func (c *cluster) mustRun(t *testing.T, input string, args ...string) string {
 	t.Helper()
 	out, err := c.run(input, args...)
 	if err != nil {

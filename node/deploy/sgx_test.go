@@ -26,9 +26,9 @@ for name in sgx_enclave_common sgx_dcap_ql dcap_quoteprov; do cp /bin/echo lib$n
 echo enclave > libsgx_qe3.signed.so.1`
 
 func TestSGXImage(t *testing.T) {
-	need(t, "runc")
+	requirePrograms(t, "runc")
 	c := &cluster{dir: t.TempDir(), env: os.Environ()}
-	c.must(t, "", "bash", "-ec", standInEGo)
+	c.mustRun(t, "", "bash", "-ec", standInEGo)
 	build := func() ([]byte, error) {
 		cmd := exec.Command("./image-sgx", "small")
 		cmd.Env = append(os.Environ(), "PATH="+c.dir+"/ego/bin:"+os.Getenv("PATH"), "OE_SIMULATION=",
@@ -38,7 +38,7 @@ func TestSGXImage(t *testing.T) {
 	if out, err := build(); err == nil || !strings.Contains(string(out), "install Intel's") {
 		t.Fatalf("without Intel's libraries: %v: %s", err, out)
 	}
-	c.must(t, "", "bash", "-ec", standInIntel)
+	c.mustRun(t, "", "bash", "-ec", standInIntel)
 	t.Cleanup(func() { _ = os.RemoveAll("../../dist/image-sgx") }) // it has no enclave
 	if out, err := build(); err != nil {
 		t.Fatalf("%v: %s", err, out)
@@ -52,13 +52,13 @@ func TestSGXImage(t *testing.T) {
 		t.Fatalf("%v: %+v", err, file)
 	}
 	etc, root := c.unpack(t, image)
-	c.write(t, "config.json", container(t, &file.Config, etc))
-	out := c.must(t, "", "runc", "run", "--bundle", c.dir, "concordat-sgx-"+strconv.Itoa(os.Getpid()))
+	c.writeFile(t, "config.json", runcConfig(t, &file.Config, etc))
+	out := c.mustRun(t, "", "runc", "run", "--bundle", c.dir, "concordat-sgx-"+strconv.Itoa(os.Getpid()))
 	loaded, args, _ := strings.Cut(out, " ")
 	if args != "node --config config.json\n" {
 		t.Errorf("the loader got %q", out)
 	}
-	c.must(t, "", filepath.Join(root, "usr/bin/concordat"), "enclave", "stop", "--help")
+	c.mustRun(t, "", filepath.Join(root, "usr/bin/concordat"), "enclave", "stop", "--help")
 	for _, name := range append(strings.Split(loaded, ":"),
 		"/usr/lib/x86_64-linux-gnu/libsgx_qe3.signed.so.1", "/data/node") {
 		if _, err := os.Stat(filepath.Join(root, name)); err != nil {

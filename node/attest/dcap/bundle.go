@@ -14,7 +14,7 @@ const (
 	bundleHeader  = 4 * 4
 )
 
-// The items.
+// The itemCount.
 const (
 	itemVersion = iota
 	itemTCBInfo
@@ -25,23 +25,23 @@ const (
 	itemQEIdentity
 	itemQEIdentityChain
 	itemCreated // when the host wrote this; it is not signed and never read
-	items
+	itemCount
 )
 
-const created = len("2006-01-02T15:04:05Z")
+const createdLen = len("2006-01-02T15:04:05Z")
 
 func parseBundle(b []byte) (*Set, error) {
-	const start = bundleHeader + 4*items
+	const start = bundleHeader + 4*itemCount
 	word := func(i int) uint64 { return uint64(binary.LittleEndian.Uint32(b[4*i:])) }
 	if len(b) < start || word(1) != bundleSGX ||
-		word(2) != uint64(len(b)-bundleHeader) || word(3) != items {
+		word(2) != uint64(len(b)-bundleHeader) || word(3) != itemCount {
 		return nil, fmt.Errorf("%w: not Open Enclave's endorsements for SGX", ErrCollateral)
 	}
-	var item [items][]byte
+	var item [itemCount][]byte
 	data, from := b[start:], uint64(0)
 	for i := range item {
 		to := uint64(len(data))
-		if i+1 < items {
+		if i+1 < itemCount {
 			to = word(4 + i + 1)
 		}
 		if word(4+i) != from || to < from || to > uint64(len(data)) {
@@ -50,31 +50,33 @@ func parseBundle(b []byte) (*Set, error) {
 		item[i], from = data[from:to], to
 	}
 	if !bytes.Equal(item[itemVersion], []byte{bundleVersion, 0, 0, 0}) ||
-		len(text(item[itemCreated])) != created {
+		len(trimNUL(item[itemCreated])) != createdLen {
 		return nil, fmt.Errorf("%w: an unknown version of Open Enclave's endorsements",
 			ErrCollateral)
 	}
 	return &Set{
-		TCBInfo: text(item[itemTCBInfo]), TCBInfoChain: text(item[itemTCBInfoChain]),
-		QEIdentity: text(item[itemQEIdentity]), QEIdentityChain: text(item[itemQEIdentityChain]),
-		PCKCRL: text(item[itemPCKCRL]), PCKCRLChain: text(item[itemPCKCRLChain]),
-		RootCRL: text(item[itemRootCRL]),
+		TCBInfo: trimNUL(item[itemTCBInfo]), TCBInfoChain: trimNUL(item[itemTCBInfoChain]),
+		QEIdentity:      trimNUL(item[itemQEIdentity]),
+		QEIdentityChain: trimNUL(item[itemQEIdentityChain]),
+		PCKCRL:          trimNUL(item[itemPCKCRL]), PCKCRLChain: trimNUL(item[itemPCKCRLChain]),
+		RootCRL: trimNUL(item[itemRootCRL]),
 	}, nil
 }
 
-// bundle encodes the set. The time of creation stays zero, since only the documents' times count.
-func (s *Set) bundle() []byte {
-	item := [items][]byte{
+// marshalBundle encodes the set. The time of creation stays zero, since only the documents' times
+// count.
+func (s *Set) marshalBundle() []byte {
+	item := [itemCount][]byte{
 		itemVersion: {bundleVersion, 0, 0, 0},
-		itemTCBInfo: zero(s.TCBInfo), itemTCBInfoChain: zero(s.TCBInfoChain),
-		itemPCKCRL: zero(s.PCKCRL), itemRootCRL: zero(s.RootCRL),
-		itemPCKCRLChain: zero(s.PCKCRLChain),
-		itemQEIdentity:  zero(s.QEIdentity), itemQEIdentityChain: zero(s.QEIdentityChain),
-		itemCreated: zero([]byte("0001-01-01T00:00:00Z")),
+		itemTCBInfo: appendNUL(s.TCBInfo), itemTCBInfoChain: appendNUL(s.TCBInfoChain),
+		itemPCKCRL: appendNUL(s.PCKCRL), itemRootCRL: appendNUL(s.RootCRL),
+		itemPCKCRLChain: appendNUL(s.PCKCRLChain),
+		itemQEIdentity:  appendNUL(s.QEIdentity), itemQEIdentityChain: appendNUL(s.QEIdentityChain),
+		itemCreated: appendNUL([]byte("0001-01-01T00:00:00Z")),
 	}
 	data := bytes.Join(item[:], nil)
-	out := make([]byte, 0, bundleHeader+4*items+len(data))
-	for _, n := range []int{bundleVersion, bundleSGX, 4*items + len(data), items} {
+	out := make([]byte, 0, bundleHeader+4*itemCount+len(data))
+	for _, n := range []int{bundleVersion, bundleSGX, 4*itemCount + len(data), itemCount} {
 		out = binary.LittleEndian.AppendUint32(out, uint32(n))
 	}
 	offset := 0
@@ -85,16 +87,16 @@ func (s *Set) bundle() []byte {
 	return append(out, data...)
 }
 
-// text returns an item without the zero of a C string; zero adds that. DER has none: its last byte
-// may be a zero of its own.
-func text(b []byte) []byte {
+// trimNUL returns an item without the zero of a C string; zero adds that. DER has none: its last
+// byte may be a zero of its own.
+func trimNUL(b []byte) []byte {
 	if isDER(b) {
 		return b
 	}
 	return bytes.TrimSuffix(b, []byte{0})
 }
 
-func zero(b []byte) []byte {
+func appendNUL(b []byte) []byte {
 	if isDER(b) {
 		return b
 	}

@@ -36,7 +36,7 @@ const maxChain = 3
 
 // ParseChain reads PEM certificates, the leaf first, and accepts no other text.
 func ParseChain(text []byte) (Chain, error) {
-	blocks, err := unarmour(text, "CERTIFICATE", maxChain)
+	blocks, err := decodeStrictPEM(text, "CERTIFICATE", maxChain)
 	if err != nil {
 		return nil, err
 	}
@@ -66,13 +66,13 @@ func (c Chain) Key() (*ecdsa.PublicKey, error) { return keys.CertKey(c[0]) }
 
 // Ends returns the earliest end among the certificates.
 func (c Chain) Ends() time.Time {
-	ends := c[0].NotAfter
+	expiry := c[0].NotAfter
 	for _, cert := range c[1:] {
-		if cert.NotAfter.Before(ends) {
-			ends = cert.NotAfter
+		if cert.NotAfter.Before(expiry) {
+			expiry = cert.NotAfter
 		}
 	}
-	return ends
+	return expiry
 }
 
 // Verify checks that the chain leads to this root, and was valid at that time. Chains that are
@@ -82,10 +82,10 @@ func (c Chain) Verify(root Root, at time.Time, known Links) error {
 		return ErrRoot
 	}
 	for i := range c {
-		if err := c.link(i, at); err != nil {
+		if err := c.validateLink(i, at); err != nil {
 			return err
 		}
-		if !known.signed(c[i], c[min(i+1, len(c)-1)]) {
+		if !known.isSignedBy(c[i], c[min(i+1, len(c)-1)]) {
 			return fmt.Errorf("the certificate %.64q is not signed by the next one in the chain",
 				c[i].Subject.CommonName)
 		}
@@ -96,29 +96,29 @@ func (c Chain) Verify(root Root, at time.Time, known Links) error {
 // Links remembers which certificate was signed by which.
 type Links map[[2]string]bool
 
-func (l Links) signed(cert, by *x509.Certificate) bool {
-	link := [2]string{string(cert.Raw), string(by.Raw)}
+func (l Links) isSignedBy(cert, issuer *x509.Certificate) bool {
+	link := [2]string{string(cert.Raw), string(issuer.Raw)}
 	if l[link] {
 		return true
 	}
-	if err := cert.CheckSignatureFrom(by); err != nil {
+	if err := cert.CheckSignatureFrom(issuer); err != nil {
 		return false
 	}
 	l[link] = true
 	return true
 }
 
-// link checks one certificate against the next, except for the signature. x509's own path building
-// also checks host names and policies, which have no meaning here.
-func (c Chain) link(i int, at time.Time) error {
+// validateLink checks one certificate against the next, except for the signature. x509's own path
+// building also checks host names and policies, which have no meaning here.
+func (c Chain) validateLink(i int, at time.Time) error {
 	cert, parent := c[i], c[min(i+1, len(c)-1)]
 	name := cert.Subject.CommonName
 	switch {
 	case at.Before(cert.NotBefore):
 		return fmt.Errorf("the certificate %.64q is not valid before %s", name,
-			stamp(cert.NotBefore))
+			formatTime(cert.NotBefore))
 	case at.After(cert.NotAfter):
-		return fmt.Errorf("the certificate %.64q expired at %s", name, stamp(cert.NotAfter))
+		return fmt.Errorf("the certificate %.64q expired at %s", name, formatTime(cert.NotAfter))
 	case string(cert.RawIssuer) != string(parent.RawSubject):
 		return fmt.Errorf("the certificate %.64q names another issuer than the next one in the chain",
 			name)
@@ -130,5 +130,5 @@ func (c Chain) link(i int, at time.Time) error {
 	return nil
 }
 
-// stamp formats a time for messages.
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+// formatTime formats a time for messages.
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

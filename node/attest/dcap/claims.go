@@ -8,27 +8,27 @@ import (
 	"concordat/node/attest"
 )
 
-func (j *judge) claims(format attest.Format) *attest.Claims {
-	version := binary.BigEndian.AppendUint16(j.made.CPUSVN[:], j.made.PCESVN)
+func (v *verification) buildClaims(format attest.Format) *attest.Claims {
+	version := binary.BigEndian.AppendUint16(v.platform.CPUSVN[:], v.platform.PCESVN)
 	c := &attest.Claims{
-		Format: format, ReportData: j.quote.ReportData, Debug: debug(j.quote),
-		Status: string(j.level.Status), Advisories: j.level.Advisories, Expires: j.ends,
+		Format: format, ReportData: v.quote.ReportData, Debug: isDebug(v.quote),
+		Status: string(v.level.Status), Advisories: v.level.Advisories, Expires: v.expiry,
 		TCB: &attest.TCBClaims{
-			CPUID: hex.EncodeToString(j.made.FMSPC[:]), Version: hex.EncodeToString(version),
+			CPUID: hex.EncodeToString(v.platform.FMSPC[:]), Version: hex.EncodeToString(version),
 		},
 	}
-	if e := j.quote.Enclave; e != nil {
+	if e := v.quote.Enclave; e != nil {
 		c.Measurement = hex.EncodeToString(e.MREnclave[:])
 		c.Enclave = &attest.EnclaveClaims{
 			Signer: hex.EncodeToString(e.MRSigner[:]), ProductID: e.ProductID, SVN: e.SVN,
 		}
 		return c
 	}
-	td := j.quote.TD
+	td := v.quote.TD
 	c.Measurement, c.HostData = Measure(td), hex.EncodeToString(td.MRConfigID[:])
 	c.Machine = &attest.MachineClaims{
 		MRTD: hex.EncodeToString(td.MRTD[:]), ServiceTD: hex.EncodeToString(td.ServiceTD[:]),
-		Relaunch: j.relaunch,
+		Relaunch: v.relaunch,
 	}
 	for i, r := range td.RTMR {
 		c.Machine.RTMR[i] = hex.EncodeToString(r[:])

@@ -48,7 +48,7 @@ func ParseCollateral(b []byte) (*Set, error) {
 // SGX, Intel's dump for TDX.
 func (s *Set) Marshal(tee TEE) []byte {
 	if tee == SGX {
-		return s.bundle()
+		return s.marshalBundle()
 	}
-	return s.dump(tee)
+	return s.marshalDump(tee)
 }

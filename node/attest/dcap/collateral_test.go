@@ -16,7 +16,7 @@ var sample = &Set{
 	PCKCRL:          []byte("c"), PCKCRLChain: []byte("d"), RootCRL: []byte("e"),
 }
 
-func TestRecorded(t *testing.T) {
+func TestRecordedCollateral(t *testing.T) {
 	for _, name := range []string{
 		"sgx/endorsements0.bin", "tdx/quote_v5.collateral.bin",
 		"tdx/quote_v4.wrong-fmspc-collateral.bin",
@@ -40,7 +40,7 @@ func TestRecorded(t *testing.T) {
 	}
 }
 
-func TestMalformed(t *testing.T) {
+func TestMalformedCollateral(t *testing.T) {
 	change := func(tee TEE, at int, v uint32) []byte {
 		b := sample.Marshal(tee)
 		binary.LittleEndian.PutUint32(b[at:], v)
@@ -79,9 +79,9 @@ func FuzzCollateral(f *testing.F) {
 		}
 		for _, tee := range []TEE{SGX, TDX} {
 			again := fixture.Must(ParseCollateral(s.Marshal(tee)))(t)
-			for i, item := range again.inDump() {
-				if !bytes.Equal(*item, *s.inDump()[i]) {
-					t.Fatalf("item %d: %q is read again as %q", i, *s.inDump()[i], *item)
+			for i, item := range again.dumpItems() {
+				if !bytes.Equal(*item, *s.dumpItems()[i]) {
+					t.Fatalf("item %d: %q is read again as %q", i, *s.dumpItems()[i], *item)
 				}
 			}
 		}

@@ -51,15 +51,15 @@ func New(o Options) (*Verifier, error) {
 	if o.Root == (Root{}) {
 		o.Root = Intel
 	}
-	return &Verifier{o}, o.Policy.check()
+	return &Verifier{o}, o.Policy.validate()
 }
 
-// formats maps a format of evidence to its kind of quote.
-var formats = map[attest.Format]TEE{attest.FormatSGX: SGX, attest.FormatTDX: TDX}
+// teeByFormat maps a format of evidence to its kind of quote.
+var teeByFormat = map[attest.Format]TEE{attest.FormatSGX: SGX, attest.FormatTDX: TDX}
 
 // Verify implements attest.Verifier.
 func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
-	tee, known := formats[e.Format]
+	tee, known := teeByFormat[e.Format]
 	if !known {
 		return nil, errors.New("neither SGX nor TDX")
 	}
@@ -70,8 +70,8 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	if q.TEE != tee {
 		return nil, fmt.Errorf("a quote about %s as evidence of %s", q.TEE, tee)
 	}
-	j := &judge{Options: &v.o, now: v.o.Now(), quote: q, links: Links{}}
-	if err := j.processor(); err != nil {
+	run := &verification{Options: &v.o, now: v.o.Now(), quote: q, links: Links{}}
+	if err := run.verifyPCKChain(); err != nil {
 		return nil, err
 	}
 	if len(e.Endorsements) == 0 {
@@ -81,13 +81,13 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := j.platform(set); err != nil {
+	if err := run.verifyCollateral(set); err != nil {
 		return nil, err
 	}
-	if err := v.o.Policy.allows(q, j.level); err != nil {
-		return nil, fmt.Errorf("%w%s", err, j.claims(e.Format).Machine.Mend())
+	if err := v.o.Policy.checkQuote(q, run.level); err != nil {
+		return nil, fmt.Errorf("%w%s", err, run.buildClaims(e.Format).Machine.Mend())
 	}
-	return j.claims(e.Format), nil
+	return run.buildClaims(e.Format), nil
 }
 
 // Need identifies the collateral for a quote, with the names of Intel's service (PCS).

@@ -32,9 +32,9 @@ type Window struct {
 	Evaluation uint32    `json:"tcbEvaluationDataNumber"`
 }
 
-// open checks the signature over a document of this name and reads it into v. The signature covers
-// the exact bytes of the inner object, so they are never encoded anew.
-func open(text []byte, name string, signer *ecdsa.PublicKey, v any) error {
+// verifyDocument checks the signature over a document of this name and reads it into v. The
+// signature covers the exact bytes of the inner object, so they are never encoded anew.
+func verifyDocument(text []byte, name string, signer *ecdsa.PublicKey, v any) error {
 	if len(text) > MaxTCB {
 		return fmt.Errorf("%w: a document of %d bytes, at most %d", ErrDocument, len(text), MaxTCB)
 	}
@@ -58,8 +58,8 @@ func open(text []byte, name string, signer *ecdsa.PublicKey, v any) error {
 	return nil
 }
 
-// digits reads a field of known length in hexadecimal digits of either case.
-func digits(dst []byte, text string) bool {
+// decodeHexInto reads a field of known length in hexadecimal digits of either case.
+func decodeHexInto(dst []byte, text string) bool {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(dst) {
 		return false
@@ -68,10 +68,11 @@ func digits(dst []byte, text string) bool {
 	return true
 }
 
-// masked reports whether have equals want under a mask. want and mask are hexadecimal digits.
-func masked(have []byte, want, mask string) bool {
+// equalUnderMask reports whether have equals want under a mask. want and mask are hexadecimal
+// digits.
+func equalUnderMask(have []byte, want, mask string) bool {
 	w, m := make([]byte, len(have)), make([]byte, len(have))
-	if !digits(w, want) || !digits(m, mask) {
+	if !decodeHexInto(w, want) || !decodeHexInto(m, mask) {
 		return false
 	}
 	for i := range have {

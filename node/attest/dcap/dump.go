@@ -14,8 +14,8 @@ const dumpHeader = 8 + 7*16
 // dumpVersions are 3.0, 3.1 and 4.0; the minor number is in the upper half.
 var dumpVersions = []uint32{3, 1<<16 | 3, 4}
 
-// inDump returns the items in the order of the dump.
-func (s *Set) inDump() []*[]byte {
+// dumpItems returns the items in the order of the dump.
+func (s *Set) dumpItems() []*[]byte {
 	return []*[]byte{
 		&s.PCKCRLChain, &s.RootCRL, &s.PCKCRL, &s.TCBInfoChain, &s.TCBInfo,
 		&s.QEIdentityChain, &s.QEIdentity,
@@ -29,12 +29,12 @@ func parseDump(b []byte) (*Set, error) {
 		return nil, fmt.Errorf("%w: neither Open Enclave's endorsements nor a dump of Intel's library", ErrCollateral)
 	}
 	s, rest := &Set{}, b[dumpHeader:]
-	for i, item := range s.inDump() {
+	for i, item := range s.dumpItems() {
 		n := binary.LittleEndian.Uint64(b[8+16*i+8:])
 		if n > uint64(len(rest)) {
 			return nil, fmt.Errorf("%w: it ends within an item", ErrCollateral)
 		}
-		*item, rest = text(rest[:n:n]), rest[n:]
+		*item, rest = trimNUL(rest[:n:n]), rest[n:]
 	}
 	if len(rest) > 0 {
 		return nil, fmt.Errorf("%w: %d unknown bytes follow it", ErrCollateral, len(rest))
@@ -42,13 +42,13 @@ func parseDump(b []byte) (*Set, error) {
 	return s, nil
 }
 
-func (s *Set) dump(tee TEE) []byte {
+func (s *Set) marshalDump(tee TEE) []byte {
 	out := binary.LittleEndian.AppendUint32(nil, dumpVersions[len(dumpVersions)-1])
 	out = binary.LittleEndian.AppendUint32(out, uint32(tee))
 	var data []byte
-	for _, item := range s.inDump() {
+	for _, item := range s.dumpItems() {
 		out = binary.LittleEndian.AppendUint64(out, 0)
-		b := zero(*item)
+		b := appendNUL(*item)
 		out = binary.LittleEndian.AppendUint64(out, uint64(len(b)))
 		data = append(data, b...)
 	}

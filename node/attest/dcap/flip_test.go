@@ -10,16 +10,17 @@ import (
 	"concordat/tests/fixture"
 )
 
-// span is a range of bytes, the end not included.
-type span struct{ from, to int }
+// byteRange is a range of bytes, the end not included.
+type byteRange struct{ from, to int }
 
-func within(spans []span, i int) bool {
-	return slices.ContainsFunc(spans, func(s span) bool { return s.from <= i && i < s.to })
+func inRanges(spans []byteRange, i int) bool {
+	return slices.ContainsFunc(spans, func(s byteRange) bool { return s.from <= i && i < s.to })
 }
 
-// flips changes one bit at a time and restores it: every bit in these spans, and a number of others
-// anywhere else. It returns the bytes in which a change is accepted.
-func flips(b []byte, every []span, others int, accepted func([]byte) bool) (uncovered []int) {
+// undetectedFlips changes one bit at a time and restores it: every bit in these spans, and a number
+// of others anywhere else. It returns the bytes in which a change is accepted.
+func undetectedFlips(b []byte, every []byteRange, others int,
+	accepted func([]byte) bool) (uncovered []int) {
 	flip := func(i, bit int) {
 		b[i] ^= 1 << bit
 		if accepted(b) && !slices.Contains(uncovered, i) {
@@ -36,7 +37,7 @@ func flips(b []byte, every []span, others int, accepted func([]byte) bool) (unco
 	}
 	random := rand.New(rand.NewPCG(7, 7))
 	for tried := 0; tried < others; {
-		if i := random.IntN(len(b)); !within(every, i) {
+		if i := random.IntN(len(b)); !inRanges(every, i) {
 			flip(i, random.IntN(8))
 			tried++
 		}
@@ -45,7 +46,7 @@ func flips(b []byte, every []span, others int, accepted func([]byte) bool) (unco
 	return uncovered
 }
 
-func indexes(spans []span) (out []int) {
+func indexes(spans []byteRange) (out []int) {
 	for _, s := range spans {
 		for i := s.from; i < s.to; i++ {
 			out = append(out, i)
@@ -57,23 +58,23 @@ func indexes(spans []span) (out []int) {
 // Any changed bit in a quote is refused. In collateral only the data about how the file was written
 // may change. The test tries all bits of one quote except its certificates, all of the files'
 // headers, and 10,000 of the rest.
-func TestEveryFlippedBitShows(t *testing.T) {
-	pointers := make([]span, 7) // of the process that wrote the dump
+func TestEveryFlippedBitIsDetected(t *testing.T) {
+	pointers := make([]byteRange, 7) // of the process that wrote the dump
 	for i := range pointers {
-		pointers[i] = span{8 + 16*i, 16 + 16*i}
+		pointers[i] = byteRange{8 + 16*i, 16 + 16*i}
 	}
 	for _, c := range []struct {
 		quote, set string
 		at         time.Time
-		whole      bool   // try each bit of the quote
-		header     int    // of the file of collateral
-		free       []span // bytes in it that are neither signed nor read
+		whole      bool        // try each bit of the quote
+		header     int         // of the file of collateral
+		free       []byteRange // bytes in it that are neither signed nor read
 	}{
 		// the time of creation
-		{"sgx/quote0.bin", "sgx/endorsements0.bin", time.Date(2025, 6, 1, 0, 0, 0, 0, time.UTC), true, 56, []span{{12248, 12268}}},
+		{"sgx/quote0.bin", "sgx/endorsements0.bin", time.Date(2025, 6, 1, 0, 0, 0, 0, time.UTC), true, 56, []byteRange{{12248, 12268}}},
 		{"tdx/quote_v5.bin", "tdx/quote_v5.collateral.bin", time.Date(2026, 6, 20, 0, 0, 0, 0, time.UTC), false, 120, pointers},
 	} {
-		j := judge{
+		j := verification{
 			Options: &Options{Root: Intel, Policy: Policy{Expired: true}},
 			now:     c.at, links: Links{},
 		}
@@ -88,32 +89,35 @@ func TestEveryFlippedBitShows(t *testing.T) {
 				return err == nil && q.Verify(key) == nil
 			}
 			k := j
-			return k.processor() == nil
+			return k.verifyPCKChain() == nil
 		}
 		q := fixture.Read(t, "attestation", c.quote)
 		parsed := fixture.Must(ParseQuote(q))(t)
-		if j.quote = parsed; j.processor() != nil {
+		if j.quote = parsed; j.verifyPCKChain() != nil {
 			t.Fatalf("%s does not verify", c.quote)
 		}
 		certs = bytes.Clone(parsed.Chain)
-		var every []span
+		var every []byteRange
 		if c.whole {
-			every = []span{{0, bytes.Index(q, certs)}, {bytes.Index(q, certs) + len(certs), len(q)}}
+			every = []byteRange{
+				{0, bytes.Index(q, certs)}, {bytes.Index(q, certs) + len(certs), len(q)},
+			}
 		}
-		if got := flips(q, every, 2500, processor); got != nil {
+		if got := undetectedFlips(q, every, 2500, processor); got != nil {
 			t.Errorf("%s: changes at %d are accepted", c.quote, got)
 		}
 		j.quote = parsed
 		platform := func(b []byte) bool {
 			set, err := ParseCollateral(b)
 			k := j
-			return err == nil && k.platform(set) == nil
+			return err == nil && k.verifyCollateral(set) == nil
 		}
 		set := fixture.Read(t, "attestation", c.set)
 		if !platform(set) {
 			t.Fatalf("%s does not verify", c.set)
 		}
-		if got, want := flips(set, append(c.free, span{0, c.header}), 2500, platform),
+		if got, want := undetectedFlips(set, append(c.free, byteRange{0, c.header}), 2500,
+			platform),
 			indexes(c.free); !slices.Equal(got, want) {
 			t.Errorf("%s: changes at %d are accepted, not at %d", c.set, got, want)
 		}

@@ -9,27 +9,27 @@ import (
 // Identity describes Intel's quoting enclave.
 type Identity struct {
 	Window
-	ID             string   `json:"id"`
-	Version        int      `json:"version"`
-	MiscSelect     string   `json:"miscselect"`
-	MiscSelectMask string   `json:"miscselectMask"`
-	Attributes     string   `json:"attributes"`
-	AttributesMask string   `json:"attributesMask"`
-	MRSigner       string   `json:"mrsigner"`
-	ProductID      uint16   `json:"isvprodid"`
-	Levels         []module `json:"tcbLevels"`
+	ID             string     `json:"id"`
+	Version        int        `json:"version"`
+	MiscSelect     string     `json:"miscselect"`
+	MiscSelectMask string     `json:"miscselectMask"`
+	Attributes     string     `json:"attributes"`
+	AttributesMask string     `json:"attributesMask"`
+	MRSigner       string     `json:"mrsigner"`
+	ProductID      uint16     `json:"isvprodid"`
+	Levels         []svnLevel `json:"tcbLevels"`
 }
 
-// identities has the name of the quoting enclave for each kind of quote.
-var identities = map[TEE]string{SGX: "QE", TDX: "TD_QE"}
+// quotingEnclaveIDs has the name of the quoting enclave for each kind of quote.
+var quotingEnclaveIDs = map[TEE]string{SGX: "QE", TDX: "TD_QE"}
 
 // ParseIdentity reads the identity of the quoting enclave for one kind of quote.
 func ParseIdentity(text []byte, signer *ecdsa.PublicKey, tee TEE) (*Identity, error) {
 	i := &Identity{}
-	if err := open(text, "enclaveIdentity", signer, i); err != nil {
+	if err := verifyDocument(text, "enclaveIdentity", signer, i); err != nil {
 		return nil, err
 	}
-	if i.Version != 2 || i.ID != identities[tee] {
+	if i.Version != 2 || i.ID != quotingEnclaveIDs[tee] {
 		return nil, fmt.Errorf("%w: it identifies %.16q (version %d), not the quoting enclave of %s", ErrDocument, i.ID, i.Version, tee)
 	}
 	return i, nil
@@ -38,13 +38,14 @@ func ParseIdentity(text []byte, signer *ecdsa.PublicKey, tee TEE) (*Identity, er
 // Judge returns the level of a quoting enclave. An enclave that is not Intel's is an error.
 func (i *Identity) Judge(qe *Enclave) (Level, error) {
 	var signer [32]byte
-	if !masked(qe.MiscSelect[:], i.MiscSelect, i.MiscSelectMask) ||
-		!masked(qe.Attributes[:], i.Attributes, i.AttributesMask) ||
-		!digits(signer[:], i.MRSigner) || signer != qe.MRSigner || i.ProductID != qe.ProductID {
+	if !equalUnderMask(qe.MiscSelect[:], i.MiscSelect, i.MiscSelectMask) ||
+		!equalUnderMask(qe.Attributes[:], i.Attributes, i.AttributesMask) ||
+		!decodeHexInto(signer[:], i.MRSigner) || signer != qe.MRSigner ||
+		i.ProductID != qe.ProductID {
 		return Level{},
 			errors.New("the quote was made by another enclave than Intel's quoting enclave")
 	}
-	l, found := levelOf(i.Levels, qe.SVN)
+	l, found := findSVNLevel(i.Levels, qe.SVN)
 	if !found {
 		return Level{}, errors.New("the quoting enclave is older than any that Intel knows")
 	}

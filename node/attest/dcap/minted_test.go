@@ -17,9 +17,9 @@ import (
 	"concordat/tests/processor"
 )
 
-// minted is one piece of evidence below a test's own root: how it differs, and the verifier's
+// mintedCase is one piece of evidence below a test's own root: how it differs, and the verifier's
 // answer. An empty refusal means that it is accepted.
-type minted struct {
+type mintedCase struct {
 	name    string
 	tee     dcap.TEE
 	change  func(*mint)
@@ -28,7 +28,7 @@ type minted struct {
 	status  dcap.Status // if accepted; UpToDate if empty
 }
 
-func run(t *testing.T, cases []minted) {
+func runMinted(t *testing.T, cases []mintedCase) {
 	t.Helper()
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
@@ -56,9 +56,9 @@ func run(t *testing.T, cases []minted) {
 	}
 }
 
-func TestForms(t *testing.T) {
+func TestQuoteVersions(t *testing.T) {
 	version := func(v uint16) func(*mint) { return func(m *mint) { m.Version = v } }
-	run(t, []minted{
+	runMinted(t, []mintedCase{
 		{name: "SGX, version 3"},
 		{name: "SGX, version 4", change: version(4)},
 		{name: "SGX, version 5", change: version(5)},
@@ -76,7 +76,7 @@ func TestForms(t *testing.T) {
 
 // A certificate below the trusted root is not enough to sign a document.
 func TestSignersAreWhoTheyMustBe(t *testing.T) {
-	run(t, []minted{
+	runMinted(t, []mintedCase{
 		{name: "a processor signs TCB info", change: func(m *mint) { m.InfoSigner = m.PCK }, refusal: "may not sign what is said about platforms"},
 		{name: "a processor signs the identity", change: func(m *mint) { m.IdentitySigner = m.PCK }, refusal: "may not sign what is said about platforms"},
 		{name: "an authority signs TCB info", change: func(m *mint) { m.InfoSigner = m.Platform }, refusal: "may not sign what is said about platforms"},
@@ -93,7 +93,7 @@ func TestSignersAreWhoTheyMustBe(t *testing.T) {
 }
 
 func TestRevoked(t *testing.T) {
-	run(t, []minted{
+	runMinted(t, []mintedCase{
 		{name: "the processor", change: func(m *mint) { m.RevokedPCK = append(m.RevokedPCK, m.Signing.Cert, m.PCK.Cert) }, refusal: `"Intel SGX PCK Certificate" was revoked`},
 		{name: "another processor", change: func(m *mint) { m.RevokedPCK = append(m.RevokedPCK, m.Signing.Cert) }},
 		{name: "its authority", change: func(m *mint) { m.RevokedRoot = append(m.RevokedRoot, m.Platform.Cert) }, refusal: `"Intel SGX PCK Platform CA" was revoked`},
@@ -106,7 +106,7 @@ func TestRevoked(t *testing.T) {
 	})
 }
 
-func TestTimes(t *testing.T) {
+func TestValidityPeriods(t *testing.T) {
 	at := func(days int) func(*dcap.Options) {
 		return func(o *dcap.Options) {
 			o.Now = func() time.Time { return today.AddDate(0, 0, days) }
@@ -122,7 +122,7 @@ func TestTimes(t *testing.T) {
 			m.CRLUntil = today.AddDate(1, 0, 0)
 		}
 	}
-	run(t, []minted{
+	runMinted(t, []mintedCase{
 		{name: "the last day", options: at(28)},
 		{name: "TCB info ended", change: longer("identity"), options: at(30), refusal: "the TCB info expired at 2030-07-14T12:00:00Z: fetch newer collateral"},
 		{name: "the identity ended", change: longer("info"), options: at(30), refusal: "the quoting enclave's identity expired at"},
@@ -147,7 +147,7 @@ func TestLevels(t *testing.T) {
 		}
 	}
 	hardening := func(m *mint) { m.Levels("SWHardeningNeeded", "INTEL-SA-00615", "INTEL-SA-00657") }
-	run(t, []minted{
+	runMinted(t, []mintedCase{
 		{name: "flaws that code works around", change: hardening, refusal: "the platform is SWHardeningNeeded, not UpToDate (INTEL-SA-00615, INTEL-SA-00657)"},
 		{name: "the same, accepted", change: hardening, options: accept(dcap.HardeningNeeded), status: dcap.HardeningNeeded},
 		{name: "each flaw accepted", change: hardening, options: advisories("INTEL-SA-00657", "INTEL-SA-00615"), status: dcap.HardeningNeeded},
@@ -176,7 +176,7 @@ func TestLevels(t *testing.T) {
 	})
 }
 
-func TestMachines(t *testing.T) {
+func TestTDXMachines(t *testing.T) {
 	set := func(place int, value byte) func(*mint) {
 		return func(m *mint) { m.Body[place] = value }
 	}
@@ -191,7 +191,7 @@ func TestMachines(t *testing.T) {
 		}
 	}
 	const migratable = 1 << 5
-	run(t, []minted{
+	runMinted(t, []mintedCase{
 		{name: "started before its host was updated", tee: dcap.TDX, change: below(5), refusal: "the platform is OutOfDate, not UpToDate (INTEL-SA-01314); it is enough to start this machine again"},
 		{name: "with a history of moves", tee: dcap.TDX, change: func(m *mint) { m.Version, m.Body = 5, append(m.Body, make([]byte, 301)...) }, refusal: "start it without the attribute SERVTD_EXT"},
 		{name: "debug", tee: dcap.TDX, change: set(processor.TDAttributes, 1), refusal: "can read the memory"},
@@ -285,7 +285,7 @@ func TestCollateralInEachForm(t *testing.T) {
 	}
 }
 
-func TestPoliciesThatCannotBeMeant(t *testing.T) {
+func TestInvalidPolicies(t *testing.T) {
 	for _, s := range []dcap.Status{dcap.Revoked, "revoked", ""} {
 		if _, err := dcap.New(dcap.Options{
 			Now: time.Now, Policy: dcap.Policy{Statuses: []dcap.Status{s}},

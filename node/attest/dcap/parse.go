@@ -7,11 +7,11 @@ import (
 
 // Sizes of the fixed parts, in bytes.
 const (
-	headerSize  = 48
-	enclaveSize = 384
-	td10Size    = 584 // of TDX 1.0
-	td15Size    = 648 // of TDX 1.5
-	coordinates = 64  // a point or a signature of P-256
+	headerSize   = 48
+	enclaveSize  = 384
+	td10Size     = 584 // of TDX 1.0
+	td15Size     = 648 // of TDX 1.5
+	p256PairSize = 64  // a point or a signature of P-256
 )
 
 // Kinds of body in a quote of version 5.
@@ -30,8 +30,8 @@ const (
 
 const keyP256 = 2 // the only kind of attestation key
 
-// vendor is Intel's id as the author of quoting enclaves.
-var vendor = []byte{
+// intelVendorID is Intel's id as the author of quoting enclaves.
+var intelVendorID = []byte{
 	0x93, 0x9a, 0x72, 0x33, 0xf7, 0x9c, 0x4c, 0xa9, 0x94, 0x0a, 0x0d, 0xb3, 0x95, 0x7f, 0x06, 0x07,
 }
 
@@ -39,79 +39,79 @@ var vendor = []byte{
 // Open Enclave's custom claims. The result refers to b.
 func ParseQuote(b []byte) (*Quote, error) {
 	if len(b) > MaxQuote {
-		return nil, malformed("%d bytes, at most %d", len(b), MaxQuote)
+		return nil, malformedf("%d bytes, at most %d", len(b), MaxQuote)
 	}
-	b, err := unwrap(b)
+	b, err := stripOEHeader(b)
 	if err != nil {
 		return nil, err
 	}
-	q, r := &Quote{}, &reader{b: b}
-	if err := q.header(r); err != nil {
+	q, r := &Quote{}, &fieldReader{b: b}
+	if err := q.parseHeader(r); err != nil {
 		return nil, err
 	}
-	if err := q.body(r); err != nil {
+	if err := q.parseBody(r); err != nil {
 		return nil, err
 	}
 	q.signed = b[:len(b)-len(r.b)]
-	s := &reader{b: r.take(uint64(r.u32()))}
-	if err := q.signatures(s); err != nil {
+	s := &fieldReader{b: r.readBytes(uint64(r.readUint32()))}
+	if err := q.parseSignatures(s); err != nil {
 		return nil, err
 	}
-	if r.bad || s.bad || len(s.b) != 0 {
-		return nil, malformed("its parts do not have the lengths they say")
+	if r.failed || s.failed || len(s.b) != 0 {
+		return nil, malformedf("its parts do not have the lengths they say")
 	}
-	return q, q.behind(r.b)
+	return q, q.parseTrailer(r.b)
 }
 
-func (q *Quote) header(r *reader) error {
-	h := &reader{b: r.take(headerSize)}
-	q.Version = h.u16()
-	kind := h.u16()
-	if tee := TEE(h.u32()); q.Version > 3 {
+func (q *Quote) parseHeader(r *fieldReader) error {
+	h := &fieldReader{b: r.readBytes(headerSize)}
+	q.Version = h.readUint16()
+	kind := h.readUint16()
+	if tee := TEE(h.readUint32()); q.Version > 3 {
 		q.TEE = tee // reserved in older versions
 	}
-	h.take(4) // versions of the quoting and provisioning enclaves, or reserved
-	switch from := h.take(uint64(len(vendor))); {
-	case r.bad:
-		return malformed("%d bytes are no quote", len(r.b))
+	h.readBytes(4) // versions of the quoting and provisioning enclaves, or reserved
+	switch from := h.readBytes(uint64(len(intelVendorID))); {
+	case r.failed:
+		return malformedf("%d bytes are no quote", len(r.b))
 	case q.Version < 3 || q.Version > 5:
-		return malformed("version %d; 3 to 5 are known", q.Version)
+		return malformedf("version %d; 3 to 5 are known", q.Version)
 	case kind != keyP256:
-		return malformed("attestation key of kind %d; only ECDSA with P-256 (%d) is known",
+		return malformedf("attestation key of kind %d; only ECDSA with P-256 (%d) is known",
 			kind, keyP256)
 	case q.TEE != SGX && q.TEE != TDX:
-		return malformed("it is about neither SGX nor TDX")
-	case !bytes.Equal(from, vendor):
-		return malformed("its quoting enclave is not Intel's")
+		return malformedf("it is about neither SGX nor TDX")
+	case !bytes.Equal(from, intelVendorID):
+		return malformedf("its quoting enclave is not Intel's")
 	}
 	return nil
 }
 
-// body reads the report. Version 5 has its kind and length; in older versions they follow from the
-// header.
-func (q *Quote) body(r *reader) error {
+// parseBody reads the report. Version 5 has its kind and length; in older versions they follow from
+// the header.
+func (q *Quote) parseBody(r *fieldReader) error {
 	size := uint64(enclaveSize)
 	if q.TEE == TDX {
 		size = td10Size
 	}
 	if q.Version == 5 {
-		kind, length := r.u16(), r.u32()
+		kind, length := r.readUint16(), r.readUint32()
 		if q.TEE == TDX && kind == bodyTD15 {
 			size = td15Size
 		}
 		if q.TEE == TDX && kind == bodyTD15Ex {
-			return malformed("other machines may have migrated this one (kind %d), which is not supported here: start it without the attribute SERVTD_EXT", kind)
+			return malformedf("other machines may have migrated this one (kind %d), which is not supported here: start it without the attribute SERVTD_EXT", kind)
 		}
 		known := q.TEE == SGX && kind == bodyEnclave ||
 			q.TEE == TDX && (kind == bodyTD10 || kind == bodyTD15)
 		if !known || uint64(length) != size {
-			return malformed("a report about %s of kind %d with %d bytes is not known",
+			return malformedf("a report about %s of kind %d with %d bytes is not known",
 				q.TEE, kind, length)
 		}
 	}
-	raw := r.take(size)
-	if r.bad {
-		return malformed("it ends within the report")
+	raw := r.readBytes(size)
+	if r.failed {
+		return malformedf("it ends within the report")
 	}
 	if q.TEE == TDX {
 		q.TD = parseTD(raw)
@@ -123,40 +123,40 @@ func (q *Quote) body(r *reader) error {
 	return nil
 }
 
-// signatures reads the part after the report, which begins with its length. From version 4 on, all
-// data about the quoting enclave is in a piece of certification data.
-func (q *Quote) signatures(r *reader) error {
-	q.signature, q.key = r.take(coordinates), r.take(coordinates)
+// parseSignatures reads the part after the report, which begins with its length. From version 4 on,
+// all data about the quoting enclave is in a piece of certification data.
+func (q *Quote) parseSignatures(r *fieldReader) error {
+	q.signature, q.attestationKey = r.readBytes(p256PairSize), r.readBytes(p256PairSize)
 	if q.Version > 3 {
-		kind, size := r.u16(), r.u32()
+		kind, size := r.readUint16(), r.readUint32()
 		if kind != certReport || uint64(size) != uint64(len(r.b)) {
-			return malformed("certification data of kind %d with %d bytes, not the quoting enclave's report", kind, size)
+			return malformedf("certification data of kind %d with %d bytes, not the quoting enclave's report", kind, size)
 		}
 	}
-	q.report, q.vouched = r.take(enclaveSize), r.take(coordinates)
-	q.auth = r.take(uint64(r.u16()))
-	kind := r.u16()
-	q.Chain = r.take(uint64(r.u32()))
-	if r.bad {
-		return malformed("it ends within the signatures")
+	q.qeReport, q.qeSignature = r.readBytes(enclaveSize), r.readBytes(p256PairSize)
+	q.qeAuthData = r.readBytes(uint64(r.readUint16()))
+	kind := r.readUint16()
+	q.Chain = r.readBytes(uint64(r.readUint32()))
+	if r.failed {
+		return malformedf("it ends within the signatures")
 	}
 	if kind != certChain {
-		return malformed("it does not carry the certificates of the processor's key (kind %d, not %d): set up the quote provider with a certificate cache (PCCS)", kind, certChain)
+		return malformedf("it does not carry the certificates of the processor's key (kind %d, not %d): set up the quote provider with a certificate cache (PCCS)", kind, certChain)
 	}
-	q.QE = parseEnclave(q.report)
+	q.QE = parseEnclave(q.qeReport)
 	return nil
 }
 
-// reader takes fields off the front. After the first missing field it is bad, and all further
+// fieldReader takes fields off the front. After the first missing field it is bad, and all further
 // fields are zero.
-type reader struct {
-	b   []byte
-	bad bool
+type fieldReader struct {
+	b      []byte
+	failed bool
 }
 
-func (r *reader) take(n uint64) []byte {
-	if r.bad || n > uint64(len(r.b)) {
-		r.bad = true
+func (r *fieldReader) readBytes(n uint64) []byte {
+	if r.failed || n > uint64(len(r.b)) {
+		r.failed = true
 		return nil
 	}
 	out := r.b[:n:n]
@@ -164,15 +164,15 @@ func (r *reader) take(n uint64) []byte {
 	return out
 }
 
-func (r *reader) u16() uint16 {
-	if f := r.take(2); f != nil {
+func (r *fieldReader) readUint16() uint16 {
+	if f := r.readBytes(2); f != nil {
 		return binary.LittleEndian.Uint16(f)
 	}
 	return 0
 }
 
-func (r *reader) u32() uint32 {
-	if f := r.take(4); f != nil {
+func (r *fieldReader) readUint32() uint32 {
+	if f := r.readBytes(4); f != nil {
 		return binary.LittleEndian.Uint32(f)
 	}
 	return 0

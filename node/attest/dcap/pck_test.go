@@ -11,8 +11,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// recorded returns the chain of certificates of a recorded quote.
-func recorded(t testing.TB, name string) []byte {
+// recordedChain returns the chain of certificates of a recorded quote.
+func recordedChain(t testing.TB, name string) []byte {
 	t.Helper()
 	b := fixture.Read(t, "attestation", name)
 	end := []byte("-----END CERTIFICATE-----\n")
@@ -20,7 +20,7 @@ func recorded(t testing.TB, name string) []byte {
 }
 
 func TestRecordedChain(t *testing.T) {
-	text := recorded(t, "sgx/quote0.bin")
+	text := recordedChain(t, "sgx/quote0.bin")
 	c := fixture.Must(ParseChain(text))(t)
 	fixture.Works(t, c.Verify(Intel, time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC), Links{}))
 	if want := time.Date(2031, 4, 6, 17, 9, 1, 0, time.UTC); !c.Ends().Equal(want) {
@@ -42,8 +42,8 @@ func TestRecordedChain(t *testing.T) {
 }
 
 // A text of certificates may have no other content.
-func TestArmour(t *testing.T) {
-	text := recorded(t, "sgx/quote0.bin")
+func TestStrictPEM(t *testing.T) {
+	text := recordedChain(t, "sgx/quote0.bin")
 	end := []byte("-----END CERTIFICATE-----\n")
 	for name, c := range map[string]struct {
 		text []byte
@@ -71,8 +71,8 @@ func TestArmour(t *testing.T) {
 
 func FuzzParseChain(f *testing.F) {
 	f.Add([]byte("-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----\n"))
-	f.Add(recorded(f, "sgx/quote0.bin"))
-	f.Add(recorded(f, "sgx/untrusted-root-report.bin"))
+	f.Add(recordedChain(f, "sgx/quote0.bin"))
+	f.Add(recordedChain(f, "sgx/untrusted-root-report.bin"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := ParseChain(b)
 		if err != nil {
@@ -97,7 +97,7 @@ func FuzzParseCRL(f *testing.F) {
 	set := fixture.Read(f, "attestation", "sgx/endorsements0.bin")
 	begin, end := []byte("-----BEGIN X509 CRL-----"), []byte("-----END X509 CRL-----\n")
 	f.Add(set[bytes.Index(set, begin) : bytes.Index(set, end)+len(end)])
-	c := fixture.Must(ParseChain(recorded(f, "sgx/quote0.bin")))(f)
+	c := fixture.Must(ParseChain(recordedChain(f, "sgx/quote0.bin")))(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l, err := ParseCRL(b)
 		if err != nil {

@@ -10,19 +10,20 @@ import (
 // MaxText bounds a chain or a list of revoked certificates, in bytes.
 const MaxText = 512 << 10
 
-// unarmour reads PEM blocks of one kind. Unlike encoding/pem it skips nothing, so that no part of
-// evidence can be changed unnoticed. Any line ends are accepted, and one zero at the end, as in C
-// strings.
-func unarmour(text []byte, kind string, most int) ([][]byte, error) {
+// decodeStrictPEM reads PEM blocks of one kind. Unlike encoding/pem it skips nothing, so that no
+// part of evidence can be changed unnoticed. Any line ends are accepted, and one zero at the end,
+// as in C strings.
+func decodeStrictPEM(text []byte, kind string, maxBlocks int) ([][]byte, error) {
 	if len(text) > MaxText {
 		return nil, fmt.Errorf("%d bytes of PEM, at most %d", len(text), MaxText)
 	}
 	var blocks [][]byte
-	for rest := trim(bytes.TrimSuffix(text, []byte{0})); len(rest) > 0; rest = trim(rest) {
+	for rest := trimNewlines(bytes.TrimSuffix(text, []byte{0})); len(rest) >
+		0; rest = trimNewlines(rest) {
 		body, found := bytes.CutPrefix(rest, []byte("-----BEGIN "+kind+"-----"))
 		body, after, ended := bytes.Cut(body, []byte("-----END "+kind+"-----"))
-		if !found || !ended || len(blocks) == most {
-			return nil, fmt.Errorf("not 1 to %d PEM blocks %q and nothing else", most, kind)
+		if !found || !ended || len(blocks) == maxBlocks {
+			return nil, fmt.Errorf("not 1 to %d PEM blocks %q and nothing else", maxBlocks, kind)
 		}
 		der, err := base64.StdEncoding.Strict().AppendDecode(nil, body) // it ignores line ends
 		if err != nil {
@@ -33,4 +34,4 @@ func unarmour(text []byte, kind string, most int) ([][]byte, error) {
 	return blocks, nil
 }
 
-func trim(b []byte) []byte { return bytes.Trim(b, "\r\n") }
+func trimNewlines(b []byte) []byte { return bytes.Trim(b, "\r\n") }

@@ -29,15 +29,15 @@ var (
 
 var errExtension = errors.New("the certificate of the processor's key does not say which platform it is for")
 
-// field is one pair of the extension.
-type field struct {
+// extensionField is one pair of the extension.
+type extensionField struct {
 	ID    asn1.ObjectIdentifier
 	Value asn1.RawValue
 }
 
 // PlatformOf reads Intel's extension of a PCK certificate.
 func PlatformOf(cert *x509.Certificate) (*Platform, error) {
-	fields, err := extension(cert)
+	fields, err := parseSGXExtension(cert)
 	if err != nil {
 		return nil, err
 	}
@@ -46,11 +46,11 @@ func PlatformOf(cert *x509.Certificate) (*Platform, error) {
 	for _, f := range fields {
 		switch {
 		case f.ID.Equal(oidTCB):
-			err = p.versions(f.Value.FullBytes)
+			err = p.parseTCBVersions(f.Value.FullBytes)
 		case f.ID.Equal(oidPCEID):
-			err = octets(p.PCEID[:], f.Value)
+			err = copyOctetString(p.PCEID[:], f.Value)
 		case f.ID.Equal(oidFMSPC):
-			err = octets(p.FMSPC[:], f.Value)
+			err = copyOctetString(p.FMSPC[:], f.Value)
 		default:
 			continue // an id of the processor, its type, or its configuration
 		}
@@ -65,26 +65,26 @@ func PlatformOf(cert *x509.Certificate) (*Platform, error) {
 	return p, nil
 }
 
-func extension(cert *x509.Certificate) ([]field, error) {
+func parseSGXExtension(cert *x509.Certificate) ([]extensionField, error) {
 	for _, e := range cert.Extensions {
 		if e.Id.Equal(oidSGX) {
-			return pairs(e.Value)
+			return parseFields(e.Value)
 		}
 	}
 	return nil, errExtension
 }
 
-func pairs(der []byte) ([]field, error) {
-	var fields []field
+func parseFields(der []byte) ([]extensionField, error) {
+	var fields []extensionField
 	if rest, err := asn1.Unmarshal(der, &fields); err != nil || len(rest) > 0 {
 		return nil, errExtension
 	}
 	return fields, nil
 }
 
-// versions reads the sequence below oidTCB, in which each number has its own identifier.
-func (p *Platform) versions(der []byte) error {
-	fields, err := pairs(der)
+// parseTCBVersions reads the sequence below oidTCB, in which each number has its own identifier.
+func (p *Platform) parseTCBVersions(der []byte) error {
+	fields, err := parseFields(der)
 	if err != nil || len(fields) != tcbCPUSVN {
 		return errExtension
 	}
@@ -94,7 +94,7 @@ func (p *Platform) versions(der []byte) error {
 			return errExtension
 		}
 		if i+1 == tcbCPUSVN {
-			return octets(p.CPUSVN[:], f.Value)
+			return copyOctetString(p.CPUSVN[:], f.Value)
 		}
 		var n int
 		if rest, err := asn1.Unmarshal(f.Value.FullBytes, &n); err != nil || len(rest) > 0 ||
@@ -113,7 +113,7 @@ func (p *Platform) versions(der []byte) error {
 	return nil
 }
 
-func octets(dst []byte, v asn1.RawValue) error {
+func copyOctetString(dst []byte, v asn1.RawValue) error {
 	if v.Class != asn1.ClassUniversal || v.Tag != asn1.TagOctetString || len(v.Bytes) != len(dst) {
 		return errExtension
 	}

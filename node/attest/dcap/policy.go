@@ -25,8 +25,8 @@ type Policy struct {
 	MinEvaluation uint32
 }
 
-// check refuses a policy that contradicts itself.
-func (p *Policy) check() error {
+// validate refuses a policy that contradicts itself.
+func (p *Policy) validate() error {
 	for _, s := range p.Statuses {
 		if s == Revoked || !slices.Contains(Statuses, s) {
 			return fmt.Errorf("dcap: %.32q is not a status that a policy can accept", s)
@@ -35,37 +35,39 @@ func (p *Policy) check() error {
 	return nil
 }
 
-// allows refuses a verified quote that the policy does not accept.
-func (p *Policy) allows(q *Quote, l Level) error {
+// checkQuote refuses a verified quote that the policy does not accept.
+func (p *Policy) checkQuote(q *Quote, l Level) error {
 	switch {
-	case !p.Debug && debug(q):
+	case !p.Debug && isDebug(q):
 		return errors.New("the operator can read the memory of this code (debug)")
 	case q.Enclave != nil && !q.Enclave.Whole():
 		return errors.New("the operator runs this code in a mode that it was not written for (32 bits)")
 	case q.TD != nil && q.TD.Migratable() && !q.TD.ServiceTDKnown:
 		return errors.New("another machine may get a copy of this one's memory, and a quote of TDX 1.0 does not say which")
 	case l.Status != UpToDate && !slices.Contains(p.Statuses, l.Status):
-		return fmt.Errorf("the platform is %s, not %s%s", l.Status, UpToDate, because(l.Advisories))
+		return fmt.Errorf("the platform is %s, not %s%s", l.Status, UpToDate,
+			formatAdvisories(l.Advisories))
 	}
 	if p.Advisories == nil {
 		return nil
 	}
-	if open := slices.DeleteFunc(slices.Clone(l.Advisories), func(a string) bool {
+	if unaccepted := slices.DeleteFunc(slices.Clone(l.Advisories), func(a string) bool {
 		return slices.Contains(p.Advisories, a)
-	}); len(open) > 0 {
-		return fmt.Errorf("the platform has flaws that the policy does not accept%s", because(open))
+	}); len(unaccepted) > 0 {
+		return fmt.Errorf("the platform has flaws that the policy does not accept%s",
+			formatAdvisories(unaccepted))
 	}
 	return nil
 }
 
-func because(advisories []string) string {
+func formatAdvisories(advisories []string) string {
 	if len(advisories) == 0 {
 		return ""
 	}
 	return " (" + strings.Join(advisories, ", ") + ")"
 }
 
-func debug(q *Quote) bool {
+func isDebug(q *Quote) bool {
 	if q.TD != nil {
 		return q.TD.Debug()
 	}

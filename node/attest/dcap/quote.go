@@ -46,9 +46,11 @@ var ErrQuote = errors.New("malformed quote")
 
 // Errors of Verify.
 var (
-	errQE   = errors.New("the processor's key has not signed the quoting enclave's report")
-	errKey  = errors.New("the quoting enclave does not vouch for the key that signed the quote")
-	errBody = errors.New("the signature of the quote is wrong")
+	errQESignature = errors.New(
+		"the processor's key has not signed the quoting enclave's report")
+	errAttestationKey = errors.New(
+		"the quoting enclave does not vouch for the key that signed the quote")
+	errQuoteSignature = errors.New("the signature of the quote is wrong")
 )
 
 // Quote is one quote, parsed but not verified.
@@ -62,38 +64,39 @@ type Quote struct {
 	QE    Enclave // the quoting enclave
 	Chain []byte  // certificates of the processor's key in PEM
 
-	signed    []byte // header and report
-	signature []byte
-	key       []byte // of the quoting enclave, which made the signature; two coordinates
-	report    []byte // of the quoting enclave
-	vouched   []byte // signature of that report by the processor's key
-	auth      []byte // data of the quoting enclave, hashed together with the key
+	signed         []byte // header and report
+	signature      []byte
+	attestationKey []byte // of the quoting enclave, which made the signature; two coordinates
+	qeReport       []byte // of the quoting enclave
+	qeSignature    []byte // signature of that report by the processor's key
+	qeAuthData     []byte // data of the quoting enclave, hashed together with the key
 }
 
 // Verify checks the signatures from the key of the processor to the report.
 func (q *Quote) Verify(processor *ecdsa.PublicKey) error {
 	var want [64]byte
 	h := sha256.New()
-	h.Write(q.key)
-	h.Write(q.auth)
+	h.Write(q.attestationKey)
+	h.Write(q.qeAuthData)
 	h.Sum(want[:0])
 	if q.QE.ReportData != want {
-		return errKey
+		return errAttestationKey
 	}
-	key, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(), append([]byte{4}, q.key...))
+	key, err := ecdsa.ParseUncompressedPublicKey(elliptic.P256(),
+		append([]byte{4}, q.attestationKey...))
 	if err != nil {
-		return errKey
+		return errAttestationKey
 	}
 	if digest := sha256.Sum256(q.signed); !keys.VerifyRaw(key, digest[:], q.signature) {
-		return errBody
+		return errQuoteSignature
 	}
-	if digest := sha256.Sum256(q.report); !keys.VerifyRaw(processor, digest[:], q.vouched) {
-		return errQE
+	if digest := sha256.Sum256(q.qeReport); !keys.VerifyRaw(processor, digest[:], q.qeSignature) {
+		return errQESignature
 	}
 	return nil
 }
 
-// malformed makes an error that repeats no foreign bytes.
-func malformed(format string, args ...any) error {
+// malformedf makes an error that repeats no foreign bytes.
+func malformedf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrQuote, fmt.Sprintf(format, args...))
 }

@@ -9,22 +9,23 @@ import (
 	"concordat/tests/fixture"
 )
 
-// short returns an SGX quote of the least length, with signatures of zeros.
-func short() []byte {
-	b := append([]byte{3, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0}, vendor...)
+// minimalQuote returns an SGX quote of the least length, with signatures of zeros.
+func minimalQuote() []byte {
+	b := append([]byte{3, 0, 2, 0, 0, 0, 0, 0, 0, 0, 0, 0}, intelVendorID...)
 	b = append(b, make([]byte, headerSize-len(b)+enclaveSize)...)
-	section := make([]byte, 2*coordinates+enclaveSize+coordinates+2)
+	section := make([]byte, 2*p256PairSize+enclaveSize+p256PairSize+2)
 	section = append(section, certChain, 0, 0, 0, 0, 0)
 	return append(binary.LittleEndian.AppendUint32(b, uint32(len(section))), section...)
 }
 
-func TestWrappings(t *testing.T) {
-	plain := short()
+func TestQuoteHeadersAndTrailers(t *testing.T) {
+	plain := minimalQuote()
 	wrap := func(n int, b []byte) []byte {
-		return append(binary.LittleEndian.AppendUint64(bytes.Clone(wrapping), uint64(n)), b...)
+		return append(binary.LittleEndian.AppendUint64(bytes.Clone(oeHeaderPrefix), uint64(n)),
+			b...)
 	}
 	value := bytes.Repeat([]byte{7}, sha256.Size)
-	behind := append(bytes.Clone(claims), value...)
+	behind := append(bytes.Clone(oeClaimsPrefix), value...)
 	digest := sha256.Sum256(behind)
 	claimed := append(bytes.Clone(plain), behind...)
 	copy(claimed[headerSize+320:], digest[:])
@@ -42,7 +43,7 @@ func TestWrappings(t *testing.T) {
 		"wrapped twice":               {wrap(len(plain)+16, wrap(len(plain), plain)), nil},
 		"wrapped, too short":          {wrap(len(plain)-1, plain), nil},
 		"wrapped, too long":           {wrap(len(plain)+1, plain), nil},
-		"a wrapping of nothing":       {wrapping, nil},
+		"a wrapping of nothing":       {oeHeaderPrefix, nil},
 		"claims that were not quoted": {other, nil},
 		"claims and more":             {long, nil},
 		"zeros behind":                {append(bytes.Clone(plain), 0, 0), nil},
@@ -57,8 +58,8 @@ func TestWrappings(t *testing.T) {
 
 // A quote that parses says what it is about, and refers only to its input.
 func FuzzQuote(f *testing.F) {
-	f.Add(short())
-	f.Add(append(append(bytes.Clone(wrapping), 1, 0, 0, 0, 0, 0, 0, 0), 3))
+	f.Add(minimalQuote())
+	f.Add(append(append(bytes.Clone(oeHeaderPrefix), 1, 0, 0, 0, 0, 0, 0, 0), 3))
 	for _, name := range []string{
 		"sgx/quote0.bin", "sgx/untrusted-root-report.bin", "tdx/quote_v4.bin", "tdx/quote_v5.bin",
 	} {
@@ -72,9 +73,9 @@ func FuzzQuote(f *testing.F) {
 		if (q.Enclave == nil) == (q.TD == nil) || (q.TD != nil) != (q.TEE == TDX) {
 			t.Errorf("about both or neither: %+v", q)
 		}
-		if len(q.signed)+len(q.Chain)+len(q.auth) > len(b) {
+		if len(q.signed)+len(q.Chain)+len(q.qeAuthData) > len(b) {
 			t.Errorf("%d bytes hold parts of %d, %d and %d", len(b), len(q.signed),
-				len(q.Chain), len(q.auth))
+				len(q.Chain), len(q.qeAuthData))
 		}
 	})
 }

@@ -13,8 +13,9 @@ import (
 	"concordat/tests/processor"
 )
 
-// evidence reads recorded files below attestation/.
-func evidence(t testing.TB, format attest.Format, quote, collateral string) *attest.Evidence {
+// recordedEvidence reads recorded files below attestation/.
+func recordedEvidence(t testing.TB, format attest.Format,
+	quote, collateral string) *attest.Evidence {
 	t.Helper()
 	return &attest.Evidence{
 		Format: format, Quote: fixture.Read(t, "attestation", quote),
@@ -22,19 +23,19 @@ func evidence(t testing.TB, format attest.Format, quote, collateral string) *att
 	}
 }
 
-func sgx(t testing.TB, i int) *attest.Evidence {
+func recordedSGX(t testing.TB, i int) *attest.Evidence {
 	t.Helper()
-	return evidence(t, attest.FormatSGX, fmt.Sprintf("sgx/quote%d.bin", i),
+	return recordedEvidence(t, attest.FormatSGX, fmt.Sprintf("sgx/quote%d.bin", i),
 		fmt.Sprintf("sgx/endorsements%d.bin", i))
 }
 
-func verifier(t testing.TB, at string, p dcap.Policy) *dcap.Verifier {
+func newVerifier(t testing.TB, at string, p dcap.Policy) *dcap.Verifier {
 	t.Helper()
 	now := fixture.Must(time.Parse(time.DateOnly, at))(t)
 	return fixture.Must(dcap.New(dcap.Options{Now: func() time.Time { return now }, Policy: p}))(t)
 }
 
-func refused(t *testing.T, v attest.Verifier, e *attest.Evidence, why string) {
+func wantRefused(t *testing.T, v attest.Verifier, e *attest.Evidence, why string) {
 	t.Helper()
 	if c, err := v.Verify(e); !fixture.Says(err, why) {
 		t.Errorf("%+v, %v; want an error with %q", c, err, why)
@@ -51,11 +52,11 @@ func TestRecordedSGX(t *testing.T) {
 	}
 	debug := 0
 	for i := range 6 {
-		e := sgx(t, i)
+		e := recordedSGX(t, i)
 		for at, why := range strict {
-			refused(t, verifier(t, at, dcap.Policy{Debug: true}), e, why)
+			wantRefused(t, newVerifier(t, at, dcap.Policy{Debug: true}), e, why)
 		}
-		c, err := verifier(t, "2025-06-01", dcap.Policy{Expired: true, Debug: true}).Verify(e)
+		c, err := newVerifier(t, "2025-06-01", dcap.Policy{Expired: true, Debug: true}).Verify(e)
 		if err != nil {
 			t.Errorf("quote %d: %v", i, err)
 			continue
@@ -71,7 +72,7 @@ func TestRecordedSGX(t *testing.T) {
 		}
 		if c.Debug {
 			debug++
-			refused(t, verifier(t, "2025-06-01", dcap.Policy{Expired: true}), e,
+			wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{Expired: true}), e,
 				"can read the memory")
 		}
 	}
@@ -83,23 +84,25 @@ func TestRecordedSGX(t *testing.T) {
 // TestRecordedUntrustedChain: the root in it has Intel's key, in an older certificate. Intel did
 // not make the certificate between root and leaf.
 func TestRecordedUntrustedChain(t *testing.T) {
-	e := evidence(t, attest.FormatSGX, "sgx/untrusted-root-report.bin", "sgx/endorsements0.bin")
-	refused(t, verifier(t, "2025-06-01", dcap.Policy{Expired: true, Debug: true}), e,
+	e := recordedEvidence(t, attest.FormatSGX, "sgx/untrusted-root-report.bin",
+		"sgx/endorsements0.bin")
+	wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{Expired: true, Debug: true}), e,
 		`"Intel SGX PCK Certificate" names another issuer than the next one in the chain`)
 }
 
 func TestRecordedTDX(t *testing.T) {
-	e := evidence(t, attest.FormatTDX, "tdx/quote_v5.bin", "tdx/quote_v5.collateral.bin")
-	refused(t, verifier(t, "2026-06-20", dcap.Policy{}), e,
+	e := recordedEvidence(t, attest.FormatTDX, "tdx/quote_v5.bin", "tdx/quote_v5.collateral.bin")
+	wantRefused(t, newVerifier(t, "2026-06-20", dcap.Policy{}), e,
 		"the platform is OutOfDate, not UpToDate (INTEL-SA-")
-	c := fixture.Must(verifier(t, "2026-06-20",
+	c := fixture.Must(newVerifier(t, "2026-06-20",
 		dcap.Policy{Statuses: []dcap.Status{dcap.OutOfDate}}).Verify(e))(t)
 	if c.Status != "OutOfDate" || len(c.Advisories) != 16 ||
 		!slices.Contains(c.Advisories, "INTEL-SA-01397") {
 		t.Errorf("%s %q", c.Status, c.Advisories)
 	}
-	e = evidence(t, attest.FormatTDX, "tdx/quote_v4.bin", "tdx/quote_v4.wrong-fmspc-collateral.bin")
-	refused(t, verifier(t, "2026-06-20", dcap.Policy{
+	e = recordedEvidence(t, attest.FormatTDX, "tdx/quote_v4.bin",
+		"tdx/quote_v4.wrong-fmspc-collateral.bin")
+	wantRefused(t, newVerifier(t, "2026-06-20", dcap.Policy{
 		Statuses: []dcap.Status{dcap.OutOfDate}, Expired: true,
 	}), e, "the TCB info is about processors \"90c06f000000\", the quote is by one of 50806f000000")
 }
@@ -138,8 +141,8 @@ func BenchmarkVerify(b *testing.B) {
 		v *dcap.Verifier
 		e *attest.Evidence
 	}{
-		"SGX":  {verifier(b, "2025-06-01", dcap.Policy{Expired: true}), sgx(b, 1)},
-		"TDX5": {verifier(b, "2026-06-20", dcap.Policy{Statuses: []dcap.Status{dcap.OutOfDate}}), evidence(b, attest.FormatTDX, "tdx/quote_v5.bin", "tdx/quote_v5.collateral.bin")},
+		"SGX":  {newVerifier(b, "2025-06-01", dcap.Policy{Expired: true}), recordedSGX(b, 1)},
+		"TDX5": {newVerifier(b, "2026-06-20", dcap.Policy{Statuses: []dcap.Status{dcap.OutOfDate}}), recordedEvidence(b, attest.FormatTDX, "tdx/quote_v5.bin", "tdx/quote_v5.collateral.bin")},
 	} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()

@@ -30,18 +30,18 @@ func (e *Enclave) Whole() bool {
 
 // parseEnclave reads a report of enclaveSize bytes (Intel SDM, table 38-21).
 func parseEnclave(raw []byte) Enclave {
-	r, e := &reader{b: raw}, Enclave{}
-	r.take(16) // CPUSVN: the certificate of the processor's key gives its meaning
-	copy(e.MiscSelect[:], r.take(4))
-	r.take(28)
-	copy(e.Attributes[:], r.take(16))
-	copy(e.MREnclave[:], r.take(32))
-	r.take(32)
-	copy(e.MRSigner[:], r.take(32))
-	r.take(96)
-	e.ProductID, e.SVN = r.u16(), r.u16()
-	r.take(60)
-	copy(e.ReportData[:], r.take(64))
+	r, e := &fieldReader{b: raw}, Enclave{}
+	r.readBytes(16) // CPUSVN: the certificate of the processor's key gives its meaning
+	copy(e.MiscSelect[:], r.readBytes(4))
+	r.readBytes(28)
+	copy(e.Attributes[:], r.readBytes(16))
+	copy(e.MREnclave[:], r.readBytes(32))
+	r.readBytes(32)
+	copy(e.MRSigner[:], r.readBytes(32))
+	r.readBytes(96)
+	e.ProductID, e.SVN = r.readUint16(), r.readUint16()
+	r.readBytes(60)
+	copy(e.ReportData[:], r.readBytes(64))
 	return e
 }
 
@@ -79,30 +79,30 @@ func (t *TD) Relaunched() *TD {
 	if !t.ServiceTDKnown || t.SVNNow == t.SVN {
 		return nil
 	}
-	again := *t
-	again.SVN = t.SVNNow
-	return &again
+	relaunched := *t
+	relaunched.SVN = t.SVNNow
+	return &relaunched
 }
 
 // parseTD reads a report of td10Size or td15Size bytes.
 func parseTD(raw []byte) *TD {
-	r, t := &reader{b: raw}, &TD{}
-	copy(t.SVN[:], r.take(16))
-	r.take(48) // MRSEAM: signer and version of the module are checked instead
-	copy(t.ModuleSigner[:], r.take(48))
-	copy(t.ModuleAttr[:], r.take(8))
-	copy(t.Attributes[:], r.take(8))
-	r.take(8) // XFAM
-	copy(t.MRTD[:], r.take(48))
-	copy(t.MRConfigID[:], r.take(48))
-	r.take(96) // MROWNER, MROWNERCONFIG
+	r, t := &fieldReader{b: raw}, &TD{}
+	copy(t.SVN[:], r.readBytes(16))
+	r.readBytes(48) // MRSEAM: signer and version of the module are checked instead
+	copy(t.ModuleSigner[:], r.readBytes(48))
+	copy(t.ModuleAttr[:], r.readBytes(8))
+	copy(t.Attributes[:], r.readBytes(8))
+	r.readBytes(8) // XFAM
+	copy(t.MRTD[:], r.readBytes(48))
+	copy(t.MRConfigID[:], r.readBytes(48))
+	r.readBytes(96) // MROWNER, MROWNERCONFIG
 	for i := range t.RTMR {
-		copy(t.RTMR[i][:], r.take(48))
+		copy(t.RTMR[i][:], r.readBytes(48))
 	}
-	copy(t.ReportData[:], r.take(64))
+	copy(t.ReportData[:], r.readBytes(64))
 	if len(r.b) > 0 {
-		copy(t.SVNNow[:], r.take(16)) // TEE_TCB_SVN2
-		copy(t.ServiceTD[:], r.take(48))
+		copy(t.SVNNow[:], r.readBytes(16)) // TEE_TCB_SVN2
+		copy(t.ServiceTD[:], r.readBytes(48))
 		t.ServiceTDKnown = true
 	}
 	return t

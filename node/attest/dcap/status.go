@@ -53,16 +53,16 @@ func (l Level) Under(part Level) Level {
 	return out
 }
 
-// module is a level of an enclave or a TDX module, which have a single version number.
-type module struct {
+// svnLevel is a level of an enclave or a TDX module, which have a single version number.
+type svnLevel struct {
 	TCB struct {
 		SVN uint16 `json:"isvsvn"`
 	} `json:"tcb"`
 	Level
 }
 
-// levelOf returns the first, and so the highest, level that a version reaches.
-func levelOf(levels []module, svn uint16) (Level, bool) {
+// findSVNLevel returns the first, and so the highest, level that a version reaches.
+func findSVNLevel(levels []svnLevel, svn uint16) (Level, bool) {
 	for _, l := range levels {
 		if svn >= l.TCB.SVN {
 			return l.Level, true

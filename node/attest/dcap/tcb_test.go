@@ -9,7 +9,7 @@ import (
 )
 
 // Checks the table that Intel's own library uses (QVL, convergence of statuses).
-func TestParts(t *testing.T) {
+func TestLevelConvergence(t *testing.T) {
 	old := Level{Status: OutOfDate, Advisories: []string{"B", "A"}}
 	for whole, want := range map[Status]Status{
 		UpToDate: OutOfDate, HardeningNeeded: OutOfDate, ConfigurationNeeded: OutOfDateAndConfig,
@@ -32,7 +32,7 @@ func TestParts(t *testing.T) {
 }
 
 // An old part must not turn an unknown status into one that a policy may accept.
-func TestUnknownWholes(t *testing.T) {
+func TestUnknownPlatformStatus(t *testing.T) {
 	for _, s := range []Status{"", "Unheard"} {
 		fixture.Equal(t, (Level{Status: s}).Under(Level{Status: OutOfDate}).Status, Revoked, s,
 			"with an old part")
@@ -68,7 +68,7 @@ func TestVersionsOfComponents(t *testing.T) {
 		"a list that is text":  `{"sgxtcbcomponents":"1","pcesvn":1}`,
 		"a level that is none": `[]`,
 	} {
-		fixture.Fails(t, new(components).UnmarshalJSON([]byte(text)), fixture.AnyError, name,
+		fixture.Fails(t, new(componentSVNs).UnmarshalJSON([]byte(text)), fixture.AnyError, name,
 			"is accepted")
 	}
 }
@@ -99,8 +99,8 @@ func FuzzDocuments(f *testing.F) {
 	})
 }
 
-// FuzzOpen: only a signed document is read, whatever surrounds it.
-func FuzzOpen(f *testing.F) {
+// FuzzVerifyDocument: only a signed document is read, whatever surrounds it.
+func FuzzVerifyDocument(f *testing.F) {
 	f.Add([]byte(`{"tcbInfo":{},"signature":"00"}`))
 	f.Add([]byte(`{"signature":"00","tcbInfo":` + version2 + `}`))
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -26,7 +26,7 @@ func TestLoadedProgramHasTheCodeOfItsFile(t *testing.T) {
 	if !bytes.Contains(file, code) {
 		t.Errorf("its %d bytes of code are not in the executable", len(code))
 	}
-	for _, f := range []any{runtime.GC, sameKind, TestLoadedProgramHasTheCodeOfItsFile} {
+	for _, f := range []any{runtime.GC, isSameKeyPolicy, TestLoadedProgramHasTheCodeOfItsFile} {
 		if !bytes.Contains(code, unsafe.Slice((*byte)(reflect.ValueOf(f).UnsafePointer()), 256)) {
 			t.Errorf("it lacks the code of a %T", f)
 		}

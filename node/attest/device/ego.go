@@ -12,7 +12,7 @@ import (
 )
 
 // Enclave is the enclave that the process runs in. Only Open returns a usable one.
-type Enclave struct{ proven, debug bool }
+type Enclave struct{ attested, debug bool }
 
 // UnderEGo reports whether EGo's runtime stands in for the kernel, on hardware or in simulation. It
 // proves nothing, and only tells what the process cannot count on: signals, faults, /proc.
@@ -31,11 +31,11 @@ func OpenSGX() (*Enclave, error) {
 	if err != nil {
 		return nil, fmt.Errorf("this process does not run in an SGX enclave: %w", err)
 	}
-	return &Enclave{proven: true, debug: r.Debug}, nil
+	return &Enclave{attested: true, debug: r.Debug}, nil
 }
 
 // Debug reports whether the operator can read the enclave's memory.
-func (e *Enclave) Debug() bool { return !e.proven || e.debug }
+func (e *Enclave) Debug() bool { return !e.attested || e.debug }
 
 // Quote returns a quote with this report data, after Open Enclave's header.
 func (*Enclave) Quote(data [64]byte) ([]byte, error) {
@@ -46,8 +46,8 @@ func (*Enclave) Quote(data [64]byte) ([]byte, error) {
 	return q, nil
 }
 
-// parts is the number of SGX keys in one sealing key: an SGX key has only 128 bits.
-const parts = 2
+// keyParts is the number of SGX keys in one sealing key: an SGX key has only 128 bits.
+const keyParts = 2
 
 var errNoKeys = errors.New("a debug enclave cannot keep secrets from its operator: sign it without debug")
 
@@ -57,7 +57,7 @@ func (e *Enclave) Newest() (key, info []byte, err error) {
 	if e.Debug() {
 		return nil, nil, errNoKeys
 	}
-	for range parts {
+	for range keyParts {
 		k, i, err := enclave.GetRandomUniqueSealKey()
 		if err != nil {
 			return nil, nil, fmt.Errorf("a sealing key of this enclave: %w", err)
@@ -72,15 +72,15 @@ func (e *Enclave) Again(info []byte) (key []byte, err error) {
 	if e.Debug() {
 		return nil, errNoKeys
 	}
-	if len(info) != parts*infoSize {
+	if len(info) != keyParts*keyRequestSize {
 		return nil, errors.New("it was sealed on another platform")
 	}
-	_, now, err := enclave.GetRandomUniqueSealKey()
+	_, current, err := enclave.GetRandomUniqueSealKey()
 	if err != nil {
 		return nil, fmt.Errorf("a sealing key of this enclave: %w", err)
 	}
-	for i := range slices.Chunk(info, infoSize) {
-		if !sameKind(i, now) {
+	for i := range slices.Chunk(info, keyRequestSize) {
+		if !isSameKeyPolicy(i, current) {
 			return nil, errors.New("it names a key that other enclaves can get too")
 		}
 		k, err := enclave.GetSealKey(i)

@@ -28,12 +28,12 @@ var ErrSystem = errors.New("the security processor can only be used on Linux")
 
 // ReportOf asks for a report with this report data, for a guest at this level (VMPL).
 func ReportOf(d Processor, level uint32, data [64]byte) ([]byte, error) {
-	answer := &linuxabi.SnpReportRespABI{}
-	if err := do(d, linuxabi.IocSnpGetReport,
-		&linuxabi.SnpReportReqABI{ReportData: data, Vmpl: level}, answer); err != nil {
+	resp := &linuxabi.SnpReportRespABI{}
+	if err := guestRequest(d, linuxabi.IocSnpGetReport,
+		&linuxabi.SnpReportReqABI{ReportData: data, Vmpl: level}, resp); err != nil {
 		return nil, fmt.Errorf("a report from %s: %w", Path, err)
 	}
-	return answer.Data[:abi.ReportSize], nil
+	return resp.Data[:abi.ReportSize], nil
 }
 
 // Inputs of a derived key beside the chip's own secret (SEV-SNP Firmware ABI, MSG_KEY_REQ,
@@ -79,15 +79,15 @@ func (k *Keys) Again(info []byte) ([]byte, error) {
 		return nil, fmt.Errorf("a key from %s: %w", Path, err)
 	}
 	defer d.Close()
-	answer := &linuxabi.SnpDerivedKeyRespABI{}
-	if err := do(d, linuxabi.IocSnpGetDerivedKey, req, answer); err != nil {
+	resp := &linuxabi.SnpDerivedKeyRespABI{}
+	if err := guestRequest(d, linuxabi.IocSnpGetDerivedKey, req, resp); err != nil {
 		return nil, fmt.Errorf("a key from %s: %w", Path, err)
 	}
-	return answer.Data[:], nil
+	return resp.Data[:], nil
 }
 
-func do(d Processor, command uintptr, req, answer linuxabi.BinaryConvertible) error {
-	r := &linuxabi.SnpUserGuestRequest{ReqData: req, RespData: answer}
+func guestRequest(d Processor, command uintptr, req, resp linuxabi.BinaryConvertible) error {
+	r := &linuxabi.SnpUserGuestRequest{ReqData: req, RespData: resp}
 	_, err := d.Ioctl(command, r)
 	if r.FwErr != 0 {
 		return fmt.Errorf("the firmware refuses with %#x", r.FwErr)

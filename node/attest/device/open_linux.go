@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// device is the file in /dev.
-type device struct{ *os.File }
+// guestDevice is the file in /dev.
+type guestDevice struct{ *os.File }
 
 // OpenProcessor opens the device of this machine.
 func OpenProcessor() (Processor, error) {
@@ -19,11 +19,11 @@ func OpenProcessor() (Processor, error) {
 	if err != nil {
 		return nil, err
 	}
-	return device{f}, nil
+	return guestDevice{f}, nil
 }
 
 // Ioctl implements Processor.
-func (d device) Ioctl(command uintptr, req any) (uintptr, error) {
+func (d guestDevice) Ioctl(command uintptr, req any) (uintptr, error) {
 	r, ok := req.(*linuxabi.SnpUserGuestRequest)
 	if !ok {
 		return 0, fmt.Errorf("%s takes no %T", Path, req)

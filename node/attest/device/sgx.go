@@ -29,22 +29,22 @@ func CheckPremain() error {
 	return nil
 }
 
-// infoSize is the size of SGX's request for one key (sgx_key_request_t).
-const infoSize = 512
+// keyRequestSize is the size of SGX's request for one key (sgx_key_request_t).
+const keyRequestSize = 512
 
-// free lists the parts of a request that may differ between the keys of one enclave: versions of
-// code and processor, and the random part.
-var free = [][2]int{{4, 6}, {8, 24}, {40, 72}}
+// variableRanges lists the parts of a request that may differ between the keys of one enclave:
+// versions of code and processor, and the random part.
+var variableRanges = [][2]int{{4, 6}, {8, 24}, {40, 72}}
 
-// sameKind compares a request from the disk with a current one. The key must depend on the
+// isSameKeyPolicy compares a request from the disk with a current one. The key must depend on the
 // enclave's measurement and on its debug flag, as in all requests made here. Otherwise another
 // enclave of the operator could have made the box.
-func sameKind(info, now []byte) bool {
-	if len(info) != infoSize || len(now) != infoSize {
+func isSameKeyPolicy(info, current []byte) bool {
+	if len(info) != keyRequestSize || len(current) != keyRequestSize {
 		return false
 	}
-	a, b := bytes.Clone(info), bytes.Clone(now)
-	for _, part := range free {
+	a, b := bytes.Clone(info), bytes.Clone(current)
+	for _, part := range variableRanges {
 		clear(a[part[0]:part[1]])
 		clear(b[part[0]:part[1]])
 	}

@@ -15,7 +15,7 @@ func TestOutsideAnEnclave(t *testing.T) {
 	if key, _, err := e.Newest(); err == nil {
 		t.Errorf("a key outside an enclave: %x", key)
 	}
-	if key, err := e.Again(make([]byte, 2*infoSize)); err == nil {
+	if key, err := e.Again(make([]byte, 2*keyRequestSize)); err == nil {
 		t.Errorf("a key outside an enclave: %x", key)
 	}
 	if !e.Debug() {
@@ -24,16 +24,16 @@ func TestOutsideAnEnclave(t *testing.T) {
 }
 
 func TestOnlyRequestsOfOurKindAreRepeated(t *testing.T) {
-	now := make([]byte, infoSize)
+	now := make([]byte, keyRequestSize)
 	now[0], now[2], now[24], now[72] = 4, 1, 0xff, 0xff // seal key, by measurement, masks
 	for i := range now {
 		other := append([]byte(nil), now...)
 		other[i] ^= 2
 		version := i >= 4 && i < 6 || i >= 8 && i < 24
 		random := i >= 40 && i < 72
-		fixture.Equal(t, sameKind(other, now), version || random, "byte", i, "differs")
+		fixture.Equal(t, isSameKeyPolicy(other, now), version || random, "byte", i, "differs")
 	}
-	if sameKind(now[1:], now) || sameKind(nil, nil) {
+	if isSameKeyPolicy(now[1:], now) || isSameKeyPolicy(nil, nil) {
 		t.Error("a short request is one of ours")
 	}
 }

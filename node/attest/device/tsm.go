@@ -54,8 +54,8 @@ type Answer struct {
 // ErrKind means that nodes do not support this kind of machine.
 var ErrKind = errors.New("the kernel makes evidence of an unknown kind")
 
-// requests is the folder with one subfolder for each request.
-const requests = configfsi.TsmPrefix + "/report"
+// reportDir is the folder with one subfolder for each request.
+const reportDir = configfsi.TsmPrefix + "/report"
 
 // ErrNone means that the kernel has the files, but no device that answers.
 var ErrNone = errors.New("this machine cannot make evidence")
@@ -66,7 +66,7 @@ var errEmpty = errors.New("the host answers with an empty quote: its service for
 // Open finds out the kind of machine with a first report.
 func Open(files Files) (*Device, error) {
 	d := &Device{files: files}
-	if err := d.look(); err != nil {
+	if err := d.probeKind(); err != nil {
 		return nil, err
 	}
 	if d.Kind != SNP && d.Kind != TDX {
@@ -76,14 +76,14 @@ func Open(files Files) (*Device, error) {
 	return d, err
 }
 
-// look begins a request to see which device answers.
-func (d *Device) look() (err error) {
-	folder, err := d.files.MkdirTemp(requests, "entry")
+// probeKind begins a request to see which device answers.
+func (d *Device) probeKind() (err error) {
+	folder, err := d.files.MkdirTemp(reportDir, "entry")
 	if errors.Is(err, syscall.ENXIO) {
 		return ErrNone
 	}
 	if err == nil {
-		err = errors.Join(d.read(folder), d.files.RemoveAll(folder))
+		err = errors.Join(d.readKindAndLevel(folder), d.files.RemoveAll(folder))
 	}
 	if err != nil {
 		return fmt.Errorf("evidence of this machine: %w", err)
@@ -91,7 +91,7 @@ func (d *Device) look() (err error) {
 	return nil
 }
 
-func (d *Device) read(folder string) error {
+func (d *Device) readKindAndLevel(folder string) error {
 	kind, err := d.files.ReadFile(path.Join(folder, "provider"))
 	if err != nil {
 		return err
@@ -111,43 +111,43 @@ func (d *Device) read(folder string) error {
 
 // A host makes one quote at a time, and continues with it after the caller was interrupted.
 const (
-	busyTries = 20
-	busyPause = 250 * time.Millisecond
+	maxBusyAttempts = 20
+	busyDelay       = 250 * time.Millisecond
 )
 
 // Report returns evidence with this report data. The library checks that no other process wrote
 // between question and answer.
 func (d *Device) Report(data [64]byte) (*Answer, error) {
-	ask := &report.Request{InBlob: data[:], GetAuxBlob: d.Kind == SNP}
+	req := &report.Request{InBlob: data[:], GetAuxBlob: d.Kind == SNP}
 	if d.level > 0 {
-		ask.Privilege = &report.Privilege{Level: d.level}
+		req.Privilege = &report.Privilege{Level: d.level}
 	}
-	for try := 1; ; try++ {
-		files := &watched{Client: d.files}
-		answer, err := report.Get(files, ask)
+	for attempt := 1; ; attempt++ {
+		files := &errorRecorder{Client: d.files}
+		resp, err := report.Get(files, req)
 		switch {
-		case err == nil && len(answer.OutBlob) == 0:
+		case err == nil && len(resp.OutBlob) == 0:
 			return nil, fmt.Errorf("evidence of this machine: %w", errEmpty)
 		case err == nil:
-			return &Answer{Report: answer.OutBlob, Certificates: answer.AuxBlob}, nil
-		case !errors.Is(files.err, syscall.EBUSY) || try == busyTries:
+			return &Answer{Report: resp.OutBlob, Certificates: resp.AuxBlob}, nil
+		case !errors.Is(files.err, syscall.EBUSY) || attempt == maxBusyAttempts:
 			return nil, fmt.Errorf("evidence of this machine: %w", err)
 		}
-		time.Sleep(busyPause)
+		time.Sleep(busyDelay)
 	}
 }
 
-// watched remembers why a file could not be read, since the library returns only a text.
-type watched struct {
+// errorRecorder remembers why a file could not be read, since the library returns only a text.
+type errorRecorder struct {
 	configfsi.Client
 	err error
 }
 
 // ReadFile implements Files.
-func (w *watched) ReadFile(name string) ([]byte, error) {
-	b, err := w.Client.ReadFile(name)
+func (r *errorRecorder) ReadFile(name string) ([]byte, error) {
+	b, err := r.Client.ReadFile(name)
 	if err != nil {
-		w.err = err
+		r.err = err
 	}
 	return b, err
 }

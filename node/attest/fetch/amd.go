@@ -32,14 +32,14 @@ type Server struct {
 	URL string
 }
 
-// usual has the default servers.
-var usual = map[Kind]string{
+// defaultURLs has the default servers.
+var defaultURLs = map[Kind]string{
 	Azure: "https://global.acccache.azure.net", AMD: "https://kdsintf.amd.com",
 	THIM: "http://169.254.169.254",
 }
 
-func (s Server) base() (string, error) {
-	def, ok := usual[s.Kind]
+func (s Server) baseURL() (string, error) {
+	def, ok := defaultURLs[s.Kind]
 	switch {
 	case !ok:
 		return "", fmt.Errorf("%q is not a kind of server for AMD's certificates: want Azure, AMD or THIM", s.Kind)
@@ -63,7 +63,7 @@ func (f *Fetcher) SNP(ctx context.Context, r *snp.Report,
 	}
 	var errs []error
 	for i, s := range servers {
-		text, err := f.from(ctx, s, r, i < len(servers)-1)
+		text, err := f.fetchAMDCerts(ctx, s, r, i < len(servers)-1)
 		if err == nil {
 			var e *snp.Endorsements
 			if e, err = snp.ParseEndorsements(text); err == nil {
@@ -75,56 +75,57 @@ func (f *Fetcher) SNP(ctx context.Context, r *snp.Report,
 	return nil, fmt.Errorf("the certificates of this processor: %w", errors.Join(errs...))
 }
 
-func (f *Fetcher) from(ctx context.Context, s Server, r *snp.Report, hurry bool) ([]byte, error) {
-	base, err := s.base()
+func (f *Fetcher) fetchAMDCerts(ctx context.Context, s Server, r *snp.Report,
+	hasFallback bool) ([]byte, error) {
+	base, err := s.baseURL()
 	if err != nil {
 		return nil, err
 	}
 	switch s.Kind {
 	case Azure:
-		return f.body(ctx,
-			question{url: fmt.Sprintf("%s/SevSnpVM/certificates/%s/%s?api-version=2020-10-15-preview", base, r.Chip(), r.TCB), check: complete, hurry: hurry})
+		return f.fetchBody(ctx,
+			request{url: fmt.Sprintf("%s/SevSnpVM/certificates/%s/%s?api-version=2020-10-15-preview", base, r.Chip(), r.TCB), validate: validateEndorsements, hasFallback: hasFallback})
 	case THIM:
-		return f.body(ctx, question{
+		return f.fetchBody(ctx, request{
 			url: fmt.Sprintf("%s/metadata/THIM/amd/certification?platformId=%s&tcbVersion=%s",
 				base, r.Chip(), r.TCB),
-			header: map[string]string{"Metadata": "true"}, check: complete,
-			hurry: hurry, host: true,
+			header: map[string]string{"Metadata": "true"}, validate: validateEndorsements,
+			hasFallback: hasFallback, hostMetadata: true,
 		})
 	}
-	leaf, err := f.body(ctx, question{url: fmt.Sprintf("%s/vcek/v1/%s/%s?%s", base, r.Product,
-		r.Chip(), levels(r)), check: certificate, hurry: hurry})
+	leaf, err := f.fetchBody(ctx, request{url: fmt.Sprintf("%s/vcek/v1/%s/%s?%s", base, r.Product,
+		r.Chip(), formatTCBQuery(r)), validate: validateCertDER, hasFallback: hasFallback})
 	if err != nil {
 		return nil, err
 	}
-	chain, err := f.body(ctx, question{url: fmt.Sprintf("%s/vcek/v1/%s/cert_chain", base,
-		r.Product), check: authorities, hurry: hurry})
+	chain, err := f.fetchBody(ctx, request{url: fmt.Sprintf("%s/vcek/v1/%s/cert_chain", base,
+		r.Product), validate: validateCertPEM, hasFallback: hasFallback})
 	if err != nil {
 		return nil, err
 	}
 	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf}), chain...), nil
 }
 
-// complete checks that an answer is whole. Whether its certificates are AMD's is verified with the
-// report.
-func complete(body []byte) error {
+// validateEndorsements checks that an answer is whole. Whether its certificates are AMD's is
+// verified with the report.
+func validateEndorsements(body []byte) error {
 	_, err := snp.ParseEndorsements(body)
 	return err
 }
 
-func certificate(body []byte) error {
+func validateCertDER(body []byte) error {
 	_, err := keys.ParseForeignCert(body)
 	return err
 }
 
-func authorities(body []byte) error {
+func validateCertPEM(body []byte) error {
 	_, err := keys.ParseCertPEM(body)
 	return err
 }
 
-// levels returns the versions that the signing key was derived from, as parameters for AMD's
-// server.
-func levels(r *snp.Report) string {
+// formatTCBQuery returns the versions that the signing key was derived from, as parameters for
+// AMD's server.
+func formatTCBQuery(r *snp.Report) string {
 	all := r.TCB.Levels(r.Product)
 	var list []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
@@ -133,8 +134,8 @@ func levels(r *snp.Report) string {
 	return strings.Join(list, "&")
 }
 
-func (f *Fetcher) body(ctx context.Context, q question) ([]byte, error) {
-	a, err := f.get(ctx, q)
+func (f *Fetcher) fetchBody(ctx context.Context, q request) ([]byte, error) {
+	a, err := f.fetchCached(ctx, q)
 	if err != nil {
 		return nil, err
 	}

@@ -9,28 +9,29 @@ import (
 
 // busyError is the answer of a server that gets too many requests.
 type busyError struct {
-	url   string
-	after time.Duration // when to try again; 0 if unknown
+	url        string
+	retryAfter time.Duration // when to try again; 0 if unknown
 }
 
 func (e *busyError) Error() string {
 	text := fmt.Sprintf("GET %s: the server got too many requests", e.url)
-	if e.after > 0 {
-		text += fmt.Sprintf(": ask again in %s", e.after)
+	if e.retryAfter > 0 {
+		text += fmt.Sprintf(": ask again in %s", e.retryAfter)
 	}
 	return text
 }
 
-// wait returns the pause after a try.
-func (e *busyError) wait(try int) time.Duration {
-	if e.after > 0 {
-		return e.after
+// retryDelay returns the pause after a try.
+func (e *busyError) retryDelay(attempt int) time.Duration {
+	if e.retryAfter > 0 {
+		return e.retryAfter
 	}
-	return min(busyPause<<min(try-1, 8), longestPause/2)
+	return min(busyBackoff<<min(attempt-1, 8), maxDelay/2)
 }
 
-// later reads Retry-After: seconds, or a date (RFC 9110, 10.2.3). It returns 0 for any other value.
-func later(value string, now time.Time) time.Duration {
+// parseRetryAfter reads Retry-After: seconds, or a date (RFC 9110, 10.2.3). It returns 0 for any
+// other value.
+func parseRetryAfter(value string, now time.Time) time.Duration {
 	if seconds, err := strconv.ParseUint(value, 10, 32); err == nil {
 		return time.Duration(seconds) * time.Second
 	}

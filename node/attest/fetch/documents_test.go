@@ -13,9 +13,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// TestACacheAsIntelSetsItUp: it has a self-made certificate, and a path in its address. It may name
+// TestDefaultPCCS: it has a self-made certificate, and a path in its address. It may name
 // the header with the signers of TCB info like version 2 of Intel's service.
-func TestACacheAsIntelSetsItUp(t *testing.T) {
+func TestDefaultPCCS(t *testing.T) {
 	set := collateral(t)
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := httptest.NewRecorder()
@@ -27,7 +27,7 @@ func TestACacheAsIntelSetsItUp(t *testing.T) {
 		_, _ = w.Write(answer.Body.Bytes())
 	}))
 	defer s.Close()
-	b := fixture.Must(fetcher("").Intel(t.Context(),
+	b := fixture.Must(newFetcher("").Intel(t.Context(),
 		s.URL+"/sgx/certification/v4/", dcap.Need{
 			TEE: dcap.TDX, FMSPC: "00806f050000", CA: "platform",
 		}))(t)
@@ -35,20 +35,20 @@ func TestACacheAsIntelSetsItUp(t *testing.T) {
 		string(got.TCBInfoChain) != string(set.TCBInfoChain) {
 		t.Errorf("%v: %q", err, got)
 	}
-	_, _, err := fetcher("").Get(t.Context(), s.URL, time.Hour, nil)
+	_, _, err := newFetcher("").Get(t.Context(), s.URL, time.Hour, nil)
 	if err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("keys that nobody signed, from a server that nobody vouches for: %v", err)
 	}
 }
 
 // Some say when to try again, and some do not. AMD's limit lasts for minutes.
-func TestServersThatAreAskedTooOften(t *testing.T) {
+func TestRateLimitedServers(t *testing.T) {
 	r, e := recorded(t)
 	for name, c := range map[string]struct {
-		after    string
-		fail     int
-		patience time.Duration
-		waited   time.Duration // 0: given up
+		after       string
+		fail        int
+		busyTimeout time.Duration
+		waited      time.Duration // 0: given up
 	}{
 		"seconds":          {"2", 2, 0, 4 * time.Second},
 		"a date":           {"Tue, 01 Dec 2026 00:00:20 GMT", 1, 0, 20 * time.Second},
@@ -58,26 +58,27 @@ func TestServersThatAreAskedTooOften(t *testing.T) {
 		"for ever":         {"", 99, 3 * time.Minute, 0},
 		"an hour":          {"3600", 1, 3 * time.Minute, 0},
 	} {
-		s := serve(t, e)
-		s.fail, s.after = c.fail, c.after
-		f := fetcher("")
-		waited := pauses(f)
-		f.Patience, f.Now = c.patience, func() time.Time {
+		s := startAMDServer(t, e)
+		s.failures, s.retryAfter = c.fail, c.after
+		f := newFetcher("")
+		waited := recordDelays(f)
+		f.Patience, f.Now = c.busyTimeout, func() time.Time {
 			return time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 		}
-		_, err := f.SNP(t.Context(), r, s.as(fetch.Azure))
+		_, err := f.SNP(t.Context(), r, s.asServers(fetch.Azure))
 		if (err == nil) != (c.waited > 0) || err == nil && *waited != c.waited ||
-			*waited > c.patience+time.Minute {
+			*waited > c.busyTimeout+time.Minute {
 			t.Errorf("%s: %v, waited %s, want %s", name, err, waited, c.waited)
 		}
 	}
 	// With another server to ask, there is no wait.
-	busy, free := serve(t, e), serve(t, e)
-	busy.fail = 99
-	f := fetcher("")
+	busy, free := startAMDServer(t, e), startAMDServer(t, e)
+	busy.failures = 99
+	f := newFetcher("")
 	f.Patience = 3 * time.Minute
 	if _, err := f.SNP(t.Context(), r,
-		append(busy.as(fetch.Azure), free.as(fetch.Azure)...)); err != nil || busy.asked != 3 {
-		t.Errorf("%v, asked %d times", err, busy.asked)
+		append(busy.asServers(fetch.Azure), free.asServers(fetch.Azure)...)); err != nil ||
+		busy.requests != 3 {
+		t.Errorf("%v, asked %d times", err, busy.requests)
 	}
 }

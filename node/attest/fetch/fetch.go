@@ -27,14 +27,14 @@ import (
 
 // Limits.
 const (
-	maxBody    = 1 << 20 // of an answer, in bytes
-	timeout    = 10 * time.Second
-	firstPause = 200 * time.Millisecond
-	lastPause  = 5 * time.Second
-	// busyPause is the first pause after a server refused because of too many requests and did not
-	// say when to try again. longestPause bounds every pause.
-	busyPause    = 3 * time.Second
-	longestPause = time.Minute
+	maxBody        = 1 << 20 // of an answer, in bytes
+	requestTimeout = 10 * time.Second
+	minBackoff     = 200 * time.Millisecond
+	maxBackoff     = 5 * time.Second
+	// busyBackoff is the first pause after a server refused because of too many requests and did
+	// not say when to try again. maxDelay bounds every pause.
+	busyBackoff = 3 * time.Second
+	maxDelay    = time.Minute
 )
 
 // Fetcher asks servers. With only a clock set, it keeps no answers and asks once.
@@ -53,28 +53,28 @@ type Fetcher struct {
 	Pause func(context.Context, time.Duration) error
 }
 
-// question is one request.
-type question struct {
+// request is one request.
+type request struct {
 	url    string
 	header map[string]string
-	// keep is how long a kept answer replaces a new one; 0: for ever.
-	keep time.Duration
-	// wanted has all names of a header that the answer must have; nil for none.
-	wanted []string
-	// hurry means that there is another server to ask.
-	hurry bool
-	// host marks the metadata service that the host gives its machine.
-	host bool
-	// check refuses a body that is not a valid answer, so that it is not kept; nil accepts any
+	// ttl is how long a kept answer replaces a new one; 0: for ever.
+	ttl time.Duration
+	// requiredHeader has all names of a header that the answer must have; nil for none.
+	requiredHeader []string
+	// hasFallback means that there is another server to ask.
+	hasFallback bool
+	// hostMetadata marks the metadata service that the host gives its machine.
+	hostMetadata bool
+	// validate refuses a body that is not a valid answer, so that it is not kept; nil accepts any
 	// body.
-	check func([]byte) error
+	validate func([]byte) error
 	// unsigned marks answers that only TLS authenticates. They must come from that very address,
 	// and are not used after the time for which they are kept.
 	unsigned bool
 }
 
-// address returns the URL without its password, for errors and the log.
-func (q question) address() string {
+// redactedURL returns the URL without its password, for errors and the log.
+func (q request) redactedURL() string {
 	at, err := url.Parse(q.url)
 	if err != nil {
 		return "a malformed address"
@@ -82,9 +82,9 @@ func (q question) address() string {
 	return at.Redacted()
 }
 
-// name returns the URL without user and password. Kept answers have only that, also in the digest
-// that names their files.
-func (q question) name() string {
+// cacheKey returns the URL without user and password. Kept answers have only that, also in the
+// digest that names their files.
+func (q request) cacheKey() string {
 	at, err := url.Parse(q.url)
 	if err != nil || at.User == nil {
 		return q.url
@@ -93,9 +93,9 @@ func (q question) name() string {
 	return at.String()
 }
 
-// answer is a response, in the form in which it is kept.
-type answer struct {
-	URL    string    `json:"url"` // see question.name
+// response is a response, in the form in which it is kept.
+type response struct {
+	URL    string    `json:"url"` // see question.cacheKey
 	At     time.Time `json:"at"`
 	Header string    `json:"header,omitempty"`
 	Body   []byte    `json:"body"`
@@ -104,80 +104,82 @@ type answer struct {
 // Get returns a document that only TLS authenticates, and its age, which is below maxAge. It
 // follows no redirect. check refuses a body, so that it is not cached.
 func (f *Fetcher) Get(ctx context.Context, url string, maxAge time.Duration,
-	check func([]byte) error) (body []byte, age time.Duration, err error) {
-	a, err := f.get(ctx, question{url: url, keep: maxAge, check: check, unsigned: true})
+	validate func([]byte) error) (body []byte, age time.Duration, err error) {
+	a, err := f.fetchCached(ctx, request{url: url, ttl: maxAge, validate: validate, unsigned: true})
 	if err != nil {
 		return nil, 0, err
 	}
 	return a.Body, f.Now().Sub(a.At), nil
 }
 
-// get returns a fresh answer from the folder, else one from the server, else an old one from the
-// folder.
-func (f *Fetcher) get(ctx context.Context, q question) (*answer, error) {
-	kept := f.kept(q)
-	if kept != nil && (q.keep == 0 || f.Now().Sub(kept.At) < q.keep && !kept.At.After(f.Now())) {
-		return kept, nil
+// fetchCached returns a fresh answer from the folder, else one from the server, else an old one
+// from the folder.
+func (f *Fetcher) fetchCached(ctx context.Context, q request) (*response, error) {
+	cached := f.loadCached(q)
+	if cached != nil && (q.ttl == 0 || f.Now().Sub(cached.At) < q.ttl &&
+		!cached.At.After(f.Now())) {
+		return cached, nil
 	}
-	patience := f.Patience
-	if q.hurry || kept != nil && !q.unsigned {
-		patience = 0
+	busyTimeout := f.Patience
+	if q.hasFallback || cached != nil && !q.unsigned {
+		busyTimeout = 0
 	}
-	a, err := f.ask(ctx, q, patience)
+	a, err := f.fetchWithRetry(ctx, q, busyTimeout)
 	if err != nil {
-		if kept == nil || q.unsigned {
+		if cached == nil || q.unsigned {
 			return nil, err
 		}
-		f.log("a collateral server does not answer: using its last answer", "url", q.address(),
-			"from", kept.At, "err", err)
-		return kept, nil
+		f.logWarning("a collateral server does not answer: using its last answer", "url",
+			q.redactedURL(),
+			"from", cached.At, "err", err)
+		return cached, nil
 	}
-	if err := f.store(a); err != nil {
-		f.log("cannot keep an answer for the next time", "err", err)
+	if err := f.writeCacheFile(a); err != nil {
+		f.logWarning("cannot keep an answer for the next time", "err", err)
 	}
 	return a, nil
 }
 
-func (f *Fetcher) log(text string, args ...any) {
+func (f *Fetcher) logWarning(text string, args ...any) {
 	if f.Log != nil {
 		f.Log.Warn(text, args...)
 	}
 }
 
-// errFinal marks an answer that further requests would not change.
-var errFinal = errors.New("the server has no answer")
+// errPermanent marks an answer that further requests would not change.
+var errPermanent = errors.New("the server has no answer")
 
-// ask repeats the request until there is an answer. With patience, a server that gets too many
-// requests is asked for longer than one that fails.
-func (f *Fetcher) ask(ctx context.Context, q question,
-	patience time.Duration) (a *answer, err error) {
-	pause, waited := firstPause, time.Duration(0)
-	for try := 1; ; try++ {
-		a, err = f.once(ctx, q)
-		if err == nil || errors.Is(err, errFinal) {
+// fetchWithRetry repeats the request until there is an answer. With patience, a server that gets
+// too many requests is asked for longer than one that fails.
+func (f *Fetcher) fetchWithRetry(ctx context.Context, q request,
+	busyTimeout time.Duration) (a *response, err error) {
+	backoff, waited := minBackoff, time.Duration(0)
+	for attempt := 1; ; attempt++ {
+		a, err = f.fetchOnce(ctx, q)
+		if err == nil || errors.Is(err, errPermanent) {
 			return a, err
 		}
-		wait := pause
+		delay := backoff
 		var busy *busyError
 		if errors.As(err, &busy) {
-			wait = busy.wait(try)
+			delay = busy.retryDelay(attempt)
 		}
-		if wait > longestPause || try >= f.Tries && (busy == nil || waited+wait > patience) {
+		if delay > maxDelay || attempt >= f.Tries && (busy == nil || waited+delay > busyTimeout) {
 			return nil, err
 		}
 		if busy != nil {
-			f.log("a collateral server asks to wait: trying again later",
-				"url", q.address(), "pause", wait)
+			f.logWarning("a collateral server asks to wait: trying again later",
+				"url", q.redactedURL(), "pause", delay)
 		}
-		if f.pause(ctx, wait) != nil {
+		if f.sleep(ctx, delay) != nil {
 			return nil, err
 		}
-		waited += wait
-		pause = min(2*pause, lastPause)
+		waited += delay
+		backoff = min(2*backoff, maxBackoff)
 	}
 }
 
-func (f *Fetcher) pause(ctx context.Context, d time.Duration) error {
+func (f *Fetcher) sleep(ctx context.Context, d time.Duration) error {
 	if f.Pause != nil {
 		return f.Pause(ctx, d)
 	}
@@ -189,16 +191,16 @@ func (f *Fetcher) pause(ctx context.Context, d time.Duration) error {
 	}
 }
 
-func (f *Fetcher) once(ctx context.Context, q question) (*answer, error) {
+func (f *Fetcher) fetchOnce(ctx context.Context, q request) (*response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, q.url, nil)
 	if err != nil {
 		// The reason may quote a part of a password.
-		return nil, fmt.Errorf("%w: its address is malformed", errFinal)
+		return nil, fmt.Errorf("%w: its address is malformed", errPermanent)
 	}
 	for name, value := range q.header {
 		req.Header.Set(name, value)
 	}
-	resp, err := f.client(q).Do(req)
+	resp, err := f.httpClient(q).Do(req)
 	if err != nil {
 		return nil, err
 	}
@@ -206,35 +208,37 @@ func (f *Fetcher) once(ctx context.Context, q question) (*answer, error) {
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxBody+1))
 	switch status := resp.StatusCode; {
 	case err != nil:
-		return nil, fmt.Errorf("GET %s: %w", q.address(), err)
+		return nil, fmt.Errorf("GET %s: %w", q.redactedURL(), err)
 	case status == http.StatusTooManyRequests ||
 		status == http.StatusServiceUnavailable && resp.Header.Get("Retry-After") != "":
 		return nil, &busyError{
-			url: q.address(), after: later(resp.Header.Get("Retry-After"), f.Now()),
+			url: q.redactedURL(), retryAfter: parseRetryAfter(resp.Header.Get("Retry-After"),
+				f.Now()),
 		}
 	case status >= 500:
-		return nil, fmt.Errorf("GET %s: %s", q.address(), resp.Status)
+		return nil, fmt.Errorf("GET %s: %s", q.redactedURL(), resp.Status)
 	case status != http.StatusOK:
-		return nil, fmt.Errorf("%w: GET %s: %s", errFinal, q.address(), resp.Status)
+		return nil, fmt.Errorf("%w: GET %s: %s", errPermanent, q.redactedURL(), resp.Status)
 	case len(body) > maxBody:
-		return nil, fmt.Errorf("%w: GET %s: the answer is over %d bytes", errFinal,
-			q.address(), maxBody)
-	case len(q.wanted) > 0 && first(resp.Header, q.wanted) == "":
+		return nil, fmt.Errorf("%w: GET %s: the answer is over %d bytes", errPermanent,
+			q.redactedURL(), maxBody)
+	case len(q.requiredHeader) > 0 && firstHeader(resp.Header, q.requiredHeader) == "":
 		return nil, fmt.Errorf("%w: GET %s: the answer has no certificates in its header %s",
-			errFinal, q.address(), strings.Join(q.wanted, " or "))
+			errPermanent, q.redactedURL(), strings.Join(q.requiredHeader, " or "))
 	}
-	if q.check != nil {
-		if err := q.check(body); err != nil {
-			return nil, fmt.Errorf("%w: GET %s: %w", errFinal, q.address(), err)
+	if q.validate != nil {
+		if err := q.validate(body); err != nil {
+			return nil, fmt.Errorf("%w: GET %s: %w", errPermanent, q.redactedURL(), err)
 		}
 	}
-	return &answer{
-		URL: q.name(), At: f.Now(), Header: first(resp.Header, q.wanted), Body: body,
+	return &response{
+		URL: q.cacheKey(), At: f.Now(), Header: firstHeader(resp.Header, q.requiredHeader),
+		Body: body,
 	}, nil
 }
 
-// first returns the value of the first of these headers that is present.
-func first(h http.Header, names []string) string {
+// firstHeader returns the value of the first of these headers that is present.
+func firstHeader(h http.Header, names []string) string {
 	for _, name := range names {
 		if value := h.Get(name); value != "" {
 			return value
@@ -243,53 +247,53 @@ func first(h http.Header, names []string) string {
 	return ""
 }
 
-func (f *Fetcher) place(url string) string {
+func (f *Fetcher) cachePath(url string) string {
 	return filepath.Join(f.Dir, fmt.Sprintf("%x.json", sha256.Sum256([]byte(url))))
 }
 
-// kept returns an earlier answer, nil when there is no usable one.
-func (f *Fetcher) kept(q question) *answer {
+// loadCached returns an earlier answer, nil when there is no usable one.
+func (f *Fetcher) loadCached(q request) *response {
 	if f.Dir == "" {
 		return nil
 	}
 	if err := f.dropPassword(q); err != nil {
-		f.log("a kept answer has the password of its server: remove that file", "err", err)
+		f.logWarning("a kept answer has the password of its server: remove that file", "err", err)
 	}
-	a := f.read(q.name())
-	if a == nil || q.check != nil && q.check(a.Body) != nil {
+	a := f.readCacheFile(q.cacheKey())
+	if a == nil || q.validate != nil && q.validate(a.Body) != nil {
 		return nil
 	}
 	return a
 }
 
-// read returns the answer that is kept under a name, nil if there is none.
-func (f *Fetcher) read(name string) *answer {
-	var a answer
-	text, err := textfile.File(f.place(name), 2*maxBody+textfile.MaxText) // base64, and headers
-	if err != nil || json.Unmarshal(text, &a) != nil || a.URL != name {
+// readCacheFile returns the answer that is kept under a name, nil if there is none.
+func (f *Fetcher) readCacheFile(key string) *response {
+	var a response
+	text, err := textfile.File(f.cachePath(key), 2*maxBody+textfile.MaxText) // base64, and headers
+	if err != nil || json.Unmarshal(text, &a) != nil || a.URL != key {
 		return nil
 	}
 	return &a
 }
 
 // dropPassword moves an answer that version 0.1.0 kept under the whole URL.
-func (f *Fetcher) dropPassword(q question) error {
-	if q.name() == q.url {
+func (f *Fetcher) dropPassword(q request) error {
+	if q.cacheKey() == q.url {
 		return nil
 	}
-	a := f.read(q.url)
+	a := f.readCacheFile(q.url)
 	if a == nil {
 		return nil
 	}
-	a.URL = q.name()
-	if err := f.store(a); err != nil {
+	a.URL = q.cacheKey()
+	if err := f.writeCacheFile(a); err != nil {
 		return err
 	}
-	return os.Remove(f.place(q.url))
+	return os.Remove(f.cachePath(q.url))
 }
 
-// store writes the file under another name first, since two nodes may share the folder.
-func (f *Fetcher) store(a *answer) error {
+// writeCacheFile writes the file under another name first, since two nodes may share the folder.
+func (f *Fetcher) writeCacheFile(a *response) error {
 	if f.Dir == "" {
 		return nil
 	}
@@ -308,5 +312,5 @@ func (f *Fetcher) store(a *answer) error {
 	if err := errors.Join(err, tmp.Close()); err != nil {
 		return errors.Join(err, os.Remove(tmp.Name()))
 	}
-	return os.Rename(tmp.Name(), f.place(a.URL))
+	return os.Rename(tmp.Name(), f.cachePath(a.URL))
 }

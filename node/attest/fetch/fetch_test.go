@@ -16,28 +16,28 @@ import (
 	"concordat/tests/fixture"
 )
 
-// server answers like AMD's and Azure's servers, for one processor. fail is the number of failures
-// before that.
-type server struct {
+// amdServer answers like AMD's and Azure's servers, for one processor. fail is the number of
+// failures before that.
+type amdServer struct {
 	*httptest.Server
-	asked  int
-	fail   int
-	status int
-	after  string // value of Retry-After
-	paths  []string
+	requests   int
+	failures   int
+	status     int
+	retryAfter string // value of Retry-After
+	paths      []string
 }
 
-func serve(t *testing.T, e *snp.Endorsements) *server {
+func startAMDServer(t *testing.T, e *snp.Endorsements) *amdServer {
 	t.Helper()
-	s := &server{status: http.StatusTooManyRequests}
+	s := &amdServer{status: http.StatusTooManyRequests}
 	chain := strings.SplitAfterN(string(e.PEM()), "-----END CERTIFICATE-----\n", 2)
 	s.Server = httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.asked++
+		s.requests++
 		s.paths = append(s.paths, r.URL.String())
-		if s.fail > 0 {
-			s.fail--
-			if s.after != "" {
-				w.Header().Set("Retry-After", s.after)
+		if s.failures > 0 {
+			s.failures--
+			if s.retryAfter != "" {
+				w.Header().Set("Retry-After", s.retryAfter)
 			}
 			w.WriteHeader(s.status)
 			return
@@ -61,8 +61,8 @@ func serve(t *testing.T, e *snp.Endorsements) *server {
 	return s
 }
 
-// as returns a list with this server alone.
-func (s *server) as(kind fetch.Kind) []fetch.Server {
+// asServers returns a list with this server alone.
+func (s *amdServer) asServers(kind fetch.Kind) []fetch.Server {
 	return []fetch.Server{{Kind: kind, URL: s.URL}}
 }
 
@@ -73,15 +73,15 @@ func recorded(t *testing.T) (*snp.Report, *snp.Endorsements) {
 	return r, e
 }
 
-// fetcher returns a Fetcher that does not really wait.
-func fetcher(dir string) *fetch.Fetcher {
+// newFetcher returns a Fetcher that does not really wait.
+func newFetcher(dir string) *fetch.Fetcher {
 	f := &fetch.Fetcher{Dir: dir, Tries: 3, Now: time.Now}
-	pauses(f)
+	recordDelays(f)
 	return f
 }
 
-// pauses makes a Fetcher add up the time that it would wait.
-func pauses(f *fetch.Fetcher) (sum *time.Duration) {
+// recordDelays makes a Fetcher add up the time that it would wait.
+func recordDelays(f *fetch.Fetcher) (sum *time.Duration) {
 	sum = new(time.Duration)
 	f.Pause = func(_ context.Context, d time.Duration) error {
 		*sum += d
@@ -98,76 +98,76 @@ func collateral(t *testing.T) *dcap.Set {
 func TestAllServersOfAMDsCertificates(t *testing.T) {
 	r, e := recorded(t)
 	for _, kind := range []fetch.Kind{fetch.AMD, fetch.Azure, fetch.THIM} {
-		s := serve(t, e)
-		got, err := fetcher("").SNP(t.Context(), r,
-			s.as(kind))
+		s := startAMDServer(t, e)
+		got, err := newFetcher("").SNP(t.Context(), r,
+			s.asServers(kind))
 		if err != nil || string(got.PEM()) != string(e.PEM()) {
 			t.Errorf("%s: %v, asked for %q", kind, err, s.paths)
 		}
 	}
-	s := serve(t, e)
-	fixture.Must(fetcher("").SNP(t.Context(), r,
-		s.as(fetch.AMD)))(t)
+	s := startAMDServer(t, e)
+	fixture.Must(newFetcher("").SNP(t.Context(), r,
+		s.asServers(fetch.AMD)))(t)
 	const want = "?blSPL=04&snpSPL=24&teeSPL=00&ucodeSPL=219"
 	if !strings.HasSuffix(s.paths[0], r.Chip()+want) {
 		t.Errorf("asked for %s, want %s", s.paths[0], want)
 	}
 }
 
-func TestServersAreAskedAgainAndInOrder(t *testing.T) {
+func TestServersAreRetriedInOrder(t *testing.T) {
 	r, e := recorded(t)
-	first, second := serve(t, e), serve(t, e)
-	first.fail, second.fail = 99, 2
-	list := append(first.as(fetch.Azure), second.as(fetch.Azure)...)
-	f := fetcher("")
-	waited := pauses(f)
+	first, second := startAMDServer(t, e), startAMDServer(t, e)
+	first.failures, second.failures = 99, 2
+	list := append(first.asServers(fetch.Azure), second.asServers(fetch.Azure)...)
+	f := newFetcher("")
+	waited := recordDelays(f)
 	fixture.Must(f.SNP(t.Context(), r, list))(t)
-	if first.asked != 3 || second.asked != 3 || *waited < time.Second {
-		t.Errorf("asked %d and %d times, waited %s", first.asked, second.asked, waited)
+	if first.requests != 3 || second.requests != 3 || *waited < time.Second {
+		t.Errorf("asked %d and %d times, waited %s", first.requests, second.requests, waited)
 	}
-	first.fail, first.status, first.asked = 99, http.StatusForbidden, 0
-	if _, err := fetcher("").SNP(t.Context(), r, list[:1]); err == nil ||
-		first.asked != 1 {
-		t.Errorf("a refusal: %v, asked %d times", err, first.asked)
+	first.failures, first.status, first.requests = 99, http.StatusForbidden, 0
+	if _, err := newFetcher("").SNP(t.Context(), r, list[:1]); err == nil ||
+		first.requests != 1 {
+		t.Errorf("a refusal: %v, asked %d times", err, first.requests)
 	}
-	fixture.Fails(t, fixture.Err(fetcher("").SNP(t.Context(), r, nil)),
+	fixture.Fails(t, fixture.Err(newFetcher("").SNP(t.Context(), r, nil)),
 		"snp_endorsements_servers", "no servers")
 }
 
-func TestAnswersOutliveTheProcess(t *testing.T) {
+func TestCacheOutlivesTheProcess(t *testing.T) {
 	r, e := recorded(t)
-	s := serve(t, e)
+	s := startAMDServer(t, e)
 	dir := t.TempDir()
-	list := s.as(fetch.Azure)
+	list := s.asServers(fetch.Azure)
 	for range 2 {
-		fixture.Must(fetcher(dir).SNP(t.Context(), r, list))(t)
+		fixture.Must(newFetcher(dir).SNP(t.Context(), r, list))(t)
 	}
-	fixture.Equal(t, s.asked, 1, "asked")
+	fixture.Equal(t, s.requests, 1, "asked")
 	names := fixture.Find(t, dir, "*")
 	if len(names) != 1 {
 		t.Fatalf("files %q", names)
 	}
 	fixture.Write(t, names[0], "{")
-	if _, err := fetcher(dir).SNP(t.Context(), r, list); err != nil ||
-		s.asked != 2 {
-		t.Errorf("after the file was damaged: %v, asked %d times", err, s.asked)
+	if _, err := newFetcher(dir).SNP(t.Context(), r, list); err != nil ||
+		s.requests != 2 {
+		t.Errorf("after the file was damaged: %v, asked %d times", err, s.requests)
 	}
 }
 
-// TestWhatIsNoAnswerIsNotKept: otherwise a proxy's welcome page, for example, would keep the node
-// out until an operator finds the file.
-func TestWhatIsNoAnswerIsNotKept(t *testing.T) {
+// TestInvalidResponseIsNotCached: otherwise a proxy's welcome page, for example, would keep the
+// node out until an operator finds the file.
+func TestInvalidResponseIsNotCached(t *testing.T) {
 	r, e := recorded(t)
 	for _, kind := range []fetch.Kind{fetch.Azure, fetch.AMD} {
-		s := serve(t, e)
-		s.fail, s.status = 2, http.StatusOK
+		s := startAMDServer(t, e)
+		s.failures, s.status = 2, http.StatusOK
 		dir := t.TempDir()
-		list := s.as(kind)
-		if _, err := fetcher(dir).SNP(t.Context(), r, list); err == nil {
+		list := s.asServers(kind)
+		if _, err := newFetcher(dir).SNP(t.Context(), r, list); err == nil {
 			t.Errorf("%s: an empty page has certificates", kind)
 		}
-		s.fail = 0
-		fixture.Works(t, fixture.Err(fetcher(dir).SNP(t.Context(), r, list)),
+		s.failures = 0
+		fixture.Works(t, fixture.Err(newFetcher(dir).SNP(t.Context(), r, list)),
 			kind)
 	}
 }

@@ -13,26 +13,27 @@ import (
 
 // Intel's own service, and the address of a list that caches serve together with the others.
 const (
-	PCS         = "https://api.trustedservices.intel.com"
-	pcsRootList = "https://certificates.trustedservices.intel.com/IntelSGXRootCA.der"
+	PCS        = "https://api.trustedservices.intel.com"
+	pcsRootCRL = "https://certificates.trustedservices.intel.com/IntelSGXRootCA.der"
 )
 
-// keepIntel is how long collateral is used without a new request. Intel renews it long before it
+// intelTTL is how long collateral is used without a new request. Intel renews it long before it
 // expires, which is after 30 days.
-const keepIntel = 24 * time.Hour
+const intelTTL = 24 * time.Hour
 
-// tcbChain has the names of the header with the signers of TCB info: the current one, and that of
-// version 2 of the service, which some caches still use.
-var tcbChain = []string{"TCB-Info-Issuer-Chain", "SGX-TCB-Info-Issuer-Chain"}
+// tcbChainHeaders has the names of the header with the signers of TCB info: the current one, and
+// that of version 2 of the service, which some caches still use.
+var tcbChainHeaders = []string{"TCB-Info-Issuer-Chain", "SGX-TCB-Info-Issuer-Chain"}
 
-// paths matches the end of a cache's address in Intel's own configuration file
+// apiPathSuffix matches the end of a cache's address in Intel's own configuration file
 // (sgx_default_qcnl.conf).
-var paths = regexp.MustCompile(`/sgx/certification/v[0-9]+$`)
+var apiPathSuffix = regexp.MustCompile(`/sgx/certification/v[0-9]+$`)
 
 // Cache returns the address of a service that has Intel's collateral. The input is pccs_url of
 // Intel's configuration file, with or without its path.
 func Cache(address string) string {
-	return strings.TrimRight(paths.ReplaceAllString(strings.TrimRight(address, "/"), ""), "/")
+	return strings.TrimRight(apiPathSuffix.ReplaceAllString(strings.TrimRight(address, "/"), ""),
+		"/")
 }
 
 // Intel gets collateral for a quote from Intel's service (PCS) or a cache of it (PCCS).
@@ -47,15 +48,15 @@ func (f *Fetcher) Intel(ctx context.Context, base string, need dcap.Need) ([]byt
 		url         string
 		headers     []string
 		body, chain *[]byte
-		check       func([]byte) error
+		validate    func([]byte) error
 	}{
-		{base + "/" + kind + "/certification/v4/tcb?fmspc=" + url.QueryEscape(need.FMSPC), tcbChain, &set.TCBInfo, &set.TCBInfoChain, nil},
+		{base + "/" + kind + "/certification/v4/tcb?fmspc=" + url.QueryEscape(need.FMSPC), tcbChainHeaders, &set.TCBInfo, &set.TCBInfoChain, nil},
 		{base + "/" + kind + "/certification/v4/qe/identity", []string{"SGX-Enclave-Identity-Issuer-Chain"}, &set.QEIdentity, &set.QEIdentityChain, nil},
-		{base + "/sgx/certification/v4/pckcrl?encoding=der&ca=" + url.QueryEscape(need.CA), []string{"SGX-PCK-CRL-Issuer-Chain"}, &set.PCKCRL, &set.PCKCRLChain, list},
-		{rootList(base), nil, &set.RootCRL, nil, list},
+		{base + "/sgx/certification/v4/pckcrl?encoding=der&ca=" + url.QueryEscape(need.CA), []string{"SGX-PCK-CRL-Issuer-Chain"}, &set.PCKCRL, &set.PCKCRLChain, validateCRL},
+		{rootCRLURL(base), nil, &set.RootCRL, nil, validateCRL},
 	} {
-		a, err := f.get(ctx, question{
-			url: part.url, keep: keepIntel, wanted: part.headers, check: part.check,
+		a, err := f.fetchCached(ctx, request{
+			url: part.url, ttl: intelTTL, requiredHeader: part.headers, validate: part.validate,
 		})
 		if err != nil {
 			return nil, fmt.Errorf("collateral for this platform: %w", err)
@@ -66,30 +67,30 @@ func (f *Fetcher) Intel(ctx context.Context, base string, need dcap.Need) ([]byt
 		}
 		chain, err := url.PathUnescape(a.Header) // not QueryUnescape: a plus sign is base64
 		if err != nil {
-			return nil, fmt.Errorf("collateral for this platform: GET %s: the header %s of the answer is malformed", question{url: part.url}.address(), strings.Join(part.headers, " or "))
+			return nil, fmt.Errorf("collateral for this platform: GET %s: the header %s of the answer is malformed", request{url: part.url}.redactedURL(), strings.Join(part.headers, " or "))
 		}
 		*part.chain = []byte(chain)
 	}
 	return set.Marshal(need.TEE), nil
 }
 
-// rootList returns where a service has the list of Intel's root.
-func rootList(base string) string {
+// rootCRLURL returns where a service has the list of Intel's root.
+func rootCRLURL(base string) string {
 	if base == PCS {
-		return pcsRootList
+		return pcsRootCRL
 	}
 	return base + "/sgx/certification/v4/rootcacrl"
 }
 
 // Reach asks a service for the one list that does not depend on the platform.
 func (f *Fetcher) Reach(ctx context.Context, base string) error {
-	_, err := f.get(ctx, question{url: rootList(Cache(base)), check: list})
+	_, err := f.fetchCached(ctx, request{url: rootCRLURL(Cache(base)), validate: validateCRL})
 	return err
 }
 
-// list refuses a body that is not a list of revoked certificates. The root's list comes without a
-// header that would tell it from a proxy's page.
-func list(body []byte) error {
+// validateCRL refuses a body that is not a list of revoked certificates. The root's list comes
+// without a header that would tell it from a proxy's page.
+func validateCRL(body []byte) error {
 	_, err := dcap.ParseCRL(body)
 	return err
 }

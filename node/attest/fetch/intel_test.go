@@ -47,7 +47,7 @@ func TestCollateralOfIntel(t *testing.T) {
 	defer s.Close()
 	now, dir := time.Now(), t.TempDir()
 	get := func(dir string) (*dcap.Set, error) {
-		f := fetcher(dir)
+		f := newFetcher(dir)
 		f.Now = func() time.Time { return now }
 		b, err := f.Intel(t.Context(), s.URL+"/",
 			dcap.Need{TEE: dcap.TDX, FMSPC: "00806f050000", CA: "platform"})
@@ -107,7 +107,7 @@ func TestNoErrorHasThePassword(t *testing.T) {
 
 // Neither a new answer has it, nor one that an older version kept. That one still serves while the
 // server is down.
-func TestNoKeptAnswerHasThePassword(t *testing.T) {
+func TestNoCachedResponseHasThePassword(t *testing.T) {
 	list := collateral(t).RootCRL
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, password, _ := r.BasicAuth(); password != "secret" {

@@ -8,22 +8,22 @@ import (
 )
 
 // Checks the choice, without any request.
-func TestWays(t *testing.T) {
+func TestChooseTransport(t *testing.T) {
 	t.Setenv("HTTP_PROXY", "http://127.0.0.1:1")
 	for name, c := range map[string]struct {
-		q             question
+		q             request
 		proxy, strict bool
 	}{
-		"Intel's service":  {question{url: PCS + "/sgx/certification/v4/tcb"}, true, true},
-		"AMD's service":    {question{url: usual[AMD] + "/vcek"}, true, true},
-		"Azure's cache":    {question{url: usual[Azure] + "/SevSnpVM"}, true, true},
-		"a cache":          {question{url: "https://localhost:8081/sgx/certification/v4/tcb"}, true, false},
-		"who signs tokens": {question{url: "https://localhost:8081/certs", unsigned: true}, true, true},
-		"the host's own (metadata)": {question{
-			url: usual[THIM] + "/metadata/THIM/amd/certification", host: true,
+		"Intel's service":  {request{url: PCS + "/sgx/certification/v4/tcb"}, true, true},
+		"AMD's service":    {request{url: defaultURLs[AMD] + "/vcek"}, true, true},
+		"Azure's cache":    {request{url: defaultURLs[Azure] + "/SevSnpVM"}, true, true},
+		"a cache":          {request{url: "https://localhost:8081/sgx/certification/v4/tcb"}, true, false},
+		"who signs tokens": {request{url: "https://localhost:8081/certs", unsigned: true}, true, true},
+		"the host's own (metadata)": {request{
+			url: defaultURLs[THIM] + "/metadata/THIM/amd/certification", hostMetadata: true,
 		}, false, false},
 	} {
-		tr, special := (&Fetcher{}).client(c.q).Transport.(*http.Transport)
+		tr, special := (&Fetcher{}).httpClient(c.q).Transport.(*http.Transport)
 		if !special {
 			tr = http.DefaultTransport.(*http.Transport)
 		}
@@ -34,8 +34,8 @@ func TestWays(t *testing.T) {
 	}
 }
 
-// TestAddressesOfCaches: in the forms of Intel's, EGo's and Azure's documents, and as a host alone.
-func TestAddressesOfCaches(t *testing.T) {
+// TestPCCSAddresses: in the forms of Intel's, EGo's and Azure's documents, and as a host alone.
+func TestPCCSAddresses(t *testing.T) {
 	for address, want := range map[string]string{
 		"https://localhost:8081/sgx/certification/v4/":                 "https://localhost:8081",
 		"https://localhost:8081/sgx/certification/v3":                  "https://localhost:8081",

@@ -51,8 +51,8 @@ func (p *Pin) Add(c *attest.Claims) error {
 	return err
 }
 
-// errKernel means that the measurement would be the same with any other kernel.
-var errKernel = errors.New("the firmware of this machine did not measure the kernel, so it can be any kernel: nodes of a service do not run there")
+// errUnmeasuredKernel means that the measurement would be the same with any other kernel.
+var errUnmeasuredKernel = errors.New("the firmware of this machine did not measure the kernel, so it can be any kernel: nodes of a service do not run there")
 
 // ErrOther means that the service does not match the pin.
 var ErrOther = errors.New("the service does not match the pin")
@@ -60,7 +60,7 @@ var ErrOther = errors.New("the service does not match the pin")
 // Allows reports whether a node with these claims may serve.
 func (p *Pin) Allows(c *attest.Claims) error {
 	if c.Machine != nil && !c.Machine.Booted() {
-		return errKernel
+		return errUnmeasuredKernel
 	}
 	got := Of(c)
 	if slices.ContainsFunc(p.Code, func(want Code) bool { return want.covers(got) }) {
@@ -80,13 +80,13 @@ func orNone(s string) string {
 func (c Code) covers(got Code) bool {
 	return c.Format == got.Format && c.Measurement == got.Measurement &&
 		c.HostData == got.HostData && c.Debug == got.Debug &&
-		c.CPUID == got.CPUID && reaches(got.TCB, c.TCB)
+		c.CPUID == got.CPUID && meetsMinTCB(got.TCB, c.TCB)
 }
 
-// reaches compares versions, which are sequences of one-byte numbers.
-func reaches(got, least string) bool {
+// meetsMinTCB compares versions, which are sequences of one-byte numbers.
+func meetsMinTCB(got, minimum string) bool {
 	g, err := hex.DecodeString(got)
-	l, bad := hex.DecodeString(least)
+	l, bad := hex.DecodeString(minimum)
 	if err != nil || bad != nil || len(g) != len(l) {
 		return false
 	}

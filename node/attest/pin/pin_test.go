@@ -21,20 +21,20 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// node is a server with a service's certificate, and evidence of a machine.
-type node struct {
+// fakeNode is a server with a service's certificate, and evidence of a machine.
+type fakeNode struct {
 	*httptest.Server
-	service []byte
-	id      string
-	asked   atomic.Int32 // requests for anything except evidence
+	service  []byte
+	id       string
+	requests atomic.Int32 // requests for anything except evidence
 }
 
-// start serves evidence about bound, which is the node's own key in a correct node.
-func start(t *testing.T, m *device.Machine, bound func(own []byte) []byte) *node {
+// startNode serves evidence about bound, which is the node's own key in a correct node.
+func startNode(t *testing.T, m *device.Machine, bound func(own []byte) []byte) *fakeNode {
 	t.Helper()
 	own, valid := pki.Key(t), keys.Days(time.Now().Add(-time.Hour), 2)
 	service := pki.Service(t, valid)
-	n := &node{id: own.ID(), service: service.PEM}
+	n := &fakeNode{id: own.ID(), service: service.PEM}
 	var data [64]byte
 	binding := attest.BindKey(bound(own.SPKI()))
 	copy(data[:], binding[:])
@@ -42,7 +42,7 @@ func start(t *testing.T, m *device.Machine, bound func(own []byte) []byte) *node
 	n.Server = service.Endorse(t, own, valid).Serve(t,
 		func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/node/quotes/self" {
-				n.asked.Add(1)
+				n.requests.Add(1)
 				return
 			}
 			_ = json.NewEncoder(w).Encode(map[string]any{
@@ -53,10 +53,10 @@ func start(t *testing.T, m *device.Machine, bound func(own []byte) []byte) *node
 	return n
 }
 
-func itself(own []byte) []byte { return own }
+func ownKey(own []byte) []byte { return own }
 
-// ask sends two requests under a pin.
-func (n *node) ask(t *testing.T, p *pin.Pin, v attest.Verifier) error {
+// sendPinned sends two requests under a pin.
+func (n *fakeNode) sendPinned(t *testing.T, p *pin.Pin, v attest.Verifier) error {
 	t.Helper()
 	c := fixture.Must(client.New(client.Options{URL: n.URL, ServiceCert: n.service,
 		Demand: p.Demand(v)}))(t)
@@ -73,7 +73,7 @@ func (n *node) ask(t *testing.T, p *pin.Pin, v attest.Verifier) error {
 func TestNothingIsSentToANodeThatIsNotWhatWasPinned(t *testing.T) {
 	good, bad := device.New(t, "good code"), device.New(t, "other code")
 	v := attest.Registry{attest.FormatSNP: &snp.Verifier{Now: time.Now, Roots: good.Roots()}}
-	n := start(t, good, itself)
+	n := startNode(t, good, ownKey)
 	var seen *attest.Claims
 	c := fixture.Must(client.New(client.Options{URL: n.URL, ServiceCert: n.service,
 		Demand: func(e *client.Evidence) (err error) {
@@ -87,27 +87,27 @@ func TestNothingIsSentToANodeThatIsNotWhatWasPinned(t *testing.T) {
 	text := fixture.Encode(t, p)
 	p = fixture.Must(pin.Parse(text))(t)
 	fixture.Equal(t, len(p.Code), 1)
-	n.asked.Store(0)
-	if err := n.ask(t, p, v); err != nil || n.asked.Load() != 2 {
-		t.Errorf("the pinned node: %v, asked %d times", err, n.asked.Load())
+	n.requests.Store(0)
+	if err := n.sendPinned(t, p, v); err != nil || n.requests.Load() != 2 {
+		t.Errorf("the pinned node: %v, asked %d times", err, n.requests.Load())
 	}
 	for name, c := range map[string]struct {
-		n    *node
+		n    *fakeNode
 		v    attest.Verifier
 		want string
 	}{
-		"other code":               {start(t, bad, itself), v, "does not match the pin"},
-		"evidence of another node": {start(t, good, func([]byte) []byte { return []byte("stolen") }), v, "another node's key"},
+		"other code":               {startNode(t, bad, ownKey), v, "does not match the pin"},
+		"evidence of another node": {startNode(t, good, func([]byte) []byte { return []byte("stolen") }), v, "another node's key"},
 		"a root that is not AMD's": {
 			n, attest.Registry{attest.FormatSNP: &snp.Verifier{Now: time.Now}}, "AMD's root",
 		},
 		"a platform nobody believes in": {n, attest.Registry{}, "not accepted"},
 	} {
-		c.n.asked.Store(0)
-		err := c.n.ask(t, p, c.v)
+		c.n.requests.Store(0)
+		err := c.n.sendPinned(t, p, c.v)
 		if !errors.Is(err, client.ErrEvidence) || !strings.Contains(err.Error(), c.want) ||
-			c.n.asked.Load() != 0 {
-			t.Errorf("%s: %v, asked %d times", name, err, c.n.asked.Load())
+			c.n.requests.Load() != 0 {
+			t.Errorf("%s: %v, asked %d times", name, err, c.n.requests.Load())
 		}
 	}
 }
@@ -137,7 +137,7 @@ func TestVersionsMayOnlyRise(t *testing.T) {
 }
 
 // A measurement that is the same for every kernel cannot be pinned.
-func TestAnyKernelIsNoCode(t *testing.T) {
+func TestUnmeasuredKernelCannotBePinned(t *testing.T) {
 	c := &attest.Claims{
 		Format: attest.FormatTDX, Measurement: "aa",
 		Machine: &attest.MachineClaims{RTMR: [4]string{"ab", "00", "ab", "ab"}},

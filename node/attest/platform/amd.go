@@ -15,48 +15,48 @@ import (
 	"concordat/node/attest/snp"
 )
 
-// amd makes evidence of an SEV-SNP machine.
-type amd struct {
+// amdProvider makes evidence of an SEV-SNP machine.
+type amdProvider struct {
 	ctx    context.Context
 	o      *Options
-	report reporter
+	report reportFunc
 	uvm    []byte // about the builder of the machine; nil when it is the operator's own
 	policy string // the text with the digest in the host data; "" if unknown
 }
 
 // Attest implements attest.Provider.
-func (p *amd) Attest(data attest.ReportData) (*attest.Evidence, error) {
-	answer, r, err := p.ask(data)
+func (p *amdProvider) Attest(data attest.ReportData) (*attest.Evidence, error) {
+	resp, r, err := p.requestReport(data)
 	if err != nil {
 		return nil, err
 	}
-	endorsements, err := p.endorsements(r, answer.Certificates)
+	endorsements, err := p.findEndorsements(r, resp.Certificates)
 	if err != nil {
 		return nil, err
 	}
 	return &attest.Evidence{
-		Format: attest.FormatSNP, Quote: answer.Report, Endorsements: endorsements,
+		Format: attest.FormatSNP, Quote: resp.Report, Endorsements: endorsements,
 		UVMEndorsements: p.uvm,
 		Measurement:     hex.EncodeToString(r.Measurement[:]),
 		HostData:        hex.EncodeToString(r.HostData[:]), SecurityPolicy: p.policy,
 	}, nil
 }
 
-func (p *amd) ask(data attest.ReportData) (*device.Answer, *snp.Report, error) {
+func (p *amdProvider) requestReport(data attest.ReportData) (*device.Answer, *snp.Report, error) {
 	var all [64]byte
 	copy(all[:], data[:])
-	answer, err := p.report(all)
+	resp, err := p.report(all)
 	if err != nil {
 		return nil, nil, err
 	}
-	r, err := snp.ParseReport(answer.Report)
-	return answer, r, err
+	r, err := snp.ParseReport(resp.Report)
+	return resp, r, err
 }
 
-// endorsements returns those in the file if they are for the current firmware, else the host's,
+// findEndorsements returns those in the file if they are for the current firmware, else the host's,
 // else a server's.
-func (p *amd) endorsements(r *snp.Report, table []byte) ([]byte, error) {
-	text, err := p.o.file("attestation.snp_endorsements_file", p.o.EndorsementsFile)
+func (p *amdProvider) findEndorsements(r *snp.Report, table []byte) ([]byte, error) {
+	text, err := p.o.readBase64File("attestation.snp_endorsements_file", p.o.EndorsementsFile)
 	if err != nil {
 		return nil, err
 	}
@@ -70,7 +70,7 @@ func (p *amd) endorsements(r *snp.Report, table []byte) ([]byte, error) {
 		}
 		p.o.Log.Warn("attestation.snp_endorsements_file is for another firmware: asking the servers", "file", e.TCB, "processor", r.TCB)
 	}
-	if e := p.handed(r, table); e != nil {
+	if e := p.hostEndorsements(r, table); e != nil {
 		return e.PEM(), nil
 	}
 	e, err := p.o.Fetch.SNP(p.ctx, r, p.o.Servers)
@@ -80,9 +80,9 @@ func (p *amd) endorsements(r *snp.Report, table []byte) ([]byte, error) {
 	return e.PEM(), nil
 }
 
-// handed returns the certificates that the host gave with a report, nil if they do not belong to
-// it.
-func (p *amd) handed(r *snp.Report, table []byte) *snp.Endorsements {
+// hostEndorsements returns the certificates that the host gave with a report, nil if they do not
+// belong to it.
+func (p *amdProvider) hostEndorsements(r *snp.Report, table []byte) *snp.Endorsements {
 	if len(table) == 0 {
 		return nil
 	}
@@ -98,16 +98,17 @@ func (p *amd) handed(r *snp.Report, table []byte) *snp.Endorsements {
 	return e
 }
 
-func (o *Options) snp(ctx context.Context, report reporter) (*Platform, error) {
-	provider := &amd{ctx: ctx, o: o, report: report}
-	_, r, err := provider.ask(attest.ReportData{})
+func (o *Options) openSNP(ctx context.Context, report reportFunc) (*Platform, error) {
+	provider := &amdProvider{ctx: ctx, o: o, report: report}
+	_, r, err := provider.requestReport(attest.ReportData{})
 	if err != nil {
 		return nil, err
 	}
-	if provider.uvm, err = o.file("attestation.snp_uvm_endorsements_file", o.UVMFile); err != nil {
+	if provider.uvm, err = o.readBase64File("attestation.snp_uvm_endorsements_file",
+		o.UVMFile); err != nil {
 		return nil, err
 	}
-	if provider.policy, err = o.policy(hex.EncodeToString(r.HostData[:])); err != nil {
+	if provider.policy, err = o.readSecurityPolicy(hex.EncodeToString(r.HostData[:])); err != nil {
 		return nil, err
 	}
 	return &Platform{Kind: SNP, Provider: provider, Sealer: o.snpSealer(r, provider.uvm != nil)},
@@ -141,8 +142,8 @@ func (o *Options) snpSealer(r *snp.Report, endorsed bool) *attest.KeySealer {
 // maxFile bounds the files that Azure gives a container group.
 const maxFile = 1 << 20
 
-// file reads one of them; nil when none is named. Azure encodes them in base64.
-func (o *Options) file(what, name string) ([]byte, error) {
+// readBase64File reads one of them; nil when none is named. Azure encodes them in base64.
+func (o *Options) readBase64File(what, name string) ([]byte, error) {
 	if name == "" {
 		return nil, nil
 	}

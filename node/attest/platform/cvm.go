@@ -35,36 +35,36 @@ const (
 // FindGuest examines the folders /dev, /proc and /sys below root. It returns nil for an ordinary
 // machine.
 func FindGuest(root fs.FS, cpuid CPUID) *Guest {
-	flags := processor(root)
+	flags := readCPUFlags(root)
 	switch {
-	case exists(root, "dev/tdx_guest"):
+	case fileExists(root, "dev/tdx_guest"):
 		return &Guest{"an Intel TDX guest", "/dev/tdx_guest", needTDX}
-	case exists(root, "dev/tdx-guest"): // kernels before Linux 6.2
+	case fileExists(root, "dev/tdx-guest"): // kernels before Linux 6.2
 		return &Guest{"an Intel TDX guest", "/dev/tdx-guest", needTDX}
 	case flags["tdx_guest"]: // Linux sets it in guests only
 		return &Guest{"an Intel TDX guest", "tdx_guest in /proc/cpuinfo", needTDX}
-	case exists(root, "sys/devices/system/cpu/sev"): // since Linux 6.11, in guests only
+	case fileExists(root, "sys/devices/system/cpu/sev"): // since Linux 6.11, in guests only
 		return &Guest{"an AMD SEV-SNP guest", "/sys/devices/system/cpu/sev", needSNP}
-	case exists(root, "sys/devices/platform/sev-guest"): // since Linux 5.19, in guests only
+	case fileExists(root, "sys/devices/platform/sev-guest"): // since Linux 5.19, in guests only
 		return &Guest{"an AMD SEV-SNP guest", "/sys/devices/platform/sev-guest", needSNP}
-	case !flags["hypervisor"] || host(root):
+	case !flags["hypervisor"] || isSEVHost(root):
 		return nil
-	case exists(root, "dev/sev"): // kernels before Linux 5.19
+	case fileExists(root, "dev/sev"): // kernels before Linux 5.19
 		return &Guest{"an AMD SEV-SNP guest", "/dev/sev", needSNP}
 	case flags["sev_snp"]:
 		return &Guest{"an AMD SEV-SNP guest", "sev_snp in /proc/cpuinfo", needSNP}
 	}
-	return isolated(cpuid)
+	return detectAzureGuest(cpuid)
 }
 
-func exists(root fs.FS, name string) bool {
+func fileExists(root fs.FS, name string) bool {
 	_, err := fs.Stat(root, name)
 	return err == nil
 }
 
-// host reports whether the machine has AMD's security processor itself, or may start guests. It may
-// still run under a hypervisor, like Xen's first machine.
-func host(root fs.FS) bool {
+// isSEVHost reports whether the machine has AMD's security processor itself, or may start guests.
+// It may still run under a hypervisor, like Xen's first machine.
+func isSEVHost(root fs.FS) bool {
 	for _, bus := range []string{"pci", "platform"} {
 		entries, _ := fs.ReadDir(root, "sys/bus/"+bus+"/drivers/ccp") // no folder: no device
 		if slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
@@ -73,22 +73,22 @@ func host(root fs.FS) bool {
 			return true
 		}
 	}
-	may, _ := fs.ReadFile(root, "sys/module/kvm_amd/parameters/sev") // no file: no
-	return len(may) > 0 && (may[0] == 'Y' || may[0] == '1')
+	enabled, _ := fs.ReadFile(root, "sys/module/kvm_amd/parameters/sev") // no file: no
+	return len(enabled) > 0 && (enabled[0] == 'Y' || enabled[0] == '1')
 }
 
-// maxCPU bounds the part of /proc/cpuinfo that is read: the first processor takes 2 KiB.
-const maxCPU = 64 << 10
+// maxCPUInfo bounds the part of /proc/cpuinfo that is read: the first processor takes 2 KiB.
+const maxCPUInfo = 64 << 10
 
-// processor returns the flags of the first processor.
-func processor(root fs.FS) map[string]bool {
+// readCPUFlags returns the flags of the first processor.
+func readCPUFlags(root fs.FS) map[string]bool {
 	flags := map[string]bool{}
 	f, err := root.Open("proc/cpuinfo")
 	if err != nil {
 		return flags
 	}
 	defer f.Close()
-	lines := bufio.NewScanner(io.LimitReader(f, maxCPU))
+	lines := bufio.NewScanner(io.LimitReader(f, maxCPUInfo))
 	for lines.Scan() {
 		if name, list, _ := strings.Cut(lines.Text(), ":"); strings.TrimSpace(name) == "flags" {
 			for _, flag := range strings.Fields(list) {
@@ -115,14 +115,14 @@ const (
 	kindTDX         = 3
 )
 
-// isolated detects Azure's confidential machines. A layer of Azure's own hides the processor's
-// features from Linux there.
-func isolated(cpuid CPUID) *Guest {
+// detectAzureGuest detects Azure's confidential machines. A layer of Azure's own hides the
+// processor's features from Linux there.
+func detectAzureGuest(cpuid CPUID) *Guest {
 	if cpuid == nil {
 		return nil
 	}
 	last, b, c, d := cpuid(leafVendor)
-	if last < leafIsolation || last > lastLeaf || text(b, c, d) != "Microsoft Hv" {
+	if last < leafIsolation || last > lastLeaf || registersToString(b, c, d) != "Microsoft Hv" {
 		return nil
 	}
 	if _, features, _, _ := cpuid(leafFeatures); features&featureIsolated == 0 ||
@@ -137,7 +137,7 @@ func isolated(cpuid CPUID) *Guest {
 	}
 }
 
-func text(registers ...uint32) string {
+func registersToString(registers ...uint32) string {
 	var b []byte
 	for _, r := range registers {
 		b = append(b, byte(r), byte(r>>8), byte(r>>16), byte(r>>24))

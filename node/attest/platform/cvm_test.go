@@ -9,8 +9,8 @@ import (
 	"concordat/node/attest/platform"
 )
 
-// machine has these files, and a processor with these flags.
-func machine(flags string, names ...string) fs.FS {
+// fakeRoot has these files, and a processor with these flags.
+func fakeRoot(flags string, names ...string) fs.FS {
 	m := fstest.MapFS{"proc/cpuinfo": {Data: []byte("processor\t: 0\nmodel name\t: flags: none\nflags\t\t: fpu " + flags + " lm\n\nprocessor\t: 1\n")}}
 	for _, name := range names {
 		name, content, _ := strings.Cut(name, "=")
@@ -25,14 +25,14 @@ func TestGuests(t *testing.T) {
 		root fs.FS
 		want string
 	}{
-		"a pod of Google's plugin":    {machine("hypervisor", "dev/tdx_guest"), "TDX"},
-		"TDX of an old kernel":        {machine("hypervisor", "dev/tdx-guest"), "TDX"},
-		"TDX without its device":      {machine("hypervisor tdx_guest"), "TDX"},
-		"SNP of an old kernel":        {machine("hypervisor", "dev/sev"), "SNP"},
-		"SNP without its module":      {machine("hypervisor", "sys/devices/platform/sev-guest/uevent"), "SNP"},
-		"SNP of a new kernel":         {machine("hypervisor", "sys/devices/system/cpu/sev/vmpl=0\n"), "SNP"},
-		"SNP in a bare container":     {machine("hypervisor sev sev_es sev_snp"), "SNP"},
-		"SNP that may not run guests": {machine("hypervisor", "dev/sev", "sys/module/kvm_amd/parameters/sev=N\n"), "SNP"},
+		"a pod of Google's plugin":    {fakeRoot("hypervisor", "dev/tdx_guest"), "TDX"},
+		"TDX of an old kernel":        {fakeRoot("hypervisor", "dev/tdx-guest"), "TDX"},
+		"TDX without its device":      {fakeRoot("hypervisor tdx_guest"), "TDX"},
+		"SNP of an old kernel":        {fakeRoot("hypervisor", "dev/sev"), "SNP"},
+		"SNP without its module":      {fakeRoot("hypervisor", "sys/devices/platform/sev-guest/uevent"), "SNP"},
+		"SNP of a new kernel":         {fakeRoot("hypervisor", "sys/devices/system/cpu/sev/vmpl=0\n"), "SNP"},
+		"SNP in a bare container":     {fakeRoot("hypervisor sev sev_es sev_snp"), "SNP"},
+		"SNP that may not run guests": {fakeRoot("hypervisor", "dev/sev", "sys/module/kvm_amd/parameters/sev=N\n"), "SNP"},
 	} {
 		if got := platform.FindGuest(c.root, nil); got == nil ||
 			!strings.Contains(got.Name, c.want) || got.Sign == "" || got.Need == "" {
@@ -45,16 +45,16 @@ func TestGuests(t *testing.T) {
 func TestOrdinaryMachines(t *testing.T) {
 	for name, root := range map[string]fs.FS{
 		"without files":     fstest.MapFS{},
-		"a laptop with SGX": machine("sgx sgx_lc", "dev/sgx_enclave", "dev/sgx_provision"),
-		"a host of SNP": machine("sev sev_es sev_snp",
+		"a laptop with SGX": fakeRoot("sgx sgx_lc", "dev/sgx_enclave", "dev/sgx_provision"),
+		"a host of SNP": fakeRoot("sev sev_es sev_snp",
 			"dev/sev", "sys/bus/pci/drivers/ccp/0000:22:00.1/uevent"),
-		"a host of TDX":     machine("tdx_host_platform", "dev/kvm"),
-		"an ordinary guest": machine("hypervisor", "dev/kvm", "sys/kernel/config/tsm/report/x"),
-		"a host below Xen": machine("hypervisor",
+		"a host of TDX":     fakeRoot("tdx_host_platform", "dev/kvm"),
+		"an ordinary guest": fakeRoot("hypervisor", "dev/kvm", "sys/kernel/config/tsm/report/x"),
+		"a host below Xen": fakeRoot("hypervisor",
 			"dev/sev", "sys/bus/pci/drivers/ccp/0000:22:00.1/uevent"),
-		"a guest that has some": machine("hypervisor sev_snp",
+		"a guest that has some": fakeRoot("hypervisor sev_snp",
 			"dev/sev", "sys/module/kvm_amd/parameters/sev=Y\n"),
-		"a driver without work": machine("hypervisor", "sys/bus/pci/drivers/ccp/bind"),
+		"a driver without work": fakeRoot("hypervisor", "sys/bus/pci/drivers/ccp/bind"),
 	} {
 		if got := platform.FindGuest(root, nil); got != nil {
 			t.Errorf("%s: %+v", name, got)
@@ -78,7 +78,7 @@ func hyperv(features, isolation uint32) platform.CPUID {
 }
 
 func TestAzure(t *testing.T) {
-	root := machine("hypervisor", "dev/tpm0")
+	root := fakeRoot("hypervisor", "dev/tpm0")
 	for name, c := range map[string]struct {
 		cpuid platform.CPUID
 		is    bool
@@ -94,7 +94,7 @@ func TestAzure(t *testing.T) {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}
-	if got := platform.FindGuest(machine(""), hyperv(1<<22, 0xba2)); got != nil {
+	if got := platform.FindGuest(fakeRoot(""), hyperv(1<<22, 0xba2)); got != nil {
 		t.Errorf("without a hypervisor: %+v", got)
 	}
 	if a, b, _, _ := platform.Processor(0); a == 0 && b != 0 {

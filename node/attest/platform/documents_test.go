@@ -29,7 +29,7 @@ func TestConfidentialMachinesAreNotVirtual(t *testing.T) {
 		for why, tsmError := range map[string]error{
 			"no files": fs.ErrNotExist, "no provider": machines.ErrNone,
 		} {
-			o := on(nil)
+			o := optionsFor(nil)
 			o.Devices.Root = fstest.MapFS{sign: file}
 			o.Devices.TSM = func() (machines.Files, error) { return nil, tsmError }
 			p, err := platform.Open(t.Context(), o)
@@ -41,18 +41,18 @@ func TestConfidentialMachinesAreNotVirtual(t *testing.T) {
 			fixture.Fails(t, fixture.Err(platform.Open(t.Context(), o)), missing, sign,
 				why, "named")
 			o.Kind = platform.Virtual
-			fixture.Equal(t, open(t, o).Kind, platform.Virtual, sign, why,
+			fixture.Equal(t, mustOpen(t, o).Kind, platform.Virtual, sign, why,
 				"asked to be virtual, became")
 		}
 	}
-	o := on(nil)
+	o := optionsFor(nil)
 	o.Devices.Root = fstest.MapFS{"dev/sgx_enclave": file, "dev/sev": file, "dev/kvm": file}
-	fixture.Equal(t, open(t, o).Kind, platform.Virtual, "a host of such machines became")
+	fixture.Equal(t, mustOpen(t, o).Kind, platform.Virtual, "a host of such machines became")
 }
 
-// table returns a host's table of certificates: heads of 24 bytes, an empty one, then the
+// certTable returns a host's table of certificates: heads of 24 bytes, an empty one, then the
 // certificates.
-func table(e *snp.Endorsements) []byte {
+func certTable(e *snp.Endorsements) []byte {
 	var heads, body []byte
 	ids := []string{
 		"63da758de6644564adc5f4b93be8accd", "4ab7b379bbac4fe4a02f05aef327c782",
@@ -72,7 +72,7 @@ func table(e *snp.Endorsements) []byte {
 // asked.
 func TestCertificatesOfTheHost(t *testing.T) {
 	m := device.New(t, "code")
-	good := table(m.Endorsements())
+	good := certTable(m.Endorsements())
 	long := bytes.Clone(good)
 	binary.LittleEndian.PutUint32(long[20:], 1<<32-8) // offset and length together wrap in 32 bits
 	other := fixture.Must(device.Start("code"))(t)
@@ -90,7 +90,7 @@ func TestCertificatesOfTheHost(t *testing.T) {
 		"of older firmware": {good, other.TCB, false},
 	} {
 		m.Table, m.TCB = c.table, c.tcb
-		e, err := open(t, on(m)).Attest(attest.BindKey([]byte("key")))
+		e, err := mustOpen(t, optionsFor(m)).Attest(attest.BindKey([]byte("key")))
 		if !c.good {
 			fixture.Fails(t, err, "snp_endorsements_servers", name) // none is named
 			continue
@@ -104,15 +104,15 @@ func TestCertificatesOfTheHost(t *testing.T) {
 // The processor makes neither reports nor keys for a more privileged level.
 func TestGuestsBelowAnotherLayer(t *testing.T) {
 	m := device.New(t, "code")
-	m.Level, m.Table = 2, table(m.Endorsements())
+	m.Level, m.Table = 2, certTable(m.Endorsements())
 	for name, files := range map[string]bool{"files": true, "device": false} {
-		o := on(m)
+		o := optionsFor(m)
 		o.Devices.Root = fstest.MapFS{"sys/devices/system/cpu/sev/vmpl": {Data: []byte("2\n")}}
 		if !files {
 			o.Devices.TSM = func() (machines.Files, error) { return nil, fs.ErrNotExist }
 			o.EndorsementsFile = fixture.Save(t, "file", m.File())
 		}
-		p := open(t, o)
+		p := mustOpen(t, o)
 		fixture.Works(t, fixture.Err(p.Attest(attest.ReportData{})), name)
 		fixture.Works(t, fixture.Err(p.Sealer.Seal([]byte("secret"), nil)), name)
 	}
@@ -120,15 +120,15 @@ func TestGuestsBelowAnotherLayer(t *testing.T) {
 
 // The host of a TDX machine may still be busy with an earlier quote. Or it has no service for
 // quotes, which the kernel shows as an empty quote.
-func TestQuotesOnTheirWay(t *testing.T) {
-	answer := []byte("quote")
+func TestBusyOrMissingQuoteService(t *testing.T) {
+	resp := []byte("quote")
 	m := &device.Machine{Provider: string(machines.TDX), Quote: func([64]byte) ([]byte, error) {
-		return answer, nil
+		return resp, nil
 	}, Busy: 2}
 	d, err := machines.Open(m)
 	if err != nil || m.Busy != 0 {
 		t.Fatalf("%v, %d left", err, m.Busy)
 	}
-	answer = nil
+	resp = nil
 	fixture.Fails(t, fixture.Err(d.Report([64]byte{})), "service for quotes")
 }

@@ -8,23 +8,23 @@ import (
 	"concordat/node/attest/dcap"
 )
 
-// intel makes evidence of an SGX enclave or a TDX machine.
-type intel struct {
+// intelProvider makes evidence of an SGX enclave or a TDX machine.
+type intelProvider struct {
 	ctx    context.Context
 	o      *Options
 	format attest.Format
-	quote  reporter
+	quote  reportFunc
 }
 
 // Attest implements attest.Provider.
-func (p *intel) Attest(data attest.ReportData) (*attest.Evidence, error) {
+func (p *intelProvider) Attest(data attest.ReportData) (*attest.Evidence, error) {
 	var all [64]byte
 	copy(all[:], data[:])
-	answer, err := p.quote(all)
+	resp, err := p.quote(all)
 	if err != nil {
 		return nil, err
 	}
-	raw := answer.Report
+	raw := resp.Report
 	q, err := dcap.ParseQuote(raw)
 	if err != nil {
 		return nil, err

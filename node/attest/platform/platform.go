@@ -85,8 +85,8 @@ func openProgram() (io.ReadCloser, error) {
 	return os.Open(path)
 }
 
-// reporter makes evidence with this report data.
-type reporter func([64]byte) (*device.Answer, error)
+// reportFunc makes evidence with this report data.
+type reportFunc func([64]byte) (*device.Answer, error)
 
 // Platform has what a node needs from the machine.
 type Platform struct {
@@ -102,62 +102,62 @@ func Open(ctx context.Context, o Options) (*Platform, error) {
 	}
 	switch o.Kind {
 	case Virtual:
-		return o.virtual()
+		return o.openVirtual()
 	case SGX:
-		return o.sgx(ctx)
+		return o.openSGX(ctx)
 	case SNP, TDX:
-		return o.named(ctx)
+		return o.openConfiguredVM(ctx)
 	case "":
-		return o.detect(ctx)
+		return o.openDetected(ctx)
 	}
-	return nil, o.unknown()
+	return nil, o.unknownKindError()
 }
 
 // Find returns the platform that Open would choose. It makes no evidence and asks no server.
 func (o *Options) Find() (kind Kind, err error) {
 	switch o.Kind {
 	case "":
-		kind, _, err = o.look()
+		kind, _, err = o.detectKind()
 		return kind, err
 	case SGX:
 		_, err = o.Devices.Enclave()
 	case SNP, TDX:
-		_, err = o.search()
+		_, err = o.findConfiguredDevice()
 	case Virtual:
 	default:
-		err = o.unknown()
+		err = o.unknownKindError()
 	}
 	return o.Kind, err
 }
 
-func (o *Options) unknown() error {
+func (o *Options) unknownKindError() error {
 	return fmt.Errorf("attestation.platform: %q: want Virtual, SGX, SNP or TDX", o.Kind)
 }
 
-// detect returns the first real platform that answers.
-func (o *Options) detect(ctx context.Context) (*Platform, error) {
-	kind, report, err := o.look()
+// openDetected returns the first real platform that answers.
+func (o *Options) openDetected(ctx context.Context) (*Platform, error) {
+	kind, report, err := o.detectKind()
 	switch {
 	case err != nil:
 		return nil, err
 	case kind == SGX:
-		return o.sgx(ctx)
+		return o.openSGX(ctx)
 	case kind == Virtual:
-		return o.virtual()
+		return o.openVirtual()
 	}
-	return o.machine(ctx, kind, report)
+	return o.openVM(ctx, kind, report)
 }
 
-// look finds the platform of this machine. A device that exists but cannot be opened is an error,
-// and so is a confidential machine without a device. Otherwise a node would become virtual because
-// of a missing permission or module.
-func (o *Options) look() (Kind, reporter, error) {
+// detectKind finds the platform of this machine. A device that exists but cannot be opened is an
+// error, and so is a confidential machine without a device. Otherwise a node would become virtual
+// because of a missing permission or module.
+func (o *Options) detectKind() (Kind, reportFunc, error) {
 	if _, err := o.Devices.Enclave(); err == nil {
 		return SGX, nil, nil
 	}
-	kind, report, err := o.reporter()
-	if errors.Is(err, errNone) {
-		if err = o.unproven(); err == nil {
+	kind, report, err := o.findDevice()
+	if errors.Is(err, errNoDevice) {
+		if err = o.checkNotConfidential(); err == nil {
 			return Virtual, nil, nil
 		}
 	}
@@ -171,8 +171,9 @@ func (o *Options) look() (Kind, reporter, error) {
 		err)
 }
 
-// unproven returns an error on a confidential machine, for a caller that found no evidence of it.
-func (o *Options) unproven() error {
+// checkNotConfidential returns an error on a confidential machine, for a caller that found no
+// evidence of it.
+func (o *Options) checkNotConfidential() error {
 	if o.Devices.Root == nil {
 		return nil
 	}
@@ -184,7 +185,7 @@ func (o *Options) unproven() error {
 		m.Name, m.Sign, m.Need)
 }
 
-func (o *Options) virtual() (*Platform, error) {
+func (o *Options) openVirtual() (*Platform, error) {
 	program, err := o.Devices.Program()
 	if err != nil {
 		return nil, fmt.Errorf("virtual evidence: %w", err)
@@ -204,12 +205,12 @@ func (o *Options) virtual() (*Platform, error) {
 	return p, nil
 }
 
-func (o *Options) sgx(ctx context.Context) (*Platform, error) {
+func (o *Options) openSGX(ctx context.Context) (*Platform, error) {
 	e, err := o.Devices.Enclave()
 	if err != nil {
 		return nil, err
 	}
-	p := &Platform{Kind: SGX, Provider: &intel{ctx: ctx, o: o, format: attest.FormatSGX,
+	p := &Platform{Kind: SGX, Provider: &intelProvider{ctx: ctx, o: o, format: attest.FormatSGX,
 		quote: func(data [64]byte) (*device.Answer, error) {
 			q, err := e.Quote(data)
 			return &device.Answer{Report: q}, err
@@ -222,20 +223,20 @@ func (o *Options) sgx(ctx context.Context) (*Platform, error) {
 	return p, nil
 }
 
-// named returns the virtual machine that the configuration names.
-func (o *Options) named(ctx context.Context) (*Platform, error) {
-	report, err := o.search()
+// openConfiguredVM returns the virtual machine that the configuration names.
+func (o *Options) openConfiguredVM(ctx context.Context) (*Platform, error) {
+	report, err := o.findConfiguredDevice()
 	if err != nil {
 		return nil, err
 	}
-	return o.machine(ctx, o.Kind, report)
+	return o.openVM(ctx, o.Kind, report)
 }
 
-// search finds the device of the platform that the configuration names.
-func (o *Options) search() (reporter, error) {
-	kind, report, err := o.reporter()
-	if errors.Is(err, errNone) {
-		err = cmp.Or(o.unproven(), err)
+// findConfiguredDevice finds the device of the platform that the configuration names.
+func (o *Options) findConfiguredDevice() (reportFunc, error) {
+	kind, report, err := o.findDevice()
+	if errors.Is(err, errNoDevice) {
+		err = cmp.Or(o.checkNotConfidential(), err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("attestation.platform is %s: %w", o.Kind, err)
@@ -246,21 +247,21 @@ func (o *Options) search() (reporter, error) {
 	return report, nil
 }
 
-// machine returns a virtual machine whose memory its host cannot read.
-func (o *Options) machine(ctx context.Context, kind Kind, report reporter) (*Platform, error) {
+// openVM returns a virtual machine whose memory its host cannot read.
+func (o *Options) openVM(ctx context.Context, kind Kind, report reportFunc) (*Platform, error) {
 	if kind == TDX {
-		return &Platform{Kind: TDX, Provider: &intel{
+		return &Platform{Kind: TDX, Provider: &intelProvider{
 			ctx: ctx, o: o, format: attest.FormatTDX, quote: report,
 		}}, nil
 	}
-	return o.snp(ctx, report)
+	return o.openSNP(ctx, report)
 }
 
-var errNone = errors.New("this machine has no device that makes evidence")
+var errNoDevice = errors.New("this machine has no device that makes evidence")
 
-// reporter finds the device that makes evidence: the kernel's files, or AMD's own device on kernels
-// without them.
-func (o *Options) reporter() (Kind, reporter, error) {
+// findDevice finds the device that makes evidence: the kernel's files, or AMD's own device on
+// kernels without them.
+func (o *Options) findDevice() (Kind, reportFunc, error) {
 	files, reason := o.Devices.TSM()
 	if reason == nil {
 		var d *device.Device
@@ -271,7 +272,7 @@ func (o *Options) reporter() (Kind, reporter, error) {
 	d, err := o.Devices.Guest()
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, device.ErrSystem) {
 		if errors.Is(reason, os.ErrNotExist) || errors.Is(reason, device.ErrNone) {
-			return "", nil, errNone
+			return "", nil, errNoDevice
 		}
 		return "", nil, reason
 	}
@@ -288,12 +289,13 @@ func (o *Options) guestReport(data [64]byte) (*device.Answer, error) {
 		return nil, err
 	}
 	defer d.Close()
-	report, err := device.ReportOf(d, o.level(), data)
+	report, err := device.ReportOf(d, o.readVMPL(), data)
 	return &device.Answer{Report: report}, err
 }
 
-// level returns the guest's own level (VMPL). Linux shows it since it can run under another layer.
-func (o *Options) level() uint32 {
+// readVMPL returns the guest's own level (VMPL). Linux shows it since it can run under another
+// layer.
+func (o *Options) readVMPL() uint32 {
 	if o.Devices.Root == nil {
 		return 0
 	}
@@ -302,9 +304,9 @@ func (o *Options) level() uint32 {
 	return uint32(level)
 }
 
-// policy reads the policy that a container group was started with.
-func (o *Options) policy(hostData string) (string, error) {
-	text, err := o.file("attestation.snp_security_policy_file", o.PolicyFile)
+// readSecurityPolicy reads the policy that a container group was started with.
+func (o *Options) readSecurityPolicy(hostData string) (string, error) {
+	text, err := o.readBase64File("attestation.snp_security_policy_file", o.PolicyFile)
 	if err != nil || text == nil {
 		return "", err
 	}

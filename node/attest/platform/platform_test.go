@@ -28,8 +28,8 @@ import (
 	"concordat/tests/processor"
 )
 
-// on returns options for a machine; nil is one without any device.
-func on(m *device.Machine) platform.Options {
+// optionsFor returns options for a machine; nil is one without any device.
+func optionsFor(m *device.Machine) platform.Options {
 	return platform.Options{
 		Fetch: &fetch.Fetcher{Now: time.Now}, Random: rand.Reader,
 		Log: fixture.Quiet, Getenv: os.Getenv,
@@ -54,7 +54,7 @@ func on(m *device.Machine) platform.Options {
 	}
 }
 
-func open(t *testing.T, o platform.Options) *platform.Platform {
+func mustOpen(t *testing.T, o platform.Options) *platform.Platform {
 	t.Helper()
 	p := fixture.Must(platform.Open(context.Background(), o))(t)
 	if kind, err := o.Find(); kind != p.Kind || err != nil {
@@ -64,12 +64,12 @@ func open(t *testing.T, o platform.Options) *platform.Platform {
 }
 
 func TestAMachineWithoutDevicesIsVirtual(t *testing.T) {
-	p := open(t, on(nil))
+	p := mustOpen(t, optionsFor(nil))
 	if p.Kind != platform.Virtual || p.Sealer != nil {
 		t.Errorf("%s, sealer %v", p.Kind, p.Sealer)
 	}
 	for _, kind := range []platform.Kind{platform.SGX, platform.SNP, platform.TDX, "Sgx"} {
-		o := on(nil)
+		o := optionsFor(nil)
 		o.Kind = kind
 		if p, err := platform.Open(t.Context(), o); err == nil {
 			t.Errorf("%s: became %s", kind, p.Kind)
@@ -85,7 +85,7 @@ func TestAProcessOfMarbleRunHasNoPlatform(t *testing.T) {
 	for _, value := range []string{"1", "0", ""} {
 		t.Setenv("EDG_EGO_PREMAIN", value)
 		for _, kind := range []platform.Kind{"", platform.SGX, platform.Virtual} {
-			o := on(nil)
+			o := optionsFor(nil)
 			o.Kind = kind
 			fixture.Fails(t, fixture.Err(platform.Open(t.Context(), o)), "EDG_EGO_PREMAIN", kind)
 		}
@@ -93,23 +93,23 @@ func TestAProcessOfMarbleRunHasNoPlatform(t *testing.T) {
 }
 
 func TestADeviceThatCannotBeOpenedIsNoReasonToBeVirtual(t *testing.T) {
-	o := on(nil)
+	o := optionsFor(nil)
 	o.Devices.Guest = func() (machines.Processor, error) { return nil, os.ErrPermission }
 	if p, err := platform.Open(t.Context(), o); !errors.Is(err, os.ErrPermission) ||
 		!strings.Contains(err.Error(), "attestation.platform") {
 		t.Errorf("%+v, %v", p, err)
 	}
 	o.Kind = platform.Virtual
-	fixture.Equal(t, open(t, o).Kind, platform.Virtual, "asked to be virtual, became")
+	fixture.Equal(t, mustOpen(t, o).Kind, platform.Virtual, "asked to be virtual, became")
 }
 
-// closed has the kernel's files, but no request can begin.
-type closed struct {
+// failingTSM has the kernel's files, but no request can begin.
+type failingTSM struct {
 	*device.Machine
-	why error
+	err error
 }
 
-func (c closed) MkdirTemp(string, string) (string, error) { return "", c.why }
+func (c failingTSM) MkdirTemp(string, string) (string, error) { return "", c.err }
 
 // TestFilesThatCannotBeWrittenAreNoReasonToBeVirtual: TDX has no other way to get evidence. A
 // kernel may also have the files without a device that answers.
@@ -117,9 +117,9 @@ func TestFilesThatCannotBeWrittenAreNoReasonToBeVirtual(t *testing.T) {
 	for why, virtual := range map[error]bool{
 		syscall.EACCES: false, syscall.EROFS: false, syscall.ENXIO: true,
 	} {
-		o := on(nil)
+		o := optionsFor(nil)
 		o.Devices.TSM = func() (machines.Files, error) {
-			return closed{&device.Machine{}, why}, nil
+			return failingTSM{&device.Machine{}, why}, nil
 		}
 		p, err := platform.Open(t.Context(), o)
 		if virtual && (err != nil || p.Kind != platform.Virtual) ||
@@ -135,12 +135,12 @@ func TestFilesThatCannotBeWrittenAreNoReasonToBeVirtual(t *testing.T) {
 func TestEvidenceOfAGuest(t *testing.T) {
 	m := device.New(t, "code")
 	for name, files := range map[string]bool{"files": true, "device": false} {
-		o := on(m)
+		o := optionsFor(m)
 		o.EndorsementsFile = fixture.Save(t, "file", m.File())
 		if !files {
 			o.Devices.TSM = func() (machines.Files, error) { return nil, os.ErrNotExist }
 		}
-		p := open(t, o)
+		p := mustOpen(t, o)
 		e := fixture.Must(p.Attest(attest.BindKey([]byte("key"))))(t, name)
 		c := fixture.Must((&snp.Verifier{Now: time.Now, Roots: m.Roots()}).Verify(e))(t, name)
 		if !c.BoundTo([]byte("key")) || c.Measurement != hex.EncodeToString(m.Measurement[:]) ||
@@ -151,8 +151,8 @@ func TestEvidenceOfAGuest(t *testing.T) {
 			t.Errorf("%s: without the test's root the evidence verifies", name)
 		}
 		box := fixture.Must(p.Sealer.Seal([]byte("secret"), nil))(t, name)
-		other := on(device.New(t, "other code"))
-		fixture.Fails(t, fixture.Err(open(t, other).Sealer.Unseal(box, nil)), attest.ErrUnseal,
+		other := optionsFor(device.New(t, "other code"))
+		fixture.Fails(t, fixture.Err(mustOpen(t, other).Sealer.Unseal(box, nil)), attest.ErrUnseal,
 			name, "other code unseals")
 	}
 }
@@ -164,7 +164,7 @@ func TestAGuestThatOthersReadSealsNothing(t *testing.T) {
 	} {
 		m := device.New(t, "code")
 		m.Policy = policy
-		if p := open(t, on(m)); p.Kind != platform.SNP || (p.Sealer != nil) != seals {
+		if p := mustOpen(t, optionsFor(m)); p.Kind != platform.SNP || (p.Sealer != nil) != seals {
 			t.Errorf("policy %#x: %s, sealer %v", policy, p.Kind, p.Sealer)
 		}
 	}
@@ -177,13 +177,13 @@ func TestContainersOfAzure(t *testing.T) {
 	m.HostData = sha256.Sum256(policy)
 	folder := filepath.Dir(fixture.Save(t, "file",
 		[]byte(base64.StdEncoding.EncodeToString(policy))))
-	o := on(m)
+	o := optionsFor(m)
 	o.PolicyFile = "$UVM_SECURITY_CONTEXT_DIR/file"
 	o.Getenv = func(name string) string {
 		return map[string]string{"UVM_SECURITY_CONTEXT_DIR": folder}[name]
 	}
 	o.EndorsementsFile = fixture.Save(t, "file", m.File())
-	p := open(t, o)
+	p := mustOpen(t, o)
 	if e, err := p.Attest(attest.ReportData{}); err != nil ||
 		e.SecurityPolicy != string(policy) || p.Sealer != nil {
 		t.Errorf("%v: policy %q, sealer %v", err, e.SecurityPolicy, p.Sealer)
@@ -202,11 +202,12 @@ func TestEvidenceOfTDX(t *testing.T) {
 		device.ServeCollateral(w, r, set)
 	}))
 	defer pccs.Close()
-	o := on(&device.Machine{Provider: string(machines.TDX), Quote: func([64]byte) ([]byte, error) {
-		return recorded, nil
-	}})
+	o := optionsFor(&device.Machine{Provider: string(machines.TDX),
+		Quote: func([64]byte) ([]byte, error) {
+			return recorded, nil
+		}})
 	o.PCCS = pccs.URL
-	p := open(t, o)
+	p := mustOpen(t, o)
 	e := fixture.Must(p.Attest(attest.ReportData{}))(t)
 	june := func() time.Time { return time.Date(2026, 6, 20, 0, 0, 0, 0, time.UTC) }
 	v := fixture.Must(dcap.New(dcap.Options{

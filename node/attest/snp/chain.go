@@ -19,13 +19,13 @@ import (
 type Roots map[Product][]*x509.Certificate
 
 //go:embed amd
-var amd embed.FS
+var amdRootFiles embed.FS
 
 // AMD returns the roots of AMD's key distribution service (kdsintf.amd.com), as of 2026.
 var AMD = sync.OnceValue(func() Roots {
 	roots := Roots{}
 	for _, p := range []Product{Milan, Genoa, Turin} {
-		text, err := amd.ReadFile("amd/" + strings.ToLower(string(p)) + ".pem")
+		text, err := amdRootFiles.ReadFile("amd/" + strings.ToLower(string(p)) + ".pem")
 		if err != nil {
 			panic("snp: a root is not in the binary: " + err.Error())
 		}
@@ -38,9 +38,9 @@ var AMD = sync.OnceValue(func() Roots {
 	return roots
 })
 
-// anchored reports whether a certificate is a root of the product. A renewed one counts if it has
-// the same key, which is what CCF pins, too.
-func (r Roots) anchored(p Product, cert *x509.Certificate) bool {
+// isTrustedRoot reports whether a certificate is a root of the product. A renewed one counts if it
+// has the same key, which is what CCF pins, too.
+func (r Roots) isTrustedRoot(p Product, cert *x509.Certificate) bool {
 	for _, root := range r[p] {
 		if root.Equal(cert) {
 			return true
@@ -53,9 +53,9 @@ func (r Roots) anchored(p Product, cert *x509.Certificate) bool {
 	return false
 }
 
-// verifyChain checks the certificates up to the product's root, at a time.
+// verifyX5Chain checks the certificates up to the product's root, at a time.
 func (e *Endorsements) verifyChain(p Product, roots Roots, now time.Time) error {
-	if !roots.anchored(p, e.Root) {
+	if !roots.isTrustedRoot(p, e.Root) {
 		return fmt.Errorf("SEV-SNP: the endorsements do not end in AMD's root for %s", p)
 	}
 	options := x509.VerifyOptions{
@@ -74,15 +74,15 @@ func (e *Endorsements) verifyChain(p Product, roots Roots, now time.Time) error 
 	return nil
 }
 
-// notRevoked checks AMD's certificate for the product against the lists that its root signed. Keys
-// of chips are not revoked: their version becomes outdated (KDS specification).
-func (e *Endorsements) notRevoked(lists []*x509.RevocationList, now time.Time) error {
-	ours := len(lists) == 0
+// checkRevocation checks AMD's certificate for the product against the lists that its root signed.
+// Keys of chips are not revoked: their version becomes outdated (KDS specification).
+func (e *Endorsements) checkRevocation(lists []*x509.RevocationList, now time.Time) error {
+	covered := len(lists) == 0
 	for _, list := range lists {
 		if list.CheckSignatureFrom(e.Root) != nil {
 			continue // another product's
 		}
-		ours = true
+		covered = true
 		if now.After(list.NextUpdate) || now.Before(list.ThisUpdate) {
 			return errors.New("SEV-SNP: the list of revoked certificates has expired or is not valid yet: get AMD's newest")
 		}
@@ -92,7 +92,7 @@ func (e *Endorsements) notRevoked(lists []*x509.RevocationList, now time.Time) e
 			}
 		}
 	}
-	if !ours {
+	if !covered {
 		return errors.New("SEV-SNP: none of the lists of revoked certificates is AMD's for this product")
 	}
 	return nil
@@ -107,22 +107,22 @@ const (
 	extPrefix  = "1.3.6.1.4.1.3704.1."
 )
 
-// levels has the extension for each byte of a TCB version. go-sev-guest refuses the last two of
-// Turin, and its short chip id, so this package has its own table.
-var levels = map[Product][8]string{
+// tcbExtensions has the extension for each byte of a TCB version. go-sev-guest refuses the last two
+// of Turin, and its short chip id, so this package has its own table.
+var tcbExtensions = map[Product][8]string{
 	Milan: {"1", "2", "4", "5", "6", "7", "3", "8"},
 	Genoa: {"1", "2", "4", "5", "6", "7", "3", "8"},
 	Turin: {"9", "1", "2", "3", "5", "6", "7", "8"},
 }
 
-// endorsed is AMD's statement about the signing key.
-type endorsed struct {
+// leafExtensions is AMD's statement about the signing key.
+type leafExtensions struct {
 	tcb  TCB
 	chip []byte // of a VCEK
 	csp  bool   // of a VLEK
 }
 
-func (e *Endorsements) endorsed(p Product) (*endorsed, error) {
+func (e *Endorsements) parseLeafExtensions(p Product) (*leafExtensions, error) {
 	values := map[string][]byte{}
 	for _, ext := range e.Leaf.Extensions {
 		name, ok := strings.CutPrefix(ext.Id.String(), extPrefix)
@@ -134,8 +134,10 @@ func (e *Endorsements) endorsed(p Product) (*endorsed, error) {
 		}
 		values[name] = ext.Value
 	}
-	out := &endorsed{chip: octets(values[extHWID], p.chipSize()), csp: values[extCSP] != nil}
-	for i, name := range levels[p] {
+	out := &leafExtensions{
+		chip: parseOctetString(values[extHWID], p.chipSize()), csp: values[extCSP] != nil,
+	}
+	for i, name := range tcbExtensions[p] {
 		var n int
 		rest, err := asn1.Unmarshal(values[extVersion+name], &n)
 		if err != nil || len(rest) > 0 || n < 0 || n > 255 {
@@ -146,8 +148,8 @@ func (e *Endorsements) endorsed(p Product) (*endorsed, error) {
 	return out, nil
 }
 
-// octets returns the content of an octet string. AMD leaves out its head.
-func octets(value []byte, size int) []byte {
+// parseOctetString returns the content of an octet string. AMD leaves out its head.
+func parseOctetString(value []byte, size int) []byte {
 	var inner []byte
 	if len(value) == size {
 		return value
@@ -159,8 +161,8 @@ func octets(value []byte, size int) []byte {
 	return inner
 }
 
-// key returns the key of the leaf, which has the same curve for all products.
-func (e *Endorsements) key() (*ecdsa.PublicKey, error) {
+// leafKey returns the key of the leaf, which has the same curve for all products.
+func (e *Endorsements) leafKey() (*ecdsa.PublicKey, error) {
 	key, ok := e.Leaf.PublicKey.(*ecdsa.PublicKey)
 	if !ok || key.Curve != elliptic.P384() {
 		return nil, errors.New("SEV-SNP: the key of the processor is not on P-384")

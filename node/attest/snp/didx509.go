@@ -25,21 +25,21 @@ const (
 
 var errDID = errors.New("its issuer is not did:x509:0:HASH:FINGERPRINT::POLICY")
 
-// resolve returns the key that a did:x509 (github.com/microsoft/did-x509) names, given the signer's
-// certificates, leaf first. The identifier pins one of the authorities above the leaf by its
-// fingerprint, and has policies for the leaf.
-func resolve(did string, ders [][]byte) (crypto.PublicKey, error) {
+// resolveDID returns the key that a did:x509 (github.com/microsoft/did-x509) names, given the
+// signer's certificates, leaf first. The identifier pins one of the authorities above the leaf by
+// its fingerprint, and has policies for the leaf.
+func resolveDID(did string, ders [][]byte) (crypto.PublicKey, error) {
 	parts := strings.Split(did, "::")
 	head := strings.Split(parts[0], ":")
 	if len(did) > maxDID || len(parts) < 2 || len(parts)-1 > maxPolicies || len(head) != 5 ||
 		strings.Join(head[:3], ":") != "did:x509:0" {
 		return nil, errDID
 	}
-	chain, err := verifyChain(ders)
+	chain, err := verifyX5Chain(ders)
 	if err != nil {
 		return nil, err
 	}
-	digest := digests[head[3]]
+	digest := didHashes[head[3]]
 	if digest == nil {
 		return nil, errDID
 	}
@@ -49,40 +49,40 @@ func resolve(did string, ders [][]byte) (crypto.PublicKey, error) {
 		return nil, errors.New("its issuer names an authority that is not above the signer")
 	}
 	for _, policy := range parts[1:] {
-		if err := satisfies(chain[0], policy); err != nil {
+		if err := checkDIDPolicy(chain[0], policy); err != nil {
 			return nil, err
 		}
 	}
 	return chain[0].PublicKey, nil
 }
 
-var digests = map[string]func([]byte) []byte{
+var didHashes = map[string]func([]byte) []byte{
 	"sha256": func(b []byte) []byte { h := sha256.Sum256(b); return h[:] },
 	"sha384": func(b []byte) []byte { h := sha512.Sum384(b); return h[:] },
 	"sha512": func(b []byte) []byte { h := sha512.Sum512(b); return h[:] },
 }
 
-// verifyChain checks that each certificate is issued by the next. Trust in the last one rests on
+// verifyX5Chain checks that each certificate is issued by the next. Trust in the last one rests on
 // the identifier, which pins it or one below it. The time of the check is the latest beginning
 // among them, so that a valid chain stays valid.
-func verifyChain(ders [][]byte) ([]*x509.Certificate, error) {
+func verifyX5Chain(ders [][]byte) ([]*x509.Certificate, error) {
 	chain := make([]*x509.Certificate, len(ders))
-	var began time.Time
+	var notBefore time.Time
 	for i, der := range ders {
 		cert, err := keys.ParseForeignCert(der)
 		if err != nil {
 			return nil, errors.New("x5chain has a certificate that cannot be used")
 		}
 		chain[i] = cert
-		if cert.NotBefore.After(began) {
-			began = cert.NotBefore
+		if cert.NotBefore.After(notBefore) {
+			notBefore = cert.NotBefore
 		}
 	}
 	if len(chain) < 2 {
 		return nil, errors.New("x5chain has no authority above the signer")
 	}
 	options := x509.VerifyOptions{
-		Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: began,
+		Roots: x509.NewCertPool(), Intermediates: x509.NewCertPool(), CurrentTime: notBefore,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	}
 	options.Roots.AddCert(chain[len(chain)-1])
@@ -101,11 +101,11 @@ func verifyChain(ders [][]byte) ([]*x509.Certificate, error) {
 	return chain, nil
 }
 
-// satisfies checks one policy of an identifier against the signer's certificate.
-func satisfies(leaf *x509.Certificate, policy string) error {
+// checkDIDPolicy checks one policy of an identifier against the signer's certificate.
+func checkDIDPolicy(leaf *x509.Certificate, policy string) error {
 	name, value, _ := strings.Cut(policy, ":")
 	check := map[string]func(*x509.Certificate,
-		[]string) bool{"eku": hasUsage, "subject": hasSubject, "san": hasName}[name]
+		[]string) bool{"eku": hasExtKeyUsage, "subject": hasSubject, "san": hasAltName}[name]
 	if check == nil {
 		return errors.New("its issuer has a policy that is not known here")
 	}
@@ -126,7 +126,7 @@ func satisfies(leaf *x509.Certificate, policy string) error {
 // oidExtendedUsage is the extension of purposes, RFC 5280 section 4.2.1.12.
 const oidExtendedUsage = "2.5.29.37"
 
-func hasUsage(leaf *x509.Certificate, want []string) bool {
+func hasExtKeyUsage(leaf *x509.Certificate, want []string) bool {
 	var purposes []asn1.ObjectIdentifier
 	for _, ext := range leaf.Extensions {
 		if ext.Id.String() == oidExtendedUsage {
@@ -140,8 +140,8 @@ func hasUsage(leaf *x509.Certificate, want []string) bool {
 	})
 }
 
-// attributes has the short names of subjects, RFC 4514 section 3.
-var attributes = map[string]string{
+// subjectOIDs has the short names of subjects, RFC 4514 section 3.
+var subjectOIDs = map[string]string{
 	"CN": "2.5.4.3", "C": "2.5.4.6", "L": "2.5.4.7", "ST": "2.5.4.8", "STREET": "2.5.4.9",
 	"O": "2.5.4.10", "OU": "2.5.4.11",
 }
@@ -150,7 +150,7 @@ var attributes = map[string]string{
 func hasSubject(leaf *x509.Certificate, pairs []string) bool {
 	seen := map[string]bool{}
 	for i := 0; i+1 < len(pairs); i += 2 {
-		oid, ok := attributes[pairs[i]]
+		oid, ok := subjectOIDs[pairs[i]]
 		if !ok {
 			oid = pairs[i]
 		}
@@ -166,8 +166,8 @@ func hasSubject(leaf *x509.Certificate, pairs []string) bool {
 	return len(pairs)%2 == 0
 }
 
-// hasName takes the kind of an alternative name and its value.
-func hasName(leaf *x509.Certificate, want []string) bool {
+// hasAltName takes the kind of an alternative name and its value.
+func hasAltName(leaf *x509.Certificate, want []string) bool {
 	if len(want) != 2 {
 		return false
 	}

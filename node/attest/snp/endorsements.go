@@ -30,9 +30,9 @@ type Endorsements struct {
 	TCB string
 }
 
-// azure is the JSON that Azure gives a container group (host-amd-cert-base64), and that its cache
-// answers.
-type azure struct {
+// azureEndorsements is the JSON that Azure gives a container group (host-amd-cert-base64), and that
+// its cache answers.
+type azureEndorsements struct {
 	Leaf  string `json:"vcekCert"`
 	Chain string `json:"certificateChain"`
 	TCB   string `json:"tcbm"`
@@ -53,7 +53,7 @@ func ParseEndorsements(b []byte) (*Endorsements, error) {
 	if len(text) == 0 || text[0] != '{' {
 		return parsePEM(text)
 	}
-	var a azure
+	var a azureEndorsements
 	if err := json.Unmarshal(text, &a); err != nil {
 		return nil, errors.New("SEV-SNP: the endorsements are neither PEM nor the JSON of Azure")
 	}
@@ -80,7 +80,7 @@ func parseTCB(s string) (string, error) {
 // parsePEM reads three certificates, and accepts no other text.
 func parsePEM(text []byte) (*Endorsements, error) {
 	var certs []*x509.Certificate
-	again := make([]byte, 0, len(text))
+	reencoded := make([]byte, 0, len(text))
 	for rest := text; ; {
 		var block *pem.Block
 		if block, rest = pem.Decode(rest); block == nil {
@@ -91,20 +91,20 @@ func parsePEM(text []byte) (*Endorsements, error) {
 			return nil, errors.New("SEV-SNP: one of the endorsements is a certificate that cannot be used")
 		}
 		certs = append(certs, cert)
-		again = append(again, keys.CertPEM(cert.Raw)...)
+		reencoded = append(reencoded, keys.CertPEM(cert.Raw)...)
 	}
 	if len(certs) != 3 {
 		return nil, fmt.Errorf("SEV-SNP: a report has 3 endorsement certificates, not %d",
 			len(certs))
 	}
-	if !bytes.Equal(unspaced(again), unspaced(text)) {
+	if !bytes.Equal(stripSpaces(reencoded), stripSpaces(text)) {
 		return nil, errors.New("SEV-SNP: the endorsements have more than three certificates")
 	}
 	return &Endorsements{Leaf: certs[0], Intermediate: certs[1], Root: certs[2]}, nil
 }
 
-// unspaced removes the characters that may differ between two texts of the same PEM.
-func unspaced(b []byte) []byte {
+// stripSpaces removes the characters that may differ between two texts of the same PEM.
+func stripSpaces(b []byte) []byte {
 	return slices.DeleteFunc(slices.Clone(b), func(c byte) bool {
 		return strings.IndexByte(spaces, c) >= 0
 	})

@@ -10,9 +10,9 @@ import (
 	"concordat/node/attest/snp"
 )
 
-// flips calls f with copies of b that differ in one bit: a bit of one byte in every few, or every
-// bit with FLIP=all (make flip).
-func flips(b []byte, every int, f func(at, bit int, flipped []byte)) {
+// forEachFlip calls f with copies of b that differ in one bit: a bit of one byte in every few, or
+// every bit with FLIP=all (make flip).
+func forEachFlip(b []byte, every int, f func(at, bit int, flipped []byte)) {
 	first, bits := rand.IntN(every), 1
 	if os.Getenv("FLIP") == "all" {
 		first, every, bits = 0, 1, 8
@@ -29,24 +29,24 @@ func flips(b []byte, every int, f func(at, bit int, flipped []byte)) {
 
 // accepted reports whether a recorded report verifies with these endorsements.
 func accepted(quote, endorsements []byte) bool {
-	v := &snp.Verifier{Now: at(recordedAt)}
+	v := &snp.Verifier{Now: fixedClock(recordedAt)}
 	_, err := v.Verify(&attest.Evidence{Format: attest.FormatSNP, Quote: quote,
 		Endorsements: endorsements})
 	return err == nil
 }
 
-func TestEveryFlippedByteOfAReportShows(t *testing.T) {
+func TestEveryFlippedReportByteIsDetected(t *testing.T) {
 	e := recorded(t, "npm")
-	flips(e.Quote, 1, func(at, bit int, flipped []byte) {
+	forEachFlip(e.Quote, 1, func(at, bit int, flipped []byte) {
 		if accepted(flipped, e.Endorsements) {
 			t.Errorf("bit %d of byte %d of the report is not covered", bit, at)
 		}
 	})
 }
 
-func TestFlippedBytesOfTheEndorsementsShow(t *testing.T) {
+func TestFlippedEndorsementBytesAreDetected(t *testing.T) {
 	e := recorded(t, "npm")
-	flips(e.Endorsements, 13, func(at, bit int, flipped []byte) {
+	forEachFlip(e.Endorsements, 13, func(at, bit int, flipped []byte) {
 		if accepted(e.Quote, flipped) {
 			t.Errorf("bit %d of byte %d of the endorsements is not covered: %q", bit, at,
 				e.Endorsements[max(at-5, 0):at+1])

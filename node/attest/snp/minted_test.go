@@ -38,7 +38,9 @@ func TestAllProductsAndKinds(t *testing.T) {
 	} {
 		p := mint(t, c.product, c.vlek)
 		e := attestTo(t, p, "key")
-		v := &snp.Verifier{Now: at(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots(), AllowVLEK: c.vlek}
+		v := &snp.Verifier{
+			Now: fixedClock(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots(), AllowVLEK: c.vlek,
+		}
 		got, err := v.Verify(e)
 		if err != nil {
 			t.Errorf("%+v: %v", c, err)
@@ -59,59 +61,61 @@ func TestAllProductsAndKinds(t *testing.T) {
 			}
 		}
 		fixture.Fails(t, fixture.Err((&snp.Verifier{
-			Now: at(mintedAt), AllowVLEK: true,
+			Now: fixedClock(mintedAt), AllowVLEK: true,
 		}).Verify(e)), "AMD's root", c, "AMD's roots stand for another")
 	}
 }
 
-// setting is a processor and its verifier.
-type setting struct {
+// verifierSetup is a processor and its verifier.
+type verifierSetup struct {
 	*processor.Processor
 	v *snp.Verifier
 }
 
 func TestWhatIsRefused(t *testing.T) {
 	milan := mint(t, snp.Milan, false)
-	good := func(setting) {}
-	later := func(years int) func(setting) {
-		return func(s setting) {
-			s.v.Now = at(mintedAt.AddDate(years, 0, 0))
+	good := func(verifierSetup) {}
+	later := func(years int) func(verifierSetup) {
+		return func(s verifierSetup) {
+			s.v.Now = fixedClock(mintedAt.AddDate(years, 0, 0))
 		}
 	}
 	for name, c := range map[string]struct {
-		change func(setting)
+		change func(verifierSetup)
 		want   string // "" for accepted
 	}{
 		"nothing wrong": {good, ""},
-		"debugging":     {func(s setting) { s.Policy = processor.PolicyDebug }, "debugging"},
-		"debugging, allowed": {func(s setting) {
+		"debugging":     {func(s verifierSetup) { s.Policy = processor.PolicyDebug }, "debugging"},
+		"debugging, allowed": {func(s verifierSetup) {
 			s.Policy, s.v.AllowDebug = processor.PolicyDebug, true
 		}, ""},
-		"migration":       {func(s setting) { s.Policy = processor.PolicyMigration }, "migration"},
-		"reserved policy": {func(s setting) { s.Policy = 1 << 63 }, "policy"},
-		"a masked chip": {func(s setting) { s.Flags = processor.FlagMaskChipKey },
+		"migration": {func(s verifierSetup) {
+			s.Policy = processor.PolicyMigration
+		}, "migration"},
+		"reserved policy": {func(s verifierSetup) { s.Policy = 1 << 63 }, "policy"},
+		"a masked chip": {func(s verifierSetup) { s.Flags = processor.FlagMaskChipKey },
 			"Mask chip key"},
-		"no signature": {func(s setting) { s.Flags = processor.FlagUnsigned },
+		"no signature": {func(s verifierSetup) { s.Flags = processor.FlagUnsigned },
 			"the report is not signed"},
-		"the lowest VMPL": {func(s setting) { s.VMPL = 3 }, ""},
-		"the host":        {func(s setting) { s.VMPL = 0xffffffff }, "the host asked"},
-		"newer firmware":  {func(s setting) { s.TCB[0]++ }, "the endorsements are for TCB"},
-		"older firmware":  {func(s setting) { s.TCB[7]-- }, "the endorsements are for TCB"},
+		"the lowest VMPL": {func(s verifierSetup) { s.VMPL = 3 }, ""},
+		"the host":        {func(s verifierSetup) { s.VMPL = 0xffffffff }, "the host asked"},
+		"newer firmware":  {func(s verifierSetup) { s.TCB[0]++ }, "the endorsements are for TCB"},
+		"older firmware":  {func(s verifierSetup) { s.TCB[7]-- }, "the endorsements are for TCB"},
 		"ended":           {later(30), "do not verify"},
-		"ended, allowed": {func(s setting) {
+		"ended, allowed": {func(s verifierSetup) {
 			later(30)(s)
 			s.v.AllowExpired = true
 		}, ""},
 		"before it began": {later(-1), "do not verify"},
-		"another's product": {func(s setting) {
+		"another's product": {func(s verifierSetup) {
 			s.v.Roots = snp.Roots{snp.Turin: s.Roots()[snp.Milan]}
 		}, "AMD's root for Milan"},
-		"junk endorses it": {func(s setting) { s.UVMEndorsements = []byte("junk") },
+		"junk endorses it": {func(s verifierSetup) { s.UVMEndorsements = []byte("junk") },
 			"UVM endorsement"},
 	} {
 		p := *milan
-		v := &snp.Verifier{Now: at(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots()}
-		c.change(setting{&p, v})
+		v := &snp.Verifier{Now: fixedClock(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots()}
+		c.change(verifierSetup{&p, v})
 		_, err := v.Verify(attestTo(t, &p, "key"))
 		fixture.Verdict(t, err, c.want, name)
 	}
@@ -119,7 +123,7 @@ func TestWhatIsRefused(t *testing.T) {
 
 func TestAnotherKindOfKeyDoesNotEndorse(t *testing.T) {
 	own, cloud := mint(t, snp.Milan, false), mint(t, snp.Milan, true)
-	v := &snp.Verifier{Now: at(mintedAt), Roots: own.Roots(), AllowVLEK: true}
+	v := &snp.Verifier{Now: fixedClock(mintedAt), Roots: own.Roots(), AllowVLEK: true}
 	for name, c := range map[string][2]*processor.Processor{
 		"VLEK for VCEK": {own, cloud}, "VCEK for VLEK": {cloud, own},
 	} {
@@ -153,7 +157,9 @@ func TestRevokedCertificates(t *testing.T) {
 		"a list of a forger": {[]*x509.RevocationList{foreign}, "none of the lists"},
 		"with another's":     {append(list(mintedAt), foreign), ""},
 	} {
-		v := &snp.Verifier{Now: at(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots(), CRLs: c.lists}
+		v := &snp.Verifier{
+			Now: fixedClock(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots(), CRLs: c.lists,
+		}
 		_, err := v.Verify(attestTo(t, p, "key"))
 		fixture.Verdict(t, err, c.want, name)
 	}

@@ -14,9 +14,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// secondOpinion returns the result of go-sev-guest's own verifier, with AMD's roots and without a
-// network. It checks no policy.
-func secondOpinion(quote []byte, e *snp.Endorsements) error {
+// verifyWithGoSEVGuest returns the result of go-sev-guest's own verifier, with AMD's roots and
+// without a network. It checks no policy.
+func verifyWithGoSEVGuest(quote []byte, e *snp.Endorsements) error {
 	report, err := abi.ReportToProto(quote)
 	if err != nil {
 		return err
@@ -28,12 +28,12 @@ func secondOpinion(quote []byte, e *snp.Endorsements) error {
 	}, &verify.Options{DisableCertFetching: true, Now: recordedAt})
 }
 
-// TestASecondOpinion: evidence that this package accepts is also accepted by the other verifier.
-// The test uses recorded reports, flipped ones, and the endorsements of another processor. The
-// reverse does not hold: the other verifier drops four bits of the stepping before it checks the
-// signature.
-func TestASecondOpinion(t *testing.T) {
-	v := &snp.Verifier{Now: at(recordedAt)}
+// TestAgreesWithGoSEVGuest: evidence that this package accepts is also accepted by the other
+// verifier. The test uses recorded reports, flipped ones, and the endorsements of another
+// processor. The reverse does not hold: the other verifier drops four bits of the stepping before
+// it checks the signature.
+func TestAgreesWithGoSEVGuest(t *testing.T) {
+	v := &snp.Verifier{Now: fixedClock(recordedAt)}
 	milan, npm := recorded(t, "milan"), recorded(t, "npm")
 	accepted, flips := 0, rand.New(rand.NewPCG(1, 0))
 	for _, c := range []struct{ quote, endorsements []byte }{
@@ -50,15 +50,15 @@ func TestASecondOpinion(t *testing.T) {
 				continue
 			}
 			accepted++
-			fixture.Works(t, secondOpinion(quote, e), "we accept what they refuse")
+			fixture.Works(t, verifyWithGoSEVGuest(quote, e), "we accept what they refuse")
 		}
 	}
 	fixture.Equal(t, accepted, 2, "reports were accepted, want 2")
 }
 
 func FuzzReport(f *testing.F) {
-	f.Add(file(f, "npm.bin"))
-	f.Add(file(f, "v2_format_milan.bin"))
+	f.Add(readVector(f, "npm.bin"))
+	f.Add(readVector(f, "v2_format_milan.bin"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := snp.ParseReport(b)
 		if err == nil && (r.Product == "" || len(r.ChipID) == 0 || len(r.CPUID) != 8) {
@@ -68,7 +68,7 @@ func FuzzReport(f *testing.F) {
 }
 
 func FuzzEndorsements(f *testing.F) {
-	f.Add(file(f, "npm.pem"))
+	f.Add(readVector(f, "npm.pem"))
 	f.Add([]byte(`{"vcekCert":"","certificateChain":"","tcbm":"DB18000000000004"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := snp.ParseEndorsements(b)
@@ -83,9 +83,9 @@ func FuzzEndorsements(f *testing.F) {
 }
 
 func BenchmarkVerify(b *testing.B) {
-	v := &snp.Verifier{Now: at(recordedAt)}
+	v := &snp.Verifier{Now: fixedClock(recordedAt)}
 	plain, endorsed := recorded(b, "npm"), recorded(b, "npm")
-	endorsed.UVMEndorsements = file(b, "npm.uvm.cose")
+	endorsed.UVMEndorsements = readVector(b, "npm.uvm.cose")
 	for name, e := range map[string]*attest.Evidence{"report": plain, "report+uvm": endorsed} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {

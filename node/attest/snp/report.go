@@ -26,8 +26,9 @@ const (
 	Turin Product = "Turin"
 )
 
-// productOf returns the generation, according to AMD's revision guides for families 19h and 1Ah.
-func productOf(family, model byte) (Product, bool) {
+// identifyProduct returns the generation, according to AMD's revision guides for families 19h and
+// 1Ah.
+func identifyProduct(family, model byte) (Product, bool) {
 	switch {
 	case family == 0x19 && model <= 0x0f:
 		return Milan, true
@@ -101,7 +102,7 @@ func ParseReport(b []byte) (*Report, error) {
 		return nil, fmt.Errorf("SEV-SNP: %w", err)
 	}
 	family, model, _ := abi.FmsFromCpuid1Eax(p.GetCpuid1EaxFms())
-	product, ok := productOf(family, model)
+	product, ok := identifyProduct(family, model)
 	if !ok {
 		return nil, fmt.Errorf("SEV-SNP: Unsupported CPUID family %d model %d", family, model)
 	}

@@ -16,15 +16,16 @@ import (
 // and end in 2032.
 var recordedAt = time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)
 
-func at(t time.Time) func() time.Time { return func() time.Time { return t } }
+func fixedClock(t time.Time) func() time.Time { return func() time.Time { return t } }
 
-func file(t testing.TB, name string) []byte {
+func readVector(t testing.TB, name string) []byte {
 	return fixture.Read(t, "attestation", "snp", name)
 }
 
 func recorded(t testing.TB, name string) *attest.Evidence {
 	return &attest.Evidence{
-		Format: attest.FormatSNP, Quote: file(t, name+".bin"), Endorsements: file(t, name+".pem"),
+		Format: attest.FormatSNP, Quote: readVector(t, name+".bin"),
+		Endorsements: readVector(t, name+".pem"),
 	}
 }
 
@@ -59,7 +60,7 @@ func TestRecordedReportsVerify(t *testing.T) {
 
 func TestTheRecordedTripleVerifies(t *testing.T) {
 	e := recorded(t, "npm")
-	e.UVMEndorsements = file(t, "npm.uvm.cose")
+	e.UVMEndorsements = readVector(t, "npm.uvm.cose")
 	c := fixture.Must((&snp.Verifier{Now: time.Now}).Verify(e))(t)
 	if c.UVM == nil || c.UVM.Feed != "ContainerPlat-AMD-UVM" || c.UVM.SVN != "101" ||
 		!strings.HasPrefix(c.UVM.DID, "did:x509:0:sha256:") {
@@ -72,7 +73,7 @@ func TestTheRecordedTripleVerifies(t *testing.T) {
 }
 
 func TestEndorsementsInAllForms(t *testing.T) {
-	text := bytes.ReplaceAll(file(t, "npm.endorsements.bin"), []byte("\n\n"), []byte("\n"))
+	text := bytes.ReplaceAll(readVector(t, "npm.endorsements.bin"), []byte("\n\n"), []byte("\n"))
 	e, err := snp.ParseEndorsements(text)
 	if err != nil || !bytes.Equal(e.PEM(), text) {
 		t.Fatalf("%v", err)
@@ -95,6 +96,7 @@ func TestEndorsementsInAllForms(t *testing.T) {
 
 func TestAVersion2ReportIsRefused(t *testing.T) {
 	e := recorded(t, "milan")
-	e.Quote = file(t, "v2_format_milan.bin")
-	fixture.Fails(t, fixture.Err((&snp.Verifier{Now: at(recordedAt)}).Verify(e)), "version is 2")
+	e.Quote = readVector(t, "v2_format_milan.bin")
+	fixture.Fails(t, fixture.Err((&snp.Verifier{Now: fixedClock(recordedAt)}).Verify(e)),
+		"version is 2")
 }

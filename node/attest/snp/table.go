@@ -51,5 +51,5 @@ func (e *Endorsements) Endorses(r *Report, now time.Time) error {
 	if err := e.verifyChain(r.Product, Roots{r.Product: {e.Root}}, now); err != nil {
 		return err
 	}
-	return e.signed(r)
+	return e.verifyReport(r)
 }

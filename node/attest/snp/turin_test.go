@@ -25,7 +25,7 @@ func TestARecordedTurinProcessor(t *testing.T) {
 			t.Errorf("a root of %s endorses it", p)
 		}
 	}
-	about := fixture.Must(e.endorsed(Turin))(t)
+	about := fixture.Must(e.parseLeafExtensions(Turin))(t)
 	if len(about.chip) != 8 || about.csp {
 		t.Errorf("chip %x", about.chip)
 	}
@@ -33,7 +33,7 @@ func TestARecordedTurinProcessor(t *testing.T) {
 		t.Errorf("levels %v", got)
 	}
 	t.Logf("TCB %s", about.tcb)
-	if _, err := e.endorsed(Milan); err == nil {
+	if _, err := e.parseLeafExtensions(Milan); err == nil {
 		t.Error("it is read as a processor of another product")
 	}
 	fixture.Works(t, fixture.Err(x509.ParseCertificate(leaf)))
@@ -49,7 +49,7 @@ func TestGenuineEvidenceOfTheLibrary(t *testing.T) {
 	report := testdata.AttestationBytes[:ReportSize]
 	der := fixture.Must(abi.ReportToSignatureDER(report))(t)
 	fixture.Works(t, e.Leaf.CheckSignature(x509.ECDSAWithSHA384, abi.SignedComponent(report), der))
-	about, err := e.endorsed(Milan)
+	about, err := e.parseLeafExtensions(Milan)
 	if err != nil || len(about.chip) != 64 || about.csp {
 		t.Errorf("%+v, %v", about, err)
 	}

@@ -19,8 +19,8 @@ import (
 	"concordat/node/attest"
 )
 
-// maxEndorsement bounds an endorsement, in bytes; Azure's take 11 KiB.
-const maxEndorsement = 64 << 10
+// maxUVMEndorsement bounds an endorsement, in bytes; Azure's take 11 KiB.
+const maxUVMEndorsement = 64 << 10
 
 // Header parameters. Older endorsements have their own ones for issuer and feed, newer ones use the
 // claims of RFC 9597 and the envelope of a digest (RFC 9995).
@@ -36,8 +36,8 @@ const (
 // ErrMeasurement means that the endorsement is for another machine.
 var ErrMeasurement = errors.New("the UVM endorsement is for another measurement")
 
-// payload is the signed content of older endorsements. Later ones have the version as a number.
-type payload struct {
+// uvmPayload is the signed content of older endorsements. Later ones have the version as a number.
+type uvmPayload struct {
 	Measurement string          `json:"x-ms-sevsnpvm-launchmeasurement"`
 	SVN         json.RawMessage `json:"x-ms-sevsnpvm-guestsvn"`
 }
@@ -45,27 +45,27 @@ type payload struct {
 // Verify checks an endorsement, and that it is for this measurement. As in CCF the signer's
 // certificates may have expired since: the endorsement of a running machine does not expire.
 func Verify(endorsement, measurement []byte) (*attest.UVMClaims, error) {
-	c, about, err := Open(endorsement)
+	c, endorsed, err := Open(endorsement)
 	if err != nil {
 		return nil, err
 	}
-	if len(about) == 0 || !bytes.Equal(about, measurement) {
+	if len(endorsed) == 0 || !bytes.Equal(endorsed, measurement) {
 		return nil, ErrMeasurement
 	}
 	return c, nil
 }
 
 // Open checks an endorsement and returns the measurement that it is for.
-func Open(endorsement []byte) (c *attest.UVMClaims, about []byte, err error) {
-	if len(endorsement) > maxEndorsement {
+func Open(endorsement []byte) (c *attest.UVMClaims, measurement []byte, err error) {
+	if len(endorsement) > maxUVMEndorsement {
 		return nil, nil, fmt.Errorf("a UVM endorsement has at most %d bytes, not %d",
-			maxEndorsement, len(endorsement))
+			maxUVMEndorsement, len(endorsement))
 	}
 	m, err := cose.ParseSign1(endorsement)
 	if err != nil {
 		return nil, nil, fmt.Errorf("UVM endorsement: %w", err)
 	}
-	c, about, err = read(m)
+	c, measurement, err = parseUVMClaims(m)
 	if err != nil {
 		return nil, nil, fmt.Errorf("UVM endorsement: %w", err)
 	}
@@ -73,24 +73,24 @@ func Open(endorsement []byte) (c *attest.UVMClaims, about []byte, err error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("UVM endorsement: %w", err)
 	}
-	key, err := resolve(c.DID, chain)
+	key, err := resolveDID(c.DID, chain)
 	if err != nil {
 		return nil, nil, fmt.Errorf("UVM endorsement: %w", err)
 	}
 	if err := m.VerifyAny(key); err != nil {
 		return nil, nil, fmt.Errorf("UVM endorsement: %w", err)
 	}
-	return c, about, nil
+	return c, measurement, nil
 }
 
-// read returns the claims of an endorsement, of either generation.
-func read(m *cose.Sign1) (*attest.UVMClaims, []byte, error) {
+// parseUVMClaims returns the claims of an endorsement, of either generation.
+func parseUVMClaims(m *cose.Sign1) (*attest.UVMClaims, []byte, error) {
 	if m.Detached {
 		return nil, nil, errors.New("it has no payload")
 	}
 	claims, ok := m.Header.Map(labelClaims)
 	if !ok {
-		return readJSON(m)
+		return parseLegacyUVMClaims(m)
 	}
 	did, okDID := claims.Text(claimIssuer)
 	feed, okFeed := claims.Text(claimSubject)
@@ -103,27 +103,27 @@ func read(m *cose.Sign1) (*attest.UVMClaims, []byte, error) {
 	return &attest.UVMClaims{DID: did, Feed: feed, SVN: strconv.FormatUint(svn, 10)}, m.Payload, nil
 }
 
-func readJSON(m *cose.Sign1) (*attest.UVMClaims, []byte, error) {
+func parseLegacyUVMClaims(m *cose.Sign1) (*attest.UVMClaims, []byte, error) {
 	did, okDID := m.Header.Text("iss")
 	feed, okFeed := m.Header.Text("feed")
 	kind, _ := m.Header.Text(labelContentType)
 	if !okDID || !okFeed || kind != "application/json" {
 		return nil, nil, errors.New("its header needs an issuer and a feed, over application/json")
 	}
-	var p payload
+	var p uvmPayload
 	if json.Unmarshal(m.Payload, &p) != nil {
 		return nil, nil, errors.New("its payload is not the JSON of an endorsement")
 	}
-	about, err := hex.DecodeString(p.Measurement)
+	measurement, err := hex.DecodeString(p.Measurement)
 	if err != nil {
 		return nil, nil, errors.New("its measurement is not hexadecimal")
 	}
-	svn, err := version(p.SVN)
-	return &attest.UVMClaims{DID: did, Feed: feed, SVN: svn}, about, err
+	svn, err := parseSVN(p.SVN)
+	return &attest.UVMClaims{DID: did, Feed: feed, SVN: svn}, measurement, err
 }
 
-// version reads a number, or a text of one.
-func version(raw []byte) (string, error) {
+// parseSVN reads a number, or a text of one.
+func parseSVN(raw []byte) (string, error) {
 	var text string
 	if json.Unmarshal(raw, &text) != nil {
 		text = string(raw)

@@ -23,8 +23,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// signer endorses machines with its own certificates.
-type signer struct {
+// uvmSigner endorses machines with its own certificates.
+type uvmSigner struct {
 	key   *keys.PrivateKey
 	chain []any  // DER, leaf first
 	did   string // without the policies
@@ -32,7 +32,7 @@ type signer struct {
 
 var purpose = asn1.ObjectIdentifier{1, 2, 3, 4}
 
-func newSigner(t *testing.T) *signer {
+func newSigner(t *testing.T) *uvmSigner {
 	t.Helper()
 	must := func(err error) {
 		fixture.Check(t, err)
@@ -61,13 +61,13 @@ func newSigner(t *testing.T) *signer {
 	leafDER, err := x509.CreateCertificate(rand.Reader, leaf, ca, leafKey.Public(), caKey)
 	must(err)
 	sum := sha256.Sum256(caDER)
-	return &signer{
+	return &uvmSigner{
 		leafKey, []any{leafDER, caDER}, "did:x509:0:sha256:" +
 			base64.RawURLEncoding.EncodeToString(sum[:]),
 	}
 }
 
-func (s *signer) sign(t *testing.T, header map[any]any, payload []byte) []byte {
+func (s *uvmSigner) sign(t *testing.T, header map[any]any, payload []byte) []byte {
 	t.Helper()
 	protected := fixture.Must(cbor.Marshal(header))(t)
 	digest := fixture.Must(cose.ToBeSigned(cose.ES384, protected, payload))(t)
@@ -77,21 +77,21 @@ func (s *signer) sign(t *testing.T, header map[any]any, payload []byte) []byte {
 	}).Marshal()
 }
 
-// legacy returns the header of older endorsements, newer that of later ones.
-func (s *signer) legacy(did string) map[any]any {
+// legacyHeader returns the header of older endorsements, newer that of later ones.
+func (s *uvmSigner) legacyHeader(did string) map[any]any {
 	return map[any]any{
 		1: cose.ES384, 3: "application/json", 33: s.chain, "iss": did, "feed": "feed",
 	}
 }
 
-func (s *signer) newer(did string) map[any]any {
+func (s *uvmSigner) claimsHeader(did string) map[any]any {
 	return map[any]any{
 		1: cose.ES384, 33: s.chain, 258: -43, 259: "application/octet-stream",
 		15: map[any]any{1: did, 2: "feed", 6: 1600000000, "svn": 104},
 	}
 }
 
-func TestIdentifiers(t *testing.T) {
+func TestDIDs(t *testing.T) {
 	s := newSigner(t)
 	payload := []byte(`{"x-ms-sevsnpvm-launchmeasurement":"0102","x-ms-sevsnpvm-guestsvn":"7"}`)
 	for policy, want := range map[string]string{
@@ -120,7 +120,7 @@ func TestIdentifiers(t *testing.T) {
 		strings.Repeat("::eku:1.2.3.4", 9):        "did:x509",
 		"::subject:CN:" + strings.Repeat("long", 1000) + "": "did:x509",
 	} {
-		c, err := snp.Verify(s.sign(t, s.legacy(s.did+policy), payload), []byte{1, 2})
+		c, err := snp.Verify(s.sign(t, s.legacyHeader(s.did+policy), payload), []byte{1, 2})
 		fixture.Verdict(t, err, want, policy)
 		if err == nil && (c.SVN != "7" || c.Feed != "feed" || c.DID != s.did+policy) {
 			t.Errorf("%s: %+v", policy, c)
@@ -129,24 +129,25 @@ func TestIdentifiers(t *testing.T) {
 	for _, did := range []string{
 		"did:x509:1" + s.did[10:], strings.Replace(s.did, "sha256", "md5", 1), "did:web:0:sha256:x",
 	} {
-		if _, err := snp.Verify(s.sign(t, s.legacy(did+"::eku:1.2.3.4"), payload),
+		if _, err := snp.Verify(s.sign(t, s.legacyHeader(did+"::eku:1.2.3.4"), payload),
 			[]byte{1, 2}); err == nil {
 			t.Errorf("%s is an issuer", did)
 		}
 	}
 }
 
-func TestBothGenerations(t *testing.T) {
+func TestLegacyAndNewUVMHeaders(t *testing.T) {
 	s := newSigner(t)
 	did := s.did + "::eku:1.2.3.4"
-	c, err := snp.Verify(s.sign(t, s.newer(did), []byte{1, 2}), []byte{1, 2})
+	c, err := snp.Verify(s.sign(t, s.claimsHeader(did), []byte{1, 2}), []byte{1, 2})
 	if err != nil || c.SVN != "104" || c.Feed != "feed" || c.DID != did {
 		t.Fatalf("%+v, %v", c, err)
 	}
-	if _, err := snp.Verify(s.sign(t, s.newer(did), []byte{1, 3}), []byte{1, 2}); err == nil {
+	if _, err := snp.Verify(s.sign(t, s.claimsHeader(did), []byte{1, 3}), []byte{1, 2}); err ==
+		nil {
 		t.Error("a newer endorsement of another machine is accepted")
 	}
-	if _, err := snp.Verify(s.sign(t, s.newer(did), nil), nil); err == nil {
+	if _, err := snp.Verify(s.sign(t, s.claimsHeader(did), nil), nil); err == nil {
 		t.Error("an endorsement of nothing is accepted")
 	}
 	for name, change := range map[string]func(h map[any]any){
@@ -167,7 +168,7 @@ func TestBothGenerations(t *testing.T) {
 		"another algorithm": func(h map[any]any) { h[1] = cose.ES256 },
 		"RSA's algorithm":   func(h map[any]any) { h[1] = cose.PS384 },
 	} {
-		h := s.newer(did)
+		h := s.claimsHeader(did)
 		change(h)
 		if _, err := snp.Verify(s.sign(t, h, []byte{1, 2}), []byte{1, 2}); err == nil {
 			t.Errorf("%s: accepted", name)
@@ -189,7 +190,7 @@ func TestPayloads(t *testing.T) {
 		`[]`:                                                                       false,
 		``:                                                                         false,
 	} {
-		_, err := snp.Verify(s.sign(t, s.legacy(s.did+"::eku:1.2.3.4"), []byte(payload)),
+		_, err := snp.Verify(s.sign(t, s.legacyHeader(s.did+"::eku:1.2.3.4"), []byte(payload)),
 			[]byte{1, 2})
 		fixture.Equal(t, ok, err == nil, payload, err)
 	}

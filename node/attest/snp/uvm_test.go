@@ -64,7 +64,7 @@ func TestRecordedEndorsements(t *testing.T) {
 }
 
 // Only the unsigned header may change (a time stamp, which is not used). The claims never do.
-func TestFlippedBytesShow(t *testing.T) {
+func TestFlippedUVMBytesAreDetected(t *testing.T) {
 	b := fixture.Read(t, "attestation", "uvm", "int_svn.cose")
 	about := measurement(t, b)
 	m := fixture.Must(cose.ParseSign1(b))(t)

@@ -48,8 +48,8 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 		return nil, fmt.Errorf("SEV-SNP: endorsed TCB %.16q does not match reported TCB %s",
 			e.EndorsedTCB, r.TCB)
 	}
-	c := r.claims()
-	c.Expires = chain.expires()
+	c := r.buildClaims()
+	c.Expires = chain.notAfter()
 	if len(e.UVMEndorsements) > 0 {
 		endorsed, err := Verify(e.UVMEndorsements, r.Measurement[:])
 		if err != nil {
@@ -66,7 +66,7 @@ func (v *Verifier) Report(report, endorsements []byte) (*Report, *Endorsements, 
 	if err != nil {
 		return nil, nil, err
 	}
-	if err := v.acceptable(r); err != nil {
+	if err := v.checkPolicy(r); err != nil {
 		return nil, nil, err
 	}
 	e, err := ParseEndorsements(endorsements)
@@ -77,21 +77,21 @@ func (v *Verifier) Report(report, endorsements []byte) (*Report, *Endorsements, 
 	if roots == nil {
 		roots = AMD()
 	}
-	if v.AllowExpired && now.After(e.expires()) {
-		now = e.begins()
+	if v.AllowExpired && now.After(e.notAfter()) {
+		now = e.notBefore()
 	}
 	if err := e.verifyChain(r.Product, roots, now); err != nil {
 		return nil, nil, err
 	}
-	if err := e.notRevoked(v.CRLs, now); err != nil {
+	if err := e.checkRevocation(v.CRLs, now); err != nil {
 		return nil, nil, err
 	}
-	return r, e, e.signed(r)
+	return r, e, e.verifyReport(r)
 }
 
-// acceptable refuses guests that others could read or copy, and reports that the host requested
+// checkPolicy refuses guests that others could read or copy, and reports that the host requested
 // itself.
-func (v *Verifier) acceptable(r *Report) error {
+func (v *Verifier) checkPolicy(r *Report) error {
 	switch {
 	case r.signer.SigningKey == abi.NoneReportSigner:
 		return errors.New("SEV-SNP: the report is not signed")
@@ -109,10 +109,10 @@ func (v *Verifier) acceptable(r *Report) error {
 	return nil
 }
 
-// signed checks that the endorsed key signed the report, and that it belongs to the report's
+// verifyReport checks that the endorsed key signed the report, and that it belongs to the report's
 // processor and versions.
-func (e *Endorsements) signed(r *Report) error {
-	if _, err := e.key(); err != nil {
+func (e *Endorsements) verifyReport(r *Report) error {
+	if _, err := e.leafKey(); err != nil {
 		return err
 	}
 	der, err := abi.ReportToSignatureDER(r.raw)
@@ -122,36 +122,36 @@ func (e *Endorsements) signed(r *Report) error {
 	if e.Leaf.CheckSignature(x509.ECDSAWithSHA384, abi.SignedComponent(r.raw), der) != nil {
 		return errors.New("SEV-SNP: the endorsed key did not sign the report")
 	}
-	about, err := e.endorsed(r.Product)
+	leaf, err := e.parseLeafExtensions(r.Product)
 	switch {
 	case err != nil:
 		return err
-	case about.csp != r.VLEK || (about.chip != nil) == r.VLEK:
+	case leaf.csp != r.VLEK || (leaf.chip != nil) == r.VLEK:
 		return errors.New("SEV-SNP: the report was signed by another kind of key than the endorsed one")
-	case !r.VLEK && string(about.chip) != string(r.ChipID):
+	case !r.VLEK && string(leaf.chip) != string(r.ChipID):
 		return errors.New("SEV-SNP: the endorsements are for another processor")
-	case about.tcb != r.TCB:
+	case leaf.tcb != r.TCB:
 		return fmt.Errorf("SEV-SNP: the endorsements are for TCB %s, the report is of %s",
-			about.tcb, r.TCB)
+			leaf.tcb, r.TCB)
 	case e.TCB != "" && e.TCB != r.TCB.String():
 		return fmt.Errorf("SEV-SNP: endorsed TCB %s does not match reported TCB %s", e.TCB, r.TCB)
 	}
 	return nil
 }
 
-// expires returns the earliest end of a certificate.
-func (e *Endorsements) expires() time.Time {
+// notAfter returns the earliest end of a certificate.
+func (e *Endorsements) notAfter() time.Time {
 	return slices.MinFunc([]time.Time{e.Leaf.NotAfter, e.Intermediate.NotAfter, e.Root.NotAfter},
 		time.Time.Compare)
 }
 
-// begins returns the latest beginning of a certificate.
-func (e *Endorsements) begins() time.Time {
+// notBefore returns the latest beginning of a certificate.
+func (e *Endorsements) notBefore() time.Time {
 	return slices.MaxFunc([]time.Time{e.Leaf.NotBefore, e.Intermediate.NotBefore, e.Root.NotBefore},
 		time.Time.Compare)
 }
 
-func (r *Report) claims() *attest.Claims {
+func (r *Report) buildClaims() *attest.Claims {
 	return &attest.Claims{
 		Format: attest.FormatSNP, Measurement: hex.EncodeToString(r.Measurement[:]),
 		HostData:   hex.EncodeToString(r.HostData[:]),

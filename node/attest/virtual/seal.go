@@ -24,7 +24,7 @@ type keyFile struct{ key []byte }
 func NewSealer(path string, random io.Reader) (*attest.KeySealer, error) {
 	key, err := textfile.File(path, textfile.MaxText)
 	if errors.Is(err, os.ErrNotExist) {
-		key, err = makeKey(path, random)
+		key, err = createKeyFile(path, random)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the key for virtual sealing: %w", err)
@@ -35,8 +35,8 @@ func NewSealer(path string, random io.Reader) (*attest.KeySealer, error) {
 	return attest.NewSealer(keyFile{key}, random), nil
 }
 
-// makeKey writes the file under another name first, so that it never has half a key.
-func makeKey(path string, random io.Reader) ([]byte, error) {
+// createKeyFile writes the file under another name first, so that it never has half a key.
+func createKeyFile(path string, random io.Reader) ([]byte, error) {
 	key := make([]byte, keySize)
 	if _, err := io.ReadFull(random, key); err != nil {
 		return nil, err
@@ -59,17 +59,17 @@ func makeKey(path string, random io.Reader) ([]byte, error) {
 }
 
 // Newest implements attest.SealingKeys.
-func (k keyFile) Newest() (key, info []byte, err error) { return k.key, k.name(), nil }
+func (k keyFile) Newest() (key, info []byte, err error) { return k.key, k.keyID(), nil }
 
 // Again implements attest.SealingKeys.
 func (k keyFile) Again(info []byte) ([]byte, error) {
-	if !bytes.Equal(info, k.name()) {
+	if !bytes.Equal(info, k.keyID()) {
 		return nil, errors.New("it was sealed under the key of another file")
 	}
 	return k.key, nil
 }
 
-func (k keyFile) name() []byte {
+func (k keyFile) keyID() []byte {
 	sum := sha256.Sum256(append([]byte("concordat/virtual-seal/"), k.key...))
 	return sum[:8]
 }

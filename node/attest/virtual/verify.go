@@ -19,10 +19,11 @@ const (
 )
 
 var (
-	errQuote = errors.New("a virtual quote is an object with host_data, measurement and report_data, each once and nothing else")
-	errHost  = errors.New("the host data of a virtual quote is 64 lower-case hexadecimal digits")
-	errData  = errors.New("the report data of a virtual quote is 32 to 64 bytes in base64")
-	errText  = errors.New("the measurement of a virtual quote is 1 to 256 bytes of text")
+	errQuote    = errors.New("a virtual quote is an object with host_data, measurement and report_data, each once and nothing else")
+	errHostData = errors.New(
+		"the host data of a virtual quote is 64 lower-case hexadecimal digits")
+	errReportData  = errors.New("the report data of a virtual quote is 32 to 64 bytes in base64")
+	errMeasurement = errors.New("the measurement of a virtual quote is 1 to 256 bytes of text")
 )
 
 // Verifier reads virtual quotes. Anybody can write one, so only the form is checked: a service with
@@ -38,31 +39,31 @@ func (Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	if err := json.Unmarshal(e.Quote, &q); err != nil {
 		return nil, errQuote // the parser's own text quotes the input
 	}
-	again, err := q.marshal()
+	reencoded, err := q.marshalCanonical()
 	canonical, bad := jsondoc.Canonical(e.Quote) // CCF accepts any spaces and order
-	if err != nil || bad != nil || !bytes.Equal(again, canonical) {
+	if err != nil || bad != nil || !bytes.Equal(reencoded, canonical) {
 		return nil, errQuote // no unknown members, and names in the right case
 	}
 	host, err := hex.DecodeString(q.HostData)
 	if err != nil || len(host) != hostDataSize || hex.EncodeToString(host) != q.HostData {
-		return nil, errHost
+		return nil, errHostData
 	}
 	if q.Measurement == "" || len(q.Measurement) > maxMeasurement {
-		return nil, errText
+		return nil, errMeasurement
 	}
 	c := &attest.Claims{
 		Format: attest.FormatVirtual, Measurement: q.Measurement, HostData: q.HostData,
 	}
 	data, err := base64.StdEncoding.Strict().DecodeString(q.ReportData)
 	if err != nil || len(data) < len(attest.ReportData{}) || len(data) > len(c.ReportData) {
-		return nil, errData
+		return nil, errReportData
 	}
 	copy(c.ReportData[:], data)
 	return c, nil
 }
 
-// marshal encodes the quote as CCF does: members in order, no spaces.
-func (q *quote) marshal() ([]byte, error) {
+// marshalCanonical encodes the quote as CCF does: members in order, no spaces.
+func (q *quote) marshalCanonical() ([]byte, error) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
 	enc.SetEscapeHTML(false)

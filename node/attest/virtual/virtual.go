@@ -41,7 +41,7 @@ func (p *Provider) Attest(rd attest.ReportData) (*attest.Evidence, error) {
 		HostData:    p.hostData,
 		Measurement: Measurement,
 		ReportData:  base64.StdEncoding.EncodeToString(rd[:]),
-	}).marshal()
+	}).marshalCanonical()
 	if err != nil {
 		return nil, fmt.Errorf("virtual evidence: %w", err)
 	}

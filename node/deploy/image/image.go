@@ -30,8 +30,8 @@ import (
 	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
-// user owns /data, and the program runs as it. 65532 is what images without a shell usually take.
-const user = 65532
+// userID owns /data, and the program runs as it. 65532 is what images without a shell usually take.
+const userID = 65532
 
 func main() {
 	out := flag.String("out", "", "folder for the OCI layout, which must not exist")
@@ -40,41 +40,42 @@ func main() {
 	sgx := flag.String("sgx", "", "folder with a signed enclave, EGo and their libraries")
 	simulation := flag.Bool("simulation", false, "run that enclave in EGo's simulation")
 	flag.Parse()
-	v, err := ordinary, error(nil)
+	v, err := defaultVariant, error(nil)
 	if *sgx != "" {
 		v, err = sgxVariant(os.DirFS(*sgx), *simulation)
 	}
-	check(err)
-	digest, err := write(*out, *version, time.Unix(*seconds, 0).UTC(), v, flag.Args())
-	check(err)
+	exitOnError(err)
+	digest, err := writeLayout(*out, *version, time.Unix(*seconds, 0).UTC(), v, flag.Args())
+	exitOnError(err)
 	fmt.Println(digest)
 }
 
-func check(err error) {
+func exitOnError(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
 	}
 }
 
-// variant is what an image runs, and the files that it has beside the programs.
-type variant struct {
+// imageVariant is what an image runs, and the files that it has beside the programs.
+type imageVariant struct {
 	entrypoint, cmd, env []string
-	files                []file
+	files                []layerFile
 }
 
-var ordinary = variant{
+var defaultVariant = imageVariant{
 	entrypoint: []string{"/usr/bin/concordat"},
 	cmd:        []string{"node", "--config", "/etc/concordat/config.json"},
 }
 
-// write writes the layout and returns the digest of the image for all architectures. Programs are
-// given as ARCHITECTURE=FOLDER.
-func write(out, version string, at time.Time, v variant, programs []string) (string, error) {
+// writeLayout writes the layout and returns the digest of the image for all architectures. Programs
+// are given as ARCHITECTURE=FOLDER.
+func writeLayout(out, version string, at time.Time, v imageVariant,
+	programs []string) (string, error) {
 	if out == "" || version == "" || len(programs) == 0 {
 		return "", errors.New("want --out DIR --version NAME and ARCHITECTURE=FOLDER of the programs")
 	}
-	base, err := layer(at, merge(baseFiles(), v.files))
+	base, err := packLayer(at, mergeFiles(baseFiles(), v.files))
 	if err != nil {
 		return "", err
 	}
@@ -85,7 +86,7 @@ func write(out, version string, at time.Time, v variant, programs []string) (str
 		if err != nil {
 			return "", err
 		}
-		image, err := one(arch, version, at, v, base, files)
+		image, err := buildImage(arch, version, at, v, base, files)
 		if err != nil {
 			return "", err
 		}
@@ -106,10 +107,10 @@ func write(out, version string, at time.Time, v variant, programs []string) (str
 	return digest.String(), err
 }
 
-// one returns the image for one architecture.
-func one(arch, version string, at time.Time, v variant, base v1.Layer,
-	programs []file) (v1.Image, error) {
-	top, err := layer(at, programs)
+// buildImage returns the image for one architecture.
+func buildImage(arch, version string, at time.Time, v imageVariant, base v1.Layer,
+	programs []layerFile) (v1.Image, error) {
+	top, err := packLayer(at, programs)
 	if err != nil {
 		return nil, err
 	}
@@ -125,9 +126,9 @@ func one(arch, version string, at time.Time, v variant, base v1.Layer,
 	c = c.DeepCopy()
 	c.Architecture, c.OS, c.Created, c.History = arch, "linux", v1.Time{Time: at}, nil
 	c.Config = v1.Config{
-		User: fmt.Sprintf("%d:%d", user, user), WorkingDir: "/data", StopSignal: "SIGTERM",
+		User: fmt.Sprintf("%d:%d", userID, userID), WorkingDir: "/data", StopSignal: "SIGTERM",
 		Entrypoint: v.entrypoint, Cmd: v.cmd,
-		Env: append([]string{"PATH=/usr/bin", "SSL_CERT_FILE=" + roots}, v.env...),
+		Env: append([]string{"PATH=/usr/bin", "SSL_CERT_FILE=" + caBundlePath}, v.env...),
 		Labels: map[string]string{
 			"org.opencontainers.image.title":    "concordat",
 			"org.opencontainers.image.version":  version,
@@ -137,8 +138,8 @@ func one(arch, version string, at time.Time, v variant, base v1.Layer,
 	return mutate.ConfigFile(image, c)
 }
 
-// file is a file of a layer. A name that ends with a slash is a folder.
-type file struct {
+// layerFile is a file of a layer. A name that ends with a slash is a folder.
+type layerFile struct {
 	name  string
 	mode  int64
 	owner int
@@ -146,57 +147,57 @@ type file struct {
 }
 
 // programFiles returns the programs of a folder, in /usr/bin.
-func programFiles(dir string) ([]file, error) {
+func programFiles(dir string) ([]layerFile, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
 	}
-	files := []file{{name: "usr/", mode: 0o755}, {name: "usr/bin/", mode: 0o755}}
+	files := []layerFile{{name: "usr/", mode: 0o755}, {name: "usr/bin/", mode: 0o755}}
 	for _, e := range entries {
 		data, err := os.ReadFile(filepath.Join(dir, e.Name()))
 		if err != nil {
 			return nil, err
 		}
-		files = append(files, file{name: "usr/bin/" + e.Name(), mode: 0o755, data: data})
+		files = append(files, layerFile{name: "usr/bin/" + e.Name(), mode: 0o755, data: data})
 	}
 	return files, nil
 }
 
-// merge adds files to a list, except those whose names it has.
-func merge(list, more []file) []file {
+// mergeFiles adds files to a list, except those whose names it has.
+func mergeFiles(list, more []layerFile) []layerFile {
 	for _, f := range more {
-		if !slices.ContainsFunc(list, func(have file) bool { return have.name == f.name }) {
+		if !slices.ContainsFunc(list, func(have layerFile) bool { return have.name == f.name }) {
 			list = append(list, f)
 		}
 	}
 	return list
 }
 
-const roots = "/etc/ssl/certs/ca-certificates.crt"
+const caBundlePath = "/etc/ssl/certs/ca-certificates.crt"
 
 // baseFiles returns what all architectures share.
-func baseFiles() []file {
+func baseFiles() []layerFile {
 	var pems bytes.Buffer
 	for c := range bundle.Roots() {
 		_ = pem.Encode(&pems, &pem.Block{Type: "CERTIFICATE", Bytes: c.Certificate})
 	}
-	passwd := fmt.Sprintf("root:x:0:0::/:\nconcordat:x:%d:%d::/data:\n", user, user)
-	group := fmt.Sprintf("root:x:0:\nconcordat:x:%d:\n", user)
-	return []file{
-		{name: "data/", mode: 0o750, owner: user},
+	passwd := fmt.Sprintf("root:x:0:0::/:\nconcordat:x:%d:%d::/data:\n", userID, userID)
+	group := fmt.Sprintf("root:x:0:\nconcordat:x:%d:\n", userID)
+	return []layerFile{
+		{name: "data/", mode: 0o750, owner: userID},
 		{name: "etc/", mode: 0o755},
 		{name: "etc/group", mode: 0o644, data: []byte(group)},
 		{name: "etc/passwd", mode: 0o644, data: []byte(passwd)},
 		{name: "etc/ssl/", mode: 0o755},
 		{name: "etc/ssl/certs/", mode: 0o755},
-		{name: roots[1:], mode: 0o644, data: pems.Bytes()},
+		{name: caBundlePath[1:], mode: 0o644, data: pems.Bytes()},
 		{name: "tmp/", mode: 0o1777},
 	}
 }
 
-// layer packs files. They all have the same time, because nothing else may depend on when and where
-// the image is built.
-func layer(at time.Time, files []file) (v1.Layer, error) {
+// packLayer packs files. They all have the same time, because nothing else may depend on when and
+// where the image is built.
+func packLayer(at time.Time, files []layerFile) (v1.Layer, error) {
 	var packed bytes.Buffer
 	w := tar.NewWriter(&packed)
 	for _, f := range files {

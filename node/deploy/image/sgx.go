@@ -4,14 +4,14 @@ import "io/fs"
 
 // sgxVariant returns an image that runs a signed enclave. root has the enclave, EGo's loader and
 // their libraries. The loader is the first process: `ego run` would only wrap it.
-func sgxVariant(root fs.FS, simulation bool) (variant, error) {
-	v := variant{
+func sgxVariant(root fs.FS, simulation bool) (imageVariant, error) {
+	v := imageVariant{
 		entrypoint: []string{
 			"/opt/ego/bin/ego-host", "/opt/ego/share/ego-enclave:/opt/concordat/concordat-enclave",
 		},
 		// The enclave sees /data/node, and nothing else.
 		cmd:   []string{"node", "--config", "config.json"},
-		files: []file{{name: "data/node/", mode: 0o750, owner: user}},
+		files: []layerFile{{name: "data/node/", mode: 0o750, owner: userID}},
 	}
 	if simulation {
 		v.env = []string{"OE_SIMULATION=1"}
@@ -27,14 +27,14 @@ func sgxVariant(root fs.FS, simulation bool) (variant, error) {
 	return v, err
 }
 
-func readFile(root fs.FS, name string, e fs.DirEntry) (file, error) {
+func readFile(root fs.FS, name string, e fs.DirEntry) (layerFile, error) {
 	if e.IsDir() {
-		return file{name: name + "/", mode: 0o755}, nil
+		return layerFile{name: name + "/", mode: 0o755}, nil
 	}
 	info, err := e.Info()
 	if err != nil {
-		return file{}, err
+		return layerFile{}, err
 	}
 	data, err := fs.ReadFile(root, name)
-	return file{name: name, mode: int64(info.Mode().Perm()), data: data}, err
+	return layerFile{name: name, mode: int64(info.Mode().Perm()), data: data}, err
 }

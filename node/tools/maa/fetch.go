@@ -11,12 +11,12 @@ import (
 )
 
 const (
-	// keepKeys is how long an issuer's keys are trusted without a new request. They are never used
+	// keysTTL is how long an issuer's keys are trusted without a new request. They are never used
 	// after that, since the issuer may revoke one.
-	keepKeys = 24 * time.Hour
-	// askAgain is the least age of the keys at which a token with an unknown key causes a new
+	keysTTL = 24 * time.Hour
+	// minRefetchAge is the least age of the keys at which a token with an unknown key causes a new
 	// request.
-	askAgain = time.Minute
+	minRefetchAge = time.Minute
 )
 
 // ErrKeys means that an issuer's keys could not be fetched. The token itself may be valid.
@@ -28,9 +28,9 @@ var ErrKeys = errors.New("the keys of the token's issuer cannot be fetched")
 // replace them too.
 func FetchKeys(ctx context.Context, f *fetch.Fetcher, issuer string) func(id string) (*Key, error) {
 	return func(id string) (*Key, error) {
-		key, age, err := fetchKey(ctx, f, issuer, id, keepKeys)
-		if err != nil && age >= askAgain {
-			key, _, err = fetchKey(ctx, f, issuer, id, askAgain)
+		key, age, err := fetchKey(ctx, f, issuer, id, keysTTL)
+		if err != nil && age >= minRefetchAge {
+			key, _, err = fetchKey(ctx, f, issuer, id, minRefetchAge)
 		}
 		return key, err
 	}
@@ -38,13 +38,13 @@ func FetchKeys(ctx context.Context, f *fetch.Fetcher, issuer string) func(id str
 
 // fetchKey finds a key among those that are at most this old, and returns their age.
 func fetchKey(ctx context.Context, f *fetch.Fetcher, issuer, id string,
-	keep time.Duration) (*Key, time.Duration, error) {
+	maxAge time.Duration) (*Key, time.Duration, error) {
 	at, err := url.Parse(issuer)
 	if err != nil || at.Scheme != "https" || at.Host == "" {
 		return nil, 0, fmt.Errorf("%w: its address has the form https://HOST, not %.200q",
 			ErrKeys, issuer)
 	}
-	body, age, err := f.Get(ctx, at.JoinPath("certs").String(), keep, keySet)
+	body, age, err := f.Get(ctx, at.JoinPath("certs").String(), maxAge, validateKeySet)
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", ErrKeys, err)
 	}
@@ -56,7 +56,7 @@ func fetchKey(ctx context.Context, f *fetch.Fetcher, issuer, id string,
 	return key, age, err
 }
 
-func keySet(body []byte) error {
+func validateKeySet(body []byte) error {
 	_, err := ParseKeys(body)
 	return err
 }

@@ -21,11 +21,11 @@ import (
 // signing key.
 type keyServer struct {
 	*httptest.Server
-	asked  int
-	status int
-	kid    string
-	more   string // bytes after the keys
-	to     string // target of a redirection
+	requests   int
+	status     int
+	kid        string
+	trailer    string // bytes after the keys
+	redirectTo string // target of a redirection
 }
 
 func newFetcher(dir string) *fetch.Fetcher {
@@ -35,18 +35,18 @@ func newFetcher(dir string) *fetch.Fetcher {
 	}
 }
 
-func publish(t *testing.T) *keyServer {
+func startKeyServer(t *testing.T) *keyServer {
 	s := &keyServer{status: http.StatusOK, kid: "k1"}
 	s.Server = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		s.asked++
+		s.requests++
 		if r.URL.Path != "/certs" {
 			http.NotFound(w, r)
 			return
 		}
-		w.Header().Set("Location", s.to)
+		w.Header().Set("Location", s.redirectTo)
 		w.WriteHeader(s.status)
 		fmt.Fprintf(w, `{"keys":[{"kty":"RSA","kid":%q,"x5c":[%q]}]}%s`, s.kid,
-			base64.StdEncoding.EncodeToString(s.Certificate().Raw), s.more)
+			base64.StdEncoding.EncodeToString(s.Certificate().Raw), s.trailer)
 	}))
 	t.Cleanup(s.Close)
 	return s
@@ -54,8 +54,8 @@ func publish(t *testing.T) *keyServer {
 
 // Keys are kept for a day and no longer. A token with an unknown key causes a new request, but not
 // every such token does.
-func TestKeysOfWhoSignsTokens(t *testing.T) {
-	s, now, dir := publish(t), time.Now(), t.TempDir()
+func TestIssuerKeysAreCached(t *testing.T) {
+	s, now, dir := startKeyServer(t), time.Now(), t.TempDir()
 	f := newFetcher(dir)
 	f.HTTP, f.Now = s.Client(), func() time.Time { return now }
 	for _, step := range []struct {
@@ -77,13 +77,13 @@ func TestKeysOfWhoSignsTokens(t *testing.T) {
 		{"a new key", time.Minute, func() { s.kid = "k2" }, "k2", true, 1},
 		{"the one that it replaced", time.Second, nil, "k1", false, 0},
 	} {
-		now, s.asked = now.Add(step.later), 0
+		now, s.requests = now.Add(step.later), 0
 		if step.change != nil {
 			step.change()
 		}
 		key, err := maa.FetchKeys(t.Context(), f, s.URL+"/")(step.wanted)
-		if (err == nil) != step.ok || (key != nil) != step.ok || s.asked != step.asked {
-			t.Errorf("%s: %v, asked %d times, want %d", step.name, err, s.asked, step.asked)
+		if (err == nil) != step.ok || (key != nil) != step.ok || s.requests != step.asked {
+			t.Errorf("%s: %v, asked %d times, want %d", step.name, err, s.requests, step.asked)
 		}
 	}
 	names := fixture.Find(t, dir, "*")
@@ -96,23 +96,23 @@ func TestKeysOfWhoSignsTokens(t *testing.T) {
 }
 
 // Only the issuer's own server is trusted, and only over TLS.
-func TestKeysOfNobodyElse(t *testing.T) {
-	other := publish(t)
+func TestKeysComeOnlyFromTheIssuer(t *testing.T) {
+	other := startKeyServer(t)
 	for name, c := range map[string]struct {
 		change func(*keyServer, *fetch.Fetcher) (address string)
 		want   string
 		asked  int
 	}{
 		"sent elsewhere": {func(s *keyServer, _ *fetch.Fetcher) string {
-			s.status, s.to = http.StatusFound, other.URL+"/certs"
+			s.status, s.redirectTo = http.StatusFound, other.URL+"/certs"
 			return s.URL
 		}, "302 Found", 1},
 		"without end": {func(s *keyServer, _ *fetch.Fetcher) string {
-			s.more = strings.Repeat(" ", 1<<20)
+			s.trailer = strings.Repeat(" ", 1<<20)
 			return s.URL
 		}, "the answer is over 1048576 bytes", 1},
 		"no keys": {func(s *keyServer, _ *fetch.Fetcher) string {
-			s.more = "<html>"
+			s.trailer = "<html>"
 			return s.URL
 		}, "a key set is an object", 1},
 		"a certificate of a root that nobody trusts": {func(s *keyServer, f *fetch.Fetcher) string {
@@ -126,18 +126,19 @@ func TestKeysOfNobodyElse(t *testing.T) {
 			return s.URL
 		}, "refused", 0},
 	} {
-		s, dir := publish(t), t.TempDir()
+		s, dir := startKeyServer(t), t.TempDir()
 		f := newFetcher(dir)
 		f.HTTP = s.Client()
 		address := c.change(s, f)
 		key, err := maa.FetchKeys(t.Context(), f, address)("k1")
 		if key != nil || !errors.Is(err, maa.ErrKeys) || !strings.Contains(err.Error(), c.want) ||
-			s.asked != c.asked {
-			t.Errorf("%s: %v, asked %d times; want %q and %d", name, err, s.asked, c.want, c.asked)
+			s.requests != c.asked {
+			t.Errorf("%s: %v, asked %d times; want %q and %d", name, err, s.requests, c.want,
+				c.asked)
 		}
 		fixture.Alike(t, fixture.Find(t, dir, "*"), nil, name, "kept")
 	}
-	if other.asked != 0 {
+	if other.requests != 0 {
 		t.Error("the keys of whoever a server names were asked for")
 	}
 }

@@ -21,8 +21,8 @@ const (
 
 // Key is a signing key of a provider.
 type Key struct {
-	public       *rsa.PublicKey
-	begins, ends time.Time // of its certificate
+	public              *rsa.PublicKey
+	notBefore, notAfter time.Time // of its certificate
 }
 
 // Keys has the signing keys of a provider by their ids.

@@ -46,22 +46,22 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	if len(e.Quote) > maxToken {
 		return nil, fmt.Errorf("a token has at most %d bytes, not %d", maxToken, len(e.Quote))
 	}
-	signed, signature, ok := cutLast(string(e.Quote))
+	signed, signature, ok := cutLastDot(string(e.Quote))
 	header, payload, two := strings.Cut(signed, ".")
 	if !ok || !two {
 		return nil, errors.New("the token does not have three parts")
 	}
-	if err := v.signed(header, signed, signature); err != nil {
+	if err := v.verifySignature(header, signed, signature); err != nil {
 		return nil, err
 	}
-	var s statement
-	if err := decode(payload, &s); err != nil {
+	var s tokenClaims
+	if err := decodeTokenPart(payload, &s); err != nil {
 		return nil, fmt.Errorf("the token's claims: %w", err)
 	}
-	if err := v.current(&s); err != nil {
+	if err := v.checkIssuerAndValidity(&s); err != nil {
 		return nil, err
 	}
-	c, err := s.claims()
+	c, err := s.toClaims()
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	return c, nil
 }
 
-func cutLast(s string) (before, after string, ok bool) {
+func cutLastDot(s string) (before, after string, ok bool) {
 	i := strings.LastIndexByte(s, '.')
 	if i < 0 {
 		return s, "", false
@@ -79,15 +79,15 @@ func cutLast(s string) (before, after string, ok bool) {
 	return s[:i], s[i+1:], true
 }
 
-// signed checks the signature, RFC 7515. The header only chooses among the provider's keys, not how
-// they are used.
-func (v *Verifier) signed(header, text, signature string) error {
+// verifySignature checks the signature, RFC 7515. The header only chooses among the provider's
+// keys, not how they are used.
+func (v *Verifier) verifySignature(header, text, signature string) error {
 	var h struct {
 		Alg  string          `json:"alg"`
 		Kid  string          `json:"kid"`
 		Crit json.RawMessage `json:"crit"`
 	}
-	if err := decode(header, &h); err != nil {
+	if err := decodeTokenPart(header, &h); err != nil {
 		return fmt.Errorf("the token's header: %w", err)
 	}
 	if h.Alg != "RS256" || h.Crit != nil || h.Kid == "" || len(h.Kid) > maxKeyID {
@@ -97,7 +97,7 @@ func (v *Verifier) signed(header, text, signature string) error {
 	if err != nil {
 		return err
 	}
-	if now := v.Now(); now.Before(key.begins.Add(-leeway)) || now.After(key.ends) {
+	if now := v.Now(); now.Before(key.notBefore.Add(-leeway)) || now.After(key.notAfter) {
 		return errors.New("the provider's key has expired or is not valid yet")
 	}
 	raw, err := base64.RawURLEncoding.Strict().DecodeString(signature)
@@ -111,7 +111,7 @@ func (v *Verifier) signed(header, text, signature string) error {
 	return nil
 }
 
-func (v *Verifier) current(s *statement) error {
+func (v *Verifier) checkIssuerAndValidity(s *tokenClaims) error {
 	now := v.Now()
 	switch {
 	// Azure's policies write a slash at the end
@@ -125,8 +125,8 @@ func (v *Verifier) current(s *statement) error {
 	return nil
 }
 
-// decode reads one part of a token.
-func decode(part string, into any) error {
+// decodeTokenPart reads one part of a token.
+func decodeTokenPart(part string, into any) error {
 	b, err := base64.RawURLEncoding.Strict().DecodeString(part)
 	if err != nil {
 		return errors.New("not base64url")

@@ -72,9 +72,11 @@ func (p *provider) token(t testing.TB, header, claims any) string {
 	return in + "." + base64.RawURLEncoding.EncodeToString(s)
 }
 
-var good = object{"alg": "RS256", "kid": "k1", "typ": "JWT", "jku": "https://evil.example/certs"}
+var validHeader = object{
+	"alg": "RS256", "kid": "k1", "typ": "JWT", "jku": "https://evil.example/certs",
+}
 
-func common(more object) object {
+func commonClaims(more object) object {
 	c := object{
 		"iss": issuer, "exp": now.Add(time.Hour).Unix(), "nbf": now.Unix(),
 		"iat": now.Unix(), "x-ms-ver": "1.0",
@@ -83,8 +85,8 @@ func common(more object) object {
 	return c
 }
 
-func sgx() object {
-	return common(object{
+func sgxClaims() object {
+	return commonClaims(object{
 		"x-ms-attestation-type": "sgx", "x-ms-sgx-is-debuggable": false,
 		"x-ms-sgx-mrenclave": strings.Repeat("ab", 32),
 		"x-ms-sgx-mrsigner":  strings.Repeat("cd", 32), "x-ms-sgx-product-id": 1, "x-ms-sgx-svn": 2,
@@ -92,9 +94,9 @@ func sgx() object {
 	})
 }
 
-func snp() object {
+func snpClaims() object {
 	key := attest.BindKey([]byte("key"))
-	return common(object{
+	return commonClaims(object{
 		"x-ms-attestation-type": "sevsnpvm", "x-ms-compliance-status": "azure-compliant-uvm",
 		"x-ms-sevsnpvm-is-debuggable":     false,
 		"x-ms-sevsnpvm-migration-allowed": false,
@@ -104,18 +106,18 @@ func snp() object {
 	})
 }
 
-func verifier(keys maa.Keys) *maa.Verifier {
+func newVerifier(keys maa.Keys) *maa.Verifier {
 	return &maa.Verifier{Now: clock, Issuer: issuer, Keys: keys.Find}
 }
 
-func check(v *maa.Verifier, token string) (*attest.Claims, error) {
+func verifyToken(v *maa.Verifier, token string) (*attest.Claims, error) {
 	return v.Verify(&attest.Evidence{Format: attest.FormatMAA, Quote: []byte(token)})
 }
 
 func TestTokensOfBothPlatforms(t *testing.T) {
 	p := newProvider(t)
-	v := verifier(p.keys(t))
-	c := fixture.Must(check(v, p.token(t, good, sgx())))(t)
+	v := newVerifier(p.keys(t))
+	c := fixture.Must(verifyToken(v, p.token(t, validHeader, sgxClaims())))(t)
 	if c.Format != attest.FormatMAA || c.Measurement != strings.Repeat("ab", 32) ||
 		!c.BoundTo([]byte("key")) ||
 		*c.Enclave != (attest.EnclaveClaims{
@@ -123,7 +125,7 @@ func TestTokensOfBothPlatforms(t *testing.T) {
 		}) || !c.Expires.Equal(now.Add(time.Hour)) {
 		t.Errorf("%+v %+v", c, c.Enclave)
 	}
-	c = fixture.Must(check(v, p.token(t, good, snp())))(t)
+	c = fixture.Must(verifyToken(v, p.token(t, validHeader, snpClaims())))(t)
 	if c.Measurement != strings.Repeat("ab", 48) || c.HostData != strings.Repeat("ef", 32) ||
 		!c.BoundTo([]byte("key")) || c.Status != "azure-compliant-uvm" || c.Enclave != nil {
 		t.Errorf("%+v", c)
@@ -132,45 +134,49 @@ func TestTokensOfBothPlatforms(t *testing.T) {
 
 func TestOnlyTheProvidersSignatureCounts(t *testing.T) {
 	p, thief := newProvider(t), newProvider(t)
-	v := verifier(p.keys(t))
-	valid := p.token(t, good, snp())
+	v := newVerifier(p.keys(t))
+	valid := p.token(t, validHeader, snpClaims())
 	parts := strings.Split(valid, ".")
-	header := func(more object) object { h := maps.Clone(good); maps.Copy(h, more); return h }
+	header := func(more object) object {
+		h := maps.Clone(validHeader)
+		maps.Copy(h, more)
+		return h
+	}
 	mac := func() string {
-		in := unsigned(t, header(object{"alg": "HS256"}), snp())
+		in := unsigned(t, header(object{"alg": "HS256"}), snpClaims())
 		h := hmac.New(sha256.New, p.der)
 		h.Write([]byte(in))
 		return in + "." + base64.RawURLEncoding.EncodeToString(h.Sum(nil))
 	}
 	stolen := base64.StdEncoding.EncodeToString(thief.der)
 	for name, token := range map[string]string{
-		"none":              unsigned(t, header(object{"alg": "none"}), snp()) + ".",
-		"None":              unsigned(t, header(object{"alg": "None"}), snp()) + ".",
-		"no algorithm":      p.token(t, object{"kid": "k1"}, snp()),
+		"none":              unsigned(t, header(object{"alg": "none"}), snpClaims()) + ".",
+		"None":              unsigned(t, header(object{"alg": "None"}), snpClaims()) + ".",
+		"no algorithm":      p.token(t, object{"kid": "k1"}, snpClaims()),
 		"no signature":      parts[0] + "." + parts[1] + ".",
 		"two parts":         parts[0] + "." + parts[1],
 		"four parts":        valid + ".x",
 		"HMAC with the key": mac(),
-		"RS512 by name":     p.token(t, header(object{"alg": "RS512"}), snp()),
-		"another's key":     thief.token(t, good, snp()),
+		"RS512 by name":     p.token(t, header(object{"alg": "RS512"}), snpClaims()),
+		"another's key":     thief.token(t, validHeader, snpClaims()),
 		"a key of its own": thief.token(t,
-			header(object{"x5c": []string{stolen}, "jwk": object{}}), snp()),
-		"an unknown key": thief.token(t, header(object{"kid": "k2"}), snp()),
-		"no key named":   p.token(t, header(object{"kid": ""}), snp()),
+			header(object{"x5c": []string{stolen}, "jwk": object{}}), snpClaims()),
+		"an unknown key": thief.token(t, header(object{"kid": "k2"}), snpClaims()),
+		"no key named":   p.token(t, header(object{"kid": ""}), snpClaims()),
 		"critical extensions": p.token(t,
-			header(object{"crit": []string{"b64"}, "b64": false}), snp()),
+			header(object{"crit": []string{"b64"}, "b64": false}), snpClaims()),
 		"claims of another one": parts[0] + "." +
-			strings.Split(p.token(t, good, sgx()), ".")[1] + "." + parts[2],
+			strings.Split(p.token(t, validHeader, sgxClaims()), ".")[1] + "." + parts[2],
 		"stray bits in the last": valid[:len(valid)-1] + "B",
 		"nothing":                "",
 		"endless":                strings.Repeat("a", 1<<20),
 	} {
-		if c, err := check(v, token); err == nil || len(err.Error()) > 200 {
+		if c, err := verifyToken(v, token); err == nil || len(err.Error()) > 200 {
 			t.Errorf("%s: %+v, %v", name, c, err)
 		}
 	}
 	brought := &attest.Evidence{
-		Format: attest.FormatMAA, Quote: []byte(thief.token(t, good, snp())),
+		Format: attest.FormatMAA, Quote: []byte(thief.token(t, validHeader, snpClaims())),
 		Endorsements: thief.jwks(t, "k1"),
 	}
 	if _, err := v.Verify(brought); err == nil {
@@ -185,43 +191,45 @@ func TestClaimsThatAreRefused(t *testing.T) {
 		change object
 		want   string // "" for accepted
 	}{
-		"expired":                 {snp(), object{"exp": now.Unix()}, "expired"},
-		"no end":                  {snp(), object{"exp": nil}, "expired"},
-		"a clock that is ahead":   {snp(), object{"nbf": now.Add(30 * time.Second).Unix()}, ""},
-		"from later":              {snp(), object{"nbf": now.Add(time.Hour).Unix()}, "not valid yet"},
-		"another provider":        {snp(), object{"iss": "https://other.example"}, "another provider"},
-		"with a slash at the end": {snp(), object{"iss": issuer + "/"}, ""},
-		"a TDX machine":           {snp(), object{"x-ms-attestation-type": "tdxvm"}, "the machine's own quote"},
-		"a plain virtual machine": {snp(), object{"x-ms-attestation-type": "azurevm"}, "neither"},
-		"debugging SNP":           {snp(), object{"x-ms-sevsnpvm-is-debuggable": true}, "debug"},
-		"debugging SGX":           {sgx(), object{"x-ms-sgx-is-debuggable": true}, "debug"},
-		"another name, folded": {sgx(), object{
+		"expired": {snpClaims(), object{"exp": now.Unix()}, "expired"},
+		"no end":  {snpClaims(), object{"exp": nil}, "expired"},
+		"a clock that is ahead": {
+			snpClaims(), object{"nbf": now.Add(30 * time.Second).Unix()}, "",
+		},
+		"from later":              {snpClaims(), object{"nbf": now.Add(time.Hour).Unix()}, "not valid yet"},
+		"another provider":        {snpClaims(), object{"iss": "https://other.example"}, "another provider"},
+		"with a slash at the end": {snpClaims(), object{"iss": issuer + "/"}, ""},
+		"a TDX machine":           {snpClaims(), object{"x-ms-attestation-type": "tdxvm"}, "the machine's own quote"},
+		"a plain virtual machine": {snpClaims(), object{"x-ms-attestation-type": "azurevm"}, "neither"},
+		"debugging SNP":           {snpClaims(), object{"x-ms-sevsnpvm-is-debuggable": true}, "debug"},
+		"debugging SGX":           {sgxClaims(), object{"x-ms-sgx-is-debuggable": true}, "debug"},
+		"another name, folded": {sgxClaims(), object{
 			"x-ms-sgx-is-debuggable": true, "x-m\u017f-sgx-is-debuggable": false,
 		}, "debug"},
-		"debugging not said":   {sgx(), object{"x-ms-sgx-is-debuggable": nil}, "lacks claims"},
-		"migration":            {snp(), object{"x-ms-sevsnpvm-migration-allowed": true}, "migration"},
-		"migration not said":   {snp(), object{"x-ms-sevsnpvm-migration-allowed": nil}, "lacks claims"},
-		"a short measurement":  {snp(), object{"x-ms-sevsnpvm-launchmeasurement": "ab"}, "lacks claims"},
-		"upper case":           {snp(), object{"x-ms-sevsnpvm-hostdata": strings.Repeat("EF", 32)}, "lacks claims"},
-		"half the report data": {snp(), object{"x-ms-sevsnpvm-reportdata": strings.Repeat("00", 32)}, "report data"},
-		"no report data":       {sgx(), object{"x-ms-sgx-ehd": nil}, "lacks claims"},
-		"whole report data":    {sgx(), object{"x-ms-sgx-report-data": strings.Repeat("01", 64)}, ""},
-		"a text for a number":  {sgx(), object{"x-ms-sgx-svn": "2"}, "JSON"},
+		"debugging not said":   {sgxClaims(), object{"x-ms-sgx-is-debuggable": nil}, "lacks claims"},
+		"migration":            {snpClaims(), object{"x-ms-sevsnpvm-migration-allowed": true}, "migration"},
+		"migration not said":   {snpClaims(), object{"x-ms-sevsnpvm-migration-allowed": nil}, "lacks claims"},
+		"a short measurement":  {snpClaims(), object{"x-ms-sevsnpvm-launchmeasurement": "ab"}, "lacks claims"},
+		"upper case":           {snpClaims(), object{"x-ms-sevsnpvm-hostdata": strings.Repeat("EF", 32)}, "lacks claims"},
+		"half the report data": {snpClaims(), object{"x-ms-sevsnpvm-reportdata": strings.Repeat("00", 32)}, "report data"},
+		"no report data":       {sgxClaims(), object{"x-ms-sgx-ehd": nil}, "lacks claims"},
+		"whole report data":    {sgxClaims(), object{"x-ms-sgx-report-data": strings.Repeat("01", 64)}, ""},
+		"a text for a number":  {sgxClaims(), object{"x-ms-sgx-svn": "2"}, "JSON"},
 	} {
 		maps.Copy(c.claims, c.change)
-		_, err := check(verifier(p.keys(t)), p.token(t, good, c.claims))
+		_, err := verifyToken(newVerifier(p.keys(t)), p.token(t, validHeader, c.claims))
 		fixture.Verdict(t, err, c.want, name)
 	}
-	v := verifier(p.keys(t))
+	v := newVerifier(p.keys(t))
 	v.AllowDebug = true
-	claims := snp()
+	claims := snpClaims()
 	claims["x-ms-sevsnpvm-is-debuggable"] = true
-	if c, err := check(v, p.token(t, good, claims)); err != nil || !c.Debug {
+	if c, err := verifyToken(v, p.token(t, validHeader, claims)); err != nil || !c.Debug {
 		t.Errorf("allowed debugging: %+v, %v", c, err)
 	}
 	v.Now = func() time.Time { return now.AddDate(2, 0, 0) }
 	claims["exp"] = now.AddDate(3, 0, 0).Unix()
-	fixture.Fails(t, fixture.Err(check(v, p.token(t, good, claims))),
+	fixture.Fails(t, fixture.Err(verifyToken(v, p.token(t, validHeader, claims))),
 		"key has expired or is not valid yet", "a key that ended")
 }
 
@@ -251,11 +259,11 @@ func TestKeySetsThatAreRefused(t *testing.T) {
 
 func FuzzVerify(f *testing.F) {
 	p := newProvider(f)
-	v := verifier(p.keys(f))
-	f.Add(p.token(f, good, snp()))
-	f.Add(p.token(f, good, sgx()))
+	v := newVerifier(p.keys(f))
+	f.Add(p.token(f, validHeader, snpClaims()))
+	f.Add(p.token(f, validHeader, sgxClaims()))
 	f.Fuzz(func(t *testing.T, token string) {
-		if c, err := check(v, token); err == nil && !c.BoundTo([]byte("key")) {
+		if c, err := verifyToken(v, token); err == nil && !c.BoundTo([]byte("key")) {
 			t.Errorf("%+v", c)
 		}
 	})
@@ -272,8 +280,8 @@ func FuzzKeys(f *testing.F) {
 
 func BenchmarkVerify(b *testing.B) {
 	p := newProvider(b)
-	v, token := verifier(p.keys(b)), p.token(b, good, snp())
+	v, token := newVerifier(p.keys(b)), p.token(b, validHeader, snpClaims())
 	for b.Loop() {
-		fixture.Must(check(v, token))(b)
+		fixture.Must(verifyToken(v, token))(b)
 	}
 }

@@ -7,7 +7,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func read(t testing.TB, size string) *Manifest {
+func readManifest(t testing.TB, size string) *Manifest {
 	t.Helper()
 	text := fixture.File(t, fixture.Root(t), "node/attest/device", size+".json")
 	return fixture.Must(Parse(text))(t)
@@ -15,7 +15,7 @@ func read(t testing.TB, size string) *Manifest {
 
 func TestOurManifestsAreClean(t *testing.T) {
 	for size, heap := range map[string]int{"small": 2 << 10, "medium": 8 << 10, "large": 64 << 10} {
-		m := read(t, size)
+		m := readManifest(t, size)
 		if found := Lint(m, Build{LargeHeap: size == "large"}); len(found) > 0 {
 			t.Errorf("%s: %+v", size, found)
 		}
@@ -76,7 +76,7 @@ func TestEachRuleFinds(t *testing.T) {
 				})
 		}, "mounts[1].target", Error},
 	} {
-		m := read(t, "small")
+		m := readManifest(t, "small")
 		c.spoil(m)
 		hit := false
 		for _, f := range Lint(m, Build{}) {
@@ -102,7 +102,7 @@ func TestManifestsAreReadStrictly(t *testing.T) {
 }
 
 func FuzzManifest(f *testing.F) {
-	text := fixture.Encode(f, read(f, "small"))
+	text := fixture.Encode(f, readManifest(f, "small"))
 	f.Add(text)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		m, err := Parse(text)

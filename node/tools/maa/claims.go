@@ -18,8 +18,8 @@ const (
 	typeTDX = "tdxvm"
 )
 
-// statement has the claims that are used here, with the names that Azure documents.
-type statement struct {
+// tokenClaims has the claims that are used here, with the names that Azure documents.
+type tokenClaims struct {
 	Issuer     string `json:"iss"`
 	Expires    int64  `json:"exp"`
 	NotBefore  int64  `json:"nbf"`
@@ -48,66 +48,67 @@ const (
 	sizeHostData = 32
 )
 
-func (s *statement) claims() (*attest.Claims, error) {
+func (s *tokenClaims) toClaims() (*attest.Claims, error) {
 	c := &attest.Claims{
 		Format: attest.FormatMAA, Status: s.Compliance, Expires: time.Unix(s.Expires, 0).UTC(),
 	}
 	switch s.Type {
 	case typeSGX:
-		return c, s.sgx(c)
+		return c, s.fillSGXClaims(c)
 	case typeSNP:
-		return c, s.snp(c)
+		return c, s.fillSNPClaims(c)
 	case typeTDX:
 		return nil, errors.New("the token is about a TDX machine (tdxvm), of which only quotes are verified here: ask for the machine's own quote")
 	}
 	return nil, errors.New("the token is about neither an SGX enclave nor an SEV-SNP machine with evidence of its own")
 }
 
-func (s *statement) sgx(c *attest.Claims) error {
-	if s.SGXDebug == nil || !digest(s.Enclave, sizeSGX) || !digest(s.Signer, sizeSGX) {
-		return incomplete(s.Type)
+func (s *tokenClaims) fillSGXClaims(c *attest.Claims) error {
+	if s.SGXDebug == nil || !isHexDigest(s.Enclave, sizeSGX) || !isHexDigest(s.Signer, sizeSGX) {
+		return missingClaimsError(s.Type)
 	}
 	c.Measurement, c.Debug = s.Enclave, *s.SGXDebug
 	c.Enclave = &attest.EnclaveClaims{Signer: s.Signer, ProductID: s.Product, SVN: s.SVN}
 	if s.ReportData != "" {
-		return reportData(c, s.ReportData)
+		return setReportData(c, s.ReportData)
 	}
 	held, err := base64.RawURLEncoding.DecodeString(s.Held)
 	if err != nil || len(held) == 0 {
-		return incomplete(s.Type)
+		return missingClaimsError(s.Type)
 	}
 	sum := sha256.Sum256(held)
 	copy(c.ReportData[:], sum[:])
 	return nil
 }
 
-func (s *statement) snp(c *attest.Claims) error {
-	if s.SNPDebug == nil || s.Migratable == nil || !digest(s.Launch, sizeSNP) ||
-		!digest(s.HostData, sizeHostData) {
-		return incomplete(s.Type)
+func (s *tokenClaims) fillSNPClaims(c *attest.Claims) error {
+	if s.SNPDebug == nil || s.Migratable == nil || !isHexDigest(s.Launch, sizeSNP) ||
+		!isHexDigest(s.HostData, sizeHostData) {
+		return missingClaimsError(s.Type)
 	}
 	if *s.Migratable {
 		return errors.New("the machine's policy allows migration: there could be two copies of it")
 	}
 	c.Measurement, c.HostData, c.Debug = s.Launch, s.HostData, *s.SNPDebug
-	return reportData(c, s.SNPReport)
+	return setReportData(c, s.SNPReport)
 }
 
-// reportData reads the report data, which must have its full length.
-func reportData(c *attest.Claims, text string) error {
-	if !digest(text, len(c.ReportData)) {
+// setReportData reads the report data, which must have its full length.
+func setReportData(c *attest.Claims, text string) error {
+	if !isHexDigest(text, len(c.ReportData)) {
 		return errors.New("the token's report data is not 128 hexadecimal digits")
 	}
 	_, err := hex.Decode(c.ReportData[:], []byte(text))
 	return err
 }
 
-// digest reports whether a text is a digest of that many bytes in lower-case hex, as in the tables.
-func digest(text string, size int) bool {
+// isHexDigest reports whether a text is a digest of that many bytes in lower-case hex, as in the
+// tables.
+func isHexDigest(text string, size int) bool {
 	b, err := hex.DecodeString(text)
 	return err == nil && len(b) == size && hex.EncodeToString(b) == text
 }
 
-func incomplete(kind string) error {
+func missingClaimsError(kind string) error {
 	return fmt.Errorf("the token lacks claims that belong to evidence of type %s", kind)
 }

@@ -18,9 +18,9 @@ type Info struct {
 	// how levels are compared; 0 is the only way so far
 	Type int `json:"tcbType"`
 	// older form, before module versions were told apart
-	Module     *tdxModule `json:"tdxModule"`
-	Identities []identity `json:"tdxModuleIdentities"` // newer form
-	Levels     []platform `json:"tcbLevels"`
+	Module     *tdxModule       `json:"tdxModule"`
+	Identities []moduleIdentity `json:"tdxModuleIdentities"` // newer form
+	Levels     []platformLevel  `json:"tcbLevels"`
 }
 
 // tdxModule describes Intel's TDX module.
@@ -30,33 +30,33 @@ type tdxModule struct {
 	AttributesMask string `json:"attributesMask"`
 }
 
-type identity struct {
+type moduleIdentity struct {
 	tdxModule
-	ID     string   `json:"id"`
-	Levels []module `json:"tcbLevels"`
+	ID     string     `json:"id"`
+	Levels []svnLevel `json:"tcbLevels"`
 }
 
-type platform struct {
-	TCB components `json:"tcb"`
+type platformLevel struct {
+	TCB componentSVNs `json:"tcb"`
 	Level
 }
 
-const parts = 16 // number of versions of a processor, and of a TDX module with its loader
+const componentCount = 16 // number of versions of a processor, and of a TDX module with its loader
 
-// components are the least versions for a level.
-type components struct {
-	sgx, tdx [parts]uint8
+// componentSVNs are the least versions for a level.
+type componentSVNs struct {
+	sgx, tdx [componentCount]uint8
 	pce      uint16
 }
 
 // UnmarshalJSON reads versions in either form: TCB info 3 has lists, and TCB info 2 has members
 // sgxtcbcomp01svn to sgxtcbcomp16svn.
-func (c *components) UnmarshalJSON(b []byte) error {
-	type part struct{ SVN *uint8 }
+func (c *componentSVNs) UnmarshalJSON(b []byte) error {
+	type component struct{ SVN *uint8 }
 	var lists struct {
-		SGX []part  `json:"sgxtcbcomponents"`
-		TDX []part  `json:"tdxtcbcomponents"`
-		PCE *uint16 `json:"pcesvn"`
+		SGX []component `json:"sgxtcbcomponents"`
+		TDX []component `json:"tdxtcbcomponents"`
+		PCE *uint16     `json:"pcesvn"`
 	}
 	if err := json.Unmarshal(b, &lists); err != nil {
 		return err
@@ -66,20 +66,23 @@ func (c *components) UnmarshalJSON(b []byte) error {
 		if err := json.Unmarshal(b, &members); err != nil {
 			return err
 		}
-		for i := range parts {
+		for i := range componentCount {
 			n, found := members[fmt.Sprintf("sgxtcbcomp%02dsvn", i+1)]
 			svn := uint8(n)
 			if !found || uint16(svn) != n {
 				return errors.New("a component has no version")
 			}
-			lists.SGX = append(lists.SGX, part{&svn})
+			lists.SGX = append(lists.SGX, component{&svn})
 		}
 	}
-	if lists.PCE == nil || len(lists.SGX) != parts || lists.TDX != nil && len(lists.TDX) != parts {
+	if lists.PCE == nil || len(lists.SGX) != componentCount || lists.TDX != nil && len(lists.TDX) !=
+		componentCount {
 		return errors.New("a level does not name all versions")
 	}
 	c.pce = *lists.PCE
-	for dst, from := range map[*[parts]uint8][]part{&c.sgx: lists.SGX, &c.tdx: lists.TDX} {
+	for dst, from := range map[*[componentCount]uint8][]component{
+		&c.sgx: lists.SGX, &c.tdx: lists.TDX,
+	} {
 		for i, p := range from {
 			if p.SVN == nil {
 				return errors.New("a component has no version")
@@ -93,7 +96,7 @@ func (c *components) UnmarshalJSON(b []byte) error {
 // ParseInfo reads TCB info for one kind of quote.
 func ParseInfo(text []byte, signer *ecdsa.PublicKey, tee TEE) (*Info, error) {
 	i := &Info{}
-	if err := open(text, "tcbInfo", signer, i); err != nil {
+	if err := verifyDocument(text, "tcbInfo", signer, i); err != nil {
 		return nil, err
 	}
 	if i.Version == 2 && i.ID == "" {
@@ -114,13 +117,13 @@ func ParseInfo(text []byte, signer *ecdsa.PublicKey, tee TEE) (*Info, error) {
 func (i *Info) Judge(p *Platform, td *TD) (Level, error) {
 	var fmspc [6]byte
 	var pce [2]byte
-	if !digits(fmspc[:], i.FMSPC) || !digits(pce[:], i.PCEID) ||
+	if !decodeHexInto(fmspc[:], i.FMSPC) || !decodeHexInto(pce[:], i.PCEID) ||
 		fmspc != p.FMSPC || pce != p.PCEID {
 		return Level{},
 			fmt.Errorf("the TCB info is about processors %.12q, the quote is by one of %x",
 				i.FMSPC, p.FMSPC)
 	}
-	level, found := i.level(p, td)
+	level, found := i.findPlatformLevel(p, td)
 	if !found {
 		return Level{},
 			errors.New("the platform is older than any that Intel knows: update its firmware")
@@ -128,46 +131,46 @@ func (i *Info) Judge(p *Platform, td *TD) (Level, error) {
 	if td == nil {
 		return level, nil
 	}
-	module, err := i.module(td)
+	module, err := i.findModuleLevel(td)
 	if err != nil {
 		return Level{}, err
 	}
 	return level.Under(module), nil
 }
 
-func (i *Info) level(p *Platform, td *TD) (Level, bool) {
+func (i *Info) findPlatformLevel(p *Platform, td *TD) (Level, bool) {
 	for _, l := range i.Levels {
-		if p.PCESVN >= l.TCB.pce && reaches(p.Components[:], l.TCB.sgx[:]) &&
-			(td == nil || reachesTDX(td, &l.TCB)) {
+		if p.PCESVN >= l.TCB.pce && meetsMinSVNs(p.Components[:], l.TCB.sgx[:]) &&
+			(td == nil || meetsMinTDXSVNs(td, &l.TCB)) {
 			return l.Level, true
 		}
 	}
 	return Level{}, false
 }
 
-// reachesTDX compares the versions of a TDX module. If the second version is set, it says which
-// module this is, and the first is that module's own version. Both are left out then.
-func reachesTDX(td *TD, least *components) bool {
+// meetsMinTDXSVNs compares the versions of a TDX module. If the second version is set, it says
+// which module this is, and the first is that module's own version. Both are left out then.
+func meetsMinTDXSVNs(td *TD, minimum *componentSVNs) bool {
 	from := 0
 	if td.SVN[1] > 0 {
 		from = 2
 	}
-	return reaches(td.SVN[from:], least.tdx[from:])
+	return meetsMinSVNs(td.SVN[from:], minimum.tdx[from:])
 }
 
-func reaches(have, least []uint8) bool {
-	for i := range least {
-		if have[i] < least[i] {
+func meetsMinSVNs(have, minimum []uint8) bool {
+	for i := range minimum {
+		if have[i] < minimum[i] {
 			return false
 		}
 	}
 	return true
 }
 
-// module checks that the TDX module is Intel's, and returns its level.
-func (i *Info) module(td *TD) (Level, error) {
+// findModuleLevel checks that the TDX module is Intel's, and returns its level.
+func (i *Info) findModuleLevel(td *TD) (Level, error) {
 	if td.SVN[1] == 0 {
-		if i.Module == nil || !i.Module.is(td) {
+		if i.Module == nil || !i.Module.matchesTD(td) {
 			return Level{}, errModule
 		}
 		return Level{Status: UpToDate}, nil // the platform's level includes it
@@ -178,10 +181,10 @@ func (i *Info) module(td *TD) (Level, error) {
 		if !strings.EqualFold(m.ID, name) {
 			continue
 		}
-		if !m.is(td) {
+		if !m.matchesTD(td) {
 			return Level{}, errModule
 		}
-		if l, found := levelOf(m.Levels, uint16(td.SVN[0])); found {
+		if l, found := findSVNLevel(m.Levels, uint16(td.SVN[0])); found {
 			return l, nil
 		}
 		return Level{},
@@ -192,8 +195,8 @@ func (i *Info) module(td *TD) (Level, error) {
 
 var errModule = errors.New("the machine runs under another TDX module than Intel's")
 
-func (m *tdxModule) is(td *TD) bool {
+func (m *tdxModule) matchesTD(td *TD) bool {
 	var signer [48]byte
-	return digits(signer[:], m.MRSigner) && signer == td.ModuleSigner &&
-		masked(td.ModuleAttr[:], m.Attributes, m.AttributesMask)
+	return decodeHexInto(signer[:], m.MRSigner) && signer == td.ModuleSigner &&
+		equalUnderMask(td.ModuleAttr[:], m.Attributes, m.AttributesMask)
 }

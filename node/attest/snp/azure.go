@@ -12,11 +12,11 @@ var azureMachines = []struct {
 	did, feed string
 	svn       uint64
 }{
-	{microsoft + "1.3.6.1.4.1.311.76.59.1.2", "ContainerPlat-AMD-UVM", 100},
-	{microsoft + "1.3.6.1.4.1.311.76.59.1.5", "ConfAKS-AMD-UVM", 1},
+	{microsoftDIDPrefix + "1.3.6.1.4.1.311.76.59.1.2", "ContainerPlat-AMD-UVM", 100},
+	{microsoftDIDPrefix + "1.3.6.1.4.1.311.76.59.1.5", "ConfAKS-AMD-UVM", 1},
 }
 
-const microsoft = "did:x509:0:sha256:I__iuL25oXEVFdTP_aBLx_eT1RPHbCQ_ECBQfYZpt9s::eku:"
+const microsoftDIDPrefix = "did:x509:0:sha256:I__iuL25oXEVFdTP_aBLx_eT1RPHbCQ_ECBQfYZpt9s::eku:"
 
 // Known reports whether a verified endorsement is Microsoft's. Anybody can set up an authority and
 // endorse a machine. So where no table says which ones members trust, this decides.

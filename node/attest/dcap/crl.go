@@ -14,8 +14,8 @@ import (
 type CRL struct{ *x509.RevocationList }
 
 var (
-	errCRL  = errors.New("a list of revoked certificates must be DER, PEM, or DER in hexadecimal digits")
-	errPart = errors.New("a list of revoked certificates has a critical extension, so it may be incomplete")
+	errCRL        = errors.New("a list of revoked certificates must be DER, PEM, or DER in hexadecimal digits")
+	errPartialCRL = errors.New("a list of revoked certificates has a critical extension, so it may be incomplete")
 )
 
 // ParseCRL reads a list in the forms of Intel's service, its cache and its library: DER, PEM, or
@@ -27,7 +27,7 @@ func ParseCRL(b []byte) (*CRL, error) {
 	der := b
 	switch {
 	case bytes.HasPrefix(b, []byte("-----")):
-		blocks, err := unarmour(b, "X509 CRL", 1)
+		blocks, err := decodeStrictPEM(b, "X509 CRL", 1)
 		if err != nil || len(blocks) != 1 {
 			return nil, errCRL
 		}
@@ -49,7 +49,7 @@ func ParseCRL(b []byte) (*CRL, error) {
 	}
 	if slices.ContainsFunc(list.Extensions, func(e pkix.Extension) bool { return e.Critical }) {
 		// RFC 5280, section 5.2: without knowing such an extension one must not rely on the list
-		return nil, errPart
+		return nil, errPartialCRL
 	}
 	return &CRL{list}, nil
 }
