@@ -56,51 +56,51 @@ type Config struct {
 
 // Cache keeps fetched transactions. It is safe for concurrent use.
 type Cache struct {
-	cfg        Config
-	signs      signs
-	stated     signs         // transactions with co-signatures
-	searches   searches      // for co-signatures older than that list
-	slots      chan struct{} // bounds the callers that wait
-	maxHandles int
+	cfg            Config
+	signatures     seqnoList
+	cosignatures   seqnoList     // transactions with co-signatures
+	cosignSearches searchCache   // for co-signatures older than that list
+	slots          chan struct{} // bounds the callers that wait
+	maxHandles     int
 
 	mu struct {
 		sync.Mutex
-		handles map[handle]*request
-		done    byExpiry // handles of finished requests
-		queue   []*request
-		workers int
-		long    int        // unfinished requests that needed more than one slice
-		waiting []*request // requests that wait for one of those to end
-		covers  map[ledger.Seqno]*cover
-		passing [maxFetches]passing // not counted in bytes: there are few
-		bytes   int
+		handles     map[requestKey]*rangeRequest
+		done        expiryHeap // handles of finished requests
+		queue       []*rangeRequest
+		workers     int
+		long        int             // unfinished requests that needed more than one slice
+		waiting     []*rangeRequest // requests that wait for one of those to end
+		covers      map[ledger.Seqno]*sharedCover
+		recentReads [maxFetches]coverRead // not counted in bytes: there are few
+		bytes       int
 	}
 }
 
-// handle names a request. Scripts choose numbers; single transactions are named by their seqno.
-type handle struct {
+// requestKey names a request. Scripts choose numbers; single transactions are named by their seqno.
+type requestKey struct {
 	script bool
 	number uint64
 }
 
-// request is one requested range. The cache's lock guards its fields.
-type request struct {
-	handle      handle
-	first, last ledger.Seqno
-	expires     time.Time
-	done, gone  bool
-	over        chan struct{} // closed when done or gone
-	long        bool          // counted in Cache.mu.long
-	place       int           // in Cache.mu.done, if done
-	txs         []*Transaction
-	covers      []ledger.Seqno // referenced, each once
-	err         error
-	// bytes counts the transactions, signed the signature transactions, which others may share.
-	bytes, signed int
+// rangeRequest is one requested range. The cache's lock guards its fields.
+type rangeRequest struct {
+	key           requestKey
+	first, last   ledger.Seqno
+	expires       time.Time
+	done, dropped bool
+	finished      chan struct{} // closed when done or gone
+	long          bool          // counted in Cache.mu.long
+	heapIndex     int           // in Cache.mu.done, if done
+	txs           []*Transaction
+	covers        []ledger.Seqno // referenced, each once
+	err           error
+	// txBytes counts the transactions, signed the signature transactions, which others may share.
+	txBytes, signatureBytes int
 }
 
-// errShare means that the range itself is too large.
-var errShare = errors.New("Range too large for historical query")
+// errRangeTooLarge means that the range itself is too large.
+var errRangeTooLarge = errors.New("Range too large for historical query")
 
 // New makes an empty cache.
 func New(cfg Config) *Cache {
@@ -108,8 +108,8 @@ func New(cfg Config) *Cache {
 		cfg.SoftLimit = DefaultSoftLimit
 	}
 	c := &Cache{cfg: cfg, slots: make(chan struct{}, maxFetches), maxHandles: maxHandles}
-	c.signs.max, c.stated.max = maxSignBlocks, maxSignBlocks
-	c.mu.handles, c.mu.covers = map[handle]*request{}, map[ledger.Seqno]*cover{}
+	c.signatures.maxBlocks, c.cosignatures.maxBlocks = maxSeqnoBlocks, maxSeqnoBlocks
+	c.mu.handles, c.mu.covers = map[requestKey]*rangeRequest{}, map[ledger.Seqno]*sharedCover{}
 	return c
 }
 
@@ -118,11 +118,11 @@ func (c *Cache) Reader() *Reader { return &c.cfg.Reader }
 
 // Signed records a committed signature transaction. Calls come in order, and without gaps from the
 // first one on.
-func (c *Cache) Signed(s ledger.Seqno) { c.signs.add(s) }
+func (c *Cache) Signed(s ledger.Seqno) { c.signatures.append(s) }
 
 // Get returns a committed transaction, or nil while it is being fetched.
 func (c *Cache) Get(seqno ledger.Seqno) (*Transaction, error) {
-	txs, err := c.get(handle{number: seqno}, seqno, seqno, singleExpiry)
+	txs, err := c.getOrEnqueue(requestKey{number: seqno}, seqno, seqno, singleExpiry)
 	if err != nil || txs == nil {
 		return nil, err
 	}
@@ -136,14 +136,14 @@ func (c *Cache) Soon(ctx context.Context, seqno ledger.Seqno) (*Transaction, err
 		return t, err
 	}
 	c.mu.Lock()
-	r := c.mu.handles[handle{number: seqno}]
+	r := c.mu.handles[requestKey{number: seqno}]
 	c.mu.Unlock()
 	if r == nil { // there was no place for a new request
 		return nil, nil
 	}
 	select {
-	case <-r.over:
-		if err := c.failure(r); err != nil {
+	case <-r.finished:
+		if err := c.consumeError(r); err != nil {
 			return nil, err
 		}
 		return c.Get(seqno)
@@ -152,12 +152,12 @@ func (c *Cache) Soon(ctx context.Context, seqno ledger.Seqno) (*Transaction, err
 	}
 }
 
-// failure is why a request that is over has no result, for all who waited for it.
-func (c *Cache) failure(r *request) error {
+// consumeError is why a request that is over has no result, for all who waited for it.
+func (c *Cache) consumeError(r *rangeRequest) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r.err != nil && !r.gone {
-		c.drop(r.handle) // the next request tries again
+	if r.err != nil && !r.dropped {
+		c.dropRequest(r.key) // the next request tries again
 	}
 	return r.err
 }
@@ -174,7 +174,7 @@ func (c *Cache) Fetch(ctx context.Context, seqno ledger.Seqno) (*Transaction, er
 	if err != nil {
 		return nil, err
 	}
-	_, err = c.coverAll([]*Transaction{t}, nil)
+	_, err = c.attachCovers([]*Transaction{t}, nil)
 	return t, err
 }
 
@@ -191,52 +191,52 @@ func (c *Cache) Range(number uint64, first, last ledger.Seqno,
 	case last-first >= maxRange:
 		return nil, fmt.Errorf("Invalid range for historical query: %d transactions are more than %d", last-first+1, maxRange)
 	}
-	return c.get(handle{true, number}, first, last, expiry)
+	return c.getOrEnqueue(requestKey{true, number}, first, last, expiry)
 }
 
 // Drop removes a script's handle. It reports whether the handle was known.
 func (c *Cache) Drop(number uint64) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.drop(handle{true, number})
+	return c.dropRequest(requestKey{true, number})
 }
 
-func (c *Cache) get(h handle, first, last ledger.Seqno,
+func (c *Cache) getOrEnqueue(key requestKey, first, last ledger.Seqno,
 	expiry time.Duration) ([]*Transaction, error) {
 	now := c.cfg.Now()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.expire(now)
-	r := c.mu.handles[h]
+	c.dropExpired(now)
+	r := c.mu.handles[key]
 	if r != nil && r.first == first && r.last == last {
 		r.expires = now.Add(expiry)
 		if !r.done {
 			return nil, nil
 		}
-		heap.Fix(&c.mu.done, r.place)
-		if r.err != nil && !errors.Is(r.err, errShare) {
-			c.drop(h) // the next request tries again
+		heap.Fix(&c.mu.done, r.heapIndex)
+		if r.err != nil && !errors.Is(r.err, errRangeTooLarge) {
+			c.dropRequest(key) // the next request tries again
 		}
 		return r.txs, r.err
 	}
-	c.drop(h)
-	if last > c.cfg.Committed().Seqno || !c.room() {
+	c.dropRequest(key)
+	if last > c.cfg.Committed().Seqno || !c.ensureFreeHandle() {
 		return nil, nil
 	}
-	r = &request{
-		handle: h, first: first, last: last, expires: now.Add(expiry), over: make(chan struct{}),
+	r = &rangeRequest{
+		key: key, first: first, last: last, expires: now.Add(expiry), finished: make(chan struct{}),
 	}
-	c.mu.handles[h] = r
+	c.mu.handles[key] = r
 	c.mu.queue = append(c.mu.queue, r)
 	if c.mu.workers < maxFetches {
 		c.mu.workers++
-		go c.work()
+		go c.runWorker()
 	}
 	return nil, nil
 }
 
-// work fetches a slice of one request after another until none is left.
-func (c *Cache) work() {
+// runWorker fetches a slice of one request after another until none is left.
+func (c *Cache) runWorker() {
 	for {
 		c.mu.Lock()
 		if len(c.mu.queue) == 0 {
@@ -248,67 +248,69 @@ func (c *Cache) work() {
 		c.mu.queue[0] = nil
 		c.mu.queue = c.mu.queue[1:]
 		// Requests that were dropped or have expired are skipped.
-		if !r.gone && !c.cfg.Now().Before(r.expires) {
-			c.drop(r.handle)
+		if !r.dropped && !c.cfg.Now().Before(r.expires) {
+			c.dropRequest(r.key)
 		}
-		skip, from, last := r.gone, r.first+ledger.Seqno(len(r.txs)), r.last
+		skip, from, last := r.dropped, r.first+ledger.Seqno(len(r.txs)), r.last
 		c.mu.Unlock()
 		if !skip {
-			txs, covers, err := c.slice(from, last)
-			c.took(r, txs, covers, err)
+			txs, covers, err := c.fetchSlice(from, last)
+			c.completeSlice(r, txs, covers, err)
 		}
 	}
 }
 
-// slice fetches the next transactions of a request with the signatures over them.
-func (c *Cache) slice(first, last ledger.Seqno) ([]*Transaction, []fetchedCover, error) {
+// fetchSlice fetches the next transactions of a request with the signatures over them.
+func (c *Cache) fetchSlice(first, last ledger.Seqno) ([]*Transaction, []fetchedCover, error) {
 	txs, err := c.cfg.OpenRun(first, min(last, first+sliceEntries-1), sliceBytes)
 	if err != nil {
 		return nil, nil, err
 	}
 	var covers []fetchedCover
-	covers, err = c.coverAll(txs, covers)
+	covers, err = c.attachCovers(txs, covers)
 	return txs, covers, err
 }
 
-// took adds a slice to its request and puts the request at the end of the queue.
-func (c *Cache) took(r *request, txs []*Transaction, covers []fetchedCover, err error) {
+// completeSlice adds a slice to its request and puts the request at the end of the queue.
+func (c *Cache) completeSlice(r *rangeRequest, txs []*Transaction, covers []fetchedCover,
+	err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if r.gone {
+	if r.dropped {
 		return
 	}
 	if err == nil {
-		c.keep(r, txs, covers)
-		if share := c.cfg.SoftLimit / maxFetches; r.bytes+r.signed > share && len(r.txs) > 1 {
+		c.retainSlice(r, txs, covers)
+		if share := c.cfg.SoftLimit / maxFetches; r.txBytes+r.signatureBytes > share && len(r.txs) >
+			1 {
 			err = fmt.Errorf("%w: %d transactions hold more than %d bytes: ask for a smaller range, or raise historical_cache_soft_limit, of which this is a quarter",
-				errShare, r.last-r.first+1, share)
+				errRangeTooLarge, r.last-r.first+1, share)
 		}
 	}
 	if err == nil && r.first+ledger.Seqno(len(r.txs)) <= r.last {
-		c.shrink()
-		c.goOn(r)
+		c.evictToSoftLimit()
+		c.requeue(r)
 		return
 	}
 	if r.done, r.err = true, err; err != nil {
-		c.release(r)
+		c.releaseMemory(r)
 	}
-	close(r.over)
-	c.end(r)
-	c.shrink()
+	close(r.finished)
+	c.releaseLongSlot(r)
+	c.evictToSoftLimit()
 	heap.Push(&c.mu.done, r)
 }
 
 // The caller holds the lock for all functions below.
 
-// goOn puts an unfinished request back into the queue. Only maxFetches long ones may be unfinished,
-// since each may grow to its share of the soft limit. A further one gives back what it has, and
-// begins again when one of those has ended.
-func (c *Cache) goOn(r *request) {
+// requeue puts an unfinished request back into the queue. Only maxFetches long ones may be
+// unfinished, since each may grow to its share of the soft limit. A further one gives back what it
+// has, and begins again when one of those has ended.
+func (c *Cache) requeue(r *rangeRequest) {
 	if !r.long && c.mu.long == maxFetches {
-		c.release(r)
-		c.mu.waiting = append(slices.DeleteFunc(c.mu.waiting, func(w *request) bool {
-			return w.gone
+		c.releaseMemory(r)
+		c.mu.waiting = append(slices.DeleteFunc(c.mu.waiting, func(w *rangeRequest) bool {
+			return w.dropped
 		}), r)
 		return
 	}
@@ -319,8 +321,9 @@ func (c *Cache) goOn(r *request) {
 	c.mu.queue = append(c.mu.queue, r)
 }
 
-// end starts the next long request that waits. The worker of the ended request serves it.
-func (c *Cache) end(r *request) {
+// releaseLongSlot starts the next long request that waits. The worker of the ended request serves
+// it.
+func (c *Cache) releaseLongSlot(r *rangeRequest) {
 	if !r.long {
 		return
 	}
@@ -329,69 +332,70 @@ func (c *Cache) end(r *request) {
 	for len(c.mu.waiting) > 0 && c.mu.long < maxFetches {
 		next := c.mu.waiting[0]
 		c.mu.waiting = slices.Delete(c.mu.waiting, 0, 1)
-		if !next.gone {
-			c.goOn(next)
+		if !next.dropped {
+			c.requeue(next)
 		}
 	}
 }
 
-// expire removes requests whose time is over.
-func (c *Cache) expire(now time.Time) {
+// dropExpired removes requests whose time is over.
+func (c *Cache) dropExpired(now time.Time) {
 	for len(c.mu.done) > 0 && !now.Before(c.mu.done[0].expires) {
-		c.drop(c.mu.done[0].handle)
+		c.dropRequest(c.mu.done[0].key)
 	}
 }
 
-// room frees a place for one more request by removing the answered one that expires soonest.
-func (c *Cache) room() bool {
+// ensureFreeHandle frees a place for one more request by removing the answered one that expires
+// soonest.
+func (c *Cache) ensureFreeHandle() bool {
 	if len(c.mu.handles) >= c.maxHandles && len(c.mu.done) > 0 {
-		c.drop(c.mu.done[0].handle)
+		c.dropRequest(c.mu.done[0].key)
 	}
 	return len(c.mu.handles) < c.maxHandles
 }
 
-// shrink removes the requests that expire soonest until the soft limit holds, or only the newest
-// request is left.
-func (c *Cache) shrink() {
+// evictToSoftLimit removes the requests that expire soonest until the soft limit holds, or only the
+// newest request is left.
+func (c *Cache) evictToSoftLimit() {
 	for c.mu.bytes > c.cfg.SoftLimit && len(c.mu.done) > 0 {
-		c.drop(c.mu.done[0].handle)
+		c.dropRequest(c.mu.done[0].key)
 	}
 }
 
-func (c *Cache) drop(h handle) bool {
-	r, ok := c.mu.handles[h]
+func (c *Cache) dropRequest(key requestKey) bool {
+	r, ok := c.mu.handles[key]
 	if ok {
-		delete(c.mu.handles, h)
-		c.release(r)
-		if r.gone = true; r.done {
-			heap.Remove(&c.mu.done, r.place)
+		delete(c.mu.handles, key)
+		c.releaseMemory(r)
+		if r.dropped = true; r.done {
+			heap.Remove(&c.mu.done, r.heapIndex)
 		} else {
-			close(r.over)
+			close(r.finished)
 		}
-		c.end(r)
+		c.releaseLongSlot(r)
 	}
 	return ok
 }
 
-// byExpiry is a heap: the request that expires soonest is first.
-type byExpiry []*request
+// expiryHeap is a heap: the request that expires soonest is first.
+type expiryHeap []*rangeRequest
 
-func (b byExpiry) Len() int           { return len(b) }
-func (b byExpiry) Less(i, j int) bool { return b[i].expires.Before(b[j].expires) }
-func (b byExpiry) Swap(i, j int) {
+func (b expiryHeap) Len() int           { return len(b) }
+func (b expiryHeap) Less(i, j int) bool { return b[i].expires.Before(b[j].expires) }
+func (b expiryHeap) Swap(i, j int) {
 	b[i], b[j] = b[j], b[i]
-	b[i].place, b[j].place = i, j
+	b[i].heapIndex, b[j].heapIndex = i, j
 }
 
 // Push implements heap.Interface.
-func (b *byExpiry) Push(x any) {
-	r := x.(*request)
-	r.place = len(*b)
+func (b *expiryHeap) Push(x any) {
+	r := x.(*rangeRequest)
+	r.heapIndex = len(*b)
 	*b = append(*b, r)
 }
 
 // Pop implements heap.Interface.
-func (b *byExpiry) Pop() any {
+func (b *expiryHeap) Pop() any {
 	old := *b
 	last := old[len(old)-1]
 	old[len(old)-1] = nil

@@ -12,20 +12,20 @@ import (
 	"concordat/tests/fixture"
 )
 
-type counting struct {
+type countingSource struct {
 	Source
-	mu      sync.Mutex
-	entries []ledger.Seqno
-	gate    chan struct{} // reads wait for it, if set
-	running int
-	most    int
+	mu         sync.Mutex
+	entries    []ledger.Seqno
+	gate       chan struct{} // reads wait for it, if set
+	running    int
+	maxRunning int
 }
 
-func (c *counting) ReadEntry(s ledger.Seqno) ([]byte, error) {
+func (c *countingSource) ReadEntry(s ledger.Seqno) ([]byte, error) {
 	c.mu.Lock()
 	c.entries = append(c.entries, s)
 	c.running++
-	c.most = max(c.most, c.running)
+	c.maxRunning = max(c.maxRunning, c.running)
 	gate := c.gate
 	c.mu.Unlock()
 	if gate != nil {
@@ -38,7 +38,7 @@ func (c *counting) ReadEntry(s ledger.Seqno) ([]byte, error) {
 	return raw, err
 }
 
-func (c *counting) read() []ledger.Seqno {
+func (c *countingSource) read() []ledger.Seqno {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	list := c.entries
@@ -46,12 +46,12 @@ func (c *counting) read() []ledger.Seqno {
 	return list
 }
 
-// following returns a cache that was told of every signature transaction, over a ledger with one
-// after each so many entries.
-func following(t testing.TB, b *book, softLimit int) (*Cache, *counting, *clock) {
+// newTrackingCache returns a cache that was told of every signature transaction, over a ledger with
+// one after each so many entries.
+func newTrackingCache(t testing.TB, b *memLedger, softLimit int) (*Cache, *countingSource, *clock) {
 	t.Helper()
-	c, now := open1(t, b, softLimit)
-	src := &counting{Source: b}
+	c, now := newTestCache(t, b, softLimit)
+	src := &countingSource{Source: b}
 	c.cfg.Source = src
 	for s := b.every + 1; s <= uint64(len(b.entries)); s += b.every + 1 {
 		c.Signed(s)
@@ -62,21 +62,21 @@ func following(t testing.TB, b *book, softLimit int) (*Cache, *counting, *clock)
 // TestAColdReadTouchesTwoEntries: it reads the transaction and the signature transaction over it,
 // however many lie between. If the cache already has the signature, it reads one.
 func TestAColdReadTouchesTwoEntries(t *testing.T) {
-	b := newBookSigned(t, 3000, 1000)
-	c, src, _ := following(t, b, 0)
+	b := newLedgerSignedEvery(t, 3000, 1000)
+	c, src, _ := newTrackingCache(t, b, 0)
 	for _, want := range []string{
 		"1 [1 1001]", "1000 [1000]", "500 [500]", "1001 [1001]", "1002 [1002 2002]",
 		"2002 [2002]", "3003 [3003]",
 	} {
 		var s ledger.Seqno
 		fmt.Sscan(want, &s)
-		tx := fixture.Must(get(t, c, s))(t, s)
+		tx := fixture.Must(awaitTx(t, c, s))(t, s)
 		fixture.Equal(t, fmt.Sprint(s, " ", src.read()), want, "read")
 		if r, err := tx.Receipt(); err != nil || r.Root() != tx.Cover.Node.Root {
 			t.Errorf("the receipt of %d: %v", s, err)
 		}
 	}
-	if _, err := get(t, c, 500); err != nil || len(src.read()) > 0 {
+	if _, err := awaitTx(t, c, 500); err != nil || len(src.read()) > 0 {
 		t.Errorf("a hot read reads: %v", err)
 	}
 	if _, err := c.Fetch(t.Context(), 2500); err != nil ||
@@ -87,9 +87,9 @@ func TestAColdReadTouchesTwoEntries(t *testing.T) {
 
 // A commit wakes many clients that all want their receipts at once, and one signature covers all of
 // them.
-func TestACrowdReadsItsSignatureOnce(t *testing.T) {
-	b := newBookSigned(t, 300, 100)
-	c, src, _ := following(t, b, 0)
+func TestConcurrentFetchesShareOneSignatureRead(t *testing.T) {
+	b := newLedgerSignedEvery(t, 300, 100)
+	c, src, _ := newTrackingCache(t, b, 0)
 	var all sync.WaitGroup
 	for s := ledger.Seqno(1); s <= 100; s++ {
 		all.Go(func() {
@@ -114,25 +114,25 @@ func TestACrowdReadsItsSignatureOnce(t *testing.T) {
 // A node that knows the signature transactions only from some seqno on finds earlier ones by
 // reading forward.
 func TestAListThatBeginsLater(t *testing.T) {
-	b := newBookSigned(t, 30, 10)
-	c, src, _ := following(t, b, 0)
-	c.signs = signs{max: maxSignBlocks}
+	b := newLedgerSignedEvery(t, 30, 10)
+	c, src, _ := newTrackingCache(t, b, 0)
+	c.signatures = seqnoList{maxBlocks: maxSeqnoBlocks}
 	c.Signed(33)
-	if _, err := get(t, c, 8); err != nil || fmt.Sprint(src.read()) != "[8 33 9 10 11]" {
+	if _, err := awaitTx(t, c, 8); err != nil || fmt.Sprint(src.read()) != "[8 33 9 10 11]" {
 		t.Errorf("%v", err)
 	}
 }
 
 // Compares the list with the signature transactions themselves, as far as it reaches back.
 func TestTheListOfSignatures(t *testing.T) {
-	l := signs{max: 4}
+	l := seqnoList{maxBlocks: 4}
 	var all []ledger.Seqno
 	s := ledger.Seqno(0)
 	for i := range 5000 {
 		s += 1 + uint64(i*i%700)
 		all = append(all, s)
-		l.add(s)
-		l.add(s - 1) // known already
+		l.append(s)
+		l.append(s - 1) // known already
 	}
 	next := 0
 	for s := ledger.Seqno(0); s <= all[len(all)-1]+5; s++ {
@@ -152,9 +152,9 @@ func TestTheListOfSignatures(t *testing.T) {
 
 // Rolled-back entries and the signature over them have authentic tags and match each other. But
 // consensus knows another view for their seqnos.
-func TestWhatAnElectionTookBackIsNotServed(t *testing.T) {
-	b := newBook(t, 9)
-	c, _, _ := following(t, b, 0)
+func TestRolledBackEntriesAreNotServed(t *testing.T) {
+	b := newLedger(t, 9)
+	c, _, _ := newTrackingCache(t, b, 0)
 	c.cfg.ViewAt = func(s ledger.Seqno) (ledger.View, bool) {
 		if s >= 5 {
 			return view + 1, true
@@ -163,7 +163,7 @@ func TestWhatAnElectionTookBackIsNotServed(t *testing.T) {
 	}
 	fixture.Works(t, fixture.Err(c.Fetch(t.Context(), 4)), "before the election")
 	for s := ledger.Seqno(5); s <= 8; s++ {
-		if tx, err := get(t, c, s); !errors.Is(err, ErrDamaged) {
+		if tx, err := awaitTx(t, c, s); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%d: %v, %v", s, tx, err)
 		}
 	}
@@ -174,8 +174,8 @@ func TestWhatAnElectionTookBackIsNotServed(t *testing.T) {
 
 // TestManyRequestsFewGoroutines: and a long range does not delay other requests.
 func TestManyRequestsFewGoroutines(t *testing.T) {
-	b := newBookSigned(t, 5000, 100)
-	c, src, _ := following(t, b, 0)
+	b := newLedgerSignedEvery(t, 5000, 100)
+	c, src, _ := newTrackingCache(t, b, 0)
 	src.gate = make(chan struct{})
 	last := uint64(len(b.entries))
 	for h := range uint64(8) {
@@ -185,25 +185,25 @@ func TestManyRequestsFewGoroutines(t *testing.T) {
 		fixture.Must(c.Get(s))(t)
 	}
 	close(src.gate)
-	single, err := get(t, c, 500)
+	single, err := awaitTx(t, c, 500)
 	if err != nil || single == nil {
 		t.Fatal(err)
 	}
 	for h := range uint64(8) {
-		txs, err := getRange(t, c, h, 1, last)
+		txs, err := awaitRange(t, c, h, 1, last)
 		if err != nil || len(txs) != int(last) {
 			t.Errorf("%d: %d transactions, %v", h, len(txs), err)
 		}
 	}
-	if src.most > maxFetches {
-		t.Errorf("%d reads at once, the limit is %d", src.most, maxFetches)
+	if src.maxRunning > maxFetches {
+		t.Errorf("%d reads at once, the limit is %d", src.maxRunning, maxFetches)
 	}
 }
 
 // A single transaction is answered long before a long range that was requested first.
-func TestTurnsAreTaken(t *testing.T) {
-	b := newBookSigned(t, 20*sliceEntries, 100)
-	c, src, _ := following(t, b, 0)
+func TestRequestsAreServedRoundRobin(t *testing.T) {
+	b := newLedgerSignedEvery(t, 20*sliceEntries, 100)
+	c, src, _ := newTrackingCache(t, b, 0)
 	src.gate = make(chan struct{}, 1)
 	for h := range uint64(maxFetches) {
 		fixture.Must(c.Range(h, 1, uint64(len(b.entries)), time.Hour))(t)
@@ -216,7 +216,7 @@ func TestTurnsAreTaken(t *testing.T) {
 		}
 		src.gate <- struct{}{}
 		c.mu.Lock()
-		served = c.mu.handles[handle{number: 9}].done
+		served = c.mu.handles[requestKey{number: 9}].done
 		c.mu.Unlock()
 	}
 	close(src.gate)
@@ -225,10 +225,10 @@ func TestTurnsAreTaken(t *testing.T) {
 	}
 }
 
-// TestNobodyFetchesForNobody: the fetch ends when its request was dropped or has expired.
-func TestNobodyFetchesForNobody(t *testing.T) {
-	b := newBookSigned(t, 4000, 100)
-	c, src, now := following(t, b, 0)
+// TestAbandonedRequestsStopFetching: the fetch ends when its request was dropped or has expired.
+func TestAbandonedRequestsStopFetching(t *testing.T) {
+	b := newLedgerSignedEvery(t, 4000, 100)
+	c, src, now := newTrackingCache(t, b, 0)
 	src.gate = make(chan struct{})
 	for h := range uint64(2) {
 		fixture.Must(c.Range(h, 1, uint64(len(b.entries)), time.Minute))(t)
@@ -236,7 +236,7 @@ func TestNobodyFetchesForNobody(t *testing.T) {
 	c.Drop(0)
 	now.advance(2 * time.Minute)
 	close(src.gate)
-	_, err := settle(t, func() (int, bool, error) {
+	_, err := pollUntilReady(t, func() (int, bool, error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		return 0, c.mu.workers == 0, nil
@@ -252,12 +252,12 @@ func TestNobodyFetchesForNobody(t *testing.T) {
 	}
 }
 
-// TestSignaturesAreHeldOnce: they are shared, and counted in the limit.
-func TestSignaturesAreHeldOnce(t *testing.T) {
-	b := newBookSigned(t, 2000, 1000)
-	c, _, now := following(t, b, 0)
+// TestSignaturesAreCachedOnce: they are shared, and counted in the limit.
+func TestSignaturesAreCachedOnce(t *testing.T) {
+	b := newLedgerSignedEvery(t, 2000, 1000)
+	c, _, now := newTrackingCache(t, b, 0)
 	for s := uint64(1); s <= 200; s++ {
-		fixture.Must(get(t, c, s))(t)
+		fixture.Must(awaitTx(t, c, s))(t)
 	}
 	c.mu.Lock()
 	if n := len(c.mu.covers); n != 1 || c.mu.covers[1001].refs != 200 || c.mu.bytes < 3*32*1000 {
@@ -276,25 +276,25 @@ func TestSignaturesAreHeldOnce(t *testing.T) {
 
 // A range may not take more than its share. Its handle returns this error until it is removed.
 func TestARangeIsBoundInBytes(t *testing.T) {
-	b := newBookSigned(t, 2000, 100)
-	c, _, _ := following(t, b, 400_000)
+	b := newLedgerSignedEvery(t, 2000, 100)
+	c, _, _ := newTrackingCache(t, b, 400_000)
 	for range 2 {
-		_, err := getRange(t, c, 1, 1, 2000)
+		_, err := awaitRange(t, c, 1, 1, 2000)
 		fixture.Fails(t, err, "historical_cache_soft_limit")
 	}
 	c.mu.Lock()
 	fixture.Equal(t, c.mu.bytes, 0, "bytes are kept of it")
 	c.mu.Unlock()
-	txs, err := getRange(t, c, 1, 1, 50)
+	txs, err := awaitRange(t, c, 1, 1, 50)
 	if err != nil || len(txs) != 50 {
 		t.Errorf("a smaller one: %d, %v", len(txs), err)
 	}
 }
 
-// runs returns several entries at once, as ledger files do.
-type runs struct{ *book }
+// runSource returns several entries at once, as ledger files do.
+type runSource struct{ *memLedger }
 
-func (r runs) ReadRun(first, last ledger.Seqno, maxBytes int) (raw []byte,
+func (r runSource) ReadRun(first, last ledger.Seqno, maxBytes int) (raw []byte,
 	to ledger.Seqno, err error) {
 	for s := first; s <= last; s++ {
 		one, err := r.ReadEntry(s)
@@ -311,8 +311,8 @@ func (r runs) ReadRun(first, last ledger.Seqno, maxBytes int) (raw []byte,
 
 // Flips bytes of a run.
 func TestRunsAreCheckedLikeEntries(t *testing.T) {
-	b := newBook(t, 9)
-	r := Reader{Source: runs{b}, Secrets: &b.secrets, ViewAt: b.ViewAt}
+	b := newLedger(t, 9)
+	r := Reader{Source: runSource{b}, Secrets: &b.secrets, ViewAt: b.ViewAt}
 	txs, err := r.OpenRun(2, 9, 1<<20)
 	if err != nil || len(txs) != 8 || txs[0].ID.Seqno != 2 ||
 		txs[2].ID.Seqno != 4 || !txs[2].IsSig {
@@ -356,8 +356,8 @@ func BenchmarkBegin(b *testing.B) {
 func BenchmarkCold(b *testing.B) {
 	for _, signed := range []int{10, 1000, 5000} {
 		b.Run(fmt.Sprintf("%d under a signature", signed), func(b *testing.B) {
-			book := makeBook(b, 10_000, 0, signed)
-			c, _, now := following(b, book, 0)
+			book := buildLedger(b, 10_000, 0, signed)
+			c, _, now := newTrackingCache(b, book, 0)
 			for i := 0; b.Loop(); i++ {
 				now.advance(2 * singleExpiry)
 				s := 1 + uint64(i*7919)%9_000

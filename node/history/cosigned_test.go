@@ -12,8 +12,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// state appends a transaction with co-signatures of some signature transactions.
-func (b *book) state(t *testing.T, signatures ...ledger.Seqno) ledger.Seqno {
+// appendCosignatures appends a transaction with co-signatures of some signature transactions.
+func (b *memLedger) appendCosignatures(t *testing.T, signatures ...ledger.Seqno) ledger.Seqno {
 	t.Helper()
 	s := &cosign.Signed{Statement: cosign.Statement{Nodes: []string{strings.Repeat("0", 64)}}}
 	for _, at := range signatures {
@@ -33,8 +33,8 @@ func (b *book) state(t *testing.T, signatures ...ledger.Seqno) ledger.Seqno {
 
 // Signatures are at 4, 8 and 12; those of the first two are co-signed at 13, the last one at 14.
 func TestCosignaturesAreFound(t *testing.T) {
-	b := newBook(t, 9)
-	first, second := b.state(t, 4, 8), b.state(t, 12)
+	b := newLedger(t, 9)
+	first, second := b.appendCosignatures(t, 4, 8), b.appendCosignatures(t, 12)
 	for _, c := range []struct {
 		name  string
 		known []ledger.Seqno // transactions with co-signatures that the node saw commit
@@ -49,7 +49,7 @@ func TestCosignaturesAreFound(t *testing.T) {
 		{"from before the node's list", []ledger.Seqno{second}, 6, 8, nil},
 		{"a service without any", nil, 2, 0, ErrNotCosigned},
 	} {
-		cache, _ := open1(t, b, 0)
+		cache, _ := newTestCache(t, b, 0)
 		for _, at := range c.known {
 			cache.Stated(at)
 		}
@@ -60,9 +60,9 @@ func TestCosignaturesAreFound(t *testing.T) {
 			t.Errorf("%s: %+v, %v", c.name, s, err)
 		}
 	}
-	late := newBook(t, 9)
-	cache, _ := open1(t, late, 0)
-	cache.Stated(late.state(t, 12))
+	late := newLedger(t, 9)
+	cache, _ := newTestCache(t, late, 0)
+	cache.Stated(late.appendCosignatures(t, 12))
 	tx := fixture.Must(cache.Fetch(t.Context(), 2))(t)
 	if s, err := cache.Cosignatures(tx); !errors.Is(err, ErrNotCosigned) {
 		t.Errorf("signed before there were co-signatures: %+v, %v", s, err)
@@ -71,11 +71,11 @@ func TestCosignaturesAreFound(t *testing.T) {
 
 // Any client may ask again and again for a transaction older than all co-signatures.
 func TestTheSearchForCosignaturesIsMadeOnce(t *testing.T) {
-	b := newBookSigned(t, 3000, 100)
-	b.state(t, 101)
-	late := b.state(t, 303)
+	b := newLedgerSignedEvery(t, 3000, 100)
+	b.appendCosignatures(t, 101)
+	late := b.appendCosignatures(t, 303)
 	for of, want := range map[ledger.Seqno]error{50: nil, 150: ErrNotCosigned} {
-		cache, src, _ := following(t, b, 0)
+		cache, src, _ := newTrackingCache(t, b, 0)
 		cache.Stated(late)
 		tx := fixture.Must(cache.Fetch(t.Context(), of))(t)
 		for try := range 3 {

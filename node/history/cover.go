@@ -8,9 +8,9 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// cover is a signature transaction with its tree. Thousands of transactions share one, so it is
-// kept, and counted, once. The cache's lock guards it. The values it points to never change.
-type cover struct {
+// sharedCover is a signature transaction with its tree. Thousands of transactions share one, so it
+// is kept, and counted, once. The cache's lock guards it. The values it points to never change.
+type sharedCover struct {
 	covering *receipt.Covering
 	refs     int // requests
 	bytes    int
@@ -22,116 +22,116 @@ type fetchedCover struct {
 	covering *receipt.Covering
 }
 
-// coverAll gives each transaction, in order, the signature transaction over it. It appends the
+// attachCovers gives each transaction, in order, the signature transaction over it. It appends the
 // distinct ones to got. Few are read: known ones come from the cache, and one serves all
 // transactions up to it.
-func (c *Cache) coverAll(txs []*Transaction, got []fetchedCover) ([]fetchedCover, error) {
+func (c *Cache) attachCovers(txs []*Transaction, covers []fetchedCover) ([]fetchedCover, error) {
 	for _, t := range txs {
-		if n := len(got); n == 0 || got[n-1].at < t.ID.Seqno ||
-			t.IsSig && got[n-1].at != t.ID.Seqno {
-			f, err := c.coverOf(t)
+		if n := len(covers); n == 0 || covers[n-1].at < t.ID.Seqno ||
+			t.IsSig && covers[n-1].at != t.ID.Seqno {
+			f, err := c.findCover(t)
 			if err != nil {
 				return nil, err
 			}
-			got = append(got, f)
-			c.prepare(t.ID, f.covering)
+			covers = append(covers, f)
+			c.prefetchEndorsements(t.ID, f.covering)
 		}
-		t.Cover, t.identities = got[len(got)-1].covering, c.cfg.Identities
-		if err := t.check(); err != nil {
+		t.Cover, t.identities = covers[len(covers)-1].covering, c.cfg.Identities
+		if err := t.verifyLeaf(); err != nil {
 			return nil, err
 		}
 	}
-	return got, nil
+	return covers, nil
 }
 
-// prepare finds the endorsements of the service that signed, during a fetch that clients wait for
-// anyway. Errors are returned later, to callers that ask for a receipt.
-func (c *Cache) prepare(id ledger.TxID, covering *receipt.Covering) {
+// prefetchEndorsements finds the endorsements of the service that signed, during a fetch that
+// clients wait for anyway. Errors are returned later, to callers that ask for a receipt.
+func (c *Cache) prefetchEndorsements(id ledger.TxID, covering *receipt.Covering) {
 	if c.cfg.Identities != nil && covering.Node.Cert != "" {
 		_, _ = c.cfg.Identities.Certificates(id, covering.Node.Cert)
 		_, _ = c.cfg.Identities.Endorsements(id)
 	}
 }
 
-// coverOf finds the signature transaction over one transaction; a signature transaction covers
+// findCover finds the signature transaction over one transaction; a signature transaction covers
 // itself. The list of signatures gives its seqno. Only for transactions older than the list must it
 // be searched.
-func (c *Cache) coverOf(t *Transaction) (f fetchedCover, err error) {
+func (c *Cache) findCover(t *Transaction) (f fetchedCover, err error) {
 	if t.IsSig {
-		return fetched(t)
+		return parseCover(t)
 	}
-	at, ok := c.signs.atOrAfter(t.ID.Seqno + 1)
+	at, ok := c.signatures.atOrAfter(t.ID.Seqno + 1)
 	if !ok {
-		return c.search(t.ID.Seqno)
+		return c.scanForCover(t.ID.Seqno)
 	}
-	if covering := c.coverAt(at); covering != nil {
+	if covering := c.cachedCover(at); covering != nil {
 		return fetchedCover{at: at, covering: covering}, nil
 	}
-	if f, err = c.passing(at).read(); err == nil && f.covering.Tree.From > t.ID.Seqno {
-		return c.search(t.ID.Seqno) // the list begins after the signature
+	if f, err = c.recentRead(at).read(); err == nil && f.covering.Tree.From > t.ID.Seqno {
+		return c.scanForCover(t.ID.Seqno) // the list begins after the signature
 	}
 	return f, err
 }
 
-// passing is a signature transaction that is being read, or was read recently. One commit wakes
+// coverRead is a signature transaction that is being read, or was read recently. One commit wakes
 // many clients that want the same one for their receipts. It is read once, for the first of them.
-type passing struct {
+type coverRead struct {
 	at   ledger.Seqno
 	read func() (fetchedCover, error)
 }
 
-// passing finds a recently read signature transaction, or adds it in place of the oldest.
-func (c *Cache) passing(at ledger.Seqno) passing {
+// recentRead finds a recently read signature transaction, or adds it in place of the oldest.
+func (c *Cache) recentRead(at ledger.Seqno) coverRead {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, p := range c.mu.passing {
+	for _, p := range c.mu.recentReads {
 		if p.at == at {
 			return p
 		}
 	}
-	p := passing{at, sync.OnceValues(func() (f fetchedCover, err error) {
+	p := coverRead{at, sync.OnceValues(func() (f fetchedCover, err error) {
 		sig, err := c.cfg.Open(at)
 		if err == nil {
-			f, err = fetched(sig)
+			f, err = parseCover(sig)
 		}
 		if err != nil {
-			c.passed(at) // the next caller tries again
+			c.forgetRead(at) // the next caller tries again
 		}
 		return f, err
 	})}
-	copy(c.mu.passing[1:], c.mu.passing[:])
-	c.mu.passing[0] = p
+	copy(c.mu.recentReads[1:], c.mu.recentReads[:])
+	c.mu.recentReads[0] = p
 	return p
 }
 
-// passed removes a signature transaction that could not be read.
-func (c *Cache) passed(at ledger.Seqno) {
+// forgetRead removes a signature transaction that could not be read.
+func (c *Cache) forgetRead(at ledger.Seqno) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for i, p := range c.mu.passing {
+	for i, p := range c.mu.recentReads {
 		if p.at == at {
-			c.mu.passing[i] = passing{}
+			c.mu.recentReads[i] = coverRead{}
 		}
 	}
 }
 
-// search reads forward from a transaction to the next signature transaction.
-func (c *Cache) search(seqno ledger.Seqno) (f fetchedCover, err error) {
+// scanForCover reads forward from a transaction to the next signature transaction.
+func (c *Cache) scanForCover(seqno ledger.Seqno) (f fetchedCover, err error) {
 	for at := seqno + 1; at < seqno+maxSegment; at++ {
 		t, err := c.cfg.Open(at)
 		if err != nil {
 			return f, err
 		}
 		if t.IsSig {
-			return fetched(t)
+			return parseCover(t)
 		}
 	}
 	return f, fmt.Errorf("no signature within %d entries after %d: %w",
 		maxSegment, seqno, ErrDamaged)
 }
 
-// fetched parses a signature transaction, and checks that its parts match.
-func fetched(t *Transaction) (f fetchedCover, err error) {
+// parseCover parses a signature transaction, and checks that its parts match.
+func parseCover(t *Transaction) (f fetchedCover, err error) {
 	c, err := receipt.ParseCovering(t.Entry.Public.Writes)
 	if err != nil {
 		return f, fmt.Errorf("signature %s: %w: %w", t.ID, ErrDamaged, err)
@@ -143,7 +143,7 @@ func fetched(t *Transaction) (f fetchedCover, err error) {
 	return fetchedCover{at: t.ID.Seqno, covering: c}, nil
 }
 
-func (c *Cache) coverAt(s ledger.Seqno) *receipt.Covering {
+func (c *Cache) cachedCover(s ledger.Seqno) *receipt.Covering {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if known := c.mu.covers[s]; known != nil {
@@ -154,20 +154,20 @@ func (c *Cache) coverAt(s ledger.Seqno) *receipt.Covering {
 
 // The caller holds the lock for all functions below.
 
-// keep adds transactions and the signatures over them to a request.
-func (c *Cache) keep(r *request, txs []*Transaction, covers []fetchedCover) {
+// retainSlice adds transactions and the signatures over them to a request.
+func (c *Cache) retainSlice(r *rangeRequest, txs []*Transaction, covers []fetchedCover) {
 	for _, f := range covers {
-		c.refer(r, f)
+		c.retainCover(r, f)
 	}
 	for _, t := range txs {
-		r.bytes += t.charged
-		c.mu.bytes += t.charged
+		r.txBytes += t.chargedBytes
+		c.mu.bytes += t.chargedBytes
 	}
 	r.txs = append(r.txs, txs...)
 }
 
-// refer makes a request hold a signature transaction.
-func (c *Cache) refer(r *request, f fetchedCover) {
+// retainCover makes a request hold a signature transaction.
+func (c *Cache) retainCover(r *rangeRequest, f fetchedCover) {
 	if n := len(r.covers); n > 0 && r.covers[n-1] == f.at {
 		return
 	}
@@ -175,16 +175,16 @@ func (c *Cache) refer(r *request, f fetchedCover) {
 	known := c.mu.covers[f.at]
 	if known == nil {
 		// The stored row, the leaves, and as many nodes above them.
-		known = &cover{covering: f.covering, bytes: 3 * len(f.covering.TreeRaw)}
+		known = &sharedCover{covering: f.covering, bytes: 3 * len(f.covering.TreeRaw)}
 		c.mu.covers[f.at] = known
 		c.mu.bytes += known.bytes
 	}
 	known.refs++
-	r.signed += known.bytes
+	r.signatureBytes += known.bytes
 }
 
-// release frees all that a request holds.
-func (c *Cache) release(r *request) {
+// releaseMemory frees all that a request holds.
+func (c *Cache) releaseMemory(r *rangeRequest) {
 	for _, at := range r.covers {
 		known := c.mu.covers[at]
 		if known.refs--; known.refs == 0 {
@@ -192,6 +192,6 @@ func (c *Cache) release(r *request) {
 			c.mu.bytes -= known.bytes
 		}
 	}
-	c.mu.bytes -= r.bytes
-	r.bytes, r.signed, r.txs, r.covers = 0, 0, nil, nil
+	c.mu.bytes -= r.txBytes
+	r.txBytes, r.signatureBytes, r.txs, r.covers = 0, 0, nil, nil
 }

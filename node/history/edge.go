@@ -19,16 +19,16 @@ func (c *Cache) Edge(ctx context.Context, seqno ledger.Seqno) (*merkle.Branch, e
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if at, ok := c.signs.atOrAfter(seqno); ok {
-		if edge, err := witness.EdgesOf(c.walk(at, 1))(seqno); err == nil {
+	if at, ok := c.signatures.atOrAfter(seqno); ok {
+		if edge, err := witness.EdgesOf(c.walkStored(at, 1))(seqno); err == nil {
 			return edge, nil
 		}
 	}
-	return witness.EdgesOf(c.walk(seqno, maxSegment))(seqno)
+	return witness.EdgesOf(c.walkStored(seqno, maxSegment))(seqno)
 }
 
-// walk reads a number of entries from first on, as they are stored.
-func (c *Cache) walk(first ledger.Seqno, count uint64) witness.Walk {
+// walkStored reads a number of entries from first on, as they are stored.
+func (c *Cache) walkStored(first ledger.Seqno, count uint64) witness.Walk {
 	return func(_ ledger.Seqno, f func(*ledger.Entry) error) error {
 		for s := first; s < first+count; s++ {
 			raw, err := c.cfg.Source.ReadEntry(s)

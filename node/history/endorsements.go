@@ -13,8 +13,8 @@ import (
 	"concordat/ledger/keys"
 )
 
-// link is one verified endorsement.
-type link struct {
+// chainLink is one verified endorsement.
+type chainLink struct {
 	message  []byte
 	identity *cose.Identity
 	endorsed *ecdsa.PublicKey
@@ -22,25 +22,25 @@ type link struct {
 	previous ledger.Seqno
 }
 
-// own reports whether a service endorses itself, as the first one of a chain does.
-func (l *link) own() bool { return l.identity.End.IsZero() }
+// isSelfEndorsed reports whether a service endorses itself, as the first one of a chain does.
+func (l *chainLink) isSelfEndorsed() bool { return l.identity.End.IsZero() }
 
 // Endorsements returns those that lead from the key of the present service to the key that signed a
 // transaction, newest first; none if the present service signed. CCF leaves them out until they
 // were asked for once. Here they are always present.
 func (r *Resolver) Endorsements(id ledger.TxID) ([][]byte, error) {
-	p, older, err := r.look(id)
+	p, older, err := r.readCurrentService(id)
 	if err != nil || !older {
 		return nil, err
 	}
-	if p.row == nil {
+	if p.endorsementRow == nil {
 		return nil, fmt.Errorf("transaction %s: %w: the ledger has no endorsements of identities",
 			id, ErrUnendorsed)
 	}
 	var list [][]byte
 	for i := range maxServices {
-		l, err := r.link(&p, i)
-		if err == nil && l.own() {
+		l, err := r.loadLink(&p, i)
+		if err == nil && l.isSelfEndorsed() {
 			err = fmt.Errorf("%w: the services before %s endorsed no identities",
 				ErrUnendorsed, l.identity.Start)
 		}
@@ -56,40 +56,41 @@ func (r *Resolver) Endorsements(id ledger.TxID) ([][]byte, error) {
 		ErrUnendorsed, maxServices)
 }
 
-// link returns the i-th endorsement, newest first.
-func (r *Resolver) link(p *present, i int) (*link, error) {
+// loadLink returns the i-th endorsement, newest first.
+func (r *Resolver) loadLink(p *currentService, i int) (*chainLink, error) {
 	r.mu.Lock()
 	known := r.chain
-	if !bytes.Equal(r.row, p.row) {
+	if !bytes.Equal(r.chainHeadRow, p.endorsementRow) {
 		known = nil
 	}
 	r.mu.Unlock()
 	if i < len(known) {
 		return &known[i], nil
 	}
-	row, at := p.row, p.at
+	row, at := p.endorsementRow, p.endorsementSeqno
 	if i > 0 {
 		if at = known[i-1].previous; at == 0 {
 			return nil, fmt.Errorf("%w: the chain ends at %s", ErrUnendorsed,
 				known[i-1].identity.Start)
 		}
 		var err error
-		if row, err = r.cell(at, tables.IdentityEndorsementTable); err != nil {
+		if row, err = r.readSingleton(at, tables.IdentityEndorsementTable); err != nil {
 			return nil, err
 		}
 	}
-	l, err := r.verified(row, at, known[:i])
+	l, err := r.verifyLinkRow(row, at, known[:i])
 	if err != nil {
 		return nil, fmt.Errorf("the endorsement of an identity in entry %d: %w", at, err)
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.row, r.chain = p.row, append(known[:i:i], *l)
+	r.chainHeadRow, r.chain = p.endorsementRow, append(known[:i:i], *l)
 	return l, nil
 }
 
-// verified parses a row and checks that it continues the chain.
-func (r *Resolver) verified(text []byte, at ledger.Seqno, newer []link) (*link, error) {
+// verifyLinkRow parses a row and checks that it continues the chain.
+func (r *Resolver) verifyLinkRow(text []byte, at ledger.Seqno,
+	newer []chainLink) (*chainLink, error) {
 	var row tables.IdentityEndorsement
 	if err := jsondoc.Unmarshal(text, &row); err != nil {
 		return nil, err
@@ -106,18 +107,18 @@ func (r *Resolver) verified(text []byte, at ledger.Seqno, newer []link) (*link, 
 		return nil, fmt.Errorf("it is for %s to %s, its row says %.40q to %.40q", id.Start, end,
 			row.EpochBegin, row.EpochEnd)
 	}
-	l := &link{message: row.Endorsement, identity: id}
+	l := &chainLink{message: row.Endorsement, identity: id}
 	if l.endorsed, err = keys.ParseSPKI(id.Key); err != nil {
 		return nil, fmt.Errorf("the endorsed key: %w", err)
 	}
 	if v := row.PreviousVersion; v != nil && *v < at {
 		l.previous = *v
 	}
-	return l, r.continues(l, newer)
+	return l, r.verifyContinuity(l, newer)
 }
 
-// continues checks the signer of a link, and that the link ends where the newer one begins.
-func (r *Resolver) continues(l *link, newer []link) error {
+// verifyContinuity checks the signer of a link, and that the link ends where the newer one begins.
+func (r *Resolver) verifyContinuity(l *chainLink, newer []chainLink) error {
 	if len(newer) == 0 {
 		service, err := r.cfg.Service()
 		if err != nil {
@@ -132,7 +133,7 @@ func (r *Resolver) continues(l *link, newer []link) error {
 	if l.identity.Verify(after.endorsed) != nil {
 		return errors.New("it is not signed by the key that the newer one endorses: verify the ledger (`concordat ledger verify`)")
 	}
-	if !l.own() && !after.identity.Follows(l.identity) {
+	if !l.isSelfEndorsed() && !after.identity.Follows(l.identity) {
 		return fmt.Errorf("it ends at %s, not right before %s: verify the ledger (`concordat ledger verify`)", l.identity.End, after.identity.Start)
 	}
 	return nil

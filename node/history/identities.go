@@ -51,29 +51,29 @@ type IdentitiesConfig struct {
 // never reads entries while it holds its lock.
 type Resolver struct {
 	cfg IdentitiesConfig
-	// began is the first seqno of the present service, once it is open.
-	began atomic.Uint64
+	// firstSeqno is the first seqno of the present service, once it is open.
+	firstSeqno atomic.Uint64
 
 	mu sync.Mutex
 	// services are the earlier ones, newest first, as far as they were needed.
-	services []past
+	services []earlierService
 	// issued has the certificates made for them, by the id of their key. All receipts share them.
 	issued map[string]string
 	// signers has the service that endorsed a node, by the node's certificate.
 	signers map[string]*x509.Certificate
 	// chain has the verified endorsements, newest first, from one row on.
-	chain []link
-	row   []byte
+	chain        []chainLink
+	chainHeadRow []byte
 }
 
-// past is one service before the present one.
-type past struct {
+// earlierService is one service before the present one.
+type earlierService struct {
 	cert *x509.Certificate
-	// next is the seqno of the entry that has the service before it, 0 for none.
-	next ledger.Seqno
-	// before is the certificate of that service, if this one's own entry has it. The entry at next
-	// may be older than all ledger files here.
-	before string
+	// previousSeqno is the seqno of the entry that has the service before it, 0 for none.
+	previousSeqno ledger.Seqno
+	// previousCert is the certificate of that service, if this one's own entry has it. The entry at
+	// next may be older than all ledger files here.
+	previousCert string
 }
 
 // NewIdentities returns a Resolver.
@@ -81,20 +81,20 @@ func NewIdentities(cfg IdentitiesConfig) *Resolver {
 	return &Resolver{cfg: cfg, issued: map[string]string{}, signers: map[string]*x509.Certificate{}}
 }
 
-// present is the present service, as in the state.
-type present struct {
+// currentService is the present service, as in the state.
+type currentService struct {
 	info tables.ServiceInfo
-	// before is the certificate of the service before it, if the state has it.
-	before string
-	// row is the newest endorsement as stored, and its seqno.
-	row []byte
-	at  ledger.Seqno
+	// previousCert is the certificate of the service before it, if the state has it.
+	previousCert string
+	// endorsementRow is the newest endorsement as stored, and its seqno.
+	endorsementRow   []byte
+	endorsementSeqno ledger.Seqno
 }
 
-// look reads the present state. older is false when the present service signed the transaction, or
-// when no service is known.
-func (r *Resolver) look(id ledger.TxID) (p present, older bool, err error) {
-	if began := r.began.Load(); began != 0 && id.Seqno >= began {
+// readCurrentService reads the present state. older is false when the present service signed the
+// transaction, or when no service is known.
+func (r *Resolver) readCurrentService(id ledger.TxID) (p currentService, older bool, err error) {
+	if first := r.firstSeqno.Load(); first != 0 && id.Seqno >= first {
 		return p, false, nil
 	}
 	tx := r.cfg.State()
@@ -111,20 +111,20 @@ func (r *Resolver) look(id ledger.TxID) (p present, older bool, err error) {
 		return p, false, nil // without a beginning the service was never recovered
 	}
 	if id.Seqno >= created.Seqno {
-		return p, false, r.note(p.info, created.Seqno)
+		return p, false, r.recordFirstSeqno(p.info, created.Seqno)
 	}
-	if p.before, _, err = tables.PreviousIdentity.Get(tx); err != nil {
+	if p.previousCert, _, err = tables.PreviousIdentity.Get(tx); err != nil {
 		return p, false, err
 	}
 	m := tx.Map(tables.IdentityEndorsementTable)
-	p.row, _ = m.Get(tables.Z8)
-	p.at, _ = m.Version(tables.Z8)
+	p.endorsementRow, _ = m.Get(tables.Z8)
+	p.endorsementSeqno, _ = m.Version(tables.Z8)
 	return p, true, nil
 }
 
-// note records where the present service began, once it is open and that cannot change any more.
-// While a ledger is being read, the state has an earlier service.
-func (r *Resolver) note(info tables.ServiceInfo, created ledger.Seqno) error {
+// recordFirstSeqno records where the present service began, once it is open and that cannot change
+// any more. While a ledger is being read, the state has an earlier service.
+func (r *Resolver) recordFirstSeqno(info tables.ServiceInfo, created ledger.Seqno) error {
 	if info.Status != tables.ServiceOpen {
 		return nil
 	}
@@ -134,7 +134,7 @@ func (r *Resolver) note(info tables.ServiceInfo, created ledger.Seqno) error {
 	}
 	if cert, err := keys.ParseCertPEM([]byte(info.Cert)); err == nil &&
 		keys.CertKeyID(cert) == service.Key.ID() {
-		r.began.Store(created)
+		r.firstSeqno.Store(created)
 	}
 	return nil
 }
@@ -142,30 +142,30 @@ func (r *Resolver) note(info tables.ServiceInfo, created ledger.Seqno) error {
 // Recovering reports whether a transaction is of an earlier service while the present one is not
 // open yet. Its private part and its proofs are not available then.
 func (r *Resolver) Recovering(id ledger.TxID) bool {
-	p, older, err := r.look(id)
+	p, older, err := r.readCurrentService(id)
 	return err == nil && older && p.info.Status != tables.ServiceOpen
 }
 
 // Certificates returns those that a JSON receipt has beside the certificate of the node that
 // signed: none if the present service endorsed the node, otherwise one for the service that did.
 func (r *Resolver) Certificates(id ledger.TxID, node string) ([]string, error) {
-	p, older, err := r.look(id)
+	p, older, err := r.readCurrentService(id)
 	if err != nil || !older {
 		return nil, err
 	}
-	service, err := r.signer(&p, node)
+	service, err := r.findEndorser(&p, node)
 	if err != nil {
 		return nil, fmt.Errorf("transaction %s: %w", id, err)
 	}
-	pem, err := r.issue(service)
+	pem, err := r.issueServiceCert(service)
 	if err != nil {
 		return nil, err
 	}
 	return []string{pem}, nil
 }
 
-// signer returns the service that endorsed a node.
-func (r *Resolver) signer(p *present, node string) (*x509.Certificate, error) {
+// findEndorser returns the service that endorsed a node.
+func (r *Resolver) findEndorser(p *currentService, node string) (*x509.Certificate, error) {
 	r.mu.Lock()
 	known := r.signers[node]
 	r.mu.Unlock()
@@ -177,7 +177,7 @@ func (r *Resolver) signer(p *present, node string) (*x509.Certificate, error) {
 		return nil, fmt.Errorf("the certificate of the node that signed: %w", err)
 	}
 	for i := range maxServices {
-		s, err := r.before(p, i)
+		s, err := r.earlierServiceCert(p, i)
 		if err != nil {
 			return nil, err
 		}
@@ -191,16 +191,16 @@ func (r *Resolver) signer(p *present, node string) (*x509.Certificate, error) {
 	return nil, fmt.Errorf("%w: the ledger has more than %d services", ErrUnendorsed, maxServices)
 }
 
-// before returns the certificate of the i-th service before the present one. The newest is in the
-// state, which saves a read. It is repeated later, from its own entry.
-func (r *Resolver) before(p *present, i int) (*x509.Certificate, error) {
+// earlierServiceCert returns the certificate of the i-th service before the present one. The newest
+// is in the state, which saves a read. It is repeated later, from its own entry.
+func (r *Resolver) earlierServiceCert(p *currentService, i int) (*x509.Certificate, error) {
 	r.mu.Lock()
 	known := r.services
 	r.mu.Unlock()
 	if i < len(known) {
 		return known[i].cert, nil
 	}
-	s, err := r.read(p, known)
+	s, err := r.readEarlierService(p, known)
 	if err != nil {
 		return nil, err
 	}
@@ -212,29 +212,30 @@ func (r *Resolver) before(p *present, i int) (*x509.Certificate, error) {
 	return s.cert, nil
 }
 
-// read finds the service before the known ones.
-func (r *Resolver) read(p *present, known []past) (*past, error) {
+// readEarlierService finds the service before the known ones.
+func (r *Resolver) readEarlierService(p *currentService,
+	known []earlierService) (*earlierService, error) {
 	var at ledger.Seqno
 	if v := p.info.PreviousServiceIdentityVersion; v != nil {
 		at = *v
 	}
-	before := p.before
+	previousCert := p.previousCert
 	if len(known) > 0 {
 		newest := known[len(known)-1]
-		at, before = newest.next, newest.before
+		at, previousCert = newest.previousSeqno, newest.previousCert
 	}
-	if before != "" {
-		cert, err := keys.ParseCertPEM([]byte(before))
+	if previousCert != "" {
+		cert, err := keys.ParseCertPEM([]byte(previousCert))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", tables.PreviousServiceIdentityTable, err)
 		}
-		return &past{cert: cert, next: at}, nil
+		return &earlierService{cert: cert, previousSeqno: at}, nil
 	}
 	if at == 0 {
 		return nil, fmt.Errorf("%w: none of the services on the ledger endorsed the node",
 			ErrUnendorsed)
 	}
-	row, before, err := r.service(at)
+	row, previousCert, err := r.readServiceRow(at)
 	if err != nil {
 		return nil, err
 	}
@@ -246,40 +247,40 @@ func (r *Resolver) read(p *present, known []past) (*past, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the service in entry %d: %w", at, err)
 	}
-	s := &past{cert: cert}
+	s := &earlierService{cert: cert}
 	// Releases of CCF before 7 named the previous write of the row; each step goes back.
 	if v := info.PreviousServiceIdentityVersion; v != nil && *v < at {
-		s.next, s.before = *v, before
+		s.previousSeqno, s.previousCert = *v, previousCert
 	}
 	return s, nil
 }
 
-// service returns the service in an old entry, and the certificate of the one before it, if the
-// entry has that.
-func (r *Resolver) service(at ledger.Seqno) (row []byte, before string, err error) {
+// readServiceRow returns the service in an old entry, and the certificate of the one before it, if
+// the entry has that.
+func (r *Resolver) readServiceRow(at ledger.Seqno) (row []byte, previousCert string, err error) {
 	ws, err := r.cfg.Read(at)
 	if err != nil {
 		return nil, "", err
 	}
-	if row, err = single(ws, at, tables.ServiceInfoTable); err != nil {
+	if row, err = requireSingleton(ws, at, tables.ServiceInfoTable); err != nil {
 		return nil, "", err
 	}
 	if b, ok := ws.Single(tables.PreviousServiceIdentityTable); ok {
-		err = jsondoc.Unmarshal(b, &before)
+		err = jsondoc.Unmarshal(b, &previousCert)
 	}
-	return row, before, err
+	return row, previousCert, err
 }
 
-// cell returns what an old entry wrote to a table with one row.
-func (r *Resolver) cell(at ledger.Seqno, table string) ([]byte, error) {
+// readSingleton returns what an old entry wrote to a table with one row.
+func (r *Resolver) readSingleton(at ledger.Seqno, table string) ([]byte, error) {
 	ws, err := r.cfg.Read(at)
 	if err != nil {
 		return nil, err
 	}
-	return single(ws, at, table)
+	return requireSingleton(ws, at, table)
 }
 
-func single(ws ledger.WriteSet, at ledger.Seqno, table string) ([]byte, error) {
+func requireSingleton(ws ledger.WriteSet, at ledger.Seqno, table string) ([]byte, error) {
 	row, ok := ws.Single(table)
 	if !ok {
 		return nil, fmt.Errorf("entry %d does not write %s, although a later one says so: verify the ledger (`concordat ledger verify`)", at, table)
@@ -287,8 +288,8 @@ func single(ws ledger.WriteSet, at ledger.Seqno, table string) ([]byte, error) {
 	return row, nil
 }
 
-// issue makes the certificate for a service, once.
-func (r *Resolver) issue(old *x509.Certificate) (string, error) {
+// issueServiceCert makes the certificate for a service, once.
+func (r *Resolver) issueServiceCert(old *x509.Certificate) (string, error) {
 	id := keys.CertKeyID(old)
 	r.mu.Lock()
 	pem := r.issued[id]
@@ -300,7 +301,7 @@ func (r *Resolver) issue(old *x509.Certificate) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	made, err := keys.EndorseIdentity(r.cfg.Rand, old, service)
+	issued, err := keys.EndorseIdentity(r.cfg.Rand, old, service)
 	if err != nil {
 		return "", fmt.Errorf("endorsing the service %s: %w", id, err)
 	}
@@ -309,6 +310,6 @@ func (r *Resolver) issue(old *x509.Certificate) (string, error) {
 	if first := r.issued[id]; first != "" {
 		return first, nil // another caller was faster, and all receipts must be the same
 	}
-	r.issued[id] = string(made)
-	return string(made), nil
+	r.issued[id] = string(issued)
+	return string(issued), nil
 }

@@ -17,9 +17,9 @@ const TxIDHeader = "x-ms-ccf-transaction-id"
 // retryAfter tells clients how long to wait, in seconds (docs/spec/http.md, Past transactions).
 const retryAfter = "3"
 
-// patience is how long a request waits for its transaction before the client is told to come back.
-// Nearly all are read within a millisecond, and a client comes back only after seconds.
-const patience = 20 * time.Millisecond
+// queryTimeout is how long a request waits for its transaction before the client is told to come
+// back. Nearly all are read within a millisecond, and a client comes back only after seconds.
+const queryTimeout = 20 * time.Millisecond
 
 // Query finds the transaction that a request names. If it returns nil without an error, it has
 // written the answer: "not yet", 202.
@@ -34,14 +34,14 @@ func Query(c *frontend.Context, cache *Cache, text string) (*Transaction, error)
 		return nil, frontend.Errorf(http.StatusInternalServerError,
 			frontend.CodeTransactionPendingOrUnknown, "Node is not fully configured")
 	}
-	if err := committed(c, id, l.TxStatus(id)); err != nil {
+	if err := checkCommitted(c, id, l.TxStatus(id)); err != nil {
 		return nil, err
 	}
 	if ids := cache.cfg.Identities; ids != nil && ids.Recovering(id) {
 		return nil, frontend.Errorf(http.StatusNotFound, frontend.CodeTransactionInvalid,
 			"Transaction %s was committed before the service was recovered. It can be queried once members have submitted their recovery shares and the service is open.", id)
 	}
-	ctx, cancel := context.WithTimeout(c.Ctx, patience)
+	ctx, cancel := context.WithTimeout(c.Ctx, queryTimeout)
 	defer cancel()
 	t, err := cache.Soon(ctx, id.Seqno)
 	if lost := cache.cfg.Lost; err != nil && lost != nil && id.Seqno <= lost() {
@@ -61,8 +61,8 @@ func Query(c *frontend.Context, cache *Cache, text string) (*Transaction, error)
 	return t, nil
 }
 
-// committed turns every status except Committed into the recorded answer.
-func committed(c *frontend.Context, id ledger.TxID, status string) error {
+// checkCommitted turns every status except Committed into the recorded answer.
+func checkCommitted(c *frontend.Context, id ledger.TxID, status string) error {
 	code := frontend.CodeTransactionInvalid
 	switch status {
 	case "Committed":

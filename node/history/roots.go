@@ -24,7 +24,7 @@ func (c *Cache) Stored(ctx context.Context, seqno ledger.Seqno) (ws ledger.Write
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	err = c.walk(seqno, 1)(seqno, func(e *ledger.Entry) error {
+	err = c.walkStored(seqno, 1)(seqno, func(e *ledger.Entry) error {
 		ws = e.Public.Writes
 		return nil
 	})
@@ -42,7 +42,7 @@ func (c *Cache) FindRoot(ctx context.Context, before ledger.Seqno,
 		return ledger.Digest{}, ctx.Err()
 	}
 	for end := before; end > 0 && before-end < maxRootSearch && ctx.Err() == nil; {
-		table, err := c.treeAt(end)
+		table, err := c.findTree(end)
 		if err != nil {
 			return ledger.Digest{}, err
 		}
@@ -61,23 +61,23 @@ func (c *Cache) FindRoot(ctx context.Context, before ledger.Seqno,
 	return ledger.Digest{}, errors.Join(ErrNoRoot, ctx.Err())
 }
 
-// treeAt returns the leaves in the first signature transaction from seqno on.
-func (c *Cache) treeAt(seqno ledger.Seqno) (*merkle.Table, error) {
-	if at, ok := c.signs.atOrAfter(seqno); ok {
-		if table, err := c.treeIn(at, 1); err == nil && table.From < seqno {
+// findTree returns the leaves in the first signature transaction from seqno on.
+func (c *Cache) findTree(seqno ledger.Seqno) (*merkle.Table, error) {
+	if at, ok := c.signatures.atOrAfter(seqno); ok {
+		if table, err := c.scanForTree(at, 1); err == nil && table.From < seqno {
 			return table, nil
 		}
 	}
-	return c.treeIn(seqno, maxSegment)
+	return c.scanForTree(seqno, maxSegment)
 }
 
 // errTreeFound ends a walk.
 var errTreeFound = errors.New("found")
 
-// treeIn returns the leaves in the first signature transaction among count entries.
-func (c *Cache) treeIn(first ledger.Seqno, count uint64) (*merkle.Table, error) {
+// scanForTree returns the leaves in the first signature transaction among count entries.
+func (c *Cache) scanForTree(first ledger.Seqno, count uint64) (*merkle.Table, error) {
 	var row []byte
-	err := c.walk(first, count)(first, func(e *ledger.Entry) error {
+	err := c.walkStored(first, count)(first, func(e *ledger.Entry) error {
 		var found bool
 		if row, found = e.Public.Writes.Single(receipt.TreeTable); found {
 			return errTreeFound

@@ -11,7 +11,7 @@ import (
 
 // A proposal's id has the root of any earlier state, also of one several signatures back.
 func TestFindRootGoesBackOverSignatures(t *testing.T) {
-	s := successor(t, services(t)[0])
+	s := openRecovered(t, recordedLedgerDirs(t)[0])
 	rootOver := func(last ledger.Seqno) ledger.Digest {
 		tree := merkle.New()
 		for _, e := range s.entries[:last] {

@@ -10,94 +10,94 @@ import (
 	"concordat/tests/fixture"
 )
 
-// slow returns entries when the test allows it.
-type slow struct {
+// gatedSource returns entries when the test allows it.
+type gatedSource struct {
 	Source
-	asked, open chan struct{}
+	started, release chan struct{}
 }
 
-func (s slow) ReadEntry(seqno ledger.Seqno) ([]byte, error) {
-	s.asked <- struct{}{}
-	<-s.open
+func (s gatedSource) ReadEntry(seqno ledger.Seqno) ([]byte, error) {
+	s.started <- struct{}{}
+	<-s.release
 	return s.Source.ReadEntry(seqno)
 }
 
-// TestTheFirstAnswerIsThereSoon: a caller that waits gets it. One whose time is over is told "not
+// TestSoonWaitsForTheFetch: a caller that waits gets it. One whose time is over is told "not
 // yet", and finds the transaction later.
-func TestTheFirstAnswerIsThereSoon(t *testing.T) {
-	b := newBook(t, 3)
-	c, _ := open1(t, b, 0)
+func TestSoonWaitsForTheFetch(t *testing.T) {
+	b := newLedger(t, 3)
+	c, _ := newTestCache(t, b, 0)
 	if tx, err := c.Soon(t.Context(), 1); err != nil || tx == nil || tx.ID.Seqno != 1 {
 		t.Fatalf("%v, %v", tx, err)
 	}
 	fixture.Works(t, fixture.Err(c.Soon(t.Context(), 4711)), "what is not committed")
 
-	gate := slow{b, make(chan struct{}, 100), make(chan struct{})}
-	c, _ = open1(t, b, 0)
+	gate := gatedSource{b, make(chan struct{}, 100), make(chan struct{})}
+	c, _ = newTestCache(t, b, 0)
 	c.cfg.Source = gate
 	ctx, cancel := context.WithCancel(t.Context())
 	go func() {
-		<-gate.asked
+		<-gate.started
 		cancel()
 	}()
 	if tx, err := c.Soon(ctx, 1); tx != nil || err != nil {
 		t.Errorf("the time was up, and yet %v, %v", tx, err)
 	}
-	close(gate.open)
+	close(gate.release)
 	if tx, err := c.Soon(t.Context(), 1); err != nil || tx == nil {
 		t.Errorf("the second request: %v, %v", tx, err)
 	}
 }
 
 // The place of a request may be given to another one.
-func TestWhoWaitsForWhatIsForgottenIsNotLeftWaiting(t *testing.T) {
-	b := newBook(t, 3)
-	gate := slow{b, make(chan struct{}, 100), make(chan struct{})}
-	c, _ := open1(t, b, 0)
+func TestDroppingARequestWakesItsWaiters(t *testing.T) {
+	b := newLedger(t, 3)
+	gate := gatedSource{b, make(chan struct{}, 100), make(chan struct{})}
+	c, _ := newTestCache(t, b, 0)
 	c.cfg.Source = gate
 	answered := make(chan error)
 	go func() {
 		_, err := c.Soon(t.Context(), 1)
 		answered <- err
 	}()
-	<-gate.asked
+	<-gate.started
 	c.mu.Lock()
-	c.drop(handle{number: 1})
+	c.dropRequest(requestKey{number: 1})
 	c.mu.Unlock()
 	fixture.Works(t, <-answered)
-	close(gate.open)
+	close(gate.release)
 }
 
-// unreadable fails once it is told to.
-type unreadable struct{ open chan struct{} }
+// failingSource fails once it is told to.
+type failingSource struct{ open chan struct{} }
 
-func (u unreadable) ReadEntry(ledger.Seqno) ([]byte, error) {
+func (u failingSource) ReadEntry(ledger.Seqno) ([]byte, error) {
 	<-u.open
 	return nil, io.ErrUnexpectedEOF
 }
 
-// waiting is a context that tells when somebody begins to wait.
-type waiting struct {
+// signallingContext is a context that tells when somebody begins to wait.
+type signallingContext struct {
 	context.Context
 	begun chan<- struct{}
 }
 
-func (w waiting) Done() <-chan struct{} {
+func (w signallingContext) Done() <-chan struct{} {
 	w.begun <- struct{}{}
 	return w.Context.Done()
 }
 
-// TestAllWhoWaitHearOfAFailure, not only who looks first: the others would be told to come
+// TestAllWaitersGetTheFetchError, not only who looks first: the others would be told to come
 // back for what is not there.
-func TestAllWhoWaitHearOfAFailure(t *testing.T) {
-	c, _ := open1(t, newBook(t, 3), 0)
-	file := unreadable{make(chan struct{})}
+func TestAllWaitersGetTheFetchError(t *testing.T) {
+	c, _ := newTestCache(t, newLedger(t, 3), 0)
+	file := failingSource{make(chan struct{})}
 	c.cfg.Source = file
 	const clients = 5
 	begun, answered := make(chan struct{}), make(chan error)
 	for range clients {
 		go func() {
-			_, err := c.Soon(waiting{t.Context(), begun}, 1)
+			_, err := c.Soon(signallingContext{t.Context(), begun}, 1)
 			answered <- err
 		}()
 	}
@@ -111,25 +111,25 @@ func TestAllWhoWaitHearOfAFailure(t *testing.T) {
 	fixture.Works(t, fixture.Err(c.Get(1)), "the next request does not try again")
 }
 
-// watching records before each read how much the cache holds.
-type watching struct {
+// observingSource records before each read how much the cache holds.
+type observingSource struct {
 	Source
-	look func()
+	observe func()
 }
 
-func (w watching) ReadEntry(s ledger.Seqno) ([]byte, error) {
-	w.look()
+func (w observingSource) ReadEntry(s ledger.Seqno) ([]byte, error) {
+	w.observe()
 	return w.Source.ReadEntry(s)
 }
 
 // Many long ranges, each of an allowed size, never hold more together than the cache may. All are
 // answered.
-func TestWhatIsUnderWayFitsTheLimit(t *testing.T) {
+func TestUnfinishedRangesFitTheSoftLimit(t *testing.T) {
 	const limit = 8 << 20
-	b := newBookSigned(t, 2000, 100)
-	c, _, _ := following(t, b, limit)
+	b := newLedgerSignedEvery(t, 2000, 100)
+	c, _, _ := newTrackingCache(t, b, limit)
 	most := 0
-	c.cfg.Source = watching{b, func() {
+	c.cfg.Source = observingSource{b, func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		most = max(most, c.mu.bytes)
@@ -140,7 +140,7 @@ func TestWhatIsUnderWayFitsTheLimit(t *testing.T) {
 		fixture.Must(c.Range(h, 1, last-h, time.Hour))(t)
 	}
 	for h := range uint64(many) {
-		txs, err := getRange(t, c, h, 1, last-h)
+		txs, err := awaitRange(t, c, h, 1, last-h)
 		if err != nil || len(txs) != int(last-h) {
 			t.Fatalf("%d: %d transactions, %v", h, len(txs), err)
 		}

@@ -31,8 +31,8 @@ func (x *Index) Find(mapName string, key []byte, first, last ledger.Seqno) (Answ
 	if last < first {
 		return Answer{Through: last}, nil
 	}
-	x.drain()
-	f := finder{first: first, max: MaxSeqnos}
+	x.drainLog()
+	f := seqnoCollector{first: first, max: MaxSeqnos}
 	prefix := appendKey(nil, key)
 	x.mu.RLock()
 	w := x.mu.maps[mapName]
@@ -41,78 +41,78 @@ func (x *Index) Find(mapName string, key []byte, first, last ledger.Seqno) (Answ
 		return Answer{}, fmt.Errorf("%s: %w", mapName, ErrNotWatched)
 	}
 	f.through = min(w.through, last)
-	var recent finder
+	var recent seqnoCollector
 	recent.first, recent.through, recent.max = first, f.through, f.max
-	for _, part := range []map[string]*posting{w.full, w.fresh} {
+	for _, part := range []map[string]*postingList{w.spilling, w.fresh} {
 		if p := part[string(prefix)]; p != nil {
-			p.each(recent.add)
+			p.forEach(recent.collect)
 		}
 	}
-	healed := x.mu.healed
+	resets := x.mu.resets
 	x.mu.RUnlock()
 	if f.through < last {
-		x.ring()
+		x.wakeRun()
 	}
 	// Postings on their way to the store were copied above. So nothing is missing here, and those
 	// that have arrived in the store come twice.
-	if err := x.stored(w.table, prefix, &f); err != nil {
+	if err := x.scanStore(w.table, prefix, &f); err != nil {
 		return Answer{}, err
 	}
-	if x.lost(w, healed) {
+	if x.wasReset(w, resets) {
 		return Answer{Through: first - 1}, nil // the store may have been half empty during the read
 	}
 	for _, s := range recent.list {
-		f.add(s)
+		f.collect(s)
 	}
-	if f.cut {
+	if f.truncated {
 		f.through = f.list[len(f.list)-1]
-	} else if recent.cut {
+	} else if recent.truncated {
 		f.through = min(f.through, recent.list[len(recent.list)-1])
 	}
 	return Answer{Seqnos: f.list, Through: f.through}, nil
 }
 
-// lost reports whether the store was replaced since healed was read.
-func (x *Index) lost(w *watched, healed uint64) bool {
+// wasReset reports whether the store was replaced since healed was read.
+func (x *Index) wasReset(w *watchedMap, resets uint64) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	return w.gone || x.mu.healed != healed
+	return w.removed || x.mu.resets != resets
 }
 
-// stored adds the seqnos from the store.
-func (x *Index) stored(table string, prefix []byte, f *finder) error {
-	x.gate.RLock()
-	defer x.gate.RUnlock()
+// scanStore adds the seqnos from the store.
+func (x *Index) scanStore(table string, prefix []byte, f *seqnoCollector) error {
+	x.storeMu.RLock()
+	defer x.storeMu.RUnlock()
 	if x.base == nil {
 		return fmt.Errorf("the index has no store: this node is stopping, ask another one")
 	}
 	err := x.base.ScanFrom(table, appendRowKey(nil, string(prefix), f.first),
 		func(row kv.Row) bool {
 			r, ok := parseRow(prefix, row)
-			return ok && r.first <= f.through && r.each(f.add)
+			return ok && r.first <= f.through && r.forEach(f.collect)
 		})
 	if err != nil {
-		x.ring() // Run makes it again
+		x.wakeRun() // Run makes it again
 	}
 	return err
 }
 
-// finder collects ascending seqnos of first..through.
-type finder struct {
+// seqnoCollector collects ascending seqnos of first..through.
+type seqnoCollector struct {
 	first, through ledger.Seqno
 	max            int
 	list           []ledger.Seqno
-	cut            bool // there are more than max
+	truncated      bool // there are more than max
 }
 
-func (f *finder) add(s ledger.Seqno) bool {
+func (f *seqnoCollector) collect(s ledger.Seqno) bool {
 	switch n := len(f.list); {
 	case s > f.through:
 		return false
 	case s < f.first || n > 0 && s <= f.list[n-1]:
 		return true
 	case n == f.max:
-		f.cut = true
+		f.truncated = true
 		return false
 	}
 	f.list = append(f.list, s)

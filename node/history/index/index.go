@@ -35,9 +35,9 @@ const (
 	MaxMaps = 64
 	// MaxSeqnos bounds one answer.
 	MaxSeqnos = 10_000
-	// liveBytes bounds the records of new commits. Above it the index lags, and reads the ledger
+	// maxLogBytes bounds the records of new commits. Above it the index lags, and reads the ledger
 	// later.
-	liveBytes = 4 << 20
+	maxLogBytes = 4 << 20
 	// spillBytes is the memory that is filled before it is written to the store. Another spillBytes
 	// may be filled during the write.
 	spillBytes = 8 << 20
@@ -72,25 +72,25 @@ var ErrNotWatched = errors.New("the map is not indexed: declare it, see docs/APP
 
 // Index is safe for concurrent use.
 type Index struct {
-	cfg  Config
-	wake chan struct{}
-	live live
+	cfg       Config
+	wake      chan struct{}
+	commitLog commitLog
 	// spillAt is spillBytes, except in tests.
 	spillAt int
 
-	// gate is held for reading while the store is used, and for writing to replace it. Its holder
-	// must not take mu; the holder of mu may take it.
-	gate sync.RWMutex
-	base *store.Base
+	// storeMu is held for reading while the store is used, and for writing to replace it. Its
+	// holder must not take mu; the holder of mu may take it.
+	storeMu sync.RWMutex
+	base    *store.Base
 
 	mu struct {
 		sync.RWMutex
-		owners map[string][]string // owners of each map
-		maps   map[string]*watched
-		count  uint64 // of maps watched so far, which names their tables
-		healed uint64 // how often the store was replaced
-		fresh  int    // bytes in the fresh parts
-		gone   []*watched
+		owners     map[string][]string // owners of each map
+		maps       map[string]*watchedMap
+		tableCount uint64 // of maps watched so far, which names their tables
+		resets     uint64 // how often the store was replaced
+		freshBytes int    // bytes in the fresh parts
+		removed    []*watchedMap
 	}
 }
 
@@ -100,8 +100,8 @@ func New(cfg Config) *Index {
 		cfg.Share = 25
 	}
 	x := &Index{cfg: cfg, wake: make(chan struct{}, 1), spillAt: spillBytes}
-	x.live.limit = liveBytes
-	x.mu.owners, x.mu.maps = map[string][]string{}, map[string]*watched{}
+	x.commitLog.limit = maxLogBytes
+	x.mu.owners, x.mu.maps = map[string][]string{}, map[string]*watchedMap{}
 	return x
 }
 
@@ -110,7 +110,7 @@ func New(cfg Config) *Index {
 func (x *Index) Watch(owner string, maps ...string) error {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.drainLocked()
+	x.drainLogLocked()
 	want := map[string]bool{}
 	for other, list := range x.mu.owners {
 		if other != owner {
@@ -122,7 +122,7 @@ func (x *Index) Watch(owner string, maps ...string) error {
 		return fmt.Errorf("%d maps are to be indexed, and at most %d can be: declare fewer",
 			len(want), MaxMaps)
 	}
-	if err := x.open(len(want)); err != nil {
+	if err := x.ensureStore(len(want)); err != nil {
 		return err
 	}
 	x.mu.owners[owner] = slices.Clone(maps)
@@ -131,23 +131,23 @@ func (x *Index) Watch(owner string, maps ...string) error {
 	}
 	for name, w := range x.mu.maps {
 		if !want[name] {
-			x.forget(w)
+			x.removeMap(w)
 		}
 	}
 	for name := range want {
 		if x.mu.maps[name] == nil {
-			x.begin(name)
+			x.addMap(name)
 		}
 	}
-	x.live.watch(x.mu.maps)
-	x.ring()
+	x.commitLog.setMaps(x.mu.maps)
+	x.wakeRun()
 	return nil
 }
 
-func (x *Index) begin(name string) {
-	x.mu.count++
-	x.mu.maps[name] = &watched{
-		name: name, table: fmt.Sprintf("%d", x.mu.count), fresh: map[string]*posting{},
+func (x *Index) addMap(name string) {
+	x.mu.tableCount++
+	x.mu.maps[name] = &watchedMap{
+		name: name, table: fmt.Sprintf("%d", x.mu.tableCount), fresh: map[string]*postingList{},
 	}
 }
 
@@ -156,20 +156,20 @@ func (x *Index) Anew() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	for _, w := range slices.Collect(maps.Values(x.mu.maps)) {
-		x.forget(w)
-		x.begin(w.name)
+		x.removeMap(w)
+		x.addMap(w.name)
 	}
-	x.live.watch(x.mu.maps)
-	x.ring()
+	x.commitLog.setMaps(x.mu.maps)
+	x.wakeRun()
 }
 
-// installed is the prefix of owners of named indexes.
-const installed = "installed: "
+// installedPrefix is the prefix of owners of named indexes.
+const installedPrefix = "installed: "
 
 // Install is like Watch, for an index that comes and goes while the node runs. Watermarks also
 // lists it by name, as long as it has maps.
 func (x *Index) Install(name string, maps ...string) error {
-	return x.Watch(installed+name, maps...)
+	return x.Watch(installedPrefix+name, maps...)
 }
 
 func addAll(set map[string]bool, list []string) {
@@ -178,26 +178,26 @@ func addAll(set map[string]bool, list []string) {
 	}
 }
 
-// forget removes a map; Run removes it from the store.
-func (x *Index) forget(w *watched) {
+// removeMap removes a map; Run removes it from the store.
+func (x *Index) removeMap(w *watchedMap) {
 	delete(x.mu.maps, w.name)
 	for _, p := range w.fresh {
-		x.mu.fresh -= p.bytes
+		x.mu.freshBytes -= p.bytes
 	}
-	w.gone = true
-	x.mu.gone = append(x.mu.gone, w)
+	w.removed = true
+	x.mu.removed = append(x.mu.removed, w)
 }
 
-// open makes the store once a map is watched.
-func (x *Index) open(maps int) error {
-	x.gate.RLock()
-	there := x.base != nil
-	x.gate.RUnlock()
-	if there || maps == 0 {
+// ensureStore makes the store once a map is watched.
+func (x *Index) ensureStore(maps int) error {
+	x.storeMu.RLock()
+	isOpen := x.base != nil
+	x.storeMu.RUnlock()
+	if isOpen || maps == 0 {
 		return nil
 	}
-	x.gate.Lock()
-	defer x.gate.Unlock()
+	x.storeMu.Lock()
+	defer x.storeMu.Unlock()
 	return x.openStore()
 }
 
@@ -213,8 +213,8 @@ func (x *Index) openStore() (err error) {
 
 // Close frees all resources. Run must have ended.
 func (x *Index) Close() error {
-	x.gate.Lock()
-	defer x.gate.Unlock()
+	x.storeMu.Lock()
+	defer x.storeMu.Unlock()
 	if x.base == nil {
 		return nil
 	}
@@ -223,7 +223,7 @@ func (x *Index) Close() error {
 	return err
 }
 
-func (x *Index) ring() {
+func (x *Index) wakeRun() {
 	select {
 	case x.wake <- struct{}{}:
 	default: // an earlier ring is still unhandled
@@ -234,11 +234,11 @@ func (x *Index) ring() {
 // collected postings to the store.
 func (x *Index) Run(ctx context.Context) {
 	for {
-		pause, more, err := x.step()
+		delay, more, err := x.runStep()
 		if err != nil {
-			pause, more = retryDelay, true
+			delay, more = retryDelay, true
 			x.cfg.Log.Warn("the index cannot continue at the moment, and tries again", "err", err)
-			x.heal(err)
+			x.resetFailedStore(err)
 		}
 		if !more {
 			select {
@@ -248,7 +248,7 @@ func (x *Index) Run(ctx context.Context) {
 			}
 			continue
 		}
-		timer := time.NewTimer(pause)
+		timer := time.NewTimer(delay)
 		select {
 		case <-ctx.Done():
 			timer.Stop()
@@ -258,15 +258,15 @@ func (x *Index) Run(ctx context.Context) {
 	}
 }
 
-// step does one piece of work. more reports whether work is left, and pause how long to rest before
-// it.
-func (x *Index) step() (pause time.Duration, more bool, err error) {
-	x.drain()
-	if err := x.spill(); err != nil {
+// runStep does one piece of work. more reports whether work is left, and pause how long to rest
+// before it.
+func (x *Index) runStep() (delay time.Duration, more bool, err error) {
+	x.drainLog()
+	if err := x.spillPostings(); err != nil {
 		return 0, false, fmt.Errorf("%w: %w", errStore, err)
 	}
 	started := time.Now()
-	more, err = x.readOn()
+	more, err = x.backfillBatch()
 	took := time.Since(started)
 	return took * time.Duration(100-min(x.cfg.Share, 100)) / time.Duration(x.cfg.Share), more, err
 }
@@ -274,23 +274,23 @@ func (x *Index) step() (pause time.Duration, more bool, err error) {
 // errStore marks failures of the store.
 var errStore = errors.New("the store of the index failed, and is made again from the ledger")
 
-// heal begins again with an empty store after a failure: the content of the old one cannot be
-// trusted, and all of it can be read again.
-func (x *Index) heal(cause error) {
+// resetFailedStore begins again with an empty store after a failure: the content of the old one
+// cannot be trusted, and all of it can be read again.
+func (x *Index) resetFailedStore(cause error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.gate.Lock()
-	defer x.gate.Unlock()
+	x.storeMu.Lock()
+	defer x.storeMu.Unlock()
 	if !errors.Is(cause, errStore) && x.base != nil && x.base.Err() == nil {
 		return
 	}
 	if x.base != nil {
 		_ = x.base.Close() // it has failed already
 	}
-	x.base, x.mu.fresh, x.mu.gone = nil, 0, nil
-	x.mu.healed++
+	x.base, x.mu.freshBytes, x.mu.removed = nil, 0, nil
+	x.mu.resets++
 	for _, w := range x.mu.maps {
-		w.through, w.fresh, w.full = 0, map[string]*posting{}, nil
+		w.through, w.fresh, w.spilling = 0, map[string]*postingList{}, nil
 	}
 	if err := x.openStore(); err != nil {
 		x.cfg.Log.Error(err.Error())
@@ -307,7 +307,7 @@ type Watermark struct {
 // Watermarks lists the watched maps by name. Each map of an installed index is also listed under
 // the name of that index.
 func (x *Index) Watermarks() []Watermark {
-	x.drain()
+	x.drainLog()
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	list := make([]Watermark, 0, len(x.mu.maps))
@@ -315,7 +315,7 @@ func (x *Index) Watermarks() []Watermark {
 		list = append(list, Watermark{"WritesByKey " + name, name, w.through})
 	}
 	for owner, maps := range x.mu.owners {
-		if index, ok := strings.CutPrefix(owner, installed); ok {
+		if index, ok := strings.CutPrefix(owner, installedPrefix); ok {
 			for _, name := range maps {
 				list = append(list, Watermark{index + " " + name, name, x.mu.maps[name].through})
 			}

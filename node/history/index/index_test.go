@@ -17,21 +17,22 @@ import (
 	"concordat/tests/fixture"
 )
 
-// world is a ledger in memory whose commits an index follows.
-type world struct {
+// memLedger is a ledger in memory whose commits an index follows.
+type memLedger struct {
 	mu    sync.Mutex
 	sets  []ledger.WriteSet // from seqno 1 on
 	reads int
 	fail  error
 }
 
-func (w *world) committed() ledger.TxID {
+func (w *memLedger) committed() ledger.TxID {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return ledger.TxID{View: 2, Seqno: uint64(len(w.sets))}
 }
 
-func (w *world) read(first, last ledger.Seqno, _ int, f func(ledger.Seqno, ledger.WriteSet)) error {
+func (w *memLedger) read(first, last ledger.Seqno, _ int, f func(ledger.Seqno,
+	ledger.WriteSet)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.reads++
@@ -49,7 +50,7 @@ func (w *world) read(first, last ledger.Seqno, _ int, f func(ledger.Seqno, ledge
 
 // commit adds a transaction. It tells the index as the store does: before other readers see the
 // commit.
-func (w *world) commit(x *Index, ws ledger.WriteSet) {
+func (w *memLedger) commit(x *Index, ws ledger.WriteSet) {
 	s := w.committed().Seqno + 1
 	if x != nil {
 		x.Committed(ledger.TxID{View: 2, Seqno: s}, ws)
@@ -59,8 +60,9 @@ func (w *world) commit(x *Index, ws ledger.WriteSet) {
 	w.mu.Unlock()
 }
 
-// truth returns the correct answer of an index.
-func (w *world) truth(mapName, key string, first, last ledger.Seqno) (list []ledger.Seqno) {
+// wantSeqnos returns the correct answer of an index.
+func (w *memLedger) wantSeqnos(mapName, key string,
+	first, last ledger.Seqno) (list []ledger.Seqno) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for s := max(first, 1); s <= min(last, uint64(len(w.sets))); s++ {
@@ -90,25 +92,26 @@ func put(mapName string, keys ...string) ledger.WriteSet {
 	return ledger.WriteSet{m}
 }
 
-func start(t *testing.T, w *world, dir string) *Index {
-	return startSmall(t, w, dir, spillBytes, liveBytes)
+func startIndex(t *testing.T, w *memLedger, dir string) *Index {
+	return startSmall(t, w, dir, spillBytes, maxLogBytes)
 }
 
 // startSmall starts an index with less memory.
-func startSmall(t *testing.T, w *world, dir string, spillAt, live int) *Index {
+func startSmall(t *testing.T, w *memLedger, dir string, spillAt, logBytes int) *Index {
 	t.Helper()
 	x := New(Config{
 		Dir: dir, Committed: w.committed, Read: w.read,
 		Log: fixture.Quiet, Share: 100,
 	})
-	x.spillAt, x.live.limit = spillAt, live
+	x.spillAt, x.commitLog.limit = spillAt, logBytes
 	t.Cleanup(func() { fixture.Works(t, x.Close()) })
 	fixture.Background(t, x.Run)
 	return x
 }
 
-// whole asks until the answer is complete.
-func whole(t *testing.T, x *Index, mapName, key string, first, last ledger.Seqno) []ledger.Seqno {
+// awaitComplete asks until the answer is complete.
+func awaitComplete(t *testing.T, x *Index, mapName, key string,
+	first, last ledger.Seqno) []ledger.Seqno {
 	t.Helper()
 	var list []ledger.Seqno
 	fixture.Eventually(t, fmt.Sprint(mapName, " reaches ", last), func() (complete bool) {
@@ -120,15 +123,17 @@ func whole(t *testing.T, x *Index, mapName, key string, first, last ledger.Seqno
 	return list
 }
 
-func (w *world) same(t *testing.T, x *Index, mapName, key string, first, last ledger.Seqno) {
+func (w *memLedger) checkComplete(t *testing.T, x *Index, mapName, key string,
+	first, last ledger.Seqno) {
 	t.Helper()
-	got, want := whole(t, x, mapName, key, first, last), w.truth(mapName, key, first, last)
+	got, want := awaitComplete(t, x, mapName, key, first, last), w.wantSeqnos(mapName, key, first,
+		last)
 	fixture.Same(t, got, want, mapName, key, first, "to", last)
 }
 
-func TestWhatIsCommittedIsFoundAtOnce(t *testing.T) {
-	var w world
-	x := start(t, &w, "")
+func TestCommitsAreFoundAtOnce(t *testing.T) {
+	var w memLedger
+	x := startIndex(t, &w, "")
 	fixture.Check(t, x.Watch("app", "m"))
 	for i := range 10 {
 		w.commit(x, put([]string{"m", "n"}[i%2], "k", "l"))
@@ -151,46 +156,46 @@ func TestWhatIsCommittedIsFoundAtOnce(t *testing.T) {
 
 // At first the index sees only the public part of each transaction.
 func TestAnewAfterARecovery(t *testing.T) {
-	var w world
-	x := start(t, &w, "")
+	var w memLedger
+	x := startIndex(t, &w, "")
 	fixture.Check(t, errors.Join(x.Watch("app", "m", "public:n"), x.Install("late", "m")))
 	for range 20 {
 		x.Committed(ledger.TxID{View: 2, Seqno: w.committed().Seqno + 1}, put("public:n", "k"))
 		w.commit(nil, append(put("m", "k"), put("public:n", "k")...))
 	}
-	if list := whole(t, x, "m", "k", 1, 20); len(list) > 0 {
+	if list := awaitComplete(t, x, "m", "k", 1, 20); len(list) > 0 {
 		t.Fatalf("private writes were seen: %v", list)
 	}
 	x.Anew()
 	w.commit(x, put("m", "k"))
-	w.same(t, x, "m", "k", 1, 21)
-	w.same(t, x, "public:n", "k", 1, 21)
+	w.checkComplete(t, x, "m", "k", 1, 21)
+	w.checkComplete(t, x, "public:n", "k", 1, 21)
 	if list := x.Watermarks(); len(list) != 3 {
 		t.Errorf("watched: %v", list)
 	}
 }
 
 // Maps that are watched late, one after another, are complete in the end.
-func TestWhatWasBeforeIsReadFromTheLedger(t *testing.T) {
-	var w world
-	x := start(t, &w, "")
+func TestEarlierWritesAreBackfilled(t *testing.T) {
+	var w memLedger
+	x := startIndex(t, &w, "")
 	for i := range 3000 {
 		w.commit(x, put("m", fmt.Sprint(i%7)))
 	}
 	fixture.Check(t, x.Watch("app", "m"))
-	w.same(t, x, "m", "3", 1, 3000)
+	w.checkComplete(t, x, "m", "3", 1, 3000)
 	w.commit(x, put("m", "3"))
-	w.same(t, x, "m", "3", 2900, 3001)
+	w.checkComplete(t, x, "m", "3", 2900, 3001)
 	fixture.Check(t, x.Watch("app", "m", "public:n"))
 	w.commit(x, put("public:n", "3"))
-	w.same(t, x, "public:n", "3", 0, 3002)
+	w.checkComplete(t, x, "public:n", "3", 0, 3002)
 	fixture.Check(t, x.Watch("other", "o"))
 	fixture.Check(t, x.Watch("app"))
 	fixture.Fails(t, fixture.Err(x.Find("m", []byte("3"), 1, 1)), ErrNotWatched,
 		"a map that nobody wants any more")
-	w.same(t, x, "o", "3", 0, 3002)
+	w.checkComplete(t, x, "o", "3", 0, 3002)
 	fixture.Check(t, x.Watch("app", "m"))
-	w.same(t, x, "m", "3", 0, 3002)
+	w.checkComplete(t, x, "m", "3", 0, 3002)
 }
 
 // Compares the index with the correct answers. Memory is so small that the index writes to the
@@ -199,7 +204,7 @@ func TestRandomHistories(t *testing.T) {
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			r := rand.New(rand.NewPCG(seed, 1))
-			var w world
+			var w memLedger
 			x := startSmall(t, &w, filepath.Join(t.TempDir(), "index"),
 				1<<(8+r.IntN(8)), 1<<(6+r.IntN(10)))
 			names := []string{"a", "b", "public:c"}
@@ -229,36 +234,37 @@ func TestRandomHistories(t *testing.T) {
 				}
 				if r.IntN(50) == 0 {
 					first := 1 + r.Uint64N(w.committed().Seqno)
-					w.check(t, x, names[r.IntN(3)], key(), first, first+r.Uint64N(500))
+					w.checkPartial(t, x, names[r.IntN(3)], key(), first, first+r.Uint64N(500))
 				}
 			}
 			fixture.Check(t, x.Watch("app", names...))
 			for _, name := range names {
 				for k := range 20 {
 					first := 1 + r.Uint64N(3999)
-					w.same(t, x, name, fmt.Sprint(k), first, first+r.Uint64N(4000-first))
+					w.checkComplete(t, x, name, fmt.Sprint(k), first, first+r.Uint64N(4000-first))
 				}
-				w.same(t, x, name, strings.Repeat("long", 21), 1, 4000)
+				w.checkComplete(t, x, name, strings.Repeat("long", 21), 1, 4000)
 			}
 		})
 	}
 }
 
-// check compares an answer, complete or not, with the truth up to the end of the answer.
-func (w *world) check(t *testing.T, x *Index, mapName, key string, first, last ledger.Seqno) {
+// checkPartial compares an answer, complete or not, with the truth up to the end of the answer.
+func (w *memLedger) checkPartial(t *testing.T, x *Index, mapName, key string,
+	first, last ledger.Seqno) {
 	t.Helper()
 	a, err := x.Find(mapName, []byte(key), first, last)
 	if errors.Is(err, ErrNotWatched) {
 		return
 	}
 	fixture.Check(t, err)
-	fixture.Same(t, a.Seqnos, w.truth(mapName, key, first, min(last, a.Through)), mapName, key,
+	fixture.Same(t, a.Seqnos, w.wantSeqnos(mapName, key, first, min(last, a.Through)), mapName, key,
 		first, "to", last, "through", a.Through)
 }
 
 func TestLongAnswersComeInParts(t *testing.T) {
-	var w world
-	x := startSmall(t, &w, t.TempDir(), 1<<10, liveBytes)
+	var w memLedger
+	x := startSmall(t, &w, t.TempDir(), 1<<10, maxLogBytes)
 	fixture.Check(t, x.Watch("app", "m"))
 	last := uint64(MaxSeqnos*2 + 5)
 	for range last {
@@ -283,16 +289,16 @@ func TestLongAnswersComeInParts(t *testing.T) {
 	fixture.Equal(t, total, int(last))
 }
 
-func TestNothingReadableLiesOnDisk(t *testing.T) {
-	var w world
+func TestNoPlaintextOnDisk(t *testing.T) {
+	var w memLedger
 	dir := t.TempDir()
-	x := startSmall(t, &w, dir, 1<<10, liveBytes)
+	x := startSmall(t, &w, dir, 1<<10, maxLogBytes)
 	fixture.Check(t, x.Watch("app", "m"))
 	const last = 200_000
 	for i := range last {
 		w.commit(x, put("m", fmt.Sprintf("a private key %d", i%50_000)))
 	}
-	w.same(t, x, "m", "a private key 77", 1, last)
+	w.checkComplete(t, x, "m", "a private key 77", 1, last)
 	read := 0
 	for _, f := range fixture.Find(t, dir, "*.sst") {
 		b, err := os.ReadFile(f)
@@ -310,17 +316,17 @@ func TestNothingReadableLiesOnDisk(t *testing.T) {
 
 // The index reads the lost part from the ledger again, and no answer in between leaves anything
 // out.
-func TestAFailedStoreIsMadeAgain(t *testing.T) {
-	var w world
-	x := startSmall(t, &w, t.TempDir(), 1<<10, liveBytes)
+func TestFailedStoreIsRebuilt(t *testing.T) {
+	var w memLedger
+	x := startSmall(t, &w, t.TempDir(), 1<<10, maxLogBytes)
 	fixture.Check(t, x.Watch("app", "m"))
 	for i := range 5000 {
 		w.commit(x, put("m", fmt.Sprint(i%10)))
 	}
-	w.same(t, x, "m", "7", 1, 5000)
-	x.gate.RLock()
+	w.checkComplete(t, x, "m", "7", 1, 5000)
+	x.storeMu.RLock()
 	failed := x.base
-	x.gate.RUnlock()
+	x.storeMu.RUnlock()
 	fixture.Check(t, failed.Close())
 	var list []ledger.Seqno
 	fixture.Eventually(t, "it is made again", func() bool {
@@ -328,11 +334,11 @@ func TestAFailedStoreIsMadeAgain(t *testing.T) {
 		list = got
 		return err == nil && complete
 	})
-	fixture.Same(t, list, w.truth("m", "7", 1, 5000))
+	fixture.Same(t, list, w.wantSeqnos("m", "7", 1, 5000))
 }
 
 func TestTooManyMaps(t *testing.T) {
-	x := New(Config{Committed: (&world{}).committed, Log: fixture.Quiet})
+	x := New(Config{Committed: (&memLedger{}).committed, Log: fixture.Quiet})
 	var names []string
 	for i := range MaxMaps + 1 {
 		names = append(names, fmt.Sprint(i))
@@ -344,7 +350,7 @@ func TestTooManyMaps(t *testing.T) {
 
 // TestWritersAndReadersAtOnce is for the race detector.
 func TestWritersAndReadersAtOnce(t *testing.T) {
-	var w world
+	var w memLedger
 	x := startSmall(t, &w, t.TempDir(), 1<<12, 1<<10)
 	var group sync.WaitGroup
 	done := make(chan struct{})
@@ -364,26 +370,26 @@ func TestWritersAndReadersAtOnce(t *testing.T) {
 				case <-done:
 					return
 				default:
-					w.check(t, x, "m", "7", 1, 5000)
+					w.checkPartial(t, x, "m", "7", 1, 5000)
 				}
 			}
 		})
 	}
 	group.Wait()
-	w.same(t, x, "m", "7", 1, 5000)
+	w.checkComplete(t, x, "m", "7", 1, 5000)
 }
 
 // Maps are declared again and again during writes to the store, without a deadlock.
 func TestDeploymentsWhileItSpills(t *testing.T) {
-	var w world
-	x := startSmall(t, &w, t.TempDir(), 1, liveBytes)
+	var w memLedger
+	x := startSmall(t, &w, t.TempDir(), 1, maxLogBytes)
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		for i := range 3000 {
 			fixture.Works(t, x.Watch("app", []string{"m", "n"}[i%2], "o"))
 			w.commit(x, put("o", fmt.Sprint(i%5)))
-			w.check(t, x, "o", "3", 1, uint64(i))
+			w.checkPartial(t, x, "o", "3", 1, uint64(i))
 		}
 	}()
 	select {
@@ -391,14 +397,14 @@ func TestDeploymentsWhileItSpills(t *testing.T) {
 	case <-time.After(time.Minute):
 		t.Fatal("a declaration never returned")
 	}
-	w.same(t, x, "o", "3", 1, 3000)
+	w.checkComplete(t, x, "o", "3", 1, 3000)
 }
 
 // Measures what the index adds to a commit.
 func BenchmarkCommitted(b *testing.B) {
 	for _, keys := range []int{1, 10_000, 1 << 30} {
 		b.Run(fmt.Sprintf("of %d keys", keys), func(b *testing.B) {
-			var w world
+			var w memLedger
 			x := New(Config{
 				Dir: b.TempDir(), Committed: w.committed, Read: w.read,
 				Log: fixture.Quiet,
@@ -418,7 +424,7 @@ func BenchmarkCommitted(b *testing.B) {
 				}
 				x.Committed(ledger.TxID{View: 2, Seqno: s}, sets[s%uint64(len(sets))])
 			}
-			x.drain()
+			x.drainLog()
 			stop()
 			_ = x.Close()
 		})
@@ -428,8 +434,8 @@ func BenchmarkCommitted(b *testing.B) {
 // TestIndexesWithNames: they come and go while the node runs, and share maps with those of
 // applications.
 func TestIndexesWithNames(t *testing.T) {
-	var w world
-	x := start(t, &w, "")
+	var w memLedger
+	x := startIndex(t, &w, "")
 	listed := func() (names []string) {
 		for _, m := range x.Watermarks() {
 			names = append(names, m.Name+" of "+m.Map)

@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// shortKey is the length of the longest key that is indexed unchanged. A longer one is replaced
-	// by its digest, so that the index stays small whatever keys the application uses.
-	shortKey = 48
-	// longKey replaces the length when a key was replaced by its digest.
-	longKey = 0xff
+	// maxInlineKey is the length of the longest key that is indexed unchanged. A longer one is
+	// replaced by its digest, so that the index stays small whatever keys the application uses.
+	maxInlineKey = 48
+	// hashedKeyMarker replaces the length when a key was replaced by its digest.
+	hashedKeyMarker = 0xff
 	// rowBytes bounds a row of the store, which a lookup always reads as a whole.
 	rowBytes = 4 << 10
 	// postingBytes estimates the memory of a posting beside its key and list.
@@ -24,11 +24,11 @@ const (
 
 // appendKey appends a key so that no appended key is the beginning of another.
 func appendKey(dst, key []byte) []byte {
-	if len(key) <= shortKey {
+	if len(key) <= maxInlineKey {
 		return append(append(dst, byte(len(key))), key...)
 	}
 	d := sha256.Sum256(key)
-	return append(append(dst, longKey), d[:]...)
+	return append(append(dst, hashedKeyMarker), d[:]...)
 }
 
 var errRecord = errors.New("a record of the index is damaged in memory")
@@ -39,7 +39,7 @@ func cutKey(b []byte) (key, rest []byte, err error) {
 		return nil, nil, errRecord
 	}
 	n := 1 + int(b[0])
-	if b[0] == longKey {
+	if b[0] == hashedKeyMarker {
 		n = 1 + sha256.Size
 	}
 	if len(b) < n {
@@ -48,13 +48,13 @@ func cutKey(b []byte) (key, rest []byte, err error) {
 	return b[:n], b[n:], nil
 }
 
-// run has the seqnos first..last of one key, as the distances between them.
-type run struct {
+// seqnoRun has the seqnos first..last of one key, as the distances between them.
+type seqnoRun struct {
 	first, last ledger.Seqno
 	deltas      []byte
 }
 
-func (r *run) add(s ledger.Seqno) {
+func (r *seqnoRun) append(s ledger.Seqno) {
 	if r.last == 0 {
 		r.first = s
 	} else {
@@ -63,40 +63,40 @@ func (r *run) add(s ledger.Seqno) {
 	r.last = s
 }
 
-// posting has the collected seqnos of one key.
-type posting struct {
-	tail  run   // grows
-	full  []run // before it
+// postingList has the collected seqnos of one key.
+type postingList struct {
+	tail  seqnoRun   // grows
+	full  []seqnoRun // before it
 	bytes int
 }
 
-// add adds the next seqno, and returns the memory that this takes in bytes.
-func (p *posting) add(s ledger.Seqno) int {
+// append adds the next seqno, and returns the memory that this takes in bytes.
+func (p *postingList) append(s ledger.Seqno) int {
 	if p.tail.last == s {
 		return 0 // written and removed in one transaction
 	}
 	before := p.bytes
 	if len(p.tail.deltas) >= rowBytes {
-		p.full, p.tail = append(p.full, p.tail), run{}
+		p.full, p.tail = append(p.full, p.tail), seqnoRun{}
 		p.bytes += 48
 	}
 	had := cap(p.tail.deltas)
-	p.tail.add(s)
+	p.tail.append(s)
 	p.bytes += cap(p.tail.deltas) - had
 	return p.bytes - before
 }
 
-// each calls f for the seqnos in order, until f returns false.
-func (p *posting) each(f func(ledger.Seqno) bool) bool {
+// forEach calls f for the seqnos in order, until f returns false.
+func (p *postingList) forEach(f func(ledger.Seqno) bool) bool {
 	for i := range p.full {
-		if !p.full[i].each(f) {
+		if !p.full[i].forEach(f) {
 			return false
 		}
 	}
-	return p.tail.each(f)
+	return p.tail.forEach(f)
 }
 
-func (r *run) each(f func(ledger.Seqno) bool) bool {
+func (r *seqnoRun) forEach(f func(ledger.Seqno) bool) bool {
 	if r.last == 0 {
 		return true
 	}
@@ -120,7 +120,7 @@ func appendRowKey(dst []byte, key string, last ledger.Seqno) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, key...), last)
 }
 
-func (r *run) row(key string) kv.Row {
+func (r *seqnoRun) encodeRow(key string) kv.Row {
 	value := binary.AppendUvarint(make([]byte, 0, binary.MaxVarintLen64+len(r.deltas)), r.first)
 	return kv.Row{
 		Key:   appendRowKey(make([]byte, 0, len(key)+8), key, r.last),
@@ -129,13 +129,13 @@ func (r *run) row(key string) kv.Row {
 }
 
 // parseRow reads a row of a key; false when the row belongs to another key.
-func parseRow(key []byte, row kv.Row) (r run, ok bool) {
+func parseRow(key []byte, row kv.Row) (r seqnoRun, ok bool) {
 	if len(row.Key) != len(key)+8 || !bytes.HasPrefix(row.Key, key) {
-		return run{}, false
+		return seqnoRun{}, false
 	}
 	first, n := binary.Uvarint(row.Value)
 	if n <= 0 {
-		return run{}, false
+		return seqnoRun{}, false
 	}
-	return run{first: first, last: row.Version, deltas: row.Value[n:]}, true
+	return seqnoRun{first: first, last: row.Version, deltas: row.Value[n:]}, true
 }

@@ -26,8 +26,9 @@ import (
 	"concordat/tests/fixture/recovered"
 )
 
-// succession is a recorded ledger of CCF, continued by a service of this project that recovered it.
-type succession struct {
+// recoveredLedger is a recorded ledger of CCF, continued by a service of this project that
+// recovered it.
+type recoveredLedger struct {
 	*testing.T
 	dir     string
 	raw     [][]byte
@@ -53,8 +54,8 @@ type succession struct {
 	newestSealed ledger.Seqno
 }
 
-// services returns the folders of the recorded ledgers.
-func services(t *testing.T) (dirs []string) {
+// recordedLedgerDirs returns the folders of the recorded ledgers.
+func recordedLedgerDirs(t *testing.T) (dirs []string) {
 	for _, dir := range append(fixture.Glob(t, "ccf-services/*/ledger"),
 		fixture.Glob(t, "ccf-ledgers/*/ledger")...) {
 		dirs = append(dirs, filepath.Dir(dir))
@@ -62,10 +63,10 @@ func services(t *testing.T) (dirs []string) {
 	return dirs
 }
 
-// succeed reads a recorded ledger up to its last signature transaction.
-func succeed(t *testing.T, dir string) *succession {
+// loadRecorded reads a recorded ledger up to its last signature transaction.
+func loadRecorded(t *testing.T, dir string) *recoveredLedger {
 	t.Helper()
-	s := &succession{
+	s := &recoveredLedger{
 		T: t, dir: dir, state: kv.New(kv.NewMemBase(), kv.Options{CacheBytes: kv.MinCacheBytes}),
 		tree:   merkle.New(),
 		leaves: []ledger.Digest{{}}, chain: &secret.Chain{},
@@ -85,13 +86,13 @@ func succeed(t *testing.T, dir string) *succession {
 	}))
 	s.secrets = recovered.Open(t, dir, all)
 	for i, e := range all[:s.recorded] {
-		s.take(raws[i], e)
+		s.appendEntry(raws[i], e)
 	}
 	return s
 }
 
-// take appends an entry to the ledger and applies its public part.
-func (s *succession) take(raw []byte, e *ledger.Entry) {
+// appendEntry appends an entry to the ledger and applies its public part.
+func (s *recoveredLedger) appendEntry(raw []byte, e *ledger.Entry) {
 	s.raw, s.entries = append(s.raw, raw), append(s.entries, e)
 	if receipt.IsSignature(e.Public.Writes) {
 		s.lastRoot = s.tree.Root()
@@ -106,16 +107,16 @@ func (s *succession) take(raw []byte, e *ledger.Entry) {
 }
 
 // last returns the id of the newest entry.
-func (s *succession) last() ledger.TxID { return s.entries[len(s.entries)-1].ID() }
+func (s *recoveredLedger) last() ledger.TxID { return s.entries[len(s.entries)-1].ID() }
 
 // add writes the next entry under the current ledger secret.
-func (s *succession) add(view ledger.View, ws ledger.WriteSet) ledger.TxID {
+func (s *recoveredLedger) add(view ledger.View, ws ledger.WriteSet) ledger.TxID {
 	s.Helper()
 	id := ledger.TxID{View: view, Seqno: s.last().Seqno + 1}
 	slices.SortFunc(ws, func(a, b ledger.MapWrites) int { return strings.Compare(a.Name, b.Name) })
 	raw, _, _, err := ledger.AppendEntry(nil, id, 0, ledger.Digest{}, ws, s.fresh)
 	fixture.Check(s, err)
-	s.take(raw, fixture.Must(ledger.ParseEntry(raw))(s))
+	s.appendEntry(raw, fixture.Must(ledger.ParseEntry(raw))(s))
 	return id
 }
 
@@ -127,7 +128,7 @@ func row(t testing.TB, table string, v any) ledger.MapWrites {
 }
 
 // sign writes a signature transaction.
-func (s *succession) sign(view ledger.View) {
+func (s *recoveredLedger) sign(view ledger.View) {
 	s.Helper()
 	id, root := ledger.TxID{View: view, Seqno: s.last().Seqno + 1}, s.tree.Root()
 	der := fixture.Must(s.node.SignDigestDER(rand.Reader, root[:]))(s)
@@ -147,7 +148,7 @@ func (s *succession) sign(view ledger.View) {
 }
 
 // recover continues the ledger with a service in recovery.
-func (s *succession) recover() (before tables.ServiceInfo, created ledger.TxID) {
+func (s *recoveredLedger) recover() (before tables.ServiceInfo, created ledger.TxID) {
 	s.Helper()
 	last := s.last()
 	view := last.View + 2
@@ -182,7 +183,7 @@ func (s *succession) recover() (before tables.ServiceInfo, created ledger.TxID) 
 
 // open ends a recovery: the service endorses the one before it, and stores that one's ledger secret
 // under its own.
-func (s *succession) open(info tables.ServiceInfo, created ledger.TxID) {
+func (s *recoveredLedger) open(info tables.ServiceInfo, created ledger.TxID) {
 	s.Helper()
 	old, _ := s.secrets.Latest()
 	tx := s.state.Begin()
@@ -229,13 +230,13 @@ func (s *succession) open(info tables.ServiceInfo, created ledger.TxID) {
 }
 
 // rootAt returns the root that the signature transaction at a seqno signed.
-func (s *succession) rootAt(seqno ledger.Seqno) ledger.Digest {
+func (s *recoveredLedger) rootAt(seqno ledger.Seqno) ledger.Digest {
 	s.Helper()
 	return fixture.Must(receipt.ParseCovering(s.entries[seqno-1].Public.Writes))(s).Node.Root
 }
 
 // ReadEntry implements history.Source.
-func (s *succession) ReadEntry(at ledger.Seqno) ([]byte, error) {
+func (s *recoveredLedger) ReadEntry(at ledger.Seqno) ([]byte, error) {
 	if at == 0 || at > uint64(len(s.raw)) {
 		return nil, errors.New("no such entry")
 	}
@@ -248,25 +249,25 @@ func (s *succession) ReadEntry(at ledger.Seqno) ([]byte, error) {
 }
 
 // ReadRun implements history.Runs.
-func (s *succession) ReadRun(first, last ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
+func (s *recoveredLedger) ReadRun(first, last ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
 	return bytes.Join(s.raw[first-1:last], nil), last, nil
 }
 
-func (s *succession) ViewAt(at ledger.Seqno) (ledger.View, bool) {
+func (s *recoveredLedger) ViewAt(at ledger.Seqno) (ledger.View, bool) {
 	if at == 0 || at > uint64(len(s.entries)) {
 		return 0, false
 	}
 	return s.entries[at-1].View, true
 }
 
-func (s *succession) reader() history.Reader {
+func (s *recoveredLedger) reader() history.Reader {
 	return history.Reader{Source: s, Secrets: s.chain, ViewAt: s.ViewAt,
 		NewestSecretRow: func() ledger.Seqno {
 			return s.newestSealed
 		}}
 }
 
-func (s *succession) identities() *history.Resolver {
+func (s *recoveredLedger) identities() *history.Resolver {
 	reader := s.reader()
 	return history.NewIdentities(history.IdentitiesConfig{
 		State: s.state.Begin, Service: func() (keys.Issuer, error) { return s.service, nil },
@@ -274,30 +275,30 @@ func (s *succession) identities() *history.Resolver {
 	})
 }
 
-func (s *succession) cache() *history.Cache {
+func (s *recoveredLedger) cache() *history.Cache {
 	return history.New(history.Config{
 		Reader: s.reader(), Committed: s.last, Identities: s.identities(), Now: time.Now,
 	})
 }
 
 // fetch reads a transaction with its signature transaction.
-func (s *succession) fetch(c *history.Cache, at ledger.Seqno) *history.Transaction {
+func (s *recoveredLedger) fetch(c *history.Cache, at ledger.Seqno) *history.Transaction {
 	s.Helper()
 	return fixture.Must(c.Fetch(s.Context(), at))(s, at)
 }
 
-// successor returns a recorded ledger, recovered and open.
-func successor(t *testing.T, dir string) *succession {
-	s := succeed(t, dir)
+// openRecovered returns a recorded ledger, recovered and open.
+func openRecovered(t *testing.T, dir string) *recoveredLedger {
+	s := loadRecorded(t, dir)
 	s.open(s.recover())
 	return s
 }
 
-// everySuccessor runs f for that of each recorded ledger.
-func everySuccessor(t *testing.T, f func(s *succession)) {
-	for _, dir := range services(t) {
+// forEachRecovered runs f for that of each recorded ledger.
+func forEachRecovered(t *testing.T, f func(s *recoveredLedger)) {
+	for _, dir := range recordedLedgerDirs(t) {
 		t.Run(filepath.Base(dir), func(t *testing.T) {
-			f(successor(t, dir))
+			f(openRecovered(t, dir))
 		})
 	}
 }

@@ -30,7 +30,7 @@ type facts struct {
 }
 
 // facts returns those of a recorded service. For the ledgers of CCF's tests they are secrets alone.
-func (s *succession) facts() (f facts) {
+func (s *recoveredLedger) facts() (f facts) {
 	s.Helper()
 	if b, err := os.ReadFile(filepath.Join(s.dir, "facts.json")); err == nil {
 		fixture.Decode(s, b, &f)
@@ -46,8 +46,8 @@ func (s *succession) facts() (f facts) {
 	return f
 }
 
-// private returns a transaction's writes to private tables, in the shape of the facts.
-func private(t testing.TB, ws ledger.WriteSet) any {
+// privateWrites returns a transaction's writes to private tables, in the shape of the facts.
+func privateWrites(t testing.TB, ws ledger.WriteSet) any {
 	maps := []any{}
 	for _, m := range ws {
 		if strings.HasPrefix(m.Name, "public:") || strings.HasPrefix(m.Name, "ccf.") {
@@ -62,10 +62,10 @@ func private(t testing.TB, ws ledger.WriteSet) any {
 		}
 		maps = append(maps, []any{m.Name, writes, removes})
 	}
-	return plain(t, fixture.Encode(t, maps))
+	return decodeJSON(t, fixture.Encode(t, maps))
 }
 
-func plain(t testing.TB, b []byte) (v any) {
+func decodeJSON(t testing.TB, b []byte) (v any) {
 	t.Helper()
 	fixture.Decode(t, b, &v)
 	return v
@@ -76,7 +76,7 @@ func plain(t testing.TB, b []byte) (v any) {
 // between views.
 func TestEverythingWrittenBeforeARecoveryIsRead(t *testing.T) {
 	values := 0
-	everySuccessor(t, func(s *succession) {
+	forEachRecovered(t, func(s *recoveredLedger) {
 		c, f := s.cache(), s.facts()
 		for at := ledger.Seqno(1); at <= s.recorded; at++ {
 			tx := s.fetch(c, at)
@@ -86,9 +86,9 @@ func TestEverythingWrittenBeforeARecoveryIsRead(t *testing.T) {
 			} else {
 				values++
 			}
-			if f.Verified.Private != nil && !reflect.DeepEqual(private(s, tx.Writes),
-				plain(s, want)) {
-				s.Errorf("%s wrote %v, want %s", name(tx), private(s, tx.Writes), want)
+			if f.Verified.Private != nil && !reflect.DeepEqual(privateWrites(s, tx.Writes),
+				decodeJSON(s, want)) {
+				s.Errorf("%s wrote %v, want %s", name(tx), privateWrites(s, tx.Writes), want)
 			}
 		}
 		found := map[ledger.Seqno]string{}
@@ -126,7 +126,7 @@ func TestEverythingWrittenBeforeARecoveryIsRead(t *testing.T) {
 // certificate alone proves. Signatures by keys on P-256 are the exception: their receipts do not
 // show a root.
 func TestReceiptsOfEarlierServicesVerify(t *testing.T) {
-	everySuccessor(t, func(s *succession) {
+	forEachRecovered(t, func(s *recoveredLedger) {
 		c, endorsed, known := s.cache(), map[string]bool{}, new(receipt.Memory)
 		for at := ledger.Seqno(1); at <= s.last().Seqno; at++ {
 			tx := s.fetch(c, at)
@@ -166,7 +166,7 @@ func TestReceiptsOfEarlierServicesVerify(t *testing.T) {
 }
 
 // servicesBefore returns the keys of the recorded services.
-func (s *succession) servicesBefore() map[string]bool {
+func (s *recoveredLedger) servicesBefore() map[string]bool {
 	all := map[string]bool{}
 	for _, e := range s.entries[:s.recorded] {
 		var info struct{ Cert string }
@@ -182,7 +182,7 @@ func (s *succession) servicesBefore() map[string]bool {
 // unless its first services wrote none.
 func TestEndorsementsLeadToEarlierServices(t *testing.T) {
 	proven, unendorsed := 0, map[string]int{}
-	everySuccessor(t, func(s *succession) {
+	forEachRecovered(t, func(s *recoveredLedger) {
 		c, known := s.cache(), new(receipt.Memory)
 		for at := ledger.Seqno(1); at <= s.last().Seqno; at++ {
 			tx := s.fetch(c, at)
@@ -220,7 +220,7 @@ func TestEndorsementsLeadToEarlierServices(t *testing.T) {
 // that CCF served.
 func TestRecordedReceiptsAreMadeAgain(t *testing.T) {
 	count, chains := 0, 0
-	everySuccessor(t, func(s *succession) {
+	forEachRecovered(t, func(s *recoveredLedger) {
 		c := s.cache()
 		for _, file := range fixture.Find(s, s.dir, "receipts", "*.*.json") {
 			text := strings.TrimSuffix(filepath.Base(file), ".json")
@@ -259,7 +259,7 @@ func TestRecordedReceiptsAreMadeAgain(t *testing.T) {
 
 // During a recovery a service proves no earlier transactions, and says why.
 func TestBeforeTheOpening(t *testing.T) {
-	s := succeed(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
+	s := loadRecorded(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
 	info, created := s.recover()
 	fixture.Check(t, s.chain.Add(created.Seqno, s.fresh, nil))
 	c, ids := s.cache(), s.identities()
@@ -284,7 +284,7 @@ func TestBeforeTheOpening(t *testing.T) {
 
 // Later receipts of the same services read only their own entries.
 func TestIdentitiesAreFoundOnce(t *testing.T) {
-	s := successor(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
+	s := openRecovered(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
 	c := s.cache()
 	first := fixture.Must(s.fetch(c, 17).Receipt())(t)
 	s.reads = nil
@@ -298,8 +298,8 @@ func TestIdentitiesAreFoundOnce(t *testing.T) {
 }
 
 // A damaged row, or one from another seqno, is an error and adds no secret.
-func TestOlderSecretsAreNotBelieved(t *testing.T) {
-	s := successor(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
+func TestOlderSecretsAreVerified(t *testing.T) {
+	s := openRecovered(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
 	c := s.cache()
 	rowAt := s.newestSealed
 	refused := 0
@@ -334,7 +334,7 @@ func TestOlderSecretsAreNotBelieved(t *testing.T) {
 // A node that knows the seqno of the predecessor's row starts there. That is the case after a
 // recovery from a snapshot, when it got the newest two secrets.
 func TestRememberedRowsLeadToOlderSecrets(t *testing.T) {
-	s := successor(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
+	s := openRecovered(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
 	s.chain = &secret.Chain{}
 	stored := ledger.Seqno(26) // of the secret from 1, under the one from 27
 	for _, start := range []ledger.Seqno{27, 32, 44, 66, 68} {

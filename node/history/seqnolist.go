@@ -10,44 +10,44 @@ import (
 )
 
 const (
-	// signBlock is the number of signature transactions in one block. A lookup reads at most one
-	// block.
-	signBlock = 512
-	// maxSignBlocks bounds the list: some 30 million signature transactions, a year of one a
+	// seqnosPerBlock is the number of signature transactions in one block. A lookup reads at most
+	// one block.
+	seqnosPerBlock = 512
+	// maxSeqnoBlocks bounds the list: some 30 million signature transactions, a year of one a
 	// second, in about 64 MiB. Older ones are found by reading the ledger.
-	maxSignBlocks = 1 << 16
+	maxSeqnoBlocks = 1 << 16
 )
 
-// signs is the list of committed signature transactions. With it, the one over a transaction is
+// seqnoList is the list of committed signature transactions. With it, the one over a transaction is
 // found without reading the entries between. Each takes a byte or two. The list comes from the
 // ledger alone: a replay fills it, and each answer is checked against the tree at that seqno.
-type signs struct {
+type seqnoList struct {
 	mu     sync.RWMutex
-	blocks []signsBlock
+	blocks []seqnoBlock
 	// from is the first seqno about which the list is complete.
 	from, last ledger.Seqno
-	max        int // blocks
+	maxBlocks  int // blocks
 }
 
-// signsBlock has up to signBlock signature transactions: the first one, and the distance from each
-// to the next.
-type signsBlock struct {
+// seqnoBlock has up to seqnosPerBlock signature transactions: the first one, and the distance from
+// each to the next.
+type seqnoBlock struct {
 	first  ledger.Seqno
 	count  int
 	deltas []byte
 }
 
-// add adds the next committed signature transaction. It is called under the lock of consensus, and
-// seldom allocates.
-func (l *signs) add(s ledger.Seqno) {
+// append adds the next committed signature transaction. It is called under the lock of consensus,
+// and seldom allocates.
+func (l *seqnoList) append(s ledger.Seqno) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if s <= l.last {
 		return // known
 	}
 	n := len(l.blocks)
-	if n == 0 || l.blocks[n-1].count == signBlock {
-		l.grow(s)
+	if n == 0 || l.blocks[n-1].count == seqnosPerBlock {
+		l.startBlock(s)
 	} else {
 		b := &l.blocks[n-1]
 		b.deltas = binary.AppendUvarint(b.deltas, s-l.last)
@@ -56,23 +56,23 @@ func (l *signs) add(s ledger.Seqno) {
 	l.last = s
 }
 
-// grow begins a block, and drops the oldest if there are too many.
-func (l *signs) grow(s ledger.Seqno) {
+// startBlock begins a block, and drops the oldest if there are too many.
+func (l *seqnoList) startBlock(s ledger.Seqno) {
 	if n := len(l.blocks); n > 0 {
 		l.blocks[n-1].deltas = slices.Clip(slices.Clone(l.blocks[n-1].deltas))
 	}
-	if len(l.blocks) >= l.max {
+	if len(l.blocks) >= l.maxBlocks {
 		l.blocks = slices.Delete(l.blocks, 0, 1)
 		l.from = l.blocks[0].first // the list is no longer complete before it
 	}
-	l.blocks = append(l.blocks, signsBlock{
-		first: s, count: 1, deltas: make([]byte, 0, signBlock+signBlock/4),
+	l.blocks = append(l.blocks, seqnoBlock{
+		first: s, count: 1, deltas: make([]byte, 0, seqnosPerBlock+seqnosPerBlock/4),
 	})
 }
 
 // atOrAfter returns the first signature transaction at or after s; false when the list does not
 // know it.
-func (l *signs) atOrAfter(s ledger.Seqno) (ledger.Seqno, bool) {
+func (l *seqnoList) atOrAfter(s ledger.Seqno) (ledger.Seqno, bool) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if s < l.from || s > l.last {
@@ -94,8 +94,9 @@ func (l *signs) atOrAfter(s ledger.Seqno) (ledger.Seqno, bool) {
 	return at, true
 }
 
-// ends returns the first and the last signature transaction of the list, zero when it is empty.
-func (l *signs) ends() (first, last ledger.Seqno) {
+// firstAndLast returns the first and the last signature transaction of the list, zero when it is
+// empty.
+func (l *seqnoList) firstAndLast() (first, last ledger.Seqno) {
 	l.mu.RLock()
 	defer l.mu.RUnlock()
 	if len(l.blocks) > 0 {

@@ -14,8 +14,8 @@ import (
 // cannot find.
 var ErrNoSecret = errors.New("the ledger secret of the entry is not known")
 
-// growing is a Secrets that accepts older secrets: a secret.Chain.
-type growing interface {
+// extensibleSecrets is a Secrets that accepts older secrets: a secret.Chain.
+type extensibleSecrets interface {
 	Secrets
 	Links() []secret.Link
 	Add(start ledger.Seqno, s *secret.Secret, previousStored *ledger.Seqno) error
@@ -29,12 +29,12 @@ func (r *Reader) secretAt(seqno ledger.Seqno) (*secret.Secret, error) {
 		if s, ok := r.Secrets.At(seqno); ok {
 			return s, nil
 		}
-		chain, ok := r.Secrets.(growing)
+		chain, ok := r.Secrets.(extensibleSecrets)
 		if !ok || len(chain.Links()) == 0 {
 			return nil, fmt.Errorf("entry %d: %w", seqno, ErrNoSecret)
 		}
 		oldest := chain.Links()[0]
-		link, err := r.predecessor(oldest)
+		link, err := r.findPreviousSecret(oldest)
 		if err != nil {
 			return nil, fmt.Errorf("entry %d is older than the oldest ledger secret at hand, from %d: %w", seqno, oldest.Start, err)
 		}
@@ -44,9 +44,9 @@ func (r *Reader) secretAt(seqno ledger.Seqno) (*secret.Secret, error) {
 	}
 }
 
-// predecessor finds the secret before a newer one. Its row is known together with the newer secret,
-// or is found from the newest row of all.
-func (r *Reader) predecessor(newer secret.Link) (link secret.Link, err error) {
+// findPreviousSecret finds the secret before a newer one. Its row is known together with the newer
+// secret, or is found from the newest row of all.
+func (r *Reader) findPreviousSecret(newer secret.Link) (link secret.Link, err error) {
 	var at ledger.Seqno
 	if newer.PreviousStored != nil {
 		at = *newer.PreviousStored
@@ -54,7 +54,7 @@ func (r *Reader) predecessor(newer secret.Link) (link secret.Link, err error) {
 		at = r.NewestSecretRow()
 	}
 	for at != 0 {
-		row, e, err := r.secretRow(at)
+		row, e, err := r.readSecretRow(at)
 		if err != nil {
 			return link, err
 		}
@@ -63,7 +63,7 @@ func (r *Reader) predecessor(newer secret.Link) (link secret.Link, err error) {
 			break // the row that begins the chain
 		}
 		if p.Version < newer.Start {
-			return r.unseal(newer, e, p)
+			return r.unsealPreviousSecret(newer, e, p)
 		}
 		// CCF once sealed the same secret twice, and its chain has the rows of both.
 		if p.PreviousSecretStoredVersion == nil || *p.PreviousSecretStoredVersion >= at {
@@ -74,15 +74,15 @@ func (r *Reader) predecessor(newer secret.Link) (link secret.Link, err error) {
 	return link, ErrNoSecret
 }
 
-// secretRow reads a row from its entry, which is not authenticated yet: the entry of a rekey is
+// readSecretRow reads a row from its entry, which is not authenticated yet: the entry of a rekey is
 // sealed under the very secret that it stores.
-func (r *Reader) secretRow(at ledger.Seqno) (row tables.HistoricalSecret, e *ledger.Entry,
+func (r *Reader) readSecretRow(at ledger.Seqno) (row tables.HistoricalSecret, e *ledger.Entry,
 	err error) {
 	raw, err := r.Source.ReadEntry(at)
 	if err != nil {
 		return row, nil, fmt.Errorf("reading entry %d: %w", at, err)
 	}
-	if e, err = r.entry(raw, at); err != nil {
+	if e, err = r.parseCommitted(raw, at); err != nil {
 		return row, nil, err
 	}
 	b, ok := e.Public.Writes.Single(tables.HistoricalSecretTable)
@@ -97,9 +97,9 @@ func (r *Reader) secretRow(at ledger.Seqno) (row tables.HistoricalSecret, e *led
 	return row, e, nil
 }
 
-// unseal opens the older secret. It then authenticates the entry that says where that secret
-// starts, with a known secret or with the one just found.
-func (r *Reader) unseal(newer secret.Link, e *ledger.Entry,
+// unsealPreviousSecret opens the older secret. It then authenticates the entry that says where that
+// secret starts, with a known secret or with the one just found.
+func (r *Reader) unsealPreviousSecret(newer secret.Link, e *ledger.Entry,
 	p *tables.PreviousSecret) (link secret.Link, err error) {
 	link = secret.Link{Start: p.Version, PreviousStored: p.PreviousSecretStoredVersion}
 	if link.Secret, err = newer.Secret.OpenOlder(p.EncryptedData); err != nil {
@@ -109,15 +109,15 @@ func (r *Reader) unseal(newer secret.Link, e *ledger.Entry,
 		}
 		return link, fmt.Errorf("the secret from %d in entry %s does not open with the one from %d: %w: %w", p.Version, e.ID(), newer.Start, ErrDamaged, err)
 	}
-	by := link.Secret
+	entrySecret := link.Secret
 	if e.Seqno >= newer.Start {
-		by, _ = r.Secrets.At(e.Seqno)
+		entrySecret, _ = r.Secrets.At(e.Seqno)
 	}
 	if p.Version == 0 || p.Version > e.Seqno {
 		return link, fmt.Errorf("entry %s stores a ledger secret from %d: %w", e.ID(),
 			p.Version, ErrDamaged)
 	}
-	if _, err := by.OpenBytes(e); err != nil {
+	if _, err := entrySecret.OpenBytes(e); err != nil {
 		return link, fmt.Errorf("entry %s: %w: %w", e.ID(), ErrDamaged, err)
 	}
 	return link, nil

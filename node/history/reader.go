@@ -52,13 +52,13 @@ type Reader struct {
 // Transaction is one committed transaction with the signature transaction over it, both
 // authenticated.
 type Transaction struct {
-	ID      ledger.TxID
-	Entry   *ledger.Entry
-	Writes  ledger.WriteSet // public and private, in order of map name
-	Nonce   [32]byte        // of the commit evidence
-	Cover   *receipt.Covering
-	IsSig   bool // it is itself a signature transaction, and Cover is its own
-	charged int  // bytes held
+	ID           ledger.TxID
+	Entry        *ledger.Entry
+	Writes       ledger.WriteSet // public and private, in order of map name
+	Nonce        [32]byte        // of the commit evidence
+	Cover        *receipt.Covering
+	IsSig        bool // it is itself a signature transaction, and Cover is its own
+	chargedBytes int  // bytes held
 	// identities lead to the service that signed, if that is not the present one.
 	identities Identities
 }
@@ -119,7 +119,7 @@ func (r *Reader) Open(seqno ledger.Seqno) (*Transaction, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading entry %d: %w", seqno, err)
 	}
-	return r.parse(raw, seqno)
+	return r.openEntry(raw, seqno)
 }
 
 // OpenRun reads some of the entries first..last in one go, at least one.
@@ -146,7 +146,7 @@ func (r *Reader) OpenRun(first, last ledger.Seqno, maxBytes int) ([]*Transaction
 		if one, raw, err = ledger.Cut(raw); err != nil {
 			return nil, fmt.Errorf("entry %d is cut short: %w", s, ErrDamaged)
 		}
-		t, err := r.parse(one, s)
+		t, err := r.openEntry(one, s)
 		if err != nil {
 			return nil, err
 		}
@@ -164,8 +164,8 @@ func (r *Reader) Public(seqno ledger.Seqno) (ledger.WriteSet, error) {
 	return t.Entry.Public.Writes, nil
 }
 
-// entry parses one entry and checks its seqno and view.
-func (r *Reader) entry(raw []byte, seqno ledger.Seqno) (*ledger.Entry, error) {
+// parseCommitted parses one entry and checks its seqno and view.
+func (r *Reader) parseCommitted(raw []byte, seqno ledger.Seqno) (*ledger.Entry, error) {
 	e, err := ledger.ParseEntry(raw)
 	if err != nil {
 		return nil, fmt.Errorf("entry %d: %w: %w", seqno, ErrDamaged, err)
@@ -180,9 +180,9 @@ func (r *Reader) entry(raw []byte, seqno ledger.Seqno) (*ledger.Entry, error) {
 	return e, nil
 }
 
-// parse authenticates one entry by its GCM tag and decodes both domains.
-func (r *Reader) parse(raw []byte, seqno ledger.Seqno) (*Transaction, error) {
-	e, err := r.entry(raw, seqno)
+// openEntry authenticates one entry by its GCM tag and decodes both domains.
+func (r *Reader) openEntry(raw []byte, seqno ledger.Seqno) (*Transaction, error) {
+	e, err := r.parseCommitted(raw, seqno)
 	if err != nil {
 		return nil, err
 	}
@@ -195,14 +195,15 @@ func (r *Reader) parse(raw []byte, seqno ledger.Seqno) (*Transaction, error) {
 		return nil, fmt.Errorf("entry %d: %w: %w", seqno, ErrDamaged, err)
 	}
 	return &Transaction{
-		ID: e.ID(), Entry: e, Writes: merge(e.Public.Writes, private), Nonce: s.CommitNonce(e.ID()),
-		charged: 2 * len(raw),
-		IsSig:   receipt.IsSignature(e.Public.Writes),
+		ID: e.ID(), Entry: e, Writes: mergeWriteSets(e.Public.Writes, private),
+		Nonce:        s.CommitNonce(e.ID()),
+		chargedBytes: 2 * len(raw),
+		IsSig:        receipt.IsSignature(e.Public.Writes),
 	}, nil
 }
 
-// merge returns two write sets of distinct maps as one, in order of map name.
-func merge(a, b ledger.WriteSet) ledger.WriteSet {
+// mergeWriteSets returns two write sets of distinct maps as one, in order of map name.
+func mergeWriteSets(a, b ledger.WriteSet) ledger.WriteSet {
 	switch {
 	case len(a) == 0:
 		return b
@@ -220,8 +221,8 @@ func merge(a, b ledger.WriteSet) ledger.WriteSet {
 	return append(append(out, a...), b...)
 }
 
-// check verifies that the transaction is a leaf of the tree that the signature covers.
-func (t *Transaction) check() error {
+// verifyLeaf verifies that the transaction is a leaf of the tree that the signature covers.
+func (t *Transaction) verifyLeaf() error {
 	if t.IsSig {
 		return nil
 	}

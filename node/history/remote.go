@@ -33,53 +33,53 @@ type Distant struct {
 	Ask func(ctx context.Context, other int, first, last ledger.Seqno, enough int,
 		f func(piece []byte) error) error
 
-	good atomic.Int64 // the node that answered last
+	preferred atomic.Int64 // the node that answered last
 }
 
-// timeout bounds one answer.
-const timeout = 10 * time.Second
+// peerTimeout bounds one answer.
+const peerTimeout = 10 * time.Second
 
-// missing reports whether another node may have an entry that this one lacks.
-func missing(err error) bool {
+// isMissingLocally reports whether another node may have an entry that this one lacks.
+func isMissingLocally(err error) bool {
 	var damaged *chunk.Error
 	return errors.Is(err, chunk.ErrNotFound) || errors.As(err, &damaged)
 }
 
 // ReadEntry returns one entry.
-func (r *Distant) ReadEntry(here Local, seqno ledger.Seqno) ([]byte, error) {
-	raw, err := here.ReadEntry(seqno)
-	if err == nil || !missing(err) {
+func (r *Distant) ReadEntry(local Local, seqno ledger.Seqno) ([]byte, error) {
+	raw, err := local.ReadEntry(seqno)
+	if err == nil || !isMissingLocally(err) {
 		return raw, err
 	}
-	raw, _, err = r.elsewhere(seqno, seqno, 1, err)
+	raw, _, err = r.fetchFromPeers(seqno, seqno, 1, err)
 	return raw, err
 }
 
 // ReadRun returns entries from first on as Local does, and the seqno of the last one.
-func (r *Distant) ReadRun(here Local, first, last ledger.Seqno, maxBytes int) ([]byte,
+func (r *Distant) ReadRun(local Local, first, last ledger.Seqno, maxBytes int) ([]byte,
 	ledger.Seqno, error) {
-	raw, next, err := here.ReadRange(first, last, maxBytes)
-	if err == nil || !missing(err) {
+	raw, next, err := local.ReadRange(first, last, maxBytes)
+	if err == nil || !isMissingLocally(err) {
 		return raw, next - 1, err
 	}
-	return r.elsewhere(first, last, maxBytes, err)
+	return r.fetchFromPeers(first, last, maxBytes, err)
 }
 
 // AskRun does the same as ReadRun, without the local ledger.
 func (r *Distant) AskRun(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
-	return r.elsewhere(first, last, maxBytes, chunk.ErrNotFound)
+	return r.fetchFromPeers(first, last, maxBytes, chunk.ErrNotFound)
 }
 
-// elsewhere asks other nodes until one answers, beginning with the one that answered last.
-func (r *Distant) elsewhere(first, last ledger.Seqno, enough int, cause error) ([]byte,
+// fetchFromPeers asks other nodes until one answers, beginning with the one that answered last.
+func (r *Distant) fetchFromPeers(first, last ledger.Seqno, targetBytes int, cause error) ([]byte,
 	ledger.Seqno, error) {
 	n := r.Others()
-	start := int(r.good.Load())
+	start := int(r.preferred.Load())
 	for i := range n {
-		other := (start + i) % n
-		raw, to, err := r.ask(other, first, last, enough)
+		peer := (start + i) % n
+		raw, to, err := r.fetchFromPeer(peer, first, last, targetBytes)
 		if err == nil {
-			r.good.Store(int64(other))
+			r.preferred.Store(int64(peer))
 			return raw, to, nil
 		}
 		cause = fmt.Errorf("%w; another node: %w", cause, err)
@@ -88,26 +88,26 @@ func (r *Distant) elsewhere(first, last ledger.Seqno, enough int, cause error) (
 }
 
 // Doubt makes the next call begin with another node, since the last answer was wrong.
-func (r *Distant) Doubt() { r.good.Add(1) }
+func (r *Distant) Doubt() { r.preferred.Add(1) }
 
-var errNothing = errors.New("it sent other entries than it was asked for")
+var errWrongEntries = errors.New("it sent other entries than it was asked for")
 
-func (r *Distant) ask(other int, first, last ledger.Seqno, enough int) ([]byte,
+func (r *Distant) fetchFromPeer(peer int, first, last ledger.Seqno, targetBytes int) ([]byte,
 	ledger.Seqno, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), peerTimeout)
 	defer cancel()
 	var raw []byte
 	next := first
-	err := r.Ask(ctx, other, first, last, enough, func(piece []byte) error {
+	err := r.Ask(ctx, peer, first, last, targetBytes, func(piece []byte) error {
 		n, err := chunk.Count(piece)
-		if err != nil || len(raw) >= enough || n > last+1-next {
-			return errNothing
+		if err != nil || len(raw) >= targetBytes || n > last+1-next {
+			return errWrongEntries
 		}
 		raw, next = append(raw, piece...), next+n
 		return nil
 	})
 	if err == nil && next == first {
-		err = errNothing
+		err = errWrongEntries
 	}
 	return raw, next - 1, err
 }

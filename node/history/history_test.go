@@ -15,16 +15,16 @@ import (
 	"concordat/tests/fixture"
 )
 
-// book is a ledger in memory: entries from seqno 1 on, with a signature transaction after each
+// memLedger is a ledger in memory: entries from seqno 1 on, with a signature transaction after each
 // three.
-type book struct {
+type memLedger struct {
 	mu      sync.Mutex
 	entries [][]byte
 	secrets secret.Chain
 	every   uint64 // entries under one signature
 }
 
-func (b *book) ReadEntry(s ledger.Seqno) ([]byte, error) {
+func (b *memLedger) ReadEntry(s ledger.Seqno) ([]byte, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if s == 0 || s > uint64(len(b.entries)) {
@@ -37,18 +37,22 @@ var z8 = make([]byte, 8)
 
 const view = 2
 
-// newBook writes count application entries and the signature transactions over them.
-func newBook(t *testing.T, count int) *book { return makeBook(t, count, 0, 3) }
+// newLedger writes count application entries and the signature transactions over them.
+func newLedger(t *testing.T, count int) *memLedger { return buildLedger(t, count, 0, 3) }
 
-// newRekeyedBook changes the ledger secret after each so many entries.
-func newRekeyedBook(t *testing.T, count, every int) *book { return makeBook(t, count, every, 3) }
+// newRekeyedLedger changes the ledger secret after each so many entries.
+func newRekeyedLedger(t *testing.T, count, every int) *memLedger {
+	return buildLedger(t, count, every, 3)
+}
 
-// newBookSigned writes a signature transaction after each so many entries.
-func newBookSigned(t *testing.T, count, signed int) *book { return makeBook(t, count, 0, signed) }
+// newLedgerSignedEvery writes a signature transaction after each so many entries.
+func newLedgerSignedEvery(t *testing.T, count, signed int) *memLedger {
+	return buildLedger(t, count, 0, signed)
+}
 
-func makeBook(t testing.TB, count, every, signed int) *book {
+func buildLedger(t testing.TB, count, every, signed int) *memLedger {
 	t.Helper()
-	b := &book{every: uint64(signed)}
+	b := &memLedger{every: uint64(signed)}
 	rekey := func() {
 		start := uint64(len(b.entries) + 1)
 		key := fixture.Must(secret.FromBytes(bytes.Repeat([]byte{byte(start)}, secret.Size)))(t)
@@ -95,7 +99,7 @@ func makeBook(t testing.TB, count, every, signed int) *book {
 	return b
 }
 
-func (b *book) ViewAt(s ledger.Seqno) (ledger.View, bool) {
+func (b *memLedger) ViewAt(s ledger.Seqno) (ledger.View, bool) {
 	return view, s <= uint64(len(b.entries))
 }
 
@@ -116,7 +120,7 @@ func (c *clock) advance(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-func open1(t testing.TB, b *book, softLimit int) (*Cache, *clock) {
+func newTestCache(t testing.TB, b *memLedger, softLimit int) (*Cache, *clock) {
 	t.Helper()
 	c := &clock{now: time.Unix(1000, 0)}
 	return New(Config{
@@ -128,38 +132,38 @@ func open1(t testing.TB, b *book, softLimit int) (*Cache, *clock) {
 	}), c
 }
 
-// settle asks until there is an answer, as a client does.
-func settle[T any](t *testing.T, ask func() (T, bool, error)) (v T, err error) {
+// pollUntilReady asks until there is an answer, as a client does.
+func pollUntilReady[T any](t *testing.T, poll func() (T, bool, error)) (v T, err error) {
 	t.Helper()
 	fixture.Eventually(t, "the transaction is fetched", func() (ok bool) {
-		v, ok, err = ask()
+		v, ok, err = poll()
 		return ok || err != nil
 	})
 	return v, err
 }
 
-// getRange asks for a range, which is kept for a minute, until it is there.
-func getRange(t *testing.T, c *Cache, handle, first, last uint64) ([]*Transaction, error) {
+// awaitRange asks for a range, which is kept for a minute, until it is there.
+func awaitRange(t *testing.T, c *Cache, handle, first, last uint64) ([]*Transaction, error) {
 	t.Helper()
-	return settle(t, func() ([]*Transaction, bool, error) {
+	return pollUntilReady(t, func() ([]*Transaction, bool, error) {
 		txs, err := c.Range(handle, first, last, time.Minute)
 		return txs, txs != nil, err
 	})
 }
 
-func get(t *testing.T, c *Cache, s ledger.Seqno) (*Transaction, error) {
+func awaitTx(t *testing.T, c *Cache, s ledger.Seqno) (*Transaction, error) {
 	t.Helper()
-	return settle(t, func() (*Transaction, bool, error) {
+	return pollUntilReady(t, func() (*Transaction, bool, error) {
 		tx, err := c.Get(s)
 		return tx, tx != nil, err
 	})
 }
 
 func TestEveryTransactionHasItsWritesAndAReceipt(t *testing.T) {
-	b := newBook(t, 9)
-	c, _ := open1(t, b, 0)
+	b := newLedger(t, 9)
+	c, _ := newTestCache(t, b, 0)
 	for s := uint64(1); s <= uint64(len(b.entries)); s++ {
-		tx := fixture.Must(get(t, c, s))(t, s)
+		tx := fixture.Must(awaitTx(t, c, s))(t, s)
 		if tx.ID != (ledger.TxID{View: view, Seqno: s}) || tx.IsSig != (s%4 == 0) {
 			t.Errorf("%d is %s, signature: %v", s, tx.ID, tx.IsSig)
 		}
@@ -173,8 +177,8 @@ func TestEveryTransactionHasItsWritesAndAReceipt(t *testing.T) {
 	}
 }
 
-func TestTheFirstAnswerIsNotYet(t *testing.T) {
-	c, _ := open1(t, newBook(t, 3), 0)
+func TestFirstGetStartsAFetch(t *testing.T) {
+	c, _ := newTestCache(t, newLedger(t, 3), 0)
 	if tx, err := c.Get(1); tx != nil || err != nil {
 		t.Errorf("first answer: %v, %v", tx, err)
 	}
@@ -182,11 +186,11 @@ func TestTheFirstAnswerIsNotYet(t *testing.T) {
 
 // Flips each byte of an entry and of its signature transaction.
 func TestNoChangedByteIsServed(t *testing.T) {
-	b := newBook(t, 3)
+	b := newLedger(t, 3)
 	for _, s := range []int{1, 4} {
 		for i := range b.entries[s-1] {
 			b.entries[s-1][i] ^= 0x20
-			c, _ := open1(t, b, 0)
+			c, _ := newTestCache(t, b, 0)
 			tx, err := c.Fetch(t.Context(), 1)
 			if err == nil {
 				t.Errorf("byte %d of entry %d changed, and %s is served", i, s, tx.ID)
@@ -198,30 +202,30 @@ func TestNoChangedByteIsServed(t *testing.T) {
 
 // Swaps whole entries.
 func TestAnOldEntryInTheRightPlaceIsRefused(t *testing.T) {
-	b := newBook(t, 3)
+	b := newLedger(t, 3)
 	b.entries[0], b.entries[1] = b.entries[1], b.entries[0]
-	c, _ := open1(t, b, 0)
+	c, _ := newTestCache(t, b, 0)
 	fixture.Fails(t, fixture.Err(c.Fetch(t.Context(), 1)), ErrDamaged)
 }
 
 func TestAFailedFetchIsTriedAgain(t *testing.T) {
-	b := newBook(t, 3)
+	b := newLedger(t, 3)
 	good := b.entries[0]
 	b.entries[0] = []byte("nonsense")
-	c, _ := open1(t, b, 0)
-	if _, err := get(t, c, 1); !errors.Is(err, ErrDamaged) {
+	c, _ := newTestCache(t, b, 0)
+	if _, err := awaitTx(t, c, 1); !errors.Is(err, ErrDamaged) {
 		t.Fatalf("got %v", err)
 	}
 	b.mu.Lock()
 	b.entries[0] = good
 	b.mu.Unlock()
-	fixture.Works(t, fixture.Err(get(t, c, 1)), "after the repair")
+	fixture.Works(t, fixture.Err(awaitTx(t, c, 1)), "after the repair")
 }
 
 func TestRanges(t *testing.T) {
-	b := newBook(t, 9)
-	c, now := open1(t, b, 0)
-	txs, err := getRange(t, c, 1, 2, 7)
+	b := newLedger(t, 9)
+	c, now := newTestCache(t, b, 0)
+	txs, err := awaitRange(t, c, 1, 2, 7)
 	if err != nil || len(txs) != 6 || txs[0].ID.Seqno != 2 || txs[5].ID.Seqno != 7 {
 		t.Fatalf("%d transactions, %v", len(txs), err)
 	}
@@ -237,8 +241,8 @@ func TestRanges(t *testing.T) {
 	}
 }
 
-func TestRangesThatCannotBe(t *testing.T) {
-	c, _ := open1(t, newBook(t, 3), 0)
+func TestInvalidRanges(t *testing.T) {
+	c, _ := newTestCache(t, newLedger(t, 3), 0)
 	for _, r := range [][2]uint64{{3, 2}, {0, 2}, {1, maxRange + 1}} {
 		if _, err := c.Range(1, r[0], r[1], time.Minute); err == nil {
 			t.Errorf("%d to %d is accepted", r[0], r[1])
@@ -251,12 +255,12 @@ func TestRangesThatCannotBe(t *testing.T) {
 
 // The newest requests stay, within the limit.
 func TestTheSoftLimitHolds(t *testing.T) {
-	b := newBook(t, 30)
+	b := newLedger(t, 30)
 	limit := 8 * len(b.entries[0])
-	c, now := open1(t, b, limit)
+	c, now := newTestCache(t, b, limit)
 	for s := uint64(1); s <= 30; s++ {
 		now.advance(time.Second)
-		fixture.Must(get(t, c, s))(t)
+		fixture.Must(awaitTx(t, c, s))(t)
 		c.mu.Lock()
 		bytes, last := c.mu.bytes, 2*len(b.entries[s-1])
 		c.mu.Unlock()
@@ -269,12 +273,12 @@ func TestTheSoftLimitHolds(t *testing.T) {
 // A client that reads the whole ledger gets all of it. Answered requests make place for unanswered
 // ones.
 func TestMoreTransactionsThanHandles(t *testing.T) {
-	b := newBook(t, 30)
-	c, now := open1(t, b, 0)
+	b := newLedger(t, 30)
+	c, now := newTestCache(t, b, 0)
 	c.maxHandles = 8
 	for s := uint64(1); s <= uint64(len(b.entries)); s++ {
 		now.advance(time.Second)
-		fixture.Must(get(t, c, s))(t)
+		fixture.Must(awaitTx(t, c, s))(t)
 		c.mu.Lock()
 		known := len(c.mu.handles)
 		c.mu.Unlock()
@@ -291,14 +295,14 @@ func TestMoreTransactionsThanHandles(t *testing.T) {
 	}
 }
 
-// TestWhatIsUsedStays: of two requests, the one that was asked for again is kept.
-func TestWhatIsUsedStays(t *testing.T) {
-	b := newBook(t, 9)
-	c, now := open1(t, b, 0)
+// TestRecentlyUsedRequestIsNotEvicted: of two requests, the one that was asked for again is kept.
+func TestRecentlyUsedRequestIsNotEvicted(t *testing.T) {
+	b := newLedger(t, 9)
+	c, now := newTestCache(t, b, 0)
 	c.maxHandles = 2
 	for _, s := range []uint64{1, 2, 1, 3} {
 		now.advance(time.Second)
-		fixture.Must(get(t, c, s))(t)
+		fixture.Must(awaitTx(t, c, s))(t)
 	}
 	if tx, _ := c.Get(1); tx == nil {
 		t.Error("the one used last is gone")
@@ -311,15 +315,15 @@ func TestWhatIsUsedStays(t *testing.T) {
 // Each entry opens with the secret of its time, alone and in a range, and is covered by a signature
 // transaction under another secret.
 func TestHistoryAcrossRekeys(t *testing.T) {
-	b := newRekeyedBook(t, 30, 2)
+	b := newRekeyedLedger(t, 30, 2)
 	last := uint64(len(b.entries))
-	c, _ := open1(t, b, 0)
-	txs, err := getRange(t, c, 1, 1, last)
+	c, _ := newTestCache(t, b, 0)
+	txs, err := awaitRange(t, c, 1, 1, last)
 	if err != nil || len(txs) != int(last) || len(b.secrets.Links()) != len(b.entries)/2+1 {
 		t.Fatalf("%d transactions, %d secrets, %v", len(txs), len(b.secrets.Links()), err)
 	}
 	for s := uint64(1); s <= last; s++ {
-		alone := fixture.Must(get(t, c, s))(t, s)
+		alone := fixture.Must(awaitTx(t, c, s))(t, s)
 		for _, tx := range []*Transaction{alone, txs[s-1]} {
 			r, err := tx.Receipt()
 			if err != nil || r.Root() != tx.Cover.Node.Root {
@@ -331,9 +335,9 @@ func TestHistoryAcrossRekeys(t *testing.T) {
 		}
 	}
 	// A missing secret and a wrong one are errors, without a value.
-	broken := newRekeyedBook(t, 30, 2)
+	broken := newRekeyedLedger(t, 30, 2)
 	broken.secrets.Rollback(9)
-	c, _ = open1(t, broken, 0)
+	c, _ = newTestCache(t, broken, 0)
 	if tx, err := c.Fetch(t.Context(), 13); err == nil {
 		t.Errorf("%s opens with the secret of another time", tx.ID)
 	}
