@@ -54,14 +54,14 @@ const (
 )
 
 const (
-	// format is the format of backup.json.
-	format = "concordat-backup-1"
+	// manifestFormat is the format of backup.json.
+	manifestFormat = "concordat-backup-1"
 	// maxManifest bounds backup.json, which is read whole.
 	maxManifest = 64 << 20
-	// saveEvery is the number of bytes of chunks after which backup.json is written again.
-	saveEvery = 64 << 20
-	// maxShown bounds the findings in an error.
-	maxShown = 3
+	// saveAfterBytes is the number of bytes of chunks after which backup.json is written again.
+	saveAfterBytes = 64 << 20
+	// maxFindings bounds the findings in an error.
+	maxFindings = 3
 )
 
 // Object is a file of a source or a store.
@@ -103,8 +103,8 @@ type Store interface {
 	List(ctx context.Context, folder string) ([]Object, error)
 }
 
-// manifest is the content of backup.json.
-type manifest struct {
+// backupManifest is the content of backup.json.
+type backupManifest struct {
 	Format string       `json:"format"`
 	Last   string       `json:"last"` // for people
 	Point  *audit.Point `json:"point"`
@@ -154,41 +154,43 @@ type Result struct {
 
 // Run copies everything new. Files copied before an error stay.
 func (j *Job) Run(ctx context.Context) (*Result, error) {
-	m, err := load(ctx, j.To)
+	m, err := loadManifest(ctx, j.To)
 	if err != nil {
 		return nil, err
 	}
-	r := &run{Job: j, at: m.Point, services: m.Services, models: m.Models, chunkBytes: m.ChunkBytes}
+	r := &jobRun{
+		Job: j, verified: m.Point, services: m.Services, models: m.Models, chunkBytes: m.ChunkBytes,
+	}
 	r.result.Lag.Open = j.From.EndChunk(ctx)
 	r.target = j.From.Reach(ctx)
-	chunkErr := r.chunks(ctx)
-	if err := errors.Join(chunkErr, r.save(context.WithoutCancel(ctx))); err != nil {
+	chunkErr := r.copyChunks(ctx)
+	if err := errors.Join(chunkErr, r.saveProgress(context.WithoutCancel(ctx))); err != nil {
 		return &r.result, err
 	}
-	if r.at == nil {
+	if r.verified == nil {
 		return nil, fmt.Errorf("a committed chunk with the first entry of the ledger is %w: %s",
-			ErrNotFound, r.result.Lag.remedy())
+			ErrNotFound, r.result.Lag.firstChunkAdvice())
 	}
-	err = r.trust().holds(r.at)
+	err = r.trustAnchor().verifyPoint(r.verified)
 	if err == nil {
-		err = r.readBack(ctx)
+		err = r.verifyStoredEnd(ctx)
 	}
 	if err != nil {
 		return &r.result, err
 	}
-	err = errors.Join(r.checkChunks(ctx), r.snapshot(ctx), r.copyModels(ctx))
-	r.result.Last, r.result.Root = r.at.Last, r.at.Root
-	r.result.Lag.Rest, r.result.Lag.Unknown = j.From.Rest(ctx, r.at.Last.Seqno)
+	err = errors.Join(r.checkChunksPresent(ctx), r.copyNewestSnapshot(ctx), r.copyModels(ctx))
+	r.result.Last, r.result.Root = r.verified.Last, r.verified.Root
+	r.result.Lag.Rest, r.result.Lag.Unknown = j.From.Rest(ctx, r.verified.Last.Seqno)
 	return &r.result, err
 }
 
-func (j *Job) trust() trust { return trust{j.ServiceCert, j.NodeSignatures} }
+func (j *Job) trustAnchor() trustAnchor { return trustAnchor{j.ServiceCert, j.NodeSignatures} }
 
-// load reads backup.json. A store without one is an empty backup.
-func load(ctx context.Context, from Store) (*manifest, error) {
+// loadManifest reads backup.json. A store without one is an empty backup.
+func loadManifest(ctx context.Context, from Store) (*backupManifest, error) {
 	in, err := from.Open(ctx, manifestName)
 	if errors.Is(err, ErrNotFound) {
-		return &manifest{}, nil
+		return &backupManifest{}, nil
 	}
 	if err != nil {
 		return nil, err
@@ -197,14 +199,14 @@ func load(ctx context.Context, from Store) (*manifest, error) {
 	if err = errors.Join(err, in.Close()); err != nil {
 		return nil, fmt.Errorf("%s: %w", manifestName, err)
 	}
-	var m manifest
+	var m backupManifest
 	if len(b) > maxManifest {
 		err = errors.New("it is too large")
 	} else {
 		err = json.Unmarshal(b, &m)
 	}
-	if err == nil && (m.Format != format || m.Point == nil) {
-		err = fmt.Errorf("its format is %.40q, not %s", m.Format, format)
+	if err == nil && (m.Format != manifestFormat || m.Point == nil) {
+		err = fmt.Errorf("its format is %.40q, not %s", m.Format, manifestFormat)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w: the chunks may still be good: check them with backup verify, and begin a new backup elsewhere", ErrRefused, manifestName, err)
@@ -212,12 +214,12 @@ func load(ctx context.Context, from Store) (*manifest, error) {
 	return &m, nil
 }
 
-// run is the state of a running Job.
-type run struct {
+// jobRun is the state of a running Job.
+type jobRun struct {
 	*Job
-	at      *audit.Point // up to here the store is known to be good
-	saved   *audit.Point // the point that this run wrote to backup.json
-	unsaved int64
+	verified     *audit.Point // up to here the store is known to be good
+	saved        *audit.Point // the point that this run wrote to backup.json
+	unsavedBytes int64
 	// services wrote the ledger, one after the other.
 	services   []string
 	models     []string // as in the manifest
@@ -226,11 +228,11 @@ type run struct {
 	result     Result
 }
 
-func (r *run) chunks(ctx context.Context) error {
+func (r *jobRun) copyChunks(ctx context.Context) error {
 	for ctx.Err() == nil {
 		next := ledger.Seqno(1)
-		if r.at != nil {
-			next = r.at.Last.Seqno + 1
+		if r.verified != nil {
+			next = r.verified.Last.Seqno + 1
 		}
 		o, err := r.From.Chunk(ctx, next)
 		if errors.Is(err, ErrNotFound) {
@@ -239,19 +241,19 @@ func (r *run) chunks(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if err := r.chunk(ctx, o, next); err != nil {
+		if err := r.copyChunk(ctx, o, next); err != nil {
 			return fmt.Errorf("%s: %w", o.Name, err)
 		}
 	}
 	return ctx.Err()
 }
 
-func (r *run) chunk(ctx context.Context, o Object, next ledger.Seqno) error {
+func (r *jobRun) copyChunk(ctx context.Context, o Object, next ledger.Seqno) error {
 	n, ok := chunk.ParseName(o.Name)
 	if !ok || !n.Committed || n.Recovery || n.Ignored {
 		return fmt.Errorf("%w: it is no committed chunk", ErrRefused)
 	}
-	if n.First != next && r.at != nil {
+	if n.First != next && r.verified != nil {
 		return fmt.Errorf("%w: it begins at %d, but the backup continues at %d: the backup is of another ledger", ErrRefused, n.First, next)
 	}
 	dir, err := os.MkdirTemp(r.Staging, "chunk-")
@@ -260,13 +262,14 @@ func (r *run) chunk(ctx context.Context, o Object, next ledger.Seqno) error {
 	}
 	defer os.RemoveAll(dir)
 	file := filepath.Join(dir, n.String())
-	size, err := fetch(ctx, r.From, o, file)
+	size, err := fetchToFile(ctx, r.From, o, file)
 	if err != nil {
 		return err
 	}
-	at, err := check(dir, r.at)
-	if err == nil && r.at != nil && r.trust().holds(r.at) == nil {
-		err = r.trust().holds(at) // else anybody could end a good backup with a made-up chunk
+	at, err := auditChunk(dir, r.verified)
+	if err == nil && r.verified != nil && r.trustAnchor().verifyPoint(r.verified) == nil {
+		// else anybody could end a good backup with a made-up chunk
+		err = r.trustAnchor().verifyPoint(at)
 	}
 	if err != nil {
 		return err
@@ -274,27 +277,27 @@ func (r *run) chunk(ctx context.Context, o Object, next ledger.Seqno) error {
 	if err := r.To.Put(ctx, ledgerFolder+"/"+n.String(), file); err != nil {
 		return err
 	}
-	if r.at == nil || r.chunkBytes > 0 {
+	if r.verified == nil || r.chunkBytes > 0 {
 		r.chunkBytes += size
 	}
-	r.at, r.services = at, served(r.services, at)
+	r.verified, r.services = at, appendService(r.services, at)
 	r.result.Chunks++
 	r.result.Bytes += size
-	r.unsaved += size
+	r.unsavedBytes += size
 	if r.OnProgress != nil {
 		r.OnProgress(Progress{
 			Seqno: at.Last.Seqno, Target: max(r.target, at.Last.Seqno), Bytes: r.result.Bytes,
 			Chunks: r.result.Chunks,
 		})
 	}
-	if r.unsaved >= saveEvery {
-		return r.save(ctx)
+	if r.unsavedBytes >= saveAfterBytes {
+		return r.saveProgress(ctx)
 	}
 	return nil
 }
 
-// fetch copies a file to this machine.
-func fetch(ctx context.Context, from fetcher, o Object, file string) (int64, error) {
+// fetchToFile copies a file to this machine.
+func fetchToFile(ctx context.Context, from objectFetcher, o Object, file string) (int64, error) {
 	out, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return 0, err
@@ -304,25 +307,27 @@ func fetch(ctx context.Context, from fetcher, o Object, file string) (int64, err
 	return size, errors.Join(err, seekErr, out.Close())
 }
 
-// save writes the certificate and backup.json, if there are new chunks.
-func (r *run) save(ctx context.Context) error {
-	if r.at == nil || r.at == r.saved || r.result.Chunks == 0 {
+// saveProgress writes the certificate and backup.json, if there are new chunks.
+func (r *jobRun) saveProgress(ctx context.Context) error {
+	if r.verified == nil || r.verified == r.saved || r.result.Chunks == 0 {
 		return nil
 	}
-	if r.saved == nil || !bytes.Equal(r.saved.ServiceCert(), r.at.ServiceCert()) {
-		if err := r.To.Replace(ctx, certName, r.at.ServiceCert()); err != nil {
+	if r.saved == nil || !bytes.Equal(r.saved.ServiceCert(), r.verified.ServiceCert()) {
+		if err := r.To.Replace(ctx, certName, r.verified.ServiceCert()); err != nil {
 			return err
 		}
 	}
 	if err := r.saveManifest(ctx); err != nil {
 		return err
 	}
-	r.saved, r.unsaved = r.at, 0
+	r.saved, r.unsavedBytes = r.verified, 0
 	return nil
 }
 
-func (r *run) saveManifest(ctx context.Context) error {
-	m := manifest{format, r.at.Last.String(), r.at, r.services, r.models, r.chunkBytes}
+func (r *jobRun) saveManifest(ctx context.Context) error {
+	m := backupManifest{
+		manifestFormat, r.verified.Last.String(), r.verified, r.services, r.models, r.chunkBytes,
+	}
 	b, err := json.MarshalIndent(m, "", " ")
 	if err != nil {
 		return err
@@ -330,37 +335,38 @@ func (r *run) saveManifest(ctx context.Context) error {
 	return r.To.Replace(ctx, manifestName, append(b, '\n'))
 }
 
-// readBack checks whether the store has the newest chunk, and whether the service signed it, and so
-// everything before it. Until then the run only has the word of backup.json for that.
-func (r *run) readBack(ctx context.Context) error {
-	list, err := listed(ctx, r.To)
+// verifyStoredEnd checks whether the store has the newest chunk, and whether the service signed it,
+// and so everything before it. Until then the run only has the word of backup.json for that.
+func (r *jobRun) verifyStoredEnd(ctx context.Context) error {
+	list, err := listChunks(ctx, r.To)
 	if err != nil {
 		return err
 	}
-	i := slices.IndexFunc(list, func(n chunk.Name) bool { return n.Last == r.at.Last.Seqno })
+	i := slices.IndexFunc(list, func(n chunk.Name) bool { return n.Last == r.verified.Last.Seqno })
 	if i < 0 {
-		return fmt.Errorf("%w: %s names a ledger up to %s, but the chunk that ends there is missing: begin a new backup elsewhere", ErrRefused, manifestName, r.at.Last)
+		return fmt.Errorf("%w: %s names a ledger up to %s, but the chunk that ends there is missing: begin a new backup elsewhere", ErrRefused, manifestName, r.verified.Last)
 	}
-	end, err := newest(ctx, stored{r.To, ledgerFolder}, list[i], r.Staging, r.trust())
-	r.result.Lag.Newest = end.made
-	if err == nil && end.root != r.at.Root {
+	end, err := fetchAndVerifyEnd(ctx, storeFetcher{r.To, ledgerFolder}, list[i], r.Staging,
+		r.trustAnchor())
+	r.result.Lag.Newest = end.signedAt
+	if err == nil && end.root != r.verified.Root {
 		err = fmt.Errorf("%w: %s and %s are of different ledgers: begin a new backup elsewhere",
 			ErrRefused, manifestName, list[i])
 	}
 	return err
 }
 
-// newest does the same as signed, for a chunk in another place.
-func newest(ctx context.Context, from fetcher, n chunk.Name, staging string,
-	who trust) (end end, err error) {
+// fetchAndVerifyEnd does the same as signed, for a chunk in another place.
+func fetchAndVerifyEnd(ctx context.Context, from objectFetcher, n chunk.Name, staging string,
+	anchor trustAnchor) (end chunkEnd, err error) {
 	dir, err := os.MkdirTemp(staging, "newest-")
 	if err != nil {
 		return end, fmt.Errorf("a folder for temporary files: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	if _, err = fetch(ctx, from, Object{Name: n.String()},
+	if _, err = fetchToFile(ctx, from, Object{Name: n.String()},
 		filepath.Join(dir, n.String())); err == nil {
-		end, err = who.signed(dir)
+		end, err = anchor.verifyChunkEnd(dir)
 	}
 	if err != nil {
 		return end, fmt.Errorf("%s: %w", n, err)
@@ -368,9 +374,9 @@ func newest(ctx context.Context, from fetcher, n chunk.Name, staging string,
 	return end, nil
 }
 
-// snapshot copies the newest snapshot that the backup's chunks reach. A refused one is an error,
-// but the next one is still copied.
-func (r *run) snapshot(ctx context.Context) (refused error) {
+// copyNewestSnapshot copies the newest snapshot that the backup's chunks reach. A refused one is an
+// error, but the next one is still copied.
+func (r *jobRun) copyNewestSnapshot(ctx context.Context) (refused error) {
 	list, err := r.From.Snapshots(ctx)
 	if err != nil {
 		return err
@@ -380,7 +386,7 @@ func (r *run) snapshot(ctx context.Context) (refused error) {
 		if !ok || !n.Committed {
 			continue
 		}
-		if n.Evidence > r.at.Last.Seqno {
+		if n.Evidence > r.verified.Last.Seqno {
 			if r.result.Waiting == "" {
 				r.result.Waiting = o.Name
 			}
@@ -395,7 +401,7 @@ func (r *run) snapshot(ctx context.Context) (refused error) {
 	return refused
 }
 
-func (r *run) copySnapshot(ctx context.Context, o Object, n snapshot.Name) error {
+func (r *jobRun) copySnapshot(ctx context.Context, o Object, n snapshot.Name) error {
 	name := snapshotFolder + "/" + n.String()
 	if in, err := r.To.Open(ctx, name); err == nil {
 		return in.Close() // verified when it was copied
@@ -408,13 +414,13 @@ func (r *run) copySnapshot(ctx context.Context, o Object, n snapshot.Name) error
 	}
 	defer os.RemoveAll(dir)
 	file := filepath.Join(dir, n.String())
-	size, err := fetch(ctx, r.From, o, file)
+	size, err := fetchToFile(ctx, r.From, o, file)
 	var digest ledger.Digest
 	if err == nil {
-		digest, err = checkSnapshot(file, n, r.services)
+		digest, err = verifySnapshot(file, n, r.services)
 	}
 	if err == nil {
-		err = r.vouched(ctx, n, digest)
+		err = r.verifySnapshotEvidence(ctx, n, digest)
 	}
 	if err == nil {
 		err = r.To.Put(ctx, name, file)
@@ -427,10 +433,12 @@ func (r *run) copySnapshot(ctx context.Context, o Object, n snapshot.Name) error
 	return nil
 }
 
-// vouched looks in the ledger for the transaction that proves a snapshot. The snapshot's receipt
-// may be of a claim that a client chose, and a backup with such a file would be refused as a whole.
-func (r *run) vouched(ctx context.Context, n snapshot.Name, digest ledger.Digest) error {
-	list, err := listed(ctx, r.To)
+// verifySnapshotEvidence looks in the ledger for the transaction that proves a snapshot. The
+// snapshot's receipt may be of a claim that a client chose, and a backup with such a file would be
+// refused as a whole.
+func (r *jobRun) verifySnapshotEvidence(ctx context.Context, n snapshot.Name,
+	digest ledger.Digest) error {
+	list, err := listChunks(ctx, r.To)
 	if err != nil {
 		return err
 	}
@@ -446,11 +454,11 @@ func (r *run) vouched(ctx context.Context, n snapshot.Name, digest ledger.Digest
 		return fmt.Errorf("a folder for temporary files: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	if _, err := fetch(ctx, stored{r.To, ledgerFolder}, Object{Name: list[i].String()},
+	if _, err := fetchToFile(ctx, storeFetcher{r.To, ledgerFolder}, Object{Name: list[i].String()},
 		filepath.Join(dir, list[i].String())); err != nil {
 		return err
 	}
-	e, err := entry(dir, n.Evidence)
+	e, err := readEntry(dir, n.Evidence)
 	if err != nil {
 		return err
 	}
@@ -463,22 +471,22 @@ func (r *run) vouched(ctx context.Context, n snapshot.Name, digest ledger.Digest
 	return nil
 }
 
-// served adds the service at a point to the list, if it is new.
-func served(list []string, at *audit.Point) []string {
+// appendService adds the service at a point to the list, if it is new.
+func appendService(list []string, at *audit.Point) []string {
 	if cert := string(at.ServiceCert()); len(list) == 0 || list[len(list)-1] != cert {
 		return append(list, cert)
 	}
 	return list
 }
 
-func sumOf(in io.Reader) (sum [sha256.Size]byte, size int64, err error) {
+func hashReader(in io.Reader) (sum [sha256.Size]byte, size int64, err error) {
 	h := sha256.New()
 	size, err = io.Copy(h, in)
 	h.Sum(sum[:0])
 	return sum, size, err
 }
 
-// fetcher is the part of a Source that returns content.
-type fetcher interface {
+// objectFetcher is the part of a Source that returns content.
+type objectFetcher interface {
 	Fetch(ctx context.Context, o Object, to io.Writer) error
 }

@@ -15,44 +15,44 @@ import (
 	"concordat/tests/fixture"
 )
 
-// service is a recorded service, with its folders.
-type service struct {
+// recordedService is a recorded service, with its folders.
+type recordedService struct {
 	name, ledger, snapshots string
 	cert                    []byte
 }
 
-func recorded(t testing.TB) []service {
+func recordedServices(t testing.TB) []recordedService {
 	t.Helper()
-	var out []service
+	var out []recordedService
 	for _, group := range []string{"ccf-ledgers", "ccf-services"} {
 		dirs := fixture.Must(filepath.Glob(filepath.Join(fixture.Dir(t, group), "*", "ledger")))(t)
 		for _, dir := range dirs {
-			out = append(out, load1(t, filepath.Dir(dir)))
+			out = append(out, loadService(t, filepath.Dir(dir)))
 		}
 	}
 	return out
 }
 
-func load1(t testing.TB, dir string) service {
+func loadService(t testing.TB, dir string) recordedService {
 	t.Helper()
-	return service{
+	return recordedService{
 		filepath.Base(dir), filepath.Join(dir, "ledger"), filepath.Join(dir, "snapshots"),
 		fixture.File(t, filepath.Join(dir, "common", "service_cert.pem")),
 	}
 }
 
-func named(t testing.TB, name string) service {
+func serviceNamed(t testing.TB, name string) recordedService {
 	t.Helper()
-	return load1(t, fixture.Dir(t, "ccf-services", name))
+	return loadService(t, fixture.Dir(t, "ccf-services", name))
 }
 
 // run backs up a service and returns the result.
-func (s service) run(t testing.TB, to Store) (*Result, error) {
+func (s recordedService) run(t testing.TB, to Store) (*Result, error) {
 	t.Helper()
 	return s.runFrom(t, s.ledger, to)
 }
 
-func (s service) runFrom(t testing.TB, dir string, to Store) (*Result, error) {
+func (s recordedService) runFrom(t testing.TB, dir string, to Store) (*Result, error) {
 	t.Helper()
 	from := fixture.Must(OpenFolders([]string{dir}, []string{s.snapshots}))(t)
 	staging := t.TempDir()
@@ -66,14 +66,14 @@ func (s service) runFrom(t testing.TB, dir string, to Store) (*Result, error) {
 	return r, err
 }
 
-func (s service) check(t testing.TB, from Store) *Check {
+func (s recordedService) check(t testing.TB, from Store) *Check {
 	return &Check{
 		From: from, Staging: t.TempDir(), ServiceCert: s.cert, NodeSignatures: s.endsWithNode(),
 	}
 }
 
 // endsWithNode reports whether the service's own signatures were off when its ledger ended.
-func (s service) endsWithNode() bool { return s.name == "cose_flipflop_service" }
+func (s recordedService) endsWithNode() bool { return s.name == "cose_flipflop_service" }
 
 func files(t testing.TB, dir string) map[string]string {
 	t.Helper()
@@ -93,7 +93,7 @@ func files(t testing.TB, dir string) map[string]string {
 // TestLedgersThatNodesSigned: they are backed up and read back only if signatures of nodes are
 // accepted.
 func TestLedgersThatNodesSigned(t *testing.T) {
-	for _, s := range recorded(t) {
+	for _, s := range recordedServices(t) {
 		if !s.endsWithNode() {
 			continue
 		}
@@ -119,7 +119,7 @@ func TestLedgersThatNodesSigned(t *testing.T) {
 // the original.
 func TestRecordedServices(t *testing.T) {
 	snapshots := 0
-	for _, s := range recorded(t) {
+	for _, s := range recordedServices(t) {
 		dir := Dir(t.TempDir())
 		r, err := s.run(t, dir)
 		if err != nil {
@@ -163,8 +163,8 @@ func TestRecordedServices(t *testing.T) {
 	}
 }
 
-// grow copies the first n committed chunks of a service into a folder.
-func (s service) grow(t testing.TB, n int) (dir string, names []string) {
+// copyFirstChunks copies the first n committed chunks of a service into a folder.
+func (s recordedService) copyFirstChunks(t testing.TB, n int) (dir string, names []string) {
 	t.Helper()
 	from := fixture.Must(OpenFolders([]string{s.ledger}, nil))(t)
 	dir = t.TempDir()
@@ -179,13 +179,13 @@ func (s service) grow(t testing.TB, n int) (dir string, names []string) {
 // Backs up a service after each of its chunks, through two recoveries. The result equals the backup
 // of a single run.
 func TestGrowingLedger(t *testing.T) {
-	s := named(t, "recover_twice_log")
+	s := serviceNamed(t, "recover_twice_log")
 	atOnce, slowly := Dir(t.TempDir()), Dir(t.TempDir())
 	fixture.Must(s.run(t, atOnce))(t)
-	_, names := s.grow(t, 99)
+	_, names := s.copyFirstChunks(t, 99)
 	waited := 0
 	for n := range names {
-		dir, _ := s.grow(t, n+1)
+		dir, _ := s.copyFirstChunks(t, n+1)
 		from := fixture.Must(OpenFolders([]string{dir}, []string{s.snapshots}))(t)
 		j := &Job{From: from, To: slowly, Staging: t.TempDir(), ServiceCert: s.cert}
 		r, err := j.Run(t.Context())
@@ -210,7 +210,7 @@ func TestGrowingLedger(t *testing.T) {
 
 // Tries ledgers that the service did not write.
 func TestBadSources(t *testing.T) {
-	s := named(t, "owner_p256")
+	s := serviceNamed(t, "owner_p256")
 	spoil := func(dir, name string, at int) {
 		path := filepath.Join(dir, name)
 		b := fixture.File(t, path)
@@ -234,7 +234,7 @@ func TestBadSources(t *testing.T) {
 			fixture.Check(t, os.Truncate(filepath.Join(dir, names[0]), 0))
 		}},
 	} {
-		dir, names := s.grow(t, 99)
+		dir, names := s.copyFirstChunks(t, 99)
 		c.change(dir, names)
 		to := Dir(t.TempDir())
 		_, err := s.runFrom(t, dir, to)
@@ -255,7 +255,7 @@ func TestBadSources(t *testing.T) {
 
 // A backup never mixes two services.
 func TestAnotherLedger(t *testing.T) {
-	s, other := named(t, "owner_p256"), named(t, "trio_log")
+	s, other := serviceNamed(t, "owner_p256"), serviceNamed(t, "trio_log")
 	to := Dir(t.TempDir())
 	fixture.Must(s.run(t, to))(t)
 	before := files(t, string(to))
@@ -284,15 +284,15 @@ func TestAnotherLedger(t *testing.T) {
 
 // Changes every object of a backup, one at a time.
 func TestDamagedBackups(t *testing.T) {
-	s := named(t, "solo_js")
+	s := serviceNamed(t, "solo_js")
 	good := Dir(t.TempDir())
 	fixture.Must(s.run(t, good))(t)
 	content := files(t, string(good))
 	lay := func(t *testing.T) Dir {
 		d := Dir(t.TempDir())
 		for name, b := range content {
-			fixture.Check(t, errors.Join(os.MkdirAll(filepath.Dir(d.path(name)), 0o700),
-				os.WriteFile(d.path(name), []byte(b), 0o600)))
+			fixture.Check(t, errors.Join(os.MkdirAll(filepath.Dir(d.objectPath(name)), 0o700),
+				os.WriteFile(d.objectPath(name), []byte(b), 0o600)))
 		}
 		return d
 	}
@@ -315,7 +315,7 @@ func TestDamagedBackups(t *testing.T) {
 			continue // a copy for people; the trusted certificate is an argument
 		}
 		d := lay(t)
-		fixture.Check(t, os.Remove(d.path(name)))
+		fixture.Check(t, os.Remove(d.objectPath(name)))
 		if !strings.HasPrefix(name, snapshotFolder) {
 			refused(name+" removed", d)
 		}
@@ -324,7 +324,7 @@ func TestDamagedBackups(t *testing.T) {
 		}
 		d, spoiled := lay(t), []byte(b)
 		spoiled[[]int{0, 30, len(b) / 2}[i%3]] ^= 0x10
-		fixture.Write(t, d.path(name), spoiled)
+		fixture.Write(t, d.objectPath(name), spoiled)
 		refused(name+" changed", d)
 	}
 	for name, b := range map[string]string{
@@ -337,22 +337,22 @@ func TestDamagedBackups(t *testing.T) {
 	}
 }
 
-// faulty is a Store that fails from some call on, like a broken connection.
-type faulty struct {
+// faultyStore is a Store that fails from some call on, like a broken connection.
+type faultyStore struct {
 	Dir
 	left int
 }
 
 var errBroken = errors.New("the connection broke")
 
-func (f *faulty) Put(ctx context.Context, name, file string) error {
+func (f *faultyStore) Put(ctx context.Context, name, file string) error {
 	if f.left--; f.left < 0 {
 		return errBroken
 	}
 	return f.Dir.Put(ctx, name, file)
 }
 
-func (f *faulty) Replace(ctx context.Context, name string, b []byte) error {
+func (f *faultyStore) Replace(ctx context.Context, name string, b []byte) error {
 	if f.left--; f.left < 0 {
 		return errBroken
 	}
@@ -361,12 +361,12 @@ func (f *faulty) Replace(ctx context.Context, name string, b []byte) error {
 
 // Interrupts a run at every writing call, and continues afterwards.
 func TestInterruptedRuns(t *testing.T) {
-	s := named(t, "recover_twice_log")
+	s := serviceNamed(t, "recover_twice_log")
 	whole := Dir(t.TempDir())
 	fixture.Must(s.run(t, whole))(t)
 	want := files(t, string(whole))
 	for n := 0; ; n++ {
-		f := &faulty{Dir(t.TempDir()), n}
+		f := &faultyStore{Dir(t.TempDir()), n}
 		_, err := s.run(t, f)
 		if err == nil {
 			if n < len(want) {
@@ -393,8 +393,8 @@ func TestInterruptedRuns(t *testing.T) {
 }
 
 // Continues an interrupted restore, and refuses the files of another one.
-func TestRestoreGoesOn(t *testing.T) {
-	s := named(t, "owner_p256")
+func TestRestoreResumes(t *testing.T) {
+	s := serviceNamed(t, "owner_p256")
 	from := Dir(t.TempDir())
 	fixture.Must(s.run(t, from))(t)
 	to := Dir(t.TempDir())
@@ -402,7 +402,7 @@ func TestRestoreGoesOn(t *testing.T) {
 	want := files(t, string(to))
 	list, _ := to.List(t.Context(), ledgerFolder)
 	slices.SortFunc(list, func(a, b Object) int { return strings.Compare(a.Name, b.Name) })
-	fixture.Check(t, os.Remove(to.path(ledgerFolder+"/"+list[len(list)-1].Name)))
+	fixture.Check(t, os.Remove(to.objectPath(ledgerFolder+"/"+list[len(list)-1].Name)))
 	fixture.Must(s.check(t, from).Restore(t.Context(), string(to)))(t)
 	if got := files(t, string(to)); len(got) != len(want) {
 		t.Errorf("%d files instead of %d", len(got), len(want))
@@ -412,16 +412,16 @@ func TestRestoreGoesOn(t *testing.T) {
 		"ledger_22, which is not of this backup") {
 		t.Error(err)
 	}
-	fixture.Check(t, os.Remove(to.path(ledgerFolder+"/ledger_22")))
+	fixture.Check(t, os.Remove(to.objectPath(ledgerFolder+"/ledger_22")))
 	fixture.Check(t, to.Replace(t.Context(), ledgerFolder+"/"+list[0].Name, []byte("x")))
 	if _, err := s.check(t, from).Restore(t.Context(), string(to)); !errors.Is(err, ErrRefused) {
 		t.Error(err)
 	}
 }
 
-// TestEmptyPlaces: there is nothing to copy, to verify or to restore.
-func TestEmptyPlaces(t *testing.T) {
-	s := named(t, "owner_p256")
+// TestEmptySourceAndTarget: there is nothing to copy, to verify or to restore.
+func TestEmptySourceAndTarget(t *testing.T) {
+	s := serviceNamed(t, "owner_p256")
 	empty := Dir(t.TempDir())
 	if _, err := s.check(t, empty).Verify(t.Context()); !errors.Is(err, ErrNotFound) {
 		t.Error(err)
@@ -437,9 +437,9 @@ func TestEmptyPlaces(t *testing.T) {
 		nil); !errors.Is(err, os.ErrNotExist) {
 		t.Error(err)
 	}
-	fixture.Fails(t, (stored{empty, "x"}).Fetch(t.Context(), Object{Name: "y"}, io.Discard),
+	fixture.Fails(t, (storeFetcher{empty, "x"}).Fetch(t.Context(), Object{Name: "y"}, io.Discard),
 		ErrNotFound)
-	if _, _, err := sumOf(bytes.NewReader(nil)); err != nil {
+	if _, _, err := hashReader(bytes.NewReader(nil)); err != nil {
 		t.Error(err)
 	}
 }

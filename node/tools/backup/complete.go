@@ -13,47 +13,48 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// copyAgain is the advice for a backup that has lost ledger files.
-const copyAgain = "remove any rule that expires files here; then put them back, or remove " +
+// lostFilesAdvice is the advice for a backup that has lost ledger files.
+const lostFilesAdvice = "remove any rule that expires files here; then put them back, or remove " +
 	manifestName + " and run the backup again from a source that has the whole ledger"
 
-// checkChunks returns an error if the chunks up to the run's point have a gap, or another size than
-// when they were copied.
-func (r *run) checkChunks(ctx context.Context) error {
-	list, err := listed(ctx, r.To)
+// checkChunksPresent returns an error if the chunks up to the run's point have a gap, or another
+// size than when they were copied.
+func (r *jobRun) checkChunksPresent(ctx context.Context) error {
+	list, err := listChunks(ctx, r.To)
 	if err != nil {
 		return err
 	}
 	var last uint64
 	for i, n := range list {
 		if i == 0 && n.First > 1 {
-			if ok, err := r.beginsWith(ctx, n); err != nil {
+			if ok, err := r.chunkStartsLedger(ctx, n); err != nil {
 				return err
 			} else if ok {
 				last = n.First - 1
 			}
 		}
 		if n.First > last+1 {
-			return fmt.Errorf("%w: the backup has lost the ledger files with the entries %d to %d, and cannot be restored: %s", ErrRefused, last+1, n.First-1, copyAgain)
+			return fmt.Errorf("%w: the backup has lost the ledger files with the entries %d to %d, and cannot be restored: %s", ErrRefused, last+1, n.First-1, lostFilesAdvice)
 		}
 		last = max(last, n.Last)
 	}
 	return r.checkSize(ctx)
 }
 
-// beginsWith reports whether the ledger begins with a stored chunk whose first seqno is not 1.
-func (r *run) beginsWith(ctx context.Context, n chunk.Name) (bool, error) {
+// chunkStartsLedger reports whether the ledger begins with a stored chunk whose first seqno is not
+// 1.
+func (r *jobRun) chunkStartsLedger(ctx context.Context, n chunk.Name) (bool, error) {
 	dir, err := os.MkdirTemp(r.Staging, "first-")
 	if err != nil {
 		return false, fmt.Errorf("a folder for temporary files: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	_, err = fetch(ctx, stored{r.To, ledgerFolder}, Object{Name: n.String()},
+	_, err = fetchToFile(ctx, storeFetcher{r.To, ledgerFolder}, Object{Name: n.String()},
 		filepath.Join(dir, n.String()))
-	return err == nil && begins(dir), err
+	return err == nil && dirStartsLedger(dir), err
 }
 
-func (r *run) checkSize(ctx context.Context) error {
+func (r *jobRun) checkSize(ctx context.Context) error {
 	if r.chunkBytes == 0 {
 		return nil
 	}
@@ -63,7 +64,7 @@ func (r *run) checkSize(ctx context.Context) error {
 	}
 	var size int64
 	for _, o := range list {
-		if n, _ := chunk.ParseName(o.Name); n.Last <= r.at.Last.Seqno {
+		if n, _ := chunk.ParseName(o.Name); n.Last <= r.verified.Last.Seqno {
 			size += o.Size
 		}
 	}
@@ -73,12 +74,13 @@ func (r *run) checkSize(ctx context.Context) error {
 	return nil
 }
 
-// checkModels returns an error if a model that backup.json names is not among the stored files.
-func checkModels(promised, stored []string) error {
-	for _, name := range promised {
+// checkModelsPresent returns an error if a model that backup.json names is not among the stored
+// files.
+func checkModelsPresent(expected, stored []string) error {
+	for _, name := range expected {
 		if !slices.Contains(stored, name) {
 			return fmt.Errorf("%w: %s names the model %.140q, but its file is missing: %s",
-				ErrRefused, manifestName, name, withoutModel)
+				ErrRefused, manifestName, name, badModelAdvice)
 		}
 	}
 	return nil

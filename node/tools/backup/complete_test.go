@@ -13,12 +13,12 @@ import (
 )
 
 func TestARunFindsALostChunk(t *testing.T) {
-	s := named(t, "owner_p256")
-	_, names := s.grow(t, 99)
+	s := serviceNamed(t, "owner_p256")
+	_, names := s.copyFirstChunks(t, 99)
 	for i, want := range []string{"entries 1 to 2", "entries 3 to 7"} {
 		to := Dir(t.TempDir())
 		fixture.Must(s.run(t, to))(t)
-		file := to.path(ledgerFolder + "/" + names[i])
+		file := to.objectPath(ledgerFolder + "/" + names[i])
 		fixture.Check(t, os.Truncate(file, 9))
 		fixture.Fails(t, fixture.Err(s.run(t, to)), "when they were copied")
 		fixture.Check(t, os.Remove(file))
@@ -26,7 +26,7 @@ func TestARunFindsALostChunk(t *testing.T) {
 		fixture.Fails(t, err, ErrRefused)
 		fixture.Fails(t, err, want)
 
-		fixture.Check(t, os.Remove(to.path(manifestName))) // as the error advises
+		fixture.Check(t, os.Remove(to.objectPath(manifestName))) // as the error advises
 		fixture.Must(s.run(t, to))(t)
 		fixture.Must(s.check(t, to).Verify(t.Context()))(t)
 	}

@@ -18,7 +18,9 @@ type Dir string
 // Incoming is the folder of a Dir for files that are not whole yet.
 const Incoming = ".incoming"
 
-func (d Dir) path(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
+func (d Dir) objectPath(name string) string {
+	return filepath.Join(string(d), filepath.FromSlash(name))
+}
 
 // Put implements Store.
 func (d Dir) Put(_ context.Context, name, file string) error {
@@ -27,44 +29,44 @@ func (d Dir) Put(_ context.Context, name, file string) error {
 		return err
 	}
 	defer in.Close()
-	same, err := d.has(name, in)
+	same, err := d.hasSameContent(name, in)
 	if err != nil || same {
 		return err
 	}
 	if _, err := in.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	return d.write(name, in)
+	return d.writeAtomically(name, in)
 }
 
-// has compares an object with a file, if there is an object of that name. Like List it ignores
-// links, because their targets may belong to somebody else.
-func (d Dir) has(name string, file io.Reader) (bool, error) {
-	info, err := os.Lstat(d.path(name))
+// hasSameContent compares an object with a file, if there is an object of that name. Like List it
+// ignores links, because their targets may belong to somebody else.
+func (d Dir) hasSameContent(name string, file io.Reader) (bool, error) {
+	info, err := os.Lstat(d.objectPath(name))
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
 	if err == nil && !info.Mode().IsRegular() {
-		err = OtherContent(d.path(name))
+		err = OtherContent(d.objectPath(name))
 	}
 	if err != nil {
 		return false, err
 	}
-	old, err := os.Open(d.path(name))
+	old, err := os.Open(d.objectPath(name))
 	if err != nil {
 		return false, err
 	}
 	defer old.Close()
-	a, _, err := sumOf(old)
+	a, _, err := hashReader(old)
 	if err != nil {
 		return false, err
 	}
-	b, _, err := sumOf(file)
+	b, _, err := hashReader(file)
 	if err != nil {
 		return false, err
 	}
 	if a != b {
-		return false, OtherContent(d.path(name))
+		return false, OtherContent(d.objectPath(name))
 	}
 	return true, nil
 }
@@ -74,14 +76,16 @@ func OtherContent(name string) error {
 	return fmt.Errorf("%w: %s holds something else already: the backup there is of another ledger, or was damaged; check it with backup verify, or choose another place", ErrRefused, name)
 }
 
-// write puts a file into its place once all of it is on the disk.
-func (d Dir) write(name string, from io.Reader) error {
-	for _, dir := range []string{string(d), d.path(Incoming), filepath.Dir(d.path(name))} {
+// writeAtomically puts a file into its place once all of it is on the disk.
+func (d Dir) writeAtomically(name string, from io.Reader) error {
+	for _, dir := range []string{
+		string(d), d.objectPath(Incoming), filepath.Dir(d.objectPath(name)),
+	} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
 	}
-	tmp, err := os.CreateTemp(d.path(Incoming), filepath.Base(name)+"-")
+	tmp, err := os.CreateTemp(d.objectPath(Incoming), filepath.Base(name)+"-")
 	if err != nil {
 		return err
 	}
@@ -96,30 +100,31 @@ func (d Dir) write(name string, from io.Reader) error {
 	if err := errors.Join(err, tmp.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(tmp.Name(), d.path(name)); err != nil {
+	if err := os.Rename(tmp.Name(), d.objectPath(name)); err != nil {
 		return err
 	}
 	// The folder may be new itself, so its own name is made durable too.
-	return errors.Join(chunk.OS.SyncDir(filepath.Dir(d.path(name))), chunk.OS.SyncDir(string(d)))
+	return errors.Join(chunk.OS.SyncDir(filepath.Dir(d.objectPath(name))),
+		chunk.OS.SyncDir(string(d)))
 }
 
 // Replace implements Store.
 func (d Dir) Replace(_ context.Context, name string, content []byte) error {
-	return d.write(name, bytes.NewReader(content))
+	return d.writeAtomically(name, bytes.NewReader(content))
 }
 
 // Open implements Store.
 func (d Dir) Open(_ context.Context, name string) (io.ReadCloser, error) {
-	f, err := os.Open(d.path(name))
+	f, err := os.Open(d.objectPath(name))
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, fmt.Errorf("%s: %w", d.path(name), ErrNotFound)
+		return nil, fmt.Errorf("%s: %w", d.objectPath(name), ErrNotFound)
 	}
 	return f, err
 }
 
 // List implements Store.
 func (d Dir) List(_ context.Context, folder string) ([]Object, error) {
-	entries, err := os.ReadDir(d.path(folder))
+	entries, err := os.ReadDir(d.objectPath(folder))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}

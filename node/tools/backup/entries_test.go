@@ -15,7 +15,7 @@ import (
 
 // olderNode serves ledger files as CCF does, at most so many bytes in an answer.
 func olderNode(t *testing.T, d *chunk.Dir, most int64, name func(chunk.Info) string) *Remote {
-	return remote(t, func(w http.ResponseWriter, q *http.Request) {
+	return fakeRemote(t, func(w http.ResponseWriter, q *http.Request) {
 		since, _ := strconv.ParseUint(q.URL.Query().Get("since"), 10, 64)
 		if q.URL.Path == "/node/commit" {
 			fmt.Fprintf(w, `{"transaction_id":"2.%d"}`, d.Last())
@@ -26,7 +26,7 @@ func olderNode(t *testing.T, d *chunk.Dir, most int64, name func(chunk.Info) str
 				var start int64
 				fixture.Must(fmt.Sscanf(q.Header.Get("Range"), "bytes=%d-", &start))(t)
 				q.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", start, start+most-1))
-				w.Header().Set(chunkShelf.header, name(c))
+				w.Header().Set(chunkRoute.header, name(c))
 				http.ServeFile(w, q, c.Path)
 				return
 			}
@@ -38,13 +38,15 @@ func olderNode(t *testing.T, d *chunk.Dir, most int64, name func(chunk.Info) str
 func ownName(c chunk.Info) string { return c.Name.String() }
 
 func TestEntriesByTheRoutesOfCCF(t *testing.T) {
-	d := fixture.Must(chunk.DirOptions{CommittedOnly: true}.Open(named(t, "trio_log").ledger))(t)
+	d := fixture.Must(chunk.DirOptions{
+		CommittedOnly: true,
+	}.Open(serviceNamed(t, "trio_log").ledger))(t)
 	var entries [][]byte
 	fixture.Check(t, d.Entries(func(_ ledger.Seqno, raw []byte) error {
 		entries = append(entries, raw)
 		return nil
 	}))
-	for _, most := range []int64{5000, piece} {
+	for _, most := range []int64{5000, entryRangeSize} {
 		r := olderNode(t, d, most, ownName)
 		for _, first := range []ledger.Seqno{1, 50, 7, d.Last()} {
 			var got []byte
@@ -59,13 +61,13 @@ func TestEntriesByTheRoutesOfCCF(t *testing.T) {
 		_, err := r.Entries(t.Context(), 1, 100)
 		fixture.Fails(t, err, "entry 1: it is larger than allowed")
 	}
-	_, err := olderNode(t, d, piece, func(chunk.Info) string { return "ledger_9-3" }).
+	_, err := olderNode(t, d, entryRangeSize, func(chunk.Info) string { return "ledger_9-3" }).
 		Entries(t.Context(), 5, 1<<20)
 	fixture.Fails(t, err, "asked for a part of the file with entry 5")
 }
 
 func TestEntriesOfAnInterfaceWithoutThem(t *testing.T) {
-	r := remote(t, func(w http.ResponseWriter, q *http.Request) {
+	r := fakeRemote(t, func(w http.ResponseWriter, q *http.Request) {
 		if strings.HasSuffix(q.URL.Path, "commit") {
 			fmt.Fprint(w, `{"transaction_id":"2.9"}`)
 		} else {
@@ -77,7 +79,7 @@ func TestEntriesOfAnInterfaceWithoutThem(t *testing.T) {
 }
 
 func TestAnErrorIsNoEntry(t *testing.T) {
-	r := remote(t, func(w http.ResponseWriter, _ *http.Request) {
+	r := fakeRemote(t, func(w http.ResponseWriter, _ *http.Request) {
 		http.Error(w, `{"error":{"code":"SessionConsistencyLost"}}`, http.StatusInternalServerError)
 	})
 	run, err := r.Entries(t.Context(), 1, 1<<20)
@@ -87,17 +89,19 @@ func TestAnErrorIsNoEntry(t *testing.T) {
 
 // A follower counts the bytes of the entries that wait, so these must not hold on to more.
 func TestEntriesHoldNoOtherBytes(t *testing.T) {
-	d := fixture.Must(chunk.DirOptions{CommittedOnly: true}.Open(named(t, "trio_log").ledger))(t)
+	d := fixture.Must(chunk.DirOptions{
+		CommittedOnly: true,
+	}.Open(serviceNamed(t, "trio_log").ledger))(t)
 	signed := d.Chunks()[0].Last
-	r := remote(t, func(w http.ResponseWriter, q *http.Request) {
+	r := fakeRemote(t, func(w http.ResponseWriter, q *http.Request) {
 		switch q.URL.Path {
 		case "/node/commit":
 			fmt.Fprintf(w, `{"transaction_id":"2.%d"}`, signed)
 		case "/node/ledger_chunk":
-			w.Header().Set(chunkShelf.header, d.Chunks()[0].Name.String())
+			w.Header().Set(chunkRoute.header, d.Chunks()[0].Name.String())
 			w.WriteHeader(http.StatusPartialContent)
-			_, _ = w.Write(fixture.File(t, d.Chunks()[0].Path)[chunkHeader:])
-			_, _ = w.Write(make([]byte, piece))
+			_, _ = w.Write(fixture.File(t, d.Chunks()[0].Path)[chunkHeaderSize:])
+			_, _ = w.Write(make([]byte, entryRangeSize))
 		default:
 			w.WriteHeader(http.StatusNotFound)
 		}

@@ -19,15 +19,15 @@ import (
 type Folders struct {
 	ledger    []string // its ledger directory, and read-only ones
 	snapshots []string
-	chunks    []located // committed ones, by first seqno
+	chunks    []chunkLocation // committed ones, by first seqno
 	// ModelDirs have the sealed files of models. They need not exist.
 	ModelDirs []string
 	// NodeSignatures is as in Job, for Signed.
 	NodeSignatures bool
 }
 
-// located is a chunk and its place.
-type located struct {
+// chunkLocation is a chunk and its place.
+type chunkLocation struct {
 	chunk.Name
 	dir string
 }
@@ -42,17 +42,19 @@ func OpenFolders(ledgerDirs, snapshotDirs []string) (*Folders, error) {
 		}
 		for _, s := range names {
 			if n, ok := chunk.ParseName(s); ok && n.Committed && !n.Recovery && !n.Ignored {
-				f.chunks = append(f.chunks, located{n, dir})
+				f.chunks = append(f.chunks, chunkLocation{n, dir})
 			}
 		}
 	}
-	slices.SortStableFunc(f.chunks, func(a, b located) int { return cmp.Compare(a.First, b.First) })
+	slices.SortStableFunc(f.chunks, func(a, b chunkLocation) int {
+		return cmp.Compare(a.First, b.First)
+	})
 	return f, nil
 }
 
 // Chunk implements Source.
 func (f *Folders) Chunk(_ context.Context, seqno ledger.Seqno) (Object, error) {
-	i, _ := slices.BinarySearchFunc(f.chunks, seqno, func(c located, s ledger.Seqno) int {
+	i, _ := slices.BinarySearchFunc(f.chunks, seqno, func(c chunkLocation, s ledger.Seqno) int {
 		if c.Last < s {
 			return -1
 		}
@@ -61,20 +63,21 @@ func (f *Folders) Chunk(_ context.Context, seqno ledger.Seqno) (Object, error) {
 	if i == len(f.chunks) {
 		return Object{}, fmt.Errorf("a chunk with %d: %w", seqno, ErrNotFound)
 	}
-	if c := f.chunks[i]; c.First > seqno && (seqno != 1 || !f.begin(c)) {
+	if c := f.chunks[i]; c.First > seqno && (seqno != 1 || !f.chunkStartsLedger(c)) {
 		return Object{},
 			fmt.Errorf("the entries %d to %d are missing in %s: name the directories that have them too, for instance the read-only ones of the node", seqno, c.First-1, c.dir)
 	}
-	return object(filepath.Join(f.chunks[i].dir, f.chunks[i].String()))
+	return statObject(filepath.Join(f.chunks[i].dir, f.chunks[i].String()))
 }
 
-// begin reports whether the ledger begins with this chunk, although its first seqno is not 1.
-func (f *Folders) begin(c located) bool {
+// chunkStartsLedger reports whether the ledger begins with this chunk, although its first seqno is
+// not 1.
+func (f *Folders) chunkStartsLedger(c chunkLocation) bool {
 	d, err := chunk.DirOptions{CommittedOnly: true}.Open(c.dir)
-	return err == nil && beginsAt(d, c.First)
+	return err == nil && startsLedgerAt(d, c.First)
 }
 
-func object(path string) (Object, error) {
+func statObject(path string) (Object, error) {
 	info, err := os.Stat(path)
 	if err != nil {
 		return Object{}, err
@@ -142,7 +145,7 @@ func (f *Folders) Signed(staging string, service []byte) error {
 	if len(f.chunks) == 0 {
 		return nil
 	}
-	_, err := newest(context.Background(), f, f.chunks[len(f.chunks)-1].Name, staging,
-		trust{service, f.NodeSignatures})
+	_, err := fetchAndVerifyEnd(context.Background(), f, f.chunks[len(f.chunks)-1].Name, staging,
+		trustAnchor{service, f.NodeSignatures})
 	return err
 }

@@ -20,10 +20,10 @@ import (
 // A forger who has only the certificate of the service writes a consistent ledger that names it.
 // Without a signature by the service it is refused, by a run and by a check of a backup.
 func TestForgedLedgers(t *testing.T) {
-	victim := blank(t).serviceCert
-	for name, forge := range map[string]func(t *testing.T) *written{
-		"a node that vouches for itself": func(t *testing.T) *written {
-			w := blank(t)
+	victim := newTestLedger(t).serviceCert
+	for name, forge := range map[string]func(t *testing.T) *testLedger{
+		"a node that vouches for itself": func(t *testing.T) *testLedger {
+			w := newTestLedger(t)
 			w.nodeCert = fixture.Must(keys.NodeSelfCert(rand.Reader, w.node,
 				"CN=N", nil, w.window))(t)
 			node := string(fixture.Must(json.Marshal(map[string]string{
@@ -35,8 +35,8 @@ func TestForgedLedgers(t *testing.T) {
 			w.sign(false)
 			return w
 		},
-		"a feigned recovery": func(t *testing.T) *written {
-			w := begun(t)
+		"a feigned recovery": func(t *testing.T) *testLedger {
+			w := startedTestLedger(t)
 			w.sign(false)
 			signed, before := w.peaks.Root(),
 				string(fixture.Must(json.Marshal(string(w.serviceCert)))(t))
@@ -53,7 +53,7 @@ func TestForgedLedgers(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s, to := forge(t).as(victim), Dir(t.TempDir())
+			s, to := forge(t).asRecorded(victim), Dir(t.TempDir())
 			if r, err := s.run(t, to); !errors.Is(err, ErrRefused) {
 				t.Errorf("a run takes it: %+v, %v", r, err)
 			}
@@ -70,9 +70,9 @@ func TestForgedLedgers(t *testing.T) {
 
 // A client had the snapshot's digest registered as a claim, so the snapshot has a receipt. With it
 // the whole backup would be refused. The true snapshot is kept.
-func TestAForgedSnapshotIsNotKept(t *testing.T) {
+func TestForgedSnapshotIsNotStored(t *testing.T) {
 	n := notary.New(t)
-	from := service{
+	from := recordedService{
 		"notary", filepath.Join(n.Dir, ledgerFolder), filepath.Join(n.Dir, snapshotFolder), n.PEM,
 	}
 	n.True.Put(t, from.snapshots)
@@ -92,9 +92,9 @@ func TestAForgedSnapshotIsNotKept(t *testing.T) {
 func TestCurves(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384()} {
 		t.Run(curve.Params().Name, func(t *testing.T) {
-			w := blankOn(t, curve).begin()
+			w := newTestLedgerOn(t, curve).begin()
 			w.sign(true)
-			s, to := w.as(w.serviceCert), Dir(t.TempDir())
+			s, to := w.asRecorded(w.serviceCert), Dir(t.TempDir())
 			if r, err := s.run(t, to); err != nil || r.Last != w.id {
 				t.Errorf("a run: %+v, %v", r, err)
 			}
@@ -108,10 +108,10 @@ func TestCurves(t *testing.T) {
 // Somebody who can write to the folders of a node, but has no key of the service, puts a forged
 // chunk before the newest one. The backup stays good.
 func TestAForgedChunkInTheMiddle(t *testing.T) {
-	w := begun(t)
+	w := startedTestLedger(t)
 	w.data()
 	w.sign(true)
-	s, to := w.as(w.serviceCert), Dir(t.TempDir())
+	s, to := w.asRecorded(w.serviceCert), Dir(t.TempDir())
 	fixture.Must(s.run(t, to))(t)
 	forged := *w
 	forged.dir = t.TempDir()
@@ -134,7 +134,7 @@ func TestAForgedChunkInTheMiddle(t *testing.T) {
 	const newest = "ledger_6-7.committed"
 	fixture.Check(t, os.Rename(filepath.Join(w.dir, ledgerFolder, newest),
 		filepath.Join(forged.dir, ledgerFolder, newest)))
-	if r, err := forged.as(w.serviceCert).run(t, to); !errors.Is(err, ErrRefused) {
+	if r, err := forged.asRecorded(w.serviceCert).run(t, to); !errors.Is(err, ErrRefused) {
 		t.Fatalf("a run takes it: %+v, %v", r, err)
 	}
 	if _, err := s.check(t, to).Verify(t.Context()); err != nil {

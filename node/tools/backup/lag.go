@@ -54,8 +54,8 @@ func (l *Lag) Age(now time.Time) (age time.Duration, ok bool) {
 	return max(0, now.Sub(since)), true
 }
 
-// remedy tells how to get the first chunk.
-func (l *Lag) remedy() string {
+// firstChunkAdvice tells how to get the first chunk.
+func (l *Lag) firstChunkAdvice() string {
 	if l.Open == nil {
 		return "copy from a node that has the whole ledger"
 	}
@@ -63,30 +63,30 @@ func (l *Lag) remedy() string {
 }
 
 // SignedAt reports whether an entry is a signature transaction, and when it was made.
-func SignedAt(e *ledger.Entry) (made time.Time, ok bool) {
+func SignedAt(e *ledger.Entry) (signedAt time.Time, ok bool) {
 	row, found := e.Public.Writes.Single(receipt.COSESignaturesTable)
 	if !found {
-		return made, receipt.IsSignature(e.Public.Writes)
+		return signedAt, receipt.IsSignature(e.Public.Writes)
 	}
 	if raw, err := receipt.ParseCOSERow(row); err == nil {
-		if s, err := cose.ParseRoot(raw); err == nil && s.IssuedAt <= lastTime {
-			made = time.Unix(int64(s.IssuedAt), 0).UTC()
+		if s, err := cose.ParseRoot(raw); err == nil && s.IssuedAt <= maxRFC3339Time {
+			signedAt = time.Unix(int64(s.IssuedAt), 0).UTC()
 		}
 	}
-	return made, true
+	return signedAt, true
 }
 
-// lastTime is the end of the year 9999, the last that RFC 3339 can write.
-const lastTime = 253402300799
+// maxRFC3339Time is the end of the year 9999, the last that RFC 3339 can write.
+const maxRFC3339Time = 253402300799
 
-// add counts an entry after the backup.
-func (r *Rest) add(e *ledger.Entry, after ledger.Seqno) {
-	made, ok := SignedAt(e)
+// countEntry counts an entry after the backup.
+func (r *Rest) countEntry(e *ledger.Entry, after ledger.Seqno) {
+	signedAt, ok := SignedAt(e)
 	if !ok {
 		return
 	}
 	if r.Last.Seqno == 0 {
-		r.Since = made
+		r.Since = signedAt
 	}
 	r.Last, r.Missing = e.ID(), e.Seqno-after
 }
@@ -96,20 +96,20 @@ func (f *Folders) Rest(_ context.Context, after ledger.Seqno) (r Rest, err error
 	const attempts = 3
 	for range attempts {
 		// a running node removes files that it rolls back or that an archive has
-		if r, err = restOf(f.ledger, after); !errors.Is(err, fs.ErrNotExist) {
+		if r, err = readTail(f.ledger, after); !errors.Is(err, fs.ErrNotExist) {
 			break
 		}
 	}
 	return r, err
 }
 
-func restOf(dirs []string, after ledger.Seqno) (r Rest, err error) {
+func readTail(dirs []string, after ledger.Seqno) (r Rest, err error) {
 	d, err := chunk.OpenDir(dirs...)
 	if err != nil {
 		return r, err
 	}
 	err = d.WalkParsed(after+1, func(e *ledger.Entry, _ chunk.Item) error {
-		r.add(e, after)
+		r.countEntry(e, after)
 		return nil
 	})
 	return r, err
@@ -125,20 +125,20 @@ func (r *Remote) Rest(ctx context.Context, after ledger.Seqno) (rest Rest, err e
 	if last.Seqno <= after {
 		return rest, nil
 	}
-	path := chunkShelf.path + strconv.FormatUint(after+1, 10) + "&include_committed_prefix=true"
+	path := chunkRoute.path + strconv.FormatUint(after+1, 10) + "&include_committed_prefix=true"
 	a, err := r.Client.Do(ctx, http.MethodGet, path,
-		http.Header{"Range": {fmt.Sprintf("bytes=0-%d", block-1)}}, nil)
-	if err == nil && a.Err() == nil && len(a.Body) > chunkHeader {
-		rest = front(a.Body[chunkHeader:], after)
+		http.Header{"Range": {fmt.Sprintf("bytes=0-%d", fetchRangeSize-1)}}, nil)
+	if err == nil && a.Err() == nil && len(a.Body) > chunkHeaderSize {
+		rest = parseToFirstSignature(a.Body[chunkHeaderSize:], after)
 	}
 	return Rest{Missing: last.Seqno - after, Last: last, Since: rest.Since}, ctx.Err()
 }
 
-// chunkHeader is the size of the header of a chunk.
-const chunkHeader = 8
+// chunkHeaderSize is the size of the header of a chunk.
+const chunkHeaderSize = 8
 
-// front reads entries up to the first signature.
-func front(b []byte, after ledger.Seqno) (r Rest) {
+// parseToFirstSignature reads entries up to the first signature.
+func parseToFirstSignature(b []byte, after ledger.Seqno) (r Rest) {
 	for r.Last.Seqno == 0 {
 		raw, rest, err := ledger.Cut(b)
 		if err != nil {
@@ -149,7 +149,7 @@ func front(b []byte, after ledger.Seqno) (r Rest) {
 			return r
 		}
 		if e.Seqno > after {
-			r.add(e, after)
+			r.countEntry(e, after)
 		}
 		b = rest
 	}

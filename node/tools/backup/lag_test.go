@@ -17,8 +17,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// open returns the ledger file of a recorded service that still grew, and its first seqno.
-func (s service) open(t *testing.T) (file string, first ledger.Seqno) {
+// openChunk returns the ledger file of a recorded service that still grew, and its first seqno.
+func (s recordedService) openChunk(t *testing.T) (file string, first ledger.Seqno) {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(s.ledger, "ledger_*[0-9]"))
 	if err != nil || len(names) != 1 {
@@ -28,14 +28,14 @@ func (s service) open(t *testing.T) (file string, first ledger.Seqno) {
 	return names[0], first
 }
 
-// TestABackupTellsWhatItLacks: it counts the signed transactions in the file that still grows, torn
-// or not.
-func TestABackupTellsWhatItLacks(t *testing.T) {
-	s := named(t, "trio_log")
+// TestLagCountsMissingTransactions: it counts the signed transactions in the file that still grows,
+// torn or not.
+func TestLagCountsMissingTransactions(t *testing.T) {
+	s := serviceNamed(t, "trio_log")
 	want := fixture.Must(audit.Verify([]string{s.ledger}, audit.Options{ServiceCert: s.cert}))(t)
 	r, err := s.run(t, Dir(t.TempDir()))
 	fixture.Check(t, err)
-	file, first := s.open(t)
+	file, first := s.openChunk(t)
 	lag := r.Lag
 	if r.Last.Seqno != first-1 || lag.Last != want.LastSigned ||
 		lag.Missing != want.LastSigned.Seqno-r.Last.Seqno || lag.Unknown != nil || lag.Open == nil {
@@ -49,7 +49,7 @@ func TestABackupTellsWhatItLacks(t *testing.T) {
 		t.Errorf("after an hour the age is %s, %t", age, ok)
 	}
 
-	dir, _ := s.grow(t, 99)
+	dir, _ := s.copyFirstChunks(t, 99)
 	torn := fixture.File(t, file)
 	fixture.Write(t, filepath.Join(dir, filepath.Base(file)), torn[:len(torn)-5])
 	r, err = s.runFrom(t, dir, Dir(t.TempDir()))
@@ -58,18 +58,18 @@ func TestABackupTellsWhatItLacks(t *testing.T) {
 	}
 }
 
-// TestABackupThatLacksNothing: its age is 0, however old it is.
-func TestABackupThatLacksNothing(t *testing.T) {
-	s := named(t, "trio_log")
-	dir, _ := s.grow(t, 99)
+// TestCompleteBackupHasNoLag: its age is 0, however old it is.
+func TestCompleteBackupHasNoLag(t *testing.T) {
+	s := serviceNamed(t, "trio_log")
+	dir, _ := s.copyFirstChunks(t, 99)
 	r := fixture.Must(s.runFrom(t, dir, Dir(t.TempDir())))(t)
 	if age, ok := r.Lag.Age(r.Lag.Newest.Add(time.Hour)); !ok || age != 0 || r.Lag.Missing != 0 {
 		t.Errorf("age %s, %t, %+v", age, ok, r.Lag)
 	}
 }
 
-// remote is a node whose answers the test provides.
-func remote(t *testing.T, answer http.HandlerFunc) *Remote {
+// fakeRemote is a node whose answers the test provides.
+func fakeRemote(t *testing.T, answer http.HandlerFunc) *Remote {
 	t.Helper()
 	s := httptest.NewTLSServer(answer)
 	t.Cleanup(s.Close)
@@ -84,10 +84,10 @@ func remote(t *testing.T, answer http.HandlerFunc) *Remote {
 
 // TestTheLagOfANode: the node tells how far it is, and its open file since when.
 func TestTheLagOfANode(t *testing.T) {
-	s := named(t, "trio_log")
-	file, first := s.open(t)
-	want := fixture.Must(restOf([]string{s.ledger}, first-1))(t)
-	r := remote(t, func(w http.ResponseWriter, q *http.Request) {
+	s := serviceNamed(t, "trio_log")
+	file, first := s.openChunk(t)
+	want := fixture.Must(readTail([]string{s.ledger}, first-1))(t)
+	r := fakeRemote(t, func(w http.ResponseWriter, q *http.Request) {
 		switch q.URL.String() {
 		case "/node/commit":
 			fmt.Fprintf(w, `{"transaction_id":"%s"}`, want.Last)
@@ -109,7 +109,7 @@ func TestTheLagOfANode(t *testing.T) {
 // is committed.
 func TestANodeEndsItsChunk(t *testing.T) {
 	asked, looked := 0, 0
-	r := remote(t, func(w http.ResponseWriter, q *http.Request) {
+	r := fakeRemote(t, func(w http.ResponseWriter, q *http.Request) {
 		switch {
 		case q.Method == http.MethodPost:
 			if asked++; asked == 1 {
@@ -120,7 +120,7 @@ func TestANodeEndsItsChunk(t *testing.T) {
 			w.Header().Set(client.TxIDHeader, "2.20")
 			w.WriteHeader(http.StatusNoContent)
 		case q.Method == http.MethodHead && looked > 0:
-			w.Header().Set(chunkShelf.header, "ledger_17-21.committed")
+			w.Header().Set(chunkRoute.header, "ledger_17-21.committed")
 			w.Header().Set("Content-Length", "7")
 		default:
 			looked++
@@ -141,7 +141,7 @@ func TestAnInterfaceWithoutTheFeature(t *testing.T) {
 	for _, body := range []string{
 		"", `{"error":{"code":"ResourceNotFound","message":"Unknown path: /ledger_chunk."}}`,
 	} {
-		r := remote(t, func(w http.ResponseWriter, _ *http.Request) {
+		r := fakeRemote(t, func(w http.ResponseWriter, _ *http.Request) {
 			w.WriteHeader(http.StatusNotFound)
 			fmt.Fprint(w, body)
 		})

@@ -32,25 +32,25 @@ func (f *Folders) Models(ctx context.Context) (list []Object, err error) {
 
 // Models implements Source. A node of an older release has none.
 func (r *Remote) Models(ctx context.Context) (list []Object, err error) {
-	var answer struct{ Files map[string]int64 }
-	a, err := r.Client.Do(ctx, http.MethodGet, modelShelf.path, nil, nil)
-	if err != nil || unserved(a) {
+	var listing struct{ Files map[string]int64 }
+	a, err := r.Client.Do(ctx, http.MethodGet, modelRoute.path, nil, nil)
+	if err != nil || isNotServed(a) {
 		return nil, err
 	}
 	if err = a.Err(); err == nil {
-		err = json.Unmarshal(a.Body, &answer)
+		err = json.Unmarshal(a.Body, &listing)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", modelShelf.path, err)
+		return nil, fmt.Errorf("%s: %w", modelRoute.path, err)
 	}
-	for _, name := range slices.Sorted(maps.Keys(answer.Files)) {
-		list = append(list, Object{name, answer.Files[name]})
+	for _, name := range slices.Sorted(maps.Keys(listing.Files)) {
+		list = append(list, Object{name, listing.Files[name]})
 	}
 	return list, nil
 }
 
 // copyModels copies the files that the backup lacks. After an error it goes on with the next one.
-func (r *run) copyModels(ctx context.Context) error {
+func (r *jobRun) copyModels(ctx context.Context) error {
 	list, err := r.From.Models(ctx)
 	if err != nil {
 		return err
@@ -80,7 +80,7 @@ func (r *run) copyModels(ctx context.Context) error {
 		}
 	}
 	if err == nil {
-		err = checkModels(r.models, have)
+		err = checkModelsPresent(r.models, have)
 	}
 	if len(r.models) == before {
 		return err
@@ -88,16 +88,16 @@ func (r *run) copyModels(ctx context.Context) error {
 	return errors.Join(err, r.saveManifest(context.WithoutCancel(ctx)))
 }
 
-func (r *run) copyModel(ctx context.Context, o Object) error {
+func (r *jobRun) copyModel(ctx context.Context, o Object) error {
 	dir, err := os.MkdirTemp(r.Staging, "model-")
 	if err != nil {
 		return fmt.Errorf("a folder for temporary files: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	file := filepath.Join(dir, o.Name)
-	size, err := fetch(ctx, r.From, o, file)
+	size, err := fetchToFile(ctx, r.From, o, file)
 	if err == nil {
-		err = checkModel(file, "take the file of another node")
+		err = verifyModel(file, "take the file of another node")
 	}
 	if err == nil {
 		err = r.To.Put(ctx, modelFolder+"/"+o.Name, file)
@@ -109,12 +109,12 @@ func (r *run) copyModel(ctx context.Context, o Object) error {
 	return err
 }
 
-// withoutModel is the advice for a bad file in a backup, when there may be no node left.
-const withoutModel = "run the backup again, or go on without the model: take its name out of " +
+// badModelAdvice is the advice for a bad file in a backup, when there may be no node left.
+const badModelAdvice = "run the backup again, or go on without the model: take its name out of " +
 	manifestName
 
-// checkModel compares a file with the digest in its name.
-func checkModel(file, advice string) error {
+// verifyModel compares a file with the digest in its name.
+func verifyModel(file, advice string) error {
 	n, _ := sealed.ParseName(filepath.Base(file)) // no file has the digest of a wrong name
 	in, err := os.Open(file)
 	if err != nil {
@@ -127,25 +127,25 @@ func checkModel(file, advice string) error {
 	return err
 }
 
-// models checks the files of models, and that those are there that backup.json names.
-func (p *pass) models(ctx context.Context, promised []string) error {
-	list, err := p.From.List(ctx, modelFolder)
+// verifyModels checks the files of models, and that those are there that backup.json names.
+func (c *checkRun) verifyModels(ctx context.Context, expected []string) error {
+	list, err := c.From.List(ctx, modelFolder)
 	if err != nil {
 		return err
 	}
-	v := &p.verdict
+	v := &c.verdict
 	for _, o := range list {
 		if _, ok := sealed.ParseName(o.Name); !ok {
 			return fmt.Errorf("%w: %s is no file of a model: somebody else wrote it into the backup",
 				ErrRefused, o.Name)
 		}
-		if err := p.one(ctx, modelFolder, o.Name, func(dir string) error {
-			return checkModel(filepath.Join(dir, o.Name), "delete it, and "+withoutModel)
+		if err := c.processFile(ctx, modelFolder, o.Name, func(dir string) error {
+			return verifyModel(filepath.Join(dir, o.Name), "delete it, and "+badModelAdvice)
 		}); err != nil {
 			return fmt.Errorf("%s: %w", o.Name, err)
 		}
 		v.Models = append(v.Models, o.Name)
 	}
 	slices.Sort(v.Models)
-	return checkModels(promised, v.Models)
+	return checkModelsPresent(expected, v.Models)
 }

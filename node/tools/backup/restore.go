@@ -43,7 +43,7 @@ type Verdict struct {
 
 // Verify audits everything in the backup.
 func (c *Check) Verify(ctx context.Context) (*Verdict, error) {
-	return c.all(ctx, nil)
+	return c.verifyAll(ctx, nil)
 }
 
 // VerifyLedger audits a folder of ledger files that has no backup.json, and whose last file may
@@ -56,7 +56,7 @@ func (c *Check) VerifyLedger(dir string) (*Verdict, error) {
 	case err != nil:
 		return nil, err
 	case !r.OK() || r.LastSigned.IsZero():
-		return nil, fmt.Errorf("%w: %s", ErrRefused, findings(r))
+		return nil, fmt.Errorf("%w: %s", ErrRefused, formatFindings(r))
 	}
 	v := &Verdict{
 		Last: r.LastSigned, Root: r.SignedRoot, Chunks: len(r.Files), Entries: r.LastSigned.Seqno,
@@ -74,25 +74,25 @@ func (c *Check) VerifyLedger(dir string) (*Verdict, error) {
 // the previous identity that a recovery asks for. Files of an interrupted restore are checked and
 // kept.
 func (c *Check) Restore(ctx context.Context, to string) (*Verdict, error) {
-	if err := fits(ctx, c.From, to); err != nil {
+	if err := checkRestoreTarget(ctx, c.From, to); err != nil {
 		return nil, err
 	}
 	d := Dir(to)
-	v, err := c.all(ctx, func(name, file string) error { return d.Put(ctx, name, file) })
+	v, err := c.verifyAll(ctx, func(name, file string) error { return d.Put(ctx, name, file) })
 	if err != nil {
 		return nil, err
 	}
 	if err := d.Replace(ctx, certName, v.Service); err != nil {
 		return nil, err
 	}
-	return v, os.RemoveAll(d.path(Incoming))
+	return v, os.RemoveAll(d.objectPath(Incoming))
 }
 
-// fits refuses to mix a restored ledger with another one.
-func fits(ctx context.Context, from Store, to string) error {
+// checkRestoreTarget refuses to mix a restored ledger with another one.
+func checkRestoreTarget(ctx context.Context, from Store, to string) error {
 	for _, folder := range []string{ledgerFolder, snapshotFolder} {
-		there, err := Dir(to).List(ctx, folder)
-		if err != nil || len(there) == 0 {
+		existing, err := Dir(to).List(ctx, folder)
+		if err != nil || len(existing) == 0 {
 			if err != nil {
 				return err
 			}
@@ -102,7 +102,7 @@ func fits(ctx context.Context, from Store, to string) error {
 		if err != nil {
 			return err
 		}
-		for _, o := range there {
+		for _, o := range existing {
 			if !slices.ContainsFunc(list, func(x Object) bool { return x.Name == o.Name }) {
 				return fmt.Errorf("%s holds %s, which is not of this backup: restore into an empty folder", filepath.Join(to, folder), o.Name)
 			}
@@ -111,107 +111,112 @@ func fits(ctx context.Context, from Store, to string) error {
 	return nil
 }
 
-// pass is the state of a running Check.
-type pass struct {
+// checkRun is the state of a running Check.
+type checkRun struct {
 	*Check
-	promised *audit.Point // by backup.json
+	expected *audit.Point // by backup.json
 	// takes each good file; nil if files are only checked
-	keep     func(name, file string) error
-	evidence map[ledger.Seqno]snapshot.Evidence // the ledger's evidence of the backup's snapshots
-	at       *audit.Point
+	restoreFile func(name, file string) error
+	// the ledger's evidence of the backup's snapshots
+	evidence map[ledger.Seqno]snapshot.Evidence
+	verified *audit.Point
 	services []string
 	verdict  Verdict
 }
 
-// all audits the chunks in order, and then snapshots and models. It passes good files to keep.
-func (c *Check) all(ctx context.Context, keep func(name, file string) error) (*Verdict, error) {
-	m, err := load(ctx, c.From)
+// verifyAll audits the chunks in order, and then snapshots and models. It passes good files to
+// keep.
+func (c *Check) verifyAll(ctx context.Context, restoreFile func(name, file string) error) (*Verdict,
+	error) {
+	m, err := loadManifest(ctx, c.From)
 	if err != nil {
 		return nil, err
 	}
 	if m.Point == nil {
 		return nil, fmt.Errorf("there is no backup here: %s %w", manifestName, ErrNotFound)
 	}
-	chunks, err := listed(ctx, c.From)
+	chunks, err := listChunks(ctx, c.From)
 	if err != nil {
 		return nil, err
 	}
-	snapshots, err := listedSnapshots(ctx, c.From)
+	snapshots, err := listSnapshots(ctx, c.From)
 	if err != nil {
 		return nil, err
 	}
-	p := &pass{
-		Check: c, promised: m.Point, keep: keep, evidence: map[ledger.Seqno]snapshot.Evidence{},
+	p := &checkRun{
+		Check: c, expected: m.Point, restoreFile: restoreFile,
+		evidence: map[ledger.Seqno]snapshot.Evidence{},
 	}
 	for _, n := range snapshots {
 		p.evidence[n.Evidence] = snapshot.Evidence{}
 	}
 	for i, n := range chunks {
-		if err := p.chunk(ctx, n, i == len(chunks)-1); err != nil {
+		if err := p.verifyChunk(ctx, n, i == len(chunks)-1); err != nil {
 			return nil, err
 		}
 	}
 	if len(chunks) == 0 {
-		return nil, complete(nil, m.Point)
+		return nil, checkReachesManifest(nil, m.Point)
 	}
 	v := &p.verdict
-	v.Last, v.Root, v.Service = p.at.Last, p.at.Root, p.at.ServiceCert()
-	if err := p.snapshots(ctx, snapshots); err != nil {
+	v.Last, v.Root, v.Service = p.verified.Last, p.verified.Root, p.verified.ServiceCert()
+	if err := p.verifySnapshots(ctx, snapshots); err != nil {
 		return v, err
 	}
-	return v, p.models(ctx, m.Models)
+	return v, p.verifyModels(ctx, m.Models)
 }
 
-// chunk audits the next chunk.
-func (p *pass) chunk(ctx context.Context, n chunk.Name, last bool) error {
+// verifyChunk audits the next chunk.
+func (c *checkRun) verifyChunk(ctx context.Context, n chunk.Name, last bool) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	err := p.one(ctx, ledgerFolder, n.String(), func(dir string) error {
-		next, err := check(dir, p.at)
+	err := c.processFile(ctx, ledgerFolder, n.String(), func(dir string) error {
+		next, err := auditChunk(dir, c.verified)
 		if err == nil && last {
-			err = p.end(next)
+			err = c.verifyEnd(next)
 		}
 		if err == nil {
-			err = p.look(dir, n)
+			err = c.inspectEntries(dir, n)
 		}
 		if err == nil {
-			p.at = next
+			c.verified = next
 		}
 		return err
 	})
 	if err != nil {
 		return fmt.Errorf("%s: %w", n, err)
 	}
-	v := &p.verdict
-	p.services = served(p.services, p.at)
+	v := &c.verdict
+	c.services = appendService(c.services, c.verified)
 	v.Chunks++
-	v.Entries = p.at.Last.Seqno
-	if p.OnProgress != nil {
-		p.OnProgress(Progress{
-			Seqno: p.at.Last.Seqno, Target: p.promised.Last.Seqno, Bytes: v.Bytes, Chunks: v.Chunks,
+	v.Entries = c.verified.Last.Seqno
+	if c.OnProgress != nil {
+		c.OnProgress(Progress{
+			Seqno: c.verified.Last.Seqno, Target: c.expected.Last.Seqno, Bytes: v.Bytes,
+			Chunks: v.Chunks,
 		})
 	}
 	return nil
 }
 
-// end checks that the last chunk is where the backup should end, and that the service signed it.
-// Until then nothing shows whose ledger this is.
-func (p *pass) end(at *audit.Point) error {
-	if err := complete(at, p.promised); err != nil {
+// verifyEnd checks that the last chunk is where the backup should end, and that the service signed
+// it. Until then nothing shows whose ledger this is.
+func (c *checkRun) verifyEnd(at *audit.Point) error {
+	if err := checkReachesManifest(at, c.expected); err != nil {
 		return err
 	}
-	if p.AtLeast.Seqno > at.Last.Seqno {
-		return fmt.Errorf("%w: transaction %s is known to be committed, and the backup ends at %s: it was taken back to an older state, or the transaction came later", ErrRefused, p.AtLeast, at.Last)
+	if c.AtLeast.Seqno > at.Last.Seqno {
+		return fmt.Errorf("%w: transaction %s is known to be committed, and the backup ends at %s: it was taken back to an older state, or the transaction came later", ErrRefused, c.AtLeast, at.Last)
 	}
-	return trust{p.ServiceCert, p.NodeSignatures}.holds(at)
+	return trustAnchor{c.ServiceCert, c.NodeSignatures}.verifyPoint(at)
 }
 
-// look reads the evidence of the backup's snapshots from the entries of a chunk, and looks for the
-// transaction that must be there.
-func (p *pass) look(dir string, n chunk.Name) error {
-	if id := p.AtLeast; n.First <= id.Seqno && id.Seqno <= n.Last {
-		e, err := entry(dir, id.Seqno)
+// inspectEntries reads the evidence of the backup's snapshots from the entries of a chunk, and
+// looks for the transaction that must be there.
+func (c *checkRun) inspectEntries(dir string, n chunk.Name) error {
+	if id := c.AtLeast; n.First <= id.Seqno && id.Seqno <= n.Last {
+		e, err := readEntry(dir, id.Seqno)
 		if err != nil {
 			return err
 		}
@@ -219,16 +224,16 @@ func (p *pass) look(dir string, n chunk.Name) error {
 			return fmt.Errorf("%w: transaction %s is known to be committed, and the backup has %s in its place", ErrRefused, id, e.ID())
 		}
 	}
-	for at := range p.evidence {
+	for at := range c.evidence {
 		if at < n.First || at > n.Last {
 			continue
 		}
-		e, err := entry(dir, at)
+		e, err := readEntry(dir, at)
 		if err != nil {
 			return err
 		}
 		if row, ok := e.Public.Writes.Single(snapshot.EvidenceTable); ok {
-			if p.evidence[at], err = snapshot.ParseEvidence(row); err != nil {
+			if c.evidence[at], err = snapshot.ParseEvidence(row); err != nil {
 				return fmt.Errorf("%w: entry %d: %w", ErrRefused, at, err)
 			}
 		}
@@ -236,41 +241,43 @@ func (p *pass) look(dir string, n chunk.Name) error {
 	return nil
 }
 
-// one fetches a file, checks it, and passes it to keep.
-func (p *pass) one(ctx context.Context, folder, name string, good func(dir string) error) error {
-	dir, err := os.MkdirTemp(p.Staging, "check-")
+// processFile fetches a file, checks it, and passes it to keep.
+func (c *checkRun) processFile(ctx context.Context, folder, name string,
+	verify func(dir string) error) error {
+	dir, err := os.MkdirTemp(c.Staging, "check-")
 	if err != nil {
 		return fmt.Errorf("a folder for temporary files: %w", err)
 	}
 	defer os.RemoveAll(dir)
 	file := filepath.Join(dir, name)
-	size, err := p.fetch(ctx, folder, name, file)
+	size, err := c.stageFile(ctx, folder, name, file)
 	if err != nil {
 		return err
 	}
-	p.verdict.Bytes += size
-	if err := good(dir); err != nil || p.keep == nil {
+	c.verdict.Bytes += size
+	if err := verify(dir); err != nil || c.restoreFile == nil {
 		return err
 	}
-	return p.keep(folder+"/"+name, file)
+	return c.restoreFile(folder+"/"+name, file)
 }
 
-// fetch copies a file to this machine. If the file is on this machine already, a check alone needs
-// no copy. A file to keep is always copied first, so that it cannot change after the check.
-func (p *pass) fetch(ctx context.Context, folder, name, file string) (int64, error) {
-	if d, ok := p.From.(Dir); ok && p.keep == nil &&
-		os.Link(filepath.Join(d.path(folder), name), file) == nil {
+// stageFile copies a file to this machine. If the file is on this machine already, a check alone
+// needs no copy. A file to keep is always copied first, so that it cannot change after the check.
+func (c *checkRun) stageFile(ctx context.Context, folder, name, file string) (int64, error) {
+	if d, ok := c.From.(Dir); ok && c.restoreFile == nil &&
+		os.Link(filepath.Join(d.objectPath(folder), name), file) == nil {
 		info, err := os.Stat(file)
 		if err != nil {
 			return 0, err
 		}
 		return info.Size(), nil
 	}
-	return fetch(ctx, stored{p.From, folder}, Object{Name: name}, file)
+	return fetchToFile(ctx, storeFetcher{c.From, folder}, Object{Name: name}, file)
 }
 
-// listed returns the chunks of a backup in order. It includes those that an interrupted run stored.
-func listed(ctx context.Context, from Store) ([]chunk.Name, error) {
+// listChunks returns the chunks of a backup in order. It includes those that an interrupted run
+// stored.
+func listChunks(ctx context.Context, from Store) ([]chunk.Name, error) {
 	list, err := from.List(ctx, ledgerFolder)
 	if err != nil {
 		return nil, err
@@ -289,24 +296,24 @@ func listed(ctx context.Context, from Store) ([]chunk.Name, error) {
 	return out, nil
 }
 
-// complete compares the result with the promise of backup.json.
-func complete(at, promised *audit.Point) error {
+// checkReachesManifest compares the result with the promise of backup.json.
+func checkReachesManifest(at, expected *audit.Point) error {
 	switch {
 	case at == nil:
 		return fmt.Errorf("%w: %s names a ledger up to %s, but there are no chunks here",
 			ErrRefused,
-			manifestName, promised.Last)
-	case at.Last.Seqno < promised.Last.Seqno:
-		return fmt.Errorf("%w: %s names a ledger up to %s, but the chunks here end at %s: the last ones are missing", ErrRefused, manifestName, promised.Last, at.Last)
-	case at.Last == promised.Last && at.Root != promised.Root:
+			manifestName, expected.Last)
+	case at.Last.Seqno < expected.Last.Seqno:
+		return fmt.Errorf("%w: %s names a ledger up to %s, but the chunks here end at %s: the last ones are missing", ErrRefused, manifestName, expected.Last, at.Last)
+	case at.Last == expected.Last && at.Root != expected.Root:
 		return fmt.Errorf("%w: %s and the chunks are of different ledgers",
 			ErrRefused, manifestName)
 	}
 	return nil
 }
 
-// listedSnapshots returns the snapshots of a backup, oldest first.
-func listedSnapshots(ctx context.Context, from Store) ([]snapshot.Name, error) {
+// listSnapshots returns the snapshots of a backup, oldest first.
+func listSnapshots(ctx context.Context, from Store) ([]snapshot.Name, error) {
 	list, err := from.List(ctx, snapshotFolder)
 	if err != nil {
 		return nil, err
@@ -326,18 +333,18 @@ func listedSnapshots(ctx context.Context, from Store) ([]snapshot.Name, error) {
 	return out, nil
 }
 
-// snapshots checks each snapshot by the ledger, which has the digest of every one, and by its own
-// receipt, which a node checks when it starts from the snapshot.
-func (p *pass) snapshots(ctx context.Context, list []snapshot.Name) error {
+// verifySnapshots checks each snapshot by the ledger, which has the digest of every one, and by its
+// own receipt, which a node checks when it starts from the snapshot.
+func (c *checkRun) verifySnapshots(ctx context.Context, list []snapshot.Name) error {
 	for _, n := range list {
-		if n.Evidence > p.at.Last.Seqno {
+		if n.Evidence > c.verified.Last.Seqno {
 			return fmt.Errorf("%w: %s is of a part of the ledger that is not in the backup",
 				ErrRefused, n)
 		}
-		err := p.one(ctx, snapshotFolder, n.String(), func(dir string) error {
-			digest, err := checkSnapshot(filepath.Join(dir, n.String()), n, p.services)
+		err := c.processFile(ctx, snapshotFolder, n.String(), func(dir string) error {
+			digest, err := verifySnapshot(filepath.Join(dir, n.String()), n, c.services)
 			if want := (snapshot.Evidence{Hash: digest, Version: n.Seqno}); err == nil &&
-				p.evidence[n.Evidence] != want {
+				c.evidence[n.Evidence] != want {
 				err = fmt.Errorf("%w: the ledger does not prove it at %d", ErrRefused, n.Evidence)
 			}
 			return err
@@ -345,19 +352,19 @@ func (p *pass) snapshots(ctx context.Context, list []snapshot.Name) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", n, err)
 		}
-		p.verdict.Snapshots = append(p.verdict.Snapshots, n.String())
+		c.verdict.Snapshots = append(c.verdict.Snapshots, n.String())
 	}
 	return nil
 }
 
-// stored reads a folder of a store as a Source does.
-type stored struct {
+// storeFetcher reads a folder of a store as a Source does.
+type storeFetcher struct {
 	Store
 	folder string
 }
 
 // Fetch implements Source.
-func (s stored) Fetch(ctx context.Context, o Object, to io.Writer) error {
+func (s storeFetcher) Fetch(ctx context.Context, o Object, to io.Writer) error {
 	in, err := s.Open(ctx, s.folder+"/"+o.Name)
 	if err != nil {
 		return err

@@ -58,9 +58,9 @@ const (
 	DefaultSilence = 2 * time.Minute
 	// sumKey is the metadata key for the digest of an object's content.
 	sumKey = "Concordat-Sha256"
-	// tries is the number of attempts for a request, over some seconds. If a run fails, the next
-	// one continues it.
-	tries = 5
+	// maxAttempts is the number of attempts for a request, over some seconds. If a run fails, the
+	// next one continues it.
+	maxAttempts = 5
 )
 
 // Open makes a Store. The bucket must exist. Open sends nothing yet.
@@ -68,16 +68,16 @@ func Open(o Options) (*Bucket, error) {
 	u, err := url.Parse(o.Endpoint)
 	if err != nil || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.User != nil {
 		return nil, fmt.Errorf("the store's address %q: want https://HOST:PORT",
-			redacted(u, o.Endpoint))
+			redactURL(u, o.Endpoint))
 	}
-	if u.Scheme != "https" && (u.Scheme != "http" || !loopback(u.Hostname())) {
+	if u.Scheme != "https" && (u.Scheme != "http" || !isLoopback(u.Hostname())) {
 		return nil, fmt.Errorf("the store's address %s: want https; http is for stores on this machine only", o.Endpoint)
 	}
-	transport, err := transport(o.CA, cmp.Or(o.Silence, DefaultSilence))
+	transport, err := newTransport(o.CA, cmp.Or(o.Silence, DefaultSilence))
 	if err != nil {
 		return nil, err
 	}
-	cred, err := o.credentials()
+	cred, err := o.loadCredentials()
 	if err != nil {
 		return nil, err
 	}
@@ -87,7 +87,7 @@ func Open(o Options) (*Bucket, error) {
 	}
 	c, err := minio.New(u.Host, &minio.Options{
 		Creds: cred, Secure: u.Scheme == "https", Region: o.Region,
-		Transport: transport, MaxRetries: tries, BucketLookup: lookup,
+		Transport: transport, MaxRetries: maxAttempts, BucketLookup: lookup,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the store at %s: %w", u.Host, err)
@@ -99,26 +99,26 @@ func Open(o Options) (*Bucket, error) {
 	return &Bucket{c, o.Bucket, prefix}, nil
 }
 
-// redacted returns an address without a possible password.
-func redacted(u *url.URL, text string) string {
+// redactURL returns an address without a possible password.
+func redactURL(u *url.URL, text string) string {
 	if u == nil || strings.Contains(text, "@") {
 		return "…"
 	}
 	return text
 }
 
-func loopback(host string) bool {
+func isLoopback(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "localhost" || ip != nil && ip.IsLoopback()
 }
 
-// plain is a transport that changes errors about a certificate into a form that the client library
-// knows, so that it does not try again.
-type plain struct{ http.RoundTripper }
+// certErrorTransport is a transport that changes errors about a certificate into a form that the
+// client library knows, so that it does not try again.
+type certErrorTransport struct{ http.RoundTripper }
 
 // RoundTrip implements http.RoundTripper.
-func (p plain) RoundTrip(r *http.Request) (*http.Response, error) {
-	a, err := p.RoundTripper.RoundTrip(r)
+func (t certErrorTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	a, err := t.RoundTripper.RoundTrip(r)
 	var bad *tls.CertificateVerificationError
 	if errors.As(err, &bad) {
 		return nil, bad.Err
@@ -126,30 +126,30 @@ func (p plain) RoundTrip(r *http.Request) (*http.Response, error) {
 	return a, err
 }
 
-// talking is a connection that ends when it is silent for too long. Otherwise a nightly run could
-// wait for ever and block the next ones, without anyone noticing it.
-type talking struct {
+// idleTimeoutConn is a connection that ends when it is silent for too long. Otherwise a nightly run
+// could wait for ever and block the next ones, without anyone noticing it.
+type idleTimeoutConn struct {
 	net.Conn
-	silence time.Duration
+	idleTimeout time.Duration
 }
 
 // Read implements net.Conn.
-func (c talking) Read(b []byte) (int, error) {
-	if err := c.SetDeadline(time.Now().Add(c.silence)); err != nil {
+func (c idleTimeoutConn) Read(b []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(c.idleTimeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Read(b)
 }
 
 // Write implements net.Conn. While a request is sent, its answer may take longer.
-func (c talking) Write(b []byte) (int, error) {
-	if err := c.SetDeadline(time.Now().Add(c.silence)); err != nil {
+func (c idleTimeoutConn) Write(b []byte) (int, error) {
+	if err := c.SetDeadline(time.Now().Add(c.idleTimeout)); err != nil {
 		return 0, err
 	}
 	return c.Conn.Write(b)
 }
 
-func transport(ca []byte, silence time.Duration) (http.RoundTripper, error) {
+func newTransport(ca []byte, idleTimeout time.Duration) (http.RoundTripper, error) {
 	t := http.DefaultTransport.(*http.Transport).Clone()
 	dial := t.DialContext
 	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
@@ -157,7 +157,7 @@ func transport(ca []byte, silence time.Duration) (http.RoundTripper, error) {
 		if err != nil {
 			return nil, err
 		}
-		return talking{c, silence}, nil
+		return idleTimeoutConn{c, idleTimeout}, nil
 	}
 	t.DisableCompression = true // objects are as they are
 	t.TLSClientConfig = &tls.Config{MinVersion: tls.VersionTLS12}
@@ -167,11 +167,11 @@ func transport(ca []byte, silence time.Duration) (http.RoundTripper, error) {
 			return nil, errors.New("the certificates of the store's authority: no PEM certificate found")
 		}
 	}
-	return plain{t}, nil
+	return certErrorTransport{t}, nil
 }
 
-// fail adds the name and the cause to an error.
-func (s *Bucket) fail(name string, err error) error {
+// wrapError adds the name and the cause to an error.
+func (s *Bucket) wrapError(name string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -203,20 +203,20 @@ func (s *Bucket) Put(ctx context.Context, name, file string) error {
 		return err
 	}
 	sum := hex.EncodeToString(h.Sum(nil))
-	same, err := s.has(ctx, name, sum, size)
+	same, err := s.hasSameContent(ctx, name, sum, size)
 	if err != nil || same {
 		return err
 	}
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
 		return err
 	}
-	return s.put(ctx, name, f, size, sum)
+	return s.putObject(ctx, name, f, size, sum)
 }
 
-// put sends an object in one request. No object is longer than the 5 GiB that a request may have.
-// Its checksum is the one that all stores know, and only protects against broken networks. The
-// object's own digest, which Verify checks, is SHA-256.
-func (s *Bucket) put(ctx context.Context, name string, from io.Reader, size int64,
+// putObject sends an object in one request. No object is longer than the 5 GiB that a request may
+// have. Its checksum is the one that all stores know, and only protects against broken networks.
+// The object's own digest, which Verify checks, is SHA-256.
+func (s *Bucket) putObject(ctx context.Context, name string, from io.Reader, size int64,
 	sum string) error {
 	o := minio.PutObjectOptions{
 		ContentType: "application/octet-stream", UserMetadata: map[string]string{sumKey: sum},
@@ -226,20 +226,20 @@ func (s *Bucket) put(ctx context.Context, name string, from io.Reader, size int6
 	if err == nil && info.Size != size {
 		err = fmt.Errorf("the store took %d of %d bytes", info.Size, size)
 	}
-	return s.fail(name, err)
+	return s.wrapError(name, err)
 }
 
-// has compares an object with a digest, if there is an object of that name.
-func (s *Bucket) has(ctx context.Context, name, sum string, size int64) (bool, error) {
+// hasSameContent compares an object with a digest, if there is an object of that name.
+func (s *Bucket) hasSameContent(ctx context.Context, name, sum string, size int64) (bool, error) {
 	info, err := s.client.StatObject(ctx, s.bucket, s.prefix+name, minio.StatObjectOptions{})
-	if err := s.fail(name, err); errors.Is(err, ErrNotFound) {
+	if err := s.wrapError(name, err); errors.Is(err, ErrNotFound) {
 		return false, nil
 	} else if err != nil {
 		return false, err
 	}
 	stored := info.UserMetadata[sumKey]
 	if stored == "" && info.Size == size { // tools that copy buckets may drop metadata
-		if stored, err = s.digest(ctx, name); err != nil {
+		if stored, err = s.hashObject(ctx, name); err != nil {
 			return false, err
 		}
 	}
@@ -249,21 +249,21 @@ func (s *Bucket) has(ctx context.Context, name, sum string, size int64) (bool, e
 	return false, OtherContent("s3://" + s.bucket + "/" + s.prefix + name)
 }
 
-// digest reads an object, and returns its SHA-256 in hex.
-func (s *Bucket) digest(ctx context.Context, name string) (string, error) {
+// hashObject reads an object, and returns its SHA-256 in hex.
+func (s *Bucket) hashObject(ctx context.Context, name string) (string, error) {
 	in, err := s.Open(ctx, name)
 	if err != nil {
 		return "", err
 	}
 	defer in.Close()
-	sum, _, err := sumOf(in)
-	return hex.EncodeToString(sum[:]), s.fail(name, err)
+	sum, _, err := hashReader(in)
+	return hex.EncodeToString(sum[:]), s.wrapError(name, err)
 }
 
 // Replace implements backup.Store.
 func (s *Bucket) Replace(ctx context.Context, name string, content []byte) error {
 	sum := sha256.Sum256(content)
-	return s.put(ctx, name, strings.NewReader(string(content)), int64(len(content)),
+	return s.putObject(ctx, name, strings.NewReader(string(content)), int64(len(content)),
 		hex.EncodeToString(sum[:]))
 }
 
@@ -274,7 +274,7 @@ func (s *Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 		_, err = o.Stat() // the request is sent only now
 	}
 	if err != nil {
-		return nil, s.fail(name, err)
+		return nil, s.wrapError(name, err)
 	}
 	return o, nil
 }
@@ -285,7 +285,7 @@ func (s *Bucket) List(ctx context.Context, folder string) ([]Object, error) {
 	var list []Object
 	for o := range s.client.ListObjects(ctx, s.bucket, minio.ListObjectsOptions{Prefix: under}) {
 		if o.Err != nil {
-			return nil, s.fail(folder, o.Err)
+			return nil, s.wrapError(folder, o.Err)
 		}
 		if name := strings.TrimPrefix(o.Key, under); name != "" {
 			list = append(list, Object{Name: name, Size: o.Size})

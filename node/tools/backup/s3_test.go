@@ -10,7 +10,7 @@ import (
 )
 
 // A request ends, whether the store is silent before its answer or in the middle of an object.
-func TestAStoreThatFallsSilent(t *testing.T) {
+func TestIdleStoreTimesOut(t *testing.T) {
 	gone := make(chan struct{})
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "/begun") {

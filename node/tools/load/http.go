@@ -78,7 +78,7 @@ func (h *HTTP) Answer() (*Answer, error) {
 	if a.Status, err = strconv.Atoi(string(line[9:12])); err != nil {
 		return nil, err
 	}
-	length, err := h.head(a)
+	length, err := h.readHeaders(a)
 	if err != nil {
 		return nil, err
 	}
@@ -87,8 +87,8 @@ func (h *HTTP) Answer() (*Answer, error) {
 	return a, err
 }
 
-// head reads the headers and returns the length of the body.
-func (h *HTTP) head(a *Answer) (length int, err error) {
+// readHeaders reads the headers and returns the length of the body.
+func (h *HTTP) readHeaders(a *Answer) (length int, err error) {
 	for {
 		line, err := h.r.ReadSlice('\n')
 		if err != nil {

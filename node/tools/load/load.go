@@ -45,10 +45,10 @@ func Percentile(times []time.Duration, p float64) float64 {
 // Closed keeps depth requests in flight on every connection until the time is up, and then waits
 // for the last answers. It measures how fast a server can be. It does not show what clients notice
 // when a server stops for a while.
-func Closed(callers []Caller, depth int, length time.Duration) (Sample, error) {
-	until := time.Now().Add(length)
-	return each(callers, func(_ int, c Caller, s *Sample) error {
-		for time.Now().Before(until) {
+func Closed(callers []Caller, depth int, duration time.Duration) (Sample, error) {
+	deadline := time.Now().Add(duration)
+	return runCallers(callers, func(_ int, c Caller, s *Sample) error {
+		for time.Now().Before(deadline) {
 			sent := time.Now()
 			for range depth {
 				if err := c.Send(); err != nil {
@@ -59,7 +59,7 @@ func Closed(callers []Caller, depth int, length time.Duration) (Sample, error) {
 				return err
 			}
 			for range depth {
-				if err := s.receive(c, sent); err != nil {
+				if err := s.recordResponse(c, sent); err != nil {
 					return err
 				}
 			}
@@ -72,11 +72,12 @@ func Closed(callers []Caller, depth int, length time.Duration) (Sample, error) {
 // because the one before it on its connection is still unanswered. Its time counts from the moment
 // when it was due, which corrects coordinated omission. If the rate is too high for the server,
 // times grow with the run.
-func Open(callers []Caller, rate float64, length time.Duration) (Sample, error) {
+func Open(callers []Caller, rate float64, duration time.Duration) (Sample, error) {
 	started := time.Now()
-	gap := time.Duration(float64(time.Second) / rate)
-	return each(callers, func(i int, c Caller, s *Sample) error {
-		for due := time.Duration(i) * gap; due < length; due += time.Duration(len(callers)) * gap {
+	interval := time.Duration(float64(time.Second) / rate)
+	return runCallers(callers, func(i int, c Caller, s *Sample) error {
+		for due := time.Duration(i) * interval; due < duration; due += time.Duration(len(callers)) *
+			interval {
 			at := started.Add(due)
 			time.Sleep(time.Until(at))
 			if err := c.Send(); err != nil {
@@ -85,7 +86,7 @@ func Open(callers []Caller, rate float64, length time.Duration) (Sample, error) 
 			if err := c.Flush(); err != nil {
 				return err
 			}
-			if err := s.receive(c, at); err != nil {
+			if err := s.recordResponse(c, at); err != nil {
 				return err
 			}
 		}
@@ -93,7 +94,7 @@ func Open(callers []Caller, rate float64, length time.Duration) (Sample, error) 
 	})
 }
 
-func (s *Sample) receive(c Caller, since time.Time) error {
+func (s *Sample) recordResponse(c Caller, since time.Time) error {
 	refused, err := c.Receive()
 	switch {
 	case err != nil:
@@ -106,8 +107,8 @@ func (s *Sample) receive(c Caller, since time.Time) error {
 	return nil
 }
 
-// each runs all connections at once and adds up their samples.
-func each(callers []Caller, run func(int, Caller, *Sample) error) (Sample, error) {
+// runCallers runs all connections at once and adds up their samples.
+func runCallers(callers []Caller, run func(int, Caller, *Sample) error) (Sample, error) {
 	started := time.Now()
 	parts, errs := make([]Sample, len(callers)), make([]error, len(callers))
 	var all sync.WaitGroup

@@ -23,22 +23,22 @@ type Divergence struct {
 	Best  string       `json:"best"` // the transaction in the best copy
 }
 
-// compare compares every copy with the best one.
-func (p *Plan) compare() error {
+// compareWithBest compares every copy with the best one.
+func (p *Plan) compareWithBest() error {
 	if p.Best == nil {
 		return nil
 	}
 	for _, c := range p.Copies {
-		if err := c.relate(p.Best); err != nil {
+		if err := c.setRelation(p.Best); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// relate compares the root at the last signature of the shorter copy. That root covers everything
-// before it.
-func (c *Copy) relate(best *Copy) error {
+// setRelation compares the root at the last signature of the shorter copy. That root covers
+// everything before it.
+func (c *Copy) setRelation(best *Copy) error {
 	if c == best {
 		c.Relation = Best
 		return nil
@@ -54,7 +54,7 @@ func (c *Copy) relate(best *Copy) error {
 	switch {
 	case !equal:
 		c.Relation = Diverged
-		c.Divergence, err = fork(c, best)
+		c.Divergence, err = findDivergence(c, best)
 		return err
 	case c.LastSigned == best.LastSigned:
 		c.Relation = Same
@@ -66,36 +66,37 @@ func (c *Copy) relate(best *Copy) error {
 
 // sameSignature reports whether two copies have the same signed root at a seqno.
 func sameSignature(a, b *Copy, at ledger.Seqno) (bool, error) {
-	x, ok, err := a.signedAt(at)
+	x, ok, err := a.readSignedRoot(at)
 	if err != nil || !ok {
 		return false, err
 	}
-	y, ok, err := b.signedAt(at)
+	y, ok, err := b.readSignedRoot(at)
 	return ok && x == y, err
 }
 
-// signed is a signature transaction and the root that it signs.
-type signed struct {
+// signedRoot is a signature transaction and the root that it signs.
+type signedRoot struct {
 	id   ledger.TxID
 	root ledger.Digest
 }
 
-// signedAt reads a signature transaction. It returns false if the entry is another transaction.
-func (c *Copy) signedAt(at ledger.Seqno) (signed, bool, error) {
+// readSignedRoot reads a signature transaction. It returns false if the entry is another
+// transaction.
+func (c *Copy) readSignedRoot(at ledger.Seqno) (signedRoot, bool, error) {
 	e, err := c.files.Parse(at)
 	if err != nil {
-		return signed{}, false, fmt.Errorf("%s, entry %d: %w", c.Ledger, at, err)
+		return signedRoot{}, false, fmt.Errorf("%s, entry %d: %w", c.Ledger, at, err)
 	}
 	_, root, err := receipt.SignedRoot(e.Public.Writes)
 	if err != nil {
-		return signed{}, false, nil
+		return signedRoot{}, false, nil
 	}
-	return signed{e.ID(), root}, true, nil
+	return signedRoot{e.ID(), root}, true, nil
 }
 
-// fork finds the first entry that differs, by a binary search. After it all entries differ, because
-// each is encrypted with a nonce of its own.
-func fork(c, best *Copy) (*Divergence, error) {
+// findDivergence finds the first entry that differs, by a binary search. After it all entries
+// differ, because each is encrypted with a nonce of its own.
+func findDivergence(c, best *Copy) (*Divergence, error) {
 	first, last := max(c.First, best.First), min(c.LastSigned.Seqno, best.LastSigned.Seqno)
 	var failed error
 	n := sort.Search(int(last-first), func(i int) bool {
@@ -116,8 +117,8 @@ func (c *Copy) idAt(at ledger.Seqno) string {
 	return e.ID().String()
 }
 
-// repairs looks in other copies for good files that can replace damaged ones.
-func (p *Plan) repairs() {
+// suggestRepairs looks in other copies for good files that can replace damaged ones.
+func (p *Plan) suggestRepairs() {
 	for _, c := range p.Copies {
 		if c.Usable || c.File == "" {
 			continue
@@ -126,7 +127,7 @@ func (p *Plan) repairs() {
 			if other == c || !c.sameLedger(other) {
 				continue
 			}
-			if from, to := c.differs(other); from != "" {
+			if from, to := c.findReplacement(other); from != "" {
 				c.Repair = fmt.Sprintf("copy %s over %s, and make the plan again", from, to)
 				break
 			}
@@ -145,15 +146,15 @@ func (c *Copy) sameLedger(other *Copy) bool {
 		})
 }
 
-// differs returns the damaged file, and the good one of the other copy. A wrong root was found in
-// c.File. But the damage can be in any entry since the previous signature, which may be in an
-// earlier file.
-func (c *Copy) differs(other *Copy) (from, to string) {
+// findReplacement returns the damaged file, and the good one of the other copy. A wrong root was
+// found in c.File. But the damage can be in any entry since the previous signature, which may be in
+// an earlier file.
+func (c *Copy) findReplacement(other *Copy) (from, to string) {
 	for _, i := range c.files.Chunks() {
 		if i.Last < c.LastSigned.Seqno {
 			continue
 		}
-		path := other.good(filepath.Base(i.Path))
+		path := other.verifiedChunkPath(filepath.Base(i.Path))
 		if path != "" && !sameContent(path, i.Path) {
 			return path, i.Path
 		}
@@ -161,7 +162,8 @@ func (c *Copy) differs(other *Copy) (from, to string) {
 			return "", ""
 		}
 	}
-	return other.good(filepath.Base(c.File)), c.File // the file is so damaged that it is not listed
+	// the file is so damaged that it is not listed
+	return other.verifiedChunkPath(filepath.Base(c.File)), c.File
 }
 
 func sameContent(a, b string) bool {
@@ -181,8 +183,9 @@ func fileDigest(name string) ([]byte, error) {
 	return h.Sum(nil), err
 }
 
-// good returns the path of a committed file in the good part of a copy, "" if there is none.
-func (c *Copy) good(name string) string {
+// verifiedChunkPath returns the path of a committed file in the good part of a copy, "" if there is
+// none.
+func (c *Copy) verifiedChunkPath(name string) string {
 	n, ok := chunk.ParseName(name)
 	if !ok {
 		return ""

@@ -75,16 +75,16 @@ type Copy struct {
 	files *chunk.Dir
 }
 
-func survey(ctx context.Context, dir string, o *Options) (*Copy, error) {
+func surveyCopy(ctx context.Context, dir string, o *Options) (*Copy, error) {
 	c := &Copy{Dir: dir, Relation: Unknown, Snapshots: []*Snapshot{}}
 	var err error
-	if c.Ledger, err = ledgerIn(dir); err != nil {
+	if c.Ledger, err = findLedgerDir(dir); err != nil {
 		return nil, err
 	}
-	if err := c.list(o.Archives); err != nil {
+	if err := c.listFiles(o.Archives); err != nil {
 		return nil, err
 	}
-	steps := []func(context.Context, *Options) error{c.check, c.findSnapshots}
+	steps := []func(context.Context, *Options) error{c.dryRunRecovery, c.findSnapshots}
 	if c.needsSnapshot() {
 		steps[0], steps[1] = steps[1], steps[0]
 	}
@@ -108,9 +108,9 @@ func (c *Copy) traceServices(ctx context.Context) error {
 	return err
 }
 
-// ledgerIn returns the folder with the chunks: dir itself, or its subfolder "ledger", as in a
+// findLedgerDir returns the folder with the chunks: dir itself, or its subfolder "ledger", as in a
 // node's folder. If there are no chunks, a folder with a snapshot is enough.
-func ledgerIn(dir string) (string, error) {
+func findLedgerDir(dir string) (string, error) {
 	for _, d := range []string{dir, filepath.Join(dir, "ledger")} {
 		names, err := os.ReadDir(d)
 		if err != nil && (d == dir || !errors.Is(err, os.ErrNotExist)) {
@@ -129,8 +129,8 @@ func ledgerIn(dir string) (string, error) {
 	return "", fmt.Errorf("%s holds no ledger files: name a folder with files ledger_…, or a node's folder", dir)
 }
 
-// list reads the names and sizes of the files.
-func (c *Copy) list(archives []string) (err error) {
+// listFiles reads the names and sizes of the files.
+func (c *Copy) listFiles(archives []string) (err error) {
 	if c.files, err = chunk.OpenDir(append([]string{c.Ledger}, archives...)...); err != nil {
 		return err
 	}
@@ -151,24 +151,24 @@ func (c *Copy) list(archives []string) (err error) {
 	return err
 }
 
-// check reads the copy with the code of a real recovery.
-func (c *Copy) check(ctx context.Context, o *Options) error {
+// dryRunRecovery reads the copy with the code of a real recovery.
+func (c *Copy) dryRunRecovery(ctx context.Context, o *Options) error {
 	state := kv.NewMemory()
 	defer state.Close()
 	conf := public.Config{
-		Dir: c.Ledger, Archives: o.Archives, State: framework{state, c}, Service: o.Service,
+		Dir: c.Ledger, Archives: o.Archives, State: filteredState{state, c}, Service: o.Service,
 		Log: o.Log, Now: o.Now,
-		ServiceCert: func() string { return certIn(state) },
-		Verifier:    verifier{state, o, c},
+		ServiceCert: func() string { return readServiceCert(state) },
+		Verifier:    signatureVerifier{state, o, c},
 	}
 	if c.needsSnapshot() {
 		s := c.newestSnapshot()
 		if s != nil && c.Alone {
-			return c.goOnAlone(s, state, o)
+			return c.describeSnapshotOnly(s, state, o)
 		}
 		if s != nil {
 			conf.Start, conf.Witness = s.loaded.Origin, s.loaded.Snapshot.Witness(s.loaded.Name)
-			if err := s.fill(state); err != nil {
+			if err := s.loadTablesInto(state); err != nil {
 				return err
 			}
 		}
@@ -181,7 +181,7 @@ func (c *Copy) check(ctx context.Context, o *Options) error {
 		return err
 	}
 	c.Usable = err == nil
-	c.blame(err)
+	c.setFailureReason(err)
 	if res == nil || res.Origin.Last.IsZero() {
 		return nil
 	}
@@ -189,7 +189,7 @@ func (c *Copy) check(ctx context.Context, o *Options) error {
 	if t := res.Dropped.Torn; t != nil && c.Usable {
 		c.Torn = fmt.Sprintf("%s, offset %d", t.File, t.Offset)
 	}
-	if err := c.describe(state, o); err != nil {
+	if err := c.describeService(state, o); err != nil {
 		return err
 	}
 	if c.Foreign() && c.File == "" {
@@ -198,21 +198,22 @@ func (c *Copy) check(ctx context.Context, o *Options) error {
 	return nil
 }
 
-// goOnAlone describes the snapshot after which a recovery without a ledger goes on.
-func (c *Copy) goOnAlone(s *Snapshot, state *kv.Store, o *Options) error {
-	if err := s.fill(state); err != nil {
+// describeSnapshotOnly describes the snapshot after which a recovery without a ledger goes on.
+func (c *Copy) describeSnapshotOnly(s *Snapshot, state *kv.Store, o *Options) error {
+	if err := s.loadTablesInto(state); err != nil {
 		return err
 	}
 	begin := &s.loaded.Origin
 	c.Usable, c.LastSigned, c.Root = true, begin.Last, begin.Peaks.Root()
-	return c.describe(state, o)
+	return c.describeService(state, o)
 }
 
 // Foreign reports whether the copy is the ledger of another service than the operator named.
 func (c *Copy) Foreign() bool { return !c.Usable && c.Service != nil && c.Service.Other }
 
-// blame sets the reason why a copy is not usable, without the words that begin all such errors.
-func (c *Copy) blame(err error) {
+// setFailureReason sets the reason why a copy is not usable, without the words that begin all such
+// errors.
+func (c *Copy) setFailureReason(err error) {
 	if err == nil {
 		return
 	}
@@ -225,8 +226,8 @@ func (c *Copy) blame(err error) {
 // needsSnapshot reports whether the copy lacks the first transactions.
 func (c *Copy) needsSnapshot() bool { return c.First > 1 || c.Alone }
 
-// holds reports whether a transaction is in the signed part of the copy.
-func (c *Copy) holds(id ledger.TxID) bool {
+// hasSignedTx reports whether a transaction is in the signed part of the copy.
+func (c *Copy) hasSignedTx(id ledger.TxID) bool {
 	if id.Seqno > c.LastSigned.Seqno {
 		return false
 	}
@@ -238,22 +239,22 @@ func (c *Copy) holds(id ledger.TxID) bool {
 	return err == nil && e.ID() == id
 }
 
-// framework is a state that keeps only the tables that a survey reads, so that the tables of an
+// filteredState is a state that keeps only the tables that a survey reads, so that the tables of an
 // application need no memory.
-type framework struct {
+type filteredState struct {
 	*kv.Store
 	copy *Copy
 }
 
-var kept = map[string]bool{
+var surveyTables = map[string]bool{
 	tables.ServiceInfoTable: true, tables.ServiceConfigTable: true, tables.MembersInfo: true,
 	tables.MembersEncryption: true, tables.ModelsTable: true,
 	tables.MembersCerts: true, tables.RecoverySharesTable: true,
 }
 
 // Apply implements recovery.State.
-func (f framework) Apply(id ledger.TxID, ws ledger.WriteSet) {
-	var few ledger.WriteSet
+func (f filteredState) Apply(id ledger.TxID, ws ledger.WriteSet) {
+	var filtered ledger.WriteSet
 	if _, ok := ws.Single(receipt.COSESignaturesTable); ok {
 		f.copy.OwnSigned = id
 	}
@@ -261,15 +262,15 @@ func (f framework) Apply(id ledger.TxID, ws ledger.WriteSet) {
 		f.copy.OwnSigned = ledger.TxID{} // a new service begins here
 	}
 	for _, m := range ws {
-		if kept[m.Name] {
-			few = append(few, m)
+		if surveyTables[m.Name] {
+			filtered = append(filtered, m)
 		}
 	}
-	f.Store.Apply(id, few)
+	f.Store.Apply(id, filtered)
 }
 
-// certIn returns the service's certificate in a state.
-func certIn(state *kv.Store) string {
+// readServiceCert returns the service's certificate in a state.
+func readServiceCert(state *kv.Store) string {
 	tx := state.Begin()
 	defer tx.Release()
 	s, _, err := tables.Service.Get(tx)
@@ -279,20 +280,21 @@ func certIn(state *kv.Store) string {
 	return s.Cert
 }
 
-// verifier checks the last signature with the certificate that the operator named, or else with the
-// one in the ledger.
-type verifier struct {
+// signatureVerifier checks the last signature with the certificate that the operator named, or else
+// with the one in the ledger.
+type signatureVerifier struct {
 	state *kv.Store
 	o     *Options
 	copy  *Copy
 }
 
 // VerifyPast implements recovery.Verifier.
-func (v verifier) VerifyPast(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
+func (v signatureVerifier) VerifyPast(id ledger.TxID, root ledger.Digest,
+	writes ledger.WriteSet) error {
 	cert := v.o.Service
 	if cert == nil {
 		var err error
-		if cert, err = keys.ParseCertPEM([]byte(certIn(v.state))); err != nil {
+		if cert, err = keys.ParseCertPEM([]byte(readServiceCert(v.state))); err != nil {
 			return err
 		}
 	}

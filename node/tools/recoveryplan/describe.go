@@ -44,8 +44,8 @@ func (s *Shares) Participants() (n int) {
 	return n
 }
 
-// describe reads what the copy says about its service.
-func (c *Copy) describe(state *kv.Store, o *Options) error {
+// describeService reads what the copy says about its service.
+func (c *Copy) describeService(state *kv.Store, o *Options) error {
 	tx := state.Begin()
 	defer tx.Release()
 	c.findModels(tx, o)

@@ -4,5 +4,5 @@ package recoveryplan
 
 import "syscall"
 
-// ownGroup changes nothing, since nodes run on Linux only.
-func ownGroup() *syscall.SysProcAttr { return nil }
+// newProcessGroup changes nothing, since nodes run on Linux only.
+func newProcessGroup() *syscall.SysProcAttr { return nil }

@@ -4,5 +4,5 @@ package recoveryplan
 
 import "syscall"
 
-// ownGroup starts a process in a group of its own.
-func ownGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }
+// newProcessGroup starts a process in a group of its own.
+func newProcessGroup() *syscall.SysProcAttr { return &syscall.SysProcAttr{Setpgid: true} }

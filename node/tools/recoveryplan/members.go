@@ -54,10 +54,10 @@ func withRecoveryKey(m *client.Member, name string) (*Member, error) {
 	return &Member{m, name, key}, nil
 }
 
-const yes = "export function vote(proposal, proposerId) { return true; }"
+const approveBallot = "export function vote(proposal, proposerId) { return true; }"
 
-// votes lets the members vote to open the service, as in a real recovery.
-func (r *run) votes(ctx context.Context) (string, bool, error) {
+// voteToOpen lets the members vote to open the service, as in a real recovery.
+func (r *rehearsalRun) voteToOpen(ctx context.Context) (string, bool, error) {
 	if len(r.Members) == 0 {
 		return "no member came with keys: whether members can vote, whether their recovery keys are at hand, and whether the private ledger can be read, is not proven", true, nil
 	}
@@ -80,7 +80,7 @@ func (r *run) votes(ctx context.Context) (string, bool, error) {
 		if p.State != "Open" {
 			break
 		}
-		if p, err = r.node.Vote(ctx, m.Member, p.ID, yes); err != nil {
+		if p, err = r.node.Vote(ctx, m.Member, p.ID, approveBallot); err != nil {
 			return "", false, fmt.Errorf("the vote of %s: %w", m.Name, err)
 		}
 	}
@@ -94,16 +94,16 @@ func (r *run) votes(ctx context.Context) (string, bool, error) {
 	return "", false, fmt.Errorf("the proposal to open the service is %s", p.State)
 }
 
-// shares decrypts the members' recovery shares, and submits as many as the recovery needs. It
+// submitShares decrypts the members' recovery shares, and submits as many as the recovery needs. It
 // decrypts all of them first, to test every key.
-func (r *run) shares(ctx context.Context) (string, bool, error) {
+func (r *rehearsalRun) submitShares(ctx context.Context) (string, bool, error) {
 	opened, holders := map[*Member][]byte{}, r.report.Copy.Shares
 	if holders == nil {
 		return "", false,
 			errors.New("the ledger holds none: the service was never open, and what is private in it cannot be recovered")
 	}
 	for _, m := range r.Members {
-		share, err := r.open(ctx, m)
+		share, err := r.decryptShare(ctx, m)
 		if err != nil {
 			return "", false, fmt.Errorf("the share of %s: %w", m.Name, err)
 		}
@@ -121,23 +121,24 @@ func (r *run) shares(ctx context.Context) (string, bool, error) {
 		}
 		if s.Missing() == 0 {
 			return fmt.Sprintf("%s, and the recovery takes %d: they open the ledger secret",
-				count(len(opened)), holders.Threshold), false, nil
+				formatOpenedShares(len(opened)), holders.Threshold), false, nil
 		}
 	}
-	return fmt.Sprintf("%s, and the recovery takes %d: more members must come", count(len(opened)),
+	return fmt.Sprintf("%s, and the recovery takes %d: more members must come",
+		formatOpenedShares(len(opened)),
 		holders.Threshold), true, nil
 }
 
-func count(opened int) string {
+func formatOpenedShares(opened int) string {
 	if opened == 1 {
 		return "1 recovery key opens its share"
 	}
 	return fmt.Sprintf("%d recovery keys open their shares", opened)
 }
 
-// open returns a member's share in the clear, nil for a member without a share.
-func (r *run) open(ctx context.Context, m *Member) ([]byte, error) {
-	dealt, err := r.node.EncryptedShare(ctx, m.ID)
+// decryptShare returns a member's share in the clear, nil for a member without a share.
+func (r *rehearsalRun) decryptShare(ctx context.Context, m *Member) ([]byte, error) {
+	encrypted, err := r.node.EncryptedShare(ctx, m.ID)
 	if refused, ok := errors.AsType[*client.ServiceError](err); ok &&
 		refused.Status == http.StatusNotFound {
 		return nil, nil
@@ -145,19 +146,20 @@ func (r *run) open(ctx context.Context, m *Member) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	plain, err := m.recovery.Decrypt(dealt.Share)
+	plain, err := m.recovery.Decrypt(encrypted.Share)
 	if err != nil {
 		return nil, errors.New("the recovery key does not open it: it is not the key that the service has of this member")
 	}
 	return plain, nil
 }
 
-// private waits until the node has read the private part of the ledger and the service is open.
-func (r *run) private(ctx context.Context) (string, bool, error) {
-	if err := r.node.until(ctx, r.reaches("PartOfNetwork")); err != nil {
+// awaitPrivateRecovery waits until the node has read the private part of the ledger and the service
+// is open.
+func (r *rehearsalRun) awaitPrivateRecovery(ctx context.Context) (string, bool, error) {
+	if err := r.node.pollUntil(ctx, r.stateCondition("PartOfNetwork")); err != nil {
 		return "", false, err
 	}
-	err := r.node.until(ctx, func(ctx context.Context) (bool, error) {
+	err := r.node.pollUntil(ctx, func(ctx context.Context) (bool, error) {
 		info, err := r.node.ServiceInfo(ctx)
 		return err == nil && info.Status == "Open", nil
 	})

@@ -34,7 +34,7 @@ type Model struct {
 func (c *Copy) findModels(tx *kv.Tx, o *Options) {
 	dirs := []string{config.ModelsBeside(c.Ledger), filepath.Join(c.Dir, "models")}
 	files := map[string][]string{}
-	for _, dir := range unique(append(dirs, o.Models...)) {
+	for _, dir := range uniqueDirs(append(dirs, o.Models...)) {
 		names, _ := chunk.OS.List(dir) // a folder that cannot be read is of no use to a node either
 		for _, name := range names {
 			if n, ok := sealed.ParseName(name); ok {
@@ -50,10 +50,10 @@ func (c *Copy) findModels(tx *kv.Tx, o *Options) {
 	})
 }
 
-// models checks that the copy has each file that is ready in the recovered service.
-func (r *run) models(ctx context.Context) (string, bool, error) {
+// checkModelFiles checks that the copy has each file that is ready in the recovered service.
+func (r *rehearsalRun) checkModelFiles(ctx context.Context) (string, bool, error) {
 	var ready struct{ Files map[string]int64 }
-	if err := r.node.until(ctx, func(ctx context.Context) (bool, error) {
+	if err := r.node.pollUntil(ctx, func(ctx context.Context) (bool, error) {
 		err := r.node.GetJSON(ctx, "/node/model_files", &ready)
 		if e := (*client.ServiceError)(nil); errors.As(err, &e) &&
 			e.Status == http.StatusServiceUnavailable {
@@ -67,7 +67,7 @@ func (r *run) models(ctx context.Context) (string, bool, error) {
 	for _, file := range slices.Sorted(maps.Keys(ready.Files)) {
 		n, _ := sealed.ParseName(file)
 		for _, m := range r.report.Copy.Models {
-			if m.Digest == n.Content.Hex() && !m.has(n) {
+			if m.Digest == n.Content.Hex() && !m.hasIntactFile(n) {
 				lost = append(lost, fmt.Sprintf("%.64q (%s)", m.Name, file))
 			}
 		}
@@ -80,8 +80,8 @@ func (r *run) models(ctx context.Context) (string, bool, error) {
 		len(ready.Files)), false, nil
 }
 
-// has reports whether one of the model's files is whole, and the one of that name.
-func (m *Model) has(n sealed.Name) bool {
+// hasIntactFile reports whether one of the model's files is whole, and the one of that name.
+func (m *Model) hasIntactFile(n sealed.Name) bool {
 	return slices.ContainsFunc(m.Files, func(path string) bool {
 		if filepath.Base(path) != n.String() {
 			return false

@@ -21,36 +21,36 @@ import (
 )
 
 const (
-	poll = 50 * time.Millisecond
-	// stopLimit is how long a node may take to end.
-	stopLimit = 30 * time.Second
+	pollInterval = 50 * time.Millisecond
+	// stopTimeout is how long a node may take to end.
+	stopTimeout = 30 * time.Second
 	// validDays is the validity of the certificates, which only the rehearsal uses.
-	validDays = 2
-	rpc       = "rehearsal"
+	validDays    = 2
+	rpcInterface = "rehearsal"
 )
 
-// node is the process that recovers the copy.
-type node struct {
+// nodeProcess is the process that recovers the copy.
+type nodeProcess struct {
 	dir    string
 	cmd    *exec.Cmd
 	exited chan struct{} // closed when the process has ended
 	*client.Client
 }
 
-// public starts a node with the copy, and waits until a new service goes on after it.
-func (r *run) public(ctx context.Context) (string, bool, error) {
-	if err := r.configure(); err != nil {
+// runPublicRecovery starts a node with the copy, and waits until a new service goes on after it.
+func (r *rehearsalRun) runPublicRecovery(ctx context.Context) (string, bool, error) {
+	if err := r.prepareNodeDir(); err != nil {
 		return "", false, err
 	}
-	n, err := start(r.Binary, r.Sandbox)
+	n, err := startNode(r.Binary, r.Sandbox)
 	if err != nil {
 		return "", false, err
 	}
 	r.node = n
-	if err := n.until(ctx, n.connect); err != nil {
+	if err := n.pollUntil(ctx, n.tryConnect); err != nil {
 		return "", false, err
 	}
-	if err := n.until(ctx, r.reaches("PartOfPublicNetwork")); err != nil {
+	if err := n.pollUntil(ctx, r.stateCondition("PartOfPublicNetwork")); err != nil {
 		return "", false, err
 	}
 	first := ledger.TxID{
@@ -62,8 +62,8 @@ func (r *run) public(ctx context.Context) (string, bool, error) {
 	return fmt.Sprintf("a node read the public ledger, and a service with a new identity continues after it with %s", first), false, nil
 }
 
-// configure writes the node's configuration, and copies the files that the node will change.
-func (r *run) configure() error {
+// prepareNodeDir writes the node's configuration, and copies the files that the node will change.
+func (r *rehearsalRun) prepareNodeDir() error {
 	c := r.report.Copy
 	from, err := filepath.Abs(c.Ledger)
 	if err != nil {
@@ -73,7 +73,7 @@ func (r *run) configure() error {
 	if err := os.Mkdir(own, 0o700); err != nil {
 		return err
 	}
-	if err := copyOpen(from, own); err != nil {
+	if err := copyUncommitted(from, own); err != nil {
 		return err
 	}
 	archives := []string{from}
@@ -100,7 +100,7 @@ func (r *run) configure() error {
 	text, err := json.MarshalIndent(map[string]any{
 		"network": map[string]any{
 			"node_to_node_interface": map[string]any{"bind_address": "127.0.0.1:0"},
-			"rpc_interfaces": map[string]any{rpc: map[string]any{
+			"rpc_interfaces": map[string]any{rpcInterface: map[string]any{
 				"bind_address": "127.0.0.1:0",
 				// for the list of the files of models
 				"enabled_operator_features": []string{"LedgerChunkRead"},
@@ -128,8 +128,9 @@ func (r *run) configure() error {
 	return os.WriteFile(filepath.Join(r.Sandbox, "config.json"), text, 0o600)
 }
 
-// copyOpen copies the files that are not committed, because a recovery cuts and renames them.
-func copyOpen(from, to string) error {
+// copyUncommitted copies the files that are not committed, because a recovery cuts and renames
+// them.
+func copyUncommitted(from, to string) error {
 	list, err := os.ReadDir(from)
 	if err != nil {
 		return err
@@ -155,13 +156,13 @@ func copyOpen(from, to string) error {
 	return nil
 }
 
-func start(binary, dir string) (*node, error) {
+func startNode(binary, dir string) (*nodeProcess, error) {
 	log, err := os.Create(filepath.Join(dir, "node.log"))
 	if err != nil {
 		return nil, err
 	}
 	defer log.Close() // the process has its own handle
-	n := &node{
+	n := &nodeProcess{
 		dir: dir, exited: make(chan struct{}),
 		cmd: exec.Command(binary, "node", "--config", "config.json"),
 	}
@@ -173,7 +174,7 @@ func start(binary, dir string) (*node, error) {
 	})
 	// With a process group of its own, the node gets no interrupt from the terminal. The rehearsal
 	// gets it, and ends the node.
-	n.cmd.SysProcAttr = ownGroup()
+	n.cmd.SysProcAttr = newProcessGroup()
 	if err := n.cmd.Start(); err != nil {
 		return nil, fmt.Errorf("starting the node: %w", err)
 	}
@@ -184,7 +185,7 @@ func start(binary, dir string) (*node, error) {
 	return n, nil
 }
 
-func (n *node) stop() error {
+func (n *nodeProcess) stop() error {
 	if n.Client != nil {
 		n.Close()
 	}
@@ -192,15 +193,16 @@ func (n *node) stop() error {
 	select {
 	case <-n.exited:
 		return nil
-	case <-time.After(stopLimit):
+	case <-time.After(stopTimeout):
 		_ = n.cmd.Process.Kill()
 		<-n.exited
 		return errors.New("the node did not stop in time and was killed")
 	}
 }
 
-// until calls done again and again until it returns true. It returns an error if the node ends.
-func (n *node) until(ctx context.Context, done func(context.Context) (bool, error)) error {
+// pollUntil calls done again and again until it returns true. It returns an error if the node ends.
+func (n *nodeProcess) pollUntil(ctx context.Context,
+	done func(context.Context) (bool, error)) error {
 	for {
 		ok, err := done(ctx)
 		if ok || err != nil {
@@ -208,16 +210,16 @@ func (n *node) until(ctx context.Context, done func(context.Context) (bool, erro
 		}
 		select {
 		case <-n.exited:
-			return fmt.Errorf("the node ended: %s", n.lastWords())
+			return fmt.Errorf("the node ended: %s", n.lastLogLine())
 		case <-ctx.Done():
 			return ctx.Err()
-		case <-time.After(poll):
+		case <-time.After(pollInterval):
 		}
 	}
 }
 
-// lastWords returns the last line of the node's log, which usually names the error.
-func (n *node) lastWords() string {
+// lastLogLine returns the last line of the node's log, which usually names the error.
+func (n *nodeProcess) lastLogLine() string {
 	line, err := textfile.LastLine(filepath.Join(n.dir, "node.log"))
 	if err != nil {
 		return err.Error()
@@ -225,9 +227,9 @@ func (n *node) lastWords() string {
 	return strings.TrimPrefix(line, "concordat: ")
 }
 
-// connect makes the client from the files that the node writes when it starts. It returns false
+// tryConnect makes the client from the files that the node writes when it starts. It returns false
 // while they are missing.
-func (n *node) connect(context.Context) (bool, error) {
+func (n *nodeProcess) tryConnect(context.Context) (bool, error) {
 	text, err := textfile.File(filepath.Join(n.dir, "rpc_addresses.json"), textfile.MaxText)
 	if err != nil {
 		return false, nil
@@ -240,13 +242,15 @@ func (n *node) connect(context.Context) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	n.Client, err = client.New(client.Options{URL: "https://" + addresses[rpc], ServiceCert: cert})
+	n.Client, err = client.New(client.Options{
+		URL: "https://" + addresses[rpcInterface], ServiceCert: cert,
+	})
 	return err == nil, err
 }
 
-// reaches returns a function that reports whether the node is in a state. It also reports the
-// node's progress.
-func (r *run) reaches(state string) func(context.Context) (bool, error) {
+// stateCondition returns a function that reports whether the node is in a state. It also reports
+// the node's progress.
+func (r *rehearsalRun) stateCondition(state string) func(context.Context) (bool, error) {
 	return func(ctx context.Context) (bool, error) {
 		var now struct {
 			State  string       `json:"state"`

@@ -82,7 +82,7 @@ func Survey(ctx context.Context, dirs []string, o Options) (*Plan, error) {
 	var copies []*Copy
 	seen := map[string]bool{}
 	for _, dir := range dirs {
-		c, err := survey(ctx, dir, &o)
+		c, err := surveyCopy(ctx, dir, &o)
 		if err != nil {
 			return nil, err
 		}
@@ -93,11 +93,11 @@ func Survey(ctx context.Context, dirs []string, o Options) (*Plan, error) {
 		copies = append(copies, c)
 	}
 	p := Choose(copies)
-	if err := p.compare(); err != nil {
+	if err := p.compareWithBest(); err != nil {
 		return nil, err
 	}
-	p.repairs()
-	p.warn(&o)
+	p.suggestRepairs()
+	p.addWarnings(&o)
 	return p, nil
 }
 
@@ -106,7 +106,7 @@ func Survey(ctx context.Context, dirs []string, o Options) (*Plan, error) {
 func Choose(copies []*Copy) *Plan {
 	p := &Plan{Copies: copies, Warnings: []string{}, Safe: true}
 	for _, c := range copies {
-		if c.Usable && (p.Best == nil || c.better(p.Best)) {
+		if c.Usable && (p.Best == nil || c.isBetterThan(p.Best)) {
 			p.Best = c
 		}
 	}
@@ -118,9 +118,9 @@ func Choose(copies []*Copy) *Plan {
 	return p
 }
 
-// better reports whether a copy is better than another one. Any ledger is better than a snapshot
-// alone, and a later service than an earlier one. Then the newest last signature decides.
-func (c *Copy) better(than *Copy) bool {
+// isBetterThan reports whether a copy is better than another one. Any ledger is better than a
+// snapshot alone, and a later service than an earlier one. Then the newest last signature decides.
+func (c *Copy) isBetterThan(than *Copy) bool {
 	if c.Alone != than.Alone {
 		return than.Alone
 	}
@@ -135,49 +135,49 @@ func (c *Copy) better(than *Copy) bool {
 func (p *Plan) warnOfServices(c *Copy) {
 	best := p.Best
 	if best.Services.Lacks(c.Services) {
-		p.alarm("%s has a service that was opened by a recovery, and the best copy lacks it: recover from a copy of that service, with its certificate, or members have to accept the loss", c.Ledger)
+		p.warnUnsafe("%s has a service that was opened by a recovery, and the best copy lacks it: recover from a copy of that service, with its certificate, or members have to accept the loss", c.Ledger)
 	}
 	if c.Left.Supersedes(best.Services) {
-		p.alarm("%s shows that a later service was opened, and the best copy lacks it: look for a copy of that service, or members have to accept the loss", c.Left.File)
+		p.warnUnsafe("%s shows that a later service was opened, and the best copy lacks it: look for a copy of that service, or members have to accept the loss", c.Left.File)
 	}
 	if at := c.Left.Signed[best.Services.Newest().Key]; lineage.Later(at, best.LastSigned) {
-		p.alarm("files that %s has set aside are signed up to %s, and the best copy up to %s: look for a copy that goes further", c.Ledger, at, best.LastSigned)
+		p.warnUnsafe("files that %s has set aside are signed up to %s, and the best copy up to %s: look for a copy that goes further", c.Ledger, at, best.LastSigned)
 	}
 }
 
-// warn adds the warnings that follow from all copies together.
-func (p *Plan) warn(o *Options) {
+// addWarnings adds the warnings that follow from all copies together.
+func (p *Plan) addWarnings(o *Options) {
 	switch {
 	case p.Best != nil:
 	case !slices.ContainsFunc(p.Copies, func(c *Copy) bool { return !c.Foreign() }):
-		p.alarm("the certificate given is that of another service: name the newest one of the service that wrote this ledger; its SHA-256 is %s", p.Copies[0].Service.Fingerprint)
+		p.warnUnsafe("the certificate given is that of another service: name the newest one of the service that wrote this ledger; its SHA-256 is %s", p.Copies[0].Service.Fingerprint)
 	default:
-		p.alarm("no copy can be used as it is: bring more copies, or repair one with files of another")
+		p.warnUnsafe("no copy can be used as it is: bring more copies, or repair one with files of another")
 	}
 	for _, c := range p.Copies {
-		p.warnOf(c)
+		p.warnOfCopy(c)
 	}
 	if p.Best == nil {
 		return
 	}
 	b := p.Best
-	if o.AtLeast != (ledger.TxID{}) && !b.holds(o.AtLeast) {
-		p.alarm("%s was committed, and the best copy does not hold it under a signature: look for a copy that does", o.AtLeast)
+	if o.AtLeast != (ledger.TxID{}) && !b.hasSignedTx(o.AtLeast) {
+		p.warnUnsafe("%s was committed, and the best copy does not hold it under a signature: look for a copy that does", o.AtLeast)
 	}
 	for _, r := range o.Roots {
 		p.warnOfRoot(b, r)
 	}
 	if b.Alone {
-		p.alarm("%s has no ledger: a recovery continues from the snapshot of %d, and everything after it is lost, with the history before it: look for any copy of the ledger; if there is none, recover from this snapshot", b.Dir, b.LastSigned.Seqno)
+		p.warnUnsafe("%s has no ledger: a recovery continues from the snapshot of %d, and everything after it is lost, with the history before it: look for any copy of the ledger; if there is none, recover from this snapshot", b.Dir, b.LastSigned.Seqno)
 	}
 	if s := b.Service; s != nil {
 		p.warnOfService(s, o)
 	}
 	if b.NodeSigned {
-		p.warnOfNode(b, o.NodeSignatures)
+		p.warnOfNodeSignature(b, o.NodeSignatures)
 	}
 	if b.needsSnapshot() && b.newestSnapshot() == nil {
-		p.alarm("the best copy begins with %d and there is no usable snapshot to begin from: bring the files from 1 on, or a snapshot of %d or later", b.First, b.First-1)
+		p.warnUnsafe("the best copy begins with %d and there is no usable snapshot to begin from: bring the files from 1 on, or a snapshot of %d or later", b.First, b.First-1)
 	}
 }
 
@@ -193,39 +193,39 @@ func (p *Plan) warnOfRoot(c *Copy, r *witness.Root) {
 	on, err := r.On(edges)
 	switch {
 	case r.ID.Seqno > c.LastSigned.Seqno:
-		p.alarm("%s verified the ledger up to %s, and the best copy lacks the transactions from %d on: take that follower's copy, or members have to accept the loss", who, r.ID, c.LastSigned.Seqno+1)
+		p.warnUnsafe("%s verified the ledger up to %s, and the best copy lacks the transactions from %d on: take that follower's copy, or members have to accept the loss", who, r.ID, c.LastSigned.Seqno+1)
 	case err != nil:
-		p.alarm("%s verified the ledger up to %s, and the best copy lacks the file to compare with: bring it (--archive)", who, r.ID)
+		p.warnUnsafe("%s verified the ledger up to %s, and the best copy lacks the file to compare with: bring it (--archive)", who, r.ID)
 	case !on:
-		p.alarm("%s verified the ledger up to %s, and the best copy has another history: take that follower's copy", who, r.ID)
+		p.warnUnsafe("%s verified the ledger up to %s, and the best copy has another history: take that follower's copy", who, r.ID)
 	}
 	for _, seen := range r.Checkpoints() {
 		if on, _ := seen.On(edges); !on || seen.ID.Seqno > c.LastSigned.Seqno {
-			p.alarm("%s knows more than it verified: %s, and the best copy lacks that: take a copy of that service, or members have to accept the loss", who, seen)
+			p.warnUnsafe("%s knows more than it verified: %s, and the best copy lacks that: take a copy of that service, or members have to accept the loss", who, seen)
 		}
 	}
 }
 
-func (p *Plan) alarm(format string, args ...any) {
+func (p *Plan) warnUnsafe(format string, args ...any) {
 	p.Safe = false
-	p.note(format, args...)
+	p.addNote(format, args...)
 }
 
-func (p *Plan) note(format string, args ...any) {
+func (p *Plan) addNote(format string, args ...any) {
 	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
 }
 
-func (p *Plan) warnOf(c *Copy) {
+func (p *Plan) warnOfCopy(c *Copy) {
 	if d := c.Divergence; d != nil {
 		p.warnOfFork(c, d)
 	}
 	if c != p.Best && p.Best != nil && c.Relation != Diverged &&
 		c.Committed > p.Best.LastSigned.Seqno {
-		p.alarm("%s names files that are committed up to %d, and the best copy is signed up to %s: repair that copy first, since what lies between would be lost", c.Ledger, c.Committed, p.Best.LastSigned)
+		p.warnUnsafe("%s names files that are committed up to %d, and the best copy is signed up to %s: repair that copy first, since what lies between would be lost", c.Ledger, c.Committed, p.Best.LastSigned)
 	}
 	for _, s := range c.Snapshots {
 		if s.proven && p.Best != nil && !p.Best.Alone && s.Evidence > p.Best.LastSigned.Seqno {
-			p.alarm("%s proves that transactions up to %d were committed, and the best copy is signed up to %s: look for a copy that goes further", s.Path, s.Evidence, p.Best.LastSigned)
+			p.warnUnsafe("%s proves that transactions up to %d were committed, and the best copy is signed up to %s: look for a copy that goes further", s.Path, s.Evidence, p.Best.LastSigned)
 		}
 	}
 }
@@ -234,38 +234,39 @@ func (p *Plan) warnOfFork(c *Copy, d *Divergence) {
 	committed := func(c *Copy) bool { return c.Committed >= d.Seqno }
 	switch best := p.Best; {
 	case d.Seqno == 1:
-		p.alarm("%s and %s are ledgers of different services: name the certificate of the one that is to be recovered, or leave the other out", c.Ledger, best.Ledger)
+		p.warnUnsafe("%s and %s are ledgers of different services: name the certificate of the one that is to be recovered, or leave the other out", c.Ledger, best.Ledger)
 	case committed(c) && committed(best):
-		p.alarm("%s and %s both call entries from %d on committed, and they differ: one of them is not what the service committed; find out by receipts which (--at-least), before anybody recovers", c.Ledger, best.Ledger, d.Seqno)
+		p.warnUnsafe("%s and %s both call entries from %d on committed, and they differ: one of them is not what the service committed; find out by receipts which (--at-least), before anybody recovers", c.Ledger, best.Ledger, d.Seqno)
 	case committed(c):
-		p.alarm("%s calls entries from %d on committed, and the best copy has others there: compare with receipts (--at-least) before anybody recovers", c.Ledger, d.Seqno)
+		p.warnUnsafe("%s calls entries from %d on committed, and the best copy has others there: compare with receipts (--at-least) before anybody recovers", c.Ledger, d.Seqno)
 	default:
-		p.note("%s went another way from %d on, which was never committed there: a primary wrote this part before another one was elected", c.Ledger, d.Seqno)
+		p.addNote("%s went another way from %d on, which was never committed there: a primary wrote this part before another one was elected", c.Ledger, d.Seqno)
 	}
 }
 
-// warnOfNode warns that the last signature of a copy is by a node alone, which proves less.
-func (p *Plan) warnOfNode(c *Copy, accepted bool) {
+// warnOfNodeSignature warns that the last signature of a copy is by a node alone, which proves
+// less.
+func (p *Plan) warnOfNodeSignature(c *Copy, accepted bool) {
 	text := "the service did not sign the best copy itself, as CCF before 6 never did"
 	if !c.OwnSigned.IsZero() {
 		text = fmt.Sprintf("the service itself signed the best copy up to %s only", c.OwnSigned)
 	}
 	text += ": a node did, and whoever had that node's key could have written it; compare with receipts that clients hold (--at-least)"
 	if accepted {
-		p.note("%s", text)
+		p.addNote("%s", text)
 	} else {
-		p.alarm("%s, and accept it with --accept-node-signatures", text)
+		p.warnUnsafe("%s, and accept it with --accept-node-signatures", text)
 	}
 }
 
 func (p *Plan) warnOfService(s *Service, o *Options) {
 	switch s.Status {
 	case "Opening":
-		p.note("the service was never opened: its members hold no shares, and its private state cannot be recovered")
+		p.addNote("the service was never opened: its members hold no shares, and its private state cannot be recovered")
 	case "Recovering", "WaitingForRecoveryShares":
-		p.note("the ledger ends in a recovery that did not end (status %s); it can be recovered from here all the same", s.Status)
+		p.addNote("the ledger ends in a recovery that did not end (status %s); it can be recovered from here all the same", s.Status)
 	}
 	if o.ServiceText != "" && o.ServiceText != s.Certificate && !s.Other {
-		p.note("the certificate given is of the same key as the ledger's newest one and is not the same text: members must name the newest as previous_service_identity")
+		p.addNote("the certificate given is of the same key as the ledger's newest one and is not the same text: members must name the newest as previous_service_identity")
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// service returns the folder and the last certificate of a recorded service.
-func service(t *testing.T, name string) (dir string, o Options) {
+// recordedService returns the folder and the last certificate of a recorded service.
+func recordedService(t *testing.T, name string) (dir string, o Options) {
 	t.Helper()
 	dir = fixture.Dir(t, "ccf-services", name)
 	text := fixture.File(t, dir, "common", "service_cert.pem")
@@ -29,22 +29,22 @@ func service(t *testing.T, name string) (dir string, o Options) {
 // notTheLast leaves out the last file of rollback_trio.
 func notTheLast(name string) bool { return name != "ledger_13-28.committed" }
 
-// damaged copies the ledger of a service, and flips a bit in the middle of one file.
-func damaged(t *testing.T, dir, name string) string {
-	bad := duplicate(t, dir, nil)
+// damagedCopy copies the ledger of a service, and flips a bit in the middle of one file.
+func damagedCopy(t *testing.T, dir, name string) string {
+	bad := copyLedger(t, dir, nil)
 	b := fixture.File(t, bad, name)
 	b[len(b)/2] ^= 4
 	fixture.Write(t, filepath.Join(bad, name), b)
 	return bad
 }
 
-// warns reports whether a warning has these words.
-func warns(p *Plan, words string) bool {
+// hasWarning reports whether a warning has these words.
+func hasWarning(p *Plan, words string) bool {
 	return strings.Contains(strings.Join(p.Warnings, "\n"), words)
 }
 
-// duplicate copies the ledger files of a service for which keep returns true.
-func duplicate(t *testing.T, dir string, keep func(name string) bool) string {
+// copyLedger copies the ledger files of a service for which keep returns true.
+func copyLedger(t *testing.T, dir string, keep func(name string) bool) string {
 	t.Helper()
 	from, to := filepath.Join(dir, "ledger"), t.TempDir()
 	list := fixture.Must(os.ReadDir(from))(t)
@@ -56,16 +56,16 @@ func duplicate(t *testing.T, dir string, keep func(name string) bool) string {
 	return to
 }
 
-func planOf(t *testing.T, o Options, dirs ...string) *Plan {
+func mustSurvey(t *testing.T, o Options, dirs ...string) *Plan {
 	t.Helper()
-	before := digests(t, dirs)
+	before := listDigests(t, dirs)
 	p := fixture.Must(Survey(context.Background(), dirs, o))(t)
-	fixture.Equal(t, digests(t, dirs), before, "the survey changed a copy")
+	fixture.Equal(t, listDigests(t, dirs), before, "the survey changed a copy")
 	return p
 }
 
-// digests lists the files of some folders with their sizes and digests.
-func digests(t *testing.T, dirs []string) string {
+// listDigests lists the files of some folders with their sizes and digests.
+func listDigests(t *testing.T, dirs []string) string {
 	t.Helper()
 	var all strings.Builder
 	for _, dir := range dirs {
@@ -87,8 +87,8 @@ func TestEveryRecordedServiceHasAPlan(t *testing.T) {
 		"owner_p256", "rollback_trio",
 	} {
 		t.Run(name, func(t *testing.T) {
-			dir, o := service(t, name)
-			p := planOf(t, o, dir)
+			dir, o := recordedService(t, name)
+			p := mustSurvey(t, o, dir)
 			if !p.Safe || p.Best == nil || len(p.Warnings) != 0 {
 				t.Fatalf("best %v, warnings %q", p.Best, p.Warnings)
 			}
@@ -109,11 +109,11 @@ func TestEveryRecordedServiceHasAPlan(t *testing.T) {
 // TestPrimaryThatWasVotedOut: such a primary signed entries that no other node has. The other copy
 // is shorter, but has a newer view, so it is the best one.
 func TestPrimaryThatWasVotedOut(t *testing.T) {
-	dir, o := service(t, "rollback_trio")
-	old := duplicate(t, dir, notTheLast)
+	dir, o := recordedService(t, "rollback_trio")
+	old := copyLedger(t, dir, notTheLast)
 	fixture.Write(t, filepath.Join(old, "ledger_13"),
 		fixture.File(t, dir, "ledger_old_primary", "ledger_13"))
-	p := planOf(t, o, old, filepath.Join(dir, "ledger"))
+	p := mustSurvey(t, o, old, filepath.Join(dir, "ledger"))
 	voted := p.Copies[0]
 	if p.Best != p.Copies[1] || voted.Relation != Diverged || !voted.Usable {
 		t.Fatalf("%+v", voted)
@@ -127,30 +127,30 @@ func TestPrimaryThatWasVotedOut(t *testing.T) {
 }
 
 // A copy without the last files is usable, and the survey counts the missing transactions.
-func TestBehind(t *testing.T) {
-	dir, o := service(t, "rollback_trio")
-	short := duplicate(t, dir, notTheLast)
-	p := planOf(t, o, short, dir)
+func TestCopyThatIsBehind(t *testing.T) {
+	dir, o := recordedService(t, "rollback_trio")
+	short := copyLedger(t, dir, notTheLast)
+	p := mustSurvey(t, o, short, dir)
 	if c := p.Copies[0]; c.Relation != Behind || c.Missing != 16 || c.LastSigned.Seqno != 12 ||
 		p.Best != p.Copies[1] || !p.Safe {
 		t.Errorf("%+v", c)
 	}
 	o.AtLeast = ledger.TxID{View: 3, Seqno: 27}
-	if p := planOf(t, o, short); p.Safe ||
-		!warns(p, "3.27 was committed") {
+	if p := mustSurvey(t, o, short); p.Safe ||
+		!hasWarning(p, "3.27 was committed") {
 		t.Errorf("%v %q", p.Safe, p.Warnings)
 	}
-	if p := planOf(t, o, short, dir); !p.Safe {
+	if p := mustSurvey(t, o, short, dir); !p.Safe {
 		t.Errorf("%q", p.Warnings)
 	}
 }
 
 // The survey names the place of a flipped bit, and the good file of the other copy.
-func TestDamage(t *testing.T) {
-	dir, o := service(t, "rollback_trio")
-	bad := damaged(t, dir, "ledger_8-12.committed")
+func TestDamagedCopy(t *testing.T) {
+	dir, o := recordedService(t, "rollback_trio")
+	bad := damagedCopy(t, dir, "ledger_8-12.committed")
 	file := filepath.Join(bad, "ledger_8-12.committed")
-	p := planOf(t, o, bad, dir)
+	p := mustSurvey(t, o, bad, dir)
 	c := p.Copies[0]
 	if c.Usable || c.File != file || c.Offset <= 0 || c.LastSigned.Seqno < 7 ||
 		c.LastSigned.Seqno > 12 || !strings.Contains(c.Reason, "ledger_8-12.committed") {
@@ -160,7 +160,7 @@ func TestDamage(t *testing.T) {
 		want) || !p.Safe {
 		t.Errorf("repair %q, safe %v", c.Repair, p.Safe)
 	}
-	if p := planOf(t, o, bad); p.Safe || p.Best != nil {
+	if p := mustSurvey(t, o, bad); p.Safe || p.Best != nil {
 		t.Errorf("a damaged copy alone: %+v", p)
 	}
 }
@@ -168,11 +168,11 @@ func TestDamage(t *testing.T) {
 // A damaged copy has committed entries that the best one lacks. The plan must warn before they are
 // lost.
 func TestDamagedCopyGoesFurther(t *testing.T) {
-	dir, o := service(t, "rollback_trio")
-	short := duplicate(t, dir, notTheLast)
-	bad := damaged(t, dir, "ledger_3-7.committed")
-	p := planOf(t, o, short, bad)
-	if p.Best != p.Copies[0] || p.Safe || !warns(p, "committed up to 28") ||
+	dir, o := recordedService(t, "rollback_trio")
+	short := copyLedger(t, dir, notTheLast)
+	bad := damagedCopy(t, dir, "ledger_3-7.committed")
+	p := mustSurvey(t, o, short, bad)
+	if p.Best != p.Copies[0] || p.Safe || !hasWarning(p, "committed up to 28") ||
 		p.Copies[1].Repair == "" {
 		t.Errorf("%+v %q", p.Copies[1], p.Warnings)
 	}
@@ -181,19 +181,19 @@ func TestDamagedCopyGoesFurther(t *testing.T) {
 // The unsigned end of an open file is dropped, and files of a recovery that did not end do not
 // count.
 func TestUnsignedEndAndUnfinishedRecovery(t *testing.T) {
-	dir, _ := service(t, "aborted_recovery")
+	dir, _ := recordedService(t, "aborted_recovery")
 	before := func(name string) bool {
 		n, _ := chunk.ParseName(name)
 		return n.First < 26
 	}
-	torn := duplicate(t, dir, before)
+	torn := copyLedger(t, dir, before)
 	fixture.Write(t, filepath.Join(torn, "ledger_26"),
 		fixture.File(t, dir, "midway", "0_torn_before_recovery", "ledger_26"))
-	aborted := duplicate(t, dir, before)
+	aborted := copyLedger(t, dir, before)
 	fixture.Write(t, filepath.Join(aborted, "ledger_26-31.committed.recovery"),
 		fixture.File(t, dir, "midway", "1_after_aborted_attempt",
 			"ledger_26-31.committed.recovery"))
-	p := planOf(t, Options{}, torn, aborted)
+	p := mustSurvey(t, Options{}, torn, aborted)
 	c, d := p.Copies[0], p.Copies[1]
 	if !c.Usable || c.LastSigned.Seqno != 25 || c.Dropped != 4 ||
 		!strings.Contains(c.Torn, "ledger_26, offset ") {
@@ -209,9 +209,9 @@ func TestUnsignedEndAndUnfinishedRecovery(t *testing.T) {
 }
 
 func TestForeignLedger(t *testing.T) {
-	dir, _ := service(t, "solo_js")
-	_, o := service(t, "trio_log")
-	p := planOf(t, o, dir)
+	dir, _ := recordedService(t, "solo_js")
+	_, o := recordedService(t, "trio_log")
+	p := mustSurvey(t, o, dir)
 	if p.Safe || p.Best != nil || !strings.Contains(p.Copies[0].Reason, "another service") ||
 		!p.Copies[0].Service.Other {
 		t.Errorf("%+v", p.Copies[0])
@@ -219,13 +219,13 @@ func TestForeignLedger(t *testing.T) {
 }
 
 func TestSnapshotNewerThanTheLedger(t *testing.T) {
-	dir, o := service(t, "solo_js")
+	dir, o := recordedService(t, "solo_js")
 	newest := ledger.Seqno(170)
-	short := duplicate(t, dir, func(name string) bool {
+	short := copyLedger(t, dir, func(name string) bool {
 		return strings.HasSuffix(name, ".committed") && !strings.Contains(name, "-17")
 	})
 	o.Snapshots = []string{filepath.Join(dir, "snapshots")}
-	p := planOf(t, o, short)
+	p := mustSurvey(t, o, short)
 	c := p.Copies[0]
 	if !c.Usable || c.Last >= newest {
 		t.Fatalf("%+v", c)
@@ -234,24 +234,24 @@ func TestSnapshotNewerThanTheLedger(t *testing.T) {
 		!strings.Contains(s.Reason, "newer than this copy") {
 		t.Errorf("%+v", s)
 	}
-	if p.Safe || !warns(p, "look for a copy that goes further") {
+	if p.Safe || !hasWarning(p, "look for a copy that goes further") {
 		t.Errorf("%q", p.Warnings)
 	}
 }
 
 // TestLedgerThatBeginsBehindASnapshot: such a ledger needs a snapshot, and is checked from there.
 func TestLedgerThatBeginsBehindASnapshot(t *testing.T) {
-	dir, o := service(t, "solo_js")
-	tail := duplicate(t, dir, func(name string) bool {
+	dir, o := recordedService(t, "solo_js")
+	tail := copyLedger(t, dir, func(name string) bool {
 		n, _ := chunk.ParseName(name)
 		return n.First > 60
 	})
-	p := planOf(t, o, tail)
+	p := mustSurvey(t, o, tail)
 	if p.Safe || p.Best != nil {
 		t.Errorf("without a snapshot: %+v", p.Copies[0])
 	}
 	o.Snapshots = []string{filepath.Join(dir, "snapshots")}
-	p = planOf(t, o, tail, dir)
+	p = mustSurvey(t, o, tail, dir)
 	c := p.Copies[0]
 	if !p.Safe || !c.Usable || c.Relation != Same || c.First != 61 || c.Shares == nil ||
 		p.Best != p.Copies[1] {
@@ -260,7 +260,7 @@ func TestLedgerThatBeginsBehindASnapshot(t *testing.T) {
 }
 
 func TestNamedTwiceAndEmpty(t *testing.T) {
-	dir, o := service(t, "solo_js")
+	dir, o := recordedService(t, "solo_js")
 	fixture.Fails(t,
 		fixture.Err(Survey(t.Context(), []string{dir, filepath.Join(dir, "ledger")}, o)),
 		"named twice")
@@ -277,7 +277,7 @@ func TestForgedCopies(t *testing.T) {
 		dir, _ := f.Folders(t)
 		cert := pki.Parse(t, f.ServiceCert)
 		o := Options{Service: cert, ServiceText: string(f.ServiceCert)}
-		if p := planOf(t, o, dir); p.Safe || len(p.Warnings) == 0 {
+		if p := mustSurvey(t, o, dir); p.Safe || len(p.Warnings) == 0 {
 			t.Errorf("%s: safe with warnings %q", f.Name, p.Warnings)
 		}
 	}
@@ -289,10 +289,10 @@ func TestLedgersThatNodesSigned(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-ledgers", "cose_flipflop_service")
 	cert := pki.Parse(t, fixture.File(t, dir, "common", "service_cert.pem"))
 	for _, accepted := range []bool{false, true} {
-		p := planOf(t, Options{Service: cert, NodeSignatures: accepted},
+		p := mustSurvey(t, Options{Service: cert, NodeSignatures: accepted},
 			filepath.Join(dir, "ledger"))
 		if p.Best == nil || p.Safe != accepted ||
-			!warns(p, "signed the best copy up to 2.44 only") {
+			!hasWarning(p, "signed the best copy up to 2.44 only") {
 			t.Errorf("accepted %t: safe %t, warnings %q", accepted, p.Safe, p.Warnings)
 		}
 	}
@@ -302,12 +302,12 @@ func TestLedgersThatNodesSigned(t *testing.T) {
 func TestNoRepairFromAnotherLedger(t *testing.T) {
 	mine, other := notary.New(t), notary.New(t)
 	for _, name := range []string{"ledger_5-7.committed", "ledger_1-2.committed"} {
-		bad := damaged(t, mine.Dir, name)
+		bad := damagedCopy(t, mine.Dir, name)
 		o := Options{Service: mine.Cert, ServiceText: string(mine.PEM), NodeSignatures: true}
-		if c := planOf(t, o, bad, other.Dir).Copies[0]; c.File == "" || c.Repair != "" {
+		if c := mustSurvey(t, o, bad, other.Dir).Copies[0]; c.File == "" || c.Repair != "" {
 			t.Errorf("%s is damaged (%s), and the plan says: %s", name, c.Reason, c.Repair)
 		}
-		if c := planOf(t, o, bad, other.Dir, mine.Dir).Copies[0]; !strings.Contains(c.Repair,
+		if c := mustSurvey(t, o, bad, other.Dir, mine.Dir).Copies[0]; !strings.Contains(c.Repair,
 			filepath.Join(mine.Dir, "ledger", name)) {
 			t.Errorf("%s is damaged, and the plan says: %s", name, c.Repair)
 		}
@@ -321,13 +321,13 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 	o := Options{Service: s.Cert, ServiceText: string(s.PEM), NodeSignatures: true}
 	s.Forged.Put(t, filepath.Join(s.Dir, "snapshots"))
 	// from the snapshot on
-	late := duplicate(t, s.Dir, func(name string) bool {
+	late := copyLedger(t, s.Dir, func(name string) bool {
 		n, _ := chunk.ParseName(name)
 		return n.First > s.True.Name.Seqno
 	})
 	s.Forged.Put(t, late)
 	for _, dir := range []string{s.Dir, late} {
-		p := planOf(t, o, dir)
+		p := mustSurvey(t, o, dir)
 		if c := p.Copies[0]; c.Snapshots[0].Usable ||
 			!strings.Contains(c.Snapshots[0].Reason, "about no snapshot") ||
 			c.Usable != (dir == s.Dir) || p.Safe != c.Usable {
@@ -335,7 +335,7 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 		}
 	}
 	s.True.Put(t, late)
-	if p := planOf(t, o, late); p.Best == nil || !p.Safe ||
+	if p := mustSurvey(t, o, late); p.Best == nil || !p.Safe ||
 		p.Best.newestSnapshot().Evidence != s.True.Name.Evidence {
 		t.Errorf("%+v, %q", p.Copies[0], p.Warnings)
 	}
@@ -344,11 +344,11 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 // Without any ledger, a service can be recovered from a snapshot. The plan names the loss. Any
 // ledger is better.
 func TestASnapshotAlone(t *testing.T) {
-	dir, o := service(t, "solo_js")
+	dir, o := recordedService(t, "solo_js")
 	left := t.TempDir()
 	fixture.Check(t, os.CopyFS(filepath.Join(left, "snapshots"),
 		os.DirFS(filepath.Join(dir, "snapshots"))))
-	p := planOf(t, o, left)
+	p := mustSurvey(t, o, left)
 	c := p.Copies[0]
 	if p.Best != c || !c.Alone || c.LastSigned.Seqno != 170 || c.Shares == nil || c.Service.Other {
 		t.Fatalf("%+v", c)
@@ -357,7 +357,7 @@ func TestASnapshotAlone(t *testing.T) {
 		"the snapshot of 170, and everything after it is lost") {
 		t.Errorf("%q", p.Warnings)
 	}
-	if p := planOf(t, o, left, dir); p.Best != p.Copies[1] || !p.Safe {
+	if p := mustSurvey(t, o, left, dir); p.Best != p.Copies[1] || !p.Safe {
 		t.Errorf("with a ledger: %+v, %q", p.Best, p.Warnings)
 	}
 }
@@ -377,7 +377,7 @@ func TestAStrayRowIsNoSignature(t *testing.T) {
 		}},
 	}
 	var c Copy
-	v := verifier{o: &Options{Service: cert}, copy: &c}
+	v := signatureVerifier{o: &Options{Service: cert}, copy: &c}
 	if err := v.VerifyPast(e.ID(), covering.Node.Root,
 		append(e.Public.Writes, stray)); err != nil || !c.NodeSigned {
 		t.Errorf("signed by a node alone: %t, %v", c.NodeSigned, err)

@@ -80,64 +80,64 @@ func (r *Report) Complete() bool {
 	return true
 }
 
-// run is a rehearsal under way.
-type run struct {
+// rehearsalRun is a rehearsal under way.
+type rehearsalRun struct {
 	*Rehearsal
-	report *Report
-	before string // names, sizes and times of the copy's files at the start
-	node   *node
+	report      *Report
+	filesBefore string // names, sizes and times of the copy's files at the start
+	node        *nodeProcess
 }
 
-// step is one step of a rehearsal. If it returns left, it was not fully rehearsed, and text says
-// why. Then all later steps are left out, too.
-type step struct {
+// rehearsalStep is one step of a rehearsal. If it returns left, it was not fully rehearsed, and
+// text says why. Then all later steps are left out, too.
+type rehearsalStep struct {
 	name string
-	do   func(*run, context.Context) (text string, left bool, err error)
+	run  func(*rehearsalRun, context.Context) (text string, left bool, err error)
 }
 
 // modelStep is only for services with models.
 const modelStep = "models"
 
-var steps = []step{
-	{"files", (*run).files},
-	{"public recovery", (*run).public},
-	{"members' votes", (*run).votes},
-	{"recovery shares", (*run).shares},
-	{"private recovery", (*run).private},
-	{modelStep, (*run).models},
+var steps = []rehearsalStep{
+	{"files", (*rehearsalRun).surveyFiles},
+	{"public recovery", (*rehearsalRun).runPublicRecovery},
+	{"members' votes", (*rehearsalRun).voteToOpen},
+	{"recovery shares", (*rehearsalRun).submitShares},
+	{"private recovery", (*rehearsalRun).awaitPrivateRecovery},
+	{modelStep, (*rehearsalRun).checkModelFiles},
 }
 
 // Run does a rehearsal. With an error, it returns the report of the steps up to there, too.
 func Run(ctx context.Context, o Rehearsal) (*Report, error) {
-	r := &run{Rehearsal: &o, report: &Report{}}
-	err := r.all(ctx)
+	r := &rehearsalRun{Rehearsal: &o, report: &Report{}}
+	err := r.runSteps(ctx)
 	if r.node != nil {
 		err = errors.Join(err, r.node.stop())
 	}
 	if r.report.Copy == nil {
 		return r.report, err
 	}
-	after, lieErr := lie(r.report.Copy.Ledger)
-	r.report.Untouched = lieErr == nil && after == r.before
+	after, statErr := listFileStats(r.report.Copy.Ledger)
+	r.report.Untouched = statErr == nil && after == r.filesBefore
 	if err == nil && !r.report.Untouched {
 		err = fmt.Errorf("%w: files in %s changed meanwhile: rehearse with a copy that nobody writes to", ErrFailed, r.report.Copy.Ledger)
 	}
-	return r.report, errors.Join(err, lieErr)
+	return r.report, errors.Join(err, statErr)
 }
 
-func (r *run) all(ctx context.Context) error {
-	why := ""
+func (r *rehearsalRun) runSteps(ctx context.Context) error {
+	skipReason := ""
 	for _, s := range steps {
 		if s.name == modelStep && len(r.report.Copy.Models) == 0 {
 			continue
 		}
-		if why != "" {
-			r.end(Step{Name: s.name, Outcome: NotRehearsed, Text: why})
+		if skipReason != "" {
+			r.recordStep(Step{Name: s.name, Outcome: NotRehearsed, Text: skipReason})
 			continue
 		}
 		began := time.Now()
-		text, left, err := s.do(r, ctx)
-		took := Step{
+		text, skipped, err := s.run(r, ctx)
+		result := Step{
 			Name: s.name, Outcome: Proven, Text: text, Seconds: time.Since(began).Seconds(),
 		}
 		switch {
@@ -146,32 +146,32 @@ func (r *run) all(ctx context.Context) error {
 		case r.report.Copy == nil: // the folder cannot be read, or has no copy
 			return err
 		case err != nil:
-			took.Outcome, took.Text = Failed, err.Error()
-			r.end(took)
+			result.Outcome, result.Text = Failed, err.Error()
+			r.recordStep(result)
 			return fmt.Errorf("%w at the %s: %w", ErrFailed, s.name, err)
-		case left:
-			took.Outcome, why = NotRehearsed, "it comes after what was left out"
+		case skipped:
+			result.Outcome, skipReason = NotRehearsed, "it comes after what was left out"
 		}
-		r.end(took)
+		r.recordStep(result)
 	}
 	return nil
 }
 
-func (r *run) end(s Step) {
+func (r *rehearsalRun) recordStep(s Step) {
 	r.report.Steps = append(r.report.Steps, s)
 	if r.OnStep != nil {
 		r.OnStep(s)
 	}
 }
 
-// files reads the copy as `recover plan` does.
-func (r *run) files(ctx context.Context) (string, bool, error) {
+// surveyFiles reads the copy as `recover plan` does.
+func (r *rehearsalRun) surveyFiles(ctx context.Context) (string, bool, error) {
 	p, err := Survey(ctx, []string{r.Dir}, r.Survey)
 	if err != nil {
 		return "", false, err
 	}
 	c := p.Copies[0]
-	if r.before, err = lie(c.Ledger); err != nil {
+	if r.filesBefore, err = listFileStats(c.Ledger); err != nil {
 		return "", false, err
 	}
 	r.report.Copy = c
@@ -186,8 +186,8 @@ func (r *run) files(ctx context.Context) (string, bool, error) {
 	return fmt.Sprintf("%d files are whole, and signed up to %s", c.Files, c.LastSigned), false, nil
 }
 
-// lie lists names, sizes and times of the files in a folder.
-func lie(dir string) (string, error) {
+// listFileStats lists names, sizes and times of the files in a folder.
+func listFileStats(dir string) (string, error) {
 	var text strings.Builder
 	err := filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
 		if err != nil || e.IsDir() {

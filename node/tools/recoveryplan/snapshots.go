@@ -35,11 +35,11 @@ func (c *Copy) findSnapshots(ctx context.Context, o *Options) error {
 	if filepath.Base(c.Ledger) == "ledger" {
 		dirs = append(dirs, filepath.Join(filepath.Dir(c.Ledger), "snapshots"))
 	}
-	paths, err := snapshots.Find(unique(append(dirs, o.Snapshots...)), 0)
+	paths, err := snapshots.Find(uniqueDirs(append(dirs, o.Snapshots...)), 0)
 	if err != nil {
 		return err
 	}
-	service, done := c.vouching(o), false
+	service, done := c.snapshotSigner(o), false
 	for _, path := range paths {
 		if err := ctx.Err(); err != nil {
 			return err
@@ -47,7 +47,7 @@ func (c *Copy) findSnapshots(ctx context.Context, o *Options) error {
 		name, _ := snapshot.ParseName(filepath.Base(path))
 		s := &Snapshot{Path: path, Seqno: name.Seqno, Evidence: name.Evidence}
 		if !done {
-			s.look(c, service)
+			s.loadAndVerify(c, service)
 			done = s.Usable
 		}
 		c.Snapshots = append(c.Snapshots, s)
@@ -55,9 +55,9 @@ func (c *Copy) findSnapshots(ctx context.Context, o *Options) error {
 	return nil
 }
 
-// vouching returns the certificate of the service that must have made the snapshots: the one that
-// the operator named, or else the one in the ledger. It returns nil if neither is known.
-func (c *Copy) vouching(o *Options) *x509.Certificate {
+// snapshotSigner returns the certificate of the service that must have made the snapshots: the one
+// that the operator named, or else the one in the ledger. It returns nil if neither is known.
+func (c *Copy) snapshotSigner(o *Options) *x509.Certificate {
 	if o.Service != nil || c.Service == nil {
 		return o.Service
 	}
@@ -68,7 +68,7 @@ func (c *Copy) vouching(o *Options) *x509.Certificate {
 	return cert
 }
 
-func unique(dirs []string) (out []string) {
+func uniqueDirs(dirs []string) (out []string) {
 	seen := map[string]bool{}
 	for _, d := range dirs {
 		if d = filepath.Clean(d); !seen[d] {
@@ -79,8 +79,8 @@ func unique(dirs []string) (out []string) {
 	return out
 }
 
-// look reads and checks one snapshot.
-func (s *Snapshot) look(c *Copy, service *x509.Certificate) {
+// loadAndVerify reads and checks one snapshot.
+func (s *Snapshot) loadAndVerify(c *Copy, service *x509.Certificate) {
 	s.Read = true
 	l, err := snapshots.Load(s.Path, 0)
 	if err == nil && service != nil {
@@ -121,14 +121,14 @@ func (c *Copy) newestSnapshot() *Snapshot {
 	return nil
 }
 
-// fill puts the tables that a survey reads into a state.
-func (s *Snapshot) fill(state *kv.Store) error {
-	var few []snapshot.Map
+// loadTablesInto puts the tables that a survey reads into a state.
+func (s *Snapshot) loadTablesInto(state *kv.Store) error {
+	var filtered []snapshot.Map
 	for _, m := range s.loaded.Snapshot.Maps {
-		if kept[m.Name] {
-			few = append(few, m)
+		if surveyTables[m.Name] {
+			filtered = append(filtered, m)
 		}
 	}
-	s.loaded.Snapshot.Maps = few
+	s.loaded.Snapshot.Maps = filtered
 	return s.loaded.Fill(state, nil)
 }

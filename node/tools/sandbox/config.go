@@ -44,7 +44,7 @@ func nodeConfig(command map[string]any, port int, delay, maxBody string) map[str
 		"command": command,
 		"node_certificate": map[string]any{"subject_alt_names": []string{
 			"iPAddress:127.0.0.1", "dNSName:localhost",
-		}, "initial_validity_days": keyDays},
+		}, "initial_validity_days": certValidityDays},
 		"ledger_signatures": map[string]any{"delay": delay},
 		"consensus": map[string]any{
 			"message_timeout": messageTimeout, "election_timeout": electionTimeout,
@@ -56,47 +56,48 @@ func nodeConfig(command map[string]any, port int, delay, maxBody string) map[str
 	}
 }
 
-// commonFile returns the name by which a node finds a file of the consortium.
-func (s *Sandbox) commonFile(name string) string {
+// commonPathForNode returns the name by which a node finds a file of the consortium.
+func (s *Sandbox) commonPathForNode(name string) string {
 	if s.opts.Enclave != nil { // it sees only its folder, which has a link
 		return filepath.Join(commonDir, name)
 	}
 	return filepath.Join("..", commonDir, name)
 }
 
-// foundingConfig returns the command of the first node.
-func (s *Sandbox) foundingConfig(string) (map[string]any, error) {
+// startCommand returns the command of the first node.
+func (s *Sandbox) startCommand(string) (map[string]any, error) {
 	var members []any
 	for i := range s.opts.Members {
 		members = append(members, map[string]any{
-			"certificate_file":           s.commonFile(fmt.Sprintf("member%d_cert.pem", i)),
-			"encryption_public_key_file": s.commonFile(fmt.Sprintf("member%d_enc_pubk.pem", i)),
+			"certificate_file": s.commonPathForNode(fmt.Sprintf("member%d_cert.pem", i)),
+			"encryption_public_key_file": s.commonPathForNode(fmt.Sprintf("member%d_enc_pubk.pem",
+				i)),
 		})
 	}
 	var files []string
 	for i, text := range s.opts.Constitution {
 		name := fmt.Sprintf("constitution%d.js", i)
-		if err := os.WriteFile(s.common(name), []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(s.commonPath(name), []byte(text), 0o644); err != nil {
 			return nil, err
 		}
-		files = append(files, s.commonFile(name))
+		files = append(files, s.commonPathForNode(name))
 	}
 	return map[string]any{
 		"type":                     "Start",
-		"service_certificate_file": s.commonFile("service_cert.pem"),
+		"service_certificate_file": s.commonPathForNode("service_cert.pem"),
 		"start": map[string]any{
 			"constitution_files": files, "members": members,
 			"service_configuration":                     map[string]any{"recovery_threshold": 1},
-			"initial_service_certificate_validity_days": keyDays,
+			"initial_service_certificate_validity_days": certValidityDays,
 		},
 	}, nil
 }
 
-// joiningConfig returns the command of every further node.
-func (s *Sandbox) joiningConfig(target string) map[string]any {
+// joinCommand returns the command of every further node.
+func (s *Sandbox) joinCommand(target string) map[string]any {
 	return map[string]any{
 		"type":                     "Join",
-		"service_certificate_file": s.commonFile("service_cert.pem"),
+		"service_certificate_file": s.commonPathForNode("service_cert.pem"),
 		"join": map[string]any{
 			"target_rpc_address": target, "retry_timeout": joinRetry, "follow_redirect": true,
 		},

@@ -42,16 +42,17 @@ func FindEnclave(program string) (*Enclave, error) {
 	prefix := filepath.Dir(filepath.Dir(ego))
 	e := &Enclave{
 		Program: program, Host: filepath.Join(prefix, "bin", "ego-host"),
-		Runtime:    filepath.Join(prefix, "share", "ego-enclave"),
-		Simulation: os.Getenv("OE_SIMULATION") == "1" || !slices.ContainsFunc(sgxDevices, exists),
+		Runtime: filepath.Join(prefix, "share", "ego-enclave"),
+		Simulation: os.Getenv("OE_SIMULATION") == "1" ||
+			!slices.ContainsFunc(sgxDevices, fileExists),
 	}
-	if !exists(e.Host) || !exists(e.Runtime) {
+	if !fileExists(e.Host) || !fileExists(e.Runtime) {
 		return nil, fmt.Errorf("%s lacks bin/ego-host or share/ego-enclave: put the folder bin of EGo's installation first on PATH", prefix)
 	}
 	return e, nil
 }
 
-func exists(name string) bool {
+func fileExists(name string) bool {
 	_, err := os.Stat(name)
 	return err == nil
 }

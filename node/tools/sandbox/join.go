@@ -31,14 +31,14 @@ type Joiner struct {
 	// Proposal is the path of a file with the proposal for members.
 	Proposal string
 	// Via is the address of a node that serves meanwhile.
-	Via string
-	box *Sandbox
+	Via     string
+	sandbox *Sandbox
 }
 
 // Join starts a node in the next free folder of a workspace. It writes the proposal that adds it to
 // the service: to trust it, and to remove the node that it replaces.
 func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
-	ctx, cancel := context.WithTimeout(ctx, startLimitOf(o.Enclave))
+	ctx, cancel := context.WithTimeout(ctx, nodeStartTimeout(o.Enclave))
 	defer cancel()
 	s := &Sandbox{opts: Options{
 		Workspace: o.Workspace, Nodes: MaxNodes, SignatureDelay: o.Delay, Binary: o.Binary,
@@ -46,16 +46,17 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 		Observe: o.Observe, Adjust: ServeFiles,
 	}}
 	var err error
-	if s.service, err = textfile.File(s.common("service_cert.pem"), textfile.MaxText); err != nil {
+	if s.serviceCert, err = textfile.File(s.commonPath("service_cert.pem"),
+		textfile.MaxText); err != nil {
 		return nil, fmt.Errorf("%s is no workspace of `concordat dev`: %w", o.Workspace, err)
 	}
-	if o.Enclave == nil && exists(filepath.Join(nodeDir(o.Workspace, 0), mountSource)) {
+	if o.Enclave == nil && fileExists(filepath.Join(nodeDir(o.Workspace, 0), mountSource)) {
 		return nil, fmt.Errorf("the nodes of %s run under EGo, and admit only their own code: name it with --enclave", o.Workspace)
 	}
-	if err := s.adopt(); err != nil {
+	if err := s.discoverNodes(); err != nil {
 		return nil, err
 	}
-	remove, err := s.replaced(ctx, o.Replaces)
+	remove, err := s.findReplacedID(ctx, o.Replaces)
 	if err != nil {
 		return nil, err
 	}
@@ -68,9 +69,9 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 	if n == nil {
 		return nil, err
 	}
-	j := &Joiner{Node: n, box: s, Via: via.URL, Proposal: filepath.Join(n.Dir, "trust.json")}
+	j := &Joiner{Node: n, sandbox: s, Via: via.URL, Proposal: filepath.Join(n.Dir, "trust.json")}
 	if err == nil {
-		err = j.propose(remove)
+		err = j.writeProposal(remove)
 	}
 	if err != nil {
 		return nil, errors.Join(err, j.Stop())
@@ -78,24 +79,24 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 	return j, nil
 }
 
-// adopt finds the nodes of the workspace. Another process started them, so a node counts as alive
-// if its address answers.
-func (s *Sandbox) adopt() error {
+// discoverNodes finds the nodes of the workspace. Another process started them, so a node counts as
+// alive if its address answers.
+func (s *Sandbox) discoverNodes() error {
 	entries, err := os.ReadDir(s.opts.Workspace)
 	if err != nil {
 		return err
 	}
 	count := 0
 	for _, e := range entries {
-		if k, ok := nodeOf(e.Name()); ok {
+		if k, ok := parseNodeDir(e.Name()); ok {
 			count = max(count, k+1)
 		}
 	}
 	for k := range count {
 		n := &Node{Index: k, Dir: nodeDir(s.opts.Workspace, k), exited: make(chan struct{})}
-		address, err := addressIn(n.Dir)
+		address, err := readRPCAddress(n.Dir)
 		n.URL = "https://" + address
-		if err != nil || !answers(address) {
+		if err != nil || !isListening(address) {
 			close(n.exited)
 		}
 		s.nodes = append(s.nodes, n)
@@ -103,12 +104,12 @@ func (s *Sandbox) adopt() error {
 	return nil
 }
 
-// replaced returns the id of the node to remove, "" for none.
-func (s *Sandbox) replaced(ctx context.Context, index int) (string, error) {
+// findReplacedID returns the id of the node to remove, "" for none.
+func (s *Sandbox) findReplacedID(ctx context.Context, index int) (string, error) {
 	if index < 0 {
 		return "", nil
 	}
-	if index >= len(s.nodes) || s.nodes[index].address() == "" {
+	if index >= len(s.nodes) || s.nodes[index].hostPort() == "" {
 		return "", fmt.Errorf("the workspace has no node %d that could be replaced", index)
 	}
 	via, err := s.Alive()
@@ -119,11 +120,12 @@ func (s *Sandbox) replaced(ctx context.Context, index int) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return idOf(ctx, c, s.nodes[index])
+	return lookupNodeID(ctx, c, s.nodes[index])
 }
 
-// propose writes the proposal. The certificate is valid from yesterday on, since clocks differ.
-func (j *Joiner) propose(remove string) error {
+// writeProposal writes the proposal. The certificate is valid from yesterday on, since clocks
+// differ.
+func (j *Joiner) writeProposal(remove string) error {
 	text, err := json.MarshalIndent(map[string]any{"actions": Replacement(j.ID, remove,
 		time.Now())}, "", "  ")
 	if err != nil {
@@ -136,7 +138,7 @@ func (j *Joiner) propose(remove string) error {
 func Replacement(trust, remove string, now time.Time) []Action {
 	list := []Action{{"transition_node_to_trusted", map[string]any{
 		"node_id": trust, "valid_from": now.Add(-24 * time.Hour).UTC().Format("060102150405Z"),
-		"validity_period_days": keyDays,
+		"validity_period_days": certValidityDays,
 	}}}
 	if remove != "" {
 		list = append(list, Action{"remove_node", map[string]any{"node_id": remove}})
@@ -145,10 +147,10 @@ func Replacement(trust, remove string, now time.Time) []Action {
 }
 
 // WaitPart waits until members trust the node.
-func (j *Joiner) WaitPart(ctx context.Context) error { return j.box.WaitPart(ctx, j.Node) }
+func (j *Joiner) WaitPart(ctx context.Context) error { return j.sandbox.WaitPart(ctx, j.Node) }
 
 // Stop ends the node.
 func (j *Joiner) Stop() error {
-	j.box.nodes = []*Node{j.Node}
-	return j.box.Stop()
+	j.sandbox.nodes = []*Node{j.Node}
+	return j.sandbox.Stop()
 }

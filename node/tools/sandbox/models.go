@@ -20,7 +20,7 @@ func (s *Sandbox) SetModel(ctx context.Context, name string, file []byte,
 	if err != nil {
 		return "", err
 	}
-	c, err := s.firstMemberAt(via)
+	c, err := s.firstMemberClient(via)
 	if err != nil {
 		return "", err
 	}
@@ -55,10 +55,10 @@ func (s *Sandbox) MemberIDs() (ids []string) {
 	return ids
 }
 
-// firstMemberAt returns a client of a node that shows the first member's certificate.
-func (s *Sandbox) firstMemberAt(n *Node) (*client.Client, error) {
-	cert, noCert := textfile.File(s.common("member0_cert.pem"), textfile.MaxText)
-	key, noKey := textfile.File(s.common("member0_privk.pem"), textfile.MaxText)
+// firstMemberClient returns a client of a node that shows the first member's certificate.
+func (s *Sandbox) firstMemberClient(n *Node) (*client.Client, error) {
+	cert, noCert := textfile.File(s.commonPath("member0_cert.pem"), textfile.MaxText)
+	key, noKey := textfile.File(s.commonPath("member0_privk.pem"), textfile.MaxText)
 	if err := errors.Join(noCert, noKey); err != nil {
 		return nil, err
 	}
@@ -66,5 +66,5 @@ func (s *Sandbox) firstMemberAt(n *Node) (*client.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	return client.New(client.Options{URL: n.URL, ServiceCert: s.service, Identity: identity})
+	return client.New(client.Options{URL: n.URL, ServiceCert: s.serviceCert, Identity: identity})
 }

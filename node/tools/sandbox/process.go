@@ -50,20 +50,20 @@ func (n *Node) Alive() bool {
 // Err returns how the process ended. Call it only after that.
 func (n *Node) Err() error { return n.err }
 
-func (n *Node) address() string { return strings.TrimPrefix(n.URL, "https://") }
+func (n *Node) hostPort() string { return strings.TrimPrefix(n.URL, "https://") }
 
-// launch writes the next node's configuration and starts the process.
-func (s *Sandbox) launch(command func(dir string) (map[string]any, error)) (*Node, error) {
+// launchNode writes the next node's configuration and starts the process.
+func (s *Sandbox) launchNode(command func(dir string) (map[string]any, error)) (*Node, error) {
 	index := len(s.nodes)
 	n := &Node{Index: index, Dir: nodeDir(s.opts.Workspace, index), exited: make(chan struct{})}
 	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	special, err := command(n.Dir)
+	commandConfig, err := command(n.Dir)
 	if err != nil {
 		return nil, err
 	}
-	if err := writeConfig(n.Dir, nodeConfig(special, s.port(index), s.opts.SignatureDelay,
+	if err := writeConfig(n.Dir, nodeConfig(commandConfig, s.nodePort(index), s.opts.SignatureDelay,
 		s.opts.MaxBody), func(doc map[string]any) {
 		if s.opts.Adjust != nil {
 			s.opts.Adjust(index, doc)
@@ -71,20 +71,20 @@ func (s *Sandbox) launch(command func(dir string) (map[string]any, error)) (*Nod
 	}); err != nil {
 		return nil, err
 	}
-	if n.cmd, err = s.command(n.Dir); err != nil {
+	if n.cmd, err = s.nodeCommand(n.Dir); err != nil {
 		return nil, err
 	}
-	if err := s.run(n); err != nil {
+	if err := s.startProcess(n); err != nil {
 		return nil, err
 	}
 	s.nodes = append(s.nodes, n)
 	return n, nil
 }
 
-// command returns the command of the node in a folder.
-func (s *Sandbox) command(dir string) (*exec.Cmd, error) {
+// nodeCommand returns the command of the node in a folder.
+func (s *Sandbox) nodeCommand(dir string) (*exec.Cmd, error) {
 	if s.opts.Enclave == nil {
-		return exec.Command(s.opts.Binary, s.arguments()...), nil
+		return exec.Command(s.opts.Binary, s.nodeArgs()...), nil
 	}
 	if err := os.Symlink(filepath.Join("..", commonDir), filepath.Join(dir, commonDir)); err != nil {
 		return nil, err
@@ -95,16 +95,16 @@ func (s *Sandbox) command(dir string) (*exec.Cmd, error) {
 // eventsFD is the number of the first file in exec.Cmd.ExtraFiles, in the new process.
 const eventsFD = "3"
 
-// arguments returns the command line of a node, or of one that reports its requests.
-func (s *Sandbox) arguments() []string {
+// nodeArgs returns the command line of a node, or of one that reports its requests.
+func (s *Sandbox) nodeArgs() []string {
 	if s.opts.Observe == nil {
 		return []string{"node", "--config", configFile}
 	}
 	return []string{"dev", "node", "--config", configFile, "--events", eventsFD}
 }
 
-// observe gives the process a pipe for its events. Call started when the process has it.
-func (s *Sandbox) observe(n *Node) (started func(), err error) {
+// attachEventPipe gives the process a pipe for its events. Call started when the process has it.
+func (s *Sandbox) attachEventPipe(n *Node) (started func(), err error) {
 	if s.opts.Observe == nil || s.opts.Enclave != nil {
 		return func() {}, nil
 	}
@@ -122,16 +122,16 @@ func (s *Sandbox) observe(n *Node) (started func(), err error) {
 	return func() { _ = w.Close() }, nil
 }
 
-func (s *Sandbox) port(node int) int {
+func (s *Sandbox) nodePort(node int) int {
 	if s.opts.Port == 0 {
 		return 0
 	}
 	return s.opts.Port + node - s.firstPort
 }
 
-// run starts the process. A single node writes to the caller's log. Of several, each has its own
-// file, since mixed lines would be hard to read.
-func (s *Sandbox) run(n *Node) error {
+// startProcess starts the process. A single node writes to the caller's log. Of several, each has
+// its own file, since mixed lines would be hard to read.
+func (s *Sandbox) startProcess(n *Node) error {
 	n.cmd.Dir = n.Dir
 	n.cmd.Stdout, n.cmd.Stderr = s.opts.NodeLog, s.opts.NodeLog
 	if s.logsToFile() {
@@ -142,7 +142,7 @@ func (s *Sandbox) run(n *Node) error {
 		defer log.Close() // the process has its own copy
 		n.cmd.Stdout, n.cmd.Stderr = log, log
 	}
-	started, err := s.observe(n)
+	started, err := s.attachEventPipe(n)
 	if err != nil {
 		return err
 	}
@@ -161,10 +161,10 @@ func (s *Sandbox) run(n *Node) error {
 	return nil
 }
 
-// toldToStop reports whether a signal that asks a process to end has ended it. At a terminal a node
-// gets two signals, one from the terminal and one from here. One may arrive before or after the
-// node handles them.
-func toldToStop(err error) bool {
+// isStopSignalExit reports whether a signal that asks a process to end has ended it. At a terminal
+// a node gets two signals, one from the terminal and one from here. One may arrive before or after
+// the node handles them.
+func isStopSignalExit(err error) bool {
 	var e *exec.ExitError
 	if !errors.As(err, &e) {
 		return false
@@ -174,17 +174,17 @@ func toldToStop(err error) bool {
 		status.Signal())
 }
 
-// connect waits for the node's address, and learns its id if the service knows it already.
-func (s *Sandbox) connect(ctx context.Context, n *Node) error {
-	return s.until(ctx, n, "write its addresses", func() bool {
-		address, err := addressIn(n.Dir)
+// awaitAddress waits for the node's address, and learns its id if the service knows it already.
+func (s *Sandbox) awaitAddress(ctx context.Context, n *Node) error {
+	return s.pollUntil(ctx, n, "write its addresses", func() bool {
+		address, err := readRPCAddress(n.Dir)
 		n.URL = "https://" + address
 		return err == nil
 	})
 }
 
-// addressIn returns the address at which the node of a folder serves clients.
-func addressIn(dir string) (string, error) {
+// readRPCAddress returns the address at which the node of a folder serves clients.
+func readRPCAddress(dir string) (string, error) {
 	b, err := textfile.File(filepath.Join(dir, addressesFile), textfile.MaxText)
 	if err != nil {
 		return "", err
@@ -230,9 +230,9 @@ func Group(ctx context.Context, c *client.Client) ([]Member, error) {
 	return out, nil
 }
 
-// idOf returns the id of a node, if the service knows it and it is not retired. The id comes from
-// the node's certificate: its port may be that of a dead node, whose row is still there.
-func idOf(ctx context.Context, c *client.Client, n *Node) (string, error) {
+// lookupNodeID returns the id of a node, if the service knows it and it is not retired. The id
+// comes from the node's certificate: its port may be that of a dead node, whose row is still there.
+func lookupNodeID(ctx context.Context, c *client.Client, n *Node) (string, error) {
 	text, err := textfile.File(filepath.Join(n.Dir, certFile), textfile.MaxText)
 	if err != nil {
 		return "", err
@@ -250,7 +250,7 @@ func idOf(ctx context.Context, c *client.Client, n *Node) (string, error) {
 			return m.ID, nil
 		}
 	}
-	return "", fmt.Errorf("the service knows no node at %s", n.address())
+	return "", fmt.Errorf("the service knows no node at %s", n.hostPort())
 }
 
 func (s *Sandbox) waitReady(ctx context.Context, n *Node, path string) error {
@@ -258,12 +258,12 @@ func (s *Sandbox) waitReady(ctx context.Context, n *Node, path string) error {
 	if err != nil {
 		return err
 	}
-	err = s.until(ctx, n, "answer "+path, func() bool {
+	err = s.pollUntil(ctx, n, "answer "+path, func() bool {
 		a, err := c.Do(ctx, http.MethodGet, path, nil, nil)
 		return err == nil && a.Status == http.StatusNoContent
 	})
 	if err == nil && n.ID == "" {
-		n.ID, err = idOf(ctx, c, n)
+		n.ID, err = lookupNodeID(ctx, c, n)
 	}
 	return err
 }
@@ -271,17 +271,17 @@ func (s *Sandbox) waitReady(ctx context.Context, n *Node, path string) error {
 // ErrNotInTime means that the node is alive, but was not ready in time.
 var ErrNotInTime = errors.New("in time")
 
-// until polls a condition while the node is alive.
-func (s *Sandbox) until(ctx context.Context, n *Node, what string, done func() bool) error {
+// pollUntil polls a condition while the node is alive.
+func (s *Sandbox) pollUntil(ctx context.Context, n *Node, what string, done func() bool) error {
 	for !done() {
 		select {
 		case <-n.exited:
 			return fmt.Errorf("node %d ended before it could %s; its log says why%s",
-				n.Index, what, s.logOf(n))
+				n.Index, what, s.logHint(n))
 		case <-ctx.Done():
 			return fmt.Errorf("node %d did not %s %w; its log may say why%s", n.Index, what,
-				ErrNotInTime, s.logOf(n))
-		case <-time.After(poll):
+				ErrNotInTime, s.logHint(n))
+		case <-time.After(pollInterval):
 		}
 	}
 	return nil
@@ -289,8 +289,8 @@ func (s *Sandbox) until(ctx context.Context, n *Node, what string, done func() b
 
 func (s *Sandbox) logsToFile() bool { return s.opts.Nodes > 1 || s.opts.NodeLog == nil }
 
-// logOf returns the path of the log and its last line, which usually has the reason.
-func (s *Sandbox) logOf(n *Node) string {
+// logHint returns the path of the log and its last line, which usually has the reason.
+func (s *Sandbox) logHint(n *Node) string {
 	if !s.logsToFile() {
 		return ""
 	}
@@ -324,15 +324,15 @@ func (s *Sandbox) Standing(ctx context.Context) (voters, reached int, err error)
 			continue
 		}
 		voters++
-		if answers(m.Address) {
+		if isListening(m.Address) {
 			reached++
 		}
 	}
 	return voters, reached, err
 }
 
-// answers reports whether a process listens at an address.
-func answers(address string) bool {
+// isListening reports whether a process listens at an address.
+func isListening(address string) bool {
 	c, err := net.DialTimeout("tcp", address, time.Second)
 	if err != nil {
 		return false

@@ -21,19 +21,19 @@ import (
 	"concordat/node/client"
 )
 
-// yes is the ballot of every member of a sandbox.
-const yes = "export function vote(proposal, proposerId) { return true; }"
+// approveBallot is the ballot of every member of a sandbox.
+const approveBallot = "export function vote(proposal, proposerId) { return true; }"
 
 // MaxNodes is the largest number of nodes in a sandbox.
 const MaxNodes = 7
 
 // Limits of a start, for each node.
 const (
-	startLimit = 30 * time.Second
-	// enclaveStartLimit is longer, since EGo first adds each page of the enclave's memory.
-	enclaveStartLimit = 10 * time.Minute
-	stopLimit         = 15 * time.Second
-	poll              = 20 * time.Millisecond
+	startTimeout = 30 * time.Second
+	// enclaveStartTimeout is longer, since EGo first adds each page of the enclave's memory.
+	enclaveStartTimeout = 10 * time.Minute
+	stopTimeout         = 15 * time.Second
+	pollInterval        = 20 * time.Millisecond
 )
 
 // Options configure a sandbox.
@@ -63,11 +63,11 @@ type Options struct {
 
 // Sandbox is a running service.
 type Sandbox struct {
-	opts    Options
-	nodes   []*Node
-	members []*client.Member
-	app     *bundle.Bundle // deployed when the service opens; nil for none
-	service []byte         // its certificate
+	opts        Options
+	nodes       []*Node
+	members     []*client.Member
+	app         *bundle.Bundle // deployed when the service opens; nil for none
+	serviceCert []byte         // its certificate
 	// observers run Options.Observe.
 	observers sync.WaitGroup
 	// firstPort is the index of the node that has Options.Port.
@@ -96,7 +96,8 @@ func Start(ctx context.Context, o Options) (*Sandbox, error) {
 	if earlier == nil {
 		o.Progress("a new service: the last one in %s, with its ledger and keys, is deleted (--workspace keeps several)", o.Workspace)
 	}
-	o.Progress("making keys for %s and %s", count(o.Members, "member"), count(o.Users, "user"))
+	o.Progress("making keys for %s and %s", formatCount(o.Members, "member"),
+		formatCount(o.Users, "user"))
 	if err := s.makeKeys(); err != nil {
 		return nil, err
 	}
@@ -106,31 +107,31 @@ func Start(ctx context.Context, o Options) (*Sandbox, error) {
 	return s, nil
 }
 
-func startLimitOf(e *Enclave) time.Duration {
+func nodeStartTimeout(e *Enclave) time.Duration {
 	if e != nil {
-		return enclaveStartLimit
+		return enclaveStartTimeout
 	}
-	return startLimit
+	return startTimeout
 }
 
-// count returns a number and a noun, in the right form.
-func count(n int, of string) string {
+// formatCount returns a number and a noun, in the right form.
+func formatCount(n int, noun string) string {
 	if n == 1 {
-		return "1 " + of
+		return "1 " + noun
 	}
-	return fmt.Sprintf("%d %ss", n, of)
+	return fmt.Sprintf("%d %ss", n, noun)
 }
 
 // setUp does the operators' work first, then the consortium's.
 func (s *Sandbox) setUp(ctx context.Context) error {
-	timeout := time.Duration(s.opts.Nodes) * startLimitOf(s.opts.Enclave)
+	timeout := time.Duration(s.opts.Nodes) * nodeStartTimeout(s.opts.Enclave)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := s.found(ctx); err != nil {
+	if err := s.startFirstNode(ctx); err != nil {
 		return err
 	}
 	for range s.opts.Nodes - 1 {
-		if err := s.grow(ctx); err != nil {
+		if err := s.addTrustedNode(ctx); err != nil {
 			return err
 		}
 	}
@@ -148,7 +149,7 @@ func (s *Sandbox) setUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s.opts.Progress("proposing and voting: %s", count(len(actions), "action"))
+	s.opts.Progress("proposing and voting: %s", formatCount(len(actions), "action"))
 	if err := s.Pass(ctx, s.nodes[0], actions...); err != nil {
 		return err
 	}
@@ -160,25 +161,26 @@ func (s *Sandbox) setUp(ctx context.Context) error {
 	return nil
 }
 
-// found starts the first node, which founds the service.
-func (s *Sandbox) found(ctx context.Context) error {
+// startFirstNode starts the first node, which founds the service.
+func (s *Sandbox) startFirstNode(ctx context.Context) error {
 	s.opts.Progress("starting the node")
-	n, err := s.launch(s.foundingConfig)
+	n, err := s.launchNode(s.startCommand)
 	if err != nil {
 		return err
 	}
-	if err := s.connect(ctx, n); err != nil {
+	if err := s.awaitAddress(ctx, n); err != nil {
 		return err
 	}
-	if s.service, err = textfile.File(s.common("service_cert.pem"), textfile.MaxText); err != nil {
+	if s.serviceCert, err = textfile.File(s.commonPath("service_cert.pem"),
+		textfile.MaxText); err != nil {
 		return err
 	}
 	s.URL = n.URL
 	return s.waitReady(ctx, n, "/node/ready/gov")
 }
 
-// grow starts one more node. The service is not open yet, so it trusts the node at once.
-func (s *Sandbox) grow(ctx context.Context) error {
+// addTrustedNode starts one more node. The service is not open yet, so it trusts the node at once.
+func (s *Sandbox) addTrustedNode(ctx context.Context) error {
 	n, err := s.Add(ctx, s.nodes[0])
 	if err != nil {
 		return err
@@ -190,21 +192,21 @@ func (s *Sandbox) grow(ctx context.Context) error {
 // Pending if the service is open.
 func (s *Sandbox) Add(ctx context.Context, via *Node) (*Node, error) {
 	s.opts.Progress("starting node %d, which joins", len(s.nodes))
-	n, err := s.launch(func(dir string) (map[string]any, error) {
-		return s.joiningConfig(via.address()), nil
+	n, err := s.launchNode(func(dir string) (map[string]any, error) {
+		return s.joinCommand(via.hostPort()), nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	if err := s.connect(ctx, n); err != nil {
+	if err := s.awaitAddress(ctx, n); err != nil {
 		return n, err
 	}
 	c, err := s.ClientAt(via)
 	if err != nil {
 		return n, err
 	}
-	return n, s.until(ctx, n, "join", func() bool {
-		n.ID, _ = idOf(ctx, c, n)
+	return n, s.pollUntil(ctx, n, "join", func() bool {
+		n.ID, _ = lookupNodeID(ctx, c, n)
 		return n.ID != ""
 	})
 }
@@ -216,7 +218,7 @@ func (s *Sandbox) WaitPart(ctx context.Context, n *Node) error {
 	if err != nil {
 		return err
 	}
-	return s.until(ctx, n, "become part of the network", func() bool {
+	return s.pollUntil(ctx, n, "become part of the network", func() bool {
 		var state struct{ State string }
 		return c.GetJSON(ctx, "/node/state", &state) == nil && state.State == "PartOfNetwork"
 	})
@@ -232,7 +234,8 @@ type Action struct {
 func (s *Sandbox) openingActions() ([]Action, error) {
 	var list []Action
 	for i := range s.opts.Users {
-		cert, err := textfile.File(s.common(fmt.Sprintf("user%d_cert.pem", i)), textfile.MaxText)
+		cert, err := textfile.File(s.commonPath(fmt.Sprintf("user%d_cert.pem", i)),
+			textfile.MaxText)
 		if err != nil {
 			return nil, err
 		}
@@ -242,7 +245,9 @@ func (s *Sandbox) openingActions() ([]Action, error) {
 		list = append(list, appAction(s.app))
 	}
 	return append(list, Action{
-		"transition_service_to_open", map[string]any{"next_service_identity": string(s.service)},
+		"transition_service_to_open", map[string]any{
+			"next_service_identity": string(s.serviceCert),
+		},
 	}), nil
 }
 
@@ -267,7 +272,7 @@ func (s *Sandbox) Pass(ctx context.Context, via *Node, actions ...Action) error 
 		if p.State != "Open" {
 			break
 		}
-		if p, err = c.Vote(ctx, m, p.ID, yes); err != nil {
+		if p, err = c.Vote(ctx, m, p.ID, approveBallot); err != nil {
 			return fmt.Errorf("voting: %w", err)
 		}
 	}
@@ -301,7 +306,7 @@ func (s *Sandbox) Alive() (*Node, error) {
 
 // ClientAt returns a client of a node.
 func (s *Sandbox) ClientAt(n *Node) (*client.Client, error) {
-	return client.New(client.Options{URL: n.URL, ServiceCert: s.service})
+	return client.New(client.Options{URL: n.URL, ServiceCert: s.serviceCert})
 }
 
 // Stop ends all nodes and waits for them. It returns why a node ended badly. It ignores nodes that
@@ -312,19 +317,19 @@ func (s *Sandbox) Stop() error {
 	for _, n := range s.nodes {
 		if n.Alive() {
 			live = append(live, n)
-			s.interrupt(n)
+			s.requestStop(n)
 		}
 	}
-	late := time.NewTimer(stopLimit)
-	defer late.Stop()
+	deadline := time.NewTimer(stopTimeout)
+	defer deadline.Stop()
 	for _, n := range live {
 		select {
 		case <-n.exited:
-			if !toldToStop(n.err) {
+			if !isStopSignalExit(n.err) {
 				errs = append(errs, n.err)
 			}
-		case <-late.C:
-			late.Reset(0) // the same for the other nodes
+		case <-deadline.C:
+			deadline.Reset(0) // the same for the other nodes
 			_ = n.cmd.Process.Kill()
 			<-n.exited
 			errs = append(errs, fmt.Errorf("node %d did not stop in time and was killed", n.Index))
@@ -334,8 +339,8 @@ func (s *Sandbox) Stop() error {
 	return errors.Join(errs...)
 }
 
-// interrupt asks a node to stop.
-func (s *Sandbox) interrupt(n *Node) {
+// requestStop asks a node to stop.
+func (s *Sandbox) requestStop(n *Node) {
 	if s.opts.Enclave != nil {
 		stopEnclave(n)
 		return
@@ -343,6 +348,6 @@ func (s *Sandbox) interrupt(n *Node) {
 	_ = n.cmd.Process.Signal(os.Interrupt)
 }
 
-func (s *Sandbox) common(name string) string {
+func (s *Sandbox) commonPath(name string) string {
 	return filepath.Join(s.opts.Workspace, commonDir, name)
 }

@@ -24,15 +24,15 @@ const (
 	nodePrefix = "sandbox_"
 )
 
-// keyDays is the validity of the certificates made here.
-const keyDays = 365
+// certValidityDays is the validity of the certificates made here.
+const certValidityDays = 365
 
 func nodeDir(workspace string, node int) string {
 	return filepath.Join(workspace, nodePrefix+strconv.Itoa(node))
 }
 
-// nodeOf returns the node that a folder of the workspace belongs to.
-func nodeOf(name string) (int, bool) {
+// parseNodeDir returns the node that a folder of the workspace belongs to.
+func parseNodeDir(name string) (int, bool) {
 	number, ok := strings.CutPrefix(name, nodePrefix)
 	n, err := strconv.Atoi(number)
 	return n, ok && err == nil && n >= 0 && strconv.Itoa(n) == number
@@ -50,10 +50,10 @@ func claimWorkspace(dir string) error {
 	}
 	entries = slices.DeleteFunc(entries, textfile.OfVolume)
 	for _, e := range entries {
-		if _, ok := nodeOf(e.Name()); !ok && e.Name() != commonDir {
+		if _, ok := parseNodeDir(e.Name()); !ok && e.Name() != commonDir {
 			return fmt.Errorf("workspace %s holds %s, which no sandbox made: name another --workspace", dir, e.Name())
 		}
-		if pid, address := running(filepath.Join(dir, e.Name())); pid != 0 {
+		if pid, address := findRunningNode(filepath.Join(dir, e.Name())); pid != 0 {
 			return fmt.Errorf("workspace %s is in use by the node at %s (PID %d): stop that service, or name another --workspace, and another --http-port", dir, address, pid)
 		}
 	}
@@ -65,26 +65,26 @@ func claimWorkspace(dir string) error {
 	return os.MkdirAll(filepath.Join(dir, commonDir), 0o755)
 }
 
-// running returns the process and address of the node that serves from a folder; 0 for none. A
-// killed node leaves both files. Another process may have its number or its port by now, but hardly
-// both.
-func running(dir string) (pid int, address string) {
+// findRunningNode returns the process and address of the node that serves from a folder; 0 for
+// none. A killed node leaves both files. Another process may have its number or its port by now,
+// but hardly both.
+func findRunningNode(dir string) (pid int, address string) {
 	text, err := textfile.File(filepath.Join(dir, pidFile), textfile.MaxText)
 	if err != nil {
 		return 0, ""
 	}
 	pid, err = strconv.Atoi(string(text))
-	if err != nil || pid <= 0 || ended(pid) {
+	if err != nil || pid <= 0 || hasExited(pid) {
 		return 0, ""
 	}
-	if address, err = addressIn(dir); err != nil || !answers(address) {
+	if address, err = readRPCAddress(dir); err != nil || !isListening(address) {
 		return 0, ""
 	}
 	return pid, address
 }
 
-// ended reports whether no process has this number. A system that cannot tell has one.
-func ended(pid int) bool {
+// hasExited reports whether no process has this number. A system that cannot tell has one.
+func hasExited(pid int) bool {
 	p, err := os.FindProcess(pid)
 	return err != nil || errors.Is(p.Signal(syscall.Signal(0)), os.ErrProcessDone)
 }
@@ -92,7 +92,7 @@ func ended(pid int) bool {
 func (s *Sandbox) makeKeys() error {
 	for i := range s.opts.Members {
 		name := fmt.Sprintf("member%d", i)
-		m, err := keys.NewMember(rand.Reader, name, keys.Days(time.Now(), keyDays))
+		m, err := keys.NewMember(rand.Reader, name, keys.Days(time.Now(), certValidityDays))
 		if err != nil {
 			return err
 		}
@@ -100,7 +100,7 @@ func (s *Sandbox) makeKeys() error {
 			"_cert.pem": m.Cert, "_privk.pem": m.Key, "_enc_privk.pem": m.EncryptionKey,
 			"_enc_pubk.pem": m.EncryptionPublic,
 		}
-		if err := s.write(name, files); err != nil {
+		if err := s.writeKeyFiles(name, files); err != nil {
 			return err
 		}
 		member, err := client.NewMember(m.Cert, m.Key)
@@ -112,7 +112,7 @@ func (s *Sandbox) makeKeys() error {
 	for i := range s.opts.Users {
 		name := fmt.Sprintf("user%d", i)
 		key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), name,
-			keys.Days(time.Now(), keyDays))
+			keys.Days(time.Now(), certValidityDays))
 		if err != nil {
 			return err
 		}
@@ -120,7 +120,7 @@ func (s *Sandbox) makeKeys() error {
 		if err != nil {
 			return err
 		}
-		if err := s.write(name, map[string][]byte{
+		if err := s.writeKeyFiles(name, map[string][]byte{
 			"_cert.pem": cert, "_privk.pem": private,
 		}); err != nil {
 			return err
@@ -129,9 +129,9 @@ func (s *Sandbox) makeKeys() error {
 	return nil
 }
 
-func (s *Sandbox) write(name string, files map[string][]byte) error {
+func (s *Sandbox) writeKeyFiles(name string, files map[string][]byte) error {
 	for suffix, content := range files {
-		if err := os.WriteFile(s.common(name+suffix), content, 0o600); err != nil {
+		if err := os.WriteFile(s.commonPath(name+suffix), content, 0o600); err != nil {
 			return err
 		}
 	}

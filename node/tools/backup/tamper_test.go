@@ -13,15 +13,15 @@ import (
 	"concordat/tests/fixture"
 )
 
-// honest returns a ledger of three chunks, and a backup of it.
-func honest(t *testing.T) (*written, service, Dir) {
+// honestBackup returns a ledger of three chunks, and a backup of it.
+func honestBackup(t *testing.T) (*testLedger, recordedService, Dir) {
 	t.Helper()
-	w := begun(t)
+	w := startedTestLedger(t)
 	for range 3 {
 		w.data()
 		w.sign(true)
 	}
-	s, to := w.as(w.serviceCert), Dir(t.TempDir())
+	s, to := w.asRecorded(w.serviceCert), Dir(t.TempDir())
 	fixture.Must(s.run(t, to))(t)
 	if v, err := s.check(t, to).Verify(t.Context()); err != nil || v.Chunks != 3 || v.Last != w.id {
 		t.Fatalf("%+v, %v", v, err)
@@ -31,15 +31,15 @@ func honest(t *testing.T) (*written, service, Dir) {
 
 // A thief of a node's key can make receipts, even with the key of an earlier service. The ledger
 // tells which snapshots are genuine.
-func TestASnapshotThatTheLedgerDoesNotVouchFor(t *testing.T) {
-	w := begun(t)
+func TestSnapshotWithoutEvidenceIsRefused(t *testing.T) {
+	w := startedTestLedger(t)
 	w.sign(true)
 	name, digest, file := w.snapshot("what was")
 	_, _, forged := w.snapshot("what never was")
 	w.add(0, digest, row(snapshot.EvidenceTable, ledger.SingleKey,
 		string(snapshot.Evidence{Hash: digest, Version: name.Seqno}.Marshal())))
 	w.sign(true)
-	s, to := w.as(w.serviceCert), Dir(t.TempDir())
+	s, to := w.asRecorded(w.serviceCert), Dir(t.TempDir())
 	fixture.Must(s.run(t, to))(t)
 	for content, good := range map[string]bool{string(file): true, string(forged): false} {
 		fixture.Check(t, to.Replace(t.Context(), snapshotFolder+"/"+name.String(), []byte(content)))
@@ -52,9 +52,9 @@ func TestASnapshotThatTheLedgerDoesNotVouchFor(t *testing.T) {
 }
 
 // A run that has nothing to copy still does not trust backup.json about the content of the store.
-func TestAStoreThatSaysMoreThanItHas(t *testing.T) {
-	w, s, to := honest(t)
-	newest := to.path(ledgerFolder + "/ledger_6-7.committed")
+func TestManifestIsCheckedAgainstTheStore(t *testing.T) {
+	w, s, to := honestBackup(t)
+	newest := to.objectPath(ledgerFolder + "/ledger_6-7.committed")
 	content := fixture.File(t, newest)
 	fixture.Check(t, os.Remove(newest))
 	if r, err := s.run(t, to); !errors.Is(err, ErrRefused) ||
@@ -64,9 +64,9 @@ func TestAStoreThatSaysMoreThanItHas(t *testing.T) {
 	fixture.Write(t, newest, content)
 	fixture.Must(s.run(t, to))(t)
 	// backup.json of another ledger of the same length.
-	other, _, from := honest(t)
-	b := fixture.File(t, from.path(manifestName))
-	cert := func(w *written) string {
+	other, _, from := honestBackup(t)
+	b := fixture.File(t, from.objectPath(manifestName))
+	cert := func(w *testLedger) string {
 		return string(fixture.Must(json.Marshal(string(w.serviceCert)))(t))
 	}
 	b = []byte(strings.ReplaceAll(string(b), cert(other), cert(w)))
@@ -79,8 +79,8 @@ func TestAStoreThatSaysMoreThanItHas(t *testing.T) {
 
 // Chunks and backup.json of last week are consistent. Only a later transaction that is known to be
 // committed shows that they are old.
-func TestABackupTakenBack(t *testing.T) {
-	w, s, to := honest(t)
+func TestRolledBackBackup(t *testing.T) {
+	w, s, to := honestBackup(t)
 	lastWeek := Dir(t.TempDir())
 	dir := t.TempDir()
 	for _, name := range []string{"ledger_1-3.committed", "ledger_4-5.committed"} {
@@ -110,10 +110,10 @@ func TestABackupTakenBack(t *testing.T) {
 
 // The owner of the backup cannot change a file between the check and the copy.
 func TestWhatIsRestoredIsWhatWasChecked(t *testing.T) {
-	_, s, to := honest(t)
+	_, s, to := honestBackup(t)
 	kept := 0
-	_, err := s.check(t, to).all(t.Context(), func(name, file string) error {
-		theirs, err := os.Stat(to.path(name))
+	_, err := s.check(t, to).verifyAll(t.Context(), func(name, file string) error {
+		theirs, err := os.Stat(to.objectPath(name))
 		if err != nil {
 			return err
 		}
@@ -132,14 +132,14 @@ func TestWhatIsRestoredIsWhatWasChecked(t *testing.T) {
 // The target of a link belongs to somebody else. It is neither taken as a restored file nor written
 // to.
 func TestLinksAreNoFiles(t *testing.T) {
-	_, s, from := honest(t)
+	_, s, from := honestBackup(t)
 	const name = ledgerFolder + "/ledger_4-5.committed"
 	for what, target := range map[string]string{
-		"the same content": from.path(name), "nothing": filepath.Join(t.TempDir(), "none"),
+		"the same content": from.objectPath(name), "nothing": filepath.Join(t.TempDir(), "none"),
 	} {
 		to := Dir(t.TempDir())
-		fixture.Check(t, errors.Join(os.Mkdir(to.path(ledgerFolder), 0o700),
-			os.Symlink(target, to.path(name))))
+		fixture.Check(t, errors.Join(os.Mkdir(to.objectPath(ledgerFolder), 0o700),
+			os.Symlink(target, to.objectPath(name))))
 		if _, err := s.check(t, from).Restore(t.Context(),
 			string(to)); !errors.Is(err, ErrRefused) {
 			t.Errorf("a link to %s: %v", what, err)

@@ -21,9 +21,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// written is a test ledger that is consistent in itself, by an unknown service. Each signature ends
-// a chunk.
-type written struct {
+// testLedger is a test ledger that is consistent in itself, by an unknown service. Each signature
+// ends a chunk.
+type testLedger struct {
 	testing.TB
 	service, node         *keys.PrivateKey
 	serviceCert, nodeCert []byte
@@ -37,11 +37,11 @@ type written struct {
 	dir                   string // with the folders ledger and snapshots
 }
 
-// blank is a service without an entry. blankOn chooses the curve of its keys.
-func blank(t testing.TB) *written { return blankOn(t, elliptic.P384()) }
+// newTestLedger is a service without an entry. newTestLedgerOn chooses the curve of its keys.
+func newTestLedger(t testing.TB) *testLedger { return newTestLedgerOn(t, elliptic.P384()) }
 
-func blankOn(t testing.TB, curve elliptic.Curve) *written {
-	w := &written{
+func newTestLedgerOn(t testing.TB, curve elliptic.Curve) *testLedger {
+	w := &testLedger{
 		TB: t, window: keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365),
 		secret: fixture.Must(secret.Generate(rand.Reader))(t),
 		id:     ledger.TxID{View: 2}, tree: merkle.New(),
@@ -60,10 +60,10 @@ func blankOn(t testing.TB, curve elliptic.Curve) *written {
 	return w
 }
 
-// begun is a service with its first entry.
-func begun(t testing.TB) *written { return blank(t).begin() }
+// startedTestLedger is a service with its first entry.
+func startedTestLedger(t testing.TB) *testLedger { return newTestLedger(t).begin() }
 
-func (w *written) begin() *written {
+func (w *testLedger) begin() *testLedger {
 	w.Helper()
 	w.add(0, ledger.Digest{}, row(serviceInfo, ledger.SingleKey,
 		w.info(w.serviceCert, "Opening", "2.1", 0)),
@@ -79,7 +79,7 @@ const (
 	nodesInfo   = "public:ccf.gov.nodes.info"
 )
 
-func (w *written) info(cert []byte, status, create string, recoveries int) string {
+func (w *testLedger) info(cert []byte, status, create string, recoveries int) string {
 	return string(fixture.Must(json.Marshal(map[string]any{
 		"cert": string(cert), "status": status, "current_service_create_txid": create,
 		"recovery_count": recoveries,
@@ -92,7 +92,7 @@ func row(table, key, value string) ledger.MapWrites {
 	}}}
 }
 
-func (w *written) add(flags ledger.Flags, claims ledger.Digest, maps ...ledger.MapWrites) {
+func (w *testLedger) add(flags ledger.Flags, claims ledger.Digest, maps ...ledger.MapWrites) {
 	w.Helper()
 	slices.SortFunc(maps, func(a, b ledger.MapWrites) int {
 		return strings.Compare(a.Name, b.Name)
@@ -107,10 +107,10 @@ func (w *written) add(flags ledger.Flags, claims ledger.Digest, maps ...ledger.M
 	w.leaves = append(w.leaves, leaf)
 }
 
-func (w *written) data() { w.add(0, ledger.Digest{}, row("public:records", "k", "v")) }
+func (w *testLedger) data() { w.add(0, ledger.Digest{}, row("public:records", "k", "v")) }
 
 // sign appends a signature by the node and, if service is set, by the service.
-func (w *written) sign(service bool) {
+func (w *testLedger) sign(service bool) {
 	w.Helper()
 	before, peaks, leaves, from := w.tree, w.peaks, w.leaves, w.from
 	id, root := ledger.TxID{View: w.id.View, Seqno: w.id.Seqno + 1}, w.tree.Root()
@@ -136,7 +136,8 @@ func (w *written) sign(service bool) {
 
 // snapshot makes a snapshot file at the last signature, with a receipt that claims that the next
 // entry proves it. Anybody with a node's key can make such a file.
-func (w *written) snapshot(content string) (name snapshot.Name, digest ledger.Digest, file []byte) {
+func (w *testLedger) snapshot(content string) (name snapshot.Name, digest ledger.Digest,
+	file []byte) {
 	w.Helper()
 	name = snapshot.Name{Seqno: w.id.Seqno, Evidence: w.id.Seqno + 1, Committed: true}
 	sealed := fixture.Must(snapshot.Seal(&snapshot.State{
@@ -158,10 +159,10 @@ func (w *written) snapshot(content string) (name snapshot.Name, digest ledger.Di
 	return name, digest, append(sealed, r.Marshal()...)
 }
 
-// as returns the ledger in the form of a recorded service, with the certificate that an auditor
-// trusts.
-func (w *written) as(cert []byte) service {
-	return service{
+// asRecorded returns the ledger in the form of a recorded service, with the certificate that an
+// auditor trusts.
+func (w *testLedger) asRecorded(cert []byte) recordedService {
+	return recordedService{
 		"written", filepath.Join(w.dir, ledgerFolder), filepath.Join(w.dir, snapshotFolder), cert,
 	}
 }

@@ -17,9 +17,9 @@ import (
 // maxKeysFile bounds a file of credentials.
 const maxKeysFile = 1 << 20
 
-func (o Options) credentials() (*credentials.Credentials, error) {
+func (o Options) loadCredentials() (*credentials.Credentials, error) {
 	if o.Keys.ID != "" || o.KeysFile == "" {
-		return o.Keys.static()
+		return o.Keys.staticCredentials()
 	}
 	cred, err := fileCredentials(o.KeysFile, cmp.Or(o.Profile, "default"))
 	if err != nil {
@@ -28,7 +28,7 @@ func (o Options) credentials() (*credentials.Credentials, error) {
 	return cred, nil
 }
 
-func (k Keys) static() (*credentials.Credentials, error) {
+func (k Keys) staticCredentials() (*credentials.Credentials, error) {
 	if k.ID == "" || k.Secret == "" {
 		return nil, errors.New("the store's keys are incomplete: set both aws_access_key_id and aws_secret_access_key, or their variables in capitals")
 	}
@@ -51,7 +51,7 @@ func fileCredentials(name, profile string) (*credentials.Credentials, error) {
 	if k.ID+k.Secret == "" && value("credential_process")+value("sso_role_name") != "" {
 		return credentials.NewFileAWSCredentials(name, profile), nil // it renews such keys
 	}
-	return k.static()
+	return k.staticCredentials()
 }
 
 func findProfile(text []byte, profile string) (*ini.Section, error) {

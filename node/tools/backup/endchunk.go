@@ -11,11 +11,11 @@ import (
 )
 
 const (
-	// endLimit bounds the wait for a chunk to end, including the time until the node allows it
-	// again.
-	endLimit = 2 * time.Minute
-	// endPoll is the time between two questions to the node whether the chunk ended.
-	endPoll = 100 * time.Millisecond
+	// endChunkTimeout bounds the wait for a chunk to end, including the time until the node allows
+	// it again.
+	endChunkTimeout = 2 * time.Minute
+	// endPollInterval is the time between two questions to the node whether the chunk ended.
+	endPollInterval = 100 * time.Millisecond
 )
 
 // EndChunk implements Source. It always fails, because folders cannot end a chunk.
@@ -25,7 +25,7 @@ func (f *Folders) EndChunk(context.Context) error {
 
 // EndChunk implements Source. The interface must allow it (LedgerChunkCreate).
 func (r *Remote) EndChunk(ctx context.Context) error {
-	ctx, stop := context.WithTimeout(ctx, endLimit)
+	ctx, stop := context.WithTimeout(ctx, endChunkTimeout)
 	defer stop()
 	for {
 		a, err := r.Client.Do(ctx, http.MethodPost, "/node/ledger_chunk:create", nil, nil)
@@ -35,30 +35,30 @@ func (r *Remote) EndChunk(ctx context.Context) error {
 		if a.Status == http.StatusNotFound {
 			return errors.New("add LedgerChunkCreate to the interface's enabled_operator_features, and each run ends it; or let members propose trigger_ledger_chunk")
 		}
-		seconds, unclear := strconv.Atoi(a.Header.Get("retry-after"))
-		if a.Status != http.StatusTooManyRequests || unclear != nil {
+		seconds, parseErr := strconv.Atoi(a.Header.Get("retry-after"))
+		if a.Status != http.StatusTooManyRequests || parseErr != nil {
 			if err := a.Err(); err != nil {
 				return err
 			}
-			return r.ended(ctx, a.TxID().Seqno)
+			return r.awaitChunkCommitted(ctx, a.TxID().Seqno)
 		}
-		wait := min(max(time.Duration(seconds)*time.Second, endPoll), endLimit)
+		delay := min(max(time.Duration(seconds)*time.Second, endPollInterval), endChunkTimeout)
 		if r.Waits != nil {
-			r.Waits(wait)
+			r.Waits(delay)
 		}
-		if err := sleep(ctx, wait); err != nil {
+		if err := sleep(ctx, delay); err != nil {
 			return err
 		}
 	}
 }
 
-// ended waits until a committed chunk has a transaction.
-func (r *Remote) ended(ctx context.Context, seqno ledger.Seqno) error {
+// awaitChunkCommitted waits until a committed chunk has a transaction.
+func (r *Remote) awaitChunkCommitted(ctx context.Context, seqno ledger.Seqno) error {
 	for {
 		if _, err := r.Chunk(ctx, seqno); !errors.Is(err, ErrNotFound) {
 			return err
 		}
-		if err := sleep(ctx, endPoll); err != nil {
+		if err := sleep(ctx, endPollInterval); err != nil {
 			return err
 		}
 	}

@@ -25,35 +25,37 @@ type Remote struct {
 	Waits func(time.Duration)
 
 	// For Entries.
-	filesOnly atomic.Bool          // the node has only the routes of CCF
-	mark      atomic.Pointer[mark] // the last entry that was read from a file
+	filesOnly atomic.Bool                // the node has only the routes of CCF
+	cursor    atomic.Pointer[fileCursor] // the last entry that was read from a file
 }
 
-// block is the size of one request.
-const block = 8 << 20
+// fetchRangeSize is the size of one request.
+const fetchRangeSize = 8 << 20
 
-// shelf is one kind of file.
-type shelf struct{ what, header, feature, path string }
+// fileRoute is one kind of file.
+type fileRoute struct{ description, header, feature, path string }
 
 var (
-	chunkShelf = shelf{
+	chunkRoute = fileRoute{
 		"committed chunks", "x-ms-ccf-ledger-chunk-name", "LedgerChunkRead",
 		"/node/ledger_chunk?since=",
 	}
-	snapshotShelf = shelf{"snapshots", "x-ms-ccf-snapshot-name", "SnapshotRead", "/node/snapshot"}
-	modelShelf    = shelf{
+	snapshotRoute = fileRoute{
+		"snapshots", "x-ms-ccf-snapshot-name", "SnapshotRead", "/node/snapshot",
+	}
+	modelRoute = fileRoute{
 		"models", "x-concordat-model-file-name", "LedgerChunkRead", "/node/model_files",
 	}
 )
 
 // Chunk implements Source.
 func (r *Remote) Chunk(ctx context.Context, seqno ledger.Seqno) (Object, error) {
-	return r.head(ctx, &chunkShelf, chunkShelf.path+strconv.FormatUint(seqno, 10))
+	return r.headObject(ctx, &chunkRoute, chunkRoute.path+strconv.FormatUint(seqno, 10))
 }
 
 // Snapshots implements Source. It returns only the newest one, because nodes name no others.
 func (r *Remote) Snapshots(ctx context.Context) ([]Object, error) {
-	o, err := r.head(ctx, &snapshotShelf, snapshotShelf.path)
+	o, err := r.headObject(ctx, &snapshotRoute, snapshotRoute.path)
 	if errors.Is(err, ErrNotFound) {
 		return nil, nil
 	}
@@ -63,14 +65,14 @@ func (r *Remote) Snapshots(ctx context.Context) ([]Object, error) {
 	return []Object{o}, nil
 }
 
-// head asks for the name and the size of a file.
-func (r *Remote) head(ctx context.Context, s *shelf, path string) (Object, error) {
+// headObject asks for the name and the size of a file.
+func (r *Remote) headObject(ctx context.Context, s *fileRoute, path string) (Object, error) {
 	a, err := r.Client.Do(ctx, http.MethodHead, path, nil, nil)
 	if err != nil {
 		return Object{}, err
 	}
 	if a.Status == http.StatusNotFound {
-		return Object{}, r.missing(ctx, s, path)
+		return Object{}, r.explainNotFound(ctx, s, path)
 	}
 	if err := a.Err(); err != nil {
 		return Object{}, err
@@ -80,32 +82,32 @@ func (r *Remote) head(ctx context.Context, s *shelf, path string) (Object, error
 	if err != nil || o.Name == "" {
 		return Object{},
 			fmt.Errorf("%s: the answer names no file and size: is this a node that serves its %s?",
-				path, s.what)
+				path, s.description)
 	}
 	return o, nil
 }
 
-// missing distinguishes a missing file from an interface that does not serve such files and answers
-// with an empty body.
-func (r *Remote) missing(ctx context.Context, s *shelf, path string) error {
+// explainNotFound distinguishes a missing file from an interface that does not serve such files and
+// answers with an empty body.
+func (r *Remote) explainNotFound(ctx context.Context, s *fileRoute, path string) error {
 	a, err := r.Client.Do(ctx, http.MethodGet, path, nil, nil)
 	if err != nil {
 		return err
 	}
-	if unserved(a) {
-		return s.unserved()
+	if isNotServed(a) {
+		return s.notServedError()
 	}
 	return fmt.Errorf("%s: %w", path, ErrNotFound)
 }
 
-func (s *shelf) unserved() error {
-	return fmt.Errorf("this interface of the node does not serve %s: add %s to its enabled_operator_features, or copy from the node's folders", s.what, s.feature)
+func (s *fileRoute) notServedError() error {
+	return fmt.Errorf("this interface of the node does not serve %s: add %s to its enabled_operator_features, or copy from the node's folders", s.description, s.feature)
 }
 
-// unserved reports whether an answer is for a path that the interface does not have. An interface
-// that lists its features answers with an empty body, and any other one with the text that it has
-// for every unknown path.
-func unserved(a *client.Answer) bool {
+// isNotServed reports whether an answer is for a path that the interface does not have. An
+// interface that lists its features answers with an empty body, and any other one with the text
+// that it has for every unknown path.
+func isNotServed(a *client.Answer) bool {
 	var e *client.ServiceError
 	return a.Status == http.StatusNotFound &&
 		(len(a.Body) == 0 || errors.As(a.Err(), &e) && strings.HasPrefix(e.Message, "Unknown path"))
@@ -114,16 +116,16 @@ func unserved(a *client.Answer) bool {
 // Fetch implements Source. It requests the file by its content, not by its name. Any node may
 // answer, because committed chunks are the same on all of them.
 func (r *Remote) Fetch(ctx context.Context, o Object, to io.Writer) error {
-	s, path := &snapshotShelf, snapshotShelf.path+"/"+o.Name
+	s, path := &snapshotRoute, snapshotRoute.path+"/"+o.Name
 	if first, ok := strings.CutPrefix(o.Name, "ledger_"); ok {
 		first, _, _ = strings.Cut(first, "-")
-		s, path = &chunkShelf, chunkShelf.path+first
+		s, path = &chunkRoute, chunkRoute.path+first
 	}
 	if _, ok := sealed.ParseName(o.Name); ok {
-		s, path = &modelShelf, modelShelf.path+"/"+o.Name
+		s, path = &modelRoute, modelRoute.path+"/"+o.Name
 	}
 	for at := int64(0); at < o.Size; {
-		end := min(at+block, o.Size)
+		end := min(at+fetchRangeSize, o.Size)
 		h := http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", at, end-1)}}
 		a, err := r.Client.Do(ctx, http.MethodGet, path, h, nil)
 		if err == nil {
