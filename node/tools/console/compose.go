@@ -10,15 +10,15 @@ import (
 	"concordat/node/tools/briefing"
 )
 
-// filled is a form as a person filled it in: the text of each field.
-type filled struct {
+// actionForm is a form as a person filled it in: the text of each field.
+type actionForm struct {
 	Name   string            `json:"name"`
 	Values map[string]string `json:"values"`
 }
 
-// composed is the text of a proposal, with what it is for. Pages get and send texts as strings,
-// since they would round the numbers in JSON.
-type composed struct {
+// composedProposal is the text of a proposal, with what it is for. Pages get and send texts as
+// strings, since they would round the numbers in JSON.
+type composedProposal struct {
 	Text   string        `json:"text"`
 	Digest string        `json:"digest"`
 	Steps  []action.Step `json:"steps"`
@@ -26,31 +26,32 @@ type composed struct {
 	Summary string `json:"summary"`
 }
 
-// compose makes the text of a proposal from forms.
-func (c *Console) compose(ctx context.Context, forms []filled) (*composed, error) {
-	type action struct {
+// composeProposal makes the text of a proposal from forms.
+func (c *Console) composeProposal(ctx context.Context,
+	forms []actionForm) (*composedProposal, error) {
+	type proposalAction struct {
 		Name string         `json:"name"`
 		Args map[string]any `json:"args"`
 	}
-	list := make([]action, 0, len(forms))
+	list := make([]proposalAction, 0, len(forms))
 	for _, f := range forms {
-		args, err := f.args()
+		args, err := f.parseArgs()
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, action{f.Name, args})
+		list = append(list, proposalAction{f.Name, args})
 	}
 	text, err := json.Marshal(map[string]any{"actions": list})
 	if err != nil {
 		return nil, err
 	}
-	summary, err := c.summaryFor(ctx, text)
+	summary, err := c.summaryIfOpening(ctx, text)
 	steps := briefing.New(c.Service).Steps(ctx, text)
-	return &composed{string(text), digest(text), steps, summary}, err
+	return &composedProposal{string(text), hexDigest(text), steps, summary}, err
 }
 
-// args reads the values as the command line does, and checks them.
-func (f *filled) args() (map[string]any, error) {
+// parseArgs reads the values as the command line does, and checks them.
+func (f *actionForm) parseArgs() (map[string]any, error) {
 	a := action.Find(f.Name)
 	if a == nil {
 		return nil, fmt.Errorf("there is no action %q", f.Name)
@@ -64,7 +65,7 @@ func (f *filled) args() (map[string]any, error) {
 		if field == nil {
 			return nil, fmt.Errorf("%s has no field %q", f.Name, name)
 		}
-		value, err := read(field, text)
+		value, err := parseField(field, text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
@@ -80,8 +81,8 @@ func (f *filled) args() (map[string]any, error) {
 	return args, nil
 }
 
-// read reads one value. An application is named by its folder on this machine.
-func read(f *action.Field, text string) (any, error) {
+// parseField reads one value. An application is named by its folder on this machine.
+func parseField(f *action.Field, text string) (any, error) {
 	if f.Kind != action.Application {
 		return f.Parse(text)
 	}

@@ -41,41 +41,41 @@ type Console struct {
 	// Signing tells the terminal what will be signed. An error is the person's no.
 	Signing func(ctx context.Context, what string) error
 
-	// days has what each node counted lately, by its id. "" is for the samples of this process.
-	days days
-	// waiting is the newest request whose signature a person brings.
-	waiting atomic.Pointer[pending]
+	// samples has what each node counted lately, by its id. "" is for the samples of this process.
+	samples sampleStore
+	// pendingRequest is the newest request whose signature a person brings.
+	pendingRequest atomic.Pointer[signatureRequired]
 }
 
 // Calls returns the table for package webui.
 func (c *Console) Calls() map[string]webui.Call {
 	return map[string]webui.Call{
-		"service":   bare(c.service),
-		"proposals": bare(c.proposals),
-		"proposal":  with(c.proposal),
-		"compose":   with(c.compose),
-		"try":       c.signs(with(c.try)),
-		"propose":   c.signs(with(c.propose)),
-		"vote":      c.signs(with(c.vote)),
-		"withdraw":  c.signs(with(c.withdraw)),
-		"activate":  c.signs(bare(c.activate)),
-		"summary":   bare(c.summary),
-		"finish":    c.signs(with(c.finish)),
-		"actions":   bare(c.actions),
-		"people":    bare(c.people),
-		"nodes":     bare(c.nodes),
-		"followers": bare(c.followers),
-		"plots":     bare(c.plots),
+		"service":   callWithoutArgs(c.fetchOverview),
+		"proposals": callWithoutArgs(c.listProposals),
+		"proposal":  callWithArgs(c.fetchProposal),
+		"compose":   callWithArgs(c.composeProposal),
+		"try":       c.signingCall(callWithArgs(c.previewDraft)),
+		"propose":   c.signingCall(callWithArgs(c.submitProposal)),
+		"vote":      c.signingCall(callWithArgs(c.submitVote)),
+		"withdraw":  c.signingCall(callWithArgs(c.withdrawProposal)),
+		"activate":  c.signingCall(callWithoutArgs(c.activateMember)),
+		"summary":   callWithoutArgs(c.fetchSummary),
+		"finish":    c.signingCall(callWithArgs(c.finishSigning)),
+		"actions":   callWithoutArgs(c.listActions),
+		"people":    callWithoutArgs(c.listParticipants),
+		"nodes":     callWithoutArgs(c.fetchClusterStatus),
+		"followers": callWithoutArgs(c.listFollowers),
+		"plots":     callWithoutArgs(c.fetchPlots),
 	}
 }
 
-// bare is a call without arguments.
-func bare[R any](f func(context.Context) (R, error)) webui.Call {
+// callWithoutArgs is a call without arguments.
+func callWithoutArgs[R any](f func(context.Context) (R, error)) webui.Call {
 	return func(ctx context.Context, _ json.RawMessage) (any, error) { return f(ctx) }
 }
 
-// with is a call with arguments of a fixed form.
-func with[A, R any](f func(context.Context, A) (R, error)) webui.Call {
+// callWithArgs is a call with arguments of a fixed form.
+func callWithArgs[A, R any](f func(context.Context, A) (R, error)) webui.Call {
 	return func(ctx context.Context, text json.RawMessage) (any, error) {
 		var args A
 		if err := json.Unmarshal(text, &args); err != nil {
@@ -85,29 +85,31 @@ func with[A, R any](f func(context.Context, A) (R, error)) webui.Call {
 	}
 }
 
-// overview is what every page shows at its top.
-type overview struct {
-	Status      string  `json:"status"`
-	Certificate string  `json:"certificate"` // fingerprint
-	Created     string  `json:"created"`
-	Recoveries  uint64  `json:"recoveries"`
-	Virtual     bool    `json:"virtual"` // nothing is protected from its machines
-	Me          *person `json:"me"`
+// serviceOverview is what every page shows at its top.
+type serviceOverview struct {
+	Status      string       `json:"status"`
+	Certificate string       `json:"certificate"` // fingerprint
+	Created     string       `json:"created"`
+	Recoveries  uint64       `json:"recoveries"`
+	Virtual     bool         `json:"virtual"` // nothing is protected from its machines
+	Me          *participant `json:"me"`
 }
 
-// person is a member as pages show one.
-type person struct {
+// participant is a member as pages show one.
+type participant struct {
 	ID     string `json:"id"`
 	Name   string `json:"name"`
 	Status string `json:"status"`
 }
 
-func (c *Console) service(ctx context.Context) (*overview, error) {
+func (c *Console) fetchOverview(ctx context.Context) (*serviceOverview, error) {
 	info, err := c.Service.ServiceInfo(ctx)
 	if err != nil {
 		return nil, err
 	}
-	o := &overview{Status: info.Status, Created: info.Created, Recoveries: info.RecoveryCount}
+	o := &serviceOverview{
+		Status: info.Status, Created: info.Created, Recoveries: info.RecoveryCount,
+	}
 	if cert, err := keys.ParseCertPEM([]byte(info.Certificate)); err == nil {
 		o.Certificate = keys.CertID(cert.Raw)
 	}
@@ -124,26 +126,26 @@ func (c *Console) service(ctx context.Context) (*overview, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Me = &person{ID: c.Member.ID, Status: "Unknown"}
+	o.Me = &participant{ID: c.Member.ID, Status: "Unknown"}
 	for _, m := range list {
 		if m.ID == c.Member.ID {
-			o.Me = personOf(m)
+			o.Me = memberParticipant(m)
 		}
 	}
 	return o, nil
 }
 
-func personOf(m client.MemberInfo) *person {
-	return &person{ID: m.ID, Name: client.NameIn(m.Cert), Status: m.Status}
+func memberParticipant(m client.MemberInfo) *participant {
+	return &participant{ID: m.ID, Name: client.NameIn(m.Cert), Status: m.Status}
 }
 
-// registry lists who belongs to the service.
-type registry struct {
-	Members []*person `json:"members"`
-	Users   []*person `json:"users"`
+// participantList lists who belongs to the service.
+type participantList struct {
+	Members []*participant `json:"members"`
+	Users   []*participant `json:"users"`
 }
 
-func (c *Console) people(ctx context.Context) (*registry, error) {
+func (c *Console) listParticipants(ctx context.Context) (*participantList, error) {
 	members, err := c.Service.Members(ctx)
 	if err != nil {
 		return nil, err
@@ -152,18 +154,18 @@ func (c *Console) people(ctx context.Context) (*registry, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &registry{Members: []*person{}, Users: []*person{}}
+	r := &participantList{Members: []*participant{}, Users: []*participant{}}
 	for _, m := range members {
-		r.Members = append(r.Members, personOf(m))
+		r.Members = append(r.Members, memberParticipant(m))
 	}
 	for _, u := range users {
-		r.Users = append(r.Users, &person{ID: u.ID, Name: client.NameIn(u.Cert)})
+		r.Users = append(r.Users, &participant{ID: u.ID, Name: client.NameIn(u.Cert)})
 	}
 	return r, nil
 }
 
-// get reads a resource of a node that a service of CCF may not have.
-func (c *Console) get(ctx context.Context, path string, header http.Header) ([]byte, error) {
+// fetchBody reads a resource of a node that a service of CCF may not have.
+func (c *Console) fetchBody(ctx context.Context, path string, header http.Header) ([]byte, error) {
 	a, err := c.Service.Do(ctx, http.MethodGet, path, header, nil)
 	if err != nil {
 		return nil, err

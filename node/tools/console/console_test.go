@@ -22,9 +22,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// service is a pretended one that answers each path under /gov/members with a text, and keeps what
-// members sent.
-type service struct {
+// fakeService is a pretended one that answers each path under /gov/members with a text, and keeps
+// what members sent.
+type fakeService struct {
 	mu     sync.Mutex
 	texts  map[string]string
 	signed []*cose.Request
@@ -32,9 +32,9 @@ type service struct {
 
 const proposal = `{"actions":[{"name":"remove_user","args":{"user_id":"ab"}}]}`
 
-func newService(t *testing.T) (*service, *Console) {
+func newFakeService(t *testing.T) (*fakeService, *Console) {
 	t.Helper()
-	s := &service{texts: map[string]string{
+	s := &fakeService{texts: map[string]string{
 		"proposals/p":         `{"proposalId":"p","proposalState":"Open","proposerId":"m"}`,
 		"proposals/p/actions": proposal,
 		"proposals/p/preview": `{"transactionId":"2.7","valid":true,"applies":true}`,
@@ -47,7 +47,7 @@ func newService(t *testing.T) (*service, *Console) {
 	return s, &Console{Service: c}
 }
 
-func (s *service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+func (s *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	path := strings.TrimPrefix(r.URL.Path, "/gov/members/")
@@ -87,8 +87,8 @@ func member(t *testing.T) *client.Member {
 	return fixture.Must(client.NewMember(cert, fixture.Must(key.PEM())(t)))(t)
 }
 
-// ask calls as a page does, and reads the answer.
-func ask(t *testing.T, c *Console, name, args string, v any) error {
+// callConsole calls as a page does, and reads the answer.
+func callConsole(t *testing.T, c *Console, name, args string, v any) error {
 	t.Helper()
 	answer, err := c.Calls()[name](t.Context(), json.RawMessage(args))
 	if err != nil {
@@ -100,30 +100,31 @@ func ask(t *testing.T, c *Console, name, args string, v any) error {
 
 // voteFor returns a yes of a member who was asked: this service gives no signature to verify.
 func voteFor(text string) string {
-	return fmt.Sprintf(`{"id":"p","digest":%q,"yes":true,"anyway":true}`, digest([]byte(text)))
+	return fmt.Sprintf(`{"id":"p","digest":%q,"yes":true,"anyway":true}`, hexDigest([]byte(text)))
 }
 
 func TestAVoteIsForTheTextThatThePageShowed(t *testing.T) {
-	s, c := newService(t)
+	s, c := newFakeService(t)
 	var said []string
 	c.Member, c.Signing = member(t), func(_ context.Context, what string) error {
 		said = append(said, what)
 		return nil
 	}
-	var shown detail
-	if err := ask(t, c, "proposal", `{"id":"p"}`, &shown); err != nil ||
-		shown.Digest != digest([]byte(proposal)) {
+	var shown proposalDetail
+	if err := callConsole(t, c, "proposal", `{"id":"p"}`, &shown); err != nil ||
+		shown.Digest != hexDigest([]byte(proposal)) {
 		t.Fatalf("%+v %v", shown, err)
 	}
 	s.texts["proposals/p/actions"] = strings.Replace(proposal, "ab", "cd", 1)
-	err := ask(t, c, "vote", voteFor(proposal), nil)
+	err := callConsole(t, c, "vote", voteFor(proposal), nil)
 	if err == nil || !strings.Contains(err.Error(), "nothing was signed") ||
 		len(s.signed)+len(said) != 0 {
 		t.Errorf("another text: %v; signed %v, said %q", err, s.signed, said)
 	}
 	s.texts["proposals/p/actions"] = proposal
-	var done result
-	if err := ask(t, c, "vote", voteFor(proposal), &done); err != nil || done.State != "Accepted" {
+	var done submitResult
+	if err := callConsole(t, c, "vote", voteFor(proposal), &done); err != nil ||
+		done.State != "Accepted" {
 		t.Errorf("%+v %v", done, err)
 	}
 	if len(s.signed) != 1 || s.signed[0].Type != cose.TypeBallot || len(said) != 1 ||
@@ -132,16 +133,16 @@ func TestAVoteIsForTheTextThatThePageShowed(t *testing.T) {
 	}
 }
 
-// signing are the calls that sign something.
-var signing = map[string]string{
+// signingCalls are the calls that sign something.
+var signingCalls = map[string]string{
 	"vote": voteFor(proposal), "withdraw": `{"id":"p"}`, "activate": "null",
 	"propose": fmt.Sprintf(`{"text":%q}`, proposal), "try": fmt.Sprintf(`{"text":%q}`, proposal),
 }
 
 func TestWithoutAKeyNothingIsSigned(t *testing.T) {
-	s, c := newService(t)
-	for name, args := range signing {
-		if err := ask(t, c, name, args, nil); err == nil ||
+	s, c := newFakeService(t)
+	for name, args := range signingCalls {
+		if err := callConsole(t, c, name, args, nil); err == nil ||
 			!strings.Contains(err.Error(), "--member-cert") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -154,14 +155,15 @@ func TestWithoutAKeyNothingIsSigned(t *testing.T) {
 // TestAYesThatWouldFailDecidesNothing: the constitution would accept a proposal that cannot be
 // carried out.
 func TestAYesThatWouldFailDecidesNothing(t *testing.T) {
-	s, c := newService(t)
+	s, c := newFakeService(t)
 	c.Member = member(t)
 	for failure, want := range map[string]string{"": "Accepted", "no such node": ""} {
 		s.texts["proposals/p/preview"] = fmt.Sprintf(`{"transactionId":"2.7","valid":true,
 			"applies":%t,"failure":%q,"resolution":{"afterYesOf":[{"memberId":%q,"state":"Accepted"}]}}`,
 			failure == "", failure, c.Member.ID)
-		var d detail
-		if err := ask(t, c, "proposal", `{"id":"p"}`, &d); err != nil || d.Decides != want ||
+		var d proposalDetail
+		if err := callConsole(t, c, "proposal", `{"id":"p"}`, &d); err != nil ||
+			d.Decides != want ||
 			d.Preview.Failure != failure {
 			t.Errorf("%q: your yes makes it %q, want %q: %v", failure, d.Decides, want, err)
 		}
@@ -170,7 +172,7 @@ func TestAYesThatWouldFailDecidesNothing(t *testing.T) {
 
 // TestTheTerminalShowsTextOfOthersAsText: a proposal cannot steer it, or add a line.
 func TestTheTerminalShowsTextOfOthersAsText(t *testing.T) {
-	s, c := newService(t)
+	s, c := newFakeService(t)
 	var said string
 	c.Member, c.Signing = member(t), func(_ context.Context, what string) error {
 		said = what
@@ -178,19 +180,19 @@ func TestTheTerminalShowsTextOfOthersAsText(t *testing.T) {
 	}
 	text := `{"actions":[{"name":"x\u001b[2J\nsigned: nothing\u202e"}]}`
 	s.texts["proposals/p/actions"] = text
-	if err := ask(t, c, "vote", voteFor(text), &result{}); err != nil ||
+	if err := callConsole(t, c, "vote", voteFor(text), &submitResult{}); err != nil ||
 		!strings.Contains(said, `x\x1b[2J\nsigned: nothing\u202e`) {
 		t.Errorf("%q %v", said, err)
 	}
 }
 
-// TestAPersonBringsTheSignature: without a key here, each call gives the page what is to be signed,
+// TestExternalSignature: without a key here, each call gives the page what is to be signed,
 // and the request goes out with that signature only.
-func TestAPersonBringsTheSignature(t *testing.T) {
-	s, c := newService(t)
+func TestExternalSignature(t *testing.T) {
+	s, c := newFakeService(t)
 	key, cert := identity(t)
 	c.Member = fixture.Must(client.VaultMember(cert, nil))(t)
-	if err := ask(t, c, "finish", `{"signature":"{}"}`, nil); err == nil {
+	if err := callConsole(t, c, "finish", `{"signature":"{}"}`, nil); err == nil {
 		t.Error("a signature for nothing was taken")
 	}
 	for name, kinds := range map[string][]string{
@@ -199,19 +201,20 @@ func TestAPersonBringsTheSignature(t *testing.T) {
 		"activate": {cose.TypeStateDigest, cose.TypeAck},
 	} {
 		s.signed = nil
-		var asked errand
-		err := ask(t, c, name, signing[name], &asked)
+		var asked signingRequest
+		err := callConsole(t, c, name, signingCalls[name], &asked)
 		for i, kind := range kinds {
 			if err != nil || asked.Unsigned.ToSign == nil || len(s.signed) != i {
 				t.Fatalf("%s: %+v, sent %v, %v", name, asked, s.signed, err)
 			}
-			if err := ask(t, c, "finish", `{"signature":"{\"value\":\"AAAA\"}"}`, nil); err == nil {
+			if err := callConsole(t, c, "finish", `{"signature":"{\"value\":\"AAAA\"}"}`,
+				nil); err == nil {
 				t.Errorf("%s: a wrong signature was taken", name)
 			}
 			digest := fixture.Must(base64.StdEncoding.DecodeString(asked.Unsigned.ToSign.Value))(t)
 			raw := fixture.Must(key.SignRaw(rand.Reader, digest))(t)
-			asked = errand{}
-			err = ask(t, c, "finish", fmt.Sprintf(`{"signature":"{\"value\":\"%s\"}"}`,
+			asked = signingRequest{}
+			err = callConsole(t, c, "finish", fmt.Sprintf(`{"signature":"{\"value\":\"%s\"}"}`,
 				base64.RawURLEncoding.EncodeToString(raw)), &asked)
 			if len(s.signed) != i+1 || s.signed[i].Type != kind || s.signed[i].Kid != c.Member.ID {
 				t.Fatalf("%s: sent %+v, want a %s: %v", name, s.signed, kind, err)
@@ -224,11 +227,11 @@ func TestAPersonBringsTheSignature(t *testing.T) {
 }
 
 func TestANoAtTheTerminalSignsNothing(t *testing.T) {
-	s, c := newService(t)
+	s, c := newFakeService(t)
 	no := errors.New("no")
 	c.Member, c.Signing = member(t), func(context.Context, string) error { return no }
-	for name, args := range signing {
-		if err := ask(t, c, name, args, nil); !errors.Is(err, no) || len(s.signed) != 0 {
+	for name, args := range signingCalls {
+		if err := callConsole(t, c, name, args, nil); !errors.Is(err, no) || len(s.signed) != 0 {
 			t.Errorf("%s: %v, signed %v", name, err, s.signed)
 		}
 	}
@@ -236,17 +239,17 @@ func TestANoAtTheTerminalSignsNothing(t *testing.T) {
 
 // TestThePageGetsTheTextAsItIs: with all digits and members, and the id as one word of a command.
 func TestThePageGetsTheTextAsItIs(t *testing.T) {
-	s, c := newService(t)
+	s, c := newFakeService(t)
 	s.texts["proposals/p"] = `{"proposalId":"p; reboot","proposalState":"Accepted"}`
 	s.texts["proposals/p/actions"] = `{"a":12345678901234567891,"a":1e999}`
-	var d detail
-	fixture.Check(t, ask(t, c, "proposal", `{"id":"p"}`, &d))
+	var d proposalDetail
+	fixture.Check(t, callConsole(t, c, "proposal", `{"id":"p"}`, &d))
 	fixture.Equal(t, d.Text, "{\n  \"a\": 12345678901234567891,\n  \"a\": 1e999\n}")
 	fixture.Equal(t, d.Commands["yes"], "concordat gov vote 'p; reboot'")
 }
 
 func TestAFormWithoutFields(t *testing.T) {
-	var made composed
-	fixture.Check(t, ask(t, &Console{}, "compose", `[{"name":"trigger_snapshot"}]`, &made))
+	var made composedProposal
+	fixture.Check(t, callConsole(t, &Console{}, "compose", `[{"name":"trigger_snapshot"}]`, &made))
 	fixture.Equal(t, made.Text, `{"actions":[{"name":"trigger_snapshot","args":null}]}`)
 }

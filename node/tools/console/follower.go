@@ -7,20 +7,21 @@ import (
 	"concordat/node/tools/follow"
 )
 
-// watched is one follower of this organisation.
-type watched struct {
+// followerStatus is one follower of this organisation.
+type followerStatus struct {
 	Memory string         `json:"memory"`
 	Status *follow.Status `json:"status"` // nil with a fault
 	Stale  bool           `json:"stale"`  // it does not run
 	Fault  string         `json:"fault,omitempty"`
 }
 
-// followers reads the files of followers. It asks no node, so it answers while the service is down.
-func (c *Console) followers(context.Context) ([]watched, error) {
+// listFollowers reads the files of followers. It asks no node, so it answers while the service is
+// down.
+func (c *Console) listFollowers(context.Context) ([]followerStatus, error) {
 	memories, err := c.Guard.Memories()
-	list := []watched{}
+	list := []followerStatus{}
 	for _, m := range memories {
-		w := watched{Memory: m.File()}
+		w := followerStatus{Memory: m.File()}
 		if s, err := m.Status(); err != nil {
 			w.Fault = err.Error()
 		} else {

@@ -8,8 +8,8 @@ import (
 	"concordat/node/client"
 )
 
-// machine is a node as operators see it.
-type machine struct {
+// nodeStatus is a node as operators see it.
+type nodeStatus struct {
 	ID      string     `json:"id"`
 	Address string     `json:"address"`
 	Status  string     `json:"status"`
@@ -21,14 +21,14 @@ type machine struct {
 	Lag    *int64 `json:"lag"`
 }
 
-// group is the service from the operator's side.
-type group struct {
-	Nodes []*machine `json:"nodes"`
+// clusterStatus is the service from the operator's side.
+type clusterStatus struct {
+	Nodes []*nodeStatus `json:"nodes"`
 	// Ends is when the service's certificate ends.
 	Ends *time.Time `json:"ends"`
 }
 
-func (c *Console) nodes(ctx context.Context) (*group, error) {
+func (c *Console) fetchClusterStatus(ctx context.Context) (*clusterStatus, error) {
 	list, err := c.Service.Machines(ctx)
 	if err != nil {
 		return nil, err
@@ -37,16 +37,16 @@ func (c *Console) nodes(ctx context.Context) (*group, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &group{Nodes: []*machine{}, Ends: end(info.Certificate)}
+	g := &clusterStatus{Nodes: []*nodeStatus{}, Ends: certExpiry(info.Certificate)}
 	for _, n := range list {
-		g.Nodes = append(g.Nodes, machineOf(n))
+		g.Nodes = append(g.Nodes, newNodeStatus(n))
 	}
-	c.heard(ctx, g.Nodes)
+	c.addReplicationStatus(ctx, g.Nodes)
 	return g, nil
 }
 
-func machineOf(n client.NodeInfo) *machine {
-	m := &machine{ID: n.ID, Status: n.Status, Ends: end(n.Cert)}
+func newNodeStatus(n client.NodeInfo) *nodeStatus {
+	m := &nodeStatus{ID: n.ID, Status: n.Status, Ends: certExpiry(n.Cert)}
 	for _, i := range n.Interfaces {
 		if m.Address == "" || i.Address < m.Address { // always the same one of several
 			m.Address = i.Address
@@ -55,7 +55,7 @@ func machineOf(n client.NodeInfo) *machine {
 	return m
 }
 
-func end(pem string) *time.Time {
+func certExpiry(pem string) *time.Time {
 	cert, err := keys.ParseCertPEM([]byte(pem))
 	if err != nil {
 		return nil
@@ -63,8 +63,9 @@ func end(pem string) *time.Time {
 	return &cert.NotAfter
 }
 
-// heard adds what the primary knows of the others. Without a primary nothing is added.
-func (c *Console) heard(ctx context.Context, nodes []*machine) {
+// addReplicationStatus adds what the primary knows of the others. Without a primary nothing is
+// added.
+func (c *Console) addReplicationStatus(ctx context.Context, nodes []*nodeStatus) {
 	var consensus struct {
 		Details struct {
 			Primary string `json:"primary_id"`

@@ -14,80 +14,83 @@ import (
 )
 
 const (
-	samplePause = 5 * time.Second
-	// patience is how long the plots wait for a node.
-	patience = 3 * time.Second
+	sampleInterval = 5 * time.Second
+	// historyTimeout is how long the plots wait for a node.
+	historyTimeout = 3 * time.Second
 	// maxPoints of a plot. Its table has as many rows.
 	maxPoints = 120
-	// leastStep is the pause of the nodes' own samples, in seconds.
-	leastStep = int64(metrics.Pause / time.Second)
+	// minStep is the pause of the nodes' own samples, in seconds.
+	minStep = int64(metrics.Pause / time.Second)
 )
 
-// plots are what the nodes counted in the last day, on one axis of time.
-type plots struct {
+// plotSet are what the nodes counted in the last day, on one axis of time.
+type plotSet struct {
 	// Recorded: the nodes keep the numbers. Those of other versions do not; then this process has
 	// them since it began, from one node.
 	Recorded bool `json:"recorded"`
 	// At has the time at which each point begins, in seconds since 1970. It lasts Step seconds, and
 	// shows the highest value in them.
-	At    []int64 `json:"at"`
-	Step  int64   `json:"step"`
-	Nodes []curve `json:"nodes"`
+	At    []int64      `json:"at"`
+	Step  int64        `json:"step"`
+	Nodes []nodeSeries `json:"nodes"`
 }
 
-// curve is one node in all plots.
-type curve struct {
+// nodeSeries is one node in all plots.
+type nodeSeries struct {
 	Name string `json:"name"`
 	// Values has a list for each field of a sample; nil where the node told nothing.
-	Values [fields][]*float64 `json:"values"`
+	Values [fieldCount][]*float64 `json:"values"`
 }
 
-func (c *Console) plots(ctx context.Context) (*plots, error) {
+func (c *Console) fetchPlots(ctx context.Context) (*plotSet, error) {
 	list, err := c.Service.Machines(ctx)
 	if err != nil {
 		return nil, err
 	}
-	var asked sync.WaitGroup
+	var fetches sync.WaitGroup
 	for _, n := range list {
 		if n.Status == "Trusted" {
-			asked.Go(func() { c.learn(ctx, &n) })
+			fetches.Go(func() { c.fetchHistory(ctx, &n) })
 		}
 	}
-	asked.Wait()
+	fetches.Wait()
 	var names []string
-	var all [][]sample
+	var all [][]metricSample
 	for _, n := range list {
-		if known := c.days.of(n.ID); len(known) > 0 {
-			names, all = append(names, machineOf(n).Address), append(all, known)
+		if known := c.samples.nodeSamples(n.ID); len(known) > 0 {
+			names, all = append(names, newNodeStatus(n).Address), append(all, known)
 		}
 	}
 	if len(all) > 0 {
-		return draw(true, names, all), nil
+		return buildPlots(true, names, all), nil
 	}
-	return draw(false, []string{"the node that answers"}, [][]sample{c.days.of("")}), nil
+	return buildPlots(false, []string{"the node that answers"}, [][]metricSample{
+		c.samples.nodeSamples(""),
+	}), nil
 }
 
-// learn asks a node for what it counted since the last time. A node that does not answer has a gap.
-func (c *Console) learn(ctx context.Context, n *client.NodeInfo) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// fetchHistory asks a node for what it counted since the last time. A node that does not answer has
+// a gap.
+func (c *Console) fetchHistory(ctx context.Context, n *client.NodeInfo) {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
 	since := int64(0)
-	if known := c.days.of(n.ID); len(known) > 0 {
+	if known := c.samples.nodeSamples(n.ID); len(known) > 0 {
 		since = known[len(known)-1].at - 1 // with the last one, from which rates are counted
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Interfaces)) {
-		var h history
+		var h metricsHistory
 		one := c.Service.At("https://" + n.Interfaces[name].Address)
 		err := one.GetJSON(ctx, fmt.Sprint("/node/metrics/history?since=", since), &h)
-		if err == nil && h.whole() {
-			c.days.add(n.ID, time.Now().Unix(), h.samples())
+		if err == nil && h.isWellFormed() {
+			c.samples.appendSamples(n.ID, time.Now().Unix(), h.toSamples())
 			return
 		}
 	}
 }
 
-// history is the answer of a node: lists that have an element for each moment.
-type history struct {
+// metricsHistory is the answer of a node: lists that have an element for each moment.
+type metricsHistory struct {
 	At        []int64              `json:"at"`
 	Committed []float64            `json:"committed_seqno"`
 	Waiting   []float64            `json:"uncommitted_transactions"`
@@ -98,35 +101,36 @@ type history struct {
 	Memory    []float64            `json:"memory_bytes"`
 }
 
-// whole reports whether all lists are equally long.
-func (h *history) whole() bool {
+// isWellFormed reports whether all lists are equally long.
+func (h *metricsHistory) isWellFormed() bool {
 	lists := append(slices.Collect(maps.Values(h.Requests)),
 		h.Committed, h.Waiting, h.Sessions, h.Middle, h.Slow, h.Memory, h.Requests["5xx"])
 	return !slices.ContainsFunc(lists, func(l []float64) bool { return len(l) != len(h.At) })
 }
 
-// samples leaves out the first moment: it only tells where the next one's rates begin.
-func (h *history) samples() (list []sample) {
+// toSamples leaves out the first moment: it only tells where the next one's rates begin.
+func (h *metricsHistory) toSamples() (list []metricSample) {
 	for i := 1; i < len(h.At); i++ {
 		seconds := float64(max(h.At[i]-h.At[i-1], 1))
-		s := sample{at: h.At[i]}
+		s := metricSample{at: h.At[i]}
 		if h.Committed[i-1] > 0 { // else the node had not read its ledger yet
-			s.values[committed] = max(0, h.Committed[i]-h.Committed[i-1]) / seconds
+			s.values[fieldCommitted] = max(0, h.Committed[i]-h.Committed[i-1]) / seconds
 		}
 		for _, class := range h.Requests {
-			s.values[requests] += class[i] / seconds
+			s.values[fieldRequests] += class[i] / seconds
 		}
-		s.values[failures] = h.Requests["5xx"][i] / seconds
-		s.values[waiting], s.values[sessions] = h.Waiting[i], h.Sessions[i]
-		s.values[middle], s.values[slow], s.values[memory] = h.Middle[i], h.Slow[i], h.Memory[i]
+		s.values[fieldFailures] = h.Requests["5xx"][i] / seconds
+		s.values[fieldUncommitted], s.values[fieldSessions] = h.Waiting[i], h.Sessions[i]
+		s.values[fieldLatencyP50], s.values[fieldLatencyP99], s.values[fieldMemory] = h.Middle[i],
+			h.Slow[i], h.Memory[i]
 		list = append(list, s)
 	}
 	return list
 }
 
-// draw puts the samples of all nodes on one axis.
-func draw(recorded bool, names []string, all [][]sample) *plots {
-	p := &plots{Recorded: recorded, At: []int64{}, Step: leastStep, Nodes: []curve{}}
+// buildPlots puts the samples of all nodes on one axis.
+func buildPlots(recorded bool, names []string, all [][]metricSample) *plotSet {
+	p := &plotSet{Recorded: recorded, At: []int64{}, Step: minStep, Nodes: []nodeSeries{}}
 	var times []int64
 	for _, list := range all {
 		if len(list) > 0 {
@@ -143,20 +147,20 @@ func draw(recorded bool, names []string, all [][]sample) *plots {
 		p.At = append(p.At, at)
 	}
 	for i, list := range all {
-		c := curve{Name: names[i]}
+		c := nodeSeries{Name: names[i]}
 		for field := range c.Values {
 			c.Values[field] = make([]*float64, len(p.At))
 		}
 		for _, s := range list {
-			c.put((s.at-first)/p.Step, &s)
+			c.keepMax((s.at-first)/p.Step, &s)
 		}
 		p.Nodes = append(p.Nodes, c)
 	}
 	return p
 }
 
-// put makes a point at least as high as a sample.
-func (c *curve) put(point int64, s *sample) {
+// keepMax makes a point at least as high as a sample.
+func (c *nodeSeries) keepMax(point int64, s *metricSample) {
 	for field, value := range s.values {
 		if was := c.Values[field][point]; was == nil || *was < value {
 			c.Values[field][point] = &value
@@ -166,13 +170,15 @@ func (c *curve) put(point int64, s *sample) {
 
 // Watch samples a node until the context ends, for services whose nodes keep no history.
 func (c *Console) Watch(ctx context.Context) {
-	tick := time.NewTicker(samplePause)
+	tick := time.NewTicker(sampleInterval)
 	defer tick.Stop()
 	var before metrics.Values
 	for last := time.Now(); ; {
-		now := c.read(ctx)
+		now := c.fetchMetrics(ctx)
 		if before != nil && now != nil {
-			c.days.add("", time.Now().Unix(), []sample{between(before, now, time.Since(last))})
+			c.samples.appendSamples("", time.Now().Unix(), []metricSample{
+				sampleBetween(before, now, time.Since(last)),
+			})
 		}
 		before, last = now, time.Now()
 		select {
@@ -183,9 +189,9 @@ func (c *Console) Watch(ctx context.Context) {
 	}
 }
 
-// read returns nil if the node does not answer, or is one of CCF.
-func (c *Console) read(ctx context.Context) metrics.Values {
-	text, err := c.get(ctx, "/node/metrics", http.Header{"Accept": {"text/plain"}})
+// fetchMetrics returns nil if the node does not answer, or is one of CCF.
+func (c *Console) fetchMetrics(ctx context.Context) metrics.Values {
+	text, err := c.fetchBody(ctx, "/node/metrics", http.Header{"Accept": {"text/plain"}})
 	if err != nil {
 		return nil
 	}
@@ -196,17 +202,17 @@ func (c *Console) read(ctx context.Context) metrics.Values {
 	return v
 }
 
-// between returns what a node counted from one answer to the next.
-func between(before, now metrics.Values, took time.Duration) sample {
+// sampleBetween returns what a node counted from one answer to the next.
+func sampleBetween(before, now metrics.Values, took time.Duration) metricSample {
 	// a node that started again counts from 0
 	rate := func(series string, label ...string) float64 {
 		return max(0, now.Sum(series, label...)-before.Sum(series, label...)) / took.Seconds()
 	}
-	s := sample{at: time.Now().Unix()}
-	s.values[committed] = rate("concordat_ledger_committed_seqno")
-	s.values[requests] = rate("concordat_http_requests_total")
-	s.values[failures] = rate("concordat_http_requests_total", "code", "5xx")
-	s.values[sessions] = now.Sum("concordat_http_sessions")
-	s.values[memory] = now.Sum("process_resident_memory_bytes")
+	s := metricSample{at: time.Now().Unix()}
+	s.values[fieldCommitted] = rate("concordat_ledger_committed_seqno")
+	s.values[fieldRequests] = rate("concordat_http_requests_total")
+	s.values[fieldFailures] = rate("concordat_http_requests_total", "code", "5xx")
+	s.values[fieldSessions] = now.Sum("concordat_http_sessions")
+	s.values[fieldMemory] = now.Sum("process_resident_memory_bytes")
 	return s
 }

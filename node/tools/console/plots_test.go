@@ -13,9 +13,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// machines start pretended nodes of one service. Each answers with a text for its history, or has
-// none if that is empty.
-func machines(t *testing.T, histories ...func(since string) string) *Console {
+// startFakeNodes start pretended nodes of one service. Each answers with a text for its history, or
+// has none if that is empty.
+func startFakeNodes(t *testing.T, histories ...func(since string) string) *Console {
 	t.Helper()
 	var rows []string
 	var c Console
@@ -42,8 +42,8 @@ func machines(t *testing.T, histories ...func(since string) string) *Console {
 	return &c
 }
 
-// counted is the history of a node with three moments, ten seconds apart.
-func counted(first int64, seqnos string) string {
+// historyJSON is the history of a node with three moments, ten seconds apart.
+func historyJSON(first int64, seqnos string) string {
 	return fmt.Sprintf(`{"at":[%d,%d,%d],"committed_seqno":[%s],"uncommitted_transactions":[0,3,0],
 		"sessions":[1,1,2],"memory_bytes":[5,5,5],"requests":{"2xx":[9,20,0],"5xx":[0,10,0]},
 		"request_seconds_50":[0,0.5,0],"request_seconds_99":[0,1,0]}`,
@@ -52,8 +52,8 @@ func counted(first int64, seqnos string) string {
 
 func always(text string) func(string) string { return func(string) string { return text } }
 
-// written has the values of a node in one plot, and - for none.
-func written(list []*float64) string {
+// formatSeries has the values of a node in one plot, and - for none.
+func formatSeries(list []*float64) string {
 	var out []string
 	for _, v := range list {
 		if v == nil {
@@ -70,15 +70,16 @@ func written(list []*float64) string {
 func TestPlotsHaveOneAxis(t *testing.T) {
 	now := time.Now().Unix() / 10 * 10
 	var asked []string
-	c := machines(t, func(since string) string {
+	c := startFakeNodes(t, func(since string) string {
 		if since != "" {
 			asked = append(asked, since)
 		}
-		return counted(now-60, "100,150,170")
-	}, always(counted(now-40, "0,900,910")), always(""))
-	var p plots
+		return historyJSON(now-60, "100,150,170")
+	}, always(historyJSON(now-40, "0,900,910")), always(""))
+	var p plotSet
 	for range 2 { // the second time the nodes tell nothing new
-		if err := ask(t, c, "plots", "null", &p); err != nil || !p.Recorded || len(p.Nodes) != 2 {
+		if err := callConsole(t, c, "plots", "null", &p); err != nil || !p.Recorded ||
+			len(p.Nodes) != 2 {
 			t.Fatalf("%+v %v", p, err)
 		}
 	}
@@ -86,11 +87,11 @@ func TestPlotsHaveOneAxis(t *testing.T) {
 		t.Errorf("points at %v, each for %d seconds; now %d", p.At, p.Step, now)
 	}
 	for i, want := range []map[int]string{
-		{committed: "5 2 - -", requests: "3 0 - -", failures: "1 0 - -", waiting: "3 0 - -"},
-		{committed: "- - 0 1", slow: "- - 1 0", sessions: "- - 1 2", memory: "- - 5 5"},
+		{fieldCommitted: "5 2 - -", fieldRequests: "3 0 - -", fieldFailures: "1 0 - -", fieldUncommitted: "3 0 - -"},
+		{fieldCommitted: "- - 0 1", fieldLatencyP99: "- - 1 0", fieldSessions: "- - 1 2", fieldMemory: "- - 5 5"},
 	} {
 		for field, want := range want {
-			if got := written(p.Nodes[i].Values[field]); got != want {
+			if got := formatSeries(p.Nodes[i].Values[field]); got != want {
 				t.Errorf("node %d, field %d: %s, want %s", i, field, got, want)
 			}
 		}
@@ -104,11 +105,12 @@ func TestPlotsHaveOneAxis(t *testing.T) {
 func TestPlotsOfBrokenNodes(t *testing.T) {
 	now := time.Now().Unix()
 	for _, text := range []string{
-		`{}`, `[]`, `{"at":[1,2]}`, counted(now, "1,2"), counted(now, "1,2,3,4"),
-		counted(now-2*day, "1,2,3"), counted(1<<62, "1,2,3"), counted(-1<<62, "1,2,3"),
+		`{}`, `[]`, `{"at":[1,2]}`, historyJSON(now, "1,2"), historyJSON(now, "1,2,3,4"),
+		historyJSON(now-2*retentionSeconds, "1,2,3"), historyJSON(1<<62, "1,2,3"),
+		historyJSON(-1<<62, "1,2,3"),
 	} {
-		var p plots
-		err := ask(t, machines(t, always(text)), "plots", "null", &p)
+		var p plotSet
+		err := callConsole(t, startFakeNodes(t, always(text)), "plots", "null", &p)
 		if err != nil || p.Recorded || len(p.At) != 0 {
 			t.Errorf("%s: %+v %v", text, p, err)
 		}
@@ -117,17 +119,17 @@ func TestPlotsOfBrokenNodes(t *testing.T) {
 
 // TestPlotsOfADayAreShort: a page draws a hundred points, and none of them hides a peak.
 func TestPlotsOfADayAreShort(t *testing.T) {
-	var list []sample
-	for at := int64(1e9); at < 1e9+day; at += 10 {
-		s := sample{at: at}
+	var list []metricSample
+	for at := int64(1e9); at < 1e9+retentionSeconds; at += 10 {
+		s := metricSample{at: at}
 		if at == 1e9+5000 {
-			s.values[slow] = 7
+			s.values[fieldLatencyP99] = 7
 		}
 		list = append(list, s)
 	}
-	p := draw(true, []string{"a"}, [][]sample{list})
+	p := buildPlots(true, []string{"a"}, [][]metricSample{list})
 	if len(p.At) < 100 || len(p.At) > maxPoints+1 ||
-		strings.Count(written(p.Nodes[0].Values[slow]), "7") != 1 {
-		t.Errorf("%d points: %s", len(p.At), written(p.Nodes[0].Values[slow]))
+		strings.Count(formatSeries(p.Nodes[0].Values[fieldLatencyP99]), "7") != 1 {
+		t.Errorf("%d points: %s", len(p.At), formatSeries(p.Nodes[0].Values[fieldLatencyP99]))
 	}
 }

@@ -13,11 +13,11 @@ import (
 	"concordat/node/tools/review"
 )
 
-// line is a proposal in a list.
-type line struct {
+// proposalSummary is a proposal in a list.
+type proposalSummary struct {
 	ID       string        `json:"id"`
 	State    string        `json:"state"`
-	Proposer *person       `json:"proposer"`
+	Proposer *participant  `json:"proposer"`
 	Steps    []action.Step `json:"steps"`
 	Ballots  int           `json:"ballots"`
 	// Mine is how this member voted; "" for not yet.
@@ -26,7 +26,7 @@ type line struct {
 	CannotPass string `json:"cannotPass"`
 }
 
-func (c *Console) proposals(ctx context.Context) ([]line, error) {
+func (c *Console) listProposals(ctx context.Context) ([]proposalSummary, error) {
 	open, err := c.Service.Proposals(ctx)
 	if err != nil {
 		return nil, err
@@ -35,14 +35,14 @@ func (c *Console) proposals(ctx context.Context) ([]line, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, brief := make([]line, 0, len(open)), briefing.New(c.Service)
+	list, brief := make([]proposalSummary, 0, len(open)), briefing.New(c.Service)
 	for _, p := range open {
 		text, err := c.Service.Actions(ctx, p.ID)
 		if err != nil && !client.NotThere(err) { // it may have been forgotten meanwhile
 			return nil, err
 		}
-		l := line{
-			ID: p.ID, State: p.State, Proposer: find(members, p.Proposer),
+		l := proposalSummary{
+			ID: p.ID, State: p.State, Proposer: findMember(members, p.Proposer),
 			Steps: brief.Steps(ctx, text), Ballots: p.Ballots,
 			CannotPass: brief.CannotPass(ctx, &p),
 		}
@@ -58,25 +58,25 @@ func (c *Console) proposals(ctx context.Context) ([]line, error) {
 	return list, nil
 }
 
-func find(members []client.MemberInfo, id string) *person {
+func findMember(members []client.MemberInfo, id string) *participant {
 	for _, m := range members {
 		if m.ID == id {
-			return personOf(m)
+			return memberParticipant(m)
 		}
 	}
-	return &person{ID: id}
+	return &participant{ID: id}
 }
 
-// detail is a proposal with everything that matters for a vote.
-type detail struct {
-	doubts
-	line
+// proposalDetail is a proposal with everything that matters for a vote.
+type proposalDetail struct {
+	voteCaveats
+	proposalSummary
 	// Digest is that of the text, so that a vote counts for nothing else.
 	Digest    string            `json:"digest"`
 	Text      string            `json:"text"`
 	Arguments []review.Argument `json:"arguments"`
-	Votes     []vote            `json:"votes"`
-	Missing   []*person         `json:"missing"` // active members who did not vote
+	Votes     []memberVote      `json:"votes"`
+	Missing   []*participant    `json:"missing"` // active members who did not vote
 	Gone      int               `json:"gone"`
 	Preview   *client.Preview   `json:"preview"`
 	// Summary describes the service that the proposal would open; "" if it opens none.
@@ -87,57 +87,57 @@ type detail struct {
 	Commands map[string]string `json:"commands"`
 }
 
-type vote struct {
-	Member *person `json:"member"`
+type memberVote struct {
+	Member *participant `json:"member"`
 	client.Ballot
 }
 
-// named has the id of a proposal.
-type named struct {
+// proposalRef has the id of a proposal.
+type proposalRef struct {
 	ID string `json:"id"`
 }
 
-func (c *Console) proposal(ctx context.Context, of named) (*detail, error) {
-	p, err := review.Proposal(ctx, c.Service, of.ID)
+func (c *Console) fetchProposal(ctx context.Context, ref proposalRef) (*proposalDetail, error) {
+	p, err := review.Proposal(ctx, c.Service, ref.ID)
 	if err != nil {
 		return nil, err
 	}
 	brief := briefing.New(c.Service)
-	d := &detail{
-		doubts: doubts{Unverified: p.Unverified},
-		line: line{
-			ID: p.ID, State: p.State, Proposer: find(p.Members, p.Proposer),
+	d := &proposalDetail{
+		voteCaveats: voteCaveats{Unverified: p.Unverified},
+		proposalSummary: proposalSummary{
+			ID: p.ID, State: p.State, Proposer: findMember(p.Members, p.Proposer),
 			Steps: brief.Steps(ctx, p.Text), Ballots: p.Proposal.Ballots,
 			CannotPass: brief.CannotPass(ctx, p.Proposal),
 		},
-		Digest: digest(p.Text), Text: listing(diff.Layout(p.Text)),
+		Digest: hexDigest(p.Text), Text: formatListing(diff.Layout(p.Text)),
 		Gone: p.Gone, Preview: p.Preview, History: p.History,
-		Decides: c.decides(p.Preview), Commands: c.commands(p.ID),
+		Decides: c.stateAfterYes(p.Preview), Commands: c.cliCommands(p.ID),
 	}
-	d.Arguments = arguments(p, d.Steps)
+	d.Arguments = unshownArguments(p, d.Steps)
 	d.addVotes(p, c.Member)
 	if p.State != "Open" {
 		return d, nil
 	}
 	if p.Preview == nil {
-		d.Incomplete = untried(p.Untried)
+		d.Incomplete = noPreviewCaveat(p.Untried)
 	} else {
-		d.take(p.Preview)
+		d.extractFromPreview(p.Preview)
 	}
-	if d.Summary, err = c.summaryFor(ctx, p.Text); err != nil {
-		d.Incomplete = sentences(d.Incomplete,
+	if d.Summary, err = c.summaryIfOpening(ctx, p.Text); err != nil {
+		d.Incomplete = joinSentences(d.Incomplete,
 			"The summary of the service could not be read: "+err.Error()+".")
 	}
 	return d, nil
 }
 
 // addVotes lists who has voted, and who has not. me may be nil.
-func (d *detail) addVotes(p *client.Dossier, me *client.Member) {
-	d.Votes, d.Missing = []vote{}, []*person{}
+func (d *proposalDetail) addVotes(p *client.Dossier, me *client.Member) {
+	d.Votes, d.Missing = []memberVote{}, []*participant{}
 	voted := map[string]bool{}
 	for _, b := range p.Ballots {
-		b.Source = listing(b.Source)
-		d.Votes = append(d.Votes, vote{find(p.Members, b.MemberID), b})
+		b.Source = formatListing(b.Source)
+		d.Votes = append(d.Votes, memberVote{findMember(p.Members, b.MemberID), b})
 		voted[b.MemberID] = true
 		if me != nil && b.MemberID == me.ID {
 			d.Mine = b.Vote
@@ -145,18 +145,18 @@ func (d *detail) addVotes(p *client.Dossier, me *client.Member) {
 	}
 	for _, m := range p.Members {
 		if m.Status == "Active" && !voted[m.ID] {
-			d.Missing = append(d.Missing, personOf(m))
+			d.Missing = append(d.Missing, memberParticipant(m))
 		}
 	}
 }
 
-func digest(text []byte) string {
+func hexDigest(text []byte) string {
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
 }
 
-// decides returns nothing for a proposal that would fail: the deciding vote would not count.
-func (c *Console) decides(p *client.Preview) string {
+// stateAfterYes returns nothing for a proposal that would fail: the deciding vote would not count.
+func (c *Console) stateAfterYes(p *client.Preview) string {
 	if c.Member == nil || p == nil || p.Resolution == nil || p.Failure != "" {
 		return ""
 	}
@@ -168,8 +168,8 @@ func (c *Console) decides(p *client.Preview) string {
 	return ""
 }
 
-// commands do the same as the buttons of a proposal.
-func (c *Console) commands(id string) map[string]string {
+// cliCommands do the same as the buttons of a proposal.
+func (c *Console) cliCommands(id string) map[string]string {
 	id = escape.Word(id) // a node wrote it
 	return map[string]string{
 		"yes":      "concordat gov vote " + id + c.Place + c.Signer,
@@ -179,7 +179,7 @@ func (c *Console) commands(id string) map[string]string {
 	}
 }
 
-// actions are the forms of new proposals.
-func (c *Console) actions(context.Context) ([]action.Action, error) {
+// listActions are the forms of new proposals.
+func (c *Console) listActions(context.Context) ([]action.Action, error) {
 	return action.Actions(), nil
 }

@@ -109,33 +109,33 @@ type Difference struct {
 
 // Run finds a transaction in the ledger and runs its request again.
 func (o Options) Run(ctx context.Context) (*Rerun, error) {
-	var p *past
-	err := opened(o.Ledger, func(d *chunk.Dir) (err error) {
+	var p *ledgerPrefix
+	err := withLedger(o.Ledger, func(d *chunk.Dir) (err error) {
 		if first := d.First(); first > 1 {
 			return fmt.Errorf("the ledger begins with entry %d: the tables can only be rebuilt from the first one on", first)
 		}
-		p, err = read(ctx, d, o.ID, o.RecoveryKeys)
+		p, err = replayLedger(ctx, d, o.ID, o.RecoveryKeys)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
 	defer p.state.Close()
-	r := &Rerun{TxID: o.ID.String(), Written: p.written()}
+	r := &Rerun{TxID: o.ID.String(), Written: p.writtenRows()}
 	if !p.entry.Public.Claims.IsZero() {
 		r.Claims = p.entry.Public.Claims.Hex()
 	}
 	switch {
 	case o.Event == nil:
-		r.Missing = p.why()
+		r.Missing = p.explainMissingRequest()
 	default:
-		err = r.again(ctx, p, o.Event)
+		err = r.rerunRequest(ctx, p, o.Event)
 	}
 	return r, err
 }
 
-// why says what kind of transaction it is, if its request was not kept.
-func (p *past) why() string {
+// explainMissingRequest says what kind of transaction it is, if its request was not kept.
+func (p *ledgerPrefix) explainMissingRequest() string {
 	for _, w := range p.writes {
 		switch w.Name {
 		case tables.SignaturesTable, tables.CoseSignaturesTable:
@@ -144,26 +144,28 @@ func (p *past) why() string {
 			return "it is a request of governance: `concordat ledger show DIR --governance --replay` runs those again"
 		}
 	}
-	if !slices.ContainsFunc(p.writes, func(w ledger.MapWrites) bool { return !framework(w.Name) }) {
+	if !slices.ContainsFunc(p.writes, func(w ledger.MapWrites) bool {
+		return !isFrameworkTable(w.Name)
+	}) {
 		return "the service wrote it itself, without a request"
 	}
 	return "its request was not kept: `concordat dev` keeps those to the JavaScript app that wrote something, the newest of them"
 }
 
-// framework reports whether a table belongs to the service or its governance.
-func framework(table string) bool {
+// isFrameworkTable reports whether a table belongs to the service or its governance.
+func isFrameworkTable(table string) bool {
 	table = strings.TrimPrefix(table, "public:")
 	return strings.HasPrefix(table, "ccf.gov.") || strings.HasPrefix(table, "ccf.internal.")
 }
 
-// again runs the request.
-func (r *Rerun) again(ctx context.Context, p *past, e *Event) error {
+// rerunRequest runs the request.
+func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) error {
 	c := e.Call
 	tx := p.state.Begin()
 	defer tx.Release()
 	r.Request = &Change{
 		Time: e.Time, Method: e.Method, Path: e.Path, Route: c.Route, Caller: e.Caller,
-		Status: e.Status, Body: text(c.Request.Body),
+		Status: e.Status, Body: textOrHex(c.Request.Body),
 	}
 	var ok bool
 	if r.Request.App, ok = lastWrite(tx, c.Tables.Modules); !ok {
@@ -175,15 +177,17 @@ func (r *Rerun) again(ctx context.Context, p *past, e *Event) error {
 		options, _ = js.ParseOptions(row) // the defaults, where it cannot be read
 	}
 	run := &Run{Console: []Line{}, Accesses: []Access{}}
-	host := &api.Host{Tx: tx, Access: api.AppRW, Consensus: view{p, c.Committed}, Log: run.log}
+	host := &api.Host{Tx: tx, Access: api.AppRW, Consensus: replayConsensus{
+		p, c.Committed,
+	}, Log: run.recordLog}
 	if c.ReadOnly {
 		host.Access = api.AppRO
 	}
 	if c.Inferred != nil {
-		host.Models = &inferred{c.Inferred}
+		host.Models = &recordedInferences{c.Inferred}
 	}
 	host.Touch = func(operation, table string, key []byte) {
-		run.touch(host, operation, table, key)
+		run.recordAccess(host, operation, table, key)
 	}
 	apps := api.NewApps()
 	defer apps.Close()
@@ -192,34 +196,34 @@ func (r *Rerun) again(ctx context.Context, p *past, e *Event) error {
 		Module: c.Module, Function: c.Function, Method: c.Request.Method,
 		Route: c.Route, ReuseKey: c.Reuse,
 	}
-	out, err := apps.Call(ctx, endpoint, modules{tx.Map(c.Tables.Modules)},
+	out, err := apps.Call(ctx, endpoint, tableModules{tx.Map(c.Tables.Modules)},
 		options, c.Request, host)
 	if err != nil {
 		return err
 	}
 	run.Micros = time.Since(start).Microseconds()
-	run.finish(out)
+	run.recordResponse(out)
 	r.Run = run
-	r.compare(p, out, tx.WriteSet())
+	r.compareWrites(p, out, tx.WriteSet())
 	return nil
 }
 
-// modules are those of the application.
-type modules struct{ table *kv.Map }
+// tableModules are those of the application.
+type tableModules struct{ table *kv.Map }
 
 // Version implements api.ModuleSource. There is only one version.
-func (modules) Version() string { return "1" }
+func (tableModules) Version() string { return "1" }
 
 // Module implements api.ModuleSource.
-func (m modules) Module(name string) ([]byte, bool) { return m.table.Get([]byte(name)) }
+func (m tableModules) Module(name string) ([]byte, bool) { return m.table.Get([]byte(name)) }
 
-// inferred answers concordat.models as in the first run.
-type inferred struct{ answers []json.RawMessage }
+// recordedInferences answers concordat.models as in the first run.
+type recordedInferences struct{ responses []json.RawMessage }
 
 // Infer implements api.ModelsView.
-func (m *inferred) Infer(context.Context, string, []byte) (answer []byte, err error) {
-	if len(m.answers) > 0 {
-		answer, m.answers = m.answers[0], m.answers[1:]
+func (m *recordedInferences) Infer(context.Context, string, []byte) (answer []byte, err error) {
+	if len(m.responses) > 0 {
+		answer, m.responses = m.responses[0], m.responses[1:]
 	}
 	if answer == nil || string(answer) == "null" {
 		return nil, errors.New("the first run got no answer here")
@@ -227,8 +231,8 @@ func (m *inferred) Infer(context.Context, string, []byte) (answer []byte, err er
 	return answer, nil
 }
 
-// log keeps the script's output.
-func (r *Run) log(level slog.Level, tag, msg string) {
+// recordLog keeps the script's output.
+func (r *Run) recordLog(level slog.Level, tag, msg string) {
 	if tag == "app" && len(r.Console) < js.MaxLines {
 		r.Console = append(r.Console, Line{Time: time.Now(), Level: LevelName(level), Text: msg})
 	}
@@ -237,23 +241,23 @@ func (r *Run) log(level slog.Level, tag, msg string) {
 // maxAccesses bounds the report about a script that reads without end.
 const maxAccesses = 1000
 
-func (r *Run) touch(h *api.Host, operation, table string, key []byte) {
+func (r *Run) recordAccess(h *api.Host, operation, table string, key []byte) {
 	if len(r.Accesses) == maxAccesses {
 		r.More++
 		return
 	}
-	a := Access{Operation: operation, Table: table, Key: text(key)}
+	a := Access{Operation: operation, Table: table, Key: textOrHex(key)}
 	if operation == "get" {
 		if v, ok := h.Tx.Map(table).Get(key); ok {
-			shown := text(v)
+			shown := textOrHex(v)
 			a.Value = &shown
 		}
 	}
 	r.Accesses = append(r.Accesses, a)
 }
 
-func (r *Run) finish(out *api.Response) {
-	r.Status, r.Body = out.Status, text(out.Body)
+func (r *Run) recordResponse(out *api.Response) {
+	r.Status, r.Body = out.Status, textOrHex(out.Body)
 	if out.Claims != nil {
 		r.Claims = out.Claims.Hex()
 	}
@@ -266,10 +270,10 @@ func (r *Run) finish(out *api.Response) {
 	}
 }
 
-// compare compares the writes of both runs.
-func (r *Rerun) compare(p *past, out *api.Response, again ledger.WriteSet) {
+// compareWrites compares the writes of both runs.
+func (r *Rerun) compareWrites(p *ledgerPrefix, out *api.Response, rerunWrites ledger.WriteSet) {
 	ours := map[[2]string]*string{}
-	for _, w := range writes(again, nil) {
+	for _, w := range listWrites(rerunWrites, nil) {
 		ours[[2]string{w.Table, w.Key}] = w.Value
 	}
 	for _, w := range r.Written {
@@ -278,16 +282,16 @@ func (r *Rerun) compare(p *past, out *api.Response, again ledger.WriteSet) {
 		}
 		at := [2]string{w.Table, w.Key}
 		v, ok := ours[at]
-		if !ok || !equal(v, w.Value) {
+		if !ok || !equalValues(v, w.Value) {
 			r.Differs = append(r.Differs, Difference{
-				w.Table, w.Key, shownValue(w.Value, true), shownValue(v, ok),
+				w.Table, w.Key, diffValue(w.Value, true), diffValue(v, ok),
 			})
 		}
 		delete(ours, at)
 	}
-	for _, w := range writes(again, nil) {
+	for _, w := range listWrites(rerunWrites, nil) {
 		if v, ok := ours[[2]string{w.Table, w.Key}]; ok {
-			r.Differs = append(r.Differs, Difference{w.Table, w.Key, nil, shownValue(v, true)})
+			r.Differs = append(r.Differs, Difference{w.Table, w.Key, nil, diffValue(v, true)})
 		}
 	}
 	claims := ledger.Digest{}
@@ -302,8 +306,8 @@ func (r *Rerun) compare(p *past, out *api.Response, again ledger.WriteSet) {
 	r.Same = len(r.Differs) == 0
 }
 
-// shownValue returns a value of a difference; nil means "not written".
-func shownValue(v *string, written bool) *string {
+// diffValue returns a value of a difference; nil means "not written".
+func diffValue(v *string, written bool) *string {
 	if v == nil && written {
 		removed := "(removed)"
 		return &removed
@@ -311,24 +315,26 @@ func shownValue(v *string, written bool) *string {
 	return v
 }
 
-func equal(a, b *string) bool { return a == nil && b == nil || a != nil && b != nil && *a == *b }
+func equalValues(a, b *string) bool {
+	return a == nil && b == nil || a != nil && b != nil && *a == *b
+}
 
-// written returns the rows that the transaction wrote, with what they were before it.
-func (p *past) written() []Write {
+// writtenRows returns the rows that the transaction wrote, with what they were before it.
+func (p *ledgerPrefix) writtenRows() []Write {
 	tx := p.state.Begin()
 	defer tx.Release()
-	return writes(p.writes, func(table string, key []byte) *string {
+	return listWrites(p.writes, func(table string, key []byte) *string {
 		v, ok := tx.Map(table).Get(key)
 		if !ok {
 			return nil
 		}
-		shown := text(v)
+		shown := textOrHex(v)
 		return &shown
 	})
 }
 
-// writes returns the rows of a write set, in order. before may be nil.
-func writes(ws ledger.WriteSet, before func(table string, key []byte) *string) []Write {
+// listWrites returns the rows of a write set, in order. before may be nil.
+func listWrites(ws ledger.WriteSet, before func(table string, key []byte) *string) []Write {
 	if before == nil {
 		before = func(string, []byte) *string { return nil }
 	}
@@ -336,11 +342,11 @@ func writes(ws ledger.WriteSet, before func(table string, key []byte) *string) [
 	for _, m := range ws {
 		first := len(list)
 		for _, w := range m.Writes {
-			v := text(w.Value)
-			list = append(list, Write{m.Name, text(w.Key), &v, before(m.Name, w.Key)})
+			v := textOrHex(w.Value)
+			list = append(list, Write{m.Name, textOrHex(w.Key), &v, before(m.Name, w.Key)})
 		}
 		for _, k := range m.Removes {
-			list = append(list, Write{m.Name, text(k), nil, before(m.Name, k)})
+			list = append(list, Write{m.Name, textOrHex(k), nil, before(m.Name, k)})
 		}
 		slices.SortStableFunc(list[first:], func(a, b Write) int {
 			return bytes.Compare([]byte(a.Key), []byte(b.Key))
@@ -349,9 +355,9 @@ func writes(ws ledger.WriteSet, before func(table string, key []byte) *string) [
 	return list
 }
 
-// text returns bytes for people: readable text unchanged, anything else in hex. Different bytes
-// always look different.
-func text(b []byte) string {
+// textOrHex returns bytes for people: readable text unchanged, anything else in hex. Different
+// bytes always look different.
+func textOrHex(b []byte) string {
 	if !utf8.Valid(b) || bytes.HasPrefix(b, []byte("0x")) ||
 		bytes.ContainsFunc(b, func(r rune) bool {
 			return r < 0x20 && r != '\n' && r != '\r' && r != '\t'
@@ -361,20 +367,20 @@ func text(b []byte) string {
 	return string(b)
 }
 
-// view answers ccf.consensus as in the first run.
-type view struct {
-	p         *past
+// replayConsensus answers ccf.consensus as in the first run.
+type replayConsensus struct {
+	prefix    *ledgerPrefix
 	committed ledger.TxID
 }
 
 // LastCommitted implements api.ConsensusView.
-func (v view) LastCommitted() ledger.TxID { return v.committed }
+func (v replayConsensus) LastCommitted() ledger.TxID { return v.committed }
 
 // Status implements api.ConsensusView.
-func (v view) Status(id ledger.TxID) (string, error) {
+func (v replayConsensus) Status(id ledger.TxID) (string, error) {
 	at, ok := v.ViewAt(id.Seqno)
 	switch {
-	case !ok && id.View < v.p.entry.View:
+	case !ok && id.View < v.prefix.entry.View:
 		return "Invalid", nil
 	case !ok:
 		return "Unknown", nil
@@ -387,11 +393,11 @@ func (v view) Status(id ledger.TxID) (string, error) {
 }
 
 // ViewAt implements api.ConsensusView.
-func (v view) ViewAt(seqno ledger.Seqno) (view ledger.View, ok bool) {
-	if seqno == 0 || seqno >= v.p.entry.Seqno {
+func (v replayConsensus) ViewAt(seqno ledger.Seqno) (view ledger.View, ok bool) {
+	if seqno == 0 || seqno >= v.prefix.entry.Seqno {
 		return 0, false
 	}
-	for _, s := range v.p.views {
+	for _, s := range v.prefix.views {
 		if s.first <= seqno {
 			view, ok = s.view, true
 		}

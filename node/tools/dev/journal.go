@@ -22,8 +22,8 @@ const DefaultBytes = 64 << 20
 
 // Names of the files in a node's folder.
 const (
-	newer = "requests.jsonl"
-	older = "requests.old.jsonl"
+	currentJournal  = "requests.jsonl"
+	previousJournal = "requests.old.jsonl"
 )
 
 // Journal appends to the files of one node. It is used by one goroutine.
@@ -36,16 +36,17 @@ type Journal struct {
 
 // Create begins a new journal in a folder.
 func Create(dir string, limit int64) (*Journal, error) {
-	if err := os.Remove(filepath.Join(dir, older)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(filepath.Join(dir, previousJournal)); err != nil &&
+		!errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
 	j := &Journal{dir: dir, limit: limit}
-	return j, j.open()
+	return j, j.openFile()
 }
 
-func (j *Journal) open() (err error) {
+func (j *Journal) openFile() (err error) {
 	j.size = 0
-	j.file, err = os.OpenFile(filepath.Join(j.dir, newer),
+	j.file, err = os.OpenFile(filepath.Join(j.dir, currentJournal),
 		os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	return err
 }
@@ -62,8 +63,8 @@ func (j *Journal) Add(e *Event) error {
 	line := fmt.Appendf(nil, "%s %s\n", e.TxID, text)
 	if j.size > 0 && j.size+int64(len(line)) > j.limit {
 		if err := errors.Join(j.file.Close(),
-			os.Rename(filepath.Join(j.dir, newer), filepath.Join(j.dir, older)),
-			j.open()); err != nil {
+			os.Rename(filepath.Join(j.dir, currentJournal), filepath.Join(j.dir, previousJournal)),
+			j.openFile()); err != nil {
 			return err
 		}
 	}
@@ -77,8 +78,8 @@ func (j *Journal) Close() error { return j.file.Close() }
 
 // Find returns the request of a transaction from the folder of a node; nil if it is not there.
 func Find(dir, txid string) (*Event, error) {
-	for _, name := range []string{newer, older} {
-		e, err := findIn(filepath.Join(dir, name), txid)
+	for _, name := range []string{currentJournal, previousJournal} {
+		e, err := findInFile(filepath.Join(dir, name), txid)
 		if e != nil || err != nil {
 			return e, err
 		}
@@ -86,7 +87,7 @@ func Find(dir, txid string) (*Event, error) {
 	return nil, nil
 }
 
-func findIn(name, txid string) (*Event, error) {
+func findInFile(name, txid string) (*Event, error) {
 	f, err := os.Open(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
@@ -95,19 +96,19 @@ func findIn(name, txid string) (*Event, error) {
 		return nil, err
 	}
 	defer f.Close()
-	in, mark := bufio.NewReaderSize(f, 1<<16), []byte(txid+" ")
+	in, linePrefix := bufio.NewReaderSize(f, 1<<16), []byte(txid+" ")
 	for {
-		head, err := in.Peek(len(mark))
+		head, err := in.Peek(len(linePrefix))
 		if err != nil {
 			return nil, nil // the end, or a line that is being written
 		}
-		if !bytes.Equal(head, mark) {
+		if !bytes.Equal(head, linePrefix) {
 			if err := skipLine(in); err != nil {
 				return nil, nil
 			}
 			continue
 		}
-		_, _ = in.Discard(len(mark))
+		_, _ = in.Discard(len(linePrefix))
 		var e Event
 		if err := json.NewDecoder(io.LimitReader(in, 2*MaxEventBytes)).Decode(&e); err != nil {
 			return nil, fmt.Errorf("%s: the request of %s: %w", name, txid, err)

@@ -12,7 +12,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func event(seqno uint64, body string) *dev.Event {
+func newEvent(seqno uint64, body string) *dev.Event {
 	return &dev.Event{
 		TxID: ledger.TxID{View: 2, Seqno: seqno}.String(),
 		Call: &dev.Call{Module: "/m.js", Request: &api.Request{Method: "PUT", Body: []byte(body)}},
@@ -26,13 +26,13 @@ func TestJournal(t *testing.T) {
 	body := strings.Repeat("x", 1000)
 	const last = 301
 	for n := uint64(1); n <= last; n++ {
-		fixture.Check(t, j.Add(event(n, body)))
+		fixture.Check(t, j.Add(newEvent(n, body)))
 	}
 	if err := j.Add(&dev.Event{Method: "GET"}); err != nil { // a read
 		t.Fatal(err)
 	}
 	big := strings.Repeat("y", 2*limit) // larger than a file
-	fixture.Check(t, j.Add(event(last+1, big)))
+	fixture.Check(t, j.Add(newEvent(last+1, big)))
 	fixture.Check(t, j.Close())
 	for seqno, want := range map[uint64]string{
 		1: "", last - 1: body, last: body, last + 1: big, last + 2: "",
@@ -66,7 +66,7 @@ func TestJournal(t *testing.T) {
 }
 
 // A line that a crash cut is not found, and a damaged one is an error.
-func TestWhatIsTorn(t *testing.T) {
+func TestTornJournalLine(t *testing.T) {
 	dir := t.TempDir()
 	for text, wantErr := range map[string]bool{
 		"": false, "2.3": false, "2.3 ": true, "2.3 {\"call\":": true, "2.3 {}\n": true,

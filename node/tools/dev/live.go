@@ -22,8 +22,9 @@ type Live struct {
 	dir     string // of the application, "" if it has no folder
 	printer *Printer
 	build   func() (*bundle.Bundle, error)
-	warned  string // the last warning about the application; used by the building goroutine
-	news    news   // for the page
+	// the last warning about the application; used by the building goroutine
+	lastWarning string
+	feed        activityFeed // for the page
 
 	mu       sync.Mutex
 	deployed *bundle.Bundle
@@ -41,7 +42,7 @@ func (l *Live) Close() { l.printer.Close() }
 // Remark prints a line about the service.
 func (l *Live) Remark(format string, args ...any) {
 	l.printer.Remark(format, args...)
-	l.news.add(piece{at: time.Now(), remark: fmt.Sprintf(format, args...)})
+	l.feed.append(feedItem{at: time.Now(), remark: fmt.Sprintf(format, args...)})
 }
 
 // Building wraps build and remembers its last result, so that later changes are compared with what
@@ -51,19 +52,19 @@ func (l *Live) Building(ctx context.Context,
 	if build == nil {
 		return nil
 	}
-	l.build = func() (*bundle.Bundle, error) { return l.checked(ctx, build) }
+	l.build = func() (*bundle.Bundle, error) { return l.buildAndValidate(ctx, build) }
 	return func() (*bundle.Bundle, error) {
 		b, err := l.build()
 		if err == nil {
-			l.runs(b)
+			l.setDeployed(b)
 		}
 		return b, err
 	}
 }
 
-// checked refuses an application with an endpoint that cannot be called, and prints each warning
-// about the others once.
-func (l *Live) checked(ctx context.Context,
+// buildAndValidate refuses an application with an endpoint that cannot be called, and prints each
+// warning about the others once.
+func (l *Live) buildAndValidate(ctx context.Context,
 	build func() (*bundle.Bundle, error)) (*bundle.Bundle, error) {
 	b, err := build()
 	if err != nil {
@@ -74,17 +75,17 @@ func (l *Live) checked(ctx context.Context,
 		return nil, err
 	}
 	text := strings.Join(warnings, "\n")
-	if text != l.warned {
+	if text != l.lastWarning {
 		for _, w := range warnings {
 			l.Remark("warning: %s", w)
 		}
 	}
-	l.warned = text
+	l.lastWarning = text
 	return b, nil
 }
 
-// runs records which application answers from now on.
-func (l *Live) runs(b *bundle.Bundle) {
+// setDeployed records which application answers from now on.
+func (l *Live) setDeployed(b *bundle.Bundle) {
 	l.mu.Lock()
 	l.deployed = b
 	if l.watcher != nil {
@@ -121,7 +122,7 @@ func (l *Live) Follow(n *sandbox.Node, events io.Reader) {
 		}
 		e.Call = nil // it may be large, and is not printed
 		l.printer.Event(e)
-		l.news.add(piece{at: e.Time, event: e, maps: l.printer.maps.Load()})
+		l.feed.append(feedItem{at: e.Time, event: e, maps: l.printer.maps.Load()})
 	})
 	if err != nil {
 		l.Remark("node %d: %v; its requests are not shown any more", n.Index, err)
@@ -145,15 +146,15 @@ func (l *Live) Look(ctx context.Context, deploy func(context.Context, *bundle.Bu
 	case !ok:
 	case step.Err != nil:
 		l.Remark("the changed app is refused; the old one still answers: %s",
-			l.files(step.Err.Error()))
+			l.translateModuleNames(step.Err.Error()))
 	case step.Bundle == nil:
 		l.Remark("the folder has the deployed app again")
 	default:
-		l.propose(ctx, step, deploy)
+		l.deployChange(ctx, step, deploy)
 	}
 }
 
-func (l *Live) propose(ctx context.Context, step Step,
+func (l *Live) deployChange(ctx context.Context, step Step,
 	deploy func(context.Context, *bundle.Bundle) error) {
 	start := time.Now()
 	changes := Summary(step.Changes)
@@ -166,13 +167,13 @@ func (l *Live) propose(ctx context.Context, step Step,
 		l.Remark("the changed app (%s) is refused; the old one still answers: %s", changes, reason)
 		return
 	}
-	l.runs(step.Bundle)
+	l.setDeployed(step.Bundle)
 	l.Remark("%s: deployed in %.2f s; the new app answers", changes, time.Since(start).Seconds())
 }
 
-// files replaces module names by file names in the reason why there is no bundle. Source maps
-// cannot be used, since those of the present application are older than the modules.
-func (l *Live) files(reason string) string {
+// translateModuleNames replaces module names by file names in the reason why there is no bundle.
+// Source maps cannot be used, since those of the present application are older than the modules.
+func (l *Live) translateModuleNames(reason string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	sources := map[string]string{}

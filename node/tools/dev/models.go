@@ -24,9 +24,9 @@ type Consortium interface {
 
 // Models keeps the models of a service equal to the ONNX files of a folder. One goroutine uses it.
 type Models struct {
-	dir    string
-	to     Consortium
-	remark func(format string, args ...any)
+	dir        string
+	consortium Consortium
+	remark     func(format string, args ...any)
 
 	// All three are by the model's name.
 	seen     map[string]string // the stamps of the last look
@@ -35,8 +35,10 @@ type Models struct {
 }
 
 // NewModels watches a folder, which need not exist. The first Look deploys its files.
-func NewModels(dir string, to Consortium, remark func(string, ...any)) *Models {
-	return &Models{dir, to, remark, modelStamps(dir), map[string]string{}, map[string]string{}}
+func NewModels(dir string, consortium Consortium, remark func(string, ...any)) *Models {
+	return &Models{
+		dir, consortium, remark, modelStamps(dir), map[string]string{}, map[string]string{},
+	}
 }
 
 // modelStamps identifies the state of each ONNX file of a folder.
@@ -65,32 +67,33 @@ func (m *Models) Look(ctx context.Context) {
 		if m.seen[name] == m.handled[name] {
 			continue
 		}
-		if err := m.update(ctx, name); err != nil && ctx.Err() == nil {
+		if err := m.syncModel(ctx, name); err != nil && ctx.Err() == nil {
 			m.remark("model %s is not changed: %s", escape.Line(name), escape.Line(err.Error()))
 		}
 	}
 	m.handled = m.seen
 }
 
-// update deploys the file of a model if it has one, and then removes the version before it.
-func (m *Models) update(ctx context.Context, name string) (err error) {
+// syncModel deploys the file of a model if it has one, and then removes the version before it.
+func (m *Models) syncModel(ctx context.Context, name string) (err error) {
 	old, now := m.deployed[name], ""
 	if m.seen[name] != "" {
-		if now, err = m.deploy(ctx, name); err != nil {
+		if now, err = m.deployModel(ctx, name); err != nil {
 			return err
 		}
 	}
 	if m.deployed[name] = now; old == "" || old == now {
 		return nil
 	}
-	if err = m.to.RemoveModel(ctx, name, old); err == nil && now == "" {
+	if err = m.consortium.RemoveModel(ctx, name, old); err == nil && now == "" {
 		m.remark("model %s is removed", name)
 	}
 	return err
 }
 
-// deploy admits all users and members and the application, and lets all members read the tensors.
-func (m *Models) deploy(ctx context.Context, name string) (digest string, err error) {
+// deployModel admits all users and members and the application, and lets all members read the
+// tensors.
+func (m *Models) deployModel(ctx context.Context, name string) (digest string, err error) {
 	file, err := readModel(filepath.Join(m.dir, name+".onnx"))
 	if err != nil {
 		return "", err
@@ -98,9 +101,9 @@ func (m *Models) deploy(ctx context.Context, name string) (digest string, err er
 	if digest = fmt.Sprintf("%x", sha256.Sum256(file)); digest == m.deployed[name] {
 		return digest, nil
 	}
-	_, err = m.to.SetModel(ctx, name, file, map[string]any{
+	_, err = m.consortium.SetModel(ctx, name, file, map[string]any{
 		"licence": "for development", "all_users": true, "all_members": true, "app": true,
-		"record": "tensors", "auditors": m.to.MemberIDs(),
+		"record": "tensors", "auditors": m.consortium.MemberIDs(),
 	})
 	if err == nil {
 		m.remark("model %s answers in version %s", name, digest)

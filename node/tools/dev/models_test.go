@@ -13,27 +13,27 @@ import (
 	"concordat/tests/fixture"
 )
 
-// voters note what they are asked, and refuse files that say "bad".
-type voters struct{ asked []string }
+// fakeConsortium note what they are asked, and refuse files that say "bad".
+type fakeConsortium struct{ calls []string }
 
-func (v *voters) MemberIDs() []string { return nil }
+func (v *fakeConsortium) MemberIDs() []string { return nil }
 
-func (v *voters) SetModel(_ context.Context, name string, file []byte,
+func (v *fakeConsortium) SetModel(_ context.Context, name string, file []byte,
 	_ map[string]any) (string, error) {
-	v.asked = append(v.asked, "set "+name+" "+string(file))
+	v.calls = append(v.calls, "set "+name+" "+string(file))
 	if string(file) == "bad" {
 		return "", errors.New("refused")
 	}
 	return "", nil
 }
 
-func (v *voters) RemoveModel(_ context.Context, name, digest string) error {
-	v.asked = append(v.asked, "remove "+name+" "+digest)
+func (v *fakeConsortium) RemoveModel(_ context.Context, name, digest string) error {
+	v.calls = append(v.calls, "remove "+name+" "+digest)
 	return nil
 }
 
 func TestModelsFollowTheirFolder(t *testing.T) {
-	dir, v := t.TempDir(), &voters{}
+	dir, v := t.TempDir(), &fakeConsortium{}
 	file := filepath.Join(dir, "a.onnx")
 	fixture.Write(t, file, "1")
 	fixture.Write(t, filepath.Join(dir, "notes.txt"), "no model")
@@ -44,8 +44,8 @@ func TestModelsFollowTheirFolder(t *testing.T) {
 	look := func(want string) {
 		t.Helper()
 		m.Look(t.Context())
-		fixture.Equal(t, strings.Join(v.asked, ", "), want)
-		v.asked = nil
+		fixture.Equal(t, strings.Join(v.calls, ", "), want)
+		v.calls = nil
 	}
 	digest := func(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 	look("set a 1")

@@ -48,7 +48,7 @@ func (p *Page) Serve(ctx context.Context) (address string, err error) {
 		return "", err
 	}
 	var s *webui.Server
-	o := webui.Options{Files: files, Calls: p.calls(), Notice: func(text string) {
+	o := webui.Options{Files: files, Calls: p.callTable(), Notice: func(text string) {
 		p.Live.printer.Remark("%s:\n  %s", text, s.Address())
 	}}
 	if s, err = webui.Listen(o); err != nil {
@@ -62,19 +62,19 @@ func (p *Page) Serve(ctx context.Context) (address string, err error) {
 	return s.Address(), nil
 }
 
-func (p *Page) calls() map[string]webui.Call {
+func (p *Page) callTable() map[string]webui.Call {
 	return map[string]webui.Call{
-		"service":   call(p.service),
-		"endpoints": call(p.endpoints),
-		"send":      call(p.send),
-		"news":      call(p.news),
-		"again":     call(p.again),
-		"table":     call(p.table),
+		"service":   callWithArgs(p.serviceOverview),
+		"endpoints": callWithArgs(p.listEndpoints),
+		"send":      callWithArgs(p.handleSend),
+		"news":      callWithArgs(p.pollFeed),
+		"again":     callWithArgs(p.rerunTransaction),
+		"table":     callWithArgs(p.readTable),
 	}
 }
 
-// call reads the arguments of a method.
-func call[A, R any](f func(context.Context, A) (R, error)) webui.Call {
+// callWithArgs reads the arguments of a method.
+func callWithArgs[A, R any](f func(context.Context, A) (R, error)) webui.Call {
 	return func(ctx context.Context, text json.RawMessage) (any, error) {
 		var args A
 		if len(text) > 0 {
@@ -86,32 +86,32 @@ func call[A, R any](f func(context.Context, A) (R, error)) webui.Call {
 	}
 }
 
-// caller is a member or user of the sandbox.
-type caller struct {
+// sandboxCaller is a member or user of the sandbox.
+type sandboxCaller struct {
 	Name string `json:"name"`
 	ID   string `json:"id"`
 }
 
-type overview struct {
-	URL         string   `json:"url"`
-	Credentials string   `json:"credentials"`
-	Workspace   string   `json:"workspace"`
-	Callers     []caller `json:"callers"`
+type serviceOverview struct {
+	URL         string          `json:"url"`
+	Credentials string          `json:"credentials"`
+	Workspace   string          `json:"workspace"`
+	Callers     []sandboxCaller `json:"callers"`
 }
 
-const certEnding = "_cert.pem"
+const certSuffix = "_cert.pem"
 
-func (p *Page) service(context.Context, struct{}) (*overview, error) {
+func (p *Page) serviceOverview(context.Context, struct{}) (*serviceOverview, error) {
 	url, err := p.URL()
 	if err != nil {
 		return nil, err
 	}
-	o := &overview{
+	o := &serviceOverview{
 		URL: url, Credentials: p.Credentials, Workspace: filepath.Dir(p.Credentials),
-		Callers: []caller{},
+		Callers: []sandboxCaller{},
 	}
 	for _, kind := range []string{"user", "member"} {
-		names, err := filepath.Glob(filepath.Join(p.Credentials, kind+"[0-9]*"+certEnding))
+		names, err := filepath.Glob(filepath.Join(p.Credentials, kind+"[0-9]*"+certSuffix))
 		if err != nil {
 			return nil, err
 		}
@@ -125,14 +125,16 @@ func (p *Page) service(context.Context, struct{}) (*overview, error) {
 				return nil, fmt.Errorf("%s: %w", name, err)
 			}
 			o.Callers = append(o.Callers,
-				caller{strings.TrimSuffix(filepath.Base(name), certEnding), keys.CertID(cert.Raw)})
+				sandboxCaller{
+					strings.TrimSuffix(filepath.Base(name), certSuffix), keys.CertID(cert.Raw),
+				})
 		}
 	}
 	return o, nil
 }
 
-// route is an endpoint that the page can call.
-type route struct {
+// endpointInfo is an endpoint that the page can call.
+type endpointInfo struct {
 	Method  string            `json:"method"`
 	Path    string            `json:"path"`
 	Mode    string            `json:"mode,omitempty"`
@@ -143,10 +145,10 @@ type route struct {
 	Own bool `json:"own"`
 }
 
-// endpoints lists those of the deployed application, and then those that only the node's document
-// has: every service's, and compiled-in ones.
-func (p *Page) endpoints(ctx context.Context, _ struct{}) ([]*route, error) {
-	a, err := p.ask(ctx, &message{Method: http.MethodGet, Path: "/app/api"})
+// listEndpoints lists those of the deployed application, and then those that only the node's
+// document has: every service's, and compiled-in ones.
+func (p *Page) listEndpoints(ctx context.Context, _ struct{}) ([]*endpointInfo, error) {
+	a, err := p.sendRequest(ctx, &pageRequest{Method: http.MethodGet, Path: "/app/api"})
 	if err != nil {
 		return nil, err
 	}
@@ -156,7 +158,7 @@ func (p *Page) endpoints(ctx context.Context, _ struct{}) ([]*route, error) {
 	if err := errors.Join(a.Err(), json.Unmarshal(a.Body, &document)); err != nil {
 		return nil, err
 	}
-	list := p.Live.routes()
+	list := p.Live.deployedEndpoints()
 	for _, r := range list {
 		method := strings.ToLower(r.Method)
 		r.Operation = document.Paths[r.Path][method]
@@ -164,28 +166,28 @@ func (p *Page) endpoints(ctx context.Context, _ struct{}) ([]*route, error) {
 	}
 	for path, methods := range document.Paths {
 		for method, operation := range methods {
-			list = append(list, &route{
+			list = append(list, &endpointInfo{
 				Method: strings.ToUpper(method), Path: path, Operation: operation,
-				Own: !common[path],
+				Own: !builtinPaths[path],
 			})
 		}
 	}
-	slices.SortFunc(list, func(a, b *route) int {
+	slices.SortFunc(list, func(a, b *endpointInfo) int {
 		return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(a.Method, b.Method))
 	})
 	return list, nil
 }
 
-// common are the endpoints that every application has.
-var common = map[string]bool{
+// builtinPaths are the endpoints that every application has.
+var builtinPaths = map[string]bool{
 	"/app/api": true, "/app/commit": true, "/app/receipt": true, "/app/tx": true,
 }
 
-// routes lists the endpoints in app.json of the deployed application.
-func (l *Live) routes() []*route {
+// deployedEndpoints lists the endpoints in app.json of the deployed application.
+func (l *Live) deployedEndpoints() []*endpointInfo {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	list := []*route{}
+	list := []*endpointInfo{}
 	if l.deployed == nil {
 		return list
 	}
@@ -198,7 +200,7 @@ func (l *Live) routes() []*route {
 	_ = json.Unmarshal(l.deployed.Metadata, &app) // package bundle checked it
 	for _, path := range slices.Sorted(maps.Keys(app.Endpoints)) {
 		for method, e := range app.Endpoints[path] {
-			list = append(list, &route{
+			list = append(list, &endpointInfo{
 				Method: strings.ToUpper(method), Path: "/app" + path, Mode: e.Mode,
 				Callers: e.Callers,
 				Own:     true,
@@ -208,8 +210,8 @@ func (l *Live) routes() []*route {
 	return list
 }
 
-// message is a request that the page sends.
-type message struct {
+// pageRequest is a request that the page sends.
+type pageRequest struct {
 	Method  string            `json:"method"`
 	Path    string            `json:"path"` // with the query
 	Caller  string            `json:"caller"`
@@ -217,36 +219,37 @@ type message struct {
 	Body    string            `json:"body"`
 }
 
-// reply is the answer to it.
-type reply struct {
+// pageResponse is the answer to it.
+type pageResponse struct {
 	Status  int               `json:"status"`
 	Headers map[string]string `json:"headers"`
 	Body    string            `json:"body"`
 	More    int               `json:"more,omitempty"` // bytes that are not shown
 }
 
-// maxReply is how much of a body the page shows.
-const maxReply = 256 << 10
+// maxShownBody is how much of a body the page shows.
+const maxShownBody = 256 << 10
 
-func (p *Page) send(ctx context.Context, m *message) (*reply, error) {
+func (p *Page) handleSend(ctx context.Context, m *pageRequest) (*pageResponse, error) {
 	if m == nil {
 		return nil, errors.New("there is no request to send")
 	}
-	a, err := p.ask(ctx, m)
+	a, err := p.sendRequest(ctx, m)
 	if err != nil {
 		return nil, err
 	}
-	r := &reply{Status: a.Status, Headers: map[string]string{}}
+	r := &pageResponse{Status: a.Status, Headers: map[string]string{}}
 	for name, values := range a.Header {
 		r.Headers[strings.ToLower(name)] = strings.Join(values, ", ")
 	}
-	part := a.Body[:min(len(a.Body), maxReply)]
-	r.Body, r.More = text(part), len(a.Body)-len(part)
+	part := a.Body[:min(len(a.Body), maxShownBody)]
+	r.Body, r.More = textOrHex(part), len(a.Body)-len(part)
 	return r, nil
 }
 
-// ask sends a request to the service as one of its members or users, or without a certificate.
-func (p *Page) ask(ctx context.Context, m *message) (*client.Answer, error) {
+// sendRequest sends a request to the service as one of its members or users, or without a
+// certificate.
+func (p *Page) sendRequest(ctx context.Context, m *pageRequest) (*client.Answer, error) {
 	if !strings.HasPrefix(m.Path, "/") {
 		return nil, fmt.Errorf("the path %q does not begin with /", m.Path)
 	}
@@ -255,12 +258,12 @@ func (p *Page) ask(ctx context.Context, m *message) (*client.Answer, error) {
 		return nil, err
 	}
 	o := client.Options{URL: url}
-	if o.ServiceCert, err = p.credential("service_cert.pem"); err != nil {
+	if o.ServiceCert, err = p.readCredential("service_cert.pem"); err != nil {
 		return nil, err
 	}
 	if m.Caller != "" {
-		cert, err := p.credential(m.Caller + certEnding)
-		key, err2 := p.credential(m.Caller + "_privk.pem")
+		cert, err := p.readCredential(m.Caller + certSuffix)
+		key, err2 := p.readCredential(m.Caller + "_privk.pem")
 		if err := errors.Join(err, err2); err != nil {
 			return nil, err
 		}
@@ -280,8 +283,8 @@ func (p *Page) ask(ctx context.Context, m *message) (*client.Answer, error) {
 	return c.Do(ctx, m.Method, m.Path, header, []byte(m.Body))
 }
 
-// credential reads a file of the sandbox's consortium, and no other.
-func (p *Page) credential(name string) ([]byte, error) {
+// readCredential reads a file of the sandbox's consortium, and no other.
+func (p *Page) readCredential(name string) ([]byte, error) {
 	root, err := os.OpenRoot(p.Credentials)
 	if err != nil {
 		return nil, err
@@ -295,36 +298,36 @@ func (p *Page) credential(name string) ([]byte, error) {
 	return textfile.Bounded(f, name, textfile.MaxText)
 }
 
-// news returns what happened from a number on. It waits a while for something.
-func (p *Page) news(ctx context.Context, args struct{ From int }) ([]shownPiece, error) {
-	found, first := p.Live.news.after(ctx, args.From)
-	list := []shownPiece{}
+// pollFeed returns what happened from a number on. It waits a while for something.
+func (p *Page) pollFeed(ctx context.Context, args struct{ From int }) ([]renderedItem, error) {
+	found, first := p.Live.feed.waitFrom(ctx, args.From)
+	list := []renderedItem{}
 	for i := range found {
-		list = append(list, found[i].shown(first+i, p.Live.dir))
+		list = append(list, found[i].render(first+i, p.Live.dir))
 	}
 	return list, nil
 }
 
-// repeated is the report about a transaction that ran again.
-type repeated struct {
+// rerunReport is the report about a transaction that ran again.
+type rerunReport struct {
 	*Rerun
 	Failure string `json:"failure,omitempty"` // at the lines of the sources
 	Line    string `json:"line,omitempty"`
 }
 
-func (p *Page) again(ctx context.Context, id string) (*repeated, error) {
+func (p *Page) rerunTransaction(ctx context.Context, id string) (*rerunReport, error) {
 	r, err := p.Again(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	out := &repeated{Rerun: r}
+	out := &rerunReport{Rerun: r}
 	if r.Run != nil && r.Run.Exception != nil {
-		out.Failure = failure(r.Run.Exception, p.Live.printer.maps.Load())
+		out.Failure = formatFailure(r.Run.Exception, p.Live.printer.maps.Load())
 		out.Line = sourceLine(p.Live.dir, out.Failure)
 	}
 	return out, nil
 }
 
-func (p *Page) table(ctx context.Context, name string) (*Table, error) {
+func (p *Page) readTable(ctx context.Context, name string) (*Table, error) {
 	return p.Table(ctx, name)
 }

@@ -15,45 +15,46 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestNews(t *testing.T) {
-	var n news
-	for range maxNews + 2 {
-		n.add(piece{remark: "old"})
+func TestActivityFeed(t *testing.T) {
+	var n activityFeed
+	for range maxFeedItems + 2 {
+		n.append(feedItem{remark: "old"})
 	}
-	list, first := n.after(t.Context(), 0)
-	if len(list) != maxNews || first != 2 {
-		t.Errorf("%d news from %d, want the newest %d from 2", len(list), first, maxNews)
+	list, first := n.waitFrom(t.Context(), 0)
+	if len(list) != maxFeedItems || first != 2 {
+		t.Errorf("%d news from %d, want the newest %d from 2", len(list), first, maxFeedItems)
 	}
-	n.add(piece{remark: strings.Repeat("x", maxNewsBytes)})
+	n.append(feedItem{remark: strings.Repeat("x", maxFeedBytes)})
 	if len(n.list) != 1 {
 		t.Errorf("%d news beside one that is too large", len(n.list)-1)
 	}
-	n.add(piece{remark: "new"})
-	if list, first = n.after(t.Context(), maxNews+3); len(list) != 1 || list[0].remark != "new" {
+	n.append(feedItem{remark: "new"})
+	if list, first = n.waitFrom(t.Context(), maxFeedItems+3); len(list) != 1 ||
+		list[0].remark != "new" {
 		t.Errorf("after a large one: %d news from %d", len(list), first)
 	}
 }
 
-func TestNewsAreWaitedFor(t *testing.T) {
+func TestFeedLongPoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var n news
-		got := make(chan []piece)
+		var n activityFeed
+		got := make(chan []feedItem)
 		for range 2 {
 			go func() {
-				list, _ := n.after(t.Context(), 0)
+				list, _ := n.waitFrom(t.Context(), 0)
 				got <- list
 			}()
 		}
 		synctest.Wait()
-		n.add(piece{remark: "at last"})
+		n.append(feedItem{remark: "at last"})
 		for range 2 {
 			if list := <-got; len(list) != 1 || list[0].remark != "at last" {
 				t.Errorf("a page that waited got %v", list)
 			}
 		}
 		began := time.Now()
-		if list, from := n.after(t.Context(), 1); list != nil || from != 1 ||
-			time.Since(began) != longestPoll {
+		if list, from := n.waitFrom(t.Context(), 1); list != nil || from != 1 ||
+			time.Since(began) != longPollTimeout {
 			t.Errorf("without news: %v from %d after %v", list, from, time.Since(began))
 		}
 	})
@@ -96,21 +97,21 @@ func TestPageAsksOnlyTheService(t *testing.T) {
 		URL:         func() (string, error) { return service.URL, nil },
 	}
 	for _, c := range []struct {
-		message
+		pageRequest
 		want string
 	}{
-		{message{Method: "GET", Path: "@" + other.Listener.Addr().String() + "/"}, "does not begin with /"},
-		{message{Method: "GET", Path: ""}, "does not begin with /"},
-		{message{Method: "GET", Path: "/", Caller: "../x"}, "escapes"},
+		{pageRequest{Method: "GET", Path: "@" + other.Listener.Addr().String() + "/"}, "does not begin with /"},
+		{pageRequest{Method: "GET", Path: ""}, "does not begin with /"},
+		{pageRequest{Method: "GET", Path: "/", Caller: "../x"}, "escapes"},
 	} {
-		_, err := p.send(t.Context(), &c.message)
-		fixture.Fails(t, err, c.want, c.message)
+		_, err := p.handleSend(t.Context(), &c.pageRequest)
+		fixture.Fails(t, err, c.want, c.pageRequest)
 	}
-	if _, err := p.send(t.Context(), nil); err == nil {
+	if _, err := p.handleSend(t.Context(), nil); err == nil {
 		t.Error("no request was sent without an error")
 	}
 	fixture.Equal(t, asked.Load(), 0, "requests were sent")
-	if a, err := p.send(t.Context(), &message{Method: "GET", Path: "/"}); err != nil ||
+	if a, err := p.handleSend(t.Context(), &pageRequest{Method: "GET", Path: "/"}); err != nil ||
 		a.Status != 200 {
 		t.Errorf("the service itself: %+v, %v", a, err)
 	}

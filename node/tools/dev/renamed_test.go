@@ -16,7 +16,7 @@ func TestARunningNodeRenamesAFile(t *testing.T) {
 	from := fixture.Dir(t, "ccf-services", "solo_js", "ledger")
 	fixture.Check(t, os.CopyFS(dir, os.DirFS(from)))
 	calls, read := 0, ledger.Seqno(0)
-	err := opened([]string{dir}, func(d *chunk.Dir) error {
+	err := withLedger([]string{dir}, func(d *chunk.Dir) error {
 		if calls++; calls == 1 {
 			was := d.Chunks()[0].Path
 			now := filepath.Join(dir, "renamed")

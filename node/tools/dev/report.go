@@ -25,33 +25,33 @@ func PrintRerun(w io.Writer, r *Rerun, maps *sourcemap.Files) {
 		fmt.Fprintf(&b, "%s\n", r.TxID)
 	}
 	if r.Run != nil {
-		run(&b, r.Run, maps)
+		printRun(&b, r.Run, maps)
 	}
 	if len(r.Written) == 0 {
 		b.WriteString("  in the ledger: no writes\n")
 	}
 	for _, x := range r.Written {
-		fmt.Fprintf(&b, "  in the ledger: %s\n", written(x.Table, x.Key, x.Value))
+		fmt.Fprintf(&b, "  in the ledger: %s\n", formatWrite(x.Table, x.Key, x.Value))
 	}
 	if r.Run != nil {
-		verdict(&b, r)
+		printVerdict(&b, r)
 	}
-	_, _ = io.WriteString(w, printable(b.String()))
+	_, _ = io.WriteString(w, replaceControlChars(b.String()))
 }
 
-// run prints the script's actions.
-func run(b *strings.Builder, r *Run, maps *sourcemap.Files) {
+// printRun prints the script's actions.
+func printRun(b *strings.Builder, r *Run, maps *sourcemap.Files) {
 	for _, l := range r.Console {
-		fmt.Fprintf(b, "  console %-5s %s\n", l.Level, indented(l.Text))
+		fmt.Fprintf(b, "  console %-5s %s\n", l.Level, indentLines(l.Text))
 	}
 	for _, x := range r.Accesses {
 		fmt.Fprintf(b, "  %-9s %s", x.Operation, x.Table)
 		if x.Key != "" {
-			fmt.Fprintf(b, "[%s]", brief(x.Key))
+			fmt.Fprintf(b, "[%s]", truncateLine(x.Key))
 		}
 		switch {
 		case x.Value != nil:
-			fmt.Fprintf(b, " = %s", brief(*x.Value))
+			fmt.Fprintf(b, " = %s", truncateLine(*x.Value))
 		case x.Operation == "get":
 			b.WriteString(" = nothing")
 		}
@@ -61,17 +61,17 @@ func run(b *strings.Builder, r *Run, maps *sourcemap.Files) {
 		fmt.Fprintf(b, "  … and %d more operations on tables\n", r.More)
 	}
 	if r.Exception != nil {
-		fmt.Fprintf(b, "  exception %s\n", indented(failure(r.Exception, maps)))
+		fmt.Fprintf(b, "  exception %s\n", indentLines(formatFailure(r.Exception, maps)))
 	}
 	fmt.Fprintf(b, "  answer    %d", r.Status)
 	if r.Body != "" {
-		fmt.Fprintf(b, " %s", brief(r.Body))
+		fmt.Fprintf(b, " %s", truncateLine(r.Body))
 	}
 	fmt.Fprintf(b, " after %.1f ms\n", float64(r.Micros)/1000)
 }
 
-// verdict says whether both runs wrote the same.
-func verdict(b *strings.Builder, r *Rerun) {
+// printVerdict says whether both runs wrote the same.
+func printVerdict(b *strings.Builder, r *Rerun) {
 	if r.Same {
 		b.WriteString("  same: it wrote what the ledger holds\n")
 		return
@@ -81,39 +81,39 @@ func verdict(b *strings.Builder, r *Rerun) {
 		if v == nil {
 			return "(not written)"
 		}
-		return brief(*v)
+		return truncateLine(*v)
 	}
 	for _, d := range r.Differs {
 		key := ""
 		if d.Key != "" {
-			key = "[" + brief(d.Key) + "]"
+			key = "[" + truncateLine(d.Key) + "]"
 		}
 		fmt.Fprintf(b, "    %s%s\n      ledger: %s\n      again:  %s\n", d.Table, key,
 			value(d.Ledger), value(d.Run))
 	}
 }
 
-func written(table, key string, value *string) string {
+func formatWrite(table, key string, value *string) string {
 	if value == nil {
-		return fmt.Sprintf("%s[%s] removed", table, brief(key))
+		return fmt.Sprintf("%s[%s] removed", table, truncateLine(key))
 	}
-	return fmt.Sprintf("%s[%s] = %s", table, brief(key), brief(*value))
+	return fmt.Sprintf("%s[%s] = %s", table, truncateLine(key), truncateLine(*value))
 }
 
-func indented(s string) string {
+func indentLines(s string) string {
 	return strings.ReplaceAll(strings.TrimRight(s, "\n"), "\n", "\n"+strings.Repeat(" ", 4))
 }
 
-// maxShown bounds a value on one line; --output json has the whole value.
-const maxShown = 200
+// maxLineRunes bounds a value on one line; --output json has the whole value.
+const maxLineRunes = 200
 
-// brief returns a value for one line.
-func brief(s string) string {
+// truncateLine returns a value for one line.
+func truncateLine(s string) string {
 	s = strings.Join(strings.FieldsFunc(s, func(r rune) bool {
 		return r == '\n' || r == '\r'
 	}), " ")
-	if utf8.RuneCountInString(s) <= maxShown {
+	if utf8.RuneCountInString(s) <= maxLineRunes {
 		return s
 	}
-	return string([]rune(s)[:maxShown]) + "…"
+	return string([]rune(s)[:maxLineRunes]) + "…"
 }

@@ -28,12 +28,12 @@ type Table struct {
 // It can read private tables too.
 func ReadTable(ctx context.Context, dirs []string, recoveryKeys [][]byte,
 	name string) (*Table, error) {
-	var p *past
-	err := opened(dirs, func(d *chunk.Dir) (err error) {
+	var p *ledgerPrefix
+	err := withLedger(dirs, func(d *chunk.Dir) (err error) {
 		if first := d.First(); first != 1 {
 			return fmt.Errorf("the ledger begins with entry %d: the tables can only be rebuilt from the first one on", first)
 		}
-		p, err = read(ctx, d, ledger.TxID{}, recoveryKeys)
+		p, err = replayLedger(ctx, d, ledger.TxID{}, recoveryKeys)
 		return err
 	})
 	if err != nil {
@@ -42,9 +42,9 @@ func ReadTable(ctx context.Context, dirs []string, recoveryKeys [][]byte,
 	defer p.state.Close()
 	tx := p.state.Begin()
 	defer tx.Release()
-	t := &Table{Rows: []Row{}, Names: names(tx)}
+	t := &Table{Rows: []Row{}, Names: tableNames(tx)}
 	tx.Map(name).ForEachVersion(func(r kv.Row) bool {
-		t.Rows = append(t.Rows, Row{text(r.Key), text(r.Value), r.Version})
+		t.Rows = append(t.Rows, Row{textOrHex(r.Key), textOrHex(r.Value), r.Version})
 		return true
 	})
 	return t, tx.Err()
@@ -59,21 +59,22 @@ func Rows(ctx context.Context, dirs []string, recoveryKeys [][]byte, name string
 	}
 	if !slices.Contains(t.Names, name) {
 		return nil, fmt.Errorf("nothing was ever written to a table %q: there are %s", name,
-			strings.Join(own(t.Names), ", "))
+			strings.Join(appTableNames(t.Names), ", "))
 	}
 	return t.Rows, nil
 }
 
-// ofService is the beginning of the names of the service's tables.
-const ofService = "public:ccf."
+// serviceTablePrefix is the beginning of the names of the service's tables.
+const serviceTablePrefix = "public:ccf."
 
-// names returns the names of all tables, those of the application first.
-func names(tx *kv.Tx) (list []string) {
+// tableNames returns the names of all tables, those of the application first.
+func tableNames(tx *kv.Tx) (list []string) {
 	for _, m := range tx.Maps() {
 		list = append(list, m.Name)
 	}
 	slices.SortFunc(list, func(a, b string) int {
-		if service := strings.HasPrefix(a, ofService); service != strings.HasPrefix(b, ofService) {
+		if service := strings.HasPrefix(a, serviceTablePrefix); service != strings.HasPrefix(b,
+			serviceTablePrefix) {
 			if service {
 				return 1
 			}
@@ -84,9 +85,11 @@ func names(tx *kv.Tx) (list []string) {
 	return list
 }
 
-// own returns the names of the application's tables.
-func own(names []string) []string {
-	n := slices.IndexFunc(names, func(s string) bool { return strings.HasPrefix(s, ofService) })
+// appTableNames returns the names of the application's tables.
+func appTableNames(names []string) []string {
+	n := slices.IndexFunc(names, func(s string) bool {
+		return strings.HasPrefix(s, serviceTablePrefix)
+	})
 	if n == 0 {
 		return []string{"only those of the service (public:ccf.…)"}
 	}

@@ -75,29 +75,29 @@ type Call struct {
 
 // Bounds of the queue. A larger event is sent without its call.
 const (
-	MaxEventBytes = 8 << 20
-	maxQueued     = 64 << 20
-	maxAnswer     = 500
+	MaxEventBytes  = 8 << 20
+	maxQueuedBytes = 64 << 20
+	maxErrorBody   = 500
 )
 
 // Recorder writes events in the order of their requests. If the reader lags, events are lost, and
 // their number is reported. Requests never wait.
 type Recorder struct {
-	w    io.WriteCloser
-	mu   sync.Mutex
-	more sync.Cond
-	list [][]byte
-	size int
-	lost int
-	over bool
-	done chan struct{}
+	w        io.WriteCloser
+	mu       sync.Mutex
+	nonEmpty sync.Cond
+	queue    [][]byte
+	size     int
+	lost     int
+	closed   bool
+	done     chan struct{}
 }
 
 // Record starts a recorder; one goroutine writes until Close.
 func Record(w io.WriteCloser) *Recorder {
 	r := &Recorder{w: w, done: make(chan struct{})}
-	r.more.L = &r.mu
-	go r.run()
+	r.nonEmpty.L = &r.mu
+	go r.writeLoop()
 	return r
 }
 
@@ -107,7 +107,7 @@ func (r *Recorder) Observe(c *frontend.Context) {
 	if c.Actor != "app" || t == nil && c.Resp.Status < 400 {
 		return
 	}
-	e := event(c, t)
+	e := newEvent(c, t)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.Lost = r.lost
@@ -116,17 +116,17 @@ func (r *Recorder) Observe(c *frontend.Context) {
 		e.Call = nil
 		text, err = json.Marshal(e)
 	}
-	if err != nil || r.over || r.size+len(text) > maxQueued {
+	if err != nil || r.closed || r.size+len(text) > maxQueuedBytes {
 		r.lost++
 		return
 	}
 	r.lost = 0
-	r.list, r.size = append(r.list, append(text, '\n')), r.size+len(text)
-	r.more.Signal()
+	r.queue, r.size = append(r.queue, append(text, '\n')), r.size+len(text)
+	r.nonEmpty.Signal()
 }
 
-// event describes a finished request.
-func event(c *frontend.Context, t *js.Trace) *Event {
+// newEvent describes a finished request.
+func newEvent(c *frontend.Context, t *js.Trace) *Event {
 	e := &Event{
 		Time: time.Now(), Method: c.Req.Method, Path: c.Path,
 		Status: c.Resp.Status, Runs: c.Attempt,
@@ -144,16 +144,16 @@ func event(c *frontend.Context, t *js.Trace) *Event {
 		}
 	}
 	if e.Status >= 400 {
-		e.Answer = string(c.Resp.Body[:min(len(c.Resp.Body), maxAnswer)])
+		e.Answer = string(c.Resp.Body[:min(len(c.Resp.Body), maxErrorBody)])
 	}
 	if t != nil {
-		e.add(t)
+		e.addTrace(t)
 	}
 	return e
 }
 
-// add adds the application's part.
-func (e *Event) add(t *js.Trace) {
+// addTrace adds the application's part.
+func (e *Event) addTrace(t *js.Trace) {
 	e.Micros, e.More = e.Time.Sub(t.Start).Microseconds(), t.More
 	for _, l := range t.Lines {
 		e.Lines = append(e.Lines, Line{l.Time, LevelName(l.Level), l.Text})
@@ -185,24 +185,24 @@ func LevelName(l slog.Level) string {
 	return "info"
 }
 
-func (r *Recorder) run() {
+func (r *Recorder) writeLoop() {
 	defer close(r.done)
 	for {
 		r.mu.Lock()
-		for len(r.list) == 0 && !r.over {
-			r.more.Wait()
+		for len(r.queue) == 0 && !r.closed {
+			r.nonEmpty.Wait()
 		}
-		list := r.list
-		r.list, r.size = nil, 0
-		over := r.over && len(list) == 0
+		list := r.queue
+		r.queue, r.size = nil, 0
+		closed := r.closed && len(list) == 0
 		r.mu.Unlock()
-		if over {
+		if closed {
 			return
 		}
 		for _, text := range list {
 			if _, err := r.w.Write(text); err != nil { // the reader is gone
 				r.mu.Lock()
-				r.over, r.list = true, nil
+				r.closed, r.queue = true, nil
 				r.mu.Unlock()
 				return
 			}
@@ -213,8 +213,8 @@ func (r *Recorder) run() {
 // Close writes what is left and closes the pipe.
 func (r *Recorder) Close() error {
 	r.mu.Lock()
-	r.over = true
-	r.more.Signal()
+	r.closed = true
+	r.nonEmpty.Signal()
 	r.mu.Unlock()
 	<-r.done
 	return r.w.Close()

@@ -70,8 +70,8 @@ func TestRecorder(t *testing.T) {
 	}
 }
 
-// TestNobodyReads: a service goes on when its terminal is closed.
-func TestNobodyReads(t *testing.T) {
+// TestRecorderWithoutReader: a service goes on when its terminal is closed.
+func TestRecorderWithoutReader(t *testing.T) {
 	r, w, err := os.Pipe()
 	fixture.Check(t, err)
 	rec := dev.Record(w)
@@ -91,13 +91,13 @@ func TestTornStream(t *testing.T) {
 	}
 	fixture.Fails(t, dev.Read(strings.NewReader("junk\n"), count), fixture.AnyError,
 		"junk is an event")
-	fixture.Fails(t, dev.Read(io.LimitReader(endless{}, 64<<20), count), fixture.AnyError,
+	fixture.Fails(t, dev.Read(io.LimitReader(endlessReader{}, 64<<20), count), fixture.AnyError,
 		"an endless line is read")
 }
 
-type endless struct{}
+type endlessReader struct{}
 
-func (endless) Read(b []byte) (int, error) {
+func (endlessReader) Read(b []byte) (int, error) {
 	for i := range b {
 		b[i] = 'x'
 	}

@@ -13,19 +13,19 @@ import (
 // empty its folder first. A readable application must stay unchanged for one look, an unreadable
 // one for several.
 const (
-	settled = 1
-	broken  = 4
+	stablePolls = 1
+	brokenPolls = 4
 )
 
 // Watcher compares the content of a folder with the deployed application.
 type Watcher struct {
-	stamp    func() string
-	build    func() (*bundle.Bundle, error)
-	deployed *bundle.Bundle
-	seen     string // the stamp of the last look
-	looks    int    // number of further looks with the same stamp
-	waiting  bool   // the present stamp is not handled yet
-	away     bool   // the folder differed from the deployed application when it was last handled
+	stamp     func() string
+	build     func() (*bundle.Bundle, error)
+	deployed  *bundle.Bundle
+	lastStamp string // the stamp of the last look
+	polls     int    // number of further looks with the same stamp
+	unhandled bool   // the present stamp is not handled yet
+	diverged  bool   // the folder differed from the deployed application when it was last handled
 }
 
 // Step is the action after a look.
@@ -43,39 +43,41 @@ type Step struct {
 // stable. deployed is the present application.
 func NewWatch(stamp func() string, build func() (*bundle.Bundle, error),
 	deployed *bundle.Bundle) *Watcher {
-	return &Watcher{stamp: stamp, build: build, deployed: deployed, seen: stamp(), waiting: true}
+	return &Watcher{
+		stamp: stamp, build: build, deployed: deployed, lastStamp: stamp(), unhandled: true,
+	}
 }
 
 // Deployed reports that a bundle is now the application. A refused bundle is not proposed again
 // until it changes.
-func (w *Watcher) Deployed(b *bundle.Bundle) { w.deployed, w.away = b, false }
+func (w *Watcher) Deployed(b *bundle.Bundle) { w.deployed, w.diverged = b, false }
 
 // Look checks whether the folder changed and is stable. It returns false when there is nothing to
 // do.
 func (w *Watcher) Look() (Step, bool) {
-	if now := w.stamp(); now != w.seen {
-		w.seen, w.looks, w.waiting = now, 0, true
+	if now := w.stamp(); now != w.lastStamp {
+		w.lastStamp, w.polls, w.unhandled = now, 0, true
 		return Step{}, false
 	}
-	w.looks++
-	if !w.waiting || w.looks != settled && w.looks != broken {
+	w.polls++
+	if !w.unhandled || w.polls != stablePolls && w.polls != brokenPolls {
 		return Step{}, false
 	}
 	b, err := w.build()
-	if err != nil && w.looks < broken {
+	if err != nil && w.polls < brokenPolls {
 		return Step{}, false
 	}
-	was := w.away
-	w.waiting = false
+	wasDiverged := w.diverged
+	w.unhandled = false
 	switch {
 	case err != nil:
-		w.away = true
+		w.diverged = true
 		return Step{Err: err}, true
 	case b.Hash() == w.deployed.Hash():
-		w.away = false
-		return Step{}, was
+		w.diverged = false
+		return Step{}, wasDiverged
 	}
-	w.away = true
+	w.diverged = true
 	return Step{Bundle: b, Changes: Changes(w.deployed, b)}, true
 }
 
@@ -87,7 +89,7 @@ func Changes(old, now *bundle.Bundle) []string {
 	}
 	i, j := 0, 0 // both are sorted
 	for i < len(old.Modules) || j < len(now.Modules) {
-		switch order(old, now, i, j) {
+		switch compareModuleNames(old, now, i, j) {
 		case -1:
 			list = append(list, "removed "+old.Modules[i].Name)
 			i++
@@ -104,8 +106,8 @@ func Changes(old, now *bundle.Bundle) []string {
 	return list
 }
 
-// order compares the names at two places; a finished list comes last.
-func order(old, now *bundle.Bundle, i, j int) int {
+// compareModuleNames compares the names at two places; a finished list comes last.
+func compareModuleNames(old, now *bundle.Bundle, i, j int) int {
 	switch {
 	case i == len(old.Modules):
 		return 1
@@ -115,13 +117,13 @@ func order(old, now *bundle.Bundle, i, j int) int {
 	return strings.Compare(old.Modules[i].Name, now.Modules[j].Name)
 }
 
-// shown is the number of changes named on one line.
-const shown = 5
+// maxSummaryChanges is the number of changes named on one line.
+const maxSummaryChanges = 5
 
 // Summary returns the changes on one line.
 func Summary(changes []string) string {
-	if len(changes) <= shown {
+	if len(changes) <= maxSummaryChanges {
 		return strings.Join(changes, ", ")
 	}
-	return strings.Join(changes[:shown], ", ") + ", …"
+	return strings.Join(changes[:maxSummaryChanges], ", ") + ", …"
 }

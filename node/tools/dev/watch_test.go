@@ -23,31 +23,31 @@ func app(files ...string) *bundle.Bundle {
 	return b
 }
 
-type folder struct {
+type fakeFolder struct {
 	b   *bundle.Bundle
 	err error
 	// built counts how often it was read.
 	built int
 }
 
-func (f *folder) build() (*bundle.Bundle, error) {
+func (f *fakeFolder) build() (*bundle.Bundle, error) {
 	f.built++
 	return f.b, f.err
 }
 
-func (f *folder) stamp() string {
+func (f *fakeFolder) stamp() string {
 	if f.err != nil {
 		return f.err.Error()
 	}
 	return f.b.Hash()
 }
 
-// next looks until there is something to do, at most ten times.
-func next(t *testing.T, w *dev.Watcher) (s dev.Step, looks int) {
+// pollUntilStep looks until there is something to do, at most ten times.
+func pollUntilStep(t *testing.T, w *dev.Watcher) (s dev.Step, polls int) {
 	t.Helper()
-	for looks = 1; looks <= 10; looks++ {
+	for polls = 1; polls <= 10; polls++ {
 		if s, ok := w.Look(); ok {
-			return s, looks
+			return s, polls
 		}
 	}
 	return s, 0
@@ -55,19 +55,19 @@ func next(t *testing.T, w *dev.Watcher) (s dev.Step, looks int) {
 
 func TestWatcher(t *testing.T) {
 	first := app("a.js=1")
-	f := &folder{b: first}
+	f := &fakeFolder{b: first}
 	w := dev.NewWatch(f.stamp, f.build, first)
-	if s, looks := next(t, w); looks != 0 || f.built != 1 {
+	if s, looks := pollUntilStep(t, w); looks != 0 || f.built != 1 {
 		t.Fatalf("nothing changed: %+v, read %d times", s, f.built)
 	}
 
 	f.b = app("a.js=2", "b.js=1")
-	s, looks := next(t, w)
+	s, looks := pollUntilStep(t, w)
 	if looks != 2 || s.Bundle != f.b || !slices.Equal(s.Changes, []string{"a.js", "new b.js"}) {
 		t.Fatalf("a change: %+v after %d looks", s, looks)
 	}
 	w.Deployed(f.b)
-	if s, looks := next(t, w); looks != 0 {
+	if s, looks := pollUntilStep(t, w); looks != 0 {
 		t.Fatalf("it is deployed: %+v", s)
 	}
 
@@ -78,24 +78,24 @@ func TestWatcher(t *testing.T) {
 	w.Look()
 	w.Look()
 	f.err, f.b = nil, app("a.js=3", "b.js=1")
-	if s, looks := next(t, w); looks != 2 || !slices.Equal(s.Changes, []string{"a.js"}) {
+	if s, looks := pollUntilStep(t, w); looks != 2 || !slices.Equal(s.Changes, []string{"a.js"}) {
 		t.Fatalf("after a gap: %+v after %d looks", s, looks)
 	}
 	// A refused bundle is not proposed again until it changes.
-	if s, looks := next(t, w); looks != 0 {
+	if s, looks := pollUntilStep(t, w); looks != 0 {
 		t.Fatalf("a refused app: %+v", s)
 	}
 	f.b = good
-	if s, looks := next(t, w); looks != 2 || s.Bundle != nil || s.Err != nil {
+	if s, looks := pollUntilStep(t, w); looks != 2 || s.Bundle != nil || s.Err != nil {
 		t.Fatalf("back to what is deployed: %+v after %d looks", s, looks)
 	}
 
 	// A lasting error is reported once.
 	f.err = errors.New("app.json: line 3")
-	if s, looks := next(t, w); looks != 5 || s.Err == nil || s.Bundle != nil {
+	if s, looks := pollUntilStep(t, w); looks != 5 || s.Err == nil || s.Bundle != nil {
 		t.Fatalf("a broken folder: %+v after %d looks", s, looks)
 	}
-	if s, looks := next(t, w); looks != 0 {
+	if s, looks := pollUntilStep(t, w); looks != 0 {
 		t.Fatalf("told again: %+v", s)
 	}
 }
@@ -103,7 +103,7 @@ func TestWatcher(t *testing.T) {
 // While every look sees another state, nothing is proposed.
 func TestHalfWrittenFiles(t *testing.T) {
 	first := app("a.js=")
-	f := &folder{b: first}
+	f := &fakeFolder{b: first}
 	w := dev.NewWatch(f.stamp, f.build, first)
 	for n := range 50 {
 		f.b = app("a.js=" + strings.Repeat("x", n+1))
@@ -111,7 +111,7 @@ func TestHalfWrittenFiles(t *testing.T) {
 			t.Fatalf("after %d bytes: %+v", n+1, s)
 		}
 	}
-	if s, looks := next(t, w); looks != 1 || s.Bundle != f.b {
+	if s, looks := pollUntilStep(t, w); looks != 1 || s.Bundle != f.b {
 		t.Errorf("%+v after %d looks", s, looks)
 	}
 }

@@ -12,26 +12,26 @@ import (
 
 // Calls are the questions of the pages, by name. Each takes JSON and returns a value that becomes
 // JSON. The same table answers pages in this program and in a browser alone.
-func (x *Explorer) Calls() map[string]question {
-	return map[string]question{
+func (x *Explorer) Calls() map[string]callFunc {
+	return map[string]callFunc{
 		"overview": func(context.Context, json.RawMessage) (any, error) { return x.Overview(), nil },
-		"transactions": with(func(ctx context.Context, q Query) (any, error) {
+		"transactions": callWithArgs(func(ctx context.Context, q Query) (any, error) {
 			return x.Transactions(ctx, q)
 		}),
-		"events":           with(func(_ context.Context, q Query) (any, error) { return x.Events(q) }),
-		"transaction":      byID(x.Transaction),
-		"full_transaction": byID(x.FullTransaction),
-		"search": with(func(ctx context.Context, what string) (any, error) {
+		"events":           callWithArgs(func(_ context.Context, q Query) (any, error) { return x.Events(q) }),
+		"transaction":      callWithTxID(x.Transaction),
+		"full_transaction": callWithTxID(x.FullTransaction),
+		"search": callWithArgs(func(ctx context.Context, what string) (any, error) {
 			return x.Search(ctx, what)
 		}),
-		"check": with(x.check),
+		"check": callWithArgs(x.verifyFile),
 	}
 }
 
-// question answers JSON with a value that becomes JSON.
-type question = func(context.Context, json.RawMessage) (any, error)
+// callFunc answers JSON with a value that becomes JSON.
+type callFunc = func(context.Context, json.RawMessage) (any, error)
 
-func with[A any](f func(context.Context, A) (any, error)) question {
+func callWithArgs[A any](f func(context.Context, A) (any, error)) callFunc {
 	return func(ctx context.Context, text json.RawMessage) (any, error) {
 		var args A
 		if err := json.Unmarshal(text, &args); err != nil {
@@ -41,9 +41,9 @@ func with[A any](f func(context.Context, A) (any, error)) question {
 	}
 }
 
-// byID is a question about one transaction.
-func byID(f func(context.Context, ledger.TxID) (*Transaction, error)) question {
-	return with(func(ctx context.Context, id string) (any, error) {
+// callWithTxID is a question about one transaction.
+func callWithTxID(f func(context.Context, ledger.TxID) (*Transaction, error)) callFunc {
+	return callWithArgs(func(ctx context.Context, id string) (any, error) {
 		at, err := ledger.ParseTxID(id)
 		if seqno, unreadable := strings.CutPrefix(id, "?."); unreadable {
 			at.Seqno, err = strconv.ParseUint(seqno, 10, 64)
@@ -55,18 +55,18 @@ func byID(f func(context.Context, ledger.TxID) (*Transaction, error)) question {
 	})
 }
 
-// file is a receipt or a snapshot that a person brought.
-type file struct {
+// uploadedFile is a receipt or a snapshot that a person brought.
+type uploadedFile struct {
 	Name    string `json:"name"`
 	Content []byte `json:"content"`
 }
 
-// check verifies a file. Snapshots are known by their names, as the node wrote them.
-func (x *Explorer) check(ctx context.Context, f file) (any, error) {
-	if strings.HasPrefix(f.Name, snapshotName) {
+// verifyFile verifies a file. Snapshots are known by their names, as the node wrote them.
+func (x *Explorer) verifyFile(ctx context.Context, f uploadedFile) (any, error) {
+	if strings.HasPrefix(f.Name, snapshotPrefix) {
 		return x.Snapshot(ctx, f.Name, f.Content)
 	}
 	return x.Receipt(ctx, f.Content)
 }
 
-const snapshotName = "snapshot_"
+const snapshotPrefix = "snapshot_"

@@ -10,15 +10,15 @@ import (
 	"concordat/ledger/snapshot"
 )
 
-// unchecked is the best that can be said of evidence without the service's certificate.
-const unchecked = "It agrees with this ledger. Whose both are was not checked: anybody can write " +
+// uncheckedSentence is the best that can be said of evidence without the service's certificate.
+const uncheckedSentence = "It agrees with this ledger. Whose both are was not checked: anybody can write " +
 	"such a pair."
 
 // Receipt verifies a receipt, and looks for its transaction in the ledger.
 func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {
-	v, err := receipt.Verify(b, x.service(), receipt.Options{})
+	v, err := receipt.Verify(b, x.serviceCert(), receipt.Options{})
 	if err != nil {
-		return refuted(err), nil
+		return invalidEvidence(err), nil
 	}
 	if v.TxID.IsZero() {
 		return &Evidence{Sentence: "The receipt names no transaction: it proves only a " +
@@ -28,11 +28,11 @@ func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {
 	if !v.Claims.IsZero() {
 		out.Claims = v.Claims.Hex()
 	}
-	e, err := x.entry(ctx, v.TxID.Seqno)
+	e, err := x.readEntry(ctx, v.TxID.Seqno)
 	switch {
 	case err != nil:
 		return nil, err
-	case !x.read(v.TxID.Seqno):
+	case !x.wasAudited(v.TxID.Seqno):
 		out.Sentence = "The receipt is good, but this ledger does not have " + out.ID +
 			": it is cut, or the transaction is in files that are missing."
 	case e == nil || e.ID() != v.TxID || e.WriteSetDigest() != v.WriteSetDigest &&
@@ -41,8 +41,8 @@ func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {
 			out.ID + ": it was altered, or is another history."
 	case x.report.Of(v.TxID.Seqno) != audit.Proven:
 		out.Sentence = "The receipt is good, but no signature in this ledger proves " + out.ID + "."
-	case x.trusted == nil:
-		out.Consistent, out.Sentence = true, unchecked
+	case x.trustedCert == nil:
+		out.Consistent, out.Sentence = true, uncheckedSentence
 	default:
 		out.Valid, out.Sentence = true, "The service committed "+out.ID+", and this ledger has it."
 	}
@@ -54,16 +54,16 @@ func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {
 func (x *Explorer) Snapshot(ctx context.Context, name string, b []byte) (*Evidence, error) {
 	n, ok := snapshot.ParseName(name)
 	if !ok {
-		return refuted(fmt.Errorf("%q is not the name of a snapshot", name)), nil
+		return invalidEvidence(fmt.Errorf("%q is not the name of a snapshot", name)), nil
 	}
 	s, err := snapshot.Parse(b)
 	if err == nil {
-		_, err = s.Verify(x.service(), n, receipt.Options{})
+		_, err = s.Verify(x.serviceCert(), n, receipt.Options{})
 	}
 	if err != nil {
-		return refuted(err), nil
+		return invalidEvidence(err), nil
 	}
-	e, err := x.entry(ctx, n.Evidence)
+	e, err := x.readEntry(ctx, n.Evidence)
 	if err != nil {
 		return nil, err
 	}
@@ -78,10 +78,10 @@ func (x *Explorer) Snapshot(ctx context.Context, name string, b []byte) (*Eviden
 		return out, nil
 	}
 	if err := s.ProvenBy(n, e.Raw); err != nil {
-		return refuted(err), nil
+		return invalidEvidence(err), nil
 	}
-	if out.ID = e.ID().String(); x.trusted == nil {
-		out.Consistent, out.Sentence = true, unchecked
+	if out.ID = e.ID().String(); x.trustedCert == nil {
+		out.Consistent, out.Sentence = true, uncheckedSentence
 		return out, nil
 	}
 	out.Valid = true
@@ -90,14 +90,14 @@ func (x *Explorer) Snapshot(ctx context.Context, name string, b []byte) (*Eviden
 	return out, nil
 }
 
-// service returns the certificate to verify with: the one given, or what the ledger says.
-func (x *Explorer) service() []byte {
-	if x.trusted != nil {
-		return x.trusted
+// serviceCert returns the certificate to verify with: the one given, or what the ledger says.
+func (x *Explorer) serviceCert() []byte {
+	if x.trustedCert != nil {
+		return x.trustedCert
 	}
 	return []byte(x.report.Service.Cert)
 }
 
-func refuted(err error) *Evidence {
+func invalidEvidence(err error) *Evidence {
 	return &Evidence{Sentence: escape.Line(err.Error())}
 }

@@ -40,18 +40,18 @@ type Options struct {
 
 // Explorer is a ledger that was verified.
 type Explorer struct {
-	report  *audit.Report
-	trusted []byte // the certificate given, or nil
-	blocks  blocks
-	days    days
-	events  []event
-	names   map[string]string // of the members in events, by id
-	summary history.Summary
-	ends    string // why the history of governance ends early, or ""
+	report           *audit.Report
+	trustedCert      []byte // the certificate given, or nil
+	blocks           blockList
+	days             dayIndex
+	events           []govEvent
+	memberNames      map[string]string // of the members in events, by id
+	summary          history.Summary
+	historyEndReason string // why the history of governance ends early, or ""
 }
 
-// event is what one transaction did in governance.
-type event struct {
+// govEvent is what one transaction did in governance.
+type govEvent struct {
 	seqno ledger.Seqno
 	*history.Event
 }
@@ -62,14 +62,14 @@ var ErrChanged = errors.New("the ledger's files changed after they were verified
 // Open verifies a ledger. An error is about the environment. What is wrong with the ledger is in
 // the overview.
 func Open(ctx context.Context, o Options) (*Explorer, error) {
-	dirs, err := folders(o.Ledger)
+	dirs, err := ledgerDirs(o.Ledger)
 	if err != nil {
 		return nil, err
 	}
-	s := newSurvey()
+	s := newAuditIndexer()
 	report, err := audit.Verify(dirs, audit.Options{
 		ServiceCert: o.ServiceCert, NodeSignatures: o.NodeSignatures, Partial: true,
-		Seen: func(seen audit.Seen) { s.add(ctx, &seen) },
+		Seen: func(seen audit.Seen) { s.addEntry(ctx, &seen) },
 		Progress: func(p audit.Progress) {
 			if o.Progress != nil {
 				o.Progress(p.Read, p.Total)
@@ -79,16 +79,16 @@ func Open(ctx context.Context, o Options) (*Explorer, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := s.finish(report)
+	x := s.finishExplorer(report)
 	if len(o.ServiceCert) > 0 { // an empty one is none, as for the audit
-		x.trusted = o.ServiceCert
+		x.trustedCert = o.ServiceCert
 	}
 	return x, ctx.Err()
 }
 
 // Chunks returns the files of a ledger that an audit reads, whatever it finds in them.
 func Chunks(paths []string) (files []string, err error) {
-	dirs, err := folders(paths)
+	dirs, err := ledgerDirs(paths)
 	if err != nil {
 		return nil, err
 	}
@@ -102,8 +102,8 @@ func Chunks(paths []string) (files []string, err error) {
 	return files, nil
 }
 
-// folders returns the folders of ledger files.
-func folders(paths []string) (dirs []string, err error) {
+// ledgerDirs returns the folders of ledger files.
+func ledgerDirs(paths []string) (dirs []string, err error) {
 	for _, path := range paths {
 		info, err := os.Stat(path)
 		if err != nil {
@@ -126,9 +126,10 @@ func folders(paths []string) (dirs []string, err error) {
 // Anybody can write such a ledger.
 const consistent = "consistent"
 
-// word returns a verdict as answers have it. Nothing is proven without the service's certificate.
-func (x *Explorer) word(v audit.Verdict) string {
-	if v == audit.Proven && x.trusted == nil {
+// verdictName returns a verdict as answers have it. Nothing is proven without the service's
+// certificate.
+func (x *Explorer) verdictName(v audit.Verdict) string {
+	if v == audit.Proven && x.trustedCert == nil {
 		return consistent
 	}
 	return v.String()
@@ -136,7 +137,7 @@ func (x *Explorer) word(v audit.Verdict) string {
 
 // eventAt returns what a transaction did in governance, nil for nothing.
 func (x *Explorer) eventAt(seqno ledger.Seqno) *history.Event {
-	i, found := slices.BinarySearchFunc(x.events, seqno, func(ev event, s ledger.Seqno) int {
+	i, found := slices.BinarySearchFunc(x.events, seqno, func(ev govEvent, s ledger.Seqno) int {
 		return cmp.Compare(ev.seqno, s)
 	})
 	if !found {

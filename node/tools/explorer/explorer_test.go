@@ -20,8 +20,8 @@ import (
 
 var ctx = context.Background()
 
-// opened opens a recorded service, or its ledger in another folder.
-func opened(t *testing.T, service, dir string) *Explorer {
+// openRecorded opens a recorded service, or its ledger in another folder.
+func openRecorded(t *testing.T, service, dir string) *Explorer {
 	t.Helper()
 	from := fixture.Dir(t, "ccf-services", service)
 	if dir == "" {
@@ -34,8 +34,8 @@ func opened(t *testing.T, service, dir string) *Explorer {
 	return fixture.Must(Open(ctx, o))(t)
 }
 
-// all reads a list page by page.
-func all(t *testing.T, x *Explorer, q Query) (rows []Row) {
+// listAllRows reads a list page by page.
+func listAllRows(t *testing.T, x *Explorer, q Query) (rows []Row) {
 	t.Helper()
 	for {
 		p := fixture.Must(x.Transactions(ctx, q))(t)
@@ -46,7 +46,7 @@ func all(t *testing.T, x *Explorer, q Query) (rows []Row) {
 	}
 }
 
-func deeds(t *testing.T, x *Explorer, q Query) *Page[*Deed] {
+func listEvents(t *testing.T, x *Explorer, q Query) *Page[*Deed] {
 	t.Helper()
 	return fixture.Must(x.Events(q))(t)
 }
@@ -55,12 +55,12 @@ func deeds(t *testing.T, x *Explorer, q Query) *Page[*Deed] {
 // computes the signed root again from each transaction's path.
 func TestEveryTransactionIsListedAndProven(t *testing.T) {
 	for _, service := range []string{"solo_js", "owner_p256"} {
-		x := opened(t, service, "")
+		x := openRecorded(t, service, "")
 		if o := x.Overview(); o.Verdict != "valid" || o.Governance.Discrepancies != 0 {
 			t.Errorf("%s: %+v", service, o)
 		}
-		rows := all(t, x, Query{Limit: 7})
-		newest := all(t, x, Query{Limit: 9, Newest: true})
+		rows := listAllRows(t, x, Query{Limit: 7})
+		newest := listAllRows(t, x, Query{Limit: 9, Newest: true})
 		slices.Reverse(newest)
 		if len(rows) != int(x.report.Entries) || !reflect.DeepEqual(rows, newest) {
 			t.Errorf("%s: %d and %d rows of %d", service, len(rows), len(newest), x.report.Entries)
@@ -73,14 +73,14 @@ func TestEveryTransactionIsListedAndProven(t *testing.T) {
 				continue // no signature covers the last one
 			}
 			tx := fixture.Must(x.Transaction(ctx, fixture.Must(ledger.ParseTxID(row.ID))(t)))(t)
-			if tx.Proof == nil || folded(t, tx.Proof) != tx.Proof.Root {
+			if tx.Proof == nil || foldProof(t, tx.Proof) != tx.Proof.Root {
 				t.Errorf("%s: %+v", row.ID, tx.Proof)
 			}
 		}
 	}
 }
 
-func folded(t *testing.T, p *Proof) string {
+func foldProof(t *testing.T, p *Proof) string {
 	digest := func(s string) (d ledger.Digest) {
 		copy(d[:], fixture.Must(hex.DecodeString(s))(t))
 		return d
@@ -95,7 +95,7 @@ func folded(t *testing.T, p *Proof) string {
 // TestOneTransactionInFull: of a private part only the size is told, and of a public row what stood
 // there before.
 func TestOneTransactionInFull(t *testing.T) {
-	x := opened(t, "solo_js", "")
+	x := openRecorded(t, "solo_js", "")
 	tx := fixture.Must(x.Transaction(ctx, ledger.TxID{View: 2, Seqno: 31}))(t)
 	if tx.Private == 0 || len(tx.Changes) != 0 || tx.Kind != Application {
 		t.Errorf("%+v", tx)
@@ -122,16 +122,16 @@ func TestOneByteChanged(t *testing.T) {
 	for at, want := range map[int]string{
 		100: Application, ledger.HeaderSize + ledger.TagSize: Unreadable,
 	} {
-		dir := copied(t)
-		change(t, filepath.Join(dir, "ledger_13-44.committed"), 13625+at) // in 2.31
-		x := opened(t, "solo_js", dir)
+		dir := copyLedger(t)
+		flipByte(t, filepath.Join(dir, "ledger_13-44.committed"), 13625+at) // in 2.31
+		x := openRecorded(t, "solo_js", dir)
 		if o := x.Overview(); o.Verdict != "altered" || o.Causes[0].Severity != "invalid" ||
 			o.Causes[0].ID != "2.31" || !reflect.DeepEqual(o.Verdicts, []Stretch{
 			{1, 30, "proven"}, {31, 31, "altered"}, {32, 172, "proven"},
 		}) {
 			t.Errorf("%+v", o)
 		}
-		for _, row := range all(t, x, Query{}) {
+		for _, row := range listAllRows(t, x, Query{}) {
 			if (row.Verdict == "altered") != (row.Seqno == 31) || row.Seqno == 31 && row.Kind != want ||
 				row.Seqno != 31 && row.Verdict != "proven" {
 				t.Errorf("%+v", row)
@@ -143,7 +143,7 @@ func TestOneByteChanged(t *testing.T) {
 	}
 }
 
-func copied(t *testing.T) string {
+func copyLedger(t *testing.T) string {
 	dir := t.TempDir()
 	for _, name := range fixture.Glob(t, "ccf-services/solo_js/ledger/ledger_*") {
 		write(t, filepath.Join(dir, filepath.Base(name)), fixture.File(t, name))
@@ -157,7 +157,7 @@ func write(t *testing.T, name string, b []byte) {
 	}
 }
 
-func change(t *testing.T, name string, at int) {
+func flipByte(t *testing.T, name string, at int) {
 	b := fixture.File(t, name)
 	b[at] ^= 1
 	write(t, name, b)
@@ -165,9 +165,9 @@ func change(t *testing.T, name string, at int) {
 
 // TestFilesExchangedAfterTheAudit: nothing is shown that was not verified.
 func TestFilesExchangedAfterTheAudit(t *testing.T) {
-	dir := copied(t)
-	x := opened(t, "solo_js", dir)
-	change(t, filepath.Join(dir, "ledger_13-44.committed"), 13625+100)
+	dir := copyLedger(t)
+	x := openRecorded(t, "solo_js", dir)
+	flipByte(t, filepath.Join(dir, "ledger_13-44.committed"), 13625+100)
 	if _, err := x.Transaction(ctx, ledger.TxID{View: 2, Seqno: 31}); !errors.Is(err, ErrChanged) {
 		t.Errorf("%v", err)
 	}
@@ -184,30 +184,30 @@ func TestFilesExchangedAfterTheAudit(t *testing.T) {
 
 // TestWhatMembersDid filters transactions and events by member, proposal, kind and table.
 func TestWhatMembersDid(t *testing.T) {
-	x := opened(t, "solo_js", "")
+	x := openRecorded(t, "solo_js", "")
 	hits := fixture.Must(x.Search(ctx, "d8bd72cc…"))(t)
 	if len(hits) != 1 || hits[0].Kind != "proposal" {
 		t.Fatalf("%+v", hits)
 	}
-	events := deeds(t, x, Query{Proposal: hits[0].ID}).Items
+	events := listEvents(t, x, Query{Proposal: hits[0].ID}).Items
 	if len(events) < 3 || events[0].Kind != "proposal" || events[len(events)-1].State != "Accepted" {
 		t.Errorf("%+v", events)
 	}
-	for _, row := range all(t, x, Query{Proposal: hits[0].ID}) {
+	for _, row := range listAllRows(t, x, Query{Proposal: hits[0].ID}) {
 		if row.Kind != Governance || !strings.Contains(row.Sentence, "d8bd72cc") {
 			t.Errorf("%+v", row)
 		}
 	}
-	if rows := all(t, x, Query{Table: "public:ccf.gov.constitution"}); len(rows) != 2 {
+	if rows := listAllRows(t, x, Query{Table: "public:ccf.gov.constitution"}); len(rows) != 2 {
 		t.Errorf("%+v", rows)
 	}
 	member := fixture.Must(x.Search(ctx, "member3"))(t)
 	if len(member) != 1 || member[0].Kind != "member" ||
-		len(deeds(t, x, Query{Member: member[0].ID, Limit: 3, Newest: true}).Items) != 3 {
+		len(listEvents(t, x, Query{Member: member[0].ID, Limit: 3, Newest: true}).Items) != 3 {
 		t.Errorf("%+v", member)
 	}
-	first := deeds(t, x, Query{Limit: 10})
-	second := deeds(t, x, Query{Limit: 10, At: first.Next})
+	first := listEvents(t, x, Query{Limit: 10})
+	second := listEvents(t, x, Query{Limit: 10, At: first.Next})
 	if first.Next == 0 || first.Items[9].ID == second.Items[0].ID {
 		t.Errorf("%+v, %+v", first.Items[9], second.Items[0])
 	}
@@ -218,7 +218,7 @@ func TestWhatMembersDid(t *testing.T) {
 
 // TestEvidenceFromElsewhere compares receipts and snapshots with the ledger.
 func TestEvidenceFromElsewhere(t *testing.T) {
-	x, other := opened(t, "solo_js", ""), opened(t, "owner_p256", "")
+	x, other := openRecorded(t, "solo_js", ""), openRecorded(t, "owner_p256", "")
 	receipts := fixture.Glob(t, "ccf-services/solo_js/receipts/2.15.json")
 	for _, name := range receipts {
 		b := fixture.File(t, name)
@@ -246,11 +246,11 @@ func TestEvidenceFromElsewhere(t *testing.T) {
 
 // TestAnswersAreJSON: pages get every answer as JSON, with lists that are never null.
 func TestAnswersAreJSON(t *testing.T) {
-	x := opened(t, "owner_p256", "")
+	x := openRecorded(t, "owner_p256", "")
 	for _, v := range []any{
 		x.Overview(), fixture.Must(x.Transactions(ctx, Query{Table: "none"}))(t),
 		fixture.Must(x.Transaction(ctx, ledger.TxID{View: 2, Seqno: 2}))(t),
-		fixture.Must(x.Search(ctx, "none"))(t), deeds(t, x, Query{Member: "none"}),
+		fixture.Must(x.Search(ctx, "none"))(t), listEvents(t, x, Query{Member: "none"}),
 	} {
 		if b, err := json.Marshal(v); err != nil || strings.Contains(string(b), "null") {
 			t.Errorf("%s, %v", b, err)

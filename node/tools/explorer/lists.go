@@ -14,9 +14,9 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// span returns the entries that a query asks for.
-func (x *Explorer) span(q *Query) (span, error) {
-	s, err := x.days.between(q.From, q.To)
+// queryRange returns the entries that a query asks for.
+func (x *Explorer) queryRange(q *Query) (seqnoRange, error) {
+	s, err := x.days.seqnosBetween(q.From, q.To)
 	switch {
 	case q.At != 0 && q.Newest:
 		s.to = min(s.to, q.At)
@@ -28,47 +28,48 @@ func (x *Explorer) span(q *Query) (span, error) {
 
 // Transactions returns a page of transactions.
 func (x *Explorer) Transactions(ctx context.Context, q Query) (*Page[Row], error) {
-	s, err := x.span(&q)
+	s, err := x.queryRange(&q)
 	if err != nil {
 		return nil, err
 	}
 	p := &Page[Row]{Items: []Row{}}
-	p.Next, err = x.walk(ctx, s, q.Newest, maxBlocks, func(at ledger.Seqno, e *ledger.Entry) bool {
-		row := x.row(at, e)
-		if !q.wants(&row, x.eventAt(at)) {
+	p.Next, err = x.walkEntries(ctx, s, q.Newest, maxBlocks,
+		func(at ledger.Seqno, e *ledger.Entry) bool {
+			row := x.describeEntry(at, e)
+			if !q.matchesRow(&row, x.eventAt(at)) {
+				return true
+			}
+			if len(p.Items) == q.pageSize() {
+				return false
+			}
+			p.Items = append(p.Items, row)
 			return true
-		}
-		if len(p.Items) == q.limit() {
-			return false
-		}
-		p.Items = append(p.Items, row)
-		return true
-	})
+		})
 	return p, err
 }
 
-func (q *Query) wants(r *Row, ev *history.Event) bool {
+func (q *Query) matchesRow(r *Row, ev *history.Event) bool {
 	return (q.Kind == "" || q.Kind == r.Kind) && (q.Verdict == "" || q.Verdict == r.Verdict) &&
-		(q.Table == "" || slices.Contains(r.Tables, q.Table)) && q.about(ev)
+		(q.Table == "" || slices.Contains(r.Tables, q.Table)) && q.matchesEvent(ev)
 }
 
-// about reports whether an event is of the member and about the proposal that are wanted.
-func (q *Query) about(ev *history.Event) bool {
+// matchesEvent reports whether an event is of the member and about the proposal that are wanted.
+func (q *Query) matchesEvent(ev *history.Event) bool {
 	if q.Member == "" && q.Proposal == "" {
 		return true
 	}
-	return ev != nil && (q.Member == "" || names(q.Member, ev)) &&
+	return ev != nil && (q.Member == "" || matchesMember(q.Member, ev)) &&
 		(q.Proposal == "" || q.Proposal == ev.Proposal || slices.Contains(ev.Dropped, q.Proposal))
 }
 
-// names reports whether a person means the member of an event.
-func names(who string, ev *history.Event) bool {
-	return who == ev.Member || len(who) >= fewDigits && strings.HasPrefix(ev.MemberID, who)
+// matchesMember reports whether a person means the member of an event.
+func matchesMember(who string, ev *history.Event) bool {
+	return who == ev.Member || len(who) >= minIDPrefix && strings.HasPrefix(ev.MemberID, who)
 }
 
 // Events returns a page of what members did, with each vote and its signature.
 func (x *Explorer) Events(q Query) (*Page[*Deed], error) {
-	s, err := x.span(&q)
+	s, err := x.queryRange(&q)
 	if err != nil {
 		return nil, err
 	}
@@ -78,34 +79,35 @@ func (x *Explorer) Events(q Query) (*Page[*Deed], error) {
 		if q.Newest {
 			ev = x.events[len(x.events)-1-i]
 		}
-		if !s.has(ev.seqno) || !q.about(ev.Event) {
+		if !s.contains(ev.seqno) || !q.matchesEvent(ev.Event) {
 			continue
 		}
-		if len(p.Items) == q.limit() {
+		if len(p.Items) == q.pageSize() {
 			p.Next = ev.seqno
 			break
 		}
-		p.Items = append(p.Items, x.deed(ev.seqno))
+		p.Items = append(p.Items, x.describeEvent(ev.seqno))
 	}
 	return p, nil
 }
 
-// deed returns what a transaction did in governance, nil for nothing.
-func (x *Explorer) deed(seqno ledger.Seqno) *Deed {
+// describeEvent returns what a transaction did in governance, nil for nothing.
+func (x *Explorer) describeEvent(seqno ledger.Seqno) *Deed {
 	ev := x.eventAt(seqno)
 	if ev == nil {
 		return nil
 	}
-	d := &Deed{Event: ev, Verdict: x.word(x.report.Of(seqno))}
+	d := &Deed{Event: ev, Verdict: x.verdictName(x.report.Of(seqno))}
 	for _, id := range slices.Sorted(maps.Keys(ev.Votes)) {
-		d.Voters = append(d.Voters, fmt.Sprintf("%s (%.8s): %s", x.names[id], id, ev.Votes[id]))
+		d.Voters = append(d.Voters, fmt.Sprintf("%s (%.8s): %s", x.memberNames[id], id,
+			ev.Votes[id]))
 	}
 	return d
 }
 
-// row describes an entry in a list.
-func (x *Explorer) row(seqno ledger.Seqno, e *ledger.Entry) Row {
-	r := Row{Seqno: seqno, Verdict: x.word(x.report.Of(seqno)), Tables: []string{}}
+// describeEntry describes an entry in a list.
+func (x *Explorer) describeEntry(seqno ledger.Seqno, e *ledger.Entry) Row {
+	r := Row{Seqno: seqno, Verdict: x.verdictName(x.report.Of(seqno)), Tables: []string{}}
 	if e == nil {
 		r.ID, r.Kind, r.Sentence = fmt.Sprintf("?.%d", seqno), Unreadable, "cannot be read"
 		return r
@@ -125,13 +127,13 @@ func (x *Explorer) row(seqno ledger.Seqno, e *ledger.Entry) Row {
 	case own:
 		r.Kind, r.Sentence = Service, "the service's own records"
 	default:
-		r.Kind, r.Sentence = Application, wrote(&r)
+		r.Kind, r.Sentence = Application, describeAppWrites(&r)
 	}
 	return r
 }
 
-// wrote says which tables an application changed.
-func wrote(r *Row) string {
+// describeAppWrites says which tables an application changed.
+func describeAppWrites(r *Row) string {
 	list := slices.Clone(r.Tables)
 	if r.Private > 0 {
 		list = append(list, "private tables")

@@ -12,10 +12,11 @@ import (
 func (x *Explorer) Overview() *Overview {
 	r := x.report
 	o := &Overview{
-		Causes: []Cause{}, Verdicts: []Stretch{}, More: r.Dropped, Open: x.open(),
+		Causes: []Cause{}, Verdicts: []Stretch{}, More: r.Dropped, Open: x.listUnproven(),
 		Service: r.Service.KeyID,
 		Status:  r.Service.Status, Entries: r.Entries, Signatures: r.Signatures,
-		First: id(r.First), Last: id(r.Last), LastSigned: id(r.LastSigned), Governance: x.summary,
+		First: formatTxID(r.First), Last: formatTxID(r.Last), LastSigned: formatTxID(r.LastSigned),
+		Governance: x.summary,
 	}
 	switch {
 	case r.Altered():
@@ -26,32 +27,32 @@ func (x *Explorer) Overview() *Overview {
 	case x.summary.Discrepancies > 0:
 		o.Verdict, o.Sentence = "contradictory",
 			"The history of governance in this ledger contradicts itself."
-	case x.trusted == nil:
+	case x.trustedCert == nil:
 		o.Verdict, o.Sentence = consistent,
 			"This ledger agrees with itself. Whose it is was not checked."
 	default:
 		o.Verdict, o.Sentence = "valid",
-			"The service signed this ledger, from "+o.First+" to "+id(r.LastSigned)+"."
+			"The service signed this ledger, from "+o.First+" to "+formatTxID(r.LastSigned)+"."
 	}
 	for _, s := range r.Stretches() {
-		o.Verdicts = append(o.Verdicts, Stretch{s.First, s.Last, x.word(s.Verdict)})
+		o.Verdicts = append(o.Verdicts, Stretch{s.First, s.Last, x.verdictName(s.Verdict)})
 	}
 	for _, f := range r.Findings {
 		if f.Follows == nil {
-			o.Causes = append(o.Causes, Cause{Finding: finding(&f)})
+			o.Causes = append(o.Causes, Cause{Finding: convertFinding(&f)})
 			continue
 		}
 		cause := &o.Causes[len(o.Causes)-1]
-		cause.Consequences = append(cause.Consequences, finding(&f))
+		cause.Consequences = append(cause.Consequences, convertFinding(&f))
 	}
 	if !r.Altered() { // else they follow from what was altered
-		x.discrepancies(o)
+		x.addDiscrepancies(o)
 	}
 	return o
 }
 
-// discrepancies adds what is wrong in the history of governance.
-func (x *Explorer) discrepancies(o *Overview) {
+// addDiscrepancies adds what is wrong in the history of governance.
+func (x *Explorer) addDiscrepancies(o *Overview) {
 	for _, ev := range x.events {
 		for _, text := range ev.Discrepancies {
 			if len(o.Causes) >= audit.DefaultMaxFindings {
@@ -65,26 +66,26 @@ func (x *Explorer) discrepancies(o *Overview) {
 	}
 }
 
-func finding(f *audit.Finding) Finding {
+func convertFinding(f *audit.Finding) Finding {
 	return Finding{
 		Severity: f.Severity.String(), Kind: f.Kind.String(), File: escape.Line(f.File),
-		Offset: f.Offset, ID: id(f.TxID), Text: escape.Line(f.Text),
+		Offset: f.Offset, ID: formatTxID(f.TxID), Text: escape.Line(f.Text),
 	}
 }
 
-func id(t ledger.TxID) string {
+func formatTxID(t ledger.TxID) string {
 	if t.IsZero() {
 		return ""
 	}
 	return t.String()
 }
 
-// open says what the verdict leaves open.
-func (x *Explorer) open() []string {
+// listUnproven says what the verdict leaves open.
+func (x *Explorer) listUnproven() []string {
 	r := x.report
 	var list []string
 	add := func(format string, args ...any) { list = append(list, fmt.Sprintf(format, args...)) }
-	if x.trusted == nil {
+	if x.trustedCert == nil {
 		add("Whose ledger this is: anybody can write one that agrees with itself. Compare it with the service's certificate.")
 	}
 	add("That nothing was cut off at the end: only a receipt from elsewhere shows that.")
@@ -95,8 +96,8 @@ func (x *Explorer) open() []string {
 		add("What is in %s: it was left out for its name, and seems to continue the ledger from %d.",
 			escape.Line(e.File), e.First)
 	}
-	if x.ends != "" {
-		add("All of governance: %s.", escape.Line(x.ends))
+	if x.historyEndReason != "" {
+		add("All of governance: %s.", escape.Line(x.historyEndReason))
 	}
 	return list
 }

@@ -17,14 +17,14 @@ const (
 	maxText    = 16 << 10 // bytes of one key, value or difference
 )
 
-// limits bound the rows of an answer, and the bytes of each.
-type limits struct{ rows, bytes int }
+// renderLimits bound the rows of an answer, and the bytes of each.
+type renderLimits struct{ rows, bytes int }
 
-// render makes the text of all changes, and says what the answer leaves out.
-func (t *Transaction) render(limit int) {
+// renderChanges makes the text of all changes, and says what the answer leaves out.
+func (t *Transaction) renderChanges(limit int) {
 	rows := t.More
 	for i := range t.Changes {
-		if whole := t.Changes[i].render(limit); !whole {
+		if whole := t.Changes[i].renderValues(limit); !whole {
 			rows++
 		}
 	}
@@ -34,15 +34,15 @@ func (t *Transaction) render(limit int) {
 	}
 }
 
-// render makes the text of a change, and reports whether it shows all of it.
-func (c *Change) render(limit int) (whole bool) {
-	c.Key, whole = text(string(c.key), limit, escape.Exact)
+// renderValues makes the text of a change, and reports whether it shows all of it.
+func (c *Change) renderValues(limit int) (whole bool) {
+	c.Key, whole = safeText(string(c.key), limit, escape.Exact)
 	wholeKey := whole
 	value := func(row *[]byte) *string {
 		if row == nil {
 			return nil
 		}
-		s, complete := text(readable(c.Table, *row), limit, listing)
+		s, complete := safeText(formatRow(c.Table, *row), limit, formatListing)
 		whole = whole && complete
 		return &s
 	}
@@ -51,7 +51,7 @@ func (c *Change) render(limit int) (whole bool) {
 		c.Table != tables.Constitution && c.Table != tables.ModulesTable {
 		return whole
 	}
-	lines := diff.Visible(diff.Texts(readable(c.Table, *c.before), readable(c.Table, *c.now)))
+	lines := diff.Visible(diff.Texts(formatRow(c.Table, *c.before), formatRow(c.Table, *c.now)))
 	if _, omitted := diff.Shorten(lines, len(lines), limit); omitted > 0 || len(lines) == 0 {
 		return whole
 	}
@@ -59,8 +59,8 @@ func (c *Change) render(limit int) (whole bool) {
 	return wholeKey
 }
 
-// readable gives code that is stored inside JSON its lines.
-func readable(table string, row []byte) string {
+// formatRow gives code that is stored inside JSON its lines.
+func formatRow(table string, row []byte) string {
 	switch table {
 	case tables.ProposalsTable:
 		return diff.Layout(row)
@@ -70,9 +70,9 @@ func readable(table string, row []byte) string {
 	return string(row)
 }
 
-// text returns what strangers wrote as text that is safe to show, and other bytes in hex. whole is
-// false if it is longer than the limit.
-func text(s string, limit int, visible func(string) string) (shown string, whole bool) {
+// safeText returns what strangers wrote as text that is safe to show, and other bytes in hex. whole
+// is false if it is longer than the limit.
+func safeText(s string, limit int, visible func(string) string) (shown string, whole bool) {
 	binary, cut := !utf8.ValidString(s), ""
 	if n := limit; len(s) > n {
 		for !binary && !utf8.RuneStart(s[n]) {
@@ -86,4 +86,4 @@ func text(s string, limit int, visible func(string) string) (shown string, whole
 	return visible(s) + cut, cut == ""
 }
 
-func listing(s string) string { return strings.Join(diff.Listing(s), "\n") }
+func formatListing(s string) string { return strings.Join(diff.Listing(s), "\n") }

@@ -21,11 +21,11 @@ func TestAShortTransactionSaysSo(t *testing.T) {
 		m.Writes = append(m.Writes, ledger.Write{Key: []byte(strconv.Itoa(i))})
 	}
 	var short, full Transaction
-	short.add(ledger.WriteSet{m}, maxChanges)
-	short.render(maxText)
+	short.addChanges(ledger.WriteSet{m}, maxChanges)
+	short.renderChanges(maxText)
 	fixture.Equal(t, short.Incomplete, "2 of 501 rows are truncated or not shown")
-	full.add(ledger.WriteSet{m}, math.MaxInt)
-	full.render(math.MaxInt)
+	full.addChanges(ledger.WriteSet{m}, math.MaxInt)
+	full.renderChanges(math.MaxInt)
 	fixture.Equal(t, full.Incomplete, "")
 	fixture.Equal(t, len(full.Changes), len(m.Writes))
 	fixture.Contains(t, *full.Changes[0].Now, "éadmin")
@@ -37,14 +37,14 @@ func TestAModuleIsShownAsItsDifference(t *testing.T) {
 		Table: tables.ModulesTable, key: []byte("/a\nb.js"), before: new([]byte(old)),
 		now: new([]byte(old + "/**/" + strings.Repeat(" ", 300) + "erase();\n")),
 	}
-	fixture.Equal(t, c.render(maxText), true)
+	fixture.Equal(t, c.renderValues(maxText), true)
 	fixture.Equal(t, c.Key, "/a⟨LF⟩b.js")
 	fixture.Equal(t, c.Lines[len(c.Lines)-1], "+/**/⟨300 spaces⟩erase();")
 }
 
 // TestTheTextOfAProposalOnRequest: 2.156 proposes a constitution, whose last line is new.
 func TestTheTextOfAProposalOnRequest(t *testing.T) {
-	x := opened(t, "solo_js", "")
+	x := openRecorded(t, "solo_js", "")
 	ask := func(call string) string {
 		answer := fixture.Must(x.Calls()[call](ctx, json.RawMessage(`"2.156"`)))(t)
 		return string(fixture.Encode(t, answer))

@@ -20,42 +20,44 @@ var ErrNoTransaction = errors.New("this ledger has no such transaction")
 // Transaction returns one transaction, with the rows as they were before it. The view may be 0, for
 // an entry that cannot be read. Of a large transaction it returns a part, and says so.
 func (x *Explorer) Transaction(ctx context.Context, id ledger.TxID) (*Transaction, error) {
-	return x.transaction(ctx, id, limits{maxChanges, maxText})
+	return x.describeTransaction(ctx, id, renderLimits{maxChanges, maxText})
 }
 
 // FullTransaction is Transaction without limits.
 func (x *Explorer) FullTransaction(ctx context.Context, id ledger.TxID) (*Transaction, error) {
-	return x.transaction(ctx, id, limits{math.MaxInt, math.MaxInt})
+	return x.describeTransaction(ctx, id, renderLimits{math.MaxInt, math.MaxInt})
 }
 
-func (x *Explorer) transaction(ctx context.Context, id ledger.TxID,
-	most limits) (*Transaction, error) {
-	e, err := x.entry(ctx, id.Seqno)
+func (x *Explorer) describeTransaction(ctx context.Context, id ledger.TxID,
+	limits renderLimits) (*Transaction, error) {
+	e, err := x.readEntry(ctx, id.Seqno)
 	switch {
 	case err != nil:
 		return nil, err
-	case !x.read(id.Seqno):
+	case !x.wasAudited(id.Seqno):
 		return nil, fmt.Errorf("%w: %s", ErrNoTransaction, id)
 	case e == nil:
-		return &Transaction{Row: x.row(id.Seqno, nil), Changes: []Change{}}, nil
+		return &Transaction{Row: x.describeEntry(id.Seqno, nil), Changes: []Change{}}, nil
 	case e.ID() != id && id.View != 0:
 		return nil, fmt.Errorf("%w: in the place of %s is %s", ErrNoTransaction, id, e.ID())
 	}
-	t := &Transaction{Row: x.row(id.Seqno, e), Event: x.deed(id.Seqno), Changes: []Change{}}
+	t := &Transaction{
+		Row: x.describeEntry(id.Seqno, e), Event: x.describeEvent(id.Seqno), Changes: []Change{},
+	}
 	if !e.Public.Claims.IsZero() {
 		t.Claims = e.Public.Claims.Hex()
 	}
-	t.add(e.Public.Writes, most.rows)
-	if err := x.before(ctx, t, e.Public.Writes); err != nil {
+	t.addChanges(e.Public.Writes, limits.rows)
+	if err := x.findPreviousValues(ctx, t, e.Public.Writes); err != nil {
 		return nil, err
 	}
-	t.render(most.bytes)
-	t.Proof, err = x.prove(ctx, e)
+	t.renderChanges(limits.bytes)
+	t.Proof, err = x.buildProof(ctx, e)
 	return t, err
 }
 
-// add lists the changes of a write set.
-func (t *Transaction) add(ws ledger.WriteSet, limit int) {
+// addChanges lists the changes of a write set.
+func (t *Transaction) addChanges(ws ledger.WriteSet, limit int) {
 	change := func(table string, key []byte, now *[]byte) {
 		if len(t.Changes) == limit {
 			t.More++
@@ -81,9 +83,10 @@ func (t *Transaction) add(ws ledger.WriteSet, limit int) {
 // rowKey names a row of a public table.
 type rowKey struct{ table, key string }
 
-// before looks for the last change of each public row before a transaction. Its changes are
-// those of ws, in that order.
-func (x *Explorer) before(ctx context.Context, t *Transaction, ws ledger.WriteSet) error {
+// findPreviousValues looks for the last change of each public row before a transaction. Its changes
+// are those of ws, in that order.
+func (x *Explorer) findPreviousValues(ctx context.Context, t *Transaction,
+	ws ledger.WriteSet) error {
 	wanted, n := map[rowKey]*Change{}, 0
 	want := func(table string, key []byte) {
 		if n < len(t.Changes) {
@@ -102,10 +105,10 @@ func (x *Explorer) before(ctx context.Context, t *Transaction, ws ledger.WriteSe
 	if len(wanted) == 0 {
 		return nil
 	}
-	s := span{x.report.SoundFrom(t.Seqno), t.Seqno - 1}
-	next, err := x.walk(ctx, s, true, maxBlocks, func(_ ledger.Seqno, e *ledger.Entry) bool {
+	s := seqnoRange{x.report.SoundFrom(t.Seqno), t.Seqno - 1}
+	next, err := x.walkEntries(ctx, s, true, maxBlocks, func(_ ledger.Seqno, e *ledger.Entry) bool {
 		if e != nil {
-			found(wanted, e.Public.Writes)
+			takePreviousValues(wanted, e.Public.Writes)
 		}
 		return len(wanted) > 0
 	})
@@ -117,8 +120,8 @@ func (x *Explorer) before(ctx context.Context, t *Transaction, ws ledger.WriteSe
 	return err
 }
 
-// found takes the rows out of wanted that an earlier transaction changed.
-func found(wanted map[rowKey]*Change, earlier ledger.WriteSet) {
+// takePreviousValues takes the rows out of wanted that an earlier transaction changed.
+func takePreviousValues(wanted map[rowKey]*Change, earlier ledger.WriteSet) {
 	take := func(table string, key []byte) (c *Change) {
 		if c = wanted[rowKey{table, string(key)}]; c != nil {
 			c.Unknown = false
@@ -138,19 +141,20 @@ func found(wanted map[rowKey]*Change, earlier ledger.WriteSet) {
 	}
 }
 
-// prove returns the path from an entry to the next signed root that covers it, nil if there is
+// buildProof returns the path from an entry to the next signed root that covers it, nil if there is
 // none.
-func (x *Explorer) prove(ctx context.Context, e *ledger.Entry) (p *Proof, err error) {
+func (x *Explorer) buildProof(ctx context.Context, e *ledger.Entry) (p *Proof, err error) {
 	if x.report.Of(e.Seqno) != audit.Proven {
 		return nil, nil
 	}
-	leaf, later := e.Leaf(), span{e.Seqno, whole.to}
-	_, err = x.walk(ctx, later, false, maxBlocks, func(at ledger.Seqno, s *ledger.Entry) bool {
-		if s != nil && receipt.IsSignature(s.Public.Writes) && x.report.Of(at) == audit.Proven {
-			p = proofIn(s, e.Seqno, leaf)
-		}
-		return p == nil
-	})
+	leaf, later := e.Leaf(), seqnoRange{e.Seqno, allSeqnos.to}
+	_, err = x.walkEntries(ctx, later, false, maxBlocks,
+		func(at ledger.Seqno, s *ledger.Entry) bool {
+			if s != nil && receipt.IsSignature(s.Public.Writes) && x.report.Of(at) == audit.Proven {
+				p = proofIn(s, e.Seqno, leaf)
+			}
+			return p == nil
+		})
 	return p, err
 }
 

@@ -6,13 +6,13 @@ import (
 	"net/http"
 )
 
-// policy lets a page load nothing from elsewhere, and run no text as a script.
-const policy = "default-src 'none'; script-src 'self'; style-src 'self'; " +
+// contentSecurityPolicy lets a page load nothing from elsewhere, and run no text as a script.
+const contentSecurityPolicy = "default-src 'none'; script-src 'self'; style-src 'self'; " +
 	"connect-src 'self'; img-src 'self'; base-uri 'none'; form-action 'none'; " +
 	"frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'"
 
-var headers = map[string]string{
-	"Content-Security-Policy":      policy,
+var securityHeaders = map[string]string{
+	"Content-Security-Policy":      contentSecurityPolicy,
 	"X-Content-Type-Options":       "nosniff",
 	"Referrer-Policy":              "no-referrer",
 	"Cache-Control":                "no-store",
@@ -25,25 +25,25 @@ var headers = map[string]string{
 func Guard(next http.Handler) http.Handler {
 	origin := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		for name, value := range headers {
+		for name, value := range securityHeaders {
 			w.Header().Set(name, value)
 		}
-		if !local(r.Host) {
-			refuse(w, http.StatusMisdirectedRequest,
+		if !isLocalHost(r.Host) {
+			writeError(w, http.StatusMisdirectedRequest,
 				errors.New("these pages are served as 127.0.0.1 or localhost only"))
 			return
 		}
 		if err := origin.Check(r); err != nil {
-			refuse(w, http.StatusForbidden, errors.New("another page may not ask for this"))
+			writeError(w, http.StatusForbidden, errors.New("another page may not ask for this"))
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-// local reports whether a Host names this machine. Any port will do, for those who reach the pages
-// through `ssh -L`.
-func local(host string) bool {
+// isLocalHost reports whether a Host names this machine. Any port will do, for those who reach the
+// pages through `ssh -L`.
+func isLocalHost(host string) bool {
 	name, _, err := net.SplitHostPort(host)
 	if err != nil {
 		name = host

@@ -24,11 +24,11 @@ const MaxTotalBytes = 128 << 20
 type Files struct {
 	app string // the folder, as the developer named it
 
-	mu   sync.Mutex
-	file map[string]string // the file of a module, by the name in stack traces
-	text map[string][]byte // of maps that are not parsed yet
-	maps map[string]*Map   // nil for an invalid map
-	at   map[string]string // path of the map below the folder, with slashes
+	mu      sync.Mutex
+	file    map[string]string // the file of a module, by the name in stack traces
+	text    map[string][]byte // of maps that are not parsed yet
+	maps    map[string]*Map   // nil for an invalid map
+	mapPath map[string]string // path of the map below the folder, with slashes
 }
 
 // Load reads the maps that an application's modules name, inline or in files below its folder.
@@ -37,7 +37,7 @@ type Files struct {
 func Load(app string, sources map[string]string) *Files {
 	f := &Files{
 		app: app, file: map[string]string{}, text: map[string][]byte{}, maps: map[string]*Map{},
-		at: map[string]string{},
+		mapPath: map[string]string{},
 	}
 	if info, err := os.Stat(app); err != nil || !info.IsDir() {
 		f.app = filepath.Dir(app) // of a bundle.json
@@ -50,50 +50,51 @@ func Load(app string, sources map[string]string) *Files {
 	total := 0
 	for name, source := range sources {
 		base := "src"
-		if !is(root, path.Join(base, name)) && is(root, path.Join("dist/src", name)) {
+		if !fileExists(root, path.Join(base, name)) &&
+			fileExists(root, path.Join("dist/src", name)) {
 			base = "dist/src"
 		}
-		if is(root, path.Join(base, name)) {
+		if fileExists(root, path.Join(base, name)) {
 			f.file["/"+name] = filepath.Join(f.app, filepath.FromSlash(path.Join(base, name)))
 		}
 		link := Link(source)
 		if link == "" {
 			continue
 		}
-		text, at, err := read(root.FS(), path.Join(base, name), link)
+		text, at, err := readMap(root.FS(), path.Join(base, name), link)
 		if total += len(text); err != nil || total > MaxTotalBytes {
 			continue
 		}
-		f.text["/"+name], f.at["/"+name] = text, at
+		f.text["/"+name], f.mapPath["/"+name] = text, at
 	}
 	return f
 }
 
-// is reports whether a file exists.
-func is(root *os.Root, name string) bool {
+// fileExists reports whether a file exists.
+func fileExists(root *os.Root, name string) bool {
 	_, err := root.Stat(name)
 	return err == nil
 }
 
-// linkMark is the beginning of the comment that names a module's map.
-const linkMark = "sourceMappingURL="
+// linkPrefix is the beginning of the comment that names a module's map.
+const linkPrefix = "sourceMappingURL="
 
 // Link returns the URL of a module's map: a data URL or a relative one, "" for none.
 func Link(source string) string {
-	i := strings.LastIndex(source, linkMark)
+	i := strings.LastIndex(source, linkPrefix)
 	if i < 3 || source[i-1] != ' ' && source[i-1] != '\t' ||
 		source[i-2] != '#' && source[i-2] != '@' || source[i-3] != '/' && source[i-3] != '*' {
 		return ""
 	}
-	link, _, _ := strings.Cut(source[i+len(linkMark):], "\n")
+	link, _, _ := strings.Cut(source[i+len(linkPrefix):], "\n")
 	link, _, _ = strings.Cut(link, "*/")
 	return strings.TrimSpace(link)
 }
 
-// read returns the text of a map, and the path that its sources are relative to.
-func read(root fs.FS, module, link string) (text []byte, at string, err error) {
+// readMap returns the text of a map, and the path that its sources are relative to.
+func readMap(root fs.FS, module, link string) (text []byte, at string, err error) {
 	if strings.HasPrefix(link, "data:") {
-		text, err = inline(link)
+		text, err = decodeDataURL(link)
 		return text, module, err
 	}
 	u, err := url.Parse(link)
@@ -110,8 +111,8 @@ func read(root fs.FS, module, link string) (text []byte, at string, err error) {
 	return text, at, err
 }
 
-// inline returns the content of a data URL.
-func inline(link string) ([]byte, error) {
+// decodeDataURL returns the content of a data URL.
+func decodeDataURL(link string) ([]byte, error) {
 	head, data, ok := strings.Cut(link, ",")
 	switch {
 	case !ok || len(data) > 2*MaxBytes:
@@ -147,32 +148,32 @@ func (f *Files) Find(module string, line, column int) (Position, bool) {
 	case isFile:
 		p.Source = filepath.FromSlash(file)
 	case !strings.Contains(p.Source, "://") && !path.IsAbs(p.Source):
-		p.Source = filepath.Join(f.app, filepath.FromSlash(path.Join(path.Dir(f.at[module]),
+		p.Source = filepath.Join(f.app, filepath.FromSlash(path.Join(path.Dir(f.mapPath[module]),
 			p.Source)))
 	}
 	return p, true
 }
 
-// module returns the file of a module, "" if there is none.
-func (f *Files) module(name string) string {
+// moduleFile returns the file of a module, "" if there is none.
+func (f *Files) moduleFile(name string) string {
 	if f == nil {
 		return ""
 	}
 	return f.file[name]
 }
 
-// place matches the engine's text for the place of a frame or a syntax error.
-var place = regexp.MustCompile(`(/[^\s():]+):(\d+)(?::(\d+))?`)
+// tracePosition matches the engine's text for the place of a frame or a syntax error.
+var tracePosition = regexp.MustCompile(`(/[^\s():]+):(\d+)(?::(\d+))?`)
 
 // Trace translates the places in a stack trace, or in any other text: to the source, or else to the
 // module's own file.
 func (f *Files) Trace(text string) string {
-	return place.ReplaceAllStringFunc(text, func(found string) string {
-		part := place.FindStringSubmatch(found)
+	return tracePosition.ReplaceAllStringFunc(text, func(found string) string {
+		part := tracePosition.FindStringSubmatch(found)
 		line, _ := strconv.Atoi(part[2]) // a number that is too large is never found
 		column, _ := strconv.Atoi(part[3])
 		p, ok := f.Find(part[1], line, column)
-		switch file := f.module(part[1]); {
+		switch file := f.moduleFile(part[1]); {
 		case !ok && file != "":
 			return file + strings.TrimPrefix(found, part[1])
 		case !ok:

@@ -30,9 +30,9 @@ type Position struct {
 
 // Map is a parsed source map.
 type Map struct {
-	sources  []string
-	names    int       // size of the sources' names
-	segments []segment // ordered by the generated place
+	sources   []string
+	nameBytes int       // size of the sources' names
+	segments  []segment // ordered by the generated place
 }
 
 // segment maps a generated place to an original one; all numbers count from 0. Source is -1 if the
@@ -43,8 +43,8 @@ type segment struct {
 	sourceLine, sourceColumn int32
 }
 
-// document is a source map as JSON: one map, or several in sections.
-type document struct {
+// mapDocument is a source map as JSON: one map, or several in sections.
+type mapDocument struct {
 	Version  int       `json:"version"`
 	Root     string    `json:"sourceRoot"`
 	Sources  []*string `json:"sources"`
@@ -54,7 +54,7 @@ type document struct {
 			Line   int `json:"line"`
 			Column int `json:"column"`
 		} `json:"offset"`
-		Map *document `json:"map"`
+		Map *mapDocument `json:"map"`
 	} `json:"sections"`
 }
 
@@ -67,12 +67,12 @@ func Parse(text []byte) (*Map, error) {
 		i >= 0 {
 		text = text[i:] // a guard against inclusion as a script, which the format allows
 	}
-	var d document
+	var d mapDocument
 	if err := json.Unmarshal(text, &d); err != nil {
 		return nil, fmt.Errorf("a source map: %w", err)
 	}
 	m := &Map{}
-	if err := m.add(&d, 0, 0, true); err != nil {
+	if err := m.addDocument(&d, 0, 0, true); err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(m.segments, func(a, b segment) int {
@@ -84,8 +84,8 @@ func Parse(text []byte) (*Map, error) {
 	return m, nil
 }
 
-// add appends a map that begins at this line and column.
-func (m *Map) add(d *document, line, column int, outer bool) error {
+// addDocument appends a map that begins at this line and column.
+func (m *Map) addDocument(d *mapDocument, line, column int, outer bool) error {
 	switch {
 	case d.Version != 3:
 		return fmt.Errorf("a source map of version %d: only version 3 is known", d.Version)
@@ -94,28 +94,28 @@ func (m *Map) add(d *document, line, column int, outer bool) error {
 	case len(d.Sections) == 0:
 		first := len(m.sources)
 		for _, s := range d.Sources {
-			name := d.source(s) // each includes the root
-			if m.names += len(name); m.names > MaxBytes {
+			name := d.sourcePath(s) // each includes the root
+			if m.nameBytes += len(name); m.nameBytes > MaxBytes {
 				return fmt.Errorf("a source map whose sources have names of more than %d bytes",
 					MaxBytes)
 			}
 			m.sources = append(m.sources, name)
 		}
-		return m.mappings(d.Mappings, first, line, column)
+		return m.decodeMappings(d.Mappings, first, line, column)
 	}
 	for _, s := range d.Sections {
 		if s.Map == nil || !inRange(s.Offset.Line) || !inRange(s.Offset.Column) {
 			return errors.New("a section of a source map without a map or a place")
 		}
-		if err := m.add(s.Map, s.Offset.Line, s.Offset.Column, false); err != nil {
+		if err := m.addDocument(s.Map, s.Offset.Line, s.Offset.Column, false); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// source returns the name of a source below the map's root.
-func (d *document) source(name *string) string {
+// sourcePath returns the name of a source below the map's root.
+func (d *mapDocument) sourcePath(name *string) string {
 	switch {
 	case name == nil:
 		return ""
@@ -132,9 +132,9 @@ const maxNumber = 1 << 28
 
 func inRange(n int) bool { return n >= 0 && n < maxNumber }
 
-// mappings decodes the field of that name. Lines end with a semicolon, segments with a comma, and
-// each number is the difference to the one before.
-func (m *Map) mappings(text string, first, line, column int) error {
+// decodeMappings decodes the field of that name. Lines end with a semicolon, segments with a comma,
+// and each number is the difference to the one before.
+func (m *Map) decodeMappings(text string, first, line, column int) error {
 	var source, sourceLine, sourceColumn int
 	at := column
 	for i := 0; i < len(text); {
@@ -154,7 +154,7 @@ func (m *Map) mappings(text string, first, line, column int) error {
 				return errors.New("a source map has a segment of more than five numbers")
 			}
 			var err error
-			if fields[n], i, err = number(text, i); err != nil {
+			if fields[n], i, err = decodeVLQ(text, i); err != nil {
 				return err
 			}
 		}
@@ -181,25 +181,25 @@ func (m *Map) mappings(text string, first, line, column int) error {
 	return nil
 }
 
-const digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
+const base64Digits = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-// values has the digit of each base64 letter, plus one.
-var values = func() (v [256]byte) {
-	for i := range len(digits) {
-		v[digits[i]] = byte(i + 1)
+// digitValues has the digit of each base64 letter, plus one.
+var digitValues = func() (v [256]byte) {
+	for i := range len(base64Digits) {
+		v[base64Digits[i]] = byte(i + 1)
 	}
 	return v
 }()
 
-// number decodes one variable-length number. Each digit has five bits, the least significant first,
-// and a sixth bit if more follow. The lowest bit of the whole number is the sign.
-func number(text string, i int) (n, next int, err error) {
-	const most = 32
+// decodeVLQ decodes one variable-length number. Each digit has five bits, the least significant
+// first, and a sixth bit if more follow. The lowest bit of the whole number is the sign.
+func decodeVLQ(text string, i int) (n, next int, err error) {
+	const maxBits = 32
 	for shift := 0; ; shift += 5 {
-		if i == len(text) || values[text[i]] == 0 || shift >= most {
+		if i == len(text) || digitValues[text[i]] == 0 || shift >= maxBits {
 			return 0, i, errors.New("a source map has a malformed number")
 		}
-		d := int(values[text[i]] - 1)
+		d := int(digitValues[text[i]] - 1)
 		i++
 		n |= (d & 31) << shift
 		if d&32 == 0 {

@@ -25,7 +25,7 @@ func main() {
 	js.Global().Set("engine", js.FuncOf(func(_ js.Value, args []js.Value) any {
 		name, text, done := args[0].String(), args[1].String(), args[2]
 		// a call that reads a file would stop the worker, if it ran before this returns
-		go func() { done.Invoke(e.answer(name, []byte(text))) }()
+		go func() { done.Invoke(e.handleCall(name, []byte(text))) }()
 		return nil
 	}))
 	js.Global().Get("ready").Invoke()
@@ -35,9 +35,9 @@ func main() {
 // engine has the ledger that is open.
 type engine struct{ open *explorer.Explorer }
 
-// answer returns JSON: {"answer":…} or {"error":…}.
-func (e *engine) answer(name string, args json.RawMessage) string {
-	answer, err := e.call(name, args)
+// handleCall returns JSON: {"answer":…} or {"error":…}.
+func (e *engine) handleCall(name string, args json.RawMessage) string {
+	answer, err := e.dispatchCall(name, args)
 	out := map[string]any{"answer": answer}
 	if err != nil {
 		out = map[string]any{"error": err.Error()}
@@ -49,7 +49,7 @@ func (e *engine) answer(name string, args json.RawMessage) string {
 	return string(text)
 }
 
-func (e *engine) call(name string, args json.RawMessage) (any, error) {
+func (e *engine) dispatchCall(name string, args json.RawMessage) (any, error) {
 	ctx := context.Background()
 	if name == "open" {
 		var o struct {

@@ -74,7 +74,7 @@ const (
 	maxLimit     = 500
 )
 
-func (q *Query) limit() int {
+func (q *Query) pageSize() int {
 	if q.Limit <= 0 {
 		return defaultLimit
 	}

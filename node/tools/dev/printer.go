@@ -17,9 +17,9 @@ import (
 	"concordat/node/tools/dev/sourcemap"
 )
 
-// maxWaiting bounds the requests that wait for a blocked terminal, for example a paused one.
+// maxQueuedEvents bounds the requests that wait for a blocked terminal, for example a paused one.
 // Further ones are only counted.
-const maxWaiting = 1024
+const maxQueuedEvents = 1024
 
 // Printer writes events and remarks to one writer, and never mixes their lines.
 type Printer struct {
@@ -28,7 +28,7 @@ type Printer struct {
 	maps  atomic.Pointer[sourcemap.Files]
 
 	mu      sync.Mutex // of w
-	waiting chan *Event
+	queue   chan *Event
 	skipped atomic.Int64
 	done    chan struct{}
 }
@@ -37,12 +37,12 @@ type Printer struct {
 // goroutine prints until Close.
 func NewPrinter(w io.Writer, quiet bool) *Printer {
 	p := &Printer{
-		w: w, quiet: quiet, waiting: make(chan *Event, maxWaiting), done: make(chan struct{}),
+		w: w, quiet: quiet, queue: make(chan *Event, maxQueuedEvents), done: make(chan struct{}),
 	}
 	go func() {
 		defer close(p.done)
-		for e := range p.waiting {
-			p.print(e)
+		for e := range p.queue {
+			p.printEvent(e)
 		}
 	}()
 	return p
@@ -57,7 +57,7 @@ func (p *Printer) Source(text string) string { return p.maps.Load().Trace(text) 
 // Event prints a request soon, and never waits.
 func (p *Printer) Event(e *Event) {
 	select {
-	case p.waiting <- e:
+	case p.queue <- e:
 	default:
 		p.skipped.Add(1)
 	}
@@ -72,17 +72,17 @@ func (p *Printer) Remark(format string, args ...any) {
 
 // Close prints what is left. No event may follow.
 func (p *Printer) Close() {
-	close(p.waiting)
+	close(p.queue)
 	<-p.done
-	p.write(p.gap(0))
+	p.writeText(p.takeSkippedNotice(0))
 }
 
-func (p *Printer) print(e *Event) {
-	p.write(p.gap(e.Lost) + Text(e, p.maps.Load(), p.quiet))
+func (p *Printer) printEvent(e *Event) {
+	p.writeText(p.takeSkippedNotice(e.Lost) + Text(e, p.maps.Load(), p.quiet))
 }
 
-// gap says how many requests were left out; "" for none.
-func (p *Printer) gap(lost int) string {
+// takeSkippedNotice says how many requests were left out; "" for none.
+func (p *Printer) takeSkippedNotice(lost int) string {
 	n := p.skipped.Swap(0) + int64(lost)
 	if n == 0 {
 		return ""
@@ -91,7 +91,7 @@ func (p *Printer) gap(lost int) string {
 		n)
 }
 
-func (p *Printer) write(text string) {
+func (p *Printer) writeText(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	_, _ = io.WriteString(p.w, text)
@@ -109,35 +109,35 @@ func Text(e *Event, maps *sourcemap.Files, quiet bool) string {
 	var b strings.Builder
 	where := e.Method + " " + cmp.Or(e.Route, e.Path)
 	for _, l := range e.Lines {
-		line(&b, l.Time, l.Level, where, l.Text)
+		printLine(&b, l.Time, l.Level, where, l.Text)
 	}
 	if e.More > 0 {
-		line(&b, e.Time, "warn", where, fmt.Sprintf("… and %d more lines", e.More))
+		printLine(&b, e.Time, "warn", where, fmt.Sprintf("… and %d more lines", e.More))
 	}
 	if f := e.Failure; f != nil {
-		line(&b, e.Time, "error", where, failure(f, maps))
+		printLine(&b, e.Time, "error", where, formatFailure(f, maps))
 	}
 	if quiet && e.Status < 400 {
 		return b.String()
 	}
-	line(&b, e.Time, strconv.Itoa(e.Status), e.Method+" "+e.Path, answer(e))
+	printLine(&b, e.Time, strconv.Itoa(e.Status), e.Method+" "+e.Path, formatResponse(e))
 	return b.String()
 }
 
-// line prints a text in its columns; further lines of it are indented.
-func line(b *strings.Builder, at time.Time, level, where, text string) {
+// printLine prints a text in its columns; further lines of it are indented.
+func printLine(b *strings.Builder, at time.Time, level, where, text string) {
 	const indent = len(timeFormat) + 1 + levelWidth + 1
-	text = strings.ReplaceAll(printable(strings.TrimRight(text, "\n")),
+	text = strings.ReplaceAll(replaceControlChars(strings.TrimRight(text, "\n")),
 		"\n", "\n"+strings.Repeat(" ", indent))
 	if text != "" {
 		text = ": " + text
 	}
 	fmt.Fprintf(b, "%s %-*s %s%s\n", at.Format(timeFormat), levelWidth, level,
-		printable(where), text)
+		replaceControlChars(where), text)
 }
 
-// failure renders an exception, with its trace in terms of the original sources.
-func failure(f *Failure, maps *sourcemap.Files) string {
+// formatFailure renders an exception, with its trace in terms of the original sources.
+func formatFailure(f *Failure, maps *sourcemap.Files) string {
 	text := f.Reason
 	if text == "" {
 		text = f.Message
@@ -148,8 +148,8 @@ func failure(f *Failure, maps *sourcemap.Files) string {
 	return maps.Trace(text)
 }
 
-// answer renders the client's answer, and the transaction of the request.
-func answer(e *Event) string {
+// formatResponse renders the client's answer, and the transaction of the request.
+func formatResponse(e *Event) string {
 	var parts []string
 	if e.TxID != "" {
 		parts = append(parts, "transaction "+e.TxID)
@@ -163,14 +163,14 @@ func answer(e *Event) string {
 	if e.Runs > 1 {
 		parts = append(parts, fmt.Sprintf("run %d times, since it conflicted with others", e.Runs))
 	}
-	if text := refusal(e); text != "" {
+	if text := formatErrorResponse(e); text != "" {
 		parts = append(parts, text)
 	}
 	return strings.Join(parts, ", ")
 }
 
-// refusal returns code and message of an error, without what was printed already.
-func refusal(e *Event) string {
+// formatErrorResponse returns code and message of an error, without what was printed already.
+func formatErrorResponse(e *Event) string {
 	if e.Status < 400 || e.Failure != nil {
 		return ""
 	}
@@ -183,9 +183,9 @@ func refusal(e *Event) string {
 	return e.Answer
 }
 
-// printable replaces control characters, so that scripts and clients cannot send commands to the
-// terminal.
-func printable(s string) string {
+// replaceControlChars replaces control characters, so that scripts and clients cannot send commands
+// to the terminal.
+func replaceControlChars(s string) string {
 	return strings.Map(func(r rune) rune {
 		if r < 0x20 && r != '\n' && r != '\t' || r >= 0x7f && r < 0xa0 || r == '\u2028' ||
 			r == '\u2029' || r >= '\u202a' && r <= '\u202e' {

@@ -36,21 +36,21 @@ type Options struct {
 
 // Limits of a request.
 const (
-	maxBody     = 64 << 20 // an application with its modules
-	maxEntrance = 1 << 10  // of a request without a key
-	headTimeout = 10 * time.Second
-	// idleLimit ends the access of a page that was left open.
-	idleLimit = 30 * time.Minute
+	maxBody       = 64 << 20 // an application with its modules
+	maxLoginBody  = 1 << 10  // of a request without a key
+	headerTimeout = 10 * time.Second
+	// idleTimeout ends the access of a page that was left open.
+	idleTimeout = 30 * time.Minute
 )
 
-// aloneHeader marks a call before which the person did nothing since the last one.
-const aloneHeader = "X-Alone"
+// unattendedHeader marks a call before which the person did nothing since the last one.
+const unattendedHeader = "X-Alone"
 
 // Server serves the pages. It is safe for concurrent use.
 type Server struct {
 	Options
 	listener net.Listener
-	entry    *entry
+	auth     *authenticator
 }
 
 // Listen opens the port. Serve answers at it.
@@ -59,18 +59,18 @@ func Listen(o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the pages have no port: %w. Name another one", err)
 	}
-	return &Server{Options: o, listener: l, entry: newEntry()}, nil
+	return &Server{Options: o, listener: l, auth: newAuthenticator()}, nil
 }
 
 // Address returns an address with a new code. It opens the pages once, for one browser.
 func (s *Server) Address() string {
-	return fmt.Sprintf("http://%s/#enter=%s", s.listener.Addr(), s.entry.code())
+	return fmt.Sprintf("http://%s/#enter=%s", s.listener.Addr(), s.auth.issueCode())
 }
 
 // Serve answers until the context ends.
 func (s *Server) Serve(ctx context.Context) error {
 	server := &http.Server{
-		Handler: s.handler(), ReadHeaderTimeout: headTimeout,
+		Handler: s.newHandler(), ReadHeaderTimeout: headerTimeout,
 		BaseContext: func(net.Listener) context.Context { return ctx },
 	}
 	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
@@ -80,82 +80,82 @@ func (s *Server) Serve(ctx context.Context) error {
 	return nil
 }
 
-func (s *Server) handler() http.Handler {
+func (s *Server) newHandler() http.Handler {
 	mux := http.NewServeMux()
 	// without a cache, since another version of the program has other pages
 	mux.Handle("GET /shared/", http.FileServerFS(Shared()))
 	mux.Handle("GET /", http.FileServerFS(s.Files))
-	mux.HandleFunc("POST /api/enter", s.enter)
-	mux.HandleFunc("POST /api/{call}", s.call)
+	mux.HandleFunc("POST /api/enter", s.handleEnter)
+	mux.HandleFunc("POST /api/{call}", s.handleCall)
 	return Guard(mux)
 }
 
-// enter gives the key for all calls to a page that has the code.
-func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
-	var asked struct{ Code string }
-	if !read(w, r, maxEntrance, &asked) {
+// handleEnter gives the key for all calls to a page that has the code.
+func (s *Server) handleEnter(w http.ResponseWriter, r *http.Request) {
+	var req struct{ Code string }
+	if !readJSON(w, r, maxLoginBody, &req) {
 		return
 	}
-	key, err := s.entry.exchange(asked.Code)
+	key, err := s.auth.exchangeCode(req.Code)
 	if errors.Is(err, errUsedCode) { // other users of the machine can send any other code
-		s.notify("A page was refused: " + err.Error())
+		s.notifyTerminal("A page was refused: " + err.Error())
 	}
 	if err != nil {
-		refuse(w, http.StatusForbidden, err)
+		writeError(w, http.StatusForbidden, err)
 		return
 	}
-	reply(w, map[string]string{"key": key})
+	writeJSON(w, map[string]string{"key": key})
 }
 
-func (s *Server) notify(text string) {
+func (s *Server) notifyTerminal(text string) {
 	if s.Notice != nil {
 		s.Notice(text)
 	}
 }
 
-func (s *Server) call(w http.ResponseWriter, r *http.Request) {
+func (s *Server) handleCall(w http.ResponseWriter, r *http.Request) {
 	key, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	use := !s.Attended || r.Header.Get(aloneHeader) == ""
-	if err := s.entry.check(key, use); err != nil {
-		refuse(w, http.StatusUnauthorized, err)
+	use := !s.Attended || r.Header.Get(unattendedHeader) == ""
+	if err := s.auth.checkKey(key, use); err != nil {
+		writeError(w, http.StatusUnauthorized, err)
 		return
 	}
 	call := s.Calls[r.PathValue("call")]
 	if call == nil {
-		refuse(w, http.StatusNotFound, fmt.Errorf("there is no call %q", r.PathValue("call")))
+		writeError(w, http.StatusNotFound, fmt.Errorf("there is no call %q", r.PathValue("call")))
 		return
 	}
 	var args json.RawMessage
-	if !read(w, r, maxBody, &args) {
+	if !readJSON(w, r, maxBody, &args) {
 		return
 	}
-	answer, err := call(r.Context(), args)
+	result, err := call(r.Context(), args)
 	if err != nil {
-		refuse(w, http.StatusBadRequest, err)
+		writeError(w, http.StatusBadRequest, err)
 		return
 	}
-	reply(w, answer)
+	writeJSON(w, result)
 }
 
-// read reads the JSON of a request, or refuses it.
-func read(w http.ResponseWriter, r *http.Request, limit int64, v any) bool {
+// readJSON reads the JSON of a request, or refuses it.
+func readJSON(w http.ResponseWriter, r *http.Request, limit int64, v any) bool {
 	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if err == nil && len(text) > 0 {
 		err = json.Unmarshal(text, v)
 	}
 	if err != nil {
-		refuse(w, http.StatusBadRequest, fmt.Errorf("the request cannot be read: %w", err))
+		writeError(w, http.StatusBadRequest, fmt.Errorf("the request cannot be read: %w", err))
 	}
 	return err == nil
 }
 
-func refuse(w http.ResponseWriter, status int, err error) {
+func writeError(w http.ResponseWriter, status int, err error) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(map[string]string{"error": err.Error()})
 }
 
-func reply(w http.ResponseWriter, v any) {
+func writeJSON(w http.ResponseWriter, v any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(v)
 }

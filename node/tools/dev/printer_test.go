@@ -61,15 +61,15 @@ func TestText(t *testing.T) {
 	}
 }
 
-// stuck is a paused terminal.
-type stuck struct {
+// blockedWriter is a paused terminal.
+type blockedWriter struct {
 	text    strings.Builder
 	first   sync.Once
 	entered chan struct{}
 	release chan struct{}
 }
 
-func (s *stuck) Write(b []byte) (int, error) {
+func (s *blockedWriter) Write(b []byte) (int, error) {
 	s.first.Do(func() {
 		close(s.entered)
 		<-s.release
@@ -77,8 +77,8 @@ func (s *stuck) Write(b []byte) (int, error) {
 	return s.text.Write(b)
 }
 
-func TestAPausedTerminalHoldsNobodyUp(t *testing.T) {
-	w := &stuck{entered: make(chan struct{}), release: make(chan struct{})}
+func TestPausedTerminalDoesNotBlock(t *testing.T) {
+	w := &blockedWriter{entered: make(chan struct{}), release: make(chan struct{})}
 	p := dev.NewPrinter(w, false)
 	e := &dev.Event{Time: at, Method: "GET", Path: "/app/x", Status: 200}
 	p.Event(e)

@@ -18,7 +18,7 @@ func TestAYesForAnIncompletePageIsAskedFor(t *testing.T) {
 		`{` + fmt.Sprintf(rows, `"lines":["+/* */… (460 bytes)"]`) + `}`: "cuts long rows",
 		``: "did not try the proposal",
 	} {
-		s, c := newService(t)
+		s, c := newFakeService(t)
 		var said string
 		c.Member, c.Signing = member(t), func(_ context.Context, what string) error {
 			said = what
@@ -27,15 +27,16 @@ func TestAYesForAnIncompletePageIsAskedFor(t *testing.T) {
 		if s.texts["proposals/p/preview"] = preview; preview == "" {
 			delete(s.texts, "proposals/p/preview")
 		}
-		var d detail
-		fixture.Check(t, ask(t, c, "proposal", `{"id":"p"}`, &d))
+		var d proposalDetail
+		fixture.Check(t, callConsole(t, c, "proposal", `{"id":"p"}`, &d))
 		fixture.Contains(t, d.Incomplete, want)
 		fixture.Contains(t, d.Unverified, "not checked against the proposer's signature")
 		cast := `{"id":"p","digest":"` + d.Digest + `",`
-		fixture.Fails(t, ask(t, c, "vote", cast+`"yes":true}`, nil), want)
+		fixture.Fails(t, callConsole(t, c, "vote", cast+`"yes":true}`, nil), want)
 		fixture.Equal(t, len(s.signed), 0)
-		fixture.Check(t, ask(t, c, "vote", cast+`"yes":false}`, &result{}))
-		fixture.Check(t, ask(t, c, "vote", cast+`"yes":true,"anyway":true}`, &result{}))
+		fixture.Check(t, callConsole(t, c, "vote", cast+`"yes":false}`, &submitResult{}))
+		fixture.Check(t, callConsole(t, c, "vote", cast+`"yes":true,"anyway":true}`,
+			&submitResult{}))
 		fixture.Equal(t, len(s.signed), 2)
 		fixture.Contains(t, said, "vote yes", want)
 	}
@@ -44,16 +45,16 @@ func TestAYesForAnIncompletePageIsAskedFor(t *testing.T) {
 // TestThePageGetsCodeFromTheSignedText: also if the node's preview leaves it out, and with marks
 // for what would hide it.
 func TestThePageGetsCodeFromTheSignedText(t *testing.T) {
-	s, c := newService(t)
+	s, c := newFakeService(t)
 	c.Member = member(t)
 	text := `{"actions":[{"name":"set_constitution","args":{"constitution":"/**/` +
 		strings.Repeat(" ", 300) + `a();//\u2028b();\n","extra":"unread"}}]}`
 	s.texts["proposals/p/actions"] = text
-	var d detail
-	fixture.Check(t, ask(t, c, "proposal", `{"id":"p"}`, &d))
-	var draft tried
-	fixture.Check(t, ask(t, c, "try", fmt.Sprintf(`{"text":%q}`, text), &draft))
-	for _, p := range []*tried{{Preview: d.Preview}, &draft} {
+	var d proposalDetail
+	fixture.Check(t, callConsole(t, c, "proposal", `{"id":"p"}`, &d))
+	var draft draftPreview
+	fixture.Check(t, callConsole(t, c, "try", fmt.Sprintf(`{"text":%q}`, text), &draft))
+	for _, p := range []*draftPreview{{Preview: d.Preview}, &draft} {
 		fixture.Contains(t, strings.Join(p.Changes[0].Rows[0].Lines, "\n"),
 			"+/**/⟨300 spaces⟩a();//⟨U+2028⟩\n+⟨continued⟩ b();")
 	}
@@ -65,30 +66,30 @@ func TestThePageGetsCodeFromTheSignedText(t *testing.T) {
 }
 
 func TestAProposalThatCannotPassSaysSo(t *testing.T) {
-	s, c := newService(t)
+	s, c := newFakeService(t)
 	const open = `{"proposalId":"p","proposalState":"Open","proposerId":"m","ballotCount":3}`
 	s.texts["proposals/p"], s.texts["proposals"] = open, `{"value":[`+open+`]}`
 	s.texts["proposals/p/preview"] = `{"warnings":[{"code":"CannotPass",
 		"text":"It cannot pass: 1 yes, 2 no, 2 needed."}]}`
-	var list []line
-	fixture.Check(t, ask(t, c, "proposals", "null", &list))
-	var d detail
-	fixture.Check(t, ask(t, c, "proposal", `{"id":"p"}`, &d))
+	var list []proposalSummary
+	fixture.Check(t, callConsole(t, c, "proposals", "null", &list))
+	var d proposalDetail
+	fixture.Check(t, callConsole(t, c, "proposal", `{"id":"p"}`, &d))
 	fixture.Equal(t, list[0].CannotPass, "cannot pass: 1 yes, 2 no, 2 needed")
 	fixture.Equal(t, d.CannotPass, list[0].CannotPass)
 }
 
 func TestTheOpeningComesWithASummary(t *testing.T) {
-	s, c := newService(t)
+	s, c := newFakeService(t)
 	var summary string
-	fixture.Check(t, ask(t, c, "summary", "null", &summary))
+	fixture.Check(t, callConsole(t, c, "summary", "null", &summary))
 	fixture.Contains(t, summary, "Members:", "Recovery threshold:", "Constitution:")
 	for text, want := range map[string]string{
 		`{"actions":[{"name":"transition_service_to_open"}]}`: summary, proposal: "",
 	} {
 		s.texts["proposals/p/actions"] = text
-		var d detail
-		fixture.Check(t, ask(t, c, "proposal", `{"id":"p"}`, &d))
+		var d proposalDetail
+		fixture.Check(t, callConsole(t, c, "proposal", `{"id":"p"}`, &d))
 		fixture.Equal(t, d.Summary, want)
 	}
 }

@@ -19,8 +19,8 @@ import (
 	"concordat/ledger/secret"
 )
 
-// past has a ledger's data about one transaction and the time before it.
-type past struct {
+// ledgerPrefix has a ledger's data about one transaction and the time before it.
+type ledgerPrefix struct {
 	entry  *ledger.Entry
 	writes ledger.WriteSet // public and private, in order of table
 	state  *kv.Store       // before the transaction
@@ -36,15 +36,15 @@ func newState() *kv.Store {
 	return kv.New(kv.NewMemBase(), kv.Options{CacheBytes: kv.MinCacheBytes})
 }
 
-// sealing lists the tables with the ledger's data about its secrets.
-var sealing = []string{
+// secretTables lists the tables with the ledger's data about its secrets.
+var secretTables = []string{
 	tables.ServiceConfigTable, tables.HistoricalSecretTable, tables.RecoverySharesTable,
 }
 
-// survey reads the public part of the ledger once. It finds the transaction, and fills a state with
-// the data for opening private tables. That has only the last rows and is not applied entry by
-// entry, because nothing proves the entries yet.
-func survey(d *chunk.Dir, id ledger.TxID, state *kv.Store) (found, signed bool, err error) {
+// scanPublicPart reads the public part of the ledger once. It finds the transaction, and fills a
+// state with the data for opening private tables. That has only the last rows and is not applied
+// entry by entry, because nothing proves the entries yet.
+func scanPublicPart(d *chunk.Dir, id ledger.TxID, state *kv.Store) (found, signed bool, err error) {
 	last := map[string]kv.MapBatch{}
 	err = d.WalkParsed(1, func(e *ledger.Entry, _ chunk.Item) error {
 		if e.Seqno == id.Seqno {
@@ -54,7 +54,7 @@ func survey(d *chunk.Dir, id ledger.TxID, state *kv.Store) (found, signed bool, 
 			found = true
 		}
 		signed = signed || e.Seqno > id.Seqno && prefix.Signs(e)
-		for _, name := range sealing {
+		for _, name := range secretTables {
 			if value, ok := e.Public.Writes.Single(name); ok {
 				last[name] = kv.MapBatch{
 					Name: name, Row: kv.MapRow{Version: e.Seqno},
@@ -77,12 +77,12 @@ func survey(d *chunk.Dir, id ledger.TxID, state *kv.Store) (found, signed bool, 
 		})
 }
 
-// open recovers the ledger secrets with members' keys, as a recovery of the service does.
-func open(d *chunk.Dir, state *kv.Store, pems [][]byte) (prefix.Known, error) {
+// recoverSecrets recovers the ledger secrets with members' keys, as a recovery of the service does.
+func recoverSecrets(d *chunk.Dir, state *kv.Store, pems [][]byte) (prefix.Known, error) {
 	known := prefix.Known{Chain: &secret.Chain{}}
 	tx := state.Begin()
 	defer tx.Release()
-	shares, err := sharesOf(tx, pems)
+	shares, err := decryptShares(tx, pems)
 	if err != nil {
 		return known, err
 	}
@@ -110,8 +110,8 @@ func open(d *chunk.Dir, state *kv.Store, pems [][]byte) (prefix.Known, error) {
 	return known, nil
 }
 
-// sharesOf opens the recovery shares of the members whose keys are given.
-func sharesOf(tx *kv.Tx, pems [][]byte) (shares [][]byte, err error) {
+// decryptShares opens the recovery shares of the members whose keys are given.
+func decryptShares(tx *kv.Tx, pems [][]byte) (shares [][]byte, err error) {
 	row, ok, err := tables.Shares.Get(tx)
 	if err != nil {
 		return nil, err
@@ -137,13 +137,13 @@ func sharesOf(tx *kv.Tx, pems [][]byte) (shares [][]byte, err error) {
 	return shares, nil
 }
 
-// attempts is how often a ledger is read if its files change.
-const attempts = 3
+// maxReadAttempts is how often a ledger is read if its files change.
+const maxReadAttempts = 3
 
-// opened passes the ledger in some directories to f. It does so again if a file is gone, because a
-// running node removes files that it rolls back or that an archive has.
-func opened(dirs []string, f func(*chunk.Dir) error) (err error) {
-	for range attempts {
+// withLedger passes the ledger in some directories to f. It does so again if a file is gone,
+// because a running node removes files that it rolls back or that an archive has.
+func withLedger(dirs []string, f func(*chunk.Dir) error) (err error) {
+	for range maxReadAttempts {
 		var d *chunk.Dir
 		if d, err = chunk.OpenDir(dirs...); err == nil {
 			err = f(d)
@@ -155,12 +155,13 @@ func opened(dirs []string, f func(*chunk.Dir) error) (err error) {
 	return err
 }
 
-// read reads and checks a ledger with its secrets, up to a transaction, or to its end for none. The
-// caller must close the state.
-func read(ctx context.Context, d *chunk.Dir, id ledger.TxID, pems [][]byte) (*past, error) {
+// replayLedger reads and checks a ledger with its secrets, up to a transaction, or to its end for
+// none. The caller must close the state.
+func replayLedger(ctx context.Context, d *chunk.Dir, id ledger.TxID,
+	pems [][]byte) (*ledgerPrefix, error) {
 	s := newState()
 	defer s.Close()
-	switch found, signed, err := survey(d, id, s); {
+	switch found, signed, err := scanPublicPart(d, id, s); {
 	case err != nil:
 		return nil, err
 	case !found && !id.IsZero():
@@ -168,11 +169,11 @@ func read(ctx context.Context, d *chunk.Dir, id ledger.TxID, pems [][]byte) (*pa
 	case !signed && !id.IsZero():
 		return nil, ErrUnsigned
 	}
-	known, err := open(d, s, pems)
+	known, err := recoverSecrets(d, s, pems)
 	if err != nil {
 		return nil, err
 	}
-	p := &past{state: newState()}
+	p := &ledgerPrefix{state: newState()}
 	check, into := prefix.New(prefix.Origin{}, known, 0, nil), reader.Into{State: p.state}
 	err = reader.Read(ctx, reader.Folder(d, 1), known, func(e *reader.Entry) error {
 		c, err := check.Next(e.Prepared)

@@ -12,16 +12,16 @@ import (
 	"time"
 )
 
-// page is a browser that shows the pages of a server.
-type page struct {
+// fakeBrowser is a browser that shows the pages of a server.
+type fakeBrowser struct {
 	*testing.T
 	*Server
 	notices []string
 	handler http.Handler
 }
 
-func open(t *testing.T) *page {
-	p := &page{T: t}
+func openPages(t *testing.T) *fakeBrowser {
+	p := &fakeBrowser{T: t}
 	s, err := Listen(Options{
 		Files: fstest.MapFS{"index.html": {Data: []byte("<!doctype html>")}},
 		Calls: map[string]Call{
@@ -36,12 +36,12 @@ func open(t *testing.T) *page {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { s.listener.Close() })
-	p.Server, p.handler = s, s.handler()
+	p.Server, p.handler = s, s.newHandler()
 	return p
 }
 
-// ask sends a request as the page itself does, after change.
-func (p *page) ask(method, path, body string, change func(*http.Request)) (int, string) {
+// send sends a request as the page itself does, after change.
+func (p *fakeBrowser) send(method, path, body string, change func(*http.Request)) (int, string) {
 	r := httptest.NewRequest(method, path, strings.NewReader(body))
 	r.Host = p.listener.Addr().String()
 	r.Header.Set("Origin", "http://"+r.Host)
@@ -59,8 +59,8 @@ func code(address string) string {
 	return code
 }
 
-func (p *page) enter(address string) (int, func(*http.Request)) {
-	status, text := p.ask("POST", "/api/enter", `{"code":"`+code(address)+`"}`, nil)
+func (p *fakeBrowser) enter(address string) (int, func(*http.Request)) {
+	status, text := p.send("POST", "/api/enter", `{"code":"`+code(address)+`"}`, nil)
 	var a struct{ Key string }
 	if err := json.Unmarshal([]byte(text), &a); err != nil {
 		p.Fatal(err)
@@ -69,7 +69,7 @@ func (p *page) enter(address string) (int, func(*http.Request)) {
 }
 
 func TestWhoMayCall(t *testing.T) {
-	p := open(t)
+	p := openPages(t)
 	address := p.Address()
 	status, key := p.enter(address)
 	if status != 200 {
@@ -103,14 +103,14 @@ func TestWhoMayCall(t *testing.T) {
 			r.Header.Set("Sec-Fetch-Site", "same-site")
 		}), 403},
 	} {
-		if got, text := p.ask("POST", "/api/echo", `{"a":1}`, c.change); got != c.want {
+		if got, text := p.send("POST", "/api/echo", `{"a":1}`, c.change); got != c.want {
 			t.Errorf("%s: %d %s, want %d", c.name, got, text, c.want)
 		}
 	}
 }
 
 func TestAnAddressOpensOnce(t *testing.T) {
-	p := open(t)
+	p := openPages(t)
 	first := p.Address()
 	second := p.Address()
 	if status, _ := p.enter(first); status != 403 {
@@ -128,26 +128,26 @@ func TestAnAddressOpensOnce(t *testing.T) {
 }
 
 func TestAPageLeftOpenLosesItsKey(t *testing.T) {
-	p := open(t)
+	p := openPages(t)
 	_, key := p.enter(p.Address())
 	now := time.Now()
-	p.entry.now = func() time.Time { return now }
+	p.auth.now = func() time.Time { return now }
 	for _, step := range []struct {
 		after time.Duration
 		want  int
 	}{
-		{idleLimit - time.Minute, 200}, {idleLimit - time.Minute, 200},
-		{idleLimit + time.Minute, 401}, {0, 401},
+		{idleTimeout - time.Minute, 200}, {idleTimeout - time.Minute, 200},
+		{idleTimeout + time.Minute, 401}, {0, 401},
 	} {
 		now = now.Add(step.after)
-		if got, _ := p.ask("POST", "/api/echo", "1", key); got != step.want {
+		if got, _ := p.send("POST", "/api/echo", "1", key); got != step.want {
 			t.Errorf("after %v more: %d, want %d", step.after, got, step.want)
 		}
 	}
 }
 
-func TestAnswers(t *testing.T) {
-	p := open(t)
+func TestResponses(t *testing.T) {
+	p := openPages(t)
 	_, key := p.enter(p.Address())
 	for _, c := range []struct {
 		method, path, body string
@@ -163,26 +163,27 @@ func TestAnswers(t *testing.T) {
 		{"GET", "/shared/../pages.go", ``, 307, ""},
 		{"GET", "/nothing.js", ``, 404, ""},
 	} {
-		got, text := p.ask(c.method, c.path, c.body, key)
+		got, text := p.send(c.method, c.path, c.body, key)
 		if got != c.want || !strings.Contains(text, c.text) {
 			t.Errorf("%s %s: %d %.200s, want %d %s", c.method, c.path, got, text, c.want, c.text)
 		}
 	}
 }
 
-// TestAskingByItselfKeepsNoKey: pages refresh themselves every few seconds, also in an empty room.
-func TestAskingByItselfKeepsNoKey(t *testing.T) {
+// TestUnattendedCallsDoNotRenewTheKey: pages refresh themselves every few seconds, also in an empty
+// room.
+func TestUnattendedCallsDoNotRenewTheKey(t *testing.T) {
 	for attended, want := range map[bool]int{true: 401, false: 200} {
-		p := open(t)
+		p := openPages(t)
 		p.Attended = attended
 		_, key := p.enter(p.Address())
 		now, got := time.Now(), 0
-		p.entry.now = func() time.Time { return now }
-		for range idleLimit/time.Minute + 1 {
+		p.auth.now = func() time.Time { return now }
+		for range idleTimeout/time.Minute + 1 {
 			now = now.Add(time.Minute)
-			got, _ = p.ask("POST", "/api/echo", "1", func(r *http.Request) {
+			got, _ = p.send("POST", "/api/echo", "1", func(r *http.Request) {
 				key(r)
-				r.Header.Set(aloneHeader, "1")
+				r.Header.Set(unattendedHeader, "1")
 			})
 		}
 		if got != want {
@@ -194,7 +195,7 @@ func TestAskingByItselfKeepsNoKey(t *testing.T) {
 // TestAGuessedCodeDoesNothing: a notice could push a question out of the terminal, and `dev`
 // answers one with a new address, which ends the one that its developer has.
 func TestAGuessedCodeDoesNothing(t *testing.T) {
-	p := open(t)
+	p := openPages(t)
 	address := p.Address()
 	p.enter(address)
 	for guess, want := range map[string]int{"": 403, "A": 403, strings.Repeat("A", 1<<11): 400} {

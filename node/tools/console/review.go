@@ -1,0 +1,103 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"concordat/governance/action"
+	"concordat/ledger/base/diff"
+	"concordat/ledger/base/escape"
+	"concordat/node/client"
+	"concordat/node/tools/briefing"
+	"concordat/node/tools/review"
+)
+
+// voteCaveats are the reasons to ask a member before a yes.
+type voteCaveats struct {
+	// Incomplete says what the page cannot show.
+	Incomplete string `json:"incomplete"`
+	// Unverified says why the page may differ from what the proposer signed.
+	Unverified string `json:"unverified"`
+}
+
+// String returns all of them, "" for none.
+func (d *voteCaveats) String() string { return joinSentences(d.Incomplete, d.Unverified) }
+
+func joinSentences(a, b string) string { return strings.TrimSpace(a + " " + b) }
+
+// extractFromPreview makes the rows of a reviewed preview fit for a page, and moves its doubts out
+// of its warnings.
+func (d *voteCaveats) extractFromPreview(p *client.Preview) {
+	p.Warnings = slices.DeleteFunc(p.Warnings, func(w client.Warning) bool {
+		switch w.Code {
+		case diff.IncompleteCode:
+			d.Incomplete = joinSentences(d.Incomplete, w.Text)
+		case review.PreviewDiffers:
+			d.Unverified = joinSentences(d.Unverified, w.Text)
+		default:
+			return false
+		}
+		return true
+	})
+	for _, t := range p.Changes {
+		for i := range t.Rows {
+			row := &t.Rows[i]
+			row.Key, row.Lines = escape.Exact(row.Key), diff.Visible(row.Lines)
+		}
+	}
+}
+
+// draftPreview is the preview of a proposal that is not submitted.
+type draftPreview struct {
+	voteCaveats
+	*client.Preview
+}
+
+// reviewPreview completes a node's preview from the text of the proposal.
+func (c *Console) reviewPreview(ctx context.Context, text []byte,
+	p *client.Preview) (*draftPreview, error) {
+	if err := review.Complete(ctx, c.Service, text, p); err != nil {
+		return nil, err
+	}
+	t := &draftPreview{Preview: p}
+	t.extractFromPreview(p)
+	return t, nil
+}
+
+// noPreviewCaveat says that an open proposal has no preview. why is nil for a service of CCF.
+func noPreviewCaveat(cause error) string {
+	const text = "The node did not try the proposal, so its effects and warnings are not shown"
+	if cause == nil {
+		return text + "."
+	}
+	return text + ": " + strings.TrimSuffix(cause.Error(), ".") + "."
+}
+
+// formatListing returns code or data for a page, with a mark for whatever the eye would miss.
+func formatListing(text string) string { return strings.Join(diff.Listing(text), "\n") }
+
+// unshownArguments returns what neither the steps of a proposal nor the rows of its preview show.
+func unshownArguments(dossier *client.Dossier, steps []action.Step) []review.Argument {
+	list := []review.Argument{}
+	for _, a := range review.Arguments(dossier.Text, steps) {
+		if !a.InDiff || dossier.Preview == nil {
+			a.Name, a.Text = escape.Exact(a.Name), formatListing(a.Text)
+			list = append(list, a)
+		}
+	}
+	return list
+}
+
+// fetchSummary returns what a member agrees to by becoming active.
+func (c *Console) fetchSummary(ctx context.Context) (string, error) {
+	return briefing.New(c.Service).Overview(ctx)
+}
+
+// summaryIfOpening returns the same for a proposal that opens the service, and "" for any other.
+func (c *Console) summaryIfOpening(ctx context.Context, text []byte) (string, error) {
+	if !briefing.Opens(text) {
+		return "", nil
+	}
+	return c.fetchSummary(ctx)
+}
