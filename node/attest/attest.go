@@ -33,7 +33,7 @@ type Evidence struct {
 	UVMEndorsements []byte // about the builder of the utility VM (COSE), may be empty
 	// the claimed version that the endorsements are for (SEV-SNP), hex; may be empty
 	EndorsedTCB string
-	// measurement of the code in the provider's words; a verifier reads the quote instead
+	// measurement of the code as the provider claims it; a verifier reads the quote instead
 	Measurement string
 	HostData    string // lower-case hex, 64 characters; likewise
 	// the text with the digest HostData, if the provider has it; only the first node of a service

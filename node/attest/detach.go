@@ -7,7 +7,7 @@ import (
 	"errors"
 )
 
-// Detach returns a sealer that never asks the platform. It has the newest key, and those of the
+// Detach returns a sealer that never calls the platform. It has the newest key, and those of the
 // boxes. A key that the platform refuses gives its error when it is used.
 func (s *KeySealer) Detach(boxes [][]byte) *KeySealer {
 	keys := &derivedKeys{byInfo: map[string]derivedKey{}}
@@ -25,13 +25,14 @@ func (s *KeySealer) Detach(boxes [][]byte) *KeySealer {
 	return NewSealer(keys, s.random)
 }
 
-// derivedKey is one answer of a platform.
+// derivedKey is the result of one key derivation.
 type derivedKey struct {
 	key []byte
 	err error
 }
 
-// derivedKeys implements SealingKeys with earlier answers. It never changes after Detach.
+// derivedKeys implements SealingKeys with keys that were derived before. It never changes after
+// Detach.
 type derivedKeys struct {
 	newest     derivedKey
 	newestInfo []byte

@@ -23,8 +23,8 @@ import (
 
 // SealingKeys derives keys that depend on the code and the machine.
 type SealingKeys interface {
-	// Newest returns the key of the current firmware, and the info with which Again finds it after
-	// an update.
+	// Newest returns the key of the current firmware, and the info with which RederiveKey finds it
+	// after an update.
 	Newest() (key, info []byte, err error)
 	Again(info []byte) (key []byte, err error)
 }

@@ -74,7 +74,7 @@ func TestUnusableKeySealsNothing(t *testing.T) {
 	}
 }
 
-// countingKeys counts the questions to a platform.
+// countingKeys counts the calls to a platform.
 type countingKeys struct {
 	fakeSealingKeys
 	calls *int

@@ -24,7 +24,7 @@ type Claims struct {
 	Debug      bool           // the operator can read the memory of the code
 	Status     string         // Intel's or Azure's rating of the platform, such as UpToDate
 	Advisories []string       // security advisories that apply to them, such as INTEL-SA-00615
-	// the earliest end among the used certificates and collateral; zero for none
+	// the earliest expiry among the used certificates and collateral; zero for none
 	Expires time.Time
 }
 
@@ -78,8 +78,8 @@ func (c *Claims) BoundTo(spki []byte) bool {
 }
 
 // Verifier checks evidence of one platform, from the quote up to the platform's root of trust.
-// Claims may only have what the quote proves: Measurement and HostData of Evidence are the
-// provider's own words.
+// Claims may only have what the quote proves: Measurement and HostData of Evidence are unverified
+// claims of the provider.
 type Verifier interface {
 	Verify(*Evidence) (*Claims, error)
 }
@@ -88,7 +88,7 @@ type Verifier interface {
 var (
 	// ErrFormat means that no verifier here accepts such evidence.
 	ErrFormat = errors.New("evidence of this platform is not accepted here")
-	// ErrQuote means that the platform does not vouch for the evidence.
+	// ErrQuote means that the platform does not authenticate the evidence.
 	ErrQuote = errors.New("the evidence does not verify")
 	// ErrUVM means that only the endorsement of the utility VM does not verify.
 	ErrUVM = errors.New("the endorsement of the utility VM does not verify")

@@ -117,7 +117,7 @@ func (c *cluster) startDaemon(t *testing.T, name string, args ...string) context
 	return running
 }
 
-// awaitReady asks until an address answers with success, or the server has ended.
+// awaitReady polls until an address responds with success, or the server has ended.
 func awaitReady(t *testing.T, server context.Context, url, token string) {
 	t.Helper()
 	client := http.Client{Transport: &http.Transport{

@@ -4,10 +4,10 @@
 // Entries come from untrusted storage. Each is authenticated by its GCM tag and tied to the signed
 // root above it before it is returned.
 //
-// The first call starts a fetch. If that takes longer than a moment, the answer is "not yet", and a
+// The first call starts a fetch. If that takes longer than a moment, it returns "not yet", and a
 // later call finds the result, as clients of CCF expect (docs/spec/http.md). Goroutines: at most
-// maxFetches, which run only while there is something to fetch. They take turns over the requests,
-// a slice of each at a time.
+// maxFetches, which run only while there is something to fetch. They serve the requests
+// round-robin, a slice of each at a time.
 package history
 
 import (
@@ -24,20 +24,20 @@ import (
 )
 
 const (
-	// DefaultSoftLimit is the bytes kept when the configuration names none.
+	// DefaultSoftLimit is the bytes cached when the configuration names none.
 	DefaultSoftLimit = 512 << 20
 	// maxFetches bounds the fetches that run at the same time. One request may hold no more than
 	// its share of the soft limit, so that all of them fit within it.
 	maxFetches = 4
-	// maxHandles bounds the requests known at once. A new request replaces an answered one; while
+	// maxHandles bounds the requests known at once. A new request evicts a finished one; while
 	// all are unfinished, it must wait.
 	maxHandles = 4096
 	// maxRange bounds one range request, in transactions.
 	maxRange = 100_000
-	// A request is fetched in slices of this many entries, in turn with others.
+	// A request is fetched in slices of this many entries, round-robin with others.
 	sliceEntries = 128
 	sliceBytes   = 1 << 20
-	// singleExpiry is the time for which a single transaction is kept after its last use.
+	// singleExpiry is the time for which a single transaction is cached after its last use.
 	singleExpiry = 30 * time.Minute
 )
 
@@ -54,7 +54,20 @@ type Config struct {
 	Now        func() time.Time
 }
 
-// Cache keeps fetched transactions. It is safe for concurrent use.
+// Cache holds fetched transactions. It is safe for concurrent use: callers and workers share the
+// requests, and mu guards them.
+//
+// A request is in one of these states:
+//
+//   - queued: in mu.queue, or with the worker that fetches its next slice. After a slice it is
+//     queued again, waiting or done.
+//   - waiting: in mu.waiting, without transactions, because maxFetches other long requests are
+//     unfinished. It is queued again when one of those ends.
+//   - done: in mu.done, with all its transactions or an error.
+//   - dropped: not in mu.handles any more. Any state leads here: by expiry, Drop, or another range
+//     under the same key; from done also by eviction, or to retry after an error.
+//
+// Invariant: at most maxFetches requests are long, and only done ones are evicted.
 type Cache struct {
 	cfg            Config
 	signatures     seqnoList
@@ -89,13 +102,14 @@ type rangeRequest struct {
 	first, last   ledger.Seqno
 	expires       time.Time
 	done, dropped bool
-	finished      chan struct{} // closed when done or gone
+	finished      chan struct{} // closed when done or dropped
 	long          bool          // counted in Cache.mu.long
 	heapIndex     int           // in Cache.mu.done, if done
 	txs           []*Transaction
 	covers        []ledger.Seqno // referenced, each once
 	err           error
-	// txBytes counts the transactions, signed the signature transactions, which others may share.
+	// txBytes counts the transactions, signatureBytes the signature transactions, which others may
+	// share.
 	txBytes, signatureBytes int
 }
 
@@ -138,7 +152,7 @@ func (c *Cache) Soon(ctx context.Context, seqno ledger.Seqno) (*Transaction, err
 	c.mu.Lock()
 	r := c.mu.handles[requestKey{number: seqno}]
 	c.mu.Unlock()
-	if r == nil { // there was no place for a new request
+	if r == nil { // the transaction is not committed, or all handles are in use
 		return nil, nil
 	}
 	select {
@@ -152,7 +166,8 @@ func (c *Cache) Soon(ctx context.Context, seqno ledger.Seqno) (*Transaction, err
 	}
 }
 
-// consumeError is why a request that is over has no result, for all who waited for it.
+// consumeError returns the error of a finished request to each of its waiters, and drops a request
+// that failed.
 func (c *Cache) consumeError(r *rangeRequest) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -304,8 +319,8 @@ func (c *Cache) completeSlice(r *rangeRequest, txs []*Transaction, covers []fetc
 // The caller holds the lock for all functions below.
 
 // requeue puts an unfinished request back into the queue. Only maxFetches long ones may be
-// unfinished, since each may grow to its share of the soft limit. A further one gives back what it
-// has, and begins again when one of those has ended.
+// unfinished, since each may grow to its share of the soft limit. A further one frees its
+// transactions, and begins again when one of those has ended.
 func (c *Cache) requeue(r *rangeRequest) {
 	if !r.long && c.mu.long == maxFetches {
 		c.releaseMemory(r)
@@ -321,8 +336,8 @@ func (c *Cache) requeue(r *rangeRequest) {
 	c.mu.queue = append(c.mu.queue, r)
 }
 
-// releaseLongSlot starts the next long request that waits. The worker of the ended request serves
-// it.
+// releaseLongSlot frees the slot of a long request, and queues the next one that waits. The worker
+// of the ended request serves it.
 func (c *Cache) releaseLongSlot(r *rangeRequest) {
 	if !r.long {
 		return
@@ -338,15 +353,15 @@ func (c *Cache) releaseLongSlot(r *rangeRequest) {
 	}
 }
 
-// dropExpired removes requests whose time is over.
+// dropExpired removes requests that are done and have expired.
 func (c *Cache) dropExpired(now time.Time) {
 	for len(c.mu.done) > 0 && !now.Before(c.mu.done[0].expires) {
 		c.dropRequest(c.mu.done[0].key)
 	}
 }
 
-// ensureFreeHandle frees a place for one more request by removing the answered one that expires
-// soonest.
+// ensureFreeHandle reports whether one more request fits. At the limit it first evicts the finished
+// one that expires soonest.
 func (c *Cache) ensureFreeHandle() bool {
 	if len(c.mu.handles) >= c.maxHandles && len(c.mu.done) > 0 {
 		c.dropRequest(c.mu.done[0].key)
@@ -420,7 +435,7 @@ func (c *Cache) Receipt(ctx context.Context, id ledger.TxID,
 	return r.Marshal(), nil
 }
 
-// Writes hands on what some committed transactions wrote, each authenticated.
+// Writes calls f with what some committed transactions wrote, each authenticated.
 func (c *Cache) Writes(first, last ledger.Seqno, maxBytes int,
 	f func(ledger.Seqno, ledger.WriteSet)) error {
 	txs, err := c.Reader().OpenRun(first, last, maxBytes)

@@ -9,7 +9,7 @@ import (
 )
 
 // sharedCover is a signature transaction with its tree. Thousands of transactions share one, so it
-// is kept, and counted, once. The cache's lock guards it. The values it points to never change.
+// is cached, and counted, once. The cache's lock guards it. The values it points to never change.
 type sharedCover struct {
 	covering *receipt.Covering
 	refs     int // requests
@@ -23,7 +23,7 @@ type fetchedCover struct {
 }
 
 // attachCovers gives each transaction, in order, the signature transaction over it. It appends the
-// distinct ones to got. Few are read: known ones come from the cache, and one serves all
+// distinct ones to covers. Few are read: known ones come from the cache, and one serves all
 // transactions up to it.
 func (c *Cache) attachCovers(txs []*Transaction, covers []fetchedCover) ([]fetchedCover, error) {
 	for _, t := range txs {
@@ -166,7 +166,7 @@ func (c *Cache) retainSlice(r *rangeRequest, txs []*Transaction, covers []fetche
 	r.txs = append(r.txs, txs...)
 }
 
-// retainCover makes a request hold a signature transaction.
+// retainCover adds a request's reference to a signature transaction.
 func (c *Cache) retainCover(r *rangeRequest, f fetchedCover) {
 	if n := len(r.covers); n > 0 && r.covers[n-1] == f.at {
 		return

@@ -132,7 +132,7 @@ func newTestCache(t testing.TB, b *memLedger, softLimit int) (*Cache, *clock) {
 	}), c
 }
 
-// pollUntilReady asks until there is an answer, as a client does.
+// pollUntilReady polls until there is a result, as a client does.
 func pollUntilReady[T any](t *testing.T, poll func() (T, bool, error)) (v T, err error) {
 	t.Helper()
 	fixture.Eventually(t, "the transaction is fetched", func() (ok bool) {
@@ -142,7 +142,7 @@ func pollUntilReady[T any](t *testing.T, poll func() (T, bool, error)) (v T, err
 	return v, err
 }
 
-// awaitRange asks for a range, which is kept for a minute, until it is there.
+// awaitRange polls for a range, which is cached for a minute, until it is there.
 func awaitRange(t *testing.T, c *Cache, handle, first, last uint64) ([]*Transaction, error) {
 	t.Helper()
 	return pollUntilReady(t, func() ([]*Transaction, bool, error) {
@@ -270,8 +270,7 @@ func TestTheSoftLimitHolds(t *testing.T) {
 	}
 }
 
-// A client that reads the whole ledger gets all of it. Answered requests make place for unanswered
-// ones.
+// A client that reads the whole ledger gets all of it. Finished requests are evicted for new ones.
 func TestMoreTransactionsThanHandles(t *testing.T) {
 	b := newLedger(t, 30)
 	c, now := newTestCache(t, b, 0)
@@ -295,7 +294,7 @@ func TestMoreTransactionsThanHandles(t *testing.T) {
 	}
 }
 
-// TestRecentlyUsedRequestIsNotEvicted: of two requests, the one that was asked for again is kept.
+// TestRecentlyUsedRequestIsNotEvicted: of two requests, the one that was used again stays cached.
 func TestRecentlyUsedRequestIsNotEvicted(t *testing.T) {
 	b := newLedger(t, 9)
 	c, now := newTestCache(t, b, 0)

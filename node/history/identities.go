@@ -47,7 +47,7 @@ type IdentitiesConfig struct {
 	Rand io.Reader
 }
 
-// Resolver finds proofs for earlier services, and keeps them. It is safe for concurrent use. It
+// Resolver finds proofs for earlier services, and caches them. It is safe for concurrent use. It
 // never reads entries while it holds its lock.
 type Resolver struct {
 	cfg IdentitiesConfig
@@ -72,7 +72,7 @@ type earlierService struct {
 	// previousSeqno is the seqno of the entry that has the service before it, 0 for none.
 	previousSeqno ledger.Seqno
 	// previousCert is the certificate of that service, if this one's own entry has it. The entry at
-	// next may be older than all ledger files here.
+	// previousSeqno may be older than all ledger files here.
 	previousCert string
 }
 

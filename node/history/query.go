@@ -11,7 +11,7 @@ import (
 	"concordat/node/http/server"
 )
 
-// TxIDHeader names a transaction, in answers and in requests for a past state.
+// TxIDHeader names a transaction, in responses and in requests for a past state.
 const TxIDHeader = "x-ms-ccf-transaction-id"
 
 // retryAfter tells clients how long to wait, in seconds (docs/spec/http.md, Past transactions).
@@ -22,7 +22,7 @@ const retryAfter = "3"
 const queryTimeout = 20 * time.Millisecond
 
 // Query finds the transaction that a request names. If it returns nil without an error, it has
-// written the answer: "not yet", 202.
+// written the response: "not yet", 202.
 func Query(c *frontend.Context, cache *Cache, text string) (*Transaction, error) {
 	id, err := ledger.ParseTxID(text)
 	if err != nil {
@@ -61,7 +61,7 @@ func Query(c *frontend.Context, cache *Cache, text string) (*Transaction, error)
 	return t, nil
 }
 
-// checkCommitted turns every status except Committed into the recorded answer.
+// checkCommitted turns every status except Committed into the recorded response.
 func checkCommitted(c *frontend.Context, id ledger.TxID, status string) error {
 	code := frontend.CodeTransactionInvalid
 	switch status {

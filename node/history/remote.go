@@ -1,4 +1,4 @@
-// distant.go reads committed entries that this node does not have from other nodes: entries before
+// remote.go reads committed entries that this node does not have from other nodes: entries before
 // the snapshot that it started from, and entries whose file is gone or broken.
 //
 // The entries are not checked here, like those from a disk: the caller authenticates each one.
@@ -26,17 +26,17 @@ type Local interface {
 
 // Distant reads from the local ledger, then from other nodes. It is safe for concurrent use.
 type Distant struct {
-	// Others returns how many nodes can be asked now.
+	// Others returns how many nodes can be called now.
 	Others func() int
-	// Ask asks one of them, by its number, for committed entries. The answer has whole entries in
-	// order, in pieces, and ends once it has enough bytes.
+	// Ask requests committed entries from one of them, by its number. The response has whole
+	// entries in order, in pieces, and ends once it has enough bytes.
 	Ask func(ctx context.Context, other int, first, last ledger.Seqno, enough int,
 		f func(piece []byte) error) error
 
-	preferred atomic.Int64 // the node that answered last
+	preferred atomic.Int64 // the peer that responded last
 }
 
-// peerTimeout bounds one answer.
+// peerTimeout bounds one request to a peer.
 const peerTimeout = 10 * time.Second
 
 // isMissingLocally reports whether another node may have an entry that this one lacks.
@@ -70,7 +70,7 @@ func (r *Distant) AskRun(first, last ledger.Seqno, maxBytes int) ([]byte, ledger
 	return r.fetchFromPeers(first, last, maxBytes, chunk.ErrNotFound)
 }
 
-// fetchFromPeers asks other nodes until one answers, beginning with the one that answered last.
+// fetchFromPeers tries the peers until one responds, beginning with the preferred one.
 func (r *Distant) fetchFromPeers(first, last ledger.Seqno, targetBytes int, cause error) ([]byte,
 	ledger.Seqno, error) {
 	n := r.Others()
@@ -87,7 +87,7 @@ func (r *Distant) fetchFromPeers(first, last ledger.Seqno, targetBytes int, caus
 	return nil, 0, cause
 }
 
-// Doubt makes the next call begin with another node, since the last answer was wrong.
+// Doubt makes the next call begin with another node, since the last response was wrong.
 func (r *Distant) Doubt() { r.preferred.Add(1) }
 
 var errWrongEntries = errors.New("it sent other entries than it was asked for")

@@ -46,7 +46,7 @@ func (s fakeLedger) ReadRange(first, last ledger.Seqno, maxBytes int) (raw []byt
 	return raw, next, nil
 }
 
-// fakePeers has shelves in place of other nodes.
+// fakePeers has fake ledgers in place of other nodes.
 type fakePeers struct {
 	peers     []fakeLedger
 	requested []int
@@ -149,7 +149,7 @@ func TestMalformedPeerResponsesAreRefused(t *testing.T) {
 	}
 }
 
-// A node that sent wrong entries is asked last.
+// A node that sent wrong entries is tried last.
 func TestRotatePeer(t *testing.T) {
 	w := &fakePeers{peers: []fakeLedger{{from: 1}, {from: 1}, {from: 1}}}
 	r, local := w.reader(), fakeLedger{from: 10}

@@ -20,7 +20,7 @@ const (
 
 // seqnoList is the list of committed signature transactions. With it, the one over a transaction is
 // found without reading the entries between. Each takes a byte or two. The list comes from the
-// ledger alone: a replay fills it, and each answer is checked against the tree at that seqno.
+// ledger alone: a replay fills it, and each result is checked against the tree at that seqno.
 type seqnoList struct {
 	mu     sync.RWMutex
 	blocks []seqnoBlock

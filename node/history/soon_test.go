@@ -49,7 +49,7 @@ func TestSoonWaitsForTheFetch(t *testing.T) {
 	}
 }
 
-// The place of a request may be given to another one.
+// Another request may take the handle of this one.
 func TestDroppingARequestWakesItsWaiters(t *testing.T) {
 	b := newLedger(t, 3)
 	gate := gatedSource{b, make(chan struct{}, 100), make(chan struct{})}
@@ -87,7 +87,7 @@ func (w signallingContext) Done() <-chan struct{} {
 	return w.Context.Done()
 }
 
-// TestAllWaitersGetTheFetchError, not only who looks first: the others would be told to come
+// TestAllWaitersGetTheFetchError, not only the first one: the others would be told to come
 // back for what is not there.
 func TestAllWaitersGetTheFetchError(t *testing.T) {
 	c, _ := newTestCache(t, newLedger(t, 3), 0)

@@ -87,8 +87,8 @@ func (s *Set) marshalBundle() []byte {
 	return append(out, data...)
 }
 
-// trimNUL returns an item without the zero of a C string; zero adds that. DER has none: its last
-// byte may be a zero of its own.
+// trimNUL returns an item without the zero of a C string; appendNUL adds that. DER has none: its
+// last byte may be a zero of its own.
 func trimNUL(b []byte) []byte {
 	if isDER(b) {
 		return b

@@ -61,10 +61,10 @@ func (c Chain) Issuer() *x509.Certificate { return c[1] }
 // Root returns the last certificate.
 func (c Chain) Root() *x509.Certificate { return c[len(c)-1] }
 
-// Key returns the leaf's.
+// Key returns the public key of the leaf.
 func (c Chain) Key() (*ecdsa.PublicKey, error) { return keys.CertKey(c[0]) }
 
-// Ends returns the earliest end among the certificates.
+// Ends returns the earliest expiry among the certificates.
 func (c Chain) Ends() time.Time {
 	expiry := c[0].NotAfter
 	for _, cert := range c[1:] {
@@ -76,7 +76,7 @@ func (c Chain) Ends() time.Time {
 }
 
 // Verify checks that the chain leads to this root, and was valid at that time. Chains that are
-// verified with the same links do not repeat the work for shared certificates.
+// verified with the same cache do not repeat the work for shared certificates.
 func (c Chain) Verify(root Root, at time.Time, known Links) error {
 	if sha256.Sum256(c.Root().RawSubjectPublicKeyInfo) != root {
 		return ErrRoot

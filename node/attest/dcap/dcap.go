@@ -5,8 +5,8 @@
 //	registry := attest.Registry{attest.FormatSGX: v, attest.FormatTDX: v}
 //
 // Evidence.Quote is the quote, plain or as Open Enclave and EGo wrap it. Evidence.Endorsements is
-// the collateral: Open Enclave's endorsements or a dump of Intel's library, as Set.Marshal writes
-// them. Needs says which collateral to fetch for a quote.
+// the collateral: Open Enclave's endorsements or a dump of Intel's library, as Collateral.Marshal
+// writes them. RequiredCollateral says which collateral to fetch for a quote.
 //
 // Meaning of the claims:
 //
@@ -14,7 +14,7 @@
 //     was started with, see Measure.
 //   - HostData is MRCONFIGID for TDX, and empty for SGX.
 //   - TCB has the kind of processor (FMSPC) and its versions: CPUSVN, then PCESVN.
-//   - Expires is the earliest end of a certificate or document. It is in the past only if
+//   - Expires is the earliest expiry of a certificate or document. It is in the past only if
 //     the policy allows that.
 //
 // Files: quote.go parses quotes and checks the signatures in them, chain.go verifies certificates,

@@ -147,8 +147,8 @@ func (q *Quote) parseSignatures(r *fieldReader) error {
 	return nil
 }
 
-// fieldReader takes fields off the front. After the first missing field it is bad, and all further
-// fields are zero.
+// fieldReader takes fields off the front. After the first missing field it has failed, and all
+// further fields are zero.
 type fieldReader struct {
 	b      []byte
 	failed bool

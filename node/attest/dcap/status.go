@@ -34,8 +34,8 @@ type Level struct {
 	Advisories []string `json:"advisoryIDs"`
 }
 
-// Under returns the common level of a whole with level l and a part of it: an old quoting enclave
-// or TDX module makes the platform old (Intel's QVL does the same).
+// Under returns the combined level of a platform with level l and one of its parts: an outdated
+// quoting enclave or TDX module makes the platform outdated (Intel's QVL does the same).
 func (l Level) Under(part Level) Level {
 	out := Level{Status: l.Status, Advisories: slices.Concat(l.Advisories, part.Advisories)}
 	slices.Sort(out.Advisories)
@@ -43,7 +43,7 @@ func (l Level) Under(part Level) Level {
 	switch {
 	case part.Status == UpToDate || l.Status == Revoked:
 	case part.Status != OutOfDate || !slices.Contains(Statuses, l.Status):
-		out.Status = Revoked // any other status of the part, or an unknown one of the whole
+		out.Status = Revoked // any other status of the part, or an unknown one of the platform
 	case l.Status == ConfigurationNeeded || l.Status == ConfigurationAndCode ||
 		l.Status == OutOfDateAndConfig:
 		out.Status = OutOfDateAndConfig

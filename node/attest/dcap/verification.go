@@ -21,7 +21,7 @@ type verification struct {
 	level    Level
 	// relaunch means that the machine is up to date once it is started again.
 	relaunch bool
-	expiry   time.Time // the earliest end of all that was used
+	expiry   time.Time // the earliest expiry of all that was used
 }
 
 // verifyPCKChain checks the quote up to the root.

@@ -16,9 +16,9 @@ import (
 // Path is Linux's path of the device.
 const Path = "/dev/sev-guest"
 
-// Processor answers requests; OpenProcessor opens the real one.
+// Processor is the security processor; OpenProcessor opens the real one.
 type Processor interface {
-	// Ioctl carries out a *linuxabi.SnpUserGuestRequest and writes the answer into it.
+	// Ioctl carries out a *linuxabi.SnpUserGuestRequest and writes the response into it.
 	Ioctl(command uintptr, req any) (uintptr, error)
 	Close() error
 }
@@ -26,7 +26,7 @@ type Processor interface {
 // ErrSystem is the error of OpenProcessor on other systems than Linux.
 var ErrSystem = errors.New("the security processor can only be used on Linux")
 
-// ReportOf asks for a report with this report data, for a guest at this level (VMPL).
+// ReportOf requests a report with this report data, for a guest at this level (VMPL).
 func ReportOf(d Processor, level uint32, data [64]byte) ([]byte, error) {
 	resp := &linuxabi.SnpReportRespABI{}
 	if err := guestRequest(d, linuxabi.IocSnpGetReport,

@@ -44,7 +44,7 @@ type Device struct {
 	level uint
 }
 
-// Answer is evidence.
+// Answer has a report, and the certificates that came with it.
 type Answer struct {
 	Report []byte
 	// Certificates is the host's table of certificates on SEV-SNP, empty if it has none.
@@ -57,7 +57,7 @@ var ErrKind = errors.New("the kernel makes evidence of an unknown kind")
 // reportDir is the folder with one subfolder for each request.
 const reportDir = configfsi.TsmPrefix + "/report"
 
-// ErrNone means that the kernel has the files, but no device that answers.
+// ErrNone means that the kernel has the files, but no device behind them.
 var ErrNone = errors.New("this machine cannot make evidence")
 
 // errEmpty is for kernels whose host has no service that makes quotes.
@@ -76,7 +76,7 @@ func Open(files Files) (*Device, error) {
 	return d, err
 }
 
-// probeKind begins a request to see which device answers.
+// probeKind opens a report entry to learn the kind of device.
 func (d *Device) probeKind() (err error) {
 	folder, err := d.files.MkdirTemp(reportDir, "entry")
 	if errors.Is(err, syscall.ENXIO) {
@@ -116,7 +116,7 @@ const (
 )
 
 // Report returns evidence with this report data. The library checks that no other process wrote
-// between question and answer.
+// between request and response.
 func (d *Device) Report(data [64]byte) (*Answer, error) {
 	req := &report.Request{InBlob: data[:], GetAuxBlob: d.Kind == SNP}
 	if d.level > 0 {

@@ -106,8 +106,8 @@ func (f *Fetcher) fetchAMDCerts(ctx context.Context, s Server, r *snp.Report,
 	return append(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: leaf}), chain...), nil
 }
 
-// validateEndorsements checks that an answer is whole. Whether its certificates are AMD's is
-// verified with the report.
+// validateEndorsements checks that a response has all three certificates. Whether its certificates
+// are AMD's is verified with the report.
 func validateEndorsements(body []byte) error {
 	_, err := snp.ParseEndorsements(body)
 	return err

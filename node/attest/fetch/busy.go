@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// busyError is the answer of a server that gets too many requests.
+// busyError is the response of a server that gets too many requests.
 type busyError struct {
 	url        string
 	retryAfter time.Duration // when to try again; 0 if unknown
@@ -21,7 +21,7 @@ func (e *busyError) Error() string {
 	return text
 }
 
-// retryDelay returns the pause after a try.
+// retryDelay returns the delay after an attempt.
 func (e *busyError) retryDelay(attempt int) time.Duration {
 	if e.retryAfter > 0 {
 		return e.retryAfter

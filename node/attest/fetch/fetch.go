@@ -2,9 +2,9 @@
 // statements about its platforms. The vendor signs all of that and other packages verify it, so it
 // may come from any server or folder. Only the keys of token issuers are not signed: see Get.
 //
-// Vendors limit the number of requests, and a node that starts without an answer cannot join. So
-// answers are kept in a folder, requests are repeated with growing pauses, and an old answer is
-// used when there is no new one.
+// Vendors limit the number of requests, and a node that starts without a response cannot join. So
+// responses are cached in a folder, requests are retried with backoff, and a stale response is used
+// when there is no new one.
 package fetch
 
 import (
@@ -27,49 +27,49 @@ import (
 
 // Limits.
 const (
-	maxBody        = 1 << 20 // of an answer, in bytes
+	maxBody        = 1 << 20 // of a response, in bytes
 	requestTimeout = 10 * time.Second
 	minBackoff     = 200 * time.Millisecond
 	maxBackoff     = 5 * time.Second
-	// busyBackoff is the first pause after a server refused because of too many requests and did
-	// not say when to try again. maxDelay bounds every pause.
+	// busyBackoff is the first delay after a server refused because of too many requests and did
+	// not say when to try again. maxDelay bounds every delay.
 	busyBackoff = 3 * time.Second
 	maxDelay    = time.Minute
 )
 
-// Fetcher asks servers. With only a clock set, it keeps no answers and asks once.
+// Fetcher sends the requests. With only a clock set, it caches nothing and never retries.
 type Fetcher struct {
 	HTTP *http.Client // nil: a default client with a timeout
-	// Dir is the folder of kept answers; "" for none.
+	// Dir is the folder of cached responses; "" for none.
 	Dir string
-	// Tries bounds the requests to a server until it answers; 0 counts as 1.
+	// Tries bounds the requests to a server until it responds; 0 counts as 1.
 	Tries int
-	// Patience is how long a server that gets too many requests is asked after that, if there is no
-	// other answer.
+	// Patience is how long a server that limits the rate is retried beyond that, if there is no
+	// other server and no usable cached response.
 	Patience time.Duration
 	Now      func() time.Time
 	Log      *slog.Logger // nil for none
-	// Pause waits between two tries; nil for real time.
+	// Pause waits between two attempts; nil for real time.
 	Pause func(context.Context, time.Duration) error
 }
 
-// request is one request.
+// request is one GET, with its rules for caching, validation and transport.
 type request struct {
 	url    string
 	header map[string]string
-	// ttl is how long a kept answer replaces a new one; 0: for ever.
+	// ttl is how long a cached response replaces a new request; 0: for ever.
 	ttl time.Duration
-	// requiredHeader has all names of a header that the answer must have; nil for none.
+	// requiredHeader has all names of a header that the response must have; nil for none.
 	requiredHeader []string
-	// hasFallback means that there is another server to ask.
+	// hasFallback means that there is another server to try.
 	hasFallback bool
 	// hostMetadata marks the metadata service that the host gives its machine.
 	hostMetadata bool
-	// validate refuses a body that is not a valid answer, so that it is not kept; nil accepts any
+	// validate refuses a body that is not valid, so that it is not cached; nil accepts any
 	// body.
 	validate func([]byte) error
-	// unsigned marks answers that only TLS authenticates. They must come from that very address,
-	// and are not used after the time for which they are kept.
+	// unsigned marks responses that only TLS authenticates. They must come from that very address,
+	// and are not used after their TTL.
 	unsigned bool
 }
 
@@ -82,7 +82,7 @@ func (q request) redactedURL() string {
 	return at.Redacted()
 }
 
-// cacheKey returns the URL without user and password. Kept answers have only that, also in the
+// cacheKey returns the URL without user and password. Cached responses have only that, also in the
 // digest that names their files.
 func (q request) cacheKey() string {
 	at, err := url.Parse(q.url)
@@ -93,16 +93,16 @@ func (q request) cacheKey() string {
 	return at.String()
 }
 
-// response is a response, in the form in which it is kept.
+// response is an HTTP response, in the form in which it is cached.
 type response struct {
-	URL    string    `json:"url"` // see question.cacheKey
+	URL    string    `json:"url"` // see request.cacheKey
 	At     time.Time `json:"at"`
 	Header string    `json:"header,omitempty"`
 	Body   []byte    `json:"body"`
 }
 
 // Get returns a document that only TLS authenticates, and its age, which is below maxAge. It
-// follows no redirect. check refuses a body, so that it is not cached.
+// follows no redirect. validate refuses a body, so that it is not cached.
 func (f *Fetcher) Get(ctx context.Context, url string, maxAge time.Duration,
 	validate func([]byte) error) (body []byte, age time.Duration, err error) {
 	a, err := f.fetchCached(ctx, request{url: url, ttl: maxAge, validate: validate, unsigned: true})
@@ -112,8 +112,8 @@ func (f *Fetcher) Get(ctx context.Context, url string, maxAge time.Duration,
 	return a.Body, f.Now().Sub(a.At), nil
 }
 
-// fetchCached returns a fresh answer from the folder, else one from the server, else an old one
-// from the folder.
+// fetchCached returns a fresh response from the cache, else one from the server, else a stale one
+// from the cache.
 func (f *Fetcher) fetchCached(ctx context.Context, q request) (*response, error) {
 	cached := f.loadCached(q)
 	if cached != nil && (q.ttl == 0 || f.Now().Sub(cached.At) < q.ttl &&
@@ -146,11 +146,12 @@ func (f *Fetcher) logWarning(text string, args ...any) {
 	}
 }
 
-// errPermanent marks an answer that further requests would not change.
+// errPermanent marks a failure that a retry would not change.
 var errPermanent = errors.New("the server has no answer")
 
-// fetchWithRetry repeats the request until there is an answer. With patience, a server that gets
-// too many requests is asked for longer than one that fails.
+// fetchWithRetry repeats the request until it succeeds, fails permanently or has used its attempts.
+// A server that limits the rate is retried beyond those, while the delays add up to at most
+// busyTimeout.
 func (f *Fetcher) fetchWithRetry(ctx context.Context, q request,
 	busyTimeout time.Duration) (a *response, err error) {
 	backoff, waited := minBackoff, time.Duration(0)
@@ -251,7 +252,7 @@ func (f *Fetcher) cachePath(url string) string {
 	return filepath.Join(f.Dir, fmt.Sprintf("%x.json", sha256.Sum256([]byte(url))))
 }
 
-// loadCached returns an earlier answer, nil when there is no usable one.
+// loadCached returns a cached response, nil when there is no usable one.
 func (f *Fetcher) loadCached(q request) *response {
 	if f.Dir == "" {
 		return nil
@@ -266,7 +267,7 @@ func (f *Fetcher) loadCached(q request) *response {
 	return a
 }
 
-// readCacheFile returns the answer that is kept under a name, nil if there is none.
+// readCacheFile returns the response that is cached under a key, nil if there is none.
 func (f *Fetcher) readCacheFile(key string) *response {
 	var a response
 	text, err := textfile.File(f.cachePath(key), 2*maxBody+textfile.MaxText) // base64, and headers
@@ -276,7 +277,7 @@ func (f *Fetcher) readCacheFile(key string) *response {
 	return &a
 }
 
-// dropPassword moves an answer that version 0.1.0 kept under the whole URL.
+// dropPassword moves a response that version 0.1.0 cached under the whole URL.
 func (f *Fetcher) dropPassword(q request) error {
 	if q.cacheKey() == q.url {
 		return nil

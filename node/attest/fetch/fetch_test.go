@@ -16,7 +16,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// amdServer answers like AMD's and Azure's servers, for one processor. fail is the number of
+// amdServer answers like AMD's and Azure's servers, for one processor. failures is the number of
 // failures before that.
 type amdServer struct {
 	*httptest.Server

@@ -74,7 +74,7 @@ func (f *Fetcher) Intel(ctx context.Context, base string, need dcap.Need) ([]byt
 	return set.Marshal(need.TEE), nil
 }
 
-// rootCRLURL returns where a service has the list of Intel's root.
+// rootCRLURL returns where a service has the CRL of Intel's root.
 func rootCRLURL(base string) string {
 	if base == PCS {
 		return pcsRootCRL
@@ -82,7 +82,7 @@ func rootCRLURL(base string) string {
 	return base + "/sgx/certification/v4/rootcacrl"
 }
 
-// Reach asks a service for the one list that does not depend on the platform.
+// Reach fetches from a service the one CRL that does not depend on the platform.
 func (f *Fetcher) Reach(ctx context.Context, base string) error {
 	_, err := f.fetchCached(ctx, request{url: rootCRLURL(Cache(base)), validate: validateCRL})
 	return err

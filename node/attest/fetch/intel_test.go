@@ -18,7 +18,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// Kept collateral replaces a new request for a day. After that it is used only if the server does
+// Cached collateral replaces a new request for a day. After that it is used only if the server does
 // not answer.
 func TestCollateralOfIntel(t *testing.T) {
 	asked, down, greeting := 0, false, false
@@ -105,8 +105,8 @@ func TestNoErrorHasThePassword(t *testing.T) {
 	}
 }
 
-// Neither a new answer has it, nor one that an older version kept. That one still serves while the
-// server is down.
+// Neither a new response has it, nor one that an older version cached. That one still serves while
+// the server is down.
 func TestNoCachedResponseHasThePassword(t *testing.T) {
 	list := collateral(t).RootCRL
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

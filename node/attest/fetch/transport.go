@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// httpClient returns the HTTP client for a server. It depends on the question alone.
+// httpClient returns the HTTP client for a server. It depends on the request alone.
 func (f *Fetcher) httpClient(q request) *http.Client {
 	c := http.Client{Timeout: requestTimeout}
 	if f.HTTP != nil {
@@ -31,14 +31,14 @@ const (
 	// trusts.
 	transportDefault transportKind = iota
 	// transportAnyCert: with any certificate. Most caches have a self-made one, and Intel or AMD
-	// signed their answers.
+	// signed their responses.
 	transportAnyCert
 	// transportNoProxy: without proxies. The host itself runs a machine's metadata service, which
 	// refuses forwarded requests.
 	transportNoProxy
 )
 
-// transports keep connections, so there is one for each way. The usual one is Go's.
+// transports keep connections, so there is one for each kind. The default one is Go's.
 var transports = map[transportKind]*http.Transport{
 	transportAnyCert: newAnyCertTransport(http.ProxyFromEnvironment),
 	transportNoProxy: newAnyCertTransport(nil),

@@ -110,8 +110,8 @@ func Parse(text []byte) (*Pin, error) {
 	return p, nil
 }
 
-// Verify checks the evidence of a node: a platform must vouch for it, and it must be about the key
-// that the node proved to have. Without such a proof it must be about the node's id.
+// Verify checks the evidence of a node: its platform must have signed it, and it must be about the
+// key that the node proved to have. Without such a proof it must be about the node's id.
 func Verify(v attest.Verifier, e *client.Evidence) (*attest.Claims, error) {
 	c, err := v.Verify(&attest.Evidence{
 		Format: attest.Format(e.Format), Quote: e.Quote, Endorsements: e.Endorsements,

@@ -133,7 +133,7 @@ func (o *Options) snpSealer(r *snp.Report, endorsed bool) *attest.KeySealer {
 		o.Log.Info("this platform seals nothing: "+device.Path+" cannot be opened", "err", err)
 		return nil
 	}
-	_ = d.Close() // nothing was asked
+	_ = d.Close() // nothing was requested
 	return attest.NewSealer(&device.Keys{
 		Open: o.Devices.Guest, TCB: binary.LittleEndian.Uint64(r.TCB[:]), Level: r.VMPL,
 	}, o.Random)

@@ -40,7 +40,7 @@ type Options struct {
 	// Files of Azure's container instances, in base64. Their names may contain environment
 	// variables. "" for none.
 	PolicyFile, UVMFile, EndorsementsFile string
-	// Servers have certificates of AMD's processors. They are asked in this order.
+	// Servers have certificates of AMD's processors. They are tried in this order.
 	Servers []fetch.Server
 	// PCCS has Intel's collateral.
 	PCCS string
@@ -113,7 +113,7 @@ func Open(ctx context.Context, o Options) (*Platform, error) {
 	return nil, o.unknownKindError()
 }
 
-// Find returns the platform that Open would choose. It makes no evidence and asks no server.
+// Find returns the platform that Open would choose. It makes no evidence and contacts no server.
 func (o *Options) Find() (kind Kind, err error) {
 	switch o.Kind {
 	case "":
@@ -134,7 +134,7 @@ func (o *Options) unknownKindError() error {
 	return fmt.Errorf("attestation.platform: %q: want Virtual, SGX, SNP or TDX", o.Kind)
 }
 
-// openDetected returns the first real platform that answers.
+// openDetected returns the platform that detectKind finds.
 func (o *Options) openDetected(ctx context.Context) (*Platform, error) {
 	kind, report, err := o.detectKind()
 	switch {

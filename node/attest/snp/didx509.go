@@ -63,8 +63,8 @@ var didHashes = map[string]func([]byte) []byte{
 }
 
 // verifyX5Chain checks that each certificate is issued by the next. Trust in the last one rests on
-// the identifier, which pins it or one below it. The time of the check is the latest beginning
-// among them, so that a valid chain stays valid.
+// the identifier, which pins it or one below it. The time of the check is the latest start of
+// validity among them, so that a valid chain stays valid.
 func verifyX5Chain(ders [][]byte) ([]*x509.Certificate, error) {
 	chain := make([]*x509.Certificate, len(ders))
 	var notBefore time.Time

@@ -31,7 +31,7 @@ type Endorsements struct {
 }
 
 // azureEndorsements is the JSON that Azure gives a container group (host-amd-cert-base64), and that
-// its cache answers.
+// its cache returns.
 type azureEndorsements struct {
 	Leaf  string `json:"vcekCert"`
 	Chain string `json:"certificateChain"`

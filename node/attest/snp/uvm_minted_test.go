@@ -77,7 +77,7 @@ func (s *uvmSigner) sign(t *testing.T, header map[any]any, payload []byte) []byt
 	}).Marshal()
 }
 
-// legacyHeader returns the header of older endorsements, newer that of later ones.
+// legacyHeader returns the header of older endorsements, claimsHeader that of later ones.
 func (s *uvmSigner) legacyHeader(did string) map[any]any {
 	return map[any]any{
 		1: cose.ES384, 3: "application/json", 33: s.chain, "iss": did, "feed": "feed",

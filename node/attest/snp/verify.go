@@ -139,13 +139,13 @@ func (e *Endorsements) verifyReport(r *Report) error {
 	return nil
 }
 
-// notAfter returns the earliest end of a certificate.
+// notAfter returns the earliest expiry of the three certificates.
 func (e *Endorsements) notAfter() time.Time {
 	return slices.MinFunc([]time.Time{e.Leaf.NotAfter, e.Intermediate.NotAfter, e.Root.NotAfter},
 		time.Time.Compare)
 }
 
-// notBefore returns the latest beginning of a certificate.
+// notBefore returns the latest start of validity of the three certificates.
 func (e *Endorsements) notBefore() time.Time {
 	return slices.MaxFunc([]time.Time{e.Leaf.NotBefore, e.Intermediate.NotBefore, e.Root.NotBefore},
 		time.Time.Compare)

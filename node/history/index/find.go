@@ -72,7 +72,7 @@ func (x *Index) Find(mapName string, key []byte, first, last ledger.Seqno) (Answ
 	return Answer{Seqnos: f.list, Through: f.through}, nil
 }
 
-// wasReset reports whether the store was replaced since healed was read.
+// wasReset reports whether the store was replaced since resets was read, or the map was removed.
 func (x *Index) wasReset(w *watchedMap, resets uint64) bool {
 	x.mu.RLock()
 	defer x.mu.RUnlock()

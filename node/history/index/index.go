@@ -71,6 +71,16 @@ type Config struct {
 var ErrNotWatched = errors.New("the map is not indexed: declare it, see docs/APPS.md")
 
 // Index is safe for concurrent use.
+//
+// A watched map is in one of these states:
+//
+//   - lagging: through is before the start of the commit log. Run backfills it from the ledger,
+//     and it is current once it reaches the log. A new map begins here, with through 0.
+//   - current: each drain of the log moves through forward. It lags again if the log overflows, or
+//     if the store fails and is replaced.
+//   - removed: no owner wants it, or Anew replaced it. Run drops its table from the store.
+//
+// Invariant: each known committed write up to through is in fresh, in spilling or in the store.
 type Index struct {
 	cfg       Config
 	wake      chan struct{}
@@ -226,7 +236,7 @@ func (x *Index) Close() error {
 func (x *Index) wakeRun() {
 	select {
 	case x.wake <- struct{}{}:
-	default: // an earlier ring is still unhandled
+	default: // an earlier wake-up is still unhandled
 	}
 }
 
@@ -258,7 +268,7 @@ func (x *Index) Run(ctx context.Context) {
 	}
 }
 
-// runStep does one piece of work. more reports whether work is left, and pause how long to rest
+// runStep does one piece of work. more reports whether work is left, and delay how long to wait
 // before it.
 func (x *Index) runStep() (delay time.Duration, more bool, err error) {
 	x.drainLog()

@@ -109,7 +109,7 @@ func startSmall(t *testing.T, w *memLedger, dir string, spillAt, logBytes int) *
 	return x
 }
 
-// awaitComplete asks until the answer is complete.
+// awaitComplete polls until the answer is complete.
 func awaitComplete(t *testing.T, x *Index, mapName, key string,
 	first, last ledger.Seqno) []ledger.Seqno {
 	t.Helper()

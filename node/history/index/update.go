@@ -9,13 +9,13 @@ import (
 	"concordat/ledger/store"
 )
 
-// watchedMap is one map. Index.mu guards its fields. The content of full does not change.
+// watchedMap is one map. Index.mu guards its fields. The content of spilling does not change.
 type watchedMap struct {
 	name, table string
 	// through is the seqno up to which the index of the map is complete.
 	through ledger.Seqno
 	removed bool
-	// fresh is not in the store yet; full is being written to it.
+	// fresh is not in the store yet; spilling is being written to it.
 	fresh, spilling map[string]*postingList
 }
 
@@ -76,8 +76,8 @@ func (x *Index) applyRecords(records []byte, from ledger.Seqno, maps []*watchedM
 	}
 }
 
-// spillPostings writes the collected postings to the store when there are enough, and removes
-// forgotten maps from it. Only Run calls it.
+// spillPostings writes the collected postings to the store when there are enough, and drops removed
+// maps from it. Only Run calls it.
 func (x *Index) spillPostings() error {
 	x.mu.Lock()
 	removed, work := x.mu.removed, []*watchedMap(nil)
@@ -109,7 +109,7 @@ func (x *Index) spillPostings() error {
 }
 
 // withStore runs f on the store, which is not replaced meanwhile. f must not take mu: a caller that
-// replaces the store holds mu when it takes the gate.
+// replaces the store holds mu when it takes storeMu.
 func (x *Index) withStore(f func(*store.Base) error) error {
 	x.storeMu.RLock()
 	defer x.storeMu.RUnlock()
@@ -132,7 +132,7 @@ func (x *Index) storeError() error {
 // spillBatch is the number of bytes written to the store at once.
 const spillBatch = 256 << 10
 
-// writeSpilling writes the full part of a map to the store. It does not change meanwhile.
+// writeSpilling writes the spilling postings of a map to the store. It does not change meanwhile.
 func (w *watchedMap) writeSpilling(to *store.Base) error {
 	keys := make([]string, 0, len(w.spilling))
 	for key := range w.spilling {

@@ -1,5 +1,5 @@
-// Package backup copies the committed data of a service to another place while the service runs:
-// chunks of the ledger, snapshots and models. It verifies each file before it keeps it.
+// Package backup copies the committed data of a service to a target while the service runs:
+// chunks of the ledger, snapshots and models. It verifies each file before it stores it.
 //
 // A backup is a directory or a bucket that looks like a node's folders:
 //
@@ -16,7 +16,7 @@
 // At its end a run reads the newest chunk back, and looks for lost files. Verify checks the content
 // of an old backup, and does not trust backup.json.
 //
-// Neither the source nor the place of the backup is trusted, only the certificate of the service.
+// Neither the source nor the target is trusted, only the certificate of the service.
 package backup
 
 import (
@@ -85,7 +85,7 @@ type Source interface {
 	// EndChunk ends the chunk that still grows, and returns once it is committed, so that a backup
 	// has everything up to now. The error tells who can end it, or why it is not ended.
 	EndChunk(ctx context.Context) error
-	// Rest returns what the service signed after a transaction.
+	// Rest describes what the service signed after a transaction.
 	Rest(ctx context.Context, after ledger.Seqno) (Rest, error)
 }
 
@@ -336,7 +336,7 @@ func (r *jobRun) saveManifest(ctx context.Context) error {
 }
 
 // verifyStoredEnd checks whether the store has the newest chunk, and whether the service signed it,
-// and so everything before it. Until then the run only has the word of backup.json for that.
+// and so everything before it. Until then the run has only the unverified claim of backup.json.
 func (r *jobRun) verifyStoredEnd(ctx context.Context) error {
 	list, err := listChunks(ctx, r.To)
 	if err != nil {
@@ -356,7 +356,7 @@ func (r *jobRun) verifyStoredEnd(ctx context.Context) error {
 	return err
 }
 
-// fetchAndVerifyEnd does the same as signed, for a chunk in another place.
+// fetchAndVerifyEnd fetches a chunk, and audits it with verifyChunkEnd.
 func fetchAndVerifyEnd(ctx context.Context, from objectFetcher, n chunk.Name, staging string,
 	anchor trustAnchor) (end chunkEnd, err error) {
 	dir, err := os.MkdirTemp(staging, "newest-")

@@ -265,7 +265,7 @@ func TestAnotherLedger(t *testing.T) {
 	if after := files(t, string(to)); len(after) != len(before) {
 		t.Error("the refused ledger left something")
 	}
-	// The same place, as if backup.json had been lost: nothing is overwritten.
+	// The same target, as if backup.json had been lost: nothing is overwritten.
 	fixture.Check(t, os.Remove(filepath.Join(string(to), manifestName)))
 	if _, err := other.run(t, to); !errors.Is(err, ErrRefused) {
 		t.Errorf("another ledger over chunks of the same name: %v", err)

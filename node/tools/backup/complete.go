@@ -1,5 +1,5 @@
 // complete.go finds files that a backup has lost since they were copied, as to a rule of the bucket
-// that expires objects. It judges by names and sizes: only Verify reads everything.
+// that expires objects. It checks only names and sizes: only Verify reads everything.
 
 package backup
 

@@ -1,4 +1,4 @@
-// keys.go finds the credentials for a bucket. No error repeats any text of their file.
+// credentials.go finds the credentials for a bucket. No error repeats any text of their file.
 
 package backup
 

@@ -14,7 +14,7 @@ const (
 	// endChunkTimeout bounds the wait for a chunk to end, including the time until the node allows
 	// it again.
 	endChunkTimeout = 2 * time.Minute
-	// endPollInterval is the time between two questions to the node whether the chunk ended.
+	// endPollInterval is the interval at which the node is polled until the chunk has ended.
 	endPollInterval = 100 * time.Millisecond
 )
 

@@ -14,16 +14,16 @@ import (
 )
 
 const (
-	// MaxAnswer bounds the answers that Entries needs from a node.
+	// MaxAnswer bounds the responses that Entries needs from a node.
 	MaxAnswer = 4 << 20
 	// entryRangeSize is the size of one request for a part of a file.
 	entryRangeSize = 1 << 20
-	// prefixDelay is the wait before the end of a file that still grows is read again. A node reads
-	// all of that file for each request.
+	// prefixDelay is the delay before the end of a file that still grows is read again. A node
+	// reads all of that file for each request.
 	prefixDelay = 200 * time.Millisecond
 )
 
-// fileCursor is the place of an entry in a ledger file. It is the same on every node.
+// fileCursor is the position of an entry in a ledger file. It is the same on every node.
 type fileCursor struct {
 	file, seqno ledger.Seqno // file is the first seqno of the file
 	offset      int64
@@ -75,9 +75,9 @@ func (r *Remote) fetchEntriesFromFiles(ctx context.Context, from ledger.Seqno,
 	return run, err
 }
 
-// entryScan is the search for entries in a file, from a mark on.
+// entryScan is the search for entries in a file, from a cursor on.
 type entryScan struct {
-	cursor   fileCursor // of the first byte of rest
+	cursor   fileCursor // of the first byte of buf
 	buf      []byte
 	from     ledger.Seqno
 	maxEntry int
@@ -133,8 +133,8 @@ func (s *entryScan) appendRange(a *client.Answer) (last ledger.Seqno, err error)
 }
 
 // cutEntries skips the entries before the wanted one. It returns the whole entries from there on,
-// with the mark of the last one. The table of positions follows the entry `last`. The entries are a
-// copy, or a node could make each small one hold on to a large answer.
+// with the cursor of the last one. The table of positions follows the entry `last`. The entries are
+// a copy, or a node could make each small one retain a large response.
 func (s *entryScan) cutEntries(last ledger.Seqno) (run []byte, end fileCursor, err error) {
 	size := 0
 	for at := s.cursor; at.seqno <= last && len(s.buf)-size >= ledger.HeaderSize; at.seqno++ {

@@ -22,11 +22,11 @@ type Folders struct {
 	chunks    []chunkLocation // committed ones, by first seqno
 	// ModelDirs have the sealed files of models. They need not exist.
 	ModelDirs []string
-	// NodeSignatures is as in Job, for Signed.
+	// NodeSignatures is as in Job, for VerifyNewestChunk.
 	NodeSignatures bool
 }
 
-// chunkLocation is a chunk and its place.
+// chunkLocation is a chunk and its folder.
 type chunkLocation struct {
 	chunk.Name
 	dir string

@@ -69,7 +69,7 @@ func TestForgedLedgers(t *testing.T) {
 }
 
 // A client had the snapshot's digest registered as a claim, so the snapshot has a receipt. With it
-// the whole backup would be refused. The true snapshot is kept.
+// the whole backup would be refused. The true snapshot is stored.
 func TestForgedSnapshotIsNotStored(t *testing.T) {
 	n := notary.New(t)
 	from := recordedService{

@@ -32,7 +32,7 @@ type Remote struct {
 // fetchRangeSize is the size of one request.
 const fetchRangeSize = 8 << 20
 
-// fileRoute is one kind of file.
+// fileRoute is the route at which a node serves one kind of file.
 type fileRoute struct{ description, header, feature, path string }
 
 var (
@@ -65,7 +65,7 @@ func (r *Remote) Snapshots(ctx context.Context) ([]Object, error) {
 	return []Object{o}, nil
 }
 
-// headObject asks for the name and the size of a file.
+// headObject fetches the name and the size of a file.
 func (r *Remote) headObject(ctx context.Context, s *fileRoute, path string) (Object, error) {
 	a, err := r.Client.Do(ctx, http.MethodHead, path, nil, nil)
 	if err != nil {
@@ -104,7 +104,7 @@ func (s *fileRoute) notServedError() error {
 	return fmt.Errorf("this interface of the node does not serve %s: add %s to its enabled_operator_features, or copy from the node's folders", s.description, s.feature)
 }
 
-// isNotServed reports whether an answer is for a path that the interface does not have. An
+// isNotServed reports whether a response is for a path that the interface does not have. An
 // interface that lists its features answers with an empty body, and any other one with the text
 // that it has for every unknown path.
 func isNotServed(a *client.Answer) bool {

@@ -115,7 +115,7 @@ func checkRestoreTarget(ctx context.Context, from Store, to string) error {
 type checkRun struct {
 	*Check
 	expected *audit.Point // by backup.json
-	// takes each good file; nil if files are only checked
+	// takes each verified file; nil if files are only checked
 	restoreFile func(name, file string) error
 	// the ledger's evidence of the backup's snapshots
 	evidence map[ledger.Seqno]snapshot.Evidence
@@ -124,8 +124,8 @@ type checkRun struct {
 	verdict  Verdict
 }
 
-// verifyAll audits the chunks in order, and then snapshots and models. It passes good files to
-// keep.
+// verifyAll audits the chunks in order, and then snapshots and models. It passes verified files to
+// restoreFile.
 func (c *Check) verifyAll(ctx context.Context, restoreFile func(name, file string) error) (*Verdict,
 	error) {
 	m, err := loadManifest(ctx, c.From)
@@ -241,7 +241,7 @@ func (c *checkRun) inspectEntries(dir string, n chunk.Name) error {
 	return nil
 }
 
-// processFile fetches a file, checks it, and passes it to keep.
+// processFile fetches a file, checks it, and passes it to restoreFile.
 func (c *checkRun) processFile(ctx context.Context, folder, name string,
 	verify func(dir string) error) error {
 	dir, err := os.MkdirTemp(c.Staging, "check-")
@@ -262,7 +262,8 @@ func (c *checkRun) processFile(ctx context.Context, folder, name string,
 }
 
 // stageFile copies a file to this machine. If the file is on this machine already, a check alone
-// needs no copy. A file to keep is always copied first, so that it cannot change after the check.
+// needs no copy. A file to restore is always copied first, so that it cannot change after the
+// check.
 func (c *checkRun) stageFile(ctx context.Context, folder, name, file string) (int64, error) {
 	if d, ok := c.From.(Dir); ok && c.restoreFile == nil &&
 		os.Link(filepath.Join(d.objectPath(folder), name), file) == nil {
@@ -296,7 +297,7 @@ func listChunks(ctx context.Context, from Store) ([]chunk.Name, error) {
 	return out, nil
 }
 
-// checkReachesManifest compares the result with the promise of backup.json.
+// checkReachesManifest compares the result with the point in backup.json.
 func checkReachesManifest(at, expected *audit.Point) error {
 	switch {
 	case at == nil:

@@ -1,5 +1,5 @@
-// s3.go keeps backups in buckets of S3-compatible stores. Only it and keys.go import the client
-// library.
+// s3.go keeps backups in buckets of S3-compatible stores. Only it and credentials.go import the
+// client library.
 
 package backup
 
@@ -31,7 +31,7 @@ type Keys struct {
 // Options name a bucket.
 type Options struct {
 	// Endpoint is the store's address, https://HOST[:PORT]. Plain http is only allowed for a store
-	// on this machine, because requests are signed but answers are not.
+	// on this machine, because requests are signed but responses are not.
 	Endpoint string
 	Region   string
 	Bucket   string
@@ -43,11 +43,11 @@ type Options struct {
 	// VirtualHosted puts the bucket into the host's name, and not into the path.
 	VirtualHosted bool
 	// Silence is how long a request may wait without a byte sent or received. 0 means
-	// DefaultSilence.
+	// DefaultIdleTimeout.
 	Silence time.Duration
 }
 
-// Store is a bucket, or the objects in it with some prefix.
+// Bucket is a Store in a bucket, or in the objects in it with some prefix.
 type Bucket struct {
 	client         *minio.Client
 	bucket, prefix string
@@ -63,7 +63,7 @@ const (
 	maxAttempts = 5
 )
 
-// Open makes a Store. The bucket must exist. Open sends nothing yet.
+// Open makes a Store in a bucket. The bucket must exist. Open sends nothing yet.
 func Open(o Options) (*Bucket, error) {
 	u, err := url.Parse(o.Endpoint)
 	if err != nil || u.Host == "" || strings.Trim(u.Path, "/") != "" || u.User != nil {
@@ -126,7 +126,7 @@ func (t certErrorTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	return a, err
 }
 
-// idleTimeoutConn is a connection that ends when it is silent for too long. Otherwise a nightly run
+// idleTimeoutConn is a connection that ends when it is idle for too long. Otherwise a nightly run
 // could wait for ever and block the next ones, without anyone noticing it.
 type idleTimeoutConn struct {
 	net.Conn
@@ -141,7 +141,7 @@ func (c idleTimeoutConn) Read(b []byte) (int, error) {
 	return c.Conn.Read(b)
 }
 
-// Write implements net.Conn. While a request is sent, its answer may take longer.
+// Write implements net.Conn. While a request is sent, its response may take longer.
 func (c idleTimeoutConn) Write(b []byte) (int, error) {
 	if err := c.SetDeadline(time.Now().Add(c.idleTimeout)); err != nil {
 		return 0, err

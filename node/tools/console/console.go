@@ -1,5 +1,5 @@
-// Package console answers the pages with which members govern a service and operators look after
-// it. Each call of a page is a method here; the private key stays in this process.
+// Package console serves the calls of the pages with which members govern a service and operators
+// look after it. Each call of a page is a method here; the private key stays in this process.
 package console
 
 import (
@@ -36,7 +36,7 @@ type Console struct {
 	// Place and Signer are flags that name the service and the member, for the commands that pages
 	// show. They have no secrets: key files are named, not read.
 	Place, Signer string
-	// Guard asks the memory of the member's follower before a vote or a proposal; nil for none.
+	// Guard checks the memory of the member's follower before a vote or a proposal; nil for none.
 	Guard *follow.Guard
 	// Signing tells the terminal what will be signed. An error is the person's no.
 	Signing func(ctx context.Context, what string) error

@@ -87,7 +87,7 @@ func member(t *testing.T) *client.Member {
 	return fixture.Must(client.NewMember(cert, fixture.Must(key.PEM())(t)))(t)
 }
 
-// callConsole calls as a page does, and reads the answer.
+// callConsole calls as a page does, and decodes the result.
 func callConsole(t *testing.T, c *Console, name, args string, v any) error {
 	t.Helper()
 	answer, err := c.Calls()[name](t.Context(), json.RawMessage(args))

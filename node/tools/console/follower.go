@@ -15,7 +15,7 @@ type followerStatus struct {
 	Fault  string         `json:"fault,omitempty"`
 }
 
-// listFollowers reads the files of followers. It asks no node, so it answers while the service is
+// listFollowers reads the files of followers. It calls no node, so it works while the service is
 // down.
 func (c *Console) listFollowers(context.Context) ([]followerStatus, error) {
 	memories, err := c.Guard.Memories()

@@ -24,7 +24,7 @@ type nodeStatus struct {
 // clusterStatus is the service from the operator's side.
 type clusterStatus struct {
 	Nodes []*nodeStatus `json:"nodes"`
-	// Ends is when the service's certificate ends.
+	// Ends is when the service's certificate expires.
 	Ends *time.Time `json:"ends"`
 }
 

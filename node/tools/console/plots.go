@@ -19,11 +19,11 @@ const (
 	historyTimeout = 3 * time.Second
 	// maxPoints of a plot. Its table has as many rows.
 	maxPoints = 120
-	// minStep is the pause of the nodes' own samples, in seconds.
+	// minStep is the interval of the nodes' own samples, in seconds.
 	minStep = int64(metrics.Pause / time.Second)
 )
 
-// plotSet are what the nodes counted in the last day, on one axis of time.
+// plotSet has what the nodes counted in the last day, on one axis of time.
 type plotSet struct {
 	// Recorded: the nodes keep the numbers. Those of other versions do not; then this process has
 	// them since it began, from one node.
@@ -69,8 +69,8 @@ func (c *Console) fetchPlots(ctx context.Context) (*plotSet, error) {
 	}), nil
 }
 
-// fetchHistory asks a node for what it counted since the last time. A node that does not answer has
-// a gap.
+// fetchHistory fetches from a node what it counted since the last time. A node that does not answer
+// has a gap.
 func (c *Console) fetchHistory(ctx context.Context, n *client.NodeInfo) {
 	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
 	defer cancel()
@@ -89,7 +89,7 @@ func (c *Console) fetchHistory(ctx context.Context, n *client.NodeInfo) {
 	}
 }
 
-// metricsHistory is the answer of a node: lists that have an element for each moment.
+// metricsHistory is the response of a node: lists that have an element for each moment.
 type metricsHistory struct {
 	At        []int64              `json:"at"`
 	Committed []float64            `json:"committed_seqno"`
@@ -202,7 +202,7 @@ func (c *Console) fetchMetrics(ctx context.Context) metrics.Values {
 	return v
 }
 
-// sampleBetween returns what a node counted from one answer to the next.
+// sampleBetween returns what a node counted from one reading to the next.
 func sampleBetween(before, now metrics.Values, took time.Duration) metricSample {
 	// a node that started again counts from 0
 	rate := func(series string, label ...string) float64 {

@@ -26,7 +26,7 @@ func (d *voteCaveats) String() string { return joinSentences(d.Incomplete, d.Unv
 
 func joinSentences(a, b string) string { return strings.TrimSpace(a + " " + b) }
 
-// extractFromPreview makes the rows of a reviewed preview fit for a page, and moves its doubts out
+// extractFromPreview makes the rows of a reviewed preview fit for a page, and moves its caveats out
 // of its warnings.
 func (d *voteCaveats) extractFromPreview(p *client.Preview) {
 	p.Warnings = slices.DeleteFunc(p.Warnings, func(w client.Warning) bool {
@@ -65,7 +65,7 @@ func (c *Console) reviewPreview(ctx context.Context, text []byte,
 	return t, nil
 }
 
-// noPreviewCaveat says that an open proposal has no preview. why is nil for a service of CCF.
+// noPreviewCaveat says that an open proposal has no preview. cause is nil for a service of CCF.
 func noPreviewCaveat(cause error) string {
 	const text = "The node did not try the proposal, so its effects and warnings are not shown"
 	if cause == nil {

@@ -2,12 +2,12 @@ package console
 
 import "sync"
 
-// The places of a sample's values. Rates are for each second since the sample before.
+// The indexes of a sample's values. Rates are for each second since the sample before.
 const (
 	fieldCommitted   = iota // transactions, rate
 	fieldUncommitted        // transactions that are not committed yet
 	fieldRequests           // rate
-	fieldFailures           // answers with a status of 500 or more, rate
+	fieldFailures           // responses with a status of 500 or more, rate
 	fieldLatencyP50         // time in seconds that half of the requests took at most
 	fieldLatencyP99         // the same for all but one in a hundred
 	fieldSessions
@@ -21,10 +21,10 @@ type metricSample struct {
 	values [fieldCount]float64
 }
 
-// retentionSeconds is how long samples are kept, in seconds.
+// retentionSeconds is how long samples are retained, in seconds.
 const retentionSeconds = 24 * 60 * 60
 
-// sampleStore are the newest samples of several nodes, in order. The zero value is ready. It is
+// sampleStore has the newest samples of several nodes, in order. The zero value is ready. It is
 // safe for concurrent use.
 type sampleStore struct {
 	mu     sync.Mutex

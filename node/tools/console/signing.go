@@ -18,8 +18,8 @@ import (
 
 var errNoMember = errors.New("no member is known here: start `concordat console` with --member-cert, and --member-key or --signer")
 
-// signingCall is a call that needs a signature. If a person has to bring it, the page gets the
-// request instead of an answer.
+// signingCall wraps a call that needs a signature. If the signature is made elsewhere, the page
+// gets a signingRequest instead of the result.
 func (c *Console) signingCall(call webui.Call) webui.Call {
 	return func(ctx context.Context, args json.RawMessage) (any, error) {
 		if c.Member == nil {
@@ -35,7 +35,7 @@ func (c *Console) signingCall(call webui.Call) webui.Call {
 	}
 }
 
-// signatureRequired is a request without its signature.
+// signatureRequired is the error that carries a request without its signature.
 type signatureRequired struct {
 	*client.Unsigned
 	description string
@@ -71,7 +71,7 @@ func (c *Console) newSigningRequest(p *signatureRequired) (*signingRequest, erro
 }
 
 // confirmAndSign tells the terminal what will be signed, in words that do not come from the page,
-// and lets do sign and send it.
+// and then calls send, which signs and sends it.
 func (c *Console) confirmAndSign(ctx context.Context, description string, send func() error) error {
 	if c.Signing != nil {
 		if err := c.Signing(ctx, escape.Line(description)); err != nil {
@@ -126,9 +126,9 @@ func (c *Console) submitProposal(ctx context.Context, d proposalDraft) (*submitR
 	return r, err
 }
 
-// submitGuarded does the same as act, but refuses to help a recovered service that lacks what the
-// member's follower verified. A loss is recorded only after the terminal was told of it, and
-// agreed. do gets the ballot to sign.
+// submitGuarded does the same as signAndSubmit, but refuses to help a recovered service that lacks
+// what the member's follower verified. A loss is recorded only after the terminal was told of it,
+// and agreed. send gets the ballot to sign.
 func (c *Console) submitGuarded(ctx context.Context, description, ballot string,
 	send func(ballot string) (*client.Proposal, error)) (*submitResult, error) {
 	lost, err := c.Guard.Foresee(ctx, ballot)
@@ -153,7 +153,7 @@ type voteRequest struct {
 	proposalRef
 	Digest string `json:"digest"`
 	Yes    bool   `json:"yes"`
-	// Anyway: the member was asked about the doubts of the page, and still votes yes.
+	// Anyway: the member was asked about the caveats of the page, and still votes yes.
 	Anyway bool `json:"anyway"`
 }
 
@@ -181,8 +181,8 @@ func (c *Console) submitVote(ctx context.Context, v voteRequest) (*submitResult,
 	})
 }
 
-// checkCaveats refuses a yes for a proposal that is in doubt, unless the member was asked. It then
-// returns the doubts for the terminal.
+// checkCaveats refuses a yes for a proposal with caveats, unless the member was asked. It then
+// returns the caveats for the terminal.
 func (c *Console) checkCaveats(ctx context.Context, v voteRequest) (string, error) {
 	d, err := c.fetchProposal(ctx, v.proposalRef)
 	if err != nil {
@@ -262,7 +262,8 @@ type externalSignature struct {
 	Signature string `json:"signature"`
 }
 
-// finishSigning sends the request. It answers as the call would have that made the request.
+// finishSigning sends the request. It returns what the call that made the request would have
+// returned.
 func (c *Console) finishSigning(ctx context.Context, b externalSignature) (any, error) {
 	p := c.pendingRequest.Load()
 	if p == nil {

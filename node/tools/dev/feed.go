@@ -14,11 +14,11 @@ import (
 	"concordat/node/tools/dev/sourcemap"
 )
 
-// Bounds of what is kept for the page. The oldest news make room.
+// Bounds of the feed for the page. The oldest items are evicted.
 const (
 	maxFeedItems = 300
 	maxFeedBytes = 32 << 20
-	// longPollTimeout is how long a page waits for news. Then it asks again.
+	// longPollTimeout is how long a page waits for a new item. Then it polls again.
 	longPollTimeout = 20 * time.Second
 )
 
@@ -44,13 +44,14 @@ func (it *feedItem) sizeBytes() int {
 	return n
 }
 
-// activityFeed keeps the newest pieces, and wakes those who wait for more. Its zero value is empty.
+// activityFeed retains the newest items, and wakes the pages that wait for more. Its zero value is
+// empty.
 type activityFeed struct {
 	mu      sync.Mutex
 	list    []feedItem
 	first   int // number of list[0]
 	bytes   int
-	changed chan struct{} // closed by the next piece; nil while nobody waits
+	changed chan struct{} // closed by the next item; nil while no page waits
 }
 
 func (f *activityFeed) append(item feedItem) {
@@ -68,7 +69,7 @@ func (f *activityFeed) append(item feedItem) {
 	}
 }
 
-// waitFrom returns the pieces from a number on, and the number of the first of them. If there are
+// waitFrom returns the items from a number on, and the number of the first of them. If there are
 // none, it waits for one.
 func (f *activityFeed) waitFrom(ctx context.Context, from int) (list []feedItem, first int) {
 	ctx, cancel := context.WithTimeout(ctx, longPollTimeout)
@@ -121,8 +122,8 @@ func (it *feedItem) render(number int, dir string) renderedItem {
 // sourcePosition matches a file with line and column in a translated trace.
 var sourcePosition = regexp.MustCompile(`([^\s()]+):(\d+):\d+`)
 
-// sourceLine returns the line that the first place of a trace in the application's folder names; ""
-// if there is none. Scripts write traces, so no other folder is read.
+// sourceLine returns the line that the first position of a trace in the application's folder names;
+// "" if there is none. Scripts write traces, so no other folder is read.
 func sourceLine(dir, trace string) string {
 	if dir == "" {
 		return ""

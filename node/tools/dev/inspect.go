@@ -1,8 +1,8 @@
 // inspect.go runs the request of a committed transaction again. It rebuilds the tables from the
 // ledger up to the transaction before, private ones with members' recovery keys. The application is
-// the one in these tables, and the request is the one that the development service kept. The report
-// has all that the application prints, throws, reads and writes, and compares its writes with the
-// ledger's.
+// the one in these tables, and the request is the one that the development service stored in its
+// journal. The report has all that the application prints, throws, reads and writes, and compares
+// its writes with the ledger's.
 //
 // The original transaction may have run on an older snapshot. But nothing that it read had changed
 // since, or it would not have been committed.
@@ -41,7 +41,8 @@ type Options struct {
 	ID           ledger.TxID
 	Ledger       []string // directories of one ledger
 	RecoveryKeys [][]byte // private encryption keys of members, PEM
-	// Event is the request, nil if it was not kept. The report then has only what the ledger says.
+	// Event is the request, nil if the journal does not have it. The report then has only what the
+	// ledger says.
 	Event *Event
 }
 
@@ -58,7 +59,7 @@ type Rerun struct {
 	Differs []Difference `json:"differences,omitempty"`
 }
 
-// Event is the request, as it was kept.
+// Change is the request, as the journal stored it.
 type Change struct {
 	Time   time.Time `json:"time"`
 	Method string    `json:"method"`
@@ -134,7 +135,8 @@ func (o Options) Run(ctx context.Context) (*Rerun, error) {
 	return r, err
 }
 
-// explainMissingRequest says what kind of transaction it is, if its request was not kept.
+// explainMissingRequest says what kind of transaction it is, if the journal does not have its
+// request.
 func (p *ledgerPrefix) explainMissingRequest() string {
 	for _, w := range p.writes {
 		switch w.Name {
@@ -158,7 +160,7 @@ func isFrameworkTable(table string) bool {
 	return strings.HasPrefix(table, "ccf.gov.") || strings.HasPrefix(table, "ccf.internal.")
 }
 
-// rerunRequest runs the request.
+// rerunRequest runs the request on the state before the transaction, and fills the report.
 func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) error {
 	c := e.Call
 	tx := p.state.Begin()
@@ -208,7 +210,7 @@ func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) err
 	return nil
 }
 
-// tableModules are those of the application.
+// tableModules reads the application's modules from their table.
 type tableModules struct{ table *kv.Map }
 
 // Version implements api.ModuleSource. There is only one version.
@@ -231,7 +233,7 @@ func (m *recordedInferences) Infer(context.Context, string, []byte) (answer []by
 	return answer, nil
 }
 
-// recordLog keeps the script's output.
+// recordLog adds the script's output to the report.
 func (r *Run) recordLog(level slog.Level, tag, msg string) {
 	if tag == "app" && len(r.Console) < js.MaxLines {
 		r.Console = append(r.Console, Line{Time: time.Now(), Level: LevelName(level), Text: msg})

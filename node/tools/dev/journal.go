@@ -1,4 +1,4 @@
-// journal.go keeps the write requests of a development service by transaction id, so that they can
+// journal.go stores the write requests of a development service by transaction id, so that they can
 // run again: a ledger has the writes of a transaction, but not its request.
 //
 // It has two files of bounded size. When the newer one is full, the older one is deleted.
@@ -51,7 +51,7 @@ func (j *Journal) openFile() (err error) {
 	return err
 }
 
-// Add keeps an event if it has a transaction.
+// Add stores an event if it has a transaction.
 func (j *Journal) Add(e *Event) error {
 	if e.TxID == "" || e.Call == nil {
 		return nil

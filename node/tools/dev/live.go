@@ -1,5 +1,5 @@
 // Package dev is the developer's view of a running development service. It shows the requests that
-// nodes report, in a terminal and on a page, and keeps those that wrote. It proposes the
+// nodes report, in a terminal and on a page, and stores those that wrote. It proposes the
 // application again when its folder changed, and runs a transaction again from the ledger.
 package dev
 
@@ -106,7 +106,7 @@ func Maps(dir string, b *bundle.Bundle) *sourcemap.Files {
 	return sourcemap.Load(dir, sources)
 }
 
-// Follow is for sandbox.Options.Observe: it prints and keeps a node's events.
+// Follow is for sandbox.Options.Observe: it prints and stores a node's events.
 func (l *Live) Follow(n *sandbox.Node, events io.Reader) {
 	j, err := Create(n.Dir, DefaultBytes)
 	if err != nil {

@@ -29,12 +29,12 @@ type Models struct {
 	remark     func(format string, args ...any)
 
 	// All three are by the model's name.
-	seen     map[string]string // the stamps of the last look
+	seen     map[string]string // the stamps of the last poll
 	handled  map[string]string // the stamps of the files that were last deployed or refused
 	deployed map[string]string // digests
 }
 
-// NewModels watches a folder, which need not exist. The first Look deploys its files.
+// NewModels watches a folder, which need not exist. The first Poll deploys its files.
 func NewModels(dir string, consortium Consortium, remark func(string, ...any)) *Models {
 	return &Models{
 		dir, consortium, remark, modelStamps(dir), map[string]string{}, map[string]string{},
@@ -55,7 +55,7 @@ func modelStamps(dir string) map[string]string {
 }
 
 // Look deploys files that changed, and removes the models of files that are gone. It waits until
-// the folder is the same in two looks, since a program may still be writing.
+// the folder is the same in two polls, since a program may still be writing.
 func (m *Models) Look(ctx context.Context) {
 	before := m.seen
 	if m.seen = modelStamps(m.dir); !maps.Equal(before, m.seen) {

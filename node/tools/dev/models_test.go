@@ -13,7 +13,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// fakeConsortium note what they are asked, and refuse files that say "bad".
+// fakeConsortium records its calls, and refuses files that say "bad".
 type fakeConsortium struct{ calls []string }
 
 func (v *fakeConsortium) MemberIDs() []string { return nil }

@@ -73,7 +73,7 @@ func (p *Page) callTable() map[string]webui.Call {
 	}
 }
 
-// callWithArgs reads the arguments of a method.
+// callWithArgs makes a call that decodes the arguments of a method.
 func callWithArgs[A, R any](f func(context.Context, A) (R, error)) webui.Call {
 	return func(ctx context.Context, text json.RawMessage) (any, error) {
 		var args A
@@ -219,7 +219,7 @@ type pageRequest struct {
 	Body    string            `json:"body"`
 }
 
-// pageResponse is the answer to it.
+// pageResponse is the service's response to a pageRequest.
 type pageResponse struct {
 	Status  int               `json:"status"`
 	Headers map[string]string `json:"headers"`

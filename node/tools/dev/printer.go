@@ -1,4 +1,4 @@
-// show.go prints the events of a development service for the author of its application: console
+// printer.go prints the events of a development service for the author of its application: console
 // output, exceptions with lines of the original sources, and their requests.
 
 package dev
@@ -51,7 +51,7 @@ func NewPrinter(w io.Writer, quiet bool) *Printer {
 // Maps sets the source maps of the present application.
 func (p *Printer) Maps(f *sourcemap.Files) { p.maps.Store(f) }
 
-// Source translates the places in a text to the original sources.
+// Source translates the positions in a text to the original sources.
 func (p *Printer) Source(text string) string { return p.maps.Load().Trace(text) }
 
 // Event prints a request soon, and never waits.
@@ -104,7 +104,7 @@ const (
 )
 
 // Text renders an event for a terminal: the printed lines, the exception, and the request with its
-// answer.
+// response.
 func Text(e *Event, maps *sourcemap.Files, quiet bool) string {
 	var b strings.Builder
 	where := e.Method + " " + cmp.Or(e.Route, e.Path)
@@ -148,7 +148,7 @@ func formatFailure(f *Failure, maps *sourcemap.Files) string {
 	return maps.Trace(text)
 }
 
-// formatResponse renders the client's answer, and the transaction of the request.
+// formatResponse renders the response to the client, and the transaction of the request.
 func formatResponse(e *Event) string {
 	var parts []string
 	if e.TxID != "" {

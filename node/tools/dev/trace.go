@@ -22,7 +22,7 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// Event is one request to the application, with its answer.
+// Event is one request to the application, with its response.
 type Event struct {
 	Time   time.Time `json:"time"`
 	Method string    `json:"method"`

@@ -9,26 +9,30 @@ import (
 	"concordat/js-apps/bundle"
 )
 
-// Patience, in looks. An editor or a compiler writes files one after another, and a compiler may
-// empty its folder first. A readable application must stay unchanged for one look, an unreadable
-// one for several.
+// How many polls a folder must stay unchanged. An editor or a compiler writes files one after
+// another, and a compiler may empty its folder first. A readable application must stay unchanged
+// for one poll, an unreadable one for several.
 const (
 	stablePolls = 1
 	brokenPolls = 4
 )
 
 // Watcher compares the content of a folder with the deployed application.
+//
+// The folder's state is unhandled at first, and whenever its stamp changes. It is built after
+// stablePolls polls with the same stamp and, if that fails, again after brokenPolls. Then it is
+// handled until the stamp changes, so each state gives at most one Step.
 type Watcher struct {
 	stamp     func() string
 	build     func() (*bundle.Bundle, error)
 	deployed  *bundle.Bundle
-	lastStamp string // the stamp of the last look
-	polls     int    // number of further looks with the same stamp
+	lastStamp string // the stamp of the last poll
+	polls     int    // number of further polls with the same stamp
 	unhandled bool   // the present stamp is not handled yet
 	diverged  bool   // the folder differed from the deployed application when it was last handled
 }
 
-// Step is the action after a look.
+// Step is the action after a poll.
 type Step struct {
 	// Bundle is the one to propose. It is nil if the folder equals the deployed application again,
 	// or with Err.
@@ -106,7 +110,7 @@ func Changes(old, now *bundle.Bundle) []string {
 	return list
 }
 
-// compareModuleNames compares the names at two places; a finished list comes last.
+// compareModuleNames compares the names at two indexes; a finished list comes last.
 func compareModuleNames(old, now *bundle.Bundle, i, j int) int {
 	switch {
 	case i == len(old.Modules):

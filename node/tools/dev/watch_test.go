@@ -42,7 +42,7 @@ func (f *fakeFolder) stamp() string {
 	return f.b.Hash()
 }
 
-// pollUntilStep looks until there is something to do, at most ten times.
+// pollUntilStep polls until there is something to do, at most ten times.
 func pollUntilStep(t *testing.T, w *dev.Watcher) (s dev.Step, polls int) {
 	t.Helper()
 	for polls = 1; polls <= 10; polls++ {
@@ -100,7 +100,7 @@ func TestWatcher(t *testing.T) {
 	}
 }
 
-// While every look sees another state, nothing is proposed.
+// While every poll sees another state, nothing is proposed.
 func TestHalfWrittenFiles(t *testing.T) {
 	first := app("a.js=")
 	f := &fakeFolder{b: first}

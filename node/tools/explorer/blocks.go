@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/base/sha"
 )
 
-// A block ends at this many entries or bytes. A question looks at maxBlocks before it answers.
+// A block ends at this many entries or bytes. A call reads at most maxBlocks for one page.
 const (
 	blockEntries = 256
 	blockBytes   = 1 << 20
@@ -29,13 +29,13 @@ type entryBlock struct {
 	leaves       ledger.Digest // over those of its entries
 }
 
-// blockList are all entries that the audit read, in order.
+// blockList has all entries that the audit read, in order.
 type blockList []entryBlock
 
 // blockBuilder makes blocks of entries.
 type blockBuilder struct {
 	blocks blockList
-	leaves []byte // of the last block, until it is sealed
+	leaves []byte // of the last block, until it is finished
 }
 
 // addEntry adds an entry that comes after all others.
@@ -97,7 +97,7 @@ func (b *entryBlock) readBytes() ([]byte, error) {
 	return raw, err
 }
 
-// readVerifiedEntries returns those of the block if they are what was audited, nil for an
+// readVerifiedEntries returns the entries of the block if they are what was audited, nil for an
 // unreadable one.
 func (b *entryBlock) readVerifiedEntries() (list []*ledger.Entry, err error) {
 	raw, err := b.readBytes()

@@ -10,8 +10,8 @@ import (
 	"concordat/ledger"
 )
 
-// Calls are the questions of the pages, by name. Each takes JSON and returns a value that becomes
-// JSON. The same table answers pages in this program and in a browser alone.
+// Calls returns the calls of the pages, by name. Each takes JSON and returns a value that becomes
+// JSON. The same table serves pages in this program and in a browser alone.
 func (x *Explorer) Calls() map[string]callFunc {
 	return map[string]callFunc{
 		"overview": func(context.Context, json.RawMessage) (any, error) { return x.Overview(), nil },
@@ -28,7 +28,7 @@ func (x *Explorer) Calls() map[string]callFunc {
 	}
 }
 
-// callFunc answers JSON with a value that becomes JSON.
+// callFunc takes JSON and returns a value that becomes JSON.
 type callFunc = func(context.Context, json.RawMessage) (any, error)
 
 func callWithArgs[A any](f func(context.Context, A) (any, error)) callFunc {
@@ -41,7 +41,7 @@ func callWithArgs[A any](f func(context.Context, A) (any, error)) callFunc {
 	}
 }
 
-// callWithTxID is a question about one transaction.
+// callWithTxID makes a call about one transaction.
 func callWithTxID(f func(context.Context, ledger.TxID) (*Transaction, error)) callFunc {
 	return callWithArgs(func(ctx context.Context, id string) (any, error) {
 		at, err := ledger.ParseTxID(id)

@@ -15,7 +15,7 @@ type dayRange struct {
 	first, last ledger.Seqno
 }
 
-// dayIndex are those of all proven signatures, in the order of the ledger.
+// dayIndex has the days of all proven signatures, in the order of the ledger.
 type dayIndex []dayRange
 
 func (all *dayIndex) addSignature(seqno ledger.Seqno, at time.Time) {

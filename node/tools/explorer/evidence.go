@@ -49,8 +49,8 @@ func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {
 	return out, nil
 }
 
-// Snapshot verifies a snapshot file, by its receipt and by the transaction in the ledger that
-// vouches for it. name is that of the file.
+// Snapshot verifies a snapshot file, by its receipt and by the transaction in the ledger that has
+// its digest. name is that of the file.
 func (x *Explorer) Snapshot(ctx context.Context, name string, b []byte) (*Evidence, error) {
 	n, ok := snapshot.ParseName(name)
 	if !ok {

@@ -3,7 +3,7 @@
 // page shows. Its answers are values that become JSON.
 //
 // It knows neither HTTP nor browsers, and compiles for both. It reads only files, starts no
-// goroutine that outlives a call, and never changes after Open, so that any goroutine may ask.
+// goroutine that outlives a call, and never changes after Open, so that any goroutine may call it.
 //
 // It takes no keys, so that private tables never reach a browser.
 //

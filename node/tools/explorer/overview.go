@@ -80,7 +80,7 @@ func formatTxID(t ledger.TxID) string {
 	return t.String()
 }
 
-// listUnproven says what the verdict leaves open.
+// listUnproven says what the verdict does not prove.
 func (x *Explorer) listUnproven() []string {
 	r := x.report
 	var list []string

@@ -17,7 +17,7 @@ const (
 	maxText    = 16 << 10 // bytes of one key, value or difference
 )
 
-// renderLimits bound the rows of an answer, and the bytes of each.
+// renderLimits bounds the rows of an answer, and the bytes of each.
 type renderLimits struct{ rows, bytes int }
 
 // renderChanges makes the text of all changes, and says what the answer leaves out.

@@ -13,7 +13,7 @@ type Overview struct {
 	// Verdicts are those on all entries, in order.
 	Verdicts []Stretch `json:"verdicts"`
 	More     int       `json:"more_findings,omitempty"`
-	// Open is what the verdict does not tell.
+	// Open is what the verdict does not prove.
 	Open       []string `json:"not_proven"`
 	Service    string   `json:"service_id"`
 	Status     string   `json:"service_status"`
@@ -39,7 +39,7 @@ type Cause struct {
 	Consequences []Finding `json:"consequences,omitempty"`
 }
 
-// Finding is one thing that is wrong, with its place.
+// Finding is one thing that is wrong, with its position.
 type Finding struct {
 	Severity string `json:"severity"`
 	Kind     string `json:"kind"`
@@ -82,7 +82,7 @@ func (q *Query) pageSize() int {
 }
 
 // Page is a part of a list. Next is where the next one begins, 0 at the end. A page may be empty
-// and have a next one, because a question looks at a limited part of the ledger.
+// and have a next one, because a call reads a limited part of the ledger.
 type Page[T any] struct {
 	Items []T    `json:"items"`
 	Next  uint64 `json:"next,omitempty"`

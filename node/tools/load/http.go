@@ -17,9 +17,9 @@ type HTTP struct {
 	net.Conn
 	// Next returns the next complete request. Only Send needs it.
 	Next func() []byte
-	// Check checks answers with a status of 2xx. Nil accepts them all.
+	// Check checks responses with a status of 2xx. Nil accepts them all.
 	Check func(*Answer) error
-	// Keep names a header. Answers keep its value.
+	// Keep names a header whose value each response captures.
 	Keep string
 
 	r   *bufio.Reader
@@ -29,7 +29,7 @@ type HTTP struct {
 // Answer is one response. It is valid until the next one is read.
 type Answer struct {
 	Status int
-	Kept   []byte // value of the header that Keep names
+	Kept   []byte // value of the header that CaptureHeader names
 	Body   []byte
 }
 

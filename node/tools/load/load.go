@@ -1,4 +1,4 @@
-// Package load sends load to a server and measures the times of its answers: closed loop, with
+// Package load sends load to a server and measures the latency of its responses: closed loop, with
 // requests pipelined, and open loop. It does not know the content of the requests, so that servers
 // with different protocols are measured in the same way.
 package load
@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// Caller is one connection. Answers come in the order of the requests.
+// Caller is one connection. Responses come in the order of the requests.
 type Caller interface {
 	// Send queues the next request. Flush sends the queued ones.
 	Send() error
 	Flush() error
-	// Receive waits for the next answer. refused means that the server works but wants less load.
+	// Receive waits for the next response. refused means that the server works but wants less load.
 	// All other failures are errors.
 	Receive() (refused bool, err error)
 	Close() error
@@ -22,15 +22,15 @@ type Caller interface {
 
 // Sample has the measurements of one run.
 type Sample struct {
-	Times   []time.Duration // of answers, from the moment when the request was due
+	Times   []time.Duration // of responses, from the moment when the request was due
 	Refused int
 	Took    time.Duration
 }
 
-// PerSecond returns the rate of answers that were not refusals.
+// PerSecond returns the rate of responses that were not refusals.
 func (s *Sample) PerSecond() float64 { return float64(len(s.Times)) / s.Took.Seconds() }
 
-// Percentile returns the time within which this percentage of the answers came, in microseconds.
+// Percentile returns the time within which this percentage of the responses came, in microseconds.
 func (s *Sample) Percentile(p float64) float64 { return Percentile(s.Times, p) }
 
 // Percentile sorts times and returns one of them in microseconds, 0 if there are none.
@@ -43,8 +43,8 @@ func Percentile(times []time.Duration, p float64) float64 {
 }
 
 // Closed keeps depth requests in flight on every connection until the time is up, and then waits
-// for the last answers. It measures how fast a server can be. It does not show what clients notice
-// when a server stops for a while.
+// for the last responses. It measures how fast a server can be. It does not show what clients
+// notice when a server stops for a while.
 func Closed(callers []Caller, depth int, duration time.Duration) (Sample, error) {
 	deadline := time.Now().Add(duration)
 	return runCallers(callers, func(_ int, c Caller, s *Sample) error {
@@ -68,7 +68,7 @@ func Closed(callers []Caller, depth int, duration time.Duration) (Sample, error)
 	})
 }
 
-// Open sends rate requests a second, evenly, whatever the answers are. A request may have to wait
+// Open sends rate requests a second, evenly, whatever the responses are. A request may have to wait
 // because the one before it on its connection is still unanswered. Its time counts from the moment
 // when it was due, which corrects coordinated omission. If the rate is too high for the server,
 // times grow with the run.

@@ -52,8 +52,8 @@ func startKeyServer(t *testing.T) *keyServer {
 	return s
 }
 
-// Keys are kept for a day and no longer. A token with an unknown key causes a new request, but not
-// every such token does.
+// Keys are cached for a day and no longer. A token with an unknown key causes a new request, but
+// not every such token does.
 func TestIssuerKeysAreCached(t *testing.T) {
 	s, now, dir := startKeyServer(t), time.Now(), t.TempDir()
 	f := newFetcher(dir)

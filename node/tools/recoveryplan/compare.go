@@ -137,7 +137,7 @@ func (p *Plan) suggestRepairs() {
 
 // sameLedger reports whether a damaged copy and another one are of the same ledger. File names do
 // not show that. So it compares the signed roots at a signature that both have: at the end of their
-// common part, or at the end of the good part of the damaged copy.
+// common part, or at the end of the verified part of the damaged copy.
 func (c *Copy) sameLedger(other *Copy) bool {
 	return slices.ContainsFunc([]ledger.Seqno{c.Committed, c.LastSigned.Seqno},
 		func(at ledger.Seqno) bool {
@@ -183,8 +183,8 @@ func fileDigest(name string) ([]byte, error) {
 	return h.Sum(nil), err
 }
 
-// verifiedChunkPath returns the path of a committed file in the good part of a copy, "" if there is
-// none.
+// verifiedChunkPath returns the path of a committed file in the verified part of a copy, "" if
+// there is none.
 func (c *Copy) verifiedChunkPath(name string) string {
 	n, ok := chunk.ParseName(name)
 	if !ok {

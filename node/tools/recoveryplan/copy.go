@@ -25,7 +25,7 @@ type Copy struct {
 	Dir    string `json:"dir"`    // the folder that the operator named
 	Ledger string `json:"ledger"` // the folder with the chunks
 	// Usable is true if a recovery would begin. Otherwise Reason says why not. If a file is the
-	// reason, File and Offset name the place.
+	// reason, File and Offset name the position.
 	Usable bool   `json:"usable"`
 	Reason string `json:"reason,omitempty"`
 	File   string `json:"file,omitempty"`
@@ -41,8 +41,8 @@ type Copy struct {
 	// the last good signature. Root is the signed root there.
 	LastSigned ledger.TxID   `json:"-"`
 	Root       ledger.Digest `json:"-"`
-	// Dropped is the number of entries after LastSigned. Torn is the place of an entry that was cut
-	// off.
+	// Dropped is the number of entries after LastSigned. Torn is the position of an entry that was
+	// cut off.
 	Dropped uint64 `json:"dropped"`
 	Torn    string `json:"torn,omitempty"`
 	// Unfinished has the files of a recovery that did not end. The next recovery sets them aside.
@@ -68,7 +68,7 @@ type Copy struct {
 	// Alone is true if there is no ledger. A recovery then goes on after the newest snapshot.
 	Alone bool `json:"snapshot_alone,omitempty"`
 
-	// Services are those of the ledger. Left is what the other files in its folder show.
+	// Services are those of the ledger. Leftovers is what the other files in its folder show.
 	Services lineage.Lineage   `json:"-"`
 	Left     lineage.Leftovers `json:"-"`
 

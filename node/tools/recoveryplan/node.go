@@ -120,7 +120,7 @@ func (r *rehearsalRun) prepareNodeDir() error {
 		"output_files": map[string]any{
 			"pid_file": "node.pid", "rpc_addresses_file": "rpc_addresses.json",
 		},
-		"jwt": map[string]any{"key_refresh_interval": "1000h"}, // asks no token issuer
+		"jwt": map[string]any{"key_refresh_interval": "1000h"}, // contacts no token issuer
 	}, "", "  ")
 	if err != nil {
 		return err

@@ -1,6 +1,6 @@
 // Package recoveryplan helps an operator to prepare the recovery of a service. Survey examines
 // copies of the ledger. It says which copy to recover from, what would be lost and what is needed.
-// Run tries a whole recovery on a copy.
+// Rehearse tries a whole recovery on a copy.
 //
 // Neither changes anything in the folders. A survey reads a copy with the same code as a recovery
 // (node/recovery/public), so it finds the same faults.
@@ -181,7 +181,7 @@ func (p *Plan) addWarnings(o *Options) {
 	}
 }
 
-// warnOfRoot holds the best copy against what a follower verified.
+// warnOfRoot compares the best copy with what a follower verified.
 func (p *Plan) warnOfRoot(c *Copy, r *witness.Root) {
 	who := "a follower"
 	if r.Member != "" {

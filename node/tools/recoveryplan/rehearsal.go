@@ -28,7 +28,7 @@ import (
 // report names the failed step.
 var ErrFailed = errors.New("the rehearsal failed")
 
-// Options says what to rehearse, and with which members.
+// Rehearsal says what to rehearse, and with which members.
 type Rehearsal struct {
 	// Dir is the folder of the copy. Survey has the options for its survey.
 	Dir    string
@@ -88,7 +88,7 @@ type rehearsalRun struct {
 	node        *nodeProcess
 }
 
-// rehearsalStep is one step of a rehearsal. If it returns left, it was not fully rehearsed, and
+// rehearsalStep is one step of a rehearsal. If it returns skipped, it was not fully rehearsed, and
 // text says why. Then all later steps are left out, too.
 type rehearsalStep struct {
 	name string

@@ -80,7 +80,7 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 }
 
 // discoverNodes finds the nodes of the workspace. Another process started them, so a node counts as
-// alive if its address answers.
+// alive if its address accepts connections.
 func (s *Sandbox) discoverNodes() error {
 	entries, err := os.ReadDir(s.opts.Workspace)
 	if err != nil {

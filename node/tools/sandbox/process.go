@@ -302,8 +302,8 @@ func (s *Sandbox) logHint(n *Node) string {
 	return ": " + name + "\n  " + line
 }
 
-// Standing counts the voting nodes, and how many of them can be reached. It asks any live node for
-// the voters.
+// Standing counts the voting nodes, and how many of them can be reached. It fetches the voters from
+// any live node.
 func (s *Sandbox) Standing(ctx context.Context) (voters, reached int, err error) {
 	var group []Member
 	err = errors.New("no node of the service is running")

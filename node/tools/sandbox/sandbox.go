@@ -27,7 +27,7 @@ const approveBallot = "export function vote(proposal, proposerId) { return true;
 // MaxNodes is the largest number of nodes in a sandbox.
 const MaxNodes = 7
 
-// Limits of a start, for each node.
+// Timeouts for each node, and the interval of polling.
 const (
 	startTimeout = 30 * time.Second
 	// enclaveStartTimeout is longer, since EGo first adds each page of the enclave's memory.

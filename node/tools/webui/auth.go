@@ -16,6 +16,9 @@ var (
 
 // authenticator decides who may call. The code in an address works once, and the page that shows it
 // gets a key. Cookies would not do: all ports of a host share them.
+//
+// A code is current until it is exchanged for a key or a newer one is issued, and then spent. At
+// most one code is current. A key expires idleTimeout after its last use. mu guards both.
 type authenticator struct {
 	now func() time.Time
 
@@ -54,7 +57,7 @@ func (a *authenticator) exchangeCode(code string) (key string, err error) {
 	return key, nil
 }
 
-// checkKey accepts a key that was used lately. use says whether this counts as a use.
+// checkKey accepts a key that was used within idleTimeout. use says whether this counts as a use.
 func (a *authenticator) checkKey(key string, use bool) error {
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -17,7 +17,7 @@ import (
 	"time"
 )
 
-// Call answers a page. It gets JSON and returns what is sent as JSON.
+// Call handles a request of a page. It gets JSON and returns what is sent as JSON.
 type Call func(ctx context.Context, args json.RawMessage) (any, error)
 
 // Options describe what is served.
@@ -29,8 +29,8 @@ type Options struct {
 	Calls map[string]Call
 	// Notice tells the person at the terminal what happened; it may be nil.
 	Notice func(text string)
-	// Attended ends the access of a page that only asks by itself, while its person is away. Pages
-	// that sign need this; those that people only watch do not.
+	// Attended ends the access of a page that only refreshes itself, while its person is away.
+	// Pages that sign need this; those that people only watch do not.
 	Attended bool
 }
 
@@ -53,7 +53,7 @@ type Server struct {
 	auth     *authenticator
 }
 
-// Listen opens the port. Serve answers at it.
+// Listen opens the port. Serve accepts requests at it.
 func Listen(o Options) (*Server, error) {
 	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(o.Port)))
 	if err != nil {
@@ -67,7 +67,7 @@ func (s *Server) Address() string {
 	return fmt.Sprintf("http://%s/#enter=%s", s.listener.Addr(), s.auth.issueCode())
 }
 
-// Serve answers until the context ends.
+// Serve handles requests until the context ends.
 func (s *Server) Serve(ctx context.Context) error {
 	server := &http.Server{
 		Handler: s.newHandler(), ReadHeaderTimeout: headerTimeout,

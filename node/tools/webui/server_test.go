@@ -170,8 +170,8 @@ func TestResponses(t *testing.T) {
 	}
 }
 
-// TestUnattendedCallsDoNotRenewTheKey: pages refresh themselves every few seconds, also in an empty
-// room.
+// TestUnattendedCallsDoNotRenewTheKey: pages refresh themselves every few seconds, also when their
+// user is away.
 func TestUnattendedCallsDoNotRenewTheKey(t *testing.T) {
 	for attended, want := range map[bool]int{true: 401, false: 200} {
 		p := openPages(t)

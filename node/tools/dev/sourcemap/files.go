@@ -124,7 +124,7 @@ func decodeDataURL(link string) ([]byte, error) {
 	return []byte(text), err
 }
 
-// Find returns the source position of a place in a module. The module has its name from traces
+// Find returns the source position of a position in a module. The module has its name from traces
 // ("/dir/file.js"). The path of the source begins with the application's folder.
 func (f *Files) Find(module string, line, column int) (Position, bool) {
 	if f == nil {
@@ -162,11 +162,11 @@ func (f *Files) moduleFile(name string) string {
 	return f.file[name]
 }
 
-// tracePosition matches the engine's text for the place of a frame or a syntax error.
+// tracePosition matches the engine's text for the position of a frame or a syntax error.
 var tracePosition = regexp.MustCompile(`(/[^\s():]+):(\d+)(?::(\d+))?`)
 
-// Trace translates the places in a stack trace, or in any other text: to the source, or else to the
-// module's own file.
+// Trace translates the positions in a stack trace, or in any other text: to the source, or else to
+// the module's own file.
 func (f *Files) Trace(text string) string {
 	return tracePosition.ReplaceAllStringFunc(text, func(found string) string {
 		part := tracePosition.FindStringSubmatch(found)

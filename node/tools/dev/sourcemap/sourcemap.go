@@ -1,4 +1,4 @@
-// Package sourcemap finds the original source line for a place in a compiled module. It reads
+// Package sourcemap finds the original source line for a position in a compiled module. It reads
 // source maps of version 3 (ECMA-426), as tsc, rollup and esbuild write them, and translates the
 // engine's stack traces with them.
 //
@@ -22,7 +22,7 @@ const (
 	maxSections = 1024
 )
 
-// Position is a place in a source; line and column count from 1.
+// Position is a position in a source; line and column count from 1.
 type Position struct {
 	Source       string
 	Line, Column int
@@ -32,11 +32,11 @@ type Position struct {
 type Map struct {
 	sources   []string
 	nameBytes int       // size of the sources' names
-	segments  []segment // ordered by the generated place
+	segments  []segment // ordered by the generated position
 }
 
-// segment maps a generated place to an original one; all numbers count from 0. Source is -1 if the
-// map says that there is no source.
+// segment maps a generated position to an original one; all numbers count from 0. Source is -1 if
+// the map says that there is no source.
 type segment struct {
 	line, column             int32
 	source                   int32
@@ -212,8 +212,8 @@ func decodeVLQ(text string, i int) (n, next int, err error) {
 	return n >> 1, i, nil
 }
 
-// Find returns the source position of a place in the compiled module. Line and column count from 1.
-// Column 0 means unknown, and finds the first mapping of the line.
+// Find returns the source position of a position in the compiled module. Line and column count from
+// 1. Column 0 means unknown, and finds the first mapping of the line.
 func (m *Map) Find(line, column int) (Position, bool) {
 	if line < 1 || column < 0 {
 		return Position{}, false
@@ -227,7 +227,7 @@ func (m *Map) Find(line, column int) (Position, bool) {
 		}
 		return int(a.column) - int(b.column)
 	})
-	if !exact && column > 0 { // the mapping before the place
+	if !exact && column > 0 { // the mapping before the position
 		if i--; i < 0 {
 			return Position{}, false
 		}

@@ -24,8 +24,8 @@ func sources(t *testing.T, app string) map[string]string {
 	return m
 }
 
-// An exception in TypeScript is found at its original place, compiled by tsc with map files and by
-// esbuild to one line with an inline map.
+// An exception in TypeScript is found at its original position, compiled by tsc with map files and
+// by esbuild to one line with an inline map.
 func TestTracesOfTheEngine(t *testing.T) {
 	for app, functions := range map[string][2]string{
 		"testdata/shop": {"take", "order"}, "testdata/minified": {"take", "c"},
