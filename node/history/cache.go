@@ -296,8 +296,8 @@ func (c *Cache) completeSlice(r *rangeRequest, txs []*Transaction, covers []fetc
 	}
 	if err == nil {
 		c.retainSlice(r, txs, covers)
-		if share := c.cfg.SoftLimit / maxFetches; r.txBytes+r.signatureBytes > share && len(r.txs) >
-			1 {
+		share := c.cfg.SoftLimit / maxFetches
+		if r.txBytes+r.signatureBytes > share && len(r.txs) > 1 {
 			err = fmt.Errorf("%w: %d transactions hold more than %d bytes: ask for a smaller range, or raise historical_cache_soft_limit, of which this is a quarter",
 				errRangeTooLarge, r.last-r.first+1, share)
 		}

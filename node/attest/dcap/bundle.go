@@ -55,11 +55,13 @@ func parseBundle(b []byte) (*Set, error) {
 			ErrCollateral)
 	}
 	return &Set{
-		TCBInfo: trimNUL(item[itemTCBInfo]), TCBInfoChain: trimNUL(item[itemTCBInfoChain]),
+		TCBInfo:         trimNUL(item[itemTCBInfo]),
+		TCBInfoChain:    trimNUL(item[itemTCBInfoChain]),
 		QEIdentity:      trimNUL(item[itemQEIdentity]),
 		QEIdentityChain: trimNUL(item[itemQEIdentityChain]),
-		PCKCRL:          trimNUL(item[itemPCKCRL]), PCKCRLChain: trimNUL(item[itemPCKCRLChain]),
-		RootCRL: trimNUL(item[itemRootCRL]),
+		PCKCRL:          trimNUL(item[itemPCKCRL]),
+		PCKCRLChain:     trimNUL(item[itemPCKCRLChain]),
+		RootCRL:         trimNUL(item[itemRootCRL]),
 	}, nil
 }
 

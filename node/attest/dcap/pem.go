@@ -18,8 +18,8 @@ func decodeStrictPEM(text []byte, kind string, maxBlocks int) ([][]byte, error) 
 		return nil, fmt.Errorf("%d bytes of PEM, at most %d", len(text), MaxText)
 	}
 	var blocks [][]byte
-	for rest := trimNewlines(bytes.TrimSuffix(text, []byte{0})); len(rest) >
-		0; rest = trimNewlines(rest) {
+	text = bytes.TrimSuffix(text, []byte{0})
+	for rest := trimNewlines(text); len(rest) > 0; rest = trimNewlines(rest) {
 		body, found := bytes.CutPrefix(rest, []byte("-----BEGIN "+kind+"-----"))
 		body, after, ended := bytes.Cut(body, []byte("-----END "+kind+"-----"))
 		if !found || !ended || len(blocks) == maxBlocks {

@@ -75,8 +75,8 @@ func (c *componentSVNs) UnmarshalJSON(b []byte) error {
 			lists.SGX = append(lists.SGX, component{&svn})
 		}
 	}
-	if lists.PCE == nil || len(lists.SGX) != componentCount || lists.TDX != nil && len(lists.TDX) !=
-		componentCount {
+	if lists.PCE == nil || len(lists.SGX) != componentCount ||
+		lists.TDX != nil && len(lists.TDX) != componentCount {
 		return errors.New("a level does not name all versions")
 	}
 	c.pce = *lists.PCE

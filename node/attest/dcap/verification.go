@@ -72,8 +72,8 @@ func (v *verification) verifyCollateral(set *Set) error {
 	if err != nil {
 		return err
 	}
-	if err := v.checkDocument("the quoting enclave's identity", signer, identity.Window); err !=
-		nil {
+	if err := v.checkDocument("the quoting enclave's identity", signer,
+		identity.Window); err != nil {
 		return err
 	}
 	level, err := info.Judge(v.platform, v.quote.TD)

@@ -129,9 +129,8 @@ func (f *Fetcher) fetchCached(ctx context.Context, q request) (*response, error)
 		if cached == nil || q.unsigned {
 			return nil, err
 		}
-		f.logWarning("a collateral server does not answer: using its last answer", "url",
-			q.redactedURL(),
-			"from", cached.At, "err", err)
+		f.logWarning("a collateral server does not answer: using its last answer",
+			"url", q.redactedURL(), "from", cached.At, "err", err)
 		return cached, nil
 	}
 	if err := f.writeCacheFile(a); err != nil {
@@ -213,8 +212,8 @@ func (f *Fetcher) fetchOnce(ctx context.Context, q request) (*response, error) {
 	case status == http.StatusTooManyRequests ||
 		status == http.StatusServiceUnavailable && resp.Header.Get("Retry-After") != "":
 		return nil, &busyError{
-			url: q.redactedURL(), retryAfter: parseRetryAfter(resp.Header.Get("Retry-After"),
-				f.Now()),
+			url:        q.redactedURL(),
+			retryAfter: parseRetryAfter(resp.Header.Get("Retry-After"), f.Now()),
 		}
 	case status >= 500:
 		return nil, fmt.Errorf("GET %s: %s", q.redactedURL(), resp.Status)

@@ -143,8 +143,8 @@ func TestLegacyAndNewUVMHeaders(t *testing.T) {
 	if err != nil || c.SVN != "104" || c.Feed != "feed" || c.DID != did {
 		t.Fatalf("%+v, %v", c, err)
 	}
-	if _, err := snp.Verify(s.sign(t, s.claimsHeader(did), []byte{1, 3}), []byte{1, 2}); err ==
-		nil {
+	if _, err := snp.Verify(s.sign(t, s.claimsHeader(did), []byte{1, 3}),
+		[]byte{1, 2}); err == nil {
 		t.Error("a newer endorsement of another machine is accepted")
 	}
 	if _, err := snp.Verify(s.sign(t, s.claimsHeader(did), nil), nil); err == nil {

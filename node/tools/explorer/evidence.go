@@ -11,8 +11,8 @@ import (
 )
 
 // uncheckedSentence is the best that can be said of evidence without the service's certificate.
-const uncheckedSentence = "It agrees with this ledger. Whose both are was not checked: anybody can write " +
-	"such a pair."
+const uncheckedSentence = "It agrees with this ledger. Whose both are was not checked: " +
+	"anybody can write such a pair."
 
 // Receipt verifies a receipt, and looks for its transaction in the ledger.
 func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {

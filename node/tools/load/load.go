@@ -76,8 +76,8 @@ func Open(callers []Caller, rate float64, duration time.Duration) (Sample, error
 	started := time.Now()
 	interval := time.Duration(float64(time.Second) / rate)
 	return runCallers(callers, func(i int, c Caller, s *Sample) error {
-		for due := time.Duration(i) * interval; due < duration; due += time.Duration(len(callers)) *
-			interval {
+		stride := time.Duration(len(callers)) * interval
+		for due := time.Duration(i) * interval; due < duration; due += stride {
 			at := started.Add(due)
 			time.Sleep(time.Until(at))
 			if err := c.Send(); err != nil {
