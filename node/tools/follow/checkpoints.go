@@ -33,49 +33,52 @@ func (f *Follower) addCheckpoints(list ...witness.Checkpoint) {
 		func(c witness.Checkpoint) bool { return !c.Valid() })
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.checkpoints = witness.MergeCheckpoints(f.mu.checkpoints, list...)
+	f.mu.loadCheckpoints = witness.MergeCheckpoints(f.mu.loadCheckpoints, list...)
 }
 
-// keepCheckpoints drops those of some checkpoints that are no longer pending.
-func (f *Follower) keepCheckpoints(of, pending []witness.Checkpoint) {
+// pruneCheckpoints drops those of some checkpoints that are no longer pending.
+func (f *Follower) pruneCheckpoints(of, pending []witness.Checkpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	ended := func(c witness.Checkpoint) bool {
 		return slices.Contains(of, c) && !slices.Contains(pending, c)
 	}
-	f.mu.checkpoints = slices.DeleteFunc(slices.Clone(f.mu.checkpoints), ended)
+	f.mu.loadCheckpoints = slices.DeleteFunc(slices.Clone(f.mu.loadCheckpoints), ended)
 }
 
-// checkpoints returns a list that does not change.
-func (f *Follower) checkpoints() []witness.Checkpoint {
+// loadCheckpoints returns a list that does not change.
+func (f *Follower) loadCheckpoints() []witness.Checkpoint {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.mu.checkpoints
+	return f.mu.loadCheckpoints
 }
 
-// noteClaim makes a checkpoint of what a node of an open service has committed, if that is a
+// checkpointClaim makes a checkpoint of what a node of an open service has committed, if that is a
 // recovered service which the follower does not follow, or its own one while it is stuck. It takes
 // the node's word: whatever keeps the follower from verifying must not keep it from remembering.
-func (f *Follower) noteClaim(ctx context.Context, v *view, s *source, claim Claim, stuck bool) {
+func (f *Follower) checkpointClaim(ctx context.Context, v *verifiedView, s *trackedSource,
+	claim Claim, stuck bool) {
 	id := keyID(claim.Service)
-	successor := !v.knows(claim.Service) && claim.Began.Seqno > 1
-	behind := stuck && id == keyID(v.trusted()) && claim.Commit.Seqno > v.last()
-	if !claim.Open || v.last() == 0 || claim.Commit == s.noted || !successor && !behind {
+	successor := !v.knowsService(claim.Service) && claim.Began.Seqno > 1
+	behind := stuck && id == keyID(v.trustedCert()) && claim.Commit.Seqno > v.headSeqno()
+	if !claim.Open || v.headSeqno() == 0 || claim.Commit == s.checkpointed || !successor &&
+		!behind {
 		return
 	}
-	if edge, err := f.edgesOf(ctx, s).At(claim.Commit.Seqno); err == nil { // else at the next look
-		s.noted = claim.Commit
+	// else at the next look
+	if edge, err := f.sourceEdges(ctx, s).At(claim.Commit.Seqno); err == nil {
+		s.checkpointed = claim.Commit
 		f.addCheckpoints(witness.Checkpoint{
 			Service: id, Began: max(claim.Began.Seqno, 1), ID: claim.Commit, Tree: edge.Root(),
 		})
 	}
 }
 
-// edgesOf returns what a source says about its Merkle tree. A node that serves no entries still
+// sourceEdges returns what a source says about its Merkle tree. A node that serves no entries still
 // tells its edges.
-func (f *Follower) edgesOf(ctx context.Context, s *source) merkle.Edges {
+func (f *Follower) sourceEdges(ctx context.Context, s *trackedSource) merkle.Edges {
 	inEntries := witness.EdgesOf(func(from ledger.Seqno, use func(*ledger.Entry) error) error {
-		run, err := s.Entries(ctx, from, f.o.MaxUnsigned)
+		run, err := s.Entries(ctx, from, f.opts.MaxUnsigned)
 		for len(run) > 0 && err == nil {
 			var raw []byte
 			var e ledger.Entry
@@ -91,40 +94,42 @@ func (f *Follower) edgesOf(ctx context.Context, s *source) merkle.Edges {
 	return func(index uint64) (*merkle.Branch, error) {
 		edge, err := inEntries(index)
 		if n, ok := s.Source.(*Node); ok && err != nil {
-			return n.line.Load().Client.Edges(ctx)(index)
+			return n.conn.Load().Client.Edges(ctx)(index)
 		}
 		return edge, err
 	}
 }
 
-// dropsCheckpoint returns a fault if a source has a recovered service that lacks what another one
-// had committed, unless the organisation accepted that. If the source does not tell, the follower
-// goes on, and the checkpoint raises an alert.
-func (f *Follower) dropsCheckpoint(ctx context.Context, v *view, s *source, claim Claim) *Fault {
+// findDroppedCheckpoint returns a fault if a source has a recovered service that lacks what another
+// one had committed, unless the organisation accepted that. If the source does not tell, the
+// follower goes on, and the checkpoint raises an alert.
+func (f *Follower) findDroppedCheckpoint(ctx context.Context, v *verifiedView, s *trackedSource,
+	claim Claim) *Fault {
 	id := keyID(claim.Service)
-	if id == "" || v.knows(claim.Service) || claim.Began.Seqno <= 1 {
+	if id == "" || v.knowsService(claim.Service) || claim.Began.Seqno <= 1 {
 		return nil
 	}
-	for _, c := range f.checkpoints() {
+	for _, c := range f.loadCheckpoints() {
 		if c.Voted || c.Service == id {
 			continue
 		}
 		if claim.Began.Seqno > c.ID.Seqno {
-			if on, err := c.On(f.edgesOf(ctx, s)); on || err != nil {
+			if on, err := c.On(f.sourceEdges(ctx, s)); on || err != nil {
 				continue
 			}
 		}
-		if !MemoryIn(f.o.Dir).gaveUp(c, id) {
-			found := fault(Drops, "%s, and its service %s was recovered from a ledger that lacks that: see `concordat roots check`", c, id)
-			found.from = math.MaxUint64 // the copy loses nothing
+		if !MemoryIn(f.opts.Dir).acceptsCheckpointLoss(c, id) {
+			found := newFault(Drops, "%s, and its service %s was recovered from a ledger that lacks that: see `concordat roots check`", c, id)
+			found.firstDropped = math.MaxUint64 // the copy loses nothing
 			return found
 		}
 	}
 	return nil
 }
 
-// gaveUp reports whether the organisation accepted that a service goes on without a checkpoint.
-func (m *Memory) gaveUp(c witness.Checkpoint, service string) bool {
+// acceptsCheckpointLoss reports whether the organisation accepted that a service goes on without a
+// checkpoint.
+func (m *Memory) acceptsCheckpointLoss(c witness.Checkpoint, service string) bool {
 	root, errRoot := m.Root()
 	losses, err := m.Losses()
 	return errRoot == nil && err == nil && root.Memory(losses).GaveUp(c, service)
@@ -141,7 +146,7 @@ func (m *Memory) addCheckpoint(c witness.Checkpoint) error {
 
 // looseCheckpoints reads the checkpoints beside the root, and returns their files too.
 func (m *Memory) looseCheckpoints() (list []witness.Checkpoint, files []string, err error) {
-	files, err = folderFiles(filepath.Join(m.dir, memoryCheckpoints), 0)
+	files, err = listJSONFiles(filepath.Join(m.dir, memoryCheckpoints), 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, nil
 	}
@@ -169,14 +174,14 @@ func (m *Memory) rootWithCheckpoints() (*witness.Root, error) {
 	return root.WithCheckpoints(witness.MergeCheckpoints(root.Checkpoints(), loose...)), nil
 }
 
-// pending returns those of some checkpoints that a root leaves pending.
-func (k *keeper) pending(root *witness.Root, losses []*witness.Loss,
+// pendingCheckpoints returns those of some checkpoints that a root leaves pending.
+func (k *rootWriter) pendingCheckpoints(root *witness.Root, losses []*witness.Loss,
 	list []witness.Checkpoint) []witness.Checkpoint {
 	var followed []string
-	for _, s := range k.f.view.Load().Services {
+	for _, s := range k.follower.view.Load().Services {
 		followed = append(followed, s.KeyID)
 	}
-	edges := k.edges()
+	edges := k.copyEdges()
 	return root.WithCheckpoints(list).Memory(losses).Pending(func(c witness.Checkpoint) bool {
 		hasRoot, _ := root.On(edges) // after an error the checkpoint stays
 		on, _ := c.On(edges)
@@ -184,22 +189,22 @@ func (k *keeper) pending(root *witness.Root, losses []*witness.Loss,
 	}, followed...)
 }
 
-// keepBeside writes checkpoints beside a root that has to stay as it is. The follower's head is one
-// of them then.
-func (k *keeper) keepBeside(kept []witness.Checkpoint) (err error) {
-	if at := k.f.view.Load().Point; at != nil && !at.Recovers() {
-		k.f.addCheckpoints(checkpointAt(at))
+// writeLooseCheckpoints writes checkpoints beside a root that has to stay as it is. The follower's
+// head is one of them then.
+func (k *rootWriter) writeLooseCheckpoints(written []witness.Checkpoint) (err error) {
+	if at := k.follower.view.Load().Point; at != nil && !at.Recovers() {
+		k.follower.addCheckpoints(checkpointAt(at))
 	}
-	for _, c := range k.f.checkpoints() {
-		if !slices.Contains(kept, c) {
+	for _, c := range k.follower.loadCheckpoints() {
+		if !slices.Contains(written, c) {
 			err = cmp.Or(err, k.memory.addCheckpoint(c))
 		}
 	}
 	return err
 }
 
-// removeMoved removes the files of those checkpoints that were moved into the root's file.
-func removeMoved(files []string) (err error) {
+// removeFiles removes the files of those checkpoints that were moved into the root's file.
+func removeFiles(files []string) (err error) {
 	for _, file := range files {
 		err = cmp.Or(err, os.Remove(file))
 	}
@@ -214,7 +219,8 @@ func checkpointAlerts(root *witness.Root, head *Signature) (list []alert.Alert) 
 		add := func(kind alert.Kind, text string) {
 			list = append(list, alert.New(kind, "service "+c.Service[:8], "%s, %s", c, text))
 		}
-		beside := root.ID.Seqno >= c.Began && accepted(root.Losses(), root, c.Service) == nil
+		beside := root.ID.Seqno >= c.Began && findAcceptedLoss(root.Losses(), root, c.Service) ==
+			nil
 		switch {
 		case c.Service == root.Service || head != nil && c.Service == keyID(head.Service):
 		case beside && c.Voted:

@@ -20,21 +20,21 @@ import (
 	"concordat/tests/fixture"
 )
 
-// telling is a node that says which service it is of, as real ones do.
-type telling struct {
-	*mock
+// identifiedNode is a node that says which service it is of, as real ones do.
+type identifiedNode struct {
+	*mockNode
 	cert  []byte
 	began ledger.Seqno
 }
 
-func (n telling) Claim(ctx context.Context) (Claim, error) {
-	c, err := n.mock.Claim(ctx)
+func (n identifiedNode) Claim(ctx context.Context) (Claim, error) {
+	c, err := n.mockNode.Claim(ctx)
 	c.Service, c.Began, c.Open = n.cert, ledger.TxID{View: c.Commit.View, Seqno: n.began}, true
 	return c, err
 }
 
 // until returns a node that has the signatures up to a seqno.
-func (r *recording) until(seqno ledger.Seqno) *mock {
+func (r *recording) until(seqno ledger.Seqno) *mockNode {
 	n := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno > seqno })
 	if n < 0 {
 		n = len(r.signs)
@@ -42,9 +42,9 @@ func (r *recording) until(seqno ledger.Seqno) *mock {
 	return r.node("node").upTo(n)
 }
 
-// once does what --once does. It returns the status, the checkpoints in the root's file, and why a
-// source was not read to its end.
-func once(t *testing.T, o Options, sources ...Source) (*Status, []witness.Checkpoint, error) {
+// runOnce does what --once does. It returns the status, the checkpoints in the root's file, and why
+// a source was not read to its end.
+func runOnce(t *testing.T, o Options, sources ...Source) (*Status, []witness.Checkpoint, error) {
 	t.Helper()
 	o.Sources = sources
 	f := fixture.Must(Open(t.Context(), o))(t)
@@ -64,53 +64,53 @@ const firstEnd, secondEnd = 25, 40
 
 // recoveredOnce returns these two, a node of the second, and the options of a follower
 // that has verified the first one.
-func recoveredOnce(t *testing.T) (*recording, telling, Options) {
-	r := recorded(t, "aborted_recovery")
-	r.signs = r.signs[:r.until(secondEnd).has.Load()]
+func recoveredOnce(t *testing.T) (*recording, identifiedNode, Options) {
+	r := loadRecording(t, "aborted_recovery")
+	r.signs = r.signs[:r.until(secondEnd).signatures.Load()]
 	o := r.options(t)
-	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), scripts(t)
-	_, _, err := once(t, o, r.until(firstEnd))
+	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), newReplayer(t)
+	_, _, err := runOnce(t, o, r.until(firstEnd))
 	fixture.Check(t, err)
-	return r, telling{r.node("node"), r.file(t, "service_cert_1.pem"), firstEnd + 1}, o
+	return r, identifiedNode{r.node("node"), r.file(t, "service_cert_1.pem"), firstEnd + 1}, o
 }
 
 func TestAnOpenSuccessorIsRememberedUntilItIsVerified(t *testing.T) {
-	for name, stuck := range map[string]func(*Options, telling) Source{
-		"no vote is seen": func(o *Options, n telling) Source {
+	for name, stuck := range map[string]func(*Options, identifiedNode) Source{
+		"no vote is seen": func(o *Options, n identifiedNode) Source {
 			o.Replay = nil
-			return n.mock // as a folder, it does not tell its service
+			return n.mockNode // as a folder, it does not tell its service
 		},
-		"the votes seem false": func(o *Options, n telling) Source {
-			o.Replay = outvoted{o.Replay}
-			return n.mock
+		"the votes seem false": func(o *Options, n identifiedNode) Source {
+			o.Replay = outvotingReplayer{o.Replay}
+			return n.mockNode
 		},
-		"an entry is false": func(_ *Options, n telling) Source {
-			n.mock = n.altered(firstEnd+1, ledger.HeaderSize, 1)
+		"an entry is false": func(_ *Options, n identifiedNode) Source {
+			n.mockNode = n.altered(firstEnd+1, ledger.HeaderSize, 1)
 			return n
 		},
-		"entries are missing": func(_ *Options, n telling) Source {
-			n.mock = n.from(firstEnd + 3)
+		"entries are missing": func(_ *Options, n identifiedNode) Source {
+			n.mockNode = n.from(firstEnd + 3)
 			return n
 		},
 	} {
 		r, node, o := recoveredOnce(t)
 		hindered := o
 		source := stuck(&hindered, node)
-		_, known, err := once(t, hindered, source)
+		_, known, err := runOnce(t, hindered, source)
 		fixture.Equal(t, errors.As(err, new(*Fault)), true, name, err)
 		fixture.Equal(t, len(known), 1, name)
 		fixture.Equal(t, fmt.Sprint(known[0].Service, known[0].Began, known[0].ID),
 			fmt.Sprint(keyID(node.cert), firstEnd+1, r.end()), name)
 
-		s, again, err := once(t, o, r.until(firstEnd)) // the successor is gone
+		s, again, err := runOnce(t, o, r.until(firstEnd)) // the successor is gone
 		fixture.Check(t, err)
 		fixture.Equal(t, slices.Equal(again, known), true, name)
-		fixture.Equal(t, fmt.Sprint(alerted(s, alert.Trouble)),
+		fixture.Equal(t, fmt.Sprint(alertSubjects(s, alert.Trouble)),
 			"[service "+known[0].Service[:8]+"]", name)
 
-		s, again, err = once(t, o, node)
+		s, again, err = runOnce(t, o, node)
 		fixture.Check(t, err)
-		fixture.Equal(t, len(again)+len(alerted(s, alert.Trouble)), 0, name)
+		fixture.Equal(t, len(again)+len(alertSubjects(s, alert.Trouble)), 0, name)
 		fixture.Equal(t, fixture.Must(known[0].On(MemoryIn(o.Dir).Edges()))(t), true, name)
 	}
 }
@@ -122,10 +122,10 @@ func TestARecoveryThatNeverOpenedLeavesNoCheckpoint(t *testing.T) {
 		fixture.File(t, filepath.Join(r.dir, "ledger", "ledger_26-31.committed.recovery.ignored")))
 	aborted := &recording{entries: slices.Clone(r.entries[:firstEnd])}
 	aborted.load(t, fixture.Must(chunk.OpenDir(dir))(t), firstEnd+1)
-	_, known, err := once(t, o, aborted.node("aborted"))
+	_, known, err := runOnce(t, o, aborted.node("aborted"))
 	fixture.Fails(t, err, "members have not opened")
 	fixture.Equal(t, len(known), 0)
-	_, _, err = once(t, o, node)
+	_, _, err = runOnce(t, o, node)
 	fixture.Check(t, err)
 }
 
@@ -142,7 +142,7 @@ func TestASiblingIsNotFollowedInSilence(t *testing.T) {
 		r, node, o := recoveredOnce(t)
 		m, source := MemoryIn(o.Dir), Source(node)
 		if c.folder {
-			source = node.mock
+			source = node.mockNode
 		}
 		lost := witness.Checkpoint{
 			Service: ledger.Digest{1}.Hex(), Began: firstEnd + 1, Voted: c.voted,
@@ -152,53 +152,54 @@ func TestASiblingIsNotFollowedInSilence(t *testing.T) {
 		roots := fixture.Must(RootsAt(o.Dir))(t)
 		fixture.Equal(t, slices.Contains(roots[0].Checkpoints(), lost), true, name)
 		for range 2 {
-			s, known, err := once(t, o, source)
+			s, known, err := runOnce(t, o, source)
 			fixture.Equal(t, errors.Is(err, ErrRefused), !c.follows, name, err)
 			fixture.Equal(t, s.Verified == r.end().String(), c.follows, name)
-			fixture.Equal(t, len(alerted(s, c.kind)), 1, name, s.Alerts)
+			fixture.Equal(t, len(alertSubjects(s, c.kind)), 1, name, s.Alerts)
 			fixture.Equal(t, slices.Contains(known, lost), true, name)
 		}
 		loose := fixture.Must(os.ReadDir(filepath.Join(m.dir, memoryCheckpoints)))(t)
 		fixture.Equal(t, len(loose), 0, name)
 
-		fixture.Must(m.accept(fixture.Must(witness.NewLoss(witness.Terms{
+		fixture.Must(m.writeLoss(fixture.Must(witness.NewLoss(witness.Terms{
 			From: lost.Began, To: lost.ID.Seqno, Of: lost.Service, Service: keyID(node.cert),
 		}, nil))(t)))(t)
-		s, known, err := once(t, o, source)
+		s, known, err := runOnce(t, o, source)
 		fixture.Check(t, err)
 		fixture.Equal(t, s.Verified, r.end().String(), name)
-		fixture.Equal(t, len(known)+len(alerted(s, c.kind)), 0, name)
+		fixture.Equal(t, len(known)+len(alertSubjects(s, c.kind)), 0, name)
 	}
 }
 
 // The service goes on, and the follower cannot.
 func TestAFollowerRemembersHowFarItIsBehind(t *testing.T) {
-	r := recorded(t, "trio_log")
+	r := loadRecording(t, "trio_log")
 	cert := r.file(t, "service_cert.pem")
 	o := r.options(t)
-	_, _, err := once(t, o, r.node("node").upTo(len(r.signs)-1))
+	_, _, err := runOnce(t, o, r.node("node").upTo(len(r.signs)-1))
 	fixture.Check(t, err)
-	liar := telling{r.altered(r.signs[len(r.signs)-2].Seqno+1, ledger.HeaderSize, 1), cert, 1}
-	_, known, err := once(t, o, liar)
+	liar := identifiedNode{r.altered(r.signs[len(r.signs)-2].Seqno+1, ledger.HeaderSize,
+		1), cert, 1}
+	_, known, err := runOnce(t, o, liar)
 	fixture.Fails(t, err, ErrRefused)
 	fixture.Equal(t, len(known) == 1 && known[0].ID == r.end(), true, known)
-	_, known, err = once(t, o, r.node("node"))
+	_, known, err = runOnce(t, o, r.node("node"))
 	fixture.Check(t, err)
 	fixture.Equal(t, len(known), 0)
 
 	synctest.Test(t, func(t *testing.T) {
 		node := r.node("node").upTo(2)
-		o := r.options(t, telling{node, cert, 1})
-		f := opened(t, o)
-		running(t, f.Run)
-		reaches(t, f, r.signs[1], time.Second)
+		o := r.options(t, identifiedNode{node, cert, 1})
+		f := openFollower(t, o)
+		runInBackground(t, f.Run)
+		awaitHead(t, f, r.signs[1], time.Second)
 		time.Sleep(time.Minute)
-		fixture.Equal(t, len(f.checkpoints()), 0)
-		o.FS.(*disk).full.Store(true)
-		defer o.FS.(*disk).full.Store(false)
+		fixture.Equal(t, len(f.loadCheckpoints()), 0)
+		o.FS.(*faultyDisk).full.Store(true)
+		defer o.FS.(*faultyDisk).full.Store(false)
 		node.upTo(len(r.signs))
 		time.Sleep(time.Minute)
-		fixture.Equal(t, slices.EqualFunc(f.checkpoints(), []ledger.TxID{r.end()},
+		fixture.Equal(t, slices.EqualFunc(f.loadCheckpoints(), []ledger.TxID{r.end()},
 			func(c witness.Checkpoint, id ledger.TxID) bool { return c.ID == id }), true)
 	})
 }
@@ -206,22 +207,22 @@ func TestAFollowerRemembersHowFarItIsBehind(t *testing.T) {
 // The copy was fetched again from another history, so the root stays. What the follower verified
 // since then must not be forgotten either.
 func TestAMemoryThatStaysKnowsOfTheHead(t *testing.T) {
-	r, old := recorded(t, "trio_log"), someFork(t).Short.Marshal()
+	r, old := loadRecording(t, "trio_log"), loadForkProof(t).Short.Marshal()
 	o := r.options(t)
 	m := MemoryIn(o.Dir)
 	fixture.Check(t, replaceFile(m.dir, memoryRoot, old))
-	s, _, err := once(t, o, r.node("node"))
+	s, _, err := runOnce(t, o, r.node("node"))
 	fixture.Check(t, err)
-	fixture.Equal(t, len(alerted(s, alert.TurnedBack)), 1)
+	fixture.Equal(t, len(alertSubjects(s, alert.TurnedBack)), 1)
 	fixture.Equal(t, string(fixture.File(t, m.File())), string(old))
 	known := fixture.Must(m.rootWithCheckpoints())(t).Checkpoints()
 	fixture.Equal(t, len(known) == 1 && known[0].ID == r.end(), true, known)
 }
 
 func TestADamagedCheckpointIsNotForgotten(t *testing.T) {
-	r := recorded(t, "trio_log")
+	r := loadRecording(t, "trio_log")
 	o := r.options(t, r.node("node"))
-	watched(t, o)
+	runWatcherOnce(t, o)
 	fixture.Check(t, replaceFile(MemoryIn(o.Dir).dir, memoryCheckpoints+"/a.json", []byte("{")))
 	_, err := Open(t.Context(), o)
 	fixture.Fails(t, err, ErrRefused)
@@ -230,9 +231,9 @@ func TestADamagedCheckpointIsNotForgotten(t *testing.T) {
 }
 
 // from returns a node that lacks the entries before a seqno.
-func (r *recording) from(first ledger.Seqno) *mock {
+func (r *recording) from(first ledger.Seqno) *mockNode {
 	m, whole := r.node("node"), r.node("whole")
-	m.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
+	m.respond = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
 		if from < first {
 			return nil, errors.New("it has no such entry")
 		}
@@ -244,26 +245,26 @@ func (r *recording) from(first ledger.Seqno) *mock {
 func TestASourceMayBeginAfterTheHead(t *testing.T) {
 	r, _, o := recoveredOnce(t)
 	head := r.signs[len(r.signs)-2]
-	_, _, err := once(t, o, recorded(t, "trio_log").from(firstEnd+1))
+	_, _, err := runOnce(t, o, loadRecording(t, "trio_log").from(firstEnd+1))
 	fixture.Fails(t, err, ErrRefused, "another ledger")
-	_, _, err = once(t, o, r.from(firstEnd+2))
+	_, _, err = runOnce(t, o, r.from(firstEnd+2))
 	fixture.Fails(t, err, "it has no such entry")
 	recovered := r.from(firstEnd + 1)
 	o.Sources = []Source{recovered}
-	r.copied(t, caughtUp(t, o))
+	r.checkCopy(t, caughtUp(t, o))
 
 	o.Dir = t.TempDir()
 	o.Sources = []Source{r.until(head.Seqno), r.from(head.Seqno + 1)} // as a node that joined there
-	r.copied(t, caughtUp(t, o))
+	r.checkCopy(t, caughtUp(t, o))
 }
 
-// busy is a machine that fails to finish some scripts.
-type busy struct {
+// busyReplayer is a machine that fails to finish some scripts.
+type busyReplayer struct {
 	history.Replayer
 	atomic.Int32 // failures to come
 }
 
-func (b *busy) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
+func (b *busyReplayer) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
 	if b.Add(-1) >= 0 {
 		return history.Answer{}, history.ErrNoVerdict
 	}
@@ -272,41 +273,41 @@ func (b *busy) Replay(ctx context.Context, q history.Question) (history.Answer, 
 
 func TestAMachineThatIsBusyAccusesNoNode(t *testing.T) {
 	r, node, o := recoveredOnce(t)
-	machine := &busy{Replayer: o.Replay}
+	machine := &busyReplayer{Replayer: o.Replay}
 	o.Replay, o.Sources = machine, []Source{node}
 	machine.Store(1)
-	f := opened(t, o)
+	f := openFollower(t, o)
 	fixture.Fails(t, f.CatchUp(t.Context()), "its recovery is not checked yet")
-	fixture.Equal(t, faultOf(f, "node"), Stalls)
+	fixture.Equal(t, sourceFaultKind(f, "node"), Stalls)
 	fixture.Check(t, f.CatchUp(t.Context()))
-	r.copied(t, f)
+	r.checkCopy(t, f)
 
 	machine.Store(1) // now in an entry of the trusted service
 	o.Dir = t.TempDir()
 	f = caughtUp(t, o)
-	r.copied(t, f)
+	r.checkCopy(t, f)
 	p := f.Progress()
 	fixture.Equal(t, machine.Load() < 0 && p.Discrepancies == 0 && p.Trouble == "", true, p)
 }
 
-// accusing finds that no proposal had the votes.
-type accusing struct{ history.Replayer }
+// accusingReplayer finds that no proposal had the votes.
+type accusingReplayer struct{ history.Replayer }
 
-func (a accusing) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
+func (a accusingReplayer) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
 	answer, err := a.Replayer.Replay(ctx, q)
 	answer.State = "Open"
 	return answer, err
 }
 
 func TestDiscrepanciesAreAcknowledgedUntilThereIsANewOne(t *testing.T) {
-	r := recorded(t, "trio_log")
+	r := loadRecording(t, "trio_log")
 	o, node := r.options(t), r.node("node")
-	o.Replay = accusing{scripts(t)}
+	o.Replay = accusingReplayer{newReplayer(t)}
 	m := MemoryIn(o.Dir)
 	alerts := func() (*Discrepancies, bool) {
-		s, _, err := once(t, o, node)
+		s, _, err := runOnce(t, o, node)
 		fixture.Check(t, err)
-		return s.Discrepancies, slices.Contains(alerted(s, alert.Trouble), "governance")
+		return s.Discrepancies, slices.Contains(alertSubjects(s, alert.Trouble), "governance")
 	}
 	var before Discrepancies
 	rounds := 0
@@ -327,10 +328,10 @@ func TestDiscrepanciesAreAcknowledgedUntilThereIsANewOne(t *testing.T) {
 }
 
 func TestDiscrepanciesOfAnOlderVersionAreCountedAgain(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+	r := loadRecording(t, "recover_twice_log")
 	o := r.options(t, r.node("node"))
-	honest := scripts(t)
-	o.Replay = accusing{honest}
+	honest := newReplayer(t)
+	o.Replay = accusingReplayer{honest}
 	first := o
 	first.ServiceCert, first.Sources = r.file(t, "service_cert_0.pem"), []Source{r.until(43)}
 	fixture.Check(t, caughtUp(t, first).Close())
@@ -340,18 +341,18 @@ func TestDiscrepanciesOfAnOlderVersionAreCountedAgain(t *testing.T) {
 	fixture.Check(t, f.Close())
 	reopen := func(again history.Replayer, older bool) int {
 		if older {
-			var s state
-			past := fixture.Must(f.seal.read(stateName, &s))(t)
+			var s resumeState
+			past := fixture.Must(f.macFiles.readFile(stateName, &s))(t)
 			s.Revision, s.LastDiscrepancy = 0, ledger.TxID{}
-			fixture.Check(t, f.seal.write(stateName, &s, past))
+			fixture.Check(t, f.macFiles.writeFile(stateName, &s, past))
 		}
 		o.Replay, o.Sources, o.ServiceCert = again, nil, r.file(t, "service_cert_0.pem")
-		f := opened(t, o)
-		r.copied(t, f)
+		f := openFollower(t, o)
+		r.checkCopy(t, f)
 		fixture.Check(t, f.Close())
 		return f.Progress().Discrepancies
 	}
 	fixture.Equal(t, reopen(honest, false), found, "the same version reads nothing again")
-	fixture.Equal(t, reopen(accusing{honest}, true), found, "true ones stay")
+	fixture.Equal(t, reopen(accusingReplayer{honest}, true), found, "true ones stay")
 	fixture.Equal(t, reopen(honest, true), 0)
 }

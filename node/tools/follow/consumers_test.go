@@ -29,7 +29,7 @@ var rotations = map[string]func(name string) error{
 }
 
 func TestARotatedFeedHasEachLineOnce(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	want := r.wholeFeed(t)
 	for how, rotate := range rotations {
 		node, got := r.node("node").upTo(1), ""
@@ -39,12 +39,14 @@ func TestARotatedFeedHasEachLineOnce(t *testing.T) {
 			fixture.Check(t, rotate(name))
 		}
 		synctest.Test(t, func(t *testing.T) {
-			f := opened(t, o)
-			running(t, f.Run)
-			running(t, func(ctx context.Context) error { return f.Append(ctx, name, Feed{}) })
+			f := openFollower(t, o)
+			runInBackground(t, f.Run)
+			runInBackground(t, func(ctx context.Context) error {
+				return f.Append(ctx, name, Feed{})
+			})
 			for i, id := range r.signs[:3] {
 				node.upTo(i + 1)
-				reaches(t, f, id, time.Minute)
+				awaitHead(t, f, id, time.Minute)
 				synctest.Wait()
 				collect(t)
 			}
@@ -61,10 +63,10 @@ func TestARotatedFeedHasEachLineOnce(t *testing.T) {
 	}
 }
 
-// truncated is a file that is emptied just before each write at an offset.
-type truncated struct{ chunk.File }
+// truncatingFile is a file that is emptied just before each write at an offset.
+type truncatingFile struct{ chunk.File }
 
-func (f truncated) WriteAt(b []byte, at int64) (int, error) {
+func (f truncatingFile) WriteAt(b []byte, at int64) (int, error) {
 	if err := f.Truncate(0); err != nil {
 		return 0, err
 	}
@@ -72,44 +74,44 @@ func (f truncated) WriteAt(b []byte, at int64) (int, error) {
 }
 
 func TestATruncationJustBeforeAWriteLeavesNoHole(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	w := &feedFile{
-		Follower: opened(t, r.options(t, r.node("node"))),
+		Follower: openFollower(t, r.options(t, r.node("node"))),
 		name:     fixture.Save(t, "feed", lineStart+"2.1\"}\n"),
 	}
-	fixture.Check(t, w.resume())
+	fixture.Check(t, w.openAndResume())
 	defer w.close()
-	w.file = truncated{w.file}
-	fixture.Check(t, w.write([]byte("next\n"), r.end()))
+	w.file = truncatingFile{w.file}
+	fixture.Check(t, w.appendLines([]byte("next\n"), r.end()))
 	fixture.Equal(t, string(fixture.File(t, w.name)), "next\n")
 }
 
-func answered(status int, retryAfter string) (*http.Response, error) {
+func httpResponse(status int, retryAfter string) (*http.Response, error) {
 	return &http.Response{
 		StatusCode: status, Header: http.Header{"Retry-After": {retryAfter}}, Body: http.NoBody,
 	}, nil
 }
 
 func TestAWebhookWithASizeLimit(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	f := caughtUp(t, r.options(t, r.node("node")))
-	want, limit := printed(t, f, Feed{}), 0
+	want, limit := printFeed(t, f, Feed{}), 0
 	for line := range strings.Lines(want) {
 		limit = max(limit, len(line))
 	}
-	h, refused := &receiver{t: t}, 0
+	h, refused := &hookReceiver{t: t}, 0
 	hook := h.hook("https://small.example")
-	hook.client.Transport = trip(func(req *http.Request) (*http.Response, error) {
+	hook.client.Transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
 		if req.ContentLength > int64(limit) {
 			refused++
-			return answered(http.StatusRequestEntityTooLarge, "")
+			return httpResponse(http.StatusRequestEntityTooLarge, "")
 		}
 		return h.RoundTrip(req)
 	})
 	fixture.Check(t, f.Post(t.Context(), hook, Feed{}))
 	fixture.Equal(t, h.got == want && refused > 0 && refused < 10, true, refused)
 
-	h = &receiver{t: t}
+	h = &hookReceiver{t: t}
 	hook = h.hook("https://single.example")
 	hook.MaxBytes = 1
 	fixture.Check(t, f.Post(t.Context(), hook, Feed{}))
@@ -118,32 +120,32 @@ func TestAWebhookWithASizeLimit(t *testing.T) {
 }
 
 func TestRetryAfterAndGone(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	synctest.Test(t, func(t *testing.T) {
 		f := caughtUp(t, r.options(t, r.node("node")))
 		var pauses []time.Duration
-		last, hook := time.Now(), (&receiver{t: t}).hook("https://busy.example")
-		hook.client.Transport = trip(func(*http.Request) (*http.Response, error) {
+		last, hook := time.Now(), (&hookReceiver{t: t}).hook("https://busy.example")
+		hook.client.Transport = roundTripFunc(func(*http.Request) (*http.Response, error) {
 			pauses, last = append(pauses, time.Since(last)), time.Now()
 			headers := []string{
 				"30", last.Add(5 * time.Minute).UTC().Format(http.TimeFormat), "99999999999999", "soon",
 			}
 			if len(pauses) > len(headers) {
-				return answered(http.StatusGone, "")
+				return httpResponse(http.StatusGone, "")
 			}
-			return answered(http.StatusTooManyRequests, headers[len(pauses)-1])
+			return httpResponse(http.StatusTooManyRequests, headers[len(pauses)-1])
 		})
 		fixture.Fails(t, f.Post(t.Context(), hook, Feed{}), ErrGone)
 		fixture.Alike(t, pauses,
-			[]time.Duration{0, 30 * time.Second, 5 * time.Minute, time.Hour, 8 * firstRetry})
+			[]time.Duration{0, 30 * time.Second, 5 * time.Minute, time.Hour, 8 * minHookBackoff})
 		fixture.Contains(t, f.Progress().Consumers[0].Trouble, "410")
 	})
 }
 
 func TestASecretWithoutPrefixSignsAsItsTextAndWarns(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	var log bytes.Buffer
-	o, h := r.options(t, r.node("node")), &receiver{t: t}
+	o, h := r.options(t, r.node("node")), &hookReceiver{t: t}
 	o.Log = slog.New(slog.NewTextHandler(&log, nil))
 	hook := fixture.Must(NewHook("https://hook.example", hookSecret))(t)
 	hook.client.Transport = h
@@ -156,5 +158,7 @@ func TestSpellingsOfARequestForEvents(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/feed?kind=app,governance&kind=service", nil)
 	r.Header.Set("Authorization", "bearer token")
 	fixture.Equal(t, string(bearerToken(r)), "token")
-	fixture.Alike(t, fixture.Must(feedOf(r))(t).Kinds, []string{"app", "governance", "service"})
+	fixture.Alike(t, fixture.Must(parseFeedRequest(r))(t).Kinds, []string{
+		"app", "governance", "service",
+	})
 }

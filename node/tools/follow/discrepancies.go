@@ -18,22 +18,23 @@ import (
 // before. Followers that have counted any then audit their copies again.
 const replayRevision = 1
 
-// recount makes the follower audit its copy again if another revision counted its discrepancies.
-// It reports whether it did. The audit must end at the same head, so it waits for a later start
-// while the follower is on a scout's way, or was given the certificate of an unknown service.
-func (v *verifier) recount() (bool, error) {
+// resetIfOtherRevision makes the follower audit its copy again if another revision counted its
+// discrepancies. It reports whether it did. The audit must end at the same head, so it waits for a
+// later start while the follower is on a scout's way, or was given the certificate of an unknown
+// service.
+func (v *verifier) resetIfOtherRevision() (bool, error) {
 	if v.Discrepancies == 0 {
 		v.Revision = replayRevision
 	}
-	if v.Revision == replayRevision || v.Goal != nil || !v.knows(v.o.ServiceCert) {
+	if v.Revision == replayRevision || v.Goal != nil || !v.knowsService(v.opts.ServiceCert) {
 		return false, nil
 	}
-	v.o.Log.Info("auditing the copy from its first entry on",
+	v.opts.Log.Info("auditing the copy from its first entry on",
 		"reason", "another version found discrepancies in it")
-	v.state = state{
+	v.resumeState = resumeState{
 		Epoch: rand.Text(), Revision: replayRevision, Services: v.Services, Losses: v.Losses,
 	}
-	return true, v.seal.write(stateName, &v.state, nil)
+	return true, v.macFiles.writeFile(stateName, &v.resumeState, nil)
 }
 
 // Discrepancies identifies all that a follower has found so far.
@@ -65,7 +66,7 @@ func (m *Memory) discrepancyAlerts(found *Discrepancies) []alert.Alert {
 		return nil
 	}
 	var seen Discrepancies
-	text, err := readUpTo(filepath.Join(m.dir, memoryAcknowledged), maxKey)
+	text, err := readUpTo(filepath.Join(m.dir, memoryAcknowledged), maxKeyBytes)
 	if err == nil && json.Unmarshal(text, &seen) == nil && seen == *found {
 		return nil
 	}

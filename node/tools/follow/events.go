@@ -19,12 +19,12 @@ import (
 )
 
 const (
-	// maxListeners bounds the consumers of events. Each holds a run in memory.
-	maxListeners = 32
-	// eventsLimit is how long a consumer may leave events unread.
-	eventsLimit = time.Minute
-	// beatEvery is the time between two comments, which show that the follower is there.
-	beatEvery = 15 * time.Second
+	// maxEventConsumers bounds the consumers of events. Each holds a run in memory.
+	maxEventConsumers = 32
+	// eventWriteTimeout is how long a consumer may leave events unread.
+	eventWriteTimeout = time.Minute
+	// heartbeatInterval is the time between two comments, which show that the follower is there.
+	heartbeatInterval = 15 * time.Second
 )
 
 // Listen opens an address for Serve. It must be on loopback.
@@ -63,7 +63,7 @@ func Serve(ctx context.Context, l net.Listener, routes http.Handler) error {
 // consumers must show it as a bearer token.
 func (f *Follower) Routes(token []byte) *http.ServeMux {
 	mux := http.NewServeMux()
-	places := make(chan struct{}, maxListeners)
+	slots := make(chan struct{}, maxEventConsumers)
 	mux.HandleFunc("GET /feed", func(w http.ResponseWriter, r *http.Request) {
 		if len(token) > 0 && subtle.ConstantTimeCompare(bearerToken(r), token) != 1 {
 			w.Header().Set("WWW-Authenticate", "Bearer")
@@ -71,9 +71,9 @@ func (f *Follower) Routes(token []byte) *http.ServeMux {
 			return
 		}
 		select {
-		case places <- struct{}{}:
-			defer func() { <-places }()
-			f.events(w, r)
+		case slots <- struct{}{}:
+			defer func() { <-slots }()
+			f.serveEvents(w, r)
 		default:
 			http.Error(w, "too many consumers: ask again later", http.StatusServiceUnavailable)
 		}
@@ -90,8 +90,8 @@ func bearerToken(r *http.Request) []byte {
 	return []byte(strings.TrimLeft(token, " "))
 }
 
-// feedOf reads what a request asks for.
-func feedOf(r *http.Request) (feed Feed, err error) {
+// parseFeedRequest reads what a request asks for.
+func parseFeedRequest(r *http.Request) (feed Feed, err error) {
 	q := r.URL.Query()
 	for name := range q {
 		if name != "after" && name != "table" && name != "kind" {
@@ -108,30 +108,30 @@ func feedOf(r *http.Request) (feed Feed, err error) {
 	return feed, cmp.Or(err, feed.Check())
 }
 
-func (f *Follower) events(w http.ResponseWriter, r *http.Request) {
-	feed, err := feedOf(r)
+func (f *Follower) serveEvents(w http.ResponseWriter, r *http.Request) {
+	feed, err := parseFeedRequest(r)
 	if err != nil {
 		http.Error(w, escape.Line(err.Error()), http.StatusBadRequest)
 		return
 	}
-	if err := f.has(f.view.Load(), feed.After); errors.Is(err, ErrUnknown) {
+	if err := f.checkTxID(f.view.Load(), feed.After); errors.Is(err, ErrUnknown) {
 		http.Error(w, err.Error(), http.StatusConflict)
 		return
 	}
 	w.Header().Set("Content-Type", "text/event-stream")
 	out := &eventStream{w: w}
 	ctx, stop := context.WithCancel(r.Context())
-	var beats sync.WaitGroup
-	defer beats.Wait()
+	var heartbeat sync.WaitGroup
+	defer heartbeat.Wait()
 	defer stop()
-	beats.Go(func() {
-		for out.send([]byte(":\n\n")) == nil && pause(ctx, beatEvery) {
+	heartbeat.Go(func() {
+		for out.writeAndFlush([]byte(":\n\n")) == nil && pause(ctx, heartbeatInterval) {
 		}
 		stop()
 	})
 	if err := f.Print(ctx, out, feed); err != nil && ctx.Err() == nil {
 		// the consumer may be gone
-		_ = out.send([]byte("event: refused\ndata: " + escape.Line(err.Error()) + "\n\n"))
+		_ = out.writeAndFlush([]byte("event: refused\ndata: " + escape.Line(err.Error()) + "\n\n"))
 	}
 }
 
@@ -145,19 +145,19 @@ type eventStream struct {
 func (s *eventStream) Write(lines []byte) (int, error) {
 	b := s.events[:0]
 	for line := range bytes.Lines(lines) {
-		id, _ := idOf(line)
+		id, _ := parseLineID(line)
 		b = append(append(append(b, "id: "...), id...), "\ndata: "...)
 		b = append(append(b, line...), '\n')
 	}
 	s.events = b
-	return len(lines), s.send(b)
+	return len(lines), s.writeAndFlush(b)
 }
 
-func (s *eventStream) send(b []byte) error {
+func (s *eventStream) writeAndFlush(b []byte) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := http.NewResponseController(s.w)
-	if err := c.SetWriteDeadline(time.Now().Add(eventsLimit)); err != nil {
+	if err := c.SetWriteDeadline(time.Now().Add(eventWriteTimeout)); err != nil {
 		return err
 	}
 	if _, err := s.w.Write(b); err != nil {

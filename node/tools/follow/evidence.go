@@ -22,9 +22,9 @@ type Evidence struct {
 	Fault       string `json:"fault,omitempty"` // why it does not verify
 }
 
-// evidence verifies the nodes that become trusted in the first of some entries, and forgets those
-// that no longer are. The entries reach to a signature.
-func (v *verifier) evidence(entries []ledger.Entry) (found []Evidence) {
+// updateEvidence verifies the nodes that become trusted in the first of some entries, and forgets
+// those that no longer are. The entries reach to a signature.
+func (v *verifier) updateEvidence(entries []ledger.Entry) (found []Evidence) {
 	m, _ := entries[0].Public.Writes.Map(tables.NodesInfo)
 	for _, w := range m.Writes {
 		id := escape.Line(string(w.Key))
@@ -32,24 +32,25 @@ func (v *verifier) evidence(entries []ledger.Entry) (found []Evidence) {
 		var row tables.NodeInfo
 		if jsondoc.Unmarshal(w.Value, &row) != nil || row.Status != tables.NodeTrusted {
 			v.Evidence = slices.DeleteFunc(slices.Clone(v.Evidence), same)
-		} else if v.o.Verify != nil && !slices.ContainsFunc(v.Evidence, same) {
-			found = append(found, v.judge(id, &row, entries))
+		} else if v.opts.Verify != nil && !slices.ContainsFunc(v.Evidence, same) {
+			found = append(found, v.verifyEvidence(id, &row, entries))
 		}
 	}
 	v.Evidence = append(slices.Clip(v.Evidence), found...)
 	return found
 }
 
-func (v *verifier) judge(id string, row *tables.NodeInfo, entries []ledger.Entry) Evidence {
+func (v *verifier) verifyEvidence(id string, row *tables.NodeInfo,
+	entries []ledger.Entry) Evidence {
 	var at time.Time
 	for i, signs := 0, false; !signs; i++ {
 		at, signs = backup.SignedAt(&entries[i])
 	}
 	e := Evidence{Node: id, Format: escape.Line(string(row.QuoteInfo.Format))}
-	c, err := v.o.Verify(id, row, at)
+	c, err := v.opts.Verify(id, row, at)
 	if err != nil {
 		e.Fault = escape.Line(err.Error())
-		v.o.Log.Warn("the evidence of a trusted node does not verify", "node", id,
+		v.opts.Log.Warn("the evidence of a trusted node does not verify", "node", id,
 			"transaction", entries[0].ID().String(), "reason", e.Fault)
 		return e
 	}

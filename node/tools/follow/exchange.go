@@ -41,55 +41,55 @@ type Peer struct {
 	// Proof is the file with the proof of a fork.
 	Proof string `json:"proof,omitempty"`
 
-	seqno ledger.Seqno // of a root of the same service that is ahead
-	proof *witness.Proof
-	alert bool
+	seqno       ledger.Seqno // of a root of the same service that is ahead
+	proof       *witness.Proof
+	raisesAlert bool
 }
 
 // Confront compares a memory's root with another one. edges are those of its ledger.
 func Confront(own, other *witness.Root, edges merkle.Edges, t *witness.Trust) (*Peer, error) {
 	p := &Peer{Member: other.Member, Root: other.ID.String()}
-	say := func(f witness.Finding, text string) (*Peer, error) {
+	withVerdict := func(f witness.Finding, text string) (*Peer, error) {
 		p.Verdict = witness.Verdict{Finding: f, Text: text}
 		return p, nil
 	}
 	if !t.Knows(other) {
-		return say(witness.Stranger, "neither this service nor a known member signed it")
+		return withVerdict(witness.Stranger, "neither this service nor a known member signed it")
 	}
 	proof, err := own.Compare(other, edges)
 	switch {
 	case errors.Is(err, witness.ErrAhead) && other.Service == own.Service:
 		p.seqno = other.ID.Seqno
-		return say(Ahead, "it is further than this follower")
+		return withVerdict(Ahead, "it is further than this follower")
 	case errors.Is(err, witness.ErrAhead):
-		p.alert = !t.GaveUp(other)
-		return say(Ahead, fmt.Sprintf("it is further, and of another service (%.8s): its follower can compare the two", other.Service))
+		p.raisesAlert = !t.GaveUp(other)
+		return withVerdict(Ahead, fmt.Sprintf("it is further, and of another service (%.8s): its follower can compare the two", other.Service))
 	case err != nil:
 		return nil, err
 	case proof == nil:
-		return agrees(other), nil
+		return agreeingPeer(other), nil
 	}
-	return p.judge(proof, t), nil
+	return p.applyProof(proof, t), nil
 }
 
-func agrees(r *witness.Root) *Peer {
+func agreeingPeer(r *witness.Root) *Peer {
 	return &Peer{
 		Member: r.Member, Root: r.ID.String(),
 		Verdict: witness.Verdict{Finding: Agrees, Text: "it is on this ledger"},
 	}
 }
 
-// judge says what a proof means. Strangers cannot raise alerts, and a loss raises none for the
+// applyProof says what a proof means. Strangers cannot raise alerts, and a loss raises none for the
 // organisation that accepted it.
-func (p *Peer) judge(proof *witness.Proof, t *witness.Trust) *Peer {
+func (p *Peer) applyProof(proof *witness.Proof, t *witness.Trust) *Peer {
 	p.Verdict = proof.Judge(t)
 	switch p.Finding {
 	case witness.Fork:
-		p.proof, p.alert = proof, true
+		p.proof, p.raisesAlert = proof, true
 	case witness.Uncommitted, witness.OtherLedger: // a fork looks so if parts are left out
-		p.alert = true
+		p.raisesAlert = true
 	case witness.Lost:
-		p.alert = !slices.Contains(t.Accepted, p.Loss)
+		p.raisesAlert = !slices.Contains(t.Accepted, p.Loss)
 	}
 	return p
 }
@@ -102,88 +102,90 @@ func (p *Peer) Evidence() []byte {
 	return p.proof.Marshal()
 }
 
-// comparison is the result of one exchange.
-type comparison struct {
+// exchangeResult is the result of one exchange.
+type exchangeResult struct {
 	peers  []*Peer
 	alerts []alert.Alert
 	ahead  ledger.Seqno // the furthest root of this service
 }
 
-// exchange gives the memory to other followers, and compares theirs.
-type exchange struct {
+// rootExchange gives the memory to other followers, and compares theirs.
+type rootExchange struct {
 	*Watcher
-	given map[string]*witness.Root // by folder
-	files map[string]*received     // of the last step, by place
+	published map[string]*witness.Root // by folder
+	files     map[string]*peerFile     // of the last step, by place
 }
 
-// received is the content of a file of somebody else: a root, a proof, or an error.
-type received struct {
-	sum   ledger.Digest
-	root  *witness.Root
-	proof *witness.Proof
-	err   error
-	under string // the service whose ledger was found to have the root
+// peerFile is the content of a file of somebody else: a root, a proof, or an error.
+type peerFile struct {
+	sum        ledger.Digest
+	root       *witness.Root
+	proof      *witness.Proof
+	err        error
+	foundUnder string // the service whose ledger was found to have the root
 }
 
 // maxPeers bounds the rows of a status.
 const maxPeers = 100
 
-func (x *exchange) step(ctx context.Context) {
+func (x *rootExchange) exchangeRoots(ctx context.Context) {
 	own := x.root.Load()
 	if own == nil {
 		return
 	}
-	c := &comparison{}
-	files := x.gather(ctx, own, c)
+	c := &exchangeResult{}
+	files := x.collectFiles(ctx, own, c)
 	if ctx.Err() != nil {
 		return
 	}
-	trust := x.trust(own, files)
+	trust := x.buildTrust(own, files)
 	for _, from := range slices.Sorted(maps.Keys(files)) {
 		t, r := trust, files[from]
-		if r.proof != nil && filepath.Dir(from) == x.memory.forks() {
-			t = asBefore(trust, r.proof)
+		if r.proof != nil && filepath.Dir(from) == x.memory.forksDir() {
+			t = trustForProof(trust, r.proof)
 		}
-		if p := x.compare(own, from, r, t); p != nil {
-			x.note(c, p, own, t, from)
+		if p := x.compareFile(own, from, r, t); p != nil {
+			x.recordPeer(c, p, own, t, from)
 		}
 	}
-	slices.SortStableFunc(c.peers, func(a, b *Peer) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(c.peers, func(a, b *Peer) int { return peerRank(a) - peerRank(b) })
 	c.peers, x.files = c.peers[:min(len(c.peers), maxPeers)], files
-	x.compared.Store(c)
+	x.lastExchange.Store(c)
 }
 
-// rank puts the files of strangers last.
-func rank(p *Peer) int {
+// peerRank puts the files of strangers last.
+func peerRank(p *Peer) int {
 	if p.Finding == witness.Stranger || p.Finding == Unreadable {
 		return 1
 	}
 	return 0
 }
 
-func (c *comparison) trouble(place string, err error) {
+func (c *exchangeResult) addError(location string, err error) {
 	if err != nil {
-		c.alerts = append(c.alerts, alert.New(alert.Trouble, place, "roots at %s: %v", place, err))
+		c.alerts = append(c.alerts, alert.New(alert.Trouble, location, "roots at %s: %v", location,
+			err))
 	}
 }
 
-// gather gives the own root, and reads those of all places and the proofs that were kept.
-func (x *exchange) gather(ctx context.Context, own *witness.Root,
-	c *comparison) map[string]*received {
-	files := map[string]*received{}
-	forks := x.memory.forks()
+// collectFiles gives the own root, and reads those of all places and the proofs that were kept.
+func (x *rootExchange) collectFiles(ctx context.Context, own *witness.Root,
+	c *exchangeResult) map[string]*peerFile {
+	files := map[string]*peerFile{}
+	forks := x.memory.forksDir()
 	if err := x.readFolder(forks, own, files); !errors.Is(err, fs.ErrNotExist) {
-		c.trouble(forks, err)
+		c.addError(forks, err)
 	}
-	for _, place := range x.o.Exchanges {
-		if u, err := url.Parse(place); err == nil && u.Host != "" {
+	for _, location := range x.opts.Exchanges {
+		if u, err := url.Parse(location); err == nil && u.Host != "" {
 			name := u.Scheme + "://" + u.Host + u.Path // the rest may be a secret
-			text, err := fetchRoot(ctx, place)
-			files[name] = x.parse(name, text, err)
-			c.trouble(name, files[name].err)
+			text, err := fetchRoot(ctx, location)
+			files[name] = x.parseFile(name, text, err)
+			c.addError(name, files[name].err)
 			continue
 		}
-		c.trouble(place, errors.Join(x.give(place, own), x.readFolder(place, own, files)))
+		c.addError(location, errors.Join(x.publishRoot(location, own),
+			x.readFolder(location, own, files)))
 	}
 	return files
 }
@@ -192,8 +194,8 @@ func (x *exchange) gather(ctx context.Context, own *witness.Root,
 const maxFolderBytes = 8 << 20
 
 // readFolder adds the files of others in a folder.
-func (x *exchange) readFolder(dir string, own *witness.Root, files map[string]*received) error {
-	list, err := folderFiles(dir, 1)
+func (x *rootExchange) readFolder(dir string, own *witness.Root, files map[string]*peerFile) error {
+	list, err := listJSONFiles(dir, 1)
 	left := maxFolderBytes
 	for _, file := range list {
 		if own.Member != "" && filepath.Dir(file) == filepath.Join(dir, own.Member) {
@@ -203,18 +205,18 @@ func (x *exchange) readFolder(dir string, own *witness.Root, files map[string]*r
 		if left -= len(text); left < 0 {
 			return fmt.Errorf("its files have more than %d bytes: not all are read", maxFolderBytes)
 		}
-		files[file] = x.parse(file, text, errRead)
+		files[file] = x.parseFile(file, text, errRead)
 	}
 	return err
 }
 
-// give writes a signed root into the member's own folder below a shared one.
-func (x *exchange) give(shared string, own *witness.Root) error {
+// publishRoot writes a signed root into the member's own folder below a shared one.
+func (x *rootExchange) publishRoot(shared string, own *witness.Root) error {
 	if own.Member == "" {
 		return nil
 	}
 	dir := filepath.Join(shared, own.Member)
-	if _, err := os.Stat(filepath.Join(dir, memoryRoot)); err == nil && x.given[shared] == own {
+	if _, err := os.Stat(filepath.Join(dir, memoryRoot)); err == nil && x.published[shared] == own {
 		return nil
 	}
 	if _, err := os.Stat(shared); err != nil { // a new one would be shared with no one
@@ -222,21 +224,21 @@ func (x *exchange) give(shared string, own *witness.Root) error {
 	}
 	err := replaceFile(dir, memoryRoot, own.Marshal())
 	if err == nil {
-		x.given[shared] = own
+		x.published[shared] = own
 	}
 	return err
 }
 
-// parse checks a file that was read, unless it is as it was.
-func (x *exchange) parse(from string, text []byte, err error) *received {
+// parseFile checks a file that was read, unless it is as it was.
+func (x *rootExchange) parseFile(from string, text []byte, err error) *peerFile {
 	if err != nil {
-		return &received{err: err}
+		return &peerFile{err: err}
 	}
 	sum := sha256.Sum256(text)
 	if old := x.files[from]; old != nil && old.sum == sum {
 		return old
 	}
-	r := &received{sum: sum}
+	r := &peerFile{sum: sum}
 	if strings.HasPrefix(filepath.Base(from), forkPrefix) {
 		r.proof, r.err = witness.ParseProof(text)
 	} else {
@@ -248,7 +250,7 @@ func (x *exchange) parse(from string, text []byte, err error) *received {
 // fetchRoot reads a root over HTTP. It follows no redirection, so that another organisation cannot
 // point this follower at addresses in its own network.
 func fetchRoot(ctx context.Context, address string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {
@@ -257,21 +259,22 @@ func fetchRoot(ctx context.Context, address string) ([]byte, error) {
 	c := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error {
 		return http.ErrUseLastResponse
 	}}
-	answer, err := c.Do(req)
+	resp, err := c.Do(req)
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), err) // without the address
 	}
-	defer answer.Body.Close()
-	if answer.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("it answered %d", answer.StatusCode)
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("it answered %d", resp.StatusCode)
 	}
-	return io.ReadAll(io.LimitReader(answer.Body, witness.MaxFile+1))
+	return io.ReadAll(io.LimitReader(resp.Body, witness.MaxFile+1))
 }
 
-// trust returns what the verified ledger and the memory say about services, members and losses.
-func (x *exchange) trust(own *witness.Root, files map[string]*received) *witness.Trust {
+// buildTrust returns what the verified ledger and the memory say about services, members and
+// losses.
+func (x *rootExchange) buildTrust(own *witness.Root, files map[string]*peerFile) *witness.Trust {
 	t := TrustOf(own)
-	x.f.State(func(tx *kv.Tx) {
+	x.follower.State(func(tx *kv.Tx) {
 		tables.Members.Readable(tx, func(id string, m tables.MemberInfo) {
 			if m.Status == tables.MemberActive {
 				t.Members = append(t.Members, id)
@@ -281,7 +284,7 @@ func (x *exchange) trust(own *witness.Root, files map[string]*received) *witness
 			t.Services = append(t.Services, keyID([]byte(cert)))
 		}
 	})
-	for _, s := range x.f.view.Load().Services {
+	for _, s := range x.follower.view.Load().Services {
 		t.Services = append(t.Services, s.KeyID)
 	}
 	for _, r := range files {
@@ -292,9 +295,9 @@ func (x *exchange) trust(own *witness.Root, files map[string]*received) *witness
 	return t
 }
 
-// asBefore returns the trust with which the follower found a proof that it kept. Members and
+// trustForProof returns the trust with which the follower found a proof that it kept. Members and
 // services change, above all after a fork, and the proof holds all the same.
-func asBefore(now *witness.Trust, p *witness.Proof) *witness.Trust {
+func trustForProof(now *witness.Trust, p *witness.Proof) *witness.Trust {
 	t := *now
 	t.Services, t.Members = slices.Clip(t.Services), slices.Clip(t.Members)
 	if !slices.Contains(t.Services, p.Short.Service) { // one of the two was known
@@ -323,19 +326,20 @@ func TrustOf(own *witness.Root) *witness.Trust {
 	return t
 }
 
-// compare returns what a file shows, nil if the copy cannot tell just now.
-func (x *exchange) compare(own *witness.Root, from string, r *received, t *witness.Trust) *Peer {
+// compareFile returns what a file shows, nil if the copy cannot tell just now.
+func (x *rootExchange) compareFile(own *witness.Root, from string, r *peerFile,
+	t *witness.Trust) *Peer {
 	p := &Peer{}
 	switch {
 	case r.err != nil:
 		p.Finding, p.Text = Unreadable, escape.Line(fmt.Sprintf("%.200v", r.err))
 	case r.proof != nil:
-		p.judge(r.proof, t)
-	case t.Knows(r.root) && x.has(r, own):
-		p = agrees(r.root)
+		p.applyProof(r.proof, t)
+	case t.Knows(r.root) && x.isInCopy(r, own):
+		p = agreeingPeer(r.root)
 	default:
 		var err error
-		if p, err = Confront(own, r.root, x.edges(), t); err != nil {
+		if p, err = Confront(own, r.root, x.copyEdges(), t); err != nil {
 			return nil
 		}
 	}
@@ -343,18 +347,19 @@ func (x *exchange) compare(own *witness.Root, from string, r *received, t *witne
 	return p
 }
 
-// has reports whether a root is in the copy. That takes one read, where a proof takes many.
-func (x *exchange) has(r *received, own *witness.Root) bool {
-	if r.under != own.Service {
-		if on, _ := r.root.On(x.edges()); on { // Confront meets the error again
-			r.under = own.Service
+// isInCopy reports whether a root is in the copy. That takes one read, where a proof takes many.
+func (x *rootExchange) isInCopy(r *peerFile, own *witness.Root) bool {
+	if r.foundUnder != own.Service {
+		if on, _ := r.root.On(x.copyEdges()); on { // Confront meets the error again
+			r.foundUnder = own.Service
 		}
 	}
-	return r.under == own.Service
+	return r.foundUnder == own.Service
 }
 
-// note adds a peer to the comparison, and keeps the proof of a fork.
-func (x *exchange) note(c *comparison, p *Peer, own *witness.Root, t *witness.Trust, from string) {
+// recordPeer adds a peer to the comparison, and keeps the proof of a fork.
+func (x *rootExchange) recordPeer(c *exchangeResult, p *Peer, own *witness.Root, t *witness.Trust,
+	from string) {
 	c.ahead = max(c.ahead, p.seqno)
 	if p.proof == nil {
 		kind := alert.OtherRoot
@@ -365,21 +370,21 @@ func (x *exchange) note(c *comparison, p *Peer, own *witness.Root, t *witness.Tr
 		if slices.Contains(t.Members, p.Member) { // strangers can sign as many others
 			member = p.Member
 		}
-		if c.peers = append(c.peers, p); p.alert {
+		if c.peers = append(c.peers, p); p.raisesAlert {
 			c.alerts = append(c.alerts, alert.New(kind, member, "%s: %s", p.From, p.Text))
 		}
 		return
 	}
-	name, dirs := proofName(p.proof, t), []string{x.memory.forks()}
+	name, dirs := proofName(p.proof, t), []string{x.memory.forksDir()}
 	if filepath.Dir(from) == dirs[0] {
 		name = filepath.Base(from)
 	}
-	for shared := range x.given {
+	for shared := range x.published {
 		dirs = append(dirs, filepath.Join(shared, own.Member))
 	}
 	p.Proof = filepath.Join(dirs[0], name)
 	for _, dir := range dirs {
-		c.trouble(dir, keepProof(dir, name, p.proof, t))
+		c.addError(dir, writeProof(dir, name, p.proof, t))
 	}
 	if from != p.Proof {
 		c.peers = append(c.peers, p)
@@ -401,8 +406,8 @@ func proofName(p *witness.Proof, t *witness.Trust) string {
 	return forkPrefix + strings.Join(pair, "-") + ".json"
 }
 
-// keepProof writes a proof, unless the file has one that still holds.
-func keepProof(dir, name string, p *witness.Proof, t *witness.Trust) error {
+// writeProof writes a proof, unless the file has one that still holds.
+func writeProof(dir, name string, p *witness.Proof, t *witness.Trust) error {
 	old, err := ReadChecked(filepath.Join(dir, name), witness.ParseProof)
 	if err == nil && old.Judge(t).Finding == witness.Fork {
 		return nil

@@ -27,8 +27,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// line is a line of the feed, as a consumer reads it.
-type line struct {
+// feedLine is a line of the feed, as a consumer reads it.
+type feedLine struct {
 	ID, After, Kind string
 	Sealed          int `json:"sealed_bytes"`
 	Says            []string
@@ -41,11 +41,11 @@ type line struct {
 	}
 }
 
-// parsed reads a feed, and checks that each line names the one before it.
-func parsed(t testing.TB, feed, after string) (list []line) {
+// parseFeed reads a feed, and checks that each line names the one before it.
+func parseFeed(t testing.TB, feed, after string) (list []feedLine) {
 	t.Helper()
 	for text := range strings.Lines(feed) {
-		var l line
+		var l feedLine
 		fixture.Decode(t, []byte(text), &l)
 		fixture.Equal(t, l.After, after, "before", l.ID)
 		list, after = append(list, l), l.ID
@@ -86,7 +86,7 @@ func FuzzLine(f *testing.F) {
 			Name: string(value), Writes: []ledger.Write{{Value: value}},
 		}}
 		text := string(Filter{}.appendLine(nil, &tx, ledger.TxID{}))
-		w := parsed(t, text, "")[0].Tables[0].Writes[0]
+		w := parseFeed(t, text, "")[0].Tables[0].Writes[0]
 		if w.Value != nil {
 			w.Bytes = []byte(*w.Value)
 		}
@@ -97,20 +97,20 @@ func FuzzLine(f *testing.F) {
 }
 
 func TestFiltersAndSentences(t *testing.T) {
-	r := recorded(t, "solo_js")
+	r := loadRecording(t, "solo_js")
 	f := caughtUp(t, r.options(t, r.node("node")))
 	count := 0
 	for _, kind := range []string{kindApp, kindGovernance, kindService, kindSignature} {
-		list := parsed(t, printed(t, f, Feed{Filter: Filter{Kinds: []string{kind}}}), "")
+		list := parseFeed(t, printFeed(t, f, Feed{Filter: Filter{Kinds: []string{kind}}}), "")
 		if count += len(list); len(list) == 0 ||
-			slices.ContainsFunc(list, func(l line) bool { return l.Kind != kind }) {
+			slices.ContainsFunc(list, func(l feedLine) bool { return l.Kind != kind }) {
 			t.Errorf("%s: %+v", kind, list)
 		}
 	}
 	fixture.Equal(t, count, int(r.end().Seqno))
 	var says []string
 	members := Filter{Tables: []string{"public:ccf.gov.members.cert*"}}
-	for _, l := range parsed(t, printed(t, f, Feed{Filter: members}), "") {
+	for _, l := range parseFeed(t, printFeed(t, f, Feed{Filter: members}), "") {
 		fixture.Equal(t, len(l.Tables), 1)
 		fixture.Equal(t, l.Tables[0].Name, "public:ccf.gov.members.certs")
 		says = append(says, l.Says...)
@@ -128,15 +128,15 @@ func TestFiltersAndSentences(t *testing.T) {
 // Private rows are told across rekeys and recoveries, also after a restart. With too few keys the
 // consumer is told that it misses something.
 func TestPrivateRows(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+	r := loadRecording(t, "recover_twice_log")
 	node := r.node("node")
-	node.each = 7
+	node.entriesPerResponse = 7
 	o := r.options(t, node)
 	private := Feed{Filter: Filter{Tables: []string{"records"}}}
-	var shut []line
+	var shut []feedLine
 	for i := range 3 {
 		f := caughtUp(t, o)
-		list := parsed(t, printed(t, f, private), "")
+		list := parseFeed(t, printFeed(t, f, private), "")
 		if i < 2 {
 			shut = list
 		}
@@ -155,15 +155,15 @@ func TestPrivateRows(t *testing.T) {
 }
 
 func TestResumingAfterAnyTransaction(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	node := r.node("node")
-	node.each = 4
+	node.entriesPerResponse = 4
 	f := caughtUp(t, r.options(t, node))
-	whole := printed(t, f, Feed{})
+	whole := printFeed(t, f, Feed{})
 	lines := slices.Collect(strings.Lines(whole))
-	for i, l := range parsed(t, whole, "") {
+	for i, l := range parseFeed(t, whole, "") {
 		id := fixture.Must(ledger.ParseTxID(l.ID))(t)
-		fixture.Equal(t, printed(t, f, Feed{After: id}), strings.Join(lines[i+1:], ""), id)
+		fixture.Equal(t, printFeed(t, f, Feed{After: id}), strings.Join(lines[i+1:], ""), id)
 		id.View++
 		fixture.Fails(t, f.Print(t.Context(), io.Discard, Feed{After: id}), ErrUnknown)
 	}
@@ -171,9 +171,9 @@ func TestResumingAfterAnyTransaction(t *testing.T) {
 
 // A file that was cut anywhere is completed, and no other file is touched.
 func TestAFeedInAFile(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	f := caughtUp(t, r.options(t, r.node("node")))
-	whole, name := printed(t, f, Feed{}), ""
+	whole, name := printFeed(t, f, Feed{}), ""
 	first := strings.Index(whole, "\n")
 	for _, size := range []int{0, 3, 70, first, first + 1, first + 2, len(whole) - 1, len(whole)} {
 		name = filepath.Join(t.TempDir(), "feed") // an emptied file would count as rotated
@@ -193,15 +193,15 @@ func TestAFeedInAFile(t *testing.T) {
 // After elections in a lost stretch the recovered service uses its ids again. The time in the last
 // line of a file tells which history that is of.
 func TestAFileIsToldOfALossOnce(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	f, name := caughtUp(t, r.options(t, r.node("node"))), filepath.Join(t.TempDir(), "feed")
-	whole, kept := printed(t, f, Feed{}), r.signs[2]
+	whole, kept := printFeed(t, f, Feed{}), r.signs[2]
 	first := ledger.TxID{View: kept.View, Seqno: kept.Seqno + 1}
-	f.v.Losses = []Loss{{Kept: kept, First: first, Last: r.end()}}
-	f.v.publish()
-	f.end()
-	told := printed(t, f, Feed{After: r.end()})
-	fixture.Equal(t, parsed(t, told, r.end().String())[0].Kind, kindLoss, "an id alone")
+	f.verifier.Losses = []Loss{{Kept: kept, First: first, Last: r.end()}}
+	f.verifier.publishHead()
+	f.publishEnd()
+	told := printFeed(t, f, Feed{After: r.end()})
+	fixture.Equal(t, parseFeed(t, told, r.end().String())[0].Kind, kindLoss, "an id alone")
 	old := strings.ReplaceAll(whole, `"signed_at":"2`, `"signed_at":"1`)
 	for has, want := range map[string]string{whole: whole, old: old + told} {
 		fixture.Write(t, name, has)
@@ -213,11 +213,13 @@ func TestAFileIsToldOfALossOnce(t *testing.T) {
 }
 
 func TestEvents(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	lines, node := slices.Collect(strings.Lines(r.wholeFeed(t))), r.node("node").upTo(1)
-	f, l := opened(t, r.options(t, node)), fixture.Must(Listen("127.0.0.1:0"))(t)
-	running(t, f.Run)
-	running(t, func(ctx context.Context) error { return Serve(ctx, l, f.Routes([]byte("token"))) })
+	f, l := openFollower(t, r.options(t, node)), fixture.Must(Listen("127.0.0.1:0"))(t)
+	runInBackground(t, f.Run)
+	runInBackground(t, func(ctx context.Context) error {
+		return Serve(ctx, l, f.Routes([]byte("token")))
+	})
 	fixture.Must(f.Wait(t.Context(), 0))(t)
 	get := func(query, name, value string) *http.Response {
 		q := fixture.Must(http.NewRequestWithContext(t.Context(), http.MethodGet,
@@ -242,10 +244,10 @@ func TestEvents(t *testing.T) {
 	events := bufio.NewReader(get("?after=2.2", "Last-Event-ID", "2.1").Body)
 	node.upTo(len(r.signs))
 	for _, text := range lines[1:] {
-		id, _ := idOf([]byte(text))
-		fixture.Equal(t, event(t, events), "id: "+string(id)+"\ndata: "+text)
+		id, _ := parseLineID([]byte(text))
+		fixture.Equal(t, readEvent(t, events), "id: "+string(id)+"\ndata: "+text)
 	}
-	if got := event(t, later); !strings.HasPrefix(got, "event: refused\ndata: refused: 7.9: ") {
+	if got := readEvent(t, later); !strings.HasPrefix(got, "event: refused\ndata: refused: 7.9: ") {
 		t.Error(got)
 	}
 	for _, address := range []string{":0", "0.0.0.0:0", "127.0.0.1"} {
@@ -254,8 +256,8 @@ func TestEvents(t *testing.T) {
 	}
 }
 
-// event returns the next event that is no comment.
-func event(t *testing.T, from *bufio.Reader) (text string) {
+// readEvent returns the next event that is no comment.
+func readEvent(t *testing.T, from *bufio.Reader) (text string) {
 	for {
 		line := fixture.Must(from.ReadString('\n'))(t)
 		if line == "\n" && text != "" {
@@ -268,8 +270,8 @@ func event(t *testing.T, from *bufio.Reader) (text string) {
 
 var hookSecret = []byte("a secret of more than 24 bytes")
 
-// receiver is a webhook that takes each line once, as a consumer should.
-type receiver struct {
+// hookReceiver is a webhook that takes each line once, as a consumer should.
+type hookReceiver struct {
 	t  testing.TB
 	mu sync.Mutex
 	// down fails requests. deaf takes their lines first.
@@ -278,7 +280,7 @@ type receiver struct {
 	got        string
 }
 
-func (h *receiver) RoundTrip(r *http.Request) (*http.Response, error) {
+func (h *hookReceiver) RoundTrip(r *http.Request) (*http.Response, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.requests++; h.down {
@@ -303,14 +305,14 @@ func (h *receiver) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
-func (h *receiver) set(down, deaf bool) (got string, requests int) {
+func (h *hookReceiver) set(down, deaf bool) (got string, requests int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.down, h.deaf = down, deaf
 	return h.got, h.requests
 }
 
-func (h *receiver) hook(address string) *Hook {
+func (h *hookReceiver) hook(address string) *Hook {
 	secret := "whsec_" + base64.StdEncoding.EncodeToString(hookSecret) + "\n"
 	hook := fixture.Must(NewHook(address, []byte(secret)))(h.t)
 	hook.client.Transport = h
@@ -319,14 +321,14 @@ func (h *receiver) hook(address string) *Hook {
 
 // A webhook that is down for a day holds up neither the follower nor another webhook.
 func TestAWebhookThatIsDown(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	want := r.wholeFeed(t)
 	synctest.Test(t, func(t *testing.T) {
 		node := r.node("node")
-		node.each = 3
+		node.entriesPerResponse = 3
 		f := caughtUp(t, r.options(t, node))
-		dead, live := &receiver{t: t, down: true}, &receiver{t: t}
-		running(t, func(ctx context.Context) error {
+		dead, live := &hookReceiver{t: t, down: true}, &hookReceiver{t: t}
+		runInBackground(t, func(ctx context.Context) error {
 			return f.Post(ctx, dead.hook("https://dead.example/secret-path"), Feed{})
 		})
 		time.Sleep(time.Hour)
@@ -350,20 +352,21 @@ func TestAWebhookThatIsDown(t *testing.T) {
 }
 
 func TestAWebhookAfterARestart(t *testing.T) {
-	r := recorded(t, "rollback_trio")
-	node, h := r.node("node"), &receiver{t: t}
+	r := loadRecording(t, "rollback_trio")
+	node, h := r.node("node"), &hookReceiver{t: t}
 	o := r.options(t, node)
 	for i := range r.signs {
 		node.upTo(i + 1)
 		f, before := caughtUp(t, o), h.requests
 		fixture.Check(t, f.Post(t.Context(), h.hook("https://hook.example"), Feed{}))
 		fixture.Equal(t, h.requests, before+1)
-		if f.die(); i == 3 { // the webhook gets everything again, and is told so
-			flip(t, fixture.Must(filepath.Glob(filepath.Join(o.Dir, ownFolder, "hook-*")))(t)[0])
+		if f.crash(); i == 3 { // the webhook gets everything again, and is told so
+			flipBit(t,
+				fixture.Must(filepath.Glob(filepath.Join(o.Dir, stateFolder, "hook-*")))(t)[0])
 			f = caughtUp(t, o)
 			fixture.Check(t, f.Post(t.Context(), h.hook("https://hook.example"), Feed{}))
 			fixture.Equal(t, h.requests, before+2)
-			f.die()
+			f.crash()
 		}
 	}
 	fixture.Equal(t, h.got, r.wholeFeed(t))
@@ -381,6 +384,6 @@ func TestAddressesOfWebhooks(t *testing.T) {
 	s := httptest.NewServer(http.RedirectHandler("/elsewhere", http.StatusTemporaryRedirect))
 	defer s.Close()
 	hook := fixture.Must(NewHook(s.URL, hookSecret))(t)
-	fixture.Fails(t, hook.post(t.Context(), []byte(lineStart+`2.1"}`), ledger.TxID{}, false),
+	fixture.Fails(t, hook.postLines(t.Context(), []byte(lineStart+`2.1"}`), ledger.TxID{}, false),
 		"it answered 307")
 }

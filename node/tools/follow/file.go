@@ -23,31 +23,33 @@ import (
 func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err error) {
 	w := &feedFile{Follower: f, name: name}
 	defer func() { err = errors.Join(err, w.close()) }()
-	if err := w.resume(); err != nil {
+	if err := w.openAndResume(); err != nil {
 		return err
 	}
 	at := cmp.Or(w.last, feed.After)
-	report, r := f.consumer(name, at), &reading{Follower: f, after: at}
-	if v := f.view.Load(); w.size > 0 && lost(v.Losses, w.last) != nil &&
-		f.endsIn(v, w.file, w.size, w.last) {
-		r.checked, r.past = v.store, len(v.Losses)
+	report, r := f.registerConsumer(name, at), &txReader{Follower: f, after: at}
+	if v := f.view.Load(); w.size > 0 && findLoss(v.Losses, w.last) != nil &&
+		f.feedEndsInCopy(v, w.file, w.size, w.last) {
+		r.checkedCopy, r.earlierLosses = v.store, len(v.Losses)
 	}
-	err = r.lines(ctx, cursor{at, at}, feed.Filter, func(lines []byte, next cursor) error {
-		if lost(f.view.Load().Losses, next.Sent) != nil {
-			_ = f.sync() // for endsIn after a loss of power; the follower meets an error itself
-		}
-		err := w.write(lines, next.Sent)
-		for chunk.NoRoom(err) && !errors.Is(err, errFeedSync) && ctx.Err() == nil {
+	err = r.streamLines(ctx, feedCursor{at, at}, feed.Filter,
+		func(lines []byte, next feedCursor) error {
+			if findLoss(f.view.Load().Losses, next.Sent) != nil {
+				// for feedEndsInCopy after a loss of power; the follower meets an error itself
+				_ = f.syncCopy()
+			}
+			err := w.appendLines(lines, next.Sent)
+			for chunk.NoRoom(err) && !errors.Is(err, errFeedSync) && ctx.Err() == nil {
+				report(at, err)
+				pause(ctx, retryInterval)
+				err = w.appendLines(lines, next.Sent)
+			}
+			if err == nil {
+				at = next.Read
+			}
 			report(at, err)
-			pause(ctx, fullPause)
-			err = w.write(lines, next.Sent)
-		}
-		if err == nil {
-			at = next.Read
-		}
-		report(at, err)
-		return err
-	})
+			return err
+		})
 	w.saveCursor()
 	switch {
 	case errors.Is(err, ErrUnknown) && w.size > 0:
@@ -76,25 +78,25 @@ type feedFile struct {
 	cursorName  string
 }
 
-// resume opens the file, and finds the last line. A name without a file begins a new feed.
-func (w *feedFile) resume() error {
+// openAndResume opens the file, and finds the last line. A name without a file begins a new feed.
+func (w *feedFile) openAndResume() error {
 	path, err := filepath.Abs(w.name)
 	if err != nil {
 		return err
 	}
-	w.cursorName = fmt.Sprintf("feed-%.16s", w.seal.line("feed", []byte(path)))
-	if _, err = w.seal.read(w.cursorName, &w.saved); errors.Is(err, errUnsealed) {
-		w.o.Log.Warn("a file may get its feed again", "reason", err.Error())
+	w.cursorName = fmt.Sprintf("feed-%.16s", w.macFiles.hexMAC("feed", []byte(path)))
+	if _, err = w.macFiles.readFile(w.cursorName, &w.saved); errors.Is(err, errBadMAC) {
+		w.opts.Log.Warn("a file may get its feed again", "reason", err.Error())
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	if _, err := os.Stat(w.name); errors.Is(err, os.ErrNotExist) && !w.saved.IsZero() {
 		w.saved = ledger.TxID{}
-		if err := w.seal.write(w.cursorName, w.saved, nil); err != nil {
+		if err := w.macFiles.writeFile(w.cursorName, w.saved, nil); err != nil {
 			return err
 		}
 	}
-	last, err := w.open()
+	last, err := w.openAndRepair()
 	if err == nil {
 		w.last = cmp.Or(last, w.saved)
 		w.saveCursor()
@@ -102,8 +104,8 @@ func (w *feedFile) resume() error {
 	return err
 }
 
-// open locks the file that has the name now, and returns the id in its last line.
-func (w *feedFile) open() (last ledger.TxID, err error) {
+// openAndRepair locks the file that has the name now, and returns the id in its last line.
+func (w *feedFile) openAndRepair() (last ledger.TxID, err error) {
 	if w.lock, err = os.OpenFile(w.name, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
 		return last, err
 	}
@@ -111,13 +113,13 @@ func (w *feedFile) open() (last ledger.TxID, err error) {
 		return last, fmt.Errorf("another follower writes to %s: give this one a file of its own",
 			w.name)
 	}
-	file, err := w.o.FS.OpenWrite(w.name)
+	file, err := w.opts.FS.OpenWrite(w.name)
 	if err != nil {
 		return last, err
 	}
 	w.file = file
-	if w.size, last, err = mend(file); err == nil {
-		err = w.o.FS.SyncDir(filepath.Dir(w.name))
+	if w.size, last, err = repairFeed(file); err == nil {
+		err = w.opts.FS.SyncDir(filepath.Dir(w.name))
 	}
 	if err != nil {
 		return last, fmt.Errorf("%s: %w", w.name, err)
@@ -136,8 +138,8 @@ func (w *feedFile) close() (err error) {
 	return err
 }
 
-// write appends lines durably. last is the id in the last one.
-func (w *feedFile) write(lines []byte, last ledger.TxID) error {
+// appendLines appends lines durably. last is the id in the last one.
+func (w *feedFile) appendLines(lines []byte, last ledger.TxID) error {
 	if len(lines) > 0 {
 		if err := w.writeAtEnd(lines); err != nil {
 			return err
@@ -147,7 +149,7 @@ func (w *feedFile) write(lines []byte, last ledger.TxID) error {
 		}
 		w.size, w.last = w.size+int64(len(lines)), last
 	}
-	if time.Since(w.savedAt) >= noteEvery {
+	if time.Since(w.savedAt) >= cursorSaveInterval {
 		w.saveCursor()
 	}
 	return nil
@@ -177,12 +179,12 @@ func (w *feedFile) writeAtEnd(lines []byte) error {
 // followRotation opens the file again if it was renamed, removed or truncated.
 func (w *feedFile) followRotation() error {
 	if w.file != nil {
-		held, err := w.lock.Stat()
+		opened, err := w.lock.Stat()
 		if err != nil {
 			return err
 		}
 		named, err := os.Stat(w.name)
-		if err == nil && os.SameFile(held, named) && held.Size() >= w.size {
+		if err == nil && os.SameFile(opened, named) && opened.Size() >= w.size {
 			return nil
 		}
 	}
@@ -190,7 +192,7 @@ func (w *feedFile) followRotation() error {
 	if err := w.close(); err != nil {
 		return err
 	}
-	_, err := w.open()
+	_, err := w.openAndRepair()
 	if err != nil {
 		err = errors.Join(err, w.close()) // a retry opens it again
 	}
@@ -202,7 +204,7 @@ func (w *feedFile) saveCursor() {
 	if w.last == w.saved {
 		return
 	}
-	if w.savedAt = time.Now(); w.seal.write(w.cursorName, w.last, nil) == nil {
+	if w.savedAt = time.Now(); w.macFiles.writeFile(w.cursorName, w.last, nil) == nil {
 		w.saved = w.last
 	}
 }

@@ -46,15 +46,15 @@ func eachChunk(dir string, f func(chunk.Name)) error {
 func oldestFirst(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) }
 func newestFirst(a, b chunk.Name) int { return cmp.Compare(b.First, a.First) }
 
-// someChunks returns the first names in an order, among the wanted ledger files of folders.
-func someChunks(most int, order func(a, b chunk.Name) int, wanted func(chunk.Name) bool,
+// selectChunks returns the first names in an order, among the wanted ledger files of folders.
+func selectChunks(limit int, order func(a, b chunk.Name) int, wanted func(chunk.Name) bool,
 	dirs ...string) (names []chunk.Name, err error) {
 	trim := func() {
 		slices.SortFunc(names, order)
-		names = names[:min(len(names), most)]
+		names = names[:min(len(names), limit)]
 	}
 	add := func(n chunk.Name) {
-		if len(names) == 2*most {
+		if len(names) == 2*limit {
 			trim()
 		}
 		if wanted(n) {
@@ -70,25 +70,27 @@ func someChunks(most int, order func(a, b chunk.Name) int, wanted func(chunk.Nam
 	return names, nil
 }
 
-// final reports whether a file will keep its name and its content.
-func final(n chunk.Name) bool { return n.Committed && !n.Recovery }
+// isFinal reports whether a file will keep its name and its content.
+func isFinal(n chunk.Name) bool { return n.Committed && !n.Recovery }
 
-// stretch is a file system that lists only a part of a ledger's files: no final ones that end
+// rangeFS is a file system that lists only a part of a ledger's files: no final ones that end
 // before from, and none that begin after to.
-type stretch struct {
+type rangeFS struct {
 	chunk.FS
 	from, to ledger.Seqno
 }
 
-// since returns the stretch from a seqno to the end.
-func since(fs chunk.FS, from ledger.Seqno) stretch { return stretch{fs, from, math.MaxUint64} }
+// rangeFrom returns the stretch from a seqno to the end.
+func rangeFrom(fs chunk.FS, from ledger.Seqno) rangeFS { return rangeFS{fs, from, math.MaxUint64} }
 
-func (s stretch) hides(n chunk.Name) bool { return final(n) && n.Last < s.from || n.First > s.to }
+func (s rangeFS) hidesFile(n chunk.Name) bool {
+	return isFinal(n) && n.Last < s.from || n.First > s.to
+}
 
 // List implements chunk.Source.
-func (s stretch) List(dir string) (list []string, err error) {
+func (s rangeFS) List(dir string) (list []string, err error) {
 	err = eachChunk(dir, func(n chunk.Name) {
-		if !s.hides(n) {
+		if !s.hidesFile(n) {
 			list = append(list, n.String())
 		}
 	})
@@ -96,27 +98,27 @@ func (s stretch) List(dir string) (list []string, err error) {
 	return list, err
 }
 
-// shelves are the folders of one ledger, as for chunk.OpenDir.
-type shelves struct {
+// ledgerDirs are the folders of one ledger, as for chunk.OpenDir.
+type ledgerDirs struct {
 	dirs          []string
 	committedOnly bool
 }
 
-// window has a few files that follow each other.
-type window struct {
+// fileWindow has a few files that follow each other.
+type fileWindow struct {
 	*chunk.Dir
 	from ledger.Seqno
 	more bool // there may be files after these
 }
 
-// at returns the window that begins with a seqno.
-func (s shelves) at(from ledger.Seqno) (*window, error) {
-	later, err := someChunks(windowFiles, oldestFirst,
-		func(n chunk.Name) bool { return n.First > from && s.count(n) }, s.dirs...)
+// windowAt returns the window that begins with a seqno.
+func (s ledgerDirs) windowAt(from ledger.Seqno) (*fileWindow, error) {
+	later, err := selectChunks(windowFiles, oldestFirst,
+		func(n chunk.Name) bool { return n.First > from && s.includesFile(n) }, s.dirs...)
 	if err != nil {
 		return nil, err
 	}
-	w, fs := &window{from: from, more: len(later) == windowFiles}, since(chunk.OS, from)
+	w, fs := &fileWindow{from: from, more: len(later) == windowFiles}, rangeFrom(chunk.OS, from)
 	if w.more {
 		fs.to = later[windowFiles-1].First
 	}
@@ -124,32 +126,33 @@ func (s shelves) at(from ledger.Seqno) (*window, error) {
 	return w, err
 }
 
-// endFiles is the number of files in which the newest signature is looked for.
-const endFiles = 8
+// tailFiles is the number of files in which the newest signature is looked for.
+const tailFiles = 8
 
-// end returns the newest final files, and all after them.
-func (s shelves) end() (*chunk.Dir, error) {
-	newest, err := someChunks(endFiles, newestFirst, final, s.dirs...)
+// openTail returns the newest final files, and all after them.
+func (s ledgerDirs) openTail() (*chunk.Dir, error) {
+	newest, err := selectChunks(tailFiles, newestFirst, isFinal, s.dirs...)
 	if err != nil {
 		return nil, err
 	}
-	fs := since(chunk.OS, 0)
+	fs := rangeFrom(chunk.OS, 0)
 	if len(newest) > 0 {
 		fs.from = newest[len(newest)-1].First
 	}
 	return chunk.DirOptions{FS: fs, CommittedOnly: s.committedOnly}.Open(s.dirs...)
 }
 
-func (s shelves) count(n chunk.Name) bool { return n.Committed || !s.committedOnly }
+func (s ledgerDirs) includesFile(n chunk.Name) bool { return n.Committed || !s.committedOnly }
 
-// walk calls f for the entries from a seqno on, until it returns an error or the ledger ends.
-func (s shelves) walk(from ledger.Seqno, f func(*ledger.Entry) error) error {
+// walkEntries calls f for the entries from a seqno on, until it returns an error or the ledger
+// ends.
+func (s ledgerDirs) walkEntries(from ledger.Seqno, f func(*ledger.Entry) error) error {
 	for {
-		w, err := s.at(from)
+		w, err := s.windowAt(from)
 		if err != nil {
 			return err
 		}
-		if err := w.lacks(from); err != nil {
+		if err := w.checkNoGap(from); err != nil {
 			return err
 		}
 		err = w.WalkParsed(from, func(e *ledger.Entry, _ chunk.Item) error { return f(e) })
@@ -160,8 +163,8 @@ func (s shelves) walk(from ledger.Seqno, f func(*ledger.Entry) error) error {
 	}
 }
 
-// lacks returns an error if the ledger goes on after a seqno that the window does not have.
-func (w *window) lacks(seqno ledger.Seqno) error {
+// checkNoGap returns an error if the ledger goes on after a seqno that the window does not have.
+func (w *fileWindow) checkNoGap(seqno ledger.Seqno) error {
 	switch damaged := w.Damaged(); {
 	case len(damaged) > 0 && (seqno < w.First() || seqno > w.Last()):
 		return damaged[0]
@@ -171,24 +174,24 @@ func (w *window) lacks(seqno ledger.Seqno) error {
 	return nil
 }
 
-// knownFiles bounds the names in a catalog: a window for each consumer.
-const knownFiles = 2 * maxListeners * windowFiles
+// maxCatalogNames bounds the names in a catalog: a window for each consumer.
+const maxCatalogNames = 2 * maxEventConsumers * windowFiles
 
-// catalog finds the final files of a folder. It knows those that were needed lately, and lists the
-// folder for others. Any goroutine may use it.
-type catalog struct {
+// fileCatalog finds the final files of a folder. It knows those that were needed lately, and lists
+// the folder for others. Any goroutine may use it.
+type fileCatalog struct {
 	dir   string
 	mu    sync.Mutex
 	names []chunk.Name // in order
 }
 
-func (c *catalog) add(names []chunk.Name) {
+func (c *fileCatalog) addNames(names []chunk.Name) {
 	if len(names) == 0 {
 		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.names)+len(names) > knownFiles {
+	if len(c.names)+len(names) > maxCatalogNames {
 		c.names = nil
 	}
 	c.names = append(c.names, names...)
@@ -196,7 +199,7 @@ func (c *catalog) add(names []chunk.Name) {
 	c.names = slices.Compact(c.names)
 }
 
-func (c *catalog) known(seqno ledger.Seqno) (n chunk.Name, ok bool) {
+func (c *fileCatalog) findCached(seqno ledger.Seqno) (n chunk.Name, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i := sort.Search(len(c.names), func(i int) bool { return c.names[i].Last >= seqno })
@@ -206,35 +209,35 @@ func (c *catalog) known(seqno ledger.Seqno) (n chunk.Name, ok bool) {
 	return c.names[i], c.names[i].First <= seqno
 }
 
-// find returns the file with a seqno.
-func (c *catalog) find(seqno ledger.Seqno) (chunk.Name, error) {
-	if n, ok := c.known(seqno); ok {
+// findFile returns the file with a seqno.
+func (c *fileCatalog) findFile(seqno ledger.Seqno) (chunk.Name, error) {
+	if n, ok := c.findCached(seqno); ok {
 		return n, nil
 	}
-	names, err := someChunks(windowFiles, oldestFirst,
-		func(n chunk.Name) bool { return final(n) && n.Last >= seqno }, c.dir)
+	names, err := selectChunks(windowFiles, oldestFirst,
+		func(n chunk.Name) bool { return isFinal(n) && n.Last >= seqno }, c.dir)
 	if err != nil || len(names) == 0 || names[0].First > seqno {
 		return chunk.Name{}, cmp.Or(err, fmt.Errorf("%w: seqno %d", chunk.ErrNotFound, seqno))
 	}
-	c.add(names)
+	c.addNames(names)
 	return names[0], nil
 }
 
-// passFiles is the number of names that one listing of a folder sorts, where all are needed.
-const passFiles = 1 << 16
+// namesPerPass is the number of names that one listing of a folder sorts, where all are needed.
+const namesPerPass = 1 << 16
 
-// unbroken returns how far the files that a stretch hides reach from the first entry on.
-func unbroken(dir string, s stretch) (has ledger.Seqno, err error) {
+// contiguousEnd returns how far the files that a stretch hides reach from the first entry on.
+func contiguousEnd(dir string, s rangeFS) (has ledger.Seqno, err error) {
 	for {
 		before := has
-		names, err := someChunks(passFiles, oldestFirst,
-			func(n chunk.Name) bool { return s.hides(n) && n.First > before }, dir)
+		names, err := selectChunks(namesPerPass, oldestFirst,
+			func(n chunk.Name) bool { return s.hidesFile(n) && n.First > before }, dir)
 		for _, n := range names {
 			if n.First == has+1 {
 				has = n.Last
 			}
 		}
-		if len(names) < passFiles || has == before {
+		if len(names) < namesPerPass || has == before {
 			return has, err
 		}
 	}

@@ -22,7 +22,7 @@ func manyFiles(t *testing.T, dir string, files uint64) {
 			flags = 0
 		}
 		raw, _, _, err := ledger.AppendEntry(nil, ledger.TxID{View: 2, Seqno: i + 1}, flags,
-			ledger.Digest{}, writing("public:t", "k", "v").Public.Writes, key)
+			ledger.Digest{}, entryWithWrite("public:t", "k", "v").Public.Writes, key)
 		fixture.Check(t, err)
 		fixture.Check(t, w.AppendCommitted(raw))
 	}
@@ -52,7 +52,7 @@ func TestALongLedgerIsReadInWindows(t *testing.T) {
 		}
 		fixture.Equal(t, next, 2*files+1, from)
 	}
-	fixture.Equal(t, len(fixture.Must(folder.shelves().end())(t).Chunks()), endFiles)
+	fixture.Equal(t, len(fixture.Must(folder.ledgerDirs().openTail())(t).Chunks()), tailFiles)
 
 	// A gap between two windows is no end.
 	gone := chunk.Name{First: 2*windowFiles + 3, Last: 2*windowFiles + 4, Committed: true}
@@ -60,13 +60,13 @@ func TestALongLedgerIsReadInWindows(t *testing.T) {
 	next, err := walked(1)
 	fixture.Fails(t, err, "lacks the entries from 131 to 132")
 	fixture.Equal(t, next, gone.First)
-	has := fixture.Must(unbroken(m.ledger, since(chunk.OS, 2*files)))(t)
+	has := fixture.Must(contiguousEnd(m.ledger, rangeFrom(chunk.OS, 2*files)))(t)
 	fixture.Equal(t, has, gone.First-1)
 }
 
 func TestACatalogKnowsOnlySomeFiles(t *testing.T) {
-	const files = knownFiles + 2*windowFiles
-	c := &catalog{dir: t.TempDir()}
+	const files = maxCatalogNames + 2*windowFiles
+	c := &fileCatalog{dir: t.TempDir()}
 	name := func(i uint64) chunk.Name {
 		return chunk.Name{First: 2*i + 1, Last: 2*i + 2, Committed: true}
 	}
@@ -74,10 +74,10 @@ func TestACatalogKnowsOnlySomeFiles(t *testing.T) {
 		fixture.Write(t, filepath.Join(c.dir, name(i).String()), "")
 	}
 	for i := range uint64(2 * files) {
-		fixture.Equal(t, fixture.Must(c.find(i+1))(t), name(i/2))
-		fixture.Equal(t, len(c.names) <= knownFiles, true)
+		fixture.Equal(t, fixture.Must(c.findFile(i+1))(t), name(i/2))
+		fixture.Equal(t, len(c.names) <= maxCatalogNames, true)
 	}
-	fixture.Equal(t, fixture.Must(c.find(3))(t), name(1))
-	_, err := c.find(2*files + 1)
+	fixture.Equal(t, fixture.Must(c.findFile(3))(t), name(1))
+	_, err := c.findFile(2*files + 1)
 	fixture.Fails(t, err, chunk.ErrNotFound)
 }

@@ -46,7 +46,7 @@ var ErrRefused = errors.New("refused")
 // Names in the folder.
 const (
 	ledgerFolder = "ledger"
-	ownFolder    = "follow"
+	stateFolder  = "follow"
 	asideFolder  = "aside"
 	lockName     = "lock"
 	certName     = "service_cert.pem"
@@ -97,49 +97,49 @@ type Signature struct {
 // Follower follows one ledger. One goroutine calls Run or CatchUp, and then Close. Any goroutine
 // may call the other methods.
 type Follower struct {
-	o       Options
-	lock    *os.File
-	seal    sealer
-	sources []*source
-	v       *verifier                 // owned by the goroutine of Run
-	view    atomic.Pointer[view]      // written by that goroutine
-	writing atomic.Bool               // that goroutine is keeping a step, and asks no source
-	sealed  atomic.Pointer[Signature] // the head of the sealed state
-	waiting atomic.Int32              // goroutines that wait for room on the disk
+	opts      Options
+	lock      *os.File
+	macFiles  macStore
+	sources   []*trackedSource
+	verifier  *verifier                    // owned by the goroutine of Run
+	view      atomic.Pointer[verifiedView] // written by that goroutine
+	writing   atomic.Bool                  // that goroutine is keeping a step, and asks no source
+	savedHead atomic.Pointer[Signature]    // the head of the sealed state
+	retrying  atomic.Int32                 // goroutines that wait for room on the disk
 
 	mu struct {
 		sync.Mutex
 		trouble   string
 		consumers []*ConsumerProgress
-		// checkpoints are of what the follower knows to be ahead of its memory's root.
-		checkpoints []witness.Checkpoint
+		// loadCheckpoints are of what the follower knows to be ahead of its memory's root.
+		loadCheckpoints []witness.Checkpoint
 	}
 }
 
-// view is what the follower has verified at one moment. It does not change.
-type view struct {
-	state   // Signed is nil if nothing is verified
-	store   *store
-	history *history.Reader
-	secrets *audit.Secrets
-	since   time.Time     // when the follower came to this head
-	ended   bool          // there will be no later view
-	stale   chan struct{} // closed when there is a later one
+// verifiedView is what the follower has verified at one moment. It does not change.
+type verifiedView struct {
+	resumeState // Signed is nil if nothing is verified
+	store       *ledgerCopy
+	history     *history.Reader
+	secrets     *audit.Secrets
+	since       time.Time     // when the follower came to this head
+	ended       bool          // there will be no later view
+	superseded  chan struct{} // closed when there is a later one
 }
 
-// last returns the seqno of the head, 0 without one.
-func (s *state) last() ledger.Seqno {
+// headSeqno returns the seqno of the head, 0 without one.
+func (s *resumeState) headSeqno() ledger.Seqno {
 	if s.Signed == nil {
 		return 0
 	}
 	return s.Signed.ID.Seqno
 }
 
-// publish makes a view the current one.
-func (f *Follower) publish(v *view) {
-	v.stale = make(chan struct{})
+// publishView makes a view the current one.
+func (f *Follower) publishView(v *verifiedView) {
+	v.superseded = make(chan struct{})
 	if old := f.view.Swap(v); old != nil {
-		close(old.stale)
+		close(old.superseded)
 	}
 }
 
@@ -149,37 +149,37 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	if _, err := keys.ParseCertPEM(o.ServiceCert); err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w", err)
 	}
-	if len(o.SealKey) < minKey {
-		return nil, fmt.Errorf("the key for sealing must have at least %d bytes", minKey)
+	if len(o.SealKey) < minKeyBytes {
+		return nil, fmt.Errorf("the key for sealing must have at least %d bytes", minKeyBytes)
 	}
 	o.MaxUnsigned = cmp.Or(o.MaxUnsigned, DefaultMaxUnsigned)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
 	if o.FS == nil {
 		o.FS = chunk.OS
 	}
-	f := &Follower{o: o, seal: sealer{o.Dir, o.SealKey}}
+	f := &Follower{opts: o, macFiles: macStore{o.Dir, o.SealKey}}
 	for _, s := range o.Sources {
-		f.sources = append(f.sources, &source{Source: s})
+		f.sources = append(f.sources, &trackedSource{Source: s})
 	}
 	root, err := MemoryIn(o.Dir).rootWithCheckpoints()
 	if err == nil {
 		f.addCheckpoints(root.Checkpoints()...)
 	} else if !errors.Is(err, os.ErrNotExist) {
-		return nil, damagedMemory(err)
+		return nil, damagedMemoryError(err)
 	}
-	if f.lock, err = claim(o.Dir); err != nil {
+	if f.lock, err = lockFolder(o.Dir); err != nil {
 		return nil, err
 	}
-	if f.v, err = f.resume(ctx); err != nil {
+	if f.verifier, err = f.resumeVerifier(ctx); err != nil {
 		return nil, errors.Join(err, f.lock.Close())
 	}
-	f.v.publish()
+	f.verifier.publishHead()
 	return f, nil
 }
 
-// claim locks a folder. It refuses one in which another program keeps a ledger.
-func claim(dir string) (*os.File, error) {
-	own := filepath.Join(dir, ownFolder)
+// lockFolder locks a folder. It refuses one in which another program keeps a ledger.
+func lockFolder(dir string) (*os.File, error) {
+	own := filepath.Join(dir, stateFolder)
 	names, _ := os.ReadDir(filepath.Join(dir, ledgerFolder)) // other errors show later
 	if _, err := os.Stat(own); err != nil && len(names) > 0 {
 		return nil, fmt.Errorf("%s has a ledger that no follower wrote: follow that ledger as a source, into another folder", dir)
@@ -199,20 +199,20 @@ func claim(dir string) (*os.File, error) {
 
 // Close seals the state and gives up the folder. Readers must have ended.
 func (f *Follower) Close() error {
-	return errors.Join(f.v.save(), f.v.store.close(), f.lock.Close())
+	return errors.Join(f.verifier.saveState(), f.verifier.store.close(), f.lock.Close())
 }
 
 // Ledger returns the folder with the ledger files. They reach to the head.
-func (f *Follower) Ledger() string { return filepath.Join(f.o.Dir, ledgerFolder) }
+func (f *Follower) Ledger() string { return filepath.Join(f.opts.Dir, ledgerFolder) }
 
 // Head returns the newest verified signature, nil if there is none. It goes back only after a loss
 // that the organisation accepted.
 func (f *Follower) Head() *Signature { return f.view.Load().Signed }
 
-// lasting returns the head if the next start will keep it without a source, else nil. The files
+// durableHead returns the head if the next start will keep it without a source, else nil. The files
 // alone do not prove a scout's way, so there only a sealed head lasts.
-func (f *Follower) lasting() *Signature {
-	if v := f.view.Load(); v.Goal == nil || v.Signed == f.sealed.Load() {
+func (f *Follower) durableHead() *Signature {
+	if v := f.view.Load(); v.Goal == nil || v.Signed == f.savedHead.Load() {
 		return v.Signed
 	}
 	return nil
@@ -222,11 +222,11 @@ func (f *Follower) lasting() *Signature {
 func (f *Follower) Wait(ctx context.Context, after ledger.Seqno) (*Signature, error) {
 	for {
 		v := f.view.Load()
-		if v.last() > after {
+		if v.headSeqno() > after {
 			return v.Signed, nil
 		}
 		select {
-		case <-v.stale:
+		case <-v.superseded:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}

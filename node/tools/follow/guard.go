@@ -64,15 +64,17 @@ func (g *Guard) Memories() (list []*Memory, err error) {
 // memory then has a checkpoint of the service, which may open while no follower looks.
 func (g *Guard) Check(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
 	status := tables.ServiceStatus(info.Status)
-	if (status == tables.ServiceOpen || status == tables.ServiceOpening) && g.about(info) == nil {
+	if (status == tables.ServiceOpen || status == tables.ServiceOpening) &&
+		g.checkSameService(info) == nil {
 		return 0, nil
 	}
-	return g.hold(ctx, info, !g.DryRun)
+	return g.checkMemories(ctx, info, !g.DryRun)
 }
 
-// about returns an error unless an answer is about the only service that can get the member's
-// request. A node that has just joined a recovery shows the old service, and forwards to the new.
-func (g *Guard) about(info *client.ServiceInfo) error {
+// checkSameService returns an error unless an answer is about the only service that can get the
+// member's request. A node that has just joined a recovery shows the old service, and forwards to
+// the new.
+func (g *Guard) checkSameService(info *client.ServiceInfo) error {
 	service := keyID(g.ServiceCert)
 	for b, rest := pem.Decode(g.ServiceCert); b != nil; b, rest = pem.Decode(rest) {
 		if keyID(pem.EncodeToMemory(b)) != service {
@@ -88,11 +90,11 @@ func (g *Guard) about(info *client.ServiceInfo) error {
 // Hold does the same as Check, also for a service that is open. It is for a member who sends
 // nothing, so it leaves no checkpoint.
 func (g *Guard) Hold(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
-	return g.hold(ctx, info, false)
+	return g.checkMemories(ctx, info, false)
 }
 
-func (g *Guard) hold(ctx context.Context, info *client.ServiceInfo,
-	helps bool) (lost ledger.Seqno, err error) {
+func (g *Guard) checkMemories(ctx context.Context, info *client.ServiceInfo,
+	leaveCheckpoint bool) (lost ledger.Seqno, err error) {
 	memories, err := g.Memories()
 	if err != nil {
 		return 0, err
@@ -103,64 +105,65 @@ func (g *Guard) hold(ctx context.Context, info *client.ServiceInfo,
 		}
 		return 0, nil
 	}
-	heir, service, err := g.heir(ctx, info)
+	successor, service, err := g.fetchSuccessor(ctx, info)
 	if err != nil {
 		return 0, err
 	}
 	for _, m := range memories {
-		from, err := g.ask(ctx, m, heir, service)
+		from, err := g.checkMemory(ctx, m, successor, service)
 		if err != nil {
 			return 0, err
 		}
 		lost = max(lost, from)
 	}
-	for i := 0; helps && i < len(memories); i++ {
+	for i := 0; leaveCheckpoint && i < len(memories); i++ {
 		// a member may have no right to write there, and must still be able to vote
-		if err := memories[i].addCheckpoint(heir.Voted(service)); err != nil {
+		if err := memories[i].addCheckpoint(successor.Voted(service)); err != nil {
 			g.Say(fmt.Sprintf("warning: your memory cannot note that you help to open this service, so keep your follower running: %v", err))
 		}
 	}
 	return lost, nil
 }
 
-// proofLimit is how long a service may take for the receipt of its first transaction.
-const proofLimit = time.Minute
+// receiptTimeout is how long a service may take for the receipt of its first transaction.
+const receiptTimeout = time.Minute
 
-// heir returns what the service proves about its beginning, and the id of its key.
-func (g *Guard) heir(ctx context.Context, info *client.ServiceInfo) (*witness.Heir, string, error) {
-	if err := g.about(info); err != nil {
+// fetchSuccessor returns what the service proves about its beginning, and the id of its key.
+func (g *Guard) fetchSuccessor(ctx context.Context,
+	info *client.ServiceInfo) (*witness.Heir, string, error) {
+	if err := g.checkSameService(info); err != nil {
 		return nil, "", err
 	}
 	created, err := ledger.ParseTxID(info.Created)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w: it names no first transaction", witness.ErrUnproven)
 	}
-	soon, cancel := context.WithTimeout(ctx, proofLimit)
+	limited, cancel := context.WithTimeout(ctx, receiptTimeout)
 	defer cancel()
-	text, err := g.Service.OwnReceipt(soon, created)
+	text, err := g.Service.OwnReceipt(limited, created)
 	if err != nil {
 		return nil, "", fmt.Errorf("%w: %w", witness.ErrUnproven, err)
 	}
-	heir, err := witness.NewHeir(text, g.ServiceCert, g.Service.Edges(ctx))
-	return heir, keyID(g.ServiceCert), err
+	successor, err := witness.NewHeir(text, g.ServiceCert, g.Service.Edges(ctx))
+	return successor, keyID(g.ServiceCert), err
 }
 
-// ask holds the service against one memory.
-func (g *Guard) ask(ctx context.Context, m *Memory, heir *witness.Heir,
+// checkMemory holds the service against one memory.
+func (g *Guard) checkMemory(ctx context.Context, m *Memory, successor *witness.Heir,
 	service string) (lost ledger.Seqno, err error) {
 	root, errRoot := m.rootWithCheckpoints()
 	losses, err := m.Losses()
 	if err := errors.Join(errRoot, err); err != nil {
 		return 0, fmt.Errorf("the memory of your follower: %w", err)
 	}
-	d := root.Memory(losses).Decide(heir.Candidate(service, root, m.Edges()))
+	d := root.Memory(losses).Decide(successor.Candidate(service, root, m.Edges()))
 	switch {
 	case d.Err != nil:
 		return 0, fmt.Errorf("%w: ask a node that has the ledger files from %d on, or decide without your follower: --memory none", d.Err, root.ID.Seqno-1)
 	case d.Outcome != witness.Continues && g.Accept != d.From:
-		return 0, refuse(m, root, &d)
+		return 0, newRefusal(m, root, &d)
 	case d.Outcome == witness.Continues && len(d.Accepted) == 0:
-		g.Say(agreement(root, service))
+		g.Say(describeAgreement(root, service))
 	}
 	lost = d.From
 	for _, t := range d.Accepted {
@@ -171,16 +174,16 @@ func (g *Guard) ask(ctx context.Context, m *Memory, heir *witness.Heir,
 		if t.At = cose.SecondsOf(time.Now()); t.Of == root.Service {
 			t.Earlier = root.Earlier(t.From, m.Walk())
 		}
-		if err := g.record(ctx, m, t); err != nil {
+		if err := g.recordLoss(ctx, m, t); err != nil {
 			return 0, err
 		}
 	}
 	return lost, nil
 }
 
-// agreement returns the sentence for a service that lacks nothing. It tells the age of the root,
-// because a follower that was stopped or cut off knows nothing of what came later.
-func agreement(root *witness.Root, service string) string {
+// describeAgreement returns the sentence for a service that lacks nothing. It tells the age of the
+// root, because a follower that was stopped or cut off knows nothing of what came later.
+func describeAgreement(root *witness.Root, service string) string {
 	if root.Service == service {
 		return fmt.Sprintf("your follower verified this service up to %s", root.ID)
 	}
@@ -188,14 +191,14 @@ func agreement(root *witness.Root, service string) string {
 		root.ID, time.Unix(int64(root.SignedAt), 0).UTC().Format(time.RFC3339))
 }
 
-// refusal is an ErrTurnedBack that has words of its own.
-type refusal string
+// refusalError is an ErrTurnedBack that has words of its own.
+type refusalError string
 
-func (r refusal) Error() string { return string(r) }
-func (refusal) Unwrap() error   { return ErrTurnedBack }
+func (r refusalError) Error() string { return string(r) }
+func (refusalError) Unwrap() error   { return ErrTurnedBack }
 
-// refuse returns the error that says what is missing, and how to go on.
-func refuse(m *Memory, root *witness.Root, d *witness.Decision) error {
+// newRefusal returns the error that says what is missing, and how to go on.
+func newRefusal(m *Memory, root *witness.Root, d *witness.Decision) error {
 	first, title := fmt.Sprint(d.From), "this service does not continue all that your follower knows of"
 	advice := "Have the operator recover from a copy of that service, or give its transactions up"
 	var reasons []string
@@ -216,7 +219,7 @@ func refuse(m *Memory, root *witness.Root, d *witness.Decision) error {
 		title = "your follower cannot tell whether this service drops committed transactions"
 		advice = "Ask other members whether that service opened. If it did, have the operator recover from a copy of it. If it did not, nothing is lost: go on"
 	}
-	return refusal(fmt.Sprintf("%s (%s): %s. Nothing was sent. %s with --accept-loss %s",
+	return refusalError(fmt.Sprintf("%s (%s): %s. Nothing was sent. %s with --accept-loss %s",
 		title, m.File(), strings.Join(reasons, "; "), advice, first))
 }
 
@@ -236,8 +239,8 @@ func describeGap(m *Memory, root *witness.Root, gap *witness.Gap) (first, text s
 	return first, fmt.Sprintf("the transactions from %s to %s are missing", first, root.ID)
 }
 
-// record signs and keeps a loss, before anything is sent.
-func (g *Guard) record(ctx context.Context, m *Memory, t witness.Terms) (err error) {
+// recordLoss signs and keeps a loss, before anything is sent.
+func (g *Guard) recordLoss(ctx context.Context, m *Memory, t witness.Terms) (err error) {
 	if g.DryRun {
 		return nil
 	}
@@ -251,7 +254,7 @@ func (g *Guard) record(ctx context.Context, m *Memory, t witness.Terms) (err err
 	if err != nil {
 		return err
 	}
-	file, err := m.accept(l)
+	file, err := m.writeLoss(l)
 	if err != nil {
 		return fmt.Errorf("the loss cannot be recorded, so nothing was sent: %w", err)
 	}
@@ -263,7 +266,7 @@ func (g *Guard) record(ctx context.Context, m *Memory, t witness.Terms) (err err
 // Ballot checks the service before a ballot is signed, or a proposal with "". It returns the
 // ballot, with a remark if the member accepts a loss. A nil guard checks nothing.
 func (g *Guard) Ballot(ctx context.Context, ballot string) (string, error) {
-	lost, err := g.before(ctx, ballot)
+	lost, err := g.checkBallot(ctx, ballot)
 	if lost > 0 {
 		ballot = client.AcceptingLoss(ballot, lost)
 	}
@@ -277,11 +280,11 @@ func (g *Guard) Foresee(ctx context.Context, ballot string) (ledger.Seqno, error
 	}
 	dry := *g
 	dry.DryRun, dry.Say = true, func(string) {}
-	return dry.before(ctx, ballot)
+	return dry.checkBallot(ctx, ballot)
 }
 
-// before does the same as Check for a ballot. A plain no needs no check.
-func (g *Guard) before(ctx context.Context, ballot string) (ledger.Seqno, error) {
+// checkBallot does the same as Check for a ballot. A plain no needs no check.
+func (g *Guard) checkBallot(ctx context.Context, ballot string) (ledger.Seqno, error) {
 	if g == nil || client.ReadBallot(ballot) == client.VoteNo {
 		return 0, nil
 	}

@@ -24,14 +24,14 @@ import (
 )
 
 const (
-	// hookLimit bounds one request to a webhook.
-	hookLimit = 30 * time.Second
-	// firstRetry and longestRetry bound the time between two attempts.
-	firstRetry, longestRetry = 250 * time.Millisecond, time.Minute
-	// longestRetryAfter bounds the pause that a webhook can ask for.
-	longestRetryAfter = time.Hour
-	// noteEvery is the least time between two writes of a consumer's cursor.
-	noteEvery = time.Second
+	// hookTimeout bounds one request to a webhook.
+	hookTimeout = 30 * time.Second
+	// minHookBackoff and maxHookBackoff bound the time between two attempts.
+	minHookBackoff, maxHookBackoff = 250 * time.Millisecond, time.Minute
+	// maxRetryAfter bounds the pause that a webhook can ask for.
+	maxRetryAfter = time.Hour
+	// cursorSaveInterval is the least time between two writes of a consumer's cursor.
+	cursorSaveInterval = time.Second
 	// sendAhead is how many more transactions may be sent before the file is written again.
 	sendAhead = 1 << 12
 )
@@ -52,13 +52,13 @@ func (e *statusError) Error() string {
 	return fmt.Sprintf("it answered %d", e.status)
 }
 
-// retryAfter reads the header Retry-After, which has seconds or a date.
-func retryAfter(header string) time.Duration {
+// parseRetryAfter reads the header Retry-After, which has seconds or a date.
+func parseRetryAfter(header string) time.Duration {
 	if at, err := http.ParseTime(header); err == nil {
-		return min(time.Until(at), longestRetryAfter)
+		return min(time.Until(at), maxRetryAfter)
 	}
 	seconds, _ := strconv.ParseUint(header, 10, 31) // 0 for no number, the maximum for a larger one
-	return min(time.Duration(seconds)*time.Second, longestRetryAfter)
+	return min(time.Duration(seconds)*time.Second, maxRetryAfter)
 }
 
 // Hook is a webhook. Requests to it are signed as Standard Webhooks are.
@@ -66,10 +66,10 @@ type Hook struct {
 	// MaxBytes bounds the body of a request, unless that is one line. 0 means no further bound.
 	MaxBytes int
 
-	literal bool // the secret is not in the form of Standard Webhooks
-	url     *url.URL
-	secret  []byte
-	client  *http.Client
+	rawSecret bool // the secret is not in the form of Standard Webhooks
+	url       *url.URL
+	secret    []byte
+	client    *http.Client
 }
 
 // NewHook returns the webhook at an address. A secret that begins with whsec_ is in base64. Errors
@@ -87,11 +87,11 @@ func NewHook(address string, secret []byte) (*Hook, error) {
 			return nil, errors.New("the secret of webhooks begins with whsec_, but base64 does not follow")
 		}
 	}
-	if len(secret) < minKey {
-		return nil, fmt.Errorf("the secret of webhooks must have at least %d bytes", minKey)
+	if len(secret) < minKeyBytes {
+		return nil, fmt.Errorf("the secret of webhooks must have at least %d bytes", minKeyBytes)
 	}
-	return &Hook{literal: !encoded, url: u, secret: secret, client: &http.Client{
-		Timeout: hookLimit, Transport: http.DefaultTransport.(*http.Transport).Clone(),
+	return &Hook{rawSecret: !encoded, url: u, secret: secret, client: &http.Client{
+		Timeout: hookTimeout, Transport: http.DefaultTransport.(*http.Transport).Clone(),
 		// the rows are for this address only
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
@@ -99,14 +99,14 @@ func NewHook(address string, secret []byte) (*Hook, error) {
 	}}, nil
 }
 
-// post sends lines once. repeats tells the webhook that it may have had some of them.
-func (h *Hook) post(ctx context.Context, lines []byte, last ledger.TxID, repeats bool) error {
+// postLines sends lines once. repeats tells the webhook that it may have had some of them.
+func (h *Hook) postLines(ctx context.Context, lines []byte, last ledger.TxID, repeats bool) error {
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url.String(),
 		bytes.NewReader(lines))
 	if err != nil {
 		return errors.New("no request can be made for its address")
 	}
-	first, _ := idOf(lines)
+	first, _ := parseLineID(lines)
 	// the signature joins its parts with dots
 	id := strings.ReplaceAll(string(first)+"-"+last.String(), ".", "_")
 	now := strconv.FormatInt(time.Now().Unix(), 10)
@@ -127,7 +127,7 @@ func (h *Hook) post(ctx context.Context, lines []byte, last ledger.TxID, repeats
 	defer a.Body.Close()
 	_, _ = io.CopyN(io.Discard, a.Body, 4<<10) // so that the connection is used again
 	if a.StatusCode/100 != 2 {
-		return &statusError{a.StatusCode, retryAfter(a.Header.Get("Retry-After"))}
+		return &statusError{a.StatusCode, parseRetryAfter(a.Header.Get("Retry-After"))}
 	}
 	return nil
 }
@@ -137,99 +137,101 @@ func (h *Hook) post(ctx context.Context, lines []byte, last ledger.TxID, repeats
 // the feed continues after them, and not after feed.After.
 func (f *Follower) Post(ctx context.Context, h *Hook, feed Feed) error {
 	defer h.client.CloseIdleConnections()
-	p := &poster{Follower: f, hook: h, at: place{cursor: cursor{feed.After, feed.After}}}
+	p := &hookSender{Follower: f, hook: h, at: hookState{
+		feedCursor: feedCursor{feed.After, feed.After},
+	}}
 	p.file, p.maxBytes = f.hookFile(h), cmp.Or(h.MaxBytes, math.MaxInt)
-	if h.literal {
-		f.o.Log.Warn("the secret of webhooks does not begin with whsec_, so its text is the key, while libraries for Standard Webhooks decode theirs: give them whsec_ and the base64 of that text")
+	if h.rawSecret {
+		f.opts.Log.Warn("the secret of webhooks does not begin with whsec_, so its text is the key, while libraries for Standard Webhooks decode theirs: give them whsec_ and the base64 of that text")
 	}
-	if _, err := f.seal.read(p.file, &p.at); errors.Is(err, errUnsealed) {
-		f.o.Log.Warn("a webhook gets its feed again", "reason", err.Error())
+	if _, err := f.macFiles.readFile(p.file, &p.at); errors.Is(err, errBadMAC) {
+		f.opts.Log.Warn("a webhook gets its feed again", "reason", err.Error())
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	// the head counts too, because the file may have been lost
-	p.noted, p.doubted = p.at, max(p.at.Limit, f.view.Load().last())
-	p.report = f.consumer(h.url.Scheme+"://"+h.url.Host, p.at.Read)
-	err := f.lines(ctx, p.at.cursor, feed.Filter,
-		func(lines []byte, next cursor) error { return p.send(ctx, lines, next) })
+	p.saved, p.maybeSent = p.at, max(p.at.Limit, f.view.Load().headSeqno())
+	p.report = f.registerConsumer(h.url.Scheme+"://"+h.url.Host, p.at.Read)
+	err := f.streamLines(ctx, p.at.feedCursor, feed.Filter,
+		func(lines []byte, next feedCursor) error { return p.sendLines(ctx, lines, next) })
 	if errors.Is(err, ErrUnknown) && p.at.Read != feed.After {
-		err = fmt.Errorf("%w: remove %s, and give the webhook's last line that the ledger has as --after", err, filepath.Join(f.o.Dir, ownFolder, p.file))
+		err = fmt.Errorf("%w: remove %s, and give the webhook's last line that the ledger has as --after", err, filepath.Join(f.opts.Dir, stateFolder, p.file))
 	}
 	if !p.unanswered {
-		p.at.Limit = min(p.at.Limit, p.doubted) // no file is made only to hold feed.After
+		p.at.Limit = min(p.at.Limit, p.maybeSent) // no file is made only to hold feed.After
 	}
-	return cmp.Or(p.note(), err)
+	return cmp.Or(p.saveState(), err)
 }
 
 // hookFile returns the name of a webhook's file, which does not show its address.
 func (f *Follower) hookFile(h *Hook) string {
-	return fmt.Sprintf("hook-%.16s", f.seal.line("hook", []byte(h.url.String())))
+	return fmt.Sprintf("hook-%.16s", f.macFiles.hexMAC("hook", []byte(h.url.String())))
 }
 
-// place is the content of a webhook's file.
-type place struct {
-	cursor
+// hookState is the content of a webhook's file.
+type hookState struct {
+	feedCursor
 	// Limit is how far the webhook may have had lines after the cursor. It is on the disk before
 	// they are sent. The copy cannot tell that, because a loss of power may cut it.
 	Limit ledger.Seqno
 }
 
-// poster has the state of Post.
-type poster struct {
+// hookSender has the state of Post.
+type hookSender struct {
 	*Follower
 	hook      *Hook
 	file      string
 	report    func(ledger.TxID, error)
-	at, noted place // noted is the one in the file
-	notedAt   time.Time
-	// doubted is how far an earlier process may have sent lines without noting it.
-	doubted    ledger.Seqno
+	at, saved hookState // noted is the one in the file
+	savedAt   time.Time
+	// maybeSent is how far an earlier process may have sent lines without noting it.
+	maybeSent  ledger.Seqno
 	unanswered bool // a request for the lines that are being sent
 	maxBytes   int  // of a request; it shrinks with each 413
 }
 
-// send delivers lines in as many requests as the webhook needs.
-func (p *poster) send(ctx context.Context, lines []byte, next cursor) error {
+// sendLines delivers lines in as many requests as the webhook needs.
+func (p *hookSender) sendLines(ctx context.Context, lines []byte, next feedCursor) error {
 	// a request may outlast its answer, and the bytes are reused
 	lines = bytes.Clone(lines)
 	for len(lines) > 0 {
-		sent, err := p.deliver(ctx, lines, next)
+		sent, err := p.deliverBatch(ctx, lines, next)
 		if err != nil {
 			return err
 		}
 		lines = lines[sent:]
 	}
 	p.unanswered = false
-	p.advance(next)
+	p.advanceCursor(next)
 	return nil
 }
 
-// deliver retries until the webhook has taken some of the first lines, and returns their size.
-func (p *poster) deliver(ctx context.Context, lines []byte, next cursor) (int, error) {
-	for backoff := firstRetry; ; {
+// deliverBatch retries until the webhook has taken some of the first lines, and returns their size.
+func (p *hookSender) deliverBatch(ctx context.Context, lines []byte, next feedCursor) (int, error) {
+	for backoff := minHookBackoff; ; {
 		batch, after := firstBatch(lines, p.maxBytes, next)
-		err := p.attempt(ctx, batch, after)
+		err := p.postOnce(ctx, batch, after)
 		if err == nil {
-			p.advance(after)
+			p.advanceCursor(after)
 			return len(batch), nil
 		}
-		answer := new(statusError)
-		errors.As(err, &answer)
-		if answer.status == http.StatusRequestEntityTooLarge && bytes.Count(batch, newline) > 1 {
+		rejected := new(statusError)
+		errors.As(err, &rejected)
+		if rejected.status == http.StatusRequestEntityTooLarge && bytes.Count(batch, newline) > 1 {
 			p.maxBytes = len(batch) / 2
 			continue
 		}
-		if answer.status == http.StatusGone {
+		if rejected.status == http.StatusGone {
 			p.report(p.at.Read, ErrGone)
 			return 0, ErrGone
 		}
 		if ctx.Err() == nil {
 			p.report(p.at.Read, err)
 		}
-		if !pause(ctx, max(backoff, answer.retryAfter)) {
+		if !pause(ctx, max(backoff, rejected.retryAfter)) {
 			return 0, ctx.Err()
 		}
-		backoff = min(2*backoff, longestRetry)
+		backoff = min(2*backoff, maxHookBackoff)
 	}
 }
 
@@ -237,49 +239,49 @@ var newline = []byte("\n")
 
 // firstBatch returns the first lines that fit into limit bytes, at least one, and the cursor after
 // them. next is the cursor after all lines.
-func firstBatch(lines []byte, limit int, next cursor) ([]byte, cursor) {
+func firstBatch(lines []byte, limit int, next feedCursor) ([]byte, feedCursor) {
 	end := max(bytes.LastIndex(lines[:min(limit, len(lines))], newline),
 		bytes.Index(lines, newline))
 	if end == len(lines)-1 {
 		return lines, next
 	}
-	text, _ := idOf(lines[bytes.LastIndex(lines[:end], newline)+1:])
+	text, _ := parseLineID(lines[bytes.LastIndex(lines[:end], newline)+1:])
 	id, _ := ledger.ParseTxID(string(text)) // this follower wrote the line
-	return lines[:end+1], cursor{id, id}
+	return lines[:end+1], feedCursor{id, id}
 }
 
-// advance records that the webhook has everything up to a cursor.
-func (p *poster) advance(next cursor) {
-	p.at.cursor = next
+// advanceCursor records that the webhook has everything up to a cursor.
+func (p *hookSender) advanceCursor(next feedCursor) {
+	p.at.feedCursor = next
 	var err error
-	if time.Since(p.notedAt) >= noteEvery {
-		err = p.note() // without it more lines are repeated after a restart
+	if time.Since(p.savedAt) >= cursorSaveInterval {
+		err = p.saveState() // without it more lines are repeated after a restart
 	}
 	p.report(p.at.Read, err)
 }
 
-// attempt sends one request, after the file says that the webhook may have had it.
-func (p *poster) attempt(ctx context.Context, lines []byte, next cursor) error {
-	if to := max(p.at.Read.Seqno, next.Read.Seqno); to >= p.noted.Limit { // a loss leads back
-		p.at.Limit = max(to+sendAhead, p.doubted)
-		if err := p.note(); err != nil {
+// postOnce sends one request, after the file says that the webhook may have had it.
+func (p *hookSender) postOnce(ctx context.Context, lines []byte, next feedCursor) error {
+	if to := max(p.at.Read.Seqno, next.Read.Seqno); to >= p.saved.Limit { // a loss leads back
+		p.at.Limit = max(to+sendAhead, p.maybeSent)
+		if err := p.saveState(); err != nil {
 			return err
 		}
 	}
-	err := p.hook.post(ctx, lines, next.Sent, p.unanswered || p.at.Read.Seqno < p.doubted)
+	err := p.hook.postLines(ctx, lines, next.Sent, p.unanswered || p.at.Read.Seqno < p.maybeSent)
 	p.unanswered = p.unanswered || err != nil
 	return err
 }
 
-// note seals the place.
-func (p *poster) note() error {
-	if p.at == p.noted {
+// saveState seals the place.
+func (p *hookSender) saveState() error {
+	if p.at == p.saved {
 		return nil
 	}
-	p.notedAt = time.Now()
-	err := p.seal.write(p.file, p.at, nil)
+	p.savedAt = time.Now()
+	err := p.macFiles.writeFile(p.file, p.at, nil)
 	if err == nil {
-		p.noted = p.at
+		p.saved = p.at
 	}
 	return err
 }

@@ -13,27 +13,27 @@ import (
 // entryCost is about the memory of a parsed entry, apart from its bytes.
 const entryCost = 512
 
-// intake collects the entries of one source until a signature covers them. They begin with the
+// entryBuffer collects the entries of one source until a signature covers them. They begin with the
 // signature that the follower has already, which shows whether the source has the same ledger.
-type intake struct {
-	head    *Signature // nil at the beginning of the ledger
-	limit   int
-	losses  []Loss
-	entries []ledger.Entry
-	signs   []int // where signatures are among them, apart from the head
-	size    int
+type entryBuffer struct {
+	head       *Signature // nil at the beginning of the ledger
+	maxBytes   int
+	losses     []Loss
+	entries    []ledger.Entry
+	signatures []int // where signatures are among them, apart from the head
+	size       int
 }
 
-// next returns the seqno to ask for.
-func (in *intake) next() ledger.Seqno {
+// nextSeqno returns the seqno to ask for.
+func (in *entryBuffer) nextSeqno() ledger.Seqno {
 	if in.head == nil {
 		return 1 + uint64(len(in.entries))
 	}
 	return in.head.ID.Seqno + uint64(len(in.entries))
 }
 
-// add takes entries that lie back to back.
-func (in *intake) add(run []byte) error {
+// appendEntries takes entries that lie back to back.
+func (in *entryBuffer) appendEntries(run []byte) error {
 	for len(run) > 0 {
 		var e ledger.Entry
 		raw, rest, err := ledger.Cut(run)
@@ -42,40 +42,41 @@ func (in *intake) add(run []byte) error {
 		}
 		switch {
 		case err != nil:
-			return fault(Lies, "what it sent as entry %d cannot be read: %v", in.next(), err)
-		case e.Seqno != in.next():
-			return fault(Lies, "it sent %v when asked for entry %d", e.ID(), in.next())
+			return newFault(Lies, "what it sent as entry %d cannot be read: %v", in.nextSeqno(),
+				err)
+		case e.Seqno != in.nextSeqno():
+			return newFault(Lies, "it sent %v when asked for entry %d", e.ID(), in.nextSeqno())
 		case len(in.entries) == 0 && in.head != nil:
-			if !in.head.is(&e) {
-				return differs(&e, in.head.ID)
+			if !in.head.matchesEntry(&e) {
+				return differsFault(&e, in.head.ID)
 			}
 		case len(in.entries) > 0 && receipt.IsSignature(e.Public.Writes):
-			in.signs = append(in.signs, len(in.entries))
+			in.signatures = append(in.signatures, len(in.entries))
 		}
-		if in.size += len(raw) + entryCost; in.size > in.limit {
-			return fault(Lies, "it sent more than %d bytes up to entry %d that no signature covers; if the service does that, raise --max-unsigned", in.limit, e.Seqno)
+		if in.size += len(raw) + entryCost; in.size > in.maxBytes {
+			return newFault(Lies, "it sent more than %d bytes up to entry %d that no signature covers; if the service does that, raise --max-unsigned", in.maxBytes, e.Seqno)
 		}
 		in.entries, run = append(in.entries, e), rest
 	}
 	return nil
 }
 
-// step returns entries up to a signature, nil if there are none yet. If `to` is not 0, that is the
-// first signature from this seqno on. Otherwise it is the last one, but the last one before a
+// nextBatch returns entries up to a signature, nil if there are none yet. If `to` is not 0, that is
+// the first signature from this seqno on. Otherwise it is the last one, but the last one before a
 // change of the service or a loss comes first: what is trusted must not wait for what is not.
-func (in *intake) step(to ledger.Seqno) []ledger.Entry {
-	for i, at := range in.signs {
-		newest := i == len(in.signs)-1
+func (in *entryBuffer) nextBatch(to ledger.Seqno) []ledger.Entry {
+	for i, at := range in.signatures {
+		newest := i == len(in.signatures)-1
 		if to != 0 && in.entries[at].Seqno >= to ||
-			to == 0 && (newest || in.breaks(in.entries[at:in.signs[i+1]+1])) {
+			to == 0 && (newest || in.crossesTrustBoundary(in.entries[at:in.signatures[i+1]+1])) {
 			return in.entries[:at+1]
 		}
 	}
 	return nil
 }
 
-func (in *intake) breaks(step []ledger.Entry) bool {
-	return slices.ContainsFunc(step, changesService) || revived(in.losses, step) != nil
+func (in *entryBuffer) crossesTrustBoundary(batch []ledger.Entry) bool {
+	return slices.ContainsFunc(batch, changesService) || findRevivedLoss(in.losses, batch) != nil
 }
 
 func changesService(e ledger.Entry) bool {
@@ -83,21 +84,21 @@ func changesService(e ledger.Entry) bool {
 	return ok
 }
 
-// done drops the entries of a step, apart from its signature.
-func (in *intake) done(head *Signature) {
+// discardBefore drops the entries of a step, apart from its signature.
+func (in *entryBuffer) discardBefore(head *Signature) {
 	n := int(head.ID.Seqno - in.entries[0].Seqno)
 	for i := range n {
 		in.size -= len(in.entries[i].Raw) + entryCost
 	}
 	in.head, in.entries = head, slices.Delete(in.entries, 0, n)
-	in.signs = slices.Delete(in.signs, 0, slices.Index(in.signs, n)+1)
-	for i := range in.signs {
-		in.signs[i] -= n
+	in.signatures = slices.Delete(in.signatures, 0, slices.Index(in.signatures, n)+1)
+	for i := range in.signatures {
+		in.signatures[i] -= n
 	}
 }
 
-// signatureIn returns what an entry says as a signature, or nil. It verifies nothing.
-func signatureIn(e *ledger.Entry) *Signature {
+// parseSignature returns what an entry says as a signature, or nil. It verifies nothing.
+func parseSignature(e *ledger.Entry) *Signature {
 	_, root, err := receipt.SignedRoot(e.Public.Writes)
 	if err != nil {
 		return nil
@@ -106,17 +107,19 @@ func signatureIn(e *ledger.Entry) *Signature {
 	return &Signature{ID: e.ID(), Root: root, Time: made, Entry: e.Raw}
 }
 
-// is reports whether an entry is this signature, apart from the bytes that no root covers yet.
-func (s *Signature) is(e *ledger.Entry) bool {
+// matchesEntry reports whether an entry is this signature, apart from the bytes that no root covers
+// yet.
+func (s *Signature) matchesEntry(e *ledger.Entry) bool {
 	if bytes.Equal(e.Raw, s.Entry) {
 		return true
 	}
-	other := signatureIn(e)
+	other := parseSignature(e)
 	return other != nil && other.ID == s.ID && other.Root == s.Root
 }
 
-func differs(theirs *ledger.Entry, ours ledger.TxID) *Fault {
-	f := fault(Differs, "its transaction %v is not the transaction %v that this follower verified",
+func differsFault(theirs *ledger.Entry, ours ledger.TxID) *Fault {
+	f := newFault(Differs,
+		"its transaction %v is not the transaction %v that this follower verified",
 		theirs.ID(), ours)
 	f.Entry = bytes.Clone(theirs.Raw)
 	return f

@@ -23,24 +23,24 @@ import (
 // The turns of a node that stalls grow long while the service is idle. They end all the same once
 // another node has more.
 func TestAStallingNodeAfterAQuietHour(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	synctest.Test(t, func(t *testing.T) {
 		honest := r.node("honest").upTo(1)
-		f := opened(t, r.options(t, honest, misbehave(t, r, "hangs")))
-		running(t, f.Run)
+		f := openFollower(t, r.options(t, honest, faultyNode(t, r, "hangs")))
+		runInBackground(t, f.Run)
 		for i := 1; i < 4; i++ {
 			time.Sleep(time.Hour)
 			honest.upTo(i + 1)
-			reaches(t, f, r.signs[i], 10*time.Second)
+			awaitHead(t, f, r.signs[i], 10*time.Second)
 		}
 	})
 }
 
 // Another node keeps the turn. The fault of a liar ends when it sends the true entries, not before.
-func TestALieEndsWithTheTrueEntries(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+func TestAForgeryFaultClearsWithTheTrueEntries(t *testing.T) {
+	r := loadRecording(t, "rollback_trio")
 	honest, joined := r.node("honest"), r.node("joined")
-	joined.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
+	joined.respond = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
 		if from < r.end().Seqno {
 			return nil, errors.New("it began with a snapshot")
 		}
@@ -48,7 +48,7 @@ func TestALieEndsWithTheTrueEntries(t *testing.T) {
 	}
 	altered := r.altered(r.signs[2].Seqno+1, ledger.HeaderSize, 1)
 	shaky, fails := r.node("errs now and then"), false
-	shaky.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
+	shaky.respond = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
 		if from < r.end().Seqno {
 			if fails = !fails; fails {
 				return nil, errors.New("connection reset")
@@ -56,48 +56,50 @@ func TestALieEndsWithTheTrueEntries(t *testing.T) {
 		}
 		return altered.Entries(ctx, from, 0)
 	}
-	for then, want := range map[*mock]FaultKind{
-		honest: "", joined: "", altered: Lies, shaky: Lies, misbehave(t, r, "garbage"): Lies,
-		misbehave(t, r, "empty"): Lies, misbehave(t, r, "fails"): Lies,
+	for then, want := range map[*mockNode]FaultKind{
+		honest: "", joined: "", altered: Lies, shaky: Lies, faultyNode(t, r, "garbage"): Lies,
+		faultyNode(t, r, "empty"): Lies, faultyNode(t, r, "fails"): Lies,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			node, now := r.node("node"), atomic.Pointer[mock]{}
-			node.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
+			node, now := r.node("node"), atomic.Pointer[mockNode]{}
+			node.respond = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
 				return now.Load().Entries(ctx, from, 0)
 			}
 			now.Store(altered)
-			f := opened(t, r.options(t, node, honest))
+			f := openFollower(t, r.options(t, node, honest))
 			fixture.Fails(t, f.CatchUp(t.Context()), ErrRefused)
 			now.Store(then)
-			f.sources[0].fail(f, stalls(1)) // a lesser fault does not take the place of the lie
-			for range 2 * misses {
-				time.Sleep(compareEvery)
-				f.look(t.Context(), f.sources[0])
+			// a lesser fault does not take the place of the lie
+			f.sources[0].recordFault(f, stallFault(1))
+			for range 2 * maxMisses {
+				time.Sleep(compareInterval)
+				f.probeSource(t.Context(), f.sources[0])
 			}
-			fixture.Equal(t, cmp.Or(f.sources[0].now().failed, &Fault{}).Kind, want, then.name)
+			fixture.Equal(t, cmp.Or(f.sources[0].loadState().readFault, &Fault{}).Kind, want,
+				then.name)
 		})
 	}
 }
 
 // Members open a recovery, and the follower reads it from one node. The other one is in order too.
-func TestUndecidedEndsWithoutATurn(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+func TestUndecidedClearsWithoutARead(t *testing.T) {
+	r := loadRecording(t, "recover_twice_log")
 	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
 	a, b := r.node("a").upTo(last+2), r.node("b").upTo(last+2)
 	o := r.options(t, a, b)
-	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), scripts(t)
-	f := opened(t, o)
+	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), newReplayer(t)
+	f := openFollower(t, o)
 	fixture.Fails(t, f.CatchUp(t.Context()), "b: it has a recovery that members have not opened")
 	a.upTo(len(r.signs))
 	b.upTo(len(r.signs))
-	f.sources[1].compared = time.Time{}
+	f.sources[1].comparedAt = time.Time{}
 	fixture.Check(t, f.CatchUp(t.Context()))
 }
 
 // A backup or a node of the old service does not bring back what the organisation gave up. Nor do
 // the follower's own files, if it was killed before it had set them aside.
 func TestLostTransactionsStayLost(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	kept := r.signs[2]
 	for _, killed := range []bool{false, true} {
 		o := r.options(t, r.node("old"))
@@ -105,15 +107,15 @@ func TestLostTransactionsStayLost(t *testing.T) {
 		if killed {
 			fixture.Write(t, aside, "in the way")
 		}
-		fixture.Equal(t, f.lose(t.Context(), kept.Seqno+1) != nil, killed)
+		fixture.Equal(t, f.applyLoss(t.Context(), kept.Seqno+1) != nil, killed)
 		if killed {
-			f.die()
+			f.crash()
 			fixture.Check(t, os.Remove(aside))
-			f = opened(t, o)
+			f = openFollower(t, o)
 		}
 		fixture.Equal(t, f.Head().ID, kept, killed)
 		fixture.Fails(t, f.CatchUp(t.Context()), "gave up", killed)
-		feed := parsed(t, printed(t, f, Feed{After: r.end()}), r.end().String())
+		feed := parseFeed(t, printFeed(t, f, Feed{After: r.end()}), r.end().String())
 		if len(feed) != 1 || feed[0].Kind != kindLoss {
 			t.Errorf("%d lines after the loss", len(feed))
 		}
@@ -122,74 +124,75 @@ func TestLostTransactionsStayLost(t *testing.T) {
 
 // Removing the state is the remedy for damage. It must not bring lost transactions back.
 func TestALossOutlastsTheState(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	o := r.options(t, r.node("old"))
 	f := caughtUp(t, o)
-	fixture.Check(t, errors.Join(f.lose(t.Context(), r.signs[2].Seqno+1), f.Close()))
-	fixture.Check(t, os.Remove(filepath.Join(o.Dir, ownFolder, stateName)))
-	f = opened(t, o)
+	fixture.Check(t, errors.Join(f.applyLoss(t.Context(), r.signs[2].Seqno+1), f.Close()))
+	fixture.Check(t, os.Remove(filepath.Join(o.Dir, stateFolder, stateName)))
+	f = openFollower(t, o)
 	fixture.Fails(t, f.CatchUp(t.Context()), "gave up")
 	fixture.Equal(t, f.Head().ID, r.signs[2])
 }
 
 // The recovery for which a loss was accepted is given up, and members open one from a whole copy.
 func TestALaterRecoveryBringsALossBack(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+	r := loadRecording(t, "recover_twice_log")
 	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
 	node := r.node("node").upTo(last + 1)
 	o := r.options(t, node)
-	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), scripts(t)
+	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), newReplayer(t)
 	f := caughtUp(t, o)
-	fixture.Check(t, f.lose(t.Context(), r.signs[last-2].Seqno+1))
+	fixture.Check(t, f.applyLoss(t.Context(), r.signs[last-2].Seqno+1))
 	node.upTo(len(r.signs))
 	fixture.Check(t, f.CatchUp(t.Context()))
-	r.copied(t, f)
-	f.die()
-	fixture.Check(t, os.Remove(filepath.Join(o.Dir, ownFolder, stateName)))
-	r.copied(t, opened(t, o))
+	r.checkCopy(t, f)
+	f.crash()
+	fixture.Check(t, os.Remove(filepath.Join(o.Dir, stateFolder, stateName)))
+	r.checkCopy(t, openFollower(t, o))
 }
 
 // A follower that stops within a recovery cannot check the members' votes again. It stops there if
 // the recovery is too long for one step.
 func TestANodeFailsWithinAProvenRecovery(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+	r := loadRecording(t, "recover_twice_log")
 	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
 	for _, limit := range []int{1 << 20, 48 << 10} {
 		node, honest := r.node("fails").upTo(last+1), r.node("honest")
-		honest.each = 1
+		honest.entriesPerResponse = 1
 		o := r.options(t, node)
-		o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), scripts(t)
+		o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), newReplayer(t)
 		fixture.Check(t, caughtUp(t, o).Close())
 		o.MaxUnsigned = limit
-		f := opened(t, o)
-		node.upTo(len(r.signs)).answer = func(ctx context.Context, from uint64) ([]byte, error) {
+		f := openFollower(t, o)
+		node.upTo(len(r.signs)).respond = func(ctx context.Context, from uint64) ([]byte, error) {
 			if f.Progress().Head.Seqno > 43 {
 				return nil, errors.New("gone")
 			}
 			return honest.Entries(ctx, from, 0)
 		}
 		fixture.Fails(t, f.CatchUp(t.Context()), "gone")
-		fixture.Equal(t, f.v.knows(f.Head().Service), limit == 1<<20, "it was one step")
+		fixture.Equal(t, f.verifier.knowsService(f.Head().Service), limit == 1<<20,
+			"it was one step")
 		fixture.Check(t, f.Close())
 		o.Sources = []Source{honest}
-		r.copied(t, caughtUp(t, o))
+		r.checkCopy(t, caughtUp(t, o))
 	}
 }
 
 // The lost transactions are of three services. The ledger of the second one stays lost too.
 func TestALossOfSeveralServices(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+	r := loadRecording(t, "recover_twice_log")
 	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
 	node, kept := r.node("node"), r.signs[last-2]
 	o := r.options(t, node)
-	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), scripts(t)
+	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), newReplayer(t)
 	f := caughtUp(t, o)
-	fixture.Check(t, f.lose(t.Context(), kept.Seqno+1))
+	fixture.Check(t, f.applyLoss(t.Context(), kept.Seqno+1))
 	fixture.Fails(t, f.CatchUp(t.Context()), "gave up")
 	fixture.Equal(t, f.Head().ID, kept)
 }
 
-func writing(table, key, value string) *ledger.Entry {
+func entryWithWrite(table, key, value string) *ledger.Entry {
 	e := &ledger.Entry{Raw: []byte(value)}
 	e.Public.Writes = ledger.WriteSet{
 		{Name: table, Writes: []ledger.Write{{Key: []byte(key), Value: []byte(value)}}},
@@ -198,7 +201,7 @@ func writing(table, key, value string) *ledger.Entry {
 }
 
 // A scout counts all that stays in memory, and not the rows that replace each other.
-func TestWhatAScoutCounts(t *testing.T) {
+func TestLookaheadCountsRetainedRows(t *testing.T) {
 	const rows, internal = 100, tables.FrameworkPublicPrefix + "internal.x"
 	value := strings.Repeat("v", 1000)
 	for _, c := range []struct {
@@ -209,12 +212,12 @@ func TestWhatAScoutCounts(t *testing.T) {
 		{tables.HistoricalSecretTable, ledger.SingleKey, true},
 		{tables.SnapshotEvidenceTable, ledger.SingleKey, false}, {"public:app", "#", false},
 	} {
-		s := fixture.Must((&verifier{}).newScout())(t)
+		s := fixture.Must((&verifier{}).newLookahead())(t)
 		for i := range rows {
 			number := strings.NewReplacer("#", strconv.Itoa(i)).Replace
-			fixture.Check(t, s.read(writing(number(c.table), number(c.key), value)))
+			fixture.Check(t, s.observeEntry(entryWithWrite(number(c.table), number(c.key), value)))
 		}
-		fixture.Equal(t, s.governed >= rows*len(value), c.stays, c.table)
+		fixture.Equal(t, s.governanceBytes >= rows*len(value), c.stays, c.table)
 	}
 }
 
@@ -222,17 +225,17 @@ func TestWhatAScoutCounts(t *testing.T) {
 // stranger can copy such ballots from the true service.
 func TestOnlyTheVoteThatOpensCounts(t *testing.T) {
 	status := func(s tables.ServiceStatus) *ledger.Entry {
-		return writing(tables.ServiceInfoTable, ledger.SingleKey,
+		return entryWithWrite(tables.ServiceInfoTable, ledger.SingleKey,
 			`{"cert":"","status":"`+string(s)+`"}`)
 	}
 	vote := &history.Event{Kind: history.Ballot, State: string(tables.Accepted), Replayed: true}
 	for _, unattended := range []bool{false, true} {
-		s := &scout{}
-		s.note(&history.Event{Kind: history.Recovery}, status(tables.ServiceRecovering))
+		s := &lookahead{}
+		s.observeEvent(&history.Event{Kind: history.Recovery}, status(tables.ServiceRecovering))
 		if unattended {
-			s.note(&history.Event{Kind: history.Service}, status(tables.ServiceWaiting))
+			s.observeEvent(&history.Event{Kind: history.Service}, status(tables.ServiceWaiting))
 		}
-		s.note(vote, status(tables.ServiceWaiting))
-		fixture.Equal(t, s.voted, !unattended)
+		s.observeEvent(vote, status(tables.ServiceWaiting))
+		fixture.Equal(t, s.openedByVote, !unattended)
 	}
 }

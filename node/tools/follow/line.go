@@ -48,15 +48,15 @@ func (f Filter) Check() error {
 	return nil
 }
 
-func (f Filter) wants(table string) bool {
+func (f Filter) matchesTable(table string) bool {
 	return len(f.Tables) == 0 || slices.ContainsFunc(f.Tables, func(name string) bool {
 		start, open := strings.CutSuffix(name, "*")
 		return table == name || open && strings.HasPrefix(table, start)
 	})
 }
 
-// wantsPrivate reports whether the filter may let a private table pass.
-func (f Filter) wantsPrivate() bool {
+// mayMatchPrivate reports whether the filter may let a private table pass.
+func (f Filter) mayMatchPrivate() bool {
 	return len(f.Tables) == 0 ||
 		slices.ContainsFunc(f.Tables, func(name string) bool { return !ledger.IsPublic(name) })
 }
@@ -67,38 +67,39 @@ type Feed struct {
 	After ledger.TxID // zero means from the first transaction on
 }
 
-// cursor is the place of a consumer. The filter held back the transactions after Sent up to Read.
-type cursor struct{ Read, Sent ledger.TxID }
+// feedCursor is the place of a consumer. The filter held back the transactions after Sent up to
+// Read.
+type feedCursor struct{ Read, Sent ledger.TxID }
 
-// linesBytes is the size after which lines are passed on.
-const linesBytes = 256 << 10
+// lineBatchBytes is the size after which lines are passed on.
+const lineBatchBytes = 256 << 10
 
-// lines passes the lines after a cursor to send, some at a time, with the cursor after them. There
-// may be no lines. The bytes are reused.
-func (f *Follower) lines(ctx context.Context, at cursor, filter Filter,
-	send func([]byte, cursor) error) error {
-	return (&reading{Follower: f, after: at.Read}).lines(ctx, at, filter, send)
+// streamLines passes the lines after a cursor to send, some at a time, with the cursor after them.
+// There may be no lines. The bytes are reused.
+func (f *Follower) streamLines(ctx context.Context, at feedCursor, filter Filter,
+	send func([]byte, feedCursor) error) error {
+	return (&txReader{Follower: f, after: at.Read}).streamLines(ctx, at, filter, send)
 }
 
-// lines is Follower.lines for a reader that is at the cursor.
-func (r *reading) lines(ctx context.Context, at cursor, filter Filter,
-	send func([]byte, cursor) error) error {
+// streamLines is Follower.streamLines for a reader that is at the cursor.
+func (r *txReader) streamLines(ctx context.Context, at feedCursor, filter Filter,
+	send func([]byte, feedCursor) error) error {
 	var b []byte
-	return r.read(ctx, func(list []Transaction) error {
+	return r.streamTransactions(ctx, func(list []Transaction) error {
 		for i := range list {
 			t, before := &list[i], len(b)
 			if b, at.Read = filter.appendLine(b, t, at.Sent), t.ID; len(b) > before {
 				at.Sent = t.ID
 			}
 			// a consumer that is far from the head gets the lines of many runs at once
-			if len(b) < linesBytes &&
-				(i < len(list)-1 || len(b) > 0 && t.ID.Seqno < r.view.Load().last()) {
+			if len(b) < lineBatchBytes &&
+				(i < len(list)-1 || len(b) > 0 && t.ID.Seqno < r.view.Load().headSeqno()) {
 				continue
 			}
 			if err := send(b, at); err != nil {
 				return err
 			}
-			if b = b[:0]; cap(b) > 4*linesBytes {
+			if b = b[:0]; cap(b) > 4*lineBatchBytes {
 				b = nil
 			}
 		}
@@ -106,8 +107,8 @@ func (r *reading) lines(ctx context.Context, at cursor, filter Filter,
 	})
 }
 
-// kind is the same with and without secrets.
-func (t *Transaction) kind() string {
+// lineKind is the same with and without secrets.
+func (t *Transaction) lineKind() string {
 	ofApp := func(m ledger.MapWrites) bool {
 		return !strings.HasPrefix(m.Name, tables.FrameworkPublicPrefix)
 	}
@@ -127,8 +128,8 @@ func (t *Transaction) kind() string {
 // lineStart begins every line, and the id follows.
 const lineStart = `{"id":"`
 
-// idOf returns the id at the start of a line.
-func idOf(line []byte) (id []byte, ok bool) {
+// parseLineID returns the id at the start of a line.
+func parseLineID(line []byte) (id []byte, ok bool) {
 	rest, begins := bytes.CutPrefix(line, []byte(lineStart))
 	id, _, ends := bytes.Cut(rest, []byte(`"`))
 	return id, begins && ends
@@ -137,7 +138,7 @@ func idOf(line []byte) (id []byte, ok bool) {
 // appendLine appends the line of a transaction, unless the filter holds it back. after is the id of
 // the line before it. docs/spec/feed.md has the format.
 func (f Filter) appendLine(dst []byte, t *Transaction, after ledger.TxID) []byte {
-	kind := t.kind()
+	kind := t.lineKind()
 	if kind != kindLoss && (len(f.Kinds) > 0 && !slices.Contains(f.Kinds, kind) ||
 		len(f.Tables) > 0 && kind == kindSignature) {
 		return dst
@@ -175,7 +176,7 @@ func (f Filter) appendLine(dst []byte, t *Transaction, after ledger.TxID) []byte
 // in a private part that the follower cannot open.
 func (f Filter) appendTables(b []byte, t *Transaction) (_ []byte, wanted bool) {
 	var private ledger.WriteSet
-	if wanted = len(f.Tables) == 0; f.wantsPrivate() {
+	if wanted = len(f.Tables) == 0; f.mayMatchPrivate() {
 		var err error
 		if private, err = t.secrets.Open(&t.Entry); err != nil {
 			b = strconv.AppendInt(append(b, `,"sealed_bytes":`...), int64(len(t.Entry.Sealed)), 10)
@@ -185,16 +186,16 @@ func (f Filter) appendTables(b []byte, t *Transaction) (_ []byte, wanted bool) {
 	b = append(b, `,"tables":[`...)
 	for _, ws := range [...]ledger.WriteSet{t.Entry.Public.Writes, private} {
 		for i := range ws {
-			if f.wants(ws[i].Name) {
-				b, wanted = appendTable(comma(b), &ws[i]), true
+			if f.matchesTable(ws[i].Name) {
+				b, wanted = appendTable(appendComma(b), &ws[i]), true
 			}
 		}
 	}
 	return append(b, ']'), wanted
 }
 
-// comma appends a comma, unless a list just began.
-func comma(b []byte) []byte {
+// appendComma appends a comma, unless a list just began.
+func appendComma(b []byte) []byte {
 	if b[len(b)-1] == '[' {
 		return b
 	}
@@ -204,12 +205,12 @@ func comma(b []byte) []byte {
 func appendTable(b []byte, m *ledger.MapWrites) []byte {
 	b = append(appendBytes(append(b, '{'), "name", []byte(m.Name)), `,"writes":[`...)
 	for _, w := range m.Writes {
-		b = appendBytes(append(comma(b), '{'), "key", w.Key)
+		b = appendBytes(append(appendComma(b), '{'), "key", w.Key)
 		b = append(appendBytes(append(b, ','), "value", w.Value), '}')
 	}
 	b = append(b, `],"removes":[`...)
 	for _, key := range m.Removes {
-		b = append(appendBytes(append(comma(b), '{'), "key", key), '}')
+		b = append(appendBytes(append(appendComma(b), '{'), "key", key), '}')
 	}
 	return append(b, "]}"...)
 }
@@ -234,7 +235,7 @@ func appendText(b, text []byte) []byte {
 			continue
 		}
 		r, size := utf8.DecodeRune(text[i:])
-		if r < utf8.RuneSelf || !unicode.IsPrint(r) || invisible(r) {
+		if r < utf8.RuneSelf || !unicode.IsPrint(r) || isInvisible(r) {
 			b, done = appendEscape(append(b, text[done:i]...), r), i+size
 		}
 		i += size
@@ -242,8 +243,8 @@ func appendText(b, text []byte) []byte {
 	return append(b, text[done:]...)
 }
 
-// invisible reports whether a character leaves no mark, although Unicode counts it as printable.
-func invisible(r rune) bool {
+// isInvisible reports whether a character leaves no mark, although Unicode counts it as printable.
+func isInvisible(r rune) bool {
 	const blankBraille = 0x2800
 	return r == blankBraille ||
 		unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)

@@ -15,9 +15,9 @@ func TestInvisibleCharactersAreEscaped(t *testing.T) {
 
 // TestASummarySaysWhatItLacks: that comes before its lines, and the row is there in full.
 func TestASummarySaysWhatItLacks(t *testing.T) {
-	r := recorded(t, "solo_js")
+	r := loadRecording(t, "solo_js")
 	f := caughtUp(t, r.options(t, r.node("node")))
-	feed := printed(t, f, Feed{Filter: Filter{Tables: []string{tables.Constitution}}})
+	feed := printFeed(t, f, Feed{Filter: Filter{Tables: []string{tables.Constitution}}})
 	_, line, _ := strings.Cut(string(feed), `{"id":"2.159"`)
 	fixture.Contains(t, line, `"kind":"ballot","incomplete":"the constitution",`, "// tail")
 }

@@ -61,14 +61,14 @@ func MemoryAt(path string) (*Memory, error) {
 // File returns the path of the root.
 func (m *Memory) File() string { return filepath.Join(m.dir, m.root) }
 
-// forks returns the folder of the proofs that the follower found.
-func (m *Memory) forks() string { return filepath.Join(m.dir, memoryForks) }
+// forksDir returns the folder of the proofs that the follower found.
+func (m *Memory) forksDir() string { return filepath.Join(m.dir, memoryForks) }
 
 // Root reads the newest root. The error is fs.ErrNotExist if there is none yet.
 func (m *Memory) Root() (*witness.Root, error) { return ReadChecked(m.File(), witness.Parse) }
 
-// damagedMemory returns the error with which a follower refuses a memory that it cannot read.
-func damagedMemory(err error) error {
+// damagedMemoryError returns the error with which a follower refuses a memory that it cannot read.
+func damagedMemoryError(err error) error {
 	return fmt.Errorf("%w: the memory: %w: put a good copy of it there, or remove it to forget how far the ledger had come", ErrRefused, err)
 }
 
@@ -109,7 +109,7 @@ func replaceFile(dir, name string, content []byte) error {
 
 // Losses reads the losses that the organisation accepted, the oldest first.
 func (m *Memory) Losses() (list []*witness.Loss, err error) {
-	files, err := folderFiles(filepath.Join(m.dir, memoryLosses), 0)
+	files, err := listJSONFiles(filepath.Join(m.dir, memoryLosses), 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -124,8 +124,9 @@ func (m *Memory) Losses() (list []*witness.Loss, err error) {
 	return list, err
 }
 
-// accepted returns the loss with which a service may go on without the end of a root, or nil.
-func accepted(losses []*witness.Loss, r *witness.Root, service string) *witness.Loss {
+// findAcceptedLoss returns the loss with which a service may go on without the end of a root, or
+// nil.
+func findAcceptedLoss(losses []*witness.Loss, r *witness.Root, service string) *witness.Loss {
 	for _, l := range losses {
 		if l.Service == service && l.Of == r.Service && l.From <= r.ID.Seqno && l.To >= r.ID.Seqno {
 			return l
@@ -134,8 +135,8 @@ func accepted(losses []*witness.Loss, r *witness.Root, service string) *witness.
 	return nil
 }
 
-// accept records a loss, and returns its file. A service may lack the ends of several others.
-func (m *Memory) accept(l *witness.Loss) (string, error) {
+// writeLoss records a loss, and returns its file. A service may lack the ends of several others.
+func (m *Memory) writeLoss(l *witness.Loss) (string, error) {
 	name := filepath.Join(memoryLosses, l.Service+".json")
 	if old, err := ReadChecked(filepath.Join(m.dir, name), witness.ParseLoss); err == nil &&
 		old.Of != l.Of {
@@ -152,7 +153,7 @@ func (m *Memory) AcceptsLoss(service string, from ledger.Seqno) bool {
 	if errRoot != nil || err != nil {
 		return false
 	}
-	l := accepted(losses, r, service)
+	l := findAcceptedLoss(losses, r, service)
 	return l != nil && l.From <= from
 }
 
@@ -164,7 +165,7 @@ func (m *Memory) Walk() witness.Walk {
 	if m.ledger == "" {
 		return func(ledger.Seqno, func(*ledger.Entry) error) error { return errNoCopy }
 	}
-	return shelves{dirs: []string{m.ledger}}.walk
+	return ledgerDirs{dirs: []string{m.ledger}}.walkEntries
 }
 
 // Edges returns the edges of the follower's copy.
@@ -172,7 +173,7 @@ func (m *Memory) Edges() merkle.Edges { return witness.EdgesOf(m.Walk()) }
 
 // Owns reports whether a folder is a follower's.
 func Owns(dir string) bool {
-	_, err := os.Stat(filepath.Join(dir, ownFolder, lockName))
+	_, err := os.Stat(filepath.Join(dir, stateFolder, lockName))
 	return err == nil
 }
 
@@ -200,9 +201,9 @@ func Verify(dir string, c *backup.Check) (*backup.Verdict, error) {
 // maxFolderFiles bounds the names that are read of one folder, and the files found in all.
 const maxFolderFiles = 1024
 
-// folderFiles returns the JSON files in a folder, and in its folders down to a depth. With an error
-// it returns those that it found.
-func folderFiles(dir string, depth int) (files []string, err error) {
+// listJSONFiles returns the JSON files in a folder, and in its folders down to a depth. With an
+// error it returns those that it found.
+func listJSONFiles(dir string, depth int) (files []string, err error) {
 	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
@@ -216,7 +217,7 @@ func folderFiles(dir string, depth int) (files []string, err error) {
 		switch path := filepath.Join(dir, e.Name()); {
 		case strings.HasPrefix(e.Name(), ".") || len(files) > maxFolderFiles:
 		case e.IsDir() && depth > 0:
-			below, errBelow := folderFiles(path, depth-1)
+			below, errBelow := listJSONFiles(path, depth-1)
 			files, err = append(files, below...), cmp.Or(err, errBelow)
 		case e.Type().IsRegular() && strings.HasSuffix(path, ".json"):
 			files = append(files, path)
@@ -241,7 +242,7 @@ func RootsAt(path string) (roots []*witness.Root, err error) {
 	} else if !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	files, err := folderFiles(path, 1)
+	files, err := listJSONFiles(path, 1)
 	if err != nil {
 		return nil, err
 	}
@@ -276,7 +277,7 @@ func (p Places) Note(member, dir string) error {
 		return err
 	}
 	name := fmt.Sprintf("%.8x.json", sha256.Sum256([]byte(dir)))
-	return replaceFile(filepath.Join(string(p), member), name, placeText(dir))
+	return replaceFile(filepath.Join(string(p), member), name, encodeRegistryEntry(dir))
 }
 
 // Of returns the folders of a member's followers. One that is gone is an error, because it may be
@@ -285,7 +286,7 @@ func (p Places) Of(member string) (dirs []string, err error) {
 	if p == "" {
 		return nil, nil
 	}
-	notes, err := folderFiles(filepath.Join(string(p), member), 0)
+	notes, err := listJSONFiles(filepath.Join(string(p), member), 0)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // as in HOME=/dev/null
 		return nil, nil
 	}
@@ -293,7 +294,7 @@ func (p Places) Of(member string) (dirs []string, err error) {
 		return nil, fmt.Errorf("looking for your followers: %w: name one with --memory, or none", err)
 	}
 	for _, note := range notes {
-		dir, err := ReadChecked(note, parsePlace)
+		dir, err := ReadChecked(note, parseRegistryEntry)
 		if err == nil {
 			_, err = os.Stat(MemoryIn(*dir).File())
 		}
@@ -305,12 +306,12 @@ func (p Places) Of(member string) (dirs []string, err error) {
 	return dirs, nil
 }
 
-func placeText(dir string) []byte {
+func encodeRegistryEntry(dir string) []byte {
 	text, _ := json.Marshal(dir) // a text cannot fail
 	return append(text, '\n')
 }
 
-func parsePlace(text []byte) (dir *string, err error) {
+func parseRegistryEntry(text []byte) (dir *string, err error) {
 	dir = new(string)
 	return dir, json.Unmarshal(text, dir)
 }

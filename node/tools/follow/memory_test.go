@@ -15,7 +15,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func someFork(t *testing.T) *witness.Proof {
+func loadForkProof(t *testing.T) *witness.Proof {
 	file := filepath.Join(fixture.Root(t), "ledger", "witness", "testdata", "fork.json")
 	return fixture.Must(ReadChecked(file, witness.ParseProof))(t)
 }
@@ -23,7 +23,7 @@ func someFork(t *testing.T) *witness.Proof {
 func TestAMemoryThatIsGoneIsNotForgotten(t *testing.T) {
 	places, dir := Places(t.TempDir()), t.TempDir()
 	m := MemoryIn(dir)
-	fixture.Check(t, replaceFile(m.dir, memoryRoot, someFork(t).Short.Marshal()))
+	fixture.Check(t, replaceFile(m.dir, memoryRoot, loadForkProof(t).Short.Marshal()))
 	fixture.Check(t, places.Note("alice", dir))
 	fixture.Check(t, places.Note("alice", dir+"/."))
 	fixture.Equal(t, fmt.Sprint(fixture.Must(places.Of("alice"))(t)), "["+dir+"]")
@@ -35,10 +35,10 @@ func TestAMemoryThatIsGoneIsNotForgotten(t *testing.T) {
 }
 
 func TestALossIsForOneServiceAndForWhatWasSeenThen(t *testing.T) {
-	m, p := MemoryIn(t.TempDir()), someFork(t)
+	m, p := MemoryIn(t.TempDir()), loadForkProof(t)
 	fixture.Check(t, replaceFile(m.dir, memoryRoot, p.Short.Marshal()))
 	accept := func(to uint64) {
-		fixture.Must(m.accept(fixture.Must(witness.NewLoss(witness.Terms{
+		fixture.Must(m.writeLoss(fixture.Must(witness.NewLoss(witness.Terms{
 			From: 6, To: to, Of: p.Short.Service, Service: p.Long.Service,
 		}, nil))(t)))(t)
 	}
@@ -52,7 +52,7 @@ func TestALossIsForOneServiceAndForWhatWasSeenThen(t *testing.T) {
 }
 
 func TestWhatOthersPutIntoASharedFolderIsBounded(t *testing.T) {
-	dir, p := t.TempDir(), someFork(t)
+	dir, p := t.TempDir(), loadForkProof(t)
 	fixture.Check(t, replaceFile(filepath.Join(dir, "alice"), memoryRoot, p.Short.Marshal()))
 	fixture.Check(t, replaceFile(filepath.Join(dir, "alice"), forkPrefix+"a.json", p.Marshal()))
 	pipe := filepath.Join(dir, "pipe.json")
@@ -70,7 +70,7 @@ func TestWhatOthersPutIntoASharedFolderIsBounded(t *testing.T) {
 	for i := range maxFolderFiles {
 		fixture.Write(t, filepath.Join(dir, fmt.Sprint(i, ".json")), "")
 	}
-	_, err = folderFiles(dir, 1)
+	_, err = listJSONFiles(dir, 1)
 	fixture.Fails(t, err, "not all are read")
 }
 

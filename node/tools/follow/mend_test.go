@@ -24,11 +24,12 @@ func ledgerFiles(t *testing.T, o Options) map[string]string {
 
 // Only a later root covers the tag of a signature, so the audit of the copy ends with the changed
 // one. It must be replaced although its file was complete.
-func TestAChangeAtTheEndOfACompleteFileIsMended(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+func TestAChangeAtTheEndOfACompleteFileIsRepaired(t *testing.T) {
+	r := loadRecording(t, "rollback_trio")
 	whole := r.options(t, r.node("node"))
 	f := caughtUp(t, whole)
-	for _, n := range fixture.Must(someChunks(passFiles, oldestFirst, final, f.Ledger()))(t) {
+	for _, n := range fixture.Must(selectChunks(namesPerPass, oldestFirst, isFinal,
+		f.Ledger()))(t) {
 		for _, alone := range []bool{false, true} {
 			o := r.options(t, r.node("node"))
 			fixture.Check(t, os.CopyFS(o.Dir, os.DirFS(whole.Dir)))
@@ -38,9 +39,9 @@ func TestAChangeAtTheEndOfACompleteFileIsMended(t *testing.T) {
 			last := len(b) - position*int(n.Last-n.First+1) - len(r.entries[n.Last-1])
 			b[last+ledger.HeaderSize] ^= 1
 			if fixture.Write(t, name, b); alone {
-				runAlone(t, o)
+				runWithoutNodes(t, o)
 			}
-			r.copied(t, caughtUp(t, o))
+			r.checkCopy(t, caughtUp(t, o))
 			fixture.Equal(t, maps.Equal(ledgerFiles(t, o), ledgerFiles(t, whole)), true, n)
 		}
 	}
@@ -48,34 +49,34 @@ func TestAChangeAtTheEndOfACompleteFileIsMended(t *testing.T) {
 
 // A new follower has the certificate of a recovered service, and a node fails or the follower is
 // killed on the way there. The copy alone does not show that its entries lead to that service.
-func TestARootOnTheWayToTheNamedServiceStaysInTheCopy(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+func TestARootOnTheRouteToTheNamedServiceStaysInTheCopy(t *testing.T) {
+	r := loadRecording(t, "recover_twice_log")
 	for _, killed := range []bool{false, true} {
 		node, honest := r.node("node"), r.node("honest")
-		honest.each = 3
+		honest.entriesPerResponse = 3
 		o := r.options(t, node)
 		o.MaxUnsigned = 1 << 20
-		f := opened(t, o)
-		node.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
-			if f.view.Load().last() > 20 {
+		f := openFollower(t, o)
+		node.respond = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
+			if f.view.Load().headSeqno() > 20 {
 				return nil, errors.New("no route")
 			}
 			return honest.Entries(ctx, from, 0)
 		}
 		if killed { // before the end of the turn
-			fixture.Fails(t, f.v.follow(t.Context(), f.sources[0], 0), "no route")
-			f.end()
+			fixture.Fails(t, f.verifier.readFrom(t.Context(), f.sources[0], 0), "no route")
+			f.publishEnd()
 		} else {
 			fixture.Fails(t, f.CatchUp(t.Context()), "no route")
 		}
 		w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour}))(t)
 		fixture.Check(t, w.Run(t.Context(), f))
-		f.die()
-		runAlone(t, o)
+		f.crash()
+		runWithoutNodes(t, o)
 		if root, err := MemoryIn(o.Dir).Root(); killed {
 			fixture.Fails(t, err, os.ErrNotExist)
 		} else {
-			fixture.Check(t, errors.Join(err, asBackup(t, o)))
+			fixture.Check(t, errors.Join(err, verifyAsBackup(t, o)))
 			fixture.Equal(t, root.ID, f.Head().ID)
 		}
 	}

@@ -20,51 +20,53 @@ import (
 	"concordat/tests/fixture"
 )
 
-// cached is a file system that counts the writes to one file which are not durable.
-type cached struct {
+// unsyncedCountFS is a file system that counts the writes to one file which are not durable.
+type unsyncedCountFS struct {
 	chunk.FS
 	name          string
 	writes, dirty int
 	most          int // of dirty
 }
 
-func (c *cached) OpenWrite(name string) (chunk.File, error) {
+func (c *unsyncedCountFS) OpenWrite(name string) (chunk.File, error) {
 	file, err := c.FS.OpenWrite(name)
 	if name == c.name {
-		file = cachedFile{file, c}
+		file = unsyncedCountFile{file, c}
 	}
 	return file, err
 }
 
-type cachedFile struct {
+type unsyncedCountFile struct {
 	chunk.File
-	of *cached
+	of *unsyncedCountFS
 }
 
-func (f cachedFile) WriteAt(b []byte, at int64) (int, error) {
+func (f unsyncedCountFile) WriteAt(b []byte, at int64) (int, error) {
 	f.of.writes, f.of.dirty = f.of.writes+1, f.of.dirty+1
 	f.of.most = max(f.of.most, f.of.dirty)
 	return f.File.WriteAt(b, at)
 }
 
-func (f cachedFile) Sync() error {
+func (f unsyncedCountFile) Sync() error {
 	f.of.dirty = 0
 	return nil
 }
 
 func TestEachWriteToAFeedIsDurableBeforeTheNext(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	synctest.Test(t, func(t *testing.T) {
 		node := r.node("node").upTo(1)
 		o := r.options(t, node)
-		fs := &cached{FS: o.FS, name: filepath.Join(t.TempDir(), "feed")}
+		fs := &unsyncedCountFS{FS: o.FS, name: filepath.Join(t.TempDir(), "feed")}
 		o.FS = fs
-		f := opened(t, o)
-		running(t, f.Run)
-		running(t, func(ctx context.Context) error { return f.Append(ctx, fs.name, Feed{}) })
+		f := openFollower(t, o)
+		runInBackground(t, f.Run)
+		runInBackground(t, func(ctx context.Context) error {
+			return f.Append(ctx, fs.name, Feed{})
+		})
 		for i, id := range r.signs {
 			node.upTo(i + 1)
-			reaches(t, f, id, time.Minute)
+			awaitHead(t, f, id, time.Minute)
 			synctest.Wait()
 			fixture.Equal(t, f.Progress().Consumers[0].At, id)
 			fixture.Equal(t, [...]int{fs.writes, fs.dirty, fs.most}, [...]int{i + 1, 0, 1})
@@ -73,10 +75,10 @@ func TestEachWriteToAFeedIsDurableBeforeTheNext(t *testing.T) {
 }
 
 // A disk may have later blocks of the last write, and lack earlier ones.
-func TestAFeedWithAHoleIsMended(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+func TestAFeedWithAHoleIsRepaired(t *testing.T) {
+	r := loadRecording(t, "rollback_trio")
 	f := caughtUp(t, r.options(t, r.node("node")))
-	whole, name := printed(t, f, Feed{}), filepath.Join(t.TempDir(), "feed")
+	whole, name := printFeed(t, f, Feed{}), filepath.Join(t.TempDir(), "feed")
 	const block = 4096
 	for _, back := range []int{block, block + 1, 2 * block, 5 * block} {
 		at := len(whole) - back
@@ -90,21 +92,21 @@ func TestAFeedWithAHoleIsMended(t *testing.T) {
 	fixture.Equal(t, string(fixture.File(t, name)), other)
 }
 
-// trip lets a test look at each request to a webhook.
-type trip func(*http.Request) (*http.Response, error)
+// roundTripFunc lets a test look at each request to a webhook.
+type roundTripFunc func(*http.Request) (*http.Response, error)
 
-func (f trip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+func (f roundTripFunc) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
 
 // The power fails during a request and takes the copy. The node that answers next is behind.
 func TestRepeatsAreMarkedAfterALossOfPower(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	synctest.Test(t, func(t *testing.T) {
-		node, h, after := r.node("node"), &receiver{t: t}, t.TempDir()
+		node, h, after := r.node("node"), &hookReceiver{t: t}, t.TempDir()
 		o, hook := r.options(t, node), h.hook("https://hook.example")
-		fixture.Check(t, os.Mkdir(filepath.Join(after, ownFolder), 0o755))
-		hook.client.Transport = trip(func(req *http.Request) (*http.Response, error) {
+		fixture.Check(t, os.Mkdir(filepath.Join(after, stateFolder), 0o755))
+		hook.client.Transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
 			for _, name := range fixture.Must(filepath.Glob(o.Dir + "/follow/hook-*"))(t) {
-				fixture.Write(t, filepath.Join(after, ownFolder, filepath.Base(name)),
+				fixture.Write(t, filepath.Join(after, stateFolder, filepath.Base(name)),
 					fixture.File(t, name))
 			}
 			return h.RoundTrip(req)
@@ -112,14 +114,14 @@ func TestRepeatsAreMarkedAfterALossOfPower(t *testing.T) {
 		fixture.Check(t, caughtUp(t, o).Post(t.Context(), hook, Feed{}))
 		o.Dir = after
 		node.upTo(1)
-		f := opened(t, o)
-		running(t, f.Run)
-		running(t, func(ctx context.Context) error {
+		f := openFollower(t, o)
+		runInBackground(t, f.Run)
+		runInBackground(t, func(ctx context.Context) error {
 			return f.Post(ctx, h.hook("https://hook.example"), Feed{})
 		})
 		for i, id := range r.signs {
 			node.upTo(i + 1)
-			reaches(t, f, id, time.Minute)
+			awaitHead(t, f, id, time.Minute)
 			synctest.Wait()
 		}
 		_, requests := h.set(false, false)
@@ -128,18 +130,18 @@ func TestRepeatsAreMarkedAfterALossOfPower(t *testing.T) {
 }
 
 func TestNewLinesHaveNoMarkAfterAnOrderlyEnd(t *testing.T) {
-	r := recorded(t, "rollback_trio")
-	node, h := r.node("node"), &receiver{t: t}
+	r := loadRecording(t, "rollback_trio")
+	node, h := r.node("node"), &hookReceiver{t: t}
 	o, hook := r.options(t, node), h.hook("https://hook.example")
-	hook.client.Transport = trip(func(req *http.Request) (*http.Response, error) {
+	hook.client.Transport = roundTripFunc(func(req *http.Request) (*http.Response, error) {
 		fixture.Equal(t, req.Header.Get("x-concordat-repeats"), "")
 		return h.RoundTrip(req)
 	})
 	for i := range r.signs {
 		synctest.Test(t, func(t *testing.T) {
 			node.upTo(i + 1)
-			f := opened(t, o)
-			running(t, func(ctx context.Context) error { return f.Post(ctx, hook, Feed{}) })
+			f := openFollower(t, o)
+			runInBackground(t, func(ctx context.Context) error { return f.Post(ctx, hook, Feed{}) })
 			synctest.Wait()
 			fixture.Check(t, f.CatchUp(t.Context()))
 			synctest.Wait()
@@ -151,8 +153,8 @@ func TestNewLinesHaveNoMarkAfterAnOrderlyEnd(t *testing.T) {
 // The power fails after consumers got lines and before the copy has them. The service is then
 // recovered without these, so the follower knows of no loss.
 func TestAConsumerThatIsAheadOfARecoveryIsToldWhatToDo(t *testing.T) {
-	r := recorded(t, "rollback_trio")
-	f, h := caughtUp(t, r.options(t, r.node("node"))), &receiver{t: t}
+	r := loadRecording(t, "rollback_trio")
+	f, h := caughtUp(t, r.options(t, r.node("node"))), &hookReceiver{t: t}
 	gone := Feed{After: ledger.TxID{View: 1, Seqno: r.end().Seqno}}
 	name := filepath.Join(t.TempDir(), "feed")
 	fixture.Write(t, name, lineStart+gone.After.String()+"\"}\n")
@@ -162,64 +164,66 @@ func TestAConsumerThatIsAheadOfARecoveryIsToldWhatToDo(t *testing.T) {
 
 	hook := h.hook("https://hook.example")
 	file := f.hookFile(hook)
-	fixture.Check(t, f.seal.write(file, place{cursor: cursor{gone.After, gone.After}}, nil))
-	file = filepath.Join(f.o.Dir, ownFolder, file)
+	fixture.Check(t, f.macFiles.writeFile(file, hookState{
+		feedCursor: feedCursor{gone.After, gone.After},
+	}, nil))
+	file = filepath.Join(f.opts.Dir, stateFolder, file)
 	err = f.Post(t.Context(), hook, Feed{})
 	fixture.Fails(t, err, ErrUnknown)
 	fixture.Fails(t, err, "remove "+file)
 	fixture.Check(t, os.Remove(file))
 	kept := Feed{After: r.signs[2]}
 	fixture.Check(t, f.Post(t.Context(), hook, kept))
-	fixture.Equal(t, h.got, printed(t, f, kept))
+	fixture.Equal(t, h.got, printFeed(t, f, kept))
 }
 
 func TestAWrongAfterIsNotRememberedForAWebhook(t *testing.T) {
-	r := recorded(t, "rollback_trio")
-	f, h := caughtUp(t, r.options(t, r.node("node"))), &receiver{t: t}
+	r := loadRecording(t, "rollback_trio")
+	f, h := caughtUp(t, r.options(t, r.node("node"))), &hookReceiver{t: t}
 	hook, feed := h.hook("https://hook.example"), Feed{After: r.signs[2]}
 	wrong := feed
 	wrong.After.View++
 	fixture.Fails(t, f.Post(t.Context(), hook, wrong), ErrUnknown)
 	fixture.Check(t, f.Post(t.Context(), hook, feed))
-	fixture.Equal(t, h.got, printed(t, f, feed))
+	fixture.Equal(t, h.got, printFeed(t, f, feed))
 }
 
-// sluggish is a file system on which the index waits for each sync.
-type sluggish struct {
+// gatedIndexFS is a file system on which the index waits for each sync.
+type gatedIndexFS struct {
 	chunk.FS
 	synced chan error
 }
 
-func (s sluggish) Create(name string) (chunk.File, error) {
+func (s gatedIndexFS) Create(name string) (chunk.File, error) {
 	file, err := s.FS.Create(name)
 	if filepath.Base(name) == "index" {
-		file = sluggishFile{file, s.synced}
+		file = gatedIndexFile{file, s.synced}
 	}
 	return file, err
 }
 
-type sluggishFile struct {
+type gatedIndexFile struct {
 	chunk.File
 	synced chan error
 }
 
-func (f sluggishFile) Sync() error { return <-f.synced }
+func (f gatedIndexFile) Sync() error { return <-f.synced }
 
 func TestTheFollowerGoesOnWhileItSaves(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	for _, result := range []error{nil, errKilled} {
 		synctest.Test(t, func(t *testing.T) {
 			node := r.node("node").upTo(1)
 			o := r.options(t, node)
-			fs := sluggish{o.FS, make(chan error, 1)}
+			fs := gatedIndexFS{o.FS, make(chan error, 1)}
 			o.FS = fs
-			f := opened(t, o)
+			f := openFollower(t, o)
 			sealed := func() ledger.Seqno {
-				var s state
-				fixture.Must(f.seal.read(stateName, &s))(t)
-				return s.last()
+				var s resumeState
+				fixture.Must(f.macFiles.readFile(stateName, &s))(t)
+				return s.headSeqno()
 			}
-			time.Sleep(saveAfter)
+			time.Sleep(saveInterval)
 			fixture.Check(t, f.CatchUp(t.Context()))
 			node.upTo(2)
 			fixture.Check(t, f.CatchUp(t.Context()))
@@ -240,45 +244,45 @@ func TestTheFollowerGoesOnWhileItSaves(t *testing.T) {
 	}
 }
 
-// spinning is a file system that calls a function in the place of each sync of a ledger file.
-type spinning struct {
+// syncHookFS is a file system that calls a function in the place of each sync of a ledger file.
+type syncHookFS struct {
 	chunk.FS
 	sync func() error
 }
 
-func (s spinning) Create(name string) (chunk.File, error) {
+func (s syncHookFS) Create(name string) (chunk.File, error) {
 	file, err := s.FS.Create(name)
 	if _, ok := chunk.ParseName(filepath.Base(name)); ok {
-		file = spinningFile{file, s.sync}
+		file = syncHookFile{file, s.sync}
 	}
 	return file, err
 }
 
-type spinningFile struct {
+type syncHookFile struct {
 	chunk.File
 	sync func() error
 }
 
-func (f spinningFile) Sync() error { return f.sync() }
+func (f syncHookFile) Sync() error { return f.sync() }
 
 // After a loss of power the copy must have the remembered root, or it is refused as a backup.
 func TestTheCopyIsDurableBeforeItsRootIsRemembered(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+	r := loadRecording(t, "recover_twice_log")
 	o := r.options(t, r.node("node"))
-	o.FS = spinning{o.FS, func() error {
+	o.FS = syncHookFS{o.FS, func() error {
 		fixture.Fails(t, fixture.Err(MemoryIn(o.Dir).Root()), os.ErrNotExist, "a late sync")
 		return nil
 	}}
-	watched(t, o)
+	runWatcherOnce(t, o)
 	fixture.Equal(t, fixture.Must(MemoryIn(o.Dir).Root())(t).ID, r.end())
 }
 
 // After a failed sync the next one succeeds, and writes only what was written since.
 func TestNoRootIsRememberedAfterAFailedSync(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+	r := loadRecording(t, "recover_twice_log")
 	o := r.options(t, r.node("node"))
 	var next error
-	o.FS = spinning{o.FS, func() (err error) {
+	o.FS = syncHookFS{o.FS, func() (err error) {
 		err, next = next, nil
 		return err
 	}}
@@ -287,79 +291,81 @@ func TestNoRootIsRememberedAfterAFailedSync(t *testing.T) {
 	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour, Patience: time.Hour}))(t)
 	fixture.Check(t, w.Run(t.Context(), f)) // it tries twice
 	fixture.Fails(t, fixture.Err(MemoryIn(o.Dir).Root()), os.ErrNotExist)
-	fixture.Alike(t, alerted(w.status.Load(), alert.Trouble), []string{"the memory"})
-	f.die()
+	fixture.Alike(t, alertSubjects(w.status.Load(), alert.Trouble), []string{"the memory"})
+	f.crash()
 
-	fs := &cached{FS: o.FS, name: openFile(t, f)}
+	fs := &unsyncedCountFS{FS: o.FS, name: openFile(t, f)}
 	o.FS = fs
-	fixture.Equal(t, watched(t, o).Remembered, r.end().String())
+	fixture.Equal(t, runWatcherOnce(t, o).Remembered, r.end().String())
 	fixture.Equal(t, fs.writes > 0 && fs.dirty == 0, true, "written again, and synced")
 }
 
-// gone is a node that does not answer.
-type gone struct{ *mock }
+// unreachableNode is a node that does not answer.
+type unreachableNode struct{ *mockNode }
 
-func (gone) Claim(context.Context) (Claim, error) { return Claim{}, errors.New("no route") }
+func (unreachableNode) Claim(context.Context) (Claim, error) {
+	return Claim{}, errors.New("no route")
+}
 
-// asBackup verifies a follower's folder with the certificate in it.
-func asBackup(t *testing.T, o Options) error {
+// verifyAsBackup verifies a follower's folder with the certificate in it.
+func verifyAsBackup(t *testing.T, o Options) error {
 	return fixture.Err(Verify(o.Dir, &backup.Check{ServiceCert: fixture.File(t, o.Dir, certName)}))
 }
 
-// runAlone runs a follower once while no node answers, as on the day of a recovery.
-func runAlone(t *testing.T, o Options) {
-	o.Sources, o.FS = []Source{gone{&mock{}}}, &disk{FS: chunk.OS}
-	f := opened(t, o)
+// runWithoutNodes runs a follower once while no node answers, as on the day of a recovery.
+func runWithoutNodes(t *testing.T, o Options) {
+	o.Sources, o.FS = []Source{unreachableNode{&mockNode{}}}, &faultyDisk{FS: chunk.OS}
+	f := openFollower(t, o)
 	fixture.Fails(t, f.CatchUp(t.Context()), "no route")
 	fixture.Check(t, f.Close())
 }
 
 // The ledger and the certificate cannot change in one step.
 func TestOneRunMendsAKillWithinARecovery(t *testing.T) {
-	r, again := recorded(t, "recover_twice_log"), scripts(t)
+	r, again := loadRecording(t, "recover_twice_log"), newReplayer(t)
 	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
 	refused := 0
 	for dies := range int64(8) {
 		node := r.node("node").upTo(last + 1)
 		o := r.options(t, node)
 		o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), again
-		watched(t, o)
-		f, d := opened(t, o), o.FS.(*disk)
+		runWatcherOnce(t, o)
+		f, d := openFollower(t, o), o.FS.(*faultyDisk)
 		d.dies = d.changes.Load() + 1 + dies
 		node.upTo(len(r.signs))
 		fixture.Fails(t, f.CatchUp(t.Context()), errKilled)
-		f.die()
-		if err := asBackup(t, o); err != nil {
+		f.crash()
+		if err := verifyAsBackup(t, o); err != nil {
 			fixture.Fails(t, err, "run it once")
 			refused++
 		}
-		runAlone(t, o)
-		fixture.Check(t, asBackup(t, o))
+		runWithoutNodes(t, o)
+		fixture.Check(t, verifyAsBackup(t, o))
 	}
 	fixture.Equal(t, refused > 0, true)
 }
 
 // A loss of power may leave zeros after the remembered root. Zeros in that root are damage.
 func TestOneRunMendsATornEnd(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+	r := loadRecording(t, "recover_twice_log")
 	for _, damage := range []int{0, 100} {
 		o := r.options(t, r.node("node"))
 		f := caughtUp(t, o)
 		w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour}))(t)
 		fixture.Check(t, w.Run(t.Context(), f))
-		f.die()
+		f.crash()
 		name := openFile(t, f)
 		b := fixture.File(t, name)
 		fixture.Write(t, name, append(b[:len(b)-damage], make([]byte, 4096)...))
-		fixture.Fails(t, asBackup(t, o), "run it once")
-		runAlone(t, o)
-		fixture.Equal(t, asBackup(t, o) == nil, damage == 0, damage)
+		fixture.Fails(t, verifyAsBackup(t, o), "run it once")
+		runWithoutNodes(t, o)
+		fixture.Equal(t, verifyAsBackup(t, o) == nil, damage == 0, damage)
 	}
 }
 
 // openFile returns the newest ledger file.
 func openFile(t *testing.T, f *Follower) string {
-	names := fixture.Must(someChunks(1, newestFirst, func(chunk.Name) bool { return true },
+	names := fixture.Must(selectChunks(1, newestFirst, func(chunk.Name) bool { return true },
 		f.Ledger()))(t)
 	return filepath.Join(f.Ledger(), names[0].String())
 }

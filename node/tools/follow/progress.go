@@ -34,27 +34,27 @@ type Fault struct {
 	Kind FaultKind
 	Text string // one line that is safe to print
 	// Entry is the source's own transaction, if it differs or drops. It is not verified.
-	Entry []byte
-	from  ledger.Seqno // the first transaction that it drops
+	Entry        []byte
+	firstDropped ledger.Seqno // the first transaction that it drops
 }
 
-// maxFault bounds the text of a fault, which may quote a source.
-const maxFault = 600
+// maxFaultText bounds the text of a fault, which may quote a source.
+const maxFaultText = 600
 
-func fault(kind FaultKind, format string, args ...any) *Fault {
+func newFault(kind FaultKind, format string, args ...any) *Fault {
 	text := fmt.Sprintf(format, args...)
-	return &Fault{Kind: kind, Text: escape.Line(text[:min(len(text), maxFault)])}
+	return &Fault{Kind: kind, Text: escape.Line(text[:min(len(text), maxFaultText)])}
 }
 
 func (f *Fault) Error() string { return f.Text }
 
 // Is makes a fault an ErrRefused, unless it may pass by itself.
 func (f *Fault) Is(target error) bool {
-	return target == ErrRefused && !f.passes() && f.Kind != Undecided
+	return target == ErrRefused && !f.isTransient() && f.Kind != Undecided
 }
 
-// passes reports whether an honest node may have the fault for a while.
-func (f *Fault) passes() bool { return f.Kind == Unreachable || f.Kind == Stalls }
+// isTransient reports whether an honest node may have the fault for a while.
+func (f *Fault) isTransient() bool { return f.Kind == Unreachable || f.Kind == Stalls }
 
 // Progress tells how the follower is doing.
 type Progress struct {
@@ -104,13 +104,15 @@ func (f *Follower) Progress() Progress {
 		p.Head, p.Target = v.Signed.ID, v.Signed.ID
 	}
 	for _, s := range f.sources {
-		now := s.now()
-		p.Sources = append(p.Sources, SourceProgress{s.String(), now.claim.Commit, now.fault()})
-		if now.fault() == nil && now.claim.Commit.Seqno > p.Target.Seqno {
+		now := s.loadState()
+		p.Sources = append(p.Sources, SourceProgress{
+			s.String(), now.claim.Commit, now.currentFault(),
+		})
+		if now.currentFault() == nil && now.claim.Commit.Seqno > p.Target.Seqno {
 			p.Target = now.claim.Commit
 		}
 	}
-	p.Lag, p.Withheld = p.Target.Seqno-p.Head.Seqno, f.withheld(v.last())
+	p.Lag, p.Withheld = p.Target.Seqno-p.Head.Seqno, f.withheldSeqno(v.headSeqno())
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p.Trouble = f.mu.trouble
@@ -120,15 +122,16 @@ func (f *Follower) Progress() Progress {
 	return p
 }
 
-// withheld returns Progress.Withheld. A folder in order does not count, because a backup cannot
-// tell that the service has no more.
-func (f *Follower) withheld(head ledger.Seqno) (claimed ledger.Seqno) {
+// withheldSeqno returns Progress.Withheld. A folder in order does not count, because a backup
+// cannot tell that the service has no more.
+func (f *Follower) withheldSeqno(head ledger.Seqno) (claimed ledger.Seqno) {
 	owing, sound := 0, 0
 	for _, s := range f.sources {
 		_, folder := s.Source.(*Folder)
-		if now := s.now(); now.fault() == nil && !folder {
+		if now := s.loadState(); now.currentFault() == nil && !folder {
 			sound++
-		} else if now.failed != nil && now.fault().passes() && now.claim.Commit.Seqno > head {
+		} else if now.readFault != nil && now.currentFault().isTransient() &&
+			now.claim.Commit.Seqno > head {
 			owing, claimed = owing+1, max(claimed, now.claim.Commit.Seqno)
 		}
 	}
@@ -138,39 +141,40 @@ func (f *Follower) withheld(head ledger.Seqno) (claimed ledger.Seqno) {
 	return claimed
 }
 
-// troubled notes what keeps the follower from going on, and logs when that begins and ends. It does
-// not end while another goroutine waits for room.
-func (f *Follower) troubled(text string) {
+// setBlocked notes what keeps the follower from going on, and logs when that begins and ends. It
+// does not end while another goroutine waits for room.
+func (f *Follower) setBlocked(text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if text == "" && f.waiting.Load() > 0 {
+	if text == "" && f.retrying.Load() > 0 {
 		return
 	}
 	if text != "" && f.mu.trouble == "" {
-		f.o.Log.Error("the follower cannot go on", "reason", text)
+		f.opts.Log.Error("the follower cannot go on", "reason", text)
 	} else if text == "" && f.mu.trouble != "" {
-		f.o.Log.Info("the follower goes on")
+		f.opts.Log.Info("the follower goes on")
 	}
 	f.mu.trouble = text
 }
 
-// consumer adds a consumer to the progress, and returns a function that reports how it is doing.
-func (f *Follower) consumer(name string, at ledger.TxID) func(at ledger.TxID, trouble error) {
+// registerConsumer adds a consumer to the progress, and returns a function that reports how it is
+// doing.
+func (f *Follower) registerConsumer(name string, at ledger.TxID) func(at ledger.TxID, err error) {
 	c := &ConsumerProgress{Name: name, At: at}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.consumers = append(f.mu.consumers, c)
-	return func(at ledger.TxID, trouble error) {
+	return func(at ledger.TxID, err error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		before := c.Trouble
-		if c.At, c.Trouble = at, ""; trouble != nil {
-			c.Trouble = escape.Line(trouble.Error())
+		if c.At, c.Trouble = at, ""; err != nil {
+			c.Trouble = escape.Line(err.Error())
 		}
-		if trouble != nil && before == "" {
-			f.o.Log.Warn("a consumer waits", "consumer", name, "reason", c.Trouble)
-		} else if trouble == nil && before != "" {
-			f.o.Log.Info("a consumer goes on", "consumer", name)
+		if err != nil && before == "" {
+			f.opts.Log.Warn("a consumer waits", "consumer", name, "reason", c.Trouble)
+		} else if err == nil && before != "" {
+			f.opts.Log.Info("a consumer goes on", "consumer", name)
 		}
 	}
 }

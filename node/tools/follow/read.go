@@ -41,13 +41,13 @@ type Note struct {
 // follower has stopped and everything is read.
 func (f *Follower) Read(ctx context.Context, after ledger.TxID,
 	use func([]Transaction) error) error {
-	return (&reading{Follower: f, after: after}).read(ctx, use)
+	return (&txReader{Follower: f, after: after}).streamTransactions(ctx, use)
 }
 
-func (r *reading) read(ctx context.Context, use func([]Transaction) error) error {
+func (r *txReader) streamTransactions(ctx context.Context, use func([]Transaction) error) error {
 	for ctx.Err() == nil {
 		v := r.view.Load()
-		list, err := r.next(v)
+		list, err := r.nextTransactions(v)
 		switch {
 		case err != nil && r.view.Load().store != v.store: // the copy was opened anew meanwhile
 		case err != nil:
@@ -60,7 +60,7 @@ func (r *reading) read(ctx context.Context, use func([]Transaction) error) error
 			return nil
 		default:
 			select {
-			case <-v.stale:
+			case <-v.superseded:
 			case <-ctx.Done():
 			}
 		}
@@ -68,36 +68,36 @@ func (r *reading) read(ctx context.Context, use func([]Transaction) error) error
 	return ctx.Err()
 }
 
-// reading is the place of one reader.
-type reading struct {
+// txReader is the place of one reader.
+type txReader struct {
 	*Follower
-	after   ledger.TxID
-	checked *store // the copy that is known to have `after`
-	past    int    // the number of losses before that copy; they did not take `after` back
-	list    []Transaction
+	after         ledger.TxID
+	checkedCopy   *ledgerCopy // the copy that is known to have `after`
+	earlierLosses int         // the number of losses before that copy; they did not take `after` back
+	list          []Transaction
 }
 
-// next returns the next transactions of a view, none if it has no more.
-func (r *reading) next(v *view) (list []Transaction, err error) {
-	if r.checked != v.store || v.store == nil {
+// nextTransactions returns the next transactions of a view, none if it has no more.
+func (r *txReader) nextTransactions(v *verifiedView) (list []Transaction, err error) {
+	if r.checkedCopy != v.store || v.store == nil {
 		// the newest loss made this copy, also if it took the place of an equal one in the list
-		later := v.Losses[min(r.past, max(len(v.Losses)-1, 0)):]
-		if loss := lost(later, r.after); loss != nil {
+		later := v.Losses[min(r.earlierLosses, max(len(v.Losses)-1, 0)):]
+		if loss := findLoss(later, r.after); loss != nil {
 			r.after = loss.Kept
 			return []Transaction{{ID: loss.Kept, Loss: loss}}, nil
 		}
-		if v.last() < max(r.after.Seqno, 1) {
+		if v.headSeqno() < max(r.after.Seqno, 1) {
 			return nil, nil
 		}
-		if err := r.has(v, r.after); err != nil {
+		if err := r.checkTxID(v, r.after); err != nil {
 			return nil, err
 		}
-		r.checked, r.past = v.store, len(v.Losses)
+		r.checkedCopy, r.earlierLosses = v.store, len(v.Losses)
 	}
-	if r.after.Seqno >= v.last() {
+	if r.after.Seqno >= v.headSeqno() {
 		return nil, nil
 	}
-	if r.list, err = r.transactions(v, r.after.Seqno+1, r.list); err != nil {
+	if r.list, err = r.readTransactions(v, r.after.Seqno+1, r.list); err != nil {
 		return nil, err
 	}
 	list = r.list[r.after.Seqno+1-r.list[0].ID.Seqno:]
@@ -105,47 +105,48 @@ func (r *reading) next(v *view) (list []Transaction, err error) {
 	return list, nil
 }
 
-// lost returns the first loss that may have taken a transaction back, nil if none did.
-func lost(losses []Loss, id ledger.TxID) *Loss {
+// findLoss returns the first loss that may have taken a transaction back, nil if none did.
+func findLoss(losses []Loss, id ledger.TxID) *Loss {
 	for i := range losses {
-		if losses[i].has(id) {
+		if losses[i].mayContain(id) {
 			return &losses[i]
 		}
 	}
 	return nil
 }
 
-// has returns ErrUnknown if a view has another transaction in the place of one. A zero id and one
-// after the head pass.
-func (f *Follower) has(v *view, id ledger.TxID) error {
-	if id.IsZero() || id.Seqno > v.last() || lost(v.Losses, id) != nil {
+// checkTxID returns ErrUnknown if a view has another transaction in the place of one. A zero id and
+// one after the head pass.
+func (f *Follower) checkTxID(v *verifiedView, id ledger.TxID) error {
+	if id.IsZero() || id.Seqno > v.headSeqno() || findLoss(v.Losses, id) != nil {
 		return nil
 	}
-	t, err := f.transaction(v, max(id.Seqno, 1))
+	t, err := f.readTransaction(v, max(id.Seqno, 1))
 	if err == nil && t.ID != id {
 		err = fmt.Errorf("%w: %v: %w, but %v in its place", ErrRefused, id, ErrUnknown, t.ID)
 	}
 	return err
 }
 
-// transaction returns one transaction up to the head.
-func (f *Follower) transaction(v *view, seqno ledger.Seqno) (*Transaction, error) {
-	list, err := f.transactions(v, seqno, nil)
+// readTransaction returns one transaction up to the head.
+func (f *Follower) readTransaction(v *verifiedView, seqno ledger.Seqno) (*Transaction, error) {
+	list, err := f.readTransactions(v, seqno, nil)
 	if err != nil {
 		return nil, err
 	}
 	return &list[seqno-list[0].ID.Seqno], nil
 }
 
-// transactions returns the run with a seqno, and the head if that comes next. It reuses a slice.
-func (f *Follower) transactions(v *view, seqno ledger.Seqno,
+// readTransactions returns the run with a seqno, and the head if that comes next. It reuses a
+// slice.
+func (f *Follower) readTransactions(v *verifiedView, seqno ledger.Seqno,
 	list []Transaction) ([]Transaction, error) {
 	clear(list)
-	r, notes := &run{record: record{end: seqno}}, map[ledger.Seqno]*Note{}
+	r, notes := &verifiedRun{runRecord: runRecord{end: seqno}}, map[ledger.Seqno]*Note{}
 	var err error
-	if seqno < v.last() {
-		limit := max(f.o.MaxUnsigned, DefaultMaxUnsigned) // it may have been larger then
-		if r, err = v.store.run(&v.state, seqno, limit); err != nil {
+	if seqno < v.headSeqno() {
+		limit := max(f.opts.MaxUnsigned, DefaultMaxUnsigned) // it may have been larger then
+		if r, err = v.store.readVerifiedRun(&v.resumeState, seqno, limit); err != nil {
 			return nil, err
 		}
 	}
@@ -163,26 +164,26 @@ func (f *Follower) transactions(v *view, seqno ledger.Seqno,
 			err = add(raw)
 		}
 	}
-	if r.end == v.last() && err == nil {
+	if r.end == v.headSeqno() && err == nil {
 		err = add(v.Signed.Entry)
 	}
 	if err != nil {
 		return nil, err
 	}
-	describe(list, r.time, notes)
+	annotateTransactions(list, r.time, notes)
 	return list, nil
 }
 
-// describe fills in transactions whose entries are parsed. signed is the time of the signature
-// after them.
-func describe(list []Transaction, signed int64, notes map[ledger.Seqno]*Note) {
+// annotateTransactions fills in transactions whose entries are parsed. signed is the time of the
+// signature after them.
+func annotateTransactions(list []Transaction, signed int64, notes map[ledger.Seqno]*Note) {
 	var at time.Time
 	if signed != 0 {
 		at = time.Unix(signed, 0).UTC()
 	}
 	for i := range slices.Backward(list) {
 		t := &list[i]
-		if s := signatureIn(&t.Entry); s != nil {
+		if s := parseSignature(&t.Entry); s != nil {
 			t.Root, at = s.Root, s.Time
 		} else {
 			t.Note = notes[t.Entry.Seqno]

@@ -12,150 +12,156 @@ import (
 const (
 	// PollPause is the time between two questions to a source that had little to send.
 	PollPause = 20 * time.Millisecond
-	// fullAnswer is the size of an answer after which the source probably has more.
-	fullAnswer = 512 << 10
+	// fullResponseBytes is the size of an answer after which the source probably has more.
+	fullResponseBytes = 512 << 10
 )
 
-// session reads from one source.
-type session struct {
+// readSession reads from one source.
+type readSession struct {
 	*verifier
-	from *source
+	source *trackedSource
 	// until is the seqno at which the session ends. With 0 it goes on when the source has no more.
-	until ledger.Seqno
-	in    *intake
+	until  ledger.Seqno
+	buffer *entryBuffer
 }
 
-// follow reads from a source until it fails or the context ends. An error other than a *Fault is
+// readFrom reads from a source until it fails or the context ends. An error other than a *Fault is
 // one of the follower itself.
-func (v *verifier) follow(ctx context.Context, from *source, until ledger.Seqno) error {
-	s := &session{verifier: v, from: from, until: until}
-	if from.scout != nil && from.scout.from != v.last() {
-		from.scout = nil
+func (v *verifier) readFrom(ctx context.Context, from *trackedSource, until ledger.Seqno) error {
+	s := &readSession{verifier: v, source: from, until: until}
+	if from.lookahead != nil && from.lookahead.from != v.headSeqno() {
+		from.lookahead = nil
 	}
-	s.restart()
-	for ctx.Err() == nil && (until == 0 || v.last() < until) {
-		if err := v.store.failure(); err != nil {
+	s.resetBuffer()
+	for ctx.Err() == nil && (until == 0 || v.headSeqno() < until) {
+		if err := v.store.backgroundError(); err != nil {
 			return err
 		}
-		asked := time.Now()
-		n, err := s.fetch(ctx)
+		requestedAt := time.Now()
+		n, err := s.fetchAndProcess(ctx)
 		if f := (*Fault)(nil); errors.As(err, &f) && (f.Kind == Lies || f.Kind == Differs) {
-			from.scout = nil
+			from.lookahead = nil
 		}
 		if err != nil {
-			from.ended = span{max(v.last(), 1), s.in.next()}
+			from.failedRange = seqnoRange{max(v.headSeqno(), 1), s.buffer.nextSeqno()}
 			return err
 		}
-		if n < fullAnswer && until == 0 {
-			pause(ctx, PollPause-time.Since(asked))
+		if n < fullResponseBytes && until == 0 {
+			pause(ctx, PollPause-time.Since(requestedAt))
 		}
 	}
 	return nil
 }
 
-func (s *session) scouting() bool { return s.from.scout != nil && !s.from.scout.found }
+func (s *readSession) isLookingAhead() bool {
+	return s.source.lookahead != nil && !s.source.lookahead.proven
+}
 
-// restart drops the entries that wait, and asks for them again.
-func (s *session) restart() {
-	if s.in = (&intake{head: s.Signed, limit: s.o.MaxUnsigned, losses: s.Losses}); s.scouting() {
-		s.in.head = s.from.scout.head
+// resetBuffer drops the entries that wait, and asks for them again.
+func (s *readSession) resetBuffer() {
+	if s.buffer = (&entryBuffer{
+		head: s.Signed, maxBytes: s.opts.MaxUnsigned, losses: s.Losses,
+	}); s.isLookingAhead() {
+		s.buffer.head = s.source.lookahead.head
 	}
 }
 
-// fetch asks the source once, and uses the answer. It returns the size of the answer.
-func (s *session) fetch(ctx context.Context) (int, error) {
-	run, err := s.entries(ctx)
+// fetchAndProcess asks the source once, and uses the answer. It returns the size of the answer.
+func (s *readSession) fetchAndProcess(ctx context.Context) (int, error) {
+	run, err := s.fetchEntries(ctx)
 	switch {
 	case ctx.Err() != nil:
 		return 0, nil
 	case err != nil:
-		return 0, fault(Unreachable, "%v", err)
-	case len(run) == 0 && s.scouting():
-		return 0, s.from.scout.verdict()
+		return 0, newFault(Unreachable, "%v", err)
+	case len(run) == 0 && s.isLookingAhead():
+		return 0, s.source.lookahead.exhaustedFault()
 	case len(run) == 0 && s.until != 0:
-		return 0, stalls(s.until)
+		return 0, stallFault(s.until)
 	}
 	// the entries before a bad one count
-	refused := s.in.add(run)
-	in := s.in
-	if err := s.steps(); err != nil || in != s.in {
-		return fullAnswer, err
+	refused := s.buffer.appendEntries(run)
+	buffer := s.buffer
+	if err := s.processBatches(); err != nil || buffer != s.buffer {
+		return fullResponseBytes, err
 	}
 	return len(run), refused
 }
 
-// entries asks the source for the next entries. A source may begin directly after the head, as one
-// does that was recovered from a snapshot alone. The head is then taken from the copy: the next
+// fetchEntries asks the source for the next entries. A source may begin directly after the head, as
+// one does that was recovered from a snapshot alone. The head is then taken from the copy: the next
 // root shows whether the source continues it.
-func (s *session) entries(ctx context.Context) ([]byte, error) {
-	run, err := s.from.Entries(ctx, s.in.next(), s.o.MaxUnsigned)
-	if err == nil || ctx.Err() != nil || s.in.head == nil || len(s.in.entries) > 0 {
+func (s *readSession) fetchEntries(ctx context.Context) ([]byte, error) {
+	run, err := s.source.Entries(ctx, s.buffer.nextSeqno(), s.opts.MaxUnsigned)
+	if err == nil || ctx.Err() != nil || s.buffer.head == nil || len(s.buffer.entries) > 0 {
 		return run, err
 	}
-	rest, failed := s.from.Entries(ctx, s.in.next()+1, s.o.MaxUnsigned)
+	rest, failed := s.source.Entries(ctx, s.buffer.nextSeqno()+1, s.opts.MaxUnsigned)
 	if failed == nil && len(rest) > 0 {
-		return slices.Concat(s.in.head.Entry, rest), nil
+		return slices.Concat(s.buffer.head.Entry, rest), nil
 	}
 	return nil, err
 }
 
-func stalls(claimed ledger.Seqno) *Fault {
-	return fault(Stalls, "it says that it has entries up to %d, but does not send them", claimed)
+func stallFault(claimed ledger.Seqno) *Fault {
+	return newFault(Stalls, "it says that it has entries up to %d, but does not send them", claimed)
 }
 
-// steps uses the entries that wait, as far as signatures cover them.
-func (s *session) steps() error {
+// processBatches uses the entries that wait, as far as signatures cover them.
+func (s *readSession) processBatches() error {
 	for {
-		to := s.from.scout.target()
-		if to == 0 && s.from.shortSteps {
+		to := s.source.lookahead.batchEnd()
+		if to == 0 && s.source.batchPerSignature {
 			to = 1
 		}
-		step := s.in.step(to)
-		if step == nil {
+		batch := s.buffer.nextBatch(to)
+		if batch == nil {
 			return nil
 		}
-		use := s.keep
-		if s.scouting() {
-			use = s.scout
+		process := s.applyBatch
+		if s.isLookingAhead() {
+			process = s.lookAhead
 		}
-		if err := use(step); err != nil {
+		if err := process(batch); err != nil {
 			return err
 		}
 	}
 }
 
-func (s *session) keep(step []ledger.Entry) error {
-	scout := s.from.scout
-	err := s.take(step, scout)
-	if errors.Is(err, errStranger) {
-		if scout != nil {
-			return fault(Lies, "it sent other entries up to %v than before", step[len(step)-1].ID())
+func (s *readSession) applyBatch(batch []ledger.Entry) error {
+	ahead := s.source.lookahead
+	err := s.verifyAndStore(batch, ahead)
+	if errors.Is(err, errUntrustedSigner) {
+		if ahead != nil {
+			return newFault(Lies, "it sent other entries up to %v than before",
+				batch[len(batch)-1].ID())
 		}
-		s.from.scout, err = s.newScout()
+		s.source.lookahead, err = s.newLookahead()
 		return err // the scout begins with the same step
 	}
 	if err != nil {
 		return err
 	}
-	s.in.done(s.Signed)
-	s.from.delivered(s.Follower, s.last())
-	if scout != nil {
-		if scout.from, scout.way = s.last(), scout.way[1:]; len(scout.way) == 0 {
-			s.from.scout = nil
+	s.buffer.discardBefore(s.Signed)
+	s.source.recordDelivery(s.Follower, s.headSeqno())
+	if ahead != nil {
+		if ahead.from, ahead.waypoints = s.headSeqno(), ahead.waypoints[1:]; len(ahead.waypoints) ==
+			0 {
+			s.source.lookahead = nil
 		}
 	}
 	return nil
 }
 
-func (s *session) scout(step []ledger.Entry) error {
-	scout := s.from.scout
-	if err := s.explore(scout, step); err != nil {
-		s.from.scout = nil // it is in the middle of the step
+func (s *readSession) lookAhead(batch []ledger.Entry) error {
+	ahead := s.source.lookahead
+	if err := s.auditAhead(ahead, batch); err != nil {
+		s.source.lookahead = nil // it is in the middle of the step
 		return err
 	}
-	s.from.reached.Store(scout.head.ID.Seqno)
-	if s.in.done(scout.head); scout.found {
-		s.restart()
+	s.source.reached.Store(ahead.head.ID.Seqno)
+	if s.buffer.discardBefore(ahead.head); ahead.proven {
+		s.resetBuffer()
 	}
 	return nil
 }

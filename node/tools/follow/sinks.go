@@ -14,8 +14,8 @@ import (
 
 // Print writes a feed until the context or the follower ends.
 func (f *Follower) Print(ctx context.Context, to io.Writer, feed Feed) error {
-	return f.lines(ctx, cursor{feed.After, feed.After}, feed.Filter,
-		func(lines []byte, _ cursor) (err error) {
+	return f.streamLines(ctx, feedCursor{feed.After, feed.After}, feed.Filter,
+		func(lines []byte, _ feedCursor) (err error) {
 			if len(lines) > 0 {
 				_, err = to.Write(lines)
 			}
@@ -23,24 +23,26 @@ func (f *Follower) Print(ctx context.Context, to io.Writer, feed Feed) error {
 		})
 }
 
-// endsIn reports whether the last line of a feed is of the ledger in a view, although its id may be
-// that of a lost transaction. The recovered service signed at another time.
-func (f *Follower) endsIn(v *view, file chunk.File, size int64, id ledger.TxID) bool {
+// feedEndsInCopy reports whether the last line of a feed is of the ledger in a view, although its
+// id may be that of a lost transaction. The recovered service signed at another time.
+func (f *Follower) feedEndsInCopy(v *verifiedView, file chunk.File, size int64,
+	id ledger.TxID) bool {
 	start, err := lineBefore(file, size-1)
-	if err != nil || id.Seqno > v.last() {
+	if err != nil || id.Seqno > v.headSeqno() {
 		return false
 	}
 	line := make([]byte, min(size-start, 256)) // the time comes before any row
 	if _, err := file.ReadAt(line, start); err != nil {
 		return false
 	}
-	t, err := f.transaction(v, id.Seqno)
+	t, err := f.readTransaction(v, id.Seqno)
 	return err == nil && t.ID == id &&
 		bytes.Contains(line, []byte(`","signed_at":"`+t.Time.Format(time.RFC3339)))
 }
 
-// mend cuts a feed after its last good line, durably. It returns the size, and the id in that line.
-func mend(file chunk.File) (size int64, id ledger.TxID, err error) {
+// repairFeed cuts a feed after its last good line, durably. It returns the size, and the id in that
+// line.
+func repairFeed(file chunk.File) (size int64, id ledger.TxID, err error) {
 	end, err := firstHole(file)
 	if err == nil {
 		size, id, err = lastLine(file, end)
@@ -55,7 +57,7 @@ func mend(file chunk.File) (size int64, id ledger.TxID, err error) {
 }
 
 // firstHole returns where the disk lacks a part of the last write, or else the size of the file.
-// Such a part reads as NUL, which no line has. A write has less than linesBytes before its last
+// Such a part reads as NUL, which no line has. A write has less than lineBatchBytes before its last
 // line.
 func firstHole(file chunk.File) (int64, error) {
 	end, err := file.Size()
@@ -64,7 +66,7 @@ func firstHole(file chunk.File) (int64, error) {
 	}
 	at, err := lineBefore(file, end-1)
 	block := make([]byte, blockBytes)
-	for at = max(at-linesBytes, 0); at < end && err == nil; at += blockBytes {
+	for at = max(at-lineBatchBytes, 0); at < end && err == nil; at += blockBytes {
 		b := block[:min(end-at, blockBytes)]
 		_, err = file.ReadAt(b, at)
 		if i := int64(bytes.IndexByte(b, 0)); i >= 0 && err == nil {
@@ -102,7 +104,7 @@ func lastLine(file chunk.File, end int64) (size int64, id ledger.TxID, err error
 		}
 		return 0, id, err
 	}
-	text, ok := idOf(line)
+	text, ok := parseLineID(line)
 	if id, err = ledger.ParseTxID(string(text)); !ok || err != nil {
 		return 0, id, errNoFeed
 	}

@@ -29,7 +29,7 @@ type slowDisk struct {
 	durable sync.Map      // by the name that a file had first
 }
 
-func slowed(o *Options) *slowDisk {
+func installSlowDisk(o *Options) *slowDisk {
 	d := &slowDisk{FS: o.FS, tokens: make(chan struct{})}
 	o.FS = d
 	return d
@@ -93,14 +93,17 @@ func (d *slowDisk) cutPower(t *testing.T, dir string, chance *rand.Rand) {
 }
 
 func finalFiles(t *testing.T, f *Follower) int {
-	return len(fixture.Must(someChunks(passFiles, oldestFirst, final, f.Ledger()))(t))
+	return len(fixture.Must(selectChunks(namesPerPass, oldestFirst, isFinal, f.Ledger()))(t))
 }
 
-// fed runs a follower with one source, and returns its feed. Unlike Run it starts no sync itself.
-func fed(t *testing.T, f *Follower) (feed func() string) {
+// startFeed runs a follower with one source, and returns its feed. Unlike Run it starts no sync
+// itself.
+func startFeed(t *testing.T, f *Follower) (feed func() string) {
 	name := filepath.Join(t.TempDir(), "feed")
-	running(t, func(ctx context.Context) error { return f.v.follow(ctx, f.sources[0], 0) })
-	running(t, func(ctx context.Context) error { return f.Append(ctx, name, Feed{}) })
+	runInBackground(t, func(ctx context.Context) error {
+		return f.verifier.readFrom(ctx, f.sources[0], 0)
+	})
+	runInBackground(t, func(ctx context.Context) error { return f.Append(ctx, name, Feed{}) })
 	return func() string {
 		synctest.Wait()
 		return string(fixture.File(t, name))
@@ -108,33 +111,33 @@ func fed(t *testing.T, f *Follower) (feed func() string) {
 }
 
 func TestNoLineWaitsForASyncOfTheCopy(t *testing.T) {
-	r := recorded(t, "trio_log")
+	r := loadRecording(t, "trio_log")
 	want, files := r.wholeFeed(t), finalFiles(t, caughtUp(t, r.options(t, r.node("node"))))
 	fixture.Equal(t, files > 2, true, "the ledger has several files")
 	synctest.Test(t, func(t *testing.T) {
 		node := r.node("node").upTo(1)
 		o := r.options(t, node)
-		d := slowed(&o)
+		d := installSlowDisk(&o)
 		d.slow.Store(true)
-		f := opened(t, o)
-		feed, fast := fed(t, f), sync.OnceFunc(func() { close(d.tokens) })
+		f := openFollower(t, o)
+		feed, fast := startFeed(t, f), sync.OnceFunc(func() { close(d.tokens) })
 		defer fast()
 		for i, id := range r.signs {
 			node.upTo(i + 1)
-			reaches(t, f, id, PollPause+time.Millisecond)
+			awaitHead(t, f, id, PollPause+time.Millisecond)
 		}
 		fixture.Equal(t, feed(), want)
 		fixture.Equal(t, finalFiles(t, f), 0)
 		fast()
 		synctest.Wait()
 		fixture.Equal(t, finalFiles(t, f), files, "without a later transaction")
-		r.copied(t, f)
+		r.checkCopy(t, f)
 	})
 }
 
 // A loss of power may shorten several files. One run without a node keeps the remembered root.
 func TestOneRunMendsSeveralTornFiles(t *testing.T) {
-	r := recorded(t, "trio_log")
+	r := loadRecording(t, "trio_log")
 	want, gaps := r.wholeFeed(t), 0
 	for seed := range uint64(24) {
 		chance := rand.New(rand.NewPCG(seed, 0))
@@ -145,11 +148,11 @@ func TestOneRunMendsSeveralTornFiles(t *testing.T) {
 		if files.Walk(1, func(chunk.Item) error { return nil }) != nil {
 			gaps++
 		}
-		runAlone(t, after)
-		fixture.Check(t, asBackup(t, after), seed)
+		runWithoutNodes(t, after)
+		fixture.Check(t, verifyAsBackup(t, after), seed)
 		f := caughtUp(t, after)
-		r.copied(t, f)
-		fixture.Equal(t, printed(t, f, Feed{}), want, seed)
+		r.checkCopy(t, f)
+		fixture.Equal(t, printFeed(t, f, Feed{}), want, seed)
 	}
 	fixture.Equal(t, gaps >= 10, true, gaps)
 }
@@ -159,16 +162,16 @@ func (r *recording) losePower(t *testing.T, to string, chance *rand.Rand) {
 	remembered := len(r.signs)/4 + chance.IntN(len(r.signs)/2)
 	node := r.node("node").upTo(remembered)
 	o := r.options(t, node)
-	d := slowed(&o)
+	d := installSlowDisk(&o)
 	f := caughtUp(t, o) // it seals no state, so the next start audits the remembered root again
 	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour}))(t)
 	fixture.Check(t, w.Run(t.Context(), f))
 	d.slow.Store(true)
 	defer close(d.tokens)
-	fed(t, f)
+	startFeed(t, f)
 	for i := remembered; i < len(r.signs); i++ {
 		node.upTo(i + 1)
-		reaches(t, f, r.signs[i], time.Second)
+		awaitHead(t, f, r.signs[i], time.Second)
 		if synctest.Wait(); chance.IntN(4) == 0 {
 			d.sync()
 		}
@@ -179,25 +182,25 @@ func (r *recording) losePower(t *testing.T, to string, chance *rand.Rand) {
 
 // Other followers and backups read only the files that have their final names.
 func TestOneRunCompletesTheFilesThatAKillLeftOpen(t *testing.T) {
-	r := recorded(t, "trio_log")
+	r := loadRecording(t, "trio_log")
 	files := finalFiles(t, caughtUp(t, r.options(t, r.node("node"))))
 	o := r.options(t, r.node("node"))
-	o.FS = renaming{o.FS, func() error { return errKilled }}
-	f := opened(t, o)
+	o.FS = renameHookFS{o.FS, func() error { return errKilled }}
+	f := openFollower(t, o)
 	fixture.Fails(t, f.CatchUp(t.Context()), errKilled)
-	f.die()
+	f.crash()
 	fixture.Equal(t, finalFiles(t, f), 0)
-	runAlone(t, o)
+	runWithoutNodes(t, o)
 	fixture.Equal(t, finalFiles(t, f), files)
 }
 
-// renaming is a file system that calls a function before it gives a file its final name.
-type renaming struct {
+// renameHookFS is a file system that calls a function before it gives a file its final name.
+type renameHookFS struct {
 	chunk.FS
 	before func() error
 }
 
-func (r renaming) Rename(from, to string) error {
+func (r renameHookFS) Rename(from, to string) error {
 	if err := r.before(); err != nil {
 		return err
 	}
@@ -205,49 +208,49 @@ func (r renaming) Rename(from, to string) error {
 }
 
 // There is room for entries, but none for a longer name. The service is idle when room comes.
-func TestTheTroubleOfAFullDiskEndsWithItsCause(t *testing.T) {
-	r := recorded(t, "trio_log")
+func TestAFullDiskErrorClearsWithItsCause(t *testing.T) {
+	r := loadRecording(t, "trio_log")
 	synctest.Test(t, func(t *testing.T) {
 		var full, room atomic.Bool
 		node := r.node("node").upTo(1)
 		o := r.options(t, node)
-		o.FS = renaming{o.FS, func() error {
+		o.FS = renameHookFS{o.FS, func() error {
 			if full.Store(!room.Load()); full.Load() {
 				return syscall.ENOSPC
 			}
 			return nil
 		}}
-		f := opened(t, o)
-		running(t, f.Run)
+		f := openFollower(t, o)
+		runInBackground(t, f.Run)
 		for i, id := range r.signs {
 			node.upTo(i + 1)
-			reaches(t, f, id, time.Second)
+			awaitHead(t, f, id, time.Second)
 			synctest.Wait()
 			fixture.Equal(t, strings.Contains(f.Progress().Trouble, "disk is full"), full.Load(), id)
 		}
 		fixture.Equal(t, full.Load(), true)
 		room.Store(true)
-		time.Sleep(2 * fullPause)
+		time.Sleep(2 * retryInterval)
 		fixture.Equal(t, f.Progress().Trouble, "")
 	})
 }
 
 // The disk fails a while after the follower has got the last entries.
 func TestAFileThatCannotBeCompletedIsAnError(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	runFor := func(f *Follower, d time.Duration) error {
 		ctx, stop := context.WithTimeout(context.Background(), d)
 		defer stop()
 		return f.Run(ctx)
 	}
-	for name, run := range map[string]func(*Follower, *mock) error{
-		"once": func(f *Follower, _ *mock) error { return f.CatchUp(context.Background()) },
-		"idle": func(f *Follower, _ *mock) error { return runFor(f, time.Minute) },
-		"stopping": func(f *Follower, _ *mock) error {
+	for name, run := range map[string]func(*Follower, *mockNode) error{
+		"once": func(f *Follower, _ *mockNode) error { return f.CatchUp(context.Background()) },
+		"idle": func(f *Follower, _ *mockNode) error { return runFor(f, time.Minute) },
+		"stopping": func(f *Follower, _ *mockNode) error {
 			return errors.Join(runFor(f, time.Second/2), f.Close())
 		},
-		"without a node": func(f *Follower, node *mock) error {
-			f.sources[0].Source = &fading{mock: node, at: time.Now().Add(time.Second / 2)}
+		"without a node": func(f *Follower, node *mockNode) error {
+			f.sources[0].Source = &fadingNode{mockNode: node, at: time.Now().Add(time.Second / 2)}
 			return runFor(f, time.Minute)
 		},
 	} {
@@ -255,55 +258,55 @@ func TestAFileThatCannotBeCompletedIsAnError(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				node := r.node("node")
 				o := r.options(t, node)
-				o.FS = renaming{o.FS, func() error {
+				o.FS = renameHookFS{o.FS, func() error {
 					time.Sleep(3 * time.Second / 2)
 					return syscall.EIO
 				}}
-				fixture.Fails(t, run(opened(t, o), node), syscall.EIO)
+				fixture.Fails(t, run(openFollower(t, o), node), syscall.EIO)
 			})
 		})
 	}
 }
 
-// fading is a node that does not answer after a time.
-type fading struct {
-	*mock
+// fadingNode is a node that does not answer after a time.
+type fadingNode struct {
+	*mockNode
 	at time.Time
 }
 
-func (f *fading) Claim(ctx context.Context) (Claim, error) {
+func (f *fadingNode) Claim(ctx context.Context) (Claim, error) {
 	if time.Now().After(f.at) {
-		return gone{}.Claim(ctx)
+		return unreachableNode{}.Claim(ctx)
 	}
-	return f.mock.Claim(ctx)
+	return f.mockNode.Claim(ctx)
 }
 
-func (f *fading) Entries(ctx context.Context, from ledger.Seqno, limit int) ([]byte, error) {
+func (f *fadingNode) Entries(ctx context.Context, from ledger.Seqno, limit int) ([]byte, error) {
 	if _, err := f.Claim(ctx); err != nil {
 		return nil, err
 	}
-	return f.mock.Entries(ctx, from, limit)
+	return f.mockNode.Entries(ctx, from, limit)
 }
 
 // slowWrites is a file system on which it takes long to begin a file.
 type slowWrites struct{ chunk.FS }
 
 func (s slowWrites) Create(name string) (chunk.File, error) {
-	time.Sleep(5 * firstTurn)
+	time.Sleep(5 * minStallTimeout)
 	return s.FS.Create(name)
 }
 
 func TestASlowDiskIsNoFaultOfANode(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+	r := loadRecording(t, "rollback_trio")
 	synctest.Test(t, func(t *testing.T) {
 		node, said := r.node("node"), &strings.Builder{}
-		node.each = 3
+		node.entriesPerResponse = 3
 		o := r.options(t, node)
 		o.Log = slog.New(slog.NewTextHandler(said, &slog.HandlerOptions{Level: slog.LevelWarn}))
 		o.FS = slowWrites{o.FS}
-		f := opened(t, o)
-		running(t, f.Run)
-		reaches(t, f, r.end(), time.Hour)
+		f := openFollower(t, o)
+		runInBackground(t, f.Run)
+		awaitHead(t, f, r.end(), time.Hour)
 		synctest.Wait()
 		fixture.Equal(t, said.String(), "")
 	})

@@ -42,33 +42,33 @@ type Claim struct {
 // Node is a node's interface with the operator feature LedgerChunkRead.
 type Node struct {
 	url  string
-	line atomic.Pointer[nodeLine]
+	conn atomic.Pointer[nodeConn]
 }
 
-// nodeLine has the connections to a node of one service.
-type nodeLine struct {
+// nodeConn has the connections to a node of one service.
+type nodeConn struct {
 	backup.Remote
-	service []byte
-	opened  atomic.Pointer[Claim] // nil until the node said that its service is open
+	service   []byte
+	openClaim atomic.Pointer[Claim] // nil until the node said that its service is open
 }
 
 // NewNode returns the node at an address, which is expected to be of a service.
 func NewNode(url string, serviceCert []byte) (*Node, error) {
 	n := &Node{url: url}
-	return n, n.connect(serviceCert)
+	return n, n.connectToService(serviceCert)
 }
 
-// connect makes a client for the nodes of a service. It ignores the dates in their certificates:
-// the ledger proves itself, also if this machine's clock is wrong.
-func (n *Node) connect(service []byte) error {
+// connectToService makes a client for the nodes of a service. It ignores the dates in their
+// certificates: the ledger proves itself, also if this machine's clock is wrong.
+func (n *Node) connectToService(service []byte) error {
 	c, err := client.New(client.Options{
 		URL: n.url, ServiceCert: service, Expired: true, MaxAnswer: backup.MaxAnswer,
 	})
 	if err != nil {
 		return err
 	}
-	line := &nodeLine{Remote: backup.Remote{Client: c}, service: service}
-	if old := n.line.Swap(line); old != nil {
+	conn := &nodeConn{Remote: backup.Remote{Client: c}, service: service}
+	if old := n.conn.Swap(conn); old != nil {
 		old.Client.Close()
 	}
 	return nil
@@ -77,31 +77,31 @@ func (n *Node) connect(service []byte) error {
 func (n *Node) String() string { return n.url }
 
 // Close ends idle connections.
-func (n *Node) Close() { n.line.Load().Client.Close() }
+func (n *Node) Close() { n.conn.Load().Client.Close() }
 
 // Claim implements Source. A node of another service is asked which one that is, because a
 // recovered service has a new certificate. Only its ledger can show whether it may be followed.
 func (n *Node) Claim(ctx context.Context) (Claim, error) {
-	c, err := n.line.Load().claim(ctx)
+	c, err := n.conn.Load().fetchClaim(ctx)
 	if !errors.As(err, new(x509.UnknownAuthorityError)) {
 		return c, err
 	}
 	service, err := client.ServiceOf(ctx, n.url)
 	if err == nil {
-		err = n.connect(service)
+		err = n.connectToService(service)
 	}
 	if err != nil {
 		return Claim{}, fmt.Errorf("it is no node of the service: %w", err)
 	}
-	return n.line.Load().claim(ctx)
+	return n.conn.Load().fetchClaim(ctx)
 }
 
-func (l *nodeLine) claim(ctx context.Context) (Claim, error) {
+func (l *nodeConn) fetchClaim(ctx context.Context) (Claim, error) {
 	commit, err := l.Committed(ctx)
 	if err != nil {
 		return Claim{}, err
 	}
-	if c := l.opened.Load(); c != nil {
+	if c := l.openClaim.Load(); c != nil {
 		return Claim{Commit: commit, Service: l.service, Began: c.Began, Open: true}, nil
 	}
 	var network struct {
@@ -119,14 +119,14 @@ func (l *nodeLine) claim(ctx context.Context) (Claim, error) {
 		c.Open = network.Status == tables.ServiceOpen
 	}
 	if c.Open {
-		l.opened.Store(&c)
+		l.openClaim.Store(&c)
 	}
 	return c, nil
 }
 
 // Entries implements Source.
 func (n *Node) Entries(ctx context.Context, from ledger.Seqno, maxEntry int) ([]byte, error) {
-	return n.line.Load().Entries(ctx, from, maxEntry)
+	return n.conn.Load().Entries(ctx, from, maxEntry)
 }
 
 // Folder is a ledger in folders of this machine, to which a node may still write.
@@ -138,40 +138,41 @@ type Folder struct {
 
 	mu struct {
 		sync.Mutex
-		window *window // that was read last
+		window *fileWindow // that was read last
 		listed time.Time
 	}
 }
 
 const (
-	// listPause is the least time between two looks for new files of a Folder.
-	listPause = 500 * time.Millisecond
-	// folderBytes is the size of an answer of a Folder.
-	folderBytes = 1 << 20
+	// listInterval is the least time between two looks for new files of a Folder.
+	listInterval = 500 * time.Millisecond
+	// folderResponseBytes is the size of an answer of a Folder.
+	folderResponseBytes = 1 << 20
 )
 
 func (f *Folder) String() string { return strings.Join(f.Dirs, ",") }
 
-func (f *Folder) shelves() shelves { return shelves{f.Dirs, !f.Uncommitted} }
+func (f *Folder) ledgerDirs() ledgerDirs { return ledgerDirs{f.Dirs, !f.Uncommitted} }
 
-// at returns files from a seqno on. It reads the folders again unless they were known to have it,
-// or did not have it a moment ago.
-func (f *Folder) at(seqno ledger.Seqno) (*window, error) {
+// windowAt returns files from a seqno on. It reads the folders again unless they were known to have
+// it, or did not have it a moment ago.
+func (f *Folder) windowAt(seqno ledger.Seqno) (*fileWindow, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if w := f.mu.window; w != nil && seqno >= w.from &&
-		(seqno <= w.Last() || !w.more && time.Since(f.mu.listed) < listPause) {
+		(seqno <= w.Last() || !w.more && time.Since(f.mu.listed) < listInterval) {
 		return w, nil
 	}
-	w, err := f.shelves().at(seqno)
+	w, err := f.ledgerDirs().windowAt(seqno)
 	if err == nil {
 		f.mu.window, f.mu.listed = w, time.Now()
 	}
 	return w, err
 }
 
-// failed makes the next call list the files again, because they may have been renamed or mended.
-func (f *Folder) failed(err error) error {
+// invalidateWindow makes the next call list the files again, because they may have been renamed or
+// mended.
+func (f *Folder) invalidateWindow(err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.window = nil
@@ -180,7 +181,7 @@ func (f *Folder) failed(err error) error {
 
 // Claim implements Source.
 func (f *Folder) Claim(context.Context) (Claim, error) {
-	d, err := f.shelves().end()
+	d, err := f.ledgerDirs().openTail()
 	if err != nil {
 		return Claim{}, err
 	}
@@ -196,26 +197,26 @@ func (f *Folder) Claim(context.Context) (Claim, error) {
 	return Claim{}, nil
 }
 
-// errEnough ends a walk early.
-var errEnough = errors.New("enough")
+// errResponseFull ends a walk early.
+var errResponseFull = errors.New("enough")
 
 // Entries implements Source.
 func (f *Folder) Entries(ctx context.Context, from ledger.Seqno, _ int) (run []byte, err error) {
-	w, err := f.at(from)
+	w, err := f.windowAt(from)
 	if err == nil {
-		err = w.lacks(from)
+		err = w.checkNoGap(from)
 	}
 	if err != nil {
-		return nil, f.failed(err)
+		return nil, f.invalidateWindow(err)
 	}
 	err = reader.Folder(w.Dir, from)(ctx, func(it chunk.Item) error {
-		if run = append(run, it.Raw...); len(run) >= folderBytes {
-			return errEnough
+		if run = append(run, it.Raw...); len(run) >= folderResponseBytes {
+			return errResponseFull
 		}
 		return nil
 	})
 	if len(run) == 0 && err != nil { // else the next call meets the error again
-		return nil, f.failed(err)
+		return nil, f.invalidateWindow(err)
 	}
 	return run, nil
 }

@@ -50,14 +50,14 @@ type SourceStatus struct {
 // StatusAge is the age from which on a status is of a follower that does not run.
 const StatusAge = time.Minute
 
-// maxStatus bounds the file of a status. It has room for the longest names that others can give
-// their files in a shared folder.
-const maxStatus = 8 << 20
+// maxStatusBytes bounds the file of a status. It has room for the longest names that others can
+// give their files in a shared folder.
+const maxStatusBytes = 8 << 20
 
 // Status reads what the follower last wrote about itself.
 func (m *Memory) Status() (*Status, error) {
 	file, s := filepath.Join(m.dir, memoryStatus), new(Status)
-	text, err := readUpTo(file, maxStatus)
+	text, err := readUpTo(file, maxStatusBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -71,29 +71,29 @@ func (m *Memory) Status() (*Status, error) {
 // Stale reports whether a status is too old, or from the future.
 func (s *Status) Stale(now time.Time, age time.Duration) bool { return now.Sub(s.At).Abs() > age }
 
-// reporter raises alerts, and writes the status.
-type reporter struct {
+// statusReporter raises alerts, and writes the status.
+type statusReporter struct {
 	*Watcher
-	board   alert.Board
-	written time.Time
-	content string // of the file, without its time
-	failed  error  // the last write
+	board     alert.Board
+	writtenAt time.Time
+	content   string // of the file, without its time
+	writeErr  error  // the last write
 }
 
-// resume takes the alerts of an earlier run. Without them the follower starts with none.
-func (r *reporter) resume() {
+// restoreAlerts takes the alerts of an earlier run. Without them the follower starts with none.
+func (r *statusReporter) restoreAlerts() {
 	if old, err := r.memory.Status(); err == nil {
 		r.board = old.Board
 		r.board.Pause(time.Since(old.At))
 	}
-	r.board.Patience = r.o.Patience
+	r.board.Patience = r.opts.Patience
 	r.status.Store(&Status{At: time.Now(), Board: r.board})
 }
 
-func (r *reporter) step(ctx context.Context) {
-	p, c := r.f.Progress(), r.compared.Load()
+func (r *statusReporter) updateStatus(ctx context.Context) {
+	p, c := r.follower.Progress(), r.lastExchange.Load()
 	s := &Status{
-		Verified: idText(p.Head), verified: p.Head.Seqno, Peers: c.peers,
+		Verified: formatTxID(p.Head), verified: p.Head.Seqno, Peers: c.peers,
 		Lag: max(p.Target.Seqno, p.Withheld, c.ahead) - p.Head.Seqno,
 	}
 	if root := r.root.Load(); root != nil {
@@ -101,69 +101,73 @@ func (r *reporter) step(ctx context.Context) {
 	}
 	for _, source := range p.Sources {
 		s.Sources = append(s.Sources, SourceStatus{
-			source.Name, idText(source.Commit), cmp.Or(source.Fault, &Fault{}).Text,
+			source.Name, formatTxID(source.Commit), cmp.Or(source.Fault, &Fault{}).Text,
 		})
 	}
 	if p.Discrepancies > 0 {
 		s.Discrepancies = &Discrepancies{p.Discrepancies, p.LastDiscrepancy.String()}
 	}
-	sight := r.look(&p, s)
-	sight.Verified, sight.Committed = s.verified, max(s.verified+s.Lag, s.remembered)
-	sight.Found = slices.Concat(sight.Found, *r.kept.Load(), c.alerts, found(&p),
+	observed := r.observeTables(&p, s)
+	observed.Verified, observed.Committed = s.verified, max(s.verified+s.Lag, s.remembered)
+	observed.Found = slices.Concat(observed.Found, *r.rootAlerts.Load(), c.alerts,
+		progressAlerts(&p),
 		r.memory.discrepancyAlerts(s.Discrepancies))
-	if r.failed != nil {
-		sight.Found = append(sight.Found, alert.New(alert.Trouble, "status", "%v", r.failed))
+	if r.writeErr != nil {
+		observed.Found = append(observed.Found, alert.New(alert.Trouble, "status", "%v",
+			r.writeErr))
 	}
-	if sight.Led = r.led(ctx); errors.Is(ctx.Err(), context.Canceled) {
+	if observed.Led = r.hasPrimary(ctx); errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
 	s.At = time.Now()
-	r.log(r.board.See(sight, alert.Now{Wall: s.At, Run: metrics.Now()}))
+	r.logAlerts(r.board.See(observed, alert.Now{Wall: s.At, Run: metrics.Now()}))
 	s.Board = r.board
 	r.status.Store(s)
-	r.failed = r.write(s)
+	r.writeErr = r.writeStatus(s)
 }
 
-func idText(id ledger.TxID) string {
+func formatTxID(id ledger.TxID) string {
 	if id.IsZero() {
 		return ""
 	}
 	return id.String()
 }
 
-// look reads the tables.
-func (r *reporter) look(p *Progress, s *Status) (sight *alert.Sight) {
+// observeTables reads the tables.
+func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.Sight) {
 	var evidence []alert.Evidence
-	v := r.f.view.Load()
-	recent, err := r.recent(v, p.Head.Seqno)
+	v := r.follower.view.Load()
+	recent, err := r.newlyTrustedNodes(v, p.Head.Seqno)
 	for i, e := range slices.Concat(recent, p.Evidence) {
 		evidence = append(evidence, alert.Evidence{
-			Node: e.Node, Measurement: e.Measurement, HostData: e.HostData, Flaw: flaw(&e),
+			Node: e.Node, Measurement: e.Measurement, HostData: e.HostData, Flaw: describeFlaw(&e),
 			Format: tables.QuoteFormat(e.Format), Recent: i < len(recent),
 		})
 	}
-	r.f.State(func(tx *kv.Tx) {
-		sight = alert.Look(tx, r.member(), evidence)
-		row, _, _ := tables.MemberRoots.Get(tx, r.member()) // the audit reports a bad row
+	r.follower.State(func(tx *kv.Tx) {
+		observed = alert.Look(tx, r.memberID(), evidence)
+		row, _, _ := tables.MemberRoots.Get(tx, r.memberID()) // the audit reports a bad row
 		s.Recorded = row.Seqno
 	})
 	if err != nil { // the next look reads the same transactions again
-		sight.Nodes = alert.Nodes{}
+		observed.Nodes = alert.Nodes{}
 	}
-	if err != nil && r.f.view.Load().store == v.store { // else the copy was opened anew meanwhile
-		sight.Found = append(sight.Found, alert.New(alert.Trouble, "nodes", "%v", err))
+	// else the copy was opened anew meanwhile
+	if err != nil && r.follower.view.Load().store == v.store {
+		observed.Found = append(observed.Found, alert.New(alert.Trouble, "nodes", "%v", err))
 	}
-	return sight
+	return observed
 }
 
-// recent returns the nodes that became trusted since the last look, up to a signature. Some may be
-// gone again, with the secrets that they got. It reads only the runs that have notes.
-func (r *reporter) recent(v *view, head ledger.Seqno) (nodes []Evidence, err error) {
-	for from := r.board.KnownAt + 1; r.board.Known != nil && from < min(head, v.last()); {
-		before, _, err := v.store.find(from, v.Runs)
-		var next record
+// newlyTrustedNodes returns the nodes that became trusted since the last look, up to a signature.
+// Some may be gone again, with the secrets that they got. It reads only the runs that have notes.
+func (r *statusReporter) newlyTrustedNodes(v *verifiedView,
+	head ledger.Seqno) (nodes []Evidence, err error) {
+	for from := r.board.KnownAt + 1; r.board.Known != nil && from < min(head, v.headSeqno()); {
+		before, _, err := v.store.findRecords(from, v.Runs)
+		var next runRecord
 		i := sort.Search(int(v.Runs), func(i int) bool {
-			at, errAt := v.store.record(int64(i))
+			at, errAt := v.store.readRecord(int64(i))
 			if err = cmp.Or(err, errAt); at.notesEnd > before.notesEnd {
 				next = at
 			}
@@ -172,7 +176,7 @@ func (r *reporter) recent(v *view, head ledger.Seqno) (nodes []Evidence, err err
 		if err != nil || i == int(v.Runs) || next.end <= from || next.end > head {
 			return nodes, err
 		}
-		list, err := r.f.transactions(v, next.end-1, nil)
+		list, err := r.follower.readTransactions(v, next.end-1, nil)
 		if err != nil {
 			return nil, err
 		}
@@ -186,7 +190,7 @@ func (r *reporter) recent(v *view, head ledger.Seqno) (nodes []Evidence, err err
 	return nodes, nil
 }
 
-func flaw(e *Evidence) string {
+func describeFlaw(e *Evidence) string {
 	switch {
 	case e.Fault != "":
 		return "its evidence does not verify"
@@ -198,9 +202,9 @@ func flaw(e *Evidence) string {
 	return ""
 }
 
-// found returns alerts about the follower's own progress. One node that does not answer is none,
-// because the others are enough.
-func found(p *Progress) (list []alert.Alert) {
+// progressAlerts returns alerts about the follower's own progress. One node that does not answer is
+// none, because the others are enough.
+func progressAlerts(p *Progress) (list []alert.Alert) {
 	add := func(kind alert.Kind, subject, text string) {
 		if text != "" {
 			list = append(list, alert.New(kind, subject, "%s: %s", subject, text))
@@ -212,7 +216,7 @@ func found(p *Progress) (list []alert.Alert) {
 	}
 	for _, s := range p.Sources {
 		switch {
-		case s.Fault == nil || s.Fault.passes():
+		case s.Fault == nil || s.Fault.isTransient():
 		case s.Fault.Kind == Drops:
 			add(alert.TurnedBack, s.Name, s.Fault.Text)
 		default:
@@ -225,16 +229,17 @@ func found(p *Progress) (list []alert.Alert) {
 	return list
 }
 
-// led reports whether a node of the service is open and knows a primary. Folders cannot tell.
-func (r *reporter) led(ctx context.Context) bool {
-	service := r.f.o.ServiceCert
-	if head := r.f.Head(); head != nil {
+// hasPrimary reports whether a node of the service is open and knows a primary. Folders cannot
+// tell.
+func (r *statusReporter) hasPrimary(ctx context.Context) bool {
+	service := r.follower.opts.ServiceCert
+	if head := r.follower.Head(); head != nil {
 		service = head.Service
 	}
-	if _, some := r.nodes(keyID(service)); !some {
+	if _, some := r.nodeClients(keyID(service)); !some {
 		return true
 	}
-	return r.askAny(ctx, keyID(service), func(ctx context.Context, c *client.Client) error {
+	return r.callAnyNode(ctx, keyID(service), func(ctx context.Context, c *client.Client) error {
 		var network struct {
 			Primary string               `json:"primary_id"`
 			Status  tables.ServiceStatus `json:"service_status"`
@@ -247,21 +252,22 @@ func (r *reporter) led(ctx context.Context) bool {
 	}) == nil
 }
 
-func (r *reporter) log(raised, ended []alert.Alert) {
+func (r *statusReporter) logAlerts(raised, ended []alert.Alert) {
 	for _, a := range raised {
 		level := slog.LevelWarn
 		if a.Kind.Grave() {
 			level = slog.LevelError
 		}
-		r.f.o.Log.Log(context.Background(), level, "alert", "kind", a.Kind, "text", a.Text)
+		r.follower.opts.Log.Log(context.Background(), level, "alert", "kind", a.Kind, "text",
+			a.Text)
 	}
 	for _, a := range ended {
-		r.f.o.Log.Info("alert ended", "kind", a.Kind, "text", escape.Line(a.Text))
+		r.follower.opts.Log.Info("alert ended", "kind", a.Kind, "text", escape.Line(a.Text))
 	}
 }
 
-// write replaces the file if more than its times has changed, or if it would soon be stale.
-func (r *reporter) write(s *Status) error {
+// writeStatus replaces the file if more than its times has changed, or if it would soon be stale.
+func (r *statusReporter) writeStatus(s *Status) error {
 	content := fmt.Sprint(s.Verified, s.Remembered, s.Recorded, s.Lag, s.Sources)
 	for _, a := range s.Alerts {
 		content += a.Text
@@ -269,8 +275,8 @@ func (r *reporter) write(s *Status) error {
 	for _, p := range s.Peers {
 		content += p.Root + p.Text
 	}
-	if content == r.content && time.Since(r.written) < StatusAge/6 &&
-		!s.Stale(r.written.Round(0), StatusAge/6) {
+	if content == r.content && time.Since(r.writtenAt) < StatusAge/6 &&
+		!s.Stale(r.writtenAt.Round(0), StatusAge/6) {
 		return nil
 	}
 	text, err := json.Marshal(s)
@@ -278,16 +284,16 @@ func (r *reporter) write(s *Status) error {
 		err = replaceFile(r.memory.dir, memoryStatus, append(text, '\n'))
 	}
 	if err == nil {
-		r.content, r.written = content, s.At
+		r.content, r.writtenAt = content, s.At
 	}
 	return err
 }
 
 // Handle adds the routes GET /root, /status and /metrics. They show nothing private.
 func (w *Watcher) Handle(mux *http.ServeMux) *http.ServeMux {
-	serve := func(path string, answer func(*http.Request) (kind string, body []byte, err error)) {
+	serve := func(path string, respond func(*http.Request) (kind string, body []byte, err error)) {
 		mux.HandleFunc("GET "+path, func(to http.ResponseWriter, r *http.Request) {
-			kind, body, err := answer(r)
+			kind, body, err := respond(r)
 			if err != nil {
 				http.Error(to, err.Error(), http.StatusServiceUnavailable)
 				return
@@ -308,14 +314,14 @@ func (w *Watcher) Handle(mux *http.ServeMux) *http.ServeMux {
 	})
 	serve("/metrics", func(r *http.Request) (string, []byte, error) {
 		format := cmp.Or(metrics.Format(r.Header.Get("Accept")), metrics.Format("text/plain"))
-		text, err := metrics.Write(format, w.status.Load().series())
+		text, err := metrics.Write(format, w.status.Load().metricSeries())
 		return format, text, err
 	})
 	return mux
 }
 
-// series returns the status for Prometheus.
-func (s *Status) series() []metrics.Series {
+// metricSeries returns the status for Prometheus.
+func (s *Status) metricSeries() []metrics.Series {
 	gauge := func(name, help string, value uint64) metrics.Series {
 		return metrics.Series{
 			Name: "concordat_follower_" + name, Help: help,

@@ -16,30 +16,30 @@ import (
 	"concordat/node/tools/backup"
 )
 
-// store is the copy: the ledger files, and the index that proves them to readers.
-type store struct {
-	*index
+// ledgerCopy is the copy: the ledger files, and the index that proves them to readers.
+type ledgerCopy struct {
+	*runIndex
 	files *chunk.Writer // nil while the follower audits its own files
 	// last is the newest entry in the files. It is not committed to them, because a later root may
 	// show that it must be replaced.
-	last []byte
-	fs   chunk.FS
-	dir  string
-	old  catalog // the files that the writer has forgotten
-	// broken is the error with which a file could not be completed.
-	broken atomic.Pointer[error]
+	last    []byte
+	fs      chunk.FS
+	dir     string
+	catalog fileCatalog // the files that the writer has forgotten
+	// backgroundErr is the error with which a file could not be completed.
+	backgroundErr atomic.Pointer[error]
 
 	scratch []byte // of append; empty
 }
 
-// take opens the ledger files to continue after a head, which may be nil.
-func (s *store) take(head *Signature) error {
+// openWriter opens the ledger files to continue after a head, which may be nil.
+func (s *ledgerCopy) openWriter(head *Signature) error {
 	var last ledger.Seqno
 	if head != nil {
 		last = head.ID.Seqno
 	}
-	fs := since(s.fs, max(last, 1)-1)
-	has, err := s.survey(fs)
+	fs := rangeFrom(s.fs, max(last, 1)-1)
+	has, err := s.findLastSeqno(fs)
 	if err == nil && has+1 < last {
 		err = fmt.Errorf("%w: this follower verified up to %v, but %s ends with entry %d",
 			chunk.ErrGap, head.ID, s.dir, has)
@@ -48,11 +48,11 @@ func (s *store) take(head *Signature) error {
 		s.files, err = chunk.Continue(s.dir, min(has, last), chunk.Options{FS: fs})
 	}
 	if errors.Is(err, chunk.ErrGap) {
-		return fmt.Errorf("%w: %w: %s", ErrRefused, err, s.remedy())
+		return fmt.Errorf("%w: %w: %s", ErrRefused, err, s.repairAdvice())
 	} else if err != nil {
 		return err
 	}
-	s.files.WhenFull(s.full)
+	s.files.WhenFull(s.onDiskFull)
 	if has < last { // the follower died while it replaced that entry
 		err = s.files.Append(head.Entry)
 	}
@@ -65,11 +65,11 @@ func (s *store) take(head *Signature) error {
 	return err
 }
 
-// reopen takes the final name from a file that ends with the head, as it may when later files are
-// lost. The head must stay replaceable.
-func (s *store) reopen(head ledger.Seqno) error {
-	names, err := someChunks(1, oldestFirst,
-		func(n chunk.Name) bool { return final(n) && n.Last == head }, s.dir)
+// reopenHeadFile takes the final name from a file that ends with the head, as it may when later
+// files are lost. The head must stay replaceable.
+func (s *ledgerCopy) reopenHeadFile(head ledger.Seqno) error {
+	names, err := selectChunks(1, oldestFirst,
+		func(n chunk.Name) bool { return isFinal(n) && n.Last == head }, s.dir)
 	if err != nil || len(names) == 0 {
 		return err
 	}
@@ -81,10 +81,10 @@ func (s *store) reopen(head ledger.Seqno) error {
 	return s.fs.SyncDir(s.dir)
 }
 
-// rewrite writes the open files over themselves, durably. If a sync failed in an earlier run, their
-// bytes may be only in the system's cache, where no later sync looks for them.
-func (s *store) rewrite() error {
-	names, err := someChunks(passFiles, oldestFirst,
+// rewriteOpenFiles writes the open files over themselves, durably. If a sync failed in an earlier
+// run, their bytes may be only in the system's cache, where no later sync looks for them.
+func (s *ledgerCopy) rewriteOpenFiles() error {
+	names, err := selectChunks(namesPerPass, oldestFirst,
 		func(n chunk.Name) bool { return !n.Committed }, s.dir)
 	for i := 0; i < len(names) && err == nil; i++ {
 		err = s.rewriteFile(filepath.Join(s.dir, names[i].String()))
@@ -92,7 +92,7 @@ func (s *store) rewrite() error {
 	return err
 }
 
-func (s *store) rewriteFile(name string) error {
+func (s *ledgerCopy) rewriteFile(name string) error {
 	file, err := s.fs.OpenWrite(name)
 	if err != nil {
 		return err
@@ -102,15 +102,16 @@ func (s *store) rewriteFile(name string) error {
 	for at := int64(0); at < size && err == nil; at += blockBytes {
 		b := block[:min(size-at, blockBytes)]
 		if _, err = file.ReadAt(b, at); err == nil {
-			err = s.write(file, b, at)
+			err = s.writeWithRetry(file, b, at)
 		}
 	}
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// survey returns the last seqno of the files, and an error if one before a stretch is missing.
-func (s *store) survey(fs stretch) (ledger.Seqno, error) {
-	has, err := unbroken(s.dir, fs)
+// findLastSeqno returns the last seqno of the files, and an error if one before a stretch is
+// missing.
+func (s *ledgerCopy) findLastSeqno(fs rangeFS) (ledger.Seqno, error) {
+	has, err := contiguousEnd(s.dir, fs)
 	if err != nil {
 		return 0, err
 	}
@@ -124,8 +125,9 @@ func (s *store) survey(fs stretch) (ledger.Seqno, error) {
 	return max(has, d.Last()), nil
 }
 
-// append writes verified entries. The first is the newest one in the files, if they have any.
-func (s *store) append(entries []ledger.Entry) error {
+// appendEntries writes verified entries. The first is the newest one in the files, if they have
+// any.
+func (s *ledgerCopy) appendEntries(entries []ledger.Entry) error {
 	head := &entries[len(entries)-1]
 	if s.last != nil && bytes.Equal(s.last, entries[0].Raw) {
 		entries = entries[1:]
@@ -152,36 +154,37 @@ func (s *store) append(entries []ledger.Entry) error {
 	return nil
 }
 
-// completed is called in the background, when files have got their final form.
-func (s *store) completed(err error) {
-	if s.old.add(s.files.Forget()); err != nil {
-		s.broken.Store(&err)
+// onFilesCompleted is called in the background, when files have got their final form.
+func (s *ledgerCopy) onFilesCompleted(err error) {
+	if s.catalog.addNames(s.files.Forget()); err != nil {
+		s.backgroundErr.Store(&err)
 	}
 }
 
-// failure returns the error of the background, nil if it had none.
-func (s *store) failure() error {
-	if err := s.broken.Load(); err != nil {
+// backgroundError returns the error of the background, nil if it had none.
+func (s *ledgerCopy) backgroundError() error {
+	if err := s.backgroundErr.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
-// readOld reads entries from a file that the writer does not know.
-func (s *store) readOld(first, last ledger.Seqno, limit int) ([]byte, ledger.Seqno, error) {
-	name, err := s.old.find(first)
+// readFromCatalog reads entries from a file that the writer does not know.
+func (s *ledgerCopy) readFromCatalog(first, last ledger.Seqno,
+	limit int) ([]byte, ledger.Seqno, error) {
+	name, err := s.catalog.findFile(first)
 	if err != nil {
 		return nil, 0, err
 	}
 	return chunk.ReadRunOf(s.fs, s.dir, name, first, last, limit)
 }
 
-// entries returns the bytes of the entries from first to last, if they are at most limit.
-func (s *store) entries(first, last ledger.Seqno, limit int) (run []byte, err error) {
+// readEntries returns the bytes of the entries from first to last, if they are at most limit.
+func (s *ledgerCopy) readEntries(first, last ledger.Seqno, limit int) (run []byte, err error) {
 	for first <= last && len(run) <= limit {
 		more, to, err := s.files.ReadRun(first, last, limit-len(run))
 		if errors.Is(err, chunk.ErrNotFound) {
-			more, to, err = s.readOld(first, last, limit-len(run))
+			more, to, err = s.readFromCatalog(first, last, limit-len(run))
 		}
 		if err != nil {
 			return nil, err
@@ -196,14 +199,14 @@ func (s *store) entries(first, last ledger.Seqno, limit int) (run []byte, err er
 }
 
 // close does nothing for a nil store, which an interrupted loss leaves.
-func (s *store) close() (err error) {
+func (s *ledgerCopy) close() (err error) {
 	if s == nil {
 		return nil
 	}
 	if s.files != nil {
 		err = s.files.Close()
 	}
-	return errors.Join(err, s.failure(), s.index.close())
+	return errors.Join(err, s.backgroundError(), s.runIndex.close())
 }
 
 // setAside takes everything after a seqno out of the ledger files of a follower's folder, and
@@ -219,7 +222,7 @@ func setAside(dir string, last ledger.Seqno) (string, error) {
 	}
 	files := filepath.Join(dir, ledgerFolder)
 	for more := true; more; {
-		names, err := someChunks(passFiles, newestFirst,
+		names, err := selectChunks(namesPerPass, newestFirst,
 			func(n chunk.Name) bool { return n.Last == 0 || n.Last > last }, files)
 		for i := 0; i < len(names) && err == nil; i++ {
 			err = moveAside(dir, to, names[i], last)
@@ -227,7 +230,7 @@ func setAside(dir string, last ledger.Seqno) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		more = len(names) == passFiles && names[passFiles-1].First > last
+		more = len(names) == namesPerPass && names[namesPerPass-1].First > last
 	}
 	return to, errors.Join(chunk.OS.SyncDir(to), chunk.OS.SyncDir(files))
 }

@@ -37,69 +37,71 @@ type WatchOptions struct {
 // alerts. Each of the three has a goroutine, so that a vault or a shared folder that hangs stops
 // neither the follower nor the alerts.
 type Watcher struct {
-	f      *Follower // from Run on
-	o      WatchOptions
-	memory *Memory
+	follower *Follower // from Run on
+	opts     WatchOptions
+	memory   *Memory
 
-	keeper   keeper
-	exchange exchange
-	reporter reporter
+	rootWriter rootWriter
+	exchange   rootExchange
+	reporter   statusReporter
 
-	root     atomic.Pointer[witness.Root]  // as on the disk; written by the keeper
-	kept     atomic.Pointer[[]alert.Alert] // written by the keeper
-	compared atomic.Pointer[comparison]    // written by the exchange
-	status   atomic.Pointer[Status]        // written by the reporter
+	root         atomic.Pointer[witness.Root]   // as on the disk; written by the keeper
+	rootAlerts   atomic.Pointer[[]alert.Alert]  // written by the keeper
+	lastExchange atomic.Pointer[exchangeResult] // written by the exchange
+	status       atomic.Pointer[Status]         // written by the reporter
 }
 
 // NewWatcher reads the memory in a follower's folder. It refuses one that is damaged, because a new
 // one could begin with an older ledger.
 func NewWatcher(dir string, o WatchOptions) (*Watcher, error) {
-	w := &Watcher{o: o, memory: MemoryIn(dir)}
-	w.keeper.Watcher, w.exchange.Watcher, w.reporter.Watcher = w, w, w
-	w.exchange.given = map[string]*witness.Root{}
+	w := &Watcher{opts: o, memory: MemoryIn(dir)}
+	w.rootWriter.Watcher, w.exchange.Watcher, w.reporter.Watcher = w, w, w
+	w.exchange.published = map[string]*witness.Root{}
 	root, err := w.memory.Root()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, damagedMemory(err)
+		return nil, damagedMemoryError(err)
 	}
 	w.root.Store(root)
-	w.kept.Store(new([]alert.Alert))
-	w.compared.Store(new(comparison))
-	w.reporter.resume()
+	w.rootAlerts.Store(new([]alert.Alert))
+	w.lastExchange.Store(new(exchangeResult))
+	w.reporter.restoreAlerts()
 	return w, nil
 }
 
 const (
-	// reportPause is the time between two looks for alerts.
-	reportPause = time.Second
-	// askLimit bounds one question to a node.
-	askLimit = 3 * time.Second
-	// signLimit bounds one signature of a vault.
-	signLimit = 20 * time.Second
-	// lastLimit bounds what the watcher waits for when the follower ends.
-	lastLimit = 10 * time.Second
+	// reportInterval is the time between two looks for alerts.
+	reportInterval = time.Second
+	// requestTimeout bounds one question to a node.
+	requestTimeout = 3 * time.Second
+	// signTimeout bounds one signature of a vault.
+	signTimeout = 20 * time.Second
+	// shutdownTimeout bounds what the watcher waits for when the follower ends.
+	shutdownTimeout = 10 * time.Second
 )
 
 // Run watches until the context or the follower ends. It then remembers the last root. What goes
 // wrong is an alert, and never ends the follower.
 func (w *Watcher) Run(ctx context.Context, f *Follower) error {
-	w.f = f
+	w.follower = f
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	var loops sync.WaitGroup
-	steps := []func(context.Context){w.keeper.step, w.exchange.step, w.reporter.step}
-	for i, every := range []time.Duration{w.o.Every, w.o.Every, reportPause} {
+	steps := []func(context.Context){
+		w.rootWriter.updateMemory, w.exchange.exchangeRoots, w.reporter.updateStatus,
+	}
+	for i, interval := range []time.Duration{w.opts.Every, w.opts.Every, reportInterval} {
 		loops.Go(func() {
-			for steps[i](running); pause(running, every); {
+			for steps[i](running); pause(running, interval); {
 				steps[i](running)
 			}
 		})
 	}
-	for v := w.f.view.Load(); !v.ended && pause(ctx, reportPause/10); {
-		v = w.f.view.Load()
+	for v := w.follower.view.Load(); !v.ended && pause(ctx, reportInterval/10); {
+		v = w.follower.view.Load()
 	}
 	stop()
 	loops.Wait()
-	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastLimit)
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	for _, step := range steps {
 		step(last)
@@ -107,21 +109,21 @@ func (w *Watcher) Run(ctx context.Context, f *Follower) error {
 	return nil
 }
 
-// member returns the id of the member, "" for none.
-func (w *Watcher) member() string {
-	if w.o.Member == nil {
+// memberID returns the id of the member, "" for none.
+func (w *Watcher) memberID() string {
+	if w.opts.Member == nil {
 		return ""
 	}
-	return w.o.Member.ID
+	return w.opts.Member.ID
 }
 
-// nodes returns clients of the sources that are nodes of a service, and whether any source is a
-// node at all.
-func (w *Watcher) nodes(service string) (list []*client.Client, some bool) {
-	for _, s := range w.f.sources {
+// nodeClients returns clients of the sources that are nodes of a service, and whether any source is
+// a node at all.
+func (w *Watcher) nodeClients(service string) (list []*client.Client, some bool) {
+	for _, s := range w.follower.sources {
 		if n, ok := s.Source.(*Node); ok {
-			if line := n.line.Load(); keyID(line.service) == service {
-				list = append(list, line.Client)
+			if conn := n.conn.Load(); keyID(conn.service) == service {
+				list = append(list, conn.Client)
 			}
 			some = true
 		}
@@ -129,14 +131,14 @@ func (w *Watcher) nodes(service string) (list []*client.Client, some bool) {
 	return list, some
 }
 
-// askAny asks the nodes of a service in turn until one answers well.
-func (w *Watcher) askAny(ctx context.Context, service string,
-	ask func(context.Context, *client.Client) error) error {
+// callAnyNode asks the nodes of a service in turn until one answers well.
+func (w *Watcher) callAnyNode(ctx context.Context, service string,
+	call func(context.Context, *client.Client) error) error {
 	err := errors.New("no node of the service is known")
-	nodes, _ := w.nodes(service)
+	nodes, _ := w.nodeClients(service)
 	for _, c := range nodes {
-		soon, cancel := context.WithTimeout(ctx, askLimit)
-		err = ask(soon, c)
+		limited, cancel := context.WithTimeout(ctx, requestTimeout)
+		err = call(limited, c)
 		if cancel(); err == nil {
 			break
 		}
@@ -144,12 +146,12 @@ func (w *Watcher) askAny(ctx context.Context, service string,
 	return err
 }
 
-// edges returns those of the follower's copy, as it is now.
-func (w *Watcher) edges() merkle.Edges {
-	v := w.f.view.Load()
+// copyEdges returns those of the follower's copy, as it is now.
+func (w *Watcher) copyEdges() merkle.Edges {
+	v := w.follower.view.Load()
 	return witness.EdgesOf(func(from ledger.Seqno, f func(*ledger.Entry) error) error {
-		for from <= v.last() {
-			list, err := w.f.transactions(v, from, nil)
+		for from <= v.headSeqno() {
+			list, err := w.follower.readTransactions(v, from, nil)
 			for i := 0; err == nil && i < len(list); i++ {
 				if list[i].ID.Seqno == from {
 					err, from = f(&list[i].Entry), from+1
@@ -163,97 +165,98 @@ func (w *Watcher) edges() merkle.Edges {
 	})
 }
 
-// keeper writes the memory.
-type keeper struct {
+// rootWriter writes the memory.
+type rootWriter struct {
 	*Watcher
-	// early has the edges that every root of one service needs again: those before powers of two.
-	early    map[uint64]*merkle.Branch
-	service  string      // of early
-	bare     ledger.TxID // a root for which nodes have no commit evidence
-	noted    bool        // the member's places have this folder
-	recorded time.Time   // when it last tried to record a root on the ledger
+	// edgeCache has the edges that every root of one service needs again: those before powers of
+	// two.
+	edgeCache       map[uint64]*merkle.Branch
+	cachedService   string      // of early
+	withoutEvidence ledger.TxID // a root for which nodes have no commit evidence
+	registered      bool        // the member's places have this folder
+	recordedAt      time.Time   // when it last tried to record a root on the ledger
 }
 
-func (k *keeper) step(ctx context.Context) {
+func (k *rootWriter) updateMemory(ctx context.Context) {
 	var alerts []alert.Alert
-	trouble := func(subject string, err error) {
+	alertOnError := func(subject string, err error) {
 		if errors.Is(err, ErrTurnedBack) {
 			alerts = append(alerts, alert.New(alert.TurnedBack, subject, "%v", err))
 		} else if err != nil && ctx.Err() == nil {
 			alerts = append(alerts, alert.New(alert.Trouble, subject, "%s: %v", subject, err))
 		}
 	}
-	trouble("the memory", k.remember(ctx))
+	alertOnError("the memory", k.advanceRoot(ctx))
 	root := k.root.Load()
 	if root != nil {
-		alerts = append(alerts, checkpointAlerts(root, k.f.Head())...)
+		alerts = append(alerts, checkpointAlerts(root, k.follower.Head())...)
 	}
-	if root != nil && k.o.Member != nil {
-		if !k.noted {
-			if k.o.Places == "" {
-				k.f.o.Log.Warn("without HOME your commands do not find this memory: give them --memory")
+	if root != nil && k.opts.Member != nil {
+		if !k.registered {
+			if k.opts.Places == "" {
+				k.follower.opts.Log.Warn("without HOME your commands do not find this memory: give them --memory")
 			}
-			err := k.o.Places.Note(k.member(), k.f.o.Dir)
-			k.noted = err == nil
-			trouble("the note where your commands find this memory", err)
+			err := k.opts.Places.Note(k.memberID(), k.follower.opts.Dir)
+			k.registered = err == nil
+			alertOnError("the note where your commands find this memory", err)
 		}
-		k.record(ctx, root)
+		k.recordOnLedger(ctx, root)
 	}
-	k.kept.Store(&alerts)
+	k.rootAlerts.Store(&alerts)
 }
 
-// remember brings the memory to the follower's head. It writes a root also if the member's
+// advanceRoot brings the memory to the follower's head. It writes a root also if the member's
 // signature or the commit evidence cannot be had, and tries for them again.
-func (k *keeper) remember(ctx context.Context) error {
+func (k *rootWriter) advanceRoot(ctx context.Context) error {
 	losses, errLosses := k.memory.Losses()
 	loose, files, err := k.memory.looseCheckpoints()
 	if err := errors.Join(errLosses, err); err != nil {
 		return err
 	}
-	k.f.addCheckpoints(loose...)
-	root, errNext := k.next(k.root.Load(), losses)
+	k.follower.addCheckpoints(loose...)
+	root, errNext := k.nextRoot(k.root.Load(), losses)
 	if root == nil {
 		return errNext
 	}
-	root = k.committed(ctx, root.WithLosses(losses))
+	root = k.addCommitEvidence(ctx, root.WithLosses(losses))
 	if errors.Is(errNext, ErrTurnedBack) {
-		_, err := k.write(ctx, root)
-		return errors.Join(errNext, err, k.keepBeside(loose))
+		_, err := k.writeRoot(ctx, root)
+		return errors.Join(errNext, err, k.writeLooseCheckpoints(loose))
 	}
-	all := k.f.checkpoints()
-	pending := k.pending(root, losses, all)
-	written, err := k.write(ctx, root.WithCheckpoints(pending))
+	all := k.follower.loadCheckpoints()
+	pending := k.pendingCheckpoints(root, losses, all)
+	written, err := k.writeRoot(ctx, root.WithCheckpoints(pending))
 	if written {
-		k.f.keepCheckpoints(all, pending)
-		err = errors.Join(err, removeMoved(files))
+		k.follower.pruneCheckpoints(all, pending)
+		err = errors.Join(err, removeFiles(files))
 	}
 	return errors.Join(errNext, err)
 }
 
-// write has the member sign a root, and reports whether the root's file has it now. It may do so
-// with an error, which is then about the signature.
-func (k *keeper) write(ctx context.Context, root *witness.Root) (written bool, err error) {
-	root, errSeal := k.sealed(ctx, root)
+// writeRoot has the member sign a root, and reports whether the root's file has it now. It may do
+// so with an error, which is then about the signature.
+func (k *rootWriter) writeRoot(ctx context.Context, root *witness.Root) (written bool, err error) {
+	root, errSign := k.signRoot(ctx, root)
 	old, text := k.root.Load(), root.Marshal()
 	if old != nil && string(text) == string(old.Marshal()) {
-		return true, errSeal
+		return true, errSign
 	}
 	// after a loss of power, a copy that lacks the root would be no backup
-	if err := k.f.sync(); err != nil {
+	if err := k.follower.syncCopy(); err != nil {
 		return false, fmt.Errorf("%w: %w", errUnsynced, err)
 	}
 	if err := replaceFile(k.memory.dir, memoryRoot, text); err != nil {
 		return false, err
 	}
 	k.root.Store(root)
-	return true, errSeal
+	return true, errSign
 }
 
-// next returns the root to remember: that of the head if it continues the old one, else the old
+// nextRoot returns the root to remember: that of the head if it continues the old one, else the old
 // one. A service that members have not opened yet may be given up, so its roots do not count.
-func (k *keeper) next(old *witness.Root, losses []*witness.Loss) (*witness.Root, error) {
-	head := k.f.lasting()
-	if head == nil || !k.open(head) ||
+func (k *rootWriter) nextRoot(old *witness.Root, losses []*witness.Loss) (*witness.Root, error) {
+	head := k.follower.durableHead()
+	if head == nil || !k.isServiceOpen(head) ||
 		old != nil && old.ID == head.ID && old.Digest == head.Root {
 		return old, nil
 	}
@@ -261,7 +264,7 @@ func (k *keeper) next(old *witness.Root, losses []*witness.Loss) (*witness.Root,
 	if err != nil {
 		return old, err
 	}
-	edges := k.earlyEdges(keyID(head.Service))
+	edges := k.cachedEdges(keyID(head.Service))
 	root, err := witness.New(e, string(head.Service), edges)
 	switch {
 	case errors.Is(err, witness.ErrNotSigned):
@@ -271,13 +274,13 @@ func (k *keeper) next(old *witness.Root, losses []*witness.Loss) (*witness.Root,
 	case old == nil:
 		return root, nil
 	}
-	return k.successor(old, root, losses, edges)
+	return k.checkSuccessor(old, root, losses, edges)
 }
 
-// successor returns the new root if it may replace the old one.
-func (k *keeper) successor(old, root *witness.Root, losses []*witness.Loss,
+// checkSuccessor returns the new root if it may replace the old one.
+func (k *rootWriter) checkSuccessor(old, root *witness.Root, losses []*witness.Loss,
 	edges merkle.Edges) (*witness.Root, error) {
-	if l := accepted(losses, old, root.Service); l != nil {
+	if l := findAcceptedLoss(losses, old, root.Service); l != nil {
 		return root, replaceFile(k.memory.dir, fmt.Sprintf("lost-%s.json", old.ID), old.Marshal())
 	}
 	if root.ID.Seqno >= old.ID.Seqno {
@@ -287,15 +290,15 @@ func (k *keeper) successor(old, root *witness.Root, losses []*witness.Loss,
 		case on:
 			return root.After(old), nil
 		}
-	} else if root.Service == old.Service || k.f.Progress().Lag > 0 {
+	} else if root.Service == old.Service || k.follower.Progress().Lag > 0 {
 		return old, nil // the copy is being fetched again
 	}
 	return old, fmt.Errorf("%w up to %s: the memory stays as it is; `concordat roots check` tells what is missing", ErrTurnedBack, old.ID)
 }
 
-// open reports whether the service that signed is open.
-func (k *keeper) open(head *Signature) (open bool) {
-	k.f.State(func(tx *kv.Tx) {
+// isServiceOpen reports whether the service that signed is open.
+func (k *rootWriter) isServiceOpen(head *Signature) (open bool) {
+	k.follower.State(func(tx *kv.Tx) {
 		info, _, _ := tables.Service.Get(tx) // the audit reports a row that cannot be read
 		cert, err := keys.ParseCertPEM([]byte(info.Cert))
 		open = err == nil && info.Status == tables.ServiceOpen &&
@@ -304,37 +307,37 @@ func (k *keeper) open(head *Signature) (open bool) {
 	return open
 }
 
-// earlyEdges returns the edges of the copy, and reads those in early only once.
-func (k *keeper) earlyEdges(service string) merkle.Edges {
-	if k.service != service {
-		k.service, k.early = service, map[uint64]*merkle.Branch{}
+// cachedEdges returns the edges of the copy, and reads those in early only once.
+func (k *rootWriter) cachedEdges(service string) merkle.Edges {
+	if k.cachedService != service {
+		k.cachedService, k.edgeCache = service, map[uint64]*merkle.Branch{}
 	}
-	read := k.edges()
+	read := k.copyEdges()
 	return func(index uint64) (e *merkle.Branch, err error) {
-		if e = k.early[index]; e == nil {
+		if e = k.edgeCache[index]; e == nil {
 			if e, err = read(index); err == nil && index&(index+1) == 0 {
-				k.early[index] = e
+				k.edgeCache[index] = e
 			}
 		}
 		return e, err
 	}
 }
 
-// committed returns the root with commit evidence, if a node has some.
-func (k *keeper) committed(ctx context.Context, root *witness.Root) *witness.Root {
-	if root.Committed() || root.ID == k.bare {
+// addCommitEvidence returns the root with commit evidence, if a node has some.
+func (k *rootWriter) addCommitEvidence(ctx context.Context, root *witness.Root) *witness.Root {
+	if root.Committed() || root.ID == k.withoutEvidence {
 		return root
 	}
-	v := k.f.view.Load()
-	if root.ID.Seqno > v.last() {
+	v := k.follower.view.Load()
+	if root.ID.Seqno > v.headSeqno() {
 		return root
 	}
-	before, err := k.f.transaction(v, root.ID.Seqno-1)
+	before, err := k.follower.readTransaction(v, root.ID.Seqno-1)
 	if err != nil || !before.Root.IsZero() || !before.Entry.Public.Type.HasEvidence() {
-		k.bare = root.ID
+		k.withoutEvidence = root.ID
 		return root
 	}
-	_ = k.askAny(ctx, root.Service, func(ctx context.Context, c *client.Client) error {
+	_ = k.callAnyNode(ctx, root.Service, func(ctx context.Context, c *client.Client) error {
 		text, err := c.OwnReceipt(ctx, before.ID)
 		if err != nil {
 			return err
@@ -348,13 +351,13 @@ func (k *keeper) committed(ctx context.Context, root *witness.Root) *witness.Roo
 	return root
 }
 
-// sealed returns the root with the member's signatures, or with those that it got and an error.
-func (k *keeper) sealed(ctx context.Context, root *witness.Root) (*witness.Root, error) {
-	m := k.o.Member
+// signRoot returns the root with the member's signatures, or with those that it got and an error.
+func (k *rootWriter) signRoot(ctx context.Context, root *witness.Root) (*witness.Root, error) {
+	m := k.opts.Member
 	if m == nil || !m.Signs() {
 		return root, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, signLimit)
+	ctx, cancel := context.WithTimeout(ctx, signTimeout)
 	defer cancel()
 	sign := func(kind string, payload []byte,
 		add func(*witness.Seal) (*witness.Root, error)) error {
@@ -378,26 +381,26 @@ func (k *keeper) sealed(ctx context.Context, root *witness.Root) (*witness.Root,
 	return root, err
 }
 
-// recordPause is the least time between two roots that a follower sends to the ledger.
-const recordPause = 10 * time.Second
+// recordInterval is the least time between two roots that a follower sends to the ledger.
+const recordInterval = 10 * time.Second
 
-// record sends a root to the ledger, if the members' rule allows one now.
-func (k *keeper) record(ctx context.Context, root *witness.Root) {
+// recordOnLedger sends a root to the ledger, if the members' rule allows one now.
+func (k *rootWriter) recordOnLedger(ctx context.Context, root *witness.Root) {
 	due := false
-	k.f.State(func(tx *kv.Tx) {
+	k.follower.State(func(tx *kv.Tx) {
 		next, ruled, _ := tables.NextRoot(tx, root.Member) // an error is no rule
 		me, _, _ := tables.Members.Get(tx, root.Member)
 		due = ruled && root.ID.Seqno >= next && me.Status == tables.MemberActive
 	})
-	if !due || time.Since(k.recorded) < recordPause {
+	if !due || time.Since(k.recordedAt) < recordInterval {
 		return
 	}
-	k.recorded = time.Now()
-	err := k.askAny(ctx, root.Service, func(ctx context.Context, c *client.Client) error {
+	k.recordedAt = time.Now()
+	err := k.callAnyNode(ctx, root.Service, func(ctx context.Context, c *client.Client) error {
 		return c.RecordRoot(ctx, root)
 	})
 	if err != nil && ctx.Err() == nil {
-		k.f.o.Log.Warn("the root is not recorded on the ledger", "root", root.ID.String(),
+		k.follower.opts.Log.Warn("the root is not recorded on the ledger", "root", root.ID.String(),
 			"reason", err.Error())
 	}
 }

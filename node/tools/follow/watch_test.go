@@ -23,8 +23,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// watched runs a follower and its watcher once, as --once does, and reads the status.
-func watched(t *testing.T, o Options, shared ...string) *Status {
+// runWatcherOnce runs a follower and its watcher once, as --once does, and reads the status.
+func runWatcherOnce(t *testing.T, o Options, shared ...string) *Status {
 	t.Helper()
 	f := fixture.Must(Open(t.Context(), o))(t)
 	fixture.Check(t, f.CatchUp(t.Context()))
@@ -36,7 +36,7 @@ func watched(t *testing.T, o Options, shared ...string) *Status {
 	return fixture.Must(MemoryIn(o.Dir).Status())(t)
 }
 
-func alerted(s *Status, kind alert.Kind) (subjects []string) {
+func alertSubjects(s *Status, kind alert.Kind) (subjects []string) {
 	for _, a := range s.Alerts {
 		if a.Kind == kind {
 			subjects = append(subjects, a.Subject)
@@ -45,8 +45,8 @@ func alerted(s *Status, kind alert.Kind) (subjects []string) {
 	return subjects
 }
 
-// changed returns a root with one member of its file replaced, or removed with nil.
-func changed(t *testing.T, r *witness.Root, member string, value any) []byte {
+// withField returns a root with one member of its file replaced, or removed with nil.
+func withField(t *testing.T, r *witness.Root, member string, value any) []byte {
 	var file map[string]any
 	fixture.Decode(t, r.Marshal(), &file)
 	file[member] = value
@@ -62,7 +62,7 @@ func certOf(t *testing.T, r *witness.Root) string {
 }
 
 func TestOpenCountsOnlyForTheServiceThatGetsTheVote(t *testing.T) {
-	m, p := MemoryIn(t.TempDir()), someFork(t)
+	m, p := MemoryIn(t.TempDir()), loadForkProof(t)
 	fixture.Check(t, replaceFile(m.dir, memoryRoot, p.Short.Marshal()))
 	old, next := certOf(t, p.Short), certOf(t, p.Long)
 	check := func(memory, trusted, shown string) error {
@@ -79,56 +79,56 @@ func TestOpenCountsOnlyForTheServiceThatGetsTheVote(t *testing.T) {
 }
 
 func TestJunkInASharedFolderLeavesTheStatusReadable(t *testing.T) {
-	r, shared := recorded(t, "trio_log"), t.TempDir()
+	r, shared := loadRecording(t, "trio_log"), t.TempDir()
 	dir := filepath.Join(shared, strings.Repeat("<", 250))
 	fixture.Check(t, os.Mkdir(dir, 0o700))
 	for i := range 2 * maxPeers {
 		fixture.Write(t, filepath.Join(dir, fmt.Sprint(strings.Repeat("<", 240), i, ".json")), "{")
 	}
-	fixture.Equal(t, len(watched(t, r.options(t, r.node("node")), shared).Peers), maxPeers)
+	fixture.Equal(t, len(runWatcherOnce(t, r.options(t, r.node("node")), shared).Peers), maxPeers)
 }
 
 func TestASharedFolderCannotFillTheFollowersMemory(t *testing.T) {
-	r, shared, p := recorded(t, "trio_log"), t.TempDir(), someFork(t)
-	padded := changed(t, p.Short, "service_cert", certOf(t, p.Short)+strings.Repeat(" ", 60_000))
+	r, shared, p := loadRecording(t, "trio_log"), t.TempDir(), loadForkProof(t)
+	padded := withField(t, p.Short, "service_cert", certOf(t, p.Short)+strings.Repeat(" ", 60_000))
 	for i := range maxFolderBytes/len(padded) + 1 {
 		fixture.Write(t, filepath.Join(shared, fmt.Sprint(i, ".json")), padded)
 	}
-	s := watched(t, r.options(t, r.node("node")), shared)
-	fixture.Equal(t, fmt.Sprint(alerted(s, alert.Trouble)), "["+shared+"]")
+	s := runWatcherOnce(t, r.options(t, r.node("node")), shared)
+	fixture.Equal(t, fmt.Sprint(alertSubjects(s, alert.Trouble)), "["+shared+"]")
 }
 
 // The member on whose word a proof rests is likely to be removed, and the service to be recovered.
-func TestAKeptProofAlertsUntilItIsTakenOut(t *testing.T) {
-	r, p := recorded(t, "trio_log"), someFork(t)
+func TestAStoredProofAlertsUntilItIsRemoved(t *testing.T) {
+	r, p := loadRecording(t, "trio_log"), loadForkProof(t)
 	o, name := r.options(t, r.node("node")), forkPrefix+"a-b.json"
-	watched(t, o)
-	forks := MemoryIn(o.Dir).forks()
+	runWatcherOnce(t, o)
+	forks := MemoryIn(o.Dir).forksDir()
 	fixture.Check(t, replaceFile(forks, name, p.Marshal()))
-	fixture.Equal(t, fmt.Sprint(alerted(watched(t, o), alert.Fork)), "["+name+"]")
+	fixture.Equal(t, fmt.Sprint(alertSubjects(runWatcherOnce(t, o), alert.Fork)), "["+name+"]")
 
 	shared := filepath.Join(t.TempDir(), "shared") // there anybody may have made it
 	fixture.Check(t, os.Rename(forks, shared))
-	fixture.Equal(t, len(alerted(watched(t, o, shared), alert.Fork)), 0)
+	fixture.Equal(t, len(alertSubjects(runWatcherOnce(t, o, shared), alert.Fork)), 0)
 }
 
 // No signature covers the branch that tells which ledger a root is of.
 func TestARootThatHidesItsLedgerAlerts(t *testing.T) {
-	p := someFork(t)
+	p := loadForkProof(t)
 	bare := func(r *witness.Root) *witness.Root {
-		return fixture.Must(witness.Parse(changed(t, r, "first", nil)))(t)
+		return fixture.Must(witness.Parse(withField(t, r, "first", nil)))(t)
 	}
 	trust := TrustOf(p.Short)
 	trust.Members = append(trust.Members, p.Long.Member)
 	ahead := fixture.Must(Confront(p.Short, bare(p.Long), nil, trust))(t)
-	fixture.Equal(t, fmt.Sprint(ahead.Finding, " ", ahead.alert), "ahead true")
+	fixture.Equal(t, fmt.Sprint(ahead.Finding, " ", ahead.raisesAlert), "ahead true")
 	p.Short = bare(p.Short)
-	behind := new(Peer).judge(p, trust)
-	fixture.Equal(t, fmt.Sprint(behind.Finding, " ", behind.alert), "other_ledger true")
+	behind := new(Peer).applyProof(p, trust)
+	fixture.Equal(t, fmt.Sprint(behind.Finding, " ", behind.raisesAlert), "other_ledger true")
 }
 
 func TestANodeThatCameAndWentMeanwhileAlerts(t *testing.T) {
-	r := recorded(t, "trio_log")
+	r := loadRecording(t, "trio_log")
 	node := r.node("node")
 	o, asked := r.options(t, node), []string{}
 	o.Verify = func(id string, _ *tables.NodeInfo, _ time.Time) (*attest.Claims, error) {
@@ -136,20 +136,20 @@ func TestANodeThatCameAndWentMeanwhileAlerts(t *testing.T) {
 		return &attest.Claims{Measurement: id}, nil
 	}
 	node.upTo(1)
-	fixture.Equal(t, len(alerted(watched(t, o), alert.Code)), 0)
+	fixture.Equal(t, len(alertSubjects(runWatcherOnce(t, o), alert.Code)), 0)
 	asked = nil
 	node.upTo(len(r.signs))
-	got := alerted(watched(t, o), alert.Code)
+	got := alertSubjects(runWatcherOnce(t, o), alert.Code)
 	slices.Sort(asked)
 	fixture.Equal(t, fmt.Sprint(got), fmt.Sprint(asked))
-	fixture.Equal(t, len(opened(t, o).Progress().Evidence), len(asked)-1, "one is retired")
+	fixture.Equal(t, len(openFollower(t, o).Progress().Evidence), len(asked)-1, "one is retired")
 }
 
 func TestAFollowersFolderIsVerifiedAsABackup(t *testing.T) {
-	r := recorded(t, "recover_twice_log")
+	r := loadRecording(t, "recover_twice_log")
 	o := r.options(t, r.node("node"))
 	fixture.Equal(t, Owns(o.Dir), false)
-	watched(t, o)
+	runWatcherOnce(t, o)
 	fixture.Equal(t, Owns(o.Dir), true)
 	check, dir := &backup.Check{ServiceCert: o.ServiceCert}, filepath.Join(o.Dir, ledgerFolder)
 	fixture.Equal(t, fixture.Must(Verify(o.Dir, check))(t).Last, r.end())
@@ -159,21 +159,21 @@ func TestAFollowersFolderIsVerifiedAsABackup(t *testing.T) {
 		fixture.Fails(t, err, backup.ErrRefused)
 		fixture.Fails(t, err, words)
 	}
-	refused(&backup.Check{ServiceCert: []byte(certOf(t, someFork(t).Short))}, "service")
+	refused(&backup.Check{ServiceCert: []byte(certOf(t, loadForkProof(t).Short))}, "service")
 	later := ledger.TxID{View: r.end().View, Seqno: r.end().Seqno + 1}
 	refused(&backup.Check{ServiceCert: o.ServiceCert, AtLeast: later}, later.String())
 	files := fixture.Must(chunk.Continue(dir, r.signs[len(r.signs)-2].Seqno, chunk.Options{}))(t)
 	fixture.Check(t, files.Close())
 	refused(check, "lacks the root")
-	flip(t, fixture.Must(filepath.Glob(filepath.Join(dir, "ledger_1-*")))(t)[0])
+	flipBit(t, fixture.Must(filepath.Glob(filepath.Join(dir, "ledger_1-*")))(t)[0])
 	refused(check, "ledger_1-")
 }
 
 // Nodes claim commits, and none sends them. A backup does not speak against such a claim, but a
 // greater number of nodes does.
 func TestCommitsThatNoNodeSendsAlert(t *testing.T) {
-	r := recorded(t, "rollback_trio")
-	bad := func(how string) Source { return misbehave(t, r, how) }
+	r := loadRecording(t, "rollback_trio")
+	bad := func(how string) Source { return faultyNode(t, r, how) }
 	empty := func() Source { return &Folder{Dirs: []string{t.TempDir()}} }
 	for i, c := range []struct {
 		sources []Source
@@ -185,13 +185,13 @@ func TestCommitsThatNoNodeSendsAlert(t *testing.T) {
 		{[]Source{bad("empty"), bad("old"), bad("old")}, 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			f := opened(t, r.options(t, c.sources...))
-			w := fixture.Must(NewWatcher(f.o.Dir,
+			f := openFollower(t, r.options(t, c.sources...))
+			w := fixture.Must(NewWatcher(f.opts.Dir,
 				WatchOptions{Every: time.Hour, Patience: 30 * time.Second}))(t)
-			running(t, f.Run)
-			running(t, func(ctx context.Context) error { return w.Run(ctx, f) })
+			runInBackground(t, f.Run)
+			runInBackground(t, func(ctx context.Context) error { return w.Run(ctx, f) })
 			time.Sleep(time.Minute)
-			fixture.Equal(t, len(alerted(w.status.Load(), alert.Lag)), c.alerts, i)
+			fixture.Equal(t, len(alertSubjects(w.status.Load(), alert.Lag)), c.alerts, i)
 		})
 	}
 }

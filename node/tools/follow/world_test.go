@@ -27,12 +27,12 @@ type recording struct {
 	signs   []ledger.TxID // of its signatures
 }
 
-func recorded(t testing.TB, name string) *recording {
+func loadRecording(t testing.TB, name string) *recording {
 	t.Helper()
-	return recordingIn(t, fixture.Dir(t, "ccf-services", name))
+	return loadRecordingDir(t, fixture.Dir(t, "ccf-services", name))
 }
 
-func recordingIn(t testing.TB, dir string) *recording {
+func loadRecordingDir(t testing.TB, dir string) *recording {
 	t.Helper()
 	r := &recording{dir: dir}
 	r.load(t, fixture.Must(chunk.OpenDir(filepath.Join(dir, "ledger")))(t), 1)
@@ -56,25 +56,25 @@ func (r *recording) file(t testing.TB, name string) []byte {
 
 func (r *recording) end() ledger.TxID { return r.signs[len(r.signs)-1] }
 
-// mock is a node that has a recording up to some signature.
-type mock struct {
+// mockNode is a node that has a recording up to some signature.
+type mockNode struct {
 	*recording
-	name string
-	has  atomic.Int64 // signatures
-	// each is the number of entries in an answer; 0 means all.
-	each int
-	// answer, unless nil, replaces Entries.
-	answer func(ctx context.Context, from ledger.Seqno) ([]byte, error)
+	name       string
+	signatures atomic.Int64 // signatures
+	// entriesPerResponse is the number of entries in an answer; 0 means all.
+	entriesPerResponse int
+	// respond, unless nil, replaces Entries.
+	respond func(ctx context.Context, from ledger.Seqno) ([]byte, error)
 }
 
-func (r *recording) node(name string) *mock {
-	m := &mock{recording: r, name: name}
-	m.has.Store(int64(len(r.signs)))
+func (r *recording) node(name string) *mockNode {
+	m := &mockNode{recording: r, name: name}
+	m.signatures.Store(int64(len(r.signs)))
 	return m
 }
 
 // altered returns a node that has changed one bit of an entry.
-func (r *recording) altered(seqno ledger.Seqno, at int, bit byte) *mock {
+func (r *recording) altered(seqno ledger.Seqno, at int, bit byte) *mockNode {
 	other := *r
 	other.entries = slices.Clone(r.entries)
 	other.entries[seqno-1] = bytes.Clone(r.entries[seqno-1])
@@ -83,24 +83,24 @@ func (r *recording) altered(seqno ledger.Seqno, at int, bit byte) *mock {
 }
 
 // upTo lets the node have so many signatures.
-func (m *mock) upTo(signatures int) *mock {
-	m.has.Store(int64(signatures))
+func (m *mockNode) upTo(signatures int) *mockNode {
+	m.signatures.Store(int64(signatures))
 	return m
 }
 
-func (m *mock) String() string { return m.name }
+func (m *mockNode) String() string { return m.name }
 
-func (m *mock) Claim(context.Context) (Claim, error) {
-	return Claim{Commit: m.signs[m.has.Load()-1]}, nil
+func (m *mockNode) Claim(context.Context) (Claim, error) {
+	return Claim{Commit: m.signs[m.signatures.Load()-1]}, nil
 }
 
-func (m *mock) Entries(ctx context.Context, from ledger.Seqno, _ int) ([]byte, error) {
-	if m.answer != nil {
-		return m.answer(ctx, from)
+func (m *mockNode) Entries(ctx context.Context, from ledger.Seqno, _ int) ([]byte, error) {
+	if m.respond != nil {
+		return m.respond(ctx, from)
 	}
-	last := m.signs[m.has.Load()-1].Seqno
-	if m.each > 0 {
-		last = min(last, from+uint64(m.each)-1)
+	last := m.signs[m.signatures.Load()-1].Seqno
+	if m.entriesPerResponse > 0 {
+		last = min(last, from+uint64(m.entriesPerResponse)-1)
 	}
 	return bytes.Join(m.entries[min(from-1, last):last], nil), nil
 }
@@ -109,31 +109,35 @@ func (m *mock) Entries(ctx context.Context, from ledger.Seqno, _ int) ([]byte, e
 func (r *recording) options(t testing.TB, sources ...Source) Options {
 	return Options{
 		Dir: filepath.Join(t.TempDir(), "copy"), ServiceCert: r.file(t, "service_cert.pem"),
-		SealKey: bytes.Repeat([]byte("k"), minKey), Sources: sources, FS: &disk{FS: chunk.OS},
+		SealKey: bytes.Repeat([]byte("k"), minKeyBytes), Sources: sources, FS: &faultyDisk{
+			FS: chunk.OS,
+		},
 	}
 }
 
-// opened returns a follower that ends with the test, as a killed one does.
-func opened(t testing.TB, o Options) *Follower {
+// openFollower returns a follower that ends with the test, as a killed one does.
+func openFollower(t testing.TB, o Options) *Follower {
 	t.Helper()
 	f := fixture.Must(Open(t.Context(), o))(t)
-	t.Cleanup(f.die)
+	t.Cleanup(f.crash)
 	return f
 }
 
-// die gives up the folder without sealing anything.
-func (f *Follower) die() { _, _, _ = f.v.settle(), f.v.store.close(), f.lock.Close() }
+// crash gives up the folder without sealing anything.
+func (f *Follower) crash() {
+	_, _, _ = f.verifier.awaitSave(), f.verifier.store.close(), f.lock.Close()
+}
 
 // caughtUp returns a follower that has read its sources without a fault.
 func caughtUp(t testing.TB, o Options) *Follower {
 	t.Helper()
-	f := opened(t, o)
+	f := openFollower(t, o)
 	fixture.Check(t, f.CatchUp(t.Context()))
 	return f
 }
 
-// running runs something until the test ends.
-func running(t testing.TB, run func(context.Context) error) {
+// runInBackground runs something until the test ends.
+func runInBackground(t testing.TB, run func(context.Context) error) {
 	ctx, stop := context.WithCancel(context.Background())
 	var all sync.WaitGroup
 	all.Go(func() {
@@ -147,8 +151,8 @@ func running(t testing.TB, run func(context.Context) error) {
 	})
 }
 
-// printed returns the feed of a follower that has ended.
-func printed(t testing.TB, f *Follower, feed Feed) string {
+// printFeed returns the feed of a follower that has ended.
+func printFeed(t testing.TB, f *Follower, feed Feed) string {
 	t.Helper()
 	var b bytes.Buffer
 	fixture.Check(t, f.Print(t.Context(), &b, feed))
@@ -158,11 +162,11 @@ func printed(t testing.TB, f *Follower, feed Feed) string {
 // wholeFeed returns the feed of a follower that nothing disturbs.
 func (r *recording) wholeFeed(t testing.TB) string {
 	t.Helper()
-	return printed(t, caughtUp(t, r.options(t, r.node("honest"))), Feed{})
+	return printFeed(t, caughtUp(t, r.options(t, r.node("honest"))), Feed{})
 }
 
-// copied checks that a follower has all signed entries of a recording, and no others.
-func (r *recording) copied(t testing.TB, f *Follower) {
+// checkCopy checks that a follower has all signed entries of a recording, and no others.
+func (r *recording) checkCopy(t testing.TB, f *Follower) {
 	t.Helper()
 	got := &recording{}
 	got.load(t, fixture.Must(chunk.OpenDir(f.Ledger()))(t), 1)
@@ -172,8 +176,8 @@ func (r *recording) copied(t testing.TB, f *Follower) {
 	fixture.Equal(t, f.Progress().Head, r.end(), "the head")
 }
 
-// faultOf returns the kind of fault of a source, "" if it has none.
-func faultOf(f *Follower, name string) FaultKind {
+// sourceFaultKind returns the kind of fault of a source, "" if it has none.
+func sourceFaultKind(f *Follower, name string) FaultKind {
 	for _, s := range f.Progress().Sources {
 		if s.Name == name && s.Fault != nil {
 			return s.Fault.Kind
@@ -182,8 +186,8 @@ func faultOf(f *Follower, name string) FaultKind {
 	return ""
 }
 
-// reaches waits until the head is at a transaction. It is for tests with a clock of their own.
-func reaches(t testing.TB, f *Follower, id ledger.TxID, within time.Duration) {
+// awaitHead waits until the head is at a transaction. It is for tests with a clock of their own.
+func awaitHead(t testing.TB, f *Follower, id ledger.TxID, within time.Duration) {
 	t.Helper()
 	ctx, stop := context.WithTimeout(t.Context(), within)
 	defer stop()
@@ -192,8 +196,8 @@ func reaches(t testing.TB, f *Follower, id ledger.TxID, within time.Duration) {
 	}
 }
 
-// disk is a file system without fsync that can be full, or stop for good.
-type disk struct {
+// faultyDisk is a file system without fsync that can be full, or stop for good.
+type faultyDisk struct {
 	chunk.FS
 	full    atomic.Bool
 	changes atomic.Int64
@@ -204,27 +208,29 @@ type disk struct {
 var errKilled = errors.New("killed")
 
 // change reports whether the process lives, and whether it dies just now.
-func (d *disk) change() (lives, now bool) {
+func (d *faultyDisk) change() (lives, now bool) {
 	n := d.changes.Add(1)
 	return d.dies == 0 || n < d.dies, n == d.dies
 }
 
-func (d *disk) do(change func() error) error {
+func (d *faultyDisk) do(change func() error) error {
 	if lives, _ := d.change(); !lives {
 		return errKilled
 	}
 	return change()
 }
 
-func (d *disk) SyncDir(string) error { return nil }
+func (d *faultyDisk) SyncDir(string) error { return nil }
 
-func (d *disk) Rename(from, to string) error {
+func (d *faultyDisk) Rename(from, to string) error {
 	return d.do(func() error { return d.FS.Rename(from, to) })
 }
 
-func (d *disk) Remove(name string) error { return d.do(func() error { return d.FS.Remove(name) }) }
+func (d *faultyDisk) Remove(name string) error {
+	return d.do(func() error { return d.FS.Remove(name) })
+}
 
-func (d *disk) Create(name string) (f chunk.File, err error) {
+func (d *faultyDisk) Create(name string) (f chunk.File, err error) {
 	err = d.do(func() error {
 		f, err = d.FS.Create(name)
 		return err
@@ -232,14 +238,14 @@ func (d *disk) Create(name string) (f chunk.File, err error) {
 	return diskFile{f, d}, err
 }
 
-func (d *disk) OpenWrite(name string) (chunk.File, error) {
+func (d *faultyDisk) OpenWrite(name string) (chunk.File, error) {
 	f, err := d.FS.OpenWrite(name)
 	return diskFile{f, d}, err
 }
 
 type diskFile struct {
 	chunk.File
-	disk *disk
+	disk *faultyDisk
 }
 
 func (diskFile) Sync() error { return nil }
@@ -265,8 +271,8 @@ func (f diskFile) WriteAt(b []byte, at int64) (int, error) {
 	return n, err
 }
 
-// flip changes a bit in the middle of a file.
-func flip(t testing.TB, name string) {
+// flipBit changes a bit in the middle of a file.
+func flipBit(t testing.TB, name string) {
 	t.Helper()
 	b := fixture.File(t, name)
 	b[len(b)/2] ^= 1

@@ -62,7 +62,7 @@ func New(kind Kind, subject, format string, args ...any) Alert {
 	}
 }
 
-func (a Alert) is(b Alert) bool { return a.Kind == b.Kind && a.Subject == b.Subject }
+func (a Alert) hasSameKey(b Alert) bool { return a.Kind == b.Kind && a.Subject == b.Subject }
 
 // Now is one reading of both clocks.
 type Now struct {
@@ -95,10 +95,10 @@ type Nodes struct {
 }
 
 const (
-	// stays is how long an alert about an event stays, so that a daily check finds it.
-	stays = 25 * time.Hour
-	// jump is the least difference between the two clocks that is reported.
-	jump = time.Minute
+	// eventTTL is how long an alert about an event stays, so that a daily check finds it.
+	eventTTL = 25 * time.Hour
+	// maxClockSkew is the least difference between the two clocks that is reported.
+	maxClockSkew = time.Minute
 )
 
 // Board has the alerts of one follower. One goroutine uses it. As JSON it keeps what must outlast a
@@ -112,83 +112,83 @@ type Board struct {
 	// Patience is how long a service may have no primary, and a follower may lag.
 	Patience time.Duration `json:"-"`
 
-	last   *Now
-	unled  time.Duration // without a primary
-	target ledger.Seqno  // the oldest commit that the follower has heard of and not reached
-	lag    time.Duration // since it heard of the target
+	last           *Now
+	withoutPrimary time.Duration // without a primary
+	target         ledger.Seqno  // the oldest commit that the follower has heard of and not reached
+	lag            time.Duration // since it heard of the target
 }
 
 // See takes the next sight, and returns the alerts that begin and those that end with it.
 func (b *Board) See(s *Sight, now Now) (raised, ended []Alert) {
-	step, events := b.tick(now)
-	caught := b.follow(s, step)
+	elapsed, events := b.advanceClock(now)
+	caughtUp := b.trackProgress(s, elapsed)
 	// A copy that is fetched or audited again shows the nodes of the past.
-	if caught || b.Known != nil && s.Verified >= b.KnownAt {
+	if caughtUp || b.Known != nil && s.Verified >= b.KnownAt {
 		if b.Known != nil {
-			events = append(events, b.Known.changes(&s.Nodes)...)
+			events = append(events, b.Known.changeAlerts(&s.Nodes)...)
 		}
 		if len(s.Nodes.Code) > 0 {
 			b.Known, b.KnownAt = &s.Nodes, s.Verified
 		}
 	}
-	next := slices.Concat(s.Found, b.holding(s, now.Wall), events)
+	next := slices.Concat(s.Found, b.conditionAlerts(s, now.Wall), events)
 	for _, a := range b.Alerts {
-		if a.Left -= step; a.Left > 0 {
+		if a.Left -= elapsed; a.Left > 0 {
 			next = append(next, a)
 		}
 	}
-	return b.replace(next, now.Wall)
+	return b.replaceAlerts(next, now.Wall)
 }
 
 // Pause counts the time between two runs of a follower, so that alerts about events also end for
 // one that cron starts. Only the wall clock knows that time, so at most half of a stay counts.
 func (b *Board) Pause(d time.Duration) {
 	for i := range b.Alerts {
-		b.Alerts[i].Left = max(b.Alerts[i].Left-min(max(d, 0), stays/2), 0)
+		b.Alerts[i].Left = max(b.Alerts[i].Left-min(max(d, 0), eventTTL/2), 0)
 	}
 }
 
-// tick returns the time since the last sight, and an alert if the wall clock disagrees.
-func (b *Board) tick(now Now) (step time.Duration, events []Alert) {
+// advanceClock returns the time since the last sight, and an alert if the wall clock disagrees.
+func (b *Board) advanceClock(now Now) (elapsed time.Duration, events []Alert) {
 	last := b.last
 	now.Wall = now.Wall.Round(0)
 	if b.last = &now; last == nil {
 		return 0, nil
 	}
-	step = max(now.Run-last.Run, 0)
-	if off := now.Wall.Sub(last.Wall.Add(step)); off.Abs() > jump {
-		events = append(events, event(time.Hour, Clock, "",
+	elapsed = max(now.Run-last.Run, 0)
+	if off := now.Wall.Sub(last.Wall.Add(elapsed)); off.Abs() > maxClockSkew {
+		events = append(events, newEventAlert(time.Hour, Clock, "",
 			"the clock of this machine jumped by %s: check it, since certificates end by it",
 			off.Round(time.Second)))
 	}
-	return step, events
+	return elapsed, events
 }
 
-func event(left time.Duration, kind Kind, subject, format string, args ...any) Alert {
+func newEventAlert(ttl time.Duration, kind Kind, subject, format string, args ...any) Alert {
 	a := New(kind, subject, format, args...)
-	a.Left = left
+	a.Left = ttl
 	return a
 }
 
-// follow measures how long the service has no primary and the follower lags. A busy service is
-// always a little ahead, so the lag is the age of the oldest commit that is not verified.
-func (b *Board) follow(s *Sight, step time.Duration) (caught bool) {
-	if b.unled += step; s.Led {
-		b.unled = 0
+// trackProgress measures how long the service has no primary and the follower lags. A busy service
+// is always a little ahead, so the lag is the age of the oldest commit that is not verified.
+func (b *Board) trackProgress(s *Sight, elapsed time.Duration) (caughtUp bool) {
+	if b.withoutPrimary += elapsed; s.Led {
+		b.withoutPrimary = 0
 	}
 	b.target = min(b.target, s.Committed)
 	if s.Verified < b.target {
-		b.lag += step
+		b.lag += elapsed
 		return false
 	}
-	caught = b.target > 0 || s.Committed > 0 && s.Verified >= s.Committed
+	caughtUp = b.target > 0 || s.Committed > 0 && s.Verified >= s.Committed
 	b.target, b.lag = s.Committed, 0
-	return caught
+	return caughtUp
 }
 
-// holding returns the alerts whose causes are in the sight.
-func (b *Board) holding(s *Sight, wall time.Time) (list []Alert) {
-	if b.unled > b.Patience {
+// conditionAlerts returns the alerts whose causes are in the sight.
+func (b *Board) conditionAlerts(s *Sight, wall time.Time) (list []Alert) {
+	if b.withoutPrimary > b.Patience {
 		list = append(list, New(Still, "",
 			"the service stands still: no node is open and knows a primary; ask its operators"))
 	}
@@ -205,37 +205,38 @@ func (b *Board) holding(s *Sight, wall time.Time) (list []Alert) {
 	return list
 }
 
-// changes returns alerts about what is new or weaker in the next nodes.
-func (n *Nodes) changes(next *Nodes) (list []Alert) {
+// changeAlerts returns alerts about what is new or weaker in the next nodes.
+func (n *Nodes) changeAlerts(next *Nodes) (list []Alert) {
 	for code, node := range next.Code {
 		if _, known := n.Code[code]; !known {
-			list = append(list, event(stays, Code, code,
+			list = append(list, newEventAlert(eventTTL, Code, code,
 				"node %.8s runs other code than the nodes before it: %s", node, code))
 		}
 	}
 	for flaw, text := range next.Flaws {
 		if _, known := n.Flaws[flaw]; !known {
-			list = append(list, event(stays, Weaker, flaw, "evidence got weaker: %s", text))
+			list = append(list, newEventAlert(eventTTL, Weaker, flaw, "evidence got weaker: %s",
+				text))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(next.Floors)) {
 		if was, now := n.Floors[name], next.Floors[name]; now < was {
-			list = append(list, event(stays, Weaker, name,
+			list = append(list, newEventAlert(eventTTL, Weaker, name,
 				"evidence got weaker: members accept version %d of %s, and demanded %d", now, name, was))
 		}
 	}
 	return list
 }
 
-// replace makes these the alerts. Of two with one identity the first counts.
-func (b *Board) replace(next []Alert, wall time.Time) (raised, ended []Alert) {
+// replaceAlerts makes these the alerts. Of two with one identity the first counts.
+func (b *Board) replaceAlerts(next []Alert, wall time.Time) (raised, ended []Alert) {
 	slices.SortStableFunc(next, func(x, y Alert) int {
 		return cmp.Or(slices.Index(Kinds(), x.Kind)-slices.Index(Kinds(), y.Kind),
 			cmp.Compare(x.Subject, y.Subject))
 	})
-	next = slices.CompactFunc(next, Alert.is)
+	next = slices.CompactFunc(next, Alert.hasSameKey)
 	for i := range next {
-		if at := slices.IndexFunc(b.Alerts, next[i].is); at >= 0 {
+		if at := slices.IndexFunc(b.Alerts, next[i].hasSameKey); at >= 0 {
 			next[i].Since = b.Alerts[at].Since
 			continue
 		}
@@ -243,7 +244,7 @@ func (b *Board) replace(next []Alert, wall time.Time) (raised, ended []Alert) {
 		raised = append(raised, next[i])
 	}
 	for _, a := range b.Alerts {
-		if !slices.ContainsFunc(next, a.is) {
+		if !slices.ContainsFunc(next, a.hasSameKey) {
 			ended = append(ended, a)
 		}
 	}

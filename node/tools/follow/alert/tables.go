@@ -21,8 +21,8 @@ type Evidence struct {
 	Recent bool
 }
 
-// maxWaiting bounds the proposals that get an alert. A member can open many.
-const maxWaiting = 20
+// maxPendingVotes bounds the proposals that get an alert. A member can open many.
+const maxPendingVotes = 20
 
 // Look returns the part of a sight that the tables of governance show. member may be "". Rows that
 // cannot be read are left out, because the follower's audit reports them.
@@ -33,17 +33,17 @@ func Look(tx *kv.Tx, member string, evidence []Evidence) *Sight {
 	}
 	for _, e := range evidence {
 		if row, _, _ := tables.Nodes.Get(tx, e.Node); e.Recent || row.Status == tables.NodeTrusted {
-			s.Nodes.add(&e)
+			s.Nodes.addEvidence(&e)
 		}
 	}
-	s.Nodes.accepted(tx)
+	s.Nodes.addJoinPolicy(tx)
 	if me, _, _ := tables.Members.Get(tx, member); me.Status == tables.MemberActive {
-		s.waiting(tx, member)
+		s.addPendingVotes(tx, member)
 	}
 	return s
 }
 
-func (n *Nodes) add(e *Evidence) {
+func (n *Nodes) addEvidence(e *Evidence) {
 	n.Code[cmp.Or(strings.TrimSpace(e.Measurement+" "+e.HostData), "unknown")] = e.Node
 	if e.Format == tables.QuoteVirtual {
 		n.Flaws["virtual"] = fmt.Sprintf("node %.8s runs without an enclave", e.Node)
@@ -53,8 +53,8 @@ func (n *Nodes) add(e *Evidence) {
 	}
 }
 
-// accepted adds what members accept of nodes that may join.
-func (n *Nodes) accepted(tx *kv.Tx) {
+// addJoinPolicy adds what members accept of nodes that may join.
+func (n *Nodes) addJoinPolicy(tx *kv.Tx) {
 	if len(tables.VirtualHosts.Keys(tx)) > 0 {
 		n.Flaws["virtual may join"] = "members let nodes without an enclave join"
 	}
@@ -76,10 +76,10 @@ func (n *Nodes) accepted(tx *kv.Tx) {
 	})
 }
 
-func (s *Sight) waiting(tx *kv.Tx, member string) {
+func (s *Sight) addPendingVotes(tx *kv.Tx, member string) {
 	tables.ProposalsInfo.Readable(tx, func(id string, p tables.ProposalInfo) {
 		_, voted := p.Ballots[member]
-		if voted || p.State != tables.Open || len(s.Waiting) == maxWaiting {
+		if voted || p.State != tables.Open || len(s.Waiting) == maxPendingVotes {
 			return
 		}
 		text, _ := tables.Proposals.Get(tx, id)
