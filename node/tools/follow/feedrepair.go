@@ -2,26 +2,13 @@ package follow
 
 import (
 	"bytes"
-	"context"
 	"errors"
-	"io"
 	"strings"
 	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 )
-
-// Print writes a feed until the context or the follower ends.
-func (f *Follower) Print(ctx context.Context, to io.Writer, feed Feed) error {
-	return f.streamLines(ctx, feedCursor{feed.After, feed.After}, feed.Filter,
-		func(lines []byte, _ feedCursor) (err error) {
-			if len(lines) > 0 {
-				_, err = to.Write(lines)
-			}
-			return err
-		})
-}
 
 // feedEndsInCopy reports whether the last line of a feed is of the ledger in a view, although its
 // id may be that of a lost transaction. The recovered service signed at another time.

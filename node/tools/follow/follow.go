@@ -127,14 +127,6 @@ type verifiedView struct {
 	superseded  chan struct{} // closed when there is a later one
 }
 
-// headSeqno returns the seqno of the head, 0 without one.
-func (s *resumeState) headSeqno() ledger.Seqno {
-	if s.Signed == nil {
-		return 0
-	}
-	return s.Signed.ID.Seqno
-}
-
 // publishView makes a view the current one.
 func (f *Follower) publishView(v *verifiedView) {
 	v.superseded = make(chan struct{})

@@ -15,8 +15,6 @@ import (
 	"path"
 	"path/filepath"
 
-	"concordat/ledger"
-	"concordat/ledger/audit"
 	"concordat/ledger/base/textfile"
 	"concordat/node/tools/backup"
 )
@@ -111,40 +109,4 @@ func (s macStore) readFile(name string, v any) (more []byte, err error) {
 	}
 	line, more, _ := bytes.Cut(content, []byte("\n"))
 	return more, json.Unmarshal(line, v)
-}
-
-// resumeState is what the follower must know to continue after its head. Views share its slices, so
-// they are replaced and never changed.
-type resumeState struct {
-	// Epoch is in the seal of each line of the index. It is new whenever the index begins anew.
-	Epoch  string
-	Signed *Signature   // the head
-	Point  *audit.Point // at the head
-	// Services are those that the follower came to trust, oldest first. It trusts only the last.
-	Services []serviceIdentity
-	// Runs and Notes are the sizes of the index: its records, and the bytes of its notes.
-	Runs, Notes   int64
-	Evidence      []Evidence // of the trusted nodes
-	Discrepancies int
-	// LastDiscrepancy is the newest transaction with one. Revision is the replayRevision that
-	// counted them.
-	LastDiscrepancy ledger.TxID
-	Revision        int
-	Losses          []Loss
-	// Goal is set while the follower is on a way that a scout proved. No trusted service may have
-	// signed the head then, so the next scout could not prove the way again.
-	Goal *routeGoal `json:",omitempty"`
-}
-
-// routeGoal is a signature whose service is to be followed. Its root covers the way to it.
-type routeGoal struct {
-	ID   ledger.TxID
-	Root ledger.Digest
-}
-
-// serviceIdentity is one identity of the service. Each recovery makes a new one.
-type serviceIdentity struct {
-	KeyID string
-	Cert  []byte
-	Began ledger.Seqno
 }

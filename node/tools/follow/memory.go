@@ -2,21 +2,15 @@ package follow
 
 import (
 	"cmp"
-	"context"
-	"crypto/sha256"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 
 	"concordat/ledger"
-	"concordat/ledger/base/textfile"
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/tools/backup"
@@ -70,41 +64,6 @@ func (m *Memory) Root() (*witness.Root, error) { return ReadChecked(m.File(), wi
 // damagedMemoryError returns the error with which a follower refuses a memory that it cannot read.
 func damagedMemoryError(err error) error {
 	return fmt.Errorf("%w: the memory: %w: put a good copy of it there, or remove it to forget how far the ledger had come", ErrRefused, err)
-}
-
-// ReadChecked reads a root, a loss or a proof from a file that anybody may have written.
-func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error) {
-	text, err := readUpTo(path, witness.MaxFile)
-	if err != nil {
-		return nil, err
-	}
-	v, err := parse(textfile.Loose(text))
-	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		_, cause := textfile.JSON(text)
-		err = fmt.Errorf("%w: %w", witness.ErrInvalid, cmp.Or(cause, err))
-	}
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	return v, nil
-}
-
-// readUpTo reads one byte more of a file than its parser takes. It does not wait for a pipe.
-func readUpTo(path string, limit int64) ([]byte, error) {
-	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
-		return nil, cmp.Or(err, fmt.Errorf("%s is not a file", path))
-	}
-	return io.ReadAll(io.LimitReader(f, limit+1))
-}
-
-// replaceFile writes a file durably. A reader finds the old or the new content, whole.
-func replaceFile(dir, name string, content []byte) error {
-	return backup.Dir(dir).Replace(context.Background(), name, content)
 }
 
 // Losses reads the losses that the organisation accepted, the oldest first.
@@ -198,38 +157,6 @@ func Verify(dir string, c *backup.Check) (*backup.Verdict, error) {
 	return v, nil
 }
 
-// maxFolderFiles bounds the names that are read of one folder, and the files found in all.
-const maxFolderFiles = 1024
-
-// listJSONFiles returns the JSON files in a folder, and in its folders down to a depth. With an
-// error it returns those that it found.
-func listJSONFiles(dir string, depth int) (files []string, err error) {
-	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_NONBLOCK, 0)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	entries, err := f.ReadDir(maxFolderFiles + 1)
-	if errors.Is(err, io.EOF) {
-		return nil, nil
-	}
-	for _, e := range entries {
-		switch path := filepath.Join(dir, e.Name()); {
-		case strings.HasPrefix(e.Name(), ".") || len(files) > maxFolderFiles:
-		case e.IsDir() && depth > 0:
-			below, errBelow := listJSONFiles(path, depth-1)
-			files, err = append(files, below...), cmp.Or(err, errBelow)
-		case e.Type().IsRegular() && strings.HasSuffix(path, ".json"):
-			files = append(files, path)
-		}
-	}
-	if max(len(entries), len(files)) > maxFolderFiles {
-		err = fmt.Errorf("%s has more than %d files: not all are read", dir, maxFolderFiles)
-	}
-	slices.Sort(files)
-	return files, err
-}
-
 // RootsAt reads the roots at a place that a person names: the file of one, a follower's folder, or
 // a folder in which followers exchange theirs.
 func RootsAt(path string) (roots []*witness.Root, err error) {
@@ -265,53 +192,3 @@ func RootsAt(path string) (roots []*witness.Root, err error) {
 
 // forkPrefix begins the names of proofs.
 const forkPrefix = "fork-"
-
-// Places is the folder in which followers note where their memories are, so that a member's
-// commands find them unasked. "" is none.
-type Places string
-
-// Note records that a follower's folder is a member's.
-func (p Places) Note(member, dir string) error {
-	dir, err := filepath.Abs(dir)
-	if err != nil || p == "" {
-		return err
-	}
-	name := fmt.Sprintf("%.8x.json", sha256.Sum256([]byte(dir)))
-	return replaceFile(filepath.Join(string(p), member), name, encodeRegistryEntry(dir))
-}
-
-// Of returns the folders of a member's followers. One that is gone is an error, because it may be
-// a disk that is not mounted.
-func (p Places) Of(member string) (dirs []string, err error) {
-	if p == "" {
-		return nil, nil
-	}
-	notes, err := listJSONFiles(filepath.Join(string(p), member), 0)
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // as in HOME=/dev/null
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("looking for your followers: %w: name one with --memory, or none", err)
-	}
-	for _, note := range notes {
-		dir, err := ReadChecked(note, parseRegistryEntry)
-		if err == nil {
-			_, err = os.Stat(MemoryIn(*dir).File())
-		}
-		if err != nil {
-			return nil, fmt.Errorf("the memory of your follower: %w: bring it back, or name another with --memory, or remove %s", err, note)
-		}
-		dirs = append(dirs, *dir)
-	}
-	return dirs, nil
-}
-
-func encodeRegistryEntry(dir string) []byte {
-	text, _ := json.Marshal(dir) // a text cannot fail
-	return append(text, '\n')
-}
-
-func parseRegistryEntry(text []byte) (dir *string, err error) {
-	dir = new(string)
-	return dir, json.Unmarshal(text, dir)
-}

@@ -8,12 +8,9 @@ import (
 	"math"
 	"os"
 	"path/filepath"
-	"reflect"
-	"slices"
 	"time"
 
 	"concordat/governance/history"
-	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
 	"concordat/node/tools/backup"
@@ -148,127 +145,4 @@ func (v *verifier) truncateAfterHead(end *Fault) error {
 		}
 	}
 	return v.store.openWriter(v.Signed)
-}
-
-// Loss is a stretch of verified transactions that a recovered service lacks. The organisation
-// decided to follow that service all the same.
-type Loss struct {
-	Kept        ledger.TxID // the last transaction before it
-	First, Last ledger.TxID
-	Mark        ledger.Digest // of First, whose id a recovered service may use again
-	Of          []string      // the key ids of the services that signed them
-}
-
-// entryFingerprint tells an entry from any other. A node can change the leaf of the newest
-// signature.
-func entryFingerprint(e *ledger.Entry) ledger.Digest {
-	if s := parseSignature(e); s != nil {
-		return s.Root
-	}
-	return e.Leaf()
-}
-
-// errLost: the organisation gave the entries up, and no later recovery has them.
-var errLost = errors.New("the transactions were given up")
-
-// findRevivedLoss returns the loss that begins among entries, after the first of them, or nil.
-// Backups and old nodes still have such entries. Only a later recovery may bring them back.
-func findRevivedLoss(losses []Loss, entries []ledger.Entry) *Loss {
-	for i := range losses {
-		l, first := &losses[i], entries[0].Seqno
-		if at := l.First.Seqno - first; l.First.Seqno > first && at < uint64(len(entries)) &&
-			entryFingerprint(&entries[at]) == l.Mark {
-			return l
-		}
-	}
-	return nil
-}
-
-// isSignerAt reports whether the service at a point is one that signed the lost transactions.
-func (l *Loss) isSignerAt(at *audit.Point) bool {
-	return at.Began() <= l.First.Seqno || slices.Contains(l.Of, keyID(at.ServiceCert()))
-}
-
-// mayContain reports whether a transaction may be a lost one. The recovered service has later
-// views, unless there were elections in the lost stretch.
-func (l *Loss) mayContain(id ledger.TxID) bool {
-	return l.First.Seqno <= id.Seqno && id.Seqno <= l.Last.Seqno && id.View <= l.Last.View
-}
-
-// signersSince returns the key ids of the services that signed from a seqno on.
-func (s *resumeState) signersSince(from ledger.Seqno) []string {
-	ids := []string{keyID(s.Signed.Service)}
-	for i, service := range s.Services {
-		if i+1 == len(s.Services) || s.Services[i+1].Began > from {
-			ids = append(ids, service.KeyID)
-		}
-	}
-	slices.Sort(ids)
-	return slices.Compact(ids)
-}
-
-// applyLoss sets the entries from a seqno on aside, and audits those before it again.
-func (f *Follower) applyLoss(ctx context.Context, from ledger.Seqno) error {
-	old := f.view.Load()
-	kept, err := f.readTransaction(old, from-1)
-	if err != nil {
-		return err
-	}
-	first, err := f.readTransaction(old, from)
-	if err != nil {
-		return err
-	}
-	loss := Loss{
-		Kept: kept.ID, First: first.ID, Last: old.Signed.ID,
-		Mark: entryFingerprint(&first.Entry), Of: old.signersSince(from),
-	}
-	s := resumeState{Epoch: rand.Text()}
-	s.Losses = slices.DeleteFunc(slices.Clone(old.Losses),
-		func(l Loss) bool { return reflect.DeepEqual(l, loss) })
-	s.Losses = append(s.Losses, loss)
-	s.Services = slices.DeleteFunc(slices.Clone(old.Services),
-		func(s serviceIdentity) bool { return s.Began >= from })
-	if err := f.verifier.awaitSave(); errors.Is(err, errUnsynced) {
-		return err
-	}
-	if err := f.macFiles.writeFile(lossesName, s.Losses, nil); err != nil {
-		return err
-	}
-	f.verifier.inconsistent = true // its state must not replace this one
-	if err := f.macFiles.writeFile(stateName, &s, nil); err != nil {
-		return err
-	}
-	f.publishView(&verifiedView{resumeState: s, history: history.New(nil), since: time.Now()})
-	if err := f.truncateCopy(ctx, &loss); err != nil {
-		return err
-	}
-	f.verifier.publishHead()
-	return nil
-}
-
-func (f *Follower) truncateCopy(ctx context.Context, loss *Loss) error {
-	old := f.verifier.store
-	f.verifier.store = nil
-	if err := errors.Join(old.files.Sync(), old.close()); err != nil {
-		return err
-	}
-	to, err := setAside(f.opts.Dir, loss.Kept.Seqno)
-	if err != nil {
-		return err
-	}
-	f.opts.Log.Warn("the loss was accepted: the lost transactions are set aside",
-		"first", loss.First.String(), "last", loss.Last.String(), "to", to)
-	files, err := chunk.Continue(f.Ledger(), loss.Kept.Seqno,
-		chunk.Options{FS: rangeFrom(f.opts.FS, loss.Kept.Seqno-1)})
-	if err == nil {
-		err = files.Close()
-	}
-	if err != nil {
-		return err
-	}
-	v, err := f.resumeVerifier(ctx)
-	if err == nil {
-		f.verifier = v
-	}
-	return err
 }

@@ -1,0 +1,106 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"sync"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/reader"
+	"concordat/ledger/receipt"
+)
+
+// Folder is a ledger in folders of this machine, to which a node may still write.
+type Folder struct {
+	Dirs []string // as for chunk.OpenDir
+	// Uncommitted also reads the files that are not committed. A running service may still take
+	// back what is signed there.
+	Uncommitted bool
+
+	mu struct {
+		sync.Mutex
+		window *fileWindow // that was read last
+		listed time.Time
+	}
+}
+
+const (
+	// listInterval is the least time between two looks for new files of a Folder.
+	listInterval = 500 * time.Millisecond
+	// folderResponseBytes is the size of an answer of a Folder.
+	folderResponseBytes = 1 << 20
+)
+
+func (f *Folder) String() string { return strings.Join(f.Dirs, ",") }
+
+func (f *Folder) ledgerDirs() ledgerDirs { return ledgerDirs{f.Dirs, !f.Uncommitted} }
+
+// windowAt returns files from a seqno on. It reads the folders again unless they were known to have
+// it, or did not have it a moment ago.
+func (f *Folder) windowAt(seqno ledger.Seqno) (*fileWindow, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if w := f.mu.window; w != nil && seqno >= w.from &&
+		(seqno <= w.Last() || !w.more && time.Since(f.mu.listed) < listInterval) {
+		return w, nil
+	}
+	w, err := f.ledgerDirs().windowAt(seqno)
+	if err == nil {
+		f.mu.window, f.mu.listed = w, time.Now()
+	}
+	return w, err
+}
+
+// invalidateWindow makes the next call list the files again, because they may have been renamed or
+// mended.
+func (f *Folder) invalidateWindow(err error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.window = nil
+	return err
+}
+
+// Claim implements Source.
+func (f *Folder) Claim(context.Context) (Claim, error) {
+	d, err := f.ledgerDirs().openTail()
+	if err != nil {
+		return Claim{}, err
+	}
+	for seqno := d.Last(); seqno >= max(d.First(), 1); seqno-- {
+		e, err := d.Parse(seqno)
+		if err != nil {
+			return Claim{}, err
+		}
+		if receipt.IsSignature(e.Public.Writes) {
+			return Claim{Commit: e.ID()}, nil
+		}
+	}
+	return Claim{}, nil
+}
+
+// errResponseFull ends a walk early.
+var errResponseFull = errors.New("enough")
+
+// Entries implements Source.
+func (f *Folder) Entries(ctx context.Context, from ledger.Seqno, _ int) (run []byte, err error) {
+	w, err := f.windowAt(from)
+	if err == nil {
+		err = w.checkNoGap(from)
+	}
+	if err != nil {
+		return nil, f.invalidateWindow(err)
+	}
+	err = reader.Folder(w.Dir, from)(ctx, func(it chunk.Item) error {
+		if run = append(run, it.Raw...); len(run) >= folderResponseBytes {
+			return errResponseFull
+		}
+		return nil
+	})
+	if len(run) == 0 && err != nil { // else the next call meets the error again
+		return nil, f.invalidateWindow(err)
+	}
+	return run, nil
+}

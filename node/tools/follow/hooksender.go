@@ -1,0 +1,170 @@
+package follow
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"os"
+	"path/filepath"
+	"time"
+
+	"concordat/ledger"
+)
+
+// Post sends a feed to a webhook until the context or the follower ends. It repeats each request
+// until the answer is 2xx, or 410, for which it returns ErrGone. If the webhook had lines before,
+// the feed continues after them, and not after feed.After.
+func (f *Follower) Post(ctx context.Context, h *Hook, feed Feed) error {
+	defer h.client.CloseIdleConnections()
+	p := &hookSender{Follower: f, hook: h, at: hookState{
+		feedCursor: feedCursor{feed.After, feed.After},
+	}}
+	p.file, p.maxBytes = f.hookFile(h), cmp.Or(h.MaxBytes, math.MaxInt)
+	if h.rawSecret {
+		f.opts.Log.Warn("the secret of webhooks does not begin with whsec_, so its text is the key, while libraries for Standard Webhooks decode theirs: give them whsec_ and the base64 of that text")
+	}
+	if _, err := f.macFiles.readFile(p.file, &p.at); errors.Is(err, errBadMAC) {
+		f.opts.Log.Warn("a webhook gets its feed again", "reason", err.Error())
+	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	// the head counts too, because the file may have been lost
+	p.saved, p.maybeSent = p.at, max(p.at.Limit, f.view.Load().headSeqno())
+	p.report = f.registerConsumer(h.url.Scheme+"://"+h.url.Host, p.at.Read)
+	err := f.streamLines(ctx, p.at.feedCursor, feed.Filter,
+		func(lines []byte, next feedCursor) error { return p.sendLines(ctx, lines, next) })
+	if errors.Is(err, ErrUnknown) && p.at.Read != feed.After {
+		err = fmt.Errorf("%w: remove %s, and give the webhook's last line that the ledger has as --after", err, filepath.Join(f.opts.Dir, stateFolder, p.file))
+	}
+	if !p.unanswered {
+		p.at.Limit = min(p.at.Limit, p.maybeSent) // no file is made only to hold feed.After
+	}
+	return cmp.Or(p.saveState(), err)
+}
+
+// hookFile returns the name of a webhook's file, which does not show its address.
+func (f *Follower) hookFile(h *Hook) string {
+	return fmt.Sprintf("hook-%.16s", f.macFiles.hexMAC("hook", []byte(h.url.String())))
+}
+
+// hookState is the content of a webhook's file.
+type hookState struct {
+	feedCursor
+	// Limit is how far the webhook may have had lines after the cursor. It is on the disk before
+	// they are sent. The copy cannot tell that, because a loss of power may cut it.
+	Limit ledger.Seqno
+}
+
+// hookSender has the state of Post.
+type hookSender struct {
+	*Follower
+	hook      *Hook
+	file      string
+	report    func(ledger.TxID, error)
+	at, saved hookState // noted is the one in the file
+	savedAt   time.Time
+	// maybeSent is how far an earlier process may have sent lines without noting it.
+	maybeSent  ledger.Seqno
+	unanswered bool // a request for the lines that are being sent
+	maxBytes   int  // of a request; it shrinks with each 413
+}
+
+// sendLines delivers lines in as many requests as the webhook needs.
+func (p *hookSender) sendLines(ctx context.Context, lines []byte, next feedCursor) error {
+	// a request may outlast its answer, and the bytes are reused
+	lines = bytes.Clone(lines)
+	for len(lines) > 0 {
+		sent, err := p.deliverBatch(ctx, lines, next)
+		if err != nil {
+			return err
+		}
+		lines = lines[sent:]
+	}
+	p.unanswered = false
+	p.advanceCursor(next)
+	return nil
+}
+
+// deliverBatch retries until the webhook has taken some of the first lines, and returns their size.
+func (p *hookSender) deliverBatch(ctx context.Context, lines []byte, next feedCursor) (int, error) {
+	for backoff := minHookBackoff; ; {
+		batch, after := firstBatch(lines, p.maxBytes, next)
+		err := p.postOnce(ctx, batch, after)
+		if err == nil {
+			p.advanceCursor(after)
+			return len(batch), nil
+		}
+		rejected := new(statusError)
+		errors.As(err, &rejected)
+		if rejected.status == http.StatusRequestEntityTooLarge && bytes.Count(batch, newline) > 1 {
+			p.maxBytes = len(batch) / 2
+			continue
+		}
+		if rejected.status == http.StatusGone {
+			p.report(p.at.Read, ErrGone)
+			return 0, ErrGone
+		}
+		if ctx.Err() == nil {
+			p.report(p.at.Read, err)
+		}
+		if !pause(ctx, max(backoff, rejected.retryAfter)) {
+			return 0, ctx.Err()
+		}
+		backoff = min(2*backoff, maxHookBackoff)
+	}
+}
+
+var newline = []byte("\n")
+
+// firstBatch returns the first lines that fit into limit bytes, at least one, and the cursor after
+// them. next is the cursor after all lines.
+func firstBatch(lines []byte, limit int, next feedCursor) ([]byte, feedCursor) {
+	end := max(bytes.LastIndex(lines[:min(limit, len(lines))], newline),
+		bytes.Index(lines, newline))
+	if end == len(lines)-1 {
+		return lines, next
+	}
+	text, _ := parseLineID(lines[bytes.LastIndex(lines[:end], newline)+1:])
+	id, _ := ledger.ParseTxID(string(text)) // this follower wrote the line
+	return lines[:end+1], feedCursor{id, id}
+}
+
+// advanceCursor records that the webhook has everything up to a cursor.
+func (p *hookSender) advanceCursor(next feedCursor) {
+	p.at.feedCursor = next
+	var err error
+	if time.Since(p.savedAt) >= cursorSaveInterval {
+		err = p.saveState() // without it more lines are repeated after a restart
+	}
+	p.report(p.at.Read, err)
+}
+
+// postOnce sends one request, after the file says that the webhook may have had it.
+func (p *hookSender) postOnce(ctx context.Context, lines []byte, next feedCursor) error {
+	if to := max(p.at.Read.Seqno, next.Read.Seqno); to >= p.saved.Limit { // a loss leads back
+		p.at.Limit = max(to+sendAhead, p.maybeSent)
+		if err := p.saveState(); err != nil {
+			return err
+		}
+	}
+	err := p.hook.postLines(ctx, lines, next.Sent, p.unanswered || p.at.Read.Seqno < p.maybeSent)
+	p.unanswered = p.unanswered || err != nil
+	return err
+}
+
+// saveState seals the place.
+func (p *hookSender) saveState() error {
+	if p.at == p.saved {
+		return nil
+	}
+	p.savedAt = time.Now()
+	err := p.macFiles.writeFile(p.file, p.at, nil)
+	if err == nil {
+		p.saved = p.at
+	}
+	return err
+}

@@ -1,0 +1,86 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"concordat/ledger/base/textfile"
+	"concordat/ledger/witness"
+	"concordat/node/tools/backup"
+)
+
+// ReadChecked reads a root, a loss or a proof from a file that anybody may have written.
+func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error) {
+	text, err := readUpTo(path, witness.MaxFile)
+	if err != nil {
+		return nil, err
+	}
+	v, err := parse(textfile.Loose(text))
+	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
+		_, cause := textfile.JSON(text)
+		err = fmt.Errorf("%w: %w", witness.ErrInvalid, cmp.Or(cause, err))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return v, nil
+}
+
+// readUpTo reads one byte more of a file than its parser takes. It does not wait for a pipe.
+func readUpTo(path string, limit int64) ([]byte, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, cmp.Or(err, fmt.Errorf("%s is not a file", path))
+	}
+	return io.ReadAll(io.LimitReader(f, limit+1))
+}
+
+// replaceFile writes a file durably. A reader finds the old or the new content, whole.
+func replaceFile(dir, name string, content []byte) error {
+	return backup.Dir(dir).Replace(context.Background(), name, content)
+}
+
+// maxFolderFiles bounds the names that are read of one folder, and the files found in all.
+const maxFolderFiles = 1024
+
+// listJSONFiles returns the JSON files in a folder, and in its folders down to a depth. With an
+// error it returns those that it found.
+func listJSONFiles(dir string, depth int) (files []string, err error) {
+	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	entries, err := f.ReadDir(maxFolderFiles + 1)
+	if errors.Is(err, io.EOF) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		switch path := filepath.Join(dir, e.Name()); {
+		case strings.HasPrefix(e.Name(), ".") || len(files) > maxFolderFiles:
+		case e.IsDir() && depth > 0:
+			below, errBelow := listJSONFiles(path, depth-1)
+			files, err = append(files, below...), cmp.Or(err, errBelow)
+		case e.Type().IsRegular() && strings.HasSuffix(path, ".json"):
+			files = append(files, path)
+		}
+	}
+	if max(len(entries), len(files)) > maxFolderFiles {
+		err = fmt.Errorf("%s has more than %d files: not all are read", dir, maxFolderFiles)
+	}
+	slices.Sort(files)
+	return files, err
+}

@@ -1,0 +1,239 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sort"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/kv"
+	"concordat/node/client"
+	"concordat/node/metrics"
+	"concordat/node/tools/follow/alert"
+)
+
+// statusReporter raises alerts, and writes the status.
+type statusReporter struct {
+	*Watcher
+	board     alert.Board
+	writtenAt time.Time
+	content   string // of the file, without its time
+	writeErr  error  // the last write
+}
+
+// restoreAlerts takes the alerts of an earlier run. Without them the follower starts with none.
+func (r *statusReporter) restoreAlerts() {
+	if old, err := r.memory.Status(); err == nil {
+		r.board = old.Board
+		r.board.Pause(time.Since(old.At))
+	}
+	r.board.Patience = r.opts.Patience
+	r.status.Store(&Status{At: time.Now(), Board: r.board})
+}
+
+func (r *statusReporter) updateStatus(ctx context.Context) {
+	p, c := r.follower.Progress(), r.lastExchange.Load()
+	s := &Status{
+		Verified: formatTxID(p.Head), verified: p.Head.Seqno, Peers: c.peers,
+		Lag: max(p.Target.Seqno, p.Withheld, c.ahead) - p.Head.Seqno,
+	}
+	if root := r.root.Load(); root != nil {
+		s.Remembered, s.remembered = root.ID.String(), root.ID.Seqno
+	}
+	for _, source := range p.Sources {
+		s.Sources = append(s.Sources, SourceStatus{
+			source.Name, formatTxID(source.Commit), cmp.Or(source.Fault, &Fault{}).Text,
+		})
+	}
+	if p.Discrepancies > 0 {
+		s.Discrepancies = &Discrepancies{p.Discrepancies, p.LastDiscrepancy.String()}
+	}
+	observed := r.observeTables(&p, s)
+	observed.Verified, observed.Committed = s.verified, max(s.verified+s.Lag, s.remembered)
+	observed.Found = slices.Concat(observed.Found, *r.rootAlerts.Load(), c.alerts,
+		progressAlerts(&p),
+		r.memory.discrepancyAlerts(s.Discrepancies))
+	if r.writeErr != nil {
+		observed.Found = append(observed.Found, alert.New(alert.Trouble, "status", "%v",
+			r.writeErr))
+	}
+	if observed.Led = r.hasPrimary(ctx); errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	s.At = time.Now()
+	r.logAlerts(r.board.See(observed, alert.Now{Wall: s.At, Run: metrics.Now()}))
+	s.Board = r.board
+	r.status.Store(s)
+	r.writeErr = r.writeStatus(s)
+}
+
+func formatTxID(id ledger.TxID) string {
+	if id.IsZero() {
+		return ""
+	}
+	return id.String()
+}
+
+// observeTables reads the tables.
+func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.Sight) {
+	var evidence []alert.Evidence
+	v := r.follower.view.Load()
+	recent, err := r.newlyTrustedNodes(v, p.Head.Seqno)
+	for i, e := range slices.Concat(recent, p.Evidence) {
+		evidence = append(evidence, alert.Evidence{
+			Node: e.Node, Measurement: e.Measurement, HostData: e.HostData, Flaw: describeFlaw(&e),
+			Format: tables.QuoteFormat(e.Format), Recent: i < len(recent),
+		})
+	}
+	r.follower.State(func(tx *kv.Tx) {
+		observed = alert.Look(tx, r.memberID(), evidence)
+		row, _, _ := tables.MemberRoots.Get(tx, r.memberID()) // the audit reports a bad row
+		s.Recorded = row.Seqno
+	})
+	if err != nil { // the next look reads the same transactions again
+		observed.Nodes = alert.Nodes{}
+	}
+	// else the copy was opened anew meanwhile
+	if err != nil && r.follower.view.Load().store == v.store {
+		observed.Found = append(observed.Found, alert.New(alert.Trouble, "nodes", "%v", err))
+	}
+	return observed
+}
+
+// newlyTrustedNodes returns the nodes that became trusted since the last look, up to a signature.
+// Some may be gone again, with the secrets that they got. It reads only the runs that have notes.
+func (r *statusReporter) newlyTrustedNodes(v *verifiedView,
+	head ledger.Seqno) (nodes []Evidence, err error) {
+	for from := r.board.KnownAt + 1; r.board.Known != nil && from < min(head, v.headSeqno()); {
+		before, _, err := v.store.findRecords(from, v.Runs)
+		var next runRecord
+		i := sort.Search(int(v.Runs), func(i int) bool {
+			at, errAt := v.store.readRecord(int64(i))
+			if err = cmp.Or(err, errAt); at.notesEnd > before.notesEnd {
+				next = at
+			}
+			return at.notesEnd > before.notesEnd
+		})
+		if err != nil || i == int(v.Runs) || next.end <= from || next.end > head {
+			return nodes, err
+		}
+		list, err := r.follower.readTransactions(v, next.end-1, nil)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range list {
+			if t.Note != nil && t.ID.Seqno >= from {
+				nodes = append(nodes, t.Note.Nodes...)
+			}
+		}
+		from = next.end
+	}
+	return nodes, nil
+}
+
+func describeFlaw(e *Evidence) string {
+	switch {
+	case e.Fault != "":
+		return "its evidence does not verify"
+	case e.Debug:
+		return "its enclave can be debugged"
+	case e.TCBStatus != "" && e.TCBStatus != "UpToDate":
+		return "its platform is " + e.TCBStatus
+	}
+	return ""
+}
+
+// progressAlerts returns alerts about the follower's own progress. One node that does not answer is
+// none, because the others are enough.
+func progressAlerts(p *Progress) (list []alert.Alert) {
+	add := func(kind alert.Kind, subject, text string) {
+		if text != "" {
+			list = append(list, alert.New(kind, subject, "%s: %s", subject, text))
+		}
+	}
+	add(alert.Trouble, "the follower cannot go on", p.Trouble)
+	for _, e := range p.Evidence {
+		add(alert.Trouble, fmt.Sprintf("the evidence of node %.8s", e.Node), e.Fault)
+	}
+	for _, s := range p.Sources {
+		switch {
+		case s.Fault == nil || s.Fault.isTransient():
+		case s.Fault.Kind == Drops:
+			add(alert.TurnedBack, s.Name, s.Fault.Text)
+		default:
+			add(alert.Trouble, s.Name, s.Fault.Text)
+		}
+	}
+	for _, c := range p.Consumers {
+		add(alert.Trouble, c.Name, c.Trouble)
+	}
+	return list
+}
+
+// hasPrimary reports whether a node of the service is open and knows a primary. Folders cannot
+// tell.
+func (r *statusReporter) hasPrimary(ctx context.Context) bool {
+	service := r.follower.opts.ServiceCert
+	if head := r.follower.Head(); head != nil {
+		service = head.Service
+	}
+	if _, some := r.nodeClients(keyID(service)); !some {
+		return true
+	}
+	return r.callAnyNode(ctx, keyID(service), func(ctx context.Context, c *client.Client) error {
+		var network struct {
+			Primary string               `json:"primary_id"`
+			Status  tables.ServiceStatus `json:"service_status"`
+		}
+		err := c.GetJSON(ctx, "/node/network", &network)
+		if err == nil && (network.Primary == "" || network.Status != tables.ServiceOpen) {
+			err = client.ErrNoLeader
+		}
+		return err
+	}) == nil
+}
+
+func (r *statusReporter) logAlerts(raised, ended []alert.Alert) {
+	for _, a := range raised {
+		level := slog.LevelWarn
+		if a.Kind.Grave() {
+			level = slog.LevelError
+		}
+		r.follower.opts.Log.Log(context.Background(), level, "alert", "kind", a.Kind, "text",
+			a.Text)
+	}
+	for _, a := range ended {
+		r.follower.opts.Log.Info("alert ended", "kind", a.Kind, "text", escape.Line(a.Text))
+	}
+}
+
+// writeStatus replaces the file if more than its times has changed, or if it would soon be stale.
+func (r *statusReporter) writeStatus(s *Status) error {
+	content := fmt.Sprint(s.Verified, s.Remembered, s.Recorded, s.Lag, s.Sources)
+	for _, a := range s.Alerts {
+		content += a.Text
+	}
+	for _, p := range s.Peers {
+		content += p.Root + p.Text
+	}
+	if content == r.content && time.Since(r.writtenAt) < StatusAge/6 &&
+		!s.Stale(r.writtenAt.Round(0), StatusAge/6) {
+		return nil
+	}
+	text, err := json.Marshal(s)
+	if err == nil {
+		err = replaceFile(r.memory.dir, memoryStatus, append(text, '\n'))
+	}
+	if err == nil {
+		r.content, r.writtenAt = content, s.At
+	}
+	return err
+}

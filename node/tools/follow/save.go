@@ -1,0 +1,89 @@
+package follow
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"concordat/ledger/chunk"
+)
+
+// saveIfDue seals the state now and then. It does not wait for the disk, unless that is full or the
+// last save has not ended.
+func (v *verifier) saveIfDue() error {
+	due := v.unsavedBytes >= saveBytes || time.Since(v.savedAt) >= saveInterval
+	if due || len(v.saving) > 0 {
+		err := v.awaitSave()
+		for chunk.NoRoom(err) && !v.inconsistent && v.waitForFreeSpace(err) {
+			err = v.saveState()
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if v.setBlocked(""); due {
+		v.beginSave()
+	}
+	return nil
+}
+
+// saveState seals the state, and waits for that.
+func (v *verifier) saveState() error {
+	if err := v.awaitSave(); v.inconsistent {
+		return err
+	}
+	v.beginSave()
+	return v.awaitSave()
+}
+
+// saveIfOnRoute seals the state if a turn ended on a scout's way, so that the head can be
+// remembered. A full disk is waited for at the next step.
+func (v *verifier) saveIfOnRoute() error {
+	if v.Goal == nil {
+		return nil
+	}
+	if err := v.saveState(); !chunk.NoRoom(err) || v.inconsistent {
+		return err
+	}
+	return nil
+}
+
+// errUnsynced: the content of the disk is unknown, and a second attempt would prove nothing.
+var errUnsynced = errors.New("the copy cannot be made durable")
+
+// beginSave lets a goroutine seal the state, after everything that it speaks of is on the disk.
+func (v *verifier) beginSave() {
+	if v.unsavedBytes == 0 {
+		return
+	}
+	s, store, done := v.resumeState, v.store, make(chan error, 1)
+	v.saving, v.unsavedBytes, v.savedAt = done, 0, time.Now()
+	past, err := v.history.Save()
+	if err != nil {
+		done <- err
+		return
+	}
+	go func() {
+		if err := errors.Join(store.files.Sync(), store.sync()); err != nil {
+			done <- fmt.Errorf("%w: %w", errUnsynced, err)
+			return
+		}
+		err := v.macFiles.writeFile(stateName, &s, past)
+		if err == nil {
+			v.savedHead.Store(s.Signed)
+		}
+		done <- err
+	}()
+}
+
+// awaitSave waits for the save that has begun, if there is one.
+func (v *verifier) awaitSave() error {
+	if v.saving == nil {
+		return nil
+	}
+	err := <-v.saving
+	if v.saving = nil; err != nil {
+		v.unsavedBytes, v.inconsistent = saveBytes, v.inconsistent || errors.Is(err, errUnsynced)
+	}
+	return err
+}

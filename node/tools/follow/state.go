@@ -1,0 +1,88 @@
+package follow
+
+import (
+	"slices"
+
+	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/keys"
+)
+
+// resumeState is what the follower must know to continue after its head. Views share its slices, so
+// they are replaced and never changed.
+type resumeState struct {
+	// Epoch is in the seal of each line of the index. It is new whenever the index begins anew.
+	Epoch  string
+	Signed *Signature   // the head
+	Point  *audit.Point // at the head
+	// Services are those that the follower came to trust, oldest first. It trusts only the last.
+	Services []serviceIdentity
+	// Runs and Notes are the sizes of the index: its records, and the bytes of its notes.
+	Runs, Notes   int64
+	Evidence      []Evidence // of the trusted nodes
+	Discrepancies int
+	// LastDiscrepancy is the newest transaction with one. Revision is the replayRevision that
+	// counted them.
+	LastDiscrepancy ledger.TxID
+	Revision        int
+	Losses          []Loss
+	// Goal is set while the follower is on a way that a scout proved. No trusted service may have
+	// signed the head then, so the next scout could not prove the way again.
+	Goal *routeGoal `json:",omitempty"`
+}
+
+// routeGoal is a signature whose service is to be followed. Its root covers the way to it.
+type routeGoal struct {
+	ID   ledger.TxID
+	Root ledger.Digest
+}
+
+// serviceIdentity is one identity of the service. Each recovery makes a new one.
+type serviceIdentity struct {
+	KeyID string
+	Cert  []byte
+	Began ledger.Seqno
+}
+
+// headSeqno returns the seqno of the head, 0 without one.
+func (s *resumeState) headSeqno() ledger.Seqno {
+	if s.Signed == nil {
+		return 0
+	}
+	return s.Signed.ID.Seqno
+}
+
+// trustedCert returns the certificate of the service that is followed now, nil at the beginning.
+func (s *resumeState) trustedCert() []byte {
+	if len(s.Services) == 0 {
+		return nil
+	}
+	return s.Services[len(s.Services)-1].Cert
+}
+
+// knowsService reports whether the follower trusts a service, or did so before a recovery.
+func (s *resumeState) knowsService(cert []byte) bool {
+	id := keyID(cert)
+	return slices.ContainsFunc(s.Services, func(s serviceIdentity) bool { return s.KeyID == id })
+}
+
+// keyID returns the id of the key in a PEM certificate, "" if there is none.
+func keyID(pem []byte) string {
+	cert, err := keys.ParseCertPEM(pem)
+	if err != nil {
+		return ""
+	}
+	return keys.CertKeyID(cert)
+}
+
+// signersSince returns the key ids of the services that signed from a seqno on.
+func (s *resumeState) signersSince(from ledger.Seqno) []string {
+	ids := []string{keyID(s.Signed.Service)}
+	for i, service := range s.Services {
+		if i+1 == len(s.Services) || s.Services[i+1].Began > from {
+			ids = append(ids, service.KeyID)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
+}
