@@ -24,7 +24,7 @@ type entryBuffer struct {
 	size       int
 }
 
-// nextSeqno returns the seqno to ask for.
+// nextSeqno returns the seqno to request.
 func (in *entryBuffer) nextSeqno() ledger.Seqno {
 	if in.head == nil {
 		return 1 + uint64(len(in.entries))
@@ -32,7 +32,7 @@ func (in *entryBuffer) nextSeqno() ledger.Seqno {
 	return in.head.ID.Seqno + uint64(len(in.entries))
 }
 
-// appendEntries takes entries that lie back to back.
+// appendEntries parses and buffers entries that lie back to back.
 func (in *entryBuffer) appendEntries(run []byte) error {
 	for len(run) > 0 {
 		var e ledger.Entry
@@ -61,9 +61,10 @@ func (in *entryBuffer) appendEntries(run []byte) error {
 	return nil
 }
 
-// nextBatch returns entries up to a signature, nil if there are none yet. If `to` is not 0, that is
-// the first signature from this seqno on. Otherwise it is the last one, but the last one before a
-// change of the service or a loss comes first: what is trusted must not wait for what is not.
+// nextBatch returns a batch: the entries up to a signature, nil if there are none yet. If `to` is
+// not 0, that is the first signature from this seqno on. Otherwise it is the last one, but the last
+// one before a change of the service or a loss comes first: what is trusted must not wait for what
+// is not.
 func (in *entryBuffer) nextBatch(to ledger.Seqno) []ledger.Entry {
 	for i, at := range in.signatures {
 		newest := i == len(in.signatures)-1
@@ -84,7 +85,7 @@ func changesService(e ledger.Entry) bool {
 	return ok
 }
 
-// discardBefore drops the entries of a step, apart from its signature.
+// discardBefore drops the entries of a batch, apart from its signature.
 func (in *entryBuffer) discardBefore(head *Signature) {
 	n := int(head.ID.Seqno - in.entries[0].Seqno)
 	for i := range n {
@@ -97,7 +98,7 @@ func (in *entryBuffer) discardBefore(head *Signature) {
 	}
 }
 
-// parseSignature returns what an entry says as a signature, or nil. It verifies nothing.
+// parseSignature returns the signature in an entry, or nil. It verifies nothing.
 func parseSignature(e *ledger.Entry) *Signature {
 	_, root, err := receipt.SignedRoot(e.Public.Writes)
 	if err != nil {

@@ -27,7 +27,7 @@ func checkpointAt(at *audit.Point) witness.Checkpoint {
 	}
 }
 
-// addCheckpoints notes how far services have come. The Watcher makes that durable.
+// addCheckpoints records how far services have come. The Watcher makes that durable.
 func (f *Follower) addCheckpoints(list ...witness.Checkpoint) {
 	list = slices.DeleteFunc(slices.Clone(list),
 		func(c witness.Checkpoint) bool { return !c.Valid() })
@@ -65,7 +65,7 @@ func (f *Follower) checkpointClaim(ctx context.Context, v *verifiedView, s *trac
 		!behind {
 		return
 	}
-	// else at the next look
+	// else at the next probe
 	if edge, err := f.sourceEdges(ctx, s).At(claim.Commit.Seqno); err == nil {
 		s.checkpointed = claim.Commit
 		f.addCheckpoints(witness.Checkpoint{
@@ -75,7 +75,7 @@ func (f *Follower) checkpointClaim(ctx context.Context, v *verifiedView, s *trac
 }
 
 // sourceEdges returns what a source says about its Merkle tree. A node that serves no entries still
-// tells its edges.
+// serves its edges.
 func (f *Follower) sourceEdges(ctx context.Context, s *trackedSource) merkle.Edges {
 	inEntries := witness.EdgesOf(func(from ledger.Seqno, use func(*ledger.Entry) error) error {
 		run, err := s.Entries(ctx, from, f.opts.MaxUnsigned)

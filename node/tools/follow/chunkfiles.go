@@ -80,7 +80,7 @@ type rangeFS struct {
 	from, to ledger.Seqno
 }
 
-// rangeFrom returns the stretch from a seqno to the end.
+// rangeFrom returns the rangeFS from a seqno to the end.
 func rangeFrom(fs chunk.FS, from ledger.Seqno) rangeFS { return rangeFS{fs, from, math.MaxUint64} }
 
 func (s rangeFS) hidesFile(n chunk.Name) bool {
@@ -226,7 +226,7 @@ func (c *fileCatalog) findFile(seqno ledger.Seqno) (chunk.Name, error) {
 // namesPerPass is the number of names that one listing of a folder sorts, where all are needed.
 const namesPerPass = 1 << 16
 
-// contiguousEnd returns how far the files that a stretch hides reach from the first entry on.
+// contiguousEnd returns how far the files that a rangeFS hides reach from the first entry on.
 func contiguousEnd(dir string, s rangeFS) (has ledger.Seqno, err error) {
 	for {
 		before := has

@@ -108,7 +108,7 @@ func (s *ledgerCopy) rewriteFile(name string) error {
 	return errors.Join(err, file.Sync(), file.Close())
 }
 
-// findLastSeqno returns the last seqno of the files, and an error if one before a stretch is
+// findLastSeqno returns the last seqno of the files, and an error if one before the range of fs is
 // missing.
 func (s *ledgerCopy) findLastSeqno(fs rangeFS) (ledger.Seqno, error) {
 	has, err := contiguousEnd(s.dir, fs)

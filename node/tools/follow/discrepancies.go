@@ -20,8 +20,8 @@ const replayRevision = 1
 
 // resetIfOtherRevision makes the follower audit its copy again if another revision counted its
 // discrepancies. It reports whether it did. The audit must end at the same head, so it waits for a
-// later start while the follower is on a scout's way, or was given the certificate of an unknown
-// service.
+// later start while the follower is on the route of a lookahead, or was given the certificate of an
+// unknown service.
 func (v *verifier) resetIfOtherRevision() (bool, error) {
 	if v.Discrepancies == 0 {
 		v.Revision = replayRevision

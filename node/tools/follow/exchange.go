@@ -31,14 +31,14 @@ type exchangeResult struct {
 	ahead  ledger.Seqno // the furthest root of this service
 }
 
-// rootExchange gives the memory to other followers, and compares theirs.
+// rootExchange publishes the memory's root to other followers, and compares theirs.
 type rootExchange struct {
 	*Watcher
 	published map[string]*witness.Root // by folder
-	files     map[string]*peerFile     // of the last step, by place
+	files     map[string]*peerFile     // of the last exchange, by path or URL
 }
 
-// peerFile is the content of a file of somebody else: a root, a proof, or an error.
+// peerFile is the content of another follower's file: a root, a proof, or an error.
 type peerFile struct {
 	sum        ledger.Digest
 	root       *witness.Root
@@ -90,7 +90,8 @@ func (c *exchangeResult) addError(location string, err error) {
 	}
 }
 
-// collectFiles gives the own root, and reads those of all places and the proofs that were kept.
+// collectFiles publishes the own root, and reads those of all folders and URLs, and the stored
+// proofs.
 func (x *rootExchange) collectFiles(ctx context.Context, own *witness.Root,
 	c *exchangeResult) map[string]*peerFile {
 	files := map[string]*peerFile{}
@@ -112,7 +113,7 @@ func (x *rootExchange) collectFiles(ctx context.Context, own *witness.Root,
 	return files
 }
 
-// maxFolderBytes bounds what is read of one folder in each step, and so what stays in memory.
+// maxFolderBytes bounds what is read of one folder in each exchange, and so what stays in memory.
 const maxFolderBytes = 8 << 20
 
 // readFolder adds the files of others in a folder.
@@ -217,7 +218,7 @@ func (x *rootExchange) buildTrust(own *witness.Root, files map[string]*peerFile)
 	return t
 }
 
-// trustForProof returns the trust with which the follower found a proof that it kept. Members and
+// trustForProof returns the trust with which the follower found a proof that it stored. Members and
 // services change, above all after a fork, and the proof holds all the same.
 func trustForProof(now *witness.Trust, p *witness.Proof) *witness.Trust {
 	t := *now
@@ -268,7 +269,7 @@ func (x *rootExchange) isInCopy(r *peerFile, own *witness.Root) bool {
 	return r.foundUnder == own.Service
 }
 
-// recordPeer adds a peer to the comparison, and keeps the proof of a fork.
+// recordPeer adds a peer to the result, and stores the proof of a fork.
 func (x *rootExchange) recordPeer(c *exchangeResult, p *Peer, own *witness.Root, t *witness.Trust,
 	from string) {
 	c.ahead = max(c.ahead, p.seqno)

@@ -20,8 +20,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// The turns of a node that stalls grow long while the service is idle. They end all the same once
-// another node has more.
+// The stall timeout grows while the service is idle. The read of a stalling node ends all the same
+// once another node has more.
 func TestAStallingNodeAfterAQuietHour(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	synctest.Test(t, func(t *testing.T) {
@@ -36,7 +36,7 @@ func TestAStallingNodeAfterAQuietHour(t *testing.T) {
 	})
 }
 
-// Another node keeps the turn. The fault of a liar ends when it sends the true entries, not before.
+// Only another node is read. The fault of a forgery clears with the true entries, not before.
 func TestAForgeryFaultClearsWithTheTrueEntries(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	honest, joined := r.node("honest"), r.node("joined")
@@ -69,7 +69,7 @@ func TestAForgeryFaultClearsWithTheTrueEntries(t *testing.T) {
 			f := openFollower(t, r.options(t, node, honest))
 			fixture.Fails(t, f.CatchUp(t.Context()), ErrRefused)
 			now.Store(then)
-			// a lesser fault does not take the place of the lie
+			// a transient fault does not replace the forgery
 			f.sources[0].recordFault(f, stallFault(1))
 			for range 2 * maxMisses {
 				time.Sleep(compareInterval)
@@ -152,7 +152,7 @@ func TestALaterRecoveryBringsALossBack(t *testing.T) {
 }
 
 // A follower that stops within a recovery cannot check the members' votes again. It stops there if
-// the recovery is too long for one step.
+// the recovery is too long for one batch.
 func TestANodeFailsWithinAProvenRecovery(t *testing.T) {
 	r := loadRecording(t, "recover_twice_log")
 	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
@@ -200,7 +200,7 @@ func entryWithWrite(table, key, value string) *ledger.Entry {
 	return e
 }
 
-// A scout counts all that stays in memory, and not the rows that replace each other.
+// A lookahead counts all that stays in memory, and not the rows that replace each other.
 func TestLookaheadCountsRetainedRows(t *testing.T) {
 	const rows, internal = 100, tables.FrameworkPublicPrefix + "internal.x"
 	value := strings.Repeat("v", 1000)

@@ -48,7 +48,7 @@ type Feed struct {
 	After ledger.TxID // zero means from the first transaction on
 }
 
-// feedCursor is the place of a consumer. The filter held back the transactions after Sent up to
+// feedCursor is the position of a consumer. The filter dropped the transactions after Sent up to
 // Read.
 type feedCursor struct{ Read, Sent ledger.TxID }
 

@@ -1,4 +1,4 @@
-// file.go writes the feed to a file that operators may rotate.
+// feedfile.go writes the feed to a file that operators may rotate.
 
 package follow
 
@@ -162,7 +162,7 @@ func (w *feedFile) writeAtEnd(lines []byte) error {
 	if _, err := w.file.WriteAt(lines, w.size); err != nil || w.size == 0 {
 		return err
 	}
-	// A truncation since the look at the size has left a hole before the lines, or an empty file.
+	// A truncation since the size was checked has left a hole before the lines, or an empty file.
 	// The lines are written again then; the rotated copy was made earlier, and rarely has them.
 	var first [1]byte
 	if n, err := w.file.ReadAt(first[:], 0); n == 0 && !errors.Is(err, io.EOF) || first[0] != 0 {

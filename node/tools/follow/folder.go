@@ -28,9 +28,9 @@ type Folder struct {
 }
 
 const (
-	// listInterval is the least time between two looks for new files of a Folder.
+	// listInterval is the least time between two listings of the files of a Folder.
 	listInterval = 500 * time.Millisecond
-	// folderResponseBytes is the size of an answer of a Folder.
+	// folderResponseBytes is the size of a response of a Folder.
 	folderResponseBytes = 1 << 20
 )
 
@@ -55,7 +55,7 @@ func (f *Folder) windowAt(seqno ledger.Seqno) (*fileWindow, error) {
 }
 
 // invalidateWindow makes the next call list the files again, because they may have been renamed or
-// mended.
+// repaired.
 func (f *Folder) invalidateWindow(err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()

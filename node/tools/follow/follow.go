@@ -1,19 +1,20 @@
 // Package follow keeps a verified copy of a ledger while the service writes it, and tells others
-// what happened. It trusts only the certificate of the service and what it sealed itself.
+// what happened. It trusts only the certificate of the service and its own files, which it
+// authenticates with a MAC (messages call that a seal).
 //
 // One goroutine, that of Run, reads entries from one source at a time, audits them (ledger/audit),
 // checks what members did (governance/history) and appends them to the copy. It then publishes a
 // view. Everything else reads views and the copy at its own pace, so no consumer holds up another
 // one or the follower. Syncs run in the background, so that consumers do not wait for them. One
-// more goroutine for each source compares it with the copy.
+// more goroutine for each source probes it and compares it with the copy.
 //
 // The folder:
 //
 //	ledger/            the files of the ledger, as on a node
 //	service_cert.pem   of the service that signed last
-//	follow/            sealed: the state to resume from, the index, where webhooks are
+//	follow/            with a MAC: the state to resume from, the index, the cursors of consumers
 //	memory/            the Watcher's: the newest root, checkpoints, losses, proofs of forks, the status
-//	aside/             ledger files that had to make room; the follower never removes them
+//	aside/             ledger files that were taken out of the copy; the follower never removes them
 package follow
 
 import (
@@ -63,7 +64,7 @@ type Options struct {
 	ServiceCert []byte
 	// NodeSignatures accepts signatures of nodes alone, as audit.Options does.
 	NodeSignatures bool
-	// SealKey seals the follower's own files. With another key it audits the copy again.
+	// SealKey authenticates the follower's own files. With another key it audits the copy again.
 	SealKey []byte
 	// RecoveryKeys open private tables, if they meet the threshold.
 	RecoveryKeys []*keys.EncryptionKey
@@ -103,9 +104,9 @@ type Follower struct {
 	sources   []*trackedSource
 	verifier  *verifier                    // owned by the goroutine of Run
 	view      atomic.Pointer[verifiedView] // written by that goroutine
-	writing   atomic.Bool                  // that goroutine is keeping a step, and asks no source
-	savedHead atomic.Pointer[Signature]    // the head of the sealed state
-	retrying  atomic.Int32                 // goroutines that wait for room on the disk
+	writing   atomic.Bool                  // that goroutine is storing a batch, and reads no source
+	savedHead atomic.Pointer[Signature]    // the head of the saved state
+	retrying  atomic.Int32                 // goroutines that wait in waitToRetry
 
 	mu struct {
 		sync.Mutex
@@ -135,8 +136,8 @@ func (f *Follower) publishView(v *verifiedView) {
 	}
 }
 
-// Open locks a folder, which may be missing, and audits what was written there after the last
-// sealed state.
+// Open locks a folder, which may be missing, and audits what was written there after the last saved
+// state.
 func Open(ctx context.Context, o Options) (*Follower, error) {
 	if _, err := keys.ParseCertPEM(o.ServiceCert); err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w", err)
@@ -189,7 +190,7 @@ func lockFolder(dir string) (*os.File, error) {
 	return file, nil
 }
 
-// Close seals the state and gives up the folder. Readers must have ended.
+// Close saves the state and unlocks the folder. Readers must have ended.
 func (f *Follower) Close() error {
 	return errors.Join(f.verifier.saveState(), f.verifier.store.close(), f.lock.Close())
 }
@@ -202,7 +203,7 @@ func (f *Follower) Ledger() string { return filepath.Join(f.opts.Dir, ledgerFold
 func (f *Follower) Head() *Signature { return f.view.Load().Signed }
 
 // durableHead returns the head if the next start will keep it without a source, else nil. The files
-// alone do not prove a scout's way, so there only a sealed head lasts.
+// alone do not prove the route of a lookahead, so there only a saved head is durable.
 func (f *Follower) durableHead() *Signature {
 	if v := f.view.Load(); v.Goal == nil || v.Signed == f.savedHead.Load() {
 		return v.Signed

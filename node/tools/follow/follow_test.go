@@ -210,7 +210,7 @@ func TestAForgingNodeAndAnHonestNode(t *testing.T) {
 	}
 }
 
-// No root covers the newest signature yet. The follower takes it, and mends it later.
+// No root covers the newest signature yet. The follower takes it, and replaces it later.
 func TestAForgeryInTheNewestSignature(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	want := r.wholeFeed(t)
@@ -229,7 +229,7 @@ func TestAForgeryInTheNewestSignature(t *testing.T) {
 	}
 }
 
-// faultyNode returns a node that keeps entries from a follower.
+// faultyNode returns a node that withholds entries from a follower.
 func faultyNode(t *testing.T, r *recording, how string) *mockNode {
 	m := r.node(how)
 	answer := func(run []byte, err error) {
@@ -305,7 +305,7 @@ func TestFaultyNodes(t *testing.T) {
 	}
 }
 
-// The follower reads a bounded part of an answer that never ends.
+// The follower reads a bounded part of a response that never ends.
 func TestAnEndlessResponse(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
@@ -375,7 +375,7 @@ func TestAFullDiskAndAWrongClock(t *testing.T) {
 	})
 }
 
-// A follower in trouble blames no node, so trouble that stayed would keep it at one that stalls.
+// A blocked follower blames no node, so a block that stayed would keep it at one that stalls.
 func TestAFullDiskAtTheStart(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	synctest.Test(t, func(t *testing.T) {
@@ -407,7 +407,7 @@ func TestOneFollowerForAFolder(t *testing.T) {
 	fixture.Fails(t, err, "a ledger that no follower wrote")
 }
 
-// Nothing that was changed in the follower's folder reaches a consumer, and the advice mends it.
+// Nothing that was changed in the follower's folder reaches a consumer, and the advice repairs it.
 func TestChangedFilesOfTheFollower(t *testing.T) {
 	r := loadRecording(t, "solo_js")
 	want := r.wholeFeed(t)

@@ -19,9 +19,10 @@ import (
 // ErrTurnedBack: a service does not continue what the organisation has seen.
 var ErrTurnedBack = errors.New("this service does not continue the ledger that your follower verified")
 
-// Guard asks an organisation's memory before its member helps to open a recovered service.
+// Guard checks an organisation's memory before its member helps to open a recovered service.
 type Guard struct {
-	// Memory is a follower's folder or the file of a root. If it is "", the member's Places count.
+	// Memory is a follower's folder or the file of a root. If it is "", the member's Registry
+	// counts.
 	Memory string
 	Places Places
 	// Accept, unless zero, is the first transaction of a loss that the member accepts.
@@ -38,7 +39,7 @@ type Guard struct {
 	Say func(text string)
 }
 
-// Memories returns the memories that the guard asks. A nil guard has none.
+// Memories returns the memories that the guard checks. A nil guard has none.
 func (g *Guard) Memories() (list []*Memory, err error) {
 	if g == nil {
 		return nil, nil
@@ -61,7 +62,7 @@ func (g *Guard) Memories() (list []*Memory, err error) {
 
 // Check returns an error unless the service is no recovery, proves that it continues each memory,
 // or lacks only what the member accepts to lose. It returns where that loss begins, or 0. Each
-// memory then has a checkpoint of the service, which may open while no follower looks.
+// memory then has a checkpoint of the service, which may open while no follower runs.
 func (g *Guard) Check(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
 	status := tables.ServiceStatus(info.Status)
 	if (status == tables.ServiceOpen || status == tables.ServiceOpening) &&
@@ -71,7 +72,7 @@ func (g *Guard) Check(ctx context.Context, info *client.ServiceInfo) (ledger.Seq
 	return g.checkMemories(ctx, info, !g.DryRun)
 }
 
-// checkSameService returns an error unless an answer is about the only service that can get the
+// checkSameService returns an error unless a response is about the only service that can get the
 // member's request. A node that has just joined a recovery shows the old service, and forwards to
 // the new.
 func (g *Guard) checkSameService(info *client.ServiceInfo) error {
@@ -148,7 +149,7 @@ func (g *Guard) fetchSuccessor(ctx context.Context,
 	return successor, keyID(g.ServiceCert), err
 }
 
-// checkMemory holds the service against one memory.
+// checkMemory checks the service against one memory.
 func (g *Guard) checkMemory(ctx context.Context, m *Memory, successor *witness.Heir,
 	service string) (lost ledger.Seqno, err error) {
 	root, errRoot := m.rootWithCheckpoints()
@@ -239,7 +240,7 @@ func describeGap(m *Memory, root *witness.Root, gap *witness.Gap) (first, text s
 	return first, fmt.Sprintf("the transactions from %s to %s are missing", first, root.ID)
 }
 
-// recordLoss signs and keeps a loss, before anything is sent.
+// recordLoss signs and stores a loss, before anything is sent.
 func (g *Guard) recordLoss(ctx context.Context, m *Memory, t witness.Terms) (err error) {
 	if g.DryRun {
 		return nil

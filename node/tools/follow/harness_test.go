@@ -61,7 +61,7 @@ type mockNode struct {
 	*recording
 	name       string
 	signatures atomic.Int64 // signatures
-	// entriesPerResponse is the number of entries in an answer; 0 means all.
+	// entriesPerResponse is the number of entries in a response; 0 means all.
 	entriesPerResponse int
 	// respond, unless nil, replaces Entries.
 	respond func(ctx context.Context, from ledger.Seqno) ([]byte, error)
@@ -123,7 +123,7 @@ func openFollower(t testing.TB, o Options) *Follower {
 	return f
 }
 
-// crash gives up the folder without sealing anything.
+// crash gives up the folder without saving anything.
 func (f *Follower) crash() {
 	_, _, _ = f.verifier.awaitSave(), f.verifier.store.close(), f.lock.Close()
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // Post sends a feed to a webhook until the context or the follower ends. It repeats each request
-// until the answer is 2xx, or 410, for which it returns ErrGone. If the webhook had lines before,
+// until the response is 2xx, or 410, for which it returns ErrGone. If the webhook had lines before,
 // the feed continues after them, and not after feed.After.
 func (f *Follower) Post(ctx context.Context, h *Hook, feed Feed) error {
 	defer h.client.CloseIdleConnections()
@@ -65,9 +65,9 @@ type hookSender struct {
 	hook      *Hook
 	file      string
 	report    func(ledger.TxID, error)
-	at, saved hookState // noted is the one in the file
+	at, saved hookState // saved is the one in the file
 	savedAt   time.Time
-	// maybeSent is how far an earlier process may have sent lines without noting it.
+	// maybeSent is how far an earlier process may have sent lines without saving its cursor.
 	maybeSent  ledger.Seqno
 	unanswered bool // a request for the lines that are being sent
 	maxBytes   int  // of a request; it shrinks with each 413
@@ -75,7 +75,7 @@ type hookSender struct {
 
 // sendLines delivers lines in as many requests as the webhook needs.
 func (p *hookSender) sendLines(ctx context.Context, lines []byte, next feedCursor) error {
-	// a request may outlast its answer, and the bytes are reused
+	// a request may outlast its response, and the bytes are reused
 	lines = bytes.Clone(lines)
 	for len(lines) > 0 {
 		sent, err := p.deliverBatch(ctx, lines, next)
@@ -156,7 +156,7 @@ func (p *hookSender) postOnce(ctx context.Context, lines []byte, next feedCursor
 	return err
 }
 
-// saveState seals the place.
+// saveState writes the webhook's file, if its content has changed.
 func (p *hookSender) saveState() error {
 	if p.at == p.saved {
 		return nil

@@ -16,9 +16,9 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// runIndex seals the copy in runs. A run is what the follower verified in one step: the entries
-// from one signature to the last one before a later signature. So a reader checks one HMAC for a
-// run, and no signature again.
+// runIndex authenticates the copy in runs. A run is what the follower verified in one batch: the
+// entries from one signature to the last one before a later signature. So a reader checks one HMAC
+// for a run, and no signature again.
 //
 // The file "index" has a record of fixed size for each run. The file "notes" has what the follower
 // found out about the run's transactions, as JSON. The verifier appends; any goroutine may read.
@@ -91,7 +91,7 @@ func (x *runIndex) repairAdvice() string {
 		"; it then audits its files again, and fetches what is missing"
 }
 
-// newRunMAC begins the seal of a run. The bytes of the entries follow.
+// newRunMAC begins the MAC of a run. The bytes of the entries follow.
 func (x *runIndex) newRunMAC(first ledger.Seqno, r *runRecord, notes []byte) hash.Hash {
 	h := x.macFiles.newMAC("run " + x.epoch)
 	b := binary.BigEndian.AppendUint64(r.encodeFields(), first)
@@ -161,13 +161,13 @@ func (x *runIndex) findRecords(seqno ledger.Seqno, runs int64) (before, r runRec
 	return before, r, cmp.Or(err, first, second)
 }
 
-// verifiedRun is a run whose seal was checked.
+// verifiedRun is a run whose MAC was verified.
 type verifiedRun struct {
 	runRecord
 	entries, notes []byte
 }
 
-// errAltered: a run is not what the follower sealed.
+// errAltered: a run is not what the follower stored.
 var errAltered = errors.New("the copy is not what this follower verified")
 
 // readVerifiedRun reads the run with a seqno, which must be before the head of the state.

@@ -55,7 +55,7 @@ func parseLineID(line []byte) (id []byte, ok bool) {
 	return id, begins && ends
 }
 
-// appendLine appends the line of a transaction, unless the filter holds it back. after is the id of
+// appendLine appends the line of a transaction, unless the filter drops it. after is the id of
 // the line before it. docs/spec/feed.md has the format.
 func (f Filter) appendLine(dst []byte, t *Transaction, after ledger.TxID) []byte {
 	kind := t.lineKind()

@@ -25,11 +25,11 @@ const (
 	maxWaypoints = 1 << 16
 )
 
-// lookahead reads ahead in a source whose entries no trusted service signed, and keeps none of
+// lookahead reads ahead in a source whose entries no trusted service signed, and stores none of
 // them. It looks for a reason to trust them: a later signature by a trusted service, or a recovery
 // that members opened. The follower then reads them again, from waypoint to waypoint.
 type lookahead struct {
-	from          ledger.Seqno // the follower's head; the scout is of no use with another one
+	from          ledger.Seqno // the follower's head; the lookahead is void with another one
 	head          *Signature
 	stream        *audit.Stream
 	waypoints     []waypoint
@@ -38,14 +38,14 @@ type lookahead struct {
 	distrust      error      // the newest signature is not trusted
 	goal          *routeGoal // of an earlier scout, or of this one once it has found a way
 
-	// history is nil unless the scout began at a signature of the trusted service.
+	// history is nil unless the lookahead began at a signature of the trusted service.
 	history         *history.Reader
 	governanceBytes int            // bytes of the framework's tables, which stay in memory
 	singleRowBytes  map[string]int // the largest row of each table with one row
 	awaitsVote      bool           // the newest recovery waits for its vote
 	openedByVote    bool           // members opened it
 	discrepancy     string
-	revivedLoss     *Loss // the way leads through it
+	revivedLoss     *Loss // the route leads through it
 }
 
 // waypoint is a signature on the way.
@@ -70,7 +70,7 @@ func (v *verifier) newLookahead() (*lookahead, error) {
 	return s, err
 }
 
-// auditAhead audits a step for a scout.
+// auditAhead audits a batch without storing it, and extends the lookahead's route.
 func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) error {
 	at, err := s.stream.Next(batch)
 	if err != nil {
@@ -127,7 +127,7 @@ func (s *lookahead) addWaypoint(at *Signature, trusted bool) {
 	}
 }
 
-// observeEntry notes what an entry means for a recovery.
+// observeEntry records what an entry means for a recovery.
 func (s *lookahead) observeEntry(e *ledger.Entry) error {
 	s.unmarkedBytes += len(e.Raw) + entryCost
 	for i := range e.Public.Writes {
@@ -149,7 +149,7 @@ func (s *lookahead) observeEntry(e *ledger.Entry) error {
 	return nil
 }
 
-// observeEvent takes the event of an entry.
+// observeEvent tracks whether members voted to open the newest recovery.
 func (s *lookahead) observeEvent(ev *history.Event, e *ledger.Entry) {
 	switch {
 	case len(ev.Discrepancies) > 0:
@@ -191,7 +191,7 @@ func opensService(e *ledger.Entry) bool {
 		(info.Status == tables.ServiceWaiting || info.Status == tables.ServiceOpen)
 }
 
-// exhaustedFault tells why a scout that has read all of a source found no way.
+// exhaustedFault returns the fault of a source that was read to its end without proving a route.
 func (s *lookahead) exhaustedFault() *Fault {
 	const name = "if members agree with it, give its certificate as --service-cert"
 	switch {

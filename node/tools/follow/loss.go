@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// Loss is a stretch of verified transactions that a recovered service lacks. The organisation
+// Loss is a range of verified transactions that a recovered service lacks. The organisation
 // decided to follow that service all the same.
 type Loss struct {
 	Kept        ledger.TxID // the last transaction before it
@@ -54,7 +54,7 @@ func (l *Loss) isSignerAt(at *audit.Point) bool {
 }
 
 // mayContain reports whether a transaction may be a lost one. The recovered service has later
-// views, unless there were elections in the lost stretch.
+// views, unless there were elections in the lost range.
 func (l *Loss) mayContain(id ledger.TxID) bool {
 	return l.First.Seqno <= id.Seqno && id.Seqno <= l.Last.Seqno && id.View <= l.Last.View
 }

@@ -20,11 +20,12 @@ import (
 )
 
 const (
-	// minKeyBytes is the least size of a key for sealing, and of the secret of a webhook.
+	// minKeyBytes is the least size of a MAC key, and of the secret of a webhook.
 	minKeyBytes = 24
 	// maxKeyBytes bounds a file with such a key.
 	maxKeyBytes = 1 << 10
-	// maxMACFileBytes bounds a sealed file. The state has the tables of governance, apps included.
+	// maxMACFileBytes bounds a file of a macStore. The state has the tables of governance, apps
+	// included.
 	maxMACFileBytes = 1 << 30
 	// stateName is the file to resume from. Another format needs another name.
 	stateName = "state"
@@ -71,7 +72,7 @@ type macStore struct {
 	key []byte
 }
 
-// newMAC begins the seal of something with a name.
+// newMAC begins the MAC of something with a name.
 func (s macStore) newMAC(name string) hash.Hash {
 	h := hmac.New(sha256.New, s.key)
 	h.Write([]byte("concordat follow 1\x00" + name + "\x00"))
@@ -96,7 +97,7 @@ func (s macStore) writeFile(name string, v any, more []byte) error {
 	return backup.Dir(s.dir).Replace(context.Background(), path.Join(stateFolder, name), content)
 }
 
-// readFile is the reverse of write. It parses nothing before it has checked the seal.
+// readFile is the reverse of writeFile. It parses nothing before it has verified the MAC.
 func (s macStore) readFile(name string, v any) (more []byte, err error) {
 	file := filepath.Join(s.dir, stateFolder, name)
 	b, err := textfile.File(file, maxMACFileBytes)

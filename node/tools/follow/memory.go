@@ -157,7 +157,7 @@ func Verify(dir string, c *backup.Check) (*backup.Verdict, error) {
 	return v, nil
 }
 
-// RootsAt reads the roots at a place that a person names: the file of one, a follower's folder, or
+// RootsAt reads the roots at a path that a person names: the file of one, a follower's folder, or
 // a folder in which followers exchange theirs.
 func RootsAt(path string) (roots []*witness.Root, err error) {
 	m, err := MemoryAt(path)

@@ -64,8 +64,8 @@ func agreeingPeer(r *witness.Root) *Peer {
 	}
 }
 
-// applyProof says what a proof means. Strangers cannot raise alerts, and a loss raises none for the
-// organisation that accepted it.
+// applyProof sets the peer's verdict from a proof. Strangers cannot raise alerts, and a loss raises
+// none for the organisation that accepted it.
 func (p *Peer) applyProof(proof *witness.Proof, t *witness.Trust) *Peer {
 	p.Verdict = proof.Judge(t)
 	switch p.Finding {

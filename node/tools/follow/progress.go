@@ -141,8 +141,8 @@ func (f *Follower) withheldSeqno(head ledger.Seqno) (claimed ledger.Seqno) {
 	return claimed
 }
 
-// setBlocked notes what keeps the follower from going on, and logs when that begins and ends. It
-// does not end while another goroutine waits for room.
+// setBlocked records what keeps the follower from going on, and logs when that begins and ends. It
+// does not end while another goroutine waits in waitToRetry.
 func (f *Follower) setBlocked(text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

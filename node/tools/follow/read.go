@@ -68,7 +68,7 @@ func (r *txReader) streamTransactions(ctx context.Context, use func([]Transactio
 	return ctx.Err()
 }
 
-// txReader is the place of one reader.
+// txReader is the position of one reader.
 type txReader struct {
 	*Follower
 	after         ledger.TxID

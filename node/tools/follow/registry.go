@@ -11,7 +11,7 @@ import (
 	"syscall"
 )
 
-// Places is the folder in which followers note where their memories are, so that a member's
+// Places is the folder in which followers register where their memories are, so that a member's
 // commands find them unasked. "" is none.
 type Places string
 

@@ -63,7 +63,7 @@ func TestARootOnTheRouteToTheNamedServiceStaysInTheCopy(t *testing.T) {
 			}
 			return honest.Entries(ctx, from, 0)
 		}
-		if killed { // before the end of the turn
+		if killed { // before the end of the read
 			fixture.Fails(t, f.verifier.readFrom(t.Context(), f.sources[0], 0), "no route")
 			f.publishEnd()
 		} else {

@@ -82,7 +82,7 @@ func formatTxID(id ledger.TxID) string {
 	return id.String()
 }
 
-// observeTables reads the tables.
+// observeTables returns what governance and the evidence of nodes show, and sets s.Recorded.
 func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.Sight) {
 	var evidence []alert.Evidence
 	v := r.follower.view.Load()
@@ -98,7 +98,7 @@ func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.
 		row, _, _ := tables.MemberRoots.Get(tx, r.memberID()) // the audit reports a bad row
 		s.Recorded = row.Seqno
 	})
-	if err != nil { // the next look reads the same transactions again
+	if err != nil { // the next observation reads the same transactions again
 		observed.Nodes = alert.Nodes{}
 	}
 	// else the copy was opened anew meanwhile
@@ -108,8 +108,9 @@ func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.
 	return observed
 }
 
-// newlyTrustedNodes returns the nodes that became trusted since the last look, up to a signature.
-// Some may be gone again, with the secrets that they got. It reads only the runs that have notes.
+// newlyTrustedNodes returns the nodes that became trusted since the last observation, up to a
+// signature. Some may be gone again, with the secrets that they got. It reads only the runs that
+// have notes.
 func (r *statusReporter) newlyTrustedNodes(v *verifiedView,
 	head ledger.Seqno) (nodes []Evidence, err error) {
 	for from := r.board.KnownAt + 1; r.board.Known != nil && from < min(head, v.headSeqno()); {

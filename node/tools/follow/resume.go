@@ -16,7 +16,7 @@ import (
 	"concordat/node/tools/backup"
 )
 
-// resumeVerifier continues from the sealed state, or from the beginning if there is none.
+// resumeVerifier continues from the saved state, or from the beginning if there is none.
 func (f *Follower) resumeVerifier(ctx context.Context) (*verifier, error) {
 	v := &verifier{Follower: f, stopped: ctx.Done(), savedAt: time.Now()}
 	past, err := f.macFiles.readFile(stateName, &v.resumeState)
@@ -56,7 +56,7 @@ func (f *Follower) resumeVerifier(ctx context.Context) (*verifier, error) {
 	if err := v.openCopy(ctx, hasState); err != nil {
 		return nil, errors.Join(err, v.store.close())
 	}
-	f.setBlocked("") // it may have waited for room
+	f.setBlocked("") // it may have waited for free space
 	f.savedHead.Store(v.Signed)
 	store := v.store
 	store.files.InBackground(func(err error) { // so that no consumer waits for a sync
@@ -104,8 +104,8 @@ func (v *verifier) openCopy(ctx context.Context, hasState bool) error {
 	return v.saveState()
 }
 
-// auditOwnFiles reads the follower's own files as far as they verify. After a bad step it goes on
-// from signature to signature, because the remembered root may be in the good part of that step.
+// auditOwnFiles reads the follower's own files as far as they verify. After a bad batch it goes on
+// from signature to signature, because the remembered root may be in the good part of that batch.
 func (v *verifier) auditOwnFiles(ctx context.Context) error {
 	own := &Folder{Dirs: []string{v.Ledger()}, Uncommitted: true}
 	err := v.readFrom(ctx, &trackedSource{Source: own}, math.MaxUint64)

@@ -25,7 +25,7 @@ type rootWriter struct {
 	edgeCache       map[uint64]*merkle.Branch
 	cachedService   string      // of early
 	withoutEvidence ledger.TxID // a root for which nodes have no commit evidence
-	registered      bool        // the member's places have this folder
+	registered      bool        // the member's registry has this folder
 	recordedAt      time.Time   // when it last tried to record a root on the ledger
 }
 
@@ -199,7 +199,7 @@ func (k *rootWriter) addCommitEvidence(ctx context.Context, root *witness.Root) 
 			root = with
 		}
 		return err
-	}) // the next step asks again
+	}) // the next update tries again
 	return root
 }
 

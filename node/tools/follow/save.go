@@ -8,7 +8,7 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// saveIfDue seals the state now and then. It does not wait for the disk, unless that is full or the
+// saveIfDue saves the state now and then. It does not wait for the disk, unless that is full or the
 // last save has not ended.
 func (v *verifier) saveIfDue() error {
 	due := v.unsavedBytes >= saveBytes || time.Since(v.savedAt) >= saveInterval
@@ -27,7 +27,7 @@ func (v *verifier) saveIfDue() error {
 	return nil
 }
 
-// saveState seals the state, and waits for that.
+// saveState persists the state, and waits for that. It skips a state that is inconsistent.
 func (v *verifier) saveState() error {
 	if err := v.awaitSave(); v.inconsistent {
 		return err
@@ -36,8 +36,8 @@ func (v *verifier) saveState() error {
 	return v.awaitSave()
 }
 
-// saveIfOnRoute seals the state if a turn ended on a scout's way, so that the head can be
-// remembered. A full disk is waited for at the next step.
+// saveIfOnRoute saves the state if a read ended on the route of a lookahead, so that the head can
+// be remembered. A full disk is waited for at the next batch.
 func (v *verifier) saveIfOnRoute() error {
 	if v.Goal == nil {
 		return nil
@@ -51,7 +51,7 @@ func (v *verifier) saveIfOnRoute() error {
 // errUnsynced: the content of the disk is unknown, and a second attempt would prove nothing.
 var errUnsynced = errors.New("the copy cannot be made durable")
 
-// beginSave lets a goroutine seal the state, after everything that it speaks of is on the disk.
+// beginSave lets a goroutine save the state, after everything that it refers to is on the disk.
 func (v *verifier) beginSave() {
 	if v.unsavedBytes == 0 {
 		return

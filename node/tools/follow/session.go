@@ -10,13 +10,22 @@ import (
 )
 
 const (
-	// PollPause is the time between two questions to a source that had little to send.
+	// PollPause is the time between two requests to a source that had little to send.
 	PollPause = 20 * time.Millisecond
-	// fullResponseBytes is the size of an answer after which the source probably has more.
+	// fullResponseBytes is the size of a response after which the source probably has more.
 	fullResponseBytes = 512 << 10
 )
 
-// readSession reads from one source.
+// readSession reads from one source. It alternates between two states, and begins in the one that
+// the source's lookahead implies:
+//
+//	storing        batches are audited and stored. One that no trusted service signed starts a
+//	               lookahead, unless it ends at the next waypoint of a proven route.
+//	looking ahead  batches are audited and dropped, until the route is proven. The session then
+//	               requests the entries again from the head, and stores them.
+//
+// Invariant: each stored entry is covered by a root that a trusted service signed, or by a waypoint
+// of a proven route.
 type readSession struct {
 	*verifier
 	source *trackedSource
@@ -57,7 +66,7 @@ func (s *readSession) isLookingAhead() bool {
 	return s.source.lookahead != nil && !s.source.lookahead.proven
 }
 
-// resetBuffer drops the entries that wait, and asks for them again.
+// resetBuffer drops the entries that wait, so that they are requested again.
 func (s *readSession) resetBuffer() {
 	if s.buffer = (&entryBuffer{
 		head: s.Signed, maxBytes: s.opts.MaxUnsigned, losses: s.Losses,
@@ -66,7 +75,7 @@ func (s *readSession) resetBuffer() {
 	}
 }
 
-// fetchAndProcess asks the source once, and uses the answer. It returns the size of the answer.
+// fetchAndProcess sends one request, and processes the response. It returns the response's size.
 func (s *readSession) fetchAndProcess(ctx context.Context) (int, error) {
 	run, err := s.fetchEntries(ctx)
 	switch {
@@ -88,7 +97,7 @@ func (s *readSession) fetchAndProcess(ctx context.Context) (int, error) {
 	return len(run), refused
 }
 
-// fetchEntries asks the source for the next entries. A source may begin directly after the head, as
+// fetchEntries requests the next entries. A source may begin directly after the head, as
 // one does that was recovered from a snapshot alone. The head is then taken from the copy: the next
 // root shows whether the source continues it.
 func (s *readSession) fetchEntries(ctx context.Context) ([]byte, error) {
@@ -107,7 +116,7 @@ func stallFault(claimed ledger.Seqno) *Fault {
 	return newFault(Stalls, "it says that it has entries up to %d, but does not send them", claimed)
 }
 
-// processBatches uses the entries that wait, as far as signatures cover them.
+// processBatches applies or looks ahead over the buffered entries, as far as signatures cover them.
 func (s *readSession) processBatches() error {
 	for {
 		to := s.source.lookahead.batchEnd()
@@ -137,7 +146,7 @@ func (s *readSession) applyBatch(batch []ledger.Entry) error {
 				batch[len(batch)-1].ID())
 		}
 		s.source.lookahead, err = s.newLookahead()
-		return err // the scout begins with the same step
+		return err // the lookahead begins with the same batch
 	}
 	if err != nil {
 		return err
@@ -156,7 +165,7 @@ func (s *readSession) applyBatch(batch []ledger.Entry) error {
 func (s *readSession) lookAhead(batch []ledger.Entry) error {
 	ahead := s.source.lookahead
 	if err := s.auditAhead(ahead, batch); err != nil {
-		s.source.lookahead = nil // it is in the middle of the step
+		s.source.lookahead = nil // it is in the middle of the batch
 		return err
 	}
 	s.source.reached.Store(ahead.head.ID.Seqno)

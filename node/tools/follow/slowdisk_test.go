@@ -163,7 +163,7 @@ func (r *recording) losePower(t *testing.T, to string, chance *rand.Rand) {
 	node := r.node("node").upTo(remembered)
 	o := r.options(t, node)
 	d := installSlowDisk(&o)
-	f := caughtUp(t, o) // it seals no state, so the next start audits the remembered root again
+	f := caughtUp(t, o) // it saves no state, so the next start audits the remembered root again
 	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour}))(t)
 	fixture.Check(t, w.Run(t.Context(), f))
 	d.slow.Store(true)
@@ -207,7 +207,7 @@ func (r renameHookFS) Rename(from, to string) error {
 	return r.FS.Rename(from, to)
 }
 
-// There is room for entries, but none for a longer name. The service is idle when room comes.
+// There is space for entries, but none for a longer name. The service is idle when space is freed.
 func TestAFullDiskErrorClearsWithItsCause(t *testing.T) {
 	r := loadRecording(t, "trio_log")
 	synctest.Test(t, func(t *testing.T) {

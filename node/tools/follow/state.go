@@ -11,7 +11,7 @@ import (
 // resumeState is what the follower must know to continue after its head. Views share its slices, so
 // they are replaced and never changed.
 type resumeState struct {
-	// Epoch is in the seal of each line of the index. It is new whenever the index begins anew.
+	// Epoch is in the MAC of each record of the index. It is new whenever the index begins anew.
 	Epoch  string
 	Signed *Signature   // the head
 	Point  *audit.Point // at the head
@@ -26,12 +26,12 @@ type resumeState struct {
 	LastDiscrepancy ledger.TxID
 	Revision        int
 	Losses          []Loss
-	// Goal is set while the follower is on a way that a scout proved. No trusted service may have
-	// signed the head then, so the next scout could not prove the way again.
+	// Goal is set while the follower is on a route that a lookahead proved. No trusted service may
+	// have signed the head then, so the next lookahead could not prove the route again.
 	Goal *routeGoal `json:",omitempty"`
 }
 
-// routeGoal is a signature whose service is to be followed. Its root covers the way to it.
+// routeGoal is a signature whose service is to be followed. Its root covers the route to it.
 type routeGoal struct {
 	ID   ledger.TxID
 	Root ledger.Digest

@@ -43,7 +43,7 @@ type SourceStatus struct {
 // StatusAge is the age from which on a status is of a follower that does not run.
 const StatusAge = time.Minute
 
-// maxStatusBytes bounds the file of a status. It has room for the longest names that others can
+// maxStatusBytes bounds the file of a status. It allows for the longest names that others can
 // give their files in a shared folder.
 const maxStatusBytes = 8 << 20
 

@@ -25,7 +25,7 @@ const (
 	retryInterval = time.Second
 )
 
-// verifier checks entries and keeps them. The goroutine of Run owns it.
+// verifier audits entries and stores them. The goroutine of Run owns it.
 type verifier struct {
 	*Follower
 	resumeState
@@ -35,11 +35,10 @@ type verifier struct {
 	store   *ledgerCopy
 	stopped <-chan struct{} // ends the wait for a full disk
 
-	unsavedBytes int // bytes since the state was sealed
+	unsavedBytes int // bytes since the state was saved
 	savedAt      time.Time
 	saving       chan error // gets the result of the save that runs; nil if none does
-	// inconsistent: a step failed halfway, so the fields above do not fit each other and are not
-	// sealed.
+	// inconsistent: a batch failed halfway, so the fields above disagree and are not saved.
 	inconsistent bool
 }
 
@@ -72,7 +71,8 @@ func (v *verifier) verifySigner(at *audit.Point) (err error) {
 // given up.
 var errUntrustedSigner = errors.New("another service signed")
 
-// verifyAndStore audits a step and keeps it. A scout, unless nil, has found a way through it.
+// verifyAndStore audits a batch and stores it. A lookahead, unless nil, has proven a route through
+// it.
 func (v *verifier) verifyAndStore(batch []ledger.Entry, s *lookahead) error {
 	at, err := v.stream.Next(batch)
 	if err != nil {
@@ -130,7 +130,7 @@ func (v *verifier) trustService(at *audit.Point) {
 	v.Services = append(list, serviceIdentity{keyID(cert), cert, at.Began()})
 }
 
-// storeBatch writes an audited step, with what the follower finds in it.
+// storeBatch writes an audited batch, with what the follower finds in it.
 func (v *verifier) storeBatch(batch []ledger.Entry, head *Signature) error {
 	if v.store.files != nil {
 		if err := v.store.appendEntries(batch); err != nil {
@@ -161,7 +161,7 @@ func (v *verifier) writeCert(cert []byte) error {
 	}
 }
 
-// buildNotes reads the entries of a step before its signature, and returns the notes on them as
+// buildNotes reads the entries of a batch before its signature, and returns the notes on them as
 // JSON.
 func (v *verifier) buildNotes(batch []ledger.Entry) ([]byte, error) {
 	notes := map[ledger.Seqno]*Note{}
@@ -200,12 +200,14 @@ func (v *verifier) replayEntry(e *ledger.Entry) (*history.Event, error) {
 	}
 }
 
-// waitForFreeSpace waits a while for room on the disk, and reports whether the follower still runs.
+// waitForFreeSpace waits a while for free space on the disk, and reports whether the follower still
+// runs.
 func (v *verifier) waitForFreeSpace(err error) bool {
 	return v.waitToRetry("the disk is full, and the follower waits for room: " + err.Error())
 }
 
-// waitToRetry notes a trouble and waits a while. It reports whether the follower still runs.
+// waitToRetry marks the follower as blocked, and waits for retryInterval. It reports whether the
+// follower still runs.
 func (v *verifier) waitToRetry(reason string) bool {
 	v.retrying.Add(1)
 	defer v.retrying.Add(-1)

@@ -40,10 +40,10 @@ type Watcher struct {
 	exchange   rootExchange
 	reporter   statusReporter
 
-	root         atomic.Pointer[witness.Root]   // as on the disk; written by the keeper
-	rootAlerts   atomic.Pointer[[]alert.Alert]  // written by the keeper
-	lastExchange atomic.Pointer[exchangeResult] // written by the exchange
-	status       atomic.Pointer[Status]         // written by the reporter
+	root         atomic.Pointer[witness.Root]   // as on the disk; written by rootWriter
+	rootAlerts   atomic.Pointer[[]alert.Alert]  // written by rootWriter
+	lastExchange atomic.Pointer[exchangeResult] // written by rootExchange
+	status       atomic.Pointer[Status]         // written by statusReporter
 }
 
 // NewWatcher reads the memory in a follower's folder. It refuses one that is damaged, because a new
@@ -64,9 +64,9 @@ func NewWatcher(dir string, o WatchOptions) (*Watcher, error) {
 }
 
 const (
-	// reportInterval is the time between two looks for alerts.
+	// reportInterval is the time between two updates of the alerts.
 	reportInterval = time.Second
-	// requestTimeout bounds one question to a node.
+	// requestTimeout bounds one request to a node.
 	requestTimeout = 3 * time.Second
 	// signTimeout bounds one signature of a vault.
 	signTimeout = 20 * time.Second
@@ -126,7 +126,7 @@ func (w *Watcher) nodeClients(service string) (list []*client.Client, some bool)
 	return list, some
 }
 
-// callAnyNode asks the nodes of a service in turn until one answers well.
+// callAnyNode calls the nodes of a service in order until one call succeeds.
 func (w *Watcher) callAnyNode(ctx context.Context, service string,
 	call func(context.Context, *client.Client) error) error {
 	err := errors.New("no node of the service is known")

@@ -24,7 +24,7 @@ const (
 	hookTimeout = 30 * time.Second
 	// minHookBackoff and maxHookBackoff bound the time between two attempts.
 	minHookBackoff, maxHookBackoff = 250 * time.Millisecond, time.Minute
-	// maxRetryAfter bounds the pause that a webhook can ask for.
+	// maxRetryAfter bounds the delay that a webhook can ask for.
 	maxRetryAfter = time.Hour
 	// cursorSaveInterval is the least time between two writes of a consumer's cursor.
 	cursorSaveInterval = time.Second
@@ -35,7 +35,7 @@ const (
 // ErrGone: a webhook wants no more requests.
 var ErrGone = errors.New("the webhook answered 410 Gone, and gets nothing more until the follower starts again")
 
-// statusError is an answer of a webhook outside 2xx.
+// statusError is a response of a webhook outside 2xx.
 type statusError struct {
 	status     int
 	retryAfter time.Duration

@@ -55,7 +55,7 @@ type Alert struct {
 	Left time.Duration `json:"left_nanoseconds,omitempty"`
 }
 
-// New returns an alert that holds as long as each Sight has it.
+// New returns an alert that holds as long as each Observation has it.
 func New(kind Kind, subject, format string, args ...any) Alert {
 	return Alert{
 		Kind: kind, Subject: escape.Line(subject), Text: escape.Line(fmt.Sprintf(format, args...)),
@@ -74,7 +74,7 @@ type Now struct {
 type Sight struct {
 	// Verified is the end of its copy. Committed is the highest seqno that it has heard of.
 	Verified, Committed ledger.Seqno
-	// Led is true if a node of the open service answers and knows a primary.
+	// Led is true if a node of the open service responds and knows a primary.
 	Led          bool
 	Nodes        Nodes
 	Certificates []certs.Certificate
@@ -103,6 +103,11 @@ const (
 
 // Board has the alerts of one follower. One goroutine uses it. As JSON it keeps what must outlast a
 // restart.
+//
+// An alert is absent or raised. One about a condition is raised by the first observation that shows
+// its cause, and ends with the first that does not. One about an event (Left > 0) is raised by a
+// change between two observations, and ends when Left has run out. Invariant: no two alerts have
+// the same Kind and Subject, and Since does not change while an alert is raised.
 type Board struct {
 	Alerts []Alert `json:"alerts"`
 	// Known are the nodes as last seen. It is nil until the follower has caught up once.
@@ -118,7 +123,7 @@ type Board struct {
 	lag            time.Duration // since it heard of the target
 }
 
-// See takes the next sight, and returns the alerts that begin and those that end with it.
+// See records the next observation, and returns the alerts that begin and those that end with it.
 func (b *Board) See(s *Sight, now Now) (raised, ended []Alert) {
 	elapsed, events := b.advanceClock(now)
 	caughtUp := b.trackProgress(s, elapsed)
@@ -141,14 +146,15 @@ func (b *Board) See(s *Sight, now Now) (raised, ended []Alert) {
 }
 
 // Pause counts the time between two runs of a follower, so that alerts about events also end for
-// one that cron starts. Only the wall clock knows that time, so at most half of a stay counts.
+// one that cron starts. Only the wall clock knows that time, so at most half of eventTTL counts.
 func (b *Board) Pause(d time.Duration) {
 	for i := range b.Alerts {
 		b.Alerts[i].Left = max(b.Alerts[i].Left-min(max(d, 0), eventTTL/2), 0)
 	}
 }
 
-// advanceClock returns the time since the last sight, and an alert if the wall clock disagrees.
+// advanceClock returns the time since the last observation, and an alert if the wall clock
+// disagrees.
 func (b *Board) advanceClock(now Now) (elapsed time.Duration, events []Alert) {
 	last := b.last
 	now.Wall = now.Wall.Round(0)
@@ -186,7 +192,7 @@ func (b *Board) trackProgress(s *Sight, elapsed time.Duration) (caughtUp bool) {
 	return caughtUp
 }
 
-// conditionAlerts returns the alerts whose causes are in the sight.
+// conditionAlerts returns the alerts whose causes are in the observation.
 func (b *Board) conditionAlerts(s *Sight, wall time.Time) (list []Alert) {
 	if b.withoutPrimary > b.Patience {
 		list = append(list, New(Still, "",

@@ -17,15 +17,15 @@ type Evidence struct {
 	// Flaw is what weakens it, "" for nothing.
 	Flaw   string
 	Format tables.QuoteFormat
-	// Recent is true if the node became trusted since the last sight. It counts also if it is gone.
+	// Recent is true if the node became trusted since the last observation, even if it is gone.
 	Recent bool
 }
 
 // maxPendingVotes bounds the proposals that get an alert. A member can open many.
 const maxPendingVotes = 20
 
-// Look returns the part of a sight that the tables of governance show. member may be "". Rows that
-// cannot be read are left out, because the follower's audit reports them.
+// Look returns the part of an observation that the tables of governance show. member may be "".
+// Rows that cannot be read are left out, because the follower's audit reports them.
 func Look(tx *kv.Tx, member string, evidence []Evidence) *Sight {
 	s := &Sight{
 		Certificates: certs.Look(tx, "", true), Waiting: map[string]string{},
