@@ -8,6 +8,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/receipt"
 	"concordat/node/tools/backup"
+	"concordat/node/tools/follow/internal/core"
 )
 
 // entryCost is about the memory of a parsed entry, apart from its bytes.
@@ -42,10 +43,11 @@ func (in *entryBuffer) appendEntries(run []byte) error {
 		}
 		switch {
 		case err != nil:
-			return newFault(Lies, "what it sent as entry %d cannot be read: %v", in.nextSeqno(),
+			return core.NewFault(Lies, "what it sent as entry %d cannot be read: %v",
+				in.nextSeqno(),
 				err)
 		case e.Seqno != in.nextSeqno():
-			return newFault(Lies, "it sent %v when asked for entry %d", e.ID(), in.nextSeqno())
+			return core.NewFault(Lies, "it sent %v when asked for entry %d", e.ID(), in.nextSeqno())
 		case len(in.entries) == 0 && in.head != nil:
 			if !in.head.matchesEntry(&e) {
 				return differsFault(&e, in.head.ID)
@@ -53,8 +55,9 @@ func (in *entryBuffer) appendEntries(run []byte) error {
 		case len(in.entries) > 0 && receipt.IsSignature(e.Public.Writes):
 			in.signatures = append(in.signatures, len(in.entries))
 		}
-		if in.size += len(raw) + entryCost; in.size > in.maxBytes {
-			return newFault(Lies, "it sent more than %d bytes up to entry %d that no signature covers; if the service does that, raise --max-unsigned", in.maxBytes, e.Seqno)
+		in.size += len(raw) + entryCost
+		if in.size > in.maxBytes {
+			return core.NewFault(Lies, "it sent more than %d bytes up to entry %d that no signature covers; if the service does that, raise --max-unsigned", in.maxBytes, e.Seqno)
 		}
 		in.entries, run = append(in.entries, e), rest
 	}
@@ -119,7 +122,7 @@ func (s *Signature) matchesEntry(e *ledger.Entry) bool {
 }
 
 func differsFault(theirs *ledger.Entry, ours ledger.TxID) *Fault {
-	f := newFault(Differs,
+	f := core.NewFault(Differs,
 		"its transaction %v is not the transaction %v that this follower verified",
 		theirs.ID(), ours)
 	f.Entry = bytes.Clone(theirs.Raw)

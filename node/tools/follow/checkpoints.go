@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/internal/core"
 )
 
 // checkpointAt returns the checkpoint of an audited point.
@@ -61,12 +62,12 @@ func (f *Follower) checkpointClaim(ctx context.Context, v *verifiedView, s *trac
 	id := keyID(claim.Service)
 	successor := !v.knowsService(claim.Service) && claim.Began.Seqno > 1
 	behind := stuck && id == keyID(v.trustedCert()) && claim.Commit.Seqno > v.headSeqno()
-	if !claim.Open || v.headSeqno() == 0 || claim.Commit == s.checkpointed || !successor &&
-		!behind {
+	if !claim.Open || v.headSeqno() == 0 || claim.Commit == s.checkpointed ||
+		!successor && !behind {
 		return
 	}
-	// else at the next probe
-	if edge, err := f.sourceEdges(ctx, s).At(claim.Commit.Seqno); err == nil {
+	edge, err := f.sourceEdges(ctx, s).At(claim.Commit.Seqno)
+	if err == nil { // else at the next probe
 		s.checkpointed = claim.Commit
 		f.addCheckpoints(witness.Checkpoint{
 			Service: id, Began: max(claim.Began.Seqno, 1), ID: claim.Commit, Tree: edge.Root(),
@@ -82,7 +83,8 @@ func (f *Follower) sourceEdges(ctx context.Context, s *trackedSource) merkle.Edg
 		for len(run) > 0 && err == nil {
 			var raw []byte
 			var e ledger.Entry
-			if raw, run, err = ledger.Cut(run); err == nil {
+			raw, run, err = ledger.Cut(run)
+			if err == nil {
 				err = e.Parse(raw)
 			}
 			if err == nil {
@@ -119,9 +121,8 @@ func (f *Follower) findDroppedCheckpoint(ctx context.Context, v *verifiedView, s
 			}
 		}
 		if !MemoryIn(f.opts.Dir).acceptsCheckpointLoss(c, id) {
-			found := newFault(Drops, "%s, and its service %s was recovered from a ledger that lacks that: see `concordat roots check`", c, id)
-			found.firstDropped = math.MaxUint64 // the copy loses nothing
-			return found
+			found := core.NewFault(Drops, "%s, and its service %s was recovered from a ledger that lacks that: see `concordat roots check`", c, id)
+			return core.DropFault(found, math.MaxUint64) // the copy loses nothing
 		}
 	}
 	return nil
@@ -219,8 +220,8 @@ func checkpointAlerts(root *witness.Root, head *Signature) (list []alert.Alert) 
 		add := func(kind alert.Kind, text string) {
 			list = append(list, alert.New(kind, "service "+c.Service[:8], "%s, %s", c, text))
 		}
-		beside := root.ID.Seqno >= c.Began && findAcceptedLoss(root.Losses(), root, c.Service) ==
-			nil
+		beside := root.ID.Seqno >= c.Began &&
+			findAcceptedLoss(root.Losses(), root, c.Service) == nil
 		switch {
 		case c.Service == root.Service || head != nil && c.Service == keyID(head.Service):
 		case beside && c.Voted:

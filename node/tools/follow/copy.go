@@ -101,7 +101,8 @@ func (s *ledgerCopy) rewriteFile(name string) error {
 	block := make([]byte, blockBytes)
 	for at := int64(0); at < size && err == nil; at += blockBytes {
 		b := block[:min(size-at, blockBytes)]
-		if _, err = file.ReadAt(b, at); err == nil {
+		_, err = file.ReadAt(b, at)
+		if err == nil {
 			err = s.writeWithRetry(file, b, at)
 		}
 	}
@@ -156,7 +157,8 @@ func (s *ledgerCopy) appendEntries(entries []ledger.Entry) error {
 
 // onFilesCompleted is called in the background, when files have got their final form.
 func (s *ledgerCopy) onFilesCompleted(err error) {
-	if s.catalog.addNames(s.files.Forget()); err != nil {
+	s.catalog.addNames(s.files.Forget())
+	if err != nil {
 		s.backgroundErr.Store(&err)
 	}
 }
@@ -189,7 +191,8 @@ func (s *ledgerCopy) readEntries(first, last ledger.Seqno, limit int) (run []byt
 		if err != nil {
 			return nil, err
 		}
-		if first = to + 1; run == nil {
+		first = to + 1
+		if run == nil {
 			run = more
 		} else {
 			run = append(run, more...)

@@ -14,6 +14,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/base/retry"
 )
 
 const (
@@ -91,9 +92,13 @@ func (f *Follower) serveEvents(w http.ResponseWriter, r *http.Request) {
 	defer heartbeat.Wait()
 	defer stop()
 	heartbeat.Go(func() {
-		for out.writeAndFlush([]byte(":\n\n")) == nil && pause(ctx, heartbeatInterval) {
+		defer stop()
+		for {
+			err := out.writeAndFlush([]byte(":\n\n"))
+			if err != nil || retry.Sleep(ctx, heartbeatInterval) != nil {
+				return
+			}
 		}
-		stop()
 	})
 	if err := f.Print(ctx, out, feed); err != nil && ctx.Err() == nil {
 		// the consumer may be gone

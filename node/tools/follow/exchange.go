@@ -125,7 +125,8 @@ func (x *rootExchange) readFolder(dir string, own *witness.Root, files map[strin
 			continue
 		}
 		text, errRead := readUpTo(file, witness.MaxFile)
-		if left -= len(text); left < 0 {
+		left -= len(text)
+		if left < 0 {
 			return fmt.Errorf("its files have more than %d bytes: not all are read", maxFolderBytes)
 		}
 		files[file] = x.parseFile(file, text, errRead)
@@ -251,7 +252,8 @@ func (x *rootExchange) compareFile(own *witness.Root, from string, r *peerFile,
 		p = agreeingPeer(r.root)
 	default:
 		var err error
-		if p, err = Confront(own, r.root, x.copyEdges(), t); err != nil {
+		p, err = Confront(own, r.root, x.copyEdges(), t)
+		if err != nil {
 			return nil
 		}
 	}
@@ -282,7 +284,8 @@ func (x *rootExchange) recordPeer(c *exchangeResult, p *Peer, own *witness.Root,
 		if slices.Contains(t.Members, p.Member) { // strangers can sign as many others
 			member = p.Member
 		}
-		if c.peers = append(c.peers, p); p.raisesAlert {
+		c.peers = append(c.peers, p)
+		if p.raisesAlert {
 			c.alerts = append(c.alerts, alert.New(kind, member, "%s: %s", p.From, p.Text))
 		}
 		return

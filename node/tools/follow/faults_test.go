@@ -17,6 +17,7 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/node/tools/follow/internal/core"
 	"concordat/tests/fixture"
 )
 
@@ -70,12 +71,12 @@ func TestAForgeryFaultClearsWithTheTrueEntries(t *testing.T) {
 			fixture.Fails(t, f.CatchUp(t.Context()), ErrRefused)
 			now.Store(then)
 			// a transient fault does not replace the forgery
-			f.sources[0].recordFault(f, stallFault(1))
-			for range 2 * maxMisses {
-				time.Sleep(compareInterval)
+			f.sources[0].recordFault(f, core.StallFault(1))
+			for range 2 * core.MaxMisses {
+				time.Sleep(core.CompareInterval)
 				f.probeSource(t.Context(), f.sources[0])
 			}
-			fixture.Equal(t, cmp.Or(f.sources[0].loadState().readFault, &Fault{}).Kind, want,
+			fixture.Equal(t, cmp.Or(f.sources[0].loadState().ReadFault, &Fault{}).Kind, want,
 				then.name)
 		})
 	}
@@ -92,7 +93,7 @@ func TestUndecidedClearsWithoutARead(t *testing.T) {
 	fixture.Fails(t, f.CatchUp(t.Context()), "b: it has a recovery that members have not opened")
 	a.upTo(len(r.signs))
 	b.upTo(len(r.signs))
-	f.sources[1].comparedAt = time.Time{}
+	f.sources[1].prober.ComparedAt = time.Time{}
 	fixture.Check(t, f.CatchUp(t.Context()))
 }
 

@@ -69,7 +69,8 @@ func (r *txReader) streamLines(ctx context.Context, at feedCursor, filter Filter
 	return r.streamTransactions(ctx, func(list []Transaction) error {
 		for i := range list {
 			t, before := &list[i], len(b)
-			if b, at.Read = filter.appendLine(b, t, at.Sent), t.ID; len(b) > before {
+			b, at.Read = filter.appendLine(b, t, at.Sent), t.ID
+			if len(b) > before {
 				at.Sent = t.ID
 			}
 			// a consumer that is far from the head gets the lines of many runs at once
@@ -80,7 +81,8 @@ func (r *txReader) streamLines(ctx context.Context, at feedCursor, filter Filter
 			if err := send(b, at); err != nil {
 				return err
 			}
-			if b = b[:0]; cap(b) > 4*lineBatchBytes {
+			b = b[:0]
+			if cap(b) > 4*lineBatchBytes {
 				b = nil
 			}
 		}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/node/outputs"
 )
@@ -41,7 +42,7 @@ func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err erro
 			err := w.appendLines(lines, next.Sent)
 			for chunk.NoRoom(err) && !errors.Is(err, errFeedSync) && ctx.Err() == nil {
 				report(at, err)
-				pause(ctx, retryInterval)
+				_ = retry.Sleep(ctx, retryInterval) // one more attempt follows in any case
 				err = w.appendLines(lines, next.Sent)
 			}
 			if err == nil {
@@ -85,7 +86,8 @@ func (w *feedFile) openAndResume() error {
 		return err
 	}
 	w.cursorName = fmt.Sprintf("feed-%.16s", w.macFiles.hexMAC("feed", []byte(path)))
-	if _, err = w.macFiles.readFile(w.cursorName, &w.saved); errors.Is(err, errBadMAC) {
+	_, err = w.macFiles.readFile(w.cursorName, &w.saved)
+	if errors.Is(err, errBadMAC) {
 		w.opts.Log.Warn("a file may get its feed again", "reason", err.Error())
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
@@ -106,7 +108,8 @@ func (w *feedFile) openAndResume() error {
 
 // openAndRepair locks the file that has the name now, and returns the id in its last line.
 func (w *feedFile) openAndRepair() (last ledger.TxID, err error) {
-	if w.lock, err = os.OpenFile(w.name, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+	w.lock, err = os.OpenFile(w.name, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
 		return last, err
 	}
 	if !outputs.Lock(w.lock) {
@@ -118,7 +121,8 @@ func (w *feedFile) openAndRepair() (last ledger.TxID, err error) {
 		return last, err
 	}
 	w.file = file
-	if w.size, last, err = repairFeed(file); err == nil {
+	w.size, last, err = repairFeed(file)
+	if err == nil {
 		err = w.opts.FS.SyncDir(filepath.Dir(w.name))
 	}
 	if err != nil {
@@ -204,7 +208,8 @@ func (w *feedFile) saveCursor() {
 	if w.last == w.saved {
 		return
 	}
-	if w.savedAt = time.Now(); w.macFiles.writeFile(w.cursorName, w.last, nil) == nil {
+	w.savedAt = time.Now()
+	if err := w.macFiles.writeFile(w.cursorName, w.last, nil); err == nil {
 		w.saved = w.last
 	}
 }

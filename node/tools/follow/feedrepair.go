@@ -74,7 +74,8 @@ var errNoFeed = errors.New("it is not the file of a feed: name another one")
 
 // lastLine returns the size of the whole lines before an offset, and the id in the last one.
 func lastLine(file chunk.File, end int64) (size int64, id ledger.TxID, err error) {
-	if size, err = lineBefore(file, end); err != nil {
+	size, err = lineBefore(file, end)
+	if err != nil {
 		return 0, id, err
 	}
 	start, err := lineBefore(file, size-1)
@@ -92,7 +93,8 @@ func lastLine(file chunk.File, end int64) (size int64, id ledger.TxID, err error
 		return 0, id, err
 	}
 	text, ok := parseLineID(line)
-	if id, err = ledger.ParseTxID(string(text)); !ok || err != nil {
+	id, err = ledger.ParseTxID(string(text))
+	if !ok || err != nil {
 		return 0, id, errNoFeed
 	}
 	return size, id, nil

@@ -94,7 +94,8 @@ func (f *Folder) Entries(ctx context.Context, from ledger.Seqno, _ int) (run []b
 		return nil, f.invalidateWindow(err)
 	}
 	err = reader.Folder(w.Dir, from)(ctx, func(it chunk.Item) error {
-		if run = append(run, it.Raw...); len(run) >= folderResponseBytes {
+		run = append(run, it.Raw...)
+		if len(run) >= folderResponseBytes {
 			return errResponseFull
 		}
 		return nil

@@ -8,13 +8,17 @@
 // one or the follower. Syncs run in the background, so that consumers do not wait for them. One
 // more goroutine for each source probes it and compares it with the copy.
 //
+// Package internal/core decides which source is read, for how long, and which fault each one has.
+// This package does the I/O and the audit for it: run.go and probe.go feed it, and session.go
+// reads.
+//
 // The folder:
 //
 //	ledger/            the files of the ledger, as on a node
 //	service_cert.pem   of the service that signed last
 //	follow/            with a MAC: the state to resume from, the index, the cursors of consumers
 //	memory/            the Watcher's: the newest root, checkpoints, losses, proofs of forks, the status
-//	aside/             ledger files that were taken out of the copy; the follower never removes them
+//	aside/             ledger files taken out of the copy; the follower never removes them
 package follow
 
 import (
@@ -40,9 +44,6 @@ import (
 	"concordat/node/attest"
 	"concordat/node/outputs"
 )
-
-// ErrRefused: something is not what the service signed, or not what this follower verified.
-var ErrRefused = errors.New("refused")
 
 // Names in the folder.
 const (
@@ -110,7 +111,7 @@ type Follower struct {
 
 	mu struct {
 		sync.Mutex
-		trouble   string
+		blockedBy string // what keeps the follower itself from going on
 		consumers []*ConsumerProgress
 		// loadCheckpoints are of what the follower knows to be ahead of its memory's root.
 		loadCheckpoints []witness.Checkpoint
@@ -131,7 +132,8 @@ type verifiedView struct {
 // publishView makes a view the current one.
 func (f *Follower) publishView(v *verifiedView) {
 	v.superseded = make(chan struct{})
-	if old := f.view.Swap(v); old != nil {
+	old := f.view.Swap(v)
+	if old != nil {
 		close(old.superseded)
 	}
 }
@@ -152,7 +154,7 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	}
 	f := &Follower{opts: o, macFiles: macStore{o.Dir, o.SealKey}}
 	for _, s := range o.Sources {
-		f.sources = append(f.sources, &trackedSource{Source: s})
+		f.sources = append(f.sources, newTrackedSource(s))
 	}
 	root, err := MemoryIn(o.Dir).rootWithCheckpoints()
 	if err == nil {
@@ -160,10 +162,12 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	} else if !errors.Is(err, os.ErrNotExist) {
 		return nil, damagedMemoryError(err)
 	}
-	if f.lock, err = lockFolder(o.Dir); err != nil {
+	f.lock, err = lockFolder(o.Dir)
+	if err != nil {
 		return nil, err
 	}
-	if f.verifier, err = f.resumeVerifier(ctx); err != nil {
+	f.verifier, err = f.resumeVerifier(ctx)
+	if err != nil {
 		return nil, errors.Join(err, f.lock.Close())
 	}
 	f.verifier.publishHead()
@@ -231,15 +235,4 @@ func (f *Follower) State(read func(*kv.Tx)) {
 	tx := f.view.Load().history.Begin()
 	defer tx.Release()
 	read(tx)
-}
-
-// pause waits, by a clock that does not jump. It reports whether the context still lasts.
-func pause(ctx context.Context, d time.Duration) bool {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
-	return ctx.Err() == nil
 }

@@ -46,7 +46,8 @@ func (g *Guard) Memories() (list []*Memory, err error) {
 	}
 	paths := []string{g.Memory}
 	if g.Memory == "" {
-		if paths, err = g.Places.Of(g.MemberID); err != nil {
+		paths, err = g.Places.Of(g.MemberID)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -172,7 +173,8 @@ func (g *Guard) checkMemory(ctx context.Context, m *Memory, successor *witness.H
 		lost = min(cmp.Or(lost, t.From), t.From)
 	}
 	for _, t := range d.Losses {
-		if t.At = cose.SecondsOf(time.Now()); t.Of == root.Service {
+		t.At = cose.SecondsOf(time.Now())
+		if t.Of == root.Service {
 			t.Earlier = root.Earlier(t.From, m.Walk())
 		}
 		if err := g.recordLoss(ctx, m, t); err != nil {
@@ -247,7 +249,8 @@ func (g *Guard) recordLoss(ctx context.Context, m *Memory, t witness.Terms) (err
 	}
 	var seal *witness.Seal
 	if g.Member != nil && g.Member.Signs() {
-		if seal, err = g.Member.Seal(ctx, cose.TypeLoss, t.Marshal()); err != nil {
+		seal, err = g.Member.Seal(ctx, cose.TypeLoss, t.Marshal())
+		if err != nil {
 			return err
 		}
 	}

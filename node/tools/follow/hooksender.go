@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 )
 
 // Post sends a feed to a webhook until the context or the follower ends. It repeats each request
@@ -91,7 +92,8 @@ func (p *hookSender) sendLines(ctx context.Context, lines []byte, next feedCurso
 
 // deliverBatch retries until the webhook has taken some of the first lines, and returns their size.
 func (p *hookSender) deliverBatch(ctx context.Context, lines []byte, next feedCursor) (int, error) {
-	for backoff := minHookBackoff; ; {
+	backoff := retry.Backoff{Min: minHookBackoff, Max: maxHookBackoff}
+	for {
 		batch, after := firstBatch(lines, p.maxBytes, next)
 		err := p.postOnce(ctx, batch, after)
 		if err == nil {
@@ -111,10 +113,10 @@ func (p *hookSender) deliverBatch(ctx context.Context, lines []byte, next feedCu
 		if ctx.Err() == nil {
 			p.report(p.at.Read, err)
 		}
-		if !pause(ctx, max(backoff, rejected.retryAfter)) {
-			return 0, ctx.Err()
+		delay := max(backoff.Next(), rejected.retryAfter)
+		if err := retry.Sleep(ctx, delay); err != nil {
+			return 0, err
 		}
-		backoff = min(2*backoff, maxHookBackoff)
 	}
 }
 

@@ -54,10 +54,12 @@ func openIndex(fsys chunk.FS, macFiles macStore, s *resumeState,
 	onDiskFull func(error) bool) (*runIndex, error) {
 	x := &runIndex{macFiles: macFiles, epoch: s.Epoch, onDiskFull: onDiskFull}
 	var err error
-	if x.records, err = x.openFile(fsys, "index", s.Runs*recordSize); err != nil {
+	x.records, err = x.openFile(fsys, "index", s.Runs*recordSize)
+	if err != nil {
 		return nil, err
 	}
-	if x.notes, err = x.openFile(fsys, "notes", s.Notes); err != nil {
+	x.notes, err = x.openFile(fsys, "notes", s.Notes)
+	if err != nil {
 		return nil, errors.Join(err, x.records.Close())
 	}
 	return x, nil
@@ -122,11 +124,16 @@ func (x *runIndex) appendRun(s *resumeState, run []ledger.Entry, head *Signature
 	return nil
 }
 
-func (x *runIndex) writeWithRetry(to chunk.File, b []byte, at int64) (err error) {
-	for again := len(b) > 0; again; again = chunk.NoRoom(err) && x.onDiskFull(err) {
-		_, err = to.WriteAt(b, at)
+func (x *runIndex) writeWithRetry(to chunk.File, b []byte, at int64) error {
+	if len(b) == 0 {
+		return nil
 	}
-	return err
+	for {
+		_, err := to.WriteAt(b, at)
+		if !chunk.NoRoom(err) || !x.onDiskFull(err) {
+			return err
+		}
+	}
 }
 
 // readRecord reads the record of a run. Nothing proves it yet.
@@ -194,11 +201,13 @@ func (s *ledgerCopy) readRun(at *resumeState, seqno ledger.Seqno, limit int) (*v
 	if _, err := s.notes.ReadAt(r.notes, before.notesEnd); err != nil {
 		return nil, err
 	}
-	if r.entries, err = s.readEntries(before.end, rec.end-1, limit); err != nil {
+	r.entries, err = s.readEntries(before.end, rec.end-1, limit)
+	if err != nil {
 		return nil, err
 	}
 	h := s.newRunMAC(before.end, &rec, r.notes)
-	if h.Write(r.entries); !hmac.Equal(h.Sum(nil), rec.mac[:]) {
+	h.Write(r.entries)
+	if !hmac.Equal(h.Sum(nil), rec.mac[:]) {
 		return nil, errAltered
 	}
 	return r, nil

@@ -96,9 +96,11 @@ func (f Filter) appendLine(dst []byte, t *Transaction, after ledger.TxID) []byte
 // in a private part that the follower cannot open.
 func (f Filter) appendTables(b []byte, t *Transaction) (_ []byte, wanted bool) {
 	var private ledger.WriteSet
-	if wanted = len(f.Tables) == 0; f.mayMatchPrivate() {
+	wanted = len(f.Tables) == 0
+	if f.mayMatchPrivate() {
 		var err error
-		if private, err = t.secrets.Open(&t.Entry); err != nil {
+		private, err = t.secrets.Open(&t.Entry)
+		if err != nil {
 			b = strconv.AppendInt(append(b, `,"sealed_bytes":`...), int64(len(t.Entry.Sealed)), 10)
 			wanted = true
 		}

@@ -12,31 +12,21 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/base/jsondoc"
+	"concordat/node/tools/follow/internal/core"
 )
 
-const (
-	// waypointDivisor is the least distance between two waypoints, as a share of
-	// Options.MaxUnsigned. recoveryDivisor is the same on the way through a recovery. That should
-	// be one step, so that consumers get all of a recovery or nothing of it.
-	waypointDivisor, recoveryDivisor = 128, 4
-	// rowCost is about the memory of a row or a table, apart from its bytes.
-	rowCost = 64
-	// maxWaypoints bounds their number. The next scout finds those after them.
-	maxWaypoints = 1 << 16
-)
+// rowCost is about the memory of a row or a table, apart from its bytes.
+const rowCost = 64
 
 // lookahead reads ahead in a source whose entries no trusted service signed, and stores none of
 // them. It looks for a reason to trust them: a later signature by a trusted service, or a recovery
 // that members opened. The follower then reads them again, from waypoint to waypoint.
 type lookahead struct {
-	from          ledger.Seqno // the follower's head; the lookahead is void with another one
-	head          *Signature
-	stream        *audit.Stream
-	waypoints     []waypoint
-	unmarkedBytes int        // bytes since the last waypoint
-	proven        bool       // the way is proven
-	distrust      error      // the newest signature is not trusted
-	goal          *routeGoal // of an earlier scout, or of this one once it has found a way
+	from     ledger.Seqno // the follower's head; the lookahead is void with another one
+	head     *Signature
+	stream   *audit.Stream
+	route    *core.Route
+	distrust error // why the newest signature is not trusted
 
 	// history is nil unless the lookahead began at a signature of the trusted service.
 	history         *history.Reader
@@ -48,18 +38,12 @@ type lookahead struct {
 	revivedLoss     *Loss // the route leads through it
 }
 
-// waypoint is a signature on the way.
-type waypoint struct {
-	id      ledger.TxID
-	root    ledger.Digest
-	trusted bool // its service is followed from there on
-}
-
 func (v *verifier) newLookahead() (*lookahead, error) {
 	s := &lookahead{
-		from: v.headSeqno(), head: v.Signed, stream: audit.NewStream(v.Point), goal: v.Goal,
+		from: v.headSeqno(), head: v.Signed, stream: audit.NewStream(v.Point),
+		route:          core.NewRoute(v.headSeqno(), v.Goal),
+		singleRowBytes: map[string]int{},
 	}
-	s.singleRowBytes = map[string]int{}
 	if v.Point == nil || v.verifySigner(v.Point) != nil {
 		return s, nil
 	}
@@ -74,62 +58,45 @@ func (v *verifier) newLookahead() (*lookahead, error) {
 func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) error {
 	at, err := s.stream.Next(batch)
 	if err != nil {
-		return newFault(Lies, "%v", err)
+		return core.NewFault(Lies, "%v", err)
 	}
-	before, walked := s.head, s.unmarkedBytes
+	size := 0
 	for i := range len(batch) - 1 {
+		size += len(batch[i].Raw) + entryCost
 		if err := s.observeEntry(&batch[i]); err != nil {
 			return err
 		}
 	}
 	if s.governanceBytes > v.opts.MaxUnsigned {
-		return newFault(Lies, "it sent more than %d bytes of governance that no trusted service signed; if that is right, raise --max-unsigned", v.opts.MaxUnsigned)
+		return core.NewFault(Lies, "it sent more than %d bytes of governance that no trusted service signed; if that is right, raise --max-unsigned", v.opts.MaxUnsigned)
 	}
 	s.head, s.distrust = parseSignature(&batch[len(batch)-1]), v.verifySigner(at)
 	if s.distrust != nil && at.Belongs(v.opts.ServiceCert, true) == nil && !at.Recovers() {
 		s.distrust = fmt.Errorf("%w; --accept-node-signatures accepts that", s.distrust)
 	}
-	opened := s.openedByVote && s.discrepancy == "" && !at.Recovers() &&
-		!v.knowsService(at.ServiceCert()) ||
-		s.goal != nil && *s.goal == routeGoal{s.head.ID, s.head.Root}
-	s.proven = s.distrust == nil || opened && at.Belongs(at.ServiceCert(), v.opts.NodeSignatures) ==
-		nil
-	if s.revivedLoss = cmp.Or(s.revivedLoss, findRevivedLoss(v.Losses, batch)); s.revivedLoss !=
-		nil && s.revivedLoss.isSignerAt(at) {
-		s.proven, s.distrust = false, errLost
+	end := core.SignedRoot{ID: s.head.ID, Root: s.head.Root}
+	voted := s.openedByVote && s.discrepancy == "" && !at.Recovers() &&
+		!v.knowsService(at.ServiceCert())
+	atGoal := s.route.Goal != nil && *s.route.Goal == end
+	trusted := s.distrust == nil ||
+		(voted || atGoal) && at.Belongs(at.ServiceCert(), v.opts.NodeSignatures) == nil
+	s.revivedLoss = cmp.Or(s.revivedLoss, findRevivedLoss(v.Losses, batch))
+	if s.revivedLoss != nil && s.revivedLoss.isSignerAt(at) {
+		trusted, s.distrust = false, errLost
 	}
-	if !s.proven && !errors.Is(s.distrust, errLost) && v.headSeqno() > 0 && !at.Recovers() &&
+	if !trusted && !errors.Is(s.distrust, errLost) && v.headSeqno() > 0 && !at.Recovers() &&
 		!v.knowsService(at.ServiceCert()) && at.Began() > v.headSeqno() {
 		v.addCheckpoints(checkpointAt(at))
 	}
-	share := waypointDivisor
-	if s.history != nil {
-		share = recoveryDivisor
+	audited := core.Batch{
+		End: end, Bytes: size, Trusted: trusted, InRecovery: s.history != nil,
 	}
-	// together they might not fit into memory
-	if walked > 0 && s.unmarkedBytes > v.opts.MaxUnsigned/2 {
-		s.addWaypoint(before, false)
-		s.unmarkedBytes -= walked
-	}
-	if s.proven || s.unmarkedBytes >= v.opts.MaxUnsigned/share {
-		s.addWaypoint(s.head, s.proven)
-		s.unmarkedBytes = 0
-	}
-	if s.proven {
-		s.goal = &routeGoal{s.head.ID, s.head.Root}
-	}
+	s.route.Extend(audited, v.opts.MaxUnsigned)
 	return nil
-}
-
-func (s *lookahead) addWaypoint(at *Signature, trusted bool) {
-	if len(s.waypoints) < maxWaypoints {
-		s.waypoints = append(s.waypoints, waypoint{at.ID, at.Root, trusted})
-	}
 }
 
 // observeEntry records what an entry means for a recovery.
 func (s *lookahead) observeEntry(e *ledger.Entry) error {
-	s.unmarkedBytes += len(e.Raw) + entryCost
 	for i := range e.Public.Writes {
 		s.countGovernanceBytes(&e.Public.Writes[i])
 	}
@@ -138,10 +105,10 @@ func (s *lookahead) observeEntry(e *ledger.Entry) error {
 	}
 	ev, err := s.history.Entry(context.Background(), e)
 	if errors.Is(err, history.ErrNoVerdict) { // that says nothing about the source
-		return newFault(Stalls, "its recovery is not checked yet: %v", err)
+		return core.NewFault(Stalls, "its recovery is not checked yet: %v", err)
 	}
 	if err != nil {
-		return newFault(Lies, "%v", err)
+		return core.NewFault(Lies, "%v", err)
 	}
 	if ev != nil {
 		s.observeEvent(ev, e)
@@ -196,39 +163,36 @@ func (s *lookahead) exhaustedFault() *Fault {
 	const name = "if members agree with it, give its certificate as --service-cert"
 	switch {
 	case s.distrust == nil:
-		return newFault(Stalls, "it no longer sends what it sent before")
+		return core.NewFault(Stalls, "it no longer sends what it sent before")
 	case errors.Is(s.distrust, errNotOpen):
-		return newFault(Undecided, "%v", s.distrust)
+		return core.NewFault(Undecided, "%v", s.distrust)
 	case errors.Is(s.distrust, errLost):
-		return newFault(Differs,
+		return core.NewFault(Differs,
 			"it has the transactions from %v on, which this organisation gave up",
 			s.revivedLoss.First)
 	case s.discrepancy != "":
-		return newFault(Lies, "it has a recovery that contradicts the members, at %s; %s",
+		return core.NewFault(Lies, "it has a recovery that contradicts the members, at %s; %s",
 			s.discrepancy, name)
 	case s.history != nil:
-		return newFault(Undecided, "it has a recovery that members have not opened by vote; %s",
+		return core.NewFault(Undecided,
+			"it has a recovery that members have not opened by vote; %s",
 			name)
 	}
-	return newFault(Foreign, "its ledger up to %v is %v", s.head.ID, s.distrust)
+	return core.NewFault(Foreign, "its ledger up to %v is %v", s.head.ID, s.distrust)
 }
 
-// batchEnd returns the seqno at which the next step must end, 0 if any signature will do.
+// batchEnd is core.Route.BatchEnd, and 0 for a nil lookahead.
 func (s *lookahead) batchEnd() ledger.Seqno {
-	switch {
-	case s == nil:
-	case s.proven && len(s.waypoints) > 0:
-		return s.waypoints[0].id.Seqno
-	case !s.proven && s.goal != nil && s.goal.ID.Seqno > s.head.ID.Seqno:
-		return s.head.ID.Seqno + 1 // each signature, so that the goal is not passed
+	if s == nil {
+		return 0
 	}
-	return 0
+	return s.route.BatchEnd()
 }
 
-// nextWaypoint returns the next waypoint, nil if there is none.
-func (s *lookahead) nextWaypoint() *waypoint {
-	if s == nil || len(s.waypoints) == 0 {
+// nextWaypoint is core.Route.NextWaypoint, and nil for a nil lookahead.
+func (s *lookahead) nextWaypoint() *core.Waypoint {
+	if s == nil {
 		return nil
 	}
-	return &s.waypoints[0]
+	return s.route.NextWaypoint()
 }

@@ -12,6 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
+	"concordat/node/tools/follow/internal/core"
 )
 
 // Loss is a range of verified transactions that a recovered service lacks. The organisation
@@ -128,15 +129,14 @@ func (f *Follower) truncateCopy(ctx context.Context, loss *Loss) error {
 // acceptLoss gives up the end of the copy if a source has a recovered service that lacks it, and if
 // the organisation decided so.
 func (f *Follower) acceptLoss(ctx context.Context, s *trackedSource) (lost bool, err error) {
-	now := s.loadState()
-	if !now.dropsEntries() || now.probeFault.firstDropped > f.verifier.headSeqno() ||
-		f.opts.AcceptsLoss == nil ||
-		!f.opts.AcceptsLoss(keyID(now.claim.Service), now.probeFault.firstDropped) {
+	state := s.loadState()
+	from, ok := state.ProposedLoss(f.verifier.headSeqno())
+	if !ok || f.opts.AcceptsLoss == nil || !f.opts.AcceptsLoss(keyID(state.Claim.Service), from) {
 		return false, nil
 	}
 	for _, s := range f.sources {
 		s.lookahead = nil
-		s.updateState(f, func(s *sourceState) { *s = sourceState{} })
+		s.updateState(f, (*core.Source).Reset)
 	}
-	return true, f.applyLoss(ctx, now.probeFault.firstDropped)
+	return true, f.applyLoss(ctx, from)
 }

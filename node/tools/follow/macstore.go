@@ -40,7 +40,8 @@ var errBadMAC = errors.New("it does not have the seal of this follower")
 func SealKey(name string) ([]byte, error) {
 	key, err := textfile.File(name, maxKeyBytes)
 	if errors.Is(err, os.ErrNotExist) {
-		if err = createKeyFile(name); err == nil {
+		err = createKeyFile(name)
+		if err == nil {
 			key, err = textfile.File(name, maxKeyBytes)
 		}
 	}

@@ -42,7 +42,8 @@ func (n *Node) connectToService(service []byte) error {
 		return err
 	}
 	conn := &nodeConn{Remote: backup.Remote{Client: c}, service: service}
-	if old := n.conn.Swap(conn); old != nil {
+	old := n.conn.Swap(conn)
+	if old != nil {
 		old.Client.Close()
 	}
 	return nil

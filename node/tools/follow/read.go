@@ -73,7 +73,7 @@ type txReader struct {
 	*Follower
 	after         ledger.TxID
 	checkedCopy   *ledgerCopy // the copy that is known to have `after`
-	earlierLosses int         // the number of losses before that copy; they did not take `after` back
+	earlierLosses int         // how many precede that copy; they did not take `after` back
 	list          []Transaction
 }
 
@@ -97,7 +97,8 @@ func (r *txReader) nextTransactions(v *verifiedView) (list []Transaction, err er
 	if r.after.Seqno >= v.headSeqno() {
 		return nil, nil
 	}
-	if r.list, err = r.readTransactions(v, r.after.Seqno+1, r.list); err != nil {
+	r.list, err = r.readTransactions(v, r.after.Seqno+1, r.list)
+	if err != nil {
 		return nil, err
 	}
 	list = r.list[r.after.Seqno+1-r.list[0].ID.Seqno:]
@@ -146,7 +147,8 @@ func (f *Follower) readTransactions(v *verifiedView, seqno ledger.Seqno,
 	var err error
 	if seqno < v.headSeqno() {
 		limit := max(f.opts.MaxUnsigned, DefaultMaxUnsigned) // it may have been larger then
-		if r, err = v.store.readVerifiedRun(&v.resumeState, seqno, limit); err != nil {
+		r, err = v.store.readVerifiedRun(&v.resumeState, seqno, limit)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -160,7 +162,8 @@ func (f *Follower) readTransactions(v *verifiedView, seqno ledger.Seqno,
 	}
 	for rest := r.entries; len(rest) > 0 && err == nil; {
 		var raw []byte
-		if raw, rest, err = ledger.Cut(rest); err == nil {
+		raw, rest, err = ledger.Cut(rest)
+		if err == nil {
 			err = add(raw)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/metrics"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/follow/internal/core"
 )
 
 // statusReporter raises alerts, and writes the status.
@@ -65,7 +66,8 @@ func (r *statusReporter) updateStatus(ctx context.Context) {
 		observed.Found = append(observed.Found, alert.New(alert.Trouble, "status", "%v",
 			r.writeErr))
 	}
-	if observed.Led = r.hasPrimary(ctx); errors.Is(ctx.Err(), context.Canceled) {
+	observed.Led = r.hasPrimary(ctx)
+	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
 	s.At = time.Now()
@@ -118,7 +120,8 @@ func (r *statusReporter) newlyTrustedNodes(v *verifiedView,
 		var next runRecord
 		i := sort.Search(int(v.Runs), func(i int) bool {
 			at, errAt := v.store.readRecord(int64(i))
-			if err = cmp.Or(err, errAt); at.notesEnd > before.notesEnd {
+			err = cmp.Or(err, errAt)
+			if at.notesEnd > before.notesEnd {
 				next = at
 			}
 			return at.notesEnd > before.notesEnd
@@ -166,7 +169,7 @@ func progressAlerts(p *Progress) (list []alert.Alert) {
 	}
 	for _, s := range p.Sources {
 		switch {
-		case s.Fault == nil || s.Fault.isTransient():
+		case s.Fault == nil || core.IsTransient(s.Fault):
 		case s.Fault.Kind == Drops:
 			add(alert.TurnedBack, s.Name, s.Fault.Text)
 		default:

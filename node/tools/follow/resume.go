@@ -40,8 +40,10 @@ func (f *Follower) resumeVerifier(ctx context.Context) (*verifier, error) {
 	} else if again {
 		past = nil
 	}
-	if v.history = history.New(f.opts.Replay); len(past) > 0 {
-		if v.history, err = history.Resume(past, f.opts.Replay); err != nil {
+	v.history = history.New(f.opts.Replay)
+	if len(past) > 0 {
+		v.history, err = history.Resume(past, f.opts.Replay)
+		if err != nil {
 			return nil, err
 		}
 	}
@@ -60,7 +62,8 @@ func (f *Follower) resumeVerifier(ctx context.Context) (*verifier, error) {
 	f.savedHead.Store(v.Signed)
 	store := v.store
 	store.files.InBackground(func(err error) { // so that no consumer waits for a sync
-		if store.onFilesCompleted(err); err == nil {
+		store.onFilesCompleted(err)
+		if err == nil {
 			f.setBlocked("")
 		}
 	})

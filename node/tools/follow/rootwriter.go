@@ -166,8 +166,10 @@ func (k *rootWriter) cachedEdges(service string) merkle.Edges {
 	}
 	read := k.copyEdges()
 	return func(index uint64) (e *merkle.Branch, err error) {
-		if e = k.edgeCache[index]; e == nil {
-			if e, err = read(index); err == nil && index&(index+1) == 0 {
+		e = k.edgeCache[index]
+		if e == nil {
+			e, err = read(index)
+			if err == nil && index&(index+1) == 0 {
 				k.edgeCache[index] = e
 			}
 		}

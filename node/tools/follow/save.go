@@ -21,7 +21,8 @@ func (v *verifier) saveIfDue() error {
 			return err
 		}
 	}
-	if v.setBlocked(""); due {
+	v.setBlocked("")
+	if due {
 		v.beginSave()
 	}
 	return nil
@@ -82,7 +83,8 @@ func (v *verifier) awaitSave() error {
 		return nil
 	}
 	err := <-v.saving
-	if v.saving = nil; err != nil {
+	v.saving = nil
+	if err != nil {
 		v.unsavedBytes, v.inconsistent = saveBytes, v.inconsistent || errors.Is(err, errUnsynced)
 	}
 	return err

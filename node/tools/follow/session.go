@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
+	"concordat/node/tools/follow/internal/core"
 )
 
 const (
@@ -52,25 +54,24 @@ func (v *verifier) readFrom(ctx context.Context, from *trackedSource, until ledg
 			from.lookahead = nil
 		}
 		if err != nil {
-			from.failedRange = seqnoRange{max(v.headSeqno(), 1), s.buffer.nextSeqno()}
+			from.failedRange = core.Range{From: max(v.headSeqno(), 1), To: s.buffer.nextSeqno()}
 			return err
 		}
 		if n < fullResponseBytes && until == 0 {
-			pause(ctx, PollPause-time.Since(requestedAt))
+			_ = retry.Sleep(ctx, PollPause-time.Since(requestedAt)) // the loop checks ctx
 		}
 	}
 	return nil
 }
 
 func (s *readSession) isLookingAhead() bool {
-	return s.source.lookahead != nil && !s.source.lookahead.proven
+	return s.source.lookahead != nil && !s.source.lookahead.route.IsProven()
 }
 
 // resetBuffer drops the entries that wait, so that they are requested again.
 func (s *readSession) resetBuffer() {
-	if s.buffer = (&entryBuffer{
-		head: s.Signed, maxBytes: s.opts.MaxUnsigned, losses: s.Losses,
-	}); s.isLookingAhead() {
+	s.buffer = &entryBuffer{head: s.Signed, maxBytes: s.opts.MaxUnsigned, losses: s.Losses}
+	if s.isLookingAhead() {
 		s.buffer.head = s.source.lookahead.head
 	}
 }
@@ -82,11 +83,11 @@ func (s *readSession) fetchAndProcess(ctx context.Context) (int, error) {
 	case ctx.Err() != nil:
 		return 0, nil
 	case err != nil:
-		return 0, newFault(Unreachable, "%v", err)
+		return 0, core.NewFault(Unreachable, "%v", err)
 	case len(run) == 0 && s.isLookingAhead():
 		return 0, s.source.lookahead.exhaustedFault()
 	case len(run) == 0 && s.until != 0:
-		return 0, stallFault(s.until)
+		return 0, core.StallFault(s.until)
 	}
 	// the entries before a bad one count
 	refused := s.buffer.appendEntries(run)
@@ -110,10 +111,6 @@ func (s *readSession) fetchEntries(ctx context.Context) ([]byte, error) {
 		return slices.Concat(s.buffer.head.Entry, rest), nil
 	}
 	return nil, err
-}
-
-func stallFault(claimed ledger.Seqno) *Fault {
-	return newFault(Stalls, "it says that it has entries up to %d, but does not send them", claimed)
 }
 
 // processBatches applies or looks ahead over the buffered entries, as far as signatures cover them.
@@ -142,7 +139,7 @@ func (s *readSession) applyBatch(batch []ledger.Entry) error {
 	err := s.verifyAndStore(batch, ahead)
 	if errors.Is(err, errUntrustedSigner) {
 		if ahead != nil {
-			return newFault(Lies, "it sent other entries up to %v than before",
+			return core.NewFault(Lies, "it sent other entries up to %v than before",
 				batch[len(batch)-1].ID())
 		}
 		s.source.lookahead, err = s.newLookahead()
@@ -152,10 +149,11 @@ func (s *readSession) applyBatch(batch []ledger.Entry) error {
 		return err
 	}
 	s.buffer.discardBefore(s.Signed)
-	s.source.recordDelivery(s.Follower, s.headSeqno())
+	s.source.updateState(s.Follower, func(c *core.Source) { c.Delivered(s.headSeqno()) })
 	if ahead != nil {
-		if ahead.from, ahead.waypoints = s.headSeqno(), ahead.waypoints[1:]; len(ahead.waypoints) ==
-			0 {
+		ahead.from = s.headSeqno()
+		ahead.route.Advance()
+		if ahead.route.NextWaypoint() == nil {
 			s.source.lookahead = nil
 		}
 	}
@@ -168,8 +166,9 @@ func (s *readSession) lookAhead(batch []ledger.Entry) error {
 		s.source.lookahead = nil // it is in the middle of the batch
 		return err
 	}
-	s.source.reached.Store(ahead.head.ID.Seqno)
-	if s.buffer.discardBefore(ahead.head); ahead.proven {
+	s.source.updateState(s.Follower, func(c *core.Source) { c.LookedAhead(ahead.head.ID.Seqno) })
+	s.buffer.discardBefore(ahead.head)
+	if ahead.route.IsProven() {
 		s.resetBuffer()
 	}
 	return nil

@@ -17,6 +17,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/node/tools/follow/internal/core"
 	"concordat/tests/fixture"
 )
 
@@ -292,7 +293,7 @@ func (f *fadingNode) Entries(ctx context.Context, from ledger.Seqno, limit int) 
 type slowWrites struct{ chunk.FS }
 
 func (s slowWrites) Create(name string) (chunk.File, error) {
-	time.Sleep(5 * minStallTimeout)
+	time.Sleep(5 * core.MinStallTimeout)
 	return s.FS.Create(name)
 }
 

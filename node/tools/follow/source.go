@@ -3,8 +3,11 @@ package follow
 import (
 	"context"
 	"fmt"
+	"sync"
+	"time"
 
 	"concordat/ledger"
+	"concordat/node/tools/follow/internal/core"
 )
 
 // Source provides the entries of a ledger. It is not trusted. Several goroutines use it at once.
@@ -17,12 +20,63 @@ type Source interface {
 	Entries(ctx context.Context, from ledger.Seqno, maxEntry int) ([]byte, error)
 }
 
-// Claim is what a source says about its ledger.
-type Claim struct {
-	Commit ledger.TxID // its newest committed signature
-	// Service is the certificate of its service, and Began the first transaction of that service.
-	// Both are zero if the source does not tell.
-	Service []byte
-	Began   ledger.TxID
-	Open    bool // that service is open; false if the source does not tell
+// Claim is what a source says about its ledger. Commit is its newest committed signature. Service
+// is the certificate of its service, Began the first transaction of that service, and Open whether
+// it is open. These three are zero if the source does not tell.
+type Claim = core.Claim
+
+// trackedSource is a Source with what the follower knows about it.
+type trackedSource struct {
+	Source
+	batchPerSignature bool // each of its signatures ends a batch
+
+	// Owned by the goroutine of Run.
+	lookahead   *lookahead
+	failedRange core.Range // what it sent in vain before its last fault
+
+	// Owned by the goroutine that probes the source.
+	prober       core.Prober
+	checkpointed ledger.TxID // its commit in the last checkpoint
+
+	mu    sync.Mutex
+	state core.Source // guarded by mu
+}
+
+func newTrackedSource(s Source) *trackedSource {
+	_, isFolder := s.(*Folder)
+	return &trackedSource{Source: s, state: core.Source{IsFolder: isFolder}}
+}
+
+func (s *trackedSource) loadState() core.Source {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state
+}
+
+// updateState passes an event to the state of a source, and logs a new kind of fault.
+func (s *trackedSource) updateState(f *Follower, event func(*core.Source)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	before := s.state.Fault()
+	event(&s.state)
+	if now := s.state.Fault(); now != nil && (before == nil || before.Kind != now.Kind) {
+		f.opts.Log.Warn("a source is not followed", "source", s.String(), "fault", string(now.Kind),
+			"reason", now.Text)
+	} else if now == nil && before != nil {
+		f.opts.Log.Info("a source is in order again", "source", s.String())
+	}
+}
+
+// recordFault records the fault with which a read ended.
+func (s *trackedSource) recordFault(f *Follower, fault *Fault) {
+	s.updateState(f, func(c *core.Source) { c.ReadFailed(fault, s.failedRange, time.Now()) })
+}
+
+// loadSourceStates returns the states of all sources, in their order.
+func (f *Follower) loadSourceStates() []core.Source {
+	states := make([]core.Source, len(f.sources))
+	for i, s := range f.sources {
+		states[i] = s.loadState()
+	}
+	return states
 }

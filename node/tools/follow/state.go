@@ -6,6 +6,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/keys"
+	"concordat/node/tools/follow/internal/core"
 )
 
 // resumeState is what the follower must know to continue after its head. Views share its slices, so
@@ -28,13 +29,7 @@ type resumeState struct {
 	Losses          []Loss
 	// Goal is set while the follower is on a route that a lookahead proved. No trusted service may
 	// have signed the head then, so the next lookahead could not prove the route again.
-	Goal *routeGoal `json:",omitempty"`
-}
-
-// routeGoal is a signature whose service is to be followed. Its root covers the route to it.
-type routeGoal struct {
-	ID   ledger.TxID
-	Root ledger.Digest
+	Goal *core.SignedRoot `json:",omitempty"`
 }
 
 // serviceIdentity is one identity of the service. Each recovery makes a new one.

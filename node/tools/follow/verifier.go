@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
 	"concordat/node/tools/backup"
+	"concordat/node/tools/follow/internal/core"
 )
 
 const (
@@ -56,12 +57,14 @@ var errNotOpen = errors.New("the recovered service is not open yet")
 // is the one that it follows now, or the named one unless the follower has left it.
 func (v *verifier) verifySigner(at *audit.Point) (err error) {
 	if cert := v.trustedCert(); cert != nil {
-		if err = at.Belongs(cert, v.opts.NodeSignatures); err == nil ||
+		err = at.Belongs(cert, v.opts.NodeSignatures)
+		if err == nil ||
 			v.knowsService(v.opts.ServiceCert) {
 			return err
 		}
 	}
-	if err = at.Belongs(v.opts.ServiceCert, v.opts.NodeSignatures); err == nil && at.Recovers() {
+	err = at.Belongs(v.opts.ServiceCert, v.opts.NodeSignatures)
+	if err == nil && at.Recovers() {
 		return errNotOpen
 	}
 	return err
@@ -76,14 +79,14 @@ var errUntrustedSigner = errors.New("another service signed")
 func (v *verifier) verifyAndStore(batch []ledger.Entry, s *lookahead) error {
 	at, err := v.stream.Next(batch)
 	if err != nil {
-		return newFault(Lies, "%v", err)
+		return core.NewFault(Lies, "%v", err)
 	}
 	head := parseSignature(&batch[len(batch)-1])
 	head.Entry, head.Service = bytes.Clone(head.Entry), at.ServiceCert()
 	next := s.nextWaypoint()
-	atWaypoint := next != nil && next.id == head.ID && next.root == head.Root
-	trusted := v.verifySigner(at) == nil && findRevivedLoss(v.Losses, batch) == nil || atWaypoint &&
-		next.trusted
+	atWaypoint := next != nil && next.ID == head.ID && next.Root == head.Root
+	trusted := v.verifySigner(at) == nil && findRevivedLoss(v.Losses, batch) == nil ||
+		atWaypoint && next.Trusted
 	if !trusted && !atWaypoint {
 		v.stream = audit.NewStream(v.Point)
 		return errUntrustedSigner
@@ -98,13 +101,13 @@ func (v *verifier) verifyAndStore(batch []ledger.Entry, s *lookahead) error {
 		v.trustService(at)
 	}
 	if atWaypoint {
-		v.Goal = s.goal
+		v.Goal = s.route.Goal
 	}
 	if v.Goal != nil && v.Goal.ID.Seqno <= head.ID.Seqno {
 		v.Goal = nil
 	}
-	v.Signed, v.Point, v.secrets, v.inconsistent = head, at, v.secrets.At(at, v.opts.RecoveryKeys),
-		false
+	v.Signed, v.Point, v.secrets = head, at, v.secrets.At(at, v.opts.RecoveryKeys)
+	v.inconsistent = false
 	if v.store.files == nil {
 		return nil
 	}
@@ -176,7 +179,8 @@ func (v *verifier) buildNotes(batch []ledger.Entry) ([]byte, error) {
 		notes[batch[i].Seqno] = &Note{
 			Event: ev, Says: ev.Sentences, Nodes: v.updateEvidence(batch[i:]),
 		}
-		if v.Discrepancies += len(ev.Discrepancies); len(ev.Discrepancies) > 0 {
+		v.Discrepancies += len(ev.Discrepancies)
+		if len(ev.Discrepancies) > 0 {
 			v.LastDiscrepancy = batch[i].ID()
 			v.opts.Log.Error("the service signed what members did not decide", "transaction", ev.ID,
 				"discrepancies", strings.Join(ev.Discrepancies, "; "))

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/client"
@@ -86,13 +87,14 @@ func (w *Watcher) Run(ctx context.Context, f *Follower) error {
 	}
 	for i, interval := range []time.Duration{w.opts.Every, w.opts.Every, reportInterval} {
 		loops.Go(func() {
-			for steps[i](running); pause(running, interval); {
-				steps[i](running)
-			}
+			steps[i](running)
+			retry.Every(running, interval, steps[i])
 		})
 	}
-	for v := w.follower.view.Load(); !v.ended && pause(ctx, reportInterval/10); {
-		v = w.follower.view.Load()
+	for !w.follower.view.Load().ended {
+		if retry.Sleep(ctx, reportInterval/10) != nil {
+			break
+		}
 	}
 	stop()
 	loops.Wait()
@@ -134,7 +136,8 @@ func (w *Watcher) callAnyNode(ctx context.Context, service string,
 	for _, c := range nodes {
 		limited, cancel := context.WithTimeout(ctx, requestTimeout)
 		err = call(limited, c)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			break
 		}
 	}

@@ -79,7 +79,8 @@ func NewHook(address string, secret []byte) (*Hook, error) {
 	secret = bytes.TrimSpace(secret)
 	text, encoded := bytes.CutPrefix(secret, []byte("whsec_"))
 	if encoded {
-		if secret, err = base64.StdEncoding.AppendDecode(nil, text); err != nil {
+		secret, err = base64.StdEncoding.AppendDecode(nil, text)
+		if err != nil {
 			return nil, errors.New("the secret of webhooks begins with whsec_, but base64 does not follow")
 		}
 	}

@@ -138,7 +138,8 @@ func (b *Board) See(s *Sight, now Now) (raised, ended []Alert) {
 	}
 	next := slices.Concat(s.Found, b.conditionAlerts(s, now.Wall), events)
 	for _, a := range b.Alerts {
-		if a.Left -= elapsed; a.Left > 0 {
+		a.Left -= elapsed
+		if a.Left > 0 {
 			next = append(next, a)
 		}
 	}
@@ -158,7 +159,8 @@ func (b *Board) Pause(d time.Duration) {
 func (b *Board) advanceClock(now Now) (elapsed time.Duration, events []Alert) {
 	last := b.last
 	now.Wall = now.Wall.Round(0)
-	if b.last = &now; last == nil {
+	b.last = &now
+	if last == nil {
 		return 0, nil
 	}
 	elapsed = max(now.Run-last.Run, 0)
@@ -179,7 +181,8 @@ func newEventAlert(ttl time.Duration, kind Kind, subject, format string, args ..
 // trackProgress measures how long the service has no primary and the follower lags. A busy service
 // is always a little ahead, so the lag is the age of the oldest commit that is not verified.
 func (b *Board) trackProgress(s *Sight, elapsed time.Duration) (caughtUp bool) {
-	if b.withoutPrimary += elapsed; s.Led {
+	b.withoutPrimary += elapsed
+	if s.Led {
 		b.withoutPrimary = 0
 	}
 	b.target = min(b.target, s.Committed)
