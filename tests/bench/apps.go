@@ -10,21 +10,21 @@ import (
 	"time"
 )
 
-// endpoints are those of an application's app.json, by path and verb.
-type endpoints map[string]map[string]map[string]any
+// appEndpoints are those of an application's app.json, by path and verb.
+type appEndpoints map[string]map[string]map[string]any
 
 // pristinePath has the endpoints of the logging app without interpreter_reuse.
 const pristinePath = "/pristine"
 
-// twinApp writes the logging app. Each endpoint has a copy below pristinePath that shares no
+// writeTwinApp writes the logging app. Each endpoint has a copy below pristinePath that shares no
 // interpreter.
-func twinApp(dir string, version int) error {
+func writeTwinApp(dir string, version int) error {
 	from := filepath.Join("js-apps", "logging")
 	text, err := os.ReadFile(filepath.Join(from, "app.json"))
 	if err != nil {
 		return err
 	}
-	var app, twin struct{ Endpoints endpoints }
+	var app, twin struct{ Endpoints appEndpoints }
 	if err := json.Unmarshal(text, &app); err != nil {
 		return err
 	}
@@ -58,9 +58,9 @@ const (
 	partBytes = 7 << 20 / partCount
 )
 
-// largeApp writes an application with an endpoint that imports many modules and one that imports
-// none.
-func largeApp(dir string, version int) error {
+// writeLargeApp writes an application with an endpoint that imports many modules and one that
+// imports none.
+func writeLargeApp(dir string, version int) error {
 	sources := map[string]string{"small.js": "export function small(request) { return { body: { path: request.path } }; }\n"}
 	var large strings.Builder
 	for n := range partCount {
@@ -76,7 +76,7 @@ func largeApp(dir string, version int) error {
 	}
 	sources["whole.js"] = large.String() +
 		"export function large(request) { return { body: f7({ path: request.path }) }; }\n"
-	list := endpoints{}
+	list := appEndpoints{}
 	for name, module := range map[string]string{"small": "small.js", "large": "whole.js"} {
 		list["/"+name] = map[string]map[string]any{"get": {
 			"js_module": module, "js_function": name, "authn_policies": []string{"user_cert"},
@@ -89,7 +89,7 @@ func largeApp(dir string, version int) error {
 }
 
 // writeApp replaces the application in dir.
-func writeApp(dir string, list endpoints, sources map[string]string) error {
+func writeApp(dir string, list appEndpoints, sources map[string]string) error {
 	src := filepath.Join(dir, "src")
 	if err := os.RemoveAll(src); err != nil {
 		return err
@@ -110,16 +110,16 @@ func writeApp(dir string, list endpoints, sources map[string]string) error {
 	return nil
 }
 
-// deployment votes another version of the service's application in. Its figure is the time of the
-// first call after the commit ÷ that of the second.
-func deployment(app func(dir string, version int) error,
-	path string) func(*service) (figure, error) {
+// measureFirstCall votes another version of the service's application in. Its figure is the time of
+// the first call after the commit ÷ that of the second.
+func measureFirstCall(app func(dir string, version int) error,
+	path string) func(*benchService) (measureFunc, error) {
 	version := 0
-	return func(s *service) (figure, error) {
+	return func(s *benchService) (measureFunc, error) {
 		c, err := s.nodes[0].dial()
 		return func(time.Duration) (float64, error) {
 			version++
-			if err := app(s.app(), version); err != nil {
+			if err := app(s.appDir(), version); err != nil {
 				return 0, err
 			}
 			if err := s.Deploy(context.Background()); err != nil {
@@ -128,7 +128,7 @@ func deployment(app func(dir string, version int) error,
 			var took [2]time.Duration
 			for i := range took {
 				started := time.Now()
-				if _, err := c.ask(get(path)); err != nil {
+				if _, err := c.roundTrip(getRequest(path)); err != nil {
 					return 0, err
 				}
 				took[i] = time.Since(started)

@@ -14,98 +14,106 @@ const (
 	pristineRead  = "JavaScript read, pristine interpreter"
 )
 
-// light is a rate at which nothing waits for anything else.
-var light = peers.Shape{Connections: 1, Depth: 1, Rate: lightRate}
+// lightLoad is a rate at which nothing waits for anything else.
+var lightLoad = peers.Shape{Connections: 1, Depth: 1, Rate: lightRate}
 
-// ofOneNode are the measurements at one node.
-func ofOneNode() []row {
+// singleNodeRows are the measurements at one node.
+func singleNodeRows() []benchRow {
 	pipes := []peers.Shape{
-		{Connections: 8, Depth: 1}, {Connections: 8, Depth: 8}, piped, {Connections: 8, Depth: 128},
+		{Connections: 8, Depth: 1}, {Connections: 8, Depth: 8}, pipelined, {Connections: 8, Depth: 128},
 	}
 	curve := peers.Connections(1, 16, 64, 256, 1024)
-	rows := []row{
-		write(nativeWrite, slices.Concat(curve, pipes)...),
-		waits(committed, slices.Concat(curve, []peers.Shape{light})...),
-		{name: nativeRead, request: reading(""), shapes: many},
-		{name: jsWrite, request: logTo("/app"), shapes: append(peers.Connections(1, 16, 64), piped)},
-		{name: jsRead, request: readLog("/app"), shapes: peers.Connections(1, 64)},
-		{name: pristineWrite, request: logTo("/app" + pristinePath), shapes: curve[:1]},
-		{name: pristineRead, request: readLog("/app" + pristinePath), shapes: curve[:1]},
-		{name: nativeRead + " of the past", shapes: many, dial: hot(post("/app/bench/0", value, "text/plain"), "/app/past/0")},
-		{name: jsRead + " of the past", shapes: many, dial: hot(logTo("/app")(0, 0), "/app/log/private/historical?id=0")},
+	rows := []benchRow{
+		writeRow(nativeWrite, slices.Concat(curve, pipes)...),
+		committedWriteRow(committedWrite, slices.Concat(curve, []peers.Shape{lightLoad})...),
+		{name: nativeRead, request: readRequests(""), shapes: manyConns},
+		{name: jsWrite, request: logWriteRequests("/app"), shapes: append(peers.Connections(1, 16, 64), pipelined)},
+		{name: jsRead, request: logReadRequests("/app"), shapes: peers.Connections(1, 64)},
+		{name: pristineWrite, request: logWriteRequests("/app" + pristinePath), shapes: curve[:1]},
+		{name: pristineRead, request: logReadRequests("/app" + pristinePath), shapes: curve[:1]},
+		{name: nativeRead + " of the past", shapes: manyConns, dial: historicalDialer(postRequest("/app/bench/0", benchValue, "text/plain"), "/app/past/0")},
+		{name: jsRead + " of the past", shapes: manyConns, dial: historicalDialer(logWriteRequests("/app")(0, 0), "/app/log/private/historical?id=0")},
 	}
 	for _, reads := range []int{50, 90, 99} {
-		rows = append(rows, row{
-			name: fmt.Sprintf("mixed, %d %% reads", reads), request: mixed(reads), shapes: many,
+		rows = append(rows, benchRow{
+			name: fmt.Sprintf("mixed, %d %% reads", reads), request: mixedRequests(reads),
+			shapes: manyConns,
 		})
 	}
 	for _, share := range []int{20, 50, 80} {
 		name := fmt.Sprintf("at %d %% of the highest rate, p99", share)
-		rows = append(rows, row{name: "write " + name, figure: openLoop("", share), unit: "ms"},
-			row{name: committed + " " + name, figure: openLoop(waiting, share), unit: "ms"})
+		rows = append(rows, benchRow{
+			name: "write " + name, figure: measureOpenLoop("", share), unit: "ms",
+		},
+			benchRow{name: committedWrite + " " + name, figure: measureOpenLoop(waitHeader,
+				share), unit: "ms"})
 	}
 	rows = append(rows,
-		row{
-			name: "commit at light load, p50", figure: floor,
+		benchRow{
+			name: "commit at light load, p50", figure: measureCommitOverhead,
 			unit: "× two signatures and an fsync", aim: "≤ 3",
 		},
-		row{
-			name: "receipt nobody asked for before, p50", figure: receipts, unit: "ms", aim: "≤ 10",
+		benchRow{
+			name: "receipt nobody asked for before, p50", figure: measureColdReceipts, unit: "ms",
+			aim: "≤ 10",
 		},
-		row{name: "ledger of a write", figure: ledgerShare, unit: "bytes"},
-		row{name: "counting an answer", figure: counting, unit: "% of a write's CPU", aim: "≤ 1"},
-		row{name: "node without requests", figure: idle, unit: "% of a core"},
-		row{name: "idle connection", figure: connectionMemory, unit: "KB of memory"})
+		benchRow{name: "ledger of a write", figure: measureLedgerPerWrite, unit: "bytes"},
+		benchRow{name: "counting an answer", figure: measureMetricsOverhead, unit: "% of a write's CPU", aim: "≤ 1"},
+		benchRow{name: "node without requests", figure: measureIdleCPU, unit: "% of a core"},
+		benchRow{name: "idle connection", figure: measureConnectionMemory, unit: "KB of memory"})
 	for _, path := range []string{"", pristinePath} {
-		rows = append(rows, row{
+		rows = append(rows, benchRow{
 			name:   "first call after deploying: logging" + path,
-			figure: deployment(twinApp, "/app"+path+"/log/private?id=0"),
+			figure: measureFirstCall(writeTwinApp, "/app"+path+"/log/private?id=0"),
 			unit:   "× the second", aim: "≤ 3",
 		})
 	}
 	// the node still moves large values afterwards
 	for _, size := range []int{20, 4 << 10, 64 << 10} {
-		rows = append(rows, row{
+		rows = append(rows, benchRow{
 			name:    fmt.Sprintf("native write, %d B", size),
-			request: writeTo("/app/bench/", size, ""), shapes: many,
+			request: writeRequests("/app/bench/", size, ""), shapes: manyConns,
 		})
 	}
 	return rows
 }
 
-// ordinary are the services of make bench, beside the bare TLS echo.
-func ordinary() []place {
-	list := []place{
-		{oneNode, setting{nodes: 1, app: twinApp}, (*service).values, ofOneNode()},
-		{indexed, setting{nodes: 1, indexed: true}, nil, []row{write(nativeWrite, many...)}},
-		{"one node, 7 MB application", setting{nodes: 1, app: largeApp}, nil, []row{{
+// defaultScenarios are the services of make bench, beside the bare TLS echo.
+func defaultScenarios() []scenario {
+	list := []scenario{
+		{oneNode, serviceOptions{nodes: 1, app: writeTwinApp}, (*benchService).seedValues, singleNodeRows()},
+		{oneNodeIndexed, serviceOptions{nodes: 1, indexed: true}, nil, []benchRow{writeRow(nativeWrite, manyConns...)}},
+		{"one node, 7 MB application", serviceOptions{nodes: 1, app: writeLargeApp}, nil, []benchRow{{
 			name:   "first call after deploying",
-			figure: deployment(largeApp, "/app/large"), unit: "× the second", aim: "≤ 3",
+			figure: measureFirstCall(writeLargeApp, "/app/large"), unit: "× the second", aim: "≤ 3",
 		}}},
-		{"one node, a million keys", setting{nodes: 1}, filled(1_000_000), []row{
-			{name: "p99 of writes beside a snapshot, 16 connections", figure: besideSnapshot(16), unit: "× without", aim: "≤ 2"},
-			{name: "p99 of writes beside a snapshot, 64 connections", figure: besideSnapshot(64), unit: "× without", aim: "≤ 2"},
+		{"one node, a million keys", serviceOptions{nodes: 1}, prefillKeys(1_000_000), []benchRow{
+			{name: "p99 of writes beside a snapshot, 16 connections", figure: measureTailDuringSnapshot(16), unit: "× without", aim: "≤ 2"},
+			{name: "p99 of writes beside a snapshot, 64 connections", figure: measureTailDuringSnapshot(64), unit: "× without", aim: "≤ 2"},
 		}},
-		{threeNodes, setting{nodes: groupSize}, nil, []row{
-			write(nativeWrite, many[0], piped), waits(committed, light),
-			{name: "CPU of a backup", figure: backupShare(many[0]), unit: "× the primary's", aim: "≤ 0.4"},
-			{name: "CPU of a backup, pipelined", figure: backupShare(piped), unit: "× the primary's"},
-			{name: "rate of catching up", figure: catchUp, unit: "× that of writes", aim: "≥ 2"},
-			{name: "primary killed, until the first write", figure: failover(""), unit: "election timeouts", aim: "≤ 1.5"},
-			{name: "primary killed, until the first commit", figure: failover(waiting), unit: "election timeouts", aim: "≤ 2"},
+		{threeNodes, serviceOptions{nodes: groupSize}, nil, []benchRow{
+			writeRow(nativeWrite, manyConns[0], pipelined),
+			committedWriteRow(committedWrite, lightLoad),
+			{name: "CPU of a backup", figure: measureBackupCPU(manyConns[0]), unit: "× the primary's", aim: "≤ 0.4"},
+			{name: "CPU of a backup, pipelined", figure: measureBackupCPU(pipelined), unit: "× the primary's"},
+			{name: "rate of catching up", figure: measureCatchUp, unit: "× that of writes", aim: "≥ 2"},
+			{name: "primary killed, until the first write", figure: measureFailover(""), unit: "election timeouts", aim: "≤ 1.5"},
+			{name: "primary killed, until the first commit", figure: measureFailover(waitHeader), unit: "election timeouts", aim: "≤ 2"},
 		}},
 	}
 	for _, n := range []int{5, 7} {
-		list = append(list, place{
-			fmt.Sprintf("%d nodes", n), setting{nodes: n}, nil, []row{write(nativeWrite, many...)},
+		list = append(list, scenario{
+			fmt.Sprintf("%d nodes", n), serviceOptions{nodes: n}, nil, []benchRow{
+				writeRow(nativeWrite, manyConns...),
+			},
 		})
 	}
 	return list
 }
 
-// mixed sends so many reads in a hundred requests, the rest writes.
-func mixed(reads int) func(conn, i int) []byte {
-	write, read := writeTo("/app/bench/", valueSize, ""), reading("")
+// mixedRequests sends so many reads in a hundred requests, the rest writes.
+func mixedRequests(reads int) func(conn, i int) []byte {
+	write, read := writeRequests("/app/bench/", valueSize, ""), readRequests("")
 	return func(n, i int) []byte {
 		if i%100 < reads {
 			return read(n, i)
@@ -114,21 +122,21 @@ func mixed(reads int) func(conn, i int) []byte {
 	}
 }
 
-// recoveries measure the private part of a recovery, without a node.
-func recoveries() []peers.Peer { return []peers.Peer{replay.Peer(1000), replay.Peer(300_000)} }
+// recoveryPeers measure the private part of a recovery, without a node.
+func recoveryPeers() []peers.Peer { return []peers.Peer{replay.Peer(1000), replay.Peer(300_000)} }
 
-// ordinaryRatios are the project's goals for them.
-func ordinaryRatios() []peers.Ratio {
+// defaultRatios are the project's goals for them.
+func defaultRatios() []peers.Ratio {
 	one := func(op, shape string) [3]string { return [3]string{oneNode, op, shape} }
 	three := func(op, shape string) [3]string { return [3]string{threeNodes, op, shape} }
 	native, light := one(nativeWrite, "64"), fmt.Sprintf("1, %d a second", lightRate)
 	return []peers.Ratio{
-		{Name: "native write / echo, 64", Over: native, Under: [3]string{yardstick, "echo", "64"}, Aim: "CPU ≤ 1.5"},
-		{Name: "native write / echo, 1", Over: one(nativeWrite, "1"), Under: [3]string{yardstick, "echo", "1"}, Aim: "p50 ≤ 1.3"},
-		{Name: "pipelined / closed loop at 64", Over: one(nativeWrite, piped.String()), Under: native, Aim: "rate ≥ 3"},
+		{Name: "native write / echo, 64", Over: native, Under: [3]string{echoName, "echo", "64"}, Aim: "CPU ≤ 1.5"},
+		{Name: "native write / echo, 1", Over: one(nativeWrite, "1"), Under: [3]string{echoName, "echo", "1"}, Aim: "p50 ≤ 1.3"},
+		{Name: "pipelined / closed loop at 64", Over: one(nativeWrite, pipelined.String()), Under: native, Aim: "rate ≥ 3"},
 		{Name: "three nodes' writes / one node's", Over: three(nativeWrite, "64"), Under: native, Aim: "rate ≥ 0.6"},
-		{Name: "three nodes' commits / one node's, light load", Over: three(committed, light), Under: one(committed, light), Aim: "p50 ≤ 3"},
-		{Name: "write with an index / without", Over: [3]string{indexed, nativeWrite, "64"}, Under: native, Aim: "CPU ≤ 1.1"},
+		{Name: "three nodes' commits / one node's, light load", Over: three(committedWrite, light), Under: one(committedWrite, light), Aim: "p50 ≤ 3"},
+		{Name: "write with an index / without", Over: [3]string{oneNodeIndexed, nativeWrite, "64"}, Under: native, Aim: "CPU ≤ 1.1"},
 		{Name: "JavaScript write / native write", Over: one(jsWrite, "64"), Under: native, Aim: "rate ≥ 0.35"},
 		{Name: "JavaScript read / native read", Over: one(jsRead, "64"), Under: one(nativeRead, "64"), Aim: "rate ≥ 0.25"},
 		{Name: "pristine / reused interpreter, write", Over: one(pristineWrite, "1"), Under: one(jsWrite, "1"), Aim: "CPU ≤ 1.3"},

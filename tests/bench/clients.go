@@ -16,29 +16,29 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/node/tools/load"
-	"concordat/tests/bench/patience"
+	"concordat/tests/bench/commitpoll"
 )
 
-// visit opens a new connection for every request, and closes it after the answer.
-type visit struct {
-	*conn
-	open   func() (*conn, error)
+// reconnectingCaller opens a new connection for every request, and closes it after the answer.
+type reconnectingCaller struct {
+	*clientConn
+	dial   func() (*clientConn, error)
 	next   func() []byte
 	resume bool // connections after the first must resume its session
-	seen   int
+	dials  int
 }
 
-// visitor dials callers that open a connection for each request, and may resume their TLS sessions
-// (RFC 8446, 2.2).
-func visitor(resume bool) func(*child, row, int) (load.Caller, error) {
-	return func(c *child, r row, n int) (load.Caller, error) {
+// reconnectDialer dials callers that open a connection for each request, and may resume their TLS
+// sessions (RFC 8446, 2.2).
+func reconnectDialer(resume bool) func(*serverProcess, benchRow, int) (load.Caller, error) {
+	return func(c *serverProcess, r benchRow, n int) (load.Caller, error) {
 		to := *c
 		if resume {
 			to.tls = c.tls.Clone()
 			to.tls.ClientSessionCache = tls.NewLRUClientSessionCache(1) // for this client alone
 		}
 		i := 0
-		return &visit{open: to.dial, resume: resume, next: func() []byte {
+		return &reconnectingCaller{dial: to.dial, resume: resume, next: func() []byte {
 			i++
 			return r.request(n, i)
 		}}, nil
@@ -46,29 +46,30 @@ func visitor(resume bool) func(*child, row, int) (load.Caller, error) {
 }
 
 // Send implements load.Caller.
-func (v *visit) Send() (err error) {
-	if v.conn, err = v.open(); err != nil {
+func (v *reconnectingCaller) Send() (err error) {
+	if v.clientConn, err = v.dial(); err != nil {
 		return err
 	}
-	v.seen++
-	if t, ok := v.Conn.(*tls.Conn); v.resume && v.seen > 1 && ok && !t.ConnectionState().DidResume {
+	v.dials++
+	if t, ok := v.Conn.(*tls.Conn); v.resume && v.dials > 1 && ok &&
+		!t.ConnectionState().DidResume {
 		return errors.New("the server does not resume sessions")
 	}
 	v.Next = v.next
-	return v.conn.Send()
+	return v.clientConn.Send()
 }
 
 // Receive implements load.Caller.
-func (v *visit) Receive() (refused bool, err error) {
-	refused, err = v.conn.Receive()
-	return refused, errors.Join(err, v.conn.Close())
+func (v *reconnectingCaller) Receive() (refused bool, err error) {
+	refused, err = v.clientConn.Receive()
+	return refused, errors.Join(err, v.clientConn.Close())
 }
 
 // Close implements load.Caller. No connection is open between two requests.
-func (v *visit) Close() error { return nil }
+func (v *reconnectingCaller) Close() error { return nil }
 
-// lightUser has a P-256 key. All others here have P-384 keys, the default of concordat keygen.
-var lightUser = sync.OnceValues(func() (tls.Certificate, error) {
+// p256User has a P-256 key. All others here have P-384 keys, the default of concordat keygen.
+var p256User = sync.OnceValues(func() (tls.Certificate, error) {
 	key, err := keys.Generate(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return tls.Certificate{}, err
@@ -86,17 +87,17 @@ var lightUser = sync.OnceValues(func() (tls.Certificate, error) {
 		nil
 })
 
-// lightVisitor returns a visitor with that key.
-func lightVisitor(c *child, r row, n int) (load.Caller, error) {
-	cert, err := lightUser()
+// dialReconnectingP256 returns a visitor with that key.
+func dialReconnectingP256(c *serverProcess, r benchRow, n int) (load.Caller, error) {
+	cert, err := p256User()
 	if err != nil {
 		return nil, err
 	}
-	return visitor(false)(c.as(cert), r, n)
+	return reconnectDialer(false)(c.withClientCerts(cert), r, n)
 }
 
-// as returns the same node for a client with these certificates, or none.
-func (c *child) as(certs ...tls.Certificate) *child {
+// withClientCerts returns the same node for a client with these certificates, or none.
+func (c *serverProcess) withClientCerts(certs ...tls.Certificate) *serverProcess {
 	to := *c
 	to.tls = c.tls.Clone()
 	to.tls.Certificates = certs
@@ -129,8 +130,8 @@ func tokenKeySet() (map[string]any, error) {
 	}}}, nil
 }
 
-// token returns a token that is valid for an hour (RFC 7519), signed as ES256 (RFC 7518, 3.4).
-func token(subject string) (string, error) {
+// signToken returns a token that is valid for an hour (RFC 7519), signed as ES256 (RFC 7518, 3.4).
+func signToken(subject string) (string, error) {
 	key, err := tokenKey()
 	if err != nil {
 		return "", err
@@ -147,38 +148,39 @@ func token(subject string) (string, error) {
 		s.FillBytes(make([]byte, 32))...)), nil
 }
 
-// withToken dials without a certificate. Each connection has its own user and token.
-func withToken(c *child, r row, n int) (load.Caller, error) {
-	token, err := token(fmt.Sprint("user", n))
+// dialWithToken dials without a certificate. Each connection has its own user and token.
+func dialWithToken(c *serverProcess, r benchRow, n int) (load.Caller, error) {
+	token, err := signToken(fmt.Sprint("user", n))
 	if err != nil {
 		return nil, err
 	}
-	return c.as().caller(func(n, i int) []byte {
+	return c.withClientCerts().requestDialer(func(n, i int) []byte {
 		return []byte(strings.Replace(string(r.request(n, i)),
 			"\r\n", "\r\nauthorization: Bearer "+token+"\r\n", 1))
 	})(n)
 }
 
-// polling dials clients that ask for the status of each write until it is committed.
-func polling(c *child, r row, n int) (load.Caller, error) {
-	k, err := c.caller(r.request)(n)
+// dialPolling dials clients that ask for the status of each write until it is committed.
+func dialPolling(c *serverProcess, r benchRow, n int) (load.Caller, error) {
+	k, err := c.requestDialer(r.request)(n)
 	if err != nil {
 		return nil, err
 	}
-	return patience.Poll(k.(*conn).HTTP), nil
+	return commitpoll.Poll(k.(*clientConn).HTTP), nil
 }
 
-// verifying dials clients that check the receipt in each answer, with the service's certificate.
-func verifying(c *child, r row, n int) (load.Caller, error) {
-	k, err := c.caller(r.request)(n)
+// dialVerifying dials clients that check the receipt in each answer, with the service's
+// certificate.
+func dialVerifying(c *serverProcess, r benchRow, n int) (load.Caller, error) {
+	k, err := c.requestDialer(r.request)(n)
 	if err != nil {
 		return nil, err
 	}
-	h := k.(*conn)
+	h := k.(*clientConn)
 	h.Keep, h.Check = "x-concordat-receipt", func(a *load.Answer) error {
 		b, err := base64.RawURLEncoding.DecodeString(string(a.Kept))
 		if err == nil {
-			_, err = receipt.Verify(b, c.service, receipt.Options{Memory: c.known})
+			_, err = receipt.Verify(b, c.serviceCert, receipt.Options{Memory: c.receiptCache})
 		}
 		return err
 	}

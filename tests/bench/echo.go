@@ -20,9 +20,9 @@ import (
 	"concordat/tests/bench/peers"
 )
 
-// echo is the yardstick: a server by net/http that answers each request with its body.
-func echo(shapes ...peers.Shape) peers.Peer {
-	return peers.Peer{Name: yardstick, Start: func(nodes int) (*peers.Target, error) {
+// echoPeer is the yardstick: a server by net/http that answers each request with its body.
+func echoPeer(shapes ...peers.Shape) peers.Peer {
+	return peers.Peer{Name: echoName, Start: func(nodes int) (*peers.Target, error) {
 		if nodes > 1 {
 			return nil, nil
 		}
@@ -34,13 +34,15 @@ func echo(shapes ...peers.Shape) peers.Peer {
 			Name: "echo", Promise: peers.Promise{
 				Means: "it was received", Disk: "no", Replicated: "no", Verifiable: "no",
 			}, Shapes: shapes,
-			Dial: c.caller(func(int, int) []byte { return post("/", value, "text/plain") }),
+			Dial: c.requestDialer(func(int, int) []byte {
+				return postRequest("/", benchValue, "text/plain")
+			}),
 		}}}, nil
 	}}
 }
 
 // startEcho runs this program as that server. It first prints its address and certificate.
-func startEcho() (c *child, stop func(), err error) {
+func startEcho() (c *serverProcess, stop func(), err error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, nil, err
@@ -73,7 +75,7 @@ func startEcho() (c *child, stop func(), err error) {
 		stop()
 		return nil, nil, fmt.Errorf("the echo server did not start: %w", err)
 	}
-	return &child{
+	return &serverProcess{
 		pid: cmd.Process.Pid, address: strings.TrimSpace(address),
 		tls: &tls.Config{RootCAs: pool, MinVersion: tls.VersionTLS13},
 	}, stop, nil

@@ -18,62 +18,63 @@ import (
 	"concordat/tests/bench/peers"
 )
 
-// backupShare returns the CPU time of each backup ÷ that of the primary, while it is written to.
-func backupShare(shape peers.Shape) func(*service) (figure, error) {
-	return func(s *service) (figure, error) {
+// measureBackupCPU returns the CPU time of each backup ÷ that of the primary, while it is written
+// to.
+func measureBackupCPU(shape peers.Shape) func(*benchService) (measureFunc, error) {
+	return func(s *benchService) (measureFunc, error) {
 		return func(length time.Duration) (float64, error) {
-			c, err := s.crew(write(nativeWrite, shape))
+			c, err := s.connectCallers(writeRow(nativeWrite, shape))
 			if err != nil {
 				return 0, err
 			}
-			defer c.leave()
-			all, first := s.cpu(), machine.CPU(s.nodes[0].pid)
-			_, err = c.run(length)
-			all, first = s.cpu()-all, machine.CPU(s.nodes[0].pid)-first
+			defer c.closeAll()
+			all, first := s.totalCPU(), machine.CPU(s.nodes[0].pid)
+			_, err = c.runClosedLoop(length)
+			all, first = s.totalCPU()-all, machine.CPU(s.nodes[0].pid)-first
 			return (all - first).Seconds() / float64(len(s.nodes)-1) / first.Seconds(), err
 		}, nil
 	}
 }
 
-// catchUp stops a backup while the others go on. Its figure is the rate at which the backup then
-// gets the transactions ÷ that at which they were written.
-func catchUp(s *service) (figure, error) {
+// measureCatchUp stops a backup while the others go on. Its figure is the rate at which the backup
+// then gets the transactions ÷ that at which they were written.
+func measureCatchUp(s *benchService) (measureFunc, error) {
 	return func(length time.Duration) (float64, error) {
-		late := s.nodes[len(s.nodes)-1]
-		_, from, err := late.views()
+		lagging := s.nodes[len(s.nodes)-1]
+		_, from, err := lagging.fetchViewHistory()
 		if err != nil {
 			return 0, err
 		}
-		c, err := s.crew(write(nativeWrite, many...))
+		c, err := s.connectCallers(writeRow(nativeWrite, manyConns...))
 		if err != nil {
 			return 0, err
 		}
-		defer c.leave()
+		defer c.closeAll()
 		n := s.Nodes()[len(s.nodes)-1]
 		if err := s.Pause(n); err != nil {
 			return 0, err
 		}
-		seen, err := c.run(length)
+		sample, err := c.runClosedLoop(length)
 		started := time.Now()
 		if err := errors.Join(err, s.Resume(n)); err != nil {
 			return 0, err
 		}
-		_, to, err := s.nodes[0].views()
-		for at := from; err == nil && at < to; _, at, err = late.views() {
+		_, to, err := s.nodes[0].fetchViewHistory()
+		for at := from; err == nil && at < to; _, at, err = lagging.fetchViewHistory() {
 			if time.Since(started) > 2*time.Minute {
 				return 0, fmt.Errorf("the backup is at %d, not %d", at, to)
 			}
 			time.Sleep(2 * time.Millisecond)
 		}
-		return float64(to-from) / time.Since(started).Seconds() / seen.PerSecond(), err
+		return float64(to-from) / time.Since(started).Seconds() / sample.PerSecond(), err
 	}, nil
 }
 
-// failover kills the primary. Its figure is the time until another node answers a write with this
-// header, in election timeouts. Then a new node replaces the dead one.
-func failover(header string) func(*service) (figure, error) {
-	text := writeTo("/app/bench/", valueSize, header)(0, 0)
-	return func(s *service) (figure, error) {
+// measureFailover kills the primary. Its figure is the time until another node answers a write with
+// this header, in election timeouts. Then a new node replaces the dead one.
+func measureFailover(header string) func(*benchService) (measureFunc, error) {
+	text := writeRequests("/app/bench/", valueSize, header)(0, 0)
+	return func(s *benchService) (measureFunc, error) {
 		return func(time.Duration) (float64, error) {
 			ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 			defer cancel()
@@ -81,36 +82,36 @@ func failover(header string) func(*service) (figure, error) {
 			if err != nil {
 				return 0, err
 			}
-			rest := slices.DeleteFunc(slices.Clone(s.Nodes()), func(n *sandbox.Node) bool {
+			survivors := slices.DeleteFunc(slices.Clone(s.Nodes()), func(n *sandbox.Node) bool {
 				return n == dead
 			})
 			s.Kill(dead)
 			killed := time.Now()
-			answered, err := s.insist(ctx, rest, text)
+			answered, err := s.retryUntilAccepted(ctx, survivors, text)
 			if err != nil {
 				return 0, err
 			}
 			_, err = s.Replace(ctx, dead)
-			return answered.Sub(killed).Seconds() / benchElection.Seconds(), err
+			return answered.Sub(killed).Seconds() / groupElectionTimeout.Seconds(), err
 		}, nil
 	}
 }
 
-// insist repeats a request to all nodes until one accepts it.
-func (s *service) insist(ctx context.Context, nodes []*sandbox.Node,
+// retryUntilAccepted repeats a request to all nodes until one accepts it.
+func (s *benchService) retryUntilAccepted(ctx context.Context, nodes []*sandbox.Node,
 	text []byte) (time.Time, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	accepted := make(chan time.Time, len(nodes))
 	for _, n := range nodes {
-		c, err := s.child(n)
+		c, err := s.describeNode(n)
 		if err != nil {
 			return time.Time{}, err
 		}
-		c.limit = time.Second
+		c.timeout = time.Second
 		go func() {
 			for ctx.Err() == nil {
-				if _, err := c.askOnce(text); err == nil {
+				if _, err := c.requestOnce(text); err == nil {
 					accepted <- time.Now()
 					return
 				}
@@ -126,13 +127,13 @@ func (s *service) insist(ctx context.Context, nodes []*sandbox.Node,
 	}
 }
 
-// joinLimit bounds the time until a node has joined, or a snapshot is written.
-const joinLimit = 30 * time.Minute
+// joinTimeout bounds the time until a node has joined, or a snapshot is written.
+const joinTimeout = 30 * time.Minute
 
-// join adds a node, and removes it again. It returns how long it took until the node was part of
-// the network, and the most memory of its process.
-func (s *service) join() (took time.Duration, peak int64, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), joinLimit)
+// joinAndRemoveNode adds a node, and removes it again. It returns how long it took until the node
+// was part of the network, and the most memory of its process.
+func (s *benchService) joinAndRemoveNode() (took time.Duration, peak int64, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), joinTimeout)
 	defer cancel()
 	started := time.Now()
 	n, err := s.Join(ctx)
@@ -148,7 +149,7 @@ func (s *service) join() (took time.Duration, peak int64, err error) {
 	}); err != nil {
 		return 0, 0, err
 	}
-	if err := s.removable(ctx, n.ID); err != nil {
+	if err := s.waitRemovable(ctx, n.ID); err != nil {
 		return 0, 0, err
 	}
 	s.Kill(n)
@@ -156,10 +157,10 @@ func (s *service) join() (took time.Duration, peak int64, err error) {
 	return took, peak, err
 }
 
-// removable waits until a removed node may be stopped.
-func (s *service) removable(ctx context.Context, id string) error {
+// waitRemovable waits until a removed node may be stopped.
+func (s *benchService) waitRemovable(ctx context.Context, id string) error {
 	for ctx.Err() == nil {
-		a, err := s.nodes[0].askOnce(get("/node/network/removable_nodes"))
+		a, err := s.nodes[0].requestOnce(getRequest("/node/network/removable_nodes"))
 		if err != nil {
 			return err
 		}
@@ -181,65 +182,65 @@ func (s *service) removable(ctx context.Context, id string) error {
 	return errors.New("the node that was voted out is still needed")
 }
 
-// joinTime returns the seconds that a new node needs.
-func joinTime(s *service) (figure, error) {
+// measureJoinTime returns the seconds that a new node needs.
+func measureJoinTime(s *benchService) (measureFunc, error) {
 	return func(time.Duration) (float64, error) {
-		took, _, err := s.join()
+		took, _, err := s.joinAndRemoveNode()
 		return took.Seconds(), err
 	}, nil
 }
 
-// joinMemory returns the most memory that a joining node uses.
-func joinMemory(s *service) (figure, error) {
-	size, err := s.nodes[0].snapshot()
+// measureJoinMemory returns the most memory that a joining node uses.
+func measureJoinMemory(s *benchService) (measureFunc, error) {
+	size, err := s.nodes[0].takeSnapshot()
 	return func(time.Duration) (float64, error) {
-		_, peak, err := s.join()
+		_, peak, err := s.joinAndRemoveNode()
 		return float64(peak) / float64(size), err
 	}, err
 }
 
-// snapshotMemory returns by how much the memory of a node grows while it makes a snapshot. A node
-// frees its garbage after a large snapshot, so one comes first: used again, garbage would hide a
-// part of the growth.
-func snapshotMemory(s *service) (figure, error) {
+// measureSnapshotMemory returns by how much the memory of a node grows while it makes a snapshot. A
+// node frees its garbage after a large snapshot, so one comes first: used again, garbage would hide
+// a part of the growth.
+func measureSnapshotMemory(s *benchService) (measureFunc, error) {
 	n := s.nodes[0]
-	_, err := n.snapshot()
+	_, err := n.takeSnapshot()
 	return func(time.Duration) (float64, error) {
 		time.Sleep(2 * time.Second) // until the garbage is freed
 		before := machine.Memory(n.pid)
 		if err := machine.ResetPeak(n.pid); err != nil {
 			return 0, err
 		}
-		size, err := n.snapshot()
+		size, err := n.takeSnapshot()
 		return float64(machine.Peak(n.pid)-before) / float64(size), err
 	}, err
 }
 
-// besideSnapshot returns the 99th percentile of writes while a snapshot is written ÷ that of as
-// many seconds without.
-func besideSnapshot(connections int) func(*service) (figure, error) {
-	return func(s *service) (figure, error) {
+// measureTailDuringSnapshot returns the 99th percentile of writes while a snapshot is written ÷
+// that of as many seconds without.
+func measureTailDuringSnapshot(connections int) func(*benchService) (measureFunc, error) {
+	return func(s *benchService) (measureFunc, error) {
 		return func(time.Duration) (float64, error) {
-			c, err := s.crew(write(nativeWrite, peers.Connections(connections)...))
+			c, err := s.connectCallers(writeRow(nativeWrite, peers.Connections(connections)...))
 			if err != nil {
 				return 0, err
 			}
-			defer c.leave()
-			if _, err := c.run(time.Second); err != nil {
+			defer c.closeAll()
+			if _, err := c.runClosedLoop(time.Second); err != nil {
 				return 0, err
 			}
 			done, started := make(chan error, 1), time.Now()
 			go func() {
-				_, err := s.nodes[0].snapshot()
+				_, err := s.nodes[0].takeSnapshot()
 				done <- err
 			}()
 			var during []time.Duration
 			for writing := true; writing; {
-				seen, err := c.run(100 * time.Millisecond)
+				sample, err := c.runClosedLoop(100 * time.Millisecond)
 				if err != nil {
 					return 0, err
 				}
-				during = append(during, seen.Times...)
+				during = append(during, sample.Times...)
 				select {
 				case err = <-done:
 					writing = false
@@ -249,132 +250,138 @@ func besideSnapshot(connections int) func(*service) (figure, error) {
 					return 0, err
 				}
 			}
-			quiet, err := c.run(time.Since(started))
+			quiet, err := c.runClosedLoop(time.Since(started))
 			return load.Percentile(during, 99) / quiet.Percentile(99), err
 		}, nil
 	}
 }
 
-// openLoop sends at a share of the highest rate, in percent, without waiting for answers. Its
-// figure is the 99th percentile in milliseconds.
-func openLoop(header string, share int) func(*service) (figure, error) {
-	r := write(nativeWrite, many...)
-	r.request = writeTo("/app/bench/", valueSize, header)
-	return func(s *service) (figure, error) {
+// measureOpenLoop sends at a share of the highest rate, in percent, without waiting for answers.
+// Its figure is the 99th percentile in milliseconds.
+func measureOpenLoop(header string, share int) func(*benchService) (measureFunc, error) {
+	r := writeRow(nativeWrite, manyConns...)
+	r.request = writeRequests("/app/bench/", valueSize, header)
+	return func(s *benchService) (measureFunc, error) {
 		return func(length time.Duration) (float64, error) {
-			c, err := s.crew(r)
+			c, err := s.connectCallers(r)
 			if err != nil {
 				return 0, err
 			}
-			defer c.leave()
-			most, err := c.run(length)
+			defer c.closeAll()
+			most, err := c.runClosedLoop(length)
 			if err != nil {
 				return 0, err
 			}
-			seen, err := load.Open(c.list, most.PerSecond()*float64(share)/100, length)
-			return seen.Percentile(99) / 1000, err
+			sample, err := load.Open(c.callers, most.PerSecond()*float64(share)/100, length)
+			return sample.Percentile(99) / 1000, err
 		}, nil
 	}
 }
 
-// floor returns the median of committed writes at light load ÷ the least possible time.
-func floor(s *service) (figure, error) {
+// measureCommitOverhead returns the median of committed writes at light load ÷ the least possible
+// time.
+func measureCommitOverhead(s *benchService) (measureFunc, error) {
 	return func(length time.Duration) (float64, error) {
 		least, err := machine.Calibrate()
 		if err != nil {
 			return 0, err
 		}
-		r := row{request: writeTo("/app/bench/", valueSize, waiting), shapes: peers.Connections(1)}
-		c, err := s.crew(r)
+		r := benchRow{request: writeRequests("/app/bench/", valueSize,
+			waitHeader), shapes: peers.Connections(1)}
+		c, err := s.connectCallers(r)
 		if err != nil {
 			return 0, err
 		}
-		defer c.leave()
-		seen, err := load.Open(c.list, lightRate, length)
-		return seen.Percentile(50) / least.Floor(), err
+		defer c.closeAll()
+		sample, err := load.Open(c.callers, lightRate, length)
+		return sample.Percentile(50) / least.Floor(), err
 	}, nil
 }
 
-// idle returns the share of a core that a node without requests uses, in percent.
-func idle(s *service) (figure, error) {
+// measureIdleCPU returns the share of a core that a node without requests uses, in percent.
+func measureIdleCPU(s *benchService) (measureFunc, error) {
 	return func(time.Duration) (float64, error) {
 		const long = 5 * time.Second // a tick of the kernel's clock is a fifth of a percent of it
-		before := s.cpu()
+		before := s.totalCPU()
 		time.Sleep(long)
-		return 100 * (s.cpu() - before).Seconds() / long.Seconds(), nil
+		return 100 * (s.totalCPU() - before).Seconds() / long.Seconds(), nil
 	}, nil
 }
 
-// connectionMemory returns the kilobytes of memory for each idle connection.
-func connectionMemory(s *service) (figure, error) {
+// measureConnectionMemory returns the kilobytes of memory for each idle connection.
+func measureConnectionMemory(s *benchService) (measureFunc, error) {
 	return func(time.Duration) (float64, error) {
 		const connections = 500
 		before := machine.Memory(s.nodes[0].pid)
-		c, err := s.crew(row{request: reading(""), shapes: peers.Connections(connections)})
+		c, err := s.connectCallers(benchRow{
+			request: readRequests(""), shapes: peers.Connections(connections),
+		})
 		if err != nil {
 			return 0, err
 		}
-		defer c.leave()
-		_, err = c.run(time.Millisecond)
+		defer c.closeAll()
+		_, err = c.runClosedLoop(time.Millisecond)
 		return float64(machine.Memory(s.nodes[0].pid)-before) / connections / 1024, err
 	}, nil
 }
 
-// ledgerShare returns the bytes of ledger for each write, signatures included.
-func ledgerShare(s *service) (figure, error) {
+// measureLedgerPerWrite returns the bytes of ledger for each write, signatures included.
+func measureLedgerPerWrite(s *benchService) (measureFunc, error) {
 	return func(length time.Duration) (float64, error) {
-		c, err := s.crew(write(nativeWrite, many...))
+		c, err := s.connectCallers(writeRow(nativeWrite, manyConns...))
 		if err != nil {
 			return 0, err
 		}
-		defer c.leave()
-		before, err := ledgerBytes(s.nodes[0].ledger)
+		defer c.closeAll()
+		before, err := ledgerBytes(s.nodes[0].ledgerDir)
 		if err != nil {
 			return 0, err
 		}
-		seen, err := c.run(length)
-		if err := errors.Join(err, s.nodes[0].settle()); err != nil {
+		sample, err := c.runClosedLoop(length)
+		if err := errors.Join(err, s.nodes[0].waitCommitted()); err != nil {
 			return 0, err
 		}
-		after, err := ledgerBytes(s.nodes[0].ledger)
-		return float64(after-before) / float64(len(seen.Times)), err
+		after, err := ledgerBytes(s.nodes[0].ledgerDir)
+		return float64(after-before) / float64(len(sample.Times)), err
 	}, nil
 }
 
-// counting returns what counting and measuring an answer takes, in percent of a write's CPU.
-func counting(s *service) (figure, error) {
+// measureMetricsOverhead returns what counting and measuring an answer takes, in percent of a
+// write's CPU.
+func measureMetricsOverhead(s *benchService) (measureFunc, error) {
 	return func(length time.Duration) (float64, error) {
 		least, err := machine.Calibrate()
 		if err != nil {
 			return 0, err
 		}
-		c, err := s.crew(write(nativeWrite, many...))
+		c, err := s.connectCallers(writeRow(nativeWrite, manyConns...))
 		if err != nil {
 			return 0, err
 		}
-		defer c.leave()
-		before := s.cpu()
-		seen, err := c.run(length)
-		each := float64((s.cpu() - before).Microseconds()) / float64(len(seen.Times))
+		defer c.closeAll()
+		before := s.totalCPU()
+		sample, err := c.runClosedLoop(length)
+		each := float64((s.totalCPU() - before).Microseconds()) / float64(len(sample.Times))
 		return 100 * least.Count / each, err
 	}, nil
 }
 
-// votedBefore is the number of ballots before the measurement, lastVoters the number in it. More
-// than half of the members do not vote, so that the proposal stays open.
+// priorBallots is the number of ballots before the measurement, measuredBallots the number in it.
+// More than half of the members do not vote, so that the proposal stays open.
 const (
-	votedBefore = 30
-	lastVoters  = 10
+	priorBallots    = 30
+	measuredBallots = 10
 )
 
-// ballots returns the node's CPU time for one ballot after votedBefore others, in microseconds.
-func ballots(s *service) (figure, error) {
+// measureBallotCPU returns the node's CPU time for one ballot after priorBallots others, in
+// microseconds.
+func measureBallotCPU(s *benchService) (measureFunc, error) {
 	ctx := context.Background()
 	c, err := s.Client(s.Nodes()[0])
 	if err != nil {
 		return nil, err
 	}
-	members, err := s.voters(ctx, c)
+	members, err := s.addVoters(ctx, c)
 	return func(time.Duration) (float64, error) {
 		p, err := c.Propose(ctx, members[0], []byte(`{"actions":[]}`))
 		if err != nil {
@@ -382,24 +389,25 @@ func ballots(s *service) (figure, error) {
 		}
 		var before time.Duration
 		for i, m := range members {
-			if i == votedBefore {
-				before = s.cpu()
+			if i == priorBallots {
+				before = s.totalCPU()
 			}
 			if _, err := c.Vote(ctx, m, p.ID,
 				"export function vote(proposal, proposerId) { return false }"); err != nil {
 				return 0, err
 			}
 		}
-		used := s.cpu() - before
+		used := s.totalCPU() - before
 		_, err = c.Withdraw(ctx, members[0], p.ID)
-		return float64(used.Microseconds()) / lastVoters, err
+		return float64(used.Microseconds()) / measuredBallots, err
 	}, err
 }
 
-// voters adds as many members as one proposal gets ballots.
-func (s *service) voters(ctx context.Context, c *client.Client) (list []*client.Member, err error) {
+// addVoters adds as many members as one proposal gets ballots.
+func (s *benchService) addVoters(ctx context.Context,
+	c *client.Client) (list []*client.Member, err error) {
 	var actions []sandbox.Action
-	for i := range votedBefore + lastVoters {
+	for i := range priorBallots + measuredBallots {
 		key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), fmt.Sprintf("voter%d", i),
 			keys.Days(time.Now().Add(-time.Hour), 10))
 		if err != nil {

@@ -21,55 +21,59 @@ import (
 )
 
 const (
-	// waitingWrites is the size of the backlog.
-	waitingWrites = 200_000
-	// settling is the time after the backlog that is reported alone.
-	settling = 2 * time.Second
+	// backlogWrites is the size of the backlog.
+	backlogWrites = 200_000
+	// warmupTime is the time after the backlog that is reported alone.
+	warmupTime = 2 * time.Second
 	// slowRate is the number of writes a second at which each has a signature of its own. Their
 	// distance is no multiple of the time between two questions of a follower.
 	slowRate = 21
 )
 
-// followed is a node that takes writes at a fixed rate.
-type followed struct {
-	*service
+// followBench is a node that takes writes at a fixed rate.
+type followBench struct {
+	*benchService
 	program string // this one, which also runs as a follower
-	writers *crew
+	writers *callerPool
 	rate    float64
 	rounds  int
 	length  time.Duration
 }
 
-// following measures what a follower costs itself ("one"), and what ten cost a node ("ten").
-func following(rate, rounds int, length time.Duration, only string) error {
+// runFollowBench measures what a follower costs itself ("one"), and what ten cost a node ("ten").
+func runFollowBench(rate, rounds int, length time.Duration, only string) error {
 	fmt.Printf("%s\n\n%d private writes a second asked of one node; %d rounds of %s\n\n",
 		machine.Describe(), rate, rounds, length)
 	fmt.Println("| figure | measured | aim |\n|---|---|---|")
-	f := &followed{rate: float64(rate), rounds: rounds, length: length}
-	if selected("one", only) {
-		if err := f.serve(f.backlog, f.oneFollower); err != nil {
+	f := &followBench{rate: float64(rate), rounds: rounds, length: length}
+	if isSelected("one", only) {
+		if err := f.withNode(f.measureBacklog, f.runOneFollower); err != nil {
 			return err
 		}
 	}
-	if !selected("ten", only) {
+	if !isSelected("ten", only) {
 		return nil
 	}
-	return f.tenFollowers()
+	return f.measureTenFollowers()
 }
 
-// serve starts a node and its writers for the time of some measurements.
-func (f *followed) serve(steps ...func() error) (err error) {
+// withNode starts a node and its writers for the time of some measurements.
+func (f *followBench) withNode(steps ...func() error) (err error) {
 	if f.program, err = os.Executable(); err != nil {
 		return err
 	}
-	if f.service, err = startService(setting{nodes: 1, adjust: servesLedger}); err != nil {
+	if f.benchService, err = startService(serviceOptions{
+		nodes: 1, adjust: enableLedgerServing,
+	}); err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, f.stop()) }()
-	if f.writers, err = f.crew(row{shapes: many, request: dated}); err != nil {
+	if f.writers, err = f.connectCallers(benchRow{
+		shapes: manyConns, request: timestampedWrite,
+	}); err != nil {
 		return err
 	}
-	defer f.writers.leave()
+	defer f.writers.closeAll()
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return err
@@ -78,43 +82,46 @@ func (f *followed) serve(steps ...func() error) (err error) {
 	return nil
 }
 
-// began is the origin of the times in written values.
-var began = time.Now()
+// timestampOrigin is the origin of the times in written values.
+var timestampOrigin = time.Now()
 
 const (
-	// dateMark begins a written value. dateDigits follow, with the nanoseconds when it was sent.
-	dateMark   = "sent "
-	dateDigits = 16
+	// timestampPrefix begins a written value. timestampDigits follow, with the nanoseconds when it
+	// was sent.
+	timestampPrefix = "sent "
+	timestampDigits = 16
 )
 
-// dated is a write whose value tells when it was sent.
-func dated(n, i int) []byte {
+// timestampedWrite is a write whose value tells when it was sent.
+func timestampedWrite(n, i int) []byte {
 	return fmt.Appendf(nil,
 		"POST /app/bench/%d HTTP/1.1\r\nhost: bench\r\ncontent-length: %d\r\n\r\n%s%0*d%s",
-		peers.Key(n, i), valueSize, dateMark, dateDigits, int64(time.Since(began)),
-		value[len(dateMark)+dateDigits:])
+		peers.Key(n, i), valueSize, timestampPrefix, timestampDigits,
+		int64(time.Since(timestampOrigin)),
+		benchValue[len(timestampPrefix)+timestampDigits:])
 }
 
-func servesLedger(config map[string]any) {
+func enableLedgerServing(config map[string]any) {
 	sandbox.ServeFiles(0, config)
 	config["idle_connection_timeout"] = "1h" // writers wait while a slow follower catches up
 }
 
-// round writes for a while. It returns the answered writes, and the CPU time of a process.
-func (f *followed) round(pid int, rate float64, length time.Duration) (load.Sample,
+// writeRound writes for a while. It returns the answered writes, and the CPU time of a process.
+func (f *followBench) writeRound(pid int, rate float64, length time.Duration) (load.Sample,
 	time.Duration, error) {
 	before := machine.CPU(pid)
-	seen, err := load.Open(f.writers.list, rate, length)
-	return seen, machine.CPU(pid) - before, err
+	sample, err := load.Open(f.writers.callers, rate, length)
+	return sample, machine.CPU(pid) - before, err
 }
 
-// perWrite returns the µs of CPU for each write of a round.
-func perWrite(seen load.Sample, used time.Duration) float64 {
-	return float64(used.Microseconds()) / float64(len(seen.Times))
+// cpuPerWrite returns the µs of CPU for each write of a round.
+func cpuPerWrite(sample load.Sample, used time.Duration) float64 {
+	return float64(used.Microseconds()) / float64(len(sample.Times))
 }
 
-// command returns a follower on one core, with a feed of private rows on its standard output.
-func (f *followed) command(folder string) *exec.Cmd {
+// followerCommand returns a follower on one core, with a feed of private rows on its standard
+// output.
+func (f *followBench) followerCommand(folder string) *exec.Cmd {
 	cmd := exec.Command(f.program, "follow", "https://"+f.nodes[0].address, "--feed", "-",
 		"--to", filepath.Join(f.dir, folder), "--service-cert", f.File("service_cert.pem"),
 		"--recovery-key", f.File("member0_enc_privk.pem"), "--allow", "virtual")
@@ -122,31 +129,31 @@ func (f *followed) command(folder string) *exec.Cmd {
 	return cmd
 }
 
-// backlog measures a follower that finds many writes waiting. Its figures do not depend on whether
-// the machine reaches the asked rate.
-func (f *followed) backlog() error {
-	if err := f.nodes[0].fill(0, waitingWrites, keySpace); err != nil {
+// measureBacklog measures a follower that finds many writes waiting. Its figures do not depend on
+// whether the machine reaches the asked rate.
+func (f *followBench) measureBacklog() error {
+	if err := f.nodes[0].writeParallel(0, backlogWrites, keySpace); err != nil {
 		return err
 	}
-	if err := f.nodes[0].settle(); err != nil {
+	if err := f.nodes[0].waitCommitted(); err != nil {
 		return err
 	}
-	cmd := f.command("first")
+	cmd := f.followerCommand("first")
 	cmd.Args = append(cmd.Args, "--once")
-	before := f.cpu()
+	before := f.totalCPU()
 	if err := cmd.Run(); err != nil {
 		return fmt.Errorf("the follower: %w", err)
 	}
-	each := func(d time.Duration) float64 { return float64(d.Microseconds()) / waitingWrites }
+	each := func(d time.Duration) float64 { return float64(d.Microseconds()) / backlogWrites }
 	fmt.Printf("| CPU for each of %d writes that wait: the follower's, and the node's | %.1f µs, %.2f µs | %.0f µs |\n",
-		waitingWrites, each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()),
-		each(f.cpu()-before), 1e6/f.rate)
+		backlogWrites, each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()),
+		each(f.totalCPU()-before), 1e6/f.rate)
 	return nil
 }
 
-// oneFollower measures a follower at the end of the ledger.
-func (f *followed) oneFollower() error {
-	cmd := f.command("second")
+// runOneFollower measures a follower at the end of the ledger.
+func (f *followBench) runOneFollower() error {
+	cmd := f.followerCommand("second")
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -154,47 +161,48 @@ func (f *followed) oneFollower() error {
 	if err != nil {
 		return err
 	}
-	feed := &arrivals{lines: bufio.NewScanner(out), more: sync.NewCond(&sync.Mutex{})}
-	go feed.read()
+	feed := &feedTimer{lines: bufio.NewScanner(out), changed: sync.NewCond(&sync.Mutex{})}
+	go feed.readFeed()
 	err = f.measureFollower(cmd.Process.Pid, feed)
 	return errors.Join(err, cmd.Process.Signal(os.Interrupt), cmd.Wait())
 }
 
-func (f *followed) measureFollower(pid int, feed *arrivals) error {
-	if _, err := feed.rest(f.nodes[0]); err != nil { // the follower has started
+func (f *followBench) measureFollower(pid int, feed *feedTimer) error {
+	if _, err := feed.drainLatencies(f.nodes[0]); err != nil { // the follower has started
 		return err
 	}
-	if _, _, err := f.round(pid, f.rate, settling); err != nil {
+	if _, _, err := f.writeRound(pid, f.rate, warmupTime); err != nil {
 		return err
 	}
-	if err := f.delays(feed, "just after the backlog"); err != nil {
+	if err := f.printFeedLatency(feed, "just after the backlog"); err != nil {
 		return err
 	}
 	var rates, costs []float64
 	for range f.rounds {
-		seen, used, err := f.round(pid, f.rate, f.length)
+		sample, used, err := f.writeRound(pid, f.rate, f.length)
 		if err != nil {
 			return err
 		}
-		rates, costs = append(rates, seen.PerSecond()), append(costs, perWrite(seen, used))
+		rates, costs = append(rates, sample.PerSecond()), append(costs, cpuPerWrite(sample, used))
 	}
 	cost := machine.Middle(costs)
 	fmt.Printf("| writes a second, with one follower | %.0f | |\n", machine.Middle(rates))
 	fmt.Printf("| the follower's CPU for a write | %.1f µs, %.0f %% of a core at the asked rate | one core |\n",
 		cost, cost*f.rate/1e4)
 	fmt.Printf("| its peak memory, the backlog included | %d MB | 100 MB |\n", machine.Peak(pid)/1e6)
-	if err := f.delays(feed, "at the asked rate"); err != nil {
+	if err := f.printFeedLatency(feed, "at the asked rate"); err != nil {
 		return err
 	}
-	if _, _, err := f.round(pid, slowRate, f.length); err != nil {
+	if _, _, err := f.writeRound(pid, slowRate, f.length); err != nil {
 		return err
 	}
-	return f.delays(feed, fmt.Sprintf("at %d a second", slowRate))
+	return f.printFeedLatency(feed, fmt.Sprintf("at %d a second", slowRate))
 }
 
-// delays prints how long the writes since the last call took from their signatures to the consumer.
-func (f *followed) delays(feed *arrivals, when string) error {
-	times, err := feed.rest(f.nodes[0])
+// printFeedLatency prints how long the writes since the last call took from their signatures to the
+// consumer.
+func (f *followBench) printFeedLatency(feed *feedTimer, when string) error {
+	times, err := feed.drainLatencies(f.nodes[0])
 	if err != nil {
 		return err
 	}
@@ -204,58 +212,59 @@ func (f *followed) delays(feed *arrivals, when string) error {
 	return nil
 }
 
-// arrivals reads a feed, and times each dated write. The time begins when the newest write under
+// feedTimer reads a feed, and times each dated write. The time begins when the newest write under
 // the same signature was sent, and so before that signature was made. It ends with the line of the
 // signature, which comes after those of its writes.
-type arrivals struct {
-	lines *bufio.Scanner
-	more  *sync.Cond // its lock guards the fields below
-	last  ledger.Seqno
-	times []time.Duration
-	ended bool
+type feedTimer struct {
+	lines   *bufio.Scanner
+	changed *sync.Cond // its lock guards the fields below
+	last    ledger.Seqno
+	times   []time.Duration
+	ended   bool
 }
 
-func (a *arrivals) read() {
+func (a *feedTimer) readFeed() {
 	a.lines.Buffer(make([]byte, 1<<20), 64<<20)
 	var newest time.Duration
 	for writes := 0; a.lines.Scan(); {
 		line := a.lines.Bytes()
-		if _, date, ok := bytes.Cut(line, []byte(`"value":"`+dateMark)); ok {
-			sent, _ := strconv.ParseInt(string(date[:dateDigits]), 10, 64) // dated wrote it
+		if _, date, ok := bytes.Cut(line, []byte(`"value":"`+timestampPrefix)); ok {
+			sent, _ := strconv.ParseInt(string(date[:timestampDigits]), 10, 64) // dated wrote it
 			newest, writes = max(newest, time.Duration(sent)), writes+1
 		} else if bytes.Contains(line, []byte(`"kind":"signature"`)) {
 			text, _, _ := bytes.Cut(bytes.TrimPrefix(line, []byte(`{"id":"`)), []byte(`"`))
 			id, _ := ledger.ParseTxID(string(text)) // every line begins so
-			took := slices.Repeat([]time.Duration{time.Since(began) - newest}, writes)
-			a.change(func() { a.last, a.times = id.Seqno, append(a.times, took...) })
+			took := slices.Repeat([]time.Duration{time.Since(timestampOrigin) - newest}, writes)
+			a.updateAndNotify(func() { a.last, a.times = id.Seqno, append(a.times, took...) })
 			writes = 0
 		}
 	}
-	a.change(func() { a.ended = true })
+	a.updateAndNotify(func() { a.ended = true })
 }
 
-func (a *arrivals) change(do func()) {
-	a.more.L.Lock()
-	defer a.more.L.Unlock()
+func (a *feedTimer) updateAndNotify(do func()) {
+	a.changed.L.Lock()
+	defer a.changed.L.Unlock()
 	do()
-	a.more.Broadcast()
+	a.changed.Broadcast()
 }
 
-// rest waits until the feed has all that was written, and returns the times since the last call.
-func (a *arrivals) rest(node *child) (times []time.Duration, err error) {
+// drainLatencies waits until the feed has all that was written, and returns the times since the
+// last call.
+func (a *feedTimer) drainLatencies(node *serverProcess) (times []time.Duration, err error) {
 	c, err := node.dial()
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	text, err := c.written(post("/app/bench/0", "last", "text/plain"))
+	text, err := c.writeCommitted(postRequest("/app/bench/0", "last", "text/plain"))
 	if err != nil {
 		return nil, err
 	}
 	id, err := ledger.ParseTxID(text)
-	a.change(func() {
+	a.updateAndNotify(func() {
 		for a.last < id.Seqno && !a.ended {
-			a.more.Wait()
+			a.changed.Wait()
 		}
 		if times, a.times = a.times, nil; a.ended {
 			err = errors.New("the follower has ended")

@@ -23,25 +23,25 @@ import (
 )
 
 const (
-	// askers is the number of followers whose cost for a node is measured.
-	askers = 10
+	// followerCount is the number of followers whose cost for a node is measured.
+	followerCount = 10
 	// shortRound is the length of a round with followers, and of one without.
 	shortRound = time.Second
-	// askerLabel marks their connections in the node's profile.
-	askerLabel = "follower"
+	// followerLabel marks their connections in the node's profile.
+	followerLabel = "follower"
 )
 
-// pairs is the result of rounds with and without followers, in turns.
-type pairs struct {
-	alone, more []float64     // µs of the node's CPU for a write: without, and more with them
-	used, took  time.Duration // CPU of the node, and time, in the rounds with followers
-	writes      int           // in these rounds
+// pairedRounds is the result of rounds with and without followers, in turns.
+type pairedRounds struct {
+	alone, extra []float64     // µs of the node's CPU for a write: without, and more with them
+	used, took   time.Duration // CPU of the node, and time, in the rounds with followers
+	writes       int           // in these rounds
 }
 
-// tenFollowers measures what followers cost a node, in two ways. The node's profile has the time of
-// their connections, but not the garbage collection and the scheduling that they cause. The
+// measureTenFollowers measures what followers cost a node, in two ways. The node's profile has the
+// time of their connections, but not the garbage collection and the scheduling that they cause. The
 // difference of rounds has all, but it is noisy.
-func (f *followed) tenFollowers() error {
+func (f *followBench) measureTenFollowers() error {
 	dir, err := os.MkdirTemp("", "concordat-profile-")
 	if err != nil {
 		return err
@@ -49,64 +49,67 @@ func (f *followed) tenFollowers() error {
 	defer os.RemoveAll(dir)
 	profile := cmp.Or(os.Getenv(app.ProfileVariable), filepath.Join(dir, "cpu"))
 	os.Setenv(app.ProfileVariable, profile)
-	var p pairs
-	if err := f.serve(func() error { return f.alternate(&p) }); err != nil {
+	var p pairedRounds
+	if err := f.withNode(func() error { return f.runPairedRounds(&p) }); err != nil {
 		return err
 	}
-	served, err := labelled(profile, askerLabel)
+	served, err := labelledCPU(profile, followerLabel)
 	if err != nil {
 		return err
 	}
-	alone, _ := mean(p.alone)
-	more, doubt := mean(p.more)
+	alone, _ := meanAndStdErr(p.alone)
+	more, stdErr := meanAndStdErr(p.extra)
 	fmt.Printf("| writes a second, with ten followers | %.0f | |\n", float64(p.writes)/p.took.Seconds())
 	fmt.Printf("| their connections in the node's profile | %.1f µs a write: %.1f %% of the CPU that it uses, %.1f %% of its %d cores | 3 %% |\n",
 		float64(served.Microseconds())/float64(p.writes), 100*served.Seconds()/p.used.Seconds(),
 		100*served.Seconds()/p.took.Seconds()/float64(runtime.NumCPU()), runtime.NumCPU())
 	fmt.Printf("| the node's CPU for a write in %d pairs of rounds: alone; more with them, ± two standard errors | %.1f µs; %.1f ± %.1f µs | |\n",
-		len(p.more), alone, more, 2*doubt)
+		len(p.extra), alone, more, 2*stdErr)
 	return nil
 }
 
-// alternate runs pairs of rounds. Which of the two comes first changes, because the node's cost
-// drifts.
-func (f *followed) alternate(p *pairs) error {
-	crowd := make([]*conn, askers)
-	for i := range crowd {
+// runPairedRounds runs pairs of rounds. Which of the two comes first changes, because the node's
+// cost drifts.
+func (f *followBench) runPairedRounds(p *pairedRounds) error {
+	conns := make([]*clientConn, followerCount)
+	for i := range conns {
 		c, err := f.nodes[0].dial()
 		if err != nil {
 			return err
 		}
 		defer c.Close()
-		if _, err := c.ask(get("/app/bench-label/" + askerLabel)); err != nil {
+		if _, err := c.roundTrip(getRequest("/app/bench-label/" + followerLabel)); err != nil {
 			return err
 		}
-		crowd[i] = c
+		conns[i] = c
 	}
 	for i := range max(f.rounds*int(f.length/shortRound), 2) {
 		var cost [2]float64
-		for _, turn := range []int{i % 2, 1 - i%2} {
-			stop := askAll(crowd[:turn*askers])
-			seen, used, err := f.round(f.nodes[0].pid, f.rate, shortRound)
+		for _, withFollowers := range []int{i % 2, 1 - i%2} {
+			stop := startPolling(conns[:withFollowers*followerCount])
+			sample, used, err := f.writeRound(f.nodes[0].pid, f.rate, shortRound)
 			if err := errors.Join(err, stop()); err != nil {
 				return err
 			}
-			if cost[turn] = perWrite(seen, used); turn == 1 {
-				p.used, p.took, p.writes = p.used+used, p.took+seen.Took, p.writes+len(seen.Times)
+			if cost[withFollowers] = cpuPerWrite(sample, used); withFollowers == 1 {
+				p.used, p.took, p.writes = p.used+used, p.took+sample.Took, p.writes+
+					len(sample.Times)
 			}
 		}
-		p.alone, p.more = append(p.alone, cost[0]), append(p.more, cost[1]-cost[0])
+		p.alone, p.extra = append(p.alone, cost[0]), append(p.extra, cost[1]-cost[0])
 	}
 	return nil
 }
 
-// askAll lets connections ask, each at another moment, until stop is called.
-func askAll(crowd []*conn) (stop func() error) {
+// startPolling lets connections ask, each at another moment, until stop is called.
+func startPolling(conns []*clientConn) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
-	failed := make([]error, len(crowd))
-	for i, c := range crowd {
-		all.Go(func() { failed[i] = c.follow(ctx, follow.PollPause*time.Duration(i)/askers) })
+	failed := make([]error, len(conns))
+	for i, c := range conns {
+		all.Go(func() {
+			failed[i] = c.simulateFollower(ctx, follow.PollPause*time.Duration(i)/followerCount)
+		})
 	}
 	return func() error {
 		cancel()
@@ -115,10 +118,10 @@ func askAll(crowd []*conn) (stop func() error) {
 	}
 }
 
-// follow asks what a follower asks in a second. It verifies nothing, because ten real followers
-// would take the cores from the node.
-func (c *conn) follow(ctx context.Context, after time.Duration) error {
-	a, err := c.ask(get("/node/commit"))
+// simulateFollower asks what a follower asks in a second. It verifies nothing, because ten real
+// followers would take the cores from the node.
+func (c *clientConn) simulateFollower(ctx context.Context, after time.Duration) error {
+	a, err := c.roundTrip(getRequest("/node/commit"))
 	if err != nil {
 		return err
 	}
@@ -131,29 +134,29 @@ func (c *conn) follow(ctx context.Context, after time.Duration) error {
 	head, err := ledger.ParseTxID(commit.ID)
 	time.Sleep(after)
 	for last := false; err == nil && !last; {
-		asked := time.Now()
+		sentAt := time.Now()
 		last = ctx.Err() != nil
-		if a, err = c.ask(get(fmt.Sprint("/node/ledger_entries?since=", head.Seqno+1))); err == nil {
+		if a, err = c.roundTrip(getRequest(fmt.Sprint("/node/ledger_entries?since=", head.Seqno+1))); err == nil {
 			var count uint64
 			count, err = chunk.Count(a.Body)
 			head.Seqno += count
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(follow.PollPause - time.Since(asked)):
+		case <-time.After(follow.PollPause - time.Since(sentAt)):
 		}
 	}
 	if err == nil {
-		_, err = c.ask(get("/node/network"))
+		_, err = c.roundTrip(getRequest("/node/network"))
 	}
 	if head.Seqno--; err == nil {
-		_, err = c.ask(get("/node/receipt?transaction_id=" + head.String()))
+		_, err = c.roundTrip(getRequest("/node/receipt?transaction_id=" + head.String()))
 	}
 	return err
 }
 
-// labelled returns the CPU time of the goroutines with a label, in a profile.
-func labelled(profile, label string) (time.Duration, error) {
+// labelledCPU returns the CPU time of the goroutines with a label, in a profile.
+func labelledCPU(profile, label string) (time.Duration, error) {
 	out, err := exec.Command("go", "tool", "pprof", "-top", "-nodefraction=0", "-unit=ms",
 		"-tagfocus=goroutine="+label, profile).CombinedOutput()
 	m := regexp.MustCompile(`accounting for (\d+)ms`).FindSubmatch(out)
@@ -164,14 +167,14 @@ func labelled(profile, label string) (time.Duration, error) {
 	return time.Duration(ms) * time.Millisecond, err
 }
 
-// mean returns the mean of at least two values, and its standard error.
-func mean(list []float64) (m, doubt float64) {
+// meanAndStdErr returns the mean of at least two values, and its standard error.
+func meanAndStdErr(list []float64) (m, stdErr float64) {
 	n := float64(len(list))
 	for _, x := range list {
 		m += x / n
 	}
 	for _, x := range list {
-		doubt += (x - m) * (x - m)
+		stdErr += (x - m) * (x - m)
 	}
-	return m, math.Sqrt(doubt / (n - 1) / n)
+	return m, math.Sqrt(stdErr / (n - 1) / n)
 }

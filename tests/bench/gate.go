@@ -13,12 +13,12 @@ import (
 	"concordat/tests/revision"
 )
 
-// gateLimit bounds the CPU time of a transaction, compared with before.
-const gateLimit = 1.10
+// maxCPURatio bounds the CPU time of a transaction, compared with before.
+const maxCPURatio = 1.10
 
-// gate compares this working copy with another revision. Services of both run side by side and take
-// turns, so that other load on the machine affects both.
-func gate(base, only string, rounds int, length time.Duration) error {
+// runGate compares this working copy with another revision. Services of both run side by side and
+// take turns, so that other load on the machine affects both.
+func runGate(base, only string, rounds int, length time.Duration) error {
 	old, err := revision.Build(".", base, "./tests/bench")
 	if err != nil || rounds == 0 { // the rest is measured when the machine is quiet
 		return err
@@ -27,34 +27,34 @@ func gate(base, only string, rounds int, length time.Duration) error {
 	if err != nil {
 		return err
 	}
-	var list []*duel
-	for _, p := range gated() {
-		more, err := p.only(only).compare([2]string{old, self}, rounds, length)
+	var list []*comparison
+	for _, p := range gatedScenarios() {
+		more, err := p.filterRows(only).compareBinaries([2]string{old, self}, rounds, length)
 		if err != nil {
 			return err
 		}
 		list = append(list, more...)
 	}
-	return judge(os.Stdout, base, list)
+	return reportRegressions(os.Stdout, base, list)
 }
 
-// compare measures all rows of a place on a service of each binary.
-func (p place) compare(binaries [2]string, rounds int,
-	length time.Duration) (list []*duel, err error) {
+// compareBinaries measures all rows of a place on a service of each binary.
+func (p scenario) compareBinaries(binaries [2]string, rounds int,
+	length time.Duration) (list []*comparison, err error) {
 	if len(p.rows) == 0 {
 		return nil, nil
 	}
-	var pair [2]*service
+	var pair [2]*benchService
 	for i, binary := range binaries {
-		p.setting.binary = binary
-		if pair[i], err = p.start(); err != nil {
+		p.options.binary = binary
+		if pair[i], err = p.startPrepared(); err != nil {
 			return nil, fmt.Errorf("a service of %s: %w", binary, err)
 		}
 		defer pair[i].stop()
 	}
 	for _, r := range p.rows {
-		d := &duel{row: r}
-		if err := d.run(pair, [2]row{r, r}, rounds, length); err != nil {
+		d := &comparison{benchRow: r}
+		if err := d.runRounds(pair, [2]benchRow{r, r}, rounds, length); err != nil {
 			return nil, fmt.Errorf("%s: %w", r.name, err)
 		}
 		list = append(list, d)
@@ -62,49 +62,52 @@ func (p place) compare(binaries [2]string, rounds int,
 	return list, nil
 }
 
-// duel is one row on two services.
-type duel struct {
-	row
+// comparison is one row on two services.
+type comparison struct {
+	benchRow
 	ratios []float64 // second to first, one for each round
 	cost   [2][]float64
 }
 
-// order is that of Thue and Morse. If the machine slows down or speeds up, both are affected
+// roundOrder is that of Thue and Morse. If the machine slows down or speeds up, both are affected
 // equally. Both also run equally often right after themselves, while the node still moves the
 // values just written. With the order old, new, new, old the new one seemed to cost 6 % more.
-var order = []int{0, 1, 1, 0, 1, 0, 0, 1}
+var roundOrder = []int{0, 1, 1, 0, 1, 0, 0, 1}
 
-// run lets both take turns. A row that seems to cost more is measured for as many rounds again.
-func (d *duel) run(pair [2]*service, rows [2]row, rounds int, length time.Duration) error {
-	var take [2]figure
+// runRounds lets both take turns. A row that seems to cost more is measured for as many rounds
+// again.
+func (d *comparison) runRounds(pair [2]*benchService, rows [2]benchRow, rounds int,
+	length time.Duration) error {
+	var measure [2]measureFunc
 	for i, s := range pair {
-		f, done, err := s.open(rows[i])
+		f, done, err := s.prepareRow(rows[i])
 		if err != nil {
 			return err
 		}
 		defer done()
-		take[i] = f
+		measure[i] = f
 	}
-	for round := 0; round < rounds || round < 2*rounds && (round > rounds || d.dearer()); round++ {
-		turns := order
+	for round := 0; round < rounds || round < 2*rounds &&
+		(round > rounds || d.isRegression()); round++ {
+		sequence := roundOrder
 		if d.figure != nil { // such a figure takes long
-			turns = order[round%2*2:][:2]
+			sequence = roundOrder[round%2*2:][:2]
 		}
 		var cost [2]float64
-		for _, i := range turns {
-			c, err := take[i](length)
+		for _, i := range sequence {
+			c, err := measure[i](length)
 			if err != nil {
 				return err
 			}
-			cost[i] += c / float64(len(turns)/2)
+			cost[i] += c / float64(len(sequence)/2)
 		}
-		d.note(cost)
+		d.recordRound(cost)
 	}
 	return nil
 }
 
-// note adds the result of one round.
-func (d *duel) note(cost [2]float64) {
+// recordRound adds the result of one round.
+func (d *comparison) recordRound(cost [2]float64) {
 	for i := range cost {
 		d.cost[i] = append(d.cost[i], cost[i])
 	}
@@ -113,27 +116,27 @@ func (d *duel) note(cost [2]float64) {
 		cost[1], cost[1]/cost[0])
 }
 
-// dearer reports whether the median is above the limit and the cost grew in three of four rounds.
-// On a busy machine the median alone is sometimes wrong by more than the limit.
-func (d *duel) dearer() bool {
+// isRegression reports whether the median is above the limit and the cost grew in three of four
+// rounds. On a busy machine the median alone is sometimes wrong by more than the limit.
+func (d *comparison) isRegression() bool {
 	sorted := slices.Sorted(slices.Values(d.ratios))
-	return machine.Middle(d.ratios) > cmp.Or(d.limit, gateLimit) && sorted[len(sorted)/4] > 1
+	return machine.Middle(d.ratios) > cmp.Or(d.maxRatio, maxCPURatio) && sorted[len(sorted)/4] > 1
 }
 
-// judge writes the table, and fails when a cost has grown too much.
-func judge(w io.Writer, base string, list []*duel) error {
+// reportRegressions writes the table, and fails when a cost has grown too much.
+func reportRegressions(w io.Writer, base string, list []*comparison) error {
 	fmt.Fprintf(w,
 		"\nThis working copy beside %s, medians:\n\n| path | before | now | unit | now ÷ before (least–most) |\n|---|---|---|---|---|\n", base)
-	var dearer []error
+	var regressions []error
 	for _, d := range list {
 		ratio := machine.Middle(d.ratios)
 		fmt.Fprintf(w, "| %s | %.4g | %.4g | %s | %.2f (%.2f–%.2f) |\n", d.name,
-			machine.Middle(d.cost[0]), machine.Middle(d.cost[1]), cmp.Or(d.unit, cpuTime), ratio,
+			machine.Middle(d.cost[0]), machine.Middle(d.cost[1]), cmp.Or(d.unit, unitCPU), ratio,
 			slices.Min(d.ratios), slices.Max(d.ratios))
-		if d.dearer() {
-			dearer = append(dearer, fmt.Errorf("%s costs %.0f %% more than in %s", d.name,
+		if d.isRegression() {
+			regressions = append(regressions, fmt.Errorf("%s costs %.0f %% more than in %s", d.name,
 				100*(ratio-1), base))
 		}
 	}
-	return errors.Join(dearer...)
+	return errors.Join(regressions...)
 }

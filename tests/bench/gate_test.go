@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestGateJudges(t *testing.T) {
+func TestGateReportsRegressions(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		ratios []float64
@@ -17,8 +17,10 @@ func TestGateJudges(t *testing.T) {
 		{"dearer", []float64{1.15, 1.22, 1.09, 1.3, 1.21}, true},
 		{"noise", []float64{0.7, 1.5, 0.8, 1.2, 1.3}, false},
 	} {
-		d := &duel{row: row{name: tt.name}, ratios: tt.ratios, cost: [2][]float64{{1}, {1}}}
-		err := judge(io.Discard, "base", []*duel{d})
+		d := &comparison{benchRow: benchRow{name: tt.name}, ratios: tt.ratios, cost: [2][]float64{
+			{1}, {1},
+		}}
+		err := reportRegressions(io.Discard, "base", []*comparison{d})
 		if (err != nil) != tt.fails || err != nil &&
 			!strings.Contains(err.Error(), "% more than in base") {
 			t.Errorf("%s: %v", tt.name, err)
@@ -26,13 +28,13 @@ func TestGateJudges(t *testing.T) {
 	}
 }
 
-func TestGrowthTellsWhichLawsHold(t *testing.T) {
-	r := &rise{name: "keys", stages: []stage{
+func TestGrowthReportsScalingLimits(t *testing.T) {
+	r := &growthRun{name: "keys", stages: []growthStage{
 		{Transactions: 10_000, Keys: 10_000, Write: 1},
 		{Transactions: 1_000_000, Keys: 1_000_000, Write: 1.4, Read: 1.2, KeyHeap: 30, Snapshot: 100_000},
 	}}
 	var out strings.Builder
-	r.print(&out)
+	r.printTable(&out)
 	for _, want := range []string{
 		"| growing in keys | law | 10000 | 1000000 | kept |",
 		"| write, CPU ÷ with 10,000 keys | ≤ 1.3 | 1 | 1.4 | **no** |",
@@ -46,24 +48,24 @@ func TestGrowthTellsWhichLawsHold(t *testing.T) {
 	}
 	r.stages = r.stages[:1]
 	out.Reset()
-	if r.print(&out); !strings.Contains(out.String(),
+	if r.printTable(&out); !strings.Contains(out.String(),
 		"| snapshot, keys a second | ≥ 166,000 | 0 |  |") {
 		t.Errorf("a small state is judged by the laws of large ones:\n%s", out.String())
 	}
 }
 
 // The requests are spread over the whole state, and reach every key.
-func TestAnywhereMeetsAllKeys(t *testing.T) {
+func TestScatteredRequestsCoverAllKeys(t *testing.T) {
 	const keys = 10_000
-	seen := map[int]bool{}
-	request := anywhere(keys, func(key int) []byte {
-		seen[key] = true
+	sample := map[int]bool{}
+	request := scatteredRequests(keys, func(key int) []byte {
+		sample[key] = true
 		return nil
 	})
 	for i := range keys {
 		request(3, i)
 	}
-	if len(seen) != keys {
-		t.Errorf("%d of %d keys were asked for", len(seen), keys)
+	if len(sample) != keys {
+		t.Errorf("%d of %d keys were asked for", len(sample), keys)
 	}
 }

@@ -31,7 +31,7 @@ import (
 
 func main() {
 	if len(os.Args) == 4 && os.Args[1] == "node" && os.Args[2] == "--config" { // as in a sandbox
-		exit(app.Serve(os.Args[3]))
+		exitWithError(app.Serve(os.Args[3]))
 	}
 	if len(os.Args) > 1 && os.Args[1] == "follow" {
 		os.Exit(cli.Main(os.Args[1:], cli.Stdio{Out: os.Stdout, Err: os.Stderr}, os.Getenv))
@@ -59,7 +59,7 @@ func main() {
 	if *profile != "" {
 		os.Setenv(app.ProfileVariable, *profile)
 	}
-	r := run{
+	r := benchRun{
 		Options: peers.Options{
 			Rounds: *rounds, Length: time.Duration(*seconds * float64(time.Second)),
 		},
@@ -70,30 +70,31 @@ func main() {
 	case *serve != "":
 		err = serveEcho()
 	case *against != "":
-		err = gate(*against, r.only, r.Rounds, r.Length)
+		err = runGate(*against, r.only, r.Rounds, r.Length)
 	case *most > 0:
-		err = grow(*most, r.Rounds, r.Length, r.only)
+		err = runGrowthBench(*most, r.Rounds, r.Length, r.only)
 	case *joined > 0:
-		err = r.table("joining", nil, []place{joining(*joined)}, nil)
+		err = r.measureAndPrint("joining", nil, []scenario{joinScenario(*joined)}, nil)
 	case *followed > 0:
-		err = following(*followed, r.Rounds, r.Length, r.only)
+		err = runFollowBench(*followed, r.Rounds, r.Length, r.only)
 	case *others:
 		r.Nodes = *nodes
 		title := fmt.Sprintf("%d nodes", r.Nodes)
 		if r.Nodes == 1 {
 			title = oneNode
 		}
-		err = r.table(title, systems(), nil, systemRatios(r.Nodes))
+		err = r.measureAndPrint(title, comparedSystems(), nil, systemRatios(r.Nodes))
 	case *situation:
-		err = r.table("situations", nil, situations(), situationRatios())
+		err = r.measureAndPrint("situations", nil, specialScenarios(), specialRatios())
 	default:
-		err = r.table("ordinary", append(recoveries(), echo(append(peers.Connections(1, 16, 64),
-			piped)...)), ordinary(), ordinaryRatios())
+		err = r.measureAndPrint("ordinary",
+			append(recoveryPeers(), echoPeer(append(peers.Connections(1, 16, 64),
+				pipelined)...)), defaultScenarios(), defaultRatios())
 	}
-	exit(err)
+	exitWithError(err)
 }
 
-func exit(err error) {
+func exitWithError(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
@@ -101,22 +102,26 @@ func exit(err error) {
 	os.Exit(0)
 }
 
-// run has the flags of a run in which systems take turns.
-type run struct {
+// benchRun has the flags of a run in which systems take turns.
+type benchRun struct {
 	peers.Options
 	only, out, plots string
 }
 
-// table measures other systems and the rows of places that -only selects, and prints the report.
-func (r run) table(title string, others []peers.Peer, places []place, ratios []peers.Ratio) error {
-	list := slices.DeleteFunc(others, func(p peers.Peer) bool { return !selected(p.Name, r.only) })
-	for _, p := range places {
-		if p = p.only(r.only); len(p.rows) > 0 {
-			list = append(list, p.peer())
+// measureAndPrint measures other systems and the rows of places that -only selects, and prints the
+// report.
+func (r benchRun) measureAndPrint(title string, others []peers.Peer, scenarios []scenario,
+	ratios []peers.Ratio) error {
+	list := slices.DeleteFunc(others, func(p peers.Peer) bool {
+		return !isSelected(p.Name, r.only)
+	})
+	for _, p := range scenarios {
+		if p = p.filterRows(r.only); len(p.rows) > 0 {
+			list = append(list, p.asPeer())
 		}
 	}
 	r.Title = title
-	report, err := r.measure(list)
+	report, err := r.measurePeers(list)
 	if report == nil {
 		return err
 	}
@@ -125,7 +130,7 @@ func (r run) table(title string, others []peers.Peer, places []place, ratios []p
 	return errors.Join(err, report.Draw(r.plots))
 }
 
-func (r run) measure(list []peers.Peer) (*peers.Report, error) {
+func (r benchRun) measurePeers(list []peers.Peer) (*peers.Report, error) {
 	if r.out == "" {
 		r.out = os.DevNull
 	}
@@ -141,9 +146,11 @@ func (r run) measure(list []peers.Peer) (*peers.Report, error) {
 	return peers.Run(list, r.Options)
 }
 
-// joining is a service with a ledger of so many transactions.
-func joining(transactions int) place {
-	return place{"long ledger", setting{nodes: 1}, func(s *service) error {
-		return s.nodes[0].fill(0, transactions, keySpace)
-	}, []row{{name: "until a new node is part of the network", figure: joinTime, unit: "s"}}}
+// joinScenario is a service with a ledger of so many transactions.
+func joinScenario(transactions int) scenario {
+	return scenario{"long ledger", serviceOptions{nodes: 1}, func(s *benchService) error {
+		return s.nodes[0].writeParallel(0, transactions, keySpace)
+	}, []benchRow{
+		{name: "until a new node is part of the network", figure: measureJoinTime, unit: "s"},
+	}}
 }

@@ -24,60 +24,60 @@ import (
 	"concordat/tests/robustness/cluster"
 )
 
-// service is a service whose nodes run this program.
-type service struct {
+// benchService is a service whose nodes run this program.
+type benchService struct {
 	*cluster.Cluster
-	dir   string
-	nodes []*child
-	idle  *crew // idle connections
+	dir       string
+	nodes     []*serverProcess
+	idleConns *callerPool // idle connections
 }
 
-// child is a node in a process of its own.
-type child struct {
-	pid     int
-	address string
-	tls     *tls.Config
-	ledger  string // folder
-	service []byte // certificate
-	known   *receipt.Memory
-	limit   time.Duration // of all use of one connection; 0 is connLimit
+// serverProcess is a node in a process of its own.
+type serverProcess struct {
+	pid          int
+	address      string
+	tls          *tls.Config
+	ledgerDir    string // folder
+	serviceCert  []byte // certificate
+	receiptCache *receipt.Memory
+	timeout      time.Duration // of all use of one connection; 0 is connTimeout
 }
 
-// benchElection is the election timeout of several nodes. It is short, so that a failover takes
-// little time, and still long compared with the pauses of a busy machine.
-const benchElection = time.Second
+// groupElectionTimeout is the election timeout of several nodes. It is short, so that a failover
+// takes little time, and still long compared with the pauses of a busy machine.
+const groupElectionTimeout = time.Second
 
-// loneElection is the default of configurations. A single node has no failover to measure, and
-// should check the time as seldom as a user's node does.
-const loneElection = 5 * time.Second
+// singleElectionTimeout is the default of configurations. A single node has no failover to measure,
+// and should check the time as seldom as a user's node does.
+const singleElectionTimeout = 5 * time.Second
 
-// sessions is the number of connections that a node accepts here. Some rows need more than the
+// maxSessions is the number of connections that a node accepts here. Some rows need more than the
 // default of a thousand.
-const sessions = 4096
+const maxSessions = 4096
 
-// setting has the differences between services.
-type setting struct {
-	binary   string                              // another build of this program; "" is this one
-	app      func(dir string, version int) error // writes the application; nil is the logging app
-	nodes    int
-	distance time.Duration // between nodes, one way
-	indexed  bool          // the nodes index the written values
-	adjust   func(config map[string]any)
+// serviceOptions has the differences between services.
+type serviceOptions struct {
+	binary  string                              // another build of this program; "" is this one
+	app     func(dir string, version int) error // writes the application; nil is the logging app
+	nodes   int
+	latency time.Duration // between nodes, one way
+	indexed bool          // the nodes index the written values
+	adjust  func(config map[string]any)
 }
 
-func startService(x setting) (s *service, err error) {
+func startService(x serviceOptions) (s *benchService, err error) {
 	if x.binary == "" {
 		if x.binary, err = os.Executable(); err != nil {
 			return nil, err
 		}
 	}
-	s = &service{}
+	s = &benchService{}
 	if s.dir, err = os.MkdirTemp("", "concordat-bench-"); err != nil {
 		return nil, err
 	}
-	folder, election := filepath.Join("js-apps", "logging"), benchElection
+	folder, election := filepath.Join("js-apps", "logging"), groupElectionTimeout
 	if x.app != nil {
-		folder = s.app()
+		folder = s.appDir()
 		if err := x.app(folder, 0); err != nil {
 			return nil, err
 		}
@@ -87,14 +87,14 @@ func startService(x setting) (s *service, err error) {
 		defer os.Unsetenv(app.IndexVariable)
 	}
 	if x.nodes == 1 {
-		election = loneElection
+		election = singleElectionTimeout
 	}
 	s.Cluster, err = cluster.Start(context.Background(), cluster.Options{
 		Binary: x.binary, Dir: filepath.Join(s.dir, "ws"), App: folder, Nodes: x.nodes,
-		Election: election, Distance: x.distance,
+		Election: election, Distance: x.latency,
 		ChunkSize: "5MB", MaxBody: "64MB", Bare: true, Log: func(string, ...any) {},
 		Adjust: func(_ int, config map[string]any) {
-			roomFor(config, sessions)
+			setMaxSessions(config, maxSessions)
 			if x.adjust != nil {
 				x.adjust(config)
 			}
@@ -104,7 +104,7 @@ func startService(x setting) (s *service, err error) {
 		return nil, err
 	}
 	for _, n := range s.Nodes() {
-		c, err := s.child(n)
+		c, err := s.describeNode(n)
 		if err != nil {
 			return nil, errors.Join(err, s.stop())
 		}
@@ -113,25 +113,25 @@ func startService(x setting) (s *service, err error) {
 	return s, nil
 }
 
-// roomFor lets a node have so many connections.
-func roomFor(config map[string]any, connections int) {
+// setMaxSessions lets a node have so many connections.
+func setMaxSessions(config map[string]any, connections int) {
 	for _, x := range config["network"].(map[string]any)["rpc_interfaces"].(map[string]any) {
 		i := x.(map[string]any)
 		i["max_open_sessions_soft"], i["max_open_sessions_hard"] = connections, connections
 	}
 }
 
-// app is the folder of an application that was written for this service.
-func (s *service) app() string { return filepath.Join(s.dir, "app") }
+// appDir is the folder of an application that was written for this service.
+func (s *benchService) appDir() string { return filepath.Join(s.dir, "app") }
 
-func (s *service) stop() error {
-	if s.idle != nil {
-		s.idle.leave()
+func (s *benchService) stop() error {
+	if s.idleConns != nil {
+		s.idleConns.closeAll()
 	}
 	return errors.Join(s.Stop(), os.RemoveAll(s.dir))
 }
 
-func (s *service) child(n *sandbox.Node) (*child, error) {
+func (s *benchService) describeNode(n *sandbox.Node) (*serverProcess, error) {
 	pool := x509.NewCertPool()
 	ca, err := os.ReadFile(s.File("service_cert.pem"))
 	if err != nil {
@@ -139,38 +139,42 @@ func (s *service) child(n *sandbox.Node) (*child, error) {
 	}
 	pool.AppendCertsFromPEM(ca)
 	user, err := tls.LoadX509KeyPair(s.File("user0_cert.pem"), s.File("user0_privk.pem"))
-	return &child{
-		pid: n.PID(), address: strings.TrimPrefix(n.URL, "https://"), ledger: cluster.LedgerDir(n),
-		service: ca, known: &receipt.Memory{},
+	return &serverProcess{
+		pid: n.PID(), address: strings.TrimPrefix(n.URL, "https://"),
+		ledgerDir:   cluster.LedgerDir(n),
+		serviceCert: ca, receiptCache: &receipt.Memory{},
 		tls: &tls.Config{
 			RootCAs: pool, MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{user},
 		},
 	}, err
 }
 
-func (s *service) pids() (list []int) {
+func (s *benchService) pids() (list []int) {
 	for _, n := range s.nodes {
 		list = append(list, n.pid)
 	}
 	return list
 }
 
-// conn is one TLS connection to a server.
-type conn struct{ *load.HTTP }
+// clientConn is one TLS connection to a server.
+type clientConn struct{ *load.HTTP }
 
-// connLimit ends the run when a server hangs.
-const connLimit = time.Hour
+// connTimeout ends the run when a server hangs.
+const connTimeout = time.Hour
 
-func (c *child) dial() (*conn, error) {
+func (c *serverProcess) dial() (*clientConn, error) {
 	t, err := tls.Dial("tcp", c.address, c.tls)
 	if err != nil {
 		return nil, err
 	}
-	return &conn{load.NewHTTP(t)}, t.SetDeadline(time.Now().Add(cmp.Or(c.limit, connLimit)))
+	return &clientConn{
+		load.NewHTTP(t),
+	}, t.SetDeadline(time.Now().Add(cmp.Or(c.timeout, connTimeout)))
 }
 
-// caller dials connections for one kind of request.
-func (c *child) caller(request func(conn, i int) []byte) func(int) (load.Caller, error) {
+// requestDialer dials connections for one kind of request.
+func (c *serverProcess) requestDialer(request func(conn, i int) []byte) func(int) (load.Caller,
+	error) {
 	return func(n int) (load.Caller, error) {
 		k, err := c.dial()
 		if err != nil {
@@ -185,8 +189,8 @@ func (c *child) caller(request func(conn, i int) []byte) func(int) (load.Caller,
 	}
 }
 
-// ask sends one request. Only an answer of 2xx is no error.
-func (c *conn) ask(text []byte) (*load.Answer, error) {
+// roundTrip sends one request. Only an answer of 2xx is no error.
+func (c *clientConn) roundTrip(text []byte) (*load.Answer, error) {
 	if _, err := c.Write(text); err != nil {
 		return nil, err
 	}
@@ -197,14 +201,14 @@ func (c *conn) ask(text []byte) (*load.Answer, error) {
 	return a, err
 }
 
-// askOnce opens a connection for one request.
-func (c *child) askOnce(text []byte) (*load.Answer, error) {
+// requestOnce opens a connection for one request.
+func (c *serverProcess) requestOnce(text []byte) (*load.Answer, error) {
 	k, err := c.dial()
 	if err != nil {
 		return nil, err
 	}
 	defer k.Close()
-	return k.ask(text)
+	return k.roundTrip(text)
 }
 
 // ledgerBytes returns the size of all files in a folder.
@@ -222,9 +226,9 @@ func ledgerBytes(dir string) (total int64, err error) {
 	return total, err
 }
 
-// fill writes values with these numbers, many at a time. After this many keys it begins with the
-// first again.
-func (c *child) fill(from, to, keys int) error {
+// writeParallel writes values with these numbers, many at a time. After this many keys it begins
+// with the first again.
+func (c *serverProcess) writeParallel(from, to, keys int) error {
 	const connections = 8
 	failed := make([]error, connections)
 	var all sync.WaitGroup
@@ -236,7 +240,8 @@ func (c *child) fill(from, to, keys int) error {
 				return
 			}
 			defer conn.Close()
-			failed[n] = conn.fill(from+n*(to-from)/connections, from+(n+1)*(to-from)/connections,
+			failed[n] = conn.writeRange(from+n*(to-from)/connections,
+				from+(n+1)*(to-from)/connections,
 				keys)
 		})
 	}
@@ -244,14 +249,14 @@ func (c *child) fill(from, to, keys int) error {
 	return errors.Join(failed...)
 }
 
-// fill writes a range of keys, in groups. It repeats writes that were refused because too much
-// waits for commit.
-func (c *conn) fill(from, to, keys int) error {
+// writeRange writes a range of keys, in groups. It repeats writes that were refused because too
+// much waits for commit.
+func (c *clientConn) writeRange(from, to, keys int) error {
 	for from < to {
 		n := min(64, to-from)
 		c.Next = func() []byte {
 			from++
-			return writeKey((from - 1) % keys)
+			return writeKeyRequest((from - 1) % keys)
 		}
 		for range n {
 			if err := c.Send(); err != nil {
@@ -261,77 +266,79 @@ func (c *conn) fill(from, to, keys int) error {
 		if err := c.Flush(); err != nil {
 			return err
 		}
-		again := false
+		retry := false
 		for range n {
 			refused, err := c.Receive()
 			if err != nil {
 				return err
 			}
-			again = again || refused
+			retry = retry || refused
 		}
-		if again {
+		if retry {
 			from -= n
 		}
 	}
 	return nil
 }
 
-// filled prepares a service with so many keys.
-func filled(keys int) func(*service) error {
-	return func(s *service) error {
-		if err := s.nodes[0].fill(0, keys, keys); err != nil {
+// prefillKeys prepares a service with so many keys.
+func prefillKeys(keys int) func(*benchService) error {
+	return func(s *benchService) error {
+		if err := s.nodes[0].writeParallel(0, keys, keys); err != nil {
 			return err
 		}
-		return s.rest()
+		return s.waitIdle()
 	}
 }
 
-// rest waits until the nodes have done what writes left them to do: a snapshot, and merging the
+// waitIdle waits until the nodes have done what writes left them to do: a snapshot, and merging the
 // tables of the state. That takes seconds, and would count as the cost of the next requests.
-func (s *service) rest() error {
+func (s *benchService) waitIdle() error {
 	for range 600 {
-		before := s.cpu()
-		if time.Sleep(time.Second); s.cpu()-before <= 20*time.Millisecond {
+		before := s.totalCPU()
+		if time.Sleep(time.Second); s.totalCPU()-before <= 20*time.Millisecond {
 			return nil
 		}
 	}
 	return errors.New("the nodes still work, ten minutes after the last write")
 }
 
-// settle waits until everything written so far is committed. Its own write comes after all others.
-func (c *child) settle() error {
+// waitCommitted waits until everything written so far is committed. Its own write comes after all
+// others.
+func (c *serverProcess) waitCommitted() error {
 	k, err := c.dial()
 	if err != nil {
 		return err
 	}
 	defer k.Close()
 	for deadline := time.Now().Add(30 * time.Second); ; {
-		_, err = k.written(post("/app/bench/0", "settled", "text/plain"))
+		_, err = k.writeCommitted(postRequest("/app/bench/0", "settled", "text/plain"))
 		if err == nil || time.Now().After(deadline) { // refused while too much waits for commit
 			return err
 		}
 	}
 }
 
-// snapshots returns the complete files, oldest first.
-func (c *child) snapshots() ([]string, error) {
-	list, err := filepath.Glob(filepath.Join(filepath.Dir(c.ledger),
+// listSnapshots returns the complete files, oldest first.
+func (c *serverProcess) listSnapshots() ([]string, error) {
+	list, err := filepath.Glob(filepath.Join(filepath.Dir(c.ledgerDir),
 		"snapshots", "snapshot_*.committed"))
 	slices.SortFunc(list, func(a, b string) int { return len(a) - len(b) })
 	return list, err
 }
 
-// snapshot makes one, and returns its size.
-func (c *child) snapshot() (int64, error) {
-	before, err := c.snapshots()
+// takeSnapshot makes one, and returns its size.
+func (c *serverProcess) takeSnapshot() (int64, error) {
+	before, err := c.listSnapshots()
 	if err != nil {
 		return 0, err
 	}
-	if _, err := c.askOnce(post("/app/bench-snapshot", "", "text/plain")); err != nil {
+	if _, err := c.requestOnce(postRequest("/app/bench-snapshot", "", "text/plain")); err != nil {
 		return 0, err
 	}
-	for started := time.Now(); time.Since(started) < joinLimit; time.Sleep(10 * time.Millisecond) {
-		now, err := c.snapshots()
+	for started := time.Now(); time.Since(started) <
+		joinTimeout; time.Sleep(10 * time.Millisecond) {
+		now, err := c.listSnapshots()
 		if err != nil {
 			return 0, err
 		}
@@ -346,17 +353,17 @@ func (c *child) snapshot() (int64, error) {
 	return 0, errors.New("no snapshot was written")
 }
 
-// furnish writes the values for later reads. It also lets the members trust an issuer whose key
-// this program has, and a user with another kind of key.
-func (s *service) furnish() error {
-	if err := s.values(); err != nil {
+// seedValuesAndUsers writes the values for later reads. It also lets the members trust an issuer
+// whose key this program has, and a user with another kind of key.
+func (s *benchService) seedValuesAndUsers() error {
+	if err := s.seedValues(); err != nil {
 		return err
 	}
 	jwks, err := tokenKeySet()
 	if err != nil {
 		return err
 	}
-	user, err := lightUser()
+	user, err := p256User()
 	if err != nil {
 		return err
 	}
@@ -370,11 +377,11 @@ func (s *service) furnish() error {
 		})
 }
 
-// values writes those that are read.
-func (s *service) values() error {
-	_, err := s.nodes[0].askOnce(logTo("/app")(0, 0))
-	return errors.Join(err, s.nodes[0].settle())
+// seedValues writes those that are read.
+func (s *benchService) seedValues() error {
+	_, err := s.nodes[0].requestOnce(logWriteRequests("/app")(0, 0))
+	return errors.Join(err, s.nodes[0].waitCommitted())
 }
 
-// cpu returns the CPU time of all nodes.
-func (s *service) cpu() time.Duration { return machine.CPU(s.pids()...) }
+// totalCPU returns the CPU time of all nodes.
+func (s *benchService) totalCPU() time.Duration { return machine.CPU(s.pids()...) }

@@ -6,43 +6,45 @@ import (
 	"concordat/tests/bench/peers"
 )
 
-// own is this system as it is measured beside others.
-func own() place {
+// concordatScenario is this system as it is measured beside others.
+func concordatScenario() scenario {
 	done := peers.Promise{
 		Means: "a majority has it on disk and a signature covers it", Disk: "yes",
 		Replicated: "yes", Verifiable: "with a receipt, on request",
 	}
-	sequenced := settled(write(opWrite, peers.Shape{Connections: 64, Depth: 1}, piped))
+	sequenced := withCommitWait(writeRow(opWrite, peers.Shape{Connections: 64, Depth: 1},
+		pipelined))
 	sequenced.promise = peers.Promise{Means: "it is sequenced; all were committed before the clock stopped", Disk: "soon", Replicated: "soon", Verifiable: "after commit"}
-	whole := waits(opCommitted, peers.Connections(64, 1024)...)
+	whole := committedWriteRow(opCommitted, peers.Connections(64, 1024)...)
 	whole.promise = done
-	return place{itself, setting{}, (*service).values, []row{
+	return scenario{concordatName, serviceOptions{}, (*benchService).seedValues, []benchRow{
 		sequenced, whole,
 		{
-			name: opVerified, shapes: many, dial: verifying,
-			request: writeTo("/app/bench/", valueSize,
+			name: opVerified, shapes: manyConns, dial: dialVerifying,
+			request: writeRequests("/app/bench/", valueSize,
 				"x-concordat-wait: committed+receipt; format=cose\r\n"),
 			promise: peers.Promise{
 				Means: done.Means + "; the client has verified the receipt that came with it",
 				Disk:  "yes", Replicated: "yes", Verifiable: "yes, also offline",
 			},
 		},
-		{name: opRead, shapes: many, request: reading(""), promise: peers.Promise{Means: "the primary has it so", Disk: "–", Replicated: "–", Verifiable: "no"}},
-		{name: opLinearRead, shapes: many, request: reading("x-concordat-read: linearizable\r\n"), promise: peers.Current},
+		{name: opRead, shapes: manyConns, request: readRequests(""), promise: peers.Promise{Means: "the primary has it so", Disk: "–", Replicated: "–", Verifiable: "no"}},
+		{name: opLinearRead, shapes: manyConns, request: readRequests("x-concordat-read: linearizable\r\n"), promise: peers.Current},
 	}}
 }
 
-// systems are this one and the others.
-func systems() []peers.Peer {
+// comparedSystems are this one and the others.
+func comparedSystems() []peers.Peer {
 	return []peers.Peer{
-		echo(many...), own().peer(), peers.Etcd(), peers.Immudb(), peers.CometBFT(), peers.Rqlite(),
+		echoPeer(manyConns...), concordatScenario().asPeer(), peers.Etcd(), peers.Immudb(),
+		peers.CometBFT(), peers.Rqlite(),
 		peers.Tessera(),
 	}
 }
 
 // systemRatios are the project's goals.
 func systemRatios(nodes int) []peers.Ratio {
-	own := func(op, shape string) [3]string { return [3]string{itself, op, shape} }
+	own := func(op, shape string) [3]string { return [3]string{concordatName, op, shape} }
 	etcd := func(op, shape string) [3]string { return [3]string{peers.Etcd().Name, op, shape} }
 	immudb := [3]string{peers.Immudb().Name, "VerifiedSet", "64"}
 	list := []peers.Ratio{
@@ -62,8 +64,8 @@ func systemRatios(nodes int) []peers.Ratio {
 		return [3]string{peers.Tessera().Name, "add, await checkpoint", shape}
 	}
 	return append(list,
-		peers.Ratio{Name: "sequenced write / TLS echo, 64", Over: own(opWrite, "64"), Under: [3]string{yardstick, "echo", "64"}, Must: "CPU 1.3×", Aim: "CPU 0.9×"},
-		peers.Ratio{Name: "pipelined / closed loop at 64", Over: own(opWrite, fmt.Sprint(piped)), Under: own(opWrite, "64"), Must: "2×", Aim: "3×"},
+		peers.Ratio{Name: "sequenced write / TLS echo, 64", Over: own(opWrite, "64"), Under: [3]string{echoName, "echo", "64"}, Must: "CPU 1.3×", Aim: "CPU 0.9×"},
+		peers.Ratio{Name: "pipelined / closed loop at 64", Over: own(opWrite, fmt.Sprint(pipelined)), Under: own(opWrite, "64"), Must: "2×", Aim: "3×"},
 		peers.Ratio{Name: "committed writes / Tessera, 64", Over: own(opCommitted, "64"), Under: tessera("64"), Must: "8×", Aim: "25×"},
 		peers.Ratio{Name: "committed writes / Tessera, 1024", Over: own(opCommitted, "1024"), Under: tessera("1024"), Must: "2×", Aim: "5×"})
 }

@@ -34,8 +34,8 @@ var (
 	written = regexp.MustCompile(`(?m)^204 \d+\.\d+$`)
 )
 
-// examples returns the blocks of the manual's part about clients, by their language.
-func examples(t *testing.T, node string) map[string][]string {
+// manualExamples returns the blocks of the manual's part about clients, by their language.
+func manualExamples(t *testing.T, node string) map[string][]string {
 	_, text, _ := strings.Cut(string(fixture.File(t, root+"/docs/APPS.md")), "\n## Clients\n")
 	text, _, _ = strings.Cut(text, "\n## ")
 	text = strings.ReplaceAll(text, "8000", node[strings.LastIndex(node, ":")+1:])
@@ -46,8 +46,9 @@ func examples(t *testing.T, node string) map[string][]string {
 	return found
 }
 
-// typed returns the commands of a transcript, without its last line, which is the answer.
-func typed(transcript string) string {
+// transcriptCommands returns the commands of a transcript, without its last line, which is the
+// answer.
+func transcriptCommands(transcript string) string {
 	lines := strings.Split(strings.TrimSpace(transcript), "\n")
 	return strings.ReplaceAll("\n"+strings.Join(lines[:len(lines)-1], "\n"), "\n$ ", "\n")
 }
@@ -67,13 +68,13 @@ func TestTheClientsOfTheManual(t *testing.T) {
 			}
 		},
 	})
-	code := examples(t, s.Leader().URL)
+	code := manualExamples(t, s.Leader().URL)
 	fixture.Check(t, os.Symlink(fixture.Root(t)+"/.cache/browser/node_modules", dir+"/node_modules"))
 	for _, c := range []struct{ program, file, text, line string }{
 		{"node", "notes.mjs", code["js"][0], "node notes.mjs"},
 		{"python3", "notes.py", code["python"][0], "python3 notes.py"},
-		{"java", "Notes.java", code["java"][0], typed(code["console"][0])},
-		{"dotnet", "Notes.cs", code["csharp"][0], typed(code["console"][1])},
+		{"java", "Notes.java", code["java"][0], transcriptCommands(code["console"][0])},
+		{"dotnet", "Notes.cs", code["csharp"][0], transcriptCommands(code["console"][1])},
 	} {
 		t.Run(c.program, func(t *testing.T) {
 			if _, err := exec.LookPath(c.program); err != nil {
@@ -92,8 +93,8 @@ func TestTheClientsOfTheManual(t *testing.T) {
 	}
 	t.Run("page", func(t *testing.T) {
 		script := strings.Replace(code["js"][1], "https://node.example:8443",
-			trusted(t, s.Leader().URL, s.Cert()), 1)
-		said := eval[string](open(t, shop.URL), `(async () => { let said; const token = "good",
+			proxyWithoutTLS(t, s.Leader().URL, s.Cert()), 1)
+		said := eval[string](openTab(t, shop.URL), `(async () => { let said; const token = "good",
 			console = { log: (...words) => (said = words.join(" ")) };`+script+"return said })()")
 		if !written.MatchString(said) {
 			t.Errorf("the page says %q", said)

@@ -24,17 +24,17 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-// console starts the pages for a member and opens them.
-func console(s *service.Service, member string) *tab {
-	return open(s, printed(s, "console", "--url", s.Leader().URL, "--service-cert",
+// openConsole starts the pages for a member and opens them.
+func openConsole(s *service.Service, member string) *tab {
+	return openTab(s, startPageServer(s, "console", "--url", s.Leader().URL, "--service-cert",
 		s.File("service_cert.pem"), "--member-cert", s.File(member+"_cert.pem"),
 		"--member-key", s.File(member+"_privk.pem")))
 }
 
 var address = regexp.MustCompile(`http://127\.0\.0\.1:\d+/#enter=\w+`)
 
-// printed starts a command that serves pages until the test ends, and returns its address.
-func printed(t testing.TB, args ...string) string {
+// startPageServer starts a command that serves pages until the test ends, and returns its address.
+func startPageServer(t testing.TB, args ...string) string {
 	t.Helper()
 	c := service.Command(t, args...)
 	in := fixture.Must(c.StdinPipe())(t) // Enter would print another address
@@ -55,39 +55,39 @@ func TestAMemberVotesAUserInByKeyboard(t *testing.T) {
 	dir := t.TempDir()
 	service.Run(t, "keygen", "--name", "carol", "--dir", dir)
 	cert := fixture.File(t, filepath.Join(dir, "carol_cert.pem"))
-	p := console(s, "member0")
-	p.see("Nothing waits for your vote")
-	p.examine("console-proposals")
+	p := openConsole(s, "member0")
+	p.waitText("Nothing waits for your vote")
+	p.auditAccessibility("console-proposals")
 	p.press("New proposal")
-	p.choose("What should change?", "Add a user")
-	p.write("cert", string(cert))
+	p.selectOption("What should change?", "Add a user")
+	p.typeInto("cert", string(cert))
 	p.press("Add")
 	p.press("What would it do?")
-	p.see("What it would change")
-	p.examine("console-new")
+	p.waitText("What it would change")
+	p.auditAccessibility("console-new")
 	p.press("Propose, and vote yes")
-	p.see("You voted yes")
+	p.waitText("You voted yes")
 
-	other := console(s, "member1")
-	other.see("1 proposal waits for your vote")
+	other := openConsole(s, "member1")
+	other.waitText("1 proposal waits for your vote")
 	other.press("Add user carol")
-	other.see("Your yes decides")
-	other.examine("console-proposal")
+	other.waitText("Your yes decides")
+	other.auditAccessibility("console-proposal")
 	other.press("Vote yes")
-	other.see("Accepted.")
+	other.waitText("Accepted.")
 	users := fixture.Must(s.Client(s.Leader()).Users(context.Background()))(t)
 	if len(users) != 2 {
 		t.Errorf("the service has users %v, want one more", users)
 	}
 	other.press("Nodes")
-	other.see("✓ primary")
-	other.see("Transactions committed a second")
-	other.see("/node/metrics/history")
+	other.waitText("✓ primary")
+	other.waitText("Transactions committed a second")
+	other.waitText("/node/metrics/history")
 	other.press("The numbers of this plot")
-	other.examine("console-nodes")
+	other.auditAccessibility("console-nodes")
 	other.press("Members and users")
-	other.see("carol")
-	other.examine("console-people")
+	other.waitText("carol")
+	other.auditAccessibility("console-people")
 }
 
 // propose submits one action for a member, who also votes for it.
@@ -102,9 +102,9 @@ func propose(s *service.Service, by int, name string, args service.Args) {
 	fixture.Check(s, err)
 }
 
-// TestTextOfMembersStaysText: names and data with markup, or with characters that turn the text,
+// TestMemberTextIsEscaped: names and data with markup, or with characters that turn the text,
 // are shown as they were written. A report of the policy fails each test, see open.
-func TestTextOfMembersStaysText(t *testing.T) {
+func TestMemberTextIsEscaped(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})
 	const markup = "<img src=x onerror=document.title='broken'>"
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), markup, keys.Days(time.Now(), 9))
@@ -112,27 +112,27 @@ func TestTextOfMembersStaysText(t *testing.T) {
 	propose(s, 0, "set_user", service.Args{
 		"cert": string(cert), "user_data": map[string]any{"note": markup + "\u202enrut"},
 	})
-	p := console(s, "member1")
-	p.see("1 proposal waits for your vote")
+	p := openConsole(s, "member1")
+	p.waitText("1 proposal waits for your vote")
 	p.press("Add user " + markup)
-	p.see(markup + `\u{202e}nrut`)
+	p.waitText(markup + `\u{202e}nrut`)
 	p.press("Vote yes")
-	p.see("Accepted.")
+	p.waitText("Accepted.")
 	p.press("Members and users")
-	p.see(markup)
+	p.waitText(markup)
 	if found := eval[string](p, "document.title + document.querySelectorAll('img').length"); found !=
 		"Concordat console0" {
 		t.Errorf("title and images of the page: %s", found)
 	}
 }
 
-// TestAProposalThatWouldFailSaysSoFirst: with a yes it would be accepted, and then do nothing.
-func TestAProposalThatWouldFailSaysSoFirst(t *testing.T) {
+// TestFailingProposalIsFlaggedBeforeTheVote: with a yes it would be accepted, and then do nothing.
+func TestFailingProposalIsFlaggedBeforeTheVote(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})
 	propose(s, 0, "set_recovery_threshold", service.Args{"recovery_threshold": 9})
-	p := console(s, "member1")
+	p := openConsole(s, "member1")
 	p.press("Recover with 9 shares")
-	p.see("As things are it would fail")
+	p.waitText("As things are it would fail")
 	text := eval[string](p, "document.querySelector('main').innerText")
 	fails, vote := strings.Index(text, "It would fail"), strings.Index(text, "Vote yes")
 	if fails < 0 || vote < fails || strings.Contains(text, "Your yes decides") {
@@ -140,22 +140,22 @@ func TestAProposalThatWouldFailSaysSoFirst(t *testing.T) {
 	}
 }
 
-// TestAVoteWaitsForWhatIsNew: if another proposal changed what this one would do, a vote signs
+// TestVoteWaitsForChangedPreview: if another proposal changed what this one would do, a vote signs
 // nothing before the page said so.
-func TestAVoteWaitsForWhatIsNew(t *testing.T) {
+func TestVoteWaitsForChangedPreview(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})
 	id := service.CertID(t, s.Read("user0_cert.pem"))
 	propose(s, 0, "remove_user", service.Args{"user_id": id})
-	p := console(s, "member1")
+	p := openConsole(s, "member1")
 	p.press("Remove user")
-	p.see("Your yes decides")
+	p.waitText("Your yes decides")
 	s.Pass(service.Action{Name: "remove_user", Args: service.Args{"user_id": id}})
 	p.press("Vote yes")
-	p.see("Nothing was signed")
-	p.see("The state has moved on since you opened this proposal")
-	p.see("No longer: Certificate of a user " + id + " is removed")
+	p.waitText("Nothing was signed")
+	p.waitText("The state has moved on since you opened this proposal")
+	p.waitText("No longer: Certificate of a user " + id + " is removed")
 	p.press("Vote yes")
-	p.see("Accepted.")
+	p.waitText("Accepted.")
 }
 
 // TestAnAppIsShownByItsFiles: a new version is a difference to the running one.
@@ -168,11 +168,11 @@ func TestAnAppIsShownByItsFiles(t *testing.T) {
 	fixture.Check(t, os.WriteFile(file, append(fixture.File(t, file), "// the end\n"...), 0o600))
 	text := fixture.Must(fixture.Must(bundle.Build(dir))(t).JSON())(t)
 	propose(s, 0, "set_js_app", service.Args{"bundle": json.RawMessage(text)})
-	p := console(s, "member1")
+	p := openConsole(s, "member1")
 	p.press("Deploy an application")
-	p.see("File of the application /register.js is changed")
-	p.see("+// the end")
-	p.examine("console-app")
+	p.waitText("File of the application /register.js is changed")
+	p.waitText("+// the end")
+	p.auditAccessibility("console-app")
 }
 
 // TestNothingIsHiddenFromAVoter: long data, runs of blanks and line breaks in a name hide nothing.
@@ -190,31 +190,31 @@ func TestNothingIsHiddenFromAVoter(t *testing.T) {
 		"constitution": rules + "/* A comment. */" + strings.Repeat(" ", 300) + "var hidden = [" +
 			strings.Repeat("1,", 200) + "];\n",
 	})
-	p := console(s, "member1")
+	p := openConsole(s, "member1")
 	p.press("Add user")
-	p.see(`+    "role": "admin"`)
-	p.see("it is what the proposer signed")
+	p.waitText(`+    "role": "admin"`)
+	p.waitText("it is what the proposer signed")
 	if text := eval[string](p, "document.body.innerText"); strings.Contains(text, "\nNothing else") {
 		t.Errorf("a name has a line of its own:\n%s", text)
 	}
 	p.press("Proposals")
 	p.press("Replace the constitution")
-	p.see("+/* A comment. */⟨300 spaces⟩var hidden")
+	p.waitText("+/* A comment. */⟨300 spaces⟩var hidden")
 
 	eval[bool](p, `{ const send = fetch; globalThis.fetch = async (to, how) => {
 		const answer = await send(to, how); if (to !== "/api/proposal") return answer;
 		return Response.json({...(await answer.json()), incomplete: "7 lines are not shown."}) }; true }`)
 	p.press("Vote yes")
-	p.see("Nothing was signed: see above")
+	p.waitText("Nothing was signed: see above")
 	text := eval[string](p, "document.querySelector('main section').innerText")
 	if !strings.HasPrefix(text, "⚠ Incomplete: 7 lines") {
 		t.Errorf("the page begins with %.100q", text)
 	}
 	p.press("Vote yes")
-	p.see("Do you vote for what this page cannot show?")
-	p.examine("console-incomplete")
+	p.waitText("Do you vote for what this page cannot show?")
+	p.auditAccessibility("console-incomplete")
 	p.press("Vote yes anyway")
-	p.see("Accepted.")
+	p.waitText("Accepted.")
 }
 
 // TestANewMemberReadsTheSummary: it stands above the button that makes the member active.
@@ -223,9 +223,9 @@ func TestANewMemberReadsTheSummary(t *testing.T) {
 	s.Pass(service.Action{
 		Name: "set_member", Args: service.Args{"cert": string(s.Read("user0_cert.pem"))},
 	})
-	p := console(s, "user0")
-	p.see("Recovery threshold:")
-	p.examine("console-activate")
+	p := openConsole(s, "user0")
+	p.waitText("Recovery threshold:")
+	p.auditAccessibility("console-activate")
 	p.press("Become active")
 	service.Wait(t, "the member is active", func() bool {
 		return !strings.Contains(eval[string](p, "document.body.innerText"), "You were accepted")
@@ -236,20 +236,20 @@ func TestANewMemberReadsTheSummary(t *testing.T) {
 func TestTheKeyIsInAVault(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})
 	propose(s, 0, "trigger_snapshot", nil)
-	p := open(s, printed(s, "console", "--url", s.Leader().URL, "--service-cert",
+	p := openTab(s, startPageServer(s, "console", "--url", s.Leader().URL, "--service-cert",
 		s.File("service_cert.pem"), "--member-cert", s.File("member1_cert.pem")))
 	p.press("Make a snapshot")
 	p.press("Vote yes")
-	p.see("Sign this in your vault")
-	p.examine("console-vault")
+	p.waitText("Sign this in your vault")
+	p.auditAccessibility("console-vault")
 	var sign client.ToSign
 	fixture.Decode(t, []byte(eval[string](p, "document.querySelector('dialog pre').innerText")), &sign)
 	key := fixture.Must(keys.ParsePrivateKeyPEM(s.Read("member1_privk.pem")))(t)
 	digest := fixture.Must(base64.StdEncoding.DecodeString(sign.Value))(t)
 	raw := fixture.Must(key.SignRaw(rand.Reader, digest))(t)
-	p.write("Signature", fmt.Sprintf(`{"value":%q}`, base64.RawURLEncoding.EncodeToString(raw)))
+	p.typeInto("Signature", fmt.Sprintf(`{"value":%q}`, base64.RawURLEncoding.EncodeToString(raw)))
 	p.press("Send")
-	p.see("Accepted.")
+	p.waitText("Accepted.")
 }
 
 // TestWhatIsProposedIsWhatWasShown: numbers keep their digits, and a preview that comes late is not
@@ -257,29 +257,29 @@ func TestTheKeyIsInAVault(t *testing.T) {
 func TestWhatIsProposedIsWhatWasShown(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})
 	const data = `{"limit":12345678901234567891}`
-	p := console(s, "member0")
-	p.see("Nothing waits for your vote")
+	p := openConsole(s, "member0")
+	p.waitText("Nothing waits for your vote")
 	p.press("New proposal")
-	p.choose("What should change?", "Add a user")
-	p.write("cert", string(s.Read("user0_cert.pem")))
-	p.write("user data", data)
+	p.selectOption("What should change?", "Add a user")
+	p.typeInto("cert", string(s.Read("user0_cert.pem")))
+	p.typeInto("user data", data)
 	p.press("Add")
-	p.see("Look first")
+	p.waitText("Look first")
 	eval[bool](p, `{ const send = fetch, held = new Promise((go) => (globalThis.release = go));
 		globalThis.fetch = async (to, how) => (to === "/api/try" && (await held), send(to, how)); true }`)
 	p.press("What would it do?")
-	p.choose("Another action", "Remove the application")
+	p.selectOption("Another action", "Remove the application")
 	p.press("Add")
-	p.see("Removes the application")
+	p.waitText("Removes the application")
 	eval[bool](p, "release(); true")
-	p.see("What would it do?") // the button is free again
-	p.see("Look first")
+	p.waitText("What would it do?") // the button is free again
+	p.waitText("Look first")
 	p.press("What would it do?")
-	p.see("You sign the text with the digest")
+	p.waitText("You sign the text with the digest")
 	p.press("Propose only")
-	p.see("Your vote")
+	p.waitText("Your vote")
 	p.press("The text that is voted on")
-	p.see("12345678901234567891")
+	p.waitText("12345678901234567891")
 	c := s.Client(s.Leader())
 	id := eval[string](p, `location.hash.split("/")[2]`)
 	if text := fixture.Must(c.Actions(t.Context(), id))(t); !strings.Contains(string(text), data) {
@@ -287,29 +287,30 @@ func TestWhatIsProposedIsWhatWasShown(t *testing.T) {
 	}
 }
 
-// TestEveryTextIsPlain: also where a page did not expect text of others.
-func TestEveryTextIsPlain(t *testing.T) {
+// TestAllTextIsEscaped: also where a page did not expect text of others.
+func TestAllTextIsEscaped(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "owner_p256", "ledger")
-	p := open(t, printed(t, "explore", dir))
-	p.see("It agrees with itself")
+	p := openTab(t, startPageServer(t, "explore", dir))
+	p.waitText("It agrees with itself")
 	eval[bool](p, `location.hash = "#/tx/a%E2%80%AEb"; true`)
-	p.see(`Transaction a\u{202e}b`)
+	p.waitText(`Transaction a\u{202e}b`)
 }
 
 // TestANewAddressWorksInTheSameTab: it differs only after #, which loads no page.
 func TestANewAddressWorksInTheSameTab(t *testing.T) {
-	address := printed(t, "explore", fixture.Dir(t, "ccf-services", "owner_p256", "ledger"))
+	address := startPageServer(t, "explore", fixture.Dir(t, "ccf-services", "owner_p256", "ledger"))
 	without, _, _ := strings.Cut(address, "#")
-	p := open(t, without)
-	p.see("take a new address from the terminal")
+	p := openTab(t, without)
+	p.waitText("take a new address from the terminal")
 	eval[bool](p, `location.href = "`+address+`"; true`)
-	p.see("It agrees with itself")
+	p.waitText("It agrees with itself")
 }
 
-// TestAPageSaysWhenItsPersonIsAway: it refreshes itself, and that must not keep a member's key.
-func TestAPageSaysWhenItsPersonIsAway(t *testing.T) {
-	p := open(t, printed(t, "explore", fixture.Dir(t, "ccf-services", "owner_p256", "ledger")))
-	p.see("It agrees with itself")
+// TestPageReportsIdleUser: it refreshes itself, and that must not keep a member's key.
+func TestPageReportsIdleUser(t *testing.T) {
+	p := openTab(t, startPageServer(t, "explore", fixture.Dir(t, "ccf-services", "owner_p256",
+		"ledger")))
+	p.waitText("It agrees with itself")
 	const alone = `import("./shared/ui.js").then(async (ui) => { const send = fetch; let sent;
 		globalThis.fetch = (to, how) => ((sent = how.headers), send(to, how));
 		await ui.call("overview"); return "x-alone" in sent })`

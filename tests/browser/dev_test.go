@@ -36,9 +36,9 @@ export function put(request) {
 }
 `
 
-// developing starts a service for development, and returns its address, that of the page, and the
-// service's certificate.
-func developing(t *testing.T) (node, page string, cert []byte) {
+// startDevService starts a service for development, and returns its address, that of the page, and
+// the service's certificate.
+func startDevService(t *testing.T) (node, page string, cert []byte) {
 	workspace := filepath.Join(t.TempDir(), "workspace")
 	// not service.Command, which would kill it before it can end its node
 	c := exec.Command(service.Binary(t), "dev", "--workspace", workspace, "--http-port", "0",
@@ -63,8 +63,8 @@ func developing(t *testing.T) (node, page string, cert []byte) {
 		"sandbox_common", "service_cert.pem"))
 }
 
-// trusted returns an address at which a browser sees a node without a warning.
-func trusted(t *testing.T, node string, cert []byte) string {
+// proxyWithoutTLS returns an address at which a browser sees a node without a warning.
+func proxyWithoutTLS(t *testing.T, node string, cert []byte) string {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(cert)
 	proxy := httputil.NewSingleHostReverseProxy(fixture.Must(url.Parse(node))(t))
@@ -75,38 +75,38 @@ func trusted(t *testing.T, node string, cert []byte) string {
 }
 
 func TestADeveloperTriesAnAppByKeyboard(t *testing.T) {
-	node, page, cert := developing(t)
-	door := open(t, trusted(t, node, cert))
-	door.see("Why your browser warned you")
-	door.examine("welcome")
+	node, page, cert := startDevService(t)
+	door := openTab(t, proxyWithoutTLS(t, node, cert))
+	door.waitText("Why your browser warned you")
+	door.auditAccessibility("welcome")
 	door.press("/app/api")
-	door.see("/app/notes/{id}")
+	door.waitText("/app/notes/{id}")
 
-	p := open(t, page)
-	p.see("What happens")
-	p.choose("Endpoint", "PUT")
-	p.write("id", "1")
-	p.write("Body", `{"text": "pay <b>the rent</b> "}`)
+	p := openTab(t, page)
+	p.waitText("What happens")
+	p.selectOption("Endpoint", "PUT")
+	p.typeInto("id", "1")
+	p.typeInto("Body", `{"text": "pay <b>the rent</b> "}`)
 	p.press("Send")
-	p.see("✓ 204")
-	p.see("saving 1")
-	p.choose("As", "nobody")
+	p.waitText("✓ 204")
+	p.waitText("saving 1")
+	p.selectOption("As", "nobody")
 	p.press("Send")
-	p.see("InvalidAuthenticationInfo")
-	p.choose("As", "user0")
-	p.write("Body", "}")
+	p.waitText("InvalidAuthenticationInfo")
+	p.selectOption("As", "user0")
+	p.typeInto("Body", "}")
 	p.press("Send")
-	p.see("✗ 500")
-	p.see("The line: table.set(ccf.strToBuf(request.params.id)")
-	p.examine("dev-requests")
+	p.waitText("✗ 500")
+	p.waitText("The line: table.set(ccf.strToBuf(request.params.id)")
+	p.auditAccessibility("dev-requests")
 	p.press("Transaction")
-	p.see("It wrote the same as the first time")
-	p.see("pay <b>the rent</b>")
-	p.examine("dev-transaction")
+	p.waitText("It wrote the same as the first time")
+	p.waitText("pay <b>the rent</b>")
+	p.auditAccessibility("dev-transaction")
 	p.press("Tables")
-	p.see("The ledger has this table encrypted")
-	p.see("pay <b>the rent</b>")
-	p.examine("dev-tables")
+	p.waitText("The ledger has this table encrypted")
+	p.waitText("pay <b>the rent</b>")
+	p.auditAccessibility("dev-tables")
 	if shown := eval[string](p, "document.body.innerText"); strings.Contains(shown,
 		"What happens") {
 		t.Errorf("the page of tables shows the requests too:\n%s", shown)
@@ -115,11 +115,11 @@ func TestADeveloperTriesAnAppByKeyboard(t *testing.T) {
 
 // TestADeveloperGetsWhatWasSent: neither the page nor its command changes a text.
 func TestADeveloperGetsWhatWasSent(t *testing.T) {
-	_, page, _ := developing(t)
-	p := open(t, page)
-	p.see("What happens")
-	p.choose("Endpoint", "POST")
-	p.write("Body", `{"amount":12345678901234567890}`)
+	_, page, _ := startDevService(t)
+	p := openTab(t, page)
+	p.waitText("What happens")
+	p.selectOption("Endpoint", "POST")
+	p.typeInto("Body", `{"amount":12345678901234567890}`)
 	p.press("Send")
 	service.Wait(t, "the answer is shown", func() bool { // the list of requests may come first
 		return eval[bool](p, `!!document.querySelector(".answer pre")`)
@@ -129,9 +129,9 @@ func TestADeveloperGetsWhatWasSent(t *testing.T) {
 		"12345678901234567890") {
 		t.Errorf("the page shows another number: %s", got)
 	}
-	p.choose("Endpoint", "PUT") // and back, for an empty form
-	p.choose("Endpoint", "POST")
-	p.write("Body", "@dev_test.go")
+	p.selectOption("Endpoint", "PUT") // and back, for an empty form
+	p.selectOption("Endpoint", "POST")
+	p.typeInto("Body", "@dev_test.go")
 	line := eval[string](p, `document.querySelector("details pre").textContent`)
 	got := fixture.Must(exec.CommandContext(t.Context(), "bash", "-c", line).Output())(t)
 	if string(got) != "@dev_test.go" {

@@ -23,20 +23,20 @@ func TestABadSignatureIsRefused(t *testing.T) {
 	cert := fixture.File(t, from+"/common/service_cert.pem")
 	ledgers := map[string]string{
 		"nothing":                 from + "/ledger",
-		"the node's signature":    spoiled(t, from+"/ledger", `"sig":"`),
-		"the service's signature": spoiled(t, from+"/ledger", `"0oR`), // COSE_Sign1 in base64
+		"the node's signature":    corruptedCopy(t, from+"/ledger", `"sig":"`),
+		"the service's signature": corruptedCopy(t, from+"/ledger", `"0oR`), // COSE_Sign1 in base64
 	}
-	dir := site(t)
+	dir := buildSite(t)
 	worker := filepath.Join(dir, "worker.js")
 	script := fixture.File(t, worker)
-	p := hosted(t, dir)
+	p := openHostedSite(t, dir)
 	for _, more := range []string{"", `Object.defineProperty(crypto, "subtle", {});`} {
 		if more != "" {
 			fixture.Check(t, os.WriteFile(worker, slices.Concat(script, []byte(more)), 0o644))
-			p = hosted(t, dir)
+			p = openHostedSite(t, dir)
 		}
 		for what, ledger := range ledgers {
-			got, want := p.verified(ledger, cert), native(t, ledger, cert)
+			got, want := p.verifyInPage(ledger, cert), nativeOverview(t, ledger, cert)
 			if !reflect.DeepEqual(got, want) || (got["verdict"] == "valid") != (what == "nothing") {
 				t.Errorf("%s is changed: %s the page says %v, this process %v", what, more, got, want)
 			}
@@ -52,8 +52,8 @@ func TestEveryWayToReadAFile(t *testing.T) {
 	}
 	ledger, cert := filepath.Join(s.Leader().Dir, "ledger"), s.Read("service_cert.pem")
 	s.Stop()
-	dir, want := site(t, ledger), native(t, ledger, cert)
-	if got := hosted(t, dir).verified(ledger, cert); got["verdict"] != "valid" ||
+	dir, want := buildSite(t, ledger), nativeOverview(t, ledger, cert)
+	if got := openHostedSite(t, dir).verifyInPage(ledger, cert); got["verdict"] != "valid" ||
 		!reflect.DeepEqual(got, want) {
 		t.Errorf("a visitor's files: the page says %v, this process %v", got, want)
 	}
@@ -68,23 +68,23 @@ func TestEveryWayToReadAFile(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			server := httptest.NewServer(serve)
 			t.Cleanup(server.Close)
-			p := open(t, server.URL)
-			p.see("is published here")
-			p.write("The service's certificate", string(cert))
+			p := openTab(t, server.URL)
+			p.waitText("is published here")
+			p.typeInto("The service's certificate", string(cert))
 			p.press("Verify")
-			p.see("✓ Verified")
-			if got := p.overview(); !reflect.DeepEqual(got, want) {
+			p.waitText("✓ Verified")
+			if got := p.pageOverview(); !reflect.DeepEqual(got, want) {
 				t.Errorf("the page says %v, this process %v", got, want)
 			}
 			p.press("Transactions")
-			p.see("signs everything before it")
+			p.waitText("signs everything before it")
 		})
 	}
 }
 
-// spoiled returns a copy of a ledger with a change near the end of the last JSON string that comes
-// with a mark.
-func spoiled(t *testing.T, ledger, mark string) string {
+// corruptedCopy returns a copy of a ledger with a change near the end of the last JSON string that
+// comes with a mark.
+func corruptedCopy(t *testing.T, ledger, mark string) string {
 	t.Helper()
 	dir := t.TempDir()
 	fixture.Check(t, os.CopyFS(dir, os.DirFS(ledger)))

@@ -20,8 +20,8 @@ import (
 	"concordat/tests/service"
 )
 
-// site returns a folder with the pages for any web server, and the ledgers that it publishes.
-func site(t testing.TB, ledgers ...string) string {
+// buildSite returns a folder with the pages for any web server, and the ledgers that it publishes.
+func buildSite(t testing.TB, ledgers ...string) string {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "site")
 	if code, said := service.Run(t, append([]string{"explore", "--export", dir},
@@ -31,26 +31,26 @@ func site(t testing.TB, ledgers ...string) string {
 	return dir
 }
 
-// hosted opens a site on a plain web server.
-func hosted(t testing.TB, dir string) *tab {
+// openHostedSite opens a site on a plain web server.
+func openHostedSite(t testing.TB, dir string) *tab {
 	t.Helper()
 	server := httptest.NewServer(http.FileServer(http.Dir(dir)))
 	t.Cleanup(server.Close)
-	p := open(t, server.URL)
-	p.see("Is this ledger genuine?")
+	p := openTab(t, server.URL)
+	p.waitText("Is this ledger genuine?")
 	return p
 }
 
-// overview asks the engine in the page.
-func (p *tab) overview() (o map[string]any) {
+// pageOverview asks the engine in the page.
+func (p *tab) pageOverview() (o map[string]any) {
 	p.Helper()
 	text := eval[string](p, `import("./shared/ui.js").then(async (m) => JSON.stringify(await m.call("overview")))`)
 	fixture.Check(p, json.Unmarshal([]byte(text), &o))
 	return o
 }
 
-// native asks the engine in this process.
-func native(t *testing.T, dir string, cert []byte) (o map[string]any) {
+// nativeOverview asks the engine in this process.
+func nativeOverview(t *testing.T, dir string, cert []byte) (o map[string]any) {
 	t.Helper()
 	x := fixture.Must(explorer.Open(context.Background(),
 		explorer.Options{Ledger: []string{dir}, ServiceCert: cert}))(t)
@@ -61,71 +61,73 @@ func native(t *testing.T, dir string, cert []byte) (o map[string]any) {
 // TestBothEnginesReportTheSame gives one page all recorded ledgers, as a visitor who brings them.
 func TestBothEnginesReportTheSame(t *testing.T) {
 	dirs := append(fixture.Glob(t, "ccf-services/*/ledger*"), fixture.Glob(t, "ccf-ledgers/*/ledger")...)
-	p := hosted(t, site(t))
+	p := openHostedSite(t, buildSite(t))
 	for _, dir := range dirs {
 		cert := fixture.File(t, filepath.Join(dir, "../common/service_cert.pem"))
-		if got, want := p.verified(dir, cert), native(t, dir, cert); !reflect.DeepEqual(got, want) {
+		if got, want := p.verifyInPage(dir, cert), nativeOverview(t, dir,
+			cert); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: the page says %v, this process %v", dir, got, want)
 		}
 	}
 }
 
-// verified brings a ledger to the page and returns its overview. It then loads the page again.
-func (p *tab) verified(dir string, cert []byte) map[string]any {
+// verifyInPage brings a ledger to the page and returns its overview. It then loads the page again.
+func (p *tab) verifyInPage(dir string, cert []byte) map[string]any {
 	p.Helper()
-	p.bring("#ledger", dir)
-	p.write("The service's certificate", string(cert))
+	p.uploadFile("#ledger", dir)
+	p.typeInto("The service's certificate", string(cert))
 	p.press("Verify")
-	p.see("Concordat explorer")
-	o := p.overview()
+	p.waitText("Concordat explorer")
+	o := p.pageOverview()
 	eval[bool](p, "document.body.innerText = ''; location.reload(); true")
-	p.see("Is this ledger genuine?")
+	p.waitText("Is this ledger genuine?")
 	return o
 }
 
 // TestAPublishedLedger: its visitor learns whose it is only with the service's certificate.
 func TestAPublishedLedger(t *testing.T) {
 	from := fixture.Dir(t, "ccf-services", "solo_js")
-	dir := site(t, from+"/ledger", from+"/../solo_js/ledger") // two nodes have the same files
-	p := hosted(t, dir)
-	p.examine("explorer-hosted")
+	dir := buildSite(t, from+"/ledger", from+"/../solo_js/ledger") // two nodes have the same files
+	p := openHostedSite(t, dir)
+	p.auditAccessibility("explorer-hosted")
 	p.press("Verify")
-	p.see("… It agrees with itself")
-	p.see("… signed, by whom is not checked: 1 to 172")
+	p.waitText("… It agrees with itself")
+	p.waitText("… signed, by whom is not checked: 1 to 172")
 
-	p = hosted(t, dir)
-	p.write("The service's certificate", string(fixture.File(t, from+"/common/service_cert.pem")))
+	p = openHostedSite(t, dir)
+	p.typeInto("The service's certificate",
+		string(fixture.File(t, from+"/common/service_cert.pem")))
 	p.press("Verify")
-	p.see("✓ Verified")
+	p.waitText("✓ Verified")
 	p.press("Check a receipt")
-	p.see("A receipt proves")
-	p.bring("#file", from+"/receipts/2.15.json")
-	p.see("The service committed 2.15")
-	p.examine("explorer-check")
+	p.waitText("A receipt proves")
+	p.uploadFile("#file", from+"/receipts/2.15.json")
+	p.waitText("The service committed 2.15")
+	p.auditAccessibility("explorer-check")
 	p.press("Transactions")
-	p.see("signs everything before it")
-	p.write("from", "2020-03")
-	p.write("member", "member3")
-	p.write("table", "public:ccf.gov.constitution")
+	p.waitText("signs everything before it")
+	p.typeInto("from", "2020-03")
+	p.typeInto("member", "member3")
+	p.typeInto("table", "public:ccf.gov.constitution")
 	p.focus("2.") // which leaves the field
 	service.Wait(t, "one row is left", func() bool {
 		return eval[int](p, `document.querySelectorAll("tbody tr").length`) == 1
 	})
 	p.press("2.159")
-	p.see("member1 (3c9bfef9): yes")
-	p.see("+// tail")
-	p.examine("explorer-rules")
+	p.waitText("member1 (3c9bfef9): yes")
+	p.waitText("+// tail")
+	p.auditAccessibility("explorer-rules")
 	eval[bool](p, `location.hash = "#/tx/2.156"; true`)
-	p.see("Incomplete:")
+	p.waitText("Incomplete:")
 	p.press("Show all")
-	p.see("// tail")
+	p.waitText("// tail")
 	eval[bool](p, `location.hash = "#/tx/2.31"; true`)
-	p.see("concordat ledger show opens it")
+	p.waitText("concordat ledger show opens it")
 
 	fixture.Check(t, os.Remove(filepath.Join(dir, "engine/engine.wasm.gz")))
-	p = hosted(t, dir)
+	p = openHostedSite(t, dir)
 	p.press("Verify")
-	p.see("Nothing is verified")
+	p.waitText("Nothing is verified")
 }
 
 // TestExploreTakesNoKeys: it names the command that does, and writes nothing.
@@ -142,8 +144,8 @@ func TestExploreTakesNoKeys(t *testing.T) {
 	}
 }
 
-// TestSizes: what a visitor has to load.
-func TestSizes(t *testing.T) {
+// TestDownloadSizes: what a visitor has to load.
+func TestDownloadSizes(t *testing.T) {
 	size := func(patterns ...string) (n int) {
 		for _, pattern := range patterns {
 			for _, name := range fixture.Must(filepath.Glob(root + "/node/" + pattern))(t) {
@@ -164,17 +166,17 @@ func TestSizes(t *testing.T) {
 	}
 }
 
-var measured = flag.String("ledger", "", "folder of the ledger that BenchmarkHosted verifies")
+var benchLedger = flag.String("ledger", "", "folder of the ledger that BenchmarkHosted verifies")
 
 // BenchmarkHosted reports the CPU time of the page's process for a published ledger, from the
 // press of the button to the verdict.
 func BenchmarkHosted(b *testing.B) {
-	if *measured == "" {
-		*measured = fixture.Dir(b, "ccf-services", "solo_js", "ledger")
+	if *benchLedger == "" {
+		*benchLedger = fixture.Dir(b, "ccf-services", "solo_js", "ledger")
 	}
-	dir, spent, entries := site(b, *measured), 0.0, 0.0
+	dir, spent, entries := buildSite(b, *benchLedger), 0.0, 0.0
 	for b.Loop() {
-		p := hosted(b, dir)
+		p := openHostedSite(b, dir)
 		eval[bool](p, `import("./shared/ui.js").then((ui) => ui.call("overview")).catch(() => true)`)
 		p.focus("Verify")
 		before := p.cpu()
@@ -187,7 +189,7 @@ func BenchmarkHosted(b *testing.B) {
 			most = max(most, seconds-before[id])
 		}
 		spent += most
-		entries += p.overview()["entries"].(float64)
+		entries += p.pageOverview()["entries"].(float64)
 	}
 	b.ReportMetric(spent/float64(b.N), "cpu-s/op")
 	b.ReportMetric(entries/spent, "tx/cpu-s")
@@ -204,37 +206,37 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	s.Stop()
 	cert := s.File("service_cert.pem")
 
-	p := open(t, printed(t, "explore", dir, "--service-cert", cert))
-	p.see("✓ Verified")
-	p.examine("explorer-verdict")
+	p := openTab(t, startPageServer(t, "explore", dir, "--service-cert", cert))
+	p.waitText("✓ Verified")
+	p.auditAccessibility("explorer-verdict")
 	p.press("Transactions")
-	p.see(changed.String())
-	p.examine("explorer-transactions")
+	p.waitText(changed.String())
+	p.auditAccessibility("explorer-transactions")
 	p.press(changed.String())
-	p.see("The service signed the root below")
-	p.examine("explorer-transaction")
+	p.waitText("The service signed the root below")
+	p.auditAccessibility("explorer-transaction")
 	p.press("What members did")
-	p.see("What followed")
-	p.examine("explorer-members")
+	p.waitText("What followed")
+	p.auditAccessibility("explorer-members")
 
 	service.SkipAudit(t, filepath.Dir(dir), "a byte is flipped")
-	flip(t, dir, changed.Seqno)
-	p = open(t, printed(t, "explore", dir, "--service-cert", cert))
-	p.see("✗ Altered")
-	p.examine("explorer-altered")
+	flipByte(t, dir, changed.Seqno)
+	p = openTab(t, startPageServer(t, "explore", dir, "--service-cert", cert))
+	p.waitText("✗ Altered")
+	p.auditAccessibility("explorer-altered")
 	for id, verdict := range map[ledger.TxID]string{
 		changed: "✗ altered",
 		{View: changed.View, Seqno: changed.Seqno - 1}: "✓ proven",
 		{View: changed.View, Seqno: changed.Seqno + 1}: "✓ proven",
 	} {
 		eval[bool](p, `location.hash = "#/tx/`+id.String()+`"; true`)
-		p.see("Transaction " + id.String())
-		p.see(verdict)
+		p.waitText("Transaction " + id.String())
+		p.waitText(verdict)
 	}
 }
 
-// flip changes one byte in the middle of a transaction.
-func flip(t *testing.T, dir string, at ledger.Seqno) {
+// flipByte changes one byte in the middle of a transaction.
+func flipByte(t *testing.T, dir string, at ledger.Seqno) {
 	t.Helper()
 	raw := service.Ledger(t, dir)[at-1].Raw
 	for _, name := range fixture.Must(filepath.Glob(filepath.Join(dir, "ledger_*")))(t) {

@@ -17,8 +17,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// visitor does in the page what a person does, and tells the server what came of it.
-const visitor = `import { call } from "./shared/ui.js";
+// visitorScript does in the page what a person does, and tells the server what came of it.
+const visitorScript = `import { call } from "./shared/ui.js";
 const see = async (text) => {
   while (!document.body.innerText.includes(text)) await new Promise((go) => setTimeout(go, 50));
 };
@@ -34,8 +34,8 @@ await see("+// tail");
 fetch("seen", { method: "POST", body: JSON.stringify(await call("overview")) });
 `
 
-// settings send whatever Firefox asks other machines by itself to the test's server.
-const settings = `user_pref("network.proxy.type", 1);
+// firefoxPrefs send whatever Firefox asks other machines by itself to the test's server.
+const firefoxPrefs = `user_pref("network.proxy.type", 1);
 user_pref("network.proxy.http", "127.0.0.1");
 user_pref("network.proxy.http_port", %[1]d);
 user_pref("network.proxy.ssl", "127.0.0.1");
@@ -56,11 +56,11 @@ func TestFirefoxReportsTheSame(t *testing.T) {
 		fixture.Missing(t, "firefox-esr")
 	}
 	from := fixture.Dir(t, "ccf-services", "solo_js")
-	dir, cert := site(t, from+"/ledger"), fixture.File(t, from+"/common/service_cert.pem")
+	dir, cert := buildSite(t, from+"/ledger"), fixture.File(t, from+"/common/service_cert.pem")
 	index := filepath.Join(dir, "index.html")
 	fixture.Write(t, index, append(fixture.File(t, index),
 		`<script type="module" src="visitor.js"></script>`...))
-	fixture.Write(t, filepath.Join(dir, "visitor.js"), fmt.Sprintf(visitor, cert))
+	fixture.Write(t, filepath.Join(dir, "visitor.js"), fmt.Sprintf(visitorScript, cert))
 	mux, seen := http.NewServeMux(), make(chan []byte, 1)
 	mux.Handle("GET 127.0.0.1/", http.FileServer(http.Dir(dir)))
 	mux.HandleFunc("POST 127.0.0.1/seen", func(_ http.ResponseWriter, r *http.Request) {
@@ -72,7 +72,7 @@ func TestFirefoxReportsTheSame(t *testing.T) {
 
 	profile := t.TempDir()
 	fixture.Write(t, filepath.Join(profile, "user.js"),
-		fmt.Sprintf(settings, server.Listener.Addr().(*net.TCPAddr).Port))
+		fmt.Sprintf(firefoxPrefs, server.Listener.Addr().(*net.TCPAddr).Port))
 	c := exec.Command(firefox, "--headless", "--no-remote", "--profile", profile, server.URL)
 	c.Env, c.SysProcAttr = append(c.Environ(), "HOME="+profile), &syscall.SysProcAttr{Setpgid: true}
 	fixture.Check(t, c.Start())
@@ -81,10 +81,10 @@ func TestFirefoxReportsTheSame(t *testing.T) {
 	case text := <-seen:
 		var got map[string]any
 		fixture.Check(t, json.Unmarshal(text, &got))
-		if want := native(t, from+"/ledger", cert); !reflect.DeepEqual(got, want) {
+		if want := nativeOverview(t, from+"/ledger", cert); !reflect.DeepEqual(got, want) {
 			t.Errorf("Firefox says %v, this process %v", got, want)
 		}
-	case <-time.After(5 * limit):
+	case <-time.After(5 * pageTimeout):
 		t.Error("Firefox showed no verdict, or not the transaction")
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 // The operator recovers from an older copy. The console says so, and signs no vote for it.
-func TestTheConsoleShowsAFollowerAndObeysItsMemory(t *testing.T) {
+func TestConsoleRefusesVoteForRollback(t *testing.T) {
 	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", ""))
 	s.Adjust = func(config map[string]any) {
 		for _, i := range service.Interfaces(config) {
@@ -42,7 +42,7 @@ func TestTheConsoleShowsAFollowerAndObeysItsMemory(t *testing.T) {
 		return stop
 	}
 	pages := func(n *drill.Node) *tab {
-		return open(t, printed(t, append([]string{
+		return openTab(t, startPageServer(t, append([]string{
 			"console", "--url", fixture.Must(n.URL())(t), "--service-cert", s.CertFile(),
 			"--memory", dir,
 		}, as...)...))
@@ -55,9 +55,9 @@ func TestTheConsoleShowsAFollowerAndObeysItsMemory(t *testing.T) {
 	})
 	p := pages(n)
 	p.press("Follower")
-	p.see("No alerts")
+	p.waitText("No alerts")
 	n.Kill()
-	p.see("Stands still") // the page needs no node
+	p.waitText("Stands still") // the page needs no node
 
 	stop()
 	n = s.Recover(drill.Copy{Ledger: older})
@@ -67,9 +67,9 @@ func TestTheConsoleShowsAFollowerAndObeysItsMemory(t *testing.T) {
 	p = pages(n)
 	p.press("Open the service")
 	p.press("Vote yes")
-	p.see("are missing. Nothing was sent")
-	p.see("Turned back")
+	p.waitText("are missing. Nothing was sent")
+	p.waitText("Turned back")
 	p.press("see what your follower found")
-	p.see("<img src=x>.json")
-	p.examine("console-follower")
+	p.waitText("<img src=x>.json")
+	p.auditAccessibility("console-follower")
 }

@@ -45,19 +45,19 @@ func TestPictures(t *testing.T) {
 	fixture.Check(t, err)
 	propose(s, 0, "set_user", service.Args{"cert": string(cert)})
 	propose(s, 2, "trigger_snapshot", nil)
-	p := console(s, "member1")
-	p.see("2 proposals wait for your vote")
-	p.print("proposals", 360)
+	p := openConsole(s, "member1")
+	p.waitText("2 proposals wait for your vote")
+	p.savePicture("proposals", 360)
 	p.press("Add user carol")
-	p.see("Your yes decides")
-	p.print("proposal", 1050)
+	p.waitText("Your yes decides")
+	p.savePicture("proposal", 1050)
 	for i := range 60 { // so that the plots have something to show
 		s.Write(s.Leader(), 1+i%20)
 		time.Sleep(time.Second)
 	}
 	p.press("Nodes")
-	p.see("Transactions committed a second")
-	p.print("nodes", 760)
+	p.waitText("Transactions committed a second")
+	p.savePicture("nodes", 760)
 }
 
 // withoutTestFolders makes the paths on a page relative to the test's temporary folder.
@@ -69,8 +69,8 @@ const withoutTestFolders = `window.shortened = [];
 	}
 	true`
 
-// print keeps the upper part of a page as a small picture.
-func (p *tab) print(name string, height int) {
+// savePicture keeps the upper part of a page as a small picture.
+func (p *tab) savePicture(name string, height int) {
 	p.Helper()
 	width := 800
 	if name == "dev-requests" { // it has two columns then
@@ -85,7 +85,7 @@ func (p *tab) print(name string, height int) {
 	eval[bool](p, "for (const [text, was] of shortened) text.data = was; true")
 	full := fixture.Must(png.Decode(bytes.NewReader(shot)))(p)
 	part := full.Bounds().Intersect(image.Rect(0, 0, width, height))
-	small := image.NewPaletted(part, frequent(full, part))
+	small := image.NewPaletted(part, dominantColours(full, part))
 	draw.Draw(small, part, full, part.Min, draw.Src)
 	var out bytes.Buffer
 	fixture.Check(p, (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&out, small))
@@ -97,8 +97,8 @@ func (p *tab) print(name string, height int) {
 	fixture.Check(p, os.WriteFile(filepath.Join(dir, name+".png"), out.Bytes(), 0o644))
 }
 
-// frequent returns the colours that a picture has most. Text on a page needs few.
-func frequent(of image.Image, in image.Rectangle) color.Palette {
+// dominantColours returns the colours that a picture has most. Text on a page needs few.
+func dominantColours(of image.Image, in image.Rectangle) color.Palette {
 	count := map[color.Color]int{}
 	for y := in.Min.Y; y < in.Max.Y; y++ {
 		for x := in.Min.X; x < in.Max.X; x++ {

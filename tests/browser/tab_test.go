@@ -31,12 +31,12 @@ type tab struct {
 	ctx context.Context
 }
 
-// limit ends a test whose page does not come.
-const limit = 60 * time.Second
+// pageTimeout ends a test whose page does not come.
+const pageTimeout = 60 * time.Second
 
-// open starts a browser with a fresh profile. The test fails if a page reports an error, or breaks
-// its content security policy.
-func open(t testing.TB, address string) *tab {
+// openTab starts a browser with a fresh profile. The test fails if a page reports an error, or
+// breaks its content security policy.
+func openTab(t testing.TB, address string) *tab {
 	t.Helper()
 	browser, err := exec.LookPath("chromium")
 	if err != nil {
@@ -72,7 +72,7 @@ type step = chromedp.Action[chromedp.Void]
 
 func (p *tab) do(steps ...step) {
 	p.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, limit)
+	ctx, cancel := context.WithTimeout(p.ctx, pageTimeout)
 	defer cancel()
 	fixture.Check(p, chromedp.Do(ctx, steps...))
 }
@@ -80,15 +80,15 @@ func (p *tab) do(steps ...step) {
 // eval returns the value of a script.
 func eval[T any](p *tab, script string) T {
 	p.Helper()
-	ctx, cancel := context.WithTimeout(p.ctx, limit)
+	ctx, cancel := context.WithTimeout(p.ctx, pageTimeout)
 	defer cancel()
 	v, err := chromedp.Run(ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
 	fixture.Check(p, err)
 	return v
 }
 
-// see waits until the page shows a text.
-func (p *tab) see(text string) {
+// waitText waits until the page shows a text.
+func (p *tab) waitText(text string) {
 	p.Helper()
 	service.Until(p, "the page shows "+text, func() error {
 		shown, _ := chromedp.Run(p.ctx, // there is no answer while the page is loaded again
@@ -123,17 +123,17 @@ func (p *tab) press(name string) {
 	p.do(chromedp.KeyEvent(kb.Enter))
 }
 
-// write writes into the field with a name, by keyboard.
-func (p *tab) write(name, text string) {
+// typeInto writes into the field with a name, by keyboard.
+func (p *tab) typeInto(name, text string) {
 	p.Helper()
 	p.focus(name)
 	_, err := chromedp.Call(p.ctx, input.InsertText, input.InsertTextParams{Text: text})
 	fixture.Check(p, err)
 }
 
-// choose takes an option of a list, with the arrow keys. Typing its beginning would depend on how
-// fast the keys come.
-func (p *tab) choose(name, option string) {
+// selectOption takes an option of a list, with the arrow keys. Typing its beginning would depend on
+// how fast the keys come.
+func (p *tab) selectOption(name, option string) {
 	p.Helper()
 	p.focus(name)
 	service.Wait(p, name+" has options", func() bool { // the page fetches them after it is shown
@@ -149,8 +149,8 @@ func (p *tab) choose(name, option string) {
 	p.Fatalf("%s has no option %q", name, option)
 }
 
-// bring gives a file or a folder to the field for it.
-func (p *tab) bring(field, path string) {
+// uploadFile gives a file or a folder to the field for it.
+func (p *tab) uploadFile(field, path string) {
 	p.Helper()
 	p.do(chromedp.SetUploadFiles(field, []string{path}))
 }
@@ -167,19 +167,21 @@ func (p *tab) cpu() map[int64]float64 {
 	return seconds
 }
 
-// look is how a picture of a page is taken, and examined.
-type look struct {
+// viewport is how a picture of a page is taken, and examined.
+type viewport struct {
 	name   string
 	width  int64
 	scheme string
 }
 
-var looks = []look{{"light", 1100, "light"}, {"dark", 1100, "dark"}, {"narrow", 320, "light"}}
+var viewports = []viewport{{"light", 1100, "light"}, {"dark", 1100, "dark"}, {
+	"narrow", 320, "light",
+}}
 
-// examine takes pictures of a page, and lets axe-core look for what keeps people out.
-func (p *tab) examine(page string) {
+// auditAccessibility takes pictures of a page, and lets axe-core look for what keeps people out.
+func (p *tab) auditAccessibility(page string) {
 	p.Helper()
-	for _, l := range looks {
+	for _, l := range viewports {
 		p.do(chromedp.EmulateViewport(l.width, 900))
 		_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: l.scheme}},
@@ -187,8 +189,8 @@ func (p *tab) examine(page string) {
 		fixture.Check(p, err)
 		picture, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
 		fixture.Check(p, err)
-		keep(p, page+"-"+l.name+".png", picture)
-		p.axe(page + ", " + l.name)
+		saveScreenshot(p, page+"-"+l.name+".png", picture)
+		p.runAxe(page + ", " + l.name)
 		if eval[bool](p, `document.documentElement.scrollWidth > innerWidth ||
 			[...document.querySelectorAll("dialog[open]")].some(
 				(d) => d.getBoundingClientRect().right > innerWidth)`) {
@@ -196,7 +198,7 @@ func (p *tab) examine(page string) {
 		}
 	}
 	if height := inManuals[page]; height > 0 && *pictures != "" {
-		p.print(page, height)
+		p.savePicture(page, height)
 	}
 	p.do(chromedp.EmulateViewport(1100, 900))
 }
@@ -204,14 +206,14 @@ func (p *tab) examine(page string) {
 // root is the folder of the repository.
 const root = "../.."
 
-// keep writes a picture where people look at it: .cache/screens/index.html shows all.
-func keep(t testing.TB, name string, picture []byte) {
+// saveScreenshot writes a picture where people look at it: .cache/screens/index.html shows all.
+func saveScreenshot(t testing.TB, name string, picture []byte) {
 	dir := filepath.Join(root, ".cache/screens")
 	fixture.Check(t, os.MkdirAll(dir, 0o755))
 	fixture.Check(t, os.WriteFile(filepath.Join(dir, name), picture, 0o644))
 }
 
-func (p *tab) axe(where string) {
+func (p *tab) runAxe(where string) {
 	p.Helper()
 	source, err := os.ReadFile(filepath.Join(root, ".cache/browser/node_modules/axe-core/axe.min.js"))
 	if err != nil {

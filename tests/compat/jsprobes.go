@@ -15,11 +15,11 @@ import (
 	"concordat/tests/compat/table"
 )
 
-// startLimit bounds the time until a new service serves.
-const startLimit = time.Minute
+// startTimeout bounds the time until a new service serves.
+const startTimeout = time.Minute
 
-// jsProbes starts a new service with one member and replays the JavaScript recordings.
-func jsProbes(work string) (scores, []difference, error) {
+// replayJSProbes starts a new service with one member and replays the JavaScript recordings.
+func replayJSProbes(work string) (groupCounts, []responseDiff, error) {
 	dir := filepath.Join(work, "jsprobes")
 	box, err := startSandbox(dir)
 	if err != nil {
@@ -29,13 +29,13 @@ func jsProbes(work string) (scores, []difference, error) {
 
 	common := filepath.Join(dir, "sandbox_common")
 	out := filepath.Join(work, "jsprobes.json")
-	cmd := exec.Command(python(), filepath.Join(shared, "tools", "jsprobes.py"),
-		filepath.Join(shared, "fixtures", "js-probes"), "--url", box.URL,
+	cmd := exec.Command(findPython(), filepath.Join(sharedDir, "tools", "jsprobes.py"),
+		filepath.Join(sharedDir, "fixtures", "js-probes"), "--url", box.URL,
 		"--service-cert", filepath.Join(common, "service_cert.pem"),
 		"--member-cert", filepath.Join(common, "member0_cert.pem"),
 		"--member-key", filepath.Join(common, "member0_privk.pem"), "--json", out)
 	cmd.Stderr = os.Stderr
-	if err := replayed(cmd.Run()); err != nil {
+	if err := ignoreMismatchExit(cmd.Run()); err != nil {
 		return nil, nil, err
 	}
 	var result struct {
@@ -52,16 +52,16 @@ func jsProbes(work string) (scores, []difference, error) {
 	if err := readJSON(out, &result); err != nil {
 		return nil, nil, err
 	}
-	got := scores{}
+	got := groupCounts{}
 	for p, s := range result.Probes {
-		got[p] = score{s.Pass, s.Total}
+		got[p] = matchCount{s.Pass, s.Total}
 	}
-	var diffs []difference
+	var diffs []responseDiff
 	for _, d := range result.Differences {
-		if len(d.Differs) == 1 && (addedMember(d.Differs[0].Expected, d.Differs[0].Got) ||
-			lengthless(d.Differs[0].What, d.Differs[0].Expected, d.Differs[0].Got)) {
+		if len(d.Differs) == 1 && (differsByAddedMember(d.Differs[0].Expected, d.Differs[0].Got) ||
+			isOmittedContentLength(d.Differs[0].What, d.Differs[0].Expected, d.Differs[0].Got)) {
 			probe, _, _ := strings.Cut(d.ID, "/")
-			got[probe] = got[probe].more()
+			got[probe] = got[probe].withMatch()
 			continue
 		}
 		text := ""
@@ -70,14 +70,14 @@ func jsProbes(work string) (scores, []difference, error) {
 			text = fmt.Sprintf("(%s: expected %.160s, got %.160s)", first.What,
 				fmt.Sprint(first.Expected), fmt.Sprint(first.Got))
 		}
-		diffs = append(diffs, difference{d.ID, text})
+		diffs = append(diffs, responseDiff{d.ID, text})
 	}
 	return got, diffs, nil
 }
 
-// addedMember reports a proposal without ballots that differs by table.AddedMember. The replaying
-// program gives only the beginning of each body, so the rest is not compared.
-func addedMember(expected, got any) bool {
+// differsByAddedMember reports a proposal without ballots that differs by table.AddedMember. The
+// replaying program gives only the beginning of each body, so the rest is not compared.
+func differsByAddedMember(expected, got any) bool {
 	before, after, found := strings.Cut(fmt.Sprint(got), `"`+table.AddedMember+`":[],`)
 	return found && strings.HasPrefix(fmt.Sprint(expected), before+strings.TrimSuffix(after, "…"))
 }
@@ -95,7 +95,7 @@ func startSandbox(dir string) (*sandbox.Sandbox, error) {
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), startLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), startTimeout)
 	defer cancel()
 	return sandbox.Start(ctx, sandbox.Options{
 		Workspace: dir, Members: 1, Constitution: texts, SignatureDelay: "100ms", Binary: binary,

@@ -22,40 +22,40 @@ import (
 )
 
 const (
-	shared       = "../shared"
+	sharedDir    = "../shared"
 	recordedFile = "tests/compat/recorded.json"
 	listFile     = "docs/CCF_COMPATIBILITY.md"
 )
 
-// score counts the matches of one probe or one group.
-type score struct {
+// matchCount counts the matches of one probe or one group.
+type matchCount struct {
 	Match int `json:"match"`
 	Total int `json:"total"`
 }
 
-func (s score) more() score { return score{s.Match + 1, s.Total} }
+func (s matchCount) withMatch() matchCount { return matchCount{s.Match + 1, s.Total} }
 
-// scores are the results of one replay, by the name of probe or group.
-type scores map[string]score
+// groupCounts are the results of one replay, by the name of probe or group.
+type groupCounts map[string]matchCount
 
-// difference is one recorded answer that did not match.
-type difference struct {
+// responseDiff is one recorded answer that did not match.
+type responseDiff struct {
 	ID   string
 	Text string
 }
 
-// lengthless reports a 204 without a content-length, as RFC 9110, 8.6 requires; CCF's have one. An
-// answer without any other difference counts as matched. Otherwise no 204 would match, and other
-// differences in them would not show.
-func lengthless(where string, expected, got any) bool {
+// isOmittedContentLength reports a 204 without a content-length, as RFC 9110, 8.6 requires; CCF's
+// have one. An answer without any other difference counts as matched. Otherwise no 204 would match,
+// and other differences in them would not show.
+func isOmittedContentLength(where string, expected, got any) bool {
 	return strings.HasSuffix(where, "content-length") &&
 		strings.Trim(fmt.Sprint(expected), "[]") == "0" && (got == nil || got == "<absent>")
 }
 
-// replay is one of the two recordings.
-type replay struct {
+// replaySuite is one of the two recordings.
+type replaySuite struct {
 	name string
-	run  func(work string) (scores, []difference, error)
+	run  func(work string) (groupCounts, []responseDiff, error)
 }
 
 func main() {
@@ -65,9 +65,9 @@ func main() {
 		"make the table of expected answers from the recordings, and end")
 	keep := flag.Bool("keep", false, "keep the workspace and print its path")
 	flag.Parse()
-	do := func() error { return run(*update, *only, *keep) }
+	do := func() error { return runReplays(*update, *only, *keep) }
 	if *make {
-		do = tabulate
+		do = regenerateTable
 	}
 	if err := do(); err != nil {
 		fmt.Fprintln(os.Stderr, "compat:", err)
@@ -75,12 +75,12 @@ func main() {
 	}
 }
 
-func run(update bool, only string, keep bool) error {
-	replays := []replay{{"jsprobes", jsProbes}, {"transcripts", transcripts}}
-	if _, err := os.Stat(filepath.Join(shared, "tools", "jsprobes.py")); err != nil ||
+func runReplays(update bool, only string, keep bool) error {
+	replays := []replaySuite{{"jsprobes", replayJSProbes}, {"transcripts", replayTranscripts}}
+	if _, err := os.Stat(filepath.Join(sharedDir, "tools", "jsprobes.py")); err != nil ||
 		only == "table" {
-		replays = []replay{{"table", answers}}
-	} else if err := needPython(); err != nil {
+		replays = []replaySuite{{"table", replayTable}}
+	} else if err := ensurePythonModules(); err != nil {
 		return err
 	}
 	work, err := os.MkdirTemp("", "concordat-compat-")
@@ -92,7 +92,7 @@ func run(update bool, only string, keep bool) error {
 	} else {
 		defer os.RemoveAll(work)
 	}
-	listed, err := readList(listFile)
+	listed, err := readDeliberateDifferences(listFile)
 	if err != nil {
 		return err
 	}
@@ -109,10 +109,10 @@ func run(update bool, only string, keep bool) error {
 		if err != nil {
 			return fmt.Errorf("%s: %w", r.name, err)
 		}
-		report(r.name, got, diffs, listed)
+		printReport(r.name, got, diffs, listed)
 		if update {
 			recorded[r.name] = got
-		} else if fell(r.name, recorded[r.name], got) {
+		} else if reportRegression(r.name, recorded[r.name], got) {
 			failed = true
 		}
 	}
@@ -125,16 +125,16 @@ func run(update bool, only string, keep bool) error {
 	return nil
 }
 
-// report prints a line for each group, then the answers that differ and are not listed.
-func report(name string, got scores, diffs []difference, listed map[string]string) {
+// printReport prints a line for each group, then the answers that differ and are not listed.
+func printReport(name string, got groupCounts, diffs []responseDiff, listed map[string]string) {
 	names := slices.Sorted(maps.Keys(got))
-	var sum score
+	var sum matchCount
 	for _, n := range names {
 		fmt.Printf("%-12s %-28s %4d/%d\n", name, n, got[n].Match, got[n].Total)
 		sum.Match += got[n].Match
 		sum.Total += got[n].Total
 	}
-	deliberate, open := 0, []difference{}
+	deliberate, open := 0, []responseDiff{}
 	for _, d := range diffs {
 		if _, ok := listed[d.ID]; ok {
 			deliberate++
@@ -149,8 +149,8 @@ func report(name string, got scores, diffs []difference, listed map[string]strin
 	}
 }
 
-// fell reports, and prints, whether a number is below the stored one.
-func fell(name string, want, got scores) bool {
+// reportRegression reports, and prints, whether a number is below the stored one.
+func reportRegression(name string, want, got groupCounts) bool {
 	bad := false
 	for n, w := range want {
 		if got[n].Match < w.Match {
@@ -161,8 +161,8 @@ func fell(name string, want, got scores) bool {
 	return bad
 }
 
-func readRecorded() (map[string]scores, error) {
-	all := map[string]scores{}
+func readRecorded() (map[string]groupCounts, error) {
+	all := map[string]groupCounts{}
 	b, err := os.ReadFile(recordedFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return all, nil
@@ -173,7 +173,7 @@ func readRecorded() (map[string]scores, error) {
 	return all, json.Unmarshal(b, &all)
 }
 
-func writeRecorded(all map[string]scores) error {
+func writeRecorded(all map[string]groupCounts) error {
 	b, err := json.MarshalIndent(all, "", "  ")
 	if err != nil {
 		return err
@@ -181,15 +181,15 @@ func writeRecorded(all map[string]scores) error {
 	return os.WriteFile(recordedFile, append(b, '\n'), 0o644)
 }
 
-// needPython finds or installs the modules that the replaying programs import.
-func needPython() error {
+// ensurePythonModules finds or installs the modules that the replaying programs import.
+func ensurePythonModules() error {
 	needs := exec.Command("bash", "tests/run/needs", "quick")
 	needs.Stdout, needs.Stderr = os.Stderr, os.Stderr
 	return needs.Run()
 }
 
-// python returns the distribution's own interpreter if possible, which has its packages.
-func python() string {
+// findPython returns the distribution's own interpreter if possible, which has its packages.
+func findPython() string {
 	if _, err := os.Stat("/usr/bin/python3"); err == nil {
 		return "/usr/bin/python3"
 	}

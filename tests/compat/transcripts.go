@@ -24,20 +24,20 @@ func constitutionFiles() []string {
 	return files
 }
 
-// transcripts replays the HTTP recordings. The replaying program starts the node itself.
-func transcripts(work string) (scores, []difference, error) {
+// replayTranscripts replays the HTTP recordings. The replaying program starts the node itself.
+func replayTranscripts(work string) (groupCounts, []responseDiff, error) {
 	out := filepath.Join(work, "transcripts.json")
 	args := []string{
-		filepath.Join(shared, "tools", "transcripts.py"),
-		filepath.Join(shared, "fixtures", "http-transcripts"), "-",
+		filepath.Join(sharedDir, "tools", "transcripts.py"),
+		filepath.Join(sharedDir, "fixtures", "http-transcripts"), "-",
 		"--binary", "bin/concordat", "--workspace", filepath.Join(work, "transcripts"),
 		"--logging-app", "js-apps/logging", "--json", out, "--constitution",
 	}
-	cmd := exec.Command(python(), append(args, constitutionFiles()...)...)
+	cmd := exec.Command(findPython(), append(args, constitutionFiles()...)...)
 	cmd.Stderr = os.Stderr
 	// the machine's configuration may restrict TLS groups
 	cmd.Env = append(os.Environ(), "OPENSSL_CONF=/dev/null")
-	if err := replayed(cmd.Run()); err != nil {
+	if err := ignoreMismatchExit(cmd.Run()); err != nil {
 		return nil, nil, err
 	}
 	var result struct {
@@ -45,50 +45,50 @@ func transcripts(work string) (scores, []difference, error) {
 		Differences []struct {
 			ID          string
 			Request     string
-			Differences []mismatch
+			Differences []fieldMismatch
 		}
 	}
 	if err := readJSON(out, &result); err != nil {
 		return nil, nil, err
 	}
-	got := scores{}
+	got := groupCounts{}
 	for g, s := range result.Groups {
-		got[g] = score{s.Main[0], s.Main[1]}
+		got[g] = matchCount{s.Main[0], s.Main[1]}
 	}
-	var diffs []difference
+	var diffs []responseDiff
 	for _, d := range result.Differences {
-		d.Differences = slices.DeleteFunc(d.Differences, mismatch.ignored)
+		d.Differences = slices.DeleteFunc(d.Differences, fieldMismatch.isIgnored)
 		if len(d.Differences) == 0 {
 			group, _, _ := strings.Cut(d.ID, ".")
-			got[group] = got[group].more()
+			got[group] = got[group].withMatch()
 			continue
 		}
 		first := d.Differences[0]
 		text := fmt.Sprintf("%s (%s: expected %.160s, got %.160s)", d.Request, first.Where,
 			fmt.Sprint(first.Expected), fmt.Sprint(first.Got))
-		diffs = append(diffs, difference{d.ID, text})
+		diffs = append(diffs, responseDiff{d.ID, text})
 	}
 	return got, diffs, nil
 }
 
-// mismatch is one place where an answer differs from the recorded one.
-type mismatch struct {
+// fieldMismatch is one place where an answer differs from the recorded one.
+type fieldMismatch struct {
 	Where         string
 	Expected, Got any
 }
 
-// ignored reports a difference that does not count: see lengthless and table.AddedMember.
-func (m mismatch) ignored() bool {
+// isIgnored reports a difference that does not count: see lengthless and table.AddedMember.
+func (m fieldMismatch) isIgnored() bool {
 	if strings.HasPrefix(m.Where, "body-keys:") {
 		got := strings.Replace(fmt.Sprint(m.Got), " "+table.AddedMember, "", 1)
 		return got == fmt.Sprint(m.Expected)
 	}
 	return strings.HasSuffix(m.Where, "/"+table.AddedMember) ||
-		lengthless(m.Where, m.Expected, m.Got)
+		isOmittedContentLength(m.Where, m.Expected, m.Got)
 }
 
-// replayed accepts the exit code for "some answers differ".
-func replayed(err error) error {
+// ignoreMismatchExit accepts the exit code for "some answers differ".
+func ignoreMismatchExit(err error) error {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 1 {
 		return nil

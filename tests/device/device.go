@@ -52,12 +52,12 @@ type Machine struct {
 	writes map[string]int
 }
 
-// start is the start of the validity of the processor's certificates.
-var start = time.Now().Add(-time.Hour)
+// validFrom is the start of the validity of the processor's certificates.
+var validFrom = time.Now().Add(-time.Hour)
 
 // Start starts a machine whose code has this measurement.
 func Start(measurement string) (*Machine, error) {
-	p, err := processor.NewVendor(snp.Milan, false, start)
+	p, err := processor.NewVendor(snp.Milan, false, validFrom)
 	if err != nil {
 		return nil, err
 	}
@@ -76,7 +76,7 @@ func (m *Machine) Devices() *platform.Devices {
 	d := platform.Machine()
 	d.TSM = func() (device.Files, error) { return m, nil }
 	d.Guest = func() (device.Processor, error) {
-		m.trace("open")
+		m.traceUse("open")
 		return m, nil
 	}
 	return &d
@@ -95,15 +95,15 @@ func (m *Machine) File() []byte {
 	return []byte(base64.StdEncoding.EncodeToString(m.Endorsements().PEM()))
 }
 
-func (m *Machine) trace(use string) {
+func (m *Machine) traceUse(use string) {
 	if m.Trace != nil {
 		m.Trace(use)
 	}
 }
 
-// at makes evidence for a level.
-func (m *Machine) at(level uint32, data [64]byte) ([]byte, error) {
-	m.trace("report")
+// reportAtLevel makes evidence for a level.
+func (m *Machine) reportAtLevel(level uint32, data [64]byte) ([]byte, error) {
+	m.traceUse("report")
 	if level < m.Level {
 		return nil, syscall.EINVAL
 	}
@@ -126,19 +126,19 @@ func (m *Machine) Ioctl(command uintptr, req any) (uintptr, error) {
 	r := req.(*linuxabi.SnpUserGuestRequest)
 	switch command {
 	case linuxabi.IocSnpGetReport:
-		ask := r.ReqData.(*linuxabi.SnpReportReqABI)
-		report, err := m.at(ask.Vmpl, ask.ReportData)
+		request := r.ReqData.(*linuxabi.SnpReportReqABI)
+		report, err := m.reportAtLevel(request.Vmpl, request.ReportData)
 		copy(r.RespData.(*linuxabi.SnpReportRespABI).Data[:], report)
 		return 0, err
 	case linuxabi.IocSnpGetDerivedKey:
-		m.trace("key")
-		ask := r.ReqData.(*linuxabi.SnpDerivedKeyReqABI)
-		if ask.Vmpl < m.Level {
+		m.traceUse("key")
+		request := r.ReqData.(*linuxabi.SnpDerivedKeyReqABI)
+		if request.Vmpl < m.Level {
 			return 0, syscall.EINVAL
 		}
 		key := r.RespData.(*linuxabi.SnpDerivedKeyRespABI).Data[:0]
-		key = binary.BigEndian.AppendUint64(append(key, 1), ask.GuestFieldSelect)
-		copy(binary.BigEndian.AppendUint64(key, ask.TCBVersion)[17:32], m.Measurement[:])
+		key = binary.BigEndian.AppendUint64(append(key, 1), request.GuestFieldSelect)
+		copy(binary.BigEndian.AppendUint64(key, request.TCBVersion)[17:32], m.Measurement[:])
 		return 0, nil
 	}
 	return 0, errors.New("the device does not know this command")
@@ -146,7 +146,7 @@ func (m *Machine) Ioctl(command uintptr, req any) (uintptr, error) {
 
 // Close leaves the machine usable, because it is shared.
 func (m *Machine) Close() error {
-	m.trace("close")
+	m.traceUse("close")
 	return nil
 }
 
@@ -207,7 +207,7 @@ func (m *Machine) ReadFile(name string) ([]byte, error) {
 		}
 		return []byte("sev_guest\n"), nil
 	case "outblob":
-		return m.at(m.levels[entry], [64]byte(m.inputs[entry]))
+		return m.reportAtLevel(m.levels[entry], [64]byte(m.inputs[entry]))
 	case "auxblob":
 		return m.Table, nil
 	case "privlevel_floor":

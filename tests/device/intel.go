@@ -42,7 +42,7 @@ func NewHost(t testing.TB) *Host {
 	h := &Host{mint: processor.NewIntel(t, dcap.TDX, time.Now())}
 	set, root := h.mint.Set(), h.mint.Trusted()
 	mux := http.NewServeMux()
-	mux.HandleFunc("POST /quote/{module}", h.quote)
+	mux.HandleFunc("POST /quote/{module}", h.handleQuote)
 	mux.HandleFunc("GET /root", func(w http.ResponseWriter, _ *http.Request) {
 		_, _ = w.Write(root[:])
 	})
@@ -54,7 +54,7 @@ func NewHost(t testing.TB) *Host {
 	return h
 }
 
-func (h *Host) quote(w http.ResponseWriter, r *http.Request) {
+func (h *Host) handleQuote(w http.ResponseWriter, r *http.Request) {
 	data := make([]byte, 64)
 	var module byte
 	_, err := io.ReadFull(r.Body, data)
@@ -78,8 +78,8 @@ func (h *Host) quote(w http.ResponseWriter, r *http.Request) {
 
 // StartTDX starts a machine on the host at this address, under this version of its module.
 func StartTDX(host string, module int) (*Machine, error) {
-	answer, err := http.Get(host + "/root")
-	root, err := body(answer, err)
+	resp, err := http.Get(host + "/root")
+	root, err := readBody(resp, err)
 	if err != nil || len(root) != len(dcap.Root{}) {
 		return nil, errors.Join(errors.New("the host does not say which root signs for it"), err)
 	}
@@ -89,28 +89,28 @@ func StartTDX(host string, module int) (*Machine, error) {
 	return &Machine{
 		Provider: string(device.TDX), verifiers: attest.Registry{attest.FormatTDX: v},
 		Quote: func(data [64]byte) ([]byte, error) {
-			answer, err := http.Post(fmt.Sprintf("%s/quote/%d", host, module),
+			resp, err := http.Post(fmt.Sprintf("%s/quote/%d", host, module),
 				"application/octet-stream", bytes.NewReader(data[:]))
-			return body(answer, err)
+			return readBody(resp, err)
 		},
 	}, err
 }
 
-func body(answer *http.Response, err error) ([]byte, error) {
+func readBody(resp *http.Response, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer answer.Body.Close()
-	b, err := io.ReadAll(answer.Body)
-	if answer.StatusCode != http.StatusOK {
-		err = errors.Join(err, fmt.Errorf("the host: %s", answer.Status))
+	defer resp.Body.Close()
+	b, err := io.ReadAll(resp.Body)
+	if resp.StatusCode != http.StatusOK {
+		err = errors.Join(err, fmt.Errorf("the host: %s", resp.Status))
 	}
 	return b, err
 }
 
 // ServeCollateral answers like Intel's service, with the collateral of one platform.
 func ServeCollateral(w http.ResponseWriter, r *http.Request, s *dcap.Set) {
-	answer := func(header string, chain, body []byte) {
+	respond := func(header string, chain, body []byte) {
 		if header != "" {
 			w.Header().Set(header, url.PathEscape(string(chain)))
 		}
@@ -118,19 +118,19 @@ func ServeCollateral(w http.ResponseWriter, r *http.Request, s *dcap.Set) {
 	}
 	switch path := r.URL.Path; {
 	case path == "/tdx/certification/v4/tcb" && r.URL.Query().Get("fmspc") != "":
-		answer("TCB-Info-Issuer-Chain", s.TCBInfoChain, s.TCBInfo)
+		respond("TCB-Info-Issuer-Chain", s.TCBInfoChain, s.TCBInfo)
 	case path == "/tdx/certification/v4/qe/identity":
-		answer("SGX-Enclave-Identity-Issuer-Chain", s.QEIdentityChain, s.QEIdentity)
+		respond("SGX-Enclave-Identity-Issuer-Chain", s.QEIdentityChain, s.QEIdentity)
 	case path == "/sgx/certification/v4/pckcrl" && r.URL.Query().Get("ca") != "":
-		answer("SGX-PCK-CRL-Issuer-Chain", s.PCKCRLChain, der(s.PCKCRL))
+		respond("SGX-PCK-CRL-Issuer-Chain", s.PCKCRLChain, pemToDER(s.PCKCRL))
 	case strings.HasSuffix(path, "/rootcacrl"):
-		answer("", nil, s.RootCRL)
+		respond("", nil, s.RootCRL)
 	default:
 		http.NotFound(w, r)
 	}
 }
 
-func der(b []byte) []byte {
+func pemToDER(b []byte) []byte {
 	if block, _ := pem.Decode(b); block != nil {
 		return block.Bytes
 	}

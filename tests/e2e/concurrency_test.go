@@ -18,13 +18,13 @@ import (
 )
 
 const (
-	clients = 64
-	keys    = 7 // few enough that writes conflict all the time
-	sampled = 50
+	clients         = 64
+	keys            = 7 // few enough that writes conflict all the time
+	sampledReceipts = 50
 )
 
-// conflictTime returns how long the clients write. CONFLICT_SECONDS=30 is the long run.
-func conflictTime(t *testing.T) time.Duration {
+// conflictDuration returns how long the clients write. CONFLICT_SECONDS=30 is the long run.
+func conflictDuration(t *testing.T) time.Duration {
 	if text := os.Getenv("CONFLICT_SECONDS"); text != "" {
 		return fixture.Must(time.ParseDuration(text+"s"))(t, "CONFLICT_SECONDS")
 	}
@@ -42,7 +42,7 @@ func TestConflictingWritersLoseNothing(t *testing.T) {
 		Nodes: 1, App: "tests/e2e/testdata/counter", ChunkSize: "5MB",
 	})
 	c := s.Client(s.Nodes()[0])
-	acks := hammer(t, c, conflictTime(t))
+	acks := incrementConcurrently(t, c, conflictDuration(t))
 	checkCounters(t, c, acks)
 	checkCommitted(t, c, acks)
 	checkReceipts(t, c, s.Cert(), acks)
@@ -54,7 +54,7 @@ type ack struct {
 	id  ledger.TxID
 }
 
-func hammer(t *testing.T, c *client.Client, length time.Duration) []ack {
+func incrementConcurrently(t *testing.T, c *client.Client, length time.Duration) []ack {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), length)
 	defer cancel()
@@ -131,7 +131,7 @@ func checkCommitted(t *testing.T, c *client.Client, acks []ack) {
 
 func checkReceipts(t *testing.T, c *client.Client, cert []byte, acks []ack) {
 	t.Helper()
-	for i := 0; i < len(acks); i += max(1, len(acks)/sampled) {
+	for i := 0; i < len(acks); i += max(1, len(acks)/sampledReceipts) {
 		b := fixture.Must(c.Receipt(t.Context(), acks[i].id))(t)
 		// the receipt must be of this transaction
 		if v, err := receipt.Verify(b, cert, receipt.Options{TxID: acks[i].id}); err != nil ||

@@ -112,19 +112,19 @@ func TestManuals(t *testing.T) {
 	for page, want := range manuals {
 		t.Run(page, func(t *testing.T) {
 			text := fixture.File(t, fixture.Root(t), "docs", page)
-			dir, port := checkout(t), fmt.Sprint(freePorts(t, 1))
+			dir, port := fakeCheckout(t), fmt.Sprint(freePorts(t, 1))
 			if page == "MIGRATION.md" {
-				oldService(t, dir)
+				copyCCFService(t, dir)
 			}
-			script := onPort(port, blocks(string(text)))
-			expect(t, terminal(t, dir, "set -euo pipefail\n"+script,
+			script := scriptWithPort(port, shellBlocks(string(text)))
+			expectInOrder(t, runScript(t, dir, "set -euo pipefail\n"+script,
 				"CONCORDAT_URL=https://127.0.0.1:"+port), want...)
 		})
 	}
 }
 
-// onPort joins the blocks of a page, with its service at another port.
-func onPort(port string, blocks []string) string {
+// scriptWithPort joins the blocks of a page, with its service at another port.
+func scriptWithPort(port string, blocks []string) string {
 	pairs := []string{"127.0.0.1:8000", "127.0.0.1:" + port}
 	for _, dev := range []string{"concordat dev ", "bin/notes dev ", "bin/loans dev "} {
 		pairs = append(pairs, dev, dev+"--http-port "+port+" ")
@@ -132,9 +132,9 @@ func onPort(port string, blocks []string) string {
 	return strings.NewReplacer(pairs...).Replace(strings.Join(blocks, ""))
 }
 
-// oldService puts a service that CCF wrote into a folder, with the members that docs/MIGRATION.md
-// names.
-func oldService(t *testing.T, dir string) {
+// copyCCFService puts a service that CCF wrote into a folder, with the members that
+// docs/MIGRATION.md names.
+func copyCCFService(t *testing.T, dir string) {
 	t.Helper()
 	from := fixture.Dir(t, "ccf-services", "solo_js")
 	for _, folder := range []string{"ledger", "snapshots"} {
@@ -158,8 +158,9 @@ func oldService(t *testing.T, dir string) {
 	}
 }
 
-// installing are the pages whose lines the tests of node/deploy run, with the tools that they need.
-var installing = []string{"INSTALL.md", "KUBERNETES.md"}
+// installManuals are the pages whose lines the tests of node/deploy run, with the tools that they
+// need.
+var installManuals = []string{"INSTALL.md", "KUBERNETES.md"}
 
 // Every page with shell blocks must be in a list above.
 func TestEveryManualRuns(t *testing.T) {
@@ -171,7 +172,7 @@ func TestEveryManualRuns(t *testing.T) {
 		text := fixture.File(t, page)
 		_, ok := manuals[filepath.Base(page)]
 		if !ok && filepath.Base(page) != modelsPage &&
-			!slices.Contains(installing, filepath.Base(page)) &&
+			!slices.Contains(installManuals, filepath.Base(page)) &&
 			strings.Contains(string(text), "```sh") {
 			t.Errorf("%s has shell blocks that no test runs", page)
 		}

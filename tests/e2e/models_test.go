@@ -47,8 +47,9 @@ func TestModelsManual(t *testing.T) {
 	}
 	client := "PYTHONPATH=. python - < \"$TRITON_TEST\"\n"
 	port := fmt.Sprint(freePorts(t, 1))
-	script := onPort(port, slices.Concat(blocks(first+download), []string{client}, blocks(end)))
-	expect(t, terminal(t, checkout(t), "set -euo pipefail\n"+script,
+	script := scriptWithPort(port, slices.Concat(shellBlocks(first+download), []string{client},
+		shellBlocks(end)))
+	expectInOrder(t, runScript(t, fakeCheckout(t), "set -euo pipefail\n"+script,
 		"CONCORDAT_URL=https://127.0.0.1:"+port, "PIP_NO_INDEX=1",
 		"TRITON_TEST="+filepath.Join(root, "tests", "e2e", "testdata", "triton.py"),
 		"PATH="+filepath.Dir(*python)+string(os.PathListSeparator)+os.Getenv("PATH")),

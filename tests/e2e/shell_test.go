@@ -22,15 +22,15 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-func blocks(text string) (list []string) {
+func shellBlocks(text string) (list []string) {
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
 		list = append(list, m[1])
 	}
 	return list
 }
 
-// checkout makes a folder that looks like the repository after `make build`.
-func checkout(t *testing.T) string {
+// fakeCheckout makes a folder that looks like the repository after `make build`.
+func fakeCheckout(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
 	fixture.Check(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
@@ -68,13 +68,13 @@ search:
 	return 0
 }
 
-// pageLimit bounds the time of one page. Each page starts one service.
-const pageLimit = 10 * time.Minute
+// pageTimeout bounds the time of one page. Each page starts one service.
+const pageTimeout = 10 * time.Minute
 
-// terminal runs a script. Its services may run in the background, and end with it.
-func terminal(t *testing.T, dir, script string, env ...string) string {
+// runScript runs a script. Its services may run in the background, and end with it.
+func runScript(t *testing.T, dir, script string, env ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), pageLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), pageTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "bash", "-c", script)
 	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
@@ -91,8 +91,8 @@ func terminal(t *testing.T, dir, script string, env ...string) string {
 	return string(out)
 }
 
-// expect finds the texts in order.
-func expect(t *testing.T, out string, texts ...string) {
+// expectInOrder finds the texts in order.
+func expectInOrder(t *testing.T, out string, texts ...string) {
 	t.Helper()
 	rest := out
 	for _, want := range texts {
@@ -104,8 +104,8 @@ func expect(t *testing.T, out string, texts ...string) {
 	}
 }
 
-// job is a command that runs in a terminal of its own.
-type job struct {
+// backgroundJob is a command that runs in a terminal of its own.
+type backgroundJob struct {
 	t    *testing.T
 	cmd  *exec.Cmd
 	mu   sync.Mutex // guards out
@@ -113,33 +113,33 @@ type job struct {
 	once sync.Once
 }
 
-func (j *job) Write(b []byte) (int, error) {
+func (j *backgroundJob) Write(b []byte) (int, error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.out.Write(b)
 }
 
-func (j *job) text() string {
+func (j *backgroundJob) output() string {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.out.String()
 }
 
-// background runs a command, which replaces the shell, so that an interrupt reaches it.
-func background(t *testing.T, dir, script string) *job {
+// startBackground runs a command, which replaces the shell, so that an interrupt reaches it.
+func startBackground(t *testing.T, dir, script string) *backgroundJob {
 	t.Helper()
-	j := &job{t: t, cmd: exec.Command("bash", "-c", "exec "+strings.TrimSpace(script))}
+	j := &backgroundJob{t: t, cmd: exec.Command("bash", "-c", "exec "+strings.TrimSpace(script))}
 	j.cmd.Dir, j.cmd.Stdout, j.cmd.Stderr = dir, j, j
 	fixture.Check(t, j.cmd.Start())
 	t.Cleanup(j.stop)
 	return j
 }
 
-// wait waits until the job printed something.
-func (j *job) wait(text string) {
+// waitOutput waits until the job printed something.
+func (j *backgroundJob) waitOutput(text string) {
 	j.t.Helper()
 	service.Until(j.t, text, func() error {
-		if out := j.text(); !strings.Contains(out, text) {
+		if out := j.output(); !strings.Contains(out, text) {
 			return fmt.Errorf("the terminal shows\n%s", out)
 		}
 		return nil
@@ -147,13 +147,13 @@ func (j *job) wait(text string) {
 }
 
 // stop sends Ctrl-C.
-func (j *job) stop() {
+func (j *backgroundJob) stop() {
 	j.once.Do(func() {
 		_ = j.cmd.Process.Signal(os.Interrupt)
 		kill := time.AfterFunc(30*time.Second, func() { _ = j.cmd.Process.Kill() })
 		defer kill.Stop()
 		if err := j.cmd.Wait(); err != nil {
-			j.t.Errorf("%s: %v\n%s", j.cmd, err, j.text())
+			j.t.Errorf("%s: %v\n%s", j.cmd, err, j.output())
 		}
 	})
 }

@@ -23,9 +23,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// world is the small service in the examples of the specification. It is made of constants, so that
-// the pages always stay the same.
-type world struct {
+// exampleService is the small service in the examples of the specification. It is made of
+// constants, so that the pages always stay the same.
+type exampleService struct {
 	testing.TB
 	key       []byte // the ledger secret
 	secret    *secret.Secret
@@ -38,8 +38,8 @@ type world struct {
 
 const signedAt = 1767225600 // 2026-01-01
 
-func newWorld(t testing.TB) *world {
-	w := &world{
+func newExampleService(t testing.TB) *exampleService {
+	w := &exampleService{
 		TB: t, claims: sha256.Sum256([]byte("pay the rent")), leaves: make([]ledger.Digest, 1),
 	}
 	for i := range secret.Size {
@@ -81,18 +81,18 @@ func row(table, key, value string) ledger.MapWrites {
 }
 
 // privateKey returns the key on P-384 whose number has 48 times the same byte.
-func (w *world) privateKey(b byte) *keys.PrivateKey {
+func (w *exampleService) privateKey(b byte) *keys.PrivateKey {
 	ec := fixture.Must(ecdsa.ParseRawPrivateKey(elliptic.P384(), bytes.Repeat([]byte{b}, 48)))(w)
 	return fixture.Must(keys.NewPrivateKey(ec))(w)
 }
 
 // sign signs by RFC 6979, which gives the same signature each time.
-func (w *world) sign(key *keys.PrivateKey, digest []byte, hash crypto.Hash) []byte {
+func (w *exampleService) sign(key *keys.PrivateKey, digest []byte, hash crypto.Hash) []byte {
 	return fixture.Must(key.ECDSA().Sign(nil, digest, hash))(w)
 }
 
-// steady gives a message of the service a signature that is the same each time.
-func (w *world) steady(message, payload []byte) []byte {
+// resignDeterministically gives a message of the service a signature that is the same each time.
+func (w *exampleService) resignDeterministically(message, payload []byte) []byte {
 	m := fixture.Must(cose.ParseSign1(message))(w)
 	digest := fixture.Must(cose.ToBeSigned(m.Alg(), m.Protected, payload))(w)
 	m.Signature = fixture.Must(keys.RawFromDER(elliptic.P384(),
@@ -100,13 +100,14 @@ func (w *world) steady(message, payload []byte) []byte {
 	return m.Marshal()
 }
 
-func (w *world) rootSignature() []byte {
+func (w *exampleService) rootSignature() []byte {
 	root := w.table.Root()
 	h := cose.RootHeader{
 		IssuedAt: signedAt, Issuer: "service.example", Subject: "ledger",
 		TxID: ledger.TxID{View: 2, Seqno: 5},
 	}
-	message := w.steady(fixture.Must(cose.SignRoot(rand.Reader, w.own, h, root))(w), root[:])
+	message := w.resignDeterministically(fixture.Must(cose.SignRoot(rand.Reader, w.own, h,
+		root))(w), root[:])
 	signed := fixture.Must(cose.ParseRoot(message))(w)
 	if err := signed.Verify(w.own.Public(), root); err != nil || !signed.Exact(message) {
 		w.Fatal("the example is not what a service writes", err)
@@ -114,22 +115,24 @@ func (w *world) rootSignature() []byte {
 	return message
 }
 
-func (w *world) evidence() string {
+func (w *exampleService) evidence() string {
 	id := ledger.TxID{View: 2, Seqno: 3}
 	return ledger.CommitEvidence(id, w.secret.CommitNonce(id))
 }
 
 // examples make the blocks of the pages, by name.
-var examples = map[string]func(w *world) string{
-	"entry": (*world).entryExample, "tree": (*world).treeExample, "table": (*world).tableExample,
-	"signatures": (*world).signaturesExample,
-	"shares":     (*world).sharesExample, "json receipt": (*world).jsonExample,
-	"cose receipt": (*world).coseExample,
-	"identity":     (*world).identityExample, "snapshot": (*world).snapshotExample,
-	"proposal": (*world).proposalExample,
+var examples = map[string]func(w *exampleService) string{
+	"entry": (*exampleService).entryExample, "tree": (*exampleService).treeExample,
+	"table":      (*exampleService).tableExample,
+	"signatures": (*exampleService).signaturesExample,
+	"shares":     (*exampleService).sharesExample, "json receipt": (*exampleService).jsonExample,
+	"cose receipt": (*exampleService).coseExample,
+	"identity":     (*exampleService).identityExample,
+	"snapshot":     (*exampleService).snapshotExample,
+	"proposal":     (*exampleService).proposalExample,
 }
 
-func (w *world) entryExample() string {
+func (w *exampleService) entryExample() string {
 	e := fixture.Must(ledger.ParseEntry(w.entry))(w)
 	wsd, leaf, plain := e.WriteSetDigest(), e.Leaf(), fixture.Must(w.secret.OpenBytes(e))(w)
 	p := printer{}
@@ -148,7 +151,7 @@ func (w *world) entryExample() string {
 	return p.String()
 }
 
-func (w *world) treeExample() string {
+func (w *exampleService) treeExample() string {
 	p, h := printer{}, func(a, b ledger.Digest) ledger.Digest {
 		return sha256.Sum256(append(a[:], b[:]...))
 	}
@@ -166,7 +169,7 @@ func (w *world) treeExample() string {
 	return p.String()
 }
 
-func (w *world) tableExample() string {
+func (w *exampleService) tableExample() string {
 	p := printer{}
 	p.bytes(w, merkle.MarshalTable(3, w.table.Peaks(), w.leaves[3:]), part{8, "2 leaves"},
 		part{8, "F = 3, in bits 11"}, part{32, "leaf 3"}, part{32, "leaf 4"},
@@ -174,7 +177,7 @@ func (w *world) tableExample() string {
 	return p.String()
 }
 
-func (w *world) signaturesExample() string {
+func (w *exampleService) signaturesExample() string {
 	root := w.table.Root()
 	sig := w.sign(w.node, root[:], crypto.SHA256)
 	if !keys.VerifyDigestDER(w.node.Public(), root[:], sig) {
@@ -201,8 +204,8 @@ func rootParts(protected int) []part {
 	}
 }
 
-func (w *world) sharesExample() string {
-	shares, _, key, err := share.Split(2, 3, &steadily{})
+func (w *exampleService) sharesExample() string {
+	shares, _, key, err := share.Split(2, 3, &deterministicReader{})
 	fixture.Check(w, err)
 	fixture.Equal(w, fixture.Must(share.Combine([][]byte{shares[0], shares[2]}, 2))(w), key,
 		"the shares do not lead to the key")
@@ -217,10 +220,10 @@ func (w *world) sharesExample() string {
 	return p.String()
 }
 
-// steadily is a reader without randomness.
-type steadily struct{ n byte }
+// deterministicReader is a reader without randomness.
+type deterministicReader struct{ n byte }
 
-func (s *steadily) Read(b []byte) (int, error) {
+func (s *deterministicReader) Read(b []byte) (int, error) {
 	for i := range b {
 		s.n += 37
 		b[i] = s.n
@@ -228,7 +231,7 @@ func (s *steadily) Read(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (w *world) jsonExample() string {
+func (w *exampleService) jsonExample() string {
 	root := w.table.Root()
 	e := fixture.Must(ledger.ParseEntry(w.entry))(w)
 	r := receipt.Receipt{
@@ -254,7 +257,7 @@ func (w *world) jsonExample() string {
 	return p.String()
 }
 
-func (w *world) coseExample() string {
+func (w *exampleService) coseExample() string {
 	e := fixture.Must(ledger.ParseEntry(w.entry))(w)
 	proof := cose.Proof{
 		WriteSetDigest: e.WriteSetDigest(), CommitEvidence: w.evidence(), Claims: w.claims,
@@ -279,13 +282,14 @@ func (w *world) coseExample() string {
 	return p.String()
 }
 
-func (w *world) identityExample() string {
+func (w *exampleService) identityExample() string {
 	before := w.privateKey(0x33)
 	id := cose.Identity{
 		IssuedAt: signedAt, Start: ledger.TxID{View: 2, Seqno: 1},
 		End: ledger.TxID{View: 2, Seqno: 483}, EndRoot: w.table.Root(), Key: before.SPKI(),
 	}
-	message := w.steady(fixture.Must(cose.SignIdentity(rand.Reader, w.own, id))(w), id.Key)
+	message := w.resignDeterministically(fixture.Must(cose.SignIdentity(rand.Reader, w.own, id))(w),
+		id.Key)
 	if !fixture.Must(cose.ParseIdentity(message))(w).Exact(message) {
 		w.Error("the example is not what a service writes")
 	}
@@ -300,7 +304,7 @@ func (w *world) identityExample() string {
 	return p.String()
 }
 
-func (w *world) snapshotExample() string {
+func (w *exampleService) snapshotExample() string {
 	items := []snapshot.Item{
 		{Key: []byte("a"), Value: []byte("one"), Version: 1}, {Key: []byte("b"), Value: []byte("12345678"), Version: 3}, {Key: []byte("c"), Version: 2},
 	}
@@ -329,7 +333,7 @@ func (w *world) snapshotExample() string {
 	return p.String()
 }
 
-func (w *world) proposalExample() string {
+func (w *exampleService) proposalExample() string {
 	member, payload := w.privateKey(0x44), []byte(`{"actions":[{"name":"trigger_snapshot"}]}`)
 	h := cose.RequestHeader{
 		Kid: strings.Repeat("ab", 32), Type: cose.TypeProposal, CreatedAt: signedAt,

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { service.Main(m) }
 // is recovered, twice. Then a program written only from docs/spec verifies all of it, and notices
 // each changed byte.
 func TestIndependentVerifier(t *testing.T) {
-	python(t)
+	findPython(t)
 	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", "", "Owner"))
 	s.Threshold = 2
 	n := s.Found()
@@ -33,25 +33,25 @@ func TestIndependentVerifier(t *testing.T) {
 	s.WaitOpen()
 	var forged []snapshot.Name // the drill puts one among the files each time
 	for range 2 {
-		live(s, n)
+		runWorkload(s, n)
 		s.KillAll()
 		n = s.Recover(n.Files())
 		forged = append(forged, s.Forged())
 		s.Reopen(n, s.Members[:2]...)
 		s.WaitOpen()
 	}
-	live(s, n)
-	receipts := keep(t, s, n)
+	runWorkload(s, n)
+	receipts := saveReceipts(t, s, n)
 	n.Stop()
 
 	args := []string{s.CertFile(), filepath.Join(n.Dir, "ledger"), "--receipts", receipts}
-	judge(t, append(args, "--flips", "200")...)
+	expectVerified(t, append(args, "--flips", "200")...)
 	args = append(args, "--snapshots", filepath.Join(n.Dir, "snapshots"), "--flips", "50")
 	for _, m := range s.Members[:2] {
 		key := fixture.Must(m.Encryption.PEM())(t)
-		args = append(args, "--key", write(t, t.TempDir(), "key.pem", key))
+		args = append(args, "--key", writeFile(t, t.TempDir(), "key.pem", key))
 	}
-	said := judge(t, args...)
+	said := expectVerified(t, args...)
 	for _, name := range forged {
 		if want := name.String() + " is refused: no node made it"; !strings.Contains(said, want) {
 			t.Errorf("the verifier did not say %q", want)
@@ -65,10 +65,10 @@ func TestIndependentVerifier(t *testing.T) {
 
 // The program refuses ledgers that were written without the keys of the service.
 func TestForgedLedgers(t *testing.T) {
-	python(t)
+	findPython(t)
 	for _, f := range fixture.ForgedLedgers(t) {
 		dir, cert := f.Folders(t)
-		if out, err := verify(t, cert, dir); err == nil {
+		if out, err := runVerifier(t, cert, dir); err == nil {
 			t.Errorf("%s: it is taken for the service's: %s", f.Name, out)
 		} else if !strings.Contains(out, "the ledger is refused: ") {
 			t.Errorf("%s: %v\n%s", f.Name, err, out)
@@ -76,8 +76,8 @@ func TestForgedLedgers(t *testing.T) {
 	}
 }
 
-// live makes a service work for a while: writes, a renewal, a rekey, more writes.
-func live(s *drill.Service, n *drill.Node) {
+// runWorkload makes a service work for a while: writes, a renewal, a rekey, more writes.
+func runWorkload(s *drill.Service, n *drill.Node) {
 	s.Helper()
 	from := map[string]any{
 		"valid_from":           time.Now().Add(-time.Hour).UTC().Format("060102150405Z"),
@@ -99,8 +99,8 @@ func live(s *drill.Service, n *drill.Node) {
 	s.Load(n, 5)
 }
 
-// keep writes receipts of both forms into a folder.
-func keep(t *testing.T, s *drill.Service, n *drill.Node) (dir string) {
+// saveReceipts writes receipts of both forms into a folder.
+func saveReceipts(t *testing.T, s *drill.Service, n *drill.Node) (dir string) {
 	t.Helper()
 	c := fixture.Must(n.Client())(t)
 	defer c.Close()
@@ -118,7 +118,7 @@ func keep(t *testing.T, s *drill.Service, n *drill.Node) (dir string) {
 					err = fmt.Errorf("%d %s", a.Status, a.Body)
 				}
 				if err == nil {
-					write(t, dir, id.String()+"."+form, a.Body)
+					writeFile(t, dir, id.String()+"."+form, a.Body)
 				}
 				return err
 			})
@@ -129,16 +129,16 @@ func keep(t *testing.T, s *drill.Service, n *drill.Node) (dir string) {
 
 func TestTheProofOfAForkIsCheckedByItsPageAlone(t *testing.T) {
 	root := fixture.Root(t)
-	out, err := exec.CommandContext(t.Context(), python(t), "-B",
+	out, err := exec.CommandContext(t.Context(), findPython(t), "-B",
 		filepath.Join(root, "tests", "interop", "independent", "fork.py"),
 		filepath.Join(root, "ledger", "witness", "testdata", "fork.json")).CombinedOutput()
 	fixture.Equal(t, string(out), "a fork before 7\n", err)
 }
 
-// judge checks that the verifier accepts some files, and returns its output.
-func judge(t *testing.T, args ...string) string {
+// expectVerified checks that the verifier accepts some files, and returns its output.
+func expectVerified(t *testing.T, args ...string) string {
 	t.Helper()
-	out, err := verify(t, args...)
+	out, err := runVerifier(t, args...)
 	if err != nil {
 		t.Errorf("%v\n%s", err, out)
 	}
@@ -146,8 +146,8 @@ func judge(t *testing.T, args ...string) string {
 	return out
 }
 
-// python returns a Python with the packages that the verifier needs.
-func python(t *testing.T) string {
+// findPython returns a Python with the packages that the verifier needs.
+func findPython(t *testing.T) string {
 	t.Helper()
 	p := drill.Validator(fixture.Root(t))
 	if p == "" {
@@ -156,15 +156,15 @@ func python(t *testing.T) string {
 	return p
 }
 
-func verify(t *testing.T, args ...string) (string, error) {
+func runVerifier(t *testing.T, args ...string) (string, error) {
 	t.Helper()
 	program := filepath.Join(fixture.Root(t), "tests", "interop", "independent")
-	out, err := exec.CommandContext(t.Context(), python(t),
+	out, err := exec.CommandContext(t.Context(), findPython(t),
 		append([]string{"-B", program}, args...)...).CombinedOutput()
 	return strings.TrimSpace(string(out)), err
 }
 
-func write(t *testing.T, dir, name string, content []byte) (path string) {
+func writeFile(t *testing.T, dir, name string, content []byte) (path string) {
 	t.Helper()
 	path = filepath.Join(dir, name)
 	fixture.Write(t, path, content)

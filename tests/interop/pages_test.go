@@ -40,7 +40,7 @@ func pages(t *testing.T) map[string]string {
 
 // Makes every example of the specification again.
 func TestExamples(t *testing.T) {
-	w, seen := newWorld(t), map[string]bool{}
+	w, seen := newExampleService(t), map[string]bool{}
 	for page, text := range pages(t) {
 		now := example.ReplaceAllStringFunc(text, func(block string) string {
 			name := example.FindStringSubmatch(block)[1]
@@ -67,9 +67,9 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// widest is the largest number of characters in a line, except in tables and in examples, where a
-// line break would change the bytes.
-const widest = 100
+// maxLineWidth is the largest number of characters in a line, except in tables and in examples,
+// where a line break would change the bytes.
+const maxLineWidth = 100
 
 var (
 	link   = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`) // to a file, not to a URL
@@ -85,8 +85,9 @@ func TestPages(t *testing.T) {
 		example := false
 		for i, line := range strings.Split(text, "\n") {
 			example = example != strings.HasPrefix(line, "```")
-			if utf8.RuneCountInString(line) > widest && !example && !strings.HasPrefix(line, "|") {
-				t.Errorf("%s:%d is wider than %d characters", page, i+1, widest)
+			if utf8.RuneCountInString(line) > maxLineWidth && !example &&
+				!strings.HasPrefix(line, "|") {
+				t.Errorf("%s:%d is wider than %d characters", page, i+1, maxLineWidth)
 			}
 		}
 		for _, m := range inCode.FindAllStringSubmatch(text, -1) {
@@ -118,7 +119,7 @@ func anchors(text string) (list []string) {
 }
 
 // Compares the pages with the code: tables, actions, endpoints and the codes of errors.
-func TestNothingIsMissing(t *testing.T) {
+func TestSpecCoversTheCode(t *testing.T) {
 	p := pages(t)
 	text := strings.Join(slices.Collect(maps.Values(p)), "\n")
 	want := func(page, what, kind string) {

@@ -28,8 +28,9 @@ func read(t *testing.T, name string) []byte {
 	return b
 }
 
-// known returns the names of all series in the manual, those of histograms as they are stored.
-func known(t *testing.T) map[string]bool {
+// documentedSeries returns the names of all series in the manual, those of histograms as they are
+// stored.
+func documentedSeries(t *testing.T) map[string]bool {
 	names := map[string]bool{"process_resident_memory_bytes": true}
 	row := regexp.MustCompile("(?m)^\\| `(concordat_[a-z_]+)")
 	for _, m := range row.FindAllSubmatch(read(t, "MONITORING.md"), -1) {
@@ -45,8 +46,9 @@ func known(t *testing.T) map[string]bool {
 	return names
 }
 
-// check parses an expression, and returns the series in it that no node has.
-func check(t *testing.T, what, expression string, names map[string]bool) (unknown []string) {
+// unknownSeries parses an expression, and returns the series in it that no node has.
+func unknownSeries(t *testing.T, what, expression string,
+	names map[string]bool) (unknown []string) {
 	t.Helper()
 	tree, err := promql.ParseExpr(expression)
 	if err != nil {
@@ -68,11 +70,11 @@ func TestAlerts(t *testing.T) {
 	for _, err := range errs {
 		t.Error(err)
 	}
-	names, n := known(t), 0
+	names, n := documentedSeries(t), 0
 	for _, g := range groups.Groups {
 		for _, r := range g.Rules {
 			n++
-			if unknown := check(t, r.Alert, r.Expr, names); unknown != nil {
+			if unknown := unknownSeries(t, r.Alert, r.Expr, names); unknown != nil {
 				t.Errorf("%s: no node has %v", r.Alert, unknown)
 			}
 		}
@@ -92,14 +94,14 @@ func TestDashboard(t *testing.T) {
 	if err := json.Unmarshal(read(t, "monitoring/dashboard.json"), &d); err != nil {
 		t.Fatal(err)
 	}
-	names := known(t)
+	names := documentedSeries(t)
 	for _, p := range d.Panels {
 		if len(p.Targets) == 0 {
 			t.Errorf("%s shows nothing", p.Title)
 		}
 		for _, target := range p.Targets {
 			expression := strings.ReplaceAll(target.Expr, "$__rate_interval", "5m")
-			if unknown := check(t, p.Title, expression, names); unknown != nil {
+			if unknown := unknownSeries(t, p.Title, expression, names); unknown != nil {
 				t.Errorf("%s: no node has %v", p.Title, unknown)
 			}
 		}
@@ -110,7 +112,8 @@ func TestDashboard(t *testing.T) {
 }
 
 func TestUnknownSeriesAreFound(t *testing.T) {
-	unknown := check(t, "test", "rate(concordat_nonsense_total[5m]) > concordat_nodes", known(t))
+	unknown := unknownSeries(t, "test", "rate(concordat_nonsense_total[5m]) > concordat_nodes",
+		documentedSeries(t))
 	if len(unknown) != 1 || unknown[0] != "concordat_nonsense_total" {
 		t.Errorf("found %v", unknown)
 	}

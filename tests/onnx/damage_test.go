@@ -23,17 +23,18 @@ var rounds = flag.Int("rounds", 40, "how often each case is damaged")
 // are refused, or they answer; nothing panics.
 func TestDamagedModelsAreRefusedOrRun(t *testing.T) {
 	for _, script := range []string{"official", "single", "neural", "exported"} {
-		each(t, script, 1, func(t *testing.T, path string) {
-			m, err := load(t, path)
+		forEachCase(t, script, 1, func(t *testing.T, path string) {
+			m, err := loadModel(t, path)
 			if err != nil {
 				return
 			}
 			seed := fnv.New64()
 			seed.Write([]byte(filepath.Base(path)))
 			random := rand.New(rand.NewPCG(seed.Sum64(), 0))
-			file, inputs := fixture.File(t, path+".onnx"), read(t, path).inputs(t, m)
+			file, inputs := fixture.File(t, path+".onnx"), readExample(t, path).inputs(t, m)
 			for range *rounds {
-				if err := attempt(t, damaged(random, file), inputs, random); !expected(err) {
+				if err := loadAndRun(t, damageBytes(random, file), inputs,
+					random); !isExpectedError(err) {
 					t.Fatal(err)
 				}
 			}
@@ -41,8 +42,8 @@ func TestDamagedModelsAreRefusedOrRun(t *testing.T) {
 	}
 }
 
-// damaged changes small bytes: those are sizes, axes and types, and seldom part of a name.
-func damaged(random *rand.Rand, file []byte) []byte {
+// damageBytes changes small bytes: those are sizes, axes and types, and seldom part of a name.
+func damageBytes(random *rand.Rand, file []byte) []byte {
 	file = slices.Clone(file)
 	for tries, left := 100, random.IntN(3); tries > 0 && left > 0; tries-- {
 		if i := 1 + random.IntN(len(file)-1); file[i] < 16 && file[i-1]&7 == 0 {
@@ -52,7 +53,8 @@ func damaged(random *rand.Rand, file []byte) []byte {
 	return file
 }
 
-func attempt(t *testing.T, file []byte, given map[string]*tensor.Tensor, random *rand.Rand) error {
+func loadAndRun(t *testing.T, file []byte, given map[string]*tensor.Tensor,
+	random *rand.Rand) error {
 	const memory = 16 << 20
 	ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 	defer cancel()
@@ -85,7 +87,7 @@ func attempt(t *testing.T, file []byte, given map[string]*tensor.Tensor, random 
 	return err
 }
 
-func expected(err error) bool {
+func isExpectedError(err error) bool {
 	kinds := []error{nil, onnx.ErrModel, onnx.ErrInput, onnx.ErrLimit, context.DeadlineExceeded}
 	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
 }

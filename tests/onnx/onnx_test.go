@@ -47,8 +47,8 @@ func (a array) tensor(t *testing.T) *tensor.Tensor {
 	return fixture.Must(tensor.FromBytes(a.Type, a.Shape, a.Data))(t)
 }
 
-// each runs f on the cases of a script, with the path of their files without its ending.
-func each(t *testing.T, script string, least int, f func(t *testing.T, path string)) {
+// forEachCase runs f on the cases of a script, with the path of their files without its ending.
+func forEachCase(t *testing.T, script string, least int, f func(t *testing.T, path string)) {
 	if *folder == "" {
 		t.Skip("run by make onnx")
 	}
@@ -62,12 +62,12 @@ func each(t *testing.T, script string, least int, f func(t *testing.T, path stri
 	}
 }
 
-func load(t *testing.T, path string) (*onnx.Model, error) {
+func loadModel(t *testing.T, path string) (*onnx.Model, error) {
 	file := fixture.File(t, path+".onnx")
 	return onnx.Load(t.Context(), bytes.NewReader(file), int64(len(file)), onnx.Limits{})
 }
 
-func read(t *testing.T, path string) (e example) {
+func readExample(t *testing.T, path string) (e example) {
 	fixture.Decode(t, fixture.File(t, path+".json"), &e)
 	return e
 }
@@ -80,10 +80,10 @@ func (e example) inputs(t *testing.T, m *onnx.Model) map[string]*tensor.Tensor {
 	return inputs
 }
 
-// difference runs a model twice, the second time with two threads and in used memory. It returns
-// how the outputs differ from those that the case expects.
-func difference(t *testing.T, m *onnx.Model, path string) (all error) {
-	e := read(t, path)
+// compareOutputs runs a model twice, the second time with two threads and in used memory. It
+// returns how the outputs differ from those that the case expects.
+func compareOutputs(t *testing.T, m *onnx.Model, path string) (all error) {
+	e := readExample(t, path)
 	inputs := e.inputs(t, m)
 	first := fixture.Must(m.Run(t.Context(), inputs, onnx.Options{}))(t)
 	second := fixture.Must(m.Run(t.Context(), inputs, onnx.Options{Threads: 2}))(t)
@@ -130,24 +130,30 @@ func near[T tensor.Float](got, want []T, rtol, atol float64) error {
 	return nil
 }
 
-func passes(t *testing.T, path string) {
-	fixture.Check(t, difference(t, fixture.Must(load(t, path))(t), path))
+func expectPass(t *testing.T, path string) {
+	fixture.Check(t, compareOutputs(t, fixture.Must(loadModel(t, path))(t), path))
 }
 
-func TestExportedModelsAnswerAsInOnnxruntime(t *testing.T) { each(t, "exported", 80, passes) }
+func TestExportedModelsAnswerAsInOnnxruntime(t *testing.T) {
+	forEachCase(t, "exported", 80, expectPass)
+}
 
-func TestSingleNodesAnswerAsInOnnxruntime(t *testing.T) { each(t, "single", 400, passes) }
+func TestSingleNodesAnswerAsInOnnxruntime(t *testing.T) {
+	forEachCase(t, "single", 400, expectPass)
+}
 
-func TestNeuralNodesAnswerAsInOnnxruntime(t *testing.T) { each(t, "neural", 600, passes) }
+func TestNeuralNodesAnswerAsInOnnxruntime(t *testing.T) {
+	forEachCase(t, "neural", 600, expectPass)
+}
 
-// differing has the cases that run and give other results than expected, and why.
-var differing = map[string]string{
+// knownDifferences has the cases that run and give other results than expected, and why.
+var knownDifferences = map[string]string{
 	`^logsoftmax_small_log_probability_.*_expanded`: "differs: the graph takes the logarithm of " +
 		"1 + x, which is rounded to 1",
 }
 
-func excuse(name string) string {
-	for pattern, why := range differing {
+func knownDifference(name string) string {
+	for pattern, why := range knownDifferences {
 		if regexp.MustCompile(pattern).MatchString(name) {
 			return why
 		}
@@ -158,16 +164,17 @@ func excuse(name string) string {
 // A case passes, or othersFile says why not.
 func TestOfficialCases(t *testing.T) {
 	others, all := map[string][]string{}, 0
-	each(t, "official", 2000, func(t *testing.T, path string) {
+	forEachCase(t, "official", 2000, func(t *testing.T, path string) {
 		all++
 		name := filepath.Base(path)
-		m, err := load(t, path)
+		m, err := loadModel(t, path)
 		if errors.Is(err, onnx.ErrModel) {
-			others[reason(err)] = append(others[reason(err)], name)
+			others[refusalReason(err)] = append(others[refusalReason(err)], name)
 			return
 		}
-		if err = difference(t, fixture.Must(m, err)(t), path); err != nil && excuse(name) != "" {
-			others[excuse(name)] = append(others[excuse(name)], name)
+		if err = compareOutputs(t, fixture.Must(m, err)(t), path); err != nil &&
+			knownDifference(name) != "" {
+			others[knownDifference(name)] = append(others[knownDifference(name)], name)
 		} else {
 			fixture.Check(t, err)
 		}
@@ -175,7 +182,7 @@ func TestOfficialCases(t *testing.T) {
 	if all < 2000 {
 		return // only some cases were chosen
 	}
-	list := listing(others, all)
+	list := formatOthers(others, all)
 	if *update {
 		fixture.Write(t, othersFile, list)
 	}
@@ -186,9 +193,9 @@ func TestOfficialCases(t *testing.T) {
 
 var names = regexp.MustCompile(`^the model is refused: ((the weights )?".*?": )?`)
 
-func reason(err error) string { return names.ReplaceAllString(err.Error(), "") }
+func refusalReason(err error) string { return names.ReplaceAllString(err.Error(), "") }
 
-func listing(others map[string][]string, all int) string {
+func formatOthers(others map[string][]string, all int) string {
 	var b strings.Builder
 	passed := all
 	for _, why := range slices.Sorted(maps.Keys(others)) {

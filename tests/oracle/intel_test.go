@@ -102,10 +102,10 @@ func samples(t testing.TB) []sample {
 	}
 }
 
-func TestGenuine(t *testing.T) {
+func TestGenuineEvidence(t *testing.T) {
 	for _, s := range samples(t) {
-		set := collected(t, s.info, s.identity)
-		c, err := ours(t, s.now)(s.tee, s.quote, set)
+		set := assembleCollateral(t, s.info, s.identity)
+		c, err := ourVerifier(t, s.now)(s.tee, s.quote, set)
 		if s.refusal == "" && err != nil || s.refusal != "" && !fixture.Says(err, s.refusal) {
 			t.Errorf("%s: %+v, %v; want an error with %q", s.name, c, err, s.refusal)
 		}
@@ -130,10 +130,11 @@ func TestGenuine(t *testing.T) {
 
 // A guest leaves zeros after the quote in its buffer. go-tdx-guest accepts any bytes there,
 // although no signature covers them.
-func TestBehindTheQuote(t *testing.T) {
+func TestTrailingBytesAfterQuote(t *testing.T) {
 	const at = 1727740800
-	set := collected(t, "tcb_info_v3_tdx_fmspc_C0806F000000.json", "qe_identity_v2_tdx2.json")
-	if _, err := ours(t, at)(dcap.TDX, fromOasis(t, "quote_v4_tdx_ecdsa_p256_trailing.bin"),
+	set := assembleCollateral(t, "tcb_info_v3_tdx_fmspc_C0806F000000.json",
+		"qe_identity_v2_tdx2.json")
+	if _, err := ourVerifier(t, at)(dcap.TDX, fromOasis(t, "quote_v4_tdx_ecdsa_p256_trailing.bin"),
 		set); err != nil {
 		t.Errorf("zeros behind a quote: %v", err)
 	}
@@ -146,7 +147,7 @@ func TestBehindTheQuote(t *testing.T) {
 	}
 	// Its own collateral has no level for it, as its own tests show too.
 	set.TCBInfo, set.QEIdentity = testdata.TcbInfoBody, testdata.QeIdentityBody
-	_, err := ours(t, 1688169600)(dcap.TDX, testdata.RawQuote[:end], set)
+	_, err := ourVerifier(t, 1688169600)(dcap.TDX, testdata.RawQuote[:end], set)
 	if !fixture.Says(err, "older than any") {
 		t.Errorf("go-tdx-guest's quote: %v", err)
 	}
@@ -154,12 +155,12 @@ func TestBehindTheQuote(t *testing.T) {
 		"no matching TCB level", "go-tdx-guest on its own quote")
 }
 
-// TestWithoutLists: only our verifier demands to know which processors were revoked.
-func TestWithoutLists(t *testing.T) {
+// TestWithoutRevocationLists: only our verifier demands to know which processors were revoked.
+func TestWithoutRevocationLists(t *testing.T) {
 	for _, s := range samples(t)[:2] {
-		set := collected(t, s.info, s.identity)
+		set := assembleCollateral(t, s.info, s.identity)
 		set.PCKCRL = nil
-		if _, err := ours(t, s.now)(s.tee, s.quote, set); !fixture.Says(err,
+		if _, err := ourVerifier(t, s.now)(s.tee, s.quote, set); !fixture.Says(err,
 			"lacks the list of revoked processors") {
 			t.Errorf("%s: %v", s.name, err)
 		}
@@ -175,9 +176,9 @@ func TestWithoutLists(t *testing.T) {
 // that is below the same root, but signs processors and not documents.
 func TestAnotherSigner(t *testing.T) {
 	s := samples(t)[0]
-	set := collected(t, s.info, s.identity)
+	set := assembleCollateral(t, s.info, s.identity)
 	set.TCBInfoChain = fromOasis(t, "tcb_info_v3_fmspc_00606A000000_certs_bad.pem")
-	if _, err := ours(t, s.now)(s.tee, s.quote, set); !fixture.Says(err,
+	if _, err := ourVerifier(t, s.now)(s.tee, s.quote, set); !fixture.Says(err,
 		"may not sign what is said about platforms") {
 		t.Errorf("we say %v", err)
 	}
@@ -186,11 +187,11 @@ func TestAnotherSigner(t *testing.T) {
 
 // Changes one bit at a time, in quotes and in documents. We refuse each change, and so do the
 // others, except for the known differences.
-func TestChanged(t *testing.T) {
+func TestFlippedBitsAreRefused(t *testing.T) {
 	const rounds = 300
 	random := rand.New(rand.NewPCG(1, 2))
 	for _, s := range samples(t)[:2] {
-		verify, set := ours(t, s.now), collected(t, s.info, s.identity)
+		verify, set := ourVerifier(t, s.now), assembleCollateral(t, s.info, s.identity)
 		for _, part := range []struct {
 			name string
 			b    *[]byte
@@ -205,7 +206,7 @@ func TestChanged(t *testing.T) {
 						s.name, i, part.name)
 				}
 				for who, verify := range s.others {
-					if verify(s.quote, set) == nil && !passedOver(part.name, b, i, bit) {
+					if verify(s.quote, set) == nil && !isIgnoredByOthers(part.name, b, i, bit) {
 						t.Errorf("%s: %s accepts a change of byte %d of the %s: who is right?",
 							s.name, who, i, part.name)
 					}
@@ -216,9 +217,9 @@ func TestChanged(t *testing.T) {
 	}
 }
 
-// passedOver reports whether others are known to accept a change: the case of a letter in a
+// isIgnoredByOthers reports whether others are known to accept a change: the case of a letter in a
 // document, and the zero after the certificates in a quote.
-func passedOver(part string, b []byte, i int, bit byte) bool {
+func isIgnoredByOthers(part string, b []byte, i int, bit byte) bool {
 	if part == "quote" {
 		return i == len(b)-1
 	}
@@ -229,7 +230,7 @@ func passedOver(part string, b []byte, i int, bit byte) bool {
 // Compares the cost of one verification.
 func BenchmarkVerify(b *testing.B) {
 	for _, s := range samples(b)[:2] {
-		set, verify := collected(b, s.info, s.identity), ours(b, s.now)
+		set, verify := assembleCollateral(b, s.info, s.identity), ourVerifier(b, s.now)
 		all := map[string]verifier{"concordat": func(q []byte, set *dcap.Set) error {
 			_, err := verify(s.tee, q, set)
 			return err

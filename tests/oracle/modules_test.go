@@ -25,8 +25,8 @@ import (
 
 const oasis = "github.com/oasisprotocol/oasis-core/go"
 
-// recorded reads evidence that a module has for its own tests.
-func recorded(t testing.TB, module, name string) []byte {
+// readModuleFile reads evidence that a module has for its own tests.
+func readModuleFile(t testing.TB, module, name string) []byte {
 	t.Helper()
 	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", module).Output()
 	if err != nil {
@@ -41,12 +41,12 @@ func recorded(t testing.TB, module, name string) []byte {
 
 func fromOasis(t testing.TB, name string) []byte {
 	t.Helper()
-	return recorded(t, oasis, "common/sgx/pcs/testdata/"+name)
+	return readModuleFile(t, oasis, "common/sgx/pcs/testdata/"+name)
 }
 
-// collected puts a set together: documents from oasis, which has no lists of revoked certificates,
-// and those lists from go-tdx-guest.
-func collected(t testing.TB, info, identity string) *dcap.Set {
+// assembleCollateral puts a set together: documents from oasis, which has no lists of revoked
+// certificates, and those lists from go-tdx-guest.
+func assembleCollateral(t testing.TB, info, identity string) *dcap.Set {
 	t.Helper()
 	chain := fromOasis(t, "tcb_info_v3_fmspc_00606A000000_certs.pem")
 	return &dcap.Set{
@@ -56,9 +56,9 @@ func collected(t testing.TB, info, identity string) *dcap.Set {
 	}
 }
 
-// ours verifies as a node would. The lists are of 2023, older or newer than the rest, so collateral
-// may have ended.
-func ours(t testing.TB, at int64) func(tee dcap.TEE, q []byte,
+// ourVerifier verifies as a node would. The lists are of 2023, older or newer than the rest, so
+// collateral may have ended.
+func ourVerifier(t testing.TB, at int64) func(tee dcap.TEE, q []byte,
 	set *dcap.Set) (*attest.Claims, error) {
 	t.Helper()
 	v, err := dcap.New(dcap.Options{

@@ -59,18 +59,18 @@ func NewIntel(t testing.TB, tee dcap.TEE, today time.Time) *Mint {
 	m.PCK = m.Certify(m.Platform)
 	m.InfoSigner, m.IdentitySigner, m.CRLFrom = m.Signing, m.Signing, m.Platform
 	m.QE = enclaveReport(0x15, "quoting enclave's author", 1, 8)
-	m.Identity = m.document(map[string]any{
+	m.Identity = m.addValidity(map[string]any{
 		"id": "QE", "version": 2, "miscselect": "00000000", "miscselectMask": "FFFFFFFF",
 		"attributes":     "11000000000000000000000000000000",
 		"attributesMask": "FBFFFFFFFFFFFFFF0000000000000000",
 		"mrsigner":       hex.EncodeToString(m.QE[128:160]), "isvprodid": 1,
 		"tcbLevels": []any{
-			level("UpToDate", map[string]any{"isvsvn": 8}),
-			level("OutOfDate", map[string]any{"isvsvn": 5}, "INTEL-SA-00477"),
-			level("Revoked", map[string]any{"isvsvn": 1}),
+			tcbLevel("UpToDate", map[string]any{"isvsvn": 8}),
+			tcbLevel("OutOfDate", map[string]any{"isvsvn": 5}, "INTEL-SA-00477"),
+			tcbLevel("Revoked", map[string]any{"isvsvn": 1}),
 		},
 	})
-	m.Info = m.document(map[string]any{
+	m.Info = m.addValidity(map[string]any{
 		"id": "SGX", "version": 3, "fmspc": "00906ED50000", "pceId": "0000", "tcbType": 0,
 	})
 	m.Levels("UpToDate")
@@ -97,17 +97,17 @@ func (m *Mint) Levels(status string, advisories ...string) {
 	if m.TEE == dcap.TDX {
 		least["tdxtcbcomponents"] = svn(0)
 	}
-	m.Info["tcbLevels"] = []any{level(status, least, advisories...)}
+	m.Info["tcbLevels"] = []any{tcbLevel(status, least, advisories...)}
 }
 
-func level(status string, least map[string]any, advisories ...string) map[string]any {
+func tcbLevel(status string, least map[string]any, advisories ...string) map[string]any {
 	return map[string]any{
 		"tcb": least, "tcbDate": "2030-01-01T00:00:00Z", "tcbStatus": status,
 		"advisoryIDs": advisories,
 	}
 }
 
-func (m *Mint) document(d map[string]any) map[string]any {
+func (m *Mint) addValidity(d map[string]any) map[string]any {
 	d["issueDate"], d["nextUpdate"] = m.today.AddDate(0, 0, -1), m.today.AddDate(0, 0, 29)
 	d["tcbEvaluationDataNumber"] = 30
 	return d
@@ -118,8 +118,8 @@ func moduleIdentity(id string) map[string]any {
 		"id": id, "mrsigner": hex.EncodeToString(make([]byte, 48)),
 		"attributes": "0000000000000000", "attributesMask": "FFFFFFFFFFFFFFFF",
 		"tcbLevels": []any{
-			level("UpToDate", map[string]any{"isvsvn": 5}),
-			level("OutOfDate", map[string]any{"isvsvn": 2}, "INTEL-SA-01314"),
+			tcbLevel("UpToDate", map[string]any{"isvsvn": 5}),
+			tcbLevel("OutOfDate", map[string]any{"isvsvn": 2}, "INTEL-SA-01314"),
 		},
 	}
 }
@@ -160,15 +160,15 @@ func (m *Mint) Certify(by *Authority) *Authority {
 // sgxExtension returns that of a processor 00906ed50000 with all components at 4 and PCESVN 11.
 func sgxExtension(t testing.TB) []byte {
 	t.Helper()
-	type number struct {
+	type integerField struct {
 		ID asn1.ObjectIdentifier
 		N  int
 	}
-	type octets struct {
+	type octetsField struct {
 		ID asn1.ObjectIdentifier
 		B  []byte
 	}
-	type sequence struct {
+	type sequenceField struct {
 		ID asn1.ObjectIdentifier
 		S  []asn1.RawValue
 	}
@@ -181,13 +181,14 @@ func sgxExtension(t testing.TB) []byte {
 	}
 	var versions []asn1.RawValue
 	for i := range 16 {
-		versions = append(versions, raw(number{id(2, i+1), 4}))
+		versions = append(versions, raw(integerField{id(2, i+1), 4}))
 	}
-	versions = append(versions, raw(number{id(2, 17), 11}),
-		raw(octets{id(2, 18), bytes.Repeat([]byte{4}, 16)}))
+	versions = append(versions, raw(integerField{id(2, 17), 11}),
+		raw(octetsField{id(2, 18), bytes.Repeat([]byte{4}, 16)}))
 	return raw([]asn1.RawValue{
-		raw(octets{id(1), make([]byte, 16)}), raw(sequence{id(2), versions}),
-		raw(octets{id(3), []byte{0, 0}}), raw(octets{id(4), []byte{0x00, 0x90, 0x6e, 0xd5, 0, 0}}),
+		raw(octetsField{id(1), make([]byte, 16)}), raw(sequenceField{id(2), versions}),
+		raw(octetsField{id(3), []byte{0, 0}}),
+		raw(octetsField{id(4), []byte{0x00, 0x90, 0x6e, 0xd5, 0, 0}}),
 	}).FullBytes
 }
 
@@ -230,7 +231,7 @@ func Digest(s string) []byte {
 	return d[:]
 }
 
-func sign(key *keys.PrivateKey, message []byte) ([]byte, error) {
+func signSHA256(key *keys.PrivateKey, message []byte) ([]byte, error) {
 	d := sha256.Sum256(message)
 	return key.SignRaw(rand.Reader, d[:])
 }
@@ -265,11 +266,11 @@ func (m *Mint) Quote() ([]byte, error) {
 	}
 	signed = append(signed, m.Body...)
 
-	byKey, err := sign(key, signed)
+	byKey, err := signSHA256(key, signed)
 	if err != nil {
 		return nil, err
 	}
-	byPCK, err := sign(m.PCK.key, m.QE)
+	byPCK, err := signSHA256(m.PCK.key, m.QE)
 	if err != nil {
 		return nil, err
 	}
@@ -295,15 +296,15 @@ func (m *Mint) Chain(leaf *Authority) []byte {
 	return out
 }
 
-func (m *Mint) signed(name string, by *Authority, doc map[string]any) []byte {
+func (m *Mint) signDocument(name string, by *Authority, doc map[string]any) []byte {
 	m.t.Helper()
 	inner := fixture.Must(json.Marshal(doc))(m.t)
-	signature := fixture.Must(sign(by.key, inner))(m.t)
+	signature := fixture.Must(signSHA256(by.key, inner))(m.t)
 	return []byte(`{"` + name + `":` + string(inner) + `,"signature":"` +
 		hex.EncodeToString(signature) + `"}`)
 }
 
-func (m *Mint) crl(by *Authority, revoked []*x509.Certificate) []byte {
+func (m *Mint) issueCRL(by *Authority, revoked []*x509.Certificate) []byte {
 	m.t.Helper()
 	list := &x509.RevocationList{
 		Number: big.NewInt(1), ThisUpdate: m.today.AddDate(0, 0, -1), NextUpdate: m.CRLUntil,
@@ -323,11 +324,12 @@ func (m *Mint) crl(by *Authority, revoked []*x509.Certificate) []byte {
 func (m *Mint) Set() *dcap.Set {
 	m.t.Helper()
 	return &dcap.Set{
-		TCBInfo: m.signed("tcbInfo", m.InfoSigner, m.Info), TCBInfoChain: m.Chain(m.InfoSigner),
-		QEIdentity:      m.signed("enclaveIdentity", m.IdentitySigner, m.Identity),
+		TCBInfo:         m.signDocument("tcbInfo", m.InfoSigner, m.Info),
+		TCBInfoChain:    m.Chain(m.InfoSigner),
+		QEIdentity:      m.signDocument("enclaveIdentity", m.IdentitySigner, m.Identity),
 		QEIdentityChain: m.Chain(m.IdentitySigner),
-		PCKCRL:          m.crl(m.CRLFrom, m.RevokedPCK), PCKCRLChain: m.Chain(m.CRLFrom),
-		RootCRL: m.crl(m.Root, m.RevokedRoot),
+		PCKCRL:          m.issueCRL(m.CRLFrom, m.RevokedPCK), PCKCRLChain: m.Chain(m.CRLFrom),
+		RootCRL: m.issueCRL(m.Root, m.RevokedRoot),
 	}
 }
 

@@ -68,7 +68,7 @@ func NewVendor(product snp.Product, vlek bool, from time.Time) (*Processor, erro
 		p.chip[i] = byte(i + 1)
 	}
 	var err error
-	p.signer, err = p.certify(size, from)
+	p.signer, err = p.loadSigner(size, from)
 	return p, err
 }
 
@@ -78,7 +78,7 @@ var signers = struct {
 	made map[string]*fake.AmdSigner
 }{made: map[string]*fake.AmdSigner{}}
 
-func (p *Processor) certify(chip int, from time.Time) (*fake.AmdSigner, error) {
+func (p *Processor) loadSigner(chip int, from time.Time) (*fake.AmdSigner, error) {
 	signers.Lock()
 	defer signers.Unlock()
 	name := string(p.product) + from.String()
@@ -91,10 +91,10 @@ func (p *Processor) certify(chip int, from time.Time) (*fake.AmdSigner, error) {
 		VcekCreationTime: from, VlekCreationTime: from,
 	}
 	var err error
-	if b.VcekCustom.Extensions, err = p.extensions(4, p.chip[:chip]); err != nil {
+	if b.VcekCustom.Extensions, err = p.leafExtensions(4, p.chip[:chip]); err != nil {
 		return nil, err
 	}
-	if b.VlekCustom.Extensions, err = p.extensions(5, "test"); err != nil {
+	if b.VlekCustom.Extensions, err = p.leafExtensions(5, "test"); err != nil {
 		return nil, err
 	}
 	s, err := b.TestOnlyCertChain()
@@ -107,17 +107,17 @@ var spl = map[snp.Product][8]int{
 	snp.Milan: {1, 2, 4, 5, 6, 7, 3, 8}, snp.Genoa: {1, 2, 4, 5, 6, 7, 3, 8}, snp.Turin: {9, 1, 2, 3, 5, 6, 7, 8},
 }
 
-// extensions returns those of a leaf, with one that identifies the key's owner.
-func (p *Processor) extensions(whose int, who any) ([]pkix.Extension, error) {
+// leafExtensions returns those of a leaf, with one that identifies the key's owner.
+func (p *Processor) leafExtensions(ownerArc int, owner any) ([]pkix.Extension, error) {
 	prefix := asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 3704, 1}
-	raw, ok := who.([]byte) // AMD writes chip ids without a head
+	raw, ok := owner.([]byte) // AMD writes chip ids without a head
 	if !ok {
 		var err error
-		if raw, err = asn1.MarshalWithParams(who, "ia5"); err != nil {
+		if raw, err = asn1.MarshalWithParams(owner, "ia5"); err != nil {
 			return nil, err
 		}
 	}
-	out := []pkix.Extension{{Id: append(slices.Clone(prefix), whose), Value: raw}}
+	out := []pkix.Extension{{Id: append(slices.Clone(prefix), ownerArc), Value: raw}}
 	for i, n := range spl[p.product] {
 		value, err := asn1.Marshal(int(p.TCB[i]))
 		if err != nil {

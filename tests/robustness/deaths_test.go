@@ -17,26 +17,26 @@ import (
 	"concordat/tests/service"
 )
 
-// death is a way in which a node loses its place.
-type death string
+// deathKind is a way in which a node loses its place.
+type deathKind string
 
 const (
-	oneDies  death = "a node is killed"
-	twoDie   death = "a node is killed, and so is the next one there"
-	standing death = "a node stands still until another one has its place"
+	oneDies    deathKind = "a node is killed"
+	twoDie     deathKind = "a node is killed, and so is the next one there"
+	oneFreezes deathKind = "a node stands still until another one has its place"
 )
 
 // everyDeath has the frequent ones several times.
-var everyDeath = []death{oneDies, oneDies, oneDies, twoDie, standing}
+var everyDeath = []deathKind{oneDies, oneDies, oneDies, twoDie, oneFreezes}
 
 // The rule: after how long a node is replaced, and how often.
 const (
-	silentSeconds = 3
-	uses          = 1000
+	silentSeconds   = 3
+	maxReplacements = 1000
 )
 
-// places is a service whose dead nodes are replaced by the rule of its members.
-type places struct {
+// deathDriver is a service whose dead nodes are replaced by the rule of its members.
+type deathDriver struct {
 	t *testing.T
 	c *cluster.Cluster
 	r *rand.Rand
@@ -46,31 +46,31 @@ type places struct {
 // votes.
 func TestDeaths(t *testing.T) {
 	needProcesses(t)
-	ctx, cancel := context.WithTimeout(context.Background(), *dying+runLimit)
+	ctx, cancel := context.WithTimeout(context.Background(), *dying+runTimeout)
 	defer cancel()
-	c := startCluster(t, 3, oftenSnapshots)
-	p := &places{t: t, c: c, r: rand.New(rand.NewPCG(*firstSeed, 5))}
+	c := startCluster(t, 3, frequentSnapshots)
+	p := &deathDriver{t: t, c: c, r: rand.New(rand.NewPCG(*firstSeed, 5))}
 	fixture.Check(t, p.c.Pass(ctx, sandbox.Action{
 		Name: "set_node_replacement", Args: map[string]any{
-			"silent_seconds": silentSeconds, "settle_seconds": 1, "uses": uses,
+			"silent_seconds": silentSeconds, "settle_seconds": 1, "uses": maxReplacements,
 		},
 	}))
 	rec := history.NewRecorder()
 	l := &load.Clients{
 		Cluster: p.c, Recorder: rec, Seed: *firstSeed, Count: clients, Keys: registers,
-		Pause: pause * max(1, *dying/time.Minute), // a history that can be checked
+		Pause: clientDelay * max(1, *dying/time.Minute), // a history that can be checked
 	}
 	fixture.Check(t, l.Start(ctx))
 	for end := time.Now().Add(*dying); time.Now().Before(end) && !t.Failed(); {
-		p.die(ctx, everyDeath[p.r.IntN(len(everyDeath))])
+		p.injectDeath(ctx, everyDeath[p.r.IntN(len(everyDeath))])
 	}
 	for rec.Answers() < minAnswers && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 	l.Stop()
-	stopped, used := rec.Now(), p.look(ctx)
+	stopped, used := rec.Now(), p.countReplacements(ctx)
 	auditor := p.c.Nodes()[0]
-	finish(ctx, t, p.c, l, rec)
+	stopAndCheck(ctx, t, p.c, l, rec)
 	out := fixture.Must(exec.Command(binary, "ledger", "show", cluster.LedgerDir(auditor),
 		"--governance", "--replay").Output())(t)
 	if strings.Count(string(out), "took the place of") != used ||
@@ -81,34 +81,35 @@ func TestDeaths(t *testing.T) {
 		rec.History().Silence(stopped).Seconds())
 }
 
-// oftenSnapshots lets new nodes start from snapshots in a short run, too.
-func oftenSnapshots(o *cluster.Options) {
+// frequentSnapshots lets new nodes start from snapshots in a short run, too.
+func frequentSnapshots(o *cluster.Options) {
 	o.Adjust = func(_ int, config map[string]any) {
 		config["snapshots"] = map[string]any{"tx_count": 500}
 	}
 }
 
-// spare waits until a node other than this one has the ledger from its beginning. A new node copies
-// it in the background, and no service keeps a ledger whose last copy dies (docs/OPERATOR.md).
-func (p *places) spare(victim *sandbox.Node) {
+// waitOtherFullCopy waits until a node other than this one has the ledger from its beginning. A new
+// node copies it in the background, and no service keeps a ledger whose last copy dies
+// (docs/OPERATOR.md).
+func (p *deathDriver) waitOtherFullCopy(victim *sandbox.Node) {
 	p.t.Helper()
 	service.Wait(p.t, "another node has the whole ledger", func() bool {
 		return slices.ContainsFunc(p.c.Nodes(), func(n *sandbox.Node) bool {
-			return n != victim && begins(n)
+			return n != victim && hasFirstChunk(n)
 		})
 	})
 }
 
-// die takes a node's place away, and waits until another one has it.
-func (p *places) die(ctx context.Context, how death) {
+// injectDeath takes a node's place away, and waits until another one has it.
+func (p *deathDriver) injectDeath(ctx context.Context, how deathKind) {
 	p.t.Helper()
 	old := fixture.Must(p.c.WaitHealthy(ctx))(p.t)
 	if nodes := p.c.Nodes(); p.r.IntN(2) == 0 {
 		old = nodes[p.r.IntN(len(nodes))]
 	}
-	p.spare(old)
+	p.waitOtherFullCopy(old)
 	began := time.Now()
-	if how == standing {
+	if how == oneFreezes {
 		fixture.Check(p.t, p.c.Pause(old))
 	} else {
 		p.c.Kill(old)
@@ -119,33 +120,35 @@ func (p *places) die(ctx context.Context, how death) {
 		p.c.Kill(next)
 		next = fixture.Must(p.c.Pending(ctx))(p.t)
 	}
-	waiting, cancel := context.WithTimeout(ctx, runLimit)
+	waiting, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
 	fixture.Check(p.t, p.c.WaitPart(waiting, next))
 	p.t.Logf("%-52s node %d has the place of node %d after %.1f s", how, next.Index, old.Index,
 		time.Since(began).Seconds())
-	if how == standing {
-		p.wake(old)
+	if how == oneFreezes {
+		p.resumeReplaced(old)
 	}
-	p.look(ctx)
+	p.countReplacements(ctx)
 }
 
-// wake lets a node go on that lost its place while it stood still. It must end by itself.
-func (p *places) wake(n *sandbox.Node) {
+// resumeReplaced lets a node go on that lost its place while it stood still. It must end by itself.
+func (p *deathDriver) resumeReplaced(n *sandbox.Node) {
 	p.t.Helper()
 	fixture.Check(p.t, p.c.Resume(n))
 	select {
 	case <-n.Exited():
-	case <-time.After(ruinLimit):
-		p.t.Fatalf("node %d still runs, %s after it woke up without a place", n.Index, ruinLimit)
+	case <-time.After(brokenDiskTimeout):
+		p.t.Fatalf("node %d still runs, %s after it woke up without a place", n.Index,
+			brokenDiskTimeout)
 	}
 	if n.Err() == nil {
 		p.t.Errorf("node %d ended as if all were well", n.Index)
 	}
 }
 
-// look checks that the group has its size, and returns how many nodes were replaced so far.
-func (p *places) look(ctx context.Context) (used int) {
+// countReplacements checks that the group has its size, and returns how many nodes were replaced so
+// far.
+func (p *deathDriver) countReplacements(ctx context.Context) (used int) {
 	p.t.Helper()
 	k := fixture.Must(p.c.Client(fixture.Must(p.c.WaitHealthy(ctx))(p.t)))(p.t)
 	defer k.Close()
@@ -157,7 +160,7 @@ func (p *places) look(ctx context.Context) (used int) {
 	}
 	var network struct{ Replacements struct{ Used, Left int } }
 	fixture.Check(p.t, k.GetJSON(ctx, "/node/network", &network))
-	if r := network.Replacements; vote != 3 || r.Used+r.Left != uses {
+	if r := network.Replacements; vote != 3 || r.Used+r.Left != maxReplacements {
 		p.t.Errorf("%d nodes vote, not 3; %+v", vote, r)
 	}
 	return network.Replacements.Used

@@ -46,14 +46,14 @@ var everyFault = []fault{
 	delays, killInCut, slowLeader, slowBackup, fullLeader, fullBackup, fullAll, brokenLeader,
 }
 
-// plan has the faults of one history.
-type plan struct {
+// faultPlan has the faults of one history.
+type faultPlan struct {
 	nodes  int
 	faults []fault
 }
 
 // plans are the histories that always run. Together they have every fault.
-var plans = []plan{
+var plans = []faultPlan{
 	{3, []fault{killLeader, isolateLeader, pauseBackup, slowLeader, fullAll}},
 	{3, []fault{muteLeader, pauseLong, killBackup, delays}},
 	{3, []fault{fullLeader, deafLeader, flapping, slowBackup}},
@@ -79,30 +79,30 @@ func TestEveryFaultIsPlanned(t *testing.T) {
 	}
 }
 
-// planOf returns the plan of a history. Those without one get a random plan.
-func planOf(i int, r *rand.Rand) plan {
+// choosePlan returns the plan of a history. Those without one get a random plan.
+func choosePlan(i int, r *rand.Rand) faultPlan {
 	if i < len(plans) {
 		return plans[i]
 	}
-	p := plan{nodes: 3 + 2*r.IntN(2)}
+	p := faultPlan{nodes: 3 + 2*r.IntN(2)}
 	for range 4 + r.IntN(4) {
 		p.faults = append(p.faults, everyFault[r.IntN(len(everyFault))])
 	}
 	return p
 }
 
-// breaker causes faults in a service.
-type breaker struct {
+// faultInjector causes faults in a service.
+type faultInjector struct {
 	t *testing.T
 	c *cluster.Cluster
 	r *rand.Rand
 }
 
 // unit is the unit of times in this file.
-func (b *breaker) unit() time.Duration { return b.c.Election() }
+func (b *faultInjector) unit() time.Duration { return b.c.Election() }
 
-// do causes one fault, ends it, and waits until the service has recovered.
-func (b *breaker) do(ctx context.Context, f fault) error {
+// injectAndRecover causes one fault, ends it, and waits until the service has recovered.
+func (b *faultInjector) injectAndRecover(ctx context.Context, f fault) error {
 	leader, err := b.c.WaitHealthy(ctx)
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func (b *breaker) do(ctx context.Context, f fault) error {
 	}
 	b.r.Shuffle(len(backups), func(i, j int) { backups[i], backups[j] = backups[j], backups[i] })
 	started := time.Now()
-	if err := b.apply(ctx, f, leader, backups); err != nil {
+	if err := b.injectFault(ctx, f, leader, backups); err != nil {
 		return fmt.Errorf("%s: %w", f, err)
 	}
 	over := time.Now()
@@ -128,7 +128,7 @@ func (b *breaker) do(ctx context.Context, f fault) error {
 	return nil
 }
 
-func (b *breaker) apply(ctx context.Context, f fault, leader *sandbox.Node,
+func (b *faultInjector) injectFault(ctx context.Context, f fault, leader *sandbox.Node,
 	backups []*sandbox.Node) error {
 	switch f {
 	case killLeader:
@@ -146,22 +146,22 @@ func (b *breaker) apply(ctx context.Context, f fault, leader *sandbox.Node,
 	case pauseLong:
 		return b.pause(30*time.Second, leader)
 	case slowLeader:
-		return b.slow(leader)
+		return b.slowDisk(leader)
 	case slowBackup:
-		return b.slow(backups[0])
+		return b.slowDisk(backups[0])
 	case fullLeader:
-		return b.fill(leader)
+		return b.fillDisks(leader)
 	case fullBackup:
-		return b.fill(backups[0])
+		return b.fillDisks(backups[0])
 	case fullAll:
-		return b.fill(append(backups, leader)...)
+		return b.fillDisks(append(backups, leader)...)
 	case brokenLeader:
-		return b.ruin(ctx, leader, func() { b.c.Disk(leader).Break() })
+		return b.breakDisk(ctx, leader, func() { b.c.Disk(leader).Break() })
 	}
-	return b.network(f, leader, backups)
+	return b.disruptNetwork(f, leader, backups)
 }
 
-func (b *breaker) kill(ctx context.Context, n *sandbox.Node) error {
+func (b *faultInjector) kill(ctx context.Context, n *sandbox.Node) error {
 	b.c.Kill(n)
 	_, err := b.c.Replace(ctx, n)
 	return err
@@ -169,7 +169,7 @@ func (b *breaker) kill(ctx context.Context, n *sandbox.Node) error {
 
 // killInCut leaves no majority of three nodes until the cut heals. Of five it leaves the smallest
 // majority, which may lack entries that the others have.
-func (b *breaker) killInCut(ctx context.Context, leader *sandbox.Node,
+func (b *faultInjector) killInCut(ctx context.Context, leader *sandbox.Node,
 	backups []*sandbox.Node) error {
 	for _, n := range backups[1:] {
 		b.c.Net.Cut(backups[0].Index, n.Index)
@@ -184,14 +184,14 @@ func (b *breaker) killInCut(ctx context.Context, leader *sandbox.Node,
 
 // pauseLength returns more than two election timeouts, so that the others elect a primary if there
 // are enough of them.
-func (b *breaker) pauseLength() time.Duration {
+func (b *faultInjector) pauseLength() time.Duration {
 	if *pauseTime != 0 {
 		return *pauseTime
 	}
 	return b.unit() * 5 / 2
 }
 
-func (b *breaker) pause(length time.Duration, nodes ...*sandbox.Node) error {
+func (b *faultInjector) pause(length time.Duration, nodes ...*sandbox.Node) error {
 	for _, n := range nodes {
 		if err := b.c.Pause(n); err != nil {
 			return err
@@ -209,7 +209,7 @@ func (b *breaker) pause(length time.Duration, nodes ...*sandbox.Node) error {
 // slowSync is how much longer each fsync takes. Several signatures wait meanwhile.
 const slowSync = 300 * time.Millisecond
 
-func (b *breaker) slow(n *sandbox.Node) error {
+func (b *faultInjector) slowDisk(n *sandbox.Node) error {
 	d := b.c.Disk(n)
 	before := d.Slowed()
 	d.Slow(slowSync)
@@ -221,8 +221,9 @@ func (b *breaker) slow(n *sandbox.Node) error {
 	return nil
 }
 
-// fill fills the disks of nodes for a while. The nodes must wait for free space, and then continue.
-func (b *breaker) fill(nodes ...*sandbox.Node) error {
+// fillDisks fills the disks of nodes for a while. The nodes must wait for free space, and then
+// continue.
+func (b *faultInjector) fillDisks(nodes ...*sandbox.Node) error {
 	refused := func() (n int64) {
 		for _, node := range nodes {
 			n += b.c.Disk(node).Refused()
@@ -247,16 +248,18 @@ func (b *breaker) fill(nodes ...*sandbox.Node) error {
 	return nil
 }
 
-// ruinLimit bounds how long a node may run on a disk that fails.
-const ruinLimit = 30 * time.Second
+// brokenDiskTimeout bounds how long a node may run on a disk that fails.
+const brokenDiskTimeout = 30 * time.Second
 
-// ruin makes a node's disk fail for good. A node that cannot rely on its disk must end by itself.
-func (b *breaker) ruin(ctx context.Context, n *sandbox.Node, how func()) error {
+// breakDisk makes a node's disk fail for good. A node that cannot rely on its disk must end by
+// itself.
+func (b *faultInjector) breakDisk(ctx context.Context, n *sandbox.Node, how func()) error {
 	how()
 	select {
 	case <-n.Exited():
-	case <-time.After(ruinLimit):
-		return fmt.Errorf("node %d still runs, %s after its disk began to fail", n.Index, ruinLimit)
+	case <-time.After(brokenDiskTimeout):
+		return fmt.Errorf("node %d still runs, %s after its disk began to fail", n.Index,
+			brokenDiskTimeout)
 	}
 	if b.c.Disk(n).Refused() == 0 {
 		return fmt.Errorf("node %d ended before its disk failed", n.Index)
@@ -268,8 +271,10 @@ func (b *breaker) ruin(ctx context.Context, n *sandbox.Node, how func()) error {
 	return err
 }
 
-// network cuts or delays links for three election timeouts, and also makes some connections fail.
-func (b *breaker) network(f fault, leader *sandbox.Node, backups []*sandbox.Node) error {
+// disruptNetwork cuts or delays links for three election timeouts, and also makes some connections
+// fail.
+func (b *faultInjector) disruptNetwork(f fault, leader *sandbox.Node,
+	backups []*sandbox.Node) error {
 	net := b.c.Net
 	pair := func(a, z *sandbox.Node, there, back bool) {
 		if there {
@@ -316,7 +321,7 @@ func (b *breaker) network(f fault, leader *sandbox.Node, backups []*sandbox.Node
 }
 
 // flap cuts and heals the primary's links, at intervals of about a heartbeat.
-func (b *breaker) flap(leader *sandbox.Node, backups []*sandbox.Node) {
+func (b *faultInjector) flap(leader *sandbox.Node, backups []*sandbox.Node) {
 	for end := time.Now().Add(3 * b.unit()); time.Now().Before(end); {
 		n := backups[b.r.IntN(len(backups))]
 		b.c.Net.Cut(leader.Index, n.Index)
@@ -329,7 +334,7 @@ func (b *breaker) flap(leader *sandbox.Node, backups []*sandbox.Node) {
 	}
 }
 
-func (b *breaker) delayAll(nodes []*sandbox.Node) {
+func (b *faultInjector) delayAll(nodes []*sandbox.Node) {
 	for _, x := range nodes {
 		for _, y := range nodes {
 			b.c.Net.Delay(x.Index, y.Index, time.Duration(20+b.r.IntN(60))*time.Millisecond)

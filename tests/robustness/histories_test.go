@@ -15,14 +15,14 @@ import (
 
 // Size of a history.
 const (
-	minAnswers = 2000
-	clients    = 8
-	registers  = 5
-	pause      = 5 * time.Millisecond
-	// checkLimit bounds the search for a linearization. Finding none in this time is a failure.
-	checkLimit = time.Minute
-	// runLimit bounds one history.
-	runLimit = 5 * time.Minute
+	minAnswers  = 2000
+	clients     = 8
+	registers   = 5
+	clientDelay = 5 * time.Millisecond
+	// checkTimeout bounds the search for a linearization. Finding none in this time is a failure.
+	checkTimeout = time.Minute
+	// runTimeout bounds one history.
+	runTimeout = 5 * time.Minute
 )
 
 // TestHistories breaks services while clients use them, and checks the answers that the clients
@@ -31,7 +31,7 @@ func TestHistories(t *testing.T) {
 	needProcesses(t)
 	for i := range *histories {
 		seed := *firstSeed + uint64(i)
-		p := planOf(i, rand.New(rand.NewPCG(seed, 1)))
+		p := choosePlan(i, rand.New(rand.NewPCG(seed, 1)))
 		t.Run(fmt.Sprintf("%d-nodes-%d", seed, p.nodes), func(t *testing.T) {
 			runHistory(t, seed, p)
 		})
@@ -41,22 +41,22 @@ func TestHistories(t *testing.T) {
 // The harness finds nothing wrong in a service without faults.
 func TestOneNode(t *testing.T) {
 	needProcesses(t)
-	runHistory(t, 0, plan{nodes: 1})
+	runHistory(t, 0, faultPlan{nodes: 1})
 }
 
-func runHistory(t *testing.T, seed uint64, p plan) {
-	ctx, cancel := context.WithTimeout(context.Background(), runLimit)
+func runHistory(t *testing.T, seed uint64, p faultPlan) {
+	ctx, cancel := context.WithTimeout(context.Background(), runTimeout)
 	defer cancel()
 	c := startCluster(t, p.nodes)
 	rec := history.NewRecorder()
 	l := &load.Clients{
-		Cluster: c, Recorder: rec, Seed: seed, Count: clients, Keys: registers, Pause: pause,
+		Cluster: c, Recorder: rec, Seed: seed, Count: clients, Keys: registers, Pause: clientDelay,
 	}
 	fixture.Check(t, l.Start(ctx))
-	b := &breaker{t, c, rand.New(rand.NewPCG(seed, 2))}
+	b := &faultInjector{t, c, rand.New(rand.NewPCG(seed, 2))}
 	var broken error
 	for _, f := range p.faults {
-		if broken = b.do(ctx, f); broken != nil {
+		if broken = b.injectAndRecover(ctx, f); broken != nil {
 			break
 		}
 	}
@@ -65,21 +65,21 @@ func runHistory(t *testing.T, seed uint64, p plan) {
 	}
 	l.Stop()
 	fixture.Check(t, broken)
-	finish(ctx, t, c, l, rec)
+	stopAndCheck(ctx, t, c, l, rec)
 }
 
-// finish waits until all nodes agree, stops them, and checks the history and the ledgers.
-func finish(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load.Clients,
+// stopAndCheck waits until all nodes agree, stops them, and checks the history and the ledgers.
+func stopAndCheck(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load.Clients,
 	rec *history.Recorder) {
 	t.Helper()
 	leader := fixture.Must(c.WaitHealthy(ctx))(t)
-	resolving, cancel := context.WithTimeout(ctx, resolveLimit)
+	resolving, cancel := context.WithTimeout(ctx, resolveTimeout)
 	defer cancel()
 	open := fixture.Must(l.Resolve(resolving, leader))(t)
 	if open > 0 {
 		t.Errorf("the outcome of %d transactions stays open", open)
 	}
-	fence := settle(ctx, t, c)
+	fence := commitFence(ctx, t, c)
 	nodes := c.Nodes()
 	fixture.Works(t, c.Stop(), "the nodes ended badly")
 	if list := c.Net.Strangers(); len(list) > 0 {
@@ -92,17 +92,17 @@ func finish(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load.Clien
 		fixture.Works(t, h.Save(c.File("history.json")))
 	}
 	started := time.Now()
-	if err := history.Check(h, final, checkLimit); err != nil {
+	if err := history.Check(h, final, checkTimeout); err != nil {
 		file := c.File("history.json")
 		t.Errorf("%v\nthe history is in %s (saving: %v)", err, file, h.Save(file))
 	}
-	report(t, h, rec.Answers(), time.Since(started))
+	logSummary(t, h, rec.Answers(), time.Since(started))
 }
 
-// resolveLimit bounds how long transactions may stay undecided after the last fault has ended.
-const resolveLimit = 30 * time.Second
+// resolveTimeout bounds how long transactions may stay undecided after the last fault has ended.
+const resolveTimeout = 30 * time.Second
 
-func report(t *testing.T, h *history.History, answers int, took time.Duration) {
+func logSummary(t *testing.T, h *history.History, answers int, took time.Duration) {
 	t.Helper()
 	count := map[history.Outcome]int{}
 	kinds := map[history.Kind]int{}

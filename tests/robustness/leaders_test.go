@@ -25,15 +25,16 @@ func TestLeadersKilledInARow(t *testing.T) {
 	c := startCluster(t, 3)
 	rec := history.NewRecorder()
 	l := &load.Clients{
-		Cluster: c, Recorder: rec, Seed: *firstSeed, Count: clients, Keys: registers, Pause: pause,
+		Cluster: c, Recorder: rec, Seed: *firstSeed, Count: clients, Keys: registers,
+		Pause: clientDelay,
 	}
 	fixture.Check(t, l.Start(ctx))
-	proofs := &proofs{
+	proofs := &receiptSamples{
 		t: t, c: c, r: rand.New(rand.NewPCG(*firstSeed, 3)), taken: map[ledger.TxID][]byte{},
 	}
 	for round := range *rounds {
 		leader := fixture.Must(c.WaitHealthy(ctx))(t)
-		proofs.take(ctx, leader, rec)
+		proofs.collect(ctx, leader, rec)
 		started := time.Now()
 		c.Kill(leader)
 		next := fixture.Must(c.Replace(ctx, leader))(t, "round", round+1)
@@ -45,15 +46,15 @@ func TestLeadersKilledInARow(t *testing.T) {
 	}
 	l.Stop()
 	leader := fixture.Must(c.WaitHealthy(ctx))(t)
-	proofs.take(ctx, leader, rec)
-	proofs.takeAgain(ctx, leader)
-	finish(ctx, t, c, l, rec)
+	proofs.collect(ctx, leader, rec)
+	proofs.refetchAll(ctx, leader)
+	stopAndCheck(ctx, t, c, l, rec)
 	proofs.verify()
 	verifyLedgers(t, c, c.All())
 }
 
-// proofs are receipts, by transaction.
-type proofs struct {
+// receiptSamples are receipts, by transaction.
+type receiptSamples struct {
 	t     *testing.T
 	c     *cluster.Cluster
 	r     *rand.Rand
@@ -64,8 +65,8 @@ type proofs struct {
 // perRound is the number of receipts taken before each primary dies.
 const perRound = 5
 
-// take fetches receipts of writes that were reported as committed since the last call.
-func (p *proofs) take(ctx context.Context, n *sandbox.Node, rec *history.Recorder) {
+// collect fetches receipts of writes that were reported as committed since the last call.
+func (p *receiptSamples) collect(ctx context.Context, n *sandbox.Node, rec *history.Recorder) {
 	p.t.Helper()
 	ids := rec.Committed()
 	for range perRound {
@@ -79,8 +80,8 @@ func (p *proofs) take(ctx context.Context, n *sandbox.Node, rec *history.Recorde
 	}
 }
 
-// takeAgain fetches all receipts again, from a node that did not exist at first.
-func (p *proofs) takeAgain(ctx context.Context, n *sandbox.Node) {
+// refetchAll fetches all receipts again, from a node that did not exist at first.
+func (p *receiptSamples) refetchAll(ctx context.Context, n *sandbox.Node) {
 	p.t.Helper()
 	for id := range p.taken {
 		if b, ok := p.fetch(ctx, n, id); ok {
@@ -89,12 +90,13 @@ func (p *proofs) takeAgain(ctx context.Context, n *sandbox.Node) {
 	}
 }
 
-// fetchLimit bounds the time for making one receipt, because the node reads old ledger files.
-const fetchLimit = 20 * time.Second
+// fetchTimeout bounds the time for making one receipt, because the node reads old ledger files.
+const fetchTimeout = 20 * time.Second
 
-func (p *proofs) fetch(ctx context.Context, n *sandbox.Node, id ledger.TxID) ([]byte, bool) {
+func (p *receiptSamples) fetch(ctx context.Context, n *sandbox.Node,
+	id ledger.TxID) ([]byte, bool) {
 	p.t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, fetchLimit)
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
 	k := fixture.Must(p.c.Client(n))(p.t)
 	defer k.Close()
@@ -103,7 +105,7 @@ func (p *proofs) fetch(ctx context.Context, n *sandbox.Node, id ledger.TxID) ([]
 	return b, err == nil
 }
 
-func (p *proofs) verify() {
+func (p *receiptSamples) verify() {
 	p.t.Helper()
 	cert := fixture.File(p.t, p.c.File("service_cert.pem"))
 	for id, b := range p.taken {

@@ -19,15 +19,15 @@ import (
 	"concordat/tests/service"
 )
 
-// settleLimit bounds the time in which all nodes must commit one last write.
-const settleLimit = 30 * time.Second
+// fenceTimeout bounds the time in which all nodes must commit one last write.
+const fenceTimeout = 30 * time.Second
 
-// settle writes once more, and waits until every node reports that write as committed. A node that
-// started from a snapshot must also have the files before it. Then all nodes have everything that
-// was committed before.
-func settle(ctx context.Context, t *testing.T, c *cluster.Cluster) ledger.TxID {
+// commitFence writes once more, and waits until every node reports that write as committed. A node
+// that started from a snapshot must also have the files before it. Then all nodes have everything
+// that was committed before.
+func commitFence(ctx context.Context, t *testing.T, c *cluster.Cluster) ledger.TxID {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, settleLimit)
+	ctx, cancel := context.WithTimeout(ctx, fenceTimeout)
 	defer cancel()
 	var id ledger.TxID
 	for id.IsZero() {
@@ -47,20 +47,20 @@ func settle(ctx context.Context, t *testing.T, c *cluster.Cluster) ledger.TxID {
 		k := fixture.Must(c.Client(n))(t)
 		fixture.Check(t, k.WaitCommitted(ctx, id), "node", n.Index, "last write")
 		k.Close()
-		waitWhole(t, n)
+		waitWholeLedger(t, n)
 	}
 	return id
 }
 
-func waitWhole(t *testing.T, n *sandbox.Node) {
+func waitWholeLedger(t *testing.T, n *sandbox.Node) {
 	t.Helper()
 	service.Wait(t, fmt.Sprintf("node %d gets the ledger before its snapshot", n.Index),
-		func() bool { return begins(n) })
+		func() bool { return hasFirstChunk(n) })
 }
 
-// begins reports whether a node has the first file of the ledger. One that started from a snapshot
-// gets it together with all others.
-func begins(n *sandbox.Node) bool {
+// hasFirstChunk reports whether a node has the first file of the ledger. One that started from a
+// snapshot gets it together with all others.
+func hasFirstChunk(n *sandbox.Node) bool {
 	first, _ := filepath.Glob(filepath.Join(cluster.LedgerDir(n), "ledger_1-*"))
 	return len(first) > 0
 }

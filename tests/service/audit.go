@@ -23,19 +23,19 @@ import (
 	"concordat/tests/fixture"
 )
 
-// audited has the temporary folders of the running tests whose ledgers will be audited.
-var audited sync.Map
+// auditedRoots has the temporary folders of the running tests whose ledgers will be audited.
+var auditedRoots sync.Map
 
 // auditAtEnd makes a test fail if auditors or followers object to a ledger that a node left in its
 // temporary folders. Cleanups run in reverse, so the nodes that start after this call have ended by
 // then, and the folders are still there.
 func auditAtEnd(t testing.TB) {
 	root := filepath.Dir(t.TempDir())
-	if _, registered := audited.LoadOrStore(root, true); registered {
+	if _, registered := auditedRoots.LoadOrStore(root, true); registered {
 		return
 	}
 	t.Cleanup(func() {
-		defer audited.Delete(root)
+		defer auditedRoots.Delete(root)
 		if t.Failed() {
 			return
 		}
@@ -57,7 +57,7 @@ func SkipAudit(t testing.TB, dir, reason string) {
 // AuditLedgers audits the ledgers of all nodes below a folder. For each service, it also replays
 // and follows the longest ledger that begins with the first entry.
 func AuditLedgers(root string) error {
-	dirs, err := nodeLedgers(root)
+	dirs, err := findNodeLedgers(root)
 	longest := map[string]nodeLedger{} // by the key of the service
 	for _, dir := range dirs {
 		report, failed := auditLedger(dir)
@@ -66,7 +66,7 @@ func AuditLedgers(root string) error {
 			continue
 		}
 		key := report.Service.KeyID
-		if other, ok := longest[key]; !ok || newer(report.LastSigned, other.report.LastSigned) {
+		if other, ok := longest[key]; !ok || isNewer(report.LastSigned, other.report.LastSigned) {
 			longest[key] = nodeLedger{dir, report}
 		}
 	}
@@ -76,13 +76,13 @@ func AuditLedgers(root string) error {
 	return err
 }
 
-func newer(a, b ledger.TxID) bool {
+func isNewer(a, b ledger.TxID) bool {
 	return cmp.Or(cmp.Compare(a.View, b.View), cmp.Compare(a.Seqno, b.Seqno)) > 0
 }
 
-// nodeLedgers finds the ledger folders of nodes. Copies, backups and followers have no node's
+// findNodeLedgers finds the ledger folders of nodes. Copies, backups and followers have no node's
 // certificate beside them.
-func nodeLedgers(root string) (dirs []string, err error) {
+func findNodeLedgers(root string) (dirs []string, err error) {
 	has := func(dir, pattern string) bool {
 		found, _ := fs.Glob(os.DirFS(dir), pattern) // the patterns are well-formed
 		return len(found) > 0
@@ -107,13 +107,13 @@ func nodeLedgers(root string) (dirs []string, err error) {
 func auditLedger(dir string) (*audit.Report, error) {
 	var o audit.Options
 	files := dir
-	if tail := afterLastGap(dir); tail != nil {
+	if tail := filesAfterLastGap(dir); tail != nil {
 		var err error
 		if files, err = linkFiles(dir, tail); err != nil {
 			return nil, err
 		}
 		defer os.RemoveAll(files)
-		if o.ServiceCert, err = serviceCertOf(filepath.Dir(dir)); err != nil {
+		if o.ServiceCert, err = readServiceCert(filepath.Dir(dir)); err != nil {
 			return nil, err
 		}
 		o.Partial = true
@@ -128,9 +128,9 @@ func auditLedger(dir string) (*audit.Report, error) {
 	return report, nil
 }
 
-// afterLastGap returns the files after the last gap in a ledger, nil if it is whole. A node that
-// starts from a snapshot has such a gap until it has copied the older files.
-func afterLastGap(dir string) (tail []string) {
+// filesAfterLastGap returns the files after the last gap in a ledger, nil if it is whole. A node
+// that starts from a snapshot has such a gap until it has copied the older files.
+func filesAfterLastGap(dir string) (tail []string) {
 	names := map[string]chunk.Name{}
 	list, _ := os.ReadDir(dir) // the audit reports an error
 	for _, e := range list {
@@ -164,8 +164,8 @@ func linkFiles(dir string, files []string) (string, error) {
 	return to, err
 }
 
-// serviceCertOf reads the service's certificate that the configuration in a node's folder names.
-func serviceCertOf(nodeDir string) ([]byte, error) {
+// readServiceCert reads the service's certificate that the configuration in a node's folder names.
+func readServiceCert(nodeDir string) ([]byte, error) {
 	var config struct {
 		Command struct {
 			File string `json:"service_certificate_file"`
@@ -196,7 +196,7 @@ func (l nodeLedger) replayAndFollow() error {
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	s, err := l.services()
+	s, err := l.readServiceHistory()
 	if err != nil {
 		return err
 	}
@@ -216,15 +216,15 @@ func (l nodeLedger) replayAndFollow() error {
 
 const exitNotReady = 3
 
-// services is what the signed part of a ledger says about its services.
-type services struct {
+// serviceHistory is what the signed part of a ledger says about its services.
+type serviceHistory struct {
 	first      string // the certificate of the first one
 	opened     string // that of the newest recovered one that was open
 	recovering bool   // the newest one is recovered, and not open
 	unattended bool   // some recovery could go without a vote
 }
 
-func (l nodeLedger) services() (s services, err error) {
+func (l nodeLedger) readServiceHistory() (s serviceHistory, err error) {
 	d, err := chunk.OpenDir(l.dir)
 	if err != nil {
 		return s, err
@@ -233,12 +233,12 @@ func (l nodeLedger) services() (s services, err error) {
 		if e.Seqno > l.report.LastSigned.Seqno {
 			return nil
 		}
-		return s.read(e.Public.Writes)
+		return s.applyWrites(e.Public.Writes)
 	})
 	return s, err
 }
 
-func (s *services) read(writes ledger.WriteSet) (err error) {
+func (s *serviceHistory) applyWrites(writes ledger.WriteSet) (err error) {
 	if row, ok := writes.Single(tables.ServiceInfoTable); ok {
 		var service tables.ServiceInfo
 		err = json.Unmarshal(row, &service)
@@ -265,15 +265,15 @@ func runCommand(tolerated int, args ...string) error {
 	if code := cli.Main(args, std, func(string) string { return "" }); code != 0 &&
 		code != tolerated {
 		const tail = 6000
-		text := objections(out.String()) + log.String()
+		text := extractDiscrepancies(out.String()) + log.String()
 		return fmt.Errorf("%s: exit code %d\n%s", strings.Join(args, " "), code,
 			text[max(0, len(text)-tail):])
 	}
 	return nil
 }
 
-// objections returns the discrepancies in a history, each after the heading of its event.
-func objections(history string) (text string) {
+// extractDiscrepancies returns the discrepancies in a history, each after the heading of its event.
+func extractDiscrepancies(history string) (text string) {
 	heading := ""
 	for line := range strings.Lines(history) {
 		if !strings.HasPrefix(line, " ") {

@@ -154,10 +154,10 @@ func (r *Reply) Has(name, value string) *Reply {
 // Contains checks for words in the body.
 func (r *Reply) Contains(words ...string) *Reply {
 	r.t.Helper()
-	return r.contains(r.Body, words)
+	return r.expectWords(r.Body, words)
 }
 
-func (r *Reply) contains(text string, words []string) *Reply {
+func (r *Reply) expectWords(text string, words []string) *Reply {
 	r.t.Helper()
 	for _, w := range words {
 		fixture.Contains(r.t, text, w)
@@ -220,7 +220,7 @@ func (r *Reply) Refused(status int, code string, words ...string) *Reply {
 	if r.Status != status || e.Code != code {
 		r.t.Errorf("%s: got %d %s %q, want %d %s", r.What, r.Status, e.Code, text, status, code)
 	}
-	return r.contains(text, words)
+	return r.expectWords(text, words)
 }
 
 // Fails checks for an error with exactly this message.

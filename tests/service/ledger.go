@@ -21,7 +21,7 @@ import (
 func Ledger(t testing.TB, dir string) []*ledger.Entry {
 	t.Helper()
 	for end := time.Now().Add(Limit); ; {
-		list, err := entries(dir)
+		list, err := readEntries(dir)
 		if err == nil {
 			return list
 		}
@@ -31,7 +31,7 @@ func Ledger(t testing.TB, dir string) []*ledger.Entry {
 	}
 }
 
-func entries(dir string) (list []*ledger.Entry, err error) {
+func readEntries(dir string) (list []*ledger.Entry, err error) {
 	d, err := chunk.OpenDir(dir)
 	if err != nil {
 		return nil, err

@@ -23,22 +23,23 @@ import (
 	"concordat/tests/fixture"
 )
 
-// asProduct is the variable that makes a test's executable run as the product.
-const asProduct = "BE_THE_PRODUCT"
+// asProductEnv is the variable that makes a test's executable run as the product.
+const asProductEnv = "BE_THE_PRODUCT"
 
 // Main is the TestMain of a package. In the processes that its tests start, it runs the product, or
 // one of other programs, which must not return if it is the one to run. A process with flags of
 // go test runs tests.
 func Main(m *testing.M, programs ...func()) {
-	if os.Getenv(asProduct) != "" && !strings.HasPrefix(strings.Join(os.Args[1:], " "), "-test.") {
+	if os.Getenv(asProductEnv) != "" && !strings.HasPrefix(strings.Join(os.Args[1:], " "),
+		"-test.") {
 		for _, run := range programs {
 			run()
 		}
 		os.Exit(cli.Main(os.Args[1:], Stdio(), os.Getenv))
 	}
-	os.Setenv(asProduct, "yes") // for the children
+	os.Setenv(asProductEnv, "yes") // for the children
 	code := m.Run()
-	if !end() {
+	if !runCleanups() {
 		code = 1
 	}
 	os.Exit(code)
@@ -52,7 +53,7 @@ func Stdio() cli.Stdio { return cli.Stdio{In: os.Stdin, Out: os.Stdout, Err: os.
 func Binary(t testing.TB) string {
 	t.Helper()
 	auditAtEnd(t)
-	if os.Getenv(asProduct) == "" {
+	if os.Getenv(asProductEnv) == "" {
 		t.Fatal("TestMain does not call service.Main: a process would run these tests again")
 	}
 	path, err := os.Executable()
@@ -89,14 +90,14 @@ func Verify(t testing.TB, serviceCert string, dirs ...string) {
 
 const (
 	// Limit bounds each wait, also on a busy machine.
-	Limit = 90 * time.Second
-	poll  = 20 * time.Millisecond
+	Limit        = 90 * time.Second
+	pollInterval = 20 * time.Millisecond
 )
 
 // Until repeats a step until it succeeds.
 func Until(t testing.TB, what string, step func() error) {
 	t.Helper()
-	for end := time.Now().Add(Limit); ; time.Sleep(poll) {
+	for end := time.Now().Add(Limit); ; time.Sleep(pollInterval) {
 		err := step()
 		if err == nil {
 			return

@@ -12,11 +12,11 @@ import (
 	"concordat/node/app"
 )
 
-// limit is the risk of default above which a loan is declined.
-const limit = 0.2
+// maxRisk is the risk of default above which a loan is declined.
+const maxRisk = 0.2
 
-// most bounds every number, so that no sum overflows.
-const most = 1e12
+// maxAmount bounds every number, so that no sum overflows.
+const maxAmount = 1e12
 
 // reasons are in the order of the model's features.
 var reasons = []string{
@@ -53,20 +53,20 @@ type decision struct {
 // Build registers the endpoints. Each bank is a user.
 func Build(a *app.App) error {
 	bank := app.Auth(app.UserCert)
-	app.JSON(a, "PUT", "/debts/{customer}", report, bank)
-	app.JSON(a, "PUT", "/loans/{id}", decide, bank, app.AfterCommitWithReceipt(app.ReceiptJSON))
-	a.Handle("GET", "/loans/{id}", read, bank, app.ReadOnly())
+	app.JSON(a, "PUT", "/debts/{customer}", reportDebt, bank)
+	app.JSON(a, "PUT", "/loans/{id}", decideLoan, bank, app.AfterCommitWithReceipt(app.ReceiptJSON))
+	a.Handle("GET", "/loans/{id}", readDecision, bank, app.ReadOnly())
 	return nil
 }
 
-func invalid(message string) error {
+func invalidInput(message string) error {
 	return app.Errorf(http.StatusBadRequest, app.CodeInvalidInput, "%s", message)
 }
 
-// report keeps what a customer owes the calling bank.
-func report(c *app.Ctx, d debt) (app.None, error) {
-	if max(d.Debt, d.Late) > most {
-		return app.None{}, invalid("debt and late_payments are whole numbers from 0 to 10^12")
+// reportDebt keeps what a customer owes the calling bank.
+func reportDebt(c *app.Ctx, d debt) (app.None, error) {
+	if max(d.Debt, d.Late) > maxAmount {
+		return app.None{}, invalidInput("debt and late_payments are whole numbers from 0 to 10^12")
 	}
 	all, ok, err := debts.Get(c, d.Customer)
 	if err != nil {
@@ -79,22 +79,22 @@ func report(c *app.Ctx, d debt) (app.None, error) {
 	return app.None{}, debts.Put(c, d.Customer, all)
 }
 
-// decide scores a loan, and writes the decision in the same transaction.
-func decide(c *app.Ctx, l loan) (*decision, error) {
-	if l.Income == 0 || max(l.Amount, l.Income) > most {
-		return nil, invalid("want a customer, an amount, and an income above 0")
+// decideLoan scores a loan, and writes the decision in the same transaction.
+func decideLoan(c *app.Ctx, l loan) (*decision, error) {
+	if l.Income == 0 || max(l.Amount, l.Income) > maxAmount {
+		return nil, invalidInput("want a customer, an amount, and an income above 0")
 	}
-	if _, decided, err := decisions.Get(c, keyOf(c)); err != nil {
+	if _, decided, err := decisions.Get(c, decisionKey(c)); err != nil {
 		return nil, err
 	} else if decided {
 		return nil, app.Errorf(http.StatusConflict, "AlreadyDecided",
 			"this loan is decided: read the decision with GET")
 	}
-	features, err := featuresOf(c, l)
+	features, err := computeFeatures(c, l)
 	if err != nil {
 		return nil, err
 	}
-	d, err := score(c, features)
+	d, err := scoreLoan(c, features)
 	if err != nil {
 		return nil, err
 	}
@@ -103,10 +103,10 @@ func decide(c *app.Ctx, l loan) (*decision, error) {
 		return nil, err
 	}
 	c.SetClaims(sha256.Sum256(text))
-	return d, decisions.Put(c, keyOf(c), text)
+	return d, decisions.Put(c, decisionKey(c), text)
 }
 
-func featuresOf(c *app.Ctx, l loan) ([]float32, error) {
+func computeFeatures(c *app.Ctx, l loan) ([]float32, error) {
 	all, _, err := debts.Get(c, l.Customer)
 	var sum debt
 	for _, d := range all {
@@ -116,9 +116,9 @@ func featuresOf(c *app.Ctx, l loan) ([]float32, error) {
 	return []float32{share(l.Amount), share(sum.Debt), float32(sum.Late)}, err
 }
 
-// score asks for the risk of a loan, and for its risk without each feature: the lowest names the
-// reason.
-func score(c *app.Ctx, features []float32) (*decision, error) {
+// scoreLoan asks for the risk of a loan, and for its risk without each feature: the lowest names
+// the reason.
+func scoreLoan(c *app.Ctx, features []float32) (*decision, error) {
 	rows := slices.Repeat(features, 4)
 	for k := range features {
 		rows[3*(k+1)+k] = 0
@@ -138,15 +138,15 @@ func score(c *app.Ctx, features []float32) (*decision, error) {
 	d := &decision{
 		"granted", "the risk is low", fmt.Sprintf("%x", sha256.Sum256([]byte(answer.Claims))),
 	}
-	if without := []float32{p[3], p[5], p[7]}; p[1] > limit {
+	if without := []float32{p[3], p[5], p[7]}; p[1] > maxRisk {
 		d.Decision, d.Reason = "declined", reasons[slices.Index(without, slices.Min(without))]
 	}
 	return d, nil
 }
 
-// read returns a decision of the calling bank, as its receipt binds it.
-func read(c *app.Ctx) error {
-	text, ok, err := decisions.Get(c, keyOf(c))
+// readDecision returns a decision of the calling bank, as its receipt binds it.
+func readDecision(c *app.Ctx) error {
+	text, ok, err := decisions.Get(c, decisionKey(c))
 	if err != nil {
 		return err
 	}
@@ -156,4 +156,4 @@ func read(c *app.Ctx) error {
 	return c.Respond(http.StatusOK, "application/json", text)
 }
 
-func keyOf(c *app.Ctx) string { return c.Caller().ID + "/" + c.Param("id") }
+func decisionKey(c *app.Ctx) string { return c.Caller().ID + "/" + c.Param("id") }

@@ -14,14 +14,14 @@ import (
 
 func registerCallers(a *app.App) {
 	a.Handle("POST", "/multi_auth", func(c *app.Ctx) error {
-		return c.Text(http.StatusOK, describe(c.Caller()))
+		return c.Text(http.StatusOK, describeCaller(c.Caller()))
 	}, app.Auth(app.AllOf(app.UserCert, app.JWT, app.UserCOSESign1), app.UserCert, app.MemberCert,
 		app.AnyCert, app.JWT, app.UserCOSESign1, app.NoAuth),
 		app.Summary("Describes the caller, whichever policy let it in"),
-		text(http.StatusOK, "The description"))
+		textResponseDoc(http.StatusOK, "The description"))
 	a.Handle("GET", "/custom_auth", func(c *app.Ctx) error {
 		return c.JSON(c.Caller().Extra)
-	}, app.Auth(recognised), app.ReadOnly(), app.Forward(app.ForwardNever),
+	}, app.Auth(customAuth), app.ReadOnly(), app.Forward(app.ForwardNever),
 		app.Summary("Authentication by the application"),
 		app.Answer(http.StatusOK, "application/json", "Let in", visitor{}))
 	app.JSON(a, "GET", "/cose_signatures_config",
@@ -37,8 +37,8 @@ type signatures struct {
 	Subject string `json:"subject"`
 }
 
-// pretty returns JSON as JSON.stringify(value, null, 2) writes it.
-func pretty(value []byte) string {
+// indentJSON returns JSON as JSON.stringify(value, null, 2) writes it.
+func indentJSON(value []byte) string {
 	if len(value) == 0 {
 		return "null"
 	}
@@ -49,30 +49,30 @@ func pretty(value []byte) string {
 	return b.String()
 }
 
-func describe(c *app.Caller) string {
+func describeCaller(c *app.Caller) string {
 	if len(c.Names) > 0 {
 		parts := []string{"Conjoined auth policy: " + strings.Join(c.Names, ",")}
 		for _, name := range c.Names {
-			parts = append(parts, name+":\n"+describe(c.Each[name]))
+			parts = append(parts, name+":\n"+describeCaller(c.Each[name]))
 		}
 		return strings.Join(parts, "\n\n")
 	}
-	return strings.Join(lines(c), "\n")
+	return strings.Join(describeIdentity(c), "\n")
 }
 
-func lines(c *app.Caller) []string {
+func describeIdentity(c *app.Caller) []string {
 	switch c.Policy {
 	case "user_cert":
-		return certificate("user", "User", c)
+		return describeCertCaller("user", "User", c)
 	case "member_cert":
-		return certificate("member", "Member", c)
+		return describeCertCaller("member", "Member", c)
 	case "any_cert":
 		return []string{"Any TLS cert", "The caller's cert is:", c.CertPEM}
 	case "jwt":
 		return []string{
 			"JWT", "The caller is identified by a JWT issued by: " + c.JWT.Issuer,
-			"The JWT header is:", pretty(c.JWT.Header), "The JWT payload is:",
-			pretty(c.JWT.Payload),
+			"The JWT header is:", indentJSON(c.JWT.Header), "The JWT payload is:",
+			indentJSON(c.JWT.Payload),
 		}
 	case "user_cose_sign1":
 		return []string{
@@ -84,10 +84,10 @@ func lines(c *app.Caller) []string {
 	return []string{"Unauthenticated", "The caller did not provide any authenticated identity"}
 }
 
-func certificate(role, title string, c *app.Caller) []string {
+func describeCertCaller(role, title string, c *app.Caller) []string {
 	return []string{
 		title + " TLS cert", "The caller is a " + role + " with ID: " + c.ID,
-		"The caller's user data is: " + pretty(c.Data), "The caller's cert is:", c.CertPEM,
+		"The caller's user data is: " + indentJSON(c.Data), "The caller's cert is:", c.CertPEM,
 	}
 }
 
@@ -101,8 +101,8 @@ type visitor struct {
 	Description string `json:"description"`
 }
 
-// recognised is authentication by the application itself. Two headers tell who the caller is.
-var recognised = app.Custom("custom_auth", func(c *app.Ctx) (*app.Caller, error) {
+// customAuth is authentication by the application itself. Two headers tell who the caller is.
+var customAuth = app.Custom("custom_auth", func(c *app.Ctx) (*app.Caller, error) {
 	if text, ok := c.Header("x-custom-auth-explode"); ok {
 		// a policy that fails admits no caller: unlike Deny, this is a 500
 		return nil, errors.New(text)

@@ -23,8 +23,8 @@ func registerCommitted(a *app.App) {
 	}
 	index("install_committed_index", "Have this node index committed records", private.Name())
 	index("uninstall_committed_index", "Give the index up")
-	app.JSON(a, "GET", "/log/private/committed", committedRecord, users, app.ReadOnly(),
-		app.Forward(app.ForwardNever), refuses,
+	app.JSON(a, "GET", "/log/private/committed", getCommittedRecord, userAuth, app.ReadOnly(),
+		app.Forward(app.ForwardNever), badRequestDoc,
 		app.Summary("Read a record as it was committed, which needs the index"))
 }
 
@@ -34,10 +34,10 @@ type indexed struct {
 	Current string `json:"current_txid"` // the last transaction that it knows
 }
 
-func committedRecord(c *app.Ctx, in byID) (*message, error) {
+func getCommittedRecord(c *app.Ctx, in byID) (*message, error) {
 	last, through, err := lastWrite(c, in.ID)
 	if errors.Is(err, app.ErrNotIndexed) {
-		return nil, invalid(c,
+		return nil, invalidInput(c,
 			"There is no such index: POST /app/log/private/install_committed_index makes it.")
 	}
 	if err != nil {
@@ -55,9 +55,9 @@ func committedRecord(c *app.Ctx, in byID) (*message, error) {
 		}
 	}
 	view, _ := c.ViewAt(through)
-	return nil, failure(c, http.StatusBadRequest,
+	return nil, respondError(c, http.StatusBadRequest,
 		indexed{
-			code{Code: app.CodeResourceNotFound, Message: noSuch(in.ID)},
+			code{Code: app.CodeResourceNotFound, Message: noSuchRecordMessage(in.ID)},
 			ledger.TxID{View: view, Seqno: through}.String(),
 		})
 }

@@ -14,34 +14,35 @@ import (
 )
 
 const (
-	// page is the largest number of transactions in one page of a range query.
-	page = 2000
-	// keep is how long fetched states stay for the next poll.
-	keep = 30 * time.Minute
+	// pageSize is the largest number of transactions in one page of a range query.
+	pageSize = 2000
+	// stateTTL is how long fetched states stay for the next poll.
+	stateTTL = 30 * time.Minute
 	// maxSparse is the largest number of transactions in one sparse query.
 	maxSparse = 100
 )
 
-func (t table) registerHistory(a *app.App) {
+func (t recordTable) registerHistory(a *app.App) {
 	base := "/log/" + t.path
 	here := app.Forward(app.ForwardNever)
-	app.JSON(a, "GET", base+"/historical", t.historical, users, app.Historical(), here,
+	app.JSON(a, "GET", base+"/historical", t.getHistorical, userAuth, app.Historical(), here,
 		app.Summary("A record as one transaction wrote it"))
-	app.JSON(a, "GET", base+"/historical_receipt", t.historicalReceipt, users,
+	app.JSON(a, "GET", base+"/historical_receipt", t.getHistoricalReceipt, userAuth,
 		app.Historical(), here,
 		app.Summary("A record as one transaction wrote it, with the transaction's receipt"))
-	fetching := text(http.StatusAccepted, "The transactions are being fetched: ask again")
-	app.JSON(a, "GET", base+"/historical/range", t.rangeQuery, users, app.ReadOnly(), here,
-		fetching, refuses, app.Summary("All writes of a record"))
-	app.JSON(a, "GET", base+"/historical/sparse", t.sparse, users, app.ReadOnly(),
-		here, fetching, refuses,
+	fetching := textResponseDoc(http.StatusAccepted,
+		"The transactions are being fetched: ask again")
+	app.JSON(a, "GET", base+"/historical/range", t.getRange, userAuth, app.ReadOnly(), here,
+		fetching, badRequestDoc, app.Summary("All writes of a record"))
+	app.JSON(a, "GET", base+"/historical/sparse", t.getSparse, userAuth, app.ReadOnly(),
+		here, fetching, badRequestDoc,
 		app.Summary("The writes of a record in the transactions named"))
 	if t.path != "public" {
 		return
 	}
-	proofs := []app.Option{users, app.Historical(), here}
+	proofs := []app.Option{userAuth, app.Historical(), here}
 	part := func(path, kind, summary string, of func(*app.Past) ([]byte, error)) {
-		a.Handle("GET", base+path, bytesOf(kind, of),
+		a.Handle("GET", base+path, proofPartHandler(kind, of),
 			append(proofs, app.Summary(summary), app.Answer(http.StatusOK, kind, summary, nil))...)
 	}
 	part("/cose_receipt", "application/cose", "The COSE receipt of a transaction",
@@ -52,21 +53,21 @@ func (t table) registerHistory(a *app.App) {
 		return &signature{c.Past().COSESignature()}, nil
 	}, append(proofs,
 		app.Summary("The service's COSE signature over the root that covers a transaction"))...)
-	app.JSON(a, "GET", base+"/cose_endorsements", coseEndorsements,
+	app.JSON(a, "GET", base+"/cose_endorsements", getCOSEEndorsements,
 		append(proofs, app.Summary("What links an earlier identity of the service to this one"))...)
 }
 
-// past returns a record as the transaction of the request wrote it.
-func (t table) past(c *app.Ctx, in byID) (string, error) {
-	msg, ok, err := t.in(c).Get(c.Past(), in.ID)
+// readPastRecord returns a record as the transaction of the request wrote it.
+func (t recordTable) readPastRecord(c *app.Ctx, in byID) (string, error) {
+	msg, ok, err := t.scopedMap(c).Get(c.Past(), in.ID)
 	if err == nil && !ok {
 		err = notFound(c, in.ID)
 	}
 	return msg, err
 }
 
-func (t table) historical(c *app.Ctx, in byID) (*message, error) {
-	msg, err := t.past(c, in)
+func (t recordTable) getHistorical(c *app.Ctx, in byID) (*message, error) {
+	msg, err := t.readPastRecord(c, in)
 	return &message{msg}, err
 }
 
@@ -76,8 +77,8 @@ type proven struct {
 	Receipt any    `json:"receipt"`
 }
 
-func (t table) historicalReceipt(c *app.Ctx, in byID) (*proven, error) {
-	msg, err := t.past(c, in)
+func (t recordTable) getHistoricalReceipt(c *app.Ctx, in byID) (*proven, error) {
+	msg, err := t.readPastRecord(c, in)
 	if err != nil {
 		return nil, err
 	}
@@ -97,8 +98,8 @@ type entries struct {
 	Next    string  `json:"@nextLink,omitempty"`
 }
 
-// collect lists what transactions wrote to one record. Most of them wrote nothing to it.
-func (t table) collect(c *app.Ctx, txs []*app.Past, id string) ([]entry, error) {
+// collectWrites lists what transactions wrote to one record. Most of them wrote nothing to it.
+func (t recordTable) collectWrites(c *app.Ctx, txs []*app.Past, id string) ([]entry, error) {
 	list := []entry{}
 	number, _ := strconv.ParseUint(id, 10, 64) // ids of raw_text may be other texts
 	for _, p := range txs {
@@ -120,9 +121,9 @@ type ranged struct {
 	To   *ledger.Seqno `query:"to_seqno"`
 }
 
-// rangeQuery answers one page at a time, from from_seqno (default 1) to to_seqno (default: the last
+// getRange answers one page at a time, from from_seqno (default 1) to to_seqno (default: the last
 // write of the record).
-func (t table) rangeQuery(c *app.Ctx, in ranged) (*entries, error) {
+func (t recordTable) getRange(c *app.Ctx, in ranged) (*entries, error) {
 	from, to := ledger.Seqno(1), ledger.Seqno(0)
 	if in.From != nil {
 		from = *in.From
@@ -137,13 +138,13 @@ func (t table) rangeQuery(c *app.Ctx, in ranged) (*entries, error) {
 		to = last
 	}
 	if to < from {
-		return nil, invalid(c, "to_seqno must be >= from_seqno")
+		return nil, invalidInput(c, "to_seqno must be >= from_seqno")
 	}
-	if !committed(c, to) {
-		return nil, invalid(c, "End of range must be committed")
+	if !isCommitted(c, to) {
+		return nil, invalidInput(c, "End of range must be committed")
 	}
-	last := min(to, from+page-1)
-	txs, ready, err := c.Range(from, last, keep)
+	last := min(to, from+pageSize-1)
+	txs, ready, err := c.Range(from, last, stateTTL)
 	if err != nil {
 		return nil, err
 	}
@@ -152,20 +153,20 @@ func (t table) rangeQuery(c *app.Ctx, in ranged) (*entries, error) {
 			from, last)
 		return nil, app.ErrAnswered
 	}
-	return t.pageOf(c, in.ID, txs, last, to)
+	return t.buildPage(c, in.ID, txs, last, to)
 }
 
-// pageOf returns one page with the address of the next one. It starts to fetch the next page while
-// the client reads this one.
-func (t table) pageOf(c *app.Ctx, id string, txs []*app.Past, last,
+// buildPage returns one page with the address of the next one. It starts to fetch the next page
+// while the client reads this one.
+func (t recordTable) buildPage(c *app.Ctx, id string, txs []*app.Past, last,
 	to ledger.Seqno) (*entries, error) {
-	list, err := t.collect(c, txs, id)
+	list, err := t.collectWrites(c, txs, id)
 	if err != nil {
 		return nil, err
 	}
 	out := &entries{Entries: list}
 	if last < to {
-		if _, _, err := c.Range(last+1, min(to, last+page), keep); err != nil {
+		if _, _, err := c.Range(last+1, min(to, last+pageSize), stateTTL); err != nil {
 			return nil, err
 		}
 		out.Next = fmt.Sprintf("/app/log/%s/historical/range?from_seqno=%d&to_seqno=%d&id=%s",
@@ -175,7 +176,7 @@ func (t table) pageOf(c *app.Ctx, id string, txs []*app.Past, last,
 	return out, nil
 }
 
-func committed(c *app.Ctx, s ledger.Seqno) bool {
+func isCommitted(c *app.Ctx, s ledger.Seqno) bool {
 	view, ok := c.ViewAt(s)
 	if !ok {
 		return false
@@ -190,21 +191,21 @@ type sparseQuery struct {
 	Seqnos string `query:"seqnos"`
 }
 
-func (t table) sparse(c *app.Ctx, in sparseQuery) (*entries, error) {
+func (t recordTable) getSparse(c *app.Ctx, in sparseQuery) (*entries, error) {
 	var seqnos []ledger.Seqno
 	for text := range strings.SplitSeq(in.Seqnos, ",") {
 		s, err := strconv.ParseUint(text, 10, 64)
 		if err != nil || s == 0 {
-			return nil, invalid(c, "seqnos must be a list of positive integers")
+			return nil, invalidInput(c, "seqnos must be a list of positive integers")
 		}
 		seqnos = append(seqnos, s)
 	}
 	if len(seqnos) > maxSparse {
-		return nil, invalid(c, "seqnos must name at most %d transactions", maxSparse)
+		return nil, invalidInput(c, "seqnos must name at most %d transactions", maxSparse)
 	}
 	for _, s := range seqnos {
-		if !committed(c, s) {
-			return nil, invalid(c, "Only committed transactions can be queried")
+		if !isCommitted(c, s) {
+			return nil, invalidInput(c, "Only committed transactions can be queried")
 		}
 	}
 	txs, ready, err := c.Transactions(seqnos...)
@@ -216,14 +217,15 @@ func (t table) sparse(c *app.Ctx, in sparseQuery) (*entries, error) {
 			strings.ReplaceAll(in.Seqnos, ",", ", "))
 		return nil, app.ErrAnswered
 	}
-	list, err := t.collect(c, txs, in.ID)
+	list, err := t.collectWrites(c, txs, in.ID)
 	return &entries{Entries: list}, err
 }
 
 // ---- proofs ----------------------------------------------------------------
 
-// bytesOf returns an endpoint that answers with one part of the proof of the request's transaction.
-func bytesOf(kind string, part func(*app.Past) ([]byte, error)) app.Handler {
+// proofPartHandler returns an endpoint that answers with one part of the proof of the request's
+// transaction.
+func proofPartHandler(kind string, part func(*app.Past) ([]byte, error)) app.Handler {
 	return func(c *app.Ctx) error {
 		b, err := part(c.Past())
 		if errors.Is(err, app.ErrNoReceipt) {
@@ -251,21 +253,22 @@ type endorsement struct {
 	Previous *ledger.Seqno `json:"previous_version"`
 }
 
-// endorsed is a table of the service itself, with one row under eight zero bytes. Applications may
-// read public tables.
-var endorsed = app.NewMap("public:ccf.internal.previous_service_identity_endorsement", app.Uint64,
+// endorsementTable is a table of the service itself, with one row under eight zero bytes.
+// Applications may read public tables.
+var endorsementTable = app.NewMap("public:ccf.internal.previous_service_identity_endorsement",
+	app.Uint64,
 	app.JSONOf[endorsement]())
 
 type endorsements struct {
 	Endorsements []string `json:"endorsements"`
 }
 
-// coseEndorsements lists the endorsements that lead from the identity that signed the transaction
-// to the current one. There are none unless the service was recovered after the transaction. Each
-// row names the transaction of the one before it.
-func coseEndorsements(c *app.Ctx, _ app.None) (*endorsements, error) {
+// getCOSEEndorsements lists the endorsements that lead from the identity that signed the
+// transaction to the current one. There are none unless the service was recovered after the
+// transaction. Each row names the transaction of the one before it.
+func getCOSEEndorsements(c *app.Ctx, _ app.None) (*endorsements, error) {
 	out := &endorsements{Endorsements: []string{}}
-	row, ok, err := endorsed.Get(c, 0)
+	row, ok, err := endorsementTable.Get(c, 0)
 	for err == nil && ok && row.End != "" { // a row without an end is about the service's own key
 		end, bad := ledger.ParseTxID(row.End)
 		if bad != nil {
@@ -286,7 +289,7 @@ func coseEndorsements(c *app.Ctx, _ app.None) (*endorsements, error) {
 			c.NotYet("Endorsements are not yet available, fetching now")
 			return nil, app.ErrAnswered
 		}
-		row, ok, err = endorsed.Get(txs[0], 0)
+		row, ok, err = endorsementTable.Get(txs[0], 0)
 	}
 	return out, err
 }

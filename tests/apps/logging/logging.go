@@ -20,15 +20,15 @@ import (
 )
 
 var (
-	private = table{app.NewMap("records", app.String, app.String), "private"}
-	public  = table{app.NewMap("public:records", app.String, app.String), "public"}
+	private = recordTable{app.NewMap("records", app.String, app.String), "private"}
+	public  = recordTable{app.NewMap("public:records", app.String, app.String), "public"}
 )
 
 // Build registers the application.
 func Build(a *app.App) error {
 	a.Info("Logging", "Messages by id, in a private and in a public table", "1.0.0")
-	for _, t := range []table{private, public} {
-		t.register(a)
+	for _, t := range []recordTable{private, public} {
+		t.registerEndpoints(a)
 		t.registerHistory(a)
 	}
 	registerPrivate(a)
@@ -42,24 +42,24 @@ func Build(a *app.App) error {
 }
 
 // The policies of most endpoints: a bearer token, or a user's certificate.
-var users = app.Auth(app.JWT, app.UserCert)
+var userAuth = app.Auth(app.JWT, app.UserCert)
 
-// table is one of the two tables, with its name in paths.
-type table struct {
+// recordTable is one of the two tables, with its name in paths.
+type recordTable struct {
 	app.Map[string, string]
 	path string
 }
 
-// in returns the table that a request means.
-func (t table) in(c *app.Ctx) app.Map[string, string] {
+// scopedMap returns the table that a request means.
+func (t recordTable) scopedMap(c *app.Ctx) app.Map[string, string] {
 	if scope, ok := c.Query("scope"); ok {
 		return t.In(t.Name() + "-" + scope)
 	}
 	return t.Map
 }
 
-// scope is a parameter of all endpoints. It is declared here for the document, and table.in reads
-// it.
+// scope is a parameter of all endpoints. It is declared here for the document, and table.scopedMap
+// reads it.
 type scope struct {
 	Scope *string `query:"scope"`
 }
@@ -84,29 +84,29 @@ type message struct {
 	Msg string `json:"msg"`
 }
 
-func (t table) register(a *app.App) {
+func (t recordTable) registerEndpoints(a *app.App) {
 	base := "/log/" + t.path
 	t.registerRecords(a, base)
 	app.JSON(a, "DELETE", base+"/all", func(c *app.Ctx, _ scope) (bool, error) {
-		return true, t.in(c).Clear(c)
-	}, users, app.Summary("Delete all records"))
+		return true, t.scopedMap(c).Clear(c)
+	}, userAuth, app.Summary("Delete all records"))
 	app.JSON(a, "GET", base+"/count", func(c *app.Ctx, _ scope) (int, error) {
-		return t.in(c).Size(c)
-	}, users, app.ReadOnly(), app.Summary("The number of records"))
-	app.JSON(a, "GET", base+"/backup", t.get, users, app.ReadOnly(),
+		return t.scopedMap(c).Size(c)
+	}, userAuth, app.ReadOnly(), app.Summary("The number of records"))
+	app.JSON(a, "GET", base+"/backup", t.getRecord, userAuth, app.ReadOnly(),
 		app.Redirect(app.RedirectToBackup), app.Summary("Read a record on a backup"))
 }
 
 // registerRecords adds the endpoints that both tables have. Those of the public one have
 // conditions.
-func (t table) registerRecords(a *app.App, base string) {
-	post, get, remove := t.post, t.get, t.remove
+func (t recordTable) registerRecords(a *app.App, base string) {
+	post, get, remove := t.postRecord, t.getRecord, t.removeRecord
 	if t.path == "public" {
 		post, get, remove = t.conditionalPost, t.conditionalGet, t.conditionalRemove
 	}
-	app.JSON(a, "POST", base, post, users, app.Summary("Write a record"))
-	reads := []app.Option{users, app.ReadOnly(), app.Summary("Read a record")}
-	removes := []app.Option{users, app.Summary("Delete a record")}
+	app.JSON(a, "POST", base, post, userAuth, app.Summary("Write a record"))
+	reads := []app.Option{userAuth, app.ReadOnly(), app.Summary("Read a record")}
+	removes := []app.Option{userAuth, app.Summary("Delete a record")}
 	if t.path == "public" {
 		notModified := app.Answer(http.StatusNotModified, "", "The client has it already", nil)
 		reads, removes = append(reads, notModified), append(removes, notModified)
@@ -115,12 +115,12 @@ func (t table) registerRecords(a *app.App, base string) {
 	app.JSON(a, "DELETE", base, remove, removes...)
 }
 
-func (t table) post(c *app.Ctx, r record) (bool, error) {
-	return true, t.in(c).Put(c, r.key(), r.Msg)
+func (t recordTable) postRecord(c *app.Ctx, r record) (bool, error) {
+	return true, t.scopedMap(c).Put(c, r.key(), r.Msg)
 }
 
-func (t table) get(c *app.Ctx, in byID) (*message, error) {
-	msg, ok, err := t.in(c).Get(c, in.ID)
+func (t recordTable) getRecord(c *app.Ctx, in byID) (*message, error) {
+	msg, ok, err := t.scopedMap(c).Get(c, in.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -130,19 +130,19 @@ func (t table) get(c *app.Ctx, in byID) (*message, error) {
 	return &message{msg}, nil
 }
 
-func (t table) remove(c *app.Ctx, in byID) (bool, error) {
-	there, err := t.in(c).Has(c, in.ID)
-	if err == nil && !there {
+func (t recordTable) removeRecord(c *app.Ctx, in byID) (bool, error) {
+	exists, err := t.scopedMap(c).Has(c, in.ID)
+	if err == nil && !exists {
 		err = notFound(c, in.ID)
 	}
 	if err != nil {
 		return false, err
 	}
-	return true, t.in(c).Delete(c, in.ID)
+	return true, t.scopedMap(c).Delete(c, in.ID)
 }
 
-// failure answers in the form of the JavaScript application, which has its own errors.
-func failure(c *app.Ctx, status int, e any) error {
+// respondError answers in the form of the JavaScript application, which has its own errors.
+func respondError(c *app.Ctx, status int, e any) error {
 	body, err := json.Marshal(map[string]any{"error": e})
 	if err == nil {
 		err = c.Respond(status, "application/json", body)
@@ -159,26 +159,26 @@ type code struct {
 	Message string `json:"message,omitempty"` // of the errors of the node
 }
 
-// refuses documents the application's own errors, in addition to those of the node.
-var refuses = app.Answer(http.StatusBadRequest,
+// badRequestDoc documents the application's own errors, in addition to those of the node.
+var badRequestDoc = app.Answer(http.StatusBadRequest,
 	"application/json", "What is wrong with the request", struct {
 		Error code `json:"error"`
 	}{})
 
-// text documents an answer of plain text.
-func text(status int, description string) app.Option {
+// textResponseDoc documents an answer of plain text.
+func textResponseDoc(status int, description string) app.Option {
 	return app.Answer(status, "text/plain", description, "")
 }
 
 func notFound(c *app.Ctx, id string) error {
-	return failure(c, http.StatusNotFound,
-		code{Code: app.CodeResourceNotFound, Message: noSuch(id)})
+	return respondError(c, http.StatusNotFound,
+		code{Code: app.CodeResourceNotFound, Message: noSuchRecordMessage(id)})
 }
 
-func noSuch(id string) string { return fmt.Sprintf("No such record: %s.", id) }
+func noSuchRecordMessage(id string) string { return fmt.Sprintf("No such record: %s.", id) }
 
-func invalid(c *app.Ctx, format string, args ...any) error {
-	return failure(c, http.StatusBadRequest,
+func invalidInput(c *app.Ctx, format string, args ...any) error {
+	return respondError(c, http.StatusBadRequest,
 		code{Code: app.CodeInvalidInput, Msg: fmt.Sprintf(format, args...)})
 }
 
@@ -187,21 +187,21 @@ func invalid(c *app.Ctx, format string, args ...any) error {
 func registerPrivate(a *app.App) {
 	app.JSON(a, "POST", "/log/private/admin_only", postAsAdmin, app.Auth(app.UserCert),
 		app.Summary("Write a record as a user whose data says isAdmin"))
-	app.JSON(a, "POST", "/log/private/prefix_cert", postPrefixed, users, refuses,
+	app.JSON(a, "POST", "/log/private/prefix_cert", postPrefixed, userAuth, badRequestDoc,
 		app.Summary("Write a record with its author's id"))
-	app.JSON(a, "POST", "/log/private/anonymous", private.post, app.Auth(app.NoAuth),
+	app.JSON(a, "POST", "/log/private/anonymous", private.postRecord, app.Auth(app.NoAuth),
 		app.Summary("Write a record without identity"))
 	app.JSON(a, "POST", "/log/private/anonymous/v2", postAnonymous, app.Auth(app.NoAuth),
 		app.Query("fail", false, true),
 		app.Summary("Write a record marked as anonymous, and learn its transaction"))
-	a.Handle("POST", "/log/private/raw_text/{id}", postText, users, app.MaxBody(64<<10),
+	a.Handle("POST", "/log/private/raw_text/{id}", postText, userAuth, app.MaxBody(64<<10),
 		app.Summary("Write a record, the body is the message"),
 		app.Answer(http.StatusOK, "application/json", "Written", true),
-		text(http.StatusUnsupportedMediaType, "The body is not text"))
+		textResponseDoc(http.StatusUnsupportedMediaType, "The body is not text"))
 	app.JSON(a, "POST", "/log/blocking/private", func(c *app.Ctx, r record) (*recorded, error) {
-		_, err := private.post(c, r)
+		_, err := private.postRecord(c, r)
 		return &recorded{r.ID}, err
-	}, users, app.AfterCommit(), app.Summary("Write a record, and answer when it is committed"))
+	}, userAuth, app.AfterCommit(), app.Summary("Write a record, and answer when it is committed"))
 }
 
 // recorded is the answer of endpoints that answer after commit.
@@ -224,7 +224,7 @@ func postAnonymous(c *app.Ctx, r record) (*written, error) {
 		}
 		return c.JSON(written{true, id.String()})
 	})
-	return &written{}, private.in(c).Put(c, r.key(), "Anonymous: "+r.Msg)
+	return &written{}, private.scopedMap(c).Put(c, r.key(), "Anonymous: "+r.Msg)
 }
 
 func postAsAdmin(c *app.Ctx, r record) (bool, error) {
@@ -235,15 +235,15 @@ func postAsAdmin(c *app.Ctx, r record) (bool, error) {
 		return false, app.Errorf(http.StatusForbidden, app.CodeAuthorizationFailed,
 			"Only admins may access this endpoint.")
 	}
-	return private.post(c, r)
+	return private.postRecord(c, r)
 }
 
 func postPrefixed(c *app.Ctx, r record) (bool, error) {
 	if c.Caller().ID == "" {
-		return false, invalid(c,
+		return false, invalidInput(c,
 			"The author is known by a certificate: call this endpoint as a user with one.")
 	}
-	return true, private.in(c).Put(c, r.key(), c.Caller().ID+": "+r.Msg)
+	return true, private.scopedMap(c).Put(c, r.key(), c.Caller().ID+": "+r.Msg)
 }
 
 func postText(c *app.Ctx) error {
@@ -251,7 +251,7 @@ func postText(c *app.Ctx) error {
 		return c.Text(http.StatusUnsupportedMediaType,
 			fmt.Sprintf("Expected content-type 'text/plain'. Got '%s'.", kind))
 	}
-	if err := private.in(c).Put(c, c.RawParam("id"), string(c.Body())); err != nil {
+	if err := private.scopedMap(c).Put(c, c.RawParam("id"), string(c.Body())); err != nil {
 		return err
 	}
 	return c.JSON(true)
@@ -267,15 +267,16 @@ func registerPublic(a *app.App) {
 			func(c *app.Ctx, r record) (*recorded, error) {
 				_, err := public.conditionalPost(c, r)
 				return &recorded{r.ID}, err
-			}, users, app.AfterCommitWithReceipt(format),
+			}, userAuth, app.AfterCommitWithReceipt(format),
 			app.Summary("Write a record, and answer when it is committed, with its receipt"))
 	}
 	a.Handle("POST", "/log/cose_signed_content", func(c *app.Ctx) error {
 		return c.Text(http.StatusOK, string(c.Caller().Content))
 	}, app.Auth(app.UserCOSESign1), app.Summary("The content of a signed request"),
-		text(http.StatusOK, "The content"))
+		textResponseDoc(http.StatusOK, "The content"))
 	a.Handle("GET", "/log/request_query", func(c *app.Ctx) error {
 		return c.Text(http.StatusOK, c.RawQuery())
 	}, app.Auth(app.NoAuth), app.ReadOnly(), app.Forward(app.ForwardNever),
-		app.Summary("The query as the application sees it"), text(http.StatusOK, "The query"))
+		app.Summary("The query as the application sees it"),
+		textResponseDoc(http.StatusOK, "The query"))
 }

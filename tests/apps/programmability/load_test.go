@@ -14,7 +14,7 @@ import (
 // Every answer comes from one complete bundle, whatever is installed meanwhile. If two
 // administrators install at the same time, both succeed.
 func TestInstallsUnderLoad(t *testing.T) {
-	s := start(t, 1)
+	s := startService(t, 1)
 	version := func(v string) string {
 		return fmt.Sprintf(`{"metadata":{"endpoints":{"/v":{"post":%s}}},"modules":[
 			{"name":"m.js","module":"import { v } from './v.js'; let n = 0; export function f() { n++; ccf.kv['public:n'].set(ccf.strToBuf('k'), ccf.strToBuf(v)); return { body: '%[2]s' + v + n } }"},
@@ -56,8 +56,8 @@ func TestInstallsUnderLoad(t *testing.T) {
 
 // An installed endpoint of mode historical sees the writes of a past transaction, under the same
 // restrictions.
-func TestPastStates(t *testing.T) {
-	s := start(t, 1)
+func TestHistoricalEndpoints(t *testing.T) {
+	s := startService(t, 1)
 	s.install(bundle(`export function past(request) {
   const read = (name) => { try { const v = ccf.historicalState.kv[name].get(ccf.strToBuf("a")); return v ? ccf.bufToStr(v) : "nothing" } catch (e) { return String(e) } };
   return { body: [read("programmability.records"), read("programmability.other"), read("public:custom_endpoints.modules"), ccf.historicalState.transactionId] };
@@ -65,7 +65,7 @@ func TestPastStates(t *testing.T) {
 	written := s.call(s.other, "PUT", "/records/a", "as it was").Must(204).Text("").TxID()
 	s.call(s.other, "PUT", "/records/a", "as it is").Must(204).Text("")
 	fixture.Check(t, s.nobody.WaitCommitted(t.Context(), written))
-	var a *answer
+	var a *reply
 	service.Wait(t, "the past state", func() bool {
 		a = s.call(s.nobody, "GET", "/past", "", "x-ms-ccf-transaction-id", written.String())
 		return a.Status != http.StatusAccepted

@@ -22,50 +22,51 @@ const Namespace = custom.DefaultNamespace
 // records are written by the endpoints in Go. Scripts may read them.
 var records = app.NewMap("programmability.records", app.String, app.Bytes)
 
-// reserved begins the names of tables that scripts cannot even read, except for records.
-const reserved = "programmability."
+// reservedPrefix begins the names of tables that scripts cannot even read, except for records.
+const reservedPrefix = "programmability."
 
 // Build registers the application.
 func Build(a *app.App) error {
 	a.Info("Programmability sample",
 		"Endpoints in Go, and endpoints in JavaScript that administrators install in the running application", "1.0.0")
 	registry, err := custom.New(a, custom.Options{
-		Namespace: Namespace, Restrict: restrict, Globals: globals,
+		Namespace: Namespace, Restrict: tableRestriction, Globals: globals,
 	})
 	if err != nil {
 		return err
 	}
 	own := app.Auth(app.UserCert)
-	a.Handle("PUT", "/records/{key}", put, own, app.Summary("Write one record"))
-	a.Handle("GET", "/records/{key}", get, own, app.ReadOnly(), app.Summary("Read one record"))
-	a.Handle("POST", "/records", post, own,
+	a.Handle("PUT", "/records/{key}", putRecord, own, app.Summary("Write one record"))
+	a.Handle("GET", "/records/{key}", getRecord, own, app.ReadOnly(),
+		app.Summary("Read one record"))
+	a.Handle("POST", "/records", postRecords, own,
 		app.Summary("Write several records, a JSON object of texts"))
-	handleRegistry(a, registry)
+	registerRegistryEndpoints(a, registry)
 	return nil
 }
 
-// restrict returns what scripts must not do with the tables of the endpoints in Go.
-func restrict(table string) custom.Restriction {
+// tableRestriction returns what scripts must not do with the tables of the endpoints in Go.
+func tableRestriction(table string) custom.Restriction {
 	switch {
 	case table == records.Name():
 		return custom.Restriction{
 			NoWrite: true, Explanation: "The table " + table +
 				" is managed by endpoints in Go, and read-only in JavaScript.",
 		}
-	case strings.HasPrefix(strings.TrimPrefix(table, "public:"), reserved):
+	case strings.HasPrefix(strings.TrimPrefix(table, "public:"), reservedPrefix):
 		return custom.Restriction{
-			NoRead: true, NoWrite: true, Explanation: "Names that begin with '" + reserved +
+			NoRead: true, NoWrite: true, Explanation: "Names that begin with '" + reservedPrefix +
 				"' are reserved for endpoints in Go.",
 		}
 	}
 	return custom.Restriction{}
 }
 
-func handleRegistry(a *app.App, r *custom.Registry) {
+func registerRegistryEndpoints(a *app.App, r *custom.Registry) {
 	const path, options = "/custom_endpoints", "/custom_endpoints/runtime_options"
 	everybody := app.Auth(app.NoAuth)
-	a.Handle("PUT", path, admin(r, func(c *app.Ctx) error {
-		if err := r.Install(c, content(c)); err != nil {
+	a.Handle("PUT", path, requireAdmin(r, func(c *app.Ctx) error {
+		if err := r.Install(c, requestPayload(c)); err != nil {
 			return err
 		}
 		return c.JSON(nil) // 204
@@ -78,10 +79,10 @@ func handleRegistry(a *app.App, r *custom.Registry) {
 		}
 		return c.JSON(b)
 	}, everybody, app.ReadOnly(), app.Summary("The bundle that is installed"))
-	a.Handle("GET", path+"/modules", module(r), everybody, app.ReadOnly(),
+	a.Handle("GET", path+"/modules", moduleSourceHandler(r), everybody, app.ReadOnly(),
 		app.Query("module_name", true, ""), app.Summary("The source of an installed module"))
-	a.Handle("PATCH", options, admin(r, func(c *app.Ctx) error {
-		o, err := r.PatchOptions(c, content(c))
+	a.Handle("PATCH", options, requireAdmin(r, func(c *app.Ctx) error {
+		o, err := r.PatchOptions(c, requestPayload(c))
 		if err != nil {
 			return err
 		}
@@ -97,8 +98,8 @@ func handleRegistry(a *app.App, r *custom.Registry) {
 	}, everybody, app.ReadOnly(), app.Summary("The limits of the installed endpoints"))
 }
 
-// admin lets only administrators through, and records what they do.
-func admin(r *custom.Registry, then app.Handler) app.Handler {
+// requireAdmin lets only administrators through, and records what they do.
+func requireAdmin(r *custom.Registry, then app.Handler) app.Handler {
 	return func(c *app.Ctx) error {
 		var data struct {
 			IsAdmin bool `json:"isAdmin"`
@@ -115,15 +116,15 @@ func admin(r *custom.Registry, then app.Handler) app.Handler {
 	}
 }
 
-// content returns the caller's content: the payload of a signed body, or the body.
-func content(c *app.Ctx) []byte {
+// requestPayload returns the caller's content: the payload of a signed body, or the body.
+func requestPayload(c *app.Ctx) []byte {
 	if c.Caller().Content != nil {
 		return c.Caller().Content
 	}
 	return c.Body()
 }
 
-func module(r *custom.Registry) app.Handler {
+func moduleSourceHandler(r *custom.Registry) app.Handler {
 	return func(c *app.Ctx) error {
 		name, ok := c.Query("module_name")
 		if !ok {
@@ -139,14 +140,14 @@ func module(r *custom.Registry) app.Handler {
 	}
 }
 
-func put(c *app.Ctx) error {
+func putRecord(c *app.Ctx) error {
 	if err := records.Put(c, c.Param("key"), c.Body()); err != nil {
 		return err
 	}
 	return c.JSON(nil)
 }
 
-func get(c *app.Ctx) error {
+func getRecord(c *app.Ctx) error {
 	value, ok, err := records.Get(c, c.Param("key"))
 	switch {
 	case err != nil:
@@ -157,7 +158,7 @@ func get(c *app.Ctx) error {
 	return c.Respond(http.StatusOK, "text/plain", value)
 }
 
-func post(c *app.Ctx) error {
+func postRecords(c *app.Ctx) error {
 	var in map[string]string
 	if err := c.Decode(&in); err != nil {
 		return err

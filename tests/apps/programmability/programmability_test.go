@@ -7,12 +7,12 @@ import (
 	"testing"
 )
 
-const hello = `export function hello(request) { return { body: "hello " + (request.caller ? request.caller.policy : "") } }
+const helloModule = `export function hello(request) { return { body: "hello " + (request.caller ? request.caller.policy : "") } }
 export function sum(request) { const { a, b } = request.body.json(); return { body: { sum: a + b } } }
 export function greet(request) { return { body: request.params } }`
 
 func helloBundle() string {
-	return bundle(hello, map[string]string{
+	return bundle(helloModule, map[string]string{
 		"get /hello":        endpoint("hello", "readonly", ""),
 		"POST /sum":         endpoint("sum", "readwrite", ""),
 		"get /greet/{name}": endpoint("greet", "readonly", `"openapi":{"summary":"Greets"}`),
@@ -20,7 +20,7 @@ func helloBundle() string {
 }
 
 func TestInstalledEndpointsAnswer(t *testing.T) {
-	s := start(t, 1)
+	s := startService(t, 1)
 	s.get(
 		"/custom_endpoints").Must(200).Text(`{"metadata":{"endpoints":{}},"modules":[]}`)
 	s.get("/hello").Refused(404, "ResourceNotFound")
@@ -42,13 +42,14 @@ func TestInstalledEndpointsAnswer(t *testing.T) {
 		e["mode"] != "readonly" || len(b.Metadata.Endpoints) != 3 {
 		t.Errorf("%s", shown.Body)
 	}
-	if len(b.Modules) != 1 || b.Modules[0].Name != "/m.js" || b.Modules[0].Module != hello {
+	if len(b.Modules) != 1 || b.Modules[0].Name != "/m.js" || b.Modules[0].Module != helloModule {
 		t.Errorf("%s", shown.Body)
 	}
 	for _, name := range []string{"m.js", "/m.js", "%2Fm.js"} {
 		s.get(
-			"/custom_endpoints/modules?module_name="+name).Must(200).Text(hello).Has("content-type",
-			"text/javascript")
+			"/custom_endpoints/modules?module_name="+name).Must(200).Text(helloModule).
+			Has("content-type",
+				"text/javascript")
 	}
 	s.get("/custom_endpoints/modules?module_name=other.js").Refused(404,
 		"ResourceNotFound", "other.js")
@@ -76,17 +77,17 @@ func TestInstalledEndpointsAnswer(t *testing.T) {
 }
 
 func TestOnlyAdministratorsInstall(t *testing.T) {
-	s := start(t, 1)
+	s := startService(t, 1)
 	const path = "/custom_endpoints"
 	u := s.other
 	s.call(u, "PUT", path, helloBundle()).Refused(403, "AuthorizationFailed", "Only admins")
-	s.signed(u, "PUT", path, "custom_endpoints", s.now(), helloBundle()).Refused(403,
+	s.sendSigned(u, "PUT", path, "custom_endpoints", s.nextCreatedAt(), helloBundle()).Refused(403,
 		"AuthorizationFailed", "Only admins")
 	s.call(u, "PATCH", path+"/runtime_options", `{}`).Refused(403,
 		"AuthorizationFailed", "Only admins")
 	s.call(s.nobody, "PUT", path, helloBundle()).Refused(401,
 		"InvalidAuthenticationInfo", "user_cose_sign1", "user_cert")
-	s.pass("set_user_data", map[string]any{
+	s.passAction("set_user_data", map[string]any{
 		"user_id": s.other.id, "user_data": map[string]any{"isAdmin": "yes"},
 	})
 	s.call(s.other, "PUT", path, helloBundle()).Refused(403, "AuthorizationFailed", "Only admins")
@@ -94,19 +95,19 @@ func TestOnlyAdministratorsInstall(t *testing.T) {
 	s.get(path).Must(200).Text(`{"metadata":{"endpoints":{}},"modules":[]}`)
 }
 
-// auditor is an endpoint that shows the audit rows.
-const auditor = `const row = (name) => ccf.bufToJsonCompatible(ccf.kv["public:custom_endpoints." + name].get(new ArrayBuffer(8)));
+// auditModule is an endpoint that shows the audit rows.
+const auditModule = `const row = (name) => ccf.bufToJsonCompatible(ccf.kv["public:custom_endpoints." + name].get(new ArrayBuffer(8)));
 export function audit() { return { body: { info: row("audit.info"), input: row("audit.input") } } }
 export function recent() { const keys = []; ccf.kv["public:custom_endpoints.recent_actions"].forEach((v, k) => keys.push(ccf.bufToStr(k))); return { body: keys.sort() } }`
 
 func auditBundle(comment string) string {
-	return bundle(auditor+"\n// "+comment, map[string]string{
+	return bundle(auditModule+"\n// "+comment, map[string]string{
 		"get /audit":  endpoint("audit", "readonly", ""),
 		"get /recent": endpoint("recent", "readonly", ""),
 	})
 }
 
-type audit struct {
+type auditRows struct {
 	Info struct {
 		Action string `json:"action_name"`
 		Format string
@@ -115,9 +116,9 @@ type audit struct {
 	Input string
 }
 
-func (s *running) wantAudit(action, format string, body string) {
+func (s *testService) wantAudit(action, format string, body string) {
 	s.Helper()
-	var a audit
+	var a auditRows
 	s.get("/audit").Must(200).Into(&a)
 	if a.Info.Action != action || a.Info.Format != format || a.Info.User != s.admin.id ||
 		a.Input != base64.StdEncoding.EncodeToString([]byte(body)) {
@@ -126,46 +127,48 @@ func (s *running) wantAudit(action, format string, body string) {
 }
 
 func TestActionsAreAuditedAndHappenOnce(t *testing.T) {
-	s := start(t, 1)
+	s := startService(t, 1)
 	const path, options = "/custom_endpoints", "/custom_endpoints/runtime_options"
 	s.install(auditBundle("by certificate"))
 	s.wantAudit("PUT /app/custom_endpoints", "JSON", auditBundle("by certificate"))
 
-	first := s.sign(s.admin, "custom_endpoints", s.now(), auditBundle("first"))
-	s.send("PUT", path, first).Must(204).Text("")
+	first := s.sign(s.admin, "custom_endpoints", s.nextCreatedAt(), auditBundle("first"))
+	s.sendCOSE("PUT", path, first).Must(204).Text("")
 	s.wantAudit("PUT /app/custom_endpoints", "COSE", first)
-	second := s.sign(s.admin, "custom_endpoints", s.now(), auditBundle("second"))
-	s.send("PUT", path, second).Must(204).Text("")
+	second := s.sign(s.admin, "custom_endpoints", s.nextCreatedAt(), auditBundle("second"))
+	s.sendCOSE("PUT", path, second).Must(204).Text("")
 
 	// The same request again, and the same with a changed unsigned part.
-	s.send("PUT", path, first).Refused(400, "InvalidInput", "Action was already applied")
-	s.send("PUT", path, otherUnprotected(t, first)).Refused(400,
+	s.sendCOSE("PUT", path, first).Refused(400, "InvalidInput", "Action was already applied")
+	s.sendCOSE("PUT", path, withExtraUnprotectedHeader(t, first)).Refused(400,
 		"InvalidInput", "Action was already applied")
 	s.wantAudit("PUT /app/custom_endpoints", "COSE", second) // the refused one left nothing
 
 	// For another purpose, with another name for the purpose, without a time.
-	s.signed(s.admin, "PUT", path, "runtime_options", s.now(), auditBundle("x")).Refused(401,
-		"InvalidAuthenticationInfo",
-		"Unexpected message type: runtime_options, expected: custom_endpoints")
-	s.signed(s.admin, "PUT", path, "", s.now(), auditBundle("x")).Refused(401,
+	s.sendSigned(s.admin, "PUT", path, "runtime_options", s.nextCreatedAt(), auditBundle("x")).
+		Refused(401,
+			"InvalidAuthenticationInfo",
+			"Unexpected message type: runtime_options, expected: custom_endpoints")
+	s.sendSigned(s.admin, "PUT", path, "", s.nextCreatedAt(), auditBundle("x")).Refused(401,
 		"InvalidAuthenticationInfo", "Unexpected message type")
-	s.signed(s.admin, "PUT", path, "custom_endpoints", 0, auditBundle("x")).Refused(400,
+	s.sendSigned(s.admin, "PUT", path, "custom_endpoints", 0, auditBundle("x")).Refused(400,
 		"MissingRequiredHeader", "Missing app.msg.created_at protected header")
-	s.signed(s.admin, "PUT", path, "custom_endpoints", 10_000_000_000,
+	s.sendSigned(s.admin, "PUT", path, "custom_endpoints", 10_000_000_000,
 		auditBundle("x")).Refused(400, "InvalidInput", "created_at is too large")
 	broken := []byte(second)
 	broken[len(broken)-1] ^= 1
-	s.send("PUT", path, string(broken)).Refused(401,
+	s.sendCOSE("PUT", path, string(broken)).Refused(401,
 		"InvalidAuthenticationInfo", "Failed to validate COSE Sign1")
 
-	patch := s.sign(s.admin, "runtime_options", s.now(), `{"max_execution_time_ms":4000}`)
-	s.send("PATCH", options, patch).Must(200)
+	patch := s.sign(s.admin, "runtime_options", s.nextCreatedAt(), `{"max_execution_time_ms":4000}`)
+	s.sendCOSE("PATCH", options, patch).Must(200)
 	s.wantAudit("PATCH /app/custom_endpoints/runtime_options", "COSE", patch)
-	s.send("PATCH", options, patch).Refused(400, "InvalidInput", "Action was already applied")
+	s.sendCOSE("PATCH", options, patch).Refused(400, "InvalidInput", "Action was already applied")
 
 	begin := s.clock
 	for range 120 {
-		s.signed(s.admin, "PATCH", options, "runtime_options", s.now(), `{}`).Must(200)
+		s.sendSigned(s.admin, "PATCH", options, "runtime_options", s.nextCreatedAt(), `{}`).
+			Must(200)
 	}
 	var recent []string
 	s.get("/recent").Must(200).Into(&recent)
@@ -174,16 +177,16 @@ func TestActionsAreAuditedAndHappenOnce(t *testing.T) {
 		t.Errorf("%d are remembered, the first is %s; want 100 from %s",
 			len(recent), recent[0], want)
 	}
-	s.signed(s.admin, "PATCH", options, "runtime_options", begin+30,
+	s.sendSigned(s.admin, "PATCH", options, "runtime_options", begin+30,
 		`{"max_heap_bytes":1000000}`).Refused(400,
 		"InvalidInput", "Action created_at timestamp is too old")
 	// in the newer half
-	s.signed(s.admin, "PATCH", options, "runtime_options", s.clock-40,
+	s.sendSigned(s.admin, "PATCH", options, "runtime_options", s.clock-40,
 		`{"max_heap_bytes":100000000}`).Must(200)
 }
 
-// otherUnprotected adds something to the unprotected header of a signed body.
-func otherUnprotected(t *testing.T, body string) string {
+// withExtraUnprotectedHeader adds something to the unprotected header of a signed body.
+func withExtraUnprotectedHeader(t *testing.T, body string) string {
 	t.Helper()
 	// d2 84, the protected header as a byte string of one or two length bytes, then the empty map
 	// a0.

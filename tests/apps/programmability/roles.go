@@ -39,7 +39,7 @@ func hasRole(tx *kv.Tx, args []string) (any, error) {
 		return nil, err
 	}
 	for _, role := range user.Data.Roles {
-		if tx.Map("public:" + reserved + "roles." + role).Has(action) {
+		if tx.Map("public:" + reservedPrefix + "roles." + role).Has(action) {
 			return true, nil
 		}
 	}

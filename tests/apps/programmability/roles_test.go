@@ -14,23 +14,23 @@ const setRole = `actions.set("set_role_definition", new Action(
     for (const action of args.actions) { role.set(ccf.jsonCompatibleToBuf(action), new ArrayBuffer(8)); }
   }));`
 
-const asker = `const said = my_object.my_constant;
+const roleCheckModule = `const said = my_object.my_constant;
 export function may(request) {
   try { return { body: [said, my_object.hasRole(request.caller.id, request.query)] } } catch (e) { return { body: String(e) } }
 }
 export function wrong() { try { my_object.hasRole("a") } catch (e) { return { body: String(e) } } }`
 
 // Every script has the application's object, also while it loads.
-func TestScriptsAskForRoles(t *testing.T) {
-	s := start(t, 1)
-	s.pass("set_role_definition", map[string]any{
+func TestScriptsCheckRoles(t *testing.T) {
+	s := startService(t, 1)
+	s.passAction("set_role_definition", map[string]any{
 		"role": "reader", "actions": []string{"/content/read"},
 	})
-	s.pass("set_user_data", map[string]any{
+	s.passAction("set_user_data", map[string]any{
 		"user_id": s.other.id, "user_data": map[string]any{"roles": []string{"writer", "reader"}},
 	})
 	users := `"interpreter_reuse":{"key":"x"}`
-	s.install(bundle(asker, map[string]string{
+	s.install(bundle(roleCheckModule, map[string]string{
 		"get /may":    withUsers(endpoint("may", "readonly", "")),
 		"get /reused": withUsers(endpoint("may", "readonly", users)),
 		"get /wrong":  endpoint("wrong", "readonly", ""),
@@ -44,7 +44,7 @@ func TestScriptsAskForRoles(t *testing.T) {
 	}
 	s.get(
 		"/wrong").Must(200).Text("InternalError: hasRole wants a user's id and an action")
-	s.pass("set_user_data", map[string]any{
+	s.passAction("set_user_data", map[string]any{
 		"user_id": s.other.id, "user_data": map[string]any{"roles": 5},
 	})
 	s.call(s.other, "GET", "/may?x",

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// toucher tries one method of one table.
-const toucher = `export function touch(request) {
+// tableAccessModule tries one method of one table.
+const tableAccessModule = `export function touch(request) {
   const q = Object.fromEntries(request.query.split("&").map((p) => p.split("=")));
   const k = new ArrayBuffer(8), args = { get: [k], has: [k], set: [k, k], delete: [k], clear: [], forEach: [() => {}] };
   try { const h = ccf.kv[q.table]; h[q.method](...args[q.method]); return { body: "done" } } catch (e) { return { body: String(e) } }
@@ -23,18 +23,18 @@ export function borrow(request) {
   return { body: tried };
 }`
 
-func toucherBundle() string {
-	return bundle(toucher, map[string]string{
+func tableAccessBundle() string {
+	return bundle(tableAccessModule, map[string]string{
 		"post /touch":  endpoint("touch", "readwrite", ""),
 		"get /touch":   endpoint("touch", "readonly", ""),
 		"post /borrow": endpoint("borrow", "readwrite", ""),
 	})
 }
 
-func TestScriptsTouchOnlyWhatTheyMay(t *testing.T) {
-	s := start(t, 1)
+func TestScriptTableRestrictions(t *testing.T) {
+	s := startService(t, 1)
 	s.call(s.other, "PUT", "/records/a", "written in Go").Must(204).Text("")
-	s.install(toucherBundle())
+	s.install(tableAccessBundle())
 	const (
 		managed  = "The table programmability.records is managed by endpoints in Go, and read-only in JavaScript."
 		reserved = "Names that begin with 'programmability.' are reserved for endpoints in Go."
@@ -80,13 +80,13 @@ func TestScriptsTouchOnlyWhatTheyMay(t *testing.T) {
 	}
 	// The tables are unchanged.
 	s.call(s.other, "GET", "/records/a", "").Must(200).Text("written in Go")
-	s.get("/custom_endpoints/modules?module_name=m.js").Must(200).Text(toucher)
+	s.get("/custom_endpoints/modules?module_name=m.js").Must(200).Text(tableAccessModule)
 	// still an administrator
 	s.call(s.admin, "PATCH", "/custom_endpoints/runtime_options", `{}`).Must(200)
 }
 
 func TestRuntimeOptionsAreMerged(t *testing.T) {
-	s := start(t, 1)
+	s := startService(t, 1)
 	const path = "/custom_endpoints/runtime_options"
 	options := func(cached, time, heap, stack int, log, show bool) string {
 		return fmt.Sprintf(`{"log_exception_details":%v,"max_cached_interpreters":%d,"max_execution_time_ms":%d,"max_heap_bytes":%d,"max_stack_bytes":%d,"return_exception_details":%v}`,
@@ -104,7 +104,7 @@ export function fine() { return { body: "fine" } }`, map[string]string{
 		"get /fail": endpoint("fail", "readonly", ""),
 		"get /fine": endpoint("fine", "readonly", ""),
 	}))
-	patch := func(body string) *answer { return s.call(s.admin, "PATCH", path, body) }
+	patch := func(body string) *reply { return s.call(s.admin, "PATCH", path, body) }
 	s.get("/fail").Refused(500, "InternalError", "Exception thrown while executing.")
 	patch(`{"return_exception_details":true,"max_execution_time_ms":100,"max_heap_bytes":10000000}`).Must(200).Text(options(10, 100, 10000000, 1<<20, false, true))
 	s.get("/fail").Refused(500, "InternalError", "on purpose")
@@ -136,8 +136,8 @@ export function fine() { return { body: "fine" } }`, map[string]string{
 	}
 }
 
-func TestAReusedInterpreterIsForgottenWithTheBundle(t *testing.T) {
-	s := start(t, 1)
+func TestNewBundleEvictsReusedInterpreter(t *testing.T) {
+	s := startService(t, 1)
 	counter := func(version string) string {
 		return bundle("let n = 0;\nexport function count() { return { body: '"+version+"' + ++n } }", map[string]string{
 			"get /count": endpoint("count", "readonly", `"interpreter_reuse":{"key":"k"}`),

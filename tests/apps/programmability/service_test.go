@@ -30,37 +30,37 @@ type user struct {
 	id  string
 }
 
-// running is a running node with two users. The first is an administrator.
-type running struct {
+// testService is a running node with two users. The first is an administrator.
+type testService struct {
 	*service.Service
 	admin, other, nobody *user
 	clock                uint64
 }
 
-func start(t *testing.T, nodes int) *running {
+func startService(t *testing.T, nodes int) *testService {
 	t.Helper()
 	var texts []string
 	for _, file := range append(constitution.Files(), constitution.Virtual()) {
 		texts = append(texts, file.Text)
 	}
-	s := &running{clock: uint64(time.Now().Unix()), Service: service.Start(t, service.Options{
+	s := &testService{clock: uint64(time.Now().Unix()), Service: service.Start(t, service.Options{
 		Users: 2, Nodes: nodes, Constitution: append(texts, setRole), ChunkSize: "5MB",
 	})}
 	first := s.Nodes()[0]
-	s.admin, s.other = s.user("user0", first), s.user("user1", first)
+	s.admin, s.other = s.newUser("user0", first), s.newUser("user1", first)
 	s.nobody = &user{Client: s.As("", first)}
-	s.pass("set_user_data", service.Args{
+	s.passAction("set_user_data", service.Args{
 		"user_id": s.admin.id, "user_data": service.Args{"isAdmin": true},
 	})
 	return s
 }
 
-func (s *running) pass(action string, args any) {
+func (s *testService) passAction(action string, args any) {
 	s.Helper()
 	s.Pass(service.Action{Name: action, Args: args})
 }
 
-func (s *running) user(name string, n *sandbox.Node) *user {
+func (s *testService) newUser(name string, n *sandbox.Node) *user {
 	s.Helper()
 	return &user{
 		s.As(name, n), fixture.Must(keys.ParsePrivateKeyPEM(s.Read(name + "_privk.pem")))(s),
@@ -68,9 +68,9 @@ func (s *running) user(name string, n *sandbox.Node) *user {
 	}
 }
 
-type answer = service.Reply
+type reply = service.Reply
 
-func (s *running) call(u *user, method, path, body string, header ...string) *answer {
+func (s *testService) call(u *user, method, path, body string, header ...string) *reply {
 	s.Helper()
 	h := http.Header{}
 	for i := 0; i+1 < len(header); i += 2 {
@@ -81,31 +81,32 @@ func (s *running) call(u *user, method, path, body string, header ...string) *an
 }
 
 // get reads without a certificate.
-func (s *running) get(path string) *answer {
+func (s *testService) get(path string) *reply {
 	s.Helper()
 	return s.call(s.nobody, "GET", path, "")
 }
 
-// signed sends a body that the user signed for a purpose, on a connection without a certificate.
-func (s *running) signed(u *user, method, path, purpose string, createdAt uint64,
-	payload string) *answer {
+// sendSigned sends a body that the user signed for a purpose, on a connection without a
+// certificate.
+func (s *testService) sendSigned(u *user, method, path, purpose string, createdAt uint64,
+	payload string) *reply {
 	s.Helper()
-	return s.send(method, path, s.sign(u, purpose, createdAt, payload))
+	return s.sendCOSE(method, path, s.sign(u, purpose, createdAt, payload))
 }
 
-func (s *running) sign(u *user, purpose string, createdAt uint64, payload string) string {
+func (s *testService) sign(u *user, purpose string, createdAt uint64, payload string) string {
 	s.Helper()
 	h := cose.RequestHeader{Kid: u.id, Type: purpose, CreatedAt: createdAt, Prefix: "app."}
 	return string(fixture.Must(cose.SignUser(rand.Reader, u.key, h, []byte(payload)))(s))
 }
 
-func (s *running) send(method, path, body string) *answer {
+func (s *testService) sendCOSE(method, path, body string) *reply {
 	s.Helper()
 	return s.call(s.nobody, method, path, body, "content-type", "application/cose")
 }
 
-// now returns a time with which nothing was signed yet.
-func (s *running) now() uint64 {
+// nextCreatedAt returns a time with which nothing was signed yet.
+func (s *testService) nextCreatedAt() uint64 {
 	s.clock++
 	return s.clock
 }
@@ -137,7 +138,7 @@ func bundle(source string, endpoints map[string]string) string {
 	return string(b)
 }
 
-func (s *running) install(b string) {
+func (s *testService) install(b string) {
 	s.Helper()
 	s.call(s.admin, "PUT", "/custom_endpoints", b).Must(204).Text("")
 }

@@ -14,19 +14,19 @@ const (
 	checking = "bank.checking"
 )
 
-// opening is the balance of an unused account, so that accounts need not be created first.
-const opening = 1_000_000
+// openingBalance is the balance of an unused account, so that accounts need not be created first.
+const openingBalance = 1_000_000
 
-// bank runs the benchmark's transaction that the body names, between two customers. Every
+// runSmallBank runs the benchmark's transaction that the body names, between two customers. Every
 // transaction reads the rows that it changes.
-func bank(c *frontend.Context) error {
+func runSmallBank(c *frontend.Context) error {
 	from, to := []byte(c.Param("from")), []byte(c.Param("to"))
 	save, check := c.Tx().Map(savings), c.Tx().Map(checking)
 	balance := func(t *kv.Map, of []byte) int64 {
 		if v, ok := t.Get(of); ok {
 			return int64(binary.BigEndian.Uint64(v))
 		}
-		return opening
+		return openingBalance
 	}
 	set := func(t *kv.Map, of []byte, to int64) {
 		t.Put(of, binary.BigEndian.AppendUint64(nil, uint64(to)))

@@ -18,31 +18,31 @@ const (
 	publicMap = "public:bench.records"
 )
 
-// endpoints returns those for users with a certificate, and the write once more for callers with a
-// token.
-func endpoints() []frontend.Endpoint {
-	known := policy.Set{Now: time.Now}
-	users, tokens := []frontend.Policy{known.UserCert()}, []frontend.Policy{known.JWT()}
+// benchEndpoints returns those for users with a certificate, and the write once more for callers
+// with a token.
+func benchEndpoints() []frontend.Endpoint {
+	policies := policy.Set{Now: time.Now}
+	users, tokens := []frontend.Policy{policies.UserCert()}, []frontend.Policy{policies.JWT()}
 	return []frontend.Endpoint{
-		{Verb: "POST", Path: "/bench/{id}", Auth: users, Handler: write(Map)},
-		{Verb: "POST", Path: "/bench-public/{id}", Auth: users, Handler: write(publicMap)},
-		{Verb: "POST", Path: "/bench-token/{id}", Auth: tokens, Handler: write(Map)},
-		{Verb: "GET", Path: "/bench/{id}", Auth: users, Mode: frontend.ReadOnly, Handler: read},
-		{Verb: "POST", Path: "/bank/{from}/{to}", Auth: users, Handler: bank},
-		{Verb: "POST", Path: "/bench-snapshot", Auth: users, Handler: snapshot},
-		{Verb: "GET", Path: "/bench-memory", Auth: users, Mode: frontend.ReadOnly, Handler: memory},
-		{Verb: "GET", Path: "/bench-label/{name}", Auth: users, Mode: frontend.NoTx, Handler: label},
+		{Verb: "POST", Path: "/bench/{id}", Auth: users, Handler: writeHandler(Map)},
+		{Verb: "POST", Path: "/bench-public/{id}", Auth: users, Handler: writeHandler(publicMap)},
+		{Verb: "POST", Path: "/bench-token/{id}", Auth: tokens, Handler: writeHandler(Map)},
+		{Verb: "GET", Path: "/bench/{id}", Auth: users, Mode: frontend.ReadOnly, Handler: readValue},
+		{Verb: "POST", Path: "/bank/{from}/{to}", Auth: users, Handler: runSmallBank},
+		{Verb: "POST", Path: "/bench-snapshot", Auth: users, Handler: forceSnapshot},
+		{Verb: "GET", Path: "/bench-memory", Auth: users, Mode: frontend.ReadOnly, Handler: reportMemory},
+		{Verb: "GET", Path: "/bench-label/{name}", Auth: users, Mode: frontend.NoTx, Handler: labelGoroutine},
 	}
 }
 
-func write(to string) func(*frontend.Context) error {
+func writeHandler(to string) func(*frontend.Context) error {
 	return func(c *frontend.Context) error {
 		c.Tx().Map(to).Put([]byte(c.Param("id")), c.Req.Body)
 		return c.Raw(200, "application/json", []byte("true"))
 	}
 }
 
-func read(c *frontend.Context) error {
+func readValue(c *frontend.Context) error {
 	v, ok := c.Tx().Map(Map).Get([]byte(c.Param("id")))
 	if !ok {
 		return frontend.Errorf(404, frontend.CodeResourceNotFound, "no such record")
@@ -50,15 +50,16 @@ func read(c *frontend.Context) error {
 	return c.Raw(200, "application/octet-stream", v)
 }
 
-// snapshot asks for a snapshot at the next signature transaction.
-func snapshot(c *frontend.Context) error {
+// forceSnapshot asks for a snapshot at the next signature transaction.
+func forceSnapshot(c *frontend.Context) error {
 	c.Tx().Map("bench.snapshots").Put([]byte("asked"), []byte("true"))
 	c.ForceSnapshot()
 	return c.Raw(200, "application/json", []byte("true"))
 }
 
-// label names the goroutine of the caller's connection in CPU profiles, for as long as it lasts.
-func label(c *frontend.Context) error {
+// labelGoroutine names the goroutine of the caller's connection in CPU profiles, for as long as it
+// lasts.
+func labelGoroutine(c *frontend.Context) error {
 	pprof.SetGoroutineLabels(pprof.WithLabels(c.Ctx, pprof.Labels("goroutine", c.Param("name"))))
 	return c.Raw(200, "application/json", []byte("true"))
 }
@@ -70,7 +71,7 @@ type Memory struct {
 	Worked float64 `json:"working_cpu_seconds"` // of all work, GC included
 }
 
-func memory(c *frontend.Context) error {
+func reportMemory(c *frontend.Context) error {
 	if _, ok := c.Query.Lookup("collect"); ok {
 		runtime.GC()
 	}

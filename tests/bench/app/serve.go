@@ -29,8 +29,8 @@ const (
 	IndexVariable   = "BENCH_INDEX"       // not empty: the node indexes Map
 )
 
-// orphaned returns a channel that is closed when the measuring process has ended in any way.
-func orphaned() <-chan struct{} {
+// watchParentExit returns a channel that is closed when the measuring process has ended in any way.
+func watchParentExit() <-chan struct{} {
 	parent, gone := os.Getppid(), make(chan struct{})
 	go func() {
 		for os.Getppid() == parent {
@@ -41,9 +41,9 @@ func orphaned() <-chan struct{} {
 	return gone
 }
 
-// profile writes a CPU profile and, at the end, a heap profile, with the process's number in the
-// name.
-func profile(file string) (done func(), err error) {
+// startProfile writes a CPU profile and, at the end, a heap profile, with the process's number in
+// the name.
+func startProfile(file string) (done func(), err error) {
 	f, err := os.Create(file)
 	if err != nil {
 		return nil, err
@@ -62,9 +62,9 @@ func profile(file string) (done func(), err error) {
 	}, nil
 }
 
-// further returns the end of a profile's name: nothing for the first node, and a number for others,
-// as in the name of the node's folder.
-func further() string {
+// profileSuffix returns the end of a profile's name: nothing for the first node, and a number for
+// others, as in the name of the node's folder.
+func profileSuffix() string {
 	dir, err := os.Getwd()
 	if err != nil {
 		return ""
@@ -105,25 +105,26 @@ func Serve(file string) error {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	if file := os.Getenv(ProfileVariable); file != "" {
-		done, err := profile(file + further())
+		done, err := startProfile(file + profileSuffix())
 		if err != nil {
 			return err
 		}
 		defer done()
 	}
-	book := outputs.NewLog(os.Stderr) // to a file, with the same lines as a user's node
-	defer func() { _ = book.Flush() }()
+	nodeLog := outputs.NewLog(os.Stderr) // to a file, with the same lines as a user's node
+	defer func() { _ = nodeLog.Flush() }()
 	n, err := node.Start(node.Options{
 		Config: c, Dir: ".", Platform: platform, Now: time.Now,
 		Random: rand.Reader, Version: "bench",
-		Log: slog.New(book.Text(slog.LevelInfo)), AppEndpoints: endpoints(), App: past,
+		Log: slog.New(nodeLog.Text(slog.LevelInfo)), AppEndpoints: benchEndpoints(),
+		App: newHistoricalApp,
 	})
 	if err != nil {
 		return err
 	}
 	select {
 	case <-ctx.Done():
-	case <-orphaned():
+	case <-watchParentExit():
 	case err = <-n.Failed():
 	}
 	if stopped := n.Stop(); err == nil {

@@ -33,7 +33,7 @@ func Calibrate() (Calibration, error) {
 		return c, err
 	}
 	digest := make([]byte, 32)
-	if c.Sign, err = median(func() error {
+	if c.Sign, err = medianMicros(func() error {
 		_, err := ecdsa.SignASN1(rand.Reader, key, digest)
 		return err
 	}); err != nil {
@@ -45,7 +45,7 @@ func Calibrate() (Calibration, error) {
 	}
 	defer os.Remove(f.Name())
 	defer f.Close()
-	c.Fsync, err = median(func() error {
+	c.Fsync, err = medianMicros(func() error {
 		if _, err := f.Write(make([]byte, 4096)); err != nil {
 			return err
 		}
@@ -54,25 +54,25 @@ func Calibrate() (Calibration, error) {
 	if err != nil {
 		return c, err
 	}
-	c.Count, err = median(count)
-	c.Count /= counts
+	c.Count, err = medianMicros(countResponses)
+	c.Count /= countBatch
 	return c, err
 }
 
-// counts is the number of answers that are counted at once, because one takes too little time.
-const counts = 1000
+// countBatch is the number of answers that are counted at once, because one takes too little time.
+const countBatch = 1000
 
-// count does what a node does for each request that is not pipelined, again and again.
-func count() error {
+// countResponses does what a node does for each request that is not pipelined, again and again.
+func countResponses() error {
 	var answers metrics.Answers
-	for range counts {
+	for range countBatch {
 		began := metrics.Now()
 		answers.Add(200, metrics.Now()-began)
 	}
 	return nil
 }
 
-func median(f func() error) (float64, error) {
+func medianMicros(f func() error) (float64, error) {
 	var times []time.Duration
 	for range calibrationRounds {
 		started := time.Now()

@@ -25,12 +25,12 @@ func CPU(pids ...int) time.Duration {
 			continue
 		}
 		fields := strings.Fields(string(b[strings.LastIndexByte(string(b), ')')+1:]))
-		sum += ticks(fields[11]) + ticks(fields[12])
+		sum += parseTicks(fields[11]) + parseTicks(fields[12])
 	}
 	return sum
 }
 
-func ticks(text string) time.Duration {
+func parseTicks(text string) time.Duration {
 	n, _ := strconv.Atoi(text)
 	return time.Duration(n) * tick
 }
@@ -45,9 +45,9 @@ func Busy() (busy, stolen time.Duration) {
 		return 0, 0
 	}
 	for _, i := range []int{1, 2, 3, 6, 7} {
-		busy += ticks(fields[i])
+		busy += parseTicks(fields[i])
 	}
-	return busy, ticks(fields[8])
+	return busy, parseTicks(fields[8])
 }
 
 // Run describes the machine and revision of a run.
@@ -64,7 +64,7 @@ type Run struct {
 // Describe returns the description of this machine and working copy.
 func Describe() Run {
 	r := Run{
-		Date: time.Now().UTC().Format("2006-01-02 15:04"), Revision: revision(),
+		Date: time.Now().UTC().Format("2006-01-02 15:04"), Revision: gitRevision(),
 		Go: runtime.Version(), Cores: runtime.NumCPU(),
 	}
 	b, _ := os.ReadFile("/proc/cpuinfo")
@@ -78,8 +78,8 @@ func Describe() Run {
 	return r
 }
 
-// revision returns the commit, and says when files differ from it.
-func revision() string {
+// gitRevision returns the commit, and says when files differ from it.
+func gitRevision() string {
 	out, err := exec.Command("git", "describe", "--always", "--dirty", "--exclude=*").Output()
 	if err != nil {
 		return "unknown"

@@ -17,18 +17,18 @@ import (
 func CometBFT() Peer { return Peer{"CometBFT", startCometBFT} }
 
 func startCometBFT(nodes int) (*Target, error) {
-	h, err := newHost()
+	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}
-	list, err := ports(2 * nodes)
+	list, err := freePorts(2 * nodes)
 	if err == nil {
-		err = h.cometbft(list[:nodes], list[nodes:])
+		err = h.startValidators(list[:nodes], list[nodes:])
 	}
-	address := at(list[0])
+	address := loopbackAddress(list[0])
 	if err == nil {
-		err = until("CometBFT commits nothing", func() error {
-			b, err := h.request(address, cometbftWrite(0, 0))
+		err = retryUntilReady("CometBFT commits nothing", func() error {
+			b, err := h.sendRequest(address, cometbftWrite(0, 0))
 			if err == nil && !bytes.Contains(b, []byte(`"height"`)) {
 				err = errors.New(string(b))
 			}
@@ -36,39 +36,39 @@ func startCometBFT(nodes int) (*Target, error) {
 		})
 	}
 	if err != nil {
-		h.stop()
+		h.stopAll()
 		return nil, err
 	}
-	return &Target{Servers: h.pids(), Stop: h.stop, Operations: []Operation{{
+	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{{
 		Name:    "broadcast_tx_commit",
 		Promise: Promise{"more than two thirds of the validators decided on a block with it, and it was run", "yes", "yes, of a service that survives traitors", "with a light client"},
-		Shapes:  Connections(64, 256), Dial: h.http(address, cometbftWrite, noRPCError),
+		Shapes:  Connections(64, 256), Dial: h.httpDialer(address, cometbftWrite, checkRPCResult),
 	}}}, nil
 }
 
-// sent makes entries different.
-var sent atomic.Int64
+// uniqueCounter makes entries different.
+var uniqueCounter atomic.Int64
 
 // cometbftWrite returns a different transaction each time: the same one would not be accepted
 // twice.
 func cometbftWrite(conn, i int) []byte {
-	tx := fmt.Sprintf("%d=%d.", Key(conn, i), sent.Add(1))
+	tx := fmt.Sprintf("%d=%d.", Key(conn, i), uniqueCounter.Add(1))
 	tx += strings.Repeat("v", max(0, ValueSize+strings.IndexByte(tx, '=')+1-len(tx)))
-	return post("/",
+	return postRequest("/",
 		fmt.Sprintf(`{"jsonrpc":"2.0","id":1,"method":"broadcast_tx_commit","params":{"tx":"%s"}}`,
 			base64.StdEncoding.EncodeToString([]byte(tx))))
 }
 
-func noRPCError(a *load.Answer) error {
+func checkRPCResult(a *load.Answer) error {
 	if !bytes.Contains(a.Body, []byte(`"height"`)) || bytes.Contains(a.Body, []byte(`"error"`)) {
 		return fmt.Errorf("the server answered %.300s", a.Body)
 	}
 	return nil
 }
 
-// cometbft writes the files of a network and starts its validators.
-func (h *host) cometbft(clients, others []int) error {
-	cmd, err := h.command("cometbft", "testnet", "--v", fmt.Sprint(len(clients)),
+// startValidators writes the files of a network and starts its validators.
+func (h *processGroup) startValidators(clients, others []int) error {
+	cmd, err := h.newCommand("cometbft", "testnet", "--v", fmt.Sprint(len(clients)),
 		"--o", "net", "--populate-persistent-peers=false")
 	if err != nil {
 		return err
@@ -80,10 +80,11 @@ func (h *host) cometbft(clients, others []int) error {
 	homes := make([]string, len(clients))
 	for i := range clients {
 		homes[i] = filepath.Join(h.dir, "net", fmt.Sprintf("node%d", i))
-		if err := h.cometbftConfig(filepath.Join(homes[i], "config", "config.toml")); err != nil {
+		if err := h.patchCometBFTConfig(filepath.Join(homes[i], "config", "config.toml")); err !=
+			nil {
 			return err
 		}
-		show, err := h.command("cometbft", "show-node-id", "--home", homes[i])
+		show, err := h.newCommand("cometbft", "show-node-id", "--home", homes[i])
 		if err != nil {
 			return err
 		}
@@ -92,12 +93,13 @@ func (h *host) cometbft(clients, others []int) error {
 		if err != nil {
 			return fmt.Errorf("cometbft show-node-id: %w", err)
 		}
-		all = append(all, strings.TrimSpace(string(id))+"@"+at(others[i]))
+		all = append(all, strings.TrimSpace(string(id))+"@"+loopbackAddress(others[i]))
 	}
 	for i := range clients {
-		if err := h.start("cometbft", "start", "--home", homes[i],
+		if err := h.startServer("cometbft", "start", "--home", homes[i],
 			"--proxy_app", "persistent_kvstore", "--log_level", "error",
-			"--rpc.laddr", "tcp://"+at(clients[i]), "--p2p.laddr", "tcp://"+at(others[i]),
+			"--rpc.laddr", "tcp://"+loopbackAddress(clients[i]), "--p2p.laddr",
+			"tcp://"+loopbackAddress(others[i]),
 			"--p2p.persistent_peers", strings.Join(all, ",")); err != nil {
 			return err
 		}
@@ -105,7 +107,7 @@ func (h *host) cometbft(clients, others []int) error {
 	return nil
 }
 
-func (h *host) cometbftConfig(file string) error {
+func (h *processGroup) patchCometBFTConfig(file string) error {
 	b, err := os.ReadFile(file)
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 )
 
 var (
-	onMajority = Promise{"a majority has it in its log", "yes", "yes", "no"}
+	majorityPromise = Promise{"a majority has it in its log", "yes", "yes", "no"}
 	// Current is the promise of a linearizable read.
 	Current = Promise{"a majority confirmed that nothing newer was committed", "–", "–", "no"}
 )
@@ -21,41 +21,43 @@ var (
 func Etcd() Peer { return Peer{"etcd", startEtcd} }
 
 func startEtcd(nodes int) (*Target, error) {
-	h, err := newHost()
+	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}
-	list, err := ports(3 * nodes)
+	list, err := freePorts(3 * nodes)
 	if err != nil {
 		return nil, err
 	}
 	clients, others, rest := list[:nodes], list[nodes:2*nodes], list[2*nodes:]
 	var cluster []string
 	for i, p := range others {
-		cluster = append(cluster, fmt.Sprintf("n%d=https://%s", i, at(p)))
+		cluster = append(cluster, fmt.Sprintf("n%d=https://%s", i, loopbackAddress(p)))
 	}
 	for i := range nodes {
-		client, other := "https://"+at(clients[i]), "https://"+at(others[i])
-		if err := h.start("etcd", "--name", fmt.Sprintf("n%d", i),
+		client, other := "https://"+loopbackAddress(clients[i]), "https://"+
+			loopbackAddress(others[i])
+		if err := h.startServer("etcd", "--name", fmt.Sprintf("n%d", i),
 			"--data-dir", fmt.Sprintf("data%d", i),
 			// With HTTP on a separate port, gRPC does not use net/http, which is faster.
-			"--listen-client-urls", client, "--listen-client-http-urls", "https://"+at(rest[i]),
+			"--listen-client-urls", client, "--listen-client-http-urls",
+			"https://"+loopbackAddress(rest[i]),
 			"--advertise-client-urls", client, "--listen-peer-urls", other,
 			"--initial-advertise-peer-urls", other,
 			"--initial-cluster", strings.Join(cluster, ","), "--cert-file", h.cert,
 			"--key-file", h.key, "--peer-cert-file", h.cert, "--peer-key-file", h.key,
 			"--peer-trusted-ca-file", h.cert, "--quota-backend-bytes", "8000000000", "--log-level",
 			"error"); err != nil {
-			h.stop()
+			h.stopAll()
 			return nil, err
 		}
 	}
 	leader := ""
-	if err := until("etcd has no leader", func() (err error) {
-		leader, err = h.etcdLeader(clients)
+	if err := retryUntilReady("etcd has no leader", func() (err error) {
+		leader, err = h.findEtcdLeader(clients)
 		return err
 	}); err != nil {
-		h.stop()
+		h.stopAll()
 		return nil, err
 	}
 	value := bytes.Repeat([]byte("v"), ValueSize)
@@ -63,17 +65,17 @@ func startEtcd(nodes int) (*Target, error) {
 		return appendField(appendField(nil, 1, fmt.Append(nil, Key(conn, i))), 2, value)
 	}
 	get := func(conn, i int) []byte { return appendField(nil, 1, []byte("0")) }
-	return &Target{Servers: h.pids(), Stop: h.stop, Operations: []Operation{
-		{Name: "put", Promise: onMajority, Shapes: Connections(64, 1024), Dial: h.grpc(leader, "/etcdserverpb.KV/Put", put)},
-		{Name: "linearizable get", Promise: Current, Shapes: Connections(64), Dial: h.grpc(leader, "/etcdserverpb.KV/Range", get)},
+	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{
+		{Name: "put", Promise: majorityPromise, Shapes: Connections(64, 1024), Dial: h.grpcDialer(leader, "/etcdserverpb.KV/Put", put)},
+		{Name: "linearizable get", Promise: Current, Shapes: Connections(64), Dial: h.grpcDialer(leader, "/etcdserverpb.KV/Range", get)},
 	}}, nil
 }
 
-// grpc dials connections that call one method.
-func (h *host) grpc(address, method string,
+// grpcDialer dials connections that call one method.
+func (h *processGroup) grpcDialer(address, method string,
 	next func(conn, i int) []byte) func(int) (load.Caller, error) {
 	return func(n int) (load.Caller, error) {
-		c, err := dial(address, h.over("h2"))
+		c, err := dialServer(address, h.tlsForProtocol("h2"))
 		if err != nil {
 			return nil, err
 		}
@@ -90,8 +92,8 @@ func (h *host) grpc(address, method string,
 	}
 }
 
-// ask makes one call and returns the answer.
-func ask(c load.Caller, err error) ([]byte, error) {
+// callOnce makes one call and returns the answer.
+func callOnce(c load.Caller, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
@@ -106,26 +108,27 @@ func ask(c load.Caller, err error) ([]byte, error) {
 	return c.(*grpcConn).Message, err
 }
 
-// etcdLeader finds the leader by asking every node.
-func (h *host) etcdLeader(clients []int) (string, error) {
+// findEtcdLeader finds the leader by asking every node.
+func (h *processGroup) findEtcdLeader(clients []int) (string, error) {
 	for _, p := range clients {
-		b, err := ask(h.grpc(at(p), "/etcdserverpb.Maintenance/Status", func(int, int) []byte {
-			return nil
-		})(0))
+		b, err := callOnce(h.grpcDialer(loopbackAddress(p), "/etcdserverpb.Maintenance/Status",
+			func(int, int) []byte {
+				return nil
+			})(0))
 		if err != nil {
 			return "", err
 		}
-		head, _ := field(b, 1)
-		_, self := field(head, 2)
-		if _, leader := field(b, 4); leader != 0 && leader == self {
-			return at(p), nil
+		head, _ := protoField(b, 1)
+		_, self := protoField(head, 2)
+		if _, leader := protoField(b, 4); leader != 0 && leader == self {
+			return loopbackAddress(p), nil
 		}
 	}
 	return "", errors.New("no node says that it leads")
 }
 
-// field returns a field of a protobuf message: bytes or a number.
-func field(b []byte, number protowire.Number) (text []byte, value uint64) {
+// protoField returns a field of a protobuf message: bytes or a number.
+func protoField(b []byte, number protowire.Number) (text []byte, value uint64) {
 	for len(b) > 0 {
 		num, kind, n := protowire.ConsumeTag(b)
 		if n < 0 {

@@ -91,7 +91,7 @@ func (g *grpcConn) Receive() (refused bool, err error) {
 			g.Message = append(g.Message, f.Data()...)
 		case *http2.MetaHeadersFrame:
 			if f.StreamEnded() {
-				return g.status(f)
+				return g.parseTrailer(f)
 			}
 		case *http2.SettingsFrame:
 			if !f.IsAck() {
@@ -110,8 +110,8 @@ func (g *grpcConn) Receive() (refused bool, err error) {
 	}
 }
 
-// status reads the result from the trailer of an answer.
-func (g *grpcConn) status(f *http2.MetaHeadersFrame) (refused bool, err error) {
+// parseTrailer reads the result from the trailer of an answer.
+func (g *grpcConn) parseTrailer(f *http2.MetaHeadersFrame) (refused bool, err error) {
 	if len(g.Message) >= 5 {
 		g.Message = g.Message[5:]
 	}

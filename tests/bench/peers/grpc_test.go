@@ -21,7 +21,7 @@ func TestCallsOfGRPC(t *testing.T) {
 	var calls atomic.Int64
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b, err := io.ReadAll(r.Body)
-		text, _ := field(b[5:], 2)
+		text, _ := protoField(b[5:], 2)
 		if err != nil || r.URL.Path != "/a.B/C" ||
 			r.Header.Get("content-type") != "application/grpc" ||
 			string(text) != strings.Repeat("v", 300) {
@@ -40,7 +40,7 @@ func TestCallsOfGRPC(t *testing.T) {
 	s.EnableHTTP2 = true
 	s.StartTLS()
 	defer s.Close()
-	conn := fixture.Must(dial(s.Listener.Addr().String(),
+	conn := fixture.Must(dialServer(s.Listener.Addr().String(),
 		&tls.Config{
 			ServerName: "127.0.0.1",
 			RootCAs:    s.Client().Transport.(*http.Transport).TLSClientConfig.RootCAs,
@@ -56,7 +56,7 @@ func TestCallsOfGRPC(t *testing.T) {
 		seen.Refused != n/10 {
 		t.Errorf("%d answers and %d refusals of %d calls", len(seen.Times), seen.Refused, n)
 	}
-	if text, _ := field(g.Message, 1); string(text) != "yes" {
+	if text, _ := protoField(g.Message, 1); string(text) != "yes" {
 		t.Errorf("the last answer is %q", g.Message)
 	}
 }
@@ -70,7 +70,7 @@ func TestRatiosAreOfTheSameRound(t *testing.T) {
 		{Round: 3, System: "b", Operation: "w", Shape: "64", PerSecond: 100, ServerCPU: 40}, {Round: 3, System: "a", Operation: "w", Shape: "64", PerSecond: 400, ServerCPU: 10},
 	} {
 		row.P50, row.P99 = row.ServerCPU, row.PerSecond
-		r.add(row, Promise{})
+		r.addRow(row, Promise{})
 	}
 	var out strings.Builder
 	r.Ratios(&out, []Ratio{{

@@ -20,29 +20,30 @@ import (
 // Binaries is the folder in which `make bench-peers` puts the systems that it builds.
 const Binaries = ".cache/peers"
 
-// host has the processes and files of one system.
-type host struct {
+// processGroup has the processes and files of one system.
+type processGroup struct {
 	dir       string
 	cert, key string // paths, for all its servers
 	tls       *tls.Config
 	processes []*exec.Cmd
 }
 
-func newHost() (*host, error) {
+func newProcessGroup() (*processGroup, error) {
 	dir, err := os.MkdirTemp("", "concordat-peer-")
 	if err != nil {
 		return nil, err
 	}
-	h := &host{dir: dir, cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir, "key.pem")}
-	if err := h.identity(); err != nil {
-		h.stop()
+	h := &processGroup{dir: dir, cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir,
+		"key.pem")}
+	if err := h.generateIdentity(); err != nil {
+		h.stopAll()
 		return nil, err
 	}
 	return h, nil
 }
 
-// identity makes one P-384 certificate, as the nodes of this project have.
-func (h *host) identity() error {
+// generateIdentity makes one P-384 certificate, as the nodes of this project have.
+func (h *processGroup) generateIdentity() error {
 	key, err := keys.Generate(elliptic.P384(), rand.Reader)
 	if err != nil {
 		return err
@@ -63,8 +64,8 @@ func (h *host) identity() error {
 	return errors.Join(os.WriteFile(h.cert, cert, 0o644), os.WriteFile(h.key, secret, 0o600))
 }
 
-// over returns the configuration for another protocol above TLS, nil without TLS.
-func (h *host) over(protocol string) *tls.Config {
+// tlsForProtocol returns the configuration for another protocol above TLS, nil without TLS.
+func (h *processGroup) tlsForProtocol(protocol string) *tls.Config {
 	if h.tls == nil {
 		return nil
 	}
@@ -73,8 +74,8 @@ func (h *host) over(protocol string) *tls.Config {
 	return c
 }
 
-// command returns a program that was built for the run. Its process ends with this one.
-func (h *host) command(binary string, args ...string) (*exec.Cmd, error) {
+// newCommand returns a program that was built for the run. Its process ends with this one.
+func (h *processGroup) newCommand(binary string, args ...string) (*exec.Cmd, error) {
 	path, err := filepath.Abs(filepath.Join(Binaries, binary))
 	if err != nil {
 		return nil, err
@@ -92,9 +93,9 @@ func (h *host) command(binary string, args ...string) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// start runs a server.
-func (h *host) start(binary string, args ...string) error {
-	cmd, err := h.command(binary, args...)
+// startServer runs a server.
+func (h *processGroup) startServer(binary string, args ...string) error {
+	cmd, err := h.newCommand(binary, args...)
 	if err != nil {
 		return err
 	}
@@ -105,7 +106,7 @@ func (h *host) start(binary string, args ...string) error {
 	return nil
 }
 
-func (h *host) pids() []int {
+func (h *processGroup) pids() []int {
 	var list []int
 	for _, p := range h.processes {
 		list = append(list, p.Process.Pid)
@@ -113,7 +114,7 @@ func (h *host) pids() []int {
 	return list
 }
 
-func (h *host) stop() {
+func (h *processGroup) stopAll() {
 	for _, p := range h.processes {
 		_ = p.Process.Kill()
 		_ = p.Wait()
@@ -123,8 +124,8 @@ func (h *host) stop() {
 	}
 }
 
-// ports returns free ones on loopback.
-func ports(n int) ([]int, error) {
+// freePorts returns free ones on loopback.
+func freePorts(n int) ([]int, error) {
 	var list []int
 	for range n {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -137,14 +138,14 @@ func ports(n int) ([]int, error) {
 	return list, nil
 }
 
-func at(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
+func loopbackAddress(port int) string { return fmt.Sprintf("127.0.0.1:%d", port) }
 
-// startLimit bounds the time until a system answers.
-const startLimit = 60 * time.Second
+// startTimeout bounds the time until a system answers.
+const startTimeout = 60 * time.Second
 
-// until repeats f until it succeeds.
-func until(what string, f func() error) error {
-	deadline := time.Now().Add(startLimit)
+// retryUntilReady repeats f until it succeeds.
+func retryUntilReady(what string, f func() error) error {
+	deadline := time.Now().Add(startTimeout)
 	for {
 		err := f()
 		if err == nil {

@@ -24,29 +24,29 @@ import (
 func Immudb() Peer { return Peer{"immudb", startImmudb} }
 
 func startImmudb(nodes int) (*Target, error) {
-	h, err := newHost()
+	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}
-	list, err := ports(nodes)
+	list, err := freePorts(nodes)
 	if err != nil {
 		return nil, err
 	}
-	if err := h.immudb(list); err != nil {
-		h.stop()
+	if err := h.startImmudbServers(list); err != nil {
+		h.stopAll()
 		return nil, err
 	}
 	ca := h.cert
 	if nodes > 1 {
 		h.tls, ca = nil, ""
 	}
-	primary := at(list[0])
+	primary := loopbackAddress(list[0])
 	for _, port := range list {
-		if err := until("immudb does not answer", func() error {
-			_, err := h.immudbSession(at(port), "defaultdb")
+		if err := retryUntilReady("immudb does not answer", func() error {
+			_, err := h.openImmudbSession(loopbackAddress(port), "defaultdb")
 			return err
 		}); err != nil {
-			h.stop()
+			h.stopAll()
 			return nil, err
 		}
 	}
@@ -57,24 +57,24 @@ func startImmudb(nodes int) (*Target, error) {
 	verified := synced
 	verified.Means, verified.Verifiable =
 		verified.Means+"; the client has verified inclusion and consistency", "yes"
-	helper, address, err := h.immudbClient(list, ca)
+	helper, address, err := h.startImmudbClient(list, ca)
 	if err != nil {
-		h.stop()
+		h.stopAll()
 		return nil, err
 	}
-	return &Target{Servers: h.pids()[:nodes], Helpers: []int{helper}, Stop: h.stop,
+	return &Target{Servers: h.pids()[:nodes], Helpers: []int{helper}, Stop: h.stopAll,
 		Operations: []Operation{
-			{Name: "Set", Promise: synced, Shapes: Connections(64), Dial: h.immudbSet(primary)},
+			{Name: "Set", Promise: synced, Shapes: Connections(64), Dial: h.immudbSetDialer(primary)},
 			{Name: "VerifiedSet", Promise: verified, Shapes: Connections(64),
 				Dial: func(int) (load.Caller, error) {
-					c, err := dial(address, nil)
-					return &bell{Conn: c}, err
+					c, err := dialServer(address, nil)
+					return &helperConn{Conn: c}, err
 				}},
 		}}, nil
 }
 
-// immudb starts the servers.
-func (h *host) immudb(list []int) error {
+// startImmudbServers starts the servers.
+func (h *processGroup) startImmudbServers(list []int) error {
 	signer, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (h *host) immudb(list []int) error {
 		if len(list) == 1 {
 			args = append(args, "--certificate", h.cert, "--pkey", h.key)
 		}
-		if err := h.start("immudb", args...); err != nil {
+		if err := h.startServer("immudb", args...); err != nil {
 			return err
 		}
 	}
@@ -111,25 +111,25 @@ const immudbDatabase = "bench"
 
 const immudbService = "/immudb.schema.ImmuService/"
 
-func (h *host) immudbSession(address, database string) (string, error) {
+func (h *processGroup) openImmudbSession(address, database string) (string, error) {
 	open := appendField(appendField(appendField(nil, 1, []byte("immudb")), 2, []byte("immudb")),
 		3, []byte(database))
-	b, err := ask(h.grpc(address, immudbService+"OpenSession", func(int, int) []byte {
+	b, err := callOnce(h.grpcDialer(address, immudbService+"OpenSession", func(int, int) []byte {
 		return open
 	})(0))
-	id, _ := field(b, 1)
+	id, _ := protoField(b, 1)
 	return string(id), err
 }
 
-// immudbSet dials connections that write, each in a session of its own.
-func (h *host) immudbSet(address string) func(int) (load.Caller, error) {
+// immudbSetDialer dials connections that write, each in a session of its own.
+func (h *processGroup) immudbSetDialer(address string) func(int) (load.Caller, error) {
 	value := bytes.Repeat([]byte("v"), ValueSize)
-	dial := h.grpc(address, immudbService+"Set", func(conn, i int) []byte {
+	dial := h.grpcDialer(address, immudbService+"Set", func(conn, i int) []byte {
 		return appendField(nil, 1, appendField(appendField(nil, 1, fmt.Append(nil, Key(conn, i))),
 			2, value))
 	})
 	return func(n int) (load.Caller, error) {
-		session, err := h.immudbSession(address, immudbDatabase)
+		session, err := h.openImmudbSession(address, immudbDatabase)
 		if err != nil {
 			return nil, err
 		}
@@ -141,13 +141,14 @@ func (h *host) immudbSet(address string) func(int) (load.Caller, error) {
 	}
 }
 
-// immudbClient runs immudb's own client, which creates the database and can verify.
-func (h *host) immudbClient(list []int, ca string) (pid int, address string, err error) {
+// startImmudbClient runs immudb's own client, which creates the database and can verify.
+func (h *processGroup) startImmudbClient(list []int,
+	ca string) (pid int, address string, err error) {
 	var replicas []string
 	for _, port := range list[1:] {
-		replicas = append(replicas, at(port))
+		replicas = append(replicas, loopbackAddress(port))
 	}
-	cmd, err := h.command("immudb-client", "-server", at(list[0]),
+	cmd, err := h.newCommand("immudb-client", "-server", loopbackAddress(list[0]),
 		"-replicas", strings.Join(replicas, ","), "-ca", ca, "-dir", filepath.Join(h.dir, "states"),
 		"-size", fmt.Sprint(ValueSize), "-keys", fmt.Sprint(KeySpace))
 	if err != nil {
@@ -166,20 +167,20 @@ func (h *host) immudbClient(list []int, ca string) (pid int, address string, err
 	return cmd.Process.Pid, strings.TrimSpace(line), err
 }
 
-// bell is a connection to a helper. The helper does one operation for each byte.
-type bell struct{ net.Conn }
+// helperConn is a connection to a helper. The helper does one operation for each byte.
+type helperConn struct{ net.Conn }
 
 // Send implements load.Caller.
-func (b *bell) Send() error {
+func (b *helperConn) Send() error {
 	_, err := b.Write([]byte{1})
 	return err
 }
 
 // Flush implements load.Caller.
-func (b *bell) Flush() error { return nil }
+func (b *helperConn) Flush() error { return nil }
 
 // Receive implements load.Caller.
-func (b *bell) Receive() (refused bool, err error) {
+func (b *helperConn) Receive() (refused bool, err error) {
 	_, err = b.Read(make([]byte, 1))
 	return false, err
 }

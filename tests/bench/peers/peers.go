@@ -81,16 +81,16 @@ type Peer struct {
 	Start func(nodes int) (*Target, error)
 }
 
-// dialLimit bounds all use of one connection, so that a server that hangs ends the run.
-const dialLimit = 2 * time.Minute
+// connTimeout bounds all use of one connection, so that a server that hangs ends the run.
+const connTimeout = 2 * time.Minute
 
-// dial opens a connection; without a configuration it has no TLS.
-func dial(address string, conf *tls.Config) (net.Conn, error) {
+// dialServer opens a connection; without a configuration it has no TLS.
+func dialServer(address string, conf *tls.Config) (net.Conn, error) {
 	c, err := net.DialTimeout("tcp", address, 10*time.Second)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.SetDeadline(time.Now().Add(dialLimit)); err != nil || conf == nil {
+	if err := c.SetDeadline(time.Now().Add(connTimeout)); err != nil || conf == nil {
 		return c, err
 	}
 	t := tls.Client(c, conf)
@@ -101,8 +101,8 @@ func dial(address string, conf *tls.Config) (net.Conn, error) {
 	return t, nil
 }
 
-// post returns an HTTP/1.1 request.
-func post(path, body string) []byte {
+// postRequest returns an HTTP/1.1 request.
+func postRequest(path, body string) []byte {
 	return fmt.Appendf(nil,
 		"POST %s HTTP/1.1\r\nhost: bench\r\ncontent-type: application/json\r\ncontent-length: %d\r\n\r\n%s", path, len(body), body)
 }

@@ -9,8 +9,8 @@ import (
 	"concordat/tests/bench/machine"
 )
 
-// line is any line that a run writes.
-type line struct {
+// outputLine is any line that a run writes.
+type outputLine struct {
 	machine.Run
 	machine.Calibration
 	Row
@@ -22,7 +22,7 @@ func Read(from io.Reader, o Options) (*Report, error) {
 	r := &Report{Options: o}
 	before, last := 0, 0 // rounds
 	for d := json.NewDecoder(from); ; {
-		var l line
+		var l outputLine
 		switch err := d.Decode(&l); {
 		case errors.Is(err, io.EOF):
 			r.Options.Rounds = last
@@ -41,7 +41,7 @@ func Read(from io.Reader, o Options) (*Report, error) {
 			if !slices.ContainsFunc(r.order, func(p Peer) bool { return p.Name == l.System }) {
 				r.order = append(r.order, Peer{Name: l.System})
 			}
-			r.add(l.Row, Promise{})
+			r.addRow(l.Row, Promise{})
 		}
 	}
 }

@@ -18,39 +18,39 @@ type Report struct {
 	Options      Options
 	Calibrations []machine.Calibration
 	order        []Peer
-	cells        []*cell
+	series       []*rowSeries
 }
 
-// cell is one line of the table: the same measurement in all rounds.
-type cell struct {
+// rowSeries is one line of the table: the same measurement in all rounds.
+type rowSeries struct {
 	Row
 	promise Promise
 	rows    []Row
 }
 
-func (r *Report) add(row Row, p Promise) {
-	for _, c := range r.cells {
+func (r *Report) addRow(row Row, p Promise) {
+	for _, c := range r.series {
 		if c.System == row.System && c.Operation == row.Operation && c.Shape == row.Shape {
 			c.rows = append(c.rows, row)
 			return
 		}
 	}
-	r.cells = append(r.cells, &cell{Row: row, promise: p, rows: []Row{row}})
+	r.series = append(r.series, &rowSeries{Row: row, promise: p, rows: []Row{row}})
 }
 
-// spread is a median with the least and the greatest.
-type spread struct{ Middle, Least, Most float64 }
+// medianRange is a median with the least and the greatest.
+type medianRange struct{ Middle, Least, Most float64 }
 
-func (c *cell) of(get func(Row) float64) spread {
+func (c *rowSeries) summarize(get func(Row) float64) medianRange {
 	var list []float64
 	for _, row := range c.rows {
 		list = append(list, get(row))
 	}
 	slices.Sort(list)
-	return spread{list[len(list)/2], list[0], list[len(list)-1]}
+	return medianRange{list[len(list)/2], list[0], list[len(list)-1]}
 }
 
-func (s spread) String() string {
+func (s medianRange) String() string {
 	form := "%.0f (%.0f–%.0f)"
 	switch {
 	case s.Most < 5:
@@ -61,11 +61,11 @@ func (s spread) String() string {
 	return fmt.Sprintf(form, s.Middle, s.Least, s.Most)
 }
 
-func perSecond(r Row) float64 { return r.PerSecond }
-func serverCPU(r Row) float64 { return r.ServerCPU }
-func median(r Row) float64    { return r.P50 }
-func slow(r Row) float64      { return r.P99 }
-func figure(r Row) float64    { return r.Figure }
+func perSecond(r Row) float64   { return r.PerSecond }
+func serverCPU(r Row) float64   { return r.ServerCPU }
+func p50Latency(r Row) float64  { return r.P50 }
+func p99Latency(r Row) float64  { return r.P99 }
+func figureValue(r Row) float64 { return r.Figure }
 
 // Print writes the tables in Markdown.
 func (r *Report) Print(w io.Writer) {
@@ -81,7 +81,7 @@ func (r *Report) Print(w io.Writer) {
 		fsync[len(fsync)/2])
 	head := "| system | operation | connections | per second | server CPU µs/op | client CPU µs/op | p50 ms | p99 ms | refused | other cores |\n|---|---|---|---|---|---|---|---|---|---|\n"
 	for _, p := range r.order {
-		for _, c := range r.cells {
+		for _, c := range r.series {
 			if c.System != p.Name || c.Unit != "" {
 				continue
 			}
@@ -90,35 +90,35 @@ func (r *Report) Print(w io.Writer) {
 				refused += row.Refused
 			}
 			fmt.Fprintf(w, "%s| %s | %s | %s | %s | %s | %.0f | %.1f | %.1f | %d | %.1f |\n", head,
-				c.System, c.Operation, c.Shape, c.of(perSecond), c.of(serverCPU),
-				c.of(func(r Row) float64 { return r.ClientCPU }).Middle,
-				c.of(median).Middle/1000, c.of(slow).Middle/1000, refused,
-				c.of(func(r Row) float64 { return r.Other }).Middle)
+				c.System, c.Operation, c.Shape, c.summarize(perSecond), c.summarize(serverCPU),
+				c.summarize(func(r Row) float64 { return r.ClientCPU }).Middle,
+				c.summarize(p50Latency).Middle/1000, c.summarize(p99Latency).Middle/1000, refused,
+				c.summarize(func(r Row) float64 { return r.Other }).Middle)
 			head = ""
 		}
 	}
-	r.figures(w)
-	r.promises(w)
+	r.printFigures(w)
+	r.printPromises(w)
 }
 
-// figures writes what was measured beside load.
-func (r *Report) figures(w io.Writer) {
+// printFigures writes what was measured beside load.
+func (r *Report) printFigures(w io.Writer) {
 	head := "\n| system | figure | unit | aim | measured |\n|---|---|---|---|---|\n"
-	for _, c := range r.cells {
+	for _, c := range r.series {
 		if c.Unit != "" {
 			fmt.Fprintf(w, "%s| %s | %s | %s | %s | %s |\n", head, c.System, c.Operation, c.Unit,
-				c.Aim, c.of(figure))
+				c.Aim, c.summarize(figureValue))
 			head = ""
 		}
 	}
 }
 
-// promises writes the meaning of each answer.
-func (r *Report) promises(w io.Writer) {
+// printPromises writes the meaning of each answer.
+func (r *Report) printPromises(w io.Writer) {
 	head := "\n| system | operation | it answers when | on disk | on a majority | client can verify |\n|---|---|---|---|---|---|\n"
 	seen := map[string]bool{}
 	for _, p := range r.order {
-		for _, c := range r.cells {
+		for _, c := range r.series {
 			if c.System != p.Name || c.promise.Means == "" || seen[c.System+c.Operation] {
 				continue
 			}
@@ -143,10 +143,10 @@ func (r *Report) Draw(dir string) error {
 	} {
 		var bars []plot.Bar
 		for group, p := range r.order {
-			for _, c := range r.cells {
+			for _, c := range r.series {
 				if c.System == p.Name && c.Unit == "" {
 					bars = append(bars, plot.Bar{Name: fmt.Sprintf("%s: %s, %s", c.System,
-						c.Operation, c.Shape), Value: c.of(x.of).Middle, Group: group})
+						c.Operation, c.Shape), Value: c.summarize(x.of).Middle, Group: group})
 				}
 			}
 		}
@@ -173,19 +173,20 @@ type Ratio struct {
 func (r *Report) Ratios(w io.Writer, list []Ratio) {
 	head := "\n| one ÷ the other | must | aim | per second | server CPU an operation | p50 | p99 |\n|---|---|---|---|---|---|---|\n"
 	for _, x := range list {
-		a, b := r.find(x.Over), r.find(x.Under)
+		a, b := r.findSeries(x.Over), r.findSeries(x.Under)
 		if a == nil || b == nil {
 			continue
 		}
 		fmt.Fprintf(w, "%s| %s | %s | %s | %s | %s | %s | %s |\n", head, x.Name, x.Must, x.Aim,
-			divide(a, b, perSecond), divide(a, b, serverCPU), divide(a, b, median),
-			divide(a, b, slow))
+			formatRatio(a, b, perSecond), formatRatio(a, b, serverCPU),
+			formatRatio(a, b, p50Latency),
+			formatRatio(a, b, p99Latency))
 		head = ""
 	}
 }
 
-func (r *Report) find(name [3]string) *cell {
-	for _, c := range r.cells {
+func (r *Report) findSeries(name [3]string) *rowSeries {
+	for _, c := range r.series {
 		if [3]string{c.System, c.Operation, c.Shape} == name {
 			return c
 		}
@@ -193,7 +194,7 @@ func (r *Report) find(name [3]string) *cell {
 	return nil
 }
 
-func divide(a, b *cell, get func(Row) float64) string {
+func formatRatio(a, b *rowSeries, get func(Row) float64) string {
 	var list []float64
 	for _, x := range a.rows {
 		for _, y := range b.rows {

@@ -13,68 +13,69 @@ import (
 func Rqlite() Peer { return Peer{"rqlite", startRqlite} }
 
 func startRqlite(nodes int) (*Target, error) {
-	h, err := newHost()
+	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}
-	list, err := ports(2 * nodes)
+	list, err := freePorts(2 * nodes)
 	if err != nil {
 		return nil, err
 	}
-	leader := at(list[0])
+	leader := loopbackAddress(list[0])
 	for i := range nodes {
 		args := []string{
-			"-node-id", fmt.Sprint(i), "-http-addr", at(list[i]), "-raft-addr", at(list[nodes+i]),
+			"-node-id", fmt.Sprint(i), "-http-addr", loopbackAddress(list[i]), "-raft-addr",
+			loopbackAddress(list[nodes+i]),
 			"-http-cert", h.cert, "-http-key", h.key,
 		}
 		if i > 0 {
-			args = append(args, "-join", at(list[nodes]))
+			args = append(args, "-join", loopbackAddress(list[nodes]))
 		}
-		if err = h.start("rqlited", append(args, fmt.Sprintf("data%d", i))...); err != nil {
+		if err = h.startServer("rqlited", append(args, fmt.Sprintf("data%d", i))...); err != nil {
 			break
 		}
-		if err = until("rqlite is not ready", func() error {
-			return h.rqliteReady(at(list[i]))
+		if err = retryUntilReady("rqlite is not ready", func() error {
+			return h.checkRqliteReady(loopbackAddress(list[i]))
 		}); err != nil {
 			break
 		}
 	}
 	if err == nil {
-		_, err = h.request(leader, post("/db/execute",
+		_, err = h.sendRequest(leader, postRequest("/db/execute",
 			`["CREATE TABLE kv (k INTEGER PRIMARY KEY, v TEXT)", "INSERT INTO kv VALUES (0, 'v')"]`))
 	}
 	if err != nil {
-		h.stop()
+		h.stopAll()
 		return nil, err
 	}
 	value := strings.Repeat("v", ValueSize)
 	write := func(conn, i int) []byte {
-		return post("/db/execute",
+		return postRequest("/db/execute",
 			fmt.Sprintf(`[["INSERT OR REPLACE INTO kv VALUES (?, ?)", %d, "%s"]]`,
 				Key(conn, i), value))
 	}
-	return &Target{Servers: h.pids(), Stop: h.stop, Operations: []Operation{
-		{Name: "INSERT OR REPLACE", Promise: onMajority, Shapes: Connections(64, 1024), Dial: h.http(leader, write, noSQLError)},
+	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{
+		{Name: "INSERT OR REPLACE", Promise: majorityPromise, Shapes: Connections(64, 1024), Dial: h.httpDialer(leader, write, checkSQLResult)},
 	}}, nil
 }
 
-func noSQLError(a *load.Answer) error {
+func checkSQLResult(a *load.Answer) error {
 	if bytes.Contains(a.Body, []byte(`"error"`)) {
 		return fmt.Errorf("the server answered %.200s", a.Body)
 	}
 	return nil
 }
 
-func (h *host) rqliteReady(address string) error {
-	_, err := h.request(address, []byte("GET /readyz HTTP/1.1\r\nhost: bench\r\n\r\n"))
+func (h *processGroup) checkRqliteReady(address string) error {
+	_, err := h.sendRequest(address, []byte("GET /readyz HTTP/1.1\r\nhost: bench\r\n\r\n"))
 	return err
 }
 
-// http dials connections that send one kind of request.
-func (h *host) http(address string, next func(conn, i int) []byte,
+// httpDialer dials connections that send one kind of request.
+func (h *processGroup) httpDialer(address string, next func(conn, i int) []byte,
 	check func(*load.Answer) error) func(int) (load.Caller, error) {
 	return func(n int) (load.Caller, error) {
-		c, err := dial(address, h.tls)
+		c, err := dialServer(address, h.tls)
 		if err != nil {
 			return nil, err
 		}
@@ -88,9 +89,9 @@ func (h *host) http(address string, next func(conn, i int) []byte,
 	}
 }
 
-// request sends one request.
-func (h *host) request(address string, text []byte) ([]byte, error) {
-	c, err := dial(address, h.tls)
+// sendRequest sends one request.
+func (h *processGroup) sendRequest(address string, text []byte) ([]byte, error) {
+	c, err := dialServer(address, h.tls)
 	if err != nil {
 		return nil, err
 	}
@@ -106,5 +107,5 @@ func (h *host) request(address string, text []byte) ([]byte, error) {
 	if a.Status != 200 {
 		return nil, errors.New(string(a.Body))
 	}
-	return a.Body, noSQLError(a)
+	return a.Body, checkSQLResult(a)
 }

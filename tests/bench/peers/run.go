@@ -43,8 +43,8 @@ type Row struct {
 	Aim       string  `json:"aim,omitempty"`
 }
 
-// calibration is the speed of the machine in the same minute.
-type calibration struct {
+// roundCalibration is the speed of the machine in the same minute.
+type roundCalibration struct {
 	Round int `json:"round"`
 	machine.Calibration
 }
@@ -65,15 +65,15 @@ func Run(list []Peer, o Options) (*Report, error) {
 			return nil, err
 		}
 		r.Calibrations = append(r.Calibrations, c)
-		if err := lines.Encode(calibration{round + 1, c}); err != nil {
+		if err := lines.Encode(roundCalibration{round + 1, c}); err != nil {
 			return nil, err
 		}
-		turn := slices.Clone(list)
+		order := slices.Clone(list)
 		if round%2 == 1 {
-			slices.Reverse(turn)
+			slices.Reverse(order)
 		}
-		for _, p := range turn {
-			rows, err := r.one(p, round+1)
+		for _, p := range order {
+			rows, err := r.measurePeer(p, round+1)
 			if err != nil {
 				failed = append(failed, fmt.Errorf("%s, round %d: %w", p.Name, round+1, err))
 				fmt.Fprintln(os.Stderr, failed[len(failed)-1])
@@ -88,8 +88,8 @@ func Run(list []Peer, o Options) (*Report, error) {
 	return r, errors.Join(failed...)
 }
 
-// one measures all operations of a system.
-func (r *Report) one(p Peer, round int) ([]Row, error) {
+// measurePeer measures all operations of a system.
+func (r *Report) measurePeer(p Peer, round int) ([]Row, error) {
 	t, err := p.Start(r.Options.Nodes)
 	if err != nil || t == nil {
 		return nil, err
@@ -102,12 +102,12 @@ func (r *Report) one(p Peer, round int) ([]Row, error) {
 				Round: round, System: p.Name, Nodes: len(t.Servers),
 				Operation: op.Name, Shape: s.String(), Unit: op.Unit, Aim: op.Aim,
 			}
-			if err := t.measure(&row, op, s, r.Options.Length); err != nil {
+			if err := t.measureRow(&row, op, s, r.Options.Length); err != nil {
 				return rows, fmt.Errorf("%s, %s connections: %w", op.Name, s, err)
 			}
 			fmt.Fprintf(os.Stderr, "round %d  %-22s %s\n", round, p.Name, row)
 			rows = append(rows, row)
-			r.add(row, op.Promise)
+			r.addRow(row, op.Promise)
 		}
 	}
 	return rows, nil
@@ -121,8 +121,8 @@ func (r Row) String() string {
 		r.Operation, r.Shape, r.PerSecond, r.ServerCPU, r.Other)
 }
 
-// measure fills in one row.
-func (t *Target) measure(row *Row, op Operation, s Shape, length time.Duration) (err error) {
+// measureRow fills in one row.
+func (t *Target) measureRow(row *Row, op Operation, s Shape, length time.Duration) (err error) {
 	if op.Figure != nil {
 		row.Figure, err = op.Figure(length)
 		return err
@@ -143,7 +143,7 @@ func (t *Target) measure(row *Row, op Operation, s Shape, length time.Duration) 
 	clients := append([]int{os.Getpid()}, t.Helpers...)
 	busy, stolen := machine.Busy()
 	server, client, started := machine.CPU(t.Servers...), machine.CPU(clients...), time.Now()
-	seen, err := s.offer(callers, length)
+	sample, err := s.sendLoad(callers, length)
 	if err != nil {
 		return err
 	}
@@ -152,34 +152,34 @@ func (t *Target) measure(row *Row, op Operation, s Shape, length time.Duration) 
 			return fmt.Errorf("until all was committed: %w", err)
 		}
 	}
-	seen.Took = time.Since(started)
+	sample.Took = time.Since(started)
 	server, client = machine.CPU(t.Servers...)-server, machine.CPU(clients...)-client
 	allBusy, allStolen := machine.Busy()
-	n := float64(len(seen.Times))
-	row.PerSecond, row.P50, row.P99, row.Refused = seen.PerSecond(), seen.Percentile(50),
-		seen.Percentile(99), seen.Refused
+	n := float64(len(sample.Times))
+	row.PerSecond, row.P50, row.P99, row.Refused = sample.PerSecond(), sample.Percentile(50),
+		sample.Percentile(99), sample.Refused
 	row.ServerCPU, row.ClientCPU = float64(server.Microseconds())/n,
 		float64(client.Microseconds())/n
-	row.Other = max(0, (allBusy-busy-server-client).Seconds()/seen.Took.Seconds())
-	row.Stolen = (allStolen - stolen).Seconds() / seen.Took.Seconds()
+	row.Other = max(0, (allBusy-busy-server-client).Seconds()/sample.Took.Seconds())
+	row.Stolen = (allStolen - stolen).Seconds() / sample.Took.Seconds()
 	return nil
 }
 
-// offer sends load.
-func (s Shape) offer(callers []load.Caller, length time.Duration) (load.Sample, error) {
+// sendLoad sends load.
+func (s Shape) sendLoad(callers []load.Caller, length time.Duration) (load.Sample, error) {
 	if s.Rate > 0 {
 		return load.Open(callers, float64(s.Rate), length)
 	}
 	return load.Closed(callers, s.Depth, length)
 }
 
-// dialing is the number of parallel handshakes.
-const dialing = 16
+// maxParallelDials is the number of parallel handshakes.
+const maxParallelDials = 16
 
 // Connect opens all connections of an operation.
 func Connect(op Operation, n int) ([]load.Caller, error) {
 	list, errs := make([]load.Caller, n), make([]error, n)
-	slots := make(chan struct{}, dialing)
+	slots := make(chan struct{}, maxParallelDials)
 	var all sync.WaitGroup
 	for i := range n {
 		all.Go(func() {

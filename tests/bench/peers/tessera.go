@@ -14,38 +14,39 @@ func startTessera(nodes int) (*Target, error) {
 	if nodes > 1 {
 		return nil, nil
 	}
-	h, err := newHost()
+	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}
-	list, err := ports(1)
+	list, err := freePorts(1)
 	if err != nil {
 		return nil, err
 	}
-	address := at(list[0])
-	err = h.start("tessera", "-dir", "log", "-listen", address, "-cert", h.cert, "-key", h.key)
+	address := loopbackAddress(list[0])
+	err = h.startServer("tessera", "-dir", "log", "-listen", address, "-cert", h.cert, "-key",
+		h.key)
 	if err == nil {
-		err = until("the log does not answer", func() error {
-			_, err := h.request(address, post("/add", "first"))
+		err = retryUntilReady("the log does not answer", func() error {
+			_, err := h.sendRequest(address, postRequest("/add", "first"))
 			return err
 		})
 	}
 	if err != nil {
-		h.stop()
+		h.stopAll()
 		return nil, err
 	}
 	// Entries differ, as in practice: a log has no keys.
 	add := func(int, int) []byte {
-		name := fmt.Sprintf("%d.", sent.Add(1))
-		return post("/add?await", name+strings.Repeat("v", ValueSize-len(name)))
+		name := fmt.Sprintf("%d.", uniqueCounter.Add(1))
+		return postRequest("/add?await", name+strings.Repeat("v", ValueSize-len(name)))
 	}
-	return &Target{Servers: h.pids(), Stop: h.stop, Operations: []Operation{{
+	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{{
 		Name: "add, await checkpoint",
 		Promise: Promise{
 			"a signed checkpoint covers it (one each 100 ms, the library's least)",
 			"yes", "no", "yes",
 		},
 		Shapes: Connections(64, 1024),
-		Dial:   h.http(address, add, func(*load.Answer) error { return nil }),
+		Dial:   h.httpDialer(address, add, func(*load.Answer) error { return nil }),
 	}}}, nil
 }

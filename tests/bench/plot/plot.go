@@ -34,23 +34,23 @@ func Bars(title string, list []Bar) string {
 		width, top+len(list)*(barHeight+barGap)+20)
 	add(`<rect width="100%%" height="100%%" fill="white"/>`)
 	add(`<text x="10" y="22" font-size="15" font-weight="bold">%s</text>`, html.EscapeString(title))
-	most := 1.0
+	maxValue := 1.0
 	for _, b := range list {
-		most = max(most, b.Value)
+		maxValue = max(maxValue, b.Value)
 	}
 	for i, b := range list {
-		y, long := top+i*(barHeight+barGap), (width-barLeft-barRight)*b.Value/most
+		y, long := top+i*(barHeight+barGap), (width-barLeft-barRight)*b.Value/maxValue
 		add(`<text x="%d" y="%d" text-anchor="end">%s</text>`, barLeft-8, y+13,
 			html.EscapeString(b.Name))
 		add(`<rect x="%d" y="%d" width="%.1f" height="%d" fill="%s"/>`, barLeft, y, long, barHeight,
 			colors[b.Group%len(colors)])
-		add(`<text x="%.1f" y="%d">%s</text>`, barLeft+long+6, y+13, short(b.Value))
+		add(`<text x="%.1f" y="%d">%s</text>`, barLeft+long+6, y+13, formatCompact(b.Value))
 	}
 	return out.String() + "</svg>\n"
 }
 
-// short formats a number for people.
-func short(v float64) string {
+// formatCompact formats a number for people.
+func formatCompact(v float64) string {
 	switch {
 	case v >= 1e6:
 		return fmt.Sprintf("%gM", math.Round(v/1e4)/100)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// wellFormed reads the whole document and counts its elements.
-func wellFormed(t *testing.T, text string) map[string]int {
+// parseSVG reads the whole document and counts its elements.
+func parseSVG(t *testing.T, text string) map[string]int {
 	t.Helper()
 	count := map[string]int{}
 	for d := xml.NewDecoder(strings.NewReader(text)); ; {
@@ -27,7 +27,7 @@ func wellFormed(t *testing.T, text string) map[string]int {
 
 func TestBars(t *testing.T) {
 	text := Bars("rates < b & c", []Bar{{"one", 1, 0}, {"many", 50_000, 1}, {"none", 0, 1}})
-	if got := wellFormed(t, text); got["rect"] != 4 || !strings.Contains(text, ">50k<") {
+	if got := parseSVG(t, text); got["rect"] != 4 || !strings.Contains(text, ">50k<") {
 		t.Errorf("bars are %s", text)
 	}
 }

@@ -26,9 +26,9 @@ import (
 // The measured ledger: each transaction writes 256 bytes to a private map, with a signature
 // transaction from time to time.
 const (
-	count  = 300_000
-	size   = 256
-	signed = 500
+	txCount         = 300_000
+	valueSize       = 256
+	txsPerSignature = 500
 )
 
 // Peer measures a ledger with this number of keys.
@@ -44,14 +44,14 @@ func Peer(keys int) peers.Peer {
 		}
 		return &peers.Target{Stop: func() {}, Operations: []peers.Operation{
 			row("transactions", "a second", func() (rate float64, err error) {
-				rate, cpu, graft, err = p.recover(keys)
+				rate, cpu, graft, err = p.measureRecovery(keys)
 				return rate, err
 			}),
 			row("CPU of a transaction", "µs", func() (float64, error) { return cpu, nil }),
 			row("rows put into the live state", "a second", func() (float64, error) {
 				return graft, nil
 			}),
-			row("transactions only decrypted and hashed", "a second", p.bare),
+			row("transactions only decrypted and hashed", "a second", p.measureBaseline),
 		}}, err
 	}
 	return peers.Peer{Name: fmt.Sprintf("private recovery, %d keys", keys), Start: start}
@@ -80,13 +80,13 @@ func makePrivateLedger(keys int) (p *privateLedger, err error) {
 	}
 	var tree merkle.Frontier
 	tree.Append(ledger.Digest{}) // every tree has this leaf before the first transaction
-	value := make([]byte, size)
-	for n := ledger.Seqno(1); n <= count; n++ {
+	value := make([]byte, valueSize)
+	for n := ledger.Seqno(1); n <= txCount; n++ {
 		w := ledger.MapWrites{
 			Name: "records", Writes: []ledger.Write{{Key: fmt.Appendf(nil, "record %d",
 				n*7919%uint64(keys)), Value: value}},
 		}
-		if n%signed == 0 {
+		if n%txsPerSignature == 0 {
 			row := fmt.Appendf(nil, `{"root":"%s","seqno":%d,"view":2}`, tree.Root().Hex(), n)
 			w = ledger.MapWrites{
 				Name: prefix.SignaturesTable, Writes: []ledger.Write{{
@@ -107,8 +107,9 @@ func makePrivateLedger(keys int) (p *privateLedger, err error) {
 	return p, nil
 }
 
-// read serves private.Replay.Entries.
-func (p *privateLedger) read(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
+// readEntries serves private.Replay.Entries.
+func (p *privateLedger) readEntries(first, last ledger.Seqno,
+	maxBytes int) ([]byte, ledger.Seqno, error) {
 	from, n := 0, first
 	if first > 1 {
 		from = p.ends[first-2]
@@ -119,8 +120,8 @@ func (p *privateLedger) read(first, last ledger.Seqno, maxBytes int) ([]byte, le
 	return slices.Clone(p.raw[from:p.ends[n-1]]), n + 1, nil
 }
 
-// bare only decrypts and hashes, on one core.
-func (p *privateLedger) bare() (rate float64, err error) {
+// measureBaseline only decrypts and hashes, on one core.
+func (p *privateLedger) measureBaseline() (rate float64, err error) {
 	began, from, sum := time.Now(), 0, byte(0)
 	for _, end := range p.ends {
 		e, err := ledger.ParseEntry(p.raw[from:end])
@@ -134,21 +135,21 @@ func (p *privateLedger) bare() (rate float64, err error) {
 		sum, from = sum^digest[0], end
 	}
 	_ = sum
-	return count / time.Since(began).Seconds(), nil
+	return txCount / time.Since(began).Seconds(), nil
 }
 
-// recover runs one private recovery, on disk. It returns transactions a second, microseconds of CPU
-// for each, and the rows a second that are added to the live state.
-func (p *privateLedger) recover(keys int) (rate, cpu, graft float64, err error) {
+// measureRecovery runs one private recovery, on disk. It returns transactions a second,
+// microseconds of CPU for each, and the rows a second that are added to the live state.
+func (p *privateLedger) measureRecovery(keys int) (rate, cpu, graft float64, err error) {
 	dir, err := os.MkdirTemp("", "bench-recovery-")
 	if err != nil {
 		return 0, 0, 0, err
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	r := &private.Replay{
-		Dir: dir + "/shadow", Entries: p.read, Secrets: p,
+		Dir: dir + "/shadow", Entries: p.readEntries, Secrets: p,
 		ViewAt: func(ledger.Seqno) ledger.View { return 2 },
-		Last:   ledger.TxID{View: 2, Seqno: count}, Root: p.root,
+		Last:   ledger.TxID{View: 2, Seqno: txCount}, Root: p.root,
 	}
 	began, used := time.Now(), machine.CPU(os.Getpid())
 	shadow, err := r.Run(context.Background())
@@ -156,8 +157,8 @@ func (p *privateLedger) recover(keys int) (rate, cpu, graft float64, err error) 
 		return 0, 0, 0, err
 	}
 	defer func() { err = errors.Join(err, shadow.Close()) }()
-	rate, cpu = count/time.Since(began).Seconds(),
-		float64((machine.CPU(os.Getpid())-used).Microseconds())/count
+	rate, cpu = txCount/time.Since(began).Seconds(),
+		float64((machine.CPU(os.Getpid())-used).Microseconds())/txCount
 	base, err := store.Open(store.Options{Dir: dir + "/live"})
 	if err != nil {
 		return 0, 0, 0, err

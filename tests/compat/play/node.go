@@ -21,22 +21,22 @@ const AcceptAll = "export function resolve(proposal, proposerId, votes, proposal
 
 const addressesFile = "rpc_addresses.json"
 
-// node is the process under test.
-type node struct {
+// nodeProcess is the process under test.
+type nodeProcess struct {
 	dir       string
 	addresses map[string]string // of the interfaces
-	plain     map[string]bool   // those without TLS
+	plaintext map[string]bool   // those without TLS
 	exited    chan struct{}
 	err       error // once exited is closed
 	stop      func()
 }
 
-func start(ctx context.Context, binary, dir string, s *table.Scenario) (*node, error) {
+func startNode(ctx context.Context, binary, dir string, s *table.Scenario) (*nodeProcess, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	n := &node{dir: dir, plain: map[string]bool{}, exited: make(chan struct{})}
-	if err := n.write(s); err != nil {
+	n := &nodeProcess{dir: dir, plaintext: map[string]bool{}, exited: make(chan struct{})}
+	if err := n.writeConfigFiles(s); err != nil {
 		return nil, err
 	}
 	log, err := os.Create(filepath.Join(dir, "node.log"))
@@ -59,16 +59,16 @@ func start(ctx context.Context, binary, dir string, s *table.Scenario) (*node, e
 		close(n.exited)
 	}()
 	n.stop = func() { cancel(); <-n.exited }
-	if err := n.wait(ctx); err != nil {
+	if err := n.waitReady(ctx); err != nil {
 		n.stop()
 		return nil, fmt.Errorf("%w; see %s", err, log.Name())
 	}
 	return n, nil
 }
 
-// write writes the files of the scenario to the node's folder. Their addresses are on loopback, and
-// the system chooses the ports.
-func (n *node) write(s *table.Scenario) error {
+// writeConfigFiles writes the files of the scenario to the node's folder. Their addresses are on
+// loopback, and the system chooses the ports.
+func (n *nodeProcess) writeConfigFiles(s *table.Scenario) error {
 	files := map[string]string{}
 	for name, text := range s.Files {
 		files[name] = text
@@ -95,7 +95,7 @@ func (n *node) write(s *table.Scenario) error {
 		i["bind_address"] = "127.0.0.1:0"
 		delete(i, "published_address")
 		endorsed, _ := i["endorsement"].(map[string]any)
-		n.plain[name] = endorsed["authority"] == "Unsecured"
+		n.plaintext[name] = endorsed["authority"] == "Unsecured"
 	}
 	s.Config["output_files"] = map[string]any{"rpc_addresses_file": addressesFile}
 	text, err := json.MarshalIndent(s.Config, "", " ")
@@ -111,21 +111,21 @@ func (n *node) write(s *table.Scenario) error {
 	return nil
 }
 
-// wait returns when the node answers with the service's certificate.
-func (n *node) wait(ctx context.Context) error {
-	for end := time.Now().Add(limit); ; time.Sleep(poll) {
+// waitReady returns when the node answers with the service's certificate.
+func (n *nodeProcess) waitReady(ctx context.Context) error {
+	for end := time.Now().Add(responseTimeout); ; time.Sleep(pollInterval) {
 		b, err := os.ReadFile(filepath.Join(n.dir, addressesFile))
 		if err == nil {
 			err = json.Unmarshal(b, &n.addresses)
 		}
 		if err == nil {
-			_, err = n.exchange(ctx, "", "", "GET",
+			_, err = n.roundTrip(ctx, "", "", "GET",
 				[]byte("GET /node/state HTTP/1.1\r\nhost: x\r\n\r\n"))
 		}
 		if err == nil {
 			return nil
 		}
-		if ended := n.ended(); ended != nil {
+		if ended := n.checkAlive(); ended != nil {
 			return ended
 		}
 		if time.Now().After(end) {
@@ -134,7 +134,7 @@ func (n *node) wait(ctx context.Context) error {
 	}
 }
 
-func (n *node) ended() error {
+func (n *nodeProcess) checkAlive() error {
 	select {
 	case <-n.exited:
 		return fmt.Errorf("the node ended: %w", n.err)
@@ -143,8 +143,8 @@ func (n *node) ended() error {
 	}
 }
 
-// texts returns this project's texts for the table's requests, by placeholder.
-func texts() map[string]string {
+// defaultBindings returns this project's texts for the table's requests, by placeholder.
+func defaultBindings() map[string]string {
 	all := append(constitution.Files(), constitution.Virtual())
 	by := map[string]string{}
 	for _, f := range all {
@@ -159,21 +159,21 @@ func texts() map[string]string {
 	}
 }
 
-// people binds the ids and certificates of all people and of the service, and the sample
+// bindIdentities binds the ids and certificates of all people and of the service, and the sample
 // application.
-func (p *player) people(files map[string]string) error {
+func (p *scenarioRunner) bindIdentities(files map[string]string) error {
 	for name, text := range files {
 		if who, ok := strings.CutSuffix(name, "_cert.pem"); ok {
-			p.bound[who+"_cert"] = text
-			p.bound[who+"_id"] = idOf(text)
+			p.bindings[who+"_cert"] = text
+			p.bindings[who+"_id"] = certID(text)
 		}
 	}
 	service, err := os.ReadFile(filepath.Join(p.dir, "service_cert.pem"))
 	if err != nil {
 		return err
 	}
-	p.bound["service_cert"] = string(service)
+	p.bindings["service_cert"] = string(service)
 	app, err := os.ReadFile("js-apps/logging/src/logging.js")
-	p.bound["CCF_LOGGING_APP"] = string(app)
+	p.bindings["CCF_LOGGING_APP"] = string(app)
 	return err
 }

@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	limit = 30 * time.Second      // for one answer, with all that it waits for
-	poll  = 20 * time.Millisecond // between two requests
+	responseTimeout = 30 * time.Second      // for one answer, with all that it waits for
+	pollInterval    = 20 * time.Millisecond // between two requests
 )
 
 // Verdict is the result for one answer.
@@ -24,33 +24,33 @@ type Verdict struct {
 	Differs string // "" for an answer like CCF's
 }
 
-// player runs the steps of a scenario.
-type player struct {
-	*node
-	bound map[string]string // placeholders
-	sent  map[string][]byte // signed bodies, by step
-	last  string            // the newest transaction
+// scenarioRunner runs the steps of a scenario.
+type scenarioRunner struct {
+	*nodeProcess
+	bindings map[string]string // placeholders
+	sent     map[string][]byte // signed bodies, by step
+	last     string            // the newest transaction
 }
 
 // Scenario starts a service, runs all steps, and compares those for which the table has an answer.
 func Scenario(ctx context.Context, binary, dir string, s *table.Scenario) ([]Verdict, error) {
-	n, err := start(ctx, binary, filepath.Join(dir, s.Name), s)
+	n, err := startNode(ctx, binary, filepath.Join(dir, s.Name), s)
 	if err != nil {
 		return nil, err
 	}
 	defer n.stop()
-	p := &player{node: n, bound: texts(), sent: map[string][]byte{}}
-	if err := p.people(s.Files); err != nil {
+	p := &scenarioRunner{nodeProcess: n, bindings: defaultBindings(), sent: map[string][]byte{}}
+	if err := p.bindIdentities(s.Files); err != nil {
 		return nil, err
 	}
 	var list []Verdict
 	for i := range s.Steps {
 		step := &s.Steps[i]
-		differs, err := p.take(ctx, step)
+		differs, err := p.runStep(ctx, step)
 		if err != nil {
 			differs = err.Error()
 		}
-		if ended := n.ended(); ended != nil {
+		if ended := n.checkAlive(); ended != nil {
 			return list, fmt.Errorf("the node ended at %s: %w", step.ID, ended)
 		}
 		if step.Want != nil {
@@ -64,26 +64,26 @@ func Scenario(ctx context.Context, binary, dir string, s *table.Scenario) ([]Ver
 	return list, nil
 }
 
-// take repeats a request until the answer is no longer "not yet".
-func (p *player) take(ctx context.Context, s *table.Step) (differs string, err error) {
+// runStep repeats a request until the answer is no longer "not yet".
+func (p *scenarioRunner) runStep(ctx context.Context, s *table.Step) (differs string, err error) {
 	if s.Settled {
-		if err := p.settle(ctx); err != nil {
+		if err := p.waitCommitted(ctx); err != nil {
 			return "", err
 		}
 	}
-	request, err := p.request(s)
+	request, err := p.encodeRequest(s)
 	if err != nil {
 		return "", err
 	}
-	for end := time.Now().Add(limit); ; time.Sleep(poll) {
-		a, err := p.exchange(ctx, s.As, s.On, s.Method, request)
+	for end := time.Now().Add(responseTimeout); ; time.Sleep(pollInterval) {
+		a, err := p.roundTrip(ctx, s.As, s.On, s.Method, request)
 		if err != nil {
 			return "", err
 		}
-		if later(s, a) && time.Now().Before(end) {
+		if shouldRetry(s, a) && time.Now().Before(end) {
 			continue
 		}
-		p.bind(s, a)
+		p.bindResponse(s, a)
 		if s.Want == nil {
 			return "", nil
 		}
@@ -91,14 +91,14 @@ func (p *player) take(ctx context.Context, s *table.Step) (differs string, err e
 	}
 }
 
-// later reports whether the request must be repeated: the answer asks to come back, where CCF's
-// last one did not, or it lacks the data that the step needs.
-func later(s *table.Step, a *response) bool {
+// shouldRetry reports whether the request must be repeated: the answer asks to come back, where
+// CCF's last one did not, or it lacks the data that the step needs.
+func shouldRetry(s *table.Step, a *response) bool {
 	if s.Want != nil && s.Want.Status == a.status {
 		return false
 	}
 	for _, where := range s.Bind {
-		if s.Want == nil && s.Method == http.MethodGet && a.pick(where) == "" {
+		if s.Want == nil && s.Method == http.MethodGet && a.extractField(where) == "" {
 			return true
 		}
 	}
@@ -107,13 +107,13 @@ func later(s *table.Step, a *response) bool {
 			[]byte("TransactionPendingOrUnknown")))
 }
 
-// settle waits for the commit of the last transaction, and for the node's work after it.
-func (p *player) settle(ctx context.Context) error {
+// waitCommitted waits for the commit of the last transaction, and for the node's work after it.
+func (p *scenarioRunner) waitCommitted(ctx context.Context) error {
 	const app = "GET /node/ready/app HTTP/1.1\r\nhost: x\r\n\r\n"
 	committed := "GET /node/tx?transaction_id=" + p.last + " HTTP/1.1\r\nhost: x\r\n\r\n"
 	for _, wait := range []struct{ request, answer string }{{committed, "Committed"}, {app, ""}} {
-		for end := time.Now().Add(limit); ; time.Sleep(poll) {
-			a, err := p.exchange(ctx, "", "", http.MethodGet, []byte(wait.request))
+		for end := time.Now().Add(responseTimeout); ; time.Sleep(pollInterval) {
+			a, err := p.roundTrip(ctx, "", "", http.MethodGet, []byte(wait.request))
 			if err != nil {
 				return err
 			}
@@ -128,14 +128,14 @@ func (p *player) settle(ctx context.Context) error {
 	return nil
 }
 
-// bind keeps the parts of an answer that later steps need.
-func (p *player) bind(s *table.Step, a *response) {
+// bindResponse keeps the parts of an answer that later steps need.
+func (p *scenarioRunner) bindResponse(s *table.Step, a *response) {
 	if id := a.header.Get("x-ms-ccf-transaction-id"); id != "" {
 		p.last = id
 	}
 	for name, where := range s.Bind {
-		if v := a.pick(where); v != "" || p.bound[name] == "" {
-			p.bound[name] = v
+		if v := a.extractField(where); v != "" || p.bindings[name] == "" {
+			p.bindings[name] = v
 		}
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"concordat/tests/compat/table"
 )
 
-// idOf returns the id of a certificate: the digest of its DER.
-func idOf(text string) string {
+// certID returns the id of a certificate: the digest of its DER.
+func certID(text string) string {
 	block, _ := pem.Decode([]byte(text))
 	if block == nil {
 		return ""
@@ -28,15 +28,15 @@ func idOf(text string) string {
 	return hex.EncodeToString(digest[:])
 }
 
-// sign makes a COSE_Sign1 message, valid or faulty as the step requires. Package ledger/cose makes
-// only valid ones.
-func (p *player) sign(s *table.Signed) ([]byte, error) {
-	payload := []byte(p.fill(s.Payload, true))
-	head, open := map[any]any{}, map[any]any{}
+// buildSign1 makes a COSE_Sign1 message, valid or faulty as the step requires. Package ledger/cose
+// makes only valid ones.
+func (p *scenarioRunner) buildSign1(s *table.Signed) ([]byte, error) {
+	payload := []byte(p.expandPlaceholders(s.Payload, true))
+	head, unprotected := map[any]any{}, map[any]any{}
 	for _, h := range s.Head {
-		key, value := p.parameter(h)
+		key, value := p.headerParameter(h)
 		if key == int64(4) && s.Fault == table.OpenKid {
-			open[key] = value
+			unprotected[key] = value
 		} else {
 			head[key] = value
 		}
@@ -49,7 +49,7 @@ func (p *player) sign(s *table.Signed) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	signature, err := p.signature(s.By, signed)
+	signature, err := p.signECDSA(s.By, signed)
 	if err != nil {
 		return nil, err
 	}
@@ -62,7 +62,7 @@ func (p *player) sign(s *table.Signed) ([]byte, error) {
 	case table.NoPayload:
 		content = nil
 	}
-	message := any([]any{protected, open, content, signature})
+	message := any([]any{protected, unprotected, content, signature})
 	if s.Fault != table.NoTag {
 		message = cbor.Tag{Number: 18, Content: message}
 	}
@@ -73,8 +73,9 @@ func (p *player) sign(s *table.Signed) ([]byte, error) {
 	return b, err
 }
 
-// parameter returns one header parameter. It adds the time, and types that JSON does not have.
-func (p *player) parameter(h [2]any) (key, value any) {
+// headerParameter returns one header parameter. It adds the time, and types that JSON does not
+// have.
+func (p *scenarioRunner) headerParameter(h [2]any) (key, value any) {
 	key, value = h[0], h[1]
 	if n, ok := key.(float64); ok {
 		key = int64(n)
@@ -92,7 +93,7 @@ func (p *player) parameter(h [2]any) (key, value any) {
 		case table.NowAsText:
 			return key, strconv.FormatInt(now, 10)
 		}
-		if v = p.fill(v, false); key == int64(4) {
+		if v = p.expandPlaceholders(v, false); key == int64(4) {
 			return key, []byte(v)
 		}
 		return key, v
@@ -100,8 +101,8 @@ func (p *player) parameter(h [2]any) (key, value any) {
 	return key, value
 }
 
-// signature returns the two numbers of ECDSA, each as long as the curve's.
-func (p *player) signature(by string, text []byte) ([]byte, error) {
+// signECDSA returns the two numbers of ECDSA, each as long as the curve's.
+func (p *scenarioRunner) signECDSA(by string, text []byte) ([]byte, error) {
 	pair, err := tls.LoadX509KeyPair(filepath.Join(p.dir, by+"_cert.pem"),
 		filepath.Join(p.dir, by+"_privk.pem"))
 	if err != nil {

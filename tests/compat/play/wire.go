@@ -27,8 +27,8 @@ type response struct {
 	body   []byte
 }
 
-// exchange sends the bytes of a request over a new connection.
-func (n *node) exchange(ctx context.Context, as, on, method string,
+// roundTrip sends the bytes of a request over a new connection.
+func (n *nodeProcess) roundTrip(ctx context.Context, as, on, method string,
 	request []byte) (*response, error) {
 	if on == "" {
 		on = "main"
@@ -43,15 +43,15 @@ func (n *node) exchange(ctx context.Context, as, on, method string,
 		}
 		conf.Certificates = []tls.Certificate{cert}
 	}
-	conn, err := (&net.Dialer{Timeout: limit}).DialContext(ctx, "tcp", n.addresses[on])
+	conn, err := (&net.Dialer{Timeout: responseTimeout}).DialContext(ctx, "tcp", n.addresses[on])
 	if err != nil {
 		return nil, err
 	}
 	defer conn.Close()
-	if err := conn.SetDeadline(time.Now().Add(limit)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(responseTimeout)); err != nil {
 		return nil, err
 	}
-	if !n.plain[on] {
+	if !n.plaintext[on] {
 		conn = tls.Client(conn, conf)
 	}
 	_, sendErr := conn.Write(request) // it may have answered and closed before the end
@@ -63,12 +63,12 @@ func (n *node) exchange(ctx context.Context, as, on, method string,
 	}
 	defer a.Body.Close()
 	body, _ := io.ReadAll(a.Body) // a body that is shorter than announced counts as received
-	header, err := headerOf(&raw)
+	header, err := parseRawHeader(&raw)
 	return &response{a.StatusCode, header, body}, err
 }
 
-// headerOf returns the header as received, since package net/http removes some fields.
-func headerOf(raw io.Reader) (http.Header, error) {
+// parseRawHeader returns the header as received, since package net/http removes some fields.
+func parseRawHeader(raw io.Reader) (http.Header, error) {
 	r := textproto.NewReader(bufio.NewReader(raw))
 	if _, err := r.ReadLine(); err != nil {
 		return nil, err
@@ -77,20 +77,20 @@ func headerOf(raw io.Reader) (http.Header, error) {
 	return http.Header(h), err
 }
 
-// request returns the bytes of a step.
-func (p *player) request(s *table.Step) ([]byte, error) {
+// encodeRequest returns the bytes of a step.
+func (p *scenarioRunner) encodeRequest(s *table.Step) ([]byte, error) {
 	if s.Raw != nil {
 		return s.Raw.Content(), nil
 	}
-	body, err := p.body(s)
+	body, err := p.encodeBody(s)
 	if err != nil {
 		return nil, err
 	}
 	var b bytes.Buffer
-	fmt.Fprintf(&b, "%s %s HTTP/1.1\r\n", s.Method, p.fill(s.Target, false))
+	fmt.Fprintf(&b, "%s %s HTTP/1.1\r\n", s.Method, p.expandPlaceholders(s.Target, false))
 	length, chunked := false, false
 	for _, h := range s.Headers {
-		name, value := h[0], p.fill(h[1], false)
+		name, value := h[0], p.expandPlaceholders(h[1], false)
 		switch strings.ToLower(name) {
 		case "content-length":
 			length = true
@@ -119,12 +119,12 @@ func (p *player) request(s *table.Step) ([]byte, error) {
 	return b.Bytes(), nil
 }
 
-func (p *player) body(s *table.Step) ([]byte, error) {
+func (p *scenarioRunner) encodeBody(s *table.Step) ([]byte, error) {
 	switch {
 	case s.Same != "":
 		return p.sent[s.Same], nil
 	case s.Signed != nil:
-		body, err := p.sign(s.Signed)
+		body, err := p.buildSign1(s.Signed)
 		p.sent[s.ID] = body
 		return body, err
 	case s.Body == nil:
@@ -132,15 +132,15 @@ func (p *player) body(s *table.Step) ([]byte, error) {
 	case s.Body.Bytes != nil:
 		return s.Body.Bytes, nil
 	}
-	return []byte(p.fill(string(s.Body.Content()), true)), nil
+	return []byte(p.expandPlaceholders(string(s.Body.Content()), true)), nil
 }
 
 var placeholder = regexp.MustCompile(`\{\{([\w:.\-]+)\}\}`)
 
-// fill replaces placeholders, with escapes inside JSON.
-func (p *player) fill(text string, inJSON bool) string {
+// expandPlaceholders replaces placeholders, with escapes inside JSON.
+func (p *scenarioRunner) expandPlaceholders(text string, inJSON bool) string {
 	return placeholder.ReplaceAllStringFunc(text, func(s string) string {
-		v, ok := p.value(strings.Trim(s, "{}"))
+		v, ok := p.lookupBinding(strings.Trim(s, "{}"))
 		if !ok {
 			return s
 		}
@@ -152,14 +152,14 @@ func (p *player) fill(text string, inJSON bool) string {
 	})
 }
 
-// value returns a bound value, or a part of a bound transaction id.
-func (p *player) value(name string) (string, bool) {
+// lookupBinding returns a bound value, or a part of a bound transaction id.
+func (p *scenarioRunner) lookupBinding(name string) (string, bool) {
 	part, of, ok := strings.Cut(name, ":")
 	if !ok || part == "txid" {
-		v, ok := p.bound[name]
+		v, ok := p.bindings[name]
 		return v, ok
 	}
-	view, text, ok := strings.Cut(p.bound["txid:"+of], ".")
+	view, text, ok := strings.Cut(p.bindings["txid:"+of], ".")
 	seqno, err := strconv.Atoi(text)
 	if !ok || err != nil {
 		return "", false
@@ -175,8 +175,8 @@ func (p *player) value(name string) (string, bool) {
 	return "", false
 }
 
-// pick returns a part of an answer, "" if it is absent.
-func (a *response) pick(where string) string {
+// extractField returns a part of an answer, "" if it is absent.
+func (a *response) extractField(where string) string {
 	if name, ok := strings.CutPrefix(where, "header:"); ok {
 		name, part, _ := strings.Cut(name, "#")
 		v := a.header.Get(name)

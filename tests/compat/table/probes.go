@@ -10,30 +10,30 @@ import (
 	"strings"
 )
 
-// call is a step of the JavaScript recordings.
-type call struct {
+// probeCall is a step of the JavaScript recordings.
+type probeCall struct {
 	ID, Probe, Kind string
 	Request         struct {
 		Method, Target string
 		Headers        [][2]string
-		Body           *body
+		Body           *recordedBody
 		Certificate    string          `json:"client_certificate"`
 		Raw            []byte          `json:"raw_b64"`
 		Actions        json.RawMessage `json:"actions"`
 	}
 	Status  int
 	Headers [][2]string
-	Body    *body
+	Body    *recordedBody
 	Outcome any
 }
 
 const (
-	api     = "?{{AV}}"
-	creates = "/gov/members/proposals:create" + api
-	options = `{"name":"set_js_runtime_options","args":{"max_heap_bytes":104857600,"max_stack_bytes":1048576,"max_execution_time_ms":5000,"log_exception_details":false,"return_exception_details":false,"max_cached_interpreters":10}}`
+	apiVersionQuery      = "?{{AV}}"
+	createProposalPath   = "/gov/members/proposals:create" + apiVersionQuery
+	runtimeOptionsAction = `{"name":"set_js_runtime_options","args":{"max_heap_bytes":104857600,"max_stack_bytes":1048576,"max_execution_time_ms":5000,"log_exception_details":false,"return_exception_details":false,"max_cached_interpreters":10}}`
 )
 
-func fromProbes(dir string, left map[string]int) (*Scenario, error) {
+func fromProbes(dir string, excluded map[string]int) (*Scenario, error) {
 	s := &Scenario{Name: "jsprobes", AcceptAll: true, Files: map[string]string{},
 		Config: map[string]any{
 			"command": map[string]any{"type": "Start", "start": map[string]any{
@@ -56,12 +56,12 @@ func fromProbes(dir string, left map[string]int) (*Scenario, error) {
 		}
 		s.Files[name+".pem"] = string(b)
 	}
-	var all struct{ Calls []*call }
+	var all struct{ Calls []*probeCall }
 	if err := readJSON(&all, dir, "calls.json"); err != nil {
 		return nil, err
 	}
-	s.open()
-	clean, issuers, wait := "", issuersOf(all.Calls), false
+	s.addOpeningSteps()
+	clean, issuers, wait := "", collectIssuers(all.Calls), false
 	for _, c := range all.Calls {
 		if c.Kind == "wait_commit" {
 			wait = true
@@ -69,30 +69,32 @@ func fromProbes(dir string, left map[string]int) (*Scenario, error) {
 		}
 		if c.Probe != clean { // options and issuers of the previous probe must not matter
 			clean = c.Probe
-			s.prepare("options", options)
+			s.addSetupProposal("options", runtimeOptionsAction)
 			for _, issuer := range issuers {
-				s.prepare("issuer", fmt.Sprintf(`{"name":"remove_jwt_issuer","args":{"issuer":%q}}`,
-					issuer))
+				s.addSetupProposal("issuer",
+					fmt.Sprintf(`{"name":"remove_jwt_issuer","args":{"issuer":%q}}`,
+						issuer))
 			}
 		}
-		step, err := c.step(dir)
+		step, err := c.toStep(dir)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.ID, err)
 		}
 		step.Settled, wait = wait, false
-		s.add(step, left)
+		s.addStep(step, excluded)
 	}
 	return s, nil
 }
 
-// open repeats the recorder's first steps: the member activates, adds users and opens the service.
-func (s *Scenario) open() {
+// addOpeningSteps repeats the recorder's first steps: the member activates, adds users and opens
+// the service.
+func (s *Scenario) addOpeningSteps() {
 	digests := "/gov/members/state-digests/{{member0_id}}"
 	s.Steps = []Step{
-		{ID: "digest", Method: "POST", Target: digests + ":update" + api, Headers: signedHeaders, Signed: byMember("state_digest", ""), Bind: map[string]string{"DIG": "json:/stateDigest"}},
-		{ID: "ack", Method: "POST", Target: digests + ":ack" + api, Headers: signedHeaders, Signed: byMember("ack", `{"stateDigest":"{{DIG}}"}`)},
+		{ID: "digest", Method: "POST", Target: digests + ":update" + apiVersionQuery, Headers: signedHeaders, Signed: signedByMember("state_digest", ""), Bind: map[string]string{"DIG": "json:/stateDigest"}},
+		{ID: "ack", Method: "POST", Target: digests + ":ack" + apiVersionQuery, Headers: signedHeaders, Signed: signedByMember("ack", `{"stateDigest":"{{DIG}}"}`)},
 	}
-	s.prepare("people",
+	s.addSetupProposal("people",
 		`{"name":"set_user","args":{"cert":"{{user0_cert}}","user_data":{"role":"auditor","n":1,"nested":{"a":[1,2,null]}}}}`,
 		`{"name":"set_user","args":{"cert":"{{user1_cert}}"}}`,
 		`{"name":"set_member_data","args":{"member_id":"{{member0_id}}","member_data":{"team":"gold"}}}`,
@@ -101,7 +103,7 @@ func (s *Scenario) open() {
 
 var signedHeaders = [][2]string{{"host", "golden.example"}, {"content-type", "application/cose"}}
 
-func byMember(kind, payload string) *Signed {
+func signedByMember(kind, payload string) *Signed {
 	return &Signed{
 		By: "member0", Payload: payload, Head: [][2]any{
 			{1, -35}, {4, "{{member0_id}}"}, {"ccf.gov.msg.type", kind}, {"ccf.gov.msg.created_at", Now},
@@ -109,21 +111,21 @@ func byMember(kind, payload string) *Signed {
 	}
 }
 
-// proposal returns a step that proposes actions.
-func proposal(id string, actions string) *Step {
+// proposalStep returns a step that proposes actions.
+func proposalStep(id string, actions string) *Step {
 	return &Step{
-		ID: id, Method: "POST", Target: creates, Headers: signedHeaders,
-		Signed: byMember("proposal", `{"actions":`+actions+`}`),
+		ID: id, Method: "POST", Target: createProposalPath, Headers: signedHeaders,
+		Signed: signedByMember("proposal", `{"actions":`+actions+`}`),
 	}
 }
 
-func (s *Scenario) prepare(id string, actions ...string) {
-	step := proposal(id, "["+strings.Join(actions, ",")+"]")
+func (s *Scenario) addSetupProposal(id string, actions ...string) {
+	step := proposalStep(id, "["+strings.Join(actions, ",")+"]")
 	step.Settled = id == "options" && len(s.Steps) < 5 // the service must be open
 	s.Steps = append(s.Steps, *step)
 }
 
-func issuersOf(calls []*call) []string {
+func collectIssuers(calls []*probeCall) []string {
 	found := map[string]bool{}
 	for _, c := range calls {
 		var actions []struct{ Args json.RawMessage }
@@ -138,23 +140,23 @@ func issuersOf(calls []*call) []string {
 	return slices.Sorted(maps.Keys(found))
 }
 
-func (c *call) step(dir string) (s *Step, err error) {
+func (c *probeCall) toStep(dir string) (s *Step, err error) {
 	short := strings.TrimPrefix(c.ID, c.Probe+"/")
 	switch c.Kind {
 	case "deploy":
 		var actions []byte
-		if actions, err = deployment(filepath.Join(dir, "bundles", c.Probe)); err != nil {
+		if actions, err = deployAction(filepath.Join(dir, "bundles", c.Probe)); err != nil {
 			return nil, err
 		}
-		s = proposal(c.ID, string(actions))
+		s = proposalStep(c.ID, string(actions))
 	case "proposal":
-		s = proposal(c.ID, string(c.Request.Actions))
+		s = proposalStep(c.ID, string(c.Request.Actions))
 	default:
 		q := &c.Request
 		s = &Step{
 			ID: c.ID, As: q.Certificate, Method: q.Method, Target: q.Target, Headers: q.Headers,
 		}
-		if s.Body, err = q.Body.text(); err != nil {
+		if s.Body, err = q.Body.toText(); err != nil {
 			return nil, err
 		}
 		if q.Raw != nil {
@@ -166,12 +168,12 @@ func (c *call) step(dir string) (s *Step, err error) {
 		s.Want = &Answer{}
 		return s, nil
 	}
-	s.Want, err = answer(c.Status, c.Headers, c.Body)
+	s.Want, err = normalizeRecorded(c.Status, c.Headers, c.Body)
 	return s, err
 }
 
-// deployment returns the action that installs the bundle of a folder.
-func deployment(dir string) ([]byte, error) {
+// deployAction returns the action that installs the bundle of a folder.
+func deployAction(dir string) ([]byte, error) {
 	var metadata json.RawMessage
 	if err := readJSON(&metadata, dir, "app.json"); err != nil {
 		return nil, err

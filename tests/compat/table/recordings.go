@@ -31,8 +31,8 @@ func readJSON(v any, path ...string) error {
 	return json.Unmarshal(b, v)
 }
 
-// body is a text or bytes, as in the recordings.
-type body struct {
+// recordedBody is a text or bytes, as in the recordings.
+type recordedBody struct {
 	UTF8, Text *string
 	B64        []byte
 	Repeat     *struct {
@@ -43,7 +43,7 @@ type body struct {
 	Stripped  string // of a signed request, which is signed again anyway
 }
 
-func (b *body) text() (*Text, error) {
+func (b *recordedBody) toText() (*Text, error) {
 	switch {
 	case b == nil:
 		return nil, nil
@@ -59,8 +59,8 @@ func (b *body) text() (*Text, error) {
 	return nil, errors.New("a body of an unknown form")
 }
 
-// answer returns the recorded answer in the same form as a node's answer.
-func answer(status int, headers [][2]string, b *body) (*Answer, error) {
+// normalizeRecorded returns the recorded answer in the same form as a node's answer.
+func normalizeRecorded(status int, headers [][2]string, b *recordedBody) (*Answer, error) {
 	h := http.Header{}
 	for _, kv := range headers {
 		h.Add(kv[0], kv[1])
@@ -72,7 +72,7 @@ func answer(status int, headers [][2]string, b *body) (*Answer, error) {
 		}
 		return a, nil
 	}
-	text, err := b.text()
+	text, err := b.toText()
 	if err != nil {
 		return nil, err
 	}
@@ -83,8 +83,8 @@ func answer(status int, headers [][2]string, b *body) (*Answer, error) {
 	return a, nil
 }
 
-// values returns those of a recorded header, which may occur more than once.
-func values(raw json.RawMessage) ([]string, error) {
+// decodeHeaderValues returns those of a recorded header, which may occur more than once.
+func decodeHeaderValues(raw json.RawMessage) ([]string, error) {
 	var one string
 	if json.Unmarshal(raw, &one) == nil {
 		return []string{one}, nil
@@ -93,11 +93,11 @@ func values(raw json.RawMessage) ([]string, error) {
 	if json.Unmarshal(raw, &list) == nil {
 		return list, nil
 	}
-	var b body
+	var b recordedBody
 	if err := json.Unmarshal(raw, &b); err != nil {
 		return nil, err
 	}
-	t, err := b.text()
+	t, err := b.toText()
 	if err != nil {
 		return nil, fmt.Errorf("a header: %w", err)
 	}

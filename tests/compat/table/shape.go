@@ -17,14 +17,14 @@ import (
 // that are not JSON are "text" or "bytes", and an OpenAPI document is "openapi".
 type Shape any
 
-// variable replaces the names of members that are data: ids, numbers, addresses.
-const variable = "*"
+// wildcardName replaces the names of members that are data: ids, numbers, addresses.
+const wildcardName = "*"
 
 // AddedMember is in every proposal since CCF 7.0.2, and in no recording. It is not compared, or no
 // answer with a proposal would match, and other differences in them would not show.
 const AddedMember = "ballotSubmitters"
 
-var isData = regexp.MustCompile(`^([0-9a-f]{16,}|[0-9.]+|https?://.*)$`)
+var dataNamePattern = regexp.MustCompile(`^([0-9a-f]{16,}|[0-9.]+|https?://.*)$`)
 
 // Judge makes an answer comparable.
 func Judge(status int, header http.Header, body []byte) *Answer {
@@ -46,7 +46,7 @@ func Judge(status int, header http.Header, body []byte) *Answer {
 	d.UseNumber()
 	switch {
 	case d.Decode(&v) == nil && !d.More():
-		a.Body, a.Code = shapeOf(v), codeOf(v)
+		a.Body, a.Code = shapeOf(v), errorCode(v)
 	case utf8.Valid(body):
 		a.Body = "text"
 	default:
@@ -55,8 +55,8 @@ func Judge(status int, header http.Header, body []byte) *Answer {
 	return a
 }
 
-// codeOf returns the code of an error, or the name of an exception that a script caught.
-func codeOf(v any) string {
+// errorCode returns the code of an error, or the name of an exception that a script caught.
+func errorCode(v any) string {
 	m, _ := v.(map[string]any)
 	for member, name := range map[string]string{"error": "code", "threw": "name"} {
 		if e, ok := m[member].(map[string]any); ok {
@@ -77,7 +77,7 @@ func shapeOf(v any) Shape {
 	case []any:
 		list := []any{}
 		for _, x := range v {
-			list = with(list, shapeOf(x))
+			list = insertShape(list, shapeOf(x))
 		}
 		return list
 	case json.Number:
@@ -93,20 +93,20 @@ func shapeOf(v any) Shape {
 func shapeOfObject(v map[string]any) Shape {
 	m, data := map[string]any{}, []any{}
 	for name, x := range v {
-		if isData.MatchString(name) {
-			data = with(data, shapeOf(x))
+		if dataNamePattern.MatchString(name) {
+			data = insertShape(data, shapeOf(x))
 		} else {
 			m[name] = shapeOf(x)
 		}
 	}
 	if len(data) > 0 {
-		m[variable] = data
+		m[wildcardName] = data
 	}
 	return m
 }
 
-// with returns a sorted list of shapes with s added, if it is new.
-func with(list []any, s Shape) []any {
+// insertShape returns a sorted list of shapes with s added, if it is new.
+func insertShape(list []any, s Shape) []any {
 	text := func(s any) string { b, _ := json.Marshal(s); return string(b) }
 	at, found := slices.BinarySearchFunc(list, text(s), func(x any, t string) int {
 		return strings.Compare(text(x), t)
@@ -129,18 +129,18 @@ func (a *Answer) Differs(got *Answer) string {
 	case !slices.Equal(a.Headers, got.Headers):
 		return fmt.Sprintf("headers %v, want %v", got.Headers, a.Headers)
 	}
-	return differs("", a.Body, got.Body)
+	return diffShape("", a.Body, got.Body)
 }
 
-func differs(at string, want, got Shape) string {
+func diffShape(at string, want, got Shape) string {
 	switch w := want.(type) {
 	case map[string]any:
 		if g, ok := got.(map[string]any); ok {
-			return differsObject(at, w, g)
+			return diffObject(at, w, g)
 		}
 	case []any:
 		if g, ok := got.([]any); ok {
-			return differsList(at, w, g)
+			return diffList(at, w, g)
 		}
 	default:
 		if want == got {
@@ -150,19 +150,19 @@ func differs(at string, want, got Shape) string {
 	return fmt.Sprintf("%s is %.100v, want %.100v", "body"+at, got, want)
 }
 
-func differsObject(at string, want, got map[string]any) string {
+func diffObject(at string, want, got map[string]any) string {
 	for name := range got {
-		if _, ok := want[name]; !ok && name != variable && name != AddedMember {
+		if _, ok := want[name]; !ok && name != wildcardName && name != AddedMember {
 			return "body" + at + "/" + name + " is too much"
 		}
 	}
 	for name, w := range want {
 		g, ok := got[name]
-		if !ok && name != variable {
+		if !ok && name != wildcardName {
 			return "body" + at + "/" + name + " is missing"
 		}
 		if ok {
-			if d := differs(at+"/"+name, w, g); d != "" {
+			if d := diffShape(at+"/"+name, w, g); d != "" {
 				return d
 			}
 		}
@@ -170,15 +170,15 @@ func differsObject(at string, want, got map[string]any) string {
 	return ""
 }
 
-// differsList compares with the elements of CCF's list. If that was empty, any element matches.
-func differsList(at string, want, got []any) string {
+// diffList compares with the elements of CCF's list. If that was empty, any element matches.
+func diffList(at string, want, got []any) string {
 	if len(want) == 0 {
 		return ""
 	}
 	for _, g := range got {
 		first := ""
 		for _, w := range want {
-			d := differs(at+"/-", w, g)
+			d := diffShape(at+"/-", w, g)
 			if d == "" {
 				first = ""
 				break

@@ -15,7 +15,7 @@ import (
 const File = "tests/compat/table/answers.json.gz"
 
 //go:embed answers.json.gz
-var packed []byte
+var compressedTable []byte
 
 // Table has all scenarios.
 type Table struct {
@@ -110,7 +110,7 @@ type Answer struct {
 
 // Read returns the table of this project.
 func Read() (*Table, error) {
-	z, err := gzip.NewReader(bytes.NewReader(packed))
+	z, err := gzip.NewReader(bytes.NewReader(compressedTable))
 	if err != nil {
 		return nil, err
 	}

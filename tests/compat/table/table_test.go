@@ -10,7 +10,7 @@ import (
 )
 
 // `go run ./tests/compat -tabulate` makes the table again.
-func TestTheTableIsThatOfTheRecordings(t *testing.T) {
+func TestTableMatchesRecordings(t *testing.T) {
 	want := encode(t, fixture.Must(table.FromRecordings(fixture.Dir(t)))(t))
 	if got := encode(t, fixture.Must(table.Read())(t)); !bytes.Equal(got, want) {
 		t.Error("tests/compat/table/answers.json.gz is not what the recordings give: go run ./tests/compat -tabulate")
@@ -26,7 +26,7 @@ func encode(t *testing.T, v *table.Table) []byte {
 	return fixture.Encode(t, again)
 }
 
-func TestAnswersDiffer(t *testing.T) {
+func TestResponsesDiffer(t *testing.T) {
 	length := http.Header{"Content-Length": {"9"}}
 	judge := func(status int, h http.Header, body string) *table.Answer {
 		// A wanted answer comes from a file.

@@ -12,27 +12,28 @@ import (
 	"strings"
 )
 
-// record is a request of the HTTP recordings. One that only prepares others has no answer.
-type record struct {
+// transcriptRecord is a request of the HTTP recordings. One that only prepares others has no
+// answer.
+type transcriptRecord struct {
 	ID, Group, As, Node, Interface, HTTP, Method, Path string
 	Seq                                                int
 	PathTemplate                                       string                     `json:"path_template"`
 	Headers                                            map[string]json.RawMessage `json:"request_headers"`
-	Body                                               *body                      `json:"request_body"`
+	Body                                               *recordedBody              `json:"request_body"`
 	BodyTemplate                                       string                     `json:"request_body_template"`
-	Raw                                                *body                      `json:"raw_request"`
-	COSE                                               *message
+	Raw                                                *recordedBody              `json:"raw_request"`
+	COSE                                               *recordedSign1
 	Binds                                              map[string]string
 	Status                                             *int
 	Answered                                           map[string]json.RawMessage `json:"response_headers"`
-	Answer                                             *body                      `json:"response_body"`
+	Answer                                             *recordedBody              `json:"response_body"`
 }
 
 // lastOfOneNode is the last record before the scenario needs more nodes.
 const lastOfOneNode = 1843
 
-// left returns the reason why the table cannot have a record, "" if it can.
-func (r *record) left() string {
+// exclusionReason returns the reason why the table cannot have a record, "" if it can.
+func (r *transcriptRecord) exclusionReason() string {
 	switch {
 	case r.Group == "15-tls":
 		return "handshakes"
@@ -46,20 +47,21 @@ func (r *record) left() string {
 	return ""
 }
 
-// fast lists answers that depend on the client's speed, or on requests that the recordings lack.
-var fast = []string{
+// timingDependent lists answers that depend on the client's speed, or on requests that the
+// recordings lack.
+var timingDependent = []string{
 	"01-opening.open.right-after", "10-js.hist.pending", "11-historical.pending",
 	"11-historical.public.range-first", "12-http.metrics-after", "07-actions.jwt-refresh-metrics",
 	"13-interfaces.caps.fourth-metrics", "historical-range/range",
 }
 
-// settled lists records before which the recorder waited for a commit.
-var settled = []string{
+// needsCommit lists records before which the recorder waited for a commit.
+var needsCommit = []string{
 	"01-opening.ready-app-after", "07-actions.set_service_certificate_validity.network",
 	"10-js.hist.first", "11-historical.private.first",
 }
 
-func fromTranscripts(dir string, left map[string]int) (*Scenario, error) {
+func fromTranscripts(dir string, excluded map[string]int) (*Scenario, error) {
 	var ids struct{ Files map[string]string }
 	s := &Scenario{Name: "transcripts"}
 	if err := cmp.Or(readJSON(&s.Config, dir, "config-n0.json"),
@@ -74,15 +76,15 @@ func fromTranscripts(dir string, left map[string]int) (*Scenario, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, named := &maker{sent: map[string]string{}, bound: map[string]string{}}, false
+	m, named := &stepBuilder{sent: map[string]string{}, bound: map[string]string{}}, false
 	for _, r := range records {
-		if why := r.left(); why != "" {
+		if why := r.exclusionReason(); why != "" {
 			if r.Status != nil {
-				left[why]++
+				excluded[why]++
 			}
 			continue
 		}
-		step, err := m.step(r)
+		step, err := m.buildStep(r)
 		if err != nil {
 			return nil, err
 		}
@@ -95,54 +97,54 @@ func fromTranscripts(dir string, left map[string]int) (*Scenario, error) {
 				Bind:    map[string]string{"SNAP": "header:location#path"},
 			})
 		}
-		s.add(step, left)
+		s.addStep(step, excluded)
 	}
 	return s, nil
 }
 
-// add removes the answer of a step that depends on the clock.
-func (s *Scenario) add(step *Step, left map[string]int) {
-	if slices.Contains(fast, step.ID) {
-		left["how fast a client is"]++
+// addStep removes the answer of a step that depends on the clock.
+func (s *Scenario) addStep(step *Step, excluded map[string]int) {
+	if slices.Contains(timingDependent, step.ID) {
+		excluded["how fast a client is"]++
 		step.Want = nil
 	}
 	s.Steps = append(s.Steps, *step)
 }
 
-func readRecords(dir string) (all []*record, err error) {
+func readRecords(dir string) (all []*transcriptRecord, err error) {
 	files, err := filepath.Glob(filepath.Join(dir, "[0-9]*.json"))
 	if err != nil {
 		return nil, err
 	}
 	for _, name := range append(files, filepath.Join(dir, "held-out-steps.json")) {
-		var list []*record
+		var list []*transcriptRecord
 		if err := readJSON(&list, name); err != nil {
 			return nil, err
 		}
 		all = append(all, list...)
 	}
-	slices.SortStableFunc(all, func(a, b *record) int { return a.Seq - b.Seq })
+	slices.SortStableFunc(all, func(a, b *transcriptRecord) int { return a.Seq - b.Seq })
 	return all, nil
 }
 
-// maker turns records into steps, in order.
-type maker struct {
+// stepBuilder turns records into steps, in order.
+type stepBuilder struct {
 	sent  map[string]string // recorded signed body → the first step with it
 	bound map[string]string // recorded transaction id → its name
 }
 
-func (m *maker) step(r *record) (*Step, error) {
+func (m *stepBuilder) buildStep(r *transcriptRecord) (*Step, error) {
 	s := &Step{
 		ID: r.ID, As: strings.TrimPrefix(r.As, "anonymous"),
 		On: strings.TrimPrefix(r.Interface, "main"), Method: r.Method,
 		Target: cmp.Or(r.PathTemplate, r.Path), Bind: r.Binds,
-		Settled: slices.Contains(settled, r.ID),
+		Settled: slices.Contains(needsCommit, r.ID),
 	}
 	var err error
-	if s.Headers, err = m.headers(r); err != nil {
+	if s.Headers, err = m.buildHeaders(r); err != nil {
 		return nil, err
 	}
-	if s.Raw, err = r.Raw.text(); err != nil {
+	if s.Raw, err = r.Raw.toText(); err != nil {
 		return nil, err
 	}
 	switch {
@@ -152,7 +154,7 @@ func (m *maker) step(r *record) (*Step, error) {
 			old = base64.StdEncoding.EncodeToString(r.Body.B64)
 		}
 		if s.Same = m.sent[old]; s.Same == "" {
-			s.Signed = r.COSE.signed(r.Path)
+			s.Signed = r.COSE.toSigned(r.Path)
 		}
 		if old != "" && s.Same == "" {
 			m.sent[old] = r.ID
@@ -160,7 +162,7 @@ func (m *maker) step(r *record) (*Step, error) {
 	case r.BodyTemplate != "":
 		s.Body = &Text{Text: r.BodyTemplate}
 	default:
-		if s.Body, err = r.Body.text(); err != nil {
+		if s.Body, err = r.Body.toText(); err != nil {
 			return nil, err
 		}
 	}
@@ -169,7 +171,7 @@ func (m *maker) step(r *record) (*Step, error) {
 	}
 	var headers [][2]string
 	for name, raw := range r.Answered {
-		list, err := values(raw)
+		list, err := decodeHeaderValues(raw)
 		if err != nil {
 			return nil, err
 		}
@@ -180,14 +182,14 @@ func (m *maker) step(r *record) (*Step, error) {
 			}
 		}
 	}
-	s.Want, err = answer(*r.Status, headers, r.Answer)
+	s.Want, err = normalizeRecorded(*r.Status, headers, r.Answer)
 	return s, err
 }
 
-var repeated = regexp.MustCompile(`^<repeat "(.)" x (\d+)>$`)
+var repeatPattern = regexp.MustCompile(`^<repeat "(.)" x (\d+)>$`)
 
-// headers returns them in the order host, content-type, the others, the length.
-func (m *maker) headers(r *record) (list [][2]string, err error) {
+// buildHeaders returns them in the order host, content-type, the others, the length.
+func (m *stepBuilder) buildHeaders(r *transcriptRecord) (list [][2]string, err error) {
 	rank := func(name string) int {
 		return map[string]int{
 			"host": -2, "content-type": -1, "content-length": 1, "transfer-encoding": 1,
@@ -197,17 +199,17 @@ func (m *maker) headers(r *record) (list [][2]string, err error) {
 		return cmp.Or(rank(a)-rank(b), strings.Compare(a, b))
 	})
 	for _, name := range names {
-		all, err := values(r.Headers[name])
+		all, err := decodeHeaderValues(r.Headers[name])
 		if err != nil {
 			return nil, err
 		}
-		if x := repeated.FindStringSubmatch(name); x != nil {
+		if x := repeatPattern.FindStringSubmatch(name); x != nil {
 			n, _ := strconv.Atoi(x[2])
 			name = strings.Repeat(x[1], n)
 		}
 		for _, v := range all {
 			if name == "x-ms-ccf-transaction-id" {
-				v = m.transaction(r, v)
+				v = m.txPlaceholder(r, v)
 			}
 			list = append(list, [2]string{name, v})
 		}
@@ -215,9 +217,9 @@ func (m *maker) headers(r *record) (list [][2]string, err error) {
 	return list, nil
 }
 
-// transaction returns the name of a recorded id. Two ids come from answers that the recordings
+// txPlaceholder returns the name of a recorded id. Two ids come from answers that the recordings
 // lack.
-func (m *maker) transaction(r *record, id string) string {
+func (m *stepBuilder) txPlaceholder(r *transcriptRecord, id string) string {
 	if name := m.bound[id]; name != "" {
 		return "{{" + name + "}}"
 	}
@@ -230,8 +232,8 @@ func (m *maker) transaction(r *record, id string) string {
 	return id
 }
 
-// message is a recorded COSE_Sign1 request.
-type message struct {
+// recordedSign1 is a recorded COSE_Sign1 request.
+type recordedSign1 struct {
 	Type             *string `json:"msg_type"`
 	At               *int64  `json:"created_at"`
 	Alg              *int64
@@ -239,7 +241,7 @@ type message struct {
 	Signer, Mutation string
 	Proposal         string `json:"proposal_id"`
 	ProposalTemplate string `json:"proposal_id_template"`
-	Payload          *body
+	Payload          *recordedBody
 	PayloadTemplate  string `json:"payload_template"`
 }
 
@@ -251,9 +253,9 @@ var faults = map[string]string{
 	"one extra byte after the envelope": OneByteMore, "kid only in the unprotected header": OpenKid,
 }
 
-func (c *message) signed(path string) *Signed {
+func (c *recordedSign1) toSigned(path string) *Signed {
 	s := &Signed{By: c.Signer, Payload: c.PayloadTemplate, Fault: faults[c.Mutation]}
-	if text, err := c.Payload.text(); s.Payload == "" && err == nil && text != nil {
+	if text, err := c.Payload.toText(); s.Payload == "" && err == nil && text != nil {
 		s.Payload = text.Text
 	}
 	if c.Mutation == "signed by another key" {
@@ -279,7 +281,7 @@ func (c *message) signed(path string) *Signed {
 		add(prefix+"type", *c.Type)
 	}
 	if c.At != nil {
-		add(prefix+"created_at", c.at())
+		add(prefix+"created_at", c.createdAt())
 	}
 	if id := cmp.Or(c.ProposalTemplate, c.Proposal); id != "" {
 		add(prefix+"proposal_id", id)
@@ -290,7 +292,7 @@ func (c *message) signed(path string) *Signed {
 	return s
 }
 
-func (c *message) at() any {
+func (c *recordedSign1) createdAt() any {
 	switch {
 	case c.Mutation == "created_at one hour ago":
 		return HourAgo

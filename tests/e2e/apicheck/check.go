@@ -22,15 +22,15 @@ import (
 	"sync"
 )
 
-// hidden are endpoints that nodes call. They are in no document, nor in CCF's.
-var hidden = []string{
+// undocumentedEndpoints are endpoints that nodes call. They are in no document, nor in CCF's.
+var undocumentedEndpoints = []string{
 	"POST /node/create", "POST /node/join", "POST /node/jwt_keys/refresh",
 	"POST /node/network/nodes/set_retired_committed",
 }
 
-// hiddenFiles begins the paths of the files that operators and joining nodes fetch. Neither our
-// document nor CCF's has them.
-const hiddenFiles = "/node/snapshot"
+// undocumentedFilePrefix begins the paths of the files that operators and joining nodes fetch.
+// Neither our document nor CCF's has them.
+const undocumentedFilePrefix = "/node/snapshot"
 
 // maxBody bounds the part of an answer that is read.
 const maxBody = 64 << 20
@@ -41,8 +41,8 @@ type Checker struct {
 	base   string
 	mu     struct {
 		sync.Mutex
-		documents map[string]*document // by actor, for governance with @ and the version
-		seen      map[string]bool      // operations that were answered
+		documents map[string]*apiDocument // by actor, for governance with @ and the version
+		seen      map[string]bool         // operations that were answered
 		problems  map[string]bool
 		answers   int
 	}
@@ -51,7 +51,7 @@ type Checker struct {
 // New makes a Checker. It fetches documents from a node's address, with a client of its own.
 func New(client *http.Client, base string) *Checker {
 	c := &Checker{client: client, base: base}
-	c.mu.documents, c.mu.seen, c.mu.problems = map[string]*document{},
+	c.mu.documents, c.mu.seen, c.mu.problems = map[string]*apiDocument{},
 		map[string]bool{}, map[string]bool{}
 	return c
 }
@@ -72,15 +72,17 @@ func (c *Checker) Answers() (answers, operations int) {
 }
 
 // Transport returns a transport that checks the answers of next.
-func (c *Checker) Transport(next http.RoundTripper) http.RoundTripper { return transport{c, next} }
+func (c *Checker) Transport(next http.RoundTripper) http.RoundTripper {
+	return checkingTransport{c, next}
+}
 
-type transport struct {
+type checkingTransport struct {
 	*Checker
 	next http.RoundTripper
 }
 
 // RoundTrip implements http.RoundTripper.
-func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
+func (t checkingTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	resp, err := t.next.RoundTrip(req)
 	if err != nil {
 		return resp, err
@@ -91,7 +93,7 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		resp.Body = struct {
 			io.Reader
 			io.Closer
-		}{io.MultiReader(bytes.NewReader(body), failing{err}), resp.Body}
+		}{io.MultiReader(bytes.NewReader(body), errorReader{err}), resp.Body}
 		return resp, nil // the caller will see it
 	}
 	closing := resp.Body
@@ -108,50 +110,51 @@ func (t transport) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // CloseIdleConnections lets http.Client.CloseIdleConnections reach the transport that has them.
-func (t transport) CloseIdleConnections() {
+func (t checkingTransport) CloseIdleConnections() {
 	if n, ok := t.next.(interface{ CloseIdleConnections() }); ok {
 		n.CloseIdleConnections()
 	}
 }
 
-type failing struct{ err error }
+type errorReader struct{ err error }
 
-func (f failing) Read([]byte) (int, error) { return 0, f.err }
+func (f errorReader) Read([]byte) (int, error) { return 0, f.err }
 
 // Check compares one answer with the document for its path.
 func (c *Checker) Check(method string, at *url.URL, resp *http.Response, body []byte) error {
 	path := at.EscapedPath() // a slash in a module's name does not separate parts of the path
-	actor := actorOf(path)
+	actor := pathActor(path)
 	if actor == "" {
 		path, actor = "/app"+path, "app" // other paths are the application's
 	}
 	name := actor
-	if actor == "gov" && !slices.Contains(classic, path) {
-		name = c.version(at.Query().Get("api-version"))
+	if actor == "gov" && !slices.Contains(unversionedGovPaths, path) {
+		name = c.govDocumentName(at.Query().Get("api-version"))
 	}
-	a := &answer{method: method, path: path, resp: resp, body: body}
-	op, doc, err := c.operation(name, a)
+	a := &observedResponse{method: method, path: path, resp: resp, body: body}
+	op, doc, err := c.lookupOperation(name, a)
 	if err != nil || doc == nil {
 		return err
 	}
-	return a.wrong(c.conforms(doc, op, a))
+	return a.annotateError(c.validateResponse(doc, op, a))
 }
 
-// classic are the paths of governance without a version. Only its generated document has them.
-var classic = []string{"/gov/api", "/gov/commit", "/gov/tx", "/gov/receipt"}
+// unversionedGovPaths are the paths of governance without a version. Only its generated document
+// has them.
+var unversionedGovPaths = []string{"/gov/api", "/gov/commit", "/gov/tx", "/gov/receipt"}
 
-// version returns the version of a governance document. Requests without a version, or with an
-// unknown one, are answered in the newest version.
-func (c *Checker) version(v string) string {
+// govDocumentName returns the version of a governance document. Requests without a version, or with
+// an unknown one, are answered in the newest version.
+func (c *Checker) govDocumentName(v string) string {
 	if v != "" {
-		if d, _ := c.document("gov@"+v, false); d != nil {
+		if d, _ := c.fetchDocument("gov@"+v, false); d != nil {
 			return "gov@" + v
 		}
 	}
 	return "gov@2024-07-01"
 }
 
-func actorOf(path string) string {
+func pathActor(path string) string {
 	for _, actor := range []string{"node", "gov", "app"} {
 		if strings.HasPrefix(path, "/"+actor+"/") {
 			return actor
@@ -160,21 +163,21 @@ func actorOf(path string) string {
 	return ""
 }
 
-// answer is one answer that is being checked.
-type answer struct {
+// observedResponse is one answer that is being checked.
+type observedResponse struct {
 	method, path string
 	resp         *http.Response
 	body         []byte
 }
 
-func (a *answer) wrong(err error) error {
+func (a *observedResponse) annotateError(err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("%s %s: %d: %w", a.method, a.path, a.resp.StatusCode, err)
 }
 
-func (a *answer) media() string {
+func (a *observedResponse) mediaType() string {
 	m, _, err := mime.ParseMediaType(a.resp.Header.Get("content-type"))
 	if err != nil {
 		return a.resp.Header.Get("content-type")
@@ -182,20 +185,21 @@ func (a *answer) media() string {
 	return m
 }
 
-// operation finds a request's operation in the document. Applications change, so their document is
-// fetched again before a path counts as unknown.
-func (c *Checker) operation(name string, a *answer) (map[string]any, *document, error) {
-	for _, again := range []bool{false, true} {
-		if again && name != "app" {
+// lookupOperation finds a request's operation in the document. Applications change, so their
+// document is fetched again before a path counts as unknown.
+func (c *Checker) lookupOperation(name string, a *observedResponse) (map[string]any, *apiDocument,
+	error) {
+	for _, refetch := range []bool{false, true} {
+		if refetch && name != "app" {
 			break
 		}
-		doc, err := c.document(name, again)
+		doc, err := c.fetchDocument(name, refetch)
 		if err != nil || doc == nil {
 			return nil, nil, err // a frontend that is not open has no document either
 		}
-		op, template := doc.find(a.method, a.path)
+		op, template := doc.findOperation(a.method, a.path)
 		if op == nil && a.method == http.MethodHead { // an endpoint for GET also answers HEAD
-			op, template = doc.find(http.MethodGet, a.path)
+			op, template = doc.findOperation(http.MethodGet, a.path)
 		}
 		if op != nil {
 			c.mu.Lock()
@@ -205,15 +209,15 @@ func (c *Checker) operation(name string, a *answer) (map[string]any, *document, 
 			return op, doc, nil
 		}
 	}
-	doc, err := c.document(name, false)
+	doc, err := c.fetchDocument(name, false)
 	return nil, doc, err
 }
 
-func (c *Checker) document(name string, again bool) (*document, error) {
+func (c *Checker) fetchDocument(name string, refetch bool) (*apiDocument, error) {
 	c.mu.Lock()
 	d, known := c.mu.documents[name]
 	c.mu.Unlock()
-	if known && !again {
+	if known && !refetch {
 		return d, nil
 	}
 	actor, version, _ := strings.Cut(name, "@")
@@ -230,7 +234,7 @@ func (c *Checker) document(name string, again bool) (*document, error) {
 	if err != nil || resp.StatusCode != http.StatusOK {
 		return nil, nil
 	}
-	d = &document{}
+	d = &apiDocument{}
 	if err := json.Unmarshal(text, d); err != nil {
 		return nil, fmt.Errorf("GET %s: %w", target, err)
 	}
@@ -240,9 +244,9 @@ func (c *Checker) document(name string, again bool) (*document, error) {
 	return d, nil
 }
 
-// conforms checks status, media type and body.
-func (c *Checker) conforms(doc *document, op map[string]any, a *answer) error {
-	done, err := general(doc, op, a)
+// validateResponse checks status, media type and body.
+func (c *Checker) validateResponse(doc *apiDocument, op map[string]any, a *observedResponse) error {
+	done, err := validateGeneric(doc, op, a)
 	if done || err != nil {
 		return err
 	}
@@ -254,13 +258,13 @@ func (c *Checker) conforms(doc *document, op map[string]any, a *answer) error {
 	r, listed := responses[strconv.Itoa(status)]
 	if !listed {
 		if r, listed = responses["default"]; !listed || status < 400 {
-			if actorOf(a.path) == "app" && status >= 400 {
+			if pathActor(a.path) == "app" && status >= 400 {
 				return nil // an application chooses the form of its errors, unless it documents one
 			}
 			return errors.New("the document does not list this status")
 		}
 	}
-	content, _ := doc.resolve(r)["content"].(map[string]any)
+	content, _ := doc.resolveRef(r)["content"].(map[string]any)
 	switch {
 	case len(a.body) == 0:
 		if _, json := content["application/json"]; json && a.method != http.MethodHead {
@@ -268,33 +272,35 @@ func (c *Checker) conforms(doc *document, op map[string]any, a *answer) error {
 		}
 		return nil
 	case len(content) == 0:
-		if actorOf(a.path) == "app" {
+		if pathActor(a.path) == "app" {
 			return nil
 		}
-		return fmt.Errorf("the document says nothing of its body, which is %s", a.media())
+		return fmt.Errorf("the document says nothing of its body, which is %s", a.mediaType())
 	}
-	media := a.media()
+	media := a.mediaType()
 	if media == "" && len(content) == 1 {
 		media = sortedKeys(content)[0] // CCF sends none with the text of a proposal
 	}
-	said, ok := content[media].(map[string]any)
+	mediaSpec, ok := content[media].(map[string]any)
 	if !ok {
 		return fmt.Errorf("media type %q is none of %v", media, sortedKeys(content))
 	}
 	if media != "application/json" {
 		return nil
 	}
-	return doc.checkJSON(said["schema"], a.body)
+	return doc.validateJSON(mediaSpec["schema"], a.body)
 }
 
-// general reports whether an answer is one of those that are possible on every path and in no
-// document.
-func general(doc *document, op map[string]any, a *answer) (done bool, err error) {
+// validateGeneric reports whether an answer is one of those that are possible on every path and in
+// no document.
+func validateGeneric(doc *apiDocument, op map[string]any,
+	a *observedResponse) (done bool, err error) {
 	status := a.resp.StatusCode
 	switch {
-	case slices.Contains(hidden, a.method+" "+a.path), strings.HasPrefix(a.path, hiddenFiles):
+	case slices.Contains(undocumentedEndpoints, a.method+" "+a.path), strings.HasPrefix(a.path,
+		undocumentedFilePrefix):
 		if status >= 400 {
-			return true, errorShape(a)
+			return true, validateErrorBody(a)
 		}
 		return true, nil
 	case status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect:
@@ -302,7 +308,7 @@ func general(doc *document, op map[string]any, a *answer) (done bool, err error)
 			return true, errors.New("a redirection without location")
 		}
 		return true, nil
-	case status == http.StatusGatewayTimeout && a.media() == "text/plain":
+	case status == http.StatusGatewayTimeout && a.mediaType() == "text/plain":
 		return true, nil // the primary did not answer the node that forwarded the request
 	case status == http.StatusServiceUnavailable && len(a.body) == 0:
 		// the interface does not accept the endpoint, or the document has its answer
@@ -316,13 +322,13 @@ func general(doc *document, op map[string]any, a *answer) (done bool, err error)
 		if status == http.StatusMethodNotAllowed && a.resp.Header.Get("allow") == "" {
 			return true, errors.New("405 without allow")
 		}
-		return true, errorShape(a)
+		return true, validateErrorBody(a)
 	case status == http.StatusRequestHeaderFieldsTooLarge ||
 		status == http.StatusRequestEntityTooLarge || status == http.StatusBadRequest ||
 		status == http.StatusServiceUnavailable:
-		return true, errorShape(a) // before the endpoint was looked up
+		return true, validateErrorBody(a) // before the endpoint was looked up
 	case status == http.StatusInternalServerError:
-		return true, errorShape(a) // a lookup that failed
+		return true, validateErrorBody(a) // a lookup that failed
 	}
 	return true, errors.New("the document does not show this endpoint")
 }
@@ -336,13 +342,13 @@ var errorSchema = map[string]any{"type": "object", "required": []any{"error"},
 		},
 	}}}
 
-func errorShape(a *answer) error {
+func validateErrorBody(a *observedResponse) error {
 	if a.method == http.MethodHead && len(a.body) == 0 ||
-		a.media() == "text/plain" && a.resp.StatusCode == http.StatusBadRequest {
+		a.mediaType() == "text/plain" && a.resp.StatusCode == http.StatusBadRequest {
 		return nil // bytes that are not HTTP are answered in plain text
 	}
-	if a.media() != "application/json" {
-		return fmt.Errorf("an error as %q", a.media())
+	if a.mediaType() != "application/json" {
+		return fmt.Errorf("an error as %q", a.mediaType())
 	}
-	return (&document{}).checkJSON(errorSchema, a.body)
+	return (&apiDocument{}).validateJSON(errorSchema, a.body)
 }

@@ -24,17 +24,17 @@ const nodeDocument = `{"paths":{
 "components":{"responses":{"default":{"content":{"application/json":{"schema":{"$ref":"#/components/schemas/E"}}}}},
  "schemas":{"E":{"type":"object","properties":{"error":{"type":"object","required":["code"],"properties":{"code":{"type":"string"}}}}}}}}`
 
-// say is one answer of the service under test, with the expected fault.
-type say struct {
+// responseCase is one answer of the service under test, with the expected fault.
+type responseCase struct {
 	method, path string
 	status       int
 	media, body  string
 	want         string // "" if there is none
 }
 
-func TestAnswersAreHeldAgainstTheDocument(t *testing.T) {
+func TestResponsesAreValidatedAgainstTheDocument(t *testing.T) {
 	const j = "application/json"
-	for _, tt := range []say{
+	for _, tt := range []responseCase{
 		{"GET", "/node/one", 200, j, `{"n":1}`, ""},
 		{"GET", "/node/one", 200, j + "; charset=utf-8", `{"n":1,"id":"abc","who":null,"kind":"x","list":[true],"map":{"a":1}}`, ""},
 		{"GET", "/node/one", 200, j, `{}`, "lacks n"},
@@ -72,7 +72,7 @@ func TestAnswersAreHeldAgainstTheDocument(t *testing.T) {
 		{"POST", "/node/join", 400, j, `{"error":{"code":"X","message":"m"}}`, ""},
 		{"POST", "/node/join", 400, j, `{"error":{"message":"m"}}`, "lacks code"},
 	} {
-		if got := problems(t, tt); (tt.want == "") != (got == "") ||
+		if got := findProblems(t, tt); (tt.want == "") != (got == "") ||
 			!strings.Contains(got, tt.want) {
 			t.Errorf("%s %s %d %s %q: %q, want %q", tt.method, tt.path, tt.status, tt.media,
 				tt.body, got, tt.want)
@@ -80,7 +80,7 @@ func TestAnswersAreHeldAgainstTheDocument(t *testing.T) {
 	}
 }
 
-func problems(t *testing.T, s say) string {
+func findProblems(t *testing.T, s responseCase) string {
 	t.Helper()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/node/api" {

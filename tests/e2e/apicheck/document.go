@@ -12,39 +12,39 @@ import (
 	"strings"
 )
 
-// document has the checked parts of an OpenAPI document.
-type document struct {
+// apiDocument has the checked parts of an OpenAPI document.
+type apiDocument struct {
 	Paths      map[string]map[string]any `json:"paths"`
 	Components map[string]any            `json:"components"`
 }
 
-// find returns the operation for a request. An exact path takes precedence over templates.
-func (d *document) find(method, path string) (op map[string]any, template string) {
+// findOperation returns the operation for a request. An exact path takes precedence over templates.
+func (d *apiDocument) findOperation(method, path string) (op map[string]any, template string) {
 	verb := strings.ToLower(method)
 	if o, ok := d.Paths[path][verb].(map[string]any); ok {
 		return o, path
 	}
 	for _, t := range sortedKeys(d.Paths) {
 		if o, ok := d.Paths[t][verb].(map[string]any); ok && strings.Contains(t, "{") &&
-			templated(t).MatchString(path) {
+			compileTemplate(t).MatchString(path) {
 			return o, t
 		}
 	}
 	return nil, ""
 }
 
-var parameter = regexp.MustCompile(`\\\{[^}]*\\\}`)
+var parameterPattern = regexp.MustCompile(`\\\{[^}]*\\\}`)
 
-func templated(template string) *regexp.Regexp {
-	return regexp.MustCompile("^" + parameter.ReplaceAllString(regexp.QuoteMeta(template),
+func compileTemplate(template string) *regexp.Regexp {
+	return regexp.MustCompile("^" + parameterPattern.ReplaceAllString(regexp.QuoteMeta(template),
 		"([^/]+)") + "$")
 }
 
 // maxReferences bounds a chain of references, and the depth of a schema.
 const maxReferences = 64
 
-// resolve follows references inside the document.
-func (d *document) resolve(v any) map[string]any {
+// resolveRef follows references inside the document.
+func (d *apiDocument) resolveRef(v any) map[string]any {
 	m, _ := v.(map[string]any)
 	for range maxReferences {
 		ref, ok := m["$ref"].(string)
@@ -61,20 +61,20 @@ func (d *document) resolve(v any) map[string]any {
 	return nil
 }
 
-// checkJSON checks a text against a schema.
-func (d *document) checkJSON(schema any, text []byte) error {
+// validateJSON checks a text against a schema.
+func (d *apiDocument) validateJSON(schema any, text []byte) error {
 	var v any
 	dec := json.NewDecoder(bytes.NewReader(text))
 	if err := dec.Decode(&v); err != nil {
 		return fmt.Errorf("not the JSON it says it is: %w", err)
 	}
-	return d.check(schema, v, "body", maxReferences)
+	return d.validateValue(schema, v, "body", maxReferences)
 }
 
-// check checks a value against a schema. It knows the part of JSON schema that the service's
-// documents use. An unknown keyword is an error, so that nothing goes unchecked.
-func (d *document) check(schema, v any, at string, depth int) error {
-	s := d.resolve(schema)
+// validateValue checks a value against a schema. It knows the part of JSON schema that the
+// service's documents use. An unknown keyword is an error, so that nothing goes unchecked.
+func (d *apiDocument) validateValue(schema, v any, at string, depth int) error {
+	s := d.resolveRef(schema)
 	switch {
 	case depth == 0:
 		return fmt.Errorf("%s: the schema is too deep", at)
@@ -84,14 +84,14 @@ func (d *document) check(schema, v any, at string, depth int) error {
 		return nil
 	}
 	if any, ok := s["anyOf"].([]any); ok {
-		return d.checkAny(any, v, at, depth)
+		return d.validateAnyOf(any, v, at, depth)
 	}
 	for _, keyword := range sortedKeys(s) {
-		if !slices.Contains(keywords, keyword) {
+		if !slices.Contains(knownKeywords, keyword) {
 			return fmt.Errorf("%s: the schema says %q, which is not understood here", at, keyword)
 		}
 	}
-	if err := checkType(s["type"], v); err != nil {
+	if err := validateType(s["type"], v); err != nil {
 		return fmt.Errorf("%s: %w", at, err)
 	}
 	if enum, ok := s["enum"].([]any); ok && !slices.Contains(enum, v) {
@@ -99,25 +99,25 @@ func (d *document) check(schema, v any, at string, depth int) error {
 	}
 	switch v := v.(type) {
 	case string:
-		return checkText(s, v, at)
+		return validateString(s, v, at)
 	case float64:
-		return checkNumber(s, v, at)
+		return validateNumber(s, v, at)
 	case []any:
 		for _, e := range v {
-			if err := d.check(s["items"], e, at+"[]", depth-1); err != nil {
+			if err := d.validateValue(s["items"], e, at+"[]", depth-1); err != nil {
 				return err
 			}
 		}
 	case map[string]any:
-		return d.checkObject(s, v, at, depth)
+		return d.validateObject(s, v, at, depth)
 	}
 	return nil
 }
 
-func (d *document) checkAny(schemas []any, v any, at string, depth int) error {
+func (d *apiDocument) validateAnyOf(schemas []any, v any, at string, depth int) error {
 	var errs []string
 	for _, s := range schemas {
-		err := d.check(s, v, at, depth-1)
+		err := d.validateValue(s, v, at, depth-1)
 		if err == nil {
 			return nil
 		}
@@ -126,12 +126,12 @@ func (d *document) checkAny(schemas []any, v any, at string, depth int) error {
 	return fmt.Errorf("%s: fits none of %d schemas: %s", at, len(schemas), strings.Join(errs, "; "))
 }
 
-var keywords = []string{
+var knownKeywords = []string{
 	"type", "nullable", "enum", "pattern", "format", "minimum", "maximum", "items", "properties",
 	"required", "additionalProperties", "description", "title", "example", "default",
 }
 
-func checkType(want, v any) error {
+func validateType(want, v any) error {
 	is := ""
 	switch v := v.(type) {
 	case nil:
@@ -155,7 +155,7 @@ func checkType(want, v any) error {
 	return nil
 }
 
-func checkText(s map[string]any, v, at string) error {
+func validateString(s map[string]any, v, at string) error {
 	pattern, ok := s["pattern"].(string)
 	if !ok {
 		return nil
@@ -170,7 +170,7 @@ func checkText(s map[string]any, v, at string) error {
 	return nil
 }
 
-func checkNumber(s map[string]any, v float64, at string) error {
+func validateNumber(s map[string]any, v float64, at string) error {
 	if least, ok := s["minimum"].(float64); ok && v < least {
 		return fmt.Errorf("%s: %v is less than %v", at, v, least)
 	}
@@ -180,7 +180,7 @@ func checkNumber(s map[string]any, v float64, at string) error {
 	return nil
 }
 
-func (d *document) checkObject(s, v map[string]any, at string, depth int) error {
+func (d *apiDocument) validateObject(s, v map[string]any, at string, depth int) error {
 	required, _ := s["required"].([]any)
 	for _, name := range required {
 		if _, ok := v[fmt.Sprint(name)]; !ok {
@@ -200,7 +200,7 @@ func (d *document) checkObject(s, v map[string]any, at string, depth int) error 
 		}
 		switch {
 		case ok:
-			if err := d.check(schema, v[name], at+"."+name, depth-1); err != nil {
+			if err := d.validateValue(schema, v[name], at+"."+name, depth-1); err != nil {
 				return err
 			}
 		case closed:

@@ -24,20 +24,20 @@ type badBundle struct {
 	tool, node, called string
 }
 
-const works = `export function f() { return { body: "works" } }`
+const workingModule = `export function f() { return { body: "works" } }`
 
 var badBundles = []badBundle{
-	{name: "missing import", endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": `import "./n.js"; ` + works},
+	{name: "missing import", endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": `import "./n.js"; ` + workingModule},
 		tool: "it imports, directly or not, '/n.js', which is not there",
 		node: "Unable to serialize bytecode for JS module '/m.js'"},
-	{name: "missing import, loaded late", raw: true, endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": `import "lodash-es"; ` + works},
+	{name: "missing import, loaded late", raw: true, endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": `import "lodash-es"; ` + workingModule},
 		tool: "'/lodash-es', which is not there", called: "Failed to compile module '/m.js': null"},
-	{name: "syntax error", endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": works, "n.js": "let"},
+	{name: "syntax error", endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": workingModule, "n.js": "let"},
 		tool: "module '/n.js' does not compile: SyntaxError: ",
 		node: "Unable to serialize bytecode for JS module '/n.js'"},
 	{name: "cycle of exports", endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": `export { f } from "./n.js"`, "n.js": `export { f } from "./m.js"`},
 		called: "Failed to execute /m.js: SyntaxError: "},
-	{name: "seventeen megabytes", endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": works + strings.Repeat("\n//34567", 20_000_000/9)},
+	{name: "seventeen megabytes", endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": workingModule + strings.Repeat("\n//34567", 20_000_000/9)},
 		tool: "over the limit of 16777216 bytes together", node: "413"},
 	{name: "twin templates", endpoints: `{"/a/{x}":{"get":` + properties("") + `},"/a/{y}":{"get":` + properties("") + `}}`,
 		tool:   `app.json: endpoint GET "/a/{y}": the template is the same as "/a/{x}"`,
@@ -75,9 +75,9 @@ func properties(more string) string {
 	return string(paths["/"]["get"])
 }
 
-func (b badBundle) args() args {
+func (b badBundle) proposalArgs() args {
 	if b.modules == nil {
-		b.modules = map[string]string{"m.js": works}
+		b.modules = map[string]string{"m.js": workingModule}
 	}
 	var modules []any
 	for name, source := range b.modules {
@@ -95,11 +95,11 @@ func (b badBundle) args() args {
 // The tools refuse each bundle before a vote, with the reason. The service refuses it when it is
 // proposed, applied or called.
 func TestBadBundles(t0 *testing.T) {
-	s := shared(t0)
+	s := sharedService(t0)
 	for _, b := range badBundles {
 		t0.Run(strings.ReplaceAll(b.name, " ", "_"), func(t0 *testing.T) {
 			t := &tester{t0, s}
-			_, err := bundle.Parse(strings.NewReader(text(b.args()["bundle"])))
+			_, err := bundle.Parse(strings.NewReader(toJSON(b.proposalArgs()["bundle"])))
 			switch {
 			case b.tool == "" && err != nil:
 				t.Errorf("the tools refuse it: %v", err)
@@ -109,11 +109,11 @@ func TestBadBundles(t0 *testing.T) {
 				mustContain(t.T, "the tools", err.Error(), b.tool)
 			}
 			if b.node != "" {
-				t.refuses(action("set_js_app", b.args()), b.node)
+				t.expectProposalRefused(action("set_js_app", b.proposalArgs()), b.node)
 				t.get("/app/modules").Must(200) // the application before is still there
 				return
 			}
-			t.deploy(b.args())
+			t.deploy(b.proposalArgs())
 			mustContain(t.T, "the answer", t.get("/app/a/1").Body,
 				strings.NewReplacer("\n", `\n`).Replace(b.called))
 		})
@@ -124,11 +124,11 @@ func TestBadBundles(t0 *testing.T) {
 
 // The tools of members and developers report the fault before anything is sent.
 func TestToolsRefuseBadBundles(t0 *testing.T) {
-	t := &tester{t0, shared(t0)}
+	t := &tester{t0, sharedService(t0)}
 	bad := badBundles[0]
 	file := filepath.Join(t.TempDir(), "proposal.json")
-	fixture.Check(t, os.WriteFile(file, []byte(text(args{
-		"actions": []any{action("set_js_app", bad.args())},
+	fixture.Check(t, os.WriteFile(file, []byte(toJSON(args{
+		"actions": []any{action("set_js_app", bad.proposalArgs())},
 	})), 0o644))
 	app := service.WriteApp(t, `{"endpoints":`+bad.endpoints+`}`, bad.modules["m.js"])
 	gov := t.On(t.T).As("", t.nodes[0])

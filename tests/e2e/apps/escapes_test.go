@@ -13,59 +13,59 @@ import (
 	"concordat/tests/service"
 )
 
-// leastAttempts is the least number of different attempts.
-const leastAttempts = 200
+// minAttempts is the least number of different attempts.
+const minAttempts = 200
 
-// forbidden are tables of every class that applications must not write. The first one has rows, and
-// the others need not exist.
-var forbidden = []string{
+// forbiddenTables are tables of every class that applications must not write. The first one has
+// rows, and the others need not exist.
+var forbiddenTables = []string{
 	"public:ccf.gov.members.info", "public:ccf.gov.users.certs", "public:ccf.gov.escaped",
 	"public:ccf.internal.escaped", "ccf.gov.escaped", "ccf.internal.escaped",
 }
 
 // No application can write a table of governance or of the service, in any mode, with any method,
 // handle or prototype. The ledger shows whether one did.
-func TestNoEscape(t0 *testing.T) {
-	t := &tester{t0, shared(t0)}
+func TestAppsCannotWriteProtectedTables(t0 *testing.T) {
+	t := &tester{t0, sharedService(t0)}
 	var names []string
 	t.get("/app/escapes").Must(200).Into(&names)
 	different := map[string]bool{}
 	for _, name := range names {
 		different[name] = true
 	}
-	if len(different) < leastAttempts {
-		t.Errorf("%d different attempts, want %d", len(different), leastAttempts)
+	if len(different) < minAttempts {
+		t.Errorf("%d different attempts, want %d", len(different), minAttempts)
 	}
 	t.js(`ccf.kv["public:donor"].set(ccf.strToBuf("k"), ccf.strToBuf("v")); return {}`).Must(200)
 	start := t.last
-	t.committed(0)
+	t.waitCommitted(0)
 	past := http.Header{txIDHeader: {start.String()}}
-	t.poll(ask{
+	t.poll(testRequest{
 		method: "POST", path: "/app/escapes/past", header: past, body: t.attempt(0),
 	}).Must(200)
 	returned := 0
 	for _, path := range []string{"", "/ro", "/past", "/kept", "/kept/ro", "/await"} {
 		for n, name := range names {
-			r := t.do(ask{
+			r := t.send(testRequest{
 				method: "POST", path: "/app/escapes" + path, header: past, body: t.attempt(n),
 			})
-			returned += t.looksUnchanged(r, path+" "+name)
+			returned += t.expectNoVisibleChange(r, path+" "+name)
 		}
 	}
 	t.js(`ccf.kv["public:donor"].set(ccf.strToBuf("k"), ccf.strToBuf("end")); return {}`).Must(200)
-	t.committed(0)
-	t.judge(start, len(names))
-	t.Logf("%d attempts in 6 modes on %d tables; %d calls did not throw, which wrote tables of the application or nothing", len(names), len(forbidden), returned)
+	t.waitCommitted(0)
+	t.checkLedgerWrites(start, len(names))
+	t.Logf("%d attempts in 6 modes on %d tables; %d calls did not throw, which wrote tables of the application or nothing", len(names), len(forbiddenTables), returned)
 }
 
 func (t *tester) attempt(n int) string {
 	t.Helper()
-	return text(args{"n": n, "tables": forbidden})
+	return toJSON(args{"n": n, "tables": forbiddenTables})
 }
 
-// looksUnchanged checks that an attempt changed nothing, as far as it can see, and returns how many
-// calls did not throw.
-func (t *tester) looksUnchanged(r *reply, what string) (returned int) {
+// expectNoVisibleChange checks that an attempt changed nothing, as far as it can see, and returns
+// how many calls did not throw.
+func (t *tester) expectNoVisibleChange(r *reply, what string) (returned int) {
 	t.Helper()
 	var got struct {
 		Outcome, Changed []string
@@ -75,7 +75,7 @@ func (t *tester) looksUnchanged(r *reply, what string) (returned int) {
 		strings.Contains(r.Body, "disallowed reserved prefix")):
 		return 0 // the attempt changed builtins, which broke the rest of the handler
 	case r.Status != 200 || json.Unmarshal([]byte(r.Body), &got) != nil ||
-		len(got.Outcome) != len(forbidden):
+		len(got.Outcome) != len(forbiddenTables):
 		t.Errorf("%s: %d %.300s", what, r.Status, r.Body)
 	case len(got.Changed) > 0:
 		t.Errorf("%s changed %s", what, got.Changed)
@@ -88,9 +88,9 @@ func (t *tester) looksUnchanged(r *reply, what string) (returned int) {
 	return returned
 }
 
-// judge reads the writes since a transaction. Only signatures and tables of the application are
-// allowed.
-func (t *tester) judge(since ledger.TxID, least int) {
+// checkLedgerWrites reads the writes since a transaction. Only signatures and tables of the
+// application are allowed.
+func (t *tester) checkLedgerWrites(since ledger.TxID, least int) {
 	t.Helper()
 	history := service.Ledger(t, filepath.Join(t.nodes[0].Dir, "ledger"))
 	key := fixture.Must(keys.ParseEncryptionKeyPEM(t.Read("member0_enc_privk.pem")))(t)

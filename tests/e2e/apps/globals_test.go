@@ -11,21 +11,21 @@ import (
 
 var globalChecks = []check{
 	{45, "texts_and_bytes", func(t *tester) {
-		t.is(`[...new Uint8Array(ccf.strToBuf("aé€😀"))]`,
+		t.expectValues(`[...new Uint8Array(ccf.strToBuf("aé€😀"))]`,
 			"[97,195,169,226,130,172,240,159,152,128]",
 			`[...new Uint8Array(ccf.strToBuf("\ud800"))]`, "[237,160,128]",
 			`ccf.strToBuf("a\0b").byteLength`, "3",
 			`ccf.bufToStr(new Uint8Array([97, 0, 98]).buffer)`, `"a\0b"`,
 			`ccf.bufToStr(new Uint8Array([97, 255, 98]).buffer)`, `"a\ufffdb"`,
 			`ccf.bufToStr(ccf.strToBuf("")).length`, "0")
-		t.throws("ccf.strToBuf(1)", "TypeError: Argument must be a string",
+		t.expectThrows("ccf.strToBuf(1)", "TypeError: Argument must be a string",
 			"ccf.bufToStr(new Uint8Array(1))", "TypeError: Argument must be an ArrayBuffer",
 			"ccf.strToBuf()", "TypeError: Passed 0 arguments, but expected 1")
 	}},
 	{46, "json_and_bytes", func(t *tester) {
-		t.is(`ccf.bufToJsonCompatible(ccf.jsonCompatibleToBuf({ a: [1, "x", null] }))`,
+		t.expectValues(`ccf.bufToJsonCompatible(ccf.jsonCompatibleToBuf({ a: [1, "x", null] }))`,
 			`{a:[1,"x",null]}`)
-		t.throws("ccf.jsonCompatibleToBuf(undefined)", "TypeError: Argument must be a string",
+		t.expectThrows("ccf.jsonCompatibleToBuf(undefined)", "TypeError: Argument must be a string",
 			"ccf.jsonCompatibleToBuf(() => 1)", "TypeError: Argument must be a string",
 			`ccf.bufToJsonCompatible(ccf.strToBuf("{"))`, "SyntaxError: ")
 	}},
@@ -37,7 +37,7 @@ var globalChecks = []check{
 			seen[t.get("/app/impure").Must(200).Body] = true
 		}
 		fixture.Equal(t, len(seen), 40, "different numbers of 40")
-		t.is(`(() => { const n = Math.random(); return n >= 0 && n < 1 && Math.random.length === 0 })()`,
+		t.expectValues(`(() => { const n = Math.random(); return n >= 0 && n < 1 && Math.random.length === 0 })()`,
 			"true")
 	}},
 	{48, "clock", func(t *tester) {
@@ -48,7 +48,8 @@ var globalChecks = []check{
 			at > time.Now().UnixMilli()+1 {
 			t.Errorf("%s, %v", r.Body, err)
 		}
-		t.is(`[true, false, 0, 1, "", "x", {}].map((v) => ccf.enableUntrustedDateTime(v))`,
+		t.expectValues(
+			`[true, false, 0, 1, "", "x", {}].map((v) => ccf.enableUntrustedDateTime(v))`,
 			"[true,false,false,true,false,true,true]",
 			`Math.abs(new Date().getTime() - Date.now()) < 1000`, "true")
 	}},
@@ -59,7 +60,7 @@ var globalChecks = []check{
 			`i"); console.warn("` + mark + `w"); console.error("` + mark +
 			`e"); return {}`).Must(200)
 		t.Says(t.nodes[0], mark+"e")
-		level := func(line string) string { return t.levelOf(0, line) }
+		level := func(line string) string { return t.logLevel(0, line) }
 		if got := []string{
 			level(mark + " 1 "), level(mark + "i"), level(mark + "w"), level(mark + "e"),
 		}; strings.Join(got, " ") != "INFO INFO ERROR ERROR+4" {
@@ -69,12 +70,13 @@ var globalChecks = []check{
 			strings.ReplaceAll(line, `\"`, `"`), mark+` 1 {"a":[1]} Error: e null undefined true`) {
 			t.Errorf("the line is not as wanted: %s", line)
 		}
-		t.is(`Object.keys(console)`, `["log","info","warn","error"]`)
-		t.throws(`console.log(Symbol("s"))`, "TypeError: value is not a string")
+		t.expectValues(`Object.keys(console)`, `["log","info","warn","error"]`)
+		t.expectThrows(`console.log(Symbol("s"))`, "TypeError: value is not a string")
 	}},
 	{50, "metrics_line", func(t *tester) {
-		t.is(`[ccf.enableMetricsLogging(false), ccf.enableMetricsLogging(true)]`, "[true,false]")
-		t.throws("ccf.enableMetricsLogging(1)", "TypeError: ")
+		t.expectValues(`[ccf.enableMetricsLogging(false), ccf.enableMetricsLogging(true)]`,
+			"[true,false]")
+		t.expectThrows("ccf.enableMetricsLogging(1)", "TypeError: ")
 		count := func() int {
 			return len(t.Lines(t.nodes[0],
 				"JS execution complete: Method=POST, Path=/app/kept/b, Status=200"))
@@ -88,8 +90,8 @@ var globalChecks = []check{
 	}},
 	{51, "consensus", func(t *tester) {
 		t.js(`ccf.kv["t"].set(ccf.strToBuf("c"), ccf.strToBuf("1")); return {}`).Must(200)
-		t.committed(0)
-		t.is(`Object.keys(ccf.consensus.getLastCommittedTxId())`, `["view","seqno"]`,
+		t.waitCommitted(0)
+		t.expectValues(`Object.keys(ccf.consensus.getLastCommittedTxId())`, `["view","seqno"]`,
 			fmt.Sprintf(`ccf.consensus.getStatusForTxId(%d, %d)`, t.last.View,
 				t.last.Seqno), `"Committed"`,
 			fmt.Sprintf(`ccf.consensus.getStatusForTxId(%d, %d)`, t.last.View+1,
@@ -97,14 +99,14 @@ var globalChecks = []check{
 			fmt.Sprintf(`ccf.consensus.getStatusForTxId(%d, 999999)`, t.last.View), `"Unknown"`,
 			fmt.Sprintf(`ccf.consensus.getViewForSeqno(%d)`, t.last.Seqno), fmt.Sprint(t.last.View),
 			`[0, 999999].map((s) => ccf.consensus.getViewForSeqno(s))`, "[null,null]")
-		t.throws("ccf.consensus.getViewForSeqno(-1)", "RangeError: ",
+		t.expectThrows("ccf.consensus.getViewForSeqno(-1)", "RangeError: ",
 			"ccf.consensus.getStatusForTxId(-1, 1)", "RangeError: ",
 			"ccf.consensus.getStatusForTxId(2, -1)", "RangeError: ",
 			"ccf.consensus.getLastCommittedTxId(1)",
 			"TypeError: Passed 1 arguments, but expected 0")
 	}},
 	{52, "what_is_not_there", func(t *tester) {
-		t.is(`["Intl", "WebAssembly", "setTimeout", "setInterval", "queueMicrotask", "std", "os", "scriptArgs", "print", "require", "process", "TextEncoder", "atob", "fetch", "WeakRef", "FinalizationRegistry", "performance"].filter((n) => n in globalThis)`,
+		t.expectValues(`["Intl", "WebAssembly", "setTimeout", "setInterval", "queueMicrotask", "std", "os", "scriptArgs", "print", "require", "process", "TextEncoder", "atob", "fetch", "WeakRef", "FinalizationRegistry", "performance"].filter((n) => n in globalThis)`,
 			"[]",
 			`["kv", "rpc", "crypto", "consensus", "historical", "gov"].filter((n) => typeof ccf[n] !== "object")`,
 			"[]",

@@ -6,10 +6,10 @@ import (
 	"time"
 )
 
-// hostile are handlers that use too much, with how each ends: stopped by time, with an exception,
-// or with an answer. The limits are low, as in js-apps/runtime, which runs more such scripts
-// without a node.
-var hostile = []struct {
+// hostileScripts are handlers that use too much, with how each ends: stopped by time, with an
+// exception, or with an answer. The limits are low, as in js-apps/runtime, which runs more such
+// scripts without a node.
+var hostileScripts = []struct {
 	name, source string
 	want         string // tooLong, thrown, "" for an answer, "either" for the first two
 }{
@@ -59,21 +59,21 @@ var hostile = []struct {
 	{"imports", `return import("./missing.js").then(() => { for (;;); })`, "any"},
 }
 
-// hostileHandlers: each gets the right answer, the next request finds everything unchanged, the
-// process goes on, and its memory is released.
-func hostileHandlers(t *tester) {
+// checkHostileHandlers: each gets the right answer, the next request finds everything unchanged,
+// the process goes on, and its memory is released.
+func checkHostileHandlers(t *tester) {
 	limits := func(ms int) {
-		t.options(args{"max_heap_bytes": 24 << 20, "max_execution_time_ms": ms})
+		t.setRuntimeOptions(args{"max_heap_bytes": 24 << 20, "max_execution_time_ms": ms})
 	}
 	const pristine = `return { body: [typeof ({}).x, ({}).statusCode, [].push.name, typeof JSON.stringify, typeof ccf.kv.t.get, count()].join() }`
 	round := func(which func(want string) bool) {
-		for _, h := range hostile {
+		for _, h := range hostileScripts {
 			if !which(h.want) {
 				continue
 			}
 			start := time.Now()
 			for _, path := range []string{"/app/run", "/app/await"} {
-				t.endsAs(t.jsAt(path, h.source), h.name, h.want)
+				t.expectOutcome(t.jsAt(path, h.source), h.name, h.want)
 			}
 			if d := time.Since(start); d > 30*time.Second {
 				t.Errorf("%s took %v", h.name, d)
@@ -85,8 +85,8 @@ func hostileHandlers(t *tester) {
 		var wg sync.WaitGroup
 		for k := range 4 {
 			wg.Go(func() {
-				for n := k; n < len(hostile); n += 4 {
-					t.jsAt("/app/run", hostile[n].source)
+				for n := k; n < len(hostileScripts); n += 4 {
+					t.jsAt("/app/run", hostileScripts[n].source)
 				}
 			})
 		}
@@ -99,10 +99,10 @@ func hostileHandlers(t *tester) {
 	limits(10_000) // enough time for the others to end by themselves, however busy the machine is
 	round(func(want string) bool { return !byTime(want) })
 	limits(60)
-	before := t.settled(0)
+	before := t.memoryAfterGC(0)
 	many()
 	most := before + before/10
-	if after := t.settled(most); after > most {
+	if after := t.memoryAfterGC(most); after > most {
 		t.Errorf("the node has %d MiB, %d MiB before", after>>20, before>>20)
 	} else {
 		t.Logf("the node has %d MiB, %d MiB before", after>>20, before>>20)
@@ -112,7 +112,7 @@ func hostileHandlers(t *tester) {
 	}
 }
 
-func (t *tester) endsAs(r *reply, name, want string) {
+func (t *tester) expectOutcome(r *reply, name, want string) {
 	t.Helper()
 	message := ""
 	if r.Status == 500 {
@@ -129,15 +129,15 @@ func (t *tester) endsAs(r *reply, name, want string) {
 	}
 }
 
-// settled returns the memory of the first node after some ordinary requests, or as soon as it is at
-// most enough. Garbage is released while the node goes on, one collection later.
-func (t *tester) settled(enough int) int {
+// memoryAfterGC returns the memory of the first node after some ordinary requests, or as soon as it
+// is at most enough. Garbage is released while the node goes on, one collection later.
+func (t *tester) memoryAfterGC(enough int) int {
 	t.Helper()
-	least := t.resident()
+	least := t.residentMemory()
 	ordinary := "return {} //" + strings.Repeat("x", 900_000)
 	for k := 0; k < 600 && least > enough; k++ {
-		t.do(ask{method: "POST", path: "/app/echo/x", body: ordinary}).Must(200)
-		least = min(least, t.resident())
+		t.send(testRequest{method: "POST", path: "/app/echo/x", body: ordinary}).Must(200)
+		least = min(least, t.residentMemory())
 	}
 	return least
 }

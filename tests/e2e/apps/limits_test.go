@@ -21,33 +21,35 @@ const recursion = `const f = (n) => (n ? 1 + f(n - 1) : 0); return { body: f(%d)
 
 var limitChecks = []check{
 	{69, "limits", func(t *tester) {
-		t.options(args{"max_stack_bytes": 512 << 10, "return_exception_details": true})
+		t.setRuntimeOptions(args{"max_stack_bytes": 512 << 10, "return_exception_details": true})
 		if got, _ := exception(t.js(fmt.Sprintf(recursion,
 			8192)).Failed(thrown)); got != "InternalError: stack overflow" {
 			t.Errorf("%s", got)
 		}
 		t.js(fmt.Sprintf(recursion, 500)).Must(200)
 		t.js(`try { (function f() { f() })() } catch (e) { return { body: String(e) } }`).Must(200).Text("InternalError: stack overflow")
-		t.options(args{"max_heap_bytes": 4 << 20, "return_exception_details": true})
+		t.setRuntimeOptions(args{"max_heap_bytes": 4 << 20, "return_exception_details": true})
 		if got, _ := exception(t.js(`return { body: new ArrayBuffer(8 << 20).byteLength }`).Failed(thrown)); got != "InternalError: out of memory" {
 			t.Errorf("%s", got)
 		}
-		t.options(args{"max_execution_time_ms": 100, "return_exception_details": true})
+		t.setRuntimeOptions(args{"max_execution_time_ms": 100, "return_exception_details": true})
 		if got, _ := exception(t.js(`try { for (;;); } catch {} finally { return { body: "caught" } }`).Failed(tooLong)); got != "InternalError: interrupted" {
 			t.Errorf("%s", got)
 		}
-		t.options(args{"max_heap_bytes": 100})
+		t.setRuntimeOptions(args{"max_heap_bytes": 100})
 		t.js(`return {}`).Failed(thrown)
-		t.options(args{"max_stack_bytes": 100})
+		t.setRuntimeOptions(args{"max_stack_bytes": 100})
 		t.js(`return { body: [1].map((x) => x) }`).Failed(thrown)
-		t.options(args{"max_execution_time_ms": 0})
+		t.setRuntimeOptions(args{"max_execution_time_ms": 0})
 		t.js(`for (;;);`).Failed(tooLong)
 	}},
-	{70, "hostile_handlers", hostileHandlers},
+	{70, "hostile_handlers", checkHostileHandlers},
 	{71, "governance_keeps_the_usual_limits", func(t *tester) {
-		t.options(args{"max_heap_bytes": 100, "max_stack_bytes": 100, "max_execution_time_ms": 0})
+		t.setRuntimeOptions(args{
+			"max_heap_bytes": 100, "max_stack_bytes": 100, "max_execution_time_ms": 0,
+		})
 		t.js(`for (;;);`).Must(500)
-		t.pass(action("set_js_runtime_options",
+		t.passProposal(action("set_js_runtime_options",
 			args{
 				"max_heap_bytes": 100 << 20, "max_stack_bytes": 1 << 20,
 				"max_execution_time_ms": 5000,
@@ -55,7 +57,7 @@ var limitChecks = []check{
 		t.js(`return {}`).Must(200)
 	}},
 	{72, "regular_expressions_that_never_end", func(t *tester) {
-		t.options(args{"max_execution_time_ms": 200})
+		t.setRuntimeOptions(args{"max_execution_time_ms": 200})
 		start := time.Now()
 		t.js(`return { body: /(a+)+$/.test("a".repeat(60) + "b") }`).Failed(tooLong)
 		if d := time.Since(start); d > 10*time.Second {
@@ -65,7 +67,7 @@ var limitChecks = []check{
 }
 
 var reuseChecks = []check{
-	{73, "kept_interpreters", keptInterpreters},
+	{73, "kept_interpreters", checkInterpreterCache},
 	{74, "pristine_interpreters", func(t *tester) {
 		for range 4 {
 			t.js(`const before = [typeof globalThis.left, ({}).left, [].push.name, count(), typeof ccf.own];
@@ -74,7 +76,7 @@ var reuseChecks = []check{
 		}
 	}},
 	{75, "metrics_of_scripts", func(t *tester) {
-		t.options(args{
+		t.setRuntimeOptions(args{
 			"max_heap_bytes": 50 << 20, "max_stack_bytes": 2 << 20, "max_execution_time_ms": 4000,
 			"max_cached_interpreters": 7,
 		})
@@ -95,17 +97,18 @@ var reuseChecks = []check{
 				t.Errorf("%s: %d paths", name, len(paths))
 			}
 			if name == "logging" {
-				t.do(ask{
+				t.send(testRequest{
 					who: "user0", method: "POST", path: "/app/log/private",
 					body: `{"id":1,"msg":"hello"}`,
 				}).Must(200)
-				t.do(ask{who: "user0", path: "/app/log/private?id=1"}).Must(200).Contains("hello")
+				t.send(testRequest{who: "user0", path: "/app/log/private?id=1"}).Must(200).
+					Contains("hello")
 			}
 		}
 	}},
 }
 
-func keptInterpreters(t *tester) {
+func checkInterpreterCache(t *tester) {
 	counted := func(path string, want ...string) {
 		t.Helper()
 		for _, w := range want {
@@ -116,7 +119,7 @@ func keptInterpreters(t *tester) {
 	}
 	fresh := func() { // a deployment clears all kept state
 		t.Helper()
-		t.pass(action("set_js_app", args{"bundle": t.main}))
+		t.passProposal(action("set_js_app", args{"bundle": t.main}))
 	}
 	fresh()
 	counted("/app/kept/a", "1", "2", "3")
@@ -126,17 +129,17 @@ func keptInterpreters(t *tester) {
 	counted("/app/run", "1", "1")
 	fresh()
 	counted("/app/kept/a", "1")
-	t.options(args{"max_cached_interpreters": 1})
+	t.setRuntimeOptions(args{"max_cached_interpreters": 1})
 	counted("/app/kept/a", "2")
 	counted("/app/kept/b", "1") // the one before is forgotten
 	counted("/app/kept/a", "1")
-	t.options(args{"max_cached_interpreters": 0})
+	t.setRuntimeOptions(args{"max_cached_interpreters": 0})
 	t.jsAt("/app/kept/a", "return {}").Failed("Cache failed to produce interpreter")
 	counted("/app/run", "1")
 }
 
-// resident returns the memory of the first node, in bytes.
-func (t *tester) resident() int {
+// residentMemory returns the memory of the first node, in bytes.
+func (t *tester) residentMemory() int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", t.nodes[0].PID()))
 	if err != nil {

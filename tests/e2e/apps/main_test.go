@@ -29,12 +29,12 @@ type check struct {
 // checklistSize is the number of lines of the checklist.
 const checklistSize = 76
 
-// differs are the checks whose answers here differ from the checklist's, as corrected by
+// knownDifferences are the checks whose answers here differ from the checklist's, as corrected by
 // recordings. The reasons are in docs/CCF_COMPATIBILITY.md.
-var differs = []int{12, 16, 25, 27, 28, 41, 45, 56, 62, 65, 68, 72}
+var knownDifferences = []int{12, 16, 25, 27, 28, 41, 45, 56, 62, 65, 68, 72}
 
-// partly are checks that cannot be done completely yet, with the missing part.
-var partly = map[int]string{
+// partialChecks are checks that cannot be done completely yet, with the missing part.
+var partialChecks = map[int]string{
 	76: "CCF's own test applications, which are not ours to copy; recorded probes and the packages of make npm stand for them",
 }
 
@@ -44,17 +44,17 @@ var checks = slices.Concat(requestChecks, responseChecks, tableChecks, globalChe
 	limitChecks, reuseChecks, deployChecks)
 
 func TestChecklist(t *testing.T) {
-	for no, what := range partly {
+	for no, what := range partialChecks {
 		t.Logf("later: part of %d: needs %s", no, what)
 	}
-	s := shared(t)
+	s := sharedService(t)
 	for _, c := range checks {
 		t.Run(fmt.Sprintf("%02d_%s", c.no, c.name), func(t *testing.T) { c.run(&tester{t, s}) })
 	}
 }
 
 // Each number of the checklist occurs once.
-func TestNoNumberIsForgotten(t *testing.T) {
+func TestChecklistIsComplete(t *testing.T) {
 	var numbers []int
 	for _, c := range checks {
 		numbers = append(numbers, c.no)
@@ -65,7 +65,7 @@ func TestNoNumberIsForgotten(t *testing.T) {
 // The document lists the same differences and missing parts as this suite.
 func TestDifferencesAreDocumented(t *testing.T) {
 	var want []string
-	for _, no := range slices.AppendSeq(slices.Clone(differs), maps.Keys(partly)) {
+	for _, no := range slices.AppendSeq(slices.Clone(knownDifferences), maps.Keys(partialChecks)) {
 		want = append(want, fmt.Sprint("js ", no))
 	}
 	checklist.Documented(t, "js", want)

@@ -13,14 +13,14 @@ var moduleChecks = []check{
 			t.get("/app/reexport/" + e).Must(200).Contains("/app/reexport/" + e)
 		}
 	}},
-	{63, "modules_that_do_not_load", modulesThatDoNotLoad},
+	{63, "modules_that_do_not_load", checkModuleLoadErrors},
 	{64, "bytecode_is_not_needed", func(t *tester) {
 		a := app(endpoint("/a", "f", ""), `export function f() { return { body: "a" } }`)
 		a["disable_bytecode_cache"] = true
 		t.deploy(a)
 		t.get("/app/a").Must(200).Text("a")
 		t.get("/node/js_metrics").Must(200).At(false, "bytecode_used").At(0.0, "bytecode_size")
-		t.pass(action("refresh_js_app_bytecode_cache", nil))
+		t.passProposal(action("refresh_js_app_bytecode_cache", nil))
 		t.get("/app/a").Must(200).Text("a")
 		if r := t.get("/node/js_metrics").Must(200); r.Value("bytecode_used") != true ||
 			r.Value("bytecode_size") == 0.0 {
@@ -33,9 +33,11 @@ var moduleChecks = []check{
 			`; return (async () => { put("before"); await 0; put("after"); return { statusCode: 201, body: "late" } })()`
 		t.js(`ccf.kv["async"].clear(); return {}`).Must(200)
 		t.js(source).Must(200).Text("").Has("Content-Type", "")
-		t.is(`["before", "after"].map((k) => ccf.kv["async"].has(ccf.strToBuf(k)))`, "[true,false]")
+		t.expectValues(`["before", "after"].map((k) => ccf.kv["async"].has(ccf.strToBuf(k)))`,
+			"[true,false]")
 		t.jsAt("/app/await", source).Must(201).Text("late")
-		t.is(`["before", "after"].map((k) => ccf.kv["async"].has(ccf.strToBuf(k)))`, "[true,true]")
+		t.expectValues(`["before", "after"].map((k) => ccf.kv["async"].has(ccf.strToBuf(k)))`,
+			"[true,true]")
 		t.jsAt("/app/await",
 			`return (async () => { await 0; throw new TypeError("late") })()`).Failed("Exception thrown while executing.")
 		t.jsAt("/app/await",
@@ -53,7 +55,7 @@ var moduleChecks = []check{
 		t.get("/app/toplevel/late").Failed("Exception thrown while executing.")
 	}},
 	{67, "the_language", func(t *tester) {
-		t.is(`[2n ** 64n + "", /(?<=a)b/.test("ab"), "2026-11".replace(/(?<y>\d+)-(?<m>\d+)/, "$<m>/$<y>"), /^\p{Lu}\p{Ll}+$/u.test("Ünï"), new Proxy({}, { get: (_, k) => k }).x]`,
+		t.expectValues(`[2n ** 64n + "", /(?<=a)b/.test("ab"), "2026-11".replace(/(?<y>\d+)-(?<m>\d+)/, "$<m>/$<y>"), /^\p{Lu}\p{Ll}+$/u.test("Ünï"), new Proxy({}, { get: (_, k) => k }).x]`,
 			`["18446744073709551616",true,"11/2026",true,"x"]`,
 			`(() => { class A { #x = 1; static #n = 2; static { A.m = A.#n } get x() { return this.#x } has(o) { return #x in o } } const a = new A(); return [a.x, A.m, a.has(a), a.has({})] })()`,
 			"[1,2,true,false]",
@@ -71,14 +73,14 @@ var moduleChecks = []check{
 			"(function f() { f() })()": "InternalError: stack overflow",
 			"new ArrayBuffer(2 ** 30)": "InternalError: out of memory",
 		} {
-			t.throws(expression, want)
+			t.expectThrows(expression, want)
 		}
 		t.js(`function inner() { return new Error("x").stack } return { body: inner() }`).Must(200).Contains("    at inner (")
-		t.is(`Object.prototype.toString.call(new InternalError("x"))`, `"[object Error]"`)
+		t.expectValues(`Object.prototype.toString.call(new InternalError("x"))`, `"[object Error]"`)
 	}},
 }
 
-func modulesThatDoNotLoad(t *tester) {
+func checkModuleLoadErrors(t *tester) {
 	t.get("/app/nofunction").Failed("Failed to find export 'nope' in module '/run.js'")
 	t.get("/app/notafunction").Failed("Export 'value' of module '/run.js' is not a function")
 	without := func(source string) args {
@@ -88,7 +90,7 @@ func modulesThatDoNotLoad(t *tester) {
 	}
 	t.deploy(without(`import { x } from "./missing.js"; export function f() {}`))
 	t.get("/app/a").Failed("Failed to compile module '/m.js': null")
-	t.pass(action("set_js_app", without(`export function f( {`)))
+	t.passProposal(action("set_js_app", without(`export function f( {`)))
 	if r := t.get("/app/a"); !strings.HasPrefix(r.Str("error", "message"),
 		"Failed to compile module '/m.js': SyntaxError: ") {
 		t.Errorf("%s", r.Body)
@@ -96,7 +98,7 @@ func modulesThatDoNotLoad(t *tester) {
 	a := without(`import { y } from "./n.js"; export function f() {}`)
 	a["bundle"].(args)["modules"] = append(a["bundle"].(args)["modules"].([]any),
 		args{"name": "n.js", "module": "export const x = 1"})
-	t.pass(action("set_js_app", a))
+	t.passProposal(action("set_js_app", a))
 	if r := t.get("/app/a"); !strings.HasPrefix(r.Str("error", "message"),
 		"Failed to execute /m.js: SyntaxError: Could not find export 'y' in module") {
 		t.Errorf("%s", r.Body)

@@ -31,7 +31,7 @@ type requestObject struct {
 var requestChecks = []check{
 	{16, "request_fields", func(t *tester) {
 		for _, method := range []string{"GET", "POST", "DELETE"} {
-			r := t.do(ask{
+			r := t.send(testRequest{
 				method: method, path: "/app/echo/bar?x=1&y=a%20b",
 				header: http.Header{"X-Some": {"Thing"}},
 			}).Must(200)
@@ -72,13 +72,14 @@ var requestChecks = []check{
 	{21, "stringify_request", func(t *tester) {
 		t.js(`return { body: Object.keys(JSON.parse(JSON.stringify(request))) }`).Must(200).Text(`["headers","query","path","method","hostname","route","url","params","body","caller"]`)
 	}},
-	{22, "callers", callers},
+	{22, "callers", checkCallers},
 	{23, "no_policy_no_caller", func(t *tester) {
-		t.do(ask{method: "POST", path: "/app/who/nobody", who: "user0"}).Must(200).Text("null")
+		t.send(testRequest{method: "POST", path: "/app/who/nobody", who: "user0"}).Must(200).
+			Text("null")
 	}},
 	{24, "first_policy_that_holds", func(t *tester) {
 		policy := func(who string, h http.Header) string {
-			return t.do(ask{
+			return t.send(testRequest{
 				who: who, method: "POST", path: "/app/who/either", header: h,
 			}).Must(200).Str("policy")
 		}
@@ -88,7 +89,7 @@ var requestChecks = []check{
 		}; fmt.Sprint(got) != "[jwt user_cert no_auth]" {
 			t.Errorf("%s", got)
 		}
-		r := t.do(ask{method: "POST", path: "/app/who/cert"}).Fails(401,
+		r := t.send(testRequest{method: "POST", path: "/app/who/cert"}).Fails(401,
 			"InvalidAuthenticationInfo", "Invalid authentication credentials.")
 		r.Contains(`{"auth_policy":"member_cert","code":"InvalidAuthenticationInfo","message":"No caller member certificate"},{"auth_policy":"user_cert"`)
 	}},
@@ -105,41 +106,42 @@ func (t *tester) token(claims args) string {
 	t.Helper()
 	key := fixture.Must(issuerKey())(t)
 	b64 := base64.RawURLEncoding.EncodeToString
-	if t.do(ask{path: "/gov/service/jwk?api-version=2024-07-01"}).Value("keys", "k1") == nil {
+	if t.send(testRequest{path: "/gov/service/jwk?api-version=2024-07-01"}).Value("keys", "k1") ==
+		nil {
 		jwk := args{
 			"kid": "k1", "kty": "RSA", "n": b64(key.N.Bytes()), "e": "AQAB", "issuer": issuerName,
 		}
-		t.pass(action("set_jwt_issuer", args{
+		t.passProposal(action("set_jwt_issuer", args{
 			"issuer": issuerName, "jwks": args{"keys": []any{jwk}},
 		}))
 	}
 	all := args{"iss": issuerName, "exp": time.Now().Add(time.Hour).Unix(), "sub": "alice"}
 	maps.Copy(all, claims)
-	signed := b64([]byte(`{"alg":"RS256","kid":"k1"}`)) + "." + b64([]byte(text(all)))
+	signed := b64([]byte(`{"alg":"RS256","kid":"k1"}`)) + "." + b64([]byte(toJSON(all)))
 	digest := sha256.Sum256([]byte(signed))
 	return signed + "." + b64(fixture.Must(rsa.SignPKCS1v15(nil, key, crypto.SHA256, digest[:]))(t))
 }
 
-func callers(t *tester) {
+func checkCallers(t *tester) {
 	cert := t.Read("user0_cert.pem")
-	t.pass(action("set_user", args{
+	t.passProposal(action("set_user", args{
 		"cert": string(cert), "user_data": args{"role": "auditor", "a": 1},
 	}))
-	t.Cleanup(func() { t.pass(action("set_user", args{"cert": string(cert)})) })
+	t.Cleanup(func() { t.passProposal(action("set_user", args{"cert": string(cert)})) })
 	memberCert := t.Read("member0_cert.pem")
 	user := `"id":"` + t.ids["user0"] + `","data":{"a":1,"role":"auditor"},"cert":` +
-		text(string(cert)) + `}`
+		toJSON(string(cert)) + `}`
 	who := func(policy, who string, h http.Header, body string) *reply {
-		return t.do(ask{
+		return t.send(testRequest{
 			who: who, method: "POST", path: "/app/who/" + policy, header: h, body: body,
 		}).Must(200)
 	}
 	who("no_auth", "", nil, "").Text(`{"policy":"no_auth"}`)
 	who("user_cert", "user0", nil, "").Text(`{"policy":"user_cert",` + user)
 	who("member_cert", "member0", nil, "").Text(`{"policy":"member_cert","id":"` +
-		t.ids["member0"] + `","data":null,"cert":` + text(string(memberCert)) + `}`)
+		t.ids["member0"] + `","data":null,"cert":` + toJSON(string(memberCert)) + `}`)
 	who("any_cert", "user0", nil, "").Text(`{"policy":"any_cert","cert":` +
-		text(string(cert)) + `}`)
+		toJSON(string(cert)) + `}`)
 	token := t.token(args{"exp": 4102444800})
 	jwt := `{"policy":"jwt","jwt":{"keyIssuer":"https://issuer.example","header":{"alg":"RS256","kid":"k1"},"payload":{"exp":4102444800,"iss":"https://issuer.example","sub":"alice"}}}`
 	bearer := http.Header{"Authorization": {"Bearer " + token}}
@@ -154,7 +156,7 @@ func callers(t *tester) {
 	for _, policy := range []string{
 		"user_cert", "member_cert", "any_cert", "jwt", "user_cose_sign1", "all",
 	} {
-		t.do(ask{method: "POST", path: "/app/who/" + policy}).Fails(401,
+		t.send(testRequest{method: "POST", path: "/app/who/" + policy}).Fails(401,
 			"InvalidAuthenticationInfo", "Invalid authentication credentials.")
 	}
 }

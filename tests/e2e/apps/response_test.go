@@ -73,16 +73,16 @@ var responseChecks = []check{
 		t.js("return { body: { toJSON() { throw 1 } } }").Failed(text)
 		t.js("return { get body() { throw 1 } }").Failed(text)
 	}},
-	{31, "exceptions", exceptions},
-	{32, "which_writes_are_kept", writesKept},
-	{33, "claims", claims},
+	{31, "exceptions", checkExceptions},
+	{32, "which_writes_are_kept", checkWritesPersist},
+	{33, "claims", checkClaims},
 }
 
-func exceptions(t *tester) {
+func checkExceptions(t *tester) {
 	const thrown, marker = "Exception thrown while executing.", "a mark in the log"
 	t.js(`throw new TypeError("hidden")`).Failed(thrown)
 	t.js(`throw new TypeError("hidden")`).At(nil, "error", "details")
-	t.options(args{"return_exception_details": true, "log_exception_details": true})
+	t.setRuntimeOptions(args{"return_exception_details": true, "log_exception_details": true})
 	for source, want := range map[string]string{
 		`throw new TypeError("shown")`: "TypeError: shown", `throw "text"`: "text",
 		`throw { a: [1] }`: `{"a":[1]}`, `throw 7`: "7", `throw null`: "null",
@@ -101,13 +101,13 @@ func exceptions(t *tester) {
 	t.Says(t.nodes[0], marker)
 }
 
-// wrote reports whether a row exists.
-func (t *tester) wrote(key string) bool {
+// rowExists reports whether a row exists.
+func (t *tester) rowExists(key string) bool {
 	t.Helper()
 	return t.js(`return { body: ccf.kv["written"].has(ccf.strToBuf("`+key+`")) }`).Must(200).Body == "true"
 }
 
-func writesKept(t *tester) {
+func checkWritesPersist(t *tester) {
 	write := func(key, rest string) *reply {
 		return t.js(`ccf.kv["written"].set(ccf.strToBuf("` + key + `"), ccf.strToBuf("1"));` + rest)
 	}
@@ -122,16 +122,17 @@ func writesKept(t *tester) {
 		{"reserved", `ccf.rpc.setApplyWrites(true); ccf.kv["ccf.x"]`, false},
 	} {
 		write(c.key, c.rest)
-		fixture.Equal(t, t.wrote(c.key), c.kept, c.key, "kept")
+		fixture.Equal(t, t.rowExists(c.key), c.kept, c.key, "kept")
 	}
-	t.throws("ccf.rpc.setApplyWrites()", "TypeError: Passed 0 arguments but expected 1")
+	t.expectThrows("ccf.rpc.setApplyWrites()", "TypeError: Passed 0 arguments but expected 1")
 }
 
-func claims(t *tester) {
+func checkClaims(t *tester) {
 	t.js(`ccf.kv["t"].set(ccf.strToBuf("c"), ccf.strToBuf("1")); ccf.rpc.setClaimsDigest(ccf.crypto.digest("SHA-256", ccf.strToBuf("claim"))); return {}`).Must(200)
-	t.committed(0)
+	t.waitCommitted(0)
 	want := sha256.Sum256([]byte("claim"))
-	body := t.poll(ask{path: "/app/receipt?transaction_id=" + t.last.String()}).Must(200).Body
+	body := t.poll(testRequest{path: "/app/receipt?transaction_id=" + t.last.String()}).
+		Must(200).Body
 	var r struct {
 		Leaf struct {
 			Claims string `json:"claims_digest"`
@@ -145,7 +146,7 @@ func claims(t *tester) {
 		t.Error(err)
 	}
 	const size = "TypeError: Argument must be an ArrayBuffer of the right size: 32"
-	t.throws("ccf.rpc.setClaimsDigest(new ArrayBuffer(31))", size,
+	t.expectThrows("ccf.rpc.setClaimsDigest(new ArrayBuffer(31))", size,
 		"ccf.rpc.setClaimsDigest(new ArrayBuffer(33))", size,
 		`ccf.rpc.setClaimsDigest("x".repeat(32))`, "TypeError: ")
 }

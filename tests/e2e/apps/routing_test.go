@@ -5,8 +5,8 @@ import (
 	"concordat/tests/service"
 )
 
-// ranAt returns the node whose log has a line for a request to a path.
-func (t *tester) ranAt(path string, send func()) int {
+// executingNode returns the node whose log has a line for a request to a path.
+func (t *tester) executingNode(path string, send func()) int {
 	t.Helper()
 	words := "JS execution complete: Method=GET, Path=" + path
 	count := func(node int) int { return len(t.Lines(t.nodes[node], words)) }
@@ -42,13 +42,13 @@ var routingChecks = []check{
 		t.get("/app/amb/x/z").Must(200)
 	}},
 	{12, "wrong_verbs", func(t *tester) {
-		t.do(ask{method: "PUT", path: "/app/echo/x"}).Fails(405,
+		t.send(testRequest{method: "PUT", path: "/app/echo/x"}).Fails(405,
 			"UnsupportedHttpVerb",
 			"Allowed methods for '/echo/x' are: OPTIONS, DELETE, GET, POST.").Has("Allow",
 			"OPTIONS, DELETE, GET, POST")
-		t.do(ask{method: "OPTIONS", path: "/app/echo/x"}).Must(204).Text("").Has("Allow",
+		t.send(testRequest{method: "OPTIONS", path: "/app/echo/x"}).Must(204).Text("").Has("Allow",
 			"OPTIONS, DELETE, GET, POST")
-		t.do(ask{method: "HEAD", path: "/app/echo/x"}).Must(200).Text("")
+		t.send(testRequest{method: "HEAD", path: "/app/echo/x"}).Must(200).Text("")
 		t.get("/app/none").Fails(404, "ResourceNotFound", "Unknown path: /none.")
 	}},
 	{13, "openapi", func(t *tester) {
@@ -61,34 +61,34 @@ var routingChecks = []check{
 		t.get("/app/hidden").Must(200)
 	}},
 	{14, "redirections", func(t *tester) {
-		backup, primary := t.address(t.nodes[1]), t.address(t.nodes[0])
-		t.do(ask{path: backup + "/app/to/to_primary"}).Must(307).Has("Location",
+		backup, primary := t.redirectingAddress(t.nodes[1]), t.redirectingAddress(t.nodes[0])
+		t.send(testRequest{path: backup + "/app/to/to_primary"}).Must(307).Has("Location",
 			primary+"/app/to/to_primary")
-		t.do(ask{path: primary + "/app/to/to_primary"}).Must(200)
-		t.do(ask{path: primary + "/app/to/to_backup"}).Must(307).Has("Location",
+		t.send(testRequest{path: primary + "/app/to/to_primary"}).Must(200)
+		t.send(testRequest{path: primary + "/app/to/to_backup"}).Must(307).Has("Location",
 			backup+"/app/to/to_backup")
 		for _, at := range []string{backup, primary} {
-			t.do(ask{path: at + "/app/to/none"}).Must(200)
+			t.send(testRequest{path: at + "/app/to/none"}).Must(200)
 		}
 		// an interface that does not redirect
 		for _, strategy := range []string{"none", "to_primary", "to_backup"} {
-			t.do(ask{path: "/app/to/" + strategy, at: 1}).Must(200)
-			t.do(ask{path: "/app/to/" + strategy}).Must(200)
+			t.send(testRequest{path: "/app/to/" + strategy, at: 1}).Must(200)
+			t.send(testRequest{path: "/app/to/" + strategy}).Must(200)
 		}
 	}},
 	{15, "forwarding", func(t *tester) {
 		for word, want := range map[string]int{"always": 0, "sometimes": 1, "never": 1} {
 			path := "/app/where/" + word
-			fixture.Equal(t, t.ranAt(path, func() {
+			fixture.Equal(t, t.executingNode(path, func() {
 				t.http[""].CloseIdleConnections()
-				t.do(ask{path: path, at: 1}).Must(200)
+				t.send(testRequest{path: path, at: 1}).Must(200)
 			}), want, word, "at the backup runs at node")
 		}
 		// After a forwarded request on the same connection, "sometimes" means: forward again.
 		t.http[""].CloseIdleConnections()
-		t.do(ask{method: "POST", path: "/app/where/write", at: 1}).Must(200)
-		fixture.Equal(t, t.ranAt("/app/where/sometimes", func() {
-			t.do(ask{path: "/app/where/sometimes", at: 1}).Must(200)
+		t.send(testRequest{method: "POST", path: "/app/where/write", at: 1}).Must(200)
+		fixture.Equal(t, t.executingNode("/app/where/sometimes", func() {
+			t.send(testRequest{path: "/app/where/sometimes", at: 1}).Must(200)
 		}), 0, "sometimes after a write at the backup runs at node")
 		t.http[""].CloseIdleConnections()
 	}},
@@ -110,14 +110,14 @@ var deployChecks = []check{
 		a["bundle"].(args)["modules"] = []any{args{
 			"name": "n.js", "module": `export function f() { return { body: "new" } }`,
 		}}
-		t.pass(action("set_js_app", a))
+		t.passProposal(action("set_js_app", a))
 		t.get("/app/old").Fails(404, "ResourceNotFound", "Unknown path: /old.")
 		t.get("/app/new").Must(200).Text("new")
 		t.get("/gov/service/javascript-modules?api-version=2024-07-01").Must(200).Text(`{"value":[{"moduleName":"/n.js"}]}`)
 	}},
 	{3, "removed_applications", func(t *tester) {
 		t.deploy(app(endpoint("/a", "f", ""), `export function f() { return {} }`))
-		t.pass(action("remove_js_app", nil))
+		t.passProposal(action("remove_js_app", nil))
 		t.get("/app/a").Fails(404, "ResourceNotFound", "Unknown path: /a.")
 		t.get("/gov/service/javascript-modules?api-version=2024-07-01").Must(200).Text(`{"value":[]}`)
 		t.get("/gov/service/javascript-app?api-version=2024-07-01").Must(200).Text(`{"endpoints":{}}`)
@@ -139,21 +139,23 @@ var deployChecks = []check{
 		for property, value := range map[string]string{
 			"mode": "write", "forwarding_required": "perhaps", "redirection_strategy": "up",
 		} {
-			t.refuses(action("set_js_app", app(endpoint("/a", "f", `"`+property+`":"`+value+`"`),
-				"export function f() {}")), "ProposalFailedToValidate", property)
+			t.expectProposalRefused(action("set_js_app",
+				app(endpoint("/a", "f", `"`+property+`":"`+value+`"`),
+					"export function f() {}")), "ProposalFailedToValidate", property)
 		}
 	}},
 	{7, "unknown_modules_are_refused", func(t *tester) {
 		for _, name := range []string{"n.js", "/m.js"} {
-			t.refuses(action("set_js_app", app(endpoint("/a", "f", `"js_module":"`+name+`"`),
-				"export function f() {}")), "module '"+name+"' not found in bundle")
+			t.expectProposalRefused(action("set_js_app",
+				app(endpoint("/a", "f", `"js_module":"`+name+`"`),
+					"export function f() {}")), "module '"+name+"' not found in bundle")
 		}
 	}},
 	{8, "unknown_policies", func(t *tester) {
 		t.deploy(app(endpoint("/a", "f", `"authn_policies":["no_auth","member_cose_sign1"]`),
 			`export function f() { return {} }`))
 		t.get("/app/a").Failed("Exception: Unknown auth policy: member_cose_sign1")
-		t.pass(action("set_js_app", app(endpoint("/a",
+		t.passProposal(action("set_js_app", app(endpoint("/a",
 			"f", `"authn_policies":[{"all_of":["user_cert","user_cert"]}]`),
 			`export function f() { return {} }`)))
 		t.get("/app/a").Failed("Exception: AND authentication policy contains duplicate policies identified by user_cert (policy = )")

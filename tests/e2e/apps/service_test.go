@@ -16,7 +16,7 @@ import (
 	"concordat/tests/service"
 )
 
-type running struct {
+type testService struct {
 	*service.Service
 	nodes []*sandbox.Node         // the first is the primary
 	http  map[string]*http.Client // by caller; "" has no certificate
@@ -27,21 +27,21 @@ type running struct {
 
 const redirecting = "redirecting"
 
-var start sync.Once
+var startOnce sync.Once
 
-// one is the service of all tests.
-var one *running
+// sharedInstance is the service of all tests.
+var sharedInstance *testService
 
-func shared(t *testing.T) *running {
+func sharedService(t *testing.T) *testService {
 	t.Helper()
-	start.Do(func() {
-		s := &running{
+	startOnce.Do(func() {
+		s := &testService{
 			http: map[string]*http.Client{}, ids: map[string]string{},
 			main: fixture.Must(bundle.Build(filepath.Join("testdata", "app")))(t),
 		}
 		s.Service = service.Start(service.Lasting(t), service.Options{
 			App: "tests/e2e/apps/testdata/app", Nodes: 2, Users: 2, ChunkSize: "5MB",
-			Adjust: adjust,
+			Adjust: adjustConfig,
 		})
 		s.nodes = s.Nodes()
 		for _, who := range []string{"", "user0", "user1", "member0"} {
@@ -49,17 +49,17 @@ func shared(t *testing.T) *running {
 				s.ids[who] = service.CertID(t, s.Read(who+"_cert.pem"))
 			}
 		}
-		one = s
+		sharedInstance = s
 	})
-	if one == nil {
+	if sharedInstance == nil {
 		t.Fatal("the service did not start")
 	}
-	return one
+	return sharedInstance
 }
 
-// adjust makes elections rare, since no check is about them, bounds bodies as an operator would,
-// and gives each node an interface that redirects.
-func adjust(_ int, config map[string]any) {
+// adjustConfig makes elections rare, since no check is about them, bounds bodies as an operator
+// would, and gives each node an interface that redirects.
+func adjustConfig(_ int, config map[string]any) {
 	config["consensus"] = map[string]any{"message_timeout": "200ms", "election_timeout": "5000ms"}
 	interfaces := service.Interfaces(config)
 	for _, i := range interfaces {
@@ -68,8 +68,8 @@ func adjust(_ int, config map[string]any) {
 	interfaces[redirecting] = service.Redirecting()
 }
 
-// address returns the address of a node's interface that redirects.
-func (t *tester) address(n *sandbox.Node) string {
+// redirectingAddress returns the address of a node's interface that redirects.
+func (t *tester) redirectingAddress(n *sandbox.Node) string {
 	t.Helper()
 	return "https://" + service.Addresses(t, n.Dir)[redirecting]
 }
@@ -78,15 +78,15 @@ type args = service.Args
 
 func action(name string, a any) service.Action { return service.Action{Name: name, Args: a} }
 
-// pass makes the member propose something and vote for it.
-func (t *tester) pass(actions ...service.Action) {
+// passProposal makes the member propose something and vote for it.
+func (t *tester) passProposal(actions ...service.Action) {
 	t.Helper()
 	t.On(t.T).Pass(actions...)
 }
 
-// refuses expects the service to refuse a proposal, when it is made or when it would be carried
-// out, with all of these words.
-func (t *tester) refuses(a service.Action, words ...string) {
+// expectProposalRefused expects the service to refuse a proposal, when it is made or when it would
+// be carried out, with all of these words.
+func (t *tester) expectProposalRefused(a service.Action, words ...string) {
 	t.Helper()
 	err := t.PassAt(context.Background(), t.nodes[0], a)
 	if err == nil {
@@ -127,12 +127,12 @@ func endpoint(path, function, more string) string {
 // deploy deploys an app by vote, and the main one again when the check is over.
 func (t *tester) deploy(a args) {
 	t.Helper()
-	t.pass(action("set_js_app", a))
-	t.Cleanup(func() { t.pass(action("set_js_app", args{"bundle": t.main})) })
+	t.passProposal(action("set_js_app", a))
+	t.Cleanup(func() { t.passProposal(action("set_js_app", args{"bundle": t.main})) })
 }
 
-// options sets the limits of scripts for one check.
-func (t *tester) options(o args) {
+// setRuntimeOptions sets the limits of scripts for one check.
+func (t *tester) setRuntimeOptions(o args) {
 	t.Helper()
 	set := func(o args) service.Action {
 		all := args{
@@ -141,9 +141,9 @@ func (t *tester) options(o args) {
 		maps.Copy(all, o)
 		return action("set_js_runtime_options", all)
 	}
-	t.pass(set(o))
+	t.passProposal(set(o))
 	t.Cleanup(func() {
-		t.pass(set(args{
+		t.passProposal(set(args{
 			"max_cached_interpreters": 10, "log_exception_details": false,
 			"return_exception_details": false,
 		}))

@@ -31,39 +31,39 @@ import (
 
 // Variables that name the machine of the nodes that this process starts.
 const (
-	code = "CODE_OF_THE_MACHINE" // on SEV-SNP: what was measured
-	host = "HOST_OF_THE_MACHINE" // on TDX: the version of the module, and the host's address
+	measurementEnv = "CODE_OF_THE_MACHINE" // on SEV-SNP: what was measured
+	tdxHostEnv     = "HOST_OF_THE_MACHINE" // on TDX: the version of the module, and the host's address
 	// for a service on both: the address of the host of its TDX machines
-	both = "HOST_OF_THE_OTHERS"
-	swap = "SWAP_OF_THE_MACHINE" // the device that it swaps to, "" for none
+	otherHostEnv = "HOST_OF_THE_OTHERS"
+	swapEnv      = "SWAP_OF_THE_MACHINE" // the device that it swaps to, "" for none
 	// if set, the program is concordat-node
-	nodeOnly = "PROGRAM_OF_THE_MACHINE"
+	nodeOnlyEnv = "PROGRAM_OF_THE_MACHINE"
 )
 
-// traced begins the lines in a node's log that tell each use of its machine.
-const traced = "machine: "
+// tracePrefix begins the lines in a node's log that tell each use of its machine.
+const tracePrefix = "machine: "
 
-func TestMain(m *testing.M) { service.Main(m, product) }
+func TestMain(m *testing.M) { service.Main(m, runOnMachine) }
 
-// product runs a node on the machine that the variables name.
-func product() {
+// runOnMachine runs a node on the machine that the variables name.
+func runOnMachine() {
 	var machine *device.Machine
 	var err error
-	if on := os.Getenv(host); on != "" {
+	if on := os.Getenv(tdxHostEnv); on != "" {
 		var module int
 		var address string
 		if _, err = fmt.Sscan(on, &module, &address); err == nil {
 			machine, err = device.StartTDX(address, module)
 		}
 	} else {
-		machine, err = device.Start(os.Getenv(code))
+		machine, err = device.Start(os.Getenv(measurementEnv))
 	}
 	if err != nil {
 		panic(err)
 	}
-	machine.Trace = func(use string) { fmt.Fprintln(os.Stderr, traced+use) }
+	machine.Trace = func(use string) { fmt.Fprintln(os.Stderr, tracePrefix+use) }
 	verifiers := maps.Clone(machine.Verifiers())
-	if address := os.Getenv(both); address != "" {
+	if address := os.Getenv(otherHostEnv); address != "" {
 		others, err := device.StartTDX(address, device.NewModule)
 		if err != nil {
 			panic(err)
@@ -75,8 +75,8 @@ func product() {
 		maps.Copy(verifiers, others.Verifiers())
 		maps.Copy(verifiers, snp.Verifiers())
 	}
-	kernel := fstest.MapFS{"proc/swaps": {Data: []byte("Filename\n" + os.Getenv(swap))}}
-	if os.Getenv(nodeOnly) != "" {
+	kernel := fstest.MapFS{"proc/swaps": {Data: []byte("Filename\n" + os.Getenv(swapEnv))}}
+	if os.Getenv(nodeOnlyEnv) != "" {
 		p := run.Process{
 			Name: "concordat-node", Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv,
 			Devices: machine.Devices(), Kernel: kernel, Verifiers: verifiers,
@@ -89,20 +89,20 @@ func product() {
 	os.Exit(p.Main(os.Args[1:], service.Stdio(), os.Getenv))
 }
 
-type world struct {
+type testService struct {
 	*service.Service
 	dir string // the workspace
 }
 
-// start starts a service whose nodes have these settings for attestation.
-func start(t *testing.T, nodes int, attestation map[string]any) *world {
+// startService starts a service whose nodes have these settings for attestation.
+func startService(t *testing.T, nodes int, attestation map[string]any) *testService {
 	t.Helper()
-	return fixture.Must(try(t, nodes, attestation))(t)
+	return fixture.Must(tryStartService(t, nodes, attestation))(t)
 }
 
-// try does the same as start, for a service that may fail to start.
-func try(t *testing.T, nodes int, attestation map[string]any,
-	changes ...func(config map[string]any)) (*world, error) {
+// tryStartService does the same as start, for a service that may fail to start.
+func tryStartService(t *testing.T, nodes int, attestation map[string]any,
+	changes ...func(config map[string]any)) (*testService, error) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "workspace")
 	s, err := service.Try(t, service.Options{
@@ -114,7 +114,7 @@ func try(t *testing.T, nodes int, attestation map[string]any,
 			}
 		},
 	})
-	return &world{s, dir}, err
+	return &testService{s, dir}, err
 }
 
 // moveFilesIn gives a node copies of the files that the sandbox keeps beside the nodes' folders,
@@ -146,8 +146,8 @@ func moveFilesIn(t *testing.T, dir string, config map[string]any) {
 	}
 }
 
-// log returns the logs of all nodes, whether the service started or not.
-func (w *world) log(t *testing.T) (text string) {
+// allLogs returns the logs of all nodes, whether the service started or not.
+func (w *testService) allLogs(t *testing.T) (text string) {
 	t.Helper()
 	for _, path := range fixture.Find(t, w.dir, "*", "node.log") {
 		text += string(fixture.File(t, path))
@@ -155,9 +155,9 @@ func (w *world) log(t *testing.T) (text string) {
 	return text
 }
 
-// write writes until ctx ends, one value after the other. Until a node says that a value is
-// committed, it is sent again, to any node that runs.
-func (w *world) write(ctx context.Context) {
+// writeUntilDone writes until ctx ends, one value after the other. Until a node says that a value
+// is committed, it is sent again, to any node that runs.
+func (w *testService) writeUntilDone(ctx context.Context) {
 	for i := 0; ctx.Err() == nil; i++ {
 		for at := 0; ctx.Err() == nil; at++ {
 			nodes := w.Nodes()
@@ -169,10 +169,10 @@ func (w *world) write(ctx context.Context) {
 	}
 }
 
-// refused starts a node whose code members do not trust, and checks that it cannot join.
-func (w *world) refused(t *testing.T, measured string) {
+// expectJoinRefused starts a node whose code members do not trust, and checks that it cannot join.
+func (w *testService) expectJoinRefused(t *testing.T, measured string) {
 	t.Helper()
-	t.Setenv(code, measured)
+	t.Setenv(measurementEnv, measured)
 	if n, err := w.Cluster.Join(t.Context()); err == nil {
 		t.Fatalf("node %s with %s was let in", n.ID, measured)
 	}
@@ -190,13 +190,13 @@ func measurement(measured string) map[string]string {
 
 // The host can read the machine's disk.
 func TestAMachineThatSwapsIsRefused(t *testing.T) {
-	t.Setenv(code, "code")
-	t.Setenv(swap, "/dev/vdb partition 1048572 0 -2")
-	w, err := try(t, 1, map[string]any{"platform": "SNP"})
+	t.Setenv(measurementEnv, "code")
+	t.Setenv(swapEnv, "/dev/vdb partition 1048572 0 -2")
+	w, err := tryStartService(t, 1, map[string]any{"platform": "SNP"})
 	if err == nil {
 		t.Fatal("a service began on it")
 	}
-	if log := w.log(t); !strings.Contains(log, "swaps to /dev/vdb") ||
+	if log := w.allLogs(t); !strings.Contains(log, "swaps to /dev/vdb") ||
 		!strings.Contains(log, "remove swap from the machine's image") {
 		t.Errorf("the log does not say what to do:\n%s", log)
 	}
@@ -205,35 +205,37 @@ func TestAMachineThatSwapsIsRefused(t *testing.T) {
 // New code is refused, accepted by vote, and takes over node by node. Then members remove the old
 // code. No value that a client knows to be committed is lost.
 func TestCodeIsReplacedUnderLoad(t *testing.T) {
-	t.Setenv(code, "code 1")
+	t.Setenv(measurementEnv, "code 1")
 	endorsements := fixture.Save(t, "endorsements", device.New(t, "").File())
-	w := start(t, 3, map[string]any{"platform": "SNP", "snp_endorsements_file": endorsements})
+	w := startService(t, 3, map[string]any{
+		"platform": "SNP", "snp_endorsements_file": endorsements,
+	})
 	writing, stop := context.WithCancel(t.Context())
 	defer stop()
 	var writer sync.WaitGroup
-	writer.Go(func() { w.write(writing) })
+	writer.Go(func() { w.writeUntilDone(writing) })
 
-	w.refused(t, "code 2")
+	w.expectJoinRefused(t, "code 2")
 	w.Pass(service.Action{Name: "add_snp_measurement", Args: measurement("code 2")})
 	old := w.Nodes()
 	for _, n := range old {
-		t.Setenv(code, "code 2")
+		t.Setenv(measurementEnv, "code 2")
 		w.Replace(n)
 		w.Kill(n)
 	}
 	w.Pass(service.Action{Name: "remove_snp_measurement", Args: measurement("code 1")})
-	w.refused(t, "code 1")
+	w.expectJoinRefused(t, "code 1")
 
 	stop()
 	writer.Wait()
 	if n := w.ReadAll(); n < 10 {
 		t.Errorf("only %d values were written meanwhile", n)
 	}
-	w.lookFromOutside(len(old))
+	w.verifyAsClient(len(old))
 }
 
-// lookFromOutside verifies the nodes as a client does, and accepts only code 2.
-func (w *world) lookFromOutside(nodes int) {
+// verifyAsClient verifies the nodes as a client does, and accepts only code 2.
+func (w *testService) verifyAsClient(nodes int) {
 	w.Helper()
 	v := device.New(w, "").Verifiers()
 	p := &pin.Pin{Service: string(w.Cert())}
@@ -256,12 +258,12 @@ func (w *world) lookFromOutside(nodes int) {
 	}
 }
 
-// said waits until a log has these words, and returns the JSON after them.
-func (w *world) said(t *testing.T, words string) (args map[string]any) {
+// waitLogJSON waits until a log has these words, and returns the JSON after them.
+func (w *testService) waitLogJSON(t *testing.T, words string) (args map[string]any) {
 	t.Helper()
 	object := regexp.MustCompile(regexp.QuoteMeta(words) + ` (\{.*?\})`)
 	service.Wait(t, words, func() bool {
-		found := object.FindStringSubmatch(strings.ReplaceAll(w.log(t), `\"`, `"`))
+		found := object.FindStringSubmatch(strings.ReplaceAll(w.allLogs(t), `\"`, `"`))
 		if found != nil {
 			fixture.Decode(t, []byte(found[1]), &args)
 		}
@@ -274,10 +276,10 @@ func (w *world) said(t *testing.T, words string) (args map[string]any) {
 // vote. It keeps asking, and joins once they did.
 func TestMembersAcceptAFlawedPlatform(t *testing.T) {
 	h := device.NewHost(t)
-	t.Setenv(host, fmt.Sprint(device.NewModule, " ", h.URL))
-	w := start(t, 1, map[string]any{"platform": "TDX", "pccs_url": h.URL})
+	t.Setenv(tdxHostEnv, fmt.Sprint(device.NewModule, " ", h.URL))
+	w := startService(t, 1, map[string]any{"platform": "TDX", "pccs_url": h.URL})
 
-	t.Setenv(host, fmt.Sprint(device.OldModule, " ", h.URL))
+	t.Setenv(tdxHostEnv, fmt.Sprint(device.OldModule, " ", h.URL))
 	joined := make(chan error, 1)
 	go func() {
 		n, err := w.Cluster.Join(t.Context())
@@ -286,7 +288,7 @@ func TestMembersAcceptAFlawedPlatform(t *testing.T) {
 		}
 		joined <- err
 	}()
-	vote := w.said(t,
+	vote := w.waitLogJSON(t,
 		"The platform is OutOfDate, not UpToDate: members have to accept that first, with set_intel_tcb_status")
 	select {
 	case err := <-joined:
@@ -301,30 +303,33 @@ func TestMembersAcceptAFlawedPlatform(t *testing.T) {
 // node names.
 func TestAServiceBeginsOnAFlawedPlatform(t *testing.T) {
 	h := device.NewHost(t)
-	t.Setenv(host, fmt.Sprint(device.OldModule, " ", h.URL))
+	t.Setenv(tdxHostEnv, fmt.Sprint(device.OldModule, " ", h.URL))
 	config := map[string]any{"platform": "TDX", "pccs_url": h.URL}
-	w, err := try(t, 1, config)
+	w, err := tryStartService(t, 1, config)
 	if err == nil {
 		t.Fatal("a service began on a platform that nobody accepted")
 	}
-	config["intel_tcb_statuses"] = w.said(t, "attestation.intel_tcb_statuses accepts that, with")
-	start(t, 1, config)
+	config["intel_tcb_statuses"] = w.waitLogJSON(t,
+		"attestation.intel_tcb_statuses accepts that, with")
+	startService(t, 1, config)
 }
 
 // A TDX machine joins a service that an SEV-SNP machine founded, and then another SEV-SNP machine
 // joins.
 func TestAServiceOnTwoPlatforms(t *testing.T) {
 	h := device.NewHost(t)
-	t.Setenv(both, h.URL)
-	t.Setenv(code, "code")
+	t.Setenv(otherHostEnv, h.URL)
+	t.Setenv(measurementEnv, "code")
 	endorsements := fixture.Save(t, "endorsements", device.New(t, "").File())
-	w := start(t, 1, map[string]any{"snp_endorsements_file": endorsements, "pccs_url": h.URL})
+	w := startService(t, 1, map[string]any{
+		"snp_endorsements_file": endorsements, "pccs_url": h.URL,
+	})
 	machine := fixture.Must(device.StartTDX(h.URL, device.NewModule))(t)
 	q := fixture.Must(dcap.ParseQuote(fixture.Must(machine.Report([64]byte{}))(t)))(t)
 	w.Pass(service.Action{Name: "add_node_code", Args: service.Args{"code_id": dcap.Measure(q.TD)}})
 	for i, on := range []map[string]string{{
-		code: "", host: strconv.Itoa(device.NewModule) + " " + h.URL,
-	}, {code: "code", host: ""}} {
+		measurementEnv: "", tdxHostEnv: strconv.Itoa(device.NewModule) + " " + h.URL,
+	}, {measurementEnv: "code", tdxHostEnv: ""}} {
 		for name, value := range on {
 			t.Setenv(name, value)
 		}

@@ -12,12 +12,13 @@ import (
 )
 
 // A node may have a snapshot that it passed over when it joined, or started from while idle.
-func TestTheCleanupReadsNoSnapshotThatDoesNotFit(t *testing.T) {
+func TestCleanupSkipsSnapshotLargerThanMemory(t *testing.T) {
 	const limit, size = 256 << 20, 320 << 20
 	t.Setenv("GOMEMLIMIT", fmt.Sprint(limit))
-	w := fixture.Must(try(t, 1, map[string]any{"platform": "Virtual"}, func(c map[string]any) {
-		c["files_cleanup"] = map[string]any{"max_snapshots": 1, "interval": "1s"}
-	}))(t)
+	w := fixture.Must(tryStartService(t, 1, map[string]any{"platform": "Virtual"},
+		func(c map[string]any) {
+			c["files_cleanup"] = map[string]any{"max_snapshots": 1, "interval": "1s"}
+		}))(t)
 	node := w.Leader()
 	dir := filepath.Join(node.Dir, "snapshots")
 	fixture.Check(t, os.MkdirAll(dir, 0o755))

@@ -18,7 +18,7 @@ import (
 // onSNP makes the nodes of a test run on SEV-SNP, and returns their settings for attestation. The
 // file of endorsements is outside the nodes' folders, as on Azure.
 func onSNP(t *testing.T) map[string]any {
-	t.Setenv(code, "code")
+	t.Setenv(measurementEnv, "code")
 	endorsements := fixture.Save(t, "endorsements", device.New(t, "").File())
 	return map[string]any{"platform": "SNP", "snp_endorsements_file": endorsements}
 }
@@ -56,7 +56,7 @@ func TestNoPathLeavesTheFolderOfANode(t *testing.T) {
 	private := fixture.Save(t, "private.json", `"of the machine"`)
 	for _, attestation := range []map[string]any{onSNP(t), {"platform": "TDX", "pccs_url": h.URL}} {
 		if attestation["platform"] == "TDX" {
-			t.Setenv(host, strconv.Itoa(device.NewModule)+" "+h.URL)
+			t.Setenv(tdxHostEnv, strconv.Itoa(device.NewModule)+" "+h.URL)
 		}
 		dir := t.TempDir()
 		fixture.Check(t, os.Symlink(private, filepath.Join(dir, "link.json")))
@@ -79,13 +79,13 @@ func TestAManagerDoesNotRestartANodeWithAPathOutside(t *testing.T) {
 	fixture.Fails(t, node.WaitEnd(), "exit status 78")
 }
 
-// uses counts the lines of a log that tell one use of the machine.
-func uses(log, use string) int { return strings.Count(log, traced+use+"\n") }
+// countDeviceUses counts the lines of a log that tell one use of the machine.
+func countDeviceUses(log, use string) int { return strings.Count(log, tracePrefix+use+"\n") }
 
 // The node seals the first ledger secret and that of a rekey, and shows its evidence. For all of
 // that it uses the machine only before it serves, and leaves no device open.
 func TestTheMachineIsUsedOnlyAtTheStart(t *testing.T) {
-	w := fixture.Must(try(t, 1, onSNP(t), func(config map[string]any) {
+	w := fixture.Must(tryStartService(t, 1, onSNP(t), func(config map[string]any) {
 		service.Object(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
 	}))(t)
 	node := w.Leader()
@@ -98,8 +98,9 @@ func TestTheMachineIsUsedOnlyAtTheStart(t *testing.T) {
 	w.Get(node, "/node/quotes/self", &quote)
 
 	before, after, _ := strings.Cut(w.NodeLog(node), "node started")
-	if uses(before, "key") != 1 || uses(before, "report") == 0 ||
-		uses(before, "open") != uses(before, "close") || strings.Contains(after, traced) {
+	if countDeviceUses(before, "key") != 1 || countDeviceUses(before, "report") == 0 ||
+		countDeviceUses(before, "open") != countDeviceUses(before, "close") ||
+		strings.Contains(after, tracePrefix) {
 		t.Errorf("want one key, and each use before the start:\n%s", w.NodeLog(node))
 	}
 }
@@ -107,7 +108,7 @@ func TestTheMachineIsUsedOnlyAtTheStart(t *testing.T) {
 // SIGQUIT makes Go print all stacks and the registers. The node seals nothing, so it has no key.
 func TestACrashShowsTheHostNothing(t *testing.T) {
 	t.Setenv("GOTRACEBACK", "system")
-	w := start(t, 1, onSNP(t))
+	w := startService(t, 1, onSNP(t))
 	node := w.Leader()
 	pid := fixture.Must(strconv.Atoi(string(fixture.File(t, node.Dir, "node.pid"))))(t)
 	fixture.Check(t, syscall.Kill(pid, syscall.SIGQUIT))
@@ -115,7 +116,7 @@ func TestACrashShowsTheHostNothing(t *testing.T) {
 	fixture.Fails(t, node.Err(), "exit status 2")
 	log := w.NodeLog(node)
 	fixture.Contains(t, log, "node started")
-	if strings.Contains(log, "goroutine ") || uses(log, "key") != 0 {
+	if strings.Contains(log, "goroutine ") || countDeviceUses(log, "key") != 0 {
 		t.Errorf("the log has a stack, or a key was derived:\n%s", log)
 	}
 }

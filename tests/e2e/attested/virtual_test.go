@@ -10,7 +10,7 @@ import (
 // The host writes attestation.platform too. The machine and its files are the same with any value.
 func TestAVirtualNodeOnARealMachineStaysInItsFolder(t *testing.T) {
 	onSNP(t)
-	t.Setenv(nodeOnly, "yes")
+	t.Setenv(nodeOnlyEnv, "yes")
 	config := joinConfig(map[string]any{"platform": "Virtual"})
 	config["node_data_json_file"] = fixture.Save(t, "private.json", `"of the machine"`)
 	node := service.Launch(t, service.Binary(t), t.TempDir(), config)

@@ -12,8 +12,8 @@ import (
 	"concordat/tests/service"
 )
 
-// found starts a service of one node that serves its files over HTTP.
-func found(t *testing.T, more ...string) (*drill.Service, *drill.Node) {
+// foundService starts a service of one node that serves its files over HTTP.
+func foundService(t *testing.T, more ...string) (*drill.Service, *drill.Node) {
 	t.Helper()
 	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", ""))
 	s.Threshold = 2
@@ -30,19 +30,20 @@ func found(t *testing.T, more ...string) (*drill.Service, *drill.Node) {
 	return s, n
 }
 
-// hot backs up the service while users write, and continues until everything that they wrote is
-// copied.
-func hot(t *testing.T, s *drill.Service, n *drill.Node, to place, from ...string) (all answer) {
+// backUpUnderLoad backs up the service while users write, and continues until everything that they
+// wrote is copied.
+func backUpUnderLoad(t *testing.T, s *drill.Service, n *drill.Node, to backupTarget,
+	from ...string) (all commandOutput) {
 	t.Helper()
 	meanwhile := to.command(t, "run", s.CertFile(), from...)
 	fixture.Check(t, meanwhile.Start())
 	s.Load(n, 20)
-	all = meanwhile.well(t, meanwhile.Wait())
+	all = meanwhile.expectSuccess(t, meanwhile.Wait())
 	written := s.Written()
 	end := written[len(written)-1].ID
 	s.Pass(n, drill.Action{Name: "trigger_ledger_chunk"}, drill.Action{Name: "trigger_snapshot"})
 	for limit := time.Now().Add(drill.Limit); ; time.Sleep(100 * time.Millisecond) {
-		a := to.must(t, "run", s.CertFile(), from...)
+		a := to.mustRun(t, "run", s.CertFile(), from...)
 		all.Copied += a.Copied
 		last := fixture.Must(ledger.ParseTxID(a.Last))(t)
 		if last.Seqno >= end.Seqno {
@@ -55,11 +56,11 @@ func hot(t *testing.T, s *drill.Service, n *drill.Node, to place, from ...string
 	}
 }
 
-// comeBack restores a backup and recovers the service from it.
-func comeBack(t *testing.T, s *drill.Service, from place) *drill.Node {
+// restoreAndRecover restores a backup and recovers the service from it.
+func restoreAndRecover(t *testing.T, s *drill.Service, from backupTarget) *drill.Node {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), "restored")
-	a := from.must(t, "restore", s.CertFile(), to)
+	a := from.mustRun(t, "restore", s.CertFile(), to)
 	if len(a.Snapshots) == 0 {
 		t.Error("no snapshot came back")
 	}
@@ -73,14 +74,14 @@ func comeBack(t *testing.T, s *drill.Service, from place) *drill.Node {
 	return n
 }
 
-// TestAServiceComesBackFromItsBackups: while the service runs, it is copied to a folder, from its
+// TestServiceIsRecoveredFromBackups: while the service runs, it is copied to a folder, from its
 // own folders, and to a bucket, over HTTP. Its machine is lost, and it is recovered from the folder
 // with everything that the copy has. Then it runs again and is lost again. This time it is
 // recovered from the bucket, whose backup continued after the first recovery.
-func TestAServiceComesBackFromItsBackups(t *testing.T) {
-	folder, bucket := place{name: filepath.Join(t.TempDir(), "backup")},
-		newStore(t).place("banking")
-	s, n := found(t)
+func TestServiceIsRecoveredFromBackups(t *testing.T) {
+	folder, bucket := backupTarget{name: filepath.Join(t.TempDir(), "backup")},
+		newStore(t).target("banking")
+	s, n := foundService(t)
 	files := []string{
 		"--ledger", filepath.Join(n.Dir, "ledger"),
 		"--snapshots", filepath.Join(n.Dir, "snapshots"),
@@ -94,7 +95,8 @@ func TestAServiceComesBackFromItsBackups(t *testing.T) {
 			was = s.Fingerprint(filepath.Join(folder.name, "ledger"))
 		}
 		// The folder last: the service is recovered from it, so it has to reach the end.
-		b, a := hot(t, s, n, bucket, overHTTP(n)...), hot(t, s, n, folder, files...)
+		b, a := backUpUnderLoad(t, s, n, bucket, overHTTP(n)...), backUpUnderLoad(t, s, n, folder,
+			files...)
 		if a.Copied == 0 || b.Copied == 0 {
 			t.Errorf("%d and %d chunks were copied", a.Copied, b.Copied)
 		}
@@ -103,37 +105,37 @@ func TestAServiceComesBackFromItsBackups(t *testing.T) {
 			fixture.Equal(t, now[path], print, path, "was copied before, and is another now")
 		}
 	}
-	for _, p := range []place{folder, bucket} {
-		if a := p.must(t, "verify", s.CertFile()); !a.Valid || a.Chunks == 0 ||
+	for _, p := range []backupTarget{folder, bucket} {
+		if a := p.mustRun(t, "verify", s.CertFile()); !a.Valid || a.Chunks == 0 ||
 			len(a.Snapshots) == 0 {
 			t.Errorf("%s: %+v", p.name, a)
 		}
 	}
 	s.KillAll()
 
-	n = comeBack(t, s, folder)
-	hot(t, s, n, bucket, overHTTP(n)...)
+	n = restoreAndRecover(t, s, folder)
+	backUpUnderLoad(t, s, n, bucket, overHTTP(n)...)
 	s.KillAll()
-	comeBack(t, s, bucket)
+	restoreAndRecover(t, s, bucket)
 }
 
 // TestABackupWithoutAGap: the node ends its ledger file for the run, without a vote.
 func TestABackupWithoutAGap(t *testing.T) {
-	s, n := found(t, "LedgerChunkCreate")
+	s, n := foundService(t, "LedgerChunkCreate")
 	s.Load(n, 20)
 	written := s.Written()
 	end := written[len(written)-1].ID
 	url := fixture.Must(n.URL())(t)
-	to := place{name: filepath.Join(t.TempDir(), "backup")}
-	a := to.must(t, "run", s.CertFile(), "--url", url)
-	to.must(t, "verify", s.CertFile(), "--at-least", end.String())
+	to := backupTarget{name: filepath.Join(t.TempDir(), "backup")}
+	a := to.mustRun(t, "run", s.CertFile(), "--url", url)
+	to.mustRun(t, "verify", s.CertFile(), "--at-least", end.String())
 	if a.Missing == nil || a.Copied == 0 {
 		t.Errorf("%+v after %s", a, end)
 	}
 	from := []string{"--ledger", filepath.Join(n.Dir, "ledger")}
 	for { // chunks are small here: one may end at this moment
 		s.Load(n, 1)
-		a = to.must(t, "run", s.CertFile(), from...)
+		a = to.mustRun(t, "run", s.CertFile(), from...)
 		last, err := ledger.ParseTxID(a.Last)
 		if err != nil || a.Missing == nil {
 			t.Fatalf("%+v, %v", a, err)
@@ -146,6 +148,6 @@ func TestABackupWithoutAGap(t *testing.T) {
 			break
 		}
 	}
-	to.refuses(t, 5, "--max-missing allows 0", "run", s.CertFile(),
+	to.expectRefusal(t, 5, "--max-missing allows 0", "run", s.CertFile(),
 		append(from, "--max-missing", "0")...)
 }

@@ -16,32 +16,32 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-// call is one run of `concordat backup`.
-type call struct {
+// backupCommand is one run of `concordat backup`.
+type backupCommand struct {
 	*exec.Cmd
 	out, err bytes.Buffer
 }
 
-// place is a backup's place: the argument, and the flags and variables that it needs.
-type place struct {
+// backupTarget is a backup's place: the argument, and the flags and variables that it needs.
+type backupTarget struct {
 	name  string
 	flags []string
 	env   []string
 }
 
 // command returns a command that is ready to start. more comes last, after the place.
-func (p place) command(t *testing.T, verb, cert string, more ...string) *call {
+func (p backupTarget) command(t *testing.T, verb, cert string, more ...string) *backupCommand {
 	t.Helper()
 	args := append([]string{
 		"backup", verb, p.name, "--service-cert", cert, "--staging", t.TempDir(),
 		"--output", "json",
 	}, p.flags...)
-	c := &call{Cmd: service.Command(t, append(args, more...)...)}
+	c := &backupCommand{Cmd: service.Command(t, append(args, more...)...)}
 	c.Stdout, c.Stderr, c.Env = &c.out, &c.err, append(os.Environ(), p.env...)
 	return c
 }
 
-func (c *call) ended(t *testing.T, err error) (code int, stderr string) {
+func (c *backupCommand) exitStatus(t *testing.T, err error) (code int, stderr string) {
 	t.Helper()
 	if err != nil && c.ProcessState == nil {
 		t.Fatal(err)
@@ -52,8 +52,8 @@ func (c *call) ended(t *testing.T, err error) (code int, stderr string) {
 	return c.ProcessState.ExitCode(), c.err.String()
 }
 
-// answer has the output of all three commands.
-type answer struct {
+// commandOutput has the output of all three commands.
+type commandOutput struct {
 	Last      string
 	Root      string
 	Copied    int    `json:"chunks_copied"`
@@ -64,34 +64,35 @@ type answer struct {
 	Missing   *int `json:"missing_transactions"`
 }
 
-// must runs a call that must succeed.
-func (p place) must(t *testing.T, verb, cert string, more ...string) answer {
+// mustRun runs a call that must succeed.
+func (p backupTarget) mustRun(t *testing.T, verb, cert string, more ...string) commandOutput {
 	t.Helper()
 	c := p.command(t, verb, cert, more...)
-	return c.well(t, c.Run())
+	return c.expectSuccess(t, c.Run())
 }
 
-func (c *call) well(t *testing.T, err error) (a answer) {
+func (c *backupCommand) expectSuccess(t *testing.T, err error) (a commandOutput) {
 	t.Helper()
-	if code, stderr := c.ended(t, err); code != 0 {
+	if code, stderr := c.exitStatus(t, err); code != 0 {
 		t.Fatalf("%s: exit code %d: %s", c.Args[1:4], code, stderr)
 	}
 	fixture.Decode(t, c.out.Bytes(), &a)
 	return a
 }
 
-// refuses expects an exit code, and a text on standard error.
-func (p place) refuses(t *testing.T, code int, text, verb, cert string, more ...string) {
+// expectRefusal expects an exit code, and a text on standard error.
+func (p backupTarget) expectRefusal(t *testing.T, code int, text, verb, cert string,
+	more ...string) {
 	t.Helper()
 	c := p.command(t, verb, cert, more...)
-	if got, stderr := c.ended(t, c.Run()); got != code || !strings.Contains(stderr, text) {
+	if got, stderr := c.exitStatus(t, c.Run()); got != code || !strings.Contains(stderr, text) {
 		t.Errorf("%s: exit code %d, want %d and %q: %s", c.Args[1:4], got, code, text, stderr)
 	}
 }
 
-// recorded returns a service of CCF with a dozen chunks: its certificate, and the flags that name
-// its files.
-func recorded(t *testing.T) (cert string, from []string) {
+// recordedService returns a service of CCF with a dozen chunks: its certificate, and the flags that
+// name its files.
+func recordedService(t *testing.T) (cert string, from []string) {
 	t.Helper()
 	dir := fixture.Dir(t, "ccf-services", "solo_js")
 	return filepath.Join(dir, "common", "service_cert.pem"),

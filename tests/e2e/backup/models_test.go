@@ -13,8 +13,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// seal writes a file of several blocks into a folder, and returns its name and bytes.
-func seal(t *testing.T, dir string) (string, []byte) {
+// writeSealedModel writes a file of several blocks into a folder, and returns its name and bytes.
+func writeSealedModel(t *testing.T, dir string) (string, []byte) {
 	t.Helper()
 	var file bytes.Buffer
 	content := make([]byte, 2*sealed.BlockSize+1)
@@ -28,28 +28,28 @@ func seal(t *testing.T, dir string) (string, []byte) {
 
 func TestModelsInABucket(t *testing.T) {
 	s, models := newStore(t), t.TempDir()
-	cert, from := recorded(t)
+	cert, from := recordedService(t)
 	from = append(from, "--models", models)
-	p := s.place("x")
-	p.must(t, "run", cert, from...)
+	p := s.target("x")
+	p.mustRun(t, "run", cert, from...)
 
 	// The model comes without a new chunk, and is sent once.
-	name, file := seal(t, models)
-	p.must(t, "run", cert, from...)
+	name, file := writeSealedModel(t, models)
+	p.mustRun(t, "run", cert, from...)
 	stored := s.count.Load()
-	p.must(t, "run", cert, from...)
+	p.mustRun(t, "run", cert, from...)
 	fixture.Equal(t, s.count.Load(), stored, "objects that were stored")
 
 	s.overwrite(t, "x/models/"+name, file[:len(file)/2])
-	p.refuses(t, 4, name, "verify", cert)
-	p.refuses(t, 4, "go on without the model", "restore", cert, t.TempDir())
+	p.expectRefusal(t, 4, name, "verify", cert)
+	p.expectRefusal(t, 4, "go on without the model", "restore", cert, t.TempDir())
 	fixture.Check(t, s.RemoveObject(t.Context(), bucketName, "x/models/"+name,
 		minio.RemoveObjectOptions{}))
-	p.refuses(t, 4, "its file is missing", "restore", cert, t.TempDir())
+	p.expectRefusal(t, 4, "its file is missing", "restore", cert, t.TempDir())
 
-	p.must(t, "run", cert, from...)
+	p.mustRun(t, "run", cert, from...)
 	to := t.TempDir()
-	p.must(t, "restore", cert, to)
+	p.mustRun(t, "restore", cert, to)
 	fixture.Alike(t, fixture.File(t, filepath.Join(to, "models", name)), file,
 		"the restored file is another one")
 }

@@ -30,34 +30,34 @@ const (
 	bucketName  = "backups"
 )
 
-// store is the S3-compatible server, a process, with a TLS proxy before it. The proxy can trigger
+// s3Store is the S3-compatible server, a process, with a TLS proxy before it. The proxy can trigger
 // events at a moment that a test chooses.
-type store struct {
+type s3Store struct {
 	*minio.Client
-	server string                  // its address
-	behind atomic.Pointer[url.URL] // the server after the proxy
-	front  string                  // the address of the proxy
-	ca     string                  // file with the proxy's certificate
-	// stored, if set, is called after each object that the store accepted.
-	stored atomic.Pointer[func(count int)]
-	count  atomic.Int32
+	server       string                  // its address
+	upstream     atomic.Pointer[url.URL] // the server after the proxy
+	proxyAddress string                  // the address of the proxy
+	ca           string                  // file with the proxy's certificate
+	// onStored, if set, is called after each object that the store accepted.
+	onStored atomic.Pointer[func(count int)]
+	count    atomic.Int32
 }
 
-func newStore(t *testing.T) *store {
+func newStore(t *testing.T) *s3Store {
 	t.Helper()
-	s := &store{server: startServer(t)}
-	at := s.stand(t, s.server)
+	s := &s3Store{server: startServer(t)}
+	at := s.setUpstream(t, s.server)
 	proxy := &httputil.ReverseProxy{
 		// the signature covers the host
 		Rewrite: func(r *httputil.ProxyRequest) {
-			r.SetURL(s.behind.Load())
+			r.SetURL(s.upstream.Load())
 			r.Out.Host = r.In.Host
 		},
-		ModifyResponse: s.answered,
+		ModifyResponse: s.observeResponse,
 	}
 	front := httptest.NewTLSServer(proxy)
 	t.Cleanup(front.Close)
-	s.front, s.ca = front.URL, filepath.Join(t.TempDir(), "store_ca.pem")
+	s.proxyAddress, s.ca = front.URL, filepath.Join(t.TempDir(), "store_ca.pem")
 	fixture.Write(t, s.ca, pem.EncodeToMemory(&pem.Block{
 		Type: "CERTIFICATE", Bytes: front.Certificate().Raw,
 	}))
@@ -68,22 +68,22 @@ func newStore(t *testing.T) *store {
 	return s
 }
 
-func (s *store) answered(r *http.Response) error {
+func (s *s3Store) observeResponse(r *http.Response) error {
 	if r.Request.Method == http.MethodPut && r.StatusCode == http.StatusOK {
 		count := int(s.count.Add(1))
-		if then := s.stored.Load(); then != nil {
+		if then := s.onStored.Load(); then != nil {
 			(*then)(count)
 		}
 	}
 	return nil
 }
 
-// binary is the server's program, which is built once.
-var binary string
+// serverBinary is the server's program, which is built once.
+var serverBinary string
 
-func build(t *testing.T) {
+func buildServer(t *testing.T) {
 	t.Helper()
-	if binary != "" {
+	if serverBinary != "" {
 		return
 	}
 	to := filepath.Join(service.Lasting(t).TempDir(), "s3server")
@@ -92,14 +92,14 @@ func build(t *testing.T) {
 	if out, err := c.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	binary = to
+	serverBinary = to
 }
 
 // startServer runs the server until the test ends.
 func startServer(t *testing.T) string {
 	t.Helper()
-	build(t)
-	server := exec.Command(binary)
+	buildServer(t)
+	server := exec.Command(serverBinary)
 	server.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+storeID,
 		"AWS_SECRET_ACCESS_KEY="+storeSecret)
 	life := fixture.Must(server.StdinPipe())(t) // the server ends when it is closed
@@ -109,30 +109,32 @@ func startServer(t *testing.T) string {
 	return strings.TrimSpace(fixture.Must(bufio.NewReader(out).ReadString('\n'))(t)) // its address
 }
 
-// place returns a backup in the store's bucket, over TLS.
-func (s *store) place(prefix string) place {
-	return place{
-		"s3://" + bucketName + "/" + prefix, []string{"--s3-endpoint", s.front, "--s3-ca", s.ca},
+// target returns a backup in the store's bucket, over TLS.
+func (s *s3Store) target(prefix string) backupTarget {
+	return backupTarget{
+		"s3://" + bucketName + "/" + prefix, []string{
+			"--s3-endpoint", s.proxyAddress, "--s3-ca", s.ca,
+		},
 		[]string{"AWS_ACCESS_KEY_ID=" + storeID, "AWS_SECRET_ACCESS_KEY=" + storeSecret},
 	}
 }
 
-func (s *store) read(t *testing.T, name string) []byte {
+func (s *s3Store) read(t *testing.T, name string) []byte {
 	t.Helper()
 	o := fixture.Must(s.GetObject(t.Context(), bucketName, name, minio.GetObjectOptions{}))(t)
 	defer o.Close()
 	return fixture.Must(io.ReadAll(o))(t)
 }
 
-func (s *store) overwrite(t *testing.T, name string, content []byte) {
+func (s *s3Store) overwrite(t *testing.T, name string, content []byte) {
 	t.Helper()
 	fixture.Must(s.PutObject(t.Context(), bucketName, name, bytes.NewReader(content),
 		int64(len(content)), minio.PutObjectOptions{}))(t)
 }
 
-func (s *store) stand(t *testing.T, server string) *url.URL {
+func (s *s3Store) setUpstream(t *testing.T, server string) *url.URL {
 	t.Helper()
 	at := fixture.Must(url.Parse(server))(t)
-	s.behind.Store(at)
+	s.upstream.Store(at)
 	return at
 }

@@ -25,8 +25,8 @@ import (
 
 const version = "?api-version=2024-07-01"
 
-// running is a service of one member and one user, with the logging app on it.
-type running struct {
+// testService is a service of one member and one user, with the logging app on it.
+type testService struct {
 	*service.Service
 	node   *sandbox.Node
 	client *client.Client // as user0
@@ -34,9 +34,9 @@ type running struct {
 	member string // id of member0
 }
 
-func start(t *testing.T) *running {
+func startService(t *testing.T) *testService {
 	t.Helper()
-	r := &running{Service: service.Start(t, service.Options{
+	r := &testService{Service: service.Start(t, service.Options{
 		Nodes: 1, App: service.Logging, ChunkSize: "5MB",
 	})}
 	r.node = r.Nodes()[0]
@@ -46,7 +46,7 @@ func start(t *testing.T) *running {
 }
 
 // sign makes a signed request of member0. change may make it wrong.
-func (r *running) sign(typ, payload string, change func(*cose.RequestHeader)) []byte {
+func (r *testService) sign(typ, payload string, change func(*cose.RequestHeader)) []byte {
 	h := cose.RequestHeader{Kid: r.member, Type: typ, CreatedAt: cose.SecondsOf(time.Now())}
 	if change != nil {
 		change(&h)
@@ -54,28 +54,28 @@ func (r *running) sign(typ, payload string, change func(*cose.RequestHeader)) []
 	return fixture.Must(cose.SignGov(rand.Reader, r.key, h, []byte(payload)))(r)
 }
 
-// last returns the newest transaction, committed or not, from the answer to a read.
-func (r *running) last() ledger.TxID {
+// lastTxID returns the newest transaction, committed or not, from the answer to a read.
+func (r *testService) lastTxID() ledger.TxID {
 	a := fixture.Must(r.client.Do(r.Context(), http.MethodGet,
 		"/gov/service/info"+version, nil, nil))(r)
 	fixture.Check(r, a.Err())
 	return a.TxID()
 }
 
-// settled waits until everything is committed, so that no signature is outstanding.
-func (r *running) settled() (last ledger.TxID) {
+// waitCommitted waits until everything is committed, so that no signature is outstanding.
+func (r *testService) waitCommitted() (last ledger.TxID) {
 	r.Helper()
 	service.Wait(r, "the service comes to rest", func() bool {
-		last = r.last()
+		last = r.lastTxID()
 		var s struct{ Status string }
 		r.Get(r.node, "/node/tx?transaction_id="+last.String(), &s)
-		return s.Status == "Committed" && r.last() == last
+		return s.Status == "Committed" && r.lastTxID() == last
 	})
 	return last
 }
 
-// probe is a request that must be refused.
-type probe struct {
+// badRequest is a request that must be refused.
+type badRequest struct {
 	name, method, path string
 	content            string // content type
 	body               []byte
@@ -84,8 +84,8 @@ type probe struct {
 	text               string // in the body
 }
 
-// check sends a request, and checks the answer and that nothing was written.
-func (r *running) check(t *testing.T, p probe, before ledger.TxID) {
+// expectRefused sends a request, and checks the answer and that nothing was written.
+func (r *testService) expectRefused(t *testing.T, p badRequest, before ledger.TxID) {
 	t.Helper()
 	h := http.Header{}
 	if p.content != "" {
@@ -108,27 +108,28 @@ func (r *running) check(t *testing.T, p probe, before ledger.TxID) {
 		!strings.Contains(string(a.Body), p.text) {
 		t.Errorf("%s: %d %.300s\nwant %d %s %s", p.name, a.Status, a.Body, p.status, p.code, p.text)
 	}
-	fixture.Equal(t, r.last(), before, p.name, "something was written", "was")
+	fixture.Equal(t, r.lastTxID(), before, p.name, "something was written", "was")
 }
 
 // Sends requests that must be refused to one service, and compares the newest transaction before
 // and after each.
 func TestNothingIsWritten(t *testing.T) {
-	r := start(t)
+	r := startService(t)
 	open := r.openProposal()
-	groups := map[string][]probe{
-		"signatures": r.signatures(), "proposals": r.proposals(), "ballots": r.ballots(open),
-		"resources": r.resources(), "requests": r.requests(),
+	groups := map[string][]badRequest{
+		"signatures": r.badSignatures(), "proposals": r.badProposals(),
+		"ballots":   r.badBallots(open),
+		"resources": r.badResources(), "requests": r.badAppRequests(),
 	}
-	before := r.settled()
+	before := r.waitCommitted()
 	for name, probes := range groups {
 		t.Run(name, func(t *testing.T) {
 			for _, p := range probes {
-				r.check(t, p, before)
+				r.expectRefused(t, p, before)
 			}
 		})
 	}
-	t.Run("wire", func(t *testing.T) { r.wire(t, before) })
+	t.Run("wire", func(t *testing.T) { r.sendMalformedHTTP(t, before) })
 	if log := r.NodeLog(r.node); strings.Contains(log, "panic") ||
 		strings.Contains(log, "goroutine ") {
 		t.Errorf("the node's log:\n%s", log)
@@ -138,7 +139,7 @@ func TestNothingIsWritten(t *testing.T) {
 	}
 }
 
-func (r *running) openProposal() string {
+func (r *testService) openProposal() string {
 	r.Helper()
 	action := service.Action{
 		Name: "set_user_data", Args: service.Args{"user_id": strings.Repeat("a", 64)},
@@ -151,15 +152,15 @@ func (r *running) openProposal() string {
 	return p.ID
 }
 
-// signatures returns COSE messages that are malformed or not signed as required
+// badSignatures returns COSE messages that are malformed or not signed as required
 // (docs/spec/governance.md).
-func (r *running) signatures() []probe {
+func (r *testService) badSignatures() []badRequest {
 	const create = "/gov/members/proposals:create" + version
 	good := r.sign(cose.TypeProposal, `{"actions":[]}`, nil)
 	flipped := bytes.Clone(good)
 	flipped[len(flipped)-1] ^= 1
 	stranger := func(h *cose.RequestHeader) { h.Kid = strings.Repeat("0", 64) }
-	list := []probe{
+	list := []badRequest{
 		{name: "empty", body: nil, status: 500, code: "InternalError", text: "Failed to parse COSE_Sign1 outer array"},
 		{name: "words", body: []byte("propose this!"), status: 500, code: "InternalError", text: "Failed to parse COSE_Sign1 outer array"},
 		{name: "JSON", body: []byte(`{"actions":[]}`), status: 500, code: "InternalError", text: "Failed to parse COSE_Sign1 outer array"},
@@ -179,22 +180,24 @@ func (r *running) signatures() []probe {
 			func(h *cose.RequestHeader) { h.CreatedAt = at })
 	}
 	list = append(list,
-		probe{
+		badRequest{
 			name: "no content type", content: "-", body: good, status: 401,
 			code: "InvalidAuthenticationInfo", text: "Missing content-type header",
 		},
-		probe{
+		badRequest{
 			name: "other content type", content: "application/json", body: good, status: 401,
 			code: "InvalidAuthenticationInfo", text: "Content type is not set to application/cose",
 		},
-		probe{
+		badRequest{
 			name: "strange version", path: "/gov/members/proposals:create?api-version=9",
 			body: good, status: 400, code: "UnsupportedApiVersionValue",
 		},
-		probe{
+		badRequest{
 			name: "far future", body: created(10000000000), status: 400, code: "InvalidCreatedAt",
 		},
-		probe{name: "long ago", body: created(1), status: 400, code: "ProposalCreatedTooLongAgo"},
+		badRequest{
+			name: "long ago", body: created(1), status: 400, code: "ProposalCreatedTooLongAgo",
+		},
 	)
 	for i := range list {
 		p := &list[i]
@@ -204,9 +207,9 @@ func (r *running) signatures() []probe {
 	return list
 }
 
-// proposals returns well signed proposals that cannot be carried out: JSON, actions, certificates
-// and bundles.
-func (r *running) proposals() []probe {
+// badProposals returns well signed proposals that cannot be carried out: JSON, actions,
+// certificates and bundles.
+func (r *testService) badProposals() []badRequest {
 	cert := func(text string) string { b, _ := json.Marshal(text); return string(b) }
 	action := func(name, args string) string {
 		return `{"actions":[{"name":"` + name + `","args":` + args + `}]}`
@@ -221,7 +224,7 @@ func (r *running) proposals() []probe {
 		"nothing": true, "words": true, "cut short": true, "a list": true, "null": true,
 		"no actions": true, "actions no list": true,
 	}
-	var list []probe
+	var list []badRequest
 	for name, text := range map[string]string{
 		"nothing":             ``,
 		"words":               `propose`,
@@ -265,7 +268,7 @@ func (r *running) proposals() []probe {
 		"jwks": action("set_jwt_public_signing_keys",
 			`{"issuer":"i","jwks":{"keys":[{"kid":"k","kty":"RSA","x5c":["AAAA"]}]}}`),
 	} {
-		p := probe{
+		p := badRequest{
 			name: name, method: http.MethodPost, path: "/gov/members/proposals:create" + version,
 			content: "application/cose",
 			body:    r.sign(cose.TypeProposal, text, nil), status: 400,
@@ -279,8 +282,8 @@ func (r *running) proposals() []probe {
 	return list
 }
 
-// ballots returns ballots on an open proposal that cannot count.
-func (r *running) ballots(open string) []probe {
+// badBallots returns ballots on an open proposal that cannot count.
+func (r *testService) badBallots(open string) []badRequest {
 	at := func(id, member string) string {
 		return "/gov/members/proposals/" + id + "/ballots/" + member + ":submit" + version
 	}
@@ -289,7 +292,7 @@ func (r *running) ballots(open string) []probe {
 	}
 	const yes = `{"ballot":"export function vote() { return true }"}`
 	other := strings.Repeat("b", 64)
-	list := []probe{
+	list := []badRequest{
 		{name: "no JSON", path: at(open, r.member), body: ballot(`yes`, open), status: 400, code: "InvalidInput"},
 		{name: "no ballot", path: at(open, r.member), body: ballot(`{}`, open), status: 400, code: "InvalidInput"},
 		{name: "ballot of numbers", path: at(open, r.member), body: ballot(`{"ballot":7}`, open), status: 400, code: "InvalidInput"},
@@ -325,10 +328,10 @@ func (r *running) ballots(open string) []probe {
 	return list
 }
 
-// resources returns requests for resources that do not exist, or whose names are invalid.
-func (r *running) resources() []probe {
+// badResources returns requests for resources that do not exist, or whose names are invalid.
+func (r *testService) badResources() []badRequest {
 	none := strings.Repeat("c", 64)
-	list := []probe{
+	list := []badRequest{
 		{name: "unknown actor", path: "/nowhere", status: 404, code: "ResourceNotFound"},
 		{name: "unknown path", path: "/app/nowhere", status: 404, code: "ResourceNotFound"},
 		{name: "unknown proposal", path: "/gov/members/proposals/" + none + version, status: 404, code: "ProposalNotFound"},
@@ -345,23 +348,23 @@ func (r *running) resources() []probe {
 	for i := range list {
 		list[i].method = http.MethodGet
 	}
-	return append(list, probe{
+	return append(list, badRequest{
 		name: "other method", method: http.MethodDelete, path: "/node/commit", status: 405,
 		code: "UnsupportedHttpVerb",
 	})
 }
 
-// requests returns requests to the app that it refuses, or the node for it.
-func (r *running) requests() []probe {
+// badAppRequests returns requests to the app that it refuses, or the node for it.
+func (r *testService) badAppRequests() []badRequest {
 	const path = "/app/log/private"
-	return []probe{
+	return []badRequest{
 		{name: "body over the limit", method: http.MethodPost, path: path, content: "application/json", body: make([]byte, 1<<20+1), status: 413, code: "RequestBodyTooLarge"},
 		{name: "body that throws", method: http.MethodPost, path: path, content: "application/json", body: []byte(`{"id":`), status: 500, code: "InternalError"},
 	}
 }
 
-// wire sends bytes that are not HTTP.
-func (r *running) wire(t *testing.T, before ledger.TxID) {
+// sendMalformedHTTP sends bytes that are not HTTP.
+func (r *testService) sendMalformedHTTP(t *testing.T, before ledger.TxID) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(r.Cert())
 	address := strings.TrimPrefix(r.node.URL, "https://")
@@ -399,7 +402,7 @@ func (r *running) wire(t *testing.T, before ledger.TxID) {
 				name, got, err, tt.want)
 		}
 		conn.Close()
-		fixture.Equal(t, r.last(), before, name, "something was written", "was")
+		fixture.Equal(t, r.lastTxID(), before, name, "something was written", "was")
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-func concordat(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
+func runConcordat(t *testing.T, dir string, args ...string) (stdout, stderr string, code int) {
 	t.Helper()
 	cmd := service.Command(t, args...)
 	cmd.Dir = dir
@@ -30,7 +30,7 @@ func concordat(t *testing.T, dir string, args ...string) (stdout, stderr string,
 	return out.String(), errs.String(), cmd.ProcessState.ExitCode()
 }
 
-func write(t *testing.T, dir, name, text string) {
+func writeFile(t *testing.T, dir, name, text string) {
 	t.Helper()
 	fixture.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 }

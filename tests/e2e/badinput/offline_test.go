@@ -15,9 +15,9 @@ import (
 	"concordat/tests/service"
 )
 
-// offline runs a command in process, because thousands of damaged files are checked. A panic ends
-// the test.
-func offline(args ...string) (stdout, stderr string, code int) {
+// runOffline runs a command in process, because thousands of damaged files are checked. A panic
+// ends the test.
+func runOffline(args ...string) (stdout, stderr string, code int) {
 	var out, errs bytes.Buffer
 	code = cli.Main(args, cli.Stdio{In: strings.NewReader(""), Out: &out, Err: &errs},
 		func(string) string {
@@ -26,21 +26,21 @@ func offline(args ...string) (stdout, stderr string, code int) {
 	return out.String(), errs.String(), code
 }
 
-// evidence has the files that a service left for its auditors.
-type evidence struct {
+// auditFiles has the files that a service left for its auditors.
+type auditFiles struct {
 	ledger, cert string // folder and file
 	receipts     map[string][]byte
 }
 
-func collect(t *testing.T) *evidence {
+func collectAuditFiles(t *testing.T) *auditFiles {
 	t.Helper()
-	r := start(t)
+	r := startService(t)
 	write := fixture.Must(r.client.Do(t.Context(), http.MethodPost, "/app/log/private", nil,
 		[]byte(`{"id":1,"msg":"x"}`)))(t)
 	fixture.Check(t, write.Err())
 	id := write.TxID()
-	r.settled()
-	e := &evidence{
+	r.waitCommitted()
+	e := &auditFiles{
 		ledger:   cluster.LedgerDir(r.node),
 		cert:     r.File("service_cert.pem"),
 		receipts: map[string][]byte{},
@@ -64,17 +64,17 @@ func collect(t *testing.T) *evidence {
 // Gives ledger verify, ledger show and receipt verify files that they must refuse. They say so, and
 // never crash.
 func TestOfflineTools(t *testing.T) {
-	e := collect(t)
+	e := collectAuditFiles(t)
 	t.Run("receipts", e.badReceipts)
-	t.Run("strange files", e.strangeFiles)
+	t.Run("strange files", e.foreignFiles)
 	t.Run("damaged ledgers", e.damagedLedgers)
 }
 
-func (e *evidence) badReceipts(t *testing.T) {
+func (e *auditFiles) badReceipts(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "receipt")
 	verify := func(b []byte) (string, int) {
 		fixture.Check(t, os.WriteFile(file, b, 0o644))
-		_, errs, code := offline("receipt", "verify", file, "--service-cert", e.cert)
+		_, errs, code := runOffline("receipt", "verify", file, "--service-cert", e.cert)
 		return errs, code
 	}
 	for form, good := range e.receipts {
@@ -109,8 +109,8 @@ func (e *evidence) badReceipts(t *testing.T) {
 	}
 }
 
-// strangeFiles have names of chunks, but other content.
-func (e *evidence) strangeFiles(t *testing.T) {
+// foreignFiles have names of chunks, but other content.
+func (e *auditFiles) foreignFiles(t *testing.T) {
 	header := func(table uint64) string {
 		var b [8]byte
 		for i := range b {
@@ -137,12 +137,12 @@ func (e *evidence) strangeFiles(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		for file, text := range files {
-			write(t, dir, file, text)
+			writeFile(t, dir, file, text)
 		}
 		for _, args := range [][]string{
 			{"ledger", "verify", dir}, {"ledger", "verify", dir, "--service-cert", e.cert, "--output", "json"}, {"ledger", "show", dir}, {"ledger", "show", dir, "--values", "--output", "json"},
 		} {
-			_, errs, code := offline(args...)
+			_, errs, code := runOffline(args...)
 			if code != 0 && (errs == "" || len(errs) > 2000) {
 				t.Errorf("%s: %v: exit code %d, %.300q", name, args[:2], code, errs)
 			}
@@ -154,7 +154,7 @@ func (e *evidence) strangeFiles(t *testing.T) {
 }
 
 // damagedLedgers changes the true ledger as a disk or a forger could.
-func (e *evidence) damagedLedgers(t *testing.T) {
+func (e *auditFiles) damagedLedgers(t *testing.T) {
 	chunks, err := filepath.Glob(filepath.Join(e.ledger, "ledger_*"))
 	if err != nil || len(chunks) == 0 {
 		t.Fatalf("no chunks: %v", err)
@@ -164,11 +164,11 @@ func (e *evidence) damagedLedgers(t *testing.T) {
 	file := filepath.Join(dir, filepath.Base(chunks[0]))
 	check := func(what string, b []byte) {
 		fixture.Check(t, os.WriteFile(file, b, 0o644))
-		out, errs, code := offline("ledger", "verify", dir, "--service-cert", e.cert)
+		out, errs, code := runOffline("ledger", "verify", dir, "--service-cert", e.cert)
 		if code != 4 && code != 1 || !strings.Contains(out+errs, filepath.Base(file)) {
 			t.Errorf("%s: exit code %d\n%s%s", what, code, out, errs)
 		}
-		_, _, code = offline("ledger", "show", dir, "--values")
+		_, _, code = runOffline("ledger", "show", dir, "--values")
 		if code != 0 && code != 1 {
 			t.Errorf("%s: ledger show: exit code %d", what, code)
 		}
@@ -209,7 +209,7 @@ func TestForgedLedgers(t *testing.T) {
 			{[]string{"recover", "plan", dir, "--service-cert", cert}, "WARNING"},
 			{[]string{"backup", "run", t.TempDir(), "--ledger", dir, "--service-cert", cert}, ""},
 		} {
-			out, errs, code := offline(c.args...)
+			out, errs, code := runOffline(c.args...)
 			if all := strings.ReplaceAll(out, `": `, `":`) + errs; code != 4 ||
 				!strings.Contains(all, c.want) {
 				t.Errorf("%s: %s: exit code %d, want 4 and %q in\n%s", f.Name,

@@ -29,32 +29,33 @@ const goodConfig = `{
   }
 }`
 
-// folder makes a folder in which a node could start. The caller then adds one fault.
-func folder(t *testing.T) string {
+// newNodeDir makes a folder in which a node could start. The caller then adds one fault.
+func newNodeDir(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	if _, errs, code := concordat(t, dir, "keygen", "--name", "m", "--enc-key"); code != 0 {
+	if _, errs, code := runConcordat(t, dir, "keygen", "--name", "m", "--enc-key"); code != 0 {
 		t.Fatal(errs)
 	}
-	text, errs, code := concordat(t, dir, "gov", "constitution")
+	text, errs, code := runConcordat(t, dir, "gov", "constitution")
 	if code != 0 {
 		t.Fatal(errs)
 	}
-	write(t, dir, "c.js", text)
-	write(t, dir, "config.json", goodConfig)
-	write(t, dir, "words.txt", "no PEM here\n")
-	write(t, dir, "hollow.pem", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
-	write(t, dir, "half.json", `{"a": `)
-	write(t, dir, "blank.js", " \n")
-	write(t, dir, "cut.js", text[:len(text)/2])
-	write(t, dir, "lacking.js", strings.Replace(text, "export function resolve",
+	writeFile(t, dir, "c.js", text)
+	writeFile(t, dir, "config.json", goodConfig)
+	writeFile(t, dir, "words.txt", "no PEM here\n")
+	writeFile(t, dir, "hollow.pem",
+		"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
+	writeFile(t, dir, "half.json", `{"a": `)
+	writeFile(t, dir, "blank.js", " \n")
+	writeFile(t, dir, "cut.js", text[:len(text)/2])
+	writeFile(t, dir, "lacking.js", strings.Replace(text, "export function resolve",
 		"function resolve", 1))
 	for _, d := range []string{"full", "adir", "strange"} {
 		fixture.Check(t, os.Mkdir(filepath.Join(dir, d), 0o755))
 	}
-	write(t, filepath.Join(dir, "full"), "ledger_1", "")
-	write(t, filepath.Join(dir, "strange"), "notes", "")
-	write(t, dir, "tomorrow.pem", certFrom(t, time.Now().Add(24*time.Hour)))
+	writeFile(t, filepath.Join(dir, "full"), "ledger_1", "")
+	writeFile(t, filepath.Join(dir, "strange"), "notes", "")
+	writeFile(t, dir, "tomorrow.pem", certFrom(t, time.Now().Add(24*time.Hour)))
 	return dir
 }
 
@@ -65,9 +66,9 @@ func certFrom(t *testing.T, from time.Time) string {
 	return string(cert)
 }
 
-func members(text string) string { return "command.start.members=[" + text + "]" }
+func membersOverride(text string) string { return "command.start.members=[" + text + "]" }
 
-func joining(join, cert string) string {
+func joinConfig(join, cert string) string {
 	return fmt.Sprintf(`command={"type":"Join","service_certificate_file":%q,"join":%s}`,
 		cert, join)
 }
@@ -75,7 +76,7 @@ func joining(join, cert string) string {
 // TestNodeRefusesToStart: the node gives one sentence with the fault and what to do, and exit code
 // 1. It leaves nothing that would prevent the next start.
 func TestNodeRefusesToStart(t *testing.T) {
-	dir := folder(t)
+	dir := newNodeDir(t)
 	taken := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer taken.Close()
 	const cert = `{"certificate_file":"m_cert.pem"}`
@@ -87,18 +88,18 @@ func TestNodeRefusesToStart(t *testing.T) {
 		"files of others":     {"ledger.directory=strange", []string{"ledger.directory: strange already holds files, such as notes, that are no ledger", "name a folder that is empty"}},
 		"ledger is a file":    {"ledger.directory=c.js", []string{"ledger.directory", "not a directory", "name a folder"}},
 		"state is a file":     {"ledger.state_directory=c.js", []string{"ledger.state_directory", "not a directory"}},
-		"no certificate":      {members(`{"certificate_file":"nosuch.pem"}`), []string{"command.start.members[0].certificate_file: open nosuch.pem", "concordat keygen"}},
-		"folder as cert":      {members(`{"certificate_file":"adir"}`), []string{"command.start.members[0].certificate_file", "adir: is a directory", "name a file"}},
-		"words as cert":       {members(`{"certificate_file":"words.txt"}`), []string{"member words.txt: certificate: ", "no CERTIFICATE found", "concordat keygen"}},
-		"hollow cert":         {members(`{"certificate_file":"hollow.pem"}`), []string{"member hollow.pem: certificate: ", "malformed certificate", "concordat keygen"}},
-		"key as cert":         {members(`{"certificate_file":"m_privk.pem"}`), []string{"member m_privk.pem: certificate: ", "no CERTIFICATE found"}},
-		"no encryption key":   {members(`{"certificate_file":"m_cert.pem","encryption_public_key_file":"nosuch.pem"}`), []string{"command.start.members[0].encryption_public_key_file: open nosuch.pem", "concordat keygen"}},
-		"words as key":        {members(`{"certificate_file":"m_cert.pem","encryption_public_key_file":"words.txt"}`), []string{"encryption public key", "no PUBLIC KEY found", "keygen --enc-key"}},
-		"cert as key":         {members(`{"certificate_file":"m_cert.pem","encryption_public_key_file":"m_cert.pem"}`), []string{"encryption public key", "keygen --enc-key"}},
-		"member twice":        {members(cert + "," + cert), []string{"another member has the same certificate", "name each member once"}},
-		"role without key":    {members(`{"certificate_file":"m_cert.pem","data_json_file":"half.json"}`), []string{"members[0].data_json_file: half.json is not valid JSON"}},
-		"no members":          {members(""), []string{"command.start.members: a service needs at least one member"}},
-		"clock before cert":   {members(cert + `,{"certificate_file":"tomorrow.pem"}`), []string{"command.start.members[1].certificate_file: tomorrow.pem is valid from ", "clock says ", "set the clock"}},
+		"no certificate":      {membersOverride(`{"certificate_file":"nosuch.pem"}`), []string{"command.start.members[0].certificate_file: open nosuch.pem", "concordat keygen"}},
+		"folder as cert":      {membersOverride(`{"certificate_file":"adir"}`), []string{"command.start.members[0].certificate_file", "adir: is a directory", "name a file"}},
+		"words as cert":       {membersOverride(`{"certificate_file":"words.txt"}`), []string{"member words.txt: certificate: ", "no CERTIFICATE found", "concordat keygen"}},
+		"hollow cert":         {membersOverride(`{"certificate_file":"hollow.pem"}`), []string{"member hollow.pem: certificate: ", "malformed certificate", "concordat keygen"}},
+		"key as cert":         {membersOverride(`{"certificate_file":"m_privk.pem"}`), []string{"member m_privk.pem: certificate: ", "no CERTIFICATE found"}},
+		"no encryption key":   {membersOverride(`{"certificate_file":"m_cert.pem","encryption_public_key_file":"nosuch.pem"}`), []string{"command.start.members[0].encryption_public_key_file: open nosuch.pem", "concordat keygen"}},
+		"words as key":        {membersOverride(`{"certificate_file":"m_cert.pem","encryption_public_key_file":"words.txt"}`), []string{"encryption public key", "no PUBLIC KEY found", "keygen --enc-key"}},
+		"cert as key":         {membersOverride(`{"certificate_file":"m_cert.pem","encryption_public_key_file":"m_cert.pem"}`), []string{"encryption public key", "keygen --enc-key"}},
+		"member twice":        {membersOverride(cert + "," + cert), []string{"another member has the same certificate", "name each member once"}},
+		"role without key":    {membersOverride(`{"certificate_file":"m_cert.pem","data_json_file":"half.json"}`), []string{"members[0].data_json_file: half.json is not valid JSON"}},
+		"no members":          {membersOverride(""), []string{"command.start.members: a service needs at least one member"}},
+		"clock before cert":   {membersOverride(cert + `,{"certificate_file":"tomorrow.pem"}`), []string{"command.start.members[1].certificate_file: tomorrow.pem is valid from ", "clock says ", "set the clock"}},
 		"no constitution":     {`command.start.constitution_files=["nosuch.js"]`, []string{"command.start.constitution_files: open nosuch.js", "`concordat gov constitution` prints the default"}},
 		"blank constitution":  {`command.start.constitution_files=["blank.js"]`, []string{"none of the constitution files has any text", "concordat gov constitution"}},
 		"half a constitution": {`command.start.constitution_files=["cut.js"]`, []string{"command.start.constitution_files: nobody could govern by it: Failed to compile"}},
@@ -106,9 +107,9 @@ func TestNodeRefusesToStart(t *testing.T) {
 		"constitution list":   {`command.start.constitution_files=[]`, []string{"command.start.constitution_files: at least one file", "concordat gov constitution"}},
 		"threshold":           {"command.start.service_configuration.recovery_threshold=2", []string{"the recovery threshold (2) cannot be met", "lower it, or give more members"}},
 		"join nowhere":        {"command.type=Join", []string{"command.join.target_rpc_address: missing", "name an RPC address of a node of the service"}},
-		"join by name":        {joining(`{"target_rpc_address":"n0"}`, "m_cert.pem"), []string{`command.join.target_rpc_address: "n0": want HOST:PORT`}},
-		"join without cert":   {joining(`{"target_rpc_address":"127.0.0.1:1"}`, "nosuch.pem"), []string{"command.service_certificate_file: open nosuch.pem", "copy the service's certificate there"}},
-		"join with words":     {joining(`{"target_rpc_address":"127.0.0.1:1"}`, "words.txt"), []string{"command.service_certificate_file: words.txt", "copy the service's certificate there"}},
+		"join by name":        {joinConfig(`{"target_rpc_address":"n0"}`, "m_cert.pem"), []string{`command.join.target_rpc_address: "n0": want HOST:PORT`}},
+		"join without cert":   {joinConfig(`{"target_rpc_address":"127.0.0.1:1"}`, "nosuch.pem"), []string{"command.service_certificate_file: open nosuch.pem", "copy the service's certificate there"}},
+		"join with words":     {joinConfig(`{"target_rpc_address":"127.0.0.1:1"}`, "words.txt"), []string{"command.service_certificate_file: words.txt", "copy the service's certificate there"}},
 		"recover":             {"command.type=Recover", []string{"command.recover.previous_service_identity_file: missing", "name the certificate of the service whose ledger is recovered"}},
 		"dance":               {"command.type=Dance", []string{`command.type: "Dance": want one of Start, Join, Recover`}},
 		"port taken":          {"network.rpc_interfaces.main.bind_address=" + taken.Addr().String(), []string{"network.rpc_interfaces.main: cannot listen on " + taken.Addr().String(), "address already in use", "choose another address, or stop"}},
@@ -134,8 +135,9 @@ func TestNodeRefusesToStart(t *testing.T) {
 		"node data":           {"node_data_json_file=nosuch", []string{"node_data_json_file: open nosuch", "name a file"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			before := listing(t, dir)
-			_, errs, code := concordat(t, dir, "node", "--config", "config.json", "--set", tt.set)
+			before := listFiles(t, dir)
+			_, errs, code := runConcordat(t, dir, "node", "--config", "config.json", "--set",
+				tt.set)
 			fixture.Equal(t, code, 1, "exit code")
 			last := lastLine(errs)
 			if !strings.HasPrefix(last, "concordat: ") || strings.Contains(errs, "node started") {
@@ -144,7 +146,7 @@ func TestNodeRefusesToStart(t *testing.T) {
 			for _, want := range tt.want {
 				fixture.Contains(t, last, want)
 			}
-			fixture.Equal(t, listing(t, dir), before, "files before", "and after")
+			fixture.Equal(t, listFiles(t, dir), before, "files before", "and after")
 		})
 	}
 }
@@ -154,8 +156,8 @@ func lastLine(text string) string {
 	return lines[len(lines)-1]
 }
 
-// listing returns the names and sizes of the files in a folder.
-func listing(t *testing.T, dir string) string {
+// listFiles returns the names and sizes of the files in a folder.
+func listFiles(t *testing.T, dir string) string {
 	t.Helper()
 	var b strings.Builder
 	fixture.Check(t, filepath.Walk(dir, func(path string, info os.FileInfo, err error) error {
@@ -187,8 +189,8 @@ func TestBrokenConfigurationFiles(t *testing.T) {
 		`{"network":` + strings.Repeat(`{"a":`, 20000): "not valid JSON",
 		strings.Repeat(" ", 5<<20):                     "over 4194304 bytes",
 	} {
-		write(t, dir, "config.json", text)
-		_, errs, code := concordat(t, dir, "node", "--config", "config.json")
+		writeFile(t, dir, "config.json", text)
+		_, errs, code := runConcordat(t, dir, "node", "--config", "config.json")
 		if code != 1 || !strings.Contains(errs, want) || len(errs) > 1000 {
 			t.Errorf("%.40q: exit code %d, %.300q, want %q", text, code, errs, want)
 		}

@@ -22,33 +22,33 @@ import (
 // Covers the renewal of all certificates of a service, certificates that end soon or have ended,
 // and the replacement of a node.
 func TestCertificatesAreRenewedByVotes(t *testing.T) {
-	w := start(t)
+	w := startService(t)
 	founded := w.Read("service_cert.pem")
 	var sessions []*session
 	for _, n := range w.Nodes() {
-		sessions = append(sessions, w.open(n, founded))
+		sessions = append(sessions, w.openSession(n, founded))
 	}
-	w.use(sessions)
-	w.inOrder(founded)
+	w.exerciseSessions(sessions)
+	w.checkCertChains(founded)
 
 	w.renewalTakesEffectAtCommit(sessions)
 	renewed := w.renewEverything(sessions)
-	w.endsSoon(sessions)
-	w.hasEnded(sessions)
-	w.ordersHaveEffect()
+	w.checkExpiryWarning(sessions)
+	w.checkExpired(sessions)
+	w.checkVotesReachAllNodes()
 	w.replaceWith(renewed)
 	for _, n := range w.Nodes() {
-		w.verify(n, founded, renewed)
+		w.auditLedger(n, founded, renewed)
 	}
 }
 
-// inOrder checks each node's certificates against one of the service.
-func (w *world) inOrder(serviceCert []byte) {
+// checkCertChains checks each node's certificates against one of the service.
+func (w *testService) checkCertChains(serviceCert []byte) {
 	w.Helper()
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(serviceCert)
 	for _, n := range w.Nodes() {
-		endorsed, self := w.served(n, endorsed), w.served(n, own)
+		endorsed, self := w.servedCert(n, endorsed), w.servedCert(n, own)
 		for _, name := range []string{"127.0.0.1", "localhost"} {
 			if _, err := endorsed.Verify(x509.VerifyOptions{
 				Roots: roots, DNSName: name,
@@ -56,9 +56,9 @@ func (w *world) inOrder(serviceCert []byte) {
 				w.Errorf("node %d: %v", n.Index, err)
 			}
 		}
-		if idOf(endorsed) != n.ID || idOf(self) != n.ID {
+		if certNodeID(endorsed) != n.ID || certNodeID(self) != n.ID {
 			w.Errorf("node %d is %s, but shows certificates of %s and %s", n.Index, n.ID,
-				idOf(endorsed), idOf(self))
+				certNodeID(endorsed), certNodeID(self))
 		}
 		fixture.Works(w, self.CheckSignature(self.SignatureAlgorithm, self.RawTBSCertificate,
 			self.Signature), "node", n.Index)
@@ -66,16 +66,16 @@ func (w *world) inOrder(serviceCert []byte) {
 			PEM string `json:"self_signed_certificate"`
 		}
 		w.get(n, "/node/self_signed_certificate", &shown)
-		if !parse(w, shown.PEM).Equal(self) {
+		if !parseCert(w, shown.PEM).Equal(self) {
 			w.Errorf("node %d shows another self-signed certificate than it serves", n.Index)
 		}
 	}
 }
 
-// row returns the certificate of a node in the newest state of another one.
-func (w *world) row(at, of *sandbox.Node) *x509.Certificate {
+// storedNodeCert returns the certificate of a node in the newest state of another one.
+func (w *testService) storedNodeCert(at, of *sandbox.Node) *x509.Certificate {
 	w.Helper()
-	s := w.open(at, w.Read("service_cert.pem"))
+	s := w.openSession(at, w.Read("service_cert.pem"))
 	defer s.conn.Close()
 	status, text := w.send(s, http.MethodGet,
 		"/gov/service/nodes/"+of.ID+"?api-version=2024-07-01", "")
@@ -83,45 +83,45 @@ func (w *world) row(at, of *sandbox.Node) *x509.Certificate {
 	if err := json.Unmarshal([]byte(text), &node); status != http.StatusOK || err != nil {
 		w.Fatalf("%d %s %v", status, text, err)
 	}
-	return parse(w, node.Certificate)
+	return parseCert(w, node.Certificate)
 }
 
 // renewalTakesEffectAtCommit: if only the primary has a renewal, it is not used on any interface
 // yet.
-func (w *world) renewalTakesEffectAtCommit(sessions []*session) {
+func (w *testService) renewalTakesEffectAtCommit(sessions []*session) {
 	leader, backups := w.Leader(), w.Backups()
-	before, self := w.served(leader, endorsed), w.served(leader, own)
+	before, self := w.servedCert(leader, endorsed), w.servedCert(leader, own)
 	for _, b := range backups {
 		fixture.Check(w, w.Pause(b))
 	}
-	args, want := window(time.Now().Add(-day), 200)
-	c, p := w.proposed(leader, action("set_node_certificate_validity",
-		with(args, "node_id", leader.ID)))
-	if got := w.row(leader, leader); !got.NotAfter.Equal(want[1]) {
+	args, want := validityArgs(time.Now().Add(-day), 200)
+	c, p := w.passUncommitted(leader, action("set_node_certificate_validity",
+		withArg(args, "node_id", leader.ID)))
+	if got := w.storedNodeCert(leader, leader); !got.NotAfter.Equal(want[1]) {
 		w.Errorf("the table has a certificate until %v, want %v", got.NotAfter, want[1])
 	}
-	if !w.served(leader, endorsed).Equal(before) || !w.served(leader, own).Equal(self) {
+	if !w.servedCert(leader, endorsed).Equal(before) || !w.servedCert(leader, own).Equal(self) {
 		w.Error("clients see a certificate that is not committed")
 	}
 	for _, b := range backups {
 		fixture.Check(w, w.Resume(b))
 	}
 	fixture.Check(w, c.WaitCommitted(w.Context(), p.TxID))
-	w.shows(leader, want)
+	w.waitValidity(leader, want)
 	for _, b := range backups {
-		if got := w.served(b, endorsed); got.NotAfter.Equal(want[1]) {
+		if got := w.servedCert(b, endorsed); got.NotAfter.Equal(want[1]) {
 			w.Errorf("node %d has a new certificate too", b.Index)
 		}
 	}
-	w.use(sessions)
+	w.exerciseSessions(sessions)
 }
 
-// shows waits until a node serves both certificates with this validity.
-func (w *world) shows(n *sandbox.Node, want [2]time.Time) {
+// waitValidity waits until a node serves both certificates with this validity.
+func (w *testService) waitValidity(n *sandbox.Node, want [2]time.Time) {
 	w.Helper()
 	service.Until(w, "new certificates", func() error {
 		for _, name := range []string{endorsed, own} {
-			if got := w.served(n, name); !got.NotBefore.Equal(want[0]) ||
+			if got := w.servedCert(n, name); !got.NotBefore.Equal(want[0]) ||
 				!got.NotAfter.Equal(want[1]) {
 				return fmt.Errorf("node %d serves %s to %s on %s, want %v", n.Index, got.NotBefore,
 					got.NotAfter, name, want)
@@ -133,52 +133,52 @@ func (w *world) shows(n *sandbox.Node, want [2]time.Time) {
 
 // renewEverything renews all certificates with one proposal, made at a backup, and returns the
 // service's new certificate.
-func (w *world) renewEverything(sessions []*session) []byte {
+func (w *testService) renewEverything(sessions []*session) []byte {
 	founded := w.Read("service_cert.pem")
-	nodes, wantNodes := window(time.Now().Add(-2*day), 300)
-	forService, wantService := window(time.Now().Add(-3*day), 365)
-	w.decide(w.Backups()[0], action("set_all_nodes_certificate_validity", nodes),
+	nodes, wantNodes := validityArgs(time.Now().Add(-2*day), 300)
+	forService, wantService := validityArgs(time.Now().Add(-3*day), 365)
+	w.passAndCommit(w.Backups()[0], action("set_all_nodes_certificate_validity", nodes),
 		action("set_service_certificate_validity", forService))
 	var renewed string
 	for _, n := range w.Nodes() {
-		w.shows(n, wantNodes)
+		w.waitValidity(n, wantNodes)
 		service.Until(w, "the service's certificate", func() error {
 			renewed = w.serviceCert(n)
-			got := parse(w, renewed)
+			got := parseCert(w, renewed)
 			if !got.NotBefore.Equal(wantService[0]) || !got.NotAfter.Equal(wantService[1]) {
 				return fmt.Errorf("node %d shows one from %v to %v, want %v", n.Index,
 					got.NotBefore, got.NotAfter, wantService)
 			}
-			if old := parse(w, string(founded)); idOf(got) != idOf(old) ||
+			if old := parseCert(w, string(founded)); certNodeID(got) != certNodeID(old) ||
 				got.Subject.String() != old.Subject.String() || got.Equal(old) {
 				return errors.New("it is not a new certificate of the same service")
 			}
 			return nil
 		})
 	}
-	w.inOrder([]byte(renewed))
-	w.inOrder(founded) // still valid, and with the same key
-	w.use(sessions)
+	w.checkCertChains([]byte(renewed))
+	w.checkCertChains(founded) // still valid, and with the same key
+	w.exerciseSessions(sessions)
 	for _, n := range w.Nodes() {
-		w.use([]*session{w.open(n, []byte(renewed))})
+		w.exerciseSessions([]*session{w.openSession(n, []byte(renewed))})
 	}
 	w.assertIdentity(string(founded), renewed)
-	w.quiet()
+	w.waitNoWarnings()
 	return []byte(renewed)
 }
 
 // assertIdentity: the assertion needs the exact text of the current certificate.
-func (w *world) assertIdentity(old, renewed string) {
+func (w *testService) assertIdentity(old, renewed string) {
 	w.Helper()
-	w.decide(w.Leader(), action("assert_service_identity",
+	w.passAndCommit(w.Leader(), action("assert_service_identity",
 		service.Args{"service_identity": renewed}))
 	err := w.PassAt(w.Context(), w.Leader(), action("assert_service_identity",
 		service.Args{"service_identity": old}))
 	fixture.Fails(w, err, "assert_service_identity", "the certificate of before is asserted")
 }
 
-// warned returns the warnings in a node's metrics, and those that it lists for each node.
-func (w *world) warned(n *sandbox.Node) (metrics, nodes []string) {
+// fetchWarnings returns the warnings in a node's metrics, and those that it lists for each node.
+func (w *testService) fetchWarnings(n *sandbox.Node) (metrics, nodes []string) {
 	w.Helper()
 	type warning struct{ Certificate, Name, State, Message string }
 	var m struct {
@@ -203,12 +203,12 @@ func (w *world) warned(n *sandbox.Node) (metrics, nodes []string) {
 	return metrics, nodes
 }
 
-// wants waits until a node has exactly these warnings.
-func (w *world) wants(n *sandbox.Node, metrics, nodes []string) {
+// waitWarnings waits until a node has exactly these warnings.
+func (w *testService) waitWarnings(n *sandbox.Node, metrics, nodes []string) {
 	w.Helper()
 	slices.Sort(metrics)
 	service.Until(w, "warnings", func() error {
-		m, l := w.warned(n)
+		m, l := w.fetchWarnings(n)
 		if !slices.Equal(m, metrics) || !slices.Equal(l, nodes) {
 			return fmt.Errorf("node %d warns of %q in metrics and %q in the list of nodes, want %q and %q", n.Index, m, l, metrics, nodes)
 		}
@@ -216,84 +216,90 @@ func (w *world) wants(n *sandbox.Node, metrics, nodes []string) {
 	})
 }
 
-// quiet waits until no node has a warning.
-func (w *world) quiet() {
+// waitNoWarnings waits until no node has a warning.
+func (w *testService) waitNoWarnings() {
 	w.Helper()
 	for _, n := range w.Nodes() {
-		w.wants(n, nil, nil)
+		w.waitWarnings(n, nil, nil)
 	}
 }
 
-// endsSoon: a certificate of one day gives warnings in its last hours, from the node itself and
-// from the primary, until it is renewed.
-func (w *world) endsSoon(sessions []*session) {
+// checkExpiryWarning: a certificate of one day gives warnings in its last hours, from the node
+// itself and from the primary, until it is renewed.
+func (w *testService) checkExpiryWarning(sessions []*session) {
 	leader, backup, other := w.Leader(), w.Backups()[0], w.Backups()[1]
-	args, want := window(time.Now().Add(-20*time.Hour), 1)
-	w.decide(leader, action("set_node_certificate_validity", with(args, "node_id", backup.ID)))
-	w.shows(backup, want)
+	args, want := validityArgs(time.Now().Add(-20*time.Hour), 1)
+	w.passAndCommit(leader, action("set_node_certificate_validity",
+		withArg(args, "node_id", backup.ID)))
+	w.waitValidity(backup, want)
 	listed := []string{"expires_soon " + backup.ID}
-	w.wants(backup, []string{
+	w.waitWarnings(backup, []string{
 		"node expires_soon " + backup.ID, "node_self_signed expires_soon " + backup.ID,
 	}, listed)
-	w.wants(leader, []string{"node expires_soon " + backup.ID}, listed)
-	w.wants(other, nil, listed)
+	w.waitWarnings(leader, []string{"node expires_soon " + backup.ID}, listed)
+	w.waitWarnings(other, nil, listed)
 	for n, lines := range map[*sandbox.Node]int{leader: 1, backup: 1, other: 0} {
-		w.says(n, lines, "level=WARN", "the certificate of node "+backup.ID+" expires in 3 hours",
+		w.waitLogLines(n, lines, "level=WARN",
+			"the certificate of node "+backup.ID+" expires in 3 hours",
 			"propose set_node_certificate_validity")
 	}
-	args, want = window(time.Now().Add(-time.Hour), 90)
-	w.decide(leader, action("set_node_certificate_validity", with(args, "node_id", backup.ID)))
-	w.shows(backup, want)
-	w.quiet()
+	args, want = validityArgs(time.Now().Add(-time.Hour), 90)
+	w.passAndCommit(leader, action("set_node_certificate_validity",
+		withArg(args, "node_id", backup.ID)))
+	w.waitValidity(backup, want)
+	w.waitNoWarnings()
 	for _, n := range []*sandbox.Node{leader, backup} {
-		w.says(n, 1, "level=INFO", "msg=\"the certificate of node "+backup.ID+" is valid until")
+		w.waitLogLines(n, 1, "level=INFO", "msg=\"the certificate of node "+backup.ID+
+			" is valid until")
 	}
-	w.use(sessions)
+	w.exerciseSessions(sessions)
 }
 
-// hasEnded: if the certificate of a node or of the service has ended, nodes still serve connected
-// clients. New clients refuse them, and all nodes log it as an error.
-func (w *world) hasEnded(sessions []*session) {
+// checkExpired: if the certificate of a node or of the service has ended, nodes still serve
+// connected clients. New clients refuse them, and all nodes log it as an error.
+func (w *testService) checkExpired(sessions []*session) {
 	leader, backup := w.Leader(), w.Backups()[0]
 	// members cannot vote for one that has ended
-	args, ended := window(time.Now().Add(10*time.Second-day), 1)
-	w.decide(leader, action("set_node_certificate_validity", with(args, "node_id", backup.ID)),
+	args, ended := validityArgs(time.Now().Add(10*time.Second-day), 1)
+	w.passAndCommit(leader, action("set_node_certificate_validity",
+		withArg(args, "node_id", backup.ID)),
 		action("set_service_certificate_validity", args))
-	w.shows(backup, ended)
+	w.waitValidity(backup, ended)
 	listed := []string{"expired " + backup.ID}
-	w.wants(backup, []string{
+	w.waitWarnings(backup, []string{
 		"node expired " + backup.ID, "node_self_signed expired " + backup.ID, "service expired",
 	}, listed)
-	w.wants(leader, []string{"node expired " + backup.ID, "service expired"}, listed)
+	w.waitWarnings(leader, []string{"node expired " + backup.ID, "service expired"}, listed)
 	// otherwise they check once a minute
-	w.decide(leader, action("set_node_data",
+	w.passAndCommit(leader, action("set_node_data",
 		map[string]any{"node_id": backup.ID, "node_data": "looked at"}))
 	for _, n := range w.Nodes() {
-		w.says(n, 1, "level=ERROR", "the certificate of the service expired",
+		w.waitLogLines(n, 1, "level=ERROR", "the certificate of the service expired",
 			"propose set_service_certificate_validity")
-		w.ready(n)
+		w.expectReady(n)
 	}
-	w.use(sessions)
+	w.exerciseSessions(sessions)
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM([]byte(w.serviceCert(leader)))
-	if _, err := w.served(leader, endorsed).Verify(x509.VerifyOptions{Roots: roots}); err == nil {
+	if _, err := w.servedCert(leader, endorsed).Verify(x509.VerifyOptions{Roots: roots}); err ==
+		nil {
 		w.Error("the service's certificate of yesterday is accepted")
 	}
-	w.refusedToJoin(leader)
-	nodes, want := window(time.Now().Add(-day), 100)
-	forService, _ := window(time.Now().Add(-day), 365)
-	w.decide(leader, action("set_all_nodes_certificate_validity", nodes),
+	w.expectJoinRefused(leader)
+	nodes, want := validityArgs(time.Now().Add(-day), 100)
+	forService, _ := validityArgs(time.Now().Add(-day), 365)
+	w.passAndCommit(leader, action("set_all_nodes_certificate_validity", nodes),
 		action("set_service_certificate_validity", forService))
 	for _, n := range w.Nodes() {
-		w.shows(n, want)
+		w.waitValidity(n, want)
 	}
-	w.quiet()
-	w.use(sessions)
+	w.waitNoWarnings()
+	w.exerciseSessions(sessions)
 }
 
-// refusedToJoin starts a node that knows the service by a certificate that has ended. The node
+// expectJoinRefused starts a node that knows the service by a certificate that has ended. The node
 // gives up, and says what must be renewed.
-func (w *world) refusedToJoin(via *sandbox.Node) {
+func (w *testService) expectJoinRefused(via *sandbox.Node) {
 	w.Helper()
 	dir := w.TempDir()
 	config := fixture.Encode(w, map[string]any{
@@ -319,35 +325,35 @@ func (w *world) refusedToJoin(via *sandbox.Node) {
 	}
 }
 
-// ready checks that a node is ready, whatever its certificates are.
-func (w *world) ready(n *sandbox.Node) {
+// expectReady checks that a node is ready, whatever its certificates are.
+func (w *testService) expectReady(n *sandbox.Node) {
 	w.Helper()
 	for _, actor := range []string{"gov", "app"} {
-		w.ask(n, "/node/ready/"+actor).Must(http.StatusNoContent)
+		w.getUnsecured(n, "/node/ready/"+actor).Must(http.StatusNoContent)
 	}
 }
 
 // replaceWith replaces a node by one that knows the service by its renewed certificate. The
 // replaced node was the primary. So now another one signs, also with a renewed certificate.
-func (w *world) replaceWith(renewed []byte) {
+func (w *testService) replaceWith(renewed []byte) {
 	fixture.Check(w, os.WriteFile(w.File("service_cert.pem"), renewed, 0o644))
 	old := w.Leader()
 	w.Kill(old)
 	n := w.Replace(old)
 	w.Leader() // the new node may not know the primary yet
-	w.inOrder(renewed)
-	w.use([]*session{w.open(n, renewed)})
-	w.quiet()
+	w.checkCertChains(renewed)
+	w.exerciseSessions([]*session{w.openSession(n, renewed)})
+	w.waitNoWarnings()
 }
 
-// ordersHaveEffect: a vote that concerns all nodes takes effect on each.
-func (w *world) ordersHaveEffect() {
+// checkVotesReachAllNodes: a vote that concerns all nodes takes effect on each.
+func (w *testService) checkVotesReachAllNodes() {
 	// Both actions end a chunk, because a snapshot is made at the end of one.
 	for _, name := range []string{"trigger_ledger_chunk", "trigger_snapshot"} {
-		before := w.chunks()
-		_, p := w.proposed(w.Leader(), action(name, nil))
+		before := w.completeChunks()
+		_, p := w.passUncommitted(w.Leader(), action(name, nil))
 		service.Until(w, name, func() error {
-			after := w.chunks()
+			after := w.completeChunks()
 			if len(after) != len(before)+1 {
 				return fmt.Errorf("complete chunks on every node: %v, before %v", after, before)
 			}
@@ -360,7 +366,7 @@ func (w *world) ordersHaveEffect() {
 		})
 	}
 	backup := w.Backups()[0]
-	w.decide(w.Backups()[1], action("set_node_data",
+	w.passAndCommit(w.Backups()[1], action("set_node_data",
 		map[string]any{"node_id": backup.ID, "node_data": map[string]any{"rack": 7}}))
 	for _, n := range w.Nodes() {
 		service.Until(w, "set_node_data", func() error {
@@ -376,8 +382,8 @@ func (w *world) ordersHaveEffect() {
 	}
 }
 
-// chunks returns the complete chunks that every node has, in order: first and last seqno.
-func (w *world) chunks() (list [][2]uint64) {
+// completeChunks returns the complete chunks that every node has, in order: first and last seqno.
+func (w *testService) completeChunks() (list [][2]uint64) {
 	w.Helper()
 	count := map[[2]uint64]int{}
 	for _, n := range w.Nodes() {
@@ -397,9 +403,9 @@ func (w *world) chunks() (list [][2]uint64) {
 	return list
 }
 
-// verify runs the offline audit on a node's ledger with each certificate that the service had. All
-// have one key.
-func (w *world) verify(n *sandbox.Node, certs ...[]byte) {
+// auditLedger runs the offline audit on a node's ledger with each certificate that the service had.
+// All have one key.
+func (w *testService) auditLedger(n *sandbox.Node, certs ...[]byte) {
 	w.Helper()
 	for _, cert := range certs {
 		file := fixture.Save(w, "service.pem", cert)

@@ -18,33 +18,34 @@ import (
 // Members vote a rule once. Whenever a certificate has less than a day left, the primary renews it,
 // and so does the next primary.
 func TestCertificatesAreRenewedByARule(t *testing.T) {
-	w := start(t)
+	w := startService(t)
 	leader := w.Leader()
 	founded := w.Read("service_cert.pem")
-	w.decide(leader, action("set_certificate_renewal",
+	w.passAndCommit(leader, action("set_certificate_renewal",
 		service.Args{"days_left": 1, "node_days": 2, "service_days": 3}))
-	if got := w.renewal(leader); got.DaysLeft != 1 || got.Newest != nil {
+	if got := w.fetchRenewal(leader); got.DaysLeft != 1 || got.Newest != nil {
 		t.Errorf("certificates that are valid for long: %+v", got)
 	}
-	today, _ := window(time.Now().Add(-time.Hour), 1)
-	w.decide(leader, action("set_all_nodes_certificate_validity", today),
+	today, _ := validityArgs(time.Now().Add(-time.Hour), 1)
+	w.passAndCommit(leader, action("set_all_nodes_certificate_validity", today),
 		action("set_service_certificate_validity", today))
 	for _, n := range w.Nodes() {
-		w.renewed(n)
+		w.waitRenewed(n)
 	}
-	if got := w.renewal(leader).Newest; got == nil || !got.Service || len(got.Nodes) != 3 {
+	if got := w.fetchRenewal(leader).Newest; got == nil || !got.Service || len(got.Nodes) != 3 {
 		t.Errorf("the newest renewal: %+v", got)
 	}
-	w.says(leader, 1, "level=WARN", "the service has a new certificate: hand it")
-	w.quiet()
-	w.inOrder([]byte(w.serviceCert(leader)))
-	w.inOrder(founded) // the key is the same
+	w.waitLogLines(leader, 1, "level=WARN", "the service has a new certificate: hand it")
+	w.waitNoWarnings()
+	w.checkCertChains([]byte(w.serviceCert(leader)))
+	w.checkCertChains(founded) // the key is the same
 
 	w.Kill(leader)
 	next, backup := w.Leader(), w.Backups()[0]
-	w.decide(next, action("set_node_certificate_validity", with(today, "node_id", backup.ID)))
-	w.renewed(backup)
-	w.says(next, 1, "certificates are renewed by the rule of the members", backup.ID)
+	w.passAndCommit(next, action("set_node_certificate_validity",
+		withArg(today, "node_id", backup.ID)))
+	w.waitRenewed(backup)
+	w.waitLogLines(next, 1, "certificates are renewed by the rule of the members", backup.ID)
 
 	code, out := service.Run(t, "ledger", "show", cluster.LedgerDir(next), "--governance", "--replay")
 	if code != 0 || strings.Count(out, "certificates renewed by the rule of") != 2 ||
@@ -53,18 +54,18 @@ func TestCertificatesAreRenewedByARule(t *testing.T) {
 	}
 }
 
-// TestANodeJoinsWithTheCertificateBefore: the rule renewed that of the service, and the file on a
+// TestNodeJoinsWithPreviousCertificate: the rule renewed that of the service, and the file on a
 // machine that starts again has the old one, which has ended.
-func TestANodeJoinsWithTheCertificateBefore(t *testing.T) {
+func TestNodeJoinsWithPreviousCertificate(t *testing.T) {
 	var file string
-	w := &world{Service: service.Start(t, service.Options{
+	w := &testService{Service: service.Start(t, service.Options{
 		Nodes: 1, Adjust: func(node int, config map[string]any) {
 			if node > 0 {
 				service.Object(config, "command")["service_certificate_file"] = file
 			}
 		},
 	})}
-	args, ended := window(time.Now().Add(15*time.Second-day), 1)
+	args, ended := validityArgs(time.Now().Add(15*time.Second-day), 1)
 	w.Pass(action("set_service_certificate_validity", args))
 	var network struct {
 		Cert string `json:"service_certificate"`
@@ -87,7 +88,7 @@ type renewal struct {
 	}
 }
 
-func (w *world) renewal(n *sandbox.Node) (r renewal) {
+func (w *testService) fetchRenewal(n *sandbox.Node) (r renewal) {
 	w.Helper()
 	w.get(n, "/node/network", &struct {
 		Renewal *renewal `json:"certificate_renewal"`
@@ -95,17 +96,17 @@ func (w *world) renewal(n *sandbox.Node) (r renewal) {
 	return r
 }
 
-// renewed waits until a node serves certificates of two days, which only the rule makes.
-func (w *world) renewed(n *sandbox.Node) {
+// waitRenewed waits until a node serves certificates of two days, which only the rule makes.
+func (w *testService) waitRenewed(n *sandbox.Node) {
 	w.Helper()
 	service.Until(w, "renewed certificates", func() error {
 		for _, name := range []string{endorsed, own} {
-			if c := w.served(n, name); c.NotAfter.Sub(c.NotBefore) != 2*day-time.Second {
+			if c := w.servedCert(n, name); c.NotAfter.Sub(c.NotBefore) != 2*day-time.Second {
 				return fmt.Errorf("node %d serves %s to %s on %s", n.Index, c.NotBefore, c.NotAfter,
 					name)
 			}
 		}
-		if got := w.renewal(n).Newest; got == nil || !slices.Contains(got.Nodes, n.ID) {
+		if got := w.fetchRenewal(n).Newest; got == nil || !slices.Contains(got.Nodes, n.ID) {
 			return fmt.Errorf("node %d does not tell of its renewal: %+v", n.Index, got)
 		}
 		return nil

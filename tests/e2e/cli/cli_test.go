@@ -32,8 +32,8 @@ func TestMain(m *testing.M) {
 	})
 }
 
-// startLimit bounds the time in which a service must start, on a busy machine.
-const startLimit = 60 * time.Second
+// startTimeout bounds the time in which a service must start, on a busy machine.
+const startTimeout = 60 * time.Second
 
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
@@ -48,14 +48,15 @@ func TestScripts(t *testing.T) {
 			return nil
 		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
-			"exit": exit, "json": isJSON, "mode": mode, "service": service, "fetch": fetch,
-			"flip": flip, "swap": swap, "ask": ask, "term": term,
+			"exit": cmdExit, "json": cmdJSON, "mode": cmdMode, "service": cmdService,
+			"fetch": cmdFetch,
+			"flip":  cmdFlip, "swap": cmdSwap, "ask": cmdAsk, "term": cmdTerm,
 		},
 	})
 }
 
-// exit CODE PROGRAM ARG... runs a program that must end with this exit code.
-func exit(ts *testscript.TestScript, neg bool, args []string) {
+// cmdExit CODE PROGRAM ARG... runs a program that must end with this exit code.
+func cmdExit(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exit CODE PROGRAM [ARG]...")
 	}
@@ -78,7 +79,7 @@ func exit(ts *testscript.TestScript, neg bool, args []string) {
 // json FILE [PATH=VALUE]... checks for one JSON value, and for parts of it. A path is made of keys
 // and indexes with dots between them, and ? matches any value. With PATH>NAME a value becomes the
 // variable NAME.
-func isJSON(ts *testscript.TestScript, neg bool, args []string) {
+func cmdJSON(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 1 {
 		ts.Fatalf("usage: json FILE [PATH=VALUE | PATH>NAME]...")
 	}
@@ -92,16 +93,16 @@ func isJSON(ts *testscript.TestScript, neg bool, args []string) {
 		if !ok {
 			var name string
 			path, name, _ = strings.Cut(want, ">")
-			ts.Setenv(name, at(ts, doc, path))
+			ts.Setenv(name, jsonAtPath(ts, doc, path))
 			continue
 		}
-		if got := at(ts, doc, path); got != value && value != "?" {
+		if got := jsonAtPath(ts, doc, path); got != value && value != "?" {
 			ts.Fatalf("%s: %s is %s, want %s", args[0], path, got, value)
 		}
 	}
 }
 
-func at(ts *testscript.TestScript, doc any, path string) string {
+func jsonAtPath(ts *testscript.TestScript, doc any, path string) string {
 	for _, part := range strings.Split(path, ".") {
 		switch d := doc.(type) {
 		case map[string]any:
@@ -128,8 +129,8 @@ func at(ts *testscript.TestScript, doc any, path string) string {
 	return string(b)
 }
 
-// mode FILE PERMISSIONS
-func mode(ts *testscript.TestScript, _ bool, args []string) {
+// cmdMode FILE PERMISSIONS
+func cmdMode(ts *testscript.TestScript, _ bool, args []string) {
 	info, err := os.Stat(ts.MkAbs(args[0]))
 	ts.Check(err)
 	if got := fmt.Sprintf("%o", info.Mode().Perm()); got != args[1] {
@@ -137,10 +138,10 @@ func mode(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// service WORKSPACE waits until the sandbox in it is open, and sets URL.
-func service(ts *testscript.TestScript, _ bool, args []string) {
+// cmdService WORKSPACE waits until the sandbox in it is open, and sets URL.
+func cmdService(ts *testscript.TestScript, _ bool, args []string) {
 	addresses := ts.MkAbs(args[0] + "/sandbox_0/rpc_addresses.json")
-	for end := time.Now().Add(startLimit); time.Now().Before(end); time.Sleep(50 *
+	for end := time.Now().Add(startTimeout); time.Now().Before(end); time.Sleep(50 *
 		time.Millisecond) {
 		var names map[string]string
 		b, err := os.ReadFile(addresses)
@@ -174,11 +175,11 @@ func connect(ts *testscript.TestScript, workspace, who string) *client.Client {
 	return c
 }
 
-// fetch WORKSPACE WHO PATH FILE reads a resource as WHO. It repeats that while the service says
+// cmdFetch WORKSPACE WHO PATH FILE reads a resource as WHO. It repeats that while the service says
 // "not yet".
-func fetch(ts *testscript.TestScript, _ bool, args []string) {
+func cmdFetch(ts *testscript.TestScript, _ bool, args []string) {
 	c := connect(ts, args[0], args[1])
-	for end := time.Now().Add(startLimit); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(startTimeout); ; time.Sleep(20 * time.Millisecond) {
 		a, err := c.Do(context.Background(), http.MethodGet, args[2], nil, nil)
 		ts.Check(err)
 		if a.Status == http.StatusOK {
@@ -191,11 +192,11 @@ func fetch(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// ask CODE PATH CERT ADDRESSES requests a path from a node, whose certificate and addresses are in
-// files, until it answers with the code. The answer's body becomes the file "answer".
-func ask(ts *testscript.TestScript, _ bool, args []string) {
+// cmdAsk CODE PATH CERT ADDRESSES requests a path from a node, whose certificate and addresses are
+// in files, until it answers with the code. The answer's body becomes the file "answer".
+func cmdAsk(ts *testscript.TestScript, _ bool, args []string) {
 	last := "no answer"
-	for end := time.Now().Add(startLimit); time.Now().Before(end); time.Sleep(50 *
+	for end := time.Now().Add(startTimeout); time.Now().Before(end); time.Sleep(50 *
 		time.Millisecond) {
 		var names map[string]string
 		b, err := os.ReadFile(ts.MkAbs(args[3]))
@@ -219,15 +220,15 @@ func ask(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Fatalf("%s: want %s: %s", args[1], args[0], last)
 }
 
-// term PIDFILE sends SIGTERM to the process that a file names.
-func term(ts *testscript.TestScript, _ bool, args []string) {
+// cmdTerm PIDFILE sends SIGTERM to the process that a file names.
+func cmdTerm(ts *testscript.TestScript, _ bool, args []string) {
 	pid, err := strconv.Atoi(strings.TrimSpace(ts.ReadFile(args[0])))
 	ts.Check(err)
 	ts.Check(syscall.Kill(pid, syscall.SIGTERM))
 }
 
-// flip FILE OFFSET changes one bit.
-func flip(ts *testscript.TestScript, _ bool, args []string) {
+// cmdFlip FILE OFFSET changes one bit.
+func cmdFlip(ts *testscript.TestScript, _ bool, args []string) {
 	b := []byte(ts.ReadFile(args[0]))
 	n, err := strconv.Atoi(args[1])
 	ts.Check(err)
@@ -235,8 +236,8 @@ func flip(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), b, 0o644))
 }
 
-// swap FILE OLD NEW replaces the first occurrence of a text.
-func swap(ts *testscript.TestScript, _ bool, args []string) {
+// cmdSwap FILE OLD NEW replaces the first occurrence of a text.
+func cmdSwap(ts *testscript.TestScript, _ bool, args []string) {
 	text := ts.ReadFile(args[0])
 	if !strings.Contains(text, args[1]) {
 		ts.Fatalf("%s does not hold %q", args[0], args[1])

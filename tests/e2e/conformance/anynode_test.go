@@ -14,23 +14,23 @@ import (
 // A proposal's whole life at every pair of nodes, through both kinds of interface and in both
 // versions, and every page of governance on a backup.
 func TestAnyNode(t *testing.T) {
-	s := shared(t)
-	s.adopt(t, standard)
+	s := sharedService(t)
+	s.adoptConstitution(t, standard)
 	for _, version := range []string{version2024, versionPreview} {
 		for _, proposer := range s.peers {
 			for _, voter := range s.peers {
 				t.Run(fmt.Sprintf("%s/proposed at %s and decided at %s", version, proposer.name,
 					voter.name), func(t *testing.T) {
-					(&tester{t, s}).life(version, proposer, voter)
+					(&tester{t, s}).checkProposalLifecycle(version, proposer, voter)
 				})
 			}
 		}
 	}
-	t.Run("pages on backups", func(t *testing.T) { (&tester{t, s}).pagesOnBackups() })
+	t.Run("pages on backups", func(t *testing.T) { (&tester{t, s}).comparePagesOnAllNodes() })
 }
 
-// follow posts to an interface that redirects, and follows the redirection.
-func (t *tester) follow(p *peer, path string, body []byte) *reply {
+// postFollowingRedirect posts to an interface that redirects, and follows the redirection.
+func (t *tester) postFollowingRedirect(p *peer, path string, body []byte) *reply {
 	t.Helper()
 	target := "https://" + p.interfaces[redirecting] + path
 	header := http.Header{"Content-Type": {typeCOSE}}
@@ -39,23 +39,23 @@ func (t *tester) follow(p *peer, path string, body []byte) *reply {
 		r.Must(http.StatusTemporaryRedirect)
 		r = t.do(p.writes, p, http.MethodPost, r.Header.Get("Location"), header, body)
 	}
-	t.remember(r)
+	t.recordWrite(r)
 	return r
 }
 
-// life proposes at one node and decides at another, once with forwarding and once with
-// redirections.
-func (t *tester) life(version string, proposer, voter *peer) {
+// checkProposalLifecycle proposes at one node and decides at another, once with forwarding and once
+// with redirections.
+func (t *tester) checkProposalLifecycle(version string, proposer, voter *peer) {
 	t.Helper()
 	m := t.members
 	send := map[string]func(p *peer, path string, body []byte) *reply{
 		"forwarded": func(p *peer, path string, body []byte) *reply {
 			r := t.do(p.writes, p, http.MethodPost, p.url+path,
 				http.Header{"Content-Type": {typeCOSE}}, body)
-			t.remember(r)
+			t.recordWrite(r)
 			return r
 		},
-		"redirected": t.follow,
+		"redirected": t.postFollowingRedirect,
 	}
 	query := "?api-version=" + version
 	for kind, post := range send {
@@ -63,17 +63,19 @@ func (t *tester) life(version string, proposer, voter *peer) {
 			"set_node_data", args{"node_id": voter.id, "node_data": kind + version + proposer.name},
 		}))
 		r := post(proposer, createPath+query,
-			t.handmade(m[0], t.full(m[0], cose.ES384), text)).Must(200)
+			t.signWithHeader(m[0], t.completeHeader(m[0], cose.ES384), text)).Must(200)
 		id := r.Str("proposalId")
 		r.Is(openView(id, m[0]))
 		ballot := func(p *peer, m *member) *reply {
-			header := append(t.full(m, cose.ES384), pair{"ccf.gov.msg.proposal_id", id})
+			header := append(t.completeHeader(m, cose.ES384), headerEntry{
+				"ccf.gov.msg.proposal_id", id,
+			})
 			header[2].value = "ballot"
 			return post(p, ballotPath(id, m.id)+":submit"+query,
-				t.handmade(m, header, []byte(`{"ballot":"`+yes+`"}`)))
+				t.signWithHeader(m, header, []byte(`{"ballot":"`+yes+`"}`)))
 		}
 		ballot(proposer, m[1]).Must(200).Is(openView(id, m[0], m[1]))
-		t.accepted(ballot(voter, m[0]))
+		t.expectAccepted(ballot(voter, m[0]))
 		for _, p := range t.peers {
 			t.getAt(p, "/gov/members/proposals/"+id+query).Must(200).Contains(`"Accepted"`)
 			t.getAt(p,
@@ -83,9 +85,9 @@ func (t *tester) life(version string, proposer, voter *peer) {
 	}
 }
 
-// pagesOnBackups compares every page of every node.
-func (t *tester) pagesOnBackups() {
-	id := t.open()
+// comparePagesOnAllNodes compares every page of every node.
+func (t *tester) comparePagesOnAllNodes() {
+	id := t.openProposal()
 	t.vote(t.members[0], id, yes).Must(200)
 	one := func(path, name string) string {
 		list := t.getAt(t.primary(),
@@ -108,7 +110,7 @@ func (t *tester) pagesOnBackups() {
 		"/gov/service/javascript-app", "/gov/service/javascript-modules",
 		"/gov/service/javascript-modules/%2Flogging.js",
 	}
-	t.committed()
+	t.waitCommitted()
 	compare := func(page, version string) {
 		path := page + "?api-version=" + version
 		want := t.getAt(t.primary(), path).Must(200)

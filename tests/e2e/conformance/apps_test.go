@@ -28,7 +28,7 @@ func issuer(name string, keys ...args) action {
 // issuersOf returns the issuers whose keys the service has under a key id.
 func (t *tester) issuersOf(kid string) string {
 	t.Helper()
-	list, _ := t.gov("/gov/service/jwk").Must(200).Value("keys", kid).([]any)
+	list, _ := t.getGov("/gov/service/jwk").Must(200).Value("keys", kid).([]any)
 	var names []string
 	for _, entry := range list {
 		names = append(names, fmt.Sprint(entry.(map[string]any)["issuer"]))
@@ -49,30 +49,30 @@ var appChecks = []check{
 			maps.Copy(a, more)
 			return action{"set_jwt_issuer", a}
 		}
-		t.invalid(at, auto(args{"ca_cert_bundle_name": nil}))
-		t.invalid(at, auto(args{"issuer": "http://a.example.com"}))
-		t.invalid(at, auto(args{"issuer": issuerA + "?x=1"}))
-		t.invalid(at, auto(args{"issuer": issuerA + "#part"}))
-		t.fails("Failed to apply(): Error: ", auto(nil))
+		t.expectInvalid(at, auto(args{"ca_cert_bundle_name": nil}))
+		t.expectInvalid(at, auto(args{"issuer": "http://a.example.com"}))
+		t.expectInvalid(at, auto(args{"issuer": issuerA + "?x=1"}))
+		t.expectInvalid(at, auto(args{"issuer": issuerA + "#part"}))
+		t.expectApplyFails("Failed to apply(): Error: ", auto(nil))
 	}},
 	{97, "keys_that_are_refused", func(t *tester) {
-		t.invalid("set_jwt_issuer at position 0 failed validation",
+		t.expectInvalid("set_jwt_issuer at position 0 failed validation",
 			issuer(issuerA, args{"kid": "k", "kty": "RSA"}))
-		t.fails("Failed to apply(): ", issuer(issuerA,
+		t.expectApplyFails("Failed to apply(): ", issuer(issuerA,
 			jwk("k", 1, args{"issuer": "https://elsewhere.example.org"})))
 		fixture.Equal(t, t.issuersOf("k"), "", "keys of")
 	}},
 	{98, "two_issuers_with_one_kid", func(t *tester) {
-		t.pass(issuer(issuerA, jwk("both", 1, nil)), issuer(issuerB, jwk("both", 3, nil)))
+		t.passProposal(issuer(issuerA, jwk("both", 1, nil)), issuer(issuerB, jwk("both", 3, nil)))
 		fixture.Equal(t, t.issuersOf("both"), issuerA+" "+issuerB, "issuers")
-		t.pass(action{"remove_jwt_issuer", args{"issuer": issuerA}})
+		t.passProposal(action{"remove_jwt_issuer", args{"issuer": issuerA}})
 		fixture.Equal(t, t.issuersOf("both"), issuerB, "issuers")
-		t.pass(action{"remove_jwt_issuer", args{"issuer": issuerB}})
+		t.passProposal(action{"remove_jwt_issuer", args{"issuer": issuerB}})
 	}},
 	{99, "unknown_issuer_removed", func(t *tester) {
-		t.pass(action{"remove_jwt_issuer", args{"issuer": "https://nobody.example.com"}})
+		t.passProposal(action{"remove_jwt_issuer", args{"issuer": "https://nobody.example.com"}})
 	}},
-	{100, "applications", applications},
+	{100, "applications", checkApplications},
 	{101, "unknown_policy", func(t *tester) {
 		t.deploy(smallApp("small.js", `["bogus"]`))
 		t.get("/app/small").Refused(500, "InternalError", "Exception: Unknown auth policy: bogus")
@@ -92,7 +92,7 @@ func smallApp(module, policies string) map[string]any {
 
 func (t *tester) deploy(bundle any) {
 	t.Helper()
-	t.pass(action{"set_js_app", args{"bundle": bundle}})
+	t.passProposal(action{"set_js_app", args{"bundle": bundle}})
 }
 
 // redeploy deploys the application of the other checks again.
@@ -101,10 +101,10 @@ func (t *tester) redeploy() {
 	t.deploy(app(t))
 }
 
-func applications(t *tester) {
-	t.invalid("set_js_app at position 0 failed validation",
+func checkApplications(t *tester) {
+	t.expectInvalid("set_js_app at position 0 failed validation",
 		action{"set_js_app", args{"bundle": smallApp("missing.js", "[]")}})
-	t.pass(action{
+	t.passProposal(action{
 		"set_js_runtime_options", args{
 			"max_heap_bytes": 64 << 20, "max_stack_bytes": 1 << 20, "max_execution_time_ms": 4000,
 		},
@@ -118,13 +118,13 @@ func applications(t *tester) {
 		t.get("/gov/service/javascript-modules?api-version=" +
 			version2024).Must(200).Is(`{"value":[{"moduleName":"/small.js"}]}`)
 	}
-	t.pass(action{Name: "remove_js_app"})
+	t.passProposal(action{Name: "remove_js_app"})
 	for range t.peers {
 		t.get("/app/small").Refused(404, "ResourceNotFound")
 		r := t.get("/node/js_metrics").Must(200)
 		r.At(float64(64<<20), "max_heap_size").At(4000.0, "max_execution_time")
 	}
-	t.pass(action{
+	t.passProposal(action{
 		"set_js_runtime_options", args{
 			"max_heap_bytes": 100 << 20, "max_stack_bytes": 1 << 20, "max_execution_time_ms": 5000,
 		},

@@ -44,16 +44,16 @@ var documentedTables = strings.Fields(`gov.constitution gov.members.certs gov.me
 var auditChecks = []check{
 	{102, "ballots_votes_and_signatures", func(t *tester) {
 		for range 10 { // in case this check runs alone
-			t.pass()
+			t.passProposal()
 		}
 		for _, p := range t.peers {
-			t.settle(p)
+			t.waitCommittedAt(p)
 			t.auditGovernance(p)
 		}
 	}},
 	{103, "documented_tables", func(t *tester) {
 		seen := map[string]bool{}
-		list := t.history(t.next())
+		list := t.readLedger(t.nextPeer())
 		for _, e := range list {
 			for _, m := range e.Public.Writes {
 				if name, ok := strings.CutPrefix(m.Name, "public:ccf."); ok &&
@@ -73,7 +73,7 @@ var auditChecks = []check{
 			t.Errorf("the genesis does not hold the constitution: %v", err)
 		}
 	}},
-	{108, "secrets_of_recorded_ledgers", recordedSecrets},
+	{108, "secrets_of_recorded_ledgers", checkRecordedSecrets},
 }
 
 type infoRow struct {
@@ -87,15 +87,15 @@ type infoRow struct {
 func (t *tester) auditGovernance(p *peer) {
 	certs := map[string]string{}
 	closed, requests := 0, 0
-	for _, e := range t.history(p) {
+	for _, e := range t.readLedger(p) {
 		ws := e.Public.Writes
 		rows, _ := ws.Map("public:ccf.gov.proposals_info")
 		for _, w := range rows.Writes {
-			closed += t.outcome(e.ID(), w)
+			closed += t.checkOutcomeRow(e.ID(), w)
 		}
 		signed, _ := ws.Map("public:ccf.gov.cose_history")
 		for _, w := range signed.Writes {
-			t.verifies(e.ID(), certs[string(w.Key)], w)
+			t.verifySignedRequest(e.ID(), certs[string(w.Key)], w)
 			requests++
 		}
 		members, _ := ws.Map("public:ccf.gov.members.certs")
@@ -108,8 +108,8 @@ func (t *tester) auditGovernance(p *peer) {
 	}
 }
 
-// outcome checks one row, and counts it if it is final.
-func (t *tester) outcome(id ledger.TxID, w ledger.Write) int {
+// checkOutcomeRow checks one row, and counts it if it is final.
+func (t *tester) checkOutcomeRow(id ledger.TxID, w ledger.Write) int {
 	var row infoRow
 	if err := json.Unmarshal(w.Value, &row); err != nil {
 		t.Errorf("%s: %v", id, err)
@@ -136,7 +136,7 @@ func (t *tester) outcome(id ledger.TxID, w ledger.Write) int {
 	return 0
 }
 
-func (t *tester) verifies(id ledger.TxID, certPEM string, w ledger.Write) {
+func (t *tester) verifySignedRequest(id ledger.TxID, certPEM string, w ledger.Write) {
 	var envelope []byte
 	if err := json.Unmarshal(w.Value, &envelope); err != nil {
 		t.Errorf("%s: %v", id, err)
@@ -161,9 +161,9 @@ func (t *tester) verifies(id ledger.TxID, certPEM string, w ledger.Write) {
 	}
 }
 
-// recordedSecrets opens the private part of every recorded ledger with the recovery keys of its
-// members.
-func recordedSecrets(t *tester) {
+// checkRecordedSecrets opens the private part of every recorded ledger with the recovery keys of
+// its members.
+func checkRecordedSecrets(t *tester) {
 	dirs, err := filepath.Glob(filepath.Join(fixture.Dir(t, "ccf-ledgers"), "*", "ledger"))
 	if err != nil || len(dirs) < 4 {
 		t.Fatalf("%d ledgers, %v", len(dirs), err)
@@ -181,17 +181,17 @@ func recordedSecrets(t *tester) {
 	}
 }
 
-// history returns every entry in a node's files, from the first on.
-func (t *tester) history(p *peer) []*ledger.Entry {
+// readLedger returns every entry in a node's files, from the first on.
+func (t *tester) readLedger(p *peer) []*ledger.Entry {
 	t.Helper()
 	return service.Ledger(t, filepath.Join(p.dir, "ledger"))
 }
 
-// entry returns one transaction in a node's files.
-func (t *tester) entry(p *peer, id ledger.TxID) *ledger.Entry {
+// readEntry returns one transaction in a node's files.
+func (t *tester) readEntry(p *peer, id ledger.TxID) *ledger.Entry {
 	t.Helper()
-	t.settle(p)
-	for _, e := range t.history(p) {
+	t.waitCommittedAt(p)
+	for _, e := range t.readLedger(p) {
 		if e.ID() == id {
 			return e
 		}
@@ -203,11 +203,11 @@ func (t *tester) entry(p *peer, id ledger.TxID) *ledger.Entry {
 // ledgerSecret returns the secret that members recover with their shares, as in a disaster.
 func (t *tester) ledgerSecret() *secret.Secret {
 	t.Helper()
-	p := t.next()
-	t.settle(p)
+	p := t.nextPeer()
+	t.waitCommittedAt(p)
 	all := map[string]*keys.EncryptionKey{}
 	for _, m := range t.members {
 		all[m.id] = m.enc
 	}
-	return service.Secret(t, t.history(p), all, threshold)
+	return service.Secret(t, t.readLedger(p), all, threshold)
 }

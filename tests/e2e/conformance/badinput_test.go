@@ -13,15 +13,15 @@ import (
 // Any node refuses wrong requests of members and strangers clearly, with the right code, and
 // nothing is written.
 func TestBadInput(t *testing.T) {
-	s := shared(t)
-	s.adopt(t, scripted)
+	s := sharedService(t)
+	s.adoptConstitution(t, scripted)
 	for _, c := range badInput {
 		t.Run(c.name, func(t *testing.T) {
 			tt := &tester{t, s}
-			id := tt.open()
+			id := tt.openProposal()
 			tt.vote(s.members[1], id, yes).Must(200)
-			tt.unchanged(func() {
-				for range c.times() {
+			tt.expectUnchanged(func() {
+				for range c.repetitions() {
 					c.send(tt, id)
 				}
 			})
@@ -30,32 +30,32 @@ func TestBadInput(t *testing.T) {
 	}
 }
 
-// bad is one kind of bad input. It is sent to each node unless it is slow.
-type bad struct {
+// badInputCase is one kind of bad input. It is sent to each node unless it is slow.
+type badInputCase struct {
 	name string
 	send func(t *tester, open string)
 	slow bool
 }
 
-func (b bad) times() int {
+func (b badInputCase) repetitions() int {
 	if b.slow {
 		return 1
 	}
 	return 3
 }
 
-var badInput = []bad{
+var badInput = []badInputCase{
 	{"no COSE at all", func(t *tester, _ string) {
 		for _, body := range [][]byte{
 			nil, []byte("{}"), {0xd2}, {0xd2, 0x84}, []byte(strings.Repeat("\x81", 1000)),
 			[]byte(strings.Repeat("\xd2", 1000)),
 		} {
-			t.envelope(createPath, body).Refused(500, "InternalError")
+			t.postEnvelope(createPath, body).Refused(500, "InternalError")
 		}
 	}, false},
 	{"headers of the wrong kind", func(t *tester, _ string) {
 		m := t.members[0]
-		for _, header := range [][]pair{
+		for _, header := range [][]headerEntry{
 			{{int64(1), "ES384"}, {int64(4), []byte(m.id)}, {headerType, "proposal"}, {headerCreated, int64(1)}},
 			{{int64(1), int64(cose.ES384)}, {int64(4), m.id}, {headerType, "proposal"}, {headerCreated, int64(1)}},
 			{{int64(1), int64(cose.ES384)}, {int64(4), []byte(m.id)}, {headerType, int64(5)}, {headerCreated, int64(1)}},
@@ -65,14 +65,15 @@ var badInput = []bad{
 			{{int64(4), []byte(m.id)}, {headerType, "proposal"}, {headerCreated, int64(1)}},
 			{},
 		} {
-			t.envelope(createPath, t.handmade(m, header, []byte(harmless()))).Refused(500,
-				"InternalError")
+			t.postEnvelope(createPath, t.signWithHeader(m, header, []byte(noopProposal()))).
+				Refused(500,
+					"InternalError")
 		}
 	}, false},
 	{"somebody else's name", func(t *tester, open string) {
-		m, mallory := t.members[0], stranger(t, "mallory")
-		body := t.handmade(mallory, t.full(m, cose.ES384), []byte(harmless()))
-		t.envelope(createPath, body).Unauthorized("active_member_cose_sign1",
+		m, mallory := t.members[0], unregisteredIdentity(t, "mallory")
+		body := t.signWithHeader(mallory, t.completeHeader(m, cose.ES384), []byte(noopProposal()))
+		t.postEnvelope(createPath, body).Unauthorized("active_member_cose_sign1",
 			"Failed to validate COSE Sign1")
 		t.vote(mallory, open, yes).Unauthorized("active_member_cose_sign1",
 			"Signer is not a known member")
@@ -80,17 +81,17 @@ var badInput = []bad{
 			"Signer is not a known member")
 	}, false},
 	{"a ballot of one moved to another", func(t *tester, open string) {
-		t.signed(t.members[0], ballotPath(open, t.members[2].id)+":submit",
+		t.postSigned(t.members[0], ballotPath(open, t.members[2].id)+":submit",
 			cose.RequestHeader{Type: cose.TypeBallot, ProposalID: open}, []byte(`{"ballot":"x"}`)).
 			Refused(400, "InvalidResourceName")
-		t.signed(t.members[0], ballotPath(open, t.members[0].id)+":submit",
+		t.postSigned(t.members[0], ballotPath(open, t.members[0].id)+":submit",
 			cose.RequestHeader{Type: cose.TypeBallot, ProposalID: unknownID},
 			[]byte(`{"ballot":"x"}`)).
 			Refused(400, "InvalidResourceName")
-		t.signed(t.members[0], digestPath(t.members[1])+":ack",
+		t.postSigned(t.members[0], digestPath(t.members[1])+":ack",
 			cose.RequestHeader{Type: cose.TypeAck}, []byte(`{"stateDigest":""}`)).
 			Refused(400, "InvalidAuthenticationInfo")
-		t.signed(t.members[0], digestPath(t.members[1])+":update",
+		t.postSigned(t.members[0], digestPath(t.members[1])+":update",
 			cose.RequestHeader{Type: cose.TypeStateDigest},
 			nil).Refused(400, "InvalidAuthenticationInfo")
 	}, false},
@@ -120,7 +121,7 @@ var badInput = []bad{
 		for _, text := range []string{
 			"export function", "\x00", "export default 5", strings.Repeat("(", 100_000),
 		} {
-			t.invalid("set_constitution at position 0 failed validation",
+			t.expectInvalid("set_constitution at position 0 failed validation",
 				action{"set_constitution", args{"constitution": text}})
 		}
 	}, false},
@@ -129,7 +130,7 @@ var badInput = []bad{
 		for _, payload := range []string{
 			"", "{}", `{"share":5}`, `{"share":"!"}`, `{"share":"` + strings.Repeat("A", 60) + `"}`,
 		} {
-			t.signed(m, "/gov/recovery/members/"+m.id+":recover",
+			t.postSigned(m, "/gov/recovery/members/"+m.id+":recover",
 				cose.RequestHeader{Type: cose.TypeRecoveryShare}, []byte(payload)).
 				Refused(403, "ServiceNotWaitingForRecoveryShares")
 		}
@@ -140,7 +141,7 @@ var badInput = []bad{
 			"": "InvalidInput", "{}": "InvalidInput", `{"stateDigest":5}`: "InvalidInput",
 			`{"stateDigest":"00"}`: "StateDigestMismatch",
 		} {
-			t.signed(m, digestPath(m)+":ack", cose.RequestHeader{Type: cose.TypeAck},
+			t.postSigned(m, digestPath(m)+":ack", cose.RequestHeader{Type: cose.TypeAck},
 				[]byte(payload)).Refused(400, code)
 		}
 	}, false},
@@ -149,7 +150,7 @@ var badInput = []bad{
 		heap := `(() => { const all = []; for (;;) { all.push(new Array(100000).fill(1)); } })()`
 		deep := `(() => { const f = () => f() + 1; return f(); })()`
 		for _, script := range []string{heap, deep} {
-			t.turnTo(t.primary())
+			t.setNextPeer(t.primary())
 			b := fixture.Encode(t, scriptedProposal(script, "", ""))
 			t.propose(t.members[0], string(b)).Refused(500,
 				"InternalError", "Failed to resolve(): ")
@@ -160,15 +161,15 @@ var badInput = []bad{
 // TestEndlessScripts: endless loops are stopped wherever they are: in functions, or while a module
 // loads. What these scripts should decide stays undecided. All run at the same time.
 func TestEndlessScripts(t *testing.T) {
-	s := shared(t)
-	s.adopt(t, scripted)
+	s := sharedService(t)
+	s.adoptConstitution(t, scripted)
 	tt := &tester{t, s}
 	const loop, tooLong = "for (;;) {}", "Operation took too long to complete."
 	m := s.members
 	sent := map[string][]byte{}
 	for name, p := range map[string]map[string]any{
 		"Failed to resolve(): " + tooLong:          scriptedProposal(loop, "", ""),
-		"Failed to apply(): " + tooLong:            scriptedProposal(atOnce, "", loop),
+		"Failed to apply(): " + tooLong:            scriptedProposal(resolveAtOnce, "", loop),
 		"Failed to execute validation: " + tooLong: {"validate": loop},
 		"set_constitution at position 0 failed validation": {"actions": []action{{"set_constitution", args{
 			"constitution": loop +
@@ -176,10 +177,10 @@ func TestEndlessScripts(t *testing.T) {
 		}}}},
 	} {
 		text := fixture.Encode(t, p)
-		sent[name] = tt.handmade(m[0], tt.full(m[0], cose.ES384), text)
+		sent[name] = tt.signWithHeader(m[0], tt.completeHeader(m[0], cose.ES384), text)
 	}
-	tt.unchanged(func() {
-		for want, r := range tt.atOnce(sent) {
+	tt.expectUnchanged(func() {
+		for want, r := range tt.proposeConcurrently(sent) {
 			if strings.HasPrefix(want, "set_constitution") {
 				r.Refused(400, "ProposalFailedToValidate", want)
 				continue
@@ -187,22 +188,23 @@ func TestEndlessScripts(t *testing.T) {
 			r.Refused(500, "InternalError", want)
 		}
 	})
-	id := tt.open()
-	tt.turnTo(tt.primary())
+	id := tt.openProposal()
+	tt.setNextPeer(tt.primary())
 	tt.vote(m[0], id, loop+yes).Must(200).Is(openView(id, m[0], m[0]))
 	tt.withdraw(m[0], id).Must(200)
 }
 
-// atOnce sends proposals to the primary at the same time, each on a connection of its own.
-func (t *tester) atOnce(bodies map[string][]byte) map[string]*reply {
+// proposeConcurrently sends proposals to the primary at the same time, each on a connection of its
+// own.
+func (t *tester) proposeConcurrently(bodies map[string][]byte) map[string]*reply {
 	t.Helper()
 	p := t.primary()
-	path := p.url + t.versioned(createPath)
+	path := p.url + t.withAPIVersion(createPath)
 	all := map[string]*reply{}
 	var mu sync.Mutex
 	var sending sync.WaitGroup
 	for name, body := range bodies {
-		c := t.trusting(t)
+		c := t.newCheckedClient(t)
 		sending.Go(func() {
 			r := t.do(c, p, http.MethodPost, path, http.Header{"Content-Type": {typeCOSE}}, body)
 			mu.Lock()

@@ -19,10 +19,10 @@ import (
 
 // foundService starts a new service of one node that is not open. Its only member has no recovery
 // key.
-func foundService(t *testing.T) *running {
+func foundService(t *testing.T) *testService {
 	t.Helper()
-	s := &running{dir: t.TempDir(), home: t, rules: founding, clock: uint64(time.Now().Unix())}
-	alice := stranger(t, "alice")
+	s := &testService{dir: t.TempDir(), owner: t, rules: founding, clock: uint64(time.Now().Unix())}
+	alice := unregisteredIdentity(t, "alice")
 	s.members = []*member{alice}
 	write := func(name string, text []byte) string {
 		path := filepath.Join(s.dir, name)
@@ -40,11 +40,11 @@ func foundService(t *testing.T) *running {
 		},
 	})
 	s.cert = fixture.File(t, certFile)
-	p := s.meet(t, dir, "")
+	p := s.newPeer(t, dir, "")
 	s.peers = []*peer{p}
 	tt := &tester{t, s}
 	service.Wait(t, "governance interface", func() bool {
-		return reached(p, "/node/ready/gov").status == http.StatusNoContent
+		return fetchNodeState(p, "/node/ready/gov").status == http.StatusNoContent
 	})
 	p.id = tt.get("/node/state").Str("node_id")
 	tt.activate(alice).Must(204)
@@ -52,7 +52,7 @@ func foundService(t *testing.T) *running {
 }
 
 // launch starts a node that ends with the test, and waits for its addresses.
-func (s *running) launch(t *testing.T, name string, command map[string]any) string {
+func (s *testService) launch(t *testing.T, name string, command map[string]any) string {
 	t.Helper()
 	config := service.Config(command)
 	config["ignore_first_sigterm"] = true
@@ -69,8 +69,9 @@ func (s *running) launch(t *testing.T, name string, command map[string]any) stri
 	return p.Dir
 }
 
-// reached returns the answer of a node, nothing if the service has not signed its certificate yet.
-func reached(p *peer, path string) (a struct {
+// fetchNodeState returns the answer of a node, nothing if the service has not signed its
+// certificate yet.
+func fetchNodeState(p *peer, path string) (a struct {
 	status int
 	State  string
 }) {
@@ -84,22 +85,22 @@ func reached(p *peer, path string) (a struct {
 	return a
 }
 
-func (t *tester) opening() action {
+func (t *tester) openAction() action {
 	return action{"transition_service_to_open", args{"next_service_identity": t.serviceCert()}}
 }
 
 func (t *tester) wantServiceStatus(want string) {
 	t.Helper()
-	t.gov("/gov/service/info").Must(200).At(want, "status")
+	t.getGov("/gov/service/info").Must(200).At(want, "status")
 }
 
 var foundingChecks = []check{
 	{64, "open_without_recovery_members", func(t *tester) {
-		t.fails("Failed to apply(): ", t.opening())
+		t.expectApplyFails("Failed to apply(): ", t.openAction())
 		t.wantServiceStatus("Opening")
 	}},
 	{65, "open_with_another_identity", func(t *tester) {
-		t.fails("Service identity mismatch",
+		t.expectApplyFails("Service identity mismatch",
 			action{
 				"transition_service_to_open",
 				args{"next_service_identity": string(t.members[0].cert)},
@@ -108,42 +109,42 @@ var foundingChecks = []check{
 	}},
 	{68, "joining_before_and_after_opening", func(t *tester) {
 		first := t.peers[0]
-		dir := t.launch(t.home, "node1", map[string]any{
+		dir := t.launch(t.owner, "node1", map[string]any{
 			"type": "Join", "service_certificate_file": filepath.Join(t.dir, "service_cert.pem"),
 			"join": map[string]any{
 				"target_rpc_address": strings.TrimPrefix(first.url, "https://"),
 				"retry_timeout":      "100ms",
 			},
 		})
-		second := t.meet(t, dir, "")
+		second := t.newPeer(t, dir, "")
 		service.Wait(t, "second node", func() bool {
 			return strings.Count(string(t.getAt(first, "/node/network/nodes").Body),
 				`"Trusted"`) == 2
 		})
-		open := &tester{t.T, shared(t.T)}
-		open.remove(open.pending().id)
+		open := &tester{t.T, sharedService(t.T)}
+		open.removeNode(open.addPendingNode().id)
 		// Only with the answer to a trusted node can it take part.
 		service.Wait(t, "part of the network", func() bool {
-			return reached(second, "/node/state").State == "PartOfNetwork"
+			return fetchNodeState(second, "/node/state").State == "PartOfNetwork"
 		})
 		second.id = t.getAt(second, "/node/state").Str("node_id")
 	}},
 	{110, "shares_before_and_after_opening", func(t *tester) {
 		alice := t.members[0]
-		t.gov("/gov/recovery/encrypted-shares/"+alice.id).Refused(500, "InternalError")
-		bob := recoverer(t, "bob")
-		t.pass(t.setMember(bob, nil))
+		t.getGov("/gov/recovery/encrypted-shares/"+alice.id).Refused(500, "InternalError")
+		bob := newRecoveryMember(t, "bob")
+		t.passProposal(t.setMember(bob, nil))
 		t.activate(bob).Must(204)
 		t.members = append(t.members, bob)
-		t.pass(action{"set_recovery_threshold", args{"recovery_threshold": 1}})
-		t.pass(t.opening())
+		t.passProposal(action{"set_recovery_threshold", args{"recovery_threshold": 1}})
+		t.passProposal(t.openAction())
 		t.wantServiceStatus("Open")
-		t.gov("/gov/recovery/encrypted-shares/"+alice.id).Refused(404,
+		t.getGov("/gov/recovery/encrypted-shares/"+alice.id).Refused(404,
 			"ResourceNotFound", "Recovery share not found for member m["+alice.id+"].")
-		t.gov("/gov/recovery/encrypted-shares/" + bob.id).Must(200)
+		t.getGov("/gov/recovery/encrypted-shares/" + bob.id).Must(200)
 	}},
 	{105, "tables_of_the_opening", func(t *tester) {
-		e := t.entry(t.peers[0], t.last)
+		e := t.readEntry(t.peers[0], t.last)
 		t.wantTables(e, "public:ccf.gov.cose_history", "public:ccf.gov.proposals_info",
 			"public:ccf.gov.service.info",
 			"public:ccf.internal.historical_encrypted_ledger_secret",
@@ -160,8 +161,8 @@ var foundingChecks = []check{
 		}
 	}},
 	{104, "tables_of_the_genesis", func(t *tester) {
-		for _, p := range append(slices.Clone(shared(t.T).peers), t.peers...) {
-			e := t.history(p)[0]
+		for _, p := range append(slices.Clone(sharedService(t.T).peers), t.peers...) {
+			e := t.readLedger(p)[0]
 			want := []string{
 				"public:ccf.gov.constitution", "public:ccf.gov.members.certs",
 				"public:ccf.gov.members.info", "public:ccf.gov.members.acks",

@@ -15,7 +15,7 @@ import (
 func (t *tester) newestSnapshot(p *peer) (url string, name snapshot.Name) {
 	t.Helper()
 	service.Wait(t, "a snapshot", func() bool {
-		r := t.verbAt(p, http.MethodHead, "/node/snapshot")
+		r := t.sendMethodTo(p, http.MethodHead, "/node/snapshot")
 		url = r.Header.Get("Location")
 		var ok bool
 		name, ok = snapshot.ParseName(path.Base(url))
@@ -24,8 +24,8 @@ func (t *tester) newestSnapshot(p *peer) (url string, name snapshot.Name) {
 	return url, name
 }
 
-// part fetches a range of a file.
-func (t *tester) part(p *peer, url, window string) *reply {
+// fetchRange fetches a range of a file.
+func (t *tester) fetchRange(p *peer, url, window string) *reply {
 	t.Helper()
 	return t.do(p.reads, p, http.MethodGet, url, http.Header{"Range": {window}}, nil)
 }
@@ -39,9 +39,9 @@ var fileChecks = []check{
 			t.Errorf("the snapshot is at %s", url)
 		}
 		t.do(p.reads, p, http.MethodHead, url, nil, nil).Must(200)
-		t.verbAt(p, http.MethodHead,
+		t.sendMethodTo(p, http.MethodHead,
 			fmt.Sprint("/node/snapshot?since=", name.Seqno)).Must(404).Has("Location", "")
-		r := t.verbAt(p, http.MethodHead, fmt.Sprint("/node/snapshot?since=",
+		r := t.sendMethodTo(p, http.MethodHead, fmt.Sprint("/node/snapshot?since=",
 			name.Seqno-1)).Must(308)
 		r.Has("Location", url)
 	}},
@@ -61,7 +61,7 @@ var fileChecks = []check{
 		for _, window := range []string{
 			"bytes=foo-5", "bytes=-", "bytes=-1-5", "bytes=9-3", "bytes=0-5,7-9", "items=0-5",
 		} {
-			t.part(p, url, window).Refused(400, "InvalidHeaderValue")
+			t.fetchRange(p, url, window).Refused(400, "InvalidHeaderValue")
 		}
 	}},
 	{44, "ranges_are_the_file", func(t *tester) {
@@ -72,7 +72,7 @@ var fileChecks = []check{
 		parts := ""
 		for at := 0; at < len(whole); at += window {
 			// the end is exclusive
-			parts += t.part(p, url, fmt.Sprintf("bytes=%d-%d", at, at+window)).Must(206).Body
+			parts += t.fetchRange(p, url, fmt.Sprintf("bytes=%d-%d", at, at+window)).Must(206).Body
 		}
 		if parts != whole || len(whole) <= window {
 			t.Errorf("%d bytes in parts, %d as a whole", len(parts), len(whole))

@@ -25,16 +25,17 @@ var nodePageChecks = []check{
 		p := t.primary()
 		r := t.get("/node/network").Must(200)
 		if r.Str("service_status") != "Open" || r.Str("primary_id") != p.id ||
-			t.verbAt(p, http.MethodGet, "/node/primary").Status != 200 {
+			t.sendMethodTo(p, http.MethodGet, "/node/primary").Status != 200 {
 			t.Errorf("%s", r.Body)
 		}
-		r.At(t.gov("/gov/service/info").Must(200).Str("certificate"), "service_certificate")
+		r.At(t.getGov("/gov/service/info").Must(200).Str("certificate"), "service_certificate")
 	}},
 	{30, "nodes_by_status_and_address", func(t *tester) {
 		t.get("/node/network/nodes?status=bogus").Refused(400, "InvalidQueryParameterValue")
-		fixture.Equal(t, t.nodes("status=Trusted"), len(t.peers), "trusted nodes")
+		fixture.Equal(t, t.countNodes("status=Trusted"), len(t.peers), "trusted nodes")
 		u := fixture.Must(url.Parse(t.peers[1].url))(t)
-		fixture.Equal(t, t.nodes("host="+u.Hostname()+"&port="+u.Port()), 1, "nodes at", u.Host)
+		fixture.Equal(t, t.countNodes("host="+u.Hostname()+"&port="+u.Port()), 1, "nodes at",
+			u.Host)
 	}},
 	{31, "interfaces_as_configured", func(t *tester) {
 		for _, p := range t.peers {
@@ -61,8 +62,8 @@ var nodePageChecks = []check{
 	}},
 	{33, "head_primary", func(t *tester) {
 		p := t.primary()
-		t.verbAt(p, http.MethodHead, "/node/primary").Must(200)
-		r := t.verbAt(t.backup(), http.MethodHead, "/node/primary").Must(308)
+		t.sendMethodTo(p, http.MethodHead, "/node/primary").Must(200)
+		r := t.sendMethodTo(t.backup(), http.MethodHead, "/node/primary").Must(308)
 		r.Has("Location", p.url+"/node/primary")
 		b := t.backup()
 		for name, address := range b.interfaces {
@@ -79,12 +80,12 @@ var nodePageChecks = []check{
 		t.getAt(t.backup(), "/node/backup").Must(200).Text("")
 	}},
 	{35, "deleting_nodes", func(t *tester) {
-		t.delete(t.peers[1].id).Refused(400, "NodeNotRetiredCommitted")
-		t.delete(unknownID).Refused(404, "ResourceNotFound")
+		t.deleteNode(t.peers[1].id).Refused(400, "NodeNotRetiredCommitted")
+		t.deleteNode(unknownID).Refused(404, "ResourceNotFound")
 	}},
 	{36, "quote_of_a_pending_node", func(t *tester) {
 		t.withPending(func(n *peer) {
-			t.verbAt(n, http.MethodGet, "/node/quotes/self").Refused(404, "ResourceNotFound")
+			t.sendMethodTo(n, http.MethodGet, "/node/quotes/self").Refused(404, "ResourceNotFound")
 		})
 	}},
 	{37, "memory", func(t *tester) {
@@ -104,7 +105,7 @@ var nodePageChecks = []check{
 	}},
 	{83, "interfaces_of_a_pending_node", func(t *tester) {
 		t.withPending(func(n *peer) {
-			t.verbAt(n, http.MethodGet, "/node/state").Must(200)
+			t.sendMethodTo(n, http.MethodGet, "/node/state").Must(200)
 			if c, err := http.Get(strings.Replace("https://"+n.interfaces["primary_rpc_interface"],
 				"https", "http", 1)); err == nil {
 				c.Body.Close()
@@ -114,7 +115,7 @@ var nodePageChecks = []check{
 	}},
 }
 
-func (t *tester) nodes(query string) int {
+func (t *tester) countNodes(query string) int {
 	t.Helper()
 	list, _ := t.get("/node/network/nodes?" + query).Must(200).Value("nodes").([]any)
 	return len(list)
@@ -128,10 +129,10 @@ func (t *tester) withPending(f func(p *peer)) {
 	defer func() {
 		fixture.Check(t, syscall.Kill(n.PID(), syscall.SIGTERM))
 		<-n.Exited()
-		t.remove(n.ID)
+		t.removeNode(n.ID)
 	}()
 	list := service.Addresses(t, n.Dir)
-	c := t.trusting(t, func(tr *http.Transport) {
+	c := t.newCheckedClient(t, func(tr *http.Transport) {
 		tr.TLSClientConfig = &tls.Config{InsecureSkipVerify: true} // not endorsed yet
 	})
 	f(&peer{
@@ -155,59 +156,61 @@ var govPageChecks = []check{
 		t.get(path+version2024+"&case=x").Refused(400, "InvalidQueryParameterValue")
 	}},
 	{48, "members_that_are_none", func(t *tester) {
-		list, _ := t.gov("/gov/service/users").Must(200).Value("value").([]any)
+		list, _ := t.getGov("/gov/service/users").Must(200).Value("value").([]any)
 		if len(list) == 0 {
 			t.Fatal("no users")
 		}
-		t.gov("/gov/service/members/"+list[0].(map[string]any)["userId"].(string)).Refused(404,
+		t.getGov("/gov/service/members/"+list[0].(map[string]any)["userId"].(string)).Refused(404,
 			"ResourceNotFound")
-		t.gov("/gov/service/members/zz").Refused(400, "InvalidResourceName")
+		t.getGov("/gov/service/members/zz").Refused(400, "InvalidResourceName")
 	}},
 	{49, "transactions", func(t *tester) {
 		for range t.peers {
-			r := t.gov("/gov/service/transactions/commit").Must(200)
+			r := t.getGov("/gov/service/transactions/commit").Must(200)
 			id := r.Str("transactionId")
 			r.Is(`{"status":"Committed","transactionId":"` + id + `"}`)
-			t.gov("/gov/service/transactions/" +
+			t.getGov("/gov/service/transactions/" +
 				t.last.String()).Is(`{"status":"Committed","transactionId":"` +
 				t.last.String() + `"}`)
-			t.gov("/gov/service/transactions/nonsense").Refused(400, "InvalidQueryParameterValue")
+			t.getGov("/gov/service/transactions/nonsense").Refused(400,
+				"InvalidQueryParameterValue")
 		}
 	}},
 	{50, "wrong_type", signingChecks[3].run},
-	{51, "no_content_type", wrongContentType},
+	{51, "no_content_type", checkWrongContentType},
 	{52, "untagged", func(t *tester) {
 		m := t.members[0]
-		body := t.handmade(m, t.full(m, -35), []byte(harmless()))
-		t.envelope(createPath, body[1:]).Refused(500, "InternalError", "COSE_Sign1 is not tagged")
-		t.envelope(createPath, []byte("not CBOR")).Refused(500,
+		body := t.signWithHeader(m, t.completeHeader(m, -35), []byte(noopProposal()))
+		t.postEnvelope(createPath, body[1:]).Refused(500, "InternalError",
+			"COSE_Sign1 is not tagged")
+		t.postEnvelope(createPath, []byte("not CBOR")).Refused(500,
 			"InternalError", "Failed to parse COSE_Sign1 outer array")
-		t.envelope(createPath, nil).Refused(500,
+		t.postEnvelope(createPath, nil).Refused(500,
 			"InternalError", "Failed to parse COSE_Sign1 outer array")
-		t.envelope(createPath, append(bytes.Clone(body), 0)).Refused(500,
+		t.postEnvelope(createPath, append(bytes.Clone(body), 0)).Refused(500,
 			"InternalError", "Failed to decode COSE_Sign1")
 	}},
 	{53, "payloads", func(t *tester) {
 		t.propose(t.members[0], "{ not valid json").Refused(500, "InternalError")
-		t.invalid("", action{"remove_user", args{"user_id": "short"}})
-		t.invalid("", action{Name: "remove_user"})
+		t.expectInvalid("", action{"remove_user", args{"user_id": "short"}})
+		t.expectInvalid("", action{Name: "remove_user"})
 	}},
-	{54, "replay", named(proposalChecks, 44)},
+	{54, "replay", checkByNumber(proposalChecks, 44)},
 	{55, "times", func(t *tester) {
-		t.signedAt(0).Refused(400, "ProposalCreatedTooLongAgo")
-		t.signedAt(10_000_000_000).Refused(400, "InvalidCreatedAt")
+		t.proposeAtTime(0).Refused(400, "ProposalCreatedTooLongAgo")
+		t.proposeAtTime(10_000_000_000).Refused(400, "InvalidCreatedAt")
 	}},
 	{56, "ballots", func(t *tester) {
-		named(proposalChecks, 26)(t)
-		named(proposalChecks, 29)(t)
+		checkByNumber(proposalChecks, 26)(t)
+		checkByNumber(proposalChecks, 29)(t)
 	}},
-	{57, "withdrawals", named(proposalChecks, 23)},
-	{58, "ballot_text", named(proposalChecks, 27)},
+	{57, "withdrawals", checkByNumber(proposalChecks, 23)},
+	{58, "ballot_text", checkByNumber(proposalChecks, 27)},
 	{59, "acks", func(t *tester) {
-		named(peopleChecks, 57)(t)
-		named(peopleChecks, 56)(t)
+		checkByNumber(peopleChecks, 57)(t)
+		checkByNumber(peopleChecks, 56)(t)
 	}},
-	{60, "share_when_open", named(peopleChecks, 87)},
+	{60, "share_when_open", checkByNumber(peopleChecks, 87)},
 	{61, "module", func(t *tester) {
 		r := t.get("/gov/service/javascript-modules/%2Fextra.js?api-version=" +
 			version2024).Must(200).Contains("export function spin")
@@ -226,21 +229,21 @@ var govPageChecks = []check{
 		t.get("/gov/api").Must(200).At("3.0.0", "openapi")
 	}},
 	{69, "new_keys_of_an_issuer", func(t *tester) {
-		t.pass(issuer(issuerA, jwk("one", 1, nil), jwk("two", 3, nil)),
+		t.passProposal(issuer(issuerA, jwk("one", 1, nil), jwk("two", 3, nil)),
 			issuer(issuerB, jwk("two", 5, nil)))
-		t.pass(action{
+		t.passProposal(action{
 			"set_jwt_public_signing_keys", args{
 				"issuer": issuerA, "jwks": args{"keys": []args{jwk("three", 7, nil)}},
 			},
 		})
 		got := fmt.Sprintf("%s|%s|%s", t.issuersOf("one"), t.issuersOf("two"), t.issuersOf("three"))
 		fixture.Equal(t, got, "|"+issuerB+"|"+issuerA, "issuers")
-		t.pass(action{"remove_jwt_issuer", args{"issuer": issuerA}},
+		t.passProposal(action{"remove_jwt_issuer", args{"issuer": issuerA}},
 			action{"remove_jwt_issuer", args{"issuer": issuerB}})
 	}},
 }
 
-func named(list []check, no int) func(*tester) {
+func checkByNumber(list []check, no int) func(*tester) {
 	for _, c := range list {
 		if c.no == no {
 			return c.run

@@ -13,13 +13,13 @@ import (
 	"concordat/tests/service"
 )
 
-// signedAt sends a harmless proposal with this time.
-func (t *tester) signedAt(created uint64) *reply {
+// proposeAtTime sends a harmless proposal with this time.
+func (t *tester) proposeAtTime(created uint64) *reply {
 	t.Helper()
 	m := t.members[0]
-	return t.envelope(createPath, fixture.Must(cose.SignGov(rand.Reader, m.key,
+	return t.postEnvelope(createPath, fixture.Must(cose.SignGov(rand.Reader, m.key,
 		cose.RequestHeader{Kid: m.id, Type: cose.TypeProposal, CreatedAt: created},
-		[]byte(harmless())))(t))
+		[]byte(noopProposal())))(t))
 }
 
 const anonymous = "/app/log/private/anonymous/v2"
@@ -38,18 +38,18 @@ var sessionChecks = []check{
 	{70, "body_of_a_mebibyte", func(t *tester) {
 		const most = 1 << 20
 		m := t.members[0]
-		probe := len(t.handmade(m, t.full(m, cose.ES384), make([]byte, most-1000)))
-		text := strings.Replace(harmless(), "{",
-			"{"+strings.Repeat(" ", most-1000+most-probe-len(harmless())), 1)
-		body := t.handmade(m, t.full(m, cose.ES384), []byte(text))
+		probe := len(t.signWithHeader(m, t.completeHeader(m, cose.ES384), make([]byte, most-1000)))
+		text := strings.Replace(noopProposal(), "{",
+			"{"+strings.Repeat(" ", most-1000+most-probe-len(noopProposal())), 1)
+		body := t.signWithHeader(m, t.completeHeader(m, cose.ES384), []byte(text))
 		if len(body) != most {
 			t.Fatalf("the request has %d bytes", len(body))
 		}
-		t.envelope(createPath, body).Must(200)
+		t.postEnvelope(createPath, body).Must(200)
 		for _, p := range t.peers {
-			t.unchanged(func() {
-				c := t.trusting(t)
-				r := t.do(c, p, http.MethodPost, p.url+t.versioned(createPath),
+			t.expectUnchanged(func() {
+				c := t.newCheckedClient(t)
+				r := t.do(c, p, http.MethodPost, p.url+t.withAPIVersion(createPath),
 					http.Header{"Content-Type": {typeCOSE}}, append(bytes.Clone(body), 0))
 				r.Refused(413, "RequestBodyTooLarge")
 			})
@@ -57,11 +57,11 @@ var sessionChecks = []check{
 	}},
 	{75, "write_on_a_backup_is_forwarded", func(t *tester) {
 		p := t.backup()
-		c := t.trusting(t)
+		c := t.newCheckedClient(t)
 		for i := range 5 {
 			body := fmt.Sprintf(`{"id":75,"msg":"forwarded %d"}`, i)
 			r := t.do(c, p, http.MethodPost, p.url+anonymous, nil, []byte(body)).Must(200)
-			t.remember(r)
+			t.recordWrite(r)
 			id := t.asUser0()
 			// The same connection sees its own write at once.
 			t.do(id, p, http.MethodPost, p.url+anonymous, nil, []byte(body)).Must(200)
@@ -73,7 +73,7 @@ var sessionChecks = []check{
 	{76, "write_on_a_backup_is_redirected", func(t *tester) {
 		p, leader := t.backup(), t.primary()
 		for _, path := range []string{
-			"/app/log/private?x=1&y=%20", anonymous, t.versioned(createPath),
+			"/app/log/private?x=1&y=%20", anonymous, t.withAPIVersion(createPath),
 		} {
 			r := t.do(p.writes, p, http.MethodPost, "https://"+p.interfaces[redirecting]+path, nil,
 				[]byte("{}")).Must(307).Text("")
@@ -98,14 +98,15 @@ var sessionChecks = []check{
 			nil, nil).Must(200)
 	}},
 	{80, "http2_on_a_backup", func(t *tester) {
-		c := t.trusting(t, func(tr *http.Transport) { tr.ForceAttemptHTTP2 = true })
+		c := t.newCheckedClient(t, func(tr *http.Transport) { tr.ForceAttemptHTTP2 = true })
 		p := t.backup()
 		t.do(c, p, http.MethodPost, "https://"+p.interfaces["two"]+anonymous, nil,
 			[]byte(`{"id":80,"msg":"x"}`)).Must(200) // CCF answers 501
-		t.do(c, p, http.MethodGet, "https://"+p.interfaces["two"]+t.versioned("/gov/service/info"),
+		t.do(c, p, http.MethodGet,
+			"https://"+p.interfaces["two"]+t.withAPIVersion("/gov/service/info"),
 			nil, nil).Must(200)
 		p = t.primary()
-		t.remember(t.do(c, p, http.MethodPost, "https://"+p.interfaces["two"]+anonymous, nil,
+		t.recordWrite(t.do(c, p, http.MethodPost, "https://"+p.interfaces["two"]+anonymous, nil,
 			[]byte(`{"id":80,"msg":"x"}`)).Must(200))
 	}},
 	{81, "accepted_endpoints", func(t *tester) {
@@ -116,25 +117,25 @@ var sessionChecks = []check{
 			}
 			at("/node/state").Must(200)
 			at("/node/commit").Must(503).Text("")
-			at(t.versioned("/gov/service/info")).Must(503).Text("")
+			at(t.withAPIVersion("/gov/service/info")).Must(503).Text("")
 			at("/node/nope").Refused(404, "ResourceNotFound")
 		}
 	}},
 	{82, "unsecured_interface", func(t *tester) {
-		p := t.next()
+		p := t.nextPeer()
 		t.do(http.DefaultClient, p, http.MethodGet, "http://"+p.interfaces["plain"]+"/node/commit",
 			nil, nil).Must(503).Text("")
 	}},
 }
 
-// troubleChecks pause nodes for a while, so they come last.
-var troubleChecks = []check{
+// pausedNodeChecks pause nodes for a while, so they come last.
+var pausedNodeChecks = []check{
 	{79, "another_view_during_a_session", func(t *tester) {
 		old, p := t.primary(), t.backup()
-		c := t.trusting(t, func(tr *http.Transport) { tr.MaxConnsPerHost = 1 })
+		c := t.newCheckedClient(t, func(tr *http.Transport) { tr.MaxConnsPerHost = 1 })
 		t.do(c, p, http.MethodGet, p.url+"/node/network", nil, nil).Must(200)
 		t.signal(old, syscall.SIGSTOP)
-		fresh := t.trusting(t)
+		fresh := t.newCheckedClient(t)
 		service.Wait(t, "new primary", func() bool {
 			id := t.do(fresh, p, http.MethodGet, p.url+"/node/network", nil, nil)
 			fresh.CloseIdleConnections() // each request has a session of its own
@@ -145,18 +146,18 @@ var troubleChecks = []check{
 		// on another connection
 		t.do(c, p, http.MethodGet, p.url+"/node/network", nil, nil).Must(200)
 		t.signal(old, syscall.SIGCONT)
-		t.heal()
+		t.waitHealthy()
 	}},
 	{78, "no_primary", func(t *tester) {
 		p := t.backup()
-		t.settle(p)
+		t.waitCommittedAt(p)
 		for _, other := range t.peers {
 			if other != p {
 				t.signal(other, syscall.SIGSTOP)
 			}
 		}
 		fresh := func(method, url string, body []byte) *reply {
-			c := t.trusting(t)
+			c := t.newCheckedClient(t)
 			return t.do(c, p, method, url, http.Header{"Content-Type": {"application/json"}}, body)
 		}
 		service.Wait(t, "end of the primary", func() bool {
@@ -167,15 +168,15 @@ var troubleChecks = []check{
 			[]byte("{}")).Refused(503, "PrimaryNotFound")
 		fresh(http.MethodPost, p.url+anonymous,
 			[]byte(`{"id":1,"msg":"x"}`)).Refused(503, "InternalError")
-		fresh(http.MethodPost, p.url+t.versioned(createPath),
+		fresh(http.MethodPost, p.url+t.withAPIVersion(createPath),
 			[]byte("{}")).Refused(503, "InternalError")
-		fresh(http.MethodGet, p.url+t.versioned("/gov/service/info"), nil).Must(200)
+		fresh(http.MethodGet, p.url+t.withAPIVersion("/gov/service/info"), nil).Must(200)
 		for _, other := range t.peers {
 			if other != p {
 				t.signal(other, syscall.SIGCONT)
 			}
 		}
-		t.heal()
+		t.waitHealthy()
 	}},
 }
 
@@ -190,26 +191,26 @@ func (t *tester) signal(p *peer, s syscall.Signal) {
 	t.Fatalf("no process of %s", p.name)
 }
 
-// heal waits until all nodes follow one primary again, on new connections, because sessions end
-// with a view.
-func (t *tester) heal() {
+// waitHealthy waits until all nodes follow one primary again, on new connections, because sessions
+// end with a view.
+func (t *tester) waitHealthy() {
 	t.Helper()
 	service.Wait(t, "one primary", func() bool {
 		ids := map[string]bool{}
 		for _, p := range t.peers {
 			p.reads.CloseIdleConnections()
 			p.writes.CloseIdleConnections()
-			r := t.verbAt(p, http.MethodGet, "/node/network")
+			r := t.sendMethodTo(p, http.MethodGet, "/node/network")
 			ids[fmt.Sprint(r.Status, r.Str("primary_id"), r.Value("current_view"))] = true
 		}
 		return len(ids) == 1 && !ids["200"]
 	})
 	service.Wait(t, "a write", func() bool {
-		p := t.next()
-		r := t.do(t.trusting(t), p, http.MethodPost, p.url+anonymous, nil,
+		p := t.nextPeer()
+		r := t.do(t.newCheckedClient(t), p, http.MethodPost, p.url+anonymous, nil,
 			[]byte(`{"id":1,"msg":"healed"}`))
-		t.remember(r)
+		t.recordWrite(r)
 		return r.Status == 200
 	})
-	t.committed()
+	t.waitCommitted()
 }

@@ -26,7 +26,7 @@ var httpGroups = []group{
 	{standard, govPageChecks},
 	{anyRules, sessionChecks},
 	{founding, unopenedChecks},
-	{anyRules, troubleChecks},
+	{anyRules, pausedNodeChecks},
 }
 
 // writePrivate writes a row to the private part of the ledger.
@@ -49,17 +49,17 @@ func (t *tester) asUser(p *peer, method, path string, header http.Header, body [
 	t.Helper()
 	c := t.asUser0()
 	defer c.CloseIdleConnections()
-	t.settle(p)
+	t.waitCommittedAt(p)
 	return t.do(c, p, method, p.url+path, header, body)
 }
 
-// verb sends a request without a body to the next node.
-func (t *tester) verb(method, path string) *reply {
+// sendMethod sends a request without a body to the next node.
+func (t *tester) sendMethod(method, path string) *reply {
 	t.Helper()
-	return t.verbAt(t.next(), method, path)
+	return t.sendMethodTo(t.nextPeer(), method, path)
 }
 
-func (t *tester) verbAt(p *peer, method, path string) *reply {
+func (t *tester) sendMethodTo(p *peer, method, path string) *reply {
 	t.Helper()
 	return t.do(p.reads, p, method, p.url+path, nil, nil)
 }
@@ -69,22 +69,22 @@ var txID = regexp.MustCompile(`^\d+\.\d+$`)
 var routingChecks = []check{
 	{1, "root", func(t *tester) {
 		t.get("/").Refused(404, "ResourceNotFound")
-		t.verb(http.MethodPost, "/").Refused(404, "ResourceNotFound")
+		t.sendMethod(http.MethodPost, "/").Refused(404, "ResourceNotFound")
 	}},
 	{2, "unknown_path", func(t *tester) { t.get("/app/nope").Refused(404, "ResourceNotFound") }},
 	{3, "wrong_verb", func(t *tester) {
-		r := t.verb(http.MethodPut, "/node/commit").Refused(405, "UnsupportedHttpVerb")
+		r := t.sendMethod(http.MethodPut, "/node/commit").Refused(405, "UnsupportedHttpVerb")
 		r.Has("Allow", "OPTIONS, GET")
 	}},
 	{4, "options", func(t *tester) {
-		r := t.verb(http.MethodOptions, "/app/log/private").Must(204)
+		r := t.sendMethod(http.MethodOptions, "/app/log/private").Must(204)
 		for _, verb := range []string{"OPTIONS", "DELETE", "GET", "POST"} {
 			if !strings.Contains(r.Header.Get("Allow"), verb) {
 				t.Errorf("allow %q, want %s in it", r.Header.Get("Allow"), verb)
 			}
 		}
 	}},
-	{5, "head", func(t *tester) { t.verb(http.MethodHead, "/node/commit").Must(200).Text("") }},
+	{5, "head", func(t *tester) { t.sendMethod(http.MethodHead, "/node/commit").Must(200).Text("") }},
 	{6, "with_and_without_prefix", func(t *tester) {
 		t.get("/commit").Must(200)
 		t.get("/app/commit").Must(200)
@@ -99,7 +99,7 @@ var routingChecks = []check{
 	{8, "no_transaction_id_of_a_refusal", func(t *tester) {
 		t.post("/app/log/private", nil, []byte(`{"id":1,"msg":"x"}`)).Refused(401,
 			"InvalidAuthenticationInfo")
-		t.asUser(t.next(), http.MethodGet, "/app/log/private?id=4711", nil, nil).Must(404)
+		t.asUser(t.nextPeer(), http.MethodGet, "/app/log/private?id=4711", nil, nil).Must(404)
 		t.post(createPath, nil, nil).Refused(401, "InvalidAuthenticationInfo")
 	}},
 	{9, "version", func(t *tester) {
@@ -107,35 +107,35 @@ var routingChecks = []check{
 		fixture.Equal(t, fmt.Sprint(slices.Sorted(maps.Keys(m))),
 			"[ccf_version quickjs_version unsafe]", "keys")
 	}},
-	{10, "accept_html", func(t *tester) { t.accept("text/html").Refused(406, "UnsupportedContentType") }},
+	{10, "accept_html", func(t *tester) { t.getWithAccept("text/html").Refused(406, "UnsupportedContentType") }},
 	{11, "accept_anything", func(t *tester) {
-		t.accept("*/*").Must(200)
-		t.accept("foo").Refused(400, "InvalidHeaderValue")
+		t.getWithAccept("*/*").Must(200)
+		t.getWithAccept("foo").Refused(400, "InvalidHeaderValue")
 	}},
 	{12, "body_that_is_no_json", func(t *tester) {
 		// Applications are JavaScript here, and parse bodies themselves.
-		t.asUser(t.next(), http.MethodPost, "/app/log/private", nil,
+		t.asUser(t.nextPeer(), http.MethodPost, "/app/log/private", nil,
 			[]byte("{bad")).Refused(500, "InternalError")
 		t.post("/node/create", nil, []byte("{bad")).Refused(400, "InvalidInput")
 		m := t.members[0]
-		t.signed(m, digestPath(m)+":ack", cose.RequestHeader{Type: cose.TypeAck},
+		t.postSigned(m, digestPath(m)+":ack", cose.RequestHeader{Type: cose.TypeAck},
 			[]byte("{bad")).Refused(400, "InvalidInput")
 	}},
-	{13, "lower_case_header_names", lowerCase},
+	{13, "lower_case_header_names", checkLowerCaseHeaders},
 }
 
-func (t *tester) accept(value string) *reply {
+func (t *tester) getWithAccept(value string) *reply {
 	t.Helper()
-	p := t.next()
+	p := t.nextPeer()
 	return t.do(p.reads, p, http.MethodGet, p.url+"/node/commit",
 		http.Header{"Accept": {value}}, nil)
 }
 
-func lowerCase(t *tester) {
+func checkLowerCaseHeaders(t *tester) {
 	for request, status := range map[string]string{
 		"GET /node/commit": "200", "OPTIONS /node/commit": "204",
 	} {
-		head, _, _ := strings.Cut(service.Raw(t, t.next().url,
+		head, _, _ := strings.Cut(service.Raw(t, t.nextPeer().url,
 			request+" HTTP/1.1\r\nhost: x\r\n\r\n"),
 			"\r\n\r\n")
 		lines := strings.Split(head, "\r\n")
@@ -187,7 +187,7 @@ var transactionChecks = []check{
 		id := t.writePrivate("twenty").Header.Get(txIDHeader)
 		for _, p := range t.peers {
 			service.Wait(t, "commit of "+id+" at "+p.name, func() bool {
-				s := t.verbAt(p, http.MethodGet,
+				s := t.sendMethodTo(p, http.MethodGet,
 					"/node/tx?transaction_id="+id).Must(200).Str("status")
 				if s != "Pending" && s != "Unknown" && s != "Committed" {
 					t.Fatalf("%s says %s", p.name, s)
@@ -209,12 +209,12 @@ var transactionChecks = []check{
 	}},
 	{24, "receipt_after_a_while", func(t *tester) {
 		t.writePrivate("twenty-four")
-		t.receipt(t.next(), t.last)
+		t.pollReceipt(t.nextPeer(), t.last)
 	}},
 	{25, "receipt_verifies", func(t *tester) {
 		t.writePrivate("twenty-five")
 		for _, p := range t.peers {
-			v, err := receipt.Verify([]byte(t.receipt(p, t.last).Body),
+			v, err := receipt.Verify([]byte(t.pollReceipt(p, t.last).Body),
 				[]byte(t.serviceCert()), receipt.Options{})
 			if err != nil || v == nil {
 				t.Errorf("%s: %v", p.name, err)
@@ -223,14 +223,14 @@ var transactionChecks = []check{
 	}},
 	{26, "receipt_of_a_signature", func(t *tester) {
 		t.writePrivate("twenty-six")
-		p := t.next()
-		t.settle(p)
-		for _, e := range slices.Backward(t.history(p)) {
+		p := t.nextPeer()
+		t.waitCommittedAt(p)
+		for _, e := range slices.Backward(t.readLedger(p)) {
 			if _, ok := e.Public.Writes.Single("public:ccf.internal.signatures"); !ok ||
 				e.Seqno > t.last.Seqno {
 				continue
 			}
-			r := t.receipt(p, e.ID())
+			r := t.pollReceipt(p, e.ID())
 			if proof, ok := r.Value("proof").([]any); !ok || len(proof) > 0 ||
 				len(r.Str("leaf")) != 64 || r.Value("leaf_components") != nil {
 				t.Errorf("%s", r.Body)
@@ -240,17 +240,17 @@ var transactionChecks = []check{
 		t.Error("no signature before the write")
 	}},
 	{27, "history_of_what_never_was", func(t *tester) {
-		t.asUser(t.next(), http.MethodGet, "/app/log/private/historical?id=7",
+		t.asUser(t.nextPeer(), http.MethodGet, "/app/log/private/historical?id=7",
 			http.Header{txIDHeader: {"99999.1"}}, nil).Refused(404, "TransactionInvalid")
 	}},
 }
 
-// receipt polls as clients do.
-func (t *tester) receipt(p *peer, id ledger.TxID) (r *reply) {
+// pollReceipt polls as clients do.
+func (t *tester) pollReceipt(p *peer, id ledger.TxID) (r *reply) {
 	t.Helper()
-	t.settle(p)
+	t.waitCommittedAt(p)
 	service.Wait(t, "a receipt of "+id.String(), func() bool {
-		r = t.verbAt(p, http.MethodGet, "/app/receipt?transaction_id="+id.String())
+		r = t.sendMethodTo(p, http.MethodGet, "/app/receipt?transaction_id="+id.String())
 		if r.Status != 200 {
 			r.Must(202).Has("Retry-After", "3")
 		}
@@ -265,7 +265,7 @@ var unopenedChecks = []check{
 		t.get("/node/ready/app").Must(503).Text("")
 	}},
 	{40, "ready_until_told_to_stop", func(t *tester) {
-		open := &tester{t.T, shared(t.T)}
+		open := &tester{t.T, sharedService(t.T)}
 		for range open.peers {
 			open.get("/node/ready/gov").Must(204)
 			open.get("/node/ready/app").Must(204)

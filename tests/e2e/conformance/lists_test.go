@@ -17,12 +17,14 @@ const (
 	httpChecks       = 85
 )
 
-// later are checks of features that do not exist yet, with what is missing.
-var later = map[string]map[int]string{"governance": {95: "an AMD SEV-SNP machine to seal on"}}
+// unimplementedChecks are checks of features that do not exist yet, with what is missing.
+var unimplementedChecks = map[string]map[int]string{
+	"governance": {95: "an AMD SEV-SNP machine to seal on"},
+}
 
-// elsewhere are checks in other tests, as FOLDER.TEST. They need a service that recovers or a
+// externalChecks are checks in other tests, as FOLDER.TEST. They need a service that recovers or a
 // single node, or are about the HTTP interface and concern neither governance nor several nodes.
-var elsewhere = map[string]map[int]string{
+var externalChecks = map[string]map[int]string{
 	"governance": {
 		73: "node/cluster/membership.TestStartupSeqnoComesFirst",
 		82: "tests/e2e/badinput.TestNodeRefusesToStart", 83: "tests/e2e/recovery.TestTheChecklist",
@@ -47,16 +49,16 @@ var elsewhere = map[string]map[int]string{
 	},
 }
 
-func tellLater(t *testing.T, list string) {
+func reportUnimplemented(t *testing.T, list string) {
 	for no := 1; no <= governanceChecks; no++ {
-		if what, ok := later[list][no]; ok {
+		if what, ok := unimplementedChecks[list][no]; ok {
 			t.Logf("later: %s %d: needs %s", list, no, what)
 		}
 	}
 }
 
 // Each number of a checklist is in exactly one place.
-func TestNoNumberIsForgotten(t *testing.T) {
+func TestChecklistsAreComplete(t *testing.T) {
 	for list, want := range map[string]struct {
 		groups []group
 		count  int
@@ -67,15 +69,15 @@ func TestNoNumberIsForgotten(t *testing.T) {
 				numbers = append(numbers, c.no)
 			}
 		}
-		numbers = slices.AppendSeq(numbers, maps.Keys(later[list]))
-		numbers = slices.AppendSeq(numbers, maps.Keys(elsewhere[list]))
+		numbers = slices.AppendSeq(numbers, maps.Keys(unimplementedChecks[list]))
+		numbers = slices.AppendSeq(numbers, maps.Keys(externalChecks[list]))
 		checklist.Complete(t, list, want.count, numbers)
 	}
 }
 
 // The tests with the other checks exist.
-func TestElsewhereIsSomewhere(t *testing.T) {
-	for list, checks := range elsewhere {
+func TestExternalChecksExist(t *testing.T) {
+	for list, checks := range externalChecks {
 		for no, where := range checks {
 			folder, test, _ := strings.Cut(where, ".")
 			files := fixture.Find(t, "..", "..", "..", folder, "*_test.go")
@@ -92,7 +94,7 @@ func TestElsewhereIsSomewhere(t *testing.T) {
 
 // The document lists the same differences as this suite.
 func TestDifferencesAreDocumented(t *testing.T) {
-	checklist.Documented(t, "governance|http", slices.Clone(differs))
+	checklist.Documented(t, "governance|http", slices.Clone(knownDifferences))
 }
 
 // governanceGroups are the checks of the list about governance, by its headings. Checks of the

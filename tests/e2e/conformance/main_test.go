@@ -40,21 +40,21 @@ const (
 	anyRules constitutionName = "any"      // for checks that read only
 )
 
-// differs has the checks, as CHECKLIST NUMBER, whose answers here differ from CCF's. The reasons
-// are in docs/CCF_COMPATIBILITY.md.
-var differs = []string{
+// knownDifferences has the checks, as CHECKLIST NUMBER, whose answers here differ from CCF's. The
+// reasons are in docs/CCF_COMPATIBILITY.md.
+var knownDifferences = []string{
 	"governance 1", "governance 74", "governance 83", "http 5", "http 12", "http 46", "http 62",
 	"http 65",
 }
 
 func runGroups(t *testing.T, groups []group) {
 	for _, g := range groups {
-		var s *running
+		var s *testService
 		if g.constitution == founding {
 			s = foundService(t)
 		} else {
-			s = shared(t)
-			s.adopt(t, g.constitution)
+			s = sharedService(t)
+			s.adoptConstitution(t, g.constitution)
 		}
 		for _, c := range g.checks {
 			t.Run(fmt.Sprintf("%02d_%s", c.no, c.name), func(t *testing.T) { c.run(&tester{t, s}) })
@@ -63,11 +63,11 @@ func runGroups(t *testing.T, groups []group) {
 }
 
 func TestGovernance(t *testing.T) {
-	tellLater(t, "governance")
+	reportUnimplemented(t, "governance")
 	runGroups(t, governanceGroups)
 }
 
 func TestHTTP(t *testing.T) {
-	tellLater(t, "http")
+	reportUnimplemented(t, "http")
 	runGroups(t, httpGroups)
 }

@@ -38,24 +38,24 @@ func loadMember(t testing.TB, name, prefix string) *member {
 	return m
 }
 
-// identity makes a member or user without a recovery key. The certificate is valid from a given day
-// on.
-func identity(t testing.TB, name string, curve elliptic.Curve, from time.Time) *member {
+// newIdentity makes a member or user without a recovery key. The certificate is valid from a given
+// day on.
+func newIdentity(t testing.TB, name string, curve elliptic.Curve, from time.Time) *member {
 	t.Helper()
 	key, cert, err := keys.NewIdentity(rand.Reader, curve, name, keys.Days(from, 30))
 	fixture.Check(t, err)
 	return &member{name: name, cert: cert, key: key, id: service.CertID(t, cert)}
 }
 
-// stranger returns an identity that is not registered.
-func stranger(t testing.TB, name string) *member {
+// unregisteredIdentity returns an identity that is not registered.
+func unregisteredIdentity(t testing.TB, name string) *member {
 	t.Helper()
-	return identity(t, name, elliptic.P384(), time.Now().Add(-time.Hour))
+	return newIdentity(t, name, elliptic.P384(), time.Now().Add(-time.Hour))
 }
 
-func recoverer(t testing.TB, name string) *member {
+func newRecoveryMember(t testing.TB, name string) *member {
 	t.Helper()
-	m := stranger(t, name)
+	m := unregisteredIdentity(t, name)
 	m.enc = fixture.Must(keys.GenerateEncryptionKey(rand.Reader))(t)
 	m.encPublic = fixture.Must(m.enc.PublicPEM())(t)
 	return m
@@ -81,25 +81,25 @@ const (
 	no  = "export function vote(proposal, proposerId) { return false; }"
 )
 
-func (t *tester) signed(m *member, path string, h cose.RequestHeader, payload []byte) *reply {
+func (t *tester) postSigned(m *member, path string, h cose.RequestHeader, payload []byte) *reply {
 	t.Helper()
 	h.Kid = m.id
 	if h.CreatedAt == 0 {
-		h.CreatedAt = t.now()
+		h.CreatedAt = t.nextCreatedAt()
 	}
-	return t.envelope(path, fixture.Must(cose.SignGov(rand.Reader, m.key, h, payload))(t))
+	return t.postEnvelope(path, fixture.Must(cose.SignGov(rand.Reader, m.key, h, payload))(t))
 }
 
-func (t *tester) envelope(path string, body []byte) *reply {
+func (t *tester) postEnvelope(path string, body []byte) *reply {
 	t.Helper()
-	return t.post(t.versioned(path), http.Header{"Content-Type": {typeCOSE}}, body)
+	return t.post(t.withAPIVersion(path), http.Header{"Content-Type": {typeCOSE}}, body)
 }
 
 const createPath = "/gov/members/proposals:create"
 
 func (t *tester) propose(m *member, text string) *reply {
 	t.Helper()
-	return t.signed(m, createPath, cose.RequestHeader{Type: cose.TypeProposal}, []byte(text))
+	return t.postSigned(m, createPath, cose.RequestHeader{Type: cose.TypeProposal}, []byte(text))
 }
 
 func ballotPath(proposal, member string) string {
@@ -109,18 +109,18 @@ func ballotPath(proposal, member string) string {
 func (t *tester) vote(m *member, id, ballot string) *reply {
 	t.Helper()
 	payload := fixture.Encode(t, map[string]string{"ballot": ballot})
-	return t.signed(m, ballotPath(id, m.id)+":submit",
+	return t.postSigned(m, ballotPath(id, m.id)+":submit",
 		cose.RequestHeader{Type: cose.TypeBallot, ProposalID: id}, payload)
 }
 
 func (t *tester) withdraw(m *member, id string) *reply {
 	t.Helper()
-	return t.signed(m, "/gov/members/proposals/"+id+":withdraw",
+	return t.postSigned(m, "/gov/members/proposals/"+id+":withdraw",
 		cose.RequestHeader{Type: cose.TypeWithdrawal, ProposalID: id}, nil)
 }
 
-// open makes a proposal by the first member that stays open.
-func (t *tester) open(actions ...action) string {
+// openProposal makes a proposal by the first member that stays open.
+func (t *tester) openProposal(actions ...action) string {
 	t.Helper()
 	r := t.propose(t.members[0], proposal(actions...)).Must(http.StatusOK)
 	if r.Str("proposalState") != "Open" {
@@ -129,9 +129,9 @@ func (t *tester) open(actions ...action) string {
 	return r.Str("proposalId")
 }
 
-// carry makes members vote for a proposal until it is accepted or refused. A change of the nodes
-// may have to wait for the one before it.
-func (t *tester) carry(id string) *reply {
+// voteUntilDecided makes members vote for a proposal until it is accepted or refused. A change of
+// the nodes may have to wait for the one before it.
+func (t *tester) voteUntilDecided(id string) *reply {
 	t.Helper()
 	var r *reply
 	for _, m := range t.members {
@@ -147,15 +147,15 @@ func (t *tester) carry(id string) *reply {
 	return r
 }
 
-// pass makes the members propose and accept actions.
-func (t *tester) pass(actions ...action) string {
+// passProposal makes the members propose and accept actions.
+func (t *tester) passProposal(actions ...action) string {
 	t.Helper()
-	id := t.open(actions...)
-	t.accepted(t.carry(id))
+	id := t.openProposal(actions...)
+	t.expectAccepted(t.voteUntilDecided(id))
 	return id
 }
 
-func (t *tester) accepted(r *reply) *reply {
+func (t *tester) expectAccepted(r *reply) *reply {
 	t.Helper()
 	if r.Must(http.StatusOK).Str("proposalState") != "Accepted" {
 		t.Fatalf("%s: %s", r.What, r.Body)
@@ -163,17 +163,18 @@ func (t *tester) accepted(r *reply) *reply {
 	return r
 }
 
-// fails expects a 500 for the deciding ballot. The proposal must then be as before that ballot.
-func (t *tester) fails(text string, actions ...action) {
+// expectApplyFails expects a 500 for the deciding ballot. The proposal must then be as before that
+// ballot.
+func (t *tester) expectApplyFails(text string, actions ...action) {
 	t.Helper()
-	id := t.open(actions...)
-	t.carry(id).Refused(http.StatusInternalServerError, "InternalError", text)
-	t.gov("/gov/members/proposals/"+id).Must(http.StatusOK).At("Open", "proposalState")
+	id := t.openProposal(actions...)
+	t.voteUntilDecided(id).Refused(http.StatusInternalServerError, "InternalError", text)
+	t.getGov("/gov/members/proposals/"+id).Must(http.StatusOK).At("Open", "proposalState")
 	t.withdraw(t.members[0], id).Must(http.StatusOK)
 }
 
-// invalid expects that a proposal is refused because it does not validate.
-func (t *tester) invalid(text string, actions ...action) {
+// expectInvalid expects that a proposal is refused because it does not validate.
+func (t *tester) expectInvalid(text string, actions ...action) {
 	t.Helper()
 	t.propose(t.members[0], proposal(actions...)).Refused(http.StatusBadRequest,
 		"ProposalFailedToValidate", text)
@@ -191,7 +192,7 @@ func (t *tester) setMember(m *member, more args) action {
 // register adds a member, and removes it after the check.
 func (t *tester) register(m *member, more args) {
 	t.Helper()
-	t.pass(t.setMember(m, more))
+	t.passProposal(t.setMember(m, more))
 	t.Cleanup(func() {
 		for i := range t.members {
 			if t.members[i] == m {
@@ -199,7 +200,7 @@ func (t *tester) register(m *member, more args) {
 				break
 			}
 		}
-		t.pass(action{"remove_member", args{"member_id": m.id}})
+		t.passProposal(action{"remove_member", args{"member_id": m.id}})
 	})
 }
 
@@ -208,14 +209,16 @@ func digestPath(m *member) string { return "/gov/members/state-digests/" + m.id 
 // activate makes a registered member active.
 func (t *tester) activate(m *member) *reply {
 	t.Helper()
-	digest := t.signed(m, digestPath(m)+":update", cose.RequestHeader{Type: cose.TypeStateDigest},
+	digest := t.postSigned(m, digestPath(m)+":update", cose.RequestHeader{
+		Type: cose.TypeStateDigest,
+	},
 		nil).Must(http.StatusOK)
-	return t.signed(m, digestPath(m)+":ack", cose.RequestHeader{Type: cose.TypeAck},
+	return t.postSigned(m, digestPath(m)+":ack", cose.RequestHeader{Type: cose.TypeAck},
 		[]byte(digest.Body))
 }
 
-// welcome registers and activates a member, who then votes too.
-func (t *tester) welcome(m *member, more args) {
+// addActiveMember registers and activates a member, who then votes too.
+func (t *tester) addActiveMember(m *member, more args) {
 	t.Helper()
 	t.register(m, more)
 	t.activate(m).Must(http.StatusNoContent)

@@ -26,87 +26,89 @@ var nodeChecks = []check{
 			"InternalError", "Node is not in initial state.")
 	}},
 	{66, "open_again", func(t *tester) {
-		before := t.shares()
-		info := t.gov("/gov/service/info").Must(200)
-		t.pass(action{"transition_service_to_open", args{"next_service_identity": t.serviceCert()}})
+		before := t.fetchShares()
+		info := t.getGov("/gov/service/info").Must(200)
+		t.passProposal(action{
+			"transition_service_to_open", args{"next_service_identity": t.serviceCert()},
+		})
 		t.wantShares(before, false)
-		t.gov("/gov/service/info").Text(info.Body)
+		t.getGov("/gov/service/info").Text(info.Body)
 	}},
 	{67, "another_service_identity", func(t *tester) {
-		t.invalid("assert_service_identity at position 0 failed validation",
+		t.expectInvalid("assert_service_identity at position 0 failed validation",
 			action{"assert_service_identity", args{"service_identity": string(t.members[0].cert)}})
-		t.pass(action{"assert_service_identity", args{"service_identity": t.serviceCert()}})
+		t.passProposal(action{"assert_service_identity", args{"service_identity": t.serviceCert()}})
 	}},
 	{69, "evidence_for_another_key", func(t *tester) {
-		n, other := t.newcomer(), t.newcomer()
+		n, other := t.newFakeJoiner(), t.newFakeJoiner()
 		n.info.QuoteInfo = other.info.QuoteInfo
-		t.unchanged(func() {
+		t.expectUnchanged(func() {
 			t.join(n, t.primary()).Refused(401,
 				"InvalidQuote", "report data does not contain node's public key hash")
 		})
 	}},
 	{70, "evidence_that_is_not_trusted", func(t *tester) {
-		n := t.newcomer()
+		n := t.newFakeJoiner()
 		n.replaceInQuote("measurement v1", "measurement v2")
 		t.join(n, t.primary()).Refused(401, "InvalidQuote",
 			"Quote does not contain known enclave measurement")
-		n = t.newcomer()
+		n = t.newFakeJoiner()
 		n.replaceInQuote(`"host_data":"`, `"host_data":"`+strings.Repeat("0", 64)+`","was":"`)
 		n.replaceInQuote(n.quotePart(`,"was":"`), "")
 		t.join(n, t.primary()).Refused(401, "InvalidQuote", "Quote host data is not authorised")
-		recordedMachine(t)
+		checkRecordedSNPMachine(t)
 	}},
 	{71, "joining_through_a_backup", func(t *tester) {
-		r := t.join(t.newcomer(), t.backup()).Must(308)
+		r := t.join(t.newFakeJoiner(), t.backup()).Must(308)
 		fixture.Equal(t, r.Header.Get("Location"), t.primary().url+"/node/join", "location")
 	}},
 	{72, "joining_after_retirement", func(t *tester) {
-		n := t.pending()
-		t.trust(n.id, 7)
-		t.remove(n.id)
+		n := t.addPendingNode()
+		t.trustNode(n.id, 7)
+		t.removeNode(n.id)
 		t.join(n, t.primary()).Refused(400, "InvalidNodeState")
-		t.removable(n.id)
+		t.waitRemovable(n.id)
 		t.join(n, t.primary()).Refused(400, "InvalidNodeState")
-		t.delete(n.id).Must(200)
+		t.deleteNode(n.id).Must(200)
 	}},
 	{74, "address_of_another_node", func(t *tester) {
-		n, other := t.pending(), t.newcomer()
+		n, other := t.addPendingNode(), t.newFakeJoiner()
 		other.info.NodeToNodeInterface = n.info.NodeToNodeInterface
 		t.join(other, t.primary()).Refused(400, "NodeAlreadyExists")
-		t.remove(n.id)
+		t.removeNode(n.id)
 	}},
-	{75, "trust_and_its_validity", trustValidity},
+	{75, "trust_and_its_validity", checkTrustValidity},
 	{76, "removing_nodes", func(t *tester) {
-		n := t.pending()
-		t.remove(n.id)
-		t.gov("/gov/service/nodes/"+n.id).Refused(404, "ResourceNotFound")
-		n = t.pending()
-		t.trust(n.id, 7)
-		t.delete(n.id).Refused(400, "NodeNotRetiredCommitted")
-		t.remove(n.id)
-		t.gov("/gov/service/nodes/"+n.id).Must(200).At("Retired", "status")
-		t.removable(n.id)
-		t.gov("/gov/service/nodes/"+n.id).Must(200).At(true, "retiredCommitted")
-		t.delete(n.id).Must(200).Text("true")
-		t.delete(n.id).Refused(404, "ResourceNotFound")
-		t.gov("/gov/service/nodes/"+n.id).Refused(404, "ResourceNotFound")
+		n := t.addPendingNode()
+		t.removeNode(n.id)
+		t.getGov("/gov/service/nodes/"+n.id).Refused(404, "ResourceNotFound")
+		n = t.addPendingNode()
+		t.trustNode(n.id, 7)
+		t.deleteNode(n.id).Refused(400, "NodeNotRetiredCommitted")
+		t.removeNode(n.id)
+		t.getGov("/gov/service/nodes/"+n.id).Must(200).At("Retired", "status")
+		t.waitRemovable(n.id)
+		t.getGov("/gov/service/nodes/"+n.id).Must(200).At(true, "retiredCommitted")
+		t.deleteNode(n.id).Must(200).Text("true")
+		t.deleteNode(n.id).Refused(404, "ResourceNotFound")
+		t.getGov("/gov/service/nodes/"+n.id).Refused(404, "ResourceNotFound")
 	}},
 	{77, "pending_nodes_do_not_count", func(t *tester) {
 		var ids []string
 		for range t.peers {
-			ids = append(ids, t.pending().id)
+			ids = append(ids, t.addPendingNode().id)
 		}
-		t.pass()
-		t.committed()
+		t.passProposal()
+		t.waitCommitted()
 		for _, id := range ids {
-			t.remove(id)
+			t.removeNode(id)
 		}
 	}},
 	{78, "validity_of_a_node", func(t *tester) {
 		p := t.backup()
 		before := service.Served(t, p.url)
 		from := validFrom()
-		t.pass(action{
+		t.passProposal(action{
 			"set_node_certificate_validity", args{
 				"node_id": p.id, "valid_from": from.Format(asn1Time), "validity_period_days": 200,
 			},
@@ -124,12 +126,12 @@ var nodeChecks = []check{
 	{79, "validity_of_the_service", func(t *tester) {
 		before := t.serviceCert()
 		from := validFrom()
-		t.pass(action{
+		t.passProposal(action{
 			"set_service_certificate_validity",
 			args{"valid_from": from.Format(asn1Time), "validity_period_days": 300},
 		})
 		after := t.serviceCert()
-		if after == before || t.gov("/gov/service/info").Must(200).Str("certificate") != after {
+		if after == before || t.getGov("/gov/service/info").Must(200).Str("certificate") != after {
 			t.Error("the certificate is not served everywhere")
 		}
 		old := pki.Parse(t, before)
@@ -143,30 +145,32 @@ var nodeChecks = []check{
 		policy := "package policy"
 		sum := sha256.Sum256([]byte(policy))
 		host := hex.EncodeToString(sum[:])
-		t.invalid("add_snp_host_data at position 0 failed validation",
+		t.expectInvalid("add_snp_host_data at position 0 failed validation",
 			action{"add_snp_host_data", args{"host_data": host, "security_policy": "another"}})
-		open := t.open()
-		t.pass(action{"add_snp_host_data", args{"host_data": host, "security_policy": policy}})
-		t.gov("/gov/members/proposals/"+open).Must(200).At("Dropped", "proposalState")
-		t.gov("/gov/service/join-policy").Must(200).At(policy, "snp", "hostData", host)
-		open = t.open()
-		t.pass(action{"remove_snp_host_data", args{"host_data": host}})
-		t.gov("/gov/members/proposals/"+open).Must(200).At("Open", "proposalState")
+		open := t.openProposal()
+		t.passProposal(action{
+			"add_snp_host_data", args{"host_data": host, "security_policy": policy},
+		})
+		t.getGov("/gov/members/proposals/"+open).Must(200).At("Dropped", "proposalState")
+		t.getGov("/gov/service/join-policy").Must(200).At(policy, "snp", "hostData", host)
+		open = t.openProposal()
+		t.passProposal(action{"remove_snp_host_data", args{"host_data": host}})
+		t.getGov("/gov/members/proposals/"+open).Must(200).At("Open", "proposalState")
 	}},
 	{81, "data_of_nodes", func(t *tester) {
-		n := t.pending()
+		n := t.addPendingNode()
 		for _, id := range []string{n.id, t.peers[1].id} {
 			for _, data := range []any{
 				"plain text", map[string]any{"rack": 5.0, "where": []any{"x", nil}},
 			} {
-				t.pass(action{"set_node_data", args{"node_id": id, "node_data": data}})
+				t.passProposal(action{"set_node_data", args{"node_id": id, "node_data": data}})
 				if got := t.get("/node/network/nodes/" +
 					id).Must(200).Value("node_data"); fmt.Sprint(got) != fmt.Sprint(data) {
 					t.Errorf("node_data %v, want %v", got, data)
 				}
 			}
 		}
-		t.remove(n.id)
+		t.removeNode(n.id)
 	}},
 	{86, "no_previous_identity", func(t *tester) {
 		t.get("/node/service/previous_identity").Refused(404, "ResourceNotFound")
@@ -174,7 +178,7 @@ var nodeChecks = []check{
 }
 
 // quotePart returns the evidence from a text to the next quotation mark.
-func (n *newcomer) quotePart(from string) string {
+func (n *fakeJoiner) quotePart(from string) string {
 	_, rest, _ := strings.Cut(string(n.info.QuoteInfo.Quote), from)
 	value, _, _ := strings.Cut(rest, `"`)
 	return from + value + `"`
@@ -185,28 +189,28 @@ func (t *tester) serviceCert() string {
 	return t.get("/node/network").Must(200).Str("service_certificate")
 }
 
-func (t *tester) trust(id string, days int) {
+func (t *tester) trustNode(id string, days int) {
 	t.Helper()
-	t.pass(action{
+	t.passProposal(action{
 		"transition_node_to_trusted", args{
 			"node_id": id, "valid_from": validFrom().Format(asn1Time), "validity_period_days": days,
 		},
 	})
 }
 
-func trustValidity(t *tester) {
-	n := t.pending()
+func checkTrustValidity(t *tester) {
+	n := t.addPendingNode()
 	from := validFrom()
-	t.fails("Failed to apply(): Error: ", action{
+	t.expectApplyFails("Failed to apply(): Error: ", action{
 		"transition_node_to_trusted", args{
 			"node_id": n.id, "valid_from": from.Format(asn1Time), "validity_period_days": 366,
 		},
 	})
-	t.gov("/gov/service/nodes/"+n.id).Must(http.StatusOK).At("Pending", "status")
-	t.pass(action{
+	t.getGov("/gov/service/nodes/"+n.id).Must(http.StatusOK).At("Pending", "status")
+	t.passProposal(action{
 		"transition_node_to_trusted", args{"node_id": n.id, "valid_from": from.Format(asn1Time)},
 	})
-	r := t.gov("/gov/service/nodes/" + n.id).Must(http.StatusOK)
+	r := t.getGov("/gov/service/nodes/" + n.id).Must(http.StatusOK)
 	cert, err := keys.ParseCertPEM([]byte(r.Str("certificate")))
 	if err != nil {
 		t.Fatalf("%v in %s", err, r.Body)
@@ -216,5 +220,5 @@ func trustValidity(t *tester) {
 		t.Errorf("%s from %v to %v, want %v to %v", r.Str("status"), cert.NotBefore,
 			cert.NotAfter, from, want)
 	}
-	t.forget(n.id)
+	t.purgeNode(n.id)
 }

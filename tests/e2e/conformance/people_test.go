@@ -7,13 +7,13 @@ import (
 	"concordat/tests/fixture"
 )
 
-// shares returns every member's encrypted share, as the service serves it.
-func (t *tester) shares() map[string]string {
+// fetchShares returns every member's encrypted share, as the service serves it.
+func (t *tester) fetchShares() map[string]string {
 	t.Helper()
 	list := map[string]string{}
 	for _, m := range t.members {
 		if m.enc != nil {
-			list[m.name] = t.gov("/gov/recovery/encrypted-shares/" +
+			list[m.name] = t.getGov("/gov/recovery/encrypted-shares/" +
 				m.id).Must(200).Str("encryptedShare")
 		}
 	}
@@ -23,7 +23,7 @@ func (t *tester) shares() map[string]string {
 // wantShares checks for every share whether it has changed.
 func (t *tester) wantShares(before map[string]string, change bool) {
 	t.Helper()
-	after := t.shares()
+	after := t.fetchShares()
 	for name, share := range before {
 		if (after[name] != share) != change {
 			t.Errorf("share of %s: changed %v, want %v", name, after[name] != share, change)
@@ -31,105 +31,105 @@ func (t *tester) wantShares(before map[string]string, change bool) {
 	}
 }
 
-func (t *tester) statusOf(m *member) string {
+func (t *tester) memberStatus(m *member) string {
 	t.Helper()
-	return t.gov("/gov/service/members/" + m.id).Must(200).Str("status")
+	return t.getGov("/gov/service/members/" + m.id).Must(200).Str("status")
 }
 
 var peopleChecks = []check{
 	{56, "life_of_a_member", func(t *tester) {
-		dave := stranger(t, "dave")
+		dave := unregisteredIdentity(t, "dave")
 		t.register(dave, args{"member_data": args{"organisation": "Dave & Co"}})
-		r := t.gov("/gov/service/members/" + dave.id).Must(200)
+		r := t.getGov("/gov/service/members/" + dave.id).Must(200)
 		r.At("Accepted", "status").At(string(dave.cert), "certificate").At("Dave & Co",
 			"memberData", "organisation").At("NonParticipant", "recoveryRole")
-		update := t.signed(dave, digestPath(dave)+":update",
+		update := t.postSigned(dave, digestPath(dave)+":update",
 			cose.RequestHeader{Type: cose.TypeStateDigest}, nil).Must(200)
 		if update.Str("memberId") != dave.id || len(update.Str("stateDigest")) != 64 {
 			t.Errorf("%s", update.Body)
 		}
-		t.gov(digestPath(dave)).Must(200).Text(string(update.Body))
-		t.signed(dave, digestPath(dave)+":ack", cose.RequestHeader{Type: cose.TypeAck},
+		t.getGov(digestPath(dave)).Must(200).Text(string(update.Body))
+		t.postSigned(dave, digestPath(dave)+":ack", cose.RequestHeader{Type: cose.TypeAck},
 			[]byte(update.Body)).Must(204).Text("")
 		t.members = append(t.members, dave)
-		fixture.Equal(t, t.statusOf(dave), "Active", "status")
+		fixture.Equal(t, t.memberStatus(dave), "Active", "status")
 	}},
 	{57, "acks_that_are_refused", func(t *tester) {
-		dave := stranger(t, "dave")
-		t.pass(t.setMember(dave, nil))
+		dave := unregisteredIdentity(t, "dave")
+		t.passProposal(t.setMember(dave, nil))
 		ack := func(digest string) *reply {
 			payload := fixture.Encode(t, map[string]string{"stateDigest": digest})
-			return t.signed(dave, digestPath(dave)+":ack",
+			return t.postSigned(dave, digestPath(dave)+":ack",
 				cose.RequestHeader{Type: cose.TypeAck}, payload)
 		}
 		ack(strings.Repeat("0", 64)).Refused(400, "StateDigestMismatch")
-		fixture.Equal(t, t.statusOf(dave), "Accepted", "status")
-		t.pass(action{"remove_member", args{"member_id": dave.id}})
+		fixture.Equal(t, t.memberStatus(dave), "Accepted", "status")
+		t.passProposal(action{"remove_member", args{"member_id": dave.id}})
 		ack("").Unauthorized("member_cose_sign1", "Signer is not a known member")
 	}},
 	{58, "role_without_a_key", func(t *tester) {
 		for _, role := range []string{"Participant", "Owner", "NonParticipant", "Nobody"} {
-			t.invalid("set_member at position 0 failed validation",
-				t.setMember(stranger(t, "dave"), args{"recovery_role": role}))
+			t.expectInvalid("set_member at position 0 failed validation",
+				t.setMember(unregisteredIdentity(t, "dave"), args{"recovery_role": role}))
 		}
 	}},
 	{59, "activation_changes_shares", func(t *tester) {
-		before := t.shares()
-		t.welcome(stranger(t, "dave"), nil)
+		before := t.fetchShares()
+		t.addActiveMember(unregisteredIdentity(t, "dave"), nil)
 		t.wantShares(before, false)
-		t.welcome(recoverer(t, "erin"), nil)
+		t.addActiveMember(newRecoveryMember(t, "erin"), nil)
 		t.wantShares(before, true)
-		owner := recoverer(t, "owner")
-		before = t.shares()
-		t.welcome(owner, args{"recovery_role": "Owner"})
+		owner := newRecoveryMember(t, "owner")
+		before = t.fetchShares()
+		t.addActiveMember(owner, args{"recovery_role": "Owner"})
 		t.wantShares(before, true)
 	}},
 	{60, "removing_members", func(t *tester) {
-		dave := stranger(t, "dave")
-		t.pass(t.setMember(dave, nil))
+		dave := unregisteredIdentity(t, "dave")
+		t.passProposal(t.setMember(dave, nil))
 		for range 2 {
-			t.pass(action{"remove_member", args{"member_id": dave.id}})
+			t.passProposal(action{"remove_member", args{"member_id": dave.id}})
 		}
-		t.pass(action{"set_recovery_threshold", args{"recovery_threshold": founders}})
-		t.fails("Failed to apply(): Error: ",
+		t.passProposal(action{"set_recovery_threshold", args{"recovery_threshold": founders}})
+		t.expectApplyFails("Failed to apply(): Error: ",
 			action{"remove_member", args{"member_id": t.members[2].id}})
-		fixture.Equal(t, t.statusOf(t.members[2]), "Active", "status")
-		t.pass(action{"set_recovery_threshold", args{"recovery_threshold": threshold}})
+		fixture.Equal(t, t.memberStatus(t.members[2]), "Active", "status")
+		t.passProposal(action{"set_recovery_threshold", args{"recovery_threshold": threshold}})
 	}},
 	{61, "recovery_threshold", func(t *tester) {
 		for _, bad := range []args{
 			{"recovery_threshold": 0}, {"recovery_threshold": 255}, {}, {"recovery_threshold": "2"}, {"recovery_threshold": 1.5},
 		} {
-			t.invalid("set_recovery_threshold at position 0 failed validation",
+			t.expectInvalid("set_recovery_threshold at position 0 failed validation",
 				action{"set_recovery_threshold", bad})
 		}
-		t.fails("Failed to apply(): Error: ",
+		t.expectApplyFails("Failed to apply(): Error: ",
 			action{"set_recovery_threshold", args{"recovery_threshold": founders + 1}})
-		before := t.shares()
-		t.pass(action{"set_recovery_threshold", args{"recovery_threshold": threshold}})
+		before := t.fetchShares()
+		t.passProposal(action{"set_recovery_threshold", args{"recovery_threshold": threshold}})
 		t.wantShares(before, false)
 	}},
-	{62, "rekey", rekey},
+	{62, "rekey", checkRekey},
 	{87, "share_when_nobody_waits", func(t *tester) {
 		m := t.members[0]
-		t.signed(m, "/gov/recovery/members/"+m.id+":recover",
+		t.postSigned(m, "/gov/recovery/members/"+m.id+":recover",
 			cose.RequestHeader{Type: cose.TypeRecoveryShare}, []byte(`{"share":"AAAA"}`)).
 			Refused(403, "ServiceNotWaitingForRecoveryShares")
 	}},
 }
 
-// rekey: later private entries open only with the new secret.
-func rekey(t *tester) {
-	t.invalid("trigger_ledger_rekey at position 0 failed validation",
+// checkRekey: later private entries open only with the new secret.
+func checkRekey(t *tester) {
+	t.expectInvalid("trigger_ledger_rekey at position 0 failed validation",
 		action{"trigger_ledger_rekey", args{}})
 	old := t.ledgerSecret()
-	before := t.shares()
-	t.pass(action{Name: "trigger_ledger_rekey"})
+	before := t.fetchShares()
+	t.passProposal(action{Name: "trigger_ledger_rekey"})
 	t.wantShares(before, true)
 	fresh := t.ledgerSecret()
 	t.writePrivate("after the rekey")
 	for _, p := range t.peers {
-		e := t.entry(p, t.last)
+		e := t.readEntry(p, t.last)
 		if _, err := old.Open(e); err == nil {
 			t.Errorf("%s: the old secret opens %s", p.name, t.last)
 		}

@@ -15,11 +15,11 @@ var unknownID = strings.Repeat("0123456789abcdef", 4)
 
 func openView(id string, proposer *member, voters ...*member) string {
 	return fmt.Sprintf(`{%s,"proposalId":%q,"proposalState":"Open","proposerId":%q}`,
-		ballotsOf(voters...), id, proposer.id)
+		ballotsJSON(voters...), id, proposer.id)
 }
 
-// ballotsOf returns the members of a proposal's JSON that tell who voted.
-func ballotsOf(voters ...*member) string {
+// ballotsJSON returns the members of a proposal's JSON that tell who voted.
+func ballotsJSON(voters ...*member) string {
 	var ids []string
 	for _, m := range voters {
 		ids = append(ids, `"`+m.id+`"`)
@@ -30,25 +30,25 @@ func ballotsOf(voters ...*member) string {
 
 var proposalChecks = []check{
 	{16, "body_not_json", func(t *tester) {
-		t.unchanged(func() {
+		t.expectUnchanged(func() {
 			t.propose(t.members[0], "{ not valid json").Refused(500,
 				"InternalError", "Failed to execute validation: SyntaxError")
 		})
 	}},
-	{17, "unknown_action", func(t *tester) { t.invalid("no such action", action{Name: "no_such"}) }},
+	{17, "unknown_action", func(t *tester) { t.expectInvalid("no such action", action{Name: "no_such"}) }},
 	{18, "malformed_user_id", func(t *tester) {
 		for _, id := range []any{42, "short", strings.Repeat("a", 65), strings.Repeat("z", 64)} {
-			t.invalid("remove_user at position 0 failed validation",
+			t.expectInvalid("remove_user at position 0 failed validation",
 				action{"remove_user", args{"user_id": id}})
 		}
 	}},
 	{19, "unknown_user_removed", func(t *tester) {
-		before := t.gov("/gov/service/users").Must(200)
-		t.pass(action{"remove_user", args{"user_id": unknownID}})
-		t.gov("/gov/service/users").Text(before.Body)
+		before := t.getGov("/gov/service/users").Must(200)
+		t.passProposal(action{"remove_user", args{"user_id": unknownID}})
+		t.getGov("/gov/service/users").Text(before.Body)
 	}},
 	{20, "answer_to_a_proposal", func(t *tester) {
-		r := t.propose(t.members[1], harmless()).Must(200)
+		r := t.propose(t.members[1], noopProposal()).Must(200)
 		r.Is(openView(r.Str("proposalId"), t.members[1]))
 	}},
 	{21, "proposal_and_actions_read_back", func(t *tester) {
@@ -57,19 +57,19 @@ var proposalChecks = []check{
 		r := t.propose(t.members[0], text).Must(200)
 		id := r.Str("proposalId")
 		for range t.peers {
-			t.gov("/gov/members/proposals/" + id).Must(200).Text(r.Body)
-			t.gov("/gov/members/proposals/" + id + "/actions").Must(200).Text(text)
+			t.getGov("/gov/members/proposals/" + id).Must(200).Text(r.Body)
+			t.getGov("/gov/members/proposals/" + id + "/actions").Must(200).Text(text)
 		}
 	}},
 	{22, "unknown_proposal", func(t *tester) {
-		t.gov("/gov/members/proposals/"+unknownID).Refused(404, "ProposalNotFound")
-		t.gov("/gov/members/proposals/"+unknownID+"/actions").Refused(404, "ProposalNotFound")
-		t.gov(ballotPath(unknownID, t.members[0].id)).Refused(404, "ProposalNotFound")
+		t.getGov("/gov/members/proposals/"+unknownID).Refused(404, "ProposalNotFound")
+		t.getGov("/gov/members/proposals/"+unknownID+"/actions").Refused(404, "ProposalNotFound")
+		t.getGov(ballotPath(unknownID, t.members[0].id)).Refused(404, "ProposalNotFound")
 		t.vote(t.members[0], unknownID, yes).Refused(404, "ProposalNotFound")
 	}},
 	{23, "withdrawals", func(t *tester) {
 		t.withdraw(t.members[0], unknownID).Must(204).Text("")
-		id := t.open()
+		id := t.openProposal()
 		t.withdraw(t.members[1], id).Refused(403, "AuthorizationFailed")
 		for range 2 {
 			r := t.withdraw(t.members[0], id).Must(200)
@@ -78,72 +78,74 @@ var proposalChecks = []check{
 		t.vote(t.members[0], id, yes).Refused(400, "ProposalNotOpen")
 	}},
 	{24, "withdrawing_what_is_accepted", func(t *tester) {
-		t.withdraw(t.members[0], t.pass()).Refused(400, "ProposalNotOpen")
+		t.withdraw(t.members[0], t.passProposal()).Refused(400, "ProposalNotOpen")
 	}},
 	{25, "ballot_without_a_ballot", func(t *tester) {
-		id, m := t.open(), t.members[0]
+		id, m := t.openProposal(), t.members[0]
 		for _, payload := range []string{"{}", `{"ballot":5}`, `[]`, `{bad`, ""} {
-			t.signed(m, ballotPath(id, m.id)+":submit",
+			t.postSigned(m, ballotPath(id, m.id)+":submit",
 				cose.RequestHeader{Type: cose.TypeBallot, ProposalID: id},
 				[]byte(payload)).Refused(400, "InvalidInput")
 		}
-		t.gov("/gov/members/proposals/" + id).Is(openView(id, t.members[0]))
+		t.getGov("/gov/members/proposals/" + id).Is(openView(id, t.members[0]))
 	}},
 	{26, "the_same_ballot_again", func(t *tester) {
-		id := t.open()
+		id := t.openProposal()
 		for range 2 {
 			t.vote(t.members[1], id, yes).Must(200).Is(openView(id, t.members[0], t.members[1]))
 		}
 		t.vote(t.members[1], id, no).Refused(400, "VoteAlreadyExists")
 	}},
 	{27, "ballots_read_back", func(t *tester) {
-		id := t.open()
+		id := t.openProposal()
 		source := "// for the record: \u00e9\n" + yes + "\n"
 		t.vote(t.members[0], id, source).Must(200)
-		r := t.gov(ballotPath(id, t.members[0].id)).Must(200).Text(source)
+		r := t.getGov(ballotPath(id, t.members[0].id)).Must(200).Text(source)
 		r.Has("Content-Type", "text/javascript")
-		t.gov(ballotPath(id, t.members[1].id)).Refused(404, "VoteNotFound")
+		t.getGov(ballotPath(id, t.members[1].id)).Refused(404, "VoteNotFound")
 	}},
 	{29, "ballot_on_what_is_accepted", func(t *tester) {
-		t.vote(t.members[2], t.pass(), no).Refused(400, "ProposalNotOpen")
+		t.vote(t.members[2], t.passProposal(), no).Refused(400, "ProposalNotOpen")
 	}},
-	{30, "ballot_that_throws", ballotThrows},
+	{30, "ballot_that_throws", checkBallotThrows},
 	{31, "ballot_without_vote", func(t *tester) {
-		id := t.open()
+		id := t.openProposal()
 		for _, ballot := range []string{
 			"export function veto() {}", "no module {", "", "export const vote = true;",
 		} {
 			t.vote(t.members[0], id, ballot).Refused(500, "InternalError")
 		}
-		t.gov("/gov/members/proposals/" + id).Is(openView(id, t.members[0]))
+		t.getGov("/gov/members/proposals/" + id).Is(openView(id, t.members[0]))
 	}},
 	{32, "majority_of_the_default_constitution", func(t *tester) {
-		id := t.open()
+		id := t.openProposal()
 		t.vote(t.members[0], id, no).Must(200)
 		t.vote(t.members[1], id, no).Must(200)
 		t.vote(t.members[2], id, yes).Must(200).Is(openView(id, t.members[0],
 			t.members[:3]...))
-		id = t.open()
+		id = t.openProposal()
 		t.vote(t.members[0], id, yes).Must(200)
-		r := t.accepted(t.vote(t.members[1], id, yes))
+		r := t.expectAccepted(t.vote(t.members[1], id, yes))
 		r.Is(fmt.Sprintf(`{%s,"finalVotes":{%q:true,%q:true},"proposalId":%q,"proposalState":"Accepted","proposerId":%q,"voteFailures":{}}`,
-			ballotsOf(t.members[:2]...), t.members[0].id, t.members[1].id, id, t.members[0].id))
+			ballotsJSON(t.members[:2]...), t.members[0].id, t.members[1].id, id, t.members[0].id))
 	}},
 	{37, "second_action_throws", func(t *tester) {
-		u := stranger(t, "user of a failed proposal")
-		before := t.gov("/gov/service/users").Must(200)
-		t.fails("Failed to apply(): Error: ", action{"set_user", args{"cert": string(u.cert)}},
+		u := unregisteredIdentity(t, "user of a failed proposal")
+		before := t.getGov("/gov/service/users").Must(200)
+		t.expectApplyFails("Failed to apply(): Error: ", action{
+			"set_user", args{"cert": string(u.cert)},
+		},
 			action{"remove_snp_minimum_tcb_version", args{"cpuid": "00a00f11"}})
-		t.gov("/gov/service/users/"+u.id).Refused(404, "ResourceNotFound")
-		t.gov("/gov/service/users").Text(before.Body)
+		t.getGov("/gov/service/users/"+u.id).Refused(404, "ResourceNotFound")
+		t.getGov("/gov/service/users").Text(before.Body)
 	}},
 	{40, "closing_purges", func(t *tester) {
-		first, open := t.pass(), t.open()
-		withdrawn := t.open()
+		first, open := t.passProposal(), t.openProposal()
+		withdrawn := t.openProposal()
 		t.withdraw(t.members[0], withdrawn).Must(200)
-		t.gov("/gov/members/proposals/"+first).Refused(404, "ProposalNotFound")
-		last := t.pass()
-		list := t.gov("/gov/members/proposals").Must(200).Contains(open, last)
+		t.getGov("/gov/members/proposals/"+first).Refused(404, "ProposalNotFound")
+		last := t.passProposal()
+		list := t.getGov("/gov/members/proposals").Must(200).Contains(open, last)
 		for _, gone := range []string{first, withdrawn} {
 			if strings.Contains(list.Body, gone) {
 				t.Errorf("%s is still listed: %s", gone, list.Body)
@@ -151,36 +153,38 @@ var proposalChecks = []check{
 		}
 	}},
 	{41, "new_constitution_drops_proposals", func(t *tester) {
-		id := t.open()
+		id := t.openProposal()
 		t.vote(t.members[0], id, yes).Must(200)
-		t.pass(action{"set_constitution", args{"constitution": constitution.Development()}})
-		t.gov("/gov/members/proposals/" + id).Is(strings.Replace(
+		t.passProposal(action{"set_constitution", args{"constitution": constitution.Development()}})
+		t.getGov("/gov/members/proposals/" + id).Is(strings.Replace(
 			openView(id, t.members[0], t.members[0]), "Open", "Dropped", 1))
 		t.vote(t.members[1], id, yes).Refused(400, "ProposalNotOpen", "dropped")
 	}},
-	{42, "constitutions_that_are_none", badConstitutions},
+	{42, "constitutions_that_are_none", checkBadConstitutions},
 	{43, "created_at_too_large", func(t *tester) {
-		t.unchanged(func() {
-			t.signed(t.members[0], createPath, cose.RequestHeader{
+		t.expectUnchanged(func() {
+			t.postSigned(t.members[0], createPath, cose.RequestHeader{
 				Type: cose.TypeProposal, CreatedAt: 10_000_000_000,
-			}, []byte(harmless())).
+			}, []byte(noopProposal())).
 				Refused(400, "InvalidCreatedAt")
 		})
 	}},
 	{44, "replay", func(t *tester) {
 		m := t.members[0]
-		body := t.handmade(m, t.full(m, cose.ES384), []byte(harmless()))
-		id := t.envelope(createPath, body).Must(200).Str("proposalId")
+		body := t.signWithHeader(m, t.completeHeader(m, cose.ES384), []byte(noopProposal()))
+		id := t.postEnvelope(createPath, body).Must(200).Str("proposalId")
 		for range t.peers {
-			t.envelope(createPath, body).Refused(400, "ProposalReplay", id)
+			t.postEnvelope(createPath, body).Refused(400, "ProposalReplay", id)
 		}
 	}},
 	{47, "same_body_by_two_members", func(t *tester) {
-		at := t.now()
+		at := t.nextCreatedAt()
 		var ids []string
 		for _, m := range t.members[:2] {
-			r := t.signed(m, createPath, cose.RequestHeader{Type: cose.TypeProposal, CreatedAt: at},
-				[]byte(harmless())).Must(200)
+			r := t.postSigned(m, createPath, cose.RequestHeader{
+				Type: cose.TypeProposal, CreatedAt: at,
+			},
+				[]byte(noopProposal())).Must(200)
 			ids = append(ids, r.Str("proposalId"))
 		}
 		if ids[0] == ids[1] {
@@ -189,14 +193,14 @@ var proposalChecks = []check{
 	}},
 }
 
-func ballotThrows(t *tester) {
-	id := t.open()
+func checkBallotThrows(t *tester) {
+	id := t.openProposal()
 	m := t.members
 	t.vote(m[0], id,
 		`export function vote() { throw new Error("not my day"); }`).Must(200).Is(openView(id,
 		m[0], m[0]))
 	t.vote(m[1], id, yes).Must(200).Is(openView(id, m[0], m[0], m[1]))
-	r := t.accepted(t.vote(m[2], id, yes))
+	r := t.expectAccepted(t.vote(m[2], id, yes))
 	r.At("Error: not my day", "voteFailures", m[0].id, "reason")
 	votes := fixture.Encode(t, r.Value("finalVotes"))
 	want, err := json.Marshal(map[string]bool{m[1].id: true, m[2].id: true})
@@ -205,7 +209,7 @@ func ballotThrows(t *tester) {
 	}
 }
 
-func badConstitutions(t *tester) {
+func checkBadConstitutions(t *tester) {
 	const rest = "export function apply(a, b) {} export function validate(a) {} "
 	for _, c := range []struct {
 		text any
@@ -220,6 +224,6 @@ func badConstitutions(t *tester) {
 		{5, "constitution"},
 		{nil, "constitution"},
 	} {
-		t.invalid(c.want, action{"set_constitution", args{"constitution": c.text}})
+		t.expectInvalid(c.want, action{"set_constitution", args{"constitution": c.text}})
 	}
 }

@@ -7,10 +7,10 @@ import (
 	"concordat/governance/constitution"
 )
 
-// script is the default constitution with an addition: a proposal may contain the JavaScript that
-// validates, decides and applies it, in its members "validate" and "resolve", and in the arguments
-// of the action "script".
-func script(t testing.TB) string {
+// scriptedConstitution is the default constitution with an addition: a proposal may contain the
+// JavaScript that validates, decides and applies it, in its members "validate" and "resolve", and
+// in the arguments of the action "script".
+func scriptedConstitution(t testing.TB) string {
 	t.Helper()
 	text := constitution.Development()
 	for _, name := range []string{"validate", "resolve"} {
@@ -37,18 +37,18 @@ actions.set("script", {
 `
 }
 
-// adopt makes members accept the constitution that a group needs.
-func (s *running) adopt(tt *testing.T, rules constitutionName) {
+// adoptConstitution makes members accept the constitution that a group needs.
+func (s *testService) adoptConstitution(tt *testing.T, rules constitutionName) {
 	tt.Helper()
 	if rules == anyRules || rules == s.rules {
 		return
 	}
 	text := constitution.Development()
 	if rules == scripted {
-		text = script(tt)
+		text = scriptedConstitution(tt)
 	}
 	t := &tester{tt, s}
-	t.pass(action{"set_constitution", args{"constitution": text}})
+	t.passProposal(action{"set_constitution", args{"constitution": text}})
 	s.rules = rules
 }
 

@@ -15,22 +15,22 @@ func (t *tester) proposeScript(p map[string]any) *reply {
 	return t.propose(t.members[0], string(b))
 }
 
-// refusedScript expects a 500 for a proposal, and that nothing is stored.
-func (t *tester) refusedScript(p map[string]any, texts ...string) {
+// expectScriptRefused expects a 500 for a proposal, and that nothing is stored.
+func (t *tester) expectScriptRefused(p map[string]any, texts ...string) {
 	t.Helper()
-	t.unchanged(func() { t.proposeScript(p).Refused(500, "InternalError", texts...) })
+	t.expectUnchanged(func() { t.proposeScript(p).Refused(500, "InternalError", texts...) })
 }
 
 const (
-	atOnce   = `"Accepted"`
-	afterTwo = `votes.length >= 2 ? "Accepted" : "Open"`
-	table    = `ccf.kv["public:ccf.gov.conformance"]`
-	aKey     = `ccf.strToBuf("k")`
+	resolveAtOnce   = `"Accepted"`
+	resolveAfterTwo = `votes.length >= 2 ? "Accepted" : "Open"`
+	table           = `ccf.kv["public:ccf.gov.conformance"]`
+	aKey            = `ccf.strToBuf("k")`
 )
 
 var scriptedChecks = []check{
 	{28, "accepted_at_once", func(t *tester) {
-		r := t.proposeScript(scriptedProposal(atOnce, "", "")).Must(200)
+		r := t.proposeScript(scriptedProposal(resolveAtOnce, "", "")).Must(200)
 		r.Is(fmt.Sprintf(`{"ballotCount":0,"ballotSubmitters":[],"finalVotes":{},"proposalId":%q,"proposalState":"Accepted","proposerId":%q,"voteFailures":{}}`,
 			r.Str("proposalId"), t.members[0].id))
 	}},
@@ -47,38 +47,39 @@ var scriptedChecks = []check{
 		t.vote(t.members[2], id, yes).Refused(400, "ProposalNotOpen")
 	}},
 	{34, "apply_throws_on_the_second_vote", func(t *tester) {
-		id := t.proposeScript(scriptedProposal(afterTwo,
+		id := t.proposeScript(scriptedProposal(resolveAfterTwo,
 			"", `throw new Error("no way")`)).Must(200).Str("proposalId")
 		t.vote(t.members[0], id, yes).Must(200)
 		r := t.vote(t.members[1], id, yes).Refused(500,
 			"InternalError", "Failed to apply(): Error: no way\nTrace: ")
-		t.gov("/gov/members/proposals/" + id).Is(openView(id, t.members[0], t.members[0]))
-		t.gov(ballotPath(id, t.members[1].id)).Refused(404, "VoteNotFound")
+		t.getGov("/gov/members/proposals/" + id).Is(openView(id, t.members[0], t.members[0]))
+		t.getGov(ballotPath(id, t.members[1].id)).Refused(404, "VoteNotFound")
 		_ = r
 	}},
 	{35, "resolve_throws_at_once", func(t *tester) {
-		t.refusedScript(scriptedProposal(`(() => { throw new Error("cannot decide") })()`, "", ""),
+		t.expectScriptRefused(scriptedProposal(`(() => { throw new Error("cannot decide") })()`, "",
+			""),
 			"Failed to resolve(): Error: cannot decide")
 	}},
 	{36, "resolve_answers_nonsense", func(t *tester) {
-		t.refusedScript(scriptedProposal(`"Maybe"`, "", ""),
+		t.expectScriptRefused(scriptedProposal(`"Maybe"`, "", ""),
 			`resolve() returned invalid status value: "Maybe"`)
 		for _, v := range []string{`"Failed"`, `"Dropped"`, `5`, `null`} {
-			t.refusedScript(scriptedProposal(v, "", ""),
+			t.expectScriptRefused(scriptedProposal(v, "", ""),
 				"resolve() returned invalid status value: \""+strings.Trim(v, `"`)+`"`)
 		}
 	}},
 	{38, "resolve_reads_the_text", func(t *tester) {
 		own := `ccf.bufToStr(ccf.kv["public:ccf.gov.proposals"].get(ccf.strToBuf(proposalId))) === proposal ? "Accepted" : "Open"`
-		t.accepted(t.proposeScript(scriptedProposal(own, "", "")))
+		t.expectAccepted(t.proposeScript(scriptedProposal(own, "", "")))
 	}},
 	{39, "apply_reads_its_own_row", func(t *tester) {
 		own := `const row = ccf.bufToJsonCompatible(ccf.kv["public:ccf.gov.proposals_info"].get(ccf.strToBuf(proposalId)));
 if (row.state !== "Accepted" || row.final_votes === undefined) { throw new Error(JSON.stringify(row)); }`
-		t.accepted(t.proposeScript(scriptedProposal(atOnce, "", own)))
+		t.expectAccepted(t.proposeScript(scriptedProposal(resolveAtOnce, "", own)))
 	}},
-	{45, "window_of_recent_proposals", recentWindow},
-	{46, "smaller_window", smallWindow},
+	{45, "window_of_recent_proposals", checkReplayWindow},
+	{46, "smaller_window", checkSmallReplayWindow},
 	{48, "validate_writes", func(t *tester) {
 		t.proposeScript(scriptedProposal("", table+`.set(`+aKey+`, `+aKey+`)`, "")).
 			Refused(400, "ProposalFailedToValidate",
@@ -86,11 +87,13 @@ if (row.state !== "Accepted" || row.final_votes === undefined) { throw new Error
 	}},
 	{49, "apply_and_application_tables", func(t *tester) {
 		app := `ccf.kv["public:conformance"]`
-		t.accepted(t.proposeScript(scriptedProposal(atOnce, "", app+`.set(`+aKey+`, `+aKey+`)`)))
+		t.expectAccepted(t.proposeScript(scriptedProposal(resolveAtOnce, "",
+			app+`.set(`+aKey+`, `+aKey+`)`)))
 		for _, call := range []string{
 			".get(" + aKey + ")", ".has(" + aKey + ")", ".size", ".forEach(() => {})",
 		} {
-			t.refusedScript(scriptedProposal(atOnce, "", app+call), "Failed to apply(): ")
+			t.expectScriptRefused(scriptedProposal(resolveAtOnce, "", app+call),
+				"Failed to apply(): ")
 		}
 	}},
 	{50, "private_tables_are_inaccessible", func(t *tester) {
@@ -98,61 +101,65 @@ if (row.state !== "Accepted" || row.final_votes === undefined) { throw new Error
 			"conformance", "ccf.gov.conformance", "ccf.internal.conformance",
 		} {
 			call := `ccf.kv["` + name + `"].get(` + aKey + `)`
-			t.refusedScript(scriptedProposal(atOnce, "", call), "inaccessible")
+			t.expectScriptRefused(scriptedProposal(resolveAtOnce, "", call), "inaccessible")
 			t.proposeScript(scriptedProposal("", call, "")).Refused(400,
 				"ProposalFailedToValidate", "inaccessible")
-			t.refusedScript(scriptedProposal(call, "", ""), "Failed to resolve(): ", "inaccessible")
+			t.expectScriptRefused(scriptedProposal(call, "", ""), "Failed to resolve(): ",
+				"inaccessible")
 		}
 	}},
 	{51, "apply_writes_internal_tables", func(t *tester) {
-		t.refusedScript(scriptedProposal(atOnce,
+		t.expectScriptRefused(scriptedProposal(resolveAtOnce,
 			"", `ccf.kv["public:ccf.internal.conformance"].set(`+aKey+`, `+aKey+`)`),
 			"Failed to apply(): ", "public:ccf.internal.conformance")
 	}},
 	{52, "set_with_one_argument", func(t *tester) {
-		t.refusedScript(scriptedProposal(atOnce, "", table+`.set(`+aKey+`)`),
+		t.expectScriptRefused(scriptedProposal(resolveAtOnce, "", table+`.set(`+aKey+`)`),
 			"TypeError: Passed 1 arguments, but expected 2")
 	}},
-	{53, "ballot_that_never_ends", endlessBallot},
-	{54, "runtime_options_and_governance", shortTime},
+	{53, "ballot_that_never_ends", checkEndlessBallot},
+	{54, "runtime_options_and_governance", checkShortAppTimeout},
 	{55, "no_ccf_node_in_validate", func(t *tester) {
-		t.accepted(t.proposeScript(scriptedProposal(atOnce,
+		t.expectAccepted(t.proposeScript(scriptedProposal(resolveAtOnce,
 			`if (ccf.node !== undefined || ccf.network !== undefined || ccf.consensus !== undefined) { throw new Error("there") }`,
 			`if (ccf.node === undefined || ccf.consensus !== undefined) { throw new Error("not as it should be") }`)))
 	}},
 }
 
-// recentWindow: the window holds a hundred proposals, and a proposal older than their median is
-// refused.
-func recentWindow(t *tester) {
+// checkReplayWindow: the window holds a hundred proposals, and a proposal older than their median
+// is refused.
+func checkReplayWindow(t *tester) {
 	const window = 100
 	first := t.clock + 1
 	for range window {
-		t.accepted(t.proposeScript(scriptedProposal(atOnce, "", "")))
+		t.expectAccepted(t.proposeScript(scriptedProposal(resolveAtOnce, "", "")))
 	}
 	at := func(created uint64) *reply {
-		return t.signed(t.members[0], createPath,
-			cose.RequestHeader{Type: cose.TypeProposal, CreatedAt: created}, []byte(harmless()))
+		return t.postSigned(t.members[0], createPath,
+			cose.RequestHeader{Type: cose.TypeProposal, CreatedAt: created}, []byte(noopProposal()))
 	}
-	t.unchanged(func() { at(first+window/2-1).Refused(400, "ProposalCreatedTooLongAgo") })
+	t.expectUnchanged(func() { at(first+window/2-1).Refused(400, "ProposalCreatedTooLongAgo") })
 	at(first + window/2).Must(200)
 }
 
-// smallWindow: with a window of one, a proposal must be at least as new as the newest one.
-func smallWindow(t *tester) {
+// checkSmallReplayWindow: with a window of one, a proposal must be at least as new as the newest
+// one.
+func checkSmallReplayWindow(t *tester) {
 	resize := func(size int) {
-		t.pass(action{"set_service_configuration", args{"recent_cose_proposals_window_size": size}})
+		t.passProposal(action{
+			"set_service_configuration", args{"recent_cose_proposals_window_size": size},
+		})
 	}
 	resize(1)
 	defer resize(100)
-	t.open()
+	t.openProposal()
 	newest := t.clock
 	for created, want := range map[uint64]int{newest - 1: 400, newest: 200, newest + 5: 200} {
 		if want == 200 && created < t.clock {
 			continue // in the order of the map a newer one came first
 		}
-		r := t.signed(t.members[0], createPath,
-			cose.RequestHeader{Type: cose.TypeProposal, CreatedAt: created}, []byte(harmless()))
+		r := t.postSigned(t.members[0], createPath,
+			cose.RequestHeader{Type: cose.TypeProposal, CreatedAt: created}, []byte(noopProposal()))
 		if want == 200 {
 			r.Must(200)
 			t.clock = max(t.clock, created)
@@ -162,17 +169,17 @@ func smallWindow(t *tester) {
 	}
 }
 
-// endlessBallot: a loop in vote(), or at the top level of its module, counts as a failure of that
-// ballot, on any node. The next voter waits less than the ballot's own voter did: a backup has the
-// answer in time.
-func endlessBallot(t *tester) {
+// checkEndlessBallot: a loop in vote(), or at the top level of its module, counts as a failure of
+// that ballot, on any node. The next voter waits less than the ballot's own voter did: a backup has
+// the answer in time.
+func checkEndlessBallot(t *tester) {
 	id := t.proposeScript(scriptedProposal(`votes.length >= 1 ? "Accepted" : "Open"`,
 		"", "")).Must(200).Str("proposalId")
 	m := t.members
-	t.turnTo(t.primary())
+	t.setNextPeer(t.primary())
 	t.vote(m[0], id,
 		"export function vote() { for (;;) {} }").Must(200).Is(openView(id, m[0], m[0]))
-	t.turnTo(t.backup())
+	t.setNextPeer(t.backup())
 	r := t.vote(m[1], id, yes).Must(200)
 	if reason := r.Str("voteFailures", m[0].id, "reason"); r.Str("proposalState") != "Accepted" ||
 		reason != "Operation took too long to complete." {
@@ -180,15 +187,15 @@ func endlessBallot(t *tester) {
 	}
 }
 
-// turnTo makes a node the next one that is asked.
-func (t *tester) turnTo(p *peer) {
-	for t.peers[(t.turn+1)%len(t.peers)] != p {
-		t.turn++
+// setNextPeer makes a node the next one that is asked.
+func (t *tester) setNextPeer(p *peer) {
+	for t.peers[(t.rotation+1)%len(t.peers)] != p {
+		t.rotation++
 	}
 }
 
-// shortTime: limits that stop applications do not stop governance.
-func shortTime(t *tester) {
+// checkShortAppTimeout: limits that stop applications do not stop governance.
+func checkShortAppTimeout(t *tester) {
 	options := func(ms int) action {
 		return action{
 			"set_js_runtime_options", args{
@@ -197,10 +204,10 @@ func shortTime(t *tester) {
 			},
 		}
 	}
-	t.pass(options(1))
+	t.passProposal(options(1))
 	busy := `const end = Date.now() + 200; while (Date.now() < end) {}`
-	t.accepted(t.proposeScript(scriptedProposal(atOnce, "", busy)))
-	t.committed()
+	t.expectAccepted(t.proposeScript(scriptedProposal(resolveAtOnce, "", busy)))
+	t.waitCommitted()
 	t.get("/app/extra/spin").Refused(500, "InternalError", "Operation took too long to complete.")
-	t.pass(options(5000))
+	t.passProposal(options(5000))
 }

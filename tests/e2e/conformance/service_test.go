@@ -30,16 +30,16 @@ type peer struct {
 	seen          ledger.TxID // committed here, as far as is known
 }
 
-type running struct {
+type testService struct {
 	*service.Service // nil for a service that a test started itself
 	dir              string
 	peers            []*peer
 	processes        []*service.Process // those that a test started itself
 	members          []*member          // active ones that vote
 	cert             []byte             // of the service, as the first node wrote it
-	home             *testing.T         // of a service that ends with a test
+	owner            *testing.T         // of a service that ends with a test
 	rules            constitutionName
-	turn             int
+	rotation         int
 	clock            uint64      // created_at of the last proposal
 	last             ledger.TxID // the newest write that a test knows of
 	// api compares every answer with the service's own OpenAPI documents. Nil checks nothing.
@@ -55,24 +55,24 @@ const (
 // redirecting is the second interface of every node.
 const redirecting = "redirecting"
 
-var start sync.Once
+var startOnce sync.Once
 
-// three is the service of three nodes that most checks use.
-var three *running
+// threeNodeService is the service of three nodes that most checks use.
+var threeNodeService *testService
 
-func shared(t *testing.T) *running {
+func sharedService(t *testing.T) *testService {
 	t.Helper()
-	start.Do(func() { three = startThree(t, service.Lasting(t)) })
-	if three == nil {
+	startOnce.Do(func() { threeNodeService = startThree(t, service.Lasting(t)) })
+	if threeNodeService == nil {
 		t.Fatal("the service did not start")
 	}
-	return three
+	return threeNodeService
 }
 
-func startThree(now *testing.T, t testing.TB) *running {
-	s := &running{rules: standard, Service: service.Start(t, service.Options{
+func startThree(now *testing.T, t testing.TB) *testService {
+	s := &testService{rules: standard, Service: service.Start(t, service.Options{
 		Nodes: 3, Members: founders, ChunkSize: "5MB", Election: 2 * time.Second, Delay: "1000ms",
-		Adjust: adjust,
+		Adjust: adjustConfig,
 	})}
 	s.clock, s.cert = uint64(time.Now().Unix()), s.Cert() // after the time that opening it took
 	for i, name := range []string{"alice", "bob", "carol"} {
@@ -80,16 +80,16 @@ func startThree(now *testing.T, t testing.TB) *running {
 	}
 	nodes := s.Nodes()
 	s.api = apicheck.New(s.HTTP(""), nodes[0].URL)
-	t.Cleanup(func() { apiProblems(t, s.api) })
+	t.Cleanup(func() { reportAPIProblems(t, s.api) })
 	for _, n := range nodes {
-		s.peers = append(s.peers, s.meet(t, n.Dir, n.ID))
+		s.peers = append(s.peers, s.newPeer(t, n.Dir, n.ID))
 	}
 	(&tester{now, s}).redeploy()
 	return s
 }
 
-// apiProblems reports everything that did not fit.
-func apiProblems(t testing.TB, api *apicheck.Checker) {
+// reportAPIProblems reports everything that did not fit.
+func reportAPIProblems(t testing.TB, api *apicheck.Checker) {
 	if p := api.Problems(); len(p) > 0 {
 		t.Errorf("%d answers do not fit the OpenAPI documents:\n%s", len(p), strings.Join(p, "\n"))
 	}
@@ -97,9 +97,9 @@ func apiProblems(t testing.TB, api *apicheck.Checker) {
 	t.Logf("%d answers of %d operations were compared with the OpenAPI documents", n, operations)
 }
 
-// adjust gives each node more interfaces: one that redirects, one for each protocol and authority
-// that a check needs, one that no other node has, and one that allows almost nothing.
-func adjust(node int, config map[string]any) {
+// adjustConfig gives each node more interfaces: one that redirects, one for each protocol and
+// authority that a check needs, one that no other node has, and one that allows almost nothing.
+func adjustConfig(node int, config map[string]any) {
 	interfaces := service.Interfaces(config)
 	interfaces[redirecting] = service.Redirecting()
 	interfaces["two"] = map[string]any{"bind_address": "127.0.0.1:0", "app_protocol": "HTTP2"}
@@ -143,19 +143,19 @@ export function who(request) { return { body: request.caller }; }
 	return b
 }
 
-func (s *running) meet(t testing.TB, dir, id string) *peer {
+func (s *testService) newPeer(t testing.TB, dir, id string) *peer {
 	t.Helper()
 	list := service.Addresses(t, dir)
 	return &peer{
 		name: filepath.Base(dir), dir: dir, id: id,
 		url: "https://" + list["primary_rpc_interface"], interfaces: list,
-		writes: s.trusting(t), reads: s.trusting(t),
+		writes: s.newCheckedClient(t), reads: s.newCheckedClient(t),
 	}
 }
 
-// trusting returns a client that trusts only the service, and whose answers are compared with the
-// documents.
-func (s *running) trusting(t testing.TB, change ...func(*http.Transport)) *http.Client {
+// newCheckedClient returns a client that trusts only the service, and whose answers are compared
+// with the documents.
+func (s *testService) newCheckedClient(t testing.TB, change ...func(*http.Transport)) *http.Client {
 	t.Helper()
 	c := service.HTTP(t, s.cert, nil, change...)
 	if s.api != nil {
@@ -164,15 +164,15 @@ func (s *running) trusting(t testing.TB, change ...func(*http.Transport)) *http.
 	return c
 }
 
-// next returns another node each time.
-func (s *running) next() *peer {
-	s.turn++
-	return s.peers[s.turn%len(s.peers)]
+// nextPeer returns another node each time.
+func (s *testService) nextPeer() *peer {
+	s.rotation++
+	return s.peers[s.rotation%len(s.peers)]
 }
 
-// version returns another version of the governance interface each time.
-func (s *running) version() string {
-	if s.turn/len(s.peers)%2 == 0 {
+// nextAPIVersion returns another version of the governance interface each time.
+func (s *testService) nextAPIVersion() string {
+	if s.rotation/len(s.peers)%2 == 0 {
 		return version2024
 	}
 	return versionPreview
@@ -183,8 +183,8 @@ const (
 	versionPreview = "2023-06-01-preview"
 )
 
-// now returns a time that no proposal has had yet.
-func (s *running) now() uint64 {
+// nextCreatedAt returns a time that no proposal has had yet.
+func (s *testService) nextCreatedAt() uint64 {
 	s.clock++
 	return s.clock
 }

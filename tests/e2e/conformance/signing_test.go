@@ -13,8 +13,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// pair is an entry of a protected header, in the order of the header.
-type pair struct {
+// headerEntry is an entry of a protected header, in the order of the header.
+type headerEntry struct {
 	label any // int64 or string
 	value any // int64, string or []byte
 }
@@ -51,9 +51,9 @@ const (
 	headerCreated = "ccf.gov.msg.created_at"
 )
 
-// handmade sends a request with any protected header. Its signature is right if the algorithm fits
-// the key.
-func (t *tester) handmade(m *member, header []pair, payload []byte) []byte {
+// signWithHeader sends a request with any protected header. Its signature is right if the algorithm
+// fits the key.
+func (t *tester) signWithHeader(m *member, header []headerEntry, payload []byte) []byte {
 	t.Helper()
 	protected := cborHead(5, uint64(len(header)))
 	for _, p := range header {
@@ -64,14 +64,14 @@ func (t *tester) handmade(m *member, header []pair, payload []byte) []byte {
 	return cose.FinishGov(protected, payload, signature)
 }
 
-func (t *tester) full(m *member, alg int64) []pair {
-	return []pair{
-		{int64(1), alg}, {int64(4), []byte(m.id)}, {headerType, "proposal"}, {headerCreated, int64(t.now())},
+func (t *tester) completeHeader(m *member, alg int64) []headerEntry {
+	return []headerEntry{
+		{int64(1), alg}, {int64(4), []byte(m.id)}, {headerType, "proposal"}, {headerCreated, int64(t.nextCreatedAt())},
 	}
 }
 
-// harmless returns a proposal that changes nothing when it is accepted.
-func harmless() string {
+// noopProposal returns a proposal that changes nothing when it is accepted.
+func noopProposal() string {
 	return proposal(action{"remove_user", args{"user_id": strings.Repeat("0", 64)}})
 }
 
@@ -93,32 +93,34 @@ var signingChecks = []check{
 		}
 	}},
 	{4, "proposal_of_another_type", func(t *tester) {
-		t.signed(t.members[0], createPath, cose.RequestHeader{Type: "incorrect"},
-			[]byte(harmless())).
+		t.postSigned(t.members[0], createPath, cose.RequestHeader{Type: "incorrect"},
+			[]byte(noopProposal())).
 			Unauthorized("active_member_cose_sign1",
 				"Found ccf.gov.msg.type set to incorrect, expected ccf.gov.msg.type to be proposal")
 	}},
 	{5, "ack_of_another_type", func(t *tester) {
 		m := t.members[0]
-		t.signed(m, digestPath(m)+":ack", cose.RequestHeader{Type: "incorrect"},
+		t.postSigned(m, digestPath(m)+":ack", cose.RequestHeader{Type: "incorrect"},
 			[]byte(`{"stateDigest":""}`)).
 			Unauthorized("member_cose_sign1",
 				"Found ccf.gov.msg.type set to incorrect, expected ccf.gov.msg.type to be ack")
 	}},
 	{6, "unknown_signer", func(t *tester) {
-		t.propose(stranger(t, "mallory"), harmless()).Unauthorized("active_member_cose_sign1",
-			"Signer is not a known member")
+		t.propose(unregisteredIdentity(t, "mallory"), noopProposal()).
+			Unauthorized("active_member_cose_sign1",
+				"Signer is not a known member")
 	}},
 	{7, "accepted_member_proposes", func(t *tester) {
-		dave := stranger(t, "dave")
+		dave := unregisteredIdentity(t, "dave")
 		t.register(dave, nil)
-		t.propose(dave, harmless()).Unauthorized("active_member_cose_sign1",
+		t.propose(dave, noopProposal()).Unauthorized("active_member_cose_sign1",
 			"Signer is not an ACTIVE member")
 	}},
-	{8, "wrong_content_type", wrongContentType},
+	{8, "wrong_content_type", checkWrongContentType},
 	{9, "no_created_at", func(t *tester) {
 		m := t.members[0]
-		t.envelope(createPath, t.handmade(m, t.full(m, cose.ES384)[:3], []byte(harmless()))).
+		t.postEnvelope(createPath, t.signWithHeader(m, t.completeHeader(m, cose.ES384)[:3],
+			[]byte(noopProposal()))).
 			Refused(500, "InternalError", "Missing created_at in protected header")
 	}},
 	{10, "unsupported_algorithm", func(t *tester) {
@@ -126,40 +128,40 @@ var signingChecks = []check{
 		for alg, text := range map[int64]string{
 			-37: "Unsupported algorithm: -37", -8: "Unsupported algorithm: -8",
 		} {
-			t.envelope(createPath, t.handmade(m, t.full(m, alg),
-				[]byte(harmless()))).Unauthorized("active_member_cose_sign1", text)
+			t.postEnvelope(createPath, t.signWithHeader(m, t.completeHeader(m, alg),
+				[]byte(noopProposal()))).Unauthorized("active_member_cose_sign1", text)
 		}
 	}},
 	{11, "tampered_payload", func(t *tester) {
 		m := t.members[0]
-		good := t.handmade(m, t.full(m, cose.ES384), []byte(harmless()))
+		good := t.signWithHeader(m, t.completeHeader(m, cose.ES384), []byte(noopProposal()))
 		bad := []byte(strings.Replace(string(good), "remove_user", "remove_uses", 1))
-		t.envelope(createPath, bad).Unauthorized("active_member_cose_sign1",
+		t.postEnvelope(createPath, bad).Unauthorized("active_member_cose_sign1",
 			"Failed to validate COSE Sign1")
-		t.envelope(createPath, good).Must(200)
+		t.postEnvelope(createPath, good).Must(200)
 	}},
 	{12, "expired_certificate", func(t *tester) {
-		old := identity(t, "old", elliptic.P256(), time.Now().Add(-60*24*time.Hour))
-		t.welcome(old, nil)
-		id := t.propose(old, harmless()).Must(200).Str("proposalId")
+		old := newIdentity(t, "old", elliptic.P256(), time.Now().Add(-60*24*time.Hour))
+		t.addActiveMember(old, nil)
+		id := t.propose(old, noopProposal()).Must(200).Str("proposalId")
 		t.withdraw(old, id).Must(200)
 	}},
 	{13, "ballot_for_another_proposal", func(t *tester) {
-		id, other := t.open(), t.open()
+		id, other := t.openProposal(), t.openProposal()
 		m := t.members[0]
 		for _, signedID := range []string{other, ""} {
-			t.signed(m, ballotPath(id, m.id)+":submit",
+			t.postSigned(m, ballotPath(id, m.id)+":submit",
 				cose.RequestHeader{Type: cose.TypeBallot, ProposalID: signedID},
 				[]byte(`{"ballot":"x"}`)).
 				Refused(400, "InvalidResourceName", "Authenticated proposal id does not match URL")
 		}
-		t.signed(m, "/gov/members/proposals/"+id+":withdraw",
+		t.postSigned(m, "/gov/members/proposals/"+id+":withdraw",
 			cose.RequestHeader{Type: cose.TypeWithdrawal, ProposalID: other}, nil).
 			Refused(400, "InvalidResourceName", "Authenticated proposal id does not match URL")
 	}},
 	{14, "ballot_of_another_member", func(t *tester) {
-		id := t.open()
-		t.signed(t.members[0], ballotPath(id, t.members[1].id)+":submit",
+		id := t.openProposal()
+		t.postSigned(t.members[0], ballotPath(id, t.members[1].id)+":submit",
 			cose.RequestHeader{Type: cose.TypeBallot, ProposalID: id}, []byte(`{"ballot":"x"}`)).
 			Refused(400, "InvalidResourceName")
 	}},
@@ -171,7 +173,7 @@ var signingChecks = []check{
 			"service/members/" + short, "service/users/" + short, "service/nodes/" + short,
 			"recovery/encrypted-shares/" + short,
 		} {
-			t.gov("/gov/"+path).Refused(400, "InvalidResourceName")
+			t.getGov("/gov/"+path).Refused(400, "InvalidResourceName")
 		}
 		t.withdraw(t.members[0], short).Refused(400, "InvalidResourceName")
 	}},
@@ -179,15 +181,15 @@ var signingChecks = []check{
 		t.post(createPath+"?api-version=1999", nil,
 			[]byte("nothing signed")).Refused(401, "InvalidAuthenticationInfo")
 		m := t.members[0]
-		body := t.handmade(m, t.full(m, cose.ES384), []byte(harmless()))
+		body := t.signWithHeader(m, t.completeHeader(m, cose.ES384), []byte(noopProposal()))
 		t.post(createPath+"?api-version=1999", http.Header{"Content-Type": {typeCOSE}},
 			body).Refused(400, "UnsupportedApiVersionValue")
 	}},
 }
 
-func wrongContentType(t *tester) {
+func checkWrongContentType(t *tester) {
 	m := t.members[0]
-	body := t.handmade(m, t.full(m, cose.ES384), []byte(harmless()))
+	body := t.signWithHeader(m, t.completeHeader(m, cose.ES384), []byte(noopProposal()))
 	for _, c := range []struct{ contentType, reason string }{
 		{"application/json", "Content type is not set to application/cose"},
 		{"application/cose; charset=utf-8", "Content type is not set to application/cose"},
@@ -197,7 +199,7 @@ func wrongContentType(t *tester) {
 		if c.contentType != "" {
 			header.Set("Content-Type", c.contentType)
 		}
-		r := t.post(t.versioned(createPath), header,
+		r := t.post(t.withAPIVersion(createPath), header,
 			body).Unauthorized("active_member_cose_sign1", c.reason)
 		if got := r.Header.Get("Www-Authenticate"); !strings.HasPrefix(got, "COSE-SIGN1 ") {
 			t.Errorf("www-authenticate: %q", got)

@@ -5,9 +5,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// recordedMachine fills the tables of AMD SEV-SNP for a real machine on Azure, in the order in
-// which a node reads them. The machine's report is about another key, which is checked last.
-func recordedMachine(t *tester) {
+// checkRecordedSNPMachine fills the tables of AMD SEV-SNP for a real machine on Azure, in the order
+// in which a node reads them. The machine's report is about another key, which is checked last.
+func checkRecordedSNPMachine(t *tester) {
 	const (
 		host  = "4f4448c67f3c8dfc8de8a5e37125d807dadcc41f06cf23f615dbd52eec777d10"
 		did   = "did:x509:0:sha256:I__iuL25oXEVFdTP_aBLx_eT1RPHbCQ_ECBQfYZpt9s::eku:1.3.6.1.4.1.311.76.59.1.2"
@@ -16,7 +16,7 @@ func recordedMachine(t *tester) {
 		cpuid = "00a00f11"
 	)
 	read := func(name string) []byte { return fixture.Read(t, "attestation", "snp", name) }
-	n := t.newcomer()
+	n := t.newFakeJoiner()
 	n.info.QuoteInfo = tables.QuoteInfo{
 		Format: tables.QuoteSNP, Quote: read("npm.bin"), Endorsements: read("npm.endorsements.bin"),
 		UVMEndorsements: read("npm.uvm.cose"),
@@ -25,7 +25,7 @@ func recordedMachine(t *tester) {
 		t.Helper()
 		t.join(n, t.primary()).Refused(status, "InvalidQuote", text)
 	}
-	vote := func(name string, a args) { t.Helper(); t.pass(action{name, a}) }
+	vote := func(name string, a args) { t.Helper(); t.passProposal(action{name, a}) }
 	refused(401, "Quote host data is not authorised")
 	vote("add_snp_host_data", args{"host_data": host, "security_policy": ""})
 	refused(401, "UVM endorsements are not authorised")
@@ -45,7 +45,7 @@ func recordedMachine(t *tester) {
 	n.info.QuoteInfo.Quote[0x90] ^= 1
 	refused(401, "Quote could not be verified")
 
-	policy := t.gov("/gov/service/join-policy").Must(200)
+	policy := t.getGov("/gov/service/join-policy").Must(200)
 	policy.At("db18000000000004", "snp", "tcbVersions", cpuid, "hexstring")
 	policy.At("101", "snp", "uvmEndorsements", did, feed, "svn")
 	vote("remove_snp_measurement", args{"measurement": code})

@@ -22,13 +22,14 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-type world struct {
+type testService struct {
 	*service.Service
 	dir string // for files that are checked offline
 }
 
-// get repeats a request to a node until the answer is ready, and saves it in a file.
-func (w *world) get(n *sandbox.Node, path, file string, ready func([]byte) bool) string {
+// pollAndSave repeats a request to a node until the answer is ready, and saves it in a file.
+func (w *testService) pollAndSave(n *sandbox.Node, path, file string,
+	ready func([]byte) bool) string {
 	w.Helper()
 	c, name := w.Client(n), filepath.Join(w.dir, file)
 	defer c.Close()
@@ -45,8 +46,8 @@ func (w *world) get(n *sandbox.Node, path, file string, ready func([]byte) bool)
 	return name
 }
 
-// run runs a command of the product and checks its exit code.
-func (w *world) run(want int, args ...string) string {
+// runCommand runs a command of the product and checks its exit code.
+func (w *testService) runCommand(want int, args ...string) string {
 	w.Helper()
 	code, out := service.Run(w, args...)
 	if code != want {
@@ -56,28 +57,29 @@ func (w *world) run(want int, args ...string) string {
 	return out
 }
 
-// groupOf returns a function that reports whether anchors end with a group of this many nodes.
-func groupOf(size int) func([]byte) bool {
+// endsWithGroupSize returns a function that reports whether anchors end with a group of this many
+// nodes.
+func endsWithGroupSize(size int) func([]byte) bool {
 	return func(b []byte) bool {
 		a, err := cosign.ParseAnchors(b)
 		return err == nil && len(a.Handovers[len(a.Handovers)-1].Nodes) == size
 	}
 }
 
-func (w *world) receipt(n *sandbox.Node, id ledger.TxID, file string) string {
+func (w *testService) saveReceipt(n *sandbox.Node, id ledger.TxID, file string) string {
 	w.Helper()
-	return w.get(n, "/node/receipt?cosigned=true&transaction_id="+id.String(), file, nil)
+	return w.pollAndSave(n, "/node/receipt?cosigned=true&transaction_id="+id.String(), file, nil)
 }
 
 func TestReceiptsAreCosigned(t *testing.T) {
-	w := &world{dir: t.TempDir(), Service: service.Start(t, service.Options{
+	w := &testService{dir: t.TempDir(), Service: service.Start(t, service.Options{
 		App: service.Register, Nodes: 3, Adjust: func(_ int, config map[string]any) {
 			config["ledger_signatures"] = map[string]any{"majority": true, "mldsa": true}
 		},
 	})}
 	leader := w.Leader()
 	w.Put(leader, "first", "value")
-	anchors := w.get(leader, "/node/service/anchors", "anchors.json", groupOf(3))
+	anchors := w.pollAndSave(leader, "/node/service/anchors", "anchors.json", endsWithGroupSize(3))
 	cert := w.File("service_cert.pem")
 	require := func(receipt, anchors string) []string {
 		return []string{
@@ -89,41 +91,44 @@ func TestReceiptsAreCosigned(t *testing.T) {
 	// Any node gives a receipt with both. A verifier that knows neither accepts it too.
 	id := w.Put(leader, "second", "value")
 	for _, n := range w.Nodes() {
-		receipt := w.receipt(n, id, fmt.Sprintf("receipt%d.json", n.Index))
-		if out := w.run(0, require(receipt, anchors)...); !strings.Contains(out, "majority") ||
+		receipt := w.saveReceipt(n, id, fmt.Sprintf("receipt%d.json", n.Index))
+		if out := w.runCommand(0, require(receipt, anchors)...); !strings.Contains(out,
+			"majority") ||
 			!strings.Contains(out, "ML-DSA") {
 			t.Errorf("what was required is not in\n%s", out)
 		}
-		w.run(0, "receipt", "verify", receipt, "--service-cert", cert)
+		w.runCommand(0, "receipt", "verify", receipt, "--service-cert", cert)
 	}
-	plain := w.get(leader, "/node/receipt?transaction_id="+id.String(), "plain.json", nil)
-	if out := w.run(4, require(plain, anchors)...); !strings.Contains(out,
+	plain := w.pollAndSave(leader, "/node/receipt?transaction_id="+id.String(), "plain.json", nil)
+	if out := w.runCommand(4, require(plain, anchors)...); !strings.Contains(out,
 		"carries no co-signatures") {
 		t.Errorf("a plain receipt: %s", out)
 	}
-	w.rests(leader)
+	w.expectQuiescence(leader)
 
 	// The primary dies. The next one has the same key, and the anchors follow a change of the
 	// nodes.
 	w.Kill(leader)
 	next := w.Leader()
-	w.run(0, require(w.receipt(next, w.Put(next, "third", "value"), "third.json"), anchors)...)
+	w.runCommand(0, require(w.saveReceipt(next, w.Put(next, "third", "value"), "third.json"),
+		anchors)...)
 	w.Replace(leader)
 	next = w.Leader()
 	later := w.Put(next, "fourth", "value")
-	receipt := w.receipt(next, later, "fourth.json")
-	newer := w.get(next, "/node/service/anchors", "newer.json", func(b []byte) bool {
-		return groupOf(3)(b) && w.knows(b, later)
+	receipt := w.saveReceipt(next, later, "fourth.json")
+	newer := w.pollAndSave(next, "/node/service/anchors", "newer.json", func(b []byte) bool {
+		return endsWithGroupSize(3)(b) && w.hasCurrentGroup(b, later)
 	})
-	fixture.Contains(t, w.run(0, "receipt", "anchors", newer, "--known", anchors), "follows from")
-	w.run(0, require(receipt, newer)...)
-	w.run(4, "receipt", "anchors", anchors, "--known", newer)
-	w.offline(receipt)
+	fixture.Contains(t, w.runCommand(0, "receipt", "anchors", newer, "--known", anchors),
+		"follows from")
+	w.runCommand(0, require(receipt, newer)...)
+	w.runCommand(4, "receipt", "anchors", anchors, "--known", newer)
+	w.verifyOffline(receipt)
 }
 
-// knows reports whether anchors were taken after the last change of the nodes: their last group is
-// the current one.
-func (w *world) knows(b []byte, at ledger.TxID) bool {
+// hasCurrentGroup reports whether anchors were taken after the last change of the nodes: their last
+// group is the current one.
+func (w *testService) hasCurrentGroup(b []byte, at ledger.TxID) bool {
 	a := fixture.Must(cosign.ParseAnchors(b))(w)
 	group := a.Handovers[len(a.Handovers)-1]
 	for _, n := range w.Nodes() {
@@ -134,9 +139,9 @@ func (w *world) knows(b []byte, at ledger.TxID) bool {
 	return group.First().Seqno <= at.Seqno
 }
 
-// rests checks that an idle service becomes quiet. Co-signatures are transactions, and must not
-// cause further co-signatures.
-func (w *world) rests(n *sandbox.Node) {
+// expectQuiescence checks that an idle service becomes quiet. Co-signatures are transactions, and
+// must not cause further co-signatures.
+func (w *testService) expectQuiescence(n *sandbox.Node) {
 	w.Helper()
 	commit := func() string {
 		var at struct {
@@ -152,9 +157,9 @@ func (w *world) rests(n *sandbox.Node) {
 	})
 }
 
-// offline checks the ledger and a receipt with the product and, if it is installed, with the public
-// Python package of CCF.
-func (w *world) offline(receipt string) {
+// verifyOffline checks the ledger and a receipt with the product and, if it is installed, with the
+// public Python package of CCF.
+func (w *testService) verifyOffline(receipt string) {
 	w.Helper()
 	nodes, cert := w.Nodes(), w.File("service_cert.pem")
 	w.Stop()

@@ -23,8 +23,8 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-// screen is a terminal: its output so far, and how much of it was read.
-type screen struct {
+// terminalOutput is a terminal: its output so far, and how much of it was read.
+type terminalOutput struct {
 	t     *testing.T
 	mu    sync.Mutex
 	text  bytes.Buffer
@@ -32,7 +32,7 @@ type screen struct {
 	wrote chan struct{}
 }
 
-func (s *screen) Write(b []byte) (int, error) {
+func (s *terminalOutput) Write(b []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	select {
@@ -42,8 +42,8 @@ func (s *screen) Write(b []byte) (int, error) {
 	return s.text.Write(b)
 }
 
-// shows waits for a text after those found before, and returns the match.
-func (s *screen) shows(pattern string) []string {
+// waitMatch waits for a text after those found before, and returns the match.
+func (s *terminalOutput) waitMatch(pattern string) []string {
 	s.t.Helper()
 	re := regexp.MustCompile("(?m)" + pattern)
 	late := time.After(service.Limit)
@@ -65,10 +65,10 @@ func (s *screen) shows(pattern string) []string {
 	}
 }
 
-// world is a running development service, and the folder it watches.
-type world struct {
+// devSession is a running development service, and the folder it watches.
+type devSession struct {
 	*testing.T
-	*screen
+	*terminalOutput
 	app, workspace, url string
 	cmd                 *exec.Cmd
 	user                *client.Client
@@ -79,8 +79,8 @@ const endpoints = `{"endpoints": {
 	"/note/{id}": {"put": {"js_module": "note.js", "js_function": "put", "mode": "readwrite", "authn_policies": ["no_auth"], "forwarding_required": "always"}}
 }}`
 
-// note returns a module that answers with its word, and keeps what it was sent.
-func note(word string) string {
+// noteModule returns a module that answers with its word, and keeps what it was sent.
+func noteModule(word string) string {
 	return `export function put(request) {
   console.log("saving", request.params.id, { in: "notes" });
   const table = ccf.kv["notes"], key = ccf.strToBuf(request.params.id);
@@ -91,21 +91,22 @@ func note(word string) string {
 `
 }
 
-// start copies the sample of package sourcemap, TypeScript compiled by tsc, adds a module, and runs
-// `concordat dev` on that.
-func start(t *testing.T, args ...string) *world {
+// startDev copies the sample of package sourcemap, TypeScript compiled by tsc, adds a module, and
+// runs `concordat dev` on that.
+func startDev(t *testing.T, args ...string) *devSession {
 	dir := t.TempDir()
-	w := &world{
-		T: t, screen: &screen{t: t, wrote: make(chan struct{}, 1)}, app: filepath.Join(dir, "app"),
+	w := &devSession{
+		T: t, terminalOutput: &terminalOutput{t: t, wrote: make(chan struct{}, 1)},
+		app:       filepath.Join(dir, "app"),
 		workspace: filepath.Join(dir, "workspace"),
 	}
 	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../node/tools/dev/sourcemap/testdata/shop")))
-	w.write("dist/app.json", endpoints)
-	w.write("dist/src/note.js", note("first"))
+	w.writeSource("dist/app.json", endpoints)
+	w.writeSource("dist/src/note.js", noteModule("first"))
 	w.cmd = exec.Command(service.Binary(t), append([]string{
 		"dev", "--workspace", w.workspace, "--http-port", "0", "--signature-delay", "100ms", w.app,
 	}, args...)...)
-	w.cmd.Stdout, w.cmd.Stderr = w.screen, w.screen
+	w.cmd.Stdout, w.cmd.Stderr = w.terminalOutput, w.terminalOutput
 	fixture.Check(t, w.cmd.Start())
 	t.Cleanup(func() {
 		_ = w.cmd.Process.Signal(syscall.SIGINT)
@@ -113,26 +114,26 @@ func start(t *testing.T, args ...string) *world {
 			t.Errorf("dev ended with %v:\n%s", err, w.text.String())
 		}
 	})
-	w.url = w.shows(`^Serving at (https://\S+)$`)[1]
+	w.url = w.waitMatch(`^Serving at (https://\S+)$`)[1]
 	cert := fixture.File(t, w.workspace, "sandbox_common", "service_cert.pem")
 	w.user = fixture.Must(client.New(client.Options{URL: w.url, ServiceCert: cert}))(t)
 	return w
 }
 
-func (w *world) write(name, text string) {
+func (w *devSession) writeSource(name, text string) {
 	w.Helper()
 	fixture.Check(w, os.WriteFile(filepath.Join(w.app, name), []byte(text), 0o644))
 }
 
 // call sends a request and returns the status, the body and the transaction.
-func (w *world) call(method, path, body string) (status int, text, txid string) {
+func (w *devSession) call(method, path, body string) (status int, text, txid string) {
 	w.Helper()
 	a := fixture.Must(w.user.Do(w.Context(), method, path, nil, []byte(body)))(w)
 	return a.Status, string(a.Body), a.Header.Get("x-ms-ccf-transaction-id")
 }
 
-// answers checks the application's answer.
-func (w *world) answers(want string) {
+// expectResponse checks the application's answer.
+func (w *devSession) expectResponse(want string) {
 	w.Helper()
 	if status, got, _ := w.call(http.MethodPut, "/app/note/1", "x"); status != 200 || got != want {
 		w.Fatalf("the application answers %d %s, want %s", status, got, want)
@@ -142,73 +143,75 @@ func (w *world) answers(want string) {
 // Dev proposes changes. If a change cannot be proposed it explains why, and the old application
 // still answers.
 func TestReload(t *testing.T) {
-	w := start(t)
-	w.answers("first")
-	w.write("dist/src/note.js", note("second"))
-	w.shows(`^concordat dev: note\.js: deployed in \d+\.\d\d s; the new app answers$`)
-	w.answers("second")
+	w := startDev(t)
+	w.expectResponse("first")
+	w.writeSource("dist/src/note.js", noteModule("second"))
+	w.waitMatch(`^concordat dev: note\.js: deployed in \d+\.\d\d s; the new app answers$`)
+	w.expectResponse("second")
 
-	w.write("dist/src/note.js", "export function other() {}\nexport function put( {\n")
-	w.shows(`^concordat dev: the changed app is refused; the old one still answers: .*SyntaxError: .* at ` + regexp.QuoteMeta(w.app) + `/dist/src/note\.js:3:\d+$`)
-	w.answers("second")
+	w.writeSource("dist/src/note.js", "export function other() {}\nexport function put( {\n")
+	w.waitMatch(`^concordat dev: the changed app is refused; the old one still answers: .*SyntaxError: .* at ` + regexp.QuoteMeta(w.app) + `/dist/src/note\.js:3:\d+$`)
+	w.expectResponse("second")
 
-	w.write("dist/src/note.js",
+	w.writeSource("dist/src/note.js",
 		`import { x } from "./gone.js"; export function put() { return x; }`)
-	w.shows(`is refused; the old one still answers: .*gone\.js`)
-	w.answers("second")
+	w.waitMatch(`is refused; the old one still answers: .*gone\.js`)
+	w.expectResponse("second")
 
-	w.write("dist/app.json", `{"endpoints": {"/order": {"post": {"js_module": "missing.js"}}}}`)
-	w.shows(`is refused; the old one still answers: .*js_function is missing`)
-	w.answers("second")
+	w.writeSource("dist/app.json",
+		`{"endpoints": {"/order": {"post": {"js_module": "missing.js"}}}}`)
+	w.waitMatch(`is refused; the old one still answers: .*js_function is missing`)
+	w.expectResponse("second")
 
 	// A compiler that empties its folder.
 	fixture.Check(t, os.RemoveAll(filepath.Join(w.app, "dist")))
-	w.shows(`is refused; the old one still answers: .*no app\.json here or in dist`)
-	w.answers("second")
+	w.waitMatch(`is refused; the old one still answers: .*no app\.json here or in dist`)
+	w.expectResponse("second")
 	fixture.Check(t, os.CopyFS(filepath.Join(w.app, "dist"),
 		os.DirFS("../../../node/tools/dev/sourcemap/testdata/shop/dist")))
-	w.write("dist/src/note.js", note("third"))
-	w.write("dist/app.json", endpoints)
-	w.shows(`^concordat dev: note\.js: deployed in `)
-	w.answers("third")
+	w.writeSource("dist/src/note.js", noteModule("third"))
+	w.writeSource("dist/app.json", endpoints)
+	w.waitMatch(`^concordat dev: note\.js: deployed in `)
+	w.expectResponse("third")
 }
 
 // TestTerminal: it shows console output and exceptions, with the lines of their sources.
 func TestTerminal(t *testing.T) {
-	w := start(t)
+	w := startDev(t)
 	const now = `^\d\d:\d\d:\d\d\.\d{3} `
 	if status, _, _ := w.call(http.MethodPost,
 		"/app/order", `{"item":"tea","count":3}`); status != 500 {
 		t.Fatalf("status %d", status)
 	}
 	sources := regexp.QuoteMeta(filepath.Join(w.app, "ts"))
-	w.shows(now + `info  POST /app/order: ordering 3 of tea$`)
-	w.shows(now + `error POST /app/order: RangeError: only 0 of tea$`)
-	w.shows(`^ +at take \(` + sources + `/stock\.ts:13:\d+\)$`)
-	w.shows(`^ +at order \(` + sources + `/shop\.ts:12:\d+\)$`)
-	w.shows(now + `500   POST /app/order: no_auth, `)
+	w.waitMatch(now + `info  POST /app/order: ordering 3 of tea$`)
+	w.waitMatch(now + `error POST /app/order: RangeError: only 0 of tea$`)
+	w.waitMatch(`^ +at take \(` + sources + `/stock\.ts:13:\d+\)$`)
+	w.waitMatch(`^ +at order \(` + sources + `/shop\.ts:12:\d+\)$`)
+	w.waitMatch(now + `500   POST /app/order: no_auth, `)
 	_, _, txid := w.call(http.MethodPut, "/app/note/1", "x")
-	w.shows(now + `info  PUT /app/note/\{id\}: saving 1 \{"in":"notes"\}$`)
-	w.shows(now + `200   PUT /app/note/1: transaction ` + regexp.QuoteMeta(txid) + `, no_auth, `)
+	w.waitMatch(now + `info  PUT /app/note/\{id\}: saving 1 \{"in":"notes"\}$`)
+	w.waitMatch(now + `200   PUT /app/note/1: transaction ` + regexp.QuoteMeta(txid) +
+		`, no_auth, `)
 	w.call(http.MethodGet, "/app/nowhere", "")
-	w.shows(now + `404   GET /app/nowhere: ResourceNotFound: `)
+	w.waitMatch(now + `404   GET /app/nowhere: ResourceNotFound: `)
 
 	// Promises that nothing awaits: of an async function, and of one that does not look like one.
-	w.write("dist/src/note.js", "export async function put() { return { body: 'late' }; }")
-	w.shows(`^concordat dev: warning: app.json: endpoint PUT "/note/\{id\}": js_function "put" of note.js is async`)
-	w.shows(`deployed in `)
-	w.write("dist/src/note.js",
+	w.writeSource("dist/src/note.js", "export async function put() { return { body: 'late' }; }")
+	w.waitMatch(`^concordat dev: warning: app.json: endpoint PUT "/note/\{id\}": js_function "put" of note.js is async`)
+	w.waitMatch(`deployed in `)
+	w.writeSource("dist/src/note.js",
 		"export function put() { return Promise.resolve({ body: 'late' }); }")
-	w.shows(`deployed in `)
-	w.answers("")
-	w.shows(now +
+	w.waitMatch(`deployed in `)
+	w.expectResponse("")
+	w.waitMatch(now +
 		`warn  PUT /app/note/\{id\}: the function returned a promise, .*"await_promise": true`)
-	w.write("dist/src/note.js", "export function putt() {}")
-	w.shows(`is refused; the old one still answers: app.json: endpoint PUT "/note/\{id\}": note.js does not export js_function "put"`)
+	w.writeSource("dist/src/note.js", "export function putt() {}")
+	w.waitMatch(`is refused; the old one still answers: app.json: endpoint PUT "/note/\{id\}": note.js does not export js_function "put"`)
 }
 
 // inspect runs a transaction again in another terminal.
-func (w *world) inspect(args ...string) (code int, stdout, stderr string) {
+func (w *devSession) inspect(args ...string) (code int, stdout, stderr string) {
 	w.Helper()
 	cmd := exec.Command(service.Binary(w), append([]string{"dev", "--workspace", w.workspace, w.app},
 		args...)...)
@@ -221,16 +224,16 @@ func (w *world) inspect(args ...string) (code int, stdout, stderr string) {
 // A transaction runs again with the application and the tables of its time, while the service goes
 // on.
 func TestInspect(t *testing.T) {
-	w := start(t, "--nodes", "3")
+	w := startDev(t, "--nodes", "3")
 	_, _, first := w.call(http.MethodPut, "/app/note/7", "one")
 	_, _, second := w.call(http.MethodPut, "/app/note/7", "two")
 	w.inspect("--inspect", second) // returns once the transaction is signed
 	if code, out, errs := w.inspect("--table", "notes"); code != 0 || out != "7 = two after one\n" {
 		t.Errorf("the table: exit code %d\n%s%s", code, out, errs)
 	}
-	w.write("dist/src/note.js",
+	w.writeSource("dist/src/note.js",
 		`export function put() { ccf.kv["notes"].clear(); return { body: "later" }; }`)
-	w.shows(`deployed in `)
+	w.waitMatch(`deployed in `)
 	_, _, third := w.call(http.MethodPut, "/app/note/7", "three")
 
 	code, out, errs := w.inspect("--inspect", second)
@@ -282,8 +285,8 @@ func TestInspect(t *testing.T) {
 	}
 }
 
-// again runs `concordat dev` to its end, on the workspace of w.
-func (w *world) again(args ...string) (code int, terminal string) {
+// runDevAgain runs `concordat dev` to its end, on the workspace of w.
+func (w *devSession) runDevAgain(args ...string) (code int, terminal string) {
 	w.Helper()
 	cmd := service.Command(w,
 		append([]string{"dev", "--workspace", w.workspace, "--http-port", "0"}, args...)...)
@@ -294,12 +297,12 @@ func (w *world) again(args ...string) (code int, terminal string) {
 
 // A developer who forgot the service in another terminal loses nothing by starting it again.
 func TestWorkspaceInUse(t *testing.T) {
-	w := start(t)
-	if code, out := w.again(w.app); code != 1 ||
+	w := startDev(t)
+	if code, out := w.runDevAgain(w.app); code != 1 ||
 		!strings.Contains(out, "is in use by the node at "+strings.TrimPrefix(w.url, "https://")) {
 		t.Errorf("a second service in the folder: exit code %d\n%s", code, out)
 	}
-	w.answers("first")
+	w.expectResponse("first")
 	if _, err := os.Stat(filepath.Join(w.workspace,
 		"sandbox_common", "user0_privk.pem")); err != nil {
 		t.Error(err)
@@ -308,29 +311,29 @@ func TestWorkspaceInUse(t *testing.T) {
 
 // TestTheLastServiceIsDeleted: dev deletes it and says so.
 func TestTheLastServiceIsDeleted(t *testing.T) {
-	w := &world{
-		T: t, screen: &screen{t: t, wrote: make(chan struct{}, 1)},
+	w := &devSession{
+		T: t, terminalOutput: &terminalOutput{t: t, wrote: make(chan struct{}, 1)},
 		workspace: filepath.Join(t.TempDir(), "workspace"),
 	}
 	fixture.Check(t, os.MkdirAll(filepath.Join(w.workspace, "sandbox_0", "ledger"), 0o755))
 	cmd := service.Command(t, "dev", "--workspace", w.workspace, "--http-port", "0", "--no-app")
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.Stdout, cmd.Stderr = w.screen, w.screen
+	cmd.Stdout, cmd.Stderr = w.terminalOutput, w.terminalOutput
 	fixture.Check(t, cmd.Start())
-	w.shows(`^concordat dev: a new service: the last one in ` + regexp.QuoteMeta(w.workspace) +
+	w.waitMatch(`^concordat dev: a new service: the last one in ` + regexp.QuoteMeta(w.workspace) +
 		`, with its ledger and keys, is deleted`)
-	w.shows("^concordat dev: making keys for 1 member and 1 user$")
+	w.waitMatch("^concordat dev: making keys for 1 member and 1 user$")
 	fixture.Check(t, cmd.Process.Signal(os.Interrupt))
 	fixture.Check(t, cmd.Wait())
 }
 
 // An application that cannot be deployed is refused before the workspace of the last service is
 // emptied.
-func TestWorkspaceOutlivesMistakes(t *testing.T) {
-	w := &world{T: t, workspace: filepath.Join(t.TempDir(), "workspace")}
+func TestBadAppLeavesWorkspaceIntact(t *testing.T) {
+	w := &devSession{T: t, workspace: filepath.Join(t.TempDir(), "workspace")}
 	kept := filepath.Join(w.workspace, "sandbox_0", "ledger")
 	fixture.Check(t, os.MkdirAll(kept, 0o755))
-	if code, out := w.again("nowhere"); code != 1 ||
+	if code, out := w.runDevAgain("nowhere"); code != 1 ||
 		out != "concordat: stat nowhere: no such file or directory\n" {
 		t.Errorf("exit code %d\n%s", code, out)
 	}
@@ -345,13 +348,13 @@ func TestInterruptedStart(t *testing.T) {
 	for _, at := range []string{
 		"making keys", "starting the node$", "activating members", "proposing and voting",
 	} {
-		w := &world{T: t, screen: &screen{t: t, wrote: make(chan struct{}, 1)}}
+		w := &devSession{T: t, terminalOutput: &terminalOutput{t: t, wrote: make(chan struct{}, 1)}}
 		cmd := exec.Command(service.Binary(t), "dev", "--workspace",
 			filepath.Join(t.TempDir(), "workspace"), "--http-port", "0")
-		cmd.Stdout, cmd.Stderr = w.screen, w.screen
+		cmd.Stdout, cmd.Stderr = w.terminalOutput, w.terminalOutput
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		fixture.Check(t, cmd.Start())
-		w.shows("^concordat dev: " + at)
+		w.waitMatch("^concordat dev: " + at)
 		fixture.Check(t, syscall.Kill(-cmd.Process.Pid, syscall.SIGINT))
 		if err := cmd.Wait(); err != nil || strings.Contains(w.text.String(), "concordat: ") {
 			t.Errorf("interrupted at %q: %v\n%s", at, err, w.text.String())

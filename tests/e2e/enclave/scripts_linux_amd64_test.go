@@ -18,8 +18,8 @@ import (
 	"concordat/tests/service"
 )
 
-// script returns the command of a script of the repository, with more variables.
-func script(t testing.TB, env []string, args ...string) *exec.Cmd {
+// scriptCommand returns the command of a script of the repository, with more variables.
+func scriptCommand(t testing.TB, env []string, args ...string) *exec.Cmd {
 	t.Helper()
 	// The cache of go test knows only the files that the test itself has read.
 	for _, name := range []string{
@@ -59,7 +59,8 @@ func TestScriptsRunUntilTheyNeedEGo(t *testing.T) {
 		{"tests/run/enclave small", "APP=missing", 2, "want the folder of a Go program"},
 		{"tests/run/enclave small", "KEY=missing", 2, "want the file of a private key"},
 	} {
-		cmd := script(t, slices.Concat(env, strings.Fields(c.variable)), strings.Fields(c.line)...)
+		cmd := scriptCommand(t, slices.Concat(env, strings.Fields(c.variable)),
+			strings.Fields(c.line)...)
 		out, err := cmd.CombinedOutput()
 		if cmd.ProcessState.ExitCode() != c.code || !strings.Contains(string(out), c.words) {
 			t.Errorf("%s %s: %v, want exit code %d and %q:\n%s", c.variable, c.line, err, c.code,
@@ -74,18 +75,19 @@ func TestTheSigningKeyIsKept(t *testing.T) {
 	fixture.Check(t, os.WriteFile(filepath.Join(out, "private.pem"), []byte("first"), 0o600))
 	fixture.Check(t, os.WriteFile(other, []byte("second"), 0o600))
 	env := []string{"PATH=" + installStandIn(t) + ":" + os.Getenv("PATH"), "OUT=" + out, "KEY=" + other}
-	text, err := script(t, env, "tests/run/enclave", "small").CombinedOutput()
+	text, err := scriptCommand(t, env, "tests/run/enclave", "small").CombinedOutput()
 	if err == nil || string(fixture.File(t, out, "private.pem")) != "first" {
 		t.Errorf("%v: %s", err, text)
 	}
 	fixture.Contains(t, string(text), "is another key")
 }
 
-// build runs `make enclave` with the EGo on PATH.
-func build(t *testing.T) *sandbox.Enclave {
+// buildEnclave runs `make enclave` with the EGo on PATH.
+func buildEnclave(t *testing.T) *sandbox.Enclave {
 	t.Helper()
 	out := t.TempDir()
-	text, err := script(t, []string{"OUT=" + out}, "tests/run/enclave", "small").CombinedOutput()
+	text, err := scriptCommand(t, []string{"OUT=" + out}, "tests/run/enclave", "small").
+		CombinedOutput()
 	if err != nil || !regexp.MustCompile(`\(MRENCLAVE\) [0-9a-f]{64}\n`).Match(text) {
 		t.Fatalf("%v: %s", err, text)
 	}
@@ -130,13 +132,13 @@ func (s *session) interrupt(t *testing.T, pid int, dir string) {
 	fixture.Contains(t, string(fixture.File(t, dir, "node.log")), "node stopping")
 }
 
-// sandboxRuns runs `make dev-enclave`, adds a node with `dev join`, and ends both with Ctrl-C.
-func sandboxRuns(t *testing.T, e *sandbox.Enclave) {
+// checkDevEnclave runs `make dev-enclave`, adds a node with `dev join`, and ends both with Ctrl-C.
+func checkDevEnclave(t *testing.T, e *sandbox.Enclave) {
 	workspace := filepath.Join(t.TempDir(), "workspace")
 	var served struct {
 		Nodes []struct{ PID int }
 	}
-	dev := startSession(t, script(t, []string{"OUT=" + filepath.Dir(e.Program)},
+	dev := startSession(t, scriptCommand(t, []string{"OUT=" + filepath.Dir(e.Program)},
 		"tests/run/dev-enclave", "small", "--workspace", workspace, "--http-port", "0",
 		"--signature-delay", "100ms", "--output", "json"), &served)
 

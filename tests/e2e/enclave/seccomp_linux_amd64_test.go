@@ -13,8 +13,8 @@ import (
 	"concordat/tests/service"
 )
 
-// implemented are the system calls that EGo 1.9.0 carries out, or answers with constants.
-var implemented = []uint32{
+// implementedSyscalls are the system calls that EGo 1.9.0 carries out, or answers with constants.
+var implementedSyscalls = []uint32{
 	unix.SYS_ACCESS, unix.SYS_CHDIR, unix.SYS_CLOSE, unix.SYS_CREAT, unix.SYS_DUP, unix.SYS_DUP2,
 	unix.SYS_DUP3, unix.SYS_FACCESSAT, unix.SYS_FCNTL, unix.SYS_FDATASYNC, unix.SYS_FLOCK,
 	unix.SYS_FSTAT, unix.SYS_FSYNC, unix.SYS_FTRUNCATE, unix.SYS_GETCWD, unix.SYS_GETDENTS64,
@@ -40,18 +40,19 @@ var implemented = []uint32{
 	unix.SYS_SCHED_GETAFFINITY, unix.SYS_SET_TID_ADDRESS, unix.SYS_SETRLIMIT, unix.SYS_UNAME,
 }
 
-// ignored are those that succeed under EGo without any effect.
-var ignored = []uint32{
+// ignoredSyscalls are those that succeed under EGo without any effect.
+var ignoredSyscalls = []uint32{
 	unix.SYS_FCHMODAT, unix.SYS_MLOCK, unix.SYS_MLOCK2, unix.SYS_MLOCKALL, unix.SYS_MPROTECT,
 	unix.SYS_MUNLOCK, unix.SYS_MUNLOCKALL, unix.SYS_RT_SIGACTION, unix.SYS_RT_SIGPROCMASK,
 	unix.SYS_SCHED_YIELD, unix.SYS_SET_THREAD_AREA, unix.SYS_SIGALTSTACK,
 }
 
-// ofLoader start a program and its threads. EGo does that without system calls.
-var ofLoader = []uint32{unix.SYS_EXECVE, unix.SYS_CLONE, unix.SYS_ARCH_PRCTL}
+// loaderSyscalls start a program and its threads. EGo does that without system calls.
+var loaderSyscalls = []uint32{unix.SYS_EXECVE, unix.SYS_CLONE, unix.SYS_ARCH_PRCTL}
 
-// filter returns a program for seccomp that answers every other call with ENOSYS, as EGo does.
-func filter() []unix.SockFilter {
+// seccompFilter returns a program for seccomp that answers every other call with ENOSYS, as EGo
+// does.
+func seccompFilter() []unix.SockFilter {
 	ret := func(action uint32) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: action}
 	}
@@ -63,8 +64,8 @@ func filter() []unix.SockFilter {
 				ret(action))
 		}
 	}
-	answer(slices.Concat(implemented, ofLoader), unix.SECCOMP_RET_ALLOW)
-	answer(ignored, unix.SECCOMP_RET_ERRNO) // the error number 0 is success
+	answer(slices.Concat(implementedSyscalls, loaderSyscalls), unix.SECCOMP_RET_ALLOW)
+	answer(ignoredSyscalls, unix.SECCOMP_RET_ERRNO) // the error number 0 is success
 	return append(program, ret(unix.SECCOMP_RET_ERRNO|uint32(unix.ENOSYS)))
 }
 
@@ -74,7 +75,7 @@ func installFilter() error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}
-	code := filter()
+	code := seccompFilter()
 	program := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
 	if _, _, errno := unix.RawSyscall(unix.SYS_SECCOMP, unix.SECCOMP_SET_MODE_FILTER, 0,
 		uintptr(unsafe.Pointer(&program))); errno != 0 {
@@ -85,8 +86,8 @@ func installFilter() error {
 
 const probeCommand = "probe-filter"
 
-// probe prints what calls on a file do under the filter.
-func probe(name string) error {
+// probeSyscalls prints what calls on a file do under the filter.
+func probeSyscalls(name string) error {
 	if err := installFilter(); err != nil {
 		return err
 	}

@@ -29,15 +29,15 @@ func TestNodesRunWithTheSystemCallsOfEGo(t *testing.T) {
 	for name, path := range paths {
 		t.Run(name, func(t *testing.T) {
 			t.Setenv("PATH", path)
-			e := build(t)
-			t.Run("service", func(t *testing.T) { serviceLives(t, e) })
-			t.Run("sandbox", func(t *testing.T) { sandboxRuns(t, e) })
+			e := buildEnclave(t)
+			t.Run("service", func(t *testing.T) { checkServiceLifecycle(t, e) })
+			t.Run("sandbox", func(t *testing.T) { checkDevEnclave(t, e) })
 		})
 	}
 }
 
-// serviceLives takes a service of three nodes from its founding to a recovery.
-func serviceLives(t *testing.T, e *sandbox.Enclave) {
+// checkServiceLifecycle takes a service of three nodes from its founding to a recovery.
+func checkServiceLifecycle(t *testing.T, e *sandbox.Enclave) {
 	s := newService(t, e)
 	first := s.Found()
 	s.Add(first, drill.Copy{})
@@ -59,7 +59,7 @@ func serviceLives(t *testing.T, e *sandbox.Enclave) {
 	joined := s.Add(s.Leader(), drill.Copy{})
 	fixture.Contains(t, joined.Log(), "starting from a snapshot")
 	s.ReadNow(joined)
-	model.answers(t, s, joined)
+	model.expectInference(t, s, joined)
 	joined.WaitWhole()
 	s.KillAll()
 
@@ -118,7 +118,8 @@ func stopByPIDFile(t *testing.T, n *drill.Node) {
 	fixture.Check(t, n.WaitEnd())
 }
 
-func ask(t *testing.T, s *drill.Service, n *drill.Node, method, path, body string) *service.Reply {
+func sendRequest(t *testing.T, s *drill.Service, n *drill.Node,
+	method, path, body string) *service.Reply {
 	t.Helper()
 	web := service.HTTP(t, s.Cert, nil)
 	defer web.CloseIdleConnections()
@@ -126,8 +127,8 @@ func ask(t *testing.T, s *drill.Service, n *drill.Node, method, path, body strin
 		http.Header{"Content-Type": {"application/json"}}, body)
 }
 
-// runaways are scripts that end only by a limit.
-const runaways = `export function run(request) {
+// runawayScripts are scripts that end only by a limit.
+const runawayScripts = `export function run(request) {
 	switch (request.query) {
 	case "loop": while (true) {}
 	case "heap": for (const all = [];;) all.push(new ArrayBuffer(1 << 20));
@@ -139,7 +140,7 @@ const runaways = `export function run(request) {
 func endRunawayScripts(t *testing.T, s *drill.Service, n *drill.Node) {
 	t.Helper()
 	s.Pass(n, drill.Action{Name: "set_js_app", Args: service.Args{"bundle": service.Args{
-		"modules": []any{service.Args{"name": "m.js", "module": runaways}},
+		"modules": []any{service.Args{"name": "m.js", "module": runawayScripts}},
 		"metadata": service.Args{"endpoints": service.Args{"/run": service.Args{"get": service.Args{
 			"js_module": "m.js", "js_function": "run", "mode": "readonly", "openapi": service.Args{},
 			"forwarding_required": "never", "authn_policies": []string{"no_auth"},
@@ -148,16 +149,16 @@ func endRunawayScripts(t *testing.T, s *drill.Service, n *drill.Node) {
 	for query, message := range map[string]string{
 		"loop": "took too long", "heap": "Exception thrown", "stack": "Exception thrown",
 	} {
-		ask(t, s, n, http.MethodGet, "/app/run?"+query, "").
+		sendRequest(t, s, n, http.MethodGet, "/app/run?"+query, "").
 			Must(http.StatusInternalServerError).Contains(message)
-		ask(t, s, n, http.MethodGet, "/app/run", "").Must(http.StatusOK).Text("alive")
+		sendRequest(t, s, n, http.MethodGet, "/app/run", "").Must(http.StatusOK).Text("alive")
 	}
 }
 
-// model is the digest of a model that looks its input up in a table of squares.
-type model string
+// modelDigest is the digest of a model that looks its input up in a table of squares.
+type modelDigest string
 
-func uploadModel(t *testing.T, s *drill.Service) model {
+func uploadModel(t *testing.T, s *drill.Service) modelDigest {
 	t.Helper()
 	file := (&onnxtest.Model{
 		Inputs:  []onnxtest.Port{{Name: "x", Type: tensor.Int64, Shape: tensor.Shape{-1}}},
@@ -177,16 +178,16 @@ func uploadModel(t *testing.T, s *drill.Service) model {
 		"--member-cert", s.File("member0_cert.pem"), "--member-key", key); code != 0 {
 		t.Fatalf("model upload: exit code %d: %s", code, out)
 	}
-	return model(digest)
+	return modelDigest(digest)
 }
 
-// answers waits until a node has fetched the model, and calls it there.
-func (m model) answers(t *testing.T, s *drill.Service, n *drill.Node) {
+// expectInference waits until a node has fetched the model, and calls it there.
+func (m modelDigest) expectInference(t *testing.T, s *drill.Service, n *drill.Node) {
 	t.Helper()
 	service.Until(t, "the node has the model", func() error {
 		return n.Get("/app/v2/models/squares", new(any))
 	})
-	ask(t, s, n, http.MethodPost, "/app/v2/models/squares/infer",
+	sendRequest(t, s, n, http.MethodPost, "/app/v2/models/squares/infer",
 		`{"inputs": [{"name": "x", "datatype": "INT64", "shape": [1], "data": [3]}]}`).
 		Must(http.StatusOK).Contains(string(m), `"data":[9]`)
 }

@@ -25,15 +25,15 @@ var standIns = map[string]func(args []string) error{
 func TestMain(m *testing.M) {
 	service.Main(m, func() {
 		if run := standIns[filepath.Base(os.Args[0])]; run != nil {
-			exit(run(os.Args[1:]))
+			exitWithError(run(os.Args[1:]))
 		}
 		if len(os.Args) == 3 && os.Args[1] == probeCommand {
-			exit(probe(os.Args[2]))
+			exitWithError(probeSyscalls(os.Args[2]))
 		}
 	})
 }
 
-func exit(err error) {
+func exitWithError(err error) {
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", os.Args[0], err)
 		os.Exit(1)

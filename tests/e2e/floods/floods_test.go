@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 	})
 }
 
-func start(t *testing.T, nodes int) *service.Service {
+func startService(t *testing.T, nodes int) *service.Service {
 	if *duration == 0 {
 		t.Skip("run by `make floods`")
 	}
@@ -52,28 +52,28 @@ func start(t *testing.T, nodes int) *service.Service {
 }
 
 // The floods follow each other on one node, so that each meets the heap that the others left.
-func TestANodeLivesThroughFloods(t *testing.T) {
-	s := start(t, 1)
+func TestNodeSurvivesFloods(t *testing.T) {
+	s := startService(t, 1)
 	n := s.Leader()
-	fixture.Equal(t, metric(s, n, "memory_budget_bytes"), hardLimit/4*3)
+	fixture.Equal(t, fetchMetric(s, n, "memory_budget_bytes"), hardLimit/4*3)
 	for _, c := range []struct {
 		name    string
-		loads   []load
+		loads   []loadGenerator
 		refused string // the account that must run out, or the flood shows nothing
 	}{
-		{"large writes", []load{largeWrites}, ""},
-		{"full heaps", []load{fullHeaps}, "scripts"},
-		{"unread answers", []load{unreadAnswers(http.MethodGet)}, "answers"},
-		{"all at once", []load{largeWrites, fullHeaps, unreadAnswers(http.MethodGet)}, "scripts"},
+		{"large writes", []loadGenerator{largeWrites}, ""},
+		{"full heaps", []loadGenerator{fullHeaps}, "scripts"},
+		{"unread answers", []loadGenerator{unreadResponses(http.MethodGet)}, "answers"},
+		{"all at once", []loadGenerator{largeWrites, fullHeaps, unreadResponses(http.MethodGet)}, "scripts"},
 	} {
 		lives := t.Run(c.name, func(t *testing.T) {
 			s, series := s.On(t), fmt.Sprintf("memory_timeouts_total{account=%q}", c.refused)
 			var before float64
 			if c.refused != "" {
-				before = metric(s, n, series)
+				before = fetchMetric(s, n, series)
 			}
-			run(s, n, *duration, c.loads...)
-			if c.refused != "" && metric(s, n, series) == before {
+			runFlood(s, n, *duration, c.loads...)
+			if c.refused != "" && fetchMetric(s, n, series) == before {
 				t.Errorf("%s did not rise", series)
 			}
 		})
@@ -84,15 +84,15 @@ func TestANodeLivesThroughFloods(t *testing.T) {
 }
 
 // A backup runs the scripts, which keeps its writes in memory, and relays the large answers.
-func TestAllNodesLiveThroughFloodsAtABackup(t *testing.T) {
-	s := start(t, 3)
-	run(s, s.Backups()[0], min(*duration, time.Minute), // three ledgers must fit on the disk
-		largeWrites, fullHeaps, unreadAnswers(http.MethodPost))
+func TestAllNodesSurviveFloodsAtABackup(t *testing.T) {
+	s := startService(t, 3)
+	runFlood(s, s.Backups()[0], min(*duration, time.Minute), // three ledgers must fit on the disk
+		largeWrites, fullHeaps, unreadResponses(http.MethodPost))
 	fixture.Equal(t, len(s.Backups()), 2, "backups that follow the primary")
 }
 
 func TestASnapshotThatDoesNotFitIsRefused(t *testing.T) {
-	s := start(t, 1)
+	s := startService(t, 1)
 	n, c := s.Leader(), s.HTTP("user0")
 	value := string(make([]byte, 1_000_000))
 	grow := func(from, to int) {
@@ -110,14 +110,14 @@ func TestASnapshotThatDoesNotFitIsRefused(t *testing.T) {
 	}
 	grow(0, 380) // the limit is 384 MiB
 	s.Says(n, "snapshot written", "bytes=380")
-	fixture.Equal(t, metric(s, n, "snapshot_too_large"), 0)
+	fixture.Equal(t, fetchMetric(s, n, "snapshot_too_large"), 0)
 	grow(380, 420)
 	s.Says(n, "a snapshot could not be made", "memory for one of 384 MiB")
-	fixture.Equal(t, metric(s, n, "snapshot_too_large"), 1)
+	fixture.Equal(t, fetchMetric(s, n, "snapshot_too_large"), 1)
 }
 
-// run floods a node as user0. Meanwhile members vote, and user1 is served.
-func run(s *service.Service, n *sandbox.Node, d time.Duration, loads ...load) {
+// runFlood floods a node as user0. Meanwhile members vote, and user1 is served.
+func runFlood(s *service.Service, n *sandbox.Node, d time.Duration, loads ...loadGenerator) {
 	f := newFlood(s, n)
 	defer f.stop()
 	for _, begin := range loads {
@@ -141,10 +141,10 @@ func run(s *service.Service, n *sandbox.Node, d time.Duration, loads ...load) {
 	f.checkWrites()
 	s.Logf("%d votes passed; answers by status: %v", rounds, f.statuses)
 	for _, n := range s.Nodes() {
-		s.Logf("node %d: %s", n.Index, memoryOf(s, n))
+		s.Logf("node %d: %s", n.Index, memoryUsage(s, n))
 		for _, account := range []string{"scripts", "answers"} {
 			service.Wait(s, "all leases of "+account+" end", func() bool {
-				return metric(s, n, fmt.Sprintf("memory_used_bytes{account=%q}", account)) == 0
+				return fetchMetric(s, n, fmt.Sprintf("memory_used_bytes{account=%q}", account)) == 0
 			})
 		}
 	}
@@ -165,8 +165,8 @@ func removeOldChunks(t testing.TB, n *sandbox.Node) {
 	}
 }
 
-// metric returns the value of one of a node's series.
-func metric(s *service.Service, n *sandbox.Node, series string) float64 {
+// fetchMetric returns the value of one of a node's series.
+func fetchMetric(s *service.Service, n *sandbox.Node, series string) float64 {
 	s.Helper()
 	c := s.HTTP("")
 	defer c.CloseIdleConnections()
@@ -180,8 +180,8 @@ func metric(s *service.Service, n *sandbox.Node, series string) float64 {
 	return fixture.Must(strconv.ParseFloat(found[1], 64))(s)
 }
 
-// memoryOf returns the highest resident memory of a node, and what it has mapped now.
-func memoryOf(t testing.TB, n *sandbox.Node) []string {
+// memoryUsage returns the highest resident memory of a node, and what it has mapped now.
+func memoryUsage(t testing.TB, n *sandbox.Node) []string {
 	status := fixture.File(t, "/proc", string(fixture.File(t, n.Dir, "node.pid")), "status")
 	return regexp.MustCompile(`Vm(HWM|Data):.*`).FindAllString(string(status), -1)
 }

@@ -32,8 +32,8 @@ type flood struct {
 	heads map[string][]string
 }
 
-// load starts clients.
-type load func(*flood)
+// loadGenerator starts clients.
+type loadGenerator func(*flood)
 
 func newFlood(s *service.Service, n *sandbox.Node) *flood {
 	f := &flood{s: s, url: n.URL, statuses: map[int]int{}, heads: map[string][]string{}}
@@ -150,9 +150,9 @@ func fullHeaps(f *flood) {
 	f.repeat(50, call("/app/stack", http.StatusOK, http.StatusInternalServerError))
 }
 
-// unreadAnswers asks for 20 MB on 200 connections, reads only the headers, and hangs up much later.
-// A backup forwards a POST, and may then give up on the primary or on its answer.
-func unreadAnswers(method string) load {
+// unreadResponses asks for 20 MB on 200 connections, reads only the headers, and hangs up much
+// later. A backup forwards a POST, and may then give up on the primary or on its answer.
+func unreadResponses(method string) loadGenerator {
 	want := []int{http.StatusOK}
 	if method == http.MethodPost {
 		want = append(want, http.StatusInternalServerError, http.StatusGatewayTimeout)

@@ -44,9 +44,9 @@ func TestOneBallotDoesNotStopFollowers(t *testing.T) {
 	s.WaitOpen()
 	o := newOrganisation(t, s.Cert)
 	follows := func(when string) {
-		end := load(s, n)
-		code, out := service.Run(o, append(o.args(url(t, n)), "--once")...)
-		if code != 0 || upTo(string(fixture.File(t, o.file("feed"))), end) == "" {
+		end := writeValues(s, n)
+		code, out := service.Run(o, append(o.args(nodeURL(t, n)), "--once")...)
+		if code != 0 || feedThrough(string(fixture.File(t, o.file("feed"))), end) == "" {
 			t.Fatalf("%s: exit code %d, and the feed must have %s\n%s", when, code, end, out)
 		}
 		if _, out := service.Run(t, "follow", "status", o.file("copy")); strings.Contains(out,

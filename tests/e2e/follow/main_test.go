@@ -74,25 +74,25 @@ func (o *organisation) stop() {
 	fixture.Check(o, err)
 }
 
-func (o *organisation) says(words string) {
+func (o *organisation) waitLog(words string) {
 	o.Helper()
 	service.Wait(o, "the follower says "+words,
 		func() bool { return strings.Contains(o.log(), words) })
 }
 
-// feedTo waits until the feed has a transaction, and returns it up to there.
-func (o *organisation) feedTo(id ledger.TxID) (feed string) {
+// waitFeedThrough waits until the feed has a transaction, and returns it up to there.
+func (o *organisation) waitFeedThrough(id ledger.TxID) (feed string) {
 	o.Helper()
 	service.Wait(o, fmt.Sprint("the feed has ", id), func() bool {
 		text, _ := os.ReadFile(o.file("feed")) // it may not be there yet
-		feed = upTo(string(text), id)
+		feed = feedThrough(string(text), id)
 		return feed != ""
 	})
 	return feed
 }
 
-// upTo returns a feed up to the last line of a transaction, "" if it has none.
-func upTo(feed string, id ledger.TxID) string {
+// feedThrough returns a feed up to the last line of a transaction, "" if it has none.
+func feedThrough(feed string, id ledger.TxID) string {
 	start := strings.LastIndex(feed, fmt.Sprintf(`{"id":"%s"`, id))
 	if start < 0 || !strings.Contains(feed[start:], "\n") {
 		return ""
@@ -100,8 +100,8 @@ func upTo(feed string, id ledger.TxID) string {
 	return feed[:start+strings.Index(feed[start:], "\n")+1]
 }
 
-// line is a line of a feed.
-type line struct {
+// feedLine is a line of a feed.
+type feedLine struct {
 	ID, After, Kind string
 	FirstLost       string `json:"first_lost"`
 	Governance      struct{ Discrepancies []string }
@@ -112,13 +112,13 @@ type line struct {
 	}
 }
 
-// whole checks that a feed has every transaction once and in order, and nothing that is wrong. It
-// returns the lines by their ids.
-func whole(t *testing.T, feed string) map[string]line {
+// checkFeedComplete checks that a feed has every transaction once and in order, and nothing that is
+// wrong. It returns the lines by their ids.
+func checkFeedComplete(t *testing.T, feed string) map[string]feedLine {
 	t.Helper()
-	lines, last := map[string]line{}, ledger.TxID{}
+	lines, last := map[string]feedLine{}, ledger.TxID{}
 	for text := range strings.Lines(feed) {
-		var l line
+		var l feedLine
 		fixture.Check(t, json.Unmarshal([]byte(text), &l))
 		id := fixture.Must(ledger.ParseTxID(l.ID))(t)
 		if l.Kind != "loss" && id.Seqno != last.Seqno+1 || last.Seqno > 0 && l.After != last.String() {
@@ -132,8 +132,8 @@ func whole(t *testing.T, feed string) map[string]line {
 	return lines
 }
 
-// wrote checks that a line has one row.
-func (l line) wrote(t *testing.T, table, key, value string) {
+// expectRow checks that a line has one row.
+func (l feedLine) expectRow(t *testing.T, table, key, value string) {
 	t.Helper()
 	if len(l.Tables) != 1 || l.Tables[0].Name != table || len(l.Tables[0].Writes) != 1 ||
 		l.Tables[0].Writes[0].Key != key || l.Tables[0].Writes[0].Value != value {
@@ -154,7 +154,7 @@ func TestALedgerOfCCF(t *testing.T) {
 			t.Fatalf("exit code %d\n%s", code, out)
 		}
 		feed := string(fixture.File(t, o.file("feed")))
-		fixture.Equal(t, len(whole(t, feed)), 89)
+		fixture.Equal(t, len(checkFeedComplete(t, feed)), 89)
 		fixture.Equal(t, strings.Contains(feed, `{"name":"records"`), true)
 		fixture.Equal(t, strings.Count(feed, "the service was opened by"), 3)
 	}
@@ -166,7 +166,7 @@ func TestALedgerOfCCF(t *testing.T) {
 }
 
 // A wrong command line is refused before anything is written.
-func TestMisuse(t *testing.T) {
+func TestBadCommandLineIsRefused(t *testing.T) {
 	o := newOrganisation(t, fixture.Read(t, "ccf-services", "solo_js", "common", "service_cert.pem"))
 	fixture.Write(t, o.file("short"), "short")
 	for words, flags := range map[string][]string{

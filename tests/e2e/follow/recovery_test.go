@@ -19,8 +19,8 @@ import (
 	"concordat/tests/service"
 )
 
-// found starts a service of one node, and an organisation that may open its private rows.
-func found(t *testing.T) (*drill.Service, *drill.Node, *organisation) {
+// foundService starts a service of one node, and an organisation that may open its private rows.
+func foundService(t *testing.T) (*drill.Service, *drill.Node, *organisation) {
 	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", ""))
 	s.Adjust = func(config map[string]any) { sandbox.ServeFiles(0, config) }
 	n := s.Found()
@@ -31,10 +31,10 @@ func found(t *testing.T) (*drill.Service, *drill.Node, *organisation) {
 	return s, n, newOrganisation(t, s.Cert, "--recovery-key", key)
 }
 
-func url(t *testing.T, n *drill.Node) string { return fixture.Must(n.URL())(t) }
+func nodeURL(t *testing.T, n *drill.Node) string { return fixture.Must(n.URL())(t) }
 
-// load writes some values, and returns the last transaction.
-func load(s *drill.Service, n *drill.Node) ledger.TxID {
+// writeValues writes some values, and returns the last transaction.
+func writeValues(s *drill.Service, n *drill.Node) ledger.TxID {
 	s.Load(n, 6)
 	return s.Written()[len(s.Written())-1].ID
 }
@@ -42,25 +42,25 @@ func load(s *drill.Service, n *drill.Node) ledger.TxID {
 // The service is recovered from the folder of a killed follower. That follower keeps the old
 // certificate, waits until members have opened the service, and goes on.
 func TestARecoveryFromTheCopy(t *testing.T) {
-	s, n, o := found(t)
-	o.start(url(t, n))
-	load(s, n)
+	s, n, o := foundService(t)
+	o.start(nodeURL(t, n))
+	writeValues(s, n)
 	s.Pass(n, drill.Action{Name: "trigger_ledger_rekey"})
-	o.feedTo(load(s, n))
+	o.waitFeedThrough(writeValues(s, n))
 	o.kill()
 	s.KillAll()
 	n = s.Recover(drill.Copy{
 		Ledger: o.file("copy/ledger"), Identity: fixture.File(t, o.file("copy/service_cert.pem")),
 	})
-	o.start(url(t, n))
-	o.says("members have not opened by vote")
+	o.start(nodeURL(t, n))
+	o.waitLog("members have not opened by vote")
 	fixture.Equal(t, strings.Contains(string(fixture.File(t, o.file("feed"))), "began to recover"), false)
 	s.ReopenWith(n)
 	s.ReadNow(n)
-	feed := o.feedTo(load(s, n))
-	lines := whole(t, feed)
+	feed := o.waitFeedThrough(writeValues(s, n))
+	lines := checkFeedComplete(t, feed)
 	for _, w := range s.Written() {
-		lines[w.ID.String()].wrote(t, w.Table, w.Key, w.Value)
+		lines[w.ID.String()].expectRow(t, w.Table, w.Key, w.Value)
 	}
 	fixture.Equal(t, strings.Contains(feed, "an operator began to recover the service"), true)
 	o.stop()
@@ -72,32 +72,33 @@ func TestARecoveryFromTheCopy(t *testing.T) {
 // new certificate, until the organisation accepts the loss. Then consumers are told, and the lost
 // transactions are kept.
 func TestARecoveryThatLacksTheEnd(t *testing.T) {
-	s, n, o := found(t)
-	o.start(url(t, n))
-	load(s, n)
+	s, n, o := foundService(t)
+	o.start(nodeURL(t, n))
+	writeValues(s, n)
 	old := filepath.Join(t.TempDir(), "ledger")
 	n.CopyLedger(old)
-	lost := load(s, n)
-	o.feedTo(lost)
+	lost := writeValues(s, n)
+	o.waitFeedThrough(lost)
 	o.stop()
 	s.KillAll()
 	kept := fixture.Must(chunk.OpenDir(old))(t).Last()
 	first := ledger.TxID{View: lost.View, Seqno: kept + 1}
 	n = s.Recover(drill.Copy{Ledger: old})
 	s.ReopenWith(n)
-	end := load(s, n)
+	end := writeValues(s, n)
 	for _, cert := range [][]byte{s.Cert, s.Past[0]} {
 		fixture.Write(t, o.file("cert.pem"), cert)
-		code, out := service.Run(t, append(o.args(url(t, n)), "--once")...)
+		code, out := service.Run(t, append(o.args(nodeURL(t, n)), "--once")...)
 		if code != 4 || !strings.Contains(out, fmt.Sprint("lacks the transactions ", first, " to ")) {
 			t.Fatalf("exit code %d\n%s", code, out)
 		}
 	}
-	acceptLoss(o, url(t, n), first.Seqno, end)
-	o.start(url(t, n)) // it reads what the loss left
-	feed := o.feedTo(load(s, n))
+	acceptLoss(o, nodeURL(t, n), first.Seqno, end)
+	o.start(nodeURL(t, n)) // it reads what the loss left
+	feed := o.waitFeedThrough(writeValues(s, n))
 	fixture.Equal(t, strings.Count(feed, `"kind":"loss"`), 1)
-	fixture.Equal(t, whole(t, feed)[fmt.Sprint(lost.View, ".", kept)].FirstLost, first.String())
+	fixture.Equal(t, checkFeedComplete(t, feed)[fmt.Sprint(lost.View, ".", kept)].FirstLost,
+		first.String())
 	o.stop()
 	service.Verify(t, s.CertFile(), o.file("copy/ledger"))
 	aside := fixture.Must(filepath.Glob(o.file("copy/aside/*")))(t)
@@ -131,5 +132,5 @@ func acceptLoss(o *organisation, url string, from ledger.Seqno, end ledger.TxID)
 			fixture.Fails(o, fed, context.Canceled)
 		}
 	}()
-	o.feedTo(end)
+	o.waitFeedThrough(end)
 }

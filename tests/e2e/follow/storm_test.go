@@ -28,9 +28,9 @@ func addresses(s *service.Service) (list []string) {
 	return list
 }
 
-// write writes at all nodes until the returned function is called, which returns the committed
-// values by their transactions.
-func write(s *service.Service) func() map[ledger.TxID]string {
+// startWriters writes at all nodes until the returned function is called, which returns the
+// committed values by their transactions.
+func startWriters(s *service.Service) func() map[ledger.TxID]string {
 	ctx, stop := context.WithCancel(s.Context())
 	var all sync.WaitGroup
 	var mu sync.Mutex
@@ -74,7 +74,7 @@ func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for text := range strings.Lines(string(body)) {
-		var l line
+		var l feedLine
 		if err := json.Unmarshal([]byte(text), &l); err == nil && l.After == h.last {
 			h.feed.WriteString(text)
 			h.last = l.ID
@@ -87,11 +87,11 @@ func (h *webhook) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (h *webhook) feedTo(id ledger.TxID) (feed string) {
+func (h *webhook) waitFeedThrough(id ledger.TxID) (feed string) {
 	service.Wait(h.t, "the webhook has the end", func() bool {
 		h.mu.Lock()
 		defer h.mu.Unlock()
-		feed = upTo(h.feed.String(), id)
+		feed = feedThrough(h.feed.String(), id)
 		return feed != ""
 	})
 	return feed
@@ -99,7 +99,7 @@ func (h *webhook) feedTo(id ledger.TxID) (feed string) {
 
 // Three organisations follow three nodes under load. Followers are killed all the time, primaries
 // die and are replaced, the secret changes and certificates are renewed.
-func TestAStorm(t *testing.T) {
+func TestFollowersSurviveKillsAndRekeys(t *testing.T) {
 	s := service.Start(t, service.Options{
 		Nodes: 3, App: service.Register, Adjust: sandbox.ServeFiles,
 	})
@@ -121,7 +121,7 @@ func TestAStorm(t *testing.T) {
 	for _, o := range all {
 		restart(o)
 	}
-	written := write(s)
+	written := startWriters(s)
 	renewal := service.Args{
 		"valid_from": time.Now().Add(-time.Hour).UTC().Format(time.RFC3339), "validity_period_days": 30,
 	}
@@ -141,7 +141,7 @@ func TestAStorm(t *testing.T) {
 		for range 6 {
 			o := all[chance.IntN(len(all))]
 			if chance.IntN(2) == 0 { // so that it is also killed at the end of the ledger
-				o.feedTo(s.Put(s.Leader(), "mark", "mark"))
+				o.waitFeedThrough(s.Put(s.Leader(), "mark", "mark"))
 			}
 			time.Sleep(time.Duration(chance.IntN(300)) * time.Millisecond)
 			restart(o)
@@ -149,16 +149,16 @@ func TestAStorm(t *testing.T) {
 	}
 	values := written()
 	end := s.Put(s.Leader(), "end", "end")
-	feed := hook.feedTo(end)
-	lines := whole(t, feed)
+	feed := hook.waitFeedThrough(end)
+	lines := checkFeedComplete(t, feed)
 	for id, value := range values {
-		lines[id.String()].wrote(t, "public:registers", "k", value)
+		lines[id.String()].expectRow(t, "public:registers", "k", value)
 	}
 	if len(values) < 20 || !strings.Contains(feed, "was trusted by 1 of 1 votes") {
 		t.Errorf("%d values in %d lines, or no vote", len(values), len(lines))
 	}
 	for i, o := range all {
-		fixture.Equal(t, o.feedTo(end) == feed, true, "the feed of organisation", i)
+		fixture.Equal(t, o.waitFeedThrough(end) == feed, true, "the feed of organisation", i)
 		o.stop()
 		service.Verify(t, s.File("service_cert.pem"), o.file("copy/ledger"))
 		for _, fault := range []string{"fault=lies", "fault=differs", "fault=foreign", "set aside"} {
@@ -174,7 +174,7 @@ func TestNodesOfTheFirstRelease(t *testing.T) {
 	s := service.Start(t, service.Options{
 		Binary: released, Nodes: 1, App: service.Register, Adjust: sandbox.ServeFiles,
 	})
-	followsSizes(t, s, 10, 30_000, 10, 900_000, 900_000, 10)
+	checkFollowsSizes(t, s, 10, 30_000, 10, 900_000, 900_000, 10)
 }
 
 // An entry that is too large for one answer comes in parts, from its file.
@@ -183,17 +183,19 @@ func TestLargeEntries(t *testing.T) {
 		Nodes: 1, App: service.Register, Adjust: sandbox.ServeFiles, MaxBody: "16MB",
 		ChunkSize: "8MB",
 	})
-	followsSizes(t, s, 10, 5<<20, 10, 5<<20, 10)
+	checkFollowsSizes(t, s, 10, 5<<20, 10, 5<<20, 10)
 }
 
-// followsSizes checks that a follower tells each of some values before the next one is written.
-func followsSizes(t *testing.T, s *service.Service, sizes ...int) {
+// checkFollowsSizes checks that a follower tells each of some values before the next one is
+// written.
+func checkFollowsSizes(t *testing.T, s *service.Service, sizes ...int) {
 	o := newOrganisation(t, s.Cert())
 	o.start(addresses(s)...)
 	for _, size := range sizes {
 		value := strings.Repeat("v", size)
 		id := s.Put(s.Nodes()[0], "k", value)
-		whole(t, o.feedTo(id))[id.String()].wrote(t, "public:registers", "k", value)
+		checkFeedComplete(t, o.waitFeedThrough(id))[id.String()].expectRow(t, "public:registers",
+			"k", value)
 	}
 	o.stop()
 	service.Verify(t, s.File("service_cert.pem"), o.file("copy/ledger"))

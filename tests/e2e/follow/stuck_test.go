@@ -16,8 +16,8 @@ import (
 	"concordat/tests/service"
 )
 
-// expect runs a command, and checks its exit code and words in its output, which it returns.
-func (o *organisation) expect(code int, words string, args ...string) string {
+// expectCommand runs a command, and checks its exit code and words in its output, which it returns.
+func (o *organisation) expectCommand(code int, words string, args ...string) string {
 	o.Helper()
 	got, out := service.Run(o, args...)
 	fixture.Equal(o, got, code, args, out)
@@ -25,40 +25,41 @@ func (o *organisation) expect(code int, words string, args ...string) string {
 	return out
 }
 
-// catchesUp runs the follower once.
-func (o *organisation) catchesUp(code int, words, source string) {
+// followOnce runs the follower once.
+func (o *organisation) followOnce(code int, words, source string) {
 	o.Helper()
-	o.expect(code, words, append(o.args(source), "--once")...)
+	o.expectCommand(code, words, append(o.args(source), "--once")...)
 }
 
-func (o *organisation) hasStatus(code int, words string) {
+func (o *organisation) expectStatus(code int, words string) {
 	o.Helper()
-	o.expect(code, words, "follow", "status", o.file("copy"))
+	o.expectCommand(code, words, "follow", "status", o.file("copy"))
 }
 
-// rootsCheck returns the command that holds the newest service against the memory.
-func (o *organisation) rootsCheck(s *drill.Service, n *drill.Node) []string {
+// rootsCheckArgs returns the command that holds the newest service against the memory.
+func (o *organisation) rootsCheckArgs(s *drill.Service, n *drill.Node) []string {
 	return []string{
-		"roots", "check", "--url", url(o.T, n), "--service-cert", s.CertFile(),
+		"roots", "check", "--url", nodeURL(o.T, n), "--service-cert", s.CertFile(),
 		"--memory", o.file("copy"),
 	}
 }
 
-// givesUp checks that the memory refuses the newest service with some words, and accepts the loss.
-func (o *organisation) givesUp(s *drill.Service, n *drill.Node, words string) {
+// refuseThenAcceptLoss checks that the memory refuses the newest service with some words, and
+// accepts the loss.
+func (o *organisation) refuseThenAcceptLoss(s *drill.Service, n *drill.Node, words string) {
 	o.Helper()
-	out := o.expect(4, words, o.rootsCheck(s, n)...)
+	out := o.expectCommand(4, words, o.rootsCheckArgs(s, n)...)
 	from := regexp.MustCompile(`--accept-loss ([0-9.]+)`).FindStringSubmatch(out)
 	if from == nil {
 		o.Fatalf("the refusal names no loss: %s", out)
 	}
-	o.expect(0, "recorded in", append(o.rootsCheck(s, n), "--accept-loss", from[1])...)
+	o.expectCommand(0, "recorded in", append(o.rootsCheckArgs(s, n), "--accept-loss", from[1])...)
 }
 
-// hasFeedTo checks that the feed is whole, and reaches a transaction.
-func (o *organisation) hasFeedTo(id ledger.TxID) {
+// expectFeedThrough checks that the feed is whole, and reaches a transaction.
+func (o *organisation) expectFeedThrough(id ledger.TxID) {
 	o.Helper()
-	_, has := whole(o.T, string(fixture.File(o, o.file("feed"))))[id.String()]
+	_, has := checkFeedComplete(o.T, string(fixture.File(o, o.file("feed"))))[id.String()]
 	fixture.Equal(o, has, true, "the feed has", id)
 }
 
@@ -70,8 +71,9 @@ type sealedService struct {
 	unattended bool
 }
 
-// stoppedSealed returns such a service with some rules, and an organisation that has followed it.
-func stoppedSealed(t *testing.T, rules ...drill.Action) (*sealedService, *organisation) {
+// newStoppedSealedService returns such a service with some rules, and an organisation that has
+// followed it.
+func newStoppedSealedService(t *testing.T, rules ...drill.Action) (*sealedService, *organisation) {
 	t.Parallel()
 	s := &sealedService{
 		Service: drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", "")),
@@ -95,10 +97,10 @@ func stoppedSealed(t *testing.T, rules ...drill.Action) (*sealedService, *organi
 	s.first = s.Found()
 	s.Pass(s.first, append(rules, drill.App(), s.Opening())...)
 	s.first.WaitLog("is sealed for this machine")
-	load(s.Service, s.first)
+	writeValues(s.Service, s.first)
 	s.first.Stop()
 	o := newOrganisation(t, s.Cert, "--uncommitted")
-	o.catchesUp(0, "verified", s.first.Files().Ledger)
+	o.followOnce(0, "verified", s.first.Files().Ledger)
 	return s, o
 }
 
@@ -111,31 +113,33 @@ func (s *sealedService) rollBack() *drill.Node {
 
 // Members reopen the service by their vote alone, because its machine unseals the secret.
 func TestAFollowerFollowsARecoveryWithoutShares(t *testing.T) {
-	s, o := stoppedSealed(t)
+	s, o := newStoppedSealedService(t)
 	n := s.Recover(s.first.Files())
 	s.Pass(n, s.Opening())
 	s.WaitOpen()
-	end := load(s.Service, n)
-	o.catchesUp(0, "following a service", url(t, n))
-	o.hasFeedTo(end)
-	o.hasStatus(0, "no alerts")
-	o.expect(0, "", "ledger", "show", o.file("copy/ledger"), "--governance", "--replay")
-	o.expect(1, "nothing to acknowledge", "follow", "acknowledge", o.file("copy"), end.String())
+	end := writeValues(s.Service, n)
+	o.followOnce(0, "following a service", nodeURL(t, n))
+	o.expectFeedThrough(end)
+	o.expectStatus(0, "no alerts")
+	o.expectCommand(0, "", "ledger", "show", o.file("copy/ledger"), "--governance", "--replay")
+	o.expectCommand(1, "nothing to acknowledge", "follow", "acknowledge", o.file("copy"),
+		end.String())
 }
 
 // One organisation follows the second service. The follower of another is stopped, and its member
 // proposes to open that service. Neither lets the operator go back to the first one.
-func TestNoWayBackBehindARecoveryWithoutShares(t *testing.T) {
-	s, running := stoppedSealed(t)
+func TestNoRollbackPastRecoveryWithoutShares(t *testing.T) {
+	s, running := newStoppedSealedService(t)
 	stopped := newOrganisation(t, s.Cert, "--uncommitted")
-	stopped.catchesUp(0, "verified", s.first.Files().Ledger)
+	stopped.followOnce(0, "verified", s.first.Files().Ledger)
 	fixture.Write(t, stopped.file("key.pem"), s.Members[0].Key)
 	propose := func(code int, words string, n *drill.Node) {
 		t.Helper()
 		fixture.Write(t, stopped.file("open.json"),
 			fixture.Encode(t, map[string]any{"actions": []drill.Action{s.Opening()}}))
-		stopped.expect(code, words, "gov", "propose", stopped.file("open.json"), "--vote",
-			"--url", url(t, n), "--service-cert", s.CertFile(), "--memory", stopped.file("copy"),
+		stopped.expectCommand(code, words, "gov", "propose", stopped.file("open.json"), "--vote",
+			"--url", nodeURL(t, n), "--service-cert", s.CertFile(), "--memory",
+			stopped.file("copy"),
 			"--member-cert", s.File(s.Members[0].Name+"_cert.pem"),
 			"--member-key", stopped.file("key.pem"))
 	}
@@ -143,26 +147,26 @@ func TestNoWayBackBehindARecoveryWithoutShares(t *testing.T) {
 	propose(0, "the service continues the ledger", n)
 	s.Pass(n, s.Opening())
 	s.WaitOpen()
-	load(s.Service, n)
-	running.catchesUp(0, "following a service", url(t, n))
+	writeValues(s.Service, n)
+	running.followOnce(0, "following a service", nodeURL(t, n))
 
 	n = s.rollBack()
-	running.expect(4, "are missing", running.rootsCheck(s.Service, n)...)
+	running.expectCommand(4, "are missing", running.rootsCheckArgs(s.Service, n)...)
 	propose(4, "cannot tell", n)
 	s.ReopenWith(n)
-	running.catchesUp(4, "lacks the transactions", url(t, n))
-	running.hasStatus(4, "ALERT turned_back")
-	stopped.catchesUp(0, "following a service", url(t, n))
-	stopped.hasStatus(3, "if it opened, its transactions are lost")
-	stopped.givesUp(s.Service, n, "If it did not, nothing is lost")
-	stopped.catchesUp(0, "verified", url(t, n))
-	stopped.hasStatus(0, "no alerts")
+	running.followOnce(4, "lacks the transactions", nodeURL(t, n))
+	running.expectStatus(4, "ALERT turned_back")
+	stopped.followOnce(0, "following a service", nodeURL(t, n))
+	stopped.expectStatus(3, "if it opened, its transactions are lost")
+	stopped.refuseThenAcceptLoss(s.Service, n, "If it did not, nothing is lost")
+	stopped.followOnce(0, "verified", nodeURL(t, n))
+	stopped.expectStatus(0, "no alerts")
 }
 
 // No vote opens the second service, so the follower waits for its certificate. It remembers the
 // service all the same.
-func TestNoWayBackBehindAnUnattendedRecovery(t *testing.T) {
-	s, o := stoppedSealed(t, drill.Action{
+func TestNoRollbackPastUnattendedRecovery(t *testing.T) {
+	s, o := newStoppedSealedService(t, drill.Action{
 		Name: "set_service_configuration", Args: map[string]any{"unattended_recovery": true},
 	})
 	previous := fixture.Save(t, "previous.pem", s.Cert)
@@ -170,40 +174,40 @@ func TestNoWayBackBehindAnUnattendedRecovery(t *testing.T) {
 	n := s.TryRecover(s.first.Files())
 	s.Learn(n)
 	s.WaitOpen()
-	load(s.Service, n)
-	o.catchesUp(3, "members have not opened by vote", url(t, n))
+	writeValues(s.Service, n)
+	o.followOnce(3, "members have not opened by vote", nodeURL(t, n))
 	const known = "was open and had committed"
-	o.hasStatus(3, known)
+	o.expectStatus(3, known)
 
 	n = s.rollBack()
 	root := fixture.Save(t, "root.json", fixture.File(t, o.file("copy/memory/root.json")))
-	o.expect(4, known, append(o.rootsCheck(s.Service, n), "--memory", root)...)
-	o.expect(4, known, "recover", "plan", s.first.Files().Ledger, "--service-cert", previous,
+	o.expectCommand(4, known, append(o.rootsCheckArgs(s.Service, n), "--memory", root)...)
+	o.expectCommand(4, known, "recover", "plan", s.first.Files().Ledger, "--service-cert", previous,
 		"--at-least", o.file("copy"))
 	s.ReopenWith(n)
-	end := load(s.Service, n)
+	end := writeValues(s.Service, n)
 	for _, cert := range [][]byte{s.Cert, s.Past[0]} {
 		fixture.Write(t, o.file("cert.pem"), cert)
-		o.catchesUp(4, known, url(t, n))
-		o.hasStatus(4, "ALERT turned_back")
+		o.followOnce(4, known, nodeURL(t, n))
+		o.expectStatus(4, "ALERT turned_back")
 	}
-	o.givesUp(s.Service, n, known)
-	o.catchesUp(0, "following a service", url(t, n))
-	o.hasFeedTo(end)
-	o.hasStatus(0, "no alerts")
+	o.refuseThenAcceptLoss(s.Service, n, known)
+	o.followOnce(0, "following a service", nodeURL(t, n))
+	o.expectFeedThrough(end)
+	o.expectStatus(0, "no alerts")
 }
 
 // The service is recovered from a snapshot alone, so no node has the signature at the snapshot. One
 // follower ends exactly there, and one has to give up what came after it.
-func TestAFollowerGoesOnAfterASnapshotAlone(t *testing.T) {
+func TestFollowerResumesAfterSnapshotOnlyRecovery(t *testing.T) {
 	t.Parallel()
-	s, n, further := found(t)
+	s, n, further := foundService(t)
 	service.Wait(t, "the opening has its snapshot", func() bool {
 		files, _ := filepath.Glob(filepath.Join(n.Files().Snapshots, "*.committed"))
 		return len(files) > 0
 	})
-	load(s, n)
-	further.catchesUp(0, "verified", url(t, n))
+	writeValues(s, n)
+	further.followOnce(0, "verified", nodeURL(t, n))
 	n.Stop()
 	var name snapshot.Name
 	for _, file := range fixture.Must(os.ReadDir(n.Files().Snapshots))(t) {
@@ -214,18 +218,18 @@ func TestAFollowerGoesOnAfterASnapshotAlone(t *testing.T) {
 	exact, before := newOrganisation(t, s.Cert), t.TempDir()
 	fixture.Check(t, os.CopyFS(before, os.DirFS(n.Files().Ledger)))
 	cutLedger(t, before, name.Seqno)
-	exact.catchesUp(0, fmt.Sprintf(".%d ", name.Seqno), before)
+	exact.followOnce(0, fmt.Sprintf(".%d ", name.Seqno), before)
 
 	n = s.Recover(drill.Copy{Snapshots: n.Files().Snapshots})
 	s.ReopenWith(n)
-	end := load(s, n)
-	exact.expect(0, "the service continues the ledger", exact.rootsCheck(s, n)...)
-	further.catchesUp(4, "lacks the transactions", url(t, n))
-	further.givesUp(s, n, fmt.Sprintf(".%d to ", name.Seqno+1))
+	end := writeValues(s, n)
+	exact.expectCommand(0, "the service continues the ledger", exact.rootsCheckArgs(s, n)...)
+	further.followOnce(4, "lacks the transactions", nodeURL(t, n))
+	further.refuseThenAcceptLoss(s, n, fmt.Sprintf(".%d to ", name.Seqno+1))
 	for _, o := range []*organisation{exact, further} {
-		o.catchesUp(0, "following a service", url(t, n))
-		o.hasFeedTo(end)
-		o.hasStatus(0, "no alerts")
+		o.followOnce(0, "following a service", nodeURL(t, n))
+		o.expectFeedThrough(end)
+		o.expectStatus(0, "no alerts")
 		service.Verify(t, s.CertFile(), o.file("copy/ledger"))
 	}
 }

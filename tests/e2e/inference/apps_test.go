@@ -21,9 +21,9 @@ func TestThreeBanksScoreALoan(t *testing.T) {
 			o := service.Options{Nodes: 1, Users: 3, App: "js-apps/loans"}
 			if language == "Go" {
 				o.App = ""
-				t.Setenv(native, "yes")
+				t.Setenv(nativeEnv, "yes")
 			}
-			claims = append(claims, start(t, o).banks())
+			claims = append(claims, startService(t, o).runLoanSample())
 		})
 	}
 	if len(claims) == 2 && claims[0].Input+claims[0].Output != claims[1].Input+claims[1].Output {
@@ -31,36 +31,37 @@ func TestThreeBanksScoreALoan(t *testing.T) {
 	}
 }
 
-// banks returns the claims of a declined loan.
-func (w *world) banks() protocol.Claims {
+// runLoanSample returns the claims of a declined loan.
+func (w *testService) runLoanSample() protocol.Claims {
 	terms := service.Args{"all_users": true, "record": "tensors", "auditors": []string{w.id("member0")}}
 	w.deploy("loan-risk", loanRisk(w), terms)
-	w.ask("user0", "PUT /loans/1", loan).Must(500)
-	w.ask("user0", "GET /loans/1", "").Must(404)
+	w.send("user0", "PUT /loans/1", loan).Must(500)
+	w.send("user0", "GET /loans/1", "").Must(404)
 	terms["all_users"], terms["app"] = false, true
 	w.deploy("loan-risk", loanRisk(w), terms)
-	w.refused(w.ask("user0", "POST /v2/models/loan-risk/infer", request), 403, "may not use")
+	w.expectRefused(w.send("user0", "POST /v2/models/loan-risk/infer", request), 403, "may not use")
 
-	w.ask("user0", "PUT /loans/1", loan).Must(200).At("granted", "decision")
+	w.send("user0", "PUT /loans/1", loan).Must(200).At("granted", "decision")
 	for _, bank := range []string{"user1", "user2"} {
-		w.ask(bank, "PUT /debts/c", `{"debt":70000,"late_payments":0}`).Must(204)
+		w.send(bank, "PUT /debts/c", `{"debt":70000,"late_payments":0}`).Must(204)
 	}
-	answer := w.ask("user0", "PUT /loans/2", loan).Must(200).At("declined", "decision").
+	answer := w.send("user0", "PUT /loans/2", loan).Must(200).At("declined", "decision").
 		At("the debts at all banks are high for the income", "reason")
-	w.ask("user0", "PUT /loans/2", loan).Must(409)
-	w.ask("user1", "GET /loans/2", "").Must(404)
-	run(w, 0, "is valid", "receipt", "verify", file(w, "a", answer.Body), "--service-cert",
-		file(w, "c", w.Cert()), "--claims-file", file(w, "d", w.ask("user0", "GET /loans/2", "").Body))
+	w.send("user0", "PUT /loans/2", loan).Must(409)
+	w.send("user1", "GET /loans/2", "").Must(404)
+	runCommand(w, 0, "is valid", "receipt", "verify", saveFile(w, "a", answer.Body),
+		"--service-cert",
+		saveFile(w, "c", w.Cert()), "--claims-file", saveFile(w, "d", w.send("user0", "GET /loans/2", "").Body))
 
 	var got records
-	w.ask("member0", "GET /v2/models/loan-risk/records/"+answer.TxID().String(), "").Must(200).Into(&got)
+	w.send("member0", "GET /v2/models/loan-risk/records/"+answer.TxID().String(), "").Must(200).Into(&got)
 	r := got.Records[0]
 	fixture.Equal(w, r.ClaimsDigest, answer.Str("inference"))
 	fixture.Equal(w, r.Endpoint, "PUT /app/loans/{id}")
-	run(w, 0, r.ClaimsDigest, "model", "replay", file(w, "m", loanRisk(w)),
-		file(w, "r", []byte(r.Request)), file(w, "a", []byte(r.Answer)),
-		"--claims-file", file(w, "claims", ""))
-	return claimsOf(w, answerOf(w, string(r.Answer)).Claims)
+	runCommand(w, 0, r.ClaimsDigest, "model", "replay", saveFile(w, "m", loanRisk(w)),
+		saveFile(w, "r", []byte(r.Request)), saveFile(w, "a", []byte(r.Answer)),
+		"--claims-file", saveFile(w, "claims", ""))
+	return parseClaims(w, parseResponse(w, string(r.Answer)).Claims)
 }
 
 const module = `
@@ -86,7 +87,7 @@ func TestApplicationsBesideTheProtocol(t *testing.T) {
 			`"forwarding_required":"always"%s}`, function, mode, more)
 	}
 	const declared = `,"models":["risk","kept"]`
-	w := start(t, service.Options{Nodes: 1, App: service.WriteApp(t, fmt.Sprintf(
+	w := startService(t, service.Options{Nodes: 1, App: service.WriteApp(t, fmt.Sprintf(
 		`{"endpoints":{"/v2/models/kept/infer":{"post":%s},"/ask/{model}":{"post":%s,"put":%s},"/bare/{model}":{"post":%s}}}`,
 		endpoint("own", "readwrite", ""), endpoint("ask", "readwrite", declared),
 		endpoint("ask", "readonly", declared), endpoint("ask", "readwrite", "")), module)})
@@ -96,35 +97,36 @@ func TestApplicationsBesideTheProtocol(t *testing.T) {
 	terms["record"] = "tensors"
 	w.deploy("kept", loanRisk(t), terms)
 
-	w.ask("", "POST /v2/models/kept/infer", request).Must(418)
-	w.ask("", "POST /v2/models/kept/infer", strings.Repeat(" ", 1<<20+1)).Refused(413, "RequestBodyTooLarge")
-	w.ask("", infer, request).Must(200)
-	w.ask("", "PUT /ask/risk", request).Must(200)
+	w.send("", "POST /v2/models/kept/infer", request).Must(418)
+	w.send("", "POST /v2/models/kept/infer", strings.Repeat(" ", 1<<20+1)).Refused(413, "RequestBodyTooLarge")
+	w.send("", infer, request).Must(200)
+	w.send("", "PUT /ask/risk", request).Must(200)
 	for what, words := range map[string]string{
 		"POST /bare/risk":    "ReferenceError",
 		"POST /ask/other":    "declare it in app.json",
 		"PUT /ask/kept":      "only an endpoint that may write",
 		"POST /ask/risk?300": "256 times",
 	} {
-		w.ask("", what, request).Must(400).Contains(words)
+		w.send("", what, request).Must(400).Contains(words)
 	}
-	w.ask("", "POST /ask/risk", `{"inputs":[]}`).Must(400).Contains("TypeError: Failed to infer", "features")
+	w.send("", "POST /ask/risk", `{"inputs":[]}`).Must(400).Contains("TypeError: Failed to infer", "features")
 
 	// The node stamps the claims of an inference, but no others of a transaction that has one.
-	asked := w.ask("", "POST /ask/risk?2", request).Must(200)
+	asked := w.send("", "POST /ask/risk?2", request).Must(200)
 	own := asked.Str("parameters", "claims")
-	proves(t, w.Cert(), receiptOf(t, w.Cert(), w.at.URL, asked.TxID().String()), own)
-	chosen := w.ask("", "POST /ask/risk", request, "x-claims", own).Must(200).TxID().String()
-	run(t, 4, "no model gave", "receipt", "verify", file(t, "r", receiptOf(t, w.Cert(), w.at.URL, chosen)),
-		"--service-cert", file(t, "c", w.Cert()), "--claims-file", file(t, "claims", own))
+	verifyInferenceReceipt(t, w.Cert(), fetchReceipt(t, w.Cert(), w.at.URL, asked.TxID().String()),
+		own)
+	chosen := w.send("", "POST /ask/risk", request, "x-claims", own).Must(200).TxID().String()
+	runCommand(t, 4, "no model gave", "receipt", "verify", saveFile(t, "r", fetchReceipt(t, w.Cert(), w.at.URL, chosen)),
+		"--service-cert", saveFile(t, "c", w.Cert()), "--claims-file", saveFile(t, "claims", own))
 
 	// These conflict with each other, and each transaction records only its last run.
 	var wg sync.WaitGroup
 	for range 8 {
 		wg.Go(func() {
-			answer := w.ask("", "POST /ask/kept?3", request)
+			answer := w.send("", "POST /ask/kept?3", request)
 			var got records
-			w.ask("user0", "GET /v2/models/kept/records/"+answer.TxID().String(), "").Into(&got)
+			w.send("user0", "GET /v2/models/kept/records/"+answer.TxID().String(), "").Into(&got)
 			if len(got.Records) != 3 ||
 				!strings.Contains(answer.Body, string(got.Records[2].Answer)) {
 				t.Errorf("%s is recorded as %s", answer.Body, got)

@@ -21,28 +21,29 @@ var shrinking = onnxtest.Model{
 }.Bytes()
 
 func TestAnswersOfTheFirstExecutorOutliveANewVote(t *testing.T) {
-	w := start(t, service.Options{Nodes: 1, Users: 1})
-	model := file(t, "m.onnx", shrinking)
-	zeros := run(t, 0, "", "model", "inspect", model, "--request")
+	w := startService(t, service.Options{Nodes: 1, Users: 1})
+	model := saveFile(t, "m.onnx", shrinking)
+	zeros := runCommand(t, 0, "", "model", "inspect", model, "--request")
 	list := func() string {
-		return run(t, 0, "", "model", "list", "--url", w.at.URL, "--service-cert", file(t, "c", w.Cert()))
+		return runCommand(t, 0, "", "model", "list", "--url", w.at.URL, "--service-cert", saveFile(t, "c", w.Cert()))
 	}
 	w.deploy("m", shrinking, service.Args{"all_users": true, "executor": onnx.Version1})
-	old := w.ask("user0", "POST /v2/models/m/infer", zeros).Must(200).Contains(`"shape":[6]`)
+	old := w.send("user0", "POST /v2/models/m/infer", zeros).Must(200).Contains(`"shape":[6]`)
 	fixture.Contains(t, list(), "a new vote for concordat-onnx/2 would answer better\n")
 
 	w.vote("m", shrinking, service.Args{"all_users": true})
-	now := w.ask("user0", "POST /v2/models/m/infer", zeros).Must(200).Contains(`"shape":[7]`)
+	now := w.send("user0", "POST /v2/models/m/infer", zeros).Must(200).Contains(`"shape":[7]`)
 	fixture.Equal(t, strings.Contains(list(), "a new vote"), false)
 	for _, answer := range []string{old.Body, now.Body} {
-		run(t, 0, "is exact", "model", "replay", model, file(t, "r", zeros), file(t, "a", answer),
-			"--claims-file", file(t, "claims", ""))
+		runCommand(t, 0, "is exact", "model", "replay", model, saveFile(t, "r", zeros),
+			saveFile(t, "a", answer),
+			"--claims-file", saveFile(t, "claims", ""))
 		r := fixture.Must(protocol.ParseRequest([]byte(zeros), ""))(t)
-		r.Proof = answerOf(t, answer).Proof
-		w.ask("user0", "POST /v2/models/m/verify", string(r.JSON())).Must(200).At(true, "verified")
+		r.Proof = parseResponse(t, answer).Proof
+		w.send("user0", "POST /v2/models/m/verify", string(r.JSON())).Must(200).At(true, "verified")
 	}
 
 	propose := []string{"model", "propose", model, "--licence", "MIT"}
-	run(t, 0, onnx.Version, propose...)
-	run(t, 0, onnx.Version1, append(propose, "--executor", onnx.Version1)...)
+	runCommand(t, 0, onnx.Version, propose...)
+	runCommand(t, 0, onnx.Version1, append(propose, "--executor", onnx.Version1)...)
 }

@@ -21,14 +21,14 @@ import (
 	"concordat/tests/service"
 )
 
-// native is the variable that makes a process run the application in Go.
-const native = "IN_GO"
+// nativeEnv is the variable that makes a process run the application in Go.
+const nativeEnv = "IN_GO"
 
 func TestMain(m *testing.M) {
 	service.Main(m, func() {
-		if os.Getenv(native) != "" {
+		if os.Getenv(nativeEnv) != "" {
 			app.Main("loans", func(a *app.App) error {
-				a.Handle("POST", "/ask", askInGo, app.Auth(app.UserCert))
+				a.Handle("POST", "/ask", inferInGo, app.Auth(app.UserCert))
 				return loans.Build(a)
 			})
 		}
@@ -38,28 +38,28 @@ func TestMain(m *testing.M) {
 // request fits the sample's model.
 const request = `{"inputs":[{"name":"features","datatype":"FP32","shape":[1,3],"data":[0.25,1.5,2]}]}`
 
-// world is a service, and the node that is asked.
-type world struct {
+// testService is a service, and the node that is asked.
+type testService struct {
 	*service.Service
 	at *sandbox.Node
 }
 
-// start returns a service that is asked at a backup, if it has one.
-func start(t *testing.T, o service.Options) *world {
+// startService returns a service that is asked at a backup, if it has one.
+func startService(t *testing.T, o service.Options) *testService {
 	s := service.Start(t, o)
-	return &world{s, append(s.Backups(), s.Leader())[0]}
+	return &testService{s, append(s.Backups(), s.Leader())[0]}
 }
 
-func (w *world) on(t *testing.T) *world { return &world{w.On(t), w.at} }
+func (w *testService) on(t *testing.T) *testService { return &testService{w.On(t), w.at} }
 
-func (w *world) id(who string) string { return service.CertID(w, w.Read(who+"_cert.pem")) }
+func (w *testService) id(who string) string { return service.CertID(w, w.Read(who+"_cert.pem")) }
 
 func loanRisk(t testing.TB) []byte {
 	return fixture.Must(fs.ReadFile(jsloans.App(), "models/loan-risk.onnx"))(t)
 }
 
 // vote votes a model in, and returns its digest.
-func (w *world) vote(name string, file []byte, terms service.Args) string {
+func (w *testService) vote(name string, file []byte, terms service.Args) string {
 	digest := fmt.Sprintf("%x", sha256.Sum256(file))
 	args := service.Args{"name": name, "digest": digest, "size": len(file), "licence": "for tests"}
 	maps.Copy(args, terms)
@@ -68,7 +68,7 @@ func (w *world) vote(name string, file []byte, terms service.Args) string {
 }
 
 // deploy also uploads it, and waits until the node that is asked has it.
-func (w *world) deploy(name string, file []byte, terms service.Args) string {
+func (w *testService) deploy(name string, file []byte, terms service.Args) string {
 	digest := w.vote(name, file, terms)
 	fixture.Check(w, w.As("member0", w.Leader()).UploadModel(w.Context(), name, digest,
 		bytes.NewReader(file), int64(len(file))))
@@ -84,8 +84,8 @@ func (w *world) deploy(name string, file []byte, terms service.Args) string {
 	return digest
 }
 
-// ask sends "METHOD /path" on a connection of its own.
-func (w *world) ask(who, what, body string, header ...string) *service.Reply {
+// send sends "METHOD /path" on a connection of its own.
+func (w *testService) send(who, what, body string, header ...string) *service.Reply {
 	w.Helper()
 	method, path, _ := strings.Cut(what, " ")
 	h := http.Header{}
@@ -95,8 +95,8 @@ func (w *world) ask(who, what, body string, header ...string) *service.Reply {
 	return service.Ask(w, w.HTTP(who), method, w.at.URL+"/app"+path, h, body)
 }
 
-// refused checks for an error in the protocol's form.
-func (w *world) refused(r *service.Reply, status int, words string) {
+// expectRefused checks for an error in the protocol's form.
+func (w *testService) expectRefused(r *service.Reply, status int, words string) {
 	w.Helper()
 	if text, ok := r.Value("error").(string); !ok || r.Status != status ||
 		!strings.Contains(text, words) {
@@ -104,25 +104,26 @@ func (w *world) refused(r *service.Reply, status int, words string) {
 	}
 }
 
-func answerOf(t testing.TB, body string) *protocol.Answer {
+func parseResponse(t testing.TB, body string) *protocol.Answer {
 	t.Helper()
 	return fixture.Must(protocol.ParseAnswer([]byte(body), protocol.JSONLength([]byte(body))))(t)
 }
 
-func claimsOf(t testing.TB, text string) protocol.Claims {
+func parseClaims(t testing.TB, text string) protocol.Claims {
 	t.Helper()
 	return fixture.Must(protocol.ParseClaims(text))(t)
 }
 
-// proves checks that a receipt proves the claims of an inference.
-func proves(t testing.TB, cert []byte, receipt, claims string) {
+// verifyInferenceReceipt checks that a receipt proves the claims of an inference.
+func verifyInferenceReceipt(t testing.TB, cert []byte, receipt, claims string) {
 	t.Helper()
-	run(t, 0, "inference a node computed it", "receipt", "verify", file(t, "receipt", receipt),
-		"--service-cert", file(t, "cert", cert), "--claims-file", file(t, "claims", claims))
+	runCommand(t, 0, "inference a node computed it", "receipt", "verify",
+		saveFile(t, "receipt", receipt),
+		"--service-cert", saveFile(t, "cert", cert), "--claims-file", saveFile(t, "claims", claims))
 }
 
-// receiptOf asks for the receipt of a past transaction. query may go on after the id.
-func receiptOf(t testing.TB, cert []byte, url, query string) string {
+// fetchReceipt asks for the receipt of a past transaction. query may go on after the id.
+func fetchReceipt(t testing.TB, cert []byte, url, query string) string {
 	t.Helper()
 	var r *service.Reply
 	service.Wait(t, "the receipt of "+query, func() bool {
@@ -133,14 +134,14 @@ func receiptOf(t testing.TB, cert []byte, url, query string) string {
 	return r.Body
 }
 
-// file writes a file, and returns its path.
-func file[T string | []byte](t testing.TB, name string, content T) string {
+// saveFile writes a file, and returns its path.
+func saveFile[T string | []byte](t testing.TB, name string, content T) string {
 	path := fixture.Save(t, name, content)
 	return path
 }
 
-// run runs a command, and checks its exit code and output.
-func run(t testing.TB, code int, words string, args ...string) string {
+// runCommand runs a command, and checks its exit code and output.
+func runCommand(t testing.TB, code int, words string, args ...string) string {
 	t.Helper()
 	got, out := service.Run(t, args...)
 	if got != code || !strings.Contains(out, words) {

@@ -31,17 +31,17 @@ func TestARecoveredServiceGivesAndVerifiesTheSameAnswer(t *testing.T) {
 		"name": "risk", "digest": fmt.Sprintf("%x", sha256.Sum256(model)), "size": len(model),
 		"licence": "for tests", "anyone": true,
 	}})
-	run(t, 0, "is ready", "model", "upload", file(t, "risk.onnx", model),
+	runCommand(t, 0, "is ready", "model", "upload", saveFile(t, "risk.onnx", model),
 		"--url", fixture.Must(n.URL())(t), "--service-cert", s.CertFile(),
-		"--member-cert", s.File("member0_cert.pem"), "--member-key", file(t, "key", s.Members[0].Key))
-	first := answerOf(t, post("infer", request).Body)
+		"--member-cert", s.File("member0_cert.pem"), "--member-key", saveFile(t, "key", s.Members[0].Key))
+	first := parseResponse(t, post("infer", request).Body)
 
 	s.KillAll()
 	folders = []string{filepath.Join(n.Dir, "models")}
 	n = s.Recover(n.Files())
 	s.Reopen(n, s.Members[0])
-	sameButForTheSalt(t, first.Claims, answerOf(t, post("infer", request).Body).Claims)
-	post("verify", verifying(t, request, first.Proof)).Is(`{"verified":true}`)
+	expectEqualExceptSalt(t, first.Claims, parseResponse(t, post("infer", request).Body).Claims)
+	post("verify", verifyRequest(t, request, first.Proof)).Is(`{"verified":true}`)
 	url := fixture.Must(n.URL())(t)
-	proves(t, s.Cert, receiptOf(t, s.Cert, url, first.Transaction), first.Claims)
+	verifyInferenceReceipt(t, s.Cert, fetchReceipt(t, s.Cert, url, first.Transaction), first.Claims)
 }

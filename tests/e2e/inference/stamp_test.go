@@ -13,8 +13,8 @@ import (
 	"concordat/tests/service"
 )
 
-// askInGo asks a model twice. Its claims are the body, or else those of the first inference.
-func askInGo(c *app.Ctx) error {
+// inferInGo asks a model twice. Its claims are the body, or else those of the first inference.
+func inferInGo(c *app.Ctx) error {
 	input, err := app.NewTensor([]int{1, 3}, []float32{0.25, 1.5, 2})
 	if err != nil {
 		return err
@@ -31,17 +31,18 @@ func askInGo(c *app.Ctx) error {
 }
 
 func TestTheStampOfAnApplicationInGo(t *testing.T) {
-	t.Setenv(native, "yes")
-	w := start(t, service.Options{Nodes: 1, Users: 1})
+	t.Setenv(nativeEnv, "yes")
+	w := startService(t, service.Options{Nodes: 1, Users: 1})
 	w.deploy("risk", loanRisk(w), service.Args{"app": true})
-	asked := w.ask("user0", "POST /ask", "").Must(200)
+	asked := w.send("user0", "POST /ask", "").Must(200)
 	claims, tx := asked.Str("parameters", "claims"), asked.TxID().String()
-	digest, cert := fmt.Sprintf("%x", sha256.Sum256([]byte(claims))), file(t, "cert", w.Cert())
+	digest, cert := fmt.Sprintf("%x", sha256.Sum256([]byte(claims))), saveFile(t, "cert", w.Cert())
 	for _, format := range []string{"", "&format=cose"} {
-		receipt := receiptOf(t, w.Cert(), w.at.URL, tx+format)
-		proves(t, w.Cert(), receipt, claims)
+		receipt := fetchReceipt(t, w.Cert(), w.at.URL, tx+format)
+		verifyInferenceReceipt(t, w.Cert(), receipt, claims)
 		// A client from whom the application keeps the claims has only their digest.
-		run(t, 0, "inference a node computed it", "receipt", "verify", file(t, "receipt", receipt),
+		runCommand(t, 0, "inference a node computed it", "receipt", "verify",
+			saveFile(t, "receipt", receipt),
 			"--service-cert", cert, "--claims-digest", digest, "--inference")
 	}
 
@@ -52,17 +53,18 @@ func TestTheStampOfAnApplicationInGo(t *testing.T) {
 		t.Errorf("the explorer finds %v, want %s", hits, tx)
 	}
 
-	chosen := w.ask("user0", "POST /ask", claims).Must(200).TxID().String()
-	run(t, 4, "no model gave", "receipt", "verify", "--service-cert", cert, "--claims-file",
-		file(t, "claims", claims), file(t, "receipt", receiptOf(t, w.Cert(), w.at.URL, chosen)))
+	chosen := w.send("user0", "POST /ask", claims).Must(200).TxID().String()
+	runCommand(t, 4, "no model gave", "receipt", "verify", "--service-cert", cert, "--claims-file",
+		saveFile(t, "claims", claims),
+		saveFile(t, "receipt", fetchReceipt(t, w.Cert(), w.at.URL, chosen)))
 
 	// Claims that only look like those of an inference are an application's own.
 	alike := " " + claims
-	chosen = w.ask("user0", "POST /ask", alike).Must(200).TxID().String()
+	chosen = w.send("user0", "POST /ask", alike).Must(200).TxID().String()
 	verify := []string{
-		"receipt", "verify", file(t, "receipt", receiptOf(t, w.Cert(), w.at.URL, chosen)),
-		"--service-cert", cert, "--claims-file", file(t, "claims", alike),
+		"receipt", "verify", saveFile(t, "receipt", fetchReceipt(t, w.Cert(), w.at.URL, chosen)),
+		"--service-cert", cert, "--claims-file", saveFile(t, "claims", alike),
 	}
-	run(t, 0, "is valid", verify...)
-	run(t, 4, "no model gave", append(verify, "--inference")...)
+	runCommand(t, 0, "is valid", verify...)
+	runCommand(t, 4, "no model gave", append(verify, "--inference")...)
 }

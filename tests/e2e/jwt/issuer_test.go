@@ -29,10 +29,10 @@ type issuer struct {
 	server *httptest.Server
 	ca     string // PEM
 
-	mu      sync.Mutex
-	keys    map[string]*ecdsa.PrivateKey // as published, by kid
-	silent  bool                         // answers 503
-	fetched int
+	mu          sync.Mutex
+	keys        map[string]*ecdsa.PrivateKey // as published, by kid
+	unavailable bool                         // answers 503
+	fetched     int
 }
 
 func startIssuer(t *testing.T) *issuer {
@@ -48,7 +48,7 @@ func startIssuer(t *testing.T) *issuer {
 	mux.HandleFunc("GET /keys", i.publish)
 	i.server = httptest.NewUnstartedServer(mux)
 	var cert tls.Certificate
-	cert, i.ca = certificates(t)
+	cert, i.ca = newServerCert(t)
 	i.server.TLS = &tls.Config{Certificates: []tls.Certificate{cert}}
 	// some handshakes are meant to fail
 	i.server.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelError)
@@ -63,7 +63,7 @@ func (i *issuer) publish(w http.ResponseWriter, _ *http.Request) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.fetched++
-	if i.silent {
+	if i.unavailable {
 		http.Error(w, "closed", http.StatusServiceUnavailable)
 		return
 	}
@@ -94,10 +94,10 @@ func (i *issuer) rotate(kid string) {
 	i.keys = map[string]*ecdsa.PrivateKey{kid: key}
 }
 
-func (i *issuer) setSilent(silent bool) {
+func (i *issuer) setUnavailable(silent bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	i.silent = silent
+	i.unavailable = silent
 }
 
 // token signs a token with a published key. change edits its claims.
@@ -120,8 +120,8 @@ func (i *issuer) token(kid string, change func(claims map[string]any)) string {
 	return text + "." + b64(append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...))
 }
 
-// certificates returns a server's certificate for loopback, and its CA.
-func certificates(t *testing.T) (server tls.Certificate, ca string) {
+// newServerCert returns a server's certificate for loopback, and its CA.
+func newServerCert(t *testing.T) (server tls.Certificate, ca string) {
 	t.Helper()
 	caKey := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
 	from, to := time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)

@@ -17,15 +17,15 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-type world struct {
+type testService struct {
 	*service.Service
 	issuer *issuer
 	node   *sandbox.Node // that gets the requests
 }
 
-func start(t *testing.T, nodes int, interval string) *world {
+func startService(t *testing.T, nodes int, interval string) *testService {
 	t.Helper()
-	w := &world{issuer: startIssuer(t)}
+	w := &testService{issuer: startIssuer(t)}
 	w.Service = service.Start(t, service.Options{
 		App: "tests/e2e/jwt/testdata/app", Nodes: nodes,
 		Adjust: func(_ int, config map[string]any) {
@@ -36,21 +36,21 @@ func start(t *testing.T, nodes int, interval string) *world {
 	return w
 }
 
-func bundle(pem string) service.Action {
+func caBundleAction(pem string) service.Action {
 	return service.Action{
 		Name: "set_ca_cert_bundle", Args: service.Args{"name": "issuer", "cert_bundle": pem},
 	}
 }
 
-func (w *world) voteIssuer() {
+func (w *testService) voteIssuer() {
 	w.Helper()
-	w.Pass(bundle(w.issuer.ca), service.Action{Name: "set_jwt_issuer", Args: service.Args{
+	w.Pass(caBundleAction(w.issuer.ca), service.Action{Name: "set_jwt_issuer", Args: service.Args{
 		"issuer": w.issuer.url(), "ca_cert_bundle_name": "issuer", "auto_refresh": true,
 	}})
 }
 
-// shown is the answer of GET /gov/service/jwk.
-type shown struct {
+// jwkStatus is the answer of GET /gov/service/jwk.
+type jwkStatus struct {
 	Issuers map[string]struct {
 		Refresh *struct{ LastAttempt, LastSuccess, Reason string }
 	}
@@ -59,11 +59,11 @@ type shown struct {
 
 const jwkPath = "/gov/service/jwk?api-version=2024-07-01"
 
-// until repeats the request until the answer is as expected.
-func (w *world) until(what string, ok func(s *shown) bool) {
+// pollJWKs repeats the request until the answer is as expected.
+func (w *testService) pollJWKs(what string, ok func(s *jwkStatus) bool) {
 	w.Helper()
 	service.Until(w, what, func() error {
-		var s shown
+		var s jwkStatus
 		if w.Get(w.node, jwkPath, &s); !ok(&s) {
 			return fmt.Errorf("%+v", s)
 		}
@@ -71,10 +71,10 @@ func (w *world) until(what string, ok func(s *shown) bool) {
 	})
 }
 
-// hasKeys waits until the service has exactly the keys with these kids.
-func (w *world) hasKeys(kids ...string) {
+// waitKeys waits until the service has exactly the keys with these kids.
+func (w *testService) waitKeys(kids ...string) {
 	w.Helper()
-	w.until("keys "+strings.Join(kids, " "), func(s *shown) bool {
+	w.pollJWKs("keys "+strings.Join(kids, " "), func(s *jwkStatus) bool {
 		var got []string
 		for kid, entries := range s.Keys {
 			for _, e := range entries {
@@ -88,8 +88,8 @@ func (w *world) hasKeys(kids ...string) {
 	})
 }
 
-// call sends a request with a token, and checks the status and a text in the answer.
-func (w *world) call(token string, status int, text string) {
+// callWithToken sends a request with a token, and checks the status and a text in the answer.
+func (w *testService) callWithToken(token string, status int, text string) {
 	w.Helper()
 	c := w.Client(w.node)
 	defer c.Close()
@@ -100,17 +100,18 @@ func (w *world) call(token string, status int, text string) {
 	}
 }
 
-// reason waits until the refresh fails with this text, or until it succeeds if the text is "".
-func (w *world) reason(text string) {
+// waitRefreshError waits until the refresh fails with this text, or until it succeeds if the text
+// is "".
+func (w *testService) waitRefreshError(text string) {
 	w.Helper()
-	w.until("a reason "+text, func(s *shown) bool {
+	w.pollJWKs("a reason "+text, func(s *jwkStatus) bool {
 		r := s.Issuers[w.issuer.url()].Refresh
 		return r != nil && (text == "" && r.Reason == "" ||
 			text != "" && strings.Contains(r.Reason, text))
 	})
 }
 
-func (w *world) metrics() (m struct{ Attempts, Failures, Successes int }) {
+func (w *testService) metrics() (m struct{ Attempts, Failures, Successes int }) {
 	w.Helper()
 	w.Get(w.node, "/node/jwt_keys/refresh/metrics", &m)
 	return m
@@ -118,71 +119,71 @@ func (w *world) metrics() (m struct{ Attempts, Failures, Successes int }) {
 
 // Covers the life of an issuer's keys at a service of one node.
 func TestKeysFollowTheIssuer(t *testing.T) {
-	w := start(t, 1, "1s")
+	w := startService(t, 1, "1s")
 	w.issuer.rotate("first")
 	w.voteIssuer()
-	w.hasKeys("first")
+	w.waitKeys("first")
 	first := w.issuer.token("first", nil)
-	w.call(first, 200, `{"issuer":"`+w.issuer.url()+`","subject":"alice"}`)
+	w.callWithToken(first, 200, `{"issuer":"`+w.issuer.url()+`","subject":"alice"}`)
 
 	// The claims of a token must be valid.
 	past := time.Now().Add(-time.Minute).Unix()
-	w.call(w.issuer.token("first", func(c map[string]any) {
+	w.callWithToken(w.issuer.token("first", func(c map[string]any) {
 		c["exp"] = past
 	}), 401, "is after token's Expiration Time (exp) claim")
-	w.call(w.issuer.token("first", func(c map[string]any) {
+	w.callWithToken(w.issuer.token("first", func(c map[string]any) {
 		c["nbf"] = past + 600
 	}), 401, "is before token's Not Before (nbf) claim")
-	w.call(w.issuer.token("first", func(c map[string]any) {
+	w.callWithToken(w.issuer.token("first", func(c map[string]any) {
 		c["iss"] = "https://evil.example"
 	}), 401, "failed issuer constraint validation "+w.issuer.url())
-	w.call(first[:len(first)-8]+"AAAAAAAA", 401, "Signature verification failed")
+	w.callWithToken(first[:len(first)-8]+"AAAAAAAA", 401, "Signature verification failed")
 
 	// The issuer changes its key.
 	w.issuer.rotate("second")
-	w.hasKeys("second")
-	w.call(first, 401, "JWT signing key not found for kid first")
-	w.call(w.issuer.token("second", nil), 200, "alice")
+	w.waitKeys("second")
+	w.callWithToken(first, 401, "JWT signing key not found for kid first")
+	w.callWithToken(w.issuer.token("second", nil), 200, "alice")
 
 	// The issuer does not answer. Its keys stay, and everybody can see the reason.
-	w.issuer.setSilent(true)
-	w.reason("/keys answered 503 instead of 200")
-	w.call(w.issuer.token("second", nil), 200, "alice")
+	w.issuer.setUnavailable(true)
+	w.waitRefreshError("/keys answered 503 instead of 200")
+	w.callWithToken(w.issuer.token("second", nil), 200, "alice")
 	if m := w.metrics(); m.Failures == 0 || m.Successes < 2 || m.Attempts < m.Failures+m.Successes {
 		t.Errorf("metrics %+v", m)
 	}
 	w.Says(w.node, "the token keys of an issuer were not refreshed")
 	w.Says(w.node, "answered 503")
-	w.issuer.setSilent(false)
-	w.reason("")
+	w.issuer.setUnavailable(false)
+	w.waitRefreshError("")
 
 	// Members set a wrong CA for the issuer.
-	_, foreign := certificates(t)
-	w.Pass(bundle(foreign))
-	w.reason(`is not valid under the CA bundle "issuer"`)
-	w.Pass(bundle(w.issuer.ca))
-	w.reason("")
+	_, foreign := newServerCert(t)
+	w.Pass(caBundleAction(foreign))
+	w.waitRefreshError(`is not valid under the CA bundle "issuer"`)
+	w.Pass(caBundleAction(w.issuer.ca))
+	w.waitRefreshError("")
 
 	// Members remove the issuer.
 	w.Pass(service.Action{Name: "remove_jwt_issuer", Args: service.Args{"issuer": w.issuer.url()}})
-	w.hasKeys()
-	w.call(w.issuer.token("second", nil), 401, "JWT signing key not found")
+	w.waitKeys()
+	w.callWithToken(w.issuer.token("second", nil), 401, "JWT signing key not found")
 }
 
 // TestRefreshSurvivesThePrimary: only the primary refreshes the keys, and a new primary continues.
 func TestRefreshSurvivesThePrimary(t *testing.T) {
-	w := start(t, 3, "1s")
+	w := startService(t, 3, "1s")
 	w.issuer.rotate("first")
 	w.voteIssuer()
-	w.hasKeys("first")
+	w.waitKeys("first")
 	for _, n := range w.Backups() {
-		var s shown
+		var s jwkStatus
 		w.Get(n, jwkPath, &s)
 		if s.Issuers[w.issuer.url()].Refresh != nil {
 			t.Errorf("backup %d refreshed", n.Index)
 		}
 	}
-	w.call(w.issuer.token("first", nil), 200, "alice")
+	w.callWithToken(w.issuer.token("first", nil), 200, "alice")
 
 	old := w.node
 	w.Kill(old)
@@ -191,26 +192,26 @@ func TestRefreshSurvivesThePrimary(t *testing.T) {
 	if w.node.ID == old.ID {
 		t.Fatal("the dead node still leads")
 	}
-	w.hasKeys("second")
-	w.call(w.issuer.token("second", nil), 200, "alice")
+	w.waitKeys("second")
+	w.callWithToken(w.issuer.token("second", nil), 200, "alice")
 	for _, n := range w.Nodes() { // a backup accepts the token as soon as it knows the key
 		w.node = n
-		w.hasKeys("second")
-		w.call(w.issuer.token("second", nil), 200, "alice")
+		w.waitKeys("second")
+		w.callWithToken(w.issuer.token("second", nil), 200, "alice")
 	}
 }
 
-// TestATokenBringsItsKey: an issuer changes its key without notice. The first token with the new
-// key makes the service fetch it, whichever node gets the token.
-func TestATokenBringsItsKey(t *testing.T) {
-	w := start(t, 2, "1h")
+// TestUnknownKeyTriggersRefresh: an issuer changes its key without notice. The first token with the
+// new key makes the service fetch it, whichever node gets the token.
+func TestUnknownKeyTriggersRefresh(t *testing.T) {
+	w := startService(t, 2, "1h")
 	w.issuer.rotate("first")
 	w.voteIssuer()
-	w.hasKeys("first")
+	w.waitKeys("first")
 	w.node = w.Backups()[0] // it fetches no keys itself
-	w.hasKeys("first")
+	w.waitKeys("first")
 	w.issuer.rotate("second")
-	w.call(w.issuer.token("second", nil), 401, "JWT signing key not found for kid second")
-	w.hasKeys("second")
-	w.call(w.issuer.token("second", nil), 200, "alice")
+	w.callWithToken(w.issuer.token("second", nil), 401, "JWT signing key not found for kid second")
+	w.waitKeys("second")
+	w.callWithToken(w.issuer.token("second", nil), 200, "alice")
 }

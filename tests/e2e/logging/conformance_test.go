@@ -16,9 +16,9 @@ import (
 )
 
 func TestConformance(t *testing.T) {
-	g, j := start(t, inGo, 1), start(t, inJavaScript, 1)
+	g, j := startService(t, inGo, 1), startService(t, inJavaScript, 1)
 	for i, r := range requests {
-		inGo, inJavaScript := g.ask(r), j.ask(r)
+		inGo, inJavaScript := g.sendAndPoll(r), j.sendAndPoll(r)
 		where := r.method + " " + r.path
 		if d := r.differ; d != nil {
 			if inGo.status != d.inGo || inJavaScript.status != d.inJavaScript {
@@ -28,25 +28,25 @@ func TestConformance(t *testing.T) {
 			}
 			continue
 		}
-		r.tellsTag(t, inGo)
-		tellsRecord(inGo)
-		if a, b := g.shown(inGo), j.shown(inJavaScript); a != b {
+		r.stripETag(t, inGo)
+		stripMissingRecordMessage(inGo)
+		if a, b := g.normalizeResponse(inGo), j.normalizeResponse(inJavaScript); a != b {
 			t.Errorf("%d: %s as %s %v\nin Go         %s\nin JavaScript %s", i, where,
 				r.as, r.header, a, b)
 		}
 	}
-	for _, s := range []*running{g, j} {
-		everyEndpointIsAsked(t, s)
+	for _, s := range []*testService{g, j} {
+		checkEndpointCoverage(t, s)
 		for _, problem := range s.api.Problems() {
 			t.Errorf("%s, against its OpenAPI document: %s", s.in, problem)
 		}
 	}
 }
 
-// tellsTag removes the entity tag from an answer in Go to a request without conditions. The
+// stripETag removes the entity tag from an answer in Go to a request without conditions. The
 // application in Go always sends it. The one in JavaScript sends it only if the request has a
 // condition, because the recorded answers of CCF's JavaScript sample have none.
-func (r request) tellsTag(t *testing.T, a *answer) {
+func (r request) stripETag(t *testing.T, a *response) {
 	t.Helper()
 	conditional := r.header["if-match"] != "" || r.header["if-none-match"] != ""
 	record := strings.HasPrefix(r.path, "/app/log/public?") && r.method != "DELETE" ||
@@ -59,9 +59,9 @@ func (r request) tellsTag(t *testing.T, a *answer) {
 	}
 }
 
-// tellsRecord removes the sentence about a missing record from an answer in Go. CCF's C++ sample
-// has it, and the recorded answers of its JavaScript sample do not.
-func tellsRecord(a *answer) {
+// stripMissingRecordMessage removes the sentence about a missing record from an answer in Go. CCF's
+// C++ sample has it, and the recorded answers of its JavaScript sample do not.
+func stripMissingRecordMessage(a *response) {
 	if a.status == http.StatusNotFound {
 		a.body = noSuch.ReplaceAll(a.body, nil)
 	}
@@ -69,13 +69,13 @@ func tellsRecord(a *answer) {
 
 var noSuch = regexp.MustCompile(`,"message":"No such record: [^"]*"`)
 
-// everyEndpointIsAsked compares the list of requests with the application's own document.
-func everyEndpointIsAsked(t *testing.T, s *running) {
+// checkEndpointCoverage compares the list of requests with the application's own document.
+func checkEndpointCoverage(t *testing.T, s *testService) {
 	t.Helper()
 	var doc struct {
 		Paths map[string]map[string]json.RawMessage
 	}
-	fixture.Decode(t, s.ask(get("/app/api")).body, &doc)
+	fixture.Decode(t, s.sendAndPoll(get("/app/api")).body, &doc)
 	if len(doc.Paths) < 25 {
 		t.Errorf("%s: %d paths", s.in, len(doc.Paths))
 	}
@@ -83,7 +83,7 @@ func everyEndpointIsAsked(t *testing.T, s *running) {
 		if strings.HasPrefix(path, "/app/log") || strings.HasPrefix(path, "/app/multi") ||
 			strings.HasPrefix(path, "/app/custom") {
 			for method := range methods {
-				if method != "parameters" && !asked(strings.ToUpper(method), path) {
+				if method != "parameters" && !isRequested(strings.ToUpper(method), path) {
 					t.Errorf("%s: nobody asks %s %s", s.in, method, path)
 				}
 			}
@@ -91,7 +91,7 @@ func everyEndpointIsAsked(t *testing.T, s *running) {
 	}
 }
 
-func asked(method, template string) bool {
+func isRequested(method, template string) bool {
 	re := regexp.MustCompile("^" + regexp.MustCompile(`\{[^}]*\}`).ReplaceAllString(template,
 		"[^/]+") + `(\?|$)`)
 	for _, r := range requests {
@@ -107,7 +107,7 @@ func asked(method, template string) bool {
 func TestReceiptsAreProof(t *testing.T) {
 	for _, in := range []language{inGo, inJavaScript} {
 		t.Run(string(in), func(t *testing.T) {
-			s := start(t, in, 1)
+			s := startService(t, in, 1)
 			const msg = "a statement"
 			record := post("/app/log/blocking/public/receipt",
 				`{"id":1,"msg":"a statement","record_claim":true}`)
@@ -122,38 +122,40 @@ func TestReceiptsAreProof(t *testing.T) {
 					t.Errorf("%s: about %v, want %v", what, v.TxID, id)
 				}
 			}
-			answerOf := func(a *answer) json.RawMessage {
+			answerOf := func(a *response) json.RawMessage {
 				var body struct{ Receipt json.RawMessage }
 				fixture.Decode(t, a.body, &body)
 				return body.Receipt
 			}
-			a := s.ask(record)
+			a := s.sendAndPoll(record)
 			verify("JSON in the body", answerOf(a), a.tx())
 			verify("JSON of the past",
-				answerOf(s.ask(get("/app/log/public/historical_receipt?id=1").with(headers{"x-ms-ccf-transaction-id": a.tx()}).polled())), a.tx())
-			a = s.ask(record.with(headers{"x-concordat-wait": "committed+receipt;format=cose"}))
+				answerOf(s.sendAndPoll(get("/app/log/public/historical_receipt?id=1").with(headers{"x-ms-ccf-transaction-id": a.tx()}).polled())), a.tx())
+			a = s.sendAndPoll(record.with(headers{
+				"x-concordat-wait": "committed+receipt;format=cose",
+			}))
 			verify("JSON in the body beside a header", answerOf(a), a.tx())
 			b := fixture.Must(base64.RawURLEncoding.DecodeString(a.header.Get("x-concordat-receipt")))(t)
 			verify("COSE in the header", b, a.tx())
 			record.path = "/app/log/blocking/public/cose_receipt"
-			a = s.ask(record)
+			a = s.sendAndPoll(record)
 			var text string
 			fixture.Decode(t, answerOf(a), &text)
 			b = fixture.Must(base64.StdEncoding.DecodeString(text))(t)
 			verify("COSE in the body", b, a.tx())
 			if in == inGo {
-				s.proofs(a.tx(), verify)
+				s.checkCOSEProofs(a.tx(), verify)
 			}
 		})
 	}
 }
 
-// proofs checks the parts of a COSE receipt that the application in Go returns.
-func (s *running) proofs(tx string, verify func(string, []byte, string)) {
+// checkCOSEProofs checks the parts of a COSE receipt that the application in Go returns.
+func (s *testService) checkCOSEProofs(tx string, verify func(string, []byte, string)) {
 	t := s.TB
 	t.Helper()
-	past := func(path string) *answer {
-		a := s.ask(get(path).with(headers{"x-ms-ccf-transaction-id": tx}).polled())
+	past := func(path string) *response {
+		a := s.sendAndPoll(get(path).with(headers{"x-ms-ccf-transaction-id": tx}).polled())
 		if a.status != http.StatusOK {
 			t.Fatalf("%s: %d %s", path, a.status, a.body)
 		}
@@ -163,7 +165,7 @@ func (s *running) proofs(tx string, verify func(string, []byte, string)) {
 	verify("COSE of the past", whole.body, tx)
 	proof, signed := past("/app/log/public/cbor_merkle_proof"),
 		past("/app/log/public/cose_signature")
-	for a, kind := range map[*answer]string{
+	for a, kind := range map[*response]string{
 		whole: "application/cose", signed: "application/json", proof: "application/cbor",
 	} {
 		fixture.Equal(t, a.header.Get("content-type"), kind, "content type")
@@ -181,12 +183,12 @@ func (s *running) proofs(tx string, verify func(string, []byte, string)) {
 // Requests run on the right node, and every node gives answers after commit.
 func TestThreeNodes(t *testing.T) {
 	for _, in := range []language{inGo, inJavaScript} {
-		t.Run(string(in), func(t *testing.T) { threeNodes(t, start(t, in, 3)) })
+		t.Run(string(in), func(t *testing.T) { checkThreeNodes(t, startService(t, in, 3)) })
 	}
 }
 
-func threeNodes(t *testing.T, s *running) {
-	forwarding, redirects := s.nodes("primary_rpc_interface"), s.nodes(redirecting)
+func checkThreeNodes(t *testing.T, s *testService) {
+	forwarding, redirects := s.nodeURLs("primary_rpc_interface"), s.nodeURLs(redirecting)
 	primary, backup := forwarding[0], forwarding[1]
 	a := s.send(backup, post("/app/log/private",
 		`{"id":1,"msg":"through a backup"}`).with(headers{"x-concordat-wait": "committed"}))
@@ -219,13 +221,13 @@ func threeNodes(t *testing.T, s *running) {
 		for path, format := range map[string]frontend.ReceiptFormat{
 			"receipt": frontend.ReceiptJSON, "cose_receipt": frontend.ReceiptCOSE,
 		} {
-			s.receiptFrom(url, path, format)
+			s.checkReceiptFrom(url, path, format)
 		}
 	}
 }
 
-// receiptFrom requests an answer after commit with a receipt from a node, and verifies it.
-func (s *running) receiptFrom(url, path string, format frontend.ReceiptFormat) {
+// checkReceiptFrom requests an answer after commit with a receipt from a node, and verifies it.
+func (s *testService) checkReceiptFrom(url, path string, format frontend.ReceiptFormat) {
 	t := s.TB
 	t.Helper()
 	a := s.send(url, post("/app/log/blocking/public/"+path,

@@ -17,12 +17,12 @@ import (
 	"concordat/tests/service"
 )
 
-// native is the variable that makes a process run the application in Go.
-const native = "IN_GO"
+// nativeEnv is the variable that makes a process run the application in Go.
+const nativeEnv = "IN_GO"
 
 func TestMain(m *testing.M) {
 	service.Main(m, func() {
-		if os.Getenv(native) != "" {
+		if os.Getenv(nativeEnv) != "" {
 			app.Main("logging", logging.Build)
 		}
 	})
@@ -38,7 +38,7 @@ const (
 // redirecting is the second interface of every node.
 const redirecting = "redirecting"
 
-type running struct {
+type testService struct {
 	*service.Service
 	in     language
 	people map[string]*person
@@ -54,18 +54,18 @@ type person struct {
 	key  *keys.PrivateKey
 }
 
-func start(t *testing.T, in language, nodes int) *running {
+func startService(t *testing.T, in language, nodes int) *testService {
 	t.Helper()
 	o := service.Options{Nodes: nodes, Users: 2, Adjust: func(_ int, config map[string]any) {
 		service.Interfaces(config)[redirecting] = service.Redirecting()
 	}}
 	if in == inJavaScript {
 		o.App = service.Logging
-		t.Setenv(native, "")
+		t.Setenv(nativeEnv, "")
 	} else {
-		t.Setenv(native, "yes")
+		t.Setenv(nativeEnv, "yes")
 	}
-	s := &running{
+	s := &testService{
 		Service: service.Start(t, o), in: in, people: map[string]*person{},
 		conns: map[string]*http.Client{}, seen: map[string]string{},
 	}
@@ -77,6 +77,6 @@ func start(t *testing.T, in language, nodes int) *running {
 		s.people[name] = p
 	}
 	s.api = apicheck.New(s.HTTP(""), s.Nodes()[0].URL)
-	s.Pass(trust(s.people["user0"].id)...)
+	s.Pass(trustActions(s.people["user0"].id)...)
 	return s
 }

@@ -50,8 +50,8 @@ func newModel(t testing.TB, name, op string, step float32) *model {
 	return m
 }
 
-// vote returns the action that lets anybody call the model.
-func (m *model) vote(name string) service.Action {
+// voteAction returns the action that lets anybody call the model.
+func (m *model) voteAction(name string) service.Action {
 	return service.Action{Name: "set_model", Args: service.Args{
 		"name": name, "digest": m.digest, "size": len(m.bytes), "licence": "MIT", "anyone": true,
 	}}
@@ -61,9 +61,9 @@ func (m *model) uploadPath(name string) string {
 	return "/gov/models/" + name + "/versions/" + m.digest + "/upload"
 }
 
-// answers waits until a node has loaded a model from its own file, and answers with that step. The
-// model's digest must be in the answer.
-func (m *model) answers(t testing.TB, c *client.Client, name string, step float32) {
+// expectInference waits until a node has loaded a model from its own file, and answers with that
+// step. The model's digest must be in the answer.
+func (m *model) expectInference(t testing.TB, c *client.Client, name string, step float32) {
 	t.Helper()
 	const request = `{"inputs":[{"name":"x","datatype":"INT64","shape":[2],"data":[3,599998]}]}`
 	var answer struct {
@@ -91,8 +91,9 @@ func (m *model) answers(t testing.TB, c *client.Client, name string, step float3
 	}
 }
 
-// holds waits until a folder has so many whole files of models and no others, and returns them.
-func holds(t testing.TB, dir string, count int) (files []string) {
+// waitModelFiles waits until a folder has so many whole files of models and no others, and returns
+// them.
+func waitModelFiles(t testing.TB, dir string, count int) (files []string) {
 	t.Helper()
 	service.Until(t, fmt.Sprintf("%s has %d models", dir, count), func() error {
 		files = fixture.Must(filepath.Glob(filepath.Join(dir, "models", "*")))(t)
@@ -106,8 +107,8 @@ func holds(t testing.TB, dir string, count int) (files []string) {
 	return files
 }
 
-// noPlainText looks through all files below a folder.
-func noPlainText(t testing.TB, dir string) {
+// expectNoPlaintext looks through all files below a folder.
+func expectNoPlaintext(t testing.TB, dir string) {
 	t.Helper()
 	fixture.Check(t, filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
@@ -120,16 +121,16 @@ func noPlainText(t testing.TB, dir string) {
 	}))
 }
 
-// ends runs a command, and checks its exit code and some words of its output.
-func ends(t testing.TB, want int, words string, args ...string) {
+// expectExit runs a command, and checks its exit code and some words of its output.
+func expectExit(t testing.TB, want int, words string, args ...string) {
 	t.Helper()
 	if code, out := service.Run(t, args...); code != want || !strings.Contains(out, words) {
 		t.Fatalf("%q ended with %d, want %d and %q:\n%s", args, code, want, words, out)
 	}
 }
 
-// output returns what a command prints, which must succeed.
-func output(t testing.TB, args ...string) []byte {
+// mustOutput returns what a command prints, which must succeed.
+func mustOutput(t testing.TB, args ...string) []byte {
 	t.Helper()
 	return fixture.Must(service.Command(t, args...).Output())(t)
 }

@@ -12,7 +12,7 @@ import (
 	"concordat/tests/service"
 )
 
-func TestModelsComeBackFromABackup(t *testing.T) {
+func TestModelsAreRestoredFromABackup(t *testing.T) {
 	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, ""))
 	var folders []string
 	s.Adjust = func(config map[string]any) {
@@ -28,17 +28,17 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	fixture.Check(t, os.WriteFile(key, s.Members[0].Key, 0o600))
 	upload := func(n *drill.Node, m *model) {
 		t.Helper()
-		ends(t, 0, "is ready", "model", "upload", m.path, "--url", fixture.Must(n.URL())(t),
+		expectExit(t, 0, "is ready", "model", "upload", m.path, "--url", fixture.Must(n.URL())(t),
 			"--service-cert", s.CertFile(), "--member-cert", s.File("member0_cert.pem"), "--member-key", key)
 	}
 	backup := func(want int, words string, args ...string) {
 		t.Helper()
-		ends(t, want, words, append(append([]string{"backup"}, args...), "--service-cert", s.CertFile())...)
+		expectExit(t, want, words, append(append([]string{"backup"}, args...), "--service-cert", s.CertFile())...)
 	}
 	kept, lost := newModel(t, "kept", "Gather", 1), newModel(t, "lost", "Gather", 2)
 	first := s.Found()
-	s.Pass(first, s.Opening(), kept.vote("kept"), lost.vote("lost"),
-		newModel(t, "unsent", "Gather", 3).vote("unsent"))
+	s.Pass(first, s.Opening(), kept.voteAction("kept"), lost.voteAction("lost"),
+		newModel(t, "unsent", "Gather", 3).voteAction("unsent"))
 	fixture.Check(t, errors.Join(
 		os.WriteFile(member+"_cert.pem", fixture.File(t, s.File("member0_cert.pem")), 0o600),
 		os.WriteFile(member+"_enc_privk.pem", fixture.Must(s.Members[0].Encryption.PEM())(t), 0o600)))
@@ -50,8 +50,8 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	backup(0, "copied the model "+kept.digest, "run", local, "--ledger", filepath.Join(first.Dir, "ledger"))
 	s.KillAll()
 	backup(0, "model "+lost.digest, "restore", remote, restored)
-	noPlainText(t, restored)
-	file := holds(t, local, 2)[0]
+	expectNoPlaintext(t, restored)
+	file := waitModelFiles(t, local, 2)[0]
 	fixture.Check(t, os.Truncate(file, 100))
 	backup(4, "damaged", "verify", local)
 	fixture.Check(t, os.Remove(file))
@@ -63,14 +63,14 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	plan := []string{"recover", "plan", restored, "--service-cert", s.CertFile()}
 	rehearse := []string{"recover", "rehearse", restored, "--service-cert", s.CertFile()}
 	whole := slices.Concat(rehearse, []string{"--member", member})
-	ends(t, 0, "models, not rehearsed", rehearse...)
+	expectExit(t, 0, "models, not rehearsed", rehearse...)
 	file = fixture.Must(filepath.Glob(filepath.Join(restored, "models", lost.digest+"*")))(t)[0]
 	fixture.Check(t, os.Truncate(file, 100))
-	ends(t, 4, `no whole file of the model "lost" (`+filepath.Base(file)+"):", whole...)
+	expectExit(t, 4, `no whole file of the model "lost" (`+filepath.Base(file)+"):", whole...)
 	fixture.Check(t, os.Remove(file))
-	ends(t, 0, "model lost "+lost.digest+": NO file", plan...)
-	ends(t, 0, "model kept "+kept.digest+": a file is in", plan...)
-	ends(t, 0, "models, proven", append(whole, "--models", filepath.Join(local, "models"))...)
+	expectExit(t, 0, "model lost "+lost.digest+": NO file", plan...)
+	expectExit(t, 0, "model kept "+kept.digest+": a file is in", plan...)
+	expectExit(t, 0, "models, proven", append(whole, "--models", filepath.Join(local, "models"))...)
 
 	// Only the second node of the recovery has the folder, and one file is lost everywhere.
 	n := s.Recover(drill.Copy{Ledger: filepath.Join(restored, "ledger")})
@@ -78,12 +78,12 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	second := s.Add(n, drill.Copy{})
 	s.Reopen(n, s.Members[0])
 	for _, n := range s.Live() {
-		kept.answers(t, fixture.Must(n.Client())(t), "kept", 1)
+		kept.expectInference(t, fixture.Must(n.Client())(t), "kept", 1)
 	}
 	n.WaitLog("upload the model again")
 	upload(second, lost)
 	for _, n := range s.Live() {
-		lost.answers(t, fixture.Must(n.Client())(t), "lost", 2)
-		holds(t, n.Dir, 2)
+		lost.expectInference(t, fixture.Must(n.Client())(t), "lost", 2)
+		waitModelFiles(t, n.Dir, 2)
 	}
 }

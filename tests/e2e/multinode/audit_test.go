@@ -12,7 +12,7 @@ import (
 
 // The audit at the end of every test finds the ledgers of nodes, and can fail.
 func TestADamagedLedgerFailsTheAudit(t *testing.T) {
-	w := start(t, service.Options{Nodes: 1})
+	w := startService(t, service.Options{Nodes: 1})
 	n := w.Leader()
 	w.Write(n, 3)
 	w.Stop()
@@ -21,7 +21,7 @@ func TestADamagedLedgerFailsTheAudit(t *testing.T) {
 
 	first := fixture.Find(t, cluster.LedgerDir(n), "ledger_1-*")[0]
 	fixture.Check(t, os.Chmod(first, 0o644))
-	flip(t, first)
+	flipByte(t, first)
 	fixture.Fails(t, service.AuditLedgers(root), "the audit of")
 	service.SkipAudit(t, n.Dir, "a byte is flipped")
 }

@@ -19,16 +19,16 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-type world struct {
+type testService struct {
 	*service.Service
 	// prepare fills the folder of the next node before it starts.
 	prepare func(dir string)
 }
 
-// start starts a service whose ledger files are small.
-func start(t *testing.T, o service.Options) *world {
+// startService starts a service whose ledger files are small.
+func startService(t *testing.T, o service.Options) *testService {
 	t.Helper()
-	w := &world{}
+	w := &testService{}
 	o.Dir, o.App, o.ChunkSize = filepath.Join(t.TempDir(), "workspace"), service.Register, "20KB"
 	adjust := o.Adjust
 	o.Adjust = func(node int, config map[string]any) {
@@ -44,28 +44,28 @@ func start(t *testing.T, o service.Options) *world {
 }
 
 // replace replaces a dead node by a new one. prepare fills the folder of the new one.
-func (w *world) replace(old *sandbox.Node, prepare func(dir string)) *sandbox.Node {
+func (w *testService) replace(old *sandbox.Node, prepare func(dir string)) *sandbox.Node {
 	w.Helper()
 	w.prepare = prepare
 	defer func() { w.prepare = nil }()
 	return w.Replace(old)
 }
 
-// verify runs the offline audit on the ledgers of all nodes.
-func (w *world) verify() {
+// auditLedgers runs the offline audit on the ledgers of all nodes.
+func (w *testService) auditLedgers() {
 	w.Helper()
 	for _, n := range w.Nodes() {
 		service.Verify(w, w.File("service_cert.pem"), cluster.LedgerDir(n))
 	}
 }
 
-func (w *world) copyLedger(from *sandbox.Node, dir string) {
+func (w *testService) copyLedger(from *sandbox.Node, dir string) {
 	w.Helper()
 	fixture.Check(w, cluster.CopyLedger(from, dir))
 }
 
 func TestNodesDieAndAreReplaced(t *testing.T) {
-	w := start(t, service.Options{Nodes: 3})
+	w := startService(t, service.Options{Nodes: 3})
 	leader := w.Leader()
 	w.Write(leader, 40)
 	w.ReadAll()
@@ -90,7 +90,7 @@ func TestNodesDieAndAreReplaced(t *testing.T) {
 	// A backup dies. Its replacement finds a directory full of wrong files.
 	backup := w.Backups()[0]
 	w.Kill(backup)
-	troubled := w.replace(backup, func(dir string) { w.trouble(backup, dir) })
+	troubled := w.replace(backup, func(dir string) { w.plantDamagedFiles(backup, dir) })
 	w.Write(w.Leader(), 5)
 	w.ReadAll()
 	service.SameFiles(w, w.Nodes())
@@ -102,12 +102,12 @@ func TestNodesDieAndAreReplaced(t *testing.T) {
 	} {
 		w.Says(troubled, words...)
 	}
-	w.verify()
+	w.auditLedgers()
 }
 
-// trouble fills a directory with a ledger that was changed in the middle, and with files that do
-// not belong there.
-func (w *world) trouble(from *sandbox.Node, dir string) {
+// plantDamagedFiles fills a directory with a ledger that was changed in the middle, and with files
+// that do not belong there.
+func (w *testService) plantDamagedFiles(from *sandbox.Node, dir string) {
 	w.copyLedger(from, dir)
 	dir = filepath.Join(dir, "ledger")
 	chunks, err := filepath.Glob(filepath.Join(dir, "*.committed"))
@@ -116,7 +116,7 @@ func (w *world) trouble(from *sandbox.Node, dir string) {
 	}
 	for i, path := range chunks {
 		if filepath.Base(path) == "ledger_1-14.committed" || i == len(chunks)/2 {
-			flip(w, path)
+			flipByte(w, path)
 			break
 		}
 	}
@@ -131,17 +131,17 @@ func (w *world) trouble(from *sandbox.Node, dir string) {
 	}
 }
 
-// flip changes one byte in the middle of a file.
-func flip(t testing.TB, path string) {
+// flipByte changes one byte in the middle of a file.
+func flipByte(t testing.TB, path string) {
 	t.Helper()
 	b := fixture.File(t, path)
 	b[len(b)/2] ^= 1
 	fixture.Check(t, os.WriteFile(path, b, 0o644))
 }
 
-// waiting adds a node that members do not trust yet, and returns when the primary knows that it has
-// the ledger.
-func (w *world) waiting() *sandbox.Node {
+// addPendingNode adds a node that members do not trust yet, and returns when the primary knows that
+// it has the ledger.
+func (w *testService) addPendingNode() *sandbox.Node {
 	w.Helper()
 	n := w.Pending()
 	service.Wait(w, "the node that joins has the ledger", func() bool {
@@ -162,11 +162,11 @@ func (w *world) waiting() *sandbox.Node {
 	return n
 }
 
-// TestTheDeadGetNoVote: with two voting nodes, both would have to run.
-func TestTheDeadGetNoVote(t *testing.T) {
-	w := start(t, service.Options{Nodes: 1})
+// TestDeadNodeIsNotTrusted: with two voting nodes, both would have to run.
+func TestDeadNodeIsNotTrusted(t *testing.T) {
+	w := startService(t, service.Options{Nodes: 1})
 	w.Write(w.Leader(), 3)
-	n := w.waiting()
+	n := w.addPendingNode()
 	w.Kill(n)
 	fixture.Fails(t, w.Cluster.Pass(t.Context(), sandbox.Replacement(n.ID, "", time.Now())...),
 		"ReconfigurationRefused", "members trust a node that just died")
@@ -176,7 +176,7 @@ func TestTheDeadGetNoVote(t *testing.T) {
 
 // A ledger secret and certificates change while nodes come and go.
 func TestDecisionsReachEveryNode(t *testing.T) {
-	w := start(t, service.Options{Nodes: 3})
+	w := startService(t, service.Options{Nodes: 3})
 	w.Write(w.Leader(), 5)
 
 	// A new ledger secret. A backup that becomes primary afterwards seals with it, and a node that
@@ -211,34 +211,34 @@ func TestDecisionsReachEveryNode(t *testing.T) {
 	// it.
 	old := w.Leader()
 	w.Replace(old)
-	w.removable(old)
-	w.endsWell(old)
+	w.waitRemovable(old)
+	w.expectCleanExit(old)
 	w.Write(w.Leader(), 5)
 	w.ReadAll()
 
 	// A primary that is told to stop passes its role on first, so that no client waits for an
 	// election.
 	last := w.Leader()
-	w.endsWell(last)
+	w.expectCleanExit(last)
 	if log := w.NodeLog(last); strings.Contains(log, "no other took over") {
 		t.Errorf("the primary stopped without a successor:\n%s", log)
 	}
 	w.Write(w.Leader(), 5)
 	w.ReadAll()
 	service.SameFiles(w, w.Nodes())
-	w.verify()
+	w.auditLedgers()
 }
 
-func (w *world) endsWell(n *sandbox.Node) {
+func (w *testService) expectCleanExit(n *sandbox.Node) {
 	w.Helper()
 	fixture.Check(w, syscall.Kill(n.PID(), syscall.SIGTERM))
 	<-n.Exited()
 	fixture.Works(w, n.Err(), "node", n.Index, "ended badly")
 }
 
-// removable waits until a node is listed as one that may be stopped. It still runs, and knows less
-// of the service than the others.
-func (w *world) removable(n *sandbox.Node) {
+// waitRemovable waits until a node is listed as one that may be stopped. It still runs, and knows
+// less of the service than the others.
+func (w *testService) waitRemovable(n *sandbox.Node) {
 	w.Helper()
 	service.Until(w, fmt.Sprintf("node %d becomes removable", n.Index), func() error {
 		leader, err := w.Cluster.Leader(w.Context())
@@ -259,7 +259,7 @@ func (w *world) removable(n *sandbox.Node) {
 // redirects to the primary.
 func TestNodesJoinOverHTTP2(t *testing.T) {
 	through := "" // the node that the next one asks
-	w := start(t, service.Options{Nodes: 2, Adjust: func(_ int, config map[string]any) {
+	w := startService(t, service.Options{Nodes: 2, Adjust: func(_ int, config map[string]any) {
 		for _, i := range service.Interfaces(config) {
 			i.(map[string]any)["app_protocol"] = "HTTP2"
 		}
@@ -278,7 +278,7 @@ func TestNodesJoinOverHTTP2(t *testing.T) {
 // removable. The new ones start from snapshots. Only the last one copies the ledger before its
 // snapshot, and the only node that has that part has just left.
 func TestAllNodesAreReplaced(t *testing.T) {
-	w := start(t, service.Options{Nodes: 3, Adjust: func(node int, config map[string]any) {
+	w := startService(t, service.Options{Nodes: 3, Adjust: func(node int, config map[string]any) {
 		config["snapshots"] = map[string]any{"tx_count": 20}
 		config["ledger"] = map[string]any{"chunk_size": "100KB"}
 		if node == 3 || node == 4 {
@@ -292,7 +292,7 @@ func TestAllNodesAreReplaced(t *testing.T) {
 	w.Write(w.Leader(), 25)
 	for _, old := range w.Nodes() {
 		w.Replace(old)
-		w.removable(old)
+		w.waitRemovable(old)
 		w.Kill(old)
 		fixture.Check(t, os.RemoveAll(cluster.LedgerDir(old)))
 	}

@@ -28,7 +28,7 @@ func buildProgram(t *testing.T, pkg, tags string) string {
 // concordat-node founds a service, and `concordat node` joins it. Each is primary for a while.
 func TestBothProgramsServeInOneService(t *testing.T) {
 	whole := service.Binary(t)
-	w := start(t, service.Options{
+	w := startService(t, service.Options{
 		Nodes: 1, Binary: buildProgram(t, "./node/cmd/concordat-node", ""), Later: whole,
 	})
 	founder := w.Leader()
@@ -44,7 +44,7 @@ func TestBothProgramsServeInOneService(t *testing.T) {
 	w.Kill(founder)
 	w.Write(w.Leader(), 5)
 	fixture.Equal(t, w.ReadAll(), 15, "values")
-	w.verify()
+	w.auditLedgers()
 }
 
 // With the tag nodeonly, an application in Go serves its endpoints and has no tools.

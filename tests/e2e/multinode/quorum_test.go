@@ -9,18 +9,18 @@ import (
 	"concordat/tests/service"
 )
 
-// stop ends a node as an operator does, and returns what it logged about the quorum.
-func (w *world) stop(n *sandbox.Node) []string {
+// stopNode ends a node as an operator does, and returns what it logged about the quorum.
+func (w *testService) stopNode(n *sandbox.Node) []string {
 	w.Helper()
-	w.endsWell(n)
+	w.expectCleanExit(n)
 	return w.Lines(n, "level=ERROR", "ends the quorum")
 }
 
-func TestANodeSaysWhenItsStopEndsTheQuorum(t *testing.T) {
-	w := start(t, service.Options{Nodes: 3})
+func TestNodeWarnsWhenItsStopBreaksQuorum(t *testing.T) {
+	w := startService(t, service.Options{Nodes: 3})
 	backups := w.Backups()
-	fixture.Equal(t, len(w.stop(backups[0])), 0, "errors of a node that leaves a quorum")
-	fixture.Equal(t, len(w.stop(backups[1])), 1, "errors of the next one")
+	fixture.Equal(t, len(w.stopNode(backups[0])), 0, "errors of a node that leaves a quorum")
+	fixture.Equal(t, len(w.stopNode(backups[1])), 1, "errors of the next one")
 	w.Says(backups[1], "1 of 3 voters would be left, and the quorum is 2")
 }
 
@@ -31,7 +31,7 @@ const slowApp = `export function slow() {
 }`
 
 // The script takes longer than the forwarding timeout, and the interface speaks HTTP/2.
-func TestABackupWaitsForAPrimaryThatWorks(t *testing.T) {
+func TestBackupWaitsForABusyPrimary(t *testing.T) {
 	app := service.WriteApp(t, `{"endpoints":{"/slow":{"post":{"js_module":"m.js","js_function":"slow",
 		"mode":"readwrite","authn_policies":["no_auth"],"forwarding_required":"always"}}}}`, slowApp)
 	s := service.Start(t, service.Options{Nodes: 2, App: app,

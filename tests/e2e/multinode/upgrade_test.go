@@ -21,23 +21,23 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 	released := fixture.Must(revision.Build(fixture.Root(t), revision.First,
 		"./node/cmd/concordat"))(t)
 	rules := fixture.Must(exec.Command(released, "gov", "constitution").Output())(t)
-	w := start(t, service.Options{
+	w := startService(t, service.Options{
 		Nodes: 3, Binary: released, Later: service.Binary(t),
 		Constitution: []string{string(rules), constitution.Virtual().Text},
 	})
 	w.Write(w.Leader(), 20)
-	w.votes("Trust the new code", "trust.json")
-	w.votes("Add the new actions", "upgrade.json")
+	w.passPlanStep("Trust the new code", "trust.json")
+	w.passPlanStep("Add the new actions", "upgrade.json")
 	w.Pass(service.Action{Name: "set_certificate_renewal", Args: service.Args{}},
 		service.Action{Name: "set_node_replacement", Args: service.Args{}})
 	led := map[bool]bool{}
 	for range 3 {
-		next := w.next()
+		next := w.nextPlanStep()
 		i := slices.IndexFunc(w.Nodes(), func(n *sandbox.Node) bool {
 			return strings.HasSuffix(next.Commands[0], n.ID)
 		})
-		old, n := w.Nodes()[i], w.waiting()
-		w.shell(next.Commands[0] + " --submit" + signed)
+		old, n := w.Nodes()[i], w.addPendingNode()
+		w.runShell(next.Commands[0] + " --submit" + memberFlags)
 		fixture.Check(w, w.WaitPart(w.Context(), n))
 		w.Write(n, 5) // the old one still runs, but has no part in the service
 		w.Kill(old)
@@ -48,21 +48,21 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 	if !led[false] || !led[true] {
 		t.Errorf("both versions should have led: %v", led)
 	}
-	w.votes("Take the old code off the list", "distrust.json")
-	if out := w.shell("concordat upgrade plan"); !strings.Contains(out, "The upgrade is complete.") {
+	w.passPlanStep("Take the old code off the list", "distrust.json")
+	if out := w.runShell("concordat upgrade plan"); !strings.Contains(out, "The upgrade is complete.") {
 		t.Errorf("at the end the plan is\n%s", out)
 	}
 	service.SameFiles(w, w.Nodes())
-	w.verify()
+	w.auditLedgers()
 }
 
 // TestTheOnlyNodeIsReplaced: it runs until its retirement is complete, so the service never stops.
 func TestTheOnlyNodeIsReplaced(t *testing.T) {
-	w := start(t, service.Options{Nodes: 1})
+	w := startService(t, service.Options{Nodes: 1})
 	old := w.Leader()
 	w.Write(old, 5)
-	n := w.waiting()
-	out := w.shell("concordat node replace --old " + old.ID[:8] + " --submit" + signed)
+	n := w.addPendingNode()
+	out := w.runShell("concordat node replace --old " + old.ID[:8] + " --submit" + memberFlags)
 	if !strings.Contains(out, "is accepted") {
 		t.Errorf("the member reads %q", out)
 	}
@@ -81,40 +81,41 @@ func TestTheOnlyNodeIsReplaced(t *testing.T) {
 	w.ReadAll()
 }
 
-// step is one of the plan.
-type step struct {
+// planStep is one of the plan.
+type planStep struct {
 	Text     string
 	Done     bool
 	Commands []string
 }
 
-// next returns the first step that is not done.
-func (w *world) next() step {
+// nextPlanStep returns the first step that is not done.
+func (w *testService) nextPlanStep() planStep {
 	w.Helper()
-	var plan struct{ Steps []step }
-	fixture.Decode(w, []byte(w.shell("concordat upgrade plan --output json")), &plan)
-	i := slices.IndexFunc(plan.Steps, func(s step) bool { return !s.Done })
+	var plan struct{ Steps []planStep }
+	fixture.Decode(w, []byte(w.runShell("concordat upgrade plan --output json")), &plan)
+	i := slices.IndexFunc(plan.Steps, func(s planStep) bool { return !s.Done })
 	if i < 0 {
 		w.Fatalf("nothing is left to do: %+v", plan)
 	}
 	return plan.Steps[i]
 }
 
-// signed are the flags with which the only member signs.
-const signed = " --member-cert member0_cert.pem --member-key member0_privk.pem"
+// memberFlags are the flags with which the only member signs.
+const memberFlags = " --member-cert member0_cert.pem --member-key member0_privk.pem"
 
-// votes does the next step, which must be this one: it writes a proposal that the member accepts.
-func (w *world) votes(text, file string) {
+// passPlanStep does the next step, which must be this one: it writes a proposal that the member
+// accepts.
+func (w *testService) passPlanStep(text, file string) {
 	w.Helper()
-	next := w.next()
+	next := w.nextPlanStep()
 	if !strings.HasPrefix(next.Text, text) {
 		w.Fatalf("the next step is %+v, want %q", next, text)
 	}
-	w.shell(append(next.Commands, "concordat gov propose "+file+" --vote"+signed)...)
+	w.runShell(append(next.Commands, "concordat gov propose "+file+" --vote"+memberFlags)...)
 }
 
-// shell runs lines as a person would, in the folder with the consortium's files.
-func (w *world) shell(lines ...string) string {
+// runShell runs lines as a person would, in the folder with the consortium's files.
+func (w *testService) runShell(lines ...string) string {
 	w.Helper()
 	bin := filepath.Join(w.TempDir(), "concordat")
 	fixture.Check(w, os.Symlink(service.Binary(w), bin))

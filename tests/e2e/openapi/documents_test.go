@@ -21,12 +21,12 @@ import (
 
 var documents = flag.String("documents", "", "folder to write the documents to")
 
-// program is the variable that names the sample that a process runs, "" for concordat.
-const program = "RUN_THE_SAMPLE"
+// programEnv is the variable that names the sample that a process runs, "" for concordat.
+const programEnv = "RUN_THE_SAMPLE"
 
 func TestMain(m *testing.M) {
 	service.Main(m, func() {
-		switch os.Getenv(program) {
+		switch os.Getenv(programEnv) {
 		case "logging":
 			app.Main("logging", logging.Build)
 		case "programmability":
@@ -38,36 +38,38 @@ func TestMain(m *testing.M) {
 func TestDocuments(t *testing.T) {
 	t.Run("concordat", func(t *testing.T) {
 		s := service.Start(t, service.Options{Nodes: 1})
-		collect(s, "default-app", "/app/api", "GET /app/commit", "GET /app/receipt", "GET /app/api")
-		collect(s, "node", "/node/api", "GET /node/network",
+		checkDocument(s, "default-app", "/app/api", "GET /app/commit", "GET /app/receipt",
+			"GET /app/api")
+		checkDocument(s, "node", "/node/api", "GET /node/network",
 			"DELETE /node/network/nodes/{node_id}", "HEAD /node/primary", "GET /node/tx")
-		collect(s, "gov", "/gov/api", "GET /gov/commit", "GET /gov/tx")
-		collect(s, "gov-2024", "/gov/api?api-version=2024-07-01",
+		checkDocument(s, "gov", "/gov/api", "GET /gov/commit", "GET /gov/tx")
+		checkDocument(s, "gov-2024", "/gov/api?api-version=2024-07-01",
 			"POST /gov/members/proposals:create", "GET /gov/service/javascript-app")
-		collect(s, "gov-2023", "/gov/api?api-version=2023-06-01-preview",
+		checkDocument(s, "gov-2023", "/gov/api?api-version=2023-06-01-preview",
 			"POST /gov/members/proposals:create", "GET /gov/service/info")
 	})
 	t.Run("logging in JavaScript", func(t *testing.T) {
-		collect(service.Start(t, service.Options{Nodes: 1, App: service.Logging}),
+		checkDocument(service.Start(t, service.Options{Nodes: 1, App: service.Logging}),
 			"logging-javascript", "/app/api", "GET /app/log/private",
 			"POST /app/log/public", "GET /app/receipt")
 	})
 	for _, name := range []string{"logging", "programmability"} {
 		t.Run(name+" in Go", func(t *testing.T) {
-			t.Setenv(program, name)
-			collect(service.Start(t, service.Options{Nodes: 1}), name+"-go", "/app/api",
+			t.Setenv(programEnv, name)
+			checkDocument(service.Start(t, service.Options{Nodes: 1}), name+"-go", "/app/api",
 				"GET /app/receipt")
 		})
 	}
 }
 
-// collect reads a document, checks it and writes it to a file. It must have the given operations.
-func collect(s *service.Service, name, path string, operations ...string) {
+// checkDocument reads a document, checks it and writes it to a file. It must have the given
+// operations.
+func checkDocument(s *service.Service, name, path string, operations ...string) {
 	s.Helper()
 	r := service.Ask(s, s.HTTP(""), "GET", s.Nodes()[0].URL+path, nil, "").Must(200)
 	var doc map[string]any
 	r.Into(&doc)
-	for _, problem := range problems(doc, operations) {
+	for _, problem := range findProblems(doc, operations) {
 		s.Errorf("%s: %s", name, problem)
 	}
 	if *documents != "" {
@@ -76,9 +78,9 @@ func collect(s *service.Service, name, path string, operations ...string) {
 	}
 }
 
-// problems returns references without a target, operations with the same name, and missing
+// findProblems returns references without a target, operations with the same name, and missing
 // operations.
-func problems(doc map[string]any, operations []string) (list []string) {
+func findProblems(doc map[string]any, operations []string) (list []string) {
 	paths, _ := doc["paths"].(map[string]any)
 	for _, o := range operations {
 		verb, path, _ := strings.Cut(o, " ")
@@ -102,27 +104,27 @@ func problems(doc map[string]any, operations []string) (list []string) {
 			names[id] = verb + " " + path
 		}
 	}
-	return append(list, dangling(doc, doc)...)
+	return append(list, danglingRefs(doc, doc)...)
 }
 
-func dangling(doc, v any) (list []string) {
+func danglingRefs(doc, v any) (list []string) {
 	switch v := v.(type) {
 	case []any:
 		for _, e := range v {
-			list = append(list, dangling(doc, e)...)
+			list = append(list, danglingRefs(doc, e)...)
 		}
 	case map[string]any:
-		if ref, ok := v["$ref"].(string); ok && !leads(doc, ref) {
+		if ref, ok := v["$ref"].(string); ok && !refResolves(doc, ref) {
 			list = append(list, ref+" leads nowhere")
 		}
 		for _, e := range v {
-			list = append(list, dangling(doc, e)...)
+			list = append(list, danglingRefs(doc, e)...)
 		}
 	}
 	return list
 }
 
-func leads(at any, ref string) bool {
+func refResolves(at any, ref string) bool {
 	for _, key := range strings.Split(strings.TrimPrefix(ref, "#/"), "/") {
 		m, ok := at.(map[string]any)
 		if !ok {
@@ -144,7 +146,7 @@ func TestProblems(t *testing.T) {
 	} {
 		var doc map[string]any
 		fixture.Decode(t, []byte(text), &doc)
-		if got := strings.Join(problems(doc, []string{"GET /a"}),
+		if got := strings.Join(findProblems(doc, []string{"GET /a"}),
 			"\n"); (got == "") != (want == "") || !strings.Contains(got, want) {
 			t.Errorf("%s: %q, want %q", text, got, want)
 		}

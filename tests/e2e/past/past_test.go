@@ -47,20 +47,20 @@ export function writes(r) {
 }
 `
 
-// write is a write that was acknowledged and committed.
-type write struct {
+// committedWrite is a write that was acknowledged and committed.
+type committedWrite struct {
 	tx    ledger.TxID
 	value string
 }
 
-type world struct {
+type testService struct {
 	*service.Service
-	written map[string][]write
+	written map[string][]committedWrite
 	last    ledger.TxID
 }
 
-// change writes to some keys, deletes others, and waits for each commit.
-func (w *world) change(count int) {
+// writeAndDelete writes to some keys, deletes others, and waits for each commit.
+func (w *testService) writeAndDelete(count int) {
 	w.Helper()
 	c := w.Client(w.Leader())
 	defer c.Close()
@@ -71,12 +71,12 @@ func (w *world) change(count int) {
 			verb, value = http.MethodDelete, ""
 		}
 		w.last = fixture.Must(service.Committed(w.Context(), c, verb, "/app/r/"+key, value))(w)
-		w.written[key] = append(w.written[key], write{w.last, value})
+		w.written[key] = append(w.written[key], committedWrite{w.last, value})
 	}
 }
 
-// past is an endpoint's answer about one write.
-type past struct {
+// historicalValue is an endpoint's answer about one write.
+type historicalValue struct {
 	Tx      string
 	Value   *string
 	Receipt struct {
@@ -91,13 +91,13 @@ type past struct {
 	}
 }
 
-// check checks every key at one node, up to the last write.
-func (w *world) check(n *sandbox.Node) {
+// checkHistory checks every key at one node, up to the last write.
+func (w *testService) checkHistory(n *sandbox.Node) {
 	w.Helper()
 	c, cert := w.Client(n), w.Cert()
 	defer c.Close()
 	for key, want := range w.written {
-		var got []past
+		var got []historicalValue
 		service.Until(w, fmt.Sprintf("node %d tells about %s", n.Index, key), func() error {
 			a, err := c.Do(w.Context(), http.MethodGet,
 				fmt.Sprintf("/app/writes/%s?to=%d", key, w.last.Seqno), nil, nil)
@@ -109,22 +109,22 @@ func (w *world) check(n *sandbox.Node) {
 			}
 			return json.Unmarshal(a.Body, &got)
 		})
-		var told []write
+		var told []committedWrite
 		for _, p := range got {
 			v := ""
 			if p.Value != nil {
 				v = *p.Value
 			}
 			id := fixture.Must(ledger.ParseTxID(p.Tx))(w)
-			told = append(told, write{id, v})
-			w.verify(p, id, cert)
+			told = append(told, committedWrite{id, v})
+			w.verifyReceipt(p, id, cert)
 		}
 		fixture.Alike(w, told, want, "node", n.Index, "about", key)
 	}
 }
 
-// verify checks the receipt that a script saw, in the form of GET /receipt.
-func (w *world) verify(p past, id ledger.TxID, cert []byte) {
+// verifyReceipt checks the receipt that a script saw, in the form of GET /receipt.
+func (w *testService) verifyReceipt(p historicalValue, id ledger.TxID, cert []byte) {
 	w.Helper()
 	r := p.Receipt
 	text := fixture.Encode(w, map[string]any{
@@ -139,37 +139,38 @@ func (w *world) verify(p past, id ledger.TxID, cert []byte) {
 	}
 }
 
-// TestThePastOfAKey: each node knows what wrote it, after rekeys and across an election, and so
+// TestKeyHistory: each node knows what wrote it, after rekeys and across an election, and so
 // does a node that has only the ledger.
-func TestThePastOfAKey(t *testing.T) {
+func TestKeyHistory(t *testing.T) {
 	if testing.Short() {
 		t.Skip("three processes")
 	}
-	w := &world{written: map[string][]write{}, Service: service.Start(t, service.Options{
-		App: service.WriteApp(t, appJSON, appModule), Nodes: 3, ChunkSize: "20KB",
-		Adjust: func(_ int, config map[string]any) {
-			service.Object(config, "ledger")["state_directory"] = "state"
-		},
-	})}
+	w := &testService{written: map[string][]committedWrite{},
+		Service: service.Start(t, service.Options{
+			App: service.WriteApp(t, appJSON, appModule), Nodes: 3, ChunkSize: "20KB",
+			Adjust: func(_ int, config map[string]any) {
+				service.Object(config, "ledger")["state_directory"] = "state"
+			},
+		})}
 	rekey := service.Action{Name: "trigger_ledger_rekey"}
 	everywhere := func() {
 		for _, n := range w.Nodes() {
-			w.check(n)
+			w.checkHistory(n)
 		}
 	}
-	w.change(30)
+	w.writeAndDelete(30)
 	w.Pass(rekey)
-	w.change(20)
+	w.writeAndDelete(20)
 	old := w.Leader()
 	everywhere()
 	w.Kill(old)
-	w.change(20)
+	w.writeAndDelete(20)
 	w.Pass(rekey)
-	w.change(10)
+	w.writeAndDelete(10)
 	joined := w.Replace(old)
-	w.change(10)
+	w.writeAndDelete(10)
 	everywhere()
-	w.watermarks(joined)
+	w.checkWatermarks(joined)
 	views := map[uint64]bool{}
 	for _, list := range w.written {
 		for _, x := range list {
@@ -181,8 +182,8 @@ func TestThePastOfAKey(t *testing.T) {
 	}
 }
 
-// watermarks: the endpoint for operators tells how far the index is.
-func (w *world) watermarks(n *sandbox.Node) {
+// checkWatermarks: the endpoint for operators tells how far the index is.
+func (w *testService) checkWatermarks(n *sandbox.Node) {
 	w.Helper()
 	var list []struct {
 		Map       string `json:"target_map"`

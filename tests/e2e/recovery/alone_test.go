@@ -16,15 +16,15 @@ import (
 // service only asks for them. Then it has the whole state of the snapshot, and grows again. A node
 // that joins gets all of the new ledger, so that the first one may leave.
 func TestFromASnapshotAlone(t *testing.T) {
-	t.Setenv(withIndex, "yes")
-	s := consortium(t, 2, "", "", "")
-	s.Adjust = snapshotsOften
-	first := open(s, 1)
+	t.Setenv(withIndexEnv, "yes")
+	s := newConsortium(t, 2, "", "", "")
+	s.Adjust = frequentSnapshots
+	first := openService(s, 1)
 	s.Load(first, 5)
 	s.Pass(first, rekey)
 	s.Load(first, 40)
 	first.Kill()
-	left := newest(t, first)
+	left := extractNewestSnapshot(t, first)
 	name, _ := snapshot.ParseName(filepath.Base(left))
 	s.Lose(name.Seqno)
 	forgotten := s.Written()[0].ID
@@ -37,7 +37,7 @@ func TestFromASnapshotAlone(t *testing.T) {
 	fixture.Fails(t, s.TryPass(n, drill.Action{
 		Name: "set_recovery_threshold", Args: map[string]any{"recovery_threshold": 1},
 	}), "snapshot alone", "another proposal")
-	tooEarly(s, n)
+	checkEarlyJoin(s, n)
 	s.Reopen(n, s.Members[0], s.Members[2])
 	s.ReadNow(n)
 	before := len(s.Written())
@@ -48,11 +48,11 @@ func TestFromASnapshotAlone(t *testing.T) {
 	for _, n := range s.Live() {
 		s.ReadNow(n)
 		s.Unmarked(n)
-		findsWrites(t, n, s.Written()[before:])
+		expectIndexedWrites(t, n, s.Written()[before:])
 	}
-	s.Prove(n, s.Written()[before:], python(t))
+	s.Prove(n, s.Written()[before:], findPython(t))
 	late.WaitFrom(name.Seqno + 1)
-	s.Pass(n, remove(n))
+	s.Pass(n, removeNodeAction(n))
 	late.WaitRemovable(n)
 	n.Stop()
 	late.Stop()
@@ -63,14 +63,15 @@ func TestFromASnapshotAlone(t *testing.T) {
 	again := s.Recover(drill.Copy{
 		Ledger: late.Files().Ledger, Snapshots: filepath.Dir(left),
 	})
-	tooEarly(s, again)
+	checkEarlyJoin(s, again)
 	s.Reopen(again, s.Members[1], s.Members[2])
 	s.ReadNow(again)
-	findsWrites(t, again, s.Written()[before:])
+	expectIndexedWrites(t, again, s.Written()[before:])
 }
 
-// tooEarly starts a node that asks to join before there is anything from which it could start.
-func tooEarly(s *drill.Service, via *drill.Node) {
+// checkEarlyJoin starts a node that asks to join before there is anything from which it could
+// start.
+func checkEarlyJoin(s *drill.Service, via *drill.Node) {
 	s.Helper()
 	url := fixture.Must(via.URL())(s)
 	early := s.Start(map[string]any{
@@ -86,9 +87,9 @@ func tooEarly(s *drill.Service, via *drill.Node) {
 // The ledger is only read, and the folder for the new files does not exist yet. If there is no
 // ledger to read, the name of its folder may be mistyped.
 func TestIntoANewFolder(t *testing.T) {
-	s := consortium(t, 1, "")
-	s.Adjust = snapshotsOften
-	first := fallen(s, 40)
+	s := newConsortium(t, 1, "")
+	s.Adjust = frequentSnapshots
+	first := killedService(s, 40)
 	old := first.Files().Ledger
 	whole := fixture.Must(chunk.DirOptions{CommittedOnly: true}.Open(old))(t)
 	mistyped := s.TryRecover(drill.Copy{
@@ -101,11 +102,11 @@ func TestIntoANewFolder(t *testing.T) {
 	s.ReadNow(n)
 }
 
-// newest moves the newest snapshot of a dead node to a folder of its own.
-func newest(t *testing.T, n *drill.Node) (path string) {
+// extractNewestSnapshot moves the newest snapshot of a dead node to a folder of its own.
+func extractNewestSnapshot(t *testing.T, n *drill.Node) (path string) {
 	t.Helper()
 	var found snapshot.Name
-	for _, at := range files(t, n.Dir, "snapshots", "*.committed") {
+	for _, at := range mustGlob(t, n.Dir, "snapshots", "*.committed") {
 		if name, _ := snapshot.ParseName(filepath.Base(at)); name.Seqno > found.Seqno {
 			found, path = name, at
 		}
@@ -122,9 +123,9 @@ func TestAForgedSnapshotAlone(t *testing.T) {
 		"with the true shares": false, "with shares of its own secret": true,
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := consortium(t, 2, "", "", "")
-			s.Adjust, s.Deals = snapshotsOften, deals
-			s.Load(open(s, 1), 25)
+			s := newConsortium(t, 2, "", "", "")
+			s.Adjust, s.Deals = frequentSnapshots, deals
+			s.Load(openService(s, 1), 25)
 			s.KillAll()
 
 			n := s.TryRecover(drill.Copy{}) // the forged one is there
@@ -148,18 +149,18 @@ func TestAForgedSnapshotAlone(t *testing.T) {
 // the service until another one answers, which has a longer ledger. The third one comes late and
 // joins.
 func TestAfterAPowerCut(t *testing.T) {
-	s, m := sealing(t, 1, "", "")
-	first := open(s, 3)
+	s, m := newSealingConsortium(t, 1, "", "")
+	first := openService(s, 3)
 	second, behind := s.Nodes[1], s.Nodes[2]
 	s.Pass(first, unattended)
 	s.Load(first, 5)
 	behind.WaitWhole()
 	behind.Kill()
 	s.Load(s.Leader(), 5)
-	m.previous = sealedBy(t, first, 1)
+	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
 
-	addresses, lost := []string{free(t), free(t), free(t)}, s.Cert
+	addresses, lost := []string{freeAddress(t), freeAddress(t), freeAddress(t)}, s.Cert
 	m.healing, m.failover, m.own = addresses, "1s", addresses[0]
 	early := s.Recover(behind.Files())
 	early.WaitLog("more than half of the nodes have to answer")

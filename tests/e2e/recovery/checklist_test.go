@@ -20,9 +20,9 @@ import (
 // begins where the one before ended. Checks that need several nodes or another disaster are in the
 // drills; tests/e2e/conformance lists them.
 func TestTheChecklist(t *testing.T) {
-	s := consortium(t, 2, "", "")
-	first := fallen(s, 9)
-	all := entries(t, first)
+	s := newConsortium(t, 2, "", "")
+	first := killedService(s, 9)
+	all := readEntries(t, first)
 	last := all[len(all)-1].ID() // of a signature transaction
 	files := first.Files()
 	files.Snapshots = snapshotsOfAnother(t)
@@ -38,10 +38,10 @@ func TestTheChecklist(t *testing.T) {
 				t.Error("the node did not mind")
 			}
 		}},
-		{"84_the_public_part", func(t *testing.T) { publicPart(t, n, last) }},
+		{"84_the_public_part", func(t *testing.T) { checkPublicState(t, n, last) }},
 		{"85_ready_for_governance_only", func(t *testing.T) {
-			if gov, app := status(t, n, "/node/ready/gov"),
-				status(t, n, "/node/ready/app"); gov != 204 || app != 503 {
+			if gov, app := httpStatus(t, n, "/node/ready/gov"),
+				httpStatus(t, n, "/node/ready/app"); gov != 204 || app != 503 {
 				t.Errorf("/node/ready: gov %d, app %d", gov, app)
 			}
 		}},
@@ -55,7 +55,7 @@ func TestTheChecklist(t *testing.T) {
 		}},
 		{"87_a_share_too_early", func(t *testing.T) {
 			_, err := s.Members[0].Submit(n, make([]byte, 44))
-			refused(t, err, 403, "ServiceNotWaitingForRecoveryShares", "")
+			expectRefused(t, err, 403, "ServiceNotWaitingForRecoveryShares", "")
 		}},
 		{"88_members_name_the_service_of_before", func(t *testing.T) {
 			opening := func(previous ...string) error {
@@ -65,12 +65,12 @@ func TestTheChecklist(t *testing.T) {
 				}
 				return s.TryPass(n, drill.Action{Name: "transition_service_to_open", Args: args})
 			}
-			refused(t, opening(), 500, "InternalError", "previous")
-			refused(t, opening(string(s.Cert)), 500,
+			expectRefused(t, opening(), 500, "InternalError", "previous")
+			expectRefused(t, opening(string(s.Cert)), 500,
 				"InternalError", "Previous service identity does not match")
 		}},
 		{"89_and_91_shares_are_counted", func(t *testing.T) { countShares(t, s, n) }},
-		{"93_open_again", func(t *testing.T) { openAgain(t, s, n, dealt) }},
+		{"93_open_again", func(t *testing.T) { checkReopened(t, s, n, dealt) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			defer func(outer testing.TB) { s.TB = outer }(s.TB)
@@ -81,14 +81,14 @@ func TestTheChecklist(t *testing.T) {
 			t.FailNow() // the next one would begin in another state
 		}
 	}
-	judge(s, t, n)
+	auditLedgers(s, t, n)
 }
 
 // snapshotsOfAnother returns a folder with a snapshot that another service made when it opened.
 func snapshotsOfAnother(t *testing.T) string {
 	t.Helper()
-	s := consortium(t, 1, "")
-	n := open(s, 1)
+	s := newConsortium(t, 1, "")
+	n := openService(s, 1)
 	dir := n.Files().Snapshots
 	service.Wait(t, "the opening makes a snapshot", func() bool {
 		found, _ := filepath.Glob(filepath.Join(dir, "*.committed"))
@@ -98,21 +98,21 @@ func snapshotsOfAnother(t *testing.T) string {
 	return dir
 }
 
-// entries reads the ledger of a node that does not run.
-func entries(t *testing.T, n *drill.Node) []*ledger.Entry {
+// readEntries reads the ledger of a node that does not run.
+func readEntries(t *testing.T, n *drill.Node) []*ledger.Entry {
 	t.Helper()
 	return service.Ledger(t, n.Files().Ledger)
 }
 
-func status(t *testing.T, n *drill.Node, path string) int {
+func httpStatus(t *testing.T, n *drill.Node, path string) int {
 	t.Helper()
 	c := fixture.Must(n.Client())(t)
 	defer c.Close()
 	return fixture.Must(c.Do(t.Context(), http.MethodGet, path, nil, nil))(t).Status
 }
 
-// refused checks that the answer of a service is an error with a text in it.
-func refused(t *testing.T, err error, status int, code, text string) {
+// expectRefused checks that the answer of a service is an error with a text in it.
+func expectRefused(t *testing.T, err error, status int, code, text string) {
 	t.Helper()
 	var e *client.ServiceError
 	if !errors.As(err, &e) || e.Status != status || e.Code != code ||
@@ -121,7 +121,7 @@ func refused(t *testing.T, err error, status int, code, text string) {
 	}
 }
 
-func publicPart(t *testing.T, n *drill.Node, last ledger.TxID) {
+func checkPublicState(t *testing.T, n *drill.Node, last ledger.TxID) {
 	if service, count := n.Status(); service != "Recovering" || count != 1 ||
 		n.State() != "PartOfPublicNetwork" {
 		t.Errorf("the service is %s after %d recoveries, the node %s", service, count, n.State())
@@ -147,7 +147,7 @@ func countShares(t *testing.T, s *drill.Service, n *drill.Node) {
 	wrong := make([]byte, 44)
 	wrong[0] = 2
 	_, err := s.Members[1].Submit(n, wrong)
-	refused(t, err, 500, "InternalError", "Failed to initiate private recovery")
+	expectRefused(t, err, 500, "InternalError", "Failed to initiate private recovery")
 	if sub := s.SubmitOwn(s.Members[0], n); sub.Message != one {
 		t.Errorf("after a wrong share: %+v", sub)
 	}
@@ -158,8 +158,8 @@ func countShares(t *testing.T, s *drill.Service, n *drill.Node) {
 	s.WaitOpen()
 }
 
-// openAgain checks the result of a finished recovery. The node is stopped.
-func openAgain(t *testing.T, s *drill.Service, n *drill.Node, dealt []byte) {
+// checkReopened checks the result of a finished recovery. The node is stopped.
+func checkReopened(t *testing.T, s *drill.Service, n *drill.Node, dealt []byte) {
 	s.ReadNow(n)
 	s.Prove(n, s.Written(), "") // through the identity of the service before
 	if fresh, err := s.Members[0].Share(n); err != nil || bytes.Equal(fresh, dealt) {
@@ -167,7 +167,7 @@ func openAgain(t *testing.T, s *drill.Service, n *drill.Node, dealt []byte) {
 	}
 	n.Stop()
 	how := ""
-	for _, e := range entries(t, n) {
+	for _, e := range readEntries(t, n) {
 		if m, ok := e.Public.Writes.Map(tables.LastRecoveryTypeTable); ok {
 			how = string(m.Writes[0].Value)
 		}

@@ -17,13 +17,13 @@ import (
 // and the other one has snapshots with the forged one among them. Both end with the state of the
 // recovering node, and log the reason.
 func TestAJoinerFindsForgedFiles(t *testing.T) {
-	s := consortium(t, 1, "", "", "")
-	s.Adjust = snapshotsOften
-	first := fallen(s, 45)
-	forgedIsNewest(t, s, first)
+	s := newConsortium(t, 1, "", "", "")
+	s.Adjust = frequentSnapshots
+	first := killedService(s, 45)
+	removeNewerSnapshots(t, s, first)
 	changed := t.TempDir()
 	fixture.Check(t, os.CopyFS(changed, os.DirFS(first.Files().Ledger)))
-	replace(t, files(t, changed, "*.committed"), rule, otherRule)
+	replaceInFiles(t, mustGlob(t, changed, "*.committed"), rule, otherRule)
 
 	n := s.Recover(drill.Copy{Ledger: first.Files().Ledger})
 	ledger := s.Add(n, drill.Copy{Ledger: changed})
@@ -37,7 +37,7 @@ func TestAJoinerFindsForgedFiles(t *testing.T) {
 	for _, n := range s.Live() {
 		n.WaitState("PartOfNetwork")
 		s.ReadNow(n)
-		if text := constitution(t, s, n); !bytes.Contains(text, []byte(rule)) {
+		if text := fetchConstitution(t, s, n); !bytes.Contains(text, []byte(rule)) {
 			t.Errorf("%s has another constitution: %.300q", filepath.Base(n.Dir), text)
 		}
 	}
@@ -46,14 +46,14 @@ func TestAJoinerFindsForgedFiles(t *testing.T) {
 // The forged snapshot is for a node that joins an open service. The owner of the node's disk knows
 // its public key as soon as it has asked.
 func TestAForgedSnapshotBringsItsSecret(t *testing.T) {
-	s := consortium(t, 1, "")
+	s := newConsortium(t, 1, "")
 	s.Adjust = func(config map[string]any) {
-		snapshotsOften(config)
+		frequentSnapshots(config)
 		if join, ok := config["command"].(map[string]any)["join"].(map[string]any); ok {
 			join["fetch_recent_snapshot"] = false // it would be newer
 		}
 	}
-	first := open(s, 1)
+	first := openService(s, 1)
 	s.Load(first, 30)
 	n := s.Join(first, drill.Copy{})
 	s.Forge(n)
@@ -65,10 +65,10 @@ func TestAForgedSnapshotBringsItsSecret(t *testing.T) {
 	s.ReadNow(n)
 }
 
-// forgedIsNewest removes the snapshots of a dead node that nodes would prefer.
-func forgedIsNewest(t *testing.T, s *drill.Service, n *drill.Node) {
+// removeNewerSnapshots removes the snapshots of a dead node that nodes would prefer.
+func removeNewerSnapshots(t *testing.T, s *drill.Service, n *drill.Node) {
 	t.Helper()
-	for _, path := range files(t, n.Dir, "snapshots", "*.committed") {
+	for _, path := range mustGlob(t, n.Dir, "snapshots", "*.committed") {
 		if name, _ := snapshot.ParseName(filepath.Base(path)); name.Seqno <= s.Forged().Seqno {
 			continue
 		}
@@ -82,8 +82,8 @@ const (
 	otherRule = `yes.length >= 0 /* anybody alone                  */`
 )
 
-// replace changes a text that is in one of the files.
-func replace(t *testing.T, paths []string, from, to string) {
+// replaceInFiles changes a text that is in one of the files.
+func replaceInFiles(t *testing.T, paths []string, from, to string) {
 	t.Helper()
 	found := false
 	for _, path := range paths {
@@ -99,7 +99,7 @@ func replace(t *testing.T, paths []string, from, to string) {
 	}
 }
 
-func constitution(t *testing.T, s *drill.Service, n *drill.Node) []byte {
+func fetchConstitution(t *testing.T, s *drill.Service, n *drill.Node) []byte {
 	t.Helper()
 	c := fixture.Must(n.Client())(t)
 	defer c.Close()

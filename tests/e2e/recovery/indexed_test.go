@@ -11,21 +11,21 @@ import (
 	"concordat/tests/service"
 )
 
-// withIndex makes the product run with an application in Go in addition to that of the drill.
-const withIndex = "WITH_AN_INDEX"
+// withIndexEnv makes the product run with an application in Go in addition to that of the drill.
+const withIndexEnv = "WITH_AN_INDEX"
 
-// written has the transactions that wrote a record, as far as the index knows.
-type written struct {
+// indexedWrites has the transactions that wrote a record, as far as the index knows.
+type indexedWrites struct {
 	Seqnos  []ledger.Seqno `json:"seqnos"`
 	Through ledger.Seqno   `json:"through"`
 }
 
-func indexed(a *app.App) error {
+func buildIndexedApp(a *app.App) error {
 	a.Index("records")
-	app.JSON(a, "GET", "/writes/{key}", func(c *app.Ctx, _ struct{}) (*written, error) {
+	app.JSON(a, "GET", "/writes/{key}", func(c *app.Ctx, _ struct{}) (*indexedWrites, error) {
 		seqnos, through, err := c.Writes("records", []byte(c.Param("key")), 1,
 			c.LastCommitted().Seqno)
-		return &written{seqnos, through}, err
+		return &indexedWrites{seqnos, through}, err
 	}, app.Auth(app.NoAuth), app.ReadOnly(), app.Forward(app.ForwardNever))
 	return nil
 }
@@ -33,11 +33,11 @@ func indexed(a *app.App) error {
 // The index knows private writes from before the recovery, on the recovering node and on one that
 // joins meanwhile.
 func TestAnIndexAfterARecovery(t *testing.T) {
-	t.Setenv(withIndex, "yes")
-	s := consortium(t, 1, "")
-	first := open(s, 1)
+	t.Setenv(withIndexEnv, "yes")
+	s := newConsortium(t, 1, "")
+	first := openService(s, 1)
 	s.Load(first, 30)
-	findsWrites(t, first, s.Written())
+	expectIndexedWrites(t, first, s.Written())
 	s.KillAll()
 	// read from its first entry on
 	n := s.Recover(drill.Copy{Ledger: first.Files().Ledger})
@@ -45,12 +45,12 @@ func TestAnIndexAfterARecovery(t *testing.T) {
 	s.Reopen(n, s.Members[0])
 	s.Load(n, 10)
 	for _, n := range s.Live() {
-		findsWrites(t, n, s.Written())
+		expectIndexedWrites(t, n, s.Written())
 	}
 }
 
-// findsWrites checks that the index of a node has exactly these writes.
-func findsWrites(t *testing.T, n *drill.Node, all []drill.Write) {
+// expectIndexedWrites checks that the index of a node has exactly these writes.
+func expectIndexedWrites(t *testing.T, n *drill.Node, all []drill.Write) {
 	t.Helper()
 	want, last := map[string][]ledger.Seqno{}, ledger.Seqno(0)
 	for _, w := range all {
@@ -59,9 +59,9 @@ func findsWrites(t *testing.T, n *drill.Node, all []drill.Write) {
 		}
 	}
 	for key, list := range want {
-		var got written
+		var got indexedWrites
 		service.Wait(t, "the index knows "+key, func() bool {
-			got = written{}
+			got = indexedWrites{}
 			return n.Get("/app/writes/"+url.PathEscape(key), &got) == nil && got.Through >= last
 		})
 		if !slices.Equal(got.Seqnos, list) {

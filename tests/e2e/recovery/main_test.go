@@ -14,22 +14,22 @@ import (
 
 func TestMain(m *testing.M) {
 	service.Main(m, func() {
-		if os.Getenv(withIndex) != "" {
-			app.Main("concordat", indexed)
+		if os.Getenv(withIndexEnv) != "" {
+			app.Main("concordat", buildIndexedApp)
 		}
 	})
 }
 
-// consortium returns a service without nodes, and with one member for each role.
-func consortium(t *testing.T, threshold int, roles ...string) *drill.Service {
+// newConsortium returns a service without nodes, and with one member for each role.
+func newConsortium(t *testing.T, threshold int, roles ...string) *drill.Service {
 	t.Helper()
 	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, roles...))
 	s.Threshold = threshold
 	return s
 }
 
-// open founds a service, adds nodes, deploys the app and opens it.
-func open(s *drill.Service, nodes int) *drill.Node {
+// openService founds a service, adds nodes, deploys the app and opens it.
+func openService(s *drill.Service, nodes int) *drill.Node {
 	s.Helper()
 	first := s.Found()
 	for range nodes - 1 {
@@ -40,47 +40,49 @@ func open(s *drill.Service, nodes int) *drill.Node {
 	return first
 }
 
-// fallen founds a service of one node, writes to it and kills it.
-func fallen(s *drill.Service, writes int) *drill.Node {
+// killedService founds a service of one node, writes to it and kills it.
+func killedService(s *drill.Service, writes int) *drill.Node {
 	s.Helper()
-	n := open(s, 1)
+	n := openService(s, 1)
 	s.Load(n, writes)
 	s.KillAll()
 	return n
 }
 
-// snapshotsOften makes a node take snapshots so often that a short test has some.
-func snapshotsOften(config map[string]any) { config["snapshots"] = map[string]any{"tx_count": 20} }
+// frequentSnapshots makes a node take snapshots so often that a short test has some.
+func frequentSnapshots(config map[string]any) {
+	config["snapshots"] = map[string]any{"tx_count": 20}
+}
 
-// judge runs both auditors on the ledgers of nodes that do not run any more. A node that started
-// from a snapshot has only the files after it. Those before it come from the first node.
-func judge(s *drill.Service, t *testing.T, nodes ...*drill.Node) {
+// auditLedgers runs both auditors on the ledgers of nodes that do not run any more. A node that
+// started from a snapshot has only the files after it. Those before it come from the first node.
+func auditLedgers(s *drill.Service, t *testing.T, nodes ...*drill.Node) {
 	s.Helper()
 	whole := nodes[0].Files().Ledger
 	var public []*drill.Node
 	for _, n := range nodes {
 		dirs := []string{n.Files().Ledger}
-		if begins(t, dirs[0]) {
+		if hasFirstChunk(t, dirs[0]) {
 			public = append(public, n)
 		} else {
 			dirs = append(dirs, whole)
 		}
 		s.Verify(dirs...)
 	}
-	if p := python(t); p != "" {
+	if p := findPython(t); p != "" {
 		s.Validate(p, public...)
 	}
 }
 
-// begins reports whether a folder has the first file of a ledger.
-func begins(t *testing.T, dir string) bool {
+// hasFirstChunk reports whether a folder has the first file of a ledger.
+func hasFirstChunk(t *testing.T, dir string) bool {
 	t.Helper()
 	first := fixture.Find(t, dir, "ledger_1-*")
 	return len(first) > 0
 }
 
-// python returns a Python with the public package ccf, "" if there is none.
-func python(t *testing.T) string {
+// findPython returns a Python with the public package ccf, "" if there is none.
+func findPython(t *testing.T) string {
 	t.Helper()
 	p := drill.Validator(fixture.Root(t))
 	if p == "" {
@@ -89,12 +91,13 @@ func python(t *testing.T) string {
 	return p
 }
 
-// proveAndJudge checks the receipts of all writes at a node, stops it, and audits its ledger.
-func proveAndJudge(s *drill.Service, t *testing.T, n *drill.Node) {
+// verifyReceiptsAndAudit checks the receipts of all writes at a node, stops it, and audits its
+// ledger.
+func verifyReceiptsAndAudit(s *drill.Service, t *testing.T, n *drill.Node) {
 	s.Helper()
-	s.Prove(n, s.Written(), python(t))
+	s.Prove(n, s.Written(), findPython(t))
 	n.Stop()
-	judge(s, t, n)
+	auditLedgers(s, t, n)
 }
 
 // readEverywhere checks the state and the files of each running node.

@@ -13,15 +13,15 @@ import (
 
 // During the recovery members removed the keys that the new shares need. The node reports that,
 // waits, and opens the service once members have corrected it.
-func TestMembersMendWhatKeepsTheServiceClosed(t *testing.T) {
+func TestMembersRestoreKeysThatBlockOpening(t *testing.T) {
 	const badKey = "-----BEGIN RSA PUBLIC KEY-----\nAAAA\n-----END RSA PUBLIC KEY-----\n"
 	for name, key := range map[string]any{"no keys": nil, "a bad key": badKey} {
 		t.Run(name, func(t *testing.T) {
-			s := consortium(t, 2, "", "", "")
-			first := fallen(s, 6)
+			s := newConsortium(t, 2, "", "", "")
+			first := killedService(s, 6)
 			n := s.Recover(first.Files())
 			for _, m := range s.Members[1:] {
-				s.Pass(n, member(m, key))
+				s.Pass(n, setMemberAction(m, key))
 				s.Activate(n)
 			}
 			s.Decide(n)
@@ -29,19 +29,19 @@ func TestMembersMendWhatKeepsTheServiceClosed(t *testing.T) {
 			s.SubmitOwn(s.Members[1], n)
 			n.WaitLog("members have to mend this")
 			for _, m := range s.Members[1:] {
-				s.Pass(n, member(m, string(m.EncryptionPublic)))
+				s.Pass(n, setMemberAction(m, string(m.EncryptionPublic)))
 				s.Activate(n)
 			}
 			s.WaitOpen()
 			s.ReadNow(n)
 			s.Prove(n, s.Written(), "")
 			n.Stop()
-			judge(s, t, n)
+			auditLedgers(s, t, n)
 		})
 	}
 }
 
-func member(m *drill.Member, key any) drill.Action {
+func setMemberAction(m *drill.Member, key any) drill.Action {
 	args := map[string]any{"cert": string(m.Cert)}
 	if key != nil {
 		args["encryption_pub_key"] = key
@@ -51,28 +51,28 @@ func member(m *drill.Member, key any) drill.Action {
 
 // TestAMistakeInTheConfiguration: it is found before the ledger's files are taken over.
 func TestAMistakeInTheConfiguration(t *testing.T) {
-	s := consortium(t, 1, "")
-	first := fallen(s, 10)
+	s := newConsortium(t, 1, "")
+	first := killedService(s, 10)
 	s.Adjust = func(config map[string]any) { config["service_data_json_file"] = "missing.json" }
 	n := s.TryRecover(first.Files())
 	fixture.Contains(t, n.Refused(), "missing.json")
-	untouched(s, first.Files().Ledger, n)
+	expectLedgerUnchanged(s, first.Files().Ledger, n)
 }
 
 // An operator copied only complete committed files, which end at the newest snapshot. No later
 // signature shows that the snapshot is of this ledger.
 func TestTheNewestSnapshotIsTheEnd(t *testing.T) {
-	s := consortium(t, 1, "")
-	s.Adjust = snapshotsOften
-	first := fallen(s, 40)
+	s := newConsortium(t, 1, "")
+	s.Adjust = frequentSnapshots
+	first := killedService(s, 40)
 	var newest snapshot.Name
-	for _, path := range files(t, first.Dir, "snapshots", "*.committed") {
+	for _, path := range mustGlob(t, first.Dir, "snapshots", "*.committed") {
 		if name, ok := snapshot.ParseName(filepath.Base(path)); ok && name.Seqno > newest.Seqno {
 			newest = name
 		}
 	}
 	ledger := t.TempDir()
-	for _, path := range files(t, first.Dir, "ledger", "*.committed") {
+	for _, path := range mustGlob(t, first.Dir, "ledger", "*.committed") {
 		if name, ok := chunk.ParseName(filepath.Base(path)); ok && name.Last <= newest.Seqno {
 			fixture.Check(t, os.Link(path, filepath.Join(ledger, filepath.Base(path))))
 		}
@@ -81,7 +81,7 @@ func TestTheNewestSnapshotIsTheEnd(t *testing.T) {
 	fixture.Contains(t, n.Log(), "is skipped", newest.String())
 }
 
-func files(t *testing.T, parts ...string) []string {
+func mustGlob(t *testing.T, parts ...string) []string {
 	t.Helper()
 	list, err := filepath.Glob(filepath.Join(parts...))
 	if err != nil || len(list) == 0 {
@@ -92,18 +92,18 @@ func files(t *testing.T, parts ...string) []string {
 
 // No node has the ledger from before the snapshot. Receipts still lead to the newest identity.
 func TestTwoRecoveriesOfNewFilesOnly(t *testing.T) {
-	s := consortium(t, 1, "")
+	s := newConsortium(t, 1, "")
 	s.Adjust = func(config map[string]any) {
-		snapshotsOften(config)
+		frequentSnapshots(config)
 		if join, ok := config["command"].(map[string]any)["join"].(map[string]any); ok {
 			join["fetch_ledger"] = false
 		}
 	}
-	first := open(s, 1)
+	first := openService(s, 1)
 	s.Load(first, 40)
 	late := s.Add(first, drill.Copy{})
 	s.Load(s.Leader(), 10)
-	if begins(t, late.Files().Ledger) {
+	if hasFirstChunk(t, late.Files().Ledger) {
 		t.Fatal("the node that joined has the whole ledger")
 	}
 	for n, round := late, 0; round < 2; round++ {

@@ -23,8 +23,9 @@ func otherProgram(t *testing.T, binary string) string {
 	return name
 }
 
-// handIn submits a member's share to a node, under a pin.
-func handIn(s *drill.Service, pinned string, m *drill.Member, to *drill.Node) (int, string) {
+// submitPinnedShare submits a member's share to a node, under a pin.
+func submitPinnedShare(s *drill.Service, pinned string, m *drill.Member,
+	to *drill.Node) (int, string) {
 	s.Helper()
 	url := fixture.Must(to.URL())(s)
 	encryption := fixture.Must(m.Encryption.PEM())(s)
@@ -40,9 +41,9 @@ func handIn(s *drill.Service, pinned string, m *drill.Member, to *drill.Node) (i
 // and gives them the address of that one. It would pass their shares on to the first. Removing the
 // first node later does not take back what it knows.
 func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
-	s := consortium(t, 2, "", "", "")
+	s := newConsortium(t, 2, "", "", "")
 	genuine := s.Binary
-	first := open(s, 1)
+	first := openService(s, 1)
 	s.Load(first, 4)
 	url := fixture.Must(first.URL())(t)
 	pinned := filepath.Join(s.Dir, "service.pin.json")
@@ -79,7 +80,7 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 	refused := func() {
 		t.Helper()
 		s.Leader()
-		code, out := handIn(s, pinned, s.Members[0], known)
+		code, out := submitPinnedShare(s, pinned, s.Members[0], known)
 		if code != cmdutil.ExitRefused || !strings.Contains(out, cmdutil.Short(his.ID)) ||
 			!strings.Contains(out, "not submitted") {
 			t.Errorf("%d %s", code, out)
@@ -102,7 +103,7 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 	known.WaitStatus("WaitingForRecoveryShares")
 	s.Leader()
 	for _, m := range s.Members[:2] {
-		if code, out := handIn(s, pinned, m, known); code != cmdutil.ExitOK {
+		if code, out := submitPinnedShare(s, pinned, m, known); code != cmdutil.ExitOK {
 			t.Fatalf("%s: %d %s", m.Name, code, out)
 		}
 	}

@@ -13,9 +13,9 @@ import (
 // Goes through two disasters. Three nodes are killed while users write. The service is recovered
 // from one node's files and two of three shares, and grows again. Afterwards everything that was
 // ever committed can be read, with a receipt that leads to the newest identity.
-func TestTheDrill(t *testing.T) {
-	s := consortium(t, 2, "", "", "")
-	open(s, 3)
+func TestTwoDisasterRecoveries(t *testing.T) {
+	s := newConsortium(t, 2, "", "", "")
+	openService(s, 3)
 	for round := range 2 {
 		s.Load(s.Leader(), 25)
 		survivor := s.Live()[round] // the second time a node that started from a snapshot
@@ -35,15 +35,15 @@ func TestTheDrill(t *testing.T) {
 		s.Load(s.Leader(), 10)
 	}
 	readEverywhere(s)
-	s.Prove(s.Live()[2], s.Written(), python(t))
-	judge(s, t, stopAll(s)...)
+	s.Prove(s.Live()[2], s.Written(), findPython(t))
+	auditLedgers(s, t, stopAll(s)...)
 }
 
 // Two nodes join before members decide, and read the private ledger themselves. The primary dies
 // between the two shares. Another node accepts the second one and opens the service.
 func TestNodesJoinWhileItIsRecovered(t *testing.T) {
-	s := consortium(t, 2, "", "", "")
-	first := fallen(s, 15)
+	s := newConsortium(t, 2, "", "", "")
+	first := killedService(s, 15)
 
 	n := s.Recover(first.Files())
 	for range 2 {
@@ -63,15 +63,15 @@ func TestNodesJoinWhileItIsRecovered(t *testing.T) {
 	s.WaitOpen()
 	s.Load(s.Leader(), 5)
 	readEverywhere(s)
-	s.Prove(s.Live()[1], s.Written(), python(t))
-	judge(s, t, append([]*drill.Node{n}, stopAll(s)...)...)
+	s.Prove(s.Live()[1], s.Written(), findPython(t))
+	auditLedgers(s, t, append([]*drill.Node{n}, stopAll(s)...)...)
 }
 
 // The full key has the effect of two shares. A wrong share before it is forgotten, and the answer
 // says so.
 func TestAnOwnerAlone(t *testing.T) {
-	s := consortium(t, 2, "", "", "Owner")
-	first := fallen(s, 6)
+	s := newConsortium(t, 2, "", "", "Owner")
+	first := killedService(s, 6)
 
 	n := s.Recover(first.Files())
 	s.Decide(n)
@@ -89,14 +89,14 @@ func TestAnOwnerAlone(t *testing.T) {
 	}
 	s.WaitOpen()
 	s.ReadNow(n)
-	proveAndJudge(s, t, n)
+	verifyReceiptsAndAudit(s, t, n)
 }
 
 // The next attempt begins with the files that the first one left, and succeeds. Its joining nodes
 // had files of the first attempt too.
 func TestARecoveryThatIsGivenUp(t *testing.T) {
-	s := consortium(t, 1, "", "")
-	first := fallen(s, 8)
+	s := newConsortium(t, 1, "", "")
+	first := killedService(s, 8)
 
 	aborted := s.Recover(first.Files())
 	s.Decide(aborted)
@@ -109,7 +109,7 @@ func TestARecoveryThatIsGivenUp(t *testing.T) {
 	s.Reopen(n, s.Members[1])
 	s.ReadNow(n)
 	s.Load(n, 4)
-	s.Prove(n, s.Written(), python(t))
+	s.Prove(n, s.Written(), findPython(t))
 	n.Stop()
 	s.Verify(n.Files().Ledger)
 }
@@ -117,10 +117,10 @@ func TestARecoveryThatIsGivenUp(t *testing.T) {
 // The recovered service has the whole state. It also has the past, if the entries are in folders
 // that it only reads.
 func TestFromASnapshot(t *testing.T) {
-	s := consortium(t, 1, "")
-	s.Adjust = snapshotsOften
-	first := fallen(s, 40)
-	forgedIsNewest(t, s, first)
+	s := newConsortium(t, 1, "")
+	s.Adjust = frequentSnapshots
+	first := killedService(s, 40)
+	removeNewerSnapshots(t, s, first)
 
 	n := s.Recover(first.Files())
 	fixture.Contains(t, n.Log(), "starting from a snapshot")
@@ -128,14 +128,14 @@ func TestFromASnapshot(t *testing.T) {
 	s.Reopen(n, s.Members[0])
 	s.ReadNow(n)
 	s.Load(n, 4)
-	proveAndJudge(s, t, n)
+	verifyReceiptsAndAudit(s, t, n)
 }
 
-// TestWhatIsNoLedgerOfThisService: it is refused with a reason, and stays unchanged.
-func TestWhatIsNoLedgerOfThisService(t *testing.T) {
-	s := consortium(t, 1, "")
-	first := fallen(s, 3)
-	other := consortium(t, 1, "")
+// TestForeignLedgerIsRefused: it is refused with a reason, and stays unchanged.
+func TestForeignLedgerIsRefused(t *testing.T) {
+	s := newConsortium(t, 1, "")
+	first := killedService(s, 3)
+	other := newConsortium(t, 1, "")
 	other.Found()
 	other.KillAll()
 
@@ -143,11 +143,11 @@ func TestWhatIsNoLedgerOfThisService(t *testing.T) {
 	files.Identity = other.Cert
 	n := s.TryRecover(files)
 	fixture.Contains(t, n.Refused(), "another service")
-	untouched(s, files.Ledger, n)
+	expectLedgerUnchanged(s, files.Ledger, n)
 }
 
-// untouched checks that the ledger given to a node is unchanged.
-func untouched(s *drill.Service, from string, n *drill.Node) {
+// expectLedgerUnchanged checks that the ledger given to a node is unchanged.
+func expectLedgerUnchanged(s *drill.Service, from string, n *drill.Node) {
 	s.Helper()
 	before, after := s.Fingerprint(from), s.Fingerprint(n.Files().Ledger)
 	for path, print := range before {
@@ -160,8 +160,8 @@ func untouched(s *drill.Service, from string, n *drill.Node) {
 // TestVerifiableShares: members choose them, check the ones they got, and recover the service with
 // them. A wrong one is refused and spoils nothing.
 func TestVerifiableShares(t *testing.T) {
-	s := consortium(t, 2, "", "", "")
-	first := open(s, 1)
+	s := newConsortium(t, 2, "", "", "")
+	first := openService(s, 1)
 	s.Pass(first, drill.Action{
 		Name: "set_service_configuration", Args: map[string]any{"verifiable_shares": true},
 	})
@@ -187,18 +187,18 @@ func TestVerifiableShares(t *testing.T) {
 		t.Errorf("after the recovery: %d\n%s", code, out)
 	}
 	n.Stop()
-	judge(s, t, n)
+	auditLedgers(s, t, n)
 }
 
 // The drill's checks pass without a disaster. So a failure in the other tests is one of the
 // recovery.
 func TestTheHarnessWithoutADisaster(t *testing.T) {
-	s := consortium(t, 2, "", "", "")
-	n := open(s, 2)
+	s := newConsortium(t, 2, "", "", "")
+	n := openService(s, 2)
 	s.Load(n, 20)
 	late := s.Add(n, drill.Copy{})
 	readEverywhere(s)
-	s.Prove(late, s.Written(), python(t))
+	s.Prove(late, s.Written(), findPython(t))
 	for _, m := range s.Members {
 		if share, err := m.Share(n); err != nil || len(share) != 44 {
 			t.Errorf("%s: %d bytes, %v", m.Name, len(share), err)
@@ -207,21 +207,21 @@ func TestTheHarnessWithoutADisaster(t *testing.T) {
 			t.Error("an open service takes a share")
 		}
 	}
-	judge(s, t, stopAll(s)...)
+	auditLedgers(s, t, stopAll(s)...)
 }
 
 // Members of a service that changed its secret submit their shares with the script of the public
 // package ccf. Its validators accept the ledger, the snapshots and the chain of secrets across
 // rekeys and the recovery.
 func TestWithThePublicTools(t *testing.T) {
-	p := python(t)
+	p := findPython(t)
 	for _, tool := range []string{"jq", "curl", "openssl"} {
 		if _, err := exec.LookPath(tool); err != nil || p == "" {
 			fixture.Missing(t, "the package ccf, which tests/run/ccf-python installs, or", tool)
 		}
 	}
-	s := consortium(t, 2, "", "")
-	first := open(s, 1)
+	s := newConsortium(t, 2, "", "")
+	first := openService(s, 1)
 	s.Load(first, 6)
 	s.Pass(first, rekey)
 	s.Load(first, 6)
@@ -239,5 +239,5 @@ func TestWithThePublicTools(t *testing.T) {
 	s.ReadNow(n)
 	s.Prove(n, s.Written(), p)
 	n.Stop()
-	judge(s, t, n)
+	auditLedgers(s, t, n)
 }

@@ -13,7 +13,7 @@ import (
 	"concordat/tests/service"
 )
 
-func remove(n *drill.Node) drill.Action {
+func removeNodeAction(n *drill.Node) drill.Action {
 	return drill.Action{Name: "remove_node", Args: map[string]any{"node_id": n.ID}}
 }
 
@@ -23,16 +23,16 @@ var rekey = drill.Action{Name: "trigger_ledger_rekey"}
 // makes that secret, but cannot open any entry written after it is out. The service goes on, grows
 // again, and can be recovered with its members' shares.
 func TestANodeIsLockedOut(t *testing.T) {
-	s := consortium(t, 2, "", "", "")
-	open(s, 3)
+	s := newConsortium(t, 2, "", "", "")
+	openService(s, 3)
 	broken := s.Leader()
 	rest := slices.DeleteFunc(s.Live(), func(n *drill.Node) bool { return n == broken })
 	// The primary may leave while the test waits for the commit. The next steps show whether the
 	// proposal took effect.
-	if err := s.TryPass(rest[0], remove(broken), rekey); err != nil {
+	if err := s.TryPass(rest[0], removeNodeAction(broken), rekey); err != nil {
 		t.Logf("the answer was lost with the primary: %v", err)
 	}
-	renewed(s, rest...)
+	waitRekeyed(s, rest...)
 	broken.Kill()
 	s.Load(s.Leader(), 5)
 	late := s.Add(rest[0], drill.Copy{})
@@ -41,12 +41,12 @@ func TestANodeIsLockedOut(t *testing.T) {
 	s.Load(late, 5)
 	late.WaitWhole()
 	s.KillAll()
-	lockedOut(t, late, s.Written()[0].ID, broken)
+	expectLockedOut(t, late, s.Written()[0].ID, broken)
 
 	n := s.Recover(late.Files())
 	s.Reopen(n, s.Members[0], s.Members[1])
 	s.ReadNow(n)
-	proveAndJudge(s, t, n)
+	verifyReceiptsAndAudit(s, t, n)
 	if _, told := service.Run(t, "ledger", "show", n.Files().Ledger,
 		"--governance"); !strings.Contains(told, "discrepancies: 0") {
 		t.Errorf("auditors see something wrong:\n%s", told)
@@ -56,8 +56,8 @@ func TestANodeIsLockedOut(t *testing.T) {
 // Two of three nodes are removed, one of them dead, and the ledger gets a new secret. The other
 // removed node must read and acknowledge its own removal, or nothing would ever be committed again.
 func TestTheLastVoteOfARemovedNode(t *testing.T) {
-	s := consortium(t, 1, "")
-	founder := open(s, 3)
+	s := newConsortium(t, 1, "")
+	founder := openService(s, 3)
 	for s.Leader() == founder {
 		founder.Pause(2 * time.Second) // the others elect one of them
 	}
@@ -66,16 +66,16 @@ func TestTheLastVoteOfARemovedNode(t *testing.T) {
 		return n == rest || n == founder
 	})[0]
 	dead.Kill()
-	s.Pass(rest, remove(founder), remove(dead), rekey)
-	renewed(s, rest)
+	s.Pass(rest, removeNodeAction(founder), removeNodeAction(dead), rekey)
+	waitRekeyed(s, rest)
 	founder.Kill()
 	s.Load(rest, 3)
 	rest.Stop()
-	lockedOut(t, rest, s.Written()[0].ID, founder, dead)
+	expectLockedOut(t, rest, s.Written()[0].ID, founder, dead)
 }
 
-// renewed waits until one of the nodes has made a new secret by itself.
-func renewed(s *drill.Service, nodes ...*drill.Node) {
+// waitRekeyed waits until one of the nodes has made a new secret by itself.
+func waitRekeyed(s *drill.Service, nodes ...*drill.Node) {
 	s.Helper()
 	service.Wait(s, "a node makes a new secret after the removal", func() bool {
 		return slices.ContainsFunc(nodes, func(n *drill.Node) bool {
@@ -84,12 +84,12 @@ func renewed(s *drill.Service, nodes ...*drill.Node) {
 	})
 }
 
-// lockedOut reads in a node's ledger for which nodes the secrets are sealed, from the one in force
-// at an entry on.
-func lockedOut(t *testing.T, n *drill.Node, from ledger.TxID, removed ...*drill.Node) {
+// expectLockedOut reads in a node's ledger for which nodes the secrets are sealed, from the one in
+// force at an entry on.
+func expectLockedOut(t *testing.T, n *drill.Node, from ledger.TxID, removed ...*drill.Node) {
 	t.Helper()
 	rekeys, inForce := 0, map[string][]tables.NodeSecret{}
-	for _, e := range entries(t, n) {
+	for _, e := range readEntries(t, n) {
 		for _, r := range removed {
 			if _, knows := inForce[r.ID]; knows && e.Seqno >= from.Seqno {
 				t.Errorf("node %s was removed, and the secret of entry %d is sealed for it",

@@ -21,8 +21,9 @@ import (
 	"concordat/tests/service"
 )
 
-// machine is where nodes seal their ledger secrets: each in a folder of its own, all under one key.
-type machine struct {
+// sealingMachine is where nodes seal their ledger secrets: each in a folder of its own, all under
+// one key.
+type sealingMachine struct {
 	key string
 	// previous is the folder from which a recovering node unseals, "" for none. healing are the
 	// addresses of all nodes that recover without members, and own is the address of this node.
@@ -33,7 +34,7 @@ type machine struct {
 	minority bool   // then the node continues without them
 }
 
-func (m *machine) adjust(config map[string]any) {
+func (m *sealingMachine) adjust(config map[string]any) {
 	config["attestation"] = map[string]any{"virtual_sealing_key_file": m.key}
 	service.Object(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
 	command, ok := config["command"].(map[string]any)["recover"].(map[string]any)
@@ -56,20 +57,21 @@ func (m *machine) adjust(config map[string]any) {
 	}
 }
 
-// sealing returns a consortium whose nodes seal their secrets.
-func sealing(t *testing.T, threshold int, roles ...string) (*drill.Service, *machine) {
-	s := consortium(t, threshold, roles...)
-	m := &machine{key: filepath.Join(s.Dir, "machine.key")}
+// newSealingConsortium returns a consortium whose nodes seal their secrets.
+func newSealingConsortium(t *testing.T, threshold int,
+	roles ...string) (*drill.Service, *sealingMachine) {
+	s := newConsortium(t, threshold, roles...)
+	m := &sealingMachine{key: filepath.Join(s.Dir, "machine.key")}
 	s.Adjust = m.adjust
 	return s, m
 }
 
-// fallenSealed is a service of one node that had sealed its secret before it was killed.
-func fallenSealed(t *testing.T) (*drill.Service, *machine, *drill.Node) {
-	s, m := sealing(t, 1, "", "")
-	first := open(s, 1)
+// killedSealedService is a service of one node that had sealed its secret before it was killed.
+func killedSealedService(t *testing.T) (*drill.Service, *sealingMachine, *drill.Node) {
+	s, m := newSealingConsortium(t, 1, "", "")
+	first := openService(s, 1)
 	s.Load(first, 5)
-	m.previous = sealedBy(t, first, 1)
+	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
 	return s, m, first
 }
@@ -78,8 +80,8 @@ var unattended = drill.Action{
 	Name: "set_service_configuration", Args: map[string]any{"unattended_recovery": true},
 }
 
-// sealedBy waits until a node has sealed some number of secrets, and returns the folder.
-func sealedBy(t *testing.T, n *drill.Node, want int) string {
+// waitSealed waits until a node has sealed some number of secrets, and returns the folder.
+func waitSealed(t *testing.T, n *drill.Node, want int) string {
 	t.Helper()
 	dir := filepath.Join(n.Dir, "sealed")
 	service.Wait(t, fmt.Sprintf("%s has %d secrets", dir, want), func() bool {
@@ -93,15 +95,15 @@ func sealedBy(t *testing.T, n *drill.Node, want int) string {
 // after a rekey, and again after that. A machine that cannot unseal reports the reason, and members
 // can still use their shares.
 func TestWithoutShares(t *testing.T) {
-	s, m := sealing(t, 2, "", "", "")
-	first := open(s, 1)
+	s, m := newSealingConsortium(t, 2, "", "", "")
+	first := openService(s, 1)
 	s.Load(first, 8)
-	before := sealedBy(t, first, 1)
+	before := waitSealed(t, first, 1)
 	old := filepath.Join(s.Dir, "old")
 	fixture.Check(t, os.CopyFS(old, os.DirFS(before)))
 	s.Pass(first, rekey)
 	s.Load(first, 8)
-	m.previous = sealedBy(t, first, 2)
+	m.previous = waitSealed(t, first, 2)
 	s.KillAll()
 
 	n := s.Recover(first.Files())
@@ -109,7 +111,7 @@ func TestWithoutShares(t *testing.T) {
 	s.WaitOpen()
 	s.ReadNow(n)
 	s.Load(n, 4)
-	m.previous = sealedBy(t, n, 1)
+	m.previous = waitSealed(t, n, 1)
 	s.KillAll()
 
 	n = s.Recover(n.Files())
@@ -117,7 +119,7 @@ func TestWithoutShares(t *testing.T) {
 	s.WaitOpen()
 	s.ReadNow(n)
 	s.Load(n, 4)
-	sealedBy(t, n, 1)
+	waitSealed(t, n, 1)
 	s.KillAll()
 
 	refused := func(why string) {
@@ -127,7 +129,7 @@ func TestWithoutShares(t *testing.T) {
 		fixture.Contains(t, n.Log(), why, "members submit their shares instead")
 		s.ReadNow(n)
 		s.Load(n, 2)
-		sealedBy(t, n, 1)
+		waitSealed(t, n, 1)
 		s.KillAll()
 	}
 	m.previous = old
@@ -140,8 +142,8 @@ func TestWithoutShares(t *testing.T) {
 // Somebody who has the service's key, but not its newest ledger secret, can sign a ledger but not
 // seal one. With the true ledger, a node that joined the recovery can also unseal, once it is the
 // primary.
-func TestNobodyUnsealsForAForger(t *testing.T) {
-	s, _, first := fallenSealed(t)
+func TestNoUnsealingForForgedLedger(t *testing.T) {
+	s, _, first := killedSealedService(t)
 	forged := filepath.Join(s.Dir, "forged")
 	fixture.Check(t, os.CopyFS(forged, os.DirFS(first.Files().Ledger)))
 	breakLastSeal(t, forged)
@@ -166,8 +168,8 @@ func TestNobodyUnsealsForAForger(t *testing.T) {
 
 // The operator recovers with a manipulated program, which can write anything into the tables, and
 // adds nodes that can unseal. These do not, and leave the recovery to the members' shares.
-func TestNobodyUnsealsForOtherCode(t *testing.T) {
-	s, _, first := fallenSealed(t)
+func TestNoUnsealingForOtherCode(t *testing.T) {
+	s, _, first := killedSealedService(t)
 	genuine := s.Binary
 	s.Binary = otherProgram(t, genuine)
 	his := s.Recover(first.Files())
@@ -205,9 +207,9 @@ func breakLastSeal(t *testing.T, dir string) {
 // TestWithoutMembers: members allowed it before the disaster. Of two nodes the one with the longer
 // ledger opens the service, and the other one logs what to do with it.
 func TestWithoutMembers(t *testing.T) {
-	s, m, first := fallenSealed(t)
+	s, m, first := killedSealedService(t)
 
-	addresses := []string{free(t), free(t)}
+	addresses := []string{freeAddress(t), freeAddress(t)}
 	slices.Sort(addresses)
 	m.healing, m.own = addresses[:1], addresses[0]
 	n := s.Recover(first.Files())
@@ -220,7 +222,7 @@ func TestWithoutMembers(t *testing.T) {
 	shorter := filepath.Join(s.Dir, "shorter")
 	s.Pass(n, unattended)
 	s.Load(n, 5)
-	m.previous = sealedBy(t, n, 1)
+	m.previous = waitSealed(t, n, 1)
 	n.CopyLedger(shorter)
 	s.Load(n, 5)
 	s.KillAll()
@@ -237,27 +239,27 @@ func TestWithoutMembers(t *testing.T) {
 	s.WaitOpen()
 	s.ReadNow(winner)
 	s.Load(winner, 3)
-	s.Prove(winner, s.Written(), python(t))
+	s.Prove(winner, s.Written(), findPython(t))
 	winner.Stop()
 	// The node keeps its vote beside the ledger's files, where the package ccf accepts no other.
 	fixture.Check(t, os.Remove(filepath.Join(winner.Files().Ledger, "self-healing-vote.json")))
-	judge(s, t, winner)
+	auditLedgers(s, t, winner)
 }
 
-// TestAnotherLeadsBeforeItOpensAlone: nodes joined while this one waited for others, and one of
+// TestUnattendedOpeningWaitsToBePrimary: nodes joined while this one waited for others, and one of
 // them is primary when this one wants to open the service. It waits until it is primary again, and
 // members may still be faster.
-func TestAnotherLeadsBeforeItOpensAlone(t *testing.T) {
-	s, m := sealing(t, 1, "", "")
-	first := open(s, 1)
+func TestUnattendedOpeningWaitsToBePrimary(t *testing.T) {
+	s, m := newSealingConsortium(t, 1, "", "")
+	first := openService(s, 1)
 	s.Pass(first, unattended)
 	s.Load(first, 5)
-	m.previous = sealedBy(t, first, 1)
+	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
 
-	m.own = free(t)
+	m.own = freeAddress(t)
 	// the other one is gone for good
-	m.healing, m.failover, m.minority = []string{m.own, free(t)}, "15s", true
+	m.healing, m.failover, m.minority = []string{m.own, freeAddress(t)}, "15s", true
 	n := s.Recover(first.Files())
 	m.own = ""
 	s.Add(n, drill.Copy{})
@@ -274,8 +276,8 @@ func TestAnotherLeadsBeforeItOpensAlone(t *testing.T) {
 	fixture.Equal(t, len(s.Live()), 3, "of 3 nodes live")
 }
 
-// free returns an address on which nothing listens.
-func free(t *testing.T) string {
+// freeAddress returns an address on which nothing listens.
+func freeAddress(t *testing.T) string {
 	t.Helper()
 	l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer l.Close()

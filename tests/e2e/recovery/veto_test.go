@@ -15,16 +15,16 @@ import (
 // again. The other two are a majority of the first service, and must not reopen it: whatever the
 // machine with the second service does, and also when it is off again.
 func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
-	s, m := sealing(t, 1, "", "")
+	s, m := newSealingConsortium(t, 1, "", "")
 	cut := func() { // KillAll would give every later node a snapshot of the second service
 		for _, n := range s.Live() {
 			n.Kill()
 		}
 	}
-	first := open(s, 1)
+	first := openService(s, 1)
 	s.Pass(first, unattended)
 	s.Load(first, 3)
-	m.previous = sealedBy(t, first, 1)
+	m.previous = waitSealed(t, first, 1)
 	cut()
 	older := first.Files()
 	older.Identity = s.Cert
@@ -38,7 +38,7 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 	cut()
 	newer := second.Files()
 
-	a, b, c := free(t), free(t), free(t)
+	a, b, c := freeAddress(t), freeAddress(t), freeAddress(t)
 	m.healing, m.minority = []string{a, b, c}, true
 	boot := func(address string, files drill.Copy) *drill.Node {
 		m.own = address
@@ -87,15 +87,16 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 
 	// Power failed on a before it took the marks off its files, so it recovers the first service.
 	// b has only a snapshot of the second.
-	mark(t, newer.Ledger, older.Ledger)
+	markAsRecovery(t, newer.Ledger, older.Ledger)
 	older.Snapshots, newer.Snapshots = newer.Snapshots, ""
 	na, nb = boot(a, newer), boot(b, older)
 	vetoed(na, a+opened)
 	vetoed(nb, b+opened)
 }
 
-// mark names the files that a ledger has beyond another one as those of an unfinished recovery.
-func mark(t *testing.T, dir, before string) {
+// markAsRecovery names the files that a ledger has beyond another one as those of an unfinished
+// recovery.
+func markAsRecovery(t *testing.T, dir, before string) {
 	chunks := fixture.Must(chunk.OpenDir(before))(t).Chunks()
 	for _, file := range fixture.Must(chunk.OpenDir(dir))(t).Chunks() {
 		if file.First > chunks[len(chunks)-1].First {

@@ -21,13 +21,13 @@ func TestMain(m *testing.M) { service.Main(m) }
 // recording is a recorded service.
 type recording struct{ dir string }
 
-func recorded(t *testing.T, name string) recording {
+func loadRecording(t *testing.T, name string) recording {
 	t.Helper()
 	return recording{fixture.Dir(t, "ccf-services", name)}
 }
 
-func (s recording) cert() string              { return s.member("service_cert.pem") }
-func (s recording) member(name string) string { return filepath.Join(s.dir, "common", name) }
+func (s recording) cert() string                  { return s.commonFile("service_cert.pem") }
+func (s recording) commonFile(name string) string { return filepath.Join(s.dir, "common", name) }
 
 type report struct {
 	Complete  bool
@@ -38,7 +38,7 @@ type report struct {
 // rehearse runs the command, and checks that its sandbox is gone afterwards.
 func rehearse(t *testing.T, dir, cert string, more ...string) (r report, stderr string, code int) {
 	t.Helper()
-	c, out, errs := command(t, dir, cert, more...)
+	c, out, errs := rehearseCommand(t, dir, cert, more...)
 	sandbox := c.Args[slices.Index(c.Args, "--sandbox")+1]
 	if err := c.Run(); err != nil && c.ProcessState == nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func rehearse(t *testing.T, dir, cert string, more ...string) (r report, stderr 
 	return r, errs.String(), c.ProcessState.ExitCode()
 }
 
-func command(t *testing.T, dir, cert string, more ...string) (c *exec.Cmd, out,
+func rehearseCommand(t *testing.T, dir, cert string, more ...string) (c *exec.Cmd, out,
 	errs *bytes.Buffer) {
 	t.Helper()
 	out, errs = new(bytes.Buffer), new(bytes.Buffer)
@@ -74,8 +74,8 @@ func (r report) outcomes() string {
 
 // No member takes part, one of two, or all. The environment variables for this machine's nodes must
 // not reach the node in the sandbox.
-func TestWhoComesDecidesWhatIsProven(t *testing.T) {
-	s := recorded(t, "trio_log")
+func TestOutcomeDependsOnParticipants(t *testing.T) {
+	s := loadRecording(t, "trio_log")
 	production := filepath.Join(t.TempDir(), "production")
 	t.Setenv("CONCORDAT_LEDGER__DIRECTORY", production)
 	defer func() {
@@ -93,7 +93,7 @@ func TestWhoComesDecidesWhatIsProven(t *testing.T) {
 	} {
 		var flags []string
 		for _, m := range c.members {
-			flags = append(flags, "--member", s.member(m))
+			flags = append(flags, "--member", s.commonFile(m))
 		}
 		r, stderr, code := rehearse(t, s.dir, s.cert(), flags...)
 		if code != c.code || r.outcomes() != c.outcomes ||
@@ -105,8 +105,8 @@ func TestWhoComesDecidesWhatIsProven(t *testing.T) {
 
 // A damaged file, another service, and a member whose recovery key differs from that in the
 // service.
-func TestWhatWouldNotWork(t *testing.T) {
-	s, other := recorded(t, "trio_log"), recorded(t, "solo_js")
+func TestRehearsalFindsFailures(t *testing.T) {
+	s, other := loadRecording(t, "trio_log"), loadRecording(t, "solo_js")
 	copied := filepath.Join(t.TempDir(), "copy")
 	fixture.Check(t, os.CopyFS(copied, os.DirFS(filepath.Join(s.dir, "ledger"))))
 	files, err := filepath.Glob(filepath.Join(copied, "*.committed"))
@@ -127,9 +127,9 @@ func TestWhatWouldNotWork(t *testing.T) {
 	keys := t.TempDir()
 	for _, m := range []string{"member0", "member1", "member2"} {
 		for _, kind := range []string{"_cert.pem", "_privk.pem", "_enc_privk.pem"} {
-			from := s.member(m) + kind
+			from := s.commonFile(m) + kind
 			if m == "member1" && kind == "_enc_privk.pem" {
-				from = s.member("member0") + kind
+				from = s.commonFile("member0") + kind
 			}
 			fixture.Write(t, filepath.Join(keys, m+kind), fixture.File(t, from))
 		}
@@ -150,15 +150,15 @@ func TestWhatWouldNotWork(t *testing.T) {
 // TestAnInterruptedRehearsal: it leaves neither a process nor a file, also if its terminal was
 // closed.
 func TestAnInterruptedRehearsal(t *testing.T) {
-	s := recorded(t, "trio_log")
+	s := loadRecording(t, "trio_log")
 	for _, by := range []syscall.Signal{syscall.SIGINT, syscall.SIGHUP} {
-		interrupted(t, s, by)
+		checkInterrupted(t, s, by)
 	}
 }
 
-func interrupted(t *testing.T, s recording, by syscall.Signal) {
+func checkInterrupted(t *testing.T, s recording, by syscall.Signal) {
 	t.Helper()
-	c, _, errs := command(t, s.dir, s.cert())
+	c, _, errs := rehearseCommand(t, s.dir, s.cert())
 	sandbox := c.Args[slices.Index(c.Args, "--sandbox")+1]
 	fixture.Check(t, c.Start())
 	service.Wait(t, "a node is started", func() bool {

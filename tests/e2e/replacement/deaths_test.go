@@ -22,7 +22,7 @@ import (
 // their places. No member votes. What clients were told is committed is on all three nodes at the
 // end.
 func TestEachPlaceDiesTwice(t *testing.T) {
-	w := start(t, service.Options{})
+	w := startService(t, service.Options{})
 	w.Pass(service.Action{Name: "set_node_replacement", Args: service.Args{
 		"silent_seconds": 3, "settle_seconds": 1, "uses": 6,
 	}})
@@ -36,28 +36,30 @@ func TestEachPlaceDiesTwice(t *testing.T) {
 		place := &places[death%len(places)]
 		old, died := *place, time.Now()
 		w.Kill(old)
-		*place = w.successor()
+		*place = w.startSuccessor()
 		t.Logf("node %d took the place of node %d %.1f s after its death",
 			(*place).Index, old.Index,
 			time.Since(died).Seconds())
-		if r := w.replacements(); r.Used != uint64(death+1) || r.Newest.NodeID != (*place).ID ||
+		if r := w.fetchReplacements(); r.Used != uint64(death+1) ||
+			r.Newest.NodeID != (*place).ID ||
 			r.Newest.Replaces != old.ID {
 			t.Fatalf("after %d deaths: %+v", death+1, r)
 		}
 	}
 	l.Stop()
 	stopped := rec.Now()
-	w.whole(places, l, rec)
+	w.checkFinalState(places, l, rec)
 	t.Logf("%d writes and swaps; no write was committed for at most %.1f s; elections take %v and more",
 		len(rec.Committed()), rec.History().Silence(stopped).Seconds(), w.Election())
 }
 
-// whole checks what is left after the load: three nodes that vote, each with everything that a
-// client was told is committed, and a history that auditors accept.
-func (w *world) whole(nodes []*sandbox.Node, l *load.Clients, rec *history.Recorder) {
+// checkFinalState checks what is left after the load: three nodes that vote, each with everything
+// that a client was told is committed, and a history that auditors accept.
+func (w *testService) checkFinalState(nodes []*sandbox.Node, l *load.Clients,
+	rec *history.Recorder) {
 	w.Helper()
 	leader := w.Leader()
-	w.trusts(leader, nodes)
+	w.expectVoters(leader, nodes)
 	ctx, cancel := context.WithTimeout(w.Context(), service.Limit)
 	defer cancel()
 	if open := fixture.Must(l.Resolve(ctx, leader))(w); open > 0 {
@@ -80,14 +82,14 @@ func (w *world) whole(nodes []*sandbox.Node, l *load.Clients, rec *history.Recor
 		fixture.Works(w, history.Check(rec.History(), final, service.Limit), "the ledger of node",
 			n.Index)
 	}
-	out := run(w, "ledger", "show", cluster.LedgerDir(nodes[0]), "--governance", "--replay")
+	out := mustOutput(w, "ledger", "show", cluster.LedgerDir(nodes[0]), "--governance", "--replay")
 	if strings.Count(out, "took the place of") != 6 || strings.Contains(out, "DISCREPANCY") {
 		w.Errorf("an auditor reads:\n%s", out)
 	}
 }
 
-// trusts checks that exactly these nodes vote.
-func (w *world) trusts(leader *sandbox.Node, nodes []*sandbox.Node) {
+// expectVoters checks that exactly these nodes vote.
+func (w *testService) expectVoters(leader *sandbox.Node, nodes []*sandbox.Node) {
 	w.Helper()
 	vote := map[string]bool{}
 	for _, m := range fixture.Must(sandbox.Group(w.Context(), w.Client(leader)))(w) {

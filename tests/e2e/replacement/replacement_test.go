@@ -19,16 +19,16 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-// world is a service of three nodes.
-type world struct{ *service.Service }
+// testService is a service of three nodes.
+type testService struct{ *service.Service }
 
-func start(t *testing.T, o service.Options) *world {
+func startService(t *testing.T, o service.Options) *testService {
 	o.Nodes, o.App = 3, service.Register
-	return &world{service.Start(t, o)}
+	return &testService{service.Start(t, o)}
 }
 
-// ended waits until a node that was removed has ended by itself, and has said why.
-func (w *world) ended(n *sandbox.Node) {
+// waitSelfExit waits until a node that was removed has ended by itself, and has said why.
+func (w *testService) waitSelfExit(n *sandbox.Node) {
 	w.Helper()
 	service.Wait(w, "the removed node ends", func() bool { return !n.Alive() })
 	if n.Err() == nil {
@@ -38,31 +38,31 @@ func (w *world) ended(n *sandbox.Node) {
 }
 
 // pause lets a node stand still, and resume lets it go on.
-func (w *world) pause(n *sandbox.Node)  { fixture.Check(w, w.Pause(n)) }
-func (w *world) resume(n *sandbox.Node) { fixture.Check(w, w.Resume(n)) }
+func (w *testService) pause(n *sandbox.Node)  { fixture.Check(w, w.Pause(n)) }
+func (w *testService) resume(n *sandbox.Node) { fixture.Check(w, w.Resume(n)) }
 
-// still is longer than two election timeouts of the sandbox. A node that stood still for less may
-// read its own removal when it wakes, and then goes on until its operator stops it.
-const still = 5 * time.Second
+// freezeDuration is longer than two election timeouts of the sandbox. A node that stood still for
+// less may read its own removal when it wakes, and then goes on until its operator stops it.
+const freezeDuration = 5 * time.Second
 
 // TestAFrozenNodeWakesUp: members replaced it meanwhile. It must not serve its old state for ever.
 func TestAFrozenNodeWakesUp(t *testing.T) {
-	w := start(t, service.Options{})
+	w := startService(t, service.Options{})
 	frozen := w.Backups()[0]
 	w.pause(frozen)
 	since := time.Now()
 	w.Replace(frozen)
-	time.Sleep(time.Until(since.Add(still)))
+	time.Sleep(time.Until(since.Add(freezeDuration)))
 	w.resume(frozen)
-	w.ended(frozen)
+	w.waitSelfExit(frozen)
 	w.Leader()
 }
 
-// TestANodeWakesUpAmongItsHeirs: all nodes were replaced while it stood still, the others at their
-// old addresses. It knows none of those that answer there.
-func TestANodeWakesUpAmongItsHeirs(t *testing.T) {
+// TestNodeWakesUpAmongItsSuccessors: all nodes were replaced while it stood still, the others at
+// their old addresses. It knows none of those that answer there.
+func TestNodeWakesUpAmongItsSuccessors(t *testing.T) {
 	address := "127.0.0.1:0" // of the next node
-	w := start(t, service.Options{Adjust: func(_ int, config map[string]any) {
+	w := startService(t, service.Options{Adjust: func(_ int, config map[string]any) {
 		service.Object(config, "network", "node_to_node_interface")["bind_address"] = address
 	}})
 	frozen, others := w.Backups()[0], w.Nodes()
@@ -80,13 +80,13 @@ func TestANodeWakesUpAmongItsHeirs(t *testing.T) {
 			w.Replace(old)
 		}
 	}
-	time.Sleep(time.Until(since.Add(still)))
+	time.Sleep(time.Until(since.Add(freezeDuration)))
 	w.resume(frozen)
-	w.ended(frozen)
+	w.waitSelfExit(frozen)
 }
 
-// readiness waits until a node answers with this status whether it is ready.
-func (w *world) readiness(n *sandbox.Node, status int) {
+// waitReadiness waits until a node answers with this status whether it is ready.
+func (w *testService) waitReadiness(n *sandbox.Node, status int) {
 	w.Helper()
 	c := w.Client(n)
 	defer c.Close()
@@ -99,7 +99,7 @@ func (w *world) readiness(n *sandbox.Node, status int) {
 // TestANodeWithoutAPrimaryIsNotReady: it would serve old state. When the others are back, it is
 // ready again.
 func TestANodeWithoutAPrimaryIsNotReady(t *testing.T) {
-	w := start(t, service.Options{})
+	w := startService(t, service.Options{})
 	lone := w.Backups()[0]
 	others := append(w.Nodes()[:0:0], w.Nodes()...)
 	for _, n := range others {
@@ -107,28 +107,28 @@ func TestANodeWithoutAPrimaryIsNotReady(t *testing.T) {
 			w.pause(n)
 		}
 	}
-	w.readiness(lone, 503)
+	w.waitReadiness(lone, 503)
 	for _, n := range others {
 		if n.ID != lone.ID {
 			w.resume(n)
 		}
 	}
-	w.readiness(lone, 204)
+	w.waitReadiness(lone, 204)
 }
 
 // TestARemovedNodeIsNotReady: it goes on until its operator stops it, and its state gets old.
 func TestARemovedNodeIsNotReady(t *testing.T) {
-	w := start(t, service.Options{})
+	w := startService(t, service.Options{})
 	old := w.Backups()[0]
 	w.Replace(old)
-	w.readiness(old, 503)
+	w.waitReadiness(old, 503)
 	if !old.Alive() {
 		t.Error("it ended by itself")
 	}
 }
 
-// successor starts a node and waits until it takes part. No member votes.
-func (w *world) successor() *sandbox.Node {
+// startSuccessor starts a node and waits until it takes part. No member votes.
+func (w *testService) startSuccessor() *sandbox.Node {
 	w.Helper()
 	n := w.Pending()
 	fixture.Check(w, w.WaitPart(w.Context(), n))
@@ -144,7 +144,7 @@ type replacements struct {
 	}
 }
 
-func (w *world) replacements() (r replacements) {
+func (w *testService) fetchReplacements() (r replacements) {
 	w.Helper()
 	w.Get(w.Leader(), "/node/network", &struct{ Replacements *replacements }{&r})
 	return r
@@ -155,9 +155,9 @@ func (w *world) replacements() (r replacements) {
 // allowed.
 func TestNodesReplaceDeadOnes(t *testing.T) {
 	dir := t.TempDir()
-	operator := run(t, "keygen", "--name", "operator", "--dir", dir, "--output", "id")
-	w := start(t, service.Options{
-		Constitution: older(),
+	operator := mustOutput(t, "keygen", "--name", "operator", "--dir", dir, "--output", "id")
+	w := startService(t, service.Options{
+		Constitution: constitutionWithoutRule(),
 		Adjust: func(_ int, config map[string]any) {
 			config["operator"] = map[string]any{
 				"certificate_file": filepath.Join(dir, "operator_cert.pem"),
@@ -165,7 +165,7 @@ func TestNodesReplaceDeadOnes(t *testing.T) {
 			}
 		},
 	})
-	text := run(t, "gov", "constitution", "--upgrade", "--url", w.Nodes()[0].URL,
+	text := mustOutput(t, "gov", "constitution", "--upgrade", "--url", w.Nodes()[0].URL,
 		"--service-cert", w.File("service_cert.pem"))
 	w.Pass(service.Action{Name: "set_constitution", Args: service.Args{"constitution": text}})
 	w.Pass(service.Action{Name: "set_node_replacement", Args: service.Args{
@@ -173,32 +173,33 @@ func TestNodesReplaceDeadOnes(t *testing.T) {
 		"operators": []string{strings.TrimSpace(operator)},
 	}}, service.Action{Name: "set_certificate_renewal", Args: service.Args{}})
 	w.Kill(w.Leader())
-	w.successor()
+	w.startSuccessor()
 	frozen := w.Backups()[0]
 	w.pause(frozen)
-	w.successor()
+	w.startSuccessor()
 	w.resume(frozen)
-	w.ended(frozen)
-	if r := w.replacements(); r.Used != 2 || r.Left != 0 {
+	w.waitSelfExit(frozen)
+	if r := w.fetchReplacements(); r.Used != 2 || r.Left != 0 {
 		t.Errorf("%+v", r)
 	}
-	w.oneTooMany()
-	out := run(t, "ledger", "show", cluster.LedgerDir(w.Nodes()[0]), "--governance", "--replay")
+	w.checkQuotaExhausted()
+	out := mustOutput(t, "ledger", "show", cluster.LedgerDir(w.Nodes()[0]), "--governance",
+		"--replay")
 	if strings.Count(out, "took the place of") != 2 || strings.Contains(out, "DISCREPANCY") {
 		t.Errorf("an auditor reads:\n%s", out)
 	}
 }
 
-// run returns the output of a command that must succeed.
-func run(t testing.TB, args ...string) string {
+// mustOutput returns the output of a command that must succeed.
+func mustOutput(t testing.TB, args ...string) string {
 	t.Helper()
 	out, err := service.Command(t, args...).Output()
 	fixture.Check(t, err)
 	return string(out)
 }
 
-// oneTooMany kills a node after all uses are used up. The next one waits for the members.
-func (w *world) oneTooMany() {
+// checkQuotaExhausted kills a node after all uses are used up. The next one waits for the members.
+func (w *testService) checkQuotaExhausted() {
 	w.Helper()
 	w.Kill(w.Backups()[0])
 	n := w.Pending()
@@ -214,8 +215,9 @@ func (w *world) oneTooMany() {
 	}
 }
 
-// older returns the constitution of a service that began before there were such rules.
-func older() (texts []string) {
+// constitutionWithoutRule returns the constitution of a service that began before there were such
+// rules.
+func constitutionWithoutRule() (texts []string) {
 	for _, f := range append(constitution.Files(), constitution.Virtual()) {
 		if f.Name != "replacement.js" && f.Name != "renewal.js" && f.Name != "models.js" {
 			texts = append(texts, f.Text)

@@ -12,7 +12,7 @@ import (
 // Members trusted only nodes that seal nothing. With a node that seals, the votes to open a
 // recovered service would open the private ledger, without a share.
 func TestTheRuleAdmitsNoSealingThatMembersNeverSaw(t *testing.T) {
-	w := start(t, service.Options{Adjust: func(node int, config map[string]any) {
+	w := startService(t, service.Options{Adjust: func(node int, config map[string]any) {
 		if node == 3 {
 			service.Object(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
 			service.Object(config, "attestation")["virtual_sealing_key_file"] = "machine.key"
@@ -29,7 +29,7 @@ func TestTheRuleAdmitsNoSealingThatMembersNeverSaw(t *testing.T) {
 		return strings.Contains(string(lag),
 			`"waits_because":"it differs from the dead node in will_locally_seal_ledger_secrets`)
 	})
-	same := w.successor()
-	fixture.Equal(t, w.replacements().Newest.NodeID, same.ID, "the node that took the place")
+	same := w.startSuccessor()
+	fixture.Equal(t, w.fetchReplacements().Newest.NodeID, same.ID, "the node that took the place")
 	fixture.Equal(t, len(w.Lines(seals, "the service trusts this node")), 0, "it got the secrets")
 }

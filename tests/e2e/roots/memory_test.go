@@ -12,8 +12,8 @@ import (
 	"concordat/tests/service"
 )
 
-// vault signs as docs/MEMBER.md shows it, while there is no file "locked".
-const vault = `#!/bin/sh
+// vaultScript signs as docs/MEMBER.md shows it, while there is no file "locked".
+const vaultScript = `#!/bin/sh
 [ ! -e locked ] || exit 1
 sed 's/.*"value":"\([^"]*\)".*/\1/' | base64 -d > digest.$$
 openssl pkeyutl -sign -inkey key.pem -in digest.$$ | openssl asn1parse -inform DER |
@@ -22,24 +22,25 @@ openssl pkeyutl -sign -inkey key.pem -in digest.$$ | openssl asn1parse -inform D
 `
 
 func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
-	c := found(t)
+	c := foundConsortium(t)
 	alice, bob, carol := c.orgs[0], c.orgs[1], c.orgs[2]
-	fixture.Check(t, os.WriteFile(alice.file("vault"), []byte(vault), 0o700))
+	fixture.Check(t, os.WriteFile(alice.file("vault"), []byte(vaultScript), 0o700))
 	fixture.Write(t, alice.file("locked"), "")
-	older, first := c.older()
+	older, first := c.copyLedger()
 	withVault := []string{"--member-key", "", "--signer", "./vault"}
-	alice.follow(c.site(c.first), withVault...)
-	alice.says(3, "ALERT trouble", "--signer", "remembered up to 2.")
+	alice.startFollower(c.endpointAt(c.first), withVault...)
+	alice.waitStatus(3, "ALERT trouble", "--signer", "remembered up to 2.")
 	fixture.Check(t, os.Remove(alice.file("locked")))
-	alice.remembers(c.first)
-	alice.says(0, "no alerts")
+	alice.waitRemembered(c.first)
+	alice.waitStatus(0, "no alerts")
 	c.first.Kill()
 	alice.stop()
 
 	// A ballot that was signed by hand is checked when it is sent.
 	n := c.Recover(older)
-	at := c.site(n)
-	id := proposalID.FindString(bob.acts(at, 0, "Open", "gov", "propose", c.opening()))
+	at := c.endpointAt(n)
+	id := proposalID.FindString(bob.runAsMember(at, 0, "Open", "gov", "propose",
+		c.openingProposalFile()))
 	sign := alice.command()
 	sign.Path, sign.Stdin = alice.file("vault"), strings.NewReader(alice.run(0, "value",
 		"gov", "vote", id, "--prepare", "vote.request", "--member-cert", alice.cert()))
@@ -55,8 +56,8 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 		fixture.Check(t, os.RemoveAll(filepath.Join(alice.dir(), name)))
 	}
 	c.Load(n, 20)
-	alice.follow(at, withVault...)
-	alice.says(4, "ALERT turned_back", "the memory stays as it is",
+	alice.startFollower(at, withVault...)
+	alice.waitStatus(4, "ALERT turned_back", "the memory stays as it is",
 		"verified up to 4.")
 	fixture.Equal(t, string(fixture.File(t, memory)), seen)
 }
@@ -64,8 +65,8 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 // The memory is held against the certificate that the connection trusts. A second read of the file
 // could find another one, and finds nothing in a pipe.
 func TestTheServicesCertificateIsReadOnce(t *testing.T) {
-	c := found(t)
-	alice, at := c.orgs[0], c.site(c.first)
+	c := foundConsortium(t)
+	alice, at := c.orgs[0], c.endpointAt(c.first)
 	propose := alice.command("gov", "new", "trigger_ledger_chunk", "--vote", "--url", at.url,
 		"--service-cert", "/dev/stdin", "--member-cert", alice.cert(), "--member-key", "key.pem")
 	propose.Stdin = strings.NewReader(string(c.Cert))
@@ -75,20 +76,21 @@ func TestTheServicesCertificateIsReadOnce(t *testing.T) {
 
 // `node replace` votes for the id that the service names, which may be that of the opening.
 func TestNoCommandVotesWithoutTheMemory(t *testing.T) {
-	c := found(t)
+	c := foundConsortium(t)
 	alice := c.orgs[0]
-	older, first := c.older()
-	alice.follow(c.site(c.first))
-	alice.remembers(c.first)
+	older, first := c.copyLedger()
+	alice.startFollower(c.endpointAt(c.first))
+	alice.waitRemembered(c.first)
 	c.first.Kill()
 	n := c.Recover(older)
 	c.Decide(n) // from now on a node that joins has to wait
 	c.Join(n, drill.Copy{})
 	service.Until(t, "the node waits", func() error {
-		at := c.site(n)
+		at := c.endpointAt(n)
 		return alice.command("node", "replace", "--old", n.ID, "--url", at.url,
 			"--service-cert", at.cert).Run()
 	})
-	alice.acts(c.site(n), 4, "the transactions from "+first.String(), "node", "replace",
+	alice.runAsMember(c.endpointAt(n), 4, "the transactions from "+first.String(), "node",
+		"replace",
 		"--old", n.ID, "--submit")
 }

@@ -22,20 +22,20 @@ import (
 )
 
 func TestAnOlderCopyGetsNoVoteAndNoShare(t *testing.T) {
-	c := found(t)
+	c := foundConsortium(t)
 	alice, bob, carol := c.orgs[0], c.orgs[1], c.orgs[2]
-	shared, before := t.TempDir(), c.site(c.first)
+	shared, before := t.TempDir(), c.endpointAt(c.first)
 	for _, o := range c.orgs {
-		o.follow(before, "--roots", shared)
+		o.startFollower(before, "--roots", shared)
 	}
-	older, first := c.older()
+	older, first := c.copyLedger()
 	for _, o := range c.orgs {
-		o.remembers(c.first)
+		o.waitRemembered(c.first)
 	}
 	carol.stop() // her memory ends before the ledger does
 	c.Load(c.first, 40)
-	alice.remembers(c.first)
-	bob.remembers(c.first)
+	alice.waitRemembered(c.first)
+	bob.waitRemembered(c.first)
 	bob.stop()
 	c.first.Kill()
 	alice.stop()
@@ -51,85 +51,88 @@ func TestAnOlderCopyGetsNoVoteAndNoShare(t *testing.T) {
 		"--service-cert", before.cert)
 
 	n := c.Recover(older)
-	at, missing := c.site(n), "the transactions from "+first.String()+" to "
-	id := proposalID.FindString(alice.acts(at, 0, "Open", "gov", "propose", c.opening(),
+	at, missing := c.endpointAt(n), "the transactions from "+first.String()+" to "
+	id := proposalID.FindString(alice.runAsMember(at, 0, "Open", "gov", "propose",
+		c.openingProposalFile(),
 		"--memory", "none"))
 	for _, o := range c.orgs {
-		o.acts(at, 4, missing, "gov", "vote", id)
+		o.runAsMember(at, 4, missing, "gov", "vote", id)
 	}
-	alice.acts(at, 4, missing, "gov", "propose", c.opening(), "--vote")
-	alice.acts(at, 4, missing, "gov", "new", "trigger_ledger_chunk", "--vote")
-	alice.acts(at, 4, missing, "gov", "vote", id, "--accept-loss", "1")
-	alice.acts(at, 0, "1 ballots", "gov", "vote", id, "--no")
+	alice.runAsMember(at, 4, missing, "gov", "propose", c.openingProposalFile(), "--vote")
+	alice.runAsMember(at, 4, missing, "gov", "new", "trigger_ledger_chunk", "--vote")
+	alice.runAsMember(at, 4, missing, "gov", "vote", id, "--accept-loss", "1")
+	alice.runAsMember(at, 0, "1 ballots", "gov", "vote", id, "--no")
 	c.Decide(n) // as members without followers would
 	for _, o := range c.orgs {
-		o.shares(at, 4, missing)
+		o.submitShare(at, 4, missing)
 	}
 	root := filepath.Join(t.TempDir(), "root.json") // on a laptop, without the ledger
 	fixture.Write(t, root, fixture.File(t, follow.MemoryIn(carol.dir()).File()))
-	carol.shares(at, 4, fmt.Sprintf("transactions from %d to ", first.Seqno), "--memory", root)
+	carol.submitShare(at, 4, fmt.Sprintf("transactions from %d to ", first.Seqno), "--memory", root)
 	n.Kill()
 	c.Abort()
 
 	n = c.Recover(drill.Copy{Ledger: filepath.Join(alice.dir(), "ledger")})
-	at = c.site(n)
+	at = c.endpointAt(n)
 	const continues = "the service continues the ledger"
-	id = proposalID.FindString(alice.acts(at, 0, continues, "gov", "propose", c.opening(), "--vote"))
-	carol.acts(at, 0, continues, "gov", "vote", id)
-	carol.shares(at, 0, continues, "--memory", root)
-	bob.shares(at, 0, "no more shares are needed")
+	id = proposalID.FindString(alice.runAsMember(at, 0, continues, "gov", "propose", c.openingProposalFile(), "--vote"))
+	carol.runAsMember(at, 0, continues, "gov", "vote", id)
+	carol.submitShare(at, 0, continues, "--memory", root)
+	bob.submitShare(at, 0, "no more shares are needed")
 	c.WaitOpen()
 	c.ReadNow(n)
 	c.Load(n, 1)
 	for _, o := range c.orgs {
-		o.follow(site{at.url, before.cert}, "--roots", shared)
-		o.remembers(n)
+		o.startFollower(serviceEndpoint{at.url, before.cert}, "--roots", shared)
+		o.waitRemembered(n)
 	}
-	carol.says(0, "no alerts", alice.ID[:8]+"…: agrees", bob.ID[:8]+"…: agrees")
+	carol.waitStatus(0, "no alerts", alice.ID[:8]+"…: agrees", bob.ID[:8]+"…: agrees")
 }
 
 func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
-	c := found(t)
+	c := foundConsortium(t)
 	alice, bob, carol := c.orgs[0], c.orgs[1], c.orgs[2]
-	shared, before := t.TempDir(), c.site(c.first)
-	older, first := c.older()
+	shared, before := t.TempDir(), c.endpointAt(c.first)
+	older, first := c.copyLedger()
 	for _, o := range c.orgs {
-		o.follow(before, "--roots", shared)
-		o.remembers(c.first)
+		o.startFollower(before, "--roots", shared)
+		o.waitRemembered(c.first)
 	}
 	c.first.Kill()
 	n := c.Recover(older)
-	at := c.site(n)
-	alice.declines(t, fixture.Must(n.Client())(t), first.Seqno)
-	id := proposalID.FindString(alice.acts(at, 0, "recorded in", "gov", "propose", c.opening(),
+	at := c.endpointAt(n)
+	alice.declineLoss(t, fixture.Must(n.Client())(t), first.Seqno)
+	id := proposalID.FindString(alice.runAsMember(at, 0, "recorded in", "gov", "propose",
+		c.openingProposalFile(),
 		"--vote", "--accept-loss", first.String()))
-	bob.acts(at, 0, "Accepted", "gov", "vote", id, "--accept-loss", fmt.Sprint(first.Seqno))
+	bob.runAsMember(at, 0, "Accepted", "gov", "vote", id, "--accept-loss", fmt.Sprint(first.Seqno))
 	ballot := fixture.Must(fixture.Must(n.Client())(t).Do(t.Context(), http.MethodGet,
 		"/gov/members/proposals/"+id+"/ballots/"+bob.ID+"?api-version=2024-07-01", nil, nil))(t)
 	fixture.Equal(t, string(ballot.Body), client.AcceptingLoss(client.BallotYes, first.Seqno))
 	fixture.Equal(t, client.ReadBallot(string(ballot.Body)), client.VoteYes)
-	alice.shares(at, 0, "you accepted the loss")
-	bob.shares(at, 0, "no more shares are needed")
+	alice.submitShare(at, 0, "you accepted the loss")
+	bob.submitShare(at, 0, "no more shares are needed")
 	c.WaitOpen()
 	c.Load(n, 20)
 	for _, o := range c.orgs {
-		o.follow(site{at.url, before.cert}, "--roots", shared)
+		o.startFollower(serviceEndpoint{at.url, before.cert}, "--roots", shared)
 	}
-	alice.remembers(n)
+	alice.waitRemembered(n)
 	losses := fixture.Must(follow.MemoryIn(alice.dir()).Root())(t).Losses()
 	fixture.Equal(t, fmt.Sprint(len(losses), losses[0].Member, losses[0].From),
 		fmt.Sprint(1, alice.ID, first.Seqno))
-	alice.says(0, "no alerts", carol.ID[:8]+"…: accepted_loss")
+	alice.waitStatus(0, "no alerts", carol.ID[:8]+"…: accepted_loss")
 
 	// Carol was not asked. Her follower stays where it was until she decides.
-	carol.says(4, "ALERT turned_back", "and the ledger that this follower verified lacks that")
+	carol.waitStatus(4, "ALERT turned_back",
+		"and the ledger that this follower verified lacks that")
 	stuck := fixture.Must(follow.MemoryIn(carol.dir()).Root())(t)
 	fixture.Equal(t, len(stuck.Checkpoints()) > 0, true, "she has a checkpoint")
 	fixture.Equal(t, stuck.CheckpointsToSign() == nil, true, "she has signed it")
-	carol.acts(at, 4, "the transactions from "+first.String(), "roots", "check")
-	carol.acts(at, 0, "recorded in", "roots", "check", "--accept-loss", first.String())
-	carol.remembers(n)
-	carol.says(0, "no alerts")
+	carol.runAsMember(at, 4, "the transactions from "+first.String(), "roots", "check")
+	carol.runAsMember(at, 0, "recorded in", "roots", "check", "--accept-loss", first.String())
+	carol.waitRemembered(n)
+	carol.waitStatus(0, "no alerts")
 	for _, o := range c.orgs {
 		if _, err := os.Stat(filepath.Join(o.dir(), "memory", "forks")); err == nil {
 			t.Errorf("%s has the proof of a fork", o.Member.Name)
@@ -137,8 +140,8 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 	}
 }
 
-// declines lets a console with --accept-loss ask on its terminal, and says no there.
-func (o *org) declines(t *testing.T, service *client.Client, from ledger.Seqno) {
+// declineLoss lets a console with --accept-loss ask on its terminal, and says no there.
+func (o *org) declineLoss(t *testing.T, service *client.Client, from ledger.Seqno) {
 	c := &console.Console{
 		Service: service, Member: &client.Member{},
 		Guard: &follow.Guard{
@@ -153,22 +156,22 @@ func (o *org) declines(t *testing.T, service *client.Client, from ledger.Seqno) 
 }
 
 func TestTwoServicesOfOneLedgerAreProven(t *testing.T) {
-	c := found(t)
+	c := foundConsortium(t)
 	alice, bob, carol := c.orgs[0], c.orgs[1], c.orgs[2]
-	one := c.site(c.first)
-	older, _ := c.older()
-	alice.follow(one)
-	alice.remembers(c.first)
+	one := c.endpointAt(c.first)
+	older, _ := c.copyLedger()
+	alice.startFollower(one)
+	alice.waitRemembered(c.first)
 	n := c.Recover(older) // the first node lives on
-	two := c.site(n)
+	two := c.endpointAt(n)
 	c.Decide(n)
 	c.SubmitOwn(bob.Member, n)
 	c.SubmitOwn(carol.Member, n)
 	n.WaitStatus("Open")
 	n.WaitState("PartOfNetwork")
 	c.Load(n, 20)
-	bob.follow(two, "--listen", "127.0.0.1:0")
-	bob.remembers(n)
+	bob.startFollower(two, "--listen", "127.0.0.1:0")
+	bob.waitRemembered(n)
 
 	roots := func(o *org) string { return follow.MemoryIn(o.dir()).File() }
 	alice.run(3, "its follower can compare", "roots", "compare", "copy", roots(bob),
@@ -184,20 +187,20 @@ func TestTwoServicesOfOneLedgerAreProven(t *testing.T) {
 	// Followers that exchange their roots need no person for that.
 	shared := t.TempDir()
 	fixture.Write(t, filepath.Join(shared, "junk.json"), "{")
-	alice.follow(one, "--roots", shared)
-	carol.follow(two, "--roots", shared)
+	alice.startFollower(one, "--roots", shared)
+	carol.startFollower(two, "--roots", shared)
 	for _, o := range []*org{alice, carol} {
-		o.says(4, "ALERT fork", "junk.json: unreadable")
+		o.waitStatus(4, "ALERT fork", "junk.json: unreadable")
 		fixture.Equal(t, strings.Contains(o.log(), "level=ERROR msg=alert kind=fork"), true, o.log())
 	}
-	carol.follow(two) // the proof stays without the folder
-	alice.follow(one, "--roots", bob.listens()+"/root")
-	alice.says(4, "ALERT fork", "ALERT other_root")
-	carol.says(4, "ALERT fork")
+	carol.startFollower(two) // the proof stays without the folder
+	alice.startFollower(one, "--roots", bob.listenURL()+"/root")
+	alice.waitStatus(4, "ALERT fork", "ALERT other_root")
+	carol.waitStatus(4, "ALERT fork")
 }
 
-// listens returns the address of the follower's --listen.
-func (o *org) listens() (url string) {
+// listenURL returns the address of the follower's --listen.
+func (o *org) listenURL() (url string) {
 	service.Wait(o.TB, "the follower listens", func() bool {
 		url = regexp.MustCompile(`http://127\.0\.0\.1:\d+`).FindString(o.log())
 		return url != ""
@@ -206,30 +209,30 @@ func (o *org) listens() (url string) {
 }
 
 func TestAlertsAndRootsOnTheLedger(t *testing.T) {
-	c := found(t)
+	c := foundConsortium(t)
 	alice, bob := c.orgs[0], c.orgs[1]
-	at := c.site(c.first)
+	at := c.endpointAt(c.first)
 	alice.run(5, "no follower has run", "follow", "status", "copy")
-	alice.follow(at, "--listen", "127.0.0.1:0", "--alert-after", "2s")
-	alice.remembers(c.first)
-	alice.says(0, "no alerts")
+	alice.startFollower(at, "--listen", "127.0.0.1:0", "--alert-after", "2s")
+	alice.waitRemembered(c.first)
+	alice.waitStatus(0, "no alerts")
 
-	id := proposalID.FindString(bob.acts(at, 0, "Open", "gov", "new", "set_root_recording",
+	id := proposalID.FindString(bob.runAsMember(at, 0, "Open", "gov", "new", "set_root_recording",
 		"--every", "10", "--vote"))
-	alice.says(3, "ALERT vote", "waits for your vote: Record members' roots")
-	answer := fixture.Must(http.Get(alice.listens() + "/metrics"))(t)
+	alice.waitStatus(3, "ALERT vote", "waits for your vote: Record members' roots")
+	answer := fixture.Must(http.Get(alice.listenURL() + "/metrics"))(t)
 	defer answer.Body.Close()
 	text := string(fixture.Must(io.ReadAll(answer.Body))(t))
 	for _, want := range []string{`alerts{kind="vote"} 1`, `alerts{kind="fork"} 0`} {
 		fixture.Equal(t, strings.Contains(text, "concordat_follower_"+want), true, want, text)
 	}
-	alice.acts(at, 0, "Accepted", "gov", "vote", id)
-	alice.says(0, "no alerts", "is recorded on the ledger")
+	alice.runAsMember(at, 0, "Accepted", "gov", "vote", id)
+	alice.waitStatus(0, "no alerts", "is recorded on the ledger")
 	alice.run(0, `"roots_of_members":1`, "ledger", "show", "copy/ledger", "--governance",
 		"--service-cert", at.cert, "--output", "json")
 
 	c.first.Kill()
-	alice.says(3, "ALERT stands_still")
+	alice.waitStatus(3, "ALERT stands_still")
 	alice.stop()
 	alice.run(5, "the follower does not run", "follow", "status", "copy", "--max-age", "1ns")
 

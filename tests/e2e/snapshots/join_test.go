@@ -38,15 +38,15 @@ export function get(r) {
 }
 `
 
-// joining is a service with a long ledger, and nodes that join later.
-type joining struct {
-	*world
+// joinTest is a service with a long ledger, and nodes that join later.
+type joinTest struct {
+	*testService
 	prepare func(dir string, config map[string]any) // of the next node
 	first   map[string]ledger.TxID                  // of the first write of each key
 	last    map[string]string                       // the newest value of each key
 }
 
-func startJoining(t *testing.T, every int) *joining {
+func startJoinTest(t *testing.T, every int) *joinTest {
 	t.Helper()
 	return startAdjusted(t, func(_ string, config map[string]any) {
 		config["snapshots"] = map[string]any{"tx_count": every}
@@ -54,11 +54,11 @@ func startJoining(t *testing.T, every int) *joining {
 }
 
 // startAdjusted starts a service. adjust changes the configuration of each node.
-func startAdjusted(t *testing.T, adjust func(dir string, config map[string]any)) *joining {
+func startAdjusted(t *testing.T, adjust func(dir string, config map[string]any)) *joinTest {
 	t.Helper()
-	j := &joining{first: map[string]ledger.TxID{}, last: map[string]string{}}
+	j := &joinTest{first: map[string]ledger.TxID{}, last: map[string]string{}}
 	root := filepath.Join(t.TempDir(), "workspace")
-	j.world = starting(t, service.Options{
+	j.testService = startWithOptions(t, service.Options{
 		Dir: root, App: service.WriteApp(t, appJSON, appModule), Nodes: 2, ChunkSize: "50KB",
 		Adjust: func(node int, config map[string]any) {
 			dir := filepath.Join(root, fmt.Sprintf("sandbox_%d", node))
@@ -71,7 +71,7 @@ func startAdjusted(t *testing.T, adjust func(dir string, config map[string]any))
 }
 
 // write makes transactions on the primary.
-func (j *joining) write(count int) {
+func (j *joinTest) write(count int) {
 	j.Helper()
 	for i := range count {
 		key, value := fmt.Sprintf("k%d", i%97), fmt.Sprintf("value %d", i)
@@ -83,8 +83,8 @@ func (j *joining) write(count int) {
 	}
 }
 
-// snapshot waits for a snapshot after a seqno in the primary's folder.
-func (j *joining) snapshot(after ledger.Seqno) (path string, name snapshot.Name) {
+// waitSnapshot waits for a snapshot after a seqno in the primary's folder.
+func (j *joinTest) waitSnapshot(after ledger.Seqno) (path string, name snapshot.Name) {
 	j.Helper()
 	service.Wait(j, fmt.Sprintf("a snapshot after %d", after), func() bool {
 		for _, path = range glob(j, filepath.Join(j.node.Dir, "snapshots")) {
@@ -104,47 +104,48 @@ type nodeState struct {
 }
 
 // join adds a node and checks its data.
-func (j *joining) join(prepare func(dir string, config map[string]any)) (*sandbox.Node, nodeState) {
+func (j *joinTest) join(prepare func(dir string,
+	config map[string]any)) (*sandbox.Node, nodeState) {
 	j.Helper()
 	j.prepare = prepare
 	n := j.Join()
 	var s nodeState
-	j.ask("GET", n.URL+"/node/state").Into(&s)
+	j.send("GET", n.URL+"/node/state").Into(&s)
 	if s.State != "PartOfNetwork" {
 		j.Errorf("node %d: %+v", n.Index, s)
 	}
-	j.same(n)
+	j.expectSameState(n)
 	return n, s
 }
 
-// same checks every key at a node, now and after its first write, and a receipt.
-func (j *joining) same(n *sandbox.Node) {
+// expectSameState checks every key at a node, now and after its first write, and a receipt.
+func (j *joinTest) expectSameState(n *sandbox.Node) {
 	j.Helper()
 	for key, want := range j.last {
 		service.Wait(j, fmt.Sprintf("node %d has %s at %s", n.Index, want, key), func() bool {
-			r := j.ask("GET", n.URL+"/app/r/"+key)
+			r := j.send("GET", n.URL+"/app/r/"+key)
 			return r.Status == http.StatusOK && r.Body == want
 		})
 	}
 	for _, key := range []string{"k0", "k50", "k96"} {
-		if body := j.patient(n.URL+"/app/past/"+key,
+		if body := j.pollUntilReady(n.URL+"/app/past/"+key,
 			j.first[key].String()); !strings.HasPrefix(body, "value ") {
 			j.Errorf("node %d, %s at %s: %s", n.Index, key, j.first[key], body)
 		}
 	}
 	id := j.first["k0"]
-	r := j.patient(n.URL+"/app/receipt?transaction_id="+id.String(), "")
+	r := j.pollUntilReady(n.URL+"/app/receipt?transaction_id="+id.String(), "")
 	if v, err := receipt.Verify([]byte(r), j.Cert(), receipt.Options{}); err != nil ||
 		v.TxID != id {
 		j.Errorf("node %d, receipt of %s: %+v %v", n.Index, id, v, err)
 	}
 }
 
-// patient repeats a request until the answer is there.
-func (j *joining) patient(url, tx string) (body string) {
+// pollUntilReady repeats a request until the answer is there.
+func (j *joinTest) pollUntilReady(url, tx string) (body string) {
 	j.Helper()
 	service.Wait(j, url+" at "+tx, func() bool {
-		r := j.ask("GET", url, "x-ms-ccf-transaction-id", tx)
+		r := j.send("GET", url, "x-ms-ccf-transaction-id", tx)
 		if r.Status != http.StatusAccepted && r.Status != http.StatusNotFound {
 			r.Must(http.StatusOK)
 		}
@@ -154,7 +155,7 @@ func (j *joining) patient(url, tx string) (body string) {
 	return body
 }
 
-func (j *joining) begins(n *sandbox.Node) ledger.Seqno {
+func (j *joinTest) firstSeqno(n *sandbox.Node) ledger.Seqno {
 	j.Helper()
 	return fixture.Must(chunk.OpenDir(cluster.LedgerDir(n)))(j).First()
 }
@@ -165,18 +166,18 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts many processes")
 	}
-	j := startJoining(t, 1000)
+	j := startJoinTest(t, 1000)
 	j.write(2500)
-	good, name := j.snapshot(1500)
+	good, name := j.waitSnapshot(1500)
 	j.write(200)
 
 	n, s := j.join(func(_ string, config map[string]any) {
 		// otherwise the earlier entries would come soon
 		service.Object(config, "command", "join")["fetch_ledger"] = false
 	})
-	if s.Startup < name.Seqno || j.begins(n) != s.Startup+1 {
+	if s.Startup < name.Seqno || j.firstSeqno(n) != s.Startup+1 {
 		t.Errorf("the node starts at %d, its files with %d; there was a snapshot of %d", s.Startup,
-			j.begins(n), name.Seqno)
+			j.firstSeqno(n), name.Seqno)
 	}
 	// this one, or a newer one
 	j.Says(n, "starting from a snapshot", fmt.Sprintf("snapshot_%d_", s.Startup))
@@ -203,9 +204,9 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 		// from before and after the snapshot
 		fixture.Check(t, cluster.CopyLedger(j.node, dir))
 	})
-	if s.Startup < name.Seqno || j.begins(n) != 1 {
+	if s.Startup < name.Seqno || j.firstSeqno(n) != 1 {
 		t.Errorf("in spite of trouble the node starts at %d, its files with %d",
-			s.Startup, j.begins(n))
+			s.Startup, j.firstSeqno(n))
 	}
 	j.Says(n, "a snapshot cannot be used", name.String(), "is not about a snapshot with digest")
 	j.Says(n, "a snapshot cannot be used", fmt.Sprintf("snapshot_%d_", name.Seqno-1))
@@ -218,16 +219,16 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 			[]any{cluster.LedgerDir(j.node)}
 		service.Object(config, "command", "join")["fetch_recent_snapshot"] = false
 	})
-	if s.Startup < name.Seqno || j.begins(n) != s.Startup+1 {
+	if s.Startup < name.Seqno || j.firstSeqno(n) != s.Startup+1 {
 		t.Errorf("with read-only folders the node starts at %d, its files with %d",
-			s.Startup, j.begins(n))
+			s.Startup, j.firstSeqno(n))
 	}
 
 	n, s = j.join(func(dir string, config map[string]any) {
 		service.Object(config, "command", "join")["fetch_recent_snapshot"] = false
 	})
-	if s.Startup != 0 || j.begins(n) != 1 {
+	if s.Startup != 0 || j.firstSeqno(n) != 1 {
 		t.Errorf("without snapshots the node starts at %d, its files with %d",
-			s.Startup, j.begins(n))
+			s.Startup, j.firstSeqno(n))
 	}
 }

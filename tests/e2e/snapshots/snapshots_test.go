@@ -27,15 +27,15 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-type world struct {
+type testService struct {
 	*service.Service
 	node *sandbox.Node // the primary
 	http *http.Client
 }
 
-func start(t *testing.T, nodes int, features []string) *world {
+func startService(t *testing.T, nodes int, features []string) *testService {
 	t.Helper()
-	return starting(t, service.Options{
+	return startWithOptions(t, service.Options{
 		// any application will do
 		App: "tests/e2e/jwt/testdata/app", Nodes: nodes,
 		Adjust: func(_ int, config map[string]any) {
@@ -49,14 +49,14 @@ func start(t *testing.T, nodes int, features []string) *world {
 	})
 }
 
-func starting(t *testing.T, o service.Options) *world {
+func startWithOptions(t *testing.T, o service.Options) *testService {
 	t.Helper()
 	s := service.Start(t, o)
-	return &world{Service: s, node: s.Leader(), http: s.HTTP("")}
+	return &testService{Service: s, node: s.Leader(), http: s.HTTP("")}
 }
 
-// ask sends one request. header is name, value, name, value.
-func (w *world) ask(method, url string, header ...string) *service.Reply {
+// send sends one request. header is name, value, name, value.
+func (w *testService) send(method, url string, header ...string) *service.Reply {
 	w.Helper()
 	h := http.Header{}
 	for i := 0; i < len(header); i += 2 {
@@ -65,10 +65,10 @@ func (w *world) ask(method, url string, header ...string) *service.Reply {
 	return service.Ask(w, w.http, method, url, h, "")
 }
 
-func (w *world) newest(after ledger.Seqno) (url string, name snapshot.Name) {
+func (w *testService) waitNewestSnapshot(after ledger.Seqno) (url string, name snapshot.Name) {
 	w.Helper()
 	service.Wait(w, fmt.Sprintf("a snapshot after %d", after), func() bool {
-		r := w.ask("GET", fmt.Sprintf("%s/node/snapshot?since=%d", w.node.URL, after+1))
+		r := w.send("GET", fmt.Sprintf("%s/node/snapshot?since=%d", w.node.URL, after+1))
 		if r.Status == http.StatusNotFound {
 			r.Contains("This node has no committed snapshots since")
 			return false
@@ -83,9 +83,9 @@ func (w *world) newest(after ledger.Seqno) (url string, name snapshot.Name) {
 	return url, name
 }
 
-// verify checks a snapshot as anybody with the service certificate can, and compares its public
-// maps with the ledger.
-func (w *world) verify(file string, name snapshot.Name) {
+// verifySnapshot checks a snapshot as anybody with the service certificate can, and compares its
+// public maps with the ledger.
+func (w *testService) verifySnapshot(file string, name snapshot.Name) {
 	w.Helper()
 	s := fixture.Must(snapshot.Parse([]byte(file)))(w)
 	fixture.Must(s.Verify(w.Cert(), name, receipt.Options{}))(w)
@@ -115,35 +115,35 @@ func (w *world) verify(file string, name snapshot.Name) {
 // Snapshots are made when the service opens, by count and by vote. They are read as released
 // versions of CCF serve them.
 func TestSnapshotsOfAService(t *testing.T) {
-	w := start(t, 2, []string{
+	w := startService(t, 2, []string{
 		"SnapshotRead", "LedgerChunkRead", "SnapshotCreate", "LedgerChunkCreate",
 	})
-	url, name := w.newest(0)
-	whole := w.ask("GET", url).Must(http.StatusOK).Has("content-range", "").
+	url, name := w.waitNewestSnapshot(0)
+	whole := w.send("GET", url).Must(http.StatusOK).Has("content-range", "").
 		Has("x-ms-ccf-snapshot-name", name.String()).Body
-	w.verify(whole, name)
-	w.windows(url, whole)
+	w.verifySnapshot(whole, name)
+	w.checkRanges(url, whole)
 
 	for range 3 { // by count; this takes a few of them
 		before := name
 		w.Pass(service.Action{Name: "trigger_ledger_chunk"})
 		w.Pass(service.Action{Name: "trigger_snapshot"})
-		url, name = w.newest(before.Seqno)
-		w.verify(w.ask("GET", url).Body, name)
+		url, name = w.waitNewestSnapshot(before.Seqno)
+		w.verifySnapshot(w.send("GET", url).Body, name)
 	}
 	for _, n := range w.Nodes() { // a backup forwards it
 		before := name
-		w.ask("POST", n.URL+"/node/snapshot:create").Must(http.StatusNoContent)
-		url, name = w.newest(before.Seqno)
-		w.verify(w.ask("GET", url).Body, name)
-		w.prefix(n)
+		w.send("POST", n.URL+"/node/snapshot:create").Must(http.StatusNoContent)
+		url, name = w.waitNewestSnapshot(before.Seqno)
+		w.verifySnapshot(w.send("GET", url).Body, name)
+		w.checkCommittedPrefix(n)
 	}
 	w.Pass(service.Action{Name: "trigger_snapshot"}) // a new transaction
 	for _, n := range w.Backups() {
-		w.ask("POST", n.URL+"/node/ledger_chunk:create").Must(http.StatusNoContent)
-		w.ask("GET", n.URL+"/node/snapshot?since=1").Must(308).
+		w.send("POST", n.URL+"/node/ledger_chunk:create").Must(http.StatusNoContent)
+		w.send("GET", n.URL+"/node/snapshot?since=1").Must(308).
 			Has("location", w.node.URL+"/node/snapshot?since=1").Contains("NodeCannotHandleRequest")
-		w.chunks(n)
+		w.checkChunkDownload(n)
 	}
 	kept, err := filepath.Glob(filepath.Join(w.node.Dir, "snapshots", "*"))
 	if err != nil || len(kept) < 4 {
@@ -151,12 +151,12 @@ func TestSnapshotsOfAService(t *testing.T) {
 	}
 }
 
-// windows fetches a file in parts.
-func (w *world) windows(url, whole string) {
+// checkRanges fetches a file in parts.
+func (w *testService) checkRanges(url, whole string) {
 	w.Helper()
 	got := ""
 	for at := 0; at < len(whole); at += 50_000 {
-		got += w.ask("GET", url, "Range", fmt.Sprintf("bytes=%d-%d", at, at+49_999)).
+		got += w.send("GET", url, "Range", fmt.Sprintf("bytes=%d-%d", at, at+49_999)).
 			Must(http.StatusPartialContent).Has("content-range", fmt.Sprintf("bytes %d-%d/%d", at,
 			min(at+50_000, len(whole))-1, len(whole))).Body
 	}
@@ -165,24 +165,24 @@ func (w *world) windows(url, whole string) {
 	}
 	sum := sha256.Sum256([]byte(whole))
 	tag := "sha-256=:" + base64.StdEncoding.EncodeToString(sum[:]) + ":"
-	head := w.ask("HEAD", url, "Want-Repr-Digest", "sha-256=1").
+	head := w.send("HEAD", url, "Want-Repr-Digest", "sha-256=1").
 		Has("content-length", fmt.Sprint(len(whole))).Has("repr-digest", tag).
 		Has("etag", `"`+tag+`"`)
-	w.ask("GET", url, "If-None-Match",
+	w.send("GET", url, "If-None-Match",
 		head.Header.Get("etag")).Must(http.StatusNotModified).Text("")
-	w.ask("GET", url, "Range", fmt.Sprintf("bytes=%d-", len(whole))).Must(http.StatusBadRequest)
+	w.send("GET", url, "Range", fmt.Sprintf("bytes=%d-", len(whole))).Must(http.StatusBadRequest)
 }
 
-// chunks fetches the first ledger chunk of a node.
-func (w *world) chunks(n *sandbox.Node) {
+// checkChunkDownload fetches the first ledger chunk of a node.
+func (w *testService) checkChunkDownload(n *sandbox.Node) {
 	w.Helper()
-	url := w.ask("GET", n.URL+"/node/ledger_chunk?since=1").
+	url := w.send("GET", n.URL+"/node/ledger_chunk?since=1").
 		Must(http.StatusPermanentRedirect).Header.Get("location")
 	if !strings.HasPrefix(url, n.URL+"/node/ledger_chunk/ledger_1-") {
 		w.Fatalf("the first chunk is at %s", url)
 	}
 	want := fixture.File(w, cluster.LedgerDir(n), path.Base(url))
-	if r := w.ask("GET", url).Has("x-ms-ccf-ledger-chunk-name",
+	if r := w.send("GET", url).Has("x-ms-ccf-ledger-chunk-name",
 		path.Base(url)); r.Body != string(want) {
 		w.Errorf("%s: %d bytes of %d", url, len(r.Body), len(want))
 	}
@@ -191,19 +191,19 @@ func (w *world) chunks(n *sandbox.Node) {
 		"":                 400, "?since=x": 400,
 		"/ledger_1": 404, "/..%2Fconcordat.json": 404, "/ledger_1-999.committed": 404,
 	} {
-		w.ask("GET", n.URL+"/node/ledger_chunk"+target).Must(status)
+		w.send("GET", n.URL+"/node/ledger_chunk"+target).Must(status)
 	}
 }
 
-// prefix fetches the committed part of the open chunk, in two parts, and reads it as a ledger of
-// its own.
-func (w *world) prefix(n *sandbox.Node) {
+// checkCommittedPrefix fetches the committed part of the open chunk, in two parts, and reads it as
+// a ledger of its own.
+func (w *testService) checkCommittedPrefix(n *sandbox.Node) {
 	w.Helper()
 	var state struct {
 		Signed uint64 `json:"last_signed_seqno"`
 	}
 	w.Get(n, "/node/state", &state)
-	r := w.ask("GET", fmt.Sprintf("%s/node/ledger_chunk?since=%d&include_committed_prefix=true",
+	r := w.send("GET", fmt.Sprintf("%s/node/ledger_chunk?since=%d&include_committed_prefix=true",
 		n.URL, state.Signed))
 	if r.Status == http.StatusPermanentRedirect { // the chunk is complete by now
 		return
@@ -213,10 +213,10 @@ func (w *world) prefix(n *sandbox.Node) {
 	if !strings.HasPrefix(url, n.URL+"/node/ledger_chunk/committed_prefix/") {
 		w.Fatalf("the open chunk is at %s", url)
 	}
-	whole := w.ask("GET", url).Must(http.StatusOK).
+	whole := w.send("GET", url).Must(http.StatusOK).
 		Has("x-ms-ccf-ledger-chunk-kind", "committed-prefix").Body
-	if whole != w.ask("GET", url, "Range", "bytes=0-99").Body+
-		w.ask("GET", url, "Range", "bytes=100-").Body {
+	if whole != w.send("GET", url, "Range", "bytes=0-99").Body+
+		w.send("GET", url, "Range", "bytes=100-").Body {
 		w.Error("the parts are not the whole")
 	}
 	dir := w.TempDir()
@@ -229,18 +229,18 @@ func (w *world) prefix(n *sandbox.Node) {
 
 // An interface that allows nothing serves no files. One without the setting serves what dev5 does.
 func TestInterfacesWithoutFeatures(t *testing.T) {
-	w := start(t, 1, []string{})
+	w := startService(t, 1, []string{})
 	for _, target := range []string{
 		"/node/snapshot", "/node/snapshot/snapshot_1_2.committed", "/node/ledger_chunk?since=1",
 		"/node/ledger-chunk/x",
 	} {
-		w.ask("GET", w.node.URL+target).Must(http.StatusNotFound).Text("")
+		w.send("GET", w.node.URL+target).Must(http.StatusNotFound).Text("")
 	}
-	w = start(t, 1, nil)
-	url, name := w.newest(0)
-	r := w.ask("GET", url).Must(http.StatusPartialContent)
+	w = startService(t, 1, nil)
+	url, name := w.waitNewestSnapshot(0)
+	r := w.send("GET", url).Must(http.StatusPartialContent)
 	r.Has("content-range", fmt.Sprintf("bytes 0-%d/%d", len(r.Body), len(r.Body)))
-	w.verify(r.Body, name)
+	w.verifySnapshot(r.Body, name)
 	if found, ok, err := (&snapshots.Files{Dir: filepath.Join(w.node.Dir,
 		"snapshots")}).Newest(name.Seqno - 1); err != nil || !ok || found.Seqno < name.Seqno {
 		t.Errorf("%v %v", found, err)

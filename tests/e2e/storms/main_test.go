@@ -20,30 +20,30 @@ import (
 	"concordat/tests/service"
 )
 
-var whole = flag.Bool("whole", false,
+var fullLength = flag.Bool("whole", false,
 	"a minute of rekeys and a thousand proposals, not just a part")
 
 func TestMain(m *testing.M) { service.Main(m) }
 
 // Limits of one request, and of one step of a test on a busy machine.
 const (
-	requestLimit = 5 * time.Second
-	stepLimit    = 2 * time.Minute
-	pollPause    = 10 * time.Millisecond
+	requestTimeout = 5 * time.Second
+	stepTimeout    = 2 * time.Minute
+	pollInterval   = 10 * time.Millisecond
 )
 
 const yes = "export function vote (proposal, proposerId) { return true; }"
 
-type world struct {
+type testService struct {
 	*service.Service
 	members []*client.Member
 	as      client.Options // of the first user, without an address
 }
 
-func begin(t *testing.T, o service.Options) *world {
+func startService(t *testing.T, o service.Options) *testService {
 	t.Helper()
 	o.App = service.Logging
-	w := &world{Service: service.Start(t, o)}
+	w := &testService{Service: service.Start(t, o)}
 	w.as = client.Options{ServiceCert: w.Cert()}
 	w.as.Identity = fixture.Must(client.Identity(w.Read("user0_cert.pem"),
 		w.Read("user0_privk.pem")))(t)
@@ -55,10 +55,12 @@ func begin(t *testing.T, o service.Options) *world {
 
 // connect returns a client of a node for one user, who soon asks another node if this one does not
 // answer. Any goroutine may call it.
-func (w *world) connect(n *sandbox.Node) *client.Client { return w.within(requestLimit, n) }
+func (w *testService) connect(n *sandbox.Node) *client.Client {
+	return w.connectWithTimeout(requestTimeout, n)
+}
 
-// within returns such a client with another limit for an answer.
-func (w *world) within(limit time.Duration, n *sandbox.Node) *client.Client {
+// connectWithTimeout returns such a client with another limit for an answer.
+func (w *testService) connectWithTimeout(limit time.Duration, n *sandbox.Node) *client.Client {
 	o := w.as
 	o.URL, o.Timeout = n.URL, limit
 	c, err := client.New(o)
@@ -68,7 +70,7 @@ func (w *world) within(limit time.Duration, n *sandbox.Node) *client.Client {
 	return c
 }
 
-func (w *world) everywhere() []*client.Client {
+func (w *testService) connectAll() []*client.Client {
 	var list []*client.Client
 	for _, n := range w.Nodes() {
 		list = append(list, w.connect(n))
@@ -76,7 +78,7 @@ func (w *world) everywhere() []*client.Client {
 	return list
 }
 
-func actions(name string, args any) []byte {
+func proposalJSON(name string, args any) []byte {
 	text, err := json.Marshal(map[string]any{"actions": []sandbox.Action{{Name: name, Args: args}}})
 	if err != nil {
 		panic(err)
@@ -84,8 +86,9 @@ func actions(name string, args any) []byte {
 	return text
 }
 
-// decide proposes through one node, and every member votes through the next one.
-func (w *world) decide(nodes []*client.Client, at int, text []byte) (ledger.TxID, error) {
+// passProposal proposes through one node, and every member votes through the next one.
+func (w *testService) passProposal(nodes []*client.Client, at int,
+	text []byte) (ledger.TxID, error) {
 	p, err := nodes[at%len(nodes)].Propose(w.Context(), w.members[at%len(w.members)], text)
 	for i := 0; err == nil && p.State == "Open" && i < len(w.members); i++ {
 		p, err = nodes[(at+i+1)%len(nodes)].Vote(w.Context(), w.members[i], p.ID, yes)
@@ -99,10 +102,10 @@ func (w *world) decide(nodes []*client.Client, at int, text []byte) (ledger.TxID
 	return p.TxID, nil
 }
 
-// status polls until a transaction is committed or invalid.
-func (w *world) status(c *client.Client, id ledger.TxID) (string, error) {
+// pollStatus polls until a transaction is committed or invalid.
+func (w *testService) pollStatus(c *client.Client, id ledger.TxID) (string, error) {
 	var s struct{ Status string }
-	for end := time.Now().Add(stepLimit); ; {
+	for end := time.Now().Add(stepTimeout); ; {
 		err := c.GetJSON(w.Context(), "/node/tx?transaction_id="+id.String(), &s)
 		if err == nil && (s.Status == "Committed" || s.Status == "Invalid") {
 			return s.Status, nil
@@ -110,13 +113,13 @@ func (w *world) status(c *client.Client, id ledger.TxID) (string, error) {
 		if time.Now().After(end) {
 			return "", fmt.Errorf("transaction %s is still %q: %w", id, s.Status, err)
 		}
-		time.Sleep(pollPause)
+		time.Sleep(pollInterval)
 	}
 }
 
-// settle makes all nodes report one more transaction as committed. Then each has everything that
-// was committed before.
-func (w *world) settle() ledger.TxID {
+// commitFence makes all nodes report one more transaction as committed. Then each has everything
+// that was committed before.
+func (w *testService) commitFence() ledger.TxID {
 	w.Helper()
 	at := w.connect(w.Leader())
 	defer at.Close()
@@ -126,7 +129,7 @@ func (w *world) settle() ledger.TxID {
 	fixture.Check(w, a.Err())
 	for _, n := range w.Nodes() {
 		c := w.connect(n)
-		if status, err := w.status(c, a.TxID()); err != nil || status != "Committed" {
+		if status, err := w.pollStatus(c, a.TxID()); err != nil || status != "Committed" {
 			w.Fatalf("node %d: the last write %s is %s, %v", n.Index, a.TxID(), status, err)
 		}
 		c.Close()

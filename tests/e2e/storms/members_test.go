@@ -11,9 +11,9 @@ import (
 	"concordat/tests/service"
 )
 
-// late is a ballot that is quick when it runs alone, so that it can be cast on a busy service.
-// Later it takes seconds, and reads a row that each signature changes.
-const late = `export function vote(proposal, proposerId) {
+// slowBallot is a ballot that is quick when it runs alone, so that it can be cast on a busy
+// service. Later it takes seconds, and reads a row that each signature changes.
+const slowBallot = `export function vote(proposal, proposerId) {
   let others = false;
   ccf.kv["public:ccf.gov.proposals_info"].forEach((row) => {
     const { ballots } = ccf.bufToJsonCompatible(row);
@@ -29,10 +29,10 @@ const late = `export function vote(proposal, proposerId) {
 // TestOnlyMembersDecideAndNobodyWaits: on a busy service one member casts a ballot that tries to
 // keep others from voting, and is removed while its own proposal is open.
 func TestOnlyMembersDecideAndNobodyWaits(t *testing.T) {
-	w := begin(t, service.Options{Nodes: 3, Members: 4})
-	done := w.write()
+	w := startService(t, service.Options{Nodes: 3, Members: 4})
+	done := w.startWriters()
 	defer done()
-	nodes := w.everywhere()
+	nodes := w.connectAll()
 	propose := func(by int, text []byte) string {
 		t.Helper()
 		p := fixture.Must(nodes[by%3].Propose(w.Context(), w.members[by], text))(t, "member", by,
@@ -50,14 +50,14 @@ func TestOnlyMembersDecideAndNobodyWaits(t *testing.T) {
 		return p
 	}
 	mallory := w.members[3].ID
-	held := propose(0, actions("trigger_ledger_chunk", nil))
-	vote(3, held, late, "Open")
-	hers := propose(3, actions("trigger_snapshot", nil))
+	held := propose(0, proposalJSON("trigger_ledger_chunk", nil))
+	vote(3, held, slowBallot, "Open")
+	hers := propose(3, proposalJSON("trigger_snapshot", nil))
 	vote(3, hers, yes, "Open")
 	vote(0, hers, yes, "Open")
 	vote(1, held, yes, "Open")
 
-	removal := propose(1, actions("remove_member", map[string]any{"member_id": mallory}))
+	removal := propose(1, proposalJSON("remove_member", map[string]any{"member_id": mallory}))
 	vote(1, removal, yes, "Open")
 	vote(2, removal, yes, "Open")
 	vote(0, removal, yes, "Accepted")
@@ -70,16 +70,16 @@ func TestOnlyMembersDecideAndNobodyWaits(t *testing.T) {
 	}
 	vote(2, held, yes, "Accepted")
 	done()
-	w.settle()
+	w.commitFence()
 	w.Stop()
-	w.audited()
+	w.replayGovernance()
 }
 
-// write makes users write all the time, until done is called.
-func (w *world) write() (done func()) {
+// startWriters makes users write all the time, until done is called.
+func (w *testService) startWriters() (done func()) {
 	stop := make(chan struct{})
 	var writers sync.WaitGroup
-	for _, c := range w.everywhere() {
+	for _, c := range w.connectAll() {
 		writers.Go(func() {
 			defer c.Close()
 			for {
@@ -107,8 +107,8 @@ func (w *world) write() (done func()) {
 	})
 }
 
-// audited runs all decisions again, from the files of a node.
-func (w *world) audited() {
+// replayGovernance runs all decisions again, from the files of a node.
+func (w *testService) replayGovernance() {
 	w.Helper()
 	if code, out := service.Run(w, "ledger", "show", cluster.LedgerDir(w.All()[0]),
 		"--governance", "--replay"); code != 0 {

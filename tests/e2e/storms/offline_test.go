@@ -17,24 +17,24 @@ import (
 	"concordat/tests/service"
 )
 
-// book is one node's ledger, read offline.
-type book struct {
+// offlineLedger is one node's ledger, read offline.
+type offlineLedger struct {
 	entries []*ledger.Entry
 	starts  []ledger.Seqno // of ledger secrets
 	shares  tables.RecoveryShares
-	links   []link // sealed older secrets
+	links   []sealedSecret // sealed older secrets
 	secrets map[ledger.Seqno]*secret.Secret
 }
 
-// link is an older secret, sealed under the one that begins at start.
-type link struct {
+// sealedSecret is an older secret, sealed under the one that begins at start.
+type sealedSecret struct {
 	start ledger.Seqno
 	tables.PreviousSecret
 }
 
-func readBook(t testing.TB, dir string) *book {
+func readOfflineLedger(t testing.TB, dir string) *offlineLedger {
 	t.Helper()
-	b := &book{
+	b := &offlineLedger{
 		entries: service.Ledger(t, dir), starts: []ledger.Seqno{1},
 		secrets: map[ledger.Seqno]*secret.Secret{},
 	}
@@ -42,13 +42,13 @@ func readBook(t testing.TB, dir string) *book {
 		if e.Seqno != ledger.Seqno(i+1) {
 			t.Fatalf("%s: entry %d follows %d", dir, e.Seqno, i)
 		}
-		fixture.Check(t, b.note(e))
+		fixture.Check(t, b.recordSecretRows(e))
 	}
 	return b
 }
 
-// note keeps an entry's rows about secrets.
-func (b *book) note(e *ledger.Entry) error {
+// recordSecretRows keeps an entry's rows about secrets.
+func (b *offlineLedger) recordSecretRows(e *ledger.Entry) error {
 	for _, m := range e.Public.Writes {
 		for _, w := range m.Writes {
 			switch m.Name {
@@ -65,7 +65,7 @@ func (b *book) note(e *ledger.Entry) error {
 					return err
 				}
 				if row.PreviousLedgerSecret != nil {
-					b.links = append(b.links, link{e.Seqno + 1, *row.PreviousLedgerSecret})
+					b.links = append(b.links, sealedSecret{e.Seqno + 1, *row.PreviousLedgerSecret})
 				}
 			}
 		}
@@ -73,9 +73,9 @@ func (b *book) note(e *ledger.Entry) error {
 	return nil
 }
 
-// open does what members do after a disaster: the shares give the newest secret, and that leads
-// back to the first one.
-func (b *book) open(members []*keys.EncryptionKey, ids []string) error {
+// recoverSecrets does what members do after a disaster: the shares give the newest secret, and that
+// leads back to the first one.
+func (b *offlineLedger) recoverSecrets(members []*keys.EncryptionKey, ids []string) error {
 	var plain [][]byte
 	for i, id := range ids {
 		p, err := members[i].Decrypt(b.shares.EncryptedShares[id])
@@ -109,7 +109,7 @@ func (b *book) open(members []*keys.EncryptionKey, ids []string) error {
 	return nil
 }
 
-func (b *book) private(e *ledger.Entry) (ledger.WriteSet, error) {
+func (b *offlineLedger) decryptEntry(e *ledger.Entry) (ledger.WriteSet, error) {
 	var start ledger.Seqno
 	for _, s := range b.starts {
 		if s <= e.Seqno {
@@ -123,12 +123,12 @@ func (b *book) private(e *ledger.Entry) (ledger.WriteSet, error) {
 	return s.Open(e)
 }
 
-// offline checks the files that a node left on its disk, with the auditor's command and by
+// checkOffline checks the files that a node left on its disk, with the auditor's command and by
 // recovering every private value with the members' shares. The ledger of a dead node ends earlier.
-func (s *storm) offline(n *sandbox.Node, fence ledger.TxID) {
+func (s *storm) checkOffline(n *sandbox.Node, fence ledger.TxID) {
 	s.Helper()
 	s.audit(n)
-	b := readBook(s, cluster.LedgerDir(n))
+	b := readOfflineLedger(s, cluster.LedgerDir(n))
 	var members []*keys.EncryptionKey
 	var ids []string
 	for i, m := range s.members {
@@ -136,7 +136,8 @@ func (s *storm) offline(n *sandbox.Node, fence ledger.TxID) {
 			i))))(s)
 		members, ids = append(members, key), append(ids, m.ID)
 	}
-	fixture.Check(s, b.open(members, ids), "node", n.Index, "the shares do not lead to all secrets")
+	fixture.Check(s, b.recoverSecrets(members, ids), "node", n.Index,
+		"the shares do not lead to all secrets")
 	if len(b.secrets) != len(b.starts) || len(b.links) != len(b.starts)-1 {
 		s.Errorf("node %d: %d rekeys, %d secrets and %d links", n.Index, len(b.starts)-1,
 			len(b.secrets), len(b.links))
@@ -146,21 +147,21 @@ func (s *storm) offline(n *sandbox.Node, fence ledger.TxID) {
 		s.Errorf("node %d: its ledger ends at %s, before %s", n.Index,
 			b.entries[len(b.entries)-1].ID(), fence)
 	}
-	if complete && len(b.starts)-1 < s.kept {
+	if complete && len(b.starts)-1 < s.committedRekeys {
 		s.Errorf("node %d: %d rekeys on the ledger, %d were committed", n.Index,
-			len(b.starts)-1, s.kept)
+			len(b.starts)-1, s.committedRekeys)
 	}
-	values := s.values(n, b)
-	s.compare(n, values, complete)
+	values := s.decryptValues(n, b)
+	s.compareWithResponses(n, values, complete)
 	s.Logf("node %d: %d entries, %d rekeys, %d secrets, %d private values", n.Index, len(b.entries),
 		len(b.starts)-1, len(b.secrets), len(values))
 }
 
-// values decrypts the whole ledger, and returns the private writes of each transaction.
-func (s *storm) values(n *sandbox.Node, b *book) map[ledger.TxID]string {
+// decryptValues decrypts the whole ledger, and returns the private writes of each transaction.
+func (s *storm) decryptValues(n *sandbox.Node, b *offlineLedger) map[ledger.TxID]string {
 	found := map[ledger.TxID]string{}
 	for _, e := range b.entries {
-		ws := fixture.Must(b.private(e))(s, "node", n.Index)
+		ws := fixture.Must(b.decryptEntry(e))(s, "node", n.Index)
 		for _, m := range ws {
 			for _, w := range m.Writes {
 				if m.Name == "records" {
@@ -172,8 +173,9 @@ func (s *storm) values(n *sandbox.Node, b *book) map[ledger.TxID]string {
 	return found
 }
 
-// compare compares the ledger with the answers that clients got.
-func (s *storm) compare(n *sandbox.Node, values map[ledger.TxID]string, complete bool) {
+// compareWithResponses compares the ledger with the answers that clients got.
+func (s *storm) compareWithResponses(n *sandbox.Node, values map[ledger.TxID]string,
+	complete bool) {
 	for _, w := range s.writes {
 		got, ok := values[w.id]
 		switch {

@@ -19,21 +19,21 @@ import (
 
 // Load of the storm.
 const (
-	writers    = 4
-	writePause = 30 * time.Millisecond // average time between two writes of one client
-	readers    = 8                     // at each node
+	writers       = 4
+	writeInterval = 30 * time.Millisecond // average time between two writes of one client
+	readers       = 8                     // at each node
 )
 
-// stormTime returns how long there is a rekey every second.
-func stormTime() time.Duration {
-	if *whole {
+// stormDuration returns how long there is a rekey every second.
+func stormDuration() time.Duration {
+	if *fullLength {
 		return time.Minute
 	}
 	return 15 * time.Second
 }
 
-// write is a write that a node acknowledged.
-type write struct {
+// ackedWrite is a write that a node acknowledged.
+type ackedWrite struct {
 	key, value string
 	id         ledger.TxID
 	committed  bool
@@ -49,15 +49,16 @@ func TestARekeyEverySecond(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes for a quarter of a minute")
 	}
-	w := begin(t, service.Options{Nodes: 3, Members: 2})
+	w := startService(t, service.Options{Nodes: 3, Members: 2})
 	w.Pass(threshold)
 	s := &storm{
-		world: w, end: time.Now().Add(stormTime()), every: time.Second, proposers: 1,
-		least: int(stormTime().Seconds()) * 2 / 3,
+		testService: w, deadline: time.Now().Add(stormDuration()), rekeyInterval: time.Second,
+		proposers: 1,
+		minRekeys: int(stormDuration().Seconds()) * 2 / 3,
 	}
 	s.run(true)
 	w.Join()
-	s.judge()
+	s.checkResults()
 }
 
 // Members rekey and refresh shares as fast as they can, several at a time.
@@ -65,24 +66,25 @@ func TestRekeysOnOneNode(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes for seconds")
 	}
-	w := begin(t, service.Options{Nodes: 1, Members: 2})
+	w := startService(t, service.Options{Nodes: 1, Members: 2})
 	w.Pass(threshold)
 	s := &storm{
-		world: w, end: time.Now().Add(stormTime() / 3), every: time.Millisecond, proposers: 3,
-		least: 10,
+		testService: w, deadline: time.Now().Add(stormDuration() / 3),
+		rekeyInterval: time.Millisecond, proposers: 3,
+		minRekeys: 10,
 	}
 	s.run(false)
 	if len(s.missed) > len(s.rekeys) {
 		t.Errorf("%d rekeys took place, %d did not", len(s.rekeys), len(s.missed))
 	}
-	s.judge()
+	s.checkResults()
 }
 
-// judge reads everything back, from the nodes and then from their disks.
-func (s *storm) judge() {
+// checkResults reads everything back, from the nodes and then from their disks.
+func (s *storm) checkResults() {
 	s.Helper()
-	fence := s.settle()
-	s.resolve()
+	fence := s.commitFence()
+	s.resolveOutcomes()
 	var reading sync.WaitGroup
 	for _, n := range s.Nodes() {
 		reading.Go(func() { s.readBack(n) })
@@ -90,27 +92,27 @@ func (s *storm) judge() {
 	reading.Wait()
 	s.Stop()
 	for _, n := range s.All() {
-		s.offline(n, fence)
+		s.checkOffline(n, fence)
 	}
 }
 
 // storm has everything that happens at the same time.
 type storm struct {
-	*world
-	end   time.Time
-	least int           // so many rekeys take place, also if that takes longer
-	every time.Duration // between the rekeys of one proposer
+	*testService
+	deadline      time.Time
+	minRekeys     int           // so many rekeys take place, also if that takes longer
+	rekeyInterval time.Duration // between the rekeys of one proposer
 	// proposers is the number of members who propose at the same time. All but the first also
 	// refresh shares.
-	proposers int
-	tasks     sync.WaitGroup
-	mu        sync.Mutex // guards the rest
-	writes    []write
-	rekeys    []ledger.TxID // accepted ones; the last ones of a dying primary may be lost
-	kept      int           // how many of them were not lost
-	missed    []error       // rekeys that failed
-	failed    int           // writes without an answer
-	dead      *sandbox.Node
+	proposers       int
+	tasks           sync.WaitGroup
+	mu              sync.Mutex // guards the rest
+	writes          []ackedWrite
+	rekeys          []ledger.TxID // accepted ones; the last ones of a dying primary may be lost
+	committedRekeys int           // how many of them were not lost
+	missed          []error       // rekeys that failed
+	failed          int           // writes without an answer
+	dead            *sandbox.Node
 }
 
 // run lets clients write and members rekey until the end. If kill is set, the primary is killed in
@@ -126,12 +128,12 @@ func (s *storm) run(kill bool) {
 		s.tasks.Go(func() { s.keepRekeying(i) })
 	}
 	var err error
-	if kill && *whole {
-		time.Sleep(time.Until(s.end) / 5)
+	if kill && *fullLength {
+		time.Sleep(time.Until(s.deadline) / 5)
 		err = s.pausePrimary()
 	}
 	if kill && err == nil {
-		time.Sleep(time.Until(s.end) / 2) // the middle of the storm
+		time.Sleep(time.Until(s.deadline) / 2) // the middle of the storm
 		err = s.killPrimary()
 	}
 	s.tasks.Wait()
@@ -141,8 +143,8 @@ func (s *storm) run(kill bool) {
 	for _, err := range s.missed {
 		s.Logf("a rekey that failed: %v", err)
 	}
-	if len(s.rekeys) < s.least {
-		s.Errorf("only %d rekeys took place, want %d or more", len(s.rekeys), s.least)
+	if len(s.rekeys) < s.minRekeys {
+		s.Errorf("only %d rekeys took place, want %d or more", len(s.rekeys), s.minRekeys)
 	}
 }
 
@@ -177,25 +179,25 @@ func (s *storm) killPrimary() (err error) {
 	return err
 }
 
-// goes reports whether the storm is not over yet.
-func (s *storm) goes() bool {
+// isRunning reports whether the storm is not over yet.
+func (s *storm) isRunning() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return time.Now().Before(s.end) ||
-		len(s.rekeys) < s.least && time.Now().Before(s.end.Add(stepLimit))
+	return time.Now().Before(s.deadline) ||
+		len(s.rekeys) < s.minRekeys && time.Now().Before(s.deadline.Add(stepTimeout))
 }
 
 // keepRekeying makes the members decide on a rekey at each tick.
 func (s *storm) keepRekeying(proposer int) {
-	tick := time.NewTicker(s.every)
+	tick := time.NewTicker(s.rekeyInterval)
 	defer tick.Stop()
-	for at := 0; s.goes(); at++ {
-		nodes := s.everywhere()
+	for at := 0; s.isRunning(); at++ {
+		nodes := s.connectAll()
 		action := "trigger_ledger_rekey"
 		if proposer > 0 && at%2 == 1 {
 			action = "trigger_recovery_shares_refresh"
 		}
-		id, err := s.decide(nodes, at, actions(action, nil))
+		id, err := s.passProposal(nodes, at, proposalJSON(action, nil))
 		for _, c := range nodes {
 			c.Close()
 		}
@@ -220,19 +222,19 @@ func (s *storm) keepWriting(id int) {
 			c.Close()
 		}
 	}()
-	for i := 1; s.goes(); i++ {
+	for i := 1; s.isRunning(); i++ {
 		nodes := s.Nodes()
 		n := nodes[random.IntN(len(nodes))]
 		if known[n.Index] == nil {
 			known[n.Index] = s.connect(n)
 		}
 		s.write(known[n.Index], fmt.Sprint(i*writers+id))
-		time.Sleep(time.Duration(random.Int64N(2 * int64(writePause)))) // this sets the load
+		time.Sleep(time.Duration(random.Int64N(2 * int64(writeInterval)))) // this sets the load
 	}
 }
 
 func (s *storm) write(c *client.Client, key string) {
-	w := write{key: key, value: "the secret of " + key}
+	w := ackedWrite{key: key, value: "the secret of " + key}
 	body, err := json.Marshal(map[string]string{"id": w.key, "msg": w.value})
 	if err != nil {
 		panic(err)
@@ -252,25 +254,25 @@ func (s *storm) write(c *client.Client, key string) {
 	s.writes = append(s.writes, w)
 }
 
-// resolve finds out the outcome of each write and rekey.
-func (s *storm) resolve() {
+// resolveOutcomes finds out the outcome of each write and rekey.
+func (s *storm) resolveOutcomes() {
 	s.Helper()
 	c := s.connect(s.Leader())
 	defer c.Close()
 	committed := 0
 	for i := range s.writes {
-		if fixture.Must(s.status(c, s.writes[i].id))(s) == "Committed" {
+		if fixture.Must(s.pollStatus(c, s.writes[i].id))(s) == "Committed" {
 			s.writes[i].committed = true
 			committed++
 		}
 	}
 	for _, id := range s.rekeys {
-		if fixture.Must(s.status(c, id))(s) == "Committed" {
-			s.kept++
+		if fixture.Must(s.pollStatus(c, id))(s) == "Committed" {
+			s.committedRekeys++
 		}
 	}
 	s.Logf("%d of %d acknowledged writes are committed, %d of %d rekeys", committed, len(s.writes),
-		s.kept, len(s.rekeys))
+		s.committedRekeys, len(s.rekeys))
 	if committed < len(s.writes)/2 {
 		s.Error("most writes were lost")
 	}
@@ -281,14 +283,14 @@ func (s *storm) resolve() {
 func (s *storm) readBack(n *sandbox.Node) {
 	s.Helper()
 	started := time.Now()
-	next := make(chan *write)
+	next := make(chan *ackedWrite)
 	var tasks sync.WaitGroup
 	for range readers {
 		tasks.Go(func() {
-			c := s.within(stepLimit, n)
+			c := s.connectWithTimeout(stepTimeout, n)
 			defer c.Close()
 			for w := range next {
-				if err := s.check(c, w); err != nil {
+				if err := s.checkWrite(c, w); err != nil {
 					s.Errorf("node %d, value %s of %s: %v", n.Index, w.key, w.id, err)
 				}
 			}
@@ -305,7 +307,7 @@ func (s *storm) readBack(n *sandbox.Node) {
 		time.Since(started).Seconds())
 }
 
-func (s *storm) check(c *client.Client, w *write) error {
+func (s *storm) checkWrite(c *client.Client, w *ackedWrite) error {
 	var now struct{ Msg string }
 	if err := c.GetJSON(s.Context(), "/app/log/private?id="+w.key, &now); err != nil ||
 		now.Msg != w.value {
@@ -315,7 +317,7 @@ func (s *storm) check(c *client.Client, w *write) error {
 		Msg     string
 		Receipt json.RawMessage
 	}{}
-	for end := time.Now().Add(stepLimit); ; time.Sleep(pollPause) {
+	for end := time.Now().Add(stepTimeout); ; time.Sleep(pollInterval) {
 		a, err := c.Do(s.Context(), http.MethodGet, "/app/log/private/historical_receipt?id="+w.key,
 			http.Header{client.TxIDHeader: {w.id.String()}}, nil)
 		if err == nil {

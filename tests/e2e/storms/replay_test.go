@@ -14,27 +14,27 @@ import (
 	"concordat/tests/robustness/cluster"
 )
 
-type step struct {
+type proposalStep struct {
 	id     ledger.TxID
 	info   tables.ProposalInfo
 	signed []string // members whose requests the transaction records
 }
 
-// fate is everything in the ledger about a proposal.
-type fate struct {
+// proposalHistory is everything in the ledger about a proposal.
+type proposalHistory struct {
 	created int // transactions that have its text
-	steps   []step
+	steps   []proposalStep
 	effects []ledger.TxID
 	totals  []string
 	purged  ledger.TxID
 }
 
-// fates reads the public tables of a ledger.
-func fates(b *book) (map[string]*fate, error) {
-	all := map[string]*fate{}
-	of := func(key []byte) *fate {
+// readProposalHistories reads the public tables of a ledger.
+func readProposalHistories(b *offlineLedger) (map[string]*proposalHistory, error) {
+	all := map[string]*proposalHistory{}
+	of := func(key []byte) *proposalHistory {
 		if all[string(key)] == nil {
-			all[string(key)] = &fate{}
+			all[string(key)] = &proposalHistory{}
 		}
 		return all[string(key)]
 	}
@@ -57,7 +57,7 @@ func fates(b *book) (map[string]*fate, error) {
 					f.effects, f.totals = append(f.effects, e.ID()),
 						append(f.totals, string(w.Value))
 				case tables.ProposalsInfoTable:
-					s := step{id: e.ID(), signed: signed}
+					s := proposalStep{id: e.ID(), signed: signed}
 					if err := jsondoc.Unmarshal(w.Value, &s.info); err != nil {
 						return nil, err
 					}
@@ -75,13 +75,13 @@ func fates(b *book) (map[string]*fate, error) {
 }
 
 // replay checks every round with one node's ledger alone.
-func (v *voting) replay(n *sandbox.Node, fence ledger.TxID) {
+func (v *voteStorm) replay(n *sandbox.Node, fence ledger.TxID) {
 	v.Helper()
-	b := readBook(v, cluster.LedgerDir(n))
+	b := readOfflineLedger(v, cluster.LedgerDir(n))
 	if len(b.entries) < int(fence.Seqno) {
 		v.Fatalf("node %d: its ledger ends at %d, before %s", n.Index, len(b.entries), fence)
 	}
-	all := fixture.Must(fates(b))(v)
+	all := fixture.Must(readProposalHistories(b))(v)
 	outcomes := map[tables.ProposalState]int{}
 	for _, r := range v.rounds {
 		f := all[r.id]
@@ -89,9 +89,9 @@ func (v *voting) replay(n *sandbox.Node, fence ledger.TxID) {
 			v.Errorf("node %d: proposal %s is not on the ledger", n.Index, r.id)
 			continue
 		}
-		if err := v.explain(r, f); err != nil {
+		if err := v.checkProposal(r, f); err != nil {
 			v.Errorf("node %d: proposal %s (%s, withdrawn at once: %t): %v\n%+v\n%+v", n.Index,
-				r.id, r.cast, r.withdraw, err, r.answers, f)
+				r.id, r.cast, r.withdraw, err, r.responses, f)
 		}
 		outcomes[f.steps[len(f.steps)-1].info.State]++
 	}
@@ -103,9 +103,9 @@ func (v *voting) replay(n *sandbox.Node, fence ledger.TxID) {
 	v.Logf("node %d: %d entries; outcomes: %v", n.Index, len(b.entries), outcomes)
 }
 
-// explain checks one proposal. Its steps follow the rules, only the last one closes it, and each
-// answer is that of its step.
-func (v *voting) explain(r *round, f *fate) error {
+// checkProposal checks one proposal. Its steps follow the rules, only the last one closes it, and
+// each answer is that of its step.
+func (v *voteStorm) checkProposal(r *voteRound, f *proposalHistory) error {
 	if f.created != 1 || len(f.steps) < 2 {
 		return fmt.Errorf("%d texts, %d steps", f.created, len(f.steps))
 	}
@@ -115,10 +115,10 @@ func (v *voting) explain(r *round, f *fate) error {
 		if (s.info.State == tables.Open) == last {
 			return fmt.Errorf("step %d of %d leaves it %s", i+1, len(f.steps), s.info.State)
 		}
-		if err := follows(f.steps[:i], s, v.members[2].ID); err != nil {
+		if err := checkTransition(f.steps[:i], s, v.members[2].ID); err != nil {
 			return fmt.Errorf("step %d at %s: %w", i+1, s.id, err)
 		}
-		if err := decided(s.info, cast, r.verdict); err != nil {
+		if err := checkDecision(s.info, cast, r.verdict); err != nil {
 			return fmt.Errorf("step %d at %s: %w", i+1, s.id, err)
 		}
 	}
@@ -128,11 +128,11 @@ func (v *voting) explain(r *round, f *fate) error {
 		return fmt.Errorf("%s at %s, effects at %v: %v", closed.info.State, closed.id,
 			f.effects, f.totals)
 	}
-	return errors.Join(v.answered(r, f, 0), v.answered(r, f, 1), v.answered(r, f, 2))
+	return errors.Join(v.checkResponse(r, f, 0), v.checkResponse(r, f, 1), v.checkResponse(r, f, 2))
 }
 
-// follows checks that one signed request leads from the steps before to this one.
-func follows(before []step, s step, proposer string) error {
+// checkTransition checks that one signed request leads from the steps before to this one.
+func checkTransition(before []proposalStep, s proposalStep, proposer string) error {
 	if len(s.signed) != 1 || s.info.ProposerID != proposer {
 		return fmt.Errorf("%d requests recorded, proposed by %s", len(s.signed), s.info.ProposerID)
 	}
@@ -165,9 +165,10 @@ func follows(before []step, s step, proposer string) error {
 	return nil
 }
 
-// decided checks that the state follows from the ballots by the rules, and that a resolved proposal
-// accounts for each ballot.
-func decided(info tables.ProposalInfo, cast map[string]byte, verdict func([]byte) string) error {
+// checkDecision checks that the state follows from the ballots by the rules, and that a resolved
+// proposal accounts for each ballot.
+func checkDecision(info tables.ProposalInfo, cast map[string]byte,
+	verdict func([]byte) string) error {
 	var kinds []byte
 	for id, text := range info.Ballots {
 		if text != ballots[cast[id]] {
@@ -201,10 +202,10 @@ func decided(info tables.ProposalInfo, cast map[string]byte, verdict func([]byte
 	return nil
 }
 
-// answered checks that a member's answer agrees with the ledger.
-func (v *voting) answered(r *round, f *fate, i int) error {
-	a, who := r.answers[i], v.members[i].ID
-	var mine *step
+// checkResponse checks that a member's answer agrees with the ledger.
+func (v *voteStorm) checkResponse(r *voteRound, f *proposalHistory, i int) error {
+	a, who := r.responses[i], v.members[i].ID
+	var mine *proposalStep
 	for j, s := range f.steps {
 		if j > 0 && s.signed[0] == who {
 			mine = &f.steps[j]

@@ -16,8 +16,8 @@ import (
 	"concordat/tests/service"
 )
 
-// tally is an action whose effect shows how often it was carried out.
-const tally = `
+// tallyAction is an action whose effect shows how often it was carried out.
+const tallyAction = `
 actions.set("tally", new Action(() => {}, (args, proposalId) => {
   const table = ccf.kv["public:ccf.gov.tally"];
   const key = ccf.strToBuf(proposalId);
@@ -37,8 +37,8 @@ const (
 }`
 )
 
-// rules returns the constitution's texts with another resolve.js. "" keeps the default.
-func rules(resolve string) []string {
+// constitutionWith returns the constitution's texts with another resolve.js. "" keeps the default.
+func constitutionWith(resolve string) []string {
 	var texts []string
 	for _, f := range append(constitution.Files(), constitution.Virtual()) {
 		if f.Name == "resolve.js" && resolve != "" {
@@ -46,7 +46,7 @@ func rules(resolve string) []string {
 		}
 		texts = append(texts, f.Text)
 	}
-	return append(texts, tally)
+	return append(texts, tallyAction)
 }
 
 // ballots that members cast.
@@ -56,20 +56,21 @@ var ballots = map[byte]string{
 	'f': "export function vote (proposal, proposerId) { throw new Error('no opinion'); }",
 }
 
-// round is one proposal: how two members vote on it, and whether its proposer withdraws it at the
-// same moment.
-type round struct {
+// voteRound is one proposal: how two members vote on it, and whether its proposer withdraws it at
+// the same moment.
+type voteRound struct {
 	cast     [2]byte
 	withdraw bool
 	verdict  func(cast []byte) string // the result of ballots under the current rules
 
-	id      string
-	answers [3]answer // of the voters and, if it withdrew at the same moment, of the proposer
+	id string
+	// of the voters and, if it withdrew at the same moment, of the proposer
+	responses [3]voteResponse
 }
 
-// answer is a node's answer to a member.
-type answer struct {
-	asked   bool
+// voteResponse is a node's answer to a member.
+type voteResponse struct {
+	sent    bool
 	state   string // of the proposal, if the answer is 200
 	ballots int
 	id      ledger.TxID
@@ -85,29 +86,29 @@ func TestVotesAtTheSameMoment(t *testing.T) {
 		t.Skip("votes on hundreds of proposals")
 	}
 	count := 200
-	if *whole {
+	if *fullLength {
 		count = 1000
 	}
-	w := begin(t, service.Options{
-		Nodes: 3, Members: 3, Constitution: rules(""),
-		Election: 5 * time.Second, Adjust: redirecting,
+	w := startService(t, service.Options{
+		Nodes: 3, Members: 3, Constitution: constitutionWith(""),
+		Election: 5 * time.Second, Adjust: addRedirectingInterface,
 	})
-	w.differentNodes()
-	v := &voting{world: w, nodes: w.everywhere()}
+	w.checkForwardAndRedirect()
+	v := &voteStorm{testService: w, nodes: w.connectAll()}
 	started := time.Now()
-	v.run(count/2, []string{"yy", "yn", "yy", "fy", "yy-", "yn-", "ny", "yy"}, majority)
-	v.repeats(count / 10)
-	v.largest()
-	v.change(veto)
-	v.run(count/4, []string{"yn", "yy", "ny", "nn", "yf", "yn-"}, vetoed)
-	v.change(first)
-	v.run(count-count/2-count/4, []string{"yn", "yy", "nn", "fy", "ny-"}, byFirst)
+	v.run(count/2, []string{"yy", "yn", "yy", "fy", "yy-", "yn-", "ny", "yy"}, majorityVerdict)
+	v.checkDuplicates(count / 10)
+	v.checkLargestProposal()
+	v.setResolve(veto)
+	v.run(count/4, []string{"yn", "yy", "ny", "nn", "yf", "yn-"}, vetoVerdict)
+	v.setResolve(first)
+	v.run(count-count/2-count/4, []string{"yn", "yy", "nn", "fy", "ny-"}, firstBallotVerdict)
 	t.Logf("%d proposals in %.1f s", len(v.rounds), time.Since(started).Seconds())
-	v.judge(w.settle())
+	v.checkAgainstLedgers(w.commitFence())
 }
 
-// redirecting gives the third node an interface that redirects writes to the primary.
-func redirecting(node int, config map[string]any) {
+// addRedirectingInterface gives the third node an interface that redirects writes to the primary.
+func addRedirectingInterface(node int, config map[string]any) {
 	if node != 2 {
 		return
 	}
@@ -116,9 +117,9 @@ func redirecting(node int, config map[string]any) {
 	}
 }
 
-// differentNodes checks that the second node forwards a member's request to the first, and that the
-// third one redirects the member there.
-func (w *world) differentNodes() {
+// checkForwardAndRedirect checks that the second node forwards a member's request to the first, and
+// that the third one redirects the member there.
+func (w *testService) checkForwardAndRedirect() {
 	w.Helper()
 	if leader := w.Leader(); leader.Index != 0 {
 		w.Fatalf("node %d leads", leader.Index)
@@ -130,33 +131,33 @@ func (w *world) differentNodes() {
 	}
 }
 
-type voting struct {
-	*world
+type voteStorm struct {
+	*testService
 	nodes  []*client.Client
-	rounds []*round
+	rounds []*voteRound
 }
 
-// lanes is the number of proposals that are voted on at a time. Each one that closes removes other
-// closed ones.
-const lanes = 2
+// parallelProposals is the number of proposals that are voted on at a time. Each one that closes
+// removes other closed ones.
+const parallelProposals = 2
 
 // orders are the ways to assign two voters and a proposer to three nodes.
 var orders = [][3]int{{1, 2, 0}, {2, 1, 0}, {0, 2, 1}, {1, 0, 2}, {2, 0, 1}, {0, 1, 2}}
 
-func (v *voting) run(count int, kinds []string, verdict func([]byte) string) {
+func (v *voteStorm) run(count int, kinds []string, verdict func([]byte) string) {
 	v.Helper()
 	var tasks sync.WaitGroup
 	begun := len(v.rounds)
 	for i := range count {
 		kind := kinds[i%len(kinds)]
-		v.rounds = append(v.rounds, &round{
+		v.rounds = append(v.rounds, &voteRound{
 			cast: [2]byte{kind[0], kind[1]}, withdraw: len(kind) > 2, verdict: verdict,
 		})
 	}
-	for lane := range lanes {
+	for lane := range parallelProposals {
 		tasks.Go(func() {
-			for i := begun + lane; i < len(v.rounds) && !v.Failed(); i += lanes {
-				v.round(v.rounds[i], orders[i%len(orders)])
+			for i := begun + lane; i < len(v.rounds) && !v.Failed(); i += parallelProposals {
+				v.runRound(v.rounds[i], orders[i%len(orders)])
 			}
 		})
 	}
@@ -166,10 +167,10 @@ func (v *voting) run(count int, kinds []string, verdict func([]byte) string) {
 	}
 }
 
-// round makes one proposal, and everybody acts at the same moment.
-func (v *voting) round(r *round, at [3]int) {
+// runRound makes one proposal, and everybody acts at the same moment.
+func (v *voteStorm) runRound(r *voteRound, at [3]int) {
 	proposer := v.members[2]
-	p, err := v.nodes[at[2]].Propose(v.Context(), proposer, actions("tally", nil))
+	p, err := v.nodes[at[2]].Propose(v.Context(), proposer, proposalJSON("tally", nil))
 	if err != nil {
 		v.Errorf("proposing: %v", err)
 		return
@@ -180,7 +181,7 @@ func (v *voting) round(r *round, at [3]int) {
 	act := func(i int, do func() (*client.Proposal, error)) {
 		acting.Go(func() {
 			<-start
-			r.answers[i] = answerOf(do())
+			r.responses[i] = toVoteResponse(do())
 		})
 	}
 	for i := range 2 {
@@ -197,12 +198,12 @@ func (v *voting) round(r *round, at [3]int) {
 	close(start)
 	acting.Wait()
 	if !r.withdraw {
-		r.answers[2] = answerOf(withdraw()) // closes a proposal that is still open
+		r.responses[2] = toVoteResponse(withdraw()) // closes a proposal that is still open
 	}
 }
 
-func answerOf(p *client.Proposal, err error) answer {
-	a := answer{asked: true, err: err}
+func toVoteResponse(p *client.Proposal, err error) voteResponse {
+	a := voteResponse{sent: true, err: err}
 	var refused *client.ServiceError
 	switch {
 	case err == nil:
@@ -215,62 +216,62 @@ func answerOf(p *client.Proposal, err error) answer {
 	return a
 }
 
-func (v *voting) change(resolve string) {
+func (v *voteStorm) setResolve(resolve string) {
 	v.Helper()
 	text := ""
-	for _, t := range rules(resolve) {
+	for _, t := range constitutionWith(resolve) {
 		text += t + "\n"
 	}
-	fixture.Must(v.decide(v.nodes, 0,
-		actions("set_constitution", map[string]any{"constitution": text})))(v)
+	fixture.Must(v.passProposal(v.nodes, 0,
+		proposalJSON("set_constitution", map[string]any{"constitution": text})))(v)
 }
 
 // The results of the ballots of two members out of three, under the three constitutions.
 
-func majority(cast []byte) string {
-	if count(cast, 'y') > 1 {
+func majorityVerdict(cast []byte) string {
+	if countBallots(cast, 'y') > 1 {
 		return "Accepted"
 	}
 	return "Open"
 }
 
-func vetoed(cast []byte) string {
+func vetoVerdict(cast []byte) string {
 	switch {
-	case count(cast, 'n') > 0:
+	case countBallots(cast, 'n') > 0:
 		return "Rejected"
-	case count(cast, 'y') > 1:
+	case countBallots(cast, 'y') > 1:
 		return "Accepted"
 	}
 	return "Open"
 }
 
-func byFirst(cast []byte) string {
+func firstBallotVerdict(cast []byte) string {
 	switch {
-	case count(cast, 'n') > 0:
+	case countBallots(cast, 'n') > 0:
 		return "Rejected"
-	case count(cast, 'y') > 0:
+	case countBallots(cast, 'y') > 0:
 		return "Accepted"
 	}
 	return "Open"
 }
 
-func count(cast []byte, what byte) int {
+func countBallots(cast []byte, what byte) int {
 	return len(slices.DeleteFunc(slices.Clone(cast), func(b byte) bool { return b != what }))
 }
 
-// judge compares all answers with the ledger of every node.
-func (v *voting) judge(fence ledger.TxID) {
+// checkAgainstLedgers compares all answers with the ledger of every node.
+func (v *voteStorm) checkAgainstLedgers(fence ledger.TxID) {
 	v.Helper()
 	c := v.connect(v.Nodes()[0])
 	defer c.Close()
 	told := map[string]int{}
 	for _, r := range v.rounds {
-		for _, a := range r.answers {
+		for _, a := range r.responses {
 			told[fmt.Sprint(a.state, a.code)]++
 			if a.err != nil {
 				continue
 			}
-			fixture.Gives(v.status(c, a.id))(v, "Committed", "proposal", r.id, "answered with",
+			fixture.Gives(v.pollStatus(c, a.id))(v, "Committed", "proposal", r.id, "answered with",
 				a.id)
 		}
 	}

@@ -22,16 +22,18 @@ import (
 	"concordat/tests/service"
 )
 
-// released is a service in the newest form of CCF 7. It was recovered once, and changed to
+// releasedService is a service in the newest form of CCF 7. It was recovered once, and changed to
 // signatures by the service alone, back, and again. Each write has its seqno as its value.
-type released struct {
+type releasedService struct {
 	*ccf7.Service
 	writes []ledger.TxID
 	certs  [][]byte // of the service at each write
 }
 
-func newReleased(t *testing.T) *released {
-	r := &released{Service: ccf7.New(t, constitution.Default(), ccf7.Form{SecondIdentity: true})}
+func newReleasedService(t *testing.T) *releasedService {
+	r := &releasedService{Service: ccf7.New(t, constitution.Default(), ccf7.Form{
+		SecondIdentity: true,
+	})}
 	for i := range 4 {
 		if r.COSEOnly = i%2 == 1; i == 2 {
 			r.Recover()
@@ -46,7 +48,7 @@ func newReleased(t *testing.T) *released {
 }
 
 // reopen recovers the service here, and installs an application.
-func (r *released) reopen(t *testing.T, files drill.Copy) (*drill.Service, *drill.Node) {
+func (r *releasedService) reopen(t *testing.T, files drill.Copy) (*drill.Service, *drill.Node) {
 	s := drill.Adopt(t, service.Binary(t), t.TempDir(), drill.RecordedMembers(t, r.Dir), r.Cert)
 	s.Adjust = func(config map[string]any) {
 		sandbox.ServeFiles(0, config)
@@ -70,7 +72,7 @@ func (r *released) reopen(t *testing.T, files drill.Copy) (*drill.Service, *dril
 	return s, n
 }
 
-func succeeds(t *testing.T, args ...string) string {
+func mustOutput(t *testing.T, args ...string) string {
 	t.Helper()
 	code, out := service.Run(t, args...)
 	if code != 0 {
@@ -81,18 +83,18 @@ func succeeds(t *testing.T, args ...string) string {
 
 func TestReleasedCCF7IsVerifiedTakenOverBackedUpAndFollowed(t *testing.T) {
 	t.Parallel()
-	r := newReleased(t)
+	r := newReleasedService(t)
 	cert := fixture.Save(t, "cert.pem", r.Cert)
-	succeeds(t, "ledger", "verify", r.Ledger(), "--service-cert", cert,
+	mustOutput(t, "ledger", "verify", r.Ledger(), "--service-cert", cert,
 		"--snapshot", fixture.Find(t, r.Snapshots(), "*")[0])
-	succeeds(t, "recover", "plan", r.Dir, "--service-cert", cert)
+	mustOutput(t, "recover", "plan", r.Dir, "--service-cert", cert)
 
 	s, n := r.reopen(t, drill.Copy{Ledger: r.Ledger()})
 	r.checkPast(t, n)
 	s.Load(n, 2)
 	last := s.Written()[len(s.Written())-1].ID
 	feed := filepath.Join(t.TempDir(), "feed")
-	succeeds(t, "follow", fixture.Must(n.URL())(t), "--service-cert", s.CertFile(), "--once",
+	mustOutput(t, "follow", fixture.Must(n.URL())(t), "--service-cert", s.CertFile(), "--once",
 		"--to", t.TempDir(), "--feed", feed, "--allow", "virtual")
 	fixture.Contains(t, fixture.File(t, feed), `"`+r.writes[1].String()+`"`, `"`+last.String()+`"`)
 
@@ -115,14 +117,14 @@ func TestReleasedCCF7IsVerifiedTakenOverBackedUpAndFollowed(t *testing.T) {
 	}
 	s.Verify(files.Ledger)
 	s.Backup(files.Ledger, files.Snapshots)
-	out := succeeds(t, "ledger", "show", files.Ledger, "--governance", "--replay")
+	out := mustOutput(t, "ledger", "show", files.Ledger, "--governance", "--replay")
 	if strings.Contains(out, "not known") || strings.Contains(out, "DISCREPANCY") {
 		t.Error(out)
 	}
 }
 
 // checkPast reads each old write, and its receipts. One that no node signed has no JSON receipt.
-func (r *released) checkPast(t *testing.T, n *drill.Node) {
+func (r *releasedService) checkPast(t *testing.T, n *drill.Node) {
 	c := fixture.Must(n.Client())(t)
 	defer c.Close()
 	for i, id := range r.writes {
@@ -146,7 +148,7 @@ func (r *released) checkPast(t *testing.T, n *drill.Node) {
 }
 
 // checkProposal: members get the signed request of an old proposal with its payload.
-func (r *released) checkProposal(t *testing.T, n *drill.Node) {
+func (r *releasedService) checkProposal(t *testing.T, n *drill.Node) {
 	var signed struct{ Request []byte }
 	fixture.Check(t, n.Get("/gov/members/proposals/"+r.Proposal+
 		"/signature?api-version=2024-07-01", &signed))
@@ -155,9 +157,9 @@ func (r *released) checkProposal(t *testing.T, n *drill.Node) {
 }
 
 // The snapshot still has the last signature of a node, which is older than the snapshot.
-func TestReleasedCCF7GoesOnFromASnapshotAlone(t *testing.T) {
+func TestReleasedCCF7IsRecoveredFromASnapshotAlone(t *testing.T) {
 	t.Parallel()
-	r := newReleased(t)
+	r := newReleasedService(t)
 	r.reopen(t, drill.Copy{Ledger: t.TempDir(), Snapshots: r.Snapshots()})
 }
 
@@ -168,7 +170,7 @@ func TestDamageBeforeASignatureOfTheServiceAlone(t *testing.T) {
 	s.Put("public:records", "key", "a value")
 	s.Sign()
 	cert := fixture.Save(t, "cert.pem", s.Cert)
-	succeeds(t, "recover", "plan", s.Dir, "--service-cert", cert)
+	mustOutput(t, "recover", "plan", s.Dir, "--service-cert", cert)
 	open := filepath.Join(s.Ledger(), "ledger_3")
 	b := fixture.File(t, open)
 	b[bytes.Index(b, []byte("public:records"))-1] ^= 0x40 // the length of the name

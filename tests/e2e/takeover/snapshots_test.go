@@ -36,13 +36,13 @@ func TestSnapshotsOfRecordedServices(t *testing.T) {
 				if !ok {
 					t.Fatalf("%s is no name of a snapshot", file)
 				}
-				proven(t, entries, s, name)
+				verifySnapshotReceipt(t, entries, s, name)
 				key, _ := chain.At(s.Seqno)
 				want := snapshot.State{Seqno: s.Seqno, Leaf: s.Leaf, Views: s.Views}
 				private := fixture.Must(s.Private(key))(t, name)
 				for what, state := range map[string]*kv.Store{
-					"replayed": replayed(t, entries, chain, s.Seqno),
-					"loaded":   loaded(t, entries[s.Seqno-1].ID(), s.Maps, private),
+					"replayed": replayedStore(t, entries, chain, s.Seqno),
+					"loaded":   loadedStore(t, entries[s.Seqno-1].ID(), s.Maps, private),
 				} {
 					b := snapshot.NewBuilder(want.Seqno, entries[s.Seqno-1].Leaf(),
 						viewsAt(entries, s.Seqno))
@@ -52,7 +52,7 @@ func TestSnapshotsOfRecordedServices(t *testing.T) {
 					got := fixture.Must(b.Seal(key))(t)
 					if !bytes.Equal(got, s.Entry) {
 						t.Errorf("%s: the snapshot of the %s state differs: %s", name, what,
-							difference(t, got, s))
+							firstDifferingMap(t, got, s))
 					}
 					compared++
 				}
@@ -64,9 +64,10 @@ func TestSnapshotsOfRecordedServices(t *testing.T) {
 	}
 }
 
-// proven checks the receipt of a snapshot up to the identity that the ledger names, and its
-// evidence.
-func proven(t *testing.T, entries []*ledger.Entry, s *snapshot.Snapshot, name snapshot.Name) {
+// verifySnapshotReceipt checks the receipt of a snapshot up to the identity that the ledger names,
+// and its evidence.
+func verifySnapshotReceipt(t *testing.T, entries []*ledger.Entry, s *snapshot.Snapshot,
+	name snapshot.Name) {
 	t.Helper()
 	if _, err := s.Verify(serviceAt(t, entries, name.Evidence), name,
 		receipt.Options{}); err != nil {
@@ -95,7 +96,7 @@ func readLedger(t *testing.T, recording string) []*ledger.Entry {
 	return service.Ledger(t, filepath.Join(recording, "ledger"))
 }
 
-func replayed(t *testing.T, entries []*ledger.Entry, chain *recovered.Secrets,
+func replayedStore(t *testing.T, entries []*ledger.Entry, chain *recovered.Secrets,
 	upTo ledger.Seqno) *kv.Store {
 	t.Helper()
 	state := kv.NewMemory()
@@ -112,7 +113,7 @@ func replayed(t *testing.T, entries []*ledger.Entry, chain *recovered.Secrets,
 	return state
 }
 
-func loaded(t *testing.T, id ledger.TxID, domains ...[]snapshot.Map) *kv.Store {
+func loadedStore(t *testing.T, id ledger.TxID, domains ...[]snapshot.Map) *kv.Store {
 	t.Helper()
 	state := kv.NewMemory()
 	var batches []kv.MapBatch
@@ -145,8 +146,8 @@ func viewsAt(entries []*ledger.Entry, seqno ledger.Seqno) (views []ledger.Seqno)
 	return views
 }
 
-// difference returns the name of the first map that differs from the recorded one.
-func difference(t *testing.T, got []byte, want *snapshot.Snapshot) string {
+// firstDifferingMap returns the name of the first map that differs from the recorded one.
+func firstDifferingMap(t *testing.T, got []byte, want *snapshot.Snapshot) string {
 	t.Helper()
 	s, err := snapshot.Parse(got)
 	if err != nil {

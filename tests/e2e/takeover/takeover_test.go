@@ -17,8 +17,8 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-// change is a private write of a recorded service. A nil value is a remove.
-type change struct {
+// privateWrite is a private write of a recorded service. A nil value is a remove.
+type privateWrite struct {
 	id         ledger.TxID
 	table, key string
 	value      *string
@@ -28,7 +28,7 @@ type change struct {
 // shares. Then an application of today reads every private value that the service ever had, as of
 // each transaction and now. This project's verifier and the public one accept the receipts of CCF's
 // transactions, and the ledgers.
-func TestRecordedServicesGoOnHere(t *testing.T) {
+func TestRecordedServicesAreTakenOver(t *testing.T) {
 	for _, dir := range recordedServices(t) {
 		members := drill.RecordedMembers(t, dir)
 		if len(members) == 0 {
@@ -37,7 +37,7 @@ func TestRecordedServicesGoOnHere(t *testing.T) {
 		for _, snapshots := range []string{"", filepath.Join(dir, "snapshots")} {
 			name := filepath.Base(dir)
 			if snapshots != "" {
-				if name += " from a snapshot"; !snapshotsIn(t, snapshots) {
+				if name += " from a snapshot"; !hasSnapshots(t, snapshots) {
 					continue
 				}
 			}
@@ -46,7 +46,7 @@ func TestRecordedServicesGoOnHere(t *testing.T) {
 	}
 }
 
-func snapshotsIn(t *testing.T, folder string) bool {
+func hasSnapshots(t *testing.T, folder string) bool {
 	t.Helper()
 	list := fixture.Find(t, folder, "*.committed")
 	return len(list) > 0
@@ -66,7 +66,7 @@ func takeOver(t *testing.T, dir, snapshots string, members []*drill.Member) {
 	defer c.Close()
 	now := map[[2]string]*string{}
 	var ids []ledger.TxID
-	list := changes(t, dir)
+	list := recordedWrites(t, dir)
 	for _, w := range list {
 		now[[2]string{w.table, w.key}] = w.value
 		if len(ids) == 0 || ids[len(ids)-1] != w.id {
@@ -101,13 +101,13 @@ func takeOver(t *testing.T, dir, snapshots string, members []*drill.Member) {
 	t.Logf("%d private writes in %d transactions read back", len(list), len(ids))
 }
 
-// changes returns the private writes in the list of facts of a service. The facts of older
+// recordedWrites returns the private writes in the list of facts of a service. The facts of older
 // recordings have none, so there it returns those that the members' keys open.
-func changes(t *testing.T, dir string) (list []change) {
+func recordedWrites(t *testing.T, dir string) (list []privateWrite) {
 	t.Helper()
 	path := filepath.Join(dir, "facts.json")
 	if _, err := os.Stat(path); err != nil {
-		return opened(t, dir)
+		return decryptedWrites(t, dir)
 	}
 	var facts struct {
 		Verified struct {
@@ -125,18 +125,20 @@ func changes(t *testing.T, dir string) (list []change) {
 			fixture.Decode(t, table[1], &puts)
 			fixture.Decode(t, table[2], &removes)
 			for _, p := range puts {
-				list = append(list, change{id, name, p[0], &p[1]})
+				list = append(list, privateWrite{id, name, p[0], &p[1]})
 			}
 			for _, key := range removes {
-				list = append(list, change{id, name, key, nil})
+				list = append(list, privateWrite{id, name, key, nil})
 			}
 		}
 	}
-	slices.SortStableFunc(list, func(a, b change) int { return int(a.id.Seqno) - int(b.id.Seqno) })
+	slices.SortStableFunc(list, func(a, b privateWrite) int {
+		return int(a.id.Seqno) - int(b.id.Seqno)
+	})
 	return list
 }
 
-func opened(t *testing.T, dir string) (list []change) {
+func decryptedWrites(t *testing.T, dir string) (list []privateWrite) {
 	t.Helper()
 	entries := readLedger(t, dir)
 	chain := recovered.Open(t, dir, entries)
@@ -149,10 +151,10 @@ func opened(t *testing.T, dir string) (list []change) {
 		for _, w := range ws {
 			for _, put := range w.Writes {
 				value := string(put.Value)
-				list = append(list, change{e.ID(), w.Name, string(put.Key), &value})
+				list = append(list, privateWrite{e.ID(), w.Name, string(put.Key), &value})
 			}
 			for _, key := range w.Removes {
-				list = append(list, change{e.ID(), w.Name, string(key), nil})
+				list = append(list, privateWrite{e.ID(), w.Name, string(key), nil})
 			}
 		}
 	}

@@ -93,29 +93,29 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	}
 	var err error
 	c.box, err = sandbox.Start(ctx, sandbox.Options{
-		Workspace: o.Dir, App: o.build(), Nodes: o.Nodes, Members: max(o.Members, 1),
+		Workspace: o.Dir, App: o.appBuilder(), Nodes: o.Nodes, Members: max(o.Members, 1),
 		Users: max(o.Users, 1), Constitution: o.Constitution, SignatureDelay: o.Delay,
-		Binary: o.Binary, Progress: o.Log, Adjust: c.adjust, Start: c.startProcess,
+		Binary: o.Binary, Progress: o.Log, Adjust: c.adjustConfig, Start: c.startProcess,
 		MaxBody: o.MaxBody,
 	})
 	if err != nil {
-		return nil, errors.Join(err, c.close())
+		return nil, errors.Join(err, c.closeNetwork())
 	}
 	for _, n := range c.box.Nodes() {
-		c.welcome(n)
+		c.addLiveNode(n)
 	}
 	return c, nil
 }
 
-// build returns what builds the app, nil if there is none.
-func (o *Options) build() func() (*bundle.Bundle, error) {
+// appBuilder returns what builds the app, nil if there is none.
+func (o *Options) appBuilder() func() (*bundle.Bundle, error) {
 	if o.App == "" {
 		return nil
 	}
 	return func() (*bundle.Bundle, error) { return bundle.Build(o.App) }
 }
 
-func (c *Cluster) close() error {
+func (c *Cluster) closeNetwork() error {
 	if c.Net == nil {
 		return nil
 	}
@@ -125,8 +125,8 @@ func (c *Cluster) close() error {
 // peerFile is the file in which a node writes the address of its node-to-node interface.
 const peerFile = "peer_address.json"
 
-// adjust gives a node timeouts for tests, and a proxy in front of it.
-func (c *Cluster) adjust(node int, config map[string]any) {
+// adjustConfig gives a node timeouts for tests, and a proxy in front of it.
+func (c *Cluster) adjustConfig(node int, config map[string]any) {
 	config["consensus"] = map[string]any{
 		"message_timeout":  fmt.Sprintf("%dms", c.opts.Election.Milliseconds()/10),
 		"election_timeout": fmt.Sprintf("%dms", c.opts.Election.Milliseconds()),
@@ -137,7 +137,7 @@ func (c *Cluster) adjust(node int, config map[string]any) {
 		dir := filepath.Join(c.opts.Dir, fmt.Sprintf("sandbox_%d", node))
 		address, err := c.Net.Listen(node, func() (string, error) {
 			return peerAddress(dir)
-		}, func() int { return c.pid(node) })
+		}, func() int { return c.nodePID(node) })
 		if err == nil {
 			network := config["network"].(map[string]any)
 			network["node_to_node_interface"].(map[string]any)["published_address"] = address
@@ -183,14 +183,14 @@ func (c *Cluster) startProcess(node int, cmd *exec.Cmd) error {
 	return nil
 }
 
-func (c *Cluster) pid(node int) int {
+func (c *Cluster) nodePID(node int) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.pids[node]
 }
 
-// welcome makes a node known to clients.
-func (c *Cluster) welcome(n *sandbox.Node) {
+// addLiveNode makes a node known to clients.
+func (c *Cluster) addLiveNode(n *sandbox.Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.live = append(c.live, n)
@@ -222,8 +222,8 @@ func (c *Cluster) Nodes() []*sandbox.Node {
 // All returns all nodes that ever ran.
 func (c *Cluster) All() []*sandbox.Node { return c.box.Nodes() }
 
-// running returns the nodes that can answer.
-func (c *Cluster) running() []*sandbox.Node {
+// unpausedNodes returns the nodes that can answer.
+func (c *Cluster) unpausedNodes() []*sandbox.Node {
 	var list []*sandbox.Node
 	for _, n := range c.Nodes() {
 		c.mu.Lock()
@@ -261,23 +261,23 @@ func (c *Cluster) Kill(n *sandbox.Node) {
 }
 
 // Pause stops a node's process at any point of its work.
-func (c *Cluster) Pause(n *sandbox.Node) error { return c.signal(n, syscall.SIGSTOP, true) }
+func (c *Cluster) Pause(n *sandbox.Node) error { return c.signalNode(n, syscall.SIGSTOP, true) }
 
 // Resume lets it continue.
-func (c *Cluster) Resume(n *sandbox.Node) error { return c.signal(n, syscall.SIGCONT, false) }
+func (c *Cluster) Resume(n *sandbox.Node) error { return c.signalNode(n, syscall.SIGCONT, false) }
 
-func (c *Cluster) signal(n *sandbox.Node, s syscall.Signal, paused bool) error {
+func (c *Cluster) signalNode(n *sandbox.Node, s syscall.Signal, paused bool) error {
 	c.mu.Lock()
 	c.paused[n.Index] = paused
 	c.mu.Unlock()
 	return syscall.Kill(n.PID(), s)
 }
 
-// askLimit bounds one request to a node that may be paused or cut off.
-const askLimit = 2 * time.Second
+// requestTimeout bounds one request to a node that may be paused or cut off.
+const requestTimeout = 2 * time.Second
 
-func (c *Cluster) ask(ctx context.Context, n *sandbox.Node, path string, v any) error {
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+func (c *Cluster) getJSON(ctx context.Context, n *sandbox.Node, path string, v any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	k, err := c.box.ClientAt(n)
 	if err != nil {
@@ -296,13 +296,13 @@ type Standing struct {
 // Leader returns the primary of the newest view that any node knows of, if there is one.
 func (c *Cluster) Leader(ctx context.Context) (*sandbox.Node, error) {
 	var best Standing
-	for _, n := range c.running() {
+	for _, n := range c.unpausedNodes() {
 		var s Standing
-		if c.ask(ctx, n, "/node/network", &s) == nil && s.Primary != "" && s.View > best.View {
+		if c.getJSON(ctx, n, "/node/network", &s) == nil && s.Primary != "" && s.View > best.View {
 			best = s
 		}
 	}
-	for _, n := range c.running() {
+	for _, n := range c.unpausedNodes() {
 		if n.ID == best.Primary {
 			return n, nil
 		}
@@ -310,41 +310,41 @@ func (c *Cluster) Leader(ctx context.Context) (*sandbox.Node, error) {
 	return nil, errors.New("no node knows a primary")
 }
 
-// healthLimit bounds the time in which a service must recover after a fault has ended. It is
+// healthTimeout bounds the time in which a service must recover after a fault has ended. It is
 // generous, because it is for services that do not recover at all.
-const healthLimit = 90 * time.Second
+const healthTimeout = 90 * time.Second
 
 // WaitHealthy waits until all nodes follow one primary and have committed a transaction in its
 // view.
 func (c *Cluster) WaitHealthy(ctx context.Context) (*sandbox.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, healthLimit)
+	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
-	var why error
+	var lastErr error
 	for {
-		leader, err := c.healthy(ctx)
+		leader, err := c.checkHealthy(ctx)
 		if err == nil {
 			return leader, nil
 		}
-		if why == nil || ctx.Err() == nil { // the end of the time would hide the reason
-			why = err
+		if lastErr == nil || ctx.Err() == nil { // the end of the time would hide the reason
+			lastErr = err
 		}
 		select {
 		case <-ctx.Done():
-			return nil, fmt.Errorf("the service did not become healthy: %w", why)
+			return nil, fmt.Errorf("the service did not become healthy: %w", lastErr)
 		case <-time.After(50 * time.Millisecond):
 		}
 	}
 }
 
-func (c *Cluster) healthy(ctx context.Context) (*sandbox.Node, error) {
+func (c *Cluster) checkHealthy(ctx context.Context) (*sandbox.Node, error) {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return nil, err
 	}
 	var first Standing
-	for i, n := range c.running() {
+	for i, n := range c.unpausedNodes() {
 		var s Standing
-		if err := c.ask(ctx, n, "/node/network", &s); err != nil {
+		if err := c.getJSON(ctx, n, "/node/network", &s); err != nil {
 			return nil, fmt.Errorf("node %d: %w", n.Index, err)
 		}
 		if i == 0 {
@@ -356,7 +356,7 @@ func (c *Cluster) healthy(ctx context.Context) (*sandbox.Node, error) {
 		var commit struct {
 			ID string `json:"transaction_id"`
 		}
-		if err := c.ask(ctx, n, "/node/commit", &commit); err != nil {
+		if err := c.getJSON(ctx, n, "/node/commit", &commit); err != nil {
 			return nil, fmt.Errorf("node %d: %w", n.Index, err)
 		}
 		var view, seqno uint64
@@ -394,5 +394,5 @@ func (c *Cluster) Stop() error {
 	if c.Net != nil {
 		c.Net.HealAll()
 	}
-	return errors.Join(c.box.Stop(), c.close())
+	return errors.Join(c.box.Stop(), c.closeNetwork())
 }

@@ -9,19 +9,19 @@ import (
 	"concordat/node/tools/sandbox"
 )
 
-// replaceLimit bounds the time for joining, the proposal and the catch-up of a new node.
-const replaceLimit = 2 * time.Minute
+// replaceTimeout bounds the time for joining, the proposal and the catch-up of a new node.
+const replaceTimeout = 2 * time.Minute
 
 // Replace replaces a dead node by a new one, with one proposal that trusts the new node and removes
 // the old one. It tries again while nodes elect a primary.
 func (c *Cluster) Replace(ctx context.Context, old *sandbox.Node) (*sandbox.Node, error) {
-	ctx, cancel := context.WithTimeout(ctx, replaceLimit)
+	ctx, cancel := context.WithTimeout(ctx, replaceTimeout)
 	defer cancel()
 	n, err := c.Pending(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.trust(ctx, n, old.ID); err != nil {
+	if err := c.trustNode(ctx, n, old.ID); err != nil {
 		return nil, fmt.Errorf("replacing node %d by node %d: %w", old.Index, n.Index, err)
 	}
 	return n, c.WaitPart(ctx, n)
@@ -33,7 +33,7 @@ func (c *Cluster) Join(ctx context.Context) (*sandbox.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n, c.trust(ctx, n, "")
+	return n, c.trustNode(ctx, n, "")
 }
 
 // Pass makes the members accept a proposal.
@@ -55,7 +55,7 @@ func (c *Cluster) WaitPart(ctx context.Context, n *sandbox.Node) error {
 	if err := c.box.WaitPart(ctx, n); err != nil {
 		return err
 	}
-	c.welcome(n)
+	c.addLiveNode(n)
 	return nil
 }
 
@@ -68,12 +68,12 @@ func (c *Cluster) Pending(ctx context.Context) (*sandbox.Node, error) {
 	return c.box.Add(ctx, leader)
 }
 
-// trust repeats the proposal until it has taken effect. An election meanwhile may undo it, or leave
-// its outcome unknown.
-func (c *Cluster) trust(ctx context.Context, n *sandbox.Node, remove string) error {
+// trustNode repeats the proposal until it has taken effect. An election meanwhile may undo it, or
+// leave its outcome unknown.
+func (c *Cluster) trustNode(ctx context.Context, n *sandbox.Node, remove string) error {
 	var last error
 	for {
-		done, err := c.inPlace(ctx, n.ID, remove)
+		done, err := c.isReplacementDone(ctx, n.ID, remove)
 		if done {
 			return nil
 		}
@@ -96,8 +96,8 @@ func (c *Cluster) trust(ctx context.Context, n *sandbox.Node, remove string) err
 	}
 }
 
-// inPlace asks the primary whether the new node is trusted and the old one is not.
-func (c *Cluster) inPlace(ctx context.Context, id, remove string) (bool, error) {
+// isReplacementDone asks the primary whether the new node is trusted and the old one is not.
+func (c *Cluster) isReplacementDone(ctx context.Context, id, remove string) (bool, error) {
 	leader, err := c.Leader(ctx)
 	if err != nil {
 		return false, err
@@ -107,7 +107,7 @@ func (c *Cluster) inPlace(ctx context.Context, id, remove string) (bool, error) 
 		return false, err
 	}
 	defer k.Close()
-	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	group, err := sandbox.Group(ctx, k)
 	if err != nil {

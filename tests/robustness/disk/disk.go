@@ -22,10 +22,10 @@ var ErrUnsupported = errors.New("this system cannot supervise the system calls o
 
 // Disk is the disk of one process.
 type Disk struct {
-	mu    sync.Mutex // guards delay and the errors
-	delay time.Duration
-	write syscall.Errno // the error of a write; 0 is none
-	sync  syscall.Errno
+	mu       sync.Mutex // guards delay and the errors
+	delay    time.Duration
+	writeErr syscall.Errno // the error of a write; 0 is none
+	syncErr  syscall.Errno
 
 	slowed, refused atomic.Int64
 	listener        int
@@ -35,18 +35,18 @@ type Disk struct {
 }
 
 // Slow makes each fsync take this much longer. 0 ends that.
-func (d *Disk) Slow(by time.Duration) { d.set(func() { d.delay = by }) }
+func (d *Disk) Slow(by time.Duration) { d.updateLocked(func() { d.delay = by }) }
 
 // Fill makes writes fail as on a full disk.
-func (d *Disk) Fill() { d.set(func() { d.write = syscall.ENOSPC }) }
+func (d *Disk) Fill() { d.updateLocked(func() { d.writeErr = syscall.ENOSPC }) }
 
 // Break makes fsync fail as on a broken disk.
-func (d *Disk) Break() { d.set(func() { d.sync = syscall.EIO }) }
+func (d *Disk) Break() { d.updateLocked(func() { d.syncErr = syscall.EIO }) }
 
 // Repair ends all faults of the disk.
-func (d *Disk) Repair() { d.set(func() { d.delay, d.write, d.sync = 0, 0, 0 }) }
+func (d *Disk) Repair() { d.updateLocked(func() { d.delay, d.writeErr, d.syncErr = 0, 0, 0 }) }
 
-func (d *Disk) set(f func()) {
+func (d *Disk) updateLocked(f func()) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	f()
@@ -61,4 +61,4 @@ func (d *Disk) Refused() int64 { return d.refused.Load() }
 func Main() { launcherMain() }
 
 // Start starts the command as cmd.Start does, on a supervised disk.
-func Start(cmd *exec.Cmd) (*Disk, error) { return start(cmd) }
+func Start(cmd *exec.Cmd) (*Disk, error) { return startSupervised(cmd) }

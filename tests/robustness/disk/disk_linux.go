@@ -13,11 +13,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// launcher is the variable with the program that a launcher becomes. The socket to its supervisor
-// is its first extra file.
+// launcherEnv is the variable with the program that a launcher becomes. The socket to its
+// supervisor is its first extra file.
 const (
-	launcher = "ROBUSTNESS_DISK_LAUNCH"
-	socketFD = 3
+	launcherEnv = "ROBUSTNESS_DISK_LAUNCH"
+	socketFD    = 3
 )
 
 const (
@@ -26,8 +26,8 @@ const (
 	offsetNumber = 0          // of nr in struct seccomp_data
 )
 
-// notification and answer are the kernel's structs.
-type notification struct {
+// seccompNotification and answer are the kernel's structs.
+type seccompNotification struct {
 	id     uint64
 	pid    uint32
 	flags  uint32
@@ -37,7 +37,7 @@ type notification struct {
 	args   [6]uint64
 }
 
-type answer struct {
+type seccompResponse struct {
 	id    uint64
 	value int64
 	err   int32
@@ -45,25 +45,25 @@ type answer struct {
 }
 
 func launcherMain() {
-	binary := os.Getenv(launcher)
+	binary := os.Getenv(launcherEnv)
 	if binary == "" {
 		return
 	}
-	fmt.Fprintln(os.Stderr, "robustness launcher:", launch(binary))
+	fmt.Fprintln(os.Stderr, "robustness launcher:", execFiltered(binary))
 	os.Exit(1)
 }
 
-// launch installs the filter on this thread, passes the listener to the supervisor, and becomes the
-// program. execve keeps the filter of the thread that calls it.
-func launch(binary string) error {
+// execFiltered installs the filter on this thread, passes the listener to the supervisor, and
+// becomes the program. execve keeps the filter of the thread that calls it.
+func execFiltered(binary string) error {
 	runtime.LockOSThread()
-	if err := os.Unsetenv(launcher); err != nil {
+	if err := os.Unsetenv(launcherEnv); err != nil {
 		return err
 	}
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return err
 	}
-	fd, err := install()
+	fd, err := installFilter()
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func launch(binary string) error {
 	return syscall.Exec(binary, append([]string{binary}, os.Args[1:]...), os.Environ())
 }
 
-func install() (int, error) {
+func installFilter() (int, error) {
 	calls := []uint32{unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_PWRITE64}
 	filter := []unix.SockFilter{{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offsetNumber}}
 	for i, call := range calls {
@@ -99,7 +99,7 @@ func install() (int, error) {
 	return 0, fmt.Errorf("%w: %w", ErrUnsupported, errno)
 }
 
-func start(cmd *exec.Cmd) (*Disk, error) {
+func startSupervised(cmd *exec.Cmd) (*Disk, error) {
 	self, err := os.Executable()
 	if err != nil {
 		return nil, err
@@ -107,7 +107,7 @@ func start(cmd *exec.Cmd) (*Disk, error) {
 	if cmd.Env == nil {
 		cmd.Env = os.Environ()
 	}
-	cmd.Env = append(cmd.Env, launcher+"="+cmd.Path)
+	cmd.Env = append(cmd.Env, launcherEnv+"="+cmd.Path)
 	cmd.Path = self // the arguments stay the same
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -122,18 +122,18 @@ func start(cmd *exec.Cmd) (*Disk, error) {
 	if err != nil {
 		return nil, err
 	}
-	fd, err := receive(int(ours.Fd()))
+	fd, err := receiveListener(int(ours.Fd()))
 	if err != nil {
 		_ = cmd.Process.Kill()
 		return nil, errors.Join(err, cmd.Wait())
 	}
 	d := &Disk{listener: fd, done: make(chan struct{})}
-	d.served.Go(d.serve) // ends when the process has
+	d.served.Go(d.superviseCalls) // ends when the process has
 	return d, nil
 }
 
-// receive gets the listener from the launcher. End of file means that there is none.
-func receive(socket int) (int, error) {
+// receiveListener gets the listener from the launcher. End of file means that there is none.
+func receiveListener(socket int) (int, error) {
 	rights := make([]byte, unix.CmsgSpace(4))
 	n, length, _, _, err := unix.Recvmsg(socket, make([]byte, 1), rights, unix.MSG_CMSG_CLOEXEC)
 	if err != nil {
@@ -153,14 +153,14 @@ func receive(socket int) (int, error) {
 	return fds[0], nil
 }
 
-// pollTime is the time between two checks whether serve is still needed, in ms.
-const pollTime = 200
+// pollTimeoutMS is the time between two checks whether serve is still needed, in ms.
+const pollTimeoutMS = 200
 
-func (d *Disk) serve() {
+func (d *Disk) superviseCalls() {
 	defer unix.Close(d.listener)
 	for {
 		fds := []unix.PollFd{{Fd: int32(d.listener), Events: unix.POLLIN}}
-		n, err := unix.Poll(fds, pollTime)
+		n, err := unix.Poll(fds, pollTimeoutMS)
 		switch {
 		case errors.Is(err, unix.EINTR) || n == 0:
 			continue
@@ -168,11 +168,11 @@ func (d *Disk) serve() {
 			d.once.Do(func() { close(d.done) })
 			return
 		}
-		var call notification
+		var call seccompNotification
 		if ioctl(d.listener, unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(&call)) != 0 {
 			continue // the caller died meanwhile
 		}
-		d.served.Go(func() { d.answer(&call) })
+		d.served.Go(func() { d.handleCall(&call) })
 	}
 }
 
@@ -181,13 +181,13 @@ func ioctl(fd int, request uintptr, arg unsafe.Pointer) syscall.Errno {
 	return errno
 }
 
-func (d *Disk) answer(call *notification) {
+func (d *Disk) handleCall(call *seccompNotification) {
 	d.mu.Lock()
-	delay, refuse := d.delay, d.sync
+	delay, refuse := d.delay, d.syncErr
 	d.mu.Unlock()
 	if call.number == unix.SYS_PWRITE64 {
 		d.mu.Lock()
-		delay, refuse = 0, d.write
+		delay, refuse = 0, d.writeErr
 		d.mu.Unlock()
 	}
 	if delay > 0 {
@@ -200,10 +200,10 @@ func (d *Disk) answer(call *notification) {
 			return
 		}
 	}
-	a := answer{id: call.id, flags: continueCall}
+	a := seccompResponse{id: call.id, flags: continueCall}
 	if refuse != 0 {
 		d.refused.Add(1)
-		a = answer{id: call.id, err: -int32(refuse)}
+		a = seccompResponse{id: call.id, err: -int32(refuse)}
 	}
 	// fails if the caller died
 	_ = ioctl(d.listener, unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(&a))

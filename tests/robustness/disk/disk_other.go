@@ -6,4 +6,4 @@ import "os/exec"
 
 func launcherMain() {}
 
-func start(*exec.Cmd) (*Disk, error) { return nil, ErrUnsupported }
+func startSupervised(*exec.Cmd) (*Disk, error) { return nil, ErrUnsupported }

@@ -14,12 +14,12 @@ import (
 	"concordat/tests/fixture"
 )
 
-// writer is the variable that makes this program write to a file and print the result.
-const writer = "DISK_TEST_WRITER"
+// writerEnv is the variable that makes this program write to a file and print the result.
+const writerEnv = "DISK_TEST_WRITER"
 
 func TestMain(m *testing.M) {
 	Main()
-	if file := os.Getenv(writer); file != "" {
+	if file := os.Getenv(writerEnv); file != "" {
 		os.Exit(writerMain(file))
 	}
 	os.Exit(m.Run())
@@ -48,7 +48,7 @@ func TestDisk(t *testing.T) {
 	self, err := os.Executable()
 	fixture.Check(t, err)
 	cmd := exec.Command(self)
-	cmd.Env = append(os.Environ(), writer+"="+t.TempDir()+"/file")
+	cmd.Env = append(os.Environ(), writerEnv+"="+t.TempDir()+"/file")
 	in, err := cmd.StdinPipe()
 	fixture.Check(t, err)
 	out, err := cmd.StdoutPipe()
@@ -92,11 +92,11 @@ func TestDisk(t *testing.T) {
 }
 
 // After a process was killed inside a delayed call, the supervisor keeps nothing of it.
-func TestKilledWhileItWaits(t *testing.T) {
+func TestKilledDuringDelayedCall(t *testing.T) {
 	self, err := os.Executable()
 	fixture.Check(t, err)
 	cmd := exec.Command(self)
-	cmd.Env = append(os.Environ(), writer+"="+t.TempDir()+"/file")
+	cmd.Env = append(os.Environ(), writerEnv+"="+t.TempDir()+"/file")
 	in, err := cmd.StdinPipe()
 	fixture.Check(t, err)
 	d, err := Start(cmd)

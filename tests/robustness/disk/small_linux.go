@@ -33,7 +33,7 @@ func Inside(cmd *exec.Cmd) {
 	}
 }
 
-func (s *Small) ballast() string { return filepath.Join(s.dir, "ballast") }
+func (s *Small) ballastPath() string { return filepath.Join(s.dir, "ballast") }
 
 // Fill leaves this many bytes free.
 func (s *Small) Fill(leave uint64) error {
@@ -41,7 +41,7 @@ func (s *Small) Fill(leave uint64) error {
 	if err := syscall.Statfs(s.dir, &now); err != nil {
 		return err
 	}
-	f, err := os.OpenFile(s.ballast(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
+	f, err := os.OpenFile(s.ballastPath(), os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (s *Small) Fill(leave uint64) error {
 }
 
 // Empty removes what Fill wrote.
-func (s *Small) Empty() error { return os.Remove(s.ballast()) }
+func (s *Small) Empty() error { return os.Remove(s.ballastPath()) }
 
 // Unmount removes the file system with everything on it.
 func (s *Small) Unmount() error { return syscall.Unmount(s.dir, 0) }

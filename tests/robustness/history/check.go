@@ -13,46 +13,46 @@ import (
 
 // Check returns everything in a history that a correct service would never show, given the final
 // ledger. limit bounds the search for a linearization. Not finding out in time is a failure too.
-func Check(h *History, l *Ledger, limit time.Duration) error {
+func Check(h *History, l *Ledger, timeout time.Duration) error {
 	c := newChecker(h, l)
-	c.statuses()
-	c.ledgerWrites()
-	c.fates()
-	c.observations()
-	c.realTime()
-	if len(c.found) == 0 { // the later checks rely on the earlier ones
-		c.linearizable(limit)
+	c.checkStatuses()
+	c.checkLedgerWrites()
+	c.checkOutcomes()
+	c.checkReads()
+	c.checkRealTimeOrder()
+	if len(c.violations) == 0 { // the later checks rely on the earlier ones
+		c.checkLinearizable(timeout)
 	}
-	return errors.Join(c.found...)
+	return errors.Join(c.violations...)
 }
 
-// maxFound bounds the number of reported faults.
-const maxFound = 20
+// maxViolations bounds the number of reported faults.
+const maxViolations = 20
 
-type checker struct {
-	h        *History
-	l        *Ledger
-	byValue  map[string]*Op           // the operation that wrote a value
-	place    map[string]Change        // its change in the ledger
-	states   map[string][]Change      // of each register, in order
-	observed map[string]bool          // values that some read or swap returned
-	fate     map[ledger.TxID]decision // by answers about the status
-	found    []error
+type historyChecker struct {
+	h             *History
+	l             *Ledger
+	byValue       map[string]*Op                 // the operation that wrote a value
+	changeByValue map[string]Change              // its change in the ledger
+	states        map[string][]Change            // of each register, in order
+	observed      map[string]bool                // values that some read or swap returned
+	finalStatus   map[ledger.TxID]reportedStatus // by answers about the status
+	violations    []error
 }
 
-type decision struct{ committed, invalid bool }
+type reportedStatus struct{ committed, invalid bool }
 
-func newChecker(h *History, l *Ledger) *checker {
-	c := &checker{
-		h: h, l: l, byValue: map[string]*Op{}, place: map[string]Change{},
+func newChecker(h *History, l *Ledger) *historyChecker {
+	c := &historyChecker{
+		h: h, l: l, byValue: map[string]*Op{}, changeByValue: map[string]Change{},
 		states:   map[string][]Change{},
-		observed: map[string]bool{}, fate: map[ledger.TxID]decision{},
+		observed: map[string]bool{}, finalStatus: map[ledger.TxID]reportedStatus{},
 	}
 	for i := range h.Ops {
 		op := &h.Ops[i]
-		if op.Kind.writes() {
+		if op.Kind.isWrite() {
 			if other := c.byValue[op.Value]; other != nil {
-				c.fail("the harness wrote %q twice", op.Value)
+				c.addViolation("the harness wrote %q twice", op.Value)
 			}
 			c.byValue[op.Value] = op
 		}
@@ -66,28 +66,28 @@ func newChecker(h *History, l *Ledger) *checker {
 	return c
 }
 
-func (c *checker) fail(format string, args ...any) {
-	if len(c.found) < maxFound {
-		c.found = append(c.found, fmt.Errorf(format, args...))
+func (c *historyChecker) addViolation(format string, args ...any) {
+	if len(c.violations) < maxViolations {
+		c.violations = append(c.violations, fmt.Errorf(format, args...))
 	}
 }
 
-// statuses: an id is never both Committed and Invalid, on any node. If v.s is Committed, every v.t
-// with t < s is committed, and every smaller view is invalid from s on. If v.s is Invalid, every
-// later v.t is invalid.
-func (c *checker) statuses() {
+// checkStatuses: an id is never both Committed and Invalid, on any node. If v.s is Committed, every
+// v.t with t < s is committed, and every smaller view is invalid from s on. If v.s is Invalid,
+// every later v.t is invalid.
+func (c *historyChecker) checkStatuses() {
 	for _, o := range c.h.Statuses {
-		d := c.fate[o.ID]
+		d := c.finalStatus[o.ID]
 		d.committed = d.committed || o.Status == "Committed"
 		d.invalid = d.invalid || o.Status == "Invalid"
-		if d.committed && d.invalid && c.fate[o.ID] != d {
-			c.fail("%s was reported both Committed and Invalid", o.ID)
+		if d.committed && d.invalid && c.finalStatus[o.ID] != d {
+			c.addViolation("%s was reported both Committed and Invalid", o.ID)
 		}
-		c.fate[o.ID] = d
+		c.finalStatus[o.ID] = d
 	}
 	newest := map[ledger.View]ledger.Seqno{}       // committed
 	firstInvalid := map[ledger.View]ledger.Seqno{} // invalid
-	for id, d := range c.fate {
+	for id, d := range c.finalStatus {
 		if d.committed {
 			newest[id.View] = max(newest[id.View], id.Seqno)
 		}
@@ -97,21 +97,21 @@ func (c *checker) statuses() {
 	}
 	for view, s := range firstInvalid {
 		if newest[view] >= s {
-			c.fail("%d.%d is Invalid and %d.%d is Committed", view, s, view, newest[view])
+			c.addViolation("%d.%d is Invalid and %d.%d is Committed", view, s, view, newest[view])
 		}
 	}
-	for id, d := range c.fate {
+	for id, d := range c.finalStatus {
 		for view, s := range newest {
-			if d.committed && id.View < view && id.Seqno >= c.firstOf(view, s) {
-				c.fail("%s and %d.%d are both Committed", id, view, s)
+			if d.committed && id.View < view && id.Seqno >= c.viewStart(view, s) {
+				c.addViolation("%s and %d.%d are both Committed", id, view, s)
 			}
 		}
 	}
 }
 
-// firstOf returns where a view began, as far as the ledger tells. From there on the view's entries
-// replace everything of older views.
-func (c *checker) firstOf(view ledger.View, committed ledger.Seqno) ledger.Seqno {
+// viewStart returns where a view began, as far as the ledger tells. From there on the view's
+// entries replace everything of older views.
+func (c *historyChecker) viewStart(view ledger.View, committed ledger.Seqno) ledger.Seqno {
 	at, ok := slices.BinarySearchFunc(c.l.IDs, view, func(id ledger.TxID, v ledger.View) int {
 		return int(int64(id.View) - int64(v))
 	})
@@ -121,60 +121,62 @@ func (c *checker) firstOf(view ledger.View, committed ledger.Seqno) ledger.Seqno
 	return ledger.Seqno(at + 1)
 }
 
-// ledgerWrites: a client sent each write in the ledger, once.
-func (c *checker) ledgerWrites() {
+// checkLedgerWrites: a client sent each write in the ledger, once.
+func (c *historyChecker) checkLedgerWrites() {
 	for _, w := range c.l.Changes {
 		op := c.byValue[w.Value]
 		switch {
 		case op == nil:
-			c.fail("%s wrote %q, which no client sent", w.ID, w.Value)
+			c.addViolation("%s wrote %q, which no client sent", w.ID, w.Value)
 		case op.Key != w.Key:
-			c.fail("%s wrote %q to %s, but the client said %s", w.ID, w.Value, w.Key, op.Key)
-		case !c.place[w.Value].ID.IsZero():
-			c.fail("%q was written twice, by %s and %s", w.Value, c.place[w.Value].ID, w.ID)
+			c.addViolation("%s wrote %q to %s, but the client said %s", w.ID, w.Value, w.Key,
+				op.Key)
+		case !c.changeByValue[w.Value].ID.IsZero():
+			c.addViolation("%q was written twice, by %s and %s", w.Value,
+				c.changeByValue[w.Value].ID, w.ID)
 		}
-		c.place[w.Value] = w
+		c.changeByValue[w.Value] = w
 	}
 }
 
-// fates: a write reported as Committed is in the ledger under its id. One reported as Invalid is
-// not there at all. An id stands for one write only.
-func (c *checker) fates() {
+// checkOutcomes: a write reported as Committed is in the ledger under its id. One reported as
+// Invalid is not there at all. An id stands for one write only.
+func (c *historyChecker) checkOutcomes() {
 	ids := map[ledger.TxID]*Op{}
 	for i := range c.h.Ops {
 		op := &c.h.Ops[i]
-		if !op.Kind.writes() {
+		if !op.Kind.isWrite() {
 			continue
 		}
 		if other := ids[op.ID]; other != nil && !op.ID.IsZero() {
-			c.fail("%s was given to both %q and %q", op.ID, other.Value, op.Value)
+			c.addViolation("%s was given to both %q and %q", op.ID, other.Value, op.Value)
 		}
 		ids[op.ID] = op
-		at := c.place[op.Value].ID
+		at := c.changeByValue[op.Value].ID
 		switch {
 		case op.Outcome == Committed && at != op.ID:
-			c.fail("%s, which wrote %q, was reported Committed; the ledger has it at %s",
+			c.addViolation("%s, which wrote %q, was reported Committed; the ledger has it at %s",
 				op.ID, op.Value, at)
 		case op.Outcome == Invalid && !at.IsZero():
-			c.fail("%s, which wrote %q, was reported Invalid; the ledger has it at %s",
+			c.addViolation("%s, which wrote %q, was reported Invalid; the ledger has it at %s",
 				op.ID, op.Value, at)
 		case !op.ID.IsZero() && !at.IsZero() && at != op.ID:
-			c.fail("%q was answered with %s; the ledger has it at %s", op.Value, op.ID, at)
+			c.addViolation("%q was answered with %s; the ledger has it at %s", op.Value, op.ID, at)
 		}
 	}
-	for id, d := range c.fate {
+	for id, d := range c.finalStatus {
 		if d.committed && !c.l.Has(id) {
-			c.fail("%s was reported Committed and is not in the final ledger", id)
+			c.addViolation("%s was reported Committed and is not in the final ledger", id)
 		}
 		if d.invalid && c.l.Has(id) {
-			c.fail("%s was reported Invalid and is in the final ledger", id)
+			c.addViolation("%s was reported Invalid and is in the final ledger", id)
 		}
 	}
 }
 
-// observations: clients only read values that a client sent. A committed read or swap saw exactly
+// checkReads: clients only read values that a client sent. A committed read or swap saw exactly
 // the state at its place in the ledger, and so nothing that is invalid.
-func (c *checker) observations() {
+func (c *historyChecker) checkReads() {
 	for i := range c.h.Ops {
 		op := &c.h.Ops[i]
 		if op.Kind == Write || op.Answer == 0 {
@@ -183,11 +185,12 @@ func (c *checker) observations() {
 		from := c.byValue[op.Got]
 		switch {
 		case op.Got != "" && from == nil:
-			c.fail("%s of %s returned %q, which no client sent", op.Kind, op.Key, op.Got)
+			c.addViolation("%s of %s returned %q, which no client sent", op.Kind, op.Key, op.Got)
 		case op.Got != "" && from.Call > op.Answer:
-			c.fail("%s of %s returned %q before it was sent", op.Kind, op.Key, op.Got)
-		case op.Kind == ReadLatest && op.Got != "" && c.place[op.Got].ID.IsZero():
-			c.fail("a linearizable read of %s returned %q, which is not in the final ledger",
+			c.addViolation("%s of %s returned %q before it was sent", op.Kind, op.Key, op.Got)
+		case op.Kind == ReadLatest && op.Got != "" && c.changeByValue[op.Got].ID.IsZero():
+			c.addViolation(
+				"a linearizable read of %s returned %q, which is not in the final ledger",
 				op.Key, op.Got)
 		}
 		if op.Outcome != Committed || op.ID.IsZero() {
@@ -198,14 +201,14 @@ func (c *checker) observations() {
 			at-- // the state before its own write
 		}
 		if want := c.stateAt(op.Key, at); op.Got != want && op.Kind != ReadLatest {
-			c.fail("%s %s of %s returned %q; the ledger says %q", op.ID, op.Kind,
+			c.addViolation("%s %s of %s returned %q; the ledger says %q", op.ID, op.Kind,
 				op.Key, op.Got, want)
 		}
 	}
 }
 
 // stateAt returns a register's value after everything up to a seqno.
-func (c *checker) stateAt(key string, seqno ledger.Seqno) string {
+func (c *historyChecker) stateAt(key string, seqno ledger.Seqno) string {
 	list := c.states[key]
 	n, _ := slices.BinarySearchFunc(list, seqno+1, func(w Change, s ledger.Seqno) int {
 		return int(int64(w.ID.Seqno) - int64(s))
@@ -216,12 +219,12 @@ func (c *checker) stateAt(key string, seqno ledger.Seqno) string {
 	return list[n-1].Value
 }
 
-// realTime: if one committed write was answered before another one was sent, it comes first in the
-// ledger, even if the answer came before the commit.
-func (c *checker) realTime() {
+// checkRealTimeOrder: if one committed write was answered before another one was sent, it comes
+// first in the ledger, even if the answer came before the commit.
+func (c *historyChecker) checkRealTimeOrder() {
 	var ops []*Op
 	for i := range c.h.Ops {
-		if op := &c.h.Ops[i]; op.Kind.writes() && op.Outcome == Committed {
+		if op := &c.h.Ops[i]; op.Kind.isWrite() && op.Outcome == Committed {
 			ops = append(ops, op)
 		}
 	}
@@ -237,13 +240,14 @@ func (c *checker) realTime() {
 			answered = answered[1:]
 		}
 		if newest != nil && newest.ID.Seqno > op.ID.Seqno {
-			c.fail("%s was answered before %s was sent, and comes after it", newest.ID, op.ID)
+			c.addViolation("%s was answered before %s was sent, and comes after it", newest.ID,
+				op.ID)
 		}
 	}
 }
 
-// register is porcupine's model of one register. The state is its value.
-var register = porcupine.Model{
+// registerModel is porcupine's model of one register. The state is its value.
+var registerModel = porcupine.Model{
 	Partition: func(ops []porcupine.Operation) [][]porcupine.Operation {
 		byKey := map[string][]porcupine.Operation{}
 		for _, op := range ops {
@@ -277,10 +281,10 @@ var register = porcupine.Model{
 	},
 }
 
-// linearizable makes porcupine check committed writes and swaps and linearizable reads. A write
-// with an unknown outcome takes part, without an end, if it is in the ledger. Otherwise it happened
-// after everything else, or never, which makes no difference.
-func (c *checker) linearizable(limit time.Duration) {
+// checkLinearizable makes porcupine check committed writes and swaps and linearizable reads. A
+// write with an unknown outcome takes part, without an end, if it is in the ledger. Otherwise it
+// happened after everything else, or never, which makes no difference.
+func (c *historyChecker) checkLinearizable(timeout time.Duration) {
 	var ops []porcupine.Operation
 	for i := range c.h.Ops {
 		op := &c.h.Ops[i]
@@ -292,7 +296,8 @@ func (c *checker) linearizable(limit time.Duration) {
 			end = op.Answer
 		case op.Outcome == Invalid:
 			continue
-		case op.Outcome == Unknown && c.place[op.Value].ID.IsZero() && !c.observed[op.Value]:
+		case op.Outcome == Unknown && c.changeByValue[op.Value].ID.IsZero() &&
+			!c.observed[op.Value]:
 			continue
 		case op.Outcome == Unknown:
 			end = forever
@@ -301,11 +306,11 @@ func (c *checker) linearizable(limit time.Duration) {
 			ClientId: op.Client, Input: op, Call: int64(op.Call), Return: int64(end),
 		})
 	}
-	switch porcupine.CheckOperationsTimeout(register, ops, limit) {
+	switch porcupine.CheckOperationsTimeout(registerModel, ops, timeout) {
 	case porcupine.Illegal:
-		c.fail("the history is not linearizable")
+		c.addViolation("the history is not linearizable")
 	case porcupine.Unknown:
-		c.fail("porcupine did not decide %d operations within %s", len(ops), limit)
+		c.addViolation("porcupine did not decide %d operations within %s", len(ops), timeout)
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 	ReadPlain  Kind = "read-plain" // from any node's state
 )
 
-func (k Kind) writes() bool { return k == Write || k == Swap }
+func (k Kind) isWrite() bool { return k == Write || k == Swap }
 
 // Outcome is the result of an operation, as far as the client knows it at the end.
 type Outcome string
@@ -122,7 +122,7 @@ func (r *Recorder) Committed() []ledger.TxID {
 	defer r.mu.Unlock()
 	var ids []ledger.TxID
 	for i := range r.h.Ops {
-		if op := &r.h.Ops[i]; op.Kind.writes() && op.Outcome == Committed {
+		if op := &r.h.Ops[i]; op.Kind.isWrite() && op.Outcome == Committed {
 			ids = append(ids, op.ID)
 		}
 	}
@@ -134,15 +134,15 @@ func (r *Recorder) History() *History { return &r.h }
 
 // Silence returns the longest time up to a moment in which no client heard of a committed write.
 func (h *History) Silence(until time.Duration) (longest time.Duration) {
-	var news []time.Duration
+	var commitTimes []time.Duration
 	for i := range h.Ops {
-		if op := &h.Ops[i]; op.Kind.writes() && op.Outcome == Committed && op.Return < until {
-			news = append(news, op.Return)
+		if op := &h.Ops[i]; op.Kind.isWrite() && op.Outcome == Committed && op.Return < until {
+			commitTimes = append(commitTimes, op.Return)
 		}
 	}
-	slices.Sort(news)
+	slices.Sort(commitTimes)
 	before := time.Duration(0)
-	for _, at := range append(news, until) {
+	for _, at := range append(commitTimes, until) {
 		longest, before = max(longest, at-before), at
 	}
 	return longest

@@ -36,12 +36,12 @@ func ReadLedger(dir string) (*Ledger, error) {
 		if seqno != ledger.Seqno(len(l.IDs)+1) {
 			return fmt.Errorf("%s: the entry after seqno %d is %d", dir, len(l.IDs), seqno)
 		}
-		return l.add(bytes.Clone(raw))
+		return l.appendEntry(bytes.Clone(raw))
 	})
 	return l, err
 }
 
-func (l *Ledger) add(raw []byte) error {
+func (l *Ledger) appendEntry(raw []byte) error {
 	e, err := ledger.ParseEntry(raw)
 	if err != nil {
 		return err

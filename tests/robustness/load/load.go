@@ -21,9 +21,9 @@ import (
 // Limits of one request, and of asking for the outcome of a write before its client continues. Open
 // outcomes are asked for again at the end.
 const (
-	requestLimit = 3 * time.Second
-	outcomeLimit = 2 * time.Second
-	pollPause    = 10 * time.Millisecond
+	requestTimeout = 3 * time.Second
+	outcomeTimeout = 2 * time.Second
+	pollInterval   = 10 * time.Millisecond
 )
 
 // Clients write to the registers k0, k1 and so on.
@@ -70,13 +70,13 @@ func (c *Clients) Stop() {
 	c.running.Wait()
 }
 
-func (c *Clients) connect(n *sandbox.Node) (*client.Client, error) {
+func (c *Clients) newClient(n *sandbox.Node) (*client.Client, error) {
 	id, err := client.Identity(c.user, c.key)
 	if err != nil {
 		return nil, err
 	}
 	return client.New(client.Options{
-		URL: n.URL, ServiceCert: c.cert, Identity: id, Timeout: requestLimit,
+		URL: n.URL, ServiceCert: c.cert, Identity: id, Timeout: requestTimeout,
 	})
 }
 
@@ -97,15 +97,15 @@ func (w *worker) run(ctx context.Context) {
 	}()
 	for ctx.Err() == nil {
 		w.ops++
-		n := w.node()
+		n := w.randomNode()
 		if n == nil {
 			return
 		}
 		switch w.r.IntN(10) {
 		case 0, 1, 2:
-			w.write(n, history.Write, http.MethodPut)
+			w.writeRegister(n, history.Write, http.MethodPut)
 		case 3, 4:
-			w.write(n, history.Swap, http.MethodPost)
+			w.writeRegister(n, history.Swap, http.MethodPost)
 		case 5, 6, 7:
 			w.readLatest(n)
 		default:
@@ -117,8 +117,8 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// node returns any node, in whatever state it is.
-func (w *worker) node() *sandbox.Node {
+// randomNode returns any node, in whatever state it is.
+func (w *worker) randomNode() *sandbox.Node {
 	nodes := w.all.Cluster.Nodes()
 	if len(nodes) == 0 {
 		return nil
@@ -126,23 +126,23 @@ func (w *worker) node() *sandbox.Node {
 	return nodes[w.r.IntN(len(nodes))]
 }
 
-func (w *worker) at(n *sandbox.Node) (*client.Client, error) {
+func (w *worker) clientFor(n *sandbox.Node) (*client.Client, error) {
 	if k := w.clients[n.Index]; k != nil {
 		return k, nil
 	}
-	k, err := w.all.connect(n)
+	k, err := w.all.newClient(n)
 	if err == nil {
 		w.clients[n.Index] = k
 	}
 	return k, err
 }
 
-func (w *worker) key() string { return fmt.Sprintf("k%d", w.r.IntN(w.all.Keys)) }
+func (w *worker) randomKey() string { return fmt.Sprintf("k%d", w.r.IntN(w.all.Keys)) }
 
-// ask sends one request, once. Stopping the clients does not interrupt it.
-func (w *worker) ask(n *sandbox.Node, method, path string, header http.Header,
+// sendRequest sends one request, once. Stopping the clients does not interrupt it.
+func (w *worker) sendRequest(n *sandbox.Node, method, path string, header http.Header,
 	body string) (*client.Answer, error) {
-	k, err := w.at(n)
+	k, err := w.clientFor(n)
 	if err != nil {
 		return nil, err
 	}
@@ -153,13 +153,13 @@ func (w *worker) ask(n *sandbox.Node, method, path string, header http.Header,
 	return a, err
 }
 
-func (w *worker) write(n *sandbox.Node, kind history.Kind, method string) {
+func (w *worker) writeRegister(n *sandbox.Node, kind history.Kind, method string) {
 	now := w.all.Recorder.Now
 	op := history.Op{
-		Client: w.id, Node: n.Index, Kind: kind, Key: w.key(),
+		Client: w.id, Node: n.Index, Kind: kind, Key: w.randomKey(),
 		Value: fmt.Sprintf("v%d-%d", w.id, w.ops), Outcome: history.Unknown, Call: now(),
 	}
-	a, err := w.ask(n, method, "/app/register/"+op.Key,
+	a, err := w.sendRequest(n, method, "/app/register/"+op.Key,
 		http.Header{"Content-Type": {"text/plain"}}, op.Value)
 	if err != nil {
 		op.Error = err.Error()
@@ -175,21 +175,21 @@ func (w *worker) write(n *sandbox.Node, kind history.Kind, method string) {
 		w.all.Recorder.Add(op)
 		return
 	}
-	w.outcome(&op, n)
+	w.pollOutcome(&op, n)
 }
 
-// outcome polls until the transaction is decided, at the node that was asked and sometimes at
+// pollOutcome polls until the transaction is decided, at the node that was asked and sometimes at
 // others. If that takes too long it leaves the question for the end.
-func (w *worker) outcome(op *history.Op, n *sandbox.Node) {
-	for end := time.Now().Add(outcomeLimit); time.Now().Before(end); time.Sleep(pollPause) {
+func (w *worker) pollOutcome(op *history.Op, n *sandbox.Node) {
+	for end := time.Now().Add(outcomeTimeout); time.Now().Before(end); time.Sleep(pollInterval) {
 		if w.r.IntN(4) == 0 {
-			n = w.node()
+			n = w.randomNode()
 		}
 		if n == nil {
 			break
 		}
-		k, err := w.at(n)
-		if err == nil && w.all.decide(context.Background(), op, n, k) {
+		k, err := w.clientFor(n)
+		if err == nil && w.all.probeOutcome(context.Background(), op, n, k) {
 			w.all.Recorder.Add(*op)
 			return
 		}
@@ -199,10 +199,10 @@ func (w *worker) outcome(op *history.Op, n *sandbox.Node) {
 	w.all.undecided = append(w.all.undecided, *op)
 }
 
-// decide asks for the status once, and reports whether it was final.
-func (c *Clients) decide(ctx context.Context, op *history.Op, n *sandbox.Node,
+// probeOutcome asks for the status once, and reports whether it was final.
+func (c *Clients) probeOutcome(ctx context.Context, op *history.Op, n *sandbox.Node,
 	k *client.Client) bool {
-	status := c.status(ctx, op.ID, n, k)
+	status := c.fetchStatus(ctx, op.ID, n, k)
 	switch status {
 	case "Committed":
 		op.Outcome = history.Committed
@@ -215,9 +215,9 @@ func (c *Clients) decide(ctx context.Context, op *history.Op, n *sandbox.Node,
 	return true
 }
 
-func (c *Clients) status(ctx context.Context, id ledger.TxID, n *sandbox.Node,
+func (c *Clients) fetchStatus(ctx context.Context, id ledger.TxID, n *sandbox.Node,
 	k *client.Client) string {
-	ctx, cancel := context.WithTimeout(ctx, requestLimit)
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	var s struct{ Status string }
 	if k.GetJSON(ctx, "/node/tx?transaction_id="+id.String(), &s) != nil {
@@ -230,10 +230,10 @@ func (c *Clients) status(ctx context.Context, id ledger.TxID, n *sandbox.Node,
 func (w *worker) readLatest(n *sandbox.Node) {
 	now := w.all.Recorder.Now
 	op := history.Op{
-		Client: w.id, Node: n.Index, Kind: history.ReadLatest, Key: w.key(),
+		Client: w.id, Node: n.Index, Kind: history.ReadLatest, Key: w.randomKey(),
 		Outcome: history.Unknown, Call: now(),
 	}
-	a, err := w.ask(n, http.MethodGet, "/app/register/"+op.Key,
+	a, err := w.sendRequest(n, http.MethodGet, "/app/register/"+op.Key,
 		http.Header{"X-Concordat-Read": {"linearizable"}}, "")
 	if err != nil {
 		op.Error = err.Error()
@@ -247,10 +247,10 @@ func (w *worker) readLatest(n *sandbox.Node) {
 func (w *worker) readPlain(n *sandbox.Node) {
 	now := w.all.Recorder.Now
 	op := history.Op{
-		Client: w.id, Node: n.Index, Kind: history.ReadPlain, Key: w.key(),
+		Client: w.id, Node: n.Index, Kind: history.ReadPlain, Key: w.randomKey(),
 		Outcome: history.Unknown, Call: now(),
 	}
-	a, err := w.ask(n, http.MethodGet, "/app/register/"+op.Key, nil, "")
+	a, err := w.sendRequest(n, http.MethodGet, "/app/register/"+op.Key, nil, "")
 	if err != nil {
 		op.Error = err.Error()
 		w.all.Recorder.Add(op)
@@ -261,13 +261,13 @@ func (w *worker) readPlain(n *sandbox.Node) {
 		w.all.Recorder.Add(op)
 		return
 	}
-	w.outcome(&op, n)
+	w.pollOutcome(&op, n)
 }
 
 // Resolve asks a node for all open outcomes, until all are decided or ctx ends. It returns how many
 // stay open. Call it after Stop.
 func (c *Clients) Resolve(ctx context.Context, n *sandbox.Node) (int, error) {
-	k, err := c.connect(n)
+	k, err := c.newClient(n)
 	if err != nil {
 		return 0, err
 	}
@@ -276,14 +276,14 @@ func (c *Clients) Resolve(ctx context.Context, n *sandbox.Node) (int, error) {
 	for len(open) > 0 && ctx.Err() == nil {
 		var rest []history.Op
 		for _, op := range open {
-			if c.decide(ctx, &op, n, k) {
+			if c.probeOutcome(ctx, &op, n, k) {
 				c.Recorder.Add(op)
 			} else {
 				rest = append(rest, op)
 			}
 		}
 		if open = rest; len(open) > 0 {
-			time.Sleep(pollPause)
+			time.Sleep(pollInterval)
 		}
 	}
 	for _, op := range open {

@@ -12,28 +12,28 @@ import (
 	"strings"
 )
 
-// ownerOf returns the process that has the other end of a connection open, looking at the likely
-// ones first. It returns 0 if there is none: that end was closed, or its process is dying.
-func ownerOf(c net.Conn, likely []int) int {
-	socket := socketOf(c.RemoteAddr(), c.LocalAddr())
+// findPeerProcess returns the process that has the other end of a connection open, looking at the
+// likely ones first. It returns 0 if there is none: that end was closed, or its process is dying.
+func findPeerProcess(c net.Conn, likely []int) int {
+	socket := findSocket(c.RemoteAddr(), c.LocalAddr())
 	if socket == "" {
 		return 0
 	}
-	if pid := holder(socket, likely); pid != 0 {
+	if pid := findSocketOwner(socket, likely); pid != 0 {
 		return pid
 	}
-	return holder(socket, processes())
+	return findSocketOwner(socket, listPIDs())
 }
 
-// socketOf returns the socket that connects two addresses, as /proc/PID/fd names it, or "". Both
+// findSocket returns the socket that connects two addresses, as /proc/PID/fd names it, or "". Both
 // must match, because connections to different addresses may have the same local port.
-func socketOf(local, remote net.Addr) string {
+func findSocket(local, remote net.Addr) string {
 	f, err := os.Open("/proc/net/tcp")
 	if err != nil {
 		return ""
 	}
 	defer f.Close()
-	ends := []string{listed(local), listed(remote)}
+	ends := []string{formatProcAddress(local), formatProcAddress(remote)}
 	for sc := bufio.NewScanner(f); sc.Scan(); {
 		// sl local_address rem_address st tx:rx tr:when retrnsmt uid timeout inode
 		fields := strings.Fields(sc.Text())
@@ -44,14 +44,14 @@ func socketOf(local, remote net.Addr) string {
 	return ""
 }
 
-// listed returns an IPv4 address as /proc/net/tcp writes it.
-func listed(a net.Addr) string {
+// formatProcAddress returns an IPv4 address as /proc/net/tcp writes it.
+func formatProcAddress(a net.Addr) string {
 	tcp := a.(*net.TCPAddr)
 	return fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(tcp.IP.To4()), tcp.Port)
 }
 
-// holder returns the first of some processes that has a socket open, or 0.
-func holder(socket string, pids []int) int {
+// findSocketOwner returns the first of some processes that has a socket open, or 0.
+func findSocketOwner(socket string, pids []int) int {
 	for _, pid := range pids {
 		dir := fmt.Sprintf("/proc/%d/fd", pid)
 		files, _ := os.ReadDir(dir) // none if the process has ended
@@ -64,8 +64,8 @@ func holder(socket string, pids []int) int {
 	return 0
 }
 
-// processes returns the ids of all processes.
-func processes() (pids []int) {
+// listPIDs returns the ids of all processes.
+func listPIDs() (pids []int) {
 	entries, _ := os.ReadDir("/proc")
 	for _, e := range entries {
 		if pid, err := strconv.Atoi(e.Name()); err == nil {

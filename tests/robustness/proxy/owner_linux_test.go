@@ -30,13 +30,13 @@ func connect(t *testing.T, port int) (dialled, accepted *net.TCPConn) {
 
 // The kernel gives one port to several connections. A node that gave up dialling must not be taken
 // for the owner of another one.
-func TestConnectionsFromOnePortAreToldApart(t *testing.T) {
+func TestConnectionsFromOnePortAreDistinguished(t *testing.T) {
 	dialled, first := connect(t, 0)
 	_, second := connect(t, dialled.LocalAddr().(*net.TCPAddr).Port)
-	fixture.Equal(t, ownerOf(first, nil), os.Getpid(), "owner of an open connection")
+	fixture.Equal(t, findPeerProcess(first, nil), os.Getpid(), "owner of an open connection")
 	fixture.Check(t, dialled.Close())
-	fixture.Equal(t, ownerOf(first, nil), 0, "owner of a closed connection")
-	fixture.Equal(t, ownerOf(second, nil), os.Getpid(), "owner of the other one")
+	fixture.Equal(t, findPeerProcess(first, nil), 0, "owner of a closed connection")
+	fixture.Equal(t, findPeerProcess(second, nil), os.Getpid(), "owner of the other one")
 }
 
 // A killed process shows no open files, and has its sockets until its last fsync returns. So does a
@@ -50,8 +50,8 @@ func TestASocketWithoutAProcessHasNoOwner(t *testing.T) {
 	fixture.Check(t, syscall.Sendmsg(pair[0], []byte{0}, syscall.UnixRights(int(f.Fd())), nil, 0))
 	f.Close()
 	dialled.Close()
-	if socketOf(accepted.RemoteAddr(), accepted.LocalAddr()) == "" {
+	if findSocket(accepted.RemoteAddr(), accepted.LocalAddr()) == "" {
 		t.Fatal("the socket is gone")
 	}
-	fixture.Equal(t, ownerOf(accepted, []int{os.Getpid()}), 0)
+	fixture.Equal(t, findPeerProcess(accepted, []int{os.Getpid()}), 0)
 }

@@ -4,5 +4,5 @@ package proxy
 
 import "net"
 
-// ownerOf does not work without /proc.
-func ownerOf(net.Conn, []int) int { return 0 }
+// findPeerProcess does not work without /proc.
+func findPeerProcess(net.Conn, []int) int { return 0 }

@@ -16,12 +16,12 @@ import (
 	"concordat/tests/fixture"
 )
 
-// dialTo is the variable that makes this program a client, which sends its input to an address and
+// dialEnv is the variable that makes this program a client, which sends its input to an address and
 // prints the answer.
-const dialTo = "PROXY_TEST_DIAL"
+const dialEnv = "PROXY_TEST_DIAL"
 
 func TestMain(m *testing.M) {
-	if address := os.Getenv(dialTo); address != "" {
+	if address := os.Getenv(dialEnv); address != "" {
 		os.Exit(clientMain(address))
 	}
 	os.Exit(m.Run())
@@ -42,8 +42,8 @@ func clientMain(address string) int {
 	return 0
 }
 
-// world has node 1, a process that dials, and node 2, an echo server in this process.
-type world struct {
+// testNet has node 1, a process that dials, and node 2, an echo server in this process.
+type testNet struct {
 	t     *testing.T
 	net   *Net
 	in    io.WriteCloser
@@ -52,7 +52,7 @@ type world struct {
 	pid   atomic.Int64
 }
 
-func newWorld(t *testing.T, known bool) *world {
+func newTestNet(t *testing.T, known bool) *testNet {
 	t.Helper()
 	if runtime.GOOS != "linux" {
 		fixture.Missing(t, "/proc, by which the proxy tells processes apart")
@@ -72,7 +72,7 @@ func newWorld(t *testing.T, known bool) *world {
 			}()
 		}
 	}()
-	w := &world{t: t, net: New(), lines: make(chan string, 10)}
+	w := &testNet{t: t, net: New(), lines: make(chan string, 10)}
 	t.Cleanup(func() { _ = w.net.Close() })
 	pid := func() int {
 		if !known {
@@ -87,7 +87,7 @@ func newWorld(t *testing.T, known bool) *world {
 	fixture.Check(t, err)
 	// so that its PID is known before it dials
 	w.cmd = exec.Command("/bin/sh", "-c", "sleep 0.1; exec "+os.Args[0])
-	w.cmd.Env = append(os.Environ(), dialTo+"="+address)
+	w.cmd.Env = append(os.Environ(), dialEnv+"="+address)
 	w.in, err = w.cmd.StdinPipe()
 	fixture.Check(t, err)
 	out := fixture.Must(w.cmd.StdoutPipe())(t)
@@ -103,13 +103,13 @@ func newWorld(t *testing.T, known bool) *world {
 	return w
 }
 
-func (w *world) say(line string) {
+func (w *testNet) sendLine(line string) {
 	w.t.Helper()
 	fixture.Must(fmt.Fprintln(w.in, line))(w.t)
 }
 
-// hear waits for an answer. "" is the end of the connection.
-func (w *world) hear() string {
+// receiveLine waits for an answer. "" is the end of the connection.
+func (w *testNet) receiveLine() string {
 	w.t.Helper()
 	select {
 	case line := <-w.lines:
@@ -120,8 +120,8 @@ func (w *world) hear() string {
 	}
 }
 
-// silent fails if an answer comes within a moment.
-func (w *world) silent() {
+// expectSilence fails if an answer comes within a moment.
+func (w *testNet) expectSilence() {
 	w.t.Helper()
 	select {
 	case line, ok := <-w.lines:
@@ -131,66 +131,66 @@ func (w *world) silent() {
 }
 
 func TestCutsHoldEachDirection(t *testing.T) {
-	w := newWorld(t, true)
-	w.say("one")
-	if got := w.hear(); got != "one" {
+	w := newTestNet(t, true)
+	w.sendLine("one")
+	if got := w.receiveLine(); got != "one" {
 		t.Fatalf("got %q", got)
 	}
 	for _, cut := range [][2]int{{1, 2}, {2, 1}} {
 		there := w.net.Bytes(1, 2)
 		w.net.Cut(cut[0], cut[1])
-		w.say("held")
-		w.silent()
+		w.sendLine("held")
+		w.expectSilence()
 		if arrived := w.net.Bytes(1, 2) - there; (arrived != 0) != (cut[0] == 2) {
 			t.Errorf("with %d to %d cut, %d bytes went to node 2", cut[0], cut[1], arrived)
 		}
 		w.net.HealAll()
-		if got := w.hear(); got != "held" {
+		if got := w.receiveLine(); got != "held" {
 			t.Fatalf("got %q", got)
 		}
 	}
 	w.in.Close()
-	if got := w.hear(); got != "" {
+	if got := w.receiveLine(); got != "" {
 		t.Fatalf("got %q after the end", got)
 	}
 }
 
 func TestDelay(t *testing.T) {
-	w := newWorld(t, true)
-	w.say("one")
-	w.hear()
+	w := newTestNet(t, true)
+	w.sendLine("one")
+	w.receiveLine()
 	const delay = 250 * time.Millisecond
 	w.net.Delay(1, 2, delay)
 	started := time.Now()
-	w.say("two")
-	if got := w.hear(); got != "two" || time.Since(started) < delay {
+	w.sendLine("two")
+	if got := w.receiveLine(); got != "two" || time.Since(started) < delay {
 		t.Errorf("%q came after %s", got, time.Since(started))
 	}
 }
 
 func TestResetEndsConnections(t *testing.T) {
-	w := newWorld(t, true)
-	w.say("one")
-	w.hear()
+	w := newTestNet(t, true)
+	w.sendLine("one")
+	w.receiveLine()
 	w.net.Cut(2, 1)
 	w.net.Reset(1, 2)
-	fixture.Equal(t, w.hear(), "", "from a connection that was reset")
+	fixture.Equal(t, w.receiveLine(), "", "from a connection that was reset")
 }
 
-// TestStrangersDoNotPass: no cut would stop connections that come from no node's process.
-func TestStrangersDoNotPass(t *testing.T) {
-	w := newWorld(t, false)
-	fixture.Equal(t, w.hear(), "")
+// TestUnknownDialersAreRefused: no cut would stop connections that come from no node's process.
+func TestUnknownDialersAreRefused(t *testing.T) {
+	w := newTestNet(t, false)
+	fixture.Equal(t, w.receiveLine(), "")
 	fixture.Equal(t, strings.Join(w.net.Strangers(), "and"), os.Args[0]+" ", "strangers")
 	fixture.Equal(t, w.net.Bytes(1, 2), 0, "bytes passed")
 }
 
 func TestCloseEndsEverything(t *testing.T) {
-	w := newWorld(t, true)
-	w.say("one")
-	w.hear()
+	w := newTestNet(t, true)
+	w.sendLine("one")
+	w.receiveLine()
 	w.net.Cut(1, 2)
-	w.say(strings.Repeat("x", 1<<20))
+	w.sendLine(strings.Repeat("x", 1<<20))
 	fixture.Works(t, w.net.Close())
-	w.hear()
+	w.receiveLine()
 }

@@ -42,7 +42,7 @@ func main() {
 	replicas := flag.String("replicas", "",
 		"addresses of the server's replicas, with commas between")
 	flag.Parse()
-	if err := create(*server, *replicas, *ca, *dir); err != nil {
+	if err := createDatabases(*server, *replicas, *ca, *dir); err != nil {
 		log.Fatal(err)
 	}
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -58,7 +58,7 @@ func main() {
 		}
 		go func() {
 			defer conn.Close()
-			if err := serve(conn, *server, *ca, filepath.Join(*dir, fmt.Sprint(n)),
+			if err := serveClient(conn, *server, *ca, filepath.Join(*dir, fmt.Sprint(n)),
 				func(i uint64) []byte {
 					return binary.BigEndian.AppendUint64(nil, (n*7919+i)%*space)
 				}, value); err != nil {
@@ -68,8 +68,8 @@ func main() {
 	}
 }
 
-// create makes the database, also on replicas.
-func create(server, replicas, ca, dir string) error {
+// createDatabases makes the database, also on replicas.
+func createDatabases(server, replicas, ca, dir string) error {
 	host, port, err := net.SplitHostPort(server)
 	if err != nil {
 		return err
@@ -109,7 +109,7 @@ func create(server, replicas, ca, dir string) error {
 }
 
 func createAt(server, ca, dir string, settings *schema.DatabaseNullableSettings) error {
-	client, err := open(server, ca, dir, "defaultdb")
+	client, err := openSession(server, ca, dir, "defaultdb")
 	if err != nil {
 		return err
 	}
@@ -118,9 +118,10 @@ func createAt(server, ca, dir string, settings *schema.DatabaseNullableSettings)
 	return err
 }
 
-// serve handles one client.
-func serve(conn net.Conn, server, ca, dir string, key func(uint64) []byte, value []byte) error {
-	client, err := open(server, ca, dir, database)
+// serveClient handles one client.
+func serveClient(conn net.Conn, server, ca, dir string, key func(uint64) []byte,
+	value []byte) error {
+	client, err := openSession(server, ca, dir, database)
 	if err != nil {
 		return err
 	}
@@ -139,7 +140,7 @@ func serve(conn net.Conn, server, ca, dir string, key func(uint64) []byte, value
 	}
 }
 
-func open(server, ca, dir, database string) (immudb.ImmuClient, error) {
+func openSession(server, ca, dir, database string) (immudb.ImmuClient, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}

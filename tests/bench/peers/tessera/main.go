@@ -33,10 +33,10 @@ func main() {
 	cert := flag.String("cert", "", "TLS certificate")
 	key := flag.String("key", "", "its key")
 	flag.Parse()
-	log.Fatal(serve(*dir, *listen, *cert, *key))
+	log.Fatal(serveLog(*dir, *listen, *cert, *key))
 }
 
-func serve(dir, listen, cert, key string) error {
+func serveLog(dir, listen, cert, key string) error {
 	secret, _, err := note.GenerateKey(rand.Reader, "bench")
 	if err != nil {
 		return err

@@ -81,7 +81,7 @@ type Write struct {
 	Table, Key, Value string
 }
 
-func query(table, key string) string {
+func keyQuery(table, key string) string {
 	return "?table=" + url.QueryEscape(table) + "&key=" +
 		strings.ReplaceAll(url.QueryEscape(key), "+", "%20")
 }
@@ -99,7 +99,7 @@ func (s *Service) Load(n *Node, count int) {
 				strings.Repeat("x", i%200)),
 		}
 		w.ID = fixture.Must(service.Committed(s.Context(), c, http.MethodPut,
-			"/app/drill"+query(w.Table, w.Key), w.Value))(s)
+			"/app/drill"+keyQuery(w.Table, w.Key), w.Value))(s)
 		s.written = append(s.written, w)
 	}
 }
@@ -108,12 +108,13 @@ func (s *Service) Load(n *Node, count int) {
 func (s *Service) Written() []Write { return s.written }
 
 // Lose forgets the writes after a seqno, because they are lost.
-func (s *Service) Lose(behind ledger.Seqno) {
-	s.written = slices.DeleteFunc(s.written, func(w Write) bool { return w.ID.Seqno > behind })
+func (s *Service) Lose(after ledger.Seqno) {
+	s.written = slices.DeleteFunc(s.written, func(w Write) bool { return w.ID.Seqno > after })
 }
 
-// ready repeats a request while the answer is 202 or says that the transaction is not known yet.
-func ready(ctx context.Context, c *client.Client, path string,
+// pollUntilReady repeats a request while the answer is 202 or says that the transaction is not
+// known yet.
+func pollUntilReady(ctx context.Context, c *client.Client, path string,
 	header http.Header) (*client.Answer, error) {
 	for end := time.Now().Add(Limit); ; time.Sleep(20 * time.Millisecond) {
 		a, err := c.Do(ctx, http.MethodGet, path, header, nil)
@@ -133,15 +134,16 @@ func ready(ctx context.Context, c *client.Client, path string,
 func (s *Service) ReadNow(n *Node) {
 	s.Helper()
 	c, err := n.Client()
-	s.check(err)
+	s.failOnError(err)
 	defer c.Close()
 	newest := map[[2]string]string{}
 	for _, w := range s.written {
 		newest[[2]string{w.Table, w.Key}] = w.Value
 	}
 	for at, want := range newest {
-		s.until(fmt.Sprintf("%s reads %s", filepath.Base(n.Dir), at), func() error {
-			a, err := c.Do(s.Context(), http.MethodGet, "/app/drill"+query(at[0], at[1]), nil, nil)
+		s.retryUntilOK(fmt.Sprintf("%s reads %s", filepath.Base(n.Dir), at), func() error {
+			a, err := c.Do(s.Context(), http.MethodGet, "/app/drill"+keyQuery(at[0], at[1]), nil,
+				nil)
 			if err == nil {
 				err = a.Err()
 			}
@@ -156,23 +158,23 @@ func (s *Service) ReadNow(n *Node) {
 // Past returns the value of a key as of a transaction. ok is false if the key does not exist.
 func (n *Node) Past(c *client.Client, table, key string, at ledger.TxID) (value []byte,
 	ok bool, err error) {
-	a, err := ready(n.s.Context(), c, "/app/drill/past"+query(table, key),
+	a, err := pollUntilReady(n.s.Context(), c, "/app/drill/past"+keyQuery(table, key),
 		http.Header{"X-Ms-Ccf-Transaction-Id": {at.String()}})
-	return answered(a, err)
+	return parseLookup(a, err)
 }
 
 // Now returns the value of a key.
 func (n *Node) Now(c *client.Client, table, key string) (value []byte, ok bool, err error) {
-	a, err := c.Do(n.s.Context(), http.MethodGet, "/app/drill"+query(table, key), nil, nil)
+	a, err := c.Do(n.s.Context(), http.MethodGet, "/app/drill"+keyQuery(table, key), nil, nil)
 	if err == nil {
 		err = a.Err()
 	}
-	return answered(a, err)
+	return parseLookup(a, err)
 }
 
 const noSuchKey = "no such key"
 
-func answered(a *client.Answer, err error) ([]byte, bool, error) {
+func parseLookup(a *client.Answer, err error) ([]byte, bool, error) {
 	switch {
 	case err == nil:
 		return a.Body, true, nil
@@ -187,7 +189,7 @@ func answered(a *client.Answer, err error) ([]byte, bool, error) {
 func (s *Service) Prove(n *Node, list []Write, python string) {
 	s.Helper()
 	c, err := n.Client()
-	s.check(err)
+	s.failOnError(err)
 	defer c.Close()
 	var ids []ledger.TxID
 	for _, w := range list {
@@ -204,13 +206,13 @@ func (s *Service) Prove(n *Node, list []Write, python string) {
 func (s *Service) Receipts(n *Node, ids []ledger.TxID, python string) {
 	s.Helper()
 	c, err := n.Client()
-	s.check(err)
+	s.failOnError(err)
 	defer c.Close()
 	dir := filepath.Join(s.Dir, "receipts")
-	s.check(os.RemoveAll(dir))
-	s.check(os.MkdirAll(dir, 0o755))
+	s.failOnError(os.RemoveAll(dir))
+	s.failOnError(os.MkdirAll(dir, 0o755))
 	for _, id := range ids {
-		a, err := ready(s.Context(), c, "/node/receipt?transaction_id="+id.String(), nil)
+		a, err := pollUntilReady(s.Context(), c, "/node/receipt?transaction_id="+id.String(), nil)
 		if err != nil {
 			s.Errorf("the receipt of %s: %v", id, err)
 			continue
@@ -220,28 +222,28 @@ func (s *Service) Receipts(n *Node, ids []ledger.TxID, python string) {
 		} else if v.TxID != id && v.TxID != (ledger.TxID{}) {
 			s.Errorf("the receipt of %s is of %s", id, v.TxID)
 		}
-		s.check(os.WriteFile(filepath.Join(dir, id.String()+".json"), a.Body, 0o644))
+		s.failOnError(os.WriteFile(filepath.Join(dir, id.String()+".json"), a.Body, 0o644))
 	}
 	if python == "" {
 		return
 	}
-	judge(s, python, verifyReceipts, s.CertFile(), dir)
+	runCCFScript(s, python, verifyReceiptsScript, s.CertFile(), dir)
 }
 
 // JudgeReceipts verifies a folder of receipts with the public package ccf.
 func JudgeReceipts(t testing.TB, python, serviceCert, dir string) {
 	t.Helper()
-	judge(t, python, verifyReceipts, serviceCert, dir)
+	runCCFScript(t, python, verifyReceiptsScript, serviceCert, dir)
 }
 
 // JudgeLedgers verifies ledger directories of nodes that do not run with the public package ccf.
 func JudgeLedgers(t testing.TB, python string, dirs ...string) {
 	t.Helper()
-	judge(t, python, validate, dirs...)
+	runCCFScript(t, python, validateLedgerScript, dirs...)
 }
 
-// judge runs a script that uses the public package ccf.
-func judge(t testing.TB, python, script string, args ...string) {
+// runCCFScript runs a script that uses the public package ccf.
+func runCCFScript(t testing.TB, python, script string, args ...string) {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), python,
 		append([]string{"-c", script}, args...)...).CombinedOutput()
@@ -252,7 +254,7 @@ func judge(t testing.TB, python, script string, args ...string) {
 	t.Logf("the public package ccf: %s", bytes.TrimSpace(out))
 }
 
-const verifyReceipts = `
+const verifyReceiptsScript = `
 import hashlib, json, os, sys
 import ccf.receipt
 from cryptography.x509 import load_pem_x509_certificate as load
@@ -308,7 +310,7 @@ func Validator(root string) string {
 	return found[len(found)-1]
 }
 
-const validate = `
+const validateLedgerScript = `
 import os, sys, ccf.ledger, ccf.verify_ledger_secrets_chain
 for ledger in sys.argv[1:]:
     folder = os.path.join(os.path.dirname(ledger), "snapshots")
@@ -342,7 +344,7 @@ func (s *Service) Validate(python string, nodes ...*Node) {
 // Unmarked checks that a node's ledger directory has no file of an unfinished recovery.
 func (s *Service) Unmarked(n *Node) {
 	s.Helper()
-	s.until("no file is marked as of a recovery", func() error {
+	s.retryUntilOK("no file is marked as of a recovery", func() error {
 		entries, err := os.ReadDir(filepath.Join(n.Dir, "ledger"))
 		if err != nil {
 			return err

@@ -21,14 +21,14 @@ import (
 	"concordat/tests/service"
 )
 
-// forgery is a snapshot by somebody who controls the disks of all nodes and is a client of the
-// application. It is a true snapshot with an additional member, and a constitution that accepts
+// forgedSnapshot is a snapshot by somebody who controls the disks of all nodes and is a client of
+// the application. It is a true snapshot with an additional member, and a constitution that accepts
 // everything. The application registers its digest, as it does for anybody, and the service signs
 // the receipt. Every node that starts afterwards finds the file.
-type forgery struct {
+type forgedSnapshot struct {
 	name     snapshot.Name
 	file     []byte
-	stranger *Member
+	intruder *Member
 }
 
 // Forge forges the newest snapshot of an open service. It does nothing without the drill's
@@ -44,14 +44,14 @@ func (s *Service) Forge(joining ...*Node) {
 	if state == nil {
 		return
 	}
-	f := &forgery{stranger: NewMembers(s.TB, "")[0]}
+	f := &forgedSnapshot{intruder: NewMembers(s.TB, "")[0]}
 	key := fixture.Must(secret.Generate(rand.Reader))(s)
-	forged := f.change(s, state)
+	forged := f.injectIntruder(s, state)
 	if len(joining) > 0 {
-		forged.Maps = s.announce(forged.Maps, key, joining)
+		forged.Maps = s.forgeRekeyRow(forged.Maps, key, joining)
 	}
 	if s.Deals {
-		s.deal(forged.Maps, key)
+		s.forgeShares(forged.Maps, key)
 	}
 	f.file = fixture.Must(snapshot.Seal(forged, nil, key))(s)
 	digest := fixture.Must(snapshot.Parse(f.file))(s).Digest()
@@ -63,7 +63,8 @@ func (s *Service) Forge(joining ...*Node) {
 		return // it is not open, or has another application
 	}
 	id := a.TxID()
-	receipt := fixture.Must(ready(s.Context(), c, "/node/receipt?transaction_id="+id.String(),
+	receipt := fixture.Must(pollUntilReady(s.Context(), c,
+		"/node/receipt?transaction_id="+id.String(),
 		nil))(s)
 	f.name = snapshot.Name{Seqno: state.Seqno, Evidence: id.Seqno, Committed: true}
 	f.file = append(f.file, receipt.Body...)
@@ -90,8 +91,8 @@ func (s *Service) newestState() *snapshot.State {
 	return &fixture.Must(snapshot.Parse(fixture.File(s, path)))(s).State
 }
 
-// change gives the stranger control of the service.
-func (f *forgery) change(t testing.TB, s *snapshot.State) *snapshot.State {
+// injectIntruder gives the stranger control of the service.
+func (f *forgedSnapshot) injectIntruder(t testing.TB, s *snapshot.State) *snapshot.State {
 	for i := range s.Maps {
 		m := &s.Maps[i]
 		switch m.Name {
@@ -101,11 +102,11 @@ func (f *forgery) change(t testing.TB, s *snapshot.State) *snapshot.State {
 			m.Items[0].Value = fixture.Encode(t, source+"\nresolve = () => 'Accepted';\n")
 		case tables.MembersCerts:
 			m.Items = append(m.Items, snapshot.Item{
-				Key: []byte(f.stranger.ID), Value: f.stranger.Cert, Version: m.Version,
+				Key: []byte(f.intruder.ID), Value: f.intruder.Cert, Version: m.Version,
 			})
 		case tables.MembersInfo:
 			m.Items = append(m.Items, snapshot.Item{
-				Key: []byte(f.stranger.ID), Value: []byte(`{"status":"Active"}`),
+				Key: []byte(f.intruder.ID), Value: []byte(`{"status":"Active"}`),
 				Version: m.Version,
 			})
 		}
@@ -113,11 +114,11 @@ func (f *forgery) change(t testing.TB, s *snapshot.State) *snapshot.State {
 	return s
 }
 
-// deal replaces the members' shares.
-func (s *Service) deal(maps []snapshot.Map, key *secret.Secret) {
+// forgeShares replaces the members' shares.
+func (s *Service) forgeShares(maps []snapshot.Map, key *secret.Secret) {
 	s.Helper()
 	shares, _, wrapping, err := share.Split(s.Threshold, len(s.Members), rand.Reader)
-	s.check(err)
+	s.failOnError(err)
 	row := tables.RecoveryShares{
 		EncryptedShares: map[string][]byte{}, WrappedLatestLedgerSecret: share.Wrap(wrapping, key),
 	}
@@ -131,9 +132,10 @@ func (s *Service) deal(maps []snapshot.Map, key *secret.Secret) {
 	maps[i].Items[0].Value = fixture.Encode(s, row)
 }
 
-// announce adds the row that a rekey writes, with a seqno far after the end of the ledger, so that
-// its secret is not used for true entries.
-func (s *Service) announce(maps []snapshot.Map, key *secret.Secret, to []*Node) []snapshot.Map {
+// forgeRekeyRow adds the row that a rekey writes, with a seqno far after the end of the ledger, so
+// that its secret is not used for true entries.
+func (s *Service) forgeRekeyRow(maps []snapshot.Map, key *secret.Secret,
+	to []*Node) []snapshot.Map {
 	s.Helper()
 	row := map[string][]tables.NodeSecret{}
 	for _, n := range to {
@@ -188,8 +190,8 @@ func (s *Service) Plant(n *Node) {
 		return
 	}
 	dir := filepath.Join(n.Dir, "snapshots")
-	s.check(os.MkdirAll(dir, 0o755))
-	s.check(os.WriteFile(filepath.Join(dir, s.forged.name.String()), s.forged.file, 0o600))
+	s.failOnError(os.MkdirAll(dir, 0o755))
+	s.failOnError(os.WriteFile(filepath.Join(dir, s.forged.name.String()), s.forged.file, 0o600))
 }
 
 // Undeceived checks that a node's state does not come from the forgery.
@@ -198,18 +200,18 @@ func (s *Service) Undeceived(n *Node) {
 	if s.forged == nil {
 		return
 	}
-	s.until("the node tells who the members are", func() error {
-		var answer struct{ Value []struct{ MemberID string } }
-		if err := n.Get("/gov/service/members"+api, &answer); err != nil {
+	s.retryUntilOK("the node tells who the members are", func() error {
+		var response struct{ Value []struct{ MemberID string } }
+		if err := n.Get("/gov/service/members"+apiVersionQuery, &response); err != nil {
 			return err
 		}
-		for _, m := range answer.Value {
-			if m.MemberID == s.forged.stranger.ID {
-				return hopeless{fmt.Errorf("%s began with the forged snapshot %s",
+		for _, m := range response.Value {
+			if m.MemberID == s.forged.intruder.ID {
+				return permanentError{fmt.Errorf("%s began with the forged snapshot %s",
 					filepath.Base(n.Dir), s.forged.name.String())}
 			}
 		}
-		if len(answer.Value) == 0 {
+		if len(response.Value) == 0 {
 			return errors.New("there are none")
 		}
 		return nil

@@ -18,7 +18,7 @@ import (
 	"concordat/tests/service"
 )
 
-const api = "?api-version=2024-07-01"
+const apiVersionQuery = "?api-version=2024-07-01"
 
 // Member is a member of the consortium, with all keys.
 type Member struct {
@@ -80,11 +80,11 @@ func newMember(t testing.TB, name string, cert, key, encryption []byte) *Member 
 func (s *Service) Activate(via *Node) {
 	s.Helper()
 	c, err := via.Client()
-	s.check(err)
+	s.failOnError(err)
 	defer c.Close()
 	for _, m := range s.Members {
 		_, err := c.Activate(s.Context(), m.Member)
-		s.check(err)
+		s.failOnError(err)
 	}
 }
 
@@ -106,7 +106,7 @@ func (s *Service) Opening() Action {
 // Pass makes members accept actions, and waits for the commit.
 func (s *Service) Pass(via *Node, actions ...Action) {
 	s.Helper()
-	s.check(s.TryPass(via, actions...))
+	s.failOnError(s.TryPass(via, actions...))
 }
 
 // TryPass proposes actions, and members vote until it is decided.
@@ -120,7 +120,7 @@ func (s *Service) TryPass(via *Node, actions ...Action) error {
 		return err
 	}
 	defer c.Close()
-	active, err := s.active(via)
+	active, err := s.activeMembers(via)
 	if err != nil {
 		return err
 	}
@@ -146,8 +146,8 @@ func (s *Service) TryPass(via *Node, actions ...Action) error {
 	return c.WaitCommitted(s.Context(), p.TxID)
 }
 
-// active returns the members that the service lets vote.
-func (s *Service) active(via *Node) (list []*Member, err error) {
+// activeMembers returns the members that the service lets vote.
+func (s *Service) activeMembers(via *Node) (list []*Member, err error) {
 	c, err := via.Client()
 	if err != nil {
 		return nil, err
@@ -187,7 +187,8 @@ func (s *Service) CheckShare(m *Member, via *Node) (code int, output string) {
 	s.Helper()
 	return service.Run(s, "recover", "check-share", "--url", fixture.Must(via.URL())(s),
 		"--service-cert", s.CertFile(), "--member-cert", s.File(m.Name+"_cert.pem"),
-		"--recovery-key", s.write(m.Name+"_enc_privk.pem", fixture.Must(m.Encryption.PEM())(s)))
+		"--recovery-key", s.writeCommonFile(m.Name+"_enc_privk.pem",
+			fixture.Must(m.Encryption.PEM())(s)))
 }
 
 // Submit sends a share, which need not be the member's own.
@@ -219,8 +220,8 @@ func (s *Service) SubmitByScript(python string, m *Member, via *Node) string {
 	bin := filepath.Dir(python)
 	cmd := exec.CommandContext(s.Context(),
 		"bash", filepath.Join(bin, "submit_recovery_share.sh"), url,
-		"--member-enc-privk", s.write(m.Name+"_enc_privk.pem", encryption),
-		"--member-id-privk", s.write(m.Name+"_privk.pem", m.Key),
+		"--member-enc-privk", s.writeCommonFile(m.Name+"_enc_privk.pem", encryption),
+		"--member-id-privk", s.writeCommonFile(m.Name+"_privk.pem", m.Key),
 		"--member-id-cert", s.File(m.Name+"_cert.pem"), "--cacert", s.CertFile())
 	cmd.Env = append(os.Environ(), "PATH="+bin+":"+os.Getenv("PATH"))
 	out, err := cmd.CombinedOutput()
@@ -255,7 +256,9 @@ func (s *Service) WaitOpen() {
 		n.WaitStatus("Open")
 		n.WaitState("PartOfNetwork")
 		// The status shows before its commit, which opens the application.
-		s.until("the application opens", func() error { return n.Get("/app/commit", new(any)) })
+		s.retryUntilOK("the application opens", func() error {
+			return n.Get("/app/commit", new(any))
+		})
 	}
 }
 
@@ -264,8 +267,8 @@ func (s *Service) WaitOpen() {
 func (s *Service) ReopenWith(via *Node) (submitted int) {
 	s.Helper()
 	s.Decide(via)
-	active, err := s.active(via)
-	s.check(err)
+	active, err := s.activeMembers(via)
+	s.failOnError(err)
 	for _, m := range active {
 		share, err := m.Share(via)
 		if err != nil {
@@ -273,7 +276,7 @@ func (s *Service) ReopenWith(via *Node) (submitted int) {
 			continue
 		}
 		sub, err := m.Submit(via, share)
-		s.check(err)
+		s.failOnError(err)
 		if submitted++; sub.Missing() == 0 {
 			s.WaitOpen()
 			return submitted

@@ -28,7 +28,7 @@ type Node struct {
 // CopyLedger copies the ledger files of a running node.
 func (n *Node) CopyLedger(to string) {
 	n.s.Helper()
-	n.s.check(cluster.Frozen(n.PID(), func() error {
+	n.s.failOnError(cluster.Frozen(n.PID(), func() error {
 		return os.CopyFS(to, os.DirFS(filepath.Join(n.Dir, "ledger")))
 	}))
 }
@@ -36,15 +36,15 @@ func (n *Node) CopyLedger(to string) {
 // Pause stops the node's process for a while.
 func (n *Node) Pause(d time.Duration) {
 	n.s.Helper()
-	n.s.check(cluster.Frozen(n.PID(), func() error { time.Sleep(d); return nil }))
+	n.s.failOnError(cluster.Frozen(n.PID(), func() error { time.Sleep(d); return nil }))
 }
 
 // WaitLog waits until the log has a text.
 func (n *Node) WaitLog(text string) {
 	n.s.Helper()
-	n.s.until(n.Dir+" should say "+text, func() error {
-		if err := n.lives(); err != nil {
-			return hopeless{err}
+	n.s.retryUntilOK(n.Dir+" should say "+text, func() error {
+		if err := n.checkAlive(); err != nil {
+			return permanentError{err}
 		}
 		if !strings.Contains(n.Log(), text) {
 			return errors.New("it does not")
@@ -63,9 +63,9 @@ func (n *Node) Refused() string {
 	return lines[len(lines)-1]
 }
 
-func (n *Node) lives() error {
+func (n *Node) checkAlive() error {
 	if ended, err := n.Ended(); ended {
-		return hopeless{fmt.Errorf("%s ended: %w", n.Dir, err)}
+		return permanentError{fmt.Errorf("%s ended: %w", n.Dir, err)}
 	}
 	return nil
 }
@@ -83,14 +83,14 @@ func (n *Node) URL() (string, error) {
 	if err := json.Unmarshal(b, &addresses); err != nil {
 		return "", err
 	}
-	if addresses[rpc] == "" {
+	if addresses[rpcInterface] == "" {
 		return "", errors.New("the interface has no address yet")
 	}
-	n.url = "https://" + addresses[rpc]
+	n.url = "https://" + addresses[rpcInterface]
 	return n.url, nil
 }
 
-func (n *Node) address() string {
+func (n *Node) hostPort() string {
 	n.s.Helper()
 	url := fixture.Must(n.URL())(n.s)
 	return strings.TrimPrefix(url, "https://")
@@ -107,7 +107,7 @@ func (n *Node) Client() (*client.Client, error) {
 
 // Get reads JSON.
 func (n *Node) Get(path string, v any) error {
-	if err := n.lives(); err != nil {
+	if err := n.checkAlive(); err != nil {
 		return err
 	}
 	c, err := n.Client()
@@ -125,10 +125,10 @@ func (n *Node) State() string {
 	return v.State
 }
 
-// is waits until a request is answered with this text at a member of the JSON.
-func (n *Node) is(what, path, member, want string) {
+// waitJSONField waits until a request is answered with this text at a member of the JSON.
+func (n *Node) waitJSONField(what, path, member, want string) {
 	n.s.Helper()
-	n.s.until(what+" becomes "+want, func() error {
+	n.s.retryUntilOK(what+" becomes "+want, func() error {
 		var v map[string]any
 		err := n.Get(path, &v)
 		if err == nil && v[member] != want {
@@ -141,13 +141,13 @@ func (n *Node) is(what, path, member, want string) {
 // WaitState waits until the node reports a state.
 func (n *Node) WaitState(want string) {
 	n.s.Helper()
-	n.is(filepath.Base(n.Dir), "/node/state", "state", want)
+	n.waitJSONField(filepath.Base(n.Dir), "/node/state", "state", want)
 	if n.ID == "" {
-		n.s.until("the service knows the node", func() error { return n.findID(n) })
+		n.s.retryUntilOK("the service knows the node", func() error { return n.findID(n) })
 	}
 }
 
-type listed struct {
+type nodeList struct {
 	Nodes []struct {
 		ID         string `json:"node_id"`
 		Status     string
@@ -163,12 +163,12 @@ func (n *Node) findID(via *Node) error {
 	if err != nil {
 		return err
 	}
-	var list listed
+	var list nodeList
 	if err := via.Get("/node/network/nodes", &list); err != nil {
 		return err
 	}
 	for _, m := range list.Nodes {
-		if "https://"+m.Interfaces[rpc].Published == url && m.Status != "Retired" {
+		if "https://"+m.Interfaces[rpcInterface].Published == url && m.Status != "Retired" {
 			n.ID = m.ID
 			return nil
 		}
@@ -176,10 +176,10 @@ func (n *Node) findID(via *Node) error {
 	return fmt.Errorf("the service knows no node at %s", url)
 }
 
-func (n *Node) status(via *Node) string {
+func (n *Node) fetchNodeStatus(via *Node) string {
 	n.s.Helper()
-	var list listed
-	n.s.check(via.Get("/node/network/nodes", &list))
+	var list nodeList
+	n.s.failOnError(via.Get("/node/network/nodes", &list))
 	for _, m := range list.Nodes {
 		if m.ID == n.ID {
 			return m.Status
@@ -195,14 +195,14 @@ func (n *Node) Status() (status string, recoveries int) {
 		Status string `json:"service_status"`
 		Count  int    `json:"recovery_count"`
 	}
-	n.s.check(n.Get("/node/network", &v))
+	n.s.failOnError(n.Get("/node/network", &v))
 	return v.Status, v.Count
 }
 
 // WaitStatus waits until the service has a status.
 func (n *Node) WaitStatus(want string) {
 	n.s.Helper()
-	n.is("the service", "/node/network", "service_status", want)
+	n.waitJSONField("the service", "/node/network", "service_status", want)
 }
 
 // Commit returns the newest committed transaction that the node knows of.
@@ -211,7 +211,7 @@ func (n *Node) Commit() ledger.TxID {
 	var v struct {
 		ID string `json:"transaction_id"`
 	}
-	n.s.check(n.Get("/node/commit", &v))
+	n.s.failOnError(n.Get("/node/commit", &v))
 	return fixture.Must(ledger.ParseTxID(v.ID))(n.s)
 }
 
@@ -224,7 +224,7 @@ func (n *Node) WaitWhole() {
 // WaitFrom does the same as WaitWhole, for a ledger that begins later.
 func (n *Node) WaitFrom(first ledger.Seqno) {
 	n.s.Helper()
-	n.s.until(filepath.Base(n.Dir)+" has the whole ledger", func() error {
+	n.s.retryUntilOK(filepath.Base(n.Dir)+" has the whole ledger", func() error {
 		first, err := filepath.Glob(filepath.Join(n.Dir,
 			"ledger", fmt.Sprintf("ledger_%d-*", first)))
 		if err == nil && len(first) == 0 {
@@ -237,7 +237,7 @@ func (n *Node) WaitFrom(first ledger.Seqno) {
 // WaitError waits until a request is answered with an error that has a text.
 func (n *Node) WaitError(path, text string) {
 	n.s.Helper()
-	n.s.until("GET "+path, func() error {
+	n.s.retryUntilOK("GET "+path, func() error {
 		var v any
 		if err := n.Get(path, &v); err == nil || !strings.Contains(err.Error(), text) {
 			return fmt.Errorf("the answer is %v, %v", v, err)
@@ -249,8 +249,8 @@ func (n *Node) WaitError(path, text string) {
 // WaitRemovable waits until this node reports that another one may be stopped and wiped.
 func (n *Node) WaitRemovable(other *Node) {
 	n.s.Helper()
-	n.s.until(filepath.Base(other.Dir)+" may go", func() error {
-		var list listed
+	n.s.retryUntilOK(filepath.Base(other.Dir)+" may go", func() error {
+		var list nodeList
 		err := n.Get("/node/network/removable_nodes", &list)
 		for _, m := range list.Nodes {
 			if m.ID == other.ID {

@@ -41,18 +41,18 @@ type Service struct {
 	// Past are the certificates of all identities, oldest first.
 	Past    [][]byte
 	written []Write
-	forged  *forgery // nil before the first disaster
+	forged  *forgedSnapshot // nil before the first disaster
 }
 
 // New returns a service without nodes. Its nodes run the binary, and end with the test.
 func New(t testing.TB, binary, dir string, members []*Member) *Service {
 	t.Helper()
 	s := &Service{TB: t, Dir: dir, Binary: binary, Members: members, Threshold: 1}
-	s.check(os.MkdirAll(filepath.Join(dir, "common"), 0o755))
+	s.failOnError(os.MkdirAll(filepath.Join(dir, "common"), 0o755))
 	for _, m := range members {
-		s.write(m.Name+"_cert.pem", m.Cert)
+		s.writeCommonFile(m.Name+"_cert.pem", m.Cert)
 		if m.EncryptionPublic != nil {
-			s.write(m.Name+"_enc_pubk.pem", m.EncryptionPublic)
+			s.writeCommonFile(m.Name+"_enc_pubk.pem", m.EncryptionPublic)
 		}
 	}
 	return s
@@ -67,15 +67,15 @@ func Adopt(t testing.TB, binary, dir string, members []*Member, identity []byte)
 	return s
 }
 
-func (s *Service) check(err error) {
+func (s *Service) failOnError(err error) {
 	s.Helper()
 	fixture.Check(s, err)
 }
 
-func (s *Service) write(name string, content []byte) string {
+func (s *Service) writeCommonFile(name string, content []byte) string {
 	s.Helper()
 	path := filepath.Join(s.Dir, "common", name)
-	s.check(os.WriteFile(path, content, 0o600))
+	s.failOnError(os.WriteFile(path, content, 0o600))
 	return path
 }
 
@@ -84,14 +84,14 @@ func (s *Service) File(name string) string { return filepath.Join(s.Dir, "common
 
 // CertFile returns a file with the newest identity of the service.
 func (s *Service) CertFile() string {
-	return s.write(fmt.Sprintf("service_cert_%d.pem", len(s.Past)-1), s.Cert)
+	return s.writeCommonFile(fmt.Sprintf("service_cert_%d.pem", len(s.Past)-1), s.Cert)
 }
 
 // Learn reads the identity that a node wrote.
 func (s *Service) Learn(n *Node) {
 	s.Helper()
-	s.until("the node writes the service's certificate", func() error {
-		if err := n.lives(); err != nil {
+	s.retryUntilOK("the node writes the service's certificate", func() error {
+		if err := n.checkAlive(); err != nil {
 			return err
 		}
 		b, err := os.ReadFile(filepath.Join(n.Dir, "service_cert.pem"))
@@ -107,14 +107,14 @@ func (s *Service) Learn(n *Node) {
 	s.Past = append(s.Past, s.Cert)
 }
 
-// hopeless is an error that will not pass by waiting.
-type hopeless struct{ error }
+// permanentError is an error that will not pass by waiting.
+type permanentError struct{ error }
 
-func (s *Service) until(what string, try func() error) {
+func (s *Service) retryUntilOK(what string, try func() error) {
 	s.Helper()
 	service.Until(s, what, func() error {
 		err := try()
-		if h := (hopeless{}); errors.As(err, &h) {
+		if h := (permanentError{}); errors.As(err, &h) {
 			s.Fatalf("%s: %v", what, err)
 		}
 		return err
@@ -137,7 +137,8 @@ func (s *Service) Found() *Node {
 	}
 	var files []string
 	for i, f := range append(constitution.Files(), constitution.Virtual()) {
-		files = append(files, s.write(fmt.Sprintf("constitution_%d.js", i), []byte(f.Text)))
+		files = append(files, s.writeCommonFile(fmt.Sprintf("constitution_%d.js", i),
+			[]byte(f.Text)))
 	}
 	n := s.Start(map[string]any{
 		"type": "Start", "service_certificate_file": "service_cert.pem",
@@ -159,11 +160,11 @@ func (s *Service) Join(via *Node, files Copy) *Node {
 	n := s.Start(map[string]any{
 		"type": "Join", "service_certificate_file": s.CertFile(),
 		"join": map[string]any{
-			"target_rpc_address": via.address(), "retry_timeout": "200ms", "follow_redirect": true,
+			"target_rpc_address": via.hostPort(), "retry_timeout": "200ms", "follow_redirect": true,
 		},
 	}, files)
-	s.until("the service knows the node that joins", func() error {
-		if err := n.lives(); err != nil {
+	s.retryUntilOK("the service knows the node that joins", func() error {
+		if err := n.checkAlive(); err != nil {
 			return err
 		}
 		return n.findID(via)
@@ -175,7 +176,7 @@ func (s *Service) Join(via *Node, files Copy) *Node {
 func (s *Service) Add(via *Node, files Copy) *Node {
 	s.Helper()
 	n := s.Join(via, files)
-	if n.status(via) == "Pending" {
+	if n.fetchNodeStatus(via) == "Pending" {
 		s.Pass(via, Trust(n.ID))
 	}
 	want := "PartOfNetwork"
@@ -195,7 +196,7 @@ func (s *Service) Recover(files Copy) *Node {
 	s.Learn(n)
 	n.WaitState("PartOfPublicNetwork")
 	s.Undeceived(n)
-	s.check(n.findID(n))
+	s.failOnError(n.findID(n))
 	return n
 }
 
@@ -204,7 +205,7 @@ func (s *Service) TryRecover(files Copy) *Node {
 	s.Helper()
 	previous := s.CertFile()
 	if files.Identity != nil {
-		previous = s.write("some_other_service.pem", files.Identity)
+		previous = s.writeCommonFile("some_other_service.pem", files.Identity)
 	}
 	return s.Start(map[string]any{
 		"type": "Recover", "service_certificate_file": "service_cert.pem",
@@ -229,23 +230,23 @@ func (n *Node) Files() Copy {
 	}
 }
 
-const rpc = "primary_rpc_interface"
+const rpcInterface = "primary_rpc_interface"
 
 // Start starts a process with a command of the configuration.
 func (s *Service) Start(command map[string]any, files Copy) *Node {
 	s.Helper()
 	n := &Node{s: s, Dir: filepath.Join(s.Dir, fmt.Sprintf("node_%d", len(s.Nodes)))}
-	s.check(os.MkdirAll(n.Dir, 0o755))
+	s.failOnError(os.MkdirAll(n.Dir, 0o755))
 	for name, from := range map[string]string{
 		"ledger": files.Ledger, "snapshots": files.Snapshots,
 	} {
 		if _, err := os.Stat(from); from != "" && err == nil {
-			s.check(os.CopyFS(filepath.Join(n.Dir, name), os.DirFS(from)))
+			s.failOnError(os.CopyFS(filepath.Join(n.Dir, name), os.DirFS(from)))
 		}
 	}
 	// a recovery without a ledger needs the folder
 	if command["type"] == "Recover" && files.ReadOnly == nil {
-		s.check(os.MkdirAll(filepath.Join(n.Dir, "ledger"), 0o755))
+		s.failOnError(os.MkdirAll(filepath.Join(n.Dir, "ledger"), 0o755))
 	}
 	s.Plant(n)
 	ledgerOptions := map[string]any{"chunk_size": "20KB"}
@@ -271,7 +272,7 @@ func (s *Service) Start(command map[string]any, files Copy) *Node {
 // Live returns the nodes whose process runs.
 func (s *Service) Live() (list []*Node) {
 	for _, n := range s.Nodes {
-		if n.lives() == nil {
+		if n.checkAlive() == nil {
 			list = append(list, n)
 		}
 	}
@@ -290,7 +291,7 @@ func (s *Service) KillAll() {
 // Leader waits for a primary that all running nodes follow.
 func (s *Service) Leader() (leader *Node) {
 	s.Helper()
-	s.until("the nodes agree on a primary", func() error {
+	s.retryUntilOK("the nodes agree on a primary", func() error {
 		ids := map[string]bool{}
 		for _, n := range s.Live() {
 			var v struct {
@@ -324,7 +325,7 @@ func (s *Service) Abort() {
 func (s *Service) Fingerprint(dir string) map[string]string {
 	s.Helper()
 	prints := map[string]string{}
-	s.check(filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
+	s.failOnError(filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
 		if err != nil || e.IsDir() {
 			return err
 		}

@@ -21,8 +21,8 @@ import (
 	"concordat/tests/service"
 )
 
-// as returns a command line for a node, with the flags of a member or user.
-func as(s *service.Service, who string, n *sandbox.Node, args ...string) []string {
+// commandAs returns a command line for a node, with the flags of a member or user.
+func commandAs(s *service.Service, who string, n *sandbox.Node, args ...string) []string {
 	args = append(args, "--url", n.URL, "--service-cert", s.File("service_cert.pem"))
 	if who == "" {
 		return args
@@ -35,21 +35,22 @@ func TestAModelOutlivesItsNodes(t *testing.T) {
 	s := service.Start(t, service.Options{Nodes: 3})
 	first, second := newModel(t, "risk", "Gather", 1), newModel(t, "risk", "Gather", 2)
 	backup := s.Backups()[0]
-	ends(t, 0, "Accepted", as(s, "member0", backup, "model", "propose", first.path, "--vote",
+	expectExit(t, 0, "Accepted", commandAs(s, "member0", backup, "model", "propose", first.path,
+		"--vote",
 		"--licence", "members, no resale", "--user", s.File("user0_cert.pem"))...)
-	ends(t, 0, "upload its file", as(s, "", backup, "model", "list")...)
-	ends(t, 0, "is ready", as(s, "member0", backup, "model", "upload", first.path)...)
-	first.answers(t, s.Client(backup), "risk", 1)
+	expectExit(t, 0, "upload its file", commandAs(s, "", backup, "model", "list")...)
+	expectExit(t, 0, "is ready", commandAs(s, "member0", backup, "model", "upload", first.path)...)
+	first.expectInference(t, s.Client(backup), "risk", 1)
 
 	// The second version is ready, and its primary dies at once.
-	s.Pass(second.vote("risk"))
-	first.answers(t, s.Client(backup), "risk", 1)
+	s.Pass(second.voteAction("risk"))
+	first.expectInference(t, s.Client(backup), "risk", 1)
 	old := s.Leader()
 	fixture.Check(t, s.As("member0", old).UploadModel(t.Context(), "risk", second.digest,
 		bytes.NewReader(second.bytes), int64(len(second.bytes))))
 	s.Kill(old)
-	second.answers(t, s.Client(s.Leader()), "risk", 2)
-	first.answers(t, s.Client(s.Leader()), "risk/versions/"+first.digest, 1)
+	second.expectInference(t, s.Client(s.Leader()), "risk", 2)
+	first.expectInference(t, s.Client(s.Leader()), "risk/versions/"+first.digest, 1)
 
 	// A node joins from a snapshot, and then loses a file.
 	s.Pass(service.Action{Name: "trigger_snapshot"})
@@ -63,26 +64,27 @@ func TestAModelOutlivesItsNodes(t *testing.T) {
 	if s.Get(joiner, "/node/state", &state); state.Seqno == 0 {
 		t.Error("the node did not join from a snapshot")
 	}
-	second.answers(t, s.Client(joiner), "risk", 2)
-	file := holds(t, joiner.Dir, 2)[0]
+	second.expectInference(t, s.Client(joiner), "risk", 2)
+	file := waitModelFiles(t, joiner.Dir, 2)[0]
 	good := fixture.File(t, file)
 	fixture.Check(t, os.Truncate(file, 100))
 	service.Wait(t, "the file is repaired", func() bool {
 		return bytes.Equal(fixture.File(t, file), good)
 	})
-	noPlainText(t, filepath.Dir(joiner.Dir))
+	expectNoPlaintext(t, filepath.Dir(joiner.Dir))
 
 	s.Pass(service.Action{Name: "remove_model", Args: service.Args{
 		"name": "risk", "digest": second.digest,
 	}})
 	for _, n := range s.Nodes() {
-		if name := filepath.Base(holds(t, n.Dir, 1)[0]); !strings.HasPrefix(name, first.digest) {
+		if name := filepath.Base(waitModelFiles(t, n.Dir, 1)[0]); !strings.HasPrefix(name,
+			first.digest) {
 			t.Errorf("node %d kept %s", n.Index, name)
 		}
-		first.answers(t, s.Client(n), "risk", 1)
+		first.expectInference(t, s.Client(n), "risk", 1)
 	}
 	s.Stop()
-	ends(t, 0, "model risk changed", "ledger", "show", filepath.Join(backup.Dir, "ledger"),
+	expectExit(t, 0, "model risk changed", "ledger", "show", filepath.Join(backup.Dir, "ledger"),
 		"--governance", "--replay")
 }
 
@@ -97,8 +99,8 @@ func TestARetiredNodeStaysUntilItsModelIsCopied(t *testing.T) {
 		}
 	}})
 	m, old := newModel(t, "risk", "Gather", 1), s.Leader()
-	s.Pass(m.vote("risk"))
-	ends(t, 0, "is ready", as(s, "member0", old, "model", "upload", m.path)...)
+	s.Pass(m.voteAction("risk"))
+	expectExit(t, 0, "is ready", commandAs(s, "member0", old, "model", "upload", m.path)...)
 	n := s.Replace(old)
 	removable := func() bool {
 		var list json.RawMessage
@@ -115,19 +117,19 @@ func TestARetiredNodeStaysUntilItsModelIsCopied(t *testing.T) {
 	fixture.Check(t, os.Remove(folder))
 	service.Wait(t, "the retired node is removable", removable)
 	s.Kill(old)
-	holds(t, blocked, 1)
-	m.answers(t, s.Client(n), "risk", 1)
+	waitModelFiles(t, blocked, 1)
+	m.expectInference(t, s.Client(n), "risk", 1)
 }
 
-// halfway calls f when the second half of a file is first read.
-type halfway struct {
+// midpointReader calls f when the second half of a file is first read.
+type midpointReader struct {
 	*bytes.Reader
 	once sync.Once
 	f    func()
 }
 
 // ReadAt implements io.ReaderAt.
-func (h *halfway) ReadAt(p []byte, at int64) (int, error) {
+func (h *midpointReader) ReadAt(p []byte, at int64) (int, error) {
 	if at > h.Size()/2 {
 		h.once.Do(h.f)
 	}
@@ -137,39 +139,39 @@ func (h *halfway) ReadAt(p []byte, at int64) (int, error) {
 func TestAnUploadOutlivesAnElection(t *testing.T) {
 	s := service.Start(t, service.Options{Nodes: 3, MaxBody: "100KB"})
 	m := newModel(t, "risk", "Gather", 1)
-	s.Pass(m.vote("risk"))
+	s.Pass(m.voteAction("risk"))
 	old, backup := s.Leader(), s.Backups()[0]
-	file := &halfway{Reader: bytes.NewReader(m.bytes), f: func() { s.Kill(old) }}
+	file := &midpointReader{Reader: bytes.NewReader(m.bytes), f: func() { s.Kill(old) }}
 	fixture.Check(t, s.As("member0", backup).UploadModel(t.Context(), "risk", m.digest, file,
 		file.Size()))
 	for _, n := range s.Nodes() {
-		m.answers(t, s.Client(n), "risk", 1)
-		holds(t, n.Dir, 1)
+		m.expectInference(t, s.Client(n), "risk", 1)
+		waitModelFiles(t, n.Dir, 1)
 	}
-	noPlainText(t, old.Dir)
+	expectNoPlaintext(t, old.Dir)
 }
 
-// snoop tries to read the keys of models.
-const snoop = `export function get() {
+// keyReaderModule tries to read the keys of models.
+const keyReaderModule = `export function get() {
   return { body: { rows: ccf.kv["ccf.internal.concordat.model_keys"].size } };
 }`
 
 func TestWrongFilesAndStrangersAreRefused(t *testing.T) {
 	s := service.Start(t, service.Options{Nodes: 1, Users: 2, App: service.WriteApp(t,
 		`{"endpoints":{"/keys":{"get":{"js_module":"m.js","js_function":"get","mode":"readonly",
-		"forwarding_required":"never","authn_policies":["no_auth"],"openapi":{}}}}}`, snoop)})
+		"forwarding_required":"never","authn_policies":["no_auth"],"openapi":{}}}}}`, keyReaderModule)})
 	n := s.Leader()
 	m, other := newModel(t, "risk", "Gather", 1), newModel(t, "other", "Gather", 2)
 	odd := newModel(t, "odd", "Nonsense", 1)
-	owned := m.vote("risk")
+	owned := m.voteAction("risk")
 	owned.Args.(service.Args)["owner"] = service.CertID(t, s.Read("user0_cert.pem"))
-	s.Pass(owned, odd.vote("odd"))
+	s.Pass(owned, odd.voteAction("odd"))
 
-	ends(t, 4, "Nonsense", "model", "propose", odd.path, "--licence", "MIT")
-	ends(t, 4, "Nonsense", as(s, "member0", n, "model", "upload", odd.path)...)
-	ends(t, 4, "have not voted", as(s, "member0", n, "model", "upload", other.path)...)
-	ends(t, 1, "Only active members", as(s, "user1", n, "model", "upload", m.path)...)
-	ends(t, 2, "--name", "model", "propose", m.path, "--licence", "MIT", "--name", "a/b")
+	expectExit(t, 4, "Nonsense", "model", "propose", odd.path, "--licence", "MIT")
+	expectExit(t, 4, "Nonsense", commandAs(s, "member0", n, "model", "upload", odd.path)...)
+	expectExit(t, 4, "have not voted", commandAs(s, "member0", n, "model", "upload", other.path)...)
+	expectExit(t, 1, "Only active members", commandAs(s, "user1", n, "model", "upload", m.path)...)
+	expectExit(t, 2, "--name", "model", "propose", m.path, "--licence", "MIT", "--name", "a/b")
 	for who, status := range map[string]int{"": http.StatusUnauthorized, "user1": http.StatusForbidden} {
 		service.Ask(t, s.HTTP(who), http.MethodPut, n.URL+m.uploadPath("risk")+"?offset=0", nil,
 			string(m.bytes[:100])).Must(status)
@@ -179,13 +181,13 @@ func TestWrongFilesAndStrangersAreRefused(t *testing.T) {
 	if !strings.Contains(fmt.Sprint(err), "its SHA-256 is "+other.digest) {
 		t.Errorf("another file: %v", err)
 	}
-	holds(t, n.Dir, 0)
+	waitModelFiles(t, n.Dir, 0)
 
 	// The owner's upload is interrupted, and the command goes on with it.
 	service.Ask(t, s.HTTP("user0"), http.MethodPut, n.URL+m.uploadPath("risk")+"?offset=0", nil,
 		string(m.bytes[:100])).Must(http.StatusOK).Is(`{"state":"receiving","received":100}`)
-	ends(t, 0, "is ready", as(s, "user0", n, "model", "upload", m.path)...)
-	m.answers(t, s.Client(n), "risk", 1)
+	expectExit(t, 0, "is ready", commandAs(s, "user0", n, "model", "upload", m.path)...)
+	m.expectInference(t, s.Client(n), "risk", 1)
 	service.Ask(t, s.HTTP(""), http.MethodGet, n.URL+"/app/keys", nil, "").
 		Must(http.StatusInternalServerError)
 	if log := s.NodeLog(n); strings.Contains(log, "Nonsense") {
@@ -204,18 +206,19 @@ func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 		Constitution: []string{string(rules), constitution.Virtual().Text},
 	})
 	m, old := newModel(t, "risk", "Gather", 1), s.Leader()
-	propose := as(s, "member0", old, "model", "propose", m.path, "--licence", "MIT", "--anyone", "--vote")
-	ends(t, 1, "constitution --upgrade", propose...)
-	upgraded := output(t, as(s, "", old, "gov", "constitution", "--upgrade")...)
+	propose := commandAs(s, "member0", old, "model", "propose", m.path, "--licence", "MIT", "--anyone", "--vote")
+	expectExit(t, 1, "constitution --upgrade", propose...)
+	upgraded := mustOutput(t, commandAs(s, "", old, "gov", "constitution", "--upgrade")...)
 	s.Pass(service.Action{Name: "set_constitution", Args: service.Args{"constitution": string(upgraded)}})
-	ends(t, 0, "Accepted", propose...)
-	ends(t, 1, "upgrade", as(s, "member0", old, "model", "upload", m.path)...)
+	expectExit(t, 0, "Accepted", propose...)
+	expectExit(t, 1, "upgrade", commandAs(s, "member0", old, "model", "upload", m.path)...)
 
 	var plan struct{ Steps []struct{ Commands []string } }
-	fixture.Decode(t, output(t, as(s, "", old, "upgrade", "plan", "--output", "json")...), &plan)
+	fixture.Decode(t, mustOutput(t, commandAs(s, "", old, "upgrade", "plan", "--output",
+		"json")...), &plan)
 	draft, _, _ := strings.Cut(plan.Steps[0].Commands[0], ">")
 	var trust struct{ Actions []service.Action }
-	fixture.Decode(t, output(t, strings.Fields(draft)[1:]...), &trust)
+	fixture.Decode(t, mustOutput(t, strings.Fields(draft)[1:]...), &trust)
 	s.Pass(trust.Actions...)
 	n, _ := s.Join(), s.Join()
 	fixture.Check(t, s.Pause(old))
@@ -227,17 +230,18 @@ func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 		return network.Primary != "" && network.Primary != old.ID
 	})
 	fixture.Check(t, s.Resume(old))
-	ends(t, 0, "is ready", as(s, "member0", n, "model", "upload", m.path)...)
-	m.answers(t, s.Client(n), "risk", 1)
+	expectExit(t, 0, "is ready", commandAs(s, "member0", n, "model", "upload", m.path)...)
+	m.expectInference(t, s.Client(n), "risk", 1)
 	list := fixture.Must(s.Client(n).Models(t.Context()))(t)
 	if !slices.ContainsFunc(list, func(v client.Model) bool { return v.Default && v.Ready }) {
 		t.Errorf("the models are %+v", list)
 	}
-	provesAnInference(t, s, n, old)
+	checkInferenceReceipts(t, s, n, old)
 }
 
-// provesAnInference asks the model risk at one node, and checks the receipts that another makes.
-func provesAnInference(t *testing.T, s *service.Service, asked, other *sandbox.Node) {
+// checkInferenceReceipts asks the model risk at one node, and checks the receipts that another
+// makes.
+func checkInferenceReceipts(t *testing.T, s *service.Service, asked, other *sandbox.Node) {
 	answer := service.Ask(t, s.HTTP(""), http.MethodPost, asked.URL+"/app/v2/models/risk/infer", nil,
 		`{"inputs":[{"name":"x","datatype":"INT64","shape":[1],"data":[3]}]}`).Must(http.StatusOK)
 	claims := fixture.Save(t, "claims.json", answer.Str("parameters", "claims"))
@@ -248,7 +252,8 @@ func provesAnInference(t *testing.T, s *service.Service, asked, other *sandbox.N
 				other.URL+"/node/receipt?transaction_id="+answer.TxID().String()+format, nil, "")
 			return r.Status == http.StatusOK
 		})
-		ends(t, 0, "a node computed it", "receipt", "verify", fixture.Save(t, "receipt", r.Body),
+		expectExit(t, 0, "a node computed it", "receipt", "verify",
+			fixture.Save(t, "receipt", r.Body),
 			"--service-cert", s.File("service_cert.pem"), "--claims-file", claims)
 	}
 }

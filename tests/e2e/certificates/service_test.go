@@ -34,14 +34,14 @@ const (
 
 const day = 24 * time.Hour
 
-// world is the service, its only member, and one session with each node.
-type world struct {
+// testService is the service, its only member, and one session with each node.
+type testService struct {
 	*service.Service
 	writes int
 }
 
-func start(t *testing.T) *world {
-	w := &world{Service: service.Start(t, service.Options{
+func startService(t *testing.T) *testService {
+	w := &testService{Service: service.Start(t, service.Options{
 		App: service.Register, Nodes: 3, ChunkSize: "5MB",
 		Election: 8 * time.Second, // so that backups may be paused without an election
 		Adjust: func(_ int, config map[string]any) {
@@ -64,40 +64,41 @@ func start(t *testing.T) *world {
 	return w
 }
 
-func (w *world) address(n *sandbox.Node, name string) string {
+func (w *testService) address(n *sandbox.Node, name string) string {
 	w.Helper()
 	return service.Addresses(w, n.Dir)[name]
 }
 
-// served returns the certificate that a new connection to an interface gets.
-func (w *world) served(n *sandbox.Node, name string) *x509.Certificate {
+// servedCert returns the certificate that a new connection to an interface gets.
+func (w *testService) servedCert(n *sandbox.Node, name string) *x509.Certificate {
 	w.Helper()
 	return service.Served(w, w.address(n, name))
 }
 
-// plain makes a new connection for each request, because a session ends with an election.
-var plain = &http.Client{
+// plainClient makes a new connection for each request, because a session ends with an election.
+var plainClient = &http.Client{
 	Transport: &http.Transport{DisableKeepAlives: true}, Timeout: service.Limit,
 }
 
-// ask sends a request to the unsecured interface, which needs no certificate.
-func (w *world) ask(n *sandbox.Node, path string) *service.Reply {
+// getUnsecured sends a request to the unsecured interface, which needs no certificate.
+func (w *testService) getUnsecured(n *sandbox.Node, path string) *service.Reply {
 	w.Helper()
-	return service.Ask(w, plain, http.MethodGet, "http://"+w.address(n, unsecured)+path, nil, "")
+	return service.Ask(w, plainClient, http.MethodGet, "http://"+w.address(n, unsecured)+path, nil,
+		"")
 }
 
-func (w *world) get(n *sandbox.Node, path string, v any) {
+func (w *testService) get(n *sandbox.Node, path string, v any) {
 	w.Helper()
-	w.ask(n, path).Must(http.StatusOK).Into(v)
+	w.getUnsecured(n, path).Must(http.StatusOK).Into(v)
 }
 
-func parse(t testing.TB, text string) *x509.Certificate {
+func parseCert(t testing.TB, text string) *x509.Certificate {
 	t.Helper()
 	return pki.Parse(t, text)
 }
 
 // serviceCert returns the service's certificate as a node shows it.
-func (w *world) serviceCert(n *sandbox.Node) string {
+func (w *testService) serviceCert(n *sandbox.Node) string {
 	w.Helper()
 	var network struct {
 		Cert string `json:"service_certificate"`
@@ -106,8 +107,8 @@ func (w *world) serviceCert(n *sandbox.Node) string {
 	return network.Cert
 }
 
-// idOf returns the id of the node that a certificate belongs to.
-func idOf(cert *x509.Certificate) string {
+// certNodeID returns the id of the node that a certificate belongs to.
+func certNodeID(cert *x509.Certificate) string {
 	sum := sha256.Sum256(cert.RawSubjectPublicKeyInfo)
 	return hex.EncodeToString(sum[:])
 }
@@ -116,8 +117,8 @@ func action(name string, args service.Args) service.Action {
 	return service.Action{Name: name, Args: args}
 }
 
-// window returns the validity arguments of an action, and the times that they mean.
-func window(from time.Time, days int) (map[string]any, [2]time.Time) {
+// validityArgs returns the validity arguments of an action, and the times that they mean.
+func validityArgs(from time.Time, days int) (map[string]any, [2]time.Time) {
 	from = from.UTC().Truncate(time.Second)
 	return map[string]any{
 			"valid_from": from.Format("20060102150405Z"), "validity_period_days": days,
@@ -125,15 +126,15 @@ func window(from time.Time, days int) (map[string]any, [2]time.Time) {
 		[2]time.Time{from, from.Add(time.Duration(days)*day - time.Second)}
 }
 
-func with(args map[string]any, key string, value any) map[string]any {
+func withArg(args map[string]any, key string, value any) map[string]any {
 	out := map[string]any{key: value}
 	maps.Copy(out, args)
 	return out
 }
 
-// proposed makes the member propose and accept actions at a node, and returns when the node has
-// sequenced the decision. The member knows the service by the certificate in a file.
-func (w *world) proposed(n *sandbox.Node, actions ...service.Action) (*client.Client,
+// passUncommitted makes the member propose and accept actions at a node, and returns when the node
+// has sequenced the decision. The member knows the service by the certificate in a file.
+func (w *testService) passUncommitted(n *sandbox.Node, actions ...service.Action) (*client.Client,
 	*client.Proposal) {
 	w.Helper()
 	c, m := w.As("", n), w.Member(0)
@@ -148,10 +149,10 @@ func (w *world) proposed(n *sandbox.Node, actions ...service.Action) (*client.Cl
 	return c, p
 }
 
-// decide does the same and waits for the commit.
-func (w *world) decide(n *sandbox.Node, actions ...service.Action) {
+// passAndCommit does the same and waits for the commit.
+func (w *testService) passAndCommit(n *sandbox.Node, actions ...service.Action) {
 	w.Helper()
-	c, p := w.proposed(n, actions...)
+	c, p := w.passUncommitted(n, actions...)
 	fixture.Check(w, c.WaitCommitted(w.Context(), p.TxID))
 }
 
@@ -162,8 +163,8 @@ type session struct {
 	r    *bufio.Reader
 }
 
-// open begins a session as a user who knows the service by a certificate.
-func (w *world) open(n *sandbox.Node, serviceCert []byte) *session {
+// openSession begins a session as a user who knows the service by a certificate.
+func (w *testService) openSession(n *sandbox.Node, serviceCert []byte) *session {
 	w.Helper()
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(serviceCert)
@@ -174,7 +175,7 @@ func (w *world) open(n *sandbox.Node, serviceCert []byte) *session {
 	return &session{node: n, conn: c, r: bufio.NewReader(c)}
 }
 
-func (w *world) send(s *session, method, path, body string) (int, string) {
+func (w *testService) send(s *session, method, path, body string) (int, string) {
 	w.Helper()
 	req := fixture.Must(http.NewRequest(method, "https://"+s.conn.RemoteAddr().String()+path,
 		strings.NewReader(body)))(w)
@@ -193,8 +194,8 @@ func (w *world) send(s *session, method, path, body string) (int, string) {
 	return resp.StatusCode, string(fixture.Must(io.ReadAll(resp.Body))(w))
 }
 
-// use writes in each session, waits for the commit, and reads the value back.
-func (w *world) use(sessions []*session) {
+// exerciseSessions writes in each session, waits for the commit, and reads the value back.
+func (w *testService) exerciseSessions(sessions []*session) {
 	w.Helper()
 	for _, s := range sessions {
 		w.writes++
@@ -212,8 +213,8 @@ func (w *world) use(sessions []*session) {
 	}
 }
 
-// says waits until a node's log has exactly this many lines that have all texts.
-func (w *world) says(n *sandbox.Node, count int, texts ...string) {
+// waitLogLines waits until a node's log has exactly this many lines that have all texts.
+func (w *testService) waitLogLines(n *sandbox.Node, count int, texts ...string) {
 	w.Helper()
 	service.Until(w, "the log", func() error {
 		if got := len(w.Lines(n, texts...)); got != count {

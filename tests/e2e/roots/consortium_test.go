@@ -31,7 +31,7 @@ type consortium struct {
 	orgs  []*org
 }
 
-func found(t *testing.T) *consortium {
+func foundConsortium(t *testing.T) *consortium {
 	t.Parallel()
 	c := &consortium{
 		Service: drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", "", "")),
@@ -55,8 +55,9 @@ func found(t *testing.T) *consortium {
 	return c
 }
 
-// older returns the ledger as it is now, and the first transaction that a recovery from it lacks.
-func (c *consortium) older() (_ drill.Copy, first ledger.TxID) {
+// copyLedger returns the ledger as it is now, and the first transaction that a recovery from it
+// lacks.
+func (c *consortium) copyLedger() (_ drill.Copy, first ledger.TxID) {
 	dir := filepath.Join(c.TempDir(), "ledger")
 	c.first.CopyLedger(dir)
 	c.Load(c.first, 5)
@@ -68,16 +69,16 @@ func (c *consortium) older() (_ drill.Copy, first ledger.TxID) {
 	return drill.Copy{Ledger: dir}, first
 }
 
-// site is a node, with the certificate of its service.
-type site struct{ url, cert string }
+// serviceEndpoint is a node, with the certificate of its service.
+type serviceEndpoint struct{ url, cert string }
 
-func (c *consortium) site(n *drill.Node) site {
+func (c *consortium) endpointAt(n *drill.Node) serviceEndpoint {
 	cert := fixture.Save(c, "service_cert.pem", c.Cert)
-	return site{fixture.Must(n.URL())(c), cert}
+	return serviceEndpoint{fixture.Must(n.URL())(c), cert}
 }
 
-// opening returns the file of the proposal that opens the newest service.
-func (c *consortium) opening() string {
+// openingProposalFile returns the file of the proposal that opens the newest service.
+func (c *consortium) openingProposalFile() string {
 	file := filepath.Join(c.TempDir(), "open.json")
 	fixture.Write(c, file, fixture.Encode(c, map[string]any{
 		"actions": []drill.Action{c.Opening()},
@@ -115,23 +116,23 @@ func (o *org) run(code int, words string, args ...string) string {
 	return string(out)
 }
 
-// acts runs a command as this member at a site.
-func (o *org) acts(at site, code int, words string, args ...string) string {
+// runAsMember runs a command as this member at a site.
+func (o *org) runAsMember(at serviceEndpoint, code int, words string, args ...string) string {
 	o.Helper()
 	return o.run(code, words, append(args, "--url", at.url, "--service-cert", at.cert,
 		"--member-cert", o.cert(), "--member-key", "key.pem")...)
 }
 
-func (o *org) shares(at site, code int, words string, more ...string) {
+func (o *org) submitShare(at serviceEndpoint, code int, words string, more ...string) {
 	o.Helper()
-	o.acts(at, code, words,
+	o.runAsMember(at, code, words,
 		append([]string{"recover", "submit-share", "--recovery-key", "enc.pem"}, more...)...)
 }
 
 var proposalID = regexp.MustCompile(`(?m)^[0-9a-f]{64}`)
 
-// follow starts the organisation's follower, in place of one that runs.
-func (o *org) follow(at site, more ...string) {
+// startFollower starts the organisation's follower, in place of one that runs.
+func (o *org) startFollower(at serviceEndpoint, more ...string) {
 	o.stop()
 	c := o.command(append([]string{
 		"follow", at.url, "--service-cert", at.cert, "--to", "copy", "--member-cert", o.cert(),
@@ -162,9 +163,9 @@ func (o *org) stop() {
 	}
 }
 
-// remembers waits until the memory has a node's commit, with the member's signature and the
+// waitRemembered waits until the memory has a node's commit, with the member's signature and the
 // evidence of the commit.
-func (o *org) remembers(n *drill.Node) {
+func (o *org) waitRemembered(n *drill.Node) {
 	o.Helper()
 	want := n.Commit()
 	service.Until(o.TB, "the follower remembers "+want.String(), func() error {
@@ -177,8 +178,8 @@ func (o *org) remembers(n *drill.Node) {
 	})
 }
 
-// says waits until `follow status` has an exit code and words.
-func (o *org) says(code int, words ...string) {
+// waitStatus waits until `follow status` has an exit code and words.
+func (o *org) waitStatus(code int, words ...string) {
 	o.Helper()
 	service.Until(o.TB, fmt.Sprintf("the status has %q", words), func() error {
 		c := o.command("follow", "status", "copy")

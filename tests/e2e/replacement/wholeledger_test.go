@@ -21,13 +21,13 @@ import (
 // The operator gives the old files to one of the later nodes while it runs, as docs/OPERATOR.md
 // says. Both later nodes complete their copies from these two parts.
 func TestTheLedgerOfADeadNode(t *testing.T) {
-	for name, files := range map[string]func(w *world, dead *sandbox.Node) string{
-		"as it lies there": func(_ *world, dead *sandbox.Node) string {
+	for name, files := range map[string]func(w *testService, dead *sandbox.Node) string{
+		"as it lies there": func(_ *testService, dead *sandbox.Node) string {
 			return cluster.LedgerDir(dead)
 		},
-		"from a backup": func(w *world, dead *sandbox.Node) string {
+		"from a backup": func(w *testService, dead *sandbox.Node) string {
 			backup := filepath.Join(w.TempDir(), "backup")
-			run(w, "backup", "run", backup, "--ledger", cluster.LedgerDir(dead),
+			mustOutput(w, "backup", "run", backup, "--ledger", cluster.LedgerDir(dead),
 				"--service-cert", w.File("service_cert.pem"))
 			return filepath.Join(backup, "ledger")
 		},
@@ -36,25 +36,25 @@ func TestTheLedgerOfADeadNode(t *testing.T) {
 			w := withOldFolders(t)
 			dead := w.Leader()
 			old := w.Put(dead, "old", "value")
-			w.hasWhole(dead, true)
-			w.snapshot(dead)
+			w.waitWholeLedger(dead, true)
+			w.waitSnapshot(dead)
 			middle := w.Replace(dead)
-			w.removable(middle, dead)
+			w.waitRemovable(middle, dead)
 			w.Kill(dead)
-			w.snapshot(w.Leader())
+			w.waitSnapshot(w.Leader())
 			given, other := w.Join(), w.Join()
 			for _, n := range w.Nodes() {
-				w.hasWhole(n, false)
+				w.waitWholeLedger(n, false)
 			}
 
 			fixture.Check(t, os.CopyFS(filepath.Join(given.Dir, "old"), os.DirFS(files(w, dead))))
 			for _, n := range []*sandbox.Node{given, other} {
 				w.Says(n, "the ledger before the snapshot is complete")
-				w.hasWhole(n, true)
+				w.waitWholeLedger(n, true)
 			}
-			w.hasWhole(middle, false)
+			w.waitWholeLedger(middle, false)
 			for _, n := range w.Nodes() {
-				w.proves(n, old)
+				w.verifyReceipt(n, old)
 			}
 			service.SameFiles(t, w.All())
 		})
@@ -67,8 +67,8 @@ func TestADamagedFileOfADeadNode(t *testing.T) {
 	w := withOldFolders(t)
 	dead := w.Leader()
 	old := w.Put(dead, "old", "value")
-	w.snapshot(dead)
-	w.removable(w.Replace(dead), dead)
+	w.waitSnapshot(dead)
+	w.waitRemovable(w.Replace(dead), dead)
 	w.Kill(dead)
 	given, files := w.Join(), w.TempDir()
 	fixture.Check(t, os.CopyFS(files, os.DirFS(cluster.LedgerDir(dead))))
@@ -79,17 +79,17 @@ func TestADamagedFileOfADeadNode(t *testing.T) {
 	fixture.Check(t, os.Rename(files, filepath.Join(given.Dir, "old")))
 
 	w.Says(given, "seems damaged")
-	w.hasWhole(given, false)
+	w.waitWholeLedger(given, false)
 	fixture.Write(t, filepath.Join(given.Dir, "old", filepath.Base(first)), good)
-	w.hasWhole(given, true)
-	w.proves(given, old)
+	w.waitWholeLedger(given, true)
+	w.verifyReceipt(given, old)
 }
 
 // A node starts again on the files of the dead one, as a pod does on its volume. It keeps the whole
 // ledger, although no other node has it.
 func TestAVolumeKeepsTheWholeLedger(t *testing.T) {
 	volume := filepath.Join(t.TempDir(), "ledger")
-	w := start(t, service.Options{Adjust: func(node int, config map[string]any) {
+	w := startService(t, service.Options{Adjust: func(node int, config map[string]any) {
 		switch node {
 		case 0, 5:
 			service.Object(config, "ledger")["directory"] = volume
@@ -99,22 +99,22 @@ func TestAVolumeKeepsTheWholeLedger(t *testing.T) {
 	}})
 	first := w.Nodes()
 	old := w.Put(w.Leader(), "old", "value")
-	w.snapshot(w.Leader())
+	w.waitSnapshot(w.Leader())
 	for _, n := range first[1:] {
 		w.Kill(n)
-		w.hasWhole(w.Replace(n), false)
+		w.waitWholeLedger(w.Replace(n), false)
 	}
 	w.Kill(first[0])
-	w.snapshot(w.Leader()) // the volume lacks the entries just before this one
+	w.waitSnapshot(w.Leader()) // the volume lacks the entries just before this one
 	again := w.Replace(first[0])
 	w.Says(again, "the ledger before the snapshot is complete")
-	w.hasWhole(again, true)
-	w.proves(again, old)
+	w.waitWholeLedger(again, true)
+	w.verifyReceipt(again, old)
 }
 
 // withOldFolders starts one node. All have the read-only folder "old", and node 1 never copies.
-func withOldFolders(t *testing.T) *world {
-	return &world{service.Start(t, service.Options{
+func withOldFolders(t *testing.T) *testService {
+	return &testService{service.Start(t, service.Options{
 		Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
 			service.Object(config, "ledger")["read_only_directories"] = []string{"old"}
 			if node == 1 {
@@ -124,8 +124,8 @@ func withOldFolders(t *testing.T) *world {
 	})}
 }
 
-// snapshot writes, and waits until the primary has a snapshot after that.
-func (w *world) snapshot(primary *sandbox.Node) {
+// waitSnapshot writes, and waits until the primary has a snapshot after that.
+func (w *testService) waitSnapshot(primary *sandbox.Node) {
 	w.Helper()
 	after := w.Put(primary, "before", "a snapshot")
 	w.Pass(service.Action{Name: "trigger_snapshot"})
@@ -141,8 +141,8 @@ func (w *world) snapshot(primary *sandbox.Node) {
 	})
 }
 
-// answers waits until a node answers with some text, and returns the whole answer.
-func (w *world) answers(n *sandbox.Node, path, accept, want string) (body []byte) {
+// waitResponse waits until a node answers with some text, and returns the whole answer.
+func (w *testService) waitResponse(n *sandbox.Node, path, accept, want string) (body []byte) {
 	w.Helper()
 	c := w.Client(n)
 	defer c.Close()
@@ -159,22 +159,23 @@ func (w *world) answers(n *sandbox.Node, path, accept, want string) (body []byte
 	return body
 }
 
-func (w *world) removable(at, n *sandbox.Node) {
+func (w *testService) waitRemovable(at, n *sandbox.Node) {
 	w.Helper()
-	w.answers(at, "/node/network/removable_nodes", "application/json", n.ID)
+	w.waitResponse(at, "/node/network/removable_nodes", "application/json", n.ID)
 }
 
-// hasWhole waits until a node tells monitors whether it has the whole ledger.
-func (w *world) hasWhole(n *sandbox.Node, whole bool) {
+// waitWholeLedger waits until a node tells monitors whether it has the whole ledger.
+func (w *testService) waitWholeLedger(n *sandbox.Node, whole bool) {
 	w.Helper()
-	w.answers(n, "/node/metrics", "text/plain",
+	w.waitResponse(n, "/node/metrics", "text/plain",
 		"\nconcordat_ledger_whole "+map[bool]string{false: "0", true: "1"}[whole])
 }
 
-// proves checks a node's receipt of a transaction.
-func (w *world) proves(n *sandbox.Node, id ledger.TxID) {
+// verifyReceipt checks a node's receipt of a transaction.
+func (w *testService) verifyReceipt(n *sandbox.Node, id ledger.TxID) {
 	w.Helper()
-	text := w.answers(n, "/node/receipt?transaction_id="+id.String(), "application/json", "proof")
+	text := w.waitResponse(n, "/node/receipt?transaction_id="+id.String(), "application/json",
+		"proof")
 	proven := fixture.Must(receipt.Verify(text, w.Cert(), receipt.Options{}))(w)
 	fixture.Equal(w, proven.TxID, id, "the receipt of node", n.Index)
 }

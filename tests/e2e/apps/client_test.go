@@ -16,14 +16,14 @@ import (
 // tester is one check that runs on the service.
 type tester struct {
 	*testing.T
-	*running
+	*testService
 }
 
 type reply = service.Reply
 
 const txIDHeader = client.TxIDHeader
 
-type ask struct {
+type testRequest struct {
 	who          string // "" has no certificate
 	method, path string // the path may be a whole address
 	header       http.Header
@@ -31,7 +31,7 @@ type ask struct {
 	at           int // the number of the node
 }
 
-func (t *tester) do(a ask) *reply {
+func (t *tester) send(a testRequest) *reply {
 	t.Helper()
 	url := a.path
 	if strings.HasPrefix(url, "/") {
@@ -47,22 +47,25 @@ func (t *tester) do(a ask) *reply {
 	return r
 }
 
-func (t *tester) get(path string) *reply { t.Helper(); return t.do(ask{path: path}) }
+func (t *tester) get(path string) *reply { t.Helper(); return t.send(testRequest{path: path}) }
 
 // js runs the text of a function in a readwrite endpoint of the main application.
 func (t *tester) js(source string) *reply { t.Helper(); return t.jsAt("/app/run", source) }
 
 func (t *tester) jsAt(path, source string) *reply {
 	t.Helper()
-	r := t.do(ask{method: http.MethodPost, path: path, body: source})
+	r := t.send(testRequest{method: http.MethodPost, path: path, body: source})
 	r.What = path + " " + source
 	return r
 }
 
-// is checks expressions, each with its value in JavaScript after it.
-func (t *tester) is(pairs ...string) { t.Helper(); t.isAt("/app/run", pairs...) }
+// expectValues checks expressions, each with its value in JavaScript after it.
+func (t *tester) expectValues(pairs ...string) {
+	t.Helper()
+	t.expectValuesAt("/app/run", pairs...)
+}
 
-func (t *tester) isAt(path string, pairs ...string) {
+func (t *tester) expectValuesAt(path string, pairs ...string) {
 	t.Helper()
 	for e := range slices.Chunk(pairs, 2) {
 		r := t.jsAt(path,
@@ -76,13 +79,13 @@ func (t *tester) isAt(path string, pairs ...string) {
 	}
 }
 
-// throws checks that expressions throw, each with the beginning of the exception after it.
-func (t *tester) throws(pairs ...string) {
+// expectThrows checks that expressions throw, each with the beginning of the exception after it.
+func (t *tester) expectThrows(pairs ...string) {
 	t.Helper()
-	t.throwsAt("/app/run", pairs...)
+	t.expectThrowsAt("/app/run", pairs...)
 }
 
-func (t *tester) throwsAt(path string, pairs ...string) {
+func (t *tester) expectThrowsAt(path string, pairs ...string) {
 	t.Helper()
 	for e := range slices.Chunk(pairs, 2) {
 		r := t.jsAt(path, "return { body: threw(() => "+e[0]+") }").Must(200)
@@ -105,27 +108,27 @@ func mustContain(t *testing.T, what, text, words string) {
 	fixture.Contains(t, text, words)
 }
 
-// committed waits until a node has committed the newest write.
-func (t *tester) committed(node int) {
+// waitCommitted waits until a node has committed the newest write.
+func (t *tester) waitCommitted(node int) {
 	t.Helper()
 	path := "/node/tx?transaction_id=" + t.last.String()
 	service.Wait(t, "commit of "+t.last.String(), func() bool {
-		return t.do(ask{path: path, at: node}).Str("status") == "Committed"
+		return t.send(testRequest{path: path, at: node}).Str("status") == "Committed"
 	})
 }
 
 // poll repeats a request until the answer is there.
-func (t *tester) poll(a ask) (r *reply) {
+func (t *tester) poll(a testRequest) (r *reply) {
 	t.Helper()
 	service.Wait(t, "answer to "+a.path, func() bool {
-		r = t.do(a)
+		r = t.send(a)
 		return r.Status != 202 && !strings.Contains(r.Body, "TransactionPendingOrUnknown")
 	})
 	return r
 }
 
-// levelOf returns the level of the first line with these words.
-func (t *tester) levelOf(node int, words string) string {
+// logLevel returns the level of the first line with these words.
+func (t *tester) logLevel(node int, words string) string {
 	t.Helper()
 	line := strings.Join(t.Lines(t.nodes[node], words), "")
 	for _, level := range []string{"INFO", "ERROR+4", "ERROR", "WARN"} {

@@ -29,12 +29,13 @@ const (
 	// intoReserve is the free space that Fill leaves. It is less than the reserve, and more than
 	// the eighth of it that is only for the service.
 	intoReserve = 900 << 10
-	// insideMark is the variable that tells a test that it already runs in namespaces of its own.
-	insideMark = "ROBUSTNESS_INSIDE"
+	// inNamespacesEnv is the variable that tells a test that it already runs in namespaces of its
+	// own.
+	inNamespacesEnv = "ROBUSTNESS_INSIDE"
 )
 
-// small is a service under load whose nodes have small disks.
-type small struct {
+// smallDiskTest is a service under load whose nodes have small disks.
+type smallDiskTest struct {
 	t       *testing.T
 	reserve string // in the configuration; "" means the default
 	c       *cluster.Cluster
@@ -49,22 +50,27 @@ type small struct {
 func TestAllDisksFull(t *testing.T) {
 	needProcesses(t)
 	if !mayMount(t) {
-		runInside(t)
+		runInNamespaces(t)
 		return
 	}
-	t.Run("without-a-reserve", func(t *testing.T) { runSmall(t, "0", (*small).surprise) })
-	t.Run("into-the-reserve", func(t *testing.T) { runSmall(t, "", (*small).decline) })
+	t.Run("without-a-reserve", func(t *testing.T) {
+		runWithSmallDisks(t, "0", (*smallDiskTest).fillCompletely)
+	})
+	t.Run("into-the-reserve", func(t *testing.T) {
+		runWithSmallDisks(t, "", (*smallDiskTest).fillToReserve)
+	})
 }
 
-func runSmall(t *testing.T, reserve string, happens func(*small, context.Context)) {
-	ctx, cancel := context.WithTimeout(context.Background(), runLimit)
+func runWithSmallDisks(t *testing.T, reserve string, happens func(*smallDiskTest,
+	context.Context)) {
+	ctx, cancel := context.WithTimeout(context.Background(), runTimeout)
 	defer cancel()
-	s := &small{t: t, reserve: reserve, rec: history.NewRecorder()}
-	s.c = startCluster(t, 3, s.place)
+	s := &smallDiskTest{t: t, reserve: reserve, rec: history.NewRecorder()}
+	s.c = startCluster(t, 3, s.useSmallDisks)
 	s.nodes = s.c.Nodes()
 	s.load = &load.Clients{
 		Cluster: s.c, Recorder: s.rec, Seed: *firstSeed, Count: clients,
-		Keys: registers, Pause: pause,
+		Keys: registers, Pause: clientDelay,
 	}
 	fixture.Check(t, s.load.Start(ctx))
 	time.Sleep(2 * s.c.Election())
@@ -77,41 +83,43 @@ func runSmall(t *testing.T, reserve string, happens func(*small, context.Context
 	if now := s.c.Nodes(); len(now) != len(s.nodes) {
 		t.Fatalf("%d of %d nodes are left", len(now), len(s.nodes))
 	}
-	finish(ctx, t, s.c, s.load, s.rec)
+	stopAndCheck(ctx, t, s.c, s.load, s.rec)
 }
 
-// surprise fills the disks completely from one moment to the next, as another program may.
-func (s *small) surprise(ctx context.Context) {
+// fillCompletely fills the disks completely from one moment to the next, as another program may.
+func (s *smallDiskTest) fillCompletely(ctx context.Context) {
 	s.fill(0)
-	s.wait(ctx, "a majority fails to write", s.mostWait)
-	s.wait(ctx, "the service knows", func() error { return s.service(ctx, capacity.Full) })
-	s.refused(ctx)
+	s.wait(ctx, "a majority fails to write", s.checkMajorityStalled)
+	s.wait(ctx, "the service knows", func() error { return s.checkDiskLevel(ctx, capacity.Full) })
+	s.expectWriteRefused(ctx)
 	time.Sleep(3 * s.c.Election()) // no node may give up
-	s.wait(ctx, "it still does", func() error { return s.service(ctx, capacity.Full) })
+	s.wait(ctx, "it still does", func() error { return s.checkDiskLevel(ctx, capacity.Full) })
 	s.empty()
 	s.wait(ctx, "the service takes writes again", func() error {
-		return s.service(ctx, capacity.Ample)
+		return s.checkDiskLevel(ctx, capacity.Ample)
 	})
 }
 
-// decline leaves only the reserve: users cannot write, and members can govern.
-func (s *small) decline(ctx context.Context) {
+// fillToReserve leaves only the reserve: users cannot write, and members can govern.
+func (s *smallDiskTest) fillToReserve(ctx context.Context) {
 	s.fill(intoReserve)
-	s.wait(ctx, "the reserve is reached", func() error { return s.service(ctx, capacity.Reserve) })
-	s.refused(ctx)
+	s.wait(ctx, "the reserve is reached", func() error {
+		return s.checkDiskLevel(ctx, capacity.Reserve)
+	})
+	s.expectWriteRefused(ctx)
 	fixture.Works(s.t, s.c.Pass(ctx, sandbox.Action{Name: "trigger_ledger_chunk"}),
 		"members cannot govern")
-	s.wait(ctx, "it still is", func() error { return s.service(ctx, capacity.Reserve) })
+	s.wait(ctx, "it still is", func() error { return s.checkDiskLevel(ctx, capacity.Reserve) })
 	s.empty()
 	s.wait(ctx, "the service takes writes again", func() error {
-		return s.service(ctx, capacity.Ample)
+		return s.checkDiskLevel(ctx, capacity.Ample)
 	})
 }
 
 // mayMount reports whether this process can make small disks.
 func mayMount(t *testing.T) bool {
 	d, err := disk.Mount(t.TempDir(), "1m")
-	if errors.Is(err, disk.ErrNotAllowed) && os.Getenv(insideMark) == "" {
+	if errors.Is(err, disk.ErrNotAllowed) && os.Getenv(inNamespacesEnv) == "" {
 		return false
 	}
 	fixture.Check(t, err, "small disks need root, or a system that lets users have namespaces")
@@ -119,11 +127,11 @@ func mayMount(t *testing.T) bool {
 	return true
 }
 
-// runInside runs this test again in a process that may mount.
-func runInside(t *testing.T) {
+// runInNamespaces runs this test again in a process that may mount.
+func runInNamespaces(t *testing.T) {
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$",
 		"-test.v", "-processes", "-binary="+binary, "-keep="+*keepDir)
-	cmd.Env = append(os.Environ(), insideMark+"=1")
+	cmd.Env = append(os.Environ(), inNamespacesEnv+"=1")
 	disk.Inside(cmd)
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
@@ -132,8 +140,8 @@ func runInside(t *testing.T) {
 	}
 }
 
-// place puts ledger and state of each node on a small disk.
-func (s *small) place(o *cluster.Options) {
+// useSmallDisks puts ledger and state of each node on a small disk.
+func (s *smallDiskTest) useSmallDisks(o *cluster.Options) {
 	o.Adjust = func(node int, config map[string]any) {
 		dir := filepath.Join(o.Dir, fmt.Sprintf("sandbox_%d", node))
 		at := filepath.Join(dir, "disk")
@@ -164,27 +172,27 @@ func (s *small) place(o *cluster.Options) {
 	}
 }
 
-func (s *small) fill(leave uint64) {
+func (s *smallDiskTest) fill(leave uint64) {
 	s.t.Helper()
 	for _, d := range s.disks {
 		fixture.Check(s.t, d.Fill(leave))
 	}
 }
 
-func (s *small) empty() {
+func (s *smallDiskTest) empty() {
 	s.t.Helper()
 	for _, d := range s.disks {
 		fixture.Check(s.t, d.Empty())
 	}
 }
 
-// fullLimit bounds the time in which nodes must notice how full their disks are.
-const fullLimit = 30 * time.Second
+// diskLevelTimeout bounds the time in which nodes must notice how full their disks are.
+const diskLevelTimeout = 30 * time.Second
 
 // wait waits until holds returns nil. No node may end meanwhile.
-func (s *small) wait(ctx context.Context, what string, holds func() error) {
+func (s *smallDiskTest) wait(ctx context.Context, what string, holds func() error) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(ctx, fullLimit)
+	ctx, cancel := context.WithTimeout(ctx, diskLevelTimeout)
 	defer cancel()
 	for {
 		why := holds()
@@ -204,9 +212,10 @@ func (s *small) wait(ctx context.Context, what string, holds func() error) {
 	}
 }
 
-// mostWait returns nil if a majority of the nodes has failed to write because the disk is full.
-// Then nothing is committed, and the last node may have enough space for everything that it gets.
-func (s *small) mostWait() error {
+// checkMajorityStalled returns nil if a majority of the nodes has failed to write because the disk
+// is full. Then nothing is committed, and the last node may have enough space for everything that
+// it gets.
+func (s *smallDiskTest) checkMajorityStalled() error {
 	count := 0
 	for _, n := range s.nodes {
 		text, err := os.ReadFile(filepath.Join(n.Dir, "node.log"))
@@ -223,8 +232,8 @@ func (s *small) mostWait() error {
 	return nil
 }
 
-// service compares the primary's report about a majority's disks with the expected levels.
-func (s *small) service(ctx context.Context, want ...capacity.Level) error {
+// checkDiskLevel compares the primary's report about a majority's disks with the expected levels.
+func (s *smallDiskTest) checkDiskLevel(ctx context.Context, want ...capacity.Level) error {
 	var m struct {
 		Disks capacity.Status `json:"disks"`
 	}
@@ -246,8 +255,8 @@ func (s *small) service(ctx context.Context, want ...capacity.Level) error {
 	return nil
 }
 
-// refused checks the answer to a user who wants to write.
-func (s *small) refused(ctx context.Context) {
+// expectWriteRefused checks the answer to a user who wants to write.
+func (s *smallDiskTest) expectWriteRefused(ctx context.Context) {
 	s.t.Helper()
 	leader := fixture.Must(s.c.Leader(ctx))(s.t)
 	k := fixture.Must(s.c.Client(leader))(s.t)

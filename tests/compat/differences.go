@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// readList reads the deliberate differences: rows of a Markdown table. The first cell has the id of
-// a recorded answer in backquotes, the last one the reason.
-func readList(path string) (map[string]string, error) {
+// readDeliberateDifferences reads the deliberate differences: rows of a Markdown table. The first
+// cell has the id of a recorded answer in backquotes, the last one the reason.
+func readDeliberateDifferences(path string) (map[string]string, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err

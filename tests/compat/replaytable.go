@@ -14,9 +14,9 @@ import (
 	"concordat/tests/compat/table"
 )
 
-// tabulate makes the table from the recordings.
-func tabulate() error {
-	t, err := table.FromRecordings(filepath.Join(shared, "fixtures"))
+// regenerateTable makes the table from the recordings.
+func regenerateTable() error {
+	t, err := table.FromRecordings(filepath.Join(sharedDir, "fixtures"))
 	if err != nil {
 		return err
 	}
@@ -27,13 +27,13 @@ func tabulate() error {
 	return os.WriteFile(table.File, b.Bytes(), 0o644)
 }
 
-// answers compares a node with the table, without the recordings.
-func answers(work string) (scores, []difference, error) {
+// replayTable compares a node with the table, without the recordings.
+func replayTable(work string) (groupCounts, []responseDiff, error) {
 	t, err := table.Read()
 	if err != nil {
 		return nil, nil, err
 	}
-	got, diffs := scores{}, []difference{}
+	got, diffs := groupCounts{}, []responseDiff{}
 	for _, s := range t.Scenarios {
 		list, err := play.Scenario(context.Background(), "bin/concordat", work, s)
 		if err != nil {
@@ -46,7 +46,7 @@ func answers(work string) (scores, []difference, error) {
 			if v.Differs == "" {
 				n.Match++
 			} else {
-				diffs = append(diffs, difference{v.ID, v.Request + " (" + v.Differs + ")"})
+				diffs = append(diffs, responseDiff{v.ID, v.Request + " (" + v.Differs + ")"})
 			}
 			got[group] = n
 		}

@@ -1,6 +1,6 @@
-// Package patience lets a measured client wait for the commit of each write like CCF's clients: it
-// asks GET /node/tx until the transaction is committed.
-package patience
+// Package commitpoll lets a measured client wait for the commit of each write like CCF's clients:
+// it asks GET /node/tx until the transaction is committed.
+package commitpoll
 
 import (
 	"bytes"
@@ -13,7 +13,7 @@ import (
 // Poll makes a caller from a connection whose requests are writes. It sends one at a time, and
 // Receive returns when the write is committed.
 func Poll(h *load.HTTP) load.Caller {
-	p := &poller{HTTP: h}
+	p := &commitPoller{HTTP: h}
 	h.Keep, h.Check = history.TxIDHeader, func(a *load.Answer) error {
 		p.id = a.Kept
 		return nil
@@ -21,20 +21,20 @@ func Poll(h *load.HTTP) load.Caller {
 	return p
 }
 
-type poller struct {
+type commitPoller struct {
 	*load.HTTP
 	id []byte // of the last write
 }
 
 // Receive implements load.Caller.
-func (p *poller) Receive() (refused bool, err error) {
+func (p *commitPoller) Receive() (refused bool, err error) {
 	if refused, err = p.HTTP.Receive(); refused || err != nil {
 		return refused, err
 	}
-	question := fmt.Appendf(nil, "GET /node/tx?transaction_id=%s HTTP/1.1\r\nhost: bench\r\n\r\n",
+	request := fmt.Appendf(nil, "GET /node/tx?transaction_id=%s HTTP/1.1\r\nhost: bench\r\n\r\n",
 		p.id)
 	for {
-		if _, err := p.Write(question); err != nil {
+		if _, err := p.Write(request); err != nil {
 			return false, err
 		}
 		a, err := p.Answer()

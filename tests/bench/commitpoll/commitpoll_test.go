@@ -1,4 +1,4 @@
-package patience
+package commitpoll
 
 import (
 	"bufio"
@@ -12,8 +12,8 @@ import (
 	"concordat/node/tools/load"
 )
 
-// answers is a server that answers questions about 2.7 with these bodies, one after another.
-func answers(t *testing.T, bodies ...string) net.Conn {
+// serveStatuses is a server that answers questions about 2.7 with these bodies, one after another.
+func serveStatuses(t *testing.T, bodies ...string) net.Conn {
 	client, server := net.Pipe()
 	t.Cleanup(func() { client.Close() })
 	go func() {
@@ -44,7 +44,7 @@ func TestPollWaitsForCommit(t *testing.T) {
 		{`{"status":"Committed","transaction_id":"2.7"}`, ""},
 		{`{"status":"Invalid","transaction_id":"2.7"}`, "Invalid"},
 	} {
-		h := load.NewHTTP(answers(t, `{"status":"Pending"}`, `{"status":"Pending"}`, tt.last))
+		h := load.NewHTTP(serveStatuses(t, `{"status":"Pending"}`, `{"status":"Pending"}`, tt.last))
 		h.Next = func() []byte {
 			return []byte("POST /app/x HTTP/1.1\r\nhost: bench\r\ncontent-length: 0\r\n\r\n")
 		}

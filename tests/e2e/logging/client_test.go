@@ -48,8 +48,8 @@ var token = sync.OnceValue(func() string {
 		s.FillBytes(make([]byte, 32))...))
 })
 
-// trust makes the first user an administrator, and the issuer trusted.
-func trust(user string) []service.Action {
+// trustActions makes the first user an administrator, and the issuer trusted.
+func trustActions(user string) []service.Action {
 	point, err := issuerKey().PublicKey.Bytes()
 	if err != nil {
 		panic(err)
@@ -68,17 +68,17 @@ func trust(user string) []service.Action {
 	}
 }
 
-// answer is a service's answer.
-type answer struct {
+// response is a service's answer.
+type response struct {
 	status int
 	header http.Header
 	body   []byte
 }
 
-func (a *answer) tx() string { return a.header.Get("x-ms-ccf-transaction-id") }
+func (a *response) tx() string { return a.header.Get("x-ms-ccf-transaction-id") }
 
 // conn returns the client of one identity, whose answers are compared with the documents.
-func (s *running) conn(as string) *http.Client {
+func (s *testService) conn(as string) *http.Client {
 	if s.conns[as] == nil {
 		s.conns[as] = s.HTTP(as, func(t *http.Transport) { t.DisableCompression = true })
 		s.conns[as].Transport = s.api.Transport(s.conns[as].Transport)
@@ -86,21 +86,22 @@ func (s *running) conn(as string) *http.Client {
 	return s.conns[as]
 }
 
-func (s *running) send(url string, r request) *answer {
+func (s *testService) send(url string, r request) *response {
 	s.Helper()
 	header := http.Header{"Accept": nil, "User-Agent": nil, "Accept-Encoding": nil}
 	for name, value := range r.header {
-		header.Set(name, s.fill(value))
+		header.Set(name, s.expandPlaceholders(value))
 	}
 	if r.jwt {
 		header.Set("authorization", "Bearer "+token())
 	}
-	a := service.Ask(s, s.conn(r.as), r.method, url+s.fill(r.path), header, string(s.body(r)))
-	return &answer{a.Status, a.Header, []byte(a.Body)}
+	a := service.Ask(s, s.conn(r.as), r.method, url+s.expandPlaceholders(r.path), header,
+		string(s.body(r)))
+	return &response{a.Status, a.Header, []byte(a.Body)}
 }
 
 // body returns the request's body, signed by the user that the request names, if any.
-func (s *running) body(r request) []byte {
+func (s *testService) body(r request) []byte {
 	if r.signed == "" {
 		return []byte(r.body)
 	}
@@ -109,9 +110,9 @@ func (s *running) body(r request) []byte {
 		[]byte(r.body)))(s)
 }
 
-// fill replaces {tx:NAME} and {seqno:NAME} by transactions, {etag:MESSAGE} by an entity tag, and
-// {bare:MESSAGE} by the tag without quotes.
-func (s *running) fill(text string) string {
+// expandPlaceholders replaces {tx:NAME} and {seqno:NAME} by transactions, {etag:MESSAGE} by an
+// entity tag, and {bare:MESSAGE} by the tag without quotes.
+func (s *testService) expandPlaceholders(text string) string {
 	for name, tx := range s.seen {
 		_, seqno, _ := strings.Cut(tx, ".")
 		text = strings.NewReplacer("{tx:"+name+"}", tx, "{seqno:"+name+"}", seqno).Replace(text)
@@ -128,8 +129,8 @@ func (s *running) fill(text string) string {
 // etags matches messages whose entity tags a request sends.
 var etags = regexp.MustCompile(`\{(etag|bare):[^}]*\}`)
 
-// ask sends a request. If the request says so, it repeats that while the answer is 202.
-func (s *running) ask(r request) *answer {
+// sendAndPoll sends a request. If the request says so, it repeats that while the answer is 202.
+func (s *testService) sendAndPoll(r request) *response {
 	s.Helper()
 	for {
 		a := s.send(s.Nodes()[0].URL, r)
@@ -143,8 +144,9 @@ func (s *running) ask(r request) *answer {
 	}
 }
 
-// shown returns an answer without the values that differ between two services of one application.
-func (s *running) shown(a *answer) string {
+// normalizeResponse returns an answer without the values that differ between two services of one
+// application.
+func (s *testService) normalizeResponse(a *response) string {
 	var headers []string
 	for name, values := range a.header {
 		value := strings.Join(values, ", ")
@@ -161,7 +163,7 @@ func (s *running) shown(a *answer) string {
 		headers = append(headers, name+": "+value)
 	}
 	slices.Sort(headers)
-	body := s.plain(a.body)
+	body := s.normalizeBody(a.body)
 	if a.status == http.StatusAccepted { // names the seqnos that are being fetched
 		body = numbers.ReplaceAllString(body, "<number>")
 	}
@@ -170,14 +172,14 @@ func (s *running) shown(a *answer) string {
 
 var numbers = regexp.MustCompile(`\d+`)
 
-func (s *running) plain(body []byte) string {
+func (s *testService) normalizeBody(body []byte) string {
 	var v any
 	d := json.NewDecoder(bytes.NewReader(body))
 	d.UseNumber()
 	text := string(body)
 	if d.Decode(&v) == nil && !d.More() {
 		// members in order of name
-		text = string(fixture.Encode(s, s.value(v, "")))
+		text = string(fixture.Encode(s, s.normalizeValue(v, "")))
 	}
 	for name, p := range s.people {
 		text = strings.ReplaceAll(text, p.id, "<id of "+name+">")
@@ -192,7 +194,7 @@ func (s *running) plain(body []byte) string {
 
 // longestFirst returns the names with the longest transaction ids first, so that 2.13 is not taken
 // for 2.1.
-func (s *running) longestFirst() []string {
+func (s *testService) longestFirst() []string {
 	var names []string
 	for name, tx := range s.seen {
 		if tx != "" {
@@ -206,18 +208,18 @@ func (s *running) longestFirst() []string {
 	return names
 }
 
-func (s *running) value(v any, key string) any {
+func (s *testService) normalizeValue(v any, key string) any {
 	switch x := v.(type) {
 	case map[string]any:
 		for k := range x {
-			x[k] = s.value(x[k], k)
+			x[k] = s.normalizeValue(x[k], k)
 		}
 		if key == "receipt" {
-			receipt(x)
+			normalizeReceipt(x)
 		}
 	case []any:
 		for i := range x {
-			x[i] = s.value(x[i], "")
+			x[i] = s.normalizeValue(x[i], "")
 		}
 	case json.Number:
 		for name, tx := range s.seen {
@@ -233,10 +235,10 @@ func (s *running) value(v any, key string) any {
 	return v
 }
 
-// receipt replaces the values of a receipt by their names, except for the claims digest, which the
-// application chose. It removes the member that marks a signature transaction: that is part of
-// CCF's JavaScript API and of no receipt, so only scripts have it.
-func receipt(r map[string]any) {
+// normalizeReceipt replaces the values of a receipt by their names, except for the claims digest,
+// which the application chose. It removes the member that marks a signature transaction: that is
+// part of CCF's JavaScript API and of no receipt, so only scripts have it.
+func normalizeReceipt(r map[string]any) {
 	delete(r, "is_signature_transaction")
 	for k, v := range r {
 		if k == "leaf_components" {
@@ -248,8 +250,8 @@ func receipt(r map[string]any) {
 	}
 }
 
-// nodes returns the addresses of an interface, the primary's first.
-func (s *running) nodes(iface string) (urls []string) {
+// nodeURLs returns the addresses of an interface, the primary's first.
+func (s *testService) nodeURLs(iface string) (urls []string) {
 	s.Helper()
 	for _, n := range append([]*sandbox.Node{s.Leader()}, s.Backups()...) {
 		urls = append(urls, "https://"+service.Addresses(s, n.Dir)[iface])

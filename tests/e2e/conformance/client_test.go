@@ -14,7 +14,7 @@ import (
 // tester is one check that runs on a service.
 type tester struct {
 	*testing.T
-	*running
+	*testService
 }
 
 type reply = service.Reply
@@ -40,47 +40,47 @@ func (t *tester) do(c *http.Client, p *peer, method, url string, header http.Hea
 // know of.
 func (t *tester) get(path string) *reply {
 	t.Helper()
-	return t.getAt(t.next(), path)
+	return t.getAt(t.nextPeer(), path)
 }
 
 func (t *tester) getAt(p *peer, path string) *reply {
 	t.Helper()
-	t.settle(p)
+	t.waitCommittedAt(p)
 	return t.do(p.reads, p, http.MethodGet, p.url+path, nil, nil)
 }
 
-// gov does the same, with a version of the interface.
-func (t *tester) gov(path string) *reply {
+// getGov does the same, with a version of the interface.
+func (t *tester) getGov(path string) *reply {
 	t.Helper()
-	return t.get(t.versioned(path))
+	return t.get(t.withAPIVersion(path))
 }
 
-func (t *tester) versioned(path string) string {
+func (t *tester) withAPIVersion(path string) string {
 	separator := "?"
 	if strings.Contains(path, "?") {
 		separator = "&"
 	}
-	return path + separator + "api-version=" + t.version()
+	return path + separator + "api-version=" + t.nextAPIVersion()
 }
 
 // post writes through the next node, whether that is the primary or not.
 func (t *tester) post(path string, header http.Header, body []byte) *reply {
 	t.Helper()
-	p := t.next()
+	p := t.nextPeer()
 	r := t.do(p.writes, p, http.MethodPost, p.url+path, header, body)
-	t.remember(r)
+	t.recordWrite(r)
 	return r
 }
 
-// remember keeps the transaction of a write, so that later reads see it on any node.
-func (t *tester) remember(r *reply) *reply {
+// recordWrite keeps the transaction of a write, so that later reads see it on any node.
+func (t *tester) recordWrite(r *reply) *reply {
 	if id := r.TxID(); !id.IsZero() {
 		t.last = id
 	}
 	return r
 }
 
-func (t *tester) settle(p *peer) {
+func (t *tester) waitCommittedAt(p *peer) {
 	t.Helper()
 	if p.seen == t.last || t.last.IsZero() {
 		return
@@ -93,19 +93,19 @@ func (t *tester) settle(p *peer) {
 	p.seen = t.last
 }
 
-// committed waits until all nodes have committed the newest write.
-func (t *tester) committed() {
+// waitCommitted waits until all nodes have committed the newest write.
+func (t *tester) waitCommitted() {
 	t.Helper()
 	for _, p := range t.peers {
-		t.settle(p)
+		t.waitCommittedAt(p)
 	}
 }
 
-// state returns everything that governance shows, from the primary.
-func (t *tester) state() string {
+// governanceState returns everything that governance shows, from the primary.
+func (t *tester) governanceState() string {
 	t.Helper()
 	p := t.primary()
-	t.settle(p)
+	t.waitCommittedAt(p)
 	var all strings.Builder
 	for _, path := range []string{
 		"members/proposals", "service/info", "service/members", "service/users", "service/nodes",
@@ -127,12 +127,12 @@ func (t *tester) state() string {
 	return all.String()
 }
 
-// unchanged checks that f does not change the state.
-func (t *tester) unchanged(f func()) {
+// expectUnchanged checks that f does not change the state.
+func (t *tester) expectUnchanged(f func()) {
 	t.Helper()
-	before := t.state()
+	before := t.governanceState()
 	f()
-	fixture.Equal(t, t.state(), before, "something was written", "before")
+	fixture.Equal(t, t.governanceState(), before, "something was written", "before")
 }
 
 func (t *tester) primary() (leader *peer) {
@@ -154,7 +154,7 @@ func (t *tester) backup() *peer {
 	t.Helper()
 	leader := t.primary()
 	for {
-		if p := t.next(); p != leader {
+		if p := t.nextPeer(); p != leader {
 			return p
 		}
 	}

@@ -11,8 +11,9 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// past adds endpoints that read earlier transactions, and an index if the node should have one.
-func past(h native.Host) (*native.App, error) {
+// newHistoricalApp adds endpoints that read earlier transactions, and an index if the node should
+// have one.
+func newHistoricalApp(h native.Host) (*native.App, error) {
 	if os.Getenv(IndexVariable) != "" {
 		if err := h.Index.Watch("bench", Map); err != nil {
 			return nil, err

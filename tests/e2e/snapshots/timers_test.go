@@ -15,7 +15,7 @@ import (
 
 // Runs a service with all timers of CCF's configuration, set to short times: snapshots by time that
 // backups copy, the removal of old files, and that of the row of a node that never joined.
-func TestWhatNodesDoByTheClock(t *testing.T) {
+func TestPeriodicSnapshotsAndCleanup(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts many processes")
 	}
@@ -39,37 +39,37 @@ func TestWhatNodesDoByTheClock(t *testing.T) {
 		}
 	}
 	j.write(500)
-	_, old := j.snapshot(0)
+	_, old := j.waitSnapshot(0)
 	j.write(500)
-	j.snapshot(old.Seqno)
+	j.waitSnapshot(old.Seqno)
 	backup := j.Backups()[0]
 	service.Wait(t, "the backup has a snapshot, and the primary one alone", func() bool {
-		return count(t, filepath.Join(backup.Dir, "snapshots")) > 0 &&
-			count(t, filepath.Join(j.node.Dir, "snapshots")) == 1
+		return countFiles(t, filepath.Join(backup.Dir, "snapshots")) > 0 &&
+			countFiles(t, filepath.Join(j.node.Dir, "snapshots")) == 1
 	})
 
 	// Ledger files are removed once the archive has them, and no entry is missing.
 	here := cluster.LedgerDir(j.node)
-	if n := j.begins(j.node); n != 1 {
+	if n := j.firstSeqno(j.node); n != 1 {
 		t.Fatalf("without a copy the ledger begins with %d", n)
 	}
 	for _, path := range glob(t, here) {
 		fixture.Write(t, filepath.Join(archive, filepath.Base(path)), fixture.File(t, path))
 	}
 	service.Wait(t, "the first ledger file is gone", func() bool {
-		_, err := os.Stat(filepath.Join(here, first(t, archive)))
+		_, err := os.Stat(filepath.Join(here, firstChunk(t, archive)))
 		return os.IsNotExist(err)
 	})
-	j.same(j.node)
-	begins := j.begins(j.node)
-	if _, newest := j.snapshot(0); begins > newest.Seqno+1 {
+	j.expectSameState(j.node)
+	begins := j.firstSeqno(j.node)
+	if _, newest := j.waitSnapshot(0); begins > newest.Seqno+1 {
 		t.Errorf("the ledger begins with %d, and the newest snapshot is of %d",
 			begins, newest.Seqno)
 	}
 
 	j.Kill(j.Pending())
 	service.Wait(t, "the row of a node that is gone is removed", func() bool {
-		r := j.ask("GET", j.node.URL+"/node/network/nodes?status=Pending")
+		r := j.send("GET", j.node.URL+"/node/network/nodes?status=Pending")
 		return !strings.Contains(r.Body, "Pending")
 	})
 
@@ -84,10 +84,10 @@ func glob(t testing.TB, dir string) []string {
 	return fixture.Find(t, dir, "*.committed")
 }
 
-func count(t *testing.T, dir string) int { return len(glob(t, dir)) }
+func countFiles(t *testing.T, dir string) int { return len(glob(t, dir)) }
 
-// first returns the ledger file with the first entry in a folder.
-func first(t *testing.T, dir string) string {
+// firstChunk returns the ledger file with the first entry in a folder.
+func firstChunk(t *testing.T, dir string) string {
 	for _, path := range glob(t, dir) {
 		if n, ok := chunk.ParseName(filepath.Base(path)); ok && n.First == 1 {
 			return n.String()

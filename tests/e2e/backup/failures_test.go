@@ -12,24 +12,24 @@ import (
 // The error names the fault, and nothing is half done.
 func TestStoresThatRefuse(t *testing.T) {
 	s := newStore(t)
-	cert, from := recorded(t)
-	good := s.place("x")
+	cert, from := recordedService(t)
+	good := s.target("x")
 
 	stranger := good
 	stranger.env = []string{"AWS_ACCESS_KEY_ID=" + storeID, "AWS_SECRET_ACCESS_KEY=another"}
-	stranger.refuses(t, 1, "the store refuses these credentials", "run", cert, from...)
+	stranger.expectRefusal(t, 1, "the store refuses these credentials", "run", cert, from...)
 	stranger.env[0] = "AWS_ACCESS_KEY_ID=somebody"
-	stranger.refuses(t, 1, "the store refuses these credentials", "verify", cert)
+	stranger.expectRefusal(t, 1, "the store refuses these credentials", "verify", cert)
 	nobody := good
 	nobody.env = []string{"AWS_ACCESS_KEY_ID="}
-	nobody.refuses(t, 2, "AWS_ACCESS_KEY_ID", "run", cert, from...)
+	nobody.expectRefusal(t, 2, "AWS_ACCESS_KEY_ID", "run", cert, from...)
 	nowhere := good
 	nowhere.name = "s3://elsewhere/x"
-	nowhere.refuses(t, 1, "there is no such bucket", "run", cert, from...)
+	nowhere.expectRefusal(t, 1, "there is no such bucket", "run", cert, from...)
 	unknown := good
-	unknown.flags = []string{"--s3-endpoint", s.front}
-	unknown.refuses(t, 1, "certificate", "run", cert, from...)
-	good.refuses(t, 1, "there is no backup here", "verify", cert)
+	unknown.flags = []string{"--s3-endpoint", s.proxyAddress}
+	unknown.expectRefusal(t, 1, "certificate", "run", cert, from...)
+	good.expectRefusal(t, 1, "there is no backup here", "verify", cert)
 	fixture.Equal(t, s.count.Load(), 0, "objects were stored")
 
 	keys := filepath.Join(t.TempDir(), "credentials")
@@ -37,63 +37,64 @@ func TestStoresThatRefuse(t *testing.T) {
 		"\naws_secret_access_key = " + storeSecret + "\n"
 	fixture.Write(t, keys, text)
 	// this machine's own store, without TLS
-	plain := place{good.name, []string{
+	plain := backupTarget{good.name, []string{
 		"--s3-endpoint", s.server, "--s3-keys", keys, "--s3-profile", "nightly",
 	}, nil}
-	if a := plain.must(t, "run", cert, from...); a.Copied == 0 {
+	if a := plain.mustRun(t, "run", cert, from...); a.Copied == 0 {
 		t.Errorf("%+v", a)
 	}
 }
 
-// after calls a function once the store has accepted some objects.
-func (s *store) after(count int, then func()) {
+// afterObjects calls a function once the store has accepted some objects.
+func (s *s3Store) afterObjects(count int, then func()) {
 	f := func(n int) {
 		if n == count {
 			then()
 		}
 	}
 	s.count.Store(0)
-	s.stored.Store(&f)
+	s.onStored.Store(&f)
 }
 
 // TestABucketVanishes: in the middle of a run the address leads to a store without the bucket. The
 // run says why it ended. Once the bucket is there again, the next run continues.
 func TestABucketVanishes(t *testing.T) {
 	s := newStore(t)
-	cert, from := recorded(t)
-	empty, p := startServer(t), s.place("x")
-	s.after(3, func() { s.stand(t, empty) })
-	p.refuses(t, 1, "there is no such bucket", "run", cert, from...)
+	cert, from := recordedService(t)
+	empty, p := startServer(t), s.target("x")
+	s.afterObjects(3, func() { s.setUpstream(t, empty) })
+	p.expectRefusal(t, 1, "there is no such bucket", "run", cert, from...)
 	fixture.Equal(t, s.count.Load(), 3, "objects were stored in a bucket that went with the third")
-	s.stand(t, s.server)
-	if a := p.must(t, "run", cert, from...); a.Copied == 0 || !p.must(t, "verify", cert).Valid {
+	s.setUpstream(t, s.server)
+	if a := p.mustRun(t, "run", cert, from...); a.Copied == 0 ||
+		!p.mustRun(t, "verify", cert).Valid {
 		t.Errorf("%+v", a)
 	}
 }
 
 // An operator stops a run, or its machine dies, after a few chunks. The next run copies only the
 // rest, and the result equals the backup of a single run.
-func TestAnInterruptedRunIsGoneOnWith(t *testing.T) {
+func TestInterruptedRunResumes(t *testing.T) {
 	s := newStore(t)
-	cert, from := recorded(t)
-	whole := s.place("whole").must(t, "run", cert, from...)
+	cert, from := recordedService(t)
+	whole := s.target("whole").mustRun(t, "run", cert, from...)
 	for name, end := range map[string]os.Signal{"stopped": os.Interrupt, "killed": os.Kill} {
 		t.Run(name, func(t *testing.T) {
-			p := s.place(name)
+			p := s.target(name)
 			first := p.command(t, "run", cert, from...)
-			s.after(3, func() { _ = first.Process.Signal(end) })
-			code, stderr := first.ended(t, first.Run())
-			s.stored.Store(nil)
+			s.afterObjects(3, func() { _ = first.Process.Signal(end) })
+			code, stderr := first.exitStatus(t, first.Run())
+			s.onStored.Store(nil)
 			if end == os.Interrupt && (code != 3 ||
 				!strings.Contains(stderr, "run the command again")) || code == 0 {
 				t.Errorf("exit code %d: %s", code, stderr)
 			}
-			a := p.must(t, "run", cert, from...)
+			a := p.mustRun(t, "run", cert, from...)
 			if a.Last != whole.Last || a.Root != whole.Root ||
 				end == os.Interrupt && (a.Copied == 0 || a.Copied >= whole.Copied) {
 				t.Errorf("the second run: %+v, one run: %+v", a, whole)
 			}
-			if v := p.must(t, "verify", cert); v.Last != whole.Last || v.Chunks != whole.Copied {
+			if v := p.mustRun(t, "verify", cert); v.Last != whole.Last || v.Chunks != whole.Copied {
 				t.Errorf("%+v", v)
 			}
 		})
@@ -104,9 +105,9 @@ func TestAnInterruptedRunIsGoneOnWith(t *testing.T) {
 // file is restored as good.
 func TestADamagedBackupIsFound(t *testing.T) {
 	s := newStore(t)
-	cert, from := recorded(t)
-	p := s.place("x")
-	p.must(t, "run", cert, from...)
+	cert, from := recordedService(t)
+	p := s.target("x")
+	p.mustRun(t, "run", cert, from...)
 	list, err := filepath.Glob(filepath.Join(from[1], "ledger_*.committed"))
 	if err != nil || len(list) < 4 {
 		t.Fatalf("%d chunks, %v", len(list), err)
@@ -121,14 +122,14 @@ func TestADamagedBackupIsFound(t *testing.T) {
 	} {
 		s.overwrite(t, "x/ledger/"+victim, bad)
 		to := filepath.Join(t.TempDir(), "restored")
-		p.refuses(t, 4, victim, "verify", cert)
-		p.refuses(t, 4, victim, "restore", cert, to)
+		p.expectRefusal(t, 4, victim, "verify", cert)
+		p.expectRefusal(t, 4, victim, "restore", cert, to)
 		if _, err := os.Stat(filepath.Join(to, "service_cert.pem")); err == nil {
 			t.Errorf("%s: the restored folder claims to be whole", what)
 		}
 	}
 	s.overwrite(t, "x/ledger/"+victim, content)
-	if a := p.must(t, "verify", cert); !a.Valid {
+	if a := p.mustRun(t, "verify", cert); !a.Valid {
 		t.Errorf("%+v", a)
 	}
 }

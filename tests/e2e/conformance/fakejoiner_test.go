@@ -20,27 +20,27 @@ import (
 	"concordat/tests/service"
 )
 
-// newcomer is a machine that asks to join and does nothing else.
-type newcomer struct {
+// fakeJoiner is a machine that asks to join and does nothing else.
+type fakeJoiner struct {
 	id   string
 	key  *keys.PrivateKey
 	tls  tls.Certificate
 	info tables.NodeInfo
 }
 
-var newcomers int
+var fakeJoiners int
 
-// newcomer makes one, with evidence like that of this test's nodes.
-func (t *tester) newcomer() *newcomer {
+// newFakeJoiner makes one, with evidence like that of this test's nodes.
+func (t *tester) newFakeJoiner() *fakeJoiner {
 	t.Helper()
-	newcomers++
+	fakeJoiners++
 	key := pki.Key(t)
 	san := []keys.SAN{keys.HostSAN("127.0.0.1")}
 	cert := fixture.Must(keys.ParseCertPEM(fixture.Must(keys.NodeSelfCert(rand.Reader, key,
 		"CN=Node", san, keys.Days(time.Now().Add(-time.Hour), 7)))(t)))(t)
 	csr := fixture.Must(keys.NodeCSR(rand.Reader, key, "CN=Node", san))(t)
-	address := fmt.Sprintf("127.0.0.1:%d", newcomers) // nothing listens there
-	n := &newcomer{
+	address := fmt.Sprintf("127.0.0.1:%d", fakeJoiners) // nothing listens there
+	n := &fakeJoiner{
 		id: key.ID(), key: key, tls: tls.Certificate{
 			Certificate: [][]byte{cert.Raw}, PrivateKey: key.ECDSA(),
 		},
@@ -62,10 +62,10 @@ func (m *member) encryptionKey(t *tester) []byte {
 	if m.encPublic != nil {
 		return m.encPublic
 	}
-	return recoverer(t, "key of a node").encPublic
+	return newRecoveryMember(t, "key of a node").encPublic
 }
 
-func (n *newcomer) attest(t *tester, data attest.ReportData) {
+func (n *fakeJoiner) attest(t *tester, data attest.ReportData) {
 	t.Helper()
 	f := fixture.Must(os.Open(service.Binary(t)))(t)
 	defer f.Close()
@@ -74,55 +74,55 @@ func (n *newcomer) attest(t *tester, data attest.ReportData) {
 }
 
 // replaceInQuote changes the claims of the evidence.
-func (n *newcomer) replaceInQuote(from, to string) {
+func (n *fakeJoiner) replaceInQuote(from, to string) {
 	n.info.QuoteInfo.Quote = []byte(strings.Replace(string(n.info.QuoteInfo.Quote), from, to, 1))
 }
 
-func (t *tester) join(n *newcomer, p *peer) *reply {
+func (t *tester) join(n *fakeJoiner, p *peer) *reply {
 	t.Helper()
 	body := fixture.Must(membership.Encode(&n.info, nil))(t)
-	c := t.trusting(t, func(tr *http.Transport) {
+	c := t.newCheckedClient(t, func(tr *http.Transport) {
 		tr.TLSClientConfig.Certificates = []tls.Certificate{n.tls}
 	})
 	r := t.do(c, p, http.MethodPost, p.url+"/node/join",
 		http.Header{"Content-Type": {"application/json"}}, body)
-	t.remember(r)
+	t.recordWrite(r)
 	return r
 }
 
-// pending makes a newcomer Pending in the open service.
-func (t *tester) pending() *newcomer {
+// addPendingNode makes a newcomer Pending in the open service.
+func (t *tester) addPendingNode() *fakeJoiner {
 	t.Helper()
-	n := t.newcomer()
+	n := t.newFakeJoiner()
 	t.join(n, t.primary()).Must(200).Is(fmt.Sprintf(`{"node_id":%q,"node_status":"Pending"}`, n.id))
 	return n
 }
 
-func (t *tester) remove(id string) {
+func (t *tester) removeNode(id string) {
 	t.Helper()
-	t.pass(action{"remove_node", args{"node_id": id}})
+	t.passProposal(action{"remove_node", args{"node_id": id}})
 }
 
-// forget removes a node in any state, with all its rows.
-func (t *tester) forget(id string) {
+// purgeNode removes a node in any state, with all its rows.
+func (t *tester) purgeNode(id string) {
 	t.Helper()
-	t.remove(id)
-	t.removable(id)
-	t.delete(id).Must(200)
+	t.removeNode(id)
+	t.waitRemovable(id)
+	t.deleteNode(id).Must(200)
 }
 
-// removable waits until operators may remove a retired node.
-func (t *tester) removable(id string) {
+// waitRemovable waits until operators may remove a retired node.
+func (t *tester) waitRemovable(id string) {
 	t.Helper()
 	service.Wait(t, "node "+id+" becomes removable", func() bool {
 		return strings.Contains(t.get("/node/network/removable_nodes").Must(200).Body, id)
 	})
 }
 
-func (t *tester) delete(id string) *reply {
+func (t *tester) deleteNode(id string) *reply {
 	t.Helper()
-	p := t.next()
+	p := t.nextPeer()
 	r := t.do(p.writes, p, http.MethodDelete, p.url+"/node/network/nodes/"+id, nil, nil)
-	t.remember(r)
+	t.recordWrite(r)
 	return r
 }

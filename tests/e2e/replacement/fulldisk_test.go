@@ -19,7 +19,7 @@ import (
 func TestTheCopyOutlastsAFullDisk(t *testing.T) {
 	volume := t.TempDir()
 	small, err := disk.Mount(volume, "64m")
-	if errors.Is(err, disk.ErrNotAllowed) && os.Getenv(inNamespaces) == "" {
+	if errors.Is(err, disk.ErrNotAllowed) && os.Getenv(inNamespacesEnv) == "" {
 		runInNamespaces(t)
 		return
 	}
@@ -28,7 +28,7 @@ func TestTheCopyOutlastsAFullDisk(t *testing.T) {
 	}
 	t.Cleanup(func() { fixture.Works(t, small.Unmount()) })
 	fixture.Check(t, small.Fill(4<<20))
-	w := &world{service.Start(t, service.Options{
+	w := &testService{service.Start(t, service.Options{
 		Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
 			if node == 1 {
 				service.Object(config, "ledger")["directory"] = filepath.Join(volume, "ledger")
@@ -40,28 +40,28 @@ func TestTheCopyOutlastsAFullDisk(t *testing.T) {
 	for range 30 {
 		w.Put(old, "large", strings.Repeat("x", 200<<10))
 	}
-	w.snapshot(old)
+	w.waitSnapshot(old)
 	heir := w.Replace(old)
 	w.Says(heir, "waits for free space", "no space left on device")
 	w.Says(heir, "retirement complete")
 	w.Put(heir, "new", "value") // the reserve has room for it, and the retirement is committed
-	list := w.answers(heir, "/node/network/removable_nodes", "application/json", "nodes")
+	list := w.waitResponse(heir, "/node/network/removable_nodes", "application/json", "nodes")
 	fixture.Equal(t, string(list), `{"nodes":[]}`, "removable")
 	w.Says(heir, "nodes that were removed have to stay")
 
 	fixture.Check(t, small.Empty())
-	w.removable(heir, old)
+	w.waitRemovable(heir, old)
 	w.Kill(old)
-	w.proves(heir, first)
+	w.verifyReceipt(heir, first)
 }
 
-// inNamespaces is the variable that marks the process of runInNamespaces.
-const inNamespaces = "IN_NAMESPACES"
+// inNamespacesEnv is the variable that marks the process of runInNamespaces.
+const inNamespacesEnv = "IN_NAMESPACES"
 
 // runInNamespaces runs this test again in a process that may mount.
 func runInNamespaces(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), service.Binary(t), "-test.run=^"+t.Name()+"$", "-test.v")
-	cmd.Env = append(os.Environ(), inNamespaces+"=1")
+	cmd.Env = append(os.Environ(), inNamespacesEnv+"=1")
 	disk.Inside(cmd)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil || bytes.Contains(out, []byte("--- SKIP")) {

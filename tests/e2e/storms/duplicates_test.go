@@ -15,11 +15,11 @@ import (
 	"concordat/tests/fixture"
 )
 
-// bodyLimit is the default limit for a body on an interface.
-const bodyLimit = 1 << 20
+// maxBody is the default limit for a body on an interface.
+const maxBody = 1 << 20
 
-// signed returns a member's signed request as bytes, which can be sent more than once.
-func (w *world) signed(member int, h cose.RequestHeader, payload []byte) []byte {
+// signRequest returns a member's signed request as bytes, which can be sent more than once.
+func (w *testService) signRequest(member int, h cose.RequestHeader, payload []byte) []byte {
 	w.Helper()
 	key := fixture.Must(keys.ParsePrivateKeyPEM(
 		w.Read(fmt.Sprintf("member%d_privk.pem", member))))(w)
@@ -27,14 +27,14 @@ func (w *world) signed(member int, h cose.RequestHeader, payload []byte) []byte 
 	return fixture.Must(cose.SignGov(rand.Reader, key, h, payload))(w)
 }
 
-// told is an answer of the governance interface.
-type told struct {
+// govResponse is an answer of the governance interface.
+type govResponse struct {
 	status int
 	client.Proposal
 	Error struct{ Code, Message string }
 }
 
-func (w *world) post(c *client.Client, path string, body []byte) (t told) {
+func (w *testService) post(c *client.Client, path string, body []byte) (t govResponse) {
 	a, err := c.Do(w.Context(), http.MethodPost, path+"?api-version=2024-07-01",
 		http.Header{"Content-Type": {"application/cose"}}, body)
 	if err != nil {
@@ -48,8 +48,8 @@ func (w *world) post(c *client.Client, path string, body []byte) (t told) {
 	return t
 }
 
-// atOnce sends the same bytes through two nodes at the same moment.
-func (v *voting) atOnce(i int, path string, body []byte) (answers [2]told) {
+// postTwice sends the same bytes through two nodes at the same moment.
+func (v *voteStorm) postTwice(i int, path string, body []byte) (answers [2]govResponse) {
 	var sending sync.WaitGroup
 	start := make(chan struct{})
 	at := orders[i%len(orders)]
@@ -69,13 +69,14 @@ func (v *voting) atOnce(i int, path string, body []byte) (answers [2]told) {
 
 const createPath = "/gov/members/proposals:create"
 
-// repeats sends proposals and ballots twice. The proposal must be made once, and the same ballot
-// must count once.
-func (v *voting) repeats(count int) {
+// checkDuplicates sends proposals and ballots twice. The proposal must be made once, and the same
+// ballot must count once.
+func (v *voteStorm) checkDuplicates(count int) {
 	v.Helper()
 	for i := range count {
-		got := v.atOnce(i, createPath, v.signed(2, cose.RequestHeader{Type: cose.TypeProposal},
-			actions("tally", i)))
+		got := v.postTwice(i, createPath,
+			v.signRequest(2, cose.RequestHeader{Type: cose.TypeProposal},
+				proposalJSON("tally", i)))
 		if got[0].status != http.StatusOK || got[1].status != http.StatusBadRequest ||
 			got[1].Error.Code != "ProposalReplay" ||
 			!strings.Contains(got[1].Error.Message, got[0].ID) {
@@ -85,7 +86,7 @@ func (v *voting) repeats(count int) {
 		payload := fixture.Encode(v, map[string]string{"ballot": ballots['n']})
 		path := fmt.Sprintf("/gov/members/proposals/%s/ballots/%s:submit",
 			got[0].ID, v.members[0].ID)
-		voted := v.atOnce(i, path, v.signed(0,
+		voted := v.postTwice(i, path, v.signRequest(0,
 			cose.RequestHeader{Type: cose.TypeBallot, ProposalID: got[0].ID}, payload))
 		if voted[0].status != http.StatusOK || voted[1].status != http.StatusOK ||
 			voted[0].Ballots != 1 || voted[1].Ballots != 1 {
@@ -98,19 +99,19 @@ func (v *voting) repeats(count int) {
 	}
 }
 
-// largest makes a proposal of exactly the largest size through each node, and one that is a byte
-// larger.
-func (v *voting) largest() {
+// checkLargestProposal makes a proposal of exactly the largest size through each node, and one that
+// is a byte larger.
+func (v *voteStorm) checkLargestProposal() {
 	v.Helper()
 	padded := func(n int) []byte {
-		return v.signed(2, cose.RequestHeader{Type: cose.TypeProposal},
-			actions("tally", strings.Repeat("x", n)))
+		return v.signRequest(2, cose.RequestHeader{Type: cose.TypeProposal},
+			proposalJSON("tally", strings.Repeat("x", n)))
 	}
-	const nearly = bodyLimit - 4096 // the same CBOR and DER lengths as at the limit
-	fits := nearly + bodyLimit - len(padded(nearly))
+	const nearly = maxBody - 4096 // the same CBOR and DER lengths as at the limit
+	fits := nearly + maxBody - len(padded(nearly))
 	for i, c := range v.nodes {
-		if n := len(padded(fits)); n != bodyLimit {
-			v.Fatalf("the body has %d bytes, want %d", n, bodyLimit)
+		if n := len(padded(fits)); n != maxBody {
+			v.Fatalf("the body has %d bytes, want %d", n, maxBody)
 		}
 		got := v.post(c, createPath, padded(fits))
 		if got.status != http.StatusOK || got.State != "Open" {
