@@ -44,9 +44,10 @@ func singleNodeRows() []benchRow {
 		name := fmt.Sprintf("at %d %% of the highest rate, p99", share)
 		rows = append(rows, benchRow{
 			name: "write " + name, figure: measureOpenLoop("", share), unit: "ms",
-		},
-			benchRow{name: committedWrite + " " + name, figure: measureOpenLoop(waitHeader,
-				share), unit: "ms"})
+		}, benchRow{
+			name:   committedWrite + " " + name,
+			figure: measureOpenLoop(waitHeader, share), unit: "ms",
+		})
 	}
 	rows = append(rows,
 		benchRow{
@@ -125,7 +126,7 @@ func mixedRequests(reads int) func(conn, i int) []byte {
 // recoveryPeers measure the private part of a recovery, without a node.
 func recoveryPeers() []peers.Peer { return []peers.Peer{replay.Peer(1000), replay.Peer(300_000)} }
 
-// defaultRatios are the project's goals for them.
+// defaultRatios are the project's goals for defaultScenarios.
 func defaultRatios() []peers.Ratio {
 	one := func(op, shape string) [3]string { return [3]string{oneNode, op, shape} }
 	three := func(op, shape string) [3]string { return [3]string{threeNodes, op, shape} }

@@ -19,7 +19,7 @@ import (
 	"concordat/tests/bench/commitpoll"
 )
 
-// reconnectingCaller opens a new connection for every request, and closes it after the answer.
+// reconnectingCaller opens a new connection for every request, and closes it after the response.
 type reconnectingCaller struct {
 	*clientConn
 	dial   func() (*clientConn, error)
@@ -87,7 +87,7 @@ var p256User = sync.OnceValues(func() (tls.Certificate, error) {
 		nil
 })
 
-// dialReconnectingP256 returns a visitor with that key.
+// dialReconnectingP256 dials a reconnecting caller with that key.
 func dialReconnectingP256(c *serverProcess, r benchRow, n int) (load.Caller, error) {
 	cert, err := p256User()
 	if err != nil {
@@ -160,7 +160,7 @@ func dialWithToken(c *serverProcess, r benchRow, n int) (load.Caller, error) {
 	})(n)
 }
 
-// dialPolling dials clients that ask for the status of each write until it is committed.
+// dialPolling dials clients that poll the status of each write until it is committed.
 func dialPolling(c *serverProcess, r benchRow, n int) (load.Caller, error) {
 	k, err := c.requestDialer(r.request)(n)
 	if err != nil {
@@ -169,7 +169,7 @@ func dialPolling(c *serverProcess, r benchRow, n int) (load.Caller, error) {
 	return commitpoll.Poll(k.(*clientConn).HTTP), nil
 }
 
-// dialVerifying dials clients that check the receipt in each answer, with the service's
+// dialVerifying dials clients that check the receipt in each response, with the service's
 // certificate.
 func dialVerifying(c *serverProcess, r benchRow, n int) (load.Caller, error) {
 	k, err := c.requestDialer(r.request)(n)

@@ -20,7 +20,7 @@ import (
 	"concordat/tests/bench/peers"
 )
 
-// echoPeer is the yardstick: a server by net/http that answers each request with its body.
+// echoPeer is the baseline: a server by net/http that answers each request with its body.
 func echoPeer(shapes ...peers.Shape) peers.Peer {
 	return peers.Peer{Name: echoName, Start: func(nodes int) (*peers.Target, error) {
 		if nodes > 1 {

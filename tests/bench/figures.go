@@ -256,7 +256,7 @@ func measureTailDuringSnapshot(connections int) func(*benchService) (measureFunc
 	}
 }
 
-// measureOpenLoop sends at a share of the highest rate, in percent, without waiting for answers.
+// measureOpenLoop sends at a share of the highest rate, in percent, without waiting for responses.
 // Its figure is the 99th percentile in milliseconds.
 func measureOpenLoop(header string, share int) func(*benchService) (measureFunc, error) {
 	r := writeRow(nativeWrite, manyConns...)
@@ -346,7 +346,7 @@ func measureLedgerPerWrite(s *benchService) (measureFunc, error) {
 	}, nil
 }
 
-// measureMetricsOverhead returns what counting and measuring an answer takes, in percent of a
+// measureMetricsOverhead returns what counting and measuring a response takes, in percent of a
 // write's CPU.
 func measureMetricsOverhead(s *benchService) (measureFunc, error) {
 	return func(length time.Duration) (float64, error) {

@@ -23,10 +23,10 @@ import (
 const (
 	// backlogWrites is the size of the backlog.
 	backlogWrites = 200_000
-	// warmupTime is the time after the backlog that is reported alone.
+	// warmupTime is the time after the backlog whose latencies are reported separately.
 	warmupTime = 2 * time.Second
 	// slowRate is the number of writes a second at which each has a signature of its own. Their
-	// distance is no multiple of the time between two questions of a follower.
+	// interval is no multiple of a follower's poll interval.
 	slowRate = 21
 )
 
@@ -130,7 +130,7 @@ func (f *followBench) followerCommand(folder string) *exec.Cmd {
 }
 
 // measureBacklog measures a follower that finds many writes waiting. Its figures do not depend on
-// whether the machine reaches the asked rate.
+// whether the machine reaches the target rate.
 func (f *followBench) measureBacklog() error {
 	if err := f.nodes[0].writeParallel(0, backlogWrites, keySpace); err != nil {
 		return err
@@ -212,9 +212,9 @@ func (f *followBench) printFeedLatency(feed *feedTimer, when string) error {
 	return nil
 }
 
-// feedTimer reads a feed, and times each dated write. The time begins when the newest write under
-// the same signature was sent, and so before that signature was made. It ends with the line of the
-// signature, which comes after those of its writes.
+// feedTimer reads a feed, and times each timestamped write. The time begins when the newest write
+// under the same signature was sent, and so before that signature was made. It ends with the line
+// of the signature, which comes after those of its writes.
 type feedTimer struct {
 	lines   *bufio.Scanner
 	changed *sync.Cond // its lock guards the fields below
@@ -229,7 +229,8 @@ func (a *feedTimer) readFeed() {
 	for writes := 0; a.lines.Scan(); {
 		line := a.lines.Bytes()
 		if _, date, ok := bytes.Cut(line, []byte(`"value":"`+timestampPrefix)); ok {
-			sent, _ := strconv.ParseInt(string(date[:timestampDigits]), 10, 64) // dated wrote it
+			// timestampedWrite wrote it
+			sent, _ := strconv.ParseInt(string(date[:timestampDigits]), 10, 64)
 			newest, writes = max(newest, time.Duration(sent)), writes+1
 		} else if bytes.Contains(line, []byte(`"kind":"signature"`)) {
 			text, _, _ := bytes.Cut(bytes.TrimPrefix(line, []byte(`{"id":"`)), []byte(`"`))

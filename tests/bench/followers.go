@@ -31,7 +31,7 @@ const (
 	followerLabel = "follower"
 )
 
-// pairedRounds is the result of rounds with and without followers, in turns.
+// pairedRounds is the result of alternating rounds with and without followers.
 type pairedRounds struct {
 	alone, extra []float64     // µs of the node's CPU for a write: without, and more with them
 	used, took   time.Duration // CPU of the node, and time, in the rounds with followers
@@ -101,7 +101,7 @@ func (f *followBench) runPairedRounds(p *pairedRounds) error {
 	return nil
 }
 
-// startPolling lets connections ask, each at another moment, until stop is called.
+// startPolling makes each connection simulate a follower, at its own offset, until stop is called.
 func startPolling(conns []*clientConn) (stop func() error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var all sync.WaitGroup
@@ -118,8 +118,8 @@ func startPolling(conns []*clientConn) (stop func() error) {
 	}
 }
 
-// simulateFollower asks what a follower asks in a second. It verifies nothing, because ten real
-// followers would take the cores from the node.
+// simulateFollower sends the requests that a follower sends in a second. It verifies nothing,
+// because ten real followers would take the cores from the node.
 func (c *clientConn) simulateFollower(ctx context.Context, after time.Duration) error {
 	a, err := c.roundTrip(getRequest("/node/commit"))
 	if err != nil {

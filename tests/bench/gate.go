@@ -38,7 +38,7 @@ func runGate(base, only string, rounds int, length time.Duration) error {
 	return reportRegressions(os.Stdout, base, list)
 }
 
-// compareBinaries measures all rows of a place on a service of each binary.
+// compareBinaries measures all rows of a scenario on a service of each binary.
 func (p scenario) compareBinaries(binaries [2]string, rounds int,
 	length time.Duration) (list []*comparison, err error) {
 	if len(p.rows) == 0 {
@@ -69,13 +69,13 @@ type comparison struct {
 	cost   [2][]float64
 }
 
-// roundOrder is that of Thue and Morse. If the machine slows down or speeds up, both are affected
+// roundOrder is the Thue-Morse sequence. If the machine slows down or speeds up, both are affected
 // equally. Both also run equally often right after themselves, while the node still moves the
 // values just written. With the order old, new, new, old the new one seemed to cost 6 % more.
 var roundOrder = []int{0, 1, 1, 0, 1, 0, 0, 1}
 
-// runRounds lets both take turns. A row that seems to cost more is measured for as many rounds
-// again.
+// runRounds measures both services alternately. A row that seems to cost more is measured for as
+// many rounds again.
 func (d *comparison) runRounds(pair [2]*benchService, rows [2]benchRow, rounds int,
 	length time.Duration) error {
 	var measure [2]measureFunc

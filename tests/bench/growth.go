@@ -52,7 +52,7 @@ type scalingLimit struct {
 	minKeys    int  // keys: below this number, fixed costs are the larger part
 }
 
-// scalingLimits are those of the design. A limit of 0 means none.
+// scalingLimits are the limits of the design. A limit of 0 means none.
 var scalingLimits = []scalingLimit{
 	{"write, CPU ÷ with 10,000 keys", "≤ 1.3", func(s growthStage) float64 { return s.Write }, 1.3, false, 0},
 	{"read of any key, CPU ÷ with 10,000 keys", "≤ 1.3", func(s growthStage) float64 { return s.Read }, 1.3, false, 0},
@@ -69,7 +69,7 @@ var scalingLimits = []scalingLimit{
 	{"memory of the joiner at most, MB", "", func(s growthStage) float64 { return s.JoinMB }, 0, false, 0},
 }
 
-// formatVerdict compares the largest stage with the law.
+// formatVerdict compares the largest stage with the limit.
 func (l scalingLimit) formatVerdict(s growthStage) string {
 	switch v := l.figure(s); {
 	case l.limit == 0 || s.Keys < l.minKeys:
@@ -161,7 +161,7 @@ func (s *growthStage) fillLedger(c *serverProcess, done int) error {
 	return err
 }
 
-// measureCosts measures both services in turns.
+// measureCosts measures both services alternately.
 func (s *growthStage) measureCosts(pair [2]*benchService, rounds int, length time.Duration) error {
 	before, err := pair[1].fetchRuntimeStats("?collect")
 	if err != nil {
@@ -239,7 +239,7 @@ func (s *growthStage) measureSnapshotAndJoin(large *benchService) error {
 	return err
 }
 
-// printTable writes a row for each law.
+// printTable writes a row for each limit.
 func (r *growthRun) printTable(w io.Writer) {
 	fmt.Fprintf(w, "\n%s\n\n| growing in %s | law |", r.run, r.name)
 	for _, s := range r.stages {

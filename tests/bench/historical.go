@@ -53,7 +53,7 @@ func historicalDialer(write []byte, path string) func(*serverProcess, benchRow,
 	}
 }
 
-// pollUntilReady polls without a pause until it gets the answer.
+// pollUntilReady polls without a delay until the status is 200.
 func (c *clientConn) pollUntilReady(text []byte) (time.Duration, error) {
 	for started := time.Now(); time.Since(started) < 10*time.Second; {
 		a, err := c.roundTrip(text)
@@ -95,7 +95,7 @@ func (c *serverProcess) fetchViewHistory() (id func(seqno int) string, last int,
 }
 
 // measureColdReceipts reads receipts that no client asked for before, each under another signature.
-// Its figure is the median of the times until the answer, in milliseconds.
+// Its figure is the median of the times until the response, in milliseconds.
 func measureColdReceipts(s *benchService) (measureFunc, error) {
 	const samples = 200
 	c, err := s.nodes[0].dial()
@@ -118,7 +118,7 @@ func measureColdReceipts(s *benchService) (measureFunc, error) {
 }
 
 // measureFirstResponse returns how long a client waits for old receipts, each of another time, if
-// it comes back when told to.
+// it obeys retry-after.
 func measureFirstResponse(s *benchService) (measureFunc, error) {
 	c, err := s.nodes[0].dial()
 	if err != nil {

@@ -108,8 +108,8 @@ type benchRun struct {
 	only, out, plots string
 }
 
-// measureAndPrint measures other systems and the rows of places that -only selects, and prints the
-// report.
+// measureAndPrint measures other systems and the rows of the scenarios that -only selects, and
+// prints the report.
 func (r benchRun) measureAndPrint(title string, others []peers.Peer, scenarios []scenario,
 	ratios []peers.Ratio) error {
 	list := slices.DeleteFunc(others, func(p peers.Peer) bool {

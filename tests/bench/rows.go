@@ -21,7 +21,7 @@ const (
 	forwardedWrite = "write, forwarded by a backup"
 )
 
-// Names of places, for ratios.
+// Names of scenarios, for ratios.
 const (
 	concordatName  = "Concordat"
 	echoName       = "TLS echo, net/http"
@@ -42,7 +42,7 @@ const (
 	maxMemoryRatio = 1.2
 )
 
-// waitHeader makes a write wait for its commit.
+// waitHeader is the header that makes a write wait for its commit.
 const waitHeader = "x-concordat-wait: committed\r\n"
 
 // lightRate is the number of writes a second after which a node still has signatures to spare.
@@ -66,14 +66,14 @@ func withCommitWait(r benchRow) benchRow {
 	return r
 }
 
-// tailLatencyRow is the time within which 99 of 100 requests are answered.
+// tailLatencyRow measures the time within which 99 of 100 requests are answered.
 func tailLatencyRow(name string, request func(conn, i int) []byte) benchRow {
 	return benchRow{name: name +
 		", p99", request: request, shapes: manyConns, unit: unitP99, maxRatio: maxTimeRatio}
 }
 
 // gatedScenarios are the rows that must not cost more than before. Rows whose preparation would
-// change the figures of others have places of their own.
+// change the figures of others have scenarios of their own.
 func gatedScenarios() []scenario {
 	one, three := serviceOptions{nodes: 1}, serviceOptions{nodes: groupSize}
 	large := serviceOptions{nodes: 1, app: writeLargeApp}

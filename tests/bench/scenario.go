@@ -65,7 +65,7 @@ func isSelected(name, list string) bool {
 	})
 }
 
-// filterRows keeps the rows whose names begin so, or all if that of the place does.
+// filterRows keeps the rows whose names begin so, or all if the scenario's name does.
 func (p scenario) filterRows(prefix string) scenario {
 	if isSelected(p.name, prefix) {
 		return p
@@ -90,7 +90,7 @@ func (p scenario) startPrepared() (*benchService, error) {
 	return s, err
 }
 
-// asPeer makes a place measurable like another system. With a number of nodes, it has so many.
+// asPeer makes a scenario measurable like another system. With a number of nodes, it has so many.
 func (p scenario) asPeer() peers.Peer {
 	return peers.Peer{Name: p.name, Start: func(nodes int) (*peers.Target, error) {
 		if nodes > 0 {
@@ -135,7 +135,7 @@ func (r benchRow) asOperation(s *benchService) peers.Operation {
 	return op
 }
 
-// callerPool is the open connections for a row.
+// callerPool holds the open connections for a row.
 type callerPool struct {
 	callers []load.Caller
 	depth   int

@@ -173,8 +173,8 @@ func (c *serverProcess) dial() (*clientConn, error) {
 }
 
 // requestDialer dials connections for one kind of request.
-func (c *serverProcess) requestDialer(request func(conn, i int) []byte) func(int) (load.Caller,
-	error) {
+func (c *serverProcess) requestDialer(
+	request func(conn, i int) []byte) func(int) (load.Caller, error) {
 	return func(n int) (load.Caller, error) {
 		k, err := c.dial()
 		if err != nil {
@@ -189,7 +189,7 @@ func (c *serverProcess) requestDialer(request func(conn, i int) []byte) func(int
 	}
 }
 
-// roundTrip sends one request. Only an answer of 2xx is no error.
+// roundTrip sends one request. Only a response of 2xx is no error.
 func (c *clientConn) roundTrip(text []byte) (*load.Answer, error) {
 	if _, err := c.Write(text); err != nil {
 		return nil, err
@@ -291,8 +291,9 @@ func prefillKeys(keys int) func(*benchService) error {
 	}
 }
 
-// waitIdle waits until the nodes have done what writes left them to do: a snapshot, and merging the
-// tables of the state. That takes seconds, and would count as the cost of the next requests.
+// waitIdle waits until the nodes have finished the background work after writes: a snapshot, and
+// merging the tables of the state. That takes seconds, and would count as the cost of the next
+// requests.
 func (s *benchService) waitIdle() error {
 	for range 600 {
 		before := s.totalCPU()
@@ -377,7 +378,7 @@ func (s *benchService) seedValuesAndUsers() error {
 		})
 }
 
-// seedValues writes those that are read.
+// seedValues writes the values that the read rows request.
 func (s *benchService) seedValues() error {
 	_, err := s.nodes[0].requestOnce(logWriteRequests("/app")(0, 0))
 	return errors.Join(err, s.nodes[0].waitCommitted())

@@ -73,7 +73,7 @@ func specialScenarios() []scenario {
 	return list
 }
 
-// specialRatios are the project's goals for them.
+// specialRatios are the project's goals for specialScenarios.
 func specialRatios() []peers.Ratio {
 	of := func(where, what string) [3]string { return [3]string{where, what, "64"} }
 	return []peers.Ratio{
@@ -132,14 +132,14 @@ func withStateCache(size string) func(config map[string]any) {
 // idleConnCount is the number of idle connections.
 const idleConnCount = 10_000
 
-// allowIdleConns lets a node have them.
+// allowIdleConns configures a node to keep idleConnCount idle connections open.
 func allowIdleConns(config map[string]any) {
 	config["idle_connection_timeout"] = "1h"
 	setMaxSessions(config, idleConnCount+maxSessions)
 }
 
-// openIdleConns opens them. They end with the service, which keeps them: an unreferenced one would
-// be closed by the garbage collector.
+// openIdleConns opens the idle connections. They end with the service, which retains them: an
+// unreferenced one would be closed by the garbage collector.
 func (s *benchService) openIdleConns() (err error) {
 	s.idleConns, err = s.connectCallers(benchRow{
 		request: readRequests(""), shapes: peers.Connections(idleConnCount),

@@ -33,7 +33,7 @@ func concordatScenario() scenario {
 	}}
 }
 
-// comparedSystems are this one and the others.
+// comparedSystems returns this system and the others.
 func comparedSystems() []peers.Peer {
 	return []peers.Peer{
 		echoPeer(manyConns...), concordatScenario().asPeer(), peers.Etcd(), peers.Immudb(),

@@ -47,7 +47,7 @@ func manualExamples(t *testing.T, node string) map[string][]string {
 }
 
 // transcriptCommands returns the commands of a transcript, without its last line, which is the
-// answer.
+// response.
 func transcriptCommands(transcript string) string {
 	lines := strings.Split(strings.TrimSpace(transcript), "\n")
 	return strings.ReplaceAll("\n"+strings.Join(lines[:len(lines)-1], "\n"), "\n$ ", "\n")

@@ -103,7 +103,7 @@ func propose(s *service.Service, by int, name string, args service.Args) {
 }
 
 // TestMemberTextIsEscaped: names and data with markup, or with characters that turn the text,
-// are shown as they were written. A report of the policy fails each test, see open.
+// are shown as they were written. A report of the policy fails each test, see openTab.
 func TestMemberTextIsEscaped(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})
 	const markup = "<img src=x onerror=document.title='broken'>"

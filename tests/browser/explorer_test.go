@@ -41,7 +41,7 @@ func openHostedSite(t testing.TB, dir string) *tab {
 	return p
 }
 
-// pageOverview asks the engine in the page.
+// pageOverview returns the ledger's overview from the engine in the page.
 func (p *tab) pageOverview() (o map[string]any) {
 	p.Helper()
 	text := eval[string](p, `import("./shared/ui.js").then(async (m) => JSON.stringify(await m.call("overview")))`)
@@ -49,7 +49,7 @@ func (p *tab) pageOverview() (o map[string]any) {
 	return o
 }
 
-// nativeOverview asks the engine in this process.
+// nativeOverview returns the ledger's overview from the engine in this process.
 func nativeOverview(t *testing.T, dir string, cert []byte) (o map[string]any) {
 	t.Helper()
 	x := fixture.Must(explorer.Open(context.Background(),

@@ -91,7 +91,7 @@ func eval[T any](p *tab, script string) T {
 func (p *tab) waitText(text string) {
 	p.Helper()
 	service.Until(p, "the page shows "+text, func() error {
-		shown, _ := chromedp.Run(p.ctx, // there is no answer while the page is loaded again
+		shown, _ := chromedp.Run(p.ctx, // there is no response while the page is loaded again
 			chromedp.Evaluate[string]("document.body.innerText"))
 		if !strings.Contains(shown, text) {
 			return fmt.Errorf("it shows %.2000q", shown)

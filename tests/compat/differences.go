@@ -7,7 +7,7 @@ import (
 )
 
 // readDeliberateDifferences reads the deliberate differences: rows of a Markdown table. The first
-// cell has the id of a recorded answer in backquotes, the last one the reason.
+// cell has the id of a recorded response in backquotes, the last one the reason.
 func readDeliberateDifferences(path string) (map[string]string, error) {
 	f, err := os.Open(path)
 	if err != nil {

@@ -1,11 +1,11 @@
-// Command compat replays answers recorded from a running CCF against a node built here, and prints
-// how many match. It fails when a number is below the one stored in the repository.
+// Command compat replays responses recorded from a running CCF against a node built here, and
+// prints how many match. It fails when a number is below the one stored in the repository.
 //
 //	go run ./tests/compat [-update] [-only jsprobes|transcripts|table] [-keep]
 //
 // The recordings, and the programs that replay them, are not part of the repository. Without them
-// the answers are compared with the table in tests/compat/table. It has their status, codes, names
-// of headers and shapes, but no texts and values.
+// the responses are compared with the table in tests/compat/table. It has their status, codes,
+// names of headers and shapes, but no texts and values.
 package main
 
 import (
@@ -38,15 +38,15 @@ func (s matchCount) withMatch() matchCount { return matchCount{s.Match + 1, s.To
 // groupCounts are the results of one replay, by the name of probe or group.
 type groupCounts map[string]matchCount
 
-// responseDiff is one recorded answer that did not match.
+// responseDiff is one recorded response that did not match.
 type responseDiff struct {
 	ID   string
 	Text string
 }
 
 // isOmittedContentLength reports a 204 without a content-length, as RFC 9110, 8.6 requires; CCF's
-// have one. An answer without any other difference counts as matched. Otherwise no 204 would match,
-// and other differences in them would not show.
+// have one. A response without any other difference counts as matched. Otherwise no 204 would
+// match, and other differences in them would not show.
 func isOmittedContentLength(where string, expected, got any) bool {
 	return strings.HasSuffix(where, "content-length") &&
 		strings.Trim(fmt.Sprint(expected), "[]") == "0" && (got == nil || got == "<absent>")
@@ -125,7 +125,7 @@ func runReplays(update bool, only string, keep bool) error {
 	return nil
 }
 
-// printReport prints a line for each group, then the answers that differ and are not listed.
+// printReport prints a line for each group, then the responses that differ and are not listed.
 func printReport(name string, got groupCounts, diffs []responseDiff, listed map[string]string) {
 	names := slices.Sorted(maps.Keys(got))
 	var sum matchCount

@@ -71,13 +71,14 @@ func replayTranscripts(work string) (groupCounts, []responseDiff, error) {
 	return got, diffs, nil
 }
 
-// fieldMismatch is one place where an answer differs from the recorded one.
+// fieldMismatch is one place where a response differs from the recorded one.
 type fieldMismatch struct {
 	Where         string
 	Expected, Got any
 }
 
-// isIgnored reports a difference that does not count: see lengthless and table.AddedMember.
+// isIgnored reports a difference that does not count: see isOmittedContentLength and
+// table.AddedMember.
 func (m fieldMismatch) isIgnored() bool {
 	if strings.HasPrefix(m.Where, "body-keys:") {
 		got := strings.Replace(fmt.Sprint(m.Got), " "+table.AddedMember, "", 1)
@@ -87,7 +88,7 @@ func (m fieldMismatch) isIgnored() bool {
 		isOmittedContentLength(m.Where, m.Expected, m.Got)
 }
 
-// ignoreMismatchExit accepts the exit code for "some answers differ".
+// ignoreMismatchExit accepts the exit code for "some responses differ".
 func ignoreMismatchExit(err error) error {
 	var exit *exec.ExitError
 	if errors.As(err, &exit) && exit.ExitCode() == 1 {

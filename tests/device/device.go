@@ -41,7 +41,7 @@ type Machine struct {
 	Table []byte
 	// Busy is how many times the kernel first has to finish an earlier request.
 	Busy int
-	// Trace, if set, is told each use of the machine: "open", "close", "report" or "key".
+	// Trace, if set, is called for each use of the machine: "open", "close", "report" or "key".
 	Trace func(use string)
 
 	verifiers attest.Registry // nil means the processor's own

@@ -39,7 +39,7 @@ func byOasis(at int64) verifier {
 	}
 }
 
-// byGoogle verifies with go-tdx-guest, which knows only TDX of version 4. Its lists had ended.
+// byGoogle verifies with go-tdx-guest, which knows only TDX of version 4. Its lists had expired.
 func byGoogle(at int64, fmspc string) verifier {
 	return func(q []byte, set *dcap.Set) error {
 		const service = "https://api.trustedservices.intel.com/tdx/certification/v4/"

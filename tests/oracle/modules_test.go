@@ -57,7 +57,7 @@ func assembleCollateral(t testing.TB, info, identity string) *dcap.Set {
 }
 
 // ourVerifier verifies as a node would. The lists are of 2023, older or newer than the rest, so
-// collateral may have ended.
+// collateral may have expired.
 func ourVerifier(t testing.TB, at int64) func(tee dcap.TEE, q []byte,
 	set *dcap.Set) (*attest.Claims, error) {
 	t.Helper()

@@ -30,7 +30,7 @@ type Authority struct {
 	key  *keys.PrivateKey
 }
 
-// Mint is a platform and Intel. Tests change its fields before they ask for evidence.
+// Mint simulates a platform and Intel. Tests change its fields before they ask for evidence.
 type Mint struct {
 	Root, Platform, Processor, Signing  *Authority
 	PCK                                 *Authority

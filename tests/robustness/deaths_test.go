@@ -17,7 +17,7 @@ import (
 	"concordat/tests/service"
 )
 
-// deathKind is a way in which a node loses its place.
+// deathKind is a way in which a node loses its seat.
 type deathKind string
 
 const (
@@ -42,7 +42,7 @@ type deathDriver struct {
 	r *rand.Rand
 }
 
-// Lets nodes of a service die at random under load. New nodes take their places, and no member
+// Lets nodes of a service die at random under load. New nodes take their seats, and no member
 // votes.
 func TestDeaths(t *testing.T) {
 	needProcesses(t)
@@ -100,7 +100,7 @@ func (p *deathDriver) waitOtherFullCopy(victim *sandbox.Node) {
 	})
 }
 
-// injectDeath takes a node's place away, and waits until another one has it.
+// injectDeath takes a node's seat away, and waits until another one has it.
 func (p *deathDriver) injectDeath(ctx context.Context, how deathKind) {
 	p.t.Helper()
 	old := fixture.Must(p.c.WaitHealthy(ctx))(p.t)
@@ -115,7 +115,7 @@ func (p *deathDriver) injectDeath(ctx context.Context, how deathKind) {
 		p.c.Kill(old)
 	}
 	next := fixture.Must(p.c.Pending(ctx))(p.t)
-	if how == twoDie { // before or after it got the place
+	if how == twoDie { // before or after it got the seat
 		time.Sleep(time.Duration(p.r.Int64N(2 * silentSeconds * int64(time.Second))))
 		p.c.Kill(next)
 		next = fixture.Must(p.c.Pending(ctx))(p.t)
@@ -131,7 +131,7 @@ func (p *deathDriver) injectDeath(ctx context.Context, how deathKind) {
 	p.countReplacements(ctx)
 }
 
-// resumeReplaced lets a node go on that lost its place while it stood still. It must end by itself.
+// resumeReplaced resumes a node that lost its seat while it was paused. It must end by itself.
 func (p *deathDriver) resumeReplaced(n *sandbox.Node) {
 	p.t.Helper()
 	fixture.Check(p.t, p.c.Resume(n))

@@ -255,7 +255,7 @@ func (s *smallDiskTest) checkDiskLevel(ctx context.Context, want ...capacity.Lev
 	return nil
 }
 
-// expectWriteRefused checks the answer to a user who wants to write.
+// expectWriteRefused checks the response to a user who wants to write.
 func (s *smallDiskTest) expectWriteRefused(ctx context.Context) {
 	s.t.Helper()
 	leader := fixture.Must(s.c.Leader(ctx))(s.t)

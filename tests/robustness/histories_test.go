@@ -25,7 +25,7 @@ const (
 	runTimeout = 5 * time.Minute
 )
 
-// TestHistories breaks services while clients use them, and checks the answers that the clients
+// TestHistories breaks services while clients use them, and checks the responses that the clients
 // got.
 func TestHistories(t *testing.T) {
 	needProcesses(t)

@@ -64,7 +64,7 @@ func Served(t testing.TB, address string) *x509.Certificate {
 	return c.ConnectionState().PeerCertificates[0]
 }
 
-// Raw sends bytes on a connection of its own, and returns the node's answer as it came.
+// Raw sends bytes on a connection of its own, and returns the node's response as it came.
 func Raw(t testing.TB, url, request string) string {
 	t.Helper()
 	c, err := tls.Dial("tcp", strings.TrimPrefix(url, "https://"),
@@ -83,7 +83,7 @@ func Raw(t testing.TB, url, request string) string {
 	return got.String()
 }
 
-// Reply is an answer to be checked.
+// Reply is a response to be checked.
 type Reply struct {
 	t      testing.TB
 	What   string // the request
@@ -108,12 +108,12 @@ func Ask(t testing.TB, c *http.Client, method, url string, header http.Header, b
 	return NewReply(t, method+" "+url, resp.StatusCode, resp.Header, string(got))
 }
 
-// NewReply returns an answer that came in another way.
+// NewReply returns a response that came in another way.
 func NewReply(t testing.TB, what string, status int, header http.Header, body string) *Reply {
 	return &Reply{t, what, status, header, body}
 }
 
-// TxID returns the transaction that the answer names, zero if it names none.
+// TxID returns the transaction that the response names, zero if it names none.
 func (r *Reply) TxID() ledger.TxID {
 	id, _ := ledger.ParseTxID(r.Header.Get(client.TxIDHeader))
 	return id
@@ -205,7 +205,7 @@ type Failure struct {
 // Failure returns the error that the body is, or nothing.
 func (r *Reply) Failure() Failure {
 	var body struct{ Error Failure }
-	_ = json.Unmarshal([]byte(r.Body), &body) // not every answer is an error
+	_ = json.Unmarshal([]byte(r.Body), &body) // not every response is an error
 	return body.Error
 }
 

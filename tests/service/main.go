@@ -30,8 +30,8 @@ const asProductEnv = "BE_THE_PRODUCT"
 // one of other programs, which must not return if it is the one to run. A process with flags of
 // go test runs tests.
 func Main(m *testing.M, programs ...func()) {
-	if os.Getenv(asProductEnv) != "" && !strings.HasPrefix(strings.Join(os.Args[1:], " "),
-		"-test.") {
+	if os.Getenv(asProductEnv) != "" &&
+		!strings.HasPrefix(strings.Join(os.Args[1:], " "), "-test.") {
 		for _, run := range programs {
 			run()
 		}

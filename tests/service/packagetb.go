@@ -10,7 +10,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// packageTB is what several tests of a package share. Its cleanups run after the last test.
+// packageTB is the testing.TB of something that several tests of a package share. Its cleanups run
+// after the last test.
 type packageTB struct {
 	testing.TB
 	root string // of its temporary folders

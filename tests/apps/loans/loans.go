@@ -63,7 +63,7 @@ func invalidInput(message string) error {
 	return app.Errorf(http.StatusBadRequest, app.CodeInvalidInput, "%s", message)
 }
 
-// reportDebt keeps what a customer owes the calling bank.
+// reportDebt stores what a customer owes the calling bank.
 func reportDebt(c *app.Ctx, d debt) (app.None, error) {
 	if max(d.Debt, d.Late) > maxAmount {
 		return app.None{}, invalidInput("debt and late_payments are whole numbers from 0 to 10^12")

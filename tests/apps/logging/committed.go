@@ -28,7 +28,7 @@ func registerCommitted(a *app.App) {
 		app.Summary("Read a record as it was committed, which needs the index"))
 }
 
-// indexed is the answer of the index if it has no record.
+// indexed is the response of the index if it has no record.
 type indexed struct {
 	code
 	Current string `json:"current_txid"` // the last transaction that it knows

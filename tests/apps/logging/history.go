@@ -16,7 +16,7 @@ import (
 const (
 	// pageSize is the largest number of transactions in one page of a range query.
 	pageSize = 2000
-	// stateTTL is how long fetched states stay for the next poll.
+	// stateTTL is how long fetched states are cached for the next poll.
 	stateTTL = 30 * time.Minute
 	// maxSparse is the largest number of transactions in one sparse query.
 	maxSparse = 100

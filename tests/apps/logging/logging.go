@@ -1,6 +1,6 @@
 // Package logging is the sample of an application in Go. It is a log of messages by id, with two
 // tables: a private one, which only the service can read, and a public one, which every auditor can
-// read. It gives the same answers as js-apps/logging and uses the same tables, so members could
+// read. It gives the same responses as js-apps/logging and uses the same tables, so members could
 // replace one by the other. It also shows what only native code can do: receipts in COSE and their
 // parts.
 //
@@ -58,8 +58,8 @@ func (t recordTable) scopedMap(c *app.Ctx) app.Map[string, string] {
 	return t.Map
 }
 
-// scope is a parameter of all endpoints. It is declared here for the document, and table.scopedMap
-// reads it.
+// scope is a parameter of all endpoints. It is declared here for the document, and
+// recordTable.scopedMap reads it.
 type scope struct {
 	Scope *string `query:"scope"`
 }
@@ -165,7 +165,7 @@ var badRequestDoc = app.Answer(http.StatusBadRequest,
 		Error code `json:"error"`
 	}{})
 
-// textResponseDoc documents an answer of plain text.
+// textResponseDoc documents a response of plain text.
 func textResponseDoc(status int, description string) app.Option {
 	return app.Answer(status, "text/plain", description, "")
 }
@@ -204,18 +204,18 @@ func registerPrivate(a *app.App) {
 	}, userAuth, app.AfterCommit(), app.Summary("Write a record, and answer when it is committed"))
 }
 
-// recorded is the answer of endpoints that answer after commit.
+// recorded is the response of endpoints that answer after commit.
 type recorded struct {
 	ID uint64 `json:"id"`
 }
 
-// written is an answer that names its transaction.
+// written is a response that names its transaction.
 type written struct {
 	Success bool   `json:"success"`
 	TxID    string `json:"tx_id"`
 }
 
-// postAnonymous completes its answer when the transaction has an id. With ?fail=true that fails,
+// postAnonymous completes its response when the transaction has an id. With ?fail=true that fails,
 // with the words of CCF's sample.
 func postAnonymous(c *app.Ctx, r record) (*written, error) {
 	c.OnLocalCommit(func(id ledger.TxID) error {

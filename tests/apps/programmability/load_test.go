@@ -11,7 +11,7 @@ import (
 	"concordat/tests/service"
 )
 
-// Every answer comes from one complete bundle, whatever is installed meanwhile. If two
+// Every response comes from one complete bundle, whatever is installed meanwhile. If two
 // administrators install at the same time, both succeed.
 func TestInstallsUnderLoad(t *testing.T) {
 	s := startService(t, 1)

@@ -62,8 +62,8 @@ func startProfile(file string) (done func(), err error) {
 	}, nil
 }
 
-// profileSuffix returns the end of a profile's name: nothing for the first node, and a number for
-// others, as in the name of the node's folder.
+// profileSuffix returns the suffix of a profile's name: nothing for the first node, and a number
+// for others, as in the name of the node's folder.
 func profileSuffix() string {
 	dir, err := os.Getwd()
 	if err != nil {

@@ -1,5 +1,5 @@
 // Package commitpoll lets a measured client wait for the commit of each write like CCF's clients:
-// it asks GET /node/tx until the transaction is committed.
+// it polls GET /node/tx until the transaction is committed.
 package commitpoll
 
 import (

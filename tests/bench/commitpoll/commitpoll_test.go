@@ -12,7 +12,8 @@ import (
 	"concordat/node/tools/load"
 )
 
-// serveStatuses is a server that answers questions about 2.7 with these bodies, one after another.
+// serveStatuses is a server that answers requests for the status of 2.7 with these bodies, one
+// after another.
 func serveStatuses(t *testing.T, bodies ...string) net.Conn {
 	client, server := net.Pipe()
 	t.Cleanup(func() { client.Close() })

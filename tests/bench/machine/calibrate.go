@@ -15,7 +15,7 @@ import (
 type Calibration struct {
 	Sign  float64 `json:"p384_sign_us"`
 	Fsync float64 `json:"fsync_us"`
-	// Count is the time that counting and measuring one answer adds to a request.
+	// Count is the time that counting and measuring one response adds to a request.
 	Count float64 `json:"count_us"`
 }
 
@@ -59,7 +59,8 @@ func Calibrate() (Calibration, error) {
 	return c, err
 }
 
-// countBatch is the number of answers that are counted at once, because one takes too little time.
+// countBatch is the number of responses that are counted at once, because one takes too little
+// time.
 const countBatch = 1000
 
 // countResponses does what a node does for each request that is not pipelined, again and again.

@@ -13,7 +13,7 @@ import (
 	"concordat/node/tools/load"
 )
 
-// CometBFT is CometBFT with its own key-value application, and without a pause between blocks.
+// CometBFT is CometBFT with its own key-value application, and without a delay between blocks.
 func CometBFT() Peer { return Peer{"CometBFT", startCometBFT} }
 
 func startCometBFT(nodes int) (*Target, error) {

@@ -92,7 +92,7 @@ func (h *processGroup) grpcDialer(address, method string,
 	}
 }
 
-// callOnce makes one call and returns the answer.
+// callOnce makes one call and returns the response.
 func callOnce(c load.Caller, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err

@@ -20,7 +20,7 @@ type grpcConn struct {
 	Header []hpack.HeaderField
 	// Next returns the next request, a protobuf message.
 	Next func() []byte
-	// Message is the last answer.
+	// Message is the last response.
 	Message []byte
 
 	conn   net.Conn
@@ -110,7 +110,7 @@ func (g *grpcConn) Receive() (refused bool, err error) {
 	}
 }
 
-// parseTrailer reads the result from the trailer of an answer.
+// parseTrailer reads the result from the trailer of a response.
 func (g *grpcConn) parseTrailer(f *http2.MetaHeadersFrame) (refused bool, err error) {
 	if len(g.Message) >= 5 {
 		g.Message = g.Message[5:]

@@ -124,7 +124,7 @@ func (h *processGroup) stopAll() {
 	}
 }
 
-// freePorts returns free ones on loopback.
+// freePorts returns n free ports on loopback.
 func freePorts(n int) ([]int, error) {
 	var list []int
 	for range n {

@@ -1,5 +1,5 @@
 // Package peers compares this system with others that store data: with the same load, values,
-// connections and machine, in turns. The meaning of an answer differs between them, so it is given
+// connections and machine, in turns. The meaning of a response differs between them, so it is given
 // with every figure.
 package peers
 
@@ -21,7 +21,7 @@ const (
 // Key spreads connections over the keys, so that conflicts are rare.
 func Key(conn, i int) int { return (conn*7919 + i) % KeySpace }
 
-// Promise is the meaning of an answer.
+// Promise is the meaning of a response.
 type Promise struct {
 	Means      string `json:"means"`
 	Disk       string `json:"on_disk"`
@@ -30,7 +30,7 @@ type Promise struct {
 }
 
 // Shape says how load is sent: the number of connections, and of open requests on each. With a
-// rate, so many requests a second are sent, whatever the answers are.
+// rate, so many requests a second are sent, whatever the responses are.
 type Shape struct{ Connections, Depth, Rate int }
 
 // Connections returns shapes with these numbers of connections and one open request on each.

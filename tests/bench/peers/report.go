@@ -21,7 +21,7 @@ type Report struct {
 	series       []*rowSeries
 }
 
-// rowSeries is one line of the table: the same measurement in all rounds.
+// rowSeries is one line of the report's table: the same measurement in all rounds.
 type rowSeries struct {
 	Row
 	promise Promise
@@ -113,7 +113,7 @@ func (r *Report) printFigures(w io.Writer) {
 	}
 }
 
-// printPromises writes the meaning of each answer.
+// printPromises writes the meaning of each response.
 func (r *Report) printPromises(w io.Writer) {
 	head := "\n| system | operation | it answers when | on disk | on a majority | client can verify |\n|---|---|---|---|---|---|\n"
 	seen := map[string]bool{}
@@ -168,7 +168,7 @@ type Ratio struct {
 	Must, Aim string
 }
 
-// Ratios writes medians of ratios: of rates, the servers' CPU time, and the times of answers. It
+// Ratios writes medians of ratios: of rates, the servers' CPU time, and the times of responses. It
 // compares only measurements of the same round.
 func (r *Report) Ratios(w io.Writer, list []Ratio) {
 	head := "\n| one ÷ the other | must | aim | per second | server CPU an operation | p50 | p99 |\n|---|---|---|---|---|---|---|\n"

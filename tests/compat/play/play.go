@@ -1,4 +1,4 @@
-// Package play sends the table's requests to a node of this project, and compares the answers.
+// Package play sends the table's requests to a node of this project, and compares the responses.
 package play
 
 import (
@@ -13,15 +13,15 @@ import (
 )
 
 const (
-	responseTimeout = 30 * time.Second      // for one answer, with all that it waits for
+	responseTimeout = 30 * time.Second      // for one response, with all that it waits for
 	pollInterval    = 20 * time.Millisecond // between two requests
 )
 
-// Verdict is the result for one answer.
+// Verdict is the result for one response.
 type Verdict struct {
 	ID      string
 	Request string
-	Differs string // "" for an answer like CCF's
+	Differs string // "" for a response like CCF's
 }
 
 // scenarioRunner runs the steps of a scenario.
@@ -32,7 +32,7 @@ type scenarioRunner struct {
 	last     string            // the newest transaction
 }
 
-// Scenario starts a service, runs all steps, and compares those for which the table has an answer.
+// Scenario starts a service, runs all steps, and compares those for which the table has a response.
 func Scenario(ctx context.Context, binary, dir string, s *table.Scenario) ([]Verdict, error) {
 	n, err := startNode(ctx, binary, filepath.Join(dir, s.Name), s)
 	if err != nil {
@@ -64,7 +64,7 @@ func Scenario(ctx context.Context, binary, dir string, s *table.Scenario) ([]Ver
 	return list, nil
 }
 
-// runStep repeats a request until the answer is no longer "not yet".
+// runStep repeats a request until the response is no longer "not yet".
 func (p *scenarioRunner) runStep(ctx context.Context, s *table.Step) (differs string, err error) {
 	if s.Settled {
 		if err := p.waitCommitted(ctx); err != nil {
@@ -91,8 +91,8 @@ func (p *scenarioRunner) runStep(ctx context.Context, s *table.Step) (differs st
 	}
 }
 
-// shouldRetry reports whether the request must be repeated: the answer asks to come back, where
-// CCF's last one did not, or it lacks the data that the step needs.
+// shouldRetry reports whether the request must be repeated: the response says to retry, where CCF's
+// last one did not, or it lacks the data that the step needs.
 func shouldRetry(s *table.Step, a *response) bool {
 	if s.Want != nil && s.Want.Status == a.status {
 		return false
@@ -128,7 +128,7 @@ func (p *scenarioRunner) waitCommitted(ctx context.Context) error {
 	return nil
 }
 
-// bindResponse keeps the parts of an answer that later steps need.
+// bindResponse stores the parts of a response that later steps need.
 func (p *scenarioRunner) bindResponse(s *table.Step, a *response) {
 	if id := a.header.Get("x-ms-ccf-transaction-id"); id != "" {
 		p.last = id

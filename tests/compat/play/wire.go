@@ -175,7 +175,7 @@ func (p *scenarioRunner) lookupBinding(name string) (string, bool) {
 	return "", false
 }
 
-// extractField returns a part of an answer, "" if it is absent.
+// extractField returns a part of a response, "" if it is absent.
 func (a *response) extractField(where string) string {
 	if name, ok := strings.CutPrefix(where, "header:"); ok {
 		name, part, _ := strings.Cut(name, "#")

@@ -59,7 +59,7 @@ func (b *recordedBody) toText() (*Text, error) {
 	return nil, errors.New("a body of an unknown form")
 }
 
-// normalizeRecorded returns the recorded answer in the same form as a node's answer.
+// normalizeRecorded returns the recorded response in the same form as a node's response.
 func normalizeRecorded(status int, headers [][2]string, b *recordedBody) (*Answer, error) {
 	h := http.Header{}
 	for _, kv := range headers {

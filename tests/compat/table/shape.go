@@ -21,16 +21,16 @@ type Shape any
 const wildcardName = "*"
 
 // AddedMember is in every proposal since CCF 7.0.2, and in no recording. It is not compared, or no
-// answer with a proposal would match, and other differences in them would not show.
+// response with a proposal would match, and other differences in them would not show.
 const AddedMember = "ballotSubmitters"
 
 var dataNamePattern = regexp.MustCompile(`^([0-9a-f]{16,}|[0-9.]+|https?://.*)$`)
 
-// Judge makes an answer comparable.
+// Judge makes a response comparable.
 func Judge(status int, header http.Header, body []byte) *Answer {
 	a := &Answer{Status: status}
 	for name := range header {
-		// An answer that never has a body needs no length, and a 204 must not have one (RFC 9110,
+		// A response that never has a body needs no length, and a 204 must not have one (RFC 9110,
 		// 8.6); CCF's do.
 		if name = strings.ToLower(name); name != "content-length" ||
 			status != http.StatusNoContent && status != http.StatusNotModified {
@@ -117,7 +117,7 @@ func insertShape(list []any, s Shape) []any {
 	return slices.Insert(list, at, any(s))
 }
 
-// Differs returns where an answer differs from the expected one, "" if it matches.
+// Differs returns where a response differs from the expected one, "" if it matches.
 func (a *Answer) Differs(got *Answer) string {
 	switch {
 	case a.Status == 0:

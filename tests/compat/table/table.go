@@ -1,4 +1,4 @@
-// Package table has requests, and a running CCF's answers to them without texts: status, error
+// Package table has requests, and a running CCF's responses to them without texts: status, error
 // code, names of headers and the shape of the body. The requests are steps that a node of this
 // project can be asked to run.
 package table
@@ -21,7 +21,7 @@ var compressedTable []byte
 type Table struct {
 	Note      string      `json:"note"`
 	Scenarios []*Scenario `json:"scenarios"`
-	// Left counts the answers that can only be compared with the recordings, by reason.
+	// Left counts the responses that can only be compared with the recordings, by reason.
 	Left map[string]int `json:"left"`
 }
 
@@ -38,8 +38,8 @@ type Scenario struct {
 	Steps     []Step `json:"steps"`
 }
 
-// Step is a request. {{NAME}} in its texts is a placeholder for a value from an earlier answer, for
-// the id of a certificate (NAME_id), or for a text of this project.
+// Step is a request. {{NAME}} in its texts is a placeholder for a value from an earlier response,
+// for the id of a certificate (NAME_id), or for a text of this project.
 type Step struct {
 	ID      string      `json:"id"`
 	As      string      `json:"as,omitempty"` // the owner of the client's certificate, "" for none
@@ -51,7 +51,7 @@ type Step struct {
 	Raw     *Text       `json:"raw,omitempty"`  // the whole request
 	Signed  *Signed     `json:"sign,omitempty"` // a signed body
 	Same    string      `json:"same,omitempty"` // the step whose body is sent again
-	// Bind names parts of the answer for later steps: json:/POINTER, header:NAME, or
+	// Bind names parts of the response for later steps: json:/POINTER, header:NAME, or
 	// header:NAME#path.
 	Bind map[string]string `json:"bind,omitempty"`
 	// Settled waits first until all earlier transactions are committed.
@@ -100,7 +100,7 @@ const (
 	OpenKid        = "kid not protected"
 )
 
-// Answer is CCF's answer.
+// Answer is CCF's response.
 type Answer struct {
 	Status  int      `json:"status"` // 0 for any, where CCF's node ended
 	Code    string   `json:"code,omitempty"`

@@ -29,7 +29,7 @@ func encode(t *testing.T, v *table.Table) []byte {
 func TestResponsesDiffer(t *testing.T) {
 	length := http.Header{"Content-Length": {"9"}}
 	judge := func(status int, h http.Header, body string) *table.Answer {
-		// A wanted answer comes from a file.
+		// A wanted response comes from a file.
 		var a table.Answer
 		fixture.Decode(t, fixture.Encode(t, table.Judge(status, h, []byte(body))), &a)
 		return &a

@@ -13,7 +13,7 @@ import (
 )
 
 // transcriptRecord is a request of the HTTP recordings. One that only prepares others has no
-// answer.
+// response.
 type transcriptRecord struct {
 	ID, Group, As, Node, Interface, HTTP, Method, Path string
 	Seq                                                int
@@ -47,7 +47,7 @@ func (r *transcriptRecord) exclusionReason() string {
 	return ""
 }
 
-// timingDependent lists answers that depend on the client's speed, or on requests that the
+// timingDependent lists responses that depend on the client's speed, or on requests that the
 // recordings lack.
 var timingDependent = []string{
 	"01-opening.open.right-after", "10-js.hist.pending", "11-historical.pending",
@@ -102,7 +102,7 @@ func fromTranscripts(dir string, excluded map[string]int) (*Scenario, error) {
 	return s, nil
 }
 
-// addStep removes the answer of a step that depends on the clock.
+// addStep removes the response of a step that depends on the clock.
 func (s *Scenario) addStep(step *Step, excluded map[string]int) {
 	if slices.Contains(timingDependent, step.ID) {
 		excluded["how fast a client is"]++

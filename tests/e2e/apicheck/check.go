@@ -1,10 +1,10 @@
-// Package apicheck compares answers of a service with the service's own OpenAPI documents. A test
-// wraps the transport of its HTTP client, and every answer is checked. Its status must be listed,
-// its media type and its JSON must fit the document, and an object must have no member that the
+// Package apicheck compares responses of a service with the service's own OpenAPI documents. A test
+// wraps the transport of its HTTP client, and every response is checked. Its status must be listed,
+// its media type and its JSON must match the document, and an object must have no member that the
 // document does not name. So a test fails if a document says less than the service does, or more.
 //
-// Answers that are possible on all paths are in no document. This package knows them (general): an
-// unknown path, a redirection, an interface that does not accept an endpoint.
+// Responses that are possible on all paths are in no document. This package knows them
+// (validateGeneric): an unknown path, a redirection, an interface that does not accept an endpoint.
 package apicheck
 
 import (
@@ -32,7 +32,7 @@ var undocumentedEndpoints = []string{
 // Neither our document nor CCF's has them.
 const undocumentedFilePrefix = "/node/snapshot"
 
-// maxBody bounds the part of an answer that is read.
+// maxBody bounds the part of a response that is read.
 const maxBody = 64 << 20
 
 // Checker has the documents of one service. It is safe for concurrent use.
@@ -56,14 +56,14 @@ func New(client *http.Client, base string) *Checker {
 	return c
 }
 
-// Problems returns everything that did not fit, each fault once, in order.
+// Problems returns every mismatch with a document, each once, in order.
 func (c *Checker) Problems() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return sortedKeys(c.mu.problems)
 }
 
-// Answers returns how many answers were compared with a document, and how many operations gave
+// Answers returns how many responses were compared with a document, and how many operations gave
 // them.
 func (c *Checker) Answers() (answers, operations int) {
 	c.mu.Lock()
@@ -71,7 +71,7 @@ func (c *Checker) Answers() (answers, operations int) {
 	return c.mu.answers, len(c.mu.seen)
 }
 
-// Transport returns a transport that checks the answers of next.
+// Transport returns a transport that checks the responses of next.
 func (c *Checker) Transport(next http.RoundTripper) http.RoundTripper {
 	return checkingTransport{c, next}
 }
@@ -120,7 +120,7 @@ type errorReader struct{ err error }
 
 func (f errorReader) Read([]byte) (int, error) { return 0, f.err }
 
-// Check compares one answer with the document for its path.
+// Check compares one response with the document for its path.
 func (c *Checker) Check(method string, at *url.URL, resp *http.Response, body []byte) error {
 	path := at.EscapedPath() // a slash in a module's name does not separate parts of the path
 	actor := pathActor(path)
@@ -163,7 +163,7 @@ func pathActor(path string) string {
 	return ""
 }
 
-// observedResponse is one answer that is being checked.
+// observedResponse is one response that is being checked.
 type observedResponse struct {
 	method, path string
 	resp         *http.Response
@@ -187,8 +187,8 @@ func (a *observedResponse) mediaType() string {
 
 // lookupOperation finds a request's operation in the document. Applications change, so their
 // document is fetched again before a path counts as unknown.
-func (c *Checker) lookupOperation(name string, a *observedResponse) (map[string]any, *apiDocument,
-	error) {
+func (c *Checker) lookupOperation(name string,
+	a *observedResponse) (map[string]any, *apiDocument, error) {
 	for _, refetch := range []bool{false, true} {
 		if refetch && name != "app" {
 			break
@@ -291,7 +291,7 @@ func (c *Checker) validateResponse(doc *apiDocument, op map[string]any, a *obser
 	return doc.validateJSON(mediaSpec["schema"], a.body)
 }
 
-// validateGeneric reports whether an answer is one of those that are possible on every path and in
+// validateGeneric reports whether a response is one of those that are possible on every path and in
 // no document.
 func validateGeneric(doc *apiDocument, op map[string]any,
 	a *observedResponse) (done bool, err error) {
@@ -311,7 +311,7 @@ func validateGeneric(doc *apiDocument, op map[string]any,
 	case status == http.StatusGatewayTimeout && a.mediaType() == "text/plain":
 		return true, nil // the primary did not answer the node that forwarded the request
 	case status == http.StatusServiceUnavailable && len(a.body) == 0:
-		// the interface does not accept the endpoint, or the document has its answer
+		// the interface does not accept the endpoint, or the document has its response
 		return true, nil
 	case a.method == http.MethodOptions && status == http.StatusNoContent &&
 		a.resp.Header.Get("allow") != "":

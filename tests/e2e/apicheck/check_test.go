@@ -24,7 +24,7 @@ const nodeDocument = `{"paths":{
 "components":{"responses":{"default":{"content":{"application/json":{"schema":{"$ref":"#/components/schemas/E"}}}}},
  "schemas":{"E":{"type":"object","properties":{"error":{"type":"object","required":["code"],"properties":{"code":{"type":"string"}}}}}}}}`
 
-// responseCase is one answer of the service under test, with the expected fault.
+// responseCase is one response of the service under test, with the expected fault.
 type responseCase struct {
 	method, path string
 	status       int

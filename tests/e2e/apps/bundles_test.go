@@ -19,7 +19,7 @@ type badBundle struct {
 	modules   map[string]string // nil for one that works
 	raw       bool              // deploy without compiling at once
 	// tool has words of the tools' error, and node those of the service's error when the proposal
-	// is made or would be applied. called has words of the answer to GET /app/a/1, if the service
+	// is made or would be applied. called has words of the response to GET /app/a/1, if the service
 	// accepts the bundle.
 	tool, node, called string
 }

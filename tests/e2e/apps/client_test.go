@@ -117,7 +117,7 @@ func (t *tester) waitCommitted(node int) {
 	})
 }
 
-// poll repeats a request until the answer is there.
+// poll repeats a request until the response is there.
 func (t *tester) poll(a testRequest) (r *reply) {
 	t.Helper()
 	service.Wait(t, "answer to "+a.path, func() bool {

@@ -7,11 +7,11 @@ import (
 )
 
 // hostileScripts are handlers that use too much, with how each ends: stopped by time, with an
-// exception, or with an answer. The limits are low, as in js-apps/runtime, which runs more such
+// exception, or with a response. The limits are low, as in js-apps/runtime, which runs more such
 // scripts without a node.
 var hostileScripts = []struct {
 	name, source string
-	want         string // tooLong, thrown, "" for an answer, "either" for the first two
+	want         string // tooLong, thrown, "" for a response, "either" for the first two
 }{
 	{"loop", `for (;;);`, tooLong},
 	{"loop in catch", `for (;;) try { for (;;); } catch {}`, tooLong},
@@ -59,7 +59,7 @@ var hostileScripts = []struct {
 	{"imports", `return import("./missing.js").then(() => { for (;;); })`, "any"},
 }
 
-// checkHostileHandlers: each gets the right answer, the next request finds everything unchanged,
+// checkHostileHandlers: each gets the right response, the next request finds everything unchanged,
 // the process goes on, and its memory is released.
 func checkHostileHandlers(t *tester) {
 	limits := func(ms int) {

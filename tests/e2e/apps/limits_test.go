@@ -117,7 +117,7 @@ func checkInterpreterCache(t *tester) {
 			}
 		}
 	}
-	fresh := func() { // a deployment clears all kept state
+	fresh := func() { // a deployment clears all cached state
 		t.Helper()
 		t.passProposal(action("set_js_app", args{"bundle": t.main}))
 	}

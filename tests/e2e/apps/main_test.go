@@ -2,9 +2,9 @@
 // service of two nodes, and what hostile applications can do to it. The nodes are processes of
 // their own with real TLS, and applications are deployed by vote.
 //
-// The list differs has the checks that expect another answer than CCF's, and partly those that
-// cannot be checked completely yet. docs/CCF_COMPATIBILITY.md gives the reasons, and tests compare
-// the lists.
+// The list knownDifferences has the checks that expect another response than CCF's, and
+// partialChecks those that cannot be checked completely yet. docs/CCF_COMPATIBILITY.md gives the
+// reasons, and tests compare the lists.
 package apps
 
 import (
@@ -29,7 +29,7 @@ type check struct {
 // checklistSize is the number of lines of the checklist.
 const checklistSize = 76
 
-// knownDifferences are the checks whose answers here differ from the checklist's, as corrected by
+// knownDifferences are the checks whose responses here differ from the checklist's, as corrected by
 // recordings. The reasons are in docs/CCF_COMPATIBILITY.md.
 var knownDifferences = []int{12, 16, 25, 27, 28, 41, 45, 56, 62, 65, 68, 72}
 

@@ -95,8 +95,8 @@ func TestServiceIsRecoveredFromBackups(t *testing.T) {
 			was = s.Fingerprint(filepath.Join(folder.name, "ledger"))
 		}
 		// The folder last: the service is recovered from it, so it has to reach the end.
-		b, a := backUpUnderLoad(t, s, n, bucket, overHTTP(n)...), backUpUnderLoad(t, s, n, folder,
-			files...)
+		b, a := backUpUnderLoad(t, s, n, bucket, overHTTP(n)...),
+			backUpUnderLoad(t, s, n, folder, files...)
 		if a.Copied == 0 || b.Copied == 0 {
 			t.Errorf("%d and %d chunks were copied", a.Copied, b.Copied)
 		}

@@ -22,14 +22,14 @@ type backupCommand struct {
 	out, err bytes.Buffer
 }
 
-// backupTarget is a backup's place: the argument, and the flags and variables that it needs.
+// backupTarget is a backup's destination: the argument, and the flags and variables that it needs.
 type backupTarget struct {
 	name  string
 	flags []string
 	env   []string
 }
 
-// command returns a command that is ready to start. more comes last, after the place.
+// command returns a command that is ready to start. more comes last, after the target.
 func (p backupTarget) command(t *testing.T, verb, cert string, more ...string) *backupCommand {
 	t.Helper()
 	args := append([]string{

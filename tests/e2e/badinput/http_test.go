@@ -54,7 +54,7 @@ func (r *testService) sign(typ, payload string, change func(*cose.RequestHeader)
 	return fixture.Must(cose.SignGov(rand.Reader, r.key, h, []byte(payload)))(r)
 }
 
-// lastTxID returns the newest transaction, committed or not, from the answer to a read.
+// lastTxID returns the newest transaction, committed or not, from the response to a read.
 func (r *testService) lastTxID() ledger.TxID {
 	a := fixture.Must(r.client.Do(r.Context(), http.MethodGet,
 		"/gov/service/info"+version, nil, nil))(r)
@@ -84,7 +84,7 @@ type badRequest struct {
 	text               string // in the body
 }
 
-// expectRefused sends a request, and checks the answer and that nothing was written.
+// expectRefused sends a request, and checks the response and that nothing was written.
 func (r *testService) expectRefused(t *testing.T, p badRequest, before ledger.TxID) {
 	t.Helper()
 	h := http.Header{}
@@ -219,7 +219,7 @@ func (r *testService) badProposals() []badRequest {
 			`{"bundle":{"metadata":{"endpoints":{"/a":{"get":`+body+`}}},"modules":[{"name":"a.js","module":"export function f() {}"}]}}`)
 	}
 	member := string(r.Read("member0_cert.pem"))
-	// If the constitution's own parsing throws, the answer is a 500, as in CCF.
+	// If the constitution's own parsing throws, the response is a 500, as in CCF.
 	thrown := map[string]bool{
 		"nothing": true, "words": true, "cut short": true, "a list": true, "null": true,
 		"no actions": true, "actions no list": true,

@@ -1,5 +1,5 @@
 // Package badinput sends bad input to a node and to the offline tools: real processes, real files,
-// real TLS. Whatever comes in, the answer is clear, nothing is written, and nothing crashes.
+// real TLS. Whatever comes in, the response is clear, nothing is written, and nothing crashes.
 package badinput
 
 import (

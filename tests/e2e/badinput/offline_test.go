@@ -195,8 +195,8 @@ func (e *auditFiles) damagedLedgers(t *testing.T) {
 	}
 }
 
-// Each command that judges a ledger refuses one that was written without the key of the service in
-// the given certificate, with exit code 4 and the cause.
+// Each command that verifies a ledger refuses one that was written without the key of the service
+// in the given certificate, with exit code 4 and the cause.
 func TestForgedLedgers(t *testing.T) {
 	for _, f := range fixture.ForgedLedgers(t) {
 		dir, cert := f.Folders(t)

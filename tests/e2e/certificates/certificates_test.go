@@ -19,8 +19,8 @@ import (
 	"concordat/tests/service"
 )
 
-// Covers the renewal of all certificates of a service, certificates that end soon or have ended,
-// and the replacement of a node.
+// Covers the renewal of all certificates of a service, certificates that expire soon or have
+// expired, and the replacement of a node.
 func TestCertificatesAreRenewedByVotes(t *testing.T) {
 	w := startService(t)
 	founded := w.Read("service_cert.pem")
@@ -255,11 +255,11 @@ func (w *testService) checkExpiryWarning(sessions []*session) {
 	w.exerciseSessions(sessions)
 }
 
-// checkExpired: if the certificate of a node or of the service has ended, nodes still serve
+// checkExpired: if the certificate of a node or of the service has expired, nodes still serve
 // connected clients. New clients refuse them, and all nodes log it as an error.
 func (w *testService) checkExpired(sessions []*session) {
 	leader, backup := w.Leader(), w.Backups()[0]
-	// members cannot vote for one that has ended
+	// members cannot vote for one that has expired
 	args, ended := validityArgs(time.Now().Add(10*time.Second-day), 1)
 	w.passAndCommit(leader, action("set_node_certificate_validity",
 		withArg(args, "node_id", backup.ID)),
@@ -297,8 +297,8 @@ func (w *testService) checkExpired(sessions []*session) {
 	w.exerciseSessions(sessions)
 }
 
-// expectJoinRefused starts a node that knows the service by a certificate that has ended. The node
-// gives up, and says what must be renewed.
+// expectJoinRefused starts a node that knows the service by a certificate that has expired. The
+// node gives up, and says what must be renewed.
 func (w *testService) expectJoinRefused(via *sandbox.Node) {
 	w.Helper()
 	dir := w.TempDir()

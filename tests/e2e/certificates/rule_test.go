@@ -55,7 +55,7 @@ func TestCertificatesAreRenewedByARule(t *testing.T) {
 }
 
 // TestNodeJoinsWithPreviousCertificate: the rule renewed that of the service, and the file on a
-// machine that starts again has the old one, which has ended.
+// machine that starts again has the old one, which has expired.
 func TestNodeJoinsWithPreviousCertificate(t *testing.T) {
 	var file string
 	w := &testService{Service: service.Start(t, service.Options{

@@ -55,7 +55,7 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// cmdExit CODE PROGRAM ARG... runs a program that must end with this exit code.
+// cmdExit is `exit CODE PROGRAM ARG...`. It runs a program that must end with this exit code.
 func cmdExit(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 2 {
 		ts.Fatalf("usage: exit CODE PROGRAM [ARG]...")
@@ -76,9 +76,9 @@ func cmdExit(ts *testscript.TestScript, neg bool, args []string) {
 	}
 }
 
-// json FILE [PATH=VALUE]... checks for one JSON value, and for parts of it. A path is made of keys
-// and indexes with dots between them, and ? matches any value. With PATH>NAME a value becomes the
-// variable NAME.
+// cmdJSON is `json FILE [PATH=VALUE]...`. It checks for one JSON value, and for parts of it. A path
+// is made of keys and indexes with dots between them, and ? matches any value. With PATH>NAME a
+// value becomes the variable NAME.
 func cmdJSON(ts *testscript.TestScript, neg bool, args []string) {
 	if neg || len(args) < 1 {
 		ts.Fatalf("usage: json FILE [PATH=VALUE | PATH>NAME]...")
@@ -129,7 +129,7 @@ func jsonAtPath(ts *testscript.TestScript, doc any, path string) string {
 	return string(b)
 }
 
-// cmdMode FILE PERMISSIONS
+// cmdMode is `mode FILE PERMISSIONS`.
 func cmdMode(ts *testscript.TestScript, _ bool, args []string) {
 	info, err := os.Stat(ts.MkAbs(args[0]))
 	ts.Check(err)
@@ -138,7 +138,7 @@ func cmdMode(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// cmdService WORKSPACE waits until the sandbox in it is open, and sets URL.
+// cmdService is `service WORKSPACE`. It waits until the sandbox in it is open, and sets URL.
 func cmdService(ts *testscript.TestScript, _ bool, args []string) {
 	addresses := ts.MkAbs(args[0] + "/sandbox_0/rpc_addresses.json")
 	for end := time.Now().Add(startTimeout); time.Now().Before(end); time.Sleep(50 *
@@ -175,8 +175,8 @@ func connect(ts *testscript.TestScript, workspace, who string) *client.Client {
 	return c
 }
 
-// cmdFetch WORKSPACE WHO PATH FILE reads a resource as WHO. It repeats that while the service says
-// "not yet".
+// cmdFetch is `fetch WORKSPACE WHO PATH FILE`. It reads a resource as WHO. It repeats that while
+// the service says "not yet".
 func cmdFetch(ts *testscript.TestScript, _ bool, args []string) {
 	c := connect(ts, args[0], args[1])
 	for end := time.Now().Add(startTimeout); ; time.Sleep(20 * time.Millisecond) {
@@ -192,8 +192,9 @@ func cmdFetch(ts *testscript.TestScript, _ bool, args []string) {
 	}
 }
 
-// cmdAsk CODE PATH CERT ADDRESSES requests a path from a node, whose certificate and addresses are
-// in files, until it answers with the code. The answer's body becomes the file "answer".
+// cmdAsk is `ask CODE PATH CERT ADDRESSES`. It requests a path from a node, whose certificate and
+// addresses are in files, until it answers with the code. The response's body becomes the file
+// "answer".
 func cmdAsk(ts *testscript.TestScript, _ bool, args []string) {
 	last := "no answer"
 	for end := time.Now().Add(startTimeout); time.Now().Before(end); time.Sleep(50 *
@@ -220,14 +221,14 @@ func cmdAsk(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Fatalf("%s: want %s: %s", args[1], args[0], last)
 }
 
-// cmdTerm PIDFILE sends SIGTERM to the process that a file names.
+// cmdTerm is `term PIDFILE`. It sends SIGTERM to the process that a file names.
 func cmdTerm(ts *testscript.TestScript, _ bool, args []string) {
 	pid, err := strconv.Atoi(strings.TrimSpace(ts.ReadFile(args[0])))
 	ts.Check(err)
 	ts.Check(syscall.Kill(pid, syscall.SIGTERM))
 }
 
-// cmdFlip FILE OFFSET changes one bit.
+// cmdFlip is `flip FILE OFFSET`. It changes one bit.
 func cmdFlip(ts *testscript.TestScript, _ bool, args []string) {
 	b := []byte(ts.ReadFile(args[0]))
 	n, err := strconv.Atoi(args[1])
@@ -236,7 +237,7 @@ func cmdFlip(ts *testscript.TestScript, _ bool, args []string) {
 	ts.Check(os.WriteFile(ts.MkAbs(args[0]), b, 0o644))
 }
 
-// cmdSwap FILE OLD NEW replaces the first occurrence of a text.
+// cmdSwap is `swap FILE OLD NEW`. It replaces the first occurrence of a text.
 func cmdSwap(ts *testscript.TestScript, _ bool, args []string) {
 	text := ts.ReadFile(args[0])
 	if !strings.Contains(text, args[1]) {

@@ -49,7 +49,7 @@ func (t *tester) getAt(p *peer, path string) *reply {
 	return t.do(p.reads, p, http.MethodGet, p.url+path, nil, nil)
 }
 
-// getGov does the same, with a version of the interface.
+// getGov does the same as get, with a version of the interface.
 func (t *tester) getGov(path string) *reply {
 	t.Helper()
 	return t.get(t.withAPIVersion(path))
@@ -72,7 +72,7 @@ func (t *tester) post(path string, header http.Header, body []byte) *reply {
 	return r
 }
 
-// recordWrite keeps the transaction of a write, so that later reads see it on any node.
+// recordWrite records the transaction of a write, so that later reads see it on any node.
 func (t *tester) recordWrite(r *reply) *reply {
 	if id := r.TxID(); !id.IsZero() {
 		t.last = id

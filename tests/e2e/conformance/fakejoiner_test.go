@@ -90,7 +90,7 @@ func (t *tester) join(n *fakeJoiner, p *peer) *reply {
 	return r
 }
 
-// addPendingNode makes a newcomer Pending in the open service.
+// addPendingNode makes a fakeJoiner Pending in the open service.
 func (t *tester) addPendingNode() *fakeJoiner {
 	t.Helper()
 	n := t.newFakeJoiner()

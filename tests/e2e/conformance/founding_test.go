@@ -69,7 +69,7 @@ func (s *testService) launch(t *testing.T, name string, command map[string]any) 
 	return p.Dir
 }
 
-// fetchNodeState returns the answer of a node, nothing if the service has not signed its
+// fetchNodeState returns the response of a node, nothing if the service has not signed its
 // certificate yet.
 func fetchNodeState(p *peer, path string) (a struct {
 	status int
@@ -123,7 +123,7 @@ var foundingChecks = []check{
 		})
 		open := &tester{t.T, sharedService(t.T)}
 		open.removeNode(open.addPendingNode().id)
-		// Only with the answer to a trusted node can it take part.
+		// Only with the response to a trusted node can it take part.
 		service.Wait(t, "part of the network", func() bool {
 			return fetchNodeState(second, "/node/state").State == "PartOfNetwork"
 		})

@@ -4,9 +4,9 @@
 // governance interface in turn.
 //
 // Every number of a checklist is in exactly one place: a check that runs here, or one of two tables
-// of those that do not (later; elsewhere, with the test that has the check). The list differs has
-// the checks that expect another answer than CCF's. docs/CCF_COMPATIBILITY.md gives the reasons,
-// and tests compare the lists.
+// of those that do not (unimplementedChecks; externalChecks, with the test that has the check). The
+// list knownDifferences has the checks that expect another response than CCF's.
+// docs/CCF_COMPATIBILITY.md gives the reasons, and tests compare the lists.
 package conformance
 
 import (
@@ -35,12 +35,12 @@ type constitutionName string
 
 const (
 	standard constitutionName = "standard" // the default constitution
-	scripted constitutionName = "scripted" // the same, but a proposal can control it; see script
+	scripted constitutionName = "scripted" // the same, but a proposal can control it; see scriptedConstitution
 	founding constitutionName = "founding" // of a service that is not open yet
 	anyRules constitutionName = "any"      // for checks that read only
 )
 
-// knownDifferences has the checks, as CHECKLIST NUMBER, whose answers here differ from CCF's. The
+// knownDifferences has the checks, as CHECKLIST NUMBER, whose responses here differ from CCF's. The
 // reasons are in docs/CCF_COMPATIBILITY.md.
 var knownDifferences = []string{
 	"governance 1", "governance 74", "governance 83", "http 5", "http 12", "http 46", "http 62",

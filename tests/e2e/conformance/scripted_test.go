@@ -171,7 +171,7 @@ func checkSmallReplayWindow(t *tester) {
 
 // checkEndlessBallot: a loop in vote(), or at the top level of its module, counts as a failure of
 // that ballot, on any node. The next voter waits less than the ballot's own voter did: a backup has
-// the answer in time.
+// the response in time.
 func checkEndlessBallot(t *tester) {
 	id := t.proposeScript(scriptedProposal(`votes.length >= 1 ? "Accepted" : "Open"`,
 		"", "")).Must(200).Str("proposalId")
@@ -187,7 +187,7 @@ func checkEndlessBallot(t *tester) {
 	}
 }
 
-// setNextPeer makes a node the next one that is asked.
+// setNextPeer makes a node the one that gets the next request.
 func (t *tester) setNextPeer(p *peer) {
 	for t.peers[(t.rotation+1)%len(t.peers)] != p {
 		t.rotation++

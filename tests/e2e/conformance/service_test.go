@@ -25,7 +25,7 @@ type peer struct {
 	interfaces map[string]string // addresses of all
 	id         string
 	// writes and reads have separate connections. On a connection that was forwarded, reads would
-	// be forwarded too, and never show the backup's own answer.
+	// be forwarded too, and never show the backup's own response.
 	writes, reads *http.Client
 	seen          ledger.TxID // committed here, as far as is known
 }
@@ -42,7 +42,7 @@ type testService struct {
 	rotation         int
 	clock            uint64      // created_at of the last proposal
 	last             ledger.TxID // the newest write that a test knows of
-	// api compares every answer with the service's own OpenAPI documents. Nil checks nothing.
+	// api compares every response with the service's own OpenAPI documents. Nil checks nothing.
 	api *apicheck.Checker
 }
 
@@ -88,7 +88,7 @@ func startThree(now *testing.T, t testing.TB) *testService {
 	return s
 }
 
-// reportAPIProblems reports everything that did not fit.
+// reportAPIProblems reports every response that did not match the OpenAPI documents.
 func reportAPIProblems(t testing.TB, api *apicheck.Checker) {
 	if p := api.Problems(); len(p) > 0 {
 		t.Errorf("%d answers do not fit the OpenAPI documents:\n%s", len(p), strings.Join(p, "\n"))
@@ -153,7 +153,7 @@ func (s *testService) newPeer(t testing.TB, dir, id string) *peer {
 	}
 }
 
-// newCheckedClient returns a client that trusts only the service, and whose answers are compared
+// newCheckedClient returns a client that trusts only the service, and whose responses are compared
 // with the documents.
 func (s *testService) newCheckedClient(t testing.TB, change ...func(*http.Transport)) *http.Client {
 	t.Helper()

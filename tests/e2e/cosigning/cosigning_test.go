@@ -27,7 +27,7 @@ type testService struct {
 	dir string // for files that are checked offline
 }
 
-// pollAndSave repeats a request to a node until the answer is ready, and saves it in a file.
+// pollAndSave repeats a request to a node until the response is ready, and saves it in a file.
 func (w *testService) pollAndSave(n *sandbox.Node, path, file string,
 	ready func([]byte) bool) string {
 	w.Helper()

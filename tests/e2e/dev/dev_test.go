@@ -132,7 +132,7 @@ func (w *devSession) call(method, path, body string) (status int, text, txid str
 	return a.Status, string(a.Body), a.Header.Get("x-ms-ccf-transaction-id")
 }
 
-// expectResponse checks the application's answer.
+// expectResponse checks the application's response.
 func (w *devSession) expectResponse(want string) {
 	w.Helper()
 	if status, got, _ := w.call(http.MethodPut, "/app/note/1", "x"); status != 200 || got != want {

@@ -83,7 +83,7 @@ func TestNodeSurvivesFloods(t *testing.T) {
 	}
 }
 
-// A backup runs the scripts, which keeps its writes in memory, and relays the large answers.
+// A backup runs the scripts, which keeps its writes in memory, and relays the large responses.
 func TestAllNodesSurviveFloodsAtABackup(t *testing.T) {
 	s := startService(t, 3)
 	runFlood(s, s.Backups()[0], min(*duration, time.Minute), // three ledgers must fit on the disk

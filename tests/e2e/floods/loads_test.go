@@ -60,7 +60,7 @@ func (f *flood) repeat(connections int, step func(c *http.Client, connection, ro
 	}
 }
 
-// send returns an answer with one of the wanted statuses, whose body is unread. After a refusal it
+// send returns a response with one of the wanted statuses, whose body is unread. After a refusal it
 // backs off as it is told, and returns nil.
 func (f *flood) send(c *http.Client, method, path, body string, want ...int) *http.Response {
 	req, err := http.NewRequest(method, f.url+path, strings.NewReader(body))
@@ -119,7 +119,7 @@ func largeWrites(f *flood) {
 		defer f.mu.Unlock()
 		if resp.StatusCode == http.StatusNoContent {
 			f.heads[key] = []string{head}
-		} else if f.heads[key] != nil { // a backup did not wait for the primary's answer
+		} else if f.heads[key] != nil { // a backup did not wait for the primary's response
 			f.heads[key] = append(f.heads[key], head)
 		}
 	})
@@ -151,7 +151,7 @@ func fullHeaps(f *flood) {
 }
 
 // unreadResponses asks for 20 MB on 200 connections, reads only the headers, and hangs up much
-// later. A backup forwards a POST, and may then give up on the primary or on its answer.
+// later. A backup forwards a POST, and may then give up on the primary or on its response.
 func unreadResponses(method string) loadGenerator {
 	want := []int{http.StatusOK}
 	if method == http.MethodPost {

@@ -177,7 +177,7 @@ func TestNodesOfTheFirstRelease(t *testing.T) {
 	checkFollowsSizes(t, s, 10, 30_000, 10, 900_000, 900_000, 10)
 }
 
-// An entry that is too large for one answer comes in parts, from its file.
+// An entry that is too large for one response comes in parts, from its file.
 func TestLargeEntries(t *testing.T) {
 	s := service.Start(t, service.Options{
 		Nodes: 1, App: service.Register, Adjust: sandbox.ServeFiles, MaxBody: "16MB",
@@ -186,7 +186,7 @@ func TestLargeEntries(t *testing.T) {
 	checkFollowsSizes(t, s, 10, 5<<20, 10, 5<<20, 10)
 }
 
-// checkFollowsSizes checks that a follower tells each of some values before the next one is
+// checkFollowsSizes checks that a follower emits each of some values before the next one is
 // written.
 func checkFollowsSizes(t *testing.T, s *service.Service, sizes ...int) {
 	o := newOrganisation(t, s.Cert())

@@ -38,13 +38,13 @@ func TestMain(m *testing.M) {
 // request fits the sample's model.
 const request = `{"inputs":[{"name":"features","datatype":"FP32","shape":[1,3],"data":[0.25,1.5,2]}]}`
 
-// testService is a service, and the node that is asked.
+// testService is a service, and the node that gets the requests.
 type testService struct {
 	*service.Service
 	at *sandbox.Node
 }
 
-// startService returns a service that is asked at a backup, if it has one.
+// startService returns a service whose requests go to a backup, if it has one.
 func startService(t *testing.T, o service.Options) *testService {
 	s := service.Start(t, o)
 	return &testService{s, append(s.Backups(), s.Leader())[0]}
@@ -67,7 +67,7 @@ func (w *testService) vote(name string, file []byte, terms service.Args) string 
 	return digest
 }
 
-// deploy also uploads it, and waits until the node that is asked has it.
+// deploy also uploads it, and waits until the node that gets the requests has it.
 func (w *testService) deploy(name string, file []byte, terms service.Args) string {
 	digest := w.vote(name, file, terms)
 	fixture.Check(w, w.As("member0", w.Leader()).UploadModel(w.Context(), name, digest,

@@ -49,7 +49,7 @@ func (w *testService) voteIssuer() {
 	}})
 }
 
-// jwkStatus is the answer of GET /gov/service/jwk.
+// jwkStatus is the response of GET /gov/service/jwk.
 type jwkStatus struct {
 	Issuers map[string]struct {
 		Refresh *struct{ LastAttempt, LastSuccess, Reason string }
@@ -59,7 +59,7 @@ type jwkStatus struct {
 
 const jwkPath = "/gov/service/jwk?api-version=2024-07-01"
 
-// pollJWKs repeats the request until the answer is as expected.
+// pollJWKs repeats the request until the response is as expected.
 func (w *testService) pollJWKs(what string, ok func(s *jwkStatus) bool) {
 	w.Helper()
 	service.Until(w, what, func() error {
@@ -88,7 +88,7 @@ func (w *testService) waitKeys(kids ...string) {
 	})
 }
 
-// callWithToken sends a request with a token, and checks the status and a text in the answer.
+// callWithToken sends a request with a token, and checks the status and a text in the response.
 func (w *testService) callWithToken(token string, status int, text string) {
 	w.Helper()
 	c := w.Client(w.node)

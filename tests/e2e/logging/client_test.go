@@ -68,7 +68,7 @@ func trustActions(user string) []service.Action {
 	}
 }
 
-// response is a service's answer.
+// response is a service's response.
 type response struct {
 	status int
 	header http.Header
@@ -77,7 +77,7 @@ type response struct {
 
 func (a *response) tx() string { return a.header.Get("x-ms-ccf-transaction-id") }
 
-// conn returns the client of one identity, whose answers are compared with the documents.
+// conn returns the client of one identity, whose responses are compared with the documents.
 func (s *testService) conn(as string) *http.Client {
 	if s.conns[as] == nil {
 		s.conns[as] = s.HTTP(as, func(t *http.Transport) { t.DisableCompression = true })
@@ -129,7 +129,7 @@ func (s *testService) expandPlaceholders(text string) string {
 // etags matches messages whose entity tags a request sends.
 var etags = regexp.MustCompile(`\{(etag|bare):[^}]*\}`)
 
-// sendAndPoll sends a request. If the request says so, it repeats that while the answer is 202.
+// sendAndPoll sends a request. If the request says so, it repeats that while the response is 202.
 func (s *testService) sendAndPoll(r request) *response {
 	s.Helper()
 	for {
@@ -144,7 +144,7 @@ func (s *testService) sendAndPoll(r request) *response {
 	}
 }
 
-// normalizeResponse returns an answer without the values that differ between two services of one
+// normalizeResponse returns a response without the values that differ between two services of one
 // application.
 func (s *testService) normalizeResponse(a *response) string {
 	var headers []string

@@ -43,9 +43,9 @@ func TestConformance(t *testing.T) {
 	}
 }
 
-// stripETag removes the entity tag from an answer in Go to a request without conditions. The
+// stripETag removes the entity tag from a response in Go to a request without conditions. The
 // application in Go always sends it. The one in JavaScript sends it only if the request has a
-// condition, because the recorded answers of CCF's JavaScript sample have none.
+// condition, because the recorded responses of CCF's JavaScript sample have none.
 func (r request) stripETag(t *testing.T, a *response) {
 	t.Helper()
 	conditional := r.header["if-match"] != "" || r.header["if-none-match"] != ""
@@ -59,8 +59,8 @@ func (r request) stripETag(t *testing.T, a *response) {
 	}
 }
 
-// stripMissingRecordMessage removes the sentence about a missing record from an answer in Go. CCF's
-// C++ sample has it, and the recorded answers of its JavaScript sample do not.
+// stripMissingRecordMessage removes the sentence about a missing record from a response in Go.
+// CCF's C++ sample has it, and the recorded responses of its JavaScript sample do not.
 func stripMissingRecordMessage(a *response) {
 	if a.status == http.StatusNotFound {
 		a.body = noSuch.ReplaceAll(a.body, nil)
@@ -180,7 +180,7 @@ func (s *testService) checkCOSEProofs(tx string, verify func(string, []byte, str
 		`{"endorsements":[]}`, "endorsements")
 }
 
-// Requests run on the right node, and every node gives answers after commit.
+// Requests run on the right node, and every node gives responses after commit.
 func TestThreeNodes(t *testing.T) {
 	for _, in := range []language{inGo, inJavaScript} {
 		t.Run(string(in), func(t *testing.T) { checkThreeNodes(t, startService(t, in, 3)) })
@@ -226,7 +226,7 @@ func checkThreeNodes(t *testing.T, s *testService) {
 	}
 }
 
-// checkReceiptFrom requests an answer after commit with a receipt from a node, and verifies it.
+// checkReceiptFrom requests a response after commit with a receipt from a node, and verifies it.
 func (s *testService) checkReceiptFrom(url, path string, format frontend.ReceiptFormat) {
 	t := s.TB
 	t.Helper()

@@ -1,6 +1,6 @@
 // Package logging sends the same requests to the logging application in Go (tests/apps/logging) and
 // to the one in JavaScript (js-apps/logging), on real services of one node and of three, and
-// expects the same answers. Where they differ, the list of requests says how, and why.
+// expects the same responses. Where they differ, the list of requests says how, and why.
 package logging
 
 import (
@@ -43,7 +43,7 @@ type testService struct {
 	in     language
 	people map[string]*person
 	conns  map[string]*http.Client
-	api    *apicheck.Checker // compares every answer with the documents
+	api    *apicheck.Checker // compares every response with the documents
 	seen   map[string]string // transactions by the names of their requests
 }
 

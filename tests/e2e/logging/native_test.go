@@ -67,7 +67,7 @@ func TestNativeOnlyFeatures(t *testing.T) {
 	})
 }
 
-// expectText checks for a text in an answer.
+// expectText checks for a text in a response.
 func (s *testService) expectText(r request, status int, text string) {
 	s.Helper()
 	if a := s.sendAndPoll(r); a.status != status || !strings.Contains(string(a.body), text) {
@@ -76,7 +76,7 @@ func (s *testService) expectText(r request, status int, text string) {
 }
 
 // waitIndexed repeats a request to an index until it knows a transaction, and then checks for a
-// text in its answer. A right answer before that is enough.
+// text in its response. A right response before that is enough.
 func (s *testService) waitIndexed(r request, tx string, status int, text string) {
 	s.Helper()
 	for {

@@ -7,14 +7,14 @@ import (
 
 // request is one line of the conformance run.
 type request struct {
-	name         string // of the transaction of its answer, for later requests
+	name         string // of the transaction of its response, for later requests
 	as           string // the sender: user0, user1, member0, or "" without a certificate
 	jwt          bool   // a bearer token is sent
 	signed       string // the user who signs the body
 	method, path string
 	header       map[string]string
 	body         string
-	poll         bool // ask again while the answer is 202
+	poll         bool // ask again while the response is 202
 	differ       *difference
 }
 

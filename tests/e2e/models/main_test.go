@@ -62,7 +62,7 @@ func (m *model) uploadPath(name string) string {
 }
 
 // expectInference waits until a node has loaded a model from its own file, and answers with that
-// step. The model's digest must be in the answer.
+// step. The model's digest must be in the response.
 func (m *model) expectInference(t testing.TB, c *client.Client, name string, step float32) {
 	t.Helper()
 	const request = `{"inputs":[{"name":"x","datatype":"INT64","shape":[2],"data":[3,599998]}]}`

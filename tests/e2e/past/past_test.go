@@ -75,7 +75,7 @@ func (w *testService) writeAndDelete(count int) {
 	}
 }
 
-// historicalValue is an endpoint's answer about one write.
+// historicalValue is an endpoint's response about one write.
 type historicalValue struct {
 	Tx      string
 	Value   *string

@@ -111,7 +111,7 @@ func httpStatus(t *testing.T, n *drill.Node, path string) int {
 	return fixture.Must(c.Do(t.Context(), http.MethodGet, path, nil, nil))(t).Status
 }
 
-// expectRefused checks that the answer of a service is an error with a text in it.
+// expectRefused checks that the response of a service is an error with a text in it.
 func expectRefused(t *testing.T, err error, status int, code, text string) {
 	t.Helper()
 	var e *client.ServiceError

@@ -67,7 +67,7 @@ func TestNodesJoinWhileItIsRecovered(t *testing.T) {
 	auditLedgers(s, t, append([]*drill.Node{n}, stopAll(s)...)...)
 }
 
-// The full key has the effect of two shares. A wrong share before it is forgotten, and the answer
+// The full key has the effect of two shares. A wrong share before it is forgotten, and the response
 // says so.
 func TestAnOwnerAlone(t *testing.T) {
 	s := newConsortium(t, 2, "", "", "Owner")

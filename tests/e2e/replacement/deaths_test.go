@@ -19,7 +19,7 @@ import (
 )
 
 // Kills each of three nodes under load, the primary among them, and then each of those that took
-// their places. No member votes. What clients were told is committed is on all three nodes at the
+// their seats. No member votes. What clients were told is committed is on all three nodes at the
 // end.
 func TestEachPlaceDiesTwice(t *testing.T) {
 	w := startService(t, service.Options{})

@@ -15,7 +15,7 @@ import (
 )
 
 // The disk of a new node fills up while it copies the old ledger. The only node with that ledger is
-// not removable meanwhile, and the copy goes on by itself when there is room.
+// not removable meanwhile, and the copy goes on by itself when there is free space.
 func TestTheCopyOutlastsAFullDisk(t *testing.T) {
 	volume := t.TempDir()
 	small, err := disk.Mount(volume, "64m")
@@ -44,7 +44,7 @@ func TestTheCopyOutlastsAFullDisk(t *testing.T) {
 	heir := w.Replace(old)
 	w.Says(heir, "waits for free space", "no space left on device")
 	w.Says(heir, "retirement complete")
-	w.Put(heir, "new", "value") // the reserve has room for it, and the retirement is committed
+	w.Put(heir, "new", "value") // the reserve has space for it, and the retirement is committed
 	list := w.waitResponse(heir, "/node/network/removable_nodes", "application/json", "nodes")
 	fixture.Equal(t, string(list), `{"nodes":[]}`, "removable")
 	w.Says(heir, "nodes that were removed have to stay")

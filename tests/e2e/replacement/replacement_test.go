@@ -1,5 +1,5 @@
-// Package replacement tests what happens to nodes that die or stand still, and to those that take
-// their places. The nodes are processes on loopback.
+// Package replacement tests what happens to nodes that die or are paused, and to those that take
+// their seats. The nodes are processes on loopback.
 package replacement
 
 import (
@@ -37,11 +37,11 @@ func (w *testService) waitSelfExit(n *sandbox.Node) {
 	w.Says(n, "was removed from the service while it stood still or was cut off")
 }
 
-// pause lets a node stand still, and resume lets it go on.
+// pause stops a node's process, and resume continues it.
 func (w *testService) pause(n *sandbox.Node)  { fixture.Check(w, w.Pause(n)) }
 func (w *testService) resume(n *sandbox.Node) { fixture.Check(w, w.Resume(n)) }
 
-// freezeDuration is longer than two election timeouts of the sandbox. A node that stood still for
+// freezeDuration is longer than two election timeouts of the sandbox. A node that was paused for
 // less may read its own removal when it wakes, and then goes on until its operator stops it.
 const freezeDuration = 5 * time.Second
 
@@ -58,7 +58,7 @@ func TestAFrozenNodeWakesUp(t *testing.T) {
 	w.Leader()
 }
 
-// TestNodeWakesUpAmongItsSuccessors: all nodes were replaced while it stood still, the others at
+// TestNodeWakesUpAmongItsSuccessors: all nodes were replaced while it was paused, the others at
 // their old addresses. It knows none of those that answer there.
 func TestNodeWakesUpAmongItsSuccessors(t *testing.T) {
 	address := "127.0.0.1:0" // of the next node
@@ -135,7 +135,7 @@ func (w *testService) startSuccessor() *sandbox.Node {
 	return n
 }
 
-// replacements is what the service tells of them.
+// replacements is the service's report on replaced nodes.
 type replacements struct {
 	Used, Left uint64
 	Newest     struct {
@@ -151,7 +151,7 @@ func (w *testService) fetchReplacements() (r replacements) {
 }
 
 // TestNodesReplaceDeadOnes by a rule that a service got later, for the nodes of one operator. One
-// node is killed, and one stands still and wakes up. Another death is one more than the members
+// node is killed, and one is paused and wakes up. Another death is one more than the members
 // allowed.
 func TestNodesReplaceDeadOnes(t *testing.T) {
 	dir := t.TempDir()

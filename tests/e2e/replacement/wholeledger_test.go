@@ -141,7 +141,7 @@ func (w *testService) waitSnapshot(primary *sandbox.Node) {
 	})
 }
 
-// waitResponse waits until a node answers with some text, and returns the whole answer.
+// waitResponse waits until a node answers with some text, and returns the whole response.
 func (w *testService) waitResponse(n *sandbox.Node, path, accept, want string) (body []byte) {
 	w.Helper()
 	c := w.Client(n)

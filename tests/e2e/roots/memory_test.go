@@ -62,8 +62,8 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 	fixture.Equal(t, string(fixture.File(t, memory)), seen)
 }
 
-// The memory is held against the certificate that the connection trusts. A second read of the file
-// could find another one, and finds nothing in a pipe.
+// The memory is checked against the certificate that the connection trusts. A second read of the
+// file could find another one, and finds nothing in a pipe.
 func TestTheServicesCertificateIsReadOnce(t *testing.T) {
 	c := foundConsortium(t)
 	alice, at := c.orgs[0], c.endpointAt(c.first)

@@ -141,7 +141,7 @@ func (j *joinTest) expectSameState(n *sandbox.Node) {
 	}
 }
 
-// pollUntilReady repeats a request until the answer is there.
+// pollUntilReady repeats a request until the response is there.
 func (j *joinTest) pollUntilReady(url, tx string) (body string) {
 	j.Helper()
 	service.Wait(j, url+" at "+tx, func() bool {

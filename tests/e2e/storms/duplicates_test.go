@@ -27,7 +27,7 @@ func (w *testService) signRequest(member int, h cose.RequestHeader, payload []by
 	return fixture.Must(cose.SignGov(rand.Reader, key, h, payload))(w)
 }
 
-// govResponse is an answer of the governance interface.
+// govResponse is a response of the governance interface.
 type govResponse struct {
 	status int
 	client.Proposal

@@ -25,7 +25,7 @@ var fullLength = flag.Bool("whole", false,
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-// Limits of one request, and of one step of a test on a busy machine.
+// Timeouts of one request, and of one step of a test on a busy machine.
 const (
 	requestTimeout = 5 * time.Second
 	stepTimeout    = 2 * time.Minute
@@ -59,7 +59,7 @@ func (w *testService) connect(n *sandbox.Node) *client.Client {
 	return w.connectWithTimeout(requestTimeout, n)
 }
 
-// connectWithTimeout returns such a client with another limit for an answer.
+// connectWithTimeout returns such a client with another timeout.
 func (w *testService) connectWithTimeout(limit time.Duration, n *sandbox.Node) *client.Client {
 	o := w.as
 	o.URL, o.Timeout = n.URL, limit

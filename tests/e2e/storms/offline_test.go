@@ -47,7 +47,7 @@ func readOfflineLedger(t testing.TB, dir string) *offlineLedger {
 	return b
 }
 
-// recordSecretRows keeps an entry's rows about secrets.
+// recordSecretRows records an entry's rows about secrets.
 func (b *offlineLedger) recordSecretRows(e *ledger.Entry) error {
 	for _, m := range e.Public.Writes {
 		for _, w := range m.Writes {
@@ -173,7 +173,7 @@ func (s *storm) decryptValues(n *sandbox.Node, b *offlineLedger) map[ledger.TxID
 	return found
 }
 
-// compareWithResponses compares the ledger with the answers that clients got.
+// compareWithResponses compares the ledger with the responses that clients got.
 func (s *storm) compareWithResponses(n *sandbox.Node, values map[ledger.TxID]string,
 	complete bool) {
 	for _, w := range s.writes {

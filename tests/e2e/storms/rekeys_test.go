@@ -111,7 +111,7 @@ type storm struct {
 	rekeys          []ledger.TxID // accepted ones; the last ones of a dying primary may be lost
 	committedRekeys int           // how many of them were not lost
 	missed          []error       // rekeys that failed
-	failed          int           // writes without an answer
+	failed          int           // writes without a response
 	dead            *sandbox.Node
 }
 

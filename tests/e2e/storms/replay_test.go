@@ -104,7 +104,7 @@ func (v *voteStorm) replay(n *sandbox.Node, fence ledger.TxID) {
 }
 
 // checkProposal checks one proposal. Its steps follow the rules, only the last one closes it, and
-// each answer is that of its step.
+// each response is that of its step.
 func (v *voteStorm) checkProposal(r *voteRound, f *proposalHistory) error {
 	if f.created != 1 || len(f.steps) < 2 {
 		return fmt.Errorf("%d texts, %d steps", f.created, len(f.steps))
@@ -202,7 +202,7 @@ func checkDecision(info tables.ProposalInfo, cast map[string]byte,
 	return nil
 }
 
-// checkResponse checks that a member's answer agrees with the ledger.
+// checkResponse checks that a member's response agrees with the ledger.
 func (v *voteStorm) checkResponse(r *voteRound, f *proposalHistory, i int) error {
 	a, who := r.responses[i], v.members[i].ID
 	var mine *proposalStep

@@ -68,19 +68,19 @@ type voteRound struct {
 	responses [3]voteResponse
 }
 
-// voteResponse is a node's answer to a member.
+// voteResponse is a node's response to a member.
 type voteResponse struct {
 	sent    bool
-	state   string // of the proposal, if the answer is 200
+	state   string // of the proposal, if the response is 200
 	ballots int
 	id      ledger.TxID
-	code    string // of an error; "" with an err means no answer
+	code    string // of an error; "" with an err means no response
 	err     error
 }
 
 // Two members vote on the same proposal at once through different nodes. One node forwards
 // requests, and the other one redirects clients. The ledger must have one outcome for each
-// proposal, and explain every answer.
+// proposal, and explain every response.
 func TestVotesAtTheSameMoment(t *testing.T) {
 	if testing.Short() {
 		t.Skip("votes on hundreds of proposals")
@@ -259,7 +259,7 @@ func countBallots(cast []byte, what byte) int {
 	return len(slices.DeleteFunc(slices.Clone(cast), func(b byte) bool { return b != what }))
 }
 
-// checkAgainstLedgers compares all answers with the ledger of every node.
+// checkAgainstLedgers compares all responses with the ledger of every node.
 func (v *voteStorm) checkAgainstLedgers(fence ledger.TxID) {
 	v.Helper()
 	c := v.connect(v.Nodes()[0])

@@ -107,7 +107,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	return c, nil
 }
 
-// appBuilder returns what builds the app, nil if there is none.
+// appBuilder returns the function that builds the app, nil if there is none.
 func (o *Options) appBuilder() func() (*bundle.Bundle, error) {
 	if o.App == "" {
 		return nil
@@ -205,8 +205,8 @@ func (c *Cluster) Deploy(ctx context.Context) error {
 	return c.box.Deploy(ctx, b)
 }
 
-// Nodes returns the nodes that clients may ask, in the order of their numbers. They were not killed
-// or replaced, but may be paused or cut off.
+// Nodes returns the nodes that clients may send requests to, in the order of their numbers. They
+// were not killed or replaced, but may be paused or cut off.
 func (c *Cluster) Nodes() []*sandbox.Node {
 	c.mu.Lock()
 	defer c.mu.Unlock()

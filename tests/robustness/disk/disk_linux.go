@@ -26,7 +26,7 @@ const (
 	offsetNumber = 0          // of nr in struct seccomp_data
 )
 
-// seccompNotification and answer are the kernel's structs.
+// seccompNotification and seccompResponse are the kernel's structs.
 type seccompNotification struct {
 	id     uint64
 	pid    uint32

@@ -12,7 +12,7 @@ import (
 // nodes too, so those cannot be filled.
 type Small struct{ dir string }
 
-// ErrNotAllowed: this process may not mount file systems, see Inside.
+// ErrNotAllowed: this process may not mount file systems, see InNamespaces.
 var ErrNotAllowed = errors.New("this process may not mount file systems")
 
 // Mount mounts an empty file system of this size on an existing folder.

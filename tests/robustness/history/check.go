@@ -12,7 +12,7 @@ import (
 )
 
 // Check returns everything in a history that a correct service would never show, given the final
-// ledger. limit bounds the search for a linearization. Not finding out in time is a failure too.
+// ledger. timeout bounds the search for a linearization. Not finding out in time is a failure too.
 func Check(h *History, l *Ledger, timeout time.Duration) error {
 	c := newChecker(h, l)
 	c.checkStatuses()
@@ -26,7 +26,7 @@ func Check(h *History, l *Ledger, timeout time.Duration) error {
 	return errors.Join(c.violations...)
 }
 
-// maxViolations bounds the number of reported faults.
+// maxViolations bounds the number of reported violations.
 const maxViolations = 20
 
 type historyChecker struct {
@@ -36,7 +36,7 @@ type historyChecker struct {
 	changeByValue map[string]Change              // its change in the ledger
 	states        map[string][]Change            // of each register, in order
 	observed      map[string]bool                // values that some read or swap returned
-	finalStatus   map[ledger.TxID]reportedStatus // by answers about the status
+	finalStatus   map[ledger.TxID]reportedStatus // as reported in status responses
 	violations    []error
 }
 
@@ -175,7 +175,7 @@ func (c *historyChecker) checkOutcomes() {
 }
 
 // checkReads: clients only read values that a client sent. A committed read or swap saw exactly
-// the state at its place in the ledger, and so nothing that is invalid.
+// the state at its position in the ledger, and so nothing that is invalid.
 func (c *historyChecker) checkReads() {
 	for i := range c.h.Ops {
 		op := &c.h.Ops[i]
@@ -220,7 +220,7 @@ func (c *historyChecker) stateAt(key string, seqno ledger.Seqno) string {
 }
 
 // checkRealTimeOrder: if one committed write was answered before another one was sent, it comes
-// first in the ledger, even if the answer came before the commit.
+// first in the ledger, even if the response came before the commit.
 func (c *historyChecker) checkRealTimeOrder() {
 	var ops []*Op
 	for i := range c.h.Ops {

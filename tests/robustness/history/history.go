@@ -1,10 +1,11 @@
-// Package history records the answers that the clients of a service got, and decides whether a
+// Package history records the responses that the clients of a service got, and decides whether a
 // correct service could have given them.
 //
 // Clients write unique values to registers, swap them, and read them in two ways: linearizably, and
-// plainly, from the state of the asked node. Committed writes and swaps and linearizable reads must
-// be linearizable, which porcupine checks. A plain read guarantees less: once its transaction is
-// committed, it must equal the ledger's state at its place. This is checked against the ledger.
+// plainly, from the state of the node that got the request. Committed writes and swaps and
+// linearizable reads must be linearizable, which porcupine checks. A plain read guarantees less:
+// once its transaction is committed, it must equal the ledger's state at its position. This is
+// checked against the ledger.
 package history
 
 import (
@@ -33,19 +34,19 @@ func (k Kind) isWrite() bool { return k == Write || k == Swap }
 // Outcome is the result of an operation, as far as the client knows it at the end.
 type Outcome string
 
-// Outcomes. A write may or may not have happened if it got no answer, or if its transaction was
-// never decided while the client asked.
+// Outcomes. A write may or may not have happened if it got no response, or if its transaction was
+// never decided while the client polled.
 const (
 	Unknown   Outcome = "unknown"
 	Committed Outcome = "committed"
 	Invalid   Outcome = "invalid"
-	Answered  Outcome = "answered" // a read whose transaction no client asked about
+	Answered  Outcome = "answered" // a read whose transaction no client polled
 )
 
 // Op is one operation of one client. Times count from the start of the history.
 type Op struct {
 	Client  int           `json:"client"`
-	Node    int           `json:"node"` // the asked node
+	Node    int           `json:"node"` // the node that got the request
 	Kind    Kind          `json:"kind"`
 	Key     string        `json:"key"`
 	Value   string        `json:"value,omitempty"` // written
@@ -54,12 +55,12 @@ type Op struct {
 	IDText  string        `json:"id,omitempty"`
 	Outcome Outcome       `json:"outcome"`
 	Call    time.Duration `json:"call"`
-	Answer  time.Duration `json:"answer,omitempty"` // time of the service's answer; 0 is none
+	Answer  time.Duration `json:"answer,omitempty"` // time of the service's response; 0 is none
 	Return  time.Duration `json:"return,omitempty"` // time when the outcome was known; 0 is never
 	Error   string        `json:"error,omitempty"`
 }
 
-// Observation is one answer about the status of a transaction.
+// Observation is one response about the status of a transaction.
 type Observation struct {
 	ID     ledger.TxID   `json:"-"`
 	IDText string        `json:"id"`
@@ -87,14 +88,14 @@ func NewRecorder() *Recorder { return &Recorder{start: time.Now()} }
 // Now returns the time since the start. It is never 0.
 func (r *Recorder) Now() time.Duration { return max(time.Since(r.start), 1) }
 
-// Add keeps an operation.
+// Add records an operation.
 func (r *Recorder) Add(op Op) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.h.Ops = append(r.h.Ops, op)
 }
 
-// Observe keeps a status.
+// Observe records a status.
 func (r *Recorder) Observe(id ledger.TxID, node int, status string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -132,7 +133,7 @@ func (r *Recorder) Committed() []ledger.TxID {
 // History returns the recorded history. No client may run any more.
 func (r *Recorder) History() *History { return &r.h }
 
-// Silence returns the longest time up to a moment in which no client heard of a committed write.
+// Silence returns the longest time up to a moment in which no client learned of a committed write.
 func (h *History) Silence(until time.Duration) (longest time.Duration) {
 	var commitTimes []time.Duration
 	for i := range h.Ops {

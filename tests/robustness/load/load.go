@@ -1,5 +1,5 @@
 // Package load runs clients that write, swap and read registers at all nodes of a service at once,
-// whatever happens to the nodes, and records their answers.
+// whatever happens to the nodes, and records their responses.
 package load
 
 import (
@@ -18,8 +18,8 @@ import (
 	"concordat/tests/robustness/history"
 )
 
-// Limits of one request, and of asking for the outcome of a write before its client continues. Open
-// outcomes are asked for again at the end.
+// Timeouts of one request, and of polling the outcome of a write before its client continues. Open
+// outcomes are polled again at the end.
 const (
 	requestTimeout = 3 * time.Second
 	outcomeTimeout = 2 * time.Second
@@ -178,8 +178,8 @@ func (w *worker) writeRegister(n *sandbox.Node, kind history.Kind, method string
 	w.pollOutcome(&op, n)
 }
 
-// pollOutcome polls until the transaction is decided, at the node that was asked and sometimes at
-// others. If that takes too long it leaves the question for the end.
+// pollOutcome polls until the transaction is decided, at the node that got the request and
+// sometimes at others. If that takes too long it leaves the operation to Resolve.
 func (w *worker) pollOutcome(op *history.Op, n *sandbox.Node) {
 	for end := time.Now().Add(outcomeTimeout); time.Now().Before(end); time.Sleep(pollInterval) {
 		if w.r.IntN(4) == 0 {
@@ -199,7 +199,7 @@ func (w *worker) pollOutcome(op *history.Op, n *sandbox.Node) {
 	w.all.undecided = append(w.all.undecided, *op)
 }
 
-// probeOutcome asks for the status once, and reports whether it was final.
+// probeOutcome fetches the status once, and reports whether it was final.
 func (c *Clients) probeOutcome(ctx context.Context, op *history.Op, n *sandbox.Node,
 	k *client.Client) bool {
 	status := c.fetchStatus(ctx, op.ID, n, k)
@@ -264,8 +264,8 @@ func (w *worker) readPlain(n *sandbox.Node) {
 	w.pollOutcome(&op, n)
 }
 
-// Resolve asks a node for all open outcomes, until all are decided or ctx ends. It returns how many
-// stay open. Call it after Stop.
+// Resolve polls a node for all open outcomes, until all are decided or ctx ends. It returns how
+// many stay open. Call it after Stop.
 func (c *Clients) Resolve(ctx context.Context, n *sandbox.Node) (int, error) {
 	k, err := c.newClient(n)
 	if err != nil {

@@ -33,7 +33,7 @@ type Net struct {
 	baseDelay      time.Duration
 }
 
-// nodeProxy is one end.
+// nodeProxy is the listener in front of one node.
 type nodeProxy struct {
 	listener net.Listener
 	target   func() (string, error) // the address on which the node really listens
@@ -90,7 +90,7 @@ func (n *Net) acceptLoop(id int, l net.Listener, target func() (string, error)) 
 	}
 }
 
-// proxyConn carries one connection.
+// proxyConn forwards one connection.
 func (n *Net) proxyConn(to int, c *net.TCPConn, target func() (string, error)) {
 	defer c.Close()
 	from, ok := n.identifyDialer(c)
@@ -175,7 +175,7 @@ type delayedRead struct {
 	end   error // of the stream, after the bytes
 }
 
-// maxQueuedReads is the number of pieces on their way in one direction of a connection. More wait
+// maxQueuedReads is the number of reads on their way in one direction of a connection. More wait
 // in the kernel.
 const maxQueuedReads = 256
 
@@ -220,7 +220,8 @@ func (n *Net) forwardStream(l *proxiedConn, from, to *net.TCPConn, src, dst int)
 	}
 }
 
-// waitDeliverable waits until a piece may continue. It returns false if the connection is gone.
+// waitDeliverable waits until the data of a read is due and its direction is not cut. It returns
+// false if the connection is gone.
 func (n *Net) waitDeliverable(l *proxiedConn, src, dst int, p delayedRead) bool {
 	if wait := time.Until(p.due); wait > 0 {
 		t := time.NewTimer(wait)

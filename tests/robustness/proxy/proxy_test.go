@@ -17,7 +17,7 @@ import (
 )
 
 // dialEnv is the variable that makes this program a client, which sends its input to an address and
-// prints the answer.
+// prints the response.
 const dialEnv = "PROXY_TEST_DIAL"
 
 func TestMain(m *testing.M) {
@@ -108,7 +108,7 @@ func (w *testNet) sendLine(line string) {
 	fixture.Must(fmt.Fprintln(w.in, line))(w.t)
 }
 
-// receiveLine waits for an answer. "" is the end of the connection.
+// receiveLine waits for a response. "" is the end of the connection.
 func (w *testNet) receiveLine() string {
 	w.t.Helper()
 	select {
@@ -120,7 +120,7 @@ func (w *testNet) receiveLine() string {
 	}
 }
 
-// expectSilence fails if an answer comes within a moment.
+// expectSilence fails if a response comes within a moment.
 func (w *testNet) expectSilence() {
 	w.t.Helper()
 	select {

@@ -112,7 +112,7 @@ func (s *Service) Lose(after ledger.Seqno) {
 	s.written = slices.DeleteFunc(s.written, func(w Write) bool { return w.ID.Seqno > after })
 }
 
-// pollUntilReady repeats a request while the answer is 202 or says that the transaction is not
+// pollUntilReady repeats a request while the response is 202 or says that the transaction is not
 // known yet.
 func pollUntilReady(ctx context.Context, c *client.Client, path string,
 	header http.Header) (*client.Answer, error) {

@@ -91,7 +91,7 @@ func (s *Service) newestState() *snapshot.State {
 	return &fixture.Must(snapshot.Parse(fixture.File(s, path)))(s).State
 }
 
-// injectIntruder gives the stranger control of the service.
+// injectIntruder gives the intruder control of the service.
 func (f *forgedSnapshot) injectIntruder(t testing.TB, s *snapshot.State) *snapshot.State {
 	for i := range s.Maps {
 		m := &s.Maps[i]
@@ -114,7 +114,7 @@ func (f *forgedSnapshot) injectIntruder(t testing.TB, s *snapshot.State) *snapsh
 	return s
 }
 
-// forgeShares replaces the members' shares.
+// forgeShares replaces the members' shares by shares of the forger's secret.
 func (s *Service) forgeShares(maps []snapshot.Map, key *secret.Secret) {
 	s.Helper()
 	shares, _, wrapping, err := share.Split(s.Threshold, len(s.Members), rand.Reader)

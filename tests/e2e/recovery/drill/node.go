@@ -221,7 +221,7 @@ func (n *Node) WaitWhole() {
 	n.WaitFrom(1)
 }
 
-// WaitFrom does the same as WaitWhole, for a ledger that begins later.
+// WaitFrom does the same as WaitWholeLedger, for a ledger that begins later.
 func (n *Node) WaitFrom(first ledger.Seqno) {
 	n.s.Helper()
 	n.s.retryUntilOK(filepath.Base(n.Dir)+" has the whole ledger", func() error {
