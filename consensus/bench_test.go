@@ -125,7 +125,7 @@ func BenchmarkCommit(b *testing.B) {
 			var all []time.Duration
 			submitters(b, n, bench.goroutines, func(id ledger.TxID) {
 				from := time.Now()
-				fixture.Works(b, n.WaitCommitted(context.Background(), id))
+				fixture.NoError(b, n.WaitCommitted(context.Background(), id))
 				d := time.Since(from)
 				mu.Lock()
 				all = append(all, d)

@@ -156,7 +156,7 @@ func (m *member) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	_ = m.Stop(ctx)
-	fixture.Works(m.c.t, m.store.Close())
+	fixture.NoError(m.c.t, m.store.Close())
 	select {
 	case err := <-m.fatal:
 		m.c.t.Errorf("node %d: %v", m.id, err)
@@ -203,7 +203,7 @@ func (m *member) copyCommitted(from *member, cfg *consensus.Config) {
 	for next := ledger.Seqno(1); next <= d.Last.Seqno; {
 		raw, after, err := from.ReadRange(next, next, 1)
 		fixture.Check(t, err)
-		x := fixture.Must(p.Entry(raw))(t)
+		x := fixture.Must(p.VerifyNext(raw))(t)
 		m.store.Apply(x.Entry.ID(), x.Writes)
 		if segment = append(segment, raw...); x.Signature {
 			fixture.Check(t, errors.Join(files.Append(segment), files.Commit(x.Entry.Seqno)))

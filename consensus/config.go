@@ -103,10 +103,10 @@ type Meter interface {
 	// Committed reports how long a transaction took from sequencing to commit. One transaction at a
 	// time is measured, on the primary.
 	Committed(after time.Duration)
-	// Kept reports how long the disk took for appended entries, the sync included.
-	Kept(bytes int, in time.Duration)
-	// Primary is called whenever this node learns of another primary.
-	Primary()
+	// Persisted reports how long the disk took for appended entries, the sync included.
+	Persisted(bytes int, in time.Duration)
+	// PrimaryChanged is called whenever this node learns of another primary.
+	PrimaryChanged()
 }
 
 // Origin says where the ledger continues. The zero value is a new service.
@@ -141,9 +141,9 @@ type Config struct {
 	// Nodes returns how a write set changes the voters; nil if no write set does. It is called for
 	// each transaction under the lock, so it must be fast.
 	Nodes func(ledger.WriteSet) []NodeChange
-	// Caught reports whether a node that does not vote yet is alive and close enough to the end of
-	// the ledger to get a vote; nil accepts every node.
-	Caught func(id uint64) bool
+	// CaughtUp reports whether a node that does not vote yet is alive and close enough to the end
+	// of the ledger to get a vote; nil accepts every node.
+	CaughtUp func(id uint64) bool
 	// Announced returns the ledger secret that a transaction puts into force from the next seqno
 	// on, if any; nil if no transaction does.
 	Announced func(ledger.TxID, ledger.WriteSet) (*secret.Secret, bool)
@@ -167,9 +167,9 @@ type Config struct {
 	// bounds them.
 	MaxUncommittedTx    int
 	MaxUncommittedBytes int64
-	// TailBytes bounds the committed ledger in memory, KeptSegments the retained raft entries. A
+	// TailBytes bounds the committed ledger in memory, MaxLogSegments the retained raft entries. A
 	// follower that lags more must fetch the entries.
-	TailBytes, KeptSegments int
+	TailBytes, MaxLogSegments int
 	// FetchBytes bounds the entries that a follower fetches at once; 0 means MaxFetchBytes.
 	FetchBytes int
 	// Congested reports that this node has no memory for further entries; nil for never. A follower
@@ -234,8 +234,8 @@ const (
 	// DefaultVerifiers keep up with a signer, and leave the other processors for execution.
 	DefaultVerifiers = 2
 	// MaxFetchBytes bounds the entries that a lagging follower collects in memory before it uses
-	// them. Raft's log has the last KeptSegments, which are at least 200 MB, and this adds about as
-	// much. Checking so many entries takes some seconds, in which the follower responds to no
+	// them. Raft's log has the last MaxLogSegments, which are at least 200 MB, and this adds about
+	// as much. Checking so many entries takes some seconds, in which the follower responds to no
 	// message, and several times the memory. For a larger gap the node must restart: it then joins
 	// from files and checks them one by one.
 	MaxFetchBytes = 512 << 20
@@ -273,16 +273,16 @@ func (r *Replica) coreConfig() core.Config {
 	c := r.cfg
 	out := core.Config{
 		ID: c.ID, Origin: c.Origin, State: c.Store, Secrets: secretChain{c.Secrets, c.Announced},
-		Old: r.readSegment, Nodes: c.Nodes,
+		ReadSegment: r.readSegment, Nodes: c.Nodes,
 		ChunkSize: c.ChunkSize, SnapshotTxCount: c.SnapshotTxCount, SigTxCount: c.SigTxCount,
 		SigDelay: c.SigDelay,
 		SigRate:  c.SigRate, SigBurst: c.SigBurst, TailBytes: c.TailBytes,
-		KeptSegments:     c.KeptSegments,
+		MaxLogSegments:   c.MaxLogSegments,
 		MaxUncommittedTx: c.MaxUncommittedTx, MaxUncommittedBytes: c.MaxUncommittedBytes,
 		ElectionTick: c.ElectionTick, HeartbeatTick: c.HeartbeatTick,
 	}
 	if c.OnSnapshotDue != nil {
-		out.Due = func(id ledger.TxID, forced bool) {
+		out.OnSnapshotDue = func(id ledger.TxID, forced bool) {
 			r.mu.dueSnapshots = append(r.mu.dueSnapshots,
 				SnapshotDue{id, c.Store.BeginAt(id), forced})
 		}

@@ -73,5 +73,5 @@ func (r *Replica) clearDiskFull() {
 	}
 }
 
-// NoRoom reports whether a write of the ledger waits for space on the disk.
-func (r *Replica) NoRoom() bool { return r.diskFull.Load() }
+// DiskFull reports whether a write of the ledger waits for space on the disk.
+func (r *Replica) DiskFull() bool { return r.diskFull.Load() }

@@ -82,9 +82,9 @@ func TestAllDisksAreFullAndThenFreed(t *testing.T) {
 			id := c.submit("m", "while full", "value")
 			time.Sleep(time.Minute)
 			for _, m := range c.nodes {
-				if !m.NoRoom() || m.Committed().Seqno > committed.Seqno {
+				if !m.DiskFull() || m.Committed().Seqno > committed.Seqno {
 					t.Errorf("node %d waits for room: %v; committed %v, and %v before", m.id,
-						m.NoRoom(), m.Committed(), committed)
+						m.DiskFull(), m.Committed(), committed)
 				}
 			}
 			fill(full, false)
@@ -94,7 +94,7 @@ func TestAllDisksAreFullAndThenFreed(t *testing.T) {
 			stop()
 			c.write(1)
 			for _, m := range c.nodes {
-				c.waitUntil("no node waits", func() bool { return !m.NoRoom() })
+				c.waitUntil("no node waits", func() bool { return !m.DiskFull() })
 			}
 			x.check(t, c.primary())
 			c.expectAgreement()
@@ -145,14 +145,14 @@ func TestOneFullDiskStopsNoNode(t *testing.T) {
 			full[at].Store(true)
 			c.write(10)
 			c.waitUntil("the node waits for room and does not lead", func() bool {
-				return m.NoRoom() && c.primary() != nil && c.primary() != m
+				return m.DiskFull() && c.primary() != nil && c.primary() != m
 			})
 			last := c.write(200)
-			if !m.NoRoom() {
+			if !m.DiskFull() {
 				t.Error("it does not wait for room any more")
 			}
 			full[at].Store(false)
-			fixture.Works(t, c.committed(m, last), "with room again")
+			fixture.NoError(t, c.committed(m, last), "with room again")
 			c.expectAgreement()
 		})
 	}
@@ -168,7 +168,7 @@ func TestAFullDiskIsNotWaitedForWithoutBound(t *testing.T) {
 		for i, m := range c.nodes {
 			full[i].Store(m == p)
 			if m != p {
-				m.Leave() // it accepts no handover of the leadership
+				m.RefuseLeadership() // it accepts no handover of the leadership
 			}
 		}
 		large := strings.Repeat("x", 4<<20)

@@ -22,7 +22,7 @@ import (
 
 // shrinkTail makes the log evict entries as soon as they are committed.
 func shrinkTail(_ uint64, cfg *consensus.Config) {
-	cfg.TailBytes, cfg.KeptSegments, cfg.SigRate = 1, 8, -1
+	cfg.TailBytes, cfg.MaxLogSegments, cfg.SigRate = 1, 8, -1
 }
 
 // lagFollower cuts a follower off while others write n times.

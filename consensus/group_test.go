@@ -56,7 +56,7 @@ func TestAllNodesStopAtOnce(t *testing.T) {
 				for _, id := range []uint64{first, other} {
 					m := c.nodes[id-1]
 					m.stopped.Store(true)
-					m.Leave()
+					m.RefuseLeadership()
 					wg.Go(func() { stopCleanly(t, m) })
 				}
 				wg.Wait()
@@ -92,8 +92,8 @@ func TestTheLastNodeStops(t *testing.T) {
 // stopCleanly stops a replica, which must end without an error.
 func stopCleanly(t *testing.T, m *member) {
 	t.Helper()
-	fixture.Works(t, m.Stop(timeoutContext(t, 10*time.Second)), "node", m.id)
-	fixture.Works(t, m.store.Close())
+	fixture.NoError(t, m.Stop(timeoutContext(t, 10*time.Second)), "node", m.id)
+	fixture.NoError(t, m.store.Close())
 }
 
 // The network loses, repeats and delays messages.
@@ -256,7 +256,7 @@ func TestTransfer(t *testing.T) {
 					t.Errorf("%d is deposed while it leads: %v", p.id, <-deposed)
 				}
 				fixture.Check(t, p.Transfer(ctx, to.id))
-				fixture.Works(t, <-deposed, "waiting for the end of the leadership")
+				fixture.NoError(t, <-deposed, "waiting for the end of the leadership")
 				if p.CanReplicate() || p.Leader() != to.id {
 					t.Errorf("%d leads, not %d", p.Leader(), to.id)
 				}
@@ -287,7 +287,7 @@ func TestSoleVoterCannotTransfer(t *testing.T) {
 		!n.CanReplicate() {
 		t.Errorf("%v", err)
 	}
-	fixture.Gives(n.ReadIndex(context.Background()))(t, n.Committed().Seqno)
+	fixture.Returns(n.ReadIndex(context.Background()))(t, n.Committed().Seqno)
 	if g := n.Group(); len(g.Voters) != 1 || g.Joint() || len(n.Peers()) != 0 {
 		t.Errorf("%v", g)
 	}
@@ -356,7 +356,7 @@ func TestJoinAndRemoveUnderLoad(t *testing.T) {
 		c.waitUntil("the leader hears all", func() bool {
 			peers := p.Peers()
 			for _, s := range peers {
-				if s.Match < p.Committed().Seqno || s.Silent > 5 || s.Fetching {
+				if s.Match < p.Committed().Seqno || s.SilentTicks > 5 || s.Fetching {
 					return false
 				}
 			}
@@ -390,7 +390,7 @@ func TestChangesWaitForEachOther(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second) // the leader stops leading, or notices silent nodes
 		err := change(other, "yes")
-		if !errors.Is(err, refusal.ErrStall) && !errors.Is(err, consensus.ErrNotPrimary) {
+		if !errors.Is(err, refusal.ErrWouldStall) && !errors.Is(err, consensus.ErrNotPrimary) {
 			t.Errorf("without a majority: %v", err)
 		}
 	})

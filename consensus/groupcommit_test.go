@@ -17,13 +17,13 @@ func TestClientsGetOnlyCommittedEntries(t *testing.T) {
 		c.net.isolate(4, true)
 		m := c.start(4, func(m *member, cfg *consensus.Config) { m.copyCommitted(leader, cfg) })
 		_, _, err := m.ReadRange(id.Seqno, id.Seqno, 1)
-		fixture.Works(t, err, "for a peer")
+		fixture.NoError(t, err, "for a peer")
 		_, _, err = m.ReadRuns(id.Seqno, id.Seqno, 1)
 		fixture.Fails(t, err, consensus.ErrUncommitted, "for a client")
 
 		c.net.isolate(4, false)
 		c.waitUntil("it knows what is committed", func() bool { return m.Committed() == m.Last() })
 		_, _, err = m.ReadRuns(id.Seqno, id.Seqno, 1)
-		fixture.Works(t, err, "for a client")
+		fixture.NoError(t, err, "for a client")
 	})
 }

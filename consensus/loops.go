@@ -140,7 +140,7 @@ func (r *Replica) runAppend() {
 			r.stopWithError(fmt.Errorf("write the ledger: %w", err))
 			return
 		}
-		if behind := r.disk.Behind(); behind > 0 {
+		if behind := r.disk.UnsyncedBytes(); behind > 0 {
 			lag.Reset(SyncLag)
 		}
 	}
@@ -148,7 +148,7 @@ func (r *Replica) runAppend() {
 
 func (r *Replica) appendAll() error {
 	for {
-		var batch []core.Work
+		var batch []core.DiskWork
 		r.withCore(func(*core.Core) {
 			batch, r.mu.diskQueue = r.mu.diskQueue, nil
 			r.mu.writing = len(batch) > 0
@@ -157,7 +157,7 @@ func (r *Replica) appendAll() error {
 			return r.syncIfLagging(0)
 		}
 		began := r.now()
-		if err := r.disk.Do(batch); err != nil {
+		if err := r.disk.WriteBatch(batch); err != nil {
 			return err
 		}
 		r.reportAppendLatency(batch, began)
@@ -171,7 +171,7 @@ func (r *Replica) appendAll() error {
 			r.mu.writing = false
 			r.wakeVerifiers()
 		})
-		if err := r.disk.Complete(batch); err != nil {
+		if err := r.disk.CompleteChunks(batch); err != nil {
 			return err
 		}
 		r.clearDiskFull()
@@ -183,7 +183,7 @@ func (r *Replica) appendAll() error {
 
 // syncIfLagging syncs in mode SyncAsync when more than limit bytes wait for it.
 func (r *Replica) syncIfLagging(limit int) error {
-	if r.disk.Behind() <= limit {
+	if r.disk.UnsyncedBytes() <= limit {
 		return nil
 	}
 	return r.disk.Sync()
@@ -252,9 +252,9 @@ func (r *Replica) disableCore() {
 	r.mu.Unlock()
 }
 
-// Leave announces that Stop will follow: from now on this node accepts no leadership from another
-// one. All nodes of a group may stop at once.
-func (r *Replica) Leave() { r.leaving.Store(true) }
+// RefuseLeadership announces that Stop will follow: from now on this node accepts no leadership
+// from another one. All nodes of a group may stop at once.
+func (r *Replica) RefuseLeadership() { r.leaving.Store(true) }
 
 // Stop ends the replica once all that it has accepted from clients is signed and durable, and
 // closes the ledger files. A leader of other nodes first transfers the leadership, which takes at
@@ -265,7 +265,7 @@ func (r *Replica) Stop(ctx context.Context) error {
 	if r.stopping.Swap(true) {
 		return nil
 	}
-	r.Leave()
+	r.RefuseLeadership()
 	r.tryTransfer(ctx)
 	err := r.drainPending(ctx)
 	r.shutdownOnce(nil, func() {})
@@ -298,7 +298,7 @@ func (r *Replica) drainPending(ctx context.Context) error {
 		pending := false
 		r.withCore(func(c *core.Core) {
 			c.Drain()
-			changed, pending = r.mu.changed, c.Owes()
+			changed, pending = r.mu.changed, c.HasUncommittedWrites()
 		})
 		if !pending {
 			return nil

@@ -28,7 +28,7 @@ func (r *Replica) reportRoleAndLatency(before, now core.Role) {
 		return
 	}
 	if now.Leader != 0 && (now.Leader != before.Leader || now.View != before.View) {
-		r.cfg.Meter.Primary()
+		r.cfg.Meter.PrimaryChanged()
 	}
 	if r.mu.sample.id.IsZero() {
 		return
@@ -43,7 +43,7 @@ func (r *Replica) reportRoleAndLatency(before, now core.Role) {
 }
 
 // reportAppendLatency reports to the meter how long the disk took for a batch.
-func (r *Replica) reportAppendLatency(batch []core.Work, began time.Duration) {
+func (r *Replica) reportAppendLatency(batch []core.DiskWork, began time.Duration) {
 	if r.cfg.Meter == nil {
 		return
 	}
@@ -54,6 +54,6 @@ func (r *Replica) reportAppendLatency(batch []core.Work, began time.Duration) {
 		}
 	}
 	if bytes > 0 {
-		r.cfg.Meter.Kept(bytes, r.now()-began)
+		r.cfg.Meter.Persisted(bytes, r.now()-began)
 	}
 }

@@ -15,7 +15,7 @@ import (
 // dispatchPeerEffects carries out the effects that only a node with peers has. It runs under the
 // lock, so their order is the core's.
 func (r *Replica) dispatchPeerEffects(e *core.Effects) {
-	if e.Group {
+	if e.GroupChanged {
 		r.mu.groupChanged = true
 		notify(r.wakeNotify)
 	}
@@ -224,7 +224,7 @@ func (r *Replica) electionTimeout() time.Duration {
 func (r *Replica) Transfer(ctx context.Context, to uint64) error {
 	leads, others := false, false
 	ok := r.withCore(func(c *core.Core) {
-		leads, others = c.Leads(), !isSoleVoter(c.Group(), r.cfg.ID)
+		leads, others = c.IsLeader(), !isSoleVoter(c.Group(), r.cfg.ID)
 		if leads && others {
 			c.Transfer(to)
 		}
@@ -241,7 +241,7 @@ func (r *Replica) Transfer(ctx context.Context, to uint64) error {
 	err := r.waitUntil(ctx, func(c *core.Core) bool {
 		role := c.Role()
 		failed = role.Serving
-		return failed || !c.Leads() && role.Leader != 0 && role.Leader != r.cfg.ID
+		return failed || !c.IsLeader() && role.Leader != 0 && role.Leader != r.cfg.ID
 	})
 	if failed {
 		return ErrTransfer
@@ -266,7 +266,7 @@ func (r *Replica) tryTransfer(ctx context.Context) {
 
 // lacksSuccessor reports whether this node leads and no other one can take over.
 func (r *Replica) lacksSuccessor() (is bool) {
-	r.withCore(func(c *core.Core) { is = c.Leads() && !c.CanTransfer() })
+	r.withCore(func(c *core.Core) { is = c.IsLeader() && !c.CanTransfer() })
 	return is
 }
 

@@ -38,13 +38,13 @@ type Replica struct {
 		sync.Mutex
 		core              *core.Core
 		failed            bool
-		diskQueue         []core.Work   // for the append goroutine, in order
-		writing           bool          // the append goroutine is busy
-		sign              *core.SignJob // for the signer
-		dueSnapshots      []SnapshotDue // for the notifier
-		changed           chan struct{} // closed and replaced at each commit or change of role
-		submitsSinceClock int           // submissions since the last check of the clock
-		outbox            []*Message    // for the sender, in order
+		diskQueue         []core.DiskWork // for the append goroutine, in order
+		writing           bool            // the append goroutine is busy
+		sign              *core.SignJob   // for the signer
+		dueSnapshots      []SnapshotDue   // for the notifier
+		changed           chan struct{}   // closed and replaced at each commit or change of role
+		submitsSinceClock int             // submissions since the last check of the clock
+		outbox            []*Message      // for the sender, in order
 		verify            []*core.VerifyJob
 		fetch             *core.Fetch   // for the fetcher: the last request
 		groupChanged      bool          // for the notifier: the voters have changed
@@ -161,7 +161,7 @@ func (r *Replica) openLedger() (err error) {
 			r.cfg.Origin.Last.Seqno+1)
 	}
 	if err == nil {
-		r.disk.Ledger.WhenFull(r.waitForDiskSpace)
+		r.disk.Ledger.OnDiskFull(r.waitForDiskSpace)
 	}
 	return err
 }
@@ -203,8 +203,8 @@ func (r *Replica) unlock() {
 			r.sealedSlots.Store(0)
 			r.mu.core.Fold()
 		}
-		if r.mu.core.MayClose() {
-			r.mu.core.Close(r.now())
+		if r.mu.core.MayCloseSegment() {
+			r.mu.core.CloseSegmentIfDue(r.now())
 		}
 		done := r.dispatchEffects()
 		r.mu.Unlock()
@@ -239,7 +239,7 @@ func (r *Replica) stopOnBrokenInvariant() {
 	if p == nil {
 		return
 	}
-	broken, ok := p.(*core.Broken)
+	broken, ok := p.(*core.InvariantError)
 	if !ok {
 		panic(p) // a bug of another kind, or of a callback, keeps its own trace
 	}
@@ -251,15 +251,15 @@ func (r *Replica) stopOnBrokenInvariant() {
 // dispatchEffects gives the core's effects to the goroutines. The caller closes the returned
 // channels after it has released the lock.
 func (r *Replica) dispatchEffects() (done []chan struct{}) {
-	if r.mu.core.Quiet() {
+	if r.mu.core.HasNoEffects() {
 		return nil
 	}
-	e := r.mu.core.Take()
+	e := r.mu.core.TakeEffects()
 	for _, a := range e.Appends {
-		r.mu.diskQueue = append(r.mu.diskQueue, core.Work{Append: a})
+		r.mu.diskQueue = append(r.mu.diskQueue, core.DiskWork{Append: a})
 	}
 	if !e.Committed.IsZero() {
-		r.mu.diskQueue = append(r.mu.diskQueue, core.Work{Commit: e.Committed.Seqno})
+		r.mu.diskQueue = append(r.mu.diskQueue, core.DiskWork{Commit: e.Committed.Seqno})
 	}
 	if len(e.Appends) > 0 || !e.Committed.IsZero() {
 		notify(r.wakeAppend)
@@ -268,11 +268,11 @@ func (r *Replica) dispatchEffects() (done []chan struct{}) {
 		r.mu.sign = e.Sign
 		notify(r.wakeSigner)
 	}
-	if e.Wake != 0 {
-		r.scheduleWake(e.Wake)
+	if e.WakeAt != 0 {
+		r.scheduleWake(e.WakeAt)
 	}
 	r.dispatchPeerEffects(&e)
-	if e.Role || !e.Committed.IsZero() {
+	if e.RoleChanged || !e.Committed.IsZero() {
 		e.Done = append(e.Done, r.publishState(&e))
 	}
 	return e.Done
@@ -282,7 +282,7 @@ func (r *Replica) dispatchEffects() (done []chan struct{}) {
 func (r *Replica) publishState(e *core.Effects) (changed chan struct{}) {
 	s := &publishedState{committed: r.mu.core.Committed(), role: r.mu.core.Role()}
 	before := r.state.Swap(s).role
-	if e.Role && (before.Name != s.role.Name || before.View != s.role.View) {
+	if e.RoleChanged && (before.Name != s.role.Name || before.View != s.role.View) {
 		r.log.Info("consensus role", "role", s.role.Name, "view", s.role.View,
 			"committed", s.committed.String())
 	}
@@ -432,11 +432,11 @@ func (r *Replica) OnCommit(f func(to ledger.TxID)) {
 	r.onCommit.fs = append(r.onCommit.fs, f)
 }
 
-// Opened removes the .recovery suffix from the ledger files, asynchronously: the service is open.
-// Files without the suffix do not change.
-func (r *Replica) Opened() {
+// EndRecovery removes the .recovery suffix from the ledger files, asynchronously: the service is
+// open. Files without the suffix do not change.
+func (r *Replica) EndRecovery() {
 	r.withCore(func(*core.Core) {
-		r.mu.diskQueue = append(r.mu.diskQueue, core.Work{Opened: true})
+		r.mu.diskQueue = append(r.mu.diskQueue, core.DiskWork{EndRecovery: true})
 	})
 	notify(r.wakeAppend)
 }

@@ -71,7 +71,7 @@ func start(t testing.TB, change func(*consensus.Config)) *node {
 	n.Replica = fixture.Must(consensus.Start(cfg))(t)
 	t.Cleanup(func() {
 		_ = n.Stop(timeoutContext(t, 10*time.Second))
-		fixture.Works(t, n.store.Close())
+		fixture.NoError(t, n.store.Close())
 	})
 	return n
 }
@@ -183,11 +183,11 @@ func TestWaitingClientNeedsNoToken(t *testing.T) {
 type meter struct{ commits, waited, bytes, syncs, primaries atomic.Int64 }
 
 func (m *meter) Committed(after time.Duration) { m.commits.Add(1); m.waited.Add(int64(after)) }
-func (m *meter) Kept(bytes int, _ time.Duration) {
+func (m *meter) Persisted(bytes int, _ time.Duration) {
 	m.syncs.Add(1)
 	m.bytes.Add(int64(bytes))
 }
-func (m *meter) Primary() { m.primaries.Add(1) }
+func (m *meter) PrimaryChanged() { m.primaries.Add(1) }
 
 func TestReplicaIsMeasured(t *testing.T) {
 	var m meter

@@ -19,7 +19,7 @@ func (r *Replica) Submit(tx *kv.Tx, o SubmitOptions) (ledger.TxID, error) {
 	q := core.Request{
 		Tx: tx, Writes: writes, Claims: o.Claims, Stamp: o.Stamp, Size: ledger.EntrySize(writes),
 		ForceChunk: o.ForceChunk, ForceSnapshot: o.ForceSnapshot, StartsChunk: o.StartsChunk,
-		Awaited: o.Awaited, Caught: r.cfg.Caught,
+		Awaited: o.Awaited, CaughtUp: r.cfg.CaughtUp,
 	}
 	switch {
 	case len(writes) == 0:
@@ -54,7 +54,7 @@ func (r *Replica) sequenceRequest(q *core.Request) (slot *core.Slot, id ledger.T
 		id = slot.ID()
 		r.startLatencySample(id)
 		if r.mu.submitsSinceClock++; r.mu.submitsSinceClock >= submitsPerClockCheck &&
-			r.mu.core.Holding() {
+			r.mu.core.IsCloseDelayed() {
 			r.mu.submitsSinceClock = 0
 			r.mu.core.Wake(r.now())
 		}

@@ -43,8 +43,8 @@ func (s *transcript) audit(t *testing.T) {
 // accounted for, and every recorded request has its member's signature.
 func (s *transcript) auditRow(t *testing.T, e entry, table, key string, value []byte,
 	certs map[string]string) {
-	if known, ok := tables.Find(table); ok && known.Check != nil {
-		if _, err := known.Check(value); err != nil {
+	if known, ok := tables.Find(table); ok && known.Reencode != nil {
+		if _, err := known.Reencode(value); err != nil {
 			t.Errorf("entry %v: row %q of %s: %v", e.id, key, table, err)
 		}
 	}

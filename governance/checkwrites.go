@@ -22,11 +22,11 @@ import (
 func checkWrites(tx *kv.Tx, text string, now time.Time) error {
 	for _, m := range tx.WriteSet() {
 		for _, w := range m.Writes {
-			err := tables.Read(m.Name, w.Value)
+			err := tables.ValidateRow(m.Name, w.Value)
 			if err == nil {
 				err = checkValidityDates(tx, m.Name, w, now)
 			} else if before, was := tx.Map(m.Name).Before(w.Key); was &&
-				tables.Read(m.Name, before) != nil {
+				tables.ValidateRow(m.Name, before) != nil {
 				err = nil
 			}
 			if err != nil {
@@ -65,12 +65,12 @@ func checkValidityDates(tx *kv.Tx, table string, w ledger.Write, now time.Time) 
 	stamp := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 	switch {
 	case now.After(cert.NotAfter):
-		return &tables.Fault{
+		return &tables.ValueError{
 			Problem: "has a certificate that ended at " + stamp(cert.NotAfter) + ", and it is " +
 				stamp(now) + " now: choose a later valid_from or more validity_period_days",
 		}
 	case cert.NotBefore.After(now.Add(maxFutureValidity)):
-		return &tables.Fault{
+		return &tables.ValueError{
 			Problem: "has a certificate that is not valid before " + stamp(cert.NotBefore) +
 				", and it is " + stamp(now) + " now: choose an earlier valid_from",
 		}
@@ -85,7 +85,7 @@ func blameAction(text string, err error) string {
 	if parseErr != nil {
 		return ""
 	}
-	var fault *tables.Fault
+	var fault *tables.ValueError
 	argument := ""
 	if errors.As(err, &fault) {
 		argument = fault.Member[strings.LastIndexByte(fault.Member, '.')+1:]

@@ -123,7 +123,7 @@ func (s *transcript) unseal(tx *kv.Tx, shares [][]byte, threshold int) error {
 		return err
 	}
 	s.lost.past = links
-	return recovery.Hand(tx, links, rand.Reader)
+	return recovery.DistributeSecrets(tx, links, rand.Reader)
 }
 
 // shareCmd opens a member's share from the ledger, and submits it.
@@ -182,7 +182,7 @@ func (s *transcript) finishCmd(*datadriven.TestData) string {
 		return s.outcomeOf(err)
 	}
 	for _, l := range s.lost.past {
-		fixture.Works(s.t, s.chain.Add(l.Start, l.Secret, l.PreviousStored))
+		fixture.NoError(s.t, s.chain.Add(l.Start, l.Secret, l.PreviousStored))
 	}
 	return "ok"
 }

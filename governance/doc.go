@@ -37,9 +37,9 @@ type Engine struct {
 	// Accepted, if set, is called after a proposal was accepted and carried out. The transaction is
 	// not yet sequenced, and that may still fail.
 	Accepted func(ctx context.Context, tx *kv.Tx)
-	// Docket indexes the store's proposals. Without one they are read each time, and members may
-	// leave any number open.
-	Docket *ProposalIndex
+	// ProposalIndex indexes the store's proposals. Without one they are read each time, and members
+	// may leave any number open.
+	ProposalIndex *ProposalIndex
 
 	// records is set in the copy of an engine that serves one request.
 	records *scriptRecords

@@ -250,9 +250,9 @@ func TestTrial(t *testing.T) {
 	} {
 		tx := w.store.Begin()
 		fixture.Check(t, tables.ConstitutionText.Put(tx, c.text))
-		r := governance.Rehearsal{Engine: w.engine, Tx: tx, Flags: &w.flags,
+		r := governance.DryRun{Engine: w.engine, Tx: tx, Flags: &w.flags,
 			Wrap: unwrapped}
-		refusal, err := r.Trial(context.Background())
+		refusal, err := r.TryHarmlessProposal(context.Background())
 		if err != nil || !strings.Contains(refusal, c.want) || c.want == "" && refusal != "" {
 			t.Errorf("%s: %q, %v; want %q", name, refusal, err, c.want)
 		}
@@ -261,8 +261,8 @@ func TestTrial(t *testing.T) {
 	w.put(func(tx *kv.Tx) { tx.Map(tables.MembersInfo).Clear() })
 	tx := w.store.Begin()
 	defer tx.Release()
-	r := governance.Rehearsal{Engine: w.engine, Tx: tx}
-	fixture.Gives(r.Trial(context.Background()))(t, "no member is active")
+	r := governance.DryRun{Engine: w.engine, Tx: tx}
+	fixture.Returns(r.TryHarmlessProposal(context.Background()))(t, "no member is active")
 }
 
 // slowRunner is a runner in which one export never ends.

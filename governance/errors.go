@@ -31,16 +31,16 @@ const (
 	TooManyOpen               Code = "TooManyOpenProposals" // CCF has no such limit
 )
 
-// ErrLater is wrapped by errors of Node.Recover that are not the fault of the shares. The submitted
-// shares stay, so that any member can try again.
-var ErrLater = errors.New("the secrets of the past cannot be read now")
+// ErrSecretsUnavailable is wrapped by errors of Node.Recover that are not the fault of the shares.
+// The submitted shares stay, so that any member can try again.
+var ErrSecretsUnavailable = errors.New("the secrets of the past cannot be read now")
 
 // Error is a refused request. Its transaction must be dropped, unless KeepWrites is set: then the
 // writes so far count, although the response is an error.
 type Error struct {
-	Code    Code
-	Message string
-	Keep    bool
+	Code       Code
+	Message    string
+	KeepWrites bool
 }
 
 func (e *Error) Error() string { return e.Message }

@@ -45,13 +45,14 @@ func (n *Node) endorseFirstIdentity(tx *kv.Tx, service tables.ServiceInfo) error
 	if err != nil {
 		return fmt.Errorf("service info names no creating transaction: %w", err)
 	}
-	return n.Vouch(tx, cose.Identity{Start: begin, Key: n.ServiceKey.SPKI()}, nil)
+	return n.EndorseIdentity(tx, cose.Identity{Start: begin, Key: n.ServiceKey.SPKI()}, nil)
 }
 
-// Vouch writes a link of the chain of service identities. The service signs a key: its own, or that
-// of a service before it. previous is the seqno of the link before this one, nil for the first.
-func (n *Node) Vouch(tx *kv.Tx, id cose.Identity, previous *ledger.Seqno) error {
-	id.IssuedAt = cose.SecondsOf(n.Now())
+// EndorseIdentity writes a link of the chain of service identities. The service signs a key: its
+// own, or that of a service before it. previous is the seqno of the link before this one, nil for
+// the first.
+func (n *Node) EndorseIdentity(tx *kv.Tx, id cose.Identity, previous *ledger.Seqno) error {
+	id.IssuedAt = cose.UnixSeconds(n.Now())
 	message, err := cose.SignIdentity(n.Rand, n.ServiceKey, id)
 	if err != nil {
 		return err

@@ -43,9 +43,9 @@ func (e *Engine) withNewRecords() *Engine {
 	return &engine
 }
 
-// Replaying returns an engine that runs the scripts of one entry again, with the inputs that the
+// ForReplay returns an engine that runs the scripts of one entry again, with the inputs that the
 // entry records. Earlier releases recorded none: their scripts see the assumed time.
-func (e *Engine) Replaying(inputs map[string]tables.ScriptInputs, assumed time.Time) *Engine {
+func (e *Engine) ForReplay(inputs map[string]tables.ScriptInputs, assumed time.Time) *Engine {
 	engine := e.withNewRecords()
 	r := engine.records
 	r.now, r.replaying = func() time.Time { return assumed }, true
@@ -60,8 +60,9 @@ func (e *Engine) Replaying(inputs map[string]tables.ScriptInputs, assumed time.T
 	return engine
 }
 
-// Assumed reports whether a script of a replay needed an input that the entry does not record.
-func (e *Engine) Assumed() bool { return len(e.records.missingInputs) > 0 }
+// AssumedInputs reports whether a script of a replay needed an input that the entry does not
+// record.
+func (e *Engine) AssumedInputs() bool { return len(e.records.missingInputs) > 0 }
 
 // GeneratedKey reports whether carrying out the proposal generated a key, which no entry records.
 func (e *Engine) GeneratedKey() bool { return e.records.forScript("apply").Usage.Secret }

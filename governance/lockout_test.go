@@ -244,9 +244,9 @@ func (w *world) trial(t *testing.T) string {
 	t.Helper()
 	tx := w.store.Begin()
 	defer tx.Release()
-	r := governance.Rehearsal{Engine: w.engine, Tx: tx, Flags: &flags{},
+	r := governance.DryRun{Engine: w.engine, Tx: tx, Flags: &flags{},
 		Wrap: unwrapped}
-	return fixture.Must(r.Trial(context.Background()))(t)
+	return fixture.Must(r.TryHarmlessProposal(context.Background()))(t)
 }
 
 func unwrapped(a api.NodeActions) api.NodeActions { return a }

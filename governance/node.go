@@ -33,10 +33,10 @@ type Node struct {
 	// Unseal starts the recovery without shares, with a secret that this machine sealed for itself.
 	// If it fails it has written nothing. Nil: nothing was sealed.
 	Unseal func(tx *kv.Tx) error
-	// Limit, if set, wraps the node's actions that the constitution reaches.
-	Limit func(*kv.Tx, api.NodeActions) api.NodeActions
-	Rand  io.Reader
-	Now   func() time.Time
+	// RestrictActions, if set, wraps the node's actions that the constitution reaches.
+	RestrictActions func(*kv.Tx, api.NodeActions) api.NodeActions
+	Rand            io.Reader
+	Now             func() time.Time
 
 	loggedRowErrors rowErrorSet
 }

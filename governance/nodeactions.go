@@ -68,7 +68,7 @@ func (a *nodeActions) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
 	if a.newSecret != nil {
 		return 0, errTrustAfterRekey
 	}
-	link, err := a.node.InForce(a.tx)
+	link, err := a.node.CurrentSecret(a.tx)
 	return link.Start, err
 }
 
@@ -95,22 +95,22 @@ func parseTime(s string) (time.Time, error) {
 // maxValidityDays bounds the validity, so that a certificate can state its end.
 const maxValidityDays = 365 * 1000
 
-// Validity returns the time that a proposal's valid_from and number of days describe.
-func Validity(validFrom string, days uint64) (keys.Window, error) {
+// ParseValidity returns the time that a proposal's valid_from and number of days describe.
+func ParseValidity(validFrom string, days uint64) (keys.Validity, error) {
 	from, err := parseTime(validFrom)
 	if err != nil {
-		return keys.Window{}, err
+		return keys.Validity{}, err
 	}
 	if days < 1 || days > maxValidityDays {
-		return keys.Window{}, fmt.Errorf("a validity of %d days is out of range", days)
+		return keys.Validity{}, fmt.Errorf("a validity of %d days is out of range", days)
 	}
-	return keys.Days(from, int(days)), nil
+	return keys.ValidForDays(from, int(days)), nil
 }
 
 // prepareIssuance returns the service's certificate and the validity of a new one.
 func (a *nodeActions) prepareIssuance(validFrom string,
-	days uint64) (*x509.Certificate, keys.Window, error) {
-	w, err := Validity(validFrom, days)
+	days uint64) (*x509.Certificate, keys.Validity, error) {
+	w, err := ParseValidity(validFrom, days)
 	if err != nil {
 		return nil, w, err
 	}
@@ -174,7 +174,7 @@ func (a *nodeActions) TransitionServiceToOpen(previous, next []byte) error {
 // openService opens a new service. Members get their shares, and the chains of secrets and of
 // identities get their first link.
 func (a *nodeActions) openService(service tables.ServiceInfo) error {
-	link, err := a.node.InForce(a.tx)
+	link, err := a.node.CurrentSecret(a.tx)
 	if err != nil {
 		return err
 	}
@@ -214,12 +214,12 @@ func (a *nodeActions) reopenService(service tables.ServiceInfo, previous []byte)
 			kind = tables.RecoveryTypeLocalUnsealing
 		}
 	}
-	return Await(a.tx, service, kind)
+	return AwaitRecovery(a.tx, service, kind)
 }
 
-// Await makes a recovering service wait for the secrets of its private ledger, which come from the
-// members' shares or from a secret that a node had sealed.
-func Await(tx *kv.Tx, service tables.ServiceInfo, kind string) error {
+// AwaitRecovery makes a recovering service wait for the secrets of its private ledger, which come
+// from the members' shares or from a secret that a node had sealed.
+func AwaitRecovery(tx *kv.Tx, service tables.ServiceInfo, kind string) error {
 	tx.Map(tables.SubmittedSharesTable).Clear()
 	if err := tables.LastRecoveryType.Put(tx, kind); err != nil {
 		return err
@@ -228,10 +228,10 @@ func Await(tx *kv.Tx, service tables.ServiceInfo, kind string) error {
 	return tables.Service.Put(tx, service)
 }
 
-// Rehearsal runs the steps of a proposal's life one at a time, to find out what would become of it.
+// DryRun runs the steps of a proposal's life one at a time, to find out what would become of it.
 // It writes into Tx, which must not be submitted. Its engine must have stand-ins for keys and
 // secrets.
-type Rehearsal struct {
+type DryRun struct {
 	Engine *Engine
 	Tx     *kv.Tx
 	Flags  Flags
@@ -244,24 +244,25 @@ type Rehearsal struct {
 	Caster string
 	// Unrepeated is set by CountVotes: the members whose ballots have their result from the ledger.
 	Unrepeated []string
-	// Past: the proposal was decided by an old release, which did not read back what it wrote.
-	Past bool
+	// SkipWriteCheck: the proposal was decided by an old release, which did not read back what it
+	// wrote.
+	SkipWriteCheck bool
 }
 
 // Validate asks the constitution whether the text is a valid proposal.
-func (r *Rehearsal) Validate(ctx context.Context, text string) error {
+func (r *DryRun) Validate(ctx context.Context, text string) error {
 	return r.Engine.Validate(ctx, r.Tx, text)
 }
 
 // Resolve asks the constitution to decide on these votes. Only votes count for which p has a
 // ballot.
-func (r *Rehearsal) Resolve(ctx context.Context, p *Proposal, text string,
+func (r *DryRun) Resolve(ctx context.Context, p *Proposal, text string,
 	votes map[string]bool) (tables.ProposalState, error) {
 	return r.Engine.callResolve(ctx, r.Tx, p, text, votes)
 }
 
 // Accept does what follows when the constitution accepts the proposal.
-func (r *Rehearsal) Accept(ctx context.Context, p *Proposal, text string) error {
+func (r *DryRun) Accept(ctx context.Context, p *Proposal, text string) error {
 	r.Engine.pruneClosed(r.Tx, p.ID)
 	p.Info.State = tables.Accepted
 	if err := tables.ProposalsInfo.Put(r.Tx, p.ID, p.Info); err != nil {
@@ -269,19 +270,19 @@ func (r *Rehearsal) Accept(ctx context.Context, p *Proposal, text string) error 
 	}
 	a := &nodeActions{node: r.Engine.Node, tx: r.Tx, flags: r.Flags, log: r.Engine.Log}
 	err := r.Engine.callApply(ctx, r.Tx, p, text, r.Wrap(a))
-	if err != nil || r.Past {
+	if err != nil || r.SkipWriteCheck {
 		return err
 	}
 	return r.Engine.checkAppliedWrites(r.Tx, text)
 }
 
-// Trial checks whether members can still decide anything. It makes a harmless proposal, with the
-// yes of every active member, and carries it out. The refusal is the reason why that fails, and is
-// "" if it works. To preview a new constitution, call this after Accept, when the new one is in
-// force in Tx, and last, because it writes to Tx too.
-func (r *Rehearsal) Trial(ctx context.Context) (refusal string, err error) {
+// TryHarmlessProposal checks whether members can still decide anything. It makes a harmless
+// proposal, with the yes of every active member, and carries it out. The refusal is the reason why
+// that fails, and is "" if it works. To preview a new constitution, call this after Accept, when
+// the new one is in force in Tx, and last, because it writes to Tx too.
+func (r *DryRun) TryHarmlessProposal(ctx context.Context) (refusal string, err error) {
 	var active []string
-	tables.Members.Readable(r.Tx, func(id string, m tables.MemberInfo) {
+	tables.Members.EachReadable(r.Tx, func(id string, m tables.MemberInfo) {
 		if m.Status == tables.MemberActive {
 			active = append(active, id)
 		}
@@ -299,7 +300,7 @@ func (r *Rehearsal) Trial(ctx context.Context) (refusal string, err error) {
 		{"name": "set_member_data", "args": map[string]any{"member_id": active[0], "member_data": struct{}{}}},
 		{"name": "set_constitution", "args": map[string]any{"constitution": constitution}},
 	} {
-		text, err := jsondoc.Plain(map[string]any{"actions": []any{probe}})
+		text, err := jsondoc.MarshalInOrder(map[string]any{"actions": []any{probe}})
 		if err != nil {
 			return "", err
 		}
@@ -316,7 +317,7 @@ func (r *Rehearsal) Trial(ctx context.Context) (refusal string, err error) {
 }
 
 // passUnanimously validates, resolves and applies a proposal, with a yes from all voters.
-func (r *Rehearsal) passUnanimously(ctx context.Context, text string, voters []string) error {
+func (r *DryRun) passUnanimously(ctx context.Context, text string, voters []string) error {
 	if err := r.Validate(ctx, text); err != nil {
 		return err
 	}

@@ -515,7 +515,7 @@ func TestPreviewThatTakesTooLong(t *testing.T) {
 	w := openThree(t, 2)
 	w.engine.Scripts = endlessRunner{}
 	fixture.Fails(t, fixture.Err(w.preview(preview.Subject{Text: "{}", ProposerID: w.id("alice")},
-		preview.Nodes{})), preview.ErrTooLong)
+		preview.Nodes{})), preview.ErrTimeout)
 }
 
 // A preview of any text leaves no trace, and fails only with a message for members.
@@ -537,7 +537,7 @@ func FuzzPreview(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		w.t = t
 		r, err := w.preview(preview.Subject{Text: text, ProposerID: w.id("alice")}, preview.Nodes{})
-		if err != nil && !errors.Is(err, preview.ErrTooLong) {
+		if err != nil && !errors.Is(err, preview.ErrTimeout) {
 			t.Fatal(err)
 		}
 		if err == nil {

@@ -94,8 +94,9 @@ func (x *ProposalIndex) Each(tx *kv.Tx, f func(id string, r *IndexedProposal)) {
 	}
 }
 
-// Open returns the number of open proposals. Like Each, it may be slightly newer or older than tx.
-func (x *ProposalIndex) Open(tx *kv.Tx) (n int) {
+// CountOpen returns the number of open proposals. Like Each, it may be slightly newer or older than
+// tx.
+func (x *ProposalIndex) CountOpen(tx *kv.Tx) (n int) {
 	x.Each(tx, func(_ string, r *IndexedProposal) {
 		if r.Open {
 			n++

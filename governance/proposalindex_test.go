@@ -56,7 +56,7 @@ func (s *indexFixture) checkListed(tx *kv.Tx, want ...string) {
 	s.Each(tx, func(id string, r *governance.IndexedProposal) {
 		got[fmt.Sprintf("%s %.1s %t", id, r.Proposer, r.Open)] = true
 	})
-	fixture.Alike(s, slices.Sorted(maps.Keys(got)), want)
+	fixture.SlicesEqual(s, slices.Sorted(maps.Keys(got)), want)
 }
 
 // The index knows the rows from before its first use, later ones, and rollbacks.
@@ -68,7 +68,7 @@ func TestProposalIndexTracksTable(t *testing.T) {
 	s.checkListed(nil, "a 1 true", "b  false")
 	tx := s.store.Begin()
 	defer tx.Release()
-	fixture.Equal(t, s.Open(tx), 1, "open proposals")
+	fixture.Equal(t, s.CountOpen(tx), 1, "open proposals")
 	s.put("b", "2", "")
 	s.put("c", "3", tables.Open)
 	s.checkListed(nil, "a 1 true", "c 3 true")

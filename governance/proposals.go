@@ -265,8 +265,8 @@ func (e *Engine) pruneClosed(tx *kv.Tx, keep string) {
 
 // proposalIndex returns the node's index, or a new one for this call.
 func (e *Engine) proposalIndex() *ProposalIndex {
-	if e.Docket != nil {
-		return e.Docket
+	if e.ProposalIndex != nil {
+		return e.ProposalIndex
 	}
 	return new(ProposalIndex)
 }
@@ -282,11 +282,11 @@ const (
 
 // checkProposalQuota returns an error if a member's open proposals already take too much space.
 func (e *Engine) checkProposalQuota(tx *kv.Tx, proposer string, extraBytes int) error {
-	if e.Docket == nil {
+	if e.ProposalIndex == nil {
 		return nil
 	}
 	count, used := 0, extraBytes+proposalOverheadBytes
-	e.Docket.Each(tx, func(_ string, r *IndexedProposal) {
+	e.ProposalIndex.Each(tx, func(_ string, r *IndexedProposal) {
 		if r.Open && r.Proposer == proposer {
 			count++
 			used += r.Size + proposalOverheadBytes
@@ -313,11 +313,11 @@ func (e *Engine) checkBallotQuota(tx *kv.Tx, voter string, p *Proposal, size int
 	if voter == p.Info.ProposerID {
 		return e.checkProposalQuota(tx, voter, size)
 	}
-	if e.Docket == nil || size <= shortBallotBytes {
+	if e.ProposalIndex == nil || size <= shortBallotBytes {
 		return nil
 	}
 	used := size
-	e.Docket.Each(tx, func(_ string, r *IndexedProposal) {
+	e.ProposalIndex.Each(tx, func(_ string, r *IndexedProposal) {
 		if r.Open {
 			used += r.Size
 		}

@@ -29,16 +29,16 @@ func (c voteTally) markTimedOut(voter string) {
 // recount looks for an honest tally of a proposal's ballots that gives its recorded outcome. For an
 // entry of this release the first tally does.
 type recount struct {
-	*Rehearsal
+	*DryRun
 	engine *Engine
 	p      *Proposal
 	text   string
 }
 
-// Votes runs the ballots. If they do not give the recorded outcome, it tries what CCF and
+// CountVotes runs the ballots. If they do not give the recorded outcome, it tries what CCF and
 // earlier releases may have done: they limited ballots by time, recorded neither clock nor random
 // numbers, and counted ballots of removed members.
-func (r *Rehearsal) Votes(ctx context.Context, p *Proposal, text string) (map[string]bool,
+func (r *DryRun) CountVotes(ctx context.Context, p *Proposal, text string) (map[string]bool,
 	map[string]tables.ScriptFailure, error) {
 	rc := recount{r, r.Engine, p, text}
 	if r.Engine.records == nil {
@@ -54,7 +54,7 @@ func (r *Rehearsal) Votes(ctx context.Context, p *Proposal, text string) (map[st
 }
 
 // Decide gives the state after the ballots of CountVotes. Those in Unrepeated cannot change it.
-func (r *Rehearsal) Decide(ctx context.Context, p *Proposal, text string,
+func (r *DryRun) Decide(ctx context.Context, p *Proposal, text string,
 	votes map[string]bool) (tables.ProposalState, error) {
 	return r.Engine.decideWithout(ctx, r.Tx, p, text, votes, r.Unrepeated)
 }

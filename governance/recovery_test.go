@@ -98,7 +98,7 @@ func TestServicesAreToldApartByCertificate(t *testing.T) {
 			name, "the certificate of somebody else opens the service")
 		fixture.Fails(t, w.decide(t, openProposal(dress(w.cert), dress(bob))),
 			"Previous service identity does not match", name, "another service is recovered")
-		fixture.Works(t, w.decide(t, openProposal(dress(w.cert), dress(alice))), name)
+		fixture.NoError(t, w.decide(t, openProposal(dress(w.cert), dress(alice))), name)
 	}
 }
 

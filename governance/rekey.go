@@ -14,13 +14,13 @@ import (
 	"concordat/ledger/secret"
 )
 
-// InForce returns the ledger secret for the entries after the state that tx sees.
+// CurrentSecret returns the ledger secret for the entries after the state that tx sees.
 //
 // The chain alone is not enough. It can be a moment late, because hooks run after a transaction is
 // visible; then the announcement has the secret. And it can be ahead: a rekey that is sequenced
 // meanwhile must cause a conflict. Otherwise members would get shares of a secret that is no longer
 // in force.
-func (n *Node) InForce(tx *kv.Tx) (secret.Link, error) {
+func (n *Node) CurrentSecret(tx *kv.Tx) (secret.Link, error) {
 	table := tx.Map(tables.EncryptedSecretsTable)
 	at, announced := table.Version(tables.Z8)
 	link, ok := n.Secrets.Latest()
@@ -59,7 +59,7 @@ func (n *Node) rotateSecret(tx *kv.Tx) (*secret.Secret, error) {
 	if n.Rekeys == nil {
 		return nil, errNoSecret
 	}
-	old, err := n.InForce(tx)
+	old, err := n.CurrentSecret(tx)
 	if err != nil {
 		return nil, err
 	}
@@ -163,12 +163,12 @@ func hadSecrets(tx *kv.Tx, id string, n *tables.NodeInfo, created ledger.Seqno) 
 		*n.LedgerSecretSeqno >= created
 }
 
-// Renew makes a new ledger secret if somebody who has lost the right to the current one can still
-// open it. why names that person or node, and is "" if nothing was written.
+// RenewSecret makes a new ledger secret if somebody who has lost the right to the current one can
+// still open it. why names that person or node, and is "" if nothing was written.
 //
 // The service does this in an entry of its own, after the decision. The writes of actions stay as
 // they were, so that it works under every constitution.
-func (n *Node) Renew(tx *kv.Tx) (why string, err error) {
+func (n *Node) RenewSecret(tx *kv.Tx) (why string, err error) {
 	service, _, err := tables.Service.Get(tx)
 	if err != nil || service.Status != tables.ServiceOpen {
 		return "", err // during a recovery only the shares lead to the old secrets
@@ -266,9 +266,9 @@ func leftWithSecret(tx *kv.Tx, id string, row *tables.NodeInfo) (bool, error) {
 	return left >= start, nil
 }
 
-// ForgetNode removes a retired node's rows. They may be the only sign that the node knows the
-// current secret, and the operator decides when they are removed. So it notes that first.
-func ForgetNode(tx *kv.Tx, id string, row *tables.NodeInfo) error {
+// RemoveRetiredNode removes a retired node's rows. They may be the only sign that the node knows
+// the current secret, and the operator decides when they are removed. So it notes that first.
+func RemoveRetiredNode(tx *kv.Tx, id string, row *tables.NodeInfo) error {
 	knows, err := leftWithSecret(tx, id, row)
 	if err == nil && knows {
 		err = tables.SecretOutdated.Put(tx, true)

@@ -14,7 +14,7 @@ import (
 // secretHolder is one node's chain of ledger secrets.
 func secretHolder(t *testing.T, id string) *Rekeys {
 	t.Helper()
-	key := fixture.Must(keys.GenerateEncryptionKeyOf(rand.Reader, 2048))(t)
+	key := fixture.Must(keys.GenerateEncryptionKeyWithSize(rand.Reader, 2048))(t)
 	return &Rekeys{Secrets: &secret.Chain{}, NodeID: id, Key: key}
 }
 

@@ -17,7 +17,7 @@ import (
 func (w *world) renew(t *testing.T) (why string) {
 	t.Helper()
 	fixture.Check(t, w.commit(func(tx *kv.Tx) (err error) {
-		why, err = w.engine.Node.Renew(tx)
+		why, err = w.engine.Node.RenewSecret(tx)
 		return err
 	}))
 	return why
@@ -173,7 +173,7 @@ func TestNoSecretWithoutAReason(t *testing.T) {
 	w = openThree(t, 3)
 	before := w.sharesRow(t)
 	w.acceptActions(w.setMember("carol", nil))
-	err := w.commit(func(tx *kv.Tx) error { _, err := w.engine.Node.Renew(tx); return err })
+	err := w.commit(func(tx *kv.Tx) error { _, err := w.engine.Node.RenewSecret(tx); return err })
 	fixture.Fails(t, err, "greater than the number of active recovery participants (2)",
 		"two members for a threshold of three")
 	got := w.sharesRow(t)
@@ -223,7 +223,7 @@ func (w *world) addTrustedNode(t *testing.T, id string, joined bool) testNode {
 			start := ledger.Seqno(1)
 			row.LedgerSecretSeqno = &start
 		}
-		fixture.Works(t, tables.Nodes.Put(tx, m.id, row))
+		fixture.NoError(t, tables.Nodes.Put(tx, m.id, row))
 		tables.EndorsedCerts.Put(tx, m.id, nil)
 	})
 	return m
@@ -253,7 +253,7 @@ func (w *world) commitRetirement(t *testing.T, m testNode) {
 			t.Fatalf("%+v, %v", row, err)
 		}
 		row.RetiredCommitted = true
-		fixture.Works(t, tables.Nodes.Put(tx, m.id, row))
+		fixture.NoError(t, tables.Nodes.Put(tx, m.id, row))
 	})
 }
 
@@ -295,9 +295,9 @@ func TestRemovedNodesAreLockedOut(t *testing.T) {
 					w.put(func(tx *kv.Tx) {
 						row, _, err := tables.Nodes.Get(tx, broken.id)
 						if err == nil {
-							err = governance.ForgetNode(tx, broken.id, &row)
+							err = governance.RemoveRetiredNode(tx, broken.id, &row)
 						}
-						fixture.Works(t, err)
+						fixture.NoError(t, err)
 					})
 				}
 				if w.renew(t) == "" || broken.knowsSecret(t, w) || !sound.knowsSecret(t, w) {

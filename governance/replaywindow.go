@@ -65,13 +65,13 @@ func (e *Engine) checkReplay(tx *kv.Tx, createdAt uint64, digest, twin ledger.Di
 // maxClockLead is how far after the time of this node's clock a proposal may be dated.
 const maxClockLead = 24 * time.Hour
 
-// RefuseFuture refuses a proposal with a date in the future, by the clock of the node that receives
-// it. Otherwise a member who made enough of them would shut out everybody who signs with the
-// present time, for ever, and the window would no longer detect repeated proposals.
+// CheckNotFutureDated refuses a proposal with a date in the future, by the clock of the node that
+// receives it. Otherwise a member who made enough of them would shut out everybody who signs with
+// the present time, for ever, and the window would no longer detect repeated proposals.
 //
 // The host controls the clock, so the clock can only refuse. Accepting is still decided without it.
 // If half of the window is in the future already, members may continue there.
-func RefuseFuture(tx *kv.Tx, createdAt uint64, now time.Time) error {
+func CheckNotFutureDated(tx *kv.Tx, createdAt uint64, now time.Time) error {
 	latest := uint64(max(now.Add(maxClockLead).Unix(), 0))
 	if createdAt <= latest || createdAt > maxCreatedAt {
 		return nil

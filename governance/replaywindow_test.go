@@ -168,7 +168,7 @@ func TestFutureDatedProposals(t *testing.T) {
 		for _, at := range c.window {
 			fixture.Check(t, tables.RecentProposals.Put(tx, fmt.Sprintf("%010d:00", at), "id"))
 		}
-		err := governance.RefuseFuture(tx, c.at, now)
+		err := governance.CheckNotFutureDated(tx, c.at, now)
 		if (err == nil) != c.want || err != nil &&
 			codeOf(err) != governance.InvalidCreatedAt {
 			t.Errorf("%s: %v", name, err)

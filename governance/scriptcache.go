@@ -108,11 +108,11 @@ func (c *cachedResult) shortenTimeout(l *api.Limits) bool {
 	if c.runs == 0 {
 		return true
 	}
-	if l.Most == 0 {
-		l.Most = l.Time
+	if l.TotalTime == 0 {
+		l.TotalTime = l.Time
 	}
 	for range c.runs {
-		l.Most = max(l.Most/rerunTimeoutDivisor, minRerunTimeout)
+		l.TotalTime = max(l.TotalTime/rerunTimeoutDivisor, minRerunTimeout)
 	}
 	return c.runs < maxBallotRuns
 }
@@ -121,7 +121,7 @@ func (c *cachedResult) shortenTimeout(l *api.Limits) bool {
 func (c *cachedResult) runTracked(ctx context.Context, r Scripts, h *api.Host, l api.Limits) {
 	watched := *h
 	touched := map[keyRead]struct{}{}
-	watched.Touch = func(_, table string, key []byte) {
+	watched.OnTableAccess = func(_, table string, key []byte) {
 		if len(touched) <= maxCachedReads {
 			touched[keyRead{table, string(key), key == nil}] = struct{}{}
 		}

@@ -21,9 +21,9 @@ type keyReadingRunner struct {
 
 func (r *keyReadingRunner) Run(_ context.Context, _ api.Script, _ []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
-	r.runs = append(r.runs, l.Most)
-	if h.Touch != nil {
-		h.Touch("get", "t", r.key)
+	r.runs = append(r.runs, l.TotalTime)
+	if h.OnTableAccess != nil {
+		h.OnTableAccess("get", "t", r.key)
 	}
 	return api.Value{Truthy: true}, nil
 }
@@ -116,7 +116,7 @@ func TestScriptCacheShortensBallotTimeout(t *testing.T) {
 	want := append([]time.Duration{
 		0, 250 * ms, 62500 * time.Microsecond, 15625 * time.Microsecond, 4 * ms, 4 * ms,
 	}, slices.Repeat([]time.Duration{4 * ms}, 6)...)
-	fixture.Alike(t, r.runs, want)
+	fixture.SlicesEqual(t, r.runs, want)
 	tx := s.store.Begin()
 	defer tx.Release()
 	if _, err := scripts.Run(t.Context(), api.Script{Export: "vote"}, []any{""},
@@ -131,7 +131,7 @@ type countingRunner struct{ runs int64 }
 func (c *countingRunner) Run(_ context.Context, _ api.Script, _ []any, h *api.Host,
 	_ api.Limits) (api.Value, error) {
 	c.runs++
-	h.Touch("get", "t", []byte("a"))
+	h.OnTableAccess("get", "t", []byte("a"))
 	h.Record.Inputs.Time, h.Record.Usage.OutOfSteps = new(c.runs), true
 	return api.Value{}, &api.ScriptError{TimedOut: true}
 }

@@ -65,16 +65,16 @@ func (e *Engine) runScript(ctx context.Context, tx *kv.Tx, key string, s api.Scr
 	r := e.records
 	host := &api.Host{
 		Tx: tx, Access: api.GovRO, SNP: e.SNP, Log: e.Log, Record: r.forScript(key),
-		Touch: func(string, string, []byte) { r.readTables[key] = true },
+		OnTableAccess: func(string, string, []byte) { r.readTables[key] = true },
 	}
 	if a != nil {
-		if e.Node.Limit != nil {
-			a = e.Node.Limit(tx, a)
+		if e.Node.RestrictActions != nil {
+			a = e.Node.RestrictActions(tx, a)
 		}
 		host.Access, host.Node = api.GovRW, a
 	}
 	if r.replaying {
-		limits.Time, limits.Most = limits.Time*replaySlowdown, limits.Most*replaySlowdown
+		limits.Time, limits.TotalTime = limits.Time*replaySlowdown, limits.TotalTime*replaySlowdown
 	}
 	v, err := e.Scripts.Run(ctx, s, args, host, limits)
 	if stopped := ctx.Err(); stopped != nil {
@@ -106,10 +106,10 @@ func (e *Engine) scriptLimits(tx *kv.Tx) api.Limits {
 		err = &tables.RowError{Table: tables.JSRuntimeOptions, Key: string(tables.Z8), Err: err}
 	}
 	o = defaultIfUnreadable(e, o, err)
-	l.HeapBytes = max(l.HeapBytes, tables.Whole(o.MaxHeapBytes, 0))
-	l.StackBytes = max(l.StackBytes, tables.Whole(o.MaxStackBytes, 0))
+	l.HeapBytes = max(l.HeapBytes, tables.ClampOption(o.MaxHeapBytes, 0))
+	l.StackBytes = max(l.StackBytes, tables.ClampOption(o.MaxStackBytes, 0))
 	const maxMilliseconds = uint64(24 * time.Hour / time.Millisecond)
-	l.Time = max(l.Time, time.Duration(min(tables.Whole(o.MaxExecutionTimeMS, 0),
+	l.Time = max(l.Time, time.Duration(min(tables.ClampOption(o.MaxExecutionTimeMS, 0),
 		maxMilliseconds))*time.Millisecond)
 	return l
 }
@@ -149,10 +149,10 @@ func isValidationRefusal(export string, v api.Value) bool {
 	return export == "validate" && !v.Fields["valid"].Truthy
 }
 
-// Governs returns an error for a constitution that does not compile or lacks a function. With such
-// a constitution, members could never decide anything, not even to replace it. ValidateConstitution
-// calls each function once, on empty tables, and ignores the results.
-func Governs(ctx context.Context, text string) error {
+// ValidateConstitution returns an error for a constitution that does not compile or lacks a
+// function. With such a constitution, members could never decide anything, not even to replace it.
+// ValidateConstitution calls each function once, on empty tables, and ignores the results.
+func ValidateConstitution(ctx context.Context, text string) error {
 	store := kv.NewMemory()
 	defer store.Close()
 	tx := store.Begin()
@@ -224,7 +224,8 @@ func (e *Engine) ballotLimits(tx *kv.Tx, p *Proposal, text, voter string,
 	case voter == p.caster:
 		l.Steps = uint64(l.Time / api.StepTime)
 	default:
-		l.Steps, l.Most = uint64(otherBallotTimeout(text)/api.StepTime), 2*otherBallotTimeout(text)
+		l.Steps, l.TotalTime = uint64(otherBallotTimeout(text)/api.StepTime), 2*
+			otherBallotTimeout(text)
 	}
 	return l
 }
@@ -257,10 +258,10 @@ func ballotArgsDigest(text, proposer string) ledger.Digest {
 func (e *Engine) runBallot(ctx context.Context, tx *kv.Tx, p *Proposal, text, voter string,
 	scope voterScope) (yes bool, failure *tables.ScriptFailure, err error) {
 	script := api.Script{
-		Name:   p.ballotName(voter),
-		Source: p.Info.Ballots[voter],
-		Export: "vote",
-		Case:   &p.ballotArgs,
+		Name:       p.ballotName(voter),
+		Source:     p.Info.Ballots[voter],
+		Export:     "vote",
+		ArgsDigest: &p.ballotArgs,
 	}
 	if e.records.aborted[voter] && isConstantBallot(script.Source) {
 		delete(e.records.aborted, voter)

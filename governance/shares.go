@@ -166,7 +166,7 @@ func (n *Node) refreshShares(tx *kv.Tx) error {
 	if err != nil {
 		return err
 	}
-	link, err := n.InForce(tx)
+	link, err := n.CurrentSecret(tx)
 	if err != nil {
 		return err
 	}
@@ -231,7 +231,7 @@ func (e *Engine) SubmitShare(tx *kv.Tx, req *auth.Request, pathID string) (*Subm
 	if service.Status != tables.ServiceWaiting {
 		return nil, newRefusal(NotWaitingForShares, "Service is not waiting for recovery shares.")
 	}
-	if err := SamePathMember(pathID, req.MemberID); err != nil {
+	if err := CheckPathMember(pathID, req.MemberID); err != nil {
 		return nil, err
 	}
 	dealt, _, err := tables.Shares.Get(tx)
@@ -250,7 +250,7 @@ func (e *Engine) SubmitShare(tx *kv.Tx, req *auth.Request, pathID string) (*Subm
 	if err := verifyShare(tx, req.MemberID, plain); err != nil {
 		return nil, err
 	}
-	link, err := e.Node.InForce(tx)
+	link, err := e.Node.CurrentSecret(tx)
 	if err != nil {
 		return nil, err
 	}
@@ -288,7 +288,7 @@ func (e *Engine) recoverIfEnoughShares(tx *kv.Tx, s *secret.Secret,
 			"Another member has submitted this recovery share already. Shares submitted by others are kept.")
 	}
 	out := &Submission{
-		FullKey: share.IsFull(newest), Submitted: len(submitted),
+		FullKey: share.IsFullKey(newest), Submitted: len(submitted),
 		Threshold: config.RecoveryThreshold,
 	}
 	out.Message = fmt.Sprintf("%d/%d recovery shares successfully submitted",
@@ -330,12 +330,12 @@ func (e *Engine) startRecovery(tx *kv.Tx, submitted [][]byte, threshold int) err
 	if e.Log != nil {
 		e.Log(slog.LevelError, "recovery", err.Error())
 	}
-	if errors.Is(err, ErrLater) {
+	if errors.Is(err, ErrSecretsUnavailable) {
 		return newRefusal(Internal, "%s Shares submitted before are kept: submit this one again.",
 			failed)
 	}
 	tx.Map(tables.SubmittedSharesTable).Clear()
-	return &Error{Code: Internal, Message: failed, Keep: true}
+	return &Error{Code: Internal, Message: failed, KeepWrites: true}
 }
 
 func parseShare(payload []byte) ([]byte, error) {
@@ -348,8 +348,8 @@ func parseShare(payload []byte) ([]byte, error) {
 	return body.Share, nil
 }
 
-// SamePathMember checks that the member named by a path is the signer.
-func SamePathMember(pathID, signer string) error {
+// CheckPathMember checks that the member named by a path is the signer.
+func CheckPathMember(pathID, signer string) error {
 	if pathID != signer {
 		return newRefusal(InvalidAuthenticationInfo,
 			"Member ID from path parameter (%s) does not match member ID from body signature (%s).",

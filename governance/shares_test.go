@@ -120,7 +120,7 @@ func TestWhoGetsWhichShare(t *testing.T) {
 				len(plain[name]), x, i+1)
 		}
 	}
-	if !share.IsFull(plain["carol"]) {
+	if !share.IsFullKey(plain["carol"]) {
 		t.Error("the owner's is no whole key")
 	}
 	if !w.sharesOpenSecret(row, 2, plain["alice"], plain["bob"]) ||
@@ -202,7 +202,8 @@ func TestThresholdsThatNobodyCanMeet(t *testing.T) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
-	fixture.Alike(t, w.sharesRow(t).WrappedLatestLedgerSecret, before.WrappedLatestLedgerSecret,
+	fixture.SlicesEqual(t, w.sharesRow(t).WrappedLatestLedgerSecret,
+		before.WrappedLatestLedgerSecret,
 		"what was refused dealt shares")
 }
 
@@ -225,14 +226,14 @@ func TestOwnersOnly(t *testing.T) {
 			return tables.Config.Put(tx, config)
 		}))
 		err := w.decide(t, openProposal(w.cert, ""))
-		if want == "" && err != nil || want != "" && !fixture.Says(err, want) {
+		if want == "" && err != nil || want != "" && !fixture.ErrorContains(err, want) {
 			t.Errorf("threshold %d: %v", threshold, err)
 		}
 		if want != "" {
 			continue
 		}
 		for _, name := range []string{"alice", "bob"} {
-			if plain := w.plainShare(t, name); !share.IsFull(plain) ||
+			if plain := w.plainShare(t, name); !share.IsFullKey(plain) ||
 				!w.sharesOpenSecret(w.sharesRow(t), 1, plain) {
 				t.Errorf("%s alone cannot recover the service", name)
 			}

@@ -33,5 +33,5 @@ func TestTrustKeepsWhatMembersAllowed(t *testing.T) {
 	}
 	got, _, err := tables.SNPUVM.Get(tx, "did")
 	fixture.Check(t, err)
-	fixture.Same(t, got, feeds{"other": {SVN: "7"}, "up": {SVN: "9"}, "down": {SVN: "9"}})
+	fixture.DeepEqual(t, got, feeds{"other": {SVN: "7"}, "up": {SVN: "9"}, "down": {SVN: "9"}})
 }

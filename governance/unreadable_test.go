@@ -76,7 +76,7 @@ func TestTheActionIsNamed(t *testing.T) {
 	w.ruledBy(constitution.Development() + `actions.set("set_js_runtime_options", new Action(() => {}, (args) => ccf.kv["public:ccf.gov.js_runtime_options"].set(getSingletonKvKey(), ccf.jsonCompatibleToBuf(args))));`)
 	err := w.tryAll(actionJSON("trigger_snapshot", nil),
 		actionJSON("set_js_runtime_options", map[string]any{"max_heap_bytes": -1}))
-	if want := "set_js_runtime_options: the service could not use what this proposal leaves in public:ccf.gov.js_runtime_options: max_heap_bytes is negative"; !fixture.Says(err, want) {
+	if want := "set_js_runtime_options: the service could not use what this proposal leaves in public:ccf.gov.js_runtime_options: max_heap_bytes is negative"; !fixture.ErrorContains(err, want) {
 		t.Errorf("%v, want %s", err, want)
 	}
 }
@@ -95,7 +95,7 @@ func TestGovernedWithRowsThatCannotBeRead(t *testing.T) {
 		})
 		w.console.Reset()
 		for range 2 {
-			fixture.Works(t, w.tryAll(actionJSON("trigger_snapshot", nil)), x.table)
+			fixture.NoError(t, w.tryAll(actionJSON("trigger_snapshot", nil)), x.table)
 		}
 		said := strings.Count(w.console.String(), x.table)
 		asked := x.table == tables.JSRuntimeOptions || x.table == tables.ServiceConfigTable ||
@@ -127,7 +127,7 @@ func TestGovernedWithRowsThatCannotBeRead(t *testing.T) {
 				t.Errorf("%s: nobody can look before the vote: %v, %+v", x.table, err, r)
 			}
 		}
-		fixture.Works(t, w.tryAll(right), x.table)
+		fixture.NoError(t, w.tryAll(right), x.table)
 		fixture.Fails(t, w.tryAll(rowWritingProposal(x.table, x.key, x.row)), "", x.table,
 			"is wrong again")
 	}
@@ -169,7 +169,7 @@ func TestExpiredOrFutureCertificateIsRefused(t *testing.T) {
 			"valid_from": "2020-01-01T00:00:00Z", "validity_period_days": 90,
 		})
 		want := "Failed to apply(): " + name + ": "
-		if err := w.tryAll(over); !fixture.Says(err, want) ||
+		if err := w.tryAll(over); !fixture.ErrorContains(err, want) ||
 			!strings.Contains(err.Error(), "ended at 2020-03-30T23:59:59Z") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -178,11 +178,11 @@ func TestExpiredOrFutureCertificateIsRefused(t *testing.T) {
 			t.Errorf("%s: the preview says %+v", name, r)
 		}
 		typo := actionJSON(name, map[string]any{"valid_from": "2062-01-01T00:00:00Z"})
-		if err := w.tryAll(typo); !fixture.Says(err, want) ||
+		if err := w.tryAll(typo); !fixture.ErrorContains(err, want) ||
 			!strings.Contains(err.Error(), "not valid before 2062") {
 			t.Errorf("%s: %v", name, err)
 		}
-		fixture.Works(t, w.tryAll(actionJSON(name, map[string]any{
+		fixture.NoError(t, w.tryAll(actionJSON(name, map[string]any{
 			"valid_from": "2025-12-31T00:00:00Z", "validity_period_days": 90,
 		})), name)
 	}

@@ -102,8 +102,8 @@ func TestRecordedDecisions(t *testing.T) {
 		p := &governance.Proposal{ID: "p", Info: tables.ProposalInfo{
 			State: tables.Open, Ballots: c.ballots,
 		}}
-		r := governance.Rehearsal{Engine: w.engine, Tx: tx, Recorded: c.recorded}
-		votes, _, err := r.Votes(t.Context(), p, "{}")
+		r := governance.DryRun{Engine: w.engine, Tx: tx, Recorded: c.recorded}
+		votes, _, err := r.CountVotes(t.Context(), p, "{}")
 		tx.Release()
 		slices.Sort(c.counted)
 		if got := slices.Sorted(maps.Keys(votes)); err != nil || !slices.Equal(got, c.counted) {
@@ -133,8 +133,8 @@ func statedDuration(source string) time.Duration {
 func (b *busyService) Run(ctx context.Context, s api.Script, args []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
 	took, limit := statedDuration(s.Source), l.Time
-	if l.Most > 0 {
-		limit = l.Most
+	if l.TotalTime > 0 {
+		limit = l.TotalTime
 	}
 	v, err := b.Scripts.Run(ctx, s, args, h, api.Limits{})
 	if took > limit {

@@ -33,7 +33,7 @@ import (
 )
 
 // validity is the validity of every certificate in these tests.
-var validity = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
+var validity = keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
 
 type person struct {
 	name, id string
@@ -57,7 +57,7 @@ func newPerson(t testing.TB, name string, withKey bool) *person {
 // newBox makes an encryption key of the size that CCF's tools use. Larger ones take long.
 func newBox(t testing.TB) *keys.EncryptionKey {
 	t.Helper()
-	return fixture.Must(keys.GenerateEncryptionKeyOf(rand.Reader, 2048))(t)
+	return fixture.Must(keys.GenerateEncryptionKeyWithSize(rand.Reader, 2048))(t)
 }
 
 var boxes sync.Map // by name: people have the same key in all tests
@@ -147,10 +147,10 @@ func newWorld(t testing.TB) *world {
 		Log: func(_ slog.Level, tag, msg string) {
 			fmt.Fprintf(&w.console, "[%s] %s\n", tag, msg)
 		},
-		Docket: new(governance.ProposalIndex),
+		ProposalIndex: new(governance.ProposalIndex),
 	}
-	w.store.OnApply(tables.ProposalsInfoTable, w.engine.Docket.Applied)
-	w.store.OnRollback(w.engine.Docket.RolledBack)
+	w.store.OnApply(tables.ProposalsInfoTable, w.engine.ProposalIndex.Applied)
+	w.store.OnRollback(w.engine.ProposalIndex.RolledBack)
 	t.Cleanup(func() { _ = w.store.Close() })
 	return w
 }
@@ -162,7 +162,7 @@ func (w *world) commit(f func(tx *kv.Tx) error) error {
 	defer tx.Release()
 	err := f(tx)
 	var refused *governance.Error
-	if err != nil && !(errors.As(err, &refused) && refused.Keep) {
+	if err != nil && !(errors.As(err, &refused) && refused.KeepWrites) {
 		return err
 	}
 	w.append(tx.WriteSet())

@@ -237,12 +237,12 @@ func checkReshare(t *testing.T, s *recordedService, r recovered.Reshare) {
 	if !latest.Equal(r.Secret) {
 		t.Errorf("%v: restored secret is not the one in use after it", id)
 	}
-	fixture.Alike(t, share.Wrap(r.Key, r.Secret), r.Row.Wrapped, id,
+	fixture.SlicesEqual(t, share.Wrap(r.Key, r.Secret), r.Row.Wrapped, id,
 		"wrapping it again gives other bytes")
 	parts, _ := r.Shares()
 	for i := range parts {
 		rotated := slices.Concat(parts[i:], parts[:i])
-		fixture.Gives(share.Combine(rotated, r.Threshold))(t, r.Key, id, "shares from", i,
+		fixture.Returns(share.Combine(rotated, r.Threshold))(t, r.Key, id, "shares from", i,
 			"on give another key")
 	}
 }

@@ -173,7 +173,7 @@ func FuzzParseMaps(f *testing.F) {
 			}
 			return
 		}
-		fixture.Alike(t, ledger.AppendMaps(nil, ws, false), b, "written again")
+		fixture.SlicesEqual(t, ledger.AppendMaps(nil, ws, false), b, "written again")
 	})
 }
 
@@ -201,7 +201,7 @@ func TestParseTxID(t *testing.T) {
 		"02.1": {View: 2, Seqno: 1},
 		"18446744073709551615.18446744073709551615": {View: 1<<64 - 1, Seqno: 1<<64 - 1},
 	} {
-		fixture.Gives(ledger.ParseTxID(text))(t, want, text)
+		fixture.Returns(ledger.ParseTxID(text))(t, want, text)
 	}
 	for _, text := range []string{
 		"", ".", "2", "2.", ".2", "0.1", "1.0", "-1.1", "+1.1", " 1.1", "1.1 ",

@@ -28,21 +28,21 @@ func (n *Node) startBackgroundJobs() {
 		Ledger: r, Submit: func(tx *kv.Tx) (ledger.TxID, error) {
 			return r.Submit(tx, consensus.SubmitOptions{ForceSnapshot: true})
 		},
-		Able: func() bool {
+		HasCapacity: func() bool {
 			return n.appOpen.Load() && n.disks.Status().State < capacity.Reserve &&
-				!n.snapshots.Resting()
+				!n.snapshots.InCooldown()
 		},
 		Timer: snapshots.IntervalTimer{
 			Interval: c.Snapshots.Interval.Duration, MinTx: c.Snapshots.MinTx,
 		},
-		Copies: func() *snapshots.Chooser {
+		NewChooser: func() *snapshots.Chooser {
 			b := &c.Snapshots.Backup
 			return &snapshots.Chooser{
 				Dirs:     n.opts.snapshotDirs()[:1],
 				Services: []*x509.Certificate{n.serviceCert.Load()},
 				MaxSize:  int64(b.MaxSize.Bytes), SizeKey: "snapshots.backup_fetch.max_size",
 				Memory:   n.snapshotMemory(),
-				Source:   &transfer.Others{Cluster: n.cluster, Self: n.ID()},
+				Source:   &transfer.PeerSource{Cluster: n.cluster, Self: n.ID()},
 				Attempts: int(min(b.Attempts, maxFetchAttempts)),
 				Interval: b.Interval.Duration, Log: n.opts.Log,
 			}
@@ -59,18 +59,18 @@ func (n *Node) startBackgroundJobs() {
 			s.FetchNewest(ctx)
 		})
 	}
-	if c.Cleanup.On() {
+	if c.Cleanup.Enabled() {
 		files := &snapshots.Pruner{
 			Snapshots: n.opts.snapshotDirs()[0], MaxSnaps: c.Cleanup.Snapshots,
 			Ledger: n.opts.resolvePath(c.Ledger.Directory), MaxChunks: c.Cleanup.Chunks,
 			Archives: n.opts.archiveDirs(),
-			Good:     n.verifySnapshot,
+			Verify:   n.verifySnapshot,
 			Release:  r.Release, Log: n.opts.Log,
 		}
 		every(c.Cleanup.Interval.Duration, files.Prune)
 	}
 	if timeout := c.PendingTimeout.Duration; timeout > 0 {
-		n.goBackground(func(ctx context.Context) { n.cluster.Sweep(ctx, timeout) })
+		n.goBackground(func(ctx context.Context) { n.cluster.PrunePending(ctx, timeout) })
 	}
 }
 

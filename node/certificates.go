@@ -96,7 +96,7 @@ func (c *certManager) renewSelfSigned(endorsed []byte) error {
 		return err
 	}
 	pem, err := keys.NodeSelfCert(c.random, c.id.node, o.nodeSubject, o.sans,
-		keys.WindowOf(like), c.id.clientExtensions...)
+		keys.CertValidity(like), c.id.clientExtensions...)
 	if err != nil {
 		return err
 	}

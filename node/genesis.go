@@ -36,7 +36,7 @@ func (n *genesisStarter) createService() error {
 	if err := genesis.Check(); err != nil {
 		return err
 	}
-	if err := governance.Governs(n.ctx, genesis.Constitution); err != nil {
+	if err := governance.ValidateConstitution(n.ctx, genesis.Constitution); err != nil {
 		return fmt.Errorf("command.start.constitution_files: %w", err)
 	}
 	first, err := secret.Generate(n.opts.Random)
@@ -106,7 +106,7 @@ func (n *genesisStarter) buildGenesis() (*governance.Genesis, error) {
 	if err != nil {
 		return nil, err
 	}
-	serviceData, err := o.configDir().JSON("service_data_json_file", o.Config.ServiceDataFile)
+	serviceData, err := o.configDir().ReadJSON("service_data_json_file", o.Config.ServiceDataFile)
 	if err != nil {
 		return nil, err
 	}
@@ -133,11 +133,11 @@ func (n *genesisStarter) buildGenesis() (*governance.Genesis, error) {
 // initialTrust returns what may join the new service: this node's own code, and the platforms that
 // its configuration names.
 func (id *nodeIdentity) initialTrust(accepted map[string][]string) (governance.Trust, error) {
-	t, err := cluster.Trust(id.claims, id.evidence.SecurityPolicy)
+	t, err := cluster.InitialTrust(id.claims, id.evidence.SecurityPolicy)
 	if err != nil {
 		return t, err
 	}
-	if t.IntelTCB, err = cluster.Accepted(accepted); err != nil {
+	if t.IntelTCB, err = cluster.AcceptedTCBRows(accepted); err != nil {
 		return t, fmt.Errorf("attestation.intel_tcb_statuses: %w", err)
 	}
 	return t, nil
@@ -145,7 +145,7 @@ func (id *nodeIdentity) initialTrust(accepted map[string][]string) (governance.T
 
 // checkTCBAccepted refuses to begin a service on a machine that could not join it.
 func (id *nodeIdentity) checkTCBAccepted(row tables.AcceptedTCB) error {
-	need := membership.Unaccepted(row, id.claims)
+	need := membership.RequiredAdvisories(row, id.claims)
 	if need == nil {
 		return nil
 	}
@@ -155,7 +155,7 @@ func (id *nodeIdentity) checkTCBAccepted(row tables.AcceptedTCB) error {
 
 // buildNodeInfo returns this node's own row of nodes.info.
 func (n *Node) buildNodeInfo() (tables.NodeInfo, error) {
-	data, err := n.opts.configDir().JSON("node_data_json_file", n.opts.Config.NodeDataFile)
+	data, err := n.opts.configDir().ReadJSON("node_data_json_file", n.opts.Config.NodeDataFile)
 	if err != nil {
 		return tables.NodeInfo{}, err
 	}
@@ -178,5 +178,5 @@ func (n *Node) buildNodeInfo() (tables.NodeInfo, error) {
 	if n.operator != nil {
 		info.Operator = n.operator.ID
 	}
-	return info, n.rpc.Describe(&info, n.peer.Bind, n.peer.Published)
+	return info, n.rpc.FillNodeInfo(&info, n.peer.Bind, n.peer.Published)
 }

@@ -15,16 +15,16 @@ func (n *Node) registerHooks() {
 	n.certificates.registerHooks(n.state)
 	n.state.OnCommit(tables.ServiceInfoTable, n.onServiceCommitted)
 	n.state.OnApply(tables.EncryptedSecretsTable, n.rekeys.Applied)
-	n.recovery.Follow(n.state)
+	n.recovery.RegisterHooks(n.state)
 	n.state.OnCommit(tables.HistoricalSecretTable, func(ledger.TxID, ledger.MapWrites) {
 		n.secretSealer.Wake()
 	})
 	n.state.OnRollback(n.secrets.Rollback)
 	n.state.OnCommit(tables.SignaturesTable, n.onSignatureCommitted)
 	n.state.OnEveryCommit(n.index.Committed)
-	n.endpoints.Follow(n.state)
-	n.cluster.Follow(n.state, n.history.Stated)
-	n.rekeyer.Follow(n.state)
+	n.endpoints.RegisterHooks(n.state)
+	n.cluster.RegisterHooks(n.state, n.history.Stated)
+	n.rekeyer.RegisterHooks(n.state)
 }
 
 // onSnapshotLoaded runs the work of the hooks for a state that came from a snapshot, which calls
@@ -44,7 +44,7 @@ func (n *Node) onSnapshotLoaded() {
 	}
 	if w, at, ok := row(tables.EncryptedSecretsTable, ledger.SingleKey); ok {
 		n.rekeys.Applied(ledger.TxID{Seqno: at}, w)
-		n.secrets.Settle()
+		n.secrets.MarkFinal()
 	}
 	if w, _, ok := row(tables.NodesEndorsedCerts, n.ID()); ok {
 		n.certificates.onApply(head, w)
@@ -54,15 +54,15 @@ func (n *Node) onSnapshotLoaded() {
 		n.onServiceCommitted(head, w)
 	}
 	n.onSignatureCommitted(head, ledger.MapWrites{})
-	n.endpoints.Loaded()
-	n.cluster.Loaded(tx)
+	n.endpoints.OnSnapshotLoaded()
+	n.cluster.OnSnapshotLoaded(tx)
 }
 
 // onSignatureCommitted notes a signature transaction that the group has committed, perhaps before
 // clients may be told so. With one of its first, a new primary refreshes token keys.
 func (n *Node) onSignatureCommitted(id ledger.TxID, _ ledger.MapWrites) {
 	n.history.Signed(id.Seqno)
-	if n.cluster.Signed() {
+	if n.cluster.OnSignatureCommitted() {
 		n.endpoints.TokenKeys.Wake()
 	}
 }
@@ -84,7 +84,7 @@ func (n *Node) onServiceCommitted(_ ledger.TxID, w ledger.MapWrites) {
 			n.appOpen.Store(true)
 			if r := n.currentReplica(); r != nil {
 				// not here, inside of consensus
-				n.goBackground(func(context.Context) { r.Opened() })
+				n.goBackground(func(context.Context) { r.EndRecovery() })
 			}
 		}
 	}

@@ -92,7 +92,7 @@ func (id *nodeIdentity) makeNode(random io.Reader, now time.Time, o identityOpti
 		return err
 	}
 	id.selfSigned, err = keys.NodeSelfCert(random, id.node, o.nodeSubject, o.sans,
-		keys.Days(now, o.nodeDays), id.clientExtensions...)
+		keys.ValidForDays(now, o.nodeDays), id.clientExtensions...)
 	return err
 }
 
@@ -103,7 +103,7 @@ func (id *nodeIdentity) makeService(random io.Reader, now time.Time,
 		return nil, err
 	}
 	if s.cert, err = keys.ServiceCert(random, s.key, o.serviceSubject,
-		keys.Days(now, o.serviceDays)); err != nil {
+		keys.ValidForDays(now, o.serviceDays)); err != nil {
 		return nil, err
 	}
 	cert, err := keys.ParseCertPEM(s.cert)
@@ -111,7 +111,7 @@ func (id *nodeIdentity) makeService(random io.Reader, now time.Time,
 		return nil, err
 	}
 	issuer := keys.Issuer{Key: s.key, Cert: cert}
-	s.endorsed, err = keys.EndorseNode(random, id.csr, issuer, keys.Days(now, o.nodeDays))
+	s.endorsed, err = keys.EndorseNode(random, id.csr, issuer, keys.ValidForDays(now, o.nodeDays))
 	return s, err
 }
 

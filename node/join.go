@@ -25,7 +25,7 @@ type joinStarter struct {
 // prepareJoin reads what a joining node needs before its request.
 func (j *joinStarter) prepareJoin() error {
 	const what = "command.service_certificate_file"
-	text, err := j.opts.configDir().Text(what, j.opts.Config.Command.ServiceCert,
+	text, err := j.opts.configDir().ReadText(what, j.opts.Config.Command.ServiceCert,
 		"copy the service's certificate there (GET /node/network shows it)")
 	if err != nil {
 		return err
@@ -84,18 +84,18 @@ func (j *joinStarter) joinerConfig() (transfer.Config, error) {
 		return transfer.Config{}, err
 	}
 	return transfer.Config{
-		Ask: join.Config{
-			Target: c.Target, Identity: *self, Retry: c.Retry.Duration,
+		JoinConfig: join.Config{
+			Target: c.Target, Identity: *self, RetryDelay: c.Retry.Duration,
 			FollowRedirect: c.FollowRedirect, Log: j.opts.Log,
 		},
 		Request: j.encodeJoinRequest,
-		Waits: func(ctx context.Context, c join.Config, target string) {
+		OnPending: func(ctx context.Context, c join.Config, target string) {
 			j.invitation.Write(ctx, c, target, j.ID(), j.peer.Published)
 		},
 		NodeID: j.ID(), Service: j.serviceCert.Load, Cluster: j.cluster,
 		Dir: j.opts.resolvePath(l.Directory), Archives: j.opts.archiveDirs(),
-		NoSync: l.Sync == "none",
-		Room:   capacity.Limits{Reserve: l.FreeReserve.Bytes}.Room,
+		NoSync:       l.Sync == "none",
+		HasFreeSpace: capacity.Limits{Reserve: l.FreeReserve.Bytes}.HasFreeSpace,
 		Snapshots: snapshots.Chooser{
 			Dirs: j.opts.snapshotDirs(), MaxSize: int64(c.FetchMax.Bytes),
 			SizeKey:  "command.join.fetch_snapshot_max_size",
@@ -106,7 +106,7 @@ func (j *joinStarter) joinerConfig() (transfer.Config, error) {
 		Fetch: c.FetchSnapshot, State: j.state, Rekeys: j.rekeys,
 		Loaded: func(sealed *snapshots.Loaded) {
 			j.onSnapshotLoaded()
-			j.recovery.BeganWith(sealed)
+			j.recovery.SetStartSnapshot(sealed)
 		}, Log: j.opts.Log, Now: j.opts.Now,
 	}, nil
 }
@@ -116,13 +116,14 @@ const maxFetchAttempts = 1 << 20
 
 // runJoin does everything from the request to the node's part in consensus.
 func (j *joinStarter) runJoin(ctx context.Context) error {
-	j.recovery.ShowLineage(j.serviceCert.Load(), j.joiner.Dir, j.joiner.Archives)
+	j.recovery.PublishLineage(j.serviceCert.Load(), j.joiner.Dir, j.joiner.Archives)
 	response, err := j.joiner.Join(ctx)
 	if err != nil {
 		return err
 	}
-	j.invitation.Known()
-	a, err := j.id.handover.ParseAnswer(response.Body, keys.CertKeyID(j.serviceCert.Load()), j.ID())
+	j.invitation.ClearFormer()
+	a, err := j.id.handover.ParseResponse(response.Body, keys.CertKeyID(j.serviceCert.Load()),
+		j.ID())
 	if err != nil {
 		return fmt.Errorf("joining at %s: %w", response.Target, err)
 	}
@@ -135,13 +136,13 @@ func (j *joinStarter) runJoin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	j.cluster.BeganAt(result.Startup)
+	j.cluster.SetStartupSeqno(result.Startup)
 	if err := j.startReplica(result.Origin, result.Files, nil); err != nil {
 		return err
 	}
-	j.cluster.MeetPrimary(ctx)
-	if j.recovery.Under() && !j.recovery.AskOrigin(ctx) {
-		j.goBackground(j.recovery.LearnOrigin)
+	j.cluster.AwaitPrimary(ctx)
+	if j.recovery.InProgress() && !j.recovery.ProbeOrigin(ctx) {
+		j.goBackground(j.recovery.PollOrigin)
 	}
 	j.finishJoin(result.Startup, result.Origin.Last.Seqno, a.Network.PublicOnly)
 	return nil
@@ -165,7 +166,7 @@ func (j *joinStarter) installNetworkInfo(s *membership.Network) error {
 			return err
 		}
 	}
-	j.secrets.Settle() // the node was trusted after them
+	j.secrets.MarkFinal() // the node was trusted after them
 	identity := &serviceIdentity{
 		key: s.ServiceKey, cert: []byte(s.ServiceCert), endorsed: []byte(s.Endorsed),
 	}
@@ -175,7 +176,7 @@ func (j *joinStarter) installNetworkInfo(s *membership.Network) error {
 	j.setServiceIdentity(identity, cert)
 	j.signer.setEndorsedCert(identity.endorsed)
 	if s.PublicOnly {
-		j.recovery.Seal(s.LastRecovered)
+		j.recovery.EnterPublicOnly(s.LastRecovered)
 	}
 	return nil
 }
@@ -198,7 +199,7 @@ func (j *joinStarter) finishJoin(startup, end ledger.Seqno, publicOnly bool) {
 // backfillLedger fetches the ledger before the snapshot that the node started from. It does not
 // wait until a recovered service is open: members may first remove the only node with that ledger.
 func (j *joinStarter) backfillLedger(ctx context.Context) {
-	if j.joiner.Complete(ctx, j.cluster, j.currentReplica().Adopt) == nil {
-		j.cluster.Copied()
+	if j.joiner.Backfill(ctx, j.cluster, j.currentReplica().Adopt) == nil {
+		j.cluster.MarkBackfilled()
 	}
 }

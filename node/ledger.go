@@ -67,7 +67,7 @@ func (s snapshotLedger) Receipt(ctx context.Context, id ledger.TxID) ([]byte, er
 // while a service is being recovered, because the state has no private part then. Nor does a
 // snapshot that was not asked for take the last free space of the disk.
 func (s snapshotLedger) onSnapshotDue(d consensus.SnapshotDue) {
-	if s.recovery.Under() || !d.Forced && s.disks.Status().State >= capacity.Reserve {
+	if s.recovery.InProgress() || !d.Forced && s.disks.Status().State >= capacity.Reserve {
 		d.State.Release()
 		return
 	}
@@ -135,9 +135,9 @@ func (n *Node) openState() (err error) {
 // newState makes the key-value store over its sealed files.
 func (n *Node) newState() (*kv.Store, error) {
 	o := n.baseOptions()
-	o.Dir, o.Again = n.opts.stateDir(spillDir), func(err error) bool {
-		return chunk.NoRoom(err) && n.currentReplica() != nil &&
-			n.disks.AwaitRoom(n.ctx, n.state.Backlog().OverlayBytes)
+	o.Dir, o.ShouldRetry = n.opts.stateDir(spillDir), func(err error) bool {
+		return chunk.IsDiskFull(err) && n.currentReplica() != nil &&
+			n.disks.AwaitFreeSpace(n.ctx, n.state.Backlog().OverlayBytes)
 	}
 	base, err := store.Open(o)
 	if err != nil {
@@ -164,8 +164,8 @@ func (n *Node) replicaConfig(c *config.Node, secrets *secret.Chain) consensus.Co
 		MaxUncommittedTx: int(min(c.Consensus.MaxUncommitted, maxSigTxCount)),
 		Log:              n.opts.Log, OnFatal: n.reportFatal,
 		Transport: n.cluster, Verifier: &membership.Signatures{Service: n.serviceCert.Load()},
-		Nodes: cluster.Changes, Caught: n.cluster.Caught,
-		Announced: n.rekeys.Announced, OnGroup: n.cluster.Regrouped, Meter: &n.measured,
+		Nodes: cluster.Changes, CaughtUp: n.cluster.CaughtUpByRaftID,
+		Announced: n.rekeys.Announced, OnGroup: n.cluster.OnGroupChange, Meter: &n.measured,
 		FetchBytes: int(n.budget.Plan.CatchUp), Congested: n.budget.FlushLags,
 		Tick: tick, HeartbeatTick: heartbeat, ElectionTick: election,
 	}

@@ -84,13 +84,13 @@ type Node struct {
 	// snapshotSlot is held while a snapshot is in memory: the budget allows for one.
 	snapshotSlot sync.Mutex
 	server       *server.Server
-	measured     endpoints.Measured
+	measured     endpoints.LedgerMetrics
 	// disks watches the free space of the disks, and says whose writes to refuse.
-	disks *capacity.Watch
+	disks *capacity.Monitor
 	// recovery is this node's part in the recovery of a service.
 	recovery *recovery.Recovery
 	// secretSealer seals ledger secrets for this machine; nil if that is not configured.
-	secretSealer *recovery.Keeper
+	secretSealer *recovery.SecretSealer
 
 	// stage is the node's state, as operators see it. It begins as Initialized and only moves
 	// forward:
@@ -122,12 +122,12 @@ func Start(o Options) (*Node, error) {
 	if err := o.validateStart(); err != nil {
 		return nil, err
 	}
-	n := &Node{opts: o, budget: budget.New(budget.OfProcess()), failed: make(chan error, 1)}
+	n := &Node{opts: o, budget: budget.New(budget.ProcessPlan()), failed: make(chan error, 1)}
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.stage.Store(operator.Initialized)
 	if err := n.start(); err != nil {
 		return nil, errors.Join(err, n.shutdownComponents(context.Background()),
-			n.files.End(n.replica.Load() != nil))
+			n.files.Cleanup(n.replica.Load() != nil))
 	}
 	return n, nil
 }
@@ -170,7 +170,7 @@ func (n *Node) initComponents() (err error) {
 		return err
 	}
 	n.verifiers = cluster.Verifiers(n.id.evidence.Format, n.opts.Now)
-	n.peerVerifiers = cluster.Joined(n.id.evidence.Format, n.opts.Now)
+	n.peerVerifiers = cluster.JoinedVerifiers(n.id.evidence.Format, n.opts.Now)
 	maps.Copy(n.verifiers, n.opts.Verifiers)
 	maps.Copy(n.peerVerifiers, n.opts.Verifiers)
 	if n.id.claims, err = n.verifiers.Verify(n.id.evidence); err != nil {
@@ -182,10 +182,10 @@ func (n *Node) initComponents() (err error) {
 		Secrets: n.secrets, Rekeys: n.rekeys, Rand: n.opts.Random, Now: n.opts.Now,
 	}
 	n.recovery = recovery.New(n.recoveryConfig())
-	n.rekeyer = cluster.NewRekeyer(n.gov.Renew, n.opts.Log)
+	n.rekeyer = cluster.NewRekeyer(n.gov.RenewSecret, n.opts.Log)
 	if dir := n.opts.resolvePath(n.opts.Config.Output.Sealed); dir != "" {
-		n.secretSealer = recovery.NewKeeper(&recovery.Vault{Dir: dir, Sealer: n.opts.Sealer},
-			n.recovery.ToSeal, n.opts.Log)
+		n.secretSealer = recovery.NewSecretSealer(&recovery.Vault{Dir: dir, Sealer: n.opts.Sealer},
+			n.recovery.NewestSecret, n.opts.Log)
 	}
 	n.signer = &rootSigner{random: n.opts.Random, now: n.opts.Now, node: n.id.node, nodeID: n.ID()}
 	n.certificates = &certManager{
@@ -193,7 +193,7 @@ func (n *Node) initComponents() (err error) {
 		options: func() (identityOptions, error) {
 			return n.opts.identityOptions(n.rpc.Hosts())
 		},
-		servesSelfSigned: n.rpc.SelfSigned(), fatal: n.reportFatal,
+		servesSelfSigned: n.rpc.ServesSelfSigned(), fatal: n.reportFatal,
 	}
 	if n.cluster, err = cluster.New(n.clusterConfig()); err != nil {
 		return err
@@ -234,7 +234,7 @@ func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 	if err != nil {
 		return fmt.Errorf("ledger.directory: %w", err)
 	}
-	n.cluster.TakePart(replica)
+	n.cluster.AttachReplica(replica)
 	if begin != nil {
 		if err := begin(replica); err != nil {
 			return errors.Join(err, replica.Stop(n.ctx))
@@ -242,18 +242,18 @@ func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 	}
 	n.replica.Store(replica)
 	if n.appOpen.Load() {
-		replica.Opened() // the hook ran while there was no replica
+		replica.EndRecovery() // the hook ran while there was no replica
 	}
 	n.goBackground(n.disks.Run)
 	n.goBackground(n.cluster.Run)
 	n.goBackground(func(ctx context.Context) {
-		n.recovery.AwaitNames(ctx)
+		n.recovery.AwaitProvenTables(ctx)
 		n.endpoints.TokenKeys.Run(ctx, endpoints.KeyLedger{Replica: replica})
 	})
 	n.goBackground(func(ctx context.Context) {
 		n.rekeyer.Run(ctx, endpoints.KeyLedger{Replica: replica})
 	})
-	if n.recovery.Under() {
+	if n.recovery.InProgress() {
 		n.goBackground(n.recoverPrivate)
 		return nil
 	}
@@ -275,7 +275,7 @@ func (n *Node) startFullStateJobs() {
 
 // startServers starts the servers on the bound listeners.
 func (n *Node) startServers() error {
-	n.cluster.Listen(n.peer, cluster.Parts{
+	n.cluster.Listen(n.peer, cluster.Backends{
 		Frontend: n.endpoints, Disks: n.disks, TokenKeys: n.endpoints.TokenKeys,
 		Origin: n.recovery.ServeOrigin,
 	})
@@ -315,7 +315,7 @@ func (n *Node) Stop() (err error) {
 	n.stopOnce.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
-		err = errors.Join(n.shutdownComponents(ctx), n.files.End(n.replica.Load() != nil))
+		err = errors.Join(n.shutdownComponents(ctx), n.files.Cleanup(n.replica.Load() != nil))
 	})
 	return err
 }
@@ -324,7 +324,7 @@ func (n *Node) Stop() (err error) {
 func (n *Node) shutdownComponents(ctx context.Context) error {
 	var errs []error
 	if r := n.replica.Load(); r != nil {
-		r.Leave()
+		r.RefuseLeadership()
 	}
 	if n.server != nil {
 		errs = append(errs, n.server.Close())

@@ -77,11 +77,11 @@ func (o *Options) loadOperator() (*membership.Operator, error) {
 	if c.Cert == "" {
 		return nil, nil
 	}
-	cert, err := o.configDir().Text("operator.certificate_file", c.Cert, config.RemedyFile)
+	cert, err := o.configDir().ReadText("operator.certificate_file", c.Cert, config.RemedyFile)
 	if err != nil {
 		return nil, err
 	}
-	key, err := o.configDir().Text("operator.private_key_file", c.Key, config.RemedyFile)
+	key, err := o.configDir().ReadText("operator.private_key_file", c.Key, config.RemedyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -138,7 +138,8 @@ func (o *Options) subjectAltNames(hosts []string) ([]keys.SAN, error) {
 func (o *Options) readConstitution() (string, error) {
 	var texts []string
 	for _, name := range o.Config.Command.Start.Constitution {
-		b, err := o.configDir().Text("command.start.constitution_files", name, remedyConstitution)
+		b, err := o.configDir().ReadText("command.start.constitution_files", name,
+			remedyConstitution)
 		if err != nil {
 			return "", err
 		}
@@ -152,20 +153,20 @@ func (o *Options) readMembers() ([]governance.FoundingMember, error) {
 	var list []governance.FoundingMember
 	for i, m := range o.Config.Command.Start.Members {
 		what := fmt.Sprintf("command.start.members[%d]", i)
-		cert, err := o.configDir().Text(what+".certificate_file", m.Cert, remedyMember)
+		cert, err := o.configDir().ReadText(what+".certificate_file", m.Cert, remedyMember)
 		if err != nil {
 			return nil, err
 		}
 		f := governance.FoundingMember{Name: m.Cert, CertPEM: string(cert)}
 		if m.EncryptionKey != "" {
-			key, err := o.configDir().Text(what+".encryption_public_key_file", m.EncryptionKey, remedyMember)
+			key, err := o.configDir().ReadText(what+".encryption_public_key_file", m.EncryptionKey, remedyMember)
 			if err != nil {
 				return nil, err
 			}
 			// As in CCF, the role of a member without an encryption key is ignored.
 			f.EncryptionKey, f.Role = string(key), tables.RecoveryRole(m.RecoveryRole)
 		}
-		if f.Data, err = o.configDir().JSON(what+".data_json_file", m.Data); err != nil {
+		if f.Data, err = o.configDir().ReadJSON(what+".data_json_file", m.Data); err != nil {
 			return nil, err
 		}
 		if err := o.checkClock(what, &f); err != nil {
@@ -245,7 +246,7 @@ func (o *Options) checkLedgerDirEmpty() error {
 		return fmt.Errorf("ledger.directory: %w: name a folder that is empty or does not exist",
 			err)
 	}
-	if entries = slices.DeleteFunc(entries, textfile.OfVolume); len(entries) == 0 {
+	if entries = slices.DeleteFunc(entries, textfile.IsVolumeMetadata); len(entries) == 0 {
 		return nil
 	}
 	if !slices.ContainsFunc(entries, func(e os.DirEntry) bool {
@@ -292,7 +293,7 @@ func (o *Options) checkPID() error {
 	if o.Config.Output.PID == "" {
 		return nil
 	}
-	if err := outputs.FreePID(o.resolvePath(o.Config.Output.PID)); err != nil {
+	if err := outputs.CheckPIDFileFree(o.resolvePath(o.Config.Output.PID)); err != nil {
 		return fmt.Errorf("output_files.pid_file: %w", err)
 	}
 	return nil

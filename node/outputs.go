@@ -14,7 +14,7 @@ import (
 func (n *Node) writeOutputs() error {
 	out := n.opts.Config.Output
 	if out.PID != "" {
-		if err := n.files.Claim(n.opts.resolvePath(out.PID)); err != nil {
+		if err := n.files.WritePID(n.opts.resolvePath(out.PID)); err != nil {
 			return fmt.Errorf("output_files.pid_file: %w", err)
 		}
 	}
@@ -23,7 +23,7 @@ func (n *Node) writeOutputs() error {
 		service, cert = n.opts.Config.Command.ServiceCert, s.cert
 	}
 	if service != "" {
-		backup, err := n.files.Replace(n.opts.resolvePath(service))
+		backup, err := n.files.PreserveServiceCert(n.opts.resolvePath(service))
 		if err != nil {
 			return fmt.Errorf("command.service_certificate_file: keeping the certificate of another service: %w", err)
 		}
@@ -37,7 +37,7 @@ func (n *Node) writeOutputs() error {
 			Certificate: n.opts.resolvePath(out.NodeCert), Now: n.opts.Now, Log: n.opts.Log,
 		}
 	}
-	n.invitation.Remember()
+	n.invitation.RecordFormer()
 	addresses := map[string]string{}
 	for _, l := range n.rpc {
 		addresses[l.Name] = l.Addr().String()
@@ -68,7 +68,7 @@ func (o *Options) writeOutputFiles(files []outputFile) (err error) {
 			}
 		}
 		if err := outputs.Write(chunk.OS, o.resolvePath(f.name), content,
-			outputs.Readable); err != nil {
+			outputs.ReadableMode); err != nil {
 			return fmt.Errorf("%s: %w", f.configKey, err)
 		}
 	}

@@ -33,7 +33,7 @@ func (n *Node) recoveryConfig() recovery.Config {
 // does.
 type recoveryStarter struct {
 	genesisStarter
-	publicRecovery *recovery.Beginning
+	publicRecovery *recovery.PublicRecovery
 }
 
 // prepareRecovery reads the certificate of the old service, which the operator named, and makes the
@@ -41,7 +41,7 @@ type recoveryStarter struct {
 func (r *recoveryStarter) prepareRecovery() error {
 	const what = "command.recover.previous_service_identity_file"
 	c := &r.opts.Config.Command.Recover
-	text, err := r.opts.configDir().Text(what, c.PreviousIdentity,
+	text, err := r.opts.configDir().ReadText(what, c.PreviousIdentity,
 		"name the certificate of the service whose ledger is recovered")
 	if err != nil {
 		return err
@@ -67,23 +67,23 @@ func (r *recoveryStarter) prepareRecovery() error {
 	if err != nil {
 		return err
 	}
-	start.Previous, start.Alone = previous, alone
+	start.Previous, start.SelfHealing = previous, alone
 	r.publicRecovery = r.recovery.Begin(start)
 	return r.openState()
 }
 
 // selfHealingConfig returns how this node may reopen the service without members, nil if it may
 // not.
-func (r *recoveryStarter) selfHealingConfig() (*recovery.Alone, error) {
+func (r *recoveryStarter) selfHealingConfig() (*recovery.SelfHealing, error) {
 	heal := r.opts.Config.Command.Recover.SelfHealing
 	if heal == nil {
 		return nil, nil
 	}
 	for _, l := range r.rpc {
 		if slices.Contains(heal.Addresses, l.Published) {
-			return &recovery.Alone{
-				Address: l.Published, Addresses: heal.Addresses, Retry: heal.Retry.Duration,
-				Limit: heal.Failover.Duration, Minority: heal.Minority,
+			return &recovery.SelfHealing{
+				Address: l.Published, Addresses: heal.Addresses, RetryDelay: heal.Retry.Duration,
+				Timeout: heal.Failover.Duration, Minority: heal.Minority,
 			}, nil
 		}
 	}
@@ -91,20 +91,21 @@ func (r *recoveryStarter) selfHealingConfig() (*recovery.Alone, error) {
 }
 
 // recoveryInputs collects what the recovery starts with.
-func (r *recoveryStarter) recoveryInputs() (s recovery.Start, err error) {
+func (r *recoveryStarter) recoveryInputs() (s recovery.Inputs, err error) {
 	l := &r.opts.Config.Ledger
-	s = recovery.Start{
+	s = recovery.Inputs{
 		ServiceCert: string(r.id.service.cert), EndorsedCert: string(r.id.service.endorsed),
 		Dir: r.opts.resolvePath(l.Directory), Archives: r.opts.archiveDirs(),
 		NoSync:    l.Sync == "none",
 		Snapshots: r.opts.snapshotDirs(), SnapshotMemory: r.budget.Plan.StartSnapshot,
-		Accept: r.id.checkTCBAccepted, Loaded: r.onSnapshotLoaded, Signs: r.setCOSEIdentity,
+		Accept: r.id.checkTCBAccepted, OnSnapshotLoaded: r.onSnapshotLoaded,
+		SetCOSEIdentity: r.setCOSEIdentity,
 	}
 	if s.Node, err = r.buildNodeInfo(); err != nil {
 		return s, err
 	}
 	s.Node.Status = tables.NodeTrusted
-	if s.ServiceData, err = r.opts.configDir().JSON("service_data_json_file",
+	if s.ServiceData, err = r.opts.configDir().ReadJSON("service_data_json_file",
 		r.opts.Config.ServiceDataFile); err != nil {
 		return s, err
 	}
@@ -134,14 +135,14 @@ func (r *recoveryStarter) startRecovery() error {
 
 // recoverPublic reads the public part of the ledger and makes a new service after it.
 func (r *recoveryStarter) recoverPublic(ctx context.Context) error {
-	read, err := r.publicRecovery.Read(ctx)
+	read, err := r.publicRecovery.ReadPublic(ctx)
 	if err != nil {
 		return err
 	}
-	r.cluster.BeganAt(r.publicRecovery.Startup(read))
+	r.cluster.SetStartupSeqno(r.publicRecovery.StartupSeqno(read))
 	last := read.Origin.Last
 	err = r.startReplica(read.Origin, read.Files, func(replica *consensus.Replica) error {
-		return r.publicRecovery.Write(replica, read)
+		return r.publicRecovery.SubmitFirstEntry(replica, read)
 	})
 	if err != nil {
 		return err
@@ -154,7 +155,7 @@ func (r *recoveryStarter) recoverPublic(ctx context.Context) error {
 // recoverPrivate waits for the old ledger secrets, then reads the private part of the ledger into
 // the state.
 func (n *Node) recoverPrivate(ctx context.Context) {
-	if !n.recovery.Handed(ctx) {
+	if !n.recovery.AwaitSecrets(ctx) {
 		return
 	}
 	n.stage.Store(operator.ReadingPrivateLedger)

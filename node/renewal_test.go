@@ -33,7 +33,7 @@ type renewalFixture struct {
 
 func newRenewalFixture(t *testing.T) *renewalFixture {
 	t.Helper()
-	f := &renewalFixture{T: t, service: pki.Service(t, keys.Days(testStart, 90)).Issuer}
+	f := &renewalFixture{T: t, service: pki.Service(t, keys.ValidForDays(testStart, 90)).Issuer}
 	id := &nodeIdentity{node: pki.Key(t)}
 	f.Node = &Node{
 		opts: Options{Config: &config.Node{}, Log: fixture.Quiet,
@@ -53,7 +53,7 @@ func newRenewalFixture(t *testing.T) *renewalFixture {
 	f.rekeys = &governance.Rekeys{Secrets: f.secrets}
 	f.cluster = fixture.Must(cluster.New(cluster.Config{ // there are no other nodes
 		Key: id.node, Evidence: &attest.Evidence{Format: attest.FormatVirtual, Quote: []byte("{}")},
-		Window: keys.Days(testStart, 1), Random: rand.Reader,
+		Window: keys.ValidForDays(testStart, 1), Random: rand.Reader,
 		Ledger: f.currentReplica, Now: f.opts.Now, Log: f.opts.Log,
 	}))(t)
 	t.Cleanup(func() { _ = f.cluster.Close() })
@@ -64,7 +64,7 @@ func newRenewalFixture(t *testing.T) *renewalFixture {
 	}
 	f.registerHooks()
 	id.selfSigned = fixture.Must(keys.NodeSelfCert(rand.Reader, id.node, "CN=Node", nil,
-		keys.Days(testStart, 1)))(t)
+		keys.ValidForDays(testStart, 1)))(t)
 	fixture.Check(t, f.certificates.serveSelfSigned(id.selfSigned))
 	id.csr = fixture.Must(keys.NodeCSR(rand.Reader, id.node, "CN=Node", nil))(t)
 	return f
@@ -74,7 +74,7 @@ func newRenewalFixture(t *testing.T) *renewalFixture {
 func (f *renewalFixture) endorse(days int) string {
 	f.Helper()
 	pem := fixture.Must(keys.EndorseNode(rand.Reader, f.id.csr, f.service,
-		keys.Days(testStart, days)))(f.T)
+		keys.ValidForDays(testStart, days)))(f.T)
 	memory.Write(f.state, func(tx *kv.Tx) { tables.EndorsedCerts.Put(tx, f.ID(), pem) })
 	return string(pem)
 }

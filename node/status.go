@@ -36,12 +36,12 @@ func (n operatorView) Evidence() *attest.Evidence { return n.id.evidence }
 
 // Ready implements operator.Node. A node without a primary would serve old state.
 func (n operatorView) Ready(actor string) bool {
-	return n.certificates.endorsed.Load() && !n.cluster.Alone() &&
+	return n.certificates.endorsed.Load() && !n.cluster.IsIsolated() &&
 		(actor != "app" || n.appOpen.Load())
 }
 
-// Own implements operator.Node.
-func (n operatorView) Own() tables.NodeInfo {
+// OwnNodeInfo implements operator.Node.
+func (n operatorView) OwnNodeInfo() tables.NodeInfo {
 	info, _ := n.buildNodeInfo() // no error: the node would not have started
 	return info
 }
@@ -63,15 +63,15 @@ func (n operatorView) LastSigned() ledger.Seqno { return n.cluster.Committed().S
 
 // Service implements operator.Node. It returns nil while no node can join.
 func (n operatorView) Service() *membership.Service {
-	if n.currentReplica() == nil || n.Closed() {
+	if n.currentReplica() == nil || n.RefusesJoins() {
 		return nil
 	}
 	s := n.id.service
 	return &membership.Service{
 		Key: s.key, Secrets: n.secrets, Startup: n.cluster.StartupSeqno(),
-		PublicOnly: n.PublicOnly(), LastRecovered: n.Last(),
+		PublicOnly: n.PublicOnly(), LastRecovered: n.LastRecovered(),
 		COSE:      &membership.COSESignatures{Issuer: s.cose.Issuer, Subject: s.cose.Subject},
-		Committed: n.state.Committed(), Caught: n.cluster.CaughtUp,
+		Committed: n.state.Committed(), CaughtUp: n.cluster.CaughtUp,
 	}
 }
 

@@ -66,26 +66,26 @@ func TestNodesThatNeverJoined(t *testing.T) {
 	dir := t.TempDir()
 	start := func() (*Node, string) {
 		key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(),
-			"node", keys.Days(time.Now(), 1))
+			"node", keys.ValidForDays(time.Now(), 1))
 		fixture.Check(t, err)
 		n := &Node{
 			opts: Options{Config: &c, Dir: dir, Log: fixture.Quiet},
 			id:   &nodeIdentity{selfSigned: cert}, peer: &endpoints.PeerListener{},
 		}
 		fixture.Check(t, n.writeOutputs())
-		t.Cleanup(func() { _ = n.files.End(false) })
+		t.Cleanup(func() { _ = n.files.Cleanup(false) })
 		return n, key.ID()
 	}
 	n, first := start()
-	n.invitation.Known()
+	n.invitation.ClearFormer()
 	for range 3 {
-		_ = n.files.End(false)
+		_ = n.files.Cleanup(false)
 		if n, _ = start(); !slices.Equal(n.invitation.Former, []string{first}) {
 			t.Errorf("%q, want %s", n.invitation.Former, first)
 		}
 	}
-	n.invitation.Known()
-	_ = n.files.End(false)
+	n.invitation.ClearFormer()
+	_ = n.files.Cleanup(false)
 	if n, _ = start(); len(n.invitation.Former) != 1 || n.invitation.Former[0] == first {
 		t.Errorf("%q, after one that joined", n.invitation.Former)
 	}

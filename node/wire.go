@@ -22,11 +22,11 @@ func (n *Node) wireEndpoints() (err error) {
 	o := &n.opts
 	lost := func() ledger.Seqno { return n.cluster.Lost().Last.Seqno }
 	reader := history.Reader{
-		Source: &n.cluster.Past, Secrets: n.secrets, ViewAt: n.cluster.ViewAt,
+		Source: &n.cluster.LedgerReader, Secrets: n.secrets, ViewAt: n.cluster.ViewAt,
 		NewestSecretRow: n.cluster.NewestSecretRow,
 	}
 	n.history = history.New(history.Config{
-		Reader: reader, Committed: n.cluster.Committed, Lost: lost,
+		Reader: reader, Committed: n.cluster.Committed, LostThrough: lost,
 		SoftLimit: n.historyCacheSize(), Now: o.Now,
 		Identities: history.NewIdentities(history.IdentitiesConfig{
 			State: n.cluster.Begin, Service: n.id.serviceIssuer, Read: reader.Public,
@@ -40,14 +40,14 @@ func (n *Node) wireEndpoints() (err error) {
 	})
 	n.index = index.New(index.Config{
 		Dir: o.stateDir(indexDir), Committed: n.cluster.Committed, Read: n.history.Writes,
-		Log: o.Log, Lost: lost,
+		Log: o.Log, LostThrough: lost,
 	})
 	n.disks = capacity.New(capacity.Config{
 		Dirs: o.watchedDirs(), Limits: capacity.Limits{
 			Warning: o.Config.Ledger.FreeWarning.Bytes, Reserve: o.Config.Ledger.FreeReserve.Bytes,
 		}, Read: o.readDisk,
-		Waits: func() bool { return n.currentReplica().NoRoom() }, Voters: n.cluster.Voters,
-		Ask: n.cluster.AskRoom, ID: n.ID(), Now: o.Now, Log: o.Log,
+		IsStalled: func() bool { return n.currentReplica().DiskFull() }, Voters: n.cluster.Voters,
+		FetchReport: n.cluster.FetchDiskReport, ID: n.ID(), Now: o.Now, Log: o.Log,
 	})
 	if n.endpoints, err = endpoints.New(n.endpointsConfig(files)); err != nil {
 		return err
@@ -74,7 +74,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 				return n.recovery.Guard(endpoints.Ledger{Replica: r})
 			},
 			Topology: n.cluster, Forwarder: n.cluster, Interfaces: n.rpc.Rules(),
-			MaxUncommitted: o.Config.Consensus.MaxUncommitted, NoRoom: n.disks.Refuses,
+			MaxUncommitted: o.Config.Consensus.MaxUncommitted, DiskFull: n.disks.RefusesWrites,
 			Budget: n.budget, Receipt: n.history.Receipt, Log: o.Log, Observe: o.Observe,
 			Welcome: endpoints.Welcome(n.rpc.Published,
 				func(i *server.Interface) *x509.Certificate { return n.server.Certificate(i) }),
@@ -85,15 +85,20 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 			Snapshots: files, Ledger: chunks, Published: n.rpc.Published,
 			Entries: n.readCommittedEntries,
 		},
-		Version: o.Version, Measured: &n.measured, Settings: o.Config, Folder: o.configDir(),
-		Governs: func() bool { return n.certificates.endorsed.Load() && n.currentReplica() != nil },
-		Applies: func() bool {
-			return n.appOpen.Load() && n.currentReplica() != nil && !n.recovery.Under()
+		Version: o.Version, LedgerMetrics: &n.measured, Settings: o.Config, Folder: o.configDir(),
+		GovernanceOpen: func() bool {
+			return n.certificates.endorsed.Load() && n.currentReplica() != nil
+		},
+		AppOpen: func() bool {
+			return n.appOpen.Load() && n.currentReplica() != nil && !n.recovery.InProgress()
 		},
 		Unsealing: func() bool { return n.stage.Load() == operator.ReadingPrivateLedger },
 		Endpoints: o.AppEndpoints, App: o.App,
-		COSE:    func() (string, string) { return n.signer.cose.Issuer, n.signer.cose.Subject },
-		Refresh: o.Config.JWT.RefreshInterval.Duration, Random: o.Random, Now: o.Now, Log: o.Log,
+		COSE: func() (string, string) {
+			return n.signer.cose.Issuer, n.signer.cose.Subject
+		},
+		KeyRefreshInterval: o.Config.JWT.RefreshInterval.Duration, Random: o.Random, Now: o.Now,
+		Log: o.Log,
 	}
 }
 
@@ -106,29 +111,30 @@ func (n *Node) clusterConfig() cluster.Config {
 	tick, _, _ := raftTicks(&c.Consensus)
 	return cluster.Config{
 		Key: n.id.node, Evidence: n.id.evidence,
-		Window:    keys.Days(n.opts.Now().Add(-clockTolerance), channelDays),
-		Verifiers: n.peerVerifiers,
-		Joining:   n.verifiers, Secret: n.secretInForce, Endorse: n.endorseCSR,
+		Window:        keys.ValidForDays(n.opts.Now().Add(-clockTolerance), channelDays),
+		Verifiers:     n.peerVerifiers,
+		JoinVerifiers: n.verifiers, Secret: n.secretInForce, Endorse: n.endorseCSR,
 		Issuer:   n.id.serviceIssuer,
 		Endorsed: n.signer.endorsedCert, SelfSigned: n.certificates.servedSelfSigned,
 		Ledger: n.currentReplica, Service: n.serviceCert.Load, Open: n.appOpen.Load,
 		Recovery: cluster.Recovery{
-			Unproven: n.recovery.Unproven, Creates: n.recovery.Begins, Sealed: n.recovery.Under,
+			Unproven: n.recovery.Unproven, Creates: n.recovery.IsInitiator,
+			Sealed: n.recovery.InProgress,
 		},
 		Files: cluster.Files{Ledger: append([]string{n.opts.resolvePath(c.Ledger.Directory)},
 			n.opts.archiveDirs()...), Snapshots: n.opts.snapshotDirs()},
-		Models:        func() cluster.Models { return n.endpoints.Models() },
-		Fetches:       c.Command.Type == "Join" && c.Command.Join.FetchLedger,
-		KeptElsewhere: !c.Command.Join.FetchLedger,
-		Majority:      c.LedgerSignatures.Majority, MLDSA: c.LedgerSignatures.MLDSA,
-		Tick: tick, Election: c.Consensus.ElectionTimeout.Duration, Random: n.opts.Random,
+		Models:             func() cluster.Models { return n.endpoints.Models() },
+		Backfills:          c.Command.Type == "Join" && c.Command.Join.FetchLedger,
+		ArchivedExternally: !c.Command.Join.FetchLedger,
+		Majority:           c.LedgerSignatures.Majority, MLDSA: c.LedgerSignatures.MLDSA,
+		Tick: tick, ElectionTimeout: c.Consensus.ElectionTimeout.Duration, Random: n.opts.Random,
 		Now: n.opts.Now, Log: n.opts.Log, Fatal: n.reportFatal,
 	}
 }
 
 // secretInForce returns the start of the ledger secret in force, for a node that is trusted now.
 func (n *Node) secretInForce(tx *kv.Tx) (ledger.Seqno, error) {
-	link, err := n.gov.InForce(tx)
+	link, err := n.gov.CurrentSecret(tx)
 	return link.Start, err
 }
 
@@ -139,5 +145,5 @@ func (n *Node) endorseCSR(csr string, days int) ([]byte, error) {
 		return nil, err
 	}
 	return keys.EndorseNode(n.opts.Random, []byte(csr), issuer,
-		keys.Days(n.opts.Now().Add(-clockTolerance), days))
+		keys.ValidForDays(n.opts.Now().Add(-clockTolerance), days))
 }

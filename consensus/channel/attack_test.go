@@ -16,10 +16,10 @@ import (
 // so far is genuine, and the test continues.
 func (m *member) dialUpToTLS(nc net.Conn) (*handshake, error) {
 	limits := m.limits.withDefaults()
-	b := newBufferedConn(nc, limits.Stall)
+	b := newBufferedConn(nc, limits.WriteTimeout)
 	h := &handshake{cfg: m.config(), dialer: true, purpose: 1, remote: &Remote{Dialed: true}}
 	h.conn = &Conn{remote: h.remote, buffered: b, limits: limits}
-	return h, h.runTLS(nc, b, limits.Handshake)
+	return h, h.runTLS(nc, b, limits.HandshakeTimeout)
 }
 
 // scriptedDialer returns a dialling side that sends messages of the test after TLS.
@@ -202,10 +202,10 @@ func TestReflection(t *testing.T) {
 			a, b := sockets(t)
 			go func() {
 				limits := evil.limits.withDefaults()
-				batch := newBufferedConn(b, limits.Stall)
+				batch := newBufferedConn(b, limits.WriteTimeout)
 				h := &handshake{cfg: evil.config(), remote: &Remote{}}
 				h.conn = &Conn{remote: h.remote, buffered: batch, limits: limits}
-				if h.runTLS(b, batch, limits.Handshake) == nil {
+				if h.runTLS(b, batch, limits.HandshakeTimeout) == nil {
 					_ = c.play(h)
 				}
 			}()
@@ -252,7 +252,7 @@ func TestFramesThatAreRefused(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			alice, bob := newMember(t), newMember(t)
 			dialed, accepted := connected(t, alice, bob)
-			accepted.Limit(64 << 10)
+			accepted.SetMaxMessage(64 << 10)
 			fixture.Check(t, c.send(dialed))
 			fixture.Check(t, dialed.Flush())
 			_, _, err := accepted.Read()
@@ -263,7 +263,7 @@ func TestFramesThatAreRefused(t *testing.T) {
 
 func serviceCert(key *keys.PrivateKey) *x509.Certificate {
 	text, err := keys.ServiceCert(rand.Reader, key,
-		"CN=Service", keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 10))
+		"CN=Service", keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 10))
 	if err != nil {
 		panic(err)
 	}

@@ -51,11 +51,11 @@ func (r *Remote) EndorsedBy(service *x509.Certificate) bool {
 
 // Limits bound the resources of a connection. Zero fields get the defaults.
 type Limits struct {
-	Handshake  time.Duration // for TLS; the proof has the same time again
-	Stall      time.Duration // for writing one buffer
-	MaxFrame   int           // payload of one frame that is accepted
-	SplitAt    int           // payload of one frame that is sent
-	MaxMessage int           // a reassembled message
+	HandshakeTimeout time.Duration // for TLS; the proof has the same time again
+	WriteTimeout     time.Duration // for writing one buffer
+	MaxFrame         int           // payload of one frame that is accepted
+	SplitAt          int           // payload of one frame that is sent
+	MaxMessage       int           // a reassembled message
 }
 
 // Defaults of Limits, and fixed bounds.

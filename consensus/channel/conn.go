@@ -25,8 +25,8 @@ type Conn struct {
 // Remote returns the other side. It must not be changed.
 func (c *Conn) Remote() *Remote { return c.remote }
 
-// Limit bounds the messages that are read from now on, and the frames accordingly.
-func (c *Conn) Limit(message int) {
+// SetMaxMessage bounds the messages that are read from now on, and the frames accordingly.
+func (c *Conn) SetMaxMessage(message int) {
 	message = min(message, c.limits.MaxMessage)
 	c.in.setLimits(min(message+totalSize, c.limits.MaxFrame), message)
 }
@@ -65,8 +65,8 @@ func (c *Conn) Flush() error {
 // SetReadDeadline sets the deadline of all later reads; zero for none.
 func (c *Conn) SetReadDeadline(t time.Time) error { return c.buffered.SetReadDeadline(t) }
 
-// SetStall sets the timeout for writing one buffer.
-func (c *Conn) SetStall(d time.Duration) {
+// SetWriteTimeout sets the timeout for writing one buffer.
+func (c *Conn) SetWriteTimeout(d time.Duration) {
 	c.buffered.mu.Lock()
 	defer c.buffered.mu.Unlock()
 	c.buffered.writeTimeout = d

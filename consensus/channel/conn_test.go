@@ -84,13 +84,13 @@ func TestBothDirectionsAtOnce(t *testing.T) {
 		}
 	}
 	for range 2 {
-		fixture.Works(t, <-done)
+		fixture.NoError(t, <-done)
 	}
 }
 
 func TestAStalledWriteEnds(t *testing.T) {
 	dialed, _ := connected(t, newMember(t), newMember(t))
-	dialed.SetStall(50 * time.Millisecond)
+	dialed.SetWriteTimeout(50 * time.Millisecond)
 	for range 1000 { // the other side does not read, so buffers fill up
 		if err := dialed.Write(1, make([]byte, 1<<20)); err != nil {
 			return
@@ -112,9 +112,9 @@ func TestReservedKindsAreNotSent(t *testing.T) {
 }
 
 func TestGateBoundsHandshakes(t *testing.T) {
-	g := NewGate(3, 2)
+	g := NewHandshakeLimiter(3, 2)
 	from := func(host string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(host), Port: 1} }
-	first, ok := g.Enter(from("10.0.0.1"))
+	first, ok := g.TryAcquire(from("10.0.0.1"))
 	if !ok {
 		t.Fatal("the first was turned away")
 	}
@@ -122,16 +122,16 @@ func TestGateBoundsHandshakes(t *testing.T) {
 		host string
 		ok   bool
 	}{{"10.0.0.1", true}, {"10.0.0.1", false}, {"10.0.0.2", true}, {"10.0.0.3", false}} {
-		if _, ok := g.Enter(from(c.host)); ok != c.ok {
+		if _, ok := g.TryAcquire(from(c.host)); ok != c.ok {
 			t.Errorf("%d: a connection from %s: %v", i, c.host, ok)
 		}
 	}
 	first()
 	first() // once is enough
-	if _, ok := g.Enter(from("10.0.0.3")); !ok {
+	if _, ok := g.TryAcquire(from("10.0.0.3")); !ok {
 		t.Error("a place that was left is not given again")
 	}
-	if _, ok := g.Enter(from("10.0.0.1")); ok {
+	if _, ok := g.TryAcquire(from("10.0.0.1")); ok {
 		t.Error("a place was given twice")
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"sync"
 )
 
-// Gate bounds the running handshakes of a listener: in all, and for each host, so that one address
-// cannot take every slot.
-type Gate struct {
+// HandshakeLimiter bounds the running handshakes of a listener: in all, and for each host, so that
+// one address cannot take every slot.
+type HandshakeLimiter struct {
 	maxTotal, maxPerHost int
 
 	mu           sync.Mutex
@@ -15,14 +15,16 @@ type Gate struct {
 	activeByHost map[string]int
 }
 
-// NewGate makes a limiter with maxTotal slots, at most maxPerHost of them for one host.
-func NewGate(maxTotal, maxPerHost int) *Gate {
-	return &Gate{maxTotal: maxTotal, maxPerHost: maxPerHost, activeByHost: map[string]int{}}
+// NewHandshakeLimiter makes a limiter with maxTotal slots, at most maxPerHost of them for one host.
+func NewHandshakeLimiter(maxTotal, maxPerHost int) *HandshakeLimiter {
+	return &HandshakeLimiter{
+		maxTotal: maxTotal, maxPerHost: maxPerHost, activeByHost: map[string]int{},
+	}
 }
 
-// Enter takes a slot for a connection from this address. If ok, call release when the handshake has
-// ended.
-func (g *Gate) Enter(from net.Addr) (release func(), ok bool) {
+// TryAcquire takes a slot for a connection from this address. If ok, call release when the
+// handshake has ended.
+func (g *HandshakeLimiter) TryAcquire(from net.Addr) (release func(), ok bool) {
 	host, _, err := net.SplitHostPort(from.String())
 	if err != nil {
 		host = from.String()
@@ -37,7 +39,7 @@ func (g *Gate) Enter(from net.Addr) (release func(), ok bool) {
 	return sync.OnceFunc(func() { g.releaseSlot(host) }), true
 }
 
-func (g *Gate) releaseSlot(host string) {
+func (g *HandshakeLimiter) releaseSlot(host string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.active--

@@ -88,15 +88,15 @@ func classifyFailure(err error) *Fault {
 
 func (h *handshake) run(ctx context.Context, nc net.Conn) (*Conn, error) {
 	limits := h.cfg.Limits.withDefaults()
-	b := newBufferedConn(nc, limits.Stall)
+	b := newBufferedConn(nc, limits.WriteTimeout)
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer stop()
 	h.remote = &Remote{Dialed: h.dialer, Address: nc.RemoteAddr().String()}
 	h.conn = &Conn{remote: h.remote, buffered: b, metrics: h.cfg.Metrics, limits: limits}
-	if err := h.runTLS(nc, b, limits.Handshake); err != nil {
+	if err := h.runTLS(nc, b, limits.HandshakeTimeout); err != nil {
 		return nil, err
 	}
-	if err := nc.SetDeadline(time.Now().Add(limits.Handshake)); err != nil {
+	if err := nc.SetDeadline(time.Now().Add(limits.HandshakeTimeout)); err != nil {
 		return nil, err
 	}
 	if err := h.exchangeProofs(); err != nil {
@@ -105,7 +105,7 @@ func (h *handshake) run(ctx context.Context, nc net.Conn) (*Conn, error) {
 	if err := b.finishHandshake(); err != nil {
 		return nil, err
 	}
-	h.conn.Limit(limits.MaxMessage)
+	h.conn.SetMaxMessage(limits.MaxMessage)
 	h.conn.out.splitAt = limits.SplitAt
 	if !stop() { // the connection was closed meanwhile
 		return nil, context.Cause(ctx)
@@ -229,7 +229,7 @@ func (h *handshake) sendRefusal(reason Reason) {
 // readRefusal reads the rest of a refusal. Nodes of older versions send no certificate.
 func (h *handshake) readRefusal(reason Reason) *Fault {
 	f := faultf(ReasonByPeer, "the other node refuses this one: %s", reason)
-	f.Said, f.By = reason, h.remote
+	f.PeerReason, f.RefusedBy = reason, h.remote
 	if reason.suggestsRemoval() {
 		if kind, der, err := h.conn.in.readMessage(); err == nil && kind == kindRefused {
 			_ = h.remote.setEndorsed(der) // with a wrong one, the node stays unendorsed
@@ -365,8 +365,8 @@ func (h *handshake) receiveMessage(want byte) ([]byte, error) {
 
 // withDefaults fills the fields that are zero.
 func (l Limits) withDefaults() Limits {
-	setDefault(&l.Handshake, defaultHandshakeTimeout)
-	setDefault(&l.Stall, defaultWriteTimeout)
+	setDefault(&l.HandshakeTimeout, defaultHandshakeTimeout)
+	setDefault(&l.WriteTimeout, defaultWriteTimeout)
 	setDefault(&l.MaxFrame, MaxFrame)
 	setDefault(&l.SplitAt, defaultSplit)
 	setDefault(&l.MaxMessage, MaxMessage)

@@ -208,7 +208,7 @@ func endorse(t testing.TB, node, service *keys.PrivateKey) []byte {
 
 func TestSlowHandshakeTimesOut(t *testing.T) {
 	bob := newMember(t)
-	bob.limits.Handshake = 50 * time.Millisecond
+	bob.limits.HandshakeTimeout = 50 * time.Millisecond
 	stop := make(chan struct{})
 	defer close(stop)
 	trickle := func(nc net.Conn) (*Conn, error) { // one byte at a time, for ever
@@ -233,7 +233,7 @@ func TestSlowHandshakeTimesOut(t *testing.T) {
 
 func TestSlowProofTimesOut(t *testing.T) {
 	alice, bob := newMember(t), newMember(t)
-	bob.limits.Handshake = 100 * time.Millisecond
+	bob.limits.HandshakeTimeout = 100 * time.Millisecond
 	_, y := runHandshake(t, alice.scriptedDialer(func(h *handshake, p *proofSession) error {
 		var frame bytes.Buffer
 		w := &frameWriter{w: &frame, splitAt: MaxEarlyFrame}
@@ -286,7 +286,7 @@ func TestExpiredCertificatesStillIdentify(t *testing.T) {
 	key := newKey(t)
 	alice := memberWith(t, key, evidenceFor(key))
 	alice.identity = fixture.Must(NewIdentity(rand.Reader, key, evidenceFor(key),
-		keys.Days(time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC), 1), nil))(t)
+		keys.ValidForDays(time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC), 1), nil))(t)
 	connected(t, alice, newMember(t))
 }
 
@@ -312,8 +312,9 @@ func TestRefusalIdentifiesItsSender(t *testing.T) {
 		}
 		dialed, _ := runHandshake(t, newMember(t).dialer("", 1), bob)
 		var f *Fault
-		if !errors.As(dialed.err, &f) || f.Said != AdmissionReason(c.says) ||
-			f.By.NodeID != bob.key.ID() || f.By.EndorsedBy(serviceCert(service)) != c.want {
+		if !errors.As(dialed.err, &f) || f.PeerReason != AdmissionReason(c.says) ||
+			f.RefusedBy.NodeID != bob.key.ID() || f.RefusedBy.EndorsedBy(serviceCert(service)) !=
+			c.want {
 			t.Errorf("%s: %+v", name, dialed.err)
 		}
 	}

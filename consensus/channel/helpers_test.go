@@ -37,7 +37,7 @@ type member struct {
 	limits   Limits
 }
 
-var window = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
+var window = keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
 
 func newKey(t testing.TB) *keys.PrivateKey {
 	t.Helper()

@@ -16,7 +16,7 @@ const nodeCertSubject = "CN=Concordat node"
 
 // NewIdentity makes the identity of a node from its key and the evidence bound to it, in the form
 // of the certificate extension. endorsed may be nil.
-func NewIdentity(random io.Reader, key *keys.PrivateKey, evidence []byte, w keys.Window,
+func NewIdentity(random io.Reader, key *keys.PrivateKey, evidence []byte, w keys.Validity,
 	endorsed func() []byte) (Identity, error) {
 	if len(evidence) == 0 || len(evidence) > MaxEvidence {
 		return Identity{},

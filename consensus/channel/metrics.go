@@ -89,12 +89,12 @@ func (m *Metrics) Snapshot() map[string]uint64 {
 type Fault struct {
 	Reason Reason
 	Err    error
-	// Said is the other side's reason, if Reason is ReasonByPeer. The other side had proved its key
-	// before.
-	Said Reason
-	// By is the node that refused. It has its endorsed certificate only if its reason is that this
-	// node is unknown or retired.
-	By *Remote
+	// PeerReason is the other side's reason, if Reason is ReasonByPeer. The other side had proved
+	// its key before.
+	PeerReason Reason
+	// RefusedBy is the node that refused. It has its endorsed certificate only if its reason is
+	// that this node is unknown or retired.
+	RefusedBy *Remote
 }
 
 // Error implements error.

@@ -33,7 +33,7 @@ func (noState) Commit(ledger.Seqno)                {}
 func BenchmarkTransaction(b *testing.B) {
 	s := newHarness(b, func(c *Config) {
 		c.State, c.SigRate, c.Trace, c.TailBytes = noState{}, -1, nil, 1<<20
-		c.Old = func(ledger.Seqno, int) ([]byte, error) { return nil, nil }
+		c.ReadSegment = func(ledger.Seqno, int) ([]byte, error) { return nil, nil }
 	})
 	s.elect()
 	ws := ledger.WriteSet{{
@@ -85,8 +85,8 @@ func wire(b *testing.B, m *Message) *Message {
 
 // runFollower carries out a follower's effects and returns the messages that it sends.
 func runFollower(c *Core) (sent []*Message) {
-	for !c.Quiet() {
-		e := c.Take()
+	for !c.HasNoEffects() {
+		e := c.TakeEffects()
 		sent = append(sent, e.Messages...)
 		for _, j := range e.Verify {
 			c.Verified(j)
@@ -109,7 +109,7 @@ func BenchmarkReplicate(b *testing.B) {
 	for _, id := range ids {
 		nodes[id] = newHarness(b, func(c *Config) {
 			c.ID, c.Voters, c.SigRate, c.Trace, c.TailBytes = id, ids, -1, nil, 1<<20
-			c.Old = func(ledger.Seqno, int) ([]byte, error) { return nil, nil }
+			c.ReadSegment = func(ledger.Seqno, int) ([]byte, error) { return nil, nil }
 		})
 	}
 	spent := map[string]time.Duration{}

@@ -26,7 +26,7 @@ func (m *member) changeGroup(caught func(uint64) bool, nodes ...int) (ledger.TxI
 			tx.Map(nodesTable).Put(fmt.Append(nil, -id), []byte("Retired"))
 		}
 	}
-	return m.submitTx(Request{Tx: tx, Caught: caught})
+	return m.submitTx(Request{Tx: tx, CaughtUp: caught})
 }
 
 func (m *member) mustChange(t *testing.T, nodes ...int) ledger.TxID {
@@ -196,7 +196,7 @@ func TestAChangeThatWouldStallIsRefused(t *testing.T) {
 			}
 			n.tick(25, 0)
 			m := n.nodes[1]
-			if !m.core.Leads() {
+			if !m.core.IsLeader() {
 				t.Fatal("node 1 leads no more")
 			}
 			before := m.core.Last()
@@ -204,7 +204,7 @@ func TestAChangeThatWouldStallIsRefused(t *testing.T) {
 			switch {
 			case c.missing == "" && err != nil:
 				t.Error(err)
-			case c.missing != "" && (!errors.Is(err, refusal.ErrStall) ||
+			case c.missing != "" && (!errors.Is(err, refusal.ErrWouldStall) ||
 				!strings.Contains(err.Error(), c.missing)):
 				t.Errorf("want a stall that names %s, got %v", c.missing, err)
 			case c.missing != "" && m.core.Last() != before:
@@ -367,7 +367,7 @@ func TestNothingIsSequencedDuringTransfer(t *testing.T) {
 	busy := false
 	for range ElectionTick {
 		n.tick(1, 1)
-		if !leader.Leads() || leader.rawNode.BasicStatus().LeadTransferee == 0 {
+		if !leader.IsLeader() || leader.rawNode.BasicStatus().LeadTransferee == 0 {
 			continue
 		}
 		busy = true

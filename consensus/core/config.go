@@ -39,7 +39,7 @@ type (
 	// Secrets finds the secret that is valid at a seqno.
 	Secrets = prefix.Secrets
 	// Forged reports data that no honest peer sends.
-	Forged = prefix.Forged
+	Forged = prefix.ForgedError
 	// Prefix checks entries one by one.
 	Prefix = prefix.Prefix
 )
@@ -53,9 +53,9 @@ type State interface {
 	Commit(to ledger.Seqno)
 }
 
-// OldSegments reads segments that are no longer in memory from the ledger files: the bytes of count
-// entries from seqno first on. They are not authenticated.
-type OldSegments func(first ledger.Seqno, count int) ([]byte, error)
+// SegmentReader reads segments that are no longer in memory from the ledger files: the bytes of
+// count entries from seqno first on. They are not authenticated.
+type SegmentReader func(first ledger.Seqno, count int) ([]byte, error)
 
 // Limits with their reasons. Config can set all except those of raft.
 const (
@@ -76,11 +76,11 @@ const (
 	// these clients never wait for a token, and each transaction pays at most a 32nd of the two
 	// signatures, some 40 µs.
 	SigAwaited = 32
-	// SigBeside is the number of other transactions that a segment may have and still be signed at
-	// once for waiting clients. A client that writes, waits and writes again needs a signature for
-	// each write at any rate, so a rate would only delay it. With more transactions in a segment
-	// the node is busy, and signatures are limited.
-	SigBeside = 16
+	// SigMaxUnawaited is the number of other transactions that a segment may have and still be
+	// signed at once for waiting clients. A client that writes, waits and writes again needs a
+	// signature for each write at any rate, so a rate would only delay it. With more transactions
+	// in a segment the node is busy, and signatures are limited.
+	SigMaxUnawaited = 16
 	// SigTxCount and SigDelay are CCF's defaults of ledger_signatures.
 	SigTxCount = 5000
 	SigDelay   = time.Second
@@ -91,8 +91,8 @@ const (
 	// TailBytes bounds the log in memory after commit, for readers of recent entries and for
 	// followers that lag a little.
 	TailBytes = 32 << 20
-	// KeptSegments bounds the raft entries that the log retains, with or without their bytes.
-	KeptSegments = 100_000
+	// MaxLogSegments bounds the raft entries that the log retains, with or without their bytes.
+	MaxLogSegments = 100_000
 	// ElectionTick and HeartbeatTick are numbers of ticks.
 	ElectionTick  = 10
 	HeartbeatTick = 1
@@ -113,8 +113,8 @@ type Config struct {
 	Origin  Origin
 	State   State
 	Secrets Secrets
-	// Old reads segments that are no longer in memory; nil if there are none.
-	Old OldSegments
+	// ReadSegment reads segments that are no longer in memory; nil if there are none.
+	ReadSegment SegmentReader
 	// Nodes returns the nodes to which a write set gives a vote, or from which it removes one; nil
 	// if no write set does. It is called for every transaction and must be fast.
 	Nodes func(ledger.WriteSet) []NodeChange
@@ -122,10 +122,11 @@ type Config struct {
 	ChunkSize uint64
 	// SnapshotTxCount makes snapshots due; with 0 only forced ones are.
 	SnapshotTxCount uint64
-	// Due, if set, is called for each signature transaction at which a snapshot is due, just before
-	// State learns that it is committed. That is the last moment to pin the state at that point. A
-	// forced snapshot was requested by a transaction; only the node that sequenced it knows that.
-	Due func(id ledger.TxID, forced bool)
+	// OnSnapshotDue, if set, is called for each signature transaction at which a snapshot is due,
+	// just before State learns that it is committed. That is the last moment to pin the state at
+	// that point. A forced snapshot was requested by a transaction; only the node that sequenced it
+	// knows that.
+	OnSnapshotDue func(id ledger.TxID, forced bool)
 
 	SegmentTx    int
 	SegmentBytes int
@@ -142,9 +143,9 @@ type Config struct {
 	MaxUncommittedBytes int64
 	// RaftBytes is raft's own bound on uncommitted bytes, above which it refuses proposals. It is
 	// only a second check.
-	RaftBytes    uint64
-	TailBytes    int
-	KeptSegments int
+	RaftBytes      uint64
+	TailBytes      int
+	MaxLogSegments int
 
 	ElectionTick, HeartbeatTick int
 
@@ -168,7 +169,7 @@ func (c Config) withDefaults() Config {
 	c.MaxUncommittedBytes = orDefault(c.MaxUncommittedBytes, UncommittedBytes)
 	c.RaftBytes = orDefault(c.RaftBytes, maxRaftBytes)
 	c.TailBytes = orDefault(c.TailBytes, TailBytes)
-	c.KeptSegments = orDefault(c.KeptSegments, KeptSegments)
+	c.MaxLogSegments = orDefault(c.MaxLogSegments, MaxLogSegments)
 	c.ElectionTick = orDefault(c.ElectionTick, ElectionTick)
 	c.HeartbeatTick = orDefault(c.HeartbeatTick, HeartbeatTick)
 	return c

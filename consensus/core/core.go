@@ -215,7 +215,7 @@ func (c *Core) handleReady(rd raft.Ready) {
 		c.finishInstall(rd.Snapshot)
 	}
 	if rd.SoftState != nil {
-		c.effects.Role = true
+		c.effects.RoleChanged = true
 		if c.leader != rd.SoftState.Lead {
 			c.leader = rd.SoftState.Lead
 			c.failUnconfirmedReads()
@@ -298,7 +298,7 @@ func (c *Core) popLogEntry(job *Append) {
 	c.pendingBytes -= int64(ref.size)
 	c.wakeWaiters(ref.done)
 	c.tip = *ref.start
-	job.Cut, job.To = true, c.tip.Last.Seqno
+	job.Truncate, job.TruncateTo = true, c.tip.Last.Seqno
 }
 
 func (c *Core) setVoters(voters []uint64) {
@@ -335,7 +335,7 @@ func (c *Core) stepDownIfDeposed() {
 	c.freeSegments = nil // a slot of a dropped segment may still be being sealed
 	c.rollbackToTip()
 	c.failRootWaiters()
-	c.effects.Role = true
+	c.effects.RoleChanged = true
 }
 
 // logVoters returns the voters according to the log.
@@ -372,7 +372,7 @@ func (c *Core) becomeLeader() {
 	if o := &c.cfg.Origin; c.isMember && (o.SignFirst || o.Index > 0 || c.tip.Last != o.Last) {
 		c.closeSegment()
 	}
-	c.effects.Role = true
+	c.effects.RoleChanged = true
 }
 
 // wakeWaiters asks the shell to close a segment's done channel, if a caller waits on one.
@@ -389,13 +389,15 @@ func (c *Core) Drain() {
 	c.closeIfNonEmpty()
 }
 
-// Owes reports whether this node leads and has accepted a transaction that is not committed yet.
-// Entries that it found in the log at its election, and the signature transaction over them, do not
-// count.
-func (c *Core) Owes() bool { return c.leadTerm != 0 && c.lastAccepted > c.clientCommit.Seqno }
+// HasUncommittedWrites reports whether this node leads and has accepted a transaction that is not
+// committed yet. Entries that it found in the log at its election, and the signature transaction
+// over them, do not count.
+func (c *Core) HasUncommittedWrites() bool {
+	return c.leadTerm != 0 && c.lastAccepted > c.clientCommit.Seqno
+}
 
-// Idle reports whether everything sequenced is committed.
-func (c *Core) Idle() bool { return c.nextSeqno == c.groupCommit.Seqno+1 }
+// AllCommitted reports whether everything sequenced is committed.
+func (c *Core) AllCommitted() bool { return c.nextSeqno == c.groupCommit.Seqno+1 }
 
 // RootAt calls callback with the root over the present ledger, at once or when the signatures and
 // seals under way are done. ok is false when that ledger was rolled back.

@@ -25,7 +25,7 @@ func expectBroken(t *testing.T, f func()) (what string) {
 	t.Helper()
 	defer func() {
 		p := recover()
-		broken, ok := p.(*Broken)
+		broken, ok := p.(*InvariantError)
 		if !ok {
 			t.Fatalf("nothing broke: %v", p)
 		}
@@ -60,7 +60,7 @@ func FuzzParseSegment(f *testing.F) {
 		for _, e := range p.entries {
 			again = append(again, e...)
 		}
-		fixture.Alike(t, again, b, "written again")
+		fixture.SlicesEqual(t, again, b, "written again")
 	})
 }
 
@@ -114,7 +114,7 @@ func TestSignatureTransaction(t *testing.T) {
 		t.Errorf("row %s", row)
 	}
 	var cose string
-	fixture.Works(t, json.Unmarshal(e.Public.Writes[0].Writes[0].Value, &cose))
+	fixture.NoError(t, json.Unmarshal(e.Public.Writes[0].Writes[0].Value, &cose))
 	if b, err := base64.StdEncoding.DecodeString(cose); err != nil || len(b) != 32 {
 		t.Errorf("cose %q: %v", cose, err)
 	}
@@ -237,7 +237,7 @@ func TestOldSegmentsAreReadBackForRaft(t *testing.T) {
 		files[n], _ = s.core.Entry(n)
 	}
 	l.cfg.TailBytes = 1
-	l.cfg.Old = func(first ledger.Seqno, count int) (b []byte, err error) {
+	l.cfg.ReadSegment = func(first ledger.Seqno, count int) (b []byte, err error) {
 		for n := first; n < first+uint64(count); n++ {
 			b = append(b, files[n]...)
 		}
@@ -255,14 +255,14 @@ func TestOldSegmentsAreReadBackForRaft(t *testing.T) {
 			t.Errorf("entry %d: index %d, term %d", i, e.GetIndex(), e.GetTerm())
 		}
 	}
-	fixture.Alike(t, got, want, "the log read back is another")
+	fixture.SlicesEqual(t, got, want, "the log read back is another")
 	if one, err := l.Entries(1, l.lastIndex()+1, 0); err != nil || len(one) != 1 {
 		t.Errorf("at least one entry is due whatever its size: %d, %v", len(one), err)
 	}
 }
 
 func TestLogCompaction(t *testing.T) {
-	s := newHarness(t, func(c *Config) { c.SigRate, c.TailBytes, c.KeptSegments = -1, 1, 8 })
+	s := newHarness(t, func(c *Config) { c.SigRate, c.TailBytes, c.MaxLogSegments = -1, 1, 8 })
 	s.elect()
 	for i := range 30 {
 		fixture.Must(s.submit("m", fmt.Sprint(i), "v", Request{}))(t)
@@ -346,7 +346,7 @@ func TestAnEmptyEntryOnlyBeginsAView(t *testing.T) {
 			t.Errorf("an empty entry in view %d at raft index %d: %v", forged.GetTerm(),
 				forged.Entries[0].GetIndex(), err)
 		}
-		fixture.Works(t, n.nodes[2].core.Step(proto.Clone(m).(*Message)))
+		fixture.NoError(t, n.nodes[2].core.Step(proto.Clone(m).(*Message)))
 		tried++
 	}
 	if tried == 0 {

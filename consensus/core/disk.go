@@ -13,17 +13,17 @@ type Disk struct {
 	unsynced int // bytes written and not synced, in mode SyncAsync
 }
 
-// Work is one step for the disk: an append, a new commit point, or the end of a recovery, after
+// DiskWork is one step for the disk: an append, a new commit point, or the end of a recovery, after
 // which the files have no .recovery suffix.
-type Work struct {
-	Append *Append
-	Commit ledger.Seqno
-	Opened bool
+type DiskWork struct {
+	Append      *Append
+	Commit      ledger.Seqno
+	EndRecovery bool
 }
 
-// Do carries out a batch in order, with one sync for all of it. After success every Append of the
-// batch may be reported as done. An error is final.
-func (d *Disk) Do(batch []Work) error {
+// WriteBatch carries out a batch in order, with one sync for all of it. After success every Append
+// of the batch may be reported as done. An error is final.
+func (d *Disk) WriteBatch(batch []DiskWork) error {
 	wrote := false
 	for _, w := range batch {
 		if w.Append == nil {
@@ -32,7 +32,7 @@ func (d *Disk) Do(batch []Work) error {
 		if err := d.applyAppend(w.Append); err != nil {
 			return err
 		}
-		wrote = wrote || w.Append.Cut || len(w.Append.Segments) > 0
+		wrote = wrote || w.Append.Truncate || len(w.Append.Segments) > 0
 	}
 	if wrote && d.Mode == SyncCommit {
 		if err := d.Ledger.Sync(); err != nil {
@@ -42,13 +42,13 @@ func (d *Disk) Do(batch []Work) error {
 	return nil
 }
 
-// Complete tells the ledger files what is committed, which may end and rename some of them. It runs
-// after WriteBatch and after the appends were reported, so that no client waits for it.
-func (d *Disk) Complete(batch []Work) error {
+// CompleteChunks tells the ledger files what is committed, which may end and rename some of them.
+// It runs after WriteBatch and after the appends were reported, so that no client waits for it.
+func (d *Disk) CompleteChunks(batch []DiskWork) error {
 	var commit ledger.Seqno
 	opened := false
 	for _, w := range batch {
-		commit, opened = max(commit, w.Commit), opened || w.Opened
+		commit, opened = max(commit, w.Commit), opened || w.EndRecovery
 	}
 	if err := d.Ledger.Commit(commit); err != nil || !opened {
 		return err
@@ -57,8 +57,8 @@ func (d *Disk) Complete(batch []Work) error {
 }
 
 func (d *Disk) applyAppend(a *Append) error {
-	if a.Cut && a.To+1 < d.Ledger.Next() {
-		if err := d.Ledger.Truncate(a.To); err != nil {
+	if a.Truncate && a.TruncateTo+1 < d.Ledger.Next() {
+		if err := d.Ledger.Truncate(a.TruncateTo); err != nil {
 			return err
 		}
 	}
@@ -71,8 +71,8 @@ func (d *Disk) applyAppend(a *Append) error {
 	return nil
 }
 
-// Behind returns the number of bytes that a loss of power would lose, in mode SyncAsync.
-func (d *Disk) Behind() int {
+// UnsyncedBytes returns the number of bytes that a loss of power would lose, in mode SyncAsync.
+func (d *Disk) UnsyncedBytes() int {
 	if d.Mode != SyncAsync {
 		return 0
 	}

@@ -30,19 +30,19 @@ type Effects struct {
 	Snapshots []ledger.TxID
 	// Done has channels to close: their waiters then check again.
 	Done []chan struct{}
-	// Wake asks for a call of Wake at that time, if it is not zero.
-	Wake time.Duration
-	// Role says that role, view or leader changed.
-	Role bool
-	// Group says that the applied group changed.
-	Group bool
+	// WakeAt asks for a call of Wake at that time, if it is not zero.
+	WakeAt time.Duration
+	// RoleChanged says that role, view or leader changed.
+	RoleChanged bool
+	// GroupChanged says that the applied group changed.
+	GroupChanged bool
 }
 
 // Append is work for the append thread: one step, done in order.
 type Append struct {
-	// Cut, if set, first rolls the ledger back to TruncateTo.
-	Cut bool
-	To  ledger.Seqno
+	// Truncate, if set, first rolls the ledger back to TruncateTo.
+	Truncate   bool
+	TruncateTo ledger.Seqno
 	// Segments are entries stored back to back, each segment to be written in one piece.
 	Segments [][]byte
 
@@ -58,17 +58,17 @@ func (a *Append) Bytes() (n int) {
 	return n
 }
 
-// Take returns the effects since the last call, and clears them.
-func (c *Core) Take() Effects {
+// TakeEffects returns the effects since the last call, and clears them.
+func (c *Core) TakeEffects() Effects {
 	e := c.effects
 	c.effects = Effects{}
 	return e
 }
 
-// Quiet reports whether TakeEffects would return nothing.
-func (c *Core) Quiet() bool {
+// HasNoEffects reports whether TakeEffects would return nothing.
+func (c *Core) HasNoEffects() bool {
 	o := &c.effects
-	return o.Sign == nil && o.Wake == 0 && len(o.Appends) == 0 && o.Committed.IsZero() &&
-		len(o.Done) == 0 && len(o.Messages) == 0 && !o.Role && len(o.Snapshots) == 0 &&
-		len(o.Verify) == 0 && o.Fetch == nil && !o.Group
+	return o.Sign == nil && o.WakeAt == 0 && len(o.Appends) == 0 && o.Committed.IsZero() &&
+		len(o.Done) == 0 && len(o.Messages) == 0 && !o.RoleChanged && len(o.Snapshots) == 0 &&
+		len(o.Verify) == 0 && o.Fetch == nil && !o.GroupChanged
 }

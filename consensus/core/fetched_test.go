@@ -183,7 +183,9 @@ func TestAStartingPointWithoutNewEntries(t *testing.T) {
 func TestAFileThatCannotBeReadBack(t *testing.T) {
 	n := nodes(t, 3, func(c *Config) {
 		c.TailBytes = 1
-		c.Old = func(ledger.Seqno, int) ([]byte, error) { return nil, errors.New("no such file") }
+		c.ReadSegment = func(ledger.Seqno, int) ([]byte, error) {
+			return nil, errors.New("no such file")
+		}
 	})
 	n.partitionNode(3)
 	for range 4 {
@@ -223,7 +225,7 @@ func TestInstalledEntriesAreReadBeforeTheDiskHasThem(t *testing.T) {
 		}
 		got = append(got, raw...)
 	}
-	fixture.Alike(t, got, entries, "the entries are not those that were installed")
+	fixture.SlicesEqual(t, got, entries, "the entries are not those that were installed")
 	m.takeEffects()
 	m.ackAppends(-1)
 	if _, ok := m.core.Entry(f.From); ok {
@@ -245,7 +247,7 @@ func TestCommittedEntriesOutliveTheLogUntilTheDiskHasThem(t *testing.T) {
 	}
 	n.partitionNode(1)
 	for range 5 * ElectionTick {
-		if n.tick(1, 0); n.nodes[2].core.Leads() || n.nodes[3].core.Leads() {
+		if n.tick(1, 0); n.nodes[2].core.IsLeader() || n.nodes[3].core.IsLeader() {
 			break
 		}
 	}

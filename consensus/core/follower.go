@@ -38,7 +38,7 @@ func (c *Core) appendReplicated(e *raftpb.Entry, job *Append) {
 }
 
 // applyToState applies checked entries to the state.
-func (c *Core) applyToState(list []prefix.Checked) {
+func (c *Core) applyToState(list []prefix.VerifiedEntry) {
 	for i := range list {
 		id := list[i].Entry.ID()
 		invariant(id.Seqno == c.nextSeqno, "I4: seqnos have no gap")
@@ -60,7 +60,7 @@ type VerifyJob struct {
 	ref *segRef
 }
 
-func (c *Core) requestVerification(ref *segRef, x *prefix.Checked) {
+func (c *Core) requestVerification(ref *segRef, x *prefix.VerifiedEntry) {
 	ref.unverified = true
 	c.effects.Verify = append(c.effects.Verify, &VerifyJob{
 		ID: x.Entry.ID(), Root: x.Root, Writes: x.Writes, ref: ref,
@@ -93,12 +93,12 @@ func (c *Core) handleSnapshotOffer(m *Message) error {
 	meta := m.GetSnapshot().GetMetadata()
 	d, err := prefix.ParseDescriptor(m.GetSnapshot().GetData())
 	if err != nil {
-		return prefix.Refuse("%016x offers no starting point: %v", m.GetFrom(), err)
+		return prefix.Forgedf("%016x offers no starting point: %v", m.GetFrom(), err)
 	}
 	if d.Index != meta.GetIndex() || d.Term != meta.GetTerm() || d.Term > m.GetTerm() ||
 		!d.Group.Has(c.cfg.ID) ||
 		!proto.Equal(confState(d.Group), meta.GetConfState()) {
-		return prefix.Refuse("%016x offers a starting point that contradicts itself", m.GetFrom())
+		return prefix.Forgedf("%016x offers a starting point that contradicts itself", m.GetFrom())
 	}
 	c.lastHeard[m.GetFrom()] = c.ticks
 	s := c.rawNode.BasicStatus()
@@ -109,7 +109,7 @@ func (c *Core) handleSnapshotOffer(m *Message) error {
 		return nil
 	}
 	if d.Last.Seqno < c.groupCommit.Seqno {
-		return prefix.Refuse("%016x offers a starting point before %v, which is committed",
+		return prefix.Forgedf("%016x offers a starting point before %v, which is committed",
 			m.GetFrom(), c.groupCommit)
 	}
 	if c.fetching != nil {
@@ -211,18 +211,18 @@ func (c *Core) Install(f *Fetch, entries []byte) error {
 	return nil
 }
 
-func (c *Core) verifyFetched(f *Fetch, entries []byte) (list []prefix.Checked, end ledgerMark,
+func (c *Core) verifyFetched(f *Fetch, entries []byte) (list []prefix.VerifiedEntry, end ledgerMark,
 	err error) {
 	at := *c.log.markAfter(c.commitIndex, &c.tip)
 	secrets := c.secretsAfter(c.commitIndex)
-	run := prefix.At(at, &secrets, c.cfg.SnapshotTxCount, f.To.ViewAt)
+	run := prefix.NewAfter(at, &secrets, c.cfg.SnapshotTxCount, f.To.ViewAt)
 	for len(entries) > 0 {
 		entry, rest, err := ledger.Cut(entries)
 		if err != nil {
-			return nil, end, prefix.Refuse("the fetched entries end in the middle of one after %v",
+			return nil, end, prefix.Forgedf("the fetched entries end in the middle of one after %v",
 				run.Last())
 		}
-		x, err := run.Entry(entry)
+		x, err := run.VerifyNext(entry)
 		if err != nil {
 			return nil, end, err
 		}
@@ -230,7 +230,7 @@ func (c *Core) verifyFetched(f *Fetch, entries []byte) (list []prefix.Checked, e
 	}
 	end = run.Mark()
 	if run.Last() != f.To.Last || end.Last != f.To.Last || end.Root() != f.To.Root {
-		return nil, end, prefix.Refuse("the fetched entries lead to %v and not to the root at %v",
+		return nil, end, prefix.Forgedf("the fetched entries lead to %v and not to the root at %v",
 			run.Last(), f.To.Last)
 	}
 	return list, end, nil

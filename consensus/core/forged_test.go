@@ -30,7 +30,7 @@ func fingerprint(c *Core) string {
 		s.GetTerm(), s.GetVote(), s.GetCommit(), s.Lead, s.RaftState, s.Applied, peers, c.Role(),
 		describe(c), c.nextSeqno, c.log.baseIndex, c.log.lastIndex(), c.log.stableTo,
 		c.commitIndex, c.applied, c.tip.Root(), c.views.startsUpTo(c.nextSeqno), c.group, c.voters,
-		len(c.prepared), c.fetching != nil, c.Quiet())
+		len(c.prepared), c.fetching != nil, c.HasNoEffects())
 }
 
 // expectForged sends a message that must be refused as forged, and must change nothing.
@@ -196,7 +196,7 @@ func TestForgedSegmentsAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { expectForged(t, m, forged) })
 	}
-	fixture.Works(t, m.core.Step(honest().normal()), "what is not forged")
+	fixture.NoError(t, m.core.Step(honest().normal()), "what is not forged")
 }
 
 // change wraps a segment into a change of the group.
@@ -257,7 +257,7 @@ func TestForgedChangesOfTheGroupAreRefused(t *testing.T) {
 	again.Index = proto.Uint64(again.GetIndex() + 1)
 	twice.Entries = append(twice.Entries, again)
 	t.Run("left twice", func(t *testing.T) { expectForged(t, m, twice) })
-	fixture.Works(t, m.core.Step(leave), "its end")
+	fixture.NoError(t, m.core.Step(leave), "its end")
 }
 
 // Raft itself does not check whether the entries of a message match each other.
@@ -387,7 +387,7 @@ func TestOnlyTheLeaderMayHandOver(t *testing.T) {
 	c := n.nodes[2].core
 	before := c.Role()
 	for _, from := range []uint64{3, 9} {
-		fixture.Works(t, c.Step(&Message{
+		fixture.NoError(t, c.Step(&Message{
 			Type: raftpb.MsgTimeoutNow.Enum(), From: &from, To: proto.Uint64(2),
 			Term: proto.Uint64(before.View),
 		}))

@@ -95,10 +95,10 @@ func (c *Core) admitChange(changes []NodeChange, caughtUp func(uint64) bool) err
 	}
 	switch need := len(after)/2 + 1; {
 	case len(after) == 0:
-		return fmt.Errorf("%w: it leaves no node; trust another node first", refusal.ErrStall)
+		return fmt.Errorf("%w: it leaves no node; trust another node first", refusal.ErrWouldStall)
 	case live < need:
 		return fmt.Errorf("%w: it leaves %d nodes, of which %d must be alive and caught up, and only %d are (not: %v); wait until they have caught up, or replace them",
-			refusal.ErrStall, len(after), need, live, missing)
+			refusal.ErrWouldStall, len(after), need, live, missing)
 	}
 	return nil
 }
@@ -152,16 +152,16 @@ func decodeRaftEntry(e *raftpb.Entry) (changes []NodeChange, data []byte, err er
 		return nil, e.GetData(), nil
 	case raftpb.EntryConfChangeV2:
 	default:
-		return nil, nil, prefix.Refuse("raft entry %d is of type %v", e.GetIndex(), e.GetType())
+		return nil, nil, prefix.Forgedf("raft entry %d is of type %v", e.GetIndex(), e.GetType())
 	}
 	var cc raftpb.ConfChangeV2
 	if err := proto.Unmarshal(e.GetData(), &cc); err != nil {
-		return nil, nil, prefix.Refuse("raft entry %d is no configuration change: %v",
+		return nil, nil, prefix.Forgedf("raft entry %d is no configuration change: %v",
 			e.GetIndex(), err)
 	}
 	for _, x := range cc.GetChanges() {
 		if t := x.GetType(); t != raftpb.ConfChangeAddNode && t != raftpb.ConfChangeRemoveNode {
-			return nil, nil, prefix.Refuse("raft entry %d makes a change of kind %v",
+			return nil, nil, prefix.Forgedf("raft entry %d makes a change of kind %v",
 				e.GetIndex(), t)
 		}
 		changes = append(changes, NodeChange{
@@ -169,7 +169,7 @@ func decodeRaftEntry(e *raftpb.Entry) (changes []NodeChange, data []byte, err er
 		})
 	}
 	if len(changes) > 0 && cc.GetTransition() != raftpb.ConfChangeTransitionJointImplicit {
-		return nil, nil, prefix.Refuse("raft entry %d changes the group in the manner %v",
+		return nil, nil, prefix.Forgedf("raft entry %d changes the group in the manner %v",
 			e.GetIndex(), cc.GetTransition())
 	}
 	return changes, cc.GetContext(), nil
@@ -236,7 +236,7 @@ func (c *Core) setGroup(s *raftpb.ConfState) {
 			c.lastHeard[id] = c.ticks // it has not been heard from yet
 		}
 	}
-	c.effects.Group, c.effects.Role = true, true
+	c.effects.GroupChanged, c.effects.RoleChanged = true, true
 }
 
 func confState(g Group) *raftpb.ConfState {
@@ -284,8 +284,8 @@ func (c *Core) pointerSnapshot() (*raftpb.Snapshot, error) {
 type PeerStatus struct {
 	ID    uint64
 	Match ledger.Seqno // the node certainly has the ledger up to here
-	// Silent counts the ticks since the node was heard from.
-	Silent int
+	// SilentTicks counts the ticks since the node was heard from.
+	SilentTicks int
 	// Fetching means that it gets missing entries from a peer, outside of raft.
 	Fetching bool
 }
@@ -306,7 +306,7 @@ func (c *Core) eachPeer(f func(p PeerStatus, match uint64)) {
 			return
 		}
 		p := PeerStatus{
-			ID: id, Match: c.log.endSeqno(pr.Match), Silent: int(c.ticks - c.lastHeard[id]),
+			ID: id, Match: c.log.endSeqno(pr.Match), SilentTicks: int(c.ticks - c.lastHeard[id]),
 			Fetching: isFetching(pr),
 		}
 		f(p, pr.Match)

@@ -64,7 +64,7 @@ func startNodes(t *testing.T, n *network, d *datadriven.TestData) {
 }
 
 func configureGroup(t *testing.T, d *datadriven.TestData, c *Config) {
-	arg(t, d, "keep", &c.KeptSegments)
+	arg(t, d, "keep", &c.MaxLogSegments)
 	arg(t, d, "tail", &c.TailBytes)
 	arg(t, d, "in-flight", &c.InFlight)
 	arg(t, d, "max-uncommitted", &c.MaxUncommittedTx)
@@ -219,13 +219,13 @@ func submitToGroup(t *testing.T, n *network, d *datadriven.TestData) {
 						[]byte(map[string]string{"trust": "Trusted", "retire": "Retired"}[a.Key]))
 				}
 			case "behind":
-				r.Caught = func(id uint64) bool { return !containsID(list, id) }
+				r.CaughtUp = func(id uint64) bool { return !containsID(list, id) }
 			}
 		}
 		id, err := m.submitTx(r)
 		tx.Release()
 		switch {
-		case errors.Is(err, refusal.ErrStall):
+		case errors.Is(err, refusal.ErrWouldStall):
 			m.say("refused, as the group would stall: %v", err)
 		case err != nil:
 			m.say("refused: %v", err)

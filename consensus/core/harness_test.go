@@ -64,9 +64,9 @@ func newHarness(t testing.TB, change func(*Config)) *harness {
 
 // takeEffects collects the requests of the core, and checks whether a segment should close.
 func (s *harness) takeEffects() {
-	for s.core.MayClose() || !s.core.Quiet() {
-		s.core.Close(s.now)
-		e := s.core.Take()
+	for s.core.MayCloseSegment() || !s.core.HasNoEffects() {
+		s.core.CloseSegmentIfDue(s.now)
+		e := s.core.TakeEffects()
 		s.appends = append(s.appends, e.Appends...)
 		s.verify = append(s.verify, e.Verify...)
 		s.sent = append(s.sent, e.Messages...)
@@ -79,14 +79,14 @@ func (s *harness) takeEffects() {
 			s.say("to the signer: the root for %v", e.Sign.ID)
 			s.jobs = append(s.jobs, e.Sign)
 		}
-		if e.Wake != 0 {
-			s.wake = e.Wake
-			s.say("wake at %v", e.Wake)
+		if e.WakeAt != 0 {
+			s.wake = e.WakeAt
+			s.say("wake at %v", e.WakeAt)
 		}
 		if !e.Committed.IsZero() {
 			s.say("committed %v", e.Committed)
 		}
-		if e.Group {
+		if e.GroupChanged {
 			s.say("the group is %s", showGroup(s.core.Group()))
 		}
 		for _, id := range e.Snapshots {
@@ -103,8 +103,8 @@ func (s *harness) ackAppends(n int) {
 	for ; n != 0 && len(s.appends) > 0; n-- {
 		a := s.appends[0]
 		s.appends = s.appends[1:]
-		if a.Cut {
-			s.say("the ledger files are cut after %d", a.To)
+		if a.Truncate {
+			s.say("the ledger files are cut after %d", a.TruncateTo)
 		}
 		s.files.applyAppend(s.t, a)
 		s.core.Appended(a)
@@ -203,8 +203,8 @@ func (s *harness) runUntilIdle() {
 type fakeLedger [][]byte
 
 func (f *fakeLedger) applyAppend(t testing.TB, a *Append) {
-	if a.Cut {
-		*f = (*f)[:min(a.To, uint64(len(*f)))]
+	if a.Truncate {
+		*f = (*f)[:min(a.TruncateTo, uint64(len(*f)))]
 	}
 	for _, b := range a.Segments {
 		for len(b) > 0 {

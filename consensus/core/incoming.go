@@ -56,42 +56,42 @@ func (c *Core) validateMessage(m *Message) error {
 	switch {
 	case m.GetTo() != c.cfg.ID || m.GetFrom() == c.cfg.ID || m.GetFrom() == 0 ||
 		raft.IsLocalMsgTarget(m.GetFrom()):
-		return prefix.Refuse("a message from %016x to %016x came to %016x", m.GetFrom(),
+		return prefix.Forgedf("a message from %016x to %016x came to %016x", m.GetFrom(),
 			m.GetTo(), c.cfg.ID)
 	case term > ledger.MaxView:
-		return prefix.Refuse("a message is of view %d, which no entry can carry", term)
+		return prefix.Forgedf("a message is of view %d, which no entry can carry", term)
 	case len(m.GetContext()) > maxContext || len(m.GetResponses()) > 0:
-		return prefix.Refuse("a message carries what peers do not exchange")
+		return prefix.Forgedf("a message carries what peers do not exchange")
 	// raft panics when it forwards one with a view
 	case (term == 0) != (m.GetType() == raftpb.MsgReadIndex):
-		return prefix.Refuse("a message of type %v is of view %d", m.GetType(), term)
+		return prefix.Forgedf("a message of type %v is of view %d", m.GetType(), term)
 	}
 	current := term == s.GetTerm()
 	switch t := m.GetType(); t {
 	case raftpb.MsgApp, raftpb.MsgSnap, raftpb.MsgHeartbeat:
 		if current && (s.RaftState == raft.StateLeader ||
 			s.Lead != raft.None && s.Lead != m.GetFrom()) {
-			return prefix.Refuse("I2: %016x leads view %d, which has another leader",
+			return prefix.Forgedf("I2: %016x leads view %d, which has another leader",
 				m.GetFrom(), term)
 		}
 		if t == raftpb.MsgHeartbeat && term >= s.GetTerm() && m.GetCommit() > c.log.lastIndex() {
-			return prefix.Refuse("a heartbeat commits raft index %d, and %d is the last one here",
+			return prefix.Forgedf("a heartbeat commits raft index %d, and %d is the last one here",
 				m.GetCommit(), c.log.lastIndex())
 		}
 	case raftpb.MsgAppResp:
 		if current && s.RaftState == raft.StateLeader && !m.GetReject() &&
 			m.GetIndex() > c.log.lastIndex() {
-			return prefix.Refuse("%016x acknowledges raft index %d of %d", m.GetFrom(),
+			return prefix.Forgedf("%016x acknowledges raft index %d of %d", m.GetFrom(),
 				m.GetIndex(), c.log.lastIndex())
 		}
 	case raftpb.MsgReadIndex, raftpb.MsgReadIndexResp:
 		if e := m.GetEntries(); len(e) != 1 || len(e[0].GetData()) > maxContext {
-			return prefix.Refuse("a read carries %d entries", len(e))
+			return prefix.Forgedf("a read carries %d entries", len(e))
 		}
 	case raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp,
 		raftpb.MsgHeartbeatResp, raftpb.MsgTimeoutNow:
 	default:
-		return prefix.Refuse("peers send no message of type %v", t)
+		return prefix.Forgedf("peers send no message of type %v", t)
 	}
 	return nil
 }
@@ -100,7 +100,7 @@ func (c *Core) validateMessage(m *Message) error {
 type preparedEntry struct {
 	index, term uint64
 	ref         *segRef
-	checked     []prefix.Checked
+	checked     []prefix.VerifiedEntry
 	start, end  ledgerMark
 	changes     []NodeChange
 	voters      []uint64 // after it
@@ -112,13 +112,13 @@ func (c *Core) prepareAppend(m *Message) error {
 	s := c.rawNode.BasicStatus()
 	prev, prevTerm := m.GetIndex(), m.GetLogTerm()
 	if prevTerm > m.GetTerm() {
-		return prefix.Refuse("an entry of view %d comes from the leader of view %d",
+		return prefix.Forgedf("an entry of view %d comes from the leader of view %d",
 			prevTerm, m.GetTerm())
 	}
 	last := prevTerm
 	for i, e := range m.GetEntries() {
 		if e.GetIndex() != prev+1+uint64(i) || e.GetTerm() < last || e.GetTerm() > m.GetTerm() {
-			return prefix.Refuse("I9: raft entries do not follow each other at index %d",
+			return prefix.Forgedf("I9: raft entries do not follow each other at index %d",
 				prev+1+uint64(i))
 		}
 		last = e.GetTerm()
@@ -139,7 +139,7 @@ func (c *Core) prepareAppend(m *Message) error {
 		return nil
 	}
 	if i := fresh[0].GetIndex(); i <= s.GetCommit() {
-		return prefix.Refuse("I5: raft index %d is committed, and another entry comes for it", i)
+		return prefix.Forgedf("I5: raft index %d is committed, and another entry comes for it", i)
 	}
 	return c.prepareEntries(fresh)
 }
@@ -157,7 +157,7 @@ func (c *Core) prepareEntries(fresh []*raftpb.Entry) error {
 	for _, e := range fresh {
 		if first := e.GetType() == raftpb.EntryNormal &&
 			len(e.GetData()) == 0; first != (e.GetTerm() > before) {
-			return prefix.Refuse("I9: raft entry %d is not what begins view %d, or something else does", e.GetIndex(), e.GetTerm())
+			return prefix.Forgedf("I9: raft entry %d is not what begins view %d, or something else does", e.GetIndex(), e.GetTerm())
 		}
 		before = e.GetTerm()
 		p := preparedEntry{index: e.GetIndex(), term: e.GetTerm(), start: at, voters: voters}
@@ -166,7 +166,7 @@ func (c *Core) prepareEntries(fresh []*raftpb.Entry) error {
 		}
 		if p.ref.isConfChange {
 			if len(p.changes) > 0 == joint {
-				return prefix.Refuse("I16: raft entry %d changes the group out of turn", p.index)
+				return prefix.Forgedf("I16: raft entry %d changes the group out of turn", p.index)
 			}
 			joint = !joint
 		}
@@ -203,31 +203,31 @@ func (c *Core) prepareEntry(p *preparedEntry, e *raftpb.Entry, secrets *announce
 	}
 	if len(data) == 0 {
 		if len(changes) > 0 {
-			return prefix.Refuse("raft entry %d changes the group and no transaction says so",
+			return prefix.Forgedf("raft entry %d changes the group and no transaction says so",
 				p.index)
 		}
 		return nil // the entry of an election, or the end of a joint configuration
 	}
 	if p.ref.isConfChange && len(changes) == 0 {
-		return prefix.Refuse("raft entry %d leaves a joint configuration, and has a segment",
+		return prefix.Forgedf("raft entry %d leaves a joint configuration, and has a segment",
 			p.index)
 	}
 	seg, ok := parseSegment(data)
 	if !ok || seg.first != p.start.Last.Seqno+1 {
-		return prefix.Refuse("I4: raft entry %d is not the segment from %d on", p.index,
+		return prefix.Forgedf("I4: raft entry %d is not the segment from %d on", p.index,
 			p.start.Last.Seqno+1)
 	}
-	run := prefix.At(p.start, secrets, c.cfg.SnapshotTxCount, func(ledger.Seqno) ledger.View {
+	run := prefix.NewAfter(p.start, secrets, c.cfg.SnapshotTxCount, func(ledger.Seqno) ledger.View {
 		return p.term
 	})
-	p.checked = make([]prefix.Checked, 0, len(seg.entries))
+	p.checked = make([]prefix.VerifiedEntry, 0, len(seg.entries))
 	for i, raw := range seg.entries {
-		x, err := run.Entry(raw)
+		x, err := run.VerifyNext(raw)
 		if err != nil {
 			return err
 		}
 		if signs := i == len(seg.entries)-1; x.Signature != signs {
-			return prefix.Refuse("I4: the segment at raft index %d does not end with its only signature", p.index)
+			return prefix.Forgedf("I4: the segment at raft index %d does not end with its only signature", p.index)
 		}
 		if s, ok := secrets.addAnnounced(&x); ok && p.ref.rekey == 0 {
 			p.ref.rekey = s
@@ -245,7 +245,7 @@ func (c *Core) prepareChanges(p *preparedEntry, changes []NodeChange) error {
 	for i := range p.checked {
 		if declared := c.voterChangesFrom(before, p.checked[i].Writes); len(declared) > 0 {
 			if !equalChanges(declared, changes) {
-				return prefix.Refuse("raft entry %d changes the group otherwise than %v says",
+				return prefix.Forgedf("raft entry %d changes the group otherwise than %v says",
 					p.index, p.checked[i].Entry.ID())
 			}
 			p.ref.votersBefore, p.voters = before, votersAfter(before, changes)
@@ -254,7 +254,7 @@ func (c *Core) prepareChanges(p *preparedEntry, changes []NodeChange) error {
 		}
 	}
 	if len(changes) > 0 {
-		return prefix.Refuse("raft entry %d changes the group and no transaction says so", p.index)
+		return prefix.Forgedf("raft entry %d changes the group and no transaction says so", p.index)
 	}
 	return nil
 }
@@ -293,7 +293,7 @@ func (c *Core) secretsAfter(index uint64) announcedSecrets {
 
 // addAnnounced adds the secrets of an entry. It returns the seqno from which a secret in it is
 // valid.
-func (a *announcedSecrets) addAnnounced(x *prefix.Checked) (from ledger.Seqno, ok bool) {
+func (a *announcedSecrets) addAnnounced(x *prefix.VerifiedEntry) (from ledger.Seqno, ok bool) {
 	id := x.Entry.ID()
 	s, ok := a.Secrets.Announced(id, x.Writes)
 	if ok {

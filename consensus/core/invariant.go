@@ -2,26 +2,26 @@ package core
 
 import "fmt"
 
-// Broken is a broken invariant: the core has found that it, the raft library or the disk did
-// something that must never happen. The core panics with it, the shell catches it, and the node
+// InvariantError is a broken invariant: the core has found that it, the raft library or the disk
+// did something that must never happen. The core panics with it, the shell catches it, and the node
 // ends, since its next messages could be wrong.
-type Broken struct{ What string }
+type InvariantError struct{ What string }
 
 // Error returns one sentence for the operator.
-func (b *Broken) Error() string {
+func (b *InvariantError) Error() string {
 	return "consensus stopped itself because an invariant is broken: " + b.What
 }
 
 // invariant stops the core unless ok. what names the invariant as in DESIGN.md.
 func invariant(ok bool, what string) {
 	if !ok {
-		panic(&Broken{What: what})
+		panic(&InvariantError{What: what})
 	}
 }
 
 // panicBroken stops the core with a formatted message.
 func panicBroken(format string, args ...any) {
-	panic(&Broken{What: fmt.Sprintf(format, args...)})
+	panic(&InvariantError{What: fmt.Sprintf(format, args...)})
 }
 
 // raftLogger turns the raft library's own assertions into broken invariants, and drops its other

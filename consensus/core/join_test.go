@@ -19,7 +19,7 @@ func advanceWithoutThird(t *testing.T, n *network) {
 }
 
 // shrinkLog lowers what the log retains.
-func shrinkLog(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 }
+func shrinkLog(c *Config) { c.TailBytes, c.MaxLogSegments = 1, 2 }
 
 func forgetful(t *testing.T) *network {
 	return nodesAfterFirstWrite(t, 3, shrinkLog)

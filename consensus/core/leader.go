@@ -39,7 +39,7 @@ func (c *Core) Transfer(to uint64) {
 	}
 	c.transfer = &leaderTransfer{to: to, ticksLeft: c.cfg.ElectionTick}
 	c.closeIfNonEmpty()
-	c.effects.Role = true
+	c.effects.RoleChanged = true
 	c.processReady()
 }
 
@@ -69,7 +69,7 @@ func (c *Core) advanceTransfer() {
 	if c.isRetiring() && c.transfer == nil && !c.stopping {
 		c.transfer = &leaderTransfer{ticksLeft: c.cfg.ElectionTick}
 		c.closeIfNonEmpty()
-		c.effects.Role = true
+		c.effects.RoleChanged = true
 	}
 	h := c.transfer
 	if h == nil || h.requested || !c.isFullyCommitted() {
@@ -85,7 +85,9 @@ func (c *Core) advanceTransfer() {
 }
 
 // isFullyCommitted reports whether everything that this leader sequenced is committed.
-func (c *Core) isFullyCommitted() bool { return c.Idle() && c.commitIndex == c.log.lastIndex() }
+func (c *Core) isFullyCommitted() bool {
+	return c.AllCommitted() && c.commitIndex == c.log.lastIndex()
+}
 
 // bestSuccessor returns the voter with the longest log among those heard from recently.
 func (c *Core) bestSuccessor() (best uint64) {
@@ -118,7 +120,7 @@ func (c *Core) tickTimeouts() {
 		// Raft may have begun later than this count, and may still complete the transfer.
 		if h.ticksLeft--; h.ticksLeft <= 0 && c.rawNode.BasicStatus().LeadTransferee == raft.None {
 			c.transfer = nil // sequencing resumes, or a retiring node tries again
-			c.effects.Role = true
+			c.effects.RoleChanged = true
 			c.proposeLeaveJoint()
 		}
 	}

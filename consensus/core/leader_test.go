@@ -13,7 +13,7 @@ func TestLeaderTracksPeerProgress(t *testing.T) {
 	n.partitionNode(3)
 	n.writeAndDeliver(1, 1)
 	n.tick(4, 0)
-	want := []PeerStatus{{ID: 2, Match: 4}, {ID: 3, Match: 2, Silent: 4}}
+	want := []PeerStatus{{ID: 2, Match: 4}, {ID: 3, Match: 2, SilentTicks: 4}}
 	if got := n.nodes[1].core.Peers(); len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
@@ -21,7 +21,7 @@ func TestLeaderTracksPeerProgress(t *testing.T) {
 		t.Errorf("a follower knows %+v", got)
 	}
 	advanceWithoutThird(t, n)
-	if got := n.nodes[1].core.Peers(); len(got) != 2 || !got[1].Fetching || got[1].Silent > 1 {
+	if got := n.nodes[1].core.Peers(); len(got) != 2 || !got[1].Fetching || got[1].SilentTicks > 1 {
 		t.Errorf("while one fetches: %+v", got)
 	}
 	n.nodes[1].core.Unreachable(2)
@@ -123,10 +123,11 @@ func TestDrainAndTransferCommitTheOpenSegment(t *testing.T) {
 			}
 			n.run()
 			n.tick(2, 0)
-			if s := m.core.TxStatus(id); s != StatusCommitted || !m.core.Idle() && m.core.Leads() {
+			if s := m.core.TxStatus(id); s != StatusCommitted || !m.core.AllCommitted() &&
+				m.core.IsLeader() {
 				t.Errorf("%v is %s; %s", id, s, describe(m.core))
 			}
-			fixture.Equal(t, m.core.Leads(), name == "it stops", "it leads")
+			fixture.Equal(t, m.core.IsLeader(), name == "it stops", "it leads")
 		})
 	}
 }
@@ -227,12 +228,12 @@ func TestElectionCommitIsPublishedAfterFirstSignature(t *testing.T) {
 	n.partitionNode(3)
 	first := n.nodes[1]
 	first.held["sign"] = true
-	reached := func() bool { return first.core.Reached().Covers(paid.Seqno) }
+	reached := func() bool { return first.core.GroupCommit().Covers(paid.Seqno) }
 	n.elect(1, []uint64{1, 2}, 200, func(*Message) bool { return !reached() })
 	for i := 0; i < 20 && !reached(); i++ {
 		n.tick(1, 0)
 	}
-	if !reached() || !first.core.Leads() {
+	if !reached() || !first.core.IsLeader() {
 		t.Fatalf("node 1 does not lead, or raft does not commit: %s", describe(first.core))
 	}
 	told := first.core.Watch(paid)

@@ -112,8 +112,8 @@ func (l *segmentLog) compact(commit uint64, phase func(*segRef, Phase)) {
 		r.entry, r.data = nil, nil
 		phase(r, InChunk)
 	}
-	drop := len(l.refs) - l.cfg.KeptSegments
-	if drop <= l.cfg.KeptSegments/8 { // not each time, since it copies
+	drop := len(l.refs) - l.cfg.MaxLogSegments
+	if drop <= l.cfg.MaxLogSegments/8 { // not each time, since it copies
 		return
 	}
 	if drop = min(drop, int(l.evictedTo)-int(l.baseIndex)); drop > 0 {
@@ -278,10 +278,10 @@ func (l *segmentLog) loadEntry(r *segRef) (*raftpb.Entry, error) {
 	if r.count == 0 {
 		return e, nil
 	}
-	if l.cfg.Old == nil {
+	if l.cfg.ReadSegment == nil {
 		return nil, raft.ErrCompacted
 	}
-	b, err := l.cfg.Old(r.first, r.count)
+	b, err := l.cfg.ReadSegment(r.first, r.count)
 	if err != nil || !l.isAuthentic(r, b) {
 		return nil, raft.ErrCompacted // with ErrUnavailable raft would panic
 	}

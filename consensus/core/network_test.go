@@ -76,7 +76,7 @@ func (n *network) add(id uint64, change func(*Config)) *member {
 	m := &member{id: id, held: map[string]bool{}}
 	m.harness = newHarness(n.t, func(c *Config) {
 		c.ID, c.SigRate, c.Nodes = id, -1, nodeChanges
-		c.Old = func(first ledger.Seqno, count int) ([]byte, error) {
+		c.ReadSegment = func(first ledger.Seqno, count int) ([]byte, error) {
 			return m.files.read(first, first+uint64(count)-1), nil
 		}
 		c.Trace = func(e SegmentEvent) {
@@ -241,7 +241,7 @@ func (n *network) cutOff(a, b []uint64) {
 func (n *network) check() {
 	for _, id := range n.ids() {
 		c := n.nodes[id].core
-		if r := c.Role(); c.Leads() {
+		if r := c.Role(); c.IsLeader() {
 			if other, ok := n.leaders[r.View]; ok && other != id {
 				n.t.Fatalf("I2: %d and %d lead view %d", other, id, r.View)
 			}
@@ -292,7 +292,7 @@ func (n *network) compareFiles(a, b *member) {
 func (n *network) leader() (leader uint64) {
 	var view uint64
 	for _, id := range n.ids() {
-		if c := n.nodes[id].core; c.Leads() && c.Role().View > view {
+		if c := n.nodes[id].core; c.IsLeader() && c.Role().View > view {
 			leader, view = id, c.Role().View
 		}
 	}
@@ -311,10 +311,10 @@ func (n *network) join(id, from uint64, change func(*Config)) error {
 	if err != nil {
 		return err
 	}
-	var checked []prefix.Checked
+	var checked []prefix.VerifiedEntry
 	p := prefix.New(Origin{}, testSecret(n.t), 0, d.ViewAt)
 	for s := ledger.Seqno(1); s <= d.Last.Seqno; s++ {
-		x, err := p.Entry(peer.files[s-1])
+		x, err := p.VerifyNext(peer.files[s-1])
 		if err != nil {
 			return err
 		}

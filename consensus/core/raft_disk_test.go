@@ -111,7 +111,7 @@ func TestS10EntriesBehindASnapshotDoNotWaitForIt(t *testing.T) {
 func TestS14AnAckForBytesTheNodeDoesNotHavePanics(t *testing.T) {
 	b := newBare(t, []uint64{1, 2, 3}, nil)
 	defer func() {
-		if _, ok := recover().(*Broken); !ok {
+		if _, ok := recover().(*InvariantError); !ok {
 			t.Error("a commit beyond the log is accepted: a node that lost its disk could answer for it")
 		}
 	}()

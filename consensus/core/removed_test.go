@@ -31,7 +31,7 @@ func (n *network) isolate(id uint64) {
 // accepts.
 func (n *network) elect(id uint64, among []uint64, ticks int, want func(*Message) bool) bool {
 	c := n.nodes[id].core
-	for i := 0; i < ticks && !c.Leads(); i++ {
+	for i := 0; i < ticks && !c.IsLeader(); i++ {
 		for _, x := range among {
 			m := n.nodes[x]
 			m.now += 1e8
@@ -40,10 +40,10 @@ func (n *network) elect(id uint64, among []uint64, ticks int, want func(*Message
 		if i >= 2*ticks/5 {
 			c.Campaign()
 		}
-		for !c.Leads() && n.deliver(1, want) {
+		for !c.IsLeader() && n.deliver(1, want) {
 		}
 	}
-	return c.Leads()
+	return c.IsLeader()
 }
 
 // removedNodeScenario builds this case: node 4 replaced node 2 and leads. Nodes 2 and 4 know that
@@ -101,11 +101,11 @@ func (n *network) electAndIsolate(t *testing.T, id, voter uint64) {
 // takesOver lets a node lead nodes 1 and 2. Node 2 learns what is committed, node 1 does not.
 func (n *network) takesOver(t *testing.T, id uint64) {
 	t.Helper()
-	for i := 0; i < 20 && n.nodes[1].core.Leads(); i++ {
+	for i := 0; i < 20 && n.nodes[1].core.IsLeader(); i++ {
 		m := n.nodes[1]
 		m.now += 1e8
 		m.core.Tick(m.now)
-		for n.nodes[1].core.Leads() && n.deliver(1, func(m *Message) bool {
+		for n.nodes[1].core.IsLeader() && n.deliver(1, func(m *Message) bool {
 			return m.GetTo() != id
 		}) {
 		}
@@ -158,7 +158,7 @@ func TestRemovedNodesElectNoSecondLeader(t *testing.T) {
 	}
 	for range 4 { // the network compares the entries of both
 		for _, id := range []uint64{3, 4} {
-			if n.nodes[id].core.Leads() {
+			if n.nodes[id].core.IsLeader() {
 				_, _ = n.nodes[id].submit("m", "secret", fmt.Sprint("of ", id), Request{})
 			}
 			n.settle()

@@ -22,8 +22,8 @@ type Request struct {
 	StartsChunk   bool
 	// Awaited says that a client waits for the commit.
 	Awaited bool
-	// Caught reports whether a future voter is alive and has most of the ledger; nil if all have.
-	Caught func(id uint64) bool
+	// CaughtUp reports whether a future voter is alive and has most of the ledger; nil if all have.
+	CaughtUp func(id uint64) bool
 }
 
 // Sequence assigns a transaction its id. It checks the transaction's reads for conflicts, applies
@@ -42,7 +42,7 @@ func (c *Core) Sequence(r *Request) (*Slot, error) {
 	}
 	changes := c.voterChanges(r.Writes)
 	if len(changes) > 0 {
-		if err := c.admitChange(changes, r.Caught); err != nil {
+		if err := c.admitChange(changes, r.CaughtUp); err != nil {
 			return nil, err
 		}
 	}
@@ -112,7 +112,7 @@ func (c *Core) countAwaited(seg *segment) {
 // isTokenExempt reports whether a segment needs no token: a client waits for it, and it has so few
 // other transactions that the node has time to sign.
 func (c *Core) isTokenExempt(seg *segment) bool {
-	return !c.bucket.strict && seg.awaited > 0 && seg.count-seg.awaited <= SigBeside
+	return !c.bucket.strict && seg.awaited > 0 && seg.count-seg.awaited <= SigMaxUnawaited
 }
 
 // recordVoterChanges records a change of the group in a segment. After a change that leaves this
@@ -121,7 +121,7 @@ func (c *Core) recordVoterChanges(seg *segment, changes []NodeChange) {
 	invariant(seg.changes == nil, "I10: a segment changes the group once")
 	seg.changes, seg.votersBefore = changes, c.voters
 	c.setVoters(votersAfter(c.voters, changes))
-	c.effects.Role = c.effects.Role || !c.isMember
+	c.effects.RoleChanged = c.effects.RoleChanged || !c.isMember
 }
 
 // currentSegment returns the open segment of a leader.
@@ -166,9 +166,9 @@ func (c *Core) awaitedTxCount() (n int) {
 	return n
 }
 
-// MayClose reports cheaply whether CloseSegmentIfDue has anything to decide, so that callers read a
-// clock only then.
-func (c *Core) MayClose() bool {
+// MayCloseSegment reports cheaply whether CloseSegmentIfDue has anything to decide, so that callers
+// read a clock only then.
+func (c *Core) MayCloseSegment() bool {
 	if c.leadTerm == 0 {
 		return false
 	}
@@ -179,8 +179,8 @@ func (c *Core) MayClose() bool {
 	return seg.count > 0 && c.holdUntil == 0 && c.isSignerIdle() && c.inFlight() < c.cfg.InFlight
 }
 
-// Holding reports whether adaptive closing waits for a Wake.
-func (c *Core) Holding() bool { return c.holdUntil != 0 }
+// IsCloseDelayed reports whether adaptive closing waits for a Wake.
+func (c *Core) IsCloseDelayed() bool { return c.holdUntil != 0 }
 
 // isSignerIdle reports whether the open segment is the only unsigned one.
 func (c *Core) isSignerIdle() bool {
@@ -188,11 +188,11 @@ func (c *Core) isSignerIdle() bool {
 	return n == 1 || c.pipeline[n-2].phase == Ready || c.pipeline[n-2].phase == Held
 }
 
-// Close closes the open segment if the policy allows it. It closes at once when the signer is free
-// and a client waits or the bucket has a token. Otherwise it closes when the token comes or the
-// delay is over, and always when it is full.
-func (c *Core) Close(now time.Duration) {
-	if !c.MayClose() {
+// CloseSegmentIfDue closes the open segment if the policy allows it. It closes at once when the
+// signer is free and a client waits or the bucket has a token. Otherwise it closes when the token
+// comes or the delay is over, and always when it is full.
+func (c *Core) CloseSegmentIfDue(now time.Duration) {
+	if !c.MayCloseSegment() {
 		return
 	}
 	seg := c.currentSegment()
@@ -221,7 +221,7 @@ func (c *Core) Close(now time.Duration) {
 	default:
 		c.holdUntil = min(c.bucket.nextTokenAt(), due)
 	}
-	c.effects.Wake = c.holdUntil
+	c.effects.WakeAt = c.holdUntil
 }
 
 // Wake checks again whether the open segment should close.
@@ -229,7 +229,7 @@ func (c *Core) Wake(now time.Duration) {
 	if c.holdUntil != 0 && now >= c.holdUntil {
 		c.holdUntil = 0
 	}
-	c.Close(now)
+	c.CloseSegmentIfDue(now)
 }
 
 // closeSegment ends the open segment. Its signature transaction gets the next seqno, and a new

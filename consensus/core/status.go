@@ -87,8 +87,8 @@ func (c *Core) advanceCommit() {
 		id = ledger.TxID{View: ref.term, Seqno: ref.first + uint64(ref.count) - 1}
 		if ref.snapshotDue {
 			c.dueSnapshots = append(c.dueSnapshots, id)
-			if c.cfg.Due != nil {
-				c.cfg.Due(id, ref.snapshotForced)
+			if c.cfg.OnSnapshotDue != nil {
+				c.cfg.OnSnapshotDue(id, ref.snapshotForced)
 			}
 		}
 		c.pendingBytes -= int64(ref.size)
@@ -157,22 +157,22 @@ func (c *Core) pruneUndoData() {
 	}
 }
 
-// Leads reports whether this node leads, even while it drains.
-func (c *Core) Leads() bool { return c.leadTerm != 0 }
+// IsLeader reports whether this node leads, even while it drains.
+func (c *Core) IsLeader() bool { return c.leadTerm != 0 }
 
 // Committed returns the commit point that clients see; zero when there is none.
 func (c *Core) Committed() ledger.TxID { return c.clientCommit }
 
-// Reached is the commit point for the group itself, which may be later than Committed. It decides
-// which entries peers get from each other, who votes, and who gets keys. A loss of power can take
-// it back, so it has no id and no seqno that could be reported to a client.
-type Reached struct{ last ledger.Seqno }
+// GroupCommit is the commit point for the group itself, which may be later than Committed. It
+// decides which entries peers get from each other, who votes, and who gets keys. A loss of power
+// can take it back, so it has no id and no seqno that could be reported to a client.
+type GroupCommit struct{ last ledger.Seqno }
 
 // Covers reports whether the group has committed a seqno.
-func (r Reached) Covers(s ledger.Seqno) bool { return s <= r.last }
+func (r GroupCommit) Covers(s ledger.Seqno) bool { return s <= r.last }
 
-// Reached returns the commit point for the group itself.
-func (c *Core) Reached() Reached { return Reached{c.groupCommit.Seqno} }
+// GroupCommit returns the commit point for the group itself.
+func (c *Core) GroupCommit() GroupCommit { return GroupCommit{c.groupCommit.Seqno} }
 
 // LastForPeer returns the last entry up to a seqno that a peer may get.
 func (c *Core) LastForPeer(upTo ledger.Seqno) ledger.Seqno { return min(upTo, c.groupCommit.Seqno) }

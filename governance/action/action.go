@@ -59,16 +59,16 @@ type Field struct {
 	Flag string `json:"flag"` // of the command; the name with dashes, if the table has none
 	Kind Kind   `json:"kind"`
 	// About is what the value is for, and Example what people may write.
-	About   string `json:"about"`
-	Example string `json:"example"`
-	Needed  bool   `json:"needed"`
+	About    string `json:"about"`
+	Example  string `json:"example"`
+	Required bool   `json:"needed"`
 	// Default is what counts if the value is left out.
 	Default string `json:"default,omitempty"`
 	// Choices are the possible values of a Choice, or the names in Numbers.
 	Choices []string `json:"choices,omitempty"`
-	// Least and Max bound a Number; 0 for no upper bound.
-	Least int `json:"least,omitempty"`
-	Most  int `json:"most,omitempty"`
+	// Min and Max bound a Number; 0 for no upper bound.
+	Min int `json:"least,omitempty"`
+	Max int `json:"most,omitempty"`
 	// Digits is the number of digits of Hex and HexList; 0 for any.
 	Digits int `json:"digits,omitempty"`
 	// Of says whose id it is: member, user, node or operator.
@@ -160,7 +160,7 @@ func (a *Action) Usage() string {
 	words := []string{a.Name}
 	for i := range a.Fields {
 		word := a.Fields[i].Name + "=" + a.Fields[i].Form()
-		if !a.Fields[i].Needed {
+		if !a.Fields[i].Required {
 			word = "[" + word + "]"
 		}
 		words = append(words, word)

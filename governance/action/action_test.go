@@ -49,11 +49,11 @@ func TestSentences(t *testing.T) {
 	seen := map[string]bool{}
 	datadriven.RunTest(t, "testdata/sentences", func(t *testing.T, d *datadriven.TestData) string {
 		var out strings.Builder
-		for _, s := range action.Read([]byte(`{"actions":[` + withCerts(t, d.Input) + `]}`)) {
+		for _, s := range action.Describe([]byte(`{"actions":[` + withCerts(t, d.Input) + `]}`)) {
 			seen[s.Name] = true
 			fmt.Fprintf(&out, "%s\n%s\n", s.Title, s.Sentence)
 			before := s.Sentence
-			if s.Tried(); s.Sentence != before {
+			if s.MarkEffective(); s.Sentence != before {
 				fmt.Fprintln(&out, s.Sentence)
 			}
 		}
@@ -65,7 +65,7 @@ func TestSentences(t *testing.T) {
 		}
 	}
 	for _, text := range []string{"", "{}", `{"actions":3}`, "add Bob"} {
-		if got := action.Read([]byte(text)); got == nil || len(got) > 0 {
+		if got := action.Describe([]byte(text)); got == nil || len(got) > 0 {
 			t.Errorf("%q: %v", text, got)
 		}
 	}
@@ -128,7 +128,7 @@ func values(t *testing.T, f *action.Field, rsa string) []string {
 	id := strings.Repeat("ab", 32)
 	hex := strings.Repeat("0f", max(f.Digits, 4)/2)
 	valid := map[action.Kind]any{
-		action.Text: "https://x.example", action.Number: max(f.Least, 1), action.Switch: true,
+		action.Text: "https://x.example", action.Number: max(f.Min, 1), action.Switch: true,
 		action.Name: "a-1", action.Hex: hex, action.ID: id, action.Time: "2026-01-31T00:00:00Z",
 		action.List: []string{"a"}, action.HexList: []string{hex},
 		action.Data:        map[string]string{"a": "b"},
@@ -145,7 +145,7 @@ func values(t *testing.T, f *action.Field, rsa string) []string {
 		list = []string{quoted(f.Choices[len(f.Choices)-1])}
 	}
 	for _, odd := range []any{
-		nil, 0, -1, 1.5, f.Least, f.Least - 1, f.Most, f.Most + 1, 1e30,
+		nil, 0, -1, 1.5, f.Min, f.Min - 1, f.Max, f.Max + 1, 1e30,
 		"", "x", "AB", "abc", false, []any{}, []any{1}, []any{"zz"}, map[string]any{},
 		map[string]any{"a": 1},
 	} {
@@ -158,7 +158,7 @@ func values(t *testing.T, f *action.Field, rsa string) []string {
 // A proposal with good values passes.
 func TestWhatPassesIsAccepted(t *testing.T) {
 	j := newProposalValidator(t)
-	key := fixture.Must(keys.GenerateEncryptionKeyOf(rand.Reader, 2048))(t)
+	key := fixture.Must(keys.GenerateEncryptionKeyWithSize(rand.Reader, 2048))(t)
 	rsa := string(fixture.Must(key.PublicPEM())(t))
 	passed := 0
 	for _, a := range action.Actions() {
@@ -192,7 +192,7 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 		try(valid, "")
 		needed := maps.Clone(valid)
 		for _, f := range a.Fields {
-			if !f.Needed {
+			if !f.Required {
 				delete(needed, f.Name)
 			}
 		}
@@ -324,7 +324,7 @@ func FuzzProposals(f *testing.F) {
 			Actions []struct{ Args json.RawMessage }
 		}
 		_ = json.Unmarshal([]byte(text), &p) // some texts only Read takes
-		for n, s := range action.Read([]byte(text)) {
+		for n, s := range action.Describe([]byte(text)) {
 			a := action.Find(s.Name)
 			if a == nil {
 				continue
@@ -350,7 +350,8 @@ func FuzzProposals(f *testing.F) {
 // A service trusts all certificates of a bundle.
 func TestFurtherCertificatesAreCounted(t *testing.T) {
 	one := cert(t, "alice")
-	steps := action.Read([]byte(`{"actions":[{"name":"set_ca_cert_bundle","args":{"cert_bundle":` +
-		quoted(one+one) + `}}]}`))
+	steps := action.Describe(
+		[]byte(`{"actions":[{"name":"set_ca_cert_bundle","args":{"cert_bundle":` +
+			quoted(one+one) + `}}]}`))
 	fixture.Contains(t, steps[0].Sentence, "the first of 2 in the text")
 }

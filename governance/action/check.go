@@ -13,31 +13,31 @@ import (
 	"concordat/ledger/keys"
 )
 
-// Fault says what is wrong with the value of a field.
-type Fault struct {
-	Field *Field
-	Why   string
+// FieldError says what is wrong with the value of a field.
+type FieldError struct {
+	Field  *Field
+	Reason string
 }
 
 // Error implements error.
-func (f *Fault) Error() string { return f.Field.Name + ": " + f.Why }
+func (f *FieldError) Error() string { return f.Field.Name + ": " + f.Reason }
 
 // Check returns the first fault in the JSON of an action's arguments, or nil. What passes here, the
 // default constitution accepts, as far as that depends neither on the state of the service nor on
 // JavaScript in it.
-func (a *Action) Check(text []byte) *Fault {
+func (a *Action) Check(text []byte) *FieldError {
 	doc, err := jsondoc.Parse(text)
 	want := jsondoc.Object
 	if len(a.Fields) == 0 {
 		want = jsondoc.Null
 	}
 	if err != nil || doc.Kind() != want {
-		return &Fault{&Field{Name: "args"}, "want " + want.String()}
+		return &FieldError{&Field{Name: "args"}, "want " + want.String()}
 	}
 	args := decodeArgs(doc)
 	for name := range args {
 		if a.Field(name) == nil {
-			return &Fault{
+			return &FieldError{
 				&Field{Name: name}, a.Name + " has no such argument: write `" + a.Usage() + "`",
 			}
 		}
@@ -49,16 +49,16 @@ func (a *Action) Check(text []byte) *Fault {
 		switch {
 		case given:
 			why = f.checkValue(value)
-		case f.Needed:
+		case f.Required:
 			why = "it is missing: " + f.About
 		}
 		if why != "" {
-			return &Fault{f, why}
+			return &FieldError{f, why}
 		}
 	}
 	if a.checkArgs != nil {
 		if name, why := a.checkArgs(args); why != "" {
-			return &Fault{a.Field(name), why}
+			return &FieldError{a.Field(name), why}
 		}
 	}
 	return nil
@@ -122,10 +122,10 @@ func (f *Field) expectedForm() string {
 }
 
 func (f *Field) formatRange() string {
-	if f.Most == 0 {
-		return fmt.Sprintf("a whole number from %d on", f.Least)
+	if f.Max == 0 {
+		return fmt.Sprintf("a whole number from %d on", f.Min)
 	}
-	return fmt.Sprintf("a whole number from %d to %d", f.Least, f.Most)
+	return fmt.Sprintf("a whole number from %d to %d", f.Min, f.Max)
 }
 
 func (f *Field) checkText(s string) string {
@@ -168,7 +168,7 @@ func isHex(s string, digits int) bool {
 
 func (f *Field) checkNumber(n json.Number) string {
 	whole, err := strconv.Atoi(n.String())
-	if f.Kind != Number || err != nil || whole < f.Least || f.Most > 0 && whole > f.Most {
+	if f.Kind != Number || err != nil || whole < f.Min || f.Max > 0 && whole > f.Max {
 		return "want " + f.expectedForm()
 	}
 	return ""

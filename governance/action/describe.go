@@ -21,14 +21,14 @@ type Step struct {
 	Sentence string `json:"sentence"`
 }
 
-// Read describes the actions of a proposal. It reads the text as the constitution's JSON.parse
+// Describe describes the actions of a proposal. It reads the text as the constitution's JSON.parse
 // does: a member with another spelling is another member, and of two with one name the last one
 // counts. A text that is not a proposal in the form of the default constitution is no error,
 // because the service may have another constitution.
-func Read(text []byte) []Step { return ReadWith(text, &Directory{}) }
+func Describe(text []byte) []Step { return DescribeWith(text, &Directory{}) }
 
-// ReadWith does the same as Describe, and names the members, users and nodes that d knows.
-func ReadWith(text []byte, d *Directory) []Step {
+// DescribeWith does the same as Describe, and names the members, users and nodes that d knows.
+func DescribeWith(text []byte, d *Directory) []Step {
 	doc, err := jsondoc.Parse(text)
 	if err != nil {
 		return []Step{}
@@ -83,8 +83,9 @@ func (a *Action) formatSentence(args Args, d *Directory) string {
 	return s
 }
 
-// Tells reports whether the sentence about the action may have the value of this field by itself.
-func (a *Action) Tells(field string) bool {
+// SentenceShowsField reports whether the sentence about the action may have the value of this field
+// by itself.
+func (a *Action) SentenceShowsField(field string) bool {
 	return a.Field(field) != nil &&
 		(a.describe != nil || strings.Contains(a.template, "{"+field+"}"))
 }
@@ -92,8 +93,8 @@ func (a *Action) Tells(field string) bool {
 // noEffectSuffix returns the end of the sentence for actions that may have no effect.
 func (a *Action) noEffectSuffix() string { return ", if there is such a " + a.subject + "." }
 
-// Tried changes the sentence to that of an action that had an effect when it was tried.
-func (s *Step) Tried() {
+// MarkEffective changes the sentence to that of an action that had an effect when it was tried.
+func (s *Step) MarkEffective() {
 	if a := Find(s.Name); a != nil && a.subject != "" {
 		if start, cut := strings.CutSuffix(s.Sentence, a.noEffectSuffix()); cut {
 			s.Sentence = start + "."

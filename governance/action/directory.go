@@ -18,8 +18,8 @@ type Directory struct {
 	// Members and Users have the names in their certificates, by id.
 	Members, Users map[string]string
 	Nodes          map[string]Node
-	// Kept is the last transaction of the previous service during a recovery, otherwise "".
-	Kept string
+	// LastRetained is the last transaction of the previous service during a recovery, otherwise "".
+	LastRetained string
 }
 
 // Node is a node, as voters recognise it. Fields that are unknown are empty.
@@ -36,21 +36,21 @@ type Node struct {
 // simpleName matches names that cannot be mistaken for the words around them.
 var simpleName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@:-]*$`)
 
-// Label returns a name that a stranger chose, for use in a sentence: short, on one line, and in
-// quotes unless it is one plain word.
-func Label(name string) string {
+// FormatName returns a name that a stranger chose, for use in a sentence: short, on one line, and
+// in quotes unless it is one plain word.
+func FormatName(name string) string {
 	if name = truncateText(name, maxTitleBytes); simpleName.MatchString(name) {
 		return escape.Line(name)
 	}
 	return escape.Line(strconv.Quote(name))
 }
 
-// Named returns a name with the short form of its id, or only the id if there is no name.
-func Named(name, id string) string {
+// NameWithID returns a name with the short form of its id, or only the id if there is no name.
+func NameWithID(name, id string) string {
 	if name == "" {
 		return escape.Line(shortID(id))
 	}
-	return Label(name) + " (" + escape.Line(shortID(id)) + ")"
+	return FormatName(name) + " (" + escape.Line(shortID(id)) + ")"
 }
 
 // lookupName returns the name of a member, user or operator. A certificate has one name, whichever
@@ -67,20 +67,21 @@ func (d *Directory) formatSubject(of, id string, brief bool) string {
 	case of == "node" && brief:
 		return shown + d.Nodes[id].formatAddresses()
 	case of == "node":
-		return shown + d.About(id)
+		return shown + d.DescribeNode(id)
 	case name == "":
 		return shown
 	case brief:
-		return Label(name) + " " + shown
+		return FormatName(name) + " " + shown
 	}
-	return Label(name) + " (id " + id + ")"
+	return FormatName(name) + " (id " + id + ")"
 }
 
-// About returns what follows the id of a node: " of west at 10.0.0.3:8000 (virtual, same code)".
-func (d *Directory) About(id string) string {
+// DescribeNode returns what follows the id of a node: " of west at 10.0.0.3:8000 (virtual, same
+// code)".
+func (d *Directory) DescribeNode(id string) string {
 	n, s := d.Nodes[id], ""
 	if n.Operator != "" {
-		s = " of operator " + Named(d.lookupName(n.Operator), n.Operator)
+		s = " of operator " + NameWithID(d.lookupName(n.Operator), n.Operator)
 	}
 	s += n.formatAddresses()
 	facts := slices.DeleteFunc([]string{n.Platform, d.describeCode(id)},
@@ -97,7 +98,7 @@ func (n Node) formatAddresses() string {
 	}
 	labels := make([]string, len(n.Addresses))
 	for i, address := range n.Addresses {
-		if labels[i] = Label(address); simpleAddress.MatchString(address) {
+		if labels[i] = FormatName(address); simpleAddress.MatchString(address) {
 			labels[i] = address
 		}
 	}
@@ -153,7 +154,7 @@ func (d *Directory) describeMentioned(a *Action, args Args) string {
 	}
 	var list []string
 	for _, id := range slices.Sorted(maps.Keys(known)) {
-		list = append(list, Named(d.lookupName(id), id))
+		list = append(list, NameWithID(d.lookupName(id), id))
 	}
 	if len(list) == 0 {
 		return ""
@@ -176,8 +177,8 @@ func (d *Directory) describeRecovery(args Args) Step {
 	s := "Ends a recovery: the service of " + args.describeCert("previous_service_identity",
 		false) +
 		" continues as that of " + args.describeCert("next_service_identity", false) + "."
-	if d.Kept != "" {
-		s += " Transactions up to " + d.Kept + " are kept, and any later ones are lost."
+	if d.LastRetained != "" {
+		s += " Transactions up to " + d.LastRetained + " are kept, and any later ones are lost."
 	}
 	return Step{Opening, "Open the service after a recovery", s}
 }

@@ -24,7 +24,7 @@ func directory() *action.Directory {
 			digits("1"): node("old", true), digits("2"): node("old", false),
 			digits("3"): node("new", false),
 		},
-		Kept: "2.57",
+		LastRetained: "2.57",
 	}
 }
 
@@ -32,7 +32,7 @@ func describeStep(t *testing.T, name string, args map[string]any) action.Step {
 	text := fixture.Encode(t, map[string]any{"actions": []any{
 		map[string]any{"name": name, "args": args},
 	}})
-	return action.ReadWith([]byte(text), directory())[0]
+	return action.DescribeWith([]byte(text), directory())[0]
 }
 
 func TestEveryIDGetsItsName(t *testing.T) {

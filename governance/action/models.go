@@ -8,7 +8,7 @@ import (
 
 // modelName is the field that both actions about models have.
 var modelName = Field{
-	Name: "name", Kind: Name, Needed: true, Example: "loan-risk", About: "the model's name",
+	Name: "name", Kind: Name, Required: true, Example: "loan-risk", About: "the model's name",
 }
 
 // validName matches the values of a Name. They stand in paths as they are.

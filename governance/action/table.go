@@ -3,40 +3,40 @@ package action
 // Fields that several actions have.
 var (
 	memberID = Field{
-		Name: "member_id", Flag: "member", Kind: ID, Of: "member", Needed: true, Example: "2f1a…",
+		Name: "member_id", Flag: "member", Kind: ID, Of: "member", Required: true, Example: "2f1a…",
 		About: "the member's id or certificate",
 	}
 	userID = Field{
-		Name: "user_id", Flag: "user", Kind: ID, Of: "user", Needed: true, Example: "2f1a…",
+		Name: "user_id", Flag: "user", Kind: ID, Of: "user", Required: true, Example: "2f1a…",
 		About: "the user's id or certificate",
 	}
 	nodeID = Field{
-		Name: "node_id", Flag: "node", Kind: ID, Of: "node", Needed: true, Example: "2f1a…",
+		Name: "node_id", Flag: "node", Kind: ID, Of: "node", Required: true, Example: "2f1a…",
 		About: "the node's id",
 	}
 	validFrom = Field{
-		Name: "valid_from", Flag: "from", Kind: Time, Needed: true, Default: "today",
+		Name: "valid_from", Flag: "from", Kind: Time, Required: true, Default: "today",
 		Example: "2026-01-31", About: "first day of the certificate",
 	}
 	validityDays = Field{
-		Name: "validity_period_days", Flag: "days", Kind: Number, Least: 1,
+		Name: "validity_period_days", Flag: "days", Kind: Number, Min: 1,
 		Default: "as long as the service allows", Example: "90",
 		About: "how many days the certificate is valid",
 	}
 	issuer = Field{
-		Name: "issuer", Kind: Text, Needed: true, Example: "https://issuer.example",
+		Name: "issuer", Kind: Text, Required: true, Example: "https://issuer.example",
 		About: "the issuer's address, as its tokens name it",
 	}
 	bundle = Field{
-		Name: "name", Kind: Text, Needed: true, Example: "issuers",
+		Name: "name", Kind: Text, Required: true, Example: "issuers",
 		About: "the name of the certificates",
 	}
 	cpuid = Field{
-		Name: "cpuid", Kind: Hex, Digits: 8, Needed: true, Example: "00a00f11",
+		Name: "cpuid", Kind: Hex, Digits: 8, Required: true, Example: "00a00f11",
 		About: "the kind of processor",
 	}
 	status = Field{
-		Name: "status", Kind: Choice, Choices: flawedTCBStatuses, Needed: true,
+		Name: "status", Kind: Choice, Choices: flawedTCBStatuses, Required: true,
 		Example: "SWHardeningNeeded",
 		About:   "what Intel says of the platform",
 	}
@@ -60,7 +60,7 @@ var actionTable = []Action{
 		About:         "Add a member, or replace a member's keys and data",
 		titleTemplate: "Add member {cert}", describe: describeSetMember, checkArgs: checkMember,
 		Fields: []Field{
-			{Name: "cert", Kind: Certificate, Needed: true, Example: "dave_cert.pem", About: "the member's certificate"},
+			{Name: "cert", Kind: Certificate, Required: true, Example: "dave_cert.pem", About: "the member's certificate"},
 			{Name: "encryption_pub_key", Flag: "encryption-key", Kind: Key, Default: "no recovery share", Example: "dave_enc_pubk.pem", About: "public key for which the member's recovery share is sealed"},
 			{Name: "member_data", Flag: "data", Kind: Data, Example: "organisation=Dave", About: "public data about the member"},
 			{Name: "recovery_role", Kind: Choice, Choices: []string{"NonParticipant", "Participant", "Owner"}, Default: "Participant with an encryption key", Example: "Owner", About: "an Owner recovers the service alone"},
@@ -77,7 +77,7 @@ var actionTable = []Action{
 		template:      "Sets the data of member {member_id} to {member_data}.",
 		Fields: []Field{
 			memberID,
-			{Name: "member_data", Flag: "data", Kind: Data, Needed: true, Example: "organisation=Dave", About: "public data about the member"},
+			{Name: "member_data", Flag: "data", Kind: Data, Required: true, Example: "organisation=Dave", About: "public data about the member"},
 		},
 	},
 	{
@@ -85,7 +85,7 @@ var actionTable = []Action{
 		titleTemplate: "Add user {cert}",
 		template:      "Makes the holder of {cert} a user[ with the data {user_data}].",
 		Fields: []Field{
-			{Name: "cert", Kind: Certificate, Needed: true, Example: "carol_cert.pem", About: "the user's certificate"},
+			{Name: "cert", Kind: Certificate, Required: true, Example: "carol_cert.pem", About: "the user's certificate"},
 			{Name: "user_data", Flag: "data", Kind: Data, Example: "role=teller", About: "public data about the user, which the application can read"},
 		},
 	},
@@ -109,8 +109,8 @@ var actionTable = []Action{
 		About:         "Define a role of an application's users",
 		titleTemplate: "Define role {role}", template: "Defines role {role} as {actions}.",
 		Fields: []Field{
-			{Name: "role", Kind: Text, Needed: true, Example: "teller", About: "the role's name"},
-			{Name: "actions", Flag: "action", Kind: List, Needed: true, Example: "/transfer", About: "what the role may do"},
+			{Name: "role", Kind: Text, Required: true, Example: "teller", About: "the role's name"},
+			{Name: "actions", Flag: "action", Kind: List, Required: true, Example: "/transfer", About: "what the role may do"},
 		},
 	},
 
@@ -119,7 +119,7 @@ var actionTable = []Action{
 		About:         "Deploy an application, in place of the present one",
 		titleTemplate: "Deploy an application", describe: describeSetApp,
 		Fields: []Field{
-			{Name: "bundle", Flag: "app", Kind: Application, Needed: true, Example: "js-apps/banking", About: "the application's folder"},
+			{Name: "bundle", Flag: "app", Kind: Application, Required: true, Example: "js-apps/banking", About: "the application's folder"},
 			{Name: "disable_bytecode_cache", Kind: Switch, Default: "false", Example: "true", About: "compile the application at each start of a node"},
 		},
 	},
@@ -139,9 +139,9 @@ var actionTable = []Action{
 		titleTemplate: "Set the limits of scripts",
 		template:      "Sets the limits of the application's scripts to {}.",
 		Fields: []Field{
-			{Name: "max_heap_bytes", Kind: Number, Needed: true, Example: "104857600", About: "memory for one request"},
-			{Name: "max_stack_bytes", Kind: Number, Needed: true, Example: "1048576", About: "memory for calls within calls"},
-			{Name: "max_execution_time_ms", Kind: Number, Needed: true, Example: "1000", About: "time for one request, in milliseconds"},
+			{Name: "max_heap_bytes", Kind: Number, Required: true, Example: "104857600", About: "memory for one request"},
+			{Name: "max_stack_bytes", Kind: Number, Required: true, Example: "1048576", About: "memory for calls within calls"},
+			{Name: "max_execution_time_ms", Kind: Number, Required: true, Example: "1000", About: "time for one request, in milliseconds"},
 			{Name: "log_exception_details", Kind: Switch, Default: "false", Example: "true", About: "write exceptions to the nodes' logs"},
 			{Name: "return_exception_details", Kind: Switch, Default: "false", Example: "true", About: "answer clients with exceptions"},
 			{Name: "max_cached_interpreters", Kind: Number, Default: "10", Example: "10", About: "interpreters that a node keeps ready"},
@@ -154,9 +154,9 @@ var actionTable = []Action{
 		titleTemplate: "Set model {name}", describe: describeSetModel, checkArgs: checkModel,
 		Fields: []Field{
 			modelName,
-			{Name: "digest", Kind: Hex, Digits: idDigits, Needed: true, Example: "37e7…", About: "the SHA-256 of the ONNX file"},
-			{Name: "size", Kind: Number, Least: 1, Most: maxModelSize, Needed: true, Example: "2186105", About: "the bytes of that file"},
-			{Name: "licence", Kind: Text, Needed: true, Example: "Apache-2.0", About: "the terms under which the consortium uses the model"},
+			{Name: "digest", Kind: Hex, Digits: idDigits, Required: true, Example: "37e7…", About: "the SHA-256 of the ONNX file"},
+			{Name: "size", Kind: Number, Min: 1, Max: maxModelSize, Required: true, Example: "2186105", About: "the bytes of that file"},
+			{Name: "licence", Kind: Text, Required: true, Example: "Apache-2.0", About: "the terms under which the consortium uses the model"},
 			{Name: "users", Flag: "user", Kind: HexList, Digits: idDigits, Of: "user", Default: "none", Example: "carol_cert.pem", About: "a user who may call it: an id or a certificate"},
 			{Name: "all_users", Kind: Switch, Default: "false", Example: "true", About: "every user may call it"},
 			{Name: "members", Flag: "member", Kind: HexList, Digits: idDigits, Of: "member", Default: "none", Example: "alice_cert.pem", About: "a member who may call it: an id or a certificate"},
@@ -186,7 +186,7 @@ var actionTable = []Action{
 		titleTemplate: "Open the service",
 		template:      "Opens the service of {next_service_identity} to users.",
 		Fields: []Field{
-			{Name: "next_service_identity", Flag: "identity", Kind: Identity, Needed: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service to open"},
+			{Name: "next_service_identity", Flag: "identity", Kind: Identity, Required: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service to open"},
 			{Name: "previous_service_identity", Flag: "previous-identity", Kind: Certificate, Example: "old_service_cert.pem", About: "certificate of the service that is recovered; needed in a recovery"},
 		},
 	},
@@ -196,7 +196,7 @@ var actionTable = []Action{
 		titleTemplate: "Only on one service",
 		template:      "Does nothing itself. The proposal is invalid on any service but that of {service_identity}.",
 		Fields: []Field{
-			{Name: "service_identity", Flag: "identity", Kind: Identity, Needed: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service"},
+			{Name: "service_identity", Flag: "identity", Kind: Identity, Required: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service"},
 		},
 	},
 	{
@@ -204,7 +204,7 @@ var actionTable = []Action{
 		About: "Replace the rules of the service", Drops: true,
 		titleTemplate: "Replace the constitution", template: "Replaces the constitution.",
 		Fields: []Field{
-			{Name: "constitution", Flag: "file", Kind: Script, Needed: true, Example: "constitution.js", About: "the new constitution; several files are joined in their order"},
+			{Name: "constitution", Flag: "file", Kind: Script, Required: true, Example: "constitution.js", About: "the new constitution; several files are joined in their order"},
 		},
 	},
 	{
@@ -212,8 +212,8 @@ var actionTable = []Action{
 		titleTemplate: "Change settings of the service", describe: describeSetConfiguration,
 		Fields: []Field{
 			{Name: "reconfiguration_type", Kind: Text, Example: "OneTransaction", About: "for services of CCF; no effect here"},
-			{Name: "recovery_threshold", Flag: "threshold", Kind: Number, Least: 1, Most: maxThreshold, Example: "2", About: "how many recovery shares open the ledger"},
-			{Name: "recent_cose_proposals_window_size", Flag: "proposals-window", Kind: Number, Least: 1, Most: 10000, Example: "100", About: "how many recent proposals a new one is compared with"},
+			{Name: "recovery_threshold", Flag: "threshold", Kind: Number, Min: 1, Max: maxThreshold, Example: "2", About: "how many recovery shares open the ledger"},
+			{Name: "recent_cose_proposals_window_size", Flag: "proposals-window", Kind: Number, Min: 1, Max: 10000, Example: "100", About: "how many recent proposals a new one is compared with"},
 			{Name: "unattended_recovery", Kind: Switch, Default: "false", Example: "true", About: "nodes reopen the service after a disaster, without members"},
 			{Name: "verifiable_shares", Kind: Switch, Default: "false", Example: "true", About: "deal recovery shares that their members can check"},
 		},
@@ -233,7 +233,7 @@ var actionTable = []Action{
 		titleTemplate: "Recover with {recovery_threshold} shares",
 		template:      "Makes {recovery_threshold} recovery shares enough to recover the service, and issues new ones.",
 		Fields: []Field{
-			{Name: "recovery_threshold", Flag: "threshold", Kind: Number, Needed: true, Least: 1, Most: maxThreshold, Example: "2", About: "how many shares it takes"},
+			{Name: "recovery_threshold", Flag: "threshold", Kind: Number, Required: true, Min: 1, Max: maxThreshold, Example: "2", About: "how many shares it takes"},
 		},
 	},
 	{
@@ -275,12 +275,12 @@ var actionTable = []Action{
 		titleTemplate: "Replace dead nodes without a vote",
 		template:      "Lets new nodes take the places of dead ones without a vote, by the rule {}: same operator, host and code.",
 		Fields: []Field{
-			{Name: "silent_seconds", Kind: Number, Least: 1, Most: daySeconds, Default: "60", Example: "60", About: "how long nobody must have heard of the dead node"},
-			{Name: "uses", Kind: Number, Least: 1, Most: 1000, Default: "50", Example: "20", About: "how many replacements until members vote again"},
-			{Name: "settle_seconds", Kind: Number, Least: 1, Most: daySeconds, Default: "60", Example: "60", About: "how long a new node must have lived before the next replacement"},
+			{Name: "silent_seconds", Kind: Number, Min: 1, Max: daySeconds, Default: "60", Example: "60", About: "how long nobody must have heard of the dead node"},
+			{Name: "uses", Kind: Number, Min: 1, Max: 1000, Default: "50", Example: "20", About: "how many replacements until members vote again"},
+			{Name: "settle_seconds", Kind: Number, Min: 1, Max: daySeconds, Default: "60", Example: "60", About: "how long a new node must have lived before the next replacement"},
 			{Name: "operators", Flag: "operator", Kind: HexList, Digits: idDigits, Of: "operator", Default: "any, for virtual nodes only", Example: "operator_cert.pem", About: "whose nodes this is for: an id or a certificate"},
 			{Name: "machines", Flag: "machine", Kind: HexList, Default: "any", Example: "0a1b…", About: "identity of a processor on which a new node may run"},
-			{Name: "certificate_days", Kind: Number, Least: 1, Most: 3650, Default: "90", Example: "90", About: "how many days a new node's certificate is valid"},
+			{Name: "certificate_days", Kind: Number, Min: 1, Max: 3650, Default: "90", Example: "90", About: "how many days a new node's certificate is valid"},
 		},
 	},
 	{
@@ -296,7 +296,7 @@ var actionTable = []Action{
 		titleTemplate: "Record members' roots",
 		template:      "Lets members record on the ledger the roots that they verified, by the rule {}.",
 		Fields: []Field{
-			{Name: "every", Kind: Number, Least: 10, Most: 1_000_000_000, Default: "1000", Example: "1000", About: "how many transactions are at least between two roots of a member"},
+			{Name: "every", Kind: Number, Min: 10, Max: 1_000_000_000, Default: "1000", Example: "1000", About: "how many transactions are at least between two roots of a member"},
 		},
 	},
 	{
@@ -332,9 +332,9 @@ var actionTable = []Action{
 		titleTemplate: "Renew certificates without a vote", checkArgs: checkRenewal,
 		template: "Lets the service renew certificates that end without a vote, by the rule {}: same key and names.",
 		Fields: []Field{
-			{Name: "days_left", Kind: Number, Least: 1, Most: 1825, Default: "30", Example: "30", About: "how many days before its end a certificate is renewed"},
-			{Name: "node_days", Kind: Number, Least: 2, Most: 3650, Default: "90", Example: "90", About: "how many days a node's new certificate is valid"},
-			{Name: "service_days", Kind: Number, Least: 2, Most: 3650, Default: "365", Example: "365", About: "how many days the service's new certificate is valid"},
+			{Name: "days_left", Kind: Number, Min: 1, Max: 1825, Default: "30", Example: "30", About: "how many days before its end a certificate is renewed"},
+			{Name: "node_days", Kind: Number, Min: 2, Max: 3650, Default: "90", Example: "90", About: "how many days a node's new certificate is valid"},
+			{Name: "service_days", Kind: Number, Min: 2, Max: 3650, Default: "365", Example: "365", About: "how many days the service's new certificate is valid"},
 		},
 	},
 	{
@@ -360,7 +360,7 @@ var actionTable = []Action{
 		template:      "Sets the keys with which {issuer} signs tokens.",
 		Fields: []Field{
 			issuer,
-			{Name: "jwks", Flag: "keys", Kind: KeySet, Needed: true, Example: "jwks.json", About: "the issuer's keys, a JSON Web Key Set"},
+			{Name: "jwks", Flag: "keys", Kind: KeySet, Required: true, Example: "jwks.json", About: "the issuer's keys, a JSON Web Key Set"},
 		},
 	},
 	{
@@ -376,7 +376,7 @@ var actionTable = []Action{
 		template:      "Trusts {cert_bundle} under the name {name}.",
 		Fields: []Field{
 			bundle,
-			{Name: "cert_bundle", Flag: "cert", Kind: Certificate, Needed: true, Example: "ca_cert.pem", About: "the certificates"},
+			{Name: "cert_bundle", Flag: "cert", Kind: Certificate, Required: true, Example: "ca_cert.pem", About: "the certificates"},
 		},
 	},
 	{
@@ -392,7 +392,7 @@ var actionTable = []Action{
 		titleTemplate: "Admit code on AMD SEV-SNP",
 		template:      "Lets nodes join that show this snp measurement: {}.",
 		Fields: []Field{
-			{Name: "measurement", Kind: Hex, Needed: true, Example: "4c2f…", About: "the measurement as concordat attest check prints it"},
+			{Name: "measurement", Kind: Hex, Required: true, Example: "4c2f…", About: "the measurement as concordat attest check prints it"},
 		},
 	},
 	{
@@ -401,7 +401,7 @@ var actionTable = []Action{
 		titleTemplate: "Admit code on AMD SEV-SNP no longer",
 		template:      "Lets no more nodes join that show this snp measurement: {}.",
 		Fields: []Field{
-			{Name: "measurement", Kind: Text, Needed: true, Example: "4c2f…", About: "the measurement as it is listed"},
+			{Name: "measurement", Kind: Text, Required: true, Example: "4c2f…", About: "the measurement as it is listed"},
 		},
 	},
 	{
@@ -410,8 +410,8 @@ var actionTable = []Action{
 		titleTemplate: "Admit a policy on AMD SEV-SNP", checkArgs: checkPolicy,
 		template: "Lets nodes join that show this snp host data: {}.",
 		Fields: []Field{
-			{Name: "host_data", Kind: Hex, Needed: true, Example: "73973b…", About: "the digest of the policy"},
-			{Name: "security_policy", Flag: "policy", Kind: Script, Needed: true, Default: "unknown", Example: "policy.rego", About: "the policy's text"},
+			{Name: "host_data", Kind: Hex, Required: true, Example: "73973b…", About: "the digest of the policy"},
+			{Name: "security_policy", Flag: "policy", Kind: Script, Required: true, Default: "unknown", Example: "policy.rego", About: "the policy's text"},
 		},
 	},
 	{
@@ -420,7 +420,7 @@ var actionTable = []Action{
 		titleTemplate: "Admit a policy on AMD SEV-SNP no longer",
 		template:      "Lets no more nodes join that show this snp host data: {}.",
 		Fields: []Field{
-			{Name: "host_data", Kind: Text, Needed: true, Example: "73973b…", About: "the digest as it is listed"},
+			{Name: "host_data", Kind: Text, Required: true, Example: "73973b…", About: "the digest as it is listed"},
 		},
 	},
 	{
@@ -429,9 +429,9 @@ var actionTable = []Action{
 		titleTemplate: "Admit machines of {feed}",
 		template:      "Lets nodes join that show this snp uvm endorsement: {}.",
 		Fields: []Field{
-			{Name: "did", Kind: Text, Needed: true, Example: "did:x509:…", About: "who signs"},
-			{Name: "feed", Kind: Text, Needed: true, Example: "ContainerPlat-AMD-UVM", About: "what is signed"},
-			{Name: "svn", Kind: Text, Needed: true, Example: "101", About: "the lowest version"},
+			{Name: "did", Kind: Text, Required: true, Example: "did:x509:…", About: "who signs"},
+			{Name: "feed", Kind: Text, Required: true, Example: "ContainerPlat-AMD-UVM", About: "what is signed"},
+			{Name: "svn", Kind: Text, Required: true, Example: "101", About: "the lowest version"},
 		},
 	},
 	{
@@ -440,8 +440,8 @@ var actionTable = []Action{
 		titleTemplate: "Admit machines of {feed} no longer",
 		template:      "Lets no more nodes join that show this snp uvm endorsement: {}.",
 		Fields: []Field{
-			{Name: "did", Kind: Text, Needed: true, Example: "did:x509:…", About: "who signs"},
-			{Name: "feed", Kind: Text, Needed: true, Example: "ContainerPlat-AMD-UVM", About: "what is signed"},
+			{Name: "did", Kind: Text, Required: true, Example: "did:x509:…", About: "who signs"},
+			{Name: "feed", Kind: Text, Required: true, Example: "ContainerPlat-AMD-UVM", About: "what is signed"},
 		},
 	},
 	{
@@ -451,7 +451,7 @@ var actionTable = []Action{
 		template:      "Asks nodes on AMD SEV-SNP for at least this firmware: {}.",
 		Fields: []Field{
 			cpuid,
-			{Name: "tcb_version", Kind: Hex, Digits: 16, Needed: true, Example: "d315000000000004", About: "the lowest version"},
+			{Name: "tcb_version", Kind: Hex, Digits: 16, Required: true, Example: "d315000000000004", About: "the lowest version"},
 		},
 	},
 	{
@@ -461,7 +461,7 @@ var actionTable = []Action{
 		template:      "Asks nodes on AMD SEV-SNP for at least this firmware: {}.",
 		Fields: []Field{
 			cpuid,
-			{Name: "tcb_version", Kind: Numbers, Choices: []string{"boot_loader", "tee", "snp", "microcode"}, Needed: true, Example: "boot_loader=4,tee=0,snp=22,microcode=213", About: "the lowest version of each part"},
+			{Name: "tcb_version", Kind: Numbers, Choices: []string{"boot_loader", "tee", "snp", "microcode"}, Required: true, Example: "boot_loader=4,tee=0,snp=22,microcode=213", About: "the lowest version of each part"},
 		},
 	},
 	{
@@ -476,7 +476,7 @@ var actionTable = []Action{
 		titleTemplate: "Admit code on Intel's platforms",
 		template:      "Lets nodes join that show this node code: {}.",
 		Fields: []Field{
-			{Name: "code_id", Flag: "code", Kind: Hex, Needed: true, Example: "4c2f…", About: "the code as concordat attest check prints it"},
+			{Name: "code_id", Flag: "code", Kind: Hex, Required: true, Example: "4c2f…", About: "the code as concordat attest check prints it"},
 		},
 	},
 	{
@@ -485,7 +485,7 @@ var actionTable = []Action{
 		titleTemplate: "Admit code on Intel's platforms no longer",
 		template:      "Lets no more nodes join that show this node code: {}.",
 		Fields: []Field{
-			{Name: "code_id", Flag: "code", Kind: Text, Needed: true, Example: "4c2f…", About: "the code as it is listed"},
+			{Name: "code_id", Flag: "code", Kind: Text, Required: true, Example: "4c2f…", About: "the code as it is listed"},
 		},
 	},
 	{
@@ -495,7 +495,7 @@ var actionTable = []Action{
 		template:      "Lets nodes join on Intel's platforms of status {status}, if no other flaws than these are known of them: {advisories}.",
 		Fields: []Field{
 			status,
-			{Name: "advisories", Flag: "advisory", Kind: List, Needed: true, Example: "INTEL-SA-00615", About: "a flaw that the platform may have"},
+			{Name: "advisories", Flag: "advisory", Kind: List, Required: true, Example: "INTEL-SA-00615", About: "a flaw that the platform may have"},
 		},
 	},
 	{
@@ -511,7 +511,7 @@ var actionTable = []Action{
 		titleTemplate: "Admit code on the virtual platform",
 		template:      "Lets nodes join that show this virtual measurement: {}.",
 		Fields: []Field{
-			{Name: "measurement", Kind: Text, Needed: true, Example: "4c2f…", About: "the measurement that the node shows"},
+			{Name: "measurement", Kind: Text, Required: true, Example: "4c2f…", About: "the measurement that the node shows"},
 		},
 	},
 	{
@@ -520,7 +520,7 @@ var actionTable = []Action{
 		titleTemplate: "Admit code on the virtual platform no longer",
 		template:      "Lets no more nodes join that show this virtual measurement: {}.",
 		Fields: []Field{
-			{Name: "measurement", Kind: Text, Needed: true, Example: "4c2f…", About: "the measurement as it is listed"},
+			{Name: "measurement", Kind: Text, Required: true, Example: "4c2f…", About: "the measurement as it is listed"},
 		},
 	},
 	{
@@ -529,7 +529,7 @@ var actionTable = []Action{
 		titleTemplate: "Admit host data on the virtual platform",
 		template:      "Lets nodes join that show this virtual host data: {}.",
 		Fields: []Field{
-			{Name: "host_data", Kind: Text, Needed: true, Example: "73973b…", About: "the host data that the node shows"},
+			{Name: "host_data", Kind: Text, Required: true, Example: "73973b…", About: "the host data that the node shows"},
 		},
 	},
 	{
@@ -538,7 +538,7 @@ var actionTable = []Action{
 		titleTemplate: "Admit host data on the virtual platform no longer",
 		template:      "Lets no more nodes join that show this virtual host data: {}.",
 		Fields: []Field{
-			{Name: "host_data", Kind: Text, Needed: true, Example: "73973b…", About: "the host data as it is listed"},
+			{Name: "host_data", Kind: Text, Required: true, Example: "73973b…", About: "the host data as it is listed"},
 		},
 	},
 }

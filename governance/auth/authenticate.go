@@ -62,7 +62,7 @@ func Authenticate(tx *kv.Tx, contentType *string, body []byte, policy Policy) (*
 	if err != nil {
 		return nil, err
 	}
-	if !cose.Supported(m.Alg) {
+	if !cose.IsSupportedAlg(m.Alg) {
 		return nil, newRefusal("Unsupported algorithm: %d", m.Alg)
 	}
 	certPEM, ok := tables.MemberCerts.PEM(tx, m.Kid)

@@ -26,7 +26,7 @@ type member struct {
 func newMember(t *testing.T, curve elliptic.Curve) member {
 	t.Helper()
 	key, cert, err := keys.NewIdentity(rand.Reader, curve,
-		"member", keys.Days(time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC), 1))
+		"member", keys.ValidForDays(time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC), 1))
 	fixture.Check(t, err)
 	parsed := fixture.Must(keys.ParseCertPEM(cert))(t)
 	return member{key, cert, keys.CertID(parsed.Raw)}

@@ -43,13 +43,13 @@ const (
 type Certificate struct {
 	Kind Kind
 	Name string // id of the node, or name of the bundle; "" for the service
-	// Member: members can renew the certificate. It is false only for the self-signed certificate
-	// of a node that they do not trust yet.
-	Member bool
-	Window keys.Window
-	// Renews is how long before its expiry the members' rule renews the certificate, 0 if only a
-	// vote does.
-	Renews time.Duration
+	// Renewable: members can renew the certificate. It is false only for the self-signed
+	// certificate of a node that they do not trust yet.
+	Renewable bool
+	Window    keys.Validity
+	// RenewalLeadTime is how long before its expiry the members' rule renews the certificate, 0 if
+	// only a vote does.
+	RenewalLeadTime time.Duration
 }
 
 const (
@@ -65,13 +65,13 @@ const (
 // noticePeriod returns the time from the first warning to the expiry of the certificate: 30 days or
 // a third of its validity, whichever is less. A certificate of one day, CCF's default, gives no
 // warning for 16 hours, and one of a year for eleven months.
-func noticePeriod(w keys.Window) time.Duration {
+func noticePeriod(w keys.Validity) time.Duration {
 	return min(maxNotice, w.NotAfter.Sub(w.NotBefore)/noticeDivisor)
 }
 
 // StateAt returns the state of a certificate at a time. Both ends of its window belong to it, as
 // for everybody who verifies it (RFC 5280 4.1.2.5).
-func StateAt(w keys.Window, now time.Time) State {
+func StateAt(w keys.Validity, now time.Time) State {
 	switch {
 	case now.After(w.NotAfter):
 		return Expired
@@ -87,7 +87,7 @@ func StateAt(w keys.Window, now time.Time) State {
 // that is overdue: half of the time for it is over.
 func (c *Certificate) effectiveState(now time.Time) State {
 	s := StateAt(c.Window, now)
-	if s == Soon && c.Renews > 0 && c.Window.NotAfter.Sub(now) > c.Renews/2 {
+	if s == Soon && c.RenewalLeadTime > 0 && c.Window.NotAfter.Sub(now) > c.RenewalLeadTime/2 {
 		return ""
 	}
 	return s

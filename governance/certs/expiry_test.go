@@ -22,12 +22,12 @@ var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Each state begins and ends at the right moment.
 func TestStateBoundaries(t *testing.T) {
-	type moment = func(keys.Window) time.Time
+	type moment = func(keys.Validity) time.Time
 	begins := func(d time.Duration) moment {
-		return func(w keys.Window) time.Time { return w.NotBefore.Add(d) }
+		return func(w keys.Validity) time.Time { return w.NotBefore.Add(d) }
 	}
 	ends := func(d time.Duration) moment {
-		return func(w keys.Window) time.Time { return w.NotAfter.Add(d) }
+		return func(w keys.Validity) time.Time { return w.NotAfter.Add(d) }
 	}
 	for _, tt := range []struct {
 		what string
@@ -49,17 +49,17 @@ func TestStateBoundaries(t *testing.T) {
 		{"over", 365, ends(time.Nanosecond), Expired},
 		{"long over", 1, ends(3650 * day), Expired},
 	} {
-		w := keys.Days(begin, tt.days)
+		w := keys.ValidForDays(begin, tt.days)
 		fixture.Equal(t, StateAt(w, tt.at(w)), tt.want, tt.what)
 	}
 	// A window that ends before it begins is a mistake. It counts as expired.
-	fixture.Equal(t, StateAt(keys.Window{NotBefore: begin, NotAfter: begin.Add(-day)}, begin),
+	fixture.Equal(t, StateAt(keys.Validity{NotBefore: begin, NotAfter: begin.Add(-day)}, begin),
 		Expired, "backwards")
 }
 
 // Each sentence says what is wrong, since when or from when on, and what to do next.
 func TestSentences(t *testing.T) {
-	w := keys.Days(begin, 90) // ends 2026-03-31T23:59:59Z
+	w := keys.ValidForDays(begin, 90) // ends 2026-03-31T23:59:59Z
 	for _, tt := range []struct {
 		c    Certificate
 		at   time.Time
@@ -86,8 +86,10 @@ func TestSentences(t *testing.T) {
 
 // Fixes the shape that monitors read.
 func TestWarningsAreJSON(t *testing.T) {
-	w := keys.Days(begin, 1)
-	list := []Certificate{{Service, "", true, keys.Days(begin, 100), 0}, {Node, "ab12", true, w, 0}}
+	w := keys.ValidForDays(begin, 1)
+	list := []Certificate{{Service, "", true, keys.ValidForDays(begin, 100), 0}, {
+		Node, "ab12", true, w, 0,
+	}}
 	got := fixture.Encode(t, Warnings(list, w.NotAfter.Add(90*time.Second+time.Millisecond)))
 	const want = `[{"certificate":"node","name":"ab12","state":"expired","not_before":"2026-01-01T00:00:00Z","not_after":"2026-01-01T23:59:59Z","seconds_left":-90,"message":"`
 	if !strings.HasPrefix(string(got), want) {
@@ -101,9 +103,9 @@ func TestWarningsAreJSON(t *testing.T) {
 // TestJournal follows a certificate from its first day to its renewal. It gives a line when
 // something changes, and one a day.
 func TestJournal(t *testing.T) {
-	var j Journal
-	old, renewed := keys.Days(begin, 6), keys.Days(begin.Add(6*day), 90)
-	certs := func(w keys.Window) []Certificate { return []Certificate{{Service, "", true, w, 0}} }
+	var j WarningLog
+	old, renewed := keys.ValidForDays(begin, 6), keys.ValidForDays(begin.Add(6*day), 90)
+	certs := func(w keys.Validity) []Certificate { return []Certificate{{Service, "", true, w, 0}} }
 	for _, tt := range []struct {
 		at   time.Duration
 		list []Certificate
@@ -121,12 +123,12 @@ func TestJournal(t *testing.T) {
 		{7*day + time.Minute, certs(renewed), "INFO the certificate of the service is valid until 2026-04-06T23:59:59Z"},
 		{8 * day, certs(renewed), ""},
 		// Renewed, but only for hours: another end is another warning.
-		{9 * day, certs(keys.Days(begin.Add(8*day+time.Hour), 1)), "WARN expires in 59 minutes"},
-		{9*day + time.Minute, certs(keys.Days(begin.Add(8*day+2*time.Hour), 1)), "WARN expires in 118 minutes"},
+		{9 * day, certs(keys.ValidForDays(begin.Add(8*day+time.Hour), 1)), "WARN expires in 59 minutes"},
+		{9*day + time.Minute, certs(keys.ValidForDays(begin.Add(8*day+2*time.Hour), 1)), "WARN expires in 118 minutes"},
 		// The certificate is no longer in the list. When it comes back it is new again.
 		{9*day + 2*time.Minute, nil, ""},
-		{9*day + 3*time.Minute, certs(keys.Days(begin.Add(8*day+2*time.Hour), 1)), "WARN expires in 116 minutes"},
-		{9*day + 4*time.Minute, certs(keys.Days(begin.Add(30*day), 1)), "ERROR becomes valid in 20 days"},
+		{9*day + 3*time.Minute, certs(keys.ValidForDays(begin.Add(8*day+2*time.Hour), 1)), "WARN expires in 116 minutes"},
+		{9*day + 4*time.Minute, certs(keys.ValidForDays(begin.Add(30*day), 1)), "ERROR becomes valid in 20 days"},
 	} {
 		var got []string
 		for _, l := range j.Next(tt.list, begin.Add(tt.at)) {
@@ -144,8 +146,8 @@ func TestJournal(t *testing.T) {
 
 func TestJournalWrites(t *testing.T) {
 	var out bytes.Buffer
-	var j Journal
-	w := keys.Days(begin, 1)
+	var j WarningLog
+	w := keys.ValidForDays(begin, 1)
 	j.Log(slog.New(slog.NewTextHandler(&out, nil)),
 		[]Certificate{{Service, "", true, w, 0}, {Node, "ab12", true, w, 0}}, w.NotAfter.Add(time.Minute))
 	if got := out.String(); strings.Count(got, "level=ERROR") != 2 ||
@@ -170,7 +172,7 @@ func newPKI(t *testing.T) pki {
 func (p pki) cert(name string, from time.Time, days int) string {
 	p.t.Helper()
 	pem := fixture.Must(keys.ServiceCert(rand.Reader, p.key, "CN="+name,
-		keys.Days(from, days)))(p.t)
+		keys.ValidForDays(from, days)))(p.t)
 	return string(pem)
 }
 
@@ -192,7 +194,7 @@ func TestListWatched(t *testing.T) {
 		tx := s.Begin()
 		defer tx.Release()
 		var parts []string
-		for _, c := range Look(tx, "self", all) {
+		for _, c := range ListWatched(tx, "self", all) {
 			parts = append(parts,
 				strings.TrimSpace(string(c.Kind)+" "+c.Name)+" "+c.Window.NotAfter.Format("01-02"))
 		}
@@ -245,14 +247,14 @@ func TestListWatched(t *testing.T) {
 	tx := s.Begin()
 	defer tx.Release()
 	at := begin.Add(3 * day)
-	if w := OfNode(tx, "self", tables.NodeTrusted, at); w == nil || w.State != Expired {
+	if w := CheckNode(tx, "self", tables.NodeTrusted, at); w == nil || w.State != Expired {
 		t.Errorf("own certificate: %+v", w)
 	}
 	for id, status := range map[string]tables.NodeStatus{
 		"gone": tables.NodeRetired, "new": tables.NodePending, "bad": tables.NodeTrusted,
 		"none": tables.NodeTrusted,
 	} {
-		if w := OfNode(tx, id, status, at.Add(100*day)); w != nil {
+		if w := CheckNode(tx, id, status, at.Add(100*day)); w != nil {
 			t.Errorf("%s: %+v", id, w)
 		}
 	}
@@ -263,7 +265,7 @@ func TestBundlesAreBounded(t *testing.T) {
 	p := newPKI(t)
 	one := p.cert("a", begin, 9)
 	if w, ok := bundleWindow([]byte(strings.Repeat(one, 2*maxBundleCerts))); !ok ||
-		!w.NotAfter.Equal(keys.Days(begin, 9).NotAfter) {
+		!w.NotAfter.Equal(keys.ValidForDays(begin, 9).NotAfter) {
 		t.Errorf("%v %v", w, ok)
 	}
 	s := kv.NewMemory()
@@ -279,5 +281,5 @@ func TestBundlesAreBounded(t *testing.T) {
 	})
 	tx := s.Begin()
 	defer tx.Release()
-	fixture.Equal(t, len(Look(tx, "", true)), maxBundles, "bundles")
+	fixture.Equal(t, len(ListWatched(tx, "", true)), maxBundles, "bundles")
 }

@@ -23,16 +23,17 @@ var Tables = []string{
 	tables.JWTIssuersTable, tables.CertificateRenewal,
 }
 
-// Look finds the certificates that a node watches in the tables: the service's and its own. With
-// all set it adds those of other nodes and of CA bundles in use. Only one node of a service should
-// set all, or every node gives the same warnings. Certificates that cannot be read are left out,
-// because the code that needs them reports them.
-func Look(tx *kv.Tx, self string, all bool) (list []Certificate) {
+// ListWatched finds the certificates that a node watches in the tables: the service's and its own.
+// With all set it adds those of other nodes and of CA bundles in use. Only one node of a service
+// should set all, or every node gives the same warnings. Certificates that cannot be read are left
+// out, because the code that needs them reports them.
+func ListWatched(tx *kv.Tx, self string, all bool) (list []Certificate) {
 	nodes, service := renewalLeadTimes(tx)
 	if row, ok, err := tables.Service.Get(tx); err == nil && ok {
 		if cert, err := keys.ParseCertPEM([]byte(row.Cert)); err == nil {
 			list = append(list, Certificate{
-				Kind: Service, Member: true, Window: keys.WindowOf(cert), Renews: service,
+				Kind: Service, Renewable: true, Window: keys.CertValidity(cert),
+				RenewalLeadTime: service,
 			})
 		}
 	}
@@ -50,8 +51,8 @@ func Look(tx *kv.Tx, self string, all bool) (list []Certificate) {
 	return list
 }
 
-// OfNode returns the warning about the certificate of one node, nil if there is none.
-func OfNode(tx *kv.Tx, id string, status tables.NodeStatus, now time.Time) *Warning {
+// CheckNode returns the warning about the certificate of one node, nil if there is none.
+func CheckNode(tx *kv.Tx, id string, status tables.NodeStatus, now time.Time) *Warning {
 	renews, _ := renewalLeadTimes(tx)
 	c, ok := nodeCertificate(tx, id, status, renews)
 	if !ok {
@@ -63,7 +64,7 @@ func OfNode(tx *kv.Tx, id string, status tables.NodeStatus, now time.Time) *Warn
 // renewalLeadTimes returns how long before their expiry the rule in force renews certificates, 0
 // without one.
 func renewalLeadTimes(tx *kv.Tx) (nodes, service time.Duration) {
-	if rule := InForce(tx); rule != nil {
+	if rule := RuleInForce(tx); rule != nil {
 		return rule.leadTime(rule.NodeDays), rule.leadTime(rule.ServiceDays)
 	}
 	return 0, 0
@@ -86,7 +87,8 @@ func nodeCertificate(tx *kv.Tx, id string, status tables.NodeStatus,
 		return Certificate{}, false
 	}
 	return Certificate{
-		Kind: Node, Name: id, Member: true, Window: keys.WindowOf(cert), Renews: renews,
+		Kind: Node, Name: id, Renewable: true, Window: keys.CertValidity(cert),
+		RenewalLeadTime: renews,
 	}, true
 }
 
@@ -103,7 +105,7 @@ func issuerCABundles(tx *kv.Tx) (list []Certificate) {
 		if text, ok, err := tables.CACertBundles.Get(tx, name); err == nil && ok {
 			if w, ok := bundleWindow([]byte(text)); ok {
 				list = append(list, Certificate{
-					Kind: CABundle, Name: name, Member: true, Window: w,
+					Kind: CABundle, Name: name, Renewable: true, Window: w,
 				})
 			}
 		}
@@ -114,8 +116,8 @@ func issuerCABundles(tx *kv.Tx) (list []Certificate) {
 
 // bundleWindow returns the time in which all authorities in a bundle are valid. Of several
 // certificates with one name the last to end counts, because it replaces the others.
-func bundleWindow(text []byte) (w keys.Window, ok bool) {
-	last := map[string]keys.Window{}
+func bundleWindow(text []byte) (w keys.Validity, ok bool) {
+	last := map[string]keys.Validity{}
 	for range maxBundleCerts {
 		block, rest := pem.Decode(bytes.TrimSpace(text))
 		if block == nil {
@@ -128,7 +130,7 @@ func bundleWindow(text []byte) (w keys.Window, ok bool) {
 		}
 		name := string(cert.RawSubject)
 		if known, ok := last[name]; !ok || cert.NotAfter.After(known.NotAfter) {
-			last[name] = keys.WindowOf(cert)
+			last[name] = keys.CertValidity(cert)
 		}
 	}
 	for _, each := range last {

@@ -31,8 +31,8 @@ func daysToDuration(days uint64) time.Duration {
 	return time.Duration(min(days, maxDays)) * 24 * time.Hour
 }
 
-// InForce returns the rule. It is nil if members voted none, or while the service is not open.
-func InForce(tx *kv.Tx) *Rule {
+// RuleInForce returns the rule. It is nil if members voted none, or while the service is not open.
+func RuleInForce(tx *kv.Tx) *Rule {
 	rule, hasRule, err := tables.RenewingCerts.Get(tx)
 	service, _, unreadable := tables.Service.Get(tx)
 	if !hasRule || err != nil || unreadable != nil || service.Status != tables.ServiceOpen {
@@ -60,7 +60,7 @@ func (r *Rule) backdating(days uint64) time.Duration { return r.leadTime(days) /
 
 // checkTiming returns why one validity must not follow another, "" if it may. A certificate is
 // renewed once: the next one must be near its expiry, too.
-func (r *Rule) checkTiming(old, renewed keys.Window, days uint64) string {
+func (r *Rule) checkTiming(old, renewed keys.Validity, days uint64) string {
 	switch {
 	case days == 0 || renewed.NotAfter.Sub(renewed.NotBefore) >= daysToDuration(days):
 		return fmt.Sprintf("it is valid for more than %d days", days)
@@ -72,10 +72,10 @@ func (r *Rule) checkTiming(old, renewed keys.Window, days uint64) string {
 	return ""
 }
 
-// Fault returns why the rule does not let one certificate follow another, "" if it does. Key, names
-// and rights must stay the same. days is the validity by the rule, and service the certificate of
-// the service.
-func (r *Rule) Fault(old, renewed, service *x509.Certificate, days uint64) string {
+// Violation returns why the rule does not let one certificate follow another, "" if it does. Key,
+// names and rights must stay the same. days is the validity by the rule, and service the
+// certificate of the service.
+func (r *Rule) Violation(old, renewed, service *x509.Certificate, days uint64) string {
 	if !bytes.Equal(old.RawSubjectPublicKeyInfo, renewed.RawSubjectPublicKeyInfo) ||
 		!bytes.Equal(old.RawSubject, renewed.RawSubject) ||
 		!bytes.Equal(old.RawIssuer, renewed.RawIssuer) ||
@@ -86,7 +86,7 @@ func (r *Rule) Fault(old, renewed, service *x509.Certificate, days uint64) strin
 		renewed.Signature) != nil {
 		return "the service did not sign it"
 	}
-	return r.checkTiming(keys.WindowOf(old), keys.WindowOf(renewed), days)
+	return r.checkTiming(keys.CertValidity(old), keys.CertValidity(renewed), days)
 }
 
 func sameExtension(a, b pkix.Extension) bool {
@@ -108,7 +108,7 @@ type renewer struct {
 // there is nothing else to renew.
 func Renew(tx *kv.Tx, issuer keys.Issuer, random io.Reader, now time.Time) (*tables.Renewal,
 	error) {
-	rule := InForce(tx)
+	rule := RuleInForce(tx)
 	if rule == nil {
 		return nil, nil
 	}
@@ -138,7 +138,7 @@ func (r *renewer) renewNodeCert(id string, row *tables.NodeInfo) bool {
 		return false
 	}
 	pem := r.renewOrRecordError("node "+id, old, r.NodeDays, func(_ *x509.Certificate,
-		w keys.Window) ([]byte, error) {
+		w keys.Validity) ([]byte, error) {
 		return keys.EndorseNode(r.random, []byte(row.CertificateSigningRequest), r.issuer, w)
 	})
 	if pem != nil {
@@ -153,7 +153,7 @@ func (r *renewer) renewServiceCert() (bool, error) {
 		return false, err
 	}
 	pem := r.renewOrRecordError("the service", row.Cert, r.ServiceDays, func(old *x509.Certificate,
-		w keys.Window) ([]byte, error) {
+		w keys.Validity) ([]byte, error) {
 		return keys.RenewServiceCert(r.random, r.issuer.Key, old, w)
 	})
 	if pem == nil {
@@ -164,7 +164,7 @@ func (r *renewer) renewServiceCert() (bool, error) {
 }
 
 // signFunc makes a certificate with another validity than the old one.
-type signFunc func(old *x509.Certificate, w keys.Window) ([]byte, error)
+type signFunc func(old *x509.Certificate, w keys.Validity) ([]byte, error)
 
 // renewOrRecordError makes the certificate that follows another one. It returns nil if it is not
 // time yet, or if the rule does not allow the result.
@@ -181,8 +181,8 @@ func (r *renewer) renewIfDue(text []byte, days uint64, sign signFunc) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	w := keys.Days(r.now.Add(-r.backdating(days)), int(days))
-	if r.checkTiming(keys.WindowOf(old), w, days) != "" {
+	w := keys.ValidForDays(r.now.Add(-r.backdating(days)), int(days))
+	if r.checkTiming(keys.CertValidity(old), w, days) != "" {
 		return nil, nil
 	}
 	pem, err := sign(old, w)
@@ -193,7 +193,7 @@ func (r *renewer) renewIfDue(text []byte, days uint64, sign signFunc) ([]byte, e
 	if err != nil {
 		return nil, err
 	}
-	if why := r.Fault(old, renewed, r.issuer.Cert, days); why != "" {
+	if why := r.Violation(old, renewed, r.issuer.Cert, days); why != "" {
 		return nil, errors.New(why)
 	}
 	return pem, nil

@@ -28,7 +28,8 @@ func newRenewalFixture(t *testing.T, days int) *renewalFixture {
 	t.Helper()
 	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	node := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
-	pem := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Service", keys.Days(begin, days)))(t)
+	pem := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Service",
+		keys.ValidForDays(begin, days)))(t)
 	r := &renewalFixture{
 		t: t, store: kv.NewMemory(), node: node.ID(),
 		issuer:  keys.Issuer{Key: key, Cert: fixture.Must(keys.ParseCertPEM(pem))(t)},
@@ -37,7 +38,7 @@ func newRenewalFixture(t *testing.T, days int) *renewalFixture {
 	t.Cleanup(func() { _ = r.store.Close() })
 	put(t, r.store, func(tx *kv.Tx) error {
 		tables.EndorsedCerts.Put(tx, r.node, fixture.Must(keys.EndorseNode(rand.Reader,
-			[]byte(r.request), r.issuer, keys.Days(begin, days)))(t))
+			[]byte(r.request), r.issuer, keys.ValidForDays(begin, days)))(t))
 		fixture.Check(t, tables.Service.Put(tx, tables.ServiceInfo{
 			Cert: string(pem), Status: tables.ServiceOpen,
 		}))
@@ -77,7 +78,7 @@ func (r *renewalFixture) daysToExpiry() (days [2]int) {
 	r.t.Helper()
 	tx := r.store.Begin()
 	defer tx.Release()
-	for _, c := range Look(tx, r.node, false) {
+	for _, c := range ListWatched(tx, r.node, false) {
 		i := 0
 		if c.Kind == Service {
 			i = 1
@@ -120,7 +121,7 @@ func TestAClockThatIsAhead(t *testing.T) {
 	}
 	tx := r.store.Begin()
 	defer tx.Release()
-	if list := Warnings(Look(tx, r.node, true), begin.Add(15*day)); len(list) != 0 {
+	if list := Warnings(ListWatched(tx, r.node, true), begin.Add(15*day)); len(list) != 0 {
 		t.Errorf("two days earlier: %v", list)
 	}
 }
@@ -207,14 +208,15 @@ func TestOnlyTheDatesMayChange(t *testing.T) {
 	}
 	from := begin.Add(12*day + day/2) // 5 days before the end, and 5/2 earlier
 	made := func(request string, by keys.Issuer, from time.Time, days int) *x509.Certificate {
-		return cert(keys.EndorseNode(rand.Reader, []byte(request), by, keys.Days(from, days)))
+		return cert(keys.EndorseNode(rand.Reader, []byte(request), by,
+			keys.ValidForDays(from, days)))
 	}
 	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	named := func(name string, sans ...keys.SAN) string {
 		return string(fixture.Must(keys.NodeCSR(rand.Reader, key, name, sans))(t))
 	}
 	old := made(named("CN=Node"), r.issuer, begin, 20)
-	self := cert(keys.NodeSelfCert(rand.Reader, key, "CN=Node", nil, keys.Days(from, 10)))
+	self := cert(keys.NodeSelfCert(rand.Reader, key, "CN=Node", nil, keys.ValidForDays(from, 10)))
 	same := made(named("CN=Node"), r.issuer, from, 10)
 	forged, stolen := *same, *same
 	forged.Signature = old.Signature
@@ -235,7 +237,8 @@ func TestOnlyTheDatesMayChange(t *testing.T) {
 		{made(named("CN=Node"), r.issuer, from.Add(-2*time.Second), 10), "the one before had more than 5 days left"},
 		{made(named("CN=Node"), r.issuer, from, 5), "it does not end after the one before"},
 	} {
-		if got := rule.Fault(old, l.renewed, r.issuer.Cert, 10); !strings.HasPrefix(got, l.want) ||
+		if got := rule.Violation(old, l.renewed, r.issuer.Cert, 10); !strings.HasPrefix(got,
+			l.want) ||
 			(got == "") != (l.want == "") {
 			t.Errorf("%q, want %q", got, l.want)
 		}
@@ -250,10 +253,10 @@ func TestAlertsAreTrueUnderARule(t *testing.T) {
 		tx := r.store.Begin()
 		defer tx.Release()
 		var all []string
-		for _, w := range Warnings(Look(tx, r.node, true), begin.Add(at)) {
+		for _, w := range Warnings(ListWatched(tx, r.node, true), begin.Add(at)) {
 			all = append(all, w.Message)
 		}
-		one := OfNode(tx, r.node, tables.NodeTrusted, begin.Add(at))
+		one := CheckNode(tx, r.node, tables.NodeTrusted, begin.Add(at))
 		if (one == nil) != (len(all) == 0) {
 			t.Errorf("after %v: %q, but of the node %v", at, all, one)
 		}

@@ -8,7 +8,7 @@ import (
 // formatWarning describes the state of a certificate, and what to do next.
 func formatWarning(c Certificate, state State, now time.Time) string {
 	text := describeCertificate(c) + " " + describeValidity(c, state, now) + ": "
-	if c.Renews > 0 && state != NotYetValid {
+	if c.RenewalLeadTime > 0 && state != NotYetValid {
 		text += "the rule of the members did not renew it, and the log of the primary says why: "
 	}
 	return text + describeRemedy(c, state)
@@ -31,13 +31,14 @@ func describeValidity(c Certificate, state State, now time.Time) string {
 	end, begin := c.Window.NotAfter, c.Window.NotBefore
 	switch state {
 	case Expired:
-		return fmt.Sprintf("expired %s ago (%s), and %s", Span(now.Sub(end)),
+		return fmt.Sprintf("expired %s ago (%s), and %s", FormatDuration(now.Sub(end)),
 			at(end), describeConsequence(c.Kind))
 	case NotYetValid:
-		return fmt.Sprintf("becomes valid in %s only (%s), and until then %s", Span(begin.Sub(now)),
+		return fmt.Sprintf("becomes valid in %s only (%s), and until then %s",
+			FormatDuration(begin.Sub(now)),
 			at(begin), describeConsequence(c.Kind))
 	}
-	return fmt.Sprintf("expires in %s (%s)", Span(end.Sub(now)), at(end))
+	return fmt.Sprintf("expires in %s (%s)", FormatDuration(end.Sub(now)), at(end))
 }
 
 // describeConsequence describes the consequence of an invalid certificate.
@@ -48,8 +49,8 @@ func describeConsequence(k Kind) string {
 	return "clients refuse it"
 }
 
-// Span returns a duration in words, rounded down.
-func Span(d time.Duration) string {
+// FormatDuration returns a duration in words, rounded down.
+func FormatDuration(d time.Duration) string {
 	const day = 24 * time.Hour
 	switch {
 	case d >= 2*day:
@@ -73,7 +74,7 @@ func describeRemedy(c Certificate, state State) string {
 	case CABundle:
 		return "members should propose set_ca_cert_bundle with certificates that last"
 	case SelfSigned:
-		if !c.Member {
+		if !c.Renewable {
 			return "members should trust this node with transition_node_to_trusted, or its operator start it again with a longer node_certificate.initial_validity_days"
 		}
 	}

@@ -9,9 +9,9 @@ import (
 // repeatInterval is how often a warning repeats while nothing changes.
 const repeatInterval = 24 * time.Hour
 
-// Journal remembers which warnings were logged. So each is logged once a day, and whenever it
+// WarningLog remembers which warnings were logged. So each is logged once a day, and whenever it
 // changes. One goroutine uses it. The zero value is ready.
-type Journal struct {
+type WarningLog struct {
 	logged map[certKey]loggedWarning
 }
 
@@ -35,7 +35,7 @@ type Line struct {
 }
 
 // Next returns the new lines for the log about the certificates that a node watches.
-func (j *Journal) Next(list []Certificate, now time.Time) (lines []Line) {
+func (j *WarningLog) Next(list []Certificate, now time.Time) (lines []Line) {
 	logged := map[certKey]loggedWarning{}
 	for _, c := range list {
 		p := certKey{c.Kind, c.Name}
@@ -69,7 +69,7 @@ func logLevel(s State) slog.Level {
 }
 
 // Log writes the new lines.
-func (j *Journal) Log(log *slog.Logger, list []Certificate, now time.Time) {
+func (j *WarningLog) Log(log *slog.Logger, list []Certificate, now time.Time) {
 	for _, l := range j.Next(list, now) {
 		log.Log(context.Background(), l.Level, l.Message)
 	}

@@ -67,7 +67,7 @@ func TestUpgradesAddWhatIsMissing(t *testing.T) {
 		},
 		constitution.Default(): nil,
 	} {
-		fixture.Alike(t, constitution.Missing(text), want, "missing are")
+		fixture.SlicesEqual(t, constitution.Missing(text), want, "missing are")
 		now := constitution.Upgrade(text)
 		if got := constitution.Missing(now); got != nil || !strings.HasPrefix(now,
 			strings.TrimSpace(text)) {
@@ -78,6 +78,8 @@ func TestUpgradesAddWhatIsMissing(t *testing.T) {
 
 func TestAnUpgradeAddsTheNewExecutor(t *testing.T) {
 	released := strings.Replace(constitution.Default(), `"concordat-onnx/2", `, "", 1)
-	fixture.Alike(t, constitution.Missing(released), []string{"set_model for concordat-onnx/2"})
+	fixture.SlicesEqual(t, constitution.Missing(released), []string{
+		"set_model for concordat-onnx/2",
+	})
 	fixture.Equal(t, constitution.Upgrade(released) == constitution.Default(), true)
 }

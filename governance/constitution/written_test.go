@@ -69,7 +69,7 @@ func TestActionsAreListed(t *testing.T) {
 				t.Errorf("%s does not take %s", spec.Name, f.Name)
 			}
 			step := `{"actions":[{"name":"` + spec.Name + `","args":{}}]}`
-			if no := c.verdict(withRoles(), spec.Name, step); f.Needed && no == "" {
+			if no := c.verdict(withRoles(), spec.Name, step); f.Required && no == "" {
 				t.Errorf("%s goes without %s", spec.Name, f.Name)
 			}
 		}

@@ -95,7 +95,7 @@ func TestTheServiceRenewsItsSecret(t *testing.T) {
 			}
 		}
 		w.commit(func(tx *kv.Tx) error {
-			why, err := w.engine.Node.Renew(tx)
+			why, err := w.engine.Node.RenewSecret(tx)
 			if why == "" {
 				t.Error("this test needs a new secret")
 			}

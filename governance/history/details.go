@@ -89,7 +89,7 @@ type Omission struct {
 func Diffs(details []Detail, maxLines, maxBytes int) (shown []Diff, omitted Omission) {
 	var absent []Detail
 	for _, d := range details {
-		lines := diff.Visible(diff.Texts(d.Old, d.New))
+		lines := diff.Render(diff.Texts(d.Old, d.New))
 		size := len(d.Title) + len(strings.Join(lines, ""))
 		if len(lines) > maxLines || size > maxBytes {
 			absent, omitted.Lines = append(absent, d), omitted.Lines+len(lines)

@@ -102,7 +102,7 @@ func TestDiffsAreWholeOrCounted(t *testing.T) {
 		{Title: "short", Old: "a\n", New: "b\n"},
 	}
 	diffs, omitted := history.Diffs(details, 3, 50)
-	fixture.Same(t, diffs, []history.Diff{{Title: "short", Lines: []string{"-a", "+b"}}})
+	fixture.DeepEqual(t, diffs, []history.Diff{{Title: "short", Lines: []string{"-a", "+b"}}})
 	fixture.Equal(t, omitted, history.Omission{Titles: "long, wide", Lines: 5})
 }
 

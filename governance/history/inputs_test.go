@@ -212,7 +212,7 @@ type noTimeoutRunner struct{ governance.Scripts }
 
 func (s noTimeoutRunner) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
-	l.Time, l.Most = time.Hour, 0
+	l.Time, l.TotalTime = time.Hour, 0
 	return s.Scripts.Run(ctx, sc, args, h, l)
 }
 
@@ -306,12 +306,13 @@ func TestForgedInputs(t *testing.T) {
 // failOnceReplayer is a replayer whose machine fails once.
 type failOnceReplayer struct{ failed bool }
 
-func (o *failOnceReplayer) Replay(context.Context, history.Question) (history.Answer, error) {
+func (o *failOnceReplayer) Replay(context.Context,
+	history.ReplayRequest) (history.ReplayResult, error) {
 	if o.failed {
-		return history.Answer{Refused: "asked again"}, nil
+		return history.ReplayResult{Refused: "asked again"}, nil
 	}
 	o.failed = true
-	return history.Answer{}, history.ErrNoVerdict
+	return history.ReplayResult{}, history.ErrNoVerdict
 }
 
 // A machine that cannot finish a script reports no discrepancy, and can read the entry later.
@@ -329,7 +330,9 @@ func TestNoVerdict(t *testing.T) {
 		t.Fatalf("%v, %+v", err, r.Summary())
 	}
 	ev := fixture.Must(r.Entry(t.Context(), e))(t)
-	fixture.Alike(t, ev.Discrepancies, []string{"run again, the request is refused: asked again"})
+	fixture.SlicesEqual(t, ev.Discrepancies, []string{
+		"run again, the request is refused: asked again",
+	})
 }
 
 // A request may reach a node long after its signature, as from a vault. An earlier release did not

@@ -50,13 +50,13 @@ func (r *Reader) Root() ledger.Digest { return r.roots.currentTree().Root() }
 // Entry reads the next entry. The first one must have seqno 1. The event is nil if the entry does
 // not concern governance. Nothing of e is kept.
 func (r *Reader) Entry(ctx context.Context, e *ledger.Entry) (*Event, error) {
-	return r.Hashed(ctx, e, e.Leaf(), nil)
+	return r.EntryWithLeaf(ctx, e, e.Leaf(), nil)
 }
 
-// Hashed does the same as Entry, for a caller that has the entry's leaf already. tree is nil,
-// or the table in a signature transaction. It saves hashing if it extends the reader's tree, and is
-// ignored otherwise.
-func (r *Reader) Hashed(ctx context.Context, e *ledger.Entry, leaf ledger.Digest,
+// EntryWithLeaf does the same as Entry, for a caller that has the entry's leaf already. tree is
+// nil, or the table in a signature transaction. It saves hashing if it extends the reader's tree,
+// and is ignored otherwise.
+func (r *Reader) EntryWithLeaf(ctx context.Context, e *ledger.Entry, leaf ledger.Digest,
 	tree *merkle.Table) (*Event, error) {
 	id := e.ID()
 	if head := r.state.head; id.Seqno != head.Seqno+1 || id.View < head.View ||
@@ -195,7 +195,7 @@ func (x *entryCheck) checkSignedRoot() string {
 	if !receipt.IsSignature(x.ws) {
 		return ""
 	}
-	_, signed, err := prefix.Stated(x.ws)
+	_, signed, err := prefix.StatedRoot(x.ws)
 	if err != nil {
 		table := receipt.SignaturesTable
 		if _, byNode := x.ws.Single(table); !byNode {

@@ -57,7 +57,8 @@ func recoverService(w *world, tamper, lieAfter func(ws ledger.WriteSet) ledger.W
 	w.commit(c.Write)
 	w.tamper = lieAfter
 	w.commit(func(tx *kv.Tx) error {
-		return recovery.Hand(tx, []secret.Link{{Start: 1, Secret: w.secret}}, rand.Reader)
+		return recovery.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: w.secret}},
+			rand.Reader)
 	})
 }
 
@@ -237,7 +238,8 @@ func TestRecoveryBehindNoSignature(t *testing.T) {
 func TestReopenedWithoutMembers(t *testing.T) {
 	hand := func(w *world) func(*kv.Tx) error {
 		return func(tx *kv.Tx) error {
-			return recovery.Hand(tx, []secret.Link{{Start: 1, Secret: w.secret}}, rand.Reader)
+			return recovery.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: w.secret}},
+				rand.Reader)
 		}
 	}
 	for name, c := range map[string]struct {
@@ -275,7 +277,7 @@ func TestReopenedWithoutMembers(t *testing.T) {
 					err = hand(w)(tx)
 				}
 				if err == nil {
-					err = governance.Await(tx, service, tables.RecoveryTypeLocalUnsealing)
+					err = governance.AwaitRecovery(tx, service, tables.RecoveryTypeLocalUnsealing)
 				}
 				return err
 			})

@@ -31,7 +31,7 @@ func (x *entryCheck) checkRenewal() bool {
 }
 
 func (x *entryCheck) renewalViolation(use *tables.Renewal) string {
-	rule := certs.InForce(x.tx)
+	rule := certs.RuleInForce(x.tx)
 	switch {
 	case rule == nil:
 		return "no rule is in force"
@@ -76,7 +76,7 @@ func (x *entryCheck) certViolation(rule *certs.Rule, r *rowChange, days uint64) 
 	if err != nil {
 		return "that of the service cannot be read"
 	}
-	return rule.Fault(old, renewed, service, days)
+	return rule.Violation(old, renewed, service, days)
 }
 
 // serviceCertViolation checks the service's own certificate.

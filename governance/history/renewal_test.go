@@ -109,7 +109,7 @@ func TestRenewalsAgainstTheRule(t *testing.T) {
 		return func(e *renewalFixture, ws ledger.WriteSet) ledger.WriteSet {
 			row := fixture.Must(e.row(e.ids[0]))(e.t)
 			pem := fixture.Must(keys.EndorseNode(rand.Reader, []byte(row.CertificateSigningRequest),
-				e.issuer, keys.Days(from, days)))(e.t)
+				e.issuer, keys.ValidForDays(from, days)))(e.t)
 			return set(ws, tables.NodesEndorsedCerts, e.ids[0], pem)
 		}
 	}

@@ -128,8 +128,8 @@ func (x *entryCheck) usageViolation(s *nodeSwap) string {
 }
 
 func (x *entryCheck) seatViolation(s *nodeSwap) string {
-	host, operator := s.in.Place()
-	oldHost, oldOperator := s.out.Place()
+	host, operator := s.in.Seat()
+	oldHost, oldOperator := s.out.Seat()
 	named := slices.Contains(s.rule.Operators, operator)
 	if len(s.rule.Operators) == 0 {
 		named = s.in.QuoteInfo.Format == tables.QuoteVirtual
@@ -149,7 +149,7 @@ func (x *entryCheck) seatViolation(s *nodeSwap) string {
 // the evidence of both.
 func (x *entryCheck) codeViolation(s *nodeSwap) string {
 	found := false
-	tables.Nodes.Readable(x.tx, func(id string, n tables.NodeInfo) {
+	tables.Nodes.EachReadable(x.tx, func(id string, n tables.NodeInfo) {
 		found = found || id != s.use.Replaces && n.Status == tables.NodeTrusted &&
 			n.CodeDigest == s.in.CodeDigest && n.QuoteInfo.Format == s.in.QuoteInfo.Format
 	})

@@ -31,9 +31,9 @@ func (x *entryCheck) replayScripts(c *proposalChange, req *cose.Request) {
 		return
 	}
 	text, _ := x.rowAfter(tables.ProposalsTable, c.id)
-	q := Question{
+	q := ReplayRequest{
 		New: c.isNew, Proposal: c.id, Text: string(text), Info: c.before, Recorded: x.ws,
-		Older: x.event.Signature == OlderForm, Time: x.signedTime(req),
+		OlderForm: x.event.Signature == OlderForm, Time: x.signedTime(req),
 	}
 	q.Info.Ballots = c.after.Ballots
 	if len(c.newBallots) > 0 {
@@ -46,12 +46,12 @@ func (x *entryCheck) replayScripts(c *proposalChange, req *cose.Request) {
 
 // replayAtPossibleTimes replays an entry. If that fails for lack of a recorded time, it tries
 // later times, and keeps the first verdict unless one of them explains the entry.
-func (x *entryCheck) replayAtPossibleTimes(c *proposalChange, q Question) {
+func (x *entryCheck) replayAtPossibleTimes(c *proposalChange, q ReplayRequest) {
 	before := *x.event
 	before.Remarks = slices.Clip(before.Remarks) // each attempt appends to a copy
 	before.Discrepancies = slices.Clip(before.Discrepancies)
 	explained := func() bool { return len(x.event.Discrepancies) == len(before.Discrepancies) }
-	if a := x.runReplay(c, q); explained() || !a.Assumed || q.Older {
+	if a := x.runReplay(c, q); explained() || !a.Assumed || q.OlderForm {
 		return
 	}
 	first, signed := *x.event, q.Time
@@ -84,7 +84,7 @@ func (x *entryCheck) signedTime(req *cose.Request) time.Time {
 const clockSkew = 24 * time.Hour
 
 // checkRecordedTimes points out a node's clock that disagrees with the member's. The host sets it.
-func (x *entryCheck) checkRecordedTimes(q Question) {
+func (x *entryCheck) checkRecordedTimes(q ReplayRequest) {
 	for _, script := range slices.Sorted(maps.Keys(q.Inputs)) {
 		if ms := q.Inputs[script].Time; ms != nil &&
 			time.UnixMilli(*ms).Sub(q.Time).Abs() > clockSkew {
@@ -96,9 +96,9 @@ func (x *entryCheck) checkRecordedTimes(q Question) {
 }
 
 // runReplay sends one request to the replayer, and checks its result.
-func (x *entryCheck) runReplay(c *proposalChange, q Question) Answer {
+func (x *entryCheck) runReplay(c *proposalChange, q ReplayRequest) ReplayResult {
 	if x.abortErr = x.ctx.Err(); x.abortErr != nil {
-		return Answer{}
+		return ReplayResult{}
 	}
 	q.Tx = x.r.state.store.Begin()
 	defer q.Tx.Release()
@@ -114,11 +114,11 @@ func (x *entryCheck) runReplay(c *proposalChange, q Question) Answer {
 	default:
 		x.addDiscrepancy("its scripts cannot be run again: %v", err)
 	}
-	return Answer{}
+	return ReplayResult{}
 }
 
-func (x *entryCheck) checkReplayResult(c *proposalChange, q Question, a Answer) {
-	if why := a.Gone + a.Refused; q.Older && why != "" {
+func (x *entryCheck) checkReplayResult(c *proposalChange, q ReplayRequest, a ReplayResult) {
+	if why := a.LegacyError + a.Refused; q.OlderForm && why != "" {
 		x.addRemark("not run again to the end: scripts of that release call a function that no longer exists (%s)",
 			firstLine(why))
 		if a.Refused != "" || a.State == tables.Accepted && a.Writes == nil {
@@ -129,7 +129,7 @@ func (x *entryCheck) checkReplayResult(c *proposalChange, q Question, a Answer) 
 	}
 	if a.Refused == "" {
 		x.compareOutcome(c, a)
-	} else if !q.Older {
+	} else if !q.OlderForm {
 		x.addDiscrepancy("run again, the request is refused: %s", firstLine(a.Refused))
 	}
 }
@@ -142,7 +142,7 @@ func (x *entryCheck) countUnproven(c *proposalChange) {
 }
 
 // Record writes the rows that a service has written before it asks for a decision.
-func (q *Question) Record() error {
+func (q *ReplayRequest) Record() error {
 	for _, table := range []string{
 		tables.ProposalsTable, tables.CoseHistoryTable, tables.RecentProposalsTable,
 	} {
@@ -164,7 +164,7 @@ func (q *Question) Record() error {
 // seedApplicationRows writes rows where the entry removes rows of applications, because a reader
 // does not keep their tables. So an action that clears a table removes the same rows. Scripts of
 // members cannot read them, and rows that they leave alone do not count as removed.
-func (q *Question) seedApplicationRows() {
+func (q *ReplayRequest) seedApplicationRows() {
 	for _, m := range q.Recorded {
 		if isFrameworkTable(m.Name) || !ledger.IsPublic(m.Name) {
 			continue
@@ -176,7 +176,7 @@ func (q *Question) seedApplicationRows() {
 }
 
 // compareOutcome compares the recorded outcome with that of the replay.
-func (x *entryCheck) compareOutcome(c *proposalChange, a Answer) {
+func (x *entryCheck) compareOutcome(c *proposalChange, a ReplayResult) {
 	if a.State != c.after.State {
 		x.addDiscrepancy("the proposal is recorded as %s; by the constitution in force it is %s",
 			c.after.State, a.State)
@@ -210,7 +210,7 @@ func (x *entryCheck) compareOutcome(c *proposalChange, a Answer) {
 }
 
 // compareSecrets compares what only a node can write with what the proposal asks of it.
-func (x *entryCheck) compareSecrets(a Answer) {
+func (x *entryCheck) compareSecrets(a ReplayResult) {
 	_, recorded := x.ws.Single(tables.EncryptedSecretsTable)
 	if recorded = recorded && !x.isLocalUnsealing(); recorded != a.NewSecret {
 		x.addDiscrepancy("%s", ifElse(recorded,
@@ -250,7 +250,7 @@ func isUnreplayableTable(table string) bool {
 const internalPrefix = tables.FrameworkPublicPrefix + "internal."
 
 // compareWrites checks that an accepted proposal does what it says and nothing else.
-func (x *entryCheck) compareWrites(a Answer) {
+func (x *entryCheck) compareWrites(a ReplayResult) {
 	was, is := x.flattenWrites(x.ws), x.flattenWrites(a.Writes)
 	if a.GeneratedKey {
 		x.addRemark("the constitution generated a secret key: the rows of its own tables cannot be repeated, and are not compared")
@@ -293,7 +293,7 @@ func sameJSON(key string, a, b []byte) bool {
 	table, _ := tables.Find(name)
 	x, errA := jsondoc.Parse(a)
 	y, errB := jsondoc.Parse(b)
-	return table.Check != nil && errA == nil && errB == nil &&
+	return table.Reencode != nil && errA == nil && errB == nil &&
 		bytes.Equal(x.Canonical().Append(nil), y.Canonical().Append(nil)) &&
 		maps.Equal(countTokens(a), countTokens(b))
 }

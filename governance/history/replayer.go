@@ -14,8 +14,8 @@ import (
 // nothing about the ledger.
 var ErrNoVerdict = errors.New("this machine lacked the time or the memory to run the scripts of an entry again: try again when it has less to do")
 
-// Question asks a Replayer what the scripts decide about a proposal.
-type Question struct {
+// ReplayRequest asks a Replayer what the scripts decide about a proposal.
+type ReplayRequest struct {
 	// Tx sees the state on which the request was made. Writes to it are dropped.
 	Tx *kv.Tx
 	// New: the proposal is new, and must be validated first.
@@ -32,21 +32,21 @@ type Question struct {
 	// recorded time gets Time.
 	Inputs map[string]tables.ScriptInputs
 	Time   time.Time
-	// Older: the request has the older form, and the constitution of that time may call functions
-	// that no longer exist. Its decision still counts.
-	Older bool
+	// OlderForm: the request has the older form, and the constitution of that time may call
+	// functions that no longer exist. Its decision still counts.
+	OlderForm bool
 }
 
-// Answer is the result of the scripts.
-type Answer struct {
+// ReplayResult is the result of the scripts.
+type ReplayResult struct {
 	// Refused is the reason why the service would have refused the request, or "".
 	Refused string
-	// Gone is the error that stopped the constitution of an old release before or after its
+	// LegacyError is the error that stopped the constitution of an old release before or after its
 	// decision.
-	Gone     string
-	State    tables.ProposalState
-	Votes    map[string]bool
-	Failures map[string]tables.ScriptFailure
+	LegacyError string
+	State       tables.ProposalState
+	Votes       map[string]bool
+	Failures    map[string]tables.ScriptFailure
 	// Unrepeated are the members whose ballots cannot be repeated. State does not depend on them.
 	Unrepeated []string
 	// Assumed: a script needed an input that the entry does not record.
@@ -63,5 +63,5 @@ type Answer struct {
 // Replayer runs the constitution and ballots again, and carries out what they accept. An error is
 // about the run itself. Failures of scripts are in the result.
 type Replayer interface {
-	Replay(ctx context.Context, q Question) (Answer, error)
+	Replay(ctx context.Context, q ReplayRequest) (ReplayResult, error)
 }

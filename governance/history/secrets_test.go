@@ -65,7 +65,8 @@ func TestReopenedWithSealedSecrets(t *testing.T) {
 			w.open()
 			recoverService(w, nil, nil)
 			w.engine.Node.Unseal = func(tx *kv.Tx) error {
-				return recovery.Hand(tx, []secret.Link{{Start: 1, Secret: w.secret}}, rand.Reader)
+				return recovery.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: w.secret}},
+					rand.Reader)
 			}
 			id := w.propose("alice", fmt.Sprintf(`{"actions":[{"name":"transition_service_to_open",
 				"args":{"previous_service_identity":%s,"next_service_identity":%s}}]}`,

@@ -96,7 +96,8 @@ func (x *entryCheck) formatActions(text []byte) (lines []string) {
 		lines, whole = append(lines, printableLine(line)), whole && complete
 	}
 	if !whole {
-		x.addDetails(Detail{Title: "the text of the proposal", New: diff.Layout(text) + "\n"})
+		x.addDetails(Detail{Title: "the text of the proposal", New: diff.FormatProposal(text) +
+			"\n"})
 	}
 	return lines
 }

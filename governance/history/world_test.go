@@ -26,7 +26,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-var validity = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
+var validity = keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
 
 const (
 	yes   = "export function vote (proposal, proposerId) { return true }"

@@ -110,7 +110,7 @@ func WithIssuer(jwks []byte, issuer string) ([]byte, error) {
 	if doc.Kind() != jsondoc.Object {
 		return jwks, nil
 	}
-	return jsondoc.Fields(members...).Append(nil), nil
+	return jsondoc.NewObject(members...).Append(nil), nil
 }
 
 func bindKeys(keys jsondoc.Value, issuer string) jsondoc.Value {
@@ -125,10 +125,10 @@ func bindKeys(keys jsondoc.Value, issuer string) jsondoc.Value {
 		unbound := slices.DeleteFunc(slices.Clone(key.Members()), func(m jsondoc.Member) bool {
 			return m.Name == "issuer"
 		})
-		items[i] = jsondoc.Fields(append(unbound,
-			jsondoc.Member{Name: "issuer", Value: jsondoc.Text(issuer)})...)
+		items[i] = jsondoc.NewObject(append(unbound,
+			jsondoc.Member{Name: "issuer", Value: jsondoc.NewString(issuer)})...)
 	}
-	return jsondoc.List(items...)
+	return jsondoc.NewArray(items...)
 }
 
 func sortChanges(c []Change) {
@@ -303,7 +303,7 @@ func dropCertificates(issuer string, t Tables) ([]Change, error) {
 		}
 		var value []byte
 		if len(left) > 0 {
-			value, failed = jsondoc.Plain(left)
+			value, failed = jsondoc.MarshalInOrder(left)
 		}
 		changes = append(changes, Change{Table: CertificatesTable, Key: kid, Value: value})
 		return failed == nil

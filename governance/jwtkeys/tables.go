@@ -70,7 +70,7 @@ func ParseEntries(row []byte) ([]Entry, error) {
 
 // MarshalEntries encodes a KeysTable row with the same bytes as CCF: compact JSON, sorted keys, no
 // HTML escapes.
-func MarshalEntries(entries []Entry) ([]byte, error) { return jsondoc.Plain(entries) }
+func MarshalEntries(entries []Entry) ([]byte, error) { return jsondoc.MarshalInOrder(entries) }
 
 // Key is a usable signing key with its constraints.
 type Key struct {

@@ -7,11 +7,11 @@ import (
 	"concordat/ledger/base/jsondoc"
 )
 
-// Usable returns the keys of a published set that can verify tokens here, and the reasons why it
-// skips the others. Issuers publish keys of new kinds, and keys for encryption, beside those that
-// sign (RFC 7517, sections 4.2, 4.3 and 5). A set without any usable key is an error. A malformed
-// set stays unchanged, for Import to refuse.
-func Usable(jwks []byte) (usable []byte, skipped []string, err error) {
+// FilterUsable returns the keys of a published set that can verify tokens here, and the reasons why
+// it skips the others. Issuers publish keys of new kinds, and keys for encryption, beside those
+// that sign (RFC 7517, sections 4.2, 4.3 and 5). A set without any usable key is an error. A
+// malformed set stays unchanged, for Import to refuse.
+func FilterUsable(jwks []byte) (usable []byte, skipped []string, err error) {
 	if len(jwks) > MaxRowBytes {
 		return jwks, nil, nil
 	}
@@ -37,7 +37,8 @@ func Usable(jwks []byte) (usable []byte, skipped []string, err error) {
 	case 0:
 		return nil, skipped, fmt.Errorf("no key can verify tokens: %s", skipped[0])
 	}
-	return jsondoc.Fields(jsondoc.Member{Name: "keys", Value: jsondoc.List(kept...)}).Append(nil),
+	return jsondoc.NewObject(jsondoc.Member{Name: "keys", Value: jsondoc.NewArray(kept...)}).
+			Append(nil),
 		skipped, nil
 }
 

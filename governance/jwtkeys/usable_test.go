@@ -26,23 +26,23 @@ func TestKeysThatAreNotUnderstood(t *testing.T) {
 		"members of odd types":   {`{"kid":"k","n":5,"e":[]}`, "key 0: "},
 		"something else, no key": {`5`, "key 0: "},
 	} {
-		usable, passed, err := Usable([]byte(setOf(c.key, good)))
+		usable, passed, err := FilterUsable([]byte(setOf(c.key, good)))
 		if err != nil || string(usable) != setOf(good) || len(passed) != 1 ||
 			!strings.Contains(passed[0], c.reason) {
 			t.Errorf("%s: %s, %v, %v", name, usable, passed, err)
 		}
-		if _, _, err := Usable([]byte(setOf(c.key))); err == nil ||
+		if _, _, err := FilterUsable([]byte(setOf(c.key))); err == nil ||
 			!strings.Contains(err.Error(), c.reason) {
 			t.Errorf("%s alone: %v", name, err)
 		}
 	}
 	all := " " + setOf(good, ecJWK("2"), x5cJWK("3"))
-	if usable, passed, err := Usable([]byte(all)); string(usable) != all ||
+	if usable, passed, err := FilterUsable([]byte(all)); string(usable) != all ||
 		passed != nil || err != nil {
 		t.Errorf("good keys: %s, %v, %v", usable, passed, err)
 	}
 	for _, none := range []string{`{`, `5`, `{}`, setOf(), `{"keys":5}`} {
-		if usable, passed, err := Usable([]byte(none)); string(usable) != none ||
+		if usable, passed, err := FilterUsable([]byte(none)); string(usable) != none ||
 			passed != nil || err != nil {
 			t.Errorf("%s: %s, %v, %v", none, usable, passed, err)
 		}

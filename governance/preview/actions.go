@@ -65,7 +65,7 @@ func (r *dryRun) checkArguments() {
 			if !strings.Contains(r.before.constitution, m.Name) || strings.Contains(ours, m.Name) {
 				r.warnAboutAction(&a, ArgumentUnknown,
 					"does not know the argument %q and would go on without it: it is `%s`.",
-					diff.Cut(m.Name), spec.Usage())
+					diff.TruncateName(m.Name), spec.Usage())
 			}
 		}
 	}
@@ -110,16 +110,16 @@ func (r *dryRun) checkSubjects() {
 		switch exists, same := r.compareSubjectRow(s, key); {
 		case !exists && !same: // a row is stored all the same
 			r.warnAboutAction(&a, WithoutUse, "has no effect: there is no %s %s.", s.what,
-				diff.Cut(key))
+				diff.TruncateName(key))
 		case !exists:
 			r.warnAboutAction(&a, DoesNothing, "would do nothing: there is no %s %s.", s.what,
-				diff.Cut(key))
+				diff.TruncateName(key))
 		case same && key != written:
 			r.warnAboutAction(&a, DoesNothing,
-				"would do nothing: the constitution in force does not find %s %s when it is written like that. Write %s.", s.what, diff.Cut(written), diff.Cut(key))
+				"would do nothing: the constitution in force does not find %s %s when it is written like that. Write %s.", s.what, diff.TruncateName(written), diff.TruncateName(key))
 		case same:
 			r.warnAboutAction(&a, DoesNothing, "would do nothing: %s %s would stay as it is.",
-				s.what, diff.Cut(key))
+				s.what, diff.TruncateName(key))
 		}
 	}
 }
@@ -150,7 +150,7 @@ func (r *dryRun) checkCodeSpelling() {
 		if plain := action.PlainID(written); plain != written &&
 			strings.Trim(plain, "0123456789abcdef") == "" {
 			r.warnAboutAction(&a, WithoutUse,
-				"would let no node join: nodes show this in lower case and without blanks or colons. Write %s.", diff.Cut(plain))
+				"would let no node join: nodes show this in lower case and without blanks or colons. Write %s.", diff.TruncateName(plain))
 		}
 	}
 }

@@ -27,7 +27,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-var validity = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
+var validity = keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
 
 // service is an open service with two active members, a user and a node.
 type service struct {

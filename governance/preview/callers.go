@@ -140,18 +140,18 @@ func (c *stateComparison) checkModels() {
 		isOpen, readers := modelAccess(now)
 		if isOpen && !wasOpen {
 			c.warn(ModelOpened, "Anybody could call model %s, without authentication.",
-				action.Label(name))
+				action.FormatName(name))
 		}
 		var names []string
 		for _, id := range sortedKeys(readers) {
 			if !oldReaders[id] {
-				names = append(names, action.Named(cmp.Or(c.lookupName(tables.UsersCerts, id),
+				names = append(names, action.NameWithID(cmp.Or(c.lookupName(tables.UsersCerts, id),
 					c.lookupName(tables.MembersCerts, id)), id))
 			}
 		}
 		if len(names) > 0 {
 			c.warn(ModelOpened, "The inputs and outputs of all calls of model %s could be read by %s.",
-				action.Label(name), formatList(names))
+				action.FormatName(name), formatList(names))
 		}
 	}
 }

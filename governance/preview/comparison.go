@@ -157,7 +157,7 @@ func commonName(pem []byte) string {
 }
 
 func (c *stateComparison) formatMember(id string) string {
-	return action.Named(c.lookupName(tables.MembersCerts, id), id)
+	return action.NameWithID(c.lookupName(tables.MembersCerts, id), id)
 }
 
 // runChecks runs all checks.

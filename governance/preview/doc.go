@@ -23,9 +23,9 @@ import (
 
 // Limits of one preview.
 const (
-	// TimeLimit bounds all scripts of a preview together. It is twice the default limit of one
+	// Timeout bounds all scripts of a preview together. It is twice the default limit of one
 	// script.
-	TimeLimit = 10 * time.Second
+	Timeout = 10 * time.Second
 	// MaxVoters is the number of members whose yes is tried, one at a time.
 	MaxVoters = 16
 	// MaxRows is the number of warnings about single actions.
@@ -38,8 +38,8 @@ const (
 	maxValue = 2 << 20
 )
 
-// ErrTooLong: the scripts took more than Timeout together.
-var ErrTooLong = errors.New("the preview took too long: one of the proposal's scripts does not come to an end in time")
+// ErrTimeout: the scripts took more than Timeout together.
+var ErrTimeout = errors.New("the preview took too long: one of the proposal's scripts does not come to an end in time")
 
 // Nodes describes the other nodes, as far as the node that makes the preview knows them.
 type Nodes struct {
@@ -127,14 +127,14 @@ type Effect struct {
 // Run previews a proposal on tx, which must not be submitted afterwards.
 func Run(ctx context.Context, engine *governance.Engine, tx *kv.Tx, s Subject,
 	nodes Nodes) (*Result, error) {
-	ctx, cancel := context.WithTimeout(ctx, TimeLimit)
+	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	r, err := previewProposal(ctx, engine, tx, s, nodes)
 	if err == nil {
 		err = tx.Err()
 	}
 	if errors.Is(err, context.DeadlineExceeded) {
-		err = ErrTooLong
+		err = ErrTimeout
 	}
 	if err != nil {
 		return nil, err

@@ -22,7 +22,7 @@ import (
 
 // dryRun is the state of one preview. The goroutine that calls Run owns it.
 type dryRun struct {
-	governance.Rehearsal
+	governance.DryRun
 	ctx     context.Context
 	subject Subject
 	nodes   Nodes
@@ -49,7 +49,7 @@ func previewProposal(ctx context.Context, engine *governance.Engine, tx *kv.Tx, 
 		Scripts: engine.Scripts, Node: node, SNP: engine.SNP,
 		Log: func(slog.Level, string, string) {},
 	}
-	r.Rehearsal = governance.Rehearsal{
+	r.DryRun = governance.DryRun{
 		Engine: quiet, Tx: tx, Flags: (*ledgerFlags)(r), Wrap: r.wrapNodeActions,
 	}
 	if r.before, err = readStateSummary(tx); err != nil {
@@ -155,7 +155,7 @@ const yesBallot = "export function vote (proposal, proposerId) { return true; }"
 
 // reportResolution asks the constitution for its decision now, and after one more yes.
 func (r *dryRun) reportResolution() error {
-	votes, failures, err := r.Votes(r.ctx, r.p, r.subject.Text)
+	votes, failures, err := r.CountVotes(r.ctx, r.p, r.subject.Text)
 	why, err := splitRefusal(err)
 	if err != nil {
 		return err
@@ -308,7 +308,7 @@ func (a *reportingActions) standInIssuer() (real *x509.Certificate, issuer keys.
 		return nil, issuer, err
 	}
 	issuer.Key = a.r.standIn.ServiceKey
-	pem, err := a.issueStandInCert(real, keys.WindowOf(real))
+	pem, err := a.issueStandInCert(real, keys.CertValidity(real))
 	if err == nil {
 		issuer.Cert, err = keys.ParseCertPEM(pem)
 	}
@@ -316,7 +316,8 @@ func (a *reportingActions) standInIssuer() (real *x509.Certificate, issuer keys.
 }
 
 // issueStandInCert returns a certificate of the stand-in key with the name of a service.
-func (a *reportingActions) issueStandInCert(real *x509.Certificate, w keys.Window) ([]byte, error) {
+func (a *reportingActions) issueStandInCert(real *x509.Certificate,
+	w keys.Validity) ([]byte, error) {
 	n := a.r.standIn
 	pem, err := keys.ServiceCert(n.Rand, n.ServiceKey, "CN="+real.Subject.CommonName, w)
 	if err != nil { // a name that cannot be written this way
@@ -328,7 +329,7 @@ func (a *reportingActions) issueStandInCert(real *x509.Certificate, w keys.Windo
 // EndorsedCertificate implements ccf.network.generateEndorsedCertificate.
 func (a *reportingActions) EndorsedCertificate(csrPEM, validFrom string,
 	days uint64) (string, error) {
-	w, err := governance.Validity(validFrom, days)
+	w, err := governance.ParseValidity(validFrom, days)
 	if err != nil {
 		return "", err
 	}
@@ -342,7 +343,7 @@ func (a *reportingActions) EndorsedCertificate(csrPEM, validFrom string,
 
 // NetworkCertificate implements ccf.network.generateNetworkCertificate.
 func (a *reportingActions) NetworkCertificate(validFrom string, days uint64) (string, error) {
-	w, err := governance.Validity(validFrom, days)
+	w, err := governance.ParseValidity(validFrom, days)
 	if err != nil {
 		return "", err
 	}

@@ -38,7 +38,8 @@ func (c *stateComparison) checkNames() {
 		case other.id != p.id && p.name != "":
 			c.warn(NameTaken,
 				"The name of %s %s looks like that of %s %s, who has another certificate. Nothing proves a name: compare the ids.",
-				p.kind, action.Named(p.name, p.id), other.kind, action.Named(other.name, other.id))
+				p.kind, action.NameWithID(p.name, p.id), other.kind,
+				action.NameWithID(other.name, other.id))
 		}
 	}
 }

@@ -107,7 +107,7 @@ func listDecidedRows(tx *kv.Tx, m kv.MapInfo) DecidedTable {
 func summariseValue(value []byte) string {
 	switch name := commonName(value); {
 	case name != "":
-		return "certificate of " + action.Label(name)
+		return "certificate of " + action.FormatName(name)
 	case string(value) == singleKey:
 		return "present"
 	case len(value) <= maxDecidedValue && utf8.Valid(value):
@@ -116,11 +116,11 @@ func summariseValue(value []byte) string {
 	return fmt.Sprintf("%d bytes, SHA-256 %x", len(value), sha256.Sum256(value))
 }
 
-// LastKept returns the last transaction of the previous service, given the one that created the
-// recovered service. It is "" if that is no transaction id.
-func LastKept(created string) string {
+// LastRetainedTxID returns the last transaction of the previous service, given the one that created
+// the recovered service. It is "" if that is no transaction id.
+func LastRetainedTxID(created string) string {
 	id, err := ledger.ParseTxID(created)
-	step := recovery.Behind(ledger.TxID{})
+	step := recovery.FirstTxIDAfter(ledger.TxID{})
 	if err != nil || id.View <= step.View || id.Seqno <= step.Seqno {
 		return ""
 	}
@@ -135,7 +135,7 @@ func describeRecoveryPoint(tx *kv.Tx, service *tables.ServiceInfo) string {
 		source = "a snapshot alone, without the ledger and its history"
 	}
 	return fmt.Sprintf("This is a recovery from %s. It keeps the transactions up to %s: whatever the previous service committed after that is lost. Compare it with the newest transaction that you know.",
-		source, cmp.Or(LastKept(service.CurrentServiceCreateTxID), "an unknown one"))
+		source, cmp.Or(LastRetainedTxID(service.CurrentServiceCreateTxID), "an unknown one"))
 }
 
 // checkEndOfRecovery says what is kept, if the proposal lets a recovering service continue.

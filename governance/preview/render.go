@@ -151,7 +151,7 @@ func (v *Value) renderBinary(b []byte) string {
 func (r *dryRun) renderJSON(v *Value, doc jsondoc.Value) string {
 	doc, depth := r.normalizeJSON(doc)
 	v.Kind = "json"
-	if compact := doc.Append(nil); len(compact) <= maxJSON && depth <= diff.MaxNested {
+	if compact := doc.Append(nil); len(compact) <= maxJSON && depth <= diff.MaxIndentDepth {
 		v.JSON = compact
 	}
 	return strings.Join(diff.JSON(doc), "\n") + "\n"
@@ -174,7 +174,7 @@ func (r *dryRun) normalizeJSON(doc jsondoc.Value) (_ jsondoc.Value, depth int) {
 	slices.SortFunc(members, func(a, b jsondoc.Member) int { return cmp.Compare(a.Name, b.Name) })
 	s, _ := doc.Str()
 	if certs := r.parseCertificates(s); len(certs) > 0 {
-		doc = jsondoc.Text(formatCertificates(certs, ", ", "; "))
+		doc = jsondoc.NewString(formatCertificates(certs, ", ", "; "))
 	}
 	return doc, depth
 }

@@ -94,7 +94,7 @@ func (c *stateComparison) checkSealing() {
 		if old, now := decodeBoth[tables.NodeInfo](c, tables.NodesInfo, id); seals(now) &&
 			!seals(old) {
 			c.warn(NodeSeals,
-				"Node %s seals the ledger secret on its own disk: that machine could recover the whole private ledger without any recovery share.", action.Named("", id))
+				"Node %s seals the ledger secret on its own disk: that machine could recover the whole private ledger without any recovery share.", action.NameWithID("", id))
 		}
 	}
 	old, now := decodeBoth[tables.ServiceConfig](c, tables.ServiceConfigTable, singleKey)
@@ -119,7 +119,7 @@ func (c *stateComparison) checkPlatforms() {
 		old, now := decodeBoth[tables.NodeInfo](c, tables.NodesInfo, id)
 		if now.Status == tables.NodeTrusted && old.Status != tables.NodeTrusted &&
 			now.QuoteInfo.Format == tables.QuoteVirtual && c.hasHardware() {
-			c.warn(WeakPlatform, "Node %s runs %s", action.Named("", id), unprotected)
+			c.warn(WeakPlatform, "Node %s runs %s", action.NameWithID("", id), unprotected)
 		}
 	}
 	for _, status := range c.writtenKeys(tables.NodesIntelTCB) {
@@ -127,14 +127,14 @@ func (c *stateComparison) checkPlatforms() {
 		if now != nil && (old == nil || !isSubset(now.Advisories, old.Advisories)) {
 			c.warn(WeakPlatform,
 				"Nodes could join on Intel platforms with known vulnerabilities, of status %s.",
-				action.Label(status))
+				action.FormatName(status))
 		}
 	}
 	for _, cpuid := range c.writtenKeys(tables.NodesSNPTCB) {
 		if isFirmwareLowered(decodeBoth[tables.TCBVersion](c, tables.NodesSNPTCB, cpuid)) {
 			c.warn(WeakPlatform,
 				"Nodes could join with older AMD SEV-SNP firmware than today, on processors %s.",
-				action.Label(cpuid))
+				action.FormatName(cpuid))
 		}
 	}
 }

@@ -41,7 +41,7 @@ func readStateSummary(tx *kv.Tx) (*stateSummary, error) {
 		measurements: map[string]int{},
 	}
 	s.readMembers(tx)
-	tables.Nodes.Readable(tx, func(id string, n tables.NodeInfo) {
+	tables.Nodes.EachReadable(tx, func(id string, n tables.NodeInfo) {
 		s.nodes[id] = n
 		if n.Status == tables.NodeTrusted {
 			s.trusted = append(s.trusted, id)
@@ -58,7 +58,7 @@ func readStateSummary(tx *kv.Tx) (*stateSummary, error) {
 }
 
 func (s *stateSummary) readMembers(tx *kv.Tx) {
-	tables.Members.Readable(tx, func(id string, m tables.MemberInfo) {
+	tables.Members.EachReadable(tx, func(id string, m tables.MemberInfo) {
 		s.members[id] = m
 		s.keys[id] = tables.MemberKeys.Has(tx, id)
 		if m.Status != tables.MemberActive {

@@ -77,7 +77,7 @@ func (r *dryRun) warn(code, format string, args ...any) {
 // formatMember returns the name of a member, with the short form of its id.
 func (r *dryRun) formatMember(id string) string {
 	pem, _ := tables.MemberCerts.Get(r.Tx, id)
-	return action.Named(commonName(pem), id)
+	return action.NameWithID(commonName(pem), id)
 }
 
 // runChecks compares the state before and after the proposal, and adds warnings.
@@ -334,7 +334,7 @@ func (r *dryRun) checkNewConstitution(after *stateSummary) error {
 		r.warn(ConstitutionRejects,
 			"Under the new constitution this very proposal would be %s with a yes of every active member: it may never accept anything again.", o.State)
 	default:
-		refusal, err := r.Trial(r.ctx)
+		refusal, err := r.TryHarmlessProposal(r.ctx)
 		if refusal != "" {
 			r.warn(ConstitutionRejects,
 				"Under the new constitution a harmless proposal fails with a yes of every active member, and it may never carry out anything again: %s", refusal)

@@ -42,18 +42,19 @@ type Create struct {
 	// signed.
 	Last ledger.TxID
 	Root ledger.Digest
-	// Lost is the tree over everything up to Last if no ledger is left, for tables.LostTreeTable.
-	// Snapshot is the snapshot that replaces the ledger. From now on this entry is its evidence.
-	Lost     []byte
+	// LostTree is the tree over everything up to Last if no ledger is left, for
+	// tables.LostTreeTable. Snapshot is the snapshot that replaces the ledger. From now on this
+	// entry is its evidence.
+	LostTree []byte
 	Snapshot tables.SnapshotEvidence
 }
 
 // ID returns the id that the entry must get.
-func (c *Create) ID() ledger.TxID { return Behind(c.Last) }
+func (c *Create) ID() ledger.TxID { return FirstTxIDAfter(c.Last) }
 
-// Behind returns the first transaction id of a service that continues after the last signature of
-// another one.
-func Behind(last ledger.TxID) ledger.TxID {
+// FirstTxIDAfter returns the first transaction id of a service that continues after the last
+// signature of another one.
+func FirstTxIDAfter(last ledger.TxID) ledger.TxID {
 	return ledger.TxID{View: last.View + viewsPerRecovery, Seqno: last.Seqno + 1}
 }
 
@@ -105,8 +106,8 @@ func (c *Create) writeService(tx *kv.Tx) error {
 	if err := tables.PreviousRoot.Put(tx, c.Root.Hex()); err != nil {
 		return err
 	}
-	if c.Lost != nil {
-		tx.Map(tables.LostTreeTable).Put(tables.Z8, c.Lost)
+	if c.LostTree != nil {
+		tx.Map(tables.LostTreeTable).Put(tables.Z8, c.LostTree)
 		if err := tables.Evidence.Put(tx, c.Snapshot); err != nil {
 			return err
 		}

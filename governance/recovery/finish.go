@@ -29,7 +29,7 @@ func Finish(tx *kv.Tx, n *governance.Node, old secret.Link) error {
 	if service.Status != tables.ServiceWaiting {
 		return ErrNotWaiting
 	}
-	current, err := n.InForce(tx)
+	current, err := n.CurrentSecret(tx)
 	if err != nil {
 		return err
 	}
@@ -54,8 +54,8 @@ func Finish(tx *kv.Tx, n *governance.Node, old secret.Link) error {
 // ErrNotAllowed: members have not allowed Reopen.
 var ErrNotAllowed = errors.New("members have not allowed nodes to reopen the service alone (set_service_configuration, unattended_recovery)")
 
-// Unattended returns nil if members allowed nodes to reopen the service without them.
-func Unattended(tx *kv.Tx) error {
+// CheckUnattendedAllowed returns nil if members allowed nodes to reopen the service without them.
+func CheckUnattendedAllowed(tx *kv.Tx) error {
 	config, _, err := tables.Config.Get(tx)
 	if err == nil && !config.UnattendedRecovery {
 		err = ErrNotAllowed
@@ -73,13 +73,13 @@ func Reopen(tx *kv.Tx, unseal func(*kv.Tx) error) error {
 	if service.Status != tables.ServiceRecovering {
 		return ErrNotWaiting
 	}
-	if err := Unattended(tx); err != nil {
+	if err := CheckUnattendedAllowed(tx); err != nil {
 		return err
 	}
 	if err := unseal(tx); err != nil {
 		return err
 	}
-	return governance.Await(tx, service, tables.RecoveryTypeLocalUnsealing)
+	return governance.AwaitRecovery(tx, service, tables.RecoveryTypeLocalUnsealing)
 }
 
 // endorsePreviousIdentity writes the next link of the chain of identities: the new service endorses
@@ -95,7 +95,7 @@ func endorsePreviousIdentity(tx *kv.Tx, n *governance.Node, service *tables.Serv
 		return err
 	}
 	if !ok {
-		return n.Vouch(tx, cose.Identity{Start: create, Key: n.ServiceKey.SPKI()}, nil)
+		return n.EndorseIdentity(tx, cose.Identity{Start: create, Key: n.ServiceKey.SPKI()}, nil)
 	}
 	stored, _ := tx.Map(tables.IdentityEndorsementTable).Version(tables.Z8)
 	id := cose.Identity{
@@ -109,7 +109,7 @@ func endorsePreviousIdentity(tx *kv.Tx, n *governance.Node, service *tables.Serv
 	if id.EndRoot, err = lastRoot(tx); err != nil {
 		return err
 	}
-	return n.Vouch(tx, id, &stored)
+	return n.EndorseIdentity(tx, id, &stored)
 }
 
 // epochStart returns where the stretch of the ledger begins that the key of a row signed.

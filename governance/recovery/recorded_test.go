@@ -194,7 +194,7 @@ func equal(t *testing.T, id ledger.TxID, got, want ledger.WriteSet) {
 			continue // old platforms
 		}
 		g, _ := got.Map(m.Name)
-		fixture.Alike(t, ledger.AppendMaps(nil, ledger.WriteSet{g}, true),
+		fixture.SlicesEqual(t, ledger.AppendMaps(nil, ledger.WriteSet{g}, true),
 			ledger.AppendMaps(nil, ledger.WriteSet{m}, true), id, m.Name, g, m)
 	}
 	for _, m := range got {
@@ -257,7 +257,7 @@ func (r *recorded) checkGenuine(tx *kv.Tx, last *ledger.Entry) {
 	if err != nil || !ok {
 		r.Fatal(err, ok)
 	}
-	if err := recovery.Genuine(tx, key, last.Raw); err != nil {
+	if err := recovery.VerifyLastSignature(tx, key, last.Raw); err != nil {
 		r.Errorf("%v: %v", last.ID(), err)
 	}
 	thief := fixture.Must(secret.Generate(rand.Reader))(r)
@@ -268,10 +268,11 @@ func (r *recorded) checkGenuine(tx *kv.Tx, last *ledger.Entry) {
 		"forged": forged, "no signature": other,
 		"cut off": last.Raw[:len(last.Raw)-1], "nothing": nil,
 	} {
-		fixture.Fails(r, recovery.Genuine(tx, key, raw), recovery.ErrForged, last.ID(), what)
+		fixture.Fails(r, recovery.VerifyLastSignature(tx, key, raw), recovery.ErrForged, last.ID(),
+			what)
 	}
 	tx.Map(tables.PreviousRootTable).Put(tables.Z8, marshal(r.T, ledger.Digest{1}.Hex()))
-	fixture.Fails(r, recovery.Genuine(tx, key, last.Raw), recovery.ErrForged, last.ID(),
+	fixture.Fails(r, recovery.VerifyLastSignature(tx, key, last.Raw), recovery.ErrForged, last.ID(),
 		"of another ledger")
 }
 
@@ -339,7 +340,7 @@ func (r *recorded) checkUnseal(tx *kv.Tx, theirs []tables.NodeSecret) {
 func (r *recorded) checkHand(tx *kv.Tx, links []secret.Link) {
 	r.Helper()
 	trusted := r.nodes(tx, tables.NodeTrusted)
-	fixture.Check(r, recovery.Hand(tx, links, rand.Reader))
+	fixture.Check(r, recovery.DistributeSecrets(tx, links, rand.Reader))
 	got, _, err := tables.EncryptedSecrets.Get(tx)
 	if err != nil || !maps.EqualFunc(got, trusted, func(part []tables.NodeSecret, _ bool) bool {
 		return len(part) == len(links)
@@ -426,7 +427,7 @@ func (r *recorded) checkFinishSecrets(ours, e *ledger.Entry, n *governance.Node,
 		}
 		p.EncryptedData = nil
 	}
-	fixture.Alike(r, marshal(r.T, got), marshal(r.T, want), e.ID(), "historical secret")
+	fixture.SlicesEqual(r, marshal(r.T, got), marshal(r.T, want), e.ID(), "historical secret")
 	a, b := mustRow[tables.RecoveryShares](r.T, ours, tables.RecoverySharesTable),
 		mustRow[tables.RecoveryShares](r.T, e, tables.RecoverySharesTable)
 	if !slices.Equal(slices.Sorted(maps.Keys(a.EncryptedShares)),
@@ -456,7 +457,7 @@ func (r *recorded) checkFinishIdentity(ours, e *ledger.Entry, n *governance.Node
 			a.EndRoot, b.Start, b.End, b.EndRoot)
 	}
 	got.Endorsement, got.EndorsingKey, want.Endorsement, want.EndorsingKey = nil, nil, nil, nil
-	fixture.Alike(r, marshal(r.T, got), marshal(r.T, want), e.ID(), "endorsement")
+	fixture.SlicesEqual(r, marshal(r.T, got), marshal(r.T, want), e.ID(), "endorsement")
 }
 
 func mustRow[V any](t *testing.T, e *ledger.Entry, table string) V {

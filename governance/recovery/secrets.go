@@ -17,10 +17,10 @@ import (
 	"concordat/ledger/share"
 )
 
-// ErrNotHere: the entryRow function of Unseal does not find an entry, because the node's state
+// ErrEntryMissing: the entryRow function of Unseal does not find an entry, because the node's state
 // comes from a snapshot. Older secrets are found later, when somebody asks for entries of that
 // time.
-var ErrNotHere = errors.New("this node does not have the entry")
+var ErrEntryMissing = errors.New("this node does not have the entry")
 
 // ErrShares: the shares do not restore the ledger secret.
 var ErrShares = errors.New("the shares do not restore the ledger secret")
@@ -48,12 +48,12 @@ func Unseal(tx *kv.Tx, shares [][]byte, threshold int,
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrShares, err)
 	}
-	return Older(tx, newest, entryRow)
+	return UnsealOlder(tx, newest, entryRow)
 }
 
-// Newest returns the start of the newest ledger secret in the state, and its row. The secret itself
-// is not in the state.
-func Newest(tx *kv.Tx) (l secret.Link, row tables.HistoricalSecret, err error) {
+// NewestSecretLink returns the start of the newest ledger secret in the state, and its row. The
+// secret itself is not in the state.
+func NewestSecretLink(tx *kv.Tx) (l secret.Link, row tables.HistoricalSecret, err error) {
 	row, ok, err := tables.Historical.Get(tx)
 	if err != nil {
 		return l, row, err
@@ -70,10 +70,10 @@ func Newest(tx *kv.Tx) (l secret.Link, row tables.HistoricalSecret, err error) {
 	return l, row, nil
 }
 
-// Older finds the secrets before the newest ledger secret, as Unseal does.
-func Older(tx *kv.Tx, newest *secret.Secret,
+// UnsealOlder finds the secrets before the newest ledger secret, as Unseal does.
+func UnsealOlder(tx *kv.Tx, newest *secret.Secret,
 	entryRow func(stored ledger.Seqno) ([]byte, error)) ([]secret.Link, error) {
-	latest, row, err := Newest(tx)
+	latest, row, err := NewestSecretLink(tx)
 	if err != nil {
 		return nil, err
 	}
@@ -93,11 +93,12 @@ func Older(tx *kv.Tx, newest *secret.Secret,
 		}
 		stored = *next
 		b, err := entryRow(stored)
-		if errors.Is(err, ErrNotHere) {
+		if errors.Is(err, ErrEntryMissing) {
 			break
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%w: reading entry %d: %w", governance.ErrLater, stored, err)
+			return nil, fmt.Errorf("%w: reading entry %d: %w", governance.ErrSecretsUnavailable,
+				stored, err)
 		}
 		row = tables.HistoricalSecret{}
 		if err := jsondoc.Unmarshal(b, &row); err != nil {
@@ -112,14 +113,14 @@ func Older(tx *kv.Tx, newest *secret.Secret,
 // ErrForged: somebody without the ledger secret wrote the ledger.
 var ErrForged = errors.New("the end of this ledger was not written with its ledger secret: it is forged or damaged, and nobody gets the secrets")
 
-// Genuine checks that the old ledger was written with its newest secret, before any node gets that
-// secret.
+// VerifyLastSignature checks that the old ledger was written with its newest secret, before any
+// node gets that secret.
 //
 // Signatures are not enough: every node has the service's key, so a thief who broke one node can
 // sign a ledger with his own members and nodes. But he has no secret of a later rekey, and the tag
 // of the last signature transaction covers the root over everything before it. The entry may come
 // from a disk that changed meanwhile; the root does not.
-func Genuine(tx *kv.Tx, newest *secret.Secret, lastSignature []byte) error {
+func VerifyLastSignature(tx *kv.Tx, newest *secret.Secret, lastSignature []byte) error {
 	root, err := lastRoot(tx)
 	if err != nil {
 		return err
@@ -160,9 +161,10 @@ func appendOlderSecret(found []secret.Link, p *tables.PreviousSecret,
 	}), nil
 }
 
-// Hand writes the secrets for every node that is trusted now. CCF adds the nodes of the service
-// before, which no longer run, and one of them may never have been trusted by any member.
-func Hand(tx *kv.Tx, links []secret.Link, rand io.Reader) error {
+// DistributeSecrets writes the secrets for every node that is trusted now. CCF adds the nodes of
+// the service before, which no longer run, and one of them may never have been trusted by any
+// member.
+func DistributeSecrets(tx *kv.Tx, links []secret.Link, rand io.Reader) error {
 	row := map[string][]tables.NodeSecret{}
 	var failed error
 	err := tables.Nodes.Each(tx, func(id string, n tables.NodeInfo) bool {
@@ -209,10 +211,10 @@ func byStart(a, b secret.Link) int {
 	return 0
 }
 
-// Own opens a node's part of a row of tables.EncryptedSecretsTable, oldest secret first. It returns
-// nothing if the row has no earlier secrets for this node: then the row is that of a rekey, or the
-// node was not trusted in time.
-func Own(row []byte, nodeID string, key *keys.EncryptionKey) ([]secret.Link, error) {
+// OpenNodeSecrets opens a node's part of a row of tables.EncryptedSecretsTable, oldest secret
+// first. It returns nothing if the row has no earlier secrets for this node: then the row is that
+// of a rekey, or the node was not trusted in time.
+func OpenNodeSecrets(row []byte, nodeID string, key *keys.EncryptionKey) ([]secret.Link, error) {
 	var parts map[string][]tables.NodeSecret
 	if err := jsondoc.Unmarshal(row, &parts); err != nil {
 		return nil, fmt.Errorf("the row of %s: %w", tables.EncryptedSecretsTable, err)

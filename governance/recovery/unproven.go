@@ -26,9 +26,9 @@ var decisionTables = []string{
 	tables.MembersAcks, tables.LastRecoveryTypeTable, tables.SubmittedSharesTable,
 }
 
-// Asks returns ErrUnproven for a transaction that does more than ask for shares. cert is the
-// service's certificate.
-func Asks(ws ledger.WriteSet, cert string) error {
+// CheckUnprovenWrites returns ErrUnproven for a transaction that does more than ask for shares.
+// cert is the service's certificate.
+func CheckUnprovenWrites(ws ledger.WriteSet, cert string) error {
 	for _, m := range ws {
 		if !slices.Contains(decisionTables, m.Name) &&
 			!(m.Name == tables.ServiceInfoTable && isAwaitTransition(m, cert)) {
@@ -50,8 +50,8 @@ func isAwaitTransition(m ledger.MapWrites, cert string) bool {
 	return len(m.Removes) == 0
 }
 
-// Asking limits the actions that a constitution reaches while nothing proves it.
-func Asking(tx *kv.Tx, a api.NodeActions) api.NodeActions { return unprovenActions{tx, a} }
+// RestrictActions limits the actions that a constitution reaches while nothing proves it.
+func RestrictActions(tx *kv.Tx, a api.NodeActions) api.NodeActions { return unprovenActions{tx, a} }
 
 // unprovenActions refuses every action but the one that makes the service wait for shares.
 type unprovenActions struct {

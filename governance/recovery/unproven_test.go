@@ -48,7 +48,8 @@ func TestUnprovenStateOnlyRequestsShares(t *testing.T) {
 		"has another threshold": {func(tx *kv.Tx) error { return tables.Config.Put(tx, tables.ServiceConfig{RecoveryThreshold: 1}) }, false},
 		"writes private data":   {func(tx *kv.Tx) error { tx.Map("records").Put([]byte("k"), []byte("v")); return nil }, false},
 	} {
-		if err := recovery.Asks(write(t, c.write), ownCert); (err == nil) != c.good ||
+		if err := recovery.CheckUnprovenWrites(write(t, c.write), ownCert); (err == nil) !=
+			c.good ||
 			err != nil && !errors.Is(err, recovery.ErrUnproven) {
 			t.Errorf("a state that %s: %v", name, err)
 		}
@@ -68,7 +69,7 @@ func (r *countingActions) TransitionServiceToOpen(_, _ []byte) error { r.opened+
 func TestAnUnprovenConstitutionReachesNothing(t *testing.T) {
 	write(t, func(tx *kv.Tx) error {
 		node := &countingActions{}
-		a := recovery.Asking(tx, node)
+		a := recovery.RestrictActions(tx, node)
 		_, endorsed := a.EndorsedCertificate("", "", 1)
 		_, renewed := a.NetworkCertificate("", 1)
 		_, secret := a.LatestLedgerSecretSeqno()

@@ -37,7 +37,7 @@ func TestEveryRecordedRow(t *testing.T) {
 				}
 				return nil
 			})
-			fixture.Works(t, err)
+			fixture.NoError(t, err)
 		})
 	}
 	for _, name := range []string{
@@ -66,10 +66,10 @@ func checkRows(t *testing.T, seqno ledger.Seqno, m ledger.MapWrites, rows map[st
 		if table.Single && !bytes.Equal(w.Key, tables.Z8) {
 			t.Errorf("entry %d: %s has key %x", seqno, m.Name, w.Key)
 		}
-		if table.Check == nil {
+		if table.Reencode == nil {
 			continue
 		}
-		got, err := table.Check(w.Value)
+		got, err := table.Reencode(w.Value)
 		if err != nil {
 			t.Errorf("entry %d: %s %q: %v\n%s", seqno, m.Name, w.Key, err, w.Value)
 			continue
@@ -91,6 +91,6 @@ func sorted(t *testing.T, row []byte) []byte {
 		t.Error(err)
 		return nil
 	}
-	fixture.Alike(t, doc.Append(nil), row, "row is not in the form a script writes")
+	fixture.SlicesEqual(t, doc.Append(nil), row, "row is not in the form a script writes")
 	return doc.Canonical().Append(nil)
 }

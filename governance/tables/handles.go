@@ -70,8 +70,8 @@ func (t Rows[V]) Each(tx *kv.Tx, f func(key string, v V) bool) error {
 	return err
 }
 
-// Readable visits the rows in byte order of key, and skips those that cannot be read.
-func (t Rows[V]) Readable(tx *kv.Tx, f func(key string, v V)) {
+// EachReadable visits the rows in byte order of key, and skips those that cannot be read.
+func (t Rows[V]) EachReadable(tx *kv.Tx, f func(key string, v V)) {
 	Bytes(t).Each(tx, func(key string, b []byte) bool {
 		var v V
 		if t.decodeRow(key, b, &v) == nil {

@@ -31,15 +31,15 @@ func ParseRuntimeOptions(row []byte) (RuntimeOptions, error) {
 		{"max_execution_time_ms", o.MaxExecutionTimeMS}, {"max_cached_interpreters", o.MaxCachedInterpreters},
 	} {
 		if n.value != nil && *n.value < 0 {
-			return RuntimeOptions{}, &Fault{Member: n.name, Problem: "is negative"}
+			return RuntimeOptions{}, &ValueError{Member: n.name, Problem: "is negative"}
 		}
 	}
 	return o, nil
 }
 
-// Whole returns a number of RuntimeOptions as an integer that a machine can have, or otherwise if
-// it is not set.
-func Whole(v *float64, otherwise uint64) uint64 {
+// ClampOption returns a number of RuntimeOptions as an integer that a machine can have, or
+// otherwise if it is not set.
+func ClampOption(v *float64, otherwise uint64) uint64 {
 	switch {
 	case v == nil:
 		return otherwise

@@ -16,8 +16,9 @@ type Table struct {
 	Name   string
 	Single bool // one row, under Z8
 	Writer Writer
-	// Check decodes a row and encodes it again as native code would. Nil for tables of raw bytes.
-	Check func(row []byte) ([]byte, error)
+	// Reencode decodes a row and encodes it again as native code would. Nil for tables of raw
+	// bytes.
+	Reencode func(row []byte) ([]byte, error)
 	// validate reads a row as the service does when it needs it, see ValidateRow.
 	validate func(row []byte) error
 }
@@ -108,11 +109,13 @@ func rawTable(name string) Table { return Table{Name: name, Writer: Script} }
 func rawCell(name string) Table { return Table{Name: name, Single: true, Writer: Script} }
 
 func jsonTable[V any](name string, w Writer) Table {
-	return Table{Name: name, Writer: w, Check: reencodeRow[V], validate: decodeAs[V]}
+	return Table{Name: name, Writer: w, Reencode: reencodeRow[V], validate: decodeAs[V]}
 }
 
 func jsonCell[V any](name string, w Writer) Table {
-	return Table{Name: name, Single: true, Writer: w, Check: reencodeRow[V], validate: decodeAs[V]}
+	return Table{
+		Name: name, Single: true, Writer: w, Reencode: reencodeRow[V], validate: decodeAs[V],
+	}
 }
 
 func reencodeRow[V any](row []byte) ([]byte, error) {

@@ -25,10 +25,10 @@ type ReplacementRule struct {
 
 // Replacement is the row of ReplacementTable: one use of the rule.
 type Replacement struct {
-	// Again counts the nodes in a row that died in this seat before they had settled.
-	Again    uint64 `json:"again,omitempty"`
-	NodeID   string `json:"node_id"`
-	Replaces string `json:"replaces"`
+	// UnsettledDeaths counts the nodes in a row that died in this seat before they had settled.
+	UnsettledDeaths uint64 `json:"again,omitempty"`
+	NodeID          string `json:"node_id"`
+	Replaces        string `json:"replaces"`
 	// Rule is the seqno of the rule. It tells the uses of one vote from those of the next.
 	Rule uint64 `json:"rule"`
 	// SilentSeconds is how long the primary had not heard of the old node.
@@ -36,9 +36,9 @@ type Replacement struct {
 	Used          uint64 `json:"used"` // uses of the rule, with this one
 }
 
-// Place returns the host at which other nodes reach a node, and its operator. A node may take the
+// Seat returns the host at which other nodes reach a node, and its operator. A node may take the
 // seat of another one only if both are the same. The host is "" if the row has none.
-func (n *NodeInfo) Place() (host, operator string) {
+func (n *NodeInfo) Seat() (host, operator string) {
 	return publishedHost(n.NodeToNodeInterface), n.Operator
 }
 

@@ -7,8 +7,8 @@ import (
 
 // RecordingRule is the row of RootRecording, as members voted it.
 type RecordingRule struct {
-	// Every is the least number of transactions between two roots of a member.
-	Every uint64 `json:"every"`
+	// MinInterval is the least number of transactions between two roots of a member.
+	MinInterval uint64 `json:"every"`
 }
 
 // MemberRoot is a row of MemberRootsTable.
@@ -34,6 +34,6 @@ func NextRoot(tx *kv.Tx, member string) (next ledger.Seqno, ok bool, err error) 
 		return 1, err == nil, err
 	}
 	members := uint64(len(MemberCerts.Keys(tx)))
-	next = last.Seqno + max(rule.Every, txsPerRoot*members)
+	next = last.Seqno + max(rule.MinInterval, txsPerRoot*members)
 	return next, next > last.Seqno, nil
 }

@@ -94,7 +94,9 @@ func publishedInterface(raw jsondoc.Opaque) []string {
 	settings := slices.DeleteFunc(slices.Clone(i.Members()), func(m jsondoc.Member) bool {
 		return m.Name == "bind_address" || m.Name == "published_address"
 	})
-	return []string{publishedHost(raw), string(jsondoc.Fields(settings...).Canonical().Append(nil))}
+	return []string{
+		publishedHost(raw), string(jsondoc.NewObject(settings...).Canonical().Append(nil)),
+	}
 }
 
 func publishedRPC(n *NodeInfo) any {

@@ -46,8 +46,8 @@ func TestEachFieldIsComparedOrListed(t *testing.T) {
 		if part, listed := mayDiffer[name]; listed && part == nil {
 			want = nil
 		}
-		fixture.Same(t, fixture.Must(changed.Differences(&empty))(t), want, field.Name)
-		fixture.Same(t, fixture.Must(empty.Differences(&changed))(t), want, field.Name)
+		fixture.DeepEqual(t, fixture.Must(changed.Differences(&empty))(t), want, field.Name)
+		fixture.DeepEqual(t, fixture.Must(empty.Differences(&changed))(t), want, field.Name)
 	}
 	_, table, _ := strings.Cut(string(fixture.File(t, fixture.Root(t), "docs", "OPERATOR.md")),
 		"| fields of the row | what may differ |")

@@ -8,20 +8,20 @@ import (
 	"concordat/ledger/keys"
 )
 
-// Fault: a row is not valid in its table. Member is the path in its JSON, as in "a.b", or "" for
-// the whole row.
-type Fault struct{ Member, Problem string }
+// ValueError: a row is not valid in its table. Member is the path in its JSON, as in "a.b", or ""
+// for the whole row.
+type ValueError struct{ Member, Problem string }
 
-func (f *Fault) Error() string {
+func (f *ValueError) Error() string {
 	if f.Member == "" {
 		return "the row " + f.Problem
 	}
 	return f.Member + " " + f.Problem
 }
 
-// Read reads a row as the service does when it needs it. It accepts every row of an unknown table,
-// and of a table that may have any bytes.
-func Read(table string, row []byte) error {
+// ValidateRow reads a row as the service does when it needs it. It accepts every row of an unknown
+// table, and of a table that may have any bytes.
+func ValidateRow(table string, row []byte) error {
 	t, known := Find(table)
 	if !known || t.validate == nil {
 		return nil
@@ -33,7 +33,7 @@ func Read(table string, row []byte) error {
 func translateJSONError(err error) error {
 	var kind *json.UnmarshalTypeError
 	if errors.As(err, &kind) {
-		return &Fault{
+		return &ValueError{
 			Member: kind.Field, Problem: "has a value of the wrong kind or size (" +
 				kind.Value + ")",
 		}

@@ -37,9 +37,9 @@ type Limits struct {
 	HeapBytes  uint64
 	StackBytes uint64
 	Time       time.Duration
-	// Most, if set, bounds the whole time of a governance script, loading included. It may be below
-	// the floor of Time, since other requests wait for the script.
-	Most time.Duration
+	// TotalTime, if set, bounds the whole time of a governance script, loading included. It may be
+	// below the floor of Time, since other requests wait for the script.
+	TotalTime time.Duration
 	// Steps, if set, bounds the loading and the call of a governance script, each. Unlike the
 	// limits of time it ends a script at the same point on every machine.
 	Steps uint64
@@ -55,7 +55,7 @@ func (l Limits) toRuntime() runtime.Limits {
 func (l Limits) atLeast(floor Limits) Limits {
 	return Limits{
 		max(l.HeapBytes, floor.HeapBytes), max(l.StackBytes, floor.StackBytes),
-		max(l.Time, floor.Time), l.Most, l.Steps,
+		max(l.Time, floor.Time), l.TotalTime, l.Steps,
 	}
 }
 
@@ -251,7 +251,7 @@ func (it *interpreter) installHistoricalState(c *callState) error {
 
 // saveBaseline makes the present state the start of all later requests.
 func (it *interpreter) saveBaseline() error {
-	if err := it.iso.Seal(); err != nil {
+	if err := it.iso.SaveBaseline(); err != nil {
 		return err
 	}
 	it.hasBaseline = true

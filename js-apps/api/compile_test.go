@@ -94,7 +94,7 @@ func TestCancelLeavesNothingHalfLoaded(t *testing.T) {
 
 	scripts := api.NewTestScripts(t)
 	for name, about := range map[string]*ledger.Digest{"constitution": nil, "ballot": {1}} {
-		s := api.Script{Name: name, Source: source, Export: "vote", Case: about}
+		s := api.Script{Name: name, Source: source, Export: "vote", ArgsDigest: about}
 		h := &api.Host{Tx: tx, Access: api.GovRO}
 		if v, err := scripts.Run(gone, s, nil, h, api.DefaultLimits); !errors.Is(err,
 			context.Canceled) {

@@ -110,7 +110,7 @@ func bufToStr(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime
 	if !ok {
 		return i.Throw(runtime.TypeError, wantBuffer)
 	}
-	return i.StringOf(b)
+	return i.StringFromBytes(b)
 }
 
 func jsonCompatibleToBuf(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
@@ -191,7 +191,7 @@ func enableMetricsLogging(i *runtime.Isolate, _ runtime.Value, args []runtime.Va
 	}
 	it := owningInterpreter(i)
 	was := it.logMetrics
-	it.logMetrics = args[0].Truth()
+	it.logMetrics = args[0].BoolValue()
 	return runtime.Bool(was)
 }
 

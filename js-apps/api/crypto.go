@@ -268,8 +268,8 @@ func keyPairOrThrow(i *runtime.Isolate) func(jscrypto.KeyPair, error) runtime.Va
 			return runtime.Exception
 		}
 		obj := i.NewObject()
-		i.Set(obj, namePrivateKey, i.StringOf(private))
-		i.Set(obj, namePublicKey, i.StringOf(public))
+		i.Set(obj, namePrivateKey, i.StringFromBytes(private))
+		i.Set(obj, namePublicKey, i.StringFromBytes(public))
 		return obj
 	}
 }

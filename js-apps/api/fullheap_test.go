@@ -38,7 +38,7 @@ func fillHeap(t *testing.T, r *Request) {
 		}
 		fixture.Check(t, it.iso.Run(context.Background(), l, func() error {
 			obj := requestObject(it.iso, r)
-			it.iso.Extend(time.Minute)
+			it.iso.ExtendLimits(time.Minute)
 			if obj.IsException() {
 				it.iso.DropException()
 				return nil

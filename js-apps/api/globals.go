@@ -110,16 +110,16 @@ func (it *interpreter) installGlobals(gov bool) bool {
 
 // retainSharedFunctions makes the functions that requests and KV handles share.
 func retainSharedFunctions(i *runtime.Isolate, gov bool) bool {
-	ok := i.Keep(sizeGetterIndex, i.NewFunction(sizeGetter, nameSize, 0))
+	ok := i.Retain(sizeGetterIndex, i.NewFunction(sizeGetter, nameSize, 0))
 	for k, m := range handleMethods {
-		ok = ok && i.Keep(firstMethodIndex+k, i.NewFunction(m.id, m.name, m.args))
+		ok = ok && i.Retain(firstMethodIndex+k, i.NewFunction(m.id, m.name, m.args))
 	}
 	list := i.NewArray()
 	for k := range handleMethods {
 		ok = ok && i.Append(list, k,
 			deniedFunction(i, &handleMethods[k], readOnlyExplanation, runtime.Enumerable))
 	}
-	return ok && i.Keep(deniedMethodsIndex, list) && retainPrototypes(i) &&
+	return ok && i.Retain(deniedMethodsIndex, list) && retainPrototypes(i) &&
 		(gov || retainTemplates(i))
 }
 
@@ -130,8 +130,8 @@ func retainPrototypes(i *runtime.Isolate) bool {
 	object, array := i.Get(global, nameObject), i.Get(global, nameArray)
 	defer i.Free(object)
 	defer i.Free(array)
-	return i.Keep(objectProtoIndex, i.Get(object, nameProto)) &&
-		i.Keep(arrayProtoIndex, i.Get(array, nameProto))
+	return i.Retain(objectProtoIndex, i.Get(object, nameProto)) &&
+		i.Retain(arrayProtoIndex, i.Get(array, nameProto))
 }
 
 // installCCF adds the members of ccf that do not depend on the request, in CCF's order.
@@ -160,10 +160,10 @@ func (it *interpreter) installRequestGlobals(c *callState) bool {
 		}
 		return ok
 	}
-	if i.Kept(handleTemplateIndex) == (runtime.Value{}) {
+	if i.Retained(handleTemplateIndex) == (runtime.Value{}) {
 		ok = ok && it.retainHandleTemplate()
 	}
-	return ok && i.Set(it.ccf, nameRPC, i.Copy(i.Kept(rpcTemplateIndex)))
+	return ok && i.Set(it.ccf, nameRPC, i.Copy(i.Retained(rpcTemplateIndex)))
 }
 
 var randomFunction = runtime.Register(markImpure(mathRandom))
@@ -227,8 +227,8 @@ func installClock(i *runtime.Isolate, global runtime.Value) bool {
 		i.Define(proto, nameCtor, runtime.Dup(wrapped), hidden) &&
 		i.Define(global, nameDate, wrapped, hidden)
 	i.Free(proto)
-	return ok && i.Keep(engineDateIndex, runtime.Dup(original)) &&
-		i.Keep(engineNowIndex, i.Get(original, nameNow))
+	return ok && i.Retain(engineDateIndex, runtime.Dup(original)) &&
+		i.Retain(engineNowIndex, i.Get(original, nameNow))
 }
 
 // newDate implements Date(…) and new Date(…).
@@ -236,7 +236,7 @@ func newDate(i *runtime.Isolate, target runtime.Value, args []runtime.Value) run
 	if len(args) == 0 || target.IsUndefined() {
 		owningInterpreter(i).impure = true
 	}
-	original := i.Kept(engineDateIndex)
+	original := i.Retained(engineDateIndex)
 	if target.IsUndefined() {
 		return i.Call(original, runtime.Undefined, args...)
 	}
@@ -244,7 +244,7 @@ func newDate(i *runtime.Isolate, target runtime.Value, args []runtime.Value) run
 }
 
 func dateNow(i *runtime.Isolate, this runtime.Value, _ []runtime.Value) runtime.Value {
-	return i.Call(i.Kept(engineNowIndex), this)
+	return i.Call(i.Retained(engineNowIndex), this)
 }
 
 var consoleFunctions = []hostFunction{

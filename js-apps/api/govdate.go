@@ -85,7 +85,7 @@ func installGovDate(i *runtime.Isolate, global runtime.Value) bool {
 	proto := i.Get(original, nameProto)
 	defer i.Free(proto)
 	list := i.NewArray()
-	ok := i.Keep(engineDateIndex, original) && i.Keep(dateFunctionsIndex, list) &&
+	ok := i.Retain(engineDateIndex, original) && i.Retain(dateFunctionsIndex, list) &&
 		i.Append(list, engineUTC, i.Get(original, nameUTC)) &&
 		i.Append(list, engineParse, i.Get(original, nameParse)) &&
 		i.Append(list, engineGetTime, i.GetText(proto, "getTime"))
@@ -109,7 +109,7 @@ func installGovDate(i *runtime.Isolate, global runtime.Value) bool {
 // callEngineDate calls one of the engine's own functions.
 func callEngineDate(i *runtime.Isolate, position int, this runtime.Value,
 	args ...runtime.Value) runtime.Value {
-	f := i.Index(i.Kept(dateFunctionsIndex), position)
+	f := i.Index(i.Retained(dateFunctionsIndex), position)
 	defer i.Free(f)
 	return i.Call(f, this, args...)
 }
@@ -151,7 +151,7 @@ func newGovDate(i *runtime.Isolate, target runtime.Value, args []runtime.Value) 
 		return v
 	}
 	defer i.Free(v)
-	return i.Construct(i.Kept(engineDateIndex), target, []runtime.Value{v})
+	return i.Construct(i.Retained(engineDateIndex), target, []runtime.Value{v})
 }
 
 // timeValue reduces the arguments of the constructor to one that needs no clock and no time zone.

@@ -217,7 +217,7 @@ func compileAll(caller *runtime.Isolate, c *callState) error {
 		return true
 	})
 	var compiled map[string][]byte
-	err := caller.Aside(func() error {
+	err := caller.WithClockPaused(func() error {
 		return runInNestedIsolate(caller, extraTime, func(i *runtime.Isolate) (err error) {
 			compiled, err = compileModules(i, names, sources)
 			return err
@@ -274,8 +274,8 @@ func compileModules(i *runtime.Isolate, names []string,
 	c := compileSet{sources, map[string][]byte{}}
 	i.SetModules(c.moduleSource, c)
 	for _, name := range names {
-		if i.Remaining() == 0 {
-			i.Charge(runtime.Usage{Aborted: true})
+		if i.TimeLeft() == 0 {
+			i.AddUsage(runtime.Usage{Aborted: true})
 			return nil, errors.New("compiling takes longer than it may: try again when this machine has less to do")
 		}
 		if c.compiled[name] != nil {
@@ -377,14 +377,14 @@ func runInNestedIsolate(caller *runtime.Isolate, extraTime time.Duration,
 	c := owningInterpreter(caller).call
 	i, err := runtime.New()
 	if err != nil {
-		caller.Charge(runtime.Usage{Aborted: true})
+		caller.AddUsage(runtime.Usage{Aborted: true})
 		return err
 	}
 	defer i.Close()
 	i.State = &interpreter{iso: i, call: c}
 	limits := DefaultLimits.toRuntime()
 	// the rest is for the calling script, to report the error
-	limits.Time = caller.Remaining()*9/10 + extraTime
+	limits.Time = caller.TimeLeft()*9/10 + extraTime
 	limits.Steps = caller.StepsLeft() - caller.StepsLeft()/10
 	err = i.Run(c.ctx, limits, func() error {
 		global := i.Global()
@@ -394,7 +394,7 @@ func runInNestedIsolate(caller *runtime.Isolate, extraTime time.Duration,
 		}
 		return f(i)
 	})
-	caller.Charge(i.Usage())
+	caller.AddUsage(i.Usage())
 	return err
 }
 

@@ -302,7 +302,7 @@ func TestTotalTimeLimit(t *testing.T) {
 		{"both", wait + " export function f() { " + wait + " }", 300 * time.Millisecond, true},
 	} {
 		_, err := scripts.Run(t.Context(), api.Script{Name: c.name, Source: c.source, Export: "f"},
-			nil, &api.Host{Tx: tx, Access: api.GovRO}, api.Limits{Most: c.most})
+			nil, &api.Host{Tx: tx, Access: api.GovRO}, api.Limits{TotalTime: c.most})
 		var s *api.ScriptError
 		if late := errors.As(err, &s) && s.TimedOut; late != c.late || err != nil && !late {
 			t.Errorf("%s: %v", c.name, err)
@@ -316,7 +316,7 @@ func TestConstitutionsThatNeverLoad(t *testing.T) {
 	const source = `export function f(text) { return ccf.gov.validateConstitution(text) }`
 	check := func(text string) error { return fixture.Err(run(tightLimits, source, text)) }
 	const exports = " export function validate(a) {} export function resolve(a, b, c) {} export function apply(a, b) {}"
-	fixture.Works(t, check("throw new Error('shown to nobody');"+exports), "one that throws")
+	fixture.NoError(t, check("throw new Error('shown to nobody');"+exports), "one that throws")
 	var e *api.ScriptError
 	if err := check("for (;;) {}" + exports); !errors.As(err, &e) ||
 		!e.TimedOut && !strings.Contains(e.Reason, "does not come to an end") {

@@ -79,7 +79,7 @@ func TestTableAccessCallback(t *testing.T) {
 	apps := api.NewApps()
 	defer apps.Close()
 	var seen []string
-	host := &api.Host{Tx: tx, Touch: func(operation, table string, key []byte) {
+	host := &api.Host{Tx: tx, OnTableAccess: func(operation, table string, key []byte) {
 		seen = append(seen, operation+" "+table+" "+string(key))
 	}}
 	out, err := apps.Call(context.Background(), api.F,
@@ -91,5 +91,5 @@ func TestTableAccessCallback(t *testing.T) {
 		"set t k", "get t k", "has t k", "forEach t ", "size t ", "getVersionOfPreviousWrite t k",
 		"delete t k", "clear t ", "get t ",
 	}
-	fixture.Alike(t, seen, want)
+	fixture.SlicesEqual(t, seen, want)
 }

@@ -66,9 +66,9 @@ type Host struct {
 	// Call returns runtime.ErrOverBudget.
 	Meter runtime.Meter
 
-	// Touch, when set, is called before each operation on a table. The key is nil for operations on
-	// the whole table, and only valid during the call.
-	Touch func(operation, table string, key []byte)
+	// OnTableAccess, when set, is called before each operation on a table. The key is nil for
+	// operations on the whole table, and only valid during the call.
+	OnTableAccess func(operation, table string, key []byte)
 
 	// Log receives console output and the line written after each request. The tag is "app", "gov"
 	// or "js". With nil they are dropped.

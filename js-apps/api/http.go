@@ -58,7 +58,7 @@ func requestBody(i *runtime.Isolate) []byte {
 }
 
 func bodyText(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.Value {
-	return i.StringOf(requestBody(i))
+	return i.StringFromBytes(requestBody(i))
 }
 
 func bodyJSON(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.Value {
@@ -88,10 +88,10 @@ var (
 
 // retainTemplates makes the templates from which the objects of each request are copied.
 func retainTemplates(i *runtime.Isolate) bool {
-	return i.Keep(requestTemplateIndex, newRequestTemplate(i)) &&
-		i.Keep(callerTemplateIndex, newTemplate(i, callerNames)) &&
-		i.Keep(bodyTemplateIndex, newFunctionObject(i, bodyFunctions)) &&
-		i.Keep(rpcTemplateIndex, newFunctionObject(i, rpcFunctions))
+	return i.Retain(requestTemplateIndex, newRequestTemplate(i)) &&
+		i.Retain(callerTemplateIndex, newTemplate(i, callerNames)) &&
+		i.Retain(bodyTemplateIndex, newFunctionObject(i, bodyFunctions)) &&
+		i.Retain(rpcTemplateIndex, newFunctionObject(i, rpcFunctions))
 }
 
 // newRequestTemplate makes the template of requests. It has searchParams, one object for all
@@ -123,9 +123,9 @@ func requestObject(i *runtime.Isolate, r *Request) runtime.Value {
 	if r.Hostname != nil {
 		hostname = i.String(*r.Hostname)
 	}
-	obj := i.Copy(i.Kept(requestTemplateIndex), textObject(i, r.Headers), i.String(r.Query),
+	obj := i.Copy(i.Retained(requestTemplateIndex), textObject(i, r.Headers), i.String(r.Query),
 		i.String(r.Path), i.String(r.Method), hostname, i.String(r.Route), i.String(r.URL),
-		textObject(i, r.Params), i.Copy(i.Kept(bodyTemplateIndex)), callerObject(i, r.Caller))
+		textObject(i, r.Params), i.Copy(i.Retained(bodyTemplateIndex)), callerObject(i, r.Caller))
 	// not enumerable: code that copies or prints a request sees the same as in CCF
 	if !obj.IsException() && r.RawQuery != "" && r.RawQuery != r.Query &&
 		!i.Define(obj, nameRawQuery, i.String(r.RawQuery), runtime.Configurable|runtime.Writable) {
@@ -162,7 +162,7 @@ func callerObject(i *runtime.Isolate, c *Caller) runtime.Value {
 		return runtime.Null
 	}
 	if c.AllOf == nil && c.COSEContent == nil && c.JWT == nil && c.ID != "" && c.Cert != "" {
-		return i.Copy(i.Kept(callerTemplateIndex), i.String(c.Policy), i.String(c.ID),
+		return i.Copy(i.Retained(callerTemplateIndex), i.String(c.Policy), i.String(c.ID),
 			jsonValue(i, c.Data), i.String(c.Cert))
 	}
 	obj := i.NewObject()
@@ -323,7 +323,7 @@ func (a *responseBuilder) setHeaders(result runtime.Value) bool {
 		return true
 	}
 	valid := true
-	ok := i.Each(v, func(name string, value runtime.Value) bool {
+	ok := i.ForEachProperty(v, func(name string, value runtime.Value) bool {
 		valid = a.addHeader(name, value)
 		i.Free(value)
 		return valid
@@ -431,7 +431,7 @@ func (a *responseBuilder) setStatus(result runtime.Value) {
 // text.
 func (it *interpreter) describeException(e runtime.Value) *Details {
 	i := it.iso
-	i.Extend(describeTimeout)
+	i.ExtendLimits(describeTimeout)
 	defer i.Free(e)
 	d := &Details{}
 	if !i.IsError(e) {

@@ -8,7 +8,7 @@ package api
 func (a *Apps) accountIdle(it *interpreter) {
 	it.idleBytes, it.poolIdleBytes = it.iso.Footprint(), &a.idleBytes
 	a.idleBytes.Add(it.idleBytes)
-	for a.IdleBytes > 0 && a.idleBytes.Load() > a.IdleBytes && a.closeIdle(it) {
+	for a.MaxIdleBytes > 0 && a.idleBytes.Load() > a.MaxIdleBytes && a.closeIdle(it) {
 	}
 }
 

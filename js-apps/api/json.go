@@ -60,7 +60,7 @@ func (t *jsonEncoder) tryAppendSimple(prefix string, v runtime.Value, depth int)
 	case v.IsNull():
 		t.bytes = append(t.bytes, "null"...)
 	case v.IsBool():
-		t.bytes = strconv.AppendBool(t.bytes, v.Truth())
+		t.bytes = strconv.AppendBool(t.bytes, v.BoolValue())
 	case v.IsString():
 		return true, t.appendString(v)
 	case v.IsObject() && depth < maxEncodeDepth:
@@ -80,8 +80,8 @@ func (t *jsonEncoder) tryAppendSimple(prefix string, v runtime.Value, depth int)
 func (t *jsonEncoder) containerAppender(v runtime.Value) func(runtime.Value, int) bool {
 	i := t.i
 	open := t.appendObject
-	if !v.IsPlain(i.Kept(objectProtoIndex)) {
-		if open = t.appendArray; !v.IsList(i.Kept(arrayProtoIndex)) {
+	if !v.IsPlain(i.Retained(objectProtoIndex)) {
+		if open = t.appendArray; !v.IsArray(i.Retained(arrayProtoIndex)) {
 			return nil
 		}
 	}
@@ -99,7 +99,7 @@ func (t *jsonEncoder) containerAppender(v runtime.Value) func(runtime.Value, int
 func (t *jsonEncoder) appendObject(v runtime.Value, depth int) bool {
 	t.bytes = append(t.bytes, '{')
 	first, valid := len(t.bytes), true
-	ok := t.i.Each(v, func(name string, member runtime.Value) bool {
+	ok := t.i.ForEachProperty(v, func(name string, member runtime.Value) bool {
 		defer t.i.Free(member)
 		var small [64]byte
 		prefix := small[:0]
@@ -333,7 +333,7 @@ func (r *jsonParser) parseValue(depth int) (v runtime.Value, ok bool) {
 		if !ok {
 			return v, false
 		}
-		v = r.i.StringOf(text)
+		v = r.i.StringFromBytes(text)
 		return r.dropIfException(v)
 	case 't':
 		return runtime.True, r.consumeLiteral("true")

@@ -258,7 +258,7 @@ func equalJSONValues(i *runtime.Isolate, a, b runtime.Value) bool {
 			negative == (b == runtime.Float(math.Copysign(0, -1)))
 	}
 	members := func(v runtime.Value) (names []string, values []runtime.Value) {
-		i.Each(v, func(name string, v runtime.Value) bool {
+		i.ForEachProperty(v, func(name string, v runtime.Value) bool {
 			names, values = append(names, name), append(values, v)
 			return true
 		})

@@ -228,7 +228,7 @@ func withRightsCheck(name string, args int, writes bool, f kvFunc) runtime.HostF
 		if t.m == nil { // only now: an unused handle has no effect on the transaction
 			t.m = it.call.host.Tx.Map(t.name)
 		}
-		if touch := it.call.host.Touch; touch != nil && h.state == nil {
+		if touch := it.call.host.OnTableAccess; touch != nil && h.state == nil {
 			touch(name, t.name, keyArgument(i, argv))
 		}
 		if !it.chargeTx() { // the overhead of the operation before
@@ -347,7 +347,7 @@ func appTableRights(a Access) tableRights {
 
 // retainHandleTemplate makes the template of handles with appTableRights.
 func (it *interpreter) retainHandleTemplate() bool {
-	return it.iso.Keep(handleTemplateIndex,
+	return it.iso.Retain(handleTemplateIndex,
 		it.buildHandle(&tableHandle{}, appTableRights(it.call.host.Access)))
 }
 
@@ -355,7 +355,7 @@ func (it *interpreter) retainHandleTemplate() bool {
 // depends only on the slot.
 func (it *interpreter) newHandle(h *tableHandle, r tableRights) runtime.Value {
 	if i := it.iso; !it.call.gov && h.state == nil && r == appTableRights(it.call.host.Access) {
-		return i.CopySlot(i.Kept(handleTemplateIndex), h, i.String(h.name))
+		return i.CopySlot(i.Retained(handleTemplateIndex), h, i.String(h.name))
 	}
 	return it.buildHandle(h, r)
 }
@@ -373,7 +373,7 @@ func (it *interpreter) buildHandle(h *tableHandle, r tableRights) runtime.Value 
 		allowed := r.read && !m.writes || r.write && m.writes
 		ok = ok && i.Set(obj, m.name, it.methodFunction(k, allowed, r.explanation))
 	}
-	ok = ok && i.DefineGetter(obj, nameSize, runtime.Dup(i.Kept(sizeGetterIndex)), 0)
+	ok = ok && i.DefineGetter(obj, nameSize, runtime.Dup(i.Retained(sizeGetterIndex)), 0)
 	if !ok {
 		i.Free(obj)
 		return runtime.Exception
@@ -384,10 +384,10 @@ func (it *interpreter) buildHandle(h *tableHandle, r tableRights) runtime.Value 
 func (it *interpreter) methodFunction(k int, allowed bool, why string) runtime.Value {
 	i, m := it.iso, &handleMethods[k]
 	if allowed {
-		return runtime.Dup(i.Kept(firstMethodIndex + k))
+		return runtime.Dup(i.Retained(firstMethodIndex + k))
 	}
 	if why == readOnlyExplanation {
-		return i.Index(i.Kept(deniedMethodsIndex), k)
+		return i.Index(i.Retained(deniedMethodsIndex), k)
 	}
 	return deniedFunction(i, m, why, runtime.Plain)
 }

@@ -138,7 +138,7 @@ func (r recordingSource) Module(name string) ([]byte, bool) {
 // Unstage removes the rest.
 func (a *Apps) Stage(ctx context.Context, module string, m ModuleSource, o Options, h *Host) error {
 	key := newImageKey(module, h)
-	it, err := newInterpreter(false, key.features, a.Own)
+	it, err := newInterpreter(false, key.features, a.Globals)
 	if err != nil {
 		return err
 	}
@@ -147,7 +147,7 @@ func (a *Apps) Stage(ctx context.Context, module string, m ModuleSource, o Optio
 	err = it.loadEndpoint(it.call, Endpoint{Module: module}, recordingSource{m, s.sources}, o,
 		&Response{})
 	it.call = nil
-	if err != nil || !it.hasBaseline || it.iso.Dead() {
+	if err != nil || !it.hasBaseline || it.iso.IsDead() {
 		it.close()
 		return err
 	}
@@ -227,7 +227,7 @@ func Exports(ctx context.Context, module string, m ModuleSource,
 	err = it.iso.Run(ctx, DefaultLimits.toRuntime(), func() error {
 		ns := it.iso.Namespace(it.modules[module])
 		defer it.iso.Free(ns)
-		ok = it.iso.Each(ns, func(name string, v runtime.Value) bool {
+		ok = it.iso.ForEachProperty(ns, func(name string, v runtime.Value) bool {
 			defer it.iso.Free(v)
 			exports[name] = it.classifyExport(v)
 			return true

@@ -205,7 +205,7 @@ func TestReservedNames(t *testing.T) {
 			"ccf.internalx", "ccf.GOV.x",
 		} {
 			v, err := try(a, name)
-			if !fixture.Says(err, "includes disallowed reserved prefix 'ccf.'") {
+			if !fixture.ErrorContains(err, "includes disallowed reserved prefix 'ccf.'") {
 				t.Errorf("%s: %q %v, %v", accessNames[a], name, v.Text, err)
 			}
 		}

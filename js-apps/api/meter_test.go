@@ -65,7 +65,7 @@ func TestIdleInterpretersStayWithinTheirMemory(t *testing.T) {
 		export function f() { return {body: ++calls} }`)
 	apps := api.NewApps()
 	defer apps.Close()
-	apps.IdleBytes = 30 << 20 // two of them
+	apps.MaxIdleBytes = 30 << 20 // two of them
 	for _, step := range []struct{ key, calls string }{
 		{"a", "1"}, {"b", "1"}, {"a", "2"}, {"c", "1"}, {"a", "3"}, {"b", "1"},
 	} {
@@ -73,7 +73,7 @@ func TestIdleInterpretersStayWithinTheirMemory(t *testing.T) {
 		fixture.Check(t, err)
 		fixture.Equal(t, string(r.Body), step.calls, step)
 	}
-	apps.IdleBytes = 1
+	apps.MaxIdleBytes = 1
 	for range 2 {
 		_, _, err := callMetered(t, apps, counter, nil, 1<<30)
 		fixture.Check(t, err)

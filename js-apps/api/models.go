@@ -15,11 +15,11 @@ var (
 	}
 )
 
-// WrongRequest marks an error of a ModelsView as a mistake in the script's request.
-type WrongRequest struct{ Err error }
+// BadRequestError marks an error of a ModelsView as a mistake in the script's request.
+type BadRequestError struct{ Err error }
 
 // Error implements error.
-func (w WrongRequest) Error() string { return w.Err.Error() }
+func (w BadRequestError) Error() string { return w.Err.Error() }
 
 // modelsInfer implements concordat.models.infer(name, request).
 func modelsInfer(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
@@ -38,7 +38,7 @@ func modelsInfer(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runt
 	}
 	response, err := owningInterpreter(i).call.runInference(i, name, request)
 	switch {
-	case errors.As(err, &WrongRequest{}):
+	case errors.As(err, &BadRequestError{}):
 		return i.Throw(runtime.TypeError, "Failed to infer: "+err.Error())
 	case err != nil:
 		return i.Throw(runtime.InternalError, "Failed to infer: "+err.Error())
@@ -54,11 +54,11 @@ func (c *callState) runInference(i *runtime.Isolate, name string,
 		return nil, errors.New("no models are available")
 	}
 	if c.inferDeadline.IsZero() {
-		c.inferDeadline = time.Now().Add(i.Remaining())
+		c.inferDeadline = time.Now().Add(i.TimeLeft())
 	}
 	ctx, cancel := context.WithDeadline(c.ctx, c.inferDeadline)
 	defer cancel()
-	err = i.Aside(func() (err error) {
+	err = i.WithClockPaused(func() (err error) {
 		if err = ctx.Err(); err == nil {
 			response, err = c.host.Models.Infer(ctx, name, request)
 		}

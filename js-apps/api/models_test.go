@@ -17,7 +17,7 @@ func (m fakeModels) Infer(ctx context.Context, name string, request []byte) ([]b
 	*m.calls++
 	switch name {
 	case "wrong":
-		return nil, api.WrongRequest{Err: errors.New("want x")}
+		return nil, api.BadRequestError{Err: errors.New("want x")}
 	case "busy":
 		return nil, errors.New("busy")
 	case "slow":

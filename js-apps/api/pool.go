@@ -30,11 +30,11 @@ const (
 
 // Apps runs application endpoints. It is safe for concurrent use.
 type Apps struct {
-	// Own must be set before the first call, and not changed afterwards.
-	Own Globals
-	// IdleBytes bounds the memory of interpreters between calls; 0 for none. It is set like
+	// Globals must be set before the first call, and not changed afterwards.
+	Globals Globals
+	// MaxIdleBytes bounds the memory of interpreters between calls; 0 for none. It is set like
 	// Globals.
-	IdleBytes int64
+	MaxIdleBytes int64
 
 	idleBytes atomic.Int64
 
@@ -179,7 +179,7 @@ func (a *Apps) acquire(e Endpoint, m ModuleSource, o Options,
 	if l.it = a.takeIdleOrStaged(c.ctx, g, l.key, m); l.it != nil {
 		return l, nil, nil
 	}
-	it, err := newInterpreter(false, l.key.features, a.Own)
+	it, err := newInterpreter(false, l.key.features, a.Globals)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -270,7 +270,7 @@ func (a *Apps) Prepare(ctx context.Context, module string, m ModuleSource,
 func (a *Apps) loadWithRetry(ctx context.Context, g *generation, key imageKey, m ModuleSource,
 	o Options, h *Host) (*interpreter, error) {
 	for compiled := 0; ; {
-		it, err := newInterpreter(false, key.features, a.Own)
+		it, err := newInterpreter(false, key.features, a.Globals)
 		if err != nil {
 			return nil, err
 		}
@@ -373,9 +373,9 @@ func (a *Apps) newReused(g *generation, e Endpoint, m ModuleSource,
 		it = a.takeIdleOrStaged(c.ctx, g, newImageKey(e.Module, c.host), m)
 	}
 	if it != nil {
-		it.iso.Unseal()
+		it.iso.DropBaseline()
 		it.hasBaseline = false
-	} else if it, err = newInterpreter(false, c.host.concordatFeatures(), a.Own); err != nil {
+	} else if it, err = newInterpreter(false, c.host.concordatFeatures(), a.Globals); err != nil {
 		return nil, err
 	}
 	it.code, it.reused = g.code, true
@@ -406,9 +406,9 @@ func (g *generation) evictReused(e *reusedEntry) {
 func (a *Apps) release(l *interpreterLease, o Options) {
 	it := l.it
 	if l.entry != nil {
-		nearHeapLimit := !it.iso.Dead() &&
+		nearHeapLimit := !it.iso.IsDead() &&
 			it.iso.HeapBytes() > o.HeapBytes-o.HeapBytes/reuseHeadroom
-		a.releaseReused(l.gen, l.entry, it.iso.Dead() || it.loadInterrupted || nearHeapLimit)
+		a.releaseReused(l.gen, l.entry, it.iso.IsDead() || it.loadInterrupted || nearHeapLimit)
 		return
 	}
 	if !a.returnToPool(l) {
@@ -434,8 +434,8 @@ func (a *Apps) releaseReused(g *generation, e *reusedEntry, drop bool) {
 
 // returnToPool resets a resettable interpreter and returns it to the pool.
 func (a *Apps) returnToPool(l *interpreterLease) bool {
-	if !l.it.hasBaseline || l.it.iso.Dead() {
-		if l.it.impure && !l.it.iso.Dead() {
+	if !l.it.hasBaseline || l.it.iso.IsDead() {
+		if l.it.impure && !l.it.iso.IsDead() {
 			a.mu.Lock()
 			l.gen.impureImages[l.key] = true
 			a.mu.Unlock()

@@ -100,7 +100,7 @@ func scriptTime(i *runtime.Isolate) time.Time {
 	}
 	now := time.UnixMilli(*r.Inputs.Time).Add(c.cursor.elapsed)
 	c.cursor.elapsed += clockTick
-	i.Charge(runtime.Usage{Steps: uint64(clockTick / StepTime)})
+	i.AddUsage(runtime.Usage{Steps: uint64(clockTick / StepTime)})
 	return now
 }
 

@@ -25,7 +25,7 @@ func runRecorded(t *testing.T, s *api.Scripts, r *api.Record, l api.Limits,
 	body string) (string, error) {
 	script := api.Script{
 		Name: "b", Source: "export function f() { " + body + " }", Export: "f",
-		Case: &ledger.Digest{},
+		ArgsDigest: &ledger.Digest{},
 	}
 	v, err := s.Run(t.Context(), script, nil,
 		&api.Host{Tx: api.EmptyTx(t), Access: api.GovRO, Record: r}, l)
@@ -124,7 +124,7 @@ func TestHiddenLimits(t *testing.T) {
 	} {
 		r, limits := newRecord(), api.Limits{}
 		if want.Aborted {
-			limits.Most = 20 * time.Millisecond
+			limits.TotalTime = 20 * time.Millisecond
 		}
 		_, _ = runRecorded(t, scripts, r, limits, body) // either result depends on the machine
 		fixture.Equal(t, r.Usage.Aborted, want.Aborted, body)

@@ -16,7 +16,7 @@ func TestScriptResultIsCached(t *testing.T) {
 	about := func(text string) *ledger.Digest { return &ledger.Digest{text[0]} }
 	ballot := func(does string) api.Script {
 		return api.Script{
-			Name: "b", Export: "vote", Case: about("a"),
+			Name: "b", Export: "vote", ArgsDigest: about("a"),
 			Source: "export function vote(p) { for (let i = 0; i < 1e5; i++); " + does + " }",
 		}
 	}
@@ -36,8 +36,10 @@ func TestScriptResultIsCached(t *testing.T) {
 		"only its own Date": {ballot("return new Date(5) > 4"), ballot("return new Date(5) > 4"), 0, false},
 		"another text":      {ballot(yes), ballot(yes + ";"), 0, true},
 		"another name":      {ballot(yes), with(func(s *api.Script) { s.Name = "c" }), 0, true},
-		"another case":      {ballot(yes), with(func(s *api.Script) { s.Case = about("b") }), 0, true},
-		"no case":           {ballot(yes), with(func(s *api.Script) { s.Case = nil }), 0, true},
+		"another case":      {ballot(yes), with(func(s *api.Script) { s.ArgsDigest = about("b") }), 0, true},
+		"no case": {
+			ballot(yes), with(func(s *api.Script) { s.ArgsDigest = nil }), 0, true,
+		},
 		"another limit":     {ballot(yes), ballot(yes), 1, true},
 		"a table":           {ballot("return !ccf.kv['public:ccf.gov.t'].has(ccf.strToBuf(p))"), ballot("return !ccf.kv['public:ccf.gov.t'].has(ccf.strToBuf(p))"), 0, true},
 		"the time":          {ballot("return Date.now() > 1"), ballot("return Date.now() > 1"), 0, true},
@@ -52,7 +54,7 @@ func TestScriptResultIsCached(t *testing.T) {
 		}
 		limits := api.DefaultLimits
 		limits.HeapBytes += c.heap
-		limits.Most = 1
+		limits.TotalTime = 1
 		v, err := scripts.Run(t.Context(), c.second, []any{"x"}, h, limits)
 		var failed *api.ScriptError
 		if again := errors.As(err, &failed) && failed.TimedOut; again != c.again ||
@@ -80,8 +82,10 @@ func TestCacheableScriptsStartAfresh(t *testing.T) {
 		"export const vote = () => " + look,
 	} {
 		limits := api.DefaultLimits
-		limits.Most = limits.Time / 10
-		s := api.Script{Name: "b", Source: source, Export: "vote", Case: &ledger.Digest{byte(k)}}
+		limits.TotalTime = limits.Time / 10
+		s := api.Script{Name: "b", Source: source, Export: "vote", ArgsDigest: &ledger.Digest{
+			byte(k),
+		}}
 		v, err := scripts.Run(t.Context(), s, nil, &api.Host{Tx: tx, Access: api.GovRO}, limits)
 		if k%2 == 0 && (err != nil || v.Text != "undefined,undefined,undefined") {
 			t.Errorf("after script %d: %q, %v", k-1, v.Text, err)

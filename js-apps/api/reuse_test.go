@@ -123,7 +123,7 @@ func TestPreparedInterpreters(t *testing.T) {
 	running.Go(func() {
 		tx := store.Begin()
 		defer tx.Release()
-		fixture.Works(t, a.Prepare(t.Context(), "/m.js", s, DefaultOptions(), &Host{Tx: tx}))
+		fixture.NoError(t, a.Prepare(t.Context(), "/m.js", s, DefaultOptions(), &Host{Tx: tx}))
 	})
 	for s.asked.Load() == 0 {
 		runtime.Gosched()

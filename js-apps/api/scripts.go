@@ -62,7 +62,7 @@ func (s *Scripts) Close() {
 // acquire finds an interpreter for the script, or makes one.
 func (s *Scripts) acquire(sc Script, access Access, memory memoryLimits) (idleScript, error) {
 	want := idleScript{name: sc.Name, source: sc.Source, memory: memory, access: access}
-	if sc.Case != nil {
+	if sc.ArgsDigest != nil {
 		want = idleScript{access: access}
 	}
 	s.mu.Lock()
@@ -77,7 +77,7 @@ func (s *Scripts) acquire(sc Script, access Access, memory memoryLimits) (idleSc
 	s.mu.Unlock()
 	it, err := newInterpreter(true, concordatFeatures{}, nil)
 	if err == nil {
-		it.globalsOnly = sc.Case != nil
+		it.globalsOnly = sc.ArgsDigest != nil
 	}
 	want.it = it
 	return want, err
@@ -85,7 +85,7 @@ func (s *Scripts) acquire(sc Script, access Access, memory memoryLimits) (idleSc
 
 // release resets a used interpreter and returns it to the pool, or closes it.
 func (s *Scripts) release(x idleScript) {
-	if !x.it.hasBaseline || x.it.iso.Dead() {
+	if !x.it.hasBaseline || x.it.iso.IsDead() {
 		x.it.close()
 		return
 	}
@@ -107,10 +107,11 @@ type Script struct {
 	Export string
 	// Fields names the properties to read from a result that is an object, in this order.
 	Fields []string
-	// Case, when set, identifies the arguments, for example by their digest. It is for many scripts
-	// with the same result, such as ballots. They share an interpreter, which is pristine for each.
-	// If a script used only its arguments, its result is cached and it does not run again.
-	Case *ledger.Digest
+	// ArgsDigest, when set, identifies the arguments, for example by their digest. It is for many
+	// scripts with the same result, such as ballots. They share an interpreter, which is pristine
+	// for each. If a script used only its arguments, its result is cached and it does not run
+	// again.
+	ArgsDigest *ledger.Digest
 }
 
 // Undefined is an argument that becomes undefined; a nil argument becomes null.
@@ -169,7 +170,7 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 		*used = Usage{}
 	}
 	var key ledger.Digest
-	if sc.Case != nil {
+	if sc.ArgsDigest != nil {
 		key = sc.cacheKey(h, l)
 		if cached, ok := s.lookupResult(key); ok {
 			used.Steps, used.Duration = cached.steps, cached.duration
@@ -184,7 +185,7 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 	r := scriptRun{it: it, script: sc, args: args, module: x.module}
 	it.call = &callState{ctx: ctx, host: h, gov: true}
 	err = r.loadAndCall(l, used)
-	if err == nil && sc.Case != nil && !it.impure && !it.iso.TimedOut() &&
+	if err == nil && sc.ArgsDigest != nil && !it.impure && !it.iso.TimedOut() &&
 		!used.Aborted && !used.OutOfHeap {
 		s.cacheResult(key, cachedResult{r.result, used.Steps, used.Duration})
 	}
@@ -205,7 +206,7 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 // cacheKey returns a digest of all that a result can depend on if the script uses nothing else. The
 // time limit is not part of it, since a time-out gives no result.
 func (sc *Script) cacheKey(h *Host, l Limits) ledger.Digest {
-	all := sc.Case[:]
+	all := sc.ArgsDigest[:]
 	for _, n := range []uint64{uint64(h.Access), l.HeapBytes, l.StackBytes, l.Steps} {
 		all = binary.BigEndian.AppendUint64(all, n)
 	}
@@ -267,12 +268,12 @@ func (s *Scripts) cacheResultLocked(key ledger.Digest, v cachedResult) {
 // TotalTime together.
 func (l Limits) phaseLimits() func() runtime.Limits {
 	limits := l.toRuntime()
-	if l.Most == 0 {
+	if l.TotalTime == 0 {
 		return func() runtime.Limits { return limits }
 	}
 	start := time.Now()
 	return func() runtime.Limits {
-		limits.Time = max(0, min(l.Time, l.Most-time.Since(start)))
+		limits.Time = max(0, min(l.Time, l.TotalTime-time.Since(start)))
 		return limits
 	}
 }

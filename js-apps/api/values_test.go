@@ -79,7 +79,7 @@ func TestReplayConvertsAsTheNodeDid(t *testing.T) {
 	length := func(text string, r *Record) string {
 		r.Now = time.Now
 		script := Script{
-			Name: "ballot", Export: "f", Case: new(ledger.Digest),
+			Name: "ballot", Export: "f", ArgsDigest: new(ledger.Digest),
 			Source: `export const f = () => ccf.strToBuf("` + text + `").byteLength`,
 		}
 		host := &Host{Tx: EmptyTx(t), Access: GovRO, Record: r}

@@ -44,11 +44,11 @@ func (v modelsView) Infer(ctx context.Context, name string, request []byte) ([]b
 	}
 	r, err := protocol.ParseRequest(request, "")
 	if err != nil {
-		return nil, api.WrongRequest{Err: err}
+		return nil, api.BadRequestError{Err: err}
 	}
 	outputs, err := m.Run(ctx, r.Inputs, onnx.Options{Outputs: r.Wanted()})
 	if errors.Is(err, onnx.ErrInput) {
-		err = api.WrongRequest{Err: err}
+		err = api.BadRequestError{Err: err}
 	}
 	if err != nil {
 		return nil, err

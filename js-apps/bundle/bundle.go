@@ -55,7 +55,7 @@ func (b *Bundle) Hash() string {
 }
 
 // JSON returns the bundle alone, as ccf-build-bundle writes bundle.json.
-func (b *Bundle) JSON() ([]byte, error) { return jsondoc.Plain(b) }
+func (b *Bundle) JSON() ([]byte, error) { return jsondoc.MarshalInOrder(b) }
 
 // Proposal returns the text of the whole proposal, for a member to sign.
 func (b *Bundle) Proposal(o Options) ([]byte, error) {
@@ -67,7 +67,7 @@ func (b *Bundle) Proposal(o Options) ([]byte, error) {
 		Name string     `json:"name"`
 		Args setAppArgs `json:"args"`
 	}
-	return jsondoc.Plain(struct {
+	return jsondoc.MarshalInOrder(struct {
 		Actions []proposalAction `json:"actions"`
 	}{[]proposalAction{{"set_js_app", setAppArgs{b, o.DisableBytecodeCache}}}})
 }

@@ -14,10 +14,10 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Handlers loads the modules as a node does for a first request, and looks for the function of each
-// endpoint. A missing one is an error: the endpoint would answer 500. Code that is probably a
+// CheckHandlers loads the modules as a node does for a first request, and looks for the function of
+// each endpoint. A missing one is an error: the endpoint would answer 500. Code that is probably a
 // mistake gives a warning. CCF deploys both, and so does a node.
-func (b *Bundle) Handlers(ctx context.Context) (warnings []string, err error) {
+func (b *Bundle) CheckHandlers(ctx context.Context) (warnings []string, err error) {
 	var metadata struct {
 		Endpoints map[string]map[string]handlerRef `json:"endpoints"`
 	}

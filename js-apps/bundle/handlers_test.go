@@ -35,7 +35,7 @@ func TestHandlers(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		warnings, err := b.Handlers(t.Context())
+		warnings, err := b.CheckHandlers(t.Context())
 		warned := strings.Join(warnings, "\n")
 		if !strings.Contains(warned, c.warning) || (c.warning == "") != (warned == "") {
 			t.Errorf("%s: warned %q, want %q", c.source, warned, c.warning)

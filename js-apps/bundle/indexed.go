@@ -13,10 +13,10 @@ const (
 	MaxMapName     = 256
 )
 
-// IndexedMaps reads the property indexed_maps of an endpoint: the application's maps whose keys the
-// endpoint looks up in the index of past writes. CCF ignores the property. An absent one names no
-// maps.
-func IndexedMaps(raw json.RawMessage) ([]string, error) {
+// ParseIndexedMaps reads the property indexed_maps of an endpoint: the application's maps whose
+// keys the endpoint looks up in the index of past writes. CCF ignores the property. An absent one
+// names no maps.
+func ParseIndexedMaps(raw json.RawMessage) ([]string, error) {
 	if len(raw) == 0 {
 		return nil, nil
 	}
@@ -29,7 +29,7 @@ func IndexedMaps(raw json.RawMessage) ([]string, error) {
 			len(maps), MaxIndexedMaps)
 	}
 	for i, name := range maps {
-		if err := CheckIndexed(name); err != nil {
+		if err := ValidateIndexedMap(name); err != nil {
 			return nil, err
 		}
 		if slices.Contains(maps[:i], name) {
@@ -39,8 +39,8 @@ func IndexedMaps(raw json.RawMessage) ([]string, error) {
 	return maps, nil
 }
 
-// CheckIndexed checks that a map with this name can be indexed.
-func CheckIndexed(name string) error {
+// ValidateIndexedMap checks that a map with this name can be indexed.
+func ValidateIndexedMap(name string) error {
 	switch {
 	case name == "" || len(name) > MaxMapName:
 		return fmt.Errorf("indexed_maps holds a name of %d bytes: names have 1 to %d",

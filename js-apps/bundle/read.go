@@ -115,7 +115,7 @@ func Parse(r io.Reader) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = textfile.JSON(text); err != nil {
+	if text, err = textfile.DecodeJSON(text); err != nil {
 		return nil, err
 	}
 	var b Bundle
@@ -135,7 +135,7 @@ func Read(app fs.FS) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.Metadata, err = textfile.JSON(metadata); err != nil {
+	if b.Metadata, err = textfile.DecodeJSON(metadata); err != nil {
 		return nil, withFileName(metadataFile, err)
 	}
 	if b.Modules, err = readModules(app); err != nil {
@@ -242,7 +242,7 @@ func readFile(app fs.FS, name string, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, withFileName(name, err)
 	}
-	text, err = textfile.Text(text)
+	text, err = textfile.Decode(text)
 	return text, withFileName(name, err)
 }
 
@@ -265,5 +265,5 @@ func withJSONPosition(text []byte, err error) error {
 	if !errors.As(err, &kind) {
 		return err
 	}
-	return fmt.Errorf("%s: %w", textfile.Place(text, int(kind.Offset)-1), err)
+	return fmt.Errorf("%s: %w", textfile.Position(text, int(kind.Offset)-1), err)
 }

@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Respond says for what the responses of an endpoint wait.
-type Respond struct {
+// ResponseWait says for what the responses of an endpoint wait.
+type ResponseWait struct {
 	Commit  bool // the commit of the transaction
 	Receipt bool // the response carries its receipt
 	COSE    bool // as COSE, not JSON
@@ -20,9 +20,9 @@ const (
 	formatCOSE   = "cose"
 )
 
-// RespondAfter reads the properties respond_after and receipt_format of an endpoint with this mode.
-// CCF ignores them. Without them a response does not wait.
-func RespondAfter(after, format json.RawMessage, mode string) (r Respond, err error) {
+// ParseRespondAfter reads the properties respond_after and receipt_format of an endpoint with this
+// mode. CCF ignores them. Without them a response does not wait.
+func ParseRespondAfter(after, format json.RawMessage, mode string) (r ResponseWait, err error) {
 	switch text, ok := decodeString(after); {
 	case len(after) == 0:
 	case ok && text == afterCommit:

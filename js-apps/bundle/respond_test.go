@@ -10,27 +10,27 @@ import (
 func TestRespondAfter(t *testing.T) {
 	for _, c := range []struct {
 		after, format, mode string
-		want                Respond
+		want                ResponseWait
 		message             string
 	}{
-		{"", "", "readwrite", Respond{}, ""},
-		{`"commit"`, "", "readonly", Respond{Commit: true}, ""},
-		{`"commit+receipt"`, "", "readwrite", Respond{Commit: true, Receipt: true}, ""},
-		{`"commit+receipt"`, `"json"`, "", Respond{Commit: true, Receipt: true}, ""},
-		{`"commit+receipt"`, `"cose"`, "readwrite", Respond{Commit: true, Receipt: true, COSE: true}, ""},
-		{`"commit+receipt"`, "", "readonly", Respond{}, "respond_after commit+receipt is for endpoints of mode readwrite"},
-		{`"commit+receipt"`, "", "historical", Respond{}, "respond_after commit+receipt is for endpoints of mode readwrite"},
-		{`"committed"`, "", "readwrite", Respond{}, "respond_after must be one of commit, commit+receipt"},
-		{`null`, "", "readwrite", Respond{}, "respond_after must be"},
-		{`true`, "", "readwrite", Respond{}, "respond_after must be"},
-		{`"commit+receipt"`, `"pem"`, "readwrite", Respond{}, "receipt_format must be one of json, cose"},
-		{`"commit+receipt"`, `1`, "readwrite", Respond{}, "receipt_format must be"},
-		{`"commit"`, `"cose"`, "readwrite", Respond{}, "receipt_format is for endpoints whose respond_after is commit+receipt"},
-		{``, `"cose"`, "readwrite", Respond{}, "receipt_format is for endpoints"},
+		{"", "", "readwrite", ResponseWait{}, ""},
+		{`"commit"`, "", "readonly", ResponseWait{Commit: true}, ""},
+		{`"commit+receipt"`, "", "readwrite", ResponseWait{Commit: true, Receipt: true}, ""},
+		{`"commit+receipt"`, `"json"`, "", ResponseWait{Commit: true, Receipt: true}, ""},
+		{`"commit+receipt"`, `"cose"`, "readwrite", ResponseWait{Commit: true, Receipt: true, COSE: true}, ""},
+		{`"commit+receipt"`, "", "readonly", ResponseWait{}, "respond_after commit+receipt is for endpoints of mode readwrite"},
+		{`"commit+receipt"`, "", "historical", ResponseWait{}, "respond_after commit+receipt is for endpoints of mode readwrite"},
+		{`"committed"`, "", "readwrite", ResponseWait{}, "respond_after must be one of commit, commit+receipt"},
+		{`null`, "", "readwrite", ResponseWait{}, "respond_after must be"},
+		{`true`, "", "readwrite", ResponseWait{}, "respond_after must be"},
+		{`"commit+receipt"`, `"pem"`, "readwrite", ResponseWait{}, "receipt_format must be one of json, cose"},
+		{`"commit+receipt"`, `1`, "readwrite", ResponseWait{}, "receipt_format must be"},
+		{`"commit"`, `"cose"`, "readwrite", ResponseWait{}, "receipt_format is for endpoints whose respond_after is commit+receipt"},
+		{``, `"cose"`, "readwrite", ResponseWait{}, "receipt_format is for endpoints"},
 	} {
-		got, err := RespondAfter([]byte(c.after), []byte(c.format), c.mode)
+		got, err := ParseRespondAfter([]byte(c.after), []byte(c.format), c.mode)
 		if c.message == "" && (err != nil || got != c.want) ||
-			c.message != "" && !fixture.Says(err, c.message) {
+			c.message != "" && !fixture.ErrorContains(err, c.message) {
 			t.Errorf("%+v: %+v, %v", c, got, err)
 		}
 	}

@@ -254,11 +254,12 @@ func validateEndpoint(raw json.RawMessage, modules map[string]bool) error {
 	if module, _ := decodeAs[string]((*e)["js_module"]); !modules[*module] {
 		return fmt.Errorf("js_module %q is not among the modules below %s", *module, sourceFolder)
 	}
-	if _, err := IndexedMaps((*e)["indexed_maps"]); err != nil {
+	if _, err := ParseIndexedMaps((*e)["indexed_maps"]); err != nil {
 		return err
 	}
 	mode, _ := decodeAs[string]((*e)["mode"])
-	if _, err := RespondAfter((*e)["respond_after"], (*e)["receipt_format"], *mode); err != nil {
+	if _, err := ParseRespondAfter((*e)["respond_after"], (*e)["receipt_format"], *mode); err !=
+		nil {
 		return err
 	}
 	list, _ := decodeAs[[]json.RawMessage]((*e)["authn_policies"])

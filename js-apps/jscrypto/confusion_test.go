@@ -196,5 +196,5 @@ func TestOneTextHasOneCertificate(t *testing.T) {
 			t.Errorf("%s: the id is not that of the certificate that others read (%v)", name, err)
 		}
 	}
-	fixture.Gives(PEMToID(first.pem()+second.pem()))(t, keys.CertID(first.cert.Raw))
+	fixture.Returns(PEMToID(first.pem()+second.pem()))(t, keys.CertID(first.cert.Raw))
 }

@@ -44,7 +44,7 @@ func PEMToJWK(form KeyForm, pemText string, kid *string) ([]byte, error) {
 		return nil, internalErrorf("Failed to convert pem to jwk: %v", err)
 	}
 	k.KID = kid
-	text, err := jsondoc.Plain(k)
+	text, err := jsondoc.MarshalInOrder(k)
 	if err != nil {
 		return nil, internalErrorf("Failed to convert pem to jwk: %v", err)
 	}

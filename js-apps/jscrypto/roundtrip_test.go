@@ -144,7 +144,7 @@ func TestPSSSaltLengths(t *testing.T) {
 		signature := fixture.Must(Sign(rand.Reader, SignAlgorithm{
 			Name: "RSA-PSS", Hash: "SHA-256", SaltLength: c.sign,
 		}, private, probeData))(t)
-		fixture.Gives(VerifySignature(SignAlgorithm{
+		fixture.Returns(VerifySignature(SignAlgorithm{
 			Name: "RSA-PSS", Hash: "SHA-256", SaltLength: c.verify,
 		}, public, signature, probeData))(t, c.want, "salt", c.sign, "checked as", c.verify)
 	}

@@ -64,7 +64,7 @@ func TestRecordedEndpoints(t *testing.T) {
 			for verb, want := range verbs {
 				got := ours.Endpoints[path][verb]
 				delete(got, "openapi")
-				fixture.Same(t, got, want, verb, path)
+				fixture.DeepEqual(t, got, want, verb, path)
 			}
 		}
 		return

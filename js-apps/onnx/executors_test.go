@@ -76,8 +76,8 @@ func TestTheFirstExecutorKeepsItsWrongResults(t *testing.T) {
 		},
 	} {
 		file := typedModel(c.x.Type(), c.weights, c.node).Bytes()
-		fixture.Alike(t, runWithExecutor(t, Version1, file, tensors{"x": c.x}), c.wrong, name)
-		fixture.Alike(t, runWithExecutor(t, Version, file, tensors{"x": c.x}), c.right, name)
+		fixture.SlicesEqual(t, runWithExecutor(t, Version1, file, tensors{"x": c.x}), c.wrong, name)
+		fixture.SlicesEqual(t, runWithExecutor(t, Version, file, tensors{"x": c.x}), c.right, name)
 		m := fixture.Must(loadWith(t, Version1, file))(t)
 		fixture.Equal(t, m.DependsOnExecutor(), true, name)
 	}
@@ -109,7 +109,7 @@ func TestNearestPositionsMatchExactArithmetic(t *testing.T) {
 					want[i] = float32(c.place(i, in, out))
 				}
 				got := fixture.Must(m.Run(t.Context(), tensors{"x": iotaTensor(in), "s": s}, Options{}))(t)
-				fixture.Alike(t, tensor.Data[float32](got["y"]), want, inputs, in, out)
+				fixture.SlicesEqual(t, tensor.Data[float32](got["y"]), want, inputs, in, out)
 			}
 		}
 	}
@@ -144,12 +144,12 @@ func TestWeightsOfFloat16AreWidened(t *testing.T) {
 			m := typedModel(tensor.Float32, nil, node(operator, "x w", "y", nil))
 			got := runWithExecutor(t, Version, m.File(m.Graph().Bytes(5, weights)),
 				tensors{"x": tensor.Vector[float32](1)})
-			fixture.Alike(t, got, want, operator)
+			fixture.SlicesEqual(t, got, want, operator)
 		}
 	}
 	cast := typedModel(tensor.Float32, nil, node("Cast", "x", "y", attrs{"to": 10})).Bytes()
 	x := tensor.Vector[float32](2049, 2051, 65519, -65520, 0x1p-25, 0x3p-25)
-	fixture.Alike(t, runWithExecutor(t, Version, cast, tensors{"x": x}),
+	fixture.SlicesEqual(t, runWithExecutor(t, Version, cast, tensors{"x": x}),
 		[]float32{2048, 2052, 65504, float32(math.Inf(-1)), 0, 0x1p-23})
 }
 

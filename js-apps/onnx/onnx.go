@@ -26,8 +26,9 @@ const (
 	DefaultMemory = 1 << 30
 )
 
-// LoadTime is the deadline to give Load, which computes constants: a small file can ask for years.
-const LoadTime = 5 * time.Minute
+// LoadTimeout is the deadline to give Load, which computes constants: a small file can ask for
+// years.
+const LoadTimeout = 5 * time.Minute
 
 // Kinds of errors, for errors.Is. A run that is stopped returns the error of its context, and Load
 // passes on those of its reader.

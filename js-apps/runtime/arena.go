@@ -214,7 +214,7 @@ func (a *arena) saveBaseline() error {
 	for _, part := range memory {
 		s.bytes += len(part)
 	}
-	s.image = image.Keep(memory)
+	s.image = image.Save(memory)
 	a.baseline = s
 	return nil
 }

@@ -129,11 +129,11 @@ func TestDropBaseline(t *testing.T) {
 	i := newTestIsolate(t)
 	run := evaluator(t, i)
 	run("globalThis.big = new Uint8Array(4 << 20).fill(7); big.length", "4194304")
-	fixture.Check(t, i.Seal())
+	fixture.Check(t, i.SaveBaseline())
 	run("big = undefined", "undefined")
 	i.Reset()
 	run("big[big.length - 1]", "7")
-	i.Unseal()
+	i.DropBaseline()
 	mapped := i.arena.mapped
 	run("big = undefined; globalThis.mark = 1", "1")
 	if i.arena.mapped > mapped-4<<20 {
@@ -148,7 +148,7 @@ func TestResetOfALargeHeap(t *testing.T) {
 	run := evaluator(t, i)
 	run("globalThis.rows = []; for (let k = 0; k < 1e5; k++) rows.push({ k }); rows.length",
 		"100000")
-	fixture.Check(t, i.Seal())
+	fixture.Check(t, i.SaveBaseline())
 	for range 3 {
 		run("for (const row of rows) row.k = 'secret'; globalThis.left = rows[77].k", "secret")
 		i.Reset()

@@ -76,8 +76,8 @@ func refCountedValue(shape uintptr, k int, v Value) Value {
 // the like. proto is its prototype.
 func (v Value) IsPlain(proto Value) bool { return v.hasClassAndProto(lib.EJS_CLASS_OBJECT, proto) }
 
-// IsList reports an array. proto is its prototype.
-func (v Value) IsList(proto Value) bool { return v.hasClassAndProto(lib.EJS_CLASS_ARRAY, proto) }
+// IsArray reports an array. proto is its prototype.
+func (v Value) IsArray(proto Value) bool { return v.hasClassAndProto(lib.EJS_CLASS_ARRAY, proto) }
 
 func (v Value) hasClassAndProto(class uint16, proto Value) bool {
 	if !v.IsObject() {

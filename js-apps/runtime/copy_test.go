@@ -126,7 +126,7 @@ func TestCopyWithoutMemory(t *testing.T) {
 				}
 			}
 			e := i.Exception()
-			i.Extend(generous.Time)
+			i.ExtendLimits(generous.Time)
 			if text, _ := i.Text(e); text != "InternalError: out of memory" {
 				t.Errorf("the exception is %q", text)
 			}
@@ -146,7 +146,7 @@ func TestWhereMemoryCannotBeTaken(t *testing.T) {
 		source, limit = "'a'.repeat(4e6).indexOf('a'.repeat(2e6) + 'b')", 2*time.Second
 	}
 	if os.Getenv(inside) != "" {
-		WhenStuck(revokeGrace, func() { os.Exit(ended) })
+		SetStuckHandler(revokeGrace, func() { os.Exit(ended) })
 		go func() {
 			for {
 				runtime.GC()

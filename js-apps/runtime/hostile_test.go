@@ -93,8 +93,8 @@ func TestEndlessBuiltins(t *testing.T) {
 			i := newTestIsolate(t)
 			start := time.Now()
 			if got := runIn(t, i, tight, source); got != "error "+ErrOverdue.Error() ||
-				!i.Dead() || !i.TimedOut() {
-				t.Errorf("%s, dead %v, timed out %v", got, i.Dead(), i.TimedOut())
+				!i.IsDead() || !i.TimedOut() {
+				t.Errorf("%s, dead %v, timed out %v", got, i.IsDead(), i.TimedOut())
 			}
 			if d := time.Since(start); d > 20*time.Second {
 				t.Errorf("took %v", d)
@@ -195,8 +195,8 @@ func TestFault(t *testing.T) {
 		i.Eval("<test>", "try { panicking() } catch {}")
 		return nil
 	})
-	if !errors.Is(err, ErrCrashed) || !i.Dead() {
-		t.Fatalf("err %v, dead %v", err, i.Dead())
+	if !errors.Is(err, ErrCrashed) || !i.IsDead() {
+		t.Fatalf("err %v, dead %v", err, i.IsDead())
 	}
 	fixture.Fails(t, i.Run(context.Background(), generous, func() error {
 		return nil
@@ -224,7 +224,7 @@ function probe() { return JSON.stringify([n, m.size, typeof ({}).x, [].push.name
 	if got := runIn(t, i, generous, setup); got != "1" {
 		t.Fatal(got)
 	}
-	fixture.Check(t, i.Seal())
+	fixture.Check(t, i.SaveBaseline())
 	const pristine = `[0,0,"undefined","push","undefined",7,1048576]`
 	tight := Limits{HeapBytes: 8 << 20, StackBytes: 1 << 20, Time: 50 * time.Millisecond}
 	mess := `n = 5; m.set(1, 1); Object.prototype.x = 1; Array.prototype.push = function hm() {}; globalThis.extra = 1;
@@ -259,7 +259,7 @@ func TestManyIsolates(t *testing.T) {
 // Memory of a deep recursion is freed.
 func TestResetReturnsStack(t *testing.T) {
 	i := newTestIsolate(t)
-	fixture.Check(t, i.Seal())
+	fixture.Check(t, i.SaveBaseline())
 	runIn(t, i, generous, "(function f() { f() })()")
 	if n := stackFrames(i.tls); n <= maxCachedFrames {
 		t.Fatalf("the recursion took %d frames only", n)

@@ -201,11 +201,12 @@ func (i *Isolate) Close() {
 	i.tls = nil
 }
 
-// Dead reports whether a fault made the isolate unusable.
-func (i *Isolate) Dead() bool { return i.dead }
+// IsDead reports whether a fault made the isolate unusable.
+func (i *Isolate) IsDead() bool { return i.dead }
 
-// Seal saves the present state as the baseline, which Reset restores. Call it once, outside Run.
-func (i *Isolate) Seal() error {
+// SaveBaseline saves the present state as the baseline, which Reset restores. Call it once, outside
+// Run.
+func (i *Isolate) SaveBaseline() error {
 	lib.XJS_RunGC(i.tls, i.rt)
 	// A short request never needs a collection: the reset frees its garbage.
 	used := ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
@@ -215,9 +216,9 @@ func (i *Isolate) Seal() error {
 	return i.arena.saveBaseline()
 }
 
-// Unseal drops the baseline. The isolate continues from its present state, like one that never had
-// a baseline.
-func (i *Isolate) Unseal() {
+// DropBaseline drops the baseline. The isolate continues from its present state, like one that
+// never had a baseline.
+func (i *Isolate) DropBaseline() {
 	i.arena.dropBaseline()
 	i.slots.baselineLen = 0
 	used := i.HeapBytes()
@@ -316,9 +317,9 @@ const (
 	extendStack = 256 << 10
 )
 
-// Extend gives the present Run the time d from now on, and some heap and stack, for describing the
-// exception that ended a script. The result of TimedOut does not change.
-func (i *Isolate) Extend(d time.Duration) {
+// ExtendLimits gives the present Run the time d from now on, and some heap and stack, for
+// describing the exception that ended a script. The result of TimedOut does not change.
+func (i *Isolate) ExtendLimits(d time.Duration) {
 	now := clock.Now()
 	i.run.timeout = now - i.run.start + d
 	i.watchdog.arm(i, now, d)
@@ -333,15 +334,15 @@ func (i *Isolate) Extend(d time.Duration) {
 	lib.XJS_SetMaxStackSize(i.tls, i.rt, max(stack, stackBytesToFrames(extendStack)))
 }
 
-// Remaining returns the time that the present Run has left.
-func (i *Isolate) Remaining() time.Duration {
+// TimeLeft returns the time that the present Run has left.
+func (i *Isolate) TimeLeft() time.Duration {
 	return max(i.run.timeout-(clock.Now()-i.run.start), 0)
 }
 
-// Aside runs f for a host function. Its time does not count as the script's, and f has its own
-// limits.
-func (i *Isolate) Aside(f func() error) error {
-	left := i.Remaining()
+// WithClockPaused runs f for a host function. Its time does not count as the script's, and f has
+// its own limits.
+func (i *Isolate) WithClockPaused(f func() error) error {
+	left := i.TimeLeft()
 	if i.watchdog.disarm() {
 		panic(ErrOverdue) // for Run: the memory was revoked
 	}

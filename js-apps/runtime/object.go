@@ -152,10 +152,10 @@ func (i *Isolate) Index(array Value, n int) Value {
 	return Value(lib.XJS_GetPropertyUint32(i.tls, i.ctx, lib.TJSValue(array), uint32(n)))
 }
 
-// Each calls visit for the own enumerable properties with string names, in order, until it returns
-// false. visit must free the value, which is Exception if reading it threw. Each returns false when
-// an exception is pending.
-func (i *Isolate) Each(obj Value, visit func(name string, v Value) bool) bool {
+// ForEachProperty calls visit for the own enumerable properties with string names, in order, until
+// it returns false. visit must free the value, which is Exception if reading it threw. Each returns
+// false when an exception is pending.
+func (i *Isolate) ForEachProperty(obj Value, visit func(name string, v Value) bool) bool {
 	out := i.tls.Alloc(16)
 	defer i.tls.Free(16)
 	const which = lib.MJS_GPN_STRING_MASK | lib.MJS_GPN_ENUM_ONLY
@@ -203,12 +203,12 @@ func (i *Isolate) Call(fn, this Value, args ...Value) Value {
 // maxRetainedValues is the number of values that Retain can store.
 const maxRetainedValues = 24
 
-// Keep stores a value for the host, which scripts cannot access, and takes it over. It is for
+// Retain stores a value for the host, which scripts cannot access, and takes it over. It is for
 // values made with the isolate: they are part of the baseline.
-func (i *Isolate) Keep(n int, v Value) bool {
+func (i *Isolate) Retain(n int, v Value) bool {
 	i.retained[n] = v
 	return !v.IsException()
 }
 
-// Kept returns a value stored by Retain; the count stays with the isolate.
-func (i *Isolate) Kept(n int) Value { return i.retained[n] }
+// Retained returns a value stored by Retain; the count stays with the isolate.
+func (i *Isolate) Retained(n int) Value { return i.retained[n] }

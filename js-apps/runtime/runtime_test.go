@@ -25,7 +25,7 @@ func runIn(t testing.TB, i *Isolate, l Limits, source string) string {
 	err := i.Run(context.Background(), l, func() error {
 		v := i.Eval("<test>", source)
 		if v.IsException() {
-			i.Extend(100 * time.Millisecond)
+			i.ExtendLimits(100 * time.Millisecond)
 			e := i.Exception()
 			defer i.Free(e)
 			text, ok := i.Text(e)
@@ -87,8 +87,8 @@ func TestLimits(t *testing.T) {
 var nameWait = NewName("wait")
 
 var waitAside = Register(func(i *Isolate, _ Value, _ []Value) Value {
-	_ = i.Aside(func() error {
-		for i.Remaining() > 0 {
+	_ = i.WithClockPaused(func() error {
+		for i.TimeLeft() > 0 {
 			time.Sleep(time.Millisecond)
 		}
 		return nil
@@ -111,7 +111,7 @@ func TestPausedClock(t *testing.T) {
 			}
 			return nil
 		})
-	fixture.Works(t, err)
+	fixture.NoError(t, err)
 }
 
 // newTestIsolate returns one that ends with the test.

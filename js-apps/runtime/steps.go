@@ -39,8 +39,8 @@ func (i *Isolate) Usage() Usage {
 	return u
 }
 
-// Charge counts work that a host function did for the script in another isolate.
-func (i *Isolate) Charge(u Usage) {
+// AddUsage counts work that a host function did for the script in another isolate.
+func (i *Isolate) AddUsage(u Usage) {
 	i.run.usage.Add(u)
 	i.spendSteps(0)
 }

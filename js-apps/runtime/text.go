@@ -34,11 +34,11 @@ func (i *Isolate) String(text string) Value {
 		n := copy(i.scratch.mem, text)
 		return Value(lib.XJS_NewStringLen(i.tls, i.ctx, i.scratch.base, lib.Tsize_t(n)))
 	}
-	return i.StringOf([]byte(text))
+	return i.StringFromBytes([]byte(text))
 }
 
-// StringOf does the same for bytes.
-func (i *Isolate) StringOf(text []byte) Value {
+// StringFromBytes does the same for bytes.
+func (i *Isolate) StringFromBytes(text []byte) Value {
 	v := Exception
 	if !i.withCString(text, func(addr uintptr) {
 		v = Value(lib.XJS_NewStringLen(i.tls, i.ctx, addr, lib.Tsize_t(len(text))))

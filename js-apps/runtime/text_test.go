@@ -62,7 +62,7 @@ func FuzzText(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
 		withIsolate(t, func(i *Isolate) {
-			v := i.StringOf(in)
+			v := i.StringFromBytes(in)
 			once, ok := i.Text(v)
 			if !ok {
 				t.Fatal("a string has no text")

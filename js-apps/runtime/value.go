@@ -73,8 +73,8 @@ func (v Value) IsString() bool {
 // IsBool reports a primitive boolean.
 func (v Value) IsBool() bool { return v.tag() == lib.EJS_TAG_BOOL }
 
-// Truth returns the value of a primitive boolean.
-func (v Value) Truth() bool { return v.Fu.Fuint641 != 0 }
+// BoolValue returns the value of a primitive boolean.
+func (v Value) BoolValue() bool { return v.Fu.Fuint641 != 0 }
 
 // EngineInt returns the number if the engine holds it as an integer. Other numbers can have an
 // integral value too.

@@ -131,11 +131,11 @@ type stuckPolicy struct {
 	exit  func()
 }
 
-// WhenStuck sets a function for a script that does not end, instead of revoking its memory. In
-// an enclave mprotect has no effect and there are no faults, so the script would run for ever: exit
-// must end the process. It is called when the script is overdue by grace, which must be far more
-// than a busy node keeps a harmless script from running.
-func WhenStuck(grace time.Duration, exit func()) {
+// SetStuckHandler sets a function for a script that does not end, instead of revoking its memory.
+// In an enclave mprotect has no effect and there are no faults, so the script would run for ever:
+// exit must end the process. It is called when the script is overdue by grace, which must be far
+// more than a busy node keeps a harmless script from running.
+func SetStuckHandler(grace time.Duration, exit func()) {
 	activeStuckPolicy.Store(&stuckPolicy{grace, exit})
 }
 

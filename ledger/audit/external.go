@@ -41,7 +41,8 @@ func loadExternalEvidence(o Options) (*externalEvidence, error) {
 		leaves: map[ledger.Seqno]signedLeaf{},
 	}
 	for _, path := range o.Receipts {
-		b, err := textfile.File(path, 16*receipt.MaxReceipt) // too long is a finding, not an error
+		// too long is a finding, not an error
+		b, err := textfile.ReadBounded(path, 16*receipt.MaxReceipt)
 		if err != nil {
 			return nil, fmt.Errorf("reading a receipt: %w", err)
 		}
@@ -226,7 +227,7 @@ type externalSnapshot struct {
 
 // loadSnapshot reads a whole snapshot file, and keeps what is compared later.
 func (w *externalEvidence) loadSnapshot(path string) error {
-	b, err := textfile.File(path, snapshot.MaxFile)
+	b, err := textfile.ReadBounded(path, snapshot.MaxFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("a snapshot file: %w", err)
 	}

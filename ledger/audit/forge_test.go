@@ -29,7 +29,7 @@ type ledgerForge struct {
 	service, node *keys.PrivateKey
 	serviceCert   []byte
 	nodeCert      []byte
-	window        keys.Window
+	window        keys.Validity
 	secret        *secret.Secret
 	id            ledger.TxID
 	tree          merkle.Frontier
@@ -49,7 +49,7 @@ func newForge(t testing.TB) *ledgerForge { return newForgeOn(t, elliptic.P256())
 func newForgeOn(t testing.TB, curve elliptic.Curve) *ledgerForge {
 	f := &ledgerForge{
 		t: t, curve: curve, id: ledger.TxID{View: 2}, tree: merkle.New(),
-		window: keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365),
+		window: keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365),
 	}
 	f.secret = fixture.Must(secret.Generate(rand.Reader))(t)
 	f.newService()
@@ -381,7 +381,7 @@ func TestForgedHistories(t *testing.T) {
 func TestForgedGovernance(t *testing.T) {
 	member := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(),
-		"other", keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 9))
+		"other", keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 9))
 	if err != nil {
 		t.Fatal(err)
 	}

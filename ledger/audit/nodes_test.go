@@ -24,7 +24,7 @@ func TestNodeCertRenewalsAreBounded(t *testing.T) {
 	}
 	service, node := generate(), generate()
 	from := time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
-	pem, err := keys.ServiceCert(rand.Reader, service, "CN=Service", keys.Days(from, 1))
+	pem, err := keys.ServiceCert(rand.Reader, service, "CN=Service", keys.ValidForDays(from, 1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,7 +50,7 @@ func TestNodeCertRenewalsAreBounded(t *testing.T) {
 			before = fixture.Must(at.MarshalJSON())(t)
 		}
 		cert, err := keys.EndorseNode(rand.Reader, csr, issuer,
-			keys.Days(from.AddDate(0, 0, i), 30))
+			keys.ValidForDays(from.AddDate(0, 0, i), 30))
 		if err != nil {
 			t.Fatal(err)
 		}

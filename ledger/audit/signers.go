@@ -262,7 +262,7 @@ func (c *checker) checkCOSESignature(s *signedRoot) (byService, valid bool) {
 		return false, false
 	}
 	service := c.currentServiceCert()
-	exact := r.Exact(s.COSE)
+	exact := r.HasKnownEncoding(s.COSE)
 	switch {
 	case !exact && r.HasProofs():
 		c.reportInvalid(Form,

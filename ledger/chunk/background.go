@@ -3,15 +3,15 @@ package chunk
 // maxOpenChunks is the number of open files above which Commit waits for the background.
 const maxOpenChunks = 16
 
-// InBackground keeps Append and Commit from waiting for syncs. Append starts a file before the last
-// one is durable, and another goroutine completes files. That one calls done after the files of
-// each Commit, with the error if it failed. It also calls WhenFull's function.
+// CompleteInBackground keeps Append and Commit from waiting for syncs. Append starts a file before
+// the last one is durable, and another goroutine completes files. That one calls done after the
+// files of each Commit, with the error if it failed. It also calls OnDiskFull's function.
 //
 // A loss of power can then shorten every file that was written since the last Sync, and leave a
 // gap. Recover takes a gap for damage, so this is for copies that can be fetched again.
 //
 // It must be called before the owning goroutine continues.
-func (w *Writer) InBackground(done func(error)) { w.onCompleted = done }
+func (w *Writer) CompleteInBackground(done func(error)) { w.onCompleted = done }
 
 // completeInBackground lets a goroutine complete chunks, after the one before it has ended.
 func (w *Writer) completeInBackground(due []*openChunk, open int) error {

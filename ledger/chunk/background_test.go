@@ -15,7 +15,7 @@ import (
 func TestTheBackgroundAgreesWithTheModel(t *testing.T) {
 	for seed := range uint64(60) {
 		d := newDriver(t, seed)
-		d.w.InBackground(func(error) {})
+		d.w.CompleteInBackground(func(error) {})
 		for n := range 100 {
 			what, err := d.step()
 			when := fmt.Sprintf("seed %d step %d: %s", seed, n, what)
@@ -42,7 +42,7 @@ func TestTheBackgroundIsNeverFarBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		d, disk := newDriver(t, 1), make(chan struct{})
 		d.fs.renamed = func() { <-disk }
-		d.w.InBackground(func(error) {})
+		d.w.CompleteInBackground(func(error) {})
 		const files = 3 * chunk.MaxOpenChunks
 		go func() {
 			for range files {
@@ -69,7 +69,7 @@ func TestAnErrorInTheBackgroundStopsTheWriter(t *testing.T) {
 		return nil, -1
 	}
 	var told error
-	d.w.InBackground(func(err error) { told = err })
+	d.w.CompleteInBackground(func(err error) { told = err })
 	fixture.Check(t, d.appendFile())
 	fixture.Fails(t, d.w.Wait(), syscall.EIO)
 	fixture.Fails(t, told, syscall.EIO)

@@ -66,9 +66,9 @@ func readDir(t *testing.T, dir string) map[string][]byte {
 
 func compareDirs(t *testing.T, got, want map[string][]byte) {
 	t.Helper()
-	fixture.Alike(t, slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want)), "files")
+	fixture.SlicesEqual(t, slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want)), "files")
 	for name := range want {
-		fixture.Alike(t, got[name], want[name], name, "differs")
+		fixture.SlicesEqual(t, got[name], want[name], name, "differs")
 	}
 }
 
@@ -194,6 +194,6 @@ func TestDirAgreesWithIndependentParser(t *testing.T) {
 			}
 			got = append(got, f)
 		}
-		fixture.Alike(t, got, want.Chunks, name)
+		fixture.SlicesEqual(t, got, want.Chunks, name)
 	}
 }

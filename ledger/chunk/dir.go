@@ -58,9 +58,9 @@ type Dir struct {
 // .ignored are left out.
 func OpenDir(paths ...string) (*Dir, error) { return DirOptions{}.Open(paths...) }
 
-// Readable returns the archives that can be listed now. One that is missing or not mounted must not
-// keep a node from using the others.
-func Readable(archives []string) []string {
+// ReadableArchives returns the archives that can be listed now. One that is missing or not mounted
+// must not keep a node from using the others.
+func ReadableArchives(archives []string) []string {
 	return slices.DeleteFunc(slices.Clone(archives), func(dir string) bool {
 		_, err := OS.List(dir)
 		return err != nil

@@ -89,8 +89,10 @@ func TestDirChoosesFiles(t *testing.T) {
 		"main/ledger_1-3.committed", "archive/ledger_4-7.committed", "main/ledger_8",
 		"main/ledger_10-11", "main/ledger_12",
 	}
-	fixture.Alike(t, names(d.Chunks()), want, "files")
-	fixture.Alike(t, names(d.Covered()), []string{"archive/ledger_1-3.committed", "main/ledger_4"},
+	fixture.SlicesEqual(t, names(d.Chunks()), want, "files")
+	fixture.SlicesEqual(t, names(d.Covered()), []string{
+		"archive/ledger_1-3.committed", "main/ledger_4",
+	},
 		"covered")
 	chunks := d.Chunks()
 	if !chunks[0].Complete || !chunks[0].Committed || !chunks[2].Complete || chunks[2].Committed ||

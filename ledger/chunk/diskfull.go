@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// WhenFull sets what happens when a disk is full or a quota is used up. f is called on each
+// OnDiskFull sets what happens when a disk is full or a quota is used up. f is called on each
 // goroutine that writes, and returns true to retry the step. Without f, or when it returns false,
 // the error stops the writer like any other.
 //
@@ -14,18 +14,18 @@ import (
 // bytes over them. Sync is never retried: once it failed, the content of the disk is unknown.
 //
 // It must be called before the owning goroutine continues.
-func (w *Writer) WhenFull(f func(error) (retry bool)) { w.diskFull.onDiskFull = f }
+func (w *Writer) OnDiskFull(f func(error) (retry bool)) { w.diskFull.onDiskFull = f }
 
-// diskFullPolicy holds the WhenFull callback, which a writer's files share.
+// diskFullPolicy holds the OnDiskFull callback, which a writer's files share.
 type diskFullPolicy struct{ onDiskFull func(error) bool }
 
 // shouldRetry reports whether to retry a step that ended with err.
 func (p *diskFullPolicy) shouldRetry(err error) bool {
-	return NoRoom(err) && p.onDiskFull != nil && p.onDiskFull(err)
+	return IsDiskFull(err) && p.onDiskFull != nil && p.onDiskFull(err)
 }
 
-// NoRoom reports whether an error means that a disk is full or a quota used up.
-func NoRoom(err error) bool {
+// IsDiskFull reports whether an error means that a disk is full or a quota used up.
+func IsDiskFull(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 

@@ -124,7 +124,7 @@ func TestConcurrentReadersAndSync(t *testing.T) {
 			if raw, err := d.w.ReadEntry(seqno); err == nil && len(raw) < 61 {
 				t.Errorf("entry %d has %d bytes", seqno, len(raw))
 			}
-			fixture.Works(t, d.w.Sync())
+			fixture.NoError(t, d.w.Sync())
 		}
 	})
 	for range 1500 {

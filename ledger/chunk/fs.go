@@ -76,7 +76,7 @@ func (osFS) Remove(name string) error     { return os.Remove(name) }
 
 func (osFS) List(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
-	entries = slices.DeleteFunc(entries, textfile.OfVolume)
+	entries = slices.DeleteFunc(entries, textfile.IsVolumeMetadata)
 	names := make([]string, len(entries))
 	for i, e := range entries {
 		names[i] = e.Name()

@@ -2,9 +2,9 @@ package chunk
 
 import "concordat/ledger"
 
-// Count returns the number of entries that lie back to back. The error is about the first bytes
-// that are no entry.
-func Count(run []byte) (n uint64, err error) {
+// CountEntries returns the number of entries that lie back to back. The error is about the first
+// bytes that are no entry.
+func CountEntries(run []byte) (n uint64, err error) {
 	for ; len(run) > 0; n++ {
 		if _, run, err = ledger.Cut(run); err != nil {
 			return n, err

@@ -91,10 +91,10 @@ func (w *Writer) reopenNewest(d *Dir, last ledger.Seqno) error {
 	return err
 }
 
-// Behind begins the files of a recovery that has no ledger left, with seqno last+1. The directory
-// may be missing. Files of an earlier attempt are set aside. Any other ledger file, also in an
-// archive, is an error.
-func Behind(dir string, last ledger.Seqno, o Options) (*Writer, error) {
+// RecoverWithoutLedger begins the files of a recovery that has no ledger left, with seqno last+1.
+// The directory may be missing. Files of an earlier attempt are set aside. Any other ledger file,
+// also in an archive, is an error.
+func RecoverWithoutLedger(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 	o.First, o.Recovery = last+1, true
 	w, err := newWriter(dir, o)
 	if err != nil {

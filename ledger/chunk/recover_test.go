@@ -87,7 +87,7 @@ func checkNames(t *testing.T, dir string, want ...string) {
 		}
 	}
 	slices.Sort(got)
-	fixture.Alike(t, got, want, "marked files")
+	fixture.SlicesEqual(t, got, want, "marked files")
 }
 
 // A file that has only an unsigned tail is removed, and files of an earlier attempt are set aside.
@@ -105,7 +105,7 @@ func TestRecoverDropsTheTornTailAndEarlierAttempts(t *testing.T) {
 	}
 	slices.Sort(want)
 	got := readDir(t, dir)
-	fixture.Alike(t, slices.Sorted(maps.Keys(got)), want, "files")
+	fixture.SlicesEqual(t, slices.Sorted(maps.Keys(got)), want, "files")
 	if name := "ledger_26-31.committed.recovery.ignored"; !bytes.Equal(got[name], final[name]) {
 		t.Errorf("%s differs", name)
 	}

@@ -56,7 +56,7 @@ func TestReleaseWhileFilesAreAdopted(t *testing.T) {
 	w := resumed(t, dir, names[len(names)-1], chunk.Options{FS: disk})
 	want := fixture.Must(w.ReadEntry(1))(t)
 	disk.opened = func() {
-		fixture.Works(t, w.Release(names[:1], archive))
+		fixture.NoError(t, w.Release(names[:1], archive))
 	}
 	if err := w.Adopt(names[len(names)-1].Last); err != nil || disk.opened != nil {
 		t.Fatalf("no file was given up meanwhile: %v", err)
@@ -101,9 +101,9 @@ func TestTwoNodesReleaseTheSameFile(t *testing.T) {
 	disk := &hookedFS{FS: chunk.OS, path: filepath.Join(other, first[0].String())}
 	a, b := resumed(t, one, last, chunk.Options{FS: disk}), resumed(t, other, last, chunk.Options{})
 	disk.opened = func() {
-		fixture.Works(t, b.Release(first, one))
+		fixture.NoError(t, b.Release(first, one))
 	}
-	if err := a.Release(first, other); !errors.Is(err, chunk.ErrKept) || disk.opened != nil {
+	if err := a.Release(first, other); !errors.Is(err, chunk.ErrNotArchived) || disk.opened != nil {
 		t.Errorf("the other one's copy went meanwhile: %v", err)
 	}
 	for _, w := range []*chunk.Writer{a, b} {

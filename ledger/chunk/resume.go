@@ -85,8 +85,8 @@ func (w *Writer) Rescan(archives ...string) error {
 	return nil
 }
 
-// ErrKept: files stay, because no archive has their entries.
-var ErrKept = errors.New("the archives lack a file that was to be given up")
+// ErrNotArchived: files stay, because no archive has their entries.
+var ErrNotArchived = errors.New("the archives lack a file that was to be given up")
 
 // Release removes complete files whose entries are read from archives from now on. It compares only
 // names: the caller must have verified the copies. During a recovery it removes nothing. Any
@@ -99,11 +99,11 @@ func (w *Writer) Release(files []Name, archives ...string) error {
 	for _, name := range files {
 		if there, ok := d.findFile(name.First); !ok || there.First != name.First ||
 			there.Last != name.Last {
-			return fmt.Errorf("%w: %s", ErrKept, name)
+			return fmt.Errorf("%w: %s", ErrNotArchived, name)
 		}
 	}
 	if !w.switchToArchive(files, d) {
-		return fmt.Errorf("%w: a recovery goes on", ErrKept)
+		return fmt.Errorf("%w: a recovery goes on", ErrNotArchived)
 	}
 	for _, name := range files {
 		err = errors.Join(err, w.removeIfArchived(name, d))
@@ -122,7 +122,7 @@ func (w *Writer) removeIfArchived(name Name, archive *Dir) error {
 	there, _ := archive.findFile(name.First)
 	f, err := openChunkFile(archive.src, there)
 	if err != nil {
-		return errors.Join(fmt.Errorf("%w: %w", ErrKept, err), w.fs.Rename(aside, path),
+		return errors.Join(fmt.Errorf("%w: %w", ErrNotArchived, err), w.fs.Rename(aside, path),
 			w.Adopt(name.Last))
 	}
 	return errors.Join(f.Close(), w.fs.Remove(aside))

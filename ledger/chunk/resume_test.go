@@ -126,7 +126,8 @@ func TestReleasedFilesAreReadFromArchives(t *testing.T) {
 	w := resumed(t, dir, last, chunk.Options{})
 	want := fixture.Must(w.ReadEntry(1))(t)
 	copyFiles(t, archive, nil)
-	fixture.Fails(t, w.Release([]chunk.Name{first}, archive), chunk.ErrKept, "without a copy")
+	fixture.Fails(t, w.Release([]chunk.Name{first}, archive), chunk.ErrNotArchived,
+		"without a copy")
 	copyFiles(t, archive, files)
 	stop, done := make(chan struct{}), make(chan error, 1)
 	go func() {
@@ -147,9 +148,9 @@ func TestReleasedFilesAreReadFromArchives(t *testing.T) {
 			}
 		}
 	}()
-	fixture.Works(t, w.Release([]chunk.Name{first}, archive))
+	fixture.NoError(t, w.Release([]chunk.Name{first}, archive))
 	fixture.Fails(t, fixture.Err(os.Stat(filepath.Join(dir, first.String()))), os.ErrNotExist,
 		"the file is still there")
 	close(stop)
-	fixture.Works(t, <-done)
+	fixture.NoError(t, <-done)
 }

@@ -74,10 +74,10 @@ func (w *Writer) readCompletedRun(first, last ledger.Seqno,
 	return newCursor(f, info).readRun(first, last, maxBytes)
 }
 
-// Forget returns the names of the completed files that are still in the writer's index, oldest
-// first, and reads them no more. So its memory does not grow with the ledger. ReadRunOf reads such
-// files.
-func (w *Writer) Forget() (names []Name) {
+// TakeCompleted returns the names of the completed files that are still in the writer's index,
+// oldest first, and reads them no more. So its memory does not grow with the ledger.
+// ReadRunFromFile reads such files.
+func (w *Writer) TakeCompleted() (names []Name) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for i := range w.mu.completed.infos {
@@ -87,8 +87,8 @@ func (w *Writer) Forget() (names []Name) {
 	return names
 }
 
-// ReadRunOf does the same as Writer.ReadRun, in one committed file of a directory.
-func ReadRunOf(src Source, dir string, name Name, first, last ledger.Seqno,
+// ReadRunFromFile does the same as Writer.ReadRun, in one committed file of a directory.
+func ReadRunFromFile(src Source, dir string, name Name, first, last ledger.Seqno,
 	maxBytes int) (raw []byte, to ledger.Seqno, err error) {
 	if !name.Committed || first < name.First || first > name.Last {
 		return nil, 0, fmt.Errorf("%w: seqno %d in %s", ErrNotFound, first, name)

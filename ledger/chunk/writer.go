@@ -36,7 +36,7 @@ type Options struct {
 // ReadEntry and Sync; one Sync runs at a time.
 //
 // The first disk error stops the writer permanently: the content of the disk is then unknown, and
-// acknowledging anything more would be a guess. Only a full disk can be waited for, see WhenFull.
+// acknowledging anything more would be a guess. Only a full disk can be waited for, see OnDiskFull.
 type Writer struct {
 	fs     FS
 	dir    string
@@ -44,9 +44,9 @@ type Writer struct {
 	syncMu sync.Mutex // held by the running Sync
 	// adoptMu is held by Adopt and EndRecovery, so that no older listing replaces a newer one.
 	adoptMu sync.Mutex
-	// diskFull handles full disks, see WhenFull.
+	// diskFull handles full disks, see OnDiskFull.
 	diskFull diskFullPolicy
-	// onCompleted is nil unless InBackground was called.
+	// onCompleted is nil unless CompleteInBackground was called.
 	onCompleted func(error)
 
 	// Owned by the owning goroutine.

@@ -32,19 +32,19 @@ func TestSystemCallsOfAnAppend(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	segment := slices.Concat(makeEntry(rng, 1, 0), makeEntry(rng, 2, 0), makeEntry(rng, 3, 0))
 	fixture.Check(t, errors.Join(d.w.Append(segment), d.w.Sync(), d.w.Sync()))
-	fixture.Alike(t, d.fs.ops, []string{
+	fixture.SlicesEqual(t, d.fs.ops, []string{
 		"create ledger_1", "write ledger_1", "sync ledger_1", "syncdir ledger",
 	}, "first segment")
 	d.fs.ops = nil
 	fixture.Check(t, errors.Join(d.w.Append(makeEntry(rng, 4, ledger.FlagChunkAfter)), d.w.Sync()))
-	fixture.Alike(t, d.fs.ops, []string{"write ledger_1", "sync ledger_1"}, "second segment")
+	fixture.SlicesEqual(t, d.fs.ops, []string{"write ledger_1", "sync ledger_1"}, "second segment")
 	d.fs.ops = nil
 	fixture.Check(t, d.w.Commit(4))
 	want := []string{
 		"write ledger_1", "sync ledger_1", "write ledger_1", "sync ledger_1",
 		"rename ledger_1", "syncdir ledger",
 	}
-	fixture.Alike(t, d.fs.ops, want, "completion")
+	fixture.SlicesEqual(t, d.fs.ops, want, "completion")
 }
 
 func TestNoSyncNeverSyncs(t *testing.T) {
@@ -107,7 +107,7 @@ func TestWriterRefusesAFullFile(t *testing.T) {
 		if err := d.w.Append(b); fits != (err == nil) || !fits && !errors.Is(err, chunk.ErrFull) {
 			t.Errorf("fits %v: %v", fits, err)
 		}
-		fixture.Works(t, d.w.Commit(d.w.Next()-1))
+		fixture.NoError(t, d.w.Commit(d.w.Next()-1))
 		c := makeEntry(d.rng, 3, 0)
 		if err := d.w.Append(c); fits && err != nil {
 			t.Errorf("a new file has room again: %v", err)
@@ -229,7 +229,7 @@ func TestAFullDiskIsWaitedFor(t *testing.T) {
 			waits[op]++
 			return []error{syscall.ENOSPC, syscall.EDQUOT}[d.rng.IntN(2)], d.rng.IntN(60)
 		}
-		d.w.WhenFull(chunk.NoRoom)
+		d.w.OnDiskFull(chunk.IsDiskFull)
 		d.stepAndCompare(t, seed, 100)
 		d.fs.fail = func(op, _ string) (error, int) {
 			if op != "sync" {
@@ -255,7 +255,7 @@ func TestWaitingForDiskSpaceMayEnd(t *testing.T) {
 	d := newDriver(t, 1)
 	d.fs.fail = func(string, string) (error, int) { return syscall.ENOSPC, -1 }
 	tries := 0
-	d.w.WhenFull(func(error) bool { tries++; return tries < 4 })
+	d.w.OnDiskFull(func(error) bool { tries++; return tries < 4 })
 	if err := d.append(1); !errors.Is(err, syscall.ENOSPC) || tries != 4 {
 		t.Errorf("after %d questions: %v", tries, err)
 	}

@@ -58,7 +58,7 @@ func TestRecordedReceiptsAreRebuiltAndVerify(t *testing.T) {
 			t.Fatalf("%s: proof re-encodes differently: %v", name, err)
 		}
 		root, err := ParseRoot(signature)
-		if err != nil || !root.Exact(signature) {
+		if err != nil || !root.HasKnownEncoding(signature) {
 			t.Fatalf("%s: signature is not in the exact layout: %v", name, err)
 		}
 		if !verifiesWithOne(t, name, receipt) {
@@ -93,9 +93,9 @@ func TestRecordedIdentitiesLeadToTheOldKey(t *testing.T) {
 			strings.TrimSuffix(name, ".endorsements.json")+".receipt.cose")))(t)
 		current := fixture.Must(keys.CertKey(serviceCert(t, name)))(t)
 		old := fixture.Must(VerifyIdentities(current, answer.Endorsements, receipt.TxID))(t, name)
-		fixture.Works(t, receipt.Verify(old), name)
+		fixture.NoError(t, receipt.Verify(old), name)
 		for _, e := range answer.Endorsements {
-			if id, err := ParseIdentity(e); err != nil || !id.Exact(e) {
+			if id, err := ParseIdentity(e); err != nil || !id.HasKnownEncoding(e) {
 				t.Errorf("%s: endorsement is not in the exact layout: %v", name, err)
 			}
 		}
@@ -130,7 +130,8 @@ func TestRootSignaturesHaveTheLayout(t *testing.T) {
 		t.Fatalf("got\n%s\nwant\n%s", got, want)
 	}
 	r, err := ParseRoot(b)
-	if err != nil || !r.Exact(b) || r.Verify(key.Public(), root) != nil || r.TxID != h.TxID {
+	if err != nil || !r.HasKnownEncoding(b) || r.Verify(key.Public(), root) != nil ||
+		r.TxID != h.TxID {
 		t.Fatalf("does not read back: %v", err)
 	}
 	fixture.Fails(t, r.Verify(key.Public(), ledger.Digest{}), ErrSignature, "another root")
@@ -145,7 +146,7 @@ func TestEveryFlippedBitOfASignatureShows(t *testing.T) {
 	}, ledger.Digest{7}))(t)
 	for i := range len(b) * 8 {
 		b[i/8] ^= 1 << (i % 8)
-		if r, err := ParseRoot(b); err == nil && r.Exact(b) &&
+		if r, err := ParseRoot(b); err == nil && r.HasKnownEncoding(b) &&
 			r.Verify(key.Public(), ledger.Digest{7}) == nil {
 			t.Errorf("bit %d of byte %d is not covered", i%8, i/8)
 		}
@@ -183,7 +184,7 @@ func TestIdentityRoundTrip(t *testing.T) {
 				EndRoot: ledger.Digest{byte(end.Seqno)}, Key: of.SPKI(),
 			}))(t)
 		id, err := ParseIdentity(b)
-		if err != nil || !id.Exact(b) {
+		if err != nil || !id.HasKnownEncoding(b) {
 			t.Fatalf("not in the exact layout: %v", err)
 		}
 		return b
@@ -244,7 +245,8 @@ func FuzzParseSign1(f *testing.F) {
 		if err != nil || !bytes.Equal(again.Marshal(), s.Marshal()) {
 			t.Fatalf("does not survive re-encoding: %v", err)
 		}
-		if r, err := ParseRoot(b); err == nil && r.Exact(b) && !bytes.Equal(s.Marshal(), b) {
+		if r, err := ParseRoot(b); err == nil && r.HasKnownEncoding(b) &&
+			!bytes.Equal(s.Marshal(), b) {
 			t.Fatal("exact, yet re-encodes to other bytes")
 		}
 		_, _ = ParseIdentity(b)

@@ -56,8 +56,8 @@ func Algorithm(curve elliptic.Curve) int64 {
 	return 0
 }
 
-// Supported reports whether requests signed with this algorithm are accepted.
-func Supported(alg int64) bool { return curveForAlg(alg) != nil }
+// IsSupportedAlg reports whether requests signed with this algorithm are accepted.
+func IsSupportedAlg(alg int64) bool { return curveForAlg(alg) != nil }
 
 // Header is a decoded header map. Labels are numbers or texts.
 type Header struct{ items map[any]cbor.RawMessage }

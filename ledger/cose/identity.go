@@ -84,9 +84,9 @@ func (id *Identity) Verify(endorsing *ecdsa.PublicKey) error {
 	return id.Message.Verify(endorsing, nil)
 }
 
-// Exact reports whether the message is byte for byte what a known release writes for these values
-// and this signature. Other bytes may be just as valid.
-func (id *Identity) Exact(message []byte) bool {
+// HasKnownEncoding reports whether the message is byte for byte what a known release writes for
+// these values and this signature. Other bytes may be just as valid.
+func (id *Identity) HasKnownEncoding(message []byte) bool {
 	return id.Message.hasKnownEncoding(message, func(o mapOrder) []byte {
 		return id.encodeProtected(id.Message.Alg(), o)
 	})

@@ -236,9 +236,9 @@ func parseRequestHeader(b []byte) (Header, error) {
 	return h, headerError(codeHitEnd)
 }
 
-// Named reads type and time of a user's request under an application's own names, see
+// AppHeaders reads type and time of a user's request under an application's own names, see
 // RequestHeader.Prefix. A value that is absent or has another type is zero.
-func (r *Request) Named(prefix string) (typ string, createdAt uint64, err error) {
+func (r *Request) AppHeaders(prefix string) (typ string, createdAt uint64, err error) {
 	h, err := parseRequestHeader(r.Protected)
 	if err != nil {
 		return "", 0, err

@@ -92,7 +92,7 @@ func TestRecordedErrorsAreReproduced(t *testing.T) {
 			case s.Status == 500 && strings.Contains(s.responseError(t), "COSE_Sign1"),
 				s.Status == 500 && strings.Contains(s.responseError(t), "protected header"):
 				t.Errorf("%s: accepted, recorded %q", s.ID, s.responseError(t))
-			case s.Cose != nil && s.Cose.Signer != "" && Supported(r.Alg):
+			case s.Cose != nil && s.Cose.Signer != "" && IsSupportedAlg(r.Alg):
 				verify += checkSignature(t, s, r)
 			}
 		}
@@ -297,9 +297,9 @@ func TestNamesOfAnApplication(t *testing.T) {
 	h := RequestHeader{Kid: "kid", Type: "custom_endpoints", CreatedAt: 1700000000, Prefix: "app."}
 	b := fixture.Must(SignUser(rand.Reader, key, h, []byte("{}")))(t)
 	r := fixture.Must(ParseUser(b))(t)
-	fixture.Works(t, r.Verify(key.Public()))
+	fixture.NoError(t, r.Verify(key.Public()))
 	for prefix, want := range map[string]RequestHeader{"app.": h, "ccf.": {}, "other.": {}} {
-		typ, created, err := r.Named(prefix)
+		typ, created, err := r.AppHeaders(prefix)
 		if err != nil || typ != want.Type || created != want.CreatedAt {
 			t.Errorf("%s: %q, %d, %v; want %q, %d", prefix, typ, created, err,
 				want.Type, want.CreatedAt)
@@ -373,13 +373,13 @@ func TestNewNamesOfAlgorithms(t *testing.T) {
 	for alg := range curves {
 		for _, curve := range curves {
 			r, err := signWithHeader(t, curve, map[any]any{1: alg, 4: []byte("signer")}, false)
-			if !Supported(r.Alg) || (err == nil) != (curves[alg] == curve) {
+			if !IsSupportedAlg(r.Alg) || (err == nil) != (curves[alg] == curve) {
 				t.Errorf("algorithm %d with %s: %v", alg, curve.Params().Name, err)
 			}
 		}
 	}
 	for _, alg := range []int64{0, -8, -10, -19, -37, -50, -53} {
-		if Supported(alg) {
+		if IsSupportedAlg(alg) {
 			t.Errorf("algorithm %d is supported", alg)
 		}
 	}

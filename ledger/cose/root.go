@@ -38,8 +38,8 @@ func SignRoot(random io.Reader, key *keys.PrivateKey, h RootHeader,
 		root[:])
 }
 
-// SecondsOf returns a time in the form that headers carry.
-func SecondsOf(t time.Time) uint64 { return uint64(max(t.Unix(), 0)) }
+// UnixSeconds returns a time in the form that headers carry.
+func UnixSeconds(t time.Time) uint64 { return uint64(max(t.Unix(), 0)) }
 
 // encodeProtected writes the protected header.
 func (h RootHeader) encodeProtected(o mapOrder) []byte {
@@ -104,9 +104,9 @@ func parseRootHeader(m Header) (h RootHeader, err error) {
 	return h, nil
 }
 
-// Exact reports whether the message is byte for byte what a known release writes for these headers
-// and this signature. Other bytes may be just as valid.
-func (r *RootSignature) Exact(message []byte) bool {
+// HasKnownEncoding reports whether the message is byte for byte what a known release writes for
+// these headers and this signature. Other bytes may be just as valid.
+func (r *RootSignature) HasKnownEncoding(message []byte) bool {
 	return r.Message.hasKnownEncoding(message, r.encodeProtected)
 }
 

@@ -11,8 +11,9 @@ const labelReceipts int64 = 394
 // maxReceipts bounds the receipts of one statement.
 const maxReceipts = 16
 
-// Transparent is a signed statement with the receipts of the services that registered it (SCITT).
-type Transparent struct {
+// TransparentStatement is a signed statement with the receipts of the services that registered it
+// (SCITT).
+type TransparentStatement struct {
 	// Statement is the message as a service registers it: with an empty unprotected header.
 	Statement []byte
 	// Receipts are encoded, and not checked in any way.
@@ -24,7 +25,7 @@ type Transparent struct {
 // ParseTransparent separates a statement from its receipts. It returns nil without an error for
 // bytes that are no COSE_Sign1 with label 394. The protected header is the issuer's business, and
 // is not read.
-func ParseTransparent(b []byte) (*Transparent, error) {
+func ParseTransparent(b []byte) (*TransparentStatement, error) {
 	c := &cborReader{b: b}
 	c.expectHead(majorTag, tagSign1)
 	c.expectHead(majorArray, 4)
@@ -34,7 +35,7 @@ func ParseTransparent(b []byte) (*Transparent, error) {
 	if c.failed || err != nil || !unprotected.Has(labelReceipts) {
 		return nil, nil
 	}
-	t := &Transparent{
+	t := &TransparentStatement{
 		Statement: slices.Concat(before, []byte{majorMap << 5}, c.b),
 		Unproven:  unprotected.Len() > 1,
 	}

@@ -150,7 +150,7 @@ func TestNodesProveNothingOfATimeWithoutCosignatures(t *testing.T) {
 	fixture.Fails(t, kept.Follows(&Anchors{Handovers: kept.Handovers[:1]}),
 		"", "the next group follows, which nobody vouched for")
 	two, one := &Anchors{Handovers: kept.Handovers[:2]}, &Anchors{Handovers: kept.Handovers[:1]}
-	fixture.Works(t, two.Follows(one), "the last statement does not follow the first")
+	fixture.NoError(t, two.Follows(one), "the last statement does not follow the first")
 }
 
 func TestNewerAnchorsFollow(t *testing.T) {
@@ -171,7 +171,7 @@ func TestNewerAnchorsFollow(t *testing.T) {
 		{"a group of its own making", []*Signed{first, signedStatement(t, 20, k[3:], k[2:])}, "was not vouched for"},
 	} {
 		err := (&Anchors{Handovers: c.list}).Follows(old)
-		if c.want == "" && err != nil || c.want != "" && !fixture.Says(err, c.want) {
+		if c.want == "" && err != nil || c.want != "" && !fixture.ErrorContains(err, c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}
@@ -209,7 +209,7 @@ func TestAFirstMLDSAKeyIsVouchedForByNobody(t *testing.T) {
 func checkProof(t *testing.T, err error, want, name string) {
 	t.Helper()
 	if (err == nil) != (want == "") ||
-		err != nil && (!errors.Is(err, ErrRefused) || !fixture.Says(err, want)) {
+		err != nil && (!errors.Is(err, ErrRefused) || !fixture.ErrorContains(err, want)) {
 		t.Errorf("%s: %v, want %q", name, err, want)
 	}
 }
@@ -227,20 +227,20 @@ func TestRegisterSignsOnlyCommittedRoots(t *testing.T) {
 	root := func(at uint64) Root {
 		return Root{ledger.TxID{View: 2, Seqno: at}, ledger.Digest{byte(at)}}
 	}
-	r.Node(k[0].ID(), true)
-	r.Signed(root(2))
-	r.Node(k[1].ID(), true)
-	r.Signed(root(4))
-	r.Signed(root(7))
-	s, due := r.Next()
+	r.SetNodeTrusted(k[0].ID(), true)
+	r.ObserveSignature(root(2))
+	r.SetNodeTrusted(k[1].ID(), true)
+	r.ObserveSignature(root(4))
+	r.ObserveSignature(root(7))
+	s, due := r.NextStatement()
 	if !due || s.Last().Seqno != 2 || len(s.Nodes) != 1 {
 		t.Fatalf("first the time of one node: %+v", s)
 	}
-	r.Stated(s)
-	if s, _ = r.Next(); len(s.Roots) != 2 || s.Last().Seqno != 7 || len(s.Nodes) != 2 {
+	r.ObserveStatement(s)
+	if s, _ = r.NextStatement(); len(s.Roots) != 2 || s.Last().Seqno != 7 || len(s.Nodes) != 2 {
 		t.Fatalf("then that of two: %+v", s)
 	}
-	fixture.Check(t, r.Check(s))
+	fixture.Check(t, r.CheckStatement(s))
 	other := *s
 	other.Roots = slices.Clone(s.Roots)
 	other.Roots[1].Root = ledger.Digest{9}
@@ -250,23 +250,23 @@ func TestRegisterSignsOnlyCommittedRoots(t *testing.T) {
 		s    Statement
 		want error
 	}{
-		"another root":       {other, ErrUntrue},
-		"another view":       {view, ErrUntrue},
-		"another group":      {Statement{s.Roots, nodeIDs(k)}, ErrUntrue},
-		"no signature there": {Statement{[]Root{root(5)}, s.Nodes}, ErrUntrue},
-		"not committed yet":  {Statement{[]Root{root(4), root(9)}, s.Nodes}, ErrAhead},
-		"from before":        {Statement{[]Root{root(1)}, s.Nodes}, ErrForgotten},
+		"another root":       {other, ErrMismatch},
+		"another view":       {view, ErrMismatch},
+		"another group":      {Statement{s.Roots, nodeIDs(k)}, ErrMismatch},
+		"no signature there": {Statement{[]Root{root(5)}, s.Nodes}, ErrMismatch},
+		"not committed yet":  {Statement{[]Root{root(4), root(9)}, s.Nodes}, ErrNotYetCommitted},
+		"from before":        {Statement{[]Root{root(1)}, s.Nodes}, ErrRootEvicted},
 		"nothing":            {Statement{}, ErrMalformed},
 	} {
-		fixture.Fails(t, r.Check(&c.s), c.want, name)
+		fixture.Fails(t, r.CheckStatement(&c.s), c.want, name)
 	}
-	r.Stated(s)
-	r.Signed(root(10)) // over the two statements only
-	if s, due := r.Next(); due {
+	r.ObserveStatement(s)
+	r.ObserveSignature(root(10)) // over the two statements only
+	if s, due := r.NextStatement(); due {
 		t.Fatalf("a statement calls for another one: %+v", s)
 	}
-	r.Signed(root(12))
-	if s, due := r.Next(); !due || len(s.Roots) != 2 {
+	r.ObserveSignature(root(12))
+	if s, due := r.NextStatement(); !due || len(s.Roots) != 2 {
 		t.Fatalf("both are due with the next transaction: %+v", s)
 	}
 }
@@ -274,16 +274,16 @@ func TestRegisterSignsOnlyCommittedRoots(t *testing.T) {
 func TestRegisterEvictsOldRoots(t *testing.T) {
 	k := newNodeKeys(t, 1)
 	var r Register
-	r.Node(k[0].ID(), true)
+	r.SetNodeTrusted(k[0].ID(), true)
 	for at := uint64(1); at <= 3*maxRetainedRoots; at++ {
-		r.Signed(Root{ledger.TxID{View: 2, Seqno: 2 * at}, ledger.Digest{1}})
+		r.ObserveSignature(Root{ledger.TxID{View: 2, Seqno: 2 * at}, ledger.Digest{1}})
 	}
 	if n := len(r.roots); n > maxRetainedRoots {
 		t.Fatalf("it remembers %d", n)
 	}
-	s, due := r.Next()
-	if !due || len(s.Roots) != MaxRoots || r.Check(s) != nil {
-		t.Fatalf("%d roots are due, %v", len(s.Roots), r.Check(s))
+	s, due := r.NextStatement()
+	if !due || len(s.Roots) != MaxRoots || r.CheckStatement(s) != nil {
+		t.Fatalf("%d roots are due, %v", len(s.Roots), r.CheckStatement(s))
 	}
 }
 

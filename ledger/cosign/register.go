@@ -12,13 +12,13 @@ import (
 
 // Reasons why a node does not sign a statement.
 var (
-	// ErrAhead: the statement is about a root that this node does not know to be committed yet. The
-	// node may sign it later.
-	ErrAhead = errors.New("this node does not know yet that the root is committed")
-	// ErrUntrue: the statement differs from what this node knows.
-	ErrUntrue = errors.New("the statement is not what this node knows of the ledger")
-	// ErrForgotten: the root is so old that this node has evicted it.
-	ErrForgotten = errors.New("this node does not remember roots that old")
+	// ErrNotYetCommitted: the statement is about a root that this node does not know to be
+	// committed yet. The node may sign it later.
+	ErrNotYetCommitted = errors.New("this node does not know yet that the root is committed")
+	// ErrMismatch: the statement differs from what this node knows.
+	ErrMismatch = errors.New("the statement is not what this node knows of the ledger")
+	// ErrRootEvicted: the root is so old that this node has evicted it.
+	ErrRootEvicted = errors.New("this node does not remember roots that old")
 )
 
 // maxRetainedRoots is how many signatures a node retains: twenty seconds at the fastest pace. If
@@ -50,8 +50,8 @@ type committedRoot struct {
 	group []string
 }
 
-// Node records the committed status of a node.
-func (r *Register) Node(id string, trusted bool) {
+// SetNodeTrusted records the committed status of a node.
+func (r *Register) SetNodeTrusted(id string, trusted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.trusted[id] == trusted || !isNodeID(id) {
@@ -72,8 +72,8 @@ func (r *Register) Node(id string, trusted bool) {
 	slices.Sort(r.group)
 }
 
-// Signed records a committed signature transaction.
-func (r *Register) Signed(root Root) {
+// ObserveSignature records a committed signature transaction.
+func (r *Register) ObserveSignature(root Root) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if root.ID.Seqno <= r.lastSignature {
@@ -89,18 +89,18 @@ func (r *Register) Signed(root Root) {
 	r.roots = append(r.roots, committedRoot{root, r.group})
 }
 
-// Stated records a committed statement.
-func (r *Register) Stated(s *Statement) {
+// ObserveStatement records a committed statement.
+func (r *Register) ObserveStatement(s *Statement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.statementsSince++
 	r.lastCosigned = max(r.lastCosigned, s.Last().Seqno)
 }
 
-// Next returns the statement that is due. It is about the signatures since the last statement, up
-// to where the group changes. There is none while only statements were signed, so that an idle
-// service becomes quiet.
-func (r *Register) Next() (s *Statement, due bool) {
+// NextStatement returns the statement that is due. It is about the signatures since the last
+// statement, up to where the group changes. There is none while only statements were signed, so
+// that an idle service becomes quiet.
+func (r *Register) NextStatement() (s *Statement, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.lastNeedingCosign <= r.lastCosigned {
@@ -124,16 +124,16 @@ func (r *Register) searchRoots(s ledger.Seqno) int {
 	return sort.Search(len(r.roots), func(i int) bool { return r.roots[i].ID.Seqno >= s })
 }
 
-// Check returns an error unless this node knows everything in the statement to be true. No other
-// statement may be signed.
-func (r *Register) Check(s *Statement) error {
+// CheckStatement returns an error unless this node knows everything in the statement to be true. No
+// other statement may be signed.
+func (r *Register) CheckStatement(s *Statement) error {
 	if err := s.validate(); err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if s.Last().Seqno > r.lastSignature {
-		return fmt.Errorf("%w: %v", ErrAhead, s.Last())
+		return fmt.Errorf("%w: %v", ErrNotYetCommitted, s.Last())
 	}
 	at := r.searchRoots(s.First().Seqno)
 	for _, root := range s.Roots {
@@ -142,9 +142,9 @@ func (r *Register) Check(s *Statement) error {
 		}
 		switch {
 		case at == 0 && r.roots[0].ID.Seqno > root.ID.Seqno:
-			return fmt.Errorf("%w: %v", ErrForgotten, root.ID)
+			return fmt.Errorf("%w: %v", ErrRootEvicted, root.ID)
 		case r.roots[at].Root != root, !slices.Equal(r.roots[at].group, s.Nodes):
-			return fmt.Errorf("%w: %v", ErrUntrue, root.ID)
+			return fmt.Errorf("%w: %v", ErrMismatch, root.ID)
 		}
 	}
 	return nil

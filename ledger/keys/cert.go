@@ -13,19 +13,20 @@ import (
 	"time"
 )
 
-// Window is the validity of a certificate, both ends included.
-type Window struct{ NotBefore, NotAfter time.Time }
+// Validity is the validity of a certificate, both ends included.
+type Validity struct{ NotBefore, NotAfter time.Time }
 
-// Days returns the validity that CCF gives: it ends one second before that many days have passed.
-func Days(notBefore time.Time, days int) Window {
+// ValidForDays returns the validity that CCF gives: it ends one second before that many days have
+// passed.
+func ValidForDays(notBefore time.Time, days int) Validity {
 	from := notBefore.UTC().Truncate(time.Second)
-	return Window{NotBefore: from, NotAfter: from.Add(time.Duration(days)*24*time.Hour -
+	return Validity{NotBefore: from, NotAfter: from.Add(time.Duration(days)*24*time.Hour -
 		time.Second)}
 }
 
-// WindowOf returns the validity of a certificate.
-func WindowOf(cert *x509.Certificate) Window {
-	return Window{NotBefore: cert.NotBefore, NotAfter: cert.NotAfter}
+// CertValidity returns the validity of a certificate.
+func CertValidity(cert *x509.Certificate) Validity {
+	return Validity{NotBefore: cert.NotBefore, NotAfter: cert.NotAfter}
 }
 
 // Issuer signs certificates: its key and its own certificate.
@@ -56,7 +57,7 @@ var (
 
 // ServiceCert makes the self-signed certificate of a service, the root of trust for its clients.
 // subject is a name as in "CN=CCF Service".
-func ServiceCert(random io.Reader, key *PrivateKey, subject string, w Window) ([]byte, error) {
+func ServiceCert(random io.Reader, key *PrivateKey, subject string, w Validity) ([]byte, error) {
 	name, err := ParseSubject(subject)
 	if err != nil {
 		return nil, err
@@ -69,7 +70,7 @@ func ServiceCert(random io.Reader, key *PrivateKey, subject string, w Window) ([
 // RenewServiceCert makes a new certificate for the same service key and name. Only serial number
 // and validity differ.
 func RenewServiceCert(random io.Reader, key *PrivateKey, old *x509.Certificate,
-	w Window) ([]byte, error) {
+	w Validity) ([]byte, error) {
 	if !SamePublicKey(key.Public(), certPublicKey(old)) {
 		return nil, errors.New("renewing a service certificate: the key is not the key of the certificate")
 	}
@@ -82,7 +83,7 @@ func RenewServiceCert(random io.Reader, key *PrivateKey, old *x509.Certificate,
 // NodeSelfCert makes a node's self-signed certificate, which it shows before, and beside, the one
 // that the service endorses. It may sign, as CCF's does. Additional extensions, such as evidence in
 // forms that clients know, are not critical.
-func NodeSelfCert(random io.Reader, key *PrivateKey, subject string, sans []SAN, w Window,
+func NodeSelfCert(random io.Reader, key *PrivateKey, subject string, sans []SAN, w Validity,
 	add ...pkix.Extension) ([]byte, error) {
 	name, alt, err := marshalNames(subject, sans)
 	if err != nil {
@@ -103,7 +104,7 @@ var oidEvidence = asn1.ObjectIdentifier{2, 23, 133, 5, 4, 9}
 // not know it can still read the certificate. Unlike the others it is returned as DER: no table or
 // file stores it, and with its evidence it may exceed MaxPEM.
 func NodeEvidenceCert(random io.Reader, key *PrivateKey, subject string, evidence []byte,
-	w Window) ([]byte, error) {
+	w Validity) ([]byte, error) {
 	name, err := ParseSubject(subject)
 	if err != nil {
 		return nil, err
@@ -126,7 +127,7 @@ func CertEvidence(cert *x509.Certificate) []byte {
 
 // EndorseNode signs the certificate request of a node with the service key. Name, key and
 // alternative names come from the request. All other requested extensions are ignored.
-func EndorseNode(random io.Reader, csrPEM []byte, service Issuer, w Window) ([]byte, error) {
+func EndorseNode(random io.Reader, csrPEM []byte, service Issuer, w Validity) ([]byte, error) {
 	csr, err := ParseCSR(csrPEM)
 	if err != nil {
 		return nil, err
@@ -150,7 +151,7 @@ func EndorseIdentity(random io.Reader, old *x509.Certificate, service Issuer) ([
 	}
 	return issueCertPEM(random, certTemplate{
 		subject: old.RawSubject, issuer: service.Cert.RawSubject, key: pub, signer: service.Key,
-		issuerCert: service.Cert, ca: true, window: WindowOf(service.Cert),
+		issuerCert: service.Cert, ca: true, window: CertValidity(service.Cert),
 	})
 }
 
@@ -164,7 +165,7 @@ type certTemplate struct {
 	san             []byte // DER GeneralNames, or none
 	evidence        []byte // of the code that holds the key, or none
 	extraExtensions []pkix.Extension
-	window          Window
+	window          Validity
 }
 
 // issueCertPEM signs one certificate and returns its PEM text.

@@ -97,9 +97,9 @@ func ParseCertPEM(text []byte) (*x509.Certificate, error) {
 // does.
 const maxUntrustedRSABits = 8192
 
-// ParseForeignCert reads a certificate of unknown origin. It refuses long RSA keys: checking one
+// ParseUntrustedCert reads a certificate of unknown origin. It refuses long RSA keys: checking one
 // signature by the longest that fits would take many seconds.
-func ParseForeignCert(der []byte) (*x509.Certificate, error) {
+func ParseUntrustedCert(der []byte) (*x509.Certificate, error) {
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return nil, fmt.Errorf("reading a certificate: %w", err)

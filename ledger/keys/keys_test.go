@@ -90,7 +90,7 @@ func TestSEC1KeysAreRead(t *testing.T) {
 }
 
 func TestSecretsDoNotPrint(t *testing.T) {
-	m := fixture.Must(NewMember(rand.Reader, "m", Days(start, 365)))(t)
+	m := fixture.Must(NewMember(rand.Reader, "m", ValidForDays(start, 365)))(t)
 	k := fixture.Must(ParsePrivateKeyPEM(m.Key))(t)
 	e := fixture.Must(ParseEncryptionKeyPEM(m.EncryptionKey))(t)
 	for _, secret := range []any{k, e, struct{ K any }{k}, []any{e}} {
@@ -133,7 +133,8 @@ func TestServiceCertHasTheShapeOfCCFs(t *testing.T) {
 	} {
 		theirs := readCert(t, "ccf-services", name, "common", "service_cert.pem")
 		key := newKey(t, curve)
-		text, err := ServiceCert(rand.Reader, key, "CN="+theirs.Subject.CommonName, Days(start, 90))
+		text, err := ServiceCert(rand.Reader, key, "CN="+theirs.Subject.CommonName,
+			ValidForDays(start, 90))
 		ours := mustCert(t, text, err)
 		fixture.Equal(t, extensionLayout(ours), extensionLayout(theirs), name)
 		if !bytes.Equal(ours.RawSubject, theirs.RawSubject) ||
@@ -147,7 +148,7 @@ func TestServiceCertHasTheShapeOfCCFs(t *testing.T) {
 		if ours.SerialNumber.Sign() <= 0 || ours.SerialNumber.BitLen() > 8*serialSize {
 			t.Errorf("serial %x", ours.SerialNumber)
 		}
-		fixture.Alike(t, keyID(theirs.RawSubjectPublicKeyInfo), theirs.SubjectKeyId,
+		fixture.SlicesEqual(t, keyID(theirs.RawSubjectPublicKeyInfo), theirs.SubjectKeyId,
 			"the key identifier is not made as CCF makes it")
 	}
 }
@@ -161,13 +162,13 @@ func TestNodeCertsHaveTheShapeOfCCFs(t *testing.T) {
 	node := newKey(t, elliptic.P384())
 	sans := []SAN{{IP: netip.MustParseAddr("127.0.0.1")}, {DNS: "localhost"}}
 	csr := fixture.Must(NodeCSR(rand.Reader, node, "CN=CCF Node", sans))(t)
-	endorsed, err := EndorseNode(rand.Reader, csr, Issuer{service, cert}, Days(start, 90))
+	endorsed, err := EndorseNode(rand.Reader, csr, Issuer{service, cert}, ValidForDays(start, 90))
 	ours := mustCert(t, endorsed, err)
 	fixture.Equal(t, extensionLayout(ours), extensionLayout(theirs), "endorsed")
 	if CertKeyID(ours) != node.ID() || ours.CheckSignatureFrom(cert) != nil {
 		t.Error("endorsed: wrong key or signature")
 	}
-	self, err := NodeSelfCert(rand.Reader, node, "CN=CCF Node", sans, Days(start, 1))
+	self, err := NodeSelfCert(rand.Reader, node, "CN=CCF Node", sans, ValidForDays(start, 1))
 	own := mustCert(t, self, err)
 	fixture.Equal(t, extensionLayout(own),
 		extensionLayout(cert)+"2.5.29.17 false 301187047f00000182096c6f63616c686f7374\n",
@@ -176,20 +177,20 @@ func TestNodeCertsHaveTheShapeOfCCFs(t *testing.T) {
 
 func newService(t testing.TB, c elliptic.Curve) (*PrivateKey, *x509.Certificate) {
 	key := newKey(t, c)
-	text, err := ServiceCert(rand.Reader, key, "CN=Test Service", Days(start, 365))
+	text, err := ServiceCert(rand.Reader, key, "CN=Test Service", ValidForDays(start, 365))
 	return key, mustCert(t, text, err)
 }
 
 func TestRenewalKeepsKeyAndName(t *testing.T) {
 	key, old := newService(t, elliptic.P384())
-	text, err := RenewServiceCert(rand.Reader, key, old, Days(start.AddDate(0, 1, 0), 30))
+	text, err := RenewServiceCert(rand.Reader, key, old, ValidForDays(start.AddDate(0, 1, 0), 30))
 	renewed := mustCert(t, text, err)
 	if !bytes.Equal(renewed.RawSubject, old.RawSubject) || CertKeyID(renewed) != CertKeyID(old) ||
 		renewed.SerialNumber.Cmp(old.SerialNumber) == 0 {
 		t.Fatal("a renewed certificate must keep name and key and change its serial")
 	}
 	if _, err := RenewServiceCert(rand.Reader, newKey(t, elliptic.P384()), old,
-		Days(start, 30)); err == nil {
+		ValidForDays(start, 30)); err == nil {
 		t.Fatal("renewed with another key")
 	}
 }
@@ -200,7 +201,7 @@ func TestEndorsedIdentityKeepsTheOldKey(t *testing.T) {
 	text, err := EndorseIdentity(rand.Reader, old, Issuer{key, current})
 	endorsed := mustCert(t, text, err)
 	if CertKeyID(endorsed) != CertKeyID(old) || endorsed.CheckSignatureFrom(current) != nil ||
-		WindowOf(endorsed) != WindowOf(current) {
+		CertValidity(endorsed) != CertValidity(current) {
 		t.Fatal("an endorsement has the old key and name, the new signature, and the new window")
 	}
 }
@@ -220,7 +221,8 @@ func TestOpenSSLAcceptsWhatIsIssued(t *testing.T) {
 		key, cert := newService(t, c)
 		csr := fixture.Must(NodeCSR(rand.Reader, newKey(t, c), "CN=CCF Node",
 			[]SAN{{DNS: "localhost"}}))(t)
-		node := fixture.Must(EndorseNode(rand.Reader, csr, Issuer{key, cert}, Days(start, 30)))(t)
+		node := fixture.Must(EndorseNode(rand.Reader, csr, Issuer{key, cert},
+			ValidForDays(start, 30)))(t)
 		ca, leaf := write("ca.pem", CertPEM(cert.Raw)), write("leaf.pem", node)
 		for _, args := range [][]string{
 			{"verify", "-x509_strict", "-attime", fmt.Sprint(start.Unix() + 60), "-CAfile", ca, leaf},
@@ -265,7 +267,8 @@ func TestRecordedRequestIsEndorsed(t *testing.T) {
 	fixture.Decode(t, text, &rec)
 	fixture.Decode(t, []byte(rec.Body), &body)
 	key, cert := newService(t, elliptic.P384())
-	out, err := EndorseNode(rand.Reader, []byte(body.CSR), Issuer{key, cert}, Days(start, 30))
+	out, err := EndorseNode(rand.Reader, []byte(body.CSR), Issuer{key, cert},
+		ValidForDays(start, 30))
 	got := mustCert(t, out, err)
 	if len(got.IPAddresses) != 1 || len(got.DNSNames) != 1 || got.Subject.CommonName != "CCF Node" {
 		t.Fatalf("names %v %v %v", got.Subject, got.IPAddresses, got.DNSNames)
@@ -273,7 +276,7 @@ func TestRecordedRequestIsEndorsed(t *testing.T) {
 }
 
 func TestMemberKeysWrapAndUnwrap(t *testing.T) {
-	m := fixture.Must(NewMember(rand.Reader, "alice", Days(start, 365)))(t)
+	m := fixture.Must(NewMember(rand.Reader, "alice", ValidForDays(start, 365)))(t)
 	sealed := fixture.Must(EncryptTo(rand.Reader, m.EncryptionPublic, []byte("share")))(t)
 	key := fixture.Must(ParseEncryptionKeyPEM(m.EncryptionKey))(t)
 	plain, err := key.Decrypt(sealed)
@@ -361,7 +364,7 @@ func TestCertificatesCarryEvidence(t *testing.T) {
 	key := fixture.Must(Generate(elliptic.P384(), rand.Reader))(t)
 	evidence := bytes.Repeat([]byte("evidence"), 10<<10) // longer than MaxPEM
 	der := fixture.Must(NodeEvidenceCert(rand.Reader, key, "CN=node", evidence,
-		Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 1)))(t)
+		ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 1)))(t)
 	cert := fixture.Must(x509.ParseCertificate(der))(t)
 	if !bytes.Equal(CertEvidence(cert), evidence) || CertKeyID(cert) != key.ID() ||
 		cert.CheckSignatureFrom(cert) != nil {
@@ -373,7 +376,7 @@ func TestCertificatesCarryEvidence(t *testing.T) {
 		}
 	}
 	plain, err := NodeSelfCert(rand.Reader, key, "CN=node", nil,
-		Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 1))
+		ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 1))
 	fixture.Check(t, err)
 	if cert, err = ParseCertPEM(plain); err != nil || CertEvidence(cert) != nil {
 		t.Errorf("a plain certificate has evidence, or does not parse: %v", err)
@@ -392,7 +395,7 @@ func TestGoMakesKeysFromItsOwnSource(t *testing.T) {
 	if _, err := EncryptTo(none, public, []byte("secret")); err == nil {
 		t.Error("a sealed text is not made from the reader")
 	}
-	if _, err := ServiceCert(none, key, "CN=Service", Days(time.Now(), 1)); err == nil {
+	if _, err := ServiceCert(none, key, "CN=Service", ValidForDays(time.Now(), 1)); err == nil {
 		t.Error("a serial number is not made from the reader")
 	}
 }

@@ -25,7 +25,7 @@ func (m *MemberKeys) ID() (string, error) {
 
 // NewIdentity makes an identity for a member or user: a key and a self-signed certificate with the
 // common name name.
-func NewIdentity(random io.Reader, curve elliptic.Curve, name string, w Window) (key *PrivateKey,
+func NewIdentity(random io.Reader, curve elliptic.Curve, name string, w Validity) (key *PrivateKey,
 	cert []byte, err error) {
 	subject, err := ParseSubject("CN=" + name)
 	if err != nil {
@@ -43,7 +43,7 @@ func NewIdentity(random io.Reader, curve elliptic.Curve, name string, w Window) 
 
 // NewMember makes a P-384 identity and an RSA encryption pair, for a member who takes part in
 // recovery.
-func NewMember(random io.Reader, name string, w Window) (*MemberKeys, error) {
+func NewMember(random io.Reader, name string, w Validity) (*MemberKeys, error) {
 	key, cert, err := NewIdentity(random, elliptic.P384(), name, w)
 	if err != nil {
 		return nil, err

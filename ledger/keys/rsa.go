@@ -32,11 +32,12 @@ type EncryptionKey struct{ rsa *rsa.PrivateKey }
 // GenerateEncryptionKey makes an RSA key, which takes at least a third of a second. Go does not
 // read random for it.
 func GenerateEncryptionKey(random io.Reader) (*EncryptionKey, error) {
-	return GenerateEncryptionKeyOf(random, EncryptionKeyBits)
+	return GenerateEncryptionKeyWithSize(random, EncryptionKeyBits)
 }
 
-// GenerateEncryptionKeyOf makes one of a given size, as other tools may have made for a member.
-func GenerateEncryptionKeyOf(random io.Reader, bits int) (*EncryptionKey, error) {
+// GenerateEncryptionKeyWithSize makes one of a given size, as other tools may have made for a
+// member.
+func GenerateEncryptionKeyWithSize(random io.Reader, bits int) (*EncryptionKey, error) {
 	key, err := rsa.GenerateKey(random, bits)
 	if err != nil {
 		return nil, fmt.Errorf("generating an encryption key: %w", err)

@@ -277,26 +277,26 @@ func BenchmarkVerifier(b *testing.B) {
 }
 
 func TestCheckedCachesOnlyValidSignatures(t *testing.T) {
-	var c Checked
+	var c SignatureCache
 	calls, bad := 0, errors.New("bad")
 	check := func(err error) func() error { return func() error { calls++; return err } }
-	good, other := Name([]byte("k"), []byte("m")), Name([]byte("km"), nil)
+	good, other := CacheKey([]byte("k"), []byte("m")), CacheKey([]byte("km"), nil)
 	for range 3 {
-		fixture.Check(t, c.Once(good, check(nil)))
-		if err := c.Once(other, check(bad)); err != bad {
+		fixture.Check(t, c.VerifyOnce(good, check(nil)))
+		if err := c.VerifyOnce(other, check(bad)); err != bad {
 			t.Fatalf("%v, want the error of the check", err)
 		}
 	}
 	fixture.Equal(t, calls, 4, "checks, want one of the good and three of the bad signature")
-	for i := range uint64(3 * MaxChecked) {
-		_ = c.Once(Name(binary.LittleEndian.AppendUint64(nil, i)), check(nil))
+	for i := range uint64(3 * MaxCachedSignatures) {
+		_ = c.VerifyOnce(CacheKey(binary.LittleEndian.AppendUint64(nil, i)), check(nil))
 	}
-	if len(c.valid) > MaxChecked {
+	if len(c.valid) > MaxCachedSignatures {
 		t.Errorf("it remembers %d", len(c.valid))
 	}
 	calls = 0
-	var none *Checked
-	_, _ = none.Once(good, check(nil)), none.Once(good, check(nil))
+	var none *SignatureCache
+	_, _ = none.VerifyOnce(good, check(nil)), none.VerifyOnce(good, check(nil))
 	fixture.Equal(t, calls, 2, "a nil one made", "checks")
 }
 

@@ -17,7 +17,7 @@ var (
 	importedKeys Memo[js.Value]
 	// acceptedSignatures saves the second verification of a member's request: an audit and a
 	// history of governance both check it.
-	acceptedSignatures Checked
+	acceptedSignatures SignatureCache
 )
 
 // browserAccepts reports whether WebCrypto finds a P1363 signature over a message valid. False is
@@ -33,23 +33,24 @@ func browserAccepts(pub *ecdsa.PublicKey, hash crypto.Hash, message, sig []byte)
 		return false
 	}
 	sum := sha.Sum256(message)
-	return acceptedSignatures.Once(Name(point, []byte(hash.String()), sum[:], sig), func() error {
-		how := js.ValueOf(map[string]any{
-			"name": "ECDSA", "namedCurve": pub.Curve.Params().Name, "hash": hash.String(),
-		})
-		key, known := importedKeys.Get(point)
-		if !known {
-			key = awaitPromise(subtle.Call("importKey", "raw", toUint8Array(point), how, false,
-				[]any{"verify"}))
-			importedKeys.Put(point, key)
-		}
-		if !key.Truthy() ||
-			!awaitPromise(subtle.Call("verify", how, key, toUint8Array(sig),
-				toUint8Array(message))).Truthy() {
-			return ErrSignature
-		}
-		return nil
-	}) == nil
+	return acceptedSignatures.VerifyOnce(CacheKey(point, []byte(hash.String()), sum[:], sig),
+		func() error {
+			how := js.ValueOf(map[string]any{
+				"name": "ECDSA", "namedCurve": pub.Curve.Params().Name, "hash": hash.String(),
+			})
+			key, known := importedKeys.Get(point)
+			if !known {
+				key = awaitPromise(subtle.Call("importKey", "raw", toUint8Array(point), how, false,
+					[]any{"verify"}))
+				importedKeys.Put(point, key)
+			}
+			if !key.Truthy() ||
+				!awaitPromise(subtle.Call("verify", how, key, toUint8Array(sig),
+					toUint8Array(message))).Truthy() {
+				return ErrSignature
+			}
+			return nil
+		}) == nil
 }
 
 // awaitPromise returns the value of a promise, undefined if it is rejected.

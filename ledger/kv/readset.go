@@ -98,7 +98,7 @@ func keyHash(salt uint64, key []byte) uint64 {
 // keysetKey returns the form of a key in the flusher's key set. hash is its keyHash.
 func keysetKey(m *mapState, hash uint64, key []byte) keyset.Key {
 	return keyset.Key{
-		Place: hash,
-		Mark:  maphash.Bytes(fingerprintSeed, key) ^ (m.salt<<29 | m.salt>>35),
+		ShardHash:   hash,
+		Fingerprint: maphash.Bytes(fingerprintSeed, key) ^ (m.salt<<29 | m.salt>>35),
 	}
 }

@@ -97,8 +97,8 @@ func (f *Frontier) Differs(other *Frontier) (first uint64, differs bool) {
 	return 0, false
 }
 
-// EdgeOf returns the edge that a path from leaf index has in it.
-func EdgeOf(index uint64, leaf ledger.Digest, path []Step) (*Branch, error) {
+// EdgeFromPath returns the edge that a path from leaf index has in it.
+func EdgeFromPath(index uint64, leaf ledger.Digest, path []Step) (*Branch, error) {
 	e := &Branch{Index: index, Size: index + 1, Leaf: leaf}
 	for _, step := range path {
 		if step.Left {

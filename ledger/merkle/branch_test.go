@@ -36,7 +36,8 @@ func TestEveryBranchProvesItsLeafAndWhatIsBefore(t *testing.T) {
 			fixture.Equal(t, b.Root(), trees[size].Root(), i, size)
 			fixture.Equal(t, b.Edge().Root(), trees[i+1].Root(), i, size)
 			fixture.Equal(t, *b.Before() == trees[i], true, i, size)
-			edge := fixture.Must(merkle.EdgeOf(i, leaves[i], fixture.Must(table.Path(i))(t)))(t)
+			edge := fixture.Must(merkle.EdgeFromPath(i, leaves[i], fixture.Must(table.Path(i))(t)))(
+				t)
 			var again merkle.Branch
 			fixture.Decode(t, fixture.Encode(t, edge), &again)
 			fixture.Equal(t, reflect.DeepEqual(&again, b.Edge()), true, i, size)

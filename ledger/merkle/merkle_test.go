@@ -169,7 +169,8 @@ func FuzzParseTable(f *testing.F) {
 			leaf, _ := table.Leaf(n)
 			leaves = append(leaves, leaf)
 		}
-		fixture.Alike(t, merkle.MarshalTable(table.From, table.Peaks(), leaves), b, "written again")
+		fixture.SlicesEqual(t, merkle.MarshalTable(table.From, table.Peaks(), leaves), b,
+			"written again")
 		if f := table.Frontier(); f.Root() != table.Root() {
 			t.Error("frontier and rows disagree about the root")
 		}

@@ -96,6 +96,6 @@ func FuzzParseDescriptor(f *testing.F) {
 		if err != nil {
 			return
 		}
-		fixture.Alike(t, d.Marshal(), b, "written again")
+		fixture.SlicesEqual(t, d.Marshal(), b, "written again")
 	})
 }

@@ -37,9 +37,9 @@ type Secrets interface {
 	Announced(ledger.TxID, ledger.WriteSet) (Secret, bool)
 }
 
-// Forged reports data that no honest member of the group sends and no undamaged file has. The
+// ForgedError reports data that no honest member of the group sends and no undamaged file has. The
 // receiver drops it, and closes its source.
-type Forged struct {
+type ForgedError struct {
 	What string
 	// Root means that a signed root differs from that of the entries before it. Any of them may be
 	// wrong, in the bits that no tag covers.
@@ -47,10 +47,12 @@ type Forged struct {
 }
 
 // Error names the check that failed.
-func (f *Forged) Error() string { return f.What }
+func (f *ForgedError) Error() string { return f.What }
 
-// Refuse returns a ForgedError with a formatted text.
-func Refuse(format string, args ...any) error { return &Forged{What: fmt.Sprintf(format, args...)} }
+// Forgedf returns a ForgedError with a formatted text.
+func Forgedf(format string, args ...any) error {
+	return &ForgedError{What: fmt.Sprintf(format, args...)}
+}
 
 // Prefix checks a sequence of ledger entries from a known point on. Each entry must have the next
 // seqno and the known view. Its tag must be valid, and only holders of the ledger secret can make
@@ -84,13 +86,13 @@ type announcedSecret struct {
 // ones.
 func New(o Origin, secrets Secrets, snapshotInterval uint64,
 	viewAt func(ledger.Seqno) ledger.View) *Prefix {
-	p := At(o.Mark(), secrets, snapshotInterval, viewAt)
+	p := NewAfter(o.Mark(), secrets, snapshotInterval, viewAt)
 	p.views = slices.Clone(o.Views)
 	return p
 }
 
-// At starts after a signature transaction.
-func At(m Mark, secrets Secrets, snapshotInterval uint64,
+// NewAfter starts after a signature transaction.
+func NewAfter(m Mark, secrets Secrets, snapshotInterval uint64,
 	viewAt func(ledger.Seqno) ledger.View) *Prefix {
 	return &Prefix{
 		secrets: secrets, viewAt: viewAt, snapshotInterval: snapshotInterval,
@@ -99,14 +101,14 @@ func At(m Mark, secrets Secrets, snapshotInterval uint64,
 	}
 }
 
-// PublicTo accepts entries up to a seqno whose ledger secret is not known, during a recovery of the
-// service. Only their public part is used, and only the later roots prove it. The caller must know
-// one of these roots from elsewhere, or check who signed it. The private parts stay sealed and are
-// not in VerifiedEntry.Writes.
-func (p *Prefix) PublicTo(s ledger.Seqno) { p.publicOnlyThrough = s }
+// AllowPublicOnlyThrough accepts entries up to a seqno whose ledger secret is not known, during a
+// recovery of the service. Only their public part is used, and only the later roots prove it. The
+// caller must know one of these roots from elsewhere, or check who signed it. The private parts
+// stay sealed and are not in VerifiedEntry.Writes.
+func (p *Prefix) AllowPublicOnlyThrough(s ledger.Seqno) { p.publicOnlyThrough = s }
 
-// Checked is an entry that a Prefix has verified.
-type Checked struct {
+// VerifiedEntry is an entry that a Prefix has verified.
+type VerifiedEntry struct {
 	Entry *ledger.Entry
 	// Writes has the public and private ones together, by map.
 	Writes ledger.WriteSet
@@ -140,24 +142,26 @@ func (p *Prefix) Origin() Origin {
 	}
 }
 
-// Entry parses and verifies the next entry. After an error nothing has changed.
-func (p *Prefix) Entry(raw []byte) (Checked, error) { return p.Next(parseEntry(raw)) }
+// VerifyNext parses and verifies the next entry. After an error nothing has changed.
+func (p *Prefix) VerifyNext(raw []byte) (VerifiedEntry, error) {
+	return p.VerifyPrepared(parseEntry(raw))
+}
 
-// Next does the same as VerifyNext, for an entry from Prepare.
-func (p *Prefix) Next(a *Prepared) (c Checked, err error) {
+// VerifyPrepared does the same as VerifyNext, for an entry from Prepare.
+func (p *Prefix) VerifyPrepared(a *Prepared) (c VerifiedEntry, err error) {
 	next, e := p.last.Seqno+1, a.checked.Entry
 	if e == nil {
-		return c, Refuse("the entry at %d cannot be read: %v", next, a.err)
+		return c, Forgedf("the entry at %d cannot be read: %v", next, a.err)
 	}
 	id := e.ID()
 	switch want := p.expectedView(id, next); {
 	case id.Seqno != next || e.IsSnapshot:
-		return c, Refuse("the entry at %d says that it is %v", next, id)
+		return c, Forgedf("the entry at %d says that it is %v", next, id)
 	case id.View != want || id.View == 0:
-		return c, Refuse("the entry at %d is of view %d, and view %d is known for it",
+		return c, Forgedf("the entry at %d is of view %d, and view %d is known for it",
 			next, id.View, want)
 	case id.View < p.last.View || id.View > p.last.View && p.last != p.mark.Last:
-		return c, Refuse("%v follows %v, which is no signature", id, p.last)
+		return c, Forgedf("%v follows %v, which is no signature", id, p.last)
 	}
 	if err = p.verifyEntry(a); err != nil {
 		return c, err
@@ -177,13 +181,13 @@ func (p *Prefix) verifyEntry(a *Prepared) error {
 	c := &a.checked
 	secret := p.secretAt(c.Entry.Seqno)
 	if secret == nil && c.Entry.Seqno > p.publicOnlyThrough {
-		return Refuse("no ledger secret is valid at %v", c.Entry.ID())
+		return Forgedf("no ledger secret is valid at %v", c.Entry.ID())
 	}
 	if !a.opened || a.secret != secret {
 		a.openWith(secret)
 	}
 	if a.err != nil {
-		return Refuse("the entry %v is not authentic: %v", c.Entry.ID(), a.err)
+		return Forgedf("the entry %v is not authentic: %v", c.Entry.ID(), a.err)
 	}
 	if c.Signature {
 		c.Root = p.tree.Root()
@@ -203,7 +207,7 @@ func (p *Prefix) secretAt(s ledger.Seqno) Secret {
 }
 
 // acceptEntry makes a checked entry the last one.
-func (p *Prefix) acceptEntry(c *Checked, leaf ledger.Digest) {
+func (p *Prefix) acceptEntry(c *VerifiedEntry, leaf ledger.Digest) {
 	e := c.Entry
 	p.last = e.ID()
 	for uint64(len(p.views)) < p.last.View {
@@ -227,8 +231,8 @@ func (p *Prefix) acceptEntry(c *Checked, leaf ledger.Digest) {
 	p.tree.Append(leaf)
 }
 
-// Signs reports whether an entry is a signature transaction.
-func Signs(e *ledger.Entry) bool {
+// IsSignature reports whether an entry is a signature transaction.
+func IsSignature(e *ledger.Entry) bool {
 	_, byNode := e.Public.Writes.Map(SignaturesTable) // under any key: checkSignature checks that
 	return byNode || receipt.IsSignature(e.Public.Writes)
 }
@@ -239,28 +243,28 @@ func checkSignature(e *ledger.Entry, root ledger.Digest) error {
 	for _, w := range e.Public.Writes {
 		switch {
 		case !receipt.SignatureRows(w):
-			return Refuse("the signature at %v writes more than one row of %s", e.ID(), w.Name)
+			return Forgedf("the signature at %v writes more than one row of %s", e.ID(), w.Name)
 		case w.Name != SignaturesTable && w.Name != CoseSignaturesTable && w.Name != TreeTable:
-			return Refuse("the signature at %v writes %s", e.ID(), w.Name)
+			return Forgedf("the signature at %v writes %s", e.ID(), w.Name)
 		}
 	}
-	id, signed, err := Stated(e.Public.Writes)
+	id, signed, err := StatedRoot(e.Public.Writes)
 	if err != nil {
-		return Refuse("the signature at %v cannot be read: %v", e.ID(), err)
+		return Forgedf("the signature at %v cannot be read: %v", e.ID(), err)
 	}
 	if len(e.Sealed) != 0 || id != e.ID() {
-		return Refuse("the signature at %v says that it signs %v", e.ID(), id)
+		return Forgedf("the signature at %v says that it signs %v", e.ID(), id)
 	}
 	if signed != root.Hex() {
-		return &Forged{What: fmt.Sprintf("the root signed at %v is not the root computed here",
+		return &ForgedError{What: fmt.Sprintf("the root signed at %v is not the root computed here",
 			e.ID()), Root: true}
 	}
 	return nil
 }
 
-// Stated returns the id and the root, in hex, that a signature transaction states. It reads nothing
-// else of a node's signature.
-func Stated(ws ledger.WriteSet) (ledger.TxID, string, error) {
+// StatedRoot returns the id and the root, in hex, that a signature transaction states. It reads
+// nothing else of a node's signature.
+func StatedRoot(ws ledger.WriteSet) (ledger.TxID, string, error) {
 	b, byNode := ws.Single(SignaturesTable)
 	if !byNode {
 		id, root, err := receipt.SignedRoot(ws)

@@ -10,7 +10,7 @@ import (
 // Prepared is an entry after all work that does not depend on earlier entries. That is nearly all
 // of the work, and several goroutines can share it.
 type Prepared struct {
-	checked Checked // as far as it is known yet
+	checked VerifiedEntry // as far as it is known yet
 	leaf    ledger.Digest
 	secret  Secret // the one that opened it, nil if there was none
 	opened  bool
@@ -74,5 +74,5 @@ func (a *Prepared) openWith(secret Secret) {
 			return cmp.Compare(a.Name, b.Name)
 		})
 	}
-	c.Signature, a.leaf = Signs(c.Entry), c.Entry.Leaf()
+	c.Signature, a.leaf = IsSignature(c.Entry), c.Entry.Leaf()
 }

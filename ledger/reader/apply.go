@@ -16,14 +16,14 @@ type State interface {
 	Flush() error
 }
 
-// Into applies checked entries to a state.
-type Into struct {
+// Applier applies checked entries to a state.
+type Applier struct {
 	State          State
 	unflushedBytes int // applied since the last flush
 }
 
 // Apply applies the next entry. Signatures commit what is before them. The error is the state's.
-func (i *Into) Apply(c *prefix.Checked) error {
+func (i *Applier) Apply(c *prefix.VerifiedEntry) error {
 	id := c.Entry.ID()
 	i.State.Apply(id, c.Writes)
 	i.unflushedBytes += len(c.Entry.Raw)

@@ -31,18 +31,19 @@ const (
 // bytes of the entries must not change afterwards.
 type Source func(ctx context.Context, f func(chunk.Item) error) error
 
-// Folder is the Source of the entries in a folder from a seqno on.
-func Folder(d *chunk.Dir, from ledger.Seqno) Source {
+// DirSource is the Source of the entries in a folder from a seqno on.
+func DirSource(d *chunk.Dir, from ledger.Seqno) Source {
 	return func(_ context.Context, f func(chunk.Item) error) error { return d.Walk(from, f) }
 }
 
-// Run passes entries that lie back to back to f. The first one has seqno `at`. It returns the seqno
-// after them.
-func Run(run []byte, at ledger.Seqno, f func(chunk.Item) error) (next ledger.Seqno, err error) {
+// SplitEntries passes entries that lie back to back to f. The first one has seqno `at`. It returns
+// the seqno after them.
+func SplitEntries(run []byte, at ledger.Seqno,
+	f func(chunk.Item) error) (next ledger.Seqno, err error) {
 	for ; len(run) > 0; at++ {
 		it := chunk.Item{Seqno: at}
 		if it.Raw, run, err = ledger.Cut(run); err != nil {
-			return at, prefix.Refuse("the entry at %d cannot be read: %v", at, err)
+			return at, prefix.Forgedf("the entry at %d cannot be read: %v", at, err)
 		}
 		if err := f(it); err != nil {
 			return at, err

@@ -23,7 +23,7 @@ func recordedDir(t *testing.T) *chunk.Dir {
 func repeatedSource(d *chunk.Dir, times int, end error) reader.Source {
 	return func(ctx context.Context, f func(chunk.Item) error) error {
 		for range times {
-			if err := reader.Folder(d, 1)(ctx, f); err != nil {
+			if err := reader.DirSource(d, 1)(ctx, f); err != nil {
 				return err
 			}
 		}
@@ -34,7 +34,7 @@ func repeatedSource(d *chunk.Dir, times int, end error) reader.Source {
 func TestEntriesComeInOrderAndParsed(t *testing.T) {
 	d := recordedDir(t)
 	var got []ledger.Seqno
-	err := reader.Read(t.Context(), reader.Folder(d, 3), nil, func(e *reader.Entry) error {
+	err := reader.Read(t.Context(), reader.DirSource(d, 3), nil, func(e *reader.Entry) error {
 		parsed, err := e.Parsed()
 		if err != nil || parsed.Seqno != e.Seqno {
 			t.Errorf("entry %d is parsed as %+v, %v", e.Seqno, parsed, err)

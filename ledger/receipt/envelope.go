@@ -35,7 +35,7 @@ func JSON(b []byte) ([]byte, bool) {
 	if len(text) > 0 && text[0] == '{' && (len(text) == 1 || text[1] != 0) {
 		return text, true
 	}
-	text, err := textfile.Text(b)
+	text, err := textfile.Decode(b)
 	text = bytes.TrimSpace(text)
 	return text, err == nil && len(text) > 0 && text[0] == '{'
 }

@@ -254,7 +254,7 @@ func TestForgedCOSE(t *testing.T) {
 				"which does not hold 2.10",
 			},
 		} {
-			if v, err := Verify(c.receipt, s.cert, c.o); !fixture.Says(err, c.want) {
+			if v, err := Verify(c.receipt, s.cert, c.o); !fixture.ErrorContains(err, c.want) {
 				t.Errorf("%s, %s: %+v, %v, want %q", curve.Params().Name, name, v, err, c.want)
 			}
 		}

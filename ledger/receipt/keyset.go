@@ -32,7 +32,7 @@ func ParseKeys(b []byte) (list []*ecdsa.PublicKey, err error) {
 		list, err = parseJWKSet(text)
 	} else if key, notDER := keys.ParseSPKI(b); notDER == nil {
 		list = append(list, key)
-	} else if list = parsePEMKeys(textfile.Loose(b)); list == nil && len(b) > 0 &&
+	} else if list = parsePEMKeys(textfile.DecodeLenient(b)); list == nil && len(b) > 0 &&
 		isCBORList(b[0]) {
 		list, err = cose.ParseKeySet(b)
 	}

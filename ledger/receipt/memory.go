@@ -18,7 +18,7 @@ const maxCachedNodes = 1024
 // which caches nothing.
 type Memory struct {
 	keys  keys.Verifiers
-	roots keys.Checked
+	roots keys.SignatureCache
 
 	mu    sync.Mutex
 	nodes map[ledger.Digest]*ecdsa.PublicKey // by certificates
@@ -37,7 +37,7 @@ func (m *Memory) verifyOnce(root ledger.Digest, verify func() error) error {
 	if m == nil {
 		return verify()
 	}
-	return m.roots.Once(root, verify)
+	return m.roots.VerifyOnce(root, verify)
 }
 
 // cachedNodeKey returns the key of a node whose certificates were verified, or nil.

@@ -144,7 +144,7 @@ func explainParseError(b []byte, err error) error {
 	if errors.Is(err, errNotReady) {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	if _, cause := textfile.JSON(b); cause != nil {
+	if _, cause := textfile.DecodeJSON(b); cause != nil {
 		return fmt.Errorf("%w: not the JSON of a receipt: %w", ErrMalformed, cause)
 	}
 	return fmt.Errorf("%w: not the JSON of a receipt", ErrMalformed)
@@ -230,6 +230,6 @@ func parseDigest(s *string, what string) (*ledger.Digest, error) {
 
 // marshalInOrder writes JSON as CCF does. Fields are declared in the order of their keys.
 func marshalInOrder(v any) []byte {
-	b, _ := jsondoc.Plain(v) // only texts, numbers and lists of them get here
+	b, _ := jsondoc.MarshalInOrder(v) // only texts, numbers and lists of them get here
 	return b
 }

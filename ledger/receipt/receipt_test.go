@@ -125,7 +125,7 @@ type service struct {
 	cose         []byte
 	node         *keys.PrivateKey
 	key          *keys.PrivateKey
-	days         keys.Window
+	days         keys.Validity
 }
 
 func newService(t testing.TB) *service { return newServiceOn(t, elliptic.P384()) }
@@ -138,7 +138,8 @@ func newServiceOn(t testing.TB, curve elliptic.Curve) *service {
 func newServiceWith(t testing.TB, curve elliptic.Curve, claims ledger.Digest) *service {
 	t.Helper()
 	s := &service{
-		claims: []byte("the claims"), days: keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
+		claims: []byte("the claims"),
+		days: keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
 			90),
 	}
 	s.key, s.node = newKeyOn(t, curve), newKeyOn(t, curve)
@@ -284,7 +285,7 @@ func TestCOSERefusals(t *testing.T) {
 		"time":          {s.cert, Options{At: s.days.NotBefore.Add(-time.Hour)}, "is valid from"},
 		"identities":    {stranger.cert, Options{Identities: [][]byte{{1, 2}}}, "endorsement 0: malformed"},
 	} {
-		if _, err := Verify(s.cose, c.cert, c.o); !fixture.Says(err, c.want) {
+		if _, err := Verify(s.cose, c.cert, c.o); !fixture.ErrorContains(err, c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}

@@ -12,7 +12,7 @@ import (
 
 // verifyStatement checks a transparent statement. One good receipt is enough, because the others
 // may be of other services.
-func verifyStatement(t *cose.Transparent, services []*x509.Certificate,
+func verifyStatement(t *cose.TransparentStatement, services []*x509.Certificate,
 	o Options) (v *Verdict, err error) {
 	digest := ledger.Digest(sha256.Sum256(t.Statement))
 	for _, receipt := range t.Receipts {

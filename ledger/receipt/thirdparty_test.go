@@ -135,7 +135,7 @@ func FuzzStatementsAndClaims(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if v, err := Verify(b, cert, Options{}); err == nil && v.Statement {
 			parts := fixture.Must(cose.ParseTransparent(b))(t)
-			fixture.Alike(t, parts.Statement, statement)
+			fixture.SlicesEqual(t, parts.Statement, statement)
 		}
 	})
 }

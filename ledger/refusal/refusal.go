@@ -15,14 +15,14 @@ var (
 	ErrStopped = errors.New("this node is stopping")
 	// ErrTooManyPending means that too many transactions wait for commit. Try again later.
 	ErrTooManyPending = errors.New("too many transactions wait for commit")
-	// ErrNoRoom means that the disks of a majority of the nodes are nearly full.
-	ErrNoRoom = errors.New("the disks of the service's nodes are nearly full")
+	// ErrDiskFull means that the disks of a majority of the nodes are nearly full.
+	ErrDiskFull = errors.New("the disks of the service's nodes are nearly full")
 	// ErrReconfiguring means that another change of the nodes is under way. Run the transaction
 	// again a little later.
 	ErrReconfiguring = errors.New("another change of the nodes is under way")
-	// ErrStall is wrapped for a change of the nodes after which no majority would work. Nothing
-	// could then be committed any more, not even another change.
-	ErrStall = errors.New("this change would stop the service")
+	// ErrWouldStall is wrapped for a change of the nodes after which no majority would work.
+	// Nothing could then be committed any more, not even another change.
+	ErrWouldStall = errors.New("this change would stop the service")
 	// ErrInvalid means that the transaction was rolled back and will never be committed.
 	ErrInvalid = errors.New("the transaction was rolled back")
 )

@@ -59,9 +59,9 @@ func (c *Chain) Add(start ledger.Seqno, s *Secret, previousStored *ledger.Seqno)
 	return nil
 }
 
-// Settle makes all secrets known now final. A node that joins a service gets committed secrets, and
-// may then roll its own ledger back to before some of them.
-func (c *Chain) Settle() {
+// MarkFinal makes all secrets known now final. A node that joins a service gets committed secrets,
+// and may then roll its own ledger back to before some of them.
+func (c *Chain) MarkFinal() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if link, ok := c.Latest(); ok {

@@ -32,7 +32,7 @@ func TestChainAt(t *testing.T) {
 	if _, ok := c.At(0); ok {
 		t.Error("a secret before the first entry")
 	}
-	fixture.Alike(t, c.Starts(), []ledger.Seqno{1, 10, 30}, "starts")
+	fixture.SlicesEqual(t, c.Starts(), []ledger.Seqno{1, 10, 30}, "starts")
 	if last, ok := c.Latest(); !ok || last.Start != 30 {
 		t.Errorf("latest %v", last)
 	}
@@ -65,10 +65,10 @@ func TestChainAdd(t *testing.T) {
 // A rekey in entry t makes a secret from t+1 on. It disappears with t.
 func TestSettledSecretsOutliveARollback(t *testing.T) {
 	c, _ := chainOf(t, 1, 10)
-	c.Settle()
+	c.MarkFinal()
 	fixture.Check(t, c.Add(20, generate(t, 20), nil))
 	c.Rollback(5)
-	fixture.Alike(t, c.Starts(), []ledger.Seqno{1, 10}, "after rollback")
+	fixture.SlicesEqual(t, c.Starts(), []ledger.Seqno{1, 10}, "after rollback")
 }
 
 func TestChainRollback(t *testing.T) {
@@ -79,9 +79,9 @@ func TestChainRollback(t *testing.T) {
 		t.Error("rollback to the rekey entry lost its secret")
 	}
 	c.Rollback(18)
-	fixture.Alike(t, c.Starts(), []ledger.Seqno{1, 10}, "after rollback")
+	fixture.SlicesEqual(t, c.Starts(), []ledger.Seqno{1, 10}, "after rollback")
 	c.Rollback(0)
-	fixture.Alike(t, c.Starts(), []ledger.Seqno{1},
+	fixture.SlicesEqual(t, c.Starts(), []ledger.Seqno{1},
 		"the first secret is not announced by any entry")
 	if len(links) != 3 || links[2].Start != 20 {
 		t.Error("a list handed out before has changed")
@@ -102,7 +102,7 @@ func TestChainReadersDoNotWait(t *testing.T) {
 		})
 	}
 	for start := ledger.Seqno(2); start < 40; start++ {
-		fixture.Works(t, c.Add(start, generate(t, byte(start)), nil))
+		fixture.NoError(t, c.Add(start, generate(t, byte(start)), nil))
 		c.Rollback(start - 2)
 	}
 	group.Wait()

@@ -121,8 +121,8 @@ func parseShare(b []byte) (x uint32, y limbVector, err error) {
 	return x, y, nil
 }
 
-// IsFull reports whether b is a full key, which needs no others.
-func IsFull(b []byte) bool {
+// IsFullKey reports whether b is a full key, which needs no others.
+func IsFullKey(b []byte) bool {
 	if len(b) == VerifiableSize {
 		x, _, err := parseVerifiable(b)
 		return err == nil && x == 0
@@ -135,7 +135,7 @@ func IsFull(b []byte) bool {
 // one. Shares of different splits give a wrong key.
 func Combine(shares [][]byte, threshold int) (WrappingKey, error) {
 	for _, b := range shares {
-		if IsFull(b) {
+		if IsFullKey(b) {
 			if len(b) == VerifiableSize {
 				return deriveVerifiable(b[4:]), nil
 			}

@@ -50,7 +50,7 @@ func TestAnyThresholdOfSharesRestoresTheKey(t *testing.T) {
 				}
 			}
 			if got, err := share.Combine([][]byte{full}, threshold); err != nil || got != key ||
-				!share.IsFull(full) {
+				!share.IsFullKey(full) {
 				t.Fatalf("%d of %d: full key: %v", threshold, n, err)
 			}
 		}
@@ -64,7 +64,7 @@ func TestShareLayout(t *testing.T) {
 			t.Errorf("share %d: %x", i, b)
 		}
 	}
-	if share.IsFull(shares[0]) || share.IsFull(full[:40]) {
+	if share.IsFullKey(shares[0]) || share.IsFullKey(full[:40]) {
 		t.Error("something else passes for a full key")
 	}
 }
@@ -173,9 +173,9 @@ func FuzzCombine(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if share.IsFull(a) || share.IsFull(b) {
+		if share.IsFullKey(a) || share.IsFullKey(b) {
 			return
 		}
-		fixture.Gives(share.Combine([][]byte{b, a}, 2))(t, key, "the order of shares matters")
+		fixture.Returns(share.Combine([][]byte{b, a}, 2))(t, key, "the order of shares matters")
 	})
 }

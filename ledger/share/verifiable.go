@@ -29,8 +29,8 @@ const (
 // Errors about verifiable shares.
 var (
 	ErrCommitments = errors.New("not commitments to recovery shares")
-	// ErrForeign: the share does not belong to the commitments.
-	ErrForeign = errors.New("the recovery share is not one of those that the service dealt last")
+	// ErrNotInSplit: the share does not belong to the commitments.
+	ErrNotInSplit = errors.New("the recovery share is not one of those that the service dealt last")
 )
 
 var ristretto = group.Ristretto255
@@ -127,7 +127,7 @@ func Verify(share, commitments []byte) error {
 		ok = secretsharing.Verify(uint(n-1), s, points)
 	}
 	if !ok {
-		return ErrForeign
+		return ErrNotInSplit
 	}
 	return nil
 }

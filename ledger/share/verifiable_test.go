@@ -19,11 +19,11 @@ func TestVerifiableShares(t *testing.T) {
 				len(commitments), err)
 		}
 		for i, s := range append(slices.Clone(shares), full) {
-			fixture.Works(t, Verify(s, commitments), c, "share", i)
+			fixture.NoError(t, Verify(s, commitments), c, "share", i)
 			for _, at := range []int{0, 4, 20} {
 				bad := bytes.Clone(s)
 				bad[at] ^= 8 // another index; another value
-				if err := Verify(bad, commitments); !errors.Is(err, ErrForeign) &&
+				if err := Verify(bad, commitments); !errors.Is(err, ErrNotInSplit) &&
 					!errors.Is(err, ErrMalformed) {
 					if c.threshold == 1 && at == 0 {
 						continue // all shares of a threshold of one are the secret
@@ -33,9 +33,9 @@ func TestVerifiableShares(t *testing.T) {
 			}
 		}
 		last := shares[c.n-c.threshold:]
-		fixture.Gives(Combine(last, c.threshold))(t, key, c, "the last shares give another key")
+		fixture.Returns(Combine(last, c.threshold))(t, key, c, "the last shares give another key")
 		if got, err := Combine([][]byte{shares[0], full}, c.threshold); err != nil || got != key ||
-			!IsFull(full) || IsFull(shares[0]) {
+			!IsFullKey(full) || IsFullKey(shares[0]) {
 			t.Errorf("%+v: the full key gives another one: %v", c, err)
 		}
 		if c.threshold > 1 {
@@ -52,7 +52,7 @@ func TestVerifiableRefusals(t *testing.T) {
 	fixture.Check(t, err)
 	others, _, _, _, err := SplitVerifiable(2, 3, rand.Reader)
 	fixture.Check(t, err)
-	fixture.Fails(t, Verify(others[0], commitments), ErrForeign, "a share of another split")
+	fixture.Fails(t, Verify(others[0], commitments), ErrNotInSplit, "a share of another split")
 	fixture.Fails(t, Verify(make([]byte, Size), commitments), ErrMalformed,
 		"a share of CCF's format")
 	for _, bad := range [][]byte{nil, commitments[1:], bytes.Repeat([]byte{255}, 64)} {

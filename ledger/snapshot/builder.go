@@ -94,14 +94,15 @@ func NewBuilder(seqno ledger.Seqno, leaf ledger.Digest, views []ledger.Seqno) *B
 	}
 }
 
-// Limit lowers the size of the largest entry from that of the format, and returns the result.
-func (b *Builder) Limit(bytes uint64) uint64 {
+// LimitSize lowers the size of the largest entry from that of the format, and returns the result.
+func (b *Builder) LimitSize(bytes uint64) uint64 {
 	b.maxEntrySize = min(b.maxEntrySize, bytes)
 	return b.maxEntrySize
 }
 
-// Map begins a map. Public maps come first, and the maps of one domain in ascending order of name.
-func (b *Builder) Map(name string, version ledger.Seqno) {
+// BeginMap begins a map. Public maps come first, and the maps of one domain in ascending order of
+// name.
+func (b *Builder) BeginMap(name string, version ledger.Seqno) {
 	b.endMap()
 	if public := ledger.IsPublic(name); public && b.publicEnd > 0 {
 		b.fail(fmt.Errorf("the public map %q came after a private one", name))

@@ -31,16 +31,17 @@ func TestSnapshotsOfReleasedCCF7(t *testing.T) {
 
 	v := fixture.Must(made.Verify(service.Cert, name, receipt.Options{}))(t)
 	fixture.Equal(t, v.Form, receipt.FormCOSE)
-	fixture.Check(t, made.ProvenBy(name, fixture.Must(files.ReadEntry(name.Evidence))(t)))
-	fixture.Check(t, made.ProvenWith(name, service.Secret))
+	fixture.Check(t, made.VerifyEvidenceEntry(name,
+		fixture.Must(files.ReadEntry(name.Evidence))(t)))
+	fixture.Check(t, made.VerifyWithSecret(name, service.Secret))
 
 	fixture.Must(forged.Verify(service.Cert, claimed, receipt.Options{}))(t)
 	claim := fixture.Must(files.ReadEntry(claimed.Evidence))(t)
 	other := fixture.Must(snapshot.Parse(slices.Concat(made.Entry, proof)))(t)
 	for about, err := range map[string]error{
-		"by its entry":    forged.ProvenBy(claimed, claim),
-		"its own secret":  forged.ProvenWith(claimed, own),
-		"the true secret": forged.ProvenWith(claimed, service.Secret),
+		"by its entry":    forged.VerifyEvidenceEntry(claimed, claim),
+		"its own secret":  forged.VerifyWithSecret(claimed, own),
+		"the true secret": forged.VerifyWithSecret(claimed, service.Secret),
 		"another receipt": fixture.Err(other.Verify(service.Cert, claimed, receipt.Options{})),
 	} {
 		fixture.Fails(t, err, snapshot.ErrInvalid, about)

@@ -46,21 +46,21 @@ func ParseEvidence(b []byte) (e Evidence, err error) {
 	return e, nil
 }
 
-// Witness describes the evidence that the ledger after a snapshot must have, and its seqno. The
-// zero value stands for no snapshot.
-type Witness struct {
+// ExpectedEvidence describes the evidence that the ledger after a snapshot must have, and its
+// seqno. The zero value stands for no snapshot.
+type ExpectedEvidence struct {
 	Evidence
 	At ledger.Seqno
 }
 
-// Witness returns what must prove a snapshot in a file with this name.
-func (s *Snapshot) Witness(n Name) Witness {
-	return Witness{Evidence: Evidence{Hash: s.digest, Version: s.Seqno}, At: n.Evidence}
+// ExpectedEvidence returns what must prove a snapshot in a file with this name.
+func (s *Snapshot) ExpectedEvidence(n Name) ExpectedEvidence {
+	return ExpectedEvidence{Evidence: Evidence{Hash: s.digest, Version: s.Seqno}, At: n.Evidence}
 }
 
-// Check checks that an entry is the evidence transaction that a node wrote for the snapshot. It
-// does not tell who wrote the entry: a signed root must cover it, or a receipt must name it.
-func (w Witness) Check(e *ledger.Entry) error {
+// CheckEntry checks that an entry is the evidence transaction that a node wrote for the snapshot.
+// It does not tell who wrote the entry: a signed root must cover it, or a receipt must name it.
+func (w ExpectedEvidence) CheckEntry(e *ledger.Entry) error {
 	row, ok := e.Public.Writes.Single(EvidenceTable)
 	if !ok {
 		return fmt.Errorf("%w: the transaction %v, which should prove it, is about no snapshot",
@@ -72,9 +72,9 @@ func (w Witness) Check(e *ledger.Entry) error {
 	return nil
 }
 
-// ProvenBy checks the entry of the evidence transaction. The entry may come from anywhere, because
-// the receipt fixes each of its bytes. Verify must have passed before.
-func (s *Snapshot) ProvenBy(n Name, raw []byte) error {
+// VerifyEvidenceEntry checks the entry of the evidence transaction. The entry may come from
+// anywhere, because the receipt fixes each of its bytes. Verify must have passed before.
+func (s *Snapshot) VerifyEvidenceEntry(n Name, raw []byte) error {
 	e, err := ledger.ParseEntry(raw)
 	if err != nil {
 		return fmt.Errorf("%w: the transaction at %d, which should prove it: %w",
@@ -87,15 +87,15 @@ func (s *Snapshot) ProvenBy(n Name, raw []byte) error {
 	if r.Components == nil || r.Components.WriteSetDigest != e.WriteSetDigest() {
 		return fmt.Errorf("%w: the ledger has another transaction at %d than the one of its receipt", ErrInvalid, n.Evidence)
 	}
-	return s.Witness(n).Check(e)
+	return s.ExpectedEvidence(n).CheckEntry(e)
 }
 
-// ProvenWith proves the snapshot without the ledger, with the ledger secret of that time. It is not
-// enough that the secret opens the snapshot: a forger can make up a secret too, and give the
+// VerifyWithSecret proves the snapshot without the ledger, with the ledger secret of that time. It
+// is not enough that the secret opens the snapshot: a forger can make up a secret too, and give the
 // members shares of it. But the commit evidence in the receipt is an HMAC under the service's true
 // secret, so it proves the secret. The evidence transaction cannot be written again instead: that
 // of CCF 7 has a time that is nowhere else. Verify must have passed before.
-func (s *Snapshot) ProvenWith(n Name, key *secret.Secret) error {
+func (s *Snapshot) VerifyWithSecret(n Name, key *secret.Secret) error {
 	r, err := receipt.ParseEither(s.Proof)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
@@ -112,7 +112,7 @@ func (s *Snapshot) ProvenWith(n Name, key *secret.Secret) error {
 		return fmt.Errorf("%w: no node proved it at %d with this ledger secret",
 			ErrInvalid, n.Evidence)
 	}
-	if err := s.Check(key); err != nil {
+	if err := s.VerifyTag(key); err != nil {
 		return fmt.Errorf("%w: no node proved it: %w", ErrInvalid, err)
 	}
 	return nil

@@ -43,7 +43,7 @@ func TestAClaimIsNoEvidence(t *testing.T) {
 		if _, err := p.Verify(s.PEM, c.file.Name, receipt.Options{}); err != nil {
 			t.Fatalf("%s: the receipt is not that of the service: %v", name, err)
 		}
-		err := p.ProvenBy(c.file.Name, c.entry)
+		err := p.VerifyEvidenceEntry(c.file.Name, c.entry)
 		if c.want == "" && err != nil || c.want != "" &&
 			(!errors.Is(err, snapshot.ErrInvalid) || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
@@ -58,15 +58,15 @@ func TestEvidenceIsOfOneSnapshot(t *testing.T) {
 	raw := fixture.Must(files.ReadEntry(s.True.Name.Evidence))(t)
 	e := fixture.Must(ledger.ParseEntry(raw))(t)
 	p := fixture.Must(snapshot.Parse(s.True.Bytes))(t)
-	w := p.Witness(s.True.Name)
-	fixture.Check(t, w.Check(e))
-	for name, change := range map[string]func(w *snapshot.Witness){
-		"digest": func(w *snapshot.Witness) { w.Hash[0] ^= 1 },
-		"state":  func(w *snapshot.Witness) { w.Version++ },
-		"place":  func(w *snapshot.Witness) { w.At++ },
+	w := p.ExpectedEvidence(s.True.Name)
+	fixture.Check(t, w.CheckEntry(e))
+	for name, change := range map[string]func(w *snapshot.ExpectedEvidence){
+		"digest": func(w *snapshot.ExpectedEvidence) { w.Hash[0] ^= 1 },
+		"state":  func(w *snapshot.ExpectedEvidence) { w.Version++ },
+		"place":  func(w *snapshot.ExpectedEvidence) { w.At++ },
 	} {
 		other := w
-		if change(&other); other.Check(e) == nil {
+		if change(&other); other.CheckEntry(e) == nil {
 			t.Errorf("it proves a snapshot with another %s", name)
 		}
 	}
@@ -95,7 +95,7 @@ func TestTheEvidenceOfRecordedSnapshots(t *testing.T) {
 		}
 		s, err := snapshot.Parse(fixture.File(t, path))
 		if err == nil {
-			err = s.ProvenBy(name, raw)
+			err = s.VerifyEvidenceEntry(name, raw)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", path, err)
@@ -119,16 +119,16 @@ func TestASecretProvesWithoutTheLedger(t *testing.T) {
 		"forged, with its own secret": {s.Forged, s.ForgedSecret, false},
 	} {
 		p := fixture.Must(snapshot.Parse(c.file.Bytes))(t)
-		if err := p.ProvenWith(c.file.Name, c.key); (err == nil) != c.good ||
+		if err := p.VerifyWithSecret(c.file.Name, c.key); (err == nil) != c.good ||
 			err != nil && !errors.Is(err, snapshot.ErrInvalid) {
 			t.Errorf("%s: %v", name, err)
 		}
-		if c.key == s.ForgedSecret && p.Check(c.key) != nil {
+		if c.key == s.ForgedSecret && p.VerifyTag(c.key) != nil {
 			t.Errorf("%s: the snapshot does not open, so nothing is shown", name)
 		}
 		moved := c.file.Name
 		moved.Evidence++
-		if p.ProvenWith(moved, c.key) == nil {
+		if p.VerifyWithSecret(moved, c.key) == nil {
 			t.Errorf("%s: it is proven at another place", name)
 		}
 	}
@@ -147,7 +147,7 @@ func TestRecordedSnapshotsAreProvenByTheirSecrets(t *testing.T) {
 		}
 		s, err := snapshot.Parse(fixture.File(t, path))
 		if err == nil {
-			err = s.ProvenWith(name, key)
+			err = s.VerifyWithSecret(name, key)
 		}
 		if err != nil {
 			t.Errorf("%s: %v", path, err)

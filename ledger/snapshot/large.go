@@ -84,9 +84,9 @@ func (l *largeMapLayout) addItem(entry, key, value []byte, version ledger.Seqno)
 	return nil
 }
 
-// Again starts the second pass of a large map, and reports whether it did. Its items must then all
-// be added once more, in the same order. Call it after the last item of each map.
-func (b *Builder) Again() bool {
+// BeginSecondPass starts the second pass of a large map, and reports whether it did. Its items must
+// then all be added once more, in the same order. Call it after the last item of each map.
+func (b *Builder) BeginSecondPass() bool {
 	l := b.large
 	if l == nil || l.secondPass || b.err != nil {
 		return false

@@ -18,12 +18,12 @@ const manyKeys = 200_000
 // largeMap adds a map of many random keys, between two small ones.
 func largeMap(b *Builder, seed uint64) {
 	small := func(name string) {
-		b.Map(name, 2)
+		b.BeginMap(name, 2)
 		b.Add([]byte("k"), []byte("v"), 2)
 	}
 	small("a")
-	b.Map("b", 7)
-	for again := true; again; again = b.Again() {
+	b.BeginMap("b", 7)
+	for again := true; again; again = b.BeginSecondPass() {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		for range manyKeys {
 			key := binary.BigEndian.AppendUint64(nil, rng.Uint64())
@@ -41,7 +41,7 @@ func TestALargeMapIsWrittenAsASmallOneIs(t *testing.T) {
 	for i, part := range []int{defaultMaxBufferedBytes, 1 << 10} {
 		b := NewBuilder(9, ledger.Digest{}, []ledger.Seqno{1})
 		b.maxBufferedBytes = part
-		b.Map("public:x", 1)
+		b.BeginMap("public:x", 1)
 		largeMap(b, 1)
 		if entries[i], err = b.Seal(key); err != nil {
 			t.Fatal(err)
@@ -51,7 +51,7 @@ func TestALargeMapIsWrittenAsASmallOneIs(t *testing.T) {
 		t.Error("the entries differ")
 	}
 	s := fixture.Must(Parse(entries[1]))(t)
-	maps, err := s.Private(key)
+	maps, err := s.PrivateMaps(key)
 	if err != nil || len(maps) != 3 || len(maps[1].Items) != manyKeys {
 		t.Fatalf("%d maps, %v", len(maps), err)
 	}
@@ -71,20 +71,20 @@ func TestALargeMapNeedsTwoPasses(t *testing.T) {
 	row := func(b *Builder, n byte, size int) { b.Add([]byte{n}, make([]byte, size), 1) }
 	for name, second := range map[string]func(b *Builder){
 		"not at all":   func(*Builder) {},
-		"one row less": func(b *Builder) { b.Again(); row(b, 1, 64) },
+		"one row less": func(b *Builder) { b.BeginSecondPass(); row(b, 1, 64) },
 		"one row more": func(b *Builder) {
-			b.Again()
+			b.BeginSecondPass()
 			row(b, 1, 64)
 			row(b, 2, 64)
 			row(b, 3, 64)
 		},
-		"another order":    func(b *Builder) { b.Again(); row(b, 2, 64); row(b, 1, 64) },
-		"a longer value":   func(b *Builder) { b.Again(); row(b, 1, 64); row(b, 2, 80) },
-		"as it came first": func(b *Builder) { b.Again(); row(b, 1, 64); row(b, 2, 64) },
+		"another order":    func(b *Builder) { b.BeginSecondPass(); row(b, 2, 64); row(b, 1, 64) },
+		"a longer value":   func(b *Builder) { b.BeginSecondPass(); row(b, 1, 64); row(b, 2, 80) },
+		"as it came first": func(b *Builder) { b.BeginSecondPass(); row(b, 1, 64); row(b, 2, 64) },
 	} {
 		b := NewBuilder(1, ledger.Digest{}, nil)
 		b.maxBufferedBytes = 100
-		b.Map("m", 1)
+		b.BeginMap("m", 1)
 		row(b, 1, 64)
 		row(b, 2, 64)
 		second(b)
@@ -97,8 +97,8 @@ func TestALargeMapNeedsTwoPasses(t *testing.T) {
 func TestPublicMapsComeFirst(t *testing.T) {
 	key := fixture.Must(secret.FromBytes(make([]byte, secret.Size)))(t)
 	b := NewBuilder(1, ledger.Digest{}, nil)
-	b.Map("m", 1)
-	b.Map("public:m", 1)
+	b.BeginMap("m", 1)
+	b.BeginMap("public:m", 1)
 	if entry, err := b.Seal(key); err == nil {
 		t.Errorf("an entry of %d bytes, with a public map among the private ones", len(entry))
 	}

@@ -1,8 +1,8 @@
 package snapshot
 
-// Opened holds the private maps of a snapshot, which are read piece by piece. A list of items would
-// take memory beside the bytes, a fifth more for small values.
-type Opened struct {
+// PrivateMapReader holds the private maps of a snapshot, which are read piece by piece. A list of
+// items would take memory beside the bytes, a fifth more for small values.
+type PrivateMapReader struct {
 	mapCursor
 	m    Map // the current one, without its items
 	more bool
@@ -10,7 +10,7 @@ type Opened struct {
 }
 
 // newOpened checks all maps before any of them is used.
-func newOpened(plain []byte) (*Opened, error) {
+func newOpened(plain []byte) (*PrivateMapReader, error) {
 	c := mapCursor{maps: domainReader{b: plain}}
 	for {
 		if _, ok := c.nextMap(); !ok {
@@ -25,14 +25,14 @@ func newOpened(plain []byte) (*Opened, error) {
 	if c.maps.err != nil {
 		return nil, c.maps.err
 	}
-	o := &Opened{mapCursor: mapCursor{maps: domainReader{b: plain}}}
+	o := &PrivateMapReader{mapCursor: mapCursor{maps: domainReader{b: plain}}}
 	o.m, o.more = o.nextMap()
 	return o, nil
 }
 
 // Next returns a part of one map. Its items have about size bytes together, and are at most as many
 // as the capacity of into, which it uses. It returns false after the last map.
-func (o *Opened) Next(into []Item, size int) (part Map, ok bool) {
+func (o *PrivateMapReader) Next(into []Item, size int) (part Map, ok bool) {
 	if !o.more {
 		return part, false
 	}
@@ -50,9 +50,9 @@ func (o *Opened) Next(into []Item, size int) (part Map, ok bool) {
 	return part, true
 }
 
-// Used returns the bytes of the parts that Next returned since the last call. The caller must be
-// done with these parts, and may then overwrite the bytes.
-func (o *Opened) Used() []byte {
+// ConsumedBytes returns the bytes of the parts that Next returned since the last call. The caller
+// must be done with these parts, and may then overwrite the bytes.
+func (o *PrivateMapReader) ConsumedBytes() []byte {
 	end := o.maps.off - len(o.items.b) + o.items.off
 	b := o.maps.b[o.used:end]
 	o.used = end

@@ -139,9 +139,9 @@ func Parse(b []byte) (*Snapshot, error) {
 // Digest returns the digest that the evidence transaction claims.
 func (s *Snapshot) Digest() ledger.Digest { return s.digest }
 
-// Private opens the private maps with the ledger secret valid at the snapshot.
+// PrivateMaps opens the private maps with the ledger secret valid at the snapshot.
 // The tag it checks covers the public maps too.
-func (s *Snapshot) Private(key *secret.Secret) ([]Map, error) {
+func (s *Snapshot) PrivateMaps(key *secret.Secret) ([]Map, error) {
 	plain, err := s.decryptPrivate(key)
 	if err != nil {
 		return nil, err
@@ -152,7 +152,7 @@ func (s *Snapshot) Private(key *secret.Secret) ([]Map, error) {
 // Open does the same as PrivateMaps, but in the memory of the sealed bytes, for states of
 // gigabytes. The sealed bytes are gone afterwards, and only State and Digest of the snapshot are
 // left.
-func (s *Snapshot) Open(key *secret.Secret) (*Opened, error) {
+func (s *Snapshot) Open(key *secret.Secret) (*PrivateMapReader, error) {
 	plain, err := s.openInPlace(key)
 	if err != nil {
 		return nil, err
@@ -175,8 +175,8 @@ func (s *Snapshot) openInPlace(key *secret.Secret) ([]byte, error) {
 	return plain, nil
 }
 
-// Check checks only the tag, which shows that the writer of the snapshot had the secret.
-func (s *Snapshot) Check(key *secret.Secret) error {
+// VerifyTag checks only the tag, which shows that the writer of the snapshot had the secret.
+func (s *Snapshot) VerifyTag(key *secret.Secret) error {
 	_, err := s.decryptPrivate(key)
 	return err
 }

@@ -61,7 +61,7 @@ func TestRecordedSnapshotsVerifyAndAreRebuilt(t *testing.T) {
 			t.Errorf("%s: %v", file, err)
 		}
 		key := secretAt(t, service, s.Seqno)
-		private, err := s.Private(key)
+		private, err := s.PrivateMaps(key)
 		if err != nil {
 			t.Fatalf("%s: %v", file, err)
 		}
@@ -93,7 +93,7 @@ func openInPlace(t *testing.T, file string, key *secret.Secret) ([]Map, error) {
 }
 
 // collectMaps puts together maps that come a few items at a time.
-func collectMaps(o *Opened) (maps []Map) {
+func collectMaps(o *PrivateMapReader) (maps []Map) {
 	into := make([]Item, 0, 3)
 	for {
 		part, ok := o.Next(into, 100)
@@ -247,11 +247,11 @@ func TestBuilderTakesItemsInAnyOrder(t *testing.T) {
 	file := fixture.Dir(t, "ccf-services", "trio_log", "snapshots", "snapshot_52_53.committed")
 	s := fixture.Must(Parse(fixture.File(t, file)))(t)
 	key := secretAt(t, filepath.Dir(filepath.Dir(file)), s.Seqno)
-	private := fixture.Must(s.Private(key))(t)
+	private := fixture.Must(s.PrivateMaps(key))(t)
 	b := NewBuilder(s.Seqno, s.Leaf, s.Views)
 	var k, v []byte
 	for _, m := range append(slices.Clone(s.Maps), private...) {
-		b.Map(m.Name, m.Version)
+		b.BeginMap(m.Name, m.Version)
 		for _, item := range slices.Backward(m.Items) {
 			k, v = append(k[:0], item.Key...), append(v[:0], item.Value...)
 			b.Add(k, v, item.Version)
@@ -269,11 +269,11 @@ func TestManyMapsRoundTrip(t *testing.T) {
 	b := NewBuilder(5, ledger.Digest{}, []ledger.Seqno{1})
 	const users = 1<<20 + 1
 	for i := range users {
-		b.Map(fmt.Sprintf("records of %08d", i), 3)
+		b.BeginMap(fmt.Sprintf("records of %08d", i), 3)
 	}
 	raw := fixture.Must(b.Seal(key))(t)
 	s := fixture.Must(Parse(raw))(t)
-	if maps, err := s.Private(key); err != nil || len(maps) != users {
+	if maps, err := s.PrivateMaps(key); err != nil || len(maps) != users {
 		t.Errorf("%d maps, %v", len(maps), err)
 	}
 }
@@ -281,7 +281,7 @@ func TestManyMapsRoundTrip(t *testing.T) {
 func TestBuilderRefusesWhatFitsNoEntry(t *testing.T) {
 	key := fixture.Must(secret.FromBytes(make([]byte, secret.Size)))(t)
 	b := NewBuilder(1, ledger.Digest{}, nil)
-	b.Map("m", 1)
+	b.BeginMap("m", 1)
 	b.maxEntrySize = 1 << 10
 	b.Add(make([]byte, 1<<10), nil, 1)
 	if b.arena.size != 0 {
@@ -356,7 +356,7 @@ func TestUsedReturnsConsumedBytes(t *testing.T) {
 			}
 			items++
 		}
-		used := o.Used()
+		used := o.ConsumedBytes()
 		given += len(used)
 		clear(used)
 	}

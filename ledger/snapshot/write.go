@@ -26,8 +26,8 @@ func Seal(s *State, private []Map, key *secret.Secret) ([]byte, error) {
 	b := NewBuilder(s.Seqno, s.Leaf, s.Views)
 	for _, maps := range [][]Map{s.Maps, private} {
 		for i := range maps {
-			b.Map(maps[i].Name, maps[i].Version)
-			for again := true; again; again = b.Again() {
+			b.BeginMap(maps[i].Name, maps[i].Version)
+			for again := true; again; again = b.BeginSecondPass() {
 				for _, item := range maps[i].Items {
 					b.Add(item.Key, item.Value, item.Version)
 				}

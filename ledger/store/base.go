@@ -34,9 +34,9 @@ type Options struct {
 	Bulk bool
 	// Rand is the source of the file keys. Nil means the system's.
 	Rand io.Reader
-	// Again is called with an error of writing a spill file, on a goroutine that may wait. If it
-	// returns true, the write is retried with the same bytes. Nil: every error is final.
-	Again func(error) bool
+	// ShouldRetry is called with an error of writing a spill file, on a goroutine that may wait. If
+	// it returns true, the write is retried with the same bytes. Nil: every error is final.
+	ShouldRetry func(error) bool
 }
 
 // Base is a kv.Base in Pebble.
@@ -69,8 +69,8 @@ func Open(o Options) (*Base, error) {
 			o.Rand = rand.Reader
 		}
 		b.spill = newSpillFS(host, o.Rand, b.recordFailure)
-		if o.Again != nil {
-			b.spill.shouldRetry = o.Again
+		if o.ShouldRetry != nil {
+			b.spill.shouldRetry = o.ShouldRetry
 		}
 		fs = b.spill
 	}

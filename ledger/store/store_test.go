@@ -116,7 +116,7 @@ func TestSpillDirectory(t *testing.T) {
 	b := open(t, Options{Dir: dir})
 	write(t, b, kv.MapBatch{Name: "m", Puts: []kv.Row{put("k", "v", 1)}})
 	fixture.Check(t, b.db.Flush())
-	if _, err := Open(Options{Dir: dir}); !fixture.Says(err, "in use") {
+	if _, err := Open(Options{Dir: dir}); !fixture.ErrorContains(err, "in use") {
 		t.Errorf("a directory in use: %v", err)
 	}
 	fixture.Check(t, b.Close())
@@ -136,7 +136,7 @@ func TestSpillDirectory(t *testing.T) {
 		other := t.TempDir()
 		precious := filepath.Join(other, name)
 		fixture.Write(t, precious, "precious")
-		if _, err := Open(Options{Dir: other}); !fixture.Says(err, name) {
+		if _, err := Open(Options{Dir: other}); !fixture.ErrorContains(err, name) {
 			t.Errorf("a directory with %s: %v", name, err)
 		}
 		if _, err := os.Stat(precious); err != nil {

@@ -41,8 +41,8 @@ func (c Checkpoint) On(edges merkle.Edges) (bool, error) {
 	return err == nil && e.Root() == c.Tree, err
 }
 
-// Valid reports whether the parts of the checkpoint fit each other.
-func (c Checkpoint) Valid() bool {
+// IsValid reports whether the parts of the checkpoint fit each other.
+func (c Checkpoint) IsValid() bool {
 	_, ok := parseDigest(c.Service)
 	return ok && c.ID.View > 0 && 0 < c.Began && c.Began <= c.ID.Seqno
 }
@@ -98,7 +98,7 @@ func (c *Checkpoint) UnmarshalJSON(text []byte) error {
 	id, err := ledger.ParseTxID(f.ID)
 	tree, ok := parseDigest(f.Tree)
 	read := Checkpoint{f.Service, f.Began, id, tree, f.Voted}
-	if err != nil || !ok || !read.Valid() {
+	if err != nil || !ok || !read.IsValid() {
 		return invalidError("a checkpoint lacks its service, its transactions or its tree")
 	}
 	*c = read
@@ -141,8 +141,8 @@ func (r *Root) CheckpointsToSign() []byte {
 	return nil
 }
 
-// WithCheckpointsSeal returns the root with a member's signature over CheckpointsToSign.
-func (r *Root) WithCheckpointsSeal(s *Seal) (*Root, error) {
+// WithCheckpointsSignature returns the root with a member's signature over CheckpointsToSign.
+func (r *Root) WithCheckpointsSignature(s *Seal) (*Root, error) {
 	f := r.file
 	f.Unverified = &checkpointSection{r.Checkpoints(), s}
 	return f.verify()

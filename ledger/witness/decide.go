@@ -25,8 +25,9 @@ func (r *Root) Memory(losses []*Loss) *Memory {
 	return m
 }
 
-// GaveUp reports whether the organisation accepted that a service goes on without a checkpoint.
-func (m *Memory) GaveUp(c Checkpoint, service string) bool {
+// HasAcceptedLoss reports whether the organisation accepted that a service goes on without a
+// checkpoint.
+func (m *Memory) HasAcceptedLoss(c Checkpoint, service string) bool {
 	return slices.ContainsFunc(m.Losses, func(l Terms) bool {
 		within := func(r Reign) bool { return r.Of == c.Service && r.To >= c.ID.Seqno }
 		return l.Service == service &&
@@ -39,7 +40,7 @@ func (m *Memory) GaveUp(c Checkpoint, service string) bool {
 // whether the root's ledger has a checkpoint, and may be nil.
 func (m *Memory) Pending(onLedger func(Checkpoint) bool, followed ...string) []Checkpoint {
 	return slices.DeleteFunc(slices.Clone(m.Unverified), func(c Checkpoint) bool {
-		gaveUp := func(service string) bool { return m.GaveUp(c, service) }
+		gaveUp := func(service string) bool { return m.HasAcceptedLoss(c, service) }
 		if gaveUp(m.Verified.Service) || slices.ContainsFunc(followed, gaveUp) {
 			return true
 		}
@@ -67,8 +68,8 @@ const (
 	Continues Outcome = "continues"
 	// Loses: it lacks transactions that were committed.
 	Loses Outcome = "loss"
-	// CannotTell: it proves too little, or it lacks a service that may or may not have opened.
-	CannotTell Outcome = "cannot_tell"
+	// Undetermined: it proves too little, or it lacks a service that may or may not have opened.
+	Undetermined Outcome = "cannot_tell"
 )
 
 // Decision is the result of comparing a service with a memory.
@@ -94,7 +95,7 @@ func (m *Memory) Decide(c *Candidate) Decision {
 	if own := m.Verified; c.Service != own.Service {
 		gap, err := c.Missing()
 		if err != nil {
-			return Decision{Outcome: CannotTell, Err: err}
+			return Decision{Outcome: Undetermined, Err: err}
 		}
 		if gap != nil {
 			lacking = append(lacking, missingCheckpoint{own, gap.From, gap, true})
@@ -187,6 +188,6 @@ func (d *Decision) addMissing(l missingCheckpoint, t Terms) {
 	if l.certain {
 		d.Outcome = Loses
 	} else if d.Outcome == Continues {
-		d.Outcome = CannotTell
+		d.Outcome = Undetermined
 	}
 }

@@ -36,12 +36,12 @@ func TestDecideComparesWithCheckpoints(t *testing.T) {
 	root, end := first.signed(), first.last()
 	second, open := first.opened()
 	attempt := first.recovered()
-	voted := attempt.successor(noLedger).Voted(attempt.signed().Service)
+	voted := attempt.successor(noLedger).VotedCheckpoint(attempt.signed().Service)
 	longer := first.copy().write(20)
 	behind := longer.checkpoint(1)
 	_, dropping := older.opened()
 	uncle, _ := first.opened()
-	const continues, loses, cannotTell = witness.Continues, witness.Loses, witness.CannotTell
+	const continues, loses, cannotTell = witness.Continues, witness.Loses, witness.Undetermined
 	for name, c := range map[string]struct {
 		knows witness.Checkpoint
 		copy  *service // from which the candidate is recovered
@@ -85,18 +85,18 @@ func TestACheckpointNeedsProof(t *testing.T) {
 	c := next.successor(noLedger).Candidate(next.signed().Service, root, noLedger)
 	d := root.Memory(nil).Decide(c)
 	fixture.Fails(t, d.Err, witness.ErrUnproven)
-	fixture.Equal(t, d.Outcome == witness.CannotTell && len(d.Losses) == 0, true, d)
+	fixture.Equal(t, d.Outcome == witness.Undetermined && len(d.Losses) == 0, true, d)
 
 	c.Missing = func() (*witness.Gap, error) { return nil, nil }
 	d = root.WithCheckpoints([]witness.Checkpoint{open}).Memory(nil).Decide(c)
-	fixture.Equal(t, fmt.Sprint(d.Outcome, d.From), fmt.Sprint(witness.CannotTell, open.Began))
+	fixture.Equal(t, fmt.Sprint(d.Outcome, d.From), fmt.Sprint(witness.Undetermined, open.Began))
 }
 
 // A member who was told that an attempt may not have opened has not given up what it committed.
 func TestALossCoversOnlyWhatWasKnownThen(t *testing.T) {
 	first := newService(t).write(3)
 	root, second, next := first.signed(), first.recovered(), first.recovered()
-	voted := second.successor(noLedger).Voted(second.signed().Service)
+	voted := second.successor(noLedger).VotedCheckpoint(second.signed().Service)
 	m := root.WithCheckpoints([]witness.Checkpoint{voted}).Memory(nil)
 	m.Losses = decide(m, root, next).Losses
 	open := second.write(4).checkpoint(voted.Began)
@@ -188,7 +188,7 @@ func TestCheckpointsInARootAreSignedAndBounded(t *testing.T) {
 	fixture.Equal(t, list[0], open)
 	root := first.signed().WithCheckpoints(list)
 	seal := newMember(t).sign(cose.TypeCheckpoints, root.CheckpointsToSign())
-	text := fixture.Must(root.WithCheckpointsSeal(seal))(t).Marshal()
+	text := fixture.Must(root.WithCheckpointsSignature(seal))(t).Marshal()
 	read := fixture.Must(witness.Parse(text))(t)
 	fixture.Equal(t, slices.Equal(read.Checkpoints(), list), true)
 	fixture.Equal(t, read.WithCheckpoints(slices.Clone(list)).CheckpointsToSign() == nil, true)

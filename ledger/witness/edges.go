@@ -16,8 +16,8 @@ type Walk func(from ledger.Seqno, f func(*ledger.Entry) error) error
 // errFound ends a walk.
 var errFound = errors.New("found")
 
-// EdgesOf returns the edges of a ledger. It reads each from the next signature transaction.
-func EdgesOf(walk Walk) merkle.Edges {
+// LedgerEdges returns the edges of a ledger. It reads each from the next signature transaction.
+func LedgerEdges(walk Walk) merkle.Edges {
 	return func(index uint64) (edge *merkle.Branch, err error) {
 		if index == 0 {
 			return new(merkle.Frontier).Edge(ledger.Digest{}), nil
@@ -57,5 +57,5 @@ func edgeFromTable(e *ledger.Entry, row []byte, index uint64) (*merkle.Branch, e
 		return nil, err
 	}
 	leaf, _ := table.Leaf(index)
-	return merkle.EdgeOf(index, leaf, path)
+	return merkle.EdgeFromPath(index, leaf, path)
 }

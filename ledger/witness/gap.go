@@ -36,15 +36,16 @@ func NewHeir(text, serviceCert []byte, edges merkle.Edges) (*Heir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
 	}
-	begin, err := merkle.EdgeOf(v.TxID.Seqno, leafDigest(r.Components), r.Proof)
+	begin, err := merkle.EdgeFromPath(v.TxID.Seqno, leafDigest(r.Components), r.Proof)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
 	}
 	return &Heir{begin, v.TxID, edges}, nil
 }
 
-// Voted returns the checkpoint that a member keeps who helps to open the service with this key id.
-func (h *Heir) Voted(service string) Checkpoint {
+// VotedCheckpoint returns the checkpoint that a member keeps who helps to open the service with
+// this key id.
+func (h *Heir) VotedCheckpoint(service string) Checkpoint {
 	return Checkpoint{service, h.id.Seqno, h.id, h.firstEdge.Root(), true}
 }
 
@@ -171,7 +172,7 @@ func (r *Root) Earlier(from ledger.Seqno, own Walk) (list []Reign) {
 		if service == "" {
 			break
 		}
-		b, err := EdgesOf(own).Branch(e.Seqno, r.ID.Seqno)
+		b, err := LedgerEdges(own).Branch(e.Seqno, r.ID.Seqno)
 		if err != nil || !r.coversBranch(b, e.Seqno) || b.Leaf != e.Leaf() {
 			break
 		}

@@ -18,7 +18,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-var window = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
+var window = keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
 
 // service writes a ledger in memory.
 type service struct {
@@ -113,7 +113,7 @@ func (s *service) walk(from ledger.Seqno, f func(*ledger.Entry) error) (err erro
 	return err
 }
 
-func (s *service) edges() merkle.Edges { return witness.EdgesOf(s.walk) }
+func (s *service) edges() merkle.Edges { return witness.LedgerEdges(s.walk) }
 
 func noLedger(uint64) (*merkle.Branch, error) { return nil, errors.New("no ledger") }
 

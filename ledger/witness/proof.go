@@ -101,7 +101,7 @@ func (t *Trust) Knows(r *Root) bool {
 	return slices.Contains(t.Services, r.Service) || t.knowsMember(r.Member)
 }
 
-// GaveUp reports whether the reader accepted the loss of a root.
+// HasAcceptedLoss reports whether the reader accepted the loss of a root.
 func (t *Trust) GaveUp(r *Root) bool {
 	return slices.ContainsFunc(t.Accepted, func(l *Loss) bool { return l.dropsRoot(r) })
 }
@@ -113,11 +113,11 @@ type Finding string
 
 // Only Fork accuses the service or its operators.
 const (
-	Fork        Finding = "fork"
-	Stranger    Finding = "stranger"     // no known key vouches for a root
-	OtherLedger Finding = "other_ledger" // the two did not begin as one
-	Uncommitted Finding = "uncommitted"  // one may be a signature that an election took back
-	Lost        Finding = "accepted_loss"
+	Fork          Finding = "fork"
+	UnknownSigner Finding = "stranger"     // no known key vouches for a root
+	OtherLedger   Finding = "other_ledger" // the two did not begin as one
+	Uncommitted   Finding = "uncommitted"  // one may be a signature that an election took back
+	Lost          Finding = "accepted_loss"
 )
 
 // Verdict is the meaning of a proof, with a sentence for people.
@@ -138,7 +138,7 @@ func (p *Proof) Judge(t *Trust) Verdict {
 	known := slices.Contains(t.Services, a.Service) || slices.Contains(t.Services, b.Service)
 	switch {
 	case !known || !t.Knows(a) || !t.Knows(b):
-		return newVerdict(Stranger, "neither a known service nor a known member signed one of the two roots: anybody can make such a root")
+		return newVerdict(UnknownSigner, "neither a known service nor a known member signed one of the two roots: anybody can make such a root")
 	case !sameService && (a.Ledger().IsZero() || a.Ledger() != b.Ledger()):
 		return newVerdict(OtherLedger,
 			"nothing shows that services %.8s and %.8s began as one ledger",

@@ -263,7 +263,7 @@ func (r *Root) WithReceipt(text []byte) (*Root, error) {
 	if c == nil || c.Claims == nil {
 		return nil, invalidError("the receipt has no commit evidence")
 	}
-	edge, err := merkle.EdgeOf(r.ID.Seqno-1, leafDigest(c), got.Proof)
+	edge, err := merkle.EdgeFromPath(r.ID.Seqno-1, leafDigest(c), got.Proof)
 	if err != nil {
 		return nil, err
 	}

@@ -117,9 +117,9 @@ func TestOnlyAForkIsCalledOne(t *testing.T) {
 		"a recovery beside the service":   {old.committed(), bob.signRoot(next.committed()), next, witness.Fork},
 		"two recoveries":                  {alice.signRoot(twin.committed()), next.committed(), next, witness.Fork},
 		"a recovery dropped a signature":  {old.signed(), bob.signRoot(next.committed()), next, witness.Uncommitted},
-		"a stranger recovers a copy":      {old.committed(), stranger.signRoot(next.committed()), next, witness.Stranger},
-		"no member saw the recovery":      {old.committed(), next.committed(), next, witness.Stranger},
-		"only members' words":             {alice.signRoot(old.committed()), bob.signRoot(next.committed()), next, witness.Stranger},
+		"a stranger recovers a copy":      {old.committed(), stranger.signRoot(next.committed()), next, witness.UnknownSigner},
+		"no member saw the recovery":      {old.committed(), next.committed(), next, witness.UnknownSigner},
+		"only members' words":             {alice.signRoot(old.committed()), bob.signRoot(next.committed()), next, witness.UnknownSigner},
 		"a member's other ledger":         {old.committed(), bob.signRoot(foreign.committed()), foreign, witness.OtherLedger},
 		"an accepted loss":                {old.committed(), bob.signRoot(next.committed(), loss), next, witness.Lost},
 		"another saw a little more":       {late.committed(), bob.signRoot(next.committed(), loss), next, witness.Lost},
@@ -242,7 +242,7 @@ func FuzzParse(f *testing.F) {
 		}
 		if got, err := witness.ParseProof(text); err == nil {
 			fixture.Equal(t, got.Short.Statement(), p.Short.Statement())
-			fixture.Equal(t, got.Judge(&witness.Trust{}).Finding, witness.Stranger)
+			fixture.Equal(t, got.Judge(&witness.Trust{}).Finding, witness.UnknownSigner)
 		}
 		if l, err := witness.ParseLoss(text); err == nil {
 			again := fixture.Must(witness.ParseLoss(l.Marshal()))(t)

@@ -90,7 +90,7 @@ func checkLength(b []byte, want int) error {
 // in the npm package. A key must always have the same members in the same order.
 func JSONOf[T any]() Codec[T] {
 	return Codec[T]{
-		func(v T) ([]byte, error) { return jsondoc.Plain(v) },
+		func(v T) ([]byte, error) { return jsondoc.MarshalInOrder(v) },
 		func(b []byte) (v T, err error) { return v, json.Unmarshal(b, &v) },
 	}
 }

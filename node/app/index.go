@@ -22,7 +22,7 @@ func (a *App) Index(maps ...string) {
 
 func checkIndexable(x *index.Index, maps []string) error {
 	for _, name := range maps {
-		if err := bundle.CheckIndexed(name); err != nil {
+		if err := bundle.ValidateIndexedMap(name); err != nil {
 			return err
 		}
 	}

@@ -11,14 +11,14 @@ import (
 // boxes. A key that the platform refuses gives its error when it is used.
 func (s *KeySealer) Detach(boxes [][]byte) *KeySealer {
 	keys := &derivedKeys{byInfo: map[string]derivedKey{}}
-	keys.newest.key, keys.newestInfo, keys.newest.err = s.keys.Newest()
+	keys.newest.key, keys.newestInfo, keys.newest.err = s.keys.NewestKey()
 	if keys.newest.err == nil {
 		keys.byInfo[string(keys.newestInfo)] = keys.newest
 	}
 	for _, box := range boxes {
 		info, _, _, ok := splitBox(box)
 		if _, known := keys.byInfo[string(info)]; ok && !known {
-			key, err := s.keys.Again(info)
+			key, err := s.keys.RederiveKey(info)
 			keys.byInfo[string(info)] = derivedKey{key, err}
 		}
 	}
@@ -41,11 +41,11 @@ type derivedKeys struct {
 
 var errNotDerived = errors.New("a node derives sealing keys only when it starts, and this file was not there: start the node again")
 
-func (k *derivedKeys) Newest() (key, info []byte, err error) {
+func (k *derivedKeys) NewestKey() (key, info []byte, err error) {
 	return k.newest.key, bytes.Clone(k.newestInfo), k.newest.err
 }
 
-func (k *derivedKeys) Again(info []byte) ([]byte, error) {
+func (k *derivedKeys) RederiveKey(info []byte) ([]byte, error) {
 	derived, ok := k.byInfo[string(info)]
 	if !ok {
 		return nil, errNotDerived

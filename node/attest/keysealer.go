@@ -23,10 +23,10 @@ import (
 
 // SealingKeys derives keys that depend on the code and the machine.
 type SealingKeys interface {
-	// Newest returns the key of the current firmware, and the info with which RederiveKey finds it
-	// after an update.
-	Newest() (key, info []byte, err error)
-	Again(info []byte) (key []byte, err error)
+	// NewestKey returns the key of the current firmware, and the info with which RederiveKey finds
+	// it after an update.
+	NewestKey() (key, info []byte, err error)
+	RederiveKey(info []byte) (key []byte, err error)
 }
 
 // Bounds and sizes, in bytes.
@@ -55,7 +55,7 @@ func (s *KeySealer) Seal(data, label []byte) ([]byte, error) {
 	if len(data) > MaxData {
 		return nil, fmt.Errorf("sealing: %d bytes, at most %d", len(data), MaxData)
 	}
-	key, info, err := s.keys.Newest()
+	key, info, err := s.keys.NewestKey()
 	if err != nil {
 		return nil, fmt.Errorf("sealing: %w", err)
 	}
@@ -83,7 +83,7 @@ func (s *KeySealer) Unseal(box, label []byte) ([]byte, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: these are not sealed bytes", ErrUnseal)
 	}
-	key, err := s.keys.Again(info)
+	key, err := s.keys.RederiveKey(info)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnseal, err)
 	}

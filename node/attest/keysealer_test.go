@@ -16,12 +16,12 @@ type fakeSealingKeys struct {
 	info    []byte
 }
 
-func (k fakeSealingKeys) Newest() (key, info []byte, err error) {
-	key, err = k.Again(k.info)
+func (k fakeSealingKeys) NewestKey() (key, info []byte, err error) {
+	key, err = k.RederiveKey(k.info)
 	return key, k.info, err
 }
 
-func (k fakeSealingKeys) Again(info []byte) ([]byte, error) {
+func (k fakeSealingKeys) RederiveKey(info []byte) ([]byte, error) {
 	if bytes.Equal(info, []byte("zeros")) {
 		return make([]byte, 32), nil
 	}
@@ -80,17 +80,17 @@ type countingKeys struct {
 	calls *int
 }
 
-func (k countingKeys) Newest() (key, info []byte, err error) {
+func (k countingKeys) NewestKey() (key, info []byte, err error) {
 	*k.calls++
-	return k.fakeSealingKeys.Newest()
+	return k.fakeSealingKeys.NewestKey()
 }
 
-func (k countingKeys) Again(info []byte) ([]byte, error) {
+func (k countingKeys) RederiveKey(info []byte) ([]byte, error) {
 	*k.calls++
 	if string(info) == "too new" {
 		return nil, errors.New("the firmware refuses")
 	}
-	return k.fakeSealingKeys.Again(info)
+	return k.fakeSealingKeys.RederiveKey(info)
 }
 
 func TestDetachedSealerNeverCallsThePlatform(t *testing.T) {

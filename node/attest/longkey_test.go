@@ -40,7 +40,7 @@ func TestLongKeysAreRefused(t *testing.T) {
 			3)); (err != nil) != refused {
 			t.Errorf("%d bits in the chain of an AMD processor: %v", bits, err)
 		}
-		if _, _, err := snp.Open(endorsedBy(t, der)); strings.Contains(err.Error(),
+		if _, _, err := snp.OpenUVM(endorsedBy(t, der)); strings.Contains(err.Error(),
 			"a certificate that cannot be used") != refused {
 			t.Errorf("%d bits in the chain of who built a machine: %v", bits, err)
 		}

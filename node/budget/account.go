@@ -66,8 +66,8 @@ func (l *Lease) Grow(size int64) bool {
 	return true
 }
 
-// Settle sets the lease to the size of memory that exists already and cannot be given up.
-func (l *Lease) Settle(size int64) {
+// ForceSize sets the lease to the size of memory that exists already and cannot be given up.
+func (l *Lease) ForceSize(size int64) {
 	a := l.account
 	if size = a.clampToCallerMax(size); size != l.charged {
 		a.mu.Lock()
@@ -79,7 +79,7 @@ func (l *Lease) Settle(size int64) {
 // Release returns all of the lease, which may grow again afterwards.
 func (l *Lease) Release() {
 	if l.charged > 0 {
-		l.Settle(0)
+		l.ForceSize(0)
 	}
 }
 

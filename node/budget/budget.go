@@ -11,8 +11,8 @@ import (
 type Budget struct {
 	Plan Plan
 
-	Scripts, Answers, GovernanceAnswers *Account
-	Uncommitted, Unflushed              *Account
+	Scripts, Responses, GovernanceResponses *Account
+	Uncommitted, Unflushed                  *Account
 
 	state atomic.Pointer[kv.Store]
 }
@@ -20,8 +20,8 @@ type Budget struct {
 // New opens the accounts of a plan. Those for writes are empty until Watch.
 func New(p Plan) *Budget {
 	b := &Budget{
-		Plan: p, Scripts: NewAccount(p.Scripts), Answers: NewAccount(p.Answers),
-		GovernanceAnswers: NewAccount(p.GovernanceAnswers),
+		Plan: p, Scripts: NewAccount(p.Scripts), Responses: NewAccount(p.Responses),
+		GovernanceResponses: NewAccount(p.GovernanceResponses),
 	}
 	b.Uncommitted = NewBacklog(p.Uncommitted,
 		func() int64 { return b.stateBacklog().UncommittedBytes },
@@ -52,8 +52,8 @@ func (b *Budget) FlushLags() bool {
 // Usage returns the figures of each account by its name.
 func (b *Budget) Usage() map[string]Usage {
 	return map[string]Usage{
-		"scripts": b.Scripts.Usage(), "answers": b.Answers.Usage(),
-		"governance_answers": b.GovernanceAnswers.Usage(),
+		"scripts": b.Scripts.Usage(), "answers": b.Responses.Usage(),
+		"governance_answers": b.GovernanceResponses.Usage(),
 		"uncommitted":        b.Uncommitted.Usage(), "unflushed": b.Unflushed.Usage(),
 	}
 }

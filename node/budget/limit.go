@@ -15,9 +15,9 @@ import (
 // unknownMemory is assumed of a machine that tells nothing.
 const unknownMemory = 4 << 30
 
-// OfProcess returns the plan for this process. It keeps the first result, because the caller may
+// ProcessPlan returns the plan for this process. It keeps the first result, because the caller may
 // then lower the limit of Go's runtime to Plan.GoHeap.
-var OfProcess = sync.OnceValue(func() Plan {
+var ProcessPlan = sync.OnceValue(func() Plan {
 	return readPlan(os.DirFS("/"), debug.SetMemoryLimit(-1))
 })
 

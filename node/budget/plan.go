@@ -19,16 +19,16 @@ type Plan struct {
 	Scripts     int64 // running scripts of the application
 	IdleScripts int64 // interpreters between two calls
 	Requests    int64 // bodies of unanswered requests
-	Answers     int64 // responses of the application that are not sent yet
-	// GovernanceAnswers is the same for /gov and /node.
-	GovernanceAnswers int64
-	Uncommitted       int64 // the application's writes that wait for commit
-	Unflushed         int64 // writes that the state's base does not have yet
-	StateCache        int64
-	HistoryCache      int64
-	BlockCache        int64 // of the state's base
-	MemTable          int64 // of the state's base, which has up to four
-	CatchUp           int64 // entries that a lagging backup fetches at once
+	Responses   int64 // responses of the application that are not sent yet
+	// GovernanceResponses is the same for /gov and /node.
+	GovernanceResponses int64
+	Uncommitted         int64 // the application's writes that wait for commit
+	Unflushed           int64 // writes that the state's base does not have yet
+	StateCache          int64
+	HistoryCache        int64
+	BlockCache          int64 // of the state's base
+	MemTable            int64 // of the state's base, which has up to four
+	CatchUp             int64 // entries that a lagging backup fetches at once
 	// Snapshot bounds a snapshot that the node makes or copies. Loaded models draw on it too.
 	Snapshot int64
 	// StartSnapshot bounds the snapshot that a node starts from, while nothing else takes memory.
@@ -54,8 +54,9 @@ func NewPlan(hard, soft int64) Plan {
 	return Plan{
 		Limit: min(hard, soft), Total: total,
 		Scripts: total / 8, IdleScripts: total / 24,
-		Requests: min(total/16, maxRequests), Answers: total / 16, GovernanceAnswers: total / 48,
-		Uncommitted: min(total/32, maxUncommitted), Unflushed: total / 16,
+		Requests: min(total/16, maxRequests), Responses: total / 16,
+		GovernanceResponses: total / 48,
+		Uncommitted:         min(total/32, maxUncommitted), Unflushed: total / 16,
 		StateCache: total / 16, HistoryCache: total / 16,
 		BlockCache: min(total/24, maxBlockCache), MemTable: min(total/96, maxMemTable),
 		CatchUp: min(total/8, maxCatchUp), Snapshot: total / 4,

@@ -20,7 +20,7 @@ func TestAHardLimitAndAnEnclaveOfTheSameSizeHaveTheSameShares(t *testing.T) {
 func TestAllSharesTogetherFit(t *testing.T) {
 	for limit := int64(512 << 20); limit <= 1<<40; limit *= 2 {
 		p := NewPlan(limit, math.MaxInt64)
-		sum := p.MaxScript() + p.Requests + p.Answers + p.GovernanceAnswers + p.Unflushed +
+		sum := p.MaxScript() + p.Requests + p.Responses + p.GovernanceResponses + p.Unflushed +
 			p.StateCache + p.HistoryCache + p.BlockCache + 4*p.MemTable + p.Snapshot
 		if sum > p.Total/8*7 {
 			t.Errorf("with %d MiB the shares are %d of %d", limit>>20, sum>>20, p.Total>>20)

@@ -52,8 +52,8 @@ const (
 
 func (l Limits) reserveBytes(d Disk) uint64 { return min(l.Reserve, d.Size/reserveDivisor) }
 
-// Of returns how full a disk is.
-func (l Limits) Of(d Disk) Level {
+// Level returns how full a disk is.
+func (l Limits) Level(d Disk) Level {
 	reserve := l.reserveBytes(d)
 	switch {
 	case d.Size == 0:
@@ -68,9 +68,9 @@ func (l Limits) Of(d Disk) Level {
 	return Ample
 }
 
-// Room reports whether the disk of a folder keeps its reserve if it takes so many more bytes. If
-// the free space is unknown, a write will tell.
-func (l Limits) Room(dir string, bytes int64) bool {
+// HasFreeSpace reports whether the disk of a folder keeps its reserve if it takes so many more
+// bytes. If the free space is unknown, a write will tell.
+func (l Limits) HasFreeSpace(dir string, bytes int64) bool {
 	d, err := Read(dir)
 	return err != nil || d.Size == 0 || d.Free >= l.reserveBytes(d)+uint64(bytes)
 }
@@ -78,10 +78,10 @@ func (l Limits) Room(dir string, bytes int64) bool {
 // levelWithHysteresis returns the level after another one. The level improves only with an eighth
 // more free space than the limit, so that a disk at a limit does not switch all the time.
 func (l Limits) levelWithHysteresis(before Level, d Disk) Level {
-	now := l.Of(d)
+	now := l.Level(d)
 	if now < before {
 		d.Free -= d.Free / 8
-		now = min(before, l.Of(d))
+		now = min(before, l.Level(d))
 	}
 	return now
 }

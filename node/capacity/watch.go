@@ -28,16 +28,17 @@ type Config struct {
 	Limits Limits
 	// Read is the function Read, or another one in tests.
 	Read func(dir string) (Disk, error)
-	// Waits reports whether a write failed on a full disk and waits for free space.
-	Waits func() bool
+	// IsStalled reports whether a write failed on a full disk and waits for free space.
+	IsStalled func() bool
 	// Voters returns the ids of the voting nodes and, during a change of the group, also those of
 	// the old group. ok is false unless this node is the primary.
 	Voters func() (voters, outgoing []string, ok bool)
-	// Ask fetches the report of another node. It is zero for a node that does not know the request.
-	Ask func(ctx context.Context, id string) (Report, error)
-	ID  string
-	Now func() time.Time
-	Log *slog.Logger
+	// FetchReport fetches the report of another node. It is zero for a node that does not know the
+	// request.
+	FetchReport func(ctx context.Context, id string) (Report, error)
+	ID          string
+	Now         func() time.Time
+	Log         *slog.Logger
 }
 
 // Report is a node's report about its fullest disk.
@@ -55,8 +56,8 @@ type Status struct {
 	Nodes   map[string]Report `json:"nodes,omitempty"`
 }
 
-// Watch polls the disks of a node and, while it is the primary, those of the others.
-type Watch struct {
+// Monitor polls the disks of a node and, while it is the primary, those of the others.
+type Monitor struct {
 	cfg     Config
 	status  atomic.Pointer[Status]
 	stalled atomic.Int32  // number of writers that wait in AwaitFreeSpace
@@ -81,14 +82,14 @@ const (
 )
 
 // New makes a Monitor that has no reports yet and refuses no writes.
-func New(cfg Config) *Watch {
-	w := &Watch{cfg: cfg, lastReports: map[string]timedReport{}}
+func New(cfg Config) *Monitor {
+	w := &Monitor{cfg: cfg, lastReports: map[string]timedReport{}}
 	w.status.Store(&Status{})
 	return w
 }
 
 // Run checks the disks each second until ctx ends.
-func (w *Watch) Run(ctx context.Context) {
+func (w *Monitor) Run(ctx context.Context) {
 	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
@@ -101,17 +102,17 @@ func (w *Watch) Run(ctx context.Context) {
 	}
 }
 
-// Refuses reports whether a write by a request to app, gov or node must be refused, because the
-// disks are too full.
-func (w *Watch) Refuses(frontend string) bool {
+// RefusesWrites reports whether a write by a request to app, gov or node must be refused, because
+// the disks are too full.
+func (w *Monitor) RefusesWrites(frontend string) bool {
 	level := Level(w.service.Load())
 	return level >= Full || level == Reserve && frontend == "app"
 }
 
 // Status returns the newest status.
-func (w *Watch) Status() Status { return *w.status.Load() }
+func (w *Monitor) Status() Status { return *w.status.Load() }
 
-func (w *Watch) pollDisks(ctx context.Context) {
+func (w *Monitor) pollDisks(ctx context.Context) {
 	s := Status{Report: w.localReport()}
 	w.logLocalLevel(s.Report)
 	service := Ample
@@ -130,7 +131,7 @@ func (w *Watch) pollDisks(ctx context.Context) {
 }
 
 // localReport returns the report about the fullest disk of this node.
-func (w *Watch) localReport() (r Report) {
+func (w *Monitor) localReport() (r Report) {
 	before := w.Status().State
 	for i, dir := range w.cfg.Dirs {
 		d, err := w.cfg.Read(dir)
@@ -142,14 +143,14 @@ func (w *Watch) localReport() (r Report) {
 			r = Report{d, l}
 		}
 	}
-	if w.stalled.Load() > 0 || w.cfg.Waits() {
+	if w.stalled.Load() > 0 || w.cfg.IsStalled() {
 		r.State = Full
 	}
 	return r
 }
 
 // logLocalLevel warns the operator when a disk of this node fills up, and then once a day.
-func (w *Watch) logLocalLevel(r Report) {
+func (w *Monitor) logLocalLevel(r Report) {
 	before, now := w.Status().State, w.cfg.Now()
 	switch {
 	case r.State == Ample && before != Ample:
@@ -162,7 +163,7 @@ func (w *Watch) logLocalLevel(r Report) {
 }
 
 // pollPeers fetches the reports of the other nodes, all at the same time.
-func (w *Watch) pollPeers(ctx context.Context, groups ...[]string) {
+func (w *Monitor) pollPeers(ctx context.Context, groups ...[]string) {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 	var mu sync.Mutex // guards lastReports
@@ -175,7 +176,7 @@ func (w *Watch) pollPeers(ctx context.Context, groups ...[]string) {
 			}
 			seen[id] = true
 			wg.Go(func() {
-				r, err := w.cfg.Ask(ctx, id)
+				r, err := w.cfg.FetchReport(ctx, id)
 				if err != nil {
 					return
 				}
@@ -194,7 +195,7 @@ func (w *Watch) pollPeers(ctx context.Context, groups ...[]string) {
 }
 
 // groupLevel returns how full the disks of a majority are.
-func (w *Watch) groupLevel(group []string, own Level) Level {
+func (w *Monitor) groupLevel(group []string, own Level) Level {
 	var list []Level
 	for _, id := range group {
 		a, ok := w.lastReports[id]
@@ -210,7 +211,7 @@ func (w *Watch) groupLevel(group []string, own Level) Level {
 	return majorityLevel(list)
 }
 
-func (w *Watch) peerReports() map[string]Report {
+func (w *Monitor) peerReports() map[string]Report {
 	m := map[string]Report{}
 	for id, a := range w.lastReports {
 		m[id] = a.Report
@@ -219,7 +220,7 @@ func (w *Watch) peerReports() map[string]Report {
 }
 
 // setServiceLevel sets whose writes are accepted from now on, and logs a change.
-func (w *Watch) setServiceLevel(service Level) {
+func (w *Monitor) setServiceLevel(service Level) {
 	before := Level(w.service.Swap(uint32(service)))
 	switch {
 	case service >= Reserve && service != before:
@@ -238,10 +239,10 @@ const (
 	maxUnwritten = 1 << 30
 )
 
-// AwaitRoom is for a writer of state that found the disk full. It waits a while, as consensus does,
-// and reports whether to try again. Waiting costs only memory. That grows only while other nodes
-// go on.
-func (w *Watch) AwaitRoom(ctx context.Context, unwritten int64) (retry bool) {
+// AwaitFreeSpace is for a writer of state that found the disk full. It waits a while, as consensus
+// does, and reports whether to try again. Waiting costs only memory. That grows only while other
+// nodes go on.
+func (w *Monitor) AwaitFreeSpace(ctx context.Context, unwritten int64) (retry bool) {
 	if unwritten > maxUnwritten {
 		return false
 	}

@@ -39,14 +39,14 @@ func TestLevels(t *testing.T) {
 		{1, 1_000_000 * mb, Limits{Warning: 10 * mb}, Low},
 		{1, 1_000_000 * mb, Limits{Reserve: 10 * mb}, Full},
 	} {
-		fixture.Equal(t, c.limits.Of(Disk{c.free, c.size}), c.want, c.free, "of", c.size,
+		fixture.Equal(t, c.limits.Level(Disk{c.free, c.size}), c.want, c.free, "of", c.size,
 			"bytes free, limits", c.limits)
 	}
 }
 
 // testEnv is a group of nodes. n1 is the node under test.
 type testEnv struct {
-	*Watch
+	*Monitor
 	t        *testing.T
 	disks    map[string]Disk // by folder
 	broken   map[string]bool
@@ -67,7 +67,7 @@ func newTestEnv(t *testing.T, voters ...string) *testEnv {
 	for _, id := range voters[1:] {
 		w.others[id] = Ample
 	}
-	w.Watch = New(Config{
+	w.Monitor = New(Config{
 		ID: voters[0], Dirs: []string{"ledger", "state"},
 		Limits: Limits{Warning: 100 * mb, Reserve: 20 * mb},
 		Read: func(dir string) (Disk, error) {
@@ -77,9 +77,9 @@ func newTestEnv(t *testing.T, voters ...string) *testEnv {
 			}
 			return d, nil
 		},
-		Waits:  func() bool { return w.waits },
-		Voters: func() ([]string, []string, bool) { return w.voters, w.outgoing, !w.backup },
-		Ask: func(_ context.Context, id string) (Report, error) {
+		IsStalled: func() bool { return w.waits },
+		Voters:    func() ([]string, []string, bool) { return w.voters, w.outgoing, !w.backup },
+		FetchReport: func(_ context.Context, id string) (Report, error) {
 			l, ok := w.others[id]
 			if !ok {
 				return Report{}, errors.New("no answer")
@@ -113,10 +113,10 @@ func (w *testEnv) then(when, want string) {
 func (w *testEnv) refuses(when, want string) {
 	w.t.Helper()
 	got := ""
-	if w.Refuses("app") {
+	if w.RefusesWrites("app") {
 		got = "users"
 	}
-	if gov, node := w.Refuses("gov"), w.Refuses("node"); gov != node {
+	if gov, node := w.RefusesWrites("gov"), w.RefusesWrites("node"); gov != node {
 		w.t.Errorf("%s: governance is refused: %v, nodes: %v", when, gov, node)
 	} else if gov {
 		got = "all"
@@ -281,7 +281,7 @@ func TestWriterWaitsForFreeSpace(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		again := make(chan bool, 1)
 		wait := func() {
-			go func() { again <- w.AwaitRoom(ctx, 1) }() // ends with the delay or stop
+			go func() { again <- w.AwaitFreeSpace(ctx, 1) }() // ends with the delay or stop
 			synctest.Wait()
 		}
 		wait()
@@ -297,7 +297,7 @@ func TestWriterWaitsForFreeSpace(t *testing.T) {
 		if <-again {
 			t.Error("it writes again although the node ends")
 		}
-		if w.AwaitRoom(t.Context(), maxUnwritten+1) {
+		if w.AwaitFreeSpace(t.Context(), maxUnwritten+1) {
 			t.Error("it takes all of the memory")
 		}
 	})

@@ -70,7 +70,8 @@ func TestThroughAProxy(t *testing.T) {
 	}
 
 	via.User = url.UserPassword("me", "hidden")
-	if err := get(Options{URL: far}); !fixture.Says(err, "407") || fixture.Says(err, "hidden") {
+	if err := get(Options{URL: far}); !fixture.ErrorContains(err, "407") ||
+		fixture.ErrorContains(err, "hidden") {
 		t.Error(err)
 	}
 	via.User = url.UserPassword("me", "pw")

@@ -47,7 +47,7 @@ func NewMember(cert, key []byte) (*Member, error) {
 
 // LoadMember reads the two files, which must not have a passphrase.
 func LoadMember(certFile, keyFile string) (*Member, error) {
-	cert, key, err := credential.Reader{}.Pair("member", certFile, keyFile)
+	cert, key, err := credential.Reader{}.ReadPair("member", certFile, keyFile)
 	if err != nil {
 		return nil, err
 	}

@@ -204,7 +204,8 @@ func TestUnexecutedRequestsAreRetried(t *testing.T) {
 // unless that is in the far future.
 func TestProposalIsSignedAgainWithServiceTime(t *testing.T) {
 	s := newTestService(t)
-	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "m", keys.Days(time.Now(), 1))
+	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "m",
+		keys.ValidForDays(time.Now(), 1))
 	fixture.Check(t, err)
 	pem := fixture.Must(key.PEM())(t)
 	m := fixture.Must(NewMember(cert, pem))(t)

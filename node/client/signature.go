@@ -68,7 +68,7 @@ var (
 
 // signatureText returns the encoded signature in a response, without white space.
 func signatureText(answer []byte) string {
-	answer = textfile.Loose(answer)
+	answer = textfile.DecodeLenient(answer)
 	var in struct {
 		Value, Result string // Azure
 		Signature     string // AWS, Google, Azure's command line

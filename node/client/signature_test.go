@@ -40,7 +40,7 @@ func TestVaultSignatureFormats(t *testing.T) {
 				`{"KeyId":"k","Signature":"` + text + `"}`, `{"signature":"` + text + `"}`,
 				`{"data":{"key_version":12,"signature":"vault:v12:` + text + `"}}`,
 			} {
-				fixture.Same(t, fixture.Must(p.Sign([]byte(form)))(t, form), want)
+				fixture.DeepEqual(t, fixture.Must(p.Sign([]byte(form)))(t, form), want)
 			}
 		}
 	}

@@ -37,7 +37,7 @@ func (m *Member) sign(ctx context.Context, s Signing, createdAt time.Time) ([]by
 	if m.key != nil {
 		h := cose.RequestHeader{
 			Kid: m.ID, Type: s.Type, ProposalID: s.ProposalID,
-			CreatedAt: cose.SecondsOf(createdAt),
+			CreatedAt: cose.UnixSeconds(createdAt),
 		}
 		return cose.SignGov(rand.Reader, m.key, h, s.Payload)
 	}

@@ -20,7 +20,8 @@ import (
 // TestAVaultSigns: the service gets a request that verifies, and nothing if the vault refuses or
 // signs something else.
 func TestAVaultSigns(t *testing.T) {
-	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "m", keys.Days(time.Now(), 1))
+	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "m",
+		keys.ValidForDays(time.Now(), 1))
 	fixture.Check(t, err)
 	refusal := errors.New("no PIN")
 	for what, c := range map[string]struct {

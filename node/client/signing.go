@@ -113,7 +113,7 @@ func Prepare(cert []byte, s Signing, createdAt time.Time) (*Prepared, *ToSign, e
 	}
 	h := cose.RequestHeader{
 		Kid: p.MemberID, Type: s.Type, ProposalID: s.ProposalID,
-		CreatedAt: cose.SecondsOf(createdAt),
+		CreatedAt: cose.UnixSeconds(createdAt),
 	}
 	protected, digest, err := cose.PrepareGov(p.Alg, h, s.Payload)
 	if err != nil {

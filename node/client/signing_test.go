@@ -16,7 +16,7 @@ import (
 
 var (
 	signedAt = time.Date(2026, 11, 24, 1, 2, 3, 0, time.UTC)
-	year     = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
+	year     = keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
 )
 
 // With the signature of a vault the request is the same as with a key at hand. Without a right

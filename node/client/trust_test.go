@@ -21,13 +21,13 @@ func TestRenewedCertificates(t *testing.T) {
 	key, node := pki.Key(t), pki.Key(t)
 	cert := func(key *keys.PrivateKey, from time.Time) []byte {
 		return fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=CCF Service",
-			keys.Days(from, 2)))(t)
+			keys.ValidForDays(from, 2)))(t)
 	}
 	founded, renewed, ended := cert(key, now.Add(-time.Hour)), cert(key, now),
 		cert(key, now.Add(-72*time.Hour))
 	endorsed := func(under []byte, from time.Time) *pki.Identity {
 		service := pki.Identity{Issuer: keys.Issuer{Key: key, Cert: pki.Parse(t, under)}}
-		return service.Endorse(t, node, keys.Days(from, 1))
+		return service.Endorse(t, node, keys.ValidForDays(from, 1))
 	}
 	const outOfTime = "get the newest certificate of the service from its operators"
 	for _, tt := range []struct {
@@ -46,7 +46,7 @@ func TestRenewedCertificates(t *testing.T) {
 	} {
 		server := tt.shown.Serve(t, answer(http.StatusNoContent, ""))
 		err := get(t, Options{URL: server.URL, ServiceCert: tt.knows})
-		fixture.Verdict(t, err, tt.want, tt.what)
+		fixture.FailsOrNoError(t, err, tt.want, tt.what)
 		// A member who renews certificates checks everything but the time.
 		err = get(t, Options{URL: server.URL, ServiceCert: tt.knows, Expired: true})
 		if ours := tt.what != "another service"; ours != (err == nil) ||

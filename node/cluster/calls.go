@@ -45,16 +45,16 @@ func (c *Channels) Forward(ctx context.Context, nodeID string,
 	if !ok {
 		return nil, fmt.Errorf("%w: its address is not known", peer.ErrNotSent)
 	}
-	return c.manager.Ask(ctx, a, peer.KindForward, req)
+	return c.manager.CallUnary(ctx, a, peer.KindForward, req)
 }
 
 // broadcastCosigning sends the same request to all other nodes at the same time, for package
 // cosigning.
-func (c *Channels) broadcastCosigning(ctx context.Context, q cosigning.Question, request []byte,
+func (c *Channels) broadcastCosigning(ctx context.Context, q cosigning.RequestKind, request []byte,
 	f func([]byte)) (silent int) {
 	const maxResponse = 4096
-	kind := map[cosigning.Question]peer.Kind{
-		cosigning.AskSignature: peer.KindCosign, cosigning.AskSeed: peer.KindMLDSASeed,
+	kind := map[cosigning.RequestKind]peer.Kind{
+		cosigning.RequestSignature: peer.KindCosign, cosigning.RequestSeed: peer.KindMLDSASeed,
 	}[q]
 	list := c.nodes.Peers()
 	responses := make(chan []byte, len(list)) // nil for none
@@ -77,8 +77,8 @@ func (c *Channels) broadcastCosigning(ctx context.Context, q cosigning.Question,
 	return silent
 }
 
-// WantTokenKeys tells the primary to fetch the keys of a token issuer, for package jwks.
-func (c *Channels) WantTokenKeys(ctx context.Context, issuer string) error {
+// RequestTokenKeys tells the primary to fetch the keys of a token issuer, for package jwks.
+func (c *Channels) RequestTokenKeys(ctx context.Context, issuer string) error {
 	if primary, known := c.nodes.PrimaryID(); known {
 		if a, ok := c.findAddress(primary); ok {
 			return c.manager.Call(ctx, a, peer.KindTokenKeys, []byte(issuer), func([]byte) error {
@@ -92,13 +92,13 @@ func (c *Channels) WantTokenKeys(ctx context.Context, issuer string) error {
 // maxDiskReport is the largest accepted report about the disks of another node.
 const maxDiskReport = 1024
 
-// AskRoom asks a node for the free space of its disks, for package capacity.
-func (c *Channels) AskRoom(ctx context.Context, id string) (r capacity.Report, err error) {
+// FetchDiskReport asks a node for the free space of its disks, for package capacity.
+func (c *Channels) FetchDiskReport(ctx context.Context, id string) (r capacity.Report, err error) {
 	a, ok := c.findAddress(id)
 	if !ok {
 		return r, fmt.Errorf("%w: its address is not known", peer.ErrNotSent)
 	}
-	err = c.fetchJSON(ctx, a, peer.KindRoom, maxDiskReport, errTooLong, &r)
+	err = c.fetchJSON(ctx, a, peer.KindFreeSpace, maxDiskReport, errTooLong, &r)
 	return r, err
 }
 
@@ -107,12 +107,12 @@ const maxLedgerReport = 1 << 10
 
 // fetchLedgerReport asks a node which part of the ledger it has.
 func (c *Channels) fetchLedgerReport(ctx context.Context,
-	id string) (h membership.Holding, err error) {
+	id string) (h membership.LedgerReport, err error) {
 	m, ok := c.nodes.Members().ByID(id)
 	if !ok {
 		return h, channel.ErrUnknown
 	}
-	err = c.fetchJSON(ctx, peerAddress(m), peer.KindHolding, maxLedgerReport,
+	err = c.fetchJSON(ctx, peerAddress(m), peer.KindLedgerReport, maxLedgerReport,
 		errors.New("it says too much about its ledger"), &h)
 	return h, err
 }

@@ -59,7 +59,7 @@ func (c *Channels) admitPeer(r *channel.Remote) (peer.Level, error) {
 	switch {
 	case err != nil:
 		if m, ok := c.nodes.MembersAt(tx).ByID(r.NodeID); ok && m.Row.Status == tables.NodeRetired {
-			if peer.Asked(r) { // this node copies the ledger from it: see sourceAddresses
+			if peer.IsOutgoingCall(r) { // this node copies the ledger from it: see sourceAddresses
 				return peer.LevelPending, nil
 			}
 			return peer.LevelNone, fmt.Errorf("%w: %w", channel.ErrRetired, err)
@@ -179,8 +179,8 @@ func (c *Channels) syncPeers(ctx context.Context) {
 	}
 }
 
-// Traffic implements monitor.Node.
-func (c *Channels) Traffic() peer.Metrics { return c.manager.Metrics() }
+// PeerTraffic implements monitor.Node.
+func (c *Channels) PeerTraffic() peer.Metrics { return c.manager.Metrics() }
 
 // PeerMetrics implements operator.Node.
 func (c *Channels) PeerMetrics() any {

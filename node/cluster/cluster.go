@@ -38,13 +38,13 @@ import (
 type Config struct {
 	Key      *keys.PrivateKey // this node's
 	Evidence *attest.Evidence // about that key
-	Window   keys.Window      // of the certificate on channels
+	Window   keys.Validity    // of the certificate on channels
 	Endorsed func() []byte    // this node's newest certificate under the service's
 	// SelfSigned returns the certificate that clients see before there is an endorsed one; "" if
 	// no interface serves it.
-	SelfSigned func() string
-	Verifiers  attest.Registry // for the evidence of nodes that joined before
-	Joining    attest.Registry // for that of nodes that want to join
+	SelfSigned    func() string
+	Verifiers     attest.Registry // for the evidence of nodes that joined before
+	JoinVerifiers attest.Registry // for that of nodes that want to join
 
 	// Ledger returns nil until the node takes part in consensus. Once it returns a replica,
 	// Service has its certificate, too.
@@ -65,15 +65,16 @@ type Config struct {
 	Files Files
 	// Models returns the sealed files of models.
 	Models func() Models
-	// Fetches is true if the node copies the ledger before the snapshot that it started from.
-	Fetches bool
-	// KeptElsewhere is true if the operator keeps the beginning of the ledger outside of the nodes.
-	KeptElsewhere bool
+	// Backfills is true if the node copies the ledger before the snapshot that it started from.
+	Backfills bool
+	// ArchivedExternally is true if the operator keeps the beginning of the ledger outside of the
+	// nodes.
+	ArchivedExternally bool
 	// Majority and MLDSA say which further signatures the node collects while it is the primary.
 	Majority, MLDSA bool
 
-	Tick     time.Duration // of consensus
-	Election time.Duration // a node that is silent for this long counts as gone
+	Tick            time.Duration // of consensus
+	ElectionTimeout time.Duration // a node that is silent for this long counts as gone
 	// Fatal ends the node, because it was removed while it took no part.
 	Fatal func(error)
 
@@ -102,8 +103,8 @@ type Cluster struct {
 	cfg Config
 	Nodes
 	Channels
-	Past
-	Expiry
+	LedgerReader
+	ExpiryMonitor
 
 	progress     membership.Progress     // of the nodes that are not trusted yet
 	pendingNodes membership.PendingNodes // when these nodes were last heard of
@@ -112,11 +113,11 @@ type Cluster struct {
 	contact  contactTracker
 	refusals refusalTracker
 	cosigner *cosigning.Collector
-	retirer  *membership.Retirer // set before there is a ledger
-	replacer *membership.Keeper  // likewise
+	retirer  *membership.Retirer  // set before there is a ledger
+	replacer *membership.Replacer // likewise
 	// in which it was the primary at the last signature; owner: commit hooks
 	primaryView ledger.View
-	parts       Parts // set before other nodes can connect
+	parts       Backends // set before other nodes can connect
 }
 
 // New makes the channels to other nodes, and sends nothing yet. The caller must call Close.
@@ -129,14 +130,14 @@ func New(cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{cfg: cfg, contact: contactTracker{timeout: 2 * cfg.Election}}
-	c.Nodes.cfg, c.Channels.cfg, c.Past.cfg = &c.cfg, &c.cfg, &c.cfg
-	c.Channels.nodes, c.isIsolated, c.changed = &c.Nodes, c.Alone, make(chan struct{}, 1)
-	c.Past.initReaders(&c.Nodes, &c.Channels)
-	c.Expiry.cfg, c.Expiry.nodes, c.wake = &c.cfg, &c.Nodes, make(chan struct{}, 1)
+	c := &Cluster{cfg: cfg, contact: contactTracker{timeout: 2 * cfg.ElectionTimeout}}
+	c.Nodes.cfg, c.Channels.cfg, c.LedgerReader.cfg = &c.cfg, &c.cfg, &c.cfg
+	c.Channels.nodes, c.isIsolated, c.changed = &c.Nodes, c.IsIsolated, make(chan struct{}, 1)
+	c.LedgerReader.initReaders(&c.Nodes, &c.Channels)
+	c.ExpiryMonitor.cfg, c.ExpiryMonitor.nodes, c.wake = &c.cfg, &c.Nodes, make(chan struct{}, 1)
 	c.cosigner = cosigning.New(cosigning.Config{
 		Majority: cfg.Majority, MLDSA: cfg.MLDSA, Register: &cosign.Register{}, Key: cfg.Key,
-		Random: cfg.Random, Log: cfg.Log, Ask: c.broadcastCosigning,
+		Random: cfg.Random, Log: cfg.Log, Broadcast: c.broadcastCosigning,
 		Submit: func(tx *kv.Tx) (ledger.TxID, error) {
 			return cfg.Ledger().Submit(tx, consensus.SubmitOptions{})
 		},
@@ -151,15 +152,15 @@ func New(cfg Config) (*Cluster, error) {
 		},
 		Dialed: c.refusals.recordDial,
 		Serve:  peerServer{c}.streamHandlers(),
-		Answer: map[peer.Kind]peer.Answerer{
+		ServeUnary: map[peer.Kind]peer.UnaryHandler{
 			peer.KindForward: peerServer{c}.handleForward, peer.KindPing: c.handlePing,
 		},
 	})
 	return c, nil
 }
 
-// Parts are the parts of this node that answer requests of other nodes.
-type Parts struct {
+// Backends are the parts of this node that answer requests of other nodes.
+type Backends struct {
 	Frontend interface {
 		// Forwarded answers a request that another node passed on.
 		Forwarded(ctx context.Context, request []byte) ([]byte, error)
@@ -172,25 +173,27 @@ type Parts struct {
 }
 
 // Listen accepts connections of other nodes.
-func (c *Cluster) Listen(l net.Listener, p Parts) {
+func (c *Cluster) Listen(l net.Listener, p Backends) {
 	c.parts = p
 	c.manager.Listen(l)
 }
 
-// Follow registers what the Cluster does when the state changes. It must be called before Listen.
-// stated is called with the seqno of each signature transaction that has further signatures.
-func (c *Cluster) Follow(state *kv.Store, stated func(ledger.Seqno)) {
+// RegisterHooks registers what the Cluster does when the state changes. It must be called before
+// Listen. stated is called with the seqno of each signature transaction that has further
+// signatures.
+func (c *Cluster) RegisterHooks(state *kv.Store, stated func(ledger.Seqno)) {
 	c.state = state
 	state.OnApply(tables.NodesInfo, func(ledger.TxID, ledger.MapWrites) { c.Wake() })
 	state.OnRollback(func(ledger.Seqno) { c.Wake() })
 	state.OnCommit(tables.NodesInfo, func(ledger.TxID, ledger.MapWrites) { c.wakeRetirer() })
-	c.Expiry.registerHooks(state)
-	c.cosigner.Follow(state, stated)
+	c.ExpiryMonitor.registerHooks(state)
+	c.cosigner.RegisterHooks(state, stated)
 }
 
-// Loaded does the work of the hooks of RegisterHooks for a state that came from a snapshot.
-func (c *Cluster) Loaded(tx *kv.Tx) {
-	c.cosigner.Loaded(tx)
+// OnSnapshotLoaded does the work of the hooks of RegisterHooks for a state that came from a
+// snapshot.
+func (c *Cluster) OnSnapshotLoaded(tx *kv.Tx) {
+	c.cosigner.OnSnapshotLoaded(tx)
 	c.Wake()
 	c.WakeExpiry()
 }
@@ -198,8 +201,8 @@ func (c *Cluster) Loaded(tx *kv.Tx) {
 // Cosign collects further signatures until ctx ends. It needs the whole state.
 func (c *Cluster) Cosign(ctx context.Context) { c.cosigner.Run(ctx, c.cfg.Ledger()) }
 
-// TakePart takes the replica. It must be called before Config.Ledger returns that.
-func (c *Cluster) TakePart(r *consensus.Replica) {
+// AttachReplica takes the replica. It must be called before Config.Ledger returns that.
+func (c *Cluster) AttachReplica(r *consensus.Replica) {
 	group := func() membership.Group { return r.Group() }
 	submit := func(tx *kv.Tx) (ledger.TxID, error) {
 		return r.Submit(tx, consensus.SubmitOptions{})
@@ -207,15 +210,15 @@ func (c *Cluster) TakePart(r *consensus.Replica) {
 	c.retirer = membership.NewRetirer(membership.Retirer{
 		Ledger: r, Group: group, Log: c.cfg.Log, Submit: submit,
 	})
-	c.replacer = &membership.Keeper{KeeperConfig: membership.KeeperConfig{
-		Ledger: r, Group: group, Submit: submit, Look: c.observeNodes, Meet: c.probeCandidate,
+	c.replacer = &membership.Replacer{ReplacerConfig: membership.ReplacerConfig{
+		Ledger: r, Group: group, Submit: submit, Observe: c.observeNodes, Probe: c.probeCandidate,
 		Secret: c.cfg.Secret, Endorse: c.cfg.Endorse, Now: c.cfg.Now, Log: c.cfg.Log,
 	}}
 }
 
 // Run keeps the channels in step with the table of nodes, completes retirements, replaces dead
 // nodes as members allow, and notices this node's own removal, until ctx ends. It must be called
-// after TakePart, when Config.Ledger returns the replica.
+// after AttachReplica, when Config.Ledger returns the replica.
 func (c *Cluster) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	for _, f := range []func(context.Context){
@@ -227,10 +230,10 @@ func (c *Cluster) Run(ctx context.Context) {
 	work.Wait()
 }
 
-// Signed must be called for each committed signature transaction. It reports whether this node
-// became the primary, stopped being it, or was elected again since the last one. A new primary then
-// completes the retirements that an earlier one began.
-func (c *Cluster) Signed() (changed bool) {
+// OnSignatureCommitted must be called for each committed signature transaction. It reports whether
+// this node became the primary, stopped being it, or was elected again since the last one. A new
+// primary then completes the retirements that an earlier one began.
+func (c *Cluster) OnSignatureCommitted() (changed bool) {
 	r := c.cfg.Ledger()
 	if changed = r != nil && c.updatePrimaryView(r); changed {
 		c.wakeRetirer()
@@ -263,8 +266,8 @@ func (c *Cluster) wakeRetirer() {
 	}
 }
 
-// Regrouped must be called when the group of voting nodes changes.
-func (c *Cluster) Regrouped(consensus.Group) {
+// OnGroupChange must be called when the group of voting nodes changes.
+func (c *Cluster) OnGroupChange(consensus.Group) {
 	c.Wake()
 	c.wakeRetirer()
 }

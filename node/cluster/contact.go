@@ -103,7 +103,7 @@ func (r *refusalTracker) recordDial(id string, err error) {
 		r.byPeer = map[string]channel.Reason{}
 	}
 	if delete(r.byPeer, id); fault != nil {
-		r.byPeer[id] = fault.Said
+		r.byPeer[id] = fault.PeerReason
 	}
 }
 
@@ -112,8 +112,8 @@ func (r *refusalTracker) recordDial(id string, err error) {
 func (r *refusalTracker) recordProbes(results []error, service *x509.Certificate) {
 	successors := map[string]channel.Reason{}
 	for _, err := range results {
-		if fault := peerRefusal(err); fault != nil && fault.By.EndorsedBy(service) {
-			successors[fault.By.NodeID] = fault.Said
+		if fault := peerRefusal(err); fault != nil && fault.RefusedBy.EndorsedBy(service) {
+			successors[fault.RefusedBy.NodeID] = fault.PeerReason
 		}
 	}
 	r.mu.Lock()
@@ -147,8 +147,9 @@ func (r *refusalTracker) indicateRemoval(others []string) bool {
 // observationsPerTimeout is how many observations a node makes within contactTracker.timeout.
 const observationsPerTimeout = 8
 
-// Alone reports whether this node had no primary for two election timeouts. It is then not ready.
-func (c *Cluster) Alone() bool { return c.contact.isolated.Load() }
+// IsIsolated reports whether this node had no primary for two election timeouts. It is then not
+// ready.
+func (c *Cluster) IsIsolated() bool { return c.contact.isolated.Load() }
 
 // monitorContact ends the node if it was removed while it was stalled or partitioned.
 func (c *Cluster) monitorContact(ctx context.Context) {
@@ -173,8 +174,8 @@ func (c *Cluster) probeWhileIsolated(ctx context.Context) {
 	retry.Every(ctx, c.contact.timeout, func(ctx context.Context) {
 		var results []error
 		for _, a := range c.peerAddresses() {
-			if c.Alone() {
-				results = append(results, c.manager.Knock(ctx, a.Address))
+			if c.IsIsolated() {
+				results = append(results, c.manager.Probe(ctx, a.Address))
 			}
 		}
 		c.refusals.recordProbes(results, c.cfg.Service())

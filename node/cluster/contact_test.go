@@ -113,7 +113,7 @@ func TestARemovalThatAnElectionUndid(t *testing.T) {
 
 func TestRefusalsThatIndicateRemoval(t *testing.T) {
 	says := func(r channel.Reason) error {
-		return &channel.Fault{Reason: channel.ReasonByPeer, Err: errors.New("no"), Said: r}
+		return &channel.Fault{Reason: channel.ReasonByPeer, Err: errors.New("no"), PeerReason: r}
 	}
 	retired, unknown := says(channel.ReasonRetired), says(channel.ReasonUnknown)
 	for name, c := range map[string]struct {
@@ -152,13 +152,13 @@ func TestRefusalsThatIndicateRemoval(t *testing.T) {
 
 // TestRefusalsOfSuccessors counts like the word of the others, if they are of the service.
 func TestRefusalsOfSuccessors(t *testing.T) {
-	service := pki.Service(t, keys.Days(time.Now(), 1)).Cert
+	service := pki.Service(t, keys.ValidForDays(time.Now(), 1)).Cert
 	says := func(id string, why channel.Reason) error {
 		by := &channel.Remote{NodeID: id, Endorsed: service} // it has the service's signature
 		if id == "stranger" {
 			by.Endorsed = nil
 		}
-		return &channel.Fault{Reason: channel.ReasonByPeer, Said: why, By: by}
+		return &channel.Fault{Reason: channel.ReasonByPeer, PeerReason: why, RefusedBy: by}
 	}
 	const retired, unknown = channel.ReasonRetired, channel.ReasonUnknown
 	for name, c := range map[string]struct {

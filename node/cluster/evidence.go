@@ -19,14 +19,16 @@ import (
 // so only a node that itself has nothing better accepts it. Intel machines pass with any flaws:
 // members decide about those, and membership.CheckPolicy reads their table.
 func Verifiers(own attest.Format, now func() time.Time) attest.Registry {
-	return newVerifiers(own, now, dcap.Policy{Statuses: dcap.Acceptable()})
+	return newVerifiers(own, now, dcap.Policy{Statuses: dcap.AcceptableStatuses()})
 }
 
-// Joined returns the verifiers for nodes that have a row already. Intel's statements about their
-// platforms expire 30 days after they joined, but nodes run and connect again for longer. So
+// JoinedVerifiers returns the verifiers for nodes that have a row already. Intel's statements about
+// their platforms expire 30 days after they joined, but nodes run and connect again for longer. So
 // expired statements are accepted here.
-func Joined(own attest.Format, now func() time.Time) attest.Registry {
-	return newVerifiers(own, now, dcap.Policy{Statuses: dcap.Acceptable(), Expired: true})
+func JoinedVerifiers(own attest.Format, now func() time.Time) attest.Registry {
+	return newVerifiers(own, now, dcap.Policy{
+		Statuses: dcap.AcceptableStatuses(), AllowExpired: true,
+	})
 }
 
 func newVerifiers(own attest.Format, now func() time.Time, p dcap.Policy) attest.Registry {
@@ -43,9 +45,9 @@ func newVerifiers(own attest.Format, now func() time.Time, p dcap.Policy) attest
 	return r
 }
 
-// Trust returns the code that may join a new service: the code of the first node, on a processor
-// that is at least as well patched.
-func Trust(c *attest.Claims, securityPolicy string) (governance.Trust, error) {
+// InitialTrust returns the code that may join a new service: the code of the first node, on a
+// processor that is at least as well patched.
+func InitialTrust(c *attest.Claims, securityPolicy string) (governance.Trust, error) {
 	switch c.Format {
 	case attest.FormatVirtual:
 		return governance.Trust{VirtualMeasurement: c.Measurement, VirtualHostData: c.HostData}, nil
@@ -63,14 +65,14 @@ func Trust(c *attest.Claims, securityPolicy string) (governance.Trust, error) {
 	return governance.Trust{}, nil
 }
 
-// Accepted returns the accepted statuses of Intel's platforms in a configuration, as the table has
-// them: each status with the advisories that may apply.
-func Accepted(statuses map[string][]string) (map[string]tables.AcceptedTCB, error) {
+// AcceptedTCBRows returns the accepted statuses of Intel's platforms in a configuration, as the
+// table has them: each status with the advisories that may apply.
+func AcceptedTCBRows(statuses map[string][]string) (map[string]tables.AcceptedTCB, error) {
 	rows := map[string]tables.AcceptedTCB{}
 	for status, advisories := range statuses {
-		if !slices.Contains(dcap.Acceptable(), dcap.Status(status)) {
+		if !slices.Contains(dcap.AcceptableStatuses(), dcap.Status(status)) {
 			return nil, fmt.Errorf("%.64q is none of the statuses that can be accepted: %q",
-				status, dcap.Acceptable())
+				status, dcap.AcceptableStatuses())
 		}
 		rows[status] = tables.AcceptedTCB{Advisories: append([]string{}, advisories...)}
 	}
@@ -88,7 +90,7 @@ func trustSNP(c *attest.Claims, securityPolicy string) (governance.Trust, error)
 		t.SNPMeasurement = c.Measurement
 		return t, nil
 	}
-	if !snp.Known(c.UVM) { // the endorsement comes from the host, which could have made it
+	if !snp.IsMicrosoftUVM(c.UVM) { // the endorsement comes from the host, which could have made it
 		return t, fmt.Errorf("this machine is endorsed by %q as %.64q, version %s, which is not Microsoft's: its issuer could let any machine join; "+
 			"leave attestation.snp_uvm_endorsements_file out, and the service lists what this machine measures", c.UVM.DID, c.UVM.Feed, c.UVM.SVN)
 	}

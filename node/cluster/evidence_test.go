@@ -19,7 +19,7 @@ func recorded(t testing.TB, parts ...string) []byte {
 }
 
 func TestScriptVerifierResults(t *testing.T) {
-	v := cluster.ForScripts(cluster.Verifiers(attest.FormatVirtual, time.Now))
+	v := cluster.ScriptVerifier(cluster.Verifiers(attest.FormatVirtual, time.Now))
 	report, chain, uvm := recorded(t, "snp", "npm.bin"), recorded(t, "snp", "npm.pem"),
 		recorded(t, "snp", "npm.uvm.cose")
 	for name, c := range map[string]struct {
@@ -75,9 +75,10 @@ func TestJoinedNodesOutliveCollateral(t *testing.T) {
 	}
 	fixture.Fails(t, fixture.Err(cluster.Verifiers(attest.FormatSGX, now).Verify(sgx("1"))),
 		"fetch newer collateral", "to join")
-	fixture.Works(t, fixture.Err(cluster.Joined(attest.FormatSGX, now).Verify(sgx("1"))),
+	fixture.NoError(t, fixture.Err(cluster.JoinedVerifiers(attest.FormatSGX, now).Verify(sgx("1"))),
 		"to connect")
-	fixture.Fails(t, fixture.Err(cluster.Joined(attest.FormatSGX, now).Verify(sgx("0"))), "debug",
+	fixture.Fails(t, fixture.Err(cluster.JoinedVerifiers(attest.FormatSGX, now).Verify(sgx("0"))),
+		"debug",
 		"a debug enclave, to connect")
 }
 
@@ -100,11 +101,11 @@ func TestMembersDecideOnFlaws(t *testing.T) {
 	fixture.Check(t, tables.CodeIDs.Put(tx, claims.Measurement, tables.AllowedToJoin))
 	refused := func(why string) {
 		t.Helper()
-		fixture.Fails(t, membership.Check(tx, claims, []byte("key")), why)
+		fixture.Fails(t, membership.CheckPolicy(tx, claims, []byte("key")), why)
 	}
 	accept := func(advisories []string) {
 		t.Helper()
-		rows, err := cluster.Accepted(map[string][]string{"OutOfDate": advisories})
+		rows, err := cluster.AcceptedTCBRows(map[string][]string{"OutOfDate": advisories})
 		if err == nil {
 			err = (&governance.Trust{IntelTCB: rows}).Write(tx)
 		}
@@ -122,15 +123,15 @@ func TestMembersDecideOnFlaws(t *testing.T) {
 
 func TestUnacceptableTCBStatuses(t *testing.T) {
 	for _, status := range []string{"UpToDate", "Revoked", "", "outofdate"} {
-		if rows, err := cluster.Accepted(map[string][]string{status: nil}); err == nil {
+		if rows, err := cluster.AcceptedTCBRows(map[string][]string{status: nil}); err == nil {
 			t.Errorf("%q: %v", status, rows)
 		}
 	}
 	// A status without flaws is accepted by an empty list, not by none.
-	rows, err := cluster.Accepted(map[string][]string{"ConfigurationNeeded": nil})
+	rows, err := cluster.AcceptedTCBRows(map[string][]string{"ConfigurationNeeded": nil})
 	c := &attest.Claims{Format: attest.FormatSGX, Status: "ConfigurationNeeded"}
-	if err != nil || membership.Unaccepted(rows[c.Status], c) != nil ||
-		membership.Unaccepted(tables.AcceptedTCB{}, c) == nil {
+	if err != nil || membership.RequiredAdvisories(rows[c.Status], c) != nil ||
+		membership.RequiredAdvisories(tables.AcceptedTCB{}, c) == nil {
 		t.Errorf("%v, %v", rows, err)
 	}
 }
@@ -140,11 +141,11 @@ func TestAFounderTrustsItsOwnCode(t *testing.T) {
 		Format: attest.FormatTDX, Measurement: "ab",
 		Machine: &attest.MachineClaims{RTMR: [4]string{"ab", "ab", "00", "00"}},
 	}
-	if got, err := cluster.Trust(tdx, ""); err != nil || got.CodeID != "ab" {
+	if got, err := cluster.InitialTrust(tdx, ""); err != nil || got.CodeID != "ab" {
 		t.Errorf("%+v, %v", got, err)
 	}
 	tdx.Machine.RTMR[1], tdx.Machine.RTMR[2] = "00", "ab"
-	if got, err := cluster.Trust(tdx, ""); !fixture.Says(err, "kernel") {
+	if got, err := cluster.InitialTrust(tdx, ""); !fixture.ErrorContains(err, "kernel") {
 		t.Errorf("whatever the firmware starts is trusted: %+v, %v", got, err)
 	}
 	r := cluster.Verifiers(attest.FormatSNP, time.Now)
@@ -155,7 +156,7 @@ func TestAFounderTrustsItsOwnCode(t *testing.T) {
 	trust := func() governance.Trust {
 		t.Helper()
 		c := fixture.Must(r.Verify(e))(t)
-		return fixture.Must(cluster.Trust(c, "policy"))(t)
+		return fixture.Must(cluster.InitialTrust(c, "policy"))(t)
 	}
 	got := trust()
 	least := got.TCB["00a00f11"]
@@ -191,13 +192,13 @@ func TestAFounderTrustsNoEndorserOfTheHosts(t *testing.T) {
 		{DID: genuine.DID, Feed: "another", SVN: genuine.SVN}, {DID: genuine.DID, Feed: genuine.Feed, SVN: "99"},
 	} {
 		c.UVM = &forged
-		if got, err := cluster.Trust(c, "policy"); !fixture.Says(err,
+		if got, err := cluster.InitialTrust(c, "policy"); !fixture.ErrorContains(err,
 			"snp_uvm_endorsements_file") || got.UVM != nil {
 			t.Errorf("%+v: %+v, %v", forged, got, err)
 		}
 	}
 	c.UVM = &genuine
-	if got, err := cluster.Trust(c, "policy"); err != nil || len(got.UVM) != 1 {
+	if got, err := cluster.InitialTrust(c, "policy"); err != nil || len(got.UVM) != 1 {
 		t.Errorf("%+v, %v", got, err)
 	}
 }

@@ -11,9 +11,9 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Expiry warns of certificates that expire soon. While this node is the primary, it renews them if
-// members voted a rule for that. A node whose certificate has expired goes on serving.
-type Expiry struct {
+// ExpiryMonitor warns of certificates that expire soon. While this node is the primary, it renews
+// them if members voted a rule for that. A node whose certificate has expired goes on serving.
+type ExpiryMonitor struct {
 	cfg       *Config
 	nodes     *Nodes
 	list      atomic.Pointer[[]certs.Certificate] // those that are watched
@@ -25,7 +25,7 @@ type Expiry struct {
 const expiryCheckInterval = time.Minute
 
 // registerHooks wakes the watch when one of the certificates in the state changes.
-func (e *Expiry) registerHooks(state *kv.Store) {
+func (e *ExpiryMonitor) registerHooks(state *kv.Store) {
 	for _, name := range certs.Tables {
 		state.OnCommit(name, func(ledger.TxID, ledger.MapWrites) { e.WakeExpiry() })
 	}
@@ -33,10 +33,10 @@ func (e *Expiry) registerHooks(state *kv.Store) {
 
 // WatchCertificates checks the certificates until ctx ends. It needs no ledger. It is one
 // goroutine.
-func (e *Expiry) WatchCertificates(ctx context.Context) {
+func (e *ExpiryMonitor) WatchCertificates(ctx context.Context) {
 	tick := time.NewTicker(expiryCheckInterval)
 	defer tick.Stop()
-	var journal certs.Journal
+	var journal certs.WarningLog
 	for {
 		e.renewDue()
 		list := e.listCertificates()
@@ -52,7 +52,7 @@ func (e *Expiry) WatchCertificates(ctx context.Context) {
 }
 
 // WakeExpiry asks for a check at once. It never blocks.
-func (e *Expiry) WakeExpiry() {
+func (e *ExpiryMonitor) WakeExpiry() {
 	select {
 	case e.wake <- struct{}{}:
 	default:
@@ -61,20 +61,20 @@ func (e *Expiry) WakeExpiry() {
 
 // listCertificates returns the certificates that this node watches. While it catches up, its tables
 // are old, and it does not use them.
-func (e *Expiry) listCertificates() (list []certs.Certificate) {
+func (e *ExpiryMonitor) listCertificates() (list []certs.Certificate) {
 	r := e.cfg.Ledger()
 	if r != nil {
 		tx := e.nodes.state.Begin()
-		list = certs.Look(tx, e.nodes.selfID(), r.CanReplicate())
+		list = certs.ListWatched(tx, e.nodes.selfID(), r.CanReplicate())
 		tx.Release()
 	}
 	if pem := e.cfg.SelfSigned(); pem != "" {
 		if cert, err := keys.ParseCertPEM([]byte(pem)); err == nil {
 			own := certs.Certificate{
-				Kind: certs.SelfSigned, Name: e.nodes.selfID(), Member: r != nil,
-				Window: keys.WindowOf(cert),
+				Kind: certs.SelfSigned, Name: e.nodes.selfID(), Renewable: r != nil,
+				Window: keys.CertValidity(cert),
 			}
-			own.Renews = selfSignedRenewal(list, own)
+			own.RenewalLeadTime = selfSignedRenewal(list, own)
 			list = append(list, own)
 		}
 	}
@@ -87,19 +87,19 @@ func selfSignedRenewal(list []certs.Certificate, own certs.Certificate) time.Dur
 	for _, c := range list {
 		if c.Kind == certs.Node && c.Name == own.Name &&
 			c.Window.NotAfter.Equal(own.Window.NotAfter) {
-			return c.Renews
+			return c.RenewalLeadTime
 		}
 	}
 	return 0
 }
 
 // CertificateWarnings implements operator.Node.
-func (e *Expiry) CertificateWarnings() []certs.Warning {
+func (e *ExpiryMonitor) CertificateWarnings() []certs.Warning {
 	return certs.Warnings(e.Certificates(), e.cfg.Now())
 }
 
 // Certificates implements monitor.Node. It returns nothing until the first check.
-func (e *Expiry) Certificates() []certs.Certificate {
+func (e *ExpiryMonitor) Certificates() []certs.Certificate {
 	if list := e.list.Load(); list != nil {
 		return *list
 	}

@@ -30,7 +30,7 @@ func TestCertificatesAreCheckedOnChange(t *testing.T) {
 		var shown atomic.Pointer[string]
 		show := func(from time.Time) {
 			pem := fixture.Must(keys.NodeSelfCert(rand.Reader, key, "CN=Node", nil,
-				keys.Days(from, 365)))(t)
+				keys.ValidForDays(from, 365)))(t)
 			shown.Store(new(string(pem)))
 		}
 		cfg := &Config{
@@ -38,7 +38,9 @@ func TestCertificatesAreCheckedOnChange(t *testing.T) {
 			SelfSigned: func() string { return *shown.Load() },
 			Now:        time.Now, Log: fixture.Quiet,
 		}
-		e := &Expiry{cfg: cfg, nodes: &Nodes{cfg: cfg, state: state}, wake: make(chan struct{}, 1)}
+		e := &ExpiryMonitor{cfg: cfg, nodes: &Nodes{
+			cfg: cfg, state: state,
+		}, wake: make(chan struct{}, 1)}
 		e.registerHooks(state)
 		show(time.Now())
 		go e.WatchCertificates(t.Context()) // ends with the test
@@ -61,7 +63,7 @@ func TestCertificatesAreCheckedOnChange(t *testing.T) {
 // TestRenewalErrorIsLoggedOnce: it is tried again each minute, and a new reason is news.
 func TestRenewalErrorIsLoggedOnce(t *testing.T) {
 	var out bytes.Buffer
-	e := &Expiry{cfg: &Config{Log: slog.New(slog.NewTextHandler(&out, nil))}}
+	e := &ExpiryMonitor{cfg: &Config{Log: slog.New(slog.NewTextHandler(&out, nil))}}
 	a, b := errors.New("reason a"), errors.New("reason b")
 	for _, err := range []error{a, a, b, nil, b} {
 		e.logRenewalError(err)
@@ -86,13 +88,13 @@ func TestRetiredNodesArePruned(t *testing.T) {
 			fixture.Check(t, tables.Nodes.Put(tx, id, row))
 		}
 	})
-	fixture.Same(t, fullyRetiredIDs(n.Members()), []string{"retired"}, "completed are")
+	fixture.DeepEqual(t, fullyRetiredIDs(n.Members()), []string{"retired"}, "completed are")
 	all := []string{"trusted", "pending", "retiring", "retired", "gone"}
 	memory.Write(n.state, func(tx *kv.Tx) {
 		if ids, err := removeRetiredRows(tx, all, 0); err != nil || len(ids) > 0 || tx.Wrote() {
 			t.Errorf("before it is committed: %v, %v", ids, err)
 		}
-		fixture.Same(t, fixture.Must(removeRetiredRows(tx, all, 1))(t), []string{"retired"},
+		fixture.DeepEqual(t, fixture.Must(removeRetiredRows(tx, all, 1))(t), []string{"retired"},
 			"forgotten")
 	})
 	tx := n.state.Begin()

@@ -27,10 +27,10 @@ func (s peerServer) streamHandlers() map[peer.Kind]peer.Handler {
 		peer.KindProgress:  s.handleProgress,
 		peer.KindSnapshots: s.handleSnapshotList, peer.KindSnapshot: s.handleSnapshot,
 		peer.KindCosign: s.handleCosign, peer.KindMLDSASeed: s.handleMLDSASeed,
-		peer.KindOrigin:  s.handleOrigin,
-		peer.KindRoom:    s.handleFreeSpace,
-		peer.KindHolding: s.handleLedgerReport, peer.KindTokenKeys: s.handleTokenKeys,
-		peer.KindModel: s.handleModel, peer.KindHoldsModel: s.handleHasModel,
+		peer.KindOrigin:       s.handleOrigin,
+		peer.KindFreeSpace:    s.handleFreeSpace,
+		peer.KindLedgerReport: s.handleLedgerReport, peer.KindTokenKeys: s.handleTokenKeys,
+		peer.KindModel: s.handleModel, peer.KindHasModel: s.handleHasModel,
 	}
 }
 
@@ -95,14 +95,14 @@ func (s peerServer) handleEntries(ctx context.Context, _ *channel.Remote, _ peer
 	return ctx.Err()
 }
 
-// Offered is a node's response about its newest snapshots.
-type Offered struct {
-	Begins    ledger.Seqno      `json:"begins"` // the first entry it can read
-	Snapshots []OfferedSnapshot `json:"snapshots"`
+// SnapshotList is a node's response about its newest snapshots.
+type SnapshotList struct {
+	Begins    ledger.Seqno   `json:"begins"` // the first entry it can read
+	Snapshots []SnapshotInfo `json:"snapshots"`
 }
 
-// OfferedSnapshot is one snapshot of a SnapshotList.
-type OfferedSnapshot struct {
+// SnapshotInfo is one snapshot of a SnapshotList.
+type SnapshotInfo struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
 }
@@ -122,11 +122,11 @@ func (s peerServer) handleSnapshotList(_ context.Context, _ *channel.Remote, _ p
 		s.cfg.Log.Warn("snapshots cannot be offered to another node", "err", err)
 		return errors.New("this node cannot read its snapshots")
 	}
-	response := Offered{Begins: s.StartupSeqno() + 1, Snapshots: []OfferedSnapshot{}}
+	response := SnapshotList{Begins: s.StartupSeqno() + 1, Snapshots: []SnapshotInfo{}}
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil && len(response.Snapshots) < maxOffered {
 			response.Snapshots = append(response.Snapshots,
-				OfferedSnapshot{filepath.Base(path), info.Size()})
+				SnapshotInfo{filepath.Base(path), info.Size()})
 		}
 	}
 	text, err := json.Marshal(response)
@@ -178,7 +178,7 @@ func (s peerServer) handleProgress(_ context.Context, from *channel.Remote, _ pe
 	if len(req) != 8 {
 		return errors.New("a report of progress is a seqno")
 	}
-	s.Heard(from.NodeID)
+	s.MarkSeen(from.NodeID)
 	s.progress.Report(membership.Report{
 		NodeID: from.NodeID, Seqno: binary.LittleEndian.Uint64(req), At: s.cfg.Now(),
 	})
@@ -194,7 +194,7 @@ func (s peerServer) handleForward(ctx context.Context, _ *channel.Remote, _ peer
 
 func (s peerServer) handleCosign(ctx context.Context, _ *channel.Remote, _ peer.Level, req []byte,
 	w peer.ResponseWriter) error {
-	response, err := s.cosigner.Answer(ctx, req)
+	response, err := s.cosigner.HandleSignRequest(ctx, req)
 	return writeResponse(w, response, err)
 }
 
@@ -238,7 +238,8 @@ func (s peerServer) handleMLDSASeed(_ context.Context, from *channel.Remote, _ p
 	if err != nil {
 		return err
 	}
-	if !ok || row.Status != tables.NodeTrusted || !membership.Final(tx, from.NodeID, committed) {
+	if !ok || row.Status != tables.NodeTrusted || !membership.IsRowCommitted(tx, from.NodeID,
+		committed) {
 		return errTrustUncommitted
 	}
 	if seed := s.cosigner.Seed(); seed != nil {

@@ -20,20 +20,20 @@ import (
 	"concordat/node/history"
 )
 
-// Past reads the committed ledger. Entries that this node lacks come from other nodes. While the
-// node has no ledger yet, it has nothing to read.
-type Past struct {
+// LedgerReader reads the committed ledger. Entries that this node lacks come from other nodes.
+// While the node has no ledger yet, it has nothing to read.
+type LedgerReader struct {
 	cfg      *Config
 	nodes    *Nodes
 	channels *Channels
 	// startup is the seqno of the snapshot that this node started from, 0 for none.
 	startup     atomic.Uint64
-	groupReader history.Distant
+	groupReader history.RemoteSource
 	// backfillReader also reads from nodes that left the group. It is for backfill of the ledger
 	// before the snapshot.
-	backfillReader history.Distant
+	backfillReader history.RemoteSource
 	backfilled     atomic.Bool // backfill is complete and verified
-	coverage       membership.History
+	coverage       membership.LedgerCoverage
 	// wholeCache has the last result of WholeLedger, and its expiry.
 	wholeCache struct {
 		sync.Mutex
@@ -42,17 +42,17 @@ type Past struct {
 	}
 }
 
-func (p *Past) initReaders(n *Nodes, c *Channels) {
+func (p *LedgerReader) initReaders(n *Nodes, c *Channels) {
 	p.nodes, p.channels = n, c
 	p.bindReader(&p.groupReader, c.peerAddresses)
 	p.bindReader(&p.backfillReader, p.sourceAddresses)
-	p.coverage.Ask, p.coverage.Now, p.coverage.Log = p.fetchReport, p.cfg.Now, p.cfg.Log
+	p.coverage.FetchReport, p.coverage.Now, p.coverage.Log = p.fetchReport, p.cfg.Now, p.cfg.Log
 }
 
 // bindReader makes a reader ask the nodes of a list for entries.
-func (p *Past) bindReader(r *history.Distant, nodes func() []peer.Address) {
-	r.Others = func() int { return len(nodes()) }
-	r.Ask = func(ctx context.Context, other int, first, last ledger.Seqno, enough int,
+func (p *LedgerReader) bindReader(r *history.RemoteSource, nodes func() []peer.Address) {
+	r.PeerCount = func() int { return len(nodes()) }
+	r.Fetch = func(ctx context.Context, other int, first, last ledger.Seqno, enough int,
 		f func([]byte) error) error {
 		list := nodes()
 		if other >= len(list) {
@@ -67,19 +67,19 @@ func (p *Past) bindReader(r *history.Distant, nodes func() []peer.Address) {
 
 // sourceAddresses returns the nodes that may have the ledger before this node's snapshot: first the
 // group, then nodes that left it. The receiver checks the entries that they send.
-func (p *Past) sourceAddresses() []peer.Address {
+func (p *LedgerReader) sourceAddresses() []peer.Address {
 	return slices.Concat(p.channels.peerAddresses(), p.nodes.retiredAddresses())
 }
 
 // StartupSeqno implements operator.Node. It returns the seqno of the snapshot that this node
 // started from, 0 for none.
-func (p *Past) StartupSeqno() ledger.Seqno { return p.startup.Load() }
+func (p *LedgerReader) StartupSeqno() ledger.Seqno { return p.startup.Load() }
 
-// BeganAt sets the StartupSeqno.
-func (p *Past) BeganAt(snapshot ledger.Seqno) { p.startup.Store(snapshot) }
+// SetStartupSeqno sets the StartupSeqno.
+func (p *LedgerReader) SetStartupSeqno(snapshot ledger.Seqno) { p.startup.Store(snapshot) }
 
 // Begin starts a transaction on the newest state. It returns nil while the node has no ledger.
-func (p *Past) Begin() *kv.Tx {
+func (p *LedgerReader) Begin() *kv.Tx {
 	if r := p.cfg.Ledger(); r != nil {
 		return r.Begin()
 	}
@@ -87,15 +87,16 @@ func (p *Past) Begin() *kv.Tx {
 }
 
 // ReadEntry implements history.Source.
-func (p *Past) ReadEntry(s ledger.Seqno) ([]byte, error) {
+func (p *LedgerReader) ReadEntry(s ledger.Seqno) ([]byte, error) {
 	if r := p.cfg.Ledger(); r != nil {
 		return p.groupReader.ReadEntry(r, s)
 	}
 	return nil, fmt.Errorf("%w: this node has no ledger yet", chunk.ErrNotFound)
 }
 
-// ReadRun implements history.Runs.
-func (p *Past) ReadRun(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
+// ReadRun implements history.RunSource.
+func (p *LedgerReader) ReadRun(first, last ledger.Seqno,
+	maxBytes int) ([]byte, ledger.Seqno, error) {
 	if r := p.cfg.Ledger(); r != nil {
 		return p.groupReader.ReadRun(r, first, last, maxBytes)
 	}
@@ -103,7 +104,7 @@ func (p *Past) ReadRun(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.S
 }
 
 // ViewAt returns the view of a committed seqno.
-func (p *Past) ViewAt(s ledger.Seqno) (ledger.View, bool) {
+func (p *LedgerReader) ViewAt(s ledger.Seqno) (ledger.View, bool) {
 	if r := p.cfg.Ledger(); r != nil {
 		return r.ViewAt(s)
 	}
@@ -111,10 +112,10 @@ func (p *Past) ViewAt(s ledger.Seqno) (ledger.View, bool) {
 }
 
 // TxStatus returns the status of a transaction. The node must have a ledger.
-func (p *Past) TxStatus(id ledger.TxID) string { return p.cfg.Ledger().TxStatus(id) }
+func (p *LedgerReader) TxStatus(id ledger.TxID) string { return p.cfg.Ledger().TxStatus(id) }
 
 // Committed returns the newest committed transaction, zero if there is none.
-func (p *Past) Committed() ledger.TxID {
+func (p *LedgerReader) Committed() ledger.TxID {
 	if r := p.cfg.Ledger(); r != nil {
 		return r.Committed()
 	}
@@ -123,7 +124,7 @@ func (p *Past) Committed() ledger.TxID {
 
 // NewestSecretRow returns the seqno at which the newest row with an older ledger secret was
 // written.
-func (p *Past) NewestSecretRow() (at ledger.Seqno) {
+func (p *LedgerReader) NewestSecretRow() (at ledger.Seqno) {
 	if tx := p.Begin(); tx != nil {
 		at, _ = tx.Map(tables.HistoricalSecretTable).Version(tables.Z8)
 		tx.Release()
@@ -133,7 +134,7 @@ func (p *Past) NewestSecretRow() (at ledger.Seqno) {
 
 // Lost returns the end of the part of the ledger that no node has, because the service was
 // recovered from a snapshot alone. It returns zero if that never happened.
-func (p *Past) Lost() (o prefix.Origin) {
+func (p *LedgerReader) Lost() (o prefix.Origin) {
 	tx := p.Begin()
 	if tx == nil {
 		return o
@@ -148,9 +149,10 @@ func (p *Past) Lost() (o prefix.Origin) {
 	return o
 }
 
-// ReadLent reads entries for backfill of the ledger before the snapshot. If no node has them, the
-// next call also finds the files that the operator has put into a read-only directory.
-func (p *Past) ReadLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
+// ReadBackfill reads entries for backfill of the ledger before the snapshot. If no node has them,
+// the next call also finds the files that the operator has put into a read-only directory.
+func (p *LedgerReader) ReadBackfill(first, last ledger.Seqno,
+	maxBytes int) ([]byte, ledger.Seqno, error) {
 	raw, to, err := p.backfillReader.ReadRun(p.cfg.Ledger(), first, last, maxBytes)
 	if err != nil {
 		p.rescanArchives()
@@ -158,32 +160,36 @@ func (p *Past) ReadLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.
 	return raw, to, err
 }
 
-// AskLent reads as ReadBackfill does, but only from other nodes.
-func (p *Past) AskLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
-	return p.backfillReader.AskRun(first, last, maxBytes)
+// FetchBackfill reads as ReadBackfill does, but only from other nodes.
+func (p *LedgerReader) FetchBackfill(first, last ledger.Seqno,
+	maxBytes int) ([]byte, ledger.Seqno, error) {
+	return p.backfillReader.FetchRun(first, last, maxBytes)
 }
 
 // readableArchives returns the read-only ledger directories that can be listed now.
-func (p *Past) readableArchives() []string { return chunk.Readable(p.cfg.Files.Ledger[1:]) }
+func (p *LedgerReader) readableArchives() []string {
+	return chunk.ReadableArchives(p.cfg.Files.Ledger[1:])
+}
 
-func (p *Past) rescanArchives() {
+func (p *LedgerReader) rescanArchives() {
 	if err := p.cfg.Ledger().Rescan(p.readableArchives()...); err != nil {
 		p.cfg.Log.Debug("a read-only ledger directory cannot be listed", "err", err)
 	}
 }
 
-// DoubtLent makes ReadBackfill ask another node next, because the last one sent wrong entries.
-func (p *Past) DoubtLent() { p.backfillReader.Doubt() }
+// RotateBackfillSource makes ReadBackfill ask another node next, because the last one sent wrong
+// entries.
+func (p *LedgerReader) RotateBackfillSource() { p.backfillReader.RotatePeer() }
 
-// Copied must be called when backfill is complete.
-func (p *Past) Copied() {
+// MarkBackfilled must be called when backfill is complete.
+func (p *LedgerReader) MarkBackfilled() {
 	p.rescanArchives() // backfill leaves out what it saw in read-only directories
 	p.backfilled.Store(true)
 }
 
-// WholeLedger implements monitor.Node. Everybody may ask, and the result takes a check of each
+// HasWholeLedger implements monitor.Node. Everybody may ask, and the result takes a check of each
 // file. So it is cached for a hundred times as long as it took.
-func (p *Past) WholeLedger() bool {
+func (p *LedgerReader) HasWholeLedger() bool {
 	p.wholeCache.Lock()
 	defer p.wholeCache.Unlock()
 	if began := p.cfg.Now(); !began.Before(p.wholeCache.until) {
@@ -193,19 +199,20 @@ func (p *Past) WholeLedger() bool {
 	return p.wholeCache.whole
 }
 
-// Copying implements operator.Node.
-func (p *Past) Copying(ctx context.Context) []string {
+// NodesStillCopying implements operator.Node.
+func (p *LedgerReader) NodesStillCopying(ctx context.Context) []string {
 	var trusted []string
 	for _, m := range p.nodes.Members().Members {
 		if m.Row.Status == tables.NodeTrusted {
 			trusted = append(trusted, m.ID)
 		}
 	}
-	return p.coverage.Copying(ctx, trusted)
+	return p.coverage.NodesNeedingRetired(ctx, trusted)
 }
 
 // fetchReport returns which part of the ledger a node of the group has.
-func (p *Past) fetchReport(ctx context.Context, id string) (membership.Holding, error) {
+func (p *LedgerReader) fetchReport(ctx context.Context,
+	id string) (membership.LedgerReport, error) {
 	if id == p.nodes.selfID() {
 		return p.localReport(), nil
 	}
@@ -214,19 +221,19 @@ func (p *Past) fetchReport(ctx context.Context, id string) (membership.Holding, 
 
 // localReport returns which part of the ledger this node has, and whether it waits for files of
 // models.
-func (p *Past) localReport() membership.Holding {
+func (p *LedgerReader) localReport() membership.LedgerReport {
 	h := p.localLedgerReport()
-	h.Elsewhere = p.cfg.KeptElsewhere
-	h.Models = p.cfg.Models != nil && p.cfg.Models().Fetching()
+	h.Elsewhere = p.cfg.ArchivedExternally
+	h.Models = p.cfg.Models != nil && p.cfg.Models().IsFetching()
 	return h
 }
 
-func (p *Past) localLedgerReport() membership.Holding {
+func (p *LedgerReader) localLedgerReport() membership.LedgerReport {
 	r := p.cfg.Ledger()
-	if r == nil || p.cfg.Fetches && p.StartupSeqno() > 0 && !p.backfilled.Load() {
-		return membership.Holding{Copying: p.cfg.Fetches} // names of files prove nothing
+	if r == nil || p.cfg.Backfills && p.StartupSeqno() > 0 && !p.backfilled.Load() {
+		return membership.LedgerReport{Copying: p.cfg.Backfills} // names of files prove nothing
 	}
-	return membership.Holding{Whole: p.hasAllFiles(r)}
+	return membership.LedgerReport{Whole: p.hasAllFiles(r)}
 }
 
 // entrySource is the part of consensus that hasAllFiles needs.
@@ -236,7 +243,7 @@ type entrySource interface {
 }
 
 // hasAllFiles reports whether no file is missing, from the first entry to the file that grows.
-func (p *Past) hasAllFiles(r entrySource) bool {
+func (p *LedgerReader) hasAllFiles(r entrySource) bool {
 	dirs := slices.Concat(p.cfg.Files.Ledger[:1], p.readableArchives())
 	dir, err := chunk.DirOptions{CommittedOnly: true}.Open(dirs...)
 	if err != nil {

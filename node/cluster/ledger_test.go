@@ -11,8 +11,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-func newPastIn(dir string) *Past {
-	return &Past{cfg: &Config{
+func newPastIn(dir string) *LedgerReader {
+	return &LedgerReader{cfg: &Config{
 		Ledger: func() *consensus.Replica { return nil }, Files: Files{Ledger: []string{dir}},
 	}}
 }
@@ -20,10 +20,10 @@ func newPastIn(dir string) *Past {
 // A node is trusted before it has caught up, and may start from a snapshot later.
 func TestANodeWithoutALedgerHasNoWholeOne(t *testing.T) {
 	p := newPastIn(t.TempDir())
-	p.cfg.KeptElsewhere = true
-	fixture.Equal(t, p.localReport(), membership.Holding{Elsewhere: true})
-	p.cfg.Fetches, p.cfg.KeptElsewhere = true, false
-	fixture.Equal(t, p.localReport(), membership.Holding{Copying: true})
+	p.cfg.ArchivedExternally = true
+	fixture.Equal(t, p.localReport(), membership.LedgerReport{Elsewhere: true})
+	p.cfg.Backfills, p.cfg.ArchivedExternally = true, false
+	fixture.Equal(t, p.localReport(), membership.LedgerReport{Copying: true})
 }
 
 // growingLedger is a ledger of 40 entries, whose newest file begins at this seqno.

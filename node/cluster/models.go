@@ -14,16 +14,16 @@ import (
 
 // Models has the sealed files of this node.
 type Models interface {
-	// Holds reports whether the node has a good copy of a file, and SendFile writes it.
-	Holds(name string) bool
-	Lend(ctx context.Context, name string, to io.Writer) error
-	// Fetching reports whether the node lacks a file that it may still get from others.
-	Fetching() bool
+	// HasFile reports whether the node has a good copy of a file, and SendFile writes it.
+	HasFile(name string) bool
+	SendFile(ctx context.Context, name string, to io.Writer) error
+	// IsFetching reports whether the node lacks a file that it may still get from others.
+	IsFetching() bool
 }
 
-// Lenders returns the ids of the other nodes that may have files: first the group, then nodes that
-// left it.
-func (c *Cluster) Lenders() (ids []string) {
+// FileSources returns the ids of the other nodes that may have files: first the group, then nodes
+// that left it.
+func (c *Cluster) FileSources() (ids []string) {
 	for _, a := range c.sourceAddresses() {
 		ids = append(ids, a.NodeID)
 	}
@@ -53,17 +53,17 @@ func (c *Cluster) FetchModel(ctx context.Context, node, name string, to io.Write
 	})
 }
 
-// HoldsModel reports whether this node or another one has a file. A node of an older release has
+// HasModel reports whether this node or another one has a file. A node of an older release has
 // none. An error means that the node did not answer.
-func (c *Cluster) HoldsModel(ctx context.Context, node, name string) (bool, error) {
+func (c *Cluster) HasModel(ctx context.Context, node, name string) (bool, error) {
 	if node == c.selfID() {
-		return c.cfg.Models().Holds(name), nil
+		return c.cfg.Models().HasFile(name), nil
 	}
 	a, ok := c.findSource(node)
 	if !ok {
 		return false, errNoAddress
 	}
-	response, err := c.callBuffered(ctx, a, peer.KindHoldsModel, []byte(name), 1, errTooLong)
+	response, err := c.callBuffered(ctx, a, peer.KindHasModel, []byte(name), 1, errTooLong)
 	if errors.As(err, new(*peer.RemoteError)) {
 		return false, nil
 	}
@@ -72,12 +72,12 @@ func (c *Cluster) HoldsModel(ctx context.Context, node, name string) (bool, erro
 
 func (s peerServer) handleModel(ctx context.Context, _ *channel.Remote, _ peer.Level, name []byte,
 	w peer.ResponseWriter) error {
-	return s.cfg.Models().Lend(ctx, string(name), w)
+	return s.cfg.Models().SendFile(ctx, string(name), w)
 }
 
 func (s peerServer) handleHasModel(_ context.Context, _ *channel.Remote, _ peer.Level, name []byte,
 	w peer.ResponseWriter) error {
-	if !s.cfg.Models().Holds(string(name)) {
+	if !s.cfg.Models().HasFile(string(name)) {
 		return nil
 	}
 	return writeResponse(w, []byte{1}, nil)

@@ -25,8 +25,9 @@ const (
 func (c *Cluster) pruneRetired(ctx context.Context) {
 	retry.Every(ctx, pruneRetiredInterval, func(ctx context.Context) {
 		r := c.cfg.Ledger()
-		old := c.retired.Silent(c.cfg.Now(), fullyRetiredIDs(c.Members()), retiredRowTTL)
-		if len(old) == 0 || !r.CanReplicate() || !c.cfg.Open() || len(c.Copying(ctx)) > 0 {
+		old := c.retired.Expired(c.cfg.Now(), fullyRetiredIDs(c.Members()), retiredRowTTL)
+		if len(old) == 0 || !r.CanReplicate() || !c.cfg.Open() || len(c.NodesStillCopying(ctx)) >
+			0 {
 			return
 		}
 		committed := r.Committed().Seqno // before Begin, see membership.IsRowCommitted
@@ -68,7 +69,7 @@ func removeRetiredRows(tx *kv.Tx, ids []string,
 		if !ok || !membership.Removable(tx, id, &row, committed) {
 			continue
 		}
-		if err := governance.ForgetNode(tx, id, &row); err != nil {
+		if err := governance.RemoveRetiredNode(tx, id, &row); err != nil {
 			return nil, err
 		}
 		removed = append(removed, id)

@@ -67,7 +67,7 @@ func (c *Channels) pingNode(ctx context.Context, nodeID string) (stopping bool, 
 	if !ok {
 		return false, channel.ErrUnknown
 	}
-	response, err := c.manager.Ask(ctx, a, peer.KindPing, nil)
+	response, err := c.manager.CallUnary(ctx, a, peer.KindPing, nil)
 	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
 		return false, nil // a node of an older release, which is alive
 	}

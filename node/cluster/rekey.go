@@ -44,9 +44,9 @@ func NewRekeyer(renew Renew, log *slog.Logger) *Rekeyer {
 	return &Rekeyer{renew: renew, log: log, wake: make(chan struct{}, 1)}
 }
 
-// Follow wakes the Rekeyer when the state changes, also by a rollback: an election can take back a
-// new secret.
-func (r *Rekeyer) Follow(state *kv.Store) {
+// RegisterHooks wakes the Rekeyer when the state changes, also by a rollback: an election can take
+// back a new secret.
+func (r *Rekeyer) RegisterHooks(state *kv.Store) {
 	for _, table := range rekeyTriggerTables {
 		state.OnApply(table, func(ledger.TxID, ledger.MapWrites) { r.Wake() })
 	}

@@ -94,7 +94,7 @@ func TestElections(t *testing.T) {
 		}
 		b.applies = ledger.WriteSet{{Name: "renewed", Writes: []ledger.Write{{Key: []byte("k")}}}}
 		r := NewRekeyer(renew, fixture.Quiet)
-		r.Follow(b.store)
+		r.RegisterHooks(b.store)
 		go r.Run(t.Context(), b) // ends with the test
 		for want := int64(1); want <= 3; want++ {
 			time.Sleep(2 * rekeyRetryDelay)

@@ -8,7 +8,7 @@ import (
 
 // renewDue renews the certificates whose time has come by the rule of the members, if this node is
 // the primary.
-func (e *Expiry) renewDue() {
+func (e *ExpiryMonitor) renewDue() {
 	r := e.cfg.Ledger()
 	if r == nil || !r.CanReplicate() {
 		return
@@ -35,7 +35,7 @@ func (e *Expiry) renewDue() {
 	}
 }
 
-func (e *Expiry) logRenewal(done *tables.Renewal, tx string) {
+func (e *ExpiryMonitor) logRenewal(done *tables.Renewal, tx string) {
 	e.cfg.Log.Info("certificates are renewed by the rule of the members",
 		"nodes", done.Nodes, "service", done.Service, "tx", tx)
 	if done.Service {
@@ -45,7 +45,7 @@ func (e *Expiry) logRenewal(done *tables.Renewal, tx string) {
 
 // logRenewalError logs why certificates are not renewed, unless it did so before. It is tried again
 // each minute.
-func (e *Expiry) logRenewalError(err error) {
+func (e *ExpiryMonitor) logRenewalError(err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()

@@ -14,7 +14,7 @@ import (
 const connectedSilenceFactor = 4
 
 // observeNodes returns what this node, as the primary, sees of the others.
-func (c *Cluster) observeNodes() membership.Sight {
+func (c *Cluster) observeNodes() membership.Observation {
 	silent := map[string]time.Duration{c.selfID(): 0}
 	voting := map[string]bool{}
 	s := c.Standing()
@@ -26,13 +26,13 @@ func (c *Cluster) observeNodes() membership.Sight {
 			continue
 		}
 		silent[p.NodeID] = p.Silent
-		if c.manager.Connected(p.NodeID) && p.Silent >= c.cfg.Election {
-			silent[p.NodeID] = max(p.Silent/connectedSilenceFactor, c.cfg.Election)
+		if c.manager.Connected(p.NodeID) && p.Silent >= c.cfg.ElectionTimeout {
+			silent[p.NodeID] = max(p.Silent/connectedSilenceFactor, c.cfg.ElectionTimeout)
 		}
 	}
-	return membership.Sight{
-		Silent: silent, Ready: c.CaughtUp, Election: c.cfg.Election,
-		Joining: c.cfg.Joining, Joined: c.cfg.Verifiers,
+	return membership.Observation{
+		Silent: silent, Ready: c.CaughtUp, ElectionTimeout: c.cfg.ElectionTimeout,
+		JoinVerifier: c.cfg.JoinVerifiers, PeerVerifier: c.cfg.Verifiers,
 	}
 }
 
@@ -44,7 +44,8 @@ const candidateProbeTimeout = 5 * time.Second
 func (c *Cluster) probeCandidate(ctx context.Context, id, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, candidateProbeTimeout)
 	defer cancel()
-	_, err := c.callBuffered(ctx, peer.Address{NodeID: id, Address: address}, peer.KindRoom, nil,
+	_, err := c.callBuffered(ctx, peer.Address{NodeID: id, Address: address}, peer.KindFreeSpace,
+		nil,
 		maxDiskReport,
 		errTooLong)
 	if refused := (*peer.RemoteError)(nil); errors.As(err, &refused) {

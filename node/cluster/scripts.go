@@ -10,9 +10,11 @@ import (
 	"concordat/node/attest/snp"
 )
 
-// ForScripts returns the verifier for snp_attestation.verifySnpAttestation. It reads no table: a
-// script decides itself about a measurement.
-func ForScripts(r attest.Registry) api.SNPVerifier { return scriptVerifier{r[attest.FormatSNP]} }
+// ScriptVerifier returns the verifier for snp_attestation.verifySnpAttestation. It reads no table:
+// a script decides itself about a measurement.
+func ScriptVerifier(r attest.Registry) api.SNPVerifier {
+	return scriptVerifier{r[attest.FormatSNP]}
+}
 
 type scriptVerifier struct{ verifier attest.Verifier }
 
@@ -48,7 +50,7 @@ func (s scriptVerifier) VerifySNP(evidence, endorsements, endorsedUVM []byte,
 	if c.UVM == nil {
 		return out, nil
 	}
-	if !snp.Known(c.UVM) {
+	if !snp.IsMicrosoftUVM(c.UVM) {
 		return nil, fmt.Errorf("the utility VM is endorsed by %.128q as %.64q %s, which is none that scripts are told of", c.UVM.DID, c.UVM.Feed, c.UVM.SVN)
 	}
 	out.UVM = &api.UVMEndorsements{DID: c.UVM.DID, Feed: c.UVM.Feed, SVN: c.UVM.SVN}

@@ -20,11 +20,11 @@ var leaderships = map[string]membership.Leadership{
 }
 
 // Standing implements operator.Node.
-func (c *Cluster) Standing() membership.Standing {
+func (c *Cluster) Standing() membership.ConsensusStatus {
 	r, now := c.cfg.Ledger(), c.cfg.Now()
 	list := c.Members()
 	g := r.Group()
-	s := membership.Standing{
+	s := membership.ConsensusStatus{
 		View: r.Term(), Leadership: leaderships[r.Role()], Voters: toNodeIDs(list, g.Voters),
 		Outgoing: toNodeIDs(list, g.Outgoing), Since: list.Since,
 	}
@@ -35,16 +35,16 @@ func (c *Cluster) Standing() membership.Standing {
 	for _, p := range r.Peers() {
 		if id := list.NodeID(p.ID); id != "" {
 			voting[id] = true
-			s.Peers = append(s.Peers, membership.Distance{
-				NodeID: id, Seqno: p.Match, Silent: time.Duration(p.Silent) * c.cfg.Tick,
+			s.Peers = append(s.Peers, membership.PeerProgress{
+				NodeID: id, Seqno: p.Match, Silent: time.Duration(p.SilentTicks) * c.cfg.Tick,
 			})
 		}
 	}
 	for _, p := range c.progress.List() {
 		if !voting[p.NodeID] {
-			s.Peers = append(s.Peers, membership.Distance{
+			s.Peers = append(s.Peers, membership.PeerProgress{
 				NodeID: p.NodeID, Seqno: p.Seqno, Silent: now.Sub(p.At),
-				Unfit: c.replacer.Unfit(p.NodeID),
+				IneligibleReason: c.replacer.IneligibleReason(p.NodeID),
 			})
 		}
 	}
@@ -61,7 +61,7 @@ func (c *Cluster) Seen() preview.Nodes {
 	}
 	seen.Live = map[string]bool{c.selfID(): true}
 	for _, p := range c.Standing().Peers {
-		seen.Live[p.NodeID] = p.Silent < c.cfg.Election
+		seen.Live[p.NodeID] = p.Silent < c.cfg.ElectionTimeout
 	}
 	return seen
 }
@@ -75,10 +75,10 @@ const (
 	maxSilence = 5 * time.Second
 )
 
-// Caught reports whether a node runs and is close enough to the end of the ledger. While the
-// service is not open yet, a node needs no report: it had no time to send one, and its request to
-// join shows that it runs.
-func (c *Cluster) Caught(id uint64) bool {
+// CaughtUpByRaftID reports whether a node runs and is close enough to the end of the ledger. While
+// the service is not open yet, a node needs no report: it had no time to send one, and its request
+// to join shows that it runs.
+func (c *Cluster) CaughtUpByRaftID(id uint64) bool {
 	var reported ledger.Seqno
 	alive := !c.cfg.Open()
 	for _, r := range c.progress.List() {
@@ -92,31 +92,31 @@ func (c *Cluster) Caught(id uint64) bool {
 }
 
 // CaughtUp is CaughtUpByRaftID for a node id.
-func (c *Cluster) CaughtUp(id string) bool { return c.Caught(peer.RaftID(id)) }
+func (c *Cluster) CaughtUp(id string) bool { return c.CaughtUpByRaftID(peer.RaftID(id)) }
 
 // joinRequestTTL is how long a node that asked to join counts as running. It asks again every
 // second, unless its operator chose another time.
 const joinRequestTTL = 10 * time.Second
 
-// Runs reports whether a node is this one, is connected, or asked to join a moment ago.
-func (c *Cluster) Runs(id string) bool {
+// IsRunning reports whether a node is this one, is connected, or asked to join a moment ago.
+func (c *Cluster) IsRunning(id string) bool {
 	if id == c.selfID() || c.manager.Connected(id) {
 		return true
 	}
 	m, known := c.Members().ByID(id)
 	waits := known && m.Row.Status == tables.NodePending
-	return c.pendingNodes.Lately(id, waits, c.cfg.Now(), joinRequestTTL)
+	return c.pendingNodes.SeenWithin(id, waits, c.cfg.Now(), joinRequestTTL)
 }
 
-// Heard notes a sign of life of a node that waits for the members' trust.
-func (c *Cluster) Heard(id string) { c.pendingNodes.Heard(id, c.cfg.Now()) }
+// MarkSeen notes a sign of life of a node that waits for the members' trust.
+func (c *Cluster) MarkSeen(id string) { c.pendingNodes.MarkSeen(id, c.cfg.Now()) }
 
 // prunePendingInterval is the longest time between two searches for nodes that never joined.
 const prunePendingInterval = time.Minute
 
-// Sweep removes the rows of nodes that asked to join and were then silent for the timeout. It works
-// until ctx ends.
-func (c *Cluster) Sweep(ctx context.Context, timeout time.Duration) {
+// PrunePending removes the rows of nodes that asked to join and were then silent for the timeout.
+// It works until ctx ends.
+func (c *Cluster) PrunePending(ctx context.Context, timeout time.Duration) {
 	retry.Every(ctx, min(timeout, prunePendingInterval), func(context.Context) {
 		c.prunePendingOnce(timeout)
 	})
@@ -125,11 +125,11 @@ func (c *Cluster) Sweep(ctx context.Context, timeout time.Duration) {
 func (c *Cluster) prunePendingOnce(timeout time.Duration) {
 	r := c.cfg.Ledger()
 	if !r.CanReplicate() || !c.cfg.Open() {
-		c.pendingNodes.Forget()
+		c.pendingNodes.Reset()
 		return
 	}
 	tx := r.Begin()
-	gone := c.pendingNodes.Silent(c.cfg.Now(), membership.PendingNodeIDs(tx), timeout)
+	gone := c.pendingNodes.Expired(c.cfg.Now(), membership.PendingNodeIDs(tx), timeout)
 	removed, err := membership.RemovePendingNodes(tx, gone)
 	if err != nil || len(removed) == 0 {
 		tx.Release()
@@ -149,10 +149,10 @@ const (
 	awaitPrimaryInterval = 5 * time.Millisecond
 )
 
-// MeetPrimary waits until the node has heard from the primary, and so knows what is committed.
+// AwaitPrimary waits until the node has heard from the primary, and so knows what is committed.
 // Before that, it can neither pass on writes nor report a transaction as committed. The wait has a
 // timeout, because the group may have no primary. This node can vote for one meanwhile.
-func (c *Cluster) MeetPrimary(ctx context.Context) {
+func (c *Cluster) AwaitPrimary(ctx context.Context) {
 	deadline := time.After(awaitPrimaryTimeout)
 	for c.Committed().IsZero() {
 		select {

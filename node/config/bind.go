@@ -12,12 +12,12 @@ import (
 
 // structBinder puts a decoded document into Go values and notes unknown and idle keys.
 type structBinder struct {
-	idle    []Idle
+	idle    []IgnoredKey
 	unknown []string // errors about unknown keys
 }
 
-// Idle is a key that is present but has no effect.
-type Idle struct{ Key, Why string }
+// IgnoredKey is a key that is present but has no effect.
+type IgnoredKey struct{ Key, Why string }
 
 // keyTag is a field's `key:"name,option,..."`.
 type keyTag struct {
@@ -109,7 +109,7 @@ func (b *structBinder) bindMember(path string, t keyTag, m map[string]any, v ref
 		return nil
 	}
 	if t.idle {
-		b.idle = append(b.idle, Idle{at, t.why})
+		b.idle = append(b.idle, IgnoredKey{at, t.why})
 	}
 	if err := b.bindValue(at, doc, v); err != nil {
 		return err

@@ -287,9 +287,9 @@ type Models struct {
 	Timeout   Duration `key:"timeout"`
 	Threads   uint64   `key:"threads"` // of one inference
 	// 0 in these means a share of the machine.
-	MaxMemory Size   `key:"max_memory"`
-	MaxRun    Size   `key:"max_run_memory"`
-	AtOnce    uint64 `key:"max_concurrent_runs"`
+	MaxMemory         Size   `key:"max_memory"`
+	MaxRun            Size   `key:"max_run_memory"`
+	MaxConcurrentRuns uint64 `key:"max_concurrent_runs"`
 }
 
 // Cleanup removes old files that are not needed, or that are elsewhere too. Nil removes none.
@@ -299,8 +299,8 @@ type Cleanup struct {
 	Interval  Duration `key:"interval"` // 0 removes none either
 }
 
-// On reports whether files may be removed.
-func (c *Cleanup) On() bool {
+// Enabled reports whether files may be removed.
+func (c *Cleanup) Enabled() bool {
 	return c.Interval.Duration > 0 && (c.Snapshots != nil || c.Chunks != nil)
 }
 

@@ -36,7 +36,7 @@ func TestRecordedFiles(t *testing.T) {
 		{small.HTTP.MaxBody, Size{1024, "1KB"}}, {small.HTTP.MaxHeader, Size{512, "512B"}}, {small.HTTP.MaxHeaders, uint64(16)},
 		{n.NodeCertificate.SANs, []string{"iPAddress:127.0.0.1"}}, {n.Ledger.Sync, "commit"}, {n.Output.NodeCert, "nodecert.pem"},
 	} {
-		fixture.Same(t, c.got, c.want)
+		fixture.DeepEqual(t, c.got, c.want)
 	}
 	raw, err := json.Marshal(small.Raw["http_configuration"])
 	if err != nil ||
@@ -69,7 +69,7 @@ func TestEveryKey(t *testing.T) {
 	}
 	slices.Sort(idle)
 	slices.Sort(got)
-	fixture.Same(t, got, idle, "keys without effect")
+	fixture.DeepEqual(t, got, idle, "keys without effect")
 }
 
 // sampleDocument makes a valid document for a type.
@@ -233,7 +233,7 @@ command:
 idle_connection_timeout: null
 ledger_signatures: {delay: 20ms}
 `
-	env := Environment([]string{
+	env := OverridesFromEnv([]string{
 		"PATH=/bin", "CONCORDAT_LEDGER__CHUNK_SIZE=1MB", "CONCORDAT_LEDGER__SYNC=none",
 		"CONCORDAT_IGNORE_FIRST_SIGTERM=true",
 	})
@@ -269,18 +269,18 @@ func TestVariablesOfKubernetes(t *testing.T) {
 		"CONCORDAT_PORT_8000_TCP_PORT=8000", "CONCORDAT_PORT_8000_TCP_ADDR=10.96.0.7",
 		"CONCORDAT_NODES_SERVICE_HOST=10.96.0.8", "CONCORDAT_NODES_PORT=tcp://10.96.0.8:8001",
 	} {
-		if o := Environment([]string{pair}); len(o) != 0 {
+		if o := OverridesFromEnv([]string{pair}); len(o) != 0 {
 			t.Errorf("%s is configuration: %v", pair, o)
 		}
 	}
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Node]()) {
 		key, _, _ := strings.Cut(field.Tag.Get("key"), ",")
 		name := "CONCORDAT_" + strings.ToUpper(key)
-		if o := Environment([]string{name + "=1", name + "__PORT=2"}); len(o) != 2 {
+		if o := OverridesFromEnv([]string{name + "=1", name + "__PORT=2"}); len(o) != 2 {
 			t.Errorf("%s does not set its key: %v", name, o)
 		}
 	}
-	fixture.Equal(t, len(Environment([]string{"CONCORDAT_PROT=1"})), 1,
+	fixture.Equal(t, len(OverridesFromEnv([]string{"CONCORDAT_PROT=1"})), 1,
 		"a misspelt variable is ignored")
 }
 
@@ -289,7 +289,7 @@ func TestUnits(t *testing.T) {
 		"0": 0, "7": 7, "7B": 7, "1KB": 1 << 10, "5mb": 5 << 20, "1Gb": 1 << 30, "2TB": 2 << 40,
 		"3PB": 3 << 50, "18446744073709551615": 1<<64 - 1,
 	} {
-		fixture.Gives(ParseSize(s))(t, Size{want, s}, "size", s)
+		fixture.Returns(ParseSize(s))(t, Size{want, s}, "size", s)
 	}
 	for _, s := range []string{
 		"", "B", "-1", "+1", "1.5KB", " 1", "1 KB",
@@ -359,7 +359,7 @@ func TestCleanupIsOff(t *testing.T) {
 		"", `,"max_snapshots":3`, `,"max_snapshots":0`, `,"max_committed_ledger_chunks":9`,
 	} {
 		n, _, err := Read([]byte(`{"files_cleanup":{"interval":"0s"` + also + `},` + minimal[1:]))
-		if err != nil || n.Cleanup.On() {
+		if err != nil || n.Cleanup.Enabled() {
 			t.Errorf("%s: %v", also, err)
 		}
 	}

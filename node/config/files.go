@@ -28,12 +28,12 @@ const maxNamedFileSize = 64 << 20
 // RemedyFile says what to do when a file cannot be read.
 const RemedyFile = "name a file that this node can read"
 
-// Text reads a file that the configuration names under the key what, as any editor may have saved
-// it. An error ends with the remedy.
-func (f Folder) Text(what, name, remedy string) ([]byte, error) {
-	b, err := textfile.File(f.Path(name), maxNamedFileSize)
+// ReadText reads a file that the configuration names under the key what, as any editor may have
+// saved it. An error ends with the remedy.
+func (f Folder) ReadText(what, name, remedy string) ([]byte, error) {
+	b, err := textfile.ReadBounded(f.Path(name), maxNamedFileSize)
 	if err == nil {
-		b, err = textfile.Text(b)
+		b, err = textfile.Decode(b)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", what, err, remedy)
@@ -41,16 +41,16 @@ func (f Folder) Text(what, name, remedy string) ([]byte, error) {
 	return b, nil
 }
 
-// JSON reads an optional file that must hold one JSON value.
-func (f Folder) JSON(what, name string) (jsondoc.Opaque, error) {
+// ReadJSON reads an optional file that must hold one JSON value.
+func (f Folder) ReadJSON(what, name string) (jsondoc.Opaque, error) {
 	if name == "" {
 		return nil, nil
 	}
-	b, err := f.Text(what, name, RemedyFile)
+	b, err := f.ReadText(what, name, RemedyFile)
 	if err != nil {
 		return nil, err
 	}
-	if _, err := textfile.JSON(b); err != nil {
+	if _, err := textfile.DecodeJSON(b); err != nil {
 		return nil, fmt.Errorf("%s: %s is not valid JSON: %w", what, name, err)
 	}
 	return jsondoc.Canonical(b)

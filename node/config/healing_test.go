@@ -60,7 +60,7 @@ func TestFilesOfTheConfiguration(t *testing.T) {
 		"{\"a\": 1,}":               "member: data.json is not valid JSON: line 1, column 8: the comma",
 	} {
 		fixture.Write(t, filepath.Join(dir, "data.json"), text)
-		got, err := Folder(dir).JSON("member", "data.json")
+		got, err := Folder(dir).ReadJSON("member", "data.json")
 		if string(got) != want && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: %s, %v, want %s", text, got, err, want)
 		}

@@ -22,8 +22,8 @@ type Machine struct {
 // hostName matches names that certificates and addresses accept.
 var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,251}[A-Za-z0-9])?$`)
 
-// Here describes this machine. It leaves out what the system does not tell.
-func Here() (m Machine) {
+// LocalMachine describes this machine. It leaves out what the system does not tell.
+func LocalMachine() (m Machine) {
 	if name, err := os.Hostname(); err == nil && hostName.MatchString(name) {
 		m.Host = name
 	}
@@ -37,8 +37,8 @@ func Here() (m Machine) {
 	return m
 }
 
-// Everywhere reports whether HOST:PORT means all addresses of a machine.
-func Everywhere(address string) bool {
+// IsWildcardAddress reports whether HOST:PORT means all addresses of a machine.
+func IsWildcardAddress(address string) bool {
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		return false
@@ -47,9 +47,9 @@ func Everywhere(address string) bool {
 	return host == "" || err == nil && ip.Unmap().IsUnspecified()
 }
 
-// Reach returns the host name or address for other machines: the first address that is not local.
-// It prefers IPv4, because a node that listens everywhere listens there.
-func (m Machine) Reach() string {
+// ReachableHost returns the host name or address for other machines: the first address that is not
+// local. It prefers IPv4, because a node that listens everywhere listens there.
+func (m Machine) ReachableHost() string {
 	best := netip.AddrFrom4([4]byte{127, 0, 0, 1})
 	for _, a := range m.Addresses {
 		if a.IsGlobalUnicast() && (best.IsLoopback() || a.Is4() && !best.Is4()) {
@@ -64,7 +64,7 @@ const maxHosts = 32
 
 // Hosts returns the names with which clients may connect, ReachableHost first.
 func (m Machine) Hosts() []string {
-	list := []string{m.Reach()}
+	list := []string{m.ReachableHost()}
 	add := func(host string) {
 		for _, known := range list {
 			if host == known || host == "" {

@@ -24,7 +24,7 @@ func TestEverywhere(t *testing.T) {
 		"127.0.0.1:8000": false, "[::1]:8000": false, "n0.example.com:443": false,
 		"0.0.0.0": false, "": false,
 	} {
-		fixture.Equal(t, config.Everywhere(address), want, address)
+		fixture.Equal(t, config.IsWildcardAddress(address), want, address)
 	}
 }
 
@@ -39,7 +39,7 @@ func TestMachineHostNames(t *testing.T) {
 		"no network":     {config.Machine{Host: "localhost", Addresses: addresses("127.0.0.1")}, []string{"127.0.0.1", "localhost", "::1"}},
 		"nothing at all": {config.Machine{}, []string{"127.0.0.1", "localhost", "::1"}},
 	} {
-		if got := c.m.Hosts(); !slices.Equal(got, c.want) || got[0] != c.m.Reach() {
+		if got := c.m.Hosts(); !slices.Equal(got, c.want) || got[0] != c.m.ReachableHost() {
 			t.Errorf("%s: %q", name, got)
 		}
 	}

@@ -87,7 +87,7 @@ func TestEveryKeyThatNamesAFileIsConfined(t *testing.T) {
 		err := folder.Confine(n)
 		last := key[strings.LastIndex(key, ".")+1:]
 		if slices.Contains(azureFiles, key) || slices.Contains(otherTexts, last) {
-			fixture.Works(t, err, key)
+			fixture.NoError(t, err, key)
 			return
 		}
 		outside, ok := errors.AsType[*OutsideError](err)
@@ -133,7 +133,7 @@ func TestPathsStayInTheFolder(t *testing.T) {
 		for _, start := range []string{folder, above + "/alias"} {
 			n := startConfig()
 			n.Snapshots.ReadOnly = name
-			fixture.Verdict(t, Folder(start).Confine(n), want, name, "from", start)
+			fixture.FailsOrNoError(t, Folder(start).Confine(n), want, name, "from", start)
 		}
 	}
 }

@@ -44,8 +44,8 @@ func isOverrideVariable(name string) bool {
 		!kubernetesVariable.MatchString(name))
 }
 
-// Environment returns the overriding variables in an environment of NAME=VALUE.
-func Environment(environ []string) Overrides {
+// OverridesFromEnv returns the overriding variables in an environment of NAME=VALUE.
+func OverridesFromEnv(environ []string) Overrides {
 	o := Overrides{}
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
@@ -58,7 +58,7 @@ func Environment(environ []string) Overrides {
 
 // Read parses a configuration file. Later overrides win. The second result lists the keys that are
 // present but have no effect in this version.
-func Read(text []byte, overrides ...Overrides) (*Node, []Idle, error) {
+func Read(text []byte, overrides ...Overrides) (*Node, []IgnoredKey, error) {
 	if len(text) > maxConfigSize {
 		return nil, nil, fmt.Errorf("the configuration is over %d bytes", maxConfigSize)
 	}
@@ -89,7 +89,7 @@ func Read(text []byte, overrides ...Overrides) (*Node, []Idle, error) {
 
 // decodeDocument reads JSON if the text looks like it, else YAML.
 func decodeDocument(file []byte) (map[string]any, error) {
-	text, err := textfile.Text(file)
+	text, err := textfile.Decode(file)
 	if err != nil {
 		return nil, fmt.Errorf("the configuration is neither JSON nor YAML in a known encoding: %w",
 			err)
@@ -98,7 +98,7 @@ func decodeDocument(file []byte) (map[string]any, error) {
 	// YAML never begins with a slash or a backtick, and people write comments
 	if trimmed := bytes.TrimLeft(text, " \t\r\n"); len(trimmed) > 0 &&
 		strings.IndexByte("{/`", trimmed[0]) >= 0 {
-		if _, err := textfile.JSON(text); err != nil {
+		if _, err := textfile.DecodeJSON(text); err != nil {
 			return nil, fmt.Errorf("the configuration is not valid JSON: %w", err)
 		}
 		d := json.NewDecoder(bytes.NewReader(text))

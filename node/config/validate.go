@@ -93,7 +93,7 @@ func (n *Node) validateFileSettings() error {
 	switch {
 	case s.Backup.Attempts == 0:
 		return errors.New("snapshots.backup_fetch.max_attempts: want at least 1")
-	case !c.On():
+	case !c.Enabled():
 	case c.Snapshots != nil && *c.Snapshots == 0:
 		return errors.New("files_cleanup.max_snapshots: want at least 1, or leave it out to keep all")
 	case c.Chunks != nil && len(n.Ledger.ReadOnly) == 0:
@@ -111,7 +111,7 @@ func (m *Models) validate() error {
 		return fmt.Errorf("models.timeout: %s: want at least %s (a bare number counts microseconds)", m.Timeout.Duration, minInterval)
 	case m.Threads == 0 || m.Threads > maxModelThreads:
 		return fmt.Errorf("models.threads: want 1 to %d", maxModelThreads)
-	case m.AtOnce > maxModelThreads:
+	case m.MaxConcurrentRuns > maxModelThreads:
 		return fmt.Errorf("models.max_concurrent_runs: want at most %d, or 0 for half of the processors", maxModelThreads)
 	}
 	return nil

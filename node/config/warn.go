@@ -21,7 +21,7 @@ func (n *Node) Warnings() []string {
 		if address == "" {
 			address, key = a.Bind, "bind_address"
 		}
-		if Everywhere(address) {
+		if IsWildcardAddress(address) {
 			list = append(list,
 				fmt.Sprintf("%s.%s: nobody can connect to %s, so others are told an address of this machine: set published_address to the HOST:PORT where they reach it", at, key, address))
 		}

@@ -45,7 +45,7 @@ func (r *Registry) Signed(msgType string) app.Policy {
 		if !ok {
 			return nil, errors.New("the policy for signed bodies brings no message")
 		}
-		typ, createdAt, err := m.Named(headerPrefix)
+		typ, createdAt, err := m.AppHeaders(headerPrefix)
 		switch {
 		case err != nil:
 			return nil, err
@@ -84,11 +84,11 @@ func (r *Registry) Record(c *app.Ctx) error {
 			return err
 		}
 	}
-	row, err := jsondoc.Plain(info)
+	row, err := jsondoc.MarshalInOrder(info)
 	if err != nil {
 		return err
 	}
-	body, err := jsondoc.Plain(c.Body()) // base64, as CCF writes bytes
+	body, err := jsondoc.MarshalInOrder(c.Body()) // base64, as CCF writes bytes
 	if err != nil {
 		return err
 	}

@@ -75,12 +75,12 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		text := fixture.Must(jsondoc.Plain(b))(t)
+		text := fixture.Must(jsondoc.MarshalInOrder(b))(t)
 		again, err := parseBundle(text)
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}
-		if second, err := jsondoc.Plain(again); err != nil || !bytes.Equal(text, second) {
+		if second, err := jsondoc.MarshalInOrder(again); err != nil || !bytes.Equal(text, second) {
 			t.Errorf("%s became %s, %v", text, second, err)
 		}
 	})

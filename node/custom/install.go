@@ -104,7 +104,7 @@ func (r *Registry) checkPathConflicts(c *app.Ctx, b *Bundle) error {
 // with a leading slash. It runs the checks of `concordat app proposal`. An endpoint's own js_module
 // stays unchanged, since clients compare it with what they installed.
 func parseBundle(body []byte) (*Bundle, error) {
-	body = textfile.Loose(body)
+	body = textfile.DecodeLenient(body)
 	var b Bundle
 	switch err := json.Unmarshal(body, &b); {
 	case err != nil:
@@ -160,7 +160,7 @@ func validateBundle(b *Bundle) error {
 			bare.Metadata.Endpoints[path][verb] = p
 		}
 	}
-	text, err := jsondoc.Plain(bare)
+	text, err := jsondoc.MarshalInOrder(bare)
 	if err != nil {
 		return err
 	}
@@ -185,7 +185,7 @@ func normalizeProperties(properties json.RawMessage,
 		if err := json.Unmarshal(raw, &name); err != nil {
 			return nil, fmt.Errorf("js_module must be a string")
 		}
-		text, err := jsondoc.Plain(change(name))
+		text, err := jsondoc.MarshalInOrder(change(name))
 		if err != nil {
 			return nil, err
 		}
@@ -194,7 +194,7 @@ func normalizeProperties(properties json.RawMessage,
 	if _, ok := p["mode"]; !ok {
 		p["mode"] = json.RawMessage(`"readwrite"`)
 	}
-	return jsondoc.Plain(p)
+	return jsondoc.MarshalInOrder(p)
 }
 
 // Installed returns the present bundle, with the modules in their order; empty if there is none.

@@ -94,7 +94,7 @@ func (r *Registry) PatchOptions(c *app.Ctx, patch []byte) (RuntimeOptions, error
 			return o, invalidInputError("%s must be true, false, or null for its default.", name)
 		}
 	}
-	row, err := jsondoc.Plain(o)
+	row, err := jsondoc.MarshalInOrder(o)
 	if err != nil {
 		return o, err
 	}

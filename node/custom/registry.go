@@ -91,12 +91,12 @@ func New(a *app.App, o Options) (*Registry, error) {
 	}
 	r.restrict = func(table string) Restriction { return restrictTable(o, table) }
 	apps := api.NewApps()
-	apps.Own, apps.IdleBytes = o.Globals, budget.OfProcess().IdleScripts
+	apps.Globals, apps.MaxIdleBytes = o.Globals, budget.ProcessPlan().IdleScripts
 	goruntime.SetFinalizer(apps, (*api.Apps).Close)
 	r.jsApp = js.New(js.Config{
 		Apps: apps, Policies: r.host.Policies, AllOf: r.host.AllOf, Consensus: r.host.Consensus,
 		Historical: r.host.Historical, Log: r.host.Log,
-		Tables: r.tables, Restrict: r.restrict, Over: compiledEndpoints,
+		Tables: r.tables, Restrict: r.restrict, Overrides: compiledEndpoints,
 	})
 	a.Dynamic(r)
 	return r, nil

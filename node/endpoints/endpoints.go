@@ -40,8 +40,8 @@ import (
 	"concordat/node/models"
 )
 
-// Measured has what consensus and the disk took.
-type Measured = metrics.Ledger
+// LedgerMetrics has what consensus and the disk took.
+type LedgerMetrics = metrics.Ledger
 
 // Native makes an application that is compiled in.
 type Native = native.Build
@@ -55,16 +55,16 @@ type Node interface {
 // Config has what the endpoints need.
 type Config struct {
 	// Frontend is complete except for the actors and the limit of transactions.
-	Frontend   frontend.Config
-	Node       Node
-	Cluster    *cluster.Cluster
-	Governance *governance.Node
-	Verifiers  attest.Registry // for the evidence of joining nodes, and for scripts
-	History    *history.Cache
-	Index      *index.Index
-	Files      *operator.FileStore
-	Version    string // of the program
-	Measured   *Measured
+	Frontend      frontend.Config
+	Node          Node
+	Cluster       *cluster.Cluster
+	Governance    *governance.Node
+	Verifiers     attest.Registry // for the evidence of joining nodes, and for scripts
+	History       *history.Cache
+	Index         *index.Index
+	Files         *operator.FileStore
+	Version       string // of the program
+	LedgerMetrics *LedgerMetrics
 	// Settings has the folders and limits of models. Its paths begin in Folder.
 	Settings *config.Node
 	Folder   config.Folder
@@ -72,7 +72,7 @@ type Config struct {
 	// GovernanceOpen and AppOpen report whether governance and the application are open. Unsealing
 	// reports whether the ledger secrets are open already, so that no more recovery shares are
 	// needed.
-	Governs, Applies, Unsealing func() bool
+	GovernanceOpen, AppOpen, Unsealing func() bool
 
 	// Endpoints are native endpoints beside those of the JavaScript application. App makes the
 	// application that is compiled in; nil for none.
@@ -81,10 +81,10 @@ type Config struct {
 	// COSE returns issuer and subject of the service's COSE signatures.
 	COSE func() (issuer, subject string)
 
-	Refresh time.Duration // time between two fetches of the keys of a token issuer
-	Random  io.Reader
-	Now     func() time.Time
-	Log     *slog.Logger
+	KeyRefreshInterval time.Duration // time between two fetches of the keys of a token issuer
+	Random             io.Reader
+	Now                func() time.Time
+	Log                *slog.Logger
 }
 
 // Set has the endpoints of one node, and what they keep from the ledger.
@@ -111,25 +111,26 @@ type Set struct {
 func New(c Config) (*Set, error) {
 	s := &Set{apps: api.NewApps(), models: newModelStore(&c)}
 	c.Files.Models = s.models
-	s.apps.IdleBytes = c.Frontend.Budget.Plan.IdleScripts
+	s.apps.MaxIdleBytes = c.Frontend.Budget.Plan.IdleScripts
 	inference := &models.Service{
 		Store: s.models, History: c.History, Index: c.Index, Random: c.Random, Program: c.Version,
 		Slow: 2 * c.Settings.Models.Timeout.Duration,
 	}
 	policies := policy.Set{Now: c.Now}
 	s.TokenKeys = jwks.New(jwks.Config{
-		Interval: c.Refresh, Now: c.Now, Log: c.Log, Tell: c.Cluster.WantTokenKeys,
+		Interval: c.KeyRefreshInterval, Now: c.Now, Log: c.Log,
+		NotifyPrimary: c.Cluster.RequestTokenKeys,
 	})
 	s.app = js.New(js.Config{
 		Apps: s.apps, Policies: s.appPolicies(policies), AllOf: policy.AllOf,
 		Consensus: consensusView{c.Cluster}, Historical: c.History, Index: c.Index, Log: c.Log,
-		Trace: c.Frontend.Observe != nil, SNP: cluster.ForScripts(c.Verifiers),
+		Trace: c.Frontend.Observe != nil, SNP: cluster.ScriptVerifier(c.Verifiers),
 		Scripts: &s.scripts, Models: inference,
 	})
 	s.recorder = monitor.Recorder{
-		Connections: func() int64 { return c.Node.Sessions().Active },
-		Counted:     func() frontend.Metrics { return s.Metrics() },
-		Ledger:      c.Frontend.Ledger, Now: c.Now,
+		Connections:     func() int64 { return c.Node.Sessions().Active },
+		FrontendMetrics: func() frontend.Metrics { return s.Metrics() },
+		Ledger:          c.Frontend.Ledger, Now: c.Now,
 	}
 	application, err := s.buildAppActor(&c, policies, inference)
 	s.compiled = native.NewCompiled(application.Endpoints, c.Log)
@@ -154,25 +155,28 @@ func (s *Set) ModelMemory() int64 { return s.models.Memory() }
 // Close ends the JavaScript interpreters.
 func (s *Set) Close() { s.apps.Close() }
 
-// Follow registers what the endpoints do when the state changes.
-func (s *Set) Follow(state *kv.Store) {
+// RegisterHooks registers what the endpoints do when the state changes.
+func (s *Set) RegisterHooks(state *kv.Store) {
 	state.OnApply(tables.ProposalsInfoTable, s.proposals.Applied)
 	state.OnRollback(s.proposals.RolledBack)
-	s.models.Follow(state)
+	s.models.RegisterHooks(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
-		s.app.Deployed()
-		s.compiled.Deployed()
+		s.app.NotifyDeployed()
+		s.compiled.NotifyDeployed()
 	})
-	state.OnApply(tables.InterpreterFlush, func(ledger.TxID, ledger.MapWrites) { s.app.Applied() })
+	state.OnApply(tables.InterpreterFlush, func(ledger.TxID, ledger.MapWrites) {
+		s.app.NotifyApplied()
+	})
 	for _, table := range []string{tables.JWTIssuersTable, tables.CACertBundlesTable} {
 		state.OnCommit(table, func(ledger.TxID, ledger.MapWrites) { s.TokenKeys.Wake() })
 	}
 }
 
-// Loaded does the work of the hooks of RegisterHooks for a state that came from a snapshot.
-func (s *Set) Loaded() {
-	s.app.Deployed()
-	s.app.Applied()
+// OnSnapshotLoaded does the work of the hooks of RegisterHooks for a state that came from a
+// snapshot.
+func (s *Set) OnSnapshotLoaded() {
+	s.app.NotifyDeployed()
+	s.app.NotifyApplied()
 	s.TokenKeys.Wake()
 }
 
@@ -182,11 +186,13 @@ func (s *Set) Run(ctx context.Context, begin func() *kv.Tx) {
 	var workers sync.WaitGroup
 	workers.Go(func() { s.recorder.Run(ctx) })
 	workers.Go(func() { s.models.Serve(ctx) })
-	workers.Go(func() { s.app.Warm(ctx, begin) })
+	workers.Go(func() { s.app.RunPreloader(ctx, begin) })
 	workers.Go(func() {
-		s.compiled.Run(ctx, func() []string { return listDeployedEndpoints(begin()) })
+		s.compiled.LogHiddenEndpoints(ctx, func() []string {
+			return listDeployedEndpoints(begin())
+		})
 	})
-	s.app.Run(ctx, begin)
+	s.app.SyncIndexedMaps(ctx, begin)
 	workers.Wait()
 }
 
@@ -203,7 +209,7 @@ func (s *Set) JSMetrics(c *frontend.Context) (any, error) { return s.app.Metrics
 // so that they are fetched.
 func (s *Set) appPolicies(policies policy.Set) map[string]frontend.Policy {
 	m := policies.ForApps()
-	tokens := s.TokenKeys.Watch(policies.JWT())
+	tokens := s.TokenKeys.WrapPolicy(policies.JWT())
 	m[tokens.Name()] = tokens
 	return m
 }
@@ -212,9 +218,9 @@ func (s *Set) appPolicies(policies policy.Set) map[string]frontend.Policy {
 // and both before those of models.
 func (s *Set) buildAppActor(c *Config, policies policy.Set,
 	inference *models.Service) (frontend.Actor, error) {
-	a := frontend.Actor{Name: "app", Open: c.Applies, Endpoints: c.Endpoints, Dynamic: s.app}
+	a := frontend.Actor{Name: "app", Open: c.AppOpen, Endpoints: c.Endpoints, Dynamic: s.app}
 	a.Protocol = inference.Protocol([]frontend.Policy{
-		policies.UserCert(), policies.MemberCert(), s.TokenKeys.Watch(policies.JWT()),
+		policies.UserCert(), policies.MemberCert(), s.TokenKeys.WrapPolicy(policies.JWT()),
 		policies.NoAuth(),
 	})
 	if c.App == nil {
@@ -232,7 +238,7 @@ func (s *Set) buildAppActor(c *Config, policies policy.Set,
 	s.Genesis = built.Genesis
 	a.Info, a.Endpoints = built.Info, append(built.Endpoints, a.Endpoints...)
 	if built.Dynamic != nil {
-		a.Dynamic = native.Over(s.app, built.Dynamic)
+		a.Dynamic = native.Overlay(s.app, built.Dynamic)
 	}
 	return a, nil
 }
@@ -243,36 +249,37 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 		Node: c.Node, Historical: c.History, Index: c.Index,
 		Version: "ccf-7.0.0-concordat-" + c.Version, JSVersion: api.EngineVersion,
 		JWTKeys: s.TokenKeys,
-		Joins: &membership.Joins{
-			Evidence: c.Verifiers, Rand: c.Random, Waits: c.Cluster.Heard, Runs: c.Cluster.Runs,
+		Joins: &membership.JoinHandler{
+			Evidence: c.Verifiers, Rand: c.Random, OnPending: c.Cluster.MarkSeen,
+			IsRunning: c.Cluster.IsRunning,
 		},
 		NodeCert: policies.NodeCert(), Now: c.Now, Files: c.Files,
 		Series: (&monitor.Monitor{
 			Node: c.Node, Version: c.Version, Snapshots: c.Files.Snapshots, TokenKeys: s.TokenKeys,
-			Ledger: c.Measured, Scripts: &s.scripts, Proposals: s.proposals.Open,
+			Ledger: c.LedgerMetrics, Scripts: &s.scripts, Proposals: s.proposals.CountOpen,
 			Budget: c.Frontend.Budget,
-		}).Answer,
-		History: s.recorder.Answer,
+		}).ServeMetrics,
+		History: s.recorder.ServeHistory,
 	}
-	common := append(operator.Common(cfg), operator.Endpoint())
+	common := append(operator.CommonEndpoints(cfg), operator.OpenAPIEndpoint())
 	with := func(own []frontend.Endpoint) []frontend.Endpoint { return append(own, common...) }
 	application.Endpoints = with(application.Endpoints)
 	members := gov.New(s.newGovernanceEngine(c), c.Unsealing)
-	members.LookAtNodes(func() preview.Nodes {
+	members.SetNodeObserver(func() preview.Nodes {
 		seen := c.Cluster.Seen()
 		seen.HiddenBy = s.compiled.HiddenBy
 		return seen
 	})
-	members.CheckRoots(cfg.Historical.SignedRoot)
-	members.ReadLedger(cfg.Historical)
-	members.ShowRefreshes(s.TokenKeys.Status)
+	members.SetSignedRoots(cfg.Historical.SignedRoot)
+	members.SetStoredLedger(cfg.Historical)
+	members.SetRefreshStatus(s.TokenKeys.Status)
 	return []frontend.Actor{
 		{Name: "node", Exempt: true, Endpoints: with(operator.Endpoints(cfg)), Info: frontend.Info{
 			Title:       "CCF Public Node API",
 			Description: "This API provides public, uncredentialed access to service and node state.", Version: "4.14.0",
 		}},
-		{Name: "gov", Open: c.Governs, Endpoints: slices.Concat(members.Endpoints(), gov.Former(),
-			s.models.Management(policies.MemberCert(), policies.UserCert()),
+		{Name: "gov", Open: c.GovernanceOpen, Endpoints: slices.Concat(members.Endpoints(), gov.LegacyEndpoints(),
+			s.models.ManagementEndpoints(policies.MemberCert(), policies.UserCert()),
 			govCommonEndpoints(cfg)), Info: frontend.Info{
 			Title:       "CCF Governance API",
 			Description: "This API is used to submit and query proposals which affect CCF's public governance tables.", Version: "4.5.0",
@@ -284,19 +291,19 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 // govCommonEndpoints returns the common endpoints, with the API documents of each version of
 // governance.
 func govCommonEndpoints(cfg operator.Config) []frontend.Endpoint {
-	api := operator.Endpoint()
-	api.Handler = gov.Document(api.Handler)
-	return append(operator.Common(cfg), api)
+	api := operator.OpenAPIEndpoint()
+	api.Handler = gov.DocumentHandler(api.Handler)
+	return append(operator.CommonEndpoints(cfg), api)
 }
 
 // newGovernanceEngine makes the governance engine with this node's keys.
 func (s *Set) newGovernanceEngine(c *Config) *governance.Engine {
 	return &governance.Engine{
-		Scripts:  api.NewScripts(),
-		Node:     c.Governance,
-		SNP:      cluster.ForScripts(c.Verifiers),
-		Accepted: s.app.Stage,
-		Docket:   &s.proposals,
+		Scripts:       api.NewScripts(),
+		Node:          c.Governance,
+		SNP:           cluster.ScriptVerifier(c.Verifiers),
+		Accepted:      s.app.Stage,
+		ProposalIndex: &s.proposals,
 		Log: func(level slog.Level, tag, msg string) {
 			c.Log.Log(context.Background(), level, "["+tag+"] "+msg)
 		},

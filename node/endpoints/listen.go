@@ -19,12 +19,12 @@ import (
 // Listener is one bound interface, before it serves.
 type Listener struct {
 	net.Listener
-	Name      string
-	Published string         // the address for clients and other nodes
-	Echo      jsondoc.Opaque // as nodes.info stores it
-	iface     *server.Interface
-	rules     *frontend.InterfaceRules
-	hosts     []string // the names by which clients connect, for certificates
+	Name       string
+	Published  string         // the address for clients and other nodes
+	ConfigJSON jsondoc.Opaque // as nodes.info stores it
+	iface      *server.Interface
+	rules      *frontend.InterfaceRules
+	hosts      []string // the names by which clients connect, for certificates
 }
 
 // Listeners are the interfaces for clients.
@@ -73,7 +73,7 @@ func Bind(c *config.Node, requestBytes int64) (rpc Listeners, peer *PeerListener
 			rpc.Close()
 		}
 	}()
-	machine := config.Here()
+	machine := config.LocalMachine()
 	if err := checkPublishable(c, machine); err != nil {
 		return nil, nil, err
 	}
@@ -115,7 +115,8 @@ func checkPublishable(c *config.Node, machine config.Machine) error {
 		return nil
 	}
 	check := func(key, bind, published string) error {
-		if !config.Everywhere(bind) || published != "" && !config.Everywhere(published) {
+		if !config.IsWildcardAddress(bind) || published != "" &&
+			!config.IsWildcardAddress(published) {
 			return nil
 		}
 		return fmt.Errorf("%s: %w (%w): set its published_address, or allow the node AF_NETLINK",
@@ -172,26 +173,26 @@ func withBoundPort(address, bound string) string {
 // published and bind that names a machine, or else this machine's own.
 func publishedAddress(bind, published, bound string, machine config.Machine) string {
 	address := published
-	if address == "" || config.Everywhere(address) && !config.Everywhere(bind) {
+	if address == "" || config.IsWildcardAddress(address) && !config.IsWildcardAddress(bind) {
 		address = bind
 	}
 	address = withBoundPort(address, bound)
-	if !config.Everywhere(address) {
+	if !config.IsWildcardAddress(address) {
 		return address
 	}
 	_, port, _ := net.SplitHostPort(address)
-	return net.JoinHostPort(machine.Reach(), port)
+	return net.JoinHostPort(machine.ReachableHost(), port)
 }
 
-// Describe fills in the addresses of a node's row in nodes.info: these interfaces, and the address
-// for other nodes.
-func (l Listeners) Describe(info *tables.NodeInfo, bind, published string) (err error) {
+// FillNodeInfo fills in the addresses of a node's row in nodes.info: these interfaces, and the
+// address for other nodes.
+func (l Listeners) FillNodeInfo(info *tables.NodeInfo, bind, published string) (err error) {
 	info.NodeToNodeInterface, err = jsondoc.Marshal(map[string]string{
 		"bind_address": bind, "published_address": published,
 	})
 	info.RPCInterfaces = map[string]jsondoc.Opaque{}
 	for _, i := range l {
-		info.RPCInterfaces[i.Name] = i.Echo
+		info.RPCInterfaces[i.Name] = i.ConfigJSON
 	}
 	info.NodeHost, info.NodePort = splitHostPort(published)
 	info.RPCHost, info.RPCPort = splitHostPort(l[0].Addr().String())
@@ -210,7 +211,8 @@ func splitHostPort(address string) (host, port string) {
 
 // certificateHosts returns the names by which clients connect to an interface.
 func certificateHosts(bind, configured, published string, machine config.Machine) []string {
-	if config.Everywhere(bind) && (configured == "" || config.Everywhere(configured)) {
+	if config.IsWildcardAddress(bind) &&
+		(configured == "" || config.IsWildcardAddress(configured)) {
 		return machine.Hosts()
 	}
 	host, _, err := net.SplitHostPort(published)
@@ -231,7 +233,7 @@ func (l *Listener) setPublishedAddress(i *config.Interface, machine config.Machi
 	}
 	echo["bind_address"] = withBoundPort(i.Bind, bound)
 	echo["published_address"] = l.Published
-	l.Echo, err = jsondoc.Marshal(echo)
+	l.ConfigJSON, err = jsondoc.Marshal(echo)
 	return err
 }
 
@@ -301,8 +303,8 @@ func newRedirection(d config.Redirect) *frontend.Redirection {
 	return &frontend.Redirection{Interface: d.Target.Interface, Role: d.Target.Role}
 }
 
-// SelfSigned reports whether some interface serves the node's self-signed certificate.
-func (l Listeners) SelfSigned() bool {
+// ServesSelfSigned reports whether some interface serves the node's self-signed certificate.
+func (l Listeners) ServesSelfSigned() bool {
 	return slices.ContainsFunc(l, func(i *Listener) bool {
 		return i.iface.Authority == server.AuthorityNode
 	})

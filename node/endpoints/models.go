@@ -25,7 +25,7 @@ func newModelStore(c *Config) *models.Store {
 	disk := capacity.Limits{Reserve: file.Ledger.FreeReserve.Bytes}
 	memory := c.Frontend.Budget.Plan.Limit
 	return models.New(models.Config{
-		Dir: dir, ReadOnly: others, Room: disk.Room,
+		Dir: dir, ReadOnly: others, HasFreeSpace: disk.HasFreeSpace,
 		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: onnx.Fast(),
 		Ledger: c.Frontend.Ledger, Nodes: c.Cluster, Random: c.Random, Now: c.Now, Log: c.Log,
 	})
@@ -37,10 +37,11 @@ func modelLimits(m *config.Models, memory int64, processors int) models.Limits {
 	bytes := func(s config.Size) int64 { return int64(min(s.Bytes, math.MaxInt64)) }
 	share := max(processors/2, 1)
 	threads := min(int(m.Threads), processors)
-	maxConcurrent := cmp.Or(int(m.AtOnce), max(share/threads, 1))
+	maxConcurrent := cmp.Or(int(m.MaxConcurrentRuns), max(share/threads, 1))
 	return models.Limits{
-		File: min(bytes(m.MaxFile), onnx.MaxFileSize), Memory: cmp.Or(bytes(m.MaxMemory), memory/4),
-		RunMemory: cmp.Or(bytes(m.MaxRun), memory/8/int64(maxConcurrent)),
-		Time:      m.Timeout.Duration, AtOnce: maxConcurrent, Threads: threads,
+		MaxFileSize:  min(bytes(m.MaxFile), onnx.MaxFileSize),
+		MaxMemory:    cmp.Or(bytes(m.MaxMemory), memory/4),
+		MaxRunMemory: cmp.Or(bytes(m.MaxRun), memory/8/int64(maxConcurrent)),
+		Timeout:      m.Timeout.Duration, MaxConcurrent: maxConcurrent, Threads: threads,
 	}
 }

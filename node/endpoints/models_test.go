@@ -13,10 +13,10 @@ func TestModelsLeaveConsensusHalfOfTheProcessors(t *testing.T) {
 		{2, 2, 0, 1}, {2, 1, 5, 5},
 	} {
 		m := config.Default().Models
-		m.Threads, m.AtOnce = uint64(c.threads), uint64(c.set)
+		m.Threads, m.MaxConcurrentRuns = uint64(c.threads), uint64(c.set)
 		l := modelLimits(&m, memory, c.processors)
-		if l.AtOnce != c.want || l.Threads != c.threads || l.Memory != memory/4 ||
-			l.RunMemory != memory/8/int64(c.want) {
+		if l.MaxConcurrent != c.want || l.Threads != c.threads || l.MaxMemory != memory/4 ||
+			l.MaxRunMemory != memory/8/int64(c.want) {
 			t.Errorf("%+v: %+v", c, l)
 		}
 	}

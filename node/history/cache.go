@@ -46,8 +46,8 @@ type Config struct {
 	Reader
 	// Committed returns the newest committed transaction: nothing later is served.
 	Committed func() ledger.TxID
-	// Lost, if set, returns the last seqno for which no ledger is left.
-	Lost func() ledger.Seqno
+	// LostThrough, if set, returns the last seqno for which no ledger is left.
+	LostThrough func() ledger.Seqno
 	// Identities lead to the services before the present one; nil if none is known.
 	Identities Identities
 	SoftLimit  int // bytes; 0 means DefaultSoftLimit

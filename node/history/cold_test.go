@@ -108,7 +108,7 @@ func TestConcurrentFetchesShareOneSignatureRead(t *testing.T) {
 		t.Error("a signature that cannot be read was")
 	}
 	b.entries[201] = broken
-	fixture.Works(t, fixture.Err(c.Fetch(t.Context(), 150)), "it can be read again")
+	fixture.NoError(t, fixture.Err(c.Fetch(t.Context(), 150)), "it can be read again")
 }
 
 // A node that knows the signature transactions only from some seqno on finds earlier ones by
@@ -161,7 +161,7 @@ func TestRolledBackEntriesAreNotServed(t *testing.T) {
 		}
 		return view, true
 	}
-	fixture.Works(t, fixture.Err(c.Fetch(t.Context(), 4)), "before the election")
+	fixture.NoError(t, fixture.Err(c.Fetch(t.Context(), 4)), "before the election")
 	for s := ledger.Seqno(5); s <= 8; s++ {
 		if tx, err := awaitTx(t, c, s); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%d: %v, %v", s, tx, err)

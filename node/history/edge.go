@@ -20,11 +20,11 @@ func (c *Cache) Edge(ctx context.Context, seqno ledger.Seqno) (*merkle.Branch, e
 		return nil, ctx.Err()
 	}
 	if at, ok := c.signatures.atOrAfter(seqno); ok {
-		if edge, err := witness.EdgesOf(c.walkStored(at, 1))(seqno); err == nil {
+		if edge, err := witness.LedgerEdges(c.walkStored(at, 1))(seqno); err == nil {
 			return edge, nil
 		}
 	}
-	return witness.EdgesOf(c.walkStored(seqno, maxSegment))(seqno)
+	return witness.LedgerEdges(c.walkStored(seqno, maxSegment))(seqno)
 }
 
 // walkStored reads a number of entries from first on, as they are stored.

@@ -219,7 +219,7 @@ func TestAFailedFetchIsTriedAgain(t *testing.T) {
 	b.mu.Lock()
 	b.entries[0] = good
 	b.mu.Unlock()
-	fixture.Works(t, fixture.Err(awaitTx(t, c, 1)), "after the repair")
+	fixture.NoError(t, fixture.Err(awaitTx(t, c, 1)), "after the repair")
 }
 
 func TestRanges(t *testing.T) {

@@ -44,7 +44,7 @@ func Query(c *frontend.Context, cache *Cache, text string) (*Transaction, error)
 	ctx, cancel := context.WithTimeout(c.Ctx, queryTimeout)
 	defer cancel()
 	t, err := cache.Soon(ctx, id.Seqno)
-	if lost := cache.cfg.Lost; err != nil && lost != nil && id.Seqno <= lost() {
+	if lost := cache.cfg.LostThrough; err != nil && lost != nil && id.Seqno <= lost() {
 		return nil, frontend.Errorf(http.StatusNotFound, frontend.CodeTransactionInvalid,
 			"Transaction %s is not in the ledger any more: the service was recovered from a snapshot, without the files of before.", id)
 	}

@@ -19,9 +19,9 @@ type Source interface {
 	ReadEntry(seqno ledger.Seqno) ([]byte, error)
 }
 
-// Runs is a Source that also returns several entries at once, back to back: from first on, up to
-// last, about maxBytes together but at least one.
-type Runs interface {
+// RunSource is a Source that also returns several entries at once, back to back: from first on, up
+// to last, about maxBytes together but at least one.
+type RunSource interface {
 	ReadRun(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
 }
 
@@ -124,7 +124,7 @@ func (r *Reader) Open(seqno ledger.Seqno) (*Transaction, error) {
 
 // OpenRun reads some of the entries first..last in one go, at least one.
 func (r *Reader) OpenRun(first, last ledger.Seqno, maxBytes int) ([]*Transaction, error) {
-	runs, ok := r.Source.(Runs)
+	runs, ok := r.Source.(RunSource)
 	if !ok || first == last {
 		t, err := r.Open(first)
 		if err != nil {

@@ -152,7 +152,7 @@ func (s *recoveredLedger) recover() (before tables.ServiceInfo, created ledger.T
 	s.Helper()
 	last := s.last()
 	view := last.View + 2
-	w := keys.Days(time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC), 30)
+	w := keys.ValidForDays(time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC), 30)
 	service := pki.Service(s, w)
 	s.service, s.cert, s.node = service.Issuer, service.PEM, pki.Key(s)
 	s.nodeCert = service.Endorse(s, s.node, w).PEM
@@ -248,7 +248,7 @@ func (s *recoveredLedger) ReadEntry(at ledger.Seqno) ([]byte, error) {
 	return raw, nil
 }
 
-// ReadRun implements history.Runs.
+// ReadRun implements history.RunSource.
 func (s *recoveredLedger) ReadRun(first, last ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
 	return bytes.Join(s.raw[first-1:last], nil), last, nil
 }

@@ -290,11 +290,11 @@ func TestIdentitiesAreFoundOnce(t *testing.T) {
 	s.reads = nil
 	tx := s.fetch(c, 18)
 	again := fixture.Must(tx.Receipt())(t)
-	fixture.Same(t, again.Endorsements, first.Endorsements,
+	fixture.DeepEqual(t, again.Endorsements, first.Endorsements,
 		"another certificate for the same service")
-	fixture.Works(t, fixture.Err(tx.Endorsements()))
+	fixture.NoError(t, fixture.Err(tx.Endorsements()))
 	// up to the signature transaction
-	fixture.Same(t, s.reads, []ledger.Seqno{18, 19, 20, 21, 22, 23}, "read")
+	fixture.DeepEqual(t, s.reads, []ledger.Seqno{18, 19, 20, 21, 22, 23}, "read")
 }
 
 // A damaged row, or one from another seqno, is an error and adds no secret.
@@ -344,7 +344,7 @@ func TestRememberedRowsLeadToOlderSecrets(t *testing.T) {
 	reader := s.reader()
 	reader.NewestSecretRow = nil
 	fixture.Must(reader.Open(17))(t)
-	fixture.Same(t, s.reads, []ledger.Seqno{17, 26}, "read")
+	fixture.DeepEqual(t, s.reads, []ledger.Seqno{17, 26}, "read")
 	first := s.chain.Links()[0]
 	if want := ledger.Seqno(11); first.Start != 1 || first.PreviousStored == nil ||
 		*first.PreviousStored != want {

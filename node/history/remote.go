@@ -24,13 +24,13 @@ type Local interface {
 	ReadRange(first, last ledger.Seqno, maxBytes int) (raw []byte, next ledger.Seqno, err error)
 }
 
-// Distant reads from the local ledger, then from other nodes. It is safe for concurrent use.
-type Distant struct {
-	// Others returns how many nodes can be called now.
-	Others func() int
-	// Ask requests committed entries from one of them, by its number. The response has whole
+// RemoteSource reads from the local ledger, then from other nodes. It is safe for concurrent use.
+type RemoteSource struct {
+	// PeerCount returns how many nodes can be called now.
+	PeerCount func() int
+	// Fetch requests committed entries from one of them, by its number. The response has whole
 	// entries in order, in pieces, and ends once it has enough bytes.
-	Ask func(ctx context.Context, other int, first, last ledger.Seqno, enough int,
+	Fetch func(ctx context.Context, other int, first, last ledger.Seqno, enough int,
 		f func(piece []byte) error) error
 
 	preferred atomic.Int64 // the peer that responded last
@@ -46,7 +46,7 @@ func isMissingLocally(err error) bool {
 }
 
 // ReadEntry returns one entry.
-func (r *Distant) ReadEntry(local Local, seqno ledger.Seqno) ([]byte, error) {
+func (r *RemoteSource) ReadEntry(local Local, seqno ledger.Seqno) ([]byte, error) {
 	raw, err := local.ReadEntry(seqno)
 	if err == nil || !isMissingLocally(err) {
 		return raw, err
@@ -56,7 +56,7 @@ func (r *Distant) ReadEntry(local Local, seqno ledger.Seqno) ([]byte, error) {
 }
 
 // ReadRun returns entries from first on as Local does, and the seqno of the last one.
-func (r *Distant) ReadRun(local Local, first, last ledger.Seqno, maxBytes int) ([]byte,
+func (r *RemoteSource) ReadRun(local Local, first, last ledger.Seqno, maxBytes int) ([]byte,
 	ledger.Seqno, error) {
 	raw, next, err := local.ReadRange(first, last, maxBytes)
 	if err == nil || !isMissingLocally(err) {
@@ -65,15 +65,17 @@ func (r *Distant) ReadRun(local Local, first, last ledger.Seqno, maxBytes int) (
 	return r.fetchFromPeers(first, last, maxBytes, err)
 }
 
-// AskRun does the same as ReadRun, without the local ledger.
-func (r *Distant) AskRun(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
+// FetchRun does the same as ReadRun, without the local ledger.
+func (r *RemoteSource) FetchRun(first, last ledger.Seqno,
+	maxBytes int) ([]byte, ledger.Seqno, error) {
 	return r.fetchFromPeers(first, last, maxBytes, chunk.ErrNotFound)
 }
 
 // fetchFromPeers tries the peers until one responds, beginning with the preferred one.
-func (r *Distant) fetchFromPeers(first, last ledger.Seqno, targetBytes int, cause error) ([]byte,
+func (r *RemoteSource) fetchFromPeers(first, last ledger.Seqno, targetBytes int,
+	cause error) ([]byte,
 	ledger.Seqno, error) {
-	n := r.Others()
+	n := r.PeerCount()
 	start := int(r.preferred.Load())
 	for i := range n {
 		peer := (start + i) % n
@@ -87,19 +89,19 @@ func (r *Distant) fetchFromPeers(first, last ledger.Seqno, targetBytes int, caus
 	return nil, 0, cause
 }
 
-// Doubt makes the next call begin with another node, since the last response was wrong.
-func (r *Distant) Doubt() { r.preferred.Add(1) }
+// RotatePeer makes the next call begin with another node, since the last response was wrong.
+func (r *RemoteSource) RotatePeer() { r.preferred.Add(1) }
 
 var errWrongEntries = errors.New("it sent other entries than it was asked for")
 
-func (r *Distant) fetchFromPeer(peer int, first, last ledger.Seqno, targetBytes int) ([]byte,
+func (r *RemoteSource) fetchFromPeer(peer int, first, last ledger.Seqno, targetBytes int) ([]byte,
 	ledger.Seqno, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), peerTimeout)
 	defer cancel()
 	var raw []byte
 	next := first
-	err := r.Ask(ctx, peer, first, last, targetBytes, func(piece []byte) error {
-		n, err := chunk.Count(piece)
+	err := r.Fetch(ctx, peer, first, last, targetBytes, func(piece []byte) error {
+		n, err := chunk.CountEntries(piece)
 		if err != nil || len(raw) >= targetBytes || n > last+1-next {
 			return errWrongEntries
 		}

@@ -53,10 +53,10 @@ type fakePeers struct {
 	corrupt   func([]byte) []byte
 }
 
-func (w *fakePeers) reader() *Distant {
-	return &Distant{
-		Others: func() int { return len(w.peers) },
-		Ask: func(_ context.Context, peer int, first, last ledger.Seqno, targetBytes int,
+func (w *fakePeers) reader() *RemoteSource {
+	return &RemoteSource{
+		PeerCount: func() int { return len(w.peers) },
+		Fetch: func(_ context.Context, peer int, first, last ledger.Seqno, targetBytes int,
 			f func([]byte) error) error {
 			w.requested = append(w.requested, peer)
 			for sent := 0; first <= last && sent < targetBytes; {
@@ -139,8 +139,8 @@ func TestMalformedPeerResponsesAreRefused(t *testing.T) {
 		w := &fakePeers{peers: []fakeLedger{{from: 1}}, corrupt: spoil}
 		r := w.reader()
 		if name == "nothing" {
-			ask := r.Ask
-			r.Ask = func(ctx context.Context, peer int, first, _ ledger.Seqno, targetBytes int,
+			ask := r.Fetch
+			r.Fetch = func(ctx context.Context, peer int, first, _ ledger.Seqno, targetBytes int,
 				f func([]byte) error) error {
 				return ask(ctx, peer, first, first-1, targetBytes, f)
 			}
@@ -158,9 +158,9 @@ func TestRotatePeer(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	r.Doubt()
+	r.RotatePeer()
 	if _, _, err := r.ReadRun(local, 1, 3, 100); err != nil {
 		t.Fatal(err)
 	}
-	fixture.Same(t, w.requested, []int{0, 0, 1}, "asked")
+	fixture.DeepEqual(t, w.requested, []int{0, 0, 1}, "asked")
 }

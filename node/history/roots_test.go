@@ -23,7 +23,7 @@ func TestFindRootGoesBackOverSignatures(t *testing.T) {
 	for back := ledger.Seqno(1); back < min(before, 40); back++ {
 		want := rootOver(before - back)
 		got, err := c.FindRoot(t.Context(), before, func(r ledger.Digest) bool { return r == want })
-		fixture.Gives(got, err)(t, want, back)
+		fixture.Returns(got, err)(t, want, back)
 	}
 	later := rootOver(before)
 	_, err := c.FindRoot(t.Context(), before, func(r ledger.Digest) bool { return r == later })

@@ -30,7 +30,7 @@ func TestSoonWaitsForTheFetch(t *testing.T) {
 	if tx, err := c.Soon(t.Context(), 1); err != nil || tx == nil || tx.ID.Seqno != 1 {
 		t.Fatalf("%v, %v", tx, err)
 	}
-	fixture.Works(t, fixture.Err(c.Soon(t.Context(), 4711)), "what is not committed")
+	fixture.NoError(t, fixture.Err(c.Soon(t.Context(), 4711)), "what is not committed")
 
 	gate := gatedSource{b, make(chan struct{}, 100), make(chan struct{})}
 	c, _ = newTestCache(t, b, 0)
@@ -64,7 +64,7 @@ func TestDroppingARequestWakesItsWaiters(t *testing.T) {
 	c.mu.Lock()
 	c.dropRequest(requestKey{number: 1})
 	c.mu.Unlock()
-	fixture.Works(t, <-answered)
+	fixture.NoError(t, <-answered)
 	close(gate.release)
 }
 
@@ -108,7 +108,7 @@ func TestAllWaitersGetTheFetchError(t *testing.T) {
 	for range clients {
 		fixture.Fails(t, <-answered, io.ErrUnexpectedEOF, "somebody who waited")
 	}
-	fixture.Works(t, fixture.Err(c.Get(1)), "the next request does not try again")
+	fixture.NoError(t, fixture.Err(c.Get(1)), "the next request does not try again")
 }
 
 // observingSource records before each read how much the cache holds.

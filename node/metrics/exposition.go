@@ -26,9 +26,9 @@ type Series struct {
 
 // Sample is one value, or one distribution of durations.
 type Sample struct {
-	Labels []string // values, in the order of Series.Labels
-	Value  float64
-	Times  *Distribution
+	Labels    []string // values, in the order of Series.Labels
+	Value     float64
+	Durations *Distribution
 }
 
 // jsonFormat is the format that clients get unless they prefer one of the others.
@@ -38,9 +38,9 @@ var formats = []expfmt.Format{
 	jsonFormat, expfmt.FmtOpenMetrics_1_0_0, expfmt.FmtOpenMetrics_0_0_1, expfmt.FmtText,
 }
 
-// Format returns the text format that an Accept header prefers to JSON, "" if there is none. A
-// client that takes both equally gets JSON, as in CCF, even if it names the text first.
-func Format(accept string) string {
+// NegotiateFormat returns the text format that an Accept header prefers to JSON, "" if there is
+// none. A client that takes both equally gets JSON, as in CCF, even if it names the text first.
+func NegotiateFormat(accept string) string {
 	rest, jsonQuality := []string{}, 0.0
 	for clause := range strings.SplitSeq(accept, ",") {
 		switch kind, q := parseAcceptClause(clause); kind {
@@ -80,9 +80,9 @@ func parseAcceptClause(clause string) (kind string, q float64) {
 	return kind, q
 }
 
-// Write returns the text of all series in a format of NegotiateFormat, with those of Go and the
+// Encode returns the text of all series in a format of NegotiateFormat, with those of Go and the
 // process.
-func Write(format string, all []Series) ([]byte, error) {
+func Encode(format string, all []Series) ([]byte, error) {
 	registry := prometheus.NewRegistry()
 	// Without /proc, as in an enclave, there are no series of the process.
 	for _, c := range []prometheus.Collector{
@@ -130,7 +130,7 @@ func (c seriesCollector) Collect(to chan<- prometheus.Metric) {
 
 // toPrometheus turns a sample into the library's form. Names of counters end with _total.
 func (s *Sample) toPrometheus(desc *prometheus.Desc, name string) (prometheus.Metric, error) {
-	if t := s.Times; t != nil {
+	if t := s.Durations; t != nil {
 		return prometheus.NewConstHistogram(desc, t.Count, t.Sum, t.Within, s.Labels...)
 	}
 	kind := prometheus.GaugeValue

@@ -9,34 +9,34 @@ import (
 )
 
 const (
-	// Pause is the time between two points of a History.
-	Pause = 10 * time.Second
+	// HistoryInterval is the time between two points of a History.
+	HistoryInterval = 10 * time.Second
 	// samplesPerDay is the number of points in a day. They take about half a megabyte.
-	samplesPerDay = int(24 * time.Hour / Pause)
+	samplesPerDay = int(24 * time.Hour / HistoryInterval)
 )
 
-// Moment is what a node counted at one time.
-type Moment struct {
+// HistoryPoint is what a node counted at one time.
+type HistoryPoint struct {
 	At          int64  // seconds since 1970
 	Committed   uint64 // newest committed transaction
 	Memory      uint64 // bytes
 	Uncommitted uint32 // transactions that wait for their commit
 	Connections uint32
-	// Answers counts the responses since the previous point, by class of status. Half of them took
-	// up to P50 seconds, and all but one in a hundred up to P99.
-	Answers      [Classes]uint32
-	Middle, Slow float32
+	// Responses counts the responses since the previous point, by class of status. Half of them
+	// took up to P50 seconds, and all but one in a hundred up to P99.
+	Responses [Classes]uint32
+	P50, P99  float32
 }
 
 // History has the points of the last day. The zero value is ready. It is safe for concurrent use.
 type History struct {
 	mu    sync.Mutex
-	ring  [samplesPerDay]Moment
+	ring  [samplesPerDay]HistoryPoint
 	count int // of all that were ever added
 }
 
 // Add adds a point, which replaces the oldest one after a day.
-func (h *History) Add(m Moment) {
+func (h *History) Add(m HistoryPoint) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.ring[h.count%samplesPerDay] = m
@@ -44,10 +44,10 @@ func (h *History) Add(m Moment) {
 }
 
 // After returns the points later than a time, in their order.
-func (h *History) After(at int64) []Moment {
+func (h *History) After(at int64) []HistoryPoint {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	var list []Moment
+	var list []HistoryPoint
 	for i := h.count - 1; i >= max(0, h.count-samplesPerDay) && h.ring[i%samplesPerDay].At >
 		at; i-- {
 		list = append(list, h.ring[i%samplesPerDay])
@@ -62,8 +62,8 @@ type Tally struct {
 	buckets [numFiniteBuckets + 1]uint64
 }
 
-// Count adds up the responses of several frontends.
-func (t *Tally) Count(a *Answers) {
+// AddResponses adds up the responses of several frontends.
+func (t *Tally) AddResponses(a *Answers) {
 	for class := range a {
 		for i := range t.buckets {
 			n := a[class].buckets[i].Load()
@@ -73,15 +73,15 @@ func (t *Tally) Count(a *Answers) {
 	}
 }
 
-// Since writes the difference from an earlier tally into a point.
-func (t *Tally) Since(before *Tally, m *Moment) {
+// FillDelta writes the difference from an earlier tally into a point.
+func (t *Tally) FillDelta(before *Tally, m *HistoryPoint) {
 	all := uint64(0)
-	for i := range m.Answers {
+	for i := range m.Responses {
 		n := t.classes[i] - before.classes[i]
-		m.Answers[i] = uint32(n)
+		m.Responses[i] = uint32(n)
 		all += n
 	}
-	m.Middle, m.Slow = t.quantileBound(before, all/2), t.quantileBound(before, all*99/100)
+	m.P50, m.P99 = t.quantileBound(before, all/2), t.quantileBound(before, all*99/100)
 }
 
 // quantileBound returns the bound of the bucket in which more than n responses are complete, 0 if

@@ -12,7 +12,7 @@ func TestHistoryKeepsADay(t *testing.T) {
 		t.Errorf("an empty history has %v", got)
 	}
 	for i := range int64(samplesPerDay + 5) {
-		h.Add(Moment{At: i + 1})
+		h.Add(HistoryPoint{At: i + 1})
 	}
 	all := h.After(0)
 	if len(all) != samplesPerDay || all[0].At != 6 || all[samplesPerDay-1].At !=
@@ -32,13 +32,13 @@ func TestTallyDifference(t *testing.T) {
 	var a Answers
 	count := func() *Tally {
 		tally := &Tally{}
-		tally.Count(&a)
+		tally.AddResponses(&a)
 		return tally
 	}
 	a.Add(500, time.Hour)
 	before := count()
-	var m Moment
-	if count().Since(before, &m); m != (Moment{}) {
+	var m HistoryPoint
+	if count().FillDelta(before, &m); m != (HistoryPoint{}) {
 		t.Errorf("nothing came, but %+v", m)
 	}
 	for range 98 {
@@ -46,9 +46,9 @@ func TestTallyDifference(t *testing.T) {
 	}
 	a.Add(404, time.Second)
 	a.Add(503, time.Hour)
-	count().Since(before, &m)
-	if want := (Moment{Answers: [Classes]uint32{98, 0, 1, 1}, Middle: 0.001024,
-		Slow: 67.108864}); m != want {
+	count().FillDelta(before, &m)
+	if want := (HistoryPoint{Responses: [Classes]uint32{98, 0, 1, 1}, P50: 0.001024,
+		P99: 67.108864}); m != want {
 		t.Errorf("%+v, want %+v", m, want)
 	}
 }

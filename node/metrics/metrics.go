@@ -101,11 +101,11 @@ type Ledger struct {
 // Committed implements consensus.Meter.
 func (l *Ledger) Committed(after time.Duration) { l.Commits.Add(after) }
 
-// Kept implements consensus.Meter.
-func (l *Ledger) Kept(bytes int, in time.Duration) {
+// Persisted implements consensus.Meter.
+func (l *Ledger) Persisted(bytes int, in time.Duration) {
 	l.Written.Add(uint64(bytes))
 	l.Syncs.Add(in)
 }
 
-// Primary implements consensus.Meter.
-func (l *Ledger) Primary() { l.Primaries.Add(1) }
+// PrimaryChanged implements consensus.Meter.
+func (l *Ledger) PrimaryChanged() { l.Primaries.Add(1) }

@@ -71,7 +71,8 @@ func TestFormatFollowsTheClient(t *testing.T) {
 		// Prometheus 3
 		"application/openmetrics-text;version=1.0.0;escaping=allow-utf-8;q=0.6,application/openmetrics-text;version=0.0.1;q=0.5,text/plain;version=1.0.0;escaping=allow-utf-8;q=0.4,text/plain;version=0.0.4;q=0.3,*/*;q=0.2": open + "1.0.0",
 	} {
-		if got := Format(accept); !strings.HasPrefix(got, want) || want == "" && got != "" {
+		if got := NegotiateFormat(accept); !strings.HasPrefix(got, want) || want == "" &&
+			got != "" {
 			t.Errorf("%.80q: %q, want %q", accept, got, want)
 		}
 	}
@@ -84,13 +85,14 @@ func TestText(t *testing.T) {
 	all := []Series{
 		{Name: "a_total", Help: "A.", Samples: []Sample{{Value: 2}}},
 		{Name: "b_bytes", Help: "B.", Labels: []string{"of"}, Samples: []Sample{{Labels: []string{"x"}, Value: 3}}},
-		{Name: "c_seconds", Help: "C.", Samples: []Sample{{Times: &d}}},
+		{Name: "c_seconds", Help: "C.", Samples: []Sample{{Durations: &d}}},
 		{Name: "none", Help: "None."},
 	}
 	for format, end := range map[string]string{
-		Format("text/plain"): "\n", Format("application/openmetrics-text"): "# EOF\n",
+		NegotiateFormat("text/plain"):                   "\n",
+		NegotiateFormat("application/openmetrics-text"): "# EOF\n",
 	} {
-		b, err := Write(format, all)
+		b, err := Encode(format, all)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -116,7 +118,7 @@ func TestWrongSeriesAreErrors(t *testing.T) {
 		"a missing label": {Name: "a", Labels: []string{"b"}, Samples: []Sample{{}}},
 		"a name of Go":    {Name: "go_goroutines", Samples: []Sample{{}}},
 	} {
-		if text, err := Write(Format("text/plain"), []Series{s}); err == nil {
+		if text, err := Encode(NegotiateFormat("text/plain"), []Series{s}); err == nil {
 			t.Errorf("%s is no error: %.300s", what, text)
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // Values are what a monitor read from a node.
 type Values map[string]*dto.MetricFamily
 
-// Read reads a response in Prometheus' text format.
-func Read(text []byte) (Values, error) {
+// Parse reads a response in Prometheus' text format.
+func Parse(text []byte) (Values, error) {
 	p := expfmt.NewTextParser(model.UTF8Validation)
 	return p.TextToMetricFamilies(bytes.NewReader(text))
 }

@@ -204,7 +204,7 @@ func (s *fileStore) createTemp(size int64) (*tempFile, error) {
 	if err := chunk.OS.MkdirAll(s.cfg.Dir); err != nil {
 		return nil, fmt.Errorf("models.directory: %w", err)
 	}
-	if !s.cfg.Room(s.cfg.Dir, size) {
+	if !s.cfg.HasFreeSpace(s.cfg.Dir, size) {
 		return nil, errDiskFull
 	}
 	f, err := outputs.CreateReadable(s.cfg.Dir, tempFilePattern) // as ledger files are, for backups
@@ -216,11 +216,11 @@ func (s *fileStore) createTemp(size int64) (*tempFile, error) {
 
 // Write implements io.Writer. It stops at the reserve of the disk, which the ledger needs.
 func (d *tempFile) Write(p []byte) (int, error) {
-	if !d.files.cfg.Room(d.files.cfg.Dir, int64(len(p))) {
+	if !d.files.cfg.HasFreeSpace(d.files.cfg.Dir, int64(len(p))) {
 		return 0, errDiskFull
 	}
 	n, err := d.file.Write(p)
-	if chunk.NoRoom(err) {
+	if chunk.IsDiskFull(err) {
 		err = errDiskFull
 	}
 	return n, err

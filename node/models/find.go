@@ -30,8 +30,8 @@ type Caller struct {
 	Auditor  bool               // the version's auditors are admitted too
 }
 
-// Any reports whether members voted any model in.
-func Any(tx *kv.Tx) (found bool) {
+// HasModels reports whether members voted any model in.
+func HasModels(tx *kv.Tx) (found bool) {
 	tx.Map(tables.ModelsTable).ForEach(func(_, _ []byte) bool {
 		found = true
 		return false

@@ -143,7 +143,7 @@ func (s *Service) inferAndRecord(ctx context.Context, c *frontend.Context, v *Ve
 		return respond(got)
 	}
 	return s.runModel(ctx, c, v, r, func(got inferenceResult) error {
-		if err := c.ChargeAnswer(k.size + renderFactor*got.outputs.Size()); err != nil {
+		if err := c.ChargeResponse(k.size + renderFactor*got.outputs.Size()); err != nil {
 			return err
 		}
 		k.cacheResult(key, got)
@@ -167,7 +167,7 @@ func (s *Service) runModel(ctx context.Context, c *frontend.Context, v *Version,
 		Caller: c.Caller, Inputs: r.Inputs, Outputs: r.Wanted(),
 		Finish: func(m *onnx.Model, computed map[string]*tensor.Tensor) error {
 			outputs := protocol.Tensors(computed)
-			if outputs.Size() > protocol.MaxOutputs {
+			if outputs.Size() > protocol.MaxOutputBytes {
 				return invalidInputError(protocol.ErrOutputsTooLarge)
 			}
 			if err := outputs.Check(); err != nil {

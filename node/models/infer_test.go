@@ -103,7 +103,7 @@ func TestAConflictComputesNothingAgain(t *testing.T) {
 func TestOutputsThatAreTooLargeAreNotRendered(t *testing.T) {
 	s := &Service{Store: &echoRunner{}}
 	for size, want := range map[int]any{
-		protocol.MaxOutputs: nil, protocol.MaxOutputs + 1: "400 InvalidInput: the outputs",
+		protocol.MaxOutputBytes: nil, protocol.MaxOutputBytes + 1: "400 InvalidInput: the outputs",
 	} {
 		r := &protocol.Request{Inputs: protocol.Tensors{"x": tensor.Vector(make([]int8, size)...)}}
 		c := &frontend.Context{Session: &server.Session{}}

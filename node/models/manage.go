@@ -13,8 +13,8 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// Management returns the endpoints for the actor gov. The policies tell members and users.
-func (s *Store) Management(policies ...frontend.Policy) []frontend.Endpoint {
+// ManagementEndpoints returns the endpoints for the actor gov. The policies tell members and users.
+func (s *Store) ManagementEndpoints(policies ...frontend.Policy) []frontend.Endpoint {
 	upload := func(verb string, handler func(*frontend.Context, *Version) error) frontend.Endpoint {
 		return frontend.Endpoint{
 			Verb: verb, Path: "/models/{name}/versions/{digest}/upload", Auth: policies,
@@ -55,7 +55,7 @@ func (s *Store) handleList(c *frontend.Context) error {
 
 func (s *Store) listVersions(tx *kv.Tx) []listedVersion {
 	all := []listedVersion{}
-	tables.Models.Readable(tx, func(name string, m tables.Model) {
+	tables.Models.EachReadable(tx, func(name string, m tables.Model) {
 		defaultVersion, _ := selectVersion(tx, name, m, "") // there is none if all are on standby
 		for i := range m.Versions {
 			if v, err := selectVersion(tx, name, m, m.Versions[i].Digest); err == nil {
@@ -120,10 +120,10 @@ func (s *Store) handlePutPart(c *frontend.Context, v *Version) error {
 			"The query parameter 'offset' must be the number of bytes before this part.")
 	case !onnx.Supports(v.Executor):
 		return unsupportedExecutorError(v)
-	case v.Size < 1 || v.Size > s.cfg.Limits.File:
+	case v.Size < 1 || v.Size > s.cfg.Limits.MaxFileSize:
 		return frontend.Errorf(http.StatusBadRequest, CodeRefused,
 			"The model has %d bytes, and the primary takes 1 to %d (models.max_file_size).",
-			v.Size, s.cfg.Limits.File)
+			v.Size, s.cfg.Limits.MaxFileSize)
 	}
 	p, err := s.receivePart(v, c.Caller.ID, int64(offset), c.Req.Body)
 	if err != nil {

@@ -89,7 +89,7 @@ func (s *Store) probeCopies(ctx context.Context, nodes []string, minCopies int,
 	results := make(chan probeResult, len(nodes))
 	for _, node := range nodes {
 		probes.Go(func() {
-			holds, err := s.cfg.Nodes.HoldsModel(ctx, node, n.String())
+			holds, err := s.cfg.Nodes.HasModel(ctx, node, n.String())
 			results <- probeResult{holds, err}
 		})
 	}

@@ -94,7 +94,7 @@ func (s *Store) ensureCopy(ctx context.Context, n sealed.Name, size int64) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	elsewhere, unreachable := s.probeCopies(ctx, s.cfg.Nodes.Lenders(), 1, n)
+	elsewhere, unreachable := s.probeCopies(ctx, s.cfg.Nodes.FileSources(), 1, n)
 	if now = s.cfg.Now(); c.lastError == nil || c.onOtherNode != elsewhere {
 		c.failingSince = now
 		s.warnMissingCopy(n, elsewhere, err)
@@ -130,7 +130,7 @@ func (s *Store) obtainCopy(ctx context.Context, n sealed.Name, size int64) error
 		sources = append(sources,
 			func(to io.Writer) error { return streamFile(ctx, filepath.Join(dir, n.String()), to) })
 	}
-	for _, node := range s.cfg.Nodes.Lenders() {
+	for _, node := range s.cfg.Nodes.FileSources() {
 		sources = append(sources, func(to io.Writer) error {
 			return s.fetchFromNode(ctx, node, n, to)
 		})
@@ -226,19 +226,19 @@ func (s *Store) fetchFromNode(ctx context.Context, node string, n sealed.Name, t
 	return nil
 }
 
-// Holds reports whether this node has a good copy of a file.
-func (s *Store) Holds(name string) bool {
+// HasFile reports whether this node has a good copy of a file.
+func (s *Store) HasFile(name string) bool {
 	n, ok := sealed.ParseName(name)
 	return ok && s.files.hasVerifiedCopy(n)
 }
 
 var errNoCopy = errors.New("it has no good copy of that file")
 
-// Lend writes a file for another node. It has the file checked again if it turns out damaged.
-func (s *Store) Lend(ctx context.Context, name string, to io.Writer) error {
+// SendFile writes a file for another node. It has the file checked again if it turns out damaged.
+func (s *Store) SendFile(ctx context.Context, name string, to io.Writer) error {
 	n, _ := sealed.ParseName(name)
 	c, _ := s.files.copyState(n)
-	if c.info == nil || !s.Holds(name) {
+	if c.info == nil || !s.HasFile(name) {
 		return errNoCopy
 	}
 	err := copyVerified(n, c.info.Size(), to,
@@ -257,9 +257,9 @@ func (s *Store) invalidateCopy(n sealed.Name) {
 	s.wakeReconciler.notify()
 }
 
-// Fetching reports whether this node lacks a file that it may still get from other nodes. That is
+// IsFetching reports whether this node lacks a file that it may still get from other nodes. That is
 // so until all of them have answered that they do not have it.
-func (s *Store) Fetching() bool {
+func (s *Store) IsFetching() bool {
 	want, err := s.currentFiles(keyRow.allFiles)
 	if err != nil {
 		return !errors.Is(err, errNoPrivateState) // without the private state it knows of none
@@ -294,7 +294,7 @@ func (s *Store) currentFiles(selectFiles func(keyRow) []*modelFile) (map[sealed.
 
 // Open opens a file as it lies on the disk, for a backup.
 func (s *Store) Open(name string) (chunk.File, error) {
-	if !s.Holds(name) {
+	if !s.HasFile(name) {
 		return nil, fs.ErrNotExist
 	}
 	return chunk.OS.Open(filepath.Join(s.cfg.Dir, name))

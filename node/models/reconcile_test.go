@@ -198,7 +198,7 @@ func TestALostModelIsUploadedAgain(t *testing.T) {
 	w.runUntilIdle()
 	_, err := w.nodes[1].run("m", 1)
 	requireError(t, err, CodeNotReady, "upload the file again")
-	if w.nodes[1].Fetching() {
+	if w.nodes[1].IsFetching() {
 		t.Error("a node that gets the file from nowhere holds retired nodes for ever")
 	}
 	w.requireUploadState("m", stateWaiting)
@@ -223,13 +223,13 @@ func TestAJoinerTakesFilesFromFolders(t *testing.T) {
 	for _, path := range []string{stray, filepath.Join(n.cfg.Dir, "1.sealed.unfinished")} {
 		fixture.Check(t, os.WriteFile(path, nil, 0o644))
 	}
-	if !n.Fetching() {
+	if !n.IsFetching() {
 		t.Error("the old node is removable before the new one has the file")
 	}
 	n.files.removeTempFiles()
 	w.runUntilIdle()
 	n.requireOutput("m", 2)
-	if n.requireFiles(2)[0] != stray || n.Fetching() ||
+	if n.requireFiles(2)[0] != stray || n.IsFetching() ||
 		!strings.Contains(n.log.String(), "does not use") {
 		t.Errorf("an unknown file should stay, and be named: %s", &n.log)
 	}
@@ -261,7 +261,7 @@ func TestFilesGoOnlyAfterTheCommitOfTheLastRemoval(t *testing.T) {
 	}
 	tx := w.state.Begin()
 	defer tx.Release()
-	if tx.Map(keysTable.Name).Size() > 0 || Any(tx) {
+	if tx.Map(keysTable.Name).Size() > 0 || HasModels(tx) {
 		t.Error("a row is left")
 	}
 }
@@ -315,12 +315,12 @@ func TestRetiredNodesStayWhileANodeCannotStoreTheirFile(t *testing.T) {
 	w.runUntilIdle()
 	w.advance(lostFileTimeout)
 	w.runUntilIdle()
-	if !n.Fetching() {
+	if !n.IsFetching() {
 		t.Error("the only node with the file is removable")
 	}
 	n.full = false
 	w.runUntilIdle()
-	if n.Fetching() {
+	if n.IsFetching() {
 		t.Error("the node still fetches")
 	}
 }
@@ -333,10 +333,10 @@ func TestRetiredNodesStayWhileTheHolderOfAFileIsUnreachable(t *testing.T) {
 	w.runUntilIdle()
 	w.advance(lostFileTimeout)
 	w.runUntilIdle()
-	fixture.Equal(t, n.Fetching(), true, "it still needs the only node with the file")
+	fixture.Equal(t, n.IsFetching(), true, "it still needs the only node with the file")
 	w.nodes[0].dead = false
 	w.runUntilIdle()
-	fixture.Equal(t, n.Fetching(), false, "it still fetches")
+	fixture.Equal(t, n.IsFetching(), false, "it still fetches")
 }
 
 func TestASecondUploadThatWasLostIsGivenUp(t *testing.T) {

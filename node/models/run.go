@@ -69,7 +69,7 @@ func (s *Store) checkRunnable(v *Version) error {
 			"Model %s is not ready: upload its file with `concordat model upload`.", v.Name)
 	case f.Neural && !s.cfg.Fast:
 		return errNoFastKernels
-	case f.Memory > s.cfg.Limits.Memory:
+	case f.Memory > s.cfg.Limits.MaxMemory:
 		return s.tooLargeError()
 	}
 	return nil
@@ -80,7 +80,7 @@ func unsupportedExecutorError(v *Version) error {
 }
 
 func (s *Store) tooLargeError() error {
-	return unavailableError(CodeRefused, "The model needs more than the %d bytes of this node's models.max_memory: raise that, or ask another node.", s.cfg.Limits.Memory)
+	return unavailableError(CodeRefused, "The model needs more than the %d bytes of this node's models.max_memory: raise that, or ask another node.", s.cfg.Limits.MaxMemory)
 }
 
 // noCopyError tells a caller that the file is missing. The reason is in the log: it names paths.
@@ -94,7 +94,7 @@ func noCopyError(why error) error {
 
 // Use calls f with the loaded model. f must not run it.
 func (s *Store) Use(ctx context.Context, v *Version, f func(*onnx.Model) error) error {
-	ctx, cancel := context.WithTimeout(ctx, s.cfg.Limits.Time)
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Limits.Timeout)
 	defer cancel()
 	e, err := s.acquireModel(ctx, v)
 	if err != nil {
@@ -129,7 +129,7 @@ func (s *Store) Run(ctx context.Context, v *Version, inputs map[string]*tensor.T
 
 // RunJob computes a job. Inputs that do not fit are an onnx.ErrInput.
 func (s *Store) RunJob(ctx context.Context, v *Version, job Job) error {
-	waiting, cancel := context.WithTimeout(ctx, s.cfg.Limits.Time)
+	waiting, cancel := context.WithTimeout(ctx, s.cfg.Limits.Timeout)
 	defer cancel()
 	e, err := s.acquireModel(waiting, v)
 	if err != nil {
@@ -152,19 +152,19 @@ func (s *Store) runWithinLimits(ctx context.Context, m *onnx.Model,
 	inputs map[string]*tensor.Tensor,
 	outputs []string) (map[string]*tensor.Tensor, error) {
 	l := &s.cfg.Limits
-	running, cancel := context.WithTimeout(ctx, l.Time)
+	running, cancel := context.WithTimeout(ctx, l.Timeout)
 	defer cancel()
 	out, err := m.Run(running, inputs,
-		onnx.Options{Threads: l.Threads, Memory: l.RunMemory, Outputs: outputs})
+		onnx.Options{Threads: l.Threads, Memory: l.MaxRunMemory, Outputs: outputs})
 	switch {
 	case errors.Is(err, onnx.ErrLimit):
 		return nil, frontend.Errorf(http.StatusBadRequest, CodeMemory,
-			"The inference needs more than the %d bytes of this node's models.max_run_memory: send fewer rows.", l.RunMemory)
+			"The inference needs more than the %d bytes of this node's models.max_run_memory: send fewer rows.", l.MaxRunMemory)
 	case err != nil && ctx.Err() != nil:
 		return nil, unavailableError(CodeTimeout, "The inference was stopped, because its request ended.")
 	case err != nil && running.Err() != nil:
 		return nil, unavailableError(CodeTimeout,
-			"The inference was stopped after the %s of this node's models.timeout: send fewer rows.", l.Time)
+			"The inference was stopped after the %s of this node's models.timeout: send fewer rows.", l.Timeout)
 	}
 	return out, err
 }
@@ -252,7 +252,7 @@ func (s *Store) loadEntry(ctx context.Context, e *cacheEntry, f *modelFile) {
 // more without the models that are not in use.
 func (s *Store) loadWithinMemory(ctx context.Context, f *modelFile,
 	executor string) (*onnx.Model, error) {
-	limit := s.cfg.Limits.Memory
+	limit := s.cfg.Limits.MaxMemory
 	taken := s.loaded.evictDownTo(limit - max(f.Memory, f.Key.Size))
 	m, err := s.loadSealedFile(ctx, f, onnx.Limits{Executor: executor, Memory: limit - taken})
 	if errors.Is(err, onnx.ErrLimit) && taken > 0 {
@@ -268,7 +268,7 @@ func (s *Store) loadWithinMemory(ctx context.Context, f *modelFile,
 		return nil, s.tooLargeError()
 	case errors.Is(err, context.DeadlineExceeded):
 		return nil, unavailableError(CodeTimeout, "The model did not load within %s.",
-			onnx.LoadTime)
+			onnx.LoadTimeout)
 	case err != nil:
 		return nil, unavailableError(CodeRefused, "This node cannot run the model: %v.", err)
 	case m.NeedsFastKernels() && !s.cfg.Fast:
@@ -297,7 +297,7 @@ func (s *Store) loadSealedFile(ctx context.Context, f *modelFile,
 			m, err = nil, errors.New("the executor failed while it loaded the file")
 		}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, onnx.LoadTime)
+	ctx, cancel := context.WithTimeout(ctx, onnx.LoadTimeout)
 	defer cancel()
 	return onnx.Load(ctx, plain, f.Key.Size, limits)
 }

@@ -96,14 +96,14 @@ func TestWhoMayCallAndUpload(t *testing.T) {
 
 func TestModelsEvictEachOther(t *testing.T) {
 	const weights = 1 << 20 // of four bytes
-	w := newTestService(t, 1, func(c *Config) { c.Limits.Memory = 10 << 20 })
+	w := newTestService(t, 1, func(c *Config) { c.Limits.MaxMemory = 10 << 20 })
 	n := w.nodes[0]
 	for i, name := range []string{"a", "b", "c"} {
 		w.deploy(name, addModel(float32(i), weights))
 	}
 	for i, name := range []string{"a", "b", "c"} {
 		n.requireOutput(name, float32(i))
-		if taken := n.loaded.evictDownTo(1 << 30); taken > n.cfg.Limits.Memory {
+		if taken := n.loaded.evictDownTo(1 << 30); taken > n.cfg.Limits.MaxMemory {
 			t.Fatalf("models take %d bytes", taken)
 		}
 	}
@@ -118,12 +118,12 @@ func TestModelsEvictEachOther(t *testing.T) {
 
 	w.deploy("d", addModel(3, 3*weights))
 	w.requireUploadState("d", stateRefused)
-	small := w.join(func(c *Config) { c.Limits.Memory = 1 << 20 })
+	small := w.join(func(c *Config) { c.Limits.MaxMemory = 1 << 20 })
 	requireError(t, small.Ready(w.find("a", "")), CodeRefused, "models.max_memory")
 }
 
 func TestInferencesKeepTheirLimits(t *testing.T) {
-	w := newTestService(t, 1, func(c *Config) { c.Limits.RunMemory = 8 << 20 })
+	w := newTestService(t, 1, func(c *Config) { c.Limits.MaxRunMemory = 8 << 20 })
 	n := w.nodes[0]
 	w.deploy("m", large)
 	_, err := n.run("m", 100)
@@ -131,7 +131,7 @@ func TestInferencesKeepTheirLimits(t *testing.T) {
 	err = n.RunJob(t.Context(), w.find("m", ""), Job{})
 	fixture.Fails(t, err, onnx.ErrInput, "no input")
 
-	n.cfg.Limits.Time = time.Nanosecond
+	n.cfg.Limits.Timeout = time.Nanosecond
 	fixture.Check(t, n.Use(t.Context(), w.find("m", ""), func(m *onnx.Model) error {
 		_, err := n.runWithinLimits(t.Context(), m, zeros(t, 1), nil)
 		requireError(t, err, CodeTimeout, "models.timeout")
@@ -141,7 +141,7 @@ func TestInferencesKeepTheirLimits(t *testing.T) {
 	_, err = n.run("m", 1)
 	requireError(t, err, CodeBusy, "busy")
 	n.slots.releaseSlot(loadCaller)
-	n.cfg.Limits.Time = time.Minute
+	n.cfg.Limits.Timeout = time.Minute
 	n.requireOutput("m", 2)
 }
 

@@ -45,7 +45,7 @@ func (s *Service) Protocol(auth []frontend.Policy) *frontend.Protocol {
 	}
 	return &frontend.Protocol{
 		Prefix: "/v2", Endpoints: list, Error: protocol.ErrorBody, Enclose: encloseReceipt,
-		Offered: func(c *frontend.Context) bool { return Any(c.Tx()) },
+		Offered: func(c *frontend.Context) bool { return HasModels(c.Tx()) },
 		Waits:   func(resp *server.Response) bool { return resp.Get(headerLater) == "" },
 	}
 }
@@ -79,7 +79,7 @@ func handleLive(c *frontend.Context) error { return c.JSON(map[string]bool{"live
 // handleServerReady says whether this node can serve the default version of every model. It is open
 // to anybody, so it gives no reason: that may tell what is in a model.
 func (s *Service) handleServerReady(c *frontend.Context) (err error) {
-	tables.Models.Readable(c.Tx(), func(name string, m tables.Model) {
+	tables.Models.EachReadable(c.Tx(), func(name string, m tables.Model) {
 		defaultVersion, _ := selectVersion(c.Tx(), name, m, "") // there is none if all are on standby
 		if err == nil && defaultVersion != nil && s.Store.Ready(defaultVersion) != nil {
 			err = unavailableError(CodeNotReady,
@@ -127,7 +127,7 @@ func admitBody(c *frontend.Context) error {
 			frontend.CodeUnsupportedContentType,
 			"Compressed requests are not read: send the body as it is, with binary tensors if it is large.")
 	}
-	return c.ChargeAnswer(renderFactor * int64(len(c.Req.Body)))
+	return c.ChargeResponse(renderFactor * int64(len(c.Req.Body)))
 }
 
 // parseRequest reads the body.
@@ -235,9 +235,9 @@ func (s *Service) handleVerify(c *frontend.Context) error {
 		return outputs, err
 	})
 	switch {
-	case errors.Is(err, protocol.ErrFalse):
+	case errors.Is(err, protocol.ErrFalseClaims):
 		return c.JSON(protocol.Verdict{Reason: strings.TrimPrefix(err.Error(),
-			protocol.ErrFalse.Error()+": ")})
+			protocol.ErrFalseClaims.Error()+": ")})
 	case err != nil:
 		return err
 	}

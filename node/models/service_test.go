@@ -64,11 +64,11 @@ func newTestService(t *testing.T, nodes int, change ...func(*Config)) *testServi
 func (w *testService) join(change ...func(*Config)) *testNode {
 	n := &testNode{w: w, id: fmt.Sprint(len(w.nodes))}
 	cfg := Config{
-		Dir:  filepath.Join(w.t.TempDir(), "models"),
-		Room: func(string, int64) bool { return !n.full },
+		Dir:          filepath.Join(w.t.TempDir(), "models"),
+		HasFreeSpace: func(string, int64) bool { return !n.full },
 		Limits: Limits{
-			File: 1 << 30, Memory: 1 << 30, RunMemory: 1 << 30, Time: time.Minute,
-			AtOnce: 1, Threads: 1,
+			MaxFileSize: 1 << 30, MaxMemory: 1 << 30, MaxRunMemory: 1 << 30, Timeout: time.Minute,
+			MaxConcurrent: 1, Threads: 1,
 		},
 		Fast: true, Ledger: func() frontend.Ledger { return n }, Nodes: n, Random: rand.Reader,
 		Now: w.now, Log: slog.New(slog.NewTextHandler(&n.log, nil)),
@@ -104,10 +104,10 @@ func (n *testNode) WaitCommitted(context.Context, ledger.TxID) error {
 }
 
 func (n *testNode) Voters() (voters, outgoing []string, ok bool) {
-	return append(n.Lenders(), n.id), nil, n.CanReplicate()
+	return append(n.FileSources(), n.id), nil, n.CanReplicate()
 }
 
-func (n *testNode) Lenders() (ids []string) {
+func (n *testNode) FileSources() (ids []string) {
 	for _, other := range n.w.nodes {
 		if other != n {
 			ids = append(ids, other.id)
@@ -124,14 +124,14 @@ func (n *testNode) FetchModel(ctx context.Context, node, name string, to io.Writ
 	if n.w.node(node).dead {
 		return refusal.ErrNotSent
 	}
-	return n.w.node(node).Lend(ctx, name, to)
+	return n.w.node(node).SendFile(ctx, name, to)
 }
 
-func (n *testNode) HoldsModel(_ context.Context, node, name string) (bool, error) {
+func (n *testNode) HasModel(_ context.Context, node, name string) (bool, error) {
 	if n.w.node(node).dead {
 		return false, errors.New("it does not answer")
 	}
-	return n.w.node(node).Holds(name), nil
+	return n.w.node(node).HasFile(name), nil
 }
 
 // runUntilIdle lets the living nodes do their work, until there is none left.

@@ -24,9 +24,9 @@ type Config struct {
 	Dir string // of the sealed files; it is made for the first one
 	// ReadOnly are further folders with such files, for example of a backup.
 	ReadOnly []string
-	// Room reports whether the disk of a folder may take so many more bytes.
-	Room   func(dir string, bytes int64) bool
-	Limits Limits
+	// HasFreeSpace reports whether the disk of a folder may take so many more bytes.
+	HasFreeSpace func(dir string, bytes int64) bool
+	Limits       Limits
 	// Fast is true if this processor runs neural models fast enough to serve them.
 	Fast bool
 
@@ -39,23 +39,23 @@ type Config struct {
 
 // Limits bound what models take of a node.
 type Limits struct {
-	File      int64         // bytes of an uploaded file
-	Memory    int64         // bytes of all loaded models
-	RunMemory int64         // bytes of the tensors of one inference
-	Time      time.Duration // of one inference, and of the wait for its slot
-	AtOnce    int           // inferences and loads
-	Threads   int           // of one inference
+	MaxFileSize   int64         // bytes of an uploaded file
+	MaxMemory     int64         // bytes of all loaded models
+	MaxRunMemory  int64         // bytes of the tensors of one inference
+	Timeout       time.Duration // of one inference, and of the wait for its slot
+	MaxConcurrent int           // inferences and loads
+	Threads       int           // of one inference
 }
 
 // Nodes are the other nodes of the service.
 type Nodes interface {
-	// Lenders returns the ids of the other nodes that may have files, also of retired ones.
-	Lenders() []string
+	// FileSources returns the ids of the other nodes that may have files, also of retired ones.
+	FileSources() []string
 	// FetchModel writes the file that a node has under that name.
 	FetchModel(ctx context.Context, node, name string, to io.Writer) error
-	// HoldsModel reports whether a node, which may be this one, has a file whole on its disk.
+	// HasModel reports whether a node, which may be this one, has a file whole on its disk.
 	// An error means that the node did not respond.
-	HoldsModel(ctx context.Context, node, name string) (bool, error)
+	HasModel(ctx context.Context, node, name string) (bool, error)
 	// Voters returns the voting nodes and, during a change, those of the old group. ok is false
 	// unless this node is the primary.
 	Voters() (voters, outgoing []string, ok bool)
@@ -87,7 +87,7 @@ func New(cfg Config) *Store {
 	s := &Store{
 		cfg: cfg, wakeReconciler: make(wakeSignal, 1), wakePrimary: make(wakeSignal, 1),
 	}
-	s.slots.init(cfg.Limits.AtOnce)
+	s.slots.init(cfg.Limits.MaxConcurrent)
 	s.files.init(&s.cfg)
 	s.loaded.init()
 	s.uploads.all = map[uploadID]*pendingUpload{}
@@ -95,8 +95,8 @@ func New(cfg Config) *Store {
 	return s
 }
 
-// Follow registers what the Store does when the state changes.
-func (s *Store) Follow(state *kv.Store) {
+// RegisterHooks registers what the Store does when the state changes.
+func (s *Store) RegisterHooks(state *kv.Store) {
 	for _, table := range []string{tables.ModelsTable, keysTable.Name} {
 		state.OnApply(table, func(ledger.TxID, ledger.MapWrites) {
 			s.wakeReconciler.notify()

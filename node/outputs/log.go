@@ -127,9 +127,9 @@ func (b *Log) scheduleFlush() bool {
 
 type batchableKey struct{}
 
-// Patient marks lines that are logged with this context. Below the level of warnings they may be
-// batched with later ones.
-func Patient(ctx context.Context) context.Context {
+// WithBatching marks lines that are logged with this context. Below the level of warnings they may
+// be batched with later ones.
+func WithBatching(ctx context.Context) context.Context {
 	return context.WithValue(ctx, batchableKey{}, true)
 }
 

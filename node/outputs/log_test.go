@@ -52,7 +52,7 @@ func newTestLog() (*writeRecorder, *Log, *slog.Logger) {
 	return p, b, slog.New(b.Text(slog.LevelInfo))
 }
 
-var batchable = Patient(context.Background())
+var batchable = WithBatching(context.Background())
 
 func expect(t *testing.T, p *writeRecorder, want ...string) {
 	t.Helper()

@@ -31,8 +31,8 @@ func (f chmodFailsFile) Chmod(os.FileMode) error { return &os.PathError{Op: "chm
 // EGo answers fchmod with ENOSYS. Any other failure still counts.
 func TestASystemWithoutModes(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "nodecert.pem")
-	fixture.Check(t, Write(chmodFails{chunk.OS, syscall.ENOSYS}, path, []byte("one"), Readable))
-	fixture.Fails(t, Write(chmodFails{chunk.OS, syscall.EIO}, path, []byte("two"), Readable),
+	fixture.Check(t, Write(chmodFails{chunk.OS, syscall.ENOSYS}, path, []byte("one"), ReadableMode))
+	fixture.Fails(t, Write(chmodFails{chunk.OS, syscall.EIO}, path, []byte("two"), ReadableMode),
 		syscall.EIO)
 	fixture.Equal(t, string(fixture.File(t, path)), "one")
 }
@@ -41,6 +41,6 @@ func TestCreateReadableIgnoresTheUmask(t *testing.T) {
 	defer syscall.Umask(syscall.Umask(0o077))
 	f := fixture.Must(CreateReadable(t.TempDir(), "*.unfinished"))(t)
 	defer f.Close()
-	fixture.Equal(t, fixture.Must(f.Stat())(t).Mode(), Readable)
+	fixture.Equal(t, fixture.Must(f.Stat())(t).Mode(), ReadableMode)
 	fixture.Equal(t, filepath.Ext(f.Name()), ".unfinished")
 }

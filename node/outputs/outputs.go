@@ -17,8 +17,8 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// Readable is the mode of files that all users may read, whatever the umask.
-const Readable os.FileMode = 0o644
+// ReadableMode is the mode of files that all users may read, whatever the umask.
+const ReadableMode os.FileMode = 0o644
 
 // Write makes a file appear with its whole content, in place of an existing one. With mode 0 it
 // gets the default mode of a new file.
@@ -61,11 +61,11 @@ func setMode(f chmoder, mode os.FileMode) error {
 // Where modes cannot be changed, the umask applies.
 func CreateReadable(dir, pattern string) (*os.File, error) {
 	name := filepath.Join(dir, strings.Replace(pattern, "*", rand.Text(), 1))
-	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, Readable)
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, ReadableMode)
 	if err != nil {
 		return nil, err
 	}
-	if err := setMode(f, Readable); err != nil {
+	if err := setMode(f, ReadableMode); err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(name))
 	}
 	return f, nil
@@ -83,10 +83,10 @@ func syncDir(fs chunk.FS, dir string) error {
 	return err
 }
 
-// Keep gives a file that is about to be replaced a second name, the first free one of path.1,
+// Preserve gives a file that is about to be replaced a second name, the first free one of path.1,
 // path.2 and so on. It returns that name, "" if there is no file. The file keeps its own name
 // meanwhile.
-func Keep(path string) (preserved string, err error) {
+func Preserve(path string) (preserved string, err error) {
 	info, err := os.Lstat(path)
 	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return "", nil

@@ -36,9 +36,9 @@ func TestAFileReplacesAnother(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "cert.pem")
 	installPIDFile(t, path, "a longer one")
-	fixture.Check(t, outputs.Write(chunk.OS, path, []byte("new"), outputs.Readable))
+	fixture.Check(t, outputs.Write(chunk.OS, path, []byte("new"), outputs.ReadableMode))
 	expectFiles(t, dir, map[string]string{"cert.pem": "new"})
-	if info, err := os.Stat(path); err != nil || info.Mode() != outputs.Readable {
+	if info, err := os.Stat(path); err != nil || info.Mode() != outputs.ReadableMode {
 		t.Errorf("%v %v", info.Mode(), err)
 	}
 	fixture.Fails(t, outputs.Write(chunk.OS, dir, nil, 0), "", "a folder was replaced")
@@ -52,7 +52,7 @@ func TestNodesShareAFolder(t *testing.T) {
 	for range 20 {
 		all.Go(func() {
 			if err := outputs.Write(chunk.OS, path, []byte("certificate"),
-				outputs.Readable); err != nil {
+				outputs.ReadableMode); err != nil {
 				t.Error(err)
 			}
 		})
@@ -66,7 +66,7 @@ func TestReplacedFileIsPreserved(t *testing.T) {
 	path := filepath.Join(dir, "cert.pem")
 	keep := func(want string) {
 		t.Helper()
-		if preserved, err := outputs.Keep(path); err != nil || preserved != want {
+		if preserved, err := outputs.Preserve(path); err != nil || preserved != want {
 			t.Errorf("%q %v, want %q", preserved, err, want)
 		}
 	}
@@ -88,7 +88,7 @@ func TestAPIDFileCountsWhileItsNodeRuns(t *testing.T) {
 	for _, left := range []string{self, self + "\n", "1", "", "\x00\x00\x00"} {
 		path := filepath.Join(t.TempDir(), "node.pid")
 		installPIDFile(t, path, left)
-		if err := outputs.FreePID(path); err != nil {
+		if err := outputs.CheckPIDFileFree(path); err != nil {
 			t.Errorf("%q: %v", left, err)
 		}
 		p, err := outputs.WritePID(path)
@@ -97,8 +97,10 @@ func TestAPIDFileCountsWhileItsNodeRuns(t *testing.T) {
 			continue
 		}
 		expectFiles(t, filepath.Dir(path), map[string]string{"node.pid": self})
-		for _, err := range []error{outputs.FreePID(path), second(outputs.WritePID(path))} {
-			if !fixture.Says(err, "the node with PID "+self+" runs") {
+		for _, err := range []error{
+			outputs.CheckPIDFileFree(path), second(outputs.WritePID(path)),
+		} {
+			if !fixture.ErrorContains(err, "the node with PID "+self+" runs") {
 				t.Errorf("beside a node that runs: %v", err)
 			}
 		}
@@ -109,14 +111,16 @@ func TestAPIDFileCountsWhileItsNodeRuns(t *testing.T) {
 	}
 }
 
-func second(_ *outputs.PID, err error) error { return err }
+func second(_ *outputs.PIDFile, err error) error { return err }
 
 func TestAFileThatIsNoPIDFileStays(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key.pem")
 	for _, text := range []string{"-----BEGIN", "12 34", strings.Repeat("1", 33), "-1"} {
 		installPIDFile(t, path, text)
-		for _, err := range []error{outputs.FreePID(path), second(outputs.WritePID(path))} {
-			if !fixture.Says(err, "is no PID file") {
+		for _, err := range []error{
+			outputs.CheckPIDFileFree(path), second(outputs.WritePID(path)),
+		} {
+			if !fixture.ErrorContains(err, "is no PID file") {
 				t.Errorf("%q: %v", text, err)
 			}
 		}
@@ -138,7 +142,7 @@ func TestTheFileOfAnotherNodeStays(t *testing.T) {
 	if err := next.Remove(); err != nil {
 		t.Error(err)
 	}
-	if err := (*outputs.PID)(nil).Remove(); err != nil {
+	if err := (*outputs.PIDFile)(nil).Remove(); err != nil {
 		t.Error(err)
 	}
 }
@@ -151,7 +155,7 @@ func TestOneOfManyStarts(t *testing.T) {
 			installPIDFile(t, path, "1")
 		}
 		var all sync.WaitGroup
-		got := make(chan *outputs.PID, 20)
+		got := make(chan *outputs.PIDFile, 20)
 		for range cap(got) {
 			all.Go(func() {
 				if p, err := outputs.WritePID(path); err == nil {
@@ -177,10 +181,10 @@ func TestUnpreservedFileIsNotRestored(t *testing.T) {
 	path := filepath.Join(t.TempDir(), strings.Repeat("x", 254))
 	fixture.Write(t, path, "another service")
 	var f outputs.Files
-	if _, err := f.Replace(path); err == nil {
+	if _, err := f.PreserveServiceCert(path); err == nil {
 		t.Fatal("a name of 256 bytes was given")
 	}
-	if err := f.End(false); err != nil {
+	if err := f.Cleanup(false); err != nil {
 		t.Errorf("the end adds an error: %v", err)
 	}
 }

@@ -12,10 +12,10 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// PID is a file with the process id of this node. Its lock, which ends with the process, shows that
-// the node runs. The id alone would not: ids are reused, and the first process of a container
+// PIDFile is a file with the process id of this node. Its lock, which ends with the process, shows
+// that the node runs. The id alone would not: ids are reused, and the first process of a container
 // always has the same one.
-type PID struct {
+type PIDFile struct {
 	path string
 	file *os.File // open, to keep the lock
 }
@@ -23,8 +23,9 @@ type PID struct {
 // maxPID is larger than a process id with a line end.
 const maxPID = 32
 
-// FreePID refuses a path with the PID file of a running node, or with another kind of file.
-func FreePID(path string) error {
+// CheckPIDFileFree refuses a path with the PID file of a running node, or with another kind of
+// file.
+func CheckPIDFileFree(path string) error {
 	f, err := lockExistingPIDFile(path)
 	if f != nil {
 		_ = f.Close() // only read
@@ -44,7 +45,7 @@ func lockExistingPIDFile(path string) (*os.File, error) {
 				err)
 		}
 		text, err := readPID(f)
-		if err == nil && !Lock(f) {
+		if err == nil && !TryLock(f) {
 			err = fmt.Errorf("the node with PID %s runs and has the PID file %s: stop it first, or give this one a folder of its own", text, path)
 		}
 		if err != nil {
@@ -80,20 +81,20 @@ func isSameFile(f *os.File, path string) bool {
 }
 
 // WritePID writes the id of this process, unless a running node has the file.
-func WritePID(path string) (*PID, error) {
+func WritePID(path string) (*PIDFile, error) {
 	f, err := CreateReadable(filepath.Dir(path), ".concordat-*")
 	if err != nil {
 		return nil, err
 	}
 	_, err = f.WriteString(strconv.Itoa(os.Getpid()))
 	if err = errors.Join(err, f.Sync()); err == nil {
-		Lock(f) // no other process knows this file
+		TryLock(f) // no other process knows this file
 		err = installPIDFile(f.Name(), path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(f.Name()))
 	}
-	return &PID{path, f}, syncDir(chunk.OS, filepath.Dir(path))
+	return &PIDFile{path, f}, syncDir(chunk.OS, filepath.Dir(path))
 }
 
 // installPIDFile moves a file to a path that is free, or that an ended node left.
@@ -118,7 +119,7 @@ func installPIDFile(file, path string) error {
 
 // Remove deletes the file when the node ends. If another node has written one in the meantime, that
 // stays.
-func (p *PID) Remove() error {
+func (p *PIDFile) Remove() error {
 	if p == nil {
 		return nil
 	}

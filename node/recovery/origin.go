@@ -47,12 +47,15 @@ func (r *Recovery) setOrigin(accepted bool) {
 	}
 }
 
-// Vouched reports whether this node knows that its own code began the recovery. It is true if no
-// recovery is under way.
-func (r *Recovery) Vouched() bool { return !r.Under() || r.origin.Load() != originUnknown }
+// RecoveryCodeTrusted reports whether this node knows that its own code began the recovery. It is
+// true if no recovery is under way.
+func (r *Recovery) RecoveryCodeTrusted() bool {
+	return !r.InProgress() || r.origin.Load() != originUnknown
+}
 
-// AskOrigin asks the other nodes which code began the recovery. It returns false if none knows yet.
-func (r *Recovery) AskOrigin(ctx context.Context) bool {
+// ProbeOrigin asks the other nodes which code began the recovery. It returns false if none knows
+// yet.
+func (r *Recovery) ProbeOrigin(ctx context.Context) bool {
 	ctx, cancel := context.WithTimeout(ctx, originTimeout)
 	defer cancel()
 	for _, a := range r.Cluster.Peers() {
@@ -75,9 +78,9 @@ func (r *Recovery) AskOrigin(ctx context.Context) bool {
 	return false
 }
 
-// LearnOrigin asks again until a node knows, the service is open, or ctx ends.
-func (r *Recovery) LearnOrigin(ctx context.Context) {
-	for !r.Open() && !r.AskOrigin(ctx) {
+// PollOrigin asks again until a node knows, the service is open, or ctx ends.
+func (r *Recovery) PollOrigin(ctx context.Context) {
+	for !r.Open() && !r.ProbeOrigin(ctx) {
 		select {
 		case <-ctx.Done():
 			return

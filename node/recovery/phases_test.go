@@ -31,7 +31,7 @@ func TestASecretIsHandedOver(t *testing.T) {
 			t.Error(err)
 		}})
 	state := memory.Store(t)
-	r.Follow(state)
+	r.RegisterHooks(state)
 	for s := range ledger.Seqno(last) {
 		state.Apply(ledger.TxID{View: 2, Seqno: s + 1}, nil)
 	}
@@ -42,11 +42,13 @@ func TestASecretIsHandedOver(t *testing.T) {
 		if end(); r.phase.Load() == phaseReadingPrivate {
 			ended = t.Context()
 		}
-		fixture.Equal(t, standing{r.Under(), r.PublicOnly(), r.Closed(), r.Handed(ended)},
+		fixture.Equal(t, standing{
+			r.InProgress(), r.PublicOnly(), r.RefusesJoins(), r.AwaitSecrets(ended),
+		},
 			want, when)
 	}
 	wants("a node like any other", standing{})
-	r.Seal(last)
+	r.EnterPublicOnly(last)
 	wants("with the public side", standing{under: true, publicOnly: true})
 	tx := state.Begin()
 	defer tx.Release()
@@ -54,7 +56,8 @@ func TestASecretIsHandedOver(t *testing.T) {
 	fixture.Check(t, tables.Nodes.Put(tx, "me", tables.NodeInfo{
 		Status: tables.NodeTrusted, EncryptionPubKey: string(pem),
 	}))
-	fixture.Check(t, governing.Hand(tx, []secret.Link{{Start: 1, Secret: old}}, rand.Reader))
+	fixture.Check(t, governing.DistributeSecrets(tx, []secret.Link{{Start: 1, Secret: old}},
+		rand.Reader))
 	state.Apply(ledger.TxID{View: 2, Seqno: last + 1}, tx.WriteSet())
 	wants("handed out, not committed", standing{under: true, publicOnly: true, closed: true})
 	state.Commit(last + 1)
@@ -67,12 +70,12 @@ func TestASecretIsHandedOver(t *testing.T) {
 // With a mistyped ledger directory and good snapshots, no recovery without the ledger begins.
 func TestALedgerThatIsNotThere(t *testing.T) {
 	dir := t.TempDir()
-	b := New(Config{}).Begin(Start{Dir: filepath.Join(dir, "ledegr")})
+	b := New(Config{}).Begin(Inputs{Dir: filepath.Join(dir, "ledegr")})
 	fixture.Fails(t, b.makeLedgerDir(), "name the folder of the ledger")
 	b.Archives = []string{filepath.Join(dir, "old")}
 	for _, name := range []string{"old/ledger_1-2.committed", "empty"} {
 		fixture.Check(t, os.MkdirAll(filepath.Join(dir, name), 0o755))
 	}
 	b.Dir = filepath.Join(dir, "empty")
-	fixture.Works(t, b.makeLedgerDir())
+	fixture.NoError(t, b.makeLedgerDir())
 }

@@ -39,7 +39,7 @@ func (r *Recovery) readPrivate(ctx context.Context) error {
 	defer tx.Release()
 	replay := &private.Replay{
 		Dir: r.PrivateDir, Entries: r.Ledger().ReadRange,
-		Secrets: prefix.Known{Chain: r.Gov.Secrets}, Last: tx.SnapshotID(),
+		Secrets: prefix.ChainSecrets{Chain: r.Gov.Secrets}, Last: tx.SnapshotID(),
 		ViewAt:     func(s ledger.Seqno) ledger.View { v, _ := r.Ledger().ViewAt(s); return v },
 		OnProgress: r.setProgress,
 	}
@@ -81,7 +81,7 @@ func (r *Recovery) openPrivateSnapshot() (*private.From, error) {
 		return nil, fmt.Errorf("the shares open no ledger secret of %d, where %s begins",
 			s, from.Path)
 	}
-	maps, err := from.Snapshot.Private(key)
+	maps, err := from.Snapshot.PrivateMaps(key)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", from.Path, err)
 	}
@@ -155,9 +155,9 @@ func (r *Recovery) lastOldSecret() (newest secret.Link) {
 	return newest
 }
 
-// ToSeal returns the newest ledger secret of an open service, once it is committed, and the id of
-// the service. A SecretSealer seals it for the next recovery.
-func (r *Recovery) ToSeal(ctx context.Context) (service string, l *secret.Link, err error) {
+// NewestSecret returns the newest ledger secret of an open service, once it is committed, and the
+// id of the service. A SecretSealer seals it for the next recovery.
+func (r *Recovery) NewestSecret(ctx context.Context) (service string, l *secret.Link, err error) {
 	tx, err := r.pinCommitted(ctx)
 	if err != nil {
 		return "", nil, err
@@ -167,7 +167,7 @@ func (r *Recovery) ToSeal(ctx context.Context) (service string, l *secret.Link, 
 	if err != nil || info.Status != tables.ServiceOpen {
 		return "", nil, err
 	}
-	newest, _, err := governing.Newest(tx)
+	newest, _, err := governing.NewestSecretLink(tx)
 	if err != nil {
 		return "", nil, err
 	}

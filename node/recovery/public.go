@@ -29,8 +29,8 @@ import (
 	"concordat/node/snapshots"
 )
 
-// Start has what the node that begins a recovery knows before it reads the ledger.
-type Start struct {
+// Inputs has what the node that begins a recovery knows before it reads the ledger.
+type Inputs struct {
 	// Previous is a certificate of the old service.
 	Previous *x509.Certificate
 	// The following five are for the first entry of the new service: about it and this node.
@@ -46,22 +46,22 @@ type Start struct {
 	Snapshots []string
 	// SnapshotMemory is the size of the largest one that fits in memory; 0 for any.
 	SnapshotMemory int64
-	// Alone is nil if only members may reopen the service.
-	Alone *Alone
+	// SelfHealing is nil if only members may reopen the service.
+	SelfHealing *SelfHealing
 
 	// Accept returns an error if this machine could not join a service with that row about its
 	// platform.
 	Accept func(tables.AcceptedTCB) error
-	// Loaded is called when the state came from a snapshot, which calls no hooks.
-	Loaded func()
-	// Signs is called with issuer and subject of the old service's last signature.
-	Signs func(issuer, subject string)
+	// OnSnapshotLoaded is called when the state came from a snapshot, which calls no hooks.
+	OnSnapshotLoaded func()
+	// SetCOSEIdentity is called with issuer and subject of the old service's last signature.
+	SetCOSEIdentity func(issuer, subject string)
 }
 
-// Beginning is the recovery on the node that begins it.
-type Beginning struct {
+// PublicRecovery is the recovery on the node that begins it.
+type PublicRecovery struct {
 	*Recovery
-	Start
+	Inputs
 	create governing.Create
 	// oldNodeCount is how many trusted nodes the old service had at its end. oldRPCAddresses has
 	// their addresses for users.
@@ -73,18 +73,18 @@ type Beginning struct {
 }
 
 // Begin makes this node the one that begins the recovery. It must be called first.
-func (r *Recovery) Begin(s Start) *Beginning {
+func (r *Recovery) Begin(s Inputs) *PublicRecovery {
 	r.cert = s.ServiceCert
-	return &Beginning{Recovery: r, Start: s, create: governing.Create{
+	return &PublicRecovery{Recovery: r, Inputs: s, create: governing.Create{
 		ServiceCert: s.ServiceCert, ServiceData: s.ServiceData, NodeID: r.NodeID, Node: s.Node,
 		EndorsedCert: s.EndorsedCert, Trust: s.Trust,
 	}}
 }
 
-// Read reads the public part of the ledger into the state, and makes the ledger secret for the
-// entries of the new service.
-func (b *Beginning) Read(ctx context.Context) (*public.Result, error) {
-	b.services = b.ShowLineage(b.Previous, b.Dir, b.Archives)
+// ReadPublic reads the public part of the ledger into the state, and makes the ledger secret for
+// the entries of the new service.
+func (b *PublicRecovery) ReadPublic(ctx context.Context) (*public.Result, error) {
+	b.services = b.PublishLineage(b.Previous, b.Dir, b.Archives)
 	res, err := b.replayPublic(ctx)
 	if err != nil {
 		b.awaitPeerVetoes(ctx, err)
@@ -105,24 +105,24 @@ func (b *Beginning) Read(ctx context.Context) (*public.Result, error) {
 	if err := b.Gov.Secrets.Add(last.Seqno+1, fresh, nil); err != nil {
 		return nil, err
 	}
-	b.Gov.Secrets.Settle()
+	b.Gov.Secrets.MarkFinal()
 	if err := b.inheritCOSE(); err != nil {
 		return nil, err
 	}
-	b.Seal(last.Seqno)
+	b.EnterPublicOnly(last.Seqno)
 	return res, nil
 }
 
 // replayPublic reads the public part of the ledger into the state. If there is no ledger, it takes
 // that of a snapshot.
-func (b *Beginning) replayPublic(ctx context.Context) (*public.Result, error) {
+func (b *PublicRecovery) replayPublic(ctx context.Context) (*public.Result, error) {
 	if err := b.makeLedgerDir(); err != nil {
 		return nil, fmt.Errorf("ledger.directory: %w", err)
 	}
 	dir, err := chunk.OpenDir(append([]string{b.Dir}, b.Archives...)...)
 	if err != nil {
 		// which says what is wrong with it
-		return public.Public(ctx, b.replayConfig(prefix.Origin{}))
+		return public.Recover(ctx, b.replayConfig(prefix.Origin{}))
 	}
 	b.snapshotOnly, b.snapshotUnshareable = dir.Empty(), dir.Empty()
 	start, err := b.startFromSnapshot(dir)
@@ -133,15 +133,15 @@ func (b *Beginning) replayPublic(ctx context.Context) (*public.Result, error) {
 		return b.continueFromSnapshot(start)
 	}
 	if !start.Last.IsZero() {
-		b.Loaded()
+		b.OnSnapshotLoaded()
 	}
-	return public.Public(ctx, b.replayConfig(start))
+	return public.Recover(ctx, b.replayConfig(start))
 }
 
 // makeLedgerDir makes the ledger directory if all ledger files are in read-only ones. If those have
 // none either, the name of the directory may be mistyped. Then it returns an error, because a
 // recovery from a snapshot alone would lose everything after the snapshot.
-func (b *Beginning) makeLedgerDir() error {
+func (b *PublicRecovery) makeLedgerDir() error {
 	main := b.Dir
 	if _, err := os.Stat(main); !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -156,7 +156,7 @@ func (b *Beginning) makeLedgerDir() error {
 // receipt and in its ledger. This only saves time: an unusable snapshot is skipped, and without any
 // the ledger is read from its first entry. If there is no ledger, the receipt is enough until the
 // members' recovery shares prove the snapshot.
-func (b *Beginning) startFromSnapshot(dir *chunk.Dir) (prefix.Origin, error) {
+func (b *PublicRecovery) startFromSnapshot(dir *chunk.Dir) (prefix.Origin, error) {
 	list, err := snapshots.Find(b.Snapshots, dir.Last())
 	if err != nil {
 		return prefix.Origin{}, err
@@ -177,7 +177,7 @@ func (b *Beginning) startFromSnapshot(dir *chunk.Dir) (prefix.Origin, error) {
 		if err := l.Fill(b.state, nil); err != nil {
 			return prefix.Origin{}, fmt.Errorf("%s: %w", path, err)
 		}
-		b.BeganWith(l)
+		b.SetStartSnapshot(l)
 		b.Log.Info("recovery: starting from a snapshot", "file", path, "seqno", l.Origin.Last.Seqno)
 		return l.Origin, nil
 	}
@@ -185,31 +185,31 @@ func (b *Beginning) startFromSnapshot(dir *chunk.Dir) (prefix.Origin, error) {
 }
 
 // verifySnapshot checks that the recovery may start from a snapshot.
-func (b *Beginning) verifySnapshot(dir *chunk.Dir, l *snapshots.Loaded) error {
+func (b *PublicRecovery) verifySnapshot(dir *chunk.Dir, l *snapshots.Loaded) error {
 	err := l.Verify(b.Previous)
 	if err == nil && !b.snapshotOnly {
-		err = public.Vouched(dir, l.Name, l.Snapshot)
+		err = public.VerifySnapshotEvidence(dir, l.Name, l.Snapshot)
 	}
-	if err != nil && public.BeganWith(dir, l.Snapshot) == nil {
+	if err != nil && public.VerifyStartSnapshot(dir, l.Snapshot) == nil {
 		l.Name.Evidence, b.snapshotUnshareable, err = l.Name.Seqno+1, true, nil
 	}
 	return err
 }
 
 // continueFromSnapshot starts the new service after a snapshot, when no ledger is left.
-func (b *Beginning) continueFromSnapshot(start prefix.Origin) (*public.Result, error) {
-	res, err := public.Alone(b.replayConfig(start), b.state, b.NodeID)
+func (b *PublicRecovery) continueFromSnapshot(start prefix.Origin) (*public.Result, error) {
+	res, err := public.RecoverFromSnapshot(b.replayConfig(start), b.state, b.NodeID)
 	if err != nil {
 		return nil, err
 	}
-	b.Loaded()
+	b.OnSnapshotLoaded()
 	if _, known := b.Gov.Secrets.Latest(); known {
 		return nil, errors.Join(public.ErrForged, res.Files.Close())
 	}
 	b.create.Snapshot = tables.SnapshotEvidence{
 		Hash: b.startSnapshot.Load().Snapshot.Digest().Hex(), Version: start.Last.Seqno,
 	}
-	b.create.Lost = merkle.MarshalTable(start.Peaks.Size(), start.Peaks,
+	b.create.LostTree = merkle.MarshalTable(start.Peaks.Size(), start.Peaks,
 		[]ledger.Digest{start.LastLeaf})
 	b.Log.Warn("recovery: there is no ledger, and the service continues from a snapshot: everything after it is lost, with the history before it; if any copy of the ledger is left, stop this node and recover from that",
 		"snapshot", start.Last.String())
@@ -217,10 +217,10 @@ func (b *Beginning) continueFromSnapshot(start prefix.Origin) (*public.Result, e
 }
 
 // replayConfig returns the configuration for reading the ledger after start.
-func (b *Beginning) replayConfig(start prefix.Origin) public.Config {
+func (b *PublicRecovery) replayConfig(start prefix.Origin) public.Config {
 	c := public.Config{Dir: b.Dir, Archives: b.Archives, NoSync: b.NoSync}
 	if from := b.startSnapshot.Load(); from != nil {
-		c.Witness = from.Snapshot.Witness(from.Name)
+		c.Witness = from.Snapshot.ExpectedEvidence(from.Name)
 	}
 	c.Start, c.State, c.Service, c.Verifier = start, b.state, b.Previous,
 		&membership.Signatures{Service: b.Previous}
@@ -236,7 +236,7 @@ func (b *Beginning) replayConfig(start prefix.Origin) public.Config {
 }
 
 // inheritCOSE takes over issuer and subject from the old service's last signature.
-func (b *Beginning) inheritCOSE() error {
+func (b *PublicRecovery) inheritCOSE() error {
 	tx := b.state.Begin()
 	defer tx.Release()
 	row, ok := tx.Map(receipt.COSESignaturesTable).Get(tables.Z8)
@@ -251,20 +251,20 @@ func (b *Beginning) inheritCOSE() error {
 	if err != nil {
 		return err
 	}
-	b.Signs(last.Issuer, last.Subject)
+	b.SetCOSEIdentity(last.Issuer, last.Subject)
 	return nil
 }
 
-// Startup returns the seqno of the snapshot if there was no ledger, and 0 if there was one.
-func (b *Beginning) Startup(read *public.Result) ledger.Seqno {
+// StartupSeqno returns the seqno of the snapshot if there was no ledger, and 0 if there was one.
+func (b *PublicRecovery) StartupSeqno(read *public.Result) ledger.Seqno {
 	if b.snapshotOnly {
 		return read.Origin.Last.Seqno
 	}
 	return 0
 }
 
-// Write sequences the first entry of the new service, after the ledger that was read.
-func (b *Beginning) Write(to *consensus.Replica, read *public.Result) error {
+// SubmitFirstEntry sequences the first entry of the new service, after the ledger that was read.
+func (b *PublicRecovery) SubmitFirstEntry(to *consensus.Replica, read *public.Result) error {
 	create := &b.create
 	create.Last, create.Root = read.Origin.Last, read.Root
 	tx := to.Begin()
@@ -290,7 +290,7 @@ func (b *Beginning) Write(to *consensus.Replica, read *public.Result) error {
 // checkPlatform checks that a service could accept this machine, by the rules of the old service
 // and those that this node adds. It also decides whether nodes may unseal ledger secrets in this
 // recovery: only if the old service would have accepted this node.
-func (b *Beginning) checkPlatform() error {
+func (b *PublicRecovery) checkPlatform() error {
 	tx := b.state.Begin()
 	defer tx.Release()
 	for _, m := range b.Cluster.MembersAt(tx).Members {
@@ -319,7 +319,7 @@ func (b *Beginning) checkPlatform() error {
 // platforms may join now. An operator may be able to read the memory of code that was voted out, or
 // of a flawed processor. The code of a virtual node is not checked, because an operator can always
 // read its memory.
-func (b *Beginning) checkOldPolicy(tx *kv.Tx, trust *governance.Trust) error {
+func (b *PublicRecovery) checkOldPolicy(tx *kv.Tx, trust *governance.Trust) error {
 	for status, with := range trust.IntelTCB {
 		row, ok, err := tables.IntelTCB.Get(tx, status)
 		if err != nil {
@@ -334,5 +334,5 @@ func (b *Beginning) checkOldPolicy(tx *kv.Tx, trust *governance.Trust) error {
 	if b.Claims.Format == attest.FormatVirtual {
 		return nil
 	}
-	return membership.Check(tx, b.Claims, b.SPKI)
+	return membership.CheckPolicy(tx, b.Claims, b.SPKI)
 }

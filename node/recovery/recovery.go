@@ -128,19 +128,19 @@ type Recovery struct {
 // New returns the Recovery of a node that takes part in none yet.
 func New(c Config) *Recovery { return &Recovery{Config: c, secretsReceived: make(chan struct{})} }
 
-// Follow registers what the Recovery does when the state changes.
-func (r *Recovery) Follow(state *kv.Store) {
+// RegisterHooks registers what the Recovery does when the state changes.
+func (r *Recovery) RegisterHooks(state *kv.Store) {
 	r.state = state
 	state.OnCommit(tables.EncryptedSecretsTable, r.onSecretsCommitted)
 }
 
-// Seal records that the state has only its public part up to last, the end of the old service's
-// ledger. It must be called before the node takes part in consensus.
-func (r *Recovery) Seal(last ledger.Seqno) {
+// EnterPublicOnly records that the state has only its public part up to last, the end of the old
+// service's ledger. It must be called before the node takes part in consensus.
+func (r *Recovery) EnterPublicOnly(last ledger.Seqno) {
 	r.last = last
 	r.Gov.Recover = r.unsealWithShares
 	if r.snapshotOnly {
-		r.Gov.Limit = r.restrictActions
+		r.Gov.RestrictActions = r.restrictActions
 		r.phase.Store(phaseUnproven)
 		return
 	}
@@ -150,18 +150,18 @@ func (r *Recovery) Seal(last ledger.Seqno) {
 	r.phase.Store(phasePublicOnly)
 }
 
-// BeganWith sets the snapshot that the public state came from, nil for none.
-func (r *Recovery) BeganWith(l *snapshots.Loaded) { r.startSnapshot.Store(l) }
+// SetStartSnapshot sets the snapshot that the public state came from, nil for none.
+func (r *Recovery) SetStartSnapshot(l *snapshots.Loaded) { r.startSnapshot.Store(l) }
 
-// Under reports whether a recovery is under way, so that the state has only its public part.
-func (r *Recovery) Under() bool { return r.phase.Load() != phaseComplete }
+// InProgress reports whether a recovery is under way, so that the state has only its public part.
+func (r *Recovery) InProgress() bool { return r.phase.Load() != phaseComplete }
 
 // Unproven reports whether the state comes from a snapshot that may be forged.
 func (r *Recovery) Unproven() bool { return r.phase.Load() == phaseUnproven }
 
-// Begins reports whether this node begins the recovery. Until it has made the new service, its
+// IsInitiator reports whether this node begins the recovery. Until it has made the new service, its
 // tables are those of the old one.
-func (r *Recovery) Begins() bool { return r.cert != "" }
+func (r *Recovery) IsInitiator() bool { return r.cert != "" }
 
 // PublicOnly reports whether a node that joins now gets no ledger secrets for entries up to
 // LastRecovered.
@@ -170,14 +170,14 @@ func (r *Recovery) PublicOnly() bool {
 	return p == phaseUnproven || p == phasePublicOnly
 }
 
-// Last returns the end of the old service's ledger.
-func (r *Recovery) Last() ledger.Seqno { return r.last }
+// LastRecovered returns the end of the old service's ledger.
+func (r *Recovery) LastRecovered() ledger.Seqno { return r.last }
 
-// Closed reports whether no node can join now. There are two reasons. While the transaction that
-// hands out the old secrets is not committed, a joining node would get them neither from it nor
-// from this node. And no other node can start from a snapshot that only this node may use.
-func (r *Recovery) Closed() bool {
-	return r.Under() && (r.snapshotUnshareable || r.isHandoverPending())
+// RefusesJoins reports whether no node can join now. There are two reasons. While the transaction
+// that hands out the old secrets is not committed, a joining node would get them neither from it
+// nor from this node. And no other node can start from a snapshot that only this node may use.
+func (r *Recovery) RefusesJoins() bool {
+	return r.InProgress() && (r.snapshotUnshareable || r.isHandoverPending())
 }
 
 // isHandoverPending reports whether a transaction that hands out the old secrets waits for its
@@ -192,16 +192,17 @@ func (r *Recovery) isHandoverPending() bool {
 	return ok && at > r.last
 }
 
-// AwaitNames waits until the tables cannot be from a forged snapshot, or ctx ends. Before that, the
-// hosts that they name must not be contacted.
-func (r *Recovery) AwaitNames(ctx context.Context) {
+// AwaitProvenTables waits until the tables cannot be from a forged snapshot, or ctx ends. Before
+// that, the hosts that they name must not be contacted.
+func (r *Recovery) AwaitProvenTables(ctx context.Context) {
 	if r.snapshotOnly {
-		r.Handed(ctx)
+		r.AwaitSecrets(ctx)
 	}
 }
 
-// Handed waits until this node has the old ledger secrets. It returns false if ctx ends first.
-func (r *Recovery) Handed(ctx context.Context) bool {
+// AwaitSecrets waits until this node has the old ledger secrets. It returns false if ctx ends
+// first.
+func (r *Recovery) AwaitSecrets(ctx context.Context) bool {
 	select {
 	case <-r.secretsReceived:
 		return true
@@ -210,18 +211,20 @@ func (r *Recovery) Handed(ctx context.Context) bool {
 	}
 }
 
-// Recovered returns the last seqno that was read so far, and the last one to read.
-func (r *Recovery) Recovered() (done, target ledger.Seqno) { return r.done.Load(), r.target.Load() }
+// RecoveryProgress returns the last seqno that was read so far, and the last one to read.
+func (r *Recovery) RecoveryProgress() (done, target ledger.Seqno) {
+	return r.done.Load(), r.target.Load()
+}
 
 func (r *Recovery) setProgress(done, target ledger.Seqno) {
 	r.done.Store(done)
 	r.target.Store(target)
 }
 
-// Healing returns what others see of this node's vote on which node reopens the service without
-// members. It returns nil if there is no such vote.
-func (r *Recovery) Healing() *election.Ballot {
-	if !r.Under() {
+// HealingBallot returns what others see of this node's vote on which node reopens the service
+// without members. It returns nil if there is no such vote.
+func (r *Recovery) HealingBallot() *election.Ballot {
+	if !r.InProgress() {
 		return nil // the service is open
 	}
 	return r.ballot.Load()

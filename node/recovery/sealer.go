@@ -9,8 +9,8 @@ import (
 	"concordat/ledger/secret"
 )
 
-// Keeper seals each new ledger secret of an open service for this machine.
-type Keeper struct {
+// SecretSealer seals each new ledger secret of an open service for this machine.
+type SecretSealer struct {
 	Vault *Vault
 	// Newest returns the newest committed ledger secret and the id of its service. It returns nil
 	// while the service is not open.
@@ -20,15 +20,15 @@ type Keeper struct {
 	lastSealed ledger.Seqno
 }
 
-// NewKeeper returns a SecretSealer that does nothing before Run.
-func NewKeeper(v *Vault, newest func(context.Context) (string, *secret.Link, error),
-	log *slog.Logger) *Keeper {
-	return &Keeper{Vault: v, Newest: newest, Log: log, wake: make(chan struct{}, 1)}
+// NewSecretSealer returns a SecretSealer that does nothing before Run.
+func NewSecretSealer(v *Vault, newest func(context.Context) (string, *secret.Link, error),
+	log *slog.Logger) *SecretSealer {
+	return &SecretSealer{Vault: v, Newest: newest, Log: log, wake: make(chan struct{}, 1)}
 }
 
 // Wake makes the SecretSealer check for a new secret. It never blocks. A nil SecretSealer does
 // nothing.
-func (k *Keeper) Wake() {
+func (k *SecretSealer) Wake() {
 	if k == nil {
 		return
 	}
@@ -43,7 +43,7 @@ const sealRetryDelay = 10 * time.Second
 
 // Run seals secrets until ctx ends. If a secret cannot be sealed, it only logs a warning, because
 // the members' recovery shares open the secret, too.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *SecretSealer) Run(ctx context.Context) {
 	for {
 		retry := (<-chan time.Time)(nil)
 		if err := k.sealNewest(ctx); err != nil && ctx.Err() == nil {
@@ -59,7 +59,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	}
 }
 
-func (k *Keeper) sealNewest(ctx context.Context) error {
+func (k *SecretSealer) sealNewest(ctx context.Context) error {
 	service, l, err := k.Newest(ctx)
 	if err != nil || l == nil || l.Start == k.lastSealed {
 		return err

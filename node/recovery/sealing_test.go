@@ -43,12 +43,12 @@ func vault(t *testing.T) (v *recovery.Vault, newest secret.Link) {
 // firmware derives a key from each version, as SEV-SNP does.
 type firmware string
 
-func (f firmware) Newest() (key, info []byte, err error) {
-	key, err = f.Again([]byte(f))
+func (f firmware) NewestKey() (key, info []byte, err error) {
+	key, err = f.RederiveKey([]byte(f))
 	return key, []byte(f), err
 }
 
-func (firmware) Again(info []byte) ([]byte, error) {
+func (firmware) RederiveKey(info []byte) ([]byte, error) {
 	key := sha256.Sum256(info)
 	return key[:], nil
 }
@@ -132,7 +132,7 @@ func TestSealerSealsEachSecretOnce(t *testing.T) {
 
 	secrets := []*secret.Link{nil, new(link(t, 1)), new(link(t, 1)), new(link(t, 9))}
 	asked := make(chan struct{})
-	k := recovery.NewKeeper(v, func(ctx context.Context) (string, *secret.Link, error) {
+	k := recovery.NewSecretSealer(v, func(ctx context.Context) (string, *secret.Link, error) {
 		select {
 		case asked <- struct{}{}:
 		case <-ctx.Done():
@@ -157,5 +157,5 @@ func TestSealerSealsEachSecretOnce(t *testing.T) {
 	if s, err := v.Open(service, 1); err != nil || !s.Equal(first.Secret) {
 		t.Errorf("the first secret: %v", err)
 	}
-	(*recovery.Keeper)(nil).Wake()
+	(*recovery.SecretSealer)(nil).Wake()
 }

@@ -15,21 +15,21 @@ import (
 	"concordat/node/snapshots"
 )
 
-// ShowLineage lets other nodes see the service that this one is told to join or recover, and the
+// PublishLineage lets other nodes see the service that this one is told to join or recover, and the
 // services in its ledger files, which it returns. None of them then reopens an older service.
-func (r *Recovery) ShowLineage(named *x509.Certificate, dir string,
+func (r *Recovery) PublishLineage(named *x509.Certificate, dir string,
 	archives []string) (l lineage.Lineage) {
 	key := keys.CertKeyID(named)
 	r.advertised.Store(&election.Known{Named: key})
 	if d, err := openLedger(dir, archives); err == nil { // else joining or recovering reports it
-		l = lineage.InLedger(d)
+		l = lineage.ReadLedger(d)
 	}
-	r.advertised.Store(&election.Known{Named: key, Services: l.Short()})
+	r.advertised.Store(&election.Known{Named: key, Services: l.Abridged()})
 	return l
 }
 
 func openLedger(dir string, archives []string) (*chunk.Dir, error) {
-	return chunk.OpenDir(chunk.Readable(append([]string{dir}, archives...))...)
+	return chunk.OpenDir(chunk.ReadableArchives(append([]string{dir}, archives...))...)
 }
 
 // Lineage returns what other nodes see of the services in this node's files. It returns nil once
@@ -50,10 +50,10 @@ func (r *Recovery) Notice() []byte {
 // completeLineage completes the lineage from the ledger that was read, and looks for a later
 // service in this node's other files. It must be done before the node shows a ledger: see
 // election.Veto.
-func (b *Beginning) completeLineage(ctx context.Context) error {
+func (b *PublicRecovery) completeLineage(ctx context.Context) error {
 	tx := b.state.Begin()
 	row, _, err := tables.Service.Get(tx)
-	unattended := governing.Unattended(tx) == nil
+	unattended := governing.CheckUnattendedAllowed(tx) == nil
 	tx.Release()
 	if err != nil {
 		return err
@@ -65,25 +65,25 @@ func (b *Beginning) completeLineage(ctx context.Context) error {
 		}
 	}
 	b.leftovers.Add(b.services.Newest(), b.Dir) // a later one may have had no signature here yet
-	b.services = b.services.With(lineage.Of(&row))
+	b.services = b.services.With(lineage.FromRow(&row))
 	published := b.services
 	if b.leftovers.Supersedes(published) {
 		published = published.With(b.leftovers.Newest)
 		b.Log.Warn("recovery: a later service was opened, and this recovery lacks it: stop this node, and recover from a ledger of that service",
 			"shown_by", b.leftovers.File, "recovery_count", b.leftovers.Newest.Generation)
 	}
-	b.advertised.Store(&election.Known{Services: published.Short()})
+	b.advertised.Store(&election.Known{Services: published.Abridged()})
 	return nil
 }
 
 // readLeftovers reads the ledger files that the recovery left out, and the snapshots that it
 // skipped.
-func (b *Beginning) readLeftovers(ctx context.Context) error {
+func (b *PublicRecovery) readLeftovers(ctx context.Context) error {
 	d, err := openLedger(b.Dir, b.Archives)
 	if err != nil {
 		return err
 	}
-	if b.leftovers, err = lineage.Beside(ctx, b.Dir, d); err != nil {
+	if b.leftovers, err = lineage.ScanLeftovers(ctx, b.Dir, d); err != nil {
 		return err
 	}
 	list, err := snapshots.Find(b.Snapshots, 0)
@@ -101,10 +101,10 @@ func (b *Beginning) readLeftovers(ctx context.Context) error {
 
 // awaitPeerVetoes delays the end of a node that cannot recover its ledger, while other nodes could
 // reopen an older service because it is silent.
-func (b *Beginning) awaitPeerVetoes(ctx context.Context, why error) {
-	if b.Alone == nil || b.services.Newest().Generation == 0 || ctx.Err() != nil {
+func (b *PublicRecovery) awaitPeerVetoes(ctx context.Context, why error) {
+	if b.SelfHealing == nil || b.services.Newest().Generation == 0 || ctx.Err() != nil {
 		return
 	}
 	b.Log.Error("recovery: this node cannot recover its ledger; it ends once the other nodes know of its service, so that they reopen no older one", "err", why)
-	b.newPoller().Warn(ctx)
+	b.newPoller().AwaitVetoes(ctx)
 }

@@ -16,26 +16,26 @@ import (
 	"concordat/node/recovery/lineage"
 )
 
-// Alone has the settings for nodes that reopen the service without members. The members must have
-// allowed that.
-type Alone struct {
-	Address      string        // of this node, as Addresses has it
-	Addresses    []string      // of all nodes that recover
-	Retry, Limit time.Duration // see election.Vote
-	Minority     bool
+// SelfHealing has the settings for nodes that reopen the service without members. The members must
+// have allowed that.
+type SelfHealing struct {
+	Address             string        // of this node, as Addresses has it
+	Addresses           []string      // of all nodes that recover
+	RetryDelay, Timeout time.Duration // see election.Vote
+	Minority            bool
 }
 
 // Reopen ends a recovery without members: of the nodes that recover the service, the one with the
 // longest ledger opens it. If anything speaks against that, the members decide.
-func (b *Beginning) Reopen(ctx context.Context, last ledger.TxID) error {
-	if b.Alone == nil {
+func (b *PublicRecovery) Reopen(ctx context.Context, last ledger.TxID) error {
+	if b.SelfHealing == nil {
 		return nil
 	}
 	if b.snapshotOnly {
 		return b.leaveToMembers(errors.New("it began with a snapshot, without a ledger"))
 	}
 	tx := b.Ledger().Begin()
-	err := governing.Unattended(tx)
+	err := governing.CheckUnattendedAllowed(tx)
 	tx.Release()
 	if err != nil {
 		return b.leaveToMembers(err)
@@ -59,18 +59,18 @@ func (b *Beginning) Reopen(ctx context.Context, last ledger.TxID) error {
 
 // newElection returns this node's part in the election of the node that goes on. It has the vote
 // and the veto from before a restart.
-func (b *Beginning) newElection(last ledger.TxID) (*election.Vote, error) {
-	a, dir := b.Alone, b.Dir
+func (b *PublicRecovery) newElection(last ledger.TxID) (*election.Vote, error) {
+	a, dir := b.SelfHealing, b.Dir
 	v := b.newPoller()
 	self := &v.Self
-	self.Service, self.Created = keys.CertKeyID(b.Previous), governing.Behind(last)
+	self.Service, self.Created = keys.CertKeyID(b.Previous), governing.FirstTxIDAfter(last)
 	self.Key = lineage.KeyOf(b.ServiceCert)
 	self.Nodes, self.Members, self.Late = len(v.Others)+1, b.oldNodeCount,
-		election.Late(a.Addresses, self.Address, b.oldRPCAddresses)
+		election.IsLate(a.Addresses, self.Address, b.oldRPCAddresses)
 	record, err := election.ReadRecord(dir, self.Service)
-	self.Recall(record, b.leftovers)
+	self.Restore(record, b.leftovers)
 	v.Save = func(r election.Record) error { return r.Write(dir) }
-	v.Show = func(published election.Ballot) { b.ballot.Store(&published) }
+	v.Publish = func(published election.Ballot) { b.ballot.Store(&published) }
 	v.Over = func() bool {
 		s, err := b.readServiceInfo()
 		return err != nil || s.Status != tables.ServiceRecovering
@@ -79,12 +79,13 @@ func (b *Beginning) newElection(last ledger.TxID) (*election.Vote, error) {
 }
 
 // newPoller returns as much of a Vote as it takes to poll the other nodes.
-func (b *Beginning) newPoller() *election.Vote {
-	a := b.Alone
+func (b *PublicRecovery) newPoller() *election.Vote {
+	a := b.SelfHealing
 	return &election.Vote{
 		Self:   election.Candidate{Address: a.Address, Known: election.Known{Services: b.services}},
-		Others: election.Others(a.Addresses, a.Address), Retry: a.Retry, Limit: a.Limit,
-		Minority: a.Minority, Ask: election.Network, Log: b.Log,
+		Others: election.OtherAddresses(a.Addresses, a.Address), RetryDelay: a.RetryDelay,
+		Timeout:  a.Timeout,
+		Minority: a.Minority, Probe: election.ProbeHTTP, Log: b.Log,
 	}
 }
 
@@ -99,7 +100,7 @@ func (r *Recovery) checkSoleOpener(ctx context.Context) error {
 	if vote == nil {
 		return nil
 	}
-	chosen, err := vote.Sole(ctx)
+	chosen, err := vote.CheckSole(ctx)
 	if err == nil && chosen.Address != vote.Self.Address {
 		err = otherElectedError(chosen)
 	}
@@ -108,7 +109,7 @@ func (r *Recovery) checkSoleOpener(ctx context.Context) error {
 
 // openUnattended opens the service as soon as this node is the primary, unless members open it
 // first.
-func (b *Beginning) openUnattended(ctx context.Context, vote *election.Vote) error {
+func (b *PublicRecovery) openUnattended(ctx context.Context, vote *election.Vote) error {
 	tick := time.NewTicker(openRetryInterval)
 	defer tick.Stop()
 	for logged := false; !b.Open(); {
@@ -130,7 +131,7 @@ func (b *Beginning) openUnattended(ctx context.Context, vote *election.Vote) err
 	return nil
 }
 
-func (b *Beginning) tryOpenUnattended(ctx context.Context, vote *election.Vote) error {
+func (b *PublicRecovery) tryOpenUnattended(ctx context.Context, vote *election.Vote) error {
 	tx := b.Ledger().Begin()
 	if err := governing.Reopen(tx, b.unsealLocally); err != nil {
 		tx.Release()
@@ -152,7 +153,7 @@ func isTransient(err error) bool {
 	}, func(transient error) bool { return errors.Is(err, transient) })
 }
 
-func (b *Beginning) leaveToMembers(why error) error {
+func (b *PublicRecovery) leaveToMembers(why error) error {
 	// not open yet
 	if !errors.Is(why, governing.ErrNotWaiting) && !errors.Is(why, election.ErrOver) {
 		b.Log.Warn("recovery: this node does not open the service alone: members do", "err", why)

@@ -30,7 +30,7 @@ type restrictedLedger struct {
 // Submit implements frontend.Ledger.
 func (l restrictedLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
 	if l.recovery.Unproven() { // the shares in this transaction may have proven it
-		if err := governing.Asks(tx.WriteSet(), l.recovery.cert); err != nil {
+		if err := governing.CheckUnprovenWrites(tx.WriteSet(), l.recovery.cert); err != nil {
 			tx.Release()
 			return ledger.TxID{}, frontend.Errorf(http.StatusForbidden,
 				frontend.CodeFrontendNotOpen, "%s", err.Error())
@@ -39,10 +39,10 @@ func (l restrictedLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.Tx
 	return l.Ledger.Submit(tx, o)
 }
 
-// restrictActions implements governance.Node.Limit.
+// restrictActions implements governance.Node.RestrictActions.
 func (r *Recovery) restrictActions(tx *kv.Tx, a api.NodeActions) api.NodeActions {
 	if r.Unproven() {
-		return governing.Asking(tx, a)
+		return governing.RestrictActions(tx, a)
 	}
 	return a
 }

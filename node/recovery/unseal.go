@@ -35,19 +35,20 @@ func (r *Recovery) distributeSecrets(tx *kv.Tx, links []secret.Link) error {
 		if err := r.proveLoneSnapshot(links); err != nil {
 			return err
 		}
-		return governing.Hand(tx, links, r.Gov.Rand)
+		return governing.DistributeSecrets(tx, links, r.Gov.Rand)
 	}
 	last, err := r.Cluster.ReadEntry(r.last)
 	if err != nil {
-		return fmt.Errorf("%w: reading the last signature: %w", governance.ErrLater, err)
+		return fmt.Errorf("%w: reading the last signature: %w", governance.ErrSecretsUnavailable,
+			err)
 	}
-	if err := governing.Genuine(tx, links[len(links)-1].Secret, last); err != nil {
+	if err := governing.VerifyLastSignature(tx, links[len(links)-1].Secret, last); err != nil {
 		return err
 	}
 	if err := r.verifyStartSnapshot(links); err != nil {
 		return err
 	}
-	return governing.Hand(tx, links, r.Gov.Rand)
+	return governing.DistributeSecrets(tx, links, r.Gov.Rand)
 }
 
 // verifyStartSnapshot checks that the snapshot that the state came from was made with the ledger
@@ -57,7 +58,7 @@ func (r *Recovery) verifyStartSnapshot(links []secret.Link) error {
 	if from == nil {
 		return nil
 	}
-	if why := checkWithSnapshotSecret(from, links, from.Snapshot.Check); why != nil {
+	if why := checkWithSnapshotSecret(from, links, from.Snapshot.VerifyTag); why != nil {
 		return fmt.Errorf("the state began with %s, which was not made with the ledger secret of %d, so nobody gets the secrets: recover again without that file: %w", from.Path, from.Origin.Last.Seqno, why)
 	}
 	return nil
@@ -83,7 +84,7 @@ func (r *Recovery) proveLoneSnapshot(links []secret.Link) error {
 	}
 	from := r.startSnapshot.Load()
 	why := checkWithSnapshotSecret(from, links, func(s *secret.Secret) error {
-		return from.Snapshot.ProvenWith(from.Name, s)
+		return from.Snapshot.VerifyWithSecret(from.Name, s)
 	})
 	if why != nil {
 		err := fmt.Errorf("recovery: the members' shares do not prove %s, so nobody gets the secrets and this recovery ends: recover from a copy of the ledger, or from another snapshot, without that file: %w", from.Path, why)
@@ -113,7 +114,7 @@ func (r *Recovery) openLocalSecrets(tx *kv.Tx) ([]secret.Link, error) {
 	if r.origin.Load() != originAccepted {
 		return nil, errOrigin
 	}
-	newest, _, err := governing.Newest(tx)
+	newest, _, err := governing.NewestSecretLink(tx)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +133,7 @@ func (r *Recovery) openLocalSecrets(tx *kv.Tx) ([]secret.Link, error) {
 	if err := r.checkUnattendedSnapshot(tx, s, newest.Start); err != nil {
 		return nil, err
 	}
-	return governing.Older(tx, s, r.readSecretRow)
+	return governing.UnsealOlder(tx, s, r.readSecretRow)
 }
 
 // checkUnattendedSnapshot checks the snapshot that the state came from. Its receipt is not enough,
@@ -151,14 +152,14 @@ func (r *Recovery) checkUnattendedSnapshot(tx *kv.Tx, s *secret.Secret, start le
 	if from.Origin.Last.Seqno < start {
 		return fmt.Errorf("%s is neither the last snapshot that the ledger names nor from after %d, where the newest ledger secret begins: recover without it, or with a newer one", from.Path, start)
 	}
-	return from.Snapshot.Check(s)
+	return from.Snapshot.VerifyTag(s)
 }
 
 // readSecretRow reads the row with an older ledger secret from the entry that stored it.
 func (r *Recovery) readSecretRow(stored ledger.Seqno) ([]byte, error) {
 	raw, err := r.Cluster.ReadEntry(stored)
 	if errors.Is(err, chunk.ErrNotFound) {
-		return nil, fmt.Errorf("%w: %w", governing.ErrNotHere, err)
+		return nil, fmt.Errorf("%w: %w", governing.ErrEntryMissing, err)
 	}
 	if err != nil {
 		return nil, err
@@ -177,11 +178,11 @@ func (r *Recovery) readSecretRow(stored ledger.Seqno) ([]byte, error) {
 // onSecretsCommitted takes the old ledger secrets that were encrypted for this node. It can then
 // read the private part of the ledger.
 func (r *Recovery) onSecretsCommitted(_ ledger.TxID, w ledger.MapWrites) {
-	if !r.Under() {
+	if !r.InProgress() {
 		return
 	}
 	for _, write := range w.Writes {
-		links, err := governing.Own(write.Value, r.NodeID, r.Encryption)
+		links, err := governing.OpenNodeSecrets(write.Value, r.NodeID, r.Encryption)
 		if err != nil {
 			r.Fatal(fmt.Errorf("recovery: the ledger secrets that were handed to this node: %w",
 				err))
@@ -196,7 +197,7 @@ func (r *Recovery) onSecretsCommitted(_ ledger.TxID, w ledger.MapWrites) {
 				return
 			}
 		}
-		r.Gov.Secrets.Settle()
+		r.Gov.Secrets.MarkFinal()
 		if r.phase.CompareAndSwap(phasePublicOnly, phaseReadingPrivate) {
 			close(r.secretsReceived)
 		}

@@ -48,7 +48,7 @@ func TestWhatASnapshotNeedsWithoutMembers(t *testing.T) {
 	}
 	r, store := New(Config{}), kv.NewMemory()
 	defer store.Close()
-	r.BeganWith(from)
+	r.SetStartSnapshot(from)
 	for name, c := range map[string]struct {
 		named  bool
 		secret *secret.Secret
@@ -105,13 +105,13 @@ func TestWhatMembersHadNotAccepted(t *testing.T) {
 			Log: fixture.Quiet,
 		})
 		state := memory.Store(t)
-		r.Follow(state)
+		r.RegisterHooks(state)
 		members := governance.Trust{CodeID: cmp.Or(c.code, "none"), IntelTCB: c.members}
 		memory.Write(state, func(tx *kv.Tx) { fixture.Check(t, members.Write(tx)) })
-		b := r.Begin(Start{
+		b := r.Begin(Inputs{
 			Trust: governance.Trust{CodeID: "c0de", IntelTCB: c.operator},
 			Accept: func(row tables.AcceptedTCB) error {
-				if membership.Unaccepted(row, c.claims) != nil {
+				if membership.RequiredAdvisories(row, c.claims) != nil {
 					return errors.New("this machine could not join")
 				}
 				return nil
@@ -150,7 +150,7 @@ func TestNobodyGetsSecretsAfterAForgedSnapshot(t *testing.T) {
 		r := New(Config{})
 		if c.file != nil {
 			from := fixture.Must(snapshots.Load(c.file.Put(t, t.TempDir()), 0))(t)
-			r.BeganWith(from)
+			r.SetStartSnapshot(from)
 		}
 		if err := r.verifyStartSnapshot(c.links); (err == nil) != c.good {
 			t.Errorf("%s: %v", name, err)

@@ -21,7 +21,7 @@ func TestNoDumps(t *testing.T) {
 		}
 		return
 	}
-	fixture.Check(t, Undumped())
+	fixture.Check(t, DisableCoreDumps())
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_CORE, &limit); err != nil || limit != (unix.Rlimit{}) {
 		t.Errorf("the limit is %+v, %v", limit, err)

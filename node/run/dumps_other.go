@@ -2,5 +2,5 @@
 
 package run
 
-// Undumped does nothing, because nodes whose memory is closed to the host run on Linux.
-func Undumped() error { return nil }
+// DisableCoreDumps does nothing, because nodes whose memory is closed to the host run on Linux.
+func DisableCoreDumps() error { return nil }

@@ -11,8 +11,8 @@ import (
 
 // findDuplicateKeys returns the keys that an object of a JSON configuration has twice. YAML refuses
 // them by itself.
-func findDuplicateKeys(file []byte) (list []config.Idle) {
-	text := textfile.Loose(file)
+func findDuplicateKeys(file []byte) (list []config.IgnoredKey) {
+	text := textfile.DecodeLenient(file)
 	if !json.Valid(text) { // which also bounds the depth
 		return nil
 	}
@@ -30,7 +30,7 @@ func findDuplicateKeys(file []byte) (list []config.Idle) {
 				token, _ := d.Token()
 				key, _ := token.(string)
 				if at = strings.TrimPrefix(path+"."+key, "."); seen[key] {
-					list = append(list, config.Idle{
+					list = append(list, config.IgnoredKey{
 						Key: "the first " + at, Why: "the key is there twice, and the last one counts",
 					})
 				}

@@ -17,13 +17,13 @@ func TestSpellingsOfFlags(t *testing.T) {
 		{"node", "--config", "c.json", "--check"}, {"--check=true", "--config=c.json"},
 		{"-c", "c.json", "--check"}, {"-cc.json", "--check"}, {"--check", "-c=c.json"},
 	} {
-		fixture.Same(t, fixture.Must(parseArgs(append(first, rest...)))(t), want, first)
+		fixture.DeepEqual(t, fixture.Must(parseArgs(append(first, rest...)))(t), want, first)
 	}
-	fixture.Same(t, fixture.Must(parseArgs([]string{"--check=false"}))(t),
+	fixture.DeepEqual(t, fixture.Must(parseArgs([]string{"--check=false"}))(t),
 		commandLine{Flags: DefaultFlags()})
 }
 
-func runMain(t *testing.T, managerSocket string, args ...string) fixture.Ran {
+func runMain(t *testing.T, managerSocket string, args ...string) fixture.CommandResult {
 	t.Helper()
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
 		getenv := func(string) string { return managerSocket }
@@ -60,7 +60,7 @@ func TestExitCodesAndMessages(t *testing.T) {
 		{[]string{"-c", file, "--set", "ledger.chunk_sise=1"}, 1, "unknown key"},
 	} {
 		t.Run(c.want, func(t *testing.T) {
-			runMain(t, "", c.args...).Exits(c.code).Says(c.want)
+			runMain(t, "", c.args...).Exits(c.code).PrintsStderr(c.want)
 		})
 	}
 	runMain(t, "manager", "-c", file, "--set", "ledger.chunk_sise=1").Exits(78)

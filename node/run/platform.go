@@ -47,7 +47,7 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 		EndorsementsFile: o.EndorsementsFile,
 		Servers:          servers, PCCS: o.PCCS, VirtualKey: path(o.VirtualSealingKey),
 		Fetch: &fetch.Fetcher{
-			Dir: path(o.Directory), Tries: tries, Patience: throttleTimeout,
+			Dir: path(o.Directory), MaxAttempts: tries, BusyTimeout: throttleTimeout,
 			Now: time.Now, Log: log,
 		},
 		Devices: p.platformDevices(), Random: rand.Reader, Log: log, Getenv: os.Getenv,
@@ -69,7 +69,7 @@ func (p *Process) platformDevices() platform.Devices {
 	if p.Devices != nil {
 		return *p.Devices
 	}
-	return platform.Machine()
+	return platform.LocalDevices()
 }
 
 // confineVirtual keeps a virtual node in its folder if the machine can make evidence. The host of a
@@ -79,7 +79,7 @@ func (p *Process) confineVirtual(c *config.Node) error {
 		return nil // node.Start checks the paths of all other platforms
 	}
 	machine := platform.Options{Devices: p.platformDevices()}
-	if kind, err := machine.Find(); err != nil || kind == platform.Virtual {
+	if kind, err := machine.DetectKind(); err != nil || kind == platform.Virtual {
 		return nil
 	}
 	return config.Folder(".").Confine(c)
@@ -98,7 +98,7 @@ func exitOnStuckScript(log *slog.Logger) {
 	if !loopsPreemptible(info) {
 		log.Warn("this enclave was built without GOEXPERIMENT=preemptibleloops: a long built-in function of a script can block it; build it with `make enclave`")
 	}
-	runtime.WhenStuck(stuckGrace, func() {
+	runtime.SetStuckHandler(stuckGrace, func() {
 		log.Error("a built-in function of a script did not end in time, and an enclave cannot stop it: this node ends itself; start it again, and bound the lengths of texts and lists that the application searches")
 		os.Exit(1)
 	})
@@ -125,8 +125,8 @@ func (p *Process) keepMemoryOffDisk(kind platform.Kind) error {
 	if files == nil {
 		files = os.DirFS("/")
 	}
-	if err := Unswapped(files); err != nil {
+	if err := CheckNoDiskSwap(files); err != nil {
 		return err
 	}
-	return Undumped()
+	return DisableCoreDumps()
 }

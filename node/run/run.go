@@ -52,7 +52,7 @@ func (p *Process) Serve(ctx context.Context, s *Settings) error {
 	out := outputs.NewLog(p.Stderr)
 	defer func() { _ = out.Flush() }()
 	log := newLogger(out, s.Config.Logging.Format, s.level)
-	for _, i := range s.Idle {
+	for _, i := range s.IgnoredKeys {
 		log.Warn("configuration key has no effect in this version", "key", i.Key, "because", i.Why)
 	}
 	for _, warning := range s.Config.Warnings() {
@@ -69,7 +69,7 @@ func newLogger(out *outputs.Log, format string, level slog.Level) *slog.Logger {
 }
 
 func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger) error {
-	limitHeap(budget.OfProcess())
+	limitHeap(budget.ProcessPlan())
 	machine, err := p.openPlatform(ctx, c, log)
 	if err != nil {
 		return err
@@ -84,7 +84,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 		}
 	}
 	signals := make(chan os.Signal, 2)
-	signal.Notify(signals, EndSignals()...)
+	signal.Notify(signals, ShutdownSignals()...)
 	defer signal.Stop(signals)
 	n, err := node.Start(node.Options{
 		Config: c, Dir: ".", Platform: machine.Provider, Sealer: machine.Sealer,
@@ -109,9 +109,9 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 	return errors.Join(cause, p.notifyManager("STOPPING=1"), n.Stop())
 }
 
-// EndSignals returns the signals that stop a process. If it was started with nohup, to outlive the
-// terminal, a hangup is not one of them.
-func EndSignals() []os.Signal {
+// ShutdownSignals returns the signals that stop a process. If it was started with nohup, to outlive
+// the terminal, a hangup is not one of them.
+func ShutdownSignals() []os.Signal {
 	end := []os.Signal{os.Interrupt, syscall.SIGTERM}
 	if !signal.Ignored(syscall.SIGHUP) {
 		end = append(end, syscall.SIGHUP)

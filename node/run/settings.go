@@ -31,10 +31,10 @@ func DefaultFlags() Flags { return Flags{LogLevel: "info", ConfigTimeout: "0s"} 
 
 // Settings is a valid configuration.
 type Settings struct {
-	Config *config.Node
-	Idle   []config.Idle // the keys without effect
-	file   string
-	level  slog.Level
+	Config      *config.Node
+	IgnoredKeys []config.IgnoredKey // the keys without effect
+	file        string
+	level       slog.Level
 }
 
 // logLevels has CCF's names and numbers.
@@ -69,7 +69,7 @@ func (p *Process) Load(f Flags) (*Settings, error) {
 	for {
 		c, idle, err := p.readConfig(f.Config, overrides)
 		if err == nil {
-			return &Settings{Config: c, Idle: idle, file: f.Config, level: level}, nil
+			return &Settings{Config: c, IgnoredKeys: idle, file: f.Config, level: level}, nil
 		}
 		if time.Now().After(deadline) {
 			return nil, err
@@ -91,14 +91,14 @@ func parseOverrides(pairs []string) (config.Overrides, error) {
 }
 
 func (p *Process) readConfig(name string,
-	overrides config.Overrides) (*config.Node, []config.Idle, error) {
-	text, err := textfile.File(name, textfile.MaxText)
+	overrides config.Overrides) (*config.Node, []config.IgnoredKey, error) {
+	text, err := textfile.ReadBounded(name, textfile.MaxTextSize)
 	if _, unread := errors.AsType[*fs.PathError](err); unread { // the file may yet appear
 		return nil, nil, err
 	} else if err != nil {
 		return nil, nil, p.markPermanent(err)
 	}
-	c, idle, err := config.Read(text, config.Environment(os.Environ()), overrides)
+	c, idle, err := config.Read(text, config.OverridesFromEnv(os.Environ()), overrides)
 	if err != nil {
 		return nil, nil, p.markPermanent(fmt.Errorf("%s: %w", name, err))
 	}
@@ -108,7 +108,7 @@ func (p *Process) readConfig(name string,
 // PrintValid prints the result of --check. Warnings go to standard error, so that they do not
 // disturb scripts that read standard output.
 func (s *Settings) PrintValid(stdout, stderr io.Writer) error {
-	for _, i := range s.Idle {
+	for _, i := range s.IgnoredKeys {
 		fmt.Fprintf(stderr, "warning: %s has no effect: %s\n", escape.Line(i.Key), i.Why)
 	}
 	for _, warning := range s.Config.Warnings() {

@@ -20,7 +20,7 @@ func TestDuplicateKeys(t *testing.T) {
 	for _, i := range findDuplicateKeys([]byte(`{"a":{"b":1,"c":[{"b":1e999},{"b":2}],"b":[]},"a":0}`)) {
 		keys = append(keys, i.Key)
 	}
-	fixture.Alike(t, keys, []string{"the first a.b", "the first a"})
+	fixture.SlicesEqual(t, keys, []string{"the first a.b", "the first a"})
 }
 
 func TestAForbiddenPortIsPermanent(t *testing.T) {

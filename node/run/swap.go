@@ -14,10 +14,10 @@ import (
 // procSwaps is the kernel's list of swap devices.
 const procSwaps = "proc/swaps"
 
-// Unswapped returns an error if this machine may write memory to a disk. files is the root folder.
-// Swap on zram stays in memory, unless zram has a disk to write to. An encrypted disk is not
-// enough, because the host could still change its content.
-func Unswapped(files fs.FS) error {
+// CheckNoDiskSwap returns an error if this machine may write memory to a disk. files is the root
+// folder. Swap on zram stays in memory, unless zram has a disk to write to. An encrypted disk is
+// not enough, because the host could still change its content.
+func CheckNoDiskSwap(files fs.FS) error {
 	text, err := fs.ReadFile(files, procSwaps)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err = fs.Stat(files, "proc/meminfo"); err == nil {

@@ -40,7 +40,7 @@ func TestSwapThatTheHostReads(t *testing.T) {
 		"a file named like zram": {kernelFiles(procSwaps, header+"/dev/zram/../vda file\t1\t0\t-2\n"), "/dev/zram/../vda"},
 		"no /proc":               {fstest.MapFS{}, "mount /proc"},
 	} {
-		err := Unswapped(c.files)
-		fixture.Verdict(t, err, c.to, name)
+		err := CheckNoDiskSwap(c.files)
+		fixture.FailsOrNoError(t, err, c.to, name)
 	}
 }

@@ -30,9 +30,9 @@ type Source interface {
 	// Offers asks all reachable nodes for their newest snapshots up to a seqno. With an error, a
 	// node that did not answer may have more.
 	Offers(ctx context.Context, notAfter ledger.Seqno) ([]Offer, error)
-	// Bytes fetches an offered file from an offset on. It passes the bytes to f in pieces, in
+	// Fetch fetches an offered file from an offset on. It passes the bytes to f in pieces, in
 	// order.
-	Bytes(ctx context.Context, o Offer, offset int64, f func(piece []byte) error) error
+	Fetch(ctx context.Context, o Offer, offset int64, f func(piece []byte) error) error
 }
 
 // Chooser finds the newest usable snapshot, in directories and at other nodes. It logs one warning
@@ -44,7 +44,7 @@ type Chooser struct {
 	// Services are the certificates of the services that may have made a snapshot.
 	Services []*x509.Certificate
 	// Open, if set, decrypts the private maps. A snapshot for which it fails is not used.
-	Open func(*Loaded) (*snapshot.Opened, error)
+	Open func(*Loaded) (*snapshot.PrivateMapReader, error)
 	// MaxSize is the largest size to fetch, 0 for the limit of the format. SizeKey is the name of
 	// this setting, for errors.
 	MaxSize int64
@@ -64,7 +64,7 @@ type Chooser struct {
 // Choice is a snapshot to start from.
 type Choice struct {
 	*Loaded
-	Private *snapshot.Opened // the private maps, as Open returned them
+	Private *snapshot.PrivateMapReader // the private maps, as Open returned them
 }
 
 // minFetchGain is how many more transactions a snapshot of another node must have than the newest
@@ -277,7 +277,7 @@ func (c *Chooser) downloadOffer(ctx context.Context, o Offer) (*Loaded, error) {
 	}
 	for attempt := 1; ; attempt++ {
 		had := len(t.b)
-		err := c.Source.Bytes(ctx, o, int64(had), t.appendPiece)
+		err := c.Source.Fetch(ctx, o, int64(had), t.appendPiece)
 		if err == nil && int64(len(t.b)) != o.Size {
 			err = fmt.Errorf("it has %d bytes, and %d were offered", len(t.b), o.Size)
 		}

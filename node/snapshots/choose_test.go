@@ -43,7 +43,7 @@ func (o *fakeSource) Offers(_ context.Context, notAfter ledger.Seqno) (list []Of
 	return list, nil
 }
 
-func (o *fakeSource) Bytes(_ context.Context, offer Offer, offset int64,
+func (o *fakeSource) Fetch(_ context.Context, offer Offer, offset int64,
 	f func([]byte) error) (err error) {
 	o.sent = append(o.sent, offset)
 	b := o.files[offer.Name][offset:]
@@ -214,7 +214,9 @@ func TestPeersAreNotTrusted(t *testing.T) {
 			o.offers = func([]Offer) ([]Offer, error) { return nil, errors.New("nobody there") }
 		}, 0, ""},
 		"not opened": {func(c *Chooser, _ *fakeSource) {
-			c.Open = func(*Loaded) (*snapshot.Opened, error) { return nil, errors.New("no secret") }
+			c.Open = func(*Loaded) (*snapshot.PrivateMapReader, error) {
+				return nil, errors.New("no secret")
+			}
 		}, 0, "no secret"},
 	} {
 		ch, o, log := trio(t)

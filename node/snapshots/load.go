@@ -144,7 +144,7 @@ func deriveOrigin(s *snapshot.Snapshot) (o prefix.Origin, err error) {
 		return o, fmt.Errorf("%w: its tree ends at %d, not before %d", snapshot.ErrMalformed,
 			peaks.Size()-1, s.Seqno)
 	}
-	id, signed, err := prefix.Stated(receipt.LastSignature(s.Seqno, func(table string) []byte {
+	id, signed, err := prefix.StatedRoot(receipt.LastSignature(s.Seqno, func(table string) []byte {
 		return singletonRow(s.Maps, table)
 	}))
 	if err != nil || id != (ledger.TxID{View: view, Seqno: s.Seqno}) {
@@ -227,7 +227,7 @@ const (
 
 // Fill puts the public maps of a snapshot into an empty state, and the private ones that
 // Snapshot.Open returned, nil for none. Meanwhile it frees the memory of the private ones.
-func (l *Loaded) Fill(state State, private *snapshot.Opened) error {
+func (l *Loaded) Fill(state State, private *snapshot.PrivateMapReader) error {
 	f := &batchIterator{
 		public: l.Snapshot.Maps, private: private, items: make([]snapshot.Item, 0, fillRows),
 	}
@@ -241,7 +241,7 @@ func (l *Loaded) Fill(state State, private *snapshot.Opened) error {
 type batchIterator struct {
 	public  []snapshot.Map // the maps that are left
 	at      int            // the next item of the first map
-	private *snapshot.Opened
+	private *snapshot.PrivateMapReader
 	items   []snapshot.Item
 	rows    []kv.Row
 	gc      gcTrigger
@@ -266,7 +266,7 @@ func (it *batchIterator) nextMapPart() (m snapshot.Map, ok bool) {
 		if it.private == nil {
 			return m, false
 		}
-		releasePages(it.private.Used())
+		releasePages(it.private.ConsumedBytes())
 		return it.private.Next(it.items, fillBytes)
 	}
 	m = it.public[0]

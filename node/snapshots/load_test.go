@@ -119,7 +119,7 @@ func originByReplay(t *testing.T, service string, at ledger.Seqno) prefix.Origin
 			return err
 		}
 		view = e.View
-		if _, err := p.Entry(raw); err != nil {
+		if _, err := p.VerifyNext(raw); err != nil {
 			return err
 		}
 		if seqno == at {
@@ -154,12 +154,12 @@ func TestLoadingHasBounds(t *testing.T) {
 		put("snapshot_40_41.committed", nil):   "malformed",
 		put("snapshot_42_43.committed", b[8:]): "malformed",
 	} {
-		if _, err := Load(path, 0); !fixture.Says(err, want) ||
+		if _, err := Load(path, 0); !fixture.ErrorContains(err, want) ||
 			!strings.Contains(err.Error(), path) {
 			t.Errorf("%s: %v, want %q", path, err, want)
 		}
 	}
-	if _, err := Load(file, int64(len(b))-1); !fixture.Says(err, "more than the limit") {
+	if _, err := Load(file, int64(len(b))-1); !fixture.ErrorContains(err, "more than the limit") {
 		t.Errorf("too long: %v", err)
 	}
 	l := fixture.Must(Load(put("snapshot_31_33.committed", b), int64(len(b))))(t)

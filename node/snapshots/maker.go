@@ -86,7 +86,7 @@ const cooldownFactor = 10
 // Due asks for a snapshot, and takes over its state. It never blocks. If several become due while
 // one is being made, only the newest of them is made.
 func (m *Maker) Due(d Due) {
-	if !m.cfg.Ledger.CanReplicate() || !d.Forced && m.Resting() {
+	if !m.cfg.Ledger.CanReplicate() || !d.Forced && m.InCooldown() {
 		d.State.Release()
 		return
 	}
@@ -103,8 +103,8 @@ func (m *Maker) Due(d Due) {
 	}
 }
 
-// Resting reports whether snapshots are made only if they are asked for.
-func (m *Maker) Resting() bool { return int64(time.Since(m.start)) < m.cooldownUntil.Load() }
+// InCooldown reports whether snapshots are made only if they are asked for.
+func (m *Maker) InCooldown() bool { return int64(time.Since(m.start)) < m.cooldownUntil.Load() }
 
 // TooLarge reports whether the newest snapshot was refused for its size.
 func (m *Maker) TooLarge() bool { return m.tooLarge.Load() }
@@ -213,7 +213,7 @@ func (m *Maker) buildEntry(ctx context.Context, d *Due) ([]byte, error) {
 	b := snapshot.NewBuilder(at, leaf, viewsAt(m.cfg.Ledger.ViewHistory(), at))
 	limit := uint64(ledger.MaxEntrySize)
 	if m.cfg.Memory != nil {
-		limit = b.Limit(uint64(max(m.cfg.Memory(), 0)))
+		limit = b.LimitSize(uint64(max(m.cfg.Memory(), 0)))
 	}
 	p := newPacer()
 	b.Pause = p.throttle
@@ -298,8 +298,8 @@ func Collect(ctx context.Context, state *kv.Tx, b *snapshot.Builder) error {
 	})
 	var read gcTrigger
 	for _, m := range list {
-		b.Map(m.Name, m.Version)
-		for again := true; again; again = b.Again() {
+		b.BeginMap(m.Name, m.Version)
+		for again := true; again; again = b.BeginSecondPass() {
 			n := 0
 			state.Map(m.Name).ForEachVersion(func(r kv.Row) bool {
 				b.Add(r.Key, r.Value, r.Version)

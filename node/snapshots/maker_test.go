@@ -361,7 +361,7 @@ func TestNothingIsReadForASnapshotThatCannotBe(t *testing.T) {
 	defer state.Release()
 	b, pauses := snapshot.NewBuilder(1, ledger.Digest{}, nil), 0
 	b.Pause = func() { pauses++ }
-	b.Map("private", 1) // no public map may follow
+	b.BeginMap("private", 1) // no public map may follow
 	if err := Collect(t.Context(), state, b); err == nil || pauses > 0 {
 		t.Errorf("%v, after %d pauses", err, pauses)
 	}

@@ -26,8 +26,8 @@ type Pruner struct {
 	Ledger    string
 	MaxChunks *uint64
 	Archives  []string // folders that may have copies of ledger files
-	// Good returns an error unless a snapshot is whole and was made by the service.
-	Good func(path string) error
+	// Verify returns an error unless a snapshot is whole and was made by the service.
+	Verify func(path string) error
 	// Release removes ledger files, and makes the node read their entries from the archives.
 	Release func(files []chunk.Name, archives ...string) error
 	Log     *slog.Logger
@@ -81,7 +81,7 @@ func (p *Pruner) isVerified(path string) bool {
 	if p.lastVerified == path {
 		return true
 	}
-	if err := p.Good(path); err != nil {
+	if err := p.Verify(path); err != nil {
 		p.warnOnce(path, err)
 		return false
 	}

@@ -32,7 +32,7 @@ func newPrunerFixture(t *testing.T) *prunerFixture {
 	k.Pruner = &Pruner{
 		Snapshots: filepath.Join(dir, "snapshots"), Ledger: filepath.Join(dir, "ledger"),
 		Archives: []string{filepath.Join(dir, "nosuch"), k.archive},
-		Good:     func(string) error { return nil },
+		Verify:   func(string) error { return nil },
 		Log:      slog.New(slog.NewTextHandler(&k.log, nil)),
 		Release: func(files []chunk.Name, _ ...string) (err error) {
 			for _, n := range files {
@@ -53,14 +53,14 @@ func TestOldSnapshotsArePruned(t *testing.T) {
 	k.Prune(t.Context())
 	k.MaxSnaps = new(uint64(2))
 	bad := errors.New("damaged")
-	k.Good = func(string) error { return bad }
+	k.Verify = func(string) error { return bad }
 	k.Prune(t.Context())
 	k.Prune(t.Context())
 	if n := k.count(k.Snapshots); n != all ||
 		strings.Count(k.log.String(), "because=damaged") != 1 {
 		t.Errorf("%d of %d are left behind a damaged one\n%s", n, all, &k.log)
 	}
-	k.Good = func(string) error { return nil }
+	k.Verify = func(string) error { return nil }
 	k.Prune(t.Context())
 	if _, err := os.Stat(filepath.Join(k.Snapshots, "snapshot_115_116.committed")); err != nil ||
 		k.count(k.Snapshots) != 2 {

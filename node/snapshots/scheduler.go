@@ -24,13 +24,13 @@ type Scheduler struct {
 	Ledger SchedulerLedger
 	// Submit sequences a transaction that asks for a snapshot, and releases it.
 	Submit func(*kv.Tx) (ledger.TxID, error)
-	// Able reports whether this node has free space and time for another snapshot.
-	Able  func() bool
-	Timer IntervalTimer
-	// Copies returns the Chooser that fetches snapshots from other nodes.
-	Copies func() *Chooser
-	Now    func() time.Time
-	Log    *slog.Logger
+	// HasCapacity reports whether this node has free space and time for another snapshot.
+	HasCapacity func() bool
+	Timer       IntervalTimer
+	// NewChooser returns the Chooser that fetches snapshots from other nodes.
+	NewChooser func() *Chooser
+	Now        func() time.Time
+	Log        *slog.Logger
 
 	// the newest snapshot that FetchNewest, its owner, fetched or failed to
 	lastAttempted ledger.Seqno
@@ -55,7 +55,8 @@ func (s *Scheduler) newestEvidence() (at, evidence ledger.Seqno) {
 // does not when the disk is nearly full or the node would do nothing but write snapshots.
 func (s *Scheduler) RequestIfDue(context.Context) {
 	newest, _ := s.newestEvidence()
-	if !s.Timer.Due(s.Now(), newest, s.Ledger.Last().Seqno, s.Ledger.CanReplicate() && s.Able()) {
+	if !s.Timer.Due(s.Now(), newest, s.Ledger.Last().Seqno, s.Ledger.CanReplicate() &&
+		s.HasCapacity()) {
 		return
 	}
 	tx := s.Ledger.Begin()
@@ -76,7 +77,7 @@ func (s *Scheduler) FetchNewest(ctx context.Context) {
 	if at <= s.lastAttempted || evidence > s.Ledger.Committed().Seqno || s.Ledger.CanReplicate() {
 		return
 	}
-	if err := s.Copies().Copy(ctx, at); err != nil && ctx.Err() == nil {
+	if err := s.NewChooser().Copy(ctx, at); err != nil && ctx.Err() == nil {
 		s.Log.Warn("a snapshot could not be copied; the next one will be", "seqno", at, "err", err)
 	}
 	s.lastAttempted = at

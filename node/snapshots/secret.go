@@ -9,8 +9,8 @@ import (
 	"concordat/ledger/snapshot"
 )
 
-// Opening finds the ledger secret that a snapshot must open with.
-type Opening struct {
+// SecretResolver finds the ledger secret that a snapshot must open with.
+type SecretResolver struct {
 	// Known has the secrets that this node got when it was trusted.
 	Known Secrets
 	// Table is the table in which a rekey announces its secret. Announced decrypts it for this
@@ -25,7 +25,7 @@ type Opening struct {
 // was trusted, the snapshot says at which seqno. But the new secret itself is taken from the ledger
 // entry there, whose tag must be by the secret before. The snapshot's own copy proves nothing,
 // because anyone can encrypt a secret for this node.
-func (o *Opening) Secret(l *Loaded) (*secret.Secret, error) {
+func (o *SecretResolver) Secret(l *Loaded) (*secret.Secret, error) {
 	at := l.Name.Seqno
 	key, ok := o.Known.At(at)
 	if !ok {
@@ -54,7 +54,7 @@ var errNoRekey = errors.New("it gives this node no secret")
 
 // announcedIn returns the secret that an entry announces, if the entry's tag is by the secret
 // before.
-func (o *Opening) announcedIn(raw []byte, at ledger.Seqno,
+func (o *SecretResolver) announcedIn(raw []byte, at ledger.Seqno,
 	before *secret.Secret) (*secret.Secret, error) {
 	e, err := ledger.ParseEntry(raw)
 	if err != nil {

@@ -16,9 +16,9 @@ import (
 	"concordat/ledger/reader"
 )
 
-// Folder is the folder in the ledger directory in which missing files are made. It is removed when
-// the copy ends.
-const Folder = "backfill"
+// StagingDir is the folder in the ledger directory in which missing files are made. It is removed
+// when the copy ends.
+const StagingDir = "backfill"
 
 const (
 	// pieceBytes is how many bytes of the ledger are requested at once.
@@ -53,18 +53,19 @@ type Backfill struct {
 	Archives []string // read-only ledger directories, whose entries need not be fetched
 	NoSync   bool
 	FS       chunk.FS // writes the new files; nil means chunk.OS
-	// Room reports whether the disk of a folder keeps its reserve if it takes so many more bytes.
-	// Nil means that there is no reserve.
-	Room func(dir string, bytes int64) bool
+	// HasFreeSpace reports whether the disk of a folder keeps its reserve if it takes so many more
+	// bytes. Nil means that there is no reserve.
+	HasFreeSpace func(dir string, bytes int64) bool
 	// From is the end of the part of the ledger that no node has, zero if there is none. To is
 	// where the node started.
 	From, To prefix.Origin
 	// Read returns about maxBytes of committed entries from first on, and the last seqno of them.
 	// They come from files here or from another node. Fetch does the same without the files here.
-	Read, Ask func(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
-	// Doubt makes the next call of Read ask another node first, because the last one sent wrong
-	// entries.
-	Doubt func()
+	Read, Fetch func(first, last ledger.Seqno,
+		maxBytes int) (raw []byte, to ledger.Seqno, err error)
+	// RotateSource makes the next call of Read ask another node first, because the last one sent
+	// wrong entries.
+	RotateSource func()
 	// ViewAt returns the view of a seqno.
 	ViewAt func(ledger.Seqno) (ledger.View, bool)
 	// Adopt makes the ledger use the complete files that are now in Dir, up to a seqno.
@@ -77,8 +78,8 @@ type Backfill struct {
 	resume   bool                 // the last attempt failed for a reason other than wrong entries
 }
 
-// ErrOther is returned for entries that do not lead to the snapshot.
-var ErrOther = errors.New("the entries of other nodes from before the snapshot do not fit it")
+// ErrMismatch is returned for entries that do not lead to the snapshot.
+var ErrMismatch = errors.New("the entries of other nodes from before the snapshot do not fit it")
 
 // maxPeerMismatches is how many times the entries of other nodes are blamed before all files here
 // are.
@@ -102,7 +103,7 @@ func (c Backfill) Run(ctx context.Context) error {
 			return err
 		case errors.As(err, &bad):
 			c.warnOfDamage(bad.paths, bad.cause)
-		case !errors.Is(err, ErrOther):
+		case !errors.Is(err, ErrMismatch):
 			c.warnOfFailure(err)
 		case mismatches >= maxPeerMismatches:
 			bad = c.blameAll(err)
@@ -119,7 +120,7 @@ func (c Backfill) Run(ctx context.Context) error {
 			c.suspects, delay = newSuspectSet(c.Dir), max(backoff,
 				cooldownFactor*(time.Since(began)-c.idle))
 		}
-		c.Doubt()
+		c.RotateSource()
 		sleep(ctx, delay)
 		backoff, began, c.idle = min(2*backoff, unavailableTimeout), time.Now(), 0
 	}
@@ -127,15 +128,15 @@ func (c Backfill) Run(ctx context.Context) error {
 
 // listChunks returns the complete files here and in the archives.
 func (c *Backfill) listChunks() (*chunk.Dir, error) {
-	dirs := append([]string{c.Dir}, chunk.Readable(c.Archives)...)
+	dirs := append([]string{c.Dir}, chunk.ReadableArchives(c.Archives)...)
 	return chunk.DirOptions{FS: &c.suspects, CommittedOnly: true}.Open(dirs...)
 }
 
 // tryOnce makes one attempt to complete the files.
 func (c *Backfill) tryOnce(ctx context.Context) error {
-	b := &backfillAttempt{Backfill: c, stagingDir: filepath.Join(c.Dir, Folder)}
+	b := &backfillAttempt{Backfill: c, stagingDir: filepath.Join(c.Dir, StagingDir)}
 	err := b.run(ctx)
-	wrong := errors.Is(err, ErrOther) || errors.As(err, new(*damagedFilesError))
+	wrong := errors.Is(err, ErrMismatch) || errors.As(err, new(*damagedFilesError))
 	if c.resume = err != nil && !wrong && ctx.Err() == nil; c.resume {
 		return err
 	}
@@ -227,7 +228,7 @@ func (b *backfillAttempt) verifyAndFetch(ctx context.Context) error {
 		v, _ := b.ViewAt(s)
 		return v
 	})
-	b.check.PublicTo(b.To.Last.Seqno)
+	b.check.AllowPublicOnlyThrough(b.To.Last.Seqno)
 	backoff, unavailable := minBackoff, time.Duration(0)
 	for next := b.From.Last.Seqno + 1; next <= b.To.Last.Seqno; next = b.check.Last().Seqno + 1 {
 		has, to := b.hasLocal(next)
@@ -265,7 +266,7 @@ func (b *backfillAttempt) verifyAndFetch(ctx context.Context) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		}
-		if _, err := reader.Run(raw, next, func(it chunk.Item) error {
+		if _, err := reader.SplitEntries(raw, next, func(it chunk.Item) error {
 			if err := b.verifyEntry(it); err != nil {
 				return err
 			}
@@ -301,7 +302,7 @@ func (b *backfillAttempt) verifyIfPresent(ctx context.Context, has bool,
 // them.
 func (b *backfillAttempt) readGap(first, last ledger.Seqno) (raw []byte, err error) {
 	if b.suspects.coversSeqno(first) {
-		if raw, _, err = b.Ask(first, last, pieceBytes); err == nil {
+		if raw, _, err = b.Fetch(first, last, pieceBytes); err == nil {
 			return raw, nil
 		}
 	}
@@ -355,7 +356,7 @@ func (b *backfillAttempt) wasRestored(s ledger.Seqno) bool {
 
 // verifyEntry checks the next entry.
 func (b *backfillAttempt) verifyEntry(it chunk.Item) error {
-	if _, err := b.check.Entry(it.Raw); err != nil {
+	if _, err := b.check.VerifyNext(it.Raw); err != nil {
 		return err
 	}
 	if it.Seqno%entriesPerLogLine == 0 {

@@ -77,7 +77,8 @@ func viewAt(views []ledger.Seqno) func(ledger.Seqno) (ledger.View, bool) {
 
 // read implements Backfill.Read. It first looks into the files here.
 func (w *testEnv) read(first, last ledger.Seqno, n int) ([]byte, ledger.Seqno, error) {
-	own, err := chunk.OpenDir(append([]string{w.dir}, chunk.Readable([]string{w.archive})...)...)
+	own, err := chunk.OpenDir(append([]string{w.dir},
+		chunk.ReadableArchives([]string{w.archive})...)...)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -116,11 +117,11 @@ func (w *testEnv) runUntil(ctx context.Context) error {
 	}
 	b := transfer.Backfill{
 		Dir: w.dir, Archives: archives, NoSync: true, From: w.from, To: w.loaded.Origin,
-		Read: w.read, Ask: w.ask, Log: slog.New(slog.NewTextHandler(&w.said,
+		Read: w.read, Fetch: w.ask, Log: slog.New(slog.NewTextHandler(&w.said,
 			&slog.HandlerOptions{Level: slog.LevelWarn})),
-		ViewAt: viewAt(w.loaded.Origin.Views),
-		Doubt:  func() { w.liars.Add(-1) },
-		Adopt:  func(upTo ledger.Seqno) error { w.adopted = upTo; return nil },
+		ViewAt:       viewAt(w.loaded.Origin.Views),
+		RotateSource: func() { w.liars.Add(-1) },
+		Adopt:        func(upTo ledger.Seqno) error { w.adopted = upTo; return nil },
 	}
 	if w.adjust != nil {
 		w.adjust(&b)
@@ -154,7 +155,7 @@ func TestTheLedgerBeforeASnapshot(t *testing.T) {
 		if files := w.same(); files < 3 || w.adopted != w.loaded.Origin.Last.Seqno {
 			t.Errorf("%s: %d files, adopted up to %d", service, files, w.adopted)
 		}
-		fixture.Fails(t, fixture.Err(os.Stat(filepath.Join(w.dir, transfer.Folder))),
+		fixture.Fails(t, fixture.Err(os.Stat(filepath.Join(w.dir, transfer.StagingDir))),
 			os.ErrNotExist,
 			service, "the folder is left behind")
 		asked := w.asked
@@ -349,7 +350,7 @@ func TestWaitingIsNoWork(t *testing.T) {
 		w.begins = 1000
 		path := filepath.Join(w.archive, h.file)
 		bad := fixture.File(t, path)
-		time.AfterFunc(time.Minute+time.Millisecond, func() { fixture.Works(t, os.Remove(path)) })
+		time.AfterFunc(time.Minute+time.Millisecond, func() { fixture.NoError(t, os.Remove(path)) })
 		time.AfterFunc(20*time.Minute+time.Millisecond, func() { fixture.Write(t, path, bad) })
 		w.waits(func() { w.put(w.archive, good) })
 	})
@@ -572,7 +573,7 @@ func TestForeignEntriesAreRefused(t *testing.T) {
 				fixture.Equal(t, strings.Count(w.said.String(), "came with errors"), 1,
 					"warnings", &w.said)
 				w.liars.Store(2)
-				fixture.Works(t, w.run(), "although the third node is right")
+				fixture.NoError(t, w.run(), "although the third node is right")
 				w.same()
 			})
 		})
@@ -596,7 +597,7 @@ func TestAFileGoesMeanwhile(t *testing.T) {
 			w.put(w.archive, filepath.Join(filepath.Dir(w.other.Chunks()[0].Path), gone))
 		}
 		w.meanwhile = func() {
-			fixture.Works(t, os.Remove(filepath.Join(w.dir, gone)))
+			fixture.NoError(t, os.Remove(filepath.Join(w.dir, gone)))
 		}
 		if err := w.run(); err != nil || w.meanwhile != nil {
 			t.Fatalf("in an archive: %t: %v", lent, err)

@@ -31,10 +31,10 @@ func (d *damagedFilesError) Error() string { return fmt.Sprintf("%v: %v", d.path
 // The file with that signature may be damaged, too, because only the next root covers the
 // signature's flags.
 func (b *backfillAttempt) blameFiles(err error) error {
-	if forged := (*prefix.Forged)(nil); !errors.As(err, &forged) {
+	if forged := (*prefix.ForgedError)(nil); !errors.As(err, &forged) {
 		return err
 	}
-	err = fmt.Errorf("%w: %w", ErrOther, err)
+	err = fmt.Errorf("%w: %w", ErrMismatch, err)
 	good, bad := max(b.check.Mark().Last.Seqno, b.From.Last.Seqno+1), b.check.Last().Seqno+1
 	var paths []string
 	for _, i := range b.local.Chunks() {
@@ -53,10 +53,10 @@ func (b *backfillAttempt) blameFiles(err error) error {
 func (b *backfillAttempt) blameEnd() error {
 	for _, i := range b.local.Chunks() {
 		if i.First <= b.To.Last.Seqno && b.To.Last.Seqno <= i.Last {
-			return &damagedFilesError{[]string{i.Path}, ErrOther}
+			return &damagedFilesError{[]string{i.Path}, ErrMismatch}
 		}
 	}
-	return ErrOther
+	return ErrMismatch
 }
 
 // blameAll returns all files in the ledger directory that the copy can replace. Those of archives

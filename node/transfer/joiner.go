@@ -30,23 +30,23 @@ import (
 
 // Config has what a Joiner needs.
 type Config struct {
-	// Ask says which node to ask. The Joiner sets its fields Request and Roots.
-	Ask join.Config
+	// JoinConfig says which node to ask. The Joiner sets its fields Request and Roots.
+	JoinConfig join.Config
 	// Request returns the request to join. It names the seqno where the node starts; with nil, the
 	// service chooses it.
 	Request func(startup *ledger.Seqno) ([]byte, error)
-	// Waits is called when the node at target answers that members must trust this one first. It
-	// must return when its context ends.
-	Waits func(ctx context.Context, c join.Config, target string)
+	// OnPending is called when the node at target answers that members must trust this one first.
+	// It must return when its context ends.
+	OnPending func(ctx context.Context, c join.Config, target string)
 
 	NodeID  string
 	Service func() *x509.Certificate // a certificate of the service
 	Cluster Cluster
 
-	Dir      string   // the ledger directory
-	Archives []string // read-only ones
-	NoSync   bool
-	Room     func(dir string, bytes int64) bool // as that of Backfill
+	Dir          string   // the ledger directory
+	Archives     []string // read-only ones
+	NoSync       bool
+	HasFreeSpace func(dir string, bytes int64) bool // as that of Backfill
 	// Snapshots says where snapshots are, and how to fetch them. Fetch allows that.
 	Snapshots snapshots.Chooser
 	Fetch     bool
@@ -64,18 +64,18 @@ type Config struct {
 // Joiner joins a service, and fetches its ledger.
 type Joiner struct {
 	Config
-	source      Others
+	source      PeerSource
 	startOrigin prefix.Origin
 }
 
 // NewJoiner returns a Joiner that has not asked any node yet.
 func NewJoiner(c Config) *Joiner {
-	return &Joiner{Config: c, source: Others{Cluster: c.Cluster, Self: c.NodeID}}
+	return &Joiner{Config: c, source: PeerSource{Cluster: c.Cluster, Self: c.NodeID}}
 }
 
 // Join asks to join until the service accepts this node. While members vote on it, the node fetches
 // the ledger and reports its progress.
-func (j *Joiner) Join(ctx context.Context) (*join.Answer, error) {
+func (j *Joiner) Join(ctx context.Context) (*join.Response, error) {
 	c, err := j.buildJoinConfig(ctx)
 	if err != nil {
 		return nil, err
@@ -84,11 +84,11 @@ func (j *Joiner) Join(ctx context.Context) (*join.Answer, error) {
 	var running sync.WaitGroup
 	var once sync.Once
 	j.source.joinConfig = c
-	c.Pending = func(target string) {
+	c.OnPending = func(target string) {
 		once.Do(func() {
 			j.source.targets = []string{target, c.Target}
 			running.Go(func() { j.prefetchLedger(waiting) })
-			running.Go(func() { j.Waits(waiting, j.source.joinConfig, target) })
+			running.Go(func() { j.OnPending(waiting, j.source.joinConfig, target) })
 		})
 	}
 	response, err := join.Run(ctx, c)
@@ -107,7 +107,7 @@ func (j *Joiner) buildJoinConfig(ctx context.Context) (c join.Config, err error)
 			*startup = choice.Name.Seqno
 		}
 	}
-	c = j.Ask
+	c = j.JoinConfig
 	c.Roots = join.Roots(ctx, c, j.Service(), j.Now())
 	c.Request, err = j.Request(startup)
 	return c, err
@@ -146,7 +146,7 @@ func (j *Joiner) CatchUp(ctx context.Context, target string,
 			j.Loaded(sealed)
 		}, Log: j.Log, Now: j.Now,
 	}
-	c.Snapshots.Open = func(l *snapshots.Loaded) (*snapshot.Opened, error) {
+	c.Snapshots.Open = func(l *snapshots.Loaded) (*snapshot.PrivateMapReader, error) {
 		if s.PublicOnly && l.Name.Seqno <= s.LastRecovered {
 			err := j.source.verifySnapshotEvidence(ctx, l, s.LastRecovered)
 			if err == nil {
@@ -160,7 +160,7 @@ func (j *Joiner) CatchUp(ctx context.Context, target string,
 	if s.PublicOnly {
 		c.PublicOnly, c.PublicTo = true, s.LastRecovered
 		// The existing snapshots were made by the old service.
-		previous, err := join.Previous(ctx, j.source.joinConfig, target)
+		previous, err := join.FetchPreviousIdentity(ctx, j.source.joinConfig, target)
 		if err != nil {
 			j.Log.Warn("the service does not say which one it continues, so no snapshot of that one can be used", "err", err)
 		} else {
@@ -171,8 +171,9 @@ func (j *Joiner) CatchUp(ctx context.Context, target string,
 }
 
 // openSnapshot opens the private maps of a snapshot.
-func (j *Joiner) openSnapshot(ctx context.Context, l *snapshots.Loaded) (*snapshot.Opened, error) {
-	o := snapshots.Opening{
+func (j *Joiner) openSnapshot(ctx context.Context,
+	l *snapshots.Loaded) (*snapshot.PrivateMapReader, error) {
+	o := snapshots.SecretResolver{
 		Known: j.Rekeys.Secrets, Table: tables.EncryptedSecretsTable, Announced: j.Rekeys.Announced,
 	}
 	o.Entry = func(at ledger.Seqno, verify func([]byte) error) error {
@@ -185,26 +186,28 @@ func (j *Joiner) openSnapshot(ctx context.Context, l *snapshots.Loaded) (*snapsh
 	return l.Snapshot.Open(key)
 }
 
-// Past is the ledger before the snapshot that a node started from.
-type Past interface {
+// BackfillSource is the ledger before the snapshot that a node started from.
+type BackfillSource interface {
 	// Lost returns the end of the part of the ledger that no node has, zero if there is none.
 	Lost() prefix.Origin
-	// ReadLent, FetchBackfill, RotateBackfillSource and ViewAt are Read, Fetch, RotateSource and
-	// ViewAt of Backfill.
-	ReadLent(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
-	AskLent(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
-	DoubtLent()
+	// ReadBackfill, FetchBackfill, RotateBackfillSource and ViewAt are Read, Fetch, RotateSource
+	// and ViewAt of Backfill.
+	ReadBackfill(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
+	FetchBackfill(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
+	RotateBackfillSource()
 	ViewAt(ledger.Seqno) (ledger.View, bool)
 }
 
-// Complete fetches the files from before the snapshot, once the node serves. They are needed if
+// Backfill fetches the files from before the snapshot, once the node serves. They are needed if
 // this node is ever the only one left. It returns nil when they are all there and proven, and an
 // error only when ctx has ended.
-func (j *Joiner) Complete(ctx context.Context, p Past, adopt func(upTo ledger.Seqno) error) error {
+func (j *Joiner) Backfill(ctx context.Context, p BackfillSource,
+	adopt func(upTo ledger.Seqno) error) error {
 	return Backfill{
-		Dir: j.Dir, Archives: j.Archives, NoSync: j.NoSync, Room: j.Room,
+		Dir: j.Dir, Archives: j.Archives, NoSync: j.NoSync, HasFreeSpace: j.HasFreeSpace,
 		From: p.Lost(), To: j.startOrigin,
-		Read: p.ReadLent, Ask: p.AskLent, Doubt: p.DoubtLent, ViewAt: p.ViewAt,
-		Adopt: adopt, Log: j.Log,
+		Read: p.ReadBackfill, Fetch: p.FetchBackfill, RotateSource: p.RotateBackfillSource,
+		ViewAt: p.ViewAt,
+		Adopt:  adopt, Log: j.Log,
 	}.Run(ctx)
 }

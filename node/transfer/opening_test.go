@@ -77,7 +77,7 @@ func TestASnapshotDoesNotBringItsOwnSecret(t *testing.T) {
 			}}
 		}
 		p := fixture.Must(snapshot.Parse(fixture.Must(snapshot.Seal(s, nil, c.sealed))(t)))(t)
-		o := snapshots.Opening{
+		o := snapshots.SecretResolver{
 			Known: known, Table: tables.EncryptedSecretsTable,
 			Announced: (&governance.Rekeys{
 				Secrets: known, NodeID: "me", Key: encryption,
@@ -91,7 +91,7 @@ func TestASnapshotDoesNotBringItsOwnSecret(t *testing.T) {
 		}
 		key, err := o.Secret(&snapshots.Loaded{Name: snapshot.Name{Seqno: at}, Snapshot: p})
 		if err == nil {
-			err = p.Check(key)
+			err = p.VerifyTag(key)
 		}
 		fixture.Equal(t, err == nil, c.good, name, err)
 	}

@@ -26,10 +26,10 @@ type Cluster interface {
 		f func(piece []byte) error) error
 }
 
-// Others asks the nodes of the service for the ledger and its snapshots. It knows the nodes that
-// another node names, and those in the tables, as far as this node has read them. It is for one
-// goroutine at a time.
-type Others struct {
+// PeerSource asks the nodes of the service for the ledger and its snapshots. It knows the nodes
+// that another node names, and those in the tables, as far as this node has read them. It is for
+// one goroutine at a time.
+type PeerSource struct {
 	Cluster
 	Self string // id of this node
 
@@ -40,7 +40,7 @@ type Others struct {
 }
 
 // nextPeer returns the node to ask next. When all were asked, it looks for more nodes.
-func (o *Others) nextPeer(ctx context.Context) (peer.Address, error) {
+func (o *PeerSource) nextPeer(ctx context.Context) (peer.Address, error) {
 	if o.cursor >= len(o.known) {
 		if err := o.discoverPeers(ctx); err != nil && len(o.known) == 0 {
 			return peer.Address{}, err
@@ -53,14 +53,14 @@ func (o *Others) nextPeer(ctx context.Context) (peer.Address, error) {
 	return o.known[o.cursor], nil
 }
 
-func (o *Others) discoverPeers(ctx context.Context) error {
+func (o *PeerSource) discoverPeers(ctx context.Context) error {
 	found := map[string]peer.Address{}
 	for _, a := range o.Peers() {
 		found[a.NodeID] = a
 	}
 	var failed error
 	for _, target := range o.targets {
-		group, err := join.Group(ctx, o.joinConfig, target)
+		group, err := join.FetchVoters(ctx, o.joinConfig, target)
 		for id, address := range group {
 			if id != o.Self {
 				found[id] = peer.Address{NodeID: id, RaftID: peer.RaftID(id), Address: address}
@@ -84,7 +84,7 @@ func (o *Others) discoverPeers(ctx context.Context) error {
 }
 
 // callNext asks one node. If that fails, the next request goes to another node.
-func (o *Others) callNext(ctx context.Context, f func(a peer.Address) error) error {
+func (o *PeerSource) callNext(ctx context.Context, f func(a peer.Address) error) error {
 	a, err := o.nextPeer(ctx)
 	if err != nil {
 		return err
@@ -100,7 +100,7 @@ func (o *Others) callNext(ctx context.Context, f func(a peer.Address) error) err
 const reportTimeout = 2 * time.Second
 
 // reportProgress tells all nodes how far this one is, because any of them may be the next primary.
-func (o *Others) reportProgress(ctx context.Context, seqno ledger.Seqno) {
+func (o *PeerSource) reportProgress(ctx context.Context, seqno ledger.Seqno) {
 	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
 	defer cancel()
 	req := binary.LittleEndian.AppendUint64(nil, seqno)
@@ -118,7 +118,7 @@ func (o *Others) reportProgress(ctx context.Context, seqno ledger.Seqno) {
 const maxDescriptor = 4 << 20
 
 // Descriptor implements catchup.Source.
-func (o *Others) Descriptor(ctx context.Context) (d prefix.Descriptor, err error) {
+func (o *PeerSource) Descriptor(ctx context.Context) (d prefix.Descriptor, err error) {
 	err = o.callNext(ctx, func(a peer.Address) error {
 		var text []byte
 		err := o.Call(ctx, a, peer.KindDescriptor, nil, func(piece []byte) error {
@@ -139,14 +139,14 @@ func (o *Others) Descriptor(ctx context.Context) (d prefix.Descriptor, err error
 }
 
 // Entries implements catchup.Source.
-func (o *Others) Entries(ctx context.Context, first, last ledger.Seqno,
+func (o *PeerSource) Entries(ctx context.Context, first, last ledger.Seqno,
 	f func([]byte) error) error {
 	return o.callNext(ctx, func(a peer.Address) error {
 		next := first
 		req := binary.LittleEndian.AppendUint64(nil, first)
 		err := o.Call(ctx, a, peer.KindEntries, binary.LittleEndian.AppendUint64(req, last),
 			func(piece []byte) error {
-				n, _ := chunk.Count(piece) // the receiver checks the entries
+				n, _ := chunk.CountEntries(piece) // the receiver checks the entries
 				next += n
 				return f(piece)
 			})
@@ -160,13 +160,15 @@ func (o *Others) Entries(ctx context.Context, first, last ledger.Seqno,
 // verifySnapshotEvidence checks a snapshot of a service that is being recovered, whose ledger
 // secret this node does not have. The ledger up to last, the end of the old service, must have the
 // transaction that proves the snapshot.
-func (o *Others) verifySnapshotEvidence(ctx context.Context, l *snapshots.Loaded,
+func (o *PeerSource) verifySnapshotEvidence(ctx context.Context, l *snapshots.Loaded,
 	last ledger.Seqno) error {
 	at := l.Name.Evidence
 	if at > last {
 		return fmt.Errorf("%w: the service was recovered from a ledger that ends at %d, before the transaction at %d, which should prove it", snapshot.ErrInvalid, last, at)
 	}
-	return o.fetchEntry(ctx, at, func(raw []byte) error { return l.Snapshot.ProvenBy(l.Name, raw) })
+	return o.fetchEntry(ctx, at, func(raw []byte) error {
+		return l.Snapshot.VerifyEvidenceEntry(l.Name, raw)
+	})
 }
 
 // maxEntryAttempts is how many times nodes are asked for one entry. If one does not have it or
@@ -174,7 +176,7 @@ func (o *Others) verifySnapshotEvidence(ctx context.Context, l *snapshots.Loaded
 const maxEntryAttempts = 5
 
 // fetchEntry requests one entry until one passes verify.
-func (o *Others) fetchEntry(ctx context.Context, at ledger.Seqno,
+func (o *PeerSource) fetchEntry(ctx context.Context, at ledger.Seqno,
 	verify func(raw []byte) error) (err error) {
 	for range maxEntryAttempts {
 		if err = o.Entries(ctx, at, at, verify); err == nil || ctx.Err() != nil {
@@ -191,7 +193,7 @@ const (
 )
 
 // Offers implements snapshots.Source. It asks all nodes at the same time.
-func (o *Others) Offers(ctx context.Context,
+func (o *PeerSource) Offers(ctx context.Context,
 	notAfter ledger.Seqno) (list []snapshots.Offer, err error) {
 	if err := o.discoverPeers(ctx); err != nil && len(o.known) == 0 {
 		return nil, err
@@ -221,7 +223,7 @@ type offersResponse struct {
 	} `json:"snapshots"`
 }
 
-func (o *Others) fetchOffers(ctx context.Context, a peer.Address,
+func (o *PeerSource) fetchOffers(ctx context.Context, a peer.Address,
 	notAfter ledger.Seqno) ([]snapshots.Offer, error) {
 	var text []byte
 	err := o.Call(ctx, a, peer.KindSnapshots, binary.LittleEndian.AppendUint64(nil, notAfter),
@@ -247,8 +249,8 @@ func (o *Others) fetchOffers(ctx context.Context, a peer.Address,
 	return list, nil
 }
 
-// Bytes implements snapshots.Source.
-func (o *Others) Bytes(ctx context.Context, offer snapshots.Offer, offset int64,
+// Fetch implements snapshots.Source.
+func (o *PeerSource) Fetch(ctx context.Context, offer snapshots.Offer, offset int64,
 	f func([]byte) error) error {
 	req := append(binary.LittleEndian.AppendUint64(nil, uint64(offset)), offer.Name...)
 	for _, a := range o.known {

@@ -65,10 +65,13 @@ func (g *gap) run() error {
 		time.AfterFunc(time.Duration(g.IntN(2000))*time.Millisecond, cancel)
 	}
 	return transfer.Backfill{
-		Dir: g.dir, NoSync: true, To: g.sim.Snapshot, Read: g.read, Ask: g.read,
-		Log:    fixture.Quiet,
-		ViewAt: viewAt(g.sim.Snapshot.Views),
-		Doubt:  func() {}, Adopt: func(upTo ledger.Seqno) error { g.adopted = upTo; return nil },
+		Dir: g.dir, NoSync: true, To: g.sim.Snapshot, Read: g.read, Fetch: g.read,
+		Log:          fixture.Quiet,
+		ViewAt:       viewAt(g.sim.Snapshot.Views),
+		RotateSource: func() {}, Adopt: func(upTo ledger.Seqno) error {
+			g.adopted = upTo
+			return nil
+		},
 	}.Run(ctx)
 }
 
@@ -130,7 +133,7 @@ func TestSeeds(t *testing.T) {
 				g.harm()
 			}
 			g.calm = true
-			fixture.Works(t, errors.Join(g.run(), g.whole()), "seed", seed)
+			fixture.NoError(t, errors.Join(g.run(), g.whole()), "seed", seed)
 			spoiled += g.spoiled
 		})
 	}

@@ -91,7 +91,7 @@ func (b *backfillAttempt) stageEntry(ctx context.Context, it chunk.Item, to ledg
 	if len(b.buf) < pieceBytes && it.Seqno != to {
 		return nil
 	}
-	for b.Room != nil && !b.Room(b.Dir, int64(len(b.buf))) {
+	for b.HasFreeSpace != nil && !b.HasFreeSpace(b.Dir, int64(len(b.buf))) {
 		if !b.awaitFreeSpace(ctx, errReserve) {
 			return ctx.Err()
 		}
@@ -126,7 +126,7 @@ func (b *backfillAttempt) beginGap(ctx context.Context, first ledger.Seqno) (err
 	}
 	b.files, err = chunk.Open(b.gap, chunk.Options{FS: b.FS, First: first, NoSync: b.NoSync})
 	if err == nil {
-		b.files.WhenFull(func(err error) bool { return b.awaitFreeSpace(ctx, err) })
+		b.files.OnDiskFull(func(err error) bool { return b.awaitFreeSpace(ctx, err) })
 	}
 	return err
 }

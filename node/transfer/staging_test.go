@@ -75,7 +75,8 @@ func (w *testEnv) whole() {
 	w.t.Helper()
 	w.same()
 	fixture.Equal(w.t, w.adopted, w.loaded.Origin.Last.Seqno, "adopted")
-	fixture.Fails(w.t, fixture.Err(os.Stat(filepath.Join(w.dir, transfer.Folder))), os.ErrNotExist)
+	fixture.Fails(w.t, fixture.Err(os.Stat(filepath.Join(w.dir, transfer.StagingDir))),
+		os.ErrNotExist)
 }
 
 // Each change of the new files fails once.
@@ -145,7 +146,7 @@ func TestStagedFilesAreVerifiedAgain(t *testing.T) {
 				if failed {
 					return false
 				}
-				path := filepath.Join(w.dir, transfer.Folder, "1", h.file)
+				path := filepath.Join(w.dir, transfer.StagingDir, "1", h.file)
 				fixture.Write(t, path, h.do(fixture.File(t, path)))
 				failed = true
 				return true
@@ -161,11 +162,11 @@ func TestTheCopyLeavesTheReserveFree(t *testing.T) {
 		w := recovered(t)
 		var room atomic.Bool
 		w.adjust = func(b *transfer.Backfill) {
-			b.Room = func(string, int64) bool { return room.Load() }
+			b.HasFreeSpace = func(string, int64) bool { return room.Load() }
 		}
 		w.waits(func() {
 			fixture.Contains(t, w.said.String(), "ledger.free_space_reserve")
-			fixture.Equal(t, len(fixture.Find(t, w.dir, transfer.Folder, "*", "*")), 0, "files")
+			fixture.Equal(t, len(fixture.Find(t, w.dir, transfer.StagingDir, "*", "*")), 0, "files")
 			room.Store(true)
 		})
 		w.whole()

@@ -75,7 +75,7 @@ var p256User = sync.OnceValues(func() (tls.Certificate, error) {
 		return tls.Certificate{}, err
 	}
 	text, err := keys.NodeSelfCert(rand.Reader, key, "CN=light", nil,
-		keys.Days(time.Now().Add(-time.Hour), 2))
+		keys.ValidForDays(time.Now().Add(-time.Hour), 2))
 	if err != nil {
 		return tls.Certificate{}, err
 	}
@@ -166,7 +166,7 @@ func dialPolling(c *serverProcess, r benchRow, n int) (load.Caller, error) {
 	if err != nil {
 		return nil, err
 	}
-	return commitpoll.Poll(k.(*clientConn).HTTP), nil
+	return commitpoll.NewCaller(k.(*clientConn).HTTP), nil
 }
 
 // dialVerifying dials clients that check the receipt in each response, with the service's
@@ -177,8 +177,8 @@ func dialVerifying(c *serverProcess, r benchRow, n int) (load.Caller, error) {
 		return nil, err
 	}
 	h := k.(*clientConn)
-	h.Keep, h.Check = "x-concordat-receipt", func(a *load.Answer) error {
-		b, err := base64.RawURLEncoding.DecodeString(string(a.Kept))
+	h.CaptureHeader, h.Check = "x-concordat-receipt", func(a *load.Response) error {
+		b, err := base64.RawURLEncoding.DecodeString(string(a.Captured))
 		if err == nil {
 			_, err = receipt.Verify(b, c.serviceCert, receipt.Options{Memory: c.receiptCache})
 		}

@@ -88,7 +88,8 @@ func serveEcho() error {
 		return err
 	}
 	pem, err := keys.NodeSelfCert(rand.Reader, key,
-		"CN=echo", []keys.SAN{keys.HostSAN("127.0.0.1")}, keys.Days(time.Now().Add(-time.Hour), 2))
+		"CN=echo", []keys.SAN{keys.HostSAN("127.0.0.1")},
+		keys.ValidForDays(time.Now().Add(-time.Hour), 2))
 	if err != nil {
 		return err
 	}

@@ -140,10 +140,10 @@ func (s *benchService) joinAndRemoveNode() (took time.Duration, peak int64, err 
 	if err != nil {
 		return 0, 0, err
 	}
-	if err := s.WaitPart(ctx, n); err != nil {
+	if err := s.WaitPartOfNetwork(ctx, n); err != nil {
 		return 0, 0, err
 	}
-	took, peak = time.Since(started), machine.Peak(n.PID())
+	took, peak = time.Since(started), machine.PeakMemory(n.PID())
 	if err := s.Pass(ctx, sandbox.Action{
 		Name: "remove_node", Args: map[string]any{"node_id": n.ID},
 	}); err != nil {
@@ -207,12 +207,12 @@ func measureSnapshotMemory(s *benchService) (measureFunc, error) {
 	_, err := n.takeSnapshot()
 	return func(time.Duration) (float64, error) {
 		time.Sleep(2 * time.Second) // until the garbage is freed
-		before := machine.Memory(n.pid)
+		before := machine.ResidentMemory(n.pid)
 		if err := machine.ResetPeak(n.pid); err != nil {
 			return 0, err
 		}
 		size, err := n.takeSnapshot()
-		return float64(machine.Peak(n.pid)-before) / float64(size), err
+		return float64(machine.PeakMemory(n.pid)-before) / float64(size), err
 	}, err
 }
 
@@ -272,7 +272,7 @@ func measureOpenLoop(header string, share int) func(*benchService) (measureFunc,
 			if err != nil {
 				return 0, err
 			}
-			sample, err := load.Open(c.callers, most.PerSecond()*float64(share)/100, length)
+			sample, err := load.OpenLoop(c.callers, most.PerSecond()*float64(share)/100, length)
 			return sample.Percentile(99) / 1000, err
 		}, nil
 	}
@@ -293,7 +293,7 @@ func measureCommitOverhead(s *benchService) (measureFunc, error) {
 			return 0, err
 		}
 		defer c.closeAll()
-		sample, err := load.Open(c.callers, lightRate, length)
+		sample, err := load.OpenLoop(c.callers, lightRate, length)
 		return sample.Percentile(50) / least.Floor(), err
 	}, nil
 }
@@ -312,7 +312,7 @@ func measureIdleCPU(s *benchService) (measureFunc, error) {
 func measureConnectionMemory(s *benchService) (measureFunc, error) {
 	return func(time.Duration) (float64, error) {
 		const connections = 500
-		before := machine.Memory(s.nodes[0].pid)
+		before := machine.ResidentMemory(s.nodes[0].pid)
 		c, err := s.connectCallers(benchRow{
 			request: readRequests(""), shapes: peers.Connections(connections),
 		})
@@ -321,7 +321,7 @@ func measureConnectionMemory(s *benchService) (measureFunc, error) {
 		}
 		defer c.closeAll()
 		_, err = c.runClosedLoop(time.Millisecond)
-		return float64(machine.Memory(s.nodes[0].pid)-before) / connections / 1024, err
+		return float64(machine.ResidentMemory(s.nodes[0].pid)-before) / connections / 1024, err
 	}, nil
 }
 
@@ -409,7 +409,7 @@ func (s *benchService) addVoters(ctx context.Context,
 	var actions []sandbox.Action
 	for i := range priorBallots + measuredBallots {
 		key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), fmt.Sprintf("voter%d", i),
-			keys.Days(time.Now().Add(-time.Hour), 10))
+			keys.ValidForDays(time.Now().Add(-time.Hour), 10))
 		if err != nil {
 			return nil, err
 		}

@@ -110,7 +110,7 @@ func enableLedgerServing(config map[string]any) {
 func (f *followBench) writeRound(pid int, rate float64, length time.Duration) (load.Sample,
 	time.Duration, error) {
 	before := machine.CPU(pid)
-	sample, err := load.Open(f.writers.callers, rate, length)
+	sample, err := load.OpenLoop(f.writers.callers, rate, length)
 	return sample, machine.CPU(pid) - before, err
 }
 
@@ -185,11 +185,11 @@ func (f *followBench) measureFollower(pid int, feed *feedTimer) error {
 		}
 		rates, costs = append(rates, sample.PerSecond()), append(costs, cpuPerWrite(sample, used))
 	}
-	cost := machine.Middle(costs)
-	fmt.Printf("| writes a second, with one follower | %.0f | |\n", machine.Middle(rates))
+	cost := machine.Median(costs)
+	fmt.Printf("| writes a second, with one follower | %.0f | |\n", machine.Median(rates))
 	fmt.Printf("| the follower's CPU for a write | %.1f µs, %.0f %% of a core at the asked rate | one core |\n",
 		cost, cost*f.rate/1e4)
-	fmt.Printf("| its peak memory, the backlog included | %d MB | 100 MB |\n", machine.Peak(pid)/1e6)
+	fmt.Printf("| its peak memory, the backlog included | %d MB | 100 MB |\n", machine.PeakMemory(pid)/1e6)
 	if err := f.printFeedLatency(feed, "at the asked rate"); err != nil {
 		return err
 	}

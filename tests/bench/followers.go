@@ -108,7 +108,7 @@ func startPolling(conns []*clientConn) (stop func() error) {
 	failed := make([]error, len(conns))
 	for i, c := range conns {
 		all.Go(func() {
-			failed[i] = c.simulateFollower(ctx, follow.PollPause*time.Duration(i)/followerCount)
+			failed[i] = c.simulateFollower(ctx, follow.PollInterval*time.Duration(i)/followerCount)
 		})
 	}
 	return func() error {
@@ -138,12 +138,12 @@ func (c *clientConn) simulateFollower(ctx context.Context, after time.Duration) 
 		last = ctx.Err() != nil
 		if a, err = c.roundTrip(getRequest(fmt.Sprint("/node/ledger_entries?since=", head.Seqno+1))); err == nil {
 			var count uint64
-			count, err = chunk.Count(a.Body)
+			count, err = chunk.CountEntries(a.Body)
 			head.Seqno += count
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(follow.PollPause - time.Since(sentAt)):
+		case <-time.After(follow.PollInterval - time.Since(sentAt)):
 		}
 	}
 	if err == nil {

@@ -120,7 +120,7 @@ func (d *comparison) recordRound(cost [2]float64) {
 // rounds. On a busy machine the median alone is sometimes wrong by more than the limit.
 func (d *comparison) isRegression() bool {
 	sorted := slices.Sorted(slices.Values(d.ratios))
-	return machine.Middle(d.ratios) > cmp.Or(d.maxRatio, maxCPURatio) && sorted[len(sorted)/4] > 1
+	return machine.Median(d.ratios) > cmp.Or(d.maxRatio, maxCPURatio) && sorted[len(sorted)/4] > 1
 }
 
 // reportRegressions writes the table, and fails when a cost has grown too much.
@@ -129,9 +129,9 @@ func reportRegressions(w io.Writer, base string, list []*comparison) error {
 		"\nThis working copy beside %s, medians:\n\n| path | before | now | unit | now ÷ before (least–most) |\n|---|---|---|---|---|\n", base)
 	var regressions []error
 	for _, d := range list {
-		ratio := machine.Middle(d.ratios)
+		ratio := machine.Median(d.ratios)
 		fmt.Fprintf(w, "| %s | %.4g | %.4g | %s | %.2f (%.2f–%.2f) |\n", d.name,
-			machine.Middle(d.cost[0]), machine.Middle(d.cost[1]), cmp.Or(d.unit, unitCPU), ratio,
+			machine.Median(d.cost[0]), machine.Median(d.cost[1]), cmp.Or(d.unit, unitCPU), ratio,
 			slices.Min(d.ratios), slices.Max(d.ratios))
 		if d.isRegression() {
 			regressions = append(regressions, fmt.Errorf("%s costs %.0f %% more than in %s", d.name,

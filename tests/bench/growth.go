@@ -187,7 +187,7 @@ func (s *growthStage) measureCosts(pair [2]*benchService, rounds int, length tim
 		}, rounds, length); err != nil {
 			return err
 		}
-		*x.ratio = machine.Middle(d.ratios)
+		*x.ratio = machine.Median(d.ratios)
 	}
 	after, err := pair[1].fetchRuntimeStats("")
 	if worked := after.Worked - before.Worked; worked > 0 { // there was a collection
@@ -212,7 +212,7 @@ func (s *growthStage) measureMemory(large *benchService, before growthStage) err
 	if before.Keys > 0 && s.Keys > before.Keys {
 		s.KeyHeap = 1e6 * (s.Heap - before.Heap) / float64(s.Keys-before.Keys)
 	}
-	s.Resident = float64(machine.Memory(large.nodes[0].pid)) / 1e6
+	s.Resident = float64(machine.ResidentMemory(large.nodes[0].pid)) / 1e6
 	fmt.Fprintf(os.Stderr, "%d transactions, %d keys: live heap %.0f MB, %.0f MB of memory\n",
 		s.Transactions, s.Keys, s.Heap, s.Resident)
 	return err

@@ -20,12 +20,12 @@ func historicalRequest(path, id string) []byte {
 
 // writeCommitted writes a value, waits for the commit, and returns the transaction's id.
 func (c *clientConn) writeCommitted(text []byte) (string, error) {
-	c.Keep = history.TxIDHeader
+	c.CaptureHeader = history.TxIDHeader
 	a, err := c.roundTrip([]byte(strings.Replace(string(text), "\r\n", "\r\n"+waitHeader, 1)))
-	if err != nil || len(a.Kept) == 0 {
+	if err != nil || len(a.Captured) == 0 {
 		return "", fmt.Errorf("a write was not answered with its transaction: %w", err)
 	}
-	return string(a.Kept), nil
+	return string(a.Captured), nil
 }
 
 // historicalDialer dials clients that write a value, and then read that transaction again and
@@ -42,7 +42,7 @@ func historicalDialer(write []byte, path string) func(*serverProcess, benchRow,
 			return nil, err
 		}
 		text := historicalRequest(path, id)
-		k.Next, k.Check = func() []byte { return text }, func(a *load.Answer) error {
+		k.Next, k.Check = func() []byte { return text }, func(a *load.Response) error {
 			if a.Status == http.StatusAccepted {
 				return errors.New("a transaction in use is not ready any more")
 			}
@@ -125,7 +125,7 @@ func measureFirstResponse(s *benchService) (measureFunc, error) {
 		return nil, err
 	}
 	id, last, err := s.nodes[0].fetchViewHistory()
-	c.Keep = "retry-after"
+	c.CaptureHeader = "retry-after"
 	at := 0
 	return func(time.Duration) (float64, error) {
 		at = (at+last/7)%last + 1
@@ -134,7 +134,7 @@ func measureFirstResponse(s *benchService) (measureFunc, error) {
 		took := time.Since(start)
 		if err == nil && a.Status == http.StatusAccepted {
 			var retryAfter int
-			retryAfter, err = strconv.Atoi(string(a.Kept))
+			retryAfter, err = strconv.Atoi(string(a.Captured))
 			took += time.Duration(retryAfter) * time.Second
 		}
 		return float64(took.Microseconds()), err

@@ -121,7 +121,7 @@ func (r benchRow) asOperation(s *benchService) peers.Operation {
 		op.Dial = func(n int) (load.Caller, error) { return r.dial(c, r, n) }
 	}
 	if r.awaitCommit {
-		op.Settle = s.nodes[0].waitCommitted
+		op.WaitCommitted = s.nodes[0].waitCommitted
 	}
 	if r.figure != nil {
 		op.Shapes, op.Figure = peers.Connections(0), func(length time.Duration) (float64, error) {
@@ -151,7 +151,7 @@ func (s *benchService) connectCallers(r benchRow) (*callerPool, error) {
 }
 
 func (c *callerPool) runClosedLoop(length time.Duration) (load.Sample, error) {
-	return load.Closed(c.callers, c.depth, length)
+	return load.ClosedLoop(c.callers, c.depth, length)
 }
 
 func (c *callerPool) closeAll() {

@@ -91,7 +91,7 @@ func startService(x serviceOptions) (s *benchService, err error) {
 	}
 	s.Cluster, err = cluster.Start(context.Background(), cluster.Options{
 		Binary: x.binary, Dir: filepath.Join(s.dir, "ws"), App: folder, Nodes: x.nodes,
-		Election: election, Distance: x.latency,
+		ElectionTimeout: election, Latency: x.latency,
 		ChunkSize: "5MB", MaxBody: "64MB", Bare: true, Log: func(string, ...any) {},
 		Adjust: func(_ int, config map[string]any) {
 			setMaxSessions(config, maxSessions)
@@ -190,11 +190,11 @@ func (c *serverProcess) requestDialer(
 }
 
 // roundTrip sends one request. Only a response of 2xx is no error.
-func (c *clientConn) roundTrip(text []byte) (*load.Answer, error) {
+func (c *clientConn) roundTrip(text []byte) (*load.Response, error) {
 	if _, err := c.Write(text); err != nil {
 		return nil, err
 	}
-	a, err := c.Answer()
+	a, err := c.ReadResponse()
 	if err == nil && a.Status/100 != 2 {
 		err = fmt.Errorf("%q was answered %d: %.200q", text[:min(len(text), 100)], a.Status, a.Body)
 	}
@@ -202,7 +202,7 @@ func (c *clientConn) roundTrip(text []byte) (*load.Answer, error) {
 }
 
 // requestOnce opens a connection for one request.
-func (c *serverProcess) requestOnce(text []byte) (*load.Answer, error) {
+func (c *serverProcess) requestOnce(text []byte) (*load.Response, error) {
 	k, err := c.dial()
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ func concordatScenario() scenario {
 			},
 		},
 		{name: opRead, shapes: manyConns, request: readRequests(""), promise: peers.Promise{Means: "the primary has it so", Disk: "–", Replicated: "–", Verifiable: "no"}},
-		{name: opLinearRead, shapes: manyConns, request: readRequests("x-concordat-read: linearizable\r\n"), promise: peers.Current},
+		{name: opLinearRead, shapes: manyConns, request: readRequests("x-concordat-read: linearizable\r\n"), promise: peers.LinearizablePromise},
 	}}
 }
 

@@ -107,7 +107,8 @@ func propose(s *service.Service, by int, name string, args service.Args) {
 func TestMemberTextIsEscaped(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})
 	const markup = "<img src=x onerror=document.title='broken'>"
-	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), markup, keys.Days(time.Now(), 9))
+	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), markup,
+		keys.ValidForDays(time.Now(), 9))
 	fixture.Check(t, err)
 	propose(s, 0, "set_user", service.Args{
 		"cert": string(cert), "user_data": map[string]any{"note": markup + "\u202enrut"},
@@ -180,7 +181,7 @@ func TestAnAppIsShownByItsFiles(t *testing.T) {
 func TestNothingIsHiddenFromAVoter(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), "carol\n\nNothing else changes.",
-		keys.Days(time.Now(), 9))
+		keys.ValidForDays(time.Now(), 9))
 	fixture.Check(t, err)
 	propose(s, 0, "set_user", service.Args{
 		"cert": string(cert), "user_data": service.Args{"a": strings.Repeat("x", 300), "role": "admin"},

@@ -21,11 +21,11 @@ func TestConsoleRefusesVoteForRollback(t *testing.T) {
 		}
 	}
 	n := s.Found()
-	s.Pass(n, drill.App(), s.Opening())
+	s.Pass(n, drill.App(), s.OpenAction())
 	s.WaitOpen()
 	older, dir, shared := filepath.Join(t.TempDir(), "ledger"), t.TempDir(), t.TempDir()
 	n.CopyLedger(older)
-	s.Load(n, 3)
+	s.WriteValues(n, 3)
 	me, key := s.Members[0], filepath.Join(t.TempDir(), "key.pem")
 	fixture.Write(t, key, me.Key)
 	fixture.Write(t, filepath.Join(shared, "<img src=x>.json"), "{")
@@ -60,9 +60,9 @@ func TestConsoleRefusesVoteForRollback(t *testing.T) {
 	p.waitText("Stands still") // the page needs no node
 
 	stop()
-	n = s.Recover(drill.Copy{Ledger: older})
+	n = s.Recover(drill.NodeFiles{Ledger: older})
 	follower(fixture.Must(n.URL())(t), first)
-	text := fixture.Must(json.Marshal(map[string]any{"actions": []drill.Action{s.Opening()}}))(t)
+	text := fixture.Must(json.Marshal(map[string]any{"actions": []drill.Action{s.OpenAction()}}))(t)
 	fixture.Must(fixture.Must(n.Client())(t).Propose(t.Context(), s.Members[1].Member, text))(t)
 	p = pages(n)
 	p.press("Open the service")

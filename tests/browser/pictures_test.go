@@ -41,7 +41,7 @@ func TestPictures(t *testing.T) {
 	app := fixture.Must(filepath.Abs(filepath.Join(root, service.Register)))(t)
 	s := service.Start(t, service.Options{App: app, Nodes: 3, Members: 3})
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(),
-		"carol", keys.Days(time.Now(), 90))
+		"carol", keys.ValidForDays(time.Now(), 90))
 	fixture.Check(t, err)
 	propose(s, 0, "set_user", service.Args{"cert": string(cert)})
 	propose(s, 2, "trigger_snapshot", nil)

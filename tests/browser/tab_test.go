@@ -90,7 +90,7 @@ func eval[T any](p *tab, script string) T {
 // waitText waits until the page shows a text.
 func (p *tab) waitText(text string) {
 	p.Helper()
-	service.Until(p, "the page shows "+text, func() error {
+	service.RetryUntil(p, "the page shows "+text, func() error {
 		shown, _ := chromedp.Run(p.ctx, // there is no response while the page is loaded again
 			chromedp.Evaluate[string]("document.body.innerText"))
 		if !strings.Contains(shown, text) {

@@ -52,8 +52,8 @@ func replayTable(work string) (groupCounts, []responseDiff, error) {
 		}
 	}
 	left := 0
-	for _, why := range slices.Sorted(maps.Keys(t.Left)) {
-		left += t.Left[why]
+	for _, why := range slices.Sorted(maps.Keys(t.Excluded)) {
+		left += t.Excluded[why]
 	}
 	fmt.Printf("%-12s %d answers are not in it, and need the recordings\n", "table", left)
 	return got, diffs, nil

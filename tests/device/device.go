@@ -73,7 +73,7 @@ func New(t testing.TB, measurement string) *Machine {
 
 // Devices returns a node's access to the machine.
 func (m *Machine) Devices() *platform.Devices {
-	d := platform.Machine()
+	d := platform.LocalDevices()
 	d.TSM = func() (device.Files, error) { return m, nil }
 	d.Guest = func() (device.Processor, error) {
 		m.traceUse("open")

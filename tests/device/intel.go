@@ -27,7 +27,7 @@ type Host struct {
 	*httptest.Server
 
 	mu   sync.Mutex // guards mint while the server runs
-	mint *processor.Mint
+	mint *processor.FakeIntel
 }
 
 // Versions of the host's TDX module. Intel knows a flaw in the old one, so machines under it are
@@ -40,7 +40,7 @@ const (
 // NewHost starts a host, which ends with the test.
 func NewHost(t testing.TB) *Host {
 	h := &Host{mint: processor.NewIntel(t, dcap.TDX, time.Now())}
-	set, root := h.mint.Set(), h.mint.Trusted()
+	set, root := h.mint.Collateral(), h.mint.TrustedRoot()
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /quote/{module}", h.handleQuote)
 	mux.HandleFunc("GET /root", func(w http.ResponseWriter, _ *http.Request) {
@@ -84,7 +84,9 @@ func StartTDX(host string, module int) (*Machine, error) {
 		return nil, errors.Join(errors.New("the host does not say which root signs for it"), err)
 	}
 	v, err := dcap.New(dcap.Options{
-		Now: time.Now, Root: dcap.Root(root), Policy: dcap.Policy{Statuses: dcap.Acceptable()},
+		Now: time.Now, Root: dcap.Root(root), Policy: dcap.Policy{
+			Statuses: dcap.AcceptableStatuses(),
+		},
 	})
 	return &Machine{
 		Provider: string(device.TDX), verifiers: attest.Registry{attest.FormatTDX: v},
@@ -109,7 +111,7 @@ func readBody(resp *http.Response, err error) ([]byte, error) {
 }
 
 // ServeCollateral answers like Intel's service, with the collateral of one platform.
-func ServeCollateral(w http.ResponseWriter, r *http.Request, s *dcap.Set) {
+func ServeCollateral(w http.ResponseWriter, r *http.Request, s *dcap.Collateral) {
 	respond := func(header string, chain, body []byte) {
 		if header != "" {
 			w.Header().Set(header, url.PathEscape(string(chain)))

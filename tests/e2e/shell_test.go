@@ -138,7 +138,7 @@ func startBackground(t *testing.T, dir, script string) *backgroundJob {
 // waitOutput waits until the job printed something.
 func (j *backgroundJob) waitOutput(text string) {
 	j.t.Helper()
-	service.Until(j.t, text, func() error {
+	service.RetryUntil(j.t, text, func() error {
 		if out := j.output(); !strings.Contains(out, text) {
 			return fmt.Errorf("the terminal shows\n%s", out)
 		}

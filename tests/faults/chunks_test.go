@@ -19,10 +19,16 @@ import (
 // losses are the ways in which a loss of power treats data that was not synced. All of it stays
 // (only the process died), none, the first part, or a mixture of sectors.
 var losses = map[string]func(*simfs.FS, *rand.Rand) *simfs.FS{
-	"nothing is lost":           func(d *simfs.FS, _ *rand.Rand) *simfs.FS { return d.Kill() },
-	"all unsynced is lost":      func(d *simfs.FS, _ *rand.Rand) *simfs.FS { return d.Lost() },
-	"the end is lost":           func(d *simfs.FS, rng *rand.Rand) *simfs.FS { return d.Loss(rng) },
-	"sectors survive by chance": func(d *simfs.FS, rng *rand.Rand) *simfs.FS { return d.Torn(rng) },
+	"nothing is lost": func(d *simfs.FS, _ *rand.Rand) *simfs.FS { return d.AfterKill() },
+	"all unsynced is lost": func(d *simfs.FS, _ *rand.Rand) *simfs.FS {
+		return d.SyncedOnly()
+	},
+	"the end is lost": func(d *simfs.FS, rng *rand.Rand) *simfs.FS {
+		return d.AfterPowerLoss(rng)
+	},
+	"sectors survive by chance": func(d *simfs.FS, rng *rand.Rand) *simfs.FS {
+		return d.AfterTornWrites(rng)
+	},
 }
 
 // step is one operation of a node on its files.

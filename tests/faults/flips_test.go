@@ -28,7 +28,7 @@ func TestFiveHundredFlippedBits(t *testing.T) {
 	open := simfs.New() // a node that died while its last chunk grew
 	open.FailIn = disk.Ops * 9 / 10
 	told, _ := s.run(open)
-	open = open.Kill()
+	open = open.AfterKill()
 	rng := rand.New(rand.NewPCG(500, 1))
 	for _, kind := range []struct {
 		name string
@@ -36,9 +36,11 @@ func TestFiveHundredFlippedBits(t *testing.T) {
 		n    int
 	}{
 		{"ledger chunks", func(t *testing.T, rng *rand.Rand) bool {
-			return s.recoverFlipped(t, disk.Kill(), rng, s.book.id.Seqno, true)
+			return s.recoverFlipped(t, disk.AfterKill(), rng, s.book.id.Seqno, true)
 		}, 150},
-		{"a chunk that grows", func(t *testing.T, rng *rand.Rand) bool { return s.recoverFlipped(t, open.Kill(), rng, told, false) }, 100},
+		{"a chunk that grows", func(t *testing.T, rng *rand.Rand) bool {
+			return s.recoverFlipped(t, open.AfterKill(), rng, told, false)
+		}, 100},
 		{"snapshots", flippedSnapshot, 150},
 		{"sealed secrets", flippedSealed, 70},
 		{"certificates", s.flippedCertificate, 30},
@@ -135,7 +137,8 @@ func flippedSnapshot(t *testing.T, rng *rand.Rand) (refused bool) {
 	if err != nil {
 		return true
 	}
-	fixture.Alike(t, bad.Snapshot.Entry, good.Snapshot.Entry, file, "is taken, and is another one")
+	fixture.SlicesEqual(t, bad.Snapshot.Entry, good.Snapshot.Entry, file,
+		"is taken, and is another one")
 	return false
 }
 

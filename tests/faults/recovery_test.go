@@ -140,7 +140,7 @@ func (s *script) crashedDisks(t *testing.T, want int) map[string]*simfs.FS {
 			}
 		}
 	}
-	list["stopped in order"] = operations.Kill()
+	list["stopped in order"] = operations.AfterKill()
 	return list
 }
 
@@ -150,10 +150,10 @@ func TestCrashAtEveryOperationOfARecovery(t *testing.T) {
 	s, who := newScript(t, 90), notary.NewIdentity(t)
 	phases := map[recoveryPhase]int{}
 	for name, base := range s.crashedDisks(t, 5) {
-		a := fixture.Must(recoverFrom(t, base.Kill(), s.book.who))(t, name)
+		a := fixture.Must(recoverFrom(t, base.AfterKill(), s.book.who))(t, name)
 		first := a.Origin.Last.Seqno
 		for at := 1; ; at++ {
-			disk := base.Kill()
+			disk := base.AfterKill()
 			disk.FailIn = at
 			l, err := s.runRecovered(t, disk, s.book.who, who)
 			if disk.FailIn > 0 {
@@ -192,8 +192,8 @@ func TestRecoveringAgainAndAgain(t *testing.T) {
 		if disk.FailIn != 0 && err != nil {
 			t.Fatalf("life %d: %v", n, err)
 		}
-		disk = disk.Torn(rng)
-		if _, err := recoverFrom(t, disk.Kill(), l.who); l.book != nil && err == nil {
+		disk = disk.AfterTornWrites(rng)
+		if _, err := recoverFrom(t, disk.AfterKill(), l.who); l.book != nil && err == nil {
 			s.book = l.book
 			opened++
 		} else if l.recoveryPhase == open {

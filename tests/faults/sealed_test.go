@@ -51,7 +51,7 @@ func TestCrashWhileSealing(t *testing.T) {
 					!s.Equal(old.Secret) && !s.Equal(fresh.Secret) {
 					t.Errorf("%v", err)
 				}
-				fixture.Works(t, v.Store("service", fresh), "sealing again")
+				fixture.NoError(t, v.Store("service", fresh), "sealing again")
 			})
 		}
 	}

@@ -143,11 +143,11 @@ func recoverFrom(t testing.TB, disk *simfs.FS, who *notary.Identity) (*recoveryA
 		tx := a.state.Begin()
 		defer tx.Release()
 		info, _, err := tables.Service.Get(tx)
-		fixture.Works(t, err)
+		fixture.NoError(t, err)
 		return info.Cert
 	}
 	var err error
-	a.Result, err = public.Public(context.Background(), public.Config{
+	a.Result, err = public.Recover(context.Background(), public.Config{
 		Dir: ledgerDir, FS: disk, State: a.state, Service: who.Cert,
 		Verifier:    &membership.Signatures{Service: who.Cert},
 		ServiceCert: serviceCert, Log: fixture.Quiet,

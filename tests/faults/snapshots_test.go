@@ -132,7 +132,7 @@ func checkSnapshotsComplete(t *testing.T, disk *simfs.FS, least int) {
 			t.Errorf("%s: %v", path, err)
 			continue
 		}
-		if _, err := s.Private(fixedSecret); err != nil {
+		if _, err := s.PrivateMaps(fixedSecret); err != nil {
 			t.Errorf("%s: %v", path, err)
 		}
 	}

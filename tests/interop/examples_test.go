@@ -109,7 +109,7 @@ func (w *exampleService) rootSignature() []byte {
 	message := w.resignDeterministically(fixture.Must(cose.SignRoot(rand.Reader, w.own, h,
 		root))(w), root[:])
 	signed := fixture.Must(cose.ParseRoot(message))(w)
-	if err := signed.Verify(w.own.Public(), root); err != nil || !signed.Exact(message) {
+	if err := signed.Verify(w.own.Public(), root); err != nil || !signed.HasKnownEncoding(message) {
 		w.Fatal("the example is not what a service writes", err)
 	}
 	return message
@@ -265,7 +265,7 @@ func (w *exampleService) coseExample() string {
 	}
 	message := fixture.Must(cose.BuildReceipt(w.rootSignature(), proof.Marshal()))(w)
 	r := fixture.Must(cose.ParseReceipt(message))(w)
-	fixture.Works(w, r.Verify(w.own.Public()))
+	fixture.NoError(w, r.Verify(w.own.Public()))
 	start := 4 + len(r.Message.Protected)
 	parts := []part{
 		{4, "map: 396"}, {2, "map: −1"}, {1, "array of 1"}, {2, fmt.Sprintf("proof: %d bytes", len(proof.Marshal()))}, {1, "map of 2"}, {2, "1: array of 3"}, {2 + 32, "write-set digest"},
@@ -290,7 +290,7 @@ func (w *exampleService) identityExample() string {
 	}
 	message := w.resignDeterministically(fixture.Must(cose.SignIdentity(rand.Reader, w.own, id))(w),
 		id.Key)
-	if !fixture.Must(cose.ParseIdentity(message))(w).Exact(message) {
+	if !fixture.Must(cose.ParseIdentity(message))(w).HasKnownEncoding(message) {
 		w.Error("the example is not what a service writes")
 	}
 	p := printer{}
@@ -342,7 +342,7 @@ func (w *exampleService) proposalExample() string {
 	fixture.Check(w, err)
 	sig := fixture.Must(keys.RawFromDER(elliptic.P384(), w.sign(member, digest, crypto.SHA384)))(w)
 	message := cose.FinishGov(protected, payload, sig)
-	fixture.Works(w, fixture.Must(cose.ParseGov(message))(w).Verify(member.Public()))
+	fixture.NoError(w, fixture.Must(cose.ParseGov(message))(w).Verify(member.Public()))
 	p := printer{}
 	p.bytes(w, message, part{2, "tag 18, array of 4"}, part{2, "protected"}, part{1, "map of 4"},
 		part{3, "1: ES384"}, part{3 + 64, "4: the member's id as text"},

@@ -29,7 +29,7 @@ func TestIndependentVerifier(t *testing.T) {
 	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", "", "Owner"))
 	s.Threshold = 2
 	n := s.Found()
-	s.Pass(n, drill.App(), s.Opening())
+	s.Pass(n, drill.App(), s.OpenAction())
 	s.WaitOpen()
 	var forged []snapshot.Name // the drill puts one among the files each time
 	for range 2 {
@@ -83,7 +83,7 @@ func runWorkload(s *drill.Service, n *drill.Node) {
 		"valid_from":           time.Now().Add(-time.Hour).UTC().Format("060102150405Z"),
 		"validity_period_days": 30,
 	}
-	s.Load(n, 5)
+	s.WriteValues(n, 5)
 	s.Pass(n, drill.Action{Name: "set_service_certificate_validity", Args: from},
 		drill.Action{Name: "set_all_nodes_certificate_validity", Args: from})
 	var now struct {
@@ -94,9 +94,9 @@ func runWorkload(s *drill.Service, n *drill.Node) {
 		s.Error("the certificate was not renewed")
 	}
 	s.Cert = []byte(now.Cert)
-	s.Past[len(s.Past)-1] = s.Cert
+	s.CertHistory[len(s.CertHistory)-1] = s.Cert
 	s.Pass(n, drill.Action{Name: "trigger_ledger_rekey"}, drill.Action{Name: "trigger_snapshot"})
-	s.Load(n, 5)
+	s.WriteValues(n, 5)
 }
 
 // saveReceipts writes receipts of both forms into a folder.
@@ -111,7 +111,7 @@ func saveReceipts(t *testing.T, s *drill.Service, n *drill.Node) (dir string) {
 	}
 	for _, id := range ids {
 		for _, form := range []string{"json", "cose"} {
-			service.Until(t, fmt.Sprintf("the %s receipt of %s", form, id), func() error {
+			service.RetryUntil(t, fmt.Sprintf("the %s receipt of %s", form, id), func() error {
 				a, err := c.Do(t.Context(), http.MethodGet,
 					"/node/receipt?transaction_id="+id.String()+"&format="+form, nil, nil)
 				if err == nil && a.Status != http.StatusOK {
@@ -149,7 +149,7 @@ func expectVerified(t *testing.T, args ...string) string {
 // findPython returns a Python with the packages that the verifier needs.
 func findPython(t *testing.T) string {
 	t.Helper()
-	p := drill.Validator(fixture.Root(t))
+	p := drill.FindCCFPython(fixture.Root(t))
 	if p == "" {
 		fixture.Missing(t, "Python with cryptography and cbor2, which tests/run/ccf-python installs")
 	}

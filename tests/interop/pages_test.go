@@ -54,7 +54,7 @@ func TestExamples(t *testing.T) {
 		switch {
 		case now == text:
 		case *update:
-			fixture.Works(t, os.WriteFile(filepath.Join(fixture.Root(t), "docs", "spec", page),
+			fixture.NoError(t, os.WriteFile(filepath.Join(fixture.Root(t), "docs", "spec", page),
 				[]byte(now), 0o644))
 		default:
 			t.Errorf("%s has examples that are no longer so; go test ./tests/interop -update writes them", page)
@@ -144,7 +144,7 @@ func TestSpecCoversTheCode(t *testing.T) {
 		}
 	}
 	list := operator.Endpoints(operator.Config{Files: &operator.FileStore{}})
-	for _, e := range append(list, operator.Common(operator.Config{})...) {
+	for _, e := range append(list, operator.CommonEndpoints(operator.Config{})...) {
 		// both are served
 		want(p["http.md"], strings.Replace(endpoint(e, "/node"), "ledger-chunk", "ledger_chunk", 1),
 			"endpoint")

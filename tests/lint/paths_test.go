@@ -51,7 +51,7 @@ func TestAStalePathIsFound(t *testing.T) {
 		"ls tests/*.gone tests/*.md":                 {"tests/*.gone"},
 		"GET /node/state, https://host/node/network": nil,
 	} {
-		fixture.Alike(t, missingPaths(t, "docs/PAGE.md", text), want, text)
+		fixture.SlicesEqual(t, missingPaths(t, "docs/PAGE.md", text), want, text)
 	}
 }
 

@@ -21,7 +21,7 @@ var pure = []string{
 	"ledger/cosign",
 	"ledger/mldsa", "ledger/merkle", "ledger/base/escape", "ledger/prefix", "ledger/receipt",
 	"ledger/sealed", "ledger/secret", "ledger/base/sha", "ledger/share", "ledger/snapshot",
-	"ledger/witness", "node/tools/follow/alert",
+	"ledger/witness", "node/tools/follow/alert", "node/tools/follow/internal/core",
 	"consensus/core", "governance", "governance/auth", "governance/preview",
 	"governance/tables", "governance/jwtkeys", "governance/certs",
 	"governance/action",
@@ -98,7 +98,7 @@ func f(at clock.Time) clock.Duration {
 }
 var now = clock.Now`)
 	want := []string{"line 4 starts a goroutine", "line 5 uses time.Since", "line 7 uses time.Now"}
-	fixture.Alike(t, got, want, "found")
+	fixture.SlicesEqual(t, got, want, "found")
 }
 
 // importName returns a file's name for a package, "" if it does not import it.

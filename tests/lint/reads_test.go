@@ -19,7 +19,7 @@ var mayReadWhole = []string{
 	"node/attest/snp/chain.go", // embedded files
 	// files of the kernel
 	"node/attest/device/tsm.go", "node/attest/platform/cvm.go", "node/attest/platform/platform.go",
-	"node/budget/limit.go", "node/run/memory.go",
+	"node/budget/limit.go", "node/run/swap.go",
 }
 
 // A wrong name, as that of a disk image, must be an error and not the end of the memory.
@@ -36,7 +36,7 @@ func TestEveryReadHasABound(t *testing.T) {
 }
 
 func TestAnUnboundedReadIsFound(t *testing.T) {
-	fixture.Alike(t, unboundedReads(t, `package p
+	fixture.SlicesEqual(t, unboundedReads(t, `package p
 		func f() {
 			os.ReadFile(name)
 			io.ReadAll(io.LimitReader(r, 9))

@@ -32,7 +32,7 @@ func TestNoTestSkipsSilently(t *testing.T) {
 }
 
 func TestASilentSkipIsFound(t *testing.T) {
-	fixture.Alike(t, silentSkips(t, `package p
+	fixture.SlicesEqual(t, silentSkips(t, `package p
 		func TestX(t *testing.T) {
 			if err != nil { t.Skip(err) }
 			if testing.Short() { t.Skip() }

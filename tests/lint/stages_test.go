@@ -72,7 +72,7 @@ func endsPath(r rune) bool { return strings.ContainsRune(" \t\n\"'()@;|&", r) }
 
 func TestEachStageRunsOnce(t *testing.T) {
 	all, rules := stagesOf(t, "test-all"), makeRules(t)
-	fixture.Alike(t, all, append(stagesOf(t, "test"), stagesOf(t, "test-rest")...))
+	fixture.SlicesEqual(t, all, append(stagesOf(t, "test"), stagesOf(t, "test-rest")...))
 	for i, stage := range all {
 		if rules[stage].recipe == "" {
 			t.Errorf("the stage %s is no target with a recipe", stage)

@@ -130,7 +130,7 @@ func toolsIn(linked []linkedPackage) []string {
 }
 
 func TestNodeOnlyProgramsHaveNoTools(t *testing.T) {
-	fixture.Alike(t, toolsIn(linkedPackages(t, ordinaryBuild, nodeOnlySample)), toolPackages,
+	fixture.SlicesEqual(t, toolsIn(linkedPackages(t, ordinaryBuild, nodeOnlySample)), toolPackages,
 		"the tools of a program that has them all")
 	for _, mode := range []buildMode{ordinaryBuild, enclaveBuild} {
 		for program, tag := range map[string]string{nodeProgram: "", nodeOnlySample: "nodeonly"} {

@@ -19,11 +19,11 @@ import (
 )
 
 // verifier returns an error unless a quote is good, by the documents in the set.
-type verifier func(q []byte, set *dcap.Set) error
+type verifier func(q []byte, set *dcap.Collateral) error
 
 // byOasis verifies with oasis-core, which reads no lists of revoked certificates.
 func byOasis(at int64) verifier {
-	return func(q []byte, set *dcap.Set) error {
+	return func(q []byte, set *dcap.Collateral) error {
 		b := pcs.QuoteBundle{Quote: q, TCB: pcs.TCBBundle{Certificates: set.TCBInfoChain}}
 		if err := json.Unmarshal(set.TCBInfo, &b.TCB.TCBInfo); err != nil {
 			return err
@@ -41,7 +41,7 @@ func byOasis(at int64) verifier {
 
 // byGoogle verifies with go-tdx-guest, which knows only TDX of version 4. Its lists had expired.
 func byGoogle(at int64, fmspc string) verifier {
-	return func(q []byte, set *dcap.Set) error {
+	return func(q []byte, set *dcap.Collateral) error {
 		const service = "https://api.trustedservices.intel.com/tdx/certification/v4/"
 		from := map[string]fake.HTTPResponse{
 			service + "qe/identity":        {Header: fake.QeIdentityHeader, Body: set.QEIdentity},
@@ -106,7 +106,8 @@ func TestGenuineEvidence(t *testing.T) {
 	for _, s := range samples(t) {
 		set := assembleCollateral(t, s.info, s.identity)
 		c, err := ourVerifier(t, s.now)(s.tee, s.quote, set)
-		if s.refusal == "" && err != nil || s.refusal != "" && !fixture.Says(err, s.refusal) {
+		if s.refusal == "" && err != nil || s.refusal != "" && !fixture.ErrorContains(err,
+			s.refusal) {
 			t.Errorf("%s: %+v, %v; want an error with %q", s.name, c, err, s.refusal)
 		}
 		for who, verify := range s.others {
@@ -148,7 +149,7 @@ func TestTrailingBytesAfterQuote(t *testing.T) {
 	// Its own collateral has no level for it, as its own tests show too.
 	set.TCBInfo, set.QEIdentity = testdata.TcbInfoBody, testdata.QeIdentityBody
 	_, err := ourVerifier(t, 1688169600)(dcap.TDX, testdata.RawQuote[:end], set)
-	if !fixture.Says(err, "older than any") {
+	if !fixture.ErrorContains(err, "older than any") {
 		t.Errorf("go-tdx-guest's quote: %v", err)
 	}
 	fixture.Fails(t, byGoogle(1688169600, "50806f000000")(testdata.RawQuote, set),
@@ -160,7 +161,7 @@ func TestWithoutRevocationLists(t *testing.T) {
 	for _, s := range samples(t)[:2] {
 		set := assembleCollateral(t, s.info, s.identity)
 		set.PCKCRL = nil
-		if _, err := ourVerifier(t, s.now)(s.tee, s.quote, set); !fixture.Says(err,
+		if _, err := ourVerifier(t, s.now)(s.tee, s.quote, set); !fixture.ErrorContains(err,
 			"lacks the list of revoked processors") {
 			t.Errorf("%s: %v", s.name, err)
 		}
@@ -178,7 +179,7 @@ func TestAnotherSigner(t *testing.T) {
 	s := samples(t)[0]
 	set := assembleCollateral(t, s.info, s.identity)
 	set.TCBInfoChain = fromOasis(t, "tcb_info_v3_fmspc_00606A000000_certs_bad.pem")
-	if _, err := ourVerifier(t, s.now)(s.tee, s.quote, set); !fixture.Says(err,
+	if _, err := ourVerifier(t, s.now)(s.tee, s.quote, set); !fixture.ErrorContains(err,
 		"may not sign what is said about platforms") {
 		t.Errorf("we say %v", err)
 	}
@@ -231,7 +232,7 @@ func isIgnoredByOthers(part string, b []byte, i int, bit byte) bool {
 func BenchmarkVerify(b *testing.B) {
 	for _, s := range samples(b)[:2] {
 		set, verify := assembleCollateral(b, s.info, s.identity), ourVerifier(b, s.now)
-		all := map[string]verifier{"concordat": func(q []byte, set *dcap.Set) error {
+		all := map[string]verifier{"concordat": func(q []byte, set *dcap.Collateral) error {
 			_, err := verify(s.tee, q, set)
 			return err
 		}}

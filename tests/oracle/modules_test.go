@@ -46,10 +46,10 @@ func fromOasis(t testing.TB, name string) []byte {
 
 // assembleCollateral puts a set together: documents from oasis, which has no lists of revoked
 // certificates, and those lists from go-tdx-guest.
-func assembleCollateral(t testing.TB, info, identity string) *dcap.Set {
+func assembleCollateral(t testing.TB, info, identity string) *dcap.Collateral {
 	t.Helper()
 	chain := fromOasis(t, "tcb_info_v3_fmspc_00606A000000_certs.pem")
-	return &dcap.Set{
+	return &dcap.Collateral{
 		TCBInfo: fromOasis(t, info), TCBInfoChain: chain, QEIdentity: fromOasis(t, identity),
 		QEIdentityChain: chain,
 		PCKCRL:          testdata.PckCrlBody, RootCRL: testdata.RootCrlBody,
@@ -59,18 +59,18 @@ func assembleCollateral(t testing.TB, info, identity string) *dcap.Set {
 // ourVerifier verifies as a node would. The lists are of 2023, older or newer than the rest, so
 // collateral may have expired.
 func ourVerifier(t testing.TB, at int64) func(tee dcap.TEE, q []byte,
-	set *dcap.Set) (*attest.Claims, error) {
+	set *dcap.Collateral) (*attest.Claims, error) {
 	t.Helper()
 	v, err := dcap.New(dcap.Options{
 		Now: func() time.Time { return time.Unix(at, 0) },
 		// as oasis does
-		Policy: dcap.Policy{Expired: true, Statuses: []dcap.Status{dcap.HardeningNeeded}},
+		Policy: dcap.Policy{AllowExpired: true, Statuses: []dcap.Status{dcap.HardeningNeeded}},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	formats := map[dcap.TEE]attest.Format{dcap.SGX: attest.FormatSGX, dcap.TDX: attest.FormatTDX}
-	return func(tee dcap.TEE, q []byte, set *dcap.Set) (*attest.Claims, error) {
+	return func(tee dcap.TEE, q []byte, set *dcap.Collateral) (*attest.Claims, error) {
 		return v.Verify(&attest.Evidence{
 			Format: formats[tee], Quote: q, Endorsements: set.Marshal(tee),
 		})

@@ -30,8 +30,8 @@ type Authority struct {
 	key  *keys.PrivateKey
 }
 
-// Mint simulates a platform and Intel. Tests change its fields before they ask for evidence.
-type Mint struct {
+// FakeIntel simulates a platform and Intel. Tests change its fields before they ask for evidence.
+type FakeIntel struct {
 	Root, Platform, Processor, Signing  *Authority
 	PCK                                 *Authority
 	Version                             uint16 // of quotes
@@ -49,9 +49,9 @@ type Mint struct {
 }
 
 // NewIntel makes an up-to-date platform, with documents that Intel signed the day before today.
-func NewIntel(t testing.TB, tee dcap.TEE, today time.Time) *Mint {
+func NewIntel(t testing.TB, tee dcap.TEE, today time.Time) *FakeIntel {
 	t.Helper()
-	m := &Mint{t: t, today: today, TEE: tee, Version: 3, CRLUntil: today.AddDate(0, 1, 0)}
+	m := &FakeIntel{t: t, today: today, TEE: tee, Version: 3, CRLUntil: today.AddDate(0, 1, 0)}
 	m.Root = m.Issue("Intel SGX Root CA", nil, nil, true)
 	m.Platform = m.Issue("Intel SGX PCK Platform CA", m.Root, nil, true)
 	m.Processor = m.Issue("Intel SGX PCK Processor CA", m.Root, nil, true)
@@ -73,7 +73,7 @@ func NewIntel(t testing.TB, tee dcap.TEE, today time.Time) *Mint {
 	m.Info = m.addValidity(map[string]any{
 		"id": "SGX", "version": 3, "fmspc": "00906ED50000", "pceId": "0000", "tcbType": 0,
 	})
-	m.Levels("UpToDate")
+	m.SetTCBLevel("UpToDate")
 	m.Body = enclaveReport(5, "author", 7, 2)
 	if tee == dcap.TDX {
 		m.Version, m.Identity["id"], m.Info["id"] = 4, "TD_QE", "TDX"
@@ -84,8 +84,8 @@ func NewIntel(t testing.TB, tee dcap.TEE, today time.Time) *Mint {
 	return m
 }
 
-// Levels sets the only TCB level of the platform.
-func (m *Mint) Levels(status string, advisories ...string) {
+// SetTCBLevel sets the only TCB level of the platform.
+func (m *FakeIntel) SetTCBLevel(status string, advisories ...string) {
 	svn := func(n int) []any {
 		out := make([]any, 16)
 		for i := range out {
@@ -107,7 +107,7 @@ func tcbLevel(status string, least map[string]any, advisories ...string) map[str
 	}
 }
 
-func (m *Mint) addValidity(d map[string]any) map[string]any {
+func (m *FakeIntel) addValidity(d map[string]any) map[string]any {
 	d["issueDate"], d["nextUpdate"] = m.today.AddDate(0, 0, -1), m.today.AddDate(0, 0, 29)
 	d["tcbEvaluationDataNumber"] = 30
 	return d
@@ -125,7 +125,7 @@ func moduleIdentity(id string) map[string]any {
 }
 
 // Issue makes a key and its certificate; without a parent the certificate is self-signed.
-func (m *Mint) Issue(name string, parent *Authority, extension []byte, ca bool) *Authority {
+func (m *FakeIntel) Issue(name string, parent *Authority, extension []byte, ca bool) *Authority {
 	m.t.Helper()
 	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(m.t)
 	serial := fixture.Must(rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 150)))(m.t)
@@ -152,7 +152,7 @@ func (m *Mint) Issue(name string, parent *Authority, extension []byte, ca bool) 
 }
 
 // Certify issues the certificate of the processor.
-func (m *Mint) Certify(by *Authority) *Authority {
+func (m *FakeIntel) Certify(by *Authority) *Authority {
 	m.t.Helper()
 	return m.Issue("Intel SGX PCK Certificate", by, sgxExtension(m.t), false)
 }
@@ -238,7 +238,7 @@ func signSHA256(key *keys.PrivateKey, message []byte) ([]byte, error) {
 
 // Quote returns a quote of the chosen version with the report, and with all signatures. Any
 // goroutine may call it.
-func (m *Mint) Quote() ([]byte, error) {
+func (m *FakeIntel) Quote() ([]byte, error) {
 	key, err := keys.Generate(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return nil, err
@@ -286,7 +286,7 @@ func (m *Mint) Quote() ([]byte, error) {
 }
 
 // Chain returns the PEM from a certificate to the root.
-func (m *Mint) Chain(leaf *Authority) []byte {
+func (m *FakeIntel) Chain(leaf *Authority) []byte {
 	out := keys.CertPEM(leaf.Cert.Raw)
 	for _, a := range []*Authority{m.Platform, m.Processor, m.Root} {
 		if a != leaf && bytes.Equal(leaf.Cert.RawIssuer, a.Cert.RawSubject) {
@@ -296,7 +296,7 @@ func (m *Mint) Chain(leaf *Authority) []byte {
 	return out
 }
 
-func (m *Mint) signDocument(name string, by *Authority, doc map[string]any) []byte {
+func (m *FakeIntel) signDocument(name string, by *Authority, doc map[string]any) []byte {
 	m.t.Helper()
 	inner := fixture.Must(json.Marshal(doc))(m.t)
 	signature := fixture.Must(signSHA256(by.key, inner))(m.t)
@@ -304,7 +304,7 @@ func (m *Mint) signDocument(name string, by *Authority, doc map[string]any) []by
 		hex.EncodeToString(signature) + `"}`)
 }
 
-func (m *Mint) issueCRL(by *Authority, revoked []*x509.Certificate) []byte {
+func (m *FakeIntel) issueCRL(by *Authority, revoked []*x509.Certificate) []byte {
 	m.t.Helper()
 	list := &x509.RevocationList{
 		Number: big.NewInt(1), ThisUpdate: m.today.AddDate(0, 0, -1), NextUpdate: m.CRLUntil,
@@ -320,10 +320,10 @@ func (m *Mint) issueCRL(by *Authority, revoked []*x509.Certificate) []byte {
 	return der
 }
 
-// Set returns the collateral for the platform.
-func (m *Mint) Set() *dcap.Set {
+// Collateral returns the collateral for the platform.
+func (m *FakeIntel) Collateral() *dcap.Collateral {
 	m.t.Helper()
-	return &dcap.Set{
+	return &dcap.Collateral{
 		TCBInfo:         m.signDocument("tcbInfo", m.InfoSigner, m.Info),
 		TCBInfoChain:    m.Chain(m.InfoSigner),
 		QEIdentity:      m.signDocument("enclaveIdentity", m.IdentitySigner, m.Identity),
@@ -334,15 +334,17 @@ func (m *Mint) Set() *dcap.Set {
 }
 
 // Evidence returns a quote with its collateral.
-func (m *Mint) Evidence() *attest.Evidence {
+func (m *FakeIntel) Evidence() *attest.Evidence {
 	m.t.Helper()
 	format := attest.FormatSGX
 	if m.TEE == dcap.TDX {
 		format = attest.FormatTDX
 	}
 	q := fixture.Must(m.Quote())(m.t)
-	return &attest.Evidence{Format: format, Quote: q, Endorsements: m.Set().Marshal(m.TEE)}
+	return &attest.Evidence{Format: format, Quote: q, Endorsements: m.Collateral().Marshal(m.TEE)}
 }
 
-// Trusted returns the root that a verifier must trust.
-func (m *Mint) Trusted() dcap.Root { return sha256.Sum256(m.Root.Cert.RawSubjectPublicKeyInfo) }
+// TrustedRoot returns the root that a verifier must trust.
+func (m *FakeIntel) TrustedRoot() dcap.Root {
+	return sha256.Sum256(m.Root.Cert.RawSubjectPublicKeyInfo)
+}

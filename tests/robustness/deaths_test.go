@@ -58,13 +58,13 @@ func TestDeaths(t *testing.T) {
 	rec := history.NewRecorder()
 	l := &load.Clients{
 		Cluster: p.c, Recorder: rec, Seed: *firstSeed, Count: clients, Keys: registers,
-		Pause: clientDelay * max(1, *dying/time.Minute), // a history that can be checked
+		Delay: clientDelay * max(1, *dying/time.Minute), // a history that can be checked
 	}
 	fixture.Check(t, l.Start(ctx))
 	for end := time.Now().Add(*dying); time.Now().Before(end) && !t.Failed(); {
 		p.injectDeath(ctx, everyDeath[p.r.IntN(len(everyDeath))])
 	}
-	for rec.Answers() < minAnswers && ctx.Err() == nil {
+	for rec.ResponseCount() < minAnswers && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 	l.Stop()
@@ -78,7 +78,7 @@ func TestDeaths(t *testing.T) {
 		t.Errorf("after %d replacements an auditor reads:\n%s", used, out)
 	}
 	t.Logf("%d nodes were replaced; no write was committed for at most %.1f s", used,
-		rec.History().Silence(stopped).Seconds())
+		rec.History().LongestCommitGap(stopped).Seconds())
 }
 
 // frequentSnapshots lets new nodes start from snapshots in a short run, too.
@@ -114,15 +114,15 @@ func (p *deathDriver) injectDeath(ctx context.Context, how deathKind) {
 	} else {
 		p.c.Kill(old)
 	}
-	next := fixture.Must(p.c.Pending(ctx))(p.t)
+	next := fixture.Must(p.c.AddPending(ctx))(p.t)
 	if how == twoDie { // before or after it got the seat
 		time.Sleep(time.Duration(p.r.Int64N(2 * silentSeconds * int64(time.Second))))
 		p.c.Kill(next)
-		next = fixture.Must(p.c.Pending(ctx))(p.t)
+		next = fixture.Must(p.c.AddPending(ctx))(p.t)
 	}
 	waiting, cancel := context.WithTimeout(ctx, runTimeout)
 	defer cancel()
-	fixture.Check(p.t, p.c.WaitPart(waiting, next))
+	fixture.Check(p.t, p.c.WaitPartOfNetwork(waiting, next))
 	p.t.Logf("%-52s node %d has the place of node %d after %.1f s", how, next.Index, old.Index,
 		time.Since(began).Seconds())
 	if how == oneFreezes {
@@ -153,7 +153,7 @@ func (p *deathDriver) countReplacements(ctx context.Context) (used int) {
 	k := fixture.Must(p.c.Client(fixture.Must(p.c.WaitHealthy(ctx))(p.t)))(p.t)
 	defer k.Close()
 	vote := 0
-	for _, m := range fixture.Must(sandbox.Group(ctx, k))(p.t) {
+	for _, m := range fixture.Must(sandbox.FetchNodes(ctx, k))(p.t) {
 		if m.Status == "Trusted" {
 			vote++
 		}

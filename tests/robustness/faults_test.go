@@ -99,7 +99,7 @@ type faultInjector struct {
 }
 
 // unit is the unit of times in this file.
-func (b *faultInjector) unit() time.Duration { return b.c.Election() }
+func (b *faultInjector) unit() time.Duration { return b.c.ElectionTimeout() }
 
 // injectAndRecover causes one fault, ends it, and waits until the service has recovered.
 func (b *faultInjector) injectAndRecover(ctx context.Context, f fault) error {

@@ -39,7 +39,7 @@ type smallDiskTest struct {
 	t       *testing.T
 	reserve string // in the configuration; "" means the default
 	c       *cluster.Cluster
-	disks   []*disk.Small
+	disks   []*disk.Tmpfs
 	nodes   []*sandbox.Node
 	rec     *history.Recorder
 	load    *load.Clients
@@ -70,13 +70,13 @@ func runWithSmallDisks(t *testing.T, reserve string, happens func(*smallDiskTest
 	s.nodes = s.c.Nodes()
 	s.load = &load.Clients{
 		Cluster: s.c, Recorder: s.rec, Seed: *firstSeed, Count: clients,
-		Keys: registers, Pause: clientDelay,
+		Keys: registers, Delay: clientDelay,
 	}
 	fixture.Check(t, s.load.Start(ctx))
-	time.Sleep(2 * s.c.Election())
+	time.Sleep(2 * s.c.ElectionTimeout())
 	happens(s, ctx)
-	answers := s.rec.Answers()
-	for s.rec.Answers() < max(minAnswers, answers+minAnswers/4) && ctx.Err() == nil {
+	answers := s.rec.ResponseCount()
+	for s.rec.ResponseCount() < max(minAnswers, answers+minAnswers/4) && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 	s.load.Stop()
@@ -92,7 +92,7 @@ func (s *smallDiskTest) fillCompletely(ctx context.Context) {
 	s.wait(ctx, "a majority fails to write", s.checkMajorityStalled)
 	s.wait(ctx, "the service knows", func() error { return s.checkDiskLevel(ctx, capacity.Full) })
 	s.expectWriteRefused(ctx)
-	time.Sleep(3 * s.c.Election()) // no node may give up
+	time.Sleep(3 * s.c.ElectionTimeout()) // no node may give up
 	s.wait(ctx, "it still does", func() error { return s.checkDiskLevel(ctx, capacity.Full) })
 	s.empty()
 	s.wait(ctx, "the service takes writes again", func() error {
@@ -107,7 +107,7 @@ func (s *smallDiskTest) fillToReserve(ctx context.Context) {
 		return s.checkDiskLevel(ctx, capacity.Reserve)
 	})
 	s.expectWriteRefused(ctx)
-	fixture.Works(s.t, s.c.Pass(ctx, sandbox.Action{Name: "trigger_ledger_chunk"}),
+	fixture.NoError(s.t, s.c.Pass(ctx, sandbox.Action{Name: "trigger_ledger_chunk"}),
 		"members cannot govern")
 	s.wait(ctx, "it still is", func() error { return s.checkDiskLevel(ctx, capacity.Reserve) })
 	s.empty()
@@ -132,7 +132,7 @@ func runInNamespaces(t *testing.T) {
 	cmd := exec.Command(os.Args[0], "-test.run=^"+t.Name()+"$",
 		"-test.v", "-processes", "-binary="+binary, "-keep="+*keepDir)
 	cmd.Env = append(os.Environ(), inNamespacesEnv+"=1")
-	disk.Inside(cmd)
+	disk.InNamespaces(cmd)
 	out, err := cmd.CombinedOutput()
 	t.Logf("%s", out)
 	if err != nil || !bytes.Contains(out, []byte("--- PASS: "+t.Name())) {
@@ -162,7 +162,7 @@ func (s *smallDiskTest) useSmallDisks(o *cluster.Options) {
 			if s.t.Failed() {
 				_ = os.CopyFS(filepath.Join(dir, "kept"), os.DirFS(filepath.Join(at, "ledger")))
 			}
-			fixture.Works(s.t, d.Unmount())
+			fixture.NoError(s.t, d.Unmount())
 		})
 		c := config["ledger"].(map[string]any)
 		c["directory"], c["state_directory"] = "disk/ledger", "disk/state"

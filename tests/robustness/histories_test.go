@@ -50,7 +50,7 @@ func runHistory(t *testing.T, seed uint64, p faultPlan) {
 	c := startCluster(t, p.nodes)
 	rec := history.NewRecorder()
 	l := &load.Clients{
-		Cluster: c, Recorder: rec, Seed: seed, Count: clients, Keys: registers, Pause: clientDelay,
+		Cluster: c, Recorder: rec, Seed: seed, Count: clients, Keys: registers, Delay: clientDelay,
 	}
 	fixture.Check(t, l.Start(ctx))
 	b := &faultInjector{t, c, rand.New(rand.NewPCG(seed, 2))}
@@ -60,7 +60,7 @@ func runHistory(t *testing.T, seed uint64, p faultPlan) {
 			break
 		}
 	}
-	for broken == nil && rec.Answers() < minAnswers && ctx.Err() == nil {
+	for broken == nil && rec.ResponseCount() < minAnswers && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 	l.Stop()
@@ -81,22 +81,22 @@ func stopAndCheck(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load
 	}
 	fence := commitFence(ctx, t, c)
 	nodes := c.Nodes()
-	fixture.Works(t, c.Stop(), "the nodes ended badly")
-	if list := c.Net.Strangers(); len(list) > 0 {
+	fixture.NoError(t, c.Stop(), "the nodes ended badly")
+	if list := c.Net.UnknownDialers(); len(list) > 0 {
 		t.Errorf("connections came from processes that are no nodes: %q", list)
 	}
 	final := compareLedgers(t, c, nodes, fence)
 	verifyLedgers(t, c, nodes[:1]) // the others have the same bytes
 	h := rec.History()
 	if *keepDir != "" {
-		fixture.Works(t, h.Save(c.File("history.json")))
+		fixture.NoError(t, h.Save(c.File("history.json")))
 	}
 	started := time.Now()
 	if err := history.Check(h, final, checkTimeout); err != nil {
 		file := c.File("history.json")
 		t.Errorf("%v\nthe history is in %s (saving: %v)", err, file, h.Save(file))
 	}
-	logSummary(t, h, rec.Answers(), time.Since(started))
+	logSummary(t, h, rec.ResponseCount(), time.Since(started))
 }
 
 // resolveTimeout bounds how long transactions may stay undecided after the last fault has ended.

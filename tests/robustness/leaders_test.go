@@ -26,7 +26,7 @@ func TestLeadersKilledInARow(t *testing.T) {
 	rec := history.NewRecorder()
 	l := &load.Clients{
 		Cluster: c, Recorder: rec, Seed: *firstSeed, Count: clients, Keys: registers,
-		Pause: clientDelay,
+		Delay: clientDelay,
 	}
 	fixture.Check(t, l.Start(ctx))
 	proofs := &receiptSamples{
@@ -41,7 +41,7 @@ func TestLeadersKilledInARow(t *testing.T) {
 		t.Logf("round %2d: node %d was killed, node %d took its place after %.1f s", round+1,
 			leader.Index, next.Index, time.Since(started).Seconds())
 	}
-	for rec.Answers() < minAnswers && ctx.Err() == nil {
+	for rec.ResponseCount() < minAnswers && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
 	}
 	l.Stop()
@@ -101,7 +101,7 @@ func (p *receiptSamples) fetch(ctx context.Context, n *sandbox.Node,
 	k := fixture.Must(p.c.Client(n))(p.t)
 	defer k.Close()
 	b, err := k.Receipt(ctx, id)
-	fixture.Works(p.t, err, "node", n.Index, "receipt of", id)
+	fixture.NoError(p.t, err, "node", n.Index, "receipt of", id)
 	return b, err == nil
 }
 

@@ -77,14 +77,14 @@ func compareLedgers(t *testing.T, c *cluster.Cluster, nodes []*sandbox.Node,
 			t.Fatalf("node %d reported %s committed; its ledger ends at seqno %d without it",
 				n.Index, fence, l.Last())
 		}
-		l.Cut(fence.Seqno)
+		l.Truncate(fence.Seqno)
 		if first == nil {
 			first = l
 		} else if err := history.SamePrefix(first, l); err != nil {
 			t.Errorf("nodes %d and %d: %v", nodes[0].Index, n.Index, err)
 		}
 	}
-	service.SameFiles(t, c.All())
+	service.CompareLedgerFiles(t, c.All())
 	return first
 }
 

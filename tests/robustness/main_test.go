@@ -24,9 +24,10 @@ var (
 	pauseTime = flag.Duration("pause", 0,
 		"how long a paused process stands still; 0 is two and a half election timeouts")
 	keepDir  = flag.String("keep", "", "keep all ledgers and logs in this folder")
-	election = flag.Duration("election", cluster.DefaultElection, "election timeout of the nodes")
-	rounds   = flag.Int("leaders", 10, "how many leaders are killed in a row")
-	dying    = flag.Duration("deaths", 2*time.Minute,
+	election = flag.Duration("election", cluster.DefaultElectionTimeout,
+		"election timeout of the nodes")
+	rounds = flag.Int("leaders", 10, "how many leaders are killed in a row")
+	dying  = flag.Duration("deaths", 2*time.Minute,
 		"how long nodes die at random, and others take their places")
 )
 
@@ -46,7 +47,7 @@ func needProcesses(t *testing.T) {
 		t.Skip("starts many processes and takes minutes: run it with `make robustness`")
 	}
 	if binary == "" { // built once, as it is shipped
-		binary = filepath.Join(service.Lasting(t).TempDir(), "concordat")
+		binary = filepath.Join(service.PackageScoped(t).TempDir(), "concordat")
 		build := exec.Command("go", "build", "-o", binary, "concordat/node/cmd/concordat")
 		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
@@ -83,7 +84,7 @@ func startCluster(t *testing.T, nodes int, change ...func(*cluster.Options)) *cl
 	started := time.Now()
 	o := cluster.Options{
 		Binary: binary, Dir: workspace(t), App: filepath.Join(fixture.Root(t), service.Register),
-		Nodes: nodes, Election: *election,
+		Nodes: nodes, ElectionTimeout: *election,
 		Log: func(string, ...any) {},
 	}
 	for _, f := range change {

@@ -47,15 +47,15 @@ func HTTP(t testing.TB, service []byte, identity []tls.Certificate,
 	}
 	t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{
-		Timeout: Limit, Transport: transport, CheckRedirect: func(*http.Request,
+		Timeout: Timeout, Transport: transport, CheckRedirect: func(*http.Request,
 			[]*http.Request) error {
 			return http.ErrUseLastResponse
 		},
 	}
 }
 
-// Served returns the certificate that an address shows.
-func Served(t testing.TB, address string) *x509.Certificate {
+// ServedCert returns the certificate that an address shows.
+func ServedCert(t testing.TB, address string) *x509.Certificate {
 	t.Helper()
 	c, err := tls.Dial("tcp", strings.TrimPrefix(address, "https://"),
 		&tls.Config{InsecureSkipVerify: true})
@@ -64,14 +64,14 @@ func Served(t testing.TB, address string) *x509.Certificate {
 	return c.ConnectionState().PeerCertificates[0]
 }
 
-// Raw sends bytes on a connection of its own, and returns the node's response as it came.
-func Raw(t testing.TB, url, request string) string {
+// SendRaw sends bytes on a connection of its own, and returns the node's response as it came.
+func SendRaw(t testing.TB, url, request string) string {
 	t.Helper()
 	c, err := tls.Dial("tcp", strings.TrimPrefix(url, "https://"),
 		&tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}})
 	fixture.Check(t, err)
 	defer c.Close()
-	fixture.Check(t, c.SetDeadline(time.Now().Add(Limit)))
+	fixture.Check(t, c.SetDeadline(time.Now().Add(Timeout)))
 	_, err = io.WriteString(c, request)
 	fixture.Check(t, err)
 	var got bytes.Buffer
@@ -92,8 +92,9 @@ type Reply struct {
 	Body   string
 }
 
-// Ask sends one request. It also works while the test cleans up.
-func Ask(t testing.TB, c *http.Client, method, url string, header http.Header, body string) *Reply {
+// Send sends one request. It also works while the test cleans up.
+func Send(t testing.TB, c *http.Client, method, url string, header http.Header,
+	body string) *Reply {
 	t.Helper()
 	req, err := http.NewRequestWithContext(context.Background(), method, url,
 		strings.NewReader(body))
@@ -135,17 +136,17 @@ func (r *Reply) Text(want string) *Reply {
 	return r
 }
 
-// Is checks that the body is this JSON, with members in any order.
-func (r *Reply) Is(document string) *Reply {
+// IsJSON checks that the body is this JSON, with members in any order.
+func (r *Reply) IsJSON(document string) *Reply {
 	r.t.Helper()
 	var want any
 	fixture.Decode(r.t, []byte(document), &want)
-	fixture.Same(r.t, r.Value(), want, r.What, r.Body, document)
+	fixture.DeepEqual(r.t, r.Value(), want, r.What, r.Body, document)
 	return r
 }
 
-// Has checks a header.
-func (r *Reply) Has(name, value string) *Reply {
+// HasHeader checks a header.
+func (r *Reply) HasHeader(name, value string) *Reply {
 	r.t.Helper()
 	fixture.Equal(r.t, r.Header.Get(name), value, r.What, name)
 	return r
@@ -165,8 +166,8 @@ func (r *Reply) expectWords(text string, words []string) *Reply {
 	return r
 }
 
-// Into reads the body as JSON.
-func (r *Reply) Into(v any) *Reply {
+// DecodeJSON reads the body as JSON.
+func (r *Reply) DecodeJSON(v any) *Reply {
 	r.t.Helper()
 	if err := json.Unmarshal([]byte(r.Body), v); err != nil {
 		r.t.Fatalf("%s: %d, %v in %.600q", r.What, r.Status, err, r.Body)
@@ -177,7 +178,7 @@ func (r *Reply) Into(v any) *Reply {
 // Value returns a value inside JSON, nil if it is not there.
 func (r *Reply) Value(path ...string) (v any) {
 	r.t.Helper()
-	r.Into(&v)
+	r.DecodeJSON(&v)
 	for _, name := range path {
 		m, _ := v.(map[string]any)
 		v = m[name]
@@ -250,8 +251,8 @@ func (r *Reply) Unauthorized(policy, message string) *Reply {
 	return r
 }
 
-// At checks a value inside JSON.
-func (r *Reply) At(want any, path ...string) *Reply {
+// HasValue checks a value inside JSON.
+func (r *Reply) HasValue(want any, path ...string) *Reply {
 	r.t.Helper()
 	if got := r.Value(path...); !reflect.DeepEqual(got, want) && (got != nil || want != "") {
 		r.t.Errorf("%s: got %v at %s, want %v; in %.600s", r.What, got, path, want, r.Body)

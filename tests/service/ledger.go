@@ -20,7 +20,7 @@ import (
 // files, so a walk may have to start again.
 func Ledger(t testing.TB, dir string) []*ledger.Entry {
 	t.Helper()
-	for end := time.Now().Add(Limit); ; {
+	for end := time.Now().Add(Timeout); ; {
 		list, err := readEntries(dir)
 		if err == nil {
 			return list
@@ -44,9 +44,9 @@ func readEntries(dir string) (list []*ledger.Entry, err error) {
 	return list, err
 }
 
-// Secret returns the newest ledger secret, which members recover with their shares as after a
-// disaster. Their keys are by member id.
-func Secret(t testing.TB, history []*ledger.Entry, members map[string]*keys.EncryptionKey,
+// RecoverSecret returns the newest ledger secret, which members recover with their shares as after
+// a disaster. Their keys are by member id.
+func RecoverSecret(t testing.TB, history []*ledger.Entry, members map[string]*keys.EncryptionKey,
 	threshold int) *secret.Secret {
 	t.Helper()
 	var row tables.RecoveryShares

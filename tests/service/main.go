@@ -89,21 +89,21 @@ func Verify(t testing.TB, serviceCert string, dirs ...string) {
 }
 
 const (
-	// Limit bounds each wait, also on a busy machine.
-	Limit        = 90 * time.Second
+	// Timeout bounds each wait, also on a busy machine.
+	Timeout      = 90 * time.Second
 	pollInterval = 20 * time.Millisecond
 )
 
-// Until repeats a step until it succeeds.
-func Until(t testing.TB, what string, step func() error) {
+// RetryUntil repeats a step until it succeeds.
+func RetryUntil(t testing.TB, what string, step func() error) {
 	t.Helper()
-	for end := time.Now().Add(Limit); ; time.Sleep(pollInterval) {
+	for end := time.Now().Add(Timeout); ; time.Sleep(pollInterval) {
 		err := step()
 		if err == nil {
 			return
 		}
 		if time.Now().After(end) {
-			t.Fatalf("%s: not in %s: %v", what, Limit, err)
+			t.Fatalf("%s: not in %s: %v", what, Timeout, err)
 		}
 	}
 }
@@ -111,7 +111,7 @@ func Until(t testing.TB, what string, step func() error) {
 // Wait waits until something is so.
 func Wait(t testing.TB, what string, is func() bool) {
 	t.Helper()
-	Until(t, what, func() error {
+	RetryUntil(t, what, func() error {
 		if !is() {
 			return fmt.Errorf("it is not so")
 		}

@@ -20,8 +20,8 @@ type packageTB struct {
 // cleanups of all that is shared. Tests that share something run one after the other.
 var cleanups []func(testing.TB)
 
-// Lasting returns a t for something that lasts until all tests of the package have ended.
-func Lasting(t testing.TB) testing.TB {
+// PackageScoped returns a t for something that lasts until all tests of the package have ended.
+func PackageScoped(t testing.TB) testing.TB {
 	t.Helper()
 	l := &packageTB{TB: t, root: fixture.Must(os.MkdirTemp("", "concordat-test-"))(t)}
 	l.Cleanup(func() { _ = os.RemoveAll(l.root) })

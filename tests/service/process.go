@@ -115,7 +115,7 @@ func (p *Process) WaitEnd() error {
 	p.t.Helper()
 	select {
 	case <-p.exited:
-	case <-time.After(Limit):
+	case <-time.After(Timeout):
 		p.t.Fatalf("%s goes on:\n%s", p.Dir, p.Log())
 	}
 	return p.err
@@ -125,5 +125,5 @@ func (p *Process) WaitEnd() error {
 func (p *Process) Stop() {
 	p.t.Helper()
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	fixture.Works(p.t, p.WaitEnd(), p.Dir, "ended badly")
+	fixture.NoError(p.t, p.WaitEnd(), p.Dir, "ended badly")
 }

@@ -45,13 +45,13 @@ type Service struct {
 // Start starts a service that ends with the test.
 func Start(t testing.TB, o Options) *Service {
 	t.Helper()
-	s, err := Try(t, o)
+	s, err := TryStart(t, o)
 	fixture.Check(t, err)
 	return s
 }
 
-// Try does the same, for a service that may fail to start.
-func Try(t testing.TB, o Options) (*Service, error) {
+// TryStart does the same, for a service that may fail to start.
+func TryStart(t testing.TB, o Options) (*Service, error) {
 	t.Helper()
 	auditAtEnd(t)
 	if o.Binary == "" {
@@ -60,8 +60,8 @@ func Try(t testing.TB, o Options) (*Service, error) {
 	if o.Dir == "" {
 		o.Dir = filepath.Join(t.TempDir(), "workspace")
 	}
-	if o.Delay == "" {
-		o.Delay = "100ms"
+	if o.SignatureDelay == "" {
+		o.SignatureDelay = "100ms"
 	}
 	if o.App != "" && !filepath.IsAbs(o.App) {
 		o.App = filepath.Join(fixture.Root(t), o.App)
@@ -73,7 +73,7 @@ func Try(t testing.TB, o Options) (*Service, error) {
 	}
 	s := &Service{TB: t, Cluster: c, mu: &sync.Mutex{}, written: map[string]string{}}
 	s.stop = sync.OnceFunc(func() {
-		fixture.Works(t, c.Stop(), "stopping")
+		fixture.NoError(t, c.Stop(), "stopping")
 	})
 	t.Cleanup(func() {
 		s.stop()
@@ -117,16 +117,16 @@ func (s *Service) Join() *sandbox.Node {
 	s.Helper()
 	n, err := s.Cluster.Join(s.Context())
 	if err == nil {
-		err = s.WaitPart(s.Context(), n)
+		err = s.WaitPartOfNetwork(s.Context(), n)
 	}
 	fixture.Check(s, err)
 	return n
 }
 
-// Pending adds a node that members do not trust yet.
-func (s *Service) Pending() *sandbox.Node {
+// AddPending adds a node that members do not trust yet.
+func (s *Service) AddPending() *sandbox.Node {
 	s.Helper()
-	n, err := s.Cluster.Pending(s.Context())
+	n, err := s.Cluster.AddPending(s.Context())
 	fixture.Check(s, err)
 	return n
 }
@@ -208,12 +208,12 @@ func Addresses(t testing.TB, dir string) (list map[string]string) {
 // NodeLog returns a node's log.
 func (s *Service) NodeLog(n *sandbox.Node) string {
 	b, err := os.ReadFile(filepath.Join(n.Dir, "node.log"))
-	fixture.Works(s, err, "node", n.Index, "has no log")
+	fixture.NoError(s, err, "node", n.Index, "has no log")
 	return string(b)
 }
 
-// Lines returns the lines of a node's log that have all words.
-func (s *Service) Lines(n *sandbox.Node, words ...string) (found []string) {
+// LogLines returns the lines of a node's log that have all words.
+func (s *Service) LogLines(n *sandbox.Node, words ...string) (found []string) {
 	for line := range strings.Lines(s.NodeLog(n)) {
 		if !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(line, w) }) {
 			found = append(found, line)
@@ -222,16 +222,17 @@ func (s *Service) Lines(n *sandbox.Node, words ...string) (found []string) {
 	return found
 }
 
-// Says waits until a node's log has a line with all words.
-func (s *Service) Says(n *sandbox.Node, words ...string) {
+// WaitLogLine waits until a node's log has a line with all words.
+func (s *Service) WaitLogLine(n *sandbox.Node, words ...string) {
 	s.Helper()
 	Wait(s, fmt.Sprintf("node %d says %q", n.Index, words), func() bool {
-		return len(s.Lines(n, words...)) > 0
+		return len(s.LogLines(n, words...)) > 0
 	})
 }
 
-// Object returns a part of a configuration, which Options.Adjust changes. It makes what is missing.
-func Object(config map[string]any, path ...string) map[string]any {
+// ConfigObject returns a part of a configuration, which Options.Adjust changes. It makes what is
+// missing.
+func ConfigObject(config map[string]any, path ...string) map[string]any {
 	for _, name := range path {
 		next, ok := config[name].(map[string]any)
 		if !ok {
@@ -245,7 +246,7 @@ func Object(config map[string]any, path ...string) map[string]any {
 
 // Interfaces returns the configured interfaces for clients.
 func Interfaces(config map[string]any) map[string]any {
-	return Object(config, "network", "rpc_interfaces")
+	return ConfigObject(config, "network", "rpc_interfaces")
 }
 
 // Redirecting returns an interface that redirects requests to the right node.

@@ -31,7 +31,7 @@ func (s *Service) TryPut(ctx context.Context, n *sandbox.Node, key, value string
 		return ledger.TxID{}, err
 	}
 	defer c.Close()
-	id, err := Committed(ctx, c, http.MethodPut, "/app/register/"+key, value)
+	id, err := SendCommitted(ctx, c, http.MethodPut, "/app/register/"+key, value)
 	if err == nil {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -40,8 +40,8 @@ func (s *Service) TryPut(ctx context.Context, n *sandbox.Node, key, value string
 	return id, err
 }
 
-// Committed sends text and waits until its transaction is committed.
-func Committed(ctx context.Context, c *client.Client, method, path, body string) (ledger.TxID,
+// SendCommitted sends text and waits until its transaction is committed.
+func SendCommitted(ctx context.Context, c *client.Client, method, path, body string) (ledger.TxID,
 	error) {
 	a, err := c.Do(ctx, method, path,
 		http.Header{"Content-Type": {"text/plain"}, "X-Concordat-Wait": {"committed"}},
@@ -71,7 +71,7 @@ func (s *Service) ReadAll() int {
 	for _, n := range s.Nodes() {
 		c := s.Client(n)
 		for key, want := range s.written {
-			Until(s, fmt.Sprintf("reading %s at node %d", key, n.Index), func() error {
+			RetryUntil(s, fmt.Sprintf("reading %s at node %d", key, n.Index), func() error {
 				a, err := c.Do(context.Background(), http.MethodGet, "/app/register/"+key, nil, nil)
 				if err == nil && string(a.Body) != want {
 					err = fmt.Errorf("it is %d %q, want %q", a.Status, a.Body, want)
@@ -84,8 +84,8 @@ func (s *Service) ReadAll() int {
 	return len(s.written)
 }
 
-// SameFiles compares the complete ledger files of nodes by name. There must be some.
-func SameFiles(t testing.TB, nodes []*sandbox.Node) {
+// CompareLedgerFiles compares the complete ledger files of nodes by name. There must be some.
+func CompareLedgerFiles(t testing.TB, nodes []*sandbox.Node) {
 	t.Helper()
 	first, shared := map[string][]byte{}, 0
 	for _, n := range nodes {

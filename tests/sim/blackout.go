@@ -13,16 +13,16 @@ import (
 
 // Blackout has what is left when power is lost everywhere at some moment of a run.
 type Blackout struct {
-	Told   ledger.TxID // the last transaction that was reported to a client as committed
-	Copies []Copy      // one for each member of the group, and of the one before during a change
-	Ledger [][]byte    // the entries up to Committed, from the first one on
+	Committed ledger.TxID // the last transaction that was reported to a client as committed
+	Copies    []DiskCopy  // one for each member of the group, and of the one before during a change
+	Ledger    [][]byte    // the entries up to Committed, from the first one on
 	// Snapshot is the end of a ledger file before Committed, from which a node may start; zero for
 	// none.
 	Snapshot prefix.Origin
 }
 
-// Copy is the disk of one member.
-type Copy struct {
+// DiskCopy is the disk of one member.
+type DiskCopy struct {
 	Lost bool        // with its machine, earlier
 	Late bool        // its end is from before this node was a member
 	End  ledger.TxID // its last signature transaction: a recovery continues there
@@ -68,17 +68,18 @@ func (w *world) stableMembers() []uint64 {
 
 func (w *world) captureBlackout(members []uint64) Blackout {
 	b := Blackout{
-		Told: w.reference.signature, Ledger: w.reference.raw[:w.reference.signature.Seqno],
+		Committed: w.reference.signature, Ledger: w.reference.raw[:w.reference.signature.Seqno],
 	}
-	for s := b.Told.Seqno - w.rng.Uint64N(b.Told.Seqno); s > 0 && b.Snapshot.Last.IsZero(); s-- {
+	for s := b.Committed.Seqno - w.rng.Uint64N(b.Committed.Seqno); s > 0 &&
+		b.Snapshot.Last.IsZero(); s-- {
 		if h, _ := ledger.ParseHeader(b.Ledger[s-1]); h.Flags&ledger.FlagChunkAfter != 0 {
 			b.Snapshot = w.reference.originAt(w, s)
 		}
 	}
 	for _, id := range members {
-		n, c := w.byID[id], Copy{Lost: true}
+		n, c := w.byID[id], DiskCopy{Lost: true}
 		if n.isRunning() {
-			c = w.readCopy(n.fs.Loss(w.rng), n, b.Told)
+			c = w.readCopy(n.fs.AfterPowerLoss(w.rng), n, b.Committed)
 		}
 		b.Copies = append(b.Copies, c)
 	}
@@ -86,7 +87,7 @@ func (w *world) captureBlackout(members []uint64) Blackout {
 }
 
 // readCopy reads a disk up to its first error.
-func (w *world) readCopy(disk *simfs.FS, n *node, told ledger.TxID) (c Copy) {
+func (w *world) readCopy(disk *simfs.FS, n *node, told ledger.TxID) (c DiskCopy) {
 	status, _ := w.reference.valueAt(stateKey(tables.NodesInfo, n.key), n.base)
 	c.Has = n.base >= told.Seqno
 	d, err := chunk.DirOptions{FS: disk, Recovery: true}.Open(ledgerDir)

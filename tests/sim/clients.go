@@ -30,7 +30,7 @@ func (w *world) runClient() {
 		switch {
 		case w.oneIn(12):
 			w.linearRead(n)
-		case !n.core.Leads() && w.oneIn(2):
+		case !n.core.IsLeader() && w.oneIn(2):
 			w.stats.FollowerReads++
 			w.readKeys(n, 3)
 		default:
@@ -164,7 +164,7 @@ func (w *world) recordSequenced(n *node, r *txRecord, q *core.Request) {
 		w.failf("I16: %s sequenced %v although its retirement %v is in its log",
 			n, r.id, n.removal)
 	}
-	if !n.core.Leads() || n.core.Role().View != r.id.View {
+	if !n.core.IsLeader() || n.core.Role().View != r.id.View {
 		w.failf("I6: %s sequenced %v and is %+v", n, r.id, n.core.Role())
 	}
 	r.writes = q.Writes

@@ -166,7 +166,7 @@ func verifySignature(j *core.VerifyJob) error {
 // Trust does not matter here: it is always one id.
 func (n *node) trackRoots() {
 	roots := &cosign.Register{}
-	roots.Node(strings.Repeat("0", 64), true)
+	roots.SetNodeTrusted(strings.Repeat("0", 64), true)
 	n.roots = roots
 	n.store.OnCommit(receipt.SignaturesTable, func(_ ledger.TxID, m ledger.MapWrites) {
 		for _, row := range m.Writes {
@@ -175,14 +175,14 @@ func (n *node) trackRoots() {
 				n.w.failf("%s committed a signature that cannot be read: %v", n, err)
 				return
 			}
-			roots.Signed(cosign.Root{ID: s.TxID, Root: s.Root})
+			roots.ObserveSignature(cosign.Root{ID: s.TxID, Root: s.Root})
 		}
 	})
 }
 
 // checkCosigning lets all others co-sign the commits that a node reports (I15).
 func (w *world) checkCosigning(n *node) {
-	for s, due := n.roots.Next(); due; s, due = n.roots.Next() {
+	for s, due := n.roots.NextStatement(); due; s, due = n.roots.NextStatement() {
 		for _, r := range s.Roots {
 			if !w.reference.isSignature(r.ID) || w.reference.roots[r.ID.Seqno-1] != r.Root {
 				w.failf("I15: %s would co-sign a root at %v that was not committed there",
@@ -193,13 +193,13 @@ func (w *world) checkCosigning(n *node) {
 			if !o.isRunning() {
 				continue
 			}
-			switch err := o.roots.Check(s); {
+			switch err := o.roots.CheckStatement(s); {
 			case err == nil:
 				w.stats.Cosigned++
-			case errors.Is(err, cosign.ErrUntrue):
+			case errors.Is(err, cosign.ErrMismatch):
 				w.failf("I15: %s and %s would co-sign different roots: %v", n, o, err)
 			}
 		}
-		n.roots.Stated(s)
+		n.roots.ObserveStatement(s)
 	}
 }

@@ -66,9 +66,9 @@ func (w *world) failAllMachines(alive []*node) {
 	var disks []crashedDisk
 	for _, n := range w.nodes {
 		if (!n.dead || slices.Contains(alive, n)) && n.core != nil {
-			disk := n.fs.Kill()
+			disk := n.fs.AfterKill()
 			if w.mode == core.SyncCommit && !w.oneIn(4) {
-				disk = n.fs.Loss(w.rng)
+				disk = n.fs.AfterPowerLoss(w.rng)
 			}
 			disks = append(disks, w.examineDisk(n, disk))
 		}

@@ -141,15 +141,15 @@ func (w *world) crashNode() {
 	}
 	w.tracef("%s crashes", n)
 	w.stats.Crashes++
-	disk := n.fs.Kill()
+	disk := n.fs.AfterKill()
 	switch {
 	case n.writing && w.oneIn(2):
 		w.stats.CrashesInSync++
 		n.fs.FailSync = true
-		_ = n.disk.Do(n.work)
-		disk = n.fs.Loss(w.rng)
+		_ = n.disk.WriteBatch(n.work)
+		disk = n.fs.AfterPowerLoss(w.rng)
 	case w.oneIn(2):
-		disk = n.fs.Loss(w.rng)
+		disk = n.fs.AfterPowerLoss(w.rng)
 	}
 	n.dead = true
 	switch {
@@ -161,7 +161,7 @@ func (w *world) crashNode() {
 		disk = n.image
 	default:
 		w.stats.DiskKept++
-		if w.oneIn(2) && disk.Damage(w.rng) {
+		if w.oneIn(2) && disk.CorruptByte(w.rng) {
 			w.stats.DiskDamaged++
 		}
 	}
@@ -182,7 +182,7 @@ func (w *world) drainNode() {
 	until := w.now + 2*electionTimeout
 	var wait func()
 	wait = func() {
-		if w.now < until && !n.core.Idle() {
+		if w.now < until && !n.core.AllCommitted() {
 			n.scheduleAfter(tick, wait)
 			return
 		}
@@ -196,7 +196,7 @@ func (w *world) drainNode() {
 func (w *world) saveDiskImages() {
 	for _, n := range w.nodes {
 		if n.isRunning() && w.oneIn(2) {
-			n.image = n.fs.Kill()
+			n.image = n.fs.AfterKill()
 		}
 	}
 }
@@ -227,7 +227,7 @@ func (w *world) failSync() {
 }
 
 func (w *world) fillDisk() {
-	w.failDisk(&w.stats.FullDisk, func(fs *simfs.FS) { fs.Room = int64(w.rng.IntN(3000)) })
+	w.failDisk(&w.stats.FullDisk, func(fs *simfs.FS) { fs.FreeSpace = int64(w.rng.IntN(3000)) })
 }
 
 // fillAllDisks fills the disks of all nodes at the same time, and frees space again later.
@@ -290,7 +290,7 @@ func (w *world) healFaults() {
 	for _, n := range w.nodes {
 		n.slowDiskTo, n.slowSignerTo = 0, 0
 		w.resumeNode(n)
-		n.faulty, n.fs.FailIn, n.fs.FailSync, n.fs.Room = false, -1, false, -1
+		n.faulty, n.fs.FailIn, n.fs.FailSync, n.fs.FreeSpace = false, -1, false, -1
 	}
 }
 
@@ -370,7 +370,7 @@ var strandingStages = []struct {
 		func(s *strandingScenario, from, to *node) bool {
 			return s.isStrandedOrLeaver(from) != s.isStrandedOrLeaver(to)
 		},
-		func(s *strandingScenario, _ *world) bool { return s.stranded.core.Leads() },
+		func(s *strandingScenario, _ *world) bool { return s.stranded.core.IsLeader() },
 	},
 	{ // the others complete the change
 		func(s *strandingScenario, from, to *node) bool {

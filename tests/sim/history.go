@@ -189,7 +189,7 @@ type awaitedSegment struct {
 // recordAwaited records that a client waits for a transaction.
 func (n *node) recordAwaited(id ledger.TxID) {
 	a := &n.awaited
-	if n.core.Leads() && id.View == n.core.Role().View && id.Seqno >= a.first &&
+	if n.core.IsLeader() && id.View == n.core.Role().View && id.Seqno >= a.first &&
 		!slices.Contains(a.txs, id.Seqno) {
 		a.txs = append(a.txs, id.Seqno)
 	}
@@ -203,9 +203,9 @@ const maxBatchDelay = 10 * time.Millisecond
 // unless a rate was set or there are many other writes.
 func (n *node) checkAwaited() {
 	w, a := n.w, &n.awaited
-	if !n.core.Leads() || !n.core.Holding() || w.rate != 0 || len(a.txs) == 0 ||
+	if !n.core.IsLeader() || !n.core.IsCloseDelayed() || w.rate != 0 || len(a.txs) == 0 ||
 		n.clockOffset != a.offset ||
-		n.core.Last().Seqno+1-a.first-uint64(len(a.txs)) > core.SigBeside {
+		n.core.Last().Seqno+1-a.first-uint64(len(a.txs)) > core.SigMaxUnawaited {
 		a.held = false
 		return
 	}
@@ -224,7 +224,7 @@ func (w *world) hasConverged() bool {
 		return false
 	}
 	l := w.currentLeader()
-	if l == nil || !l.core.Idle() || l.group.Joint() ||
+	if l == nil || !l.core.AllCommitted() || l.group.Joint() ||
 		l.core.Committed() != w.reference.lastID() || !l.core.Role().Serving {
 		return false
 	}

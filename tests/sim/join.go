@@ -26,7 +26,7 @@ type joinState struct {
 	// does, also for the flags of a signature transaction. So everything up to the last signature
 	// transaction but one is proven, and later entries stay in unproven until then.
 	proven, next prefix.Origin
-	unproven     []prefix.Checked
+	unproven     []prefix.VerifiedEntry
 }
 
 // newJoiner starts a process that will become a member.
@@ -130,7 +130,7 @@ func (n *node) restartVerifier(o prefix.Origin) {
 // unproven ones must be fetched again.
 func (n *node) verifyEntry(raw []byte) error {
 	j := n.join
-	x, err := j.run.Entry(raw)
+	x, err := j.run.VerifyNext(raw)
 	if err != nil {
 		n.dropUnproven()
 		return err
@@ -212,7 +212,7 @@ func (n *node) fetchLedger(peer *node) {
 func (n *node) serveEntries(to *node, first, last ledger.Seqno) (entries []byte, ok bool) {
 	w := n.w
 	if !n.isRunning() || first <= n.base || n.pausedTo > w.now || w.arePartitioned(n, to) ||
-		!n.core.Reached().Covers(last) || w.faultPerMille(w.loss) {
+		!n.core.GroupCommit().Covers(last) || w.faultPerMille(w.loss) {
 		return nil, false
 	}
 	for s := first; s <= last; s++ {
@@ -287,7 +287,7 @@ func (w *world) caughtUp(id uint64) bool {
 		return false
 	}
 	has := uint64(len(n.written))
-	return !l.core.Reached().Covers(has + uint64(51+w.rng.IntN(200)))
+	return !l.core.GroupCommit().Covers(has + uint64(51+w.rng.IntN(200)))
 }
 
 // runFetch gets the entries that raft does not send any more.
@@ -311,7 +311,7 @@ func (n *node) runFetch(f *core.Fetch) {
 		peer := w.byID[f.Peer]
 		last := min(f.To.Last.Seqno, first+uint64(w.rng.IntN(300)))
 		if o := w.anyRunning(); (w.oneIn(4) || first <= peer.base) && o.base < first &&
-			o.core.Reached().Covers(last) {
+			o.core.GroupCommit().Covers(last) {
 			peer = o
 		}
 		got, ok := peer.serveEntries(n, first, last)

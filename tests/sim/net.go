@@ -57,7 +57,7 @@ func (w *world) sendMessage(from *node, m *core.Message) {
 	}
 	if m.GetType() == raftpb.MsgTimeoutNow {
 		w.stats.HandedOver++
-		if !from.core.Idle() {
+		if !from.core.AllCommitted() {
 			w.failf("%s hands over at %v, and %v is sequenced and would be lost", from,
 				from.core.Committed(), from.core.Last())
 		}

@@ -42,7 +42,7 @@ type node struct {
 	image        *simfs.FS // its disk at an earlier time
 	faulty       bool      // its disk is about to fail
 
-	work    []core.Work
+	work    []core.DiskWork
 	writing bool
 
 	// State of the checkers.
@@ -122,12 +122,12 @@ func (n *node) chunkOptions() chunk.Options {
 func (n *node) startCore(cfg core.Config, writer *chunk.Writer) {
 	w := n.w
 	n.disk = core.Disk{Ledger: writer, Mode: w.mode}
-	cfg.ID, cfg.State, cfg.Secrets, cfg.Old, cfg.Nodes, cfg.Trace = n.id, n.store, n.keys,
+	cfg.ID, cfg.State, cfg.Secrets, cfg.ReadSegment, cfg.Nodes, cfg.Trace = n.id, n.store, n.keys,
 		n.readOld, voterChanges, n.segmentEvent
 	cfg.ChunkSize, cfg.SnapshotTxCount = w.chunkSize, w.snapshotTx
 	cfg.SegmentTx, cfg.SegmentBytes, cfg.InFlight = w.segmentTx, w.segmentSize, w.inFlight
 	cfg.SigRate, cfg.SigBurst, cfg.SigDelay = w.rate, 2, 200*time.Millisecond
-	cfg.MaxUncommittedTx, cfg.RaftBytes, cfg.TailBytes, cfg.KeptSegments = w.maxPending,
+	cfg.MaxUncommittedTx, cfg.RaftBytes, cfg.TailBytes, cfg.MaxLogSegments = w.maxPending,
 		w.raftBytes, w.tailBytes, w.kept
 	cfg.ElectionTick = electionTick
 	c, err := core.New(cfg)
@@ -161,7 +161,7 @@ func (n *node) flushStore() {
 	if err := n.store.Flush(); err != nil {
 		n.w.failf("%s: flush: %v", n, err)
 	}
-	if n.disk.Behind() > 4000 {
+	if n.disk.UnsyncedBytes() > 4000 {
 		if err := n.disk.Sync(); err != nil {
 			n.stopOnDiskError(err)
 		}
@@ -170,9 +170,9 @@ func (n *node) flushStore() {
 
 // drainEffects carries out the requests of the core, as the shell does.
 func (n *node) drainEffects() {
-	for n.isRunning() && (n.core.MayClose() || !n.core.Quiet()) {
-		n.core.Close(n.localTime())
-		e := n.core.Take()
+	for n.isRunning() && (n.core.MayCloseSegment() || !n.core.HasNoEffects()) {
+		n.core.CloseSegmentIfDue(n.localTime())
+		e := n.core.TakeEffects()
 		n.dispatchEffects(&e)
 	}
 }
@@ -180,7 +180,7 @@ func (n *node) drainEffects() {
 func (n *node) dispatchEffects(e *core.Effects) {
 	w := n.w
 	for _, a := range e.Appends {
-		n.work = append(n.work, core.Work{Append: a})
+		n.work = append(n.work, core.DiskWork{Append: a})
 	}
 	if !e.Committed.IsZero() {
 		w.tracef("committed %v", e.Committed)
@@ -191,7 +191,7 @@ func (n *node) dispatchEffects(e *core.Effects) {
 					n, e.Committed, s)
 			}
 		}
-		n.work = append(n.work, core.Work{Commit: e.Committed.Seqno})
+		n.work = append(n.work, core.DiskWork{Commit: e.Committed.Seqno})
 	}
 	if len(n.work) > 0 && !n.writing {
 		n.writing = true
@@ -210,8 +210,8 @@ func (n *node) dispatchEffects(e *core.Effects) {
 	for _, m := range e.Messages {
 		w.sendMessage(n, m)
 	}
-	if e.Wake != 0 {
-		n.scheduleAfter(e.Wake-n.localTime(), func() { n.core.Wake(n.localTime()) })
+	if e.WakeAt != 0 {
+		n.scheduleAfter(e.WakeAt-n.localTime(), func() { n.core.Wake(n.localTime()) })
 	}
 	for _, id := range e.Snapshots {
 		n.snapshotDue(id)
@@ -220,7 +220,7 @@ func (n *node) dispatchEffects(e *core.Effects) {
 		close(ch)
 		n.recheckWatched(ch)
 	}
-	if e.Group {
+	if e.GroupChanged {
 		n.groupChanged()
 	}
 }
@@ -321,7 +321,7 @@ func (n *node) writeBatch() {
 	}
 	batch := n.work
 	n.work, n.writing = nil, false
-	err := n.disk.Do(batch)
+	err := n.disk.WriteBatch(batch)
 	if err == nil {
 		n.recordWritten(batch)
 		for _, x := range batch {
@@ -330,7 +330,7 @@ func (n *node) writeBatch() {
 			}
 		}
 		n.drainEffects() // publishes commits before the files are completed, as the shell may
-		err = n.disk.Complete(batch)
+		err = n.disk.CompleteChunks(batch)
 	}
 	if err != nil {
 		n.stopOnDiskError(err)
@@ -338,13 +338,13 @@ func (n *node) writeBatch() {
 }
 
 // recordWritten records what was given to the disk, and what is certain to be on it.
-func (n *node) recordWritten(batch []core.Work) {
+func (n *node) recordWritten(batch []core.DiskWork) {
 	for _, x := range batch {
 		if x.Append == nil {
 			continue
 		}
-		if a := x.Append; a.Cut && a.To < uint64(len(n.written)) {
-			n.written, n.durable = n.written[:a.To], min(n.durable, a.To)
+		if a := x.Append; a.Truncate && a.TruncateTo < uint64(len(n.written)) {
+			n.written, n.durable = n.written[:a.TruncateTo], min(n.durable, a.TruncateTo)
 		}
 		for _, s := range x.Append.Segments {
 			n.noteWritten(s)
@@ -353,7 +353,7 @@ func (n *node) recordWritten(batch []core.Work) {
 	if next := n.disk.Ledger.Next(); next != uint64(len(n.written))+1 {
 		n.w.failf("I11: %s acknowledges %d, and its file ends before %d", n, len(n.written), next)
 	}
-	if n.fs.Clean() {
+	if n.fs.IsDurable() {
 		n.durable = uint64(len(n.written))
 	}
 }
@@ -441,7 +441,7 @@ func (n *node) readOld(first ledger.Seqno, count int) (b []byte, err error) {
 
 // checkInvariants checks the node after each of its steps.
 func (n *node) checkInvariants() {
-	w, role, leads, commit := n.w, n.core.Role(), n.core.Leads(), n.core.Committed()
+	w, role, leads, commit := n.w, n.core.Role(), n.core.IsLeader(), n.core.Committed()
 	if role.View < n.role.View {
 		w.failf("I2: %s went from view %d to %d", n, n.role.View, role.View)
 	}

@@ -61,7 +61,7 @@ func voterChanges(ws ledger.WriteSet) (list []core.NodeChange) {
 func (n *node) trustedNodes() (ids []uint64) {
 	tx := n.store.Begin()
 	defer tx.Release()
-	tables.Nodes.Readable(tx, func(key string, row tables.NodeInfo) {
+	tables.Nodes.EachReadable(tx, func(key string, row tables.NodeInfo) {
 		if row.Status == tables.NodeTrusted {
 			id, _ := membership.RaftID(key)
 			ids = append(ids, id)
@@ -156,7 +156,7 @@ func (s membershipAdapter) appliedGroup() membership.Group { return s.core.Group
 // submitTx sequences a transaction and releases it.
 func (s membershipAdapter) submitTx(tx *kv.Tx) (ledger.TxID, error) {
 	defer tx.Release()
-	return s.w.sequenceTx(s.node, tx, core.Request{Caught: s.w.caughtUp})
+	return s.w.sequenceTx(s.node, tx, core.Request{CaughtUp: s.w.caughtUp})
 }
 
 // completeRetirements marks nodes that are retired permanently as removable: the group that

@@ -161,9 +161,9 @@ func (w *world) changeVoters(l *node) {
 		w.setStatus(tx, id, tables.NodeRetired)
 	}
 	w.tracef("change to %v", w.nodeNames(after))
-	r := core.Request{Caught: w.caughtUp}
+	r := core.Request{CaughtUp: w.caughtUp}
 	if w.oneIn(4) {
-		r.Caught = nil
+		r.CaughtUp = nil
 	}
 	id, err := w.sequenceTx(l, tx, r)
 	if err != nil {
@@ -376,7 +376,7 @@ func (w *world) countRefusal(n *node, err error, reads bool) {
 		}
 	case errors.Is(err, refusal.ErrReconfiguring):
 		w.stats.Reconfiguring++
-	case errors.Is(err, refusal.ErrStall):
+	case errors.Is(err, refusal.ErrWouldStall):
 		w.stats.Stalled++
 		w.operator.nextChangeAt = w.now + w.jitter(w.runPlan.storm)
 	case errors.Is(err, refusal.ErrTooManyPending), errors.Is(err, refusal.ErrNotPrimary):

@@ -17,8 +17,8 @@ import (
 )
 
 // In half of the runs members vote a rule, and by it new nodes take the seats of dead ones. The
-// code that decides is the product's: a membership.Keeper on each node, and membership.Joins for
-// the requests of new nodes.
+// code that decides is the product's: a membership.Replacer on each node, and
+// membership.JoinHandler for the requests of new nodes.
 
 // timeScale is how much faster time passes for that code. Its times are whole seconds, and a run is
 // short.
@@ -155,12 +155,12 @@ func (s membershipAdapter) handleJoin(joiner *node) {
 	give := &membership.Service{
 		Secrets: s.keys.secretChain(), Committed: s.store.Committed(),
 		// or a service that is not open trusts it at once
-		Caught: func(string) bool { return false },
+		CaughtUp: func(string) bool { return false },
 	}
 	tx := s.store.Begin()
 	row := joiner.nodeRow(tables.NodePending)
-	joins := membership.Joins{
-		Evidence: evidence, Runs: func(id string) bool { return !w.byKey(id).dead },
+	joins := membership.JoinHandler{
+		Evidence: evidence, IsRunning: func(id string) bool { return !w.byKey(id).dead },
 	}
 	response, err := joins.Join(tx, give,
 		&membership.Request{Info: row, Evidence: *membership.EvidenceOf(&row.QuoteInfo)},
@@ -191,7 +191,7 @@ func (s membershipAdapter) handOutKeys(joiner *node) {
 	w.tracef("%s gets the keys, because of %v", joiner, trust)
 	w.stats.Admitted++
 	joiner.join.admitted = true
-	if !s.core.Reached().Covers(at) {
+	if !s.core.GroupCommit().Covers(at) {
 		w.failf("rule: %s gives the keys to %s before %v is committed", s, joiner, trust)
 	}
 	w.history.trusts[at] = trust
@@ -211,9 +211,9 @@ func (k *keyring) secretChain() *secret.Chain {
 // startReplacer lets a node carry out the rule.
 func (n *node) startReplacer() {
 	s := membershipAdapter{n}
-	k := &membership.Keeper{KeeperConfig: membership.KeeperConfig{
-		Ledger: s, Submit: s.submitReplacement, Group: s.appliedGroup, Look: s.observePeers,
-		Meet: s.probeNode, Secret: s.currentSecretStart,
+	k := &membership.Replacer{ReplacerConfig: membership.ReplacerConfig{
+		Ledger: s, Submit: s.submitReplacement, Group: s.appliedGroup, Observe: s.observePeers,
+		Probe: s.probeNode, Secret: s.currentSecretStart,
 		Now: func() time.Time { return time.Unix(0, 0).Add(timeScale * n.localTime()) },
 		Log: slog.New(slog.DiscardHandler),
 	}}
@@ -225,13 +225,14 @@ func (n *node) startReplacer() {
 	n.scheduleAfter(n.w.jitter(time.Second/timeScale), check)
 }
 
-func (s membershipAdapter) observePeers() membership.Sight {
+func (s membershipAdapter) observePeers() membership.Observation {
 	silent := map[string]time.Duration{s.key: 0}
 	for _, p := range s.core.Peers() {
-		silent[s.w.byID[p.ID].key] = timeScale * tick * time.Duration(p.Silent)
+		silent[s.w.byID[p.ID].key] = timeScale * tick * time.Duration(p.SilentTicks)
 	}
-	return membership.Sight{
-		Silent: silent, Election: timeScale * electionTimeout, Joining: evidence, Joined: evidence,
+	return membership.Observation{
+		Silent: silent, ElectionTimeout: timeScale * electionTimeout, JoinVerifier: evidence,
+		PeerVerifier: evidence,
 		Ready: func(id string) bool {
 			n := s.w.byKey(id)
 			return !n.faulty && n.pausedTo <= s.w.now && s.w.caughtUp(n.id)
@@ -265,7 +266,7 @@ func (s membershipAdapter) currentSecretStart(*kv.Tx) (ledger.Seqno, error) {
 func (s membershipAdapter) submitReplacement(tx *kv.Tx) (ledger.TxID, error) {
 	heard, voters := 1, len(s.core.Group().Voters)
 	for _, p := range s.core.Peers() {
-		if p.Silent < electionTick {
+		if p.SilentTicks < electionTick {
 			heard++
 		}
 	}

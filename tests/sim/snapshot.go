@@ -78,7 +78,7 @@ func (t *referenceLedger) originAt(w *world, at ledger.Seqno) prefix.Origin {
 			return t.idAt(s).View
 		})
 	for _, raw := range t.raw[:at] {
-		if _, err := run.Entry(raw); err != nil {
+		if _, err := run.VerifyNext(raw); err != nil {
 			w.failf("the ledger does not verify: %v", err)
 			break
 		}

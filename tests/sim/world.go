@@ -91,7 +91,7 @@ func Run(seed uint64, trace func(string)) Result {
 func (w *world) catchBroken(seed uint64, do func()) {
 	defer func() {
 		if p := recover(); p != nil {
-			broken, ok := p.(*core.Broken)
+			broken, ok := p.(*core.InvariantError)
 			if !ok {
 				panic(fmt.Sprintf("seed %d at %v in %s: %v", seed, w.now, w.runningNode, p))
 			}
@@ -243,7 +243,7 @@ func (w *world) runOnNode(n *node, do func()) {
 // currentLeader returns an active leader with the highest view; nil if there is none.
 func (w *world) currentLeader() (leader *node) {
 	for _, n := range w.nodes {
-		if n.isRunning() && n.core.Leads() && (leader == nil ||
+		if n.isRunning() && n.core.IsLeader() && (leader == nil ||
 			n.core.Role().View > leader.core.Role().View) {
 			leader = n
 		}

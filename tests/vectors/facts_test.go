@@ -150,7 +150,7 @@ func (w *recordedService) coseSignatures() any {
 			cert := pki.Parse(w.t, service)
 			pub := fixture.Must(keys.CertKey(cert))(w.t)
 			r, err := cose.ParseRoot(message)
-			if err != nil || !r.Exact(message) || r.TxID != e.ID() ||
+			if err != nil || !r.HasKnownEncoding(message) || r.TxID != e.ID() ||
 				!bytes.Equal(receipt.MarshalCOSERow(message), row) {
 				w.t.Errorf("%v: COSE signature: %v", e.ID(), err)
 			} else if err := r.Verify(pub, tree.Root()); err != nil {
@@ -229,7 +229,7 @@ func (w *recordedService) identities() any {
 		}
 		message := fromBase64(w.t, row["endorsement"].(string))
 		id, err := cose.ParseIdentity(message)
-		if err != nil || !id.Exact(message) {
+		if err != nil || !id.HasKnownEncoding(message) {
 			w.t.Fatalf("%v: %v", e.ID(), err)
 		}
 		key, err := keys.ParseSPKI(fromBase64(w.t, row["endorsing_key"].(string)))

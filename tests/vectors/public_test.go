@@ -136,7 +136,7 @@ func TestEntryVectors(t *testing.T) {
 	tree := merkle.New()
 	for _, want := range f.Entries {
 		got := want.complete(t, s, &tree)
-		fixture.Same(t, got, want, want.TxID)
+		fixture.DeepEqual(t, got, want, want.TxID)
 		e := fixture.Must(ledger.ParseEntry(unhex(t, want.Raw)))(t)
 		if _, err := s.Open(e); err != nil {
 			t.Error(err)
@@ -182,7 +182,7 @@ func TestReceiptVectors(t *testing.T) {
 		switch {
 		case c.Valid && err != nil:
 			t.Errorf("%s: %v", c.Name, err)
-		case !c.Valid && !fixture.Says(err, c.Why):
+		case !c.Valid && !fixture.ErrorContains(err, c.Why):
 			t.Errorf("%s: %v, want %q", c.Name, err, c.Why)
 		case !c.Valid && !errors.Is(err, receipt.ErrInvalid) &&
 			!errors.Is(err, receipt.ErrMalformed):
@@ -208,13 +208,13 @@ type consortium struct {
 	endorsement      []byte // X.509
 	identity         []byte // COSE
 	claims           []byte
-	window           keys.Window
+	window           keys.Validity
 }
 
 func newConsortium(t *testing.T) *consortium {
 	c := &consortium{
 		t: t, claims: []byte("the claims of the application"),
-		window: keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 36500),
+		window: keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 36500),
 	}
 	key := func() *keys.PrivateKey {
 		k, err := keys.Generate(elliptic.P384(), rand.Reader)
@@ -407,7 +407,7 @@ func TestSnapshotVectors(t *testing.T) {
 		t.Error(err)
 	}
 	key := fixture.Must(secret.FromBytes(unhex(t, f.Secret)))(t)
-	private := fixture.Must(s.Private(key))(t)
+	private := fixture.Must(s.PrivateMaps(key))(t)
 	again, err := snapshot.Seal(&s.State, private, key)
 	if err != nil || !bytes.Equal(again, s.Entry) {
 		t.Errorf("written again differently: %v", err)

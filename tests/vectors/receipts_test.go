@@ -101,7 +101,7 @@ func (w *recordedService) checkJSON(name string, e *ledger.Entry, b []byte, coun
 	} else {
 		counts["json direct"]++
 	}
-	fixture.Works(w.t, w.verifyWithAnyCert(b), name)
+	fixture.NoError(w.t, w.verifyWithAnyCert(b), name)
 }
 
 // verifyWithAnyCert tries every certificate that the service had, since the receipts are from
@@ -136,7 +136,7 @@ func (w *recordedService) checkSignature(name string, e *ledger.Entry, b []byte,
 		if c, err = receipt.ParseCovering(e.Public.Writes); err != nil {
 			w.t.Fatal(err)
 		}
-		fixture.Alike(w.t, c.COSE, answer.Signature, name, "not the signature in the ledger")
+		fixture.SlicesEqual(w.t, c.COSE, answer.Signature, name, "not the signature in the ledger")
 		return // the facts count those of ordinary transactions
 	}
 	w.compareReceipt(name, "cose signature equal to ledger", c.COSE, answer.Signature, nil, counts)
@@ -276,7 +276,7 @@ func (w *recordedService) snapshot(name string) object {
 	s, err := snapshot.Parse(b)
 	fixture.Check(w.t, err, name)
 	key := w.secretAt(s.Seqno)
-	private, err := s.Private(key)
+	private, err := s.PrivateMaps(key)
 	fixture.Check(w.t, err, name)
 	all := append(slices.Clone(s.Maps), private...)
 	for i := range all {

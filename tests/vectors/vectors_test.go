@@ -279,7 +279,7 @@ func (w *recordedService) snapshotVectors() any {
 	for _, name := range names {
 		w.snapshot(name) // compares it with a replay of the ledger
 		s := fixture.Must(snapshot.Parse(fixture.File(w.t, name)))(w.t)
-		private := fixture.Must(s.Private(w.secretAt(s.Seqno)))(w.t)
+		private := fixture.Must(s.PrivateMaps(w.secretAt(s.Seqno)))(w.t)
 		parsed, _ := snapshot.ParseName(filepath.Base(name))
 		evidence := w.entries[parsed.Evidence-1]
 		out = append(out, object{
@@ -354,7 +354,7 @@ func (w *recordedService) legacyShares(at, want string) {
 		fixture.Equal(w.t, hex.EncodeToString(r.Secret.Bytes()), want, "legacy shares at", at,
 			"lead to another secret")
 		for _, b := range r.Opened {
-			if share.IsFull(b) || len(b) == shareSize {
+			if share.IsFullKey(b) || len(b) == shareSize {
 				w.t.Errorf("shares at %s are not of the old form", at)
 			}
 		}

@@ -36,30 +36,31 @@ func (r *Replayer) VerifySNP(v api.SNPVerifier) { r.engine.SNP = v }
 func (r *Replayer) Close() { r.engine.Scripts.(*api.Scripts).Close() }
 
 // Replay implements history.Replayer.
-func (r *Replayer) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
+func (r *Replayer) Replay(ctx context.Context,
+	q history.ReplayRequest) (history.ReplayResult, error) {
 	node := &recordedNode{tx: q.Tx, ws: q.Recorded}
-	steps := governance.Rehearsal{
-		Engine: r.engine.Replaying(q.Inputs, q.Time), Tx: q.Tx, Recorded: recordedOutcome(q),
-		Caster: q.Caster, Past: true,
+	steps := governance.DryRun{
+		Engine: r.engine.ForReplay(q.Inputs, q.Time), Tx: q.Tx, Recorded: recordedOutcome(q),
+		Caster: q.Caster, SkipWriteCheck: true,
 		Wrap: func(api.NodeActions) api.NodeActions { return node },
 	}
-	var a history.Answer
+	var a history.ReplayResult
 	err := replayDecision(ctx, &steps, q, &a)
 	switch {
 	case err != nil:
 		a, err = refusalResult(err)
 	case node.err != nil:
-		a = history.Answer{Refused: node.err.Error()}
+		a = history.ReplayResult{Refused: node.err.Error()}
 	default:
 		a.NewSecret, a.NewShares = node.rekeyed, node.sharesIssued || node.rekeyed
 		a.Unrepeated = steps.Unrepeated
 	}
-	a.Assumed, a.GeneratedKey = steps.Engine.Assumed(), steps.Engine.GeneratedKey()
+	a.Assumed, a.GeneratedKey = steps.Engine.AssumedInputs(), steps.Engine.GeneratedKey()
 	return a, err
 }
 
 // recordedOutcome returns the proposal after the entry, nil if that cannot be read.
-func recordedOutcome(q history.Question) *tables.ProposalInfo {
+func recordedOutcome(q history.ReplayRequest) *tables.ProposalInfo {
 	m, _ := q.Recorded.Map(tables.ProposalsInfoTable)
 	for _, w := range m.Writes {
 		var info tables.ProposalInfo
@@ -71,8 +72,8 @@ func recordedOutcome(q history.Question) *tables.ProposalInfo {
 }
 
 // replayDecision runs the steps of a service, in the same order.
-func replayDecision(ctx context.Context, steps *governance.Rehearsal, q history.Question,
-	a *history.Answer) error {
+func replayDecision(ctx context.Context, steps *governance.DryRun, q history.ReplayRequest,
+	a *history.ReplayResult) error {
 	p := &governance.Proposal{ID: q.Proposal, Info: q.Info}
 	if q.New {
 		if err := tolerateLegacyError(steps.Validate(ctx, q.Text), q, a); err != nil {
@@ -83,7 +84,7 @@ func replayDecision(ctx context.Context, steps *governance.Rehearsal, q history.
 	if err != nil {
 		return err
 	}
-	if a.Votes, a.Failures, err = steps.Votes(ctx, p, q.Text); err != nil {
+	if a.Votes, a.Failures, err = steps.CountVotes(ctx, p, q.Text); err != nil {
 		return err
 	}
 	p.Info.FinalVotes, p.Info.VoteFailures = a.Votes, a.Failures
@@ -101,23 +102,23 @@ func replayDecision(ctx context.Context, steps *governance.Rehearsal, q history.
 
 // tolerateLegacyError notes an error in the constitution of an old release, and continues. Neither
 // validating a proposal nor carrying it out decides it.
-func tolerateLegacyError(err error, q history.Question, a *history.Answer) error {
+func tolerateLegacyError(err error, q history.ReplayRequest, a *history.ReplayResult) error {
 	var e *governance.Error
-	if !q.Older || !errors.As(err, &e) {
+	if !q.OlderForm || !errors.As(err, &e) {
 		return err
 	}
-	a.Gone = e.Message
+	a.LegacyError = e.Message
 	return nil
 }
 
 // refusalResult returns the result for a request that the service would not have accepted.
-func refusalResult(err error) (history.Answer, error) {
+func refusalResult(err error) (history.ReplayResult, error) {
 	var e *governance.Error
 	if errors.As(err, &e) {
-		return history.Answer{Refused: e.Message}, nil
+		return history.ReplayResult{Refused: e.Message}, nil
 	}
 	if errors.Is(err, governance.ErrNoVerdict) {
 		err = history.ErrNoVerdict
 	}
-	return history.Answer{}, err
+	return history.ReplayResult{}, err
 }

@@ -104,6 +104,6 @@ func FuzzInline(f *testing.F) {
 		}
 		once := fixture.Must(io.ReadAll(parts.concatenate()))(t)
 		twice := fixture.Must(inlineExternalData(section(once), data))(t)
-		fixture.Alike(t, fixture.Must(io.ReadAll(twice.concatenate()))(t), once)
+		fixture.SlicesEqual(t, fixture.Must(io.ReadAll(twice.concatenate()))(t), once)
 	})
 }

@@ -102,15 +102,15 @@ func replaceNaN[T uint32 | uint64](t *tensor.Tensor, infinity, nan T) *tensor.Te
 	return t
 }
 
-// ErrFalse is the kind of claims that do not hold.
-var ErrFalse = errors.New("the claims do not hold")
+// ErrFalseClaims is the kind of claims that do not hold.
+var ErrFalseClaims = errors.New("the claims do not hold")
 
 func falseClaimsError(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrFalse, fmt.Sprintf(format, args...))
+	return fmt.Errorf("%w: %s", ErrFalseClaims, fmt.Sprintf(format, args...))
 }
 
-// Cover checks that the claims are about this request and answer. It computes nothing.
-func (c Claims) Cover(r *Request, a *Answer) error {
+// CheckCovers checks that the claims are about this request and answer. It computes nothing.
+func (c Claims) CheckCovers(r *Request, a *Answer) error {
 	if a.Version != c.Model {
 		return falseClaimsError("the answer names another model than its claims")
 	}

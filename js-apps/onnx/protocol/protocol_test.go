@@ -204,23 +204,24 @@ func TestReplayRefusesWhatDoesNotHold(t *testing.T) {
 	run := func() (Tensors, error) { return outputs, nil }
 	never := func() (Tensors, error) { t.Error("it was computed"); return outputs, nil }
 	fixture.Check(t, c.Replay("m", r, run))
-	fixture.Check(t, c.Cover(r, r.Answer("name", "m", outputs)))
+	fixture.Check(t, c.CheckCovers(r, r.Answer("name", "m", outputs)))
 
 	other, forged := mustParseRequest(t, inputJSON("INT8", "[1]", "[2]")), Tensors{
 		"y": tensor.Scalar(false),
 	}
-	fixture.Fails(t, c.Replay("n", r, never), ErrFalse)
-	fixture.Fails(t, c.Replay("m", other, never), ErrFalse)
-	fixture.Fails(t, NewClaims("m", c.Input, forged.Digest(), Salt{}).Replay("m", r, run), ErrFalse)
-	fixture.Fails(t, c.Cover(r, r.Answer("name", "m", forged)), ErrFalse)
-	fixture.Fails(t, c.Cover(r, r.Answer("name", "n", outputs)), ErrFalse)
-	fixture.Fails(t, c.Cover(other, r.Answer("name", "m", outputs)), ErrFalse)
+	fixture.Fails(t, c.Replay("n", r, never), ErrFalseClaims)
+	fixture.Fails(t, c.Replay("m", other, never), ErrFalseClaims)
+	fixture.Fails(t, NewClaims("m", c.Input, forged.Digest(), Salt{}).Replay("m", r, run),
+		ErrFalseClaims)
+	fixture.Fails(t, c.CheckCovers(r, r.Answer("name", "m", forged)), ErrFalseClaims)
+	fixture.Fails(t, c.CheckCovers(r, r.Answer("name", "n", outputs)), ErrFalseClaims)
+	fixture.Fails(t, c.CheckCovers(other, r.Answer("name", "m", outputs)), ErrFalseClaims)
 	for _, text := range []string{"", c.String() + " ", strings.Replace(c.String(), "/1", "/2", 1)} {
 		_, err := ParseClaims(text)
 		fixture.Fails(t, err, "as the service wrote it", text)
 	}
 	c.Executor = "concordat-onnx/99"
-	if err := c.Replay("m", r, never); err == nil || errors.Is(err, ErrFalse) {
+	if err := c.Replay("m", r, never); err == nil || errors.Is(err, ErrFalseClaims) {
 		t.Errorf("an unknown executor is neither true nor false: %v", err)
 	}
 }

@@ -16,12 +16,12 @@ import (
 // MaxTensors bounds the inputs and the outputs of a message.
 const MaxTensors = 4096
 
-// MaxOutputs bounds the bytes of the outputs of one inference. As JSON they take several times as
-// much.
-const MaxOutputs = 32 << 20
+// MaxOutputBytes bounds the bytes of the outputs of one inference. As JSON they take several times
+// as much.
+const MaxOutputBytes = 32 << 20
 
-// ErrOutputsTooLarge is the error for outputs of more than MaxOutputs.
-var ErrOutputsTooLarge = fmt.Errorf("the outputs take more than %d MiB: send fewer rows, or name the outputs that you need", MaxOutputs>>20)
+// ErrOutputsTooLarge is the error for outputs of more than MaxOutputBytes.
+var ErrOutputsTooLarge = fmt.Errorf("the outputs take more than %d MiB: send fewer rows, or name the outputs that you need", MaxOutputBytes>>20)
 
 // Tensors are the inputs or the outputs of a model, by name.
 type Tensors map[string]*tensor.Tensor

@@ -26,9 +26,9 @@ type region struct {
 // asking the kernel.
 const minTrackedBytes = 512 << 10
 
-// Keep saves the content of memory that was mapped privately and stays mapped until Drop. The
+// Save saves the content of memory that was mapped privately and stays mapped until Drop. The
 // memory can be used as before.
-func Keep(memory [][]byte) *Image {
+func Save(memory [][]byte) *Image {
 	m, total := &Image{}, 0
 	for _, mem := range memory {
 		if len(mem) > 0 {

@@ -63,7 +63,7 @@ func TestRestore(t *testing.T) {
 		r := rand.New(rand.NewPCG(3, 4))
 		mem := mapRandomMemory(t, r, 256, 1, 0, 3000)
 		want := cloneMemory(mem)
-		m := Keep(mem)
+		m := Save(mem)
 		defer m.Drop()
 		if (m.tracker != nil) != watched {
 			t.Fatalf("watched: %v, want %v", m.tracker != nil, watched)
@@ -91,12 +91,13 @@ func TestRestore(t *testing.T) {
 func TestDrop(t *testing.T) {
 	forEachRestoreMode(t, func(t *testing.T, _ bool) {
 		mem := mapRandomMemory(t, rand.New(rand.NewPCG(5, 6)), minTrackedBytes/PageSize)
-		m := Keep(mem)
+		m := Save(mem)
 		mem[0][7*PageSize]++
 		want := cloneMemory(mem)
 		m.Drop()
 		requireSameMemory(t, "dropped", mem, want)
 		clear(mem[0])
-		fixture.Alike(t, mem[0], make([]byte, len(mem[0])), "the memory cannot be written any more")
+		fixture.SlicesEqual(t, mem[0], make([]byte, len(mem[0])),
+			"the memory cannot be written any more")
 	})
 }

@@ -28,7 +28,7 @@ func watching(t *testing.T, best bool) (end func()) {
 func TestRestoreReleasesUnchangedPages(t *testing.T) {
 	defer watching(t, true)()
 	mem := mapRandomMemory(t, rand.New(rand.NewPCG(7, 8)), 2000)
-	m := Keep(mem)
+	m := Save(mem)
 	defer m.Drop()
 	own := func() (n int) {
 		fixture.Check(t, processPagemap.Load().forEachWritten(mem[0], new(pagemapScan), func(int) {
@@ -62,7 +62,7 @@ func TestScanSurvivesStackMove(t *testing.T) {
 		t.Skip("this kernel is asked in another way")
 	}
 	mem := mapRandomMemory(t, rand.New(rand.NewPCG(9, 10)), 2000)
-	m := Keep(mem)
+	m := Save(mem)
 	defer m.Drop()
 	for i := 0; i < 2000; i += 2 { // more pages than fit into one answer
 		mem[0][i*PageSize]++
@@ -71,7 +71,7 @@ func TestScanSurvivesStackMove(t *testing.T) {
 	go func() { // a new stack is small
 		var s pagemapScan
 		n := 0
-		fixture.Works(t, s.forEachWritten(p.fd, mem[0], func(at int) {
+		fixture.NoError(t, s.forEachWritten(p.fd, mem[0], func(at int) {
 			if at == 2*n*PageSize {
 				n++
 			}

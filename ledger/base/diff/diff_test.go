@@ -18,11 +18,11 @@ func checkPair(t *testing.T, old, new string, maxLines, maxBytes int) {
 	lines := diff.Texts(old, new)
 	fixture.Equal(t, patch.Apply(t, old, lines), new)
 	fixture.Equal(t, len(lines) == 0, old == new)
-	for _, line := range diff.Visible(lines) {
+	for _, line := range diff.Render(lines) {
 		fixture.Equal(t, escape.Line(line), line, "all of it prints, in one line")
 	}
 	shown, omitted := diff.Shorten(lines, maxLines, maxBytes)
-	fixture.Alike(t, shown, lines[:len(lines)-omitted])
+	fixture.SlicesEqual(t, shown, lines[:len(lines)-omitted])
 	if len(shown) > maxLines || len(strings.Join(shown, "")) > maxBytes {
 		t.Errorf("over the limits: %q", shown)
 	}
@@ -87,13 +87,13 @@ func TestVisible(t *testing.T) {
 			`\ the two lines share their first 400 and last 400 bytes`,
 			`\ between them was: <`, `\ between them is:  >=`}},
 	} {
-		fixture.Alike(t, diff.Visible(diff.Texts(c.old, c.new)), c.want, name)
+		fixture.SlicesEqual(t, diff.Render(diff.Texts(c.old, c.new)), c.want, name)
 	}
-	fixture.Alike(t, diff.Listing("+a\x1b\n\n b"), []string{"+a⟨U+001B⟩", "", " b"})
+	fixture.SlicesEqual(t, diff.RenderText("+a\x1b\n\n b"), []string{"+a⟨U+001B⟩", "", " b"})
 }
 
 func TestIncomplete(t *testing.T) {
-	fixture.Equal(t, diff.Incomplete(232, "Use --full."),
+	fixture.Equal(t, diff.IncompleteWarning(232, "Use --full."),
 		"WARNING Incomplete: 232 lines are not shown. Use --full.")
 	fixture.Equal(t, diff.Omissions{}.String(), "")
 }
@@ -101,7 +101,9 @@ func TestIncomplete(t *testing.T) {
 func TestJSONIsWholeAtAnyDepth(t *testing.T) {
 	text := `{"a":[1,{}],"b\n":` + strings.Repeat("[", 400) + `"end"` + strings.Repeat("]", 400) + "}"
 	lines := diff.JSON(fixture.Must(jsondoc.Parse([]byte(text)))(t))
-	fixture.Alike(t, lines[:6], []string{"{", `  "a": [`, "    1,", "    {}", "  ],", `  "b\n": [`})
+	fixture.SlicesEqual(t, lines[:6], []string{
+		"{", `  "a": [`, "    1,", "    {}", "  ],", `  "b\n": [`,
+	})
 	fixture.Equal(t, strings.ReplaceAll(strings.Join(lines, ""), " ", ""), text)
-	fixture.Equal(t, len(lines), 2*diff.MaxNested+5)
+	fixture.Equal(t, len(lines), 2*diff.MaxIndentDepth+5)
 }

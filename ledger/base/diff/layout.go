@@ -9,10 +9,10 @@ import (
 // maxIndent bounds the indentation, which would grow with the square of a deep list's length.
 const maxIndent = 12
 
-// Layout returns the whole text of a proposal in lines. JSON is indented, and a string continues on
-// a new line after each \n, so that code has its lines. Digits, escapes and duplicate members stay.
-// Any other text is returned as it is.
-func Layout(text []byte) string {
+// FormatProposal returns the whole text of a proposal in lines. JSON is indented, and a string
+// continues on a new line after each \n, so that code has its lines. Digits, escapes and duplicate
+// members stay. Any other text is returned as it is.
+func FormatProposal(text []byte) string {
 	var compact bytes.Buffer
 	if json.Compact(&compact, text) != nil {
 		return string(text)

@@ -11,7 +11,7 @@ func TestLayout(t *testing.T) {
 		`["a\n{b,\\n\"\n"]`:   "[\n  \"a\\n\n    {b,\\\\n\\\"\\n\"\n]",
 		`no {JSON}`:           `no {JSON}`,
 	} {
-		if got := Layout([]byte(text)); got != want {
+		if got := FormatProposal([]byte(text)); got != want {
 			t.Errorf("%s: got %q, want %q", text, got, want)
 		}
 	}
@@ -22,7 +22,7 @@ func FuzzLayout(f *testing.F) {
 	f.Add(`{"actions":[{"name":"x","args":{"code":"a\nb\\","list":[1,{}]}}]}`)
 	f.Add(strings.Repeat("[", 2000) + strings.Repeat("]", 2000))
 	f.Fuzz(func(t *testing.T, text string) {
-		got := Layout([]byte(text))
+		got := FormatProposal([]byte(text))
 		dense := strings.NewReplacer(" ", "", "\n", "", "\t", "", "\r", "").Replace
 		if dense(got) != dense(text) || len(got) > len(text)*(2*maxIndent+4) {
 			t.Errorf("%q became %q", text, got)

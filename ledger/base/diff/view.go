@@ -19,10 +19,10 @@ const (
 // jsLineTerminators end a line for JavaScript, and with it a // comment, but not for a terminal.
 const jsLineTerminators = "\r\u2028\u2029"
 
-// Visible returns the lines of a difference as people are to see them, and leaves nothing out. Each
+// Render returns the lines of a difference as people are to see them, and leaves nothing out. Each
 // keeps its sign, and the rest is marked by escape.Exact. A run of blank lines is counted. Where a
 // long line replaces another, a note says in which part they differ.
-func Visible(lines []string) []string {
+func Render(lines []string) []string {
 	out := []string{}
 	for i := 0; i < len(lines); i++ {
 		sign, text := "", lines[i]
@@ -42,13 +42,13 @@ func Visible(lines []string) []string {
 	return out
 }
 
-// Listing does the same for a whole text, whose lines have no signs.
-func Listing(text string) []string {
+// RenderText does the same for a whole text, whose lines have no signs.
+func RenderText(text string) []string {
 	var lines []string
 	for line := range strings.Lines(text) {
 		lines = append(lines, " "+strings.TrimSuffix(line, "\n"))
 	}
-	lines = Visible(lines)
+	lines = Render(lines)
 	for i := range lines {
 		lines[i] = lines[i][1:]
 	}
@@ -119,8 +119,8 @@ func Shorten(lines []string, maxLines, maxBytes int) (shown []string, omitted in
 // IncompleteCode is the code of the warning that a view leaves something out.
 const IncompleteCode = "Incomplete"
 
-// Incomplete returns the first line of a view that omits lines. hint says how to see them.
-func Incomplete(omitted int, hint string) string {
+// IncompleteWarning returns the first line of a view that omits lines. hint says how to see them.
+func IncompleteWarning(omitted int, hint string) string {
 	return strings.TrimSpace(fmt.Sprintf("WARNING %s: %s %s", IncompleteCode,
 		Omissions{Lines: omitted}, hint))
 }
@@ -149,8 +149,8 @@ func (o Omissions) String() string {
 	return strings.Join(sentences, " ")
 }
 
-// Cut shortens a long name for a message. It is not for code or data.
-func Cut(line string) string {
+// TruncateName shortens a long name for a message. It is not for code or data.
+func TruncateName(line string) string {
 	if len(line) <= MaxWidth {
 		return line
 	}

@@ -78,8 +78,8 @@ func escapeInvisible(s, allowed string) string {
 	return b.String()
 }
 
-// Word returns s so that a shell reads it as one word, for commands that people copy.
-func Word(s string) string {
+// ShellWord returns s so that a shell reads it as one word, for commands that people copy.
+func ShellWord(s string) string {
 	if s != "" && strings.Trim(s, shellSafeChars) == "" {
 		return s
 	}

@@ -29,10 +29,10 @@ func (o *Opaque) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// Plain writes v compactly, with fields and members in the order of encoding/json (structs as
-// declared, maps sorted). It escapes only what JSON demands. Use it instead of Marshal for types
+// MarshalInOrder writes v compactly, with fields and members in the order of encoding/json (structs
+// as declared, maps sorted). It escapes only what JSON demands. Use it instead of Marshal for types
 // whose fields are already in the wanted order.
-func Plain(v any) ([]byte, error) {
+func MarshalInOrder(v any) ([]byte, error) {
 	var buf bytes.Buffer
 	enc := json.NewEncoder(&buf)
 	enc.SetEscapeHTML(false)
@@ -72,7 +72,7 @@ var needlessEscapes = map[string]string{`\u2028`: "\u2028", `\u2029`: "\u2029", 
 // Marshal writes v as the native writer does: compact, keys in byte order,
 // numbers in canonical form.
 func Marshal(v any) ([]byte, error) {
-	b, err := Plain(v)
+	b, err := MarshalInOrder(v)
 	if err != nil {
 		return nil, err
 	}

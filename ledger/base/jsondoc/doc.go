@@ -48,14 +48,14 @@ type Value struct {
 	members []Member
 }
 
-// Text returns a string value.
-func Text(s string) Value { return Value{kind: String, text: s} }
+// NewString returns a string value.
+func NewString(s string) Value { return Value{kind: String, text: s} }
 
-// List returns an array value.
-func List(items ...Value) Value { return Value{kind: Array, items: items} }
+// NewArray returns an array value.
+func NewArray(items ...Value) Value { return Value{kind: Array, items: items} }
 
-// Fields returns an object value.
-func Fields(members ...Member) Value { return Value{kind: Object, members: members} }
+// NewObject returns an object value.
+func NewObject(members ...Member) Value { return Value{kind: Object, members: members} }
 
 // Kind returns the type of v.
 func (v Value) Kind() Kind { return v.kind }

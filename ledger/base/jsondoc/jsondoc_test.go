@@ -126,12 +126,12 @@ func TestPlain(t *testing.T) {
 		{"a\xffb", "\"a\ufffdb\""},
 		{"\x00\x1f\b\f\n\r\t\"\\/\x7f", `"\u0000\u001f\b\f\n\r\t\"\\/` + "\x7f\""},
 	} {
-		got, err := Plain(tt.v)
+		got, err := MarshalInOrder(tt.v)
 		if err != nil || string(got) != tt.want {
 			t.Errorf("%q: %s %v, want %s", tt.v, got, err, tt.want)
 		}
 	}
-	if _, err := Plain(make(chan int)); err == nil {
+	if _, err := MarshalInOrder(make(chan int)); err == nil {
 		t.Error("a channel was rendered")
 	}
 }
@@ -142,7 +142,7 @@ func FuzzPlain(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		b := fixture.Must(Plain(s))(t)
+		b := fixture.Must(MarshalInOrder(s))(t)
 		var back string
 		if err := json.Unmarshal(b, &back); err != nil || !utf8.Valid(b) {
 			t.Fatalf("%q became %q: %v", s, b, err)

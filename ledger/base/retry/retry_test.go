@@ -34,7 +34,7 @@ func TestEverySleepsBeforeEachCall(t *testing.T) {
 			calls = append(calls, time.Since(start).Seconds())
 			time.Sleep(time.Second)
 		})
-		fixture.Alike(t, calls, []float64{10, 21, 32})
+		fixture.SlicesEqual(t, calls, []float64{10, 21, 32})
 	})
 }
 

@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// MaxText is a limit for certificates, keys and other short texts.
-const MaxText = 4 << 20
+// MaxTextSize is a limit for certificates, keys and other short texts.
+const MaxTextSize = 4 << 20
 
-// File reads a file of at most limit bytes. A larger one is refused before it is read.
-func File(name string, limit int) ([]byte, error) {
+// ReadBounded reads a file of at most limit bytes. A larger one is refused before it is read.
+func ReadBounded(name string, limit int) ([]byte, error) {
 	f, err := os.Open(name)
 	if err != nil {
 		return nil, err
@@ -29,8 +29,8 @@ func File(name string, limit int) ([]byte, error) {
 	return readPreallocated(f, name, size, limit)
 }
 
-// Bounded reads everything, if it is at most limit bytes. name is for the error.
-func Bounded(r io.Reader, name string, limit int) ([]byte, error) {
+// ReadAllBounded reads everything, if it is at most limit bytes. name is for the error.
+func ReadAllBounded(r io.Reader, name string, limit int) ([]byte, error) {
 	return readPreallocated(r, name, 0, limit)
 }
 
@@ -68,9 +68,9 @@ func LastLine(name string) (string, error) {
 	return text[strings.LastIndexByte(text, '\n')+1:], err
 }
 
-// OfVolume reports whether an entry is a folder that file systems keep at the top of a volume. A
-// folder with only such entries counts as empty.
-func OfVolume(e os.DirEntry) bool {
+// IsVolumeMetadata reports whether an entry is a folder that file systems keep at the top of a
+// volume. A folder with only such entries counts as empty.
+func IsVolumeMetadata(e os.DirEntry) bool {
 	return e.IsDir() &&
 		slices.Contains([]string{"lost+found", ".snapshot", ".snapshots", ".zfs"}, e.Name())
 }

@@ -9,10 +9,10 @@ import (
 	"unicode/utf8"
 )
 
-// JSON returns the text of a JSON document. An error names the place of the mistake, and the cause
-// if it is a common one.
-func JSON(b []byte) ([]byte, error) {
-	text, err := Text(b)
+// DecodeJSON returns the text of a JSON document. An error names the place of the mistake, and the
+// cause if it is a common one.
+func DecodeJSON(b []byte) ([]byte, error) {
+	text, err := Decode(b)
 	if err != nil {
 		return nil, err
 	}
@@ -26,16 +26,16 @@ func JSON(b []byte) ([]byte, error) {
 		at = len(bytes.TrimRight(text, jsonWhitespace))
 	}
 	at, cause := diagnoseSyntaxError(text, at, syntax)
-	return nil, fmt.Errorf("%s: %s", Place(text, at), cause)
+	return nil, fmt.Errorf("%s: %s", Position(text, at), cause)
 }
 
-// JSONFile does the same as DecodeJSON, for a file of at most limit bytes.
-func JSONFile(name string, limit int) ([]byte, error) {
-	b, err := File(name, limit)
+// ReadJSON does the same as DecodeJSON, for a file of at most limit bytes.
+func ReadJSON(name string, limit int) ([]byte, error) {
+	b, err := ReadBounded(name, limit)
 	if err != nil {
 		return nil, err
 	}
-	if b, err = JSON(b); err != nil {
+	if b, err = DecodeJSON(b); err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
 	return b, nil

@@ -21,8 +21,8 @@ var (
 	bomUTF32BE = []byte{0, 0, 0xfe, 0xff}
 )
 
-// Text returns a saved text in UTF-8, without a byte-order mark.
-func Text(b []byte) ([]byte, error) {
+// Decode returns a saved text in UTF-8, without a byte-order mark.
+func Decode(b []byte) ([]byte, error) {
 	switch {
 	case bytes.HasPrefix(b, bomUTF32LE), bytes.HasPrefix(b, bomUTF32BE):
 		return nil, errors.New("it is UTF-32: save it as UTF-8")
@@ -45,13 +45,13 @@ func Text(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Loose does the same as Decode, for callers with errors of their own: it returns the bytes
+// DecodeLenient does the same as Decode, for callers with errors of their own: it returns the bytes
 // unchanged if they cannot be read. For most texts it looks at only two bytes.
-func Loose(b []byte) []byte {
+func DecodeLenient(b []byte) []byte {
 	if len(b) < 2 || b[0] != 0 && b[0] < utf8.RuneSelf && b[1] != 0 {
 		return b
 	}
-	if text, err := Text(b); err == nil {
+	if text, err := Decode(b); err == nil {
 		return text
 	}
 	return b
@@ -107,8 +107,8 @@ func invalidUTF8Error(b []byte) error {
 // lineAt returns the number of the line, from 1.
 func lineAt(text []byte, offset int) int { return 1 + bytes.Count(text[:offset], []byte("\n")) }
 
-// Place returns the position of an offset, as editors count.
-func Place(text []byte, offset int) string {
+// Position returns the position of an offset, as editors count.
+func Position(text []byte, offset int) string {
 	offset = min(max(offset, 0), len(text))
 	line := bytes.LastIndexByte(text[:offset], '\n') + 1
 	return fmt.Sprintf("line %d, column %d", lineAt(text, offset),

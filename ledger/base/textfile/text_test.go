@@ -36,15 +36,15 @@ const document = "{\r\n  \"name\": \"Jürgen 😀\"\r\n}\r\n"
 
 func TestTextIsTheSameInEveryEncoding(t *testing.T) {
 	for what, b := range savedEncodings(document) {
-		if got, err := textfile.Text(b); err != nil || string(got) != document {
+		if got, err := textfile.Decode(b); err != nil || string(got) != document {
 			t.Errorf("%s: %q, %v", what, got, err)
 		}
-		if got, err := textfile.JSON(b); err != nil || string(got) != document {
+		if got, err := textfile.DecodeJSON(b); err != nil || string(got) != document {
 			t.Errorf("%s as JSON: %q, %v", what, got, err)
 		}
 	}
 	for _, as := range []string{"", "a", "{}", "a\r\n\nb", "a certificate\n\x00"} {
-		if got, err := textfile.Text([]byte(as)); err != nil || string(got) != as {
+		if got, err := textfile.Decode([]byte(as)); err != nil || string(got) != as {
 			t.Errorf("%q is now %q, %v", as, got, err)
 		}
 	}
@@ -52,10 +52,10 @@ func TestTextIsTheSameInEveryEncoding(t *testing.T) {
 
 func TestLooseLeavesWhatItCannotRead(t *testing.T) {
 	for what, b := range savedEncodings(document) {
-		fixture.Equal(t, string(textfile.Loose(b)), document, what)
+		fixture.Equal(t, string(textfile.DecodeLenient(b)), document, what)
 	}
 	for _, as := range []string{"", "{", "{}", "a\xff", "\xff\xfea", "\xfc{}"} {
-		fixture.Equal(t, string(textfile.Loose([]byte(as))), as, "is now")
+		fixture.Equal(t, string(textfile.DecodeLenient([]byte(as))), as, "is now")
 	}
 }
 
@@ -71,7 +71,7 @@ func TestTextSaysWhatCannotBeRead(t *testing.T) {
 		"bytes":        {"\x89PNG\x00\x00\xff", "it is no text"},
 		"wide numbers": {"\x01\x00\x00\x00\x02\x00", "it is no text"},
 	} {
-		if got, err := textfile.Text([]byte(tt.text)); !fixture.Says(err, tt.want) {
+		if got, err := textfile.Decode([]byte(tt.text)); !fixture.ErrorContains(err, tt.want) {
 			t.Errorf("%s: %q, %v, want %q", what, got, err, tt.want)
 		}
 	}
@@ -102,7 +102,7 @@ func TestJSONNamesPlaceAndCause(t *testing.T) {
 		"<!DOCTYPE html>":               "column 1: it is a web page or XML",
 		`{"a": x}`:                      "column 7: invalid character 'x'",
 	} {
-		if got, err := textfile.JSON([]byte(text)); !fixture.Says(err, want) {
+		if got, err := textfile.DecodeJSON([]byte(text)); !fixture.ErrorContains(err, want) {
 			t.Errorf("%s\n got %q, %v\nwant %s", text, got, err, want)
 		}
 	}
@@ -124,7 +124,7 @@ func TestReadingsFindTheTextBehindAFile(t *testing.T) {
 		{"\xff\xfe" + string(encodeUTF16("paid 30\r\nto Jürgen\r\n", binary.LittleEndian)), claim, "in UTF-8 and without a byte-order mark, with line ends as on Linux, without its last line end"},
 	} {
 		found := false
-		for text, how := range textfile.Readings([]byte(tt.file)) {
+		for text, how := range textfile.Variants([]byte(tt.file)) {
 			if string(text) == tt.text {
 				found = true
 				fixture.Equal(t, how, tt.how, tt.file)
@@ -135,18 +135,19 @@ func TestReadingsFindTheTextBehindAFile(t *testing.T) {
 			t.Errorf("%q does not lead to %q", tt.file, tt.text)
 		}
 	}
-	for text := range textfile.Readings([]byte("\x89\xff")) {
+	for text := range textfile.Variants([]byte("\x89\xff")) {
 		fixture.Equal(t, string(text), "\x89\xff", "bytes that are no text are read as", text)
 	}
 }
 
 func TestFilesAreBounded(t *testing.T) {
 	name := fixture.Save(t, "long", bytes.Repeat([]byte("a"), 11))
-	if b, err := textfile.File(name, 11); err != nil || len(b) != 11 {
+	if b, err := textfile.ReadBounded(name, 11); err != nil || len(b) != 11 {
 		t.Errorf("%d bytes, %v", len(b), err)
 	}
-	fixture.Fails(t, fixture.Err(textfile.File(name, 10)), "is over 10 bytes", "a longer one")
-	fixture.Fails(t, fixture.Err(textfile.File(name+"x", 10)), os.ErrNotExist, "none")
+	fixture.Fails(t, fixture.Err(textfile.ReadBounded(name, 10)), "is over 10 bytes",
+		"a longer one")
+	fixture.Fails(t, fixture.Err(textfile.ReadBounded(name+"x", 10)), os.ErrNotExist, "none")
 }
 
 func FuzzJSON(f *testing.F) {
@@ -154,11 +155,11 @@ func FuzzJSON(f *testing.F) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		text, err := textfile.JSON(b)
+		text, err := textfile.DecodeJSON(b)
 		if err != nil {
 			return
 		}
-		if again, err := textfile.JSON(text); err != nil || !bytes.Equal(again, text) {
+		if again, err := textfile.DecodeJSON(text); err != nil || !bytes.Equal(again, text) {
 			t.Errorf("%q is read as %q, and that as %q, %v", b, text, again, err)
 		}
 	})

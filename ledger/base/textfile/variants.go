@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Readings returns the texts from which a file may have been saved, each with its difference from
+// Variants returns the texts from which a file may have been saved, each with its difference from
 // the file. The unchanged file comes first. A caller that knows the digest of the text can find the
 // right one.
-func Readings(b []byte) iter.Seq2[[]byte, string] {
+func Variants(b []byte) iter.Seq2[[]byte, string] {
 	return func(yield func([]byte, string) bool) {
 		if !yield(b, "") {
 			return
 		}
-		text, err := Text(b)
+		text, err := Decode(b)
 		if err != nil {
 			return
 		}

@@ -30,7 +30,7 @@ const (
 
 const createdLen = len("2006-01-02T15:04:05Z")
 
-func parseBundle(b []byte) (*Set, error) {
+func parseBundle(b []byte) (*Collateral, error) {
 	const start = bundleHeader + 4*itemCount
 	word := func(i int) uint64 { return uint64(binary.LittleEndian.Uint32(b[4*i:])) }
 	if len(b) < start || word(1) != bundleSGX ||
@@ -54,7 +54,7 @@ func parseBundle(b []byte) (*Set, error) {
 		return nil, fmt.Errorf("%w: an unknown version of Open Enclave's endorsements",
 			ErrCollateral)
 	}
-	return &Set{
+	return &Collateral{
 		TCBInfo:         trimNUL(item[itemTCBInfo]),
 		TCBInfoChain:    trimNUL(item[itemTCBInfoChain]),
 		QEIdentity:      trimNUL(item[itemQEIdentity]),
@@ -67,7 +67,7 @@ func parseBundle(b []byte) (*Set, error) {
 
 // marshalBundle encodes the set. The time of creation stays zero, since only the documents' times
 // count.
-func (s *Set) marshalBundle() []byte {
+func (s *Collateral) marshalBundle() []byte {
 	item := [itemCount][]byte{
 		itemVersion: {bundleVersion, 0, 0, 0},
 		itemTCBInfo: appendNUL(s.TCBInfo), itemTCBInfoChain: appendNUL(s.TCBInfoChain),

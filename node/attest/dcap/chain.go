@@ -45,7 +45,7 @@ func ParseChain(text []byte) (Chain, error) {
 	}
 	c := make(Chain, len(blocks))
 	for i, der := range blocks {
-		if c[i], err = keys.ParseForeignCert(der); err != nil {
+		if c[i], err = keys.ParseUntrustedCert(der); err != nil {
 			return nil, errors.New("a chain has a certificate that cannot be used")
 		}
 	}
@@ -61,11 +61,11 @@ func (c Chain) Issuer() *x509.Certificate { return c[1] }
 // Root returns the last certificate.
 func (c Chain) Root() *x509.Certificate { return c[len(c)-1] }
 
-// Key returns the public key of the leaf.
-func (c Chain) Key() (*ecdsa.PublicKey, error) { return keys.CertKey(c[0]) }
+// LeafKey returns the public key of the leaf.
+func (c Chain) LeafKey() (*ecdsa.PublicKey, error) { return keys.CertKey(c[0]) }
 
-// Ends returns the earliest expiry among the certificates.
-func (c Chain) Ends() time.Time {
+// NotAfter returns the earliest expiry among the certificates.
+func (c Chain) NotAfter() time.Time {
 	expiry := c[0].NotAfter
 	for _, cert := range c[1:] {
 		if cert.NotAfter.Before(expiry) {
@@ -77,7 +77,7 @@ func (c Chain) Ends() time.Time {
 
 // Verify checks that the chain leads to this root, and was valid at that time. Chains that are
 // verified with the same cache do not repeat the work for shared certificates.
-func (c Chain) Verify(root Root, at time.Time, known Links) error {
+func (c Chain) Verify(root Root, at time.Time, known SignatureCache) error {
 	if sha256.Sum256(c.Root().RawSubjectPublicKeyInfo) != root {
 		return ErrRoot
 	}
@@ -93,10 +93,10 @@ func (c Chain) Verify(root Root, at time.Time, known Links) error {
 	return nil
 }
 
-// Links remembers which certificate was signed by which.
-type Links map[[2]string]bool
+// SignatureCache remembers which certificate was signed by which.
+type SignatureCache map[[2]string]bool
 
-func (l Links) isSignedBy(cert, issuer *x509.Certificate) bool {
+func (l SignatureCache) isSignedBy(cert, issuer *x509.Certificate) bool {
 	link := [2]string{string(cert.Raw), string(issuer.Raw)}
 	if l[link] {
 		return true

@@ -16,10 +16,10 @@ const MaxCollateral = 1 << 20
 // ErrCollateral means that the bytes are not a set of collateral.
 var ErrCollateral = errors.New("malformed collateral")
 
-// Set is the collateral for quotes of one kind of processor. Documents are in the form that Intel's
-// service (PCS) or a cache of it (PCCS) sends, chains in PEM with the leaf first, and lists of
-// revoked certificates in DER, PEM or hexadecimal digits of DER.
-type Set struct {
+// Collateral is the collateral for quotes of one kind of processor. Documents are in the form that
+// Intel's service (PCS) or a cache of it (PCCS) sends, chains in PEM with the leaf first, and lists
+// of revoked certificates in DER, PEM or hexadecimal digits of DER.
+type Collateral struct {
 	TCBInfo         []byte // GET /tcb?fmspc=...
 	TCBInfoChain    []byte // header TCB-Info-Issuer-Chain
 	QEIdentity      []byte // GET /qe/identity
@@ -31,7 +31,7 @@ type Set struct {
 
 // ParseCollateral reads a set as Open Enclave's endorsements or as a dump of Intel's
 // sgx_ql_qve_collateral_t. The result refers to b.
-func ParseCollateral(b []byte) (*Set, error) {
+func ParseCollateral(b []byte) (*Collateral, error) {
 	if len(b) > MaxCollateral {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrCollateral, len(b), MaxCollateral)
 	}
@@ -46,7 +46,7 @@ func ParseCollateral(b []byte) (*Set, error) {
 
 // Marshal encodes the set in the usual form for a kind of quote: Open Enclave's endorsements for
 // SGX, Intel's dump for TDX.
-func (s *Set) Marshal(tee TEE) []byte {
+func (s *Collateral) Marshal(tee TEE) []byte {
 	if tee == SGX {
 		return s.marshalBundle()
 	}

@@ -10,7 +10,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-var sample = &Set{
+var sample = &Collateral{
 	TCBInfo: []byte("{}"), TCBInfoChain: []byte("a"), QEIdentity: []byte("[]"),
 	QEIdentityChain: []byte("b"),
 	PCKCRL:          []byte("c"), PCKCRLChain: []byte("d"), RootCRL: []byte("e"),
@@ -91,7 +91,7 @@ func FuzzCollateral(f *testing.F) {
 func TestMarshalKeepsTheSet(t *testing.T) {
 	binary := *sample
 	binary.PCKCRL = []byte{0x30, 0x82, 0, 1, 0} // DER whose last byte is a zero
-	for _, set := range []*Set{sample, &binary} {
+	for _, set := range []*Collateral{sample, &binary} {
 		for _, tee := range []TEE{SGX, TDX} {
 			if again, err := ParseCollateral(set.Marshal(tee)); err != nil ||
 				!reflect.DeepEqual(again, set) {

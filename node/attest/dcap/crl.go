@@ -54,8 +54,8 @@ func ParseCRL(b []byte) (*CRL, error) {
 	return &CRL{list}, nil
 }
 
-// By checks that this authority made the list.
-func (l *CRL) By(authority *x509.Certificate) error {
+// VerifyIssuer checks that this authority made the list.
+func (l *CRL) VerifyIssuer(authority *x509.Certificate) error {
 	if !bytes.Equal(l.RawIssuer, authority.RawSubject) {
 		return fmt.Errorf("the list of revoked certificates is of %.64q, not of %.64q",
 			l.Issuer.CommonName, authority.Subject.CommonName)
@@ -67,8 +67,8 @@ func (l *CRL) By(authority *x509.Certificate) error {
 	return nil
 }
 
-// Check refuses a certificate that is on the list.
-func (l *CRL) Check(cert *x509.Certificate) error {
+// CheckNotRevoked refuses a certificate that is on the list.
+func (l *CRL) CheckNotRevoked(cert *x509.Certificate) error {
 	for i := range l.RevokedCertificateEntries {
 		if l.RevokedCertificateEntries[i].SerialNumber.Cmp(cert.SerialNumber) == 0 {
 			return fmt.Errorf("the certificate %.64q was revoked", cert.Subject.CommonName)

@@ -70,7 +70,7 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	if q.TEE != tee {
 		return nil, fmt.Errorf("a quote about %s as evidence of %s", q.TEE, tee)
 	}
-	run := &verification{Options: &v.o, now: v.o.Now(), quote: q, links: Links{}}
+	run := &verification{Options: &v.o, now: v.o.Now(), quote: q, links: SignatureCache{}}
 	if err := run.verifyPCKChain(); err != nil {
 		return nil, err
 	}
@@ -90,27 +90,27 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	return run.buildClaims(e.Format), nil
 }
 
-// Need identifies the collateral for a quote, with the names of Intel's service (PCS).
-type Need struct {
+// CollateralID identifies the collateral for a quote, with the names of Intel's service (PCS).
+type CollateralID struct {
 	TEE   TEE
 	FMSPC string // twelve hexadecimal digits, lower case
 	CA    string // platform or processor: the issuer of the list of revoked certificates
 }
 
-// Needs returns which collateral a quote needs. It verifies nothing.
-func Needs(raw []byte) (Need, error) {
+// RequiredCollateral returns which collateral a quote needs. It verifies nothing.
+func RequiredCollateral(raw []byte) (CollateralID, error) {
 	q, err := ParseQuote(raw)
 	if err != nil {
-		return Need{}, err
+		return CollateralID{}, err
 	}
 	chain, err := ParseChain(q.Chain)
 	if err != nil {
-		return Need{}, err
+		return CollateralID{}, err
 	}
-	p, err := PlatformOf(chain.Leaf())
+	p, err := ParsePlatform(chain.Leaf())
 	if err != nil {
-		return Need{}, err
+		return CollateralID{}, err
 	}
 	ca, err := Authority(chain.Leaf())
-	return Need{TEE: q.TEE, FMSPC: fmt.Sprintf("%x", p.FMSPC), CA: ca}, err
+	return CollateralID{TEE: q.TEE, FMSPC: fmt.Sprintf("%x", p.FMSPC), CA: ca}, err
 }

@@ -15,20 +15,20 @@ const dumpHeader = 8 + 7*16
 var dumpVersions = []uint32{3, 1<<16 | 3, 4}
 
 // dumpItems returns the items in the order of the dump.
-func (s *Set) dumpItems() []*[]byte {
+func (s *Collateral) dumpItems() []*[]byte {
 	return []*[]byte{
 		&s.PCKCRLChain, &s.RootCRL, &s.PCKCRL, &s.TCBInfoChain, &s.TCBInfo,
 		&s.QEIdentityChain, &s.QEIdentity,
 	}
 }
 
-func parseDump(b []byte) (*Set, error) {
+func parseDump(b []byte) (*Collateral, error) {
 	tee := TEE(binary.LittleEndian.Uint32(b[4:]))
 	if len(b) < dumpHeader || !slices.Contains(dumpVersions, binary.LittleEndian.Uint32(b)) ||
 		tee != SGX && tee != TDX {
 		return nil, fmt.Errorf("%w: neither Open Enclave's endorsements nor a dump of Intel's library", ErrCollateral)
 	}
-	s, rest := &Set{}, b[dumpHeader:]
+	s, rest := &Collateral{}, b[dumpHeader:]
 	for i, item := range s.dumpItems() {
 		n := binary.LittleEndian.Uint64(b[8+16*i+8:])
 		if n > uint64(len(rest)) {
@@ -42,7 +42,7 @@ func parseDump(b []byte) (*Set, error) {
 	return s, nil
 }
 
-func (s *Set) marshalDump(tee TEE) []byte {
+func (s *Collateral) marshalDump(tee TEE) []byte {
 	out := binary.LittleEndian.AppendUint32(nil, dumpVersions[len(dumpVersions)-1])
 	out = binary.LittleEndian.AppendUint32(out, uint32(tee))
 	var data []byte

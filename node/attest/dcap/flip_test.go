@@ -75,8 +75,8 @@ func TestEveryFlippedBitIsDetected(t *testing.T) {
 		{"tdx/quote_v5.bin", "tdx/quote_v5.collateral.bin", time.Date(2026, 6, 20, 0, 0, 0, 0, time.UTC), false, 120, pointers},
 	} {
 		j := verification{
-			Options: &Options{Root: Intel, Policy: Policy{Expired: true}},
-			now:     c.at, links: Links{},
+			Options: &Options{Root: Intel, Policy: Policy{AllowExpired: true}},
+			now:     c.at, links: SignatureCache{},
 		}
 		var certs []byte // unchanged, of the quote
 		processor := func(b []byte) bool {
@@ -85,7 +85,7 @@ func TestEveryFlippedBitIsDetected(t *testing.T) {
 				return false
 			}
 			if j.quote = q; certs != nil && bytes.Equal(q.Chain, certs) {
-				key, err := j.chain.Key()
+				key, err := j.chain.LeafKey()
 				return err == nil && q.Verify(key) == nil
 			}
 			k := j

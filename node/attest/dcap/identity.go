@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// Identity describes Intel's quoting enclave.
-type Identity struct {
+// QEIdentity describes Intel's quoting enclave.
+type QEIdentity struct {
 	Window
 	ID             string     `json:"id"`
 	Version        int        `json:"version"`
@@ -23,9 +23,9 @@ type Identity struct {
 // quotingEnclaveIDs has the name of the quoting enclave for each kind of quote.
 var quotingEnclaveIDs = map[TEE]string{SGX: "QE", TDX: "TD_QE"}
 
-// ParseIdentity reads the identity of the quoting enclave for one kind of quote.
-func ParseIdentity(text []byte, signer *ecdsa.PublicKey, tee TEE) (*Identity, error) {
-	i := &Identity{}
+// ParseQEIdentity reads the identity of the quoting enclave for one kind of quote.
+func ParseQEIdentity(text []byte, signer *ecdsa.PublicKey, tee TEE) (*QEIdentity, error) {
+	i := &QEIdentity{}
 	if err := verifyDocument(text, "enclaveIdentity", signer, i); err != nil {
 		return nil, err
 	}
@@ -35,8 +35,8 @@ func ParseIdentity(text []byte, signer *ecdsa.PublicKey, tee TEE) (*Identity, er
 	return i, nil
 }
 
-// Judge returns the level of a quoting enclave. An enclave that is not Intel's is an error.
-func (i *Identity) Judge(qe *Enclave) (Level, error) {
+// Evaluate returns the level of a quoting enclave. An enclave that is not Intel's is an error.
+func (i *QEIdentity) Evaluate(qe *Enclave) (Level, error) {
 	var signer [32]byte
 	if !equalUnderMask(qe.MiscSelect[:], i.MiscSelect, i.MiscSelectMask) ||
 		!equalUnderMask(qe.Attributes[:], i.Attributes, i.AttributesMask) ||

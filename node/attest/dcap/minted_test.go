@@ -38,7 +38,7 @@ func runMinted(t *testing.T, cases []mintedCase) {
 			}
 			claims, err := m.verify(c.options, m.Evidence())
 			if c.refusal != "" {
-				if !fixture.Says(err, c.refusal) {
+				if !fixture.ErrorContains(err, c.refusal) {
 					t.Fatalf("%+v, %v; want an error with %q", claims, err, c.refusal)
 				}
 				return
@@ -113,7 +113,7 @@ func TestValidityPeriods(t *testing.T) {
 		}
 	}
 	lax := func(days int) func(*dcap.Options) {
-		return func(o *dcap.Options) { at(days)(o); o.Policy.Expired = true }
+		return func(o *dcap.Options) { at(days)(o); o.Policy.AllowExpired = true }
 	}
 	longer := func(name string) func(*mint) {
 		return func(m *mint) {
@@ -146,15 +146,17 @@ func TestLevels(t *testing.T) {
 			o.Policy = dcap.Policy{Statuses: []dcap.Status{dcap.HardeningNeeded}, Advisories: a}
 		}
 	}
-	hardening := func(m *mint) { m.Levels("SWHardeningNeeded", "INTEL-SA-00615", "INTEL-SA-00657") }
+	hardening := func(m *mint) {
+		m.SetTCBLevel("SWHardeningNeeded", "INTEL-SA-00615", "INTEL-SA-00657")
+	}
 	runMinted(t, []mintedCase{
 		{name: "flaws that code works around", change: hardening, refusal: "the platform is SWHardeningNeeded, not UpToDate (INTEL-SA-00615, INTEL-SA-00657)"},
 		{name: "the same, accepted", change: hardening, options: accept(dcap.HardeningNeeded), status: dcap.HardeningNeeded},
 		{name: "each flaw accepted", change: hardening, options: advisories("INTEL-SA-00657", "INTEL-SA-00615"), status: dcap.HardeningNeeded},
 		{name: "one flaw accepted", change: hardening, options: advisories("INTEL-SA-00657"), refusal: "flaws that the policy does not accept (INTEL-SA-00615)"},
 		{name: "no flaw accepted", change: hardening, options: advisories([]string{}...), refusal: "(INTEL-SA-00615, INTEL-SA-00657)"},
-		{name: "a revoked platform", change: func(m *mint) { m.Levels("Revoked") }, options: accept(dcap.Statuses[:len(dcap.Statuses)-1]...), refusal: "the platform is Revoked"},
-		{name: "a status that nobody knows", change: func(m *mint) { m.Levels("Splendid") }, refusal: "the platform is Splendid"},
+		{name: "a revoked platform", change: func(m *mint) { m.SetTCBLevel("Revoked") }, options: accept(dcap.Statuses[:len(dcap.Statuses)-1]...), refusal: "the platform is Revoked"},
+		{name: "a status that nobody knows", change: func(m *mint) { m.SetTCBLevel("Splendid") }, refusal: "the platform is Splendid"},
 		{name: "older than all levels", change: func(m *mint) {
 			m.Info["tcbLevels"].([]any)[0].(map[string]any)["tcb"].(map[string]any)["pcesvn"] = 12
 		}, refusal: "older than any that Intel knows"},
@@ -172,7 +174,7 @@ func TestLevels(t *testing.T) {
 		{name: "debug", change: func(m *mint) { m.Body[48] |= 2 }, refusal: "can read the memory"},
 		{name: "64-bit code in 32 bits", change: func(m *mint) { m.Body[48] &^= 4 }, refusal: "a mode that it was not written for"},
 		{name: "an enclave that was not begun", change: func(m *mint) { m.Body[48] &^= 1 }, refusal: "a mode that it was not written for"},
-		{name: "debug, allowed", change: func(m *mint) { m.Body[48] |= 2 }, options: func(o *dcap.Options) { o.Policy.Debug = true }},
+		{name: "debug, allowed", change: func(m *mint) { m.Body[48] |= 2 }, options: func(o *dcap.Options) { o.Policy.AllowDebug = true }},
 	})
 }
 
@@ -241,15 +243,15 @@ func TestWhichCollateralIsNeeded(t *testing.T) {
 	e := m.Evidence()
 	e.Endorsements = nil
 	fixture.Fails(t, fixture.Err(m.verify(nil, e)), "no collateral", "without any")
-	want := dcap.Need{TEE: dcap.SGX, FMSPC: "00906ed50000", CA: "platform"}
-	fixture.Equal(t, fixture.Must(dcap.Needs(e.Quote))(t), want)
+	want := dcap.CollateralID{TEE: dcap.SGX, FMSPC: "00906ed50000", CA: "platform"}
+	fixture.Equal(t, fixture.Must(dcap.RequiredCollateral(e.Quote))(t), want)
 }
 
 // TestCollateralInEachForm: it accepts lists as DER, PEM and hexadecimal digits, and sets in both
 // kinds of file. A missing part is refused.
 func TestCollateralInEachForm(t *testing.T) {
 	m := newMint(t, dcap.SGX)
-	e, set := m.Evidence(), m.Set()
+	e, set := m.Evidence(), m.Collateral()
 	der := set.PCKCRL
 	text := bytes.ReplaceAll(keys.CertPEM(der), []byte("CERTIFICATE"), []byte("X509 CRL"))
 	mixed := bytes.ToUpper([]byte(hex.EncodeToString(der)))
@@ -276,7 +278,7 @@ func TestCollateralInEachForm(t *testing.T) {
 	}
 	set.PCKCRL, set.PCKCRLChain = der, nil
 	e.Endorsements = set.Marshal(dcap.SGX)
-	fixture.Works(t, fixture.Err(m.verify(nil, e)),
+	fixture.NoError(t, fixture.Err(m.verify(nil, e)),
 		"without the list's certificates, which the quote has")
 	set.PCKCRLChain = m.Chain(m.Processor)
 	e.Endorsements = set.Marshal(dcap.SGX)

@@ -22,21 +22,23 @@ func recordedChain(t testing.TB, name string) []byte {
 func TestRecordedChain(t *testing.T) {
 	text := recordedChain(t, "sgx/quote0.bin")
 	c := fixture.Must(ParseChain(text))(t)
-	fixture.Works(t, c.Verify(Intel, time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC), Links{}))
-	if want := time.Date(2031, 4, 6, 17, 9, 1, 0, time.UTC); !c.Ends().Equal(want) {
-		t.Errorf("ends at %v, not at %v", c.Ends(), want)
+	fixture.NoError(t, c.Verify(Intel, time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC),
+		SignatureCache{}))
+	if want := time.Date(2031, 4, 6, 17, 9, 1, 0, time.UTC); !c.NotAfter().Equal(want) {
+		t.Errorf("ends at %v, not at %v", c.NotAfter(), want)
 	}
-	p, err := PlatformOf(c.Leaf())
+	p, err := ParsePlatform(c.Leaf())
 	if err != nil || p.FMSPC != [6]byte{0x00, 0x60, 0x6a} || p.PCESVN != 13 ||
 		p.Components != [16]uint8{14, 14, 3, 3, 255, 255, 1} {
 		t.Errorf("%+v, %v", p, err)
 	}
-	fixture.Gives(Authority(c.Leaf()))(t, "platform")
-	if _, err := PlatformOf(c.Issuer()); err == nil {
+	fixture.Returns(Authority(c.Leaf()))(t, "platform")
+	if _, err := ParsePlatform(c.Issuer()); err == nil {
 		t.Error("an authority is a platform")
 	}
 	for _, at := range []int{2024, 2032} {
-		fixture.Fails(t, c.Verify(Intel, time.Date(at, 1, 1, 0, 0, 0, 0, time.UTC), Links{}),
+		fixture.Fails(t, c.Verify(Intel, time.Date(at, 1, 1, 0, 0, 0, 0, time.UTC),
+			SignatureCache{}),
 			fixture.AnyError, "valid in", at)
 	}
 }
@@ -78,8 +80,8 @@ func FuzzParseChain(f *testing.F) {
 		if err != nil {
 			return
 		}
-		_ = c.Verify(Intel, time.Unix(1735689600, 0), Links{})
-		_, _ = PlatformOf(c.Leaf())
+		_ = c.Verify(Intel, time.Unix(1735689600, 0), SignatureCache{})
+		_, _ = ParsePlatform(c.Leaf())
 		var text []byte
 		for _, cert := range c {
 			text = append(text, keys.CertPEM(cert.Raw)...)
@@ -103,8 +105,8 @@ func FuzzParseCRL(f *testing.F) {
 		if err != nil {
 			return
 		}
-		_ = l.Check(c.Leaf())
-		if l.By(c.Issuer()) == nil && l.Issuer.String() != c.Issuer().Subject.String() {
+		_ = l.CheckNotRevoked(c.Leaf())
+		if l.VerifyIssuer(c.Issuer()) == nil && l.Issuer.String() != c.Issuer().Subject.String() {
 			t.Error("signed by an authority that is not its issuer")
 		}
 	})

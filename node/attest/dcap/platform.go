@@ -35,8 +35,8 @@ type extensionField struct {
 	Value asn1.RawValue
 }
 
-// PlatformOf reads Intel's extension of a PCK certificate.
-func PlatformOf(cert *x509.Certificate) (*Platform, error) {
+// ParsePlatform reads Intel's extension of a PCK certificate.
+func ParsePlatform(cert *x509.Certificate) (*Platform, error) {
 	fields, err := parseSGXExtension(cert)
 	if err != nil {
 		return nil, err

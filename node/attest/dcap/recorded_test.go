@@ -37,7 +37,7 @@ func newVerifier(t testing.TB, at string, p dcap.Policy) *dcap.Verifier {
 
 func wantRefused(t *testing.T, v attest.Verifier, e *attest.Evidence, why string) {
 	t.Helper()
-	if c, err := v.Verify(e); !fixture.Says(err, why) {
+	if c, err := v.Verify(e); !fixture.ErrorContains(err, why) {
 		t.Errorf("%+v, %v; want an error with %q", c, err, why)
 	}
 }
@@ -54,9 +54,10 @@ func TestRecordedSGX(t *testing.T) {
 	for i := range 6 {
 		e := recordedSGX(t, i)
 		for at, why := range strict {
-			wantRefused(t, newVerifier(t, at, dcap.Policy{Debug: true}), e, why)
+			wantRefused(t, newVerifier(t, at, dcap.Policy{AllowDebug: true}), e, why)
 		}
-		c, err := newVerifier(t, "2025-06-01", dcap.Policy{Expired: true, Debug: true}).Verify(e)
+		c, err := newVerifier(t, "2025-06-01", dcap.Policy{AllowExpired: true, AllowDebug: true}).
+			Verify(e)
 		if err != nil {
 			t.Errorf("quote %d: %v", i, err)
 			continue
@@ -72,7 +73,7 @@ func TestRecordedSGX(t *testing.T) {
 		}
 		if c.Debug {
 			debug++
-			wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{Expired: true}), e,
+			wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{AllowExpired: true}), e,
 				"can read the memory")
 		}
 	}
@@ -86,7 +87,8 @@ func TestRecordedSGX(t *testing.T) {
 func TestRecordedUntrustedChain(t *testing.T) {
 	e := recordedEvidence(t, attest.FormatSGX, "sgx/untrusted-root-report.bin",
 		"sgx/endorsements0.bin")
-	wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{Expired: true, Debug: true}), e,
+	wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{AllowExpired: true, AllowDebug: true}),
+		e,
 		`"Intel SGX PCK Certificate" names another issuer than the next one in the chain`)
 }
 
@@ -103,7 +105,7 @@ func TestRecordedTDX(t *testing.T) {
 	e = recordedEvidence(t, attest.FormatTDX, "tdx/quote_v4.bin",
 		"tdx/quote_v4.wrong-fmspc-collateral.bin")
 	wantRefused(t, newVerifier(t, "2026-06-20", dcap.Policy{
-		Statuses: []dcap.Status{dcap.OutOfDate}, Expired: true,
+		Statuses: []dcap.Status{dcap.OutOfDate}, AllowExpired: true,
 	}), e, "the TCB info is about processors \"90c06f000000\", the quote is by one of 50806f000000")
 }
 
@@ -112,7 +114,7 @@ var today = time.Date(2030, 6, 15, 12, 0, 0, 0, time.UTC)
 
 // mint makes evidence, and verifies it.
 type mint struct {
-	*processor.Mint
+	*processor.FakeIntel
 	t testing.TB
 }
 
@@ -122,7 +124,7 @@ func newMint(t testing.TB, tee dcap.TEE) *mint {
 
 // options returns those that trust the mint's root.
 func (m *mint) options() dcap.Options {
-	return dcap.Options{Now: func() time.Time { return today }, Root: m.Trusted()}
+	return dcap.Options{Now: func() time.Time { return today }, Root: m.TrustedRoot()}
 }
 
 func (m *mint) verify(change func(*dcap.Options), e *attest.Evidence) (*attest.Claims, error) {
@@ -141,7 +143,7 @@ func BenchmarkVerify(b *testing.B) {
 		v *dcap.Verifier
 		e *attest.Evidence
 	}{
-		"SGX":  {newVerifier(b, "2025-06-01", dcap.Policy{Expired: true}), recordedSGX(b, 1)},
+		"SGX":  {newVerifier(b, "2025-06-01", dcap.Policy{AllowExpired: true}), recordedSGX(b, 1)},
 		"TDX5": {newVerifier(b, "2026-06-20", dcap.Policy{Statuses: []dcap.Status{dcap.OutOfDate}}), recordedEvidence(b, attest.FormatTDX, "tdx/quote_v5.bin", "tdx/quote_v5.collateral.bin")},
 	} {
 		b.Run(name, func(b *testing.B) {

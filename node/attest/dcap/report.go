@@ -21,9 +21,9 @@ const (
 // Debug reports whether the operator can read the enclave's memory.
 func (e *Enclave) Debug() bool { return e.Attributes[0]&attributeDebug != 0 }
 
-// Whole reports whether the processor runs the code as written, in 64-bit mode. The operator can
-// choose that at the start, and the measurement stays the same.
-func (e *Enclave) Whole() bool {
+// IsInitialized64Bit reports whether the processor runs the code as written, in 64-bit mode. The
+// operator can choose that at the start, and the measurement stays the same.
+func (e *Enclave) IsInitialized64Bit() bool {
 	const both = attributeInit | attributeMode64
 	return e.Attributes[0]&both == both
 }

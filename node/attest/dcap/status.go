@@ -22,11 +22,13 @@ var Statuses = []Status{
 	OutOfDateAndConfig, Revoked,
 }
 
-// Acceptable returns the statuses of platforms with flaws that a policy may accept.
-func Acceptable() []Status { return slices.Clone(Statuses[1 : len(Statuses)-1]) }
+// AcceptableStatuses returns the statuses of platforms with flaws that a policy may accept.
+func AcceptableStatuses() []Status { return slices.Clone(Statuses[1 : len(Statuses)-1]) }
 
-// Old reports whether newer versions exist that fix flaws of the platform.
-func (s Status) Old() bool { return s == OutOfDate || s == OutOfDateAndConfig || s == Revoked }
+// IsOutdated reports whether newer versions exist that fix flaws of the platform.
+func (s Status) IsOutdated() bool {
+	return s == OutOfDate || s == OutOfDateAndConfig || s == Revoked
+}
 
 // Level is a rating with the security advisories that are its reason.
 type Level struct {
@@ -34,9 +36,9 @@ type Level struct {
 	Advisories []string `json:"advisoryIDs"`
 }
 
-// Under returns the combined level of a platform with level l and one of its parts: an outdated
+// Combine returns the combined level of a platform with level l and one of its parts: an outdated
 // quoting enclave or TDX module makes the platform outdated (Intel's QVL does the same).
-func (l Level) Under(part Level) Level {
+func (l Level) Combine(part Level) Level {
 	out := Level{Status: l.Status, Advisories: slices.Concat(l.Advisories, part.Advisories)}
 	slices.Sort(out.Advisories)
 	out.Advisories = slices.Compact(out.Advisories)

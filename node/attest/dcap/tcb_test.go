@@ -17,15 +17,15 @@ func TestLevelConvergence(t *testing.T) {
 		OutOfDate:            OutOfDate, OutOfDateAndConfig: OutOfDateAndConfig, Revoked: Revoked,
 	} {
 		l := Level{Status: whole, Advisories: []string{"C", "A"}}
-		if got := l.Under(old); got.Status != want ||
+		if got := l.Combine(old); got.Status != want ||
 			!slices.Equal(got.Advisories, []string{"A", "B", "C"}) {
 			t.Errorf("%s with a part that is out of date: %+v, want %s", whole, got, want)
 		}
-		if got := l.Under(Level{Status: UpToDate}); got.Status != whole {
+		if got := l.Combine(Level{Status: UpToDate}); got.Status != whole {
 			t.Errorf("%s with a part that is up to date: %s", whole, got.Status)
 		}
 		for _, s := range []Status{Revoked, "", "Unheard"} {
-			fixture.Equal(t, l.Under(Level{Status: s}).Status, Revoked, whole,
+			fixture.Equal(t, l.Combine(Level{Status: s}).Status, Revoked, whole,
 				"with a part that is", s)
 		}
 	}
@@ -34,7 +34,7 @@ func TestLevelConvergence(t *testing.T) {
 // An old part must not turn an unknown status into one that a policy may accept.
 func TestUnknownPlatformStatus(t *testing.T) {
 	for _, s := range []Status{"", "Unheard"} {
-		fixture.Equal(t, (Level{Status: s}).Under(Level{Status: OutOfDate}).Status, Revoked, s,
+		fixture.Equal(t, (Level{Status: s}).Combine(Level{Status: OutOfDate}).Status, Revoked, s,
 			"with an old part")
 	}
 }
@@ -49,7 +49,7 @@ const (
 
 func TestVersionsOfComponents(t *testing.T) {
 	for name, text := range map[string]string{"TCB info 2": version2, "TCB info 3": version3} {
-		var i Info
+		var i TCBInfo
 		fixture.Check(t, json.Unmarshal([]byte(text), &i), name)
 		for n, svn := range i.Levels[0].TCB.sgx {
 			if int(svn) != n+1 {
@@ -82,17 +82,17 @@ func FuzzDocuments(f *testing.F) {
 		p := &Platform{Components: [16]uint8{
 			16, 16, 16, 16, 16, 16, 16, 16, 16, 16, 16, 16, 16, 16, 16, 16,
 		}, PCESVN: 400}
-		var i Info
+		var i TCBInfo
 		if json.Unmarshal(b, &i) == nil {
 			for _, td := range []*TD{nil, {SVN: [16]byte{1, module}}} {
-				if l, err := i.Judge(p, td); err != nil && l.Status != "" {
+				if l, err := i.Evaluate(p, td); err != nil && l.Status != "" {
 					t.Errorf("an error with a level: %+v, %v", l, err)
 				}
 			}
 		}
-		var id Identity
+		var id QEIdentity
 		if json.Unmarshal(b, &id) == nil {
-			if l, err := id.Judge(&Enclave{}); err != nil && l.Status != "" {
+			if l, err := id.Evaluate(&Enclave{}); err != nil && l.Status != "" {
 				t.Errorf("an error with a level: %+v, %v", l, err)
 			}
 		}
@@ -104,7 +104,7 @@ func FuzzVerifyDocument(f *testing.F) {
 	f.Add([]byte(`{"tcbInfo":{},"signature":"00"}`))
 	f.Add([]byte(`{"signature":"00","tcbInfo":` + version2 + `}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if i, err := ParseInfo(b, nil, SGX); err == nil {
+		if i, err := ParseTCBInfo(b, nil, SGX); err == nil {
 			t.Errorf("signed by nobody: %+v", i)
 		}
 	})

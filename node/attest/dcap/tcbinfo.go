@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Info has the levels of one kind of processor.
-type Info struct {
+// TCBInfo has the levels of one kind of processor.
+type TCBInfo struct {
 	Window
 	ID      string `json:"id"` // absent in version 2, which is for SGX only
 	Version int    `json:"version"`
@@ -93,9 +93,9 @@ func (c *componentSVNs) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// ParseInfo reads TCB info for one kind of quote.
-func ParseInfo(text []byte, signer *ecdsa.PublicKey, tee TEE) (*Info, error) {
-	i := &Info{}
+// ParseTCBInfo reads TCB info for one kind of quote.
+func ParseTCBInfo(text []byte, signer *ecdsa.PublicKey, tee TEE) (*TCBInfo, error) {
+	i := &TCBInfo{}
 	if err := verifyDocument(text, "tcbInfo", signer, i); err != nil {
 		return nil, err
 	}
@@ -112,9 +112,9 @@ func ParseInfo(text []byte, signer *ecdsa.PublicKey, tee TEE) (*Info, error) {
 	return i, nil
 }
 
-// Judge returns the level of a platform, and of the TDX module that a quote about td names; td is
-// nil for SGX.
-func (i *Info) Judge(p *Platform, td *TD) (Level, error) {
+// Evaluate returns the level of a platform, and of the TDX module that a quote about td names; td
+// is nil for SGX.
+func (i *TCBInfo) Evaluate(p *Platform, td *TD) (Level, error) {
 	var fmspc [6]byte
 	var pce [2]byte
 	if !decodeHexInto(fmspc[:], i.FMSPC) || !decodeHexInto(pce[:], i.PCEID) ||
@@ -135,10 +135,10 @@ func (i *Info) Judge(p *Platform, td *TD) (Level, error) {
 	if err != nil {
 		return Level{}, err
 	}
-	return level.Under(module), nil
+	return level.Combine(module), nil
 }
 
-func (i *Info) findPlatformLevel(p *Platform, td *TD) (Level, bool) {
+func (i *TCBInfo) findPlatformLevel(p *Platform, td *TD) (Level, bool) {
 	for _, l := range i.Levels {
 		if p.PCESVN >= l.TCB.pce && meetsMinSVNs(p.Components[:], l.TCB.sgx[:]) &&
 			(td == nil || meetsMinTDXSVNs(td, &l.TCB)) {
@@ -168,7 +168,7 @@ func meetsMinSVNs(have, minimum []uint8) bool {
 }
 
 // findModuleLevel checks that the TDX module is Intel's, and returns its level.
-func (i *Info) findModuleLevel(td *TD) (Level, error) {
+func (i *TCBInfo) findModuleLevel(td *TD) (Level, error) {
 	if td.SVN[1] == 0 {
 		if i.Module == nil || !i.Module.matchesTD(td) {
 			return Level{}, errModule

@@ -14,7 +14,7 @@ type verification struct {
 	*Options
 	now   time.Time
 	quote *Quote
-	links Links
+	links SignatureCache
 
 	chain    Chain     // of the processor's key
 	platform *Platform // the processor, according to its certificate
@@ -29,7 +29,7 @@ func (v *verification) verifyPCKChain() (err error) {
 	if v.chain, err = ParseChain(v.quote.Chain); err != nil {
 		return err
 	}
-	key, err := v.chain.Key()
+	key, err := v.chain.LeafKey()
 	if err != nil {
 		return errors.New("the processor has a key of an unknown kind")
 	}
@@ -39,17 +39,17 @@ func (v *verification) verifyPCKChain() (err error) {
 	if err := v.chain.Verify(v.Root, v.now, v.links); err != nil {
 		return err
 	}
-	v.lowerExpiry(v.chain.Ends())
+	v.lowerExpiry(v.chain.NotAfter())
 	if _, err := Authority(v.chain.Leaf()); err != nil {
 		return err
 	}
-	v.platform, err = PlatformOf(v.chain.Leaf())
+	v.platform, err = ParsePlatform(v.chain.Leaf())
 	return err
 }
 
 // verifyCollateral checks the collateral and finds the common level of processor, TDX module and
 // quoting enclave.
-func (v *verification) verifyCollateral(set *Set) error {
+func (v *verification) verifyCollateral(set *Collateral) error {
 	rootCRL, err := v.checkRevocation(set)
 	if err != nil {
 		return err
@@ -58,7 +58,7 @@ func (v *verification) verifyCollateral(set *Set) error {
 	if err != nil {
 		return err
 	}
-	info, err := ParseInfo(set.TCBInfo, key, v.quote.TEE)
+	info, err := ParseTCBInfo(set.TCBInfo, key, v.quote.TEE)
 	if err != nil {
 		return err
 	}
@@ -68,7 +68,7 @@ func (v *verification) verifyCollateral(set *Set) error {
 	if signer, key, err = v.parseSignerChain(set.QEIdentityChain, rootCRL); err != nil {
 		return err
 	}
-	identity, err := ParseIdentity(set.QEIdentity, key, v.quote.TEE)
+	identity, err := ParseQEIdentity(set.QEIdentity, key, v.quote.TEE)
 	if err != nil {
 		return err
 	}
@@ -76,29 +76,29 @@ func (v *verification) verifyCollateral(set *Set) error {
 		identity.Window); err != nil {
 		return err
 	}
-	level, err := info.Judge(v.platform, v.quote.TD)
+	level, err := info.Evaluate(v.platform, v.quote.TD)
 	if err != nil {
 		return err
 	}
-	enclave, err := identity.Judge(&v.quote.QE)
+	enclave, err := identity.Evaluate(&v.quote.QE)
 	if err != nil {
 		return err
 	}
-	v.level = level.Under(enclave)
-	if td := v.quote.TD; td != nil && v.level.Status.Old() && td.Relaunched() != nil {
-		relaunched, err := info.Judge(v.platform, td.Relaunched())
-		v.relaunch = err == nil && !relaunched.Under(enclave).Status.Old()
+	v.level = level.Combine(enclave)
+	if td := v.quote.TD; td != nil && v.level.Status.IsOutdated() && td.Relaunched() != nil {
+		relaunched, err := info.Evaluate(v.platform, td.Relaunched())
+		v.relaunch = err == nil && !relaunched.Combine(enclave).Status.IsOutdated()
 	}
 	return nil
 }
 
 // checkRevocation checks the processor's certificates against both lists, and returns the root's.
-func (v *verification) checkRevocation(set *Set) (*CRL, error) {
+func (v *verification) checkRevocation(set *Collateral) (*CRL, error) {
 	root, err := v.verifyCRL("the root's list of revoked certificates", set.RootCRL, v.chain.Root())
 	if err != nil {
 		return nil, err
 	}
-	if err := root.Check(v.chain.Issuer()); err != nil {
+	if err := root.CheckNotRevoked(v.chain.Issuer()); err != nil {
 		return nil, err
 	}
 	const what = "the list of revoked processors"
@@ -119,7 +119,7 @@ func (v *verification) checkRevocation(set *Set) (*CRL, error) {
 			return nil, fmt.Errorf("%s comes with certificates of another authority", what)
 		}
 	}
-	return root, list.Check(v.chain.Leaf())
+	return root, list.CheckNotRevoked(v.chain.Leaf())
 }
 
 func (v *verification) verifyCRL(what string, b []byte, authority *x509.Certificate) (*CRL, error) {
@@ -130,7 +130,7 @@ func (v *verification) verifyCRL(what string, b []byte, authority *x509.Certific
 	if err != nil {
 		return nil, err
 	}
-	if err := l.By(authority); err != nil {
+	if err := l.VerifyIssuer(authority); err != nil {
 		return nil, err
 	}
 	_, err = v.checkValidity(what, l.ThisUpdate, l.NextUpdate)
@@ -150,11 +150,11 @@ func (v *verification) parseSignerChain(text []byte,
 	if name := chain.Leaf().Subject.CommonName; len(chain) != 2 || name != tcbSignerName {
 		return nil, nil, fmt.Errorf("%.64q may not sign what is said about platforms", name)
 	}
-	key, err := chain.Key()
+	key, err := chain.LeafKey()
 	if err != nil {
 		return nil, nil, errors.New("the signer of a document has a key of an unknown kind")
 	}
-	return chain, key, rootCRL.Check(chain.Leaf())
+	return chain, key, rootCRL.CheckNotRevoked(chain.Leaf())
 }
 
 // checkDocument checks when a document is valid, and that its signer may sign it.
@@ -167,7 +167,7 @@ func (v *verification) checkDocument(what string, signer Chain, w Window) error 
 		return fmt.Errorf("%s is of evaluation %d, the policy demands %d: fetch newer collateral",
 			what, w.Evaluation, v.Policy.MinEvaluation)
 	}
-	v.lowerExpiry(signer.Ends())
+	v.lowerExpiry(signer.NotAfter())
 	return signer.Verify(v.Root, at, v.links)
 }
 
@@ -179,7 +179,7 @@ func (v *verification) checkValidity(what string, from, to time.Time) (time.Time
 	switch {
 	case v.now.Before(from):
 		return from, fmt.Errorf("%s is not valid before %s", what, from.UTC().Format(time.RFC3339))
-	case v.Policy.Expired:
+	case v.Policy.AllowExpired:
 		return from, nil
 	case v.now.After(to):
 		return to, fmt.Errorf("%s expired at %s: fetch newer collateral; a cache (attestation.pccs_url, --pccs) may still have the old one, Intel's own service does not", what, to.UTC().Format(time.RFC3339))

@@ -51,9 +51,9 @@ const keyParts = 2
 
 var errNoKeys = errors.New("a debug enclave cannot keep secrets from its operator: sign it without debug")
 
-// Newest implements attest.SealingKeys. The keys depend on the enclave's measurement, so an update
-// of the code cannot open what the older code sealed.
-func (e *Enclave) Newest() (key, info []byte, err error) {
+// NewestKey implements attest.SealingKeys. The keys depend on the enclave's measurement, so an
+// update of the code cannot open what the older code sealed.
+func (e *Enclave) NewestKey() (key, info []byte, err error) {
 	if e.Debug() {
 		return nil, nil, errNoKeys
 	}
@@ -67,8 +67,8 @@ func (e *Enclave) Newest() (key, info []byte, err error) {
 	return key, info, nil
 }
 
-// Again implements attest.SealingKeys.
-func (e *Enclave) Again(info []byte) (key []byte, err error) {
+// RederiveKey implements attest.SealingKeys.
+func (e *Enclave) RederiveKey(info []byte) (key []byte, err error) {
 	if e.Debug() {
 		return nil, errNoKeys
 	}

@@ -26,8 +26,8 @@ type Processor interface {
 // ErrSystem is the error of OpenProcessor on other systems than Linux.
 var ErrSystem = errors.New("the security processor can only be used on Linux")
 
-// ReportOf requests a report with this report data, for a guest at this level (VMPL).
-func ReportOf(d Processor, level uint32, data [64]byte) ([]byte, error) {
+// RequestReport requests a report with this report data, for a guest at this level (VMPL).
+func RequestReport(d Processor, level uint32, data [64]byte) ([]byte, error) {
 	resp := &linuxabi.SnpReportRespABI{}
 	if err := guestRequest(d, linuxabi.IocSnpGetReport,
 		&linuxabi.SnpReportReqABI{ReportData: data, Vmpl: level}, resp); err != nil {
@@ -57,16 +57,16 @@ type Keys struct {
 	Level uint32 // the guest's own (VMPL): the processor makes no key for a more privileged one
 }
 
-// Newest implements attest.SealingKeys. The key depends on the versions of the current firmware. So
-// an older firmware that an attacker restores cannot derive it.
-func (k *Keys) Newest() (key, info []byte, err error) {
+// NewestKey implements attest.SealingKeys. The key depends on the versions of the current firmware.
+// So an older firmware that an attacker restores cannot derive it.
+func (k *Keys) NewestKey() (key, info []byte, err error) {
 	info = binary.BigEndian.AppendUint64(nil, k.TCB)
-	key, err = k.Again(info)
+	key, err = k.RederiveKey(info)
 	return key, info, err
 }
 
-// Again implements attest.SealingKeys.
-func (k *Keys) Again(info []byte) ([]byte, error) {
+// RederiveKey implements attest.SealingKeys.
+func (k *Keys) RederiveKey(info []byte) ([]byte, error) {
 	if len(info) != 8 {
 		return nil, errors.New("it was sealed on another platform")
 	}

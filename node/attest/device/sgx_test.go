@@ -12,10 +12,10 @@ func TestOutsideAnEnclave(t *testing.T) {
 		t.Errorf("opened %+v", e)
 	}
 	e := &Enclave{} // without Open there are no keys either: EGo's would be zeros
-	if key, _, err := e.Newest(); err == nil {
+	if key, _, err := e.NewestKey(); err == nil {
 		t.Errorf("a key outside an enclave: %x", key)
 	}
-	if key, err := e.Again(make([]byte, 2*keyRequestSize)); err == nil {
+	if key, err := e.RederiveKey(make([]byte, 2*keyRequestSize)); err == nil {
 		t.Errorf("a key outside an enclave: %x", key)
 	}
 	if !e.Debug() {

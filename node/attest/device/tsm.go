@@ -31,8 +31,8 @@ const (
 // Files gives access to the kernel's files; tests have their own.
 type Files = configfsi.Client
 
-// Kernel returns the files of this machine.
-func Kernel() (Files, error) { return linuxtsm.MakeClient() }
+// OpenConfigFS returns the files of this machine.
+func OpenConfigFS() (Files, error) { return linuxtsm.MakeClient() }
 
 // Device makes evidence.
 type Device struct {
@@ -44,8 +44,8 @@ type Device struct {
 	level uint
 }
 
-// Answer has a report, and the certificates that came with it.
-type Answer struct {
+// Response has a report, and the certificates that came with it.
+type Response struct {
 	Report []byte
 	// Certificates is the host's table of certificates on SEV-SNP, empty if it has none.
 	Certificates []byte
@@ -57,8 +57,8 @@ var ErrKind = errors.New("the kernel makes evidence of an unknown kind")
 // reportDir is the folder with one subfolder for each request.
 const reportDir = configfsi.TsmPrefix + "/report"
 
-// ErrNone means that the kernel has the files, but no device behind them.
-var ErrNone = errors.New("this machine cannot make evidence")
+// ErrNoDevice means that the kernel has the files, but no device behind them.
+var ErrNoDevice = errors.New("this machine cannot make evidence")
 
 // errEmpty is for kernels whose host has no service that makes quotes.
 var errEmpty = errors.New("the host answers with an empty quote: its service for quotes (Intel's qgsd) does not run, is too old, or cannot be reached from this machine")
@@ -80,7 +80,7 @@ func Open(files Files) (*Device, error) {
 func (d *Device) probeKind() (err error) {
 	folder, err := d.files.MkdirTemp(reportDir, "entry")
 	if errors.Is(err, syscall.ENXIO) {
-		return ErrNone
+		return ErrNoDevice
 	}
 	if err == nil {
 		err = errors.Join(d.readKindAndLevel(folder), d.files.RemoveAll(folder))
@@ -117,7 +117,7 @@ const (
 
 // Report returns evidence with this report data. The library checks that no other process wrote
 // between request and response.
-func (d *Device) Report(data [64]byte) (*Answer, error) {
+func (d *Device) Report(data [64]byte) (*Response, error) {
 	req := &report.Request{InBlob: data[:], GetAuxBlob: d.Kind == SNP}
 	if d.level > 0 {
 		req.Privilege = &report.Privilege{Level: d.level}
@@ -129,7 +129,7 @@ func (d *Device) Report(data [64]byte) (*Answer, error) {
 		case err == nil && len(resp.OutBlob) == 0:
 			return nil, fmt.Errorf("evidence of this machine: %w", errEmpty)
 		case err == nil:
-			return &Answer{Report: resp.OutBlob, Certificates: resp.AuxBlob}, nil
+			return &Response{Report: resp.OutBlob, Certificates: resp.AuxBlob}, nil
 		case !errors.Is(files.err, syscall.EBUSY) || attempt == maxBusyAttempts:
 			return nil, fmt.Errorf("evidence of this machine: %w", err)
 		}

@@ -17,8 +17,8 @@ func (*Enclave) Debug() bool { return true }
 // Quote fails in this build.
 func (*Enclave) Quote([64]byte) ([]byte, error) { return nil, ErrNotBuilt }
 
-// Newest implements attest.SealingKeys. It fails in this build.
-func (*Enclave) Newest() (key, info []byte, err error) { return nil, nil, ErrNotBuilt }
+// NewestKey implements attest.SealingKeys. It fails in this build.
+func (*Enclave) NewestKey() (key, info []byte, err error) { return nil, nil, ErrNotBuilt }
 
-// Again implements attest.SealingKeys. It fails in this build.
-func (*Enclave) Again([]byte) ([]byte, error) { return nil, ErrNotBuilt }
+// RederiveKey implements attest.SealingKeys. It fails in this build.
+func (*Enclave) RederiveKey([]byte) ([]byte, error) { return nil, ErrNotBuilt }

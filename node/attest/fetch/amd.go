@@ -52,8 +52,8 @@ func (s Server) baseURL() (string, error) {
 	return strings.TrimRight(s.URL, "/"), nil
 }
 
-// SNP gets the certificates above a report from the first server that has them.
-func (f *Fetcher) SNP(ctx context.Context, r *snp.Report,
+// SNPEndorsements gets the certificates above a report from the first server that has them.
+func (f *Fetcher) SNPEndorsements(ctx context.Context, r *snp.Report,
 	servers []Server) (*snp.Endorsements, error) {
 	if r.Chip() == "" {
 		return nil, errors.New("the host hides which processor this is (MASK_CHIP_ID), so its report cannot be verified")
@@ -114,7 +114,7 @@ func validateEndorsements(body []byte) error {
 }
 
 func validateCertDER(body []byte) error {
-	_, err := keys.ParseForeignCert(body)
+	_, err := keys.ParseUntrustedCert(body)
 	return err
 }
 

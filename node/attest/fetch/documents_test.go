@@ -27,8 +27,8 @@ func TestDefaultPCCS(t *testing.T) {
 		_, _ = w.Write(answer.Body.Bytes())
 	}))
 	defer s.Close()
-	b := fixture.Must(newFetcher("").Intel(t.Context(),
-		s.URL+"/sgx/certification/v4/", dcap.Need{
+	b := fixture.Must(newFetcher("").IntelCollateral(t.Context(),
+		s.URL+"/sgx/certification/v4/", dcap.CollateralID{
 			TEE: dcap.TDX, FMSPC: "00806f050000", CA: "platform",
 		}))(t)
 	if got, err := dcap.ParseCollateral(b); err != nil ||
@@ -62,10 +62,10 @@ func TestRateLimitedServers(t *testing.T) {
 		s.failures, s.retryAfter = c.fail, c.after
 		f := newFetcher("")
 		waited := recordDelays(f)
-		f.Patience, f.Now = c.busyTimeout, func() time.Time {
+		f.BusyTimeout, f.Now = c.busyTimeout, func() time.Time {
 			return time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 		}
-		_, err := f.SNP(t.Context(), r, s.asServers(fetch.Azure))
+		_, err := f.SNPEndorsements(t.Context(), r, s.asServers(fetch.Azure))
 		if (err == nil) != (c.waited > 0) || err == nil && *waited != c.waited ||
 			*waited > c.busyTimeout+time.Minute {
 			t.Errorf("%s: %v, waited %s, want %s", name, err, waited, c.waited)
@@ -75,8 +75,8 @@ func TestRateLimitedServers(t *testing.T) {
 	busy, free := startAMDServer(t, e), startAMDServer(t, e)
 	busy.failures = 99
 	f := newFetcher("")
-	f.Patience = 3 * time.Minute
-	if _, err := f.SNP(t.Context(), r,
+	f.BusyTimeout = 3 * time.Minute
+	if _, err := f.SNPEndorsements(t.Context(), r,
 		append(busy.asServers(fetch.Azure), free.asServers(fetch.Azure)...)); err != nil ||
 		busy.requests != 3 {
 		t.Errorf("%v, asked %d times", err, busy.requests)

@@ -42,15 +42,15 @@ type Fetcher struct {
 	HTTP *http.Client // nil: a default client with a timeout
 	// Dir is the folder of cached responses; "" for none.
 	Dir string
-	// Tries bounds the requests to a server until it responds; 0 counts as 1.
-	Tries int
-	// Patience is how long a server that limits the rate is retried beyond that, if there is no
+	// MaxAttempts bounds the requests to a server until it responds; 0 counts as 1.
+	MaxAttempts int
+	// BusyTimeout is how long a server that limits the rate is retried beyond that, if there is no
 	// other server and no usable cached response.
-	Patience time.Duration
-	Now      func() time.Time
-	Log      *slog.Logger // nil for none
-	// Pause waits between two attempts; nil for real time.
-	Pause func(context.Context, time.Duration) error
+	BusyTimeout time.Duration
+	Now         func() time.Time
+	Log         *slog.Logger // nil for none
+	// Sleep waits between two attempts; nil for real time.
+	Sleep func(context.Context, time.Duration) error
 }
 
 // request is one GET, with its rules for caching, validation and transport.
@@ -120,7 +120,7 @@ func (f *Fetcher) fetchCached(ctx context.Context, q request) (*response, error)
 		!cached.At.After(f.Now())) {
 		return cached, nil
 	}
-	busyTimeout := f.Patience
+	busyTimeout := f.BusyTimeout
 	if q.hasFallback || cached != nil && !q.unsigned {
 		busyTimeout = 0
 	}
@@ -164,7 +164,8 @@ func (f *Fetcher) fetchWithRetry(ctx context.Context, q request,
 		if errors.As(err, &busy) {
 			delay = busy.retryDelay(attempt)
 		}
-		if delay > maxDelay || attempt >= f.Tries && (busy == nil || waited+delay > busyTimeout) {
+		if delay > maxDelay || attempt >= f.MaxAttempts &&
+			(busy == nil || waited+delay > busyTimeout) {
 			return nil, err
 		}
 		if busy != nil {
@@ -180,8 +181,8 @@ func (f *Fetcher) fetchWithRetry(ctx context.Context, q request,
 }
 
 func (f *Fetcher) sleep(ctx context.Context, d time.Duration) error {
-	if f.Pause != nil {
-		return f.Pause(ctx, d)
+	if f.Sleep != nil {
+		return f.Sleep(ctx, d)
 	}
 	select {
 	case <-ctx.Done():
@@ -269,7 +270,8 @@ func (f *Fetcher) loadCached(q request) *response {
 // readCacheFile returns the response that is cached under a key, nil if there is none.
 func (f *Fetcher) readCacheFile(key string) *response {
 	var a response
-	text, err := textfile.File(f.cachePath(key), 2*maxBody+textfile.MaxText) // base64, and headers
+	// base64, and headers
+	text, err := textfile.ReadBounded(f.cachePath(key), 2*maxBody+textfile.MaxTextSize)
 	if err != nil || json.Unmarshal(text, &a) != nil || a.URL != key {
 		return nil
 	}

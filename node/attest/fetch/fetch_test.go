@@ -75,7 +75,7 @@ func recorded(t *testing.T) (*snp.Report, *snp.Endorsements) {
 
 // newFetcher returns a Fetcher that does not really wait.
 func newFetcher(dir string) *fetch.Fetcher {
-	f := &fetch.Fetcher{Dir: dir, Tries: 3, Now: time.Now}
+	f := &fetch.Fetcher{Dir: dir, MaxAttempts: 3, Now: time.Now}
 	recordDelays(f)
 	return f
 }
@@ -83,14 +83,14 @@ func newFetcher(dir string) *fetch.Fetcher {
 // recordDelays makes a Fetcher add up the time that it would wait.
 func recordDelays(f *fetch.Fetcher) (sum *time.Duration) {
 	sum = new(time.Duration)
-	f.Pause = func(_ context.Context, d time.Duration) error {
+	f.Sleep = func(_ context.Context, d time.Duration) error {
 		*sum += d
 		return nil
 	}
 	return sum
 }
 
-func collateral(t *testing.T) *dcap.Set {
+func collateral(t *testing.T) *dcap.Collateral {
 	return fixture.Must(dcap.ParseCollateral(fixture.Read(t, "attestation",
 		"tdx/quote_v5.collateral.bin")))(t)
 }
@@ -99,14 +99,14 @@ func TestAllServersOfAMDsCertificates(t *testing.T) {
 	r, e := recorded(t)
 	for _, kind := range []fetch.Kind{fetch.AMD, fetch.Azure, fetch.THIM} {
 		s := startAMDServer(t, e)
-		got, err := newFetcher("").SNP(t.Context(), r,
+		got, err := newFetcher("").SNPEndorsements(t.Context(), r,
 			s.asServers(kind))
 		if err != nil || string(got.PEM()) != string(e.PEM()) {
 			t.Errorf("%s: %v, asked for %q", kind, err, s.paths)
 		}
 	}
 	s := startAMDServer(t, e)
-	fixture.Must(newFetcher("").SNP(t.Context(), r,
+	fixture.Must(newFetcher("").SNPEndorsements(t.Context(), r,
 		s.asServers(fetch.AMD)))(t)
 	const want = "?blSPL=04&snpSPL=24&teeSPL=00&ucodeSPL=219"
 	if !strings.HasSuffix(s.paths[0], r.Chip()+want) {
@@ -121,16 +121,16 @@ func TestServersAreRetriedInOrder(t *testing.T) {
 	list := append(first.asServers(fetch.Azure), second.asServers(fetch.Azure)...)
 	f := newFetcher("")
 	waited := recordDelays(f)
-	fixture.Must(f.SNP(t.Context(), r, list))(t)
+	fixture.Must(f.SNPEndorsements(t.Context(), r, list))(t)
 	if first.requests != 3 || second.requests != 3 || *waited < time.Second {
 		t.Errorf("asked %d and %d times, waited %s", first.requests, second.requests, waited)
 	}
 	first.failures, first.status, first.requests = 99, http.StatusForbidden, 0
-	if _, err := newFetcher("").SNP(t.Context(), r, list[:1]); err == nil ||
+	if _, err := newFetcher("").SNPEndorsements(t.Context(), r, list[:1]); err == nil ||
 		first.requests != 1 {
 		t.Errorf("a refusal: %v, asked %d times", err, first.requests)
 	}
-	fixture.Fails(t, fixture.Err(newFetcher("").SNP(t.Context(), r, nil)),
+	fixture.Fails(t, fixture.Err(newFetcher("").SNPEndorsements(t.Context(), r, nil)),
 		"snp_endorsements_servers", "no servers")
 }
 
@@ -140,7 +140,7 @@ func TestCacheOutlivesTheProcess(t *testing.T) {
 	dir := t.TempDir()
 	list := s.asServers(fetch.Azure)
 	for range 2 {
-		fixture.Must(newFetcher(dir).SNP(t.Context(), r, list))(t)
+		fixture.Must(newFetcher(dir).SNPEndorsements(t.Context(), r, list))(t)
 	}
 	fixture.Equal(t, s.requests, 1, "asked")
 	names := fixture.Find(t, dir, "*")
@@ -148,7 +148,7 @@ func TestCacheOutlivesTheProcess(t *testing.T) {
 		t.Fatalf("files %q", names)
 	}
 	fixture.Write(t, names[0], "{")
-	if _, err := newFetcher(dir).SNP(t.Context(), r, list); err != nil ||
+	if _, err := newFetcher(dir).SNPEndorsements(t.Context(), r, list); err != nil ||
 		s.requests != 2 {
 		t.Errorf("after the file was damaged: %v, asked %d times", err, s.requests)
 	}
@@ -163,11 +163,11 @@ func TestInvalidResponseIsNotCached(t *testing.T) {
 		s.failures, s.status = 2, http.StatusOK
 		dir := t.TempDir()
 		list := s.asServers(kind)
-		if _, err := newFetcher(dir).SNP(t.Context(), r, list); err == nil {
+		if _, err := newFetcher(dir).SNPEndorsements(t.Context(), r, list); err == nil {
 			t.Errorf("%s: an empty page has certificates", kind)
 		}
 		s.failures = 0
-		fixture.Works(t, fixture.Err(newFetcher(dir).SNP(t.Context(), r, list)),
+		fixture.NoError(t, fixture.Err(newFetcher(dir).SNPEndorsements(t.Context(), r, list)),
 			kind)
 	}
 }

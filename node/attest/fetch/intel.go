@@ -29,21 +29,22 @@ var tcbChainHeaders = []string{"TCB-Info-Issuer-Chain", "SGX-TCB-Info-Issuer-Cha
 // (sgx_default_qcnl.conf).
 var apiPathSuffix = regexp.MustCompile(`/sgx/certification/v[0-9]+$`)
 
-// Cache returns the address of a service that has Intel's collateral. The input is pccs_url of
-// Intel's configuration file, with or without its path.
-func Cache(address string) string {
+// PCCSBaseURL returns the address of a service that has Intel's collateral. The input is pccs_url
+// of Intel's configuration file, with or without its path.
+func PCCSBaseURL(address string) string {
 	return strings.TrimRight(apiPathSuffix.ReplaceAllString(strings.TrimRight(address, "/"), ""),
 		"/")
 }
 
-// Intel gets collateral for a quote from Intel's service (PCS) or a cache of it (PCCS).
-func (f *Fetcher) Intel(ctx context.Context, base string, need dcap.Need) ([]byte, error) {
-	base = Cache(base)
+// IntelCollateral gets collateral for a quote from Intel's service (PCS) or a cache of it (PCCS).
+func (f *Fetcher) IntelCollateral(ctx context.Context, base string,
+	need dcap.CollateralID) ([]byte, error) {
+	base = PCCSBaseURL(base)
 	kind := "sgx"
 	if need.TEE == dcap.TDX {
 		kind = "tdx"
 	}
-	set := &dcap.Set{}
+	set := &dcap.Collateral{}
 	for _, part := range []struct {
 		url         string
 		headers     []string
@@ -82,9 +83,9 @@ func rootCRLURL(base string) string {
 	return base + "/sgx/certification/v4/rootcacrl"
 }
 
-// Reach fetches from a service the one CRL that does not depend on the platform.
-func (f *Fetcher) Reach(ctx context.Context, base string) error {
-	_, err := f.fetchCached(ctx, request{url: rootCRLURL(Cache(base)), validate: validateCRL})
+// ProbePCCS fetches from a service the one CRL that does not depend on the platform.
+func (f *Fetcher) ProbePCCS(ctx context.Context, base string) error {
+	_, err := f.fetchCached(ctx, request{url: rootCRLURL(PCCSBaseURL(base)), validate: validateCRL})
 	return err
 }
 

@@ -46,11 +46,11 @@ func TestCollateralOfIntel(t *testing.T) {
 	}))
 	defer s.Close()
 	now, dir := time.Now(), t.TempDir()
-	get := func(dir string) (*dcap.Set, error) {
+	get := func(dir string) (*dcap.Collateral, error) {
 		f := newFetcher(dir)
 		f.Now = func() time.Time { return now }
-		b, err := f.Intel(t.Context(), s.URL+"/",
-			dcap.Need{TEE: dcap.TDX, FMSPC: "00806f050000", CA: "platform"})
+		b, err := f.IntelCollateral(t.Context(), s.URL+"/",
+			dcap.CollateralID{TEE: dcap.TDX, FMSPC: "00806f050000", CA: "platform"})
 		if err != nil {
 			return nil, err
 		}
@@ -84,7 +84,8 @@ func TestCollateralOfIntel(t *testing.T) {
 		t.Error("a proxy's page is collateral")
 	}
 	greeting = false
-	fixture.Same(t, fixture.Must(get(dir))(t).RootCRL, recorded.RootCRL, "after a proxy's page")
+	fixture.DeepEqual(t, fixture.Must(get(dir))(t).RootCRL, recorded.RootCRL,
+		"after a proxy's page")
 }
 
 // The address of a cache may have one.
@@ -97,7 +98,7 @@ func TestNoErrorHasThePassword(t *testing.T) {
 		defer s.Close()
 		address := strings.Replace(s.URL, "://", "://user:secret@", 1)
 		for _, base := range []string{address, address + "/%zz"} {
-			if err := f.Reach(t.Context(), base); err == nil ||
+			if err := f.ProbePCCS(t.Context(), base); err == nil ||
 				strings.Contains(err.Error(), "secret") {
 				t.Errorf("%d: %v", status, err)
 			}
@@ -121,7 +122,7 @@ func TestNoCachedResponseHasThePassword(t *testing.T) {
 	older := fmt.Sprintf("%x.json", sha256.Sum256([]byte(whole)))
 	reach := func(dir string) {
 		t.Helper()
-		fixture.Check(t, (&fetch.Fetcher{Dir: dir, Now: time.Now}).Reach(t.Context(), base))
+		fixture.Check(t, (&fetch.Fetcher{Dir: dir, Now: time.Now}).ProbePCCS(t.Context(), base))
 		files := fixture.Must(os.ReadDir(dir))(t)
 		if len(files) != 1 || files[0].Name() == older {
 			t.Fatalf("the folder has %v", files)

@@ -44,6 +44,6 @@ func TestPCCSAddresses(t *testing.T) {
 		"https://host/caches/intel/":                                   "https://host/caches/intel",
 		"https://host/caches/sgx/certification/v4/sgx/certification/x": "https://host/caches/sgx/certification/v4/sgx/certification/x",
 	} {
-		fixture.Equal(t, Cache(address), want, address)
+		fixture.Equal(t, PCCSBaseURL(address), want, address)
 	}
 }

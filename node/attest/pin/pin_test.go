@@ -35,7 +35,7 @@ type fakeNode struct {
 // startNode serves evidence about bound, which is the node's own key in a correct node.
 func startNode(t *testing.T, m *device.Machine, bound func(own []byte) []byte) *fakeNode {
 	t.Helper()
-	own, valid := pki.Key(t), keys.Days(time.Now().Add(-time.Hour), 2)
+	own, valid := pki.Key(t), keys.ValidForDays(time.Now().Add(-time.Hour), 2)
 	service := pki.Service(t, valid)
 	n := &fakeNode{id: own.ID(), service: service.PEM}
 	var data [64]byte
@@ -151,7 +151,7 @@ func TestUnmeasuredKernelCannotBePinned(t *testing.T) {
 		t.Errorf("it is pinned: %+v, %v", p, err)
 	}
 	c.Machine.RTMR[1] = "ab"
-	fixture.Works(t, p.Allows(c))
+	fixture.NoError(t, p.Allows(c))
 }
 
 func TestPinsAreReadStrictly(t *testing.T) {

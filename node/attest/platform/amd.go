@@ -42,7 +42,7 @@ func (p *amdProvider) Attest(data attest.ReportData) (*attest.Evidence, error) {
 	}, nil
 }
 
-func (p *amdProvider) requestReport(data attest.ReportData) (*device.Answer, *snp.Report, error) {
+func (p *amdProvider) requestReport(data attest.ReportData) (*device.Response, *snp.Report, error) {
 	var all [64]byte
 	copy(all[:], data[:])
 	resp, err := p.report(all)
@@ -73,7 +73,7 @@ func (p *amdProvider) findEndorsements(r *snp.Report, table []byte) ([]byte, err
 	if e := p.hostEndorsements(r, table); e != nil {
 		return e.PEM(), nil
 	}
-	e, err := p.o.Fetch.SNP(p.ctx, r, p.o.Servers)
+	e, err := p.o.Fetch.SNPEndorsements(p.ctx, r, p.o.Servers)
 	if err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (p *amdProvider) hostEndorsements(r *snp.Report, table []byte) *snp.Endorse
 	}
 	e, err := snp.ParseTable(table)
 	if err == nil {
-		err = e.Endorses(r, p.o.Fetch.Now())
+		err = e.CheckEndorses(r, p.o.Fetch.Now())
 	}
 	if err != nil {
 		p.o.Log.Info("the host's certificates of this processor cannot be used: asking the servers",
@@ -148,7 +148,7 @@ func (o *Options) readBase64File(what, name string) ([]byte, error) {
 		return nil, nil
 	}
 	path := os.Expand(name, o.Getenv)
-	text, err := textfile.File(path, maxFile)
+	text, err := textfile.ReadBounded(path, maxFile)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: name a file that this node can read", what, err)
 	}

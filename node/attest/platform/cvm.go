@@ -17,15 +17,15 @@ import (
 
 // Guest is a confidential guest.
 type Guest struct {
-	Name string // the vendor's name
-	Sign string // where it was detected
-	Need string // how to get evidence of it, or why nodes cannot
+	Name       string // the vendor's name
+	DetectedBy string // where it was detected
+	Advice     string // how to get evidence of it, or why nodes cannot
 }
 
 // CPUID executes the instruction, which the hypervisor may answer; nil where it is not available.
 type CPUID func(leaf uint32) (eax, ebx, ecx, edx uint32)
 
-// Texts for Guest.Need.
+// Texts for Guest.Advice.
 const (
 	needTDX = "its evidence comes from the kernel's files: use Linux 6.7 or newer, and let this process write to /sys/kernel/config/tsm/report, in a container too"
 	needSNP = "load the kernel's module sev-guest (Linux 5.19 or newer), and let this process open /dev/sev-guest or write to /sys/kernel/config/tsm/report, in a container too"

@@ -35,7 +35,7 @@ func TestGuests(t *testing.T) {
 		"SNP that may not run guests": {fakeRoot("hypervisor", "dev/sev", "sys/module/kvm_amd/parameters/sev=N\n"), "SNP"},
 	} {
 		if got := platform.FindGuest(c.root, nil); got == nil ||
-			!strings.Contains(got.Name, c.want) || got.Sign == "" || got.Need == "" {
+			!strings.Contains(got.Name, c.want) || got.DetectedBy == "" || got.Advice == "" {
 			t.Errorf("%s: %+v", name, got)
 		}
 	}

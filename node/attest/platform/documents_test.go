@@ -27,13 +27,13 @@ func TestConfidentialMachinesAreNotVirtual(t *testing.T) {
 		"sys/devices/system/cpu/sev/vmpl": "sev-guest",
 	} {
 		for why, tsmError := range map[string]error{
-			"no files": fs.ErrNotExist, "no provider": machines.ErrNone,
+			"no files": fs.ErrNotExist, "no provider": machines.ErrNoDevice,
 		} {
 			o := optionsFor(nil)
 			o.Devices.Root = fstest.MapFS{sign: file}
 			o.Devices.TSM = func() (machines.Files, error) { return nil, tsmError }
 			p, err := platform.Open(t.Context(), o)
-			if !fixture.Says(err, missing) ||
+			if !fixture.ErrorContains(err, missing) ||
 				!strings.Contains(err.Error(), "set attestation.platform to Virtual") {
 				t.Errorf("%s, %s: %+v, %v", sign, why, p, err)
 			}
@@ -97,7 +97,7 @@ func TestCertificatesOfTheHost(t *testing.T) {
 		}
 		fixture.Check(t, err, name)
 		v := &snp.Verifier{Now: time.Now, Roots: m.Roots()}
-		fixture.Works(t, fixture.Err(v.Verify(e)), name)
+		fixture.NoError(t, fixture.Err(v.Verify(e)), name)
 	}
 }
 
@@ -113,8 +113,8 @@ func TestGuestsBelowAnotherLayer(t *testing.T) {
 			o.EndorsementsFile = fixture.Save(t, "file", m.File())
 		}
 		p := mustOpen(t, o)
-		fixture.Works(t, fixture.Err(p.Attest(attest.ReportData{})), name)
-		fixture.Works(t, fixture.Err(p.Sealer.Seal([]byte("secret"), nil)), name)
+		fixture.NoError(t, fixture.Err(p.Attest(attest.ReportData{})), name)
+		fixture.NoError(t, fixture.Err(p.Sealer.Seal([]byte("secret"), nil)), name)
 	}
 }
 

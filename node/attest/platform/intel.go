@@ -29,12 +29,12 @@ func (p *intelProvider) Attest(data attest.ReportData) (*attest.Evidence, error)
 	if err != nil {
 		return nil, err
 	}
-	need, err := dcap.Needs(raw)
+	need, err := dcap.RequiredCollateral(raw)
 	if err != nil {
 		return nil, err
 	}
 	e := &attest.Evidence{Format: p.format, Quote: raw}
-	if e.Endorsements, err = p.o.Fetch.Intel(p.ctx, p.o.PCCS, need); err != nil {
+	if e.Endorsements, err = p.o.Fetch.IntelCollateral(p.ctx, p.o.PCCS, need); err != nil {
 		return nil, err
 	}
 	if q.Enclave != nil {

@@ -67,9 +67,9 @@ type Devices struct {
 	CPUID CPUID
 }
 
-// Machine returns the devices of the machine that the process runs on.
-func Machine() Devices {
-	return Devices{TSM: device.Kernel, Guest: device.OpenProcessor, Enclave: device.OpenSGX,
+// LocalDevices returns the devices of the machine that the process runs on.
+func LocalDevices() Devices {
+	return Devices{TSM: device.OpenConfigFS, Guest: device.OpenProcessor, Enclave: device.OpenSGX,
 		Root: os.DirFS("/"), CPUID: Processor, Program: openProgram}
 }
 
@@ -86,7 +86,7 @@ func openProgram() (io.ReadCloser, error) {
 }
 
 // reportFunc makes evidence with this report data.
-type reportFunc func([64]byte) (*device.Answer, error)
+type reportFunc func([64]byte) (*device.Response, error)
 
 // Platform has what a node needs from the machine.
 type Platform struct {
@@ -113,8 +113,9 @@ func Open(ctx context.Context, o Options) (*Platform, error) {
 	return nil, o.unknownKindError()
 }
 
-// Find returns the platform that Open would choose. It makes no evidence and contacts no server.
-func (o *Options) Find() (kind Kind, err error) {
+// DetectKind returns the platform that Open would choose. It makes no evidence and contacts no
+// server.
+func (o *Options) DetectKind() (kind Kind, err error) {
 	switch o.Kind {
 	case "":
 		kind, _, err = o.detectKind()
@@ -182,7 +183,7 @@ func (o *Options) checkNotConfidential() error {
 		return nil
 	}
 	return fmt.Errorf("this machine is %s (%s), but its evidence cannot be made: %s",
-		m.Name, m.Sign, m.Need)
+		m.Name, m.DetectedBy, m.Advice)
 }
 
 func (o *Options) openVirtual() (*Platform, error) {
@@ -211,9 +212,9 @@ func (o *Options) openSGX(ctx context.Context) (*Platform, error) {
 		return nil, err
 	}
 	p := &Platform{Kind: SGX, Provider: &intelProvider{ctx: ctx, o: o, format: attest.FormatSGX,
-		quote: func(data [64]byte) (*device.Answer, error) {
+		quote: func(data [64]byte) (*device.Response, error) {
 			q, err := e.Quote(data)
-			return &device.Answer{Report: q}, err
+			return &device.Response{Report: q}, err
 		}}}
 	if e.Debug() {
 		o.Log.Warn("this enclave is signed for debugging: its operator can read everything; services refuse it, and it seals nothing")
@@ -271,7 +272,7 @@ func (o *Options) findDevice() (Kind, reportFunc, error) {
 	}
 	d, err := o.Devices.Guest()
 	if errors.Is(err, os.ErrNotExist) || errors.Is(err, device.ErrSystem) {
-		if errors.Is(reason, os.ErrNotExist) || errors.Is(reason, device.ErrNone) {
+		if errors.Is(reason, os.ErrNotExist) || errors.Is(reason, device.ErrNoDevice) {
 			return "", nil, errNoDevice
 		}
 		return "", nil, reason
@@ -283,14 +284,14 @@ func (o *Options) findDevice() (Kind, reportFunc, error) {
 	return SNP, o.guestReport, nil
 }
 
-func (o *Options) guestReport(data [64]byte) (*device.Answer, error) {
+func (o *Options) guestReport(data [64]byte) (*device.Response, error) {
 	d, err := o.Devices.Guest()
 	if err != nil {
 		return nil, err
 	}
 	defer d.Close()
-	report, err := device.ReportOf(d, o.readVMPL(), data)
-	return &device.Answer{Report: report}, err
+	report, err := device.RequestReport(d, o.readVMPL(), data)
+	return &device.Response{Report: report}, err
 }
 
 // readVMPL returns the guest's own level (VMPL). Linux shows it since it can run under another

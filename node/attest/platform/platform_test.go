@@ -57,7 +57,7 @@ func optionsFor(m *device.Machine) platform.Options {
 func mustOpen(t *testing.T, o platform.Options) *platform.Platform {
 	t.Helper()
 	p := fixture.Must(platform.Open(context.Background(), o))(t)
-	if kind, err := o.Find(); kind != p.Kind || err != nil {
+	if kind, err := o.DetectKind(); kind != p.Kind || err != nil {
 		t.Errorf("it found %s (%v), and opened %s", kind, err, p.Kind)
 	}
 	return p
@@ -74,7 +74,7 @@ func TestAMachineWithoutDevicesIsVirtual(t *testing.T) {
 		if p, err := platform.Open(t.Context(), o); err == nil {
 			t.Errorf("%s: became %s", kind, p.Kind)
 		}
-		if _, err := o.Find(); err == nil {
+		if _, err := o.DetectKind(); err == nil {
 			t.Errorf("%s: was found", kind)
 		}
 	}

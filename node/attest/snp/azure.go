@@ -18,9 +18,9 @@ var azureMachines = []struct {
 
 const microsoftDIDPrefix = "did:x509:0:sha256:I__iuL25oXEVFdTP_aBLx_eT1RPHbCQ_ECBQfYZpt9s::eku:"
 
-// Known reports whether a verified endorsement is Microsoft's. Anybody can set up an authority and
-// endorse a machine. So where no table says which ones members trust, this decides.
-func Known(c *attest.UVMClaims) bool {
+// IsMicrosoftUVM reports whether a verified endorsement is Microsoft's. Anybody can set up an
+// authority and endorse a machine. So where no table says which ones members trust, this decides.
+func IsMicrosoftUVM(c *attest.UVMClaims) bool {
 	svn, err := strconv.ParseUint(c.SVN, 10, 64)
 	for _, a := range azureMachines {
 		if err == nil && c.DID == a.did && c.Feed == a.feed && svn >= a.svn {

@@ -69,7 +69,7 @@ func verifyX5Chain(ders [][]byte) ([]*x509.Certificate, error) {
 	chain := make([]*x509.Certificate, len(ders))
 	var notBefore time.Time
 	for i, der := range ders {
-		cert, err := keys.ParseForeignCert(der)
+		cert, err := keys.ParseUntrustedCert(der)
 		if err != nil {
 			return nil, errors.New("x5chain has a certificate that cannot be used")
 		}

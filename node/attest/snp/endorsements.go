@@ -86,7 +86,7 @@ func parsePEM(text []byte) (*Endorsements, error) {
 		if block, rest = pem.Decode(rest); block == nil {
 			break
 		}
-		cert, err := keys.ParseForeignCert(block.Bytes)
+		cert, err := keys.ParseUntrustedCert(block.Bytes)
 		if block.Type != "CERTIFICATE" || err != nil {
 			return nil, errors.New("SEV-SNP: one of the endorsements is a certificate that cannot be used")
 		}

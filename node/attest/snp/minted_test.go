@@ -117,7 +117,7 @@ func TestWhatIsRefused(t *testing.T) {
 		v := &snp.Verifier{Now: fixedClock(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots()}
 		c.change(verifierSetup{&p, v})
 		_, err := v.Verify(attestTo(t, &p, "key"))
-		fixture.Verdict(t, err, c.want, name)
+		fixture.FailsOrNoError(t, err, c.want, name)
 	}
 }
 
@@ -161,6 +161,6 @@ func TestRevokedCertificates(t *testing.T) {
 			Now: fixedClock(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots(), CRLs: c.lists,
 		}
 		_, err := v.Verify(attestTo(t, p, "key"))
-		fixture.Verdict(t, err, c.want, name)
+		fixture.FailsOrNoError(t, err, c.want, name)
 	}
 }

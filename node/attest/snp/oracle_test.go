@@ -50,7 +50,7 @@ func TestAgreesWithGoSEVGuest(t *testing.T) {
 				continue
 			}
 			accepted++
-			fixture.Works(t, verifyWithGoSEVGuest(quote, e), "we accept what they refuse")
+			fixture.NoError(t, verifyWithGoSEVGuest(quote, e), "we accept what they refuse")
 		}
 	}
 	fixture.Equal(t, accepted, 2, "reports were accepted, want 2")

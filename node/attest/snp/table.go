@@ -33,11 +33,11 @@ func ParseTable(b []byte) (*Endorsements, error) {
 		found[e.GUID.String()] = b[e.Offset:end]
 	}
 	out := &Endorsements{}
-	if out.Leaf, err = keys.ParseForeignCert(found[abi.VcekGUID]); err == nil {
-		out.Intermediate, err = keys.ParseForeignCert(found[abi.AskGUID])
+	if out.Leaf, err = keys.ParseUntrustedCert(found[abi.VcekGUID]); err == nil {
+		out.Intermediate, err = keys.ParseUntrustedCert(found[abi.AskGUID])
 	}
 	if err == nil {
-		out.Root, err = keys.ParseForeignCert(found[abi.ArkGUID])
+		out.Root, err = keys.ParseUntrustedCert(found[abi.ArkGUID])
 	}
 	if err != nil {
 		return nil, errors.New("SEV-SNP: the host's table lacks a usable certificate: the processor's (VCEK), the product's (ASK), or AMD's root (ARK)")
@@ -45,9 +45,9 @@ func ParseTable(b []byte) (*Endorsements, error) {
 	return out, nil
 }
 
-// Endorses checks that these are the certificates above a report. Whether their root is AMD's is
-// checked when the evidence is verified.
-func (e *Endorsements) Endorses(r *Report, now time.Time) error {
+// CheckEndorses checks that these are the certificates above a report. Whether their root is AMD's
+// is checked when the evidence is verified.
+func (e *Endorsements) CheckEndorses(r *Report, now time.Time) error {
 	if err := e.verifyChain(r.Product, Roots{r.Product: {e.Root}}, now); err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func TestARecordedTurinProcessor(t *testing.T) {
 	if _, err := e.parseLeafExtensions(Milan); err == nil {
 		t.Error("it is read as a processor of another product")
 	}
-	fixture.Works(t, fixture.Err(x509.ParseCertificate(leaf)))
+	fixture.NoError(t, fixture.Err(x509.ParseCertificate(leaf)))
 }
 
 // Go-sev-guest has a report of a Milan with its certificate. The signature is valid, but the
@@ -45,10 +45,11 @@ func TestGenuineEvidenceOfTheLibrary(t *testing.T) {
 	above := fixture.Must(ParseEndorsements(fixture.Read(t, "attestation", "snp", "npm.pem")))(t)
 	e := fixture.Must(ParseEndorsements(slices.Concat(keys.CertPEM(testdata.VcekBytes),
 		keys.CertPEM(above.Intermediate.Raw), keys.CertPEM(above.Root.Raw))))(t)
-	fixture.Works(t, e.verifyChain(Milan, AMD(), e.Leaf.NotBefore.Add(time.Hour)))
+	fixture.NoError(t, e.verifyChain(Milan, AMD(), e.Leaf.NotBefore.Add(time.Hour)))
 	report := testdata.AttestationBytes[:ReportSize]
 	der := fixture.Must(abi.ReportToSignatureDER(report))(t)
-	fixture.Works(t, e.Leaf.CheckSignature(x509.ECDSAWithSHA384, abi.SignedComponent(report), der))
+	fixture.NoError(t, e.Leaf.CheckSignature(x509.ECDSAWithSHA384, abi.SignedComponent(report),
+		der))
 	about, err := e.parseLeafExtensions(Milan)
 	if err != nil || len(about.chip) != 64 || about.csp {
 		t.Errorf("%+v, %v", about, err)

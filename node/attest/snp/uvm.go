@@ -42,10 +42,10 @@ type uvmPayload struct {
 	SVN         json.RawMessage `json:"x-ms-sevsnpvm-guestsvn"`
 }
 
-// Verify checks an endorsement, and that it is for this measurement. As in CCF the signer's
+// VerifyUVM checks an endorsement, and that it is for this measurement. As in CCF the signer's
 // certificates may have expired since: the endorsement of a running machine does not expire.
-func Verify(endorsement, measurement []byte) (*attest.UVMClaims, error) {
-	c, endorsed, err := Open(endorsement)
+func VerifyUVM(endorsement, measurement []byte) (*attest.UVMClaims, error) {
+	c, endorsed, err := OpenUVM(endorsement)
 	if err != nil {
 		return nil, err
 	}
@@ -55,8 +55,8 @@ func Verify(endorsement, measurement []byte) (*attest.UVMClaims, error) {
 	return c, nil
 }
 
-// Open checks an endorsement and returns the measurement that it is for.
-func Open(endorsement []byte) (c *attest.UVMClaims, measurement []byte, err error) {
+// OpenUVM checks an endorsement and returns the measurement that it is for.
+func OpenUVM(endorsement []byte) (c *attest.UVMClaims, measurement []byte, err error) {
 	if len(endorsement) > maxUVMEndorsement {
 		return nil, nil, fmt.Errorf("a UVM endorsement has at most %d bytes, not %d",
 			maxUVMEndorsement, len(endorsement))

@@ -120,8 +120,8 @@ func TestDIDs(t *testing.T) {
 		strings.Repeat("::eku:1.2.3.4", 9):        "did:x509",
 		"::subject:CN:" + strings.Repeat("long", 1000) + "": "did:x509",
 	} {
-		c, err := snp.Verify(s.sign(t, s.legacyHeader(s.did+policy), payload), []byte{1, 2})
-		fixture.Verdict(t, err, want, policy)
+		c, err := snp.VerifyUVM(s.sign(t, s.legacyHeader(s.did+policy), payload), []byte{1, 2})
+		fixture.FailsOrNoError(t, err, want, policy)
 		if err == nil && (c.SVN != "7" || c.Feed != "feed" || c.DID != s.did+policy) {
 			t.Errorf("%s: %+v", policy, c)
 		}
@@ -129,7 +129,7 @@ func TestDIDs(t *testing.T) {
 	for _, did := range []string{
 		"did:x509:1" + s.did[10:], strings.Replace(s.did, "sha256", "md5", 1), "did:web:0:sha256:x",
 	} {
-		if _, err := snp.Verify(s.sign(t, s.legacyHeader(did+"::eku:1.2.3.4"), payload),
+		if _, err := snp.VerifyUVM(s.sign(t, s.legacyHeader(did+"::eku:1.2.3.4"), payload),
 			[]byte{1, 2}); err == nil {
 			t.Errorf("%s is an issuer", did)
 		}
@@ -139,15 +139,15 @@ func TestDIDs(t *testing.T) {
 func TestLegacyAndNewUVMHeaders(t *testing.T) {
 	s := newSigner(t)
 	did := s.did + "::eku:1.2.3.4"
-	c, err := snp.Verify(s.sign(t, s.claimsHeader(did), []byte{1, 2}), []byte{1, 2})
+	c, err := snp.VerifyUVM(s.sign(t, s.claimsHeader(did), []byte{1, 2}), []byte{1, 2})
 	if err != nil || c.SVN != "104" || c.Feed != "feed" || c.DID != did {
 		t.Fatalf("%+v, %v", c, err)
 	}
-	if _, err := snp.Verify(s.sign(t, s.claimsHeader(did), []byte{1, 3}),
+	if _, err := snp.VerifyUVM(s.sign(t, s.claimsHeader(did), []byte{1, 3}),
 		[]byte{1, 2}); err == nil {
 		t.Error("a newer endorsement of another machine is accepted")
 	}
-	if _, err := snp.Verify(s.sign(t, s.claimsHeader(did), nil), nil); err == nil {
+	if _, err := snp.VerifyUVM(s.sign(t, s.claimsHeader(did), nil), nil); err == nil {
 		t.Error("an endorsement of nothing is accepted")
 	}
 	for name, change := range map[string]func(h map[any]any){
@@ -170,7 +170,7 @@ func TestLegacyAndNewUVMHeaders(t *testing.T) {
 	} {
 		h := s.claimsHeader(did)
 		change(h)
-		if _, err := snp.Verify(s.sign(t, h, []byte{1, 2}), []byte{1, 2}); err == nil {
+		if _, err := snp.VerifyUVM(s.sign(t, h, []byte{1, 2}), []byte{1, 2}); err == nil {
 			t.Errorf("%s: accepted", name)
 		}
 	}
@@ -190,7 +190,7 @@ func TestPayloads(t *testing.T) {
 		`[]`:                                                                       false,
 		``:                                                                         false,
 	} {
-		_, err := snp.Verify(s.sign(t, s.legacyHeader(s.did+"::eku:1.2.3.4"), []byte(payload)),
+		_, err := snp.VerifyUVM(s.sign(t, s.legacyHeader(s.did+"::eku:1.2.3.4"), []byte(payload)),
 			[]byte{1, 2})
 		fixture.Equal(t, ok, err == nil, payload, err)
 	}

@@ -49,7 +49,7 @@ func TestRecordedEndorsements(t *testing.T) {
 		seen++
 		b := fixture.File(t, name)
 		about := measurement(t, b)
-		got, err := snp.Verify(b, about)
+		got, err := snp.VerifyUVM(b, about)
 		if err != nil || *got != want.claims {
 			t.Errorf("%s: %+v, %v", name, got, err)
 		}
@@ -57,7 +57,7 @@ func TestRecordedEndorsements(t *testing.T) {
 			t.Errorf("%s: it is about %x", name, about)
 		}
 		about[7] ^= 1
-		fixture.Fails(t, fixture.Err(snp.Verify(b, about)), "another measurement", name,
+		fixture.Fails(t, fixture.Err(snp.VerifyUVM(b, about)), "another measurement", name,
 			"for another machine")
 	}
 	fixture.Equal(t, seen, len(recordedMachines), "endorsements")
@@ -78,14 +78,14 @@ func TestFlippedUVMBytesAreDetected(t *testing.T) {
 		for bit := range bits {
 			flipped := slices.Clone(b)
 			flipped[at] ^= 1 << ((at/every + bit) % 8)
-			got, err := snp.Verify(flipped, about)
+			got, err := snp.VerifyUVM(flipped, about)
 			if err == nil && (!unsigned(at) || *got != recordedMachines["int_svn.cose"].claims) {
 				t.Errorf("byte %d is not covered", at)
 			}
 		}
 	}
 	for n := 0; n < len(b); n += every {
-		if _, err := snp.Verify(b[:n], about); err == nil {
+		if _, err := snp.VerifyUVM(b[:n], about); err == nil {
 			t.Errorf("the first %d bytes are an endorsement", n)
 		}
 	}
@@ -96,7 +96,7 @@ func FuzzVerify(f *testing.F) {
 	about := measurement(f, b)
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if c, err := snp.Verify(b, about); err == nil && c.DID != aci {
+		if c, err := snp.VerifyUVM(b, about); err == nil && c.DID != aci {
 			t.Errorf("%+v", c)
 		}
 	})
@@ -106,6 +106,6 @@ func BenchmarkVerifyMachine(b *testing.B) {
 	in := fixture.Read(b, "attestation", "uvm", "int_svn.cose")
 	about := measurement(b, in)
 	for b.Loop() {
-		fixture.Must(snp.Verify(in, about))(b)
+		fixture.Must(snp.VerifyUVM(in, about))(b)
 	}
 }

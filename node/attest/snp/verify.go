@@ -39,7 +39,7 @@ type Verifier struct {
 // Verify implements attest.Verifier. A UVM endorsement, if there is one, must be for the report's
 // measurement.
 func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
-	r, chain, err := v.Report(e.Quote, e.Endorsements)
+	r, chain, err := v.VerifyReport(e.Quote, e.Endorsements)
 	if err != nil {
 		return nil, err
 	}
@@ -51,7 +51,7 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	c := r.buildClaims()
 	c.Expires = chain.notAfter()
 	if len(e.UVMEndorsements) > 0 {
-		endorsed, err := Verify(e.UVMEndorsements, r.Measurement[:])
+		endorsed, err := VerifyUVM(e.UVMEndorsements, r.Measurement[:])
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", attest.ErrUVM, err)
 		}
@@ -60,8 +60,8 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	return c, nil
 }
 
-// Report verifies a report with its endorsements, and no UVM endorsement.
-func (v *Verifier) Report(report, endorsements []byte) (*Report, *Endorsements, error) {
+// VerifyReport verifies a report with its endorsements, and no UVM endorsement.
+func (v *Verifier) VerifyReport(report, endorsements []byte) (*Report, *Endorsements, error) {
 	r, err := ParseReport(report)
 	if err != nil {
 		return nil, nil, err

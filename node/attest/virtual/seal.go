@@ -22,7 +22,7 @@ type keyFile struct{ key []byte }
 // NewSealer seals under the key in a file, which it makes if there is none. The boxes are not
 // protected from anybody who can read that file.
 func NewSealer(path string, random io.Reader) (*attest.KeySealer, error) {
-	key, err := textfile.File(path, textfile.MaxText)
+	key, err := textfile.ReadBounded(path, textfile.MaxTextSize)
 	if errors.Is(err, os.ErrNotExist) {
 		key, err = createKeyFile(path, random)
 	}
@@ -51,18 +51,19 @@ func createKeyFile(path string, random io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	if err := os.Link(f.Name(), path); errors.Is(err, os.ErrExist) {
-		return textfile.File(path, textfile.MaxText) // another node of this machine was faster
+		// another node of this machine was faster
+		return textfile.ReadBounded(path, textfile.MaxTextSize)
 	} else if err != nil {
 		return nil, err
 	}
 	return key, nil
 }
 
-// Newest implements attest.SealingKeys.
-func (k keyFile) Newest() (key, info []byte, err error) { return k.key, k.keyID(), nil }
+// NewestKey implements attest.SealingKeys.
+func (k keyFile) NewestKey() (key, info []byte, err error) { return k.key, k.keyID(), nil }
 
-// Again implements attest.SealingKeys.
-func (k keyFile) Again(info []byte) ([]byte, error) {
+// RederiveKey implements attest.SealingKeys.
+func (k keyFile) RederiveKey(info []byte) ([]byte, error) {
 	if !bytes.Equal(info, k.keyID()) {
 		return nil, errors.New("it was sealed under the key of another file")
 	}

@@ -90,7 +90,7 @@ func sameIssuer(named, published string) bool {
 	if strings.HasSuffix(host, ".b2clogin.com") || strings.HasSuffix(host, ".ciamlogin.com") {
 		return strings.HasPrefix(published, "https://"+host+"/")
 	}
-	if named == published || !jwtkeys.Entra(host) {
+	if named == published || !jwtkeys.IsEntraHost(host) {
 		return named == published
 	}
 	root := "https://" + host + "/"

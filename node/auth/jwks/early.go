@@ -24,9 +24,9 @@ type earlyRefresh struct {
 	pending   bool
 }
 
-// Watch wraps p, the policy of bearer tokens, and records the issuers whose keys are missing. The
-// request is refused at once; a later one finds the key.
-func (r *Refresher) Watch(p frontend.Policy) frontend.Policy { return missingKeyPolicy{p, r} }
+// WrapPolicy wraps p, the policy of bearer tokens, and records the issuers whose keys are missing.
+// The request is refused at once; a later one finds the key.
+func (r *Refresher) WrapPolicy(p frontend.Policy) frontend.Policy { return missingKeyPolicy{p, r} }
 
 type missingKeyPolicy struct {
 	frontend.Policy
@@ -39,9 +39,10 @@ func (w missingKeyPolicy) Authenticate(c *frontend.Context) (*frontend.Identity,
 	if err == nil {
 		return id, nil
 	}
-	if d, ok := errors.AsType[*frontend.Denied](err); ok && strings.HasPrefix(d.Reason, jwt.NoKey) {
+	if d, ok := errors.AsType[*frontend.Denied](err); ok && strings.HasPrefix(d.Reason,
+		jwt.UnknownKeyPrefix) {
 		text, _ := c.Req.Lookup("authorization")
-		w.r.Want(jwt.Issuer(text))
+		w.r.Want(jwt.UnverifiedIssuer(text))
 	}
 	return id, err
 }
@@ -114,10 +115,10 @@ func (r *Refresher) refreshPending(ctx context.Context, l Ledger) {
 }
 
 func (r *Refresher) notifyPrimary(ctx context.Context, issuer string) error {
-	if r.cfg.Tell == nil {
+	if r.cfg.NotifyPrimary == nil {
 		return errors.New("there is no way to tell it")
 	}
 	ctx, cancel := context.WithTimeout(ctx, DefaultTimeout)
 	defer cancel()
-	return r.cfg.Tell(ctx, issuer)
+	return r.cfg.NotifyPrimary(ctx, issuer)
 }

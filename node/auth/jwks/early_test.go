@@ -35,7 +35,7 @@ func newEarlyFixture(t *testing.T, issuers ...string) *earlyFixture {
 		return nil, errors.New("closed")
 	})
 	s.r.cfg.Now = func() time.Time { return s.now }
-	s.r.cfg.Tell = func(_ context.Context, issuer string) error {
+	s.r.cfg.NotifyPrimary = func(_ context.Context, issuer string) error {
 		s.told = append(s.told, issuer)
 		return errors.New("cut off")
 	}
@@ -55,7 +55,7 @@ func (s *earlyFixture) want(issuer string, asked ...string) {
 	}
 	got := append(s.asked, s.told...)
 	slices.Sort(got)
-	fixture.Alike(s, got, asked, issuer, "are asked, not")
+	fixture.SlicesEqual(s, got, asked, issuer, "are asked, not")
 }
 
 // A token under an unknown key makes the node ask its issuer, at most once a minute however many
@@ -124,13 +124,13 @@ func TestOtherRefusalsTriggerNoRefresh(t *testing.T) {
 		header string
 		want   int
 	}{
-		{frontend.Deny("%sk", jwt.NoKey), "bearer " + token, 1},
-		{frontend.Deny("%sk", jwt.NoKey), "bearer x" + token, 0},
+		{frontend.Deny("%sk", jwt.UnknownKeyPrefix), "bearer " + token, 1},
+		{frontend.Deny("%sk", jwt.UnknownKeyPrefix), "bearer x" + token, 0},
 		{frontend.Deny("Signature verification failed"), "bearer " + token, 0},
-		{errors.New(jwt.NoKey), "bearer " + token, 0},
+		{errors.New(jwt.UnknownKeyPrefix), "bearer " + token, 0},
 	} {
 		s := newEarlyFixture(t, "https://a.example")
-		p := s.r.Watch(denyingPolicy{err: c.err})
+		p := s.r.WrapPolicy(denyingPolicy{err: c.err})
 		if _, err := p.Authenticate(&frontend.Context{Req: &server.Request{Fields: []server.Field{{Name: "authorization", Value: c.header}}}}); !errors.Is(err, c.err) {
 			t.Errorf("the refusal became %v", err)
 		}

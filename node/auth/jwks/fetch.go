@@ -137,7 +137,7 @@ func fetchBody(ctx context.Context, client *http.Client, at *url.URL,
 		return nil, fmt.Errorf("the answer of %s is over the limit of %d bytes", redactURL(at),
 			MaxBody)
 	}
-	if body, err = textfile.Text(body); err != nil { // a served file may have a byte-order mark
+	if body, err = textfile.Decode(body); err != nil { // a served file may have a byte-order mark
 		return nil, fmt.Errorf("the answer of %s: %w", redactURL(at), err)
 	}
 	return body, nil

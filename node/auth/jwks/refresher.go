@@ -19,8 +19,8 @@ type Config struct {
 	Log      *slog.Logger
 	// Fetch fetches the key set of an issuer; nil is that of a Fetcher.
 	Fetch func(context.Context, Issuer) ([]byte, error)
-	// Tell passes a call of Want on to the primary, on a backup.
-	Tell func(ctx context.Context, issuer string) error
+	// NotifyPrimary passes a call of Want on to the primary, on a backup.
+	NotifyPrimary func(ctx context.Context, issuer string) error
 }
 
 // Refresher keeps the keys of issuers up to date while this node is the primary.
@@ -150,7 +150,7 @@ func (r *Refresher) refreshIssuer(ctx context.Context, l Ledger, s issuerSnapsho
 	jwks, err := r.cfg.Fetch(ctx, s.Issuer)
 	if err == nil {
 		var skipped []string
-		jwks, skipped, err = jwtkeys.Usable(jwks)
+		jwks, skipped, err = jwtkeys.FilterUsable(jwks)
 		r.logSkippedKeys(s.URL, skipped)
 	}
 	if err == nil {

@@ -36,7 +36,7 @@ var (
 // Import stores the usable keys of a set, for an issuer whose keys are refreshed automatically.
 // After an error the transaction must be dropped.
 func Import(tx *kv.Tx, issuer string, jwks []byte) error {
-	usable, _, err := jwtkeys.Usable(jwks)
+	usable, _, err := jwtkeys.FilterUsable(jwks)
 	if err != nil {
 		return err
 	}

@@ -25,12 +25,12 @@ type Identity struct {
 	Payload   []byte
 }
 
-// NoKey begins the message about a token under a key that the service does not have.
-const NoKey = "JWT signing key not found for kid "
+// UnknownKeyPrefix begins the message about a token under a key that the service does not have.
+const UnknownKeyPrefix = "JWT signing key not found for kid "
 
-// Issuer returns the issuer that the token of an authorization header claims, unverified; "" if it
-// names none.
-func Issuer(authorization string) string {
+// UnverifiedIssuer returns the issuer that the token of an authorization header claims, unverified;
+// "" if it names none.
+func UnverifiedIssuer(authorization string) string {
 	text, f := extractBearerToken(authorization, true)
 	if f != nil {
 		return ""
@@ -42,10 +42,10 @@ func Issuer(authorization string) string {
 	return t.claims.iss
 }
 
-// Seen caches accepted tokens by their text, since clients send one many times. A known token is
-// not parsed again. Its signature is not verified again as long as the row of its key is unchanged.
-// All other checks run each time.
-type Seen struct {
+// TokenCache caches accepted tokens by their text, since clients send one many times. A known token
+// is not parsed again. Its signature is not verified again as long as the row of its key is
+// unchanged. All other checks run each time.
+type TokenCache struct {
 	tokens keys.Memo[*cachedToken]
 	rows   keys.Memo[[]byte] // rows of their keys, which many tokens share
 }
@@ -63,7 +63,7 @@ const maxRow = 4 << 10
 // Authenticate checks the authorization header of a request; present is false when the request has
 // none. Exactly one of the results is nil. The cache may be nil.
 func Authenticate(authorization string, present bool, tables jwtkeys.Tables, now time.Time,
-	cache *Seen) (*Identity, *Failure) {
+	cache *TokenCache) (*Identity, *Failure) {
 	text, f := extractBearerToken(authorization, present)
 	if f != nil {
 		return nil, f
@@ -80,7 +80,7 @@ func Authenticate(authorization string, present bool, tables jwtkeys.Tables, now
 		return nil, internalFailure("%v", err)
 	}
 	if len(list) == 0 {
-		return nil, unauthorized(NoKey+"%s", t.kid)
+		return nil, unauthorized(UnknownKeyPrefix+"%s", t.kid)
 	}
 	for _, key := range list { // the reason of the last key is reported
 		if f = t.verifyWithKey(key, now); f == nil {
@@ -97,7 +97,7 @@ func Authenticate(authorization string, present bool, tables jwtkeys.Tables, now
 
 // lookupValid accepts a known token if it is still valid. It returns nil otherwise, and the whole
 // check then gives the verdict and its reason.
-func (s *Seen) lookupValid(text string, tables jwtkeys.Tables, now time.Time) *Identity {
+func (s *TokenCache) lookupValid(text string, tables jwtkeys.Tables, now time.Time) *Identity {
 	if s == nil {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (s *Seen) lookupValid(text string, tables jwtkeys.Tables, now time.Time) *I
 }
 
 // addToken caches an accepted token, except under keys of the older tables, which are rare.
-func (s *Seen) addToken(text string, t *parsedToken, key jwtkeys.Key, id Identity) {
+func (s *TokenCache) addToken(text string, t *parsedToken, key jwtkeys.Key, id Identity) {
 	if s == nil || key.Row == nil || len(key.Row) > maxRow {
 		return
 	}
@@ -186,7 +186,7 @@ func verifySignature(pub crypto.PublicKey, signed string, signature []byte) erro
 // equal the constraint, and a tid claim is refused: only Entra defines it, and it would look like a
 // checked tenant without being one.
 func (c claims) matchConstraint(constraint string) bool {
-	if host, ok := jwtkeys.Host(constraint); !ok || !jwtkeys.Entra(host) {
+	if host, ok := jwtkeys.Host(constraint); !ok || !jwtkeys.IsEntraHost(host) {
 		return c.tid == nil && c.iss == constraint
 	}
 	if c.tid == nil {

@@ -54,7 +54,7 @@ func TestWhatMembersChangeCountsAtOnce(t *testing.T) {
 		"its end":                {func(w *world) { w.now = 1_900_000_000 }, "Current time 1900000000 is after token's Expiration Time (exp) claim 1900000000"},
 		"a clock set back":       {func(w *world) { w.now = 1 }, "Current time 1 is before token's Not Before (nbf) claim optional(1700000000)"},
 	} {
-		var cache Seen
+		var cache TokenCache
 		ask := func(w world) string {
 			if _, f := Authenticate(token, true, w.store, time.Unix(w.now, 0), &cache); f != nil {
 				return f.Message
@@ -95,7 +95,7 @@ func TestCacheChangesNoResult(t *testing.T) {
 	w, cache, accepted := world{
 		tables{jwtkeys.KeysTable: {}, jwtkeys.LegacyKeyTable: {}}, testTime,
 	},
-		new(Seen), 0
+		new(TokenCache), 0
 	for range 100 {
 		switch random.IntN(4) {
 		case 0:
@@ -141,7 +141,7 @@ func (c countingTables) Get(table, key string) ([]byte, bool) {
 // Invalid tokens take no memory. The row of the key is read each time.
 func TestOnlyAcceptedTokensAreCached(t *testing.T) {
 	a, b := newSigner(t), newSigner(t)
-	var cache Seen
+	var cache TokenCache
 	for _, c := range []struct {
 		token      string
 		remembered bool
@@ -165,7 +165,7 @@ func TestOnlyAcceptedTokensAreCached(t *testing.T) {
 // TestTokensOfOneKeyShareItsRow: it may be longer than a token, and there are thousands.
 func TestTokensOfOneKeyShareItsRow(t *testing.T) {
 	a := newSigner(t)
-	var cache Seen
+	var cache TokenCache
 	rows := map[*byte]bool{}
 	for _, payload := range []string{
 		goodPayload, `{"iss":"j","exp":1900000000}`,

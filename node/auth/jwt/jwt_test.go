@@ -15,7 +15,7 @@ import (
 )
 
 // sharedCache is shared by all recordings: a token that was accepted once changes no later answer.
-var sharedCache Seen
+var sharedCache TokenCache
 
 type tables map[string]map[string][]byte
 

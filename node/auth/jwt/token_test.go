@@ -70,7 +70,7 @@ func (s *signer) authenticate(t testing.TB, header, payload string) (int, string
 }
 
 func TestTheSubjectIsThatOfTheTokenItself(t *testing.T) {
-	s, cache := newSigner(t), &Seen{}
+	s, cache := newSigner(t), &TokenCache{}
 	for claims, want := range map[string]string{
 		`"act":{"sub":"portal"},"sub":"alice"`: "alice", `"act":{"sub":"portal"}`: "", `"sub":5`: "",
 	} {

@@ -159,7 +159,7 @@ func (w *world) callIn(s *server.Session, path string, body []byte, header ...st
 func (w *world) forwarded(path string, as *testIdentity) string {
 	w.t.Helper()
 	raw, err := (&frontend.ForwardedRequest{
-		Method: "POST", Target: path, Peer: as.der, Budget: time.Minute,
+		Method: "POST", Target: path, Peer: as.der, Timeout: time.Minute,
 	}).Marshal()
 	fixture.Check(w.t, err)
 	raw, err = w.front.Forwarded(w.t.Context(), raw)

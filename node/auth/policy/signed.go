@@ -15,11 +15,11 @@ import (
 )
 
 // JWT admits bearers of a token signed by a key that governance registered.
-func (s Set) JWT() frontend.Policy { return bearerPolicy{s, new(jwt.Seen)} }
+func (s Set) JWT() frontend.Policy { return bearerPolicy{s, new(jwt.TokenCache)} }
 
 type bearerPolicy struct {
 	Set
-	cache *jwt.Seen
+	cache *jwt.TokenCache
 }
 
 func (bearerPolicy) Name() string { return nameJWT }
@@ -98,7 +98,7 @@ func (userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 		// a body that is not a signed request is a 500 and ends the list of policies
 		return nil, err
 	}
-	if !cose.Supported(m.Alg) {
+	if !cose.IsSupportedAlg(m.Alg) {
 		return nil, frontend.Deny("Unsupported algorithm: %d", m.Alg)
 	}
 	tx := c.Tx()

@@ -20,8 +20,8 @@ const maxFileBytes = 1 << 20
 
 // Reader reads files. Its zero value reads those without a passphrase.
 type Reader struct {
-	// Ask returns the passphrases that may open a file. Each is tried and then wiped.
-	Ask func(file string) ([][]byte, error)
+	// AskPassphrases returns the passphrases that may open a file. Each is tried and then wiped.
+	AskPassphrases func(file string) ([][]byte, error)
 }
 
 // errNeedsPassphrase: a passphrase is needed, and Reader.AskPassphrases is nil or failed.
@@ -42,18 +42,18 @@ const (
 	labelPKCS12       = "PKCS12" // our own label: such files are never PEM
 )
 
-// Cert returns all certificates of a file, and nothing else in it, as PEM. If the file also has a
-// private key, the certificate of that key comes first.
-func (r Reader) Cert(name string) ([]byte, error) {
-	b, err := textfile.File(name, maxFileBytes)
+// ReadCert returns all certificates of a file, and nothing else in it, as PEM. If the file also has
+// a private key, the certificate of that key comes first.
+func (r Reader) ReadCert(name string) ([]byte, error) {
+	b, err := textfile.ReadBounded(name, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}
-	return r.CertIn(name, b)
+	return r.ParseCert(name, b)
 }
 
-// CertIn is like ReadCert, for a file that was read already.
-func (r Reader) CertIn(name string, content []byte) ([]byte, error) {
+// ParseCert is like ReadCert, for a file that was read already.
+func (r Reader) ParseCert(name string, content []byte) ([]byte, error) {
 	blocks, err := r.parseBlocks(name, content, false)
 	if err != nil {
 		return nil, err
@@ -64,9 +64,9 @@ func (r Reader) CertIn(name string, content []byte) ([]byte, error) {
 	return encodeCerts(name, blocks)
 }
 
-// Authorities is like ReadCert, for TLS certificate authorities. It leaves out certificates that
-// cannot be read, as TLS does, because old lists have some.
-func (r Reader) Authorities(name string) ([]byte, error) {
+// ReadAuthorities is like ReadCert, for TLS certificate authorities. It leaves out certificates
+// that cannot be read, as TLS does, because old lists have some.
+func (r Reader) ReadAuthorities(name string) ([]byte, error) {
 	blocks, err := r.readBlocks(name, false)
 	if err != nil {
 		return nil, err
@@ -81,8 +81,8 @@ func (r Reader) Authorities(name string) ([]byte, error) {
 	return encodeCerts(name, blocks)
 }
 
-// PublicKeyIn returns the public key in a file that was read already, as PEM.
-func (r Reader) PublicKeyIn(name string, content []byte) ([]byte, error) {
+// ParsePublicKey returns the public key in a file that was read already, as PEM.
+func (r Reader) ParsePublicKey(name string, content []byte) ([]byte, error) {
 	blocks, err := r.parseBlocks(name, content, false)
 	if err != nil {
 		return nil, err
@@ -96,8 +96,8 @@ func (r Reader) PublicKeyIn(name string, content []byte) ([]byte, error) {
 	return pem.EncodeToMemory(&pem.Block{Type: blocks[i].Type, Bytes: blocks[i].Bytes}), nil
 }
 
-// Key returns the private key of a file, as PEM that is not encrypted.
-func (r Reader) Key(name string) ([]byte, error) {
+// ReadKey returns the private key of a file, as PEM that is not encrypted.
+func (r Reader) ReadKey(name string) ([]byte, error) {
 	blocks, err := r.readBlocks(name, true)
 	if err != nil {
 		return nil, err
@@ -105,9 +105,9 @@ func (r Reader) Key(name string) ([]byte, error) {
 	return encodePrivateKey(name, blocks)
 }
 
-// Pair returns a certificate and its private key, which may be in one file. Of several
+// ReadPair returns a certificate and its private key, which may be in one file. Of several
 // certificates, the one of the key comes first. Errors begin with role.
-func (r Reader) Pair(role, certFile, keyFile string) (cert, key []byte, err error) {
+func (r Reader) ReadPair(role, certFile, keyFile string) (cert, key []byte, err error) {
 	certs, err := r.readBlocks(certFile, certFile == keyFile)
 	if err == nil {
 		cert, err = encodeCerts(certFile, certs)
@@ -132,7 +132,7 @@ func (r Reader) Pair(role, certFile, keyFile string) (cert, key []byte, err erro
 }
 
 func (r Reader) readBlocks(name string, decryptKeys bool) ([]*pem.Block, error) {
-	b, err := textfile.File(name, maxFileBytes)
+	b, err := textfile.ReadBounded(name, maxFileBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -80,13 +80,14 @@ func TestCertificatesInEveryForm(t *testing.T) {
 		"in one line":         bytes.ReplaceAll(cert, []byte("\n"), []byte(" ")),
 		"as base64 alone":     []byte(base64.StdEncoding.EncodeToString(der(cert))),
 	} {
-		if got, err := (credential.Reader{Ask: twoPassphrases}).Cert(write(t, b)); err != nil ||
+		if got, err := (credential.Reader{AskPassphrases: twoPassphrases}).ReadCert(write(t,
+			b)); err != nil ||
 			!bytes.Equal(got, cert) {
 			t.Errorf("%s: %s, %v", what, got, err)
 		}
 	}
 	chain := append(bytes.Clone(cert), cert...)
-	if got, err := (credential.Reader{}).Cert(write(t, chain)); err != nil ||
+	if got, err := (credential.Reader{}).ReadCert(write(t, chain)); err != nil ||
 		!bytes.Equal(got, chain) {
 		t.Errorf("several: %s, %v", got, err)
 	}
@@ -109,7 +110,7 @@ func TestKeysInEveryForm(t *testing.T) {
 		"as PKCS#12 without passphrase": readTestdata(t, "empty.pfx"),
 		"after its certificate":         append(readTestdata(t, "cert.pem"), key...),
 	} {
-		got, err := (credential.Reader{Ask: twoPassphrases}).Key(write(t, b))
+		got, err := (credential.Reader{AskPassphrases: twoPassphrases}).ReadKey(write(t, b))
 		if err != nil {
 			t.Errorf("%s: %v", what, err)
 			continue
@@ -125,18 +126,18 @@ func TestPairPicksTheCertificateOfTheKey(t *testing.T) {
 	cert := readTestdata(t, "cert.pem")
 	other := readTestdata(t, "other.pem")
 	all := write(t, bytes.Join([][]byte{other, cert, readTestdata(t, "key.pem")}, nil))
-	got, key, err := (credential.Reader{}).Pair("member", all, all)
+	got, key, err := (credential.Reader{}).ReadPair("member", all, all)
 	if err != nil || !bytes.Equal(got, append(bytes.Clone(cert), other...)) ||
 		!bytes.Equal(key, readTestdata(t, "key.pem")) {
 		t.Errorf("%s %v", got, err)
 	}
 	calls := 0
-	r := credential.Reader{Ask: func(file string) ([][]byte, error) {
+	r := credential.Reader{AskPassphrases: func(file string) ([][]byte, error) {
 		calls++
 		return twoPassphrases(file)
 	}}
 	box := filepath.Join("testdata", "passphrase.p12")
-	if got, _, err = r.Pair("member", box, box); err != nil ||
+	if got, _, err = r.ReadPair("member", box, box); err != nil ||
 		!bytes.Equal(got, cert) || calls != 1 {
 		t.Errorf("%s, asked %d times, %v", got, calls, err)
 	}
@@ -150,13 +151,13 @@ func TestNoOtherCertificateIsTaken(t *testing.T) {
 		"indented":                bytes.ReplaceAll(cert, []byte("\n"), []byte("\n    ")),
 		"cut short after its key": append(readTestdata(t, "key.pem"), cert[:200]...),
 	} {
-		got, err := (credential.Reader{}).Cert(write(t,
+		got, err := (credential.Reader{}).ReadCert(write(t,
 			append(bytes.Clone(first), "\n"+string(other)...)))
-		if !fixture.Says(err, "the first certificate in it is damaged") {
+		if !fixture.ErrorContains(err, "the first certificate in it is damaged") {
 			t.Errorf("%s: %s, %v", what, got, err)
 		}
 	}
-	if got, err := (credential.Reader{}).Cert(write(t,
+	if got, err := (credential.Reader{}).ReadCert(write(t,
 		append(bytes.Clone(cert), other[:200]...))); err != nil || !bytes.Equal(got, cert) {
 		t.Errorf("a damaged one after it: %s, %v", got, err)
 	}
@@ -171,7 +172,7 @@ func TestPKCS12BeginsWithTheCertificateOfTheKey(t *testing.T) {
 	}
 	b := fixture.Must(pkcs12.Modern.Encode(key, parse(other),
 		[]*x509.Certificate{parse(cert)}, ""))(t)
-	if got, err := (credential.Reader{}).Cert(write(t, b)); err != nil ||
+	if got, err := (credential.Reader{}).ReadCert(write(t, b)); err != nil ||
 		!bytes.Equal(got, append(cert, other...)) {
 		t.Errorf("%s, %v", got, err)
 	}
@@ -179,7 +180,7 @@ func TestPKCS12BeginsWithTheCertificateOfTheKey(t *testing.T) {
 
 // TestErrorsNameFileAndContent: an error names the file, its content, and what to do.
 func TestErrorsNameFileAndContent(t *testing.T) {
-	cert, key := credential.Reader.Cert, credential.Reader.Key
+	cert, key := credential.Reader.ReadCert, credential.Reader.ReadKey
 	public := []byte("-----BEGIN PUBLIC KEY-----\n" +
 		base64.StdEncoding.EncodeToString([]byte("x")) + "\n-----END PUBLIC KEY-----\n")
 	for what, tt := range map[string]struct {
@@ -211,7 +212,7 @@ func TestErrorsNameFileAndContent(t *testing.T) {
 		},
 	} {
 		name := write(t, tt.file)
-		if got, err := tt.read(credential.Reader{}, name); !fixture.Says(err, tt.want) ||
+		if got, err := tt.read(credential.Reader{}, name); !fixture.ErrorContains(err, tt.want) ||
 			strings.Contains(err.Error(), "0xfa") ||
 			!strings.HasPrefix(err.Error(), name+": ") {
 			t.Errorf("%s: %s, %v, want %q", what, got, err, tt.want)
@@ -223,10 +224,10 @@ func TestErrorsNameFileAndContent(t *testing.T) {
 func TestPassphrases(t *testing.T) {
 	for _, file := range []string{"key_passphrase.pem", "sec1_passphrase.pem", "passphrase.p12"} {
 		given := [][]byte{[]byte("hunter2"), []byte("hunter3")}
-		_, err := (credential.Reader{Ask: func(string) ([][]byte, error) {
+		_, err := (credential.Reader{AskPassphrases: func(string) ([][]byte, error) {
 			return given, nil
-		}}).Key(filepath.Join("testdata", file))
-		if !fixture.Says(err, "the passphrase does not open it") ||
+		}}).ReadKey(filepath.Join("testdata", file))
+		if !fixture.ErrorContains(err, "the passphrase does not open it") ||
 			strings.Contains(err.Error(), "hunter") {
 			t.Errorf("%s: %v", file, err)
 		}
@@ -235,9 +236,9 @@ func TestPassphrases(t *testing.T) {
 		}
 	}
 	none := errors.New("nobody is there")
-	_, err := (credential.Reader{Ask: func(string) ([][]byte, error) {
+	_, err := (credential.Reader{AskPassphrases: func(string) ([][]byte, error) {
 		return nil, none
-	}}).Key(filepath.Join("testdata", "key_passphrase.pem"))
+	}}).ReadKey(filepath.Join("testdata", "key_passphrase.pem"))
 	if !errors.Is(err, none) {
 		t.Error(err)
 	}
@@ -271,7 +272,9 @@ func TestKeysThatCostTooMuch(t *testing.T) {
 			struct{ Derive, Seal any }{derive, aes},
 		}, make([]byte, 32)}))(t)
 		name := write(t, pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: der}))
-		if _, err := (credential.Reader{Ask: twoPassphrases}).Key(name); !fixture.Says(err, want) {
+		if _, err := (credential.Reader{
+			AskPassphrases: twoPassphrases,
+		}).ReadKey(name); !fixture.ErrorContains(err, want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 	}
@@ -288,11 +291,11 @@ func FuzzFiles(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		name := write(t, b)
-		if cert, err := (credential.Reader{}).Cert(name); err == nil {
+		if cert, err := (credential.Reader{}).ReadCert(name); err == nil {
 			if _, err := keys.ParseCertPEM(cert); err != nil && len(cert) < keys.MaxPEM {
 				t.Errorf("%q gave a certificate that is none: %v", b, err)
 			}
 		}
-		_, _ = (credential.Reader{}).Key(name)
+		_, _ = (credential.Reader{}).ReadKey(name)
 	})
 }

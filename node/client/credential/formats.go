@@ -26,7 +26,7 @@ func decodeAnyFormat(b []byte) ([]*pem.Block, error) {
 	if label := detectDERLabel(b); label != "" {
 		return normalizeLabels([]*pem.Block{{Type: label, Bytes: b}})
 	}
-	text := textfile.Loose(b) // the text around PEM may be in any encoding
+	text := textfile.DecodeLenient(b) // the text around PEM may be in any encoding
 	blocks := decodePEM(text)
 	if len(blocks) == 0 {
 		blocks = decodeMangledPEM(text)

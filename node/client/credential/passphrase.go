@@ -28,10 +28,10 @@ func (r Reader) decryptBlock(name string, block *pem.Block) ([]*pem.Block, error
 			return blocks, err
 		}
 	}
-	if r.Ask == nil {
+	if r.AskPassphrases == nil {
 		return nil, errNeedsPassphrase
 	}
-	phrases, err := r.Ask(name)
+	phrases, err := r.AskPassphrases(name)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errNeedsPassphrase, err)
 	}

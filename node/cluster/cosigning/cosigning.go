@@ -48,13 +48,14 @@ type Ledger interface {
 	WaitCommitted(ctx context.Context, id ledger.TxID) error
 }
 
-// Question is the kind of a request to another node.
-type Question uint8
+// RequestKind is the kind of a request to another node.
+type RequestKind uint8
 
 // The requests.
 const (
-	AskSignature Question = iota // with a statement; the response is the node's signature
-	AskSeed                      // the seed of the service's ML-DSA key, empty if the node has none
+	RequestSignature RequestKind = iota // with a statement; the response is the node's signature
+	// the seed of the service's ML-DSA key, empty if the node has none
+	RequestSeed
 )
 
 // Config has the settings and functions of a Collector.
@@ -65,9 +66,11 @@ type Config struct {
 	Key             *keys.PrivateKey // the node's own
 	Random          io.Reader
 	Log             *slog.Logger
-	// Ask sends a request to every other node at the same time. It passes their responses to f one
-	// by one, until all have come or ctx ends. It returns the number of nodes that did not answer.
-	Ask func(ctx context.Context, q Question, request []byte, f func(answer []byte)) (silent int)
+	// Broadcast sends a request to every other node at the same time. It passes their responses to
+	// f one by one, until all have come or ctx ends. It returns the number of nodes that did not
+	// answer.
+	Broadcast func(ctx context.Context, q RequestKind, request []byte,
+		f func(answer []byte)) (silent int)
 	// Submit sequences a transaction and releases it.
 	Submit func(*kv.Tx) (ledger.TxID, error)
 }
@@ -145,7 +148,7 @@ func (c *Collector) runRound(ctx context.Context, l Ledger) (busy bool, err erro
 	if !l.CanReplicate() || !c.cfg.Majority && !c.cfg.MLDSA {
 		return false, nil
 	}
-	s, due := c.cfg.Register.Next()
+	s, due := c.cfg.Register.NextStatement()
 	if !due {
 		return false, nil
 	}
@@ -175,7 +178,7 @@ func latestStatement(l Ledger) (*cosign.Signed, error) {
 func (c *Collector) collectSignatures(ctx context.Context, s *cosign.Statement,
 	before *cosign.Signed) (*cosign.Signed, error) {
 	signed := &cosign.Signed{Statement: *s}
-	if err := c.cfg.Register.Check(s); err != nil {
+	if err := c.cfg.Register.CheckStatement(s); err != nil {
 		return nil, err
 	}
 	own, err := cosign.Sign(c.cfg.Random, c.cfg.Key, s)
@@ -209,7 +212,7 @@ func (c *Collector) requestSignatures(ctx context.Context, signed *cosign.Signed
 	if err != nil {
 		return
 	}
-	c.cfg.Ask(ctx, AskSignature, request, func(response []byte) {
+	c.cfg.Broadcast(ctx, RequestSignature, request, func(response []byte) {
 		var n cosign.NodeSignature
 		if jsondoc.Unmarshal(response, &n) != nil || !n.Valid(&signed.Statement, &c.peerKeys) {
 			c.cfg.Log.Warn("another node answered with an invalid co-signature")

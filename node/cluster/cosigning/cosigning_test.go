@@ -46,9 +46,9 @@ func newGroup(t *testing.T, n int, majority, quantum bool) *group {
 		m.Collector = New(Config{
 			Majority: majority, MLDSA: quantum, Register: &cosign.Register{}, Key: key,
 			Random: rand.Reader,
-			Log:    fixture.Quiet, Ask: m.broadcast, Submit: g.submit,
+			Log:    fixture.Quiet, Broadcast: m.broadcast, Submit: g.submit,
 		})
-		m.Follow(m.state, func(s ledger.Seqno) {
+		m.RegisterHooks(m.state, func(s ledger.Seqno) {
 			if m == g.nodes[0] {
 				g.stated = append(g.stated, s)
 			}
@@ -58,7 +58,7 @@ func newGroup(t *testing.T, n int, majority, quantum bool) *group {
 	g.nodes[0].leads = true
 	g.write(func(tx *kv.Tx) {
 		for _, m := range g.nodes {
-			fixture.Works(t,
+			fixture.NoError(t,
 				tables.Nodes.Put(tx, m.key.ID(), tables.NodeInfo{Status: tables.NodeTrusted}))
 		}
 	})
@@ -72,7 +72,7 @@ func (m *member) WaitCommitted(context.Context, ledger.TxID) error {
 	return nil
 }
 
-func (m *member) broadcast(ctx context.Context, q Question, request []byte,
+func (m *member) broadcast(ctx context.Context, q RequestKind, request []byte,
 	f func([]byte)) (silent int) {
 	for _, other := range m.g.nodes {
 		if other == m {
@@ -82,11 +82,11 @@ func (m *member) broadcast(ctx context.Context, q Question, request []byte,
 			silent++
 			continue
 		}
-		if q == AskSeed {
+		if q == RequestSeed {
 			f(other.Seed())
 			continue
 		}
-		response, err := other.Answer(ctx, request)
+		response, err := other.HandleSignRequest(ctx, request)
 		if err != nil {
 			silent++
 			continue
@@ -197,7 +197,7 @@ func TestTheLastStatementOfAGroupIsKept(t *testing.T) {
 	g.step(g.nodes[0])
 	three = append(three, g.newest())
 	g.write(func(tx *kv.Tx) {
-		fixture.Works(t,
+		fixture.NoError(t,
 			tables.Nodes.Put(tx, g.nodes[2].key.ID(), tables.NodeInfo{Status: tables.NodeRetired}))
 	})
 	g.step(g.nodes[0])
@@ -211,7 +211,7 @@ func TestTheLastStatementOfAGroupIsKept(t *testing.T) {
 		a.Handovers[1].First() != three[len(three)-1].First() || len(a.Handovers[2].Nodes) != 2 {
 		t.Fatalf("the anchors have %d statements: %+v", len(a.Handovers), a.Handovers)
 	}
-	fixture.Works(t, a.Follows(&cosign.Anchors{Handovers: a.Handovers[:1]}))
+	fixture.NoError(t, a.Follows(&cosign.Anchors{Handovers: a.Handovers[:1]}))
 }
 
 // Every node has the ML-DSA key. A new one is made only when all nodes that had it are gone.
@@ -258,13 +258,13 @@ func TestSigningWaitsForCommit(t *testing.T) {
 	s := &cosign.Signed{Statement: cosign.Statement{Roots: []cosign.Root{{ID: ledger.TxID{
 		View: 2, Seqno: 4,
 	}, Root: ledger.Digest{4}}}}}
-	due, _ := g.nodes[0].cfg.Register.Next()
+	due, _ := g.nodes[0].cfg.Register.NextStatement()
 	s.Nodes = due.Nodes
 	request := fixture.Must(s.MarshalJSON())(t)
 	timer := time.AfterFunc(30*time.Millisecond, func() { g.commit(nil) })
 	defer timer.Stop()
-	fixture.Must(g.nodes[1].Answer(t.Context(), request))(t)
-	if _, err := g.nodes[1].Answer(t.Context(), []byte("{}")); !errors.Is(err,
+	fixture.Must(g.nodes[1].HandleSignRequest(t.Context(), request))(t)
+	if _, err := g.nodes[1].HandleSignRequest(t.Context(), []byte("{}")); !errors.Is(err,
 		cosign.ErrMalformed) {
 		t.Fatalf("nonsense: %v", err)
 	}

@@ -12,8 +12,8 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// Follow updates the register with every commit. onStatement is called for each statement.
-func (c *Collector) Follow(state *kv.Store, onStatement func(ledger.Seqno)) {
+// RegisterHooks updates the register with every commit. onStatement is called for each statement.
+func (c *Collector) RegisterHooks(state *kv.Store, onStatement func(ledger.Seqno)) {
 	state.OnCommit(tables.NodesInfo, func(_ ledger.TxID, w ledger.MapWrites) {
 		c.onNodesCommitted(w)
 	})
@@ -26,8 +26,9 @@ func (c *Collector) Follow(state *kv.Store, onStatement func(ledger.Seqno)) {
 	})
 }
 
-// Loaded fills the register from a state that came from a snapshot, for which no hooks ran.
-func (c *Collector) Loaded(tx *kv.Tx) {
+// OnSnapshotLoaded fills the register from a state that came from a snapshot, for which no hooks
+// ran.
+func (c *Collector) OnSnapshotLoaded(tx *kv.Tx) {
 	tables.Bytes{Name: tables.NodesInfo}.Each(tx, func(id string, value []byte) bool {
 		c.registerNode(id, value)
 		return true
@@ -42,20 +43,20 @@ func (c *Collector) onNodesCommitted(w ledger.MapWrites) {
 		c.registerNode(string(row.Key), row.Value)
 	}
 	for _, id := range w.Removes {
-		c.cfg.Register.Node(string(id), false)
+		c.cfg.Register.SetNodeTrusted(string(id), false)
 	}
 }
 
 func (c *Collector) registerNode(id string, value []byte) {
 	var row tables.NodeInfo
 	err := jsondoc.Unmarshal(value, &row)
-	c.cfg.Register.Node(id, err == nil && row.Status == tables.NodeTrusted)
+	c.cfg.Register.SetNodeTrusted(id, err == nil && row.Status == tables.NodeTrusted)
 }
 
 func (c *Collector) onSignatureCommitted(w ledger.MapWrites) {
 	for _, row := range w.Writes {
 		if s, err := receipt.ParseNodeSignature(row.Value); err == nil {
-			c.cfg.Register.Signed(cosign.Root{ID: s.TxID, Root: s.Root})
+			c.cfg.Register.ObserveSignature(cosign.Root{ID: s.TxID, Root: s.Root})
 		}
 	}
 	c.Wake()
@@ -64,7 +65,7 @@ func (c *Collector) onSignatureCommitted(w ledger.MapWrites) {
 func (c *Collector) onStatementCommitted(w ledger.MapWrites) {
 	for _, row := range w.Writes {
 		if s, err := cosign.Parse(row.Value); err == nil {
-			c.cfg.Register.Stated(&s.Statement)
+			c.cfg.Register.ObserveStatement(&s.Statement)
 		}
 	}
 }

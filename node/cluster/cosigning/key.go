@@ -70,7 +70,7 @@ func (c *Collector) fetchKey(ctx context.Context,
 	published *mldsa.PublicKey) (silent int, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	silent = c.cfg.Ask(ctx, AskSeed, nil, func(response []byte) {
+	silent = c.cfg.Broadcast(ctx, RequestSeed, nil, func(response []byte) {
 		if len(response) != mldsa.SeedSize {
 			return
 		}
@@ -117,17 +117,18 @@ func (c *Collector) Seed() []byte {
 // most one heartbeat after the primary, unless it is cut off.
 const commitWaitTimeout = time.Second
 
-// Answer responds to RequestSignature with the signature of this node, if this node knows
-// everything in the statement to be true.
-func (c *Collector) Answer(ctx context.Context, request []byte) ([]byte, error) {
+// HandleSignRequest responds to RequestSignature with the signature of this node, if this node
+// knows everything in the statement to be true.
+func (c *Collector) HandleSignRequest(ctx context.Context, request []byte) ([]byte, error) {
 	requested, err := cosign.Parse(request)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, commitWaitTimeout)
 	defer cancel()
-	for err = c.cfg.Register.Check(&requested.Statement); errors.Is(err, cosign.ErrAhead); err =
-		c.cfg.Register.Check(&requested.Statement) {
+	for err = c.cfg.Register.CheckStatement(&requested.Statement); errors.Is(err,
+		cosign.ErrNotYetCommitted); err =
+		c.cfg.Register.CheckStatement(&requested.Statement) {
 		if !sleep(ctx, commitWaitTimeout/100) {
 			return nil, err
 		}

@@ -75,7 +75,7 @@ func TestAServiceThatIsGone(t *testing.T) {
 			c := s.config(t, s.node(t, answers(append(response, says(200, trusted))...)))
 			var log bytes.Buffer
 			c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			fixture.Works(t, fixture.Err(run(t, c)), name)
+			fixture.NoError(t, fixture.Err(run(t, c)), name)
 			if got := strings.Count(log.String(), "with command.type Recover"); got != want {
 				t.Errorf("%s, %d attempts: %d hints, want %d: %s", name, attempts, got, want, &log)
 			}

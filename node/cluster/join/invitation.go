@@ -39,9 +39,10 @@ type actionArgs struct {
 	From string `json:"valid_from,omitempty"`
 }
 
-// For returns the proposal that trusts a node and removes others. The node's certificate is valid
-// as long as the service allows, which may be a day. It begins an hour ago, because clocks differ.
-func For(node string, gone []string, now time.Time) ([]byte, error) {
+// BuildProposal returns the proposal that trusts a node and removes others. The node's certificate
+// is valid as long as the service allows, which may be a day. It begins an hour ago, because clocks
+// differ.
+func BuildProposal(node string, gone []string, now time.Time) ([]byte, error) {
 	d := proposalDoc{[]proposalAction{{
 		"transition_node_to_trusted", actionArgs{
 			node, now.Add(-time.Hour).UTC().Format("060102150405Z"),
@@ -66,13 +67,13 @@ type Invitation struct {
 	Former []string
 }
 
-// Remember notes which nodes ran here before, as long as their files tell.
-func (i *Invitation) Remember() {
+// RecordFormer notes which nodes ran here before, as long as their files tell.
+func (i *Invitation) RecordFormer() {
 	if i == nil {
 		return
 	}
-	i.Former = Former(i.Certificate, i.File)
-	if err := Note(i.File, i.Former); err != nil {
+	i.Former = ReadFormer(i.Certificate, i.File)
+	if err := SaveFormer(i.File, i.Former); err != nil {
 		i.Log.Warn("output_files.join_proposal_file: the nodes that ran here before cannot be noted: if this one ends before it has joined, the next proposal does not remove them", "err", err)
 	}
 }
@@ -82,18 +83,18 @@ func (i *Invitation) Write(ctx context.Context, c Config, target, node, address 
 	if i == nil {
 		return
 	}
-	voting, err := Group(ctx, c, target)
+	voting, err := FetchVoters(ctx, c, target)
 	if err != nil && ctx.Err() == nil {
 		i.Log.Warn("output_files.join_proposal_file: the service does not say who votes, so the proposal removes no node that ran here before", "err", err)
 	}
 	complete := err == nil
-	gone := Gone(ctx, i.Former, voting, address)
+	gone := DeadFormerNodes(ctx, i.Former, voting, address)
 	if ctx.Err() != nil {
 		return // the members were faster
 	}
-	text, err := For(node, gone, i.Now())
+	text, err := BuildProposal(node, gone, i.Now())
 	if err == nil {
-		err = outputs.Write(chunk.OS, i.File, text, outputs.Readable)
+		err = outputs.Write(chunk.OS, i.File, text, outputs.ReadableMode)
 	}
 	if err != nil {
 		i.Log.Warn("output_files.join_proposal_file: the proposal to let this node in is not written", "err", err)
@@ -101,16 +102,16 @@ func (i *Invitation) Write(ctx context.Context, c Config, target, node, address 
 	}
 	i.Log.Info("the proposal to let this node in is written: hand it to a member, for `concordat gov propose "+i.Name+" --vote`", "removes", gone)
 	if complete {
-		i.Known()
+		i.ClearFormer()
 	}
 }
 
-// Known removes what RecordFormer noted: from now on the files of this node tell enough.
-func (i *Invitation) Known() {
+// ClearFormer removes what RecordFormer noted: from now on the files of this node tell enough.
+func (i *Invitation) ClearFormer() {
 	if i == nil {
 		return
 	}
-	if err := Done(i.File); err != nil {
+	if err := ClearFormer(i.File); err != nil {
 		i.Log.Warn("output_files.join_proposal_file: the note of the nodes that ran here before cannot be removed",
 			"err", err)
 	}
@@ -122,28 +123,28 @@ const maxFile = 64 << 10
 // formerSuffix is the ending of the file that SaveFormer writes beside the proposal.
 const formerSuffix = ".former"
 
-// Note persists the ids of former nodes until ClearFormer. A node overwrites the certificate of the
-// one before, and may end before the service knows it and there is a new proposal.
-func Note(proposal string, former []string) error {
+// SaveFormer persists the ids of former nodes until ClearFormer. A node overwrites the certificate
+// of the one before, and may end before the service knows it and there is a new proposal.
+func SaveFormer(proposal string, former []string) error {
 	text, err := json.Marshal(former)
 	if err != nil || len(former) == 0 {
 		return err
 	}
-	return outputs.Write(chunk.OS, proposal+formerSuffix, text, outputs.Readable)
+	return outputs.Write(chunk.OS, proposal+formerSuffix, text, outputs.ReadableMode)
 }
 
-// Done removes the note, because the service knows this node.
-func Done(proposal string) error {
+// ClearFormer removes the note, because the service knows this node.
+func ClearFormer(proposal string) error {
 	if err := os.Remove(proposal + formerSuffix); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
 }
 
-// Former returns the nodes that left these files. The certificate is that of the last one. The
+// ReadFormer returns the nodes that left these files. The certificate is that of the last one. The
 // proposal names those before it, and members may not have voted on it. If there is a note, the
 // certificate is that of a node that the service never knew.
-func Former(certificate, proposal string) []string {
+func ReadFormer(certificate, proposal string) []string {
 	ids := map[string]bool{}
 	var before []string
 	if json.Unmarshal(readBounded(proposal+formerSuffix), &before) == nil {
@@ -175,9 +176,9 @@ func readBounded(name string) []byte {
 	return b
 }
 
-// Gone returns the former nodes that the service counts on and that do not run: their addresses are
-// free, or belong to this node now.
-func Gone(ctx context.Context, former []string, voting map[string]string,
+// DeadFormerNodes returns the former nodes that the service counts on and that do not run: their
+// addresses are free, or belong to this node now.
+func DeadFormerNodes(ctx context.Context, former []string, voting map[string]string,
 	own string) (list []string) {
 	for _, id := range former {
 		address, votes := voting[id]

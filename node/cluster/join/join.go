@@ -32,9 +32,9 @@ import (
 
 // Limits of one answer and of the wait for it.
 const (
-	// MaxAnswer bounds a response. A service that was rekeyed ten thousand times sends about a
+	// MaxResponse bounds a response. A service that was rekeyed ten thousand times sends about a
 	// megabyte of secrets.
-	MaxAnswer      = 4 << 20
+	MaxResponse    = 4 << 20
 	requestTimeout = 10 * time.Second
 )
 
@@ -50,33 +50,33 @@ type Config struct {
 	Roots          *x509.CertPool  // holds the service certificate
 	Identity       tls.Certificate // self-signed, of the node's key
 	Request        []byte          // body of /node/join
-	Retry          time.Duration   // delay between two attempts
+	RetryDelay     time.Duration   // delay between two attempts
 	FollowRedirect bool
 	Log            *slog.Logger
-	// Pending is called each time that a node answers that the service knows this node, but members
-	// do not trust it yet. target is the node that answered.
-	Pending func(target string)
+	// OnPending is called each time that a node answers that the service knows this node, but
+	// members do not trust it yet. target is the node that answered.
+	OnPending func(target string)
 }
 
-// Refused is a response that would not change by asking again.
-type Refused struct {
+// RefusedError is a response that would not change by asking again.
+type RefusedError struct {
 	Target string
 	Status int
 	Reason string
 }
 
-func (e *Refused) Error() string {
+func (e *RefusedError) Error() string {
 	return fmt.Sprintf("%s refuses this node (%d): %s", e.Target, e.Status, e.Reason)
 }
 
-// Answer is the body of the response that lets the node join, and its sender.
-type Answer struct {
+// Response is the body of the response that lets the node join, and its sender.
+type Response struct {
 	Target string
 	Body   []byte // has the service's key: never to be logged
 }
 
 // Run asks until the node is trusted, refused, or ctx ends.
-func Run(ctx context.Context, c Config) (*Answer, error) {
+func Run(ctx context.Context, c Config) (*Response, error) {
 	a := newJoinClient(c)
 	defer a.http.CloseIdleConnections()
 	for {
@@ -94,7 +94,7 @@ func Run(ctx context.Context, c Config) (*Answer, error) {
 		select {
 		case <-ctx.Done():
 			return nil, ctx.Err()
-		case <-time.After(c.Retry):
+		case <-time.After(c.RetryDelay):
 		}
 	}
 }
@@ -142,7 +142,7 @@ func newHTTPClient(c *Config) *http.Client {
 }
 
 // sendRequest makes one attempt. If it returns neither a response nor an error, try again.
-func (c *joinClient) sendRequest(ctx context.Context) (*Answer, error) {
+func (c *joinClient) sendRequest(ctx context.Context) (*Response, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+c.target+"/node/join",
 		bytes.NewReader(c.Request))
 	if err != nil {
@@ -154,15 +154,15 @@ func (c *joinClient) sendRequest(ctx context.Context) (*Answer, error) {
 		return nil, c.handleTransportError(ctx, err)
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(resp.Body, MaxAnswer+1))
+	body, err := io.ReadAll(io.LimitReader(resp.Body, MaxResponse+1))
 	switch {
 	case err != nil:
 		return nil, c.handleTransportError(ctx, err)
-	case len(body) > MaxAnswer:
-		return nil, &Refused{
+	case len(body) > MaxResponse:
+		return nil, &RefusedError{
 			c.target, resp.StatusCode,
 			fmt.Sprintf("its answer is over %d bytes, so it is no answer to a join request",
-				MaxAnswer),
+				MaxResponse),
 		}
 	}
 	return c.handleResponse(ctx, resp, body)
@@ -170,7 +170,7 @@ func (c *joinClient) sendRequest(ctx context.Context) (*Answer, error) {
 
 // handleResponse decides what a response means.
 func (c *joinClient) handleResponse(ctx context.Context, resp *http.Response,
-	body []byte) (*Answer, error) {
+	body []byte) (*Response, error) {
 	switch status := resp.StatusCode; {
 	case status == http.StatusOK:
 		return c.handleOK(ctx, body)
@@ -203,28 +203,28 @@ func (c *joinClient) handleRefusal(status int, reason string) error {
 			"answer", reason)
 		return nil
 	}
-	return &Refused{c.target, status, reason}
+	return &RefusedError{c.target, status, reason}
 }
 
 // handleOK parses a response with status 200.
-func (c *joinClient) handleOK(ctx context.Context, body []byte) (*Answer, error) {
+func (c *joinClient) handleOK(ctx context.Context, body []byte) (*Response, error) {
 	var head struct {
 		Status string `json:"node_status"`
 	}
 	if err := json.Unmarshal(body, &head); err != nil {
-		return nil, &Refused{
+		return nil, &RefusedError{
 			c.target, http.StatusOK, "its answer is not JSON, so this is not a node of a service",
 		}
 	}
 	c.failures = 0
 	switch head.Status {
 	case statusTrusted:
-		return &Answer{c.target, body}, nil
+		return &Response{c.target, body}, nil
 	case statusPending:
 		c.logOnce(
 			"the service knows this node; its members must trust it (transition_node_to_trusted)")
-		if c.Pending != nil {
-			c.Pending(c.target)
+		if c.OnPending != nil {
+			c.OnPending(c.target)
 		}
 		if list, err := fetchRPCAddresses(ctx, &c.Config, c.target); err == nil {
 			c.fallbacks = list
@@ -232,7 +232,7 @@ func (c *joinClient) handleOK(ctx context.Context, body []byte) (*Answer, error)
 		c.rotateTarget() // this node may be cut off from the primary
 		return nil, nil
 	}
-	return nil, &Refused{
+	return nil, &RefusedError{
 		c.target, http.StatusOK,
 		fmt.Sprintf("it says that this node is %.20q, which is neither Pending nor Trusted",
 			head.Status),
@@ -395,8 +395,8 @@ func errorMessage(body []byte) string {
 // maxGroup bounds the response with the list of nodes.
 const maxGroup = 1 << 20
 
-// Group asks a node for the node-to-node addresses of the voting nodes, by node id.
-func Group(ctx context.Context, c Config, target string) (map[string]string, error) {
+// FetchVoters asks a node for the node-to-node addresses of the voting nodes, by node id.
+func FetchVoters(ctx context.Context, c Config, target string) (map[string]string, error) {
 	body, err := httpGet(ctx, &c, target, "/node/config")
 	if err != nil {
 		return nil, err
@@ -412,9 +412,10 @@ func Group(ctx context.Context, c Config, target string) (map[string]string, err
 	return out, nil
 }
 
-// Previous asks a node of a recovered service for the certificate of the service before it. The
-// node answers inside TLS, under the service's own certificate.
-func Previous(ctx context.Context, c Config, target string) (*x509.Certificate, error) {
+// FetchPreviousIdentity asks a node of a recovered service for the certificate of the service
+// before it. The node answers inside TLS, under the service's own certificate.
+func FetchPreviousIdentity(ctx context.Context, c Config,
+	target string) (*x509.Certificate, error) {
 	const path = "/node/service/previous_identity"
 	body, err := httpGet(ctx, &c, target, path)
 	if err != nil {
@@ -458,4 +459,4 @@ func httpGet(ctx context.Context, c *Config, target, path string) ([]byte, error
 }
 
 // Format keeps the secrets of a response out of every message.
-func (a *Answer) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "an answer of %s", a.Target) }
+func (a *Response) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "an answer of %s", a.Target) }

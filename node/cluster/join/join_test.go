@@ -26,11 +26,11 @@ import (
 // service is a service's identity, and makes nodes that use it.
 type service struct{ *pki.Identity }
 
-func newService(t *testing.T, w keys.Window) *service { return &service{pki.Service(t, w)} }
+func newService(t *testing.T, w keys.Validity) *service { return &service{pki.Service(t, w)} }
 
 // node serves with a certificate of the service.
 func (s *service) node(t *testing.T, h http.HandlerFunc) string {
-	srv := s.Endorse(t, pki.Key(t), keys.WindowOf(s.Cert)).Serve(t, h)
+	srv := s.Endorse(t, pki.Key(t), keys.CertValidity(s.Cert)).Serve(t, h)
 	return strings.TrimPrefix(srv.URL, "https://")
 }
 
@@ -41,12 +41,12 @@ func (s *service) config(t *testing.T, target string) Config {
 	roots.AddCert(s.Cert)
 	return Config{
 		Target: target, Roots: roots, Identity: id, Request: []byte(`{"the":"request"}`),
-		Retry: time.Millisecond, FollowRedirect: true,
+		RetryDelay: time.Millisecond, FollowRedirect: true,
 		Log: fixture.Quiet,
 	}
 }
 
-func run(t *testing.T, c Config) (*Answer, error) {
+func run(t *testing.T, c Config) (*Response, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -59,7 +59,7 @@ func trustedResponse(t *testing.T, c Config, by string) {
 	fixture.Equal(t, fixture.Must(run(t, c))(t).Target, by)
 }
 
-func today() keys.Window { return keys.Days(time.Now().Add(-time.Hour), 2) }
+func today() keys.Validity { return keys.ValidForDays(time.Now().Add(-time.Hour), 2) }
 
 // answers gives one answer after another, and repeats the last one for ever.
 func answers(list ...func(w http.ResponseWriter)) http.HandlerFunc {
@@ -111,7 +111,7 @@ func TestJoinEndToEnd(t *testing.T) {
 	backup := s.node(t, answers(points(308, "https://"+primary+"/node/join")))
 	c := s.config(t, backup)
 	pending := 0
-	c.Pending = func(target string) {
+	c.OnPending = func(target string) {
 		if pending++; target != primary {
 			t.Errorf("pending at %s", target)
 		}
@@ -147,7 +147,7 @@ func TestPermanentRefusals(t *testing.T) {
 				t.Fatal("taken in")
 			}
 			fixture.Contains(t, err.Error(), tt.want...)
-			var refused *Refused
+			var refused *RefusedError
 			if !errors.As(err, &refused) || len(err.Error()) > 1000 {
 				t.Errorf("%T of %d bytes", err, len(err.Error()))
 			}
@@ -156,7 +156,7 @@ func TestPermanentRefusals(t *testing.T) {
 }
 
 func endless(w http.ResponseWriter) {
-	for range 2 * MaxAnswer / 4096 {
+	for range 2 * MaxResponse / 4096 {
 		if _, err := w.Write(bytes.Repeat([]byte(" "), 4096)); err != nil {
 			return
 		}
@@ -166,7 +166,7 @@ func endless(w http.ResponseWriter) {
 // TestTLSFailures: they end the node, because asking again would reach the same server.
 func TestTLSFailures(t *testing.T) {
 	s, other := newService(t, today()), newService(t, today())
-	expired := newService(t, keys.Days(time.Now().Add(-72*time.Hour), 1))
+	expired := newService(t, keys.ValidForDays(time.Now().Add(-72*time.Hour), 1))
 	plain := httptest.NewServer(answers(says(200, trusted)))
 	defer plain.Close()
 	noise := listen(t, func(c net.Conn) { io.WriteString(c, "SSH-2.0-hello\r\n") })
@@ -191,7 +191,7 @@ func TestTLSFailures(t *testing.T) {
 func TestExpiredServiceCertificate(t *testing.T) {
 	s, other := newService(t, today()), newService(t, today())
 	ended := pki.Parse(t, fixture.Must(keys.RenewServiceCert(rand.Reader, s.Key, s.Cert,
-		keys.Days(time.Now().Add(-72*time.Hour), 1)))(t))
+		keys.ValidForDays(time.Now().Add(-72*time.Hour), 1)))(t))
 	for name, tt := range map[string]struct {
 		by    *service
 		shows *x509.Certificate
@@ -206,7 +206,7 @@ func TestExpiredServiceCertificate(t *testing.T) {
 		c := s.config(t, tt.by.node(t,
 			answers(says(503, "not yet"), says(200, network), says(200, trusted))))
 		c.Roots = Roots(t.Context(), c, ended, time.Now())
-		fixture.Verdict(t, fixture.Err(run(t, c)), tt.want, name)
+		fixture.FailsOrNoError(t, fixture.Err(run(t, c)), tt.want, name)
 	}
 }
 
@@ -284,17 +284,17 @@ func TestGroup(t *testing.T) {
 		`{"a":1}`: -1, ``: -1,
 	} {
 		target := s.node(t, answers(says(200, body)))
-		got, err := Group(t.Context(), s.config(t, target), target)
+		got, err := FetchVoters(t.Context(), s.config(t, target), target)
 		if want < 0 && err == nil || want >= 0 && (err != nil || len(got) != want) {
 			t.Errorf("%s: %v %v", body, got, err)
 		}
 	}
 	target := s.node(t, answers(says(404, "no")))
-	fixture.Fails(t, fixture.Err(Group(t.Context(), s.config(t, target), target)), "404")
+	fixture.Fails(t, fixture.Err(FetchVoters(t.Context(), s.config(t, target), target)), "404")
 }
 
 func TestAnswersAreNotPrinted(t *testing.T) {
-	a := &Answer{Target: "n0", Body: []byte("the service's key")}
+	a := &Response{Target: "n0", Body: []byte("the service's key")}
 	if text := fmt.Sprintf("%v %+v %s", a, a, a); strings.Contains(text, "key") ||
 		strings.Contains(text, "116 104") {
 		t.Error(text)
@@ -312,7 +312,8 @@ func TestTheNodeBeforeHoldsTheAddress(t *testing.T) {
 		response := append(slices.Repeat([]func(http.ResponseWriter){held}, times),
 			says(200, trusted))
 		_, err := run(t, s.config(t, s.node(t, answers(response...))))
-		if refused := (*Refused)(nil); joins && err != nil || !joins && !errors.As(err, &refused) {
+		if refused := (*RefusedError)(nil); joins && err != nil ||
+			!joins && !errors.As(err, &refused) {
 			t.Errorf("held %d times: %v", times, err)
 		}
 	}

@@ -49,7 +49,7 @@ func fetchNetworkInfo(ctx context.Context, c Config) ([]byte, error) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(c.Retry):
+		case <-time.After(c.RetryDelay):
 		}
 	}
 }

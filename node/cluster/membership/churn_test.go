@@ -28,7 +28,7 @@ type churnSim struct {
 	places []simSeat
 	names  int
 	now    time.Time
-	k      *Keeper
+	k      *Replacer
 }
 
 func newChurnSim(t *testing.T) *churnSim {
@@ -44,9 +44,9 @@ func newChurnSim(t *testing.T) *churnSim {
 	}
 	w.settle()
 	v.k = w.newReplacer()
-	v.k.Look, v.k.Now, v.k.Log = v.observe, func() time.Time { return v.now },
+	v.k.Observe, v.k.Now, v.k.Log = v.observe, func() time.Time { return v.now },
 		fixture.Quiet
-	v.k.Meet = func(context.Context, string, string) error { return nil }
+	v.k.Probe = func(context.Context, string, string) error { return nil }
 	return v
 }
 
@@ -60,7 +60,7 @@ func (v *churnSim) start(i int, status tables.NodeStatus) {
 }
 
 // observe is what the primary sees: each trusted node is silent since it died.
-func (v *churnSim) observe() Sight {
+func (v *churnSim) observe() Observation {
 	s := v.sight
 	s.Silent = map[string]time.Duration{}
 	running := map[string]bool{}
@@ -85,9 +85,9 @@ func (v *churnSim) trusted() map[string]string {
 	tx := v.store.Begin()
 	defer tx.Release()
 	hosts := map[string]string{}
-	tables.Nodes.Readable(tx, func(id string, n tables.NodeInfo) {
+	tables.Nodes.EachReadable(tx, func(id string, n tables.NodeInfo) {
 		if n.Status == tables.NodeTrusted {
-			hosts[id], _ = n.Place()
+			hosts[id], _ = n.Seat()
 		}
 	})
 	return hosts

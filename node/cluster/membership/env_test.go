@@ -29,7 +29,7 @@ type testEnv struct {
 	store    *kv.Store
 	give     *Service
 	cert     *x509.Certificate // the service's
-	joins    *Joins
+	joins    *JoinHandler
 	identity *pki.Identity
 }
 
@@ -38,13 +38,13 @@ const trustedHost = "1912f82646eab5660fb154262516f4f4f0f9d2dc5444196e481229241f6
 
 func newTestEnv(t testing.TB, status tables.ServiceStatus) *testEnv {
 	t.Helper()
-	s := pki.Service(t, keys.Days(now, 90))
+	s := pki.Service(t, keys.ValidForDays(now, 90))
 	w := &testEnv{t: t, store: memory.Store(t), cert: s.Cert, identity: s}
 	w.give = &Service{
 		Key: s.Key, Secrets: &secret.Chain{}, COSE: &COSESignatures{"join.example.com", "join"},
 	}
 	w.addSecret(1, nil)
-	w.joins = &Joins{
+	w.joins = &JoinHandler{
 		Evidence: attest.Registry{attest.FormatVirtual: virtual.Verifier{}}, Rand: rand.Reader,
 	}
 	w.put(func(tx *kv.Tx) {
@@ -106,13 +106,13 @@ func (w *testEnv) trust(id string, upTo ledger.Seqno) {
 // requestJoin runs one request, and keeps its writes if it was granted. Everything before is
 // committed.
 func (w *testEnv) requestJoin(req *Request, cert *x509.Certificate,
-	primary bool) (response *Answer, err error) {
+	primary bool) (response *Response, err error) {
 	w.give.Committed = w.store.Head().Seqno
 	return w.requestJoinUncommitted(req, cert, primary)
 }
 
 func (w *testEnv) requestJoinUncommitted(req *Request, cert *x509.Certificate,
-	primary bool) (response *Answer, err error) {
+	primary bool) (response *Response, err error) {
 	w.put(func(tx *kv.Tx) {
 		response, err = w.joins.Join(tx, w.give, req, Caller{Cert: cert, Primary: primary})
 		if err != nil && tx.Wrote() {
@@ -153,7 +153,8 @@ func newNode(t testing.TB, address string) *node {
 	n.id = n.key.ID()
 	san := []keys.SAN{keys.HostSAN("127.0.0.1")}
 	n.cert = pki.Parse(t,
-		fixture.Must(keys.NodeSelfCert(rand.Reader, n.key, "CN=Node", san, keys.Days(now, 7)))(t))
+		fixture.Must(keys.NodeSelfCert(rand.Reader, n.key, "CN=Node", san,
+			keys.ValidForDays(now, 7)))(t))
 	csr := fixture.Must(keys.NodeCSR(rand.Reader, n.key, "CN=Node", san))(t)
 	n.info = tables.NodeInfo{
 		CertificateSigningRequest: string(csr), EncryptionPubKey: encryptionKey(t),
@@ -234,7 +235,7 @@ func (r *recorded) message(t *testing.T) string {
 }
 
 // joined returns the response to a node that asks the primary, or a backup.
-func (w *testEnv) joined(n *node, primary bool) *Answer {
+func (w *testEnv) joined(n *node, primary bool) *Response {
 	w.t.Helper()
 	return fixture.Must(w.requestJoin(n.request(w.t, nil), n.cert, primary))(w.t)
 }

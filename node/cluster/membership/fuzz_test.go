@@ -40,7 +40,7 @@ func FuzzParseRequest(f *testing.F) {
 			}
 			t.Fatalf("written again it is refused: %v\n%s", err, once)
 		}
-		fixture.Alike(t, once, fixture.Must(Encode(&again.Info, again.Startup))(t), "became")
+		fixture.SlicesEqual(t, once, fixture.Must(Encode(&again.Info, again.Startup))(t), "became")
 	})
 }
 
@@ -49,7 +49,7 @@ func FuzzParseAnswer(f *testing.F) {
 	recordedBodies(f, func(r *recorded) []byte { return []byte(r.Response.BodyText) })
 	f.Add([]byte(`{"node_id":"x","node_status":"Pending"}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		a, err := ParseAnswer(body)
+		a, err := ParseResponse(body)
 		if err != nil {
 			return
 		}
@@ -58,8 +58,8 @@ func FuzzParseAnswer(f *testing.F) {
 			t.Fatal("accepted an answer without secrets for a trusted node")
 		}
 		once := fixture.Must(a.Encode())(t)
-		again := fixture.Must(ParseAnswer(once))(t)
-		fixture.Same(t, once, fixture.Must(again.Encode())(t),
+		again := fixture.Must(ParseResponse(once))(t)
+		fixture.DeepEqual(t, once, fixture.Must(again.Encode())(t),
 			"an answer changes when it is written again")
 	})
 }

@@ -88,8 +88,8 @@ func (h *Handover) Encode(info *tables.NodeInfo, startup *ledger.Seqno,
 	return encodeRequest(info, startup, &h.offer, w)
 }
 
-// ParseAnswer parses the response of a service to this node, sealed or not.
-func (h *Handover) ParseAnswer(body []byte, service, node string) (*Answer, error) {
+// ParseResponse parses the response of a service to this node, sealed or not.
+func (h *Handover) ParseResponse(body []byte, service, node string) (*Response, error) {
 	return parseResponse(body, func(sealed []byte) ([]byte, error) {
 		return h.openSealed(service, node, sealed)
 	})
@@ -108,7 +108,7 @@ func (h *Handover) openSealed(service, node string, sealed []byte) ([]byte, erro
 func (h *Handover) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, keys.Redacted) }
 
 // EncodeFor writes the response to a request, and seals it if the node asked for that.
-func (a *Answer) EncodeFor(req *Request, cert *x509.Certificate) ([]byte, error) {
+func (a *Response) EncodeFor(req *Request, cert *x509.Certificate) ([]byte, error) {
 	if req.offer == nil {
 		return a.Encode()
 	}

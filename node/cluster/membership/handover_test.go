@@ -34,22 +34,22 @@ func TestSecretsAreSealedForTheNodeThatAsks(t *testing.T) {
 		bytes.Contains(body, []byte(base64.StdEncoding.EncodeToString(secret))) {
 		t.Fatal("a ledger secret is in the answer as it is")
 	}
-	a := fixture.Must(h.ParseAnswer(body, service, id))(t)
+	a := fixture.Must(h.ParseResponse(body, service, id))(t)
 	if a.Status != tables.NodeTrusted || a.Network == nil ||
 		!bytes.Equal(a.Network.Secrets[0].Secret.Bytes(), secret) ||
 		!a.Network.ServiceKey.Equal(w.give.Key) {
 		t.Error("what was sealed is not what came out")
 	}
 	other := fixture.Must(NewHandover(rand.Reader, n.key))(t)
-	for what, open := range map[string]func() (*Answer, error){
-		"another key": func() (*Answer, error) {
-			return other.ParseAnswer(body, service, id)
+	for what, open := range map[string]func() (*Response, error){
+		"another key": func() (*Response, error) {
+			return other.ParseResponse(body, service, id)
 		},
-		"another node": func() (*Answer, error) {
-			return h.ParseAnswer(body, service, service)
+		"another node": func() (*Response, error) {
+			return h.ParseResponse(body, service, service)
 		},
-		"another service":   func() (*Answer, error) { return h.ParseAnswer(body, id, id) },
-		"nobody that asked": func() (*Answer, error) { return ParseAnswer(body) },
+		"another service":   func() (*Response, error) { return h.ParseResponse(body, id, id) },
+		"nobody that asked": func() (*Response, error) { return ParseResponse(body) },
 	} {
 		if _, err := open(); err == nil {
 			t.Errorf("opened by or for %s", what)
@@ -66,7 +66,7 @@ func TestServicesThatKnowNothingOfIt(t *testing.T) {
 	w, n := newTestEnv(t, tables.ServiceOpening), newNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
 	a := w.joined(n, true)
-	got := fixture.Must(h.ParseAnswer(fixture.Must(a.Encode())(t), w.give.Key.ID(), n.id))(t)
+	got := fixture.Must(h.ParseResponse(fixture.Must(a.Encode())(t), w.give.Key.ID(), n.id))(t)
 	if got.Network == nil || !got.Network.ServiceKey.Equal(w.give.Key) {
 		t.Error("a plain answer is not taken")
 	}
@@ -98,7 +98,7 @@ func TestAnOpenServiceSealsToo(t *testing.T) {
 	w, n := newTestEnv(t, tables.ServiceOpen), newNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
 	service, id := w.give.Key.ID(), n.id
-	if a := fixture.Must(h.ParseAnswer(w.handedOver(n, h), service,
+	if a := fixture.Must(h.ParseResponse(w.handedOver(n, h), service,
 		id))(t); a.Status != tables.NodePending || a.Network != nil {
 		t.Fatalf("%+v", a)
 	}
@@ -109,7 +109,7 @@ func TestAnOpenServiceSealsToo(t *testing.T) {
 		row.Status, row.LedgerSecretSeqno = tables.NodeTrusted, &first
 		fixture.Check(t, tables.Nodes.Put(tx, id, row))
 	})
-	if a := fixture.Must(h.ParseAnswer(w.handedOver(n, h), service,
+	if a := fixture.Must(h.ParseResponse(w.handedOver(n, h), service,
 		id))(t); a.Status != tables.NodeTrusted || !a.Network.ServiceKey.Equal(w.give.Key) {
 		t.Errorf("%+v", a)
 	}

@@ -31,21 +31,22 @@ type Service struct {
 	LastRecovered ledger.Seqno
 	// Committed was read before the transaction of the request began, see IsRowCommitted.
 	Committed ledger.Seqno
-	// Caught reports whether a node has enough of the ledger to vote at once. Nil: every node has.
-	Caught func(nodeID string) bool
+	// CaughtUp reports whether a node has enough of the ledger to vote at once. Nil: every node
+	// has.
+	CaughtUp func(nodeID string) bool
 }
 
-// Joins decides on requests to join. It is safe for concurrent use.
-type Joins struct {
+// JoinHandler decides on requests to join. It is safe for concurrent use.
+type JoinHandler struct {
 	Evidence attest.Verifier
 	Rand     io.Reader
-	// Waits, unless nil, is called for each request of a node that has to wait for the members'
+	// OnPending, unless nil, is called for each request of a node that has to wait for the members'
 	// vote.
-	Waits func(nodeID string)
-	// Runs, unless nil, reports whether a node of the tables is connected, or asked to join a
+	OnPending func(nodeID string)
+	// IsRunning, unless nil, reports whether a node of the tables is connected, or asked to join a
 	// moment ago. If it did not, another node may take its address: a machine that starts again
 	// runs a new node there.
-	Runs func(nodeID string) bool
+	IsRunning func(nodeID string) bool
 }
 
 // Caller is the node that asks, and the role of the node that got its request.
@@ -58,7 +59,7 @@ type Caller struct {
 // Join carries out a request (docs/spec/http.md, Joining). The error is a *Refusal, or a defect. If
 // this transaction adds the node, a response with secrets must not be sent before the transaction
 // is committed.
-func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, error) {
+func (j *JoinHandler) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Response, error) {
 	if req.Startup != nil && *req.Startup < s.Startup {
 		return nil, newRefusal(StartupOld,
 			"Node requested to join from seqno %d which is older than this node startup seqno %d. A snapshot at least as recent as %d must be used instead.",
@@ -75,7 +76,7 @@ func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, e
 		return nil, newRefusal(BadKey, "%v", err)
 	}
 	c := &joinAttempt{
-		Joins: j, tx: tx, service: service, local: s, req: req, cert: by.Cert,
+		JoinHandler: j, tx: tx, service: service, local: s, req: req, cert: by.Cert,
 		id: keys.CertKeyID(by.Cert),
 	}
 	response, err := c.respondIfKnown()
@@ -85,8 +86,8 @@ func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, e
 		}
 		response, err = c.addNode()
 	}
-	if err == nil && response.Status == tables.NodePending && j.Waits != nil {
-		j.Waits(c.id)
+	if err == nil && response.Status == tables.NodePending && j.OnPending != nil {
+		j.OnPending(c.id)
 	}
 	return response, err
 }
@@ -100,7 +101,7 @@ func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, e
 // Invariant: the secrets go only to a node whose Trusted row is committed. If this request writes
 // that row, the caller of Join waits for the commit.
 type joinAttempt struct {
-	*Joins
+	*JoinHandler
 	tx      *kv.Tx
 	service tables.ServiceInfo
 	local   *Service
@@ -121,21 +122,21 @@ func (c *joinAttempt) trustsWithoutVote() bool {
 // mustWait reports whether a node must first be Pending. It then waits for the members' vote or, if
 // it needs no vote, until it has fetched a long ledger.
 func (c *joinAttempt) mustWait() bool {
-	return !c.trustsWithoutVote() || c.local.Caught != nil && !c.local.Caught(c.id)
+	return !c.trustsWithoutVote() || c.local.CaughtUp != nil && !c.local.CaughtUp(c.id)
 }
 
 // respondIfKnown answers a node that has a row. It returns nil for one that has to be added.
-func (c *joinAttempt) respondIfKnown() (*Answer, error) {
+func (c *joinAttempt) respondIfKnown() (*Response, error) {
 	row, ok, err := tables.Nodes.Get(c.tx, c.id)
 	if err != nil || !ok {
 		return nil, err
 	}
 	switch {
-	case row.Status == tables.NodeTrusted && !Final(c.tx, c.id, c.local.Committed):
+	case row.Status == tables.NodeTrusted && !IsRowCommitted(c.tx, c.id, c.local.Committed):
 		// An election may still undo the trust, and the service's key cannot be taken back.
-		return &Answer{Status: tables.NodePending, NodeID: c.id}, nil
+		return &Response{Status: tables.NodePending, NodeID: c.id}, nil
 	case row.Status == tables.NodeTrusted:
-		a := &Answer{Status: tables.NodeTrusted}
+		a := &Response{Status: tables.NodeTrusted}
 		if !c.trustsWithoutVote() {
 			a.NodeID = c.id
 		}
@@ -143,7 +144,7 @@ func (c *joinAttempt) respondIfKnown() (*Answer, error) {
 		a.Network, err = c.buildNetwork(row.LedgerSecretSeqno, pem)
 		return a, err
 	case row.Status == tables.NodePending && c.mustWait():
-		return &Answer{Status: tables.NodePending, NodeID: c.id}, nil
+		return &Response{Status: tables.NodePending, NodeID: c.id}, nil
 	case row.Status == tables.NodePending:
 		return nil, nil // it has the ledger now, or is known from before the disaster: starts over
 	}
@@ -173,7 +174,7 @@ func (c *joinAttempt) buildNetwork(upTo *ledger.Seqno, endorsed string) (*Networ
 }
 
 // addNode checks an unknown node and writes its row.
-func (c *joinAttempt) addNode() (*Answer, error) {
+func (c *joinAttempt) addNode() (*Response, error) {
 	if err := c.checkUnique(); err != nil {
 		return nil, err
 	}
@@ -185,7 +186,7 @@ func (c *joinAttempt) addNode() (*Answer, error) {
 		// only the joining node should know why, and it can check that itself
 		return nil, newRefusal(BadQuote, textUnverified)
 	}
-	if err := Check(c.tx, claims, c.cert.RawSubjectPublicKeyInfo); err != nil {
+	if err := CheckPolicy(c.tx, claims, c.cert.RawSubjectPublicKeyInfo); err != nil {
 		return nil, err
 	}
 	if err := c.checkCSR(); err != nil {
@@ -199,7 +200,7 @@ func (c *joinAttempt) addNode() (*Answer, error) {
 		tables.Nodes.Delete(c.tx, id) // nobody would ever trust it
 	}
 	if c.mustWait() {
-		return &Answer{Status: row.Status, NodeID: c.id}, tables.Nodes.Put(c.tx, c.id, row)
+		return &Response{Status: row.Status, NodeID: c.id}, tables.Nodes.Put(c.tx, c.id, row)
 	}
 	return c.addTrusted(row)
 }
@@ -223,7 +224,7 @@ func CodeDigest(c *attest.Claims) string {
 
 // addTrusted adds a node as Trusted at once. Its certificate gets the validity of its self-signed
 // one.
-func (c *joinAttempt) addTrusted(row tables.NodeInfo) (*Answer, error) {
+func (c *joinAttempt) addTrusted(row tables.NodeInfo) (*Response, error) {
 	latest, ok := c.local.Secrets.Latest()
 	if !ok {
 		return nil, fmt.Errorf("node %s asks to join, but this node has no ledger secret to give",
@@ -242,7 +243,7 @@ func (c *joinAttempt) addTrusted(row tables.NodeInfo) (*Answer, error) {
 		tables.EndorsedCerts.Put(c.tx, c.id, []byte(endorsed))
 	}
 	network, err := c.buildNetwork(nil, endorsed)
-	return &Answer{Status: row.Status, NodeID: c.id, Network: network}, err
+	return &Response{Status: row.Status, NodeID: c.id, Network: network}, err
 }
 
 func (c *joinAttempt) endorseCSR(csr string) (string, error) {
@@ -254,7 +255,7 @@ func (c *joinAttempt) endorseCSR(csr string) (string, error) {
 		return "", fmt.Errorf("the service's certificate: %w", err)
 	}
 	pem, err := keys.EndorseNode(c.Rand, []byte(csr), keys.Issuer{Key: c.local.Key, Cert: cert},
-		keys.WindowOf(c.cert))
+		keys.CertValidity(c.cert))
 	if err != nil {
 		return "", newRefusal(BadCSR, "%v", err)
 	}
@@ -299,7 +300,7 @@ func (c *joinAttempt) checkUnique() error {
 				"Node n[%s] has the same consensus identity as n[%s]: restart it, so that it makes another key.", c.id, id)
 		case jsondoc.Unmarshal(value, &row) != nil || row.Status == tables.NodeRetired:
 		case comparableAddress(row.NodeToNodeInterface) != address:
-		case (c.Runs == nil || c.Runs(id)) && !c.displacesPending(&row):
+		case (c.IsRunning == nil || c.IsRunning(id)) && !c.displacesPending(&row):
 			clash = newRefusal(AlreadyExists,
 				"A node with the same published node address %s already exists (node id: n[%s]).",
 				address, id)
@@ -326,9 +327,9 @@ func (c *joinAttempt) displacesPending(row *tables.NodeInfo) bool {
 
 // operatorHasSeat reports whether an operator has a trusted node at this one's host.
 func (c *joinAttempt) operatorHasSeat(operator string) (holds bool) {
-	host, _ := c.req.Info.Place()
-	tables.Nodes.Readable(c.tx, func(_ string, n tables.NodeInfo) {
-		at, of := n.Place()
+	host, _ := c.req.Info.Seat()
+	tables.Nodes.EachReadable(c.tx, func(_ string, n tables.NodeInfo) {
+		at, of := n.Seat()
 		holds = holds || n.Status == tables.NodeTrusted && at == host && of == operator
 	})
 	return holds

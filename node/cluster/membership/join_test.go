@@ -122,7 +122,7 @@ func TestRecordedAnswers(t *testing.T) {
 		"trio_log/wire/6_join_trusted", "trio_log/wire/7_join_trusted_after_rekey",
 	} {
 		text := exchange(t, name+".json").Response.BodyText
-		a := fixture.Must(ParseAnswer([]byte(text)))(t, name)
+		a := fixture.Must(ParseResponse([]byte(text)))(t, name)
 		fixture.Equal(t, string(fixture.Must(a.Encode())(t)), text, name,
 			"the answer written again differs")
 	}
@@ -137,7 +137,7 @@ func TestRowsOfRecordedJoins(t *testing.T) {
 	fixture.Equal(t, string(fixture.Must(response.Encode())(t)), r.Response.BodyText, "answer")
 	var got []byte
 	w.read(func(tx *kv.Tx) { got, _ = tx.Map(tables.NodesInfo).Get([]byte(response.NodeID)) })
-	fixture.Same(t, got, recordedRow(t, response.NodeID), "row")
+	fixture.DeepEqual(t, got, recordedRow(t, response.NodeID), "row")
 }
 
 func TestOpeningTrustsAtOnce(t *testing.T) {
@@ -151,7 +151,7 @@ func TestOpeningTrustsAtOnce(t *testing.T) {
 		}
 		cert := pki.Parse(t, a.Network.Endorsed)
 		fixture.Check(t, cert.CheckSignatureFrom(w.cert))
-		if keys.WindowOf(cert) != keys.WindowOf(n.cert) || keys.CertKeyID(cert) != n.id {
+		if keys.CertValidity(cert) != keys.CertValidity(n.cert) || keys.CertKeyID(cert) != n.id {
 			t.Error("the endorsed certificate has another window or key than the node's own")
 		}
 		row, _ := w.row(n.id)
@@ -227,7 +227,7 @@ func TestALongLedgerIsFetchedFirst(t *testing.T) {
 		w := newTestEnv(t, status)
 		n := newNode(t, here)
 		caught := false
-		w.give.Caught = func(id string) bool { return caught && id == n.id }
+		w.give.CaughtUp = func(id string) bool { return caught && id == n.id }
 		for range 2 {
 			a := w.joined(n, true)
 			if row, _ := w.row(n.id); a.Status != tables.NodePending || a.Network != nil ||
@@ -312,7 +312,7 @@ func TestAddressOfADeadNode(t *testing.T) {
 	w.joined(first, true)
 	w.set(first, tables.NodeTrusted)
 	runs := true
-	w.joins.Runs = func(id string) bool { return runs && id == first.id }
+	w.joins.IsRunning = func(id string) bool { return runs && id == first.id }
 	w.refuses(second, AlreadyExists,
 		"A node with the same published node address 127.0.0.1:1 already exists (node id: n["+first.id+"]).")
 	runs = false
@@ -406,7 +406,7 @@ func TestParseAnswerRefuses(t *testing.T) {
 	n := newNode(t, here)
 	a := w.joined(n, true)
 	good := string(fixture.Must(a.Encode())(t))
-	parsed := fixture.Must(ParseAnswer([]byte(good)))(t)
+	parsed := fixture.Must(ParseResponse([]byte(good)))(t)
 	fixture.Equal(t, len(fixture.Must(parsed.Network.Chain())(t).Links()), 1, "chain")
 	other := newTestEnv(t, tables.ServiceOpening)
 	otherKey, _ := json.Marshal(string(fixture.Must(other.give.Key.PEM())(t)))
@@ -418,7 +418,7 @@ func TestParseAnswerRefuses(t *testing.T) {
 		"no secrets": strings.Replace(good,
 			`"ledger_secrets":[[1,`, `"ledger_secrets":[],"x":[[1,`, 1),
 		"another key": strings.Replace(good, string(ownKey), string(otherKey), 1),
-		"long":        good + strings.Repeat(" ", MaxAnswer),
+		"long":        good + strings.Repeat(" ", MaxResponse),
 		"start at 0": strings.Replace(good,
 			`"ledger_secrets":[[1,`, `"ledger_secrets":[[0,`, 1),
 		"a short secret": strings.Replace(good,
@@ -427,7 +427,7 @@ func TestParseAnswerRefuses(t *testing.T) {
 		if body == good {
 			t.Fatalf("%s: the test did not change the answer", name)
 		}
-		if _, err := ParseAnswer([]byte(body)); err == nil {
+		if _, err := ParseResponse([]byte(body)); err == nil {
 			t.Errorf("%s: accepted", name)
 		} else if strings.Contains(err.Error(), "PRIVATE") {
 			t.Errorf("%s: the error quotes the answer", name)

@@ -16,8 +16,8 @@ type PendingNodes struct {
 	lastSeen map[string]time.Time
 }
 
-// Heard notes a sign of life of a node that has a row.
-func (p *PendingNodes) Heard(id string, at time.Time) {
+// MarkSeen notes a sign of life of a node that has a row.
+func (p *PendingNodes) MarkSeen(id string, at time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.lastSeen == nil {
@@ -28,22 +28,22 @@ func (p *PendingNodes) Heard(id string, at time.Time) {
 	}
 }
 
-// Lately reports whether a node was heard of within this time. One that waits and that this node
-// never heard of counts from now on, because an earlier primary may have heard of it.
-func (p *PendingNodes) Lately(id string, waits bool, now time.Time, within time.Duration) bool {
+// SeenWithin reports whether a node was heard of within this time. One that waits and that this
+// node never heard of counts from now on, because an earlier primary may have heard of it.
+func (p *PendingNodes) SeenWithin(id string, waits bool, now time.Time, within time.Duration) bool {
 	p.mu.Lock()
 	at, ok := p.lastSeen[id]
 	p.mu.Unlock()
 	if !ok && waits {
-		p.Heard(id, now)
+		p.MarkSeen(id, now)
 		return true
 	}
 	return now.Sub(at) < within
 }
 
-// Silent returns the waiting nodes that were not heard of for this long. A node that this one never
-// heard of counts from now on, because an earlier primary may have heard of it.
-func (p *PendingNodes) Silent(now time.Time, waiting []string,
+// Expired returns the waiting nodes that were not heard of for this long. A node that this one
+// never heard of counts from now on, because an earlier primary may have heard of it.
+func (p *PendingNodes) Expired(now time.Time, waiting []string,
 	timeout time.Duration) (gone []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -61,9 +61,9 @@ func (p *PendingNodes) Silent(now time.Time, waiting []string,
 	return gone
 }
 
-// Forget forgets everything. A node that is not the primary calls it, because its knowledge would
+// Reset forgets everything. A node that is not the primary calls it, because its knowledge would
 // be outdated when it becomes one.
-func (p *PendingNodes) Forget() {
+func (p *PendingNodes) Reset() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.lastSeen)

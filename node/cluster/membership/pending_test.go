@@ -14,18 +14,18 @@ func TestNodesThatAreGone(t *testing.T) {
 	}
 	silent := func(minutes, want int, waiting ...string) {
 		t.Helper()
-		if gone := p.Silent(at(minutes), waiting, time.Hour); len(gone) != want {
+		if gone := p.Expired(at(minutes), waiting, time.Hour); len(gone) != want {
 			t.Errorf("after %d minutes %v are gone, want %d", minutes, gone, want)
 		}
 	}
-	p.Heard("trusted long ago", at(0))
+	p.MarkSeen("trusted long ago", at(0))
 	silent(0, 0, "a", "b")
 	fixture.Equal(t, len(p.lastSeen), 2, "nodes are remembered")
-	p.Heard("a", at(30))
-	p.Heard("a", at(20)) // by another goroutine
+	p.MarkSeen("a", at(30))
+	p.MarkSeen("a", at(20)) // by another goroutine
 	silent(59, 0, "a", "b")
 	silent(60, 1, "a", "b")
-	p.Forget() // another node is primary, and hears them meanwhile
+	p.Reset() // another node is primary, and hears them meanwhile
 	silent(200, 0, "a", "b")
 	silent(260, 2, "a", "b")
 }
@@ -44,7 +44,8 @@ func TestAWaitingNodeKeepsItsAddressAfterAnElection(t *testing.T) {
 		{"waits", true, 0, true}, {"waits", true, 9 * time.Second, true},
 		{"waits", true, 10 * time.Second, false}, {"died with a vote", false, 0, false},
 	} {
-		fixture.Equal(t, p.Lately(c.id, c.waits, now.Add(c.after), 10*time.Second), c.want, c.id,
+		fixture.Equal(t, p.SeenWithin(c.id, c.waits, now.Add(c.after), 10*time.Second), c.want,
+			c.id,
 			"after", c.after)
 	}
 }

@@ -50,10 +50,10 @@ func checkTDXMachine(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 // table with other values.
 func isZeroHostData(_ *kv.Tx, hostData string) bool { return strings.Trim(hostData, "0") == "" }
 
-// Check checks verified evidence against the tables, in CCF's order: host data, the measurement or
-// its endorsement, firmware, and last whether the evidence is about this key (SPKI DER). The error
-// is a *Refusal if the evidence does not pass.
-func Check(tx *kv.Tx, c *attest.Claims, spki []byte) error {
+// CheckPolicy checks verified evidence against the tables, in CCF's order: host data, the
+// measurement or its endorsement, firmware, and last whether the evidence is about this key (SPKI
+// DER). The error is a *Refusal if the evidence does not pass.
+func CheckPolicy(tx *kv.Tx, c *attest.Claims, spki []byte) error {
 	p, known := platforms[c.Format]
 	if !known {
 		return newRefusal(BadQuote, textUnverified)
@@ -141,7 +141,7 @@ func checkIntelStatus(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	if err != nil {
 		return nil, err
 	}
-	need := Unaccepted(row, c)
+	need := RequiredAdvisories(row, c)
 	if need == nil {
 		return nil, nil
 	}
@@ -150,10 +150,10 @@ func checkIntelStatus(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 		c.Status, dcap.UpToDate, c.Status, need, c.Machine.Mend()), nil
 }
 
-// Unaccepted returns the advisories, as JSON, that the row of a machine's status must list so that
-// the machine is accepted. It returns nil if the machine is not Intel's, is up to date, or is
-// accepted. A missing row accepts nothing, because it has no list.
-func Unaccepted(row tables.AcceptedTCB, c *attest.Claims) []byte {
+// RequiredAdvisories returns the advisories, as JSON, that the row of a machine's status must list
+// so that the machine is accepted. It returns nil if the machine is not Intel's, is up to date, or
+// is accepted. A missing row accepts nothing, because it has no list.
+func RequiredAdvisories(row tables.AcceptedTCB, c *attest.Claims) []byte {
 	if c.Format != attest.FormatSGX && c.Format != attest.FormatTDX ||
 		c.Status == string(dcap.UpToDate) {
 		return nil

@@ -130,7 +130,7 @@ func TestPolicy(t *testing.T) {
 		claims := good()
 		c.spoil(claims)
 		w.read(func(tx *kv.Tx) {
-			err := Check(tx, claims, spki)
+			err := CheckPolicy(tx, claims, spki)
 			var r *Refusal
 			switch {
 			case c.want == "" && err != nil:

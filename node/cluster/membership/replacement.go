@@ -13,20 +13,20 @@ import (
 	"concordat/node/attest"
 )
 
-// Sight is what the primary knows of the nodes at one moment, beside the tables.
-type Sight struct {
+// Observation is what the primary knows of the nodes at one moment, beside the tables.
+type Observation struct {
 	// Committed was read before the transaction began, see IsRowCommitted.
 	Committed ledger.Seqno
 	// Silent is the time without a sign of life of each voting node, 0 for the primary itself.
 	Silent map[string]time.Duration
 	// Ready reports whether a node that is not trusted yet runs and has nearly the whole ledger.
 	Ready func(id string) bool
-	// Election is the time after which a silent node counts as gone.
-	Election time.Duration
+	// ElectionTimeout is the time after which a silent node counts as gone.
+	ElectionTimeout time.Duration
 	// Age is the time since this node learned of the newest replacement.
 	Age time.Duration
-	// Joining verifies the evidence of nodes that want to join, Joined that of nodes that did.
-	Joining, Joined attest.Verifier
+	// JoinVerifier verifies the evidence of nodes that want to join, Joined that of nodes that did.
+	JoinVerifier, PeerVerifier attest.Verifier
 
 	// ineligible is set by chooseReplacement: why each node that waits does not get the seat of a
 	// dead one.
@@ -47,7 +47,7 @@ type seatChange struct {
 // replacementSearch is the search for a change. Each of its methods is one of the limits that no
 // vote takes away, or a state of a seat.
 type replacementSearch struct {
-	*Sight
+	*Observation
 	tx   *kv.Tx
 	rule tables.ReplacementRule
 	last tables.Replacement // the newest use of any rule
@@ -58,8 +58,8 @@ type replacementSearch struct {
 
 // chooseReplacement returns the next change, or nil. If a node is dead and keeps its seat, why says
 // for what members have to do something.
-func (s *Sight) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, err error) {
-	x := &replacementSearch{Sight: s, tx: tx, rows: map[string]tables.NodeInfo{}}
+func (s *Observation) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, err error) {
+	x := &replacementSearch{Observation: s, tx: tx, rows: map[string]tables.NodeInfo{}}
 	if ruled, err := x.loadTables(); err != nil || !ruled {
 		return nil, "", err
 	}
@@ -101,7 +101,7 @@ func (x *replacementSearch) recordReasons(why func(id string) string) {
 func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
 	hostOf := func(id string) string {
 		row := x.rows[id]
-		host, _ := row.Place()
+		host, _ := row.Seat()
 		return host
 	}
 	seat := slices.IndexFunc(dead, func(out string) bool { return x.matchesSeat(out, in) })
@@ -167,14 +167,14 @@ func (x *replacementSearch) deadNodes() (ids []string) {
 // silenceTimeout is longer than an election timeout. A node that is stalled counts as silent for
 // just that time, until it was stalled for longer.
 func (x *replacementSearch) silenceTimeout() time.Duration {
-	return max(time.Duration(x.rule.SilentSeconds)*time.Second, x.Election+time.Nanosecond)
+	return max(time.Duration(x.rule.SilentSeconds)*time.Second, x.ElectionTimeout+time.Nanosecond)
 }
 
 // allRowsCommitted: one change at a time. The one before must be committed, or an election may undo
 // it.
 func (x *replacementSearch) allRowsCommitted() bool {
 	return !slices.ContainsFunc(x.ids, func(id string) bool {
-		return !Final(x.tx, id, x.Committed)
+		return !IsRowCommitted(x.tx, id, x.Committed)
 	})
 }
 
@@ -214,7 +214,7 @@ func (x *replacementSearch) requireLiveMajority() string {
 
 func (x *replacementSearch) isAlive(id string) bool {
 	silent, votes := x.Silent[id]
-	return votes && x.rows[id].Status == tables.NodeTrusted && silent < x.Election
+	return votes && x.rows[id].Status == tables.NodeTrusted && silent < x.ElectionTimeout
 }
 
 // isSeatAvailable reports whether a dead node's seat can be taken now. The newest node must have
@@ -227,7 +227,7 @@ func (x *replacementSearch) isSeatAvailable(out string) bool {
 		return x.Age >= maxSeatBackoff
 	}
 	wait := x.silenceTimeout()
-	for range min(x.last.Again+1, 32) {
+	for range min(x.last.UnsettledDeaths+1, 32) {
 		wait = min(2*wait, max(maxSeatBackoff, x.silenceTimeout()))
 	}
 	return x.Silent[out] >= wait
@@ -244,8 +244,8 @@ func (x *replacementSearch) newestHasSettled() bool {
 // virtual platform alone, because anybody can start the same code on a genuine machine.
 func (x *replacementSearch) matchesSeat(out, in string) bool {
 	was, is := x.rows[out], x.rows[in]
-	host, operator := was.Place()
-	newHost, newOperator := is.Place()
+	host, operator := was.Seat()
+	newHost, newOperator := is.Seat()
 	named := slices.Contains(x.rule.Operators, operator)
 	if len(x.rule.Operators) == 0 {
 		named = is.QuoteInfo.Format == tables.QuoteVirtual
@@ -268,9 +268,9 @@ func (x *replacementSearch) rowDifferences(out, in string) string {
 // trusted code, on a machine that the rule allows.
 func (x *replacementSearch) runsTrustedCode(in string) bool {
 	row := x.rows[in]
-	claims, err := x.Joining.Verify(EvidenceOf(&row.QuoteInfo))
+	claims, err := x.JoinVerifier.Verify(EvidenceOf(&row.QuoteInfo))
 	block, _ := pem.Decode([]byte(row.PublicKey))
-	if err != nil || block == nil || Check(x.tx, claims, block.Bytes) != nil {
+	if err != nil || block == nil || CheckPolicy(x.tx, claims, block.Bytes) != nil {
 		return false
 	}
 	if x.rule.Machines != nil && (claims.TCB == nil || claims.TCB.Chip == "" ||
@@ -288,7 +288,7 @@ func (x *replacementSearch) runsSameCode(id string, code *attest.Claims) bool {
 	if row.CodeDigest != CodeDigest(code) {
 		return false
 	}
-	claims, err := x.Joined.Verify(EvidenceOf(&row.QuoteInfo))
+	claims, err := x.PeerVerifier.Verify(EvidenceOf(&row.QuoteInfo))
 	return err == nil && claims.Format == code.Format && claims.HostData == code.HostData &&
 		claims.Measurement == code.Measurement
 }
@@ -301,7 +301,7 @@ func (x *replacementSearch) newSeatChange(out, in string) *seatChange {
 	c.NodeID, c.Replaces = in, out
 	c.SilentSeconds = uint64(x.Silent[out] / time.Second)
 	if out == x.last.NodeID && !x.newestHasSettled() {
-		c.Again = x.last.Again + 1
+		c.UnsettledDeaths = x.last.UnsettledDeaths + 1
 	}
 	return c
 }

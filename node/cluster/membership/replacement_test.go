@@ -24,7 +24,7 @@ import (
 type ruleFixture struct {
 	t     *testing.T
 	store *kv.Store
-	sight Sight
+	sight Observation
 	rule  tables.ReplacementRule
 	ids   map[string]string // by name
 	rows  map[string]*tables.NodeInfo
@@ -48,12 +48,12 @@ func newRuleFixture(t *testing.T) *ruleFixture {
 		w.node(name, status)
 	}
 	registry := attest.Registry{attest.FormatVirtual: virtual.Verifier{}}
-	w.sight = Sight{
+	w.sight = Observation{
 		Silent: map[string]time.Duration{
 			w.ids["primary"]: 0, w.ids["backup"]: time.Second, w.ids["dead"]: time.Minute,
 		},
-		Ready: func(id string) bool { return id == w.ids["new"] }, Election: 5 * time.Second,
-		Age: time.Hour, Joining: registry, Joined: registry,
+		Ready: func(id string) bool { return id == w.ids["new"] }, ElectionTimeout: 5 * time.Second,
+		Age: time.Hour, JoinVerifier: registry, PeerVerifier: registry,
 	}
 	return w
 }
@@ -194,19 +194,21 @@ func TestEachLimitAloneRefuses(t *testing.T) {
 
 // TestIneligibleReasons its node waits, although another one is dead.
 func TestIneligibleReasons(t *testing.T) {
-	for want, change := range map[string]func(w *ruleFixture, k *Keeper){
-		"used up":      func(w *ruleFixture, _ *Keeper) { w.rule.Uses = 0 },
-		"has the host": func(w *ruleFixture, _ *Keeper) { w.rows["new"].NodeToNodeInterface = nil },
-		"its operator": func(w *ruleFixture, _ *Keeper) { w.rows["new"].Operator = "other" },
-		"differs from the dead node in node_data": func(w *ruleFixture, _ *Keeper) {
+	for want, change := range map[string]func(w *ruleFixture, k *Replacer){
+		"used up": func(w *ruleFixture, _ *Replacer) { w.rule.Uses = 0 },
+		"has the host": func(w *ruleFixture, _ *Replacer) {
+			w.rows["new"].NodeToNodeInterface = nil
+		},
+		"its operator": func(w *ruleFixture, _ *Replacer) { w.rows["new"].Operator = "other" },
+		"differs from the dead node in node_data": func(w *ruleFixture, _ *Replacer) {
 			w.rows["new"].NodeData = jsondoc.Opaque(`{"role":"admin"}`)
 		},
-		"its code": func(w *ruleFixture, _ *Keeper) { w.code("new", "newer", nil) },
-		"long enough": func(w *ruleFixture, k *Keeper) {
+		"its code": func(w *ruleFixture, _ *Replacer) { w.code("new", "newer", nil) },
+		"long enough": func(w *ruleFixture, k *Replacer) {
 			w.last, k.since = &tables.Replacement{NodeID: w.ids["backup"], Used: 1}, k.Now()
 		},
-		"does not reach it": func(_ *ruleFixture, k *Keeper) {
-			k.Meet = func(context.Context, string, string) error { return errors.New("no route") }
+		"does not reach it": func(_ *ruleFixture, k *Replacer) {
+			k.Probe = func(context.Context, string, string) error { return errors.New("no route") }
 		},
 	} {
 		w := newRuleFixture(t)
@@ -215,13 +217,13 @@ func TestIneligibleReasons(t *testing.T) {
 		w.settle()
 		for look := range 3 {
 			_ = k.replaceOne(t.Context()) // a node that is not reached is an error
-			if got := k.Unfit(w.ids["new"]); !strings.Contains(got, want) {
+			if got := k.IneligibleReason(w.ids["new"]); !strings.Contains(got, want) {
 				t.Errorf("look %d: %q, want %q", look, got, want)
 			}
 		}
 		w.sight.Silent[w.ids["dead"]] = 0
-		if err := k.replaceOne(t.Context()); err != nil || k.Unfit(w.ids["new"]) != "" {
-			t.Errorf("no node is dead: %q, %v", k.Unfit(w.ids["new"]), err)
+		if err := k.replaceOne(t.Context()); err != nil || k.IneligibleReason(w.ids["new"]) != "" {
+			t.Errorf("no node is dead: %q, %v", k.IneligibleReason(w.ids["new"]), err)
 		}
 	}
 }
@@ -274,13 +276,13 @@ func TestSeatBackoff(t *testing.T) {
 	} {
 		for _, silent := range []time.Duration{wait - time.Second, wait} {
 			w := newRuleFixture(t)
-			w.last = &tables.Replacement{NodeID: w.ids["dead"], Used: 1, Again: again}
+			w.last = &tables.Replacement{NodeID: w.ids["dead"], Used: 1, UnsettledDeaths: again}
 			w.sight.Silent[w.ids["dead"]], w.sight.Age = silent, silent+time.Second
 			w.settle()
 			c, _ := w.choose()
 			fixture.Equal(t, c != nil, silent == wait, "after", again, "deaths and", silent, c)
-			if c != nil && c.Again != again+1 {
-				t.Errorf("it counts %d deaths", c.Again)
+			if c != nil && c.UnsettledDeaths != again+1 {
+				t.Errorf("it counts %d deaths", c.UnsettledDeaths)
 			}
 		}
 	}
@@ -298,11 +300,11 @@ func (f fakeSequencer) submit(tx *kv.Tx) (ledger.TxID, error) {
 	return memory.Append(f.w.store, tx), nil
 }
 
-func (w *ruleFixture) newReplacer() *Keeper {
+func (w *ruleFixture) newReplacer() *Replacer {
 	l := fakeSequencer{w}
-	return &Keeper{KeeperConfig: KeeperConfig{
-		Ledger: l, Submit: l.submit, Look: func() Sight { return w.sight },
-		Meet: func(_ context.Context, id, address string) error {
+	return &Replacer{ReplacerConfig: ReplacerConfig{
+		Ledger: l, Submit: l.submit, Observe: func() Observation { return w.sight },
+		Probe: func(_ context.Context, id, address string) error {
 			if id != w.ids["new"] || address != "10.0.0.3:7" {
 				w.t.Errorf("it meets %s at %s", id, address)
 			}
@@ -342,7 +344,7 @@ func TestCandidateWithWrongAddress(t *testing.T) {
 	w := newRuleFixture(t)
 	w.settle()
 	k := w.newReplacer()
-	k.Meet = func(context.Context, string, string) error {
+	k.Probe = func(context.Context, string, string) error {
 		return errors.New("another node answers")
 	}
 	if err := k.replaceOne(t.Context()); err == nil || w.store.Head().Seqno != 1 {
@@ -355,7 +357,7 @@ func TestCandidateWithWrongAddress(t *testing.T) {
 func TestStalledNode(t *testing.T) {
 	w := newRuleFixture(t)
 	w.rule.SilentSeconds = 1
-	w.sight.Silent[w.ids["dead"]] = w.sight.Election
+	w.sight.Silent[w.ids["dead"]] = w.sight.ElectionTimeout
 	w.settle()
 	if c, _ := w.choose(); c != nil {
 		t.Errorf("%+v", c.Replacement)
@@ -375,7 +377,7 @@ func TestUnreachableCandidate(t *testing.T) {
 	w.sight.Ready = func(string) bool { return true }
 	w.settle()
 	k := w.newReplacer()
-	k.Meet = func(_ context.Context, id, _ string) error {
+	k.Probe = func(_ context.Context, id, _ string) error {
 		if id != w.ids["new"] {
 			return errors.New("it does not answer")
 		}
@@ -394,7 +396,7 @@ func TestCandidateReachableLater(t *testing.T) {
 	w := newRuleFixture(t)
 	w.settle()
 	k, attempts := w.newReplacer(), 0
-	k.Meet = func(context.Context, string, string) error {
+	k.Probe = func(context.Context, string, string) error {
 		if attempts++; attempts < 3 {
 			return errors.New("it does not answer yet")
 		}
@@ -442,14 +444,14 @@ func TestManyClones(t *testing.T) {
 		}
 		w.settle()
 		k := w.newReplacer()
-		k.Meet = func(context.Context, string, string) error { return nil }
+		k.Probe = func(context.Context, string, string) error { return nil }
 		for range 3 {
 			fixture.Check(t, k.replaceOne(t.Context()))
 			w.sight.Committed = w.store.Head().Seqno
 		}
 		trusted := 0
 		tx := w.store.Begin()
-		tables.Nodes.Readable(tx, func(_ string, n tables.NodeInfo) {
+		tables.Nodes.EachReadable(tx, func(_ string, n tables.NodeInfo) {
 			if n.Status == tables.NodeTrusted {
 				trusted++
 			}

@@ -11,17 +11,17 @@ import (
 	"concordat/ledger/kv"
 )
 
-// KeeperConfig has what a Replacer needs from its own node.
-type KeeperConfig struct {
+// ReplacerConfig has what a Replacer needs from its own node.
+type ReplacerConfig struct {
 	Ledger Sequencer
 	// Submit sequences a transaction and releases it.
 	Submit func(*kv.Tx) (ledger.TxID, error)
 	Group  func() Group
-	// Look returns what the primary sees. The Replacer sets Committed and Age.
-	Look func() Sight
-	// Meet connects to a node at an address. The error is nil only if the node with this id
+	// Observe returns what the primary sees. The Replacer sets Committed and Age.
+	Observe func() Observation
+	// Probe connects to a node at an address. The error is nil only if the node with this id
 	// answers.
-	Meet func(ctx context.Context, id, address string) error
+	Probe func(ctx context.Context, id, address string) error
 	// Secret returns the start of the ledger secret in force, as the transaction sees it.
 	Secret func(*kv.Tx) (ledger.Seqno, error)
 	// Endorse returns a certificate of the service for a node's request.
@@ -30,8 +30,8 @@ type KeeperConfig struct {
 	Log     *slog.Logger
 }
 
-// Keeper lets a node take the seat of a dead one without a vote, while this node is the primary. It
-// follows a rule that members voted before (docs/spec/governance.md, Places of dead nodes).
+// Replacer lets a node take the seat of a dead one without a vote, while this node is the primary.
+// It follows a rule that members voted before (docs/spec/governance.md, Places of dead nodes).
 // Observation.chooseReplacement decides, from the tables and from what the primary sees.
 //
 // The host of the primary controls its clock and its network, so it can make a living node look
@@ -39,8 +39,8 @@ type KeeperConfig struct {
 // counted on the ledger.
 //
 // The fields are owned by the goroutine of Run.
-type Keeper struct {
-	KeeperConfig
+type Replacer struct {
+	ReplacerConfig
 	newest     string    // the newest node that took a seat, as far as this node knows
 	since      time.Time // when this node learned of it
 	lastLogged string    // the last line of the log, which is not repeated
@@ -51,9 +51,9 @@ type Keeper struct {
 	ineligible atomic.Pointer[map[string]string]
 }
 
-// Unfit returns why a node that waits does not get the seat of a dead one. It is "" while no node
-// is dead, or there is no rule. Any goroutine may call it.
-func (k *Keeper) Unfit(id string) string {
+// IneligibleReason returns why a node that waits does not get the seat of a dead one. It is ""
+// while no node is dead, or there is no rule. Any goroutine may call it.
+func (k *Replacer) IneligibleReason(id string) string {
 	if all := k.ineligible.Load(); all != nil {
 		return (*all)[id]
 	}
@@ -64,7 +64,7 @@ func (k *Keeper) Unfit(id string) string {
 const replaceCheckInterval = time.Second
 
 // Run checks until ctx ends.
-func (k *Keeper) Run(ctx context.Context) {
+func (k *Replacer) Run(ctx context.Context) {
 	tick := time.NewTicker(replaceCheckInterval)
 	defer tick.Stop()
 	for {
@@ -79,7 +79,7 @@ func (k *Keeper) Run(ctx context.Context) {
 
 // Check replaces one dead node, if this node is the primary and there is one to replace. Backups
 // count the time since the newest replacement too, so that a new primary knows it.
-func (k *Keeper) Check(ctx context.Context) {
+func (k *Replacer) Check(ctx context.Context) {
 	k.trackLastReplacement()
 	if !k.Ledger.CanReplicate() || k.Group().Joint() {
 		k.ineligible.Store(nil)
@@ -91,7 +91,7 @@ func (k *Keeper) Check(ctx context.Context) {
 }
 
 // trackLastReplacement records when this node learned of the newest replacement.
-func (k *Keeper) trackLastReplacement() {
+func (k *Replacer) trackLastReplacement() {
 	tx := k.Ledger.Begin()
 	defer tx.Release()
 	if last, _, err := tables.Replaced.Get(tx); err == nil &&
@@ -102,8 +102,8 @@ func (k *Keeper) trackLastReplacement() {
 
 // planReplacement begins a transaction and finds the next change. It releases the transaction if
 // there is none.
-func (k *Keeper) planReplacement() (*kv.Tx, *seatChange, error) {
-	s := k.Look()
+func (k *Replacer) planReplacement() (*kv.Tx, *seatChange, error) {
+	s := k.Observe()
 	s.Committed, s.Age = k.Ledger.Committed().Seqno, k.Now().Sub(k.since)
 	ready := s.Ready
 	s.Ready = func(id string) bool { return !k.unreachable[id] && ready(id) }
@@ -125,7 +125,7 @@ func (k *Keeper) planReplacement() (*kv.Tx, *seatChange, error) {
 
 // publishReasons hands the reasons of a check to IneligibleReason, with those of nodes that were
 // not reached.
-func (k *Keeper) publishReasons(reasons map[string]string) {
+func (k *Replacer) publishReasons(reasons map[string]string) {
 	for id := range k.unreachable {
 		if reasons != nil {
 			reasons[id] = "the primary does not reach it at the published_address of its node_to_node_interface"
@@ -136,14 +136,14 @@ func (k *Keeper) publishReasons(reasons map[string]string) {
 
 // replaceOne makes one change, if there is one to make. It probes the new node before it begins the
 // transaction that it writes, because a node can take long to answer.
-func (k *Keeper) replaceOne(ctx context.Context) error {
+func (k *Replacer) replaceOne(ctx context.Context) error {
 	tx, first, err := k.planReplacement()
 	if err != nil || first == nil {
 		k.unreachable = nil
 		return err
 	}
 	tx.Release()
-	if err := k.Meet(ctx, first.NodeID, AddressOf(&first.newRow)); err != nil {
+	if err := k.Probe(ctx, first.NodeID, AddressOf(&first.newRow)); err != nil {
 		if k.unreachable == nil {
 			k.unreachable = map[string]bool{}
 		}
@@ -176,7 +176,7 @@ func (k *Keeper) replaceOne(ctx context.Context) error {
 
 // writeReplacement makes the change. The rows of both nodes change together, so the group keeps its
 // size.
-func (k *Keeper) writeReplacement(tx *kv.Tx, c *seatChange) error {
+func (k *Replacer) writeReplacement(tx *kv.Tx, c *seatChange) error {
 	tx.Map(tables.EncryptedSecretsTable).Has(tables.Z8) // a rekey meanwhile is a conflict
 	secret, err := k.Secret(tx)
 	if err != nil {
@@ -201,7 +201,7 @@ func (k *Keeper) writeReplacement(tx *kv.Tx, c *seatChange) error {
 }
 
 // logOnce logs a line, unless it equals the one before.
-func (k *Keeper) logOnce(text, name, value string) {
+func (k *Replacer) logOnce(text, name, value string) {
 	if line := text + value; line != k.lastLogged {
 		k.lastLogged = line
 		k.Log.Warn(text, name, value)

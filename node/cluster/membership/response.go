@@ -17,9 +17,9 @@ import (
 
 // Bounds of a response, for the joiner that reads it.
 const (
-	// MaxAnswer bounds the whole body. Each rekey of a service adds about 120 bytes.
-	MaxAnswer  = 8 << 20
-	maxSecrets = 32 << 10 // number of ledger secrets
+	// MaxResponse bounds the whole body. Each rekey of a service adds about 120 bytes.
+	MaxResponse = 8 << 20
+	maxSecrets  = 32 << 10 // number of ledger secrets
 )
 
 // COSESignatures names the signer in the service's own signatures over roots.
@@ -33,13 +33,13 @@ func (c *COSESignatures) Sign(
 	random io.Reader, service *keys.PrivateKey, at time.Time, id ledger.TxID, root ledger.Digest,
 ) ([]byte, error) {
 	h := cose.RootHeader{
-		IssuedAt: cose.SecondsOf(at), Issuer: c.Issuer, Subject: c.Subject, TxID: id,
+		IssuedAt: cose.UnixSeconds(at), Issuer: c.Issuer, Subject: c.Subject, TxID: id,
 	}
 	return cose.SignRoot(random, service, h, root)
 }
 
-// Answer is the response to a request to join.
-type Answer struct {
+// Response is the response to a request to join.
+type Response struct {
 	Status tables.NodeStatus
 	NodeID string // "" when a node asks again and the service is not open yet
 	// Network makes the node part of the service. It is nil until the node is trusted.
@@ -97,7 +97,7 @@ type (
 )
 
 // Encode writes the response in the form that is sent to the node. It is secret if Network is set.
-func (a *Answer) Encode() ([]byte, error) {
+func (a *Response) Encode() ([]byte, error) {
 	w, err := a.toWire()
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (a *Answer) Encode() ([]byte, error) {
 	return jsondoc.Marshal(w)
 }
 
-func (a *Answer) toWire() (*wireResponse, error) {
+func (a *Response) toWire() (*wireResponse, error) {
 	w := &wireResponse{NodeID: a.NodeID, Status: a.Status}
 	if n := a.Network; n != nil {
 		key, err := n.ServiceKey.PEM()
@@ -130,17 +130,18 @@ func (a *Answer) toWire() (*wireResponse, error) {
 	return w, nil
 }
 
-// ErrAnswer: the bytes are not a response of a node. The error only names the faulty member,
+// ErrResponse: the bytes are not a response of a node. The error only names the faulty member,
 // because the bytes may hold secrets.
-var ErrAnswer = errors.New("the answer to the request to join is not one of a CCF-compatible node")
+var ErrResponse = errors.New(
+	"the answer to the request to join is not one of a CCF-compatible node")
 
-func badResponse(what string) error { return fmt.Errorf("%w: %s", ErrAnswer, what) }
+func badResponse(what string) error { return fmt.Errorf("%w: %s", ErrResponse, what) }
 
-// ParseAnswer parses a response whose secrets are not sealed.
-func ParseAnswer(body []byte) (*Answer, error) { return parseResponse(body, nil) }
+// ParseResponse parses a response whose secrets are not sealed.
+func ParseResponse(body []byte) (*Response, error) { return parseResponse(body, nil) }
 
-func parseResponse(body []byte, open func(sealed []byte) ([]byte, error)) (*Answer, error) {
-	if len(body) > MaxAnswer {
+func parseResponse(body []byte, open func(sealed []byte) ([]byte, error)) (*Response, error) {
+	if len(body) > MaxResponse {
 		return nil, badResponse("it is too long")
 	}
 	var w wireResponse
@@ -150,7 +151,7 @@ func parseResponse(body []byte, open func(sealed []byte) ([]byte, error)) (*Answ
 	if err := w.unsealNetwork(open); err != nil {
 		return nil, err
 	}
-	a := &Answer{Status: w.Status, NodeID: w.NodeID}
+	a := &Response{Status: w.Status, NodeID: w.NodeID}
 	switch {
 	case w.Status != tables.NodePending && w.Status != tables.NodeTrusted:
 		return nil, badResponse("its node_status is neither Pending nor Trusted")

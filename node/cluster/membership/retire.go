@@ -20,10 +20,10 @@ type Group interface {
 	Has(id uint64) bool
 }
 
-// Final reports whether a node's row, as the transaction sees it, is committed. committed must have
-// been read before the transaction began: then anything at or before it that the transaction sees
-// is committed.
-func Final(tx *kv.Tx, id string, committed ledger.Seqno) bool {
+// IsRowCommitted reports whether a node's row, as the transaction sees it, is committed. committed
+// must have been read before the transaction began: then anything at or before it that the
+// transaction sees is committed.
+func IsRowCommitted(tx *kv.Tx, id string, committed ledger.Seqno) bool {
 	written, ok := tx.Map(tables.NodesInfo).Version([]byte(id))
 	return ok && written <= committed
 }
@@ -45,7 +45,7 @@ func markRetirements(tx *kv.Tx, committed ledger.Seqno, g Group) (marked []strin
 			row.RetiredCommitted {
 			return true
 		}
-		if raft, _ := RaftID(id); g.Joint() || g.Has(raft) || !Final(tx, id, committed) {
+		if raft, _ := RaftID(id); g.Joint() || g.Has(raft) || !IsRowCommitted(tx, id, committed) {
 			waiting++
 			return true
 		}
@@ -60,7 +60,8 @@ func markRetirements(tx *kv.Tx, committed ledger.Seqno, g Group) (marked []strin
 // Removable reports whether a row may be deleted. Every possible next primary must know that the
 // node's retirement is complete.
 func Removable(tx *kv.Tx, id string, row *tables.NodeInfo, committed ledger.Seqno) bool {
-	return row.Status == tables.NodeRetired && row.RetiredCommitted && Final(tx, id, committed)
+	return row.Status == tables.NodeRetired && row.RetiredCommitted &&
+		IsRowCommitted(tx, id, committed)
 }
 
 // Sequencer is the part of consensus that the Retirer needs.
@@ -77,9 +78,9 @@ type Retirer struct {
 	Submit func(*kv.Tx) (ledger.TxID, error)
 	Group  func() Group
 	Log    *slog.Logger
-	// Retry is the delay after an attempt that failed or left a node waiting, and while this node
-	// is not the primary, if nothing wakes the Retirer earlier. 0 means a second.
-	Retry time.Duration
+	// RetryDelay is the delay after an attempt that failed or left a node waiting, and while this
+	// node is not the primary, if nothing wakes the Retirer earlier. 0 means a second.
+	RetryDelay time.Duration
 
 	wake chan struct{}
 }
@@ -87,8 +88,8 @@ type Retirer struct {
 // NewRetirer returns a Retirer. It works while Run runs.
 func NewRetirer(r Retirer) *Retirer {
 	r.wake = make(chan struct{}, 1)
-	if r.Retry == 0 {
-		r.Retry = time.Second
+	if r.RetryDelay == 0 {
+		r.RetryDelay = time.Second
 	}
 	return &r
 }
@@ -111,7 +112,7 @@ func (r *Retirer) Run(ctx context.Context) {
 			r.Log.Info("completing retirements: trying again", "err", err)
 		}
 		if err != nil || waiting > 0 {
-			retryTimer = time.After(r.Retry)
+			retryTimer = time.After(r.RetryDelay)
 		}
 		select {
 		case <-ctx.Done():

@@ -17,8 +17,8 @@ import (
 // neither. Each node reports on itself, because no other one knows the files that its operator
 // provided.
 
-// Holding is a node's report about its ledger files.
-type Holding struct {
+// LedgerReport is a node's report about its ledger files.
+type LedgerReport struct {
 	Whole   bool `json:"whole"`   // they begin with the first entry
 	Copying bool `json:"copying"` // they do not yet, and it tries to get the rest
 	// Elsewhere is true if its operator keeps the beginning of the ledger outside of the nodes.
@@ -27,13 +27,14 @@ type Holding struct {
 	Models bool `json:"models,omitempty"`
 }
 
-// History tells whether the remaining nodes have the ledger without the retired ones. It is safe
-// for concurrent use: mu guards the cached result.
-type History struct {
-	// Ask fetches the report of a node, possibly this one. An error means that it does not answer.
-	Ask func(ctx context.Context, id string) (Holding, error)
-	Now func() time.Time
-	Log *slog.Logger
+// LedgerCoverage tells whether the remaining nodes have the ledger without the retired ones. It is
+// safe for concurrent use: mu guards the cached result.
+type LedgerCoverage struct {
+	// FetchReport fetches the report of a node, possibly this one. An error means that it does not
+	// answer.
+	FetchReport func(ctx context.Context, id string) (LedgerReport, error)
+	Now         func() time.Time
+	Log         *slog.Logger
 
 	mu          sync.Mutex
 	polledAt    time.Time // of the newest reports
@@ -50,8 +51,9 @@ const (
 	pollTimeout = 2 * time.Second
 )
 
-// Copying returns the nodes that may still need the retired ones, for the ledger or for a model.
-func (h *History) Copying(ctx context.Context, trusted []string) []string {
+// NodesNeedingRetired returns the nodes that may still need the retired ones, for the ledger or for
+// a model.
+func (h *LedgerCoverage) NodesNeedingRetired(ctx context.Context, trusted []string) []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if slices.Equal(h.polledNodes, trusted) && h.Now().Sub(h.polledAt) < reportTTL {
@@ -78,14 +80,14 @@ type reportSummary struct {
 	copying, silent, fetching []string
 }
 
-func (h *History) pollNodes(ctx context.Context, trusted []string) (r reportSummary) {
+func (h *LedgerCoverage) pollNodes(ctx context.Context, trusted []string) (r reportSummary) {
 	// If a client disconnects, the nodes must not look as if they were off.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pollTimeout)
 	defer cancel()
-	reports, failed := make([]Holding, len(trusted)), make([]error, len(trusted))
+	reports, failed := make([]LedgerReport, len(trusted)), make([]error, len(trusted))
 	var all sync.WaitGroup
 	for i, id := range trusted {
-		all.Go(func() { reports[i], failed[i] = h.Ask(ctx, id) })
+		all.Go(func() { reports[i], failed[i] = h.FetchReport(ctx, id) })
 	}
 	all.Wait()
 	for i, id := range trusted {
@@ -105,7 +107,7 @@ func (h *History) pollNodes(ctx context.Context, trusted []string) (r reportSumm
 }
 
 // logChange logs a change, for operators who want to wipe a machine.
-func (h *History) logChange(r reportSummary) {
+func (h *LedgerCoverage) logChange(r reportSummary) {
 	level, text := slog.LevelWarn, ""
 	switch {
 	case len(r.fetching) > 0 || !r.whole && len(r.copying) > 0:

@@ -17,8 +17,8 @@ import (
 // Retired nodes stay until a node says that it has the whole ledger, or that its operator keeps the
 // beginning elsewhere. No time changes that.
 func TestNodesThatNeedRetiredOnes(t *testing.T) {
-	whole, copies, part := Holding{Whole: true}, Holding{Copying: true}, Holding{}
-	elsewhere, off := Holding{Elsewhere: true}, errors.New("no connection")
+	whole, copies, part := LedgerReport{Whole: true}, LedgerReport{Copying: true}, LedgerReport{}
+	elsewhere, off := LedgerReport{Elsewhere: true}, errors.New("no connection")
 	type answers map[string]any
 	for name, c := range map[string]struct {
 		nodes answers
@@ -37,32 +37,32 @@ func TestNodesThatNeedRetiredOnes(t *testing.T) {
 		},
 		"one is off, another is whole": {answers{"a": whole, "b": off}, nil, ""},
 		"one fetches a model": {
-			answers{"a": whole, "b": Holding{Whole: true, Models: true}},
+			answers{"a": whole, "b": LedgerReport{Whole: true, Models: true}},
 			[]string{"b"}, "or they fetch models",
 		},
 	} {
 		now, asked := time.Unix(1e9, 0), 0
 		var said bytes.Buffer
-		h := History{Now: func() time.Time {
+		h := LedgerCoverage{Now: func() time.Time {
 			return now
 		}, Log: slog.New(slog.NewTextHandler(&said, nil))}
-		h.Ask = func(_ context.Context, id string) (Holding, error) {
+		h.FetchReport = func(_ context.Context, id string) (LedgerReport, error) {
 			if id == "a" {
 				asked++
 			}
 			if err, failed := c.nodes[id].(error); failed {
-				return Holding{}, err
+				return LedgerReport{}, err
 			}
-			return c.nodes[id].(Holding), nil
+			return c.nodes[id].(LedgerReport), nil
 		}
 		ids := slices.Collect(maps.Keys(c.nodes))
 		for range 5 {
-			fixture.Same(t, h.Copying(t.Context(), ids), c.want, name, "at first")
+			fixture.DeepEqual(t, h.NodesNeedingRetired(t.Context(), ids), c.want, name, "at first")
 		}
 		fixture.Equal(t, asked, 1, name, "questions within a second")
 		for range 100 {
 			now = now.Add(time.Hour)
-			fixture.Same(t, h.Copying(t.Context(), ids), c.want, name, "later")
+			fixture.DeepEqual(t, h.NodesNeedingRetired(t.Context(), ids), c.want, name, "later")
 		}
 		if (c.logs == "") != (said.Len() == 0) ||
 			c.logs != "" && strings.Count(said.String(), c.logs) != 1 {
@@ -75,15 +75,15 @@ func TestNodesThatNeedRetiredOnes(t *testing.T) {
 // changes nothing.
 func TestReportsAreCachedPerNodeSet(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	h := History{Now: func() time.Time { return now }, Log: fixture.Quiet}
-	h.Ask = func(ctx context.Context, id string) (Holding, error) {
-		return Holding{Whole: id == "old", Copying: id == "new"}, ctx.Err()
+	h := LedgerCoverage{Now: func() time.Time { return now }, Log: fixture.Quiet}
+	h.FetchReport = func(ctx context.Context, id string) (LedgerReport, error) {
+		return LedgerReport{Whole: id == "old", Copying: id == "new"}, ctx.Err()
 	}
 	gone, hangUp := context.WithCancel(t.Context())
 	hangUp()
-	if got := h.Copying(gone, []string{"new", "old"}); len(got) > 0 {
+	if got := h.NodesNeedingRetired(gone, []string{"new", "old"}); len(got) > 0 {
 		t.Errorf("%v copies from others than old", got)
 	}
-	fixture.Same(t, h.Copying(gone, []string{"new"}), []string{"new"},
+	fixture.DeepEqual(t, h.NodesNeedingRetired(gone, []string{"new"}), []string{"new"},
 		"copies from old, which left")
 }

@@ -158,7 +158,7 @@ func TestRetirerWorksWhenItIsWoken(t *testing.T) {
 	done, failures := make(chan ledger.TxID), atomic.Int32{}
 	r := NewRetirer(Retirer{
 		Ledger: p, Group: func() Group { return *group.Load() },
-		Log: fixture.Quiet, Retry: time.Millisecond,
+		Log: fixture.Quiet, RetryDelay: time.Millisecond,
 		Submit: func(tx *kv.Tx) (ledger.TxID, error) {
 			defer tx.Release()
 			if failures.Add(1) < 3 {

@@ -18,9 +18,9 @@ const (
 	Candidate        Leadership = "Candidate"
 )
 
-// Standing is a node's knowledge of the group that replicates the ledger. Nodes are named by their
-// ids.
-type Standing struct {
+// ConsensusStatus is a node's knowledge of the group that replicates the ledger. Nodes are named by
+// their ids.
+type ConsensusStatus struct {
 	View       ledger.View // of elections; it grows while there is no primary
 	Leadership Leadership
 	// Voters is the group in force. During a change, Outgoing is the group before it, whose
@@ -30,23 +30,23 @@ type Standing struct {
 	Since ledger.Seqno
 	// Peers is how far others are: on a primary all that vote, and on every node those
 	// that reported how far they are while their members do not trust them yet.
-	Peers []Distance
+	Peers []PeerProgress
 }
 
-// Distance is how far another node is.
-type Distance struct {
-	NodeID string
-	Seqno  ledger.Seqno  // the node has the ledger up to here
-	Silent time.Duration // since it was last heard from
-	Unfit  string        // why it waits although a node is dead, see Replacer
+// PeerProgress is how far another node is.
+type PeerProgress struct {
+	NodeID           string
+	Seqno            ledger.Seqno  // the node has the ledger up to here
+	Silent           time.Duration // since it was last heard from
+	IneligibleReason string        // why it waits although a node is dead, see Replacer
 }
 
 // Peer finds what is known of a node.
-func (s *Standing) Peer(id string) (Distance, bool) {
+func (s *ConsensusStatus) Peer(id string) (PeerProgress, bool) {
 	for _, p := range s.Peers {
 		if p.NodeID == id {
 			return p, true
 		}
 	}
-	return Distance{}, false
+	return PeerProgress{}, false
 }

@@ -23,7 +23,7 @@ type signed struct {
 
 func sign(t testing.TB, w *testEnv, n *node, id ledger.TxID, root ledger.Digest) *signed {
 	t.Helper()
-	cert := w.identity.Endorse(t, n.key, keys.Days(now, 1)).PEM
+	cert := w.identity.Endorse(t, n.key, keys.ValidForDays(now, 1)).PEM
 	return &signed{
 		row: receipt.NodeSignature{
 			Cert: string(cert), NodeID: n.id, Root: root, TxID: id,
@@ -95,7 +95,7 @@ func TestSignaturesSurviveARenewedServiceCertificate(t *testing.T) {
 	w := newTestEnv(t, tables.ServiceOpen)
 	n := newNode(t, here)
 	renewed := pki.Parse(t, fixture.Must(keys.RenewServiceCert(rand.Reader, w.give.Key, w.cert,
-		keys.Days(now, 300)))(t))
+		keys.ValidForDays(now, 300)))(t))
 	id, root := ledger.TxID{View: 2, Seqno: 9}, ledger.Digest{1}
 	fixture.Check(t, (&Signatures{Service: renewed}).Verify(id, root,
 		sign(t, w, n, id, root).writes()))
@@ -107,7 +107,7 @@ func TestSignersAreBounded(t *testing.T) {
 	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 
 	for range maxSigners + 3 {
-		pem := w.identity.Endorse(t, key, keys.Days(now, 1)).PEM
+		pem := w.identity.Endorse(t, key, keys.ValidForDays(now, 1)).PEM
 		fixture.Must(v.verifyEndorsement(string(pem)))(t)
 		if len(v.nodes) > maxSigners {
 			t.Fatalf("%d certificates are remembered", len(v.nodes))

@@ -61,7 +61,7 @@ func (o *Operator) Sign(random io.Reader, service, node string,
 	if o == nil {
 		return nil, nil
 	}
-	host, _ := info.Place()
+	host, _ := info.Seat()
 	signature, err := o.key.SignDigestDER(random, warrantDigest(service, node, host))
 	return &Warrant{o.certificate, signature}, err
 }
@@ -91,7 +91,7 @@ func (c *joinAttempt) verifyWarrant() (string, error) {
 		return "", newRefusal(BadWarrant, "The operator's certificate cannot be read: %v", err)
 	}
 	key, err := keys.CertKey(cert)
-	host, _ := c.req.Info.Place()
+	host, _ := c.req.Info.Seat()
 	if err != nil || !keys.VerifyDigestDER(key, warrantDigest(c.local.Key.ID(), c.id, host),
 		w.Signature) {
 		return "", newRefusal(BadWarrant, "The operator did not sign for this node at host %s.",

@@ -13,7 +13,8 @@ import (
 
 func newOperator(t *testing.T, name string) *Operator {
 	t.Helper()
-	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), name, keys.Days(now, 1))
+	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), name,
+		keys.ValidForDays(now, 1))
 	fixture.Check(t, err)
 	pem := fixture.Must(key.PEM())(t)
 	return fixture.Must(ParseOperator(cert, pem))(t)
@@ -77,7 +78,7 @@ func TestOperatorsWithoutFittingFiles(t *testing.T) {
 // The seat is of a node that may be found dead in a moment.
 func TestAddressConflictIsRetryableUnderTheRule(t *testing.T) {
 	w := newTestEnv(t, tables.ServiceOpen)
-	w.joins.Runs = func(string) bool { return true }
+	w.joins.IsRunning = func(string) bool { return true }
 	first, second := newNode(t, here), newNode(t, here)
 	w.joined(first, true)
 	w.put(func(tx *kv.Tx) {
@@ -102,7 +103,7 @@ func TestForeignOperatorAtADeadNodesAddress(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newTestEnv(t, tables.ServiceOpen)
-			w.joins.Runs = func(string) bool { return true }
+			w.joins.IsRunning = func(string) bool { return true }
 			w.put(func(tx *kv.Tx) {
 				fixture.Check(t, tables.ReplacingNodes.Put(tx, tables.ReplacementRule{
 					Uses: 1, Operators: []string{o.ID, other.ID},

@@ -43,7 +43,7 @@ func (m *Manager) dialCallConn(ctx context.Context, a Address) (*callConn, error
 	if err != nil {
 		return nil, err
 	}
-	l.conn.SetStall(callStallTimeout)
+	l.conn.SetWriteTimeout(callStallTimeout)
 	c := &callConn{link: l, results: make(chan readResult), closed: make(chan struct{})}
 	c.close = sync.OnceFunc(func() {
 		close(c.closed)

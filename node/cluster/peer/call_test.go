@@ -72,7 +72,7 @@ func TestPendingNodesMayReadTheLedgerOnly(t *testing.T) {
 	a := newNode(t, nil)
 	b.rule(a, LevelPending, nil)
 	for _, k := range []Kind{KindDescriptor, KindEntries, KindProgress} {
-		fixture.Works(t, fixture.Err(a.call(b.at(), k, "x")), "kind", k)
+		fixture.NoError(t, fixture.Err(a.call(b.at(), k, "x")), "kind", k)
 	}
 	for i, k := range []Kind{KindForward, 99} {
 		var answered *RemoteError
@@ -229,7 +229,7 @@ func TestAConnectionThatDiedWhileIdle(t *testing.T) {
 		}
 		return c == nil
 	})
-	fixture.Works(t, fixture.Err(a.call(b.at(), KindDescriptor, "x")))
+	fixture.NoError(t, fixture.Err(a.call(b.at(), KindDescriptor, "x")))
 }
 
 func TestIdleConnectionsAreClosed(t *testing.T) {

@@ -25,15 +25,15 @@ func (l *admittedConn) setLevel(level Level) {
 	r := l.remote()
 	switch {
 	case r.Dialed && r.Purpose != purposeCall:
-		l.conn.Limit(maxPong)
+		l.conn.SetMaxMessage(maxPong)
 	case r.Dialed || r.Purpose == purposeBulk:
-		l.conn.Limit(l.m.maxMessage())
+		l.conn.SetMaxMessage(l.m.maxMessage())
 	case r.Purpose == purposeUrgent:
-		l.conn.Limit(maxUrgent)
+		l.conn.SetMaxMessage(maxUrgent)
 	case level >= LevelVoter:
-		l.conn.Limit(l.m.limits.MaxRequest + 1)
+		l.conn.SetMaxMessage(l.m.limits.MaxRequest + 1)
 	default:
-		l.conn.Limit(maxPending)
+		l.conn.SetMaxMessage(maxPending)
 	}
 }
 

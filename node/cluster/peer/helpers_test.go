@@ -77,7 +77,7 @@ func identityOf(t testing.TB, key *keys.PrivateKey) channel.Identity {
 	ev := fixture.Must(platform.Attest(attest.BindKey(key.SPKI())))(t)
 	ext := fixture.Must(attest.MarshalExtension(ev))(t)
 	return fixture.Must(channel.NewIdentity(rand.Reader, key, ext,
-		keys.Days(time.Now(), 1), nil))(t)
+		keys.ValidForDays(time.Now(), 1), nil))(t)
 }
 
 func (n *node) admit(r *channel.Remote) (Level, error) {
@@ -163,7 +163,7 @@ func (n *node) call(a Address, k Kind, req string) ([]string, error) {
 
 // callUnary makes a short call.
 func (n *node) callUnary(to *node, req string) ([]byte, error) {
-	return n.m.Ask(n.t.Context(), to.at(), KindForward, []byte(req))
+	return n.m.CallUnary(n.t.Context(), to.at(), KindForward, []byte(req))
 }
 
 func (n *node) knows(other *node) { n.m.SetPeers([]Address{other.at()}) }

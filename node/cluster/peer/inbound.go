@@ -22,7 +22,7 @@ func (m *Manager) acceptLoop(l net.Listener) {
 			sleep(m.ctx, acceptRetryDelay) // for example out of descriptors: it may pass
 			continue
 		}
-		leave, ok := m.gate.Enter(nc.RemoteAddr())
+		leave, ok := m.gate.TryAcquire(nc.RemoteAddr())
 		if !ok {
 			m.metrics.Drop(channel.ReasonBusy)
 			_ = nc.Close()
@@ -66,7 +66,7 @@ func (m *Manager) serveConn(nc net.Conn, leave func()) {
 // receiveLoop passes the Raft messages of a connection to the node.
 func (m *Manager) receiveLoop(l *admittedConn) error {
 	if l.remote().Purpose == purposeUrgent {
-		l.conn.SetStall(m.limits.PingTimeout)
+		l.conn.SetWriteTimeout(m.limits.PingTimeout)
 	}
 	for {
 		if err := m.armPingDeadline(l); err != nil {
@@ -132,7 +132,7 @@ func (m *Manager) deliverRaft(l *admittedConn, payload []byte) error {
 // serveCalls handles the calls of a connection, one after the other. Another goroutine reads, so
 // that the handler ends when the caller disconnects.
 func (m *Manager) serveCalls(l *admittedConn) {
-	l.conn.SetStall(callStallTimeout)
+	l.conn.SetWriteTimeout(callStallTimeout)
 	ctx, cancel := context.WithCancel(m.ctx)
 	defer cancel()
 	requests := make(chan []byte)
@@ -145,8 +145,8 @@ func (m *Manager) serveCalls(l *admittedConn) {
 		return
 	}
 	for req := range requests {
-		if Kind(req[0]) == KindTrunk && len(m.cfg.Answer) > 0 &&
-			l.hasLevel(KindTrunk.requiredLevel()) {
+		if Kind(req[0]) == KindMux && len(m.cfg.ServeUnary) > 0 &&
+			l.hasLevel(KindMux.requiredLevel()) {
 			m.serveMux(ctx, l, requests)
 			return
 		}
@@ -234,7 +234,7 @@ func (m *Manager) runUnaryHandler(ctx context.Context, l *admittedConn, k Kind,
 	if err := m.checkLevel(l, k); err != nil {
 		return nil, err
 	}
-	h := m.cfg.Answer[k]
+	h := m.cfg.ServeUnary[k]
 	if h == nil {
 		return nil, fmt.Errorf("calls of kind %d are not served here", k)
 	}

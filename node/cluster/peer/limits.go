@@ -49,7 +49,7 @@ func (l Limits) withDefaults() Limits {
 	setDefault(&l.BulkBytes, 64<<20)
 	setDefault(&l.Calls, 64)
 	setDefault(&l.Serving, 128)
-	setDefault(&l.Short, 512)
+	setDefault(&l.MuxCalls, 512)
 	setDefault(&l.MaxRequest, 64<<20)
 	setDefault(&l.Dial, 2*time.Second)
 	setDefault(&l.BackoffMin, 50*time.Millisecond)

@@ -25,7 +25,7 @@ type Manager struct {
 	limits  Limits
 	log     *slog.Logger
 	self    string // own node id
-	gate    *channel.Gate
+	gate    *channel.HandshakeLimiter
 	metrics channel.Metrics
 	counts  struct{ sent, sentBytes, received, receivedBytes, made, served atomic.Uint64 }
 
@@ -63,7 +63,7 @@ func New(c Config) *Manager {
 	if leaf := c.Identity.Certificate.Leaf; leaf != nil {
 		m.self = keys.CertKeyID(leaf)
 	}
-	m.gate = channel.NewGate(m.limits.Handshakes, m.limits.HandshakesPerHost)
+	m.gate = channel.NewHandshakeLimiter(m.limits.Handshakes, m.limits.HandshakesPerHost)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.goTracked(m.maintenanceLoop)
 	return m
@@ -302,9 +302,9 @@ func (m *Manager) Metrics() Metrics {
 	}
 }
 
-// Knock connects to any node at an address, and hangs up. The error tells whether that node refuses
+// Probe connects to any node at an address, and hangs up. The error tells whether that node refuses
 // this one.
-func (m *Manager) Knock(ctx context.Context, address string) error {
+func (m *Manager) Probe(ctx context.Context, address string) error {
 	l, err := m.dial(ctx, Address{Address: address}, purposeCall)
 	if err == nil {
 		m.closeConn(l)

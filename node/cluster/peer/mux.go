@@ -60,9 +60,9 @@ type pendingCall struct {
 	done     chan error
 }
 
-// Ask sends a request that has a single response, from a handler of Config.ServeUnary. Short
+// CallUnary sends a request that has a single response, from a handler of Config.ServeUnary. Short
 // requests share one connection.
-func (m *Manager) Ask(ctx context.Context, a Address, k Kind,
+func (m *Manager) CallUnary(ctx context.Context, a Address, k Kind,
 	req []byte) (response []byte, err error) {
 	if len(req) <= maxMuxRequest {
 		p, release := m.acquirePool(a)
@@ -94,7 +94,7 @@ func (m *Manager) ensureMux(ctx context.Context, p *connPool, a Address) (*muxCo
 	first := t == nil || t.unusableReason() != nil && !errors.As(t.unusableReason(), &refused)
 	if first {
 		t = &muxConn{
-			slots: make(chan struct{}, m.limits.Short), ready: make(chan struct{}),
+			slots: make(chan struct{}, m.limits.MuxCalls), ready: make(chan struct{}),
 			pending: map[uint32]*pendingCall{}, lastUsed: time.Now(),
 		}
 		p.mux = t
@@ -152,8 +152,9 @@ func (mc *muxConn) failOpen(err error) {
 // negotiateMux asks the other node to use this connection as a mux.
 func (l *admittedConn) negotiateMux(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = l.conn.Close() })()
-	l.conn.SetStall(l.m.limits.PingTimeout) // a node that reads nothing for so long counts as gone
-	err := l.conn.Write(wireRequest, []byte{byte(KindTrunk)})
+	// a node that reads nothing for so long counts as gone
+	l.conn.SetWriteTimeout(l.m.limits.PingTimeout)
+	err := l.conn.Write(wireRequest, []byte{byte(KindMux)})
 	if err == nil {
 		err = l.conn.Flush()
 	}

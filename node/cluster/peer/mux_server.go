@@ -80,7 +80,7 @@ func (s *muxServer) endCall(callID uint32) {
 func (s *muxServer) workerLoop() {
 	s.idle.Add(1)
 	for req := range s.requests {
-		if s.idle.Add(-1) == 0 && int(s.workers.Load()) < s.m.limits.Short {
+		if s.idle.Add(-1) == 0 && int(s.workers.Load()) < s.m.limits.MuxCalls {
 			s.workers.Add(1)
 			s.m.goTracked(s.workerLoop)
 		}

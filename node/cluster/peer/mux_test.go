@@ -16,8 +16,8 @@ import (
 )
 
 // unaryConfig makes a node that answers forwarded requests with whole responses.
-func unaryConfig(t testing.TB, h Answerer) *node {
-	return newNode(t, func(c *Config) { c.Answer = map[Kind]Answerer{KindForward: h} })
+func unaryConfig(t testing.TB, h UnaryHandler) *node {
+	return newNode(t, func(c *Config) { c.ServeUnary = map[Kind]UnaryHandler{KindForward: h} })
 }
 
 // hesitating makes a node that answers as repeated does, but calls first for one request.
@@ -44,7 +44,7 @@ func repeated(_ context.Context, _ *channel.Remote, _ Level, req []byte) ([]byte
 // opened makes a short call, which opens the mux if there is none.
 func (n *node) opened(to *node) {
 	n.t.Helper()
-	if got, err := n.m.Ask(n.t.Context(), to.at(), KindForward, []byte("1 x")); err != nil ||
+	if got, err := n.m.CallUnary(n.t.Context(), to.at(), KindForward, []byte("1 x")); err != nil ||
 		string(got) != "x" {
 		n.t.Errorf("a short call: %q, %v", got, err)
 	}
@@ -61,7 +61,7 @@ func TestShortCallsShareAConnection(t *testing.T) {
 				n = maxPart*3 + i
 			}
 			want := strings.Repeat(string(rune('a'+i%26)), n)
-			got, err := a.m.Ask(t.Context(), b.at(), KindForward,
+			got, err := a.m.CallUnary(t.Context(), b.at(), KindForward,
 				fmt.Appendf(nil, "%d %c", n, 'a'+i%26))
 			if err != nil || string(got) != want {
 				t.Errorf("call %d: %d bytes, %v", i, len(got), err)
@@ -74,14 +74,15 @@ func TestShortCallsShareAConnection(t *testing.T) {
 		&answered) || answered.Text != "no such request" {
 		t.Errorf("the handler's error became %v", err)
 	}
-	if _, err := a.m.Ask(t.Context(), b.at(), KindRoom, []byte("?")); !errors.As(err, &answered) {
+	if _, err := a.m.CallUnary(t.Context(), b.at(), KindFreeSpace, []byte("?")); !errors.As(err,
+		&answered) {
 		t.Errorf("a kind that is not answered: %v", err)
 	}
 	if m := b.m.Metrics(); m.Connections != 1 || m.CallsServed != 201 {
 		t.Errorf("%d connections for %d calls, want one for 201", m.Connections, m.CallsServed)
 	}
 	long := append([]byte("2 "), bytes.Repeat([]byte("y"), maxMuxRequest)...)
-	if got, err := a.m.Ask(t.Context(), b.at(), KindForward, long); err != nil ||
+	if got, err := a.m.CallUnary(t.Context(), b.at(), KindForward, long); err != nil ||
 		len(got) != 2*maxMuxRequest {
 		t.Errorf("a long request: %d bytes, %v", len(got), err)
 	}
@@ -119,7 +120,7 @@ func TestSlowCallBlocksNoOther(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	slow := make(chan error)
 	go func() {
-		_, err := a.m.Ask(ctx, b.at(), KindForward, []byte("slow"))
+		_, err := a.m.CallUnary(ctx, b.at(), KindForward, []byte("slow"))
 		slow <- err
 	}()
 	<-started
@@ -138,8 +139,9 @@ func TestSlowCallBlocksNoOther(t *testing.T) {
 func waiting(t *testing.T, most int) (b *node, started, ended chan string) {
 	started, ended = make(chan string, 10000), make(chan string, 10000)
 	b = newNode(t, func(c *Config) {
-		c.Limits.Short = most
-		c.Answer = map[Kind]Answerer{KindForward: func(ctx context.Context, _ *channel.Remote,
+		c.Limits.MuxCalls = most
+		c.ServeUnary = map[Kind]UnaryHandler{KindForward: func(ctx context.Context,
+			_ *channel.Remote,
 			_ Level, req []byte) ([]byte, error) {
 			started <- string(req)
 			<-ctx.Done()
@@ -154,11 +156,11 @@ func waiting(t *testing.T, most int) (b *node, started, ended chan string) {
 // goroutine is free.
 func TestCancelArrivesWhileWorkersAreBusy(t *testing.T) {
 	b, started, ended := waiting(t, 2)
-	a := newNode(t, func(c *Config) { c.Limits.Short = 2 })
+	a := newNode(t, func(c *Config) { c.Limits.MuxCalls = 2 })
 	var calls sync.WaitGroup
 	ask := func(what string) (giveUp func()) {
 		ctx, cancel := context.WithCancel(t.Context())
-		calls.Go(func() { _, _ = a.m.Ask(ctx, b.at(), KindForward, []byte(what)) })
+		calls.Go(func() { _, _ = a.m.CallUnary(ctx, b.at(), KindForward, []byte(what)) })
 		fixture.Equal(t, <-started, what, "began")
 		return cancel
 	}
@@ -192,7 +194,9 @@ func TestImmediateCancelArrives(t *testing.T) {
 		}})
 		trunk.out.enqueue(muxMessage{kind: wireRequest, callID: i})
 	}
-	trunk.out.enqueue(muxMessage{kind: wireRequest, callID: calls, payload: []byte{byte(KindRoom)}})
+	trunk.out.enqueue(muxMessage{kind: wireRequest, callID: calls, payload: []byte{
+		byte(KindFreeSpace),
+	}})
 	fixture.Eventually(t, "the last call is answered",
 		func() bool { return trunk.received.Load() > 0 })
 	fixture.Eventually(t, "all handlers end", func() bool { return len(started) == len(ended) })
@@ -356,7 +360,7 @@ func TestMuxConnEndsBeforeTheCall(t *testing.T) {
 	p, leave := a.m.acquirePool(b.at())
 	defer leave()
 	end := sync.OnceFunc(func() { p.mux.closeWithError(errUnused) })
-	got, err := a.m.Ask(observedContext{t.Context(), end}, b.at(), KindForward, []byte("1 x"))
+	got, err := a.m.CallUnary(observedContext{t.Context(), end}, b.at(), KindForward, []byte("1 x"))
 	if err != nil || string(got) != "x" {
 		t.Errorf("%q, %v", got, err)
 	}
@@ -375,7 +379,7 @@ func TestShortCallsWaitForASlot(t *testing.T) {
 			}
 		}
 	})
-	a := newNode(t, func(c *Config) { c.Limits.Short = most })
+	a := newNode(t, func(c *Config) { c.Limits.MuxCalls = most })
 	var calls sync.WaitGroup
 	for range 100 {
 		calls.Go(func() { a.opened(b) })

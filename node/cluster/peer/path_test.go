@@ -122,7 +122,7 @@ func TestStrangersCannotExhaustTheListener(t *testing.T) {
 	a := newNode(t, nil)
 	b := newNode(t, func(c *Config) {
 		c.Limits.Handshakes, c.Limits.HandshakesPerHost = 2, 2
-		c.Limits.Channel.Handshake = 50 * time.Millisecond
+		c.Limits.Channel.HandshakeTimeout = 50 * time.Millisecond
 	})
 	for range 2 {
 		c := fixture.Must(net.Dial("tcp", b.address))(t)
@@ -146,7 +146,7 @@ func TestUnaryCallOnASilentPath(t *testing.T) {
 		<-goOn
 	})
 	ask := func(ctx context.Context) error {
-		_, err := a.m.Ask(ctx, b.at(), KindForward, []byte("4 slow"))
+		_, err := a.m.CallUnary(ctx, b.at(), KindForward, []byte("4 slow"))
 		return err
 	}
 	first := make(chan error)
@@ -161,13 +161,14 @@ func TestUnaryCallOnASilentPath(t *testing.T) {
 	a.opened(b)
 	fixture.Equal(t, p.dialled.Load(), 2, "connections were made, want a second one")
 	close(goOn)
-	fixture.Works(t, <-first, "the first call")
+	fixture.NoError(t, <-first, "the first call")
 	a.settles(1, "the old trunk is closed with its last call")
 
 	p.cut.Store(true)
 	ctx, giveUp = context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer giveUp()
-	fixture.Fails(t, fixture.Err(a.m.Ask(ctx, b.at(), KindForward, []byte("1 x"))), ErrInterrupted,
+	fixture.Fails(t, fixture.Err(a.m.CallUnary(ctx, b.at(), KindForward, []byte("1 x"))),
+		ErrInterrupted,
 		"through a path that swallows everything")
 	p.cut.Store(false)
 	a.opened(b)

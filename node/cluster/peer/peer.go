@@ -54,16 +54,16 @@ const (
 	KindMLDSASeed Kind = 8 // response: the seed of the service's ML-DSA key, nothing without one
 	// request: the id of a recovered service's key; response, if this node knows that code like its
 	// own made it: 1 if that was on the members' terms, else 0
-	KindOrigin    Kind = 9
-	KindRoom      Kind = 10 // response: the free space of the node's disks, as JSON
-	KindHolding   Kind = 11 // response: the JSON of what this node has of the ledger's files
-	KindTokenKeys Kind = 12 // request: the issuer of tokens whose keys the primary is to ask for
-	KindTrunk     Kind = 13 // from here on the connection carries many calls at once; see mux.go
+	KindOrigin       Kind = 9
+	KindFreeSpace    Kind = 10 // response: the free space of the node's disks, as JSON
+	KindLedgerReport Kind = 11 // response: the JSON of what this node has of the ledger's files
+	KindTokenKeys    Kind = 12 // request: the issuer of tokens whose keys the primary is to ask for
+	KindMux          Kind = 13 // from here on the connection carries many calls at once; see mux.go
 	// request: the name of a model's sealed file; response: the file
 	KindModel Kind = 14
 	// request: the same; response: one byte if this node has a good copy, else nothing
-	KindHoldsModel Kind = 15
-	KindPing       Kind = 16 // response: one byte if this node is about to stop, else nothing
+	KindHasModel Kind = 15
+	KindPing     Kind = 16 // response: one byte if this node is about to stop, else nothing
 )
 
 // requiredLevel returns the level that the caller of a kind needs. Undeclared kinds need a voter.
@@ -75,8 +75,8 @@ func (k Kind) requiredLevel() Level {
 	return LevelVoter
 }
 
-// Asked reports whether this side opened the connection to call the other one.
-func Asked(r *channel.Remote) bool { return r.Dialed && r.Purpose == purposeCall }
+// IsOutgoingCall reports whether this side opened the connection to call the other one.
+func IsOutgoingCall(r *channel.Remote) bool { return r.Dialed && r.Purpose == purposeCall }
 
 // Address is the address of a node. RaftID zero means RaftID(NodeID). NodeID may be empty only in
 // Call: then any admitted node at that address may answer.
@@ -112,10 +112,10 @@ type ResponseWriter interface {
 type Handler func(ctx context.Context, from *channel.Remote, level Level, req []byte,
 	w ResponseWriter) error
 
-// Answerer handles calls of one kind with a single response. ctx ends when the caller gives up or
-// loses its admission, and else once a long response is sent. The response is the manager's from
+// UnaryHandler handles calls of one kind with a single response. ctx ends when the caller gives up
+// or loses its admission, and else once a long response is sent. The response is the manager's from
 // then on, and the text of an error the caller's.
-type Answerer func(ctx context.Context, from *channel.Remote, level Level,
+type UnaryHandler func(ctx context.Context, from *channel.Remote, level Level,
 	req []byte) ([]byte, error)
 
 // Config is what a Manager needs. Identity, Evidence and Admit must be set.
@@ -141,9 +141,9 @@ type Config struct {
 	Unreachable func(to uint64)
 	// Dialed, if set, is called after each attempt to connect to a peer for its Raft messages. It
 	// must not block.
-	Dialed func(nodeID string, err error)
-	Serve  map[Kind]Handler
-	Answer map[Kind]Answerer // other kinds than Serve
+	Dialed     func(nodeID string, err error)
+	Serve      map[Kind]Handler
+	ServeUnary map[Kind]UnaryHandler // other kinds than Serve
 
 	Limits Limits
 	// Dial opens a connection. Nil means TCP.
@@ -164,7 +164,7 @@ type Limits struct {
 
 	Calls      int // calls to one node at once; the next waits
 	Serving    int // calls of one node served at once; the next is refused
-	Short      int // short calls, which share a connection, at once; the next waits
+	MuxCalls   int // short calls, which share a connection, at once; the next waits
 	MaxRequest int // bytes of a request from a voter
 
 	Dial                   time.Duration // TCP connect

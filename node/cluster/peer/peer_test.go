@@ -205,7 +205,7 @@ func TestRefusedPeersAreNotDelivered(t *testing.T) {
 			if len(b.got) > 0 {
 				t.Error("a message was delivered")
 			}
-			if f := (*channel.Fault)(nil); !errors.As(<-said, &f) || f.Said != c.want {
+			if f := (*channel.Fault)(nil); !errors.As(<-said, &f) || f.PeerReason != c.want {
 				t.Errorf("a learns the reason %v, want %v", f, c.want)
 			}
 		})
@@ -395,7 +395,7 @@ func TestCloseLeavesNothingBehind(t *testing.T) {
 	})
 	gone := newNode(t, nil)
 	peers(a, b, gone)
-	fixture.Works(t, gone.m.Close())
+	fixture.NoError(t, gone.m.Close())
 	a.talk(b, true)
 	b.talk(a, false)
 	calling := make(chan error, 1)
@@ -405,10 +405,10 @@ func TestCloseLeavesNothingBehind(t *testing.T) {
 	}()
 	fixture.Eventually(t, "the call is being served",
 		func() bool { return b.m.Metrics().CallsServed == 1 })
-	fixture.Works(t, b.m.Close())
+	fixture.NoError(t, b.m.Close())
 	fixture.Fails(t, <-calling, ErrInterrupted, "the call ended with")
-	fixture.Works(t, a.m.Close())
-	fixture.Works(t, a.m.Close(), "closing twice")
+	fixture.NoError(t, a.m.Close())
+	fixture.NoError(t, a.m.Close(), "closing twice")
 	a.knows(b)
 	a.m.Send(b.raftID(), true, nil)
 	if _, err := a.call(b.at(), KindDescriptor, ""); !errors.Is(err,

@@ -191,7 +191,7 @@ func (q *sendQueue) dialAndSend(ctx context.Context) (lasted time.Duration, err 
 // sendOver sends through a connection until it ends.
 func (q *sendQueue) sendOver(ctx context.Context, link *admittedConn) error {
 	if q.purpose == purposeUrgent {
-		link.conn.SetStall(q.m.limits.PingTimeout)
+		link.conn.SetWriteTimeout(q.m.limits.PingTimeout)
 	}
 	p := &queueSender{queue: q, link: link, readerDone: make(chan struct{})}
 	if !q.m.goTracked(p.readPongs) {

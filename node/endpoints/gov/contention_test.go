@@ -101,18 +101,18 @@ func TestRefusedRequestReleasesWriteLock(t *testing.T) {
 // Members take turns, even if one of them has many requests.
 func TestWriteLockAlternatesBetweenMembers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var f gov.Floor
-		if f.Listen() {
+		var f gov.FairLock
+		if f.WaitForHolder() {
 			t.Error("a free floor makes somebody wait")
 		}
-		first, waited := f.Ask("mallory")
-		if waited || !first.Has() {
+		first, waited := f.Acquire("mallory")
+		if waited || !first.HoldsLock() {
 			t.Error("a free floor is not given")
 		}
 		order := make(chan string, 10)
 		speak := func(who string) {
 			go func() {
-				s, waited := f.Ask(who)
+				s, waited := f.Acquire(who)
 				if !waited {
 					t.Errorf("%s speaks at the same time", who)
 				}
@@ -132,10 +132,10 @@ func TestWriteLockAlternatesBetweenMembers(t *testing.T) {
 		for who := range order {
 			got = append(got, who)
 		}
-		fixture.Same(t, got, []string{
+		fixture.DeepEqual(t, got, []string{
 			"alice", "bob", "mallory", "alice", "mallory", "mallory",
 		})
-		if first.Has() || f.Listen() {
+		if first.HoldsLock() || f.WaitForHolder() {
 			t.Error("the floor is not free in the end")
 		}
 	})
@@ -144,18 +144,18 @@ func TestWriteLockAlternatesBetweenMembers(t *testing.T) {
 // A request that does not release the write lock loses it.
 func TestWriteLockExpires(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		var f gov.Floor
+		var f gov.FairLock
 		start := time.Now()
-		endless, _ := f.Ask("mallory")
-		if !f.Listen() || time.Since(start) != gov.Limit {
+		endless, _ := f.Acquire("mallory")
+		if !f.WaitForHolder() || time.Since(start) != gov.MaxLockHold {
 			t.Errorf("a listener waits for %v", time.Since(start))
 		}
-		next, waited := f.Ask("alice")
-		if waited || endless.Has() || !next.Has() {
+		next, waited := f.Acquire("alice")
+		if waited || endless.HoldsLock() || !next.HoldsLock() {
 			t.Error("the floor is not free after the limit")
 		}
 		endless.Done()
-		if !next.Has() {
+		if !next.HoldsLock() {
 			t.Error("one request gives another one's floor back")
 		}
 		next.Done()

@@ -10,9 +10,9 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// Document serves GET /gov/api: with an api version the description of that version of this
+// DocumentHandler serves GET /gov/api: with an api version the description of that version of this
 // interface, without one the response of classic.
-func Document(classic func(*frontend.Context) error) func(*frontend.Context) error {
+func DocumentHandler(classic func(*frontend.Context) error) func(*frontend.Context) error {
 	return func(c *frontend.Context) error {
 		if _, ok := c.Query.Lookup("api-version"); !ok {
 			return classic(c)

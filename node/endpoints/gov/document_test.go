@@ -67,7 +67,7 @@ func (s *service) document(t *testing.T, version string) []byte {
 // apiEndpoint is GET /gov/api as the node serves it.
 func apiEndpoint() frontend.Endpoint {
 	return frontend.Endpoint{Verb: "GET", Path: "/api", Mode: frontend.NoTx,
-		Handler: gov.Document(func(c *frontend.Context) error {
+		Handler: gov.DocumentHandler(func(c *frontend.Context) error {
 			return c.Raw(200, "text/plain", []byte("classic"))
 		})}
 }
@@ -76,7 +76,7 @@ func apiEndpoint() frontend.Endpoint {
 // path.
 func TestPathsOfEarlierVersions(t *testing.T) {
 	s := newService(t)
-	s.serve(gov.Former())
+	s.serve(gov.LegacyEndpoints())
 	for path, want := range map[string]string{
 		"POST /gov/proposals":               "Unknown path: /proposals. It was of CCF 6: use GET /gov/members/proposals, or POST /gov/members/proposals:create to propose, with ?api-version=2024-07-01.",
 		"GET /gov/proposals/abc":            "GET /gov/members/proposals/{proposalId},",

@@ -28,7 +28,7 @@ type Handlers struct {
 	signedRoots   SignedRoots
 	storedLedger  StoredLedger
 	memberLimiter memberLimiter
-	writeLock     Floor
+	writeLock     FairLock
 	errorLog      errorLogLimiter
 	// overviewSlot has a slot for the one overview that is computed at a time.
 	overviewSlot chan struct{}
@@ -46,9 +46,9 @@ func New(engine *governance.Engine, recovering func() bool) *Handlers {
 		}}
 }
 
-// ShowRefreshes adds the status of the automatic refresh of keys on this node to GET
+// SetRefreshStatus adds the status of the automatic refresh of keys on this node to GET
 // /gov/service/jwk. Call it before Endpoints.
-func (h *Handlers) ShowRefreshes(status func(issuer string) (jwks.Status, bool)) {
+func (h *Handlers) SetRefreshStatus(status func(issuer string) (jwks.Status, bool)) {
 	h.refreshStatus = status
 }
 

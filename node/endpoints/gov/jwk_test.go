@@ -42,7 +42,7 @@ func TestRefreshesAreShown(t *testing.T) {
 		"https://manual.example": {LastAttempt: at, Reason: "of the past"},
 	}
 	h := gov.New(nil, nil)
-	h.ShowRefreshes(func(issuer string) (jwks.Status, bool) {
+	h.SetRefreshStatus(func(issuer string) (jwks.Status, bool) {
 		v, ok := status[issuer]
 		return v, ok
 	})

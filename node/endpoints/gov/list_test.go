@@ -83,7 +83,7 @@ func TestAHundredThousandUsersAreListed(t *testing.T) {
 		for _, u := range list {
 			got = append(got, u["userId"].(string))
 		}
-		fixture.Same(t, got, ids, name)
+		fixture.DeepEqual(t, got, ids, name)
 	}
 }
 

@@ -24,7 +24,7 @@ func getStateDigest(c *frontend.Context) error {
 
 func updateStateDigest(c *frontend.Context) error {
 	req := signedRequest(c)
-	if err := governance.SamePathMember(c.Param("memberId"), req.MemberID); err != nil {
+	if err := governance.CheckPathMember(c.Param("memberId"), req.MemberID); err != nil {
 		return toHTTPError(c, err)
 	}
 	digest, err := governance.UpdateStateDigest(c.Tx(), req)
@@ -36,7 +36,7 @@ func updateStateDigest(c *frontend.Context) error {
 
 func (h *Handlers) ackStateDigest(c *frontend.Context) error {
 	req := signedRequest(c)
-	if err := governance.SamePathMember(c.Param("memberId"), req.MemberID); err != nil {
+	if err := governance.CheckPathMember(c.Param("memberId"), req.MemberID); err != nil {
 		return toHTTPError(c, err)
 	}
 	if err := h.engine.Ack(c.Tx(), req); err != nil {

@@ -41,9 +41,9 @@ const (
 	codePreviewTooLong  = "PreviewTooLong"
 )
 
-// LookAtNodes sets the function that gives previews this node's knowledge of others. It is called
-// before the first request.
-func (h *Handlers) LookAtNodes(observe func() preview.Nodes) { h.observeNodes = observe }
+// SetNodeObserver sets the function that gives previews this node's knowledge of others. It is
+// called before the first request.
+func (h *Handlers) SetNodeObserver(observe func() preview.Nodes) { h.observeNodes = observe }
 
 // previewEndpoints are Concordat's own. They change nothing and run on any node.
 func (h *Handlers) previewEndpoints() []frontend.Endpoint {
@@ -145,7 +145,7 @@ func (h *Handlers) runPreview(ctx context.Context, tx *kv.Tx,
 }
 
 func respondWithPreview(c *frontend.Context, r *preview.Result, err error) error {
-	if errors.Is(err, preview.ErrTooLong) {
+	if errors.Is(err, preview.ErrTimeout) {
 		return frontend.Errorf(http.StatusBadRequest, codePreviewTooLong, "%s", err)
 	}
 	if err != nil {

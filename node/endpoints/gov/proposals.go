@@ -56,7 +56,7 @@ func detachedContext(c *frontend.Context) context.Context { return context.Witho
 // retryState has what one request keeps while it runs again after conflicts.
 type retryState struct {
 	scripts *governance.ScriptCache
-	ticket  *Speaker
+	ticket  *LockTicket
 }
 
 // Done is called when the request has any response.
@@ -92,18 +92,18 @@ func (h *Handlers) withWriteLock(handler handlerFunc) handlerFunc {
 	return func(c *frontend.Context) error {
 		k, waited := h.ensureRetryState(c), false
 		switch {
-		case k.ticket.Has():
+		case k.ticket.HoldsLock():
 		case c.Attempt > maxUnlockedAttempts:
-			k.ticket, waited = h.writeLock.Ask(signedRequest(c).MemberID)
+			k.ticket, waited = h.writeLock.Acquire(signedRequest(c).MemberID)
 		default:
-			waited = h.writeLock.Listen()
+			waited = h.writeLock.WaitForHolder()
 		}
 		if waited {
 			return refusal.ErrConflict
 		}
 		err := handler(c)
-		if !k.ticket.Has() {
-			h.writeLock.Listen()
+		if !k.ticket.HoldsLock() {
+			h.writeLock.WaitForHolder()
 		}
 		return err
 	}
@@ -151,7 +151,8 @@ func (h *Handlers) createProposal(c *frontend.Context) error {
 		return err
 	}
 	defer done()
-	if err := governance.RefuseFuture(c.Tx(), req.CreatedAt, h.engine.Node.Now()); err != nil {
+	if err := governance.CheckNotFutureDated(c.Tx(), req.CreatedAt, h.engine.Node.Now()); err !=
+		nil {
 		return toHTTPError(c, err)
 	}
 	p, err := h.engineForRequest(c).Propose(detachedContext(c), c.Tx(), c.Root(), req, c)

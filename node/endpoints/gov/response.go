@@ -46,7 +46,7 @@ func toHTTPError(c *frontend.Context, err error) error {
 	if !errors.As(err, &refused) {
 		return err
 	}
-	if refused.Keep {
+	if refused.KeepWrites {
 		c.SetApplyWrites(true)
 	}
 	status, ok := statusByCode[refused.Code]

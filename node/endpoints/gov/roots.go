@@ -13,13 +13,13 @@ import (
 // SignedRoots returns what the service signed in a committed signature transaction.
 type SignedRoots func(ctx context.Context, id ledger.TxID) (witness.Statement, bool)
 
-// CheckRoots names where the roots that members record are looked up. Without it none is recorded.
-// Call it before Endpoints.
-func (h *Handlers) CheckRoots(signed SignedRoots) { h.signedRoots = signed }
+// SetSignedRoots names where the roots that members record are looked up. Without it none is
+// recorded. Call it before Endpoints.
+func (h *Handlers) SetSignedRoots(signed SignedRoots) { h.signedRoots = signed }
 
 func (h *Handlers) recordRoot(c *frontend.Context) error {
 	req := signedRequest(c)
-	err := governance.SamePathMember(c.Param("memberId"), req.MemberID)
+	err := governance.CheckPathMember(c.Param("memberId"), req.MemberID)
 	if err == nil {
 		err = governance.RecordRoot(c.Tx(), req, func(id ledger.TxID) (witness.Statement, bool) {
 			if h.signedRoots == nil {

@@ -66,7 +66,7 @@ type service struct {
 func newService(t *testing.T, active ...string) *service {
 	t.Helper()
 	key := pki.Key(t)
-	days := keys.Days(time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), 90)
+	days := keys.ValidForDays(time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), 90)
 	cert := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Transcript Service", days))(t)
 	first := fixture.Must(secret.Generate(rand.Reader))(t)
 	chain := &secret.Chain{}
@@ -124,14 +124,14 @@ func identities(t *testing.T) map[string]*signer {
 }
 
 // found starts the service with the configuration of the recorded one.
-func (s *service) found(key *keys.PrivateKey, cert []byte, days keys.Window) {
+func (s *service) found(key *keys.PrivateKey, cert []byte, days keys.Validity) {
 	node := pki.Key(s.t)
 	csr := fixture.Must(keys.NodeCSR(rand.Reader, node, "CN=CCF Node",
 		[]keys.SAN{keys.HostSAN("127.0.0.1")}))(s.t)
 	issuer := pki.Parse(s.t, cert)
 	endorsed := fixture.Must(keys.EndorseNode(rand.Reader, csr,
 		keys.Issuer{Key: key, Cert: issuer}, days))(s.t)
-	box := fixture.Must(keys.GenerateEncryptionKeyOf(rand.Reader, 2048))(s.t)
+	box := fixture.Must(keys.GenerateEncryptionKeyWithSize(rand.Reader, 2048))(s.t)
 	pem := fixture.Must(box.PublicPEM())(s.t)
 
 	g := governance.Genesis{

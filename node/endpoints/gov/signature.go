@@ -23,8 +23,9 @@ type StoredLedger interface {
 		wanted func(ledger.Digest) bool) (ledger.Digest, error)
 }
 
-// ReadLedger names where the signed requests of proposals are looked up. Without it none is found.
-func (h *Handlers) ReadLedger(l StoredLedger) { h.storedLedger = l }
+// SetStoredLedger names where the signed requests of proposals are looked up. Without it none is
+// found.
+func (h *Handlers) SetStoredLedger(l StoredLedger) { h.storedLedger = l }
 
 // signatureTimeout bounds the wait for a proposal's commit and the search for its signature.
 const signatureTimeout = 3 * time.Second

@@ -75,8 +75,8 @@ var legacyVerbs = []string{
 	http.MethodHead, http.MethodOptions,
 }
 
-// Former returns endpoints that answer like any unknown path, and name the newer one.
-func Former() (list []frontend.Endpoint) {
+// LegacyEndpoints returns endpoints that answer like any unknown path, and name the newer one.
+func LegacyEndpoints() (list []frontend.Endpoint) {
 	for _, f := range legacyPaths {
 		for _, verb := range legacyVerbs {
 			list = append(list, frontend.Endpoint{

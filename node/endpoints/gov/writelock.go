@@ -13,40 +13,40 @@ import (
 	"time"
 )
 
-// Limit bounds the time for which one request can hold the lock. A node that forwarded a request
-// to the primary waits longer.
-const Limit = 2 * time.Second
+// MaxLockHold bounds the time for which one request can hold the lock. A node that forwarded a
+// request to the primary waits longer.
+const MaxLockHold = 2 * time.Second
 
-// Floor is the write lock of governance on one node; the zero value is free. It is safe for
+// FairLock is the write lock of governance on one node; the zero value is free. It is safe for
 // concurrent use: mu guards all fields. Each request for the lock is a LockTicket:
 //
 //	waiting → holding   grantNext, when the lock is free; closes granted
 //	holding → released  Done, or the timer after MaxLockHold; closes released
 //
 // Invariant: there is at most one holder, and no ticket waits while the lock is free.
-type Floor struct {
+type FairLock struct {
 	mu      sync.Mutex
-	holder  *Speaker
-	waiting []*Speaker
+	holder  *LockTicket
+	waiting []*LockTicket
 	// lastGrant says when each member last got the lock, as a value of grants. It is kept as long
 	// as any request waits.
 	lastGrant map[string]int
 	grants    int
 }
 
-// Speaker is a request that waits for the lock, holds it, or has released it.
-type Speaker struct {
-	lock     *Floor
+// LockTicket is a request that waits for the lock, holds it, or has released it.
+type LockTicket struct {
+	lock     *FairLock
 	member   string
 	granted  chan struct{} // closed when it gets the lock
 	released chan struct{} // closed when it loses the lock
 	expiry   *time.Timer
 }
 
-// Ask returns when the member's request holds the lock. waited reports that other requests may have
-// changed the tables meanwhile.
-func (f *Floor) Ask(member string) (s *Speaker, waited bool) {
-	s = &Speaker{
+// Acquire returns when the member's request holds the lock. waited reports that other requests may
+// have changed the tables meanwhile.
+func (f *FairLock) Acquire(member string) (s *LockTicket, waited bool) {
+	s = &LockTicket{
 		lock: f, member: member, granted: make(chan struct{}), released: make(chan struct{}),
 	}
 	f.mu.Lock()
@@ -58,9 +58,9 @@ func (f *Floor) Ask(member string) (s *Speaker, waited bool) {
 	return s, waited
 }
 
-// Listen waits until the present holder, if any, releases the lock. It reports whether it had to
-// wait.
-func (f *Floor) Listen() (waited bool) {
+// WaitForHolder waits until the present holder, if any, releases the lock. It reports whether it
+// had to wait.
+func (f *FairLock) WaitForHolder() (waited bool) {
 	f.mu.Lock()
 	holder := f.holder
 	f.mu.Unlock()
@@ -73,7 +73,7 @@ func (f *Floor) Listen() (waited bool) {
 
 // grantNext gives the lock, if it is free, to the member who held it longest ago. The caller holds
 // mu.
-func (f *Floor) grantNext() {
+func (f *FairLock) grantNext() {
 	if f.holder != nil {
 		return
 	}
@@ -94,12 +94,12 @@ func (f *Floor) grantNext() {
 	}
 	f.grants++
 	f.lastGrant[s.member], f.holder = f.grants, s
-	s.expiry = time.AfterFunc(Limit, s.Done)
+	s.expiry = time.AfterFunc(MaxLockHold, s.Done)
 	close(s.granted)
 }
 
-// Has reports whether s still holds the lock. It is false for nil.
-func (s *Speaker) Has() bool {
+// HoldsLock reports whether s still holds the lock. It is false for nil.
+func (s *LockTicket) HoldsLock() bool {
 	if s == nil {
 		return false
 	}
@@ -109,7 +109,7 @@ func (s *Speaker) Has() bool {
 }
 
 // Done releases the lock. It has no effect after the first call, or after MaxLockHold.
-func (s *Speaker) Done() {
+func (s *LockTicket) Done() {
 	f := s.lock
 	f.mu.Lock()
 	defer f.mu.Unlock()

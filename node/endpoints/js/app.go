@@ -42,8 +42,8 @@ type Config struct {
 	Tables Tables
 	// Restrict limits further what scripts may do with a table; nil for CCF's rules alone.
 	Restrict func(table string) api.Restriction
-	// Over returns endpoints that win over stored ones on the same path; nil for none.
-	Over func(c *frontend.Context) []frontend.Endpoint
+	// Overrides returns endpoints that win over stored ones on the same path; nil for none.
+	Overrides func(c *frontend.Context) []frontend.Endpoint
 	// Trace records in Context.Trace what each call did; for development.
 	Trace bool
 	// Scripts measures the calls; nil for none.
@@ -58,8 +58,8 @@ type Tables struct {
 	Options            string
 }
 
-// Governed has the tables of the application that members vote in.
-var Governed = Tables{
+// GovernedTables has the tables of the application that members vote in.
+var GovernedTables = Tables{
 	Endpoints: tables.EndpointsTable, Modules: tables.ModulesTable,
 	Bytecode: tables.ModulesBytecode, Engine: tables.ModulesEngine,
 	Flush: tables.InterpreterFlush, Options: tables.JSRuntimeOptions,
@@ -102,7 +102,7 @@ type optionCache struct {
 // New makes the application's frontend.
 func New(cfg Config) *App {
 	if cfg.Tables == (Tables{}) {
-		cfg.Tables = Governed
+		cfg.Tables = GovernedTables
 	}
 	if cfg.Scripts == nil {
 		cfg.Scripts = &metrics.Scripts{}
@@ -113,10 +113,10 @@ func New(cfg Config) *App {
 // Routes implements frontend.Dynamic.
 func (a *App) Routes(c *frontend.Context) (*frontend.Routes, error) {
 	return a.loadRoutes(c.Tx(), func() []frontend.Endpoint {
-		if a.cfg.Over == nil {
+		if a.cfg.Overrides == nil {
 			return nil
 		}
-		return a.cfg.Over(c)
+		return a.cfg.Overrides(c)
 	}), nil
 }
 

@@ -37,8 +37,8 @@ func (a *App) newIndexView(m *endpointMetadata) api.IndexView {
 	return indexView{a.cfg.Index, m.indexed}
 }
 
-// Deployed reports that another application was committed. It never blocks.
-func (a *App) Deployed() {
+// NotifyDeployed reports that another application was committed. It never blocks.
+func (a *App) NotifyDeployed() {
 	select {
 	case a.deployed <- struct{}{}:
 	default: // an earlier call is still unhandled
@@ -48,9 +48,9 @@ func (a *App) Deployed() {
 // indexOwner names this application to the index.
 const indexOwner = "the deployed application"
 
-// Run makes the index watch the maps that the deployed application declares, after each deployment,
-// until ctx ends.
-func (a *App) Run(ctx context.Context, begin func() *kv.Tx) {
+// SyncIndexedMaps makes the index watch the maps that the deployed application declares, after each
+// deployment, until ctx ends.
+func (a *App) SyncIndexedMaps(ctx context.Context, begin func() *kv.Tx) {
 	for {
 		tx := begin()
 		maps := a.indexedMaps(tx)

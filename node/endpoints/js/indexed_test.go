@@ -48,7 +48,7 @@ func TestDeployedMapsAreWatched(t *testing.T) {
 		`{"authn_policies":["nope"],"indexed_maps":["p"]}`, `{"authn_policies":[]}`)
 	ctx, stop := context.WithCancel(context.Background())
 	var running sync.WaitGroup
-	running.Go(func() { a.Run(ctx, store.Begin) })
+	running.Go(func() { a.SyncIndexedMaps(ctx, store.Begin) })
 	defer running.Wait()
 	defer stop()
 	watched := func(name string, want bool) {
@@ -67,7 +67,7 @@ func TestDeployedMapsAreWatched(t *testing.T) {
 	watched("m", true)
 	watched("p", false)
 	deploy(`{"authn_policies":[],"indexed_maps":["q"]}`, `{"authn_policies":[]}`)
-	a.Deployed()
+	a.NotifyDeployed()
 	watched("q", true)
 	watched("m", false)
 	v := indexView{x, []string{"q"}}

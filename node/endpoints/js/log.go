@@ -10,7 +10,7 @@ import (
 
 // batchedLogContext marks log lines that may come with every request, so that they are written in
 // batches.
-var batchedLogContext = outputs.Patient(context.Background())
+var batchedLogContext = outputs.WithBatching(context.Background())
 
 // logScriptLine writes a script's output, with the tag that CCF's logs have. It bypasses the
 // Logger, which would look up the source line in this program.

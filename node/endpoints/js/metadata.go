@@ -131,9 +131,9 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 		e.Handler = a.handleHistorical
 	}
 	if e.Auth, e.Broken = a.resolvePolicies(m.Policies); e.Broken == nil {
-		m.indexed, e.Broken = bundle.IndexedMaps(m.Indexed)
+		m.indexed, e.Broken = bundle.ParseIndexedMaps(m.Indexed)
 	}
-	if m.models = bundle.Models(m.Models); m.models != nil && a.cfg.Models != nil {
+	if m.models = bundle.ParseModels(m.Models); m.models != nil && a.cfg.Models != nil {
 		e.Slow = a.cfg.Models.Slow
 	}
 	if e.Broken == nil {

@@ -39,9 +39,9 @@ func (a *App) Metrics(c *frontend.Context) (any, error) {
 // setConfiguredLimits sets the limits as they are stored, 0 where that means none.
 func (m *metricsResponse) setConfiguredLimits(row []byte) {
 	if o, err := tables.ParseRuntimeOptions(row); err == nil {
-		m.Heap, m.Stack = tables.Whole(o.MaxHeapBytes, m.Heap),
-			tables.Whole(o.MaxStackBytes, m.Stack)
-		m.Time = int64(tables.Whole(o.MaxExecutionTimeMS, uint64(m.Time)))
+		m.Heap, m.Stack = tables.ClampOption(o.MaxHeapBytes, m.Heap),
+			tables.ClampOption(o.MaxStackBytes, m.Stack)
+		m.Time = int64(tables.ClampOption(o.MaxExecutionTimeMS, uint64(m.Time)))
 	}
 }
 

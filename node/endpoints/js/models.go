@@ -31,7 +31,7 @@ func (v modelsView) Infer(ctx context.Context, name string, request []byte) ([]b
 	}
 	r, err := protocol.ParseRequest(request, "")
 	if err != nil {
-		return nil, api.WrongRequest{Err: err}
+		return nil, api.BadRequestError{Err: err}
 	}
 	a, err := v.service.Infer(ctx, v.c, name, r)
 	if err != nil {
@@ -47,7 +47,7 @@ func toScriptError(err error) error {
 	case !errors.As(err, &e):
 		return err
 	case e.Status == http.StatusBadRequest:
-		return api.WrongRequest{Err: errors.New(e.Message)}
+		return api.BadRequestError{Err: errors.New(e.Message)}
 	}
 	return errors.New(e.Message)
 }

@@ -17,12 +17,12 @@ func ParseOptions(row []byte) (api.Options, error) {
 	if err != nil {
 		return o, err
 	}
-	o.HeapBytes = zeroAsUnlimited(tables.Whole(stored.MaxHeapBytes, o.HeapBytes))
-	o.StackBytes = zeroAsUnlimited(tables.Whole(stored.MaxStackBytes, o.StackBytes))
-	if ms := tables.Whole(stored.MaxExecutionTimeMS, 0); ms > 0 {
+	o.HeapBytes = zeroAsUnlimited(tables.ClampOption(stored.MaxHeapBytes, o.HeapBytes))
+	o.StackBytes = zeroAsUnlimited(tables.ClampOption(stored.MaxStackBytes, o.StackBytes))
+	if ms := tables.ClampOption(stored.MaxExecutionTimeMS, 0); ms > 0 {
 		o.Time = time.Duration(min(ms, math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond
 	}
-	o.CachedInterpreters = int(min(tables.Whole(stored.MaxCachedInterpreters,
+	o.CachedInterpreters = int(min(tables.ClampOption(stored.MaxCachedInterpreters,
 		api.DefaultCachedInterpreters), maxCachedInterpreters))
 	o.LogDetails, o.ReturnDetails = stored.LogExceptionDetails, stored.ReturnExceptionDetails
 	return o, nil

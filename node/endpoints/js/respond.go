@@ -16,7 +16,7 @@ type respondAfterProperties struct {
 
 // applyTo sets the endpoint's After and Receipt. An endpoint whose mode contradicts them is broken.
 func (r respondAfterProperties) applyTo(e *frontend.Endpoint, mode string) error {
-	wait, err := bundle.RespondAfter(r.After, r.Format, mode)
+	wait, err := bundle.ParseRespondAfter(r.After, r.Format, mode)
 	switch {
 	case err != nil:
 		return err

@@ -19,15 +19,15 @@ type Trace struct {
 	Request  *api.Request
 	ReadOnly bool
 	Tables   Tables // those of the application
-	// Past is set when the handler ran on a historical state.
-	Past bool
+	// Historical is set when the handler ran on a historical state.
+	Historical bool
 	// Inferred has the responses of models, in order; one that failed is nil.
 	Inferred []json.RawMessage
 	// Committed is the commit index that ccf.consensus may have shown.
 	Committed ledger.TxID
 	Lines     []Line
-	// More is the number of printed lines beyond MaxLines.
-	More int
+	// DroppedLines is the number of printed lines beyond MaxLines.
+	DroppedLines int
 	// Failure is the reason of a 500 answer, if there was one.
 	Failure *api.Failure
 }
@@ -52,7 +52,7 @@ func (a *App) startTrace(c *frontend.Context, e api.Endpoint, r *api.Request, h 
 	}
 	t := &Trace{
 		Start: time.Now(), Endpoint: e, Request: r, ReadOnly: h.Access == api.AppRO,
-		Tables: a.cfg.Tables, Past: h.HistoricalState != nil,
+		Tables: a.cfg.Tables, Historical: h.HistoricalState != nil,
 	}
 	if h.Consensus != nil {
 		t.Committed = h.Consensus.LastCommitted()
@@ -86,7 +86,7 @@ func (m tracedModels) Infer(ctx context.Context, name string, request []byte) ([
 
 func (t *Trace) addLine(l Line) {
 	if len(t.Lines) == MaxLines {
-		t.More++
+		t.DroppedLines++
 		return
 	}
 	if len(l.Text) > MaxLineBytes {

@@ -12,17 +12,17 @@ import (
 // idle interpreter, and an application with more entry modules may never use most of them.
 const maxPreloadedModules = 16
 
-// Applied reports that another application can be called. It never blocks.
-func (a *App) Applied() {
+// NotifyApplied reports that another application can be called. It never blocks.
+func (a *App) NotifyApplied() {
 	select {
 	case a.applied <- struct{}{}:
 	default: // an earlier call is still unhandled
 	}
 }
 
-// Warm prepares each newly deployed application until ctx ends. Otherwise its first request would
-// have to compile and load it.
-func (a *App) Warm(ctx context.Context, begin func() *kv.Tx) {
+// RunPreloader prepares each newly deployed application until ctx ends. Otherwise its first request
+// would have to compile and load it.
+func (a *App) RunPreloader(ctx context.Context, begin func() *kv.Tx) {
 	for {
 		tx := begin()
 		a.preloadModules(ctx, tx)
@@ -39,7 +39,7 @@ func (a *App) Warm(ctx context.Context, begin func() *kv.Tx) {
 // the same ones and report them.
 func (a *App) preloadModules(ctx context.Context, tx *kv.Tx) {
 	o := a.loadOptions(tx)
-	if a.cfg.Over == nil {
+	if a.cfg.Overrides == nil {
 		a.loadRoutes(tx, func() []frontend.Endpoint { return nil })
 	}
 	a.forEachEntryModule(tx, func(module string, h *api.Host) {

@@ -30,7 +30,7 @@ func TestDeployedApplicationsArePreloaded(t *testing.T) {
 	var running sync.WaitGroup
 	begun := make(chan struct{}, 8)
 	running.Go(func() {
-		a.Warm(ctx, func() *kv.Tx {
+		a.RunPreloader(ctx, func() *kv.Tx {
 			defer func() { begun <- struct{}{} }()
 			return store.Begin()
 		})
@@ -49,7 +49,7 @@ func TestDeployedApplicationsArePreloaded(t *testing.T) {
 				{Key: []byte("/m.js"), Value: []byte("const t = ccf.kv['" + mark + "']; export const f = () => ({ body: '" + mark + "' });")},
 			}},
 		})
-		a.Applied()
+		a.NotifyApplied()
 		if got := <-loaded; got != mark {
 			t.Fatalf("%s was loaded, not %s", got, mark)
 		}

@@ -13,10 +13,10 @@ import (
 // Recorder samples the counters every ten seconds, outside the path of requests, and keeps a day of
 // that in memory.
 type Recorder struct {
-	Connections func() int64
-	Counted     func() frontend.Metrics
-	Ledger      func() frontend.Ledger // returns nil while there is none
-	Now         func() time.Time
+	Connections     func() int64
+	FrontendMetrics func() frontend.Metrics
+	Ledger          func() frontend.Ledger // returns nil while there is none
+	Now             func() time.Time
 
 	history counted.History
 	last    counted.Tally // only Run has it
@@ -24,7 +24,7 @@ type Recorder struct {
 
 // Run records until ctx ends.
 func (r *Recorder) Run(ctx context.Context) {
-	tick := time.NewTicker(counted.Pause)
+	tick := time.NewTicker(counted.HistoryInterval)
 	defer tick.Stop()
 	for {
 		r.recordSample()
@@ -37,7 +37,7 @@ func (r *Recorder) Run(ctx context.Context) {
 }
 
 func (r *Recorder) recordSample() {
-	m := counted.Moment{
+	m := counted.HistoryPoint{
 		At: r.Now().Unix(), Memory: processMemory(), Connections: uint32(r.Connections()),
 	}
 	if l := r.Ledger(); l != nil {
@@ -45,10 +45,10 @@ func (r *Recorder) recordSample() {
 		m.Uncommitted = uint32(max(l.Last().Seqno, m.Committed) - m.Committed)
 	}
 	var now counted.Tally
-	for _, a := range r.Counted().Answers {
-		now.Count(a)
+	for _, a := range r.FrontendMetrics().Answers {
+		now.AddResponses(a)
 	}
-	now.Since(&r.last, &m)
+	now.FillDelta(&r.last, &m)
 	r.last = now
 	r.history.Add(m)
 }
@@ -75,8 +75,9 @@ type historyColumns struct {
 	Memory      []uint64            `json:"memory_bytes"`
 }
 
-// Answer responds with the points after the time in the parameter since, or all of the last day.
-func (r *Recorder) Answer(c *frontend.Context) error {
+// ServeHistory responds with the points after the time in the parameter since, or all of the last
+// day.
+func (r *Recorder) ServeHistory(c *frontend.Context) error {
 	after := int64(0)
 	if text, ok := c.Query.Lookup("since"); ok {
 		var err error
@@ -88,7 +89,7 @@ func (r *Recorder) Answer(c *frontend.Context) error {
 	return c.JSON(toColumns(r.history.After(after)))
 }
 
-func toColumns(list []counted.Moment) *historyColumns {
+func toColumns(list []counted.HistoryPoint) *historyColumns {
 	n := len(list)
 	c := &historyColumns{
 		At: make([]int64, n), Committed: make([]uint64, n), Uncommitted: make([]uint32, n),
@@ -101,8 +102,8 @@ func toColumns(list []counted.Moment) *historyColumns {
 	for i, m := range list {
 		c.At[i], c.Committed[i], c.Uncommitted[i] = m.At, m.Committed, m.Uncommitted
 		c.Connections[i], c.Memory[i] = m.Connections, m.Memory
-		c.Middle[i], c.Slow[i] = m.Middle, m.Slow
-		for class, count := range m.Answers {
+		c.Middle[i], c.Slow[i] = m.P50, m.P99
+		for class, count := range m.Responses {
 			c.Answers[strconv.Itoa(class+counted.FirstClass)+"xx"][i] = count
 		}
 	}

@@ -22,7 +22,7 @@ func TestHistory(t *testing.T) {
 	now := int64(1000)
 	r := &Recorder{
 		Connections: func() int64 { return 4 },
-		Counted: func() frontend.Metrics {
+		FrontendMetrics: func() frontend.Metrics {
 			return frontend.Metrics{Answers: map[string]*metrics.Answers{"app": &answers}}
 		},
 		Ledger: func() frontend.Ledger { return l },
@@ -36,7 +36,7 @@ func TestHistory(t *testing.T) {
 	r.recordSample()
 	front := fixture.Must(frontend.New(frontend.Config{
 		Actors: []frontend.Actor{{Name: "app", Endpoints: []frontend.Endpoint{{
-			Verb: "GET", Path: "/history", Mode: frontend.NoTx, Handler: r.Answer,
+			Verb: "GET", Path: "/history", Mode: frontend.NoTx, Handler: r.ServeHistory,
 		}}}},
 		Ledger: func() frontend.Ledger { return l },
 		Log:    slog.New(slog.NewTextHandler(io.Discard, nil)),

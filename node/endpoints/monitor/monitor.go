@@ -39,19 +39,20 @@ type Node interface {
 	LastSigned() ledger.Seqno
 	Sessions() server.Metrics
 	Disks() capacity.Status
-	// Traffic has the counters of the channels to other nodes.
-	Traffic() peer.Metrics
+	// PeerTraffic has the counters of the channels to other nodes.
+	PeerTraffic() peer.Metrics
 	// Certificates are those that this node watches.
 	Certificates() []certs.Certificate
 	// Seen tells which nodes the primary heard lately. It and the methods below are only asked for
 	// once the node has a ledger.
 	Seen() preview.Nodes
-	Standing() membership.Standing
+	Standing() membership.ConsensusStatus
 	StateSizes() kv.Stats
 	// SnapshotTooLarge reports whether the newest snapshot that was due did not fit in memory.
 	SnapshotTooLarge() bool
-	// WholeLedger reports whether the files of this node begin with the first entry, without gaps.
-	WholeLedger() bool
+	// HasWholeLedger reports whether the files of this node begin with the first entry, without
+	// gaps.
+	HasWholeLedger() bool
 }
 
 // Monitor serves a node's series to Prometheus.
@@ -84,18 +85,18 @@ type scrapeState struct {
 	ledger          frontend.Ledger
 	tx              *kv.Tx
 	list            *membership.List
-	standing        membership.Standing
+	standing        membership.ConsensusStatus
 }
 
-// Answer responds with all series in a format of package metrics.
-func (m *Monitor) Answer(c *frontend.Context, format string) error {
+// ServeMetrics responds with all series in a format of package metrics.
+func (m *Monitor) ServeMetrics(c *frontend.Context, format string) error {
 	r := &scrapeState{Monitor: m, frontendMetrics: c.Frontend.Metrics(), ledger: c.Ledger()}
 	if r.ledger != nil {
 		r.tx = r.ledger.Begin()
 		defer r.tx.Release()
 		r.list, r.standing = m.roster.At(r.tx), m.Node.Standing()
 	}
-	text, err := metrics.Write(format, r.collectSeries())
+	text, err := metrics.Encode(format, r.collectSeries())
 	if err != nil {
 		return err
 	}
@@ -138,7 +139,7 @@ func numberSeries(f func(*scrapeState) uint64) sampleReader {
 func histogramSeries(f func(*scrapeState) *metrics.Histogram) sampleReader {
 	return func(r *scrapeState) []sample {
 		d := metrics.Sum(f(r))
-		return []sample{{Times: &d}}
+		return []sample{{Durations: &d}}
 	}
 }
 
@@ -185,7 +186,7 @@ func votersAlive(r *scrapeState) []sample {
 
 // peerSeries makes a series of the other nodes, by host. Of nodes on one host it shows the largest
 // value.
-func peerSeries(f func(*scrapeState, *membership.Distance) float64) sampleReader {
+func peerSeries(f func(*scrapeState, *membership.PeerProgress) float64) sampleReader {
 	return func(r *scrapeState) (out []sample) {
 		if r.standing.Leadership != membership.Leader {
 			return nil
@@ -205,12 +206,12 @@ func peerSeries(f func(*scrapeState, *membership.Distance) float64) sampleReader
 	}
 }
 
-func peerLag(r *scrapeState, p *membership.Distance) float64 {
+func peerLag(r *scrapeState, p *membership.PeerProgress) float64 {
 	committed := r.ledger.Committed().Seqno
 	return float64(committed - min(committed, p.Seqno))
 }
 
-func peerSilence(_ *scrapeState, p *membership.Distance) float64 { return p.Silent.Seconds() }
+func peerSilence(_ *scrapeState, p *membership.PeerProgress) float64 { return p.Silent.Seconds() }
 
 // samplesByLabel makes a sample of each entry.
 func samplesByLabel[N uint64 | int64 | float64](m map[string]N) (out []sample) {
@@ -240,7 +241,7 @@ func wholeLedger(r *scrapeState) []sample {
 	if r.ledger == nil {
 		return nil
 	}
-	return []sample{newSample(boolToFloat(r.Node.WholeLedger()))}
+	return []sample{newSample(boolToFloat(r.Node.HasWholeLedger()))}
 }
 
 func stateBytes(r *scrapeState) []sample {
@@ -277,7 +278,7 @@ func requestCounts(r *scrapeState) (out []sample) {
 func requestDurations(r *scrapeState) (out []sample) {
 	for actor, a := range r.frontendMetrics.Answers {
 		d := metrics.Sum(&a[0], &a[1], &a[2], &a[3])
-		out = append(out, sample{Labels: []string{actor}, Times: &d})
+		out = append(out, sample{Labels: []string{actor}, Durations: &d})
 	}
 	return out
 }
@@ -291,7 +292,9 @@ func sessionSeries(f func(*interfaceMetrics) int64) sampleReader {
 	}
 }
 
-func droppedMessages(r *scrapeState) []sample { return samplesByLabel(r.Node.Traffic().Dropped) }
+func droppedMessages(r *scrapeState) []sample {
+	return samplesByLabel(r.Node.PeerTraffic().Dropped)
+}
 
 func nodesByStatus(r *scrapeState) []sample {
 	if r.ledger == nil {
@@ -312,7 +315,7 @@ func replacementSeries(f func(*operator.Replacements) uint64) sampleReader {
 		if r.ledger == nil {
 			return nil
 		}
-		now, err := operator.ReplacementsOf(r.tx)
+		now, err := operator.ReadReplacements(r.tx)
 		if err != nil || now == nil {
 			return nil
 		}

@@ -51,7 +51,7 @@ func (fakeNode) Evidence() *attest.Evidence {
 func (fakeNode) PrimaryID() (string, bool) { return ids[0], true }
 func (fakeNode) LastSigned() ledger.Seqno  { return 1 }
 func (fakeNode) StateSizes() kv.Stats      { return kv.Stats{OverlayBytes: 7} }
-func (fakeNode) WholeLedger() bool         { return true }
+func (fakeNode) HasWholeLedger() bool      { return true }
 func (fakeNode) SnapshotTooLarge() bool    { return true }
 func (fakeNode) Seen() preview.Nodes {
 	return preview.Nodes{Live: map[string]bool{ids[0]: true, ids[1]: true, ids[2]: false}}
@@ -64,20 +64,20 @@ func (fakeNode) Sessions() server.Metrics {
 func (fakeNode) Disks() capacity.Status {
 	return capacity.Status{Report: capacity.Report{Disk: capacity.Disk{Free: 1000, Size: 2000}}}
 }
-func (fakeNode) Traffic() peer.Metrics {
+func (fakeNode) PeerTraffic() peer.Metrics {
 	return peer.Metrics{SentBytes: 6, Dropped: map[string]uint64{"gap": 2}}
 }
 func (fakeNode) Certificates() []certs.Certificate {
-	end := func(s int64) keys.Window { return keys.Window{NotAfter: time.Unix(s, 0)} }
+	end := func(s int64) keys.Validity { return keys.Validity{NotAfter: time.Unix(s, 0)} }
 	return []certs.Certificate{
 		{Kind: certs.Service, Window: end(500)},
 		{Kind: certs.Node, Name: ids[0], Window: end(900)},
 		{Kind: certs.Node, Name: ids[1], Window: end(800)},
 	}
 }
-func (fakeNode) Standing() membership.Standing {
-	return membership.Standing{
-		View: 2, Leadership: membership.Leader, Voters: ids, Peers: []membership.Distance{
+func (fakeNode) Standing() membership.ConsensusStatus {
+	return membership.ConsensusStatus{
+		View: 2, Leadership: membership.Leader, Voters: ids, Peers: []membership.PeerProgress{
 			{NodeID: ids[1], Seqno: 1}, {NodeID: ids[2], Silent: 90 * time.Second},
 		},
 	}
@@ -123,13 +123,13 @@ func scrape(t *testing.T, l frontend.Ledger) string {
 	lease := m.Budget.Scripts.Lease(0)
 	lease.Grow(10)
 	m.Ledger.Committed(time.Millisecond)
-	m.Ledger.Kept(100, time.Millisecond)
-	m.Ledger.Primary()
+	m.Ledger.Persisted(100, time.Millisecond)
+	m.Ledger.PrimaryChanged()
 	m.Scripts.Add(time.Millisecond, true)
 	front := fixture.Must(frontend.New(frontend.Config{
 		Actors: []frontend.Actor{{Name: "app", Endpoints: []frontend.Endpoint{{
 			Verb: "GET", Path: "/metrics", Mode: frontend.NoTx,
-			Handler: func(c *frontend.Context) error { return m.Answer(c, "text/plain") },
+			Handler: func(c *frontend.Context) error { return m.ServeMetrics(c, "text/plain") },
 		}}}},
 		Ledger: func() frontend.Ledger { return l },
 		Log:    slog.New(slog.NewTextHandler(io.Discard, nil)),

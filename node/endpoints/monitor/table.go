@@ -54,7 +54,7 @@ var seriesTable = []seriesSpec{
 	{"script_duration_seconds", "", "Time of calls of the JavaScript application.", histogramSeries(func(r *scrapeState) *metrics.Histogram { return &r.Scripts.Calls })},
 	{"script_exceptions_total", "", "Calls of the JavaScript application that ended with an exception.", numberSeries(func(r *scrapeState) uint64 { return r.Scripts.Exceptions.Load() })},
 
-	{"peer_sent_bytes_total", "", "Bytes of consensus sent to other nodes.", numberSeries(func(r *scrapeState) uint64 { return r.Node.Traffic().SentBytes })},
+	{"peer_sent_bytes_total", "", "Bytes of consensus sent to other nodes.", numberSeries(func(r *scrapeState) uint64 { return r.Node.PeerTraffic().SentBytes })},
 	{"peer_dropped_messages_total", "reason", "Messages and connections between nodes that were dropped.", droppedMessages},
 
 	{"nodes", "status", "Nodes in the service's table.", nodesByStatus},

@@ -37,16 +37,17 @@ func (c *Compiled) HiddenBy(application []string) []string {
 	return frontend.NewRoutes("app", over).Hides(c.endpoints)
 }
 
-// Deployed reports that members deployed an application. It never blocks.
-func (c *Compiled) Deployed() {
+// NotifyDeployed reports that members deployed an application. It never blocks.
+func (c *Compiled) NotifyDeployed() {
 	select {
 	case c.deployed <- struct{}{}:
 	default:
 	}
 }
 
-// Run logs which endpoints the application hides, now and after each deployment, until ctx ends.
-func (c *Compiled) Run(ctx context.Context, application func() []string) {
+// LogHiddenEndpoints logs which endpoints the application hides, now and after each deployment,
+// until ctx ends.
+func (c *Compiled) LogHiddenEndpoints(ctx context.Context, application func() []string) {
 	for {
 		if hidden := c.HiddenBy(application()); len(hidden) > 0 {
 			c.log.Warn("the deployed JavaScript application answers in place of endpoints that are compiled into this node: remove them from its app.json, or the application by remove_js_app, if that is not meant",

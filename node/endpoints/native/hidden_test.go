@@ -64,12 +64,15 @@ func TestHiddenEndpointsAreLogged(t *testing.T) {
 	var application atomic.Pointer[[]string]
 	deploy := func(endpoints ...string) {
 		application.Store(&endpoints)
-		c.Deployed()
+		c.NotifyDeployed()
 	}
 	deploy()
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan struct{})
-	go func() { defer close(ended); c.Run(ctx, func() []string { return *application.Load() }) }()
+	go func() {
+		defer close(ended)
+		c.LogHiddenEndpoints(ctx, func() []string { return *application.Load() })
+	}()
 	deploy("GET /fine")
 	deploy("GET /fine", "POST /log")
 	<-log.more

@@ -57,9 +57,11 @@ type App struct {
 // start.
 type Build func(Host) (*App, error)
 
-// Over combines two sets of dynamic routes. A path and method of the first hides that of the
+// Overlay combines two sets of dynamic routes. A path and method of the first hides that of the
 // second.
-func Over(first, second frontend.Dynamic) frontend.Dynamic { return layeredRoutes{first, second} }
+func Overlay(first, second frontend.Dynamic) frontend.Dynamic {
+	return layeredRoutes{first, second}
+}
 
 type layeredRoutes []frontend.Dynamic
 

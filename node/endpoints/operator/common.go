@@ -12,8 +12,8 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// Common returns the endpoints that every frontend has (docs/spec/http.md).
-func Common(cfg Config) []frontend.Endpoint {
+// CommonEndpoints returns the endpoints that every frontend has (docs/spec/http.md).
+func CommonEndpoints(cfg Config) []frontend.Endpoint {
 	h := &handlers{Config: cfg}
 	some := frontend.ForwardSometimes
 	return attachDocs([]frontend.Endpoint{

@@ -162,7 +162,7 @@ func (h *handlers) getConsensus(c *frontend.Context) error {
 }
 
 // voterProgress returns the progress of all voters but this node.
-func (h *handlers) voterProgress(s *membership.Standing) map[string]voterProgress {
+func (h *handlers) voterProgress(s *membership.ConsensusStatus) map[string]voterProgress {
 	m := map[string]voterProgress{}
 	for _, ids := range [][]string{s.Voters, s.Outgoing} {
 		for _, id := range ids {
@@ -194,7 +194,7 @@ func (h *handlers) retirementPhase(c *frontend.Context) string {
 	if err != nil || !ok || row.Status != tables.NodeRetired {
 		return ""
 	}
-	known := membership.Final(tx, h.Node.ID(), final)
+	known := membership.IsRowCommitted(tx, h.Node.ID(), final)
 	switch {
 	case known && row.RetiredCommitted:
 		return retirementCommitted
@@ -226,10 +226,10 @@ func (h *handlers) getLag(c *frontend.Context) error {
 		return notFound("No configured consensus")
 	}
 	target, s := l.Committed().Seqno, h.Node.Standing()
-	if last := l.Last().Seqno; !slices.ContainsFunc(s.Peers, func(p membership.Distance) bool {
+	if last := l.Last().Seqno; !slices.ContainsFunc(s.Peers, func(p membership.PeerProgress) bool {
 		return p.NodeID == h.Node.ID()
 	}) {
-		s.Peers = append(s.Peers, membership.Distance{NodeID: h.Node.ID(), Seqno: last})
+		s.Peers = append(s.Peers, membership.PeerProgress{NodeID: h.Node.ID(), Seqno: last})
 	}
 	nodes := []nodeLag{}
 	err := eachNode(c, func(id string, row *tables.NodeInfo) {
@@ -240,7 +240,7 @@ func (h *handlers) getLag(c *frontend.Context) error {
 		if p, ok := s.Peer(id); ok {
 			behind, ms := target-min(target, p.Seqno), p.Silent.Milliseconds()
 			one.Behind, one.Seqno, one.LastReceived = &behind, &p.Seqno, &ms
-			one.WaitsBecause = p.Unfit
+			one.WaitsBecause = p.IneligibleReason
 		}
 		nodes = append(nodes, one)
 	})

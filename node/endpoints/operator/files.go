@@ -241,7 +241,7 @@ func (h *handlers) getLedgerEntries(c *frontend.Context) error {
 		return notFound("This node cannot send entry " + strconv.FormatUint(since, 10) +
 			" here: ask /node/ledger_chunk for its file.")
 	}
-	if err := c.ChargeAnswer(int64(size)); err != nil {
+	if err := c.ChargeResponse(int64(size)); err != nil {
 		return err
 	}
 	c.Resp.SetLength(int64(size))

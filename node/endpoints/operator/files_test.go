@@ -90,7 +90,7 @@ func TestEntriesFromASeqnoOn(t *testing.T) {
 	var body bytes.Buffer
 	fixture.Check(t, r.Stream(&body))
 	fixture.Equal(t, r.Length(), int64(body.Len()))
-	fixture.Equal(t, fixture.Must(chunk.Count(body.Bytes()))(t), 7)
+	fixture.Equal(t, fixture.Must(chunk.CountEntries(body.Bytes()))(t), 7)
 	fixture.Equal(t, w.get(path+"11").Status, 204)
 	w.expectGet(path+"9", 404, "ResourceNotFound") // too large
 	w.expectGet(path+"0", 404, "ResourceNotFound")

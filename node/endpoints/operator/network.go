@@ -88,8 +88,8 @@ type Replacements struct {
 	Newest *tables.Replacement `json:"newest,omitempty"` // of any rule
 }
 
-// ReplacementsOf returns nil if members allow none.
-func ReplacementsOf(tx *kv.Tx) (*Replacements, error) {
+// ReadReplacements returns nil if members allow none.
+func ReadReplacements(tx *kv.Tx) (*Replacements, error) {
 	rule, ruled, err := tables.ReplacingNodes.Get(tx)
 	if err != nil || !ruled {
 		return nil, err
@@ -116,10 +116,11 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 		return orNotFound(err, "Service state not available.")
 	}
 	info := networkInfo{
-		Certificate: row.Cert, Data: row.ServiceData, Status: row.Status, Healing: h.Node.Healing(),
+		Certificate: row.Cert, Data: row.ServiceData, Status: row.Status,
+		Healing: h.Node.HealingBallot(),
 		Lineage: h.Node.Lineage(),
 	}
-	if info.Replacements, err = ReplacementsOf(c.Tx()); err != nil {
+	if info.Replacements, err = ReadReplacements(c.Tx()); err != nil {
 		return err
 	}
 	if info.Renewal, err = readRenewalStatus(c.Tx()); err != nil {
@@ -174,7 +175,7 @@ func (h *handlers) viewNode(c *frontend.Context, id string, row *tables.NodeInfo
 	return nodeInfo{
 		LastWritten: written, Data: row.NodeData, ID: id, Primary: h.isPrimary(c, id),
 		Interfaces: interfaces, Status: row.Status,
-		Warning: certs.OfNode(c.Tx(), id, row.Status, h.Now()),
+		Warning: certs.CheckNode(c.Tx(), id, row.Status, h.Now()),
 	}
 }
 
@@ -262,7 +263,7 @@ func (h *handlers) getSelf(c *frontend.Context) error {
 	case ok:
 		return c.JSON(h.viewNode(c, id, &row))
 	}
-	row = h.Node.Own()
+	row = h.Node.OwnNodeInfo()
 	return c.JSON(nodeInfo{
 		Data: row.NodeData, ID: id, Interfaces: row.RPCInterfaces, Status: tables.NodePending,
 	})
@@ -280,7 +281,7 @@ func (h *handlers) getPrimaryNode(c *frontend.Context) error {
 }
 
 // committedSeqno returns the newest committed seqno. Call it before the transaction begins: see
-// membership.Final.
+// membership.IsRowCommitted.
 func committedSeqno(c *frontend.Context) ledger.Seqno {
 	if l := c.Ledger(); l != nil {
 		return l.Committed().Seqno
@@ -303,7 +304,7 @@ func (h *handlers) getRemovable(c *frontend.Context) error {
 	if err != nil {
 		return err
 	}
-	if len(nodes) > 0 && len(h.Node.Copying(c.Ctx)) > 0 {
+	if len(nodes) > 0 && len(h.Node.NodesStillCopying(c.Ctx)) > 0 {
 		nodes = nodes[:0]
 	}
 	return c.JSON(map[string]any{"nodes": nodes})
@@ -316,7 +317,7 @@ func (h *handlers) deleteNode(c *frontend.Context) error {
 	if err != nil || !ok {
 		return orNotFound(err, "No such node")
 	}
-	if !membership.Removable(c.Tx(), id, &row, final) || len(h.Node.Copying(c.Ctx)) > 0 {
+	if !membership.Removable(c.Tx(), id, &row, final) || len(h.Node.NodesStillCopying(c.Ctx)) > 0 {
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeNodeNotRetiredCommitted,
 			"Node is not completely retired")
 	}
@@ -329,7 +330,7 @@ func (h *handlers) deleteNode(c *frontend.Context) error {
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeNodeNotRetiredCommitted,
 			"Node has the secrets of this recovery, and members who submit shares must see what code it ran: delete it once the service is open")
 	}
-	if err := governance.ForgetNode(c.Tx(), id, &row); err != nil {
+	if err := governance.RemoveRetiredNode(c.Tx(), id, &row); err != nil {
 		return err
 	}
 	return c.JSON(true)

@@ -11,9 +11,9 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// Endpoint serves GET /api of the actor it is registered with. The actor's owner may answer some
-// requests itself before: the governance API has static documents for its versions.
-func Endpoint() frontend.Endpoint {
+// OpenAPIEndpoint serves GET /api of the actor it is registered with. The actor's owner may answer
+// some requests itself before: the governance API has static documents for its versions.
+func OpenAPIEndpoint() frontend.Endpoint {
 	return frontend.Endpoint{
 		Verb: http.MethodGet, Path: "/api", Mode: frontend.NoTx,
 		Forwarding: frontend.ForwardSometimes, Handler: serveOpenAPI,
@@ -31,7 +31,7 @@ func serveOpenAPI(c *frontend.Context) error {
 		return frontend.Errorf(http.StatusNotFound, frontend.CodeResourceNotFound,
 			"There is no API document for %s.", c.Actor)
 	}
-	doc, err := Build(c, a)
+	doc, err := BuildOpenAPI(c, a)
 	if err != nil {
 		return err
 	}
@@ -40,9 +40,9 @@ func serveOpenAPI(c *frontend.Context) error {
 
 type jsonObject = map[string]any
 
-// Build makes the document of an actor. It adds the application's endpoints as their bundle
+// BuildOpenAPI makes the document of an actor. It adds the application's endpoints as their bundle
 // describes them.
-func Build(c *frontend.Context, a frontend.Actor) (jsonObject, error) {
+func BuildOpenAPI(c *frontend.Context, a frontend.Actor) (jsonObject, error) {
 	paths := map[string]map[string]any{}
 	schemes := jsonObject{}
 	for i := range a.Endpoints {

@@ -38,7 +38,7 @@ func (app) Document(_ *frontend.Context, paths map[string]map[string]any) error 
 
 func document(t *testing.T, a frontend.Actor) map[string]any {
 	t.Helper()
-	a.Endpoints = append(a.Endpoints, Endpoint())
+	a.Endpoints = append(a.Endpoints, OpenAPIEndpoint())
 	f := fixture.Must(frontend.New(frontend.Config{Actors: []frontend.Actor{a}}))(t)
 	var resp server.Response
 	resp.Reset()

@@ -46,30 +46,30 @@ type Node interface {
 	State() State
 	StopNotice() bool
 	LastSigned() ledger.Seqno
-	// Recovered returns the progress of reading a ledger, and its end, during a recovery.
-	Recovered() (done, target ledger.Seqno)
-	// Vouched is false while a recovery goes on and this node does not know that code like its own
-	// began it.
-	Vouched() bool
+	// RecoveryProgress returns the progress of reading a ledger, and its end, during a recovery.
+	RecoveryProgress() (done, target ledger.Seqno)
+	// RecoveryCodeTrusted is false while a recovery goes on and this node does not know that code
+	// like its own began it.
+	RecoveryCodeTrusted() bool
 	StartupSeqno() ledger.Seqno
-	// Healing is this node's part in the election of a node that reopens the service without
+	// HealingBallot is this node's part in the election of a node that reopens the service without
 	// members; nil outside such an election.
-	Healing() *election.Ballot
+	HealingBallot() *election.Ballot
 	// Lineage tells such an election which services this node's files have; nil once it is open.
 	Lineage() *election.Known
 	SelfSignedCertPEM() string
 	Evidence() *attest.Evidence
 	// Ready reports whether the gov and app frontends are open.
 	Ready(actor string) bool
-	// Own returns this node's row of nodes.info before it is on the ledger.
-	Own() tables.NodeInfo
+	// OwnNodeInfo returns this node's row of nodes.info before it is on the ledger.
+	OwnNodeInfo() tables.NodeInfo
 	Sessions() server.Metrics
 	// NodeAddress returns the published node-to-node address.
 	NodeAddress() string
 	// JSMetrics returns the content of /node/js_metrics beside the limits.
 	JSMetrics(c *frontend.Context) (any, error)
 	// Standing is only asked for once the node has a ledger.
-	Standing() membership.Standing
+	Standing() membership.ConsensusStatus
 	// PeerMetrics are the counters of the node-to-node channels, as JSON shows them;
 	// nil while there are none.
 	PeerMetrics() any
@@ -79,8 +79,9 @@ type Node interface {
 	CertificateWarnings() []certs.Warning
 	// Service returns what this node can give to one that joins; nil while it has nothing.
 	Service() *membership.Service
-	// Copying names the nodes that may still need retired ones, for the ledger or for a model.
-	Copying(ctx context.Context) []string
+	// NodesStillCopying names the nodes that may still need retired ones, for the ledger or for a
+	// model.
+	NodesStillCopying(ctx context.Context) []string
 	// Group returns the voters; it is only called once the node has a ledger.
 	Group() membership.Group
 }
@@ -93,7 +94,7 @@ type Config struct {
 	Version    string       // as in /node/version
 	JSVersion  string
 	// Joins decides who may join.
-	Joins *membership.Joins
+	Joins *membership.JoinHandler
 	// NodeCert admits nodes of the service to endpoints that nodes call.
 	NodeCert frontend.Policy
 	// JWTKeys refreshes the keys of token issuers; nil for none.

@@ -213,7 +213,7 @@ func TestConsensusAsRecorded(t *testing.T) {
 		voters = append(voters, m.key.ID())
 	}
 	w.node.primary, w.ledger.isPrimary = peers["127.0.0.1:201"], false
-	w.node.standing = membership.Standing{
+	w.node.standing = membership.ConsensusStatus{
 		View: 2, Leadership: membership.Follower, Voters: voters, Since: 3,
 	}
 	body := strings.NewReplacer( // in one pass, because a random id may have "381" in it
@@ -252,7 +252,7 @@ func TestConsensusOfAPrimary(t *testing.T) {
 	other, gone := strings.Repeat("b", 64), strings.Repeat("c", 64)
 	w.node.standing.Voters, w.node.standing.Outgoing = []string{w.node.id, other},
 		[]string{w.node.id, gone}
-	w.node.standing.Peers = []membership.Distance{{
+	w.node.standing.Peers = []membership.PeerProgress{{
 		NodeID: other, Seqno: 7, Silent: 1500 * time.Millisecond,
 	}}
 	var d struct{ Details consensusDetails }
@@ -333,7 +333,7 @@ func TestLag(t *testing.T) {
 		w.expect(w.join(m), 200, "")
 	}
 	w.ledger.committed = w.ledger.store.Head().Seqno // 3
-	w.node.standing.Peers = []membership.Distance{{
+	w.node.standing.Peers = []membership.PeerProgress{{
 		NodeID: pending.key.ID(), Seqno: 1, Silent: 20 * time.Millisecond,
 	}}
 	var got struct {
@@ -382,7 +382,7 @@ func TestWarningsOfCertificates(t *testing.T) {
 	endorse := func(days int) {
 		w.put(func(tx *kv.Tx) {
 			pem := fixture.Must(keys.NodeSelfCert(rand.Reader, w.self.key, "CN=Node", nil,
-				keys.Days(now.Add(-20*time.Hour), days)))(t)
+				keys.ValidForDays(now.Add(-20*time.Hour), days)))(t)
 			tables.EndorsedCerts.Put(tx, w.node.id, pem)
 		})
 	}

@@ -57,14 +57,14 @@ func (h *handlers) getState(c *frontend.Context) error {
 		State      State            `json:"state"`
 		Stop       bool             `json:"stop_notice"`
 	}{
-		nil, h.Node.LastSigned(), nil, h.Node.ID(), nil, h.Node.Healing(),
+		nil, h.Node.LastSigned(), nil, h.Node.ID(), nil, h.Node.HealingBallot(),
 		h.Node.StartupSeqno(), state, h.Node.StopNotice(),
 	}
 	if _, asked := c.Query.Lookup("lineage"); asked {
 		out.Lineage = h.Node.Lineage()
 	}
 	if state == ReadingPublicLedger || state == ReadingPrivateLedger {
-		done, target := h.Node.Recovered()
+		done, target := h.Node.RecoveryProgress()
 		out.Recovered, out.Target = &done, &target
 	}
 	return c.JSON(out)
@@ -107,7 +107,7 @@ func (h *handlers) getMemory(c *frontend.Context) error {
 
 func (h *handlers) getMetrics(c *frontend.Context) error {
 	if accept, ok := c.Req.Lookup("accept"); ok {
-		if format := metrics.Format(accept); format != "" {
+		if format := metrics.NegotiateFormat(accept); format != "" {
 			return h.Series(c, format) // beyond CCF
 		}
 	}
@@ -255,7 +255,7 @@ func (h *handlers) quotesHandler(name string) func(*frontend.Context) error {
 		if failed != nil {
 			return failed
 		}
-		if retired == "true" && !h.Node.Vouched() {
+		if retired == "true" && !h.Node.RecoveryCodeTrusted() {
 			list = append(list, quoteView{NodeID: "unknown"})
 		}
 		return c.JSON(map[string]any{name: list})

@@ -78,7 +78,7 @@ type fakeNode struct {
 	state     State
 	primary   string
 	addresses map[string]string // of the primary, by interface
-	standing  membership.Standing
+	standing  membership.ConsensusStatus
 	service   *membership.Service
 	group     fakeGroup
 	peers     any
@@ -93,20 +93,22 @@ type fakeNode struct {
 	copying   []string
 }
 
-func (p *fakeNode) ID() string                             { return p.id }
-func (p *fakeNode) State() State                           { return p.state }
-func (p *fakeNode) PrimaryID() (string, bool)              { return p.primary, p.primary != "" }
-func (p *fakeNode) Standing() membership.Standing          { return p.standing }
-func (p *fakeNode) Vouched() bool                          { return !p.stranger }
-func (p *fakeNode) Recovered() (done, target ledger.Seqno) { return p.recovered[0], p.recovered[1] }
-func (p *fakeNode) Service() *membership.Service           { return p.service }
-func (p *fakeNode) Group() membership.Group                { return p.group }
-func (p *fakeNode) PeerMetrics() any                       { return p.peers }
-func (p *fakeNode) CertificateWarnings() []certs.Warning   { return p.warnings }
-func (p *fakeNode) NodeAddress() string                    { return "127.0.0.1:100" }
-func (p *fakeNode) Sessions() server.Metrics               { return server.Metrics{} }
-func (p *fakeNode) StopNotice() bool                       { return p.stop }
-func (p *fakeNode) Ready(string) bool                      { return true }
+func (p *fakeNode) ID() string                           { return p.id }
+func (p *fakeNode) State() State                         { return p.state }
+func (p *fakeNode) PrimaryID() (string, bool)            { return p.primary, p.primary != "" }
+func (p *fakeNode) Standing() membership.ConsensusStatus { return p.standing }
+func (p *fakeNode) RecoveryCodeTrusted() bool            { return !p.stranger }
+func (p *fakeNode) RecoveryProgress() (done, target ledger.Seqno) {
+	return p.recovered[0], p.recovered[1]
+}
+func (p *fakeNode) Service() *membership.Service         { return p.service }
+func (p *fakeNode) Group() membership.Group              { return p.group }
+func (p *fakeNode) PeerMetrics() any                     { return p.peers }
+func (p *fakeNode) CertificateWarnings() []certs.Warning { return p.warnings }
+func (p *fakeNode) NodeAddress() string                  { return "127.0.0.1:100" }
+func (p *fakeNode) Sessions() server.Metrics             { return server.Metrics{} }
+func (p *fakeNode) StopNotice() bool                     { return p.stop }
+func (p *fakeNode) Ready(string) bool                    { return true }
 func (p *fakeNode) Primary(iface string) (string, bool) {
 	a, ok := p.addresses[iface]
 	return a, ok
@@ -141,7 +143,7 @@ func newWorldOf(t *testing.T, status tables.ServiceStatus, files *FileStore,
 	rules map[string]*frontend.InterfaceRules) *world {
 	t.Helper()
 	w := &world{t: t, ledger: &memLedger{store: memory.Store(t), isPrimary: true}}
-	service := pki.Service(t, keys.Days(now, 90))
+	service := pki.Service(t, keys.ValidForDays(now, 90))
 	secrets := &secret.Chain{}
 	first := fixture.Must(secret.Generate(rand.Reader))(t)
 	fixture.Check(t, secrets.Add(1, first, nil))
@@ -150,7 +152,7 @@ func newWorldOf(t *testing.T, status tables.ServiceStatus, files *FileStore,
 	w.node = &fakeNode{
 		id: id, state: PartOfNetwork, primary: id,
 		addresses: map[string]string{"main": "primary.example:443"},
-		standing: membership.Standing{
+		standing: membership.ConsensusStatus{
 			View: 2, Leadership: membership.Leader, Voters: []string{id},
 		},
 		service: &membership.Service{Key: service.Key, Secrets: secrets},
@@ -166,7 +168,7 @@ func newWorldOf(t *testing.T, status tables.ServiceStatus, files *FileStore,
 	})
 	cfg := Config{
 		Node: w.node, NodeCert: policy.Set{Now: func() time.Time { return now }}.NodeCert(),
-		Joins: &membership.Joins{
+		Joins: &membership.JoinHandler{
 			Evidence: attest.Registry{attest.FormatVirtual: virtual.Verifier{}}, Rand: rand.Reader,
 		},
 		Now:   func() time.Time { return now },
@@ -260,7 +262,8 @@ var encryption []byte
 func newMachine(t *testing.T, address string) *machine {
 	t.Helper()
 	key := pki.Key(t)
-	pem := fixture.Must(keys.NodeSelfCert(rand.Reader, key, "CN=Node", nil, keys.Days(now, 7)))(t)
+	pem := fixture.Must(keys.NodeSelfCert(rand.Reader, key, "CN=Node", nil,
+		keys.ValidForDays(now, 7)))(t)
 	cert := pki.Parse(t, pem)
 	if encryption == nil {
 		k := fixture.Must(keys.GenerateEncryptionKey(rand.Reader))(t)
@@ -291,9 +294,9 @@ func (m *machine) request(t *testing.T) []byte {
 	return fixture.Must(membership.Encode(&m.info, nil))(t)
 }
 
-func (p *fakeNode) LastSigned() ledger.Seqno         { return p.signed }
-func (p *fakeNode) Disks() capacity.Status           { return p.disks }
-func (p *fakeNode) StartupSeqno() ledger.Seqno       { return p.startup }
-func (p *fakeNode) Copying(context.Context) []string { return p.copying }
-func (p *fakeNode) Lineage() *election.Known         { return nil }
-func (p *fakeNode) Healing() *election.Ballot        { return p.healing }
+func (p *fakeNode) LastSigned() ledger.Seqno                   { return p.signed }
+func (p *fakeNode) Disks() capacity.Status                     { return p.disks }
+func (p *fakeNode) StartupSeqno() ledger.Seqno                 { return p.startup }
+func (p *fakeNode) NodesStillCopying(context.Context) []string { return p.copying }
+func (p *fakeNode) Lineage() *election.Known                   { return nil }
+func (p *fakeNode) HealingBallot() *election.Ballot            { return p.healing }

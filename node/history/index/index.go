@@ -58,13 +58,13 @@ type Config struct {
 	// Read calls f for committed transactions from first on, in order: at most up to
 	// last, and about maxBytes of them, but at least one. Each is authenticated.
 	Read func(first, last ledger.Seqno, maxBytes int, f func(ledger.Seqno, ledger.WriteSet)) error
-	// Lost, if set, returns the last seqno for which no ledger is left. The keys written up to
-	// there are unknown.
-	Lost func() ledger.Seqno
-	Log  *slog.Logger
-	// Share is the part of one core that reading the ledger may take, in percent; 0
+	// LostThrough, if set, returns the last seqno for which no ledger is left. The keys written up
+	// to there are unknown.
+	LostThrough func() ledger.Seqno
+	Log         *slog.Logger
+	// CPUPercent is the part of one core that reading the ledger may take, in percent; 0
 	// means 25. New commits and answers do not count.
-	Share int
+	CPUPercent int
 }
 
 // ErrNotWatched is the error for a map that no application declared.
@@ -106,8 +106,8 @@ type Index struct {
 
 // New makes an index that watches nothing. It uses no resources until a map is watched.
 func New(cfg Config) *Index {
-	if cfg.Share <= 0 {
-		cfg.Share = 25
+	if cfg.CPUPercent <= 0 {
+		cfg.CPUPercent = 25
 	}
 	x := &Index{cfg: cfg, wake: make(chan struct{}, 1), spillAt: spillBytes}
 	x.commitLog.limit = maxLogBytes
@@ -278,7 +278,8 @@ func (x *Index) runStep() (delay time.Duration, more bool, err error) {
 	started := time.Now()
 	more, err = x.backfillBatch()
 	took := time.Since(started)
-	return took * time.Duration(100-min(x.cfg.Share, 100)) / time.Duration(x.cfg.Share), more, err
+	return took * time.Duration(100-min(x.cfg.CPUPercent, 100)) / time.Duration(x.cfg.CPUPercent),
+		more, err
 }
 
 // errStore marks failures of the store.

@@ -101,10 +101,10 @@ func startSmall(t *testing.T, w *memLedger, dir string, spillAt, logBytes int) *
 	t.Helper()
 	x := New(Config{
 		Dir: dir, Committed: w.committed, Read: w.read,
-		Log: fixture.Quiet, Share: 100,
+		Log: fixture.Quiet, CPUPercent: 100,
 	})
 	x.spillAt, x.commitLog.limit = spillAt, logBytes
-	t.Cleanup(func() { fixture.Works(t, x.Close()) })
+	t.Cleanup(func() { fixture.NoError(t, x.Close()) })
 	fixture.Background(t, x.Run)
 	return x
 }
@@ -128,7 +128,7 @@ func (w *memLedger) checkComplete(t *testing.T, x *Index, mapName, key string,
 	t.Helper()
 	got, want := awaitComplete(t, x, mapName, key, first, last), w.wantSeqnos(mapName, key, first,
 		last)
-	fixture.Same(t, got, want, mapName, key, first, "to", last)
+	fixture.DeepEqual(t, got, want, mapName, key, first, "to", last)
 }
 
 func TestCommitsAreFoundAtOnce(t *testing.T) {
@@ -258,7 +258,8 @@ func (w *memLedger) checkPartial(t *testing.T, x *Index, mapName, key string,
 		return
 	}
 	fixture.Check(t, err)
-	fixture.Same(t, a.Seqnos, w.wantSeqnos(mapName, key, first, min(last, a.Through)), mapName, key,
+	fixture.DeepEqual(t, a.Seqnos, w.wantSeqnos(mapName, key, first, min(last, a.Through)), mapName,
+		key,
 		first, "to", last, "through", a.Through)
 }
 
@@ -334,7 +335,7 @@ func TestFailedStoreIsRebuilt(t *testing.T) {
 		list = got
 		return err == nil && complete
 	})
-	fixture.Same(t, list, w.wantSeqnos("m", "7", 1, 5000))
+	fixture.DeepEqual(t, list, w.wantSeqnos("m", "7", 1, 5000))
 }
 
 func TestTooManyMaps(t *testing.T) {
@@ -344,8 +345,8 @@ func TestTooManyMaps(t *testing.T) {
 		names = append(names, fmt.Sprint(i))
 	}
 	fixture.Fails(t, x.Watch("app", names...), "declare fewer")
-	fixture.Works(t, x.Watch("app", names[1:]...))
-	fixture.Works(t, x.Close())
+	fixture.NoError(t, x.Watch("app", names[1:]...))
+	fixture.NoError(t, x.Close())
 }
 
 // TestWritersAndReadersAtOnce is for the race detector.
@@ -359,7 +360,7 @@ func TestWritersAndReadersAtOnce(t *testing.T) {
 		for i := range 5000 {
 			w.commit(x, put("m", fmt.Sprint(i%100)))
 			if i%1000 == 0 {
-				fixture.Works(t, x.Watch("app", []string{"m", "n"}[i/1000%2], "m"))
+				fixture.NoError(t, x.Watch("app", []string{"m", "n"}[i/1000%2], "m"))
 			}
 		}
 	})
@@ -387,7 +388,7 @@ func TestDeploymentsWhileItSpills(t *testing.T) {
 	go func() {
 		defer close(done)
 		for i := range 3000 {
-			fixture.Works(t, x.Watch("app", []string{"m", "n"}[i%2], "o"))
+			fixture.NoError(t, x.Watch("app", []string{"m", "n"}[i%2], "o"))
 			w.commit(x, put("o", fmt.Sprint(i%5)))
 			w.checkPartial(t, x, "o", "3", 1, uint64(i))
 		}
@@ -453,6 +454,6 @@ func TestIndexesWithNames(t *testing.T) {
 		{func() error { return x.Install("Nobody's") }, []string{"WritesByKey a of a"}},
 	} {
 		fixture.Check(t, step.do())
-		fixture.Same(t, listed(), step.want)
+		fixture.DeepEqual(t, listed(), step.want)
 	}
 }

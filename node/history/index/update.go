@@ -166,8 +166,8 @@ func (x *Index) backfillBatch() (more bool, err error) {
 	if len(lagging) == 0 {
 		return false, nil
 	}
-	if first == 1 && x.cfg.Lost != nil {
-		if lost := x.cfg.Lost(); lost > 0 {
+	if first == 1 && x.cfg.LostThrough != nil {
+		if lost := x.cfg.LostThrough(); lost > 0 {
 			x.mu.Lock()
 			defer x.mu.Unlock()
 			for _, w := range lagging {

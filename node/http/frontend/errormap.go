@@ -51,7 +51,7 @@ var errorMappings = []errorMapping{
 		"Transaction failed to replicate.", ""},
 	{refusal.ErrTooManyPending, noRetry, unavailable, CodeTooManyPendingTransactions,
 		"Too many transactions pending commit on the service.", ""},
-	{refusal.ErrNoRoom, noRetry, unavailable, CodeInsufficientStorage,
+	{refusal.ErrDiskFull, noRetry, unavailable, CodeInsufficientStorage,
 		"The disks of the service's nodes are nearly full. Nothing of this request was recorded: send it again when the operators have made room.", "10"},
 	{errNoMemory, noRetry, unavailable, CodeInsufficientMemory,
 		"This node has no memory for the request now. Nothing of it was recorded: send it again.", "1"},
@@ -61,7 +61,7 @@ var errorMappings = []errorMapping{
 		"Another change of the service's nodes is under way. Nothing of this request was recorded: send it again.", "1"},
 	// Not a 400: the request succeeds once the nodes that are named have caught up or came back.
 	// Nothing was recorded, so the ballot that decided can be sent again unchanged.
-	{refusal.ErrStall, retryWithBackoff, unavailable, CodeReconfigurationRefused,
+	{refusal.ErrWouldStall, retryWithBackoff, unavailable, CodeReconfigurationRefused,
 		"Nothing of this request was recorded: %v. Then send it again.", "5"},
 	{refusal.ErrInvalid, noRetry, unavailable, CodeTransactionReplicationFailed,
 		"The transaction was rolled back: send the request again.", ""},

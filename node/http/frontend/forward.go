@@ -140,7 +140,7 @@ func (c *Context) buildForwardedRequest(budget time.Duration) *ForwardedRequest 
 		method = c.headRequest.Method
 	}
 	return &ForwardedRequest{
-		View: c.Session.View, Budget: budget, Peer: c.Session.PeerDER,
+		View: c.Session.View, Timeout: budget, Peer: c.Session.PeerDER,
 		Method: method, Target: c.Req.Target, Fields: c.Req.Fields, Body: c.Req.Body,
 	}
 }
@@ -210,7 +210,7 @@ func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 		return nil, err
 	}
 	// The other node has answered 504 by then.
-	ctx, cancel := context.WithTimeout(call, in.Budget)
+	ctx, cancel := context.WithTimeout(call, in.Timeout)
 	defer cancel()
 	var peer []byte
 	if len(in.Peer) > 0 {

@@ -75,7 +75,7 @@ func TestForwarding(t *testing.T) {
 		"200 x-ms-ccf-transaction-id=2.1 true", "a write")
 	r := p.seen
 	if r.Method != "POST" || r.Target != "/app/put?a=%20b" || string(r.Body) != "x" ||
-		len(r.Peer) != 1 || r.View != 2 || r.Budget != maxForwardingTimeout {
+		len(r.Peer) != 1 || r.View != 2 || r.Timeout != maxForwardingTimeout {
 		t.Errorf("what travelled: %+v", r)
 	}
 	if len(r.Fields) != 2 || r.Fields[1] != (server.Field{Name: "x-b"}) {
@@ -271,7 +271,7 @@ func TestReconfiguring(t *testing.T) {
 		t.Errorf("after %d runs: %s", runs, got)
 	}
 	// a node that has just started may catch up in this time
-	stall := fmt.Errorf("%w: 2 of 3 nodes are dead", refusal.ErrStall)
+	stall := fmt.Errorf("%w: 2 of 3 nodes are dead", refusal.ErrWouldStall)
 	runs, w.ledger.refuse = 0, stall
 	if got := w.send("POST", "/app/put", "x"); got != "200 x-ms-ccf-transaction-id=2.2 true" ||
 		runs != 4 {

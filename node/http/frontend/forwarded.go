@@ -35,13 +35,13 @@ const (
 
 // ForwardedRequest is one client's request on its way to the primary.
 type ForwardedRequest struct {
-	View   uint64        // that the session runs in; 0 when it is not pinned yet
-	Budget time.Duration // the longest wait of the receiving node, in whole milliseconds
-	Peer   []byte        // the client's TLS certificate as presented, DER; empty for none
-	Method string
-	Target string
-	Fields []server.Field
-	Body   []byte
+	View    uint64        // that the session runs in; 0 when it is not pinned yet
+	Timeout time.Duration // the longest wait of the receiving node, in whole milliseconds
+	Peer    []byte        // the client's TLS certificate as presented, DER; empty for none
+	Method  string
+	Target  string
+	Fields  []server.Field
+	Body    []byte
 }
 
 // ForwardedResponse is the primary's response.
@@ -62,7 +62,7 @@ var (
 
 // Marshal encodes a request, or refuses one that exceeds the limits.
 func (r *ForwardedRequest) Marshal() ([]byte, error) {
-	ms := r.Budget.Milliseconds()
+	ms := r.Timeout.Milliseconds()
 	if len(r.Body) > maxForwardedBody || len(r.Method) > maxMethod || len(r.Target) > maxTarget ||
 		len(r.Peer) > maxPeer || ms < 0 || ms > 1<<31 {
 		return nil, refusal.ErrTooLargeToForward
@@ -86,7 +86,7 @@ func (r *ForwardedRequest) Marshal() ([]byte, error) {
 func parseForwardedRequest(b []byte) (*ForwardedRequest, error) {
 	p := wireDecoder{rest: b}
 	p.checkVersion()
-	r := &ForwardedRequest{View: p.readUint64(), Budget: time.Duration(p.readUint32()) *
+	r := &ForwardedRequest{View: p.readUint64(), Timeout: time.Duration(p.readUint32()) *
 		time.Millisecond}
 	r.Peer = p.readBytes(maxPeer)
 	r.Method = string(p.readBytes(maxMethod))

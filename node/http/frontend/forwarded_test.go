@@ -15,7 +15,7 @@ func sampleRequests() []*ForwardedRequest {
 	return []*ForwardedRequest{
 		{Method: "GET", Target: "/", Peer: []byte{}, Body: []byte{}},
 		{
-			View: 7, Budget: 3 * time.Second, Peer: []byte{0x30, 1}, Method: "POST",
+			View: 7, Timeout: 3 * time.Second, Peer: []byte{0x30, 1}, Method: "POST",
 			Target: "/app/log?x=%20",
 			Fields: []server.Field{
 				{Name: "content-type", Value: "application/json"}, {Name: "x-empty"},
@@ -35,12 +35,12 @@ func sampleResponses() []*ForwardedResponse {
 func TestForwardedRoundTrip(t *testing.T) {
 	for _, r := range sampleRequests() {
 		b := fixture.Must(r.Marshal())(t)
-		fixture.Same(t, fixture.Must(parseForwardedRequest(b))(t), r)
+		fixture.DeepEqual(t, fixture.Must(parseForwardedRequest(b))(t), r)
 		cutAndExtended(t, b, parseForwardedRequest)
 	}
 	for _, r := range sampleResponses() {
 		b := fixture.Must(r.Marshal())(t)
-		fixture.Same(t, fixture.Must(ParseForwardedResponse(b))(t), r)
+		fixture.DeepEqual(t, fixture.Must(ParseForwardedResponse(b))(t), r)
 		cutAndExtended(t, b, ParseForwardedResponse)
 	}
 }
@@ -63,7 +63,7 @@ func cutAndExtended[T any](t *testing.T, b []byte, parse func([]byte) (T, error)
 func TestForwardedLimits(t *testing.T) {
 	r := &ForwardedRequest{Method: "GET", Fields: make([]server.Field, maxFields)}
 	b := fixture.Must(r.Marshal())(t)
-	fixture.Works(t, fixture.Err(parseForwardedRequest(b)), maxFields, "headers")
+	fixture.NoError(t, fixture.Err(parseForwardedRequest(b)), maxFields, "headers")
 	r.Fields = append(r.Fields, server.Field{})
 	fixture.Fails(t, fixture.Err(r.Marshal()), refusal.ErrTooLargeToForward, "a header too many")
 	huge := appendBytes(append([]byte{wireVersion}, make([]byte, 12)...), "")
@@ -91,7 +91,7 @@ func FuzzForwardedRequest(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := parseForwardedRequest(b)
-		if err != nil || r.Budget.Milliseconds() > 1<<31 {
+		if err != nil || r.Timeout.Milliseconds() > 1<<31 {
 			return
 		}
 		if again, err := r.Marshal(); err != nil || !bytes.Equal(again, b) {

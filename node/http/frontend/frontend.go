@@ -61,9 +61,9 @@ type Config struct {
 	MaxUncommitted uint64
 	// MaxTransaction is ledger.max_transaction_size, for the writes of requests; 0 for no limit.
 	MaxTransaction uint64
-	// NoRoom reports that the disks are too full for a write of this actor's endpoints; nil for
+	// DiskFull reports that the disks are too full for a write of this actor's endpoints; nil for
 	// never.
-	NoRoom func(actor string) bool
+	DiskFull func(actor string) bool
 	// Budget bounds the memory of requests; nil for no bound.
 	Budget *budget.Budget
 	// Receipt renders the receipt of a committed transaction, for responses that wait for it; nil

@@ -21,7 +21,7 @@ func serve(t *testing.T, iface *server.Interface, h server.Handler) func(raw str
 	go func() { done <- s.Serve(ln, iface) }()
 	t.Cleanup(func() {
 		s.Close() // never fails
-		fixture.Works(t, <-done)
+		fixture.NoError(t, <-done)
 	})
 	return func(raw string) string {
 		t.Helper()
@@ -92,7 +92,7 @@ func TestHeadWritesNothing(t *testing.T) {
 func TestHeadIsForwarded(t *testing.T) {
 	w := newWorld(t, withHeads)
 	raw := fixture.Must((&ForwardedRequest{
-		Budget: 1e9, Method: "HEAD", Target: "/app/logged",
+		Timeout: 1e9, Method: "HEAD", Target: "/app/logged",
 	}).Marshal())(t)
 	out := fixture.Must(w.front.Forwarded(t.Context(), raw))(t)
 	if a, err := ParseForwardedResponse(out); err != nil || a.Status != 405 {

@@ -28,7 +28,7 @@ func (c *Context) Decode(v any) error {
 	if c.Req.Method == http.MethodGet || len(body) == 0 {
 		body = []byte("{}")
 	}
-	body = textfile.Loose(body)
+	body = textfile.DecodeLenient(body)
 	if err := json.Unmarshal(body, v); err != nil {
 		return InvalidInput(body, err)
 	}
@@ -68,7 +68,7 @@ func (c *Context) JSON(v any) error {
 			return err
 		}
 	}
-	body, err := jsondoc.Plain(v)
+	body, err := jsondoc.MarshalInOrder(v)
 	if err != nil {
 		return fmt.Errorf("rendering a response: %w", err)
 	}
@@ -147,9 +147,9 @@ type odataError struct {
 
 // Body renders the OData error.
 func (e *Error) Body() []byte {
-	b, err := jsondoc.Plain(map[string]odataError{"error": {e.Code, e.Details, e.Message}})
+	b, err := jsondoc.MarshalInOrder(map[string]odataError{"error": {e.Code, e.Details, e.Message}})
 	if err != nil { // details hold a value that JSON cannot express
-		b, _ = jsondoc.Plain(map[string]odataError{"error": {e.Code, nil, e.Message}})
+		b, _ = jsondoc.MarshalInOrder(map[string]odataError{"error": {e.Code, nil, e.Message}})
 	}
 	return b
 }

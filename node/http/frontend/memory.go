@@ -43,9 +43,9 @@ type requestLeases struct {
 func (c *Context) ensureLeases() *requestLeases {
 	if c.memory == nil {
 		b, caller := c.Frontend.cfg.Budget, c.budgetCaller()
-		answers := b.GovernanceAnswers
+		answers := b.GovernanceResponses
 		if c.Actor == appActor {
-			answers = b.Answers
+			answers = b.Responses
 		}
 		c.memory = &requestLeases{
 			script: b.Scripts.Lease(caller), response: answers.Lease(caller),
@@ -72,7 +72,7 @@ func (c *Context) budgetCaller() budget.Caller {
 	case id.ID != "":
 		return budget.Caller(maphash.String(callerSeed, id.ID))
 	}
-	return budget.Caller(maphash.Comparable(callerSeed, c.Session.Origin()))
+	return budget.Caller(maphash.Comparable(callerSeed, c.Session.ClientPrefix()))
 }
 
 func (m *requestLeases) growLease(l *budget.Lease, size int64) bool {
@@ -96,9 +96,9 @@ func (c *Context) ChargeScript(size int64) bool {
 	return m.growLease(&m.script, size)
 }
 
-// ChargeAnswer leases memory that the response will take beside Response.Body as the handler leaves
-// it. The handler must return an error that it gets, and may then run again.
-func (c *Context) ChargeAnswer(size int64) error {
+// ChargeResponse leases memory that the response will take beside Response.Body as the handler
+// leaves it. The handler must return an error that it gets, and may then run again.
+func (c *Context) ChargeResponse(size int64) error {
 	if size <= maxUnchargedResponse || c.Frontend.cfg.Budget == nil {
 		return nil
 	}
@@ -188,7 +188,7 @@ func (c *Context) attachResponseLease() {
 		lease.Release()
 		return
 	case c.written != ledger.TxID{} || lease.Grow(size):
-		lease.Settle(size)
+		lease.ForceSize(size)
 	default:
 		lease.Release()
 		c.dropResponse()

@@ -47,7 +47,7 @@ func allocatingHandler(c *Context) error {
 // part.
 func withBudget(b **budget.Budget) func(*Config) {
 	*b = budget.New(budget.Plan{
-		Scripts: 8 * mib, Answers: 8 * mib, GovernanceAnswers: 8 * mib,
+		Scripts: 8 * mib, Responses: 8 * mib, GovernanceResponses: 8 * mib,
 		Uncommitted: 8 * mib, Unflushed: 64 * mib,
 	})
 	return func(c *Config) {
@@ -100,7 +100,7 @@ func TestUnreadAnswersRefuseOnlyTheirCaller(t *testing.T) {
 		fixture.Equal(t, len(queued.Body), 2*mib)
 		fixture.Equal(t, w.ledger.Last().Seqno, 5, "the queued request wrote once")
 		queued.Lease.Release()
-		fixture.Equal(t, b.Answers.Usage().Used, 0)
+		fixture.Equal(t, b.Responses.Usage().Used, 0)
 	})
 }
 
@@ -147,14 +147,14 @@ func TestABackupSaysThatItDroppedTheAnswerOfAWrite(t *testing.T) {
 
 func TestAForwardedAnswerCountsUntilItsCallEnds(t *testing.T) {
 	runWithBudget(t, func(t *testing.T, w *world, b *budget.Budget) {
-		request := ForwardedRequest{Budget: time.Second, Method: "GET", Target: "/app/hungry?answer=1"}
+		request := ForwardedRequest{Timeout: time.Second, Method: "GET", Target: "/app/hungry?answer=1"}
 		call, end := context.WithCancel(t.Context())
 		fixture.Must(w.front.Forwarded(call, fixture.Must(request.Marshal())(t)))(t)
 		synctest.Wait()
-		fixture.Equal(t, b.Answers.Usage().Used >= mib, true)
+		fixture.Equal(t, b.Responses.Usage().Used >= mib, true)
 		end()
 		synctest.Wait()
-		fixture.Equal(t, b.Answers.Usage().Used, 0)
+		fixture.Equal(t, b.Responses.Usage().Used, 0)
 	})
 }
 
@@ -258,7 +258,7 @@ func growingHandler(c *Context) error {
 func TestACallerAtItsOwnLimitDoesNotHoldUpOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := budget.New(budget.Plan{
-			Scripts: 192 * mib, Answers: mib, Uncommitted: mib, Unflushed: mib,
+			Scripts: 192 * mib, Responses: mib, Uncommitted: mib, Unflushed: mib,
 		})
 		w := newWorld(t, func(c *Config) {
 			c.Budget = b

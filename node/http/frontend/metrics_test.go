@@ -81,5 +81,5 @@ func TestObserver(t *testing.T) {
 		"GET /app/get 200, run 1, wrote 0.0",
 		"POST /app/fail 404, run 1, wrote 0.0", "GET /app/nowhere 404, run 1, wrote 0.0",
 	}
-	fixture.Same(t, seen, want, "saw")
+	fixture.DeepEqual(t, seen, want, "saw")
 }

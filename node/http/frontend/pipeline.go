@@ -343,7 +343,7 @@ func (c *Context) applyTransaction() error {
 	if err := c.Resp.Check(); err != nil { // before anything is written
 		return err
 	}
-	if err := c.ChargeAnswer(int64(c.Resp.Size())); err != nil {
+	if err := c.ChargeResponse(int64(c.Resp.Size())); err != nil {
 		return err
 	}
 	if !c.shouldApplyWrites() || c.tx == nil {
@@ -410,8 +410,8 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	if c.headRequest != nil {
 		return ledger.TxID{}, c.headWritesError()
 	}
-	if full := c.Frontend.cfg.NoRoom; full != nil && full(c.Actor) {
-		return ledger.TxID{}, refusal.ErrNoRoom
+	if full := c.Frontend.cfg.DiskFull; full != nil && full(c.Actor) {
+		return ledger.TxID{}, refusal.ErrDiskFull
 	}
 	if err := c.checkTxSize(); err != nil {
 		return ledger.TxID{}, err

@@ -199,7 +199,7 @@ func TestBackPressure(t *testing.T) {
 func TestFullDisks(t *testing.T) {
 	var refused []string
 	w := newWorld(t, func(c *Config) {
-		c.NoRoom = func(actor string) bool {
+		c.DiskFull = func(actor string) bool {
 			refused = append(refused, actor)
 			return len(refused) == 2
 		}

@@ -82,7 +82,7 @@ func TestABackupWaitsAsTheAnswerOfAProtocolSays(t *testing.T) {
 	p := newPair(t, withProtocol(&offered))
 	p.at = newWorld(t, withProtocol(&offered))
 	fixture.Equal(t, string(p.call("POST", "/app/v2/m?later", "").Body), "guest")
-	fixture.Equal(t, p.seen.Budget, maxForwardingTimeout+7*time.Minute,
+	fixture.Equal(t, p.seen.Timeout, maxForwardingTimeout+7*time.Minute,
 		"with the time of the endpoint")
 	req := &server.Request{Method: "POST", Target: "/app/v2/m"}
 	var resp server.Response

@@ -50,7 +50,8 @@ func TestRecordedParams(t *testing.T) {
 			fixture.Decode(t, []byte(c.Body.Text), &want)
 			// The order of the candidates is not promised.
 			lines := func(s string) []string { return slices.Sorted(strings.SplitSeq(s, "\n")) }
-			fixture.Alike(t, lines(fmt.Sprint("Exception: ", err)), lines(want.Error.Message), c.ID)
+			fixture.SlicesEqual(t, lines(fmt.Sprint("Exception: ", err)), lines(want.Error.Message),
+				c.ID)
 		case c.Status == 404:
 			if e != nil || err != nil {
 				t.Errorf("%s %s matched %v %v", c.ID, path, e, err)

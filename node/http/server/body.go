@@ -17,7 +17,7 @@ const minBodyAlloc = 512 // first allocation for a body of unknown length
 var errNoMemory = errors.New("no memory for the request")
 
 func (m *memoryClaim) reserve(n int) error {
-	if !m.slot.Take(n) {
+	if !m.slot.reserveMemory(n) {
 		return errNoMemory
 	}
 	m.reserved += n
@@ -26,7 +26,7 @@ func (m *memoryClaim) reserve(n int) error {
 
 func (m *memoryClaim) release() {
 	if m.reserved > 0 {
-		m.slot.Give(m.reserved)
+		m.slot.releaseMemory(m.reserved)
 		m.reserved = 0
 	}
 }
@@ -96,10 +96,10 @@ func (c *conn) readBody(n int) (err error) {
 // reserveBuffer claims the part of the buffer above what any connection may have.
 func (c *conn) reserveBuffer(size int) error {
 	extra := max(size-largeRead, 0)
-	if more := extra - c.bufferReserved; more > 0 && !c.claim.slot.Take(more) {
+	if more := extra - c.bufferReserved; more > 0 && !c.claim.slot.reserveMemory(more) {
 		return errNoMemory
 	} else if more < 0 {
-		c.claim.slot.Give(-more)
+		c.claim.slot.releaseMemory(-more)
 	}
 	c.bufferReserved = extra
 	return nil

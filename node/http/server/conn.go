@@ -157,7 +157,7 @@ func (c *conn) resetRequest() {
 		c.req = Request{}
 	}
 	c.betweenRequests = true
-	c.claim.slot.Heard()
+	c.claim.slot.markRequestReceived()
 }
 
 // queueResponse queues the handler's response, after those that are not finished.
@@ -364,10 +364,10 @@ func (c *conn) flushAndRead(p []byte) (int, error) {
 		c.betweenRequests, c.waitingSince = false, now
 	}
 	// an unknown client that sends a request byte by byte counts as waiting all the time
-	c.claim.slot.Wait(c.waitingSince)
+	c.claim.slot.markReading(c.waitingSince)
 	n, err := c.nc.Read(p)
 	c.sess.Answered, c.sess.Heard = c.sess.Heard, metrics.Now()
-	if !c.claim.slot.Resume() {
+	if !c.claim.slot.resumeRunning() {
 		return 0, errEvicted
 	}
 	if n > 0 {
@@ -398,9 +398,9 @@ func (c *conn) writeToSocket(p []byte) (int, error) {
 		}
 		c.writeDeadlineSetAt = now
 	}
-	c.claim.slot.Send(now)
+	c.claim.slot.markResponding(now)
 	n, err := c.nc.Write(p)
-	if !c.claim.slot.Resume() {
+	if !c.claim.slot.resumeRunning() {
 		return n, errEvicted
 	}
 	return n, err

@@ -35,7 +35,7 @@ func listenOn(t testing.TB, s *Server, iface *Interface) string {
 		s.Close() // never fails
 		// A test that ends at once may close the server before Serve has begun.
 		if err := <-done; !errors.Is(err, errServerClosed) {
-			fixture.Works(t, err, "Serve")
+			fixture.NoError(t, err, "Serve")
 		}
 	})
 	return ln.Addr().String()
@@ -182,6 +182,6 @@ func nodeInterface() *Interface {
 func newTestSession(iface *Interface) *Session {
 	iface.initSlotPool()
 	s := NewSession(iface, "", nil)
-	s.slot, _, _ = iface.slots.Enter(nil, func() error { return nil })
+	s.slot, _, _ = iface.slots.acquireSlot(nil, func() error { return nil })
 	return s
 }

@@ -93,7 +93,7 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		w, sess.slot, h.srv.streamIdleTimeout, time.Now(),
 	}}
 	req, f := readHTTP2Request(r, &iface.Limits, &mem)
-	if !sess.slot.Run() { // the connection is closed
+	if !sess.slot.startStream() { // the connection is closed
 		return
 	}
 	defer sess.slot.Done()
@@ -106,7 +106,7 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		f.fillResponse(&resp)
 		h.srv.applyErrorBody(f, r.Method, r.RequestURI, &resp)
 	case req == nil: // the stream ended early; the client reads no response
-		sess.slot.Answer()
+		sess.slot.startStreamResponse()
 		return
 	default:
 		sess.Forwards = h.forwards.Load()
@@ -132,7 +132,7 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		req.Body = nil // the client may never read the response
 	}
 	mem.release()
-	sess.slot.Answer()
+	sess.slot.startStreamResponse()
 	h.writeResponse(w, &resp, r.Method == http.MethodHead)
 }
 

@@ -69,7 +69,7 @@ func (i *Interface) initSlotPool() {
 		l := &i.Limits
 		i.slots = newSlotPool(poolLimits{
 			Soft: l.SoftCap, Hard: l.HardCap, PerAddress: l.PerAddress, Memory: l.Unfinished,
-			Reserve: l.Reserve, Patience: i.evictionTimeout,
+			Reserve: l.Reserve, EvictionTimeout: i.evictionTimeout,
 		})
 	}
 }
@@ -200,7 +200,7 @@ type Metrics struct {
 
 func (i *Interface) snapshotMetrics() InterfaceMetrics {
 	c := &i.counters
-	active, peak := i.slots.Sessions()
+	active, peak := i.slots.sessionCounts()
 	return InterfaceMetrics{
 		Active: int64(active),
 		Errors: Errors{

@@ -201,7 +201,7 @@ func (s *Session) Recognise() {
 		return
 	}
 	if s.registered = true; s.slot != nil {
-		s.slot.Known()
+		s.slot.markRegistered()
 	}
 }
 
@@ -211,9 +211,9 @@ func (s *Session) Away() {
 	switch {
 	case s.slot == nil:
 	case s.Interface.HTTP2:
-		s.slot.Answer()
+		s.slot.startStreamResponse()
 	default:
-		s.slot.Send(time.Now())
+		s.slot.markResponding(time.Now())
 	}
 }
 
@@ -224,13 +224,14 @@ func (s *Session) Back() bool {
 	case s.slot == nil:
 		return true
 	case s.Interface.HTTP2:
-		return s.slot.Again()
+		return s.slot.resumeStream()
 	}
-	return s.slot.Resume()
+	return s.slot.resumeRunning()
 }
 
-// Origin returns the client's address, or its network with IPv6. It is zero without a connection.
-func (s *Session) Origin() netip.Prefix {
+// ClientPrefix returns the client's address, or its network with IPv6. It is zero without a
+// connection.
+func (s *Session) ClientPrefix() netip.Prefix {
 	if s.slot == nil {
 		return netip.Prefix{}
 	}

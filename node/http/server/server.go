@@ -133,7 +133,7 @@ func (s *Server) removeListener(ln net.Listener) {
 // admitConn applies the session caps and starts the connection's goroutine.
 func (s *Server) admitConn(nc net.Conn, iface *Interface, base *tls.Config) {
 	ctx, cancel := context.WithCancel(s.ctx)
-	slot, overCap, evicted := iface.slots.Enter(nc.RemoteAddr(), func() error {
+	slot, overCap, evicted := iface.slots.acquireSlot(nc.RemoteAddr(), func() error {
 		cancel()
 		return nc.Close()
 	})
@@ -153,7 +153,7 @@ func (s *Server) admitConn(nc net.Conn, iface *Interface, base *tls.Config) {
 	if s.mu.closed {
 		cancel()
 		nc.Close() // the server is closing
-		slot.Leave()
+		slot.release()
 		return
 	}
 	s.mu.conns[nc] = struct{}{}
@@ -170,7 +170,7 @@ func (s *Server) serveConn(ctx context.Context, nc net.Conn, iface *Interface, b
 	slot *sessionSlot, overCap bool) {
 	defer func() {
 		nc.Close() // nothing to do about it
-		slot.Leave()
+		slot.release()
 		s.mu.Lock()
 		delete(s.mu.conns, nc)
 		s.mu.Unlock()
@@ -182,7 +182,7 @@ func (s *Server) serveConn(ctx context.Context, nc net.Conn, iface *Interface, b
 	sess := NewSession(iface, nc.RemoteAddr().String(), peer)
 	sess.slot = slot
 	if peer != nil {
-		slot.Identify(peer)
+		slot.setClientCert(peer)
 	}
 	if iface.HTTP2 {
 		s.serveHTTP2(ctx, secure, sess, overCap)

@@ -11,11 +11,11 @@ import (
 
 // poolLimits are those of an interface.
 type poolLimits struct {
-	Soft, Hard int // sessions: answered 503 above Soft, refused above Hard
-	PerAddress int // sessions of one address, answered 503 above it
-	Memory     int // bytes
-	Reserve    int // bytes beyond Memory; one client gets half of them at most
-	Patience   time.Duration
+	Soft, Hard      int // sessions: answered 503 above Soft, refused above Hard
+	PerAddress      int // sessions of one address, answered 503 above it
+	Memory          int // bytes
+	Reserve         int // bytes beyond Memory; one client gets half of them at most
+	EvictionTimeout time.Duration
 }
 
 // resourceKind is what is shared: sessions or memory.
@@ -109,9 +109,9 @@ const (
 	rankRegistered // its caller is registered with the service
 )
 
-// Enter takes a slot for a new connection, nil when there is none. When overCap is true, the
+// acquireSlot takes a slot for a new connection, nil when there is none. When overCap is true, the
 // session must be answered 503 and closed. The last result counts the evicted sessions.
-func (p *slotPool) Enter(from net.Addr,
+func (p *slotPool) acquireSlot(from net.Addr,
 	closer func() error) (slot *sessionSlot, overCap bool, evicted int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -144,8 +144,8 @@ func clientPrefix(from net.Addr) netip.Prefix {
 	return prefix
 }
 
-// Sessions returns the number of open sessions, and the highest there has been.
-func (p *slotPool) Sessions() (open, peak int) {
+// sessionCounts returns the number of open sessions, and the highest there has been.
+func (p *slotPool) sessionCounts() (open, peak int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.used[resourceSessions], p.peak
@@ -193,7 +193,7 @@ func (p *slotPool) pickVictim(requester *sessionSlot, w resourceKind,
 func (p *slotPool) isEvictable(candidate *sessionSlot, state int64, requester *sessionSlot,
 	w resourceKind, n, limit int, now time.Duration) bool {
 	kind, rank := state&(1<<stateBits-1), candidate.rank.Load()
-	idle := now-time.Duration(state>>stateBits) >= p.lim.Patience
+	idle := now-time.Duration(state>>stateBits) >= p.lim.EvictionTimeout
 	switch {
 	case kind == stateRunning:
 		return false
@@ -202,10 +202,11 @@ func (p *slotPool) isEvictable(candidate *sessionSlot, state int64, requester *s
 			p.byAddr[candidate.addr][w] > limit/2
 	case kind == stateResponding:
 		return idle
-	case rank == rankSilent && w == resourceSessions && now-candidate.openedAt >= p.lim.Patience/5:
+	case rank == rankSilent && w == resourceSessions && now-candidate.openedAt >=
+		p.lim.EvictionTimeout/5:
 		return true
 	}
-	return now-candidate.openedAt >= p.lim.Patience || p.byAddr[candidate.addr][w] >
+	return now-candidate.openedAt >= p.lim.EvictionTimeout || p.byAddr[candidate.addr][w] >
 		p.usedByAddr(requester.addr, w)+n
 }
 
@@ -216,8 +217,8 @@ func (p *slotPool) usedByAddr(from netip.Prefix, w resourceKind) int {
 	return 0
 }
 
-// Leave returns the session's slot and memory to the pool.
-func (p *sessionSlot) Leave() {
+// release returns the session's slot and memory to the pool.
+func (p *sessionSlot) release() {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
 	p.releaseLocked()
@@ -252,16 +253,17 @@ func (p *sessionSlot) addUsage(w resourceKind, n int) {
 	}
 }
 
-// Identify names the session's client by its certificate, before the session takes memory.
-func (p *sessionSlot) Identify(certificate []byte) {
+// setClientCert names the session's client by its certificate, before the session takes memory.
+func (p *sessionSlot) setClientCert(certificate []byte) {
 	c := clientID{certificate: sha256.Sum256(certificate)}
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
 	p.client = c
 }
 
-// Take reserves n bytes of memory, evicting other sessions if necessary. It reports success.
-func (p *sessionSlot) Take(n int) bool {
+// reserveMemory reserves n bytes of memory, evicting other sessions if necessary. It reports
+// success.
+func (p *sessionSlot) reserveMemory(n int) bool {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
 	p.pool.evictUntilFits(p, resourceMemory, n, p.pool.lim.Memory)
@@ -276,8 +278,8 @@ func (p *sessionSlot) Take(n int) bool {
 	return true
 }
 
-// Give returns n bytes of memory to the pool.
-func (p *sessionSlot) Give(n int) {
+// releaseMemory returns n bytes of memory to the pool.
+func (p *sessionSlot) releaseMemory(n int) {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
 	if p.usage[resourceSessions] > 0 { // otherwise all was returned at its eviction

@@ -20,7 +20,7 @@ func newPoolFixture(t *testing.T, lim poolLimits) *poolFixture {
 	if lim.PerAddress == 0 {
 		lim.PerAddress = lim.Soft
 	}
-	lim.Patience = patience
+	lim.EvictionTimeout = patience
 	h := &poolFixture{slotPool: newSlotPool(lim), t: t, gone: map[*sessionSlot]bool{}}
 	h.time = h.epoch
 	h.now = func() time.Time { return h.time }
@@ -32,12 +32,12 @@ func newPoolFixture(t *testing.T, lim poolLimits) *poolFixture {
 func (h *poolFixture) enter(from string) (entered *sessionSlot) {
 	h.t.Helper()
 	var made *sessionSlot
-	made, overCap, _ := h.Enter(tcpAddr(from), func() error {
+	made, overCap, _ := h.acquireSlot(tcpAddr(from), func() error {
 		h.gone[made] = true
 		return nil
 	})
 	if made != nil && overCap {
-		made.Leave()
+		made.release()
 		return nil
 	}
 	return made
@@ -60,17 +60,17 @@ func (h *poolFixture) fill(n int, from string, as func(*sessionSlot)) (all []*se
 
 // asRegistered puts a session between two requests of a user.
 func asRegistered(p *sessionSlot) {
-	p.Resume()
-	p.Heard()
-	p.Known()
-	p.Wait(p.pool.now())
+	p.resumeRunning()
+	p.markRequestReceived()
+	p.markRegistered()
+	p.markReading(p.pool.now())
 }
 
 // asAnonymous puts it between two requests of an anonymous client.
 func asAnonymous(p *sessionSlot) {
-	p.Resume()
-	p.Heard()
-	p.Wait(p.pool.now())
+	p.resumeRunning()
+	p.markRequestReceived()
+	p.markReading(p.pool.now())
 }
 
 const (
@@ -82,8 +82,12 @@ const crowd, other, proxy = "10.0.0.1", "10.0.0.2", "10.0.0.3"
 
 // When all slots are taken, which session is evicted for which.
 func TestWhichSessionIsEvicted(t *testing.T) {
-	running := func(p *sessionSlot) { p.Resume() }
-	sending := func(p *sessionSlot) { asAnonymous(p); p.Resume(); p.Send(p.pool.now()) }
+	running := func(p *sessionSlot) { p.resumeRunning() }
+	sending := func(p *sessionSlot) {
+		asAnonymous(p)
+		p.resumeRunning()
+		p.markResponding(p.pool.now())
+	}
 	for _, tt := range []struct {
 		name  string
 		as    func(*sessionSlot)
@@ -130,11 +134,11 @@ func TestOneAddressLeavesHalf(t *testing.T) {
 func TestSingleProxyMayUseAllSlots(t *testing.T) {
 	h := newPoolFixture(t, poolLimits{Soft: 1000, Hard: 1010, Memory: 1 << 30})
 	for _, p := range h.fill(1000, "127.0.0.1", asRegistered) {
-		if !p.Take(1 << 20) {
+		if !p.reserveMemory(1 << 20) {
 			t.Fatal("a client of the proxy gets no memory")
 		}
 	}
-	if open, peak := h.Sessions(); open != 1000 || peak != 1000 || len(h.gone) > 0 {
+	if open, peak := h.sessionCounts(); open != 1000 || peak != 1000 || len(h.gone) > 0 {
 		t.Errorf("%d open, %d made room", open, len(h.gone))
 	}
 }
@@ -162,15 +166,15 @@ func TestLowestRankIsEvictedFirst(t *testing.T) {
 func TestAFullHardCapIsCleared(t *testing.T) {
 	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 15})
 	for range 20 {
-		h.Enter(tcpAddr(crowd), func() error { return nil })
+		h.acquireSlot(tcpAddr(crowd), func() error { return nil })
 	}
-	if open, _ := h.Sessions(); open != 15 {
+	if open, _ := h.sessionCounts(); open != 15 {
 		t.Fatalf("%d open", open)
 	}
 	if h.enter(other) == nil {
 		t.Error("nobody made room")
 	}
-	if open, _ := h.Sessions(); open != 10 {
+	if open, _ := h.sessionCounts(); open != 10 {
 		t.Errorf("%d open", open)
 	}
 	low := newPoolFixture(t, poolLimits{Soft: 1000, Hard: 5})
@@ -199,27 +203,27 @@ func TestMemory(t *testing.T) {
 	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 12, Memory: 100})
 	hogs := h.fill(4, crowd, nil)
 	for _, p := range hogs {
-		if !p.Take(25) {
+		if !p.reserveMemory(25) {
 			t.Fatal("no memory although there is some")
 		}
 	}
 	late := h.fill(1, crowd, nil)[0]
-	if late.Take(1) {
+	if late.reserveMemory(1) {
 		t.Error("more memory than there is")
 	}
 	one := h.fill(1, other, nil)[0]
-	if !one.Take(30) || len(h.gone) != 2 || h.used[resourceMemory] != 80 {
+	if !one.reserveMemory(30) || len(h.gone) != 2 || h.used[resourceMemory] != 80 {
 		t.Fatalf("%d made room, %d bytes are taken", len(h.gone), h.used[resourceMemory])
 	}
 	for _, p := range hogs {
-		p.Give(25)
-		if h.gone[p] && (p.Resume() || p.Take(1)) {
+		p.releaseMemory(25)
+		if h.gone[p] && (p.resumeRunning() || p.reserveMemory(1)) {
 			t.Error("a session that made room goes on")
 		}
-		p.Leave()
+		p.release()
 	}
-	one.Leave()
-	late.Leave()
+	one.release()
+	late.release()
 	if h.used != [numResources]int{} || len(h.byAddr) > 0 || len(h.slots) > 0 {
 		t.Errorf("left behind: %v %v", h.used, h.byAddr)
 	}
@@ -229,45 +233,45 @@ func TestMemory(t *testing.T) {
 func TestStreams(t *testing.T) {
 	h := newPoolFixture(t, poolLimits{Soft: 1, Hard: 1})
 	p := h.fill(1, crowd, nil)[0]
-	p.Run()
-	p.Run()
-	p.Answer()
+	p.startStream()
+	p.startStream()
+	p.startStreamResponse()
 	h.time = h.time.Add(time.Hour)
 	if h.enter(other) != nil {
 		t.Error("a session yields although a request runs")
 	}
-	p.Answer()
+	p.startStreamResponse()
 	p.Done()
 	if h.enter(other) != nil {
 		t.Error("a session yields while its client takes an answer")
 	}
 	p.Done()
-	if h.enter(other) == nil || p.Run() {
+	if h.enter(other) == nil || p.startStream() {
 		t.Error("a session keeps its place, or runs without one")
 	}
 }
 
 // A session that resumes while others want its slot is either evicted or runs, never both.
 func TestRunningSessionIsNeverEvicted(t *testing.T) {
-	pool := newSlotPool(poolLimits{Soft: 1, Hard: 1, PerAddress: 1, Patience: patience})
+	pool := newSlotPool(poolLimits{Soft: 1, Hard: 1, PerAddress: 1, EvictionTimeout: patience})
 	for range 2000 {
-		p, _, _ := pool.Enter(tcpAddr(crowd), func() error { return nil })
-		p.Wait(time.Now().Add(-time.Hour))
+		p, _, _ := pool.acquireSlot(tcpAddr(crowd), func() error { return nil })
+		p.markReading(time.Now().Add(-time.Hour))
 		p.openedAt = -time.Hour
 		var took *sessionSlot
 		var ran bool
 		var both sync.WaitGroup
 		both.Go(func() {
-			took, _, _ = pool.Enter(tcpAddr(crowd), func() error { return nil })
+			took, _, _ = pool.acquireSlot(tcpAddr(crowd), func() error { return nil })
 		})
-		both.Go(func() { ran = p.Resume() })
+		both.Go(func() { ran = p.resumeRunning() })
 		both.Wait()
 		if ran == (took != nil) {
 			t.Fatalf("ran %v, made room %v", ran, took != nil)
 		}
-		p.Leave()
+		p.release()
 		if took != nil {
-			took.Leave()
+			took.release()
 		}
 	}
 }
@@ -277,7 +281,7 @@ func TestRunningSessionIsNeverEvicted(t *testing.T) {
 func TestStreamProgressDelaysEviction(t *testing.T) {
 	for name, as := range map[string]func(*sessionSlot){
 		"sent by a user":       asRegistered,
-		"read by a stranger":   func(p *sessionSlot) { p.Run(); p.Answer() },
+		"read by a stranger":   func(p *sessionSlot) { p.startStream(); p.startStreamResponse() },
 		"sent by a stranger":   asAnonymous,
 		"a user who is silent": asRegistered,
 	} {
@@ -287,7 +291,7 @@ func TestStreamProgressDelaysEviction(t *testing.T) {
 			h.time = h.time.Add(patience / 2)
 			for _, p := range all {
 				if name != "a user who is silent" {
-					p.Move(h.time)
+					p.recordProgress(h.time)
 				}
 			}
 		}
@@ -302,16 +306,16 @@ func TestTheReserveIsForClientsThatHaveLittle(t *testing.T) {
 	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 10, Memory: 60, Reserve: 20})
 	of := func(certificate string) *sessionSlot {
 		p := h.enter("10.0.0.1")
-		p.Identify([]byte(certificate))
-		p.Known()
+		p.setClientCert([]byte(certificate))
+		p.markRegistered()
 		return p
 	}
 	first, second, other := of("a"), of("a"), of("b")
-	fixture.Equal(t, first.Take(60), true)
-	fixture.Equal(t, second.Take(1), false, "the same client")
-	fixture.Equal(t, other.Take(10), true, "another client")
-	fixture.Equal(t, other.Take(1), false, "more than half of the reserve")
-	first.Leave()
-	other.Leave()
+	fixture.Equal(t, first.reserveMemory(60), true)
+	fixture.Equal(t, second.reserveMemory(1), false, "the same client")
+	fixture.Equal(t, other.reserveMemory(10), true, "another client")
+	fixture.Equal(t, other.reserveMemory(1), false, "more than half of the reserve")
+	first.release()
+	other.release()
 	fixture.Equal(t, len(h.byClient), 0, "clients that are remembered")
 }

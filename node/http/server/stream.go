@@ -102,7 +102,7 @@ func (m *streamDeadline) extendDeadline() error {
 		return nil
 	}
 	m.setAt = now
-	m.slot.Move(now)
+	m.slot.recordProgress(now)
 	// it ends the stream in both directions
 	return http.NewResponseController(m.w).SetWriteDeadline(now.Add(m.timeout))
 }

@@ -61,12 +61,12 @@ func appendStatus(out []byte, status int) []byte {
 	out = append(out, "HTTP/1.1 "...)
 	out = strconv.AppendInt(out, int64(status), 10)
 	out = append(out, ' ')
-	out = append(out, Reason(status)...)
+	out = append(out, ReasonPhrase(status)...)
 	return append(out, "\r\n"...)
 }
 
-// Reason returns the reason phrase of a status.
-func Reason(status int) string {
+// ReasonPhrase returns the reason phrase of a status.
+func ReasonPhrase(status int) string {
 	if r, ok := reasonPhrases[status]; ok {
 		return r
 	}

@@ -36,15 +36,15 @@ func TestExactlyOneServiceResults(t *testing.T) {
 			for i, self := range nodes {
 				before, network := random.IntN(30),
 					rand.New(rand.NewPCG(uint64(round), uint64(10+i)))
-				v := &Vote{Self: self, Retry: 5 * time.Millisecond, Limit: time.Second}
-				v.Save, v.Show = func(Record) error { return nil }, func(Ballot) {}
+				v := &Vote{Self: self, RetryDelay: 5 * time.Millisecond, Timeout: time.Second}
+				v.Save, v.Publish = func(Record) error { return nil }, func(Ballot) {}
 				var asking sync.Mutex
 				for _, o := range nodes {
 					if o.Address != self.Address {
 						v.Others = append(v.Others, o.Address)
 					}
 				}
-				v.Ask = func(_ context.Context, address string) (Candidate, error) {
+				v.Probe = func(_ context.Context, address string) (Candidate, error) {
 					asking.Lock()
 					there, back := network.IntN(10), network.IntN(10)
 					asking.Unlock()
@@ -62,7 +62,7 @@ func TestExactlyOneServiceResults(t *testing.T) {
 					time.Sleep(time.Duration(before) * time.Millisecond)
 					self.Open = true
 					show(self)
-					switch chosen, err := v.Sole(t.Context()); {
+					switch chosen, err := v.CheckSole(t.Context()); {
 					case err != nil:
 						t.Error(err)
 					case chosen.Address == self.Address:
@@ -121,7 +121,7 @@ func answers() map[string]Candidate {
 
 func TestParseResponses(t *testing.T) {
 	for text, want := range answers() {
-		fixture.Same(t, fixture.Must(parseCandidate("a:1", []byte(text)))(t, text), want, text)
+		fixture.DeepEqual(t, fixture.Must(parseCandidate("a:1", []byte(text)))(t, text), want, text)
 	}
 	for _, text := range []string{``, `{}`, `{"service_status":"Recovering"}`,
 		`{"service_status":"Opening","current_service_create_txid":"2.1"}`, `[1]`,

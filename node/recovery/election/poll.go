@@ -33,7 +33,7 @@ func (v *Vote) pollNodes(ctx context.Context, addresses []string) map[string]Can
 	responses := map[string]Candidate{}
 	for _, address := range addresses {
 		wg.Go(func() {
-			if c, err := v.Ask(ctx, address); err == nil {
+			if c, err := v.Probe(ctx, address); err == nil {
 				mu.Lock()
 				responses[address] = v.maskOwnService(c)
 				mu.Unlock()
@@ -65,8 +65,8 @@ const maxResponse = 1 << 20
 // certificate. A node that joins, or still reads its ledger, has no other way to answer.
 const NoticePath = "/node/lineage"
 
-// Network asks a node over HTTP. That is GET /node/network if it has a ledger.
-func Network(ctx context.Context, address string) (Candidate, error) {
+// ProbeHTTP asks a node over HTTP. That is GET /node/network if it has a ledger.
+func ProbeHTTP(ctx context.Context, address string) (Candidate, error) {
 	b, err := httpGet(ctx, "https://"+address+"/node/network")
 	if errors.Is(err, errNoLedger) { // the interface has a self-signed certificate
 		b, err = httpGet(ctx, "https://"+address+"/node/state?lineage=true")

@@ -11,15 +11,16 @@ import (
 // one probe.
 const maxSolePolls = 3
 
-// Sole checks that no other node reopens the service, too. It returns the node that this one must
-// give way to, or Self. The caller must first show that it reopens the service, and call CheckSole
-// before that has any effect. All nodes do it in this order, so of two nodes at least the one that
-// asks later sees the other. The node with the shorter ledger ends. The other one waits for that,
-// but gives way if the first one serves users already. A veto that shows only now is an error.
-func (v *Vote) Sole(ctx context.Context) (Candidate, error) {
+// CheckSole checks that no other node reopens the service, too. It returns the node that this one
+// must give way to, or Self. The caller must first show that it reopens the service, and call
+// CheckSole before that has any effect. All nodes do it in this order, so of two nodes at least the
+// one that asks later sees the other. The node with the shorter ledger ends. The other one waits
+// for that, but gives way if the first one serves users already. A veto that shows only now is an
+// error.
+func (v *Vote) CheckSole(ctx context.Context) (Candidate, error) {
 	self := v.Self
 	self.Open = true
-	limited, cancel := context.WithTimeout(ctx, v.Limit)
+	limited, cancel := context.WithTimeout(ctx, v.Timeout)
 	defer cancel()
 	for attempt := 1; ; attempt++ {
 		responses := v.pollNodes(ctx, v.Others)
@@ -48,7 +49,7 @@ func (v *Vote) Sole(ctx context.Context) (Candidate, error) {
 				// It stays: members opened it, or it cannot reach this node.
 				return rival, v.setVeto(v.computeVeto(responses))
 			}
-		case <-time.After(v.Retry):
+		case <-time.After(v.RetryDelay):
 		}
 	}
 }

@@ -39,16 +39,16 @@ func (v Veto) Advice() string {
 	return fmt.Sprintf("%s showed a service that may have been opened, and the ledger here lacks it: join that service if it is open, or else start that node with command Recover", v.Address)
 }
 
-// Recall completes a node's own Candidate from its disk: the record of an earlier start, and the
+// Restore completes a node's own Candidate from its disk: the record of an earlier start, and the
 // files that its recovery did not read.
-func (c *Candidate) Recall(r Record, left *lineage.Leftovers) {
+func (c *Candidate) Restore(r Record, left *lineage.Leftovers) {
 	c.Choice, c.Veto = r.Choice, r.Veto
 	if left.Supersedes(c.Services) {
 		c.Veto = Veto{Address: c.Address, Opened: true}
 	}
 	signed, ok := left.Signed[c.Service]
-	if ok && lineage.Later(recovery.Behind(signed), c.Created) {
-		c.Reached = recovery.Behind(signed)
+	if ok && lineage.Later(recovery.FirstTxIDAfter(signed), c.Created) {
+		c.Reached = recovery.FirstTxIDAfter(signed)
 	}
 }
 
@@ -109,9 +109,10 @@ func (v *Vote) setVeto(veto Veto) error {
 	return v.persistRecord()
 }
 
-// Warn is for a node that cannot recover its ledger. It waits until no other node can reopen an
-// older service unawares: each has a veto or is not behind, or one is open. It also ends with ctx.
-func (v *Vote) Warn(ctx context.Context) {
+// AwaitVetoes is for a node that cannot recover its ledger. It waits until no other node can reopen
+// an older service unawares: each has a veto or is not behind, or one is open. It also ends with
+// ctx.
+func (v *Vote) AwaitVetoes(ctx context.Context) {
 	safe := map[string]bool{}
 	for {
 		for address, c := range v.pollNodes(ctx, v.Others) {

@@ -156,9 +156,9 @@ func asking(answer *Candidate, saved *Record) *Vote {
 	self := at("b:1", 4, 10)
 	self.Service, self.Key, self.Services = "first", "new", first
 	return &Vote{
-		Self: self, Others: []string{"a:1"}, Retry: time.Millisecond, Limit: time.Second,
-		Ask:  func(context.Context, string) (Candidate, error) { return *answer, nil },
-		Save: func(r Record) error { *saved = r; return nil }, Show: func(Ballot) {},
+		Self: self, Others: []string{"a:1"}, RetryDelay: time.Millisecond, Timeout: time.Second,
+		Probe: func(context.Context, string) (Candidate, error) { return *answer, nil },
+		Save:  func(r Record) error { *saved = r; return nil }, Publish: func(Ballot) {},
 	}
 }
 
@@ -176,7 +176,7 @@ func TestVetoAfterTheElection(t *testing.T) {
 		"serves this node's service": {own, Veto{}},
 	} {
 		var saved Record
-		chosen, err := asking(&c.shown, &saved).Sole(t.Context())
+		chosen, err := asking(&c.shown, &saved).CheckSole(t.Context())
 		fixture.Equal(t, saved.Veto, c.want, name)
 		fixture.Equal(t, err == nil && chosen.Address == "b:1", c.want == Veto{}, name, err)
 	}
@@ -200,7 +200,7 @@ func TestANodeThatCannotRecoverWarns(t *testing.T) {
 			defer cancel()
 			v := asking(&c.shown, nil)
 			v.Self.Services = second
-			v.Warn(ctx)
+			v.AwaitVetoes(ctx)
 			fixture.Equal(t, ctx.Err() == nil, c.ends, name)
 		})
 	}

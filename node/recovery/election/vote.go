@@ -80,18 +80,18 @@ func (c Candidate) ranksBelow(o Candidate) bool {
 //
 // Invariant: a vote is on the disk before it is published, and never changes for one service.
 type Vote struct {
-	Self   Candidate
-	Others []string      // their addresses, each once
-	Retry  time.Duration // the delay between two probes of a node
-	Limit  time.Duration // how long to wait for all responses; after that a majority is enough
+	Self       Candidate
+	Others     []string      // their addresses, each once
+	RetryDelay time.Duration // the delay between two probes of a node
+	Timeout    time.Duration // how long to wait for all responses; after that a majority is enough
 	// Minority lets this node go on after the timeout even if too few nodes answer.
 	Minority bool
-	// Ask probes the node at an address. After an error it is probed again.
-	Ask func(ctx context.Context, address string) (Candidate, error)
+	// Probe probes the node at an address. After an error it is probed again.
+	Probe func(ctx context.Context, address string) (Candidate, error)
 	// Save writes this node's vote and veto to the disk.
 	Save func(Record) error
-	// Show is called with what other nodes may see from now on.
-	Show func(Ballot)
+	// Publish is called with what other nodes may see from now on.
+	Publish func(Ballot)
 	// Over reports whether members opened the service.
 	Over func() bool
 	Log  *slog.Logger
@@ -118,15 +118,15 @@ const (
 	voteSettleDelay = 10 * time.Second
 )
 
-// Others returns the addresses without self, each once.
-func Others(addresses []string, self string) []string {
+// OtherAddresses returns the addresses without self, each once.
+func OtherAddresses(addresses []string, self string) []string {
 	list := slices.Compact(slices.Sorted(slices.Values(addresses)))
 	return slices.DeleteFunc(list, func(a string) bool { return a == self })
 }
 
-// Late reports whether a ledger names other nodes of a list, but not the node that has this copy.
+// IsLate reports whether a ledger names other nodes of a list, but not the node that has this copy.
 // If it names none of the list, all nodes have new addresses, and Late returns false.
-func Late(list []string, own string, named []string) bool {
+func IsLate(list []string, own string, named []string) bool {
 	return !slices.Contains(named, own) &&
 		slices.ContainsFunc(list, func(a string) bool { return slices.Contains(named, a) })
 }
@@ -140,7 +140,7 @@ func (v *Vote) Run(ctx context.Context) (Candidate, error) {
 			return v.Self, err
 		}
 	}
-	deadline := time.Now().Add(v.Limit)
+	deadline := time.Now().Add(v.Timeout)
 	for due := deadline; ; {
 		r := v.runRound(ctx)
 		if ctx.Err() != nil {
@@ -167,7 +167,7 @@ func (v *Vote) Run(ctx context.Context) (Candidate, error) {
 			v.publishBallot()
 			continue
 		}
-		delay := v.Retry
+		delay := v.RetryDelay
 		if vetoed || !time.Now().Before(due) {
 			v.reportWaiting(&r)
 			delay = max(delay, slowPollInterval)
@@ -214,7 +214,7 @@ func (v *Vote) publishBallot() {
 	if !s.Reached.IsZero() {
 		b.Reached = s.Reached.String()
 	}
-	v.Show(b)
+	v.Publish(b)
 }
 
 // reportWaiting logs and publishes why this node does not go on, once for each reason.

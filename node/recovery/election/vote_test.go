@@ -86,8 +86,8 @@ func (s *simCluster) up(h *host) {
 	h.stop, h.ended, h.gaveWay = cancel, make(chan struct{}), ""
 	self := Candidate{Address: h.address, Service: h.services.Newest().Key, Created: h.end}
 	self.Services = h.services
-	self.Recall(Record{Choice: h.disk, Veto: h.veto}, &h.left)
-	others := Others(h.list, h.address)
+	self.Restore(Record{Choice: h.disk, Veto: h.veto}, &h.left)
+	others := OtherAddresses(h.list, h.address)
 	self.Nodes, self.Members, self.Late = len(others)+1, h.nodes, h.late
 	show := func(f func(c *Candidate)) {
 		s.mu.Lock()
@@ -102,9 +102,9 @@ func (s *simCluster) up(h *host) {
 		}
 	}
 	v := &Vote{
-		Self: self, Others: others, Retry: 10 * time.Millisecond, Limit: 2 * time.Second,
+		Self: self, Others: others, RetryDelay: 10 * time.Millisecond, Timeout: 2 * time.Second,
 		Minority: h.minority,
-		Ask: func(ctx context.Context, address string) (Candidate, error) {
+		Probe: func(ctx context.Context, address string) (Candidate, error) {
 			return s.poll(ctx, h, s.names[address])
 		},
 		Save: func(r Record) error {
@@ -116,7 +116,7 @@ func (s *simCluster) up(h *host) {
 			s.delay() // it may be stopped before another node sees the vote
 			return ctx.Err()
 		},
-		Show: func(b Ballot) {
+		Publish: func(b Ballot) {
 			show(func(c *Candidate) { c.Choice, c.Veto, h.waiting = b.Choice, b.Veto, b.Waiting })
 		},
 		Over: func() bool { return false }, Log: slog.New(slog.NewTextHandler(&h.log, nil)),
@@ -361,7 +361,7 @@ func TestARecordOutlivesTheProcess(t *testing.T) {
 	dir := t.TempDir()
 	read := func(want Record) {
 		t.Helper()
-		fixture.Gives(ReadRecord(dir, want.Service))(t, want)
+		fixture.Returns(ReadRecord(dir, want.Service))(t, want)
 	}
 	read(Record{Service: "first"})
 	fixture.Write(t, filepath.Join(dir, RecordName), `{"service":"first","vote":"c:1"}`)
@@ -376,7 +376,7 @@ func TestARecordOutlivesTheProcess(t *testing.T) {
 	}
 	read(Record{Service: "first"})
 	path := filepath.Join(dir, "self-healing-vote.json") // operators know it by this name
-	fixture.Alike(t, fixture.Find(t, dir, "*"), []string{path})
+	fixture.SlicesEqual(t, fixture.Find(t, dir, "*"), []string{path})
 	for _, text := range []string{
 		"", "{", `{"vote":"b:1"}`, `{"service":"second","veto":{"opened":true}}`,
 		`{"service":"second","vote":"` + strings.Repeat("b", 1<<20) + `:1"}`,
@@ -401,7 +401,7 @@ func TestLateNodes(t *testing.T) {
 		{[]string{"d:1", "e:1"}, false}, // all nodes have new addresses
 		{nil, false},
 	} {
-		fixture.Equal(t, Late(list, "c:1", c.named), c.want, c.named)
+		fixture.Equal(t, IsLate(list, "c:1", c.named), c.want, c.named)
 	}
 }
 
@@ -442,7 +442,7 @@ func TestWhatWasToldOutlivesABlackout(t *testing.T) {
 				decided++
 				if !has[address] {
 					t.Errorf("seed %d: %s goes on without %v, which was told to be committed: %+v",
-						seed, address, left.Told, left.Copies)
+						seed, address, left.Committed, left.Copies)
 				}
 			}
 		})

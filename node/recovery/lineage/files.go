@@ -15,16 +15,16 @@ import (
 	"concordat/ledger/snapshot"
 )
 
-// InLedger returns the services of a ledger. Each begins a file, so it reads one entry of each
+// ReadLedger returns the services of a ledger. Each begins a file, so it reads one entry of each
 // file. They were all opened, because the files of a recovery have a mark until then.
-func InLedger(d *chunk.Dir) (l Lineage) {
+func ReadLedger(d *chunk.Dir) (l Lineage) {
 	for _, file := range d.Chunks() {
 		e, err := d.Parse(file.First)
 		if err != nil {
 			continue // the recovery reports damage
 		}
 		if row, ok := serviceRow(e); ok {
-			l = l.With(Of(row))
+			l = l.With(FromRow(row))
 		}
 	}
 	return l
@@ -54,9 +54,9 @@ func (l *Leftovers) Supersedes(own Lineage) bool {
 	return l.Newest.Generation > own.Newest().Generation
 }
 
-// Beside reads the ledger files in and below a directory that are not part of its ledger d. It
-// reads each file as far as it can.
-func Beside(ctx context.Context, dir string, d *chunk.Dir) (*Leftovers, error) {
+// ScanLeftovers reads the ledger files in and below a directory that are not part of its ledger d.
+// It reads each file as far as it can.
+func ScanLeftovers(ctx context.Context, dir string, d *chunk.Dir) (*Leftovers, error) {
 	used := map[string]bool{}
 	for _, file := range slices.Concat(d.Chunks(), d.Covered()) {
 		used[filepath.Clean(file.Path)] = true
@@ -104,7 +104,7 @@ func (l *Leftovers) AddSnapshot(s *snapshot.State, path string) {
 
 func (l *Leftovers) addIfOpen(row *tables.ServiceInfo, path string) {
 	if row.Status == tables.ServiceOpen {
-		l.Add(Of(row), path)
+		l.Add(FromRow(row), path)
 	}
 }
 

@@ -23,8 +23,8 @@ type Service struct {
 	Key string `json:"key_id,omitempty"`
 }
 
-// Of returns the service that a row describes.
-func Of(row *tables.ServiceInfo) Service {
+// FromRow returns the service that a row describes.
+func FromRow(row *tables.ServiceInfo) Service {
 	s := Service{Key: KeyOf(row.Cert)}
 	if row.RecoveryCount != nil {
 		s.Generation = *row.RecoveryCount
@@ -54,8 +54,8 @@ func (l Lineage) With(s Service) Lineage {
 	return append(l[:at:at], s)
 }
 
-// Short returns at most Max services: the first one, and the newest.
-func (l Lineage) Short() Lineage {
+// Abridged returns at most Max services: the first one, and the newest.
+func (l Lineage) Abridged() Lineage {
 	if len(l) <= Max {
 		return l
 	}

@@ -19,7 +19,7 @@ func twice(t *testing.T) (dir string, d *chunk.Dir, l Lineage) {
 	fixture.Check(t, os.CopyFS(dir,
 		os.DirFS(fixture.Dir(t, "ccf-services", "recover_twice_log", "ledger"))))
 	d = fixture.Must(chunk.OpenDir(dir))(t)
-	return dir, d, InLedger(d)
+	return dir, d, ReadLedger(d)
 }
 
 func TestServicesOfALedger(t *testing.T) {
@@ -42,13 +42,13 @@ func TestLeftoversShowAnOpenedService(t *testing.T) {
 			to := filepath.Join(dir, strings.Replace(place, "%", file.Name.String(), 1))
 			fixture.Check(t, os.MkdirAll(filepath.Dir(to), 0o755))
 			fixture.Check(t, os.Rename(file.Path, to))
-			if begins && len(InLedger(fixture.Must(chunk.OpenDir(dir))(t))) == 2 {
+			if begins && len(ReadLedger(fixture.Must(chunk.OpenDir(dir))(t))) == 2 {
 				break
 			}
 		}
 		d = fixture.Must(chunk.OpenDir(dir))(t)
-		left := fixture.Must(Beside(t.Context(), dir, d))(t)
-		fixture.Alike(t, InLedger(d), all[:2], place)
+		left := fixture.Must(ScanLeftovers(t.Context(), dir, d))(t)
+		fixture.SlicesEqual(t, ReadLedger(d), all[:2], place)
 		fixture.Equal(t, left.Newest, all.Newest(), place)
 		fixture.Equal(t, left.Supersedes(all[:2]) && !left.Supersedes(all), true, place)
 		fixture.Equal(t, len(left.Signed), 1, place)
@@ -73,7 +73,7 @@ func TestALongLineageKeepsBothEnds(t *testing.T) {
 	var l Lineage
 	for i := range uint64(Max + 1) {
 		l = l.With(Service{Generation: i})
-		short := l.Short()
+		short := l.Abridged()
 		fixture.Equal(t, len(short), min(len(l), Max))
 		fixture.Equal(t, [2]Service{short[0], short.Newest()}, [2]Service{l[0], l.Newest()})
 	}

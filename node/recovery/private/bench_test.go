@@ -82,7 +82,7 @@ func (l *benchLedger) start(s ledger.Seqno) int {
 
 func (l *benchLedger) replay(dir string) *Replay {
 	return &Replay{
-		Dir: dir, Entries: l.read, Secrets: prefix.Known{Chain: l.chain},
+		Dir: dir, Entries: l.read, Secrets: prefix.ChainSecrets{Chain: l.chain},
 		ViewAt: func(ledger.Seqno) ledger.View { return 2 },
 		Last:   ledger.TxID{View: 2, Seqno: benchCount}, Root: l.root,
 	}

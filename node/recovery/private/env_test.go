@@ -41,7 +41,7 @@ func newTestEnv(t testing.TB, seed uint64) *testEnv {
 	}
 	w.tree.Append(ledger.Digest{}) // every tree has this leaf before the first transaction
 	w.addSecret(1)
-	w.p = prefix.New(prefix.Origin{}, prefix.Known{Chain: w.chain}, 0, w.viewAt)
+	w.p = prefix.New(prefix.Origin{}, prefix.ChainSecrets{Chain: w.chain}, 0, w.viewAt)
 	return w
 }
 
@@ -69,7 +69,7 @@ func (w *testEnv) add(ws ledger.WriteSet) {
 	w.entries, w.views = append(w.entries, raw), append(w.views, w.view)
 	w.tree.Append(leaf)
 	w.store.Apply(id, ws)
-	fixture.Must(w.p.Entry(raw))(w.t)
+	fixture.Must(w.p.VerifyNext(raw))(w.t)
 }
 
 func (w *testEnv) sign() {
@@ -144,7 +144,7 @@ func (w *testEnv) read(first, last ledger.Seqno, maxBytes int) (raw []byte,
 // replay returns a Replay of the whole ledger.
 func (w *testEnv) replay() *Replay {
 	return &Replay{
-		Entries: w.read, Secrets: prefix.Known{Chain: w.chain}, ViewAt: w.viewAt,
+		Entries: w.read, Secrets: prefix.ChainSecrets{Chain: w.chain}, ViewAt: w.viewAt,
 		Last: w.id(w.last()), Root: w.tree.Root(),
 	}
 }

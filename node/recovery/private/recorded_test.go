@@ -59,7 +59,7 @@ func replayRecorded(t *testing.T, dir string) (privateKeys int) {
 			}
 			return raw, n + 1, nil
 		},
-		Secrets: prefix.Known{Chain: &found.Chain},
+		Secrets: prefix.ChainSecrets{Chain: &found.Chain},
 		ViewAt:  func(s ledger.Seqno) ledger.View { return entries[s-1].View }, Last: last,
 	}
 	shadow := fixture.Must(r.Run(context.Background()))(t)

@@ -17,7 +17,7 @@ import (
 )
 
 // Errors of Run. All others come from the disk, or name a wrong position in the ledger, such as
-// *prefix.Forged.
+// *prefix.ForgedError.
 var (
 	// ErrSecrets means that the secrets do not reach back to the first entry.
 	ErrSecrets = errors.New("the older private data cannot be opened")
@@ -34,7 +34,7 @@ type Replay struct {
 	// after them as next. One goroutine calls it. The caller owns the bytes.
 	Entries func(first, last ledger.Seqno, maxBytes int) (raw []byte, next ledger.Seqno, err error)
 	// Secrets has the ledger secrets for all entries that are read, also those that the entries
-	// announce: usually a prefix.Known.
+	// announce: usually a prefix.ChainSecrets.
 	Secrets prefix.Secrets
 	ViewAt  func(ledger.Seqno) ledger.View
 	Last    ledger.TxID   // T
@@ -126,7 +126,7 @@ func (r *Replay) replayEntries(ctx context.Context, w *shadowWriter) error {
 	o := r.startOrigin()
 	chain := prefix.New(o, r.Secrets, 0, r.ViewAt)
 	err := reader.Read(ctx, r.entrySource(o.Last.Seqno+1), r.Secrets, func(e *reader.Entry) error {
-		c, err := chain.Next(e.Prepared)
+		c, err := chain.VerifyPrepared(e.Prepared)
 		if err != nil {
 			return err
 		}
@@ -153,7 +153,7 @@ func (r *Replay) entrySource(first ledger.Seqno) reader.Source {
 			if next <= first || next > last+1 {
 				return fmt.Errorf("the ledger gave entries %d to %d where those from %d on were asked for", first, next, first)
 			}
-			at, err := reader.Run(raw, first, f)
+			at, err := reader.SplitEntries(raw, first, f)
 			if err != nil {
 				return err
 			}

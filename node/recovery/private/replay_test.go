@@ -124,7 +124,7 @@ func TestEveryAlteredBitIsRefused(t *testing.T) {
 
 func TestForeignLedgersAreRefused(t *testing.T) {
 	broken := errors.New("ledger_1-20.committed: offset 77: input/output error")
-	forged := func(err error) bool { return errors.As(err, new(*prefix.Forged)) }
+	forged := func(err error) bool { return errors.As(err, new(*prefix.ForgedError)) }
 	root := func(err error) bool { return errors.Is(err, ErrRoot) }
 	for name, c := range map[string]struct {
 		spoil func(w *testEnv, r *Replay)
@@ -162,7 +162,7 @@ func TestForeignLedgersAreRefused(t *testing.T) {
 			spoil: func(w *testEnv, r *Replay) {
 				chain := &secret.Chain{}
 				_ = chain.Add(1, newSecret(t, 99), nil)
-				r.Secrets = prefix.Known{Chain: chain}
+				r.Secrets = prefix.ChainSecrets{Chain: chain}
 			},
 			want: forged, says: "not authentic",
 		},
@@ -223,7 +223,7 @@ func TestSecretsThatDoNotReachBack(t *testing.T) {
 	w.grow(10)
 	chain := &secret.Chain{}
 	r := w.replay()
-	r.Secrets = prefix.Known{Chain: chain}
+	r.Secrets = prefix.ChainSecrets{Chain: chain}
 	r.Entries = nil // the error comes before anything is read
 	if err := refused(t, r); !errors.Is(err, ErrSecrets) ||
 		!strings.Contains(err.Error(), "submit the members' recovery shares") {
@@ -236,7 +236,7 @@ func TestSecretsThatDoNotReachBack(t *testing.T) {
 		t.Errorf("without the oldest: %v", err)
 	}
 	r = w.replay()
-	r.Secrets, r.Snapshot = prefix.Known{Chain: chain}, older
+	r.Secrets, r.Snapshot = prefix.ChainSecrets{Chain: chain}, older
 	w.same(w.graft(r, w.last()), "from a snapshot behind which they reach")
 }
 

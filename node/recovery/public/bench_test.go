@@ -75,7 +75,7 @@ func benchLedger(b *testing.B, table string, keys int) string {
 
 // Measures a public recovery, with ledgers of only private and of only public writes.
 func BenchmarkPublic(b *testing.B) {
-	cert := pki.Service(b, keys.Days(time.Now(), 1)).PEM
+	cert := pki.Service(b, keys.ValidForDays(time.Now(), 1)).PEM
 	for _, c := range []struct {
 		table string
 		keys  int

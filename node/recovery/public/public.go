@@ -47,7 +47,7 @@ type Config struct {
 	// Start is where the ledger goes on after the snapshot that is in the state already; zero for
 	// none. Witness is what the ledger must say about that snapshot.
 	Start   prefix.Origin
-	Witness snapshot.Witness
+	Witness snapshot.ExpectedEvidence
 	State   State
 	// Service is the certificate that the operator named. Verifier checks signatures with it.
 	Service  *x509.Certificate
@@ -90,9 +90,9 @@ func unusableError(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrUnusable, fmt.Errorf(format, args...))
 }
 
-// Public reads the public part of the ledger into the state, and prepares the files for the new
+// Recover reads the public part of the ledger into the state, and prepares the files for the new
 // service.
-func Public(ctx context.Context, c Config) (*Result, error) {
+func Recover(ctx context.Context, c Config) (*Result, error) {
 	r := &ledgerReplay{Config: c}
 	if err := r.openLedger(); err != nil {
 		return nil, err
@@ -111,10 +111,10 @@ type ledgerReplay struct {
 	Config
 	dir        *chunk.Dir
 	check      *prefix.Prefix
-	into       reader.Into
-	signed     prefix.Checked // the last signature
-	witnessErr error          // why the ledger does not prove the snapshot, nil if it does
-	applyErr   error          // why the state cannot be written, nil if it can
+	into       reader.Applier
+	signed     prefix.VerifiedEntry // the last signature
+	witnessErr error                // why the ledger does not prove the snapshot, nil if it does
+	applyErr   error                // why the state cannot be written, nil if it can
 	lastLogged time.Time
 
 	tail       string // the file that may lack its end, "" if all files are complete
@@ -152,20 +152,20 @@ func (r *ledgerReplay) openLedger() (err error) {
 	// Views are taken from the entries. That is safe, because nothing is used before a signed root
 	// covers it.
 	r.check, r.into.State = prefix.New(r.Start, nil, 0, nil), r.State
-	r.check.PublicTo(r.dir.Last())
+	r.check.AllowPublicOnlyThrough(r.dir.Last())
 	return nil
 }
 
-// Vouched checks that a recovery of this ledger may start from a snapshot. The caller has verified
-// the snapshot's receipt. The ledger must have the transaction that proves the snapshot, and a
-// signature after it. Damage between the two is no error here: the replay finds it.
-func Vouched(d *chunk.Dir, name snapshot.Name, s *snapshot.Snapshot) error {
+// VerifySnapshotEvidence checks that a recovery of this ledger may start from a snapshot. The
+// caller has verified the snapshot's receipt. The ledger must have the transaction that proves the
+// snapshot, and a signature after it. Damage between the two is no error here: the replay finds it.
+func VerifySnapshotEvidence(d *chunk.Dir, name snapshot.Name, s *snapshot.Snapshot) error {
 	raw, err := d.ReadEntry(name.Evidence)
 	if errors.Is(err, chunk.ErrNotFound) {
 		return fmt.Errorf("the ledger here does not have the transaction at %d, which proves it: bring the files up to there, or another snapshot", name.Evidence)
 	}
 	if err == nil {
-		err = s.ProvenBy(name, raw)
+		err = s.VerifyEvidenceEntry(name, raw)
 	}
 	if err != nil {
 		return err
@@ -180,7 +180,7 @@ func Vouched(d *chunk.Dir, name snapshot.Name, s *snapshot.Snapshot) error {
 // checks. In the newest file, if that is open, a bad entry counts as the end of the ledger.
 func hasSignatureAfter(d *chunk.Dir, at ledger.Seqno) bool {
 	err := d.WalkParsed(at+1, func(e *ledger.Entry, _ chunk.Item) error {
-		if prefix.Signs(e) {
+		if prefix.IsSignature(e) {
 			return errSigned
 		}
 		return nil
@@ -202,7 +202,7 @@ func (r *ledgerReplay) mayHaveCommitted(bad *chunk.Error) bool {
 }
 
 func (r *ledgerReplay) replayEntries(ctx context.Context) error {
-	from := reader.Folder(r.dir, r.Start.Last.Seqno+1)
+	from := reader.DirSource(r.dir, r.Start.Last.Seqno+1)
 	err := reader.Read(ctx, from, nil, func(e *reader.Entry) error {
 		if err := r.applyEntry(e); err != nil {
 			return &chunk.Error{File: e.File, Offset: e.Offset, Err: err}
@@ -236,7 +236,7 @@ func (r *ledgerReplay) replayEntries(ctx context.Context) error {
 // own bytes are covered only by the next root. So it is the file with the signature before the
 // wrong root, or "" if that is the same file.
 func (r *ledgerReplay) otherSuspectFile(bad *chunk.Error) string {
-	forged := (*prefix.Forged)(nil)
+	forged := (*prefix.ForgedError)(nil)
 	if bad == nil || r.signedFile == bad.File || !errors.As(bad, &forged) || !forged.Root {
 		return ""
 	}
@@ -253,9 +253,10 @@ func (r *ledgerReplay) applyEntry(next *reader.Entry) error {
 		return err
 	}
 	if e.Seqno == r.Witness.At {
-		r.witnessErr = r.Witness.Check(e) // verifyEnd returns it, once a signature covers the entry
+		// verifyEnd returns it, once a signature covers the entry
+		r.witnessErr = r.Witness.CheckEntry(e)
 	}
-	c, err := r.check.Next(next.Prepared)
+	c, err := r.check.VerifyPrepared(next.Prepared)
 	if err != nil {
 		return err
 	}

@@ -63,13 +63,13 @@ func (w *testEnv) serviceCert() string {
 	tx := w.state.Begin()
 	defer tx.Release()
 	info, _, err := tables.Service.Get(tx)
-	fixture.Works(w.t, err)
+	fixture.NoError(w.t, err)
 	return info.Cert
 }
 
 // recover runs Recover, and closes the files.
 func (w *testEnv) recover() (*public.Result, error) {
-	r, err := public.Public(context.Background(), w.config)
+	r, err := public.Recover(context.Background(), w.config)
 	if err == nil {
 		w.t.Cleanup(func() { _ = r.Files.Close() })
 	}
@@ -244,5 +244,5 @@ func TestAnOldPrimaryWithAnArchive(t *testing.T) {
 		}
 		return nil
 	})
-	fixture.Works(t, err)
+	fixture.NoError(t, err)
 }

@@ -12,14 +12,14 @@ import (
 	"concordat/ledger/snapshot"
 )
 
-// Alone lets a new service go on after the snapshot that the state came from, when no ledger is
-// left. self is this node. It made its keys after any genuine snapshot, so a snapshot that names it
-// is forged.
+// RecoverFromSnapshot lets a new service go on after the snapshot that the state came from, when no
+// ledger is left. self is this node. It made its keys after any genuine snapshot, so a snapshot
+// that names it is forged.
 //
 // Only the last signature in that state is certain. A client who can choose claims digests can get
 // a receipt for a forged snapshot (snapshot.ProvenWith). So a service that begins like this must
 // give nothing to other nodes before the ledger secret has proven the snapshot.
-func Alone(c Config, state *kv.Store, self string) (*Result, error) {
+func RecoverFromSnapshot(c Config, state *kv.Store, self string) (*Result, error) {
 	tx := state.Begin()
 	err := c.verifySnapshotState(tx, self)
 	tx.Release()
@@ -32,7 +32,7 @@ func Alone(c Config, state *kv.Store, self string) (*Result, error) {
 	o := c.Start
 	res := &Result{Origin: o, Root: o.Peaks.Root()}
 	res.Origin.View = o.Last.View + 2
-	res.Files, err = chunk.Behind(c.Dir, o.Last.Seqno,
+	res.Files, err = chunk.RecoverWithoutLedger(c.Dir, o.Last.Seqno,
 		chunk.Options{FS: c.FS, NoSync: c.NoSync, Archives: c.Archives})
 	if err != nil {
 		return nil, fmt.Errorf("ledger.directory: %w", err)
@@ -40,17 +40,17 @@ func Alone(c Config, state *kv.Store, self string) (*Result, error) {
 	return res, nil
 }
 
-// BeganWith checks that a ledger without its beginning went on after this snapshot: its first entry
-// must name the snapshot. The receipt in the file does not help here. It is by the service before,
-// and its transaction is lost.
-func BeganWith(d *chunk.Dir, s *snapshot.Snapshot) error {
+// VerifyStartSnapshot checks that a ledger without its beginning went on after this snapshot: its
+// first entry must name the snapshot. The receipt in the file does not help here. It is by the
+// service before, and its transaction is lost.
+func VerifyStartSnapshot(d *chunk.Dir, s *snapshot.Snapshot) error {
 	at := s.Seqno + 1
 	if d.First() != at {
 		return fmt.Errorf("the ledger does not begin after %d", s.Seqno)
 	}
 	e, err := d.Parse(at)
 	if err == nil {
-		err = s.Witness(snapshot.Name{Evidence: at}).Check(e)
+		err = s.ExpectedEvidence(snapshot.Name{Evidence: at}).CheckEntry(e)
 	}
 	if err == nil && !hasSignatureAfter(d, at) {
 		err = fmt.Errorf("the ledger has no signature after %d, where it is proven", at)

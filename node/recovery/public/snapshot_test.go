@@ -33,7 +33,7 @@ func beginning(t *testing.T, s *notary.Service, f *notary.File) (*testEnv, *snap
 	w := open(t, filepath.Join(s.Dir, "ledger"))
 	w.previous(s.Cert)
 	fixture.Check(t, l.Fill(w.state, nil))
-	w.config.Start, w.config.Witness = l.Origin, l.Snapshot.Witness(l.Name)
+	w.config.Start, w.config.Witness = l.Origin, l.Snapshot.ExpectedEvidence(l.Name)
 	return w, l
 }
 
@@ -49,7 +49,8 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			w, l := beginning(t, s, c.file)
 			dir := fixture.Must(chunk.OpenDir(w.dir))(t)
-			if err := public.Vouched(dir, l.Name, l.Snapshot); (err == nil) != c.good {
+			if err := public.VerifySnapshotEvidence(dir, l.Name, l.Snapshot); (err == nil) !=
+				c.good {
 				t.Errorf("beforehand: %v", err)
 			}
 			before := files(t, w.dir)
@@ -83,7 +84,7 @@ func TestALedgerThatEndsBeforeTheProof(t *testing.T) {
 	if err != nil || dir.Last() <= l.Name.Seqno {
 		t.Fatal(dir.Last(), err)
 	}
-	fixture.Fails(t, public.Vouched(dir, l.Name, l.Snapshot),
+	fixture.Fails(t, public.VerifySnapshotEvidence(dir, l.Name, l.Snapshot),
 		"bring the files up to there", "beforehand")
 	if _, err := w.recover(); !errors.Is(err, public.ErrUnusable) ||
 		!strings.Contains(err.Error(), "bring the files up to there") {
@@ -142,7 +143,7 @@ func TestPowerFailedBehindTheProof(t *testing.T) {
 		t.Fatalf("the ledger ends at %d, %v", files.Last(), err)
 	}
 	l := fixture.Must(snapshots.Load(s.True.Put(t, t.TempDir()), 0))(t)
-	fixture.Fails(t, public.Vouched(files, l.Name, l.Snapshot), "no signature after")
+	fixture.Fails(t, public.VerifySnapshotEvidence(files, l.Name, l.Snapshot), "no signature after")
 	w := open(t, dir)
 	w.previous(s.Cert)
 	if r, err := w.recover(); err != nil || r.Origin.Last.Seqno != s.True.Name.Seqno {
@@ -158,7 +159,7 @@ func TestNothingButASnapshot(t *testing.T) {
 	w.dir = filepath.Join(t.TempDir(), "new")
 	w.config.Dir = w.dir
 	for range 2 {
-		r := fixture.Must(public.Alone(w.config, w.state, "this node"))(t)
+		r := fixture.Must(public.RecoverFromSnapshot(w.config, w.state, "this node"))(t)
 		if r.Origin.Last != l.Origin.Last || r.Origin.View != l.Origin.Last.View+2 ||
 			r.Root != l.Origin.Peaks.Root() || r.Files.Next() != l.Name.Seqno+1 {
 			t.Errorf("%+v", r)
@@ -168,7 +169,8 @@ func TestNothingButASnapshot(t *testing.T) {
 	}
 	fixture.Equal(t, files(t, w.dir)["ledger_5.recovery.ignored"], "given up", files(t, w.dir))
 	fixture.Check(t, os.CopyFS(w.dir, os.DirFS(filepath.Join(s.Dir, "ledger"))))
-	fixture.Fails(t, fixture.Err(public.Alone(w.config, w.state, "this node")), chunk.ErrNotEmpty,
+	fixture.Fails(t, fixture.Err(public.RecoverFromSnapshot(w.config, w.state, "this node")),
+		chunk.ErrNotEmpty,
 		"beside a ledger")
 }
 
@@ -178,14 +180,17 @@ func TestWhatASnapshotAloneMayNotSay(t *testing.T) {
 	s := notary.New(t)
 	w, l := beginning(t, s, &s.True)
 	w.config.Dir = t.TempDir()
-	fixture.Fails(t, fixture.Err(public.Alone(w.config, w.state, trusted(t, l))), public.ErrForged,
+	fixture.Fails(t, fixture.Err(public.RecoverFromSnapshot(w.config, w.state, trusted(t, l))),
+		public.ErrForged,
 		"it knows this node")
 	w.previous(notary.New(t).Cert)
-	fixture.Fails(t, fixture.Err(public.Alone(w.config, w.state, "this node")), public.ErrUnusable,
+	fixture.Fails(t, fixture.Err(public.RecoverFromSnapshot(w.config, w.state, "this node")),
+		public.ErrUnusable,
 		"it is of another service")
 	w.previous(s.Cert)
 	w.config.Start.Peaks.Append(ledger.Digest{1})
-	fixture.Fails(t, fixture.Err(public.Alone(w.config, w.state, "this node")), public.ErrUnusable,
+	fixture.Fails(t, fixture.Err(public.RecoverFromSnapshot(w.config, w.state, "this node")),
+		public.ErrUnusable,
 		"its tree is not what was signed")
 	if left := files(t, w.config.Dir); len(left) > 0 {
 		t.Errorf("%d files were made", len(left))

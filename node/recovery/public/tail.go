@@ -282,7 +282,7 @@ func countDifferingBytes(a, b []byte) (n int) {
 // the end.
 func (r *ledgerReplay) verifySignatureEntry(e *ledger.Entry) error {
 	writes := e.Public.Writes
-	if !prefix.Signs(e) {
+	if !prefix.IsSignature(e) {
 		for _, m := range writes {
 			if m.Name == prefix.CoseSignaturesTable || m.Name == prefix.TreeTable {
 				return fmt.Errorf("%v writes %s and is no signature", e.ID(), m.Name)

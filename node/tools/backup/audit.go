@@ -130,7 +130,7 @@ func readEntry(dir string, at ledger.Seqno) (*ledger.Entry, error) {
 // verifySnapshot verifies a snapshot by its receipt, which must be by one of the services that
 // wrote the ledger. It returns the digest of the snapshot.
 func verifySnapshot(file string, n snapshot.Name, services []string) (ledger.Digest, error) {
-	b, err := textfile.File(file, min(ledger.MaxEntrySize+receipt.MaxReceipt, math.MaxInt-1))
+	b, err := textfile.ReadBounded(file, min(ledger.MaxEntrySize+receipt.MaxReceipt, math.MaxInt-1))
 	if err != nil {
 		return ledger.Digest{}, err
 	}

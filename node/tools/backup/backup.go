@@ -80,13 +80,13 @@ type Source interface {
 	Models(ctx context.Context) ([]Object, error)
 	// Fetch writes the content of a file that one of the above returned.
 	Fetch(ctx context.Context, o Object, to io.Writer) error
-	// Reach returns the last seqno that can be fetched, 0 if unknown.
-	Reach(ctx context.Context) ledger.Seqno
+	// LastSeqno returns the last seqno that can be fetched, 0 if unknown.
+	LastSeqno(ctx context.Context) ledger.Seqno
 	// EndChunk ends the chunk that still grows, and returns once it is committed, so that a backup
 	// has everything up to now. The error tells who can end it, or why it is not ended.
 	EndChunk(ctx context.Context) error
-	// Rest describes what the service signed after a transaction.
-	Rest(ctx context.Context, after ledger.Seqno) (Rest, error)
+	// TailAfter describes what the service signed after a transaction.
+	TailAfter(ctx context.Context, after ledger.Seqno) (Tail, error)
 }
 
 // Store holds a backup. Names use slashes.
@@ -161,8 +161,8 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	r := &jobRun{
 		Job: j, verified: m.Point, services: m.Services, models: m.Models, chunkBytes: m.ChunkBytes,
 	}
-	r.result.Lag.Open = j.From.EndChunk(ctx)
-	r.target = j.From.Reach(ctx)
+	r.result.Lag.EndChunkErr = j.From.EndChunk(ctx)
+	r.target = j.From.LastSeqno(ctx)
 	chunkErr := r.copyChunks(ctx)
 	if err := errors.Join(chunkErr, r.saveProgress(context.WithoutCancel(ctx))); err != nil {
 		return &r.result, err
@@ -180,7 +180,7 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	}
 	err = errors.Join(r.checkChunksPresent(ctx), r.copyNewestSnapshot(ctx), r.copyModels(ctx))
 	r.result.Last, r.result.Root = r.verified.Last, r.verified.Root
-	r.result.Lag.Rest, r.result.Lag.Unknown = j.From.Rest(ctx, r.verified.Last.Seqno)
+	r.result.Lag.Tail, r.result.Lag.TailErr = j.From.TailAfter(ctx, r.verified.Last.Seqno)
 	return &r.result, err
 }
 
@@ -462,10 +462,10 @@ func (r *jobRun) verifySnapshotEvidence(ctx context.Context, n snapshot.Name,
 	if err != nil {
 		return err
 	}
-	w := snapshot.Witness{
+	w := snapshot.ExpectedEvidence{
 		Evidence: snapshot.Evidence{Hash: digest, Version: n.Seqno}, At: n.Evidence,
 	}
-	if err := w.Check(e); err != nil {
+	if err := w.CheckEntry(e); err != nil {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	return nil

@@ -105,7 +105,7 @@ func TestLedgersThatNodesSigned(t *testing.T) {
 			t.Errorf("verified: %v", err)
 		}
 		from := fixture.Must(OpenFolders([]string{s.ledger}, nil))(t)
-		fixture.Fails(t, from.Signed(t.TempDir(), s.cert), ErrRefused, "a run begins")
+		fixture.Fails(t, from.VerifyNewestChunk(t.TempDir(), s.cert), ErrRefused, "a run begins")
 		j := &Job{From: from, To: Dir(t.TempDir()), Staging: t.TempDir(), ServiceCert: s.cert}
 		if _, err := j.Run(t.Context()); !errors.Is(err, ErrRefused) {
 			t.Errorf("a run ends: %v", err)
@@ -238,7 +238,7 @@ func TestBadSources(t *testing.T) {
 		c.change(dir, names)
 		to := Dir(t.TempDir())
 		_, err := s.runFrom(t, dir, to)
-		if !fixture.Says(err, c.want) {
+		if !fixture.ErrorContains(err, c.want) {
 			t.Errorf("%s: %v", name, err)
 		}
 		kept, _ := to.List(t.Context(), ledgerFolder)
@@ -275,10 +275,10 @@ func TestAnotherLedger(t *testing.T) {
 	}
 	// A certificate of another service is detected before anything is copied.
 	from := fixture.Must(OpenFolders([]string{s.ledger}, nil))(t)
-	if err := from.Signed(t.TempDir(), s.cert); err != nil {
+	if err := from.VerifyNewestChunk(t.TempDir(), s.cert); err != nil {
 		t.Error(err)
 	}
-	fixture.Fails(t, from.Signed(t.TempDir(), other.cert), ErrRefused,
+	fixture.Fails(t, from.VerifyNewestChunk(t.TempDir(), other.cert), ErrRefused,
 		"the certificate of another service")
 }
 
@@ -408,7 +408,7 @@ func TestRestoreResumes(t *testing.T) {
 		t.Errorf("%d files instead of %d", len(got), len(want))
 	}
 	fixture.Check(t, to.Replace(t.Context(), ledgerFolder+"/ledger_22", []byte("x")))
-	if _, err := s.check(t, from).Restore(t.Context(), string(to)); !fixture.Says(err,
+	if _, err := s.check(t, from).Restore(t.Context(), string(to)); !fixture.ErrorContains(err,
 		"ledger_22, which is not of this backup") {
 		t.Error(err)
 	}

@@ -43,7 +43,7 @@ func TestNoErrorShowsTheFileOfKeys(t *testing.T) {
 		begin + strings.Repeat("hidden", maxKeysFile): "is over",
 	} {
 		_, err := Open(Options{Endpoint: "http://127.0.0.1:1", KeysFile: fixture.Save(t, "keys", text)})
-		if !fixture.Says(err, want) || fixture.Says(err, "hidden") {
+		if !fixture.ErrorContains(err, want) || fixture.ErrorContains(err, "hidden") {
 			t.Errorf("%.70q: %v", text, err)
 		}
 	}

@@ -36,11 +36,11 @@ func (k Keys) staticCredentials() (*credentials.Credentials, error) {
 }
 
 func fileCredentials(name, profile string) (*credentials.Credentials, error) {
-	text, err := textfile.File(name, maxKeysFile)
+	text, err := textfile.ReadBounded(name, maxKeysFile)
 	if err != nil {
 		return nil, err
 	}
-	section, err := findProfile(textfile.Loose(text), profile)
+	section, err := findProfile(textfile.DecodeLenient(text), profile)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -58,7 +58,7 @@ func findProfile(text []byte, profile string) (*ini.Section, error) {
 	file, err := ini.Load(text)
 	if bad, ok := errors.AsType[ini.ErrDelimiterNotFound](err); ok {
 		return nil, fmt.Errorf("%s: want NAME = VALUE",
-			textfile.Place(text, bytes.Index(text, []byte(bad.Line))))
+			textfile.Position(text, bytes.Index(text, []byte(bad.Line))))
 	}
 	if err != nil { // it would quote the line
 		return nil, errors.New("want a line [PROFILE], and lines NAME = VALUE after it")

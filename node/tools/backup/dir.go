@@ -47,7 +47,7 @@ func (d Dir) hasSameContent(name string, file io.Reader) (bool, error) {
 		return false, nil
 	}
 	if err == nil && !info.Mode().IsRegular() {
-		err = OtherContent(d.objectPath(name))
+		err = ConflictError(d.objectPath(name))
 	}
 	if err != nil {
 		return false, err
@@ -66,13 +66,13 @@ func (d Dir) hasSameContent(name string, file io.Reader) (bool, error) {
 		return false, err
 	}
 	if a != b {
-		return false, OtherContent(d.objectPath(name))
+		return false, ConflictError(d.objectPath(name))
 	}
 	return true, nil
 }
 
-// OtherContent returns the error of a Store that has other content under a name.
-func OtherContent(name string) error {
+// ConflictError returns the error of a Store that has other content under a name.
+func ConflictError(name string) error {
 	return fmt.Errorf("%w: %s holds something else already: the backup there is of another ledger, or was damaged; check it with backup verify, or choose another place", ErrRefused, name)
 }
 

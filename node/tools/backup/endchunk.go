@@ -43,8 +43,8 @@ func (r *Remote) EndChunk(ctx context.Context) error {
 			return r.awaitChunkCommitted(ctx, a.TxID().Seqno)
 		}
 		delay := min(max(time.Duration(seconds)*time.Second, endPollInterval), endChunkTimeout)
-		if r.Waits != nil {
-			r.Waits(delay)
+		if r.OnWait != nil {
+			r.OnWait(delay)
 		}
 		if err := sleep(ctx, delay); err != nil {
 			return err

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// MaxAnswer bounds the responses that Entries needs from a node.
-	MaxAnswer = 4 << 20
+	// MaxResponse bounds the responses that Entries needs from a node.
+	MaxResponse = 4 << 20
 	// entryRangeSize is the size of one request for a part of a file.
 	entryRangeSize = 1 << 20
 	// prefixDelay is the delay before the end of a file that still grows is read again. A node

@@ -52,7 +52,8 @@ func TestEntriesByTheRoutesOfCCF(t *testing.T) {
 			var got []byte
 			for next := first; next <= d.Last(); {
 				run := fixture.Must(r.Entries(t.Context(), next, 1<<20))(t)
-				got, next = append(got, run...), next+max(1, fixture.Must(chunk.Count(run))(t))
+				got, next = append(got, run...), next+max(1,
+					fixture.Must(chunk.CountEntries(run))(t))
 			}
 			want := bytes.Join(entries[first-1:], nil)
 			fixture.Equal(t, bytes.Equal(got, want), true, most, first)

@@ -85,8 +85,8 @@ func statObject(path string) (Object, error) {
 	return Object{filepath.Base(path), info.Size()}, nil
 }
 
-// Reach implements Source.
-func (f *Folders) Reach(context.Context) ledger.Seqno {
+// LastSeqno implements Source.
+func (f *Folders) LastSeqno(context.Context) ledger.Seqno {
 	if len(f.chunks) == 0 {
 		return 0
 	}
@@ -139,9 +139,9 @@ func (f *Folders) Fetch(_ context.Context, o Object, to io.Writer) error {
 	return fmt.Errorf("%s: %w", o.Name, ErrNotFound)
 }
 
-// Signed checks that the service signed the newest committed chunk, and so every chunk before it.
-// It refuses a ledger of another service at once.
-func (f *Folders) Signed(staging string, service []byte) error {
+// VerifyNewestChunk checks that the service signed the newest committed chunk, and so every chunk
+// before it. It refuses a ledger of another service at once.
+func (f *Folders) VerifyNewestChunk(staging string, service []byte) error {
 	if len(f.chunks) == 0 {
 		return nil
 	}

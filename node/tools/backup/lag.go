@@ -15,9 +15,9 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// Rest describes the ledger of a source after some transaction: the part that no committed chunk
+// Tail describes the ledger of a source after some transaction: the part that no committed chunk
 // has yet, up to the newest signature.
-type Rest struct {
+type Tail struct {
 	Missing ledger.Seqno // number of transactions, signatures included
 	Last    ledger.TxID  // the newest of them, zero if there is none
 	// Since is when the oldest of them was signed, zero if unknown.
@@ -26,15 +26,15 @@ type Rest struct {
 
 // Lag tells how far a backup is from its service.
 type Lag struct {
-	Rest
+	Tail
 	// Newest is when the newest transaction of the backup was signed. It is zero if the ledger does
 	// not tell, as before CCF 4.
 	Newest time.Time
-	// Unknown, unless nil, is the reason why the missing transactions are unknown.
-	Unknown error
-	// Open is the reason why the chunk with the missing transactions did not end for this run, and
-	// who can end it. It is nil if the chunk ended.
-	Open error
+	// TailErr, unless nil, is the reason why the missing transactions are unknown.
+	TailErr error
+	// EndChunkErr is the reason why the chunk with the missing transactions did not end for this
+	// run, and who can end it. It is nil if the chunk ended.
+	EndChunkErr error
 }
 
 // Age returns how long the oldest transaction that the backup lacks has been waiting, 0 if it lacks
@@ -46,7 +46,7 @@ func (l *Lag) Age(now time.Time) (age time.Duration, ok bool) {
 		since = l.Newest
 	}
 	switch {
-	case l.Unknown != nil, l.Missing > 0 && since.IsZero():
+	case l.TailErr != nil, l.Missing > 0 && since.IsZero():
 		return 0, false
 	case l.Missing == 0:
 		return 0, true
@@ -56,10 +56,11 @@ func (l *Lag) Age(now time.Time) (age time.Duration, ok bool) {
 
 // firstChunkAdvice tells how to get the first chunk.
 func (l *Lag) firstChunkAdvice() string {
-	if l.Open == nil {
+	if l.EndChunkErr == nil {
 		return "copy from a node that has the whole ledger"
 	}
-	return "a chunk is committed when it is full, or when somebody ends it: " + l.Open.Error()
+	return "a chunk is committed when it is full, or when somebody ends it: " +
+		l.EndChunkErr.Error()
 }
 
 // SignedAt reports whether an entry is a signature transaction, and when it was made.
@@ -80,7 +81,7 @@ func SignedAt(e *ledger.Entry) (signedAt time.Time, ok bool) {
 const maxRFC3339Time = 253402300799
 
 // countEntry counts an entry after the backup.
-func (r *Rest) countEntry(e *ledger.Entry, after ledger.Seqno) {
+func (r *Tail) countEntry(e *ledger.Entry, after ledger.Seqno) {
 	signedAt, ok := SignedAt(e)
 	if !ok {
 		return
@@ -91,8 +92,8 @@ func (r *Rest) countEntry(e *ledger.Entry, after ledger.Seqno) {
 	r.Last, r.Missing = e.ID(), e.Seqno-after
 }
 
-// Rest implements Source.
-func (f *Folders) Rest(_ context.Context, after ledger.Seqno) (r Rest, err error) {
+// TailAfter implements Source.
+func (f *Folders) TailAfter(_ context.Context, after ledger.Seqno) (r Tail, err error) {
 	const attempts = 3
 	for range attempts {
 		// a running node removes files that it rolls back or that an archive has
@@ -103,7 +104,7 @@ func (f *Folders) Rest(_ context.Context, after ledger.Seqno) (r Rest, err error
 	return r, err
 }
 
-func readTail(dirs []string, after ledger.Seqno) (r Rest, err error) {
+func readTail(dirs []string, after ledger.Seqno) (r Tail, err error) {
 	d, err := chunk.OpenDir(dirs...)
 	if err != nil {
 		return r, err
@@ -115,9 +116,9 @@ func readTail(dirs []string, after ledger.Seqno) (r Rest, err error) {
 	return r, err
 }
 
-// Rest implements Source. The node tells how far it is. The time when the oldest missing
+// TailAfter implements Source. The node tells how far it is. The time when the oldest missing
 // transaction was signed is in the file that still grows. One block of that file is read.
-func (r *Remote) Rest(ctx context.Context, after ledger.Seqno) (rest Rest, err error) {
+func (r *Remote) TailAfter(ctx context.Context, after ledger.Seqno) (rest Tail, err error) {
 	last, err := r.Committed(ctx)
 	if err != nil {
 		return rest, fmt.Errorf("how far the service is: %w", err)
@@ -131,14 +132,14 @@ func (r *Remote) Rest(ctx context.Context, after ledger.Seqno) (rest Rest, err e
 	if err == nil && a.Err() == nil && len(a.Body) > chunkHeaderSize {
 		rest = parseToFirstSignature(a.Body[chunkHeaderSize:], after)
 	}
-	return Rest{Missing: last.Seqno - after, Last: last, Since: rest.Since}, ctx.Err()
+	return Tail{Missing: last.Seqno - after, Last: last, Since: rest.Since}, ctx.Err()
 }
 
 // chunkHeaderSize is the size of the header of a chunk.
 const chunkHeaderSize = 8
 
 // parseToFirstSignature reads entries up to the first signature.
-func parseToFirstSignature(b []byte, after ledger.Seqno) (r Rest) {
+func parseToFirstSignature(b []byte, after ledger.Seqno) (r Tail) {
 	for r.Last.Seqno == 0 {
 		raw, rest, err := ledger.Cut(b)
 		if err != nil {

@@ -38,7 +38,8 @@ func TestLagCountsMissingTransactions(t *testing.T) {
 	file, first := s.openChunk(t)
 	lag := r.Lag
 	if r.Last.Seqno != first-1 || lag.Last != want.LastSigned ||
-		lag.Missing != want.LastSigned.Seqno-r.Last.Seqno || lag.Unknown != nil || lag.Open == nil {
+		lag.Missing != want.LastSigned.Seqno-r.Last.Seqno || lag.TailErr != nil ||
+		lag.EndChunkErr == nil {
 		t.Errorf("the backup reaches %s, the ledger %s, and the lag is %+v", r.Last,
 			want.LastSigned, lag)
 	}
@@ -53,7 +54,7 @@ func TestLagCountsMissingTransactions(t *testing.T) {
 	torn := fixture.File(t, file)
 	fixture.Write(t, filepath.Join(dir, filepath.Base(file)), torn[:len(torn)-5])
 	r, err = s.runFrom(t, dir, Dir(t.TempDir()))
-	if err != nil || r.Lag.Unknown != nil || r.Lag.Since != lag.Since {
+	if err != nil || r.Lag.TailErr != nil || r.Lag.Since != lag.Since {
 		t.Errorf("a torn file: %+v, %v", r, err)
 	}
 }
@@ -97,10 +98,10 @@ func TestTheLagOfANode(t *testing.T) {
 			t.Errorf("asked for %s", q.URL)
 		}
 	})
-	if rest, err := r.Rest(t.Context(), first-1); err != nil || rest != want {
+	if rest, err := r.TailAfter(t.Context(), first-1); err != nil || rest != want {
 		t.Errorf("%+v, %v, want %+v", rest, err, want)
 	}
-	if rest, err := r.Rest(t.Context(), want.Last.Seqno); err != nil || rest != (Rest{}) {
+	if rest, err := r.TailAfter(t.Context(), want.Last.Seqno); err != nil || rest != (Tail{}) {
 		t.Errorf("%+v, %v, where nothing is missing", rest, err)
 	}
 }
@@ -130,7 +131,7 @@ func TestANodeEndsItsChunk(t *testing.T) {
 		}
 	})
 	waited := 0
-	r.Waits = func(time.Duration) { waited++ }
+	r.OnWait = func(time.Duration) { waited++ }
 	if err := r.EndChunk(t.Context()); err != nil || asked != 2 || waited != 1 || looked == 0 {
 		t.Errorf("%v: asked %d times, waited %d, looked %d", err, asked, waited, looked)
 	}

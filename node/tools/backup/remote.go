@@ -21,8 +21,8 @@ import (
 // service. Its files are audited all the same.
 type Remote struct {
 	Client *client.Client
-	// Waits, unless nil, is called with the time until the node can end another chunk.
-	Waits func(time.Duration)
+	// OnWait, unless nil, is called with the time until the node can end another chunk.
+	OnWait func(time.Duration)
 
 	// For Entries.
 	filesOnly atomic.Bool                // the node has only the routes of CCF
@@ -146,8 +146,8 @@ func (r *Remote) Fetch(ctx context.Context, o Object, to io.Writer) error {
 	return nil
 }
 
-// Reach implements Source.
-func (r *Remote) Reach(ctx context.Context) ledger.Seqno {
+// LastSeqno implements Source.
+func (r *Remote) LastSeqno(ctx context.Context) ledger.Seqno {
 	id, err := r.Committed(ctx)
 	if err != nil {
 		return 0

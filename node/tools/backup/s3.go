@@ -42,9 +42,9 @@ type Options struct {
 	KeysFile, Profile string
 	// VirtualHosted puts the bucket into the host's name, and not into the path.
 	VirtualHosted bool
-	// Silence is how long a request may wait without a byte sent or received. 0 means
+	// IdleTimeout is how long a request may wait without a byte sent or received. 0 means
 	// DefaultIdleTimeout.
-	Silence time.Duration
+	IdleTimeout time.Duration
 }
 
 // Bucket is a Store in a bucket, or in the objects in it with some prefix.
@@ -54,8 +54,8 @@ type Bucket struct {
 }
 
 const (
-	// DefaultSilence gives a store enough time to process the largest object.
-	DefaultSilence = 2 * time.Minute
+	// DefaultIdleTimeout gives a store enough time to process the largest object.
+	DefaultIdleTimeout = 2 * time.Minute
 	// sumKey is the metadata key for the digest of an object's content.
 	sumKey = "Concordat-Sha256"
 	// maxAttempts is the number of attempts for a request, over some seconds. If a run fails, the
@@ -73,7 +73,7 @@ func Open(o Options) (*Bucket, error) {
 	if u.Scheme != "https" && (u.Scheme != "http" || !isLoopback(u.Hostname())) {
 		return nil, fmt.Errorf("the store's address %s: want https; http is for stores on this machine only", o.Endpoint)
 	}
-	transport, err := newTransport(o.CA, cmp.Or(o.Silence, DefaultSilence))
+	transport, err := newTransport(o.CA, cmp.Or(o.IdleTimeout, DefaultIdleTimeout))
 	if err != nil {
 		return nil, err
 	}
@@ -246,7 +246,7 @@ func (s *Bucket) hasSameContent(ctx context.Context, name, sum string, size int6
 	if info.Size == size && stored == sum {
 		return true, nil
 	}
-	return false, OtherContent("s3://" + s.bucket + "/" + s.prefix + name)
+	return false, ConflictError("s3://" + s.bucket + "/" + s.prefix + name)
 }
 
 // hashObject reads an object, and returns its SHA-256 in hex.

@@ -28,7 +28,7 @@ func TestIdleStoreTimesOut(t *testing.T) {
 	defer close(gone)
 	s, err := Open(Options{
 		Endpoint: server.URL, Region: "here", Bucket: "bucket",
-		Keys: Keys{ID: "id", Secret: "secret"}, Silence: 50 * time.Millisecond,
+		Keys: Keys{ID: "id", Secret: "secret"}, IdleTimeout: 50 * time.Millisecond,
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -27,7 +27,7 @@ type testLedger struct {
 	testing.TB
 	service, node         *keys.PrivateKey
 	serviceCert, nodeCert []byte
-	window                keys.Window
+	window                keys.Validity
 	secret                *secret.Secret
 	id                    ledger.TxID
 	tree, peaks           merkle.Frontier // over everything, and up to the last signature
@@ -42,7 +42,7 @@ func newTestLedger(t testing.TB) *testLedger { return newTestLedgerOn(t, ellipti
 
 func newTestLedgerOn(t testing.TB, curve elliptic.Curve) *testLedger {
 	w := &testLedger{
-		TB: t, window: keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365),
+		TB: t, window: keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365),
 		secret: fixture.Must(secret.Generate(rand.Reader))(t),
 		id:     ledger.TxID{View: 2}, tree: merkle.New(),
 		leaves: []ledger.Digest{{}}, dir: t.TempDir(),

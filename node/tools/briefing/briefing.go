@@ -29,7 +29,7 @@ func New(service *client.Client) *Briefing { return &Briefing{service: service} 
 // Steps describes the actions of a proposal, with the names of their members, users and nodes.
 // Where the service does not tell them, the ids stand alone.
 func (b *Briefing) Steps(ctx context.Context, text []byte) []action.Step {
-	steps := action.Read(text)
+	steps := action.Describe(text)
 	if !slices.ContainsFunc(steps, func(s action.Step) bool { return s.NeedsDirectory() }) {
 		return steps
 	}
@@ -38,12 +38,12 @@ func (b *Briefing) Steps(ctx context.Context, text []byte) []action.Step {
 		_ = s.fetchLists(ctx, b.service) // what could be read is used
 		b.directory = s.buildDirectory()
 	}
-	return action.ReadWith(text, b.directory)
+	return action.DescribeWith(text, b.directory)
 }
 
-// Opens reports whether a proposal opens a service, new or recovered.
-func Opens(text []byte) bool {
-	return slices.ContainsFunc(action.Read(text), func(s action.Step) bool {
+// OpensService reports whether a proposal opens a service, new or recovered.
+func OpensService(text []byte) bool {
+	return slices.ContainsFunc(action.Describe(text), func(s action.Step) bool {
 		return s.Name == action.Opening
 	})
 }
@@ -114,7 +114,7 @@ func (s *serviceState) buildDirectory() *action.Directory {
 		d.Nodes[n.ID] = n.toActionNode()
 	}
 	if s.info.Status == string(tables.ServiceRecovering) {
-		d.Kept = preview.LastKept(s.info.Created)
+		d.LastRetained = preview.LastRetainedTxID(s.info.Created)
 	}
 	return d
 }

@@ -61,7 +61,8 @@ func (p *textPage) writeMembers(s *serviceState) {
 		if m.Status != string(tables.MemberActive) {
 			status = "not active yet"
 		}
-		p.writeLine("  %s (id %s): %s, recovery role %s%s", action.Label(client.NameIn(m.Cert)),
+		p.writeLine("  %s (id %s): %s, recovery role %s%s",
+			action.FormatName(client.NameIn(m.Cert)),
 			m.ID,
 			status, m.Role, formatDataSuffix(m.Data))
 	}
@@ -86,7 +87,8 @@ func (p *textPage) writeNodes(s *serviceState, d *action.Directory) {
 	for _, n := range s.nodes.Value {
 		// Before the opening, one that was retired meanwhile has had the first ledger secret.
 		if opening || n.Status != string(tables.NodeRetired) {
-			p.writeLine("  %s%s: %s%s", n.ID, d.About(n.ID), n.Status, formatDataSuffix(n.Data))
+			p.writeLine("  %s%s: %s%s", n.ID, d.DescribeNode(n.ID), n.Status,
+				formatDataSuffix(n.Data))
 		}
 	}
 }
@@ -121,11 +123,11 @@ func (p *textPage) writeDecisions(o *preview.Overview) {
 // writeLegacyOverview adds what nodes of earlier releases and of CCF can tell.
 func (p *textPage) writeLegacyOverview(s *serviceState, d *action.Directory) {
 	for _, u := range s.users {
-		p.writeLine("User %s%s", action.Named(d.Users[u.ID], u.ID), formatDataSuffix(u.Data))
+		p.writeLine("User %s%s", action.NameWithID(d.Users[u.ID], u.ID), formatDataSuffix(u.Data))
 	}
-	if d.Kept != "" {
+	if d.LastRetained != "" {
 		p.writeLine("WARNING %s: This is a recovery. It keeps the transactions up to %s.",
-			preview.Recovery, d.Kept)
+			preview.Recovery, d.LastRetained)
 	}
 	p.writeLine("WARNING: this node cannot list what else was decided: see `concordat ledger show --governance`.")
 }

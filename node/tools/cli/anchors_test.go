@@ -54,7 +54,8 @@ func TestAFirstMLDSAKeyHasToBeNamed(t *testing.T) {
 		{[]string{old, "--known", newer, "--mldsa-key", id}, exitRefused, "its ML-DSA key is missing"},
 		{[]string{old, "--known", newer}, exitRefused, "another ML-DSA key than before"},
 	} {
-		runCLI(t, append([]string{"receipt", "anchors"}, c.args...)...).Exits(c.code).Shows(c.want)
+		runCLI(t, append([]string{"receipt", "anchors"}, c.args...)...).Exits(c.code).
+			PrintsAnywhere(c.want)
 	}
 }
 

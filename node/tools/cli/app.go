@@ -27,7 +27,7 @@ func (a *app) appProposalCmd() *cobra.Command {
 				return err
 			}
 			if !unchecked {
-				warnings, err := b.Handlers(c.Context())
+				warnings, err := b.CheckHandlers(c.Context())
 				if err != nil {
 					return fmt.Errorf("%w (--unchecked writes the proposal anyway)", err)
 				}

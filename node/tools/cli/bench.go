@@ -26,7 +26,7 @@ import (
 type benchApp struct{ *cmdutil.App }
 
 type benchFlags struct {
-	service     cmdutil.Service
+	service     cmdutil.ServiceFlags
 	cert, key   string // of the user
 	method      string
 	data        string
@@ -57,7 +57,7 @@ func benchCommand(base *cmdutil.App) *cobra.Command {
 			return benchApp{base}.run(c.Context(), f, args[0])
 		},
 	}
-	f.service.Add(c, base.Env)
+	f.service.AddFlags(c, base.Env)
 	c.Flags().StringVar(&f.cert, "user-cert", "", "certificate of the user who sends the requests")
 	c.Flags().StringVar(&f.key, "user-key", "", "private key of that certificate")
 	c.Flags().StringVar(&f.method, "method", "",
@@ -86,21 +86,21 @@ const (
 func (f *benchFlags) validate() error {
 	switch {
 	case f.connections < 1 || f.connections > maxConnections:
-		return cmdutil.Usage("--connections %d: want 1 to %d", f.connections, maxConnections)
+		return cmdutil.Usagef("--connections %d: want 1 to %d", f.connections, maxConnections)
 	case f.pipeline < 1 || f.pipeline > maxPipelined:
-		return cmdutil.Usage("--pipeline %d: want 1 to %d", f.pipeline, maxPipelined)
+		return cmdutil.Usagef("--pipeline %d: want 1 to %d", f.pipeline, maxPipelined)
 	case f.pipeline > 1 && f.rate != 0:
-		return cmdutil.Usage("--rate and --pipeline exclude each other")
+		return cmdutil.Usagef("--rate and --pipeline exclude each other")
 	case f.rate < 0:
-		return cmdutil.Usage("--rate %g: want more than 0", f.rate)
+		return cmdutil.Usagef("--rate %g: want more than 0", f.rate)
 	case f.duration <= 0:
-		return cmdutil.Usage("--duration %s: want more than 0", f.duration)
+		return cmdutil.Usagef("--duration %s: want more than 0", f.duration)
 	case f.keys < 1:
-		return cmdutil.Usage("--keys %d: want more than 0", f.keys)
+		return cmdutil.Usagef("--keys %d: want more than 0", f.keys)
 	case (f.cert == "") != (f.key == ""):
-		return cmdutil.Usage("--user-cert and --user-key are needed together")
+		return cmdutil.Usagef("--user-cert and --user-key are needed together")
 	case f.wait != "" && f.wait != "committed" && f.wait != "committed+receipt":
-		return cmdutil.Usage("--wait %q: want committed or committed+receipt", f.wait)
+		return cmdutil.Usagef("--wait %q: want committed or committed+receipt", f.wait)
 	}
 	return nil
 }
@@ -139,12 +139,12 @@ func (a benchApp) run(ctx context.Context, f benchFlags, path string) error {
 	}
 	fmt.Fprintf(a.Err, "%d connections are open; measuring takes %s\n", len(callers),
 		f.duration+f.duration/5)
-	if _, err := load.Closed(callers, 1, f.duration/5); err != nil {
+	if _, err := load.ClosedLoop(callers, 1, f.duration/5); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	offer := func() (load.Sample, error) { return load.Closed(callers, f.pipeline, f.duration) }
+	offer := func() (load.Sample, error) { return load.ClosedLoop(callers, f.pipeline, f.duration) }
 	if f.rate > 0 {
-		offer = func() (load.Sample, error) { return load.Open(callers, f.rate, f.duration) }
+		offer = func() (load.Sample, error) { return load.OpenLoop(callers, f.rate, f.duration) }
 	}
 	s, err := offer()
 	if err != nil {
@@ -177,11 +177,11 @@ const maxBodyBytes = 64 << 20
 func (f *benchFlags) requestBuilder(path string) (func(n int) []byte, error) {
 	u, err := url.ParseRequestURI(strings.ReplaceAll(path, "{n}", "0"))
 	if err != nil || u.IsAbs() || strings.ContainsAny(path, " \r\n") {
-		return nil, cmdutil.Usage("the path %q: want one like /app/commit", path)
+		return nil, cmdutil.Usagef("the path %q: want one like /app/commit", path)
 	}
 	body := []byte(f.data)
 	if name, ok := strings.CutPrefix(f.data, "@"); ok {
-		if body, err = textfile.File(name, maxBodyBytes); err != nil {
+		if body, err = textfile.ReadBounded(name, maxBodyBytes); err != nil {
 			return nil, fmt.Errorf("--data: %w", err)
 		}
 	}
@@ -200,7 +200,7 @@ func (f *benchFlags) requestBuilder(path string) (func(n int) []byte, error) {
 		head += "x-concordat-wait: " + f.wait + "\r\n"
 	}
 	if strings.ContainsAny(method+f.contentType, "\r\n") {
-		return nil, cmdutil.Usage("--method and --content-type must be a single line")
+		return nil, cmdutil.Usagef("--method and --content-type must be a single line")
 	}
 	return func(n int) []byte {
 		number := fmt.Sprint(n % f.keys)
@@ -272,9 +272,9 @@ func (f *benchFlags) dialConfig() (*tls.Config, string, error) {
 	text, _, _ := strings.Cut(f.service.URL, ",")
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" || u.Port() == "" {
-		return nil, "", cmdutil.Usage("--url %q: want https://HOST:PORT", text)
+		return nil, "", cmdutil.Usagef("--url %q: want https://HOST:PORT", text)
 	}
-	pem, err := f.service.Credentials.Cert(f.service.Cert)
+	pem, err := f.service.Credentials.ReadCert(f.service.Cert)
 	if err != nil {
 		return nil, "", fmt.Errorf("the service's certificate: %w: name it with --service-cert",
 			err)
@@ -288,7 +288,7 @@ func (f *benchFlags) dialConfig() (*tls.Config, string, error) {
 	if f.cert == "" {
 		return conf, u.Host, nil
 	}
-	cert, key, err := f.service.Credentials.Pair("user", f.cert, f.key)
+	cert, key, err := f.service.Credentials.ReadPair("user", f.cert, f.key)
 	if err != nil {
 		return nil, "", err
 	}

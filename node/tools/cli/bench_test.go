@@ -13,7 +13,7 @@ import (
 )
 
 // benchCall runs the command against the server that the flags name.
-func benchCall(t *testing.T, flags []string, args ...string) fixture.Ran {
+func benchCall(t *testing.T, flags []string, args ...string) fixture.CommandResult {
 	short := []string{"bench", "--output", "json", "--duration", "100ms", "--connections", "3"}
 	return runCLI(t, slices.Concat(short, args, flags)...)
 }
@@ -48,7 +48,7 @@ func TestBenchSendsAndCounts(t *testing.T) {
 
 func TestBenchReportsErrors(t *testing.T) {
 	s := pki.Flags(t, http.NotFound)
-	benchCall(t, s, "/app/nosuch").Fails().Says("404")
+	benchCall(t, s, "/app/nosuch").Fails().PrintsStderr("404")
 	for _, args := range [][]string{
 		{"nosuch"}, {"/a", "--rate", "5", "--pipeline", "2"}, {"/a", "--user-cert", "x"}, {"/a", "--wait", "forever"}, {"/a", "--keys", "0"}, {"/a b"},
 	} {

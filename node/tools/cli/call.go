@@ -28,7 +28,7 @@ const sandboxFolder = "workspace/sandbox_common"
 const receiptTimeout = 30 * time.Second
 
 type callFlags struct {
-	service                   cmdutil.Service
+	service                   cmdutil.ServiceFlags
 	as, cert, key, signer     string
 	method, data              string
 	headers                   []string
@@ -54,7 +54,7 @@ func (a *app) callCmd() *cobra.Command {
 			return a.runCall(c.Context(), f, args[0])
 		},
 	}
-	f.service.Add(c, a.Env)
+	f.service.AddFlags(c, a.Env)
 	c.Flags().StringVar(&f.as, "as", "", "name of the caller, e.g. user0 or member0")
 	c.Flags().StringVar(&f.cert, "cert", "", "certificate of the caller, instead of --as")
 	c.Flags().StringVar(&f.key, "key", "", "private key of the caller, instead of --as")
@@ -72,7 +72,7 @@ func (a *app) callCmd() *cobra.Command {
 		"wait until the transaction is committed")
 	c.Flags().StringVar(&f.receipt, "receipt", "",
 		"write the receipt of the transaction to this file")
-	return cmdutil.MakesID(c)
+	return cmdutil.AllowIDOutput(c)
 }
 
 // findSandboxCert falls back to the sandbox's certificate if --service-cert was not given and the
@@ -100,8 +100,8 @@ type callResult struct {
 	Body    string      `json:"body"`
 }
 
-// MadeID implements cmdutil.Made.
-func (r *callResult) MadeID() string { return r.TxID }
+// CreatedID implements cmdutil.CreatedResult.
+func (r *callResult) CreatedID() string { return r.TxID }
 
 func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 	header, body, err := f.buildRequest()
@@ -121,8 +121,9 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 		return err
 	}
 	r := &callResult{
-		Status: response.Status, TxID: cmdutil.IDText(response.TxID()), Headers: response.Header,
-		Body: string(response.Body),
+		Status: response.Status, TxID: cmdutil.FormatTxID(response.TxID()),
+		Headers: response.Header,
+		Body:    string(response.Body),
 	}
 	statusErr := response.Err()
 	if f.includeHeaders || a.JSON() || !hasServiceMessage(statusErr) {
@@ -169,7 +170,7 @@ func (f *callFlags) connect(ctx context.Context) (*client.Client, error) {
 			f.key = f.besideServiceCert(f.as + "_privk.pem")
 		}
 	}
-	by := cmdutil.Signer{MemberCert: f.cert, MemberKey: f.key, Program: f.signer}
+	by := cmdutil.SignerFlags{MemberCert: f.cert, MemberKey: f.key, Program: f.signer}
 	return by.Connect(ctx, &f.service, "caller")
 }
 
@@ -193,7 +194,7 @@ func (f *callFlags) buildRequest() (http.Header, []byte, error) {
 	var body []byte
 	if name, ok := strings.CutPrefix(f.data, "@"); ok {
 		var err error
-		if body, err = textfile.File(name, maxBodyBytes); err != nil {
+		if body, err = textfile.ReadBounded(name, maxBodyBytes); err != nil {
 			return nil, nil, fmt.Errorf("--data: %w", err)
 		}
 	} else if f.data != "" {
@@ -221,7 +222,7 @@ func (f *callFlags) expandNames(text string) string {
 		if !fileExists(file) {
 			return name
 		}
-		pem, err := f.service.Credentials.Cert(file)
+		pem, err := f.service.Credentials.ReadCert(file)
 		if err != nil {
 			return name
 		}

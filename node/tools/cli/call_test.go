@@ -56,9 +56,9 @@ func TestCall(t *testing.T) {
 			PrintsOnly(c.want)
 	}
 	runCLI(t, append([]string{"call", "/refused"}, flags...)...).Exits(exitError).PrintsOnly("").
-		Says("403 AuthorizationFailed: not you")
+		PrintsStderr("403 AuthorizationFailed: not you")
 	runCLI(t, append([]string{"call", "/own"}, flags...)...).Exits(exitError).
-		PrintsOnly(`{"error":"not enough money"}` + "\n").Says("answered 400")
+		PrintsOnly(`{"error":"not enough money"}` + "\n").PrintsStderr("answered 400")
 	var said callResult
 	runCLI(t, append([]string{"call", "/refused", "--output", "json"}, flags...)...).
 		Exits(exitError).
@@ -81,8 +81,8 @@ func TestCallUsageErrors(t *testing.T) {
 	} {
 		runCLI(t, slices.Concat([]string{"call"}, c.args, flags)...).Exits(exitUsage).
 			PrintsOnly("").
-			Says(c.want)
+			PrintsStderr(c.want)
 	}
 	runCLI(t, "gov", "constitution", "--output", "id").Exits(exitUsage).
-		Says("creates nothing that has an id")
+		PrintsStderr("creates nothing that has an id")
 }

@@ -36,7 +36,7 @@ const (
 )
 
 var (
-	usage      = cmdutil.Usage
+	usage      = cmdutil.Usagef
 	refused    = cmdutil.Refused
 	exactArgs  = cmdutil.ExactArgs
 	atLeastOne = cmdutil.AtLeastOne
@@ -87,7 +87,7 @@ func Main(args []string, std Stdio, env func(string) string) int {
 // Main runs one command line and returns its exit code.
 func (p Program) Main(args []string, std Stdio, env func(string) string) int {
 	std = std.Escaped()
-	out := &cmdutil.Sink{Writer: std.Out}
+	out := &cmdutil.StickyErrWriter{Writer: std.Out}
 	std.Out = out
 	a := newApp(std, env)
 	a.program = p
@@ -105,12 +105,12 @@ func (p Program) Main(args []string, std Stdio, env func(string) string) int {
 	}
 	if !a.started { // errors of cobra itself are misuse of the command line
 		a.Output = findOutputFlag(args)
-		err = cmdutil.Misused(err)
+		err = cmdutil.UsageError(err)
 	}
-	if errors.Is(err, sandbox.ErrNotInTime) {
+	if errors.Is(err, sandbox.ErrTimeout) {
 		err = cmdutil.NotReady(err)
 	}
-	return a.Fail(executed.CommandPath(), err)
+	return a.ReportError(executed.CommandPath(), err)
 }
 
 // findOutputFlag looks for --output in a command line that could not be parsed.
@@ -165,14 +165,14 @@ func (a *app) rootCmd() *cobra.Command {
 	root.PersistentFlags().StringVar(&a.Output,
 		"output", "text",
 		"how to print the result: text or json; id prints only the id of what was made")
-	cmdutil.AddPassphrases(root)
+	cmdutil.AddPassphraseFlag(root)
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		a.started, a.output = true, a.Output
-		return a.CheckOutput(c)
+		return a.ValidateOutput(c)
 	}
 	root.AddCommand(
-		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), web.Console(a.App),
-		a.appCmd(), model.Command(a.App), a.callCmd(), a.ledgerCmd(), web.Explore(a.App),
+		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), web.ConsoleCommand(a.App),
+		a.appCmd(), model.Command(a.App), a.callCmd(), a.ledgerCmd(), web.ExploreCommand(a.App),
 		a.receiptCmd(), snapshotCommand(a.App), backup.Command(a.App), recovery.Command(a.App),
 		attest.Command(a.App), enclaveCommand(a.App), benchCommand(a.App), a.doctorCmd(),
 		operate.UpgradeCommand(a.App), follow.Command(a.App), follow.RootsCommand(a.App),
@@ -197,10 +197,10 @@ func helpCmd(root *cobra.Command) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			c, rest, err := root.Find(args)
 			if err != nil {
-				return cmdutil.Misused(err)
+				return cmdutil.UsageError(err)
 			}
 			if len(rest) > 0 {
-				return cmdutil.Misused(cmdutil.UnknownCommand(c, rest[0]))
+				return cmdutil.UsageError(cmdutil.UnknownCommand(c, rest[0]))
 			}
 			return c.Help()
 		},

@@ -14,10 +14,12 @@ import (
 )
 
 // runCLI runs one command line in process.
-func runCLI(t *testing.T, args ...string) fixture.Ran { return runCLIWithEnv(t, nil, args...) }
+func runCLI(t *testing.T, args ...string) fixture.CommandResult {
+	return runCLIWithEnv(t, nil, args...)
+}
 
 // runCLIWithEnv does so with an environment.
-func runCLIWithEnv(t *testing.T, env map[string]string, args ...string) fixture.Ran {
+func runCLIWithEnv(t *testing.T, env map[string]string, args ...string) fixture.CommandResult {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
 		return Main(args, Stdio{In: strings.NewReader(""), Out: out, Err: errs},
 			func(name string) string { return env[name] })
@@ -75,7 +77,7 @@ func TestExamplesParse(t *testing.T) {
 				if err == nil {
 					err = found.ValidateArgs(found.Flags().Args())
 				}
-				fixture.Works(t, err, c.CommandPath(), "example", part)
+				fixture.NoError(t, err, c.CommandPath(), "example", part)
 			}
 		}
 	})
@@ -143,7 +145,7 @@ func TestUsageErrors(t *testing.T) {
 		{"gov constitution --output xml", []string{`--output "xml": want text, json or id`}},
 	} {
 		got := runCLI(t, strings.Fields(tt.args)...).Exits(exitUsage).PrintsOnly("")
-		got.Says(tt.want...).Says("concordat: ", "--help`")
+		got.PrintsStderr(tt.want...).PrintsStderr("concordat: ", "--help`")
 		fixture.Equal(t, strings.Count(got.Errs, "\n"), 1, tt.args, "lines")
 	}
 }
@@ -235,7 +237,7 @@ func TestAppProposal(t *testing.T) {
 		if !strings.HasPrefix(got.Errs, c.says) || (c.says == "") != (got.Errs == "") {
 			t.Errorf("%s: %q", c.source, got.Errs)
 		}
-		runCLI(t, "app", "proposal", dir, "--unchecked").Exits(exitOK).SaysNothing().
+		runCLI(t, "app", "proposal", dir, "--unchecked").Exits(exitOK).PrintsNoStderr().
 			Prints("set_js_app")
 		if got.Code != exitOK {
 			continue
@@ -250,7 +252,8 @@ func TestAppProposal(t *testing.T) {
 // TestHelpOfGroups: a group called alone lists its commands.
 func TestHelpOfGroups(t *testing.T) {
 	for _, args := range []string{"", "gov", "ledger", "receipt", "app", "help gov", "help"} {
-		runCLI(t, strings.Fields(args)...).Exits(exitOK).SaysNothing().Prints("Available Commands:")
+		runCLI(t, strings.Fields(args)...).Exits(exitOK).PrintsNoStderr().
+			Prints("Available Commands:")
 	}
 }
 

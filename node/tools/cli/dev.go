@@ -55,9 +55,9 @@ func (a *app) devCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case c.Flags().Changed("inspect"):
-				return a.runInspect(c.Context(), f, cmdutil.Credentials(c), args)
+				return a.runInspect(c.Context(), f, cmdutil.CredentialReader(c), args)
 			case c.Flags().Changed("table"):
-				return a.printTable(c.Context(), f, cmdutil.Credentials(c))
+				return a.printTable(c.Context(), f, cmdutil.CredentialReader(c))
 			}
 			return a.runDev(c.Context(), f, args)
 		},
@@ -185,7 +185,7 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(ctx, cmdutil.EndSignals()...)
+	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)
 	defer stop()
 	started := time.Now()
 	l := dev.NewLive(a.Err, f.quiet, app.dir)
@@ -196,9 +196,10 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 	}
 	s, err := sandbox.Start(ctx, sandbox.Options{
 		MaxBody: sandbox.BundleSize, Enclave: enclave,
-		Workspace: f.workspace, App: l.Building(ctx, app.build), Nodes: f.nodes, Members: f.members,
-		Users: f.users, Port: f.port, Constitution: texts,
-		SignatureDelay: f.delay, Binary: binary, Progress: l.Remark, Observe: l.Follow,
+		Workspace: f.workspace, App: l.WrapBuild(ctx, app.build), Nodes: f.nodes,
+		Members: f.members,
+		Users:   f.users, Port: f.port, Constitution: texts,
+		SignatureDelay: f.delay, Binary: binary, Progress: l.Remark, Observe: l.ConsumeEvents,
 		Adjust: sandbox.ServeFiles,
 	})
 	if ctx.Err() != nil && s == nil {
@@ -209,7 +210,7 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 		return err
 	}
 	models := dev.NewModels(f.modelsDir(app), s, l.Remark)
-	models.Look(ctx)
+	models.Poll(ctx)
 	page, err := f.newPage(s, l).Serve(ctx)
 	if err == nil {
 		err = a.printServing(s, f, app, time.Since(started), page)
@@ -221,8 +222,8 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 		if f.noWatch {
 			return
 		}
-		if models.Look(ctx); app.dir != "" {
-			l.Look(ctx, s.Deploy)
+		if models.Poll(ctx); app.dir != "" {
+			l.Poll(ctx, s.Deploy)
 		}
 	})
 	return errors.Join(err, s.Stop())
@@ -235,13 +236,13 @@ func (f *devFlags) newPage(s *sandbox.Sandbox, l *dev.Live) *dev.Page {
 	return &dev.Page{
 		Live: l, Credentials: filepath.Join(f.workspace, "sandbox_common"),
 		URL: func() (string, error) {
-			n, err := s.Alive()
+			n, err := s.FirstLiveNode()
 			if err != nil {
 				return "", err
 			}
 			return n.URL, nil
 		},
-		Again: func(ctx context.Context, id string) (*dev.Rerun, error) {
+		Rerun: func(ctx context.Context, id string) (*dev.Rerun, error) {
 			return own.rerunTransaction(ctx, credential.Reader{}, id)
 		},
 		Table: func(ctx context.Context, name string) (*dev.Table, error) {
@@ -265,7 +266,7 @@ type servingNode struct {
 func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time.Duration,
 	page string) error {
 	common := filepath.Join(f.workspace, "sandbox_common")
-	word := cmdutil.Word(common)
+	word := cmdutil.ShellQuote(common)
 	var nodes []servingNode
 	for _, n := range s.Nodes() {
 		curl := fmt.Sprintf("curl --cacert %s/service_cert.pem %s/node/network", word, n.URL)
@@ -363,7 +364,7 @@ func handleNodeExit(ctx context.Context, s *sandbox.Sandbox, l *dev.Live,
 		return false, n.Err()
 	}
 	l.Remark("node %d (PID %d) ended: %s", n.Index, n.PID(), describeExit(n.Err()))
-	voters, reached, err := s.Standing(ctx)
+	voters, reached, err := s.CountVoters(ctx)
 	switch {
 	case err != nil:
 		return false, err

@@ -65,7 +65,7 @@ func (a *app) runDevJoin(ctx context.Context, f devJoinFlags) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(ctx, cmdutil.EndSignals()...)
+	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)
 	defer stop()
 	l := dev.NewLive(a.Err, false, "")
 	defer l.Close()
@@ -75,7 +75,7 @@ func (a *app) runDevJoin(ctx context.Context, f devJoinFlags) error {
 	}
 	j, err := sandbox.Join(ctx, sandbox.JoinOptions{
 		Workspace: f.workspace, Replaces: f.replaces, Port: f.port, Delay: f.delay, Binary: binary,
-		Enclave: enclave, Progress: l.Remark, Observe: l.Follow,
+		Enclave: enclave, Progress: l.Remark, Observe: l.ConsumeEvents,
 	})
 	if ctx.Err() != nil && j == nil {
 		l.Remark("stopped before the node could ask to join")
@@ -87,7 +87,7 @@ func (a *app) runDevJoin(ctx context.Context, f devJoinFlags) error {
 	if err := a.printJoining(f, j); err != nil {
 		return errors.Join(err, j.Stop())
 	}
-	if err := j.WaitPart(ctx); err != nil {
+	if err := j.AwaitPartOfNetwork(ctx); err != nil {
 		if ctx.Err() != nil {
 			err = nil // interrupted before members decided
 		}
@@ -105,9 +105,9 @@ func (a *app) runDevJoin(ctx context.Context, f devJoinFlags) error {
 }
 
 func (a *app) printJoining(f devJoinFlags, j *sandbox.Joiner) error {
-	common := cmdutil.Word(filepath.Join(f.workspace, "sandbox_common"))
+	common := cmdutil.ShellQuote(filepath.Join(f.workspace, "sandbox_common"))
 	propose := fmt.Sprintf("concordat gov propose %s --vote --url %s --service-cert %s/service_cert.pem --member-cert %s/member0_cert.pem --member-key %s/member0_privk.pem",
-		cmdutil.Word(j.Proposal), j.Via, common, common, common)
+		cmdutil.ShellQuote(j.Proposal), j.Via, common, common, common)
 	result := map[string]any{
 		"url": j.URL, "pid": j.PID(), "node_id": j.ID, "proposal": j.Proposal, "propose": propose,
 	}

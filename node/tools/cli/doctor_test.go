@@ -67,7 +67,7 @@ func TestDoctorExaminesWhatANodeNeeds(t *testing.T) {
 		"command": {"type": "Join", "service_certificate_file": %q,
 			"join": {"target_rpc_address": "127.0.0.1:1"}}}`,
 		cache.URL, filepath.Join(dir, "ledger"), filepath.Join(dir, "node.pid"),
-		fixture.Save(t, "service_cert.pem", pki.Service(t, keys.Days(time.Now(), 90)).PEM))
+		fixture.Save(t, "service_cert.pem", pki.Service(t, keys.ValidForDays(time.Now(), 90)).PEM))
 	fixture.Write(t, file, config)
 	code, found := runDoctor(t, "--config", file)
 	for _, about := range []string{"ports", "files", "certificates", "collateral"} {

@@ -126,7 +126,7 @@ func stopByPIDFile(ctx context.Context, name string) error {
 		return err
 	}
 	defer f.Close()
-	if outputs.Lock(f) { // the node has ended
+	if outputs.TryLock(f) { // the node has ended
 		return nil
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxPIDFileBytes))
@@ -136,7 +136,7 @@ func stopByPIDFile(ctx context.Context, name string) error {
 	if err := os.Remove(name); err != nil {
 		return err
 	}
-	for !outputs.Lock(f) {
+	for !outputs.TryLock(f) {
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("the node with PID %s has not stopped: if it does not run under EGo, send it SIGTERM", text)

@@ -14,17 +14,17 @@ func TestEnclaveStopRemovesOnlyThePIDFileOfARunningNode(t *testing.T) {
 	name := filepath.Join(t.TempDir(), "node.pid")
 	expired, cancel := context.WithCancel(t.Context())
 	cancel()
-	fixture.Works(t, stopByPIDFile(expired, name), "without a file")
+	fixture.NoError(t, stopByPIDFile(expired, name), "without a file")
 
 	fixture.Check(t, os.WriteFile(name, []byte("12"), 0o644))
-	fixture.Works(t, stopByPIDFile(expired, name), "the file of a node that has ended")
+	fixture.NoError(t, stopByPIDFile(expired, name), "the file of a node that has ended")
 
 	fixture.Check(t, os.WriteFile(name, []byte("ledger"), 0o644))
 	other := fixture.Must(os.Open(name))(t)
-	outputs.Lock(other)
+	outputs.TryLock(other)
 	fixture.Fails(t, stopByPIDFile(expired, name), "is no PID file")
 	fixture.Check(t, other.Close())
-	fixture.Works(t, os.Remove(name), "the other file is still there")
+	fixture.NoError(t, os.Remove(name), "the other file is still there")
 
 	pid := fixture.Must(outputs.WritePID(name))(t)
 	defer func() { _ = pid.Remove() }()

@@ -20,7 +20,7 @@ import (
 // it.
 func receiptWithClaims(t *testing.T, claims string) (r *receipt.Receipt, service []byte) {
 	t.Helper()
-	days := keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 90)
+	days := keys.ValidForDays(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 90)
 	s, node := pki.Service(t, days), pki.Key(t)
 	digest := ledger.Digest(sha256.Sum256([]byte(claims)))
 	r = &receipt.Receipt{
@@ -53,7 +53,7 @@ func TestClaimsSavedByAnEditor(t *testing.T) {
 	}
 	for _, other := range []string{"", "\n", "Alice paid Jürgen 31\n"} {
 		verifyFile(t, r, service, "--claims-file", fixture.Save(t, "claims.txt", other)).
-			Exits(exitRefused).Says("its claims digest is")
+			Exits(exitRefused).PrintsStderr("its claims digest is")
 	}
 }
 

@@ -47,7 +47,7 @@ func (a *app) showGovernance(ctx context.Context, f showFlags, dirs []string) er
 	if f.replay {
 		r := replay.New()
 		defer r.Close()
-		r.VerifySNP(cluster.ForScripts(cluster.Verifiers(attest.FormatSNP, time.Now)))
+		r.VerifySNP(cluster.ScriptVerifier(cluster.Verifiers(attest.FormatSNP, time.Now)))
 		replayer = r
 	}
 	if ctx == nil {
@@ -98,7 +98,7 @@ func (h *historyPrinter) exitError(readErr error) error {
 // auditSignatures audits a ledger, because the record of members' requests is worth as much as the
 // signature over it.
 func (a *app) auditSignatures(f *showFlags, dirs []string) (*audit.Report, error) {
-	cert, err := credential.Reader{}.Cert(f.serviceCert)
+	cert, err := credential.Reader{}.ReadCert(f.serviceCert)
 	if err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w", err)
 	}
@@ -231,7 +231,7 @@ func (f *showFlags) newEventView(ev *history.Event) *eventView {
 // writeEvent prints an event. If it is incomplete, that comes first.
 func (h *historyPrinter) writeEvent(w io.Writer, s *eventView) {
 	if s.Incomplete != "" {
-		fmt.Fprintln(w, diff.Incomplete(s.omitted,
+		fmt.Fprintln(w, diff.IncompleteWarning(s.omitted,
 			fmt.Sprintf("--full prints all of %s: %s", s.ID, s.Incomplete)))
 	}
 	h.writeEventSummary(w, s.Event)
@@ -246,9 +246,9 @@ func (h *historyPrinter) writeEvent(w io.Writer, s *eventView) {
 // formatMember returns a name, which nothing proves, and enough of the id, which counts.
 func (h *historyPrinter) formatMember(id string) string {
 	if name := h.names[id]; name != "" {
-		return name + " (" + cmdutil.Short(id) + ")"
+		return name + " (" + cmdutil.ShortID(id) + ")"
 	}
-	return cmdutil.Short(id)
+	return cmdutil.ShortID(id)
 }
 
 // writeEventSummary prints an event: the heading, and one line for each detail.
@@ -277,7 +277,7 @@ func (h *historyPrinter) writeEventSummary(w io.Writer, ev *history.Event) {
 		}
 	}
 	for _, id := range ev.Dropped {
-		detail("proposal %s is dropped", cmdutil.Short(id))
+		detail("proposal %s is dropped", cmdutil.ShortID(id))
 	}
 	for _, list := range []struct {
 		lines []string

@@ -16,7 +16,7 @@ import (
 // TestShowGovernance prints a recorded ledger, for people and for programs.
 func TestShowGovernance(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "solo_js", "ledger")
-	runCLI(t, "ledger", "show", dir, "--governance", "--replay").Exits(exitOK).SaysNothing().
+	runCLI(t, "ledger", "show", dir, "--governance", "--replay").Exits(exitOK).PrintsNoStderr().
 		Prints("2.1       the service is founded\n",
 			"proposal a5b8f434… by member0 (f3054c55…), signature verified\n",
 			"1. set_js_app bundle: 1 modules, 20 endpoints",
@@ -40,7 +40,7 @@ func TestShowGovernance(t *testing.T) {
 
 // TestShowGovernanceInFull: 2.156 proposes a constitution whose last line is new.
 func TestShowGovernanceInFull(t *testing.T) {
-	show := func(flags ...string) fixture.Ran {
+	show := func(flags ...string) fixture.CommandResult {
 		return runCLI(t, append([]string{
 			"ledger", "show", fixture.Dir(t, "ccf-services", "solo_js", "ledger"),
 			"--governance", "--transaction", "2.156",
@@ -71,7 +71,7 @@ func TestShowGovernanceOfAService(t *testing.T) {
 		Prints("signed by the service of the certificate given, up to 4.124\n")
 	runCLI(t, "ledger", "show", ledger, "--governance", "--service-cert",
 		filepath.Join(other, "common", "service_cert.pem")).Exits(exitRefused).PrintsOnly("").
-		Says("its history proves nothing")
+		PrintsStderr("its history proves nothing")
 	dir = fixture.Dir(t, "ccf-ledgers", "cose_flipflop_service")
 	byNode := []string{
 		"ledger", "show", filepath.Join(dir, "ledger"),
@@ -94,11 +94,12 @@ func TestShowGovernanceOfOldReleases(t *testing.T) {
 // request.
 func TestUnprovenDecisions(t *testing.T) {
 	h := &historyPrinter{summary: historySummary{Summary: history.Summary{Unproven: 1}}}
-	if err := h.exitError(nil); !errors.Is(err, errUnproven) || cmdutil.CodeOf(err) != exitRefused {
+	if err := h.exitError(nil); !errors.Is(err, errUnproven) || cmdutil.ExitCode(err) !=
+		exitRefused {
 		t.Errorf("%v", err)
 	}
 	h.flags.allowUnproven = true
-	fixture.Works(t, h.exitError(nil))
+	fixture.NoError(t, h.exitError(nil))
 	h.summary.Discrepancies = 1
 	fixture.Fails(t, h.exitError(nil), errDiscrepancies)
 }
@@ -112,15 +113,17 @@ func TestShowGovernanceRefuses(t *testing.T) {
 		b[i] = b[i]%25 + 'a' // base64 before and after
 		return b
 	})
-	runCLI(t, "ledger", "show", dir, "--governance").Exits(exitRefused).Says("contradicts itself").
+	runCLI(t, "ledger", "show", dir, "--governance").Exits(exitRefused).
+		PrintsStderr("contradicts itself").
 		Prints("DISCREPANCY: ")
 	fixture.Check(t, os.Remove(filepath.Join(dir, third)))
-	runCLI(t, "ledger", "show", dir, "--governance").Exits(exitRefused).Says("the history ends").
+	runCLI(t, "ledger", "show", dir, "--governance").Exits(exitRefused).
+		PrintsStderr("the history ends").
 		Prints("2 entries")
 	first := filepath.Base(fixture.Glob(t, "ccf-services/solo_js/ledger/ledger_1-*")[0])
 	fixture.Check(t, os.Remove(filepath.Join(dir, first)))
 	runCLI(t, "ledger", "show", dir, "--governance").Exits(exitError).
-		Says("name the directory that has the older ones too")
+		PrintsStderr("name the directory that has the older ones too")
 	for _, args := range []string{"--governance --values", "--replay"} {
 		runCLI(t, append([]string{"ledger", "show", from}, strings.Fields(args)...)...).
 			Exits(exitUsage)

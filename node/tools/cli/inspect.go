@@ -157,7 +157,7 @@ func (f *devFlags) readRecoveryKeys(keys credential.Reader) (pems [][]byte, err 
 		}
 	}
 	for _, name := range names {
-		pem, err := keys.Key(name)
+		pem, err := keys.ReadKey(name)
 		if err != nil {
 			return nil, fmt.Errorf("a member's recovery key: %w", err)
 		}
@@ -169,7 +169,7 @@ func (f *devFlags) readRecoveryKeys(keys credential.Reader) (pems [][]byte, err 
 // findRecordedRequest looks for a request among those that the nodes' folders have.
 func findRecordedRequest(nodes []string, txid string) (*dev.Event, error) {
 	for _, dir := range nodes {
-		if e, err := dev.Find(dir, txid); e != nil || err != nil {
+		if e, err := dev.FindRequest(dir, txid); e != nil || err != nil {
 			return e, err
 		}
 	}
@@ -217,5 +217,5 @@ func loadSourceMaps(args []string) *sourcemap.Files {
 	if err != nil {
 		return nil
 	}
-	return dev.Maps(args[0], b)
+	return dev.LoadMaps(args[0], b)
 }

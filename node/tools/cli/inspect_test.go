@@ -18,6 +18,6 @@ func TestInspectALedgerFromElsewhere(t *testing.T) {
 		line = append(line, "--recovery-key",
 			filepath.Join(service, "common", member+"_enc_privk.pem"))
 	}
-	runCLI(t, line...).Exits(exitOK).SaysNothing().
+	runCLI(t, line...).Exits(exitOK).PrintsNoStderr().
 		Prints("records[0] = after rekey 1 private 0\nnot run again: its request was not kept")
 }

@@ -48,7 +48,7 @@ func (a *app) keygenCmd() *cobra.Command {
 		"identity curve: secp256r1, secp384r1 or secp521r1")
 	c.Flags().BoolVar(&f.encryption, "enc-key", false,
 		"also make an encryption pair for a recovery share")
-	return cmdutil.MakesID(c)
+	return cmdutil.AllowIDOutput(c)
 }
 
 type keygenResult struct {
@@ -56,8 +56,8 @@ type keygenResult struct {
 	Files []string `json:"files"`
 }
 
-// MadeID implements cmdutil.Made.
-func (r keygenResult) MadeID() string { return r.ID }
+// CreatedID implements cmdutil.CreatedResult.
+func (r keygenResult) CreatedID() string { return r.ID }
 
 func (a *app) runKeygen(f keygenFlags) error {
 	if strings.Trim(f.name, ".") == "" || f.name != filepath.Base(f.name) {
@@ -85,7 +85,7 @@ func (a *app) runKeygen(f keygenFlags) error {
 func writeIdentity(f keygenFlags, curve elliptic.Curve) (keygenResult, error) {
 	var r keygenResult
 	key, cert, err := keys.NewIdentity(rand.Reader, curve, f.name,
-		keys.Days(time.Now(), identityDays))
+		keys.ValidForDays(time.Now(), identityDays))
 	if err != nil {
 		return r, err
 	}

@@ -70,7 +70,7 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.nodes {
-				return attest.Nodes(a.App, &f.policy, args)
+				return attest.VerifyLedgerNodes(a.App, &f.policy, args)
 			}
 			if err := f.validateAndNormalize(); err != nil {
 				return err
@@ -78,7 +78,7 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 			if f.governance {
 				return a.showGovernance(c.Context(), f, args)
 			}
-			err := a.showLedger(f, cmdutil.Credentials(c), args)
+			err := a.showLedger(f, cmdutil.CredentialReader(c), args)
 			if f.transaction != "" && err != nil && isCorruptLedger(err) {
 				err = refused(fmt.Errorf("%s was altered, or an entry near it: %w",
 					f.transaction, err))
@@ -113,7 +113,7 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 		"with --replay: accept decisions of old releases that cannot be run again")
 	c.Flags().BoolVar(&f.nodes, "nodes", false,
 		"verify the evidence of all nodes about their code and machine")
-	f.policy.Add(c)
+	f.policy.AddFlags(c)
 	return c
 }
 
@@ -315,7 +315,7 @@ func (v *entryRenderer) diffConstitution(s *entryView, e *ledger.Entry) error {
 	old := v.constitution
 	if v.constitution, v.constitutionSeqno = constitutionAfter(e, old), e.Seqno; old != "" &&
 		old != v.constitution {
-		s.Tables[i].diffLines = diff.Visible(diff.Texts(old, v.constitution))
+		s.Tables[i].diffLines = diff.Render(diff.Texts(old, v.constitution))
 	}
 	return nil
 }

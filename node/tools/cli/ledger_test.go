@@ -47,7 +47,7 @@ func TestShowLedgerRanges(t *testing.T) {
 		"--member nobody":                         {exitError, 0, "these files name no member"},
 	} {
 		got := runCLI(t, append([]string{"ledger", "show", trio}, strings.Fields(args)...)...).
-			Exits(want.code).Shows(want.text)
+			Exits(want.code).PrintsAnywhere(want.text)
 		fixture.Equal(t, strings.Count(got.Out, "ledger_"), want.count, args)
 	}
 }
@@ -143,7 +143,7 @@ func TestShowOneTransaction(t *testing.T) {
 			exitRefused, "NOT proven"},
 	} {
 		runCLI(t, append([]string{"ledger", "show", c.dir, "--transaction"},
-			strings.Fields(c.args)...)...).Exits(c.code).Shows(c.want)
+			strings.Fields(c.args)...)...).Exits(c.code).PrintsAnywhere(c.want)
 	}
 }
 

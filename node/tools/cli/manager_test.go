@@ -48,7 +48,7 @@ func TestServiceManagerNotifications(t *testing.T) {
 	} {
 		for code, env := range map[int]map[string]string{78: managed, exitError: nil} {
 			runCLIWithEnv(t, env, "node", "--config", "config.json", "--set", c.set).Exits(code).
-				Says(c.want)
+				PrintsStderr(c.want)
 		}
 	}
 }

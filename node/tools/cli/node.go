@@ -62,7 +62,7 @@ func (a *app) runNode(ctx context.Context, p *run.Process, f run.Flags) error {
 // printValid prints that a configuration is valid.
 func (a *app) printValid(s *run.Settings) error {
 	keys := []string{} // not null, in JSON
-	for _, i := range s.Idle {
+	for _, i := range s.IgnoredKeys {
 		keys = append(keys, i.Key)
 	}
 	result := map[string]any{"valid": true, "without_effect": keys, "warnings": s.Config.Warnings()}
@@ -72,7 +72,7 @@ func (a *app) printValid(s *run.Settings) error {
 }
 
 func (a *app) doctorCmd() *cobra.Command {
-	return operate.Program{
+	return operate.Doctor{
 		App: a.App, Devices: a.program.Devices,
 		Config: func(name string, set []string) (*config.Node, error) {
 			f := run.DefaultFlags()

@@ -165,7 +165,7 @@ func (l *evidenceLedgers) verifyEvidence(file string, n snapshot.Name, s *snapsh
 		if raw == nil {
 			continue
 		}
-		if err = s.ProvenBy(n, raw); err == nil {
+		if err = s.VerifyEvidenceEntry(n, raw); err == nil {
 			return nil
 		}
 	}

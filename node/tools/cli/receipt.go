@@ -138,11 +138,11 @@ type receiptVerifier func(text []byte, o receipt.Options) (*receipt.Verdict, err
 
 // loadTrustAnchor reads the service's certificate, or else its keys.
 func loadTrustAnchor(name string) (receiptVerifier, error) {
-	content, err := textfile.File(name, receipt.MaxKeySet)
+	content, err := textfile.ReadBounded(name, receipt.MaxKeySet)
 	if err != nil {
 		return nil, err
 	}
-	cert, notCert := credential.Reader{}.CertIn(name, content)
+	cert, notCert := credential.Reader{}.ParseCert(name, content)
 	if notCert == nil {
 		return func(text []byte, o receipt.Options) (*receipt.Verdict, error) {
 			return receipt.Verify(text, cert, o)
@@ -230,7 +230,7 @@ func (f *receiptFlags) verifyWithClaims(text []byte, service receiptVerifier,
 		return v, "", err
 	}
 	var first error
-	for reading, how := range textfile.Readings(claims) {
+	for reading, how := range textfile.Variants(claims) {
 		o.Claims = append([]byte{}, reading...) // not nil, which would check nothing
 		v, err := service(text, o)
 		if err == nil {
@@ -331,11 +331,11 @@ func (a *app) receiptAnchorsCmd() *cobra.Command {
 }
 
 func readAnchors(name string) (*cosign.Anchors, error) {
-	text, err := textfile.File(name, cosign.MaxAnchors)
+	text, err := textfile.ReadBounded(name, cosign.MaxAnchors)
 	if err != nil {
 		return nil, fmt.Errorf("the anchors: %w: take them from GET /node/service/anchors of a service that you trust, and name them with --anchors", err)
 	}
-	if text, err = textfile.JSON(text); err != nil {
+	if text, err = textfile.DecodeJSON(text); err != nil {
 		return nil, refused(fmt.Errorf("%s: %w", name, err))
 	}
 	anchors, err := cosign.ParseAnchors(text)

@@ -21,7 +21,8 @@ func recordedReceipt(t *testing.T, service, name string) (*receipt.Receipt, stri
 	return r, filepath.Join(dir, "common", "service_cert.pem")
 }
 
-func verifyFile(t *testing.T, r *receipt.Receipt, service string, flags ...string) fixture.Ran {
+func verifyFile(t *testing.T, r *receipt.Receipt, service string,
+	flags ...string) fixture.CommandResult {
 	name := fixture.Save(t, "receipt.json", r.Marshal())
 	return runCLI(t,
 		append([]string{"receipt", "verify", name, "--service-cert", service}, flags...)...)
@@ -73,11 +74,11 @@ func TestReceiptVerifyRefusesACertificate(t *testing.T) {
 		Cert: string(text), NodeID: keys.CertKeyID(cert), Leaf: &leaf, Proof: []merkle.Step{},
 		Signature: cert.Signature,
 	}
-	verifyFile(t, r, service).Exits(exitRefused).Says("only nodes sign roots")
+	verifyFile(t, r, service).Exits(exitRefused).PrintsStderr("only nodes sign roots")
 }
 
 func TestReceiptsOfOtherServices(t *testing.T) {
-	verify := func(name, anchor string) fixture.Ran {
+	verify := func(name, anchor string) fixture.CommandResult {
 		dir := fixture.Dir(t, "statements")
 		return runCLI(t, "receipt", "verify", filepath.Join(dir, name),
 			"--service-cert", filepath.Join(dir, anchor))

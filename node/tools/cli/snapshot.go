@@ -92,7 +92,7 @@ func countRows(maps []snapshot.Map) *snapshotCounts {
 }
 
 func (a snapshotApp) verifySnapshots(f snapshotFlags, names []string) error {
-	service, err := credential.Reader{}.Cert(f.serviceCert)
+	service, err := credential.Reader{}.ReadCert(f.serviceCert)
 	if err != nil {
 		return fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
 	}
@@ -139,13 +139,13 @@ func (f *snapshotFlags) readLedgerSecret() (*secret.Secret, error) {
 	if f.secret == "" {
 		return nil, nil
 	}
-	text, err := textfile.File(f.secret, maxSecretFileBytes)
+	text, err := textfile.ReadBounded(f.secret, maxSecretFileBytes)
 	if err != nil {
 		return nil, fmt.Errorf("--ledger-secret: %w", err)
 	}
-	b, err := hex.DecodeString(string(bytes.TrimSpace(textfile.Loose(text))))
+	b, err := hex.DecodeString(string(bytes.TrimSpace(textfile.DecodeLenient(text))))
 	if err != nil || len(b) != secret.Size {
-		return nil, cmdutil.Usage("--ledger-secret: want a file with %d hex digits", 2*secret.Size)
+		return nil, cmdutil.Usagef("--ledger-secret: want a file with %d hex digits", 2*secret.Size)
 	}
 	return secret.FromBytes(b)
 }
@@ -172,7 +172,7 @@ func (v *snapshotVerifier) verifyFile(path string) (snapshotReport, error) {
 		r.Reason = fmt.Sprintf("%d bytes are more than any snapshot has", info.Size())
 		return r, nil
 	}
-	b, err := textfile.File(path, snapshot.MaxFile)
+	b, err := textfile.ReadBounded(path, snapshot.MaxFile)
 	if err != nil {
 		return r, err
 	}
@@ -207,7 +207,7 @@ func (v *snapshotVerifier) verifyContent(r *snapshotReport, b []byte) error {
 	if v.key == nil {
 		return v.ledgers.verifyEvidence(r.File, name, s)
 	}
-	private, err := s.Private(v.key)
+	private, err := s.PrivateMaps(v.key)
 	if err == nil {
 		r.Private = countRows(private)
 	}

@@ -12,7 +12,7 @@ import (
 	"concordat/tests/fixture/notary"
 )
 
-func callSnapshot(t *testing.T, args ...string) fixture.Ran {
+func callSnapshot(t *testing.T, args ...string) fixture.CommandResult {
 	return runCLI(t, append([]string{"snapshot", "verify"}, args...)...)
 }
 
@@ -80,7 +80,9 @@ func TestSnapshotVerify(t *testing.T) {
 		if !strings.Contains(strings.Join(args, " "), "--service-cert") {
 			args = append(args, "--service-cert", cert)
 		}
-		t.Run(name, func(t *testing.T) { callSnapshot(t, args...).Exits(c.code).Shows(c.want) })
+		t.Run(name, func(t *testing.T) {
+			callSnapshot(t, args...).Exits(c.code).PrintsAnywhere(c.want)
+		})
 	}
 	var list []snapshotReport
 	callSnapshot(t, file, "--service-cert", cert, "--output", "json").Exits(exitOK).Decode(&list)

@@ -41,7 +41,7 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 			"  concordat ledger verify ledger --recovery-key member0_enc_privk.pem --recovery-key member1_enc_privk.pem",
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.verifyLedger(f, cmdutil.Credentials(c), args)
+			return a.verifyLedger(f, cmdutil.CredentialReader(c), args)
 		},
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
@@ -71,7 +71,7 @@ func (f *verifyFlags) auditOptions(keys credential.Reader) (o audit.Options, err
 		CommittedOnly: f.committed, NodeSignatures: f.nodeSignatures, MaxFindings: f.maxFindings,
 	}
 	if f.serviceCert != "" {
-		if o.ServiceCert, err = keys.Cert(f.serviceCert); err != nil {
+		if o.ServiceCert, err = keys.ReadCert(f.serviceCert); err != nil {
 			return o, fmt.Errorf("the service's certificate: %w", err)
 		}
 	}
@@ -81,7 +81,7 @@ func (f *verifyFlags) auditOptions(keys credential.Reader) (o audit.Options, err
 		}
 	}
 	for _, name := range f.recoveryKeys {
-		key, err := keys.Key(name)
+		key, err := keys.ReadKey(name)
 		if err != nil {
 			return o, fmt.Errorf("a member's recovery key: %w", err)
 		}

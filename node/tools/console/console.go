@@ -33,13 +33,13 @@ type Console struct {
 	Service *client.Client
 	// Member signs votes and proposals; nil for people who only look. The key may be in a vault.
 	Member *client.Member
-	// Place and Signer are flags that name the service and the member, for the commands that pages
-	// show. They have no secrets: key files are named, not read.
-	Place, Signer string
+	// ServiceFlags and Signer are flags that name the service and the member, for the commands that
+	// pages show. They have no secrets: key files are named, not read.
+	ServiceFlags, SignerFlags string
 	// Guard checks the memory of the member's follower before a vote or a proposal; nil for none.
 	Guard *follow.Guard
-	// Signing tells the terminal what will be signed. An error is the person's no.
-	Signing func(ctx context.Context, what string) error
+	// ConfirmSigning tells the terminal what will be signed. An error is the person's no.
+	ConfirmSigning func(ctx context.Context, what string) error
 
 	// samples has what each node counted lately, by its id. "" is for the samples of this process.
 	samples sampleStore

@@ -74,7 +74,7 @@ func (s *fakeService) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func identity(t *testing.T) (*keys.PrivateKey, []byte) {
 	t.Helper()
 	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "alice",
-		keys.Days(time.Now(), 1))
+		keys.ValidForDays(time.Now(), 1))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -106,7 +106,7 @@ func voteFor(text string) string {
 func TestAVoteIsForTheTextThatThePageShowed(t *testing.T) {
 	s, c := newFakeService(t)
 	var said []string
-	c.Member, c.Signing = member(t), func(_ context.Context, what string) error {
+	c.Member, c.ConfirmSigning = member(t), func(_ context.Context, what string) error {
 		said = append(said, what)
 		return nil
 	}
@@ -174,7 +174,7 @@ func TestAYesThatWouldFailDecidesNothing(t *testing.T) {
 func TestTheTerminalShowsTextOfOthersAsText(t *testing.T) {
 	s, c := newFakeService(t)
 	var said string
-	c.Member, c.Signing = member(t), func(_ context.Context, what string) error {
+	c.Member, c.ConfirmSigning = member(t), func(_ context.Context, what string) error {
 		said = what
 		return nil
 	}
@@ -229,7 +229,7 @@ func TestExternalSignature(t *testing.T) {
 func TestANoAtTheTerminalSignsNothing(t *testing.T) {
 	s, c := newFakeService(t)
 	no := errors.New("no")
-	c.Member, c.Signing = member(t), func(context.Context, string) error { return no }
+	c.Member, c.ConfirmSigning = member(t), func(context.Context, string) error { return no }
 	for name, args := range signingCalls {
 		if err := callConsole(t, c, name, args, nil); !errors.Is(err, no) || len(s.signed) != 0 {
 			t.Errorf("%s: %v, signed %v", name, err, s.signed)

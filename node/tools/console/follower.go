@@ -25,7 +25,7 @@ func (c *Console) listFollowers(context.Context) ([]followerStatus, error) {
 		if s, err := m.Status(); err != nil {
 			w.Fault = err.Error()
 		} else {
-			w.Status, w.Stale = s, s.Stale(time.Now(), follow.StatusAge)
+			w.Status, w.Stale = s, s.IsStale(time.Now(), follow.MaxStatusAge)
 		}
 		list = append(list, w)
 	}

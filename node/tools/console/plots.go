@@ -20,7 +20,7 @@ const (
 	// maxPoints of a plot. Its table has as many rows.
 	maxPoints = 120
 	// minStep is the interval of the nodes' own samples, in seconds.
-	minStep = int64(metrics.Pause / time.Second)
+	minStep = int64(metrics.HistoryInterval / time.Second)
 )
 
 // plotSet has what the nodes counted in the last day, on one axis of time.
@@ -195,7 +195,7 @@ func (c *Console) fetchMetrics(ctx context.Context) metrics.Values {
 	if err != nil {
 		return nil
 	}
-	v, err := metrics.Read(text)
+	v, err := metrics.Parse(text)
 	if err != nil {
 		return nil
 	}

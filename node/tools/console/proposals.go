@@ -98,7 +98,7 @@ type proposalRef struct {
 }
 
 func (c *Console) fetchProposal(ctx context.Context, ref proposalRef) (*proposalDetail, error) {
-	p, err := review.Proposal(ctx, c.Service, ref.ID)
+	p, err := review.FetchDossier(ctx, c.Service, ref.ID)
 	if err != nil {
 		return nil, err
 	}
@@ -110,7 +110,7 @@ func (c *Console) fetchProposal(ctx context.Context, ref proposalRef) (*proposal
 			Steps: brief.Steps(ctx, p.Text), Ballots: p.Proposal.Ballots,
 			CannotPass: brief.CannotPass(ctx, p.Proposal),
 		},
-		Digest: hexDigest(p.Text), Text: formatListing(diff.Layout(p.Text)),
+		Digest: hexDigest(p.Text), Text: formatListing(diff.FormatProposal(p.Text)),
 		Gone: p.Gone, Preview: p.Preview, History: p.History,
 		Decides: c.stateAfterYes(p.Preview), Commands: c.cliCommands(p.ID),
 	}
@@ -170,12 +170,12 @@ func (c *Console) stateAfterYes(p *client.Preview) string {
 
 // cliCommands do the same as the buttons of a proposal.
 func (c *Console) cliCommands(id string) map[string]string {
-	id = escape.Word(id) // a node wrote it
+	id = escape.ShellWord(id) // a node wrote it
 	return map[string]string{
-		"yes":      "concordat gov vote " + id + c.Place + c.Signer,
-		"no":       "concordat gov vote " + id + " --no" + c.Place + c.Signer,
-		"withdraw": "concordat gov withdraw " + id + c.Place + c.Signer,
-		"look":     "concordat gov diff " + id + c.Place,
+		"yes":      "concordat gov vote " + id + c.ServiceFlags + c.SignerFlags,
+		"no":       "concordat gov vote " + id + " --no" + c.ServiceFlags + c.SignerFlags,
+		"withdraw": "concordat gov withdraw " + id + c.ServiceFlags + c.SignerFlags,
+		"look":     "concordat gov diff " + id + c.ServiceFlags,
 	}
 }
 

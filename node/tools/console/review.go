@@ -43,7 +43,7 @@ func (d *voteCaveats) extractFromPreview(p *client.Preview) {
 	for _, t := range p.Changes {
 		for i := range t.Rows {
 			row := &t.Rows[i]
-			row.Key, row.Lines = escape.Exact(row.Key), diff.Visible(row.Lines)
+			row.Key, row.Lines = escape.Exact(row.Key), diff.Render(row.Lines)
 		}
 	}
 }
@@ -57,7 +57,7 @@ type draftPreview struct {
 // reviewPreview completes a node's preview from the text of the proposal.
 func (c *Console) reviewPreview(ctx context.Context, text []byte,
 	p *client.Preview) (*draftPreview, error) {
-	if err := review.Complete(ctx, c.Service, text, p); err != nil {
+	if err := review.CompletePreview(ctx, c.Service, text, p); err != nil {
 		return nil, err
 	}
 	t := &draftPreview{Preview: p}
@@ -75,12 +75,12 @@ func noPreviewCaveat(cause error) string {
 }
 
 // formatListing returns code or data for a page, with a mark for whatever the eye would miss.
-func formatListing(text string) string { return strings.Join(diff.Listing(text), "\n") }
+func formatListing(text string) string { return strings.Join(diff.RenderText(text), "\n") }
 
 // unshownArguments returns what neither the steps of a proposal nor the rows of its preview show.
 func unshownArguments(dossier *client.Dossier, steps []action.Step) []review.Argument {
 	list := []review.Argument{}
-	for _, a := range review.Arguments(dossier.Text, steps) {
+	for _, a := range review.UndescribedArguments(dossier.Text, steps) {
 		if !a.InDiff || dossier.Preview == nil {
 			a.Name, a.Text = escape.Exact(a.Name), formatListing(a.Text)
 			list = append(list, a)
@@ -96,7 +96,7 @@ func (c *Console) fetchSummary(ctx context.Context) (string, error) {
 
 // summaryIfOpening returns the same for a proposal that opens the service, and "" for any other.
 func (c *Console) summaryIfOpening(ctx context.Context, text []byte) (string, error) {
-	if !briefing.Opens(text) {
+	if !briefing.OpensService(text) {
 		return "", nil
 	}
 	return c.fetchSummary(ctx)

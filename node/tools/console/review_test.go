@@ -20,7 +20,7 @@ func TestAYesForAnIncompletePageIsAskedFor(t *testing.T) {
 	} {
 		s, c := newFakeService(t)
 		var said string
-		c.Member, c.Signing = member(t), func(_ context.Context, what string) error {
+		c.Member, c.ConfirmSigning = member(t), func(_ context.Context, what string) error {
 			said = what
 			return nil
 		}

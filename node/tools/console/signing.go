@@ -65,7 +65,7 @@ func (c *Console) newSigningRequest(p *signatureRequired) (*signingRequest, erro
 	u.What, u.Request, u.ToSign = p.description, string(text)+"\n", p.ToSign
 	if sender := finishCommands[p.Type]; sender != "" {
 		u.Later = "concordat gov " + sender + " --finish member.request --signature answer.json" +
-			c.Place
+			c.ServiceFlags
 	}
 	return e, err
 }
@@ -73,8 +73,8 @@ func (c *Console) newSigningRequest(p *signatureRequired) (*signingRequest, erro
 // confirmAndSign tells the terminal what will be signed, in words that do not come from the page,
 // and then calls send, which signs and sends it.
 func (c *Console) confirmAndSign(ctx context.Context, description string, send func() error) error {
-	if c.Signing != nil {
-		if err := c.Signing(ctx, escape.Line(description)); err != nil {
+	if c.ConfirmSigning != nil {
+		if err := c.ConfirmSigning(ctx, escape.Line(description)); err != nil {
 			return err
 		}
 	}
@@ -131,7 +131,7 @@ func (c *Console) submitProposal(ctx context.Context, d proposalDraft) (*submitR
 // and agreed. send gets the ballot to sign.
 func (c *Console) submitGuarded(ctx context.Context, description, ballot string,
 	send func(ballot string) (*client.Proposal, error)) (*submitResult, error) {
-	lost, err := c.Guard.Foresee(ctx, ballot)
+	lost, err := c.Guard.PreviewLoss(ctx, ballot)
 	if err != nil {
 		return nil, err
 	}
@@ -140,7 +140,7 @@ func (c *Console) submitGuarded(ctx context.Context, description, ballot string,
 			description)
 	}
 	return c.signAndSubmit(ctx, description, func() (*client.Proposal, error) {
-		ballot, err := c.Guard.Ballot(ctx, ballot)
+		ballot, err := c.Guard.CheckBallot(ctx, ballot)
 		if err != nil {
 			return nil, err
 		}

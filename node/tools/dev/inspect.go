@@ -48,8 +48,8 @@ type Options struct {
 
 // Rerun is the report about a transaction.
 type Rerun struct {
-	TxID    string  `json:"transaction_id"`
-	Request *Change `json:"request,omitempty"`
+	TxID    string           `json:"transaction_id"`
+	Request *RecordedRequest `json:"request,omitempty"`
 	// Missing says why the request was not run again, "" if it was.
 	Missing string       `json:"missing,omitempty"`
 	Run     *Run         `json:"run,omitempty"`
@@ -59,8 +59,8 @@ type Rerun struct {
 	Differs []Difference `json:"differences,omitempty"`
 }
 
-// Change is the request, as the journal stored it.
-type Change struct {
+// RecordedRequest is the request, as the journal stored it.
+type RecordedRequest struct {
 	Time   time.Time `json:"time"`
 	Method string    `json:"method"`
 	Path   string    `json:"path"`
@@ -165,7 +165,7 @@ func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) err
 	c := e.Call
 	tx := p.state.Begin()
 	defer tx.Release()
-	r.Request = &Change{
+	r.Request = &RecordedRequest{
 		Time: e.Time, Method: e.Method, Path: e.Path, Route: c.Route, Caller: e.Caller,
 		Status: e.Status, Body: textOrHex(c.Request.Body),
 	}
@@ -188,7 +188,7 @@ func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) err
 	if c.Inferred != nil {
 		host.Models = &recordedInferences{c.Inferred}
 	}
-	host.Touch = func(operation, table string, key []byte) {
+	host.OnTableAccess = func(operation, table string, key []byte) {
 		run.recordAccess(host, operation, table, key)
 	}
 	apps := api.NewApps()

@@ -17,8 +17,8 @@ import (
 	"path/filepath"
 )
 
-// DefaultBytes is the size of one of the two files.
-const DefaultBytes = 64 << 20
+// DefaultJournalBytes is the size of one of the two files.
+const DefaultJournalBytes = 64 << 20
 
 // Names of the files in a node's folder.
 const (
@@ -34,8 +34,8 @@ type Journal struct {
 	size  int64
 }
 
-// Create begins a new journal in a folder.
-func Create(dir string, limit int64) (*Journal, error) {
+// CreateJournal begins a new journal in a folder.
+func CreateJournal(dir string, limit int64) (*Journal, error) {
 	if err := os.Remove(filepath.Join(dir, previousJournal)); err != nil &&
 		!errors.Is(err, fs.ErrNotExist) {
 		return nil, err
@@ -76,8 +76,9 @@ func (j *Journal) Add(e *Event) error {
 // Close ends the journal.
 func (j *Journal) Close() error { return j.file.Close() }
 
-// Find returns the request of a transaction from the folder of a node; nil if it is not there.
-func Find(dir, txid string) (*Event, error) {
+// FindRequest returns the request of a transaction from the folder of a node; nil if it is not
+// there.
+func FindRequest(dir, txid string) (*Event, error) {
 	for _, name := range []string{currentJournal, previousJournal} {
 		e, err := findInFile(filepath.Join(dir, name), txid)
 		if e != nil || err != nil {

@@ -22,7 +22,7 @@ func newEvent(seqno uint64, body string) *dev.Event {
 func TestJournal(t *testing.T) {
 	dir := t.TempDir()
 	const limit = 64 << 10
-	j := fixture.Must(dev.Create(dir, limit))(t)
+	j := fixture.Must(dev.CreateJournal(dir, limit))(t)
 	body := strings.Repeat("x", 1000)
 	const last = 301
 	for n := uint64(1); n <= last; n++ {
@@ -37,7 +37,7 @@ func TestJournal(t *testing.T) {
 	for seqno, want := range map[uint64]string{
 		1: "", last - 1: body, last: body, last + 1: big, last + 2: "",
 	} {
-		e, err := dev.Find(dir, ledger.TxID{View: 2, Seqno: seqno}.String())
+		e, err := dev.FindRequest(dir, ledger.TxID{View: 2, Seqno: seqno}.String())
 		switch {
 		case err != nil:
 			t.Errorf("%d: %v", seqno, err)
@@ -45,7 +45,7 @@ func TestJournal(t *testing.T) {
 			t.Errorf("%d: %v", seqno, e != nil)
 		}
 	}
-	if e, err := dev.Find(dir, "2.30"); e != nil || err != nil {
+	if e, err := dev.FindRequest(dir, "2.30"); e != nil || err != nil {
 		t.Errorf("2.30, of which 2.300 is no request: %v, %v", e, err)
 	}
 	total := int64(0)
@@ -58,9 +58,9 @@ func TestJournal(t *testing.T) {
 	if len(files) != 2 || total > limit+8*limit {
 		t.Errorf("%d files, %d bytes", len(files), total)
 	}
-	j = fixture.Must(dev.Create(dir, limit))(t)
+	j = fixture.Must(dev.CreateJournal(dir, limit))(t)
 	defer j.Close()
-	if e, err := dev.Find(dir, "2.301"); e != nil || err != nil {
+	if e, err := dev.FindRequest(dir, "2.301"); e != nil || err != nil {
 		t.Errorf("a new journal has old requests: %v, %v", e, err)
 	}
 }
@@ -73,7 +73,7 @@ func TestTornJournalLine(t *testing.T) {
 		"2.3 {\"call\":{}}\n": true, "junk\n2.3 nonsense\n": true, "junk without end": false,
 	} {
 		fixture.Write(t, filepath.Join(dir, "requests.jsonl"), text)
-		e, err := dev.Find(dir, "2.3")
+		e, err := dev.FindRequest(dir, "2.3")
 		if e != nil || (err != nil) != wantErr {
 			t.Errorf("%q: %v, %v", text, e, err)
 		}

@@ -45,9 +45,9 @@ func (l *Live) Remark(format string, args ...any) {
 	l.feed.append(feedItem{at: time.Now(), remark: fmt.Sprintf(format, args...)})
 }
 
-// Building wraps build and remembers its last result, so that later changes are compared with what
+// WrapBuild wraps build and remembers its last result, so that later changes are compared with what
 // Start deploys.
-func (l *Live) Building(ctx context.Context,
+func (l *Live) WrapBuild(ctx context.Context,
 	build func() (*bundle.Bundle, error)) func() (*bundle.Bundle, error) {
 	if build == nil {
 		return nil
@@ -70,7 +70,7 @@ func (l *Live) buildAndValidate(ctx context.Context,
 	if err != nil {
 		return nil, err
 	}
-	warnings, err := b.Handlers(ctx)
+	warnings, err := b.CheckHandlers(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -89,16 +89,16 @@ func (l *Live) setDeployed(b *bundle.Bundle) {
 	l.mu.Lock()
 	l.deployed = b
 	if l.watcher != nil {
-		l.watcher.Deployed(b)
+		l.watcher.SetDeployed(b)
 	}
 	l.mu.Unlock()
 	if l.dir != "" {
-		l.printer.Maps(Maps(l.dir, b))
+		l.printer.SetMaps(LoadMaps(l.dir, b))
 	}
 }
 
-// Maps returns the source maps of a bundle that was built from a folder.
-func Maps(dir string, b *bundle.Bundle) *sourcemap.Files {
+// LoadMaps returns the source maps of a bundle that was built from a folder.
+func LoadMaps(dir string, b *bundle.Bundle) *sourcemap.Files {
 	sources := map[string]string{}
 	for _, m := range b.Modules {
 		sources[m.Name] = m.Module
@@ -106,13 +106,13 @@ func Maps(dir string, b *bundle.Bundle) *sourcemap.Files {
 	return sourcemap.Load(dir, sources)
 }
 
-// Follow is for sandbox.Options.Observe: it prints and stores a node's events.
-func (l *Live) Follow(n *sandbox.Node, events io.Reader) {
-	j, err := Create(n.Dir, DefaultBytes)
+// ConsumeEvents is for sandbox.Options.Observe: it prints and stores a node's events.
+func (l *Live) ConsumeEvents(n *sandbox.Node, events io.Reader) {
+	j, err := CreateJournal(n.Dir, DefaultJournalBytes)
 	if err != nil {
 		l.Remark("requests are not kept for --inspect: %v", err)
 	}
-	err = Read(events, func(e *Event) {
+	err = ReadEvents(events, func(e *Event) {
 		if j != nil {
 			if err := j.Add(e); err != nil {
 				l.Remark("requests are no longer kept for --inspect: %v", err)
@@ -133,14 +133,14 @@ func (l *Live) Follow(n *sandbox.Node, events io.Reader) {
 	}
 }
 
-// Look proposes the application if its folder changed and is stable. The old application answers
+// Poll proposes the application if its folder changed and is stable. The old application answers
 // until members have accepted the new one, and stays if they do not.
-func (l *Live) Look(ctx context.Context, deploy func(context.Context, *bundle.Bundle) error) {
+func (l *Live) Poll(ctx context.Context, deploy func(context.Context, *bundle.Bundle) error) {
 	l.mu.Lock()
 	if l.watcher == nil {
-		l.watcher = NewWatch(func() string { return Stamp(l.dir) }, l.build, l.deployed)
+		l.watcher = NewWatcher(func() string { return Stamp(l.dir) }, l.build, l.deployed)
 	}
-	step, ok := l.watcher.Look()
+	step, ok := l.watcher.Poll()
 	l.mu.Unlock()
 	switch {
 	case !ok:
@@ -163,7 +163,7 @@ func (l *Live) deployChange(ctx context.Context, step Step,
 		if ctx.Err() != nil {
 			return // the interruption is reported elsewhere
 		}
-		reason := Maps(l.dir, step.Bundle).Trace(err.Error())
+		reason := LoadMaps(l.dir, step.Bundle).Trace(err.Error())
 		l.Remark("the changed app (%s) is refused; the old one still answers: %s", changes, reason)
 		return
 	}

@@ -54,9 +54,9 @@ func modelStamps(dir string) map[string]string {
 	return stamps
 }
 
-// Look deploys files that changed, and removes the models of files that are gone. It waits until
+// Poll deploys files that changed, and removes the models of files that are gone. It waits until
 // the folder is the same in two polls, since a program may still be writing.
-func (m *Models) Look(ctx context.Context) {
+func (m *Models) Poll(ctx context.Context) {
 	before := m.seen
 	if m.seen = modelStamps(m.dir); !maps.Equal(before, m.seen) {
 		return

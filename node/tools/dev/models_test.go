@@ -43,7 +43,7 @@ func TestModelsFollowTheirFolder(t *testing.T) {
 	})
 	look := func(want string) {
 		t.Helper()
-		m.Look(t.Context())
+		m.Poll(t.Context())
 		fixture.Equal(t, strings.Join(v.calls, ", "), want)
 		v.calls = nil
 	}

@@ -34,8 +34,8 @@ type Page struct {
 	Credentials string
 	// URL returns the address of a node that lives.
 	URL func() (string, error)
-	// Again runs the request of a transaction again, and Table reads one.
-	Again func(ctx context.Context, id string) (*Rerun, error)
+	// Rerun runs the request of a transaction again, and Table reads one.
+	Rerun func(ctx context.Context, id string) (*Rerun, error)
 	Table func(ctx context.Context, name string) (*Table, error)
 }
 
@@ -116,7 +116,7 @@ func (p *Page) serviceOverview(context.Context, struct{}) (*serviceOverview, err
 			return nil, err
 		}
 		for _, name := range names {
-			text, err := textfile.File(name, textfile.MaxText)
+			text, err := textfile.ReadBounded(name, textfile.MaxTextSize)
 			if err != nil {
 				return nil, err
 			}
@@ -295,7 +295,7 @@ func (p *Page) readCredential(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	return textfile.Bounded(f, name, textfile.MaxText)
+	return textfile.ReadAllBounded(f, name, textfile.MaxTextSize)
 }
 
 // pollFeed returns what happened from a number on. It waits a while for something.
@@ -316,7 +316,7 @@ type rerunReport struct {
 }
 
 func (p *Page) rerunTransaction(ctx context.Context, id string) (*rerunReport, error) {
-	r, err := p.Again(ctx, id)
+	r, err := p.Rerun(ctx, id)
 	if err != nil {
 		return nil, err
 	}

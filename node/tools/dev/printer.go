@@ -48,8 +48,8 @@ func NewPrinter(w io.Writer, quiet bool) *Printer {
 	return p
 }
 
-// Maps sets the source maps of the present application.
-func (p *Printer) Maps(f *sourcemap.Files) { p.maps.Store(f) }
+// SetMaps sets the source maps of the present application.
+func (p *Printer) SetMaps(f *sourcemap.Files) { p.maps.Store(f) }
 
 // Source translates the positions in a text to the original sources.
 func (p *Printer) Source(text string) string { return p.maps.Load().Trace(text) }
@@ -78,7 +78,7 @@ func (p *Printer) Close() {
 }
 
 func (p *Printer) printEvent(e *Event) {
-	p.writeText(p.takeSkippedNotice(e.Lost) + Text(e, p.maps.Load(), p.quiet))
+	p.writeText(p.takeSkippedNotice(e.Lost) + FormatEvent(e, p.maps.Load(), p.quiet))
 }
 
 // takeSkippedNotice says how many requests were left out; "" for none.
@@ -103,9 +103,9 @@ const (
 	levelWidth = 5
 )
 
-// Text renders an event for a terminal: the printed lines, the exception, and the request with its
-// response.
-func Text(e *Event, maps *sourcemap.Files, quiet bool) string {
+// FormatEvent renders an event for a terminal: the printed lines, the exception, and the request
+// with its response.
+func FormatEvent(e *Event, maps *sourcemap.Files, quiet bool) string {
 	var b strings.Builder
 	where := e.Method + " " + cmp.Or(e.Route, e.Path)
 	for _, l := range e.Lines {

@@ -57,7 +57,7 @@ func TestText(t *testing.T) {
 			false, "14:03:22.118 info  GET /app/\ufffd[2J: \ufffd[31m\ufffd\ufffd\n14:03:22.118 404   GET /app/\ufffd[2J: \ufffd]0;x\ufffd\ufffd\n"},
 	} {
 		tt.event.Time = at
-		fixture.Equal(t, dev.Text(&tt.event, shop(), tt.quiet), tt.want, tt.name)
+		fixture.Equal(t, dev.FormatEvent(&tt.event, shop(), tt.quiet), tt.want, tt.name)
 	}
 }
 

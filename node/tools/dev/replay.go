@@ -53,7 +53,7 @@ func scanPublicPart(d *chunk.Dir, id ledger.TxID, state *kv.Store) (found, signe
 			}
 			found = true
 		}
-		signed = signed || e.Seqno > id.Seqno && prefix.Signs(e)
+		signed = signed || e.Seqno > id.Seqno && prefix.IsSignature(e)
 		for _, name := range secretTables {
 			if value, ok := e.Public.Writes.Single(name); ok {
 				last[name] = kv.MapBatch{
@@ -78,8 +78,8 @@ func scanPublicPart(d *chunk.Dir, id ledger.TxID, state *kv.Store) (found, signe
 }
 
 // recoverSecrets recovers the ledger secrets with members' keys, as a recovery of the service does.
-func recoverSecrets(d *chunk.Dir, state *kv.Store, pems [][]byte) (prefix.Known, error) {
-	known := prefix.Known{Chain: &secret.Chain{}}
+func recoverSecrets(d *chunk.Dir, state *kv.Store, pems [][]byte) (prefix.ChainSecrets, error) {
+	known := prefix.ChainSecrets{Chain: &secret.Chain{}}
 	tx := state.Begin()
 	defer tx.Release()
 	shares, err := decryptShares(tx, pems)
@@ -174,9 +174,9 @@ func replayLedger(ctx context.Context, d *chunk.Dir, id ledger.TxID,
 		return nil, err
 	}
 	p := &ledgerPrefix{state: newState()}
-	check, into := prefix.New(prefix.Origin{}, known, 0, nil), reader.Into{State: p.state}
-	err = reader.Read(ctx, reader.Folder(d, 1), known, func(e *reader.Entry) error {
-		c, err := check.Next(e.Prepared)
+	check, into := prefix.New(prefix.Origin{}, known, 0, nil), reader.Applier{State: p.state}
+	err = reader.Read(ctx, reader.DirSource(d, 1), known, func(e *reader.Entry) error {
+		c, err := check.VerifyPrepared(e.Prepared)
 		if err != nil {
 			return &chunk.Error{File: e.File, Offset: e.Offset, Err: err}
 		}

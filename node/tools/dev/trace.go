@@ -93,8 +93,8 @@ type Recorder struct {
 	done     chan struct{}
 }
 
-// Record starts a recorder; one goroutine writes until Close.
-func Record(w io.WriteCloser) *Recorder {
+// NewRecorder starts a recorder; one goroutine writes until Close.
+func NewRecorder(w io.WriteCloser) *Recorder {
 	r := &Recorder{w: w, done: make(chan struct{})}
 	r.nonEmpty.L = &r.mu
 	go r.writeLoop()
@@ -154,7 +154,7 @@ func newEvent(c *frontend.Context, t *js.Trace) *Event {
 
 // addTrace adds the application's part.
 func (e *Event) addTrace(t *js.Trace) {
-	e.Micros, e.More = e.Time.Sub(t.Start).Microseconds(), t.More
+	e.Micros, e.More = e.Time.Sub(t.Start).Microseconds(), t.DroppedLines
 	for _, l := range t.Lines {
 		e.Lines = append(e.Lines, Line{l.Time, LevelName(l.Level), l.Text})
 	}
@@ -168,7 +168,7 @@ func (e *Event) addTrace(t *js.Trace) {
 		e.Call = &Call{
 			Module: t.Endpoint.Module, Function: t.Endpoint.Function, Route: t.Endpoint.Route,
 			Reuse:    t.Endpoint.ReuseKey,
-			ReadOnly: t.ReadOnly, Past: t.Past, Tables: t.Tables, Committed: t.Committed,
+			ReadOnly: t.ReadOnly, Past: t.Historical, Tables: t.Tables, Committed: t.Committed,
 			Request: t.Request, Inferred: t.Inferred,
 		}
 	}
@@ -220,8 +220,8 @@ func (r *Recorder) Close() error {
 	return r.w.Close()
 }
 
-// Read calls f with each event until the pipe ends.
-func Read(r io.Reader, f func(e *Event)) error {
+// ReadEvents calls f with each event until the pipe ends.
+func ReadEvents(r io.Reader, f func(e *Event)) error {
 	in := bufio.NewReaderSize(r, 1<<16)
 	for {
 		line, err := readLine(in)

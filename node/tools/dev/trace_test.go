@@ -38,11 +38,11 @@ func TestRecorder(t *testing.T) {
 	fixture.Check(t, err)
 	var seen []*dev.Event
 	read := make(chan error, 1)
-	go func() { read <- dev.Read(r, func(e *dev.Event) { seen = append(seen, e) }) }()
-	rec := dev.Record(w)
+	go func() { read <- dev.ReadEvents(r, func(e *dev.Event) { seen = append(seen, e) }) }()
+	rec := dev.NewRecorder(w)
 	where := "    at f (/m.js:1:2)\n"
 	rec.Observe(request("/app/x", 500, &js.Trace{
-		Start: time.Now(), Request: &api.Request{Body: []byte("secret")}, More: 3,
+		Start: time.Now(), Request: &api.Request{Body: []byte("secret")}, DroppedLines: 3,
 		Lines: []js.Line{
 			{Level: slog.LevelInfo, Text: "a"}, {Level: slog.LevelError, Text: "b"}, {Level: api.LevelFatal, Text: "c"},
 		},
@@ -74,24 +74,26 @@ func TestRecorder(t *testing.T) {
 func TestRecorderWithoutReader(t *testing.T) {
 	r, w, err := os.Pipe()
 	fixture.Check(t, err)
-	rec := dev.Record(w)
+	rec := dev.NewRecorder(w)
 	r.Close()
 	for range 100 {
 		rec.Observe(request("/app/x", 404, nil))
 	}
-	fixture.Works(t, rec.Close())
+	fixture.NoError(t, rec.Close())
 }
 
 // A node that died in the middle of a line ends the stream. A damaged line is an error.
 func TestTornStream(t *testing.T) {
 	n := 0
 	count := func(*dev.Event) { n++ }
-	if err := dev.Read(strings.NewReader("{\"path\":\"/x\"}\n{\"pa"), count); err != nil || n != 1 {
+	if err := dev.ReadEvents(strings.NewReader("{\"path\":\"/x\"}\n{\"pa"), count); err != nil ||
+		n != 1 {
 		t.Errorf("%d events, %v", n, err)
 	}
-	fixture.Fails(t, dev.Read(strings.NewReader("junk\n"), count), fixture.AnyError,
+	fixture.Fails(t, dev.ReadEvents(strings.NewReader("junk\n"), count), fixture.AnyError,
 		"junk is an event")
-	fixture.Fails(t, dev.Read(io.LimitReader(endlessReader{}, 64<<20), count), fixture.AnyError,
+	fixture.Fails(t, dev.ReadEvents(io.LimitReader(endlessReader{}, 64<<20), count),
+		fixture.AnyError,
 		"an endless line is read")
 }
 

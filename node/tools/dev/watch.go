@@ -43,22 +43,22 @@ type Step struct {
 	Err error
 }
 
-// NewWatch watches a folder. stamp is cheap and identifies its state. build reads it, once it is
+// NewWatcher watches a folder. stamp is cheap and identifies its state. build reads it, once it is
 // stable. deployed is the present application.
-func NewWatch(stamp func() string, build func() (*bundle.Bundle, error),
+func NewWatcher(stamp func() string, build func() (*bundle.Bundle, error),
 	deployed *bundle.Bundle) *Watcher {
 	return &Watcher{
 		stamp: stamp, build: build, deployed: deployed, lastStamp: stamp(), unhandled: true,
 	}
 }
 
-// Deployed reports that a bundle is now the application. A refused bundle is not proposed again
+// SetDeployed reports that a bundle is now the application. A refused bundle is not proposed again
 // until it changes.
-func (w *Watcher) Deployed(b *bundle.Bundle) { w.deployed, w.diverged = b, false }
+func (w *Watcher) SetDeployed(b *bundle.Bundle) { w.deployed, w.diverged = b, false }
 
-// Look checks whether the folder changed and is stable. It returns false when there is nothing to
+// Poll checks whether the folder changed and is stable. It returns false when there is nothing to
 // do.
-func (w *Watcher) Look() (Step, bool) {
+func (w *Watcher) Poll() (Step, bool) {
 	if now := w.stamp(); now != w.lastStamp {
 		w.lastStamp, w.polls, w.unhandled = now, 0, true
 		return Step{}, false

@@ -46,7 +46,7 @@ func (f *fakeFolder) stamp() string {
 func pollUntilStep(t *testing.T, w *dev.Watcher) (s dev.Step, polls int) {
 	t.Helper()
 	for polls = 1; polls <= 10; polls++ {
-		if s, ok := w.Look(); ok {
+		if s, ok := w.Poll(); ok {
 			return s, polls
 		}
 	}
@@ -56,7 +56,7 @@ func pollUntilStep(t *testing.T, w *dev.Watcher) (s dev.Step, polls int) {
 func TestWatcher(t *testing.T) {
 	first := app("a.js=1")
 	f := &fakeFolder{b: first}
-	w := dev.NewWatch(f.stamp, f.build, first)
+	w := dev.NewWatcher(f.stamp, f.build, first)
 	if s, looks := pollUntilStep(t, w); looks != 0 || f.built != 1 {
 		t.Fatalf("nothing changed: %+v, read %d times", s, f.built)
 	}
@@ -66,7 +66,7 @@ func TestWatcher(t *testing.T) {
 	if looks != 2 || s.Bundle != f.b || !slices.Equal(s.Changes, []string{"a.js", "new b.js"}) {
 		t.Fatalf("a change: %+v after %d looks", s, looks)
 	}
-	w.Deployed(f.b)
+	w.SetDeployed(f.b)
 	if s, looks := pollUntilStep(t, w); looks != 0 {
 		t.Fatalf("it is deployed: %+v", s)
 	}
@@ -74,9 +74,9 @@ func TestWatcher(t *testing.T) {
 	// A compiler empties its folder and fills it again within a second.
 	good := f.b
 	f.err = errors.New("no app.json here")
-	w.Look()
-	w.Look()
-	w.Look()
+	w.Poll()
+	w.Poll()
+	w.Poll()
 	f.err, f.b = nil, app("a.js=3", "b.js=1")
 	if s, looks := pollUntilStep(t, w); looks != 2 || !slices.Equal(s.Changes, []string{"a.js"}) {
 		t.Fatalf("after a gap: %+v after %d looks", s, looks)
@@ -104,10 +104,10 @@ func TestWatcher(t *testing.T) {
 func TestHalfWrittenFiles(t *testing.T) {
 	first := app("a.js=")
 	f := &fakeFolder{b: first}
-	w := dev.NewWatch(f.stamp, f.build, first)
+	w := dev.NewWatcher(f.stamp, f.build, first)
 	for n := range 50 {
 		f.b = app("a.js=" + strings.Repeat("x", n+1))
-		if s, ok := w.Look(); ok {
+		if s, ok := w.Poll(); ok {
 			t.Fatalf("after %d bytes: %+v", n+1, s)
 		}
 	}
@@ -121,7 +121,7 @@ func TestChanges(t *testing.T) {
 	now := app("b.js=1", "c.js=2", "d.js=1", "e.js=1")
 	now.Metadata = []byte("{ }")
 	want := []string{"app.json", "removed a.js", "new b.js", "c.js", "new e.js"}
-	fixture.Same(t, dev.Changes(old, now), want)
+	fixture.DeepEqual(t, dev.Changes(old, now), want)
 	fixture.Equal(t, dev.Summary(append(want, "f.js")),
 		"app.json, removed a.js, new b.js, c.js, new e.js, …")
 	fixture.Equal(t, dev.Summary(want[:2]), "app.json, removed a.js")

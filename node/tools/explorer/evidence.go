@@ -77,7 +77,7 @@ func (x *Explorer) Snapshot(ctx context.Context, name string, b []byte) (*Eviden
 		out.Sentence = fmt.Sprintf("The entry that vouches for it, %s, is not proven.", e.ID())
 		return out, nil
 	}
-	if err := s.ProvenBy(n, e.Raw); err != nil {
+	if err := s.VerifyEvidenceEntry(n, e.Raw); err != nil {
 		return invalidEvidence(err), nil
 	}
 	if out.ID = e.ID().String(); x.trustedCert == nil {

@@ -46,7 +46,7 @@ func listAllRows(t *testing.T, x *Explorer, q Query) (rows []Row) {
 	}
 }
 
-func listEvents(t *testing.T, x *Explorer, q Query) *Page[*Deed] {
+func listEvents(t *testing.T, x *Explorer, q Query) *Page[*GovernanceEvent] {
 	t.Helper()
 	return fixture.Must(x.Events(q))(t)
 }

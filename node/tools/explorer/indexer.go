@@ -63,7 +63,7 @@ func (s *auditIndexer) addGovernance(ctx context.Context, seen *audit.Seen) erro
 	if seen.Entry == nil {
 		return fmt.Errorf("entry %d cannot be read", seen.Seqno)
 	}
-	ev, err := s.history.Hashed(ctx, seen.Entry, seen.Leaf, seen.Tree)
+	ev, err := s.history.EntryWithLeaf(ctx, seen.Entry, seen.Leaf, seen.Tree)
 	if ev == nil {
 		return err
 	}

@@ -68,12 +68,12 @@ func matchesMember(who string, ev *history.Event) bool {
 }
 
 // Events returns a page of what members did, with each vote and its signature.
-func (x *Explorer) Events(q Query) (*Page[*Deed], error) {
+func (x *Explorer) Events(q Query) (*Page[*GovernanceEvent], error) {
 	s, err := x.queryRange(&q)
 	if err != nil {
 		return nil, err
 	}
-	p := &Page[*Deed]{Items: []*Deed{}}
+	p := &Page[*GovernanceEvent]{Items: []*GovernanceEvent{}}
 	for i := range x.events {
 		ev := x.events[i]
 		if q.Newest {
@@ -92,12 +92,12 @@ func (x *Explorer) Events(q Query) (*Page[*Deed], error) {
 }
 
 // describeEvent returns what a transaction did in governance, nil for nothing.
-func (x *Explorer) describeEvent(seqno ledger.Seqno) *Deed {
+func (x *Explorer) describeEvent(seqno ledger.Seqno) *GovernanceEvent {
 	ev := x.eventAt(seqno)
 	if ev == nil {
 		return nil
 	}
-	d := &Deed{Event: ev, Verdict: x.verdictName(x.report.Of(seqno))}
+	d := &GovernanceEvent{Event: ev, Verdict: x.verdictName(x.report.Of(seqno))}
 	for _, id := range slices.Sorted(maps.Keys(ev.Votes)) {
 		d.Voters = append(d.Voters, fmt.Sprintf("%s (%.8s): %s", x.memberNames[id], id,
 			ev.Votes[id]))

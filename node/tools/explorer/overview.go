@@ -12,7 +12,7 @@ import (
 func (x *Explorer) Overview() *Overview {
 	r := x.report
 	o := &Overview{
-		Causes: []Cause{}, Verdicts: []Stretch{}, More: r.Dropped, Open: x.listUnproven(),
+		Causes: []Cause{}, Verdicts: []Stretch{}, More: r.Dropped, NotProven: x.listUnproven(),
 		Service: r.Service.KeyID,
 		Status:  r.Service.Status, Entries: r.Entries, Signatures: r.Signatures,
 		First: formatTxID(r.First), Last: formatTxID(r.Last), LastSigned: formatTxID(r.LastSigned),

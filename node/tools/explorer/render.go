@@ -51,7 +51,7 @@ func (c *Change) renderValues(limit int) (whole bool) {
 		c.Table != tables.Constitution && c.Table != tables.ModulesTable {
 		return whole
 	}
-	lines := diff.Visible(diff.Texts(formatRow(c.Table, *c.before), formatRow(c.Table, *c.now)))
+	lines := diff.Render(diff.Texts(formatRow(c.Table, *c.before), formatRow(c.Table, *c.now)))
 	if _, omitted := diff.Shorten(lines, len(lines), limit); omitted > 0 || len(lines) == 0 {
 		return whole
 	}
@@ -63,7 +63,7 @@ func (c *Change) renderValues(limit int) (whole bool) {
 func formatRow(table string, row []byte) string {
 	switch table {
 	case tables.ProposalsTable:
-		return diff.Layout(row)
+		return diff.FormatProposal(row)
 	case tables.Constitution:
 		return history.RowText(table, row)
 	}
@@ -86,4 +86,4 @@ func safeText(s string, limit int, visible func(string) string) (shown string, w
 	return visible(s) + cut, cut == ""
 }
 
-func formatListing(s string) string { return strings.Join(diff.Listing(s), "\n") }
+func formatListing(s string) string { return strings.Join(diff.RenderText(s), "\n") }

@@ -13,8 +13,8 @@ type Overview struct {
 	// Verdicts are those on all entries, in order.
 	Verdicts []Stretch `json:"verdicts"`
 	More     int       `json:"more_findings,omitempty"`
-	// Open is what the verdict does not prove.
-	Open       []string `json:"not_proven"`
+	// NotProven is what the verdict does not prove.
+	NotProven  []string `json:"not_proven"`
 	Service    string   `json:"service_id"`
 	Status     string   `json:"service_status"`
 	Entries    uint64   `json:"entries"`
@@ -116,15 +116,15 @@ type Transaction struct {
 	Row
 	Claims string `json:"claims_digest,omitempty"`
 	// Proof leads from the transaction to a signed root. It is nil if there is none yet.
-	Proof *Proof `json:"proof,omitempty"`
-	Event *Deed  `json:"event,omitempty"`
+	Proof *Proof           `json:"proof,omitempty"`
+	Event *GovernanceEvent `json:"event,omitempty"`
 	// Changes are the public rows written and removed.
 	Changes []Change `json:"changes"`
 	More    int      `json:"more_changes,omitempty"`
 }
 
-// Deed is what a transaction did in governance.
-type Deed struct {
+// GovernanceEvent is what a transaction did in governance.
+type GovernanceEvent struct {
 	*history.Event
 	Verdict string `json:"verdict"` // see Stretch
 	// Voters has a line for each vote that decided a proposal.

@@ -31,7 +31,7 @@ func checkpointAt(at *audit.Point) witness.Checkpoint {
 // addCheckpoints records how far services have come. The Watcher makes that durable.
 func (f *Follower) addCheckpoints(list ...witness.Checkpoint) {
 	list = slices.DeleteFunc(slices.Clone(list),
-		func(c witness.Checkpoint) bool { return !c.Valid() })
+		func(c witness.Checkpoint) bool { return !c.IsValid() })
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.loadCheckpoints = witness.MergeCheckpoints(f.mu.loadCheckpoints, list...)
@@ -78,7 +78,7 @@ func (f *Follower) checkpointClaim(ctx context.Context, v *verifiedView, s *trac
 // sourceEdges returns what a source says about its Merkle tree. A node that serves no entries still
 // serves its edges.
 func (f *Follower) sourceEdges(ctx context.Context, s *trackedSource) merkle.Edges {
-	inEntries := witness.EdgesOf(func(from ledger.Seqno, use func(*ledger.Entry) error) error {
+	inEntries := witness.LedgerEdges(func(from ledger.Seqno, use func(*ledger.Entry) error) error {
 		run, err := s.Entries(ctx, from, f.opts.MaxUnsigned)
 		for len(run) > 0 && err == nil {
 			var raw []byte
@@ -133,7 +133,7 @@ func (f *Follower) findDroppedCheckpoint(ctx context.Context, v *verifiedView, s
 func (m *Memory) acceptsCheckpointLoss(c witness.Checkpoint, service string) bool {
 	root, errRoot := m.Root()
 	losses, err := m.Losses()
-	return errRoot == nil && err == nil && root.Memory(losses).GaveUp(c, service)
+	return errRoot == nil && err == nil && root.Memory(losses).HasAcceptedLoss(c, service)
 }
 
 // addCheckpoint writes a checkpoint beside the root.
@@ -152,7 +152,7 @@ func (m *Memory) looseCheckpoints() (list []witness.Checkpoint, files []string, 
 		return nil, nil, nil
 	}
 	for _, file := range files {
-		c, err := ReadChecked(file, witness.ParseCheckpoint)
+		c, err := ReadUntrusted(file, witness.ParseCheckpoint)
 		if err == nil {
 			list = append(list, *c)
 		} else if !errors.Is(err, fs.ErrNotExist) { // else it has just moved into the root's file

@@ -49,7 +49,9 @@ func runOnce(t *testing.T, o Options, sources ...Source) (*Status, []witness.Che
 	o.Sources = sources
 	f := fixture.Must(Open(t.Context(), o))(t)
 	err := f.CatchUp(t.Context())
-	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour, Patience: time.Hour}))(t)
+	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{
+		Interval: time.Hour, AlertTimeout: time.Hour,
+	}))(t)
 	fixture.Check(t, errors.Join(w.Run(t.Context(), f), f.Close()))
 	m := MemoryIn(o.Dir)
 	var known []witness.Checkpoint
@@ -149,7 +151,7 @@ func TestASiblingIsNotFollowedInSilence(t *testing.T) {
 			ID: ledger.TxID{View: 4, Seqno: firstEnd + 2},
 		}
 		fixture.Check(t, m.addCheckpoint(lost))
-		roots := fixture.Must(RootsAt(o.Dir))(t)
+		roots := fixture.Must(ReadRoots(o.Dir))(t)
 		fixture.Equal(t, slices.Contains(roots[0].Checkpoints(), lost), true, name)
 		for range 2 {
 			s, known, err := runOnce(t, o, source)
@@ -226,7 +228,7 @@ func TestADamagedCheckpointIsNotForgotten(t *testing.T) {
 	fixture.Check(t, replaceFile(MemoryIn(o.Dir).dir, memoryCheckpoints+"/a.json", []byte("{")))
 	_, err := Open(t.Context(), o)
 	fixture.Fails(t, err, ErrRefused)
-	_, err = RootsAt(o.Dir)
+	_, err = ReadRoots(o.Dir)
 	fixture.Fails(t, err, witness.ErrInvalid)
 }
 
@@ -264,9 +266,10 @@ type busyReplayer struct {
 	atomic.Int32 // failures to come
 }
 
-func (b *busyReplayer) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
+func (b *busyReplayer) Replay(ctx context.Context,
+	q history.ReplayRequest) (history.ReplayResult, error) {
 	if b.Add(-1) >= 0 {
-		return history.Answer{}, history.ErrNoVerdict
+		return history.ReplayResult{}, history.ErrNoVerdict
 	}
 	return b.Replayer.Replay(ctx, q)
 }
@@ -287,13 +290,14 @@ func TestAMachineThatIsBusyAccusesNoNode(t *testing.T) {
 	f = caughtUp(t, o)
 	r.checkCopy(t, f)
 	p := f.Progress()
-	fixture.Equal(t, machine.Load() < 0 && p.Discrepancies == 0 && p.Trouble == "", true, p)
+	fixture.Equal(t, machine.Load() < 0 && p.Discrepancies == 0 && p.BlockedBy == "", true, p)
 }
 
 // accusingReplayer finds that no proposal had the votes.
 type accusingReplayer struct{ history.Replayer }
 
-func (a accusingReplayer) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
+func (a accusingReplayer) Replay(ctx context.Context,
+	q history.ReplayRequest) (history.ReplayResult, error) {
 	answer, err := a.Replayer.Replay(ctx, q)
 	answer.State = "Open"
 	return answer, err

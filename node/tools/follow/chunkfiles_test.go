@@ -47,7 +47,8 @@ func TestALongLedgerIsReadInWindows(t *testing.T) {
 		fixture.Equal(t, fixture.Must(walked(from))(t), 2*files+1, from)
 		next := from
 		for n := uint64(1); n > 0; next += n {
-			n = fixture.Must(chunk.Count(fixture.Must(folder.Entries(t.Context(), next, 0))(t)))(t)
+			n = fixture.Must(chunk.CountEntries(fixture.Must(folder.Entries(t.Context(), next,
+				0))(t)))(t)
 			fixture.Equal(t, len(folder.mu.window.Chunks()) <= windowFiles+1, true, next)
 		}
 		fixture.Equal(t, next, 2*files+1, from)

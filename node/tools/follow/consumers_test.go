@@ -136,9 +136,9 @@ func TestRetryAfterAndGone(t *testing.T) {
 			return httpResponse(http.StatusTooManyRequests, headers[len(pauses)-1])
 		})
 		fixture.Fails(t, f.Post(t.Context(), hook, Feed{}), ErrGone)
-		fixture.Alike(t, pauses,
+		fixture.SlicesEqual(t, pauses,
 			[]time.Duration{0, 30 * time.Second, 5 * time.Minute, time.Hour, 8 * minHookBackoff})
-		fixture.Contains(t, f.Progress().Consumers[0].Trouble, "410")
+		fixture.Contains(t, f.Progress().Consumers[0].LastError, "410")
 	})
 }
 
@@ -158,7 +158,7 @@ func TestSpellingsOfARequestForEvents(t *testing.T) {
 	r := httptest.NewRequest(http.MethodGet, "/feed?kind=app,governance&kind=service", nil)
 	r.Header.Set("Authorization", "bearer token")
 	fixture.Equal(t, string(bearerToken(r)), "token")
-	fixture.Alike(t, fixture.Must(parseFeedRequest(r))(t).Kinds, []string{
+	fixture.SlicesEqual(t, fixture.Must(parseFeedRequest(r))(t).Kinds, []string{
 		"app", "governance", "service",
 	})
 }

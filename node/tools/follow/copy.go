@@ -52,7 +52,7 @@ func (s *ledgerCopy) openWriter(head *Signature) error {
 	} else if err != nil {
 		return err
 	}
-	s.files.WhenFull(s.onDiskFull)
+	s.files.OnDiskFull(s.onDiskFull)
 	if has < last { // the follower died while it replaced that entry
 		err = s.files.Append(head.Entry)
 	}
@@ -142,7 +142,7 @@ func (s *ledgerCopy) appendEntries(entries []ledger.Entry) error {
 		size += len(entries[i].Raw)
 	}
 	run := slices.Grow(s.scratch, size)
-	if cap(run) <= backup.MaxAnswer {
+	if cap(run) <= backup.MaxResponse {
 		s.scratch = run
 	}
 	for i := range entries {
@@ -157,7 +157,7 @@ func (s *ledgerCopy) appendEntries(entries []ledger.Entry) error {
 
 // onFilesCompleted is called in the background, when files have got their final form.
 func (s *ledgerCopy) onFilesCompleted(err error) {
-	s.catalog.addNames(s.files.Forget())
+	s.catalog.addNames(s.files.TakeCompleted())
 	if err != nil {
 		s.backgroundErr.Store(&err)
 	}
@@ -178,7 +178,7 @@ func (s *ledgerCopy) readFromCatalog(first, last ledger.Seqno,
 	if err != nil {
 		return nil, 0, err
 	}
-	return chunk.ReadRunOf(s.fs, s.dir, name, first, last, limit)
+	return chunk.ReadRunFromFile(s.fs, s.dir, name, first, last, limit)
 }
 
 // readEntries returns the bytes of the entries from first to last, if they are at most limit.

@@ -72,7 +72,7 @@ func parseFeedRequest(r *http.Request) (feed Feed, err error) {
 	if after := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("after")); after != "" {
 		feed.After, err = ledger.ParseTxID(after)
 	}
-	return feed, cmp.Or(err, feed.Check())
+	return feed, cmp.Or(err, feed.Validate())
 }
 
 func (f *Follower) serveEvents(w http.ResponseWriter, r *http.Request) {

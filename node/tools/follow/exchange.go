@@ -77,7 +77,7 @@ func (x *rootExchange) exchangeRoots(ctx context.Context) {
 
 // peerRank puts the files of strangers last.
 func peerRank(p *Peer) int {
-	if p.Finding == witness.Stranger || p.Finding == Unreadable {
+	if p.Finding == witness.UnknownSigner || p.Finding == Unreadable {
 		return 1
 	}
 	return 0
@@ -197,9 +197,9 @@ func fetchRoot(ctx context.Context, address string) ([]byte, error) {
 // buildTrust returns what the verified ledger and the memory say about services, members and
 // losses.
 func (x *rootExchange) buildTrust(own *witness.Root, files map[string]*peerFile) *witness.Trust {
-	t := TrustOf(own)
+	t := NewTrust(own)
 	x.follower.State(func(tx *kv.Tx) {
-		tables.Members.Readable(tx, func(id string, m tables.MemberInfo) {
+		tables.Members.EachReadable(tx, func(id string, m tables.MemberInfo) {
 			if m.Status == tables.MemberActive {
 				t.Members = append(t.Members, id)
 			}
@@ -252,7 +252,7 @@ func (x *rootExchange) compareFile(own *witness.Root, from string, r *peerFile,
 		p = agreeingPeer(r.root)
 	default:
 		var err error
-		p, err = Confront(own, r.root, x.copyEdges(), t)
+		p, err = CompareRoots(own, r.root, x.copyEdges(), t)
 		if err != nil {
 			return nil
 		}
@@ -323,7 +323,7 @@ func proofName(p *witness.Proof, t *witness.Trust) string {
 
 // writeProof writes a proof, unless the file has one that still holds.
 func writeProof(dir, name string, p *witness.Proof, t *witness.Trust) error {
-	old, err := ReadChecked(filepath.Join(dir, name), witness.ParseProof)
+	old, err := ReadUntrusted(filepath.Join(dir, name), witness.ParseProof)
 	if err == nil && old.Judge(t).Finding == witness.Fork {
 		return nil
 	}

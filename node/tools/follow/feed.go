@@ -17,8 +17,8 @@ type Filter struct {
 	Kinds  []string
 }
 
-// Check returns an error if the filter names an unknown kind.
-func (f Filter) Check() error {
+// Validate returns an error if the filter names an unknown kind.
+func (f Filter) Validate() error {
 	kinds := []string{kindApp, kindGovernance, kindService, kindSignature}
 	for _, kind := range f.Kinds {
 		if !slices.Contains(kinds, kind) {

@@ -122,7 +122,7 @@ func TestFiltersAndSentences(t *testing.T) {
 			t.Errorf("%q is not among %q", want, says)
 		}
 	}
-	fixture.Fails(t, Filter{Kinds: []string{"apps"}}.Check(), "want app, governance")
+	fixture.Fails(t, Filter{Kinds: []string{"apps"}}.Validate(), "want app, governance")
 }
 
 // Private rows are told across rekeys and recoveries, also after a restart. With too few keys the
@@ -337,7 +337,7 @@ func TestAWebhookThatIsDown(t *testing.T) {
 		fixture.Equal(t, live.requests, 1, "requests to catch up")
 		time.Sleep(23 * time.Hour)
 		fixture.Equal(t, f.Progress().Consumers[0],
-			ConsumerProgress{Name: "https://dead.example", Trouble: "no route"})
+			ConsumerProgress{Name: "https://dead.example", LastError: "no route"})
 		if _, requests := dead.set(false, true); requests > 24*60+10 {
 			t.Errorf("%d requests in a day", requests)
 		}
@@ -375,7 +375,8 @@ func TestAWebhookAfterARestart(t *testing.T) {
 func TestAddressesOfWebhooks(t *testing.T) {
 	for _, address := range []string{"http://hook.example/secret", "ftp://127.0.0.1", "secret", "https://"} {
 		_, err := NewHook(address, hookSecret)
-		if !fixture.Says(err, "must begin with https://") || fixture.Says(err, "secret") {
+		if !fixture.ErrorContains(err, "must begin with https://") ||
+			fixture.ErrorContains(err, "secret") {
 			t.Errorf("%s: %v", address, err)
 		}
 	}

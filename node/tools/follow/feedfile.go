@@ -40,7 +40,7 @@ func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err erro
 				_ = f.syncCopy()
 			}
 			err := w.appendLines(lines, next.Sent)
-			for chunk.NoRoom(err) && !errors.Is(err, errFeedSync) && ctx.Err() == nil {
+			for chunk.IsDiskFull(err) && !errors.Is(err, errFeedSync) && ctx.Err() == nil {
 				report(at, err)
 				_ = retry.Sleep(ctx, retryInterval) // one more attempt follows in any case
 				err = w.appendLines(lines, next.Sent)
@@ -112,7 +112,7 @@ func (w *feedFile) openAndRepair() (last ledger.TxID, err error) {
 	if err != nil {
 		return last, err
 	}
-	if !outputs.Lock(w.lock) {
+	if !outputs.TryLock(w.lock) {
 		return last, fmt.Errorf("another follower writes to %s: give this one a file of its own",
 			w.name)
 	}

@@ -93,7 +93,7 @@ func (f *Folder) Entries(ctx context.Context, from ledger.Seqno, _ int) (run []b
 	if err != nil {
 		return nil, f.invalidateWindow(err)
 	}
-	err = reader.Folder(w.Dir, from)(ctx, func(it chunk.Item) error {
+	err = reader.DirSource(w.Dir, from)(ctx, func(it chunk.Item) error {
 		run = append(run, it.Raw...)
 		if len(run) >= folderResponseBytes {
 			return errResponseFull

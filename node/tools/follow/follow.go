@@ -65,8 +65,8 @@ type Options struct {
 	ServiceCert []byte
 	// NodeSignatures accepts signatures of nodes alone, as audit.Options does.
 	NodeSignatures bool
-	// SealKey authenticates the follower's own files. With another key it audits the copy again.
-	SealKey []byte
+	// MACKey authenticates the follower's own files. With another key it audits the copy again.
+	MACKey []byte
 	// RecoveryKeys open private tables, if they meet the threshold.
 	RecoveryKeys []*keys.EncryptionKey
 	// Replay runs the constitution and the ballots again. Without it no recovery is followed,
@@ -144,7 +144,7 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	if _, err := keys.ParseCertPEM(o.ServiceCert); err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w", err)
 	}
-	if len(o.SealKey) < minKeyBytes {
+	if len(o.MACKey) < minKeyBytes {
 		return nil, fmt.Errorf("the key for sealing must have at least %d bytes", minKeyBytes)
 	}
 	o.MaxUnsigned = cmp.Or(o.MaxUnsigned, DefaultMaxUnsigned)
@@ -152,7 +152,7 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	if o.FS == nil {
 		o.FS = chunk.OS
 	}
-	f := &Follower{opts: o, macFiles: macStore{o.Dir, o.SealKey}}
+	f := &Follower{opts: o, macFiles: macStore{o.Dir, o.MACKey}}
 	for _, s := range o.Sources {
 		f.sources = append(f.sources, newTrackedSource(s))
 	}
@@ -188,7 +188,7 @@ func lockFolder(dir string) (*os.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !outputs.Lock(file) {
+	if !outputs.TryLock(file) {
 		return nil, errors.Join(fmt.Errorf("another follower uses %s: stop it, or give this one a folder of its own", dir), file.Close())
 	}
 	return file, nil

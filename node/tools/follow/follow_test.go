@@ -65,7 +65,7 @@ func TestForgedLedgersAreRefused(t *testing.T) {
 	for _, forged := range fixture.ForgedLedgers(t) {
 		dir, _ := forged.Folders(t)
 		f := openFollower(t, Options{
-			Dir: t.TempDir(), ServiceCert: forged.ServiceCert, SealKey: make([]byte, minKeyBytes),
+			Dir: t.TempDir(), ServiceCert: forged.ServiceCert, MACKey: make([]byte, minKeyBytes),
 			Sources: []Source{&Folder{Dirs: []string{dir}, Uncommitted: true}},
 		})
 		fixture.Fails(t, f.CatchUp(t.Context()), ErrRefused, forged.Name)
@@ -122,7 +122,8 @@ func TestResumingAcrossRecoveries(t *testing.T) {
 // outvotingReplayer finds that no proposal had the votes to open a recovered service.
 type outvotingReplayer struct{ history.Replayer }
 
-func (o outvotingReplayer) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
+func (o outvotingReplayer) Replay(ctx context.Context,
+	q history.ReplayRequest) (history.ReplayResult, error) {
 	a, err := o.Replayer.Replay(ctx, q)
 	if strings.Contains(q.Text, "previous_service_identity") {
 		a.State = tables.Open
@@ -361,14 +362,15 @@ func TestAFullDiskAndAWrongClock(t *testing.T) {
 		node.upTo(len(r.signs))
 		time.Sleep(time.Hour)
 		p := f.Progress()
-		if p.Head != r.signs[1] || !strings.Contains(p.Trouble, "the disk is full") || p.Lag == 0 ||
+		if p.Head != r.signs[1] || !strings.Contains(p.BlockedBy, "the disk is full") ||
+			p.Lag == 0 ||
 			p.Idle < time.Hour || sourceFaultKind(f, "node") != "" {
 			t.Errorf("%+v", p)
 		}
 		o.FS.(*faultyDisk).full.Store(false)
 		awaitHead(t, f, r.end(), 2*time.Second)
 		synctest.Wait()
-		fixture.Equal(t, f.Progress().Trouble, "")
+		fixture.Equal(t, f.Progress().BlockedBy, "")
 		r.checkCopy(t, f)
 		f.publishEnd()
 		fixture.Equal(t, printFeed(t, f, Feed{}), want)
@@ -384,7 +386,7 @@ func TestAFullDiskAtTheStart(t *testing.T) {
 		d := o.FS.(*faultyDisk)
 		d.full.Store(true)
 		time.AfterFunc(time.Minute, func() { d.full.Store(false) })
-		fixture.Equal(t, openFollower(t, o).Progress().Trouble, "")
+		fixture.Equal(t, openFollower(t, o).Progress().BlockedBy, "")
 	})
 }
 

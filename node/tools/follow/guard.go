@@ -23,8 +23,8 @@ var ErrTurnedBack = errors.New("this service does not continue the ledger that y
 type Guard struct {
 	// Memory is a follower's folder or the file of a root. If it is "", the member's Registry
 	// counts.
-	Memory string
-	Places Places
+	Memory   string
+	Registry Registry
 	// Accept, unless zero, is the first transaction of a loss that the member accepts.
 	Accept ledger.Seqno
 	// DryRun records nothing.
@@ -35,8 +35,8 @@ type Guard struct {
 	// MemberID is whose act it is. Member signs a loss, unless it is nil or cannot sign.
 	MemberID string
 	Member   *client.Member
-	// Say tells the person what was found.
-	Say func(text string)
+	// Notify tells the person what was found.
+	Notify func(text string)
 }
 
 // Memories returns the memories that the guard checks. A nil guard has none.
@@ -46,7 +46,7 @@ func (g *Guard) Memories() (list []*Memory, err error) {
 	}
 	paths := []string{g.Memory}
 	if g.Memory == "" {
-		paths, err = g.Places.Of(g.MemberID)
+		paths, err = g.Registry.FollowerDirs(g.MemberID)
 		if err != nil {
 			return nil, err
 		}
@@ -89,9 +89,9 @@ func (g *Guard) checkSameService(info *client.ServiceInfo) error {
 	return nil
 }
 
-// Hold does the same as Check, also for a service that is open. It is for a member who sends
-// nothing, so it leaves no checkpoint.
-func (g *Guard) Hold(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
+// CheckReadOnly does the same as Check, also for a service that is open. It is for a member who
+// sends nothing, so it leaves no checkpoint.
+func (g *Guard) CheckReadOnly(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
 	return g.checkMemories(ctx, info, false)
 }
 
@@ -103,7 +103,7 @@ func (g *Guard) checkMemories(ctx context.Context, info *client.ServiceInfo,
 	}
 	if len(memories) == 0 {
 		if g.Accept > 0 {
-			g.Say("warning: --accept-loss has no effect, since no follower's memory is known; --memory names one")
+			g.Notify("warning: --accept-loss has no effect, since no follower's memory is known; --memory names one")
 		}
 		return 0, nil
 	}
@@ -120,8 +120,8 @@ func (g *Guard) checkMemories(ctx context.Context, info *client.ServiceInfo,
 	}
 	for i := 0; leaveCheckpoint && i < len(memories); i++ {
 		// a member may have no right to write there, and must still be able to vote
-		if err := memories[i].addCheckpoint(successor.Voted(service)); err != nil {
-			g.Say(fmt.Sprintf("warning: your memory cannot note that you help to open this service, so keep your follower running: %v", err))
+		if err := memories[i].addCheckpoint(successor.VotedCheckpoint(service)); err != nil {
+			g.Notify(fmt.Sprintf("warning: your memory cannot note that you help to open this service, so keep your follower running: %v", err))
 		}
 	}
 	return lost, nil
@@ -165,15 +165,16 @@ func (g *Guard) checkMemory(ctx context.Context, m *Memory, successor *witness.H
 	case d.Outcome != witness.Continues && g.Accept != d.From:
 		return 0, newRefusal(m, root, &d)
 	case d.Outcome == witness.Continues && len(d.Accepted) == 0:
-		g.Say(describeAgreement(root, service))
+		g.Notify(describeAgreement(root, service))
 	}
 	lost = d.From
 	for _, t := range d.Accepted {
-		g.Say(fmt.Sprintf("you accepted the loss of the transactions from %d to %d", t.From, t.To))
+		g.Notify(fmt.Sprintf("you accepted the loss of the transactions from %d to %d", t.From,
+			t.To))
 		lost = min(cmp.Or(lost, t.From), t.From)
 	}
 	for _, t := range d.Losses {
-		t.At = cose.SecondsOf(time.Now())
+		t.At = cose.UnixSeconds(time.Now())
 		if t.Of == root.Service {
 			t.Earlier = root.Earlier(t.From, m.Walk())
 		}
@@ -218,7 +219,7 @@ func newRefusal(m *Memory, root *witness.Root, d *witness.Decision) error {
 	switch {
 	case len(d.Lacks) == 0:
 		advice = "Have the operator recover from a whole copy, such as your follower's, or give them up"
-	case d.Outcome == witness.CannotTell:
+	case d.Outcome == witness.Undetermined:
 		title = "your follower cannot tell whether this service drops committed transactions"
 		advice = "Ask other members whether that service opened. If it did, have the operator recover from a copy of it. If it did not, nothing is lost: go on"
 	}
@@ -262,14 +263,14 @@ func (g *Guard) recordLoss(ctx context.Context, m *Memory, t witness.Terms) (err
 	if err != nil {
 		return fmt.Errorf("the loss cannot be recorded, so nothing was sent: %w", err)
 	}
-	g.Say(fmt.Sprintf("you accept the loss of the transactions from %d to %d: recorded in %s",
+	g.Notify(fmt.Sprintf("you accept the loss of the transactions from %d to %d: recorded in %s",
 		t.From, t.To, file))
 	return nil
 }
 
-// Ballot checks the service before a ballot is signed, or a proposal with "". It returns the
+// CheckBallot checks the service before a ballot is signed, or a proposal with "". It returns the
 // ballot, with a remark if the member accepts a loss. A nil guard checks nothing.
-func (g *Guard) Ballot(ctx context.Context, ballot string) (string, error) {
+func (g *Guard) CheckBallot(ctx context.Context, ballot string) (string, error) {
 	lost, err := g.checkBallot(ctx, ballot)
 	if lost > 0 {
 		ballot = client.AcceptingLoss(ballot, lost)
@@ -277,13 +278,13 @@ func (g *Guard) Ballot(ctx context.Context, ballot string) (string, error) {
 	return ballot, err
 }
 
-// Foresee returns where the loss begins that Ballot would accept, or 0. It leaves no trace.
-func (g *Guard) Foresee(ctx context.Context, ballot string) (ledger.Seqno, error) {
+// PreviewLoss returns where the loss begins that Ballot would accept, or 0. It leaves no trace.
+func (g *Guard) PreviewLoss(ctx context.Context, ballot string) (ledger.Seqno, error) {
 	if g == nil {
 		return 0, nil
 	}
 	dry := *g
-	dry.DryRun, dry.Say = true, func(string) {}
+	dry.DryRun, dry.Notify = true, func(string) {}
 	return dry.checkBallot(ctx, ballot)
 }
 

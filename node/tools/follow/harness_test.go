@@ -109,7 +109,7 @@ func (m *mockNode) Entries(ctx context.Context, from ledger.Seqno, _ int) ([]byt
 func (r *recording) options(t testing.TB, sources ...Source) Options {
 	return Options{
 		Dir: filepath.Join(t.TempDir(), "copy"), ServiceCert: r.file(t, "service_cert.pem"),
-		SealKey: bytes.Repeat([]byte("k"), minKeyBytes), Sources: sources, FS: &faultyDisk{
+		MACKey: bytes.Repeat([]byte("k"), minKeyBytes), Sources: sources, FS: &faultyDisk{
 			FS: chunk.OS,
 		},
 	}

@@ -130,7 +130,7 @@ func (x *runIndex) writeWithRetry(to chunk.File, b []byte, at int64) error {
 	}
 	for {
 		_, err := to.WriteAt(b, at)
-		if !chunk.NoRoom(err) || !x.onDiskFull(err) {
+		if !chunk.IsDiskFull(err) || !x.onDiskFull(err) {
 			return err
 		}
 	}

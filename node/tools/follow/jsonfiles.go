@@ -18,15 +18,15 @@ import (
 	"concordat/node/tools/backup"
 )
 
-// ReadChecked reads a root, a loss or a proof from a file that anybody may have written.
-func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error) {
+// ReadUntrusted reads a root, a loss or a proof from a file that anybody may have written.
+func ReadUntrusted[T any](path string, parse func([]byte) (*T, error)) (*T, error) {
 	text, err := readUpTo(path, witness.MaxFile)
 	if err != nil {
 		return nil, err
 	}
-	v, err := parse(textfile.Loose(text))
+	v, err := parse(textfile.DecodeLenient(text))
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		_, cause := textfile.JSON(text)
+		_, cause := textfile.DecodeJSON(text)
 		err = fmt.Errorf("%w: %w", witness.ErrInvalid, cmp.Or(cause, err))
 	}
 	if err != nil {

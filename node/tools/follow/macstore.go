@@ -36,13 +36,13 @@ const (
 // errBadMAC: a file was not written with this key, or was changed.
 var errBadMAC = errors.New("it does not have the seal of this follower")
 
-// SealKey returns the key in a file, which it makes if it is missing.
-func SealKey(name string) ([]byte, error) {
-	key, err := textfile.File(name, maxKeyBytes)
+// LoadMACKey returns the key in a file, which it makes if it is missing.
+func LoadMACKey(name string) ([]byte, error) {
+	key, err := textfile.ReadBounded(name, maxKeyBytes)
 	if errors.Is(err, os.ErrNotExist) {
 		err = createKeyFile(name)
 		if err == nil {
-			key, err = textfile.File(name, maxKeyBytes)
+			key, err = textfile.ReadBounded(name, maxKeyBytes)
 		}
 	}
 	return bytes.TrimSpace(key), err
@@ -101,7 +101,7 @@ func (s macStore) writeFile(name string, v any, more []byte) error {
 // readFile is the reverse of writeFile. It parses nothing before it has verified the MAC.
 func (s macStore) readFile(name string, v any) (more []byte, err error) {
 	file := filepath.Join(s.dir, stateFolder, name)
-	b, err := textfile.File(file, maxMACFileBytes)
+	b, err := textfile.ReadBounded(file, maxMACFileBytes)
 	if err != nil {
 		return nil, err
 	}

@@ -59,7 +59,7 @@ func (m *Memory) File() string { return filepath.Join(m.dir, m.root) }
 func (m *Memory) forksDir() string { return filepath.Join(m.dir, memoryForks) }
 
 // Root reads the newest root. The error is fs.ErrNotExist if there is none yet.
-func (m *Memory) Root() (*witness.Root, error) { return ReadChecked(m.File(), witness.Parse) }
+func (m *Memory) Root() (*witness.Root, error) { return ReadUntrusted(m.File(), witness.Parse) }
 
 // damagedMemoryError returns the error with which a follower refuses a memory that it cannot read.
 func damagedMemoryError(err error) error {
@@ -73,7 +73,7 @@ func (m *Memory) Losses() (list []*witness.Loss, err error) {
 		return nil, nil
 	}
 	for _, file := range files {
-		l, err := ReadChecked(file, witness.ParseLoss)
+		l, err := ReadUntrusted(file, witness.ParseLoss)
 		if err != nil {
 			return nil, err
 		}
@@ -97,7 +97,7 @@ func findAcceptedLoss(losses []*witness.Loss, r *witness.Root, service string) *
 // writeLoss records a loss, and returns its file. A service may lack the ends of several others.
 func (m *Memory) writeLoss(l *witness.Loss) (string, error) {
 	name := filepath.Join(memoryLosses, l.Service+".json")
-	if old, err := ReadChecked(filepath.Join(m.dir, name), witness.ParseLoss); err == nil &&
+	if old, err := ReadUntrusted(filepath.Join(m.dir, name), witness.ParseLoss); err == nil &&
 		old.Of != l.Of {
 		name = filepath.Join(memoryLosses, l.Service+"-"+l.Of+".json")
 	}
@@ -128,10 +128,10 @@ func (m *Memory) Walk() witness.Walk {
 }
 
 // Edges returns the edges of the follower's copy.
-func (m *Memory) Edges() merkle.Edges { return witness.EdgesOf(m.Walk()) }
+func (m *Memory) Edges() merkle.Edges { return witness.LedgerEdges(m.Walk()) }
 
-// Owns reports whether a folder is a follower's.
-func Owns(dir string) bool {
+// IsFollowerDir reports whether a folder is a follower's.
+func IsFollowerDir(dir string) bool {
 	_, err := os.Stat(filepath.Join(dir, stateFolder, lockName))
 	return err == nil
 }
@@ -157,9 +157,9 @@ func Verify(dir string, c *backup.Check) (*backup.Verdict, error) {
 	return v, nil
 }
 
-// RootsAt reads the roots at a path that a person names: the file of one, a follower's folder, or
+// ReadRoots reads the roots at a path that a person names: the file of one, a follower's folder, or
 // a folder in which followers exchange theirs.
-func RootsAt(path string) (roots []*witness.Root, err error) {
+func ReadRoots(path string) (roots []*witness.Root, err error) {
 	m, err := MemoryAt(path)
 	if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func RootsAt(path string) (roots []*witness.Root, err error) {
 			filepath.Base(filepath.Dir(file)) == memoryCheckpoints {
 			continue
 		}
-		r, err := ReadChecked(file, witness.Parse)
+		r, err := ReadUntrusted(file, witness.Parse)
 		if err != nil {
 			return nil, err
 		}

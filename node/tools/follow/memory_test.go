@@ -17,20 +17,20 @@ import (
 
 func loadForkProof(t *testing.T) *witness.Proof {
 	file := filepath.Join(fixture.Root(t), "ledger", "witness", "testdata", "fork.json")
-	return fixture.Must(ReadChecked(file, witness.ParseProof))(t)
+	return fixture.Must(ReadUntrusted(file, witness.ParseProof))(t)
 }
 
 func TestAMemoryThatIsGoneIsNotForgotten(t *testing.T) {
-	places, dir := Places(t.TempDir()), t.TempDir()
+	places, dir := Registry(t.TempDir()), t.TempDir()
 	m := MemoryIn(dir)
 	fixture.Check(t, replaceFile(m.dir, memoryRoot, loadForkProof(t).Short.Marshal()))
-	fixture.Check(t, places.Note("alice", dir))
-	fixture.Check(t, places.Note("alice", dir+"/."))
-	fixture.Equal(t, fmt.Sprint(fixture.Must(places.Of("alice"))(t)), "["+dir+"]")
-	fixture.Equal(t, len(fixture.Must(places.Of("bob"))(t)), 0)
-	fixture.Equal(t, len(fixture.Must(Places(os.DevNull).Of("alice"))(t)), 0)
+	fixture.Check(t, places.Register("alice", dir))
+	fixture.Check(t, places.Register("alice", dir+"/."))
+	fixture.Equal(t, fmt.Sprint(fixture.Must(places.FollowerDirs("alice"))(t)), "["+dir+"]")
+	fixture.Equal(t, len(fixture.Must(places.FollowerDirs("bob"))(t)), 0)
+	fixture.Equal(t, len(fixture.Must(Registry(os.DevNull).FollowerDirs("alice"))(t)), 0)
 	fixture.Check(t, os.Remove(m.File()))
-	_, err := places.Of("alice")
+	_, err := places.FollowerDirs("alice")
 	fixture.Fails(t, err, fs.ErrNotExist)
 }
 
@@ -58,14 +58,14 @@ func TestWhatOthersPutIntoASharedFolderIsBounded(t *testing.T) {
 	pipe := filepath.Join(dir, "pipe.json")
 	fixture.Check(t, syscall.Mkfifo(pipe, 0o600))
 	fixture.Check(t, os.Symlink(dir, filepath.Join(dir, "loop")))
-	fixture.Equal(t, len(fixture.Must(RootsAt(dir))(t)), 1)
-	_, err := ReadChecked(pipe, witness.Parse)
+	fixture.Equal(t, len(fixture.Must(ReadRoots(dir))(t)), 1)
+	_, err := ReadUntrusted(pipe, witness.Parse)
 	fixture.Fails(t, err, "is not a file")
 
 	huge := filepath.Join(dir, "huge.json")
 	fixture.Write(t, huge, "")
 	fixture.Check(t, os.Truncate(huge, 1<<40))
-	_, err = ReadChecked(huge, witness.Parse)
+	_, err = ReadUntrusted(huge, witness.Parse)
 	fixture.Fails(t, err, witness.ErrInvalid)
 	for i := range maxFolderFiles {
 		fixture.Write(t, filepath.Join(dir, fmt.Sprint(i, ".json")), "")

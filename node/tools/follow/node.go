@@ -36,7 +36,7 @@ func NewNode(url string, serviceCert []byte) (*Node, error) {
 // certificates: the ledger proves itself, also if this machine's clock is wrong.
 func (n *Node) connectToService(service []byte) error {
 	c, err := client.New(client.Options{
-		URL: n.url, ServiceCert: service, Expired: true, MaxAnswer: backup.MaxAnswer,
+		URL: n.url, ServiceCert: service, Expired: true, MaxAnswer: backup.MaxResponse,
 	})
 	if err != nil {
 		return err

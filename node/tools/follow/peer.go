@@ -31,15 +31,16 @@ type Peer struct {
 	raisesAlert bool
 }
 
-// Confront compares a memory's root with another one. edges are those of its ledger.
-func Confront(own, other *witness.Root, edges merkle.Edges, t *witness.Trust) (*Peer, error) {
+// CompareRoots compares a memory's root with another one. edges are those of its ledger.
+func CompareRoots(own, other *witness.Root, edges merkle.Edges, t *witness.Trust) (*Peer, error) {
 	p := &Peer{Member: other.Member, Root: other.ID.String()}
 	withVerdict := func(f witness.Finding, text string) (*Peer, error) {
 		p.Verdict = witness.Verdict{Finding: f, Text: text}
 		return p, nil
 	}
 	if !t.Knows(other) {
-		return withVerdict(witness.Stranger, "neither this service nor a known member signed it")
+		return withVerdict(witness.UnknownSigner,
+			"neither this service nor a known member signed it")
 	}
 	proof, err := own.Compare(other, edges)
 	switch {
@@ -79,16 +80,16 @@ func (p *Peer) applyProof(proof *witness.Proof, t *witness.Trust) *Peer {
 	return p
 }
 
-// Evidence returns the content of the file that proves a fork, nil if there is none.
-func (p *Peer) Evidence() []byte {
+// MarshalProof returns the content of the file that proves a fork, nil if there is none.
+func (p *Peer) MarshalProof() []byte {
 	if p.proof == nil {
 		return nil
 	}
 	return p.proof.Marshal()
 }
 
-// TrustOf returns what an organisation knows by its own root.
-func TrustOf(own *witness.Root) *witness.Trust {
+// NewTrust returns what an organisation knows by its own root.
+func NewTrust(own *witness.Root) *witness.Trust {
 	t := &witness.Trust{
 		Services: []string{own.Service}, Members: []string{own.Member}, Accepted: own.Losses(),
 	}

@@ -288,10 +288,12 @@ func TestNoRootIsRememberedAfterAFailedSync(t *testing.T) {
 	}}
 	f := caughtUp(t, o)
 	next = syscall.EIO
-	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour, Patience: time.Hour}))(t)
+	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{
+		Interval: time.Hour, AlertTimeout: time.Hour,
+	}))(t)
 	fixture.Check(t, w.Run(t.Context(), f)) // it tries twice
 	fixture.Fails(t, fixture.Err(MemoryIn(o.Dir).Root()), os.ErrNotExist)
-	fixture.Alike(t, alertSubjects(w.status.Load(), alert.Trouble), []string{"the memory"})
+	fixture.SlicesEqual(t, alertSubjects(w.status.Load(), alert.Trouble), []string{"the memory"})
 	f.crash()
 
 	fs := &unsyncedCountFS{FS: o.FS, name: openFile(t, f)}
@@ -351,7 +353,7 @@ func TestOneRunMendsATornEnd(t *testing.T) {
 	for _, damage := range []int{0, 100} {
 		o := r.options(t, r.node("node"))
 		f := caughtUp(t, o)
-		w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour}))(t)
+		w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Interval: time.Hour}))(t)
 		fixture.Check(t, w.Run(t.Context(), f))
 		f.crash()
 		name := openFile(t, f)

@@ -20,8 +20,8 @@ type Progress struct {
 	Withheld ledger.Seqno
 	// Idle is the time since the head moved, or since the follower started.
 	Idle time.Duration
-	// Trouble is what keeps the follower itself from going on, "" if nothing does.
-	Trouble string
+	// BlockedBy is what keeps the follower itself from going on, "" if nothing does.
+	BlockedBy string
 	// Discrepancies counts what the service signed although members did not decide it.
 	Discrepancies   int
 	LastDiscrepancy ledger.TxID // the newest transaction with one
@@ -40,9 +40,9 @@ type SourceProgress struct {
 
 // ConsumerProgress tells how far a file or a webhook has the feed.
 type ConsumerProgress struct {
-	Name    string
-	At      ledger.TxID
-	Trouble string
+	Name      string
+	At        ledger.TxID
+	LastError string
 }
 
 // Progress returns how the follower is doing.
@@ -65,7 +65,7 @@ func (f *Follower) Progress() Progress {
 	p.Lag = p.Target.Seqno - p.Head.Seqno
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	p.Trouble = f.mu.blockedBy
+	p.BlockedBy = f.mu.blockedBy
 	for _, c := range f.mu.consumers {
 		p.Consumers = append(p.Consumers, *c)
 	}
@@ -98,13 +98,13 @@ func (f *Follower) registerConsumer(name string, at ledger.TxID) func(at ledger.
 	return func(at ledger.TxID, err error) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		before := c.Trouble
-		c.At, c.Trouble = at, ""
+		before := c.LastError
+		c.At, c.LastError = at, ""
 		if err != nil {
-			c.Trouble = escape.Line(err.Error())
+			c.LastError = escape.Line(err.Error())
 		}
 		if err != nil && before == "" {
-			f.opts.Log.Warn("a consumer waits", "consumer", name, "reason", c.Trouble)
+			f.opts.Log.Warn("a consumer waits", "consumer", name, "reason", c.LastError)
 		} else if err == nil && before != "" {
 			f.opts.Log.Info("a consumer goes on", "consumer", name)
 		}

@@ -11,12 +11,12 @@ import (
 	"syscall"
 )
 
-// Places is the folder in which followers register where their memories are, so that a member's
+// Registry is the folder in which followers register where their memories are, so that a member's
 // commands find them unasked. "" is none.
-type Places string
+type Registry string
 
-// Note records that a follower's folder is a member's.
-func (p Places) Note(member, dir string) error {
+// Register records that a follower's folder is a member's.
+func (p Registry) Register(member, dir string) error {
 	dir, err := filepath.Abs(dir)
 	if err != nil || p == "" {
 		return err
@@ -25,9 +25,9 @@ func (p Places) Note(member, dir string) error {
 	return replaceFile(filepath.Join(string(p), member), name, encodeRegistryEntry(dir))
 }
 
-// Of returns the folders of a member's followers. One that is gone is an error, because it may be
-// a disk that is not mounted.
-func (p Places) Of(member string) (dirs []string, err error) {
+// FollowerDirs returns the folders of a member's followers. One that is gone is an error, because
+// it may be a disk that is not mounted.
+func (p Registry) FollowerDirs(member string) (dirs []string, err error) {
 	if p == "" {
 		return nil, nil
 	}
@@ -39,7 +39,7 @@ func (p Places) Of(member string) (dirs []string, err error) {
 		return nil, fmt.Errorf("looking for your followers: %w: name one with --memory, or none", err)
 	}
 	for _, note := range notes {
-		dir, err := ReadChecked(note, parseRegistryEntry)
+		dir, err := ReadUntrusted(note, parseRegistryEntry)
 		if err == nil {
 			_, err = os.Stat(MemoryIn(*dir).File())
 		}

@@ -69,7 +69,7 @@ func TestARootOnTheRouteToTheNamedServiceStaysInTheCopy(t *testing.T) {
 		} else {
 			fixture.Fails(t, f.CatchUp(t.Context()), "no route")
 		}
-		w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour}))(t)
+		w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Interval: time.Hour}))(t)
 		fixture.Check(t, w.Run(t.Context(), f))
 		f.crash()
 		runWithoutNodes(t, o)

@@ -34,9 +34,9 @@ type statusReporter struct {
 func (r *statusReporter) restoreAlerts() {
 	if old, err := r.memory.Status(); err == nil {
 		r.board = old.Board
-		r.board.Pause(time.Since(old.At))
+		r.board.CountDowntime(time.Since(old.At))
 	}
-	r.board.Patience = r.opts.Patience
+	r.board.AlertTimeout = r.opts.AlertTimeout
 	r.status.Store(&Status{At: time.Now(), Board: r.board})
 }
 
@@ -66,12 +66,12 @@ func (r *statusReporter) updateStatus(ctx context.Context) {
 		observed.Found = append(observed.Found, alert.New(alert.Trouble, "status", "%v",
 			r.writeErr))
 	}
-	observed.Led = r.hasPrimary(ctx)
+	observed.HasPrimary = r.hasPrimary(ctx)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return
 	}
 	s.At = time.Now()
-	r.logAlerts(r.board.See(observed, alert.Now{Wall: s.At, Run: metrics.Now()}))
+	r.logAlerts(r.board.Update(observed, alert.Now{Wall: s.At, Run: metrics.Now()}))
 	s.Board = r.board
 	r.status.Store(s)
 	r.writeErr = r.writeStatus(s)
@@ -85,7 +85,7 @@ func formatTxID(id ledger.TxID) string {
 }
 
 // observeTables returns what governance and the evidence of nodes show, and sets s.Recorded.
-func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.Sight) {
+func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.Observation) {
 	var evidence []alert.Evidence
 	v := r.follower.view.Load()
 	recent, err := r.newlyTrustedNodes(v, p.Head.Seqno)
@@ -96,7 +96,7 @@ func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.
 		})
 	}
 	r.follower.State(func(tx *kv.Tx) {
-		observed = alert.Look(tx, r.memberID(), evidence)
+		observed = alert.Observe(tx, r.memberID(), evidence)
 		row, _, _ := tables.MemberRoots.Get(tx, r.memberID()) // the audit reports a bad row
 		s.Recorded = row.Seqno
 	})
@@ -163,7 +163,7 @@ func progressAlerts(p *Progress) (list []alert.Alert) {
 			list = append(list, alert.New(kind, subject, "%s: %s", subject, text))
 		}
 	}
-	add(alert.Trouble, "the follower cannot go on", p.Trouble)
+	add(alert.Trouble, "the follower cannot go on", p.BlockedBy)
 	for _, e := range p.Evidence {
 		add(alert.Trouble, fmt.Sprintf("the evidence of node %.8s", e.Node), e.Fault)
 	}
@@ -177,7 +177,7 @@ func progressAlerts(p *Progress) (list []alert.Alert) {
 		}
 	}
 	for _, c := range p.Consumers {
-		add(alert.Trouble, c.Name, c.Trouble)
+		add(alert.Trouble, c.Name, c.LastError)
 	}
 	return list
 }
@@ -208,7 +208,7 @@ func (r *statusReporter) hasPrimary(ctx context.Context) bool {
 func (r *statusReporter) logAlerts(raised, ended []alert.Alert) {
 	for _, a := range raised {
 		level := slog.LevelWarn
-		if a.Kind.Grave() {
+		if a.Kind.IsCritical() {
 			level = slog.LevelError
 		}
 		r.follower.opts.Log.Log(context.Background(), level, "alert", "kind", a.Kind, "text",
@@ -228,8 +228,8 @@ func (r *statusReporter) writeStatus(s *Status) error {
 	for _, p := range s.Peers {
 		content += p.Root + p.Text
 	}
-	if content == r.content && time.Since(r.writtenAt) < StatusAge/6 &&
-		!s.Stale(r.writtenAt.Round(0), StatusAge/6) {
+	if content == r.content && time.Since(r.writtenAt) < MaxStatusAge/6 &&
+		!s.IsStale(r.writtenAt.Round(0), MaxStatusAge/6) {
 		return nil
 	}
 	text, err := json.Marshal(s)

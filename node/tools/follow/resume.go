@@ -61,7 +61,7 @@ func (f *Follower) resumeVerifier(ctx context.Context) (*verifier, error) {
 	f.setBlocked("") // it may have waited for free space
 	f.savedHead.Store(v.Signed)
 	store := v.store
-	store.files.InBackground(func(err error) { // so that no consumer waits for a sync
+	store.files.CompleteInBackground(func(err error) { // so that no consumer waits for a sync
 		store.onFilesCompleted(err)
 		if err == nil {
 			f.setBlocked("")

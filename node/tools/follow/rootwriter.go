@@ -45,10 +45,10 @@ func (k *rootWriter) updateMemory(ctx context.Context) {
 	}
 	if root != nil && k.opts.Member != nil {
 		if !k.registered {
-			if k.opts.Places == "" {
+			if k.opts.Registry == "" {
 				k.follower.opts.Log.Warn("without HOME your commands do not find this memory: give them --memory")
 			}
-			err := k.opts.Places.Note(k.memberID(), k.follower.opts.Dir)
+			err := k.opts.Registry.Register(k.memberID(), k.follower.opts.Dir)
 			k.registered = err == nil
 			alertOnError("the note where your commands find this memory", err)
 		}
@@ -230,7 +230,7 @@ func (k *rootWriter) signRoot(ctx context.Context, root *witness.Root) (*witness
 		err = sign(cose.TypeRoot, root.Statement().Marshal(), root.WithSeal)
 	}
 	if payload := root.CheckpointsToSign(); payload != nil && err == nil {
-		err = sign(cose.TypeCheckpoints, payload, root.WithCheckpointsSeal)
+		err = sign(cose.TypeCheckpoints, payload, root.WithCheckpointsSignature)
 	}
 	return root, err
 }

@@ -70,7 +70,7 @@ func (f *Follower) readNextSource(ctx context.Context, scheduler *core.Scheduler
 	}
 	read := scheduler.Next(f.observe())
 	if read == nil {
-		return retry.Sleep(ctx, PollPause)
+		return retry.Sleep(ctx, PollInterval)
 	}
 	s := f.sources[read.Source]
 	err := f.runRead(ctx, s, read)

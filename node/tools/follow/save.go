@@ -14,7 +14,7 @@ func (v *verifier) saveIfDue() error {
 	due := v.unsavedBytes >= saveBytes || time.Since(v.savedAt) >= saveInterval
 	if due || len(v.saving) > 0 {
 		err := v.awaitSave()
-		for chunk.NoRoom(err) && !v.inconsistent && v.waitForFreeSpace(err) {
+		for chunk.IsDiskFull(err) && !v.inconsistent && v.waitForFreeSpace(err) {
 			err = v.saveState()
 		}
 		if err != nil {
@@ -43,7 +43,7 @@ func (v *verifier) saveIfOnRoute() error {
 	if v.Goal == nil {
 		return nil
 	}
-	if err := v.saveState(); !chunk.NoRoom(err) || v.inconsistent {
+	if err := v.saveState(); !chunk.IsDiskFull(err) || v.inconsistent {
 		return err
 	}
 	return nil

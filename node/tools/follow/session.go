@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	// PollPause is the time between two requests to a source that had little to send.
-	PollPause = 20 * time.Millisecond
+	// PollInterval is the time between two requests to a source that had little to send.
+	PollInterval = 20 * time.Millisecond
 	// fullResponseBytes is the size of a response after which the source probably has more.
 	fullResponseBytes = 512 << 10
 )
@@ -58,7 +58,7 @@ func (v *verifier) readFrom(ctx context.Context, from *trackedSource, until ledg
 			return err
 		}
 		if n < fullResponseBytes && until == 0 {
-			_ = retry.Sleep(ctx, PollPause-time.Since(requestedAt)) // the loop checks ctx
+			_ = retry.Sleep(ctx, PollInterval-time.Since(requestedAt)) // the loop checks ctx
 		}
 	}
 	return nil

@@ -125,7 +125,7 @@ func TestNoLineWaitsForASyncOfTheCopy(t *testing.T) {
 		defer fast()
 		for i, id := range r.signs {
 			node.upTo(i + 1)
-			awaitHead(t, f, id, PollPause+time.Millisecond)
+			awaitHead(t, f, id, PollInterval+time.Millisecond)
 		}
 		fixture.Equal(t, feed(), want)
 		fixture.Equal(t, finalFiles(t, f), 0)
@@ -165,7 +165,7 @@ func (r *recording) losePower(t *testing.T, to string, chance *rand.Rand) {
 	o := r.options(t, node)
 	d := installSlowDisk(&o)
 	f := caughtUp(t, o) // it saves no state, so the next start audits the remembered root again
-	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour}))(t)
+	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Interval: time.Hour}))(t)
 	fixture.Check(t, w.Run(t.Context(), f))
 	d.slow.Store(true)
 	defer close(d.tokens)
@@ -227,12 +227,12 @@ func TestAFullDiskErrorClearsWithItsCause(t *testing.T) {
 			node.upTo(i + 1)
 			awaitHead(t, f, id, time.Second)
 			synctest.Wait()
-			fixture.Equal(t, strings.Contains(f.Progress().Trouble, "disk is full"), full.Load(), id)
+			fixture.Equal(t, strings.Contains(f.Progress().BlockedBy, "disk is full"), full.Load(), id)
 		}
 		fixture.Equal(t, full.Load(), true)
 		room.Store(true)
 		time.Sleep(2 * retryInterval)
-		fixture.Equal(t, f.Progress().Trouble, "")
+		fixture.Equal(t, f.Progress().BlockedBy, "")
 	})
 }
 

@@ -40,8 +40,8 @@ type SourceStatus struct {
 	Fault  string `json:"fault,omitempty"`
 }
 
-// StatusAge is the age from which on a status is of a follower that does not run.
-const StatusAge = time.Minute
+// MaxStatusAge is the age from which on a status is of a follower that does not run.
+const MaxStatusAge = time.Minute
 
 // maxStatusBytes bounds the file of a status. It allows for the longest names that others can
 // give their files in a shared folder.
@@ -61,8 +61,8 @@ func (m *Memory) Status() (*Status, error) {
 	return s, nil
 }
 
-// Stale reports whether a status is too old, or from the future.
-func (s *Status) Stale(now time.Time, age time.Duration) bool { return now.Sub(s.At).Abs() > age }
+// IsStale reports whether a status is too old, or from the future.
+func (s *Status) IsStale(now time.Time, age time.Duration) bool { return now.Sub(s.At).Abs() > age }
 
 // Handle adds the routes GET /root, /status and /metrics. They show nothing private.
 func (w *Watcher) Handle(mux *http.ServeMux) *http.ServeMux {
@@ -88,8 +88,9 @@ func (w *Watcher) Handle(mux *http.ServeMux) *http.ServeMux {
 		return "application/json", text, err
 	})
 	serve("/metrics", func(r *http.Request) (string, []byte, error) {
-		format := cmp.Or(metrics.Format(r.Header.Get("Accept")), metrics.Format("text/plain"))
-		text, err := metrics.Write(format, w.status.Load().metricSeries())
+		format := cmp.Or(metrics.NegotiateFormat(r.Header.Get("Accept")),
+			metrics.NegotiateFormat("text/plain"))
+		text, err := metrics.Encode(format, w.status.Load().metricSeries())
 		return format, text, err
 	})
 	return mux

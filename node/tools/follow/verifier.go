@@ -158,7 +158,7 @@ func (v *verifier) storeBatch(batch []ledger.Entry, head *Signature) error {
 func (v *verifier) writeCert(cert []byte) error {
 	for {
 		err := backup.Dir(v.opts.Dir).Replace(context.Background(), certName, cert)
-		if !chunk.NoRoom(err) || !v.waitForFreeSpace(err) {
+		if !chunk.IsDiskFull(err) || !v.waitForFreeSpace(err) {
 			return err
 		}
 	}

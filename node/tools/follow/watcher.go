@@ -19,14 +19,14 @@ import (
 // WatchOptions tell a Watcher for whom it works.
 type WatchOptions struct {
 	// Member is nil for an organisation that is none. Roots are signed if it can sign.
-	Member *client.Member
-	Places Places
+	Member   *client.Member
+	Registry Registry
 	// Exchanges are folders and addresses at which other followers have their roots.
 	Exchanges []string
-	// Every is the time between two roots, and between two exchanges.
-	Every time.Duration
-	// Patience is how long the service may have no primary, and the follower may lag.
-	Patience time.Duration
+	// Interval is the time between two roots, and between two exchanges.
+	Interval time.Duration
+	// AlertTimeout is how long the service may have no primary, and the follower may lag.
+	AlertTimeout time.Duration
 }
 
 // Watcher remembers how far a follower has come, compares that with other followers, and raises
@@ -85,7 +85,7 @@ func (w *Watcher) Run(ctx context.Context, f *Follower) error {
 	steps := []func(context.Context){
 		w.rootWriter.updateMemory, w.exchange.exchangeRoots, w.reporter.updateStatus,
 	}
-	for i, interval := range []time.Duration{w.opts.Every, w.opts.Every, reportInterval} {
+	for i, interval := range []time.Duration{w.opts.Interval, w.opts.Interval, reportInterval} {
 		loops.Go(func() {
 			steps[i](running)
 			retry.Every(running, interval, steps[i])
@@ -147,7 +147,7 @@ func (w *Watcher) callAnyNode(ctx context.Context, service string,
 // copyEdges returns those of the follower's copy, as it is now.
 func (w *Watcher) copyEdges() merkle.Edges {
 	v := w.follower.view.Load()
-	return witness.EdgesOf(func(from ledger.Seqno, f func(*ledger.Entry) error) error {
+	return witness.LedgerEdges(func(from ledger.Seqno, f func(*ledger.Entry) error) error {
 		for from <= v.headSeqno() {
 			list, err := w.follower.readTransactions(v, from, nil)
 			for i := 0; err == nil && i < len(list); i++ {

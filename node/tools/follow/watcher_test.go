@@ -29,7 +29,7 @@ func runWatcherOnce(t *testing.T, o Options, shared ...string) *Status {
 	f := fixture.Must(Open(t.Context(), o))(t)
 	fixture.Check(t, f.CatchUp(t.Context()))
 	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{
-		Exchanges: shared, Every: time.Hour, Patience: time.Hour,
+		Exchanges: shared, Interval: time.Hour, AlertTimeout: time.Hour,
 	}))(t)
 	fixture.Check(t, w.Run(t.Context(), f))
 	fixture.Check(t, f.Close())
@@ -118,9 +118,9 @@ func TestARootThatHidesItsLedgerAlerts(t *testing.T) {
 	bare := func(r *witness.Root) *witness.Root {
 		return fixture.Must(witness.Parse(withField(t, r, "first", nil)))(t)
 	}
-	trust := TrustOf(p.Short)
+	trust := NewTrust(p.Short)
 	trust.Members = append(trust.Members, p.Long.Member)
-	ahead := fixture.Must(Confront(p.Short, bare(p.Long), nil, trust))(t)
+	ahead := fixture.Must(CompareRoots(p.Short, bare(p.Long), nil, trust))(t)
 	fixture.Equal(t, fmt.Sprint(ahead.Finding, " ", ahead.raisesAlert), "ahead true")
 	p.Short = bare(p.Short)
 	behind := new(Peer).applyProof(p, trust)
@@ -148,9 +148,9 @@ func TestANodeThatCameAndWentMeanwhileAlerts(t *testing.T) {
 func TestAFollowersFolderIsVerifiedAsABackup(t *testing.T) {
 	r := loadRecording(t, "recover_twice_log")
 	o := r.options(t, r.node("node"))
-	fixture.Equal(t, Owns(o.Dir), false)
+	fixture.Equal(t, IsFollowerDir(o.Dir), false)
 	runWatcherOnce(t, o)
-	fixture.Equal(t, Owns(o.Dir), true)
+	fixture.Equal(t, IsFollowerDir(o.Dir), true)
 	check, dir := &backup.Check{ServiceCert: o.ServiceCert}, filepath.Join(o.Dir, ledgerFolder)
 	fixture.Equal(t, fixture.Must(Verify(o.Dir, check))(t).Last, r.end())
 	refused := func(c *backup.Check, words string) {
@@ -187,7 +187,7 @@ func TestCommitsThatNoNodeSendsAlert(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			f := openFollower(t, r.options(t, c.sources...))
 			w := fixture.Must(NewWatcher(f.opts.Dir,
-				WatchOptions{Every: time.Hour, Patience: 30 * time.Second}))(t)
+				WatchOptions{Interval: time.Hour, AlertTimeout: 30 * time.Second}))(t)
 			runInBackground(t, f.Run)
 			runInBackground(t, func(ctx context.Context) error { return w.Run(ctx, f) })
 			time.Sleep(time.Minute)

@@ -18,19 +18,19 @@ type HTTP struct {
 	// Next returns the next complete request. Only Send needs it.
 	Next func() []byte
 	// Check checks responses with a status of 2xx. Nil accepts them all.
-	Check func(*Answer) error
-	// Keep names a header whose value each response captures.
-	Keep string
+	Check func(*Response) error
+	// CaptureHeader names a header whose value each response captures.
+	CaptureHeader string
 
 	r   *bufio.Reader
 	out []byte
 }
 
-// Answer is one response. It is valid until the next one is read.
-type Answer struct {
-	Status int
-	Kept   []byte // value of the header that CaptureHeader names
-	Body   []byte
+// Response is one response. It is valid until the next one is read.
+type Response struct {
+	Status   int
+	Captured []byte // value of the header that CaptureHeader names
+	Body     []byte
 }
 
 // NewHTTP uses a connection for HTTP.
@@ -51,7 +51,7 @@ func (h *HTTP) Flush() error {
 
 // Receive implements Caller. It reports 503 as refused.
 func (h *HTTP) Receive() (refused bool, err error) {
-	a, err := h.Answer()
+	a, err := h.ReadResponse()
 	switch {
 	case err != nil:
 		return false, err
@@ -65,8 +65,8 @@ func (h *HTTP) Receive() (refused bool, err error) {
 	return false, nil
 }
 
-// Answer reads one response.
-func (h *HTTP) Answer() (*Answer, error) {
+// ReadResponse reads one response.
+func (h *HTTP) ReadResponse() (*Response, error) {
 	line, err := h.r.ReadSlice('\n')
 	if err != nil {
 		return nil, err
@@ -74,7 +74,7 @@ func (h *HTTP) Answer() (*Answer, error) {
 	if len(line) < 12 {
 		return nil, fmt.Errorf("status line %q", line)
 	}
-	a := &Answer{}
+	a := &Response{}
 	if a.Status, err = strconv.Atoi(string(line[9:12])); err != nil {
 		return nil, err
 	}
@@ -88,7 +88,7 @@ func (h *HTTP) Answer() (*Answer, error) {
 }
 
 // readHeaders reads the headers and returns the length of the body.
-func (h *HTTP) readHeaders(a *Answer) (length int, err error) {
+func (h *HTTP) readHeaders(a *Response) (length int, err error) {
 	for {
 		line, err := h.r.ReadSlice('\n')
 		if err != nil {
@@ -107,8 +107,9 @@ func (h *HTTP) readHeaders(a *Answer) (length int, err error) {
 		case len(name) == len("transfer-encoding") &&
 			bytes.EqualFold(name, []byte("transfer-encoding")):
 			return 0, errors.New("the answer has no length")
-		case h.Keep != "" && len(name) == len(h.Keep) && bytes.EqualFold(name, []byte(h.Keep)):
-			a.Kept = bytes.Clone(value)
+		case h.CaptureHeader != "" && len(name) == len(h.CaptureHeader) &&
+			bytes.EqualFold(name, []byte(h.CaptureHeader)):
+			a.Captured = bytes.Clone(value)
 		}
 	}
 }

@@ -42,10 +42,10 @@ func Percentile(times []time.Duration, p float64) float64 {
 	return float64(times[min(int(float64(len(times))*p/100), len(times)-1)].Nanoseconds()) / 1000
 }
 
-// Closed keeps depth requests in flight on every connection until the time is up, and then waits
-// for the last responses. It measures how fast a server can be. It does not show what clients
+// ClosedLoop keeps depth requests in flight on every connection until the time is up, and then
+// waits for the last responses. It measures how fast a server can be. It does not show what clients
 // notice when a server stops for a while.
-func Closed(callers []Caller, depth int, duration time.Duration) (Sample, error) {
+func ClosedLoop(callers []Caller, depth int, duration time.Duration) (Sample, error) {
 	deadline := time.Now().Add(duration)
 	return runCallers(callers, func(_ int, c Caller, s *Sample) error {
 		for time.Now().Before(deadline) {
@@ -68,11 +68,11 @@ func Closed(callers []Caller, depth int, duration time.Duration) (Sample, error)
 	})
 }
 
-// Open sends rate requests a second, evenly, whatever the responses are. A request may have to wait
-// because the one before it on its connection is still unanswered. Its time counts from the moment
-// when it was due, which corrects coordinated omission. If the rate is too high for the server,
-// times grow with the run.
-func Open(callers []Caller, rate float64, duration time.Duration) (Sample, error) {
+// OpenLoop sends rate requests a second, evenly, whatever the responses are. A request may have to
+// wait because the one before it on its connection is still unanswered. Its time counts from the
+// moment when it was due, which corrects coordinated omission. If the rate is too high for the
+// server, times grow with the run.
+func OpenLoop(callers []Caller, rate float64, duration time.Duration) (Sample, error) {
 	started := time.Now()
 	interval := time.Duration(float64(time.Second) / rate)
 	return runCallers(callers, func(i int, c Caller, s *Sample) error {

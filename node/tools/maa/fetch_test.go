@@ -30,8 +30,8 @@ type keyServer struct {
 
 func newFetcher(dir string) *fetch.Fetcher {
 	return &fetch.Fetcher{
-		Dir: dir, Tries: 3, Now: time.Now,
-		Pause: func(context.Context, time.Duration) error { return nil },
+		Dir: dir, MaxAttempts: 3, Now: time.Now,
+		Sleep: func(context.Context, time.Duration) error { return nil },
 	}
 }
 
@@ -136,7 +136,7 @@ func TestKeysComeOnlyFromTheIssuer(t *testing.T) {
 			t.Errorf("%s: %v, asked %d times; want %q and %d", name, err, s.requests, c.want,
 				c.asked)
 		}
-		fixture.Alike(t, fixture.Find(t, dir, "*"), nil, name, "kept")
+		fixture.SlicesEqual(t, fixture.Find(t, dir, "*"), nil, name, "kept")
 	}
 	if other.requests != 0 {
 		t.Error("the keys of whoever a server names were asked for")

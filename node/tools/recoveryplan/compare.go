@@ -44,7 +44,7 @@ func (c *Copy) setRelation(best *Copy) error {
 		return nil
 	}
 	at := min(c.LastSigned.Seqno, best.LastSigned.Seqno)
-	if at == 0 || at < c.First || at < best.First || c.Alone || best.Alone {
+	if at == 0 || at < c.First || at < best.First || c.SnapshotOnly || best.SnapshotOnly {
 		return nil
 	}
 	equal, err := sameSignature(c, best, at)

@@ -65,12 +65,13 @@ type Copy struct {
 	Snapshots []*Snapshot `json:"snapshots"`
 	Models    []Model     `json:"models,omitempty"`
 
-	// Alone is true if there is no ledger. A recovery then goes on after the newest snapshot.
-	Alone bool `json:"snapshot_alone,omitempty"`
+	// SnapshotOnly is true if there is no ledger. A recovery then goes on after the newest
+	// snapshot.
+	SnapshotOnly bool `json:"snapshot_alone,omitempty"`
 
 	// Services are those of the ledger. Leftovers is what the other files in its folder show.
-	Services lineage.Lineage   `json:"-"`
-	Left     lineage.Leftovers `json:"-"`
+	Services  lineage.Lineage   `json:"-"`
+	Leftovers lineage.Leftovers `json:"-"`
 
 	files *chunk.Dir
 }
@@ -98,11 +99,11 @@ func surveyCopy(ctx context.Context, dir string, o *Options) (*Copy, error) {
 
 // traceServices finds the services in the files of a copy, as a node that recovers it does.
 func (c *Copy) traceServices(ctx context.Context) error {
-	c.Services = lineage.InLedger(c.files)
-	left, err := lineage.Beside(ctx, c.Ledger, c.files)
-	c.Left = *left
+	c.Services = lineage.ReadLedger(c.files)
+	left, err := lineage.ScanLeftovers(ctx, c.Ledger, c.files)
+	c.Leftovers = *left
 	if s := c.Service; s != nil && (c.Usable || s.Recoveries >= c.Services.Newest().Generation) {
-		c.Left.Add(c.Services.Newest(), c.Ledger)
+		c.Leftovers.Add(c.Services.Newest(), c.Ledger)
 		c.Services = c.Services.With(lineage.Service{Generation: s.Recoveries, Key: s.KeyID})
 	}
 	return err
@@ -141,7 +142,7 @@ func (c *Copy) listFiles(archives []string) (err error) {
 			c.Committed = i.Last
 		}
 	}
-	c.First, c.Last, c.Alone = c.files.First(), c.files.Last(), c.files.Empty()
+	c.First, c.Last, c.SnapshotOnly = c.files.First(), c.files.Last(), c.files.Empty()
 	names, err := os.ReadDir(c.Ledger)
 	for _, e := range names {
 		if n, ok := chunk.ParseName(e.Name()); ok && n.Recovery && !n.Ignored {
@@ -163,11 +164,12 @@ func (c *Copy) dryRunRecovery(ctx context.Context, o *Options) error {
 	}
 	if c.needsSnapshot() {
 		s := c.newestSnapshot()
-		if s != nil && c.Alone {
+		if s != nil && c.SnapshotOnly {
 			return c.describeSnapshotOnly(s, state, o)
 		}
 		if s != nil {
-			conf.Start, conf.Witness = s.loaded.Origin, s.loaded.Snapshot.Witness(s.loaded.Name)
+			conf.Start, conf.Witness = s.loaded.Origin,
+				s.loaded.Snapshot.ExpectedEvidence(s.loaded.Name)
 			if err := s.loadTablesInto(state); err != nil {
 				return err
 			}
@@ -192,7 +194,7 @@ func (c *Copy) dryRunRecovery(ctx context.Context, o *Options) error {
 	if err := c.describeService(state, o); err != nil {
 		return err
 	}
-	if c.Foreign() && c.File == "" {
+	if c.IsForeign() && c.File == "" {
 		c.Reason = "it is of another service than the certificate given"
 	}
 	return nil
@@ -208,8 +210,8 @@ func (c *Copy) describeSnapshotOnly(s *Snapshot, state *kv.Store, o *Options) er
 	return c.describeService(state, o)
 }
 
-// Foreign reports whether the copy is the ledger of another service than the operator named.
-func (c *Copy) Foreign() bool { return !c.Usable && c.Service != nil && c.Service.Other }
+// IsForeign reports whether the copy is the ledger of another service than the operator named.
+func (c *Copy) IsForeign() bool { return !c.Usable && c.Service != nil && c.Service.Other }
 
 // setFailureReason sets the reason why a copy is not usable, without the words that begin all such
 // errors.
@@ -224,7 +226,7 @@ func (c *Copy) setFailureReason(err error) {
 }
 
 // needsSnapshot reports whether the copy lacks the first transactions.
-func (c *Copy) needsSnapshot() bool { return c.First > 1 || c.Alone }
+func (c *Copy) needsSnapshot() bool { return c.First > 1 || c.SnapshotOnly }
 
 // hasSignedTx reports whether a transaction is in the signed part of the copy.
 func (c *Copy) hasSignedTx(id ledger.TxID) bool {
@@ -233,7 +235,7 @@ func (c *Copy) hasSignedTx(id ledger.TxID) bool {
 	}
 	raw, err := c.files.ReadEntry(id.Seqno)
 	if err != nil {
-		return id.Seqno < c.First || c.Alone // it may be in an archive elsewhere
+		return id.Seqno < c.First || c.SnapshotOnly // it may be in an archive elsewhere
 	}
 	e, err := ledger.ParseEntry(raw)
 	return err == nil && e.ID() == id

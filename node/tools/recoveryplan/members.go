@@ -31,11 +31,11 @@ func LoadMember(name string) (*Member, error) {
 
 // LoadVaultMember is LoadMember for a member whose signing key is in a vault.
 func LoadVaultMember(name string, by client.Signer) (*Member, error) {
-	cert, err := textfile.File(name+"_cert.pem", textfile.MaxText)
+	cert, err := textfile.ReadBounded(name+"_cert.pem", textfile.MaxTextSize)
 	if err != nil {
 		return nil, fmt.Errorf("member certificate: %w", err)
 	}
-	m, err := client.VaultMember(textfile.Loose(cert), by)
+	m, err := client.VaultMember(textfile.DecodeLenient(cert), by)
 	if err != nil {
 		return nil, err
 	}
@@ -43,7 +43,7 @@ func LoadVaultMember(name string, by client.Signer) (*Member, error) {
 }
 
 func withRecoveryKey(m *client.Member, name string) (*Member, error) {
-	text, err := textfile.File(name+"_enc_privk.pem", textfile.MaxText)
+	text, err := textfile.ReadBounded(name+"_enc_privk.pem", textfile.MaxTextSize)
 	if err != nil {
 		return nil, fmt.Errorf("the recovery key: %w", err)
 	}

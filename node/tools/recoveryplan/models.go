@@ -42,7 +42,7 @@ func (c *Copy) findModels(tx *kv.Tx, o *Options) {
 			}
 		}
 	}
-	tables.Models.Readable(tx, func(name string, m tables.Model) {
+	tables.Models.EachReadable(tx, func(name string, m tables.Model) {
 		for i := range m.Versions {
 			digest := m.Versions[i].Digest
 			c.Models = append(c.Models, Model{name, digest, append([]string{}, files[digest]...)})

@@ -230,7 +230,8 @@ func (n *nodeProcess) lastLogLine() string {
 // tryConnect makes the client from the files that the node writes when it starts. It returns false
 // while they are missing.
 func (n *nodeProcess) tryConnect(context.Context) (bool, error) {
-	text, err := textfile.File(filepath.Join(n.dir, "rpc_addresses.json"), textfile.MaxText)
+	text, err := textfile.ReadBounded(filepath.Join(n.dir, "rpc_addresses.json"),
+		textfile.MaxTextSize)
 	if err != nil {
 		return false, nil
 	}
@@ -238,7 +239,8 @@ func (n *nodeProcess) tryConnect(context.Context) (bool, error) {
 	if json.Unmarshal(text, &addresses) != nil {
 		return false, nil // it is being written
 	}
-	cert, err := textfile.File(filepath.Join(n.dir, "service_cert.pem"), textfile.MaxText)
+	cert, err := textfile.ReadBounded(filepath.Join(n.dir, "service_cert.pem"),
+		textfile.MaxTextSize)
 	if err != nil {
 		return false, err
 	}

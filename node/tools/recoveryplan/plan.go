@@ -121,8 +121,8 @@ func Choose(copies []*Copy) *Plan {
 // isBetterThan reports whether a copy is better than another one. Any ledger is better than a
 // snapshot alone, and a later service than an earlier one. Then the newest last signature decides.
 func (c *Copy) isBetterThan(than *Copy) bool {
-	if c.Alone != than.Alone {
-		return than.Alone
+	if c.SnapshotOnly != than.SnapshotOnly {
+		return than.SnapshotOnly
 	}
 	if a, b := c.Services.Newest().Generation, than.Services.Newest().Generation; a != b {
 		return a > b
@@ -137,10 +137,10 @@ func (p *Plan) warnOfServices(c *Copy) {
 	if best.Services.Lacks(c.Services) {
 		p.warnUnsafe("%s has a service that was opened by a recovery, and the best copy lacks it: recover from a copy of that service, with its certificate, or members have to accept the loss", c.Ledger)
 	}
-	if c.Left.Supersedes(best.Services) {
-		p.warnUnsafe("%s shows that a later service was opened, and the best copy lacks it: look for a copy of that service, or members have to accept the loss", c.Left.File)
+	if c.Leftovers.Supersedes(best.Services) {
+		p.warnUnsafe("%s shows that a later service was opened, and the best copy lacks it: look for a copy of that service, or members have to accept the loss", c.Leftovers.File)
 	}
-	if at := c.Left.Signed[best.Services.Newest().Key]; lineage.Later(at, best.LastSigned) {
+	if at := c.Leftovers.Signed[best.Services.Newest().Key]; lineage.Later(at, best.LastSigned) {
 		p.warnUnsafe("files that %s has set aside are signed up to %s, and the best copy up to %s: look for a copy that goes further", c.Ledger, at, best.LastSigned)
 	}
 }
@@ -149,7 +149,7 @@ func (p *Plan) warnOfServices(c *Copy) {
 func (p *Plan) addWarnings(o *Options) {
 	switch {
 	case p.Best != nil:
-	case !slices.ContainsFunc(p.Copies, func(c *Copy) bool { return !c.Foreign() }):
+	case !slices.ContainsFunc(p.Copies, func(c *Copy) bool { return !c.IsForeign() }):
 		p.warnUnsafe("the certificate given is that of another service: name the newest one of the service that wrote this ledger; its SHA-256 is %s", p.Copies[0].Service.Fingerprint)
 	default:
 		p.warnUnsafe("no copy can be used as it is: bring more copies, or repair one with files of another")
@@ -167,7 +167,7 @@ func (p *Plan) addWarnings(o *Options) {
 	for _, r := range o.Roots {
 		p.warnOfRoot(b, r)
 	}
-	if b.Alone {
+	if b.SnapshotOnly {
 		p.warnUnsafe("%s has no ledger: a recovery continues from the snapshot of %d, and everything after it is lost, with the history before it: look for any copy of the ledger; if there is none, recover from this snapshot", b.Dir, b.LastSigned.Seqno)
 	}
 	if s := b.Service; s != nil {
@@ -187,7 +187,7 @@ func (p *Plan) warnOfRoot(c *Copy, r *witness.Root) {
 	if r.Member != "" {
 		who = fmt.Sprintf("member %.8s", r.Member)
 	}
-	edges := witness.EdgesOf(func(from ledger.Seqno, f func(*ledger.Entry) error) error {
+	edges := witness.LedgerEdges(func(from ledger.Seqno, f func(*ledger.Entry) error) error {
 		return c.files.WalkParsed(from, func(e *ledger.Entry, _ chunk.Item) error { return f(e) })
 	})
 	on, err := r.On(edges)
@@ -224,7 +224,8 @@ func (p *Plan) warnOfCopy(c *Copy) {
 		p.warnUnsafe("%s names files that are committed up to %d, and the best copy is signed up to %s: repair that copy first, since what lies between would be lost", c.Ledger, c.Committed, p.Best.LastSigned)
 	}
 	for _, s := range c.Snapshots {
-		if s.proven && p.Best != nil && !p.Best.Alone && s.Evidence > p.Best.LastSigned.Seqno {
+		if s.proven && p.Best != nil && !p.Best.SnapshotOnly && s.Evidence >
+			p.Best.LastSigned.Seqno {
 			p.warnUnsafe("%s proves that transactions up to %d were committed, and the best copy is signed up to %s: look for a copy that goes further", s.Path, s.Evidence, p.Best.LastSigned)
 		}
 	}

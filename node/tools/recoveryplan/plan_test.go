@@ -350,7 +350,8 @@ func TestASnapshotAlone(t *testing.T) {
 		os.DirFS(filepath.Join(dir, "snapshots"))))
 	p := mustSurvey(t, o, left)
 	c := p.Copies[0]
-	if p.Best != c || !c.Alone || c.LastSigned.Seqno != 170 || c.Shares == nil || c.Service.Other {
+	if p.Best != c || !c.SnapshotOnly || c.LastSigned.Seqno != 170 || c.Shares == nil ||
+		c.Service.Other {
 		t.Fatalf("%+v", c)
 	}
 	if p.Safe || len(p.Warnings) != 1 || !strings.Contains(p.Warnings[0],

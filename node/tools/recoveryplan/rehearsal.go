@@ -107,8 +107,8 @@ var steps = []rehearsalStep{
 	{modelStep, (*rehearsalRun).checkModelFiles},
 }
 
-// Run does a rehearsal. With an error, it returns the report of the steps up to there, too.
-func Run(ctx context.Context, o Rehearsal) (*Report, error) {
+// Rehearse does a rehearsal. With an error, it returns the report of the steps up to there, too.
+func Rehearse(ctx context.Context, o Rehearsal) (*Report, error) {
 	r := &rehearsalRun{Rehearsal: &o, report: &Report{}}
 	err := r.runSteps(ctx)
 	if r.node != nil {

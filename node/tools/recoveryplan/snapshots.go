@@ -88,9 +88,9 @@ func (s *Snapshot) loadAndVerify(c *Copy, service *x509.Certificate) {
 		s.proven = err == nil
 	}
 	switch {
-	case err == nil && c.Alone:
+	case err == nil && c.SnapshotOnly:
 		s.Usable, s.loaded = true, l
-	case l != nil && c.files != nil && public.BeganWith(c.files, l.Snapshot) == nil:
+	case l != nil && c.files != nil && public.VerifyStartSnapshot(c.files, l.Snapshot) == nil:
 		l.Name.Evidence = l.Name.Seqno + 1
 		s.Usable, s.loaded = true, l
 	case err != nil:
@@ -100,7 +100,7 @@ func (s *Snapshot) loadAndVerify(c *Copy, service *x509.Certificate) {
 	case s.Seqno+1 < c.First:
 		s.Reason = "the files between it and the first one of this copy are missing"
 	default:
-		if err := public.Vouched(c.files, l.Name, l.Snapshot); err != nil {
+		if err := public.VerifySnapshotEvidence(c.files, l.Name, l.Snapshot); err != nil {
 			s.Reason = err.Error()
 			break
 		}

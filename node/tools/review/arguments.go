@@ -23,9 +23,10 @@ type Argument struct {
 	InDiff bool `json:"-"`
 }
 
-// Arguments returns all of a proposal that its steps do not say. A constitution may read any of it.
-func Arguments(text []byte, steps []action.Step) []Argument {
-	code := CodeOf(text)
+// UndescribedArguments returns all of a proposal that its steps do not say. A constitution may read
+// any of it.
+func UndescribedArguments(text []byte, steps []action.Step) []Argument {
+	code := ParseCode(text)
 	if code.Unreadable {
 		return []Argument{{Name: "text", Text: string(text)}}
 	}
@@ -132,7 +133,7 @@ func sentenceCovers(sentence, name string, m jsondoc.Member) bool {
 	} else if spec.Field(m.Name).Kind == action.ID {
 		text = action.PlainID(text)
 	}
-	return spec.Tells(m.Name) && strings.Contains(sentence, text)
+	return spec.SentenceShowsField(m.Name) && strings.Contains(sentence, text)
 }
 
 // sortedJSON returns a value as sentences have it.
@@ -141,6 +142,6 @@ func sortedJSON(v jsondoc.Value) string {
 	d.UseNumber()
 	var value any
 	_ = d.Decode(&value) // it was just written
-	text, _ := jsondoc.Plain(value)
+	text, _ := jsondoc.MarshalInOrder(value)
 	return string(text)
 }

@@ -31,8 +31,8 @@ type App struct {
 	Endpoints map[string]string // as indented JSON, by the key of the row
 }
 
-// CodeOf reads the text of a proposal.
-func CodeOf(text []byte) *Code {
+// ParseCode reads the text of a proposal.
+func ParseCode(text []byte) *Code {
 	doc, err := jsondoc.Parse(text)
 	c := &Code{Unreadable: err != nil || doc.Get("actions").Kind() != jsondoc.Array}
 	for i, item := range doc.Get("actions").Items() {
@@ -86,7 +86,7 @@ func (c *Code) readApp(bundle jsondoc.Value) *App {
 	a := &App{bundle.Get("metadata"), map[string]string{}, map[string]string{}}
 	put := func(rows map[string]string, what, key, text string) {
 		if _, twice := rows[key]; twice {
-			c.addUnclear("%s %q is given twice", what, diff.Cut(key))
+			c.addUnclear("%s %q is given twice", what, diff.TruncateName(key))
 		}
 		rows[key] = text
 	}
@@ -109,11 +109,11 @@ func endpointRow(endpoint jsondoc.Value) []byte {
 	var row []jsondoc.Member
 	for _, m := range endpoint.Members() {
 		if name, ok := m.Value.Str(); ok && m.Name == "js_module" {
-			m.Value = jsondoc.Text("/" + name)
+			m.Value = jsondoc.NewString("/" + name)
 		}
 		row = append(row, m)
 	}
-	return jsondoc.Fields(row...).Append(nil)
+	return jsondoc.NewObject(row...).Append(nil)
 }
 
 // normalizeJSON returns a document as indented lines, in one form for all spellings that the

@@ -39,7 +39,7 @@ func Compare(text []byte, build string) (*Comparison, error) {
 	if err != nil {
 		return nil, err
 	}
-	code := CodeOf(text)
+	code := ParseCode(text)
 	c := &Comparison{
 		Compared: []string{}, Problems: append([]string{}, code.Unclear...),
 		Differences: []Difference{}, OtherActions: append([]string{}, code.Others...),
@@ -69,9 +69,9 @@ func Compare(text []byte, build string) (*Comparison, error) {
 func (c *Comparison) compareConstitution(proposed, file string) error {
 	c.Compared = append(c.Compared, "constitution")
 	own := map[string]string{}
-	text, err := textfile.File(file, maxConstitution)
+	text, err := textfile.ReadBounded(file, maxConstitution)
 	if err == nil {
-		text, err = textfile.Text(text)
+		text, err = textfile.Decode(text)
 		own[constitutionFile] = string(text)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -115,7 +115,7 @@ func (a *App) otherMetadata() map[string]string {
 			rest = append(rest, m)
 		}
 	}
-	return map[string]string{metadataFile: normalizeJSON(jsondoc.Fields(rest...).Append(nil))}
+	return map[string]string{metadataFile: normalizeJSON(jsondoc.NewObject(rest...).Append(nil))}
 }
 
 // changeLabels names the change of a row from the point of view of the build.

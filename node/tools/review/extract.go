@@ -41,7 +41,7 @@ func Extract(dir string, text []byte) ([]File, error) {
 		return nil, err
 	}
 	entries, err := os.ReadDir(dir)
-	if err != nil || len(slices.DeleteFunc(entries, textfile.OfVolume)) > 0 {
+	if err != nil || len(slices.DeleteFunc(entries, textfile.IsVolumeMetadata)) > 0 {
 		return nil, errors.Join(err, fmt.Errorf("%s must be empty: name a new folder", dir))
 	}
 	root, err := os.OpenRoot(dir)
@@ -49,7 +49,7 @@ func Extract(dir string, text []byte) ([]File, error) {
 		return nil, err
 	}
 	defer root.Close()
-	x, code := &fileExtractor{root: root}, CodeOf(text)
+	x, code := &fileExtractor{root: root}, ParseCode(text)
 	err = x.createFile(File{Path: proposalFile}, string(text))
 	if err == nil && code.Constitution != nil {
 		err = x.createFile(File{Path: constitutionFile}, *code.Constitution)

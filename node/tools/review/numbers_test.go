@@ -12,7 +12,7 @@ func TestEndpointsDifferAsTheirStoredNumbersDo(t *testing.T) {
 	endpoint := func(number string) string {
 		text := `{"actions":[{"name":"set_js_app","args":{"bundle":{"modules":[],"metadata":` +
 			`{"endpoints":{"/a":{"get":{"openapi":{"enum":[` + number + `]}}}}}}}}]}`
-		return CodeOf([]byte(text)).App.Endpoints["GET /a"]
+		return ParseCode([]byte(text)).App.Endpoints["GET /a"]
 	}
 	for pair, same := range map[[2]string]bool{
 		{"9007199254740993", "9007199254740992"}:   false,

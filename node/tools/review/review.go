@@ -25,19 +25,21 @@ const (
 	CodeUnclear = "CodeUnclear"
 )
 
-// Proposal returns the dossier of a proposal, with its preview completed.
-func Proposal(ctx context.Context, service *client.Client, id string) (*client.Dossier, error) {
+// FetchDossier returns the dossier of a proposal, with its preview completed.
+func FetchDossier(ctx context.Context, service *client.Client, id string) (*client.Dossier, error) {
 	d, err := service.Dossier(ctx, id)
 	if err != nil || d.Preview == nil {
 		return d, err
 	}
-	return d, Complete(ctx, service, d.Text, d.Preview)
+	return d, CompletePreview(ctx, service, d.Text, d.Preview)
 }
 
-// Complete replaces the rows of code in a node's preview by those that follow from the text of the
-// proposal, whole. If anything is still left out, the first warning says so and Truncated is set.
-func Complete(ctx context.Context, service *client.Client, text []byte, p *client.Preview) error {
-	code := CodeOf(text)
+// CompletePreview replaces the rows of code in a node's preview by those that follow from the text
+// of the proposal, whole. If anything is still left out, the first warning says so and Truncated is
+// set.
+func CompletePreview(ctx context.Context, service *client.Client, text []byte,
+	p *client.Preview) error {
+	code := ParseCode(text)
 	changed, err := code.fetchTables(ctx, service)
 	if err != nil {
 		return err

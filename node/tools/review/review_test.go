@@ -16,8 +16,8 @@ func FuzzProposal(f *testing.F) {
 	f.Add(`{"actions":[{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":{"/a":{"get":{"js_module":"m"}}}},"modules":[{"name":"m","module":"s"}]}}}]}`)
 	f.Add(`{"actions":"\ud800"}`)
 	f.Fuzz(func(t *testing.T, text string) {
-		code, steps := CodeOf([]byte(text)), action.Read([]byte(text))
-		arguments := Arguments([]byte(text), steps)
+		code, steps := ParseCode([]byte(text)), action.Describe([]byte(text))
+		arguments := UndescribedArguments([]byte(text), steps)
 		if !slices.IsSortedFunc(arguments, func(a, b Argument) int { return a.Action - b.Action }) {
 			t.Errorf("out of order: %+v", arguments)
 		}
@@ -57,7 +57,7 @@ func TestArgumentsThatASentenceHasByChance(t *testing.T) {
 	} {
 		text := []byte(`{"actions":[{"name":"` + c.action + `","args":{` + c.args + `}}]}`)
 		var names []string
-		for _, a := range Arguments(text, action.Read(text)) {
+		for _, a := range UndescribedArguments(text, action.Describe(text)) {
 			names = append(names, a.Name)
 		}
 		if got := strings.Join(names, " "); got != c.want {

@@ -109,7 +109,8 @@ func (t codeTable) replaceIn(p *client.Preview) (differing []string) {
 		delete(p.Omitted.Rows, t.name)
 	}
 	for _, key := range slices.Sorted(maps.Keys(disputed)) {
-		differing = append(differing, strings.TrimSpace(t.name+" "+escape.Exact(diff.Cut(key))))
+		differing = append(differing,
+			strings.TrimSpace(t.name+" "+escape.Exact(diff.TruncateName(key))))
 	}
 	return differing
 }

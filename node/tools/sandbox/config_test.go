@@ -47,7 +47,7 @@ func TestWorkspaces(t *testing.T) {
 				os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644)))
 		}
 		err := claimWorkspace(dir)
-		if c.want == "" && err != nil || c.want != "" && !fixture.Says(err, c.want) {
+		if c.want == "" && err != nil || c.want != "" && !fixture.ErrorContains(err, c.want) {
 			t.Errorf("%s: %v, want %q", what, err, c.want)
 		}
 		for name := range c.files {

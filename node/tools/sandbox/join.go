@@ -46,8 +46,8 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 		Observe: o.Observe, Adjust: ServeFiles,
 	}}
 	var err error
-	if s.serviceCert, err = textfile.File(s.commonPath("service_cert.pem"),
-		textfile.MaxText); err != nil {
+	if s.serviceCert, err = textfile.ReadBounded(s.commonPath("service_cert.pem"),
+		textfile.MaxTextSize); err != nil {
 		return nil, fmt.Errorf("%s is no workspace of `concordat dev`: %w", o.Workspace, err)
 	}
 	if o.Enclave == nil && fileExists(filepath.Join(nodeDir(o.Workspace, 0), mountSource)) {
@@ -61,7 +61,7 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 		return nil, err
 	}
 	s.opts.Port, s.firstPort = o.Port, len(s.nodes)
-	via, err := s.Alive()
+	via, err := s.FirstLiveNode()
 	if err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ func (s *Sandbox) findReplacedID(ctx context.Context, index int) (string, error)
 	if index >= len(s.nodes) || s.nodes[index].hostPort() == "" {
 		return "", fmt.Errorf("the workspace has no node %d that could be replaced", index)
 	}
-	via, err := s.Alive()
+	via, err := s.FirstLiveNode()
 	if err != nil {
 		return "", err
 	}
@@ -126,7 +126,7 @@ func (s *Sandbox) findReplacedID(ctx context.Context, index int) (string, error)
 // writeProposal writes the proposal. The certificate is valid from yesterday on, since clocks
 // differ.
 func (j *Joiner) writeProposal(remove string) error {
-	text, err := json.MarshalIndent(map[string]any{"actions": Replacement(j.ID, remove,
+	text, err := json.MarshalIndent(map[string]any{"actions": ReplacementActions(j.ID, remove,
 		time.Now())}, "", "  ")
 	if err != nil {
 		return err
@@ -134,8 +134,9 @@ func (j *Joiner) writeProposal(remove string) error {
 	return os.WriteFile(j.Proposal, append(text, '\n'), 0o644)
 }
 
-// Replacement returns the actions that add a new node, and remove an old one if there is one.
-func Replacement(trust, remove string, now time.Time) []Action {
+// ReplacementActions returns the actions that add a new node, and remove an old one if there is
+// one.
+func ReplacementActions(trust, remove string, now time.Time) []Action {
 	list := []Action{{"transition_node_to_trusted", map[string]any{
 		"node_id": trust, "valid_from": now.Add(-24 * time.Hour).UTC().Format("060102150405Z"),
 		"validity_period_days": certValidityDays,
@@ -146,8 +147,10 @@ func Replacement(trust, remove string, now time.Time) []Action {
 	return list
 }
 
-// WaitPart waits until members trust the node.
-func (j *Joiner) WaitPart(ctx context.Context) error { return j.sandbox.WaitPart(ctx, j.Node) }
+// AwaitPartOfNetwork waits until members trust the node.
+func (j *Joiner) AwaitPartOfNetwork(ctx context.Context) error {
+	return j.sandbox.AwaitPartOfNetwork(ctx, j.Node)
+}
 
 // Stop ends the node.
 func (j *Joiner) Stop() error {

@@ -16,7 +16,7 @@ import (
 // other arguments of set_model. A version whose file the nodes refuse is voted out again.
 func (s *Sandbox) SetModel(ctx context.Context, name string, file []byte,
 	terms map[string]any) (digest string, err error) {
-	via, err := s.Alive()
+	via, err := s.FirstLiveNode()
 	if err != nil {
 		return "", err
 	}
@@ -28,7 +28,7 @@ func (s *Sandbox) SetModel(ctx context.Context, name string, file []byte,
 	digest = fmt.Sprintf("%x", sha256.Sum256(file))
 	args := map[string]any{"name": name, "digest": digest, "size": len(file)}
 	maps.Copy(args, terms)
-	if err := s.Pass(ctx, via, Action{"set_model", args}); err != nil {
+	if err := s.PassProposal(ctx, via, Action{"set_model", args}); err != nil {
 		return "", err
 	}
 	err = c.UploadModel(ctx, name, digest, bytes.NewReader(file), int64(len(file)))
@@ -40,11 +40,13 @@ func (s *Sandbox) SetModel(ctx context.Context, name string, file []byte,
 
 // RemoveModel votes a version of a model out.
 func (s *Sandbox) RemoveModel(ctx context.Context, name, digest string) error {
-	via, err := s.Alive()
+	via, err := s.FirstLiveNode()
 	if err != nil {
 		return err
 	}
-	return s.Pass(ctx, via, Action{"remove_model", map[string]any{"name": name, "digest": digest}})
+	return s.PassProposal(ctx, via, Action{
+		"remove_model", map[string]any{"name": name, "digest": digest},
+	})
 }
 
 // MemberIDs returns the ids of the members.
@@ -57,8 +59,8 @@ func (s *Sandbox) MemberIDs() (ids []string) {
 
 // firstMemberClient returns a client of a node that shows the first member's certificate.
 func (s *Sandbox) firstMemberClient(n *Node) (*client.Client, error) {
-	cert, noCert := textfile.File(s.commonPath("member0_cert.pem"), textfile.MaxText)
-	key, noKey := textfile.File(s.commonPath("member0_privk.pem"), textfile.MaxText)
+	cert, noCert := textfile.ReadBounded(s.commonPath("member0_cert.pem"), textfile.MaxTextSize)
+	key, noKey := textfile.ReadBounded(s.commonPath("member0_privk.pem"), textfile.MaxTextSize)
 	if err := errors.Join(noCert, noKey); err != nil {
 		return nil, err
 	}

@@ -185,7 +185,7 @@ func (s *Sandbox) awaitAddress(ctx context.Context, n *Node) error {
 
 // readRPCAddress returns the address at which the node of a folder serves clients.
 func readRPCAddress(dir string) (string, error) {
-	b, err := textfile.File(filepath.Join(dir, addressesFile), textfile.MaxText)
+	b, err := textfile.ReadBounded(filepath.Join(dir, addressesFile), textfile.MaxTextSize)
 	if err != nil {
 		return "", err
 	}
@@ -199,14 +199,14 @@ func readRPCAddress(dir string) (string, error) {
 	return addresses[rpcInterface], nil
 }
 
-// Member is a node as the service describes it.
-type Member struct {
+// NodeInfo is a node as the service describes it.
+type NodeInfo struct {
 	ID, Status, Address string
 	Primary             bool
 }
 
-// Group lists the nodes that a service knows.
-func Group(ctx context.Context, c *client.Client) ([]Member, error) {
+// FetchNodes lists the nodes that a service knows.
+func FetchNodes(ctx context.Context, c *client.Client) ([]NodeInfo, error) {
 	var list struct {
 		Nodes []struct {
 			ID         string `json:"node_id"`
@@ -220,9 +220,9 @@ func Group(ctx context.Context, c *client.Client) ([]Member, error) {
 	if err := c.GetJSON(ctx, "/node/network/nodes", &list); err != nil {
 		return nil, err
 	}
-	var out []Member
+	var out []NodeInfo
 	for _, n := range list.Nodes {
-		out = append(out, Member{
+		out = append(out, NodeInfo{
 			ID: n.ID, Status: n.Status, Primary: n.Primary,
 			Address: n.Interfaces[rpcInterface].Published,
 		})
@@ -233,7 +233,7 @@ func Group(ctx context.Context, c *client.Client) ([]Member, error) {
 // lookupNodeID returns the id of a node, if the service knows it and it is not retired. The id
 // comes from the node's certificate: its port may be that of a dead node, whose row is still there.
 func lookupNodeID(ctx context.Context, c *client.Client, n *Node) (string, error) {
-	text, err := textfile.File(filepath.Join(n.Dir, certFile), textfile.MaxText)
+	text, err := textfile.ReadBounded(filepath.Join(n.Dir, certFile), textfile.MaxTextSize)
 	if err != nil {
 		return "", err
 	}
@@ -241,7 +241,7 @@ func lookupNodeID(ctx context.Context, c *client.Client, n *Node) (string, error
 	if err != nil {
 		return "", err
 	}
-	group, err := Group(ctx, c)
+	group, err := FetchNodes(ctx, c)
 	if err != nil {
 		return "", err
 	}
@@ -268,8 +268,8 @@ func (s *Sandbox) waitReady(ctx context.Context, n *Node, path string) error {
 	return err
 }
 
-// ErrNotInTime means that the node is alive, but was not ready in time.
-var ErrNotInTime = errors.New("in time")
+// ErrTimeout means that the node is alive, but was not ready in time.
+var ErrTimeout = errors.New("in time")
 
 // pollUntil polls a condition while the node is alive.
 func (s *Sandbox) pollUntil(ctx context.Context, n *Node, what string, done func() bool) error {
@@ -280,7 +280,7 @@ func (s *Sandbox) pollUntil(ctx context.Context, n *Node, what string, done func
 				n.Index, what, s.logHint(n))
 		case <-ctx.Done():
 			return fmt.Errorf("node %d did not %s %w; its log may say why%s", n.Index, what,
-				ErrNotInTime, s.logHint(n))
+				ErrTimeout, s.logHint(n))
 		case <-time.After(pollInterval):
 		}
 	}
@@ -302,10 +302,10 @@ func (s *Sandbox) logHint(n *Node) string {
 	return ": " + name + "\n  " + line
 }
 
-// Standing counts the voting nodes, and how many of them can be reached. It fetches the voters from
-// any live node.
-func (s *Sandbox) Standing(ctx context.Context) (voters, reached int, err error) {
-	var group []Member
+// CountVoters counts the voting nodes, and how many of them can be reached. It fetches the voters
+// from any live node.
+func (s *Sandbox) CountVoters(ctx context.Context) (voters, reached int, err error) {
+	var group []NodeInfo
 	err = errors.New("no node of the service is running")
 	for _, n := range s.nodes {
 		var c *client.Client
@@ -315,7 +315,7 @@ func (s *Sandbox) Standing(ctx context.Context) (voters, reached int, err error)
 		if c, err = s.ClientAt(n); err != nil {
 			continue
 		}
-		if group, err = Group(ctx, c); err == nil {
+		if group, err = FetchNodes(ctx, c); err == nil {
 			break
 		}
 	}

@@ -150,7 +150,7 @@ func (s *Sandbox) setUp(ctx context.Context) error {
 		return err
 	}
 	s.opts.Progress("proposing and voting: %s", formatCount(len(actions), "action"))
-	if err := s.Pass(ctx, s.nodes[0], actions...); err != nil {
+	if err := s.PassProposal(ctx, s.nodes[0], actions...); err != nil {
 		return err
 	}
 	for _, n := range s.nodes {
@@ -171,8 +171,8 @@ func (s *Sandbox) startFirstNode(ctx context.Context) error {
 	if err := s.awaitAddress(ctx, n); err != nil {
 		return err
 	}
-	if s.serviceCert, err = textfile.File(s.commonPath("service_cert.pem"),
-		textfile.MaxText); err != nil {
+	if s.serviceCert, err = textfile.ReadBounded(s.commonPath("service_cert.pem"),
+		textfile.MaxTextSize); err != nil {
 		return err
 	}
 	s.URL = n.URL
@@ -185,7 +185,7 @@ func (s *Sandbox) addTrustedNode(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return s.WaitPart(ctx, n)
+	return s.AwaitPartOfNetwork(ctx, n)
 }
 
 // Add starts a node that joins through another one. It returns when the service knows the node: as
@@ -211,9 +211,9 @@ func (s *Sandbox) Add(ctx context.Context, via *Node) (*Node, error) {
 	})
 }
 
-// WaitPart waits until a node is part of the network and serves with the
+// AwaitPartOfNetwork waits until a node is part of the network and serves with the
 // service's certificate.
-func (s *Sandbox) WaitPart(ctx context.Context, n *Node) error {
+func (s *Sandbox) AwaitPartOfNetwork(ctx context.Context, n *Node) error {
 	c, err := s.ClientAt(n)
 	if err != nil {
 		return err
@@ -234,8 +234,8 @@ type Action struct {
 func (s *Sandbox) openingActions() ([]Action, error) {
 	var list []Action
 	for i := range s.opts.Users {
-		cert, err := textfile.File(s.commonPath(fmt.Sprintf("user%d_cert.pem", i)),
-			textfile.MaxText)
+		cert, err := textfile.ReadBounded(s.commonPath(fmt.Sprintf("user%d_cert.pem", i)),
+			textfile.MaxTextSize)
 		if err != nil {
 			return nil, err
 		}
@@ -253,9 +253,9 @@ func (s *Sandbox) openingActions() ([]Action, error) {
 
 func appAction(b *bundle.Bundle) Action { return Action{"set_js_app", map[string]any{"bundle": b}} }
 
-// Pass proposes the actions to a node as the first member, lets members vote until the constitution
-// accepts, and waits for the commit.
-func (s *Sandbox) Pass(ctx context.Context, via *Node, actions ...Action) error {
+// PassProposal proposes the actions to a node as the first member, lets members vote until the
+// constitution accepts, and waits for the commit.
+func (s *Sandbox) PassProposal(ctx context.Context, via *Node, actions ...Action) error {
 	text, err := json.Marshal(map[string]any{"actions": actions})
 	if err != nil {
 		return err
@@ -284,18 +284,18 @@ func (s *Sandbox) Pass(ctx context.Context, via *Node, actions ...Action) error 
 
 // Deploy proposes an app and votes it in.
 func (s *Sandbox) Deploy(ctx context.Context, b *bundle.Bundle) error {
-	via, err := s.Alive()
+	via, err := s.FirstLiveNode()
 	if err != nil {
 		return err
 	}
-	return s.Pass(ctx, via, appAction(b))
+	return s.PassProposal(ctx, via, appAction(b))
 }
 
 // Nodes returns all nodes that were started, dead ones too.
 func (s *Sandbox) Nodes() []*Node { return slices.Clone(s.nodes) }
 
-// Alive returns the first live node.
-func (s *Sandbox) Alive() (*Node, error) {
+// FirstLiveNode returns the first live node.
+func (s *Sandbox) FirstLiveNode() (*Node, error) {
 	for _, n := range s.nodes {
 		if n.Alive() {
 			return n, nil

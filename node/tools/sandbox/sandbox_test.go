@@ -48,7 +48,7 @@ func TestAConsortium(t *testing.T) {
 	})
 	standing := func(voters, reached int) {
 		t.Helper()
-		if v, r, err := s.Standing(t.Context()); err != nil || v != voters || r != reached {
+		if v, r, err := s.CountVoters(t.Context()); err != nil || v != voters || r != reached {
 			t.Errorf("%d of %d voters can be reached (%v), want %d of %d", r, v,
 				err, reached, voters)
 		}
@@ -59,7 +59,7 @@ func TestAConsortium(t *testing.T) {
 	if err != nil || len(users) != 1 {
 		t.Errorf("%d users: %v", len(users), err)
 	}
-	err = s.Pass(t.Context(), s.Nodes()[1], sandbox.Action{
+	err = s.PassProposal(t.Context(), s.Nodes()[1], sandbox.Action{
 		Name: "remove_user", Args: map[string]string{"user_id": users[0].ID},
 	})
 	if err != nil {
@@ -74,7 +74,7 @@ func TestAConsortium(t *testing.T) {
 	fixture.Check(t, process.Kill())
 	<-last.Exited()
 	standing(3, 2)
-	if alive, err := s.Alive(); err != nil || !slices.Contains(s.Nodes()[:2], alive) {
+	if alive, err := s.FirstLiveNode(); err != nil || !slices.Contains(s.Nodes()[:2], alive) {
 		t.Errorf("%v, %v", alive, err)
 	}
 }
@@ -84,7 +84,7 @@ func TestANodeThatDoesNotStart(t *testing.T) {
 	o := options(t)
 	o.Adjust = func(_ int, config map[string]any) { config["ledger"] = map[string]any{"colour": 1} }
 	s, err := sandbox.Start(t.Context(), o)
-	if s != nil || !fixture.Says(err, "ended before it could") ||
+	if s != nil || !fixture.ErrorContains(err, "ended before it could") ||
 		!strings.Contains(err.Error(), "colour") {
 		t.Errorf("%v", err)
 	}

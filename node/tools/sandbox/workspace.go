@@ -48,7 +48,7 @@ func claimWorkspace(dir string) error {
 	if err != nil {
 		return err
 	}
-	entries = slices.DeleteFunc(entries, textfile.OfVolume)
+	entries = slices.DeleteFunc(entries, textfile.IsVolumeMetadata)
 	for _, e := range entries {
 		if _, ok := parseNodeDir(e.Name()); !ok && e.Name() != commonDir {
 			return fmt.Errorf("workspace %s holds %s, which no sandbox made: name another --workspace", dir, e.Name())
@@ -69,7 +69,7 @@ func claimWorkspace(dir string) error {
 // none. A killed node leaves both files. Another process may have its number or its port by now,
 // but hardly both.
 func findRunningNode(dir string) (pid int, address string) {
-	text, err := textfile.File(filepath.Join(dir, pidFile), textfile.MaxText)
+	text, err := textfile.ReadBounded(filepath.Join(dir, pidFile), textfile.MaxTextSize)
 	if err != nil {
 		return 0, ""
 	}
@@ -92,7 +92,7 @@ func hasExited(pid int) bool {
 func (s *Sandbox) makeKeys() error {
 	for i := range s.opts.Members {
 		name := fmt.Sprintf("member%d", i)
-		m, err := keys.NewMember(rand.Reader, name, keys.Days(time.Now(), certValidityDays))
+		m, err := keys.NewMember(rand.Reader, name, keys.ValidForDays(time.Now(), certValidityDays))
 		if err != nil {
 			return err
 		}
@@ -112,7 +112,7 @@ func (s *Sandbox) makeKeys() error {
 	for i := range s.opts.Users {
 		name := fmt.Sprintf("user%d", i)
 		key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), name,
-			keys.Days(time.Now(), certValidityDays))
+			keys.ValidForDays(time.Now(), certValidityDays))
 		if err != nil {
 			return err
 		}

@@ -29,9 +29,9 @@ type Options struct {
 	Calls map[string]Call
 	// Notice tells the person at the terminal what happened; it may be nil.
 	Notice func(text string)
-	// Attended ends the access of a page that only refreshes itself, while its person is away.
-	// Pages that sign need this; those that people only watch do not.
-	Attended bool
+	// RequireActivity ends the access of a page that only refreshes itself, while its person is
+	// away. Pages that sign need this; those that people only watch do not.
+	RequireActivity bool
 }
 
 // Limits of a request.
@@ -115,7 +115,7 @@ func (s *Server) notifyTerminal(text string) {
 
 func (s *Server) handleCall(w http.ResponseWriter, r *http.Request) {
 	key, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	use := !s.Attended || r.Header.Get(unattendedHeader) == ""
+	use := !s.RequireActivity || r.Header.Get(unattendedHeader) == ""
 	if err := s.auth.checkKey(key, use); err != nil {
 		writeError(w, http.StatusUnauthorized, err)
 		return

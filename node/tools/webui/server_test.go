@@ -175,7 +175,7 @@ func TestResponses(t *testing.T) {
 func TestUnattendedCallsDoNotRenewTheKey(t *testing.T) {
 	for attended, want := range map[bool]int{true: 401, false: 200} {
 		p := openPages(t)
-		p.Attended = attended
+		p.RequireActivity = attended
 		_, key := p.enter(p.Address())
 		now, got := time.Now(), 0
 		p.auth.now = func() time.Time { return now }

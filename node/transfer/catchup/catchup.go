@@ -92,7 +92,7 @@ type Result struct {
 // Run catches up. It asks again for the end of the ledger until it is close to it, and until this
 // node has a vote in the group.
 func Run(ctx context.Context, c Config) (*Result, error) {
-	r := &syncer{Config: c, meter: newProgressMeter(&c), into: reader.Into{State: c.State}}
+	r := &syncer{Config: c, meter: newProgressMeter(&c), into: reader.Applier{State: c.State}}
 	if c.PublicOnly {
 		r.unproven = &unprovenLog{}
 	}
@@ -184,7 +184,7 @@ func (r *syncer) awaitVote(ctx context.Context) {
 type syncer struct {
 	Config
 	meter  *progressMeter
-	into   reader.Into
+	into   reader.Applier
 	check  *prefix.Prefix
 	target prefix.Descriptor
 	files  *chunk.Writer
@@ -291,7 +291,7 @@ func (r *syncer) newChecker(o prefix.Origin) *prefix.Prefix {
 	check := prefix.New(o, r.Secrets, 0, func(s ledger.Seqno) ledger.View {
 		return r.target.ViewAt(s)
 	})
-	check.PublicTo(r.PublicTo)
+	check.AllowPublicOnlyThrough(r.PublicTo)
 	return check
 }
 
@@ -318,7 +318,7 @@ func (r *syncer) confirmAll() {
 
 // verifyAndApply checks an entry and applies it, unless it was applied before or is not proven yet.
 func (r *syncer) verifyAndApply(e *reader.Entry) (signs bool, err error) {
-	c, err := r.check.Next(e.Prepared)
+	c, err := r.check.VerifyPrepared(e.Prepared)
 	if err != nil {
 		return false, err
 	}
@@ -331,7 +331,7 @@ func (r *syncer) verifyAndApply(e *reader.Entry) (signs bool, err error) {
 }
 
 // applyOnce applies an entry to the state, unless that was done before.
-func (r *syncer) applyOnce(c *prefix.Checked) error {
+func (r *syncer) applyOnce(c *prefix.VerifiedEntry) error {
 	if c.Entry.Seqno <= r.applied {
 		return nil
 	}

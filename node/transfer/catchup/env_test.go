@@ -157,7 +157,7 @@ func newJoiner(t testing.TB, m *member) *joiner {
 		log: &strings.Builder{},
 	}
 	j.cfg = Config{
-		Dir: j.dir, NoSync: true, Self: self, Secrets: prefix.Known{Chain: m.chain},
+		Dir: j.dir, NoSync: true, Self: self, Secrets: prefix.ChainSecrets{Chain: m.chain},
 		State: checked{j.state, t, m}, Source: m, Now: time.Now,
 		Log: slog.New(slog.NewTextHandler(j.log, nil)),
 	}
@@ -192,7 +192,8 @@ func (c checked) compare(id ledger.TxID, ws ledger.WriteSet) {
 			public = append(public, w)
 		}
 	}
-	fixture.Same(c.t, public, e.Public.Writes, id, "is applied, and is another one in the ledger")
+	fixture.DeepEqual(c.t, public, e.Public.Writes, id,
+		"is applied, and is another one in the ledger")
 }
 
 // recovering makes the joiner join a service that is being recovered. It has no ledger secret for
@@ -202,7 +203,7 @@ func (j *joiner) recovering(t testing.TB, m *member, to ledger.Seqno) *joiner {
 	s, _ := m.chain.At(1)
 	late := &secret.Chain{}
 	fixture.Check(t, late.Add(to+1, s, nil))
-	j.cfg.Secrets, j.cfg.PublicOnly, j.cfg.PublicTo = prefix.Known{Chain: late}, true, to
+	j.cfg.Secrets, j.cfg.PublicOnly, j.cfg.PublicTo = prefix.ChainSecrets{Chain: late}, true, to
 	return j
 }
 
@@ -241,7 +242,7 @@ func (j *joiner) run(t testing.TB, m *member) *Result {
 			r.Files.Next(), d.Last)
 	}
 	j.sameState(t, m)
-	fixture.Works(t, r.Files.Close())
+	fixture.NoError(t, r.Files.Close())
 	sameFiles(t, m.dir, j.dir)
 	return r
 }

@@ -24,7 +24,7 @@ func (r *syncer) fetchFromPeer(ctx context.Context) error {
 	}
 	err := reader.Read(ctx, r.peerSource(first, last), r.Secrets, func(e *reader.Entry) error {
 		if r.nextSeqno() > r.target.Last.Seqno {
-			return prefix.Refuse("the peer sent more than it was asked for")
+			return prefix.Forgedf("the peer sent more than it was asked for")
 		}
 		return r.ingestEntry(e)
 	})
@@ -47,7 +47,7 @@ func (r *syncer) fetchFromPeer(ctx context.Context) error {
 	if r.nextSeqno() == first {
 		sleepBeforeRetry(ctx)
 	}
-	if forged, ok := errors.AsType[*prefix.Forged](err); ok && forged.Root {
+	if forged, ok := errors.AsType[*prefix.ForgedError](err); ok && forged.Root {
 		return r.handleRootMismatch()
 	}
 	return nil
@@ -57,7 +57,7 @@ func (r *syncer) fetchFromPeer(ctx context.Context) error {
 func (r *syncer) peerSource(next, last ledger.Seqno) reader.Source {
 	return func(ctx context.Context, f func(chunk.Item) error) error {
 		return r.Source.Entries(ctx, next, last, func(piece []byte) (err error) {
-			next, err = reader.Run(bytes.Clone(piece), next, f)
+			next, err = reader.SplitEntries(bytes.Clone(piece), next, f)
 			return err
 		})
 	}

@@ -102,7 +102,7 @@ func (s *dirScanner) scanFiles(ctx context.Context) error {
 		}
 	}
 	s.info.Last = 0
-	err = reader.Read(ctx, reader.Folder(d, s.start+1), s.Secrets, func(e *reader.Entry) error {
+	err = reader.Read(ctx, reader.DirSource(d, s.start+1), s.Secrets, func(e *reader.Entry) error {
 		if e.File != s.info.Path {
 			if err := s.beginFile(infos[e.File], e.Raw); err != nil {
 				return err
@@ -268,7 +268,7 @@ var errStopRead = errors.New("that is all there is to take")
 // there are none.
 func (r *syncer) drainCache(ctx context.Context, c *cacheDir) (found bool, err error) {
 	from := r.nextSeqno()
-	err = reader.Read(ctx, reader.Folder(c.dir, from), r.Secrets, func(e *reader.Entry) error {
+	err = reader.Read(ctx, reader.DirSource(c.dir, from), r.Secrets, func(e *reader.Entry) error {
 		switch {
 		case e.Seqno > r.target.Last.Seqno:
 			return errStopRead

@@ -38,7 +38,7 @@ func quarantineFiles(dir string, retained []chunk.Info, why map[string]string,
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if stay[name] || textfile.OfVolume(e) {
+		if stay[name] || textfile.IsVolumeMetadata(e) {
 			continue
 		}
 		if folder == "" {

@@ -23,7 +23,7 @@ import (
 type unprovenLog struct {
 	choice     *snapshots.Choice // the snapshot to start from, nil for none
 	filled     bool              // the snapshot is in the state
-	witness    snapshot.Witness
+	witness    snapshot.ExpectedEvidence
 	witnessErr error // why the ledger does not prove the snapshot, nil if it does
 
 	checkpoints          []rootCheckpoint
@@ -46,7 +46,7 @@ const checkpointBytes = 4 << 20
 
 // setSnapshot sets the snapshot to start from. It counts as not proven until the ledger proves it.
 func (u *unprovenLog) setSnapshot(c *snapshots.Choice) {
-	u.choice, u.witness = c, c.Snapshot.Witness(c.Name)
+	u.choice, u.witness = c, c.Snapshot.ExpectedEvidence(c.Name)
 	u.witnessErr = fmt.Errorf(
 		"%w: the ledger ends before the transaction at %d, which should prove it",
 		snapshot.ErrInvalid, u.witness.At)
@@ -54,10 +54,10 @@ func (u *unprovenLog) setSnapshot(c *snapshots.Choice) {
 
 // recordEntry remembers an entry that was checked but not applied. behind is the check after that
 // entry.
-func (u *unprovenLog) recordEntry(c *prefix.Checked, behind *prefix.Prefix) {
+func (u *unprovenLog) recordEntry(c *prefix.VerifiedEntry, behind *prefix.Prefix) {
 	at := c.Entry.Seqno
 	if at == u.witness.At {
-		u.witnessErr = u.witness.Check(c.Entry)
+		u.witnessErr = u.witness.CheckEntry(c.Entry)
 	}
 	u.bytesSinceCheckpoint += len(c.Entry.Raw)
 	if c.Signature && u.bytesSinceCheckpoint >= checkpointBytes {
@@ -113,9 +113,9 @@ func (r *syncer) applyProven() error {
 // replayToCheckpoint reads the entries up to a checkpoint again, from the files and, for the
 // entries after them, from memory. It applies them if the root is the same as the first time.
 func (r *syncer) replayToCheckpoint(check *prefix.Prefix, s rootCheckpoint) error {
-	var list []prefix.Checked
+	var list []prefix.VerifiedEntry
 	keep := func(it chunk.Item) error {
-		c, err := check.Entry(it.Raw)
+		c, err := check.VerifyNext(it.Raw)
 		list = append(list, c)
 		return err
 	}
@@ -127,7 +127,7 @@ func (r *syncer) replayToCheckpoint(check *prefix.Prefix, s rootCheckpoint) erro
 				return err
 			}
 		}
-		if _, err := reader.Run(raw, next, keep); err != nil {
+		if _, err := reader.SplitEntries(raw, next, keep); err != nil {
 			return err
 		}
 	}
@@ -179,7 +179,7 @@ func (r *syncer) restartFromOrigin(why error) error {
 // reopenFiles opens the files to go on after a seqno.
 func (r *syncer) reopenFiles(last ledger.Seqno) (err error) {
 	r.files, err = chunk.Resume(r.Dir, last, chunk.Options{
-		NoSync: r.NoSync, Archives: chunk.Readable(r.Archives), Recovery: r.PublicOnly,
+		NoSync: r.NoSync, Archives: chunk.ReadableArchives(r.Archives), Recovery: r.PublicOnly,
 	})
 	if err != nil {
 		return diskError(err)

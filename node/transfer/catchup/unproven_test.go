@@ -71,7 +71,7 @@ func TestForgedValuesWhileRecovering(t *testing.T) {
 				if len(m.asked) > 1 { // the next node is honest
 					return piece, nil
 				}
-				_, err := reader.Run(piece, 1, func(it chunk.Item) error {
+				_, err := reader.SplitEntries(piece, 1, func(it chunk.Item) error {
 					done = done || forge(it.Raw)
 					tree.Append(resigned(t, it.Raw, tree.Root(), j.cfg.PublicTo))
 					return nil
@@ -114,7 +114,7 @@ func (j *joiner) forgeFiles(t *testing.T, dir string, to ledger.Seqno) {
 func resigned(t *testing.T, raw []byte, root ledger.Digest, to ledger.Seqno) ledger.Digest {
 	t.Helper()
 	e, err := ledger.ParseEntry(raw)
-	if err == nil && prefix.Signs(e) && e.Seqno <= to {
+	if err == nil && prefix.IsSignature(e) && e.Seqno <= to {
 		row, _ := e.Public.Writes.Single(prefix.SignaturesTable)
 		var was *receipt.NodeSignature
 		if was, err = receipt.ParseNodeSignature(row); err == nil {
@@ -193,7 +193,7 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 			fixture.Check(t, late.Add(s.Last.Seqno, s.Secret, nil))
 			r := fixture.Must(Run(t.Context(), Config{
 				Dir: t.TempDir(), NoSync: true, Self: self,
-				Secrets: prefix.Known{Chain: late}, State: state,
+				Secrets: prefix.ChainSecrets{Chain: late}, State: state,
 				Source: notaryNode{s, files}, Now: time.Now, Log: log,
 				PublicOnly: true, PublicTo: s.Last.Seqno - 1,
 				Snapshots: &snapshots.Chooser{

@@ -37,7 +37,7 @@ func TestInstalledEndpointsAnswer(t *testing.T) {
 		Modules []struct{ Name, Module string }
 	}
 	shown := s.get("/custom_endpoints").Must(200)
-	shown.Into(&b)
+	shown.DecodeJSON(&b)
 	if e := b.Metadata.Endpoints["/hello"]["GET"]; e["js_module"] != "m.js" ||
 		e["mode"] != "readonly" || len(b.Metadata.Endpoints) != 3 {
 		t.Errorf("%s", shown.Body)
@@ -48,7 +48,7 @@ func TestInstalledEndpointsAnswer(t *testing.T) {
 	for _, name := range []string{"m.js", "/m.js", "%2Fm.js"} {
 		s.get(
 			"/custom_endpoints/modules?module_name="+name).Must(200).Text(helloModule).
-			Has("content-type",
+			HasHeader("content-type",
 				"text/javascript")
 	}
 	s.get("/custom_endpoints/modules?module_name=other.js").Refused(404,
@@ -62,7 +62,7 @@ func TestInstalledEndpointsAnswer(t *testing.T) {
 	var doc struct {
 		Paths map[string]struct{ Get, Put map[string]any }
 	}
-	s.get("/api").Must(200).Into(&doc)
+	s.get("/api").Must(200).DecodeJSON(&doc)
 	if doc.Paths["/app/greet/{name}"].Get["summary"] != "Greets" ||
 		doc.Paths["/app/custom_endpoints"].Put == nil {
 		t.Errorf("%v", doc.Paths)
@@ -119,7 +119,7 @@ type auditRows struct {
 func (s *testService) wantAudit(action, format string, body string) {
 	s.Helper()
 	var a auditRows
-	s.get("/audit").Must(200).Into(&a)
+	s.get("/audit").Must(200).DecodeJSON(&a)
 	if a.Info.Action != action || a.Info.Format != format || a.Info.User != s.admin.id ||
 		a.Input != base64.StdEncoding.EncodeToString([]byte(body)) {
 		s.Errorf("%+v", a)
@@ -171,7 +171,7 @@ func TestActionsAreAuditedAndHappenOnce(t *testing.T) {
 			Must(200)
 	}
 	var recent []string
-	s.get("/recent").Must(200).Into(&recent)
+	s.get("/recent").Must(200).DecodeJSON(&recent)
 	if want := fmt.Sprintf(`"%010d:`, s.clock-99); len(recent) != 100 ||
 		!strings.HasPrefix(recent[0], want) {
 		t.Errorf("%d are remembered, the first is %s; want 100 from %s",

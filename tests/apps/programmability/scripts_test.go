@@ -71,7 +71,7 @@ func TestScriptTableRestrictions(t *testing.T) {
 		"programmability.records", "public:custom_endpoints.modules",
 	} {
 		var tried []string
-		s.call(s.admin, "POST", "/borrow?"+url.QueryEscape(table), "").Must(200).Into(&tried)
+		s.call(s.admin, "POST", "/borrow?"+url.QueryEscape(table), "").Must(200).DecodeJSON(&tried)
 		for i, what := range tried {
 			if what != "refused" {
 				t.Errorf("%s, way %d: %s", table, i, what)

@@ -10,12 +10,12 @@ import (
 	"concordat/node/tools/load"
 )
 
-// Poll makes a caller from a connection whose requests are writes. It sends one at a time, and
+// NewCaller makes a caller from a connection whose requests are writes. It sends one at a time, and
 // Receive returns when the write is committed.
-func Poll(h *load.HTTP) load.Caller {
+func NewCaller(h *load.HTTP) load.Caller {
 	p := &commitPoller{HTTP: h}
-	h.Keep, h.Check = history.TxIDHeader, func(a *load.Answer) error {
-		p.id = a.Kept
+	h.CaptureHeader, h.Check = history.TxIDHeader, func(a *load.Response) error {
+		p.id = a.Captured
 		return nil
 	}
 	return p
@@ -37,7 +37,7 @@ func (p *commitPoller) Receive() (refused bool, err error) {
 		if _, err := p.Write(request); err != nil {
 			return false, err
 		}
-		a, err := p.Answer()
+		a, err := p.ReadResponse()
 		switch {
 		case err != nil:
 			return false, err

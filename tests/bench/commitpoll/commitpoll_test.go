@@ -49,7 +49,7 @@ func TestPollWaitsForCommit(t *testing.T) {
 		h.Next = func() []byte {
 			return []byte("POST /app/x HTTP/1.1\r\nhost: bench\r\ncontent-length: 0\r\n\r\n")
 		}
-		c := Poll(h)
+		c := NewCaller(h)
 		if err := errors.Join(c.Send(), c.Flush()); err != nil {
 			t.Fatal(err)
 		}

@@ -35,9 +35,9 @@ func parseTicks(text string) time.Duration {
 	return time.Duration(n) * tick
 }
 
-// Busy returns the time that all cores have worked so far, for any process, and the time that other
-// guests of the same host took from them.
-func Busy() (busy, stolen time.Duration) {
+// BusyTime returns the time that all cores have worked so far, for any process, and the time that
+// other guests of the same host took from them.
+func BusyTime() (busy, stolen time.Duration) {
 	b, _ := os.ReadFile("/proc/stat")
 	line, _, _ := strings.Cut(string(b), "\n")
 	fields := strings.Fields(line) // cpu user nice system idle iowait irq softirq steal
@@ -92,8 +92,8 @@ func (r Run) String() string {
 		r.Revision, r.Go, r.Cores, r.Model, r.Kernel, r.Load)
 }
 
-// Memory returns the bytes of a process that are in memory.
-func Memory(pid int) int64 {
+// ResidentMemory returns the bytes of a process that are in memory.
+func ResidentMemory(pid int) int64 {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/statm", pid))
 	fields := strings.Fields(string(b))
 	if len(fields) < 2 {
@@ -108,8 +108,8 @@ func ResetPeak(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0)
 }
 
-// Peak returns the peak memory of a process since ResetPeak, or since its start.
-func Peak(pid int) int64 {
+// PeakMemory returns the peak memory of a process since ResetPeak, or since its start.
+func PeakMemory(pid int) int64 {
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	_, rest, _ := strings.Cut(string(b), "VmHWM:")
 	var kilobytes int64
@@ -117,8 +117,8 @@ func Peak(pid int) int64 {
 	return kilobytes << 10
 }
 
-// Middle returns the median; 0 for an empty list.
-func Middle(list []float64) float64 {
+// Median returns the median; 0 for an empty list.
+func Median(list []float64) float64 {
 	list = slices.Sorted(slices.Values(list))
 	if len(list) == 0 {
 		return 0

@@ -59,7 +59,7 @@ func cometbftWrite(conn, i int) []byte {
 			base64.StdEncoding.EncodeToString([]byte(tx))))
 }
 
-func checkRPCResult(a *load.Answer) error {
+func checkRPCResult(a *load.Response) error {
 	if !bytes.Contains(a.Body, []byte(`"height"`)) || bytes.Contains(a.Body, []byte(`"error"`)) {
 		return fmt.Errorf("the server answered %.300s", a.Body)
 	}

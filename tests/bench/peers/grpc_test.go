@@ -51,7 +51,7 @@ func TestCallsOfGRPC(t *testing.T) {
 	g.Method, g.Next = "/a.B/C", func() []byte {
 		return appendField(nil, 2, []byte(strings.Repeat("v", 300)))
 	}
-	seen := fixture.Must(load.Closed([]load.Caller{g}, 1, 200*time.Millisecond))(t)
+	seen := fixture.Must(load.ClosedLoop([]load.Caller{g}, 1, 200*time.Millisecond))(t)
 	if n := int(calls.Load()); len(seen.Times) == 0 || len(seen.Times)+seen.Refused != n ||
 		seen.Refused != n/10 {
 		t.Errorf("%d answers and %d refusals of %d calls", len(seen.Times), seen.Refused, n)

@@ -50,7 +50,7 @@ func (h *processGroup) generateIdentity() error {
 	}
 	cert, err := keys.NodeSelfCert(rand.Reader, key,
 		"CN=peer", []keys.SAN{keys.HostSAN("127.0.0.1"), keys.HostSAN("localhost")},
-		keys.Days(time.Now().Add(-time.Hour), 2))
+		keys.ValidForDays(time.Now().Add(-time.Hour), 2))
 	if err != nil {
 		return err
 	}

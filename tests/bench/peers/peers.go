@@ -58,9 +58,9 @@ type Operation struct {
 	Shapes  []Shape
 	// Dial opens the connection with this number.
 	Dial func(n int) (load.Caller, error)
-	// Settle, unless nil, waits until all that was answered is as safe as the system makes it. Its
-	// time counts, so that no work can be delayed until after the measurement.
-	Settle func() error
+	// WaitCommitted, unless nil, waits until all that was answered is as safe as the system makes
+	// it. Its time counts, so that no work can be delayed until after the measurement.
+	WaitCommitted func() error
 	// Figure, unless nil, measures something else than load, in Unit. Aim is the project's goal.
 	Figure    func(length time.Duration) (float64, error)
 	Unit, Aim string

@@ -59,7 +59,7 @@ func startRqlite(nodes int) (*Target, error) {
 	}}, nil
 }
 
-func checkSQLResult(a *load.Answer) error {
+func checkSQLResult(a *load.Response) error {
 	if bytes.Contains(a.Body, []byte(`"error"`)) {
 		return fmt.Errorf("the server answered %.200s", a.Body)
 	}
@@ -73,7 +73,7 @@ func (h *processGroup) checkRqliteReady(address string) error {
 
 // httpDialer dials connections that send one kind of request.
 func (h *processGroup) httpDialer(address string, next func(conn, i int) []byte,
-	check func(*load.Answer) error) func(int) (load.Caller, error) {
+	check func(*load.Response) error) func(int) (load.Caller, error) {
 	return func(n int) (load.Caller, error) {
 		c, err := dialServer(address, h.tls)
 		if err != nil {
@@ -100,7 +100,7 @@ func (h *processGroup) sendRequest(address string, text []byte) ([]byte, error) 
 	if _, err := k.Write(text); err != nil {
 		return nil, err
 	}
-	a, err := k.Answer()
+	a, err := k.ReadResponse()
 	if err != nil {
 		return nil, err
 	}

@@ -137,24 +137,24 @@ func (t *Target) measureRow(row *Row, op Operation, s Shape, length time.Duratio
 		return err
 	}
 	// The first fifth fills caches and pools and is not counted.
-	if _, err := load.Closed(callers, s.Depth, length/5); err != nil {
+	if _, err := load.ClosedLoop(callers, s.Depth, length/5); err != nil {
 		return err
 	}
 	clients := append([]int{os.Getpid()}, t.Helpers...)
-	busy, stolen := machine.Busy()
+	busy, stolen := machine.BusyTime()
 	server, client, started := machine.CPU(t.Servers...), machine.CPU(clients...), time.Now()
 	sample, err := s.sendLoad(callers, length)
 	if err != nil {
 		return err
 	}
-	if op.Settle != nil {
-		if err := op.Settle(); err != nil {
+	if op.WaitCommitted != nil {
+		if err := op.WaitCommitted(); err != nil {
 			return fmt.Errorf("until all was committed: %w", err)
 		}
 	}
 	sample.Took = time.Since(started)
 	server, client = machine.CPU(t.Servers...)-server, machine.CPU(clients...)-client
-	allBusy, allStolen := machine.Busy()
+	allBusy, allStolen := machine.BusyTime()
 	n := float64(len(sample.Times))
 	row.PerSecond, row.P50, row.P99, row.Refused = sample.PerSecond(), sample.Percentile(50),
 		sample.Percentile(99), sample.Refused
@@ -168,9 +168,9 @@ func (t *Target) measureRow(row *Row, op Operation, s Shape, length time.Duratio
 // sendLoad sends load.
 func (s Shape) sendLoad(callers []load.Caller, length time.Duration) (load.Sample, error) {
 	if s.Rate > 0 {
-		return load.Open(callers, float64(s.Rate), length)
+		return load.OpenLoop(callers, float64(s.Rate), length)
 	}
-	return load.Closed(callers, s.Depth, length)
+	return load.ClosedLoop(callers, s.Depth, length)
 }
 
 // maxParallelDials is the number of parallel handshakes.

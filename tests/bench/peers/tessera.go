@@ -47,6 +47,6 @@ func startTessera(nodes int) (*Target, error) {
 			"yes", "no", "yes",
 		},
 		Shapes: Connections(64, 1024),
-		Dial:   h.httpDialer(address, add, func(*load.Answer) error { return nil }),
+		Dial:   h.httpDialer(address, add, func(*load.Response) error { return nil }),
 	}}}, nil
 }

@@ -66,7 +66,7 @@ func Scenario(ctx context.Context, binary, dir string, s *table.Scenario) ([]Ver
 
 // runStep repeats a request until the response is no longer "not yet".
 func (p *scenarioRunner) runStep(ctx context.Context, s *table.Step) (differs string, err error) {
-	if s.Settled {
+	if s.AwaitCommit {
 		if err := p.waitCommitted(ctx); err != nil {
 			return "", err
 		}
@@ -87,7 +87,7 @@ func (p *scenarioRunner) runStep(ctx context.Context, s *table.Step) (differs st
 		if s.Want == nil {
 			return "", nil
 		}
-		return s.Want.Differs(table.Judge(a.status, a.header, a.body)), nil
+		return s.Want.Diff(table.Normalize(a.status, a.header, a.body)), nil
 	}
 }
 

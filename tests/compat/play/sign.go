@@ -35,7 +35,7 @@ func (p *scenarioRunner) buildSign1(s *table.Signed) ([]byte, error) {
 	head, unprotected := map[any]any{}, map[any]any{}
 	for _, h := range s.Head {
 		key, value := p.headerParameter(h)
-		if key == int64(4) && s.Fault == table.OpenKid {
+		if key == int64(4) && s.Fault == table.UnprotectedKid {
 			unprotected[key] = value
 		} else {
 			head[key] = value

@@ -121,8 +121,8 @@ func (p *scenarioRunner) encodeRequest(s *table.Step) ([]byte, error) {
 
 func (p *scenarioRunner) encodeBody(s *table.Step) ([]byte, error) {
 	switch {
-	case s.Same != "":
-		return p.sent[s.Same], nil
+	case s.SameBodyAs != "":
+		return p.sent[s.SameBodyAs], nil
 	case s.Signed != nil:
 		body, err := p.buildSign1(s.Signed)
 		p.sent[s.ID] = body

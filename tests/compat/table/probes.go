@@ -80,7 +80,7 @@ func fromProbes(dir string, excluded map[string]int) (*Scenario, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", c.ID, err)
 		}
-		step.Settled, wait = wait, false
+		step.AwaitCommit, wait = wait, false
 		s.addStep(step, excluded)
 	}
 	return s, nil
@@ -121,7 +121,7 @@ func proposalStep(id string, actions string) *Step {
 
 func (s *Scenario) addSetupProposal(id string, actions ...string) {
 	step := proposalStep(id, "["+strings.Join(actions, ",")+"]")
-	step.Settled = id == "options" && len(s.Steps) < 5 // the service must be open
+	step.AwaitCommit = id == "options" && len(s.Steps) < 5 // the service must be open
 	s.Steps = append(s.Steps, *step)
 }
 
@@ -165,7 +165,7 @@ func (c *probeCall) toStep(dir string) (s *Step, err error) {
 	}
 	s.Bind = map[string]string{"txid:" + short: "header:x-ms-ccf-transaction-id"}
 	if c.Outcome != nil {
-		s.Want = &Answer{}
+		s.Want = &Response{}
 		return s, nil
 	}
 	s.Want, err = normalizeRecorded(c.Status, c.Headers, c.Body)

@@ -13,12 +13,12 @@ import (
 
 // FromRecordings makes the table from the folder with the recordings.
 func FromRecordings(dir string) (*Table, error) {
-	t := &Table{Note: "All keys in here were made for tests. Everybody knows them, and they protect nothing.", Left: map[string]int{}}
-	transcripts, err := fromTranscripts(filepath.Join(dir, "http-transcripts"), t.Left)
+	t := &Table{Note: "All keys in here were made for tests. Everybody knows them, and they protect nothing.", Excluded: map[string]int{}}
+	transcripts, err := fromTranscripts(filepath.Join(dir, "http-transcripts"), t.Excluded)
 	if err != nil {
 		return nil, err
 	}
-	probes, err := fromProbes(filepath.Join(dir, "js-probes"), t.Left)
+	probes, err := fromProbes(filepath.Join(dir, "js-probes"), t.Excluded)
 	t.Scenarios = []*Scenario{transcripts, probes}
 	return t, err
 }
@@ -60,13 +60,13 @@ func (b *recordedBody) toText() (*Text, error) {
 }
 
 // normalizeRecorded returns the recorded response in the same form as a node's response.
-func normalizeRecorded(status int, headers [][2]string, b *recordedBody) (*Answer, error) {
+func normalizeRecorded(status int, headers [][2]string, b *recordedBody) (*Response, error) {
 	h := http.Header{}
 	for _, kv := range headers {
 		h.Add(kv[0], kv[1])
 	}
 	if b == nil || b.Truncated != nil {
-		a := Judge(status, h, nil)
+		a := Normalize(status, h, nil)
 		if b != nil {
 			a.Body = "bytes"
 		}
@@ -76,7 +76,7 @@ func normalizeRecorded(status int, headers [][2]string, b *recordedBody) (*Answe
 	if err != nil {
 		return nil, err
 	}
-	a := Judge(status, h, text.Content())
+	a := Normalize(status, h, text.Content())
 	if strings.HasPrefix(text.Text, "{{CCF_GOV_API_DOCUMENT") {
 		a.Body = "openapi"
 	}

@@ -26,9 +26,9 @@ const AddedMember = "ballotSubmitters"
 
 var dataNamePattern = regexp.MustCompile(`^([0-9a-f]{16,}|[0-9.]+|https?://.*)$`)
 
-// Judge makes a response comparable.
-func Judge(status int, header http.Header, body []byte) *Answer {
-	a := &Answer{Status: status}
+// Normalize makes a response comparable.
+func Normalize(status int, header http.Header, body []byte) *Response {
+	a := &Response{Status: status}
 	for name := range header {
 		// A response that never has a body needs no length, and a 204 must not have one (RFC 9110,
 		// 8.6); CCF's do.
@@ -117,8 +117,8 @@ func insertShape(list []any, s Shape) []any {
 	return slices.Insert(list, at, any(s))
 }
 
-// Differs returns where a response differs from the expected one, "" if it matches.
-func (a *Answer) Differs(got *Answer) string {
+// Diff returns where a response differs from the expected one, "" if it matches.
+func (a *Response) Diff(got *Response) string {
 	switch {
 	case a.Status == 0:
 		return ""

@@ -21,8 +21,8 @@ var compressedTable []byte
 type Table struct {
 	Note      string      `json:"note"`
 	Scenarios []*Scenario `json:"scenarios"`
-	// Left counts the responses that can only be compared with the recordings, by reason.
-	Left map[string]int `json:"left"`
+	// Excluded counts the responses that can only be compared with the recordings, by reason.
+	Excluded map[string]int `json:"left"`
 }
 
 // Scenario has the steps for one new service, in order.
@@ -41,22 +41,22 @@ type Scenario struct {
 // Step is a request. {{NAME}} in its texts is a placeholder for a value from an earlier response,
 // for the id of a certificate (NAME_id), or for a text of this project.
 type Step struct {
-	ID      string      `json:"id"`
-	As      string      `json:"as,omitempty"` // the owner of the client's certificate, "" for none
-	On      string      `json:"on,omitempty"` // the interface, "" for main
-	Method  string      `json:"method,omitempty"`
-	Target  string      `json:"target,omitempty"`
-	Headers [][2]string `json:"headers,omitempty"`
-	Body    *Text       `json:"body,omitempty"`
-	Raw     *Text       `json:"raw,omitempty"`  // the whole request
-	Signed  *Signed     `json:"sign,omitempty"` // a signed body
-	Same    string      `json:"same,omitempty"` // the step whose body is sent again
+	ID         string      `json:"id"`
+	As         string      `json:"as,omitempty"` // the owner of the client's certificate, "" for none
+	On         string      `json:"on,omitempty"` // the interface, "" for main
+	Method     string      `json:"method,omitempty"`
+	Target     string      `json:"target,omitempty"`
+	Headers    [][2]string `json:"headers,omitempty"`
+	Body       *Text       `json:"body,omitempty"`
+	Raw        *Text       `json:"raw,omitempty"`  // the whole request
+	Signed     *Signed     `json:"sign,omitempty"` // a signed body
+	SameBodyAs string      `json:"same,omitempty"` // the step whose body is sent again
 	// Bind names parts of the response for later steps: json:/POINTER, header:NAME, or
 	// header:NAME#path.
 	Bind map[string]string `json:"bind,omitempty"`
-	// Settled waits first until all earlier transactions are committed.
-	Settled bool    `json:"settled,omitempty"`
-	Want    *Answer `json:"want,omitempty"` // nil for a step that only prepares others
+	// AwaitCommit waits first until all earlier transactions are committed.
+	AwaitCommit bool      `json:"settled,omitempty"`
+	Want        *Response `json:"want,omitempty"` // nil for a step that only prepares others
 }
 
 // Text is a body: a text, perhaps repeated, or bytes that are not text.
@@ -97,11 +97,11 @@ const (
 	NoPayload      = "no payload"
 	NoTag          = "no tag"
 	OneByteMore    = "one byte more"
-	OpenKid        = "kid not protected"
+	UnprotectedKid = "kid not protected"
 )
 
-// Answer is CCF's response.
-type Answer struct {
+// Response is CCF's response.
+type Response struct {
 	Status  int      `json:"status"` // 0 for any, where CCF's node ended
 	Code    string   `json:"code,omitempty"`
 	Headers []string `json:"headers,omitempty"`

@@ -28,10 +28,10 @@ func encode(t *testing.T, v *table.Table) []byte {
 
 func TestResponsesDiffer(t *testing.T) {
 	length := http.Header{"Content-Length": {"9"}}
-	judge := func(status int, h http.Header, body string) *table.Answer {
+	judge := func(status int, h http.Header, body string) *table.Response {
 		// A wanted response comes from a file.
-		var a table.Answer
-		fixture.Decode(t, fixture.Encode(t, table.Judge(status, h, []byte(body))), &a)
+		var a table.Response
+		fixture.Decode(t, fixture.Encode(t, table.Normalize(status, h, []byte(body))), &a)
 		return &a
 	}
 	for name, c := range map[string]struct {
@@ -58,7 +58,7 @@ func TestResponsesDiffer(t *testing.T) {
 		"text is not JSON":       {200, length, `{}`, `oh`, "body is text, want map[]"},
 		"nobody's answer counts": {0, nil, ``, `{"any":1}`, ""},
 	} {
-		fixture.Equal(t, judge(c.status, c.header, c.want).Differs(judge(200, length, c.got)),
+		fixture.Equal(t, judge(c.status, c.header, c.want).Diff(judge(200, length, c.got)),
 			c.differ, name)
 	}
 }

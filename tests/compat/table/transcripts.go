@@ -138,7 +138,7 @@ func (m *stepBuilder) buildStep(r *transcriptRecord) (*Step, error) {
 		ID: r.ID, As: strings.TrimPrefix(r.As, "anonymous"),
 		On: strings.TrimPrefix(r.Interface, "main"), Method: r.Method,
 		Target: cmp.Or(r.PathTemplate, r.Path), Bind: r.Binds,
-		Settled: slices.Contains(needsCommit, r.ID),
+		AwaitCommit: slices.Contains(needsCommit, r.ID),
 	}
 	var err error
 	if s.Headers, err = m.buildHeaders(r); err != nil {
@@ -153,10 +153,10 @@ func (m *stepBuilder) buildStep(r *transcriptRecord) (*Step, error) {
 		if r.Body != nil && r.Body.B64 != nil {
 			old = base64.StdEncoding.EncodeToString(r.Body.B64)
 		}
-		if s.Same = m.sent[old]; s.Same == "" {
+		if s.SameBodyAs = m.sent[old]; s.SameBodyAs == "" {
 			s.Signed = r.COSE.toSigned(r.Path)
 		}
-		if old != "" && s.Same == "" {
+		if old != "" && s.SameBodyAs == "" {
 			m.sent[old] = r.ID
 		}
 	case r.BodyTemplate != "":
@@ -250,7 +250,8 @@ var faults = map[string]string{
 	"signature bit flipped": WrongSignature, "signature altered": WrongSignature,
 	"last payload byte flipped after signing": WrongPayload, "payload altered": WrongPayload,
 	"payload nil": NoPayload, "no CBOR tag 18": NoTag, "untagged": NoTag,
-	"one extra byte after the envelope": OneByteMore, "kid only in the unprotected header": OpenKid,
+	"one extra byte after the envelope":  OneByteMore,
+	"kid only in the unprotected header": UnprotectedKid,
 }
 
 func (c *recordedSign1) toSigned(path string) *Signed {

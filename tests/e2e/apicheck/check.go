@@ -63,9 +63,9 @@ func (c *Checker) Problems() []string {
 	return sortedKeys(c.mu.problems)
 }
 
-// Answers returns how many responses were compared with a document, and how many operations gave
-// them.
-func (c *Checker) Answers() (answers, operations int) {
+// CountResponses returns how many responses were compared with a document, and how many operations
+// gave them.
+func (c *Checker) CountResponses() (answers, operations int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.mu.answers, len(c.mu.seen)

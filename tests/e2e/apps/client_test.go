@@ -40,7 +40,7 @@ func (t *tester) send(a testRequest) *reply {
 	if a.method == "" {
 		a.method = http.MethodGet
 	}
-	r := service.Ask(t, t.http[a.who], a.method, url, a.header, a.body)
+	r := service.Send(t, t.http[a.who], a.method, url, a.header, a.body)
 	if id := r.TxID(); !id.IsZero() && a.method != http.MethodGet {
 		t.last = id
 	}
@@ -130,7 +130,7 @@ func (t *tester) poll(a testRequest) (r *reply) {
 // logLevel returns the level of the first line with these words.
 func (t *tester) logLevel(node int, words string) string {
 	t.Helper()
-	line := strings.Join(t.Lines(t.nodes[node], words), "")
+	line := strings.Join(t.LogLines(t.nodes[node], words), "")
 	for _, level := range []string{"INFO", "ERROR+4", "ERROR", "WARN"} {
 		if strings.Contains(strings.ToUpper(line), level) {
 			return level

@@ -29,7 +29,7 @@ func toJSON(v any) string { b, _ := json.Marshal(v); return string(b) }
 // evalJSON runs source, which returns {body}, and reads the body as JSON.
 func (t *tester) evalJSON(source string, v any) {
 	t.Helper()
-	t.js(bytesPrelude + source).Must(200).Into(v)
+	t.js(bytesPrelude + source).Must(200).DecodeJSON(v)
 }
 
 func publicKey(t *tester, text string) any {
@@ -102,7 +102,8 @@ func checkCryptoFunctions(t *tester) {
 		new(big.Int).SetBytes(rs[32:])) {
 		t.Error("the ECDSA signature does not hold")
 	}
-	fixture.Works(t, rsa.VerifyPSS(publicKey(t, got.Rsa).(*rsa.PublicKey), crypto.SHA256, digest[:],
+	fixture.NoError(t, rsa.VerifyPSS(publicKey(t, got.Rsa).(*rsa.PublicKey), crypto.SHA256,
+		digest[:],
 		bytes(got.Pss), &rsa.PSSOptions{SaltLength: 20}), "RSA-PSS")
 	if !ed25519.Verify(publicKey(t, got.Ed).(ed25519.PublicKey), data, bytes(got.Eddsa)) {
 		t.Error("the EdDSA signature does not hold")
@@ -126,7 +127,7 @@ func checkCryptoFunctions(t *tester) {
 func checkForeignSignatures(t *tester, data []byte, digest [32]byte) {
 	t.Helper()
 	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(),
-		"signer", keys.Days(time.Now(), 1))
+		"signer", keys.ValidForDays(time.Now(), 1))
 	fixture.Check(t, err)
 	r, s, err := ecdsa.Sign(rand.Reader, key.ECDSA(), digest[:])
 	fixture.Check(t, err)
@@ -137,10 +138,11 @@ func checkForeignSignatures(t *tester, data []byte, digest [32]byte) {
 }
 
 func checkCertFunctions(t *tester) {
-	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "self", keys.Days(time.Now(), 1))
+	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "self",
+		keys.ValidForDays(time.Now(), 1))
 	fixture.Check(t, err)
 	_, other, err := keys.NewIdentity(rand.Reader, elliptic.P384(),
-		"other", keys.Days(time.Now(), 1))
+		"other", keys.ValidForDays(time.Now(), 1))
 	fixture.Check(t, err)
 	own, not := toJSON(string(cert)), toJSON(string(other))
 	t.expectValues(`[`+own+`, `+own+` + `+not+`, "", "junk" + `+own+

@@ -28,7 +28,7 @@ var forbiddenTables = []string{
 func TestAppsCannotWriteProtectedTables(t0 *testing.T) {
 	t := &tester{t0, sharedService(t0)}
 	var names []string
-	t.get("/app/escapes").Must(200).Into(&names)
+	t.get("/app/escapes").Must(200).DecodeJSON(&names)
 	different := map[string]bool{}
 	for _, name := range names {
 		different[name] = true
@@ -94,7 +94,7 @@ func (t *tester) checkLedgerWrites(since ledger.TxID, least int) {
 	t.Helper()
 	history := service.Ledger(t, filepath.Join(t.nodes[0].Dir, "ledger"))
 	key := fixture.Must(keys.ParseEncryptionKeyPEM(t.Read("member0_enc_privk.pem")))(t)
-	s := service.Secret(t, history, map[string]*keys.EncryptionKey{t.ids["member0"]: key}, 1)
+	s := service.RecoverSecret(t, history, map[string]*keys.EncryptionKey{t.ids["member0"]: key}, 1)
 	marked := 0
 	for _, e := range history {
 		if e.Seqno <= since.Seqno {

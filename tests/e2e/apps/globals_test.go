@@ -59,14 +59,14 @@ var globalChecks = []check{
 			`", 1, { a: [1] }, new Error("e"), null, undefined, true); console.info("` + mark +
 			`i"); console.warn("` + mark + `w"); console.error("` + mark +
 			`e"); return {}`).Must(200)
-		t.Says(t.nodes[0], mark+"e")
+		t.WaitLogLine(t.nodes[0], mark+"e")
 		level := func(line string) string { return t.logLevel(0, line) }
 		if got := []string{
 			level(mark + " 1 "), level(mark + "i"), level(mark + "w"), level(mark + "e"),
 		}; strings.Join(got, " ") != "INFO INFO ERROR ERROR+4" {
 			t.Errorf("levels %s", got)
 		}
-		if line := strings.Join(t.Lines(t.nodes[0], mark+" 1 "), ""); !strings.Contains(
+		if line := strings.Join(t.LogLines(t.nodes[0], mark+" 1 "), ""); !strings.Contains(
 			strings.ReplaceAll(line, `\"`, `"`), mark+` 1 {"a":[1]} Error: e null undefined true`) {
 			t.Errorf("the line is not as wanted: %s", line)
 		}
@@ -78,7 +78,7 @@ var globalChecks = []check{
 			"[true,false]")
 		t.expectThrows("ccf.enableMetricsLogging(1)", "TypeError: ")
 		count := func() int {
-			return len(t.Lines(t.nodes[0],
+			return len(t.LogLines(t.nodes[0],
 				"JS execution complete: Method=POST, Path=/app/kept/b, Status=200"))
 		}
 		before := count()

@@ -35,14 +35,14 @@ var historyChecks = []check{
 		future := fmt.Sprintf("%d.%d", t.last.View, t.last.Seqno+100000)
 		r := t.send(testRequest{
 			method: "POST", path: "/app/past", header: http.Header{txIDHeader: {future}},
-		}).Must(404).Has("Cache-Control", "no-cache")
-		r.At("TransactionPendingOrUnknown", "error", "code")
+		}).Must(404).HasHeader("Cache-Control", "no-cache")
+		r.HasValue("TransactionPendingOrUnknown", "error", "code")
 		first := t.send(testRequest{
 			method: "POST", path: "/app/past", header: http.Header{txIDHeader: {t.last.String()}},
 			body: "return { body: ccf.historicalState.transactionId }",
 		})
 		if first.Status == 202 {
-			first.Has("Retry-After", "3").Has("Content-Type", "text/plain")
+			first.HasHeader("Retry-After", "3").HasHeader("Content-Type", "text/plain")
 		}
 		t.runHistorical(t.last.String(),
 			"return { body: ccf.historicalState.transactionId }").Must(200).Text(t.last.String())

@@ -85,7 +85,7 @@ var reuseChecks = []check{
 			"max_heap_size": 52428800.0, "max_stack_size": 2097152.0, "max_execution_time": 4000.0,
 			"max_cached_interpreters": 7.0, "bytecode_used": true,
 		} {
-			r.At(want, name)
+			r.HasValue(want, name)
 		}
 	}},
 	{76, "other_applications", func(t *tester) {

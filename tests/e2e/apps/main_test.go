@@ -59,7 +59,7 @@ func TestChecklistIsComplete(t *testing.T) {
 	for _, c := range checks {
 		numbers = append(numbers, c.no)
 	}
-	checklist.Complete(t, "js", checklistSize, numbers)
+	checklist.CheckComplete(t, "js", checklistSize, numbers)
 }
 
 // The document lists the same differences and missing parts as this suite.
@@ -68,5 +68,5 @@ func TestDifferencesAreDocumented(t *testing.T) {
 	for _, no := range slices.AppendSeq(slices.Clone(knownDifferences), maps.Keys(partialChecks)) {
 		want = append(want, fmt.Sprint("js ", no))
 	}
-	checklist.Documented(t, "js", want)
+	checklist.CheckDocumented(t, "js", want)
 }

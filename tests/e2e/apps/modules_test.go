@@ -19,7 +19,8 @@ var moduleChecks = []check{
 		a["disable_bytecode_cache"] = true
 		t.deploy(a)
 		t.get("/app/a").Must(200).Text("a")
-		t.get("/node/js_metrics").Must(200).At(false, "bytecode_used").At(0.0, "bytecode_size")
+		t.get("/node/js_metrics").Must(200).HasValue(false, "bytecode_used").HasValue(0.0,
+			"bytecode_size")
 		t.passProposal(action("refresh_js_app_bytecode_cache", nil))
 		t.get("/app/a").Must(200).Text("a")
 		if r := t.get("/node/js_metrics").Must(200); r.Value("bytecode_used") != true ||
@@ -32,7 +33,7 @@ var moduleChecks = []check{
 		const source = `const put = (k) => ` + write +
 			`; return (async () => { put("before"); await 0; put("after"); return { statusCode: 201, body: "late" } })()`
 		t.js(`ccf.kv["async"].clear(); return {}`).Must(200)
-		t.js(source).Must(200).Text("").Has("Content-Type", "")
+		t.js(source).Must(200).Text("").HasHeader("Content-Type", "")
 		t.expectValues(`["before", "after"].map((k) => ccf.kv["async"].has(ccf.strToBuf(k)))`,
 			"[true,false]")
 		t.jsAt("/app/await", source).Must(201).Text("late")

@@ -36,7 +36,7 @@ var requestChecks = []check{
 				header: http.Header{"X-Some": {"Thing"}},
 			}).Must(200)
 			var got requestObject
-			r.Into(&got)
+			r.DecodeJSON(&got)
 			host := strings.TrimPrefix(t.nodes[0].URL, "https://")
 			for _, h := range []string{"accept-encoding", "user-agent", "content-length"} {
 				delete(got.Headers, h)
@@ -48,16 +48,16 @@ var requestChecks = []check{
 				Params: map[string]string{"foo": "bar"},
 				Body:   map[string]any{}, Caller: map[string]any{"policy": "no_auth"},
 			}
-			fixture.Same(t, got, want)
+			fixture.DeepEqual(t, got, want)
 		}
 	}},
 	{17, "hostname_without_host", func(t *tester) {
-		answer := service.Raw(t, t.nodes[0].URL, "GET /app/echo/x HTTP/1.1\r\nx-a: b\r\n\r\n")
+		answer := service.SendRaw(t, t.nodes[0].URL, "GET /app/echo/x HTTP/1.1\r\nx-a: b\r\n\r\n")
 		mustContain(t.T, "the answer", answer, "HTTP/1.1 200 OK")
 		mustContain(t.T, "the answer", answer, `"hostname":null`)
 	}},
 	{18, "lower_case_header_names", func(t *tester) {
-		answer := service.Raw(t, t.nodes[0].URL, "GET /app/echo/x HTTP/1.1\r\nHOST: h\r\n"+
+		answer := service.SendRaw(t, t.nodes[0].URL, "GET /app/echo/x HTTP/1.1\r\nHOST: h\r\n"+
 			"X-UPPER-Name: VALUE\r\nX-Upper-Name: second\r\n\r\n")
 		mustContain(t.T, "the answer", answer, `"headers":{"host":"h","x-upper-name":"VALUE"}`)
 	}},

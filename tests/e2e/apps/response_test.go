@@ -23,20 +23,20 @@ var responseChecks = []check{
 			{`new Uint8Array(ccf.strToBuf("bytes"), 1, 3)`, "yte", octets}, {`new Uint16Array(2)`, "\x00\x00\x00\x00", octets}, {`new ArrayBuffer(0)`, "", octets},
 			{`new DataView(ccf.strToBuf("x"))`, "x", octets}, {`() => 1`, "undefined", document},
 		} {
-			t.js("return { body: "+c[0]+" }").Must(200).Text(c[1]).Has("Content-Type", c[2])
+			t.js("return { body: "+c[0]+" }").Must(200).Text(c[1]).HasHeader("Content-Type", c[2])
 		}
 	}},
 	{26, "no_body", func(t *tester) {
 		for _, source := range []string{
 			"return {}", "return { body: undefined }", "return { statusCode: null }", "return []",
 		} {
-			t.js(source).Must(200).Text("").Has("Content-Type", "")
+			t.js(source).Must(200).Text("").HasHeader("Content-Type", "")
 		}
 	}},
 	{27, "headers", func(t *tester) {
 		t.js(`return { body: "<x>", headers: { "content-type": "text/html", "x-number": 7, "x-null": null, "x-list": [1, 2] } }`).Must(200).
-			Has("Content-Type", "text/html").Has("X-Number", "7").Has("X-Null",
-			"null").Has("X-List", "1,2")
+			HasHeader("Content-Type", "text/html").HasHeader("X-Number", "7").HasHeader("X-Null",
+			"null").HasHeader("X-List", "1,2")
 		t.js(`return { body: "x", headers: { "x-a": Symbol("s") } }`).Failed("Invalid endpoint function return value (header value type).")
 		for _, c := range [][2]string{
 			{`"x-a": "1\r\nx-b: 2"`, "header value"}, {`"x a": "1"`, "header name"}, {`"": "1"`, "header name"},
@@ -81,7 +81,7 @@ var responseChecks = []check{
 func checkExceptions(t *tester) {
 	const thrown, marker = "Exception thrown while executing.", "a mark in the log"
 	t.js(`throw new TypeError("hidden")`).Failed(thrown)
-	t.js(`throw new TypeError("hidden")`).At(nil, "error", "details")
+	t.js(`throw new TypeError("hidden")`).HasValue(nil, "error", "details")
 	t.setRuntimeOptions(args{"return_exception_details": true, "log_exception_details": true})
 	for source, want := range map[string]string{
 		`throw new TypeError("shown")`: "TypeError: shown", `throw "text"`: "text",
@@ -98,7 +98,7 @@ func checkExceptions(t *tester) {
 		t.Errorf("no trace in %s", r.Body)
 	}
 	r.Contains(`"code":"JSException"`)
-	t.Says(t.nodes[0], marker)
+	t.WaitLogLine(t.nodes[0], marker)
 }
 
 // rowExists reports whether a row exists.

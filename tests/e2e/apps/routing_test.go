@@ -9,7 +9,7 @@ import (
 func (t *tester) executingNode(path string, send func()) int {
 	t.Helper()
 	words := "JS execution complete: Method=GET, Path=" + path
-	count := func(node int) int { return len(t.Lines(t.nodes[node], words)) }
+	count := func(node int) int { return len(t.LogLines(t.nodes[node], words)) }
 	before := [2]int{count(0), count(1)}
 	send()
 	ran := -1
@@ -44,10 +44,11 @@ var routingChecks = []check{
 	{12, "wrong_verbs", func(t *tester) {
 		t.send(testRequest{method: "PUT", path: "/app/echo/x"}).Fails(405,
 			"UnsupportedHttpVerb",
-			"Allowed methods for '/echo/x' are: OPTIONS, DELETE, GET, POST.").Has("Allow",
+			"Allowed methods for '/echo/x' are: OPTIONS, DELETE, GET, POST.").HasHeader("Allow",
 			"OPTIONS, DELETE, GET, POST")
-		t.send(testRequest{method: "OPTIONS", path: "/app/echo/x"}).Must(204).Text("").Has("Allow",
-			"OPTIONS, DELETE, GET, POST")
+		t.send(testRequest{method: "OPTIONS", path: "/app/echo/x"}).Must(204).Text("").
+			HasHeader("Allow",
+				"OPTIONS, DELETE, GET, POST")
 		t.send(testRequest{method: "HEAD", path: "/app/echo/x"}).Must(200).Text("")
 		t.get("/app/none").Fails(404, "ResourceNotFound", "Unknown path: /none.")
 	}},
@@ -62,10 +63,10 @@ var routingChecks = []check{
 	}},
 	{14, "redirections", func(t *tester) {
 		backup, primary := t.redirectingAddress(t.nodes[1]), t.redirectingAddress(t.nodes[0])
-		t.send(testRequest{path: backup + "/app/to/to_primary"}).Must(307).Has("Location",
+		t.send(testRequest{path: backup + "/app/to/to_primary"}).Must(307).HasHeader("Location",
 			primary+"/app/to/to_primary")
 		t.send(testRequest{path: primary + "/app/to/to_primary"}).Must(200)
-		t.send(testRequest{path: primary + "/app/to/to_backup"}).Must(307).Has("Location",
+		t.send(testRequest{path: primary + "/app/to/to_backup"}).Must(307).HasHeader("Location",
 			backup+"/app/to/to_backup")
 		for _, at := range []string{backup, primary} {
 			t.send(testRequest{path: at + "/app/to/none"}).Must(200)
@@ -98,7 +99,7 @@ var deployChecks = []check{
 	{1, "modules_are_stored_with_a_slash", func(t *tester) {
 		t.deploy(app(endpoint("/a", "f", ""), `export function f() { return { body: "a" } }`))
 		t.get("/gov/service/javascript-modules?api-version=2024-07-01").Must(200).Text(`{"value":[{"moduleName":"/m.js"}]}`)
-		t.get("/gov/service/javascript-modules/%2Fm.js?api-version=2024-07-01").Must(200).Has("Content-Type", "text/javascript").Text(`export function f() { return { body: "a" } }`)
+		t.get("/gov/service/javascript-modules/%2Fm.js?api-version=2024-07-01").Must(200).HasHeader("Content-Type", "text/javascript").Text(`export function f() { return { body: "a" } }`)
 		t.get("/gov/service/javascript-modules/m.js?api-version=2024-07-01").Fails(404,
 			"ResourceNotFound", "Module m.js does not exist.")
 	}},
@@ -121,7 +122,7 @@ var deployChecks = []check{
 		t.get("/app/a").Fails(404, "ResourceNotFound", "Unknown path: /a.")
 		t.get("/gov/service/javascript-modules?api-version=2024-07-01").Must(200).Text(`{"value":[]}`)
 		t.get("/gov/service/javascript-app?api-version=2024-07-01").Must(200).Text(`{"endpoints":{}}`)
-		t.get("/node/js_metrics").At(false, "bytecode_used").At(0.0, "bytecode_size")
+		t.get("/node/js_metrics").HasValue(false, "bytecode_used").HasValue(0.0, "bytecode_size")
 	}},
 	{4, "methods_in_upper_case", func(t *tester) {
 		stored, _ := t.get("/gov/service/javascript-app?api-version=2024-07-01&case=original").Must(200).Value("endpoints", "/echo/{foo}").(map[string]any)

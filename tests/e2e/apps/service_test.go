@@ -39,7 +39,7 @@ func sharedService(t *testing.T) *testService {
 			http: map[string]*http.Client{}, ids: map[string]string{},
 			main: fixture.Must(bundle.Build(filepath.Join("testdata", "app")))(t),
 		}
-		s.Service = service.Start(service.Lasting(t), service.Options{
+		s.Service = service.Start(service.PackageScoped(t), service.Options{
 			App: "tests/e2e/apps/testdata/app", Nodes: 2, Users: 2, ChunkSize: "5MB",
 			Adjust: adjustConfig,
 		})

@@ -105,7 +105,7 @@ func tryStartService(t *testing.T, nodes int, attestation map[string]any,
 	changes ...func(config map[string]any)) (*testService, error) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "workspace")
-	s, err := service.Try(t, service.Options{
+	s, err := service.TryStart(t, service.Options{
 		Dir: dir, App: service.Register, Nodes: nodes, Adjust: func(node int, c map[string]any) {
 			c["attestation"] = attestation
 			moveFilesIn(t, filepath.Join(dir, "sandbox_"+strconv.Itoa(node)), c)
@@ -122,19 +122,20 @@ func tryStartService(t *testing.T, nodes int, attestation map[string]any,
 func moveFilesIn(t *testing.T, dir string, config map[string]any) {
 	copyIn := func(name string) string {
 		text, err := os.ReadFile(filepath.Join(dir, name))
-		fixture.Works(t, errors.Join(err,
+		fixture.NoError(t, errors.Join(err,
 			os.WriteFile(filepath.Join(dir, filepath.Base(name)), text, 0o644)))
 		return filepath.Base(name)
 	}
-	command := service.Object(config, "command")
+	command := service.ConfigObject(config, "command")
 	cert := command["service_certificate_file"].(string)
 	if command["type"] != "Start" {
 		command["service_certificate_file"] = copyIn(cert)
 		return
 	}
 	command["service_certificate_file"] = filepath.Base(cert)
-	fixture.Works(t, os.Symlink(filepath.Join(dir, filepath.Base(cert)), filepath.Join(dir, cert)))
-	start := service.Object(command, "start")
+	fixture.NoError(t, os.Symlink(filepath.Join(dir, filepath.Base(cert)),
+		filepath.Join(dir, cert)))
+	start := service.ConfigObject(command, "start")
 	constitution := start["constitution_files"].([]string)
 	for i, name := range constitution {
 		constitution[i] = copyIn(name)
@@ -179,7 +180,7 @@ func (w *testService) expectJoinRefused(t *testing.T, measured string) {
 	all := w.All()
 	last := all[len(all)-1]
 	service.Wait(t, "the end of the node that was refused", func() bool { return !last.Alive() })
-	w.Says(last, "Quote does not contain known enclave measurement")
+	w.WaitLogLine(last, "Quote does not contain known enclave measurement")
 }
 
 func measurement(measured string) map[string]string {
@@ -284,7 +285,7 @@ func TestMembersAcceptAFlawedPlatform(t *testing.T) {
 	go func() {
 		n, err := w.Cluster.Join(t.Context())
 		if err == nil {
-			err = w.WaitPart(t.Context(), n)
+			err = w.WaitPartOfNetwork(t.Context(), n)
 		}
 		joined <- err
 	}()
@@ -334,7 +335,7 @@ func TestAServiceOnTwoPlatforms(t *testing.T) {
 			t.Setenv(name, value)
 		}
 		n := w.Join()
-		service.Until(t, "the new node writes", func() error { // there may be an election
+		service.RetryUntil(t, "the new node writes", func() error { // there may be an election
 			_, err := w.TryPut(t.Context(), n, "k"+strconv.Itoa(i), "value")
 			return err
 		})

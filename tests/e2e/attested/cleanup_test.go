@@ -29,7 +29,7 @@ func TestCleanupSkipsSnapshotLargerThanMemory(t *testing.T) {
 	older := snapshot.Name{Seqno: 1000, Evidence: 1001, Committed: true}.String()
 	fixture.Check(t, os.Rename(large, filepath.Join(dir, newest)))
 	fixture.Check(t, os.WriteFile(filepath.Join(dir, older), nil, 0o644))
-	w.Says(node, "old files stay", newest)
+	w.WaitLogLine(node, "old files stay", newest)
 
 	status := fixture.File(t, "/proc", string(fixture.File(t, node.Dir, "node.pid")), "status")
 	_, line, _ := strings.Cut(string(status), "VmHWM:")

@@ -86,7 +86,7 @@ func countDeviceUses(log, use string) int { return strings.Count(log, tracePrefi
 // that it uses the machine only before it serves, and leaves no device open.
 func TestTheMachineIsUsedOnlyAtTheStart(t *testing.T) {
 	w := fixture.Must(tryStartService(t, 1, onSNP(t), func(config map[string]any) {
-		service.Object(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
+		service.ConfigObject(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
 	}))(t)
 	node := w.Leader()
 	w.Pass(service.Action{Name: "trigger_ledger_rekey"})

@@ -25,7 +25,7 @@ func foundService(t *testing.T, more ...string) (*drill.Service, *drill.Node) {
 		}
 	}
 	n := s.Found()
-	s.Pass(n, drill.App(), s.Opening())
+	s.Pass(n, drill.App(), s.OpenAction())
 	s.WaitOpen()
 	return s, n
 }
@@ -37,12 +37,12 @@ func backUpUnderLoad(t *testing.T, s *drill.Service, n *drill.Node, to backupTar
 	t.Helper()
 	meanwhile := to.command(t, "run", s.CertFile(), from...)
 	fixture.Check(t, meanwhile.Start())
-	s.Load(n, 20)
+	s.WriteValues(n, 20)
 	all = meanwhile.expectSuccess(t, meanwhile.Wait())
 	written := s.Written()
 	end := written[len(written)-1].ID
 	s.Pass(n, drill.Action{Name: "trigger_ledger_chunk"}, drill.Action{Name: "trigger_snapshot"})
-	for limit := time.Now().Add(drill.Limit); ; time.Sleep(100 * time.Millisecond) {
+	for limit := time.Now().Add(drill.Timeout); ; time.Sleep(100 * time.Millisecond) {
 		a := to.mustRun(t, "run", s.CertFile(), from...)
 		all.Copied += a.Copied
 		last := fixture.Must(ledger.ParseTxID(a.Last))(t)
@@ -65,12 +65,12 @@ func restoreAndRecover(t *testing.T, s *drill.Service, from backupTarget) *drill
 		t.Error("no snapshot came back")
 	}
 	cert := fixture.File(t, to, "service_cert.pem")
-	n := s.Recover(drill.Copy{
+	n := s.Recover(drill.NodeFiles{
 		Ledger:    filepath.Join(to, "ledger"),
 		Snapshots: filepath.Join(to, "snapshots"), Identity: cert,
 	})
-	s.ReopenWith(n)
-	s.Prove(n, s.Written(), "")
+	s.ReopenWithAnyShares(n)
+	s.VerifyWrites(n, s.Written(), "")
 	return n
 }
 
@@ -122,7 +122,7 @@ func TestServiceIsRecoveredFromBackups(t *testing.T) {
 // TestABackupWithoutAGap: the node ends its ledger file for the run, without a vote.
 func TestABackupWithoutAGap(t *testing.T) {
 	s, n := foundService(t, "LedgerChunkCreate")
-	s.Load(n, 20)
+	s.WriteValues(n, 20)
 	written := s.Written()
 	end := written[len(written)-1].ID
 	url := fixture.Must(n.URL())(t)
@@ -134,7 +134,7 @@ func TestABackupWithoutAGap(t *testing.T) {
 	}
 	from := []string{"--ledger", filepath.Join(n.Dir, "ledger")}
 	for { // chunks are small here: one may end at this moment
-		s.Load(n, 1)
+		s.WriteValues(n, 1)
 		a = to.mustRun(t, "run", s.CertFile(), from...)
 		last, err := ledger.ParseTxID(a.Last)
 		if err != nil || a.Missing == nil {

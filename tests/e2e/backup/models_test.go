@@ -50,6 +50,6 @@ func TestModelsInABucket(t *testing.T) {
 	p.mustRun(t, "run", cert, from...)
 	to := t.TempDir()
 	p.mustRun(t, "restore", cert, to)
-	fixture.Alike(t, fixture.File(t, filepath.Join(to, "models", name)), file,
+	fixture.SlicesEqual(t, fixture.File(t, filepath.Join(to, "models", name)), file,
 		"the restored file is another one")
 }

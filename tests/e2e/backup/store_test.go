@@ -86,7 +86,7 @@ func buildServer(t *testing.T) {
 	if serverBinary != "" {
 		return
 	}
-	to := filepath.Join(service.Lasting(t).TempDir(), "s3server")
+	to := filepath.Join(service.PackageScoped(t).TempDir(), "s3server")
 	c := exec.Command("go", "build", "-o", to, ".")
 	c.Dir = filepath.Join(fixture.Root(t), "tests", "s3server")
 	if out, err := c.CombinedOutput(); err != nil {

@@ -47,7 +47,7 @@ func startService(t *testing.T) *testService {
 
 // sign makes a signed request of member0. change may make it wrong.
 func (r *testService) sign(typ, payload string, change func(*cose.RequestHeader)) []byte {
-	h := cose.RequestHeader{Kid: r.member, Type: typ, CreatedAt: cose.SecondsOf(time.Now())}
+	h := cose.RequestHeader{Kid: r.member, Type: typ, CreatedAt: cose.UnixSeconds(time.Now())}
 	if change != nil {
 		change(&h)
 	}
@@ -390,7 +390,7 @@ func (r *testService) sendMalformedHTTP(t *testing.T, before ledger.TxID) {
 	} {
 		conn, err := tls.Dial("tcp", address, &tls.Config{RootCAs: roots})
 		fixture.Check(t, err, name)
-		_ = conn.SetDeadline(time.Now().Add(service.Limit))
+		_ = conn.SetDeadline(time.Now().Add(service.Timeout))
 		_, _ = io.WriteString(conn, tt.send)
 		if tt.want == "" {
 			_ = conn.CloseWrite()

@@ -61,7 +61,8 @@ func newNodeDir(t *testing.T) string {
 
 func certFrom(t *testing.T, from time.Time) string {
 	t.Helper()
-	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "tomorrow", keys.Days(from, 10))
+	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "tomorrow",
+		keys.ValidForDays(from, 10))
 	fixture.Check(t, err)
 	return string(cert)
 }

@@ -60,7 +60,7 @@ func (w *testService) checkCertChains(serviceCert []byte) {
 			w.Errorf("node %d is %s, but shows certificates of %s and %s", n.Index, n.ID,
 				certNodeID(endorsed), certNodeID(self))
 		}
-		fixture.Works(w, self.CheckSignature(self.SignatureAlgorithm, self.RawTBSCertificate,
+		fixture.NoError(w, self.CheckSignature(self.SignatureAlgorithm, self.RawTBSCertificate,
 			self.Signature), "node", n.Index)
 		var shown struct {
 			PEM string `json:"self_signed_certificate"`
@@ -119,7 +119,7 @@ func (w *testService) renewalTakesEffectAtCommit(sessions []*session) {
 // waitValidity waits until a node serves both certificates with this validity.
 func (w *testService) waitValidity(n *sandbox.Node, want [2]time.Time) {
 	w.Helper()
-	service.Until(w, "new certificates", func() error {
+	service.RetryUntil(w, "new certificates", func() error {
 		for _, name := range []string{endorsed, own} {
 			if got := w.servedCert(n, name); !got.NotBefore.Equal(want[0]) ||
 				!got.NotAfter.Equal(want[1]) {
@@ -142,7 +142,7 @@ func (w *testService) renewEverything(sessions []*session) []byte {
 	var renewed string
 	for _, n := range w.Nodes() {
 		w.waitValidity(n, wantNodes)
-		service.Until(w, "the service's certificate", func() error {
+		service.RetryUntil(w, "the service's certificate", func() error {
 			renewed = w.serviceCert(n)
 			got := parseCert(w, renewed)
 			if !got.NotBefore.Equal(wantService[0]) || !got.NotAfter.Equal(wantService[1]) {
@@ -207,7 +207,7 @@ func (w *testService) fetchWarnings(n *sandbox.Node) (metrics, nodes []string) {
 func (w *testService) waitWarnings(n *sandbox.Node, metrics, nodes []string) {
 	w.Helper()
 	slices.Sort(metrics)
-	service.Until(w, "warnings", func() error {
+	service.RetryUntil(w, "warnings", func() error {
 		m, l := w.fetchWarnings(n)
 		if !slices.Equal(m, metrics) || !slices.Equal(l, nodes) {
 			return fmt.Errorf("node %d warns of %q in metrics and %q in the list of nodes, want %q and %q", n.Index, m, l, metrics, nodes)
@@ -352,7 +352,7 @@ func (w *testService) checkVotesReachAllNodes() {
 	for _, name := range []string{"trigger_ledger_chunk", "trigger_snapshot"} {
 		before := w.completeChunks()
 		_, p := w.passUncommitted(w.Leader(), action(name, nil))
-		service.Until(w, name, func() error {
+		service.RetryUntil(w, name, func() error {
 			after := w.completeChunks()
 			if len(after) != len(before)+1 {
 				return fmt.Errorf("complete chunks on every node: %v, before %v", after, before)
@@ -369,7 +369,7 @@ func (w *testService) checkVotesReachAllNodes() {
 	w.passAndCommit(w.Backups()[1], action("set_node_data",
 		map[string]any{"node_id": backup.ID, "node_data": map[string]any{"rack": 7}}))
 	for _, n := range w.Nodes() {
-		service.Until(w, "set_node_data", func() error {
+		service.RetryUntil(w, "set_node_data", func() error {
 			var node struct {
 				Data json.RawMessage `json:"node_data"`
 			}

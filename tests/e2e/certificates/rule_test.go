@@ -61,7 +61,7 @@ func TestNodeJoinsWithPreviousCertificate(t *testing.T) {
 	w := &testService{Service: service.Start(t, service.Options{
 		Nodes: 1, Adjust: func(node int, config map[string]any) {
 			if node > 0 {
-				service.Object(config, "command")["service_certificate_file"] = file
+				service.ConfigObject(config, "command")["service_certificate_file"] = file
 			}
 		},
 	})}
@@ -74,9 +74,9 @@ func TestNodeJoinsWithPreviousCertificate(t *testing.T) {
 	file = filepath.Join(t.TempDir(), "old.pem")
 	fixture.Check(t, os.WriteFile(file, []byte(network.Cert), 0o644))
 	w.Pass(action("set_certificate_renewal", service.Args{}))
-	w.Says(w.Leader(), "the service has a new certificate")
+	w.WaitLogLine(w.Leader(), "the service has a new certificate")
 	time.Sleep(time.Until(ended[1].Add(time.Second)))
-	w.Says(w.Join(), "command.service_certificate_file has ended")
+	w.WaitLogLine(w.Join(), "command.service_certificate_file has ended")
 }
 
 // renewal is what members and operators see of the rule.
@@ -99,7 +99,7 @@ func (w *testService) fetchRenewal(n *sandbox.Node) (r renewal) {
 // waitRenewed waits until a node serves certificates of two days, which only the rule makes.
 func (w *testService) waitRenewed(n *sandbox.Node) {
 	w.Helper()
-	service.Until(w, "renewed certificates", func() error {
+	service.RetryUntil(w, "renewed certificates", func() error {
 		for _, name := range []string{endorsed, own} {
 			if c := w.servedCert(n, name); c.NotAfter.Sub(c.NotBefore) != 2*day-time.Second {
 				return fmt.Errorf("node %d serves %s to %s on %s", n.Index, c.NotBefore, c.NotAfter,

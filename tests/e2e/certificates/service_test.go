@@ -43,7 +43,7 @@ type testService struct {
 func startService(t *testing.T) *testService {
 	w := &testService{Service: service.Start(t, service.Options{
 		App: service.Register, Nodes: 3, ChunkSize: "5MB",
-		Election: 8 * time.Second, // so that backups may be paused without an election
+		ElectionTimeout: 8 * time.Second, // so that backups may be paused without an election
 		Adjust: func(_ int, config map[string]any) {
 			rpc := service.Interfaces(config)
 			rpc[own] = map[string]any{
@@ -72,24 +72,24 @@ func (w *testService) address(n *sandbox.Node, name string) string {
 // servedCert returns the certificate that a new connection to an interface gets.
 func (w *testService) servedCert(n *sandbox.Node, name string) *x509.Certificate {
 	w.Helper()
-	return service.Served(w, w.address(n, name))
+	return service.ServedCert(w, w.address(n, name))
 }
 
 // plainClient makes a new connection for each request, because a session ends with an election.
 var plainClient = &http.Client{
-	Transport: &http.Transport{DisableKeepAlives: true}, Timeout: service.Limit,
+	Transport: &http.Transport{DisableKeepAlives: true}, Timeout: service.Timeout,
 }
 
 // getUnsecured sends a request to the unsecured interface, which needs no certificate.
 func (w *testService) getUnsecured(n *sandbox.Node, path string) *service.Reply {
 	w.Helper()
-	return service.Ask(w, plainClient, http.MethodGet, "http://"+w.address(n, unsecured)+path, nil,
+	return service.Send(w, plainClient, http.MethodGet, "http://"+w.address(n, unsecured)+path, nil,
 		"")
 }
 
 func (w *testService) get(n *sandbox.Node, path string, v any) {
 	w.Helper()
-	w.getUnsecured(n, path).Must(http.StatusOK).Into(v)
+	w.getUnsecured(n, path).Must(http.StatusOK).DecodeJSON(v)
 }
 
 func parseCert(t testing.TB, text string) *x509.Certificate {
@@ -183,7 +183,7 @@ func (w *testService) send(s *session, method, path, body string) (int, string) 
 	if method == http.MethodPut {
 		req.Header.Set("X-Concordat-Wait", "committed")
 	}
-	fixture.Check(w, s.conn.SetDeadline(time.Now().Add(service.Limit)))
+	fixture.Check(w, s.conn.SetDeadline(time.Now().Add(service.Timeout)))
 	err := req.Write(s.conn)
 	var resp *http.Response
 	if err == nil {
@@ -203,7 +203,7 @@ func (w *testService) exerciseSessions(sessions []*session) {
 		if status, text := w.send(s, http.MethodPut, path, value); status/100 != 2 {
 			w.Fatalf("writing at node %d: %d %s", s.node.Index, status, text)
 		}
-		service.Until(w, "reading back", func() error {
+		service.RetryUntil(w, "reading back", func() error {
 			if status, text := w.send(s, http.MethodGet, path, ""); status != http.StatusOK ||
 				text != value {
 				return fmt.Errorf("node %d shows %d %s", s.node.Index, status, text)
@@ -216,8 +216,8 @@ func (w *testService) exerciseSessions(sessions []*session) {
 // waitLogLines waits until a node's log has exactly this many lines that have all texts.
 func (w *testService) waitLogLines(n *sandbox.Node, count int, texts ...string) {
 	w.Helper()
-	service.Until(w, "the log", func() error {
-		if got := len(w.Lines(n, texts...)); got != count {
+	service.RetryUntil(w, "the log", func() error {
+		if got := len(w.LogLines(n, texts...)); got != count {
 			return fmt.Errorf("node %d says %q %d times, want %d", n.Index, texts, got, count)
 		}
 		return nil

@@ -10,8 +10,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// Complete checks that each number of a list of this size occurs once.
-func Complete(t *testing.T, list string, size int, numbers []int) {
+// CheckComplete checks that each number of a list of this size occurs once.
+func CheckComplete(t *testing.T, list string, size int, numbers []int) {
 	t.Helper()
 	slices.Sort(numbers)
 	for no := 1; no <= size; no++ {
@@ -24,9 +24,9 @@ func Complete(t *testing.T, list string, size int, numbers []int) {
 	}
 }
 
-// Documented checks that docs/CCF_COMPATIBILITY.md gives a reason for exactly these differences, in
-// rows of a table that begin with a word.
-func Documented(t *testing.T, words string, want []string) {
+// CheckDocumented checks that docs/CCF_COMPATIBILITY.md gives a reason for exactly these
+// differences, in rows of a table that begin with a word.
+func CheckDocumented(t *testing.T, words string, want []string) {
 	t.Helper()
 	text := fixture.File(t, fixture.Root(t), "docs", "CCF_COMPATIBILITY.md")
 	var rows []string

@@ -65,7 +65,7 @@ func (t *tester) checkProposalLifecycle(version string, proposer, voter *peer) {
 		r := post(proposer, createPath+query,
 			t.signWithHeader(m[0], t.completeHeader(m[0], cose.ES384), text)).Must(200)
 		id := r.Str("proposalId")
-		r.Is(openView(id, m[0]))
+		r.IsJSON(openView(id, m[0]))
 		ballot := func(p *peer, m *member) *reply {
 			header := append(t.completeHeader(m, cose.ES384), headerEntry{
 				"ccf.gov.msg.proposal_id", id,
@@ -74,12 +74,12 @@ func (t *tester) checkProposalLifecycle(version string, proposer, voter *peer) {
 			return post(p, ballotPath(id, m.id)+":submit"+query,
 				t.signWithHeader(m, header, []byte(`{"ballot":"`+yes+`"}`)))
 		}
-		ballot(proposer, m[1]).Must(200).Is(openView(id, m[0], m[1]))
+		ballot(proposer, m[1]).Must(200).IsJSON(openView(id, m[0], m[1]))
 		t.expectAccepted(ballot(voter, m[0]))
 		for _, p := range t.peers {
 			t.getAt(p, "/gov/members/proposals/"+id+query).Must(200).Contains(`"Accepted"`)
 			t.getAt(p,
-				"/gov/service/nodes/"+voter.id+query).Must(200).At(kind+version+proposer.name,
+				"/gov/service/nodes/"+voter.id+query).Must(200).HasValue(kind+version+proposer.name,
 				"nodeData")
 		}
 	}

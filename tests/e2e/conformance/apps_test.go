@@ -113,16 +113,16 @@ func checkApplications(t *tester) {
 	for range t.peers {
 		t.get("/app/small").Must(200).Text("small")
 		r := t.get("/gov/service/javascript-app?api-version=" + version2024).Must(200)
-		r.At("/small.js", "endpoints", "/small", "GET", "jsModule").At("f",
+		r.HasValue("/small.js", "endpoints", "/small", "GET", "jsModule").HasValue("f",
 			"endpoints", "/small", "GET", "jsFunction")
 		t.get("/gov/service/javascript-modules?api-version=" +
-			version2024).Must(200).Is(`{"value":[{"moduleName":"/small.js"}]}`)
+			version2024).Must(200).IsJSON(`{"value":[{"moduleName":"/small.js"}]}`)
 	}
 	t.passProposal(action{Name: "remove_js_app"})
 	for range t.peers {
 		t.get("/app/small").Refused(404, "ResourceNotFound")
 		r := t.get("/node/js_metrics").Must(200)
-		r.At(float64(64<<20), "max_heap_size").At(4000.0, "max_execution_time")
+		r.HasValue(float64(64<<20), "max_heap_size").HasValue(4000.0, "max_execution_time")
 	}
 	t.passProposal(action{
 		"set_js_runtime_options", args{

@@ -209,5 +209,5 @@ func (t *tester) ledgerSecret() *secret.Secret {
 	for _, m := range t.members {
 		all[m.id] = m.enc
 	}
-	return service.Secret(t, t.readLedger(p), all, threshold)
+	return service.RecoverSecret(t, t.readLedger(p), all, threshold)
 }

@@ -190,7 +190,7 @@ func TestEndlessScripts(t *testing.T) {
 	})
 	id := tt.openProposal()
 	tt.setNextPeer(tt.primary())
-	tt.vote(m[0], id, loop+yes).Must(200).Is(openView(id, m[0], m[0]))
+	tt.vote(m[0], id, loop+yes).Must(200).IsJSON(openView(id, m[0], m[0]))
 	tt.withdraw(m[0], id).Must(200)
 }
 

@@ -28,7 +28,7 @@ const (
 func (t *tester) do(c *http.Client, p *peer, method, url string, header http.Header,
 	body []byte) *reply {
 	t.Helper()
-	r := service.Ask(t, c, method, url, header, string(body))
+	r := service.Send(t, c, method, url, header, string(body))
 	r.What += " at " + p.name
 	if r.Status >= 400 && r.Failure().Code != "" && !r.TxID().IsZero() {
 		t.Errorf("%s: a refusal names transaction %s", r.What, r.TxID())

@@ -37,7 +37,7 @@ func (t *tester) newFakeJoiner() *fakeJoiner {
 	key := pki.Key(t)
 	san := []keys.SAN{keys.HostSAN("127.0.0.1")}
 	cert := fixture.Must(keys.ParseCertPEM(fixture.Must(keys.NodeSelfCert(rand.Reader, key,
-		"CN=Node", san, keys.Days(time.Now().Add(-time.Hour), 7)))(t)))(t)
+		"CN=Node", san, keys.ValidForDays(time.Now().Add(-time.Hour), 7)))(t)))(t)
 	csr := fixture.Must(keys.NodeCSR(rand.Reader, key, "CN=Node", san))(t)
 	address := fmt.Sprintf("127.0.0.1:%d", fakeJoiners) // nothing listens there
 	n := &fakeJoiner{
@@ -94,7 +94,8 @@ func (t *tester) join(n *fakeJoiner, p *peer) *reply {
 func (t *tester) addPendingNode() *fakeJoiner {
 	t.Helper()
 	n := t.newFakeJoiner()
-	t.join(n, t.primary()).Must(200).Is(fmt.Sprintf(`{"node_id":%q,"node_status":"Pending"}`, n.id))
+	t.join(n, t.primary()).Must(200).IsJSON(fmt.Sprintf(`{"node_id":%q,"node_status":"Pending"}`,
+		n.id))
 	return n
 }
 

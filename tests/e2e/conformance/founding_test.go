@@ -60,7 +60,7 @@ func (s *testService) launch(t *testing.T, name string, command map[string]any) 
 	s.processes = append(s.processes, p)
 	t.Cleanup(func() {
 		p.Signal(syscall.SIGINT)
-		fixture.Works(t, p.WaitEnd(), name, "ended badly")
+		fixture.NoError(t, p.WaitEnd(), name, "ended badly")
 	})
 	service.Wait(t, name+" has an address", func() bool {
 		_, err := os.Stat(filepath.Join(p.Dir, "rpc_addresses.json"))
@@ -91,7 +91,7 @@ func (t *tester) openAction() action {
 
 func (t *tester) wantServiceStatus(want string) {
 	t.Helper()
-	t.getGov("/gov/service/info").Must(200).At(want, "status")
+	t.getGov("/gov/service/info").Must(200).HasValue(want, "status")
 }
 
 var foundingChecks = []check{

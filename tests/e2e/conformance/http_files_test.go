@@ -40,10 +40,10 @@ var fileChecks = []check{
 		}
 		t.do(p.reads, p, http.MethodHead, url, nil, nil).Must(200)
 		t.sendMethodTo(p, http.MethodHead,
-			fmt.Sprint("/node/snapshot?since=", name.Seqno)).Must(404).Has("Location", "")
+			fmt.Sprint("/node/snapshot?since=", name.Seqno)).Must(404).HasHeader("Location", "")
 		r := t.sendMethodTo(p, http.MethodHead, fmt.Sprint("/node/snapshot?since=",
 			name.Seqno-1)).Must(308)
-		r.Has("Location", url)
+		r.HasHeader("Location", url)
 	}},
 	{42, "snapshot_head", func(t *tester) {
 		p := t.primary()

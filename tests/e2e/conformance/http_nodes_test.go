@@ -28,7 +28,8 @@ var nodePageChecks = []check{
 			t.sendMethodTo(p, http.MethodGet, "/node/primary").Status != 200 {
 			t.Errorf("%s", r.Body)
 		}
-		r.At(t.getGov("/gov/service/info").Must(200).Str("certificate"), "service_certificate")
+		r.HasValue(t.getGov("/gov/service/info").Must(200).Str("certificate"),
+			"service_certificate")
 	}},
 	{30, "nodes_by_status_and_address", func(t *tester) {
 		t.get("/node/network/nodes?status=bogus").Refused(400, "InvalidQueryParameterValue")
@@ -48,12 +49,12 @@ var nodePageChecks = []check{
 			var got struct {
 				Interfaces map[string]map[string]any `json:"rpc_interfaces"`
 			}
-			t.get("/node/network/nodes/" + p.id).Must(200).Into(&got)
+			t.get("/node/network/nodes/" + p.id).Must(200).DecodeJSON(&got)
 			for name, i := range config.Network.Interfaces {
 				// port 0 was configured
 				i["bind_address"], i["published_address"] = p.interfaces[name], p.interfaces[name]
 			}
-			fixture.Same(t, got.Interfaces, config.Network.Interfaces, p.name, "has")
+			fixture.DeepEqual(t, got.Interfaces, config.Network.Interfaces, p.name, "has")
 		}
 	}},
 	{32, "primary_and_self", func(t *tester) {
@@ -64,7 +65,7 @@ var nodePageChecks = []check{
 		p := t.primary()
 		t.sendMethodTo(p, http.MethodHead, "/node/primary").Must(200)
 		r := t.sendMethodTo(t.backup(), http.MethodHead, "/node/primary").Must(308)
-		r.Has("Location", p.url+"/node/primary")
+		r.HasHeader("Location", p.url+"/node/primary")
 		b := t.backup()
 		for name, address := range b.interfaces {
 			if strings.HasPrefix(name, "only") { // the primary has no interface of that name
@@ -125,7 +126,7 @@ func (t *tester) countNodes(query string) int {
 // interface with the node's own certificate.
 func (t *tester) withPending(f func(p *peer)) {
 	t.Helper()
-	n := t.On(t.T).Pending()
+	n := t.On(t.T).AddPending()
 	defer func() {
 		fixture.Check(t, syscall.Kill(n.PID(), syscall.SIGTERM))
 		<-n.Exited()
@@ -168,9 +169,9 @@ var govPageChecks = []check{
 		for range t.peers {
 			r := t.getGov("/gov/service/transactions/commit").Must(200)
 			id := r.Str("transactionId")
-			r.Is(`{"status":"Committed","transactionId":"` + id + `"}`)
+			r.IsJSON(`{"status":"Committed","transactionId":"` + id + `"}`)
 			t.getGov("/gov/service/transactions/" +
-				t.last.String()).Is(`{"status":"Committed","transactionId":"` +
+				t.last.String()).IsJSON(`{"status":"Committed","transactionId":"` +
 				t.last.String() + `"}`)
 			t.getGov("/gov/service/transactions/nonsense").Refused(400,
 				"InvalidQueryParameterValue")
@@ -214,7 +215,7 @@ var govPageChecks = []check{
 	{61, "module", func(t *tester) {
 		r := t.get("/gov/service/javascript-modules/%2Fextra.js?api-version=" +
 			version2024).Must(200).Contains("export function spin")
-		r.Has("Content-Type", "text/javascript")
+		r.HasHeader("Content-Type", "text/javascript")
 		t.get("/gov/service/javascript-modules/%2Fnone.js?api-version="+version2024).Refused(404,
 			"ResourceNotFound")
 	}},
@@ -226,7 +227,7 @@ var govPageChecks = []check{
 				t.Errorf("openapi %q of %q", got, r.Str("info", "version"))
 			}
 		}
-		t.get("/gov/api").Must(200).At("3.0.0", "openapi")
+		t.get("/gov/api").Must(200).HasValue("3.0.0", "openapi")
 	}},
 	{69, "new_keys_of_an_issuer", func(t *tester) {
 		t.passProposal(issuer(issuerA, jwk("one", 1, nil), jwk("two", 3, nil)),

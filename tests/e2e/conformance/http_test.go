@@ -74,7 +74,7 @@ var routingChecks = []check{
 	{2, "unknown_path", func(t *tester) { t.get("/app/nope").Refused(404, "ResourceNotFound") }},
 	{3, "wrong_verb", func(t *tester) {
 		r := t.sendMethod(http.MethodPut, "/node/commit").Refused(405, "UnsupportedHttpVerb")
-		r.Has("Allow", "OPTIONS, GET")
+		r.HasHeader("Allow", "OPTIONS, GET")
 	}},
 	{4, "options", func(t *tester) {
 		r := t.sendMethod(http.MethodOptions, "/app/log/private").Must(204)
@@ -135,7 +135,7 @@ func checkLowerCaseHeaders(t *tester) {
 	for request, status := range map[string]string{
 		"GET /node/commit": "200", "OPTIONS /node/commit": "204",
 	} {
-		head, _, _ := strings.Cut(service.Raw(t, t.nextPeer().url,
+		head, _, _ := strings.Cut(service.SendRaw(t, t.nextPeer().url,
 			request+" HTTP/1.1\r\nhost: x\r\n\r\n"),
 			"\r\n\r\n")
 		lines := strings.Split(head, "\r\n")
@@ -180,7 +180,7 @@ var transactionChecks = []check{
 	{19, "ids_of_view_one", func(t *tester) {
 		for _, id := range []string{"1.1", "1.2"} {
 			t.get("/tx?transaction_id=" +
-				id).Must(200).Is(`{"status":"Invalid","transaction_id":"` + id + `"}`)
+				id).Must(200).IsJSON(`{"status":"Invalid","transaction_id":"` + id + `"}`)
 		}
 	}},
 	{20, "a_write_commits_everywhere", func(t *tester) {
@@ -198,14 +198,14 @@ var transactionChecks = []check{
 	}},
 	{21, "ids_of_the_future", func(t *tester) {
 		for id, want := range map[string]string{"99999.1": "Invalid", "99999.999999": "Unknown"} {
-			t.get("/tx?transaction_id="+id).Must(200).At(want, "status")
+			t.get("/tx?transaction_id="+id).Must(200).HasValue(want, "status")
 		}
 	}},
 	{22, "receipt_of_nothing", func(t *tester) { t.get("/app/receipt").Refused(404, "TransactionInvalid") }},
 	{23, "receipt_of_the_future", func(t *tester) {
 		r := t.get("/app/receipt?transaction_id=99999.999999").Refused(404,
 			"TransactionPendingOrUnknown")
-		r.Has("Cache-Control", "no-cache")
+		r.HasHeader("Cache-Control", "no-cache")
 	}},
 	{24, "receipt_after_a_while", func(t *tester) {
 		t.writePrivate("twenty-four")
@@ -252,7 +252,7 @@ func (t *tester) pollReceipt(p *peer, id ledger.TxID) (r *reply) {
 	service.Wait(t, "a receipt of "+id.String(), func() bool {
 		r = t.sendMethodTo(p, http.MethodGet, "/app/receipt?transaction_id="+id.String())
 		if r.Status != 200 {
-			r.Must(202).Has("Retry-After", "3")
+			r.Must(202).HasHeader("Retry-After", "3")
 		}
 		return r.Status == 200
 	})

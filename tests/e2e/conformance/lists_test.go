@@ -71,7 +71,7 @@ func TestChecklistsAreComplete(t *testing.T) {
 		}
 		numbers = slices.AppendSeq(numbers, maps.Keys(unimplementedChecks[list]))
 		numbers = slices.AppendSeq(numbers, maps.Keys(externalChecks[list]))
-		checklist.Complete(t, list, want.count, numbers)
+		checklist.CheckComplete(t, list, want.count, numbers)
 	}
 }
 
@@ -94,7 +94,7 @@ func TestExternalChecksExist(t *testing.T) {
 
 // The document lists the same differences as this suite.
 func TestDifferencesAreDocumented(t *testing.T) {
-	checklist.Documented(t, "governance|http", slices.Clone(knownDifferences))
+	checklist.CheckDocumented(t, "governance|http", slices.Clone(knownDifferences))
 }
 
 // governanceGroups are the checks of the list about governance, by its headings. Checks of the

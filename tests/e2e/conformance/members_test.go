@@ -42,7 +42,7 @@ func loadMember(t testing.TB, name, prefix string) *member {
 // day on.
 func newIdentity(t testing.TB, name string, curve elliptic.Curve, from time.Time) *member {
 	t.Helper()
-	key, cert, err := keys.NewIdentity(rand.Reader, curve, name, keys.Days(from, 30))
+	key, cert, err := keys.NewIdentity(rand.Reader, curve, name, keys.ValidForDays(from, 30))
 	fixture.Check(t, err)
 	return &member{name: name, cert: cert, key: key, id: service.CertID(t, cert)}
 }
@@ -135,7 +135,7 @@ func (t *tester) voteUntilDecided(id string) *reply {
 	t.Helper()
 	var r *reply
 	for _, m := range t.members {
-		end := time.Now().Add(service.Limit)
+		end := time.Now().Add(service.Timeout)
 		for r = t.vote(m, id, yes); r.Failure().Code == "ReconfigurationInProgress" &&
 			time.Now().Before(end); {
 			r = t.vote(m, id, yes)
@@ -169,7 +169,7 @@ func (t *tester) expectApplyFails(text string, actions ...action) {
 	t.Helper()
 	id := t.openProposal(actions...)
 	t.voteUntilDecided(id).Refused(http.StatusInternalServerError, "InternalError", text)
-	t.getGov("/gov/members/proposals/"+id).Must(http.StatusOK).At("Open", "proposalState")
+	t.getGov("/gov/members/proposals/"+id).Must(http.StatusOK).HasValue("Open", "proposalState")
 	t.withdraw(t.members[0], id).Must(http.StatusOK)
 }
 

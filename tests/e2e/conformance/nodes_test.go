@@ -86,9 +86,9 @@ var nodeChecks = []check{
 		t.trustNode(n.id, 7)
 		t.deleteNode(n.id).Refused(400, "NodeNotRetiredCommitted")
 		t.removeNode(n.id)
-		t.getGov("/gov/service/nodes/"+n.id).Must(200).At("Retired", "status")
+		t.getGov("/gov/service/nodes/"+n.id).Must(200).HasValue("Retired", "status")
 		t.waitRemovable(n.id)
-		t.getGov("/gov/service/nodes/"+n.id).Must(200).At(true, "retiredCommitted")
+		t.getGov("/gov/service/nodes/"+n.id).Must(200).HasValue(true, "retiredCommitted")
 		t.deleteNode(n.id).Must(200).Text("true")
 		t.deleteNode(n.id).Refused(404, "ResourceNotFound")
 		t.getGov("/gov/service/nodes/"+n.id).Refused(404, "ResourceNotFound")
@@ -106,7 +106,7 @@ var nodeChecks = []check{
 	}},
 	{78, "validity_of_a_node", func(t *tester) {
 		p := t.backup()
-		before := service.Served(t, p.url)
+		before := service.ServedCert(t, p.url)
 		from := validFrom()
 		t.passProposal(action{
 			"set_node_certificate_validity", args{
@@ -115,9 +115,9 @@ var nodeChecks = []check{
 		})
 		want := from.AddDate(0, 0, 200).Add(-time.Second)
 		service.Wait(t, "the new certificate is served", func() bool {
-			return service.Served(t, p.url).NotAfter.Equal(want)
+			return service.ServedCert(t, p.url).NotAfter.Equal(want)
 		})
-		after := service.Served(t, p.url)
+		after := service.ServedCert(t, p.url)
 		if !bytes.Equal(before.RawSubjectPublicKeyInfo, after.RawSubjectPublicKeyInfo) ||
 			keys.CertKeyID(after) != p.id {
 			t.Error("the node has another key")
@@ -151,11 +151,11 @@ var nodeChecks = []check{
 		t.passProposal(action{
 			"add_snp_host_data", args{"host_data": host, "security_policy": policy},
 		})
-		t.getGov("/gov/members/proposals/"+open).Must(200).At("Dropped", "proposalState")
-		t.getGov("/gov/service/join-policy").Must(200).At(policy, "snp", "hostData", host)
+		t.getGov("/gov/members/proposals/"+open).Must(200).HasValue("Dropped", "proposalState")
+		t.getGov("/gov/service/join-policy").Must(200).HasValue(policy, "snp", "hostData", host)
 		open = t.openProposal()
 		t.passProposal(action{"remove_snp_host_data", args{"host_data": host}})
-		t.getGov("/gov/members/proposals/"+open).Must(200).At("Open", "proposalState")
+		t.getGov("/gov/members/proposals/"+open).Must(200).HasValue("Open", "proposalState")
 	}},
 	{81, "data_of_nodes", func(t *tester) {
 		n := t.addPendingNode()
@@ -206,7 +206,7 @@ func checkTrustValidity(t *tester) {
 			"node_id": n.id, "valid_from": from.Format(asn1Time), "validity_period_days": 366,
 		},
 	})
-	t.getGov("/gov/service/nodes/"+n.id).Must(http.StatusOK).At("Pending", "status")
+	t.getGov("/gov/service/nodes/"+n.id).Must(http.StatusOK).HasValue("Pending", "status")
 	t.passProposal(action{
 		"transition_node_to_trusted", args{"node_id": n.id, "valid_from": from.Format(asn1Time)},
 	})

@@ -41,8 +41,9 @@ var peopleChecks = []check{
 		dave := unregisteredIdentity(t, "dave")
 		t.register(dave, args{"member_data": args{"organisation": "Dave & Co"}})
 		r := t.getGov("/gov/service/members/" + dave.id).Must(200)
-		r.At("Accepted", "status").At(string(dave.cert), "certificate").At("Dave & Co",
-			"memberData", "organisation").At("NonParticipant", "recoveryRole")
+		r.HasValue("Accepted", "status").HasValue(string(dave.cert), "certificate").
+			HasValue("Dave & Co",
+				"memberData", "organisation").HasValue("NonParticipant", "recoveryRole")
 		update := t.postSigned(dave, digestPath(dave)+":update",
 			cose.RequestHeader{Type: cose.TypeStateDigest}, nil).Must(200)
 		if update.Str("memberId") != dave.id || len(update.Str("stateDigest")) != 64 {

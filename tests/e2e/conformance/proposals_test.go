@@ -49,7 +49,7 @@ var proposalChecks = []check{
 	}},
 	{20, "answer_to_a_proposal", func(t *tester) {
 		r := t.propose(t.members[1], noopProposal()).Must(200)
-		r.Is(openView(r.Str("proposalId"), t.members[1]))
+		r.IsJSON(openView(r.Str("proposalId"), t.members[1]))
 	}},
 	{21, "proposal_and_actions_read_back", func(t *tester) {
 		text := " {\t\"actions\": [ {\"name\":\"remove_user\",\"args\":{\"user_id\":\"" +
@@ -73,7 +73,7 @@ var proposalChecks = []check{
 		t.withdraw(t.members[1], id).Refused(403, "AuthorizationFailed")
 		for range 2 {
 			r := t.withdraw(t.members[0], id).Must(200)
-			r.Is(strings.Replace(openView(id, t.members[0]), "Open", "Withdrawn", 1))
+			r.IsJSON(strings.Replace(openView(id, t.members[0]), "Open", "Withdrawn", 1))
 		}
 		t.vote(t.members[0], id, yes).Refused(400, "ProposalNotOpen")
 	}},
@@ -87,12 +87,12 @@ var proposalChecks = []check{
 				cose.RequestHeader{Type: cose.TypeBallot, ProposalID: id},
 				[]byte(payload)).Refused(400, "InvalidInput")
 		}
-		t.getGov("/gov/members/proposals/" + id).Is(openView(id, t.members[0]))
+		t.getGov("/gov/members/proposals/" + id).IsJSON(openView(id, t.members[0]))
 	}},
 	{26, "the_same_ballot_again", func(t *tester) {
 		id := t.openProposal()
 		for range 2 {
-			t.vote(t.members[1], id, yes).Must(200).Is(openView(id, t.members[0], t.members[1]))
+			t.vote(t.members[1], id, yes).Must(200).IsJSON(openView(id, t.members[0], t.members[1]))
 		}
 		t.vote(t.members[1], id, no).Refused(400, "VoteAlreadyExists")
 	}},
@@ -101,7 +101,7 @@ var proposalChecks = []check{
 		source := "// for the record: \u00e9\n" + yes + "\n"
 		t.vote(t.members[0], id, source).Must(200)
 		r := t.getGov(ballotPath(id, t.members[0].id)).Must(200).Text(source)
-		r.Has("Content-Type", "text/javascript")
+		r.HasHeader("Content-Type", "text/javascript")
 		t.getGov(ballotPath(id, t.members[1].id)).Refused(404, "VoteNotFound")
 	}},
 	{29, "ballot_on_what_is_accepted", func(t *tester) {
@@ -115,18 +115,18 @@ var proposalChecks = []check{
 		} {
 			t.vote(t.members[0], id, ballot).Refused(500, "InternalError")
 		}
-		t.getGov("/gov/members/proposals/" + id).Is(openView(id, t.members[0]))
+		t.getGov("/gov/members/proposals/" + id).IsJSON(openView(id, t.members[0]))
 	}},
 	{32, "majority_of_the_default_constitution", func(t *tester) {
 		id := t.openProposal()
 		t.vote(t.members[0], id, no).Must(200)
 		t.vote(t.members[1], id, no).Must(200)
-		t.vote(t.members[2], id, yes).Must(200).Is(openView(id, t.members[0],
+		t.vote(t.members[2], id, yes).Must(200).IsJSON(openView(id, t.members[0],
 			t.members[:3]...))
 		id = t.openProposal()
 		t.vote(t.members[0], id, yes).Must(200)
 		r := t.expectAccepted(t.vote(t.members[1], id, yes))
-		r.Is(fmt.Sprintf(`{%s,"finalVotes":{%q:true,%q:true},"proposalId":%q,"proposalState":"Accepted","proposerId":%q,"voteFailures":{}}`,
+		r.IsJSON(fmt.Sprintf(`{%s,"finalVotes":{%q:true,%q:true},"proposalId":%q,"proposalState":"Accepted","proposerId":%q,"voteFailures":{}}`,
 			ballotsJSON(t.members[:2]...), t.members[0].id, t.members[1].id, id, t.members[0].id))
 	}},
 	{37, "second_action_throws", func(t *tester) {
@@ -156,7 +156,7 @@ var proposalChecks = []check{
 		id := t.openProposal()
 		t.vote(t.members[0], id, yes).Must(200)
 		t.passProposal(action{"set_constitution", args{"constitution": constitution.Development()}})
-		t.getGov("/gov/members/proposals/" + id).Is(strings.Replace(
+		t.getGov("/gov/members/proposals/" + id).IsJSON(strings.Replace(
 			openView(id, t.members[0], t.members[0]), "Open", "Dropped", 1))
 		t.vote(t.members[1], id, yes).Refused(400, "ProposalNotOpen", "dropped")
 	}},
@@ -197,11 +197,11 @@ func checkBallotThrows(t *tester) {
 	id := t.openProposal()
 	m := t.members
 	t.vote(m[0], id,
-		`export function vote() { throw new Error("not my day"); }`).Must(200).Is(openView(id,
+		`export function vote() { throw new Error("not my day"); }`).Must(200).IsJSON(openView(id,
 		m[0], m[0]))
-	t.vote(m[1], id, yes).Must(200).Is(openView(id, m[0], m[0], m[1]))
+	t.vote(m[1], id, yes).Must(200).IsJSON(openView(id, m[0], m[0], m[1]))
 	r := t.expectAccepted(t.vote(m[2], id, yes))
-	r.At("Error: not my day", "voteFailures", m[0].id, "reason")
+	r.HasValue("Error: not my day", "voteFailures", m[0].id, "reason")
 	votes := fixture.Encode(t, r.Value("finalVotes"))
 	want, err := json.Marshal(map[string]bool{m[1].id: true, m[2].id: true})
 	if err != nil || string(votes) != string(want) {

@@ -31,14 +31,14 @@ const (
 var scriptedChecks = []check{
 	{28, "accepted_at_once", func(t *tester) {
 		r := t.proposeScript(scriptedProposal(resolveAtOnce, "", "")).Must(200)
-		r.Is(fmt.Sprintf(`{"ballotCount":0,"ballotSubmitters":[],"finalVotes":{},"proposalId":%q,"proposalState":"Accepted","proposerId":%q,"voteFailures":{}}`,
+		r.IsJSON(fmt.Sprintf(`{"ballotCount":0,"ballotSubmitters":[],"finalVotes":{},"proposalId":%q,"proposalState":"Accepted","proposerId":%q,"voteFailures":{}}`,
 			r.Str("proposalId"), t.members[0].id))
 	}},
 	{33, "veto", func(t *tester) {
 		r := t.proposeScript(scriptedProposal(`votes.some((v) => !v.vote) ? "Rejected" : "Open"`,
 			"", "")).Must(200)
 		id := r.Str("proposalId")
-		t.vote(t.members[0], id, yes).Must(200).Is(openView(id, t.members[0], t.members[0]))
+		t.vote(t.members[0], id, yes).Must(200).IsJSON(openView(id, t.members[0], t.members[0]))
 		r = t.vote(t.members[1], id, no).Must(200)
 		if r.Str("proposalState") != "Rejected" ||
 			fmt.Sprint(r.Value("finalVotes", t.members[1].id)) != "false" {
@@ -52,7 +52,7 @@ var scriptedChecks = []check{
 		t.vote(t.members[0], id, yes).Must(200)
 		r := t.vote(t.members[1], id, yes).Refused(500,
 			"InternalError", "Failed to apply(): Error: no way\nTrace: ")
-		t.getGov("/gov/members/proposals/" + id).Is(openView(id, t.members[0], t.members[0]))
+		t.getGov("/gov/members/proposals/" + id).IsJSON(openView(id, t.members[0], t.members[0]))
 		t.getGov(ballotPath(id, t.members[1].id)).Refused(404, "VoteNotFound")
 		_ = r
 	}},
@@ -178,7 +178,7 @@ func checkEndlessBallot(t *tester) {
 	m := t.members
 	t.setNextPeer(t.primary())
 	t.vote(m[0], id,
-		"export function vote() { for (;;) {} }").Must(200).Is(openView(id, m[0], m[0]))
+		"export function vote() { for (;;) {} }").Must(200).IsJSON(openView(id, m[0], m[0]))
 	t.setNextPeer(t.backup())
 	r := t.vote(m[1], id, yes).Must(200)
 	if reason := r.Str("voteFailures", m[0].id, "reason"); r.Str("proposalState") != "Accepted" ||

@@ -62,7 +62,7 @@ var threeNodeService *testService
 
 func sharedService(t *testing.T) *testService {
 	t.Helper()
-	startOnce.Do(func() { threeNodeService = startThree(t, service.Lasting(t)) })
+	startOnce.Do(func() { threeNodeService = startThree(t, service.PackageScoped(t)) })
 	if threeNodeService == nil {
 		t.Fatal("the service did not start")
 	}
@@ -71,8 +71,9 @@ func sharedService(t *testing.T) *testService {
 
 func startThree(now *testing.T, t testing.TB) *testService {
 	s := &testService{rules: standard, Service: service.Start(t, service.Options{
-		Nodes: 3, Members: founders, ChunkSize: "5MB", Election: 2 * time.Second, Delay: "1000ms",
-		Adjust: adjustConfig,
+		Nodes: 3, Members: founders, ChunkSize: "5MB", ElectionTimeout: 2 * time.Second,
+		SignatureDelay: "1000ms",
+		Adjust:         adjustConfig,
 	})}
 	s.clock, s.cert = uint64(time.Now().Unix()), s.Cert() // after the time that opening it took
 	for i, name := range []string{"alice", "bob", "carol"} {
@@ -93,7 +94,7 @@ func reportAPIProblems(t testing.TB, api *apicheck.Checker) {
 	if p := api.Problems(); len(p) > 0 {
 		t.Errorf("%d answers do not fit the OpenAPI documents:\n%s", len(p), strings.Join(p, "\n"))
 	}
-	n, operations := api.Answers()
+	n, operations := api.CountResponses()
 	t.Logf("%d answers of %d operations were compared with the OpenAPI documents", n, operations)
 }
 
@@ -114,7 +115,7 @@ func adjustConfig(node int, config map[string]any) {
 		"bind_address": "127.0.0.1:0", "accepted_endpoints": []string{"/node/state"},
 	}
 	if node == 0 {
-		service.Object(config, "command", "start",
+		service.ConfigObject(config, "command", "start",
 			"service_configuration")["recovery_threshold"] = threshold
 	}
 }

@@ -46,8 +46,8 @@ func checkRecordedSNPMachine(t *tester) {
 	refused(401, "Quote could not be verified")
 
 	policy := t.getGov("/gov/service/join-policy").Must(200)
-	policy.At("db18000000000004", "snp", "tcbVersions", cpuid, "hexstring")
-	policy.At("101", "snp", "uvmEndorsements", did, feed, "svn")
+	policy.HasValue("db18000000000004", "snp", "tcbVersions", cpuid, "hexstring")
+	policy.HasValue("101", "snp", "uvmEndorsements", did, feed, "svn")
 	vote("remove_snp_measurement", args{"measurement": code})
 	vote("remove_snp_uvm_endorsement", args{"did": did, "feed": feed})
 	vote("remove_snp_minimum_tcb_version", args{"cpuid": cpuid})

@@ -33,7 +33,7 @@ func (w *testService) pollAndSave(n *sandbox.Node, path, file string,
 	w.Helper()
 	c, name := w.Client(n), filepath.Join(w.dir, file)
 	defer c.Close()
-	service.Until(w, fmt.Sprintf("GET %s at node %d", path, n.Index), func() error {
+	service.RetryUntil(w, fmt.Sprintf("GET %s at node %d", path, n.Index), func() error {
 		a, err := c.Do(w.Context(), http.MethodGet, path, nil, nil)
 		if err != nil {
 			return err
@@ -168,10 +168,10 @@ func (w *testService) verifyOffline(receipt string) {
 		dirs = append(dirs, cluster.LedgerDir(n))
 		service.Verify(w, cert, cluster.LedgerDir(n))
 	}
-	if python := drill.Validator(fixture.Root(w)); python != "" {
-		drill.JudgeLedgers(w, python, dirs...)
+	if python := drill.FindCCFPython(fixture.Root(w)); python != "" {
+		drill.ValidateLedgersWithCCF(w, python, dirs...)
 		folder := w.TempDir()
 		fixture.Check(w, os.Rename(receipt, filepath.Join(folder, "receipt.json")))
-		drill.JudgeReceipts(w, python, cert, folder)
+		drill.VerifyReceiptsWithCCF(w, python, cert, folder)
 	}
 }

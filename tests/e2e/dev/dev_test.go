@@ -46,7 +46,7 @@ func (s *terminalOutput) Write(b []byte) (int, error) {
 func (s *terminalOutput) waitMatch(pattern string) []string {
 	s.t.Helper()
 	re := regexp.MustCompile("(?m)" + pattern)
-	late := time.After(service.Limit)
+	late := time.After(service.Timeout)
 	for {
 		s.mu.Lock()
 		rest := s.text.String()[s.read:]

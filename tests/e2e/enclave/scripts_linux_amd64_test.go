@@ -158,7 +158,7 @@ func checkDevEnclave(t *testing.T, e *sandbox.Enclave) {
 		return strings.Contains(string(fixture.File(t, joiner.log)), "is part of the service")
 	})
 	web := service.HTTP(t, fixture.File(t, workspace, "sandbox_common", "service_cert.pem"), nil)
-	service.Ask(t, web, http.MethodGet, joined.URL+"/node/commit", nil, "").Must(http.StatusOK)
+	service.Send(t, web, http.MethodGet, joined.URL+"/node/commit", nil, "").Must(http.StatusOK)
 
 	joiner.interrupt(t, joined.PID, filepath.Join(workspace, "sandbox_1"))
 	dev.interrupt(t, served.Nodes[0].PID, filepath.Join(workspace, "sandbox_0"))

@@ -40,34 +40,34 @@ func TestNodesRunWithTheSystemCallsOfEGo(t *testing.T) {
 func checkServiceLifecycle(t *testing.T, e *sandbox.Enclave) {
 	s := newService(t, e)
 	first := s.Found()
-	s.Add(first, drill.Copy{})
-	s.Add(first, drill.Copy{})
-	s.Pass(first, drill.App(), s.Opening())
+	s.Add(first, drill.NodeFiles{})
+	s.Add(first, drill.NodeFiles{})
+	s.Pass(first, drill.App(), s.OpenAction())
 	s.WaitOpen()
 	for _, n := range s.Nodes {
 		n.Signal(syscall.SIGPIPE) // as a write to a connection that the peer has closed does
 	}
-	s.Load(s.Leader(), 30)
-	s.Prove(s.Leader(), s.Written(), "")
+	s.WriteValues(s.Leader(), 30)
+	s.VerifyWrites(s.Leader(), s.Written(), "")
 	model := uploadModel(t, s)
 
 	killPrimary(t, s)
-	s.Load(s.Leader(), 25)
+	s.WriteValues(s.Leader(), 25)
 	service.Wait(t, "a snapshot", func() bool {
 		return len(fixture.Find(t, s.Leader().Files().Snapshots, "*.committed")) > 0
 	})
-	joined := s.Add(s.Leader(), drill.Copy{})
+	joined := s.Add(s.Leader(), drill.NodeFiles{})
 	fixture.Contains(t, joined.Log(), "starting from a snapshot")
-	s.ReadNow(joined)
+	s.CheckLatestValues(joined)
 	model.expectInference(t, s, joined)
-	joined.WaitWhole()
+	joined.WaitWholeLedger()
 	s.KillAll()
 
 	recovered := s.Recover(joined.Files())
 	s.Reopen(recovered, s.Members[0])
-	s.ReadNow(recovered)
-	s.Load(recovered, 3)
-	s.Prove(recovered, s.Written(), "")
+	s.CheckLatestValues(recovered)
+	s.WriteValues(recovered, 3)
+	s.VerifyWrites(recovered, s.Written(), "")
 	endRunawayScripts(t, s, recovered)
 	stopByPIDFile(t, recovered)
 	s.Verify(recovered.Files().Ledger)
@@ -79,7 +79,7 @@ func newService(t *testing.T, e *sandbox.Enclave) *drill.Service {
 	s.Adjust = func(config map[string]any) {
 		config["snapshots"] = map[string]any{"tx_count": 20}
 		config["attestation"] = map[string]any{"platform": "Virtual"}
-		service.Object(service.Interfaces(config),
+		service.ConfigObject(service.Interfaces(config),
 			"primary_rpc_interface")["enabled_operator_features"] = []string{
 			"LedgerChunkRead", "SnapshotRead",
 		}
@@ -111,7 +111,7 @@ func killPrimary(t *testing.T, s *drill.Service) {
 func stopByPIDFile(t *testing.T, n *drill.Node) {
 	t.Helper()
 	code, out := service.Run(t, "enclave", "stop", filepath.Join(n.Dir, "node.pid"), "--wait",
-		service.Limit.String())
+		service.Timeout.String())
 	if code != 0 || n.State() != "" {
 		t.Errorf("enclave stop: exit code %d, and the node is %q: %s", code, n.State(), out)
 	}
@@ -123,7 +123,7 @@ func sendRequest(t *testing.T, s *drill.Service, n *drill.Node,
 	t.Helper()
 	web := service.HTTP(t, s.Cert, nil)
 	defer web.CloseIdleConnections()
-	return service.Ask(t, web, method, fixture.Must(n.URL())(t)+path,
+	return service.Send(t, web, method, fixture.Must(n.URL())(t)+path,
 		http.Header{"Content-Type": {"application/json"}}, body)
 }
 
@@ -184,7 +184,7 @@ func uploadModel(t *testing.T, s *drill.Service) modelDigest {
 // expectInference waits until a node has fetched the model, and calls it there.
 func (m modelDigest) expectInference(t *testing.T, s *drill.Service, n *drill.Node) {
 	t.Helper()
-	service.Until(t, "the node has the model", func() error {
+	service.RetryUntil(t, "the node has the model", func() error {
 		return n.Get("/app/v2/models/squares", new(any))
 	})
 	sendRequest(t, s, n, http.MethodPost, "/app/v2/models/squares/infer",

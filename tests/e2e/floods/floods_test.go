@@ -41,11 +41,12 @@ func startService(t *testing.T, nodes int) *service.Service {
 	}
 	return service.Start(t, service.Options{
 		Nodes: nodes, Users: 2, App: "tests/e2e/floods/testdata/app",
-		ChunkSize: "5MB", Election: 5 * time.Second,
+		ChunkSize: "5MB", ElectionTimeout: 5 * time.Second,
 		// Three nodes and 500 clients share the processors.
 		Adjust: func(_ int, config map[string]any) {
 			for name := range service.Interfaces(config) {
-				service.Object(service.Interfaces(config), name)["forwarding_timeout_ms"] = 30_000
+				service.ConfigObject(service.Interfaces(config),
+					name)["forwarding_timeout_ms"] = 30_000
 			}
 		},
 	})
@@ -97,8 +98,8 @@ func TestASnapshotThatDoesNotFitIsRefused(t *testing.T) {
 	value := string(make([]byte, 1_000_000))
 	grow := func(from, to int) {
 		for key := from; key < to; key++ {
-			service.Until(t, "a write", func() error {
-				r := service.Ask(t, c, http.MethodPut, n.URL+"/app/values/"+strconv.Itoa(key), nil, value)
+			service.RetryUntil(t, "a write", func() error {
+				r := service.Send(t, c, http.MethodPut, n.URL+"/app/values/"+strconv.Itoa(key), nil, value)
 				if r.Status == http.StatusServiceUnavailable {
 					return fmt.Errorf("refused: %s", r.Body)
 				}
@@ -109,10 +110,10 @@ func TestASnapshotThatDoesNotFitIsRefused(t *testing.T) {
 		s.Pass(service.Action{Name: "trigger_snapshot"})
 	}
 	grow(0, 380) // the limit is 384 MiB
-	s.Says(n, "snapshot written", "bytes=380")
+	s.WaitLogLine(n, "snapshot written", "bytes=380")
 	fixture.Equal(t, fetchMetric(s, n, "snapshot_too_large"), 0)
 	grow(380, 420)
-	s.Says(n, "a snapshot could not be made", "memory for one of 384 MiB")
+	s.WaitLogLine(n, "a snapshot could not be made", "memory for one of 384 MiB")
 	fixture.Equal(t, fetchMetric(s, n, "snapshot_too_large"), 1)
 }
 
@@ -130,9 +131,9 @@ func runFlood(s *service.Service, n *sandbox.Node, d time.Duration, loads ...loa
 			"user_id":   service.CertID(s, s.Read("user1_cert.pem")),
 			"user_data": service.Args{"round": rounds},
 		}})
-		service.Ask(s, other, http.MethodPut, n.URL+"/app/values/other", nil,
+		service.Send(s, other, http.MethodPut, n.URL+"/app/values/other", nil,
 			string(make([]byte, 100_000))).Must(http.StatusNoContent)
-		service.Ask(s, other, http.MethodGet, n.URL+"/app/bytes/1000000", nil, "").Must(http.StatusOK)
+		service.Send(s, other, http.MethodGet, n.URL+"/app/bytes/1000000", nil, "").Must(http.StatusOK)
 		if len(s.Nodes()) == 1 {
 			removeOldChunks(s, n)
 		}
@@ -170,7 +171,7 @@ func fetchMetric(s *service.Service, n *sandbox.Node, series string) float64 {
 	s.Helper()
 	c := s.HTTP("")
 	defer c.CloseIdleConnections()
-	text := service.Ask(s, c, http.MethodGet, n.URL+"/node/metrics",
+	text := service.Send(s, c, http.MethodGet, n.URL+"/node/metrics",
 		http.Header{"Accept": {"text/plain"}}, "").Must(http.StatusOK).Body
 	found := regexp.MustCompile(`(?m)^concordat_` + regexp.QuoteMeta(series) + ` (.*)$`).
 		FindStringSubmatch(text)

@@ -50,7 +50,7 @@ func (f *flood) stop() {
 func (f *flood) repeat(connections int, step func(c *http.Client, connection, round int)) {
 	for i := range connections {
 		c := f.s.HTTP("user0")
-		c.Timeout = service.Limit
+		c.Timeout = service.Timeout
 		f.clients.Go(func() {
 			defer c.CloseIdleConnections()
 			for round := 0; f.ctx.Err() == nil; round++ {
@@ -130,7 +130,7 @@ func largeWrites(f *flood) {
 func (f *flood) checkWrites() {
 	c, linearizable := f.s.HTTP("user0"), http.Header{"X-Concordat-Read": {"linearizable;timeout=60s"}}
 	for key, heads := range f.heads {
-		got := service.Ask(f.s, c, http.MethodGet, f.url+"/app/values/"+key, linearizable, "").
+		got := service.Send(f.s, c, http.MethodGet, f.url+"/app/values/"+key, linearizable, "").
 			Must(http.StatusOK).Body
 		fixture.Equal(f.s, slices.Contains(heads, got), true, key, "is", got, "and not of", heads)
 	}

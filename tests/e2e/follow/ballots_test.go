@@ -40,7 +40,7 @@ func TestOneBallotDoesNotStopFollowers(t *testing.T) {
 	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", "", ""))
 	s.Adjust = func(config map[string]any) { sandbox.ServeFiles(0, config) }
 	n := s.Found()
-	s.Pass(n, drill.App(), s.Opening())
+	s.Pass(n, drill.App(), s.OpenAction())
 	s.WaitOpen()
 	o := newOrganisation(t, s.Cert)
 	follows := func(when string) {
@@ -59,7 +59,7 @@ func TestOneBallotDoesNotStopFollowers(t *testing.T) {
 
 	n.Kill()
 	n = s.Recover(n.Files())
-	outvote(s, n, s.Opening())
+	outvote(s, n, s.OpenAction())
 	s.SubmitOwn(s.Members[1], n)
 	s.WaitOpen()
 	follows("after a recovery")

@@ -24,7 +24,7 @@ func foundService(t *testing.T) (*drill.Service, *drill.Node, *organisation) {
 	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", ""))
 	s.Adjust = func(config map[string]any) { sandbox.ServeFiles(0, config) }
 	n := s.Found()
-	s.Pass(n, drill.App(), s.Opening())
+	s.Pass(n, drill.App(), s.OpenAction())
 	s.WaitOpen()
 	key := filepath.Join(t.TempDir(), "key.pem")
 	fixture.Write(t, key, s.Members[0].EncryptionPEM)
@@ -35,7 +35,7 @@ func nodeURL(t *testing.T, n *drill.Node) string { return fixture.Must(n.URL())(
 
 // writeValues writes some values, and returns the last transaction.
 func writeValues(s *drill.Service, n *drill.Node) ledger.TxID {
-	s.Load(n, 6)
+	s.WriteValues(n, 6)
 	return s.Written()[len(s.Written())-1].ID
 }
 
@@ -49,14 +49,14 @@ func TestARecoveryFromTheCopy(t *testing.T) {
 	o.waitFeedThrough(writeValues(s, n))
 	o.kill()
 	s.KillAll()
-	n = s.Recover(drill.Copy{
+	n = s.Recover(drill.NodeFiles{
 		Ledger: o.file("copy/ledger"), Identity: fixture.File(t, o.file("copy/service_cert.pem")),
 	})
 	o.start(nodeURL(t, n))
 	o.waitLog("members have not opened by vote")
 	fixture.Equal(t, strings.Contains(string(fixture.File(t, o.file("feed"))), "began to recover"), false)
-	s.ReopenWith(n)
-	s.ReadNow(n)
+	s.ReopenWithAnyShares(n)
+	s.CheckLatestValues(n)
 	feed := o.waitFeedThrough(writeValues(s, n))
 	lines := checkFeedComplete(t, feed)
 	for _, w := range s.Written() {
@@ -83,10 +83,10 @@ func TestARecoveryThatLacksTheEnd(t *testing.T) {
 	s.KillAll()
 	kept := fixture.Must(chunk.OpenDir(old))(t).Last()
 	first := ledger.TxID{View: lost.View, Seqno: kept + 1}
-	n = s.Recover(drill.Copy{Ledger: old})
-	s.ReopenWith(n)
+	n = s.Recover(drill.NodeFiles{Ledger: old})
+	s.ReopenWithAnyShares(n)
 	end := writeValues(s, n)
-	for _, cert := range [][]byte{s.Cert, s.Past[0]} {
+	for _, cert := range [][]byte{s.Cert, s.CertHistory[0]} {
 		fixture.Write(t, o.file("cert.pem"), cert)
 		code, out := service.Run(t, append(o.args(nodeURL(t, n)), "--once")...)
 		if code != 4 || !strings.Contains(out, fmt.Sprint("lacks the transactions ", first, " to ")) {
@@ -115,7 +115,7 @@ func acceptLoss(o *organisation, url string, from ledger.Seqno, end ledger.TxID)
 	defer scripts.Close()
 	f := fixture.Must(follow.Open(o.Context(), follow.Options{
 		Dir: o.file("copy"), ServiceCert: cert, Replay: scripts,
-		SealKey:     fixture.Must(follow.SealKey(o.file("copy.key")))(o),
+		MACKey:      fixture.Must(follow.LoadMACKey(o.file("copy.key")))(o),
 		Sources:     []follow.Source{fixture.Must(follow.NewNode(url, cert))(o)},
 		AcceptsLoss: func(_ string, first ledger.Seqno) bool { return first == from },
 	}))(o)

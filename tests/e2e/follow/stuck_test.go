@@ -81,21 +81,21 @@ func newStoppedSealedService(t *testing.T, rules ...drill.Action) (*sealedServic
 	sealed := filepath.Join(s.Dir, "sealed")
 	s.Adjust = func(config map[string]any) {
 		config["attestation"] = map[string]any{"virtual_sealing_key_file": sealed + ".key"}
-		service.Object(config, "output_files")["sealed_ledger_secret_location"] = sealed
-		command := service.Object(config, "command", "recover")
+		service.ConfigObject(config, "output_files")["sealed_ledger_secret_location"] = sealed
+		command := service.ConfigObject(config, "command", "recover")
 		command["previous_sealed_ledger_secret_location"] = sealed
 		if s.unattended {
 			l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 			fixture.Check(t, l.Close())
 			command["self_healing_open"] = map[string]any{"addresses": []string{l.Addr().String()}}
-			service.Object(config, "network")["rpc_interfaces"] = map[string]any{
+			service.ConfigObject(config, "network")["rpc_interfaces"] = map[string]any{
 				"primary_rpc_interface": map[string]any{"bind_address": l.Addr().String()},
 			}
 		}
 		sandbox.ServeFiles(0, config)
 	}
 	s.first = s.Found()
-	s.Pass(s.first, append(rules, drill.App(), s.Opening())...)
+	s.Pass(s.first, append(rules, drill.App(), s.OpenAction())...)
 	s.first.WaitLog("is sealed for this machine")
 	writeValues(s.Service, s.first)
 	s.first.Stop()
@@ -115,7 +115,7 @@ func (s *sealedService) rollBack() *drill.Node {
 func TestAFollowerFollowsARecoveryWithoutShares(t *testing.T) {
 	s, o := newStoppedSealedService(t)
 	n := s.Recover(s.first.Files())
-	s.Pass(n, s.Opening())
+	s.Pass(n, s.OpenAction())
 	s.WaitOpen()
 	end := writeValues(s.Service, n)
 	o.followOnce(0, "following a service", nodeURL(t, n))
@@ -136,7 +136,7 @@ func TestNoRollbackPastRecoveryWithoutShares(t *testing.T) {
 	propose := func(code int, words string, n *drill.Node) {
 		t.Helper()
 		fixture.Write(t, stopped.file("open.json"),
-			fixture.Encode(t, map[string]any{"actions": []drill.Action{s.Opening()}}))
+			fixture.Encode(t, map[string]any{"actions": []drill.Action{s.OpenAction()}}))
 		stopped.expectCommand(code, words, "gov", "propose", stopped.file("open.json"), "--vote",
 			"--url", nodeURL(t, n), "--service-cert", s.CertFile(), "--memory",
 			stopped.file("copy"),
@@ -145,7 +145,7 @@ func TestNoRollbackPastRecoveryWithoutShares(t *testing.T) {
 	}
 	n := s.Recover(s.first.Files())
 	propose(0, "the service continues the ledger", n)
-	s.Pass(n, s.Opening())
+	s.Pass(n, s.OpenAction())
 	s.WaitOpen()
 	writeValues(s.Service, n)
 	running.followOnce(0, "following a service", nodeURL(t, n))
@@ -153,7 +153,7 @@ func TestNoRollbackPastRecoveryWithoutShares(t *testing.T) {
 	n = s.rollBack()
 	running.expectCommand(4, "are missing", running.rootsCheckArgs(s.Service, n)...)
 	propose(4, "cannot tell", n)
-	s.ReopenWith(n)
+	s.ReopenWithAnyShares(n)
 	running.followOnce(4, "lacks the transactions", nodeURL(t, n))
 	running.expectStatus(4, "ALERT turned_back")
 	stopped.followOnce(0, "following a service", nodeURL(t, n))
@@ -172,7 +172,7 @@ func TestNoRollbackPastUnattendedRecovery(t *testing.T) {
 	previous := fixture.Save(t, "previous.pem", s.Cert)
 	s.unattended = true
 	n := s.TryRecover(s.first.Files())
-	s.Learn(n)
+	s.ReadIdentity(n)
 	s.WaitOpen()
 	writeValues(s.Service, n)
 	o.followOnce(3, "members have not opened by vote", nodeURL(t, n))
@@ -184,9 +184,9 @@ func TestNoRollbackPastUnattendedRecovery(t *testing.T) {
 	o.expectCommand(4, known, append(o.rootsCheckArgs(s.Service, n), "--memory", root)...)
 	o.expectCommand(4, known, "recover", "plan", s.first.Files().Ledger, "--service-cert", previous,
 		"--at-least", o.file("copy"))
-	s.ReopenWith(n)
+	s.ReopenWithAnyShares(n)
 	end := writeValues(s.Service, n)
-	for _, cert := range [][]byte{s.Cert, s.Past[0]} {
+	for _, cert := range [][]byte{s.Cert, s.CertHistory[0]} {
 		fixture.Write(t, o.file("cert.pem"), cert)
 		o.followOnce(4, known, nodeURL(t, n))
 		o.expectStatus(4, "ALERT turned_back")
@@ -220,8 +220,8 @@ func TestFollowerResumesAfterSnapshotOnlyRecovery(t *testing.T) {
 	cutLedger(t, before, name.Seqno)
 	exact.followOnce(0, fmt.Sprintf(".%d ", name.Seqno), before)
 
-	n = s.Recover(drill.Copy{Snapshots: n.Files().Snapshots})
-	s.ReopenWith(n)
+	n = s.Recover(drill.NodeFiles{Snapshots: n.Files().Snapshots})
+	s.ReopenWithAnyShares(n)
 	end := writeValues(s, n)
 	exact.expectCommand(0, "the service continues the ledger", exact.rootsCheckArgs(s, n)...)
 	further.followOnce(4, "lacks the transactions", nodeURL(t, n))

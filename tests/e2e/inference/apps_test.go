@@ -41,12 +41,12 @@ func (w *testService) runLoanSample() protocol.Claims {
 	w.deploy("loan-risk", loanRisk(w), terms)
 	w.expectRefused(w.send("user0", "POST /v2/models/loan-risk/infer", request), 403, "may not use")
 
-	w.send("user0", "PUT /loans/1", loan).Must(200).At("granted", "decision")
+	w.send("user0", "PUT /loans/1", loan).Must(200).HasValue("granted", "decision")
 	for _, bank := range []string{"user1", "user2"} {
 		w.send(bank, "PUT /debts/c", `{"debt":70000,"late_payments":0}`).Must(204)
 	}
-	answer := w.send("user0", "PUT /loans/2", loan).Must(200).At("declined", "decision").
-		At("the debts at all banks are high for the income", "reason")
+	answer := w.send("user0", "PUT /loans/2", loan).Must(200).HasValue("declined", "decision").
+		HasValue("the debts at all banks are high for the income", "reason")
 	w.send("user0", "PUT /loans/2", loan).Must(409)
 	w.send("user1", "GET /loans/2", "").Must(404)
 	runCommand(w, 0, "is valid", "receipt", "verify", saveFile(w, "a", answer.Body),
@@ -54,7 +54,7 @@ func (w *testService) runLoanSample() protocol.Claims {
 		saveFile(w, "c", w.Cert()), "--claims-file", saveFile(w, "d", w.send("user0", "GET /loans/2", "").Body))
 
 	var got records
-	w.send("member0", "GET /v2/models/loan-risk/records/"+answer.TxID().String(), "").Must(200).Into(&got)
+	w.send("member0", "GET /v2/models/loan-risk/records/"+answer.TxID().String(), "").Must(200).DecodeJSON(&got)
 	r := got.Records[0]
 	fixture.Equal(w, r.ClaimsDigest, answer.Str("inference"))
 	fixture.Equal(w, r.Endpoint, "PUT /app/loans/{id}")
@@ -126,7 +126,8 @@ func TestApplicationsBesideTheProtocol(t *testing.T) {
 		wg.Go(func() {
 			answer := w.send("", "POST /ask/kept?3", request)
 			var got records
-			w.send("user0", "GET /v2/models/kept/records/"+answer.TxID().String(), "").Into(&got)
+			w.send("user0", "GET /v2/models/kept/records/"+answer.TxID().String(), "").
+				DecodeJSON(&got)
 			if len(got.Records) != 3 ||
 				!strings.Contains(answer.Body, string(got.Records[2].Answer)) {
 				t.Errorf("%s is recorded as %s", answer.Body, got)

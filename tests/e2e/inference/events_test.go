@@ -45,7 +45,7 @@ func TestAnAnswerOutlivesItsPrimaryAndItsModel(t *testing.T) {
 		return reply.Status != http.StatusServiceUnavailable
 	})
 	expectEqualExceptSalt(t, first.Claims, parseResponse(t, reply.Must(200).Body).Claims)
-	w.send("user1", toVerify, verifyRequest(t, request, first.Proof)).Is(`{"verified":true}`)
+	w.send("user1", toVerify, verifyRequest(t, request, first.Proof)).IsJSON(`{"verified":true}`)
 
 	w.Pass(service.Action{Name: "trigger_ledger_rekey"})
 	for _, a := range []*protocol.Answer{first, parseResponse(t, w.send("user0", infer, request).Must(200).Body)} {
@@ -68,7 +68,7 @@ func TestAnAnswerOutlivesItsPrimaryAndItsModel(t *testing.T) {
 	w.expectRefused(w.send("user1", read, ""), 404, "no model")
 	w.vote("risk", loanRisk(t), service.Args{"auditors": auditors, "standby": true})
 	var got records
-	w.send("user1", read, "").Must(200).Into(&got)
+	w.send("user1", read, "").Must(200).DecodeJSON(&got)
 	fixture.Equal(t, string(got.Records[0].Request), request)
 	w.expectRefused(w.send("user0", "POST /v2/models/risk/versions/"+first.Version+"/infer",
 		request), 403,
@@ -94,7 +94,7 @@ func TestAnApplicationThatKnowsNoModels(t *testing.T) {
 			}
 		},
 	})
-	w.send("", "POST /note", strings.Repeat("a", 32)).Must(200).At("undefined", "concordat")
+	w.send("", "POST /note", strings.Repeat("a", 32)).Must(200).HasValue("undefined", "concordat")
 	w.deploy("risk", loanRisk(t), service.Args{"anyone": true})
 	genuine := w.send("", infer, request).Must(200).Body
 	t.Run("claims", func(t *testing.T) { w.on(t).checkChosenClaims(genuine) })
@@ -126,14 +126,14 @@ func (w *testService) checkChosenClaims(genuine string) {
 			saveFile(w, "r", request),
 			saveFile(w, "a", fixture.Must(a.MarshalJSON())(w)),
 			"--claims-file", filepath.Join(w.TempDir(), "claims"))
-		w.send("", toVerify, verifyRequest(w, request, a.Proof)).At(false, "verified")
+		w.send("", toVerify, verifyRequest(w, request, a.Proof)).HasValue(false, "verified")
 	}
 }
 
 func (w *testService) checkHTTP2() {
 	client := w.HTTP("", func(t *http.Transport) { t.ForceAttemptHTTP2 = true })
 	ask := func(path, body string) *service.Reply {
-		return service.Ask(w, client, http.MethodPost,
+		return service.Send(w, client, http.MethodPost,
 			"https://"+service.Addresses(w, w.at.Dir)["two"]+path, nil, body)
 	}
 	ask("/app/v2/models/risk/infer", request).Must(200).Contains(`"receipt":{"cert"`)

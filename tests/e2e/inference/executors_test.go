@@ -40,7 +40,8 @@ func TestAnswersOfTheFirstExecutorOutliveANewVote(t *testing.T) {
 			"--claims-file", saveFile(t, "claims", ""))
 		r := fixture.Must(protocol.ParseRequest([]byte(zeros), ""))(t)
 		r.Proof = parseResponse(t, answer).Proof
-		w.send("user0", "POST /v2/models/m/verify", string(r.JSON())).Must(200).At(true, "verified")
+		w.send("user0", "POST /v2/models/m/verify", string(r.JSON())).Must(200).HasValue(true,
+			"verified")
 	}
 
 	propose := []string{"model", "propose", model, "--licence", "MIT"}

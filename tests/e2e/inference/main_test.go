@@ -92,7 +92,7 @@ func (w *testService) send(who, what, body string, header ...string) *service.Re
 	for i := 0; i < len(header); i += 2 {
 		h.Set(header[i], header[i+1])
 	}
-	return service.Ask(w, w.HTTP(who), method, w.at.URL+"/app"+path, h, body)
+	return service.Send(w, w.HTTP(who), method, w.at.URL+"/app"+path, h, body)
 }
 
 // expectRefused checks for an error in the protocol's form.
@@ -127,7 +127,7 @@ func fetchReceipt(t testing.TB, cert []byte, url, query string) string {
 	t.Helper()
 	var r *service.Reply
 	service.Wait(t, "the receipt of "+query, func() bool {
-		r = service.Ask(t, service.HTTP(t, cert, nil), http.MethodGet,
+		r = service.Send(t, service.HTTP(t, cert, nil), http.MethodGet,
 			url+"/node/receipt?transaction_id="+query, nil, "")
 		return r.Status == http.StatusOK
 	})

@@ -29,7 +29,7 @@ func TestTheProtocolThroughABackup(t *testing.T) {
 	w := startService(t, service.Options{Nodes: 2, Users: 3,
 		Adjust: func(_ int, config map[string]any) {
 			for name := range service.Interfaces(config) {
-				service.Object(service.Interfaces(config), name)["forwarding_timeout_ms"] = 1
+				service.ConfigObject(service.Interfaces(config), name)["forwarding_timeout_ms"] = 1
 			}
 		}})
 	for _, what := range []string{"GET /v2", "GET /v2/health/live", infer} {
@@ -166,19 +166,19 @@ func (w *testService) checkBinaryTensors() {
 		`"shape":[1,3],"parameters":{"binary_data_size":12}}]}`
 	body := head + string(tensor.Vector[float32](0.25, 1.5, 2).Bytes())
 	r := w.send("user0", infer, body, protocol.HeaderLength, fmt.Sprint(len(head))).Must(200).
-		Has("content-type", "application/octet-stream").Contains(`"receipt":{"cert"`)
+		HasHeader("content-type", "application/octet-stream").Contains(`"receipt":{"cert"`)
 	got := parseResponse(w, r.Body)
-	r.Has(protocol.HeaderLength, protocol.JSONLength([]byte(r.Body)))
+	r.HasHeader(protocol.HeaderLength, protocol.JSONLength([]byte(r.Body)))
 
 	later := w.send("user0", infer, `{"parameters":{"receipt":"later"},`+request[1:]).Must(200)
-	later.At(later.TxID().String(), "parameters", "transaction_id").At(nil, "receipt")
+	later.HasValue(later.TxID().String(), "parameters", "transaction_id").HasValue(nil, "receipt")
 	a := parseClaims(w, got.Claims)
 	b := parseClaims(w, later.Str("parameters", "claims"))
 	if a.Input != b.Input || a.Output != b.Output || a.Salt == b.Salt {
 		w.Errorf("binary: %s\nJSON: %s", a, b)
 	}
 	raw := w.send("user0", infer, body[len(head):], protocol.HeaderLength, "0").Must(200).
-		Has("content-type", "application/octet-stream")
+		HasHeader("content-type", "application/octet-stream")
 	fixture.Equal(w, parseClaims(w, parseResponse(w, raw.Body).Claims).Input, a.Input,
 		"a raw request")
 	claims := filepath.Join(w.TempDir(), "claims")
@@ -197,22 +197,24 @@ func (w *testService) checkVerifyEndpoint() {
 	verify := func(who, request string, p protocol.Proof) *service.Reply {
 		return w.send(who, toVerify, verifyRequest(w, request, p))
 	}
-	verify("user0", request, genuine.Proof).Is(`{"verified":true}`)
-	verify("user1", request, genuine.Proof).Is(`{"verified":true}`)
+	verify("user0", request, genuine.Proof).IsJSON(`{"verified":true}`)
+	verify("user1", request, genuine.Proof).IsJSON(`{"verified":true}`)
 	w.expectRefused(verify("user2", request, genuine.Proof), 403, "may not use")
 	w.expectRefused(verify("", request, genuine.Proof), 401, "credentials")
 	w.expectRefused(verify("user1", request, protocol.Proof{Claims: genuine.Claims}), 400, "transaction_id")
 	w.expectRefused(verify("user1", request, protocol.Proof{}), 400, "claims")
-	verify("user1", strings.Replace(request, "1.5", "1.6", 1), genuine.Proof).At(false, "verified")
+	verify("user1", strings.Replace(request, "1.5", "1.6", 1), genuine.Proof).HasValue(false,
+		"verified")
 
 	// A right guess of an output and a wrong one get the same answer.
 	const unknown = `{"verified":false,"reason":"the transaction has no inference with these claims"}`
 	right := withChangedClaims(w, genuine, func(c *protocol.Claims) {
 		c.Salt = strings.Repeat("0", 32)
 	})
-	verify("user1", request, right.Proof).Is(unknown)
-	verify("user1", request, forgeResponse(w, text).Proof).Is(unknown)
-	verify("user1", request, protocol.Proof{Claims: genuine.Claims, Transaction: "2.1"}).Is(unknown)
+	verify("user1", request, right.Proof).IsJSON(unknown)
+	verify("user1", request, forgeResponse(w, text).Proof).IsJSON(unknown)
+	verify("user1", request, protocol.Proof{Claims: genuine.Claims, Transaction: "2.1"}).
+		IsJSON(unknown)
 
 	ask := func(code int, words, who, answer string) {
 		w.Helper()
@@ -263,7 +265,7 @@ func (w *testService) checkRecords() {
 	answer := w.send("user0", infer, request).Must(200)
 	tx := answer.TxID().String()
 	var got records
-	w.send("user1", "GET /v2/models/risk/records/"+tx, "").Must(200).Into(&got)
+	w.send("user1", "GET /v2/models/risk/records/"+tx, "").Must(200).DecodeJSON(&got)
 	r := got.Records[0]
 	fixture.Equal(w, string(r.Request), request)
 	fixture.Equal(w, r.Caller.ID, w.id("user0"))
@@ -280,7 +282,7 @@ func (w *testService) checkRecords() {
 	service.Wait(w, "the index", func() bool {
 		var list struct{ Transactions []string }
 		w.send("user1", fmt.Sprint("GET /v2/models/risk/records?from=", answer.TxID().Seqno), "").
-			Must(200).Into(&list)
+			Must(200).DecodeJSON(&list)
 		return slices.Equal(list.Transactions, []string{tx})
 	})
 
@@ -288,7 +290,7 @@ func (w *testService) checkRecords() {
 	w.expectRefused(w.send("user1", "GET /v2/models/quiet/records/"+tx, ""), 404, "did not ask")
 	tx = w.send("", "POST /v2/models/quiet/infer", request).Must(200).TxID().String()
 	got = records{}
-	w.send("user1", "GET /v2/models/quiet/records/"+tx, "").Must(http.StatusOK).Into(&got)
+	w.send("user1", "GET /v2/models/quiet/records/"+tx, "").Must(http.StatusOK).DecodeJSON(&got)
 	if r := got.Records[0]; r.Request != nil || r.Answer != nil {
 		w.Errorf("tensors were recorded: %s", r)
 	}

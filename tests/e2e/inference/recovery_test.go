@@ -21,13 +21,13 @@ func TestARecoveredServiceGivesAndVerifiesTheSameAnswer(t *testing.T) {
 	n, model := s.Found(), loanRisk(t)
 	post := func(path, body string) (r *service.Reply) {
 		service.Wait(t, "the node has the model", func() bool {
-			r = service.Ask(t, service.HTTP(t, s.Cert, nil), http.MethodPost,
+			r = service.Send(t, service.HTTP(t, s.Cert, nil), http.MethodPost,
 				fixture.Must(n.URL())(t)+"/app/v2/models/risk/"+path, nil, body)
 			return r.Status != http.StatusServiceUnavailable
 		})
 		return r.Must(200)
 	}
-	s.Pass(n, s.Opening(), service.Action{Name: "set_model", Args: service.Args{
+	s.Pass(n, s.OpenAction(), service.Action{Name: "set_model", Args: service.Args{
 		"name": "risk", "digest": fmt.Sprintf("%x", sha256.Sum256(model)), "size": len(model),
 		"licence": "for tests", "anyone": true,
 	}})
@@ -41,7 +41,7 @@ func TestARecoveredServiceGivesAndVerifiesTheSameAnswer(t *testing.T) {
 	n = s.Recover(n.Files())
 	s.Reopen(n, s.Members[0])
 	expectEqualExceptSalt(t, first.Claims, parseResponse(t, post("infer", request).Body).Claims)
-	post("verify", verifyRequest(t, request, first.Proof)).Is(`{"verified":true}`)
+	post("verify", verifyRequest(t, request, first.Proof)).IsJSON(`{"verified":true}`)
 	url := fixture.Must(n.URL())(t)
 	verifyInferenceReceipt(t, s.Cert, fetchReceipt(t, s.Cert, url, first.Transaction), first.Claims)
 }

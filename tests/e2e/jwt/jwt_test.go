@@ -62,7 +62,7 @@ const jwkPath = "/gov/service/jwk?api-version=2024-07-01"
 // pollJWKs repeats the request until the response is as expected.
 func (w *testService) pollJWKs(what string, ok func(s *jwkStatus) bool) {
 	w.Helper()
-	service.Until(w, what, func() error {
+	service.RetryUntil(w, what, func() error {
 		var s jwkStatus
 		if w.Get(w.node, jwkPath, &s); !ok(&s) {
 			return fmt.Errorf("%+v", s)
@@ -152,8 +152,8 @@ func TestKeysFollowTheIssuer(t *testing.T) {
 	if m := w.metrics(); m.Failures == 0 || m.Successes < 2 || m.Attempts < m.Failures+m.Successes {
 		t.Errorf("metrics %+v", m)
 	}
-	w.Says(w.node, "the token keys of an issuer were not refreshed")
-	w.Says(w.node, "answered 503")
+	w.WaitLogLine(w.node, "the token keys of an issuer were not refreshed")
+	w.WaitLogLine(w.node, "answered 503")
 	w.issuer.setUnavailable(false)
 	w.waitRefreshError("")
 

@@ -95,7 +95,7 @@ func (s *testService) send(url string, r request) *response {
 	if r.jwt {
 		header.Set("authorization", "Bearer "+token())
 	}
-	a := service.Ask(s, s.conn(r.as), r.method, url+s.expandPlaceholders(r.path), header,
+	a := service.Send(s, s.conn(r.as), r.method, url+s.expandPlaceholders(r.path), header,
 		string(s.body(r)))
 	return &response{a.Status, a.Header, []byte(a.Body)}
 }

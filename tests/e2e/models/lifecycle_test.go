@@ -107,12 +107,12 @@ func TestARetiredNodeStaysUntilItsModelIsCopied(t *testing.T) {
 		s.Get(n, "/node/network/removable_nodes", &list)
 		return bytes.Contains(list, []byte(old.ID))
 	}
-	s.Says(n, "cannot copy the file of a model")
+	s.WaitLogLine(n, "cannot copy the file of a model")
 	service.Wait(t, "the retired node has to stay", func() bool {
 		if removable() {
 			t.Fatal("the only node with the file is removable")
 		}
-		return len(s.Lines(n, "have to stay for now")) > 0
+		return len(s.LogLines(n, "have to stay for now")) > 0
 	})
 	fixture.Check(t, os.Remove(folder))
 	service.Wait(t, "the retired node is removable", removable)
@@ -173,7 +173,7 @@ func TestWrongFilesAndStrangersAreRefused(t *testing.T) {
 	expectExit(t, 1, "Only active members", commandAs(s, "user1", n, "model", "upload", m.path)...)
 	expectExit(t, 2, "--name", "model", "propose", m.path, "--licence", "MIT", "--name", "a/b")
 	for who, status := range map[string]int{"": http.StatusUnauthorized, "user1": http.StatusForbidden} {
-		service.Ask(t, s.HTTP(who), http.MethodPut, n.URL+m.uploadPath("risk")+"?offset=0", nil,
+		service.Send(t, s.HTTP(who), http.MethodPut, n.URL+m.uploadPath("risk")+"?offset=0", nil,
 			string(m.bytes[:100])).Must(status)
 	}
 	err := s.As("user0", n).UploadModel(t.Context(), "risk", m.digest, bytes.NewReader(other.bytes),
@@ -184,11 +184,11 @@ func TestWrongFilesAndStrangersAreRefused(t *testing.T) {
 	waitModelFiles(t, n.Dir, 0)
 
 	// The owner's upload is interrupted, and the command goes on with it.
-	service.Ask(t, s.HTTP("user0"), http.MethodPut, n.URL+m.uploadPath("risk")+"?offset=0", nil,
-		string(m.bytes[:100])).Must(http.StatusOK).Is(`{"state":"receiving","received":100}`)
+	service.Send(t, s.HTTP("user0"), http.MethodPut, n.URL+m.uploadPath("risk")+"?offset=0", nil,
+		string(m.bytes[:100])).Must(http.StatusOK).IsJSON(`{"state":"receiving","received":100}`)
 	expectExit(t, 0, "is ready", commandAs(s, "user0", n, "model", "upload", m.path)...)
 	m.expectInference(t, s.Client(n), "risk", 1)
-	service.Ask(t, s.HTTP(""), http.MethodGet, n.URL+"/app/keys", nil, "").
+	service.Send(t, s.HTTP(""), http.MethodGet, n.URL+"/app/keys", nil, "").
 		Must(http.StatusInternalServerError)
 	if log := s.NodeLog(n); strings.Contains(log, "Nonsense") {
 		t.Errorf("the log tells what is in a model:\n%s", log)
@@ -202,7 +202,7 @@ func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 		"./node/cmd/concordat"))(t)
 	rules := fixture.Must(exec.Command(released, "gov", "constitution").Output())(t)
 	s := service.Start(t, service.Options{
-		Nodes: 1, Binary: released, Later: service.Binary(t),
+		Nodes: 1, Binary: released, JoinerBinary: service.Binary(t),
 		Constitution: []string{string(rules), constitution.Virtual().Text},
 	})
 	m, old := newModel(t, "risk", "Gather", 1), s.Leader()
@@ -242,13 +242,13 @@ func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 // checkInferenceReceipts asks the model risk at one node, and checks the receipts that another
 // makes.
 func checkInferenceReceipts(t *testing.T, s *service.Service, asked, other *sandbox.Node) {
-	answer := service.Ask(t, s.HTTP(""), http.MethodPost, asked.URL+"/app/v2/models/risk/infer", nil,
+	answer := service.Send(t, s.HTTP(""), http.MethodPost, asked.URL+"/app/v2/models/risk/infer", nil,
 		`{"inputs":[{"name":"x","datatype":"INT64","shape":[1],"data":[3]}]}`).Must(http.StatusOK)
 	claims := fixture.Save(t, "claims.json", answer.Str("parameters", "claims"))
 	for _, format := range []string{"", "&format=cose"} {
 		var r *service.Reply
 		service.Wait(t, "the receipt", func() bool {
-			r = service.Ask(t, s.HTTP(""), http.MethodGet,
+			r = service.Send(t, s.HTTP(""), http.MethodGet,
 				other.URL+"/node/receipt?transaction_id="+answer.TxID().String()+format, nil, "")
 			return r.Status == http.StatusOK
 		})

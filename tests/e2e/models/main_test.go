@@ -70,7 +70,7 @@ func (m *model) expectInference(t testing.TB, c *client.Client, name string, ste
 		Version string `json:"model_version"`
 		Outputs []struct{ Data []float32 }
 	}
-	service.Until(t, "model "+name+" answers", func() error {
+	service.RetryUntil(t, "model "+name+" answers", func() error {
 		c.Close() // a session that forwarded a request sends its reads to the primary, too
 		if err := c.GetJSON(t.Context(), "/app/v2/models/"+name, new(any)); err != nil {
 			return err
@@ -95,7 +95,7 @@ func (m *model) expectInference(t testing.TB, c *client.Client, name string, ste
 // them.
 func waitModelFiles(t testing.TB, dir string, count int) (files []string) {
 	t.Helper()
-	service.Until(t, fmt.Sprintf("%s has %d models", dir, count), func() error {
+	service.RetryUntil(t, fmt.Sprintf("%s has %d models", dir, count), func() error {
 		files = fixture.Must(filepath.Glob(filepath.Join(dir, "models", "*")))(t)
 		if len(files) != count || slices.ContainsFunc(files, func(name string) bool {
 			return !strings.HasSuffix(name, ".sealed")

@@ -37,7 +37,7 @@ func TestModelsAreRestoredFromABackup(t *testing.T) {
 	}
 	kept, lost := newModel(t, "kept", "Gather", 1), newModel(t, "lost", "Gather", 2)
 	first := s.Found()
-	s.Pass(first, s.Opening(), kept.voteAction("kept"), lost.voteAction("lost"),
+	s.Pass(first, s.OpenAction(), kept.voteAction("kept"), lost.voteAction("lost"),
 		newModel(t, "unsent", "Gather", 3).voteAction("unsent"))
 	fixture.Check(t, errors.Join(
 		os.WriteFile(member+"_cert.pem", fixture.File(t, s.File("member0_cert.pem")), 0o600),
@@ -73,9 +73,9 @@ func TestModelsAreRestoredFromABackup(t *testing.T) {
 	expectExit(t, 0, "models, proven", append(whole, "--models", filepath.Join(local, "models"))...)
 
 	// Only the second node of the recovery has the folder, and one file is lost everywhere.
-	n := s.Recover(drill.Copy{Ledger: filepath.Join(restored, "ledger")})
+	n := s.Recover(drill.NodeFiles{Ledger: filepath.Join(restored, "ledger")})
 	folders = []string{filepath.Join(restored, "models")}
-	second := s.Add(n, drill.Copy{})
+	second := s.Add(n, drill.NodeFiles{})
 	s.Reopen(n, s.Members[0])
 	for _, n := range s.Live() {
 		kept.expectInference(t, fixture.Must(n.Client())(t), "kept", 1)

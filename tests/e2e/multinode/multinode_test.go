@@ -81,11 +81,11 @@ func TestNodesDieAndAreReplaced(t *testing.T) {
 
 	// A new node starts in the dead one's directory and fetches only new entries.
 	reborn := w.replace(leader, func(dir string) { w.copyLedger(leader, dir) })
-	w.Says(reborn, "files of the ledger directory are used as they are")
-	w.Says(reborn, "this node is part of the service")
+	w.WaitLogLine(reborn, "files of the ledger directory are used as they are")
+	w.WaitLogLine(reborn, "this node is part of the service")
 	w.Write(w.Leader(), 5)
 	w.ReadAll()
-	service.SameFiles(w, w.Nodes())
+	service.CompareLedgerFiles(w, w.Nodes())
 
 	// A backup dies. Its replacement finds a directory full of wrong files.
 	backup := w.Backups()[0]
@@ -93,14 +93,14 @@ func TestNodesDieAndAreReplaced(t *testing.T) {
 	troubled := w.replace(backup, func(dir string) { w.plantDamagedFiles(backup, dir) })
 	w.Write(w.Leader(), 5)
 	w.ReadAll()
-	service.SameFiles(w, w.Nodes())
+	service.CompareLedgerFiles(w, w.Nodes())
 	for _, words := range [][]string{
 		{"set aside", "notes.txt", "no ledger file"}, {"set aside", "folder", "no ledger file"},
 		{"set aside", "ledger_900-901.committed"},
 		{"set aside", ".committed", "does not fit the service's ledger"},
 		{"this node is part of the service"},
 	} {
-		w.Says(troubled, words...)
+		w.WaitLogLine(troubled, words...)
 	}
 	w.auditLedgers()
 }
@@ -143,7 +143,7 @@ func flipByte(t testing.TB, path string) {
 // it has the ledger.
 func (w *testService) addPendingNode() *sandbox.Node {
 	w.Helper()
-	n := w.Pending()
+	n := w.AddPending()
 	service.Wait(w, "the node that joins has the ledger", func() bool {
 		var lag struct {
 			Nodes []struct {
@@ -168,7 +168,8 @@ func TestDeadNodeIsNotTrusted(t *testing.T) {
 	w.Write(w.Leader(), 3)
 	n := w.addPendingNode()
 	w.Kill(n)
-	fixture.Fails(t, w.Cluster.Pass(t.Context(), sandbox.Replacement(n.ID, "", time.Now())...),
+	fixture.Fails(t, w.Cluster.Pass(t.Context(),
+		sandbox.ReplacementActions(n.ID, "", time.Now())...),
 		"ReconfigurationRefused", "members trust a node that just died")
 	w.Write(w.Leader(), 3)
 	w.ReadAll()
@@ -194,7 +195,7 @@ func TestDecisionsReachEveryNode(t *testing.T) {
 	// New certificates: every node shows its own.
 	before := map[string]time.Time{}
 	for _, n := range w.Nodes() {
-		before[n.ID] = service.Served(t, n.URL).NotAfter
+		before[n.ID] = service.ServedCert(t, n.URL).NotAfter
 	}
 	from := time.Now().Add(-time.Hour).UTC().Format("060102150405Z")
 	fixture.Check(t, w.PassAt(t.Context(), w.Backups()[0], service.Action{
@@ -203,7 +204,7 @@ func TestDecisionsReachEveryNode(t *testing.T) {
 	}))
 	for _, n := range w.Nodes() {
 		service.Wait(t, fmt.Sprintf("node %d shows a new certificate", n.Index), func() bool {
-			return !service.Served(t, n.URL).NotAfter.Equal(before[n.ID])
+			return !service.ServedCert(t, n.URL).NotAfter.Equal(before[n.ID])
 		})
 	}
 
@@ -225,7 +226,7 @@ func TestDecisionsReachEveryNode(t *testing.T) {
 	}
 	w.Write(w.Leader(), 5)
 	w.ReadAll()
-	service.SameFiles(w, w.Nodes())
+	service.CompareLedgerFiles(w, w.Nodes())
 	w.auditLedgers()
 }
 
@@ -233,14 +234,14 @@ func (w *testService) expectCleanExit(n *sandbox.Node) {
 	w.Helper()
 	fixture.Check(w, syscall.Kill(n.PID(), syscall.SIGTERM))
 	<-n.Exited()
-	fixture.Works(w, n.Err(), "node", n.Index, "ended badly")
+	fixture.NoError(w, n.Err(), "node", n.Index, "ended badly")
 }
 
 // waitRemovable waits until a node is listed as one that may be stopped. It still runs, and knows
 // less of the service than the others.
 func (w *testService) waitRemovable(n *sandbox.Node) {
 	w.Helper()
-	service.Until(w, fmt.Sprintf("node %d becomes removable", n.Index), func() error {
+	service.RetryUntil(w, fmt.Sprintf("node %d becomes removable", n.Index), func() error {
 		leader, err := w.Cluster.Leader(w.Context())
 		if err != nil || leader.ID == n.ID {
 			return fmt.Errorf("no other node leads: %w", err)
@@ -264,13 +265,13 @@ func TestNodesJoinOverHTTP2(t *testing.T) {
 			i.(map[string]any)["app_protocol"] = "HTTP2"
 		}
 		if through != "" {
-			service.Object(config, "command", "join")["target_rpc_address"] =
+			service.ConfigObject(config, "command", "join")["target_rpc_address"] =
 				strings.TrimPrefix(through, "https://")
 		}
 	}})
 	w.Write(w.Leader(), 3)
 	through = w.Backups()[0].URL
-	w.Says(w.Join(), "asking the primary")
+	w.WaitLogLine(w.Join(), "asking the primary")
 	w.ReadAll()
 }
 
@@ -282,7 +283,7 @@ func TestAllNodesAreReplaced(t *testing.T) {
 		config["snapshots"] = map[string]any{"tx_count": 20}
 		config["ledger"] = map[string]any{"chunk_size": "100KB"}
 		if node == 3 || node == 4 {
-			service.Object(config, "command", "join")["fetch_ledger"] = false
+			service.ConfigObject(config, "command", "join")["fetch_ledger"] = false
 		}
 	}})
 	// A long ledger with a small state: the same value again and again.

@@ -13,7 +13,7 @@ import (
 func (w *testService) stopNode(n *sandbox.Node) []string {
 	w.Helper()
 	w.expectCleanExit(n)
-	return w.Lines(n, "level=ERROR", "ends the quorum")
+	return w.LogLines(n, "level=ERROR", "ends the quorum")
 }
 
 func TestNodeWarnsWhenItsStopBreaksQuorum(t *testing.T) {
@@ -21,7 +21,7 @@ func TestNodeWarnsWhenItsStopBreaksQuorum(t *testing.T) {
 	backups := w.Backups()
 	fixture.Equal(t, len(w.stopNode(backups[0])), 0, "errors of a node that leaves a quorum")
 	fixture.Equal(t, len(w.stopNode(backups[1])), 1, "errors of the next one")
-	w.Says(backups[1], "1 of 3 voters would be left, and the quorum is 2")
+	w.WaitLogLine(backups[1], "1 of 3 voters would be left, and the quorum is 2")
 }
 
 const slowApp = `export function slow() {
@@ -41,5 +41,5 @@ func TestBackupWaitsForABusyPrimary(t *testing.T) {
 			}
 		}})
 	overHTTP2 := s.HTTP("", func(tr *http.Transport) { tr.ForceAttemptHTTP2 = true })
-	service.Ask(t, overHTTP2, http.MethodPost, s.Backups()[0].URL+"/app/slow", nil, "").Must(200)
+	service.Send(t, overHTTP2, http.MethodPost, s.Backups()[0].URL+"/app/slow", nil, "").Must(200)
 }

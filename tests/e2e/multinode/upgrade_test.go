@@ -22,7 +22,7 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 		"./node/cmd/concordat"))(t)
 	rules := fixture.Must(exec.Command(released, "gov", "constitution").Output())(t)
 	w := startService(t, service.Options{
-		Nodes: 3, Binary: released, Later: service.Binary(t),
+		Nodes: 3, Binary: released, JoinerBinary: service.Binary(t),
 		Constitution: []string{string(rules), constitution.Virtual().Text},
 	})
 	w.Write(w.Leader(), 20)
@@ -38,7 +38,7 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 		})
 		old, n := w.Nodes()[i], w.addPendingNode()
 		w.runShell(next.Commands[0] + " --submit" + memberFlags)
-		fixture.Check(w, w.WaitPart(w.Context(), n))
+		fixture.Check(w, w.WaitPartOfNetwork(w.Context(), n))
 		w.Write(n, 5) // the old one still runs, but has no part in the service
 		w.Kill(old)
 		w.Write(w.Leader(), 5)
@@ -52,7 +52,7 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 	if out := w.runShell("concordat upgrade plan"); !strings.Contains(out, "The upgrade is complete.") {
 		t.Errorf("at the end the plan is\n%s", out)
 	}
-	service.SameFiles(w, w.Nodes())
+	service.CompareLedgerFiles(w, w.Nodes())
 	w.auditLedgers()
 }
 
@@ -66,7 +66,7 @@ func TestTheOnlyNodeIsReplaced(t *testing.T) {
 	if !strings.Contains(out, "is accepted") {
 		t.Errorf("the member reads %q", out)
 	}
-	fixture.Check(w, w.WaitPart(w.Context(), n))
+	fixture.Check(w, w.WaitPartOfNetwork(w.Context(), n))
 	service.Wait(w, "the old node may be stopped", func() bool {
 		var removable struct {
 			Nodes []struct {

@@ -66,9 +66,9 @@ func TestDocuments(t *testing.T) {
 // operations.
 func checkDocument(s *service.Service, name, path string, operations ...string) {
 	s.Helper()
-	r := service.Ask(s, s.HTTP(""), "GET", s.Nodes()[0].URL+path, nil, "").Must(200)
+	r := service.Send(s, s.HTTP(""), "GET", s.Nodes()[0].URL+path, nil, "").Must(200)
 	var doc map[string]any
-	r.Into(&doc)
+	r.DecodeJSON(&doc)
 	for _, problem := range findProblems(doc, operations) {
 		s.Errorf("%s: %s", name, problem)
 	}

@@ -70,7 +70,7 @@ func (w *testService) writeAndDelete(count int) {
 		if i%7 == 6 {
 			verb, value = http.MethodDelete, ""
 		}
-		w.last = fixture.Must(service.Committed(w.Context(), c, verb, "/app/r/"+key, value))(w)
+		w.last = fixture.Must(service.SendCommitted(w.Context(), c, verb, "/app/r/"+key, value))(w)
 		w.written[key] = append(w.written[key], committedWrite{w.last, value})
 	}
 }
@@ -98,7 +98,7 @@ func (w *testService) checkHistory(n *sandbox.Node) {
 	defer c.Close()
 	for key, want := range w.written {
 		var got []historicalValue
-		service.Until(w, fmt.Sprintf("node %d tells about %s", n.Index, key), func() error {
+		service.RetryUntil(w, fmt.Sprintf("node %d tells about %s", n.Index, key), func() error {
 			a, err := c.Do(w.Context(), http.MethodGet,
 				fmt.Sprintf("/app/writes/%s?to=%d", key, w.last.Seqno), nil, nil)
 			if err == nil && a.Status != http.StatusOK {
@@ -119,7 +119,7 @@ func (w *testService) checkHistory(n *sandbox.Node) {
 			told = append(told, committedWrite{id, v})
 			w.verifyReceipt(p, id, cert)
 		}
-		fixture.Alike(w, told, want, "node", n.Index, "about", key)
+		fixture.SlicesEqual(w, told, want, "node", n.Index, "about", key)
 	}
 }
 
@@ -149,7 +149,7 @@ func TestKeyHistory(t *testing.T) {
 		Service: service.Start(t, service.Options{
 			App: service.WriteApp(t, appJSON, appModule), Nodes: 3, ChunkSize: "20KB",
 			Adjust: func(_ int, config map[string]any) {
-				service.Object(config, "ledger")["state_directory"] = "state"
+				service.ConfigObject(config, "ledger")["state_directory"] = "state"
 			},
 		})}
 	rekey := service.Action{Name: "trigger_ledger_rekey"}
@@ -194,6 +194,6 @@ func (w *testService) checkWatermarks(n *sandbox.Node) {
 		!strings.HasPrefix(list[0].Watermark, fmt.Sprint(w.last.View, ".")) {
 		w.Errorf("the index is at %+v, the last write was %s", list, w.last)
 	}
-	service.Ask(w, w.HTTP("user0"), "GET", n.URL+"/app/globals", nil, "").
+	service.Send(w, w.HTTP("user0"), "GET", n.URL+"/app/globals", nil, "").
 		Text("undefined") // an endpoint that declares nothing sees no global that CCF has not
 }

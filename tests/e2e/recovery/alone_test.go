@@ -20,38 +20,38 @@ func TestFromASnapshotAlone(t *testing.T) {
 	s := newConsortium(t, 2, "", "", "")
 	s.Adjust = frequentSnapshots
 	first := openService(s, 1)
-	s.Load(first, 5)
+	s.WriteValues(first, 5)
 	s.Pass(first, rekey)
-	s.Load(first, 40)
+	s.WriteValues(first, 40)
 	first.Kill()
 	left := extractNewestSnapshot(t, first)
 	name, _ := snapshot.ParseName(filepath.Base(left))
-	s.Lose(name.Seqno)
+	s.ForgetWritesAfter(name.Seqno)
 	forgotten := s.Written()[0].ID
 	if len(s.Written()) < 6 {
 		t.Fatalf("%s is from before the rekey", left)
 	}
 
-	n := s.Recover(drill.Copy{Snapshots: filepath.Dir(left)})
+	n := s.Recover(drill.NodeFiles{Snapshots: filepath.Dir(left)})
 	fixture.Contains(t, n.Log(), "everything after it is lost")
 	fixture.Fails(t, s.TryPass(n, drill.Action{
 		Name: "set_recovery_threshold", Args: map[string]any{"recovery_threshold": 1},
 	}), "snapshot alone", "another proposal")
 	checkEarlyJoin(s, n)
 	s.Reopen(n, s.Members[0], s.Members[2])
-	s.ReadNow(n)
+	s.CheckLatestValues(n)
 	before := len(s.Written())
-	s.Load(n, 10)
+	s.WriteValues(n, 10)
 	n.WaitError("/node/receipt?transaction_id="+forgotten.String(),
 		"the service was recovered from a snapshot")
-	late := s.Add(n, drill.Copy{})
+	late := s.Add(n, drill.NodeFiles{})
 	for _, n := range s.Live() {
-		s.ReadNow(n)
-		s.Unmarked(n)
+		s.CheckLatestValues(n)
+		s.WaitNoRecoveryFiles(n)
 		expectIndexedWrites(t, n, s.Written()[before:])
 	}
-	s.Prove(n, s.Written()[before:], findPython(t))
-	late.WaitFrom(name.Seqno + 1)
+	s.VerifyWrites(n, s.Written()[before:], findPython(t))
+	late.WaitLedgerFrom(name.Seqno + 1)
 	s.Pass(n, removeNodeAction(n))
 	late.WaitRemovable(n)
 	n.Stop()
@@ -60,12 +60,12 @@ func TestFromASnapshotAlone(t *testing.T) {
 	s.Backup(late.Files().Ledger, late.Files().Snapshots)
 
 	// The next disaster may come before there is another snapshot.
-	again := s.Recover(drill.Copy{
+	again := s.Recover(drill.NodeFiles{
 		Ledger: late.Files().Ledger, Snapshots: filepath.Dir(left),
 	})
 	checkEarlyJoin(s, again)
 	s.Reopen(again, s.Members[1], s.Members[2])
-	s.ReadNow(again)
+	s.CheckLatestValues(again)
 	expectIndexedWrites(t, again, s.Written()[before:])
 }
 
@@ -79,7 +79,7 @@ func checkEarlyJoin(s *drill.Service, via *drill.Node) {
 		"join": map[string]any{
 			"target_rpc_address": strings.TrimPrefix(url, "https://"), "retry_timeout": "200ms",
 		},
-	}, drill.Copy{})
+	}, drill.NodeFiles{})
 	early.WaitLog("should be part of network to accept new nodes")
 	early.Kill()
 }
@@ -92,14 +92,14 @@ func TestIntoANewFolder(t *testing.T) {
 	first := killedService(s, 40)
 	old := first.Files().Ledger
 	whole := fixture.Must(chunk.DirOptions{CommittedOnly: true}.Open(old))(t)
-	mistyped := s.TryRecover(drill.Copy{
+	mistyped := s.TryRecover(drill.NodeFiles{
 		Snapshots: first.Files().Snapshots, ReadOnly: []string{t.TempDir()},
 	})
-	fixture.Contains(t, mistyped.Refused(), "name the folder of the ledger")
-	s.Lose(whole.Last())
-	n := s.Recover(drill.Copy{ReadOnly: []string{old}})
+	fixture.Contains(t, mistyped.WaitFailure(), "name the folder of the ledger")
+	s.ForgetWritesAfter(whole.Last())
+	n := s.Recover(drill.NodeFiles{ReadOnly: []string{old}})
 	s.Reopen(n, s.Members[0])
-	s.ReadNow(n)
+	s.CheckLatestValues(n)
 }
 
 // extractNewestSnapshot moves the newest snapshot of a dead node to a folder of its own.
@@ -124,20 +124,20 @@ func TestAForgedSnapshotAlone(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newConsortium(t, 2, "", "", "")
-			s.Adjust, s.Deals = frequentSnapshots, deals
-			s.Load(openService(s, 1), 25)
+			s.Adjust, s.ForgesShares = frequentSnapshots, deals
+			s.WriteValues(openService(s, 1), 25)
 			s.KillAll()
 
-			n := s.TryRecover(drill.Copy{}) // the forged one is there
-			s.Learn(n)
+			n := s.TryRecover(drill.NodeFiles{}) // the forged one is there
+			s.ReadIdentity(n)
 			n.WaitState("PartOfPublicNetwork")
-			s.Decide(n)
+			s.VoteToOpen(n)
 			s.SubmitOwn(s.Members[0], n)
 			share := fixture.Must(s.Members[1].Share(n))(t)
 			if sub, err := s.Members[1].Submit(n, share); err == nil {
 				t.Errorf("the last share is accepted: %+v", sub)
 			}
-			if said := n.Refused(); !strings.Contains(said, "nobody gets the secrets") ||
+			if said := n.WaitFailure(); !strings.Contains(said, "nobody gets the secrets") ||
 				!strings.Contains(said, s.Forged().String()) {
 				t.Errorf("%s", said)
 			}
@@ -153,10 +153,10 @@ func TestAfterAPowerCut(t *testing.T) {
 	first := openService(s, 3)
 	second, behind := s.Nodes[1], s.Nodes[2]
 	s.Pass(first, unattended)
-	s.Load(first, 5)
-	behind.WaitWhole()
+	s.WriteValues(first, 5)
+	behind.WaitWholeLedger()
 	behind.Kill()
-	s.Load(s.Leader(), 5)
+	s.WriteValues(s.Leader(), 5)
 	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
 
@@ -174,25 +174,26 @@ func TestAfterAPowerCut(t *testing.T) {
 	if status, _ := early.Status(); status != "Recovering" {
 		t.Errorf("the service is %s with one node of three", status)
 	}
-	s.Past, s.Cert = s.Past[:len(s.Past)-1], lost // its identity is never used
+	s.CertHistory, s.Cert = s.CertHistory[:len(s.CertHistory)-1], lost // its identity is never used
 	m.own = addresses[1]
 	winner := s.TryRecover(first.Files())
 	givesWay := func(n *drill.Node) {
 		t.Helper()
-		if said := n.Refused(); !strings.Contains(said, addresses[1]+" goes on with the service") ||
+		if said := n.WaitFailure(); !strings.Contains(said,
+			addresses[1]+" goes on with the service") ||
 			!strings.Contains(said, "command Join") {
 			t.Errorf("it ends with: %s", said)
 		}
 	}
 	givesWay(early)
-	s.Learn(winner)
+	s.ReadIdentity(winner)
 	s.WaitOpen()
-	s.ReadNow(winner)
+	s.CheckLatestValues(winner)
 
 	m.own = addresses[2]
 	files := second.Files()
 	files.Identity = lost
 	givesWay(s.TryRecover(files))
 	m.own = ""
-	s.ReadNow(s.Add(winner, drill.Copy{}))
+	s.CheckLatestValues(s.Add(winner, drill.NodeFiles{}))
 }

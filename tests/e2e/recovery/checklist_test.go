@@ -139,7 +139,7 @@ func checkPublicState(t *testing.T, n *drill.Node, last ledger.TxID) {
 
 // countShares submits a wrong share. The right one before it is then forgotten too.
 func countShares(t *testing.T, s *drill.Service, n *drill.Node) {
-	s.Decide(n)
+	s.VoteToOpen(n)
 	const one = "1/2 recovery shares successfully submitted"
 	if sub := s.SubmitOwn(s.Members[0], n); sub.Message != one {
 		t.Errorf("%+v", sub)
@@ -160,8 +160,8 @@ func countShares(t *testing.T, s *drill.Service, n *drill.Node) {
 
 // checkReopened checks the result of a finished recovery. The node is stopped.
 func checkReopened(t *testing.T, s *drill.Service, n *drill.Node, dealt []byte) {
-	s.ReadNow(n)
-	s.Prove(n, s.Written(), "") // through the identity of the service before
+	s.CheckLatestValues(n)
+	s.VerifyWrites(n, s.Written(), "") // through the identity of the service before
 	if fresh, err := s.Members[0].Share(n); err != nil || bytes.Equal(fresh, dealt) {
 		t.Errorf("the shares are those of before, %v", err)
 	}

@@ -25,9 +25,9 @@ func TestAJoinerFindsForgedFiles(t *testing.T) {
 	fixture.Check(t, os.CopyFS(changed, os.DirFS(first.Files().Ledger)))
 	replaceInFiles(t, mustGlob(t, changed, "*.committed"), rule, otherRule)
 
-	n := s.Recover(drill.Copy{Ledger: first.Files().Ledger})
-	ledger := s.Add(n, drill.Copy{Ledger: changed})
-	snapshots := s.Add(n, drill.Copy{Snapshots: first.Files().Snapshots})
+	n := s.Recover(drill.NodeFiles{Ledger: first.Files().Ledger})
+	ledger := s.Add(n, drill.NodeFiles{Ledger: changed})
+	snapshots := s.Add(n, drill.NodeFiles{Snapshots: first.Files().Snapshots})
 	fixture.Contains(t, ledger.Log(), "does not fit the service's ledger")
 	if log := snapshots.Log(); !strings.Contains(log, "a snapshot cannot be used") ||
 		!strings.Contains(log, "catch-up: starting from a snapshot") {
@@ -36,7 +36,7 @@ func TestAJoinerFindsForgedFiles(t *testing.T) {
 	s.Reopen(n, s.Members[0])
 	for _, n := range s.Live() {
 		n.WaitState("PartOfNetwork")
-		s.ReadNow(n)
+		s.CheckLatestValues(n)
 		if text := fetchConstitution(t, s, n); !bytes.Contains(text, []byte(rule)) {
 			t.Errorf("%s has another constitution: %.300q", filepath.Base(n.Dir), text)
 		}
@@ -54,15 +54,15 @@ func TestAForgedSnapshotBringsItsSecret(t *testing.T) {
 		}
 	}
 	first := openService(s, 1)
-	s.Load(first, 30)
-	n := s.Join(first, drill.Copy{})
+	s.WriteValues(first, 30)
+	n := s.Join(first, drill.NodeFiles{})
 	s.Forge(n)
-	s.Plant(n)
+	s.PlantForgery(n)
 	s.Pass(first, drill.Trust(n.ID))
 	n.WaitState("PartOfNetwork")
-	s.Undeceived(n)
+	s.CheckForgeryIgnored(n)
 	fixture.Contains(t, n.Log(), `trying the next one, or else the whole ledger" file=snapshots/`+s.Forged().String())
-	s.ReadNow(n)
+	s.CheckLatestValues(n)
 }
 
 // removeNewerSnapshots removes the snapshots of a dead node that nodes would prefer.

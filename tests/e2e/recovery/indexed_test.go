@@ -36,14 +36,14 @@ func TestAnIndexAfterARecovery(t *testing.T) {
 	t.Setenv(withIndexEnv, "yes")
 	s := newConsortium(t, 1, "")
 	first := openService(s, 1)
-	s.Load(first, 30)
+	s.WriteValues(first, 30)
 	expectIndexedWrites(t, first, s.Written())
 	s.KillAll()
 	// read from its first entry on
-	n := s.Recover(drill.Copy{Ledger: first.Files().Ledger})
-	s.Add(n, drill.Copy{})
+	n := s.Recover(drill.NodeFiles{Ledger: first.Files().Ledger})
+	s.Add(n, drill.NodeFiles{})
 	s.Reopen(n, s.Members[0])
-	s.Load(n, 10)
+	s.WriteValues(n, 10)
 	for _, n := range s.Live() {
 		expectIndexedWrites(t, n, s.Written())
 	}

@@ -33,9 +33,9 @@ func openService(s *drill.Service, nodes int) *drill.Node {
 	s.Helper()
 	first := s.Found()
 	for range nodes - 1 {
-		s.Add(first, drill.Copy{})
+		s.Add(first, drill.NodeFiles{})
 	}
-	s.Pass(first, drill.App(), s.Opening())
+	s.Pass(first, drill.App(), s.OpenAction())
 	s.WaitOpen()
 	return first
 }
@@ -44,7 +44,7 @@ func openService(s *drill.Service, nodes int) *drill.Node {
 func killedService(s *drill.Service, writes int) *drill.Node {
 	s.Helper()
 	n := openService(s, 1)
-	s.Load(n, writes)
+	s.WriteValues(n, writes)
 	s.KillAll()
 	return n
 }
@@ -84,7 +84,7 @@ func hasFirstChunk(t *testing.T, dir string) bool {
 // findPython returns a Python with the public package ccf, "" if there is none.
 func findPython(t *testing.T) string {
 	t.Helper()
-	p := drill.Validator(fixture.Root(t))
+	p := drill.FindCCFPython(fixture.Root(t))
 	if p == "" {
 		t.Log("the public package ccf is not installed: tests/run/ccf-python installs it")
 	}
@@ -95,7 +95,7 @@ func findPython(t *testing.T) string {
 // ledger.
 func verifyReceiptsAndAudit(s *drill.Service, t *testing.T, n *drill.Node) {
 	s.Helper()
-	s.Prove(n, s.Written(), findPython(t))
+	s.VerifyWrites(n, s.Written(), findPython(t))
 	n.Stop()
 	auditLedgers(s, t, n)
 }
@@ -104,8 +104,8 @@ func verifyReceiptsAndAudit(s *drill.Service, t *testing.T, n *drill.Node) {
 func readEverywhere(s *drill.Service) {
 	s.Helper()
 	for _, n := range s.Live() {
-		s.ReadNow(n)
-		s.Unmarked(n)
+		s.CheckLatestValues(n)
+		s.WaitNoRecoveryFiles(n)
 	}
 }
 

@@ -24,7 +24,7 @@ func TestMembersRestoreKeysThatBlockOpening(t *testing.T) {
 				s.Pass(n, setMemberAction(m, key))
 				s.Activate(n)
 			}
-			s.Decide(n)
+			s.VoteToOpen(n)
 			s.SubmitOwn(s.Members[0], n)
 			s.SubmitOwn(s.Members[1], n)
 			n.WaitLog("members have to mend this")
@@ -33,8 +33,8 @@ func TestMembersRestoreKeysThatBlockOpening(t *testing.T) {
 				s.Activate(n)
 			}
 			s.WaitOpen()
-			s.ReadNow(n)
-			s.Prove(n, s.Written(), "")
+			s.CheckLatestValues(n)
+			s.VerifyWrites(n, s.Written(), "")
 			n.Stop()
 			auditLedgers(s, t, n)
 		})
@@ -55,7 +55,7 @@ func TestAMistakeInTheConfiguration(t *testing.T) {
 	first := killedService(s, 10)
 	s.Adjust = func(config map[string]any) { config["service_data_json_file"] = "missing.json" }
 	n := s.TryRecover(first.Files())
-	fixture.Contains(t, n.Refused(), "missing.json")
+	fixture.Contains(t, n.WaitFailure(), "missing.json")
 	expectLedgerUnchanged(s, first.Files().Ledger, n)
 }
 
@@ -77,7 +77,7 @@ func TestTheNewestSnapshotIsTheEnd(t *testing.T) {
 			fixture.Check(t, os.Link(path, filepath.Join(ledger, filepath.Base(path))))
 		}
 	}
-	n := s.Recover(drill.Copy{Ledger: ledger, Snapshots: first.Files().Snapshots})
+	n := s.Recover(drill.NodeFiles{Ledger: ledger, Snapshots: first.Files().Snapshots})
 	fixture.Contains(t, n.Log(), "is skipped", newest.String())
 }
 
@@ -100,9 +100,9 @@ func TestTwoRecoveriesOfNewFilesOnly(t *testing.T) {
 		}
 	}
 	first := openService(s, 1)
-	s.Load(first, 40)
-	late := s.Add(first, drill.Copy{})
-	s.Load(s.Leader(), 10)
+	s.WriteValues(first, 40)
+	late := s.Add(first, drill.NodeFiles{})
+	s.WriteValues(s.Leader(), 10)
 	if hasFirstChunk(t, late.Files().Ledger) {
 		t.Fatal("the node that joined has the whole ledger")
 	}
@@ -110,11 +110,11 @@ func TestTwoRecoveriesOfNewFilesOnly(t *testing.T) {
 		s.KillAll()
 		n = s.Recover(n.Files())
 		s.Reopen(n, s.Members[0])
-		s.ReadNow(n)
-		s.Load(n, 4)
+		s.CheckLatestValues(n)
+		s.WriteValues(n, 4)
 		if round == 1 {
 			list := s.Written() // the last ten are of all three services
-			s.Prove(n, list[len(list)-10:], "")
+			s.VerifyWrites(n, list[len(list)-10:], "")
 		}
 	}
 }

@@ -44,7 +44,7 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 	s := newConsortium(t, 2, "", "", "")
 	genuine := s.Binary
 	first := openService(s, 1)
-	s.Load(first, 4)
+	s.WriteValues(first, 4)
 	url := fixture.Must(first.URL())(t)
 	pinned := filepath.Join(s.Dir, "service.pin.json")
 	if code, out := service.Run(s, "attest", "verify", url, "--service-cert", s.CertFile(),
@@ -56,14 +56,15 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 	s.Binary = otherProgram(t, genuine)
 	his := s.Recover(first.Files())
 	s.Binary = genuine
-	known := s.Add(his, drill.Copy{})
+	known := s.Add(his, drill.NodeFiles{})
 	look := func(want int) {
 		t.Helper()
 		s.Leader()
 		url := fixture.Must(known.URL())(t)
 		code, out := service.Run(s, "attest", "verify", url,
 			"--recovered", "--service-cert", s.CertFile(), "--allow", "virtual", "--pin", pinned)
-		if code != want || want != cmdutil.ExitOK && !strings.Contains(out, cmdutil.Short(his.ID)) {
+		if code != want || want != cmdutil.ExitOK &&
+			!strings.Contains(out, cmdutil.ShortID(his.ID)) {
 			t.Errorf("before the vote: %d %s", code, out)
 		}
 	}
@@ -75,13 +76,13 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 		}) {
 		t.Errorf("the operator's program could take itself out of the tables, and nobody would miss it: %v, %v", list, err)
 	}
-	s.Decide(his)
+	s.VoteToOpen(his)
 	known.WaitStatus("WaitingForRecoveryShares")
 	refused := func() {
 		t.Helper()
 		s.Leader()
 		code, out := submitPinnedShare(s, pinned, s.Members[0], known)
-		if code != cmdutil.ExitRefused || !strings.Contains(out, cmdutil.Short(his.ID)) ||
+		if code != cmdutil.ExitRefused || !strings.Contains(out, cmdutil.ShortID(his.ID)) ||
 			!strings.Contains(out, "not submitted") {
 			t.Errorf("%d %s", code, out)
 		}
@@ -97,9 +98,9 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 	s.Abort()
 
 	n := s.Recover(first.Files())
-	known = s.Add(n, drill.Copy{})
+	known = s.Add(n, drill.NodeFiles{})
 	look(cmdutil.ExitOK)
-	s.Decide(n)
+	s.VoteToOpen(n)
 	known.WaitStatus("WaitingForRecoveryShares")
 	s.Leader()
 	for _, m := range s.Members[:2] {
@@ -108,5 +109,5 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 		}
 	}
 	s.WaitOpen()
-	s.ReadNow(n)
+	s.CheckLatestValues(n)
 }

@@ -17,9 +17,9 @@ func TestTwoDisasterRecoveries(t *testing.T) {
 	s := newConsortium(t, 2, "", "", "")
 	openService(s, 3)
 	for round := range 2 {
-		s.Load(s.Leader(), 25)
+		s.WriteValues(s.Leader(), 25)
 		survivor := s.Live()[round] // the second time a node that started from a snapshot
-		survivor.WaitWhole()
+		survivor.WaitWholeLedger()
 		s.KillAll()
 
 		n := s.Recover(survivor.Files())
@@ -30,12 +30,12 @@ func TestTwoDisasterRecoveries(t *testing.T) {
 		if log := n.Log(); strings.Contains(log, "no connection to another node") {
 			t.Errorf("it calls the nodes of the service that is gone:\n%s", log)
 		}
-		s.Add(n, drill.Copy{})
-		s.Add(n, drill.Copy{})
-		s.Load(s.Leader(), 10)
+		s.Add(n, drill.NodeFiles{})
+		s.Add(n, drill.NodeFiles{})
+		s.WriteValues(s.Leader(), 10)
 	}
 	readEverywhere(s)
-	s.Prove(s.Live()[2], s.Written(), findPython(t))
+	s.VerifyWrites(s.Live()[2], s.Written(), findPython(t))
 	auditLedgers(s, t, stopAll(s)...)
 }
 
@@ -47,9 +47,9 @@ func TestNodesJoinWhileItIsRecovered(t *testing.T) {
 
 	n := s.Recover(first.Files())
 	for range 2 {
-		s.Add(n, drill.Copy{})
+		s.Add(n, drill.NodeFiles{})
 	}
-	s.Decide(n)
+	s.VoteToOpen(n)
 	if sub := s.SubmitOwn(s.Members[2], n); sub.Submitted != 1 ||
 		sub.Message != "1/2 recovery shares successfully submitted" {
 		t.Errorf("%+v", sub)
@@ -61,9 +61,9 @@ func TestNodesJoinWhileItIsRecovered(t *testing.T) {
 		t.Errorf("%+v", sub)
 	}
 	s.WaitOpen()
-	s.Load(s.Leader(), 5)
+	s.WriteValues(s.Leader(), 5)
 	readEverywhere(s)
-	s.Prove(s.Live()[1], s.Written(), findPython(t))
+	s.VerifyWrites(s.Live()[1], s.Written(), findPython(t))
 	auditLedgers(s, t, append([]*drill.Node{n}, stopAll(s)...)...)
 }
 
@@ -74,7 +74,7 @@ func TestAnOwnerAlone(t *testing.T) {
 	first := killedService(s, 6)
 
 	n := s.Recover(first.Files())
-	s.Decide(n)
+	s.VoteToOpen(n)
 	s.SubmitOwn(s.Members[0], n)
 	wrong := make([]byte, 44)
 	wrong[0] = 2
@@ -88,7 +88,7 @@ func TestAnOwnerAlone(t *testing.T) {
 		t.Errorf("%+v", sub)
 	}
 	s.WaitOpen()
-	s.ReadNow(n)
+	s.CheckLatestValues(n)
 	verifyReceiptsAndAudit(s, t, n)
 }
 
@@ -99,7 +99,7 @@ func TestARecoveryThatIsGivenUp(t *testing.T) {
 	first := killedService(s, 8)
 
 	aborted := s.Recover(first.Files())
-	s.Decide(aborted)
+	s.VoteToOpen(aborted)
 	s.Abort()
 
 	n := s.Recover(aborted.Files())
@@ -107,9 +107,9 @@ func TestARecoveryThatIsGivenUp(t *testing.T) {
 		t.Errorf("%d recoveries, and none but this one opened", count)
 	}
 	s.Reopen(n, s.Members[1])
-	s.ReadNow(n)
-	s.Load(n, 4)
-	s.Prove(n, s.Written(), findPython(t))
+	s.CheckLatestValues(n)
+	s.WriteValues(n, 4)
+	s.VerifyWrites(n, s.Written(), findPython(t))
 	n.Stop()
 	s.Verify(n.Files().Ledger)
 }
@@ -126,8 +126,8 @@ func TestFromASnapshot(t *testing.T) {
 	fixture.Contains(t, n.Log(), "starting from a snapshot")
 	fixture.Contains(t, n.Log(), `is skipped" file=snapshots/`+s.Forged().String())
 	s.Reopen(n, s.Members[0])
-	s.ReadNow(n)
-	s.Load(n, 4)
+	s.CheckLatestValues(n)
+	s.WriteValues(n, 4)
 	verifyReceiptsAndAudit(s, t, n)
 }
 
@@ -142,7 +142,7 @@ func TestForeignLedgerIsRefused(t *testing.T) {
 	files := first.Files()
 	files.Identity = other.Cert
 	n := s.TryRecover(files)
-	fixture.Contains(t, n.Refused(), "another service")
+	fixture.Contains(t, n.WaitFailure(), "another service")
 	expectLedgerUnchanged(s, files.Ledger, n)
 }
 
@@ -170,11 +170,11 @@ func TestVerifiableShares(t *testing.T) {
 			t.Errorf("the share of %s: %d\n%s", m.Name, code, out)
 		}
 	}
-	s.Load(first, 6)
+	s.WriteValues(first, 6)
 	s.KillAll()
 
 	n := s.Recover(first.Files())
-	s.Decide(n)
+	s.VoteToOpen(n)
 	s.SubmitOwn(s.Members[0], n)
 	fixture.Fails(t, fixture.Err(s.Members[1].Submit(n, make([]byte, 36))), "is wrong",
 		"a wrong share")
@@ -182,7 +182,7 @@ func TestVerifiableShares(t *testing.T) {
 		t.Errorf("the wrong share spoiled others: %+v", sub)
 	}
 	s.WaitOpen()
-	s.ReadNow(n)
+	s.CheckLatestValues(n)
 	if code, out := s.CheckShare(s.Members[1], n); code != 0 {
 		t.Errorf("after the recovery: %d\n%s", code, out)
 	}
@@ -195,10 +195,10 @@ func TestVerifiableShares(t *testing.T) {
 func TestTheHarnessWithoutADisaster(t *testing.T) {
 	s := newConsortium(t, 2, "", "", "")
 	n := openService(s, 2)
-	s.Load(n, 20)
-	late := s.Add(n, drill.Copy{})
+	s.WriteValues(n, 20)
+	late := s.Add(n, drill.NodeFiles{})
 	readEverywhere(s)
-	s.Prove(late, s.Written(), findPython(t))
+	s.VerifyWrites(late, s.Written(), findPython(t))
 	for _, m := range s.Members {
 		if share, err := m.Share(n); err != nil || len(share) != 44 {
 			t.Errorf("%s: %d bytes, %v", m.Name, len(share), err)
@@ -222,22 +222,22 @@ func TestWithThePublicTools(t *testing.T) {
 	}
 	s := newConsortium(t, 2, "", "")
 	first := openService(s, 1)
-	s.Load(first, 6)
+	s.WriteValues(first, 6)
 	s.Pass(first, rekey)
-	s.Load(first, 6)
+	s.WriteValues(first, 6)
 	s.KillAll()
 
 	n := s.Recover(first.Files())
-	s.Decide(n)
+	s.VoteToOpen(n)
 	fixture.Contains(t, s.SubmitByScript(p, s.Members[1], n),
 		"1/2 recovery shares successfully submitted")
 	fixture.Contains(t, s.SubmitByScript(p, s.Members[0], n), "End of recovery procedure initiated")
 	s.WaitOpen()
-	s.Load(n, 4)
+	s.WriteValues(n, 4)
 	s.Pass(n, rekey)
-	s.Load(n, 4)
-	s.ReadNow(n)
-	s.Prove(n, s.Written(), p)
+	s.WriteValues(n, 4)
+	s.CheckLatestValues(n)
+	s.VerifyWrites(n, s.Written(), p)
 	n.Stop()
 	auditLedgers(s, t, n)
 }

@@ -34,18 +34,18 @@ func TestANodeIsLockedOut(t *testing.T) {
 	}
 	waitRekeyed(s, rest...)
 	broken.Kill()
-	s.Load(s.Leader(), 5)
-	late := s.Add(rest[0], drill.Copy{})
-	s.ReadNow(late)
+	s.WriteValues(s.Leader(), 5)
+	late := s.Add(rest[0], drill.NodeFiles{})
+	s.CheckLatestValues(late)
 	s.Leader() // the new node follows it too
-	s.Load(late, 5)
-	late.WaitWhole()
+	s.WriteValues(late, 5)
+	late.WaitWholeLedger()
 	s.KillAll()
 	expectLockedOut(t, late, s.Written()[0].ID, broken)
 
 	n := s.Recover(late.Files())
 	s.Reopen(n, s.Members[0], s.Members[1])
-	s.ReadNow(n)
+	s.CheckLatestValues(n)
 	verifyReceiptsAndAudit(s, t, n)
 	if _, told := service.Run(t, "ledger", "show", n.Files().Ledger,
 		"--governance"); !strings.Contains(told, "discrepancies: 0") {
@@ -69,7 +69,7 @@ func TestTheLastVoteOfARemovedNode(t *testing.T) {
 	s.Pass(rest, removeNodeAction(founder), removeNodeAction(dead), rekey)
 	waitRekeyed(s, rest)
 	founder.Kill()
-	s.Load(rest, 3)
+	s.WriteValues(rest, 3)
 	rest.Stop()
 	expectLockedOut(t, rest, s.Written()[0].ID, founder, dead)
 }

@@ -36,7 +36,7 @@ type sealingMachine struct {
 
 func (m *sealingMachine) adjust(config map[string]any) {
 	config["attestation"] = map[string]any{"virtual_sealing_key_file": m.key}
-	service.Object(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
+	service.ConfigObject(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
 	command, ok := config["command"].(map[string]any)["recover"].(map[string]any)
 	if !ok { // a joining node may have parts of an earlier configuration
 		command = map[string]any{}
@@ -52,7 +52,7 @@ func (m *sealingMachine) adjust(config map[string]any) {
 		}
 	}
 	if m.own != "" {
-		service.Object(config, "network")["rpc_interfaces"] =
+		service.ConfigObject(config, "network")["rpc_interfaces"] =
 			map[string]any{"primary_rpc_interface": map[string]any{"bind_address": m.own}}
 	}
 }
@@ -70,7 +70,7 @@ func newSealingConsortium(t *testing.T, threshold int,
 func killedSealedService(t *testing.T) (*drill.Service, *sealingMachine, *drill.Node) {
 	s, m := newSealingConsortium(t, 1, "", "")
 	first := openService(s, 1)
-	s.Load(first, 5)
+	s.WriteValues(first, 5)
 	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
 	return s, m, first
@@ -97,28 +97,28 @@ func waitSealed(t *testing.T, n *drill.Node, want int) string {
 func TestWithoutShares(t *testing.T) {
 	s, m := newSealingConsortium(t, 2, "", "", "")
 	first := openService(s, 1)
-	s.Load(first, 8)
+	s.WriteValues(first, 8)
 	before := waitSealed(t, first, 1)
 	old := filepath.Join(s.Dir, "old")
 	fixture.Check(t, os.CopyFS(old, os.DirFS(before)))
 	s.Pass(first, rekey)
-	s.Load(first, 8)
+	s.WriteValues(first, 8)
 	m.previous = waitSealed(t, first, 2)
 	s.KillAll()
 
 	n := s.Recover(first.Files())
-	s.Pass(n, s.Opening())
+	s.Pass(n, s.OpenAction())
 	s.WaitOpen()
-	s.ReadNow(n)
-	s.Load(n, 4)
+	s.CheckLatestValues(n)
+	s.WriteValues(n, 4)
 	m.previous = waitSealed(t, n, 1)
 	s.KillAll()
 
 	n = s.Recover(n.Files())
-	s.Pass(n, s.Opening())
+	s.Pass(n, s.OpenAction())
 	s.WaitOpen()
-	s.ReadNow(n)
-	s.Load(n, 4)
+	s.CheckLatestValues(n)
+	s.WriteValues(n, 4)
 	waitSealed(t, n, 1)
 	s.KillAll()
 
@@ -127,8 +127,8 @@ func TestWithoutShares(t *testing.T) {
 		n = s.Recover(n.Files())
 		s.Reopen(n, s.Members[0], s.Members[2])
 		fixture.Contains(t, n.Log(), why, "members submit their shares instead")
-		s.ReadNow(n)
-		s.Load(n, 2)
+		s.CheckLatestValues(n)
+		s.WriteValues(n, 2)
 		waitSealed(t, n, 1)
 		s.KillAll()
 	}
@@ -147,8 +147,8 @@ func TestNoUnsealingForForgedLedger(t *testing.T) {
 	forged := filepath.Join(s.Dir, "forged")
 	fixture.Check(t, os.CopyFS(forged, os.DirFS(first.Files().Ledger)))
 	breakLastSeal(t, forged)
-	n := s.Recover(drill.Copy{Ledger: forged})
-	s.Decide(n)
+	n := s.Recover(drill.NodeFiles{Ledger: forged})
+	s.VoteToOpen(n)
 	fixture.Contains(t, n.Log(), "forged or damaged, and nobody gets the secrets")
 	share := fixture.Must(s.Members[0].Share(n))(t)
 	fixture.Fails(t, fixture.Err(s.Members[0].Submit(n, share)),
@@ -157,13 +157,13 @@ func TestNoUnsealingForForgedLedger(t *testing.T) {
 
 	n = s.Recover(first.Files())
 	for range 2 {
-		s.Add(n, drill.Copy{})
+		s.Add(n, drill.NodeFiles{})
 	}
 	n.Kill()
 	n = s.Leader()
-	s.Pass(n, s.Opening())
+	s.Pass(n, s.OpenAction())
 	s.WaitOpen()
-	s.ReadNow(n)
+	s.CheckLatestValues(n)
 }
 
 // The operator recovers with a manipulated program, which can write anything into the tables, and
@@ -175,15 +175,15 @@ func TestNoUnsealingForOtherCode(t *testing.T) {
 	his := s.Recover(first.Files())
 	s.Binary = genuine
 	for range 2 {
-		s.Add(his, drill.Copy{})
+		s.Add(his, drill.NodeFiles{})
 	}
 	his.Kill()
 	n := s.Leader()
-	s.Decide(n)
+	s.VoteToOpen(n)
 	fixture.Contains(t, n.Log(), "vouches for how this recovery began")
 	s.SubmitOwn(s.Members[0], n)
 	s.WaitOpen()
-	s.ReadNow(n)
+	s.CheckLatestValues(n)
 }
 
 // breakLastSeal changes the tag of the last signature transaction, which nothing public covers.
@@ -217,29 +217,30 @@ func TestWithoutMembers(t *testing.T) {
 		!strings.Contains(n.Log(), "members have not allowed") {
 		t.Errorf("nobody allowed it, and the service is %s:\n%s", status, n.Log())
 	}
-	s.Pass(n, s.Opening())
+	s.Pass(n, s.OpenAction())
 	s.WaitOpen()
 	shorter := filepath.Join(s.Dir, "shorter")
 	s.Pass(n, unattended)
-	s.Load(n, 5)
+	s.WriteValues(n, 5)
 	m.previous = waitSealed(t, n, 1)
 	n.CopyLedger(shorter)
-	s.Load(n, 5)
+	s.WriteValues(n, 5)
 	s.KillAll()
 
 	m.healing, m.own = addresses, addresses[1]
-	loser := s.TryRecover(drill.Copy{Ledger: shorter})
+	loser := s.TryRecover(drill.NodeFiles{Ledger: shorter})
 	m.own = addresses[0]
 	winner := s.TryRecover(n.Files())
-	if said := loser.Refused(); !strings.Contains(said, addresses[0]+" goes on with the service") ||
+	if said := loser.WaitFailure(); !strings.Contains(said,
+		addresses[0]+" goes on with the service") ||
 		!strings.Contains(said, "command Join") {
 		t.Errorf("the node with the shorter ledger says: %s", said)
 	}
-	s.Learn(winner)
+	s.ReadIdentity(winner)
 	s.WaitOpen()
-	s.ReadNow(winner)
-	s.Load(winner, 3)
-	s.Prove(winner, s.Written(), findPython(t))
+	s.CheckLatestValues(winner)
+	s.WriteValues(winner, 3)
+	s.VerifyWrites(winner, s.Written(), findPython(t))
 	winner.Stop()
 	// The node keeps its vote beside the ledger's files, where the package ccf accepts no other.
 	fixture.Check(t, os.Remove(filepath.Join(winner.Files().Ledger, "self-healing-vote.json")))
@@ -253,7 +254,7 @@ func TestUnattendedOpeningWaitsToBePrimary(t *testing.T) {
 	s, m := newSealingConsortium(t, 1, "", "")
 	first := openService(s, 1)
 	s.Pass(first, unattended)
-	s.Load(first, 5)
+	s.WriteValues(first, 5)
 	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
 
@@ -262,16 +263,16 @@ func TestUnattendedOpeningWaitsToBePrimary(t *testing.T) {
 	m.healing, m.failover, m.minority = []string{m.own, freeAddress(t)}, "15s", true
 	n := s.Recover(first.Files())
 	m.own = ""
-	s.Add(n, drill.Copy{})
-	s.Add(n, drill.Copy{})
+	s.Add(n, drill.NodeFiles{})
+	s.Add(n, drill.NodeFiles{})
 	for s.Leader() == n {
 		n.Pause(4 * time.Second)
 	}
 	n.WaitLog("another node leads now")
-	s.Pass(s.Leader(), s.Opening())
+	s.Pass(s.Leader(), s.OpenAction())
 	s.WaitOpen()
 	for _, n := range s.Live() {
-		s.ReadNow(n)
+		s.CheckLatestValues(n)
 	}
 	fixture.Equal(t, len(s.Live()), 3, "of 3 nodes live")
 }

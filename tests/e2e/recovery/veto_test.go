@@ -23,24 +23,24 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 	}
 	first := openService(s, 1)
 	s.Pass(first, unattended)
-	s.Load(first, 3)
+	s.WriteValues(first, 3)
 	m.previous = waitSealed(t, first, 1)
 	cut()
 	older := first.Files()
 	older.Identity = s.Cert
 
 	second := s.Recover(first.Files())
-	s.Pass(second, s.Opening())
+	s.Pass(second, s.OpenAction())
 	s.WaitOpen()
-	s.Load(second, 3)
-	s.Unmarked(second)
+	s.WriteValues(second, 3)
+	s.WaitNoRecoveryFiles(second)
 	second.WaitLog("snapshot written")
 	cut()
 	newer := second.Files()
 
 	a, b, c := freeAddress(t), freeAddress(t), freeAddress(t)
 	m.healing, m.minority = []string{a, b, c}, true
-	boot := func(address string, files drill.Copy) *drill.Node {
+	boot := func(address string, files drill.NodeFiles) *drill.Node {
 		m.own = address
 		return s.TryRecover(files)
 	}
@@ -48,7 +48,7 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 		t.Helper()
 		n.WaitLog(why)
 		address := strings.TrimPrefix(fixture.Must(n.URL())(t), "https://")
-		shown := fixture.Must(election.Network(t.Context(), address))(t)
+		shown := fixture.Must(election.ProbeHTTP(t.Context(), address))(t)
 		if shown.Open || shown.Choice != "" || shown.Veto.Address == "" {
 			t.Errorf("it shows %+v:\n%s", shown, n.Log())
 		}
@@ -72,7 +72,7 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 	s.Start(map[string]any{
 		"type": "Join", "service_certificate_file": s.CertFile(),
 		"join": map[string]any{"target_rpc_address": c},
-	}, drill.Copy{})
+	}, drill.NodeFiles{})
 	vetoed(boot(b, older), a+" showed a service that may have been opened")
 	cut()
 
@@ -82,7 +82,7 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 	na.WaitLog("it ends once the other nodes know of its service")
 	vetoed(boot(b, older), a+opened)
 	vetoed(boot(c, older), a+opened)
-	fixture.Contains(t, na.Refused(), "the ledger is that of another service")
+	fixture.Contains(t, na.WaitFailure(), "the ledger is that of another service")
 	cut()
 
 	// Power failed on a before it took the marks off its files, so it recovers the first service.

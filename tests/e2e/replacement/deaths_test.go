@@ -28,7 +28,7 @@ func TestEachPlaceDiesTwice(t *testing.T) {
 	}})
 	rec := history.NewRecorder()
 	l := &load.Clients{
-		Cluster: w.Cluster, Recorder: rec, Seed: 1, Count: 4, Keys: 5, Pause: 20 * time.Millisecond,
+		Cluster: w.Cluster, Recorder: rec, Seed: 1, Count: 4, Keys: 5, Delay: 20 * time.Millisecond,
 	}
 	fixture.Check(t, l.Start(t.Context()))
 	places := append(w.Nodes()[:0:0], w.Nodes()...)
@@ -50,7 +50,8 @@ func TestEachPlaceDiesTwice(t *testing.T) {
 	stopped := rec.Now()
 	w.checkFinalState(places, l, rec)
 	t.Logf("%d writes and swaps; no write was committed for at most %.1f s; elections take %v and more",
-		len(rec.Committed()), rec.History().Silence(stopped).Seconds(), w.Election())
+		len(rec.Committed()), rec.History().LongestCommitGap(stopped).Seconds(),
+		w.ElectionTimeout())
 }
 
 // checkFinalState checks what is left after the load: three nodes that vote, each with everything
@@ -60,7 +61,7 @@ func (w *testService) checkFinalState(nodes []*sandbox.Node, l *load.Clients,
 	w.Helper()
 	leader := w.Leader()
 	w.expectVoters(leader, nodes)
-	ctx, cancel := context.WithTimeout(w.Context(), service.Limit)
+	ctx, cancel := context.WithTimeout(w.Context(), service.Timeout)
 	defer cancel()
 	if open := fixture.Must(l.Resolve(ctx, leader))(w); open > 0 {
 		w.Errorf("the outcome of %d transactions stays open", open)
@@ -79,7 +80,8 @@ func (w *testService) checkFinalState(nodes []*sandbox.Node, l *load.Clients,
 	w.Stop()
 	for _, n := range nodes {
 		final := fixture.Must(history.ReadLedger(cluster.LedgerDir(n)))(w)
-		fixture.Works(w, history.Check(rec.History(), final, service.Limit), "the ledger of node",
+		fixture.NoError(w, history.Check(rec.History(), final, service.Timeout),
+			"the ledger of node",
 			n.Index)
 	}
 	out := mustOutput(w, "ledger", "show", cluster.LedgerDir(nodes[0]), "--governance", "--replay")
@@ -92,7 +94,7 @@ func (w *testService) checkFinalState(nodes []*sandbox.Node, l *load.Clients,
 func (w *testService) expectVoters(leader *sandbox.Node, nodes []*sandbox.Node) {
 	w.Helper()
 	vote := map[string]bool{}
-	for _, m := range fixture.Must(sandbox.Group(w.Context(), w.Client(leader)))(w) {
+	for _, m := range fixture.Must(sandbox.FetchNodes(w.Context(), w.Client(leader)))(w) {
 		if m.Status == "Trusted" {
 			vote[m.ID] = true
 		}

@@ -26,12 +26,13 @@ func TestTheCopyOutlastsAFullDisk(t *testing.T) {
 	if err != nil {
 		fixture.Missing(t, "the right to mount a small disk:", err)
 	}
-	t.Cleanup(func() { fixture.Works(t, small.Unmount()) })
+	t.Cleanup(func() { fixture.NoError(t, small.Unmount()) })
 	fixture.Check(t, small.Fill(4<<20))
 	w := &testService{service.Start(t, service.Options{
 		Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
 			if node == 1 {
-				service.Object(config, "ledger")["directory"] = filepath.Join(volume, "ledger")
+				service.ConfigObject(config, "ledger")["directory"] = filepath.Join(volume,
+					"ledger")
 			}
 		},
 	})}
@@ -42,12 +43,12 @@ func TestTheCopyOutlastsAFullDisk(t *testing.T) {
 	}
 	w.waitSnapshot(old)
 	heir := w.Replace(old)
-	w.Says(heir, "waits for free space", "no space left on device")
-	w.Says(heir, "retirement complete")
+	w.WaitLogLine(heir, "waits for free space", "no space left on device")
+	w.WaitLogLine(heir, "retirement complete")
 	w.Put(heir, "new", "value") // the reserve has space for it, and the retirement is committed
 	list := w.waitResponse(heir, "/node/network/removable_nodes", "application/json", "nodes")
 	fixture.Equal(t, string(list), `{"nodes":[]}`, "removable")
-	w.Says(heir, "nodes that were removed have to stay")
+	w.WaitLogLine(heir, "nodes that were removed have to stay")
 
 	fixture.Check(t, small.Empty())
 	w.waitRemovable(heir, old)
@@ -62,7 +63,7 @@ const inNamespacesEnv = "IN_NAMESPACES"
 func runInNamespaces(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), service.Binary(t), "-test.run=^"+t.Name()+"$", "-test.v")
 	cmd.Env = append(os.Environ(), inNamespacesEnv+"=1")
-	disk.Inside(cmd)
+	disk.InNamespaces(cmd)
 	out, err := cmd.CombinedOutput()
 	if cmd.ProcessState == nil || bytes.Contains(out, []byte("--- SKIP")) {
 		fixture.Missing(t, "namespaces in which a user may mount:", err, string(out))

@@ -34,7 +34,7 @@ func (w *testService) waitSelfExit(n *sandbox.Node) {
 	if n.Err() == nil {
 		w.Error("a node that was removed ended well")
 	}
-	w.Says(n, "was removed from the service while it stood still or was cut off")
+	w.WaitLogLine(n, "was removed from the service while it stood still or was cut off")
 }
 
 // pause stops a node's process, and resume continues it.
@@ -63,7 +63,7 @@ func TestAFrozenNodeWakesUp(t *testing.T) {
 func TestNodeWakesUpAmongItsSuccessors(t *testing.T) {
 	address := "127.0.0.1:0" // of the next node
 	w := startService(t, service.Options{Adjust: func(_ int, config map[string]any) {
-		service.Object(config, "network", "node_to_node_interface")["bind_address"] = address
+		service.ConfigObject(config, "network", "node_to_node_interface")["bind_address"] = address
 	}})
 	frozen, others := w.Backups()[0], w.Nodes()
 	var voting map[string]struct{ Address string }
@@ -130,8 +130,8 @@ func TestARemovedNodeIsNotReady(t *testing.T) {
 // startSuccessor starts a node and waits until it takes part. No member votes.
 func (w *testService) startSuccessor() *sandbox.Node {
 	w.Helper()
-	n := w.Pending()
-	fixture.Check(w, w.WaitPart(w.Context(), n))
+	n := w.AddPending()
+	fixture.Check(w, w.WaitPartOfNetwork(w.Context(), n))
 	return n
 }
 
@@ -202,15 +202,15 @@ func mustOutput(t testing.TB, args ...string) string {
 func (w *testService) checkQuotaExhausted() {
 	w.Helper()
 	w.Kill(w.Backups()[0])
-	n := w.Pending()
+	n := w.AddPending()
 	service.Wait(w, "its operator reads why it waits", func() bool {
 		var lag json.RawMessage
 		w.Get(w.Leader(), "/node/network/lag", &lag)
 		return strings.Contains(string(lag), `"waits_because":"all uses of the rule are used up`) &&
 			strings.Contains(string(lag), `"node_id":"`+n.ID+`","operator":"`)
 	})
-	w.Says(w.Leader(), "all uses of the rule are used up")
-	if len(w.Lines(n, "this node is part of the service")) > 0 {
+	w.WaitLogLine(w.Leader(), "all uses of the rule are used up")
+	if len(w.LogLines(n, "this node is part of the service")) > 0 {
 		w.Error("a node takes a place although all uses are used up")
 	}
 }

@@ -49,14 +49,14 @@ func TestTheLedgerOfADeadNode(t *testing.T) {
 
 			fixture.Check(t, os.CopyFS(filepath.Join(given.Dir, "old"), os.DirFS(files(w, dead))))
 			for _, n := range []*sandbox.Node{given, other} {
-				w.Says(n, "the ledger before the snapshot is complete")
+				w.WaitLogLine(n, "the ledger before the snapshot is complete")
 				w.waitWholeLedger(n, true)
 			}
 			w.waitWholeLedger(middle, false)
 			for _, n := range w.Nodes() {
 				w.verifyReceipt(n, old)
 			}
-			service.SameFiles(t, w.All())
+			service.CompareLedgerFiles(t, w.All())
 		})
 	}
 }
@@ -78,7 +78,7 @@ func TestADamagedFileOfADeadNode(t *testing.T) {
 	fixture.Write(t, first, bad)
 	fixture.Check(t, os.Rename(files, filepath.Join(given.Dir, "old")))
 
-	w.Says(given, "seems damaged")
+	w.WaitLogLine(given, "seems damaged")
 	w.waitWholeLedger(given, false)
 	fixture.Write(t, filepath.Join(given.Dir, "old", filepath.Base(first)), good)
 	w.waitWholeLedger(given, true)
@@ -92,9 +92,9 @@ func TestAVolumeKeepsTheWholeLedger(t *testing.T) {
 	w := startService(t, service.Options{Adjust: func(node int, config map[string]any) {
 		switch node {
 		case 0, 5:
-			service.Object(config, "ledger")["directory"] = volume
+			service.ConfigObject(config, "ledger")["directory"] = volume
 		case 3, 4:
-			service.Object(config, "command", "join")["fetch_ledger"] = false
+			service.ConfigObject(config, "command", "join")["fetch_ledger"] = false
 		}
 	}})
 	first := w.Nodes()
@@ -107,7 +107,7 @@ func TestAVolumeKeepsTheWholeLedger(t *testing.T) {
 	w.Kill(first[0])
 	w.waitSnapshot(w.Leader()) // the volume lacks the entries just before this one
 	again := w.Replace(first[0])
-	w.Says(again, "the ledger before the snapshot is complete")
+	w.WaitLogLine(again, "the ledger before the snapshot is complete")
 	w.waitWholeLedger(again, true)
 	w.verifyReceipt(again, old)
 }
@@ -116,9 +116,9 @@ func TestAVolumeKeepsTheWholeLedger(t *testing.T) {
 func withOldFolders(t *testing.T) *testService {
 	return &testService{service.Start(t, service.Options{
 		Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
-			service.Object(config, "ledger")["read_only_directories"] = []string{"old"}
+			service.ConfigObject(config, "ledger")["read_only_directories"] = []string{"old"}
 			if node == 1 {
-				service.Object(config, "command", "join")["fetch_ledger"] = false
+				service.ConfigObject(config, "command", "join")["fetch_ledger"] = false
 			}
 		},
 	})}
@@ -146,16 +146,17 @@ func (w *testService) waitResponse(n *sandbox.Node, path, accept, want string) (
 	w.Helper()
 	c := w.Client(n)
 	defer c.Close()
-	service.Until(w, fmt.Sprintf("node %d answers %s with %q", n.Index, path, want), func() error {
-		a, err := c.Do(w.Context(), http.MethodGet, path, http.Header{"Accept": {accept}}, nil)
-		if err != nil {
-			return err
-		}
-		if body = a.Body; a.Status != http.StatusOK || !strings.Contains(string(body), want) {
-			return fmt.Errorf("%d %.200s", a.Status, body)
-		}
-		return nil
-	})
+	service.RetryUntil(w, fmt.Sprintf("node %d answers %s with %q", n.Index, path, want),
+		func() error {
+			a, err := c.Do(w.Context(), http.MethodGet, path, http.Header{"Accept": {accept}}, nil)
+			if err != nil {
+				return err
+			}
+			if body = a.Body; a.Status != http.StatusOK || !strings.Contains(string(body), want) {
+				return fmt.Errorf("%d %.200s", a.Status, body)
+			}
+			return nil
+		})
 	return body
 }
 

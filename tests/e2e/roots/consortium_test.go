@@ -43,7 +43,7 @@ func foundConsortium(t *testing.T) *consortium {
 		}
 	}
 	c.first = c.Found()
-	c.Pass(c.first, drill.App(), c.Opening())
+	c.Pass(c.first, drill.App(), c.OpenAction())
 	c.WaitOpen()
 	for _, m := range c.Members {
 		o := &org{consortium: c, Member: m, home: t.TempDir()}
@@ -51,22 +51,22 @@ func foundConsortium(t *testing.T) *consortium {
 		fixture.Write(t, o.file("enc.pem"), fixture.Must(m.Encryption.PEM())(t))
 		c.orgs = append(c.orgs, o)
 	}
-	c.Load(c.first, 5)
+	c.WriteValues(c.first, 5)
 	return c
 }
 
 // copyLedger returns the ledger as it is now, and the first transaction that a recovery from it
 // lacks.
-func (c *consortium) copyLedger() (_ drill.Copy, first ledger.TxID) {
+func (c *consortium) copyLedger() (_ drill.NodeFiles, first ledger.TxID) {
 	dir := filepath.Join(c.TempDir(), "ledger")
 	c.first.CopyLedger(dir)
-	c.Load(c.first, 5)
+	c.WriteValues(c.first, 5)
 	for _, e := range service.Ledger(c, dir) {
 		if receipt.IsSignature(e.Public.Writes) {
 			first = ledger.TxID{View: e.ID().View, Seqno: e.Seqno + 1}
 		}
 	}
-	return drill.Copy{Ledger: dir}, first
+	return drill.NodeFiles{Ledger: dir}, first
 }
 
 // serviceEndpoint is a node, with the certificate of its service.
@@ -81,7 +81,7 @@ func (c *consortium) endpointAt(n *drill.Node) serviceEndpoint {
 func (c *consortium) openingProposalFile() string {
 	file := filepath.Join(c.TempDir(), "open.json")
 	fixture.Write(c, file, fixture.Encode(c, map[string]any{
-		"actions": []drill.Action{c.Opening()},
+		"actions": []drill.Action{c.OpenAction()},
 	}))
 	return file
 }
@@ -168,7 +168,7 @@ func (o *org) stop() {
 func (o *org) waitRemembered(n *drill.Node) {
 	o.Helper()
 	want := n.Commit()
-	service.Until(o.TB, "the follower remembers "+want.String(), func() error {
+	service.RetryUntil(o.TB, "the follower remembers "+want.String(), func() error {
 		r, err := follow.MemoryIn(o.dir()).Root()
 		if err == nil && (r.ID.View < want.View || r.ID.Seqno < want.Seqno || r.Member != o.ID ||
 			!r.Committed()) {
@@ -181,7 +181,7 @@ func (o *org) waitRemembered(n *drill.Node) {
 // waitStatus waits until `follow status` has an exit code and words.
 func (o *org) waitStatus(code int, words ...string) {
 	o.Helper()
-	service.Until(o.TB, fmt.Sprintf("the status has %q", words), func() error {
+	service.RetryUntil(o.TB, fmt.Sprintf("the status has %q", words), func() error {
 		c := o.command("follow", "status", "copy")
 		out, _ := c.CombinedOutput()
 		missing := func(w string) bool { return !strings.Contains(string(out), w) }

@@ -55,7 +55,7 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 	for _, name := range []string{"ledger", "follow"} {
 		fixture.Check(t, os.RemoveAll(filepath.Join(alice.dir(), name)))
 	}
-	c.Load(n, 20)
+	c.WriteValues(n, 20)
 	alice.startFollower(at, withVault...)
 	alice.waitStatus(4, "ALERT turned_back", "the memory stays as it is",
 		"verified up to 4.")
@@ -83,9 +83,9 @@ func TestNoCommandVotesWithoutTheMemory(t *testing.T) {
 	alice.waitRemembered(c.first)
 	c.first.Kill()
 	n := c.Recover(older)
-	c.Decide(n) // from now on a node that joins has to wait
-	c.Join(n, drill.Copy{})
-	service.Until(t, "the node waits", func() error {
+	c.VoteToOpen(n) // from now on a node that joins has to wait
+	c.Join(n, drill.NodeFiles{})
+	service.RetryUntil(t, "the node waits", func() error {
 		at := c.endpointAt(n)
 		return alice.command("node", "replace", "--old", n.ID, "--url", at.url,
 			"--service-cert", at.cert).Run()

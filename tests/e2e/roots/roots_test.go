@@ -33,7 +33,7 @@ func TestAnOlderCopyGetsNoVoteAndNoShare(t *testing.T) {
 		o.waitRemembered(c.first)
 	}
 	carol.stop() // her memory ends before the ledger does
-	c.Load(c.first, 40)
+	c.WriteValues(c.first, 40)
 	alice.waitRemembered(c.first)
 	bob.waitRemembered(c.first)
 	bob.stop()
@@ -62,7 +62,7 @@ func TestAnOlderCopyGetsNoVoteAndNoShare(t *testing.T) {
 	alice.runAsMember(at, 4, missing, "gov", "new", "trigger_ledger_chunk", "--vote")
 	alice.runAsMember(at, 4, missing, "gov", "vote", id, "--accept-loss", "1")
 	alice.runAsMember(at, 0, "1 ballots", "gov", "vote", id, "--no")
-	c.Decide(n) // as members without followers would
+	c.VoteToOpen(n) // as members without followers would
 	for _, o := range c.orgs {
 		o.submitShare(at, 4, missing)
 	}
@@ -72,7 +72,7 @@ func TestAnOlderCopyGetsNoVoteAndNoShare(t *testing.T) {
 	n.Kill()
 	c.Abort()
 
-	n = c.Recover(drill.Copy{Ledger: filepath.Join(alice.dir(), "ledger")})
+	n = c.Recover(drill.NodeFiles{Ledger: filepath.Join(alice.dir(), "ledger")})
 	at = c.endpointAt(n)
 	const continues = "the service continues the ledger"
 	id = proposalID.FindString(alice.runAsMember(at, 0, continues, "gov", "propose", c.openingProposalFile(), "--vote"))
@@ -80,8 +80,8 @@ func TestAnOlderCopyGetsNoVoteAndNoShare(t *testing.T) {
 	carol.submitShare(at, 0, continues, "--memory", root)
 	bob.submitShare(at, 0, "no more shares are needed")
 	c.WaitOpen()
-	c.ReadNow(n)
-	c.Load(n, 1)
+	c.CheckLatestValues(n)
+	c.WriteValues(n, 1)
 	for _, o := range c.orgs {
 		o.startFollower(serviceEndpoint{at.url, before.cert}, "--roots", shared)
 		o.waitRemembered(n)
@@ -113,7 +113,7 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 	alice.submitShare(at, 0, "you accepted the loss")
 	bob.submitShare(at, 0, "no more shares are needed")
 	c.WaitOpen()
-	c.Load(n, 20)
+	c.WriteValues(n, 20)
 	for _, o := range c.orgs {
 		o.startFollower(serviceEndpoint{at.url, before.cert}, "--roots", shared)
 	}
@@ -146,9 +146,11 @@ func (o *org) declineLoss(t *testing.T, service *client.Client, from ledger.Seqn
 		Service: service, Member: &client.Member{},
 		Guard: &follow.Guard{
 			Memory: o.dir(), Accept: from, ServiceCert: service.ServiceCert(), Service: service,
-			Say: func(string) {},
+			Notify: func(string) {},
 		},
-		Signing: func(_ context.Context, what string) error { return errors.New("no: " + what) },
+		ConfirmSigning: func(_ context.Context, what string) error {
+			return errors.New("no: " + what)
+		},
 	}
 	_, err := c.Calls()["propose"](t.Context(), []byte(`{"text":"{}"}`))
 	fixture.Equal(t, len(fixture.Must(follow.MemoryIn(o.dir()).Losses())(t)), 0, "recorded losses")
@@ -164,12 +166,12 @@ func TestTwoServicesOfOneLedgerAreProven(t *testing.T) {
 	alice.waitRemembered(c.first)
 	n := c.Recover(older) // the first node lives on
 	two := c.endpointAt(n)
-	c.Decide(n)
+	c.VoteToOpen(n)
 	c.SubmitOwn(bob.Member, n)
 	c.SubmitOwn(carol.Member, n)
 	n.WaitStatus("Open")
 	n.WaitState("PartOfNetwork")
-	c.Load(n, 20)
+	c.WriteValues(n, 20)
 	bob.startFollower(two, "--listen", "127.0.0.1:0")
 	bob.waitRemembered(n)
 

@@ -75,7 +75,7 @@ func (j *joinTest) write(count int) {
 	j.Helper()
 	for i := range count {
 		key, value := fmt.Sprintf("k%d", i%97), fmt.Sprintf("value %d", i)
-		r := service.Ask(j, j.http, http.MethodPut, j.node.URL+"/app/r/"+key, nil, value)
+		r := service.Send(j, j.http, http.MethodPut, j.node.URL+"/app/r/"+key, nil, value)
 		r.Must(http.StatusNoContent)
 		if j.last[key] = value; j.first[key].IsZero() {
 			j.first[key] = r.TxID()
@@ -110,7 +110,7 @@ func (j *joinTest) join(prepare func(dir string,
 	j.prepare = prepare
 	n := j.Join()
 	var s nodeState
-	j.send("GET", n.URL+"/node/state").Into(&s)
+	j.send("GET", n.URL+"/node/state").DecodeJSON(&s)
 	if s.State != "PartOfNetwork" {
 		j.Errorf("node %d: %+v", n.Index, s)
 	}
@@ -173,14 +173,14 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 
 	n, s := j.join(func(_ string, config map[string]any) {
 		// otherwise the earlier entries would come soon
-		service.Object(config, "command", "join")["fetch_ledger"] = false
+		service.ConfigObject(config, "command", "join")["fetch_ledger"] = false
 	})
 	if s.Startup < name.Seqno || j.firstSeqno(n) != s.Startup+1 {
 		t.Errorf("the node starts at %d, its files with %d; there was a snapshot of %d", s.Startup,
 			j.firstSeqno(n), name.Seqno)
 	}
 	// this one, or a newer one
-	j.Says(n, "starting from a snapshot", fmt.Sprintf("snapshot_%d_", s.Startup))
+	j.WaitLogLine(n, "starting from a snapshot", fmt.Sprintf("snapshot_%d_", s.Startup))
 
 	b := fixture.File(t, good)
 	flipped := bytes.Clone(b)
@@ -208,16 +208,17 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 		t.Errorf("in spite of trouble the node starts at %d, its files with %d",
 			s.Startup, j.firstSeqno(n))
 	}
-	j.Says(n, "a snapshot cannot be used", name.String(), "is not about a snapshot with digest")
-	j.Says(n, "a snapshot cannot be used", fmt.Sprintf("snapshot_%d_", name.Seqno-1))
-	j.Says(n, "files of the ledger directory are used as they are")
+	j.WaitLogLine(n, "a snapshot cannot be used", name.String(),
+		"is not about a snapshot with digest")
+	j.WaitLogLine(n, "a snapshot cannot be used", fmt.Sprintf("snapshot_%d_", name.Seqno-1))
+	j.WaitLogLine(n, "files of the ledger directory are used as they are")
 
 	// A node that has a snapshot already fetches none from others.
 	n, s = j.join(func(dir string, config map[string]any) {
 		config["snapshots"].(map[string]any)["read_only_directory"] = filepath.Dir(good)
 		config["ledger"].(map[string]any)["read_only_directories"] =
 			[]any{cluster.LedgerDir(j.node)}
-		service.Object(config, "command", "join")["fetch_recent_snapshot"] = false
+		service.ConfigObject(config, "command", "join")["fetch_recent_snapshot"] = false
 	})
 	if s.Startup < name.Seqno || j.firstSeqno(n) != s.Startup+1 {
 		t.Errorf("with read-only folders the node starts at %d, its files with %d",
@@ -225,7 +226,7 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 	}
 
 	n, s = j.join(func(dir string, config map[string]any) {
-		service.Object(config, "command", "join")["fetch_recent_snapshot"] = false
+		service.ConfigObject(config, "command", "join")["fetch_recent_snapshot"] = false
 	})
 	if s.Startup != 0 || j.firstSeqno(n) != 1 {
 		t.Errorf("without snapshots the node starts at %d, its files with %d",

@@ -62,7 +62,7 @@ func (w *testService) send(method, url string, header ...string) *service.Reply 
 	for i := 0; i < len(header); i += 2 {
 		h.Set(header[i], header[i+1])
 	}
-	return service.Ask(w, w.http, method, url, h, "")
+	return service.Send(w, w.http, method, url, h, "")
 }
 
 func (w *testService) waitNewestSnapshot(after ledger.Seqno) (url string, name snapshot.Name) {
@@ -108,7 +108,8 @@ func (w *testService) verifySnapshot(file string, name snapshot.Name) {
 		}
 	}
 	want.Maps = notary.Maps(state)
-	fixture.Alike(w, snapshot.AppendPublic(nil, &want), snapshot.AppendPublic(nil, &s.State), name,
+	fixture.SlicesEqual(w, snapshot.AppendPublic(nil, &want), snapshot.AppendPublic(nil, &s.State),
+		name,
 		"is not what the ledger says")
 }
 
@@ -119,8 +120,8 @@ func TestSnapshotsOfAService(t *testing.T) {
 		"SnapshotRead", "LedgerChunkRead", "SnapshotCreate", "LedgerChunkCreate",
 	})
 	url, name := w.waitNewestSnapshot(0)
-	whole := w.send("GET", url).Must(http.StatusOK).Has("content-range", "").
-		Has("x-ms-ccf-snapshot-name", name.String()).Body
+	whole := w.send("GET", url).Must(http.StatusOK).HasHeader("content-range", "").
+		HasHeader("x-ms-ccf-snapshot-name", name.String()).Body
 	w.verifySnapshot(whole, name)
 	w.checkRanges(url, whole)
 
@@ -142,7 +143,8 @@ func TestSnapshotsOfAService(t *testing.T) {
 	for _, n := range w.Backups() {
 		w.send("POST", n.URL+"/node/ledger_chunk:create").Must(http.StatusNoContent)
 		w.send("GET", n.URL+"/node/snapshot?since=1").Must(308).
-			Has("location", w.node.URL+"/node/snapshot?since=1").Contains("NodeCannotHandleRequest")
+			HasHeader("location", w.node.URL+"/node/snapshot?since=1").
+			Contains("NodeCannotHandleRequest")
 		w.checkChunkDownload(n)
 	}
 	kept, err := filepath.Glob(filepath.Join(w.node.Dir, "snapshots", "*"))
@@ -157,8 +159,9 @@ func (w *testService) checkRanges(url, whole string) {
 	got := ""
 	for at := 0; at < len(whole); at += 50_000 {
 		got += w.send("GET", url, "Range", fmt.Sprintf("bytes=%d-%d", at, at+49_999)).
-			Must(http.StatusPartialContent).Has("content-range", fmt.Sprintf("bytes %d-%d/%d", at,
-			min(at+50_000, len(whole))-1, len(whole))).Body
+			Must(http.StatusPartialContent).HasHeader("content-range",
+			fmt.Sprintf("bytes %d-%d/%d", at,
+				min(at+50_000, len(whole))-1, len(whole))).Body
 	}
 	if got != whole {
 		w.Error("the parts are not the whole")
@@ -166,8 +169,8 @@ func (w *testService) checkRanges(url, whole string) {
 	sum := sha256.Sum256([]byte(whole))
 	tag := "sha-256=:" + base64.StdEncoding.EncodeToString(sum[:]) + ":"
 	head := w.send("HEAD", url, "Want-Repr-Digest", "sha-256=1").
-		Has("content-length", fmt.Sprint(len(whole))).Has("repr-digest", tag).
-		Has("etag", `"`+tag+`"`)
+		HasHeader("content-length", fmt.Sprint(len(whole))).HasHeader("repr-digest", tag).
+		HasHeader("etag", `"`+tag+`"`)
 	w.send("GET", url, "If-None-Match",
 		head.Header.Get("etag")).Must(http.StatusNotModified).Text("")
 	w.send("GET", url, "Range", fmt.Sprintf("bytes=%d-", len(whole))).Must(http.StatusBadRequest)
@@ -182,7 +185,7 @@ func (w *testService) checkChunkDownload(n *sandbox.Node) {
 		w.Fatalf("the first chunk is at %s", url)
 	}
 	want := fixture.File(w, cluster.LedgerDir(n), path.Base(url))
-	if r := w.send("GET", url).Has("x-ms-ccf-ledger-chunk-name",
+	if r := w.send("GET", url).HasHeader("x-ms-ccf-ledger-chunk-name",
 		path.Base(url)); r.Body != string(want) {
 		w.Errorf("%s: %d bytes of %d", url, len(r.Body), len(want))
 	}
@@ -208,13 +211,13 @@ func (w *testService) checkCommittedPrefix(n *sandbox.Node) {
 	if r.Status == http.StatusPermanentRedirect { // the chunk is complete by now
 		return
 	}
-	url := r.Must(http.StatusTemporaryRedirect).Has("cache-control", "no-store").
+	url := r.Must(http.StatusTemporaryRedirect).HasHeader("cache-control", "no-store").
 		Header.Get("location")
 	if !strings.HasPrefix(url, n.URL+"/node/ledger_chunk/committed_prefix/") {
 		w.Fatalf("the open chunk is at %s", url)
 	}
 	whole := w.send("GET", url).Must(http.StatusOK).
-		Has("x-ms-ccf-ledger-chunk-kind", "committed-prefix").Body
+		HasHeader("x-ms-ccf-ledger-chunk-kind", "committed-prefix").Body
 	if whole != w.send("GET", url, "Range", "bytes=0-99").Body+
 		w.send("GET", url, "Range", "bytes=100-").Body {
 		w.Error("the parts are not the whole")
@@ -239,7 +242,7 @@ func TestInterfacesWithoutFeatures(t *testing.T) {
 	w = startService(t, 1, nil)
 	url, name := w.waitNewestSnapshot(0)
 	r := w.send("GET", url).Must(http.StatusPartialContent)
-	r.Has("content-range", fmt.Sprintf("bytes 0-%d/%d", len(r.Body), len(r.Body)))
+	r.HasHeader("content-range", fmt.Sprintf("bytes 0-%d/%d", len(r.Body), len(r.Body)))
 	w.verifySnapshot(r.Body, name)
 	if found, ok, err := (&snapshots.Files{Dir: filepath.Join(w.node.Dir,
 		"snapshots")}).Newest(name.Seqno - 1); err != nil || !ok || found.Seqno < name.Seqno {

@@ -67,7 +67,7 @@ func TestPeriodicSnapshotsAndCleanup(t *testing.T) {
 			begins, newest.Seqno)
 	}
 
-	j.Kill(j.Pending())
+	j.Kill(j.AddPending())
 	service.Wait(t, "the row of a node that is gone is removed", func() bool {
 		r := j.send("GET", j.node.URL+"/node/network/nodes?status=Pending")
 		return !strings.Contains(r.Body, "Pending")

@@ -23,7 +23,7 @@ func (w *testService) signRequest(member int, h cose.RequestHeader, payload []by
 	w.Helper()
 	key := fixture.Must(keys.ParsePrivateKeyPEM(
 		w.Read(fmt.Sprintf("member%d_privk.pem", member))))(w)
-	h.Kid, h.CreatedAt = w.members[member].ID, cose.SecondsOf(time.Now())
+	h.Kid, h.CreatedAt = w.members[member].ID, cose.UnixSeconds(time.Now())
 	return fixture.Must(cose.SignGov(rand.Reader, key, h, payload))(w)
 }
 

@@ -157,7 +157,7 @@ func (s *storm) pausePrimary() error {
 		return err
 	}
 	// longer than two election timeouts, so that the others elect a primary
-	time.Sleep(s.Election() * 5 / 2)
+	time.Sleep(s.ElectionTimeout() * 5 / 2)
 	if err := s.Resume(leader); err != nil {
 		return err
 	}

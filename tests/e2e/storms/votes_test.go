@@ -91,7 +91,7 @@ func TestVotesAtTheSameMoment(t *testing.T) {
 	}
 	w := startService(t, service.Options{
 		Nodes: 3, Members: 3, Constitution: constitutionWith(""),
-		Election: 5 * time.Second, Adjust: addRedirectingInterface,
+		ElectionTimeout: 5 * time.Second, Adjust: addRedirectingInterface,
 	})
 	w.checkForwardAndRedirect()
 	v := &voteStorm{testService: w, nodes: w.connectAll()}
@@ -126,7 +126,7 @@ func (w *testService) checkForwardAndRedirect() {
 	}
 	raw := w.HTTP("")
 	for i, want := range []int{500, 500, http.StatusTemporaryRedirect} { // it is not signed
-		service.Ask(w, raw, http.MethodPost, w.Nodes()[i].URL+createPath+"?api-version=2024-07-01",
+		service.Send(w, raw, http.MethodPost, w.Nodes()[i].URL+createPath+"?api-version=2024-07-01",
 			http.Header{"Content-Type": {"application/cose"}}, "").Must(want)
 	}
 }
@@ -271,7 +271,8 @@ func (v *voteStorm) checkAgainstLedgers(fence ledger.TxID) {
 			if a.err != nil {
 				continue
 			}
-			fixture.Gives(v.pollStatus(c, a.id))(v, "Committed", "proposal", r.id, "answered with",
+			fixture.Returns(v.pollStatus(c, a.id))(v, "Committed", "proposal", r.id,
+				"answered with",
 				a.id)
 		}
 	}

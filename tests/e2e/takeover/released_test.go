@@ -48,7 +48,8 @@ func newReleasedService(t *testing.T) *releasedService {
 }
 
 // reopen recovers the service here, and installs an application.
-func (r *releasedService) reopen(t *testing.T, files drill.Copy) (*drill.Service, *drill.Node) {
+func (r *releasedService) reopen(t *testing.T,
+	files drill.NodeFiles) (*drill.Service, *drill.Node) {
 	s := drill.Adopt(t, service.Binary(t), t.TempDir(), drill.RecordedMembers(t, r.Dir), r.Cert)
 	s.Adjust = func(config map[string]any) {
 		sandbox.ServeFiles(0, config)
@@ -62,11 +63,11 @@ func (r *releasedService) reopen(t *testing.T, files drill.Copy) (*drill.Service
 	if files.Snapshots == "" {
 		r.checkProposal(t, n) // before the next vote, which makes the service forget it
 	}
-	s.ReopenWith(n)
+	s.ReopenWithAnyShares(n)
 	s.Pass(n, drill.App())
 	c := fixture.Must(n.Client())(t)
 	defer c.Close()
-	got, _, err := n.Now(c, "records", "key")
+	got, _, err := n.ReadLatest(c, "records", "key")
 	fixture.Check(t, err)
 	fixture.Equal(t, string(got), fmt.Sprint(r.writes[len(r.writes)-1].Seqno))
 	return s, n
@@ -89,9 +90,9 @@ func TestReleasedCCF7IsVerifiedTakenOverBackedUpAndFollowed(t *testing.T) {
 		"--snapshot", fixture.Find(t, r.Snapshots(), "*")[0])
 	mustOutput(t, "recover", "plan", r.Dir, "--service-cert", cert)
 
-	s, n := r.reopen(t, drill.Copy{Ledger: r.Ledger()})
+	s, n := r.reopen(t, drill.NodeFiles{Ledger: r.Ledger()})
 	r.checkPast(t, n)
-	s.Load(n, 2)
+	s.WriteValues(n, 2)
 	last := s.Written()[len(s.Written())-1].ID
 	feed := filepath.Join(t.TempDir(), "feed")
 	mustOutput(t, "follow", fixture.Must(n.URL())(t), "--service-cert", s.CertFile(), "--once",
@@ -128,7 +129,7 @@ func (r *releasedService) checkPast(t *testing.T, n *drill.Node) {
 	c := fixture.Must(n.Client())(t)
 	defer c.Close()
 	for i, id := range r.writes {
-		got, _, err := n.Past(c, "records", "key", id)
+		got, _, err := n.ReadHistorical(c, "records", "key", id)
 		fixture.Check(t, err)
 		fixture.Equal(t, string(got), fmt.Sprint(id.Seqno))
 		get := func(format string) (status int, body []byte) {
@@ -160,7 +161,7 @@ func (r *releasedService) checkProposal(t *testing.T, n *drill.Node) {
 func TestReleasedCCF7IsRecoveredFromASnapshotAlone(t *testing.T) {
 	t.Parallel()
 	r := newReleasedService(t)
-	r.reopen(t, drill.Copy{Ledger: t.TempDir(), Snapshots: r.Snapshots()})
+	r.reopen(t, drill.NodeFiles{Ledger: t.TempDir(), Snapshots: r.Snapshots()})
 }
 
 // Damage in an open file is not the end of the ledger if the service signed after it.

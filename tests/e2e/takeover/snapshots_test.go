@@ -39,7 +39,7 @@ func TestSnapshotsOfRecordedServices(t *testing.T) {
 				verifySnapshotReceipt(t, entries, s, name)
 				key, _ := chain.At(s.Seqno)
 				want := snapshot.State{Seqno: s.Seqno, Leaf: s.Leaf, Views: s.Views}
-				private := fixture.Must(s.Private(key))(t, name)
+				private := fixture.Must(s.PrivateMaps(key))(t, name)
 				for what, state := range map[string]*kv.Store{
 					"replayed": replayedStore(t, entries, chain, s.Seqno),
 					"loaded":   loadedStore(t, entries[s.Seqno-1].ID(), s.Maps, private),

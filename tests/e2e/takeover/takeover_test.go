@@ -59,8 +59,8 @@ func takeOver(t *testing.T, dir, snapshots string, members []*drill.Member) {
 		// two primaries had opened it, and the public verifier refuses such a chain
 		t.Setenv("ODD_CHAIN", "yes")
 	}
-	n := s.Recover(drill.Copy{Ledger: filepath.Join(dir, "ledger"), Snapshots: snapshots})
-	s.ReopenWith(n)
+	n := s.Recover(drill.NodeFiles{Ledger: filepath.Join(dir, "ledger"), Snapshots: snapshots})
+	s.ReopenWithAnyShares(n)
 	s.Pass(n, drill.App())
 	c := fixture.Must(n.Client())(t)
 	defer c.Close()
@@ -72,30 +72,30 @@ func takeOver(t *testing.T, dir, snapshots string, members []*drill.Member) {
 		if len(ids) == 0 || ids[len(ids)-1] != w.id {
 			ids = append(ids, w.id)
 		}
-		got, ok, err := n.Past(c, w.table, w.key, w.id)
+		got, ok, err := n.ReadHistorical(c, w.table, w.key, w.id)
 		if err != nil || ok != (w.value != nil) || ok && string(got) != *w.value {
 			t.Errorf("%s[%q] as of %s is %q, %v", w.table, w.key, w.id, got, err)
 		}
 	}
 	for at, want := range now {
-		got, ok, err := n.Now(c, at[0], at[1])
+		got, ok, err := n.ReadLatest(c, at[0], at[1])
 		if err != nil || ok != (want != nil) || ok && string(got) != *want {
 			t.Errorf("%s[%q] is %q, %v", at[0], at[1], got, err)
 		}
 	}
 	if len(ids) == 0 { // nothing private: get receipts of all transactions
 		for _, e := range readLedger(t, dir) {
-			if !prefix.Signs(e) { // receipts of signature transactions name no transaction
+			if !prefix.IsSignature(e) { // receipts of signature transactions name no transaction
 				ids = append(ids, e.ID())
 			}
 		}
 	}
-	s.Receipts(n, ids, drill.Validator(fixture.Root(t)))
-	s.Load(n, 3)
-	s.Prove(n, s.Written(), "")
+	s.VerifyReceipts(n, ids, drill.FindCCFPython(fixture.Root(t)))
+	s.WriteValues(n, 3)
+	s.VerifyWrites(n, s.Written(), "")
 	n.Stop()
 	s.Verify(filepath.Join(n.Dir, "ledger"))
-	if p := drill.Validator(fixture.Root(t)); p != "" {
+	if p := drill.FindCCFPython(fixture.Root(t)); p != "" {
 		s.Validate(p, n)
 	}
 	t.Logf("%d private writes in %d transactions read back", len(list), len(ids))

@@ -46,7 +46,7 @@ func TestANewBadFileIsRefused(t *testing.T) {
 		"importer.mjs":              "import './tests/npm/tools/build.mjs';\n",
 	})
 	fixture.Check(t, exec.Command("git", "init", "--quiet", root).Run())
-	fixture.Same(t, findings(t, root), map[string]string{})
+	fixture.DeepEqual(t, findings(t, root), map[string]string{})
 
 	fixture.Tree(t, root, map[string]string{
 		"unused.py": "import os\n",

@@ -26,32 +26,32 @@ import (
 
 // Options are the settings of a cluster. Binary and Dir are required.
 type Options struct {
-	Binary  string
-	Later   string // the program of nodes that join later, "" for the same one
-	Dir     string // of the workspace, which must not exist
-	App     string // folder of the app, "" for none
-	Nodes   int
-	Members int // 0 is one
-	Users   int // 0 is one
+	Binary       string
+	JoinerBinary string // the program of nodes that join later, "" for the same one
+	Dir          string // of the workspace, which must not exist
+	App          string // folder of the app, "" for none
+	Nodes        int
+	Members      int // 0 is one
+	Users        int // 0 is one
 	// Constitution has the texts of its files. Nil means the default one with the actions for
 	// virtual nodes.
-	Constitution []string
-	Election     time.Duration // 0 means 1.5 seconds
-	ChunkSize    string        // "" means a small size, which gives many chunks
-	Delay        string        // of signatures; "" means as in `concordat dev`
+	Constitution    []string
+	ElectionTimeout time.Duration // 0 means 1.5 seconds
+	ChunkSize       string        // "" means a small size, which gives many chunks
+	SignatureDelay  string        // of signatures; "" means as in `concordat dev`
 	// of a request, as in the configuration file; "" means a node's default
 	MaxBody string
 	Adjust  func(node int, config map[string]any)
 	Log     func(format string, args ...any)
 	// Bare leaves out proxies and supervised disks, for measurements.
 	Bare bool
-	// Distance delays everything between two nodes by this time, one way, from the start. A bare
+	// Latency delays everything between two nodes by this time, one way, from the start. A bare
 	// service has proxies for that.
-	Distance time.Duration
+	Latency time.Duration
 }
 
-// DefaultElection is long enough for a busy machine with two processors.
-const DefaultElection = 1500 * time.Millisecond
+// DefaultElectionTimeout is long enough for a busy machine with two processors.
+const DefaultElectionTimeout = 1500 * time.Millisecond
 
 // Cluster is a running service. One goroutine calls the methods that break or repair nodes. Clients
 // may ask for addresses at any time.
@@ -70,18 +70,18 @@ type Cluster struct {
 
 // Start starts the service, opens it and deploys the app.
 func Start(ctx context.Context, o Options) (*Cluster, error) {
-	if o.Election == 0 {
-		o.Election = DefaultElection
+	if o.ElectionTimeout == 0 {
+		o.ElectionTimeout = DefaultElectionTimeout
 	}
 	if o.ChunkSize == "" {
 		o.ChunkSize = "100KB"
 	}
-	if o.Delay == "" {
-		o.Delay = "1000ms"
+	if o.SignatureDelay == "" {
+		o.SignatureDelay = "1000ms"
 	}
 	c := &Cluster{opts: o, disks: map[int]*disk.Disk{}, pids: map[int]int{}, paused: map[int]bool{}}
-	if !o.Bare || o.Distance > 0 {
-		c.Net = proxy.Apart(o.Distance)
+	if !o.Bare || o.Latency > 0 {
+		c.Net = proxy.NewWithLatency(o.Latency)
 	}
 	if o.Constitution == nil {
 		for _, f := range append(constitution.Files(), constitution.Virtual()) {
@@ -94,7 +94,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	var err error
 	c.box, err = sandbox.Start(ctx, sandbox.Options{
 		Workspace: o.Dir, App: o.appBuilder(), Nodes: o.Nodes, Members: max(o.Members, 1),
-		Users: max(o.Users, 1), Constitution: o.Constitution, SignatureDelay: o.Delay,
+		Users: max(o.Users, 1), Constitution: o.Constitution, SignatureDelay: o.SignatureDelay,
 		Binary: o.Binary, Progress: o.Log, Adjust: c.adjustConfig, Start: c.startProcess,
 		MaxBody: o.MaxBody,
 	})
@@ -128,8 +128,8 @@ const peerFile = "peer_address.json"
 // adjustConfig gives a node timeouts for tests, and a proxy in front of it.
 func (c *Cluster) adjustConfig(node int, config map[string]any) {
 	config["consensus"] = map[string]any{
-		"message_timeout":  fmt.Sprintf("%dms", c.opts.Election.Milliseconds()/10),
-		"election_timeout": fmt.Sprintf("%dms", c.opts.Election.Milliseconds()),
+		"message_timeout":  fmt.Sprintf("%dms", c.opts.ElectionTimeout.Milliseconds()/10),
+		"election_timeout": fmt.Sprintf("%dms", c.opts.ElectionTimeout.Milliseconds()),
 	}
 	config["ledger"] = map[string]any{"chunk_size": c.opts.ChunkSize}
 	if c.Net != nil {
@@ -164,8 +164,8 @@ func peerAddress(dir string) (string, error) {
 }
 
 func (c *Cluster) startProcess(node int, cmd *exec.Cmd) error {
-	if c.opts.Later != "" && node >= c.opts.Nodes {
-		cmd.Path = c.opts.Later
+	if c.opts.JoinerBinary != "" && node >= c.opts.Nodes {
+		cmd.Path = c.opts.JoinerBinary
 	}
 	var d *disk.Disk
 	var err error
@@ -251,8 +251,8 @@ func (c *Cluster) File(name string) string {
 // LedgerDir returns the folder of a node's ledger.
 func LedgerDir(n *sandbox.Node) string { return filepath.Join(n.Dir, "ledger") }
 
-// Election returns the election timeout of the nodes.
-func (c *Cluster) Election() time.Duration { return c.opts.Election }
+// ElectionTimeout returns the election timeout of the nodes.
+func (c *Cluster) ElectionTimeout() time.Duration { return c.opts.ElectionTimeout }
 
 // Kill ends a node as a power cut does.
 func (c *Cluster) Kill(n *sandbox.Node) {
@@ -287,17 +287,17 @@ func (c *Cluster) getJSON(ctx context.Context, n *sandbox.Node, path string, v a
 	return k.GetJSON(ctx, path, v)
 }
 
-// Standing is a node's report about the service.
-type Standing struct {
+// NetworkStatus is a node's report about the service.
+type NetworkStatus struct {
 	View    uint64 `json:"current_view"`
 	Primary string `json:"primary_id"`
 }
 
 // Leader returns the primary of the newest view that any node knows of, if there is one.
 func (c *Cluster) Leader(ctx context.Context) (*sandbox.Node, error) {
-	var best Standing
+	var best NetworkStatus
 	for _, n := range c.unpausedNodes() {
-		var s Standing
+		var s NetworkStatus
 		if c.getJSON(ctx, n, "/node/network", &s) == nil && s.Primary != "" && s.View > best.View {
 			best = s
 		}
@@ -341,9 +341,9 @@ func (c *Cluster) checkHealthy(ctx context.Context) (*sandbox.Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	var first Standing
+	var first NetworkStatus
 	for i, n := range c.unpausedNodes() {
-		var s Standing
+		var s NetworkStatus
 		if err := c.getJSON(ctx, n, "/node/network", &s); err != nil {
 			return nil, fmt.Errorf("node %d: %w", n.Index, err)
 		}

@@ -11,9 +11,9 @@ import (
 	"concordat/node/tools/sandbox"
 )
 
-// Frozen runs f while a process is paused, so that none of its files appears, disappears or is
+// WhilePaused runs f while a process is paused, so that none of its files appears, disappears or is
 // renamed meanwhile.
-func Frozen(pid int, f func() error) error {
+func WhilePaused(pid int, f func() error) error {
 	if err := syscall.Kill(pid, syscall.SIGSTOP); err != nil {
 		return err
 	}
@@ -39,6 +39,6 @@ func CopyLedger(n *sandbox.Node, to string) error {
 	case <-n.Exited():
 		return copied()
 	default:
-		return Frozen(n.PID(), copied)
+		return WhilePaused(n.PID(), copied)
 	}
 }

@@ -17,19 +17,19 @@ const replaceTimeout = 2 * time.Minute
 func (c *Cluster) Replace(ctx context.Context, old *sandbox.Node) (*sandbox.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, replaceTimeout)
 	defer cancel()
-	n, err := c.Pending(ctx)
+	n, err := c.AddPending(ctx)
 	if err != nil {
 		return nil, err
 	}
 	if err := c.trustNode(ctx, n, old.ID); err != nil {
 		return nil, fmt.Errorf("replacing node %d by node %d: %w", old.Index, n.Index, err)
 	}
-	return n, c.WaitPart(ctx, n)
+	return n, c.WaitPartOfNetwork(ctx, n)
 }
 
 // Join adds a new node, and returns once members trust it.
 func (c *Cluster) Join(ctx context.Context) (*sandbox.Node, error) {
-	n, err := c.Pending(ctx)
+	n, err := c.AddPending(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -47,20 +47,20 @@ func (c *Cluster) Pass(ctx context.Context, actions ...sandbox.Action) error {
 
 // PassAt does the same at any node.
 func (c *Cluster) PassAt(ctx context.Context, n *sandbox.Node, actions ...sandbox.Action) error {
-	return c.box.Pass(ctx, n, actions...)
+	return c.box.PassProposal(ctx, n, actions...)
 }
 
-// WaitPart waits until a node that joined is part of the network.
-func (c *Cluster) WaitPart(ctx context.Context, n *sandbox.Node) error {
-	if err := c.box.WaitPart(ctx, n); err != nil {
+// WaitPartOfNetwork waits until a node that joined is part of the network.
+func (c *Cluster) WaitPartOfNetwork(ctx context.Context, n *sandbox.Node) error {
+	if err := c.box.AwaitPartOfNetwork(ctx, n); err != nil {
 		return err
 	}
 	c.addLiveNode(n)
 	return nil
 }
 
-// Pending adds a new node, and returns once the service knows it.
-func (c *Cluster) Pending(ctx context.Context) (*sandbox.Node, error) {
+// AddPending adds a new node, and returns once the service knows it.
+func (c *Cluster) AddPending(ctx context.Context) (*sandbox.Node, error) {
 	leader, err := c.WaitHealthy(ctx)
 	if err != nil {
 		return nil, err
@@ -80,7 +80,8 @@ func (c *Cluster) trustNode(ctx context.Context, n *sandbox.Node, remove string)
 		if err == nil {
 			var leader *sandbox.Node
 			if leader, err = c.Leader(ctx); err == nil {
-				err = c.box.Pass(ctx, leader, sandbox.Replacement(n.ID, remove, time.Now())...)
+				err = c.box.PassProposal(ctx, leader, sandbox.ReplacementActions(n.ID, remove,
+					time.Now())...)
 			}
 		}
 		if err != nil {
@@ -109,7 +110,7 @@ func (c *Cluster) isReplacementDone(ctx context.Context, id, remove string) (boo
 	defer k.Close()
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	group, err := sandbox.Group(ctx, k)
+	group, err := sandbox.FetchNodes(ctx, k)
 	if err != nil {
 		return false, err
 	}

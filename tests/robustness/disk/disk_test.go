@@ -87,7 +87,7 @@ func TestDisk(t *testing.T) {
 		t.Errorf("%d slowed, %d refused", d.Slowed(), d.Refused())
 	}
 	in.Close()
-	fixture.Works(t, cmd.Wait())
+	fixture.NoError(t, cmd.Wait())
 	d.served.Wait()
 }
 

@@ -8,24 +8,24 @@ import (
 	"syscall"
 )
 
-// Small is a separate file system in memory that a test can fill. Other programs use the disks of
+// Tmpfs is a separate file system in memory that a test can fill. Other programs use the disks of
 // nodes too, so those cannot be filled.
-type Small struct{ dir string }
+type Tmpfs struct{ dir string }
 
 // ErrNotAllowed: this process may not mount file systems, see InNamespaces.
 var ErrNotAllowed = errors.New("this process may not mount file systems")
 
 // Mount mounts an empty file system of this size on an existing folder.
-func Mount(dir string, size string) (*Small, error) {
+func Mount(dir string, size string) (*Tmpfs, error) {
 	err := syscall.Mount("tmpfs", dir, "tmpfs", 0, "mode=0755,size="+size)
 	if errors.Is(err, syscall.EPERM) {
 		return nil, ErrNotAllowed
 	}
-	return &Small{dir}, err
+	return &Tmpfs{dir}, err
 }
 
-// Inside lets a command mount although its user may not, in namespaces of its own.
-func Inside(cmd *exec.Cmd) {
+// InNamespaces lets a command mount although its user may not, in namespaces of its own.
+func InNamespaces(cmd *exec.Cmd) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
 		UidMappings: []syscall.SysProcIDMap{{ContainerID: 0, HostID: os.Getuid(), Size: 1}},
@@ -33,10 +33,10 @@ func Inside(cmd *exec.Cmd) {
 	}
 }
 
-func (s *Small) ballastPath() string { return filepath.Join(s.dir, "ballast") }
+func (s *Tmpfs) ballastPath() string { return filepath.Join(s.dir, "ballast") }
 
 // Fill leaves this many bytes free.
-func (s *Small) Fill(leave uint64) error {
+func (s *Tmpfs) Fill(leave uint64) error {
 	var now syscall.Statfs_t
 	if err := syscall.Statfs(s.dir, &now); err != nil {
 		return err
@@ -58,7 +58,7 @@ func (s *Small) Fill(leave uint64) error {
 }
 
 // Empty removes what Fill wrote.
-func (s *Small) Empty() error { return os.Remove(s.ballastPath()) }
+func (s *Tmpfs) Empty() error { return os.Remove(s.ballastPath()) }
 
 // Unmount removes the file system with everything on it.
-func (s *Small) Unmount() error { return syscall.Unmount(s.dir, 0) }
+func (s *Tmpfs) Unmount() error { return syscall.Unmount(s.dir, 0) }

@@ -7,23 +7,23 @@ import (
 	"os/exec"
 )
 
-// Small exists on Linux only.
-type Small struct{}
+// Tmpfs exists on Linux only.
+type Tmpfs struct{}
 
 // ErrNotAllowed: this process may not mount file systems.
 var ErrNotAllowed = errors.New("this process may not mount file systems")
 
 // Mount always fails on this system.
-func Mount(string, string) (*Small, error) { return nil, ErrUnsupported }
+func Mount(string, string) (*Tmpfs, error) { return nil, ErrUnsupported }
 
-// Inside does nothing on this system.
-func Inside(*exec.Cmd) {}
+// InNamespaces does nothing on this system.
+func InNamespaces(*exec.Cmd) {}
 
 // Fill always fails on this system.
-func (*Small) Fill(uint64) error { return ErrUnsupported }
+func (*Tmpfs) Fill(uint64) error { return ErrUnsupported }
 
 // Empty always fails on this system.
-func (*Small) Empty() error { return ErrUnsupported }
+func (*Tmpfs) Empty() error { return ErrUnsupported }
 
 // Unmount always fails on this system.
-func (*Small) Unmount() error { return ErrUnsupported }
+func (*Tmpfs) Unmount() error { return ErrUnsupported }

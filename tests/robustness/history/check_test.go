@@ -312,10 +312,10 @@ func TestSamePrefix(t *testing.T) {
 		b.appendEntry(2, "k", fmt.Sprint(i))
 	}
 	a.appendEntry(2, "k", "more")
-	fixture.Works(t, SamePrefix(&a.l, &b.l))
+	fixture.NoError(t, SamePrefix(&a.l, &b.l))
 	b.l.Entries[3] = []byte("x")
 	fixture.Fails(t, SamePrefix(&a.l, &b.l), "seqno 4")
-	a.l.Cut(2)
+	a.l.Truncate(2)
 	if a.l.Last() != 2 || len(a.l.Changes) != 2 || len(a.l.Entries) != 2 {
 		t.Errorf("cut to %d entries, %d changes", a.l.Last(), len(a.l.Changes))
 	}

@@ -104,8 +104,8 @@ func (r *Recorder) Observe(id ledger.TxID, node int, status string) {
 	})
 }
 
-// Answers returns the number of operations that the service answered.
-func (r *Recorder) Answers() int {
+// ResponseCount returns the number of operations that the service answered.
+func (r *Recorder) ResponseCount() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := 0
@@ -133,8 +133,9 @@ func (r *Recorder) Committed() []ledger.TxID {
 // History returns the recorded history. No client may run any more.
 func (r *Recorder) History() *History { return &r.h }
 
-// Silence returns the longest time up to a moment in which no client learned of a committed write.
-func (h *History) Silence(until time.Duration) (longest time.Duration) {
+// LongestCommitGap returns the longest time up to a moment in which no client learned of a
+// committed write.
+func (h *History) LongestCommitGap(until time.Duration) (longest time.Duration) {
 	var commitTimes []time.Duration
 	for i := range h.Ops {
 		if op := &h.Ops[i]; op.Kind.isWrite() && op.Outcome == Committed && op.Return < until {

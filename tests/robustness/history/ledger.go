@@ -69,8 +69,8 @@ func (l *Ledger) Has(id ledger.TxID) bool {
 	return id.Seqno >= 1 && id.Seqno <= l.Last() && l.IDs[id.Seqno-1] == id
 }
 
-// Cut drops the entries after a seqno, because they are not committed.
-func (l *Ledger) Cut(last ledger.Seqno) {
+// Truncate drops the entries after a seqno, because they are not committed.
+func (l *Ledger) Truncate(last ledger.Seqno) {
 	if last >= l.Last() {
 		return
 	}

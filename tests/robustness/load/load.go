@@ -33,7 +33,7 @@ type Clients struct {
 	Seed     uint64
 	Count    int
 	Keys     int
-	Pause    time.Duration // between the operations of a client
+	Delay    time.Duration // between the operations of a client
 
 	cert, user, key []byte
 	stop            context.CancelFunc
@@ -111,8 +111,8 @@ func (w *worker) run(ctx context.Context) {
 		default:
 			w.readPlain(n)
 		}
-		if w.all.Pause > 0 {
-			time.Sleep(time.Duration(w.r.Int64N(2 * int64(w.all.Pause))))
+		if w.all.Delay > 0 {
+			time.Sleep(time.Duration(w.r.Int64N(2 * int64(w.all.Delay))))
 		}
 	}
 }

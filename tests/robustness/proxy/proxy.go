@@ -55,8 +55,9 @@ func New() *Net {
 	}
 }
 
-// Apart makes a network in which everything between two nodes is delayed by this time, one way.
-func Apart(by time.Duration) *Net {
+// NewWithLatency makes a network in which everything between two nodes is delayed by this time, one
+// way.
+func NewWithLatency(by time.Duration) *Net {
 	n := New()
 	n.baseDelay = by
 	return n
@@ -337,9 +338,9 @@ func (n *Net) Reset(a, b int) {
 // Bytes returns the number of bytes that passed from one node to another.
 func (n *Net) Bytes(src, dst int) int64 { return n.pathSnapshot(src, dst).bytes }
 
-// Strangers returns the command lines of the processes that connected and are no nodes. There
+// UnknownDialers returns the command lines of the processes that connected and are no nodes. There
 // should be none, because no cut would stop them.
-func (n *Net) Strangers() []string {
+func (n *Net) UnknownDialers() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return slices.Clone(n.unknownDialers)

@@ -181,7 +181,7 @@ func TestResetEndsConnections(t *testing.T) {
 func TestUnknownDialersAreRefused(t *testing.T) {
 	w := newTestNet(t, false)
 	fixture.Equal(t, w.receiveLine(), "")
-	fixture.Equal(t, strings.Join(w.net.Strangers(), "and"), os.Args[0]+" ", "strangers")
+	fixture.Equal(t, strings.Join(w.net.UnknownDialers(), "and"), os.Args[0]+" ", "strangers")
 	fixture.Equal(t, w.net.Bytes(1, 2), 0, "bytes passed")
 }
 
@@ -191,6 +191,6 @@ func TestCloseEndsEverything(t *testing.T) {
 	w.receiveLine()
 	w.net.Cut(1, 2)
 	w.sendLine(strings.Repeat("x", 1<<20))
-	fixture.Works(t, w.net.Close())
+	fixture.NoError(t, w.net.Close())
 	w.receiveLine()
 }

@@ -212,7 +212,7 @@ func (w *world) makePlan(found []disk) *tx {
 	for _, d := range found {
 		c := &recoveryplan.Copy{Usable: unnamed || d.end.service == named, LastSigned: d.end.id}
 		if w.without != planServices {
-			c.Services, c.Left = d.end.service.lineage, d.leftovers()
+			c.Services, c.Leftovers = d.end.service.lineage, d.leftovers()
 		}
 		copies = append(copies, c)
 	}

@@ -103,9 +103,9 @@ func (s *runningMachines) candidate(address string) election.Candidate {
 		c.Open, c.Serves = true, true
 	case elects:
 		c.Service, c.Nodes, c.Members = own.key, len(addresses), len(d.end.nodes)
-		c.Late = election.Late(addresses, address, d.end.nodes)
+		c.Late = election.IsLate(addresses, address, d.end.nodes)
 	}
-	c.Created = recovery.Behind(d.end.id)
+	c.Created = recovery.FirstTxIDAfter(d.end.id)
 	record, left := d.record, d.leftovers()
 	if record.Service != own.key {
 		record = election.Record{}
@@ -118,7 +118,7 @@ func (s *runningMachines) candidate(address string) election.Candidate {
 	case ownEnd:
 		left.Signed = nil
 	}
-	c.Recall(record, &left)
+	c.Restore(record, &left)
 	if left.Supersedes(c.Services) {
 		c.Services = c.Services.With(left.Newest)
 	}
@@ -129,15 +129,15 @@ func (s *runningMachines) vote(address string) *election.Vote {
 	self := s.shown[address]
 	self.Services = s.disks[address].end.service.lineage
 	return &election.Vote{
-		Self: self, Others: election.Others(addresses, address), Minority: s.minority,
-		Retry: time.Second, Limit: 2 * time.Second, Ask: s.ask,
+		Self: self, Others: election.OtherAddresses(addresses, address), Minority: s.minority,
+		RetryDelay: time.Second, Timeout: 2 * time.Second, Probe: s.ask,
 		Save: func(r election.Record) error {
 			s.mu.Lock()
 			defer s.mu.Unlock()
 			s.disks[address].record = r
 			return nil
 		},
-		Show: func(b election.Ballot) {
+		Publish: func(b election.Ballot) {
 			s.show(address, func(c *election.Candidate) { c.Choice, c.Veto = b.Choice, b.Veto })
 		},
 		Over: func() bool { return false }, Log: slog.New(slog.DiscardHandler),
@@ -150,7 +150,7 @@ func (s *runningMachines) run(ctx context.Context, v *election.Vote) {
 	chosen, err := v.Run(ctx)
 	if err == nil && chosen.Address == address {
 		s.show(address, func(c *election.Candidate) { c.Open = true })
-		chosen, err = v.Sole(ctx)
+		chosen, err = v.CheckSole(ctx)
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -205,7 +205,7 @@ func (s *runningMachines) voters(of *service) (list []string) {
 	for _, address := range sortedKeys(s.roles) {
 		end := s.disks[address].end
 		if s.roles[address] == elects && end.service == of &&
-			!election.Late(addresses, address, end.nodes) {
+			!election.IsLate(addresses, address, end.nodes) {
 			list = append(list, address)
 		}
 	}

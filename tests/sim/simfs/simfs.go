@@ -31,8 +31,8 @@ type FS struct {
 	FailIn int
 	// FailSync makes the next Sync of a file fail.
 	FailSync bool
-	// Room is the free space in bytes; negative for no limit.
-	Room int64
+	// FreeSpace is the free space in bytes; negative for no limit.
+	FreeSpace int64
 	// Ops and Syncs count operations and syncs of files.
 	Ops, Syncs int
 
@@ -48,13 +48,13 @@ type inode struct {
 // New returns an empty file system on a disk without faults.
 func New() *FS {
 	return &FS{
-		names: map[string]*inode{}, durable: map[string]*inode{}, FailIn: -1, Room: -1,
+		names: map[string]*inode{}, durable: map[string]*inode{}, FailIn: -1, FreeSpace: -1,
 		dirty: map[*inode]bool{}, fresh: map[*inode]bool{},
 	}
 }
 
-// Clean reports whether a loss of power would lose nothing.
-func (m *FS) Clean() bool { return len(m.dirty) == 0 && len(m.fresh) == 0 }
+// IsDurable reports whether a loss of power would lose nothing.
+func (m *FS) IsDurable() bool { return len(m.dirty) == 0 && len(m.fresh) == 0 }
 
 func (m *FS) countOperation() error {
 	m.Ops++
@@ -72,9 +72,9 @@ func (m *FS) changeNames(f func(map[string]*inode)) {
 	m.unsynced = append(m.unsynced, f)
 }
 
-// Loss returns the file system after a loss of power. It has the durable names and the first few
-// other changes of names. Each file has its synced bytes, and random ones of the rest.
-func (m *FS) Loss(rng *rand.Rand) *FS {
+// AfterPowerLoss returns the file system after a loss of power. It has the durable names and the
+// first few other changes of names. Each file has its synced bytes, and random ones of the rest.
+func (m *FS) AfterPowerLoss(rng *rand.Rand) *FS {
 	names := maps.Clone(m.durable)
 	for _, f := range m.unsynced[:rng.IntN(len(m.unsynced)+1)] {
 		f(names)
@@ -96,8 +96,9 @@ func (m *FS) Loss(rng *rand.Rand) *FS {
 	return after
 }
 
-// Kill returns the file system after the death of the process alone: all written data is there.
-func (m *FS) Kill() *FS {
+// AfterKill returns the file system after the death of the process alone: all written data is
+// there.
+func (m *FS) AfterKill() *FS {
 	after := New()
 	for name, n := range m.names {
 		after.names[name] = newDurableInode(n.data)
@@ -106,8 +107,8 @@ func (m *FS) Kill() *FS {
 	return after
 }
 
-// Lost returns the file system after a loss of power that lost all unsynced data.
-func (m *FS) Lost() *FS {
+// SyncedOnly returns the file system after a loss of power that lost all unsynced data.
+func (m *FS) SyncedOnly() *FS {
 	after := New()
 	for name, n := range m.durable {
 		after.names[name] = newDurableInode(n.durable)
@@ -119,10 +120,10 @@ func (m *FS) Lost() *FS {
 // sector is the unit that a disk writes completely or not at all.
 const sector = 512
 
-// Torn returns the file system after a less orderly loss of power. It has the first few changes of
-// names. Files have any length between the durable and the new one. Each sector is the old one,
-// zeros if there was none, or the new one.
-func (m *FS) Torn(rng *rand.Rand) *FS {
+// AfterTornWrites returns the file system after a less orderly loss of power. It has the first few
+// changes of names. Files have any length between the durable and the new one. Each sector is the
+// old one, zeros if there was none, or the new one.
+func (m *FS) AfterTornWrites(rng *rand.Rand) *FS {
 	names := maps.Clone(m.durable)
 	for _, f := range m.unsynced[:rng.IntN(len(m.unsynced)+1)] {
 		f(names)
@@ -159,8 +160,8 @@ func newDurableInode(data []byte) *inode {
 	return &inode{data: slices.Clone(data), durable: slices.Clone(data), dirty: len(data)}
 }
 
-// Damage changes one byte of some file, and reports whether there was a file.
-func (m *FS) Damage(rng *rand.Rand) bool {
+// CorruptByte changes one byte of some file, and reports whether there was a file.
+func (m *FS) CorruptByte(rng *rand.Rand) bool {
 	names := slices.Sorted(maps.Keys(m.names))
 	if len(names) == 0 {
 		return false
@@ -274,11 +275,11 @@ func (f *openFile) WriteAt(b []byte, off int64) (int, error) {
 	err := f.fs.countOperation()
 	if err != nil {
 		keep /= 2 // a short write
-	} else if f.fs.Room >= 0 && int64(keep) > f.fs.Room {
-		keep, err = int(f.fs.Room), ErrFull
+	} else if f.fs.FreeSpace >= 0 && int64(keep) > f.fs.FreeSpace {
+		keep, err = int(f.fs.FreeSpace), ErrFull
 	}
-	if f.fs.Room >= 0 {
-		f.fs.Room -= int64(keep)
+	if f.fs.FreeSpace >= 0 {
+		f.fs.FreeSpace -= int64(keep)
 	}
 	if end := off + int64(keep); end > int64(len(f.n.data)) {
 		f.n.data = append(f.n.data, make([]byte, end-int64(len(f.n.data)))...)

@@ -164,17 +164,17 @@ func (s *storedService) checkAllWrites(d *drill.Service, n *drill.Node) {
 			Key: w.Key, Value: w.Value,
 		})
 	}
-	d.Prove(n, list, "")
+	d.VerifyWrites(n, list, "")
 }
 
 // Replays the whole ledger.
 func TestRecoveryByShares(t *testing.T) {
 	s := extractService(t, "p384")
 	d := s.adopt()
-	n := d.Recover(drill.Copy{Ledger: s.file("ledger")})
+	n := d.Recover(drill.NodeFiles{Ledger: s.file("ledger")})
 	d.Reopen(n, d.Members[0], d.Members[1])
 	s.checkAllWrites(d, n)
-	d.Load(n, 2)
+	d.WriteValues(n, 2)
 	n.Stop()
 	d.Verify(filepath.Join(n.Dir, "ledger"))
 }
@@ -189,9 +189,9 @@ func TestRecoveryBySealedSecrets(t *testing.T) {
 			c["previous_sealed_ledger_secret_location"] = s.file("sealed")
 		}
 	}
-	files := drill.Copy{Ledger: s.file("ledger"), Snapshots: s.file("snapshots")}
+	files := drill.NodeFiles{Ledger: s.file("ledger"), Snapshots: s.file("snapshots")}
 	n := d.Recover(files)
-	d.Pass(n, d.Opening())
+	d.Pass(n, d.OpenAction())
 	d.WaitOpen()
 	s.checkAllWrites(d, n)
 	joined := d.Add(n, files)
@@ -209,7 +209,7 @@ func TestRecoveryFromTheBackup(t *testing.T) {
 	s := extractService(t, "p256")
 	before := glob(t, s.file("backup", "ledger", "*.committed"))
 	d := s.adopt()
-	n := d.Recover(drill.Copy{
+	n := d.Recover(drill.NodeFiles{
 		Ledger: s.file("backup", "ledger"), Snapshots: s.file("backup", "snapshots"),
 	})
 	d.Reopen(n, d.Members[1], d.Members[2])

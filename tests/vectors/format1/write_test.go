@@ -101,7 +101,7 @@ func releasedConstitution(t *testing.T) (files []string) {
 
 func writeMember(t *testing.T, prefix string, curve elliptic.Curve) {
 	t.Helper()
-	window := keys.Days(time.Now(), days)
+	window := keys.ValidForDays(time.Now(), days)
 	m := fixture.Must(keys.NewMember(rand.Reader, "test key", window))(t)
 	key, cert, err := keys.NewIdentity(rand.Reader, curve, "test key", window)
 	fixture.Check(t, err)
@@ -116,9 +116,9 @@ func writeMember(t *testing.T, prefix string, curve elliptic.Curve) {
 // recovery.
 func writeLong(w *writer) {
 	n := w.Found()
-	w.Pass(n, drill.App(), w.Opening())
+	w.Pass(n, drill.App(), w.OpenAction())
 	w.WaitOpen()
-	w.Load(n, 4)
+	w.WriteValues(n, 4)
 	person := w.Members[0]
 	w.Pass(n, drill.Action{
 		Name: "set_user", Args: map[string]any{
@@ -131,25 +131,25 @@ func writeLong(w *writer) {
 			},
 		})
 	w.Pass(n, drill.Action{Name: "trigger_ledger_rekey"})
-	w.Load(n, 3)
+	w.WriteValues(n, 3)
 	renewed := map[string]any{
 		"valid_from": time.Now().UTC().Format("060102150405Z"), "validity_period_days": days,
 	}
 	w.Pass(n, drill.Action{Name: "set_service_certificate_validity", Args: renewed},
 		drill.Action{Name: "set_all_nodes_certificate_validity", Args: renewed})
 	w.storeRenewedCert(n)
-	w.Load(n, 3)
+	w.WriteValues(n, 3)
 	w.takeSnapshot(n)
-	w.Load(n, 2)
+	w.WriteValues(n, 2)
 	w.storeReceipts(n, 0)
 	n.Kill()
 
 	before := len(w.Written())
 	n = w.Recover(n.Files())
 	w.Reopen(n, w.Members[1], w.Members[2])
-	w.Load(n, 3)
+	w.WriteValues(n, 3)
 	w.takeSnapshot(n)
-	w.Load(n, 2)
+	w.WriteValues(n, 2)
 	w.storeReceipts(n, before)
 	w.waitForSealedSecret(n)
 	n.Kill()
@@ -163,11 +163,11 @@ func writeLong(w *writer) {
 // writeShort makes a young service. Only its backup is stored.
 func writeShort(w *writer) {
 	n := w.Found()
-	w.Pass(n, drill.App(), w.Opening())
+	w.Pass(n, drill.App(), w.OpenAction())
 	w.WaitOpen()
-	w.Load(n, 3)
+	w.WriteValues(n, 3)
 	w.takeSnapshot(n)
-	w.Load(n, 2)
+	w.WriteValues(n, 2)
 	w.takeSnapshot(n) // it ends a chunk, and a backup copies only whole ones
 	w.storeReceipts(n, 0)
 	n.Stop()
@@ -188,7 +188,7 @@ func (w *writer) takeSnapshot(n *drill.Node) {
 	pattern := filepath.Join(n.Dir, "snapshots", "*.committed")
 	before := len(glob(w.t, pattern))
 	w.Pass(n, drill.Action{Name: "trigger_snapshot"})
-	for end := time.Now().Add(drill.Limit); len(glob(w.t, pattern)) == before; time.Sleep(50 *
+	for end := time.Now().Add(drill.Timeout); len(glob(w.t, pattern)) == before; time.Sleep(50 *
 		time.Millisecond) {
 		if time.Now().After(end) {
 			w.t.Fatal("there is no snapshot")
@@ -216,7 +216,7 @@ func (w *writer) receipt(n *drill.Node, id ledger.TxID, form string) []byte {
 	w.t.Helper()
 	c := fixture.Must(n.Client())(w.t)
 	defer c.Close()
-	for end := time.Now().Add(drill.Limit); ; time.Sleep(50 * time.Millisecond) {
+	for end := time.Now().Add(drill.Timeout); ; time.Sleep(50 * time.Millisecond) {
 		a, err := c.Do(w.t.Context(), http.MethodGet,
 			"/node/receipt?transaction_id="+id.String()+form, nil, nil)
 		if err == nil && a.Status == http.StatusOK {
@@ -239,13 +239,13 @@ func (w *writer) storeRenewedCert(n *drill.Node) {
 		w.t.Fatal("the service has its old certificate")
 	}
 	w.Cert = []byte(v.Cert)
-	w.Past = [][]byte{w.Cert}
+	w.CertHistory = [][]byte{w.Cert}
 }
 
 // waitForSealedSecret waits until the node has sealed a ledger secret.
 func (w *writer) waitForSealedSecret(n *drill.Node) {
 	w.t.Helper()
-	for end := time.Now().Add(drill.Limit); len(glob(w.t,
+	for end := time.Now().Add(drill.Timeout); len(glob(w.t,
 		filepath.Join(n.Dir, "sealed", "*.json"))) == 0; time.Sleep(50 * time.Millisecond) {
 		if time.Now().After(end) {
 			w.t.Fatal("nothing is sealed")
@@ -256,7 +256,7 @@ func (w *writer) waitForSealedSecret(n *drill.Node) {
 // store writes all collected files into one file of testdata.
 func (w *writer) store() {
 	w.t.Helper()
-	for _, cert := range w.Past {
+	for _, cert := range w.CertHistory {
 		w.Services = append(w.Services, string(cert))
 	}
 	text := fixture.Must(json.MarshalIndent(w.facts, "", " "))(w.t)

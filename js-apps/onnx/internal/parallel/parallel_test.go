@@ -20,7 +20,7 @@ func TestEachTaskRunsOnceAndNoWorkerTwiceAtATime(t *testing.T) {
 			runs[task]++
 			busy[worker].Store(false)
 		}))
-		fixture.Alike(t, runs, slices.Repeat([]int{1}, count))
+		fixture.SlicesEqual(t, runs, slices.Repeat([]int{1}, count))
 	}
 }
 

@@ -7,7 +7,7 @@
 package keyset
 
 // Key holds two hashes of a key. A client cannot predict them.
-type Key struct{ Place, Mark uint64 }
+type Key struct{ ShardHash, Fingerprint uint64 }
 
 // Set is a set of keys. The zero value is empty and takes almost no memory. That matters because a
 // reader of a past transaction gets a store, with a Set, for each.
@@ -88,7 +88,7 @@ func (s *Set) Remove(k Key) {
 }
 
 func (s *Set) shardAndFingerprint(k Key) (*hashShard, uint64) {
-	return &s.shards[k.Place>>(64-shardBits)], max(k.Mark, 1)
+	return &s.shards[k.ShardHash>>(64-shardBits)], max(k.Fingerprint, 1)
 }
 
 // findSlot returns the slot of a fingerprint, or the one where it would go. A slot is always free.

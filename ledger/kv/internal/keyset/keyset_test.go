@@ -13,7 +13,8 @@ func TestSet(t *testing.T) {
 		var s Set
 		model := map[Key]bool{}
 		for range 20_000 {
-			k := Key{Place: rng.Uint64N(3) << 60, Mark: 1 + rng.Uint64N(8)<<61 + rng.Uint64N(40)}
+			k := Key{ShardHash: rng.Uint64N(3) << 60, Fingerprint: 1 + rng.Uint64N(8)<<61 +
+				rng.Uint64N(40)}
 			switch rng.IntN(3) {
 			case 0:
 				s.Add(k)

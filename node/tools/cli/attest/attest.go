@@ -46,7 +46,7 @@ type Policy struct {
 
 	// fetchCollateral fetches Intel's current collateral. Nil means to use the collateral in the
 	// evidence.
-	fetchCollateral func(dcap.Need) ([]byte, error)
+	fetchCollateral func(dcap.CollateralID) ([]byte, error)
 }
 
 // Values of --allow, in addition to Intel's TCB statuses for platforms that are not up to date.
@@ -57,8 +57,8 @@ const (
 	allowVirtual = "virtual"
 )
 
-// Add declares the flags.
-func (p *Policy) Add(c *cobra.Command) {
+// AddFlags declares the flags.
+func (p *Policy) AddFlags(c *cobra.Command) {
 	var words []string
 	for _, s := range dcap.Statuses {
 		if s != dcap.UpToDate && s != dcap.Revoked {
@@ -79,7 +79,7 @@ func (p *Policy) parseClock() (func() time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, p.at)
 	if err != nil {
-		return nil, cmdutil.Usage("--at %q: want a time as 2026-06-20T00:00:00Z", p.at)
+		return nil, cmdutil.Usagef("--at %q: want a time as 2026-06-20T00:00:00Z", p.at)
 	}
 	return func() time.Time { return t }, nil
 }
@@ -93,13 +93,13 @@ func (p *Policy) newVerifiers(now func() time.Time) (attest.Registry, error) {
 			return nil, err
 		}
 	}
-	intel := dcap.Policy{Debug: p.allows(allowDebug), Expired: p.allows(allowExpired)}
+	intel := dcap.Policy{AllowDebug: p.allows(allowDebug), AllowExpired: p.allows(allowExpired)}
 	for _, word := range p.allow {
 		switch word {
 		case allowDebug, allowExpired, allowVLEK, allowVirtual:
 		default:
 			if s := dcap.Status(word); s == dcap.Revoked || !slices.Contains(dcap.Statuses, s) {
-				return nil, cmdutil.Usage("--allow %q: see --help for what may be allowed", word)
+				return nil, cmdutil.Usagef("--allow %q: see --help for what may be allowed", word)
 			}
 			intel.Statuses = append(intel.Statuses, dcap.Status(word))
 		}
@@ -127,8 +127,8 @@ func (p *Policy) newVerifiers(now func() time.Time) (attest.Registry, error) {
 
 func (p *Policy) allows(word string) bool { return slices.Contains(p.allow, word) }
 
-// Demand reads a saved pin, and returns a function that accepts only nodes with its code.
-func (p *Policy) Demand(file string) (func(*client.Evidence) error, error) {
+// LoadPinVerifier reads a saved pin, and returns a function that accepts only nodes with its code.
+func (p *Policy) LoadPinVerifier(file string) (func(*client.Evidence) error, error) {
 	expected, err := readPin(file)
 	if err != nil {
 		return nil, err
@@ -229,7 +229,7 @@ func (c *claimsView) writeText(w io.Writer) {
 	}
 	if u := c.UVM; u != nil {
 		line("machine by", fmt.Sprintf("%s, %s, version %s", u.DID, u.Feed, u.SVN))
-		if !snp.Known(&attest.UVMClaims{DID: u.DID, Feed: u.Feed, SVN: u.SVN}) {
+		if !snp.IsMicrosoftUVM(&attest.UVMClaims{DID: u.DID, Feed: u.Feed, SVN: u.SVN}) {
 			line("", "this is not Microsoft, and anybody can endorse a machine: check that you trust this issuer")
 		}
 	}

@@ -18,7 +18,7 @@ import (
 )
 
 // runCLI runs one command line in process.
-func runCLI(t *testing.T, args ...string) fixture.Ran {
+func runCLI(t *testing.T, args ...string) fixture.CommandResult {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
 		a := &cmdutil.App{
 			Stdio: cmdutil.Stdio{Out: out, Err: errs}, Env: func(string) string { return "" },
@@ -28,7 +28,7 @@ func runCLI(t *testing.T, args ...string) fixture.Ran {
 		c.SetArgs(args)
 		c.SilenceErrors, c.SilenceUsage = true, true
 		if err := c.Execute(); err != nil {
-			return a.Fail("attest", err)
+			return a.ReportError("attest", err)
 		}
 		return cmdutil.ExitOK
 	})
@@ -70,7 +70,7 @@ func TestRecordedEvidence(t *testing.T) {
 		if c.reason == "" {
 			runCLI(t, args...).Exits(cmdutil.ExitOK).Prints(c.says).Decode(new(any))
 		} else {
-			runCLI(t, args...).Exits(cmdutil.ExitRefused).Says(c.reason).PrintsOnly("")
+			runCLI(t, args...).Exits(cmdutil.ExitRefused).PrintsStderr(c.reason).PrintsOnly("")
 		}
 	}
 }
@@ -83,7 +83,7 @@ func TestAListOfRevokedCertificates(t *testing.T) {
 	name, dir := fixture.Save(t, "crl", list.Raw), fixture.Dir(t, "attestation", "snp")
 	runCLI(t, "check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"), "--collateral",
 		filepath.Join(dir, "npm.pem"), "--collateral", name).Exits(cmdutil.ExitRefused).
-		Says("none of the lists")
+		PrintsStderr("none of the lists")
 }
 
 // TestVirtualEvidence: it is accepted only with the flag that says that it may prove nothing.
@@ -155,7 +155,7 @@ func TestNodesOfRecordedLedgers(t *testing.T) {
 		if allow {
 			p.allow = []string{allowVirtual}
 		}
-		err := Nodes(a, p, dirs)
+		err := VerifyLedgerNodes(a, p, dirs)
 		var nodes []nodeView
 		if json.Unmarshal(out.Bytes(), &nodes) != nil || len(nodes) < 3 {
 			t.Fatalf("%d nodes, %v: %s", len(nodes), err, out.String())
@@ -170,7 +170,7 @@ func TestNodesOfRecordedLedgers(t *testing.T) {
 				t.Errorf("node %s, which joined long ago, is judged as of now", n.ID)
 			}
 		}
-		if allow != (err == nil) || !allow && cmdutil.CodeOf(err) != cmdutil.ExitRefused {
+		if allow != (err == nil) || !allow && cmdutil.ExitCode(err) != cmdutil.ExitRefused {
 			t.Errorf("allowed %v: %v", allow, err)
 		}
 	}

@@ -56,7 +56,7 @@ func (a app) checkCmd() *cobra.Command {
 		"file of the quote, report, endorsement or token")
 	c.Flags().StringArrayVar(&f.collateral, "collateral", nil,
 		"file that belongs to the evidence, such as certificates; may be repeated")
-	f.policy.Add(c)
+	f.policy.AddFlags(c)
 	c.Flags().StringVar(&f.policy.issuer, "issuer", "",
 		"with maa: address of the service that signed the token, e.g. https://sharedeus.eus.attest.azure.net;\nwith uvm and snp: issuer of the machine's endorsement (did:x509:...), if it is not Microsoft")
 	c.Flags().StringVar(&f.cache, "cache", "",
@@ -72,18 +72,18 @@ const fetchAttempts = 3
 
 func (a app) runCheck(ctx context.Context, f checkFlags) error {
 	if f.evidence == "" {
-		return cmdutil.Usage("--evidence is missing: name the file of the quote, report, endorsement or token")
+		return cmdutil.Usagef("--evidence is missing: name the file of the quote, report, endorsement or token")
 	}
 	if _, err := f.policy.newVerifiers(nil); err != nil { // not all formats read the flags
 		return err
 	}
-	evidence, err := textfile.File(f.evidence, maxEvidenceBytes)
+	evidence, err := textfile.ReadBounded(f.evidence, maxEvidenceBytes)
 	if err != nil {
 		return fmt.Errorf("--evidence: %w", err)
 	}
 	var collateral [][]byte
 	for _, name := range f.collateral {
-		b, err := textfile.File(name, maxEvidenceBytes)
+		b, err := textfile.ReadBounded(name, maxEvidenceBytes)
 		if err != nil {
 			return fmt.Errorf("--collateral: %w", err)
 		}
@@ -91,10 +91,10 @@ func (a app) runCheck(ctx context.Context, f checkFlags) error {
 	}
 	verify, ok := formatVerifiers[f.format]
 	if !ok {
-		return cmdutil.Usage("--format %q: want sgx, tdx, snp, uvm, maa or virtual", f.format)
+		return cmdutil.Usagef("--format %q: want sgx, tdx, snp, uvm, maa or virtual", f.format)
 	}
 	fetcher := &fetch.Fetcher{
-		Dir: f.cache, Tries: fetchAttempts, Now: time.Now,
+		Dir: f.cache, MaxAttempts: fetchAttempts, Now: time.Now,
 		Log: slog.New(slog.NewTextHandler(a.Err, nil)),
 	}
 	f.policy.fetchKey = maa.FetchKeys(ctx, fetcher, f.policy.issuer)
@@ -115,7 +115,7 @@ func (a app) runCheck(ctx context.Context, f checkFlags) error {
 // checkEndorser returns an error if the endorser of a machine is neither the one that the user
 // names nor Microsoft. An endorsement itself names the authority under which it verifies.
 func (p *Policy) checkEndorser(c *attest.UVMClaims) error {
-	if c == nil || p.issuer == c.DID || p.issuer == "" && snp.Known(c) {
+	if c == nil || p.issuer == c.DID || p.issuer == "" && snp.IsMicrosoftUVM(c) {
 		return nil
 	}
 	return fmt.Errorf("the machine is endorsed by %q as %.64q, version %s, and not by %s: anybody can make such an endorsement; if you expect this one, name it with --issuer",
@@ -176,25 +176,25 @@ func verifySNP(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, erro
 		} else if e.UVMEndorsements == nil {
 			e.UVMEndorsements = b
 		} else {
-			return nil, cmdutil.Usage("--collateral: only one file can be the UVM endorsement; the others must be certificates or a list of revoked ones")
+			return nil, cmdutil.Usagef("--collateral: only one file can be the UVM endorsement; the others must be certificates or a list of revoked ones")
 		}
 	}
 	if e.Endorsements == nil {
-		return nil, cmdutil.Usage("--collateral: name the file with the processor's certificates (VCEK, ASK and ARK in PEM)")
+		return nil, cmdutil.Usagef("--collateral: name the file with the processor's certificates (VCEK, ASK and ARK in PEM)")
 	}
 	return verifyEvidence(p, e)
 }
 
 // verifyUVM verifies an endorsement alone, or also that it is about a report.
 func verifyUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
-	c, measurement, err := snp.Open(evidence)
+	c, measurement, err := snp.OpenUVM(evidence)
 	if err != nil {
 		return nil, cmdutil.Refused(err)
 	}
 	for _, b := range files {
 		r, err := snp.ParseReport(b)
 		if err != nil {
-			return nil, cmdutil.Usage("--collateral: want the report that was endorsed: %w", err)
+			return nil, cmdutil.Usagef("--collateral: want the report that was endorsed: %w", err)
 		}
 		if string(r.Measurement[:]) != string(measurement) {
 			return nil, cmdutil.Refused(snp.ErrMeasurement)
@@ -207,20 +207,20 @@ func verifyUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, erro
 
 func verifyMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) {
 	if p.issuer == "" || len(files) > 1 {
-		return nil, cmdutil.Usage("a token needs --issuer with the address of the service that signed it, and at most one --collateral, with the issuer's keys")
+		return nil, cmdutil.Usagef("a token needs --issuer with the address of the service that signed it, and at most one --collateral, with the issuer's keys")
 	}
 	find := p.fetchKey
 	if len(files) == 0 && !strings.HasPrefix(p.issuer, "https://") {
-		return nil, cmdutil.Usage("--issuer %q: keys are only fetched from https:// addresses: name one, or a file with the keys as --collateral", p.issuer)
+		return nil, cmdutil.Usagef("--issuer %q: keys are only fetched from https:// addresses: name one, or a file with the keys as --collateral", p.issuer)
 	}
 	if len(files) == 1 {
-		text, err := textfile.JSON(files[0])
+		text, err := textfile.DecodeJSON(files[0])
 		if err != nil {
-			return nil, cmdutil.Usage("--collateral: %w", err)
+			return nil, cmdutil.Usagef("--collateral: %w", err)
 		}
 		keys, err := maa.ParseKeys(text)
 		if err != nil {
-			return nil, cmdutil.Usage("--collateral: %w", err)
+			return nil, cmdutil.Usagef("--collateral: %w", err)
 		}
 		find = keys.Find
 	}
@@ -228,7 +228,7 @@ func verifyMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) 
 	if err != nil {
 		return nil, err
 	}
-	if token, err = textfile.Text(token); err != nil {
+	if token, err = textfile.Decode(token); err != nil {
 		return nil, cmdutil.Refused(fmt.Errorf("the token: %w", err))
 	}
 	v := &maa.Verifier{Now: now, Issuer: p.issuer, Keys: find, AllowDebug: p.allows(allowDebug)}

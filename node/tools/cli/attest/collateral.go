@@ -19,10 +19,10 @@ func assembleCollateral(tee dcap.TEE, files [][]byte) ([]byte, error) {
 			return files[0], nil
 		}
 	}
-	s := &dcap.Set{}
+	s := &dcap.Collateral{}
 	for _, b := range files {
 		if !addDocument(s, b) {
-			return nil, cmdutil.Usage("--collateral: one of the files is not a document of Intel's: want TCB info, QE identity, an issuer chain (PEM) or a list of revoked certificates")
+			return nil, cmdutil.Usagef("--collateral: one of the files is not a document of Intel's: want TCB info, QE identity, an issuer chain (PEM) or a list of revoked certificates")
 		}
 	}
 	return s.Marshal(tee), nil
@@ -30,7 +30,7 @@ func assembleCollateral(tee dcap.TEE, files [][]byte) ([]byte, error) {
 
 // addDocument recognises the type of one of Intel's documents and adds it to the set. It returns
 // false for any other file.
-func addDocument(s *dcap.Set, b []byte) bool {
+func addDocument(s *dcap.Collateral, b []byte) bool {
 	var doc struct {
 		TCBInfo  json.RawMessage `json:"tcbInfo"`
 		Identity json.RawMessage `json:"enclaveIdentity"`
@@ -56,7 +56,7 @@ func addDocument(s *dcap.Set, b []byte) bool {
 
 // addCRL adds a revocation list to the set. It distinguishes the root's list from that of the
 // authority below it.
-func addCRL(s *dcap.Set, b []byte) bool {
+func addCRL(s *dcap.Collateral, b []byte) bool {
 	der := b
 	if block, _ := pem.Decode(b); block != nil {
 		der = block.Bytes

@@ -53,7 +53,7 @@ func TestAnybodyCanEndorseAMachine(t *testing.T) {
 		{"check", "--format=uvm", "--evidence", forged, "--collateral", filepath.Join(dir, "npm.bin")},
 		{"check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"), "--collateral", filepath.Join(dir, "npm.pem"), "--collateral", forged},
 	} {
-		runCLI(t, args...).Exits(cmdutil.ExitRefused).PrintsOnly("").Says(did, "--issuer")
+		runCLI(t, args...).Exits(cmdutil.ExitRefused).PrintsOnly("").PrintsStderr(did, "--issuer")
 		runCLI(t, append(args, "--issuer", did+":other")...).Exits(cmdutil.ExitRefused)
 		runCLI(t, append(args, "--issuer", did)...).Exits(cmdutil.ExitOK).Prints(did)
 	}

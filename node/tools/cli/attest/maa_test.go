@@ -58,7 +58,7 @@ func TestKeysOfTheIssuerAreFetched(t *testing.T) {
 		t.Helper()
 		file := fixture.Save(t, "token", signToken(t, key, says)+"\n")
 		runCLI(t, "check", "--format=maa", "--evidence", file, "--issuer", named, "--cache", cache).
-			Exits(code).Shows(want)
+			Exits(code).PrintsAnywhere(want)
 		fixture.Equal(t, asked, times, what, "times asked")
 	}
 	check("fetched", s.URL, s.URL, cmdutil.ExitOK, 1, strings.Repeat("ab", 32))

@@ -43,10 +43,11 @@ type nodeView struct {
 // errUnverifiedNodes is printed after the nodes, which have all details.
 var errUnverifiedNodes = errors.New("the evidence of some nodes does not verify")
 
-// Nodes verifies the evidence of each node that a ledger ever had, again and offline. Collateral
-// expires within weeks. So unless the policy names a time, evidence is verified as of the next
-// signature after it. The time in the node's certificate is no help, because members choose it.
-func Nodes(base *cmdutil.App, p *Policy, dirs []string) error {
+// VerifyLedgerNodes verifies the evidence of each node that a ledger ever had, again and offline.
+// Collateral expires within weeks. So unless the policy names a time, evidence is verified as of
+// the next signature after it. The time in the node's certificate is no help, because members
+// choose it.
+func VerifyLedgerNodes(base *cmdutil.App, p *Policy, dirs []string) error {
 	nodes, err := readNodes(dirs)
 	if err != nil {
 		return err
@@ -168,14 +169,14 @@ func (p *Policy) verifiersAt(at time.Time) (time.Time, attest.Registry, error) {
 	return at, registry, err
 }
 
-// Check returns an error if the flags cannot be understood.
-func (p *Policy) Check() error {
+// Validate returns an error if the flags cannot be understood.
+func (p *Policy) Validate() error {
 	_, _, err := p.verifiersAt(time.Now())
 	return err
 }
 
-// Node verifies the evidence in the row of a node as of a time, or as of now if that is zero.
-func (p *Policy) Node(id string, row *tables.NodeInfo, at time.Time) (*attest.Claims, error) {
+// VerifyNode verifies the evidence in the row of a node as of a time, or as of now if that is zero.
+func (p *Policy) VerifyNode(id string, row *tables.NodeInfo, at time.Time) (*attest.Claims, error) {
 	_, registry, err := p.verifiersAt(cmp.Or(at, time.Now()))
 	if err != nil {
 		return nil, err

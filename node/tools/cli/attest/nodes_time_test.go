@@ -14,7 +14,7 @@ import (
 )
 
 // Members give a new node a certificate that begins a day earlier, because clocks differ
-// (node/tools/sandbox.Replacement does that). Intel renews its collateral every day, so the
+// (node/tools/sandbox.ReplacementActions does that). Intel renews its collateral every day, so the
 // collateral is newer than that.
 func TestANodeTrustedSinceYesterday(t *testing.T) {
 	q := fixture.Read(t, "attestation", "tdx/quote_v5.bin")
@@ -22,7 +22,7 @@ func TestANodeTrustedSinceYesterday(t *testing.T) {
 	fixture.Check(t, err)
 	// forty minutes after Intel issued the collateral
 	joined := time.Date(2026, 6, 12, 23, 0, 0, 0, time.UTC)
-	cert := pki.Service(t, keys.Days(joined.Add(-24*time.Hour), 365)).PEM
+	cert := pki.Service(t, keys.ValidForDays(joined.Add(-24*time.Hour), 365)).PEM
 	n := &ledgerNode{first: ledger.TxID{View: 2, Seqno: 9}, at: joined, cert: cert,
 		row: tables.NodeInfo{QuoteInfo: tables.QuoteInfo{
 			Format: tables.QuoteTDX, Quote: q, Endorsements: fixture.Read(t,

@@ -17,12 +17,12 @@ import (
 // evidence.
 type refreshingVerifier struct {
 	attest.Verifier
-	fetchCollateral func(dcap.Need) ([]byte, error)
+	fetchCollateral func(dcap.CollateralID) ([]byte, error)
 }
 
 // Verify implements attest.Verifier.
 func (r refreshingVerifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
-	need, err := dcap.Needs(e.Quote)
+	need, err := dcap.RequiredCollateral(e.Quote)
 	if err != nil {
 		return nil, err
 	}
@@ -39,16 +39,16 @@ var errCollateralFetch = errors.New("--pccs: cannot fetch today's collateral")
 // newCollateralFetcher returns a function that fetches Intel's collateral once for each kind of
 // platform and caches it, because the nodes of a service are mostly alike.
 func newCollateralFetcher(ctx context.Context, f *fetch.Fetcher,
-	from string) func(dcap.Need) ([]byte, error) {
+	from string) func(dcap.CollateralID) ([]byte, error) {
 	var mu sync.Mutex // connections are made in parallel
-	cache := map[dcap.Need][]byte{}
-	return func(need dcap.Need) ([]byte, error) {
+	cache := map[dcap.CollateralID][]byte{}
+	return func(need dcap.CollateralID) ([]byte, error) {
 		mu.Lock()
 		defer mu.Unlock()
 		if b, ok := cache[need]; ok {
 			return b, nil
 		}
-		b, err := f.Intel(ctx, from, need)
+		b, err := f.IntelCollateral(ctx, from, need)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errCollateralFetch, err)
 		}

@@ -48,7 +48,7 @@ func TestFreshCollateralIsFetched(t *testing.T) {
 			_, err := r.Verify(old)
 			if (err == nil) != (c.want == "") ||
 				err != nil && (!strings.Contains(err.Error(), c.want) ||
-					cmdutil.CodeOf(withVerifyExitCode(err)) != c.code) {
+					cmdutil.ExitCode(withVerifyExitCode(err)) != c.code) {
 				t.Errorf("from %q: %v, want %q", from, err, c.want)
 			}
 		}

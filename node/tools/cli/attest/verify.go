@@ -61,7 +61,7 @@ func (a app) verifyCmd() *cobra.Command {
 		"file with the expected code, versions and certificate; it is written if it does not exist")
 	c.Flags().BoolVar(&f.recovered, "recovered", false,
 		"the service was recovered after it was pinned: check it against the pinned code and --service-cert")
-	f.policy.Add(c)
+	f.policy.AddFlags(c)
 	c.Flags().StringVar(&f.pccs, "pccs", "",
 		"check Intel's machines with today's collateral from this address, e.g. "+fetch.PCS+";\nthe collateral that nodes show is from their start, and expires after 30 days")
 	return c
@@ -87,7 +87,7 @@ func (a app) runVerify(ctx context.Context, f verifyFlags, url string) error {
 		return err
 	}
 	if f.recovered && (expected == nil || f.cert == "") {
-		return cmdutil.Usage("--recovered needs --pin with a file from before the disaster, and --service-cert with the new certificate")
+		return cmdutil.Usagef("--recovered needs --pin with a file from before the disaster, and --service-cert with the new certificate")
 	}
 	cert, err := f.resolveServiceCert(ctx, url, expected)
 	if err != nil {
@@ -95,7 +95,7 @@ func (a app) runVerify(ctx context.Context, f verifyFlags, url string) error {
 	}
 	if f.pccs != "" {
 		f.policy.fetchCollateral = newCollateralFetcher(ctx, &fetch.Fetcher{
-			Now: time.Now, Tries: fetchAttempts,
+			Now: time.Now, MaxAttempts: fetchAttempts,
 		}, f.pccs)
 	}
 	registry, err := f.policy.newVerifiers(nil)
@@ -136,7 +136,7 @@ func (f *verifyFlags) loadPin() (*pin.Pin, error) {
 const maxPinBytes = 1 << 20
 
 func readPin(file string) (*pin.Pin, error) {
-	text, err := textfile.JSONFile(file, maxPinBytes)
+	text, err := textfile.ReadJSON(file, maxPinBytes)
 	if err != nil {
 		return nil, fmt.Errorf("--pin: %w", err)
 	}
@@ -154,7 +154,7 @@ func (f *verifyFlags) resolveServiceCert(ctx context.Context, url string,
 	expected *pin.Pin) ([]byte, error) {
 	switch {
 	case f.cert != "":
-		cert, err := credential.Reader{}.Cert(f.cert)
+		cert, err := credential.Reader{}.ReadCert(f.cert)
 		if err != nil {
 			return nil, fmt.Errorf("--service-cert: %w", err)
 		}
@@ -209,10 +209,12 @@ func verifyService(ctx context.Context, url string, v attest.Verifier, observed,
 	for _, e := range nodes {
 		claims, err := verifyNode(e)
 		if err != nil {
-			return nil, withVerifyExitCode(fmt.Errorf("node %s: %w", cmdutil.Short(e.NodeID), err))
+			return nil, withVerifyExitCode(fmt.Errorf("node %s: %w", cmdutil.ShortID(e.NodeID),
+				err))
 		}
 		if err := observed.Add(claims); err != nil {
-			return nil, withVerifyExitCode(fmt.Errorf("node %s: %w", cmdutil.Short(e.NodeID), err))
+			return nil, withVerifyExitCode(fmt.Errorf("node %s: %w", cmdutil.ShortID(e.NodeID),
+				err))
 		}
 		out.Nodes = append(out.Nodes, verifiedNode{e.NodeID, newClaimsView(claims)})
 	}

@@ -29,17 +29,18 @@ func startVirtualNode(t *testing.T, id *pki.Identity, program string) *httptest.
 		"/node/network":     map[string]any{"service_certificate": string(id.PEM)},
 		"/node/quotes/self": quote, "/node/quotes": map[string]any{"quotes": []any{quote}},
 	}
-	return id.Endorse(t, own, keys.WindowOf(id.Cert)).Serve(t,
+	return id.Endorse(t, own, keys.CertValidity(id.Cert)).Serve(t,
 		func(w http.ResponseWriter, r *http.Request) {
 			_ = json.NewEncoder(w).Encode(answers[r.URL.Path])
 		})
 }
 
 func TestAServiceIsPinned(t *testing.T) {
-	valid := keys.Days(time.Now().Add(-time.Hour), 2)
+	valid := keys.ValidForDays(time.Now().Add(-time.Hour), 2)
 	ours, other := pki.Service(t, valid), pki.Service(t, valid)
 	s, file := startVirtualNode(t, ours, "program"), filepath.Join(t.TempDir(), "pin.json")
-	runCLI(t, "verify", s.URL, "--pin", file).Exits(cmdutil.ExitRefused).Says("not accepted")
+	runCLI(t, "verify", s.URL, "--pin", file).Exits(cmdutil.ExitRefused).
+		PrintsStderr("not accepted")
 	var seen struct {
 		ID     string `json:"service_id"`
 		Pinned string
@@ -64,7 +65,8 @@ func TestAServiceIsPinned(t *testing.T) {
 			startVirtualNode(t, other, "program"), "does not belong to the service",
 		},
 	} {
-		got := runCLI(t, "verify", c.server.URL, "--allow=virtual", "--pin", file).Says(c.want)
+		got := runCLI(t, "verify", c.server.URL, "--allow=virtual", "--pin", file).
+			PrintsStderr(c.want)
 		fixture.Equal(t, got.Code == cmdutil.ExitOK, c.want == "", name, got)
 	}
 	for _, args := range [][]string{

@@ -142,10 +142,10 @@ func (a app) openSource(f *runFlags, cert []byte, staging string) (from backup.S
 		if len(f.models) == 0 {
 			folders.ModelDirs = []string{config.ModelsBeside(f.ledger[0])}
 		}
-		return folders, func() {}, folders.Signed(staging, cert)
+		return folders, func() {}, folders.VerifyNewestChunk(staging, cert)
 	}
 	if f.url == "" {
-		return nil, nil, cmdutil.Usage("say what to copy: --ledger DIR of a node, or --url of one")
+		return nil, nil, cmdutil.Usagef("say what to copy: --ledger DIR of a node, or --url of one")
 	}
 	c, err := client.New(client.Options{
 		URL: f.url, ServiceCert: cert, Retry: cmdutil.PrimaryWaitTimeout,
@@ -155,9 +155,9 @@ func (a app) openSource(f *runFlags, cert []byte, staging string) (from backup.S
 	}
 	onWait := func(d time.Duration) {
 		fmt.Fprintf(a.Err,
-			"the node ended a ledger file for a backup a moment ago: waiting %s until it does so again\n", certs.Span(d))
+			"the node ended a ledger file for a backup a moment ago: waiting %s until it does so again\n", certs.FormatDuration(d))
 	}
-	return &backup.Remote{Client: c, Waits: onWait}, c.Close, nil
+	return &backup.Remote{Client: c, OnWait: onWait}, c.Close, nil
 }
 
 // progressStep is the number of bytes between two lines of progress.
@@ -244,7 +244,7 @@ func (a app) verifyCmd() *cobra.Command {
 
 // verifyTarget audits a backup, or a follower's folder.
 func verifyTarget(ctx context.Context, k *backup.Check, target string) (*backup.Verdict, error) {
-	if !follow.Owns(target) {
+	if !follow.IsFollowerDir(target) {
 		return k.Verify(ctx)
 	}
 	var v *backup.Verdict
@@ -272,8 +272,8 @@ func (a app) restoreCmd() *cobra.Command {
 		Example: "  concordat backup restore /mnt/backup restored --service-cert service_cert.pem",
 		Args:    cmdutil.ExactArgs(2, "the place of the backup and a folder"),
 		RunE: func(c *cobra.Command, args []string) error {
-			if follow.Owns(args[0]) {
-				return cmdutil.Usage("%s is a follower's folder, which needs no restoring: check it with backup verify, and copy its ledger and service_cert.pem", args[0])
+			if follow.IsFollowerDir(args[0]) {
+				return cmdutil.Usagef("%s is a follower's folder, which needs no restoring: check it with backup verify, and copy its ledger and service_cert.pem", args[0])
 			}
 			return a.runVerification(c.Context(), &f, args[0],
 				func(ctx context.Context, k *backup.Check) (*verifyReport, error) {
@@ -292,7 +292,7 @@ func (a app) runVerification(ctx context.Context, f *verifyFlags, target string,
 	if f.atLeast != "" {
 		var err error
 		if atLeast, err = ledger.ParseTxID(f.atLeast); err != nil {
-			return cmdutil.Usage("--at-least %q: %w", f.atLeast, err)
+			return cmdutil.Usagef("--at-least %q: %w", f.atLeast, err)
 		}
 	}
 	from, err := f.target.openStore(a.Env, target, false)

@@ -31,7 +31,7 @@ func (l *lagLimits) validate(c *cobra.Command) error {
 		"max-missing": l.maxMissing < 0, "max-age": l.maxAge < 0,
 	} {
 		if c.Flags().Changed(flag) && negative {
-			return cmdutil.Usage("--%s %s: want 0 or more", flag, c.Flag(flag).Value)
+			return cmdutil.Usagef("--%s %s: want 0 or more", flag, c.Flag(flag).Value)
 		}
 	}
 	return nil
@@ -44,24 +44,24 @@ func (l *lagLimits) checkLag(lag *backup.Lag, now time.Time) error {
 	}
 	age, known := lag.Age(now)
 	switch {
-	case lag.Unknown != nil:
-		return cmdutil.Behind(fmt.Errorf("cannot tell what the backup lacks: %w", lag.Unknown))
+	case lag.TailErr != nil:
+		return cmdutil.Behind(fmt.Errorf("cannot tell what the backup lacks: %w", lag.TailErr))
 	case l.maxMissing >= 0 && lag.Missing > ledger.Seqno(l.maxMissing):
 		return cmdutil.Behind(fmt.Errorf("the backup lacks %d committed transactions, and --max-missing allows %d", lag.Missing, l.maxMissing))
 	case l.maxAge >= 0 && !known:
 		return cmdutil.Behind(fmt.Errorf("the ledger does not say how old the %d transactions are that the backup lacks: use --max-missing", lag.Missing))
 	case l.maxAge >= 0 && age > l.maxAge:
-		return cmdutil.Behind(fmt.Errorf("the backup lacks a committed transaction that was signed %s ago, and --max-age allows %s", certs.Span(age), l.maxAge))
+		return cmdutil.Behind(fmt.Errorf("the backup lacks a committed transaction that was signed %s ago, and --max-age allows %s", certs.FormatDuration(age), l.maxAge))
 	}
 	return nil
 }
 
 // lagRemedy returns advice on how to copy the missing transactions.
 func lagRemedy(lag *backup.Lag) string {
-	if lag.Open == nil {
+	if lag.EndChunkErr == nil {
 		return ": run it again"
 	}
-	return ". They are in the ledger file that still grows, and can be copied once it is complete: " + lag.Open.Error()
+	return ". They are in the ledger file that still grows, and can be copied once it is complete: " + lag.EndChunkErr.Error()
 }
 
 // lagView is the JSON form of a lag.
@@ -74,7 +74,7 @@ type lagView struct {
 
 func newLagView(lag *backup.Lag) lagView {
 	b := lagView{Since: formatTime(lag.Since), Newest: formatTime(lag.Newest)}
-	if lag.Unknown == nil {
+	if lag.TailErr == nil {
 		b.Missing = &lag.Missing
 	}
 	if lag.Missing > 0 {
@@ -87,17 +87,18 @@ func newLagView(lag *backup.Lag) lagView {
 func writeLag(w io.Writer, lag *backup.Lag, now time.Time) {
 	if !lag.Newest.IsZero() {
 		fmt.Fprintf(w, "  its newest transaction was signed %s ago, at %s\n",
-			certs.Span(now.Sub(lag.Newest)), formatTime(lag.Newest))
+			certs.FormatDuration(now.Sub(lag.Newest)), formatTime(lag.Newest))
 	}
 	switch {
-	case lag.Unknown != nil:
-		fmt.Fprintf(w, "  cannot tell what it lacks: %v\n", lag.Unknown)
+	case lag.TailErr != nil:
+		fmt.Fprintf(w, "  cannot tell what it lacks: %v\n", lag.TailErr)
 	case lag.Missing == 0:
 		fmt.Fprintln(w, "  no committed transaction is missing")
 	default:
 		since := ""
 		if !lag.Since.IsZero() {
-			since = fmt.Sprintf(", the oldest signed %s ago", certs.Span(now.Sub(lag.Since)))
+			since = fmt.Sprintf(", the oldest signed %s ago",
+				certs.FormatDuration(now.Sub(lag.Since)))
 		}
 		fmt.Fprintf(w, "  %d committed transactions are NOT in it, up to %s%s%s\n", lag.Missing,
 			lag.Last, since, lagRemedy(lag))

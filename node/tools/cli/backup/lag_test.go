@@ -16,7 +16,7 @@ import (
 func TestLagLimits(t *testing.T) {
 	now := time.Date(2026, 1, 2, 0, 0, 0, 0, time.UTC)
 	lacks := func(n ledger.Seqno, since, newest time.Duration) *backup.Lag {
-		l := &backup.Lag{Rest: backup.Rest{Missing: n}}
+		l := &backup.Lag{Tail: backup.Tail{Missing: n}}
 		if since > 0 {
 			l.Since = now.Add(-since)
 		}
@@ -39,13 +39,13 @@ func TestLagLimits(t *testing.T) {
 		{lacks(9, 0, 99*hour), lagLimits{-1, 2 * hour}, "signed 4 days ago"},
 		{lacks(0, 0, 99*hour), lagLimits{0, 0}, ""},
 		{lacks(9, 0, 0), lagLimits{-1, hour}, "use --max-missing"},
-		{&backup.Lag{Unknown: errors.New("no node answers")}, lagLimits{0, -1}, "cannot tell what the backup lacks: no node answers"},
-		{&backup.Lag{Unknown: errors.New("no node answers")}, lagLimits{-1, -1}, ""},
+		{&backup.Lag{TailErr: errors.New("no node answers")}, lagLimits{0, -1}, "cannot tell what the backup lacks: no node answers"},
+		{&backup.Lag{TailErr: errors.New("no node answers")}, lagLimits{-1, -1}, ""},
 	} {
 		err := c.limits.checkLag(c.lag, now)
 		if (err == nil) != (c.want == "") ||
 			err != nil && (!strings.Contains(err.Error(), c.want) ||
-				cmdutil.CodeOf(err) != cmdutil.ExitBehind) {
+				cmdutil.ExitCode(err) != cmdutil.ExitBehind) {
 			t.Errorf("%+v, %+v: %v, want %q", c.lag, c.limits, err, c.want)
 		}
 	}

@@ -57,12 +57,12 @@ func (p *targetFlags) makeStagingDir() (string, error) {
 func (p *targetFlags) openStore(env func(string) string, target string,
 	forWriting bool) (backup.Store, error) {
 	if urlWithPassword.MatchString(target) {
-		return nil, cmdutil.Usage("the place of a backup takes no keys: write s3://BUCKET/PREFIX, and name the keys with --s3-keys")
+		return nil, cmdutil.Usagef("the place of a backup takes no keys: write s3://BUCKET/PREFIX, and name the keys with --s3-keys")
 	}
 	rest, ok := strings.CutPrefix(target, "s3://")
 	if !ok {
 		if strings.Contains(target, "://") {
-			return nil, cmdutil.Usage("%q: want a directory or s3://BUCKET/PREFIX", target)
+			return nil, cmdutil.Usagef("%q: want a directory or s3://BUCKET/PREFIX", target)
 		}
 		if _, err := os.Stat(target); err != nil && !forWriting {
 			return nil, fmt.Errorf("the backup: %w", err)
@@ -71,10 +71,10 @@ func (p *targetFlags) openStore(env func(string) string, target string,
 	}
 	bucket, prefix, _ := strings.Cut(rest, "/")
 	if bucket == "" {
-		return nil, cmdutil.Usage("%q names no bucket: want s3://BUCKET/PREFIX", target)
+		return nil, cmdutil.Usagef("%q names no bucket: want s3://BUCKET/PREFIX", target)
 	}
 	if p.endpoint == "" {
-		return nil, cmdutil.Usage("the address of the store is missing: name it with --s3-endpoint https://HOST:PORT")
+		return nil, cmdutil.Usagef("the address of the store is missing: name it with --s3-endpoint https://HOST:PORT")
 	}
 	o := backup.Options{
 		Endpoint: p.endpoint, Region: p.region, Bucket: bucket, Prefix: prefix,
@@ -82,11 +82,11 @@ func (p *targetFlags) openStore(env func(string) string, target string,
 	}
 	p.chooseKeys(&o, env)
 	if o.Keys.ID == "" && o.KeysFile == "" {
-		return nil, cmdutil.Usage("the store's keys are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file with --s3-keys")
+		return nil, cmdutil.Usagef("the store's keys are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file with --s3-keys")
 	}
 	if p.ca != "" {
 		var err error
-		if o.CA, err = (credential.Reader{}).Authorities(p.ca); err != nil {
+		if o.CA, err = (credential.Reader{}).ReadAuthorities(p.ca); err != nil {
 			return nil, fmt.Errorf("the certificates of the store's authority: %w", err)
 		}
 	}

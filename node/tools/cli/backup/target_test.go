@@ -14,7 +14,7 @@ import (
 // TestUnparsableCACertificatesAreSkipped: lists of authorities may have certificates that are no
 // longer accepted. The store's authority is still found.
 func TestUnparsableCACertificatesAreSkipped(t *testing.T) {
-	m := fixture.Must(keys.NewMember(rand.Reader, "authority", keys.Days(time.Now(), 1)))(t)
+	m := fixture.Must(keys.NewMember(rand.Reader, "authority", keys.ValidForDays(time.Now(), 1)))(t)
 	odd := string(keys.CertPEM([]byte{0x30, 0}))
 	name := filepath.Join(t.TempDir(), "authorities.pem")
 	f := targetFlags{endpoint: "https://127.0.0.1:1", ca: name}
@@ -24,7 +24,7 @@ func TestUnparsableCACertificatesAreSkipped(t *testing.T) {
 	} {
 		fixture.Write(t, name, text)
 		_, err := f.openStore(env, "s3://bucket", true)
-		fixture.Verdict(t, err, want)
+		fixture.FailsOrNoError(t, err, want)
 	}
 }
 
@@ -40,5 +40,6 @@ func TestNamedKeysComeBeforeTheEnvironment(t *testing.T) {
 		fixture.Equal(t, [3]string{o.Keys.ID, o.KeysFile, o.Profile}, want)
 	}
 	_, err := new(targetFlags).openStore(nil, "s3://id:hid/den@bucket/a", false)
-	fixture.Equal(t, fixture.Says(err, "takes no keys") && !fixture.Says(err, "hid"), true, err)
+	fixture.Equal(t, fixture.ErrorContains(err, "takes no keys") && !fixture.ErrorContains(err,
+		"hid"), true, err)
 }

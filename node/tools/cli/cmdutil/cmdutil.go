@@ -40,14 +40,14 @@ type Stdio struct {
 	Err io.Writer
 }
 
-// Sink remembers that a write failed. Text output takes many small writes, which are not checked
-// one by one. But a redirected file that is incomplete must be an error.
-type Sink struct {
+// StickyErrWriter remembers that a write failed. Text output takes many small writes, which are not
+// checked one by one. But a redirected file that is incomplete must be an error.
+type StickyErrWriter struct {
 	io.Writer
 	err error
 }
 
-func (s *Sink) Write(b []byte) (int, error) {
+func (s *StickyErrWriter) Write(b []byte) (int, error) {
 	n, err := s.Writer.Write(b)
 	if s.err == nil {
 		s.err = err
@@ -56,10 +56,10 @@ func (s *Sink) Write(b []byte) (int, error) {
 }
 
 // Err returns the first failure.
-func (s *Sink) Err() error { return s.err }
+func (s *StickyErrWriter) Err() error { return s.err }
 
-// EndSignals returns the signals that stop a command: those that stop a node.
-func EndSignals() []os.Signal { return run.EndSignals() }
+// StopSignals returns the signals that stop a command: those that stop a node.
+func StopSignals() []os.Signal { return run.ShutdownSignals() }
 
 // CancelOnSignal returns a context that is cancelled by a signal that stops a command, so that a
 // long run can end between two files. ctx may be nil.
@@ -67,7 +67,7 @@ func CancelOnSignal(ctx context.Context) (context.Context, context.CancelFunc) {
 	if ctx == nil {
 		ctx = context.Background()
 	}
-	return signal.NotifyContext(ctx, EndSignals()...)
+	return signal.NotifyContext(ctx, StopSignals()...)
 }
 
 // App is one invocation of the binary, as its commands see it.
@@ -77,11 +77,11 @@ type App struct {
 	Output string // "text", "json" or "id"
 }
 
-// Usage returns an error about a command line that cannot be understood.
-func Usage(format string, args ...any) error { return Misused(fmt.Errorf(format, args...)) }
+// Usagef returns an error about a command line that cannot be understood.
+func Usagef(format string, args ...any) error { return UsageError(fmt.Errorf(format, args...)) }
 
-// Misused marks any error as one of the command line.
-func Misused(err error) error { return &run.ExitError{Code: ExitUsage, Err: err} }
+// UsageError marks any error as one of the command line.
+func UsageError(err error) error { return &run.ExitError{Code: ExitUsage, Err: err} }
 
 // NotReady marks an error as one that may pass later.
 func NotReady(err error) error { return &run.ExitError{Code: ExitNotReady, Err: err} }
@@ -103,9 +103,9 @@ func WithCopyExitCode(err error) error {
 	return err
 }
 
-// CodeOf returns the exit code of an error. A service that cannot be reached or is not open yet is
-// not ready: a later call may succeed.
-func CodeOf(err error) int {
+// ExitCode returns the exit code of an error. A service that cannot be reached or is not open yet
+// is not ready: a later call may succeed.
+func ExitCode(err error) int {
 	if c, ok := errors.AsType[*run.ExitError](err); ok {
 		return c.Code
 	}
@@ -123,10 +123,10 @@ func isNotOpen(err error) bool {
 	return errors.As(err, &s) && s.Code == "FrontendNotOpen"
 }
 
-// Fail prints the error once, in the requested form, and returns the exit code. command is the
-// command's path, for the hint to --help.
-func (a *App) Fail(command string, err error) int {
-	code := CodeOf(err)
+// ReportError prints the error once, in the requested form, and returns the exit code. command is
+// the command's path, for the hint to --help.
+func (a *App) ReportError(command string, err error) int {
+	code := ExitCode(err)
 	text := err.Error()
 	switch {
 	case code == ExitUsage:
@@ -154,27 +154,27 @@ func (a *App) Warn(warnings ...string) {
 // JSON reports whether results are wanted as JSON.
 func (a *App) JSON() bool { return a.Output == "json" }
 
-// Made is a result that has an id: a proposal, a key, a transaction.
-type Made interface{ MadeID() string }
+// CreatedResult is a result that has an id: a proposal, a key, a transaction.
+type CreatedResult interface{ CreatedID() string }
 
 // createsAnnotation marks commands whose result is Made.
 const createsAnnotation = "makes"
 
-// MakesID lets a command print only the id of what it made.
-func MakesID(c *cobra.Command) *cobra.Command {
+// AllowIDOutput lets a command print only the id of what it made.
+func AllowIDOutput(c *cobra.Command) *cobra.Command {
 	c.Annotations = map[string]string{createsAnnotation: "id"}
 	return c
 }
 
-// CheckOutput refuses what --output does not know, before the command does anything.
-func (a *App) CheckOutput(c *cobra.Command) error {
+// ValidateOutput refuses what --output does not know, before the command does anything.
+func (a *App) ValidateOutput(c *cobra.Command) error {
 	switch {
 	case a.Output == "text", a.JSON():
 		return nil
 	case a.Output != "id":
-		return Usage("--output %q: want text, json or id", a.Output)
+		return Usagef("--output %q: want text, json or id", a.Output)
 	case c.Annotations[createsAnnotation] == "":
-		return Usage("--output id: %s creates nothing that has an id", c.CommandPath())
+		return Usagef("--output id: %s creates nothing that has an id", c.CommandPath())
 	}
 	return nil
 }
@@ -186,8 +186,8 @@ func (a *App) Print(v any, text func(io.Writer)) error {
 
 // PrintData is Print for data that a file or a pipe must get byte for byte.
 func (a *App) PrintData(v any, text func(io.Writer)) error {
-	if made, ok := v.(Made); ok && a.Output == "id" {
-		_, err := fmt.Fprintln(a.Out, escape.Line(made.MadeID()))
+	if made, ok := v.(CreatedResult); ok && a.Output == "id" {
+		_, err := fmt.Fprintln(a.Out, escape.Line(made.CreatedID()))
 		return err
 	}
 	if a.JSON() {
@@ -210,16 +210,16 @@ func writeJSON(w io.Writer, v any, indent string) error {
 	return err
 }
 
-// IDText returns a transaction id, or "" for none.
-func IDText(id ledger.TxID) string {
+// FormatTxID returns a transaction id, or "" for none.
+func FormatTxID(id ledger.TxID) string {
 	if id.IsZero() {
 		return ""
 	}
 	return id.String()
 }
 
-// Short returns the part of an id that people compare.
-func Short(id string) string {
+// ShortID returns the part of an id that people compare.
+func ShortID(id string) string {
 	if len(id) <= 8 {
 		return id
 	}

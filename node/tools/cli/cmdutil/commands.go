@@ -50,8 +50,9 @@ func suggestCommands(c *cobra.Command, name string) []string {
 // shellSafe matches texts without special characters for a shell.
 var shellSafe = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
 
-// Word returns a text in a form that a shell reads as one word, for command lines that people copy.
-func Word(text string) string {
+// ShellQuote returns a text in a form that a shell reads as one word, for command lines that people
+// copy.
+func ShellQuote(text string) string {
 	if shellSafe.MatchString(text) {
 		return text
 	}

@@ -22,16 +22,18 @@ func (a *App) ReadInput(path string) ([]byte, error) { return a.ReadAtMost(path,
 // ReadAtMost is like ReadInput with another limit.
 func (a *App) ReadAtMost(path string, limit int) ([]byte, error) {
 	if path == "-" {
-		return textfile.Bounded(a.In, "standard input", limit)
+		return textfile.ReadAllBounded(a.In, "standard input", limit)
 	}
-	return textfile.File(path, limit)
+	return textfile.ReadBounded(path, limit)
 }
 
 // ReadText is like ReadInput for a text, in whatever encoding it was saved.
-func (a *App) ReadText(path string) ([]byte, error) { return a.readDecoded(path, textfile.Text) }
+func (a *App) ReadText(path string) ([]byte, error) { return a.readDecoded(path, textfile.Decode) }
 
 // ReadJSON is like ReadInput for a JSON document. Plain UTF-8 comes back byte for byte.
-func (a *App) ReadJSON(path string) ([]byte, error) { return a.readDecoded(path, textfile.JSON) }
+func (a *App) ReadJSON(path string) ([]byte, error) {
+	return a.readDecoded(path, textfile.DecodeJSON)
+}
 
 func (a *App) readDecoded(path string, decode func([]byte) ([]byte, error)) ([]byte, error) {
 	b, err := a.ReadInput(path)
@@ -48,15 +50,16 @@ func (a *App) readDecoded(path string, decode func([]byte) ([]byte, error)) ([]b
 // passphraseFlag is the name of a flag that all commands have.
 const passphraseFlag = "passphrase-file"
 
-// AddPassphrases declares the flag for all commands below c.
-func AddPassphrases(c *cobra.Command) {
+// AddPassphraseFlag declares the flag for all commands below c.
+func AddPassphraseFlag(c *cobra.Command) {
 	c.PersistentFlags().String(passphraseFlag,
 		"", "file with the passphrase of an encrypted private key, or with several, one a line; without it the terminal asks")
 }
 
-// Credentials returns the reader for the certificates and private keys that a command's flags name.
-func Credentials(c *cobra.Command) credential.Reader {
-	return credential.Reader{Ask: func(file string) ([][]byte, error) {
+// CredentialReader returns the reader for the certificates and private keys that a command's flags
+// name.
+func CredentialReader(c *cobra.Command) credential.Reader {
+	return credential.Reader{AskPassphrases: func(file string) ([][]byte, error) {
 		if f := c.Flag(passphraseFlag); f != nil && f.Value.String() != "" {
 			return readPassphraseFile(f.Value.String())
 		}
@@ -71,12 +74,12 @@ const (
 )
 
 func readPassphraseFile(name string) (phrases [][]byte, err error) {
-	b, err := textfile.File(name, maxPassphraseFileBytes)
+	b, err := textfile.ReadBounded(name, maxPassphraseFileBytes)
 	if err != nil {
 		return nil, err
 	}
 	// a passphrase may have any bytes, and no error shows one
-	for line := range bytes.Lines(textfile.Loose(b)) {
+	for line := range bytes.Lines(textfile.DecodeLenient(b)) {
 		if line = bytes.TrimRight(line, "\r\n"); len(line) > 0 {
 			phrases = append(phrases, line)
 		}

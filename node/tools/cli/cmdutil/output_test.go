@@ -17,6 +17,6 @@ func TestOnlyDataIsNotEscaped(t *testing.T) {
 	fixture.Check(t, errors.Join(a.Print(nil, text), a.PrintData(nil, text)))
 	fixture.Equal(t, out.String(), "\\u001b[2J\n\x1b[2J\n")
 	text(a.Err)
-	a.Fail("concordat", errors.New("no\u202e\nthe ledger is valid"))
+	a.ReportError("concordat", errors.New("no\u202e\nthe ledger is valid"))
 	fixture.Equal(t, errs.String(), "\\u001b[2J\nconcordat: no\\u202e\n  the ledger is valid\n")
 }

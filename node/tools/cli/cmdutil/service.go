@@ -12,33 +12,34 @@ import (
 	"concordat/node/client/credential"
 )
 
-// Service names the service to use. Every command that talks to a service has its flags.
-type Service struct {
-	URL, Cert string
-	Expired   bool // accept expired certificates
+// ServiceFlags names the service to use. Every command that talks to a service has its flags.
+type ServiceFlags struct {
+	URL, Cert    string
+	AllowExpired bool // accept expired certificates
 	// Identity is the certificate that the client shows; nil for none.
 	Identity *tls.Certificate
 	// Credentials reads the files that the command names.
 	Credentials credential.Reader
-	// Demand checks the evidence of a node before anything is sent to it. Nil checks nothing.
-	Demand func(*client.Evidence) error
+	// VerifyEvidence checks the evidence of a node before anything is sent to it. Nil checks
+	// nothing.
+	VerifyEvidence func(*client.Evidence) error
 }
 
-// Add declares the flags.
-func (s *Service) Add(c *cobra.Command, env func(string) string) {
+// AddFlags declares the flags.
+func (s *ServiceFlags) AddFlags(c *cobra.Command, env func(string) string) {
 	url := env("CONCORDAT_URL")
 	if url == "" {
 		url = "https://127.0.0.1:8000"
 	}
-	s.Credentials = Credentials(c)
+	s.Credentials = CredentialReader(c)
 	c.Flags().StringVar(&s.URL, "url", url,
 		"address of the service, or of several of its nodes, separated by commas; CONCORDAT_URL is the default if set")
 	c.Flags().StringVar(&s.Cert, "service-cert", "service_cert.pem", "certificate of the service")
 }
 
-// AddExpired declares the flag of commands with which members renew certificates.
-func (s *Service) AddExpired(c *cobra.Command) {
-	c.Flags().BoolVar(&s.Expired, "expired", false,
+// AddExpiredFlag declares the flag of commands with which members renew certificates.
+func (s *ServiceFlags) AddExpiredFlag(c *cobra.Command) {
+	c.Flags().BoolVar(&s.AllowExpired, "expired", false,
 		"accept expired certificates of the service and the node, to renew them")
 }
 
@@ -49,7 +50,7 @@ const PrimaryWaitTimeout = 20 * time.Second
 // ReadServiceCert reads the certificate that --service-cert names, as PEM. It asks for no
 // passphrase.
 func ReadServiceCert(name string) ([]byte, error) {
-	cert, err := credential.Reader{}.Cert(name)
+	cert, err := credential.Reader{}.ReadCert(name)
 	if err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
 	}
@@ -57,13 +58,14 @@ func ReadServiceCert(name string) ([]byte, error) {
 }
 
 // Connect makes a client that trusts only the service's certificate.
-func (s *Service) Connect() (*client.Client, error) {
-	cert, err := s.Credentials.Cert(s.Cert)
+func (s *ServiceFlags) Connect() (*client.Client, error) {
+	cert, err := s.Credentials.ReadCert(s.Cert)
 	if err != nil {
 		return nil, fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
 	}
 	o := client.Options{
-		URL: s.URL, ServiceCert: cert, Expired: s.Expired, Identity: s.Identity, Demand: s.Demand,
+		URL: s.URL, ServiceCert: cert, Expired: s.AllowExpired, Identity: s.Identity,
+		Demand: s.VerifyEvidence,
 	}
 	if strings.Contains(s.URL, ",") {
 		o.Retry = PrimaryWaitTimeout
@@ -73,11 +75,11 @@ func (s *Service) Connect() (*client.Client, error) {
 
 // ConnectAs is like Connect for a client that presents a certificate, unless both names of files
 // are empty. role is for errors.
-func (s *Service) ConnectAs(role, certFile, keyFile string) (*client.Client, error) {
+func (s *ServiceFlags) ConnectAs(role, certFile, keyFile string) (*client.Client, error) {
 	if certFile == "" && keyFile == "" {
 		return s.Connect()
 	}
-	cert, key, err := s.Credentials.Pair(role, certFile, keyFile)
+	cert, key, err := s.Credentials.ReadPair(role, certFile, keyFile)
 	if err != nil {
 		return nil, err
 	}
@@ -87,9 +89,9 @@ func (s *Service) ConnectAs(role, certFile, keyFile string) (*client.Client, err
 	return s.Connect()
 }
 
-// Member returns the signing member, from the files of certificate and private key.
-func (s *Service) Member(certFile, keyFile string) (*client.Member, error) {
-	cert, key, err := s.Credentials.Pair("member", certFile, keyFile)
+// LoadMember returns the signing member, from the files of certificate and private key.
+func (s *ServiceFlags) LoadMember(certFile, keyFile string) (*client.Member, error) {
+	cert, key, err := s.Credentials.ReadPair("member", certFile, keyFile)
 	if err != nil {
 		return nil, err
 	}

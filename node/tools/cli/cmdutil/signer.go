@@ -16,41 +16,42 @@ import (
 	"concordat/node/client"
 )
 
-// Signer names the member who signs, and where the key is.
-type Signer struct {
+// SignerFlags names the member who signs, and where the key is.
+type SignerFlags struct {
 	MemberCert, MemberKey string
 	// Program signs with a key in a vault. It reads the digest as JSON from its standard input, and
 	// writes the signature. No part of either is an argument, which other users could see.
 	Program string
 }
 
-// Add declares the flags.
-func (s *Signer) Add(c *cobra.Command) {
+// AddFlags declares the flags.
+func (s *SignerFlags) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&s.MemberCert, "member-cert", "", "certificate of the member who signs")
 	c.Flags().StringVar(&s.MemberKey, "member-key", "", "private key of the member who signs")
 	c.Flags().StringVar(&s.Program, "signer", "",
 		"instead of --member-key: program that signs with a key in a vault. It reads what --prepare prints, and writes what --signature takes")
 }
 
-// ByHand reports whether a person has to bring each signature.
-func (s *Signer) ByHand() bool { return s.MemberKey == "" && s.Program == "" }
+// IsManual reports whether a person has to bring each signature.
+func (s *SignerFlags) IsManual() bool { return s.MemberKey == "" && s.Program == "" }
 
-// Member returns the signing member.
-func (s *Signer) Member(from *Service) (*client.Member, error) {
+// LoadMember returns the signing member.
+func (s *SignerFlags) LoadMember(from *ServiceFlags) (*client.Member, error) {
 	switch {
 	case s.MemberKey != "" && s.Program != "":
-		return nil, Usage("--member-key and --signer exclude each other: name the place of the key")
+		return nil,
+			Usagef("--member-key and --signer exclude each other: name the place of the key")
 	case s.MemberKey != "":
-		return from.Member(s.MemberCert, s.MemberKey)
+		return from.LoadMember(s.MemberCert, s.MemberKey)
 	}
-	cert, err := from.Credentials.Cert(s.MemberCert)
+	cert, err := from.Credentials.ReadCert(s.MemberCert)
 	if err != nil {
 		return nil, fmt.Errorf("member certificate: %w", err)
 	}
 	if s.Program == "" {
 		return client.VaultMember(cert, nil)
 	}
-	sign, err := SignerProgram(s.Program)
+	sign, err := NewProgramSigner(s.Program)
 	if err != nil {
 		return nil, err
 	}
@@ -59,18 +60,19 @@ func (s *Signer) Member(from *Service) (*client.Member, error) {
 
 // Connect makes a client that shows the certificate, for requests that the connection
 // authenticates. role is for errors.
-func (s *Signer) Connect(ctx context.Context, to *Service, role string) (*client.Client, error) {
+func (s *SignerFlags) Connect(ctx context.Context, to *ServiceFlags,
+	role string) (*client.Client, error) {
 	switch {
 	case s.Program == "":
 		return to.ConnectAs(role, s.MemberCert, s.MemberKey)
 	case s.MemberKey != "" || s.MemberCert == "":
-		return nil, Usage("--signer needs the certificate of the %s, and no file of a key", role)
+		return nil, Usagef("--signer needs the certificate of the %s, and no file of a key", role)
 	}
-	cert, err := to.Credentials.Cert(s.MemberCert)
+	cert, err := to.Credentials.ReadCert(s.MemberCert)
 	if err != nil {
 		return nil, fmt.Errorf("%s certificate: %w", role, err)
 	}
-	sign, err := SignerProgram(s.Program)
+	sign, err := NewProgramSigner(s.Program)
 	if err != nil {
 		return nil, err
 	}
@@ -80,11 +82,11 @@ func (s *Signer) Connect(ctx context.Context, to *Service, role string) (*client
 	return to.Connect()
 }
 
-// SignerProgram returns the signer that runs a program.
-func SignerProgram(name string) (client.Signer, error) {
+// NewProgramSigner returns the signer that runs a program.
+func NewProgramSigner(name string) (client.Signer, error) {
 	path, err := exec.LookPath(name)
 	if err != nil {
-		return nil, Usage("--signer %s: there is no such program. One with arguments needs a script",
+		return nil, Usagef("--signer %s: there is no such program. One with arguments needs a script",
 			name)
 	}
 	return signerProgram(path).sign, nil

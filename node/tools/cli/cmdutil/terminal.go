@@ -14,7 +14,7 @@ import (
 
 // terminalFD returns the descriptor of a stream that is a terminal.
 func terminalFD(stream any) (fd int, ok bool) {
-	if sink, is := stream.(*Sink); is {
+	if sink, is := stream.(*StickyErrWriter); is {
 		stream = sink.Writer
 	}
 	if e, is := stream.(escapingWriter); is {
@@ -33,8 +33,8 @@ func (a *App) OnTerminal() bool {
 	return ok
 }
 
-// CanAsk reports whether a person would see a question and could answer it.
-func (a *App) CanAsk() bool {
+// CanPrompt reports whether a person would see a question and could answer it.
+func (a *App) CanPrompt() bool {
 	_, in := terminalFD(a.In)
 	_, out := terminalFD(a.Err)
 	return in && out

@@ -85,7 +85,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 			if a.Env("GOGC") == "" {
 				defer debug.SetGCPercent(debug.SetGCPercent(followerGCPercent))
 			}
-			return a.runFollow(ctx, &f, cmdutil.Credentials(c), args)
+			return a.runFollow(ctx, &f, cmdutil.CredentialReader(c), args)
 		},
 	}
 	f.addFlags(c)
@@ -110,7 +110,7 @@ func (f *followFlags) addFlags(c *cobra.Command) {
 		"MiB of entries that may wait in memory for their signature")
 	flags.StringArrayVar(&f.recoveryKeys, "recovery-key", nil,
 		"private encryption key of a member; with as many as the threshold says, the feed has private rows too; may be repeated")
-	f.policy.Add(c)
+	f.policy.AddFlags(c)
 	flags.StringVar(&f.feed, "feed", "",
 		"append the feed to this file, after its last line; - is standard output")
 	flags.StringVar(&f.after, "after", "",
@@ -138,20 +138,20 @@ const maxUnsignedMiB = 2047
 func (f *followFlags) validate() error {
 	switch {
 	case f.dir == "":
-		return cmdutil.Usage("say where the copy goes: --to DIR")
+		return cmdutil.Usagef("say where the copy goes: --to DIR")
 	case f.maxUnsigned < 32 || f.maxUnsigned > maxUnsignedMiB:
-		return cmdutil.Usage("--max-unsigned %d: want 32 to %d", f.maxUnsigned, maxUnsignedMiB)
+		return cmdutil.Usagef("--max-unsigned %d: want 32 to %d", f.maxUnsigned, maxUnsignedMiB)
 	case len(f.hooks) > 0 && f.hookSecret == "":
-		return cmdutil.Usage("--webhook needs --webhook-secret FILE")
+		return cmdutil.Usagef("--webhook needs --webhook-secret FILE")
 	case f.listen != "" && f.once:
-		return cmdutil.Usage("--listen excludes --once")
+		return cmdutil.Usagef("--listen excludes --once")
 	case f.listen != "" && len(f.recoveryKeys) > 0 && f.tokenFile == "":
-		return cmdutil.Usage("--listen with --recovery-key needs --listen-token FILE: otherwise every user of this machine could read private rows")
+		return cmdutil.Usagef("--listen with --recovery-key needs --listen-token FILE: otherwise every user of this machine could read private rows")
 	}
-	if err := f.filter.Check(); err != nil {
-		return cmdutil.Usage("--kind: %w", err)
+	if err := f.filter.Validate(); err != nil {
+		return cmdutil.Usagef("--kind: %w", err)
 	}
-	return f.policy.Check()
+	return f.policy.Validate()
 }
 
 // loadOptions reads the files that the flags name.
@@ -159,7 +159,7 @@ func (f *followFlags) loadOptions(files credential.Reader,
 	args []string) (o follow.Options, err error) {
 	o = follow.Options{
 		Dir: f.dir, NodeSignatures: f.nodeSignatures, MaxUnsigned: f.maxUnsigned << 20,
-		Verify: f.policy.Node,
+		Verify: f.policy.VerifyNode,
 	}
 	if o.ServiceCert, err = cmdutil.ReadServiceCert(f.cert); err != nil {
 		return o, err
@@ -172,7 +172,7 @@ func (f *followFlags) loadOptions(files credential.Reader,
 		o.Sources = append(o.Sources, s)
 	}
 	for _, name := range f.recoveryKeys {
-		pem, err := files.Key(name)
+		pem, err := files.ReadKey(name)
 		if err != nil {
 			return o, fmt.Errorf("a member's recovery key: %w", err)
 		}
@@ -182,7 +182,7 @@ func (f *followFlags) loadOptions(files credential.Reader,
 		}
 		o.RecoveryKeys = append(o.RecoveryKeys, key)
 	}
-	o.SealKey, err = f.loadSealKey()
+	o.MACKey, err = f.loadSealKey()
 	return o, err
 }
 
@@ -190,12 +190,12 @@ func (f *followFlags) openSource(name string, cert []byte) (follow.Source, error
 	if strings.Contains(name, "://") {
 		n, err := follow.NewNode(name, cert)
 		if err != nil {
-			return nil, cmdutil.Misused(err)
+			return nil, cmdutil.UsageError(err)
 		}
 		return n, nil
 	}
 	if info, err := os.Stat(name); err != nil || !info.IsDir() {
-		return nil, cmdutil.Usage("%q is no folder of ledger files, and no address as https://HOST:PORT", name)
+		return nil, cmdutil.Usagef("%q is no folder of ledger files, and no address as https://HOST:PORT", name)
 	}
 	return &follow.Folder{Dirs: []string{name}, Uncommitted: f.uncommitted}, nil
 }
@@ -212,7 +212,7 @@ func (f *followFlags) loadSealKey() ([]byte, error) {
 		}
 		name = dir + ".key"
 	}
-	key, err := follow.SealKey(name)
+	key, err := follow.LoadMACKey(name)
 	if err != nil {
 		return nil, fmt.Errorf("the key for sealing: %w: name another file with --seal-key", err)
 	}
@@ -228,7 +228,7 @@ func (a app) consumerTasks(f *followFlags) (tasks []followerTask, err error) {
 	feed := follow.Feed{Filter: f.filter}
 	if f.after != "" {
 		if feed.After, err = ledger.ParseTxID(f.after); err != nil {
-			return nil, cmdutil.Usage("--after %q: %w", f.after, err)
+			return nil, cmdutil.Usagef("--after %q: %w", f.after, err)
 		}
 	}
 	if f.feed != "" {
@@ -246,7 +246,7 @@ func (a app) consumerTasks(f *followFlags) (tasks []followerTask, err error) {
 		}
 		hook, err := follow.NewHook(address, secret)
 		if err != nil {
-			return nil, cmdutil.Misused(err)
+			return nil, cmdutil.UsageError(err)
 		}
 		hook.MaxBytes = int(min(f.hookMaxBytes, math.MaxInt32))
 		tasks = append(tasks, func(ctx context.Context, follower *follow.Follower) error {
@@ -288,7 +288,7 @@ func (s cancelableWriter) Write(b []byte) (int, error) {
 const maxSecretBytes = 1 << 10
 
 func readSecretFile(flag, name string) ([]byte, error) {
-	secret, err := textfile.File(name, maxSecretBytes)
+	secret, err := textfile.ReadBounded(name, maxSecretBytes)
 	if secret = bytes.TrimSpace(secret); err == nil && len(secret) == 0 {
 		err = fmt.Errorf("%s is empty", name)
 	}
@@ -349,7 +349,7 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 	}
 	scripts := replay.New()
 	defer scripts.Close()
-	scripts.VerifySNP(cluster.ForScripts(cluster.Verifiers(evidence.FormatSNP, time.Now)))
+	scripts.VerifySNP(cluster.ScriptVerifier(cluster.Verifiers(evidence.FormatSNP, time.Now)))
 	o.Replay, o.Log = scripts, a.newLogger()
 	follower, err := follow.Open(ctx, o)
 	if err == nil {

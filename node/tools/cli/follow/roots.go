@@ -47,7 +47,7 @@ func (f *trustFlags) addFlags(c *cobra.Command) {
 
 func (f *trustFlags) loadInto(t *witness.Trust) error {
 	for i, name := range slices.Concat(f.services, f.members) {
-		text, err := credential.Reader{}.Cert(name)
+		text, err := credential.Reader{}.ReadCert(name)
 		if err != nil {
 			return err
 		}
@@ -96,21 +96,21 @@ func (a app) compareCmd() *cobra.Command {
 func (a app) compareRoots(f *trustFlags, m *follow.Memory, file, proof string) error {
 	own, errOwn := m.Root()
 	losses, errLosses := m.Losses()
-	other, err := follow.ReadChecked(file, witness.Parse)
+	other, err := follow.ReadUntrusted(file, witness.Parse)
 	if err := errors.Join(errOwn, errLosses, err); err != nil {
 		return err
 	}
 	own = own.WithLosses(losses)
-	trust := follow.TrustOf(own)
+	trust := follow.NewTrust(own)
 	if err := f.loadInto(trust); err != nil {
 		return err
 	}
-	p, err := follow.Confront(own, other, m.Edges(), trust)
+	p, err := follow.CompareRoots(own, other, m.Edges(), trust)
 	if err != nil {
 		return err
 	}
 	p.From = file
-	if text := p.Evidence(); text != nil {
+	if text := p.MarshalProof(); text != nil {
 		if err := createFile(proof, text); err != nil {
 			return cmdutil.Refused(fmt.Errorf("FORK: %s. The proof is not written: %w: name another file with --proof", p.Text, err))
 		}
@@ -171,15 +171,15 @@ type rootView struct {
 
 func (a app) verifyProof(f *trustFlags, file string, others []string) error {
 	if len(f.services) == 0 {
-		return cmdutil.Usage("--service-cert is missing: anybody can make two services that contradict each other")
+		return cmdutil.Usagef("--service-cert is missing: anybody can make two services that contradict each other")
 	}
 	trust := new(witness.Trust)
-	p, err := follow.ReadChecked(file, witness.ParseProof)
+	p, err := follow.ReadUntrusted(file, witness.ParseProof)
 	if err := errors.Join(err, f.loadInto(trust)); err != nil {
 		return err
 	}
 	for _, location := range others {
-		roots, err := follow.RootsAt(location)
+		roots, err := follow.ReadRoots(location)
 		if err != nil {
 			return err
 		}
@@ -211,9 +211,9 @@ func (v proofView) writeText(w io.Writer) {
 }
 
 type checkFlags struct {
-	cmdutil.Service
-	signer cmdutil.Signer
-	memory cmdutil.Memory
+	cmdutil.ServiceFlags
+	signer cmdutil.SignerFlags
+	memory cmdutil.MemoryFlags
 }
 
 func (a app) checkCmd() *cobra.Command {
@@ -231,17 +231,17 @@ func (a app) checkCmd() *cobra.Command {
 			return a.checkContinuity(c.Context(), &f)
 		},
 	}
-	f.Service.Add(c, a.Env)
-	f.signer.Add(c)
-	f.memory.Add(c, a.Env)
+	f.ServiceFlags.AddFlags(c, a.Env)
+	f.signer.AddFlags(c)
+	f.memory.AddFlags(c, a.Env)
 	return c
 }
 
 func (a app) checkContinuity(ctx context.Context, f *checkFlags) (err error) {
 	var m *client.Member
 	var id string
-	if f.signer.MemberCert != "" || !f.signer.ByHand() {
-		if m, err = f.signer.Member(&f.Service); err != nil {
+	if f.signer.MemberCert != "" || !f.signer.IsManual() {
+		if m, err = f.signer.LoadMember(&f.ServiceFlags); err != nil {
 			return err
 		}
 		id = m.ID
@@ -250,22 +250,22 @@ func (a app) checkContinuity(ctx context.Context, f *checkFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	g, err := f.memory.Guard(a.App, service, id)
+	g, err := f.memory.NewGuard(a.App, service, id)
 	if err != nil {
 		return err
 	}
 	if list, err := g.Memories(); err != nil || len(list) == 0 {
-		return cmp.Or(err, cmdutil.Usage("no memory is known: name your follower's folder with --memory"))
+		return cmp.Or(err, cmdutil.Usagef("no memory is known: name your follower's folder with --memory"))
 	}
 	info, err := service.ServiceInfo(ctx)
 	if err != nil {
 		return err
 	}
 	var messages []string
-	g.Member, g.Say = m, func(text string) { messages = append(messages, text) }
-	lost, err := g.Hold(ctx, info)
+	g.Member, g.Notify = m, func(text string) { messages = append(messages, text) }
+	lost, err := g.CheckReadOnly(ctx, info)
 	if err != nil {
-		return cmdutil.Guarded(err)
+		return cmdutil.WithGuardExitCode(err)
 	}
 	return a.Print(map[string]any{"lost_from": lost, "messages": messages}, func(w io.Writer) {
 		fmt.Fprintln(w, strings.Join(messages, "\n"))

@@ -26,17 +26,17 @@ import (
 )
 
 type watchFlags struct {
-	signer cmdutil.Signer
+	signer cmdutil.SignerFlags
 	follow.WatchOptions
 }
 
 func (f *watchFlags) addFlags(c *cobra.Command) {
-	f.signer.Add(c)
+	f.signer.AddFlags(c)
 	c.Flags().StringArrayVar(&f.Exchanges, "roots", nil,
 		"shared folder in which followers exchange their roots, or the address of another one's root; may be repeated")
-	c.Flags().DurationVar(&f.Every, "remember-every", time.Second,
+	c.Flags().DurationVar(&f.Interval, "remember-every", time.Second,
 		"time between two roots in the memory, each with a signature of the member, and between two exchanges")
-	c.Flags().DurationVar(&f.Patience, "alert-after", 30*time.Second,
+	c.Flags().DurationVar(&f.AlertTimeout, "alert-after", 30*time.Second,
 		"how long the service may have no primary, and the follower may lag")
 }
 
@@ -44,21 +44,21 @@ func (f *watchFlags) addFlags(c *cobra.Command) {
 func (a app) loadWatchOptions(f *watchFlags,
 	files credential.Reader) (o follow.WatchOptions, err error) {
 	o = f.WatchOptions
-	o.Places = a.Places()
+	o.Registry = a.FollowerRegistry()
 	for _, location := range o.Exchanges {
 		u, err := url.Parse(location)
 		if strings.Contains(location, "://") &&
 			(err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
-			return o, cmdutil.Usage("--roots: want a folder, or an address that begins with http:// or https://")
+			return o, cmdutil.Usagef("--roots: want a folder, or an address that begins with http:// or https://")
 		}
 	}
 	switch {
-	case o.Every <= 0 || o.Patience <= 0:
-		return o, cmdutil.Usage("--remember-every and --alert-after: want more than 0")
+	case o.Interval <= 0 || o.AlertTimeout <= 0:
+		return o, cmdutil.Usagef("--remember-every and --alert-after: want more than 0")
 	case f.signer.MemberCert != "":
-		o.Member, err = f.signer.Member(&cmdutil.Service{Credentials: files})
-	case !f.signer.ByHand():
-		err = cmdutil.Usage("--member-cert is missing: name the certificate of the member who signs")
+		o.Member, err = f.signer.LoadMember(&cmdutil.ServiceFlags{Credentials: files})
+	case !f.signer.IsManual():
+		err = cmdutil.Usagef("--member-cert is missing: name the certificate of the member who signs")
 	}
 	return o, err
 }
@@ -77,7 +77,7 @@ func (a app) statusCmd() *cobra.Command {
 			return a.printStatus(args[0], maxAge)
 		},
 	}
-	c.Flags().DurationVar(&maxAge, "max-age", follow.StatusAge,
+	c.Flags().DurationVar(&maxAge, "max-age", follow.MaxStatusAge,
 		"how long ago the follower may have run last; for one that cron starts with --once")
 	return c
 }
@@ -98,9 +98,9 @@ func (a app) printStatus(dir string, maxAge time.Duration) error {
 	}
 	errAlerts := errors.New("the follower has " + cmdutil.Plural(uint64(len(s.Alerts)), "alert", "alerts"))
 	switch {
-	case has(alert.Kind.Grave):
+	case has(alert.Kind.IsCritical):
 		return cmdutil.Refused(errAlerts)
-	case s.Stale(time.Now(), maxAge):
+	case s.IsStale(time.Now(), maxAge):
 		return cmdutil.Behind(fmt.Errorf("the follower does not run: it last wrote at %s; start it again",
 			s.At.UTC().Format(time.RFC3339)))
 	case has(func(k alert.Kind) bool { return k == alert.Lag }):
@@ -129,7 +129,7 @@ func (a app) acknowledgeCmd() *cobra.Command {
 func (a app) acknowledgeDiscrepancies(dir, transaction string) error {
 	id, err := ledger.ParseTxID(transaction)
 	if err != nil {
-		return cmdutil.Usage("%q: %w", transaction, err)
+		return cmdutil.Usagef("%q: %w", transaction, err)
 	}
 	found, err := follow.MemoryIn(dir).Acknowledge(id)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -172,8 +172,8 @@ func writeStatus(w io.Writer, s *follow.Status) {
 
 func formatPeer(p *follow.Peer) string {
 	who := p.From
-	if p.Root != "" && p.Member != "" && p.Finding != witness.Stranger {
-		who = fmt.Sprintf("root %s of member %s", p.Root, cmdutil.Short(p.Member))
+	if p.Root != "" && p.Member != "" && p.Finding != witness.UnknownSigner {
+		who = fmt.Sprintf("root %s of member %s", p.Root, cmdutil.ShortID(p.Member))
 	}
 	return fmt.Sprintf("%s: %s: %s", who, p.Finding, p.Text)
 }

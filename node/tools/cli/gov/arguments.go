@@ -22,7 +22,7 @@ const (
 func truncateArguments(arguments []review.Argument, maxLines, maxBytes int) (omitted int) {
 	for i := range arguments {
 		a := &arguments[i]
-		lines := max(1, len(diff.Listing(a.Text)))
+		lines := max(1, len(diff.RenderText(a.Text)))
 		if a.InDiff || lines > maxLines || len(a.Text) > maxBytes {
 			a.Text, a.Omitted = "", lines
 			omitted += lines
@@ -63,7 +63,7 @@ func writeArgument(w io.Writer, a review.Argument) {
 
 // writeListing writes a text that a member wrote, behind a margin.
 func writeListing(w io.Writer, indent, text string) {
-	for _, line := range diff.Listing(text) {
+	for _, line := range diff.RenderText(text) {
 		fmt.Fprintf(w, "%s| %s\n", indent, line)
 	}
 }

@@ -29,7 +29,7 @@ func (a app) checkBundles(ctx context.Context, text []byte) error {
 		b, err := bundle.Parse(bytes.NewReader(action.Args.Bundle))
 		var warnings []string
 		if err == nil {
-			warnings, err = b.Handlers(ctx)
+			warnings, err = b.CheckHandlers(ctx)
 		}
 		a.Warn(warnings...)
 		if err != nil {

@@ -33,7 +33,7 @@ func idCompletion(list func(context.Context) ([]idCandidate, error)) cobra.Compl
 }
 
 // proposalCompletion offers the ids of proposals with their titles: all of them, or only open ones.
-func proposalCompletion(f *cmdutil.Service, open bool) cobra.CompletionFunc {
+func proposalCompletion(f *cmdutil.ServiceFlags, open bool) cobra.CompletionFunc {
 	offer := idCompletion(func(ctx context.Context) (found []idCandidate, err error) {
 		service, err := f.Connect()
 		if err != nil {
@@ -48,7 +48,7 @@ func proposalCompletion(f *cmdutil.Service, open bool) cobra.CompletionFunc {
 			if err != nil {
 				return found, err
 			}
-			titles := mapSlice(action.Read(text), func(s action.Step) string { return s.Title })
+			titles := mapSlice(action.Describe(text), func(s action.Step) string { return s.Title })
 			found = append(found, idCandidate{p.ID, p.State + ": " + strings.Join(titles, "; ")})
 		}
 		return found, err

@@ -39,7 +39,7 @@ func noPreviewWarning(why error) client.Warning {
 // confirmYes asks a member at a terminal before a ballot that may count as yes, if `gov diff`
 // cannot show all of the proposal, or cannot verify it. Without a terminal it does nothing.
 func (a app) confirmYes(ctx context.Context, f *memberFlags, id, ballot string) error {
-	if !a.CanAsk() || client.ReadBallot(ballot) == client.VoteNo {
+	if !a.CanPrompt() || client.ReadBallot(ballot) == client.VoteNo {
 		return nil
 	}
 	warnings, err := fetchReviewWarnings(ctx, f, id)
@@ -68,7 +68,7 @@ func fetchReviewWarnings(ctx context.Context, f *memberFlags, id string) ([]clie
 		return nil, err
 	}
 	defer service.Close()
-	dossier, err := review.Proposal(ctx, service, id)
+	dossier, err := review.FetchDossier(ctx, service, id)
 	if err != nil {
 		return nil, err
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // atTerminal runs a command whose input and errors are at a terminal, where a line was typed.
-func atTerminal(t *testing.T, typed string, args ...string) fixture.Ran {
+func atTerminal(t *testing.T, typed string, args ...string) fixture.CommandResult {
 	screen := fixture.Must(os.OpenFile("/dev/ptmx", os.O_RDWR|unix.O_NOCTTY, 0))(t)
 	defer screen.Close()
 	fixture.Check(t, unix.IoctlSetPointerInt(int(screen.Fd()), unix.TIOCSPTLCK, 0))
@@ -68,7 +68,7 @@ func TestYesVotePromptsIfTheViewIsIncomplete(t *testing.T) {
 	}
 	asked, signed := vote("", append([]string{"--no"}, n.flags...)...)
 	fixture.Equal(t, !asked && signed, true, "a no")
-	n.flags[:6].gov(t, "vote", n.id, "--prepare", request).Exits(cmdutil.ExitOK).SaysNothing()
+	n.flags[:6].gov(t, "vote", n.id, "--prepare", request).Exits(cmdutil.ExitOK).PrintsNoStderr()
 
 	n.answers[n.path("/actions")] = harmless
 	check("y", false, false)

@@ -22,7 +22,7 @@ import (
 )
 
 func (a app) diffCmd() *cobra.Command {
-	var f cmdutil.Service
+	var f cmdutil.ServiceFlags
 	var build string
 	var full bool
 	c := &cobra.Command{
@@ -55,8 +55,8 @@ func (a app) diffCmd() *cobra.Command {
 			return a.printDiff(c.Context(), service, dossier, id, full)
 		},
 	}
-	f.Add(c, a.Env)
-	f.AddExpired(c)
+	f.AddFlags(c, a.Env)
+	f.AddExpiredFlag(c)
 	c.Flags().StringVar(&build, "against", "",
 		"your own build: a folder with an application or constitution.js, or the file of a bundle or a constitution")
 	c.Flags().BoolVar(&full, "full", false, "also print the proposed code that does not change")
@@ -81,7 +81,7 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 	} else if previewErr != nil {
 		p = &client.Preview{Valid: true}
 	}
-	if err := review.Complete(ctx, service, dossier.Text, p); err != nil {
+	if err := review.CompletePreview(ctx, service, dossier.Text, p); err != nil {
 		return err
 	}
 	if previewErr != nil {
@@ -90,7 +90,7 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 	p.ProposalID, p.ProposerID = id, dossier.Proposer
 	p.Warnings = addUnverifiedWarning(p.Warnings, dossier)
 	steps := briefing.New(service).Steps(ctx, dossier.Text)
-	arguments := slices.DeleteFunc(review.Arguments(dossier.Text, steps),
+	arguments := slices.DeleteFunc(review.UndescribedArguments(dossier.Text, steps),
 		func(a review.Argument) bool { return a.InDiff && !full })
 	err := a.printEffects(&effectsView{p, new(dossier.Unverified == ""), steps, arguments})
 	return cmp.Or(previewErr, err)
@@ -110,7 +110,7 @@ func (a app) dryRun(ctx context.Context, f *memberFlags, text []byte) error {
 		p.Refusal = reason + " (" + stripStackTrace(p.Refusal) + ")"
 	}
 	if p.Applies {
-		if err := review.Complete(ctx, service, text, p); err != nil {
+		if err := review.CompletePreview(ctx, service, text, p); err != nil {
 			return err
 		}
 	}
@@ -181,7 +181,7 @@ func (p *effectsView) writeOutcome(w io.Writer) {
 
 // withMargin returns a script's message, in which a proposer may have put line breaks, so that its
 // further lines cannot pass for those of the command.
-func withMargin(message string) string { return strings.Join(diff.Listing(message), "\n    | ") }
+func withMargin(message string) string { return strings.Join(diff.RenderText(message), "\n    | ") }
 
 func writeWarnings(w io.Writer, list []client.Warning) {
 	for _, warning := range list {
@@ -195,11 +195,11 @@ func writeResolution(w io.Writer, p *client.Preview) {
 	}
 	fmt.Fprintf(w, "\nWith today's votes: %s\n", formatOutcome(p.Resolution.Now))
 	for member, failure := range p.Resolution.Failures {
-		fmt.Fprintf(w, "  the ballot of %s fails: %s\n", escape.Line(cmdutil.Short(member)),
+		fmt.Fprintf(w, "  the ballot of %s fails: %s\n", escape.Line(cmdutil.ShortID(member)),
 			escape.Line(string(failure)))
 	}
 	for _, o := range p.Resolution.AfterYesOf {
-		fmt.Fprintf(w, "  and one more yes, of %s: %s\n", escape.Line(cmdutil.Short(o.MemberID)),
+		fmt.Fprintf(w, "  and one more yes, of %s: %s\n", escape.Line(cmdutil.ShortID(o.MemberID)),
 			formatOutcome(o.Outcome))
 	}
 }
@@ -246,7 +246,7 @@ func formatRowKey(r client.PreviewRow) string {
 }
 
 func writeDiffLines(w io.Writer, difference []string) {
-	for _, line := range diff.Visible(difference) {
+	for _, line := range diff.Render(difference) {
 		fmt.Fprintf(w, "  %s\n", line)
 	}
 }

@@ -54,7 +54,7 @@ func TestDiff(t *testing.T) {
 	var p struct{ Warnings []struct{ Code string } }
 	flags.gov(t, "diff", "p1", "--output", "json").Exits(cmdutil.ExitOK).Decode(&p)
 	fixture.Equal(t, p.Warnings[1].Code, "MemberDemoted", p)
-	flags.gov(t, "diff", "p9").Exits(cmdutil.ExitError).Says("no such thing")
+	flags.gov(t, "diff", "p9").Exits(cmdutil.ExitError).PrintsStderr("no such thing")
 }
 
 // TestDryRun: a proposal that would be refused, or would fail, gives exit code 4 and the reason.
@@ -71,7 +71,8 @@ func TestDryRun(t *testing.T) {
 		f := &cannedService{answers: map[string]string{"/gov/members/proposals:preview": answer}}
 		flags := startService(t, f)
 		text := fixture.Save(t, "p.json", `{"actions":[]}`)
-		flags.gov(t, "propose", text, "--dry-run").Exits(want.code).Prints(want.out).Says(want.errs)
+		flags.gov(t, "propose", text, "--dry-run").Exits(want.code).Prints(want.out).
+			PrintsStderr(want.errs)
 		fixture.Equal(t, len(f.asked), 1, f.asked)
 	}
 }
@@ -84,7 +85,7 @@ func TestBundleIsCheckedHere(t *testing.T) {
 	proposal := `{"actions":[{"name":"trigger_snapshot"},{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":{"/a":{"get":{"js_module":"nosuch.js"}}}},"modules":[]}}}]}`
 	fixture.Write(t, text, proposal)
 	flags.gov(t, "propose", text, "--dry-run").Exits(cmdutil.ExitError).
-		Says("the application in action 1: ", "--unchecked")
+		PrintsStderr("the application in action 1: ", "--unchecked")
 	fixture.Equal(t, len(f.asked), 0, f.asked)
 	flags.gov(t, "propose", text, "--dry-run", "--unchecked").Exits(cmdutil.ExitOK)
 }
@@ -154,7 +155,7 @@ func TestVoteThatEndsTheSession(t *testing.T) {
 		}
 		p.ServeHTTP(w, r)
 	}))
-	got := flags.gov(t, "vote", "p1").Exits(cmdutil.ExitOK).SaysNothing().
+	got := flags.gov(t, "vote", "p1").Exits(cmdutil.ExitOK).PrintsNoStderr().
 		Prints("transaction 2.9, committed")
 	fixture.Equal(t, lost, 0, got)
 }
@@ -169,7 +170,7 @@ func TestVoteOnANodeThatStops(t *testing.T) {
 		p.ServeHTTP(w, r)
 	}))
 	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitNotReady).Prints("not committed yet").
-		Says("the service recorded it as transaction 2.9", "--url")
+		PrintsStderr("the service recorded it as transaction 2.9", "--url")
 }
 
 // A name with another spelling is another name.

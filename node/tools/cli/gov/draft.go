@@ -16,7 +16,7 @@ import (
 )
 
 func (a app) draftCmd() *cobra.Command {
-	var f cmdutil.Service
+	var f cmdutil.ServiceFlags
 	c := &cobra.Command{
 		Use:   "draft [ACTION [NAME=VALUE]...]...",
 		Short: "Write a proposal of actions with arguments as NAME=VALUE",
@@ -38,7 +38,7 @@ func (a app) draftCmd() *cobra.Command {
 			return a.printDraft(d.actions...)
 		},
 	}
-	f.Add(c, a.Env)
+	f.AddFlags(c, a.Env)
 	return c
 }
 
@@ -83,7 +83,7 @@ func (d *draftParser) parseWords(words []string) error {
 		case !isArgument:
 			spec := action.Find(word)
 			if spec == nil {
-				return cmdutil.Usage("there is no action %q: `concordat gov draft` lists them",
+				return cmdutil.Usagef("there is no action %q: `concordat gov draft` lists them",
 					word)
 			}
 			if err := d.finishAction(); err != nil {
@@ -91,7 +91,7 @@ func (d *draftParser) parseWords(words []string) error {
 			}
 			d.actions = append(d.actions, newDraftAction(spec))
 		case len(d.actions) == 0:
-			return cmdutil.Usage("want the name of an action before %q", name)
+			return cmdutil.Usagef("want the name of an action before %q", name)
 		default:
 			if err := d.addArgument(d.actions[len(d.actions)-1], name, value); err != nil {
 				return err
@@ -111,11 +111,11 @@ func (d *draftParser) finishAction() error {
 	for _, f := range spec.Fields {
 		_, given := last.Args[f.Name]
 		switch {
-		case given || !f.Needed:
+		case given || !f.Required:
 		case f.Kind == action.Time:
 			last.Args[f.Name] = startOfToday()
 		default:
-			return cmdutil.Usage("%s needs %s: write `%s`", last.Name, f.Name, spec.Usage())
+			return cmdutil.Usagef("%s needs %s: write `%s`", last.Name, f.Name, spec.Usage())
 		}
 	}
 	return nil
@@ -125,7 +125,7 @@ func (d *draftParser) addArgument(draft *draftAction, name, value string) error 
 	spec := action.Find(draft.Name)
 	f := spec.Field(name)
 	if f == nil {
-		return cmdutil.Usage("%s has no argument %q: write `%s`", draft.Name, name, spec.Usage())
+		return cmdutil.Usagef("%s has no argument %q: write `%s`", draft.Name, name, spec.Usage())
 	}
 	v, err := d.parseValue(f, value)
 	if err != nil {
@@ -133,7 +133,7 @@ func (d *draftParser) addArgument(draft *draftAction, name, value string) error 
 	}
 	if before, twice := draft.Args[name]; twice {
 		if f.Kind != action.Script {
-			return cmdutil.Usage("%s is given twice", name)
+			return cmdutil.Usagef("%s is given twice", name)
 		}
 		v = fmt.Sprintf("%s\n%s", before, v)
 	}
@@ -145,7 +145,7 @@ func (d *draftParser) parseValue(f *action.Field, text string) (any, error) {
 	switch f.Form() {
 	case "JSON":
 		if !json.Valid([]byte(text)) {
-			return nil, cmdutil.Usage(`%q is not JSON, as true, 3, "text" and {"role":"auditor"} are (a shell needs '' around the last two)`, text)
+			return nil, cmdutil.Usagef(`%q is not JSON, as true, 3, "text" and {"role":"auditor"} are (a shell needs '' around the last two)`, text)
 		}
 		return json.RawMessage(text), nil
 	case "JSON_FILE":

@@ -17,7 +17,7 @@ const proposalShapeHint = `a proposal is {"actions":[{"name":…,"args":{…}}]}
 // whyNotProposal returns why a text is not a proposal in the form of the default constitution, ""
 // if it is one.
 func whyNotProposal(text []byte) string {
-	if _, err := textfile.JSON(text); err != nil {
+	if _, err := textfile.DecodeJSON(text); err != nil {
 		return "it is not JSON: " + err.Error()
 	}
 	doc, err := jsondoc.Parse(text)

@@ -18,7 +18,7 @@ import (
 type fieldReader struct {
 	app
 	ctx     context.Context
-	service *cmdutil.Service
+	service *cmdutil.ServiceFlags
 }
 
 // readFile returns the content of a file, in the form in which proposals have it.
@@ -49,10 +49,10 @@ func (r *fieldReader) readPublicPEM(f *action.Field, name string) (string, error
 		return "", err
 	}
 	if f.Kind != action.Key {
-		b, err = r.service.Credentials.CertIn(name, b)
+		b, err = r.service.Credentials.ParseCert(name, b)
 		return string(b), err
 	}
-	if b, err = r.service.Credentials.PublicKeyIn(name, b); err != nil {
+	if b, err = r.service.Credentials.ParsePublicKey(name, b); err != nil {
 		return "", err
 	}
 	if _, err = keys.ParseEncryptionPublicPEM(b); err != nil {
@@ -71,7 +71,7 @@ func (r *fieldReader) resolveID(f *action.Field, input string) (string, error) {
 	case len(id) == idDigits:
 		return id, nil
 	case f.Of != "node":
-		cert, err := r.service.Credentials.Cert(input)
+		cert, err := r.service.Credentials.ReadCert(input)
 		if err == nil {
 			return client.MemberIDOf(cert)
 		}
@@ -79,14 +79,14 @@ func (r *fieldReader) resolveID(f *action.Field, input string) (string, error) {
 			return "", err
 		}
 	}
-	return "", cmdutil.Usage("%q is no id: `concordat gov members`, `users` and `nodes` list them",
+	return "", cmdutil.Usagef("%q is no id: `concordat gov members`, `users` and `nodes` list them",
 		input)
 }
 
 // expandShortID completes a short id from the service's list.
 func (r *fieldReader) expandShortID(what, start string) (string, error) {
 	if what == "operator" {
-		return "", cmdutil.Usage("%s… is only the beginning of an id", start)
+		return "", cmdutil.Usagef("%s… is only the beginning of an id", start)
 	}
 	candidates, err := r.fetchCandidates(what)
 	if err != nil {

@@ -27,7 +27,7 @@ func (a app) extractFiles(dossier *client.Dossier, dir string) error {
 	if err != nil {
 		return err
 	}
-	warnings := addUnverifiedWarning(review.CodeOf(dossier.Text).Warnings(), dossier)
+	warnings := addUnverifiedWarning(review.ParseCode(dossier.Text).Warnings(), dossier)
 	x := extractReport{warnings, dossier.Unverified == "", files}
 	return a.PrintWrapped(x, func(w io.Writer) {
 		writeWarnings(w, x.Warnings)

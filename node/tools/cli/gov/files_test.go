@@ -55,7 +55,7 @@ func TestProposalsAreSignedAsTheFileSays(t *testing.T) {
 	signed = nil
 	flags.gov(t, "propose", fixture.Save(t, "p.json", utf16Of(text)), "--unchecked").
 		Exits(cmdutil.ExitOK)
-	fixture.Alike(t, signed, utf16Of(text), "unchecked")
+	fixture.SlicesEqual(t, signed, utf16Of(text), "unchecked")
 }
 
 // The passphrase comes from a file, or the error says how to give it.
@@ -77,7 +77,7 @@ func TestKeysWithAPassphrase(t *testing.T) {
 		"none":              {"\n", "0 lines with a passphrase: want 1 to 16", cmdutil.ExitError},
 	} {
 		got := flags.gov(t, "vote", "p1", "--passphrase-file",
-			fixture.Save(t, "phrase", tt.phrases)).Exits(tt.code).Says(tt.want)
+			fixture.Save(t, "phrase", tt.phrases)).Exits(tt.code).PrintsStderr(tt.want)
 		if strings.Contains(got.Errs, "hunter2") {
 			t.Errorf("%+v %+v %+v", what, tt.want, got)
 		}
@@ -96,5 +96,5 @@ func TestKeysWithAPassphrase(t *testing.T) {
 		}
 	}
 	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitError).
-		Says(file + ": it is encrypted with a passphrase: there is no terminal to ask for it: name a file that holds it with --passphrase-file")
+		PrintsStderr(file + ": it is encrypted with a passphrase: there is no terminal to ask for it: name a file that holds it with --passphrase-file")
 }

@@ -22,10 +22,10 @@ import (
 
 // memberFlags name the signing member, and the time to wait for commit.
 type memberFlags struct {
-	cmdutil.Service
+	cmdutil.ServiceFlags
 	vaultFlags
-	signer  cmdutil.Signer
-	memory  cmdutil.Memory // only for proposals and ballots
+	signer  cmdutil.SignerFlags
+	memory  cmdutil.MemoryFlags // only for proposals and ballots
 	wait    bool
 	timeout time.Duration
 }
@@ -35,8 +35,8 @@ type memberFlags struct {
 const commitTimeout = 10 * time.Second
 
 func (f *memberFlags) addFlags(c *cobra.Command, env func(string) string) {
-	f.Service.Add(c, env)
-	f.AddExpired(c)
+	f.ServiceFlags.AddFlags(c, env)
+	f.AddExpiredFlag(c)
 	f.addPrepareFlags(c)
 	f.addFinishFlags(c)
 	f.addSignerFlags(c)
@@ -44,7 +44,7 @@ func (f *memberFlags) addFlags(c *cobra.Command, env func(string) string) {
 
 // addSignerFlags declares the flags that name the member, and the time to wait.
 func (f *memberFlags) addSignerFlags(c *cobra.Command) {
-	f.signer.Add(c)
+	f.signer.AddFlags(c)
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
 	c.Flags().DurationVar(&f.timeout, "timeout", commitTimeout,
 		"how long to wait for the commit; exit code 3 if that was not long enough")
@@ -52,13 +52,14 @@ func (f *memberFlags) addSignerFlags(c *cobra.Command) {
 
 func (f *memberFlags) connectAsMember() (*client.Client, *client.Member, error) {
 	switch {
-	case f.signer.MemberCert == "" || f.signer.ByHand():
+	case f.signer.MemberCert == "" || f.signer.IsManual():
 		return nil, nil,
-			cmdutil.Usage("--member-cert and --member-key are missing: name the files of the member who signs")
+			cmdutil.Usagef("--member-cert and --member-key are missing: name the files of the member who signs")
 	case f.timeout <= 0:
-		return nil, nil, cmdutil.Usage("--timeout %s: want more than 0, or --wait=false", f.timeout)
+		return nil, nil, cmdutil.Usagef("--timeout %s: want more than 0, or --wait=false",
+			f.timeout)
 	}
-	m, err := f.signer.Member(&f.Service)
+	m, err := f.signer.LoadMember(&f.ServiceFlags)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -153,7 +154,7 @@ func (a app) proposeCmd() *cobra.Command {
 	}
 	f.addFlags(c, a.Env)
 	f.addProposeFlags(c, a.Env)
-	return cmdutil.MakesID(c)
+	return cmdutil.AllowIDOutput(c)
 }
 
 type proposeFlags struct {
@@ -163,7 +164,7 @@ type proposeFlags struct {
 
 // addProposeFlags declares the flags of commands that submit proposals.
 func (f *proposeFlags) addProposeFlags(c *cobra.Command, env func(string) string) {
-	f.memory.Add(c, env)
+	f.memory.AddFlags(c, env)
 	c.Flags().BoolVar(&f.vote, "vote", false, "also vote for it: proposing alone is no vote")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what it would do instead of submitting it")
 	c.Flags().BoolVar(&f.unchecked, "unchecked", false,
@@ -172,7 +173,7 @@ func (f *proposeFlags) addProposeFlags(c *cobra.Command, env func(string) string
 
 func (f *proposeFlags) validate() error {
 	if f.dryRun && (f.vote || f.usesVault()) {
-		return cmdutil.Usage(
+		return cmdutil.Usagef(
 			"--dry-run submits nothing: it excludes --vote, --prepare and --finish")
 	}
 	return nil
@@ -191,7 +192,7 @@ func (a app) runPropose(ctx context.Context, f *proposeFlags, args []string) err
 	}
 	if !f.unchecked {
 		// a text that is not JSON may still be a proposal for the service's constitution
-		text = textfile.Loose(text)
+		text = textfile.DecodeLenient(text)
 	}
 	return a.submitProposal(ctx, f, args[0], text)
 }
@@ -223,7 +224,7 @@ func (a app) submitProposal(ctx context.Context, f *proposeFlags, name string, t
 		m *client.Member) (*client.Proposal, error) {
 		// A constitution may accept a proposal without a ballot.
 		a.showOverviewIfOpening(ctx, service, text)
-		yes, err := f.memory.Ballot(ctx, a.App, service, m.ID, m, ballotYes)
+		yes, err := f.memory.GuardBallot(ctx, a.App, service, m.ID, m, ballotYes)
 		if err != nil {
 			return nil, err
 		}
@@ -255,16 +256,16 @@ func (a app) voteCmd() *cobra.Command {
 		Example: "  concordat gov vote 2f1a… --member-cert bob_cert.pem --member-key bob_privk.pem\n" +
 			"  concordat gov vote 2f1a… --prepare vote.request --member-cert bob_cert.pem > to_sign.json",
 		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
-		ValidArgsFunction: proposalCompletion(&f.Service, true),
+		ValidArgsFunction: proposalCompletion(&f.ServiceFlags, true),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.runVote(c.Context(), &f, args)
 		},
 	}
 	f.addFlags(c, a.Env)
-	f.memory.Add(c, a.Env)
+	f.memory.AddFlags(c, a.Env)
 	c.Flags().BoolVar(&f.no, "no", false, "vote against")
 	c.Flags().StringVar(&f.ballot, "ballot", "", "file with a ballot script")
-	return cmdutil.MakesID(c)
+	return cmdutil.AllowIDOutput(c)
 }
 
 type voteFlags struct {
@@ -283,7 +284,7 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 	}
 	if f.ballot != "" {
 		if f.no {
-			return cmdutil.Usage("--no and --ballot exclude each other")
+			return cmdutil.Usagef("--no and --ballot exclude each other")
 		}
 		b, err := a.ReadText(f.ballot)
 		if err != nil {
@@ -293,7 +294,7 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 	}
 	id, isWhole := parseID(args[0])
 	if !isWhole { // somebody may have made another proposal with the same beginning
-		return cmdutil.Usage("a vote is signed for one proposal: give its whole id, as `concordat gov show` prints it")
+		return cmdutil.Usagef("a vote is signed for one proposal: give its whole id, as `concordat gov show` prints it")
 	}
 	if f.prepare != "" {
 		f.ifConnected(func(service *client.Client) { a.showOverviewBeforeVote(ctx, service, id) })
@@ -308,7 +309,7 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 		if err := a.confirmYes(ctx, &f.memberFlags, id, text); err != nil {
 			return nil, err
 		}
-		text, err := f.memory.Ballot(ctx, a.App, service, m.ID, m, text)
+		text, err := f.memory.GuardBallot(ctx, a.App, service, m.ID, m, text)
 		if err != nil {
 			return nil, err
 		}
@@ -323,12 +324,12 @@ func (a app) withdrawCmd() *cobra.Command {
 		Short:             "Take back your own open proposal",
 		Example:           "  concordat gov withdraw 2f1a… --member-cert alice_cert.pem --member-key alice_privk.pem",
 		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
-		ValidArgsFunction: proposalCompletion(&f.Service, true),
+		ValidArgsFunction: proposalCompletion(&f.ServiceFlags, true),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.finish != "" {
 				return a.finishProposal(c.Context(), &f, cose.TypeWithdrawal)
 			}
-			id, err := resolveProposalID(c.Context(), &f.Service, args[0])
+			id, err := resolveProposalID(c.Context(), &f.ServiceFlags, args[0])
 			if err != nil {
 				return err
 			}
@@ -342,11 +343,11 @@ func (a app) withdrawCmd() *cobra.Command {
 		},
 	}
 	f.addFlags(c, a.Env)
-	return cmdutil.MakesID(c)
+	return cmdutil.AllowIDOutput(c)
 }
 
 func (a app) constitutionCmd() *cobra.Command {
-	var f cmdutil.Service
+	var f cmdutil.ServiceFlags
 	var upgrade bool
 	c := &cobra.Command{
 		Use:   "constitution",
@@ -369,15 +370,15 @@ func (a app) constitutionCmd() *cobra.Command {
 			})
 		},
 	}
-	f.Add(c, a.Env)
-	f.AddExpired(c)
+	f.AddFlags(c, a.Env)
+	f.AddExpiredFlag(c)
 	c.Flags().BoolVar(&upgrade, "upgrade", false,
 		"print the service's own constitution, with the actions that it lacks")
 	return c
 }
 
 // fetchUpgradedConstitution returns the constitution of a service, with the actions that it lacks.
-func fetchUpgradedConstitution(ctx context.Context, f *cmdutil.Service) (string, error) {
+func fetchUpgradedConstitution(ctx context.Context, f *cmdutil.ServiceFlags) (string, error) {
 	service, err := f.Connect()
 	if err != nil {
 		return "", err

@@ -18,7 +18,7 @@ import (
 )
 
 // runCLI runs one command line in process.
-func runCLI(t *testing.T, args ...string) fixture.Ran {
+func runCLI(t *testing.T, args ...string) fixture.CommandResult {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
 		return cli.Main(args, cli.Stdio{In: strings.NewReader(""), Out: out, Err: errs},
 			func(string) string { return "" })
@@ -29,7 +29,7 @@ func runCLI(t *testing.T, args ...string) fixture.Ran {
 type serviceArgs []string
 
 // gov runs a command of `concordat gov` against the service.
-func (flags serviceArgs) gov(t *testing.T, args ...string) fixture.Ran {
+func (flags serviceArgs) gov(t *testing.T, args ...string) fixture.CommandResult {
 	return runCLI(t, slices.Concat([]string{"gov"}, args, flags)...)
 }
 
@@ -102,7 +102,7 @@ func TestCommitTimeout(t *testing.T) {
 				Transaction string `json:"transaction_id"`
 				Committed   *bool
 			}
-			flags.gov(t, line...).Exits(cmdutil.ExitNotReady).Says(want).Decode(&result)
+			flags.gov(t, line...).Exits(cmdutil.ExitNotReady).PrintsStderr(want).Decode(&result)
 			if result.Transaction != "2.9" || result.Committed == nil || *result.Committed {
 				t.Errorf("%s, %v: %+v", status, line, result)
 			}
@@ -137,7 +137,7 @@ func TestServiceRefuses(t *testing.T) {
 			}
 			words := strings.SplitN(refuse, " ", 3)
 			as.gov(t, line...).Exits(want).PrintsOnly("").
-				Says(words[1], strings.Trim(words[2], `"`))
+				PrintsStderr(words[1], strings.Trim(words[2], `"`))
 		}
 	}
 }
@@ -147,7 +147,7 @@ func TestNothingListens(t *testing.T) {
 	cert := fixture.Save(t, "c.pem", keys.CertPEM(s.Certificate().Raw))
 	s.Close()
 	runCLI(t, "gov", "show", "--url", s.URL, "--service-cert", cert).Exits(cmdutil.ExitNotReady).
-		Says("connection refused")
+		PrintsStderr("connection refused")
 }
 
 // A service with another certificate is an error, and waiting does not help.
@@ -156,7 +156,7 @@ func TestForeignService(t *testing.T) {
 	dir := t.TempDir()
 	runCLI(t, "keygen", "--name", "other", "--dir", dir).Exits(cmdutil.ExitOK)
 	runCLI(t, "gov", "show", "--url", flags[1], "--service-cert",
-		filepath.Join(dir, "other_cert.pem")).Exits(cmdutil.ExitError).Says("certificate")
+		filepath.Join(dir, "other_cert.pem")).Exits(cmdutil.ExitError).PrintsStderr("certificate")
 }
 
 func TestEmptyListIsAList(t *testing.T) {

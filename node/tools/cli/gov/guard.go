@@ -19,6 +19,6 @@ func (a app) guardPrepared(ctx context.Context, f *memberFlags, service *client.
 	case cose.TypeBallot:
 		_ = json.Unmarshal(p.Payload, &vote) // the guard takes what it cannot read for a yes
 	}
-	_, err := f.memory.Ballot(ctx, a.App, service, p.MemberID, nil, vote.Ballot)
+	_, err := f.memory.GuardBallot(ctx, a.App, service, p.MemberID, nil, vote.Ballot)
 	return err
 }

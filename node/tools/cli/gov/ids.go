@@ -45,7 +45,7 @@ func matchIDPrefix(what, start string, all []string) (string, error) {
 
 // resolveProposalID completes the id of a proposal. It contacts the service only if the id is
 // short.
-func resolveProposalID(ctx context.Context, f *cmdutil.Service, input string) (string, error) {
+func resolveProposalID(ctx context.Context, f *cmdutil.ServiceFlags, input string) (string, error) {
 	id, isWhole := parseID(input)
 	if isWhole {
 		return id, nil

@@ -52,7 +52,7 @@ func (a app) nodesCmd() *cobra.Command {
 // newListCmd returns a command that lists members, users or nodes of the service.
 func newListCmd[T any](a app, what string, head []string,
 	fetch func(*client.Client, context.Context) ([]T, error), row func(T) []string) *cobra.Command {
-	var f cmdutil.Service
+	var f cmdutil.ServiceFlags
 	c := &cobra.Command{
 		Use:     what,
 		Short:   "List the service's " + what,
@@ -88,8 +88,8 @@ func newListCmd[T any](a app, what string, head []string,
 			})
 		},
 	}
-	f.Add(c, a.Env)
-	f.AddExpired(c)
+	f.AddFlags(c, a.Env)
+	f.AddExpiredFlag(c)
 	return c
 }
 

@@ -113,7 +113,7 @@ func TestShortIDs(t *testing.T) {
 		"draft remove_member member_id=2f1": "the ids of 2 members begin with 2f1",
 		"draft remove_member member_id=bob": "`concordat gov members`",
 	} {
-		flags[:4].gov(t, strings.Fields(line)...).Fails().Says(want)
+		flags[:4].gov(t, strings.Fields(line)...).Fails().PrintsStderr(want)
 	}
 }
 
@@ -171,7 +171,7 @@ func TestDraft(t *testing.T) {
 		"set_recovery_threshold recovery_threshold=2 recovery_threshold=3": "given twice",
 	} {
 		flags.gov(t, append([]string{"draft"}, strings.Fields(line)...)...).Fails().PrintsOnly("").
-			Says(want)
+			PrintsStderr(want)
 	}
 	runCLI(t, "gov", "draft").Exits(cmdutil.ExitOK).
 		Prints("\nset_user cert=CERTIFICATE [user_data=JSON]\n")
@@ -200,7 +200,7 @@ func TestMalformedProposalIsExplained(t *testing.T) {
 		`{"actions":[{"name":"set_user","args":{"cert":"-----BEGIN EC PRIVATE KEY-----\n"}}]}`: "cert in action 1 holds a private key",
 	} {
 		fixture.Write(t, path, text)
-		got := flags.gov(t, "propose", path).Exits(cmdutil.ExitError).Says(want)
+		got := flags.gov(t, "propose", path).Exits(cmdutil.ExitError).PrintsStderr(want)
 		if want != "the service answered 500" && strings.Contains(got.Errs, "at validate") {
 			t.Errorf("%+v %+v", text, got)
 		}
@@ -213,8 +213,9 @@ func TestKeyThatGetsNoShare(t *testing.T) {
 	flags := startService(t, f)
 	text := fixture.File(t, flags[5])
 	cert := pki.Parse(t, text)
-	flags.gov(t, "activate").Exits(cmdutil.ExitError).Says("no such thing")
+	flags.gov(t, "activate").Exits(cmdutil.ExitError).PrintsStderr("no such thing")
 	f.answers["/gov/service/members"] = `{"value":[{"memberId":"` + keys.CertID(cert.Raw) +
 		`","publicEncryptionKey":"-----BEGIN PUBLIC KEY-----"}]}`
-	flags.gov(t, "activate").Exits(cmdutil.ExitError).Says("`concordat keygen --enc-key` makes one")
+	flags.gov(t, "activate").Exits(cmdutil.ExitError).
+		PrintsStderr("`concordat keygen --enc-key` makes one")
 }

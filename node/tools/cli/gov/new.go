@@ -53,8 +53,9 @@ func (a app) newCmd() *cobra.Command {
 	return c
 }
 
-// Action returns the command of `concordat gov new` for one action, to stand in another group.
-func Action(base *cmdutil.App, name string) *cobra.Command {
+// ActionCommand returns the command of `concordat gov new` for one action, to stand in another
+// group.
+func ActionCommand(base *cmdutil.App, name string) *cobra.Command {
 	m := &actionBuilder{app: app{base}}
 	c := m.actionCmd(action.Find(name))
 	c.GroupID = ""
@@ -64,8 +65,8 @@ func Action(base *cmdutil.App, name string) *cobra.Command {
 
 // addFlags declares the flags that say what becomes of the action.
 func (m *actionBuilder) addFlags(c *cobra.Command) {
-	m.flags.Service.Add(c, m.Env)
-	m.flags.AddExpired(c)
+	m.flags.ServiceFlags.AddFlags(c, m.Env)
+	m.flags.AddExpiredFlag(c)
 	m.flags.addSignerFlags(c)
 	m.flags.addPrepareFlags(c)
 	m.flags.addProposeFlags(c, m.Env)
@@ -98,7 +99,7 @@ func (m *actionBuilder) actionCmd(spec *action.Action) *cobra.Command {
 		if f.Kind == action.Switch {
 			flag.NoOptDefVal = "true"
 		}
-		if f.Needed && f.Default == "" {
+		if f.Required && f.Default == "" {
 			example += " --" + f.Flag + " " + f.Example
 		}
 		m.registerCompletion(c, f)
@@ -107,7 +108,7 @@ func (m *actionBuilder) actionCmd(spec *action.Action) *cobra.Command {
 	if spec.Drops {
 		c.Long = spec.About + ".\nAll other open proposals are dropped when this one is accepted."
 	}
-	return cmdutil.MakesID(c)
+	return cmdutil.AllowIDOutput(c)
 }
 
 // fieldValues are what the command line has for one field.
@@ -153,7 +154,7 @@ func flagUsage(f *action.Field) string {
 	switch {
 	case f.Default != "":
 		text += " (default: " + f.Default + ")"
-	case f.Needed:
+	case f.Required:
 		text += " (needed)"
 	}
 	return text
@@ -165,16 +166,16 @@ func (m *actionBuilder) runAction(ctx context.Context, spec *action.Action,
 	if err != nil {
 		return err
 	}
-	text, err := jsondoc.Plain(map[string]any{"actions": []*draftAction{draft}})
+	text, err := jsondoc.MarshalInOrder(map[string]any{"actions": []*draftAction{draft}})
 	if err != nil {
 		return err
 	}
 	f := &m.flags
-	signed := f.signer != (cmdutil.Signer{}) || f.prepare != "" || f.vote || f.dryRun ||
+	signed := f.signer != (cmdutil.SignerFlags{}) || f.prepare != "" || f.vote || f.dryRun ||
 		m.Output == "id"
 	switch {
 	case m.addTo != "" && signed:
-		return cmdutil.Usage("--add-to submits nothing: leave out the member's flags, and propose %s when it is complete", m.addTo)
+		return cmdutil.Usagef("--add-to submits nothing: leave out the member's flags, and propose %s when it is complete", m.addTo)
 	case signed:
 		return m.submitProposal(ctx, f, spec.Name, text)
 	}
@@ -196,12 +197,12 @@ func (m *actionBuilder) buildAction(ctx context.Context, spec *action.Action,
 			return nil, err
 		}
 	}
-	args, err := jsondoc.Plain(draft.Args)
+	args, err := jsondoc.MarshalInOrder(draft.Args)
 	if err != nil {
 		return nil, err
 	}
 	if fault := spec.Check(args); fault != nil {
-		return nil, cmdutil.Usage("--%s: %s", fault.Field.Flag, fault.Why)
+		return nil, cmdutil.Usagef("--%s: %s", fault.Field.Flag, fault.Reason)
 	}
 	return draft, nil
 }
@@ -209,21 +210,21 @@ func (m *actionBuilder) buildAction(ctx context.Context, spec *action.Action,
 // setField puts the value of one field into an action.
 func (m *actionBuilder) setField(ctx context.Context, draft *draftAction, w *fieldValues) error {
 	f := w.field
-	r := &fieldReader{m.app, ctx, &m.flags.Service}
+	r := &fieldReader{m.app, ctx, &m.flags.ServiceFlags}
 	if len(w.list) == 0 {
 		switch {
-		case !f.Needed:
+		case !f.Required:
 			return nil
 		case f.Kind == action.Time:
 			draft.Args[f.Name] = startOfToday()
 			return nil
 		case f.Kind == action.Identity:
-			w.list = []string{m.flags.Service.Cert}
+			w.list = []string{m.flags.ServiceFlags.Cert}
 		case f.Kind == action.Script && f.Default != "":
 			draft.Args[f.Name] = ""
 			return nil
 		default:
-			return cmdutil.Usage("--%s is missing: %s", f.Flag, f.About)
+			return cmdutil.Usagef("--%s is missing: %s", f.Flag, f.About)
 		}
 	}
 	list := make([]string, len(w.list))
@@ -235,7 +236,7 @@ func (m *actionBuilder) setField(ctx context.Context, draft *draftAction, w *fie
 	}
 	v, err := f.Parse(list...)
 	if err != nil {
-		return cmdutil.Usage("--%s: %w", f.Flag, err)
+		return cmdutil.Usagef("--%s: %w", f.Flag, err)
 	}
 	draft.Args[f.Name] = v
 	return nil
@@ -289,7 +290,7 @@ func (m *actionBuilder) appendToFile(text []byte) error {
 	if err := os.WriteFile(m.addTo, all.Bytes(), 0o644); err != nil {
 		return err
 	}
-	steps := action.Read(all.Bytes())
+	steps := action.Describe(all.Bytes())
 	return m.Print(map[string]any{"file": m.addTo, "actions": steps}, func(w io.Writer) {
 		fmt.Fprintf(w, "%s proposes:\n", m.addTo)
 		for i, step := range steps {
@@ -305,11 +306,11 @@ func mergeProposals(first, second []byte) []byte {
 	members := doc.Members()
 	for i := range members {
 		if members[i].Name == "actions" {
-			members[i].Value = jsondoc.List(append(members[i].Value.Items(),
+			members[i].Value = jsondoc.NewArray(append(members[i].Value.Items(),
 				more.Get("actions").Items()...)...)
 		}
 	}
-	return jsondoc.Fields(members...).Append(nil)
+	return jsondoc.NewObject(members...).Append(nil)
 }
 
 // registerCompletion tells shells what can follow the flag of a field.
@@ -325,7 +326,7 @@ func (m *actionBuilder) registerCompletion(c *cobra.Command, f *action.Field) {
 		complete = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
 	case action.ID:
 		complete = idCompletion(func(ctx context.Context) ([]idCandidate, error) {
-			return (&fieldReader{m.app, ctx, &m.flags.Service}).fetchCandidates(f.Of)
+			return (&fieldReader{m.app, ctx, &m.flags.ServiceFlags}).fetchCandidates(f.Of)
 		})
 	}
 	if err := c.RegisterFlagCompletionFunc(f.Flag, complete); err != nil {

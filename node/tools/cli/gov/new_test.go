@@ -51,7 +51,7 @@ func TestNewMakesEveryAction(t *testing.T) {
 			value := values[f.Kind]
 			switch f.Kind {
 			case action.Number:
-				value = strconv.Itoa(max(f.Least, 1))
+				value = strconv.Itoa(max(f.Min, 1))
 			case action.Choice:
 				value = f.Choices[0]
 			case action.Hex, action.HexList:
@@ -101,7 +101,7 @@ func TestNewResolvesFieldValues(t *testing.T) {
 	}
 	// a member is also known by the certificate
 	got := flags.gov(t, "new", "remove_user", "--user", dir+"/erin_cert.pem")
-	if steps := action.Read([]byte(got.Out)); len(steps) != 1 ||
+	if steps := action.Describe([]byte(got.Out)); len(steps) != 1 ||
 		strings.Contains(steps[0].Sentence, "erin") ||
 		len(steps[0].Sentence) < 64 {
 		t.Errorf("%s%s", got.Out, got.Errs)
@@ -132,7 +132,8 @@ func TestNewNamesTheFlag(t *testing.T) {
 	} {
 		words := append([]string{"new"},
 			strings.Fields(strings.ReplaceAll(line, "DIR", dir))...)
-		flags.gov(t, words...).Fails().PrintsOnly("").Says(strings.ReplaceAll(want, "DIR", dir))
+		flags.gov(t, words...).Fails().PrintsOnly("").
+			PrintsStderr(strings.ReplaceAll(want, "DIR", dir))
 	}
 }
 
@@ -180,7 +181,7 @@ func TestNewAppendsActions(t *testing.T) {
 	cli.Main([]string{"gov", "new", "trigger_ledger_chunk", "--add-to", "-"}, cli.Stdio{
 		In: bytes.NewReader(fixture.File(t, file)), Out: &piped, Err: io.Discard,
 	}, func(string) string { return "" })
-	if steps := action.Read(piped.Bytes()); len(steps) != 3 ||
+	if steps := action.Describe(piped.Bytes()); len(steps) != 3 ||
 		steps[2].Name != "trigger_ledger_chunk" {
 		t.Errorf("from standard input: %s", &piped)
 	}

@@ -29,7 +29,7 @@ func (a app) showOverview(ctx context.Context, service *client.Client) {
 
 // showOverviewIfOpening prints the overview if the proposal opens the service.
 func (a app) showOverviewIfOpening(ctx context.Context, service *client.Client, text []byte) {
-	if briefing.Opens(text) {
+	if briefing.OpensService(text) {
 		a.showOverview(ctx, service)
 	}
 }
@@ -55,7 +55,7 @@ func (f *memberFlags) ifConnected(do func(*client.Client)) {
 // printOverview prints the overview as the result of a command.
 func (a app) printOverview(ctx context.Context, f *memberFlags) error {
 	if f.usesVault() {
-		return cmdutil.Usage("--dry-run signs nothing: it excludes --prepare and --finish")
+		return cmdutil.Usagef("--dry-run signs nothing: it excludes --prepare and --finish")
 	}
 	service, err := f.Connect()
 	if err != nil {

@@ -27,7 +27,8 @@ func TestOverviewOfAnEarlierRelease(t *testing.T) {
 // Scripts go on where an interface does not serve the lists, and the member is told.
 func TestActivationWithoutAnOverview(t *testing.T) {
 	f := &cannedService{answers: map[string]string{}}
-	got := startService(t, f).gov(t, "activate").Says("the state of the service cannot be shown")
+	got := startService(t, f).gov(t, "activate").
+		PrintsStderr("the state of the service cannot be shown")
 	fixture.Contains(t, strings.Join(f.asked, "\n"), "POST /gov/members/state-digests/")
 	got.PrintsOnly("")
 }

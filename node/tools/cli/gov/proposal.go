@@ -21,11 +21,13 @@ type proposalView struct {
 	CannotPass  string `json:"cannotPass,omitempty"`
 }
 
-// MadeID implements cmdutil.Made.
-func (p *proposalView) MadeID() string { return p.ID }
+// CreatedID implements cmdutil.CreatedResult.
+func (p *proposalView) CreatedID() string { return p.ID }
 
 func newProposalView(p *client.Proposal, committed bool) *proposalView {
-	return &proposalView{Proposal: p, Transaction: cmdutil.IDText(p.TxID), Committed: &committed}
+	return &proposalView{
+		Proposal: p, Transaction: cmdutil.FormatTxID(p.TxID), Committed: &committed,
+	}
 }
 
 func (a app) printProposal(p *proposalView) error { return a.Print(p, p.writeText) }
@@ -37,10 +39,10 @@ func (p *proposalView) writeText(w io.Writer) {
 		if p.FinalVotes[member] {
 			word = "yes"
 		}
-		fmt.Fprintf(w, ", %s %s", cmdutil.Short(member), word)
+		fmt.Fprintf(w, ", %s %s", cmdutil.ShortID(member), word)
 	}
 	for _, member := range slices.Sorted(maps.Keys(p.VoteFailure)) {
-		fmt.Fprintf(w, ", %s failed: %s", cmdutil.Short(member),
+		fmt.Fprintf(w, ", %s failed: %s", cmdutil.ShortID(member),
 			escape.Line(string(p.VoteFailure[member])))
 	}
 	if p.CannotPass != "" {

@@ -76,7 +76,7 @@ func (n *signedNode) preview(more object) {
 	n.put(n.path("/preview"), p)
 }
 
-func (n *signedNode) run(command string, args ...string) fixture.Ran {
+func (n *signedNode) run(command string, args ...string) fixture.CommandResult {
 	return n.flags[:4].gov(n.t, append([]string{command, n.id}, args...)...)
 }
 
@@ -103,7 +103,7 @@ func tableChange(table string, row object) object {
 	return object{"changes": []object{{"table": table, "rows": []object{row}}}}
 }
 
-func startsWith(t *testing.T, got fixture.Ran, start string) {
+func startsWith(t *testing.T, got fixture.CommandResult, start string) {
 	t.Helper()
 	if !strings.HasPrefix(got.Out, start) {
 		t.Errorf("the output does not begin with %q: %.400s", start, got.Out)
@@ -127,7 +127,7 @@ func TestFullViewsAreLosslessAndShorterOnesSaySo(t *testing.T) {
 				}
 			}
 		}
-		fixture.Same(t, old, want)
+		fixture.DeepEqual(t, old, want)
 		fixture.Equal(t, p.Truncated || len(p.Warnings) > 0, false, p.Warnings)
 
 		startsWith(t, n.run("show"), "WARNING Incomplete: ")
@@ -211,7 +211,7 @@ func TestNodeThatShowsAnotherProposalIsRefused(t *testing.T) {
 			{"show", "--extract", dir},
 		} {
 			n.run(args[0], args[1:]...).Exits(cmdutil.ExitRefused).PrintsOnly("").
-				Says(want, "Do not vote")
+				PrintsStderr(want, "Do not vote")
 		}
 	}
 }
@@ -313,10 +313,10 @@ func TestExtractKeepsEveryModuleInsideTheFolder(t *testing.T) {
 	for m := range slices.Chunk(modules, 2) {
 		want["src/"+m[0]] = m[1]
 	}
-	fixture.Same(t, got, want)
+	fixture.DeepEqual(t, got, want)
 	fixture.Equal(t, len(fixture.Must(os.ReadDir(outer))(t)), 1)
 	fixture.Equal(t, len(fixture.Must(os.ReadDir(filepath.Join(dir, "src")))(t)), 2, "a.js and lib")
-	n.run("show", "--extract", dir).Exits(cmdutil.ExitError).Says("must be empty")
+	n.run("show", "--extract", dir).Exits(cmdutil.ExitError).PrintsStderr("must be empty")
 }
 
 func TestDiffAgainstBuild(t *testing.T) {

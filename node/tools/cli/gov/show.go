@@ -19,7 +19,7 @@ import (
 )
 
 func (a app) showCmd() *cobra.Command {
-	var f cmdutil.Service
+	var f cmdutil.ServiceFlags
 	var view showFlags
 	c := &cobra.Command{
 		Use:   "show [PROPOSAL_ID]",
@@ -48,8 +48,8 @@ func (a app) showCmd() *cobra.Command {
 			return refusedIfNotSigned(a.showProposal(c.Context(), service, id, view))
 		},
 	}
-	f.Add(c, a.Env)
-	f.AddExpired(c)
+	f.AddFlags(c, a.Env)
+	f.AddExpiredFlag(c)
 	c.Flags().BoolVar(&view.actions, "actions", false,
 		"print the proposal's text as it was submitted")
 	c.Flags().BoolVar(&view.full, "full", false, "print all arguments, also code")
@@ -67,11 +67,11 @@ type showFlags struct {
 func (f *showFlags) validate(c *cobra.Command, args []string) error {
 	switch extracts := c.Flags().Changed("extract"); {
 	case extracts && (len(args) == 0 || f.extract == ""):
-		return cmdutil.Usage("--extract needs a proposal's id and a folder")
+		return cmdutil.Usagef("--extract needs a proposal's id and a folder")
 	case extracts && (f.actions || f.full):
-		return cmdutil.Usage("--extract excludes --actions and --full")
+		return cmdutil.Usagef("--extract excludes --actions and --full")
 	case f.full && len(args) == 0:
-		return cmdutil.Usage("--full needs a proposal's id")
+		return cmdutil.Usagef("--full needs a proposal's id")
 	}
 	return nil
 }
@@ -116,7 +116,7 @@ func (a app) listProposals(ctx context.Context, service *client.Client) error {
 			return err
 		}
 		steps := brief.Steps(ctx, text)
-		omitted := truncateArguments(review.Arguments(text, steps), 0, 0)
+		omitted := truncateArguments(review.UndescribedArguments(text, steps), 0, 0)
 		list = append(list, listedProposal{p, steps, brief.CannotPass(ctx, &p), omitted})
 	}
 	return a.PrintWrapped(list, func(w io.Writer) {
@@ -128,7 +128,8 @@ func (a app) listProposals(ctx context.Context, service *client.Client) error {
 			(&proposalView{Proposal: &list[i].Proposal, CannotPass: list[i].CannotPass}).writeText(
 				w)
 			if n := list[i].Omitted; n > 0 {
-				fmt.Fprintf(w, "  %s\n", diff.Incomplete(n, "See `concordat gov show ID --full`."))
+				fmt.Fprintf(w, "  %s\n",
+					diff.IncompleteWarning(n, "See `concordat gov show ID --full`."))
 			}
 			writeActions(w, list[i].Actions, nil)
 		}
@@ -140,7 +141,7 @@ func (a app) printProposalText(dossier *client.Dossier) error {
 	writeWarnings(a.Err, addUnverifiedWarning(nil, dossier))
 	text := string(dossier.Text)
 	if a.OnTerminal() {
-		text = strings.Join(diff.Listing(text), "\n")
+		text = strings.Join(diff.RenderText(text), "\n")
 	}
 	_, err := fmt.Fprintln(a.Out, strings.TrimSuffix(text, "\n"))
 	return err
@@ -168,7 +169,7 @@ type dossierView struct {
 }
 
 func (a app) printDossier(ctx context.Context, service *client.Client, id string, full bool) error {
-	dossier, err := review.Proposal(ctx, service, id)
+	dossier, err := review.FetchDossier(ctx, service, id)
 	if err != nil {
 		return err
 	}
@@ -198,7 +199,7 @@ func (a app) printDossier(ctx context.Context, service *client.Client, id string
 
 // addArguments adds what the sentences lack, and a first warning if that is not all of it.
 func (d *dossierView) addArguments(full bool) {
-	if d.Arguments = review.Arguments(d.source.Text, d.Actions); full {
+	if d.Arguments = review.UndescribedArguments(d.source.Text, d.Actions); full {
 		return
 	}
 	missing := diff.Omissions{
@@ -216,7 +217,7 @@ func (d *dossierView) addPreview(p *client.Preview) {
 	d.Warnings, d.Fails = append(d.Warnings, p.Warnings...), stripStackTrace(p.Failure)
 	for i := range d.Actions {
 		if p.Applies {
-			d.Actions[i].Tried()
+			d.Actions[i].MarkEffective()
 		}
 	}
 	for _, w := range p.Warnings {
@@ -228,9 +229,9 @@ func (d *dossierView) addPreview(p *client.Preview) {
 
 func (d *dossierView) formatMember(member string) string {
 	if name := d.source.Name(member); name != "" {
-		return escape.Line(name + " (" + cmdutil.Short(member) + ")")
+		return escape.Line(name + " (" + cmdutil.ShortID(member) + ")")
 	}
-	return escape.Line(cmdutil.Short(member))
+	return escape.Line(cmdutil.ShortID(member))
 }
 
 func (d *dossierView) writeText(w io.Writer) {

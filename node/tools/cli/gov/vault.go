@@ -54,7 +54,7 @@ func (f *vaultFlags) creationTime() (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, f.createdAt)
 	if err != nil {
-		return t, cmdutil.Usage("--created-at %q: want a time as in 2026-01-31T12:00:00Z",
+		return t, cmdutil.Usagef("--created-at %q: want a time as in 2026-01-31T12:00:00Z",
 			f.createdAt)
 	}
 	return t, nil
@@ -63,13 +63,13 @@ func (f *vaultFlags) creationTime() (time.Time, error) {
 func (f *memberFlags) readMemberCert() ([]byte, error) {
 	switch {
 	case f.finish != "":
-		return nil, cmdutil.Usage("--prepare and --finish exclude each other")
+		return nil, cmdutil.Usagef("--prepare and --finish exclude each other")
 	case f.signer.MemberCert == "":
-		return nil, cmdutil.Usage("--member-cert is missing: name the certificate of the member who signs")
-	case !f.signer.ByHand():
-		return nil, cmdutil.Usage("--member-key and --prepare exclude each other: with a key at hand, just leave out --prepare")
+		return nil, cmdutil.Usagef("--member-cert is missing: name the certificate of the member who signs")
+	case !f.signer.IsManual():
+		return nil, cmdutil.Usagef("--member-key and --prepare exclude each other: with a key at hand, just leave out --prepare")
 	}
-	cert, err := f.Credentials.Cert(f.signer.MemberCert)
+	cert, err := f.Credentials.ReadCert(f.signer.MemberCert)
 	if err != nil {
 		return nil, fmt.Errorf("member certificate: %w", err)
 	}
@@ -110,7 +110,7 @@ func (a app) prepareBallot(f *memberFlags, id, ballot string) error {
 	if err != nil {
 		return err
 	}
-	from, err := f.memory.From()
+	from, err := f.memory.AcceptedLossSeqno()
 	if err != nil {
 		return err
 	}
@@ -128,12 +128,14 @@ func (a app) prepareBallot(f *memberFlags, id, ballot string) error {
 func (a app) readPrepared(f *memberFlags, kinds ...string) (*client.Prepared, []byte, error) {
 	switch {
 	case f.prepare != "":
-		return nil, nil, cmdutil.Usage("--prepare and --finish exclude each other")
+		return nil, nil, cmdutil.Usagef("--prepare and --finish exclude each other")
 	case f.signature == "":
 		return nil, nil,
-			cmdutil.Usage("--signature is missing: name the file with the signature from the vault")
+			cmdutil.Usagef(
+				"--signature is missing: name the file with the signature from the vault")
 	case f.wait && f.timeout <= 0:
-		return nil, nil, cmdutil.Usage("--timeout %s: want more than 0, or --wait=false", f.timeout)
+		return nil, nil, cmdutil.Usagef("--timeout %s: want more than 0, or --wait=false",
+			f.timeout)
 	}
 	text, err := a.ReadText(f.finish)
 	if err != nil {
@@ -148,8 +150,9 @@ func (a app) readPrepared(f *memberFlags, kinds ...string) (*client.Prepared, []
 		known = known || p.Type == kind
 	}
 	if !known {
-		return nil, nil, cmdutil.Usage("%s holds a %q: finish it with the command that prepared it",
-			f.finish, p.Type)
+		return nil, nil,
+			cmdutil.Usagef("%s holds a %q: finish it with the command that prepared it",
+				f.finish, p.Type)
 	}
 	signature, err := a.ReadInput(f.signature)
 	return p, signature, err

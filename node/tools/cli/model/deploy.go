@@ -21,7 +21,7 @@ import (
 )
 
 func (a app) proposeCmd() *cobra.Command {
-	c := gov.Action(a.App, "set_model")
+	c := gov.ActionCommand(a.App, "set_model")
 	c.Use, c.Short = "propose FILE", "Check a model's file, and propose to vote it in"
 	c.Long = "Loads the file as a node would, and makes the action set_model with its digest and size. The file is not sent.\n" +
 		"With --member-cert and --member-key it submits the proposal; --vote also votes for it. Without them it prints the proposal.\n" +
@@ -82,9 +82,9 @@ func (a app) setFlagsFromModel(c *cobra.Command, name, executor string) error {
 }
 
 type uploadFlags struct {
-	cmdutil.Service
+	cmdutil.ServiceFlags
 	name    string
-	signer  cmdutil.Signer
+	signer  cmdutil.SignerFlags
 	timeout time.Duration
 }
 
@@ -102,10 +102,10 @@ func (a app) uploadCmd() *cobra.Command {
 			return a.runUpload(c.Context(), &f, args[0])
 		},
 	}
-	f.Add(c, a.Env)
+	f.AddFlags(c, a.Env)
 	c.Flags().StringVar(&f.name, "name", "",
 		"the model's name (default: the one that was voted with the file's digest)")
-	f.signer.Add(c)
+	f.signer.AddFlags(c)
 	c.Flags().StringVar(&f.signer.MemberCert, "cert", "",
 		"certificate of the owner, instead of a member's")
 	c.Flags().StringVar(&f.signer.MemberKey, "key", "", "private key of the owner")
@@ -115,9 +115,9 @@ func (a app) uploadCmd() *cobra.Command {
 
 func (f *uploadFlags) connect(ctx context.Context) (*client.Client, error) {
 	if f.signer.MemberCert == "" {
-		return nil, cmdutil.Usage("say who uploads: --member-cert and --member-key of a member, or --cert and --key of the model's owner")
+		return nil, cmdutil.Usagef("say who uploads: --member-cert and --member-key of a member, or --cert and --key of the model's owner")
 	}
-	return f.signer.Connect(ctx, &f.Service, "uploader")
+	return f.signer.Connect(ctx, &f.ServiceFlags, "uploader")
 }
 
 func (a app) runUpload(ctx context.Context, f *uploadFlags, name string) error {
@@ -172,7 +172,7 @@ func fetchVotedName(ctx context.Context, service *client.Client,
 }
 
 func (a app) listCmd() *cobra.Command {
-	var f cmdutil.Service
+	var f cmdutil.ServiceFlags
 	c := &cobra.Command{
 		Use: "list", Short: "List the models of a service, and whether they are ready",
 		Example: "  concordat model list --url https://127.0.0.1:8000",
@@ -190,7 +190,7 @@ func (a app) listCmd() *cobra.Command {
 			return a.Print(list, func(w io.Writer) { writeModels(w, list) })
 		},
 	}
-	f.Add(c, a.Env)
+	f.AddFlags(c, a.Env)
 	return c
 }
 

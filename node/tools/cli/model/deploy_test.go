@@ -17,7 +17,7 @@ import (
 type slowFile struct{ *bytes.Reader }
 
 func (f slowFile) ReadAt(p []byte, at int64) (int, error) {
-	time.Sleep(onnx.LoadTime + time.Second)
+	time.Sleep(onnx.LoadTimeout + time.Second)
 	return f.Reader.ReadAt(p, at)
 }
 

@@ -63,7 +63,7 @@ func (a app) loadModel(ctx context.Context, f *hashedModel, executor string) (*o
 	timer := time.AfterFunc(slowLoadWarningDelay, func() {
 		defer close(warned)
 		a.Warn(fmt.Sprintf("still loading %s and computing its constants, for at most %s", f.Name(),
-			onnx.LoadTime))
+			onnx.LoadTimeout))
 	})
 	m, err := loadBounded(ctx, f, f.size, executor)
 	if !timer.Stop() {
@@ -80,12 +80,13 @@ func (a app) loadModel(ctx context.Context, f *hashedModel, executor string) (*o
 func loadBounded(
 	ctx context.Context, r io.ReaderAt, size int64, executor string,
 ) (*onnx.Model, error) {
-	bounded, cancel := context.WithTimeout(ctx, onnx.LoadTime)
+	bounded, cancel := context.WithTimeout(ctx, onnx.LoadTimeout)
 	defer cancel()
 	m, err := onnx.Load(bounded, r, size,
 		onnx.Limits{Executor: executor, Memory: onnx.DefaultMemory + 4*size})
 	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		err = fmt.Errorf("the model did not load within the %s that nodes give it", onnx.LoadTime)
+		err = fmt.Errorf("the model did not load within the %s that nodes give it",
+			onnx.LoadTimeout)
 	}
 	return m, err
 }

@@ -25,7 +25,7 @@ import (
 )
 
 type replayFlags struct {
-	cmdutil.Service
+	cmdutil.ServiceFlags
 	memory                      memoryFlag
 	claims, receipt             string
 	remote                      bool
@@ -60,13 +60,13 @@ func (a app) replayCmd() *cobra.Command {
 	f.memory.addFlag(c)
 	c.Flags().BoolVar(&f.remote, "ask", false,
 		"let a node of the service compute, instead of MODEL")
-	f.Add(c, a.Env)
+	f.AddFlags(c, a.Env)
 	c.Flags().StringVar(&f.cert, "cert", "", "certificate of the caller or auditor who asks")
 	c.Flags().StringVar(&f.key, "key", "", "private key of that certificate")
 	c.Flags().StringVar(&f.transaction, "transaction", "",
 		"transaction of the inference, for --ask (default: the one that the answer names)")
 	c.Flags().StringVar(&f.pin, "pin", "", "file that says which code the asked node must run")
-	f.policy.Add(c)
+	f.policy.AddFlags(c)
 	return c
 }
 
@@ -104,14 +104,14 @@ func (a app) runReplay(ctx context.Context, f *replayFlags, files []string) erro
 		Unproven:     unprovenFields(answer, f.remote),
 		ClaimsDigest: fmt.Sprintf("%x", sha256.Sum256([]byte(answer.Claims))),
 	}
-	switch err = cmp.Or(claims.Cover(r, answer), checkReceiptTransaction(answer)); {
+	switch err = cmp.Or(claims.CheckCovers(r, answer), checkReceiptTransaction(answer)); {
 	case err != nil:
 	case f.remote:
 		out.By, err = "a node of the service", a.verifyAtNode(ctx, f, r, answer)
 	default:
 		err = a.recomputeLocally(ctx, f.memory, files[0], r, claims)
 	}
-	if errors.Is(err, protocol.ErrFalse) {
+	if errors.Is(err, protocol.ErrFalseClaims) {
 		return cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
 	}
 	if err != nil {
@@ -136,7 +136,7 @@ func checkReceiptTransaction(answer *protocol.Answer) error {
 	}
 	if json.Unmarshal(answer.Receipt, &receipt) != nil ||
 		!strings.HasPrefix(receipt.Leaf.Evidence, "ce:"+answer.Transaction+":") {
-		return fmt.Errorf("%w: the answer names another transaction than its receipt", protocol.ErrFalse)
+		return fmt.Errorf("%w: the answer names another transaction than its receipt", protocol.ErrFalseClaims)
 	}
 	return nil
 }
@@ -173,9 +173,9 @@ func (r *replayReport) writeText(w io.Writer, name string) {
 			strings.Join(r.Unproven, ", "))
 	}
 	fmt.Fprintf(w, "Now check the receipt: concordat receipt verify %s --claims-file %s --inference",
-		cmdutil.Word(cmp.Or(r.ReceiptFile, "RECEIPT")), cmdutil.Word(r.ClaimsFile))
+		cmdutil.ShellQuote(cmp.Or(r.ReceiptFile, "RECEIPT")), cmdutil.ShellQuote(r.ClaimsFile))
 	if r.Transaction != "" {
-		fmt.Fprintf(w, " --transaction %s", cmdutil.Word(escape.Line(r.Transaction)))
+		fmt.Fprintf(w, " --transaction %s", cmdutil.ShellQuote(escape.Line(r.Transaction)))
 	}
 	fmt.Fprintln(w)
 }
@@ -199,7 +199,7 @@ func (a app) recomputeLocally(ctx context.Context, memory memoryFlag, model stri
 
 func (f *replayFlags) connect() (service *client.Client, err error) {
 	if f.pin != "" {
-		if f.Demand, err = f.policy.Demand(f.pin); err != nil {
+		if f.VerifyEvidence, err = f.policy.LoadPinVerifier(f.pin); err != nil {
 			return nil, err
 		}
 	}
@@ -211,7 +211,7 @@ func (a app) verifyAtNode(ctx context.Context, f *replayFlags, r *protocol.Reque
 	answer *protocol.Answer) error {
 	r.Claims, r.Transaction = answer.Claims, cmp.Or(f.transaction, answer.Transaction)
 	if r.Transaction == "" {
-		return cmdutil.Usage("the answer names no transaction: name it with --transaction")
+		return cmdutil.Usagef("the answer names no transaction: name it with --transaction")
 	}
 	service, err := f.connect()
 	if err != nil {
@@ -247,7 +247,8 @@ func parseVerdict(response *client.Answer) error {
 	case err != nil || response.Status != http.StatusOK:
 		return cmp.Or(response.Err(), errors.New("the node's answer is no verdict"))
 	case !body.Verified:
-		return fmt.Errorf("%w: the node says: %s", protocol.ErrFalse, escape.Line(body.Reason))
+		return fmt.Errorf("%w: the node says: %s", protocol.ErrFalseClaims,
+			escape.Line(body.Reason))
 	}
 	return nil
 }

@@ -43,7 +43,7 @@ func (m memoryFlag) runInference(ctx context.Context, model *onnx.Model,
 		return nil, cmdutil.Refused(err)
 	case err != nil:
 		return nil, err
-	case protocol.Tensors(outputs).Size() > protocol.MaxOutputs:
+	case protocol.Tensors(outputs).Size() > protocol.MaxOutputBytes:
 		return nil, cmdutil.Refused(protocol.ErrOutputsTooLarge)
 	}
 	return outputs, protocol.Tensors(outputs).Check()
@@ -61,7 +61,7 @@ func readMessage[M any](a app, name string, parse func([]byte, string) (*M, erro
 	}
 	length := protocol.JSONLength(body)
 	if length == "" {
-		body = textfile.Loose(body)
+		body = textfile.DecodeLenient(body)
 	}
 	m, err := parse(body, length)
 	if err != nil {

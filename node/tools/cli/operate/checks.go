@@ -27,7 +27,7 @@ const (
 
 // Finding is one sentence about the machine, which says what to do unless all is well.
 type Finding struct {
-	About   string `json:"about"`
+	Subject string `json:"about"`
 	State   State  `json:"state"`
 	Message string `json:"message"`
 }
@@ -39,20 +39,20 @@ type Machine struct {
 	// Synchronised reports whether the clock follows others; known is false if the system does not
 	// tell.
 	Synchronised func() (yes, known bool)
-	// Keep returns how long the disk of a folder takes to write and sync a few bytes.
-	Keep func(dir string) (time.Duration, error)
-	// Room returns the size and free space of a folder's disk, or a zero Disk where they are
+	// SyncLatency returns how long the disk of a folder takes to write and sync a few bytes.
+	SyncLatency func(dir string) (time.Duration, error)
+	// FreeSpace returns the size and free space of a folder's disk, or a zero Disk where they are
 	// unknown.
-	Room func(dir string) (capacity.Disk, error)
-	// Free returns an error if a node that runs has this PID file.
-	Free func(pid string) error
+	FreeSpace func(dir string) (capacity.Disk, error)
+	// CheckPIDFile returns an error if a node that runs has this PID file.
+	CheckPIDFile func(pid string) error
 	// Listen binds an address until the checks are over.
-	Listen func(address string) error
-	Read   func(name string) ([]byte, error)
+	Listen   func(address string) error
+	ReadFile func(name string) ([]byte, error)
 	// Confine returns an error if a path of the configuration leaves the node's folder.
 	Confine func(*config.Node) error
-	// Collateral probes a server of Intel's collateral.
-	Collateral func(ctx context.Context, url string) error
+	// ProbeCollateral probes a server of Intel's collateral.
+	ProbeCollateral func(ctx context.Context, url string) error
 }
 
 // reportFunc records one finding of a check.
@@ -77,8 +77,8 @@ var machineChecks = []machineCheck{
 	{"collateral", true, checkCollateral},
 }
 
-// Examine runs all checks. c is nil for none that needs a configuration.
-func Examine(ctx context.Context, m *Machine, c *config.Node) (found []Finding) {
+// RunChecks runs all checks. c is nil for none that needs a configuration.
+func RunChecks(ctx context.Context, m *Machine, c *config.Node) (found []Finding) {
 	for _, one := range machineChecks {
 		if c == nil && one.needsConfig {
 			continue
@@ -129,7 +129,7 @@ func ledgerDir(c *config.Node) string {
 }
 
 func checkDisk(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
-	took, err := m.Keep(ledgerDir(c))
+	took, err := m.SyncLatency(ledgerDir(c))
 	text := took.Round(10 * time.Microsecond)
 	switch {
 	case err != nil:
@@ -142,7 +142,7 @@ func checkDisk(_ context.Context, m *Machine, c *config.Node, report reportFunc)
 }
 
 func checkSpace(_ context.Context, m *Machine, c *config.Node, report reportFunc) {
-	disk, err := m.Room(ledgerDir(c))
+	disk, err := m.FreeSpace(ledgerDir(c))
 	limits := capacity.Limits{}
 	if c != nil {
 		limits = capacity.Limits{
@@ -195,7 +195,7 @@ func checkFiles(_ context.Context, m *Machine, c *config.Node, report reportFunc
 		}
 	}
 	if name := c.Output.PID; name != "" {
-		if err := m.Free(name); err != nil {
+		if err := m.CheckPIDFile(name); err != nil {
 			good = false
 			report(Fault, "output_files.pid_file: %v", err)
 		}
@@ -211,7 +211,7 @@ func checkFiles(_ context.Context, m *Machine, c *config.Node, report reportFunc
 		if name == "" {
 			continue
 		}
-		if _, err := m.Read(name); err != nil {
+		if _, err := m.ReadFile(name); err != nil {
 			good = false
 			report(Fault, "%v: name a file that this process can read", err)
 		}
@@ -242,7 +242,7 @@ func checkCertificates(_ context.Context, m *Machine, c *config.Node, report rep
 }
 
 func checkCertificate(m *Machine, name string, checkExpiry bool, report reportFunc) {
-	text, err := m.Read(name)
+	text, err := m.ReadFile(name)
 	if err != nil {
 		report(Fault, "%v: name the file of a certificate that this process can read", err)
 		return
@@ -274,10 +274,10 @@ func checkCertificate(m *Machine, name string, checkExpiry bool, report reportFu
 // Intel's, which a machine that is only examined leaves alone.
 func checkCollateral(ctx context.Context, m *Machine, c *config.Node, report reportFunc) {
 	url := c.Attestation.PCCS
-	if url == "" || fetch.Cache(url) == fetch.PCS {
+	if url == "" || fetch.PCCSBaseURL(url) == fetch.PCS {
 		return
 	}
-	if err := m.Collateral(ctx, url); err != nil {
+	if err := m.ProbeCollateral(ctx, url); err != nil {
 		report(Fault, "attestation.pccs_url: %v: start that server, or name another one", err)
 		return
 	}

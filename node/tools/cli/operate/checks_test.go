@@ -22,20 +22,20 @@ var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // healthyMachine is a machine on which all is well.
 func healthyMachine(t *testing.T) *Machine {
-	cert := pki.Service(t, keys.Days(now, 90)).PEM
+	cert := pki.Service(t, keys.ValidForDays(now, 90)).PEM
 	return &Machine{
 		Platform:     func(platform.Kind) (platform.Kind, error) { return platform.SNP, nil },
 		Now:          func() time.Time { return now.Add(time.Hour) },
 		Synchronised: func() (bool, bool) { return true, true },
-		Keep:         func(string) (time.Duration, error) { return time.Millisecond, nil },
-		Room: func(string) (capacity.Disk, error) {
+		SyncLatency:  func(string) (time.Duration, error) { return time.Millisecond, nil },
+		FreeSpace: func(string) (capacity.Disk, error) {
 			return capacity.Disk{Free: 8 << 30, Size: 9 << 30}, nil
 		},
-		Free:       func(string) error { return nil },
-		Listen:     func(string) error { return nil },
-		Confine:    func(*config.Node) error { return nil },
-		Read:       func(string) ([]byte, error) { return cert, nil },
-		Collateral: func(context.Context, string) error { return nil },
+		CheckPIDFile:    func(string) error { return nil },
+		Listen:          func(string) error { return nil },
+		Confine:         func(*config.Node) error { return nil },
+		ReadFile:        func(string) ([]byte, error) { return cert, nil },
+		ProbeCollateral: func(context.Context, string) error { return nil },
 	}
 }
 
@@ -51,7 +51,7 @@ func joinConfig() *config.Node {
 }
 
 func TestAHealthyMachine(t *testing.T) {
-	found := Examine(t.Context(), healthyMachine(t), joinConfig())
+	found := RunChecks(t.Context(), healthyMachine(t), joinConfig())
 	if len(found) != len(machineChecks) {
 		t.Errorf("%d findings of %d checks", len(found), len(machineChecks))
 	}
@@ -59,8 +59,9 @@ func TestAHealthyMachine(t *testing.T) {
 		fixture.Equal(t, f.State, OK, f)
 	}
 	m := healthyMachine(t)
-	m.Listen, m.Read, m.Free, m.Collateral = nil, nil, nil, nil // these need a configuration
-	if found := Examine(t.Context(), m, nil); len(found) != 4 {
+	// these need a configuration
+	m.Listen, m.ReadFile, m.CheckPIDFile, m.ProbeCollateral = nil, nil, nil, nil
+	if found := RunChecks(t.Context(), m, nil); len(found) != 4 {
 		t.Errorf("without a configuration: %+v", found)
 	}
 }
@@ -90,15 +91,15 @@ func TestFindings(t *testing.T) {
 			m.Synchronised = func() (bool, bool) { return false, false }
 		}},
 		{"disk", Fault, "name another ledger.directory", func(m *Machine, _ *config.Node) {
-			m.Keep = func(string) (time.Duration, error) { return 0, broken }
+			m.SyncLatency = func(string) (time.Duration, error) { return 0, broken }
 		}},
 		{"disk", Warning, "takes 20ms to keep a transaction", func(m *Machine, _ *config.Node) {
-			m.Keep = func(string) (time.Duration, error) { return slowSyncThreshold, nil }
+			m.SyncLatency = func(string) (time.Duration, error) { return slowSyncThreshold, nil }
 		}},
 		{"space", Warning, "only 4.0 GB are free", withFreeSpace(4<<30 - 1)},
 		{"space", Fault, "refuses writes", withFreeSpace(1<<30 - 1)},
 		{"space", Warning, "watch the disk yourself", func(m *Machine, _ *config.Node) {
-			m.Room = func(string) (capacity.Disk, error) { return capacity.Disk{}, nil }
+			m.FreeSpace = func(string) (capacity.Disk, error) { return capacity.Disk{}, nil }
 		}},
 		{"ports", Fault, "network.rpc_interfaces.main: broken", func(m *Machine, _ *config.Node) {
 			m.Listen = func(address string) error {
@@ -109,7 +110,7 @@ func TestFindings(t *testing.T) {
 			}
 		}},
 		{"files", Fault, "output_files.pid_file: broken", func(m *Machine, _ *config.Node) {
-			m.Free = func(string) error { return broken }
+			m.CheckPIDFile = func(string) error { return broken }
 		}},
 		{"files", Fault, "name a file that this process can read", withUnreadableFile("data.json")},
 		{"certificates", Fault, "name the file of a certificate", withUnreadableFile("service.pem")},
@@ -117,21 +118,21 @@ func TestFindings(t *testing.T) {
 		{"certificates", Warning, "ask the members to renew", withClockOffset(80 * 24 * time.Hour)},
 		{"certificates", Warning, "get the service's present certificate", withClockOffset(91 * 24 * time.Hour)},
 		{"certificates", Fault, "get the certificate again", func(m *Machine, _ *config.Node) {
-			m.Read = func(string) ([]byte, error) { return []byte("no certificate"), nil }
+			m.ReadFile = func(string) ([]byte, error) { return []byte("no certificate"), nil }
 		}},
 		{"collateral", Fault, "name another one", func(m *Machine, _ *config.Node) {
-			m.Collateral = func(context.Context, string) error { return broken }
+			m.ProbeCollateral = func(context.Context, string) error { return broken }
 		}},
 	} {
 		m, cfg := healthyMachine(t), joinConfig()
 		c.make(m, cfg)
 		var bad []Finding
-		for _, f := range Examine(t.Context(), m, cfg) {
+		for _, f := range RunChecks(t.Context(), m, cfg) {
 			if f.State != OK {
 				bad = append(bad, f)
 			}
 		}
-		if len(bad) != 1 || bad[0].About != c.about || bad[0].State != c.state ||
+		if len(bad) != 1 || bad[0].Subject != c.about || bad[0].State != c.state ||
 			!strings.Contains(bad[0].Message, c.want) {
 			t.Errorf("%s, %q: found %+v", c.about, c.want, bad)
 		}
@@ -140,7 +141,7 @@ func TestFindings(t *testing.T) {
 
 func withFreeSpace(free uint64) func(*Machine, *config.Node) {
 	return func(m *Machine, _ *config.Node) {
-		m.Room = func(string) (capacity.Disk, error) {
+		m.FreeSpace = func(string) (capacity.Disk, error) {
 			return capacity.Disk{Free: free, Size: 9 << 30}, nil
 		}
 	}
@@ -152,8 +153,8 @@ func withClockOffset(after time.Duration) func(*Machine, *config.Node) {
 
 func withUnreadableFile(file string) func(*Machine, *config.Node) {
 	return func(m *Machine, _ *config.Node) {
-		read := m.Read
-		m.Read = func(name string) ([]byte, error) {
+		read := m.ReadFile
+		m.ReadFile = func(name string) ([]byte, error) {
 			if name == file {
 				return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrPermission}
 			}
@@ -172,12 +173,12 @@ func TestNoServerIsProbedByDefault(t *testing.T) {
 		c.Attestation.PCCS, c.Attestation.PCCS + "/sgx/certification/v4/", "",
 	} {
 		m := healthyMachine(t)
-		m.Collateral = func(_ context.Context, url string) error {
+		m.ProbeCollateral = func(_ context.Context, url string) error {
 			t.Errorf("%s was asked", url)
 			return nil
 		}
 		c.Attestation.PCCS = url
-		Examine(t.Context(), m, c)
+		RunChecks(t.Context(), m, c)
 	}
 }
 
@@ -190,9 +191,9 @@ func TestFilesOfAFounder(t *testing.T) {
 	}}
 	withClockOffset(91*24*time.Hour)(m, c)
 	var read []string
-	was := m.Read
-	m.Read = func(name string) ([]byte, error) { read = append(read, name); return was(name) }
-	for _, f := range Examine(t.Context(), m, c) {
+	was := m.ReadFile
+	m.ReadFile = func(name string) ([]byte, error) { read = append(read, name); return was(name) }
+	for _, f := range RunChecks(t.Context(), m, c) {
 		fixture.Equal(t, f.State, OK, f)
 	}
 	fixture.Equal(t, strings.Join(read, " "), "data.json constitution.js alice_enc.pem alice.pem",
@@ -214,9 +215,9 @@ func TestTheDiskIsMeasuredWhereTheLedgerWillBe(t *testing.T) {
 func TestNoFindingHasThePassword(t *testing.T) {
 	c := joinConfig()
 	c.Attestation.PCCS = "https://user:secret@cache.example"
-	for _, f := range Examine(t.Context(), healthyMachine(t), c) {
+	for _, f := range RunChecks(t.Context(), healthyMachine(t), c) {
 		if strings.Contains(f.Message, "secret") {
-			t.Errorf("%s: %s", f.About, f.Message)
+			t.Errorf("%s: %s", f.Subject, f.Message)
 		}
 	}
 }

@@ -16,14 +16,15 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// Code identifies a program as the evidence of its nodes does. A part that is not known is "".
-type Code struct {
+// CodeIdentity identifies a program as the evidence of its nodes does. A part that is not known is
+// "".
+type CodeIdentity struct {
 	Measurement string `json:"measurement,omitempty"`
 	HostData    string `json:"host_data,omitempty"`
 }
 
 // matches reports whether a node with other code runs this, as far as this is known.
-func (c Code) matches(other Code) bool {
+func (c CodeIdentity) matches(other CodeIdentity) bool {
 	return (c.Measurement == "" || c.Measurement == other.Measurement) &&
 		(c.HostData == "" || c.HostData == other.HostData)
 }
@@ -60,7 +61,8 @@ func trustedIntelCode(p *client.JoinPolicy) ([]string, []string) { return p.SGX.
 
 // fetchRunningCode returns the platform of a service's nodes, and the code of each. The service
 // verified their evidence when they joined. Here it only tells them apart.
-func fetchRunningCode(ctx context.Context, c *client.Client) (*platformActions, map[string]Code,
+func fetchRunningCode(ctx context.Context,
+	c *client.Client) (*platformActions, map[string]CodeIdentity,
 	error) {
 	var answer struct {
 		Quotes []struct {
@@ -73,10 +75,10 @@ func fetchRunningCode(ctx context.Context, c *client.Client) (*platformActions, 
 	if err := c.GetJSON(ctx, "/node/quotes", &answer); err != nil {
 		return nil, nil, err
 	}
-	seenFormats, code := map[attest.Format]bool{}, map[string]Code{}
+	seenFormats, code := map[attest.Format]bool{}, map[string]CodeIdentity{}
 	for _, q := range answer.Quotes {
 		seenFormats[q.Format] = true
-		code[q.ID] = Code{q.Measurement, parseHostData(q.Format, q.Raw)}
+		code[q.ID] = CodeIdentity{q.Measurement, parseHostData(q.Format, q.Raw)}
 	}
 	formats := slices.Sorted(maps.Keys(seenFormats))
 	if len(formats) != 1 || actionsByPlatform[formats[0]] == nil {
@@ -105,36 +107,36 @@ func parseHostData(format attest.Format, raw []byte) string {
 
 // targetCode returns the code of the new program: what the flags say, or on the virtual platform
 // the digest of the file.
-func (f *planFlags) targetCode(platform *platformActions, program string) (Code, error) {
-	c := Code{strings.ToLower(f.measurement), strings.ToLower(f.hostData)}
+func (f *planFlags) targetCode(platform *platformActions, program string) (CodeIdentity, error) {
+	c := CodeIdentity{strings.ToLower(f.measurement), strings.ToLower(f.hostData)}
 	switch {
 	case c.Measurement != "" && platform.measurement == "":
-		return c, cmdutil.Usage("--measurement is not for nodes on %s: name the program's file, or --host-data", platform.name)
+		return c, cmdutil.Usagef("--measurement is not for nodes on %s: name the program's file, or --host-data", platform.name)
 	case c.HostData != "" && platform.hostData == "":
-		return c, cmdutil.Usage("--host-data is not for nodes on %s: name --measurement",
+		return c, cmdutil.Usagef("--host-data is not for nodes on %s: name --measurement",
 			platform.name)
-	case c != Code{}:
+	case c != CodeIdentity{}:
 		return c, nil
 	case platform != actionsByPlatform[attest.FormatVirtual]:
-		return c, cmdutil.Usage("the nodes run on %s, where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them", platform.name)
+		return c, cmdutil.Usagef("the nodes run on %s, where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them", platform.name)
 	}
 	return measureProgram(program)
 }
 
 // measureProgram returns the code of a program on the virtual platform.
-func measureProgram(program string) (Code, error) {
+func measureProgram(program string) (CodeIdentity, error) {
 	file, err := os.Open(program)
 	if err != nil {
-		return Code{}, err
+		return CodeIdentity{}, err
 	}
 	defer func() { _ = file.Close() }() // only read
 	p, err := virtual.New(file)
 	if err != nil {
-		return Code{}, err
+		return CodeIdentity{}, err
 	}
 	e, err := p.Attest(attest.ReportData{})
 	if err != nil {
-		return Code{}, err
+		return CodeIdentity{}, err
 	}
-	return Code{HostData: e.HostData}, nil
+	return CodeIdentity{HostData: e.HostData}, nil
 }

@@ -28,8 +28,8 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// Program has what the command shares with `concordat node`.
-type Program struct {
+// Doctor has what the command shares with `concordat node`.
+type Doctor struct {
 	*cmdutil.App
 	// Config reads a configuration file, with overrides as KEY=VALUE.
 	Config func(name string, set []string) (*config.Node, error)
@@ -38,7 +38,7 @@ type Program struct {
 }
 
 // Command returns `concordat doctor`.
-func (p Program) Command() *cobra.Command {
+func (p Doctor) Command() *cobra.Command {
 	var name string
 	var set []string
 	c := &cobra.Command{
@@ -59,7 +59,7 @@ func (p Program) Command() *cobra.Command {
 	return c
 }
 
-func (p Program) runDoctor(ctx context.Context, name string, set []string) error {
+func (p Doctor) runDoctor(ctx context.Context, name string, set []string) error {
 	var c *config.Node
 	if name != "" {
 		var err error
@@ -67,15 +67,15 @@ func (p Program) runDoctor(ctx context.Context, name string, set []string) error
 			return err
 		}
 	} else if len(set) > 0 {
-		return cmdutil.Usage("--set changes a configuration file: name it with --config")
+		return cmdutil.Usagef("--set changes a configuration file: name it with --config")
 	}
 	var ports boundPorts
 	defer ports.close()
-	found := Examine(ctx, p.localMachine(&ports), c)
+	found := RunChecks(ctx, p.localMachine(&ports), c)
 	ready := !slices.ContainsFunc(found, func(f Finding) bool { return f.State == Fault })
 	if err := p.Print(map[string]any{"findings": found, "ready": ready}, func(w io.Writer) {
 		for _, f := range found {
-			fmt.Fprintf(w, "%-8s %-13s %s\n", f.State, f.About, f.Message)
+			fmt.Fprintf(w, "%-8s %-13s %s\n", f.State, f.Subject, f.Message)
 		}
 	}); err != nil || ready {
 		return err
@@ -87,25 +87,27 @@ func (p Program) runDoctor(ctx context.Context, name string, set []string) error
 const maxFileBytes = 64 << 20
 
 // localMachine returns the probes of the machine that the process runs on.
-func (p Program) localMachine(ports *boundPorts) *Machine {
-	devices := platform.Machine()
+func (p Doctor) localMachine(ports *boundPorts) *Machine {
+	devices := platform.LocalDevices()
 	if p.Devices != nil {
 		devices = *p.Devices
 	}
 	return &Machine{
 		Platform: func(wanted platform.Kind) (platform.Kind, error) {
-			return (&platform.Options{Kind: wanted, Devices: devices}).Find()
+			return (&platform.Options{Kind: wanted, Devices: devices}).DetectKind()
 		},
-		Now: time.Now, Synchronised: isClockSynchronised, Keep: measureSyncLatency,
-		Room: func(dir string) (capacity.Disk, error) {
+		Now: time.Now, Synchronised: isClockSynchronised, SyncLatency: measureSyncLatency,
+		FreeSpace: func(dir string) (capacity.Disk, error) {
 			return capacity.Read(nearestExistingDir(dir))
 		},
-		Free:    outputs.FreePID,
-		Listen:  ports.listen,
-		Confine: config.Folder(".").Confine,
-		Read:    func(name string) ([]byte, error) { return textfile.File(name, maxFileBytes) },
-		Collateral: func(ctx context.Context, url string) error {
-			return (&fetch.Fetcher{Now: time.Now}).Reach(ctx, url)
+		CheckPIDFile: outputs.CheckPIDFileFree,
+		Listen:       ports.listen,
+		Confine:      config.Folder(".").Confine,
+		ReadFile: func(name string) ([]byte, error) {
+			return textfile.ReadBounded(name, maxFileBytes)
+		},
+		ProbeCollateral: func(ctx context.Context, url string) error {
+			return (&fetch.Fetcher{Now: time.Now}).ProbePCCS(ctx, url)
 		},
 	}
 }

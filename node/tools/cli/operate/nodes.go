@@ -23,9 +23,9 @@ type Node struct {
 	Primary bool              `json:"primary"`
 	// Address is the first of those that clients use.
 	Address string `json:"address"`
-	// Silent is the time since the primary last heard of the node, in milliseconds. It is nil if it
-	// never did.
-	Silent *int64 `json:"last_received_ms"`
+	// SilentMillis is the time since the primary last heard of the node, in milliseconds. It is nil
+	// if it never did.
+	SilentMillis *int64 `json:"last_received_ms"`
 	// Behind is how many committed transactions the node lacks.
 	Behind *uint64 `json:"behind"`
 	// Operator is the id of the operator who signed for the node, if one did.
@@ -61,7 +61,7 @@ func fetchNodes(ctx context.Context, c *client.Client) ([]*Node, error) {
 		}
 		if i := slices.IndexFunc(lag.Nodes, func(l Node) bool { return l.ID == n.ID }); i >= 0 {
 			l := &lag.Nodes[i]
-			n.Silent, n.Behind, n.Operator = l.Silent, l.Behind, l.Operator
+			n.SilentMillis, n.Behind, n.Operator = l.SilentMillis, l.Behind, l.Operator
 		}
 		list = append(list, &n)
 	}
@@ -80,10 +80,10 @@ func orElse(text, otherwise string) string {
 const silenceTimeout = 10 * time.Second
 
 func (n *Node) silentFor() time.Duration {
-	if n.Silent == nil {
+	if n.SilentMillis == nil {
 		return 0
 	}
-	return time.Duration(*n.Silent) * time.Millisecond
+	return time.Duration(*n.SilentMillis) * time.Millisecond
 }
 
 // isDead reports whether members trust a node that the primary has not heard of lately.
@@ -93,7 +93,7 @@ func (n *Node) isDead() bool {
 
 // isWaiting reports whether a node asks to join and runs.
 func (n *Node) isWaiting() bool {
-	return n.Status == tables.NodePending && n.Silent != nil && n.Behind != nil &&
+	return n.Status == tables.NodePending && n.SilentMillis != nil && n.Behind != nil &&
 		n.silentFor() < silenceTimeout
 }
 
@@ -115,7 +115,7 @@ func (n *Node) host() string {
 // String names a node in a sentence. Anybody who asks to join chooses an address, which must not
 // steer a terminal.
 func (n *Node) String() string {
-	return escape.Line(cmdutil.Short(n.ID) + " at " + n.Address)
+	return escape.Line(cmdutil.ShortID(n.ID) + " at " + n.Address)
 }
 
 // findByIDPrefix returns the only node of a list whose id begins as written. what describes the

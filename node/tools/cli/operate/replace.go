@@ -20,11 +20,11 @@ import (
 )
 
 type replaceFlags struct {
-	cmdutil.Service
+	cmdutil.ServiceFlags
 	old, new string
 	submit   bool
-	signer   cmdutil.Signer
-	memory   cmdutil.Memory
+	signer   cmdutil.SignerFlags
+	memory   cmdutil.MemoryFlags
 }
 
 // replaceRunner is one call of `concordat node replace`.
@@ -48,15 +48,15 @@ func ReplaceCommand(base *cmdutil.App) *cobra.Command {
 		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error { return r.run(c.Context()) },
 	}
-	r.Add(c, base.Env)
-	r.AddExpired(c)
-	r.memory.Add(c, base.Env)
+	r.AddFlags(c, base.Env)
+	r.AddExpiredFlag(c)
+	r.memory.AddFlags(c, base.Env)
 	c.Flags().StringVar(&r.old, "old", "", "the node that leaves; default: the one that is dead")
 	c.Flags().StringVar(&r.new, "new", "",
 		"the node that takes its place; default: the one of the same operator that waits, at the same host if there are several")
 	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
-	r.signer.Add(c)
-	return cmdutil.MakesID(c)
+	r.signer.AddFlags(c)
+	return cmdutil.AllowIDOutput(c)
 }
 
 // replacement is the output of the command.
@@ -69,17 +69,17 @@ type replacement struct {
 	Transaction string           `json:"transaction_id,omitempty"`
 }
 
-// MadeID implements cmdutil.Made.
-func (r *replacement) MadeID() string { return r.Submitted.ID }
+// CreatedID implements cmdutil.CreatedResult.
+func (r *replacement) CreatedID() string { return r.Submitted.ID }
 
 func (r *replaceRunner) validateFlags() error {
 	switch {
-	case r.submit && (r.signer.MemberCert == "" || r.signer.ByHand()):
-		return cmdutil.Usage("--submit needs --member-cert and --member-key or --signer: name the files of the member who signs")
-	case !r.submit && r.signer != (cmdutil.Signer{}):
-		return cmdutil.Usage("--signer, --member-cert and --member-key are for --submit")
+	case r.submit && (r.signer.MemberCert == "" || r.signer.IsManual()):
+		return cmdutil.Usagef("--submit needs --member-cert and --member-key or --signer: name the files of the member who signs")
+	case !r.submit && r.signer != (cmdutil.SignerFlags{}):
+		return cmdutil.Usagef("--signer, --member-cert and --member-key are for --submit")
 	case !r.submit && r.Output == "id":
-		return cmdutil.Usage("--output id prints the id of a submitted proposal: add --submit")
+		return cmdutil.Usagef("--output id prints the id of a submitted proposal: add --submit")
 	}
 	return nil
 }
@@ -100,7 +100,8 @@ func (r *replaceRunner) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if out.Proposal, err = join.For(out.New.ID, []string{out.Old.ID}, time.Now()); err != nil {
+	if out.Proposal, err = join.BuildProposal(out.New.ID, []string{out.Old.ID}, time.Now()); err !=
+		nil {
 		return err
 	}
 	if !r.submit {
@@ -146,7 +147,9 @@ func chooseDeadNode(trusted, waiting []*Node) (*Node, error) {
 	}); len(awaited) > 0 {
 		found = awaited
 	}
-	return slices.MaxFunc(found, func(a, b *Node) int { return cmp.Compare(*a.Silent, *b.Silent) }),
+	return slices.MaxFunc(found, func(a, b *Node) int {
+			return cmp.Compare(*a.SilentMillis, *b.SilentMillis)
+		}),
 		nil
 }
 
@@ -197,12 +200,12 @@ const commitTimeout = 10 * time.Second
 
 func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Client,
 	out *replacement) error {
-	m, err := r.signer.Member(&r.Service)
+	m, err := r.signer.LoadMember(&r.ServiceFlags)
 	if err != nil {
 		return err
 	}
 	service.LearnNodes(ctx) // the contacted node may be the one that leaves
-	yes, err := r.memory.Ballot(ctx, r.App, service, m.ID, m, ballotYes)
+	yes, err := r.memory.GuardBallot(ctx, r.App, service, m.ID, m, ballotYes)
 	if err != nil {
 		return err
 	}
@@ -213,7 +216,7 @@ func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Clie
 	if err != nil {
 		return err
 	}
-	out.Submitted, out.Transaction = p, cmdutil.IDText(p.TxID)
+	out.Submitted, out.Transaction = p, cmdutil.FormatTxID(p.TxID)
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
 	waitErr := service.WaitCommitted(ctx, p.TxID)
@@ -233,5 +236,5 @@ func (r *replacement) writeText(w io.Writer) {
 	}
 	fmt.Fprintf(w,
 		"Node %s is to take the place of node %s: proposal %s is %s with %d ballots. The other members look at it with `concordat gov diff %s`, and vote with\n  concordat gov vote %s\n",
-		r.New, r.Old, p.ID, p.State, p.Ballots, cmdutil.Short(p.ID), p.ID)
+		r.New, r.Old, p.ID, p.State, p.Ballots, cmdutil.ShortID(p.ID), p.ID)
 }

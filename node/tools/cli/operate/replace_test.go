@@ -13,7 +13,7 @@ func newNode(id, address string, status tables.NodeStatus, seconds int64) *Node 
 	n := &Node{ID: strings.Repeat(id, 64), Address: address, Status: status}
 	if seconds >= 0 {
 		ms, behind := seconds*1000, uint64(3)
-		n.Silent, n.Behind = &ms, &behind
+		n.SilentMillis, n.Behind = &ms, &behind
 	}
 	return n
 }

@@ -17,7 +17,7 @@ import (
 )
 
 type planFlags struct {
-	cmdutil.Service
+	cmdutil.ServiceFlags
 	measurement, hostData string
 }
 
@@ -40,8 +40,8 @@ func UpgradeCommand(base *cmdutil.App) *cobra.Command {
 		Args: cmdutil.AtMostOne("the new program"),
 		RunE: func(c *cobra.Command, args []string) error { return p.run(c.Context(), args) },
 	}
-	p.Add(c, base.Env)
-	p.AddExpired(c)
+	p.AddFlags(c, base.Env)
+	p.AddExpiredFlag(c)
 	c.Flags().StringVar(&p.measurement, "measurement", "",
 		"of the new code, on SEV-SNP, SGX or TDX")
 	c.Flags().StringVar(&p.hostData, "host-data", "", "of the new code, on SEV-SNP")
@@ -105,11 +105,11 @@ func (p *upgradePlanner) fetchState(ctx context.Context, args []string) (*upgrad
 // upgradeState is what the plan depends on.
 type upgradeState struct {
 	platform               *platformActions
-	code                   Code // the new one
+	code                   CodeIdentity // the new one
 	measurements, hostData []string
 	missingActions         []string // actions that the constitution lacks
 	nodes                  []*Node
-	codeByNode             map[string]Code // by node
+	codeByNode             map[string]CodeIdentity // by node
 }
 
 // Step is one thing that members vote or operators do.
@@ -169,10 +169,10 @@ func (s *upgradeState) replacementRank(n *Node) int {
 func (s *upgradeState) trustCodeStep() Step {
 	var actions []string
 	if m := s.code.Measurement; m != "" && !slices.Contains(s.measurements, m) {
-		actions = append(actions, "add_"+s.platform.measurement+cmdutil.Word(m))
+		actions = append(actions, "add_"+s.platform.measurement+cmdutil.ShellQuote(m))
 	}
 	if h := s.code.HostData; h != "" && !slices.Contains(s.hostData, h) {
-		actions = append(actions, "add_"+s.platform.hostData+cmdutil.Word(h)+
+		actions = append(actions, "add_"+s.platform.hostData+cmdutil.ShellQuote(h)+
 			s.platform.hostDataArgs)
 	}
 	if len(actions) == 0 {
@@ -216,7 +216,7 @@ func (s *upgradeState) replaceNodeStep(n *Node, nodeCount int) Step {
 		how = "Start the new program beside node %s with the command Join, have members accept this proposal, and stop the old node when GET /node/network/removable_nodes names it:"
 	}
 	return Step{byOperators, false, fmt.Sprintf(how, n), []string{
-		"concordat node replace --old " + cmdutil.Word(n.ID),
+		"concordat node replace --old " + cmdutil.ShellQuote(n.ID),
 	}}
 }
 
@@ -225,12 +225,12 @@ func (s *upgradeState) distrustCodeStep() Step {
 	var actions []string
 	for _, m := range s.measurements {
 		if s.code.Measurement != "" && m != s.code.Measurement {
-			actions = append(actions, "remove_"+s.platform.measurement+cmdutil.Word(m))
+			actions = append(actions, "remove_"+s.platform.measurement+cmdutil.ShellQuote(m))
 		}
 	}
 	for _, h := range s.hostData {
 		if s.code.HostData != "" && h != s.code.HostData {
-			actions = append(actions, "remove_"+s.platform.hostData+cmdutil.Word(h))
+			actions = append(actions, "remove_"+s.platform.hostData+cmdutil.ShellQuote(h))
 		}
 	}
 	if len(actions) == 0 {

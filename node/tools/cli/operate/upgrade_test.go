@@ -41,10 +41,10 @@ func TestPlans(t *testing.T) {
 	}
 	nodes[0].Primary = true
 	s := &upgradeState{
-		platform: actionsByPlatform[attest.FormatVirtual], code: Code{HostData: fresh},
+		platform: actionsByPlatform[attest.FormatVirtual], code: CodeIdentity{HostData: fresh},
 		hostData:       []string{old},
 		missingActions: []string{"set_x"}, nodes: nodes,
-		codeByNode: map[string]Code{
+		codeByNode: map[string]CodeIdentity{
 			nodes[0].ID: {"", old}, nodes[1].ID: {"", old}, nodes[2].ID: {"", old},
 		},
 	}
@@ -70,7 +70,7 @@ func TestPlans(t *testing.T) {
 	s.codeByNode[nodes[1].ID] = s.code
 	want("mmoOOM", "bbbbbbbb… at b.example:1 runs the new code")
 	dead := int64(60_000)
-	nodes[2].Silent = &dead
+	nodes[2].SilentMillis = &dead
 	want("mmOoOM", "Node cccc", "is dead", "bbbb", "Stop node aaaa")
 	s.nodes = nodes[:2]
 	want("mmoOM", "beside node aaaa")
@@ -87,18 +87,19 @@ func TestTargetCode(t *testing.T) {
 	for _, l := range []struct {
 		on    attest.Format
 		flags planFlags
-		want  Code
+		want  CodeIdentity
 	}{
-		{attest.FormatVirtual, planFlags{}, Code{"", digest}},
-		{attest.FormatVirtual, planFlags{hostData: "AB"}, Code{"", "ab"}},
-		{attest.FormatVirtual, planFlags{measurement: "ab"}, Code{}},
-		{attest.FormatSNP, planFlags{}, Code{}},
-		{attest.FormatSNP, planFlags{measurement: "AB", hostData: "cd"}, Code{"ab", "cd"}},
-		{attest.FormatSGX, planFlags{measurement: "ab"}, Code{"ab", ""}},
-		{attest.FormatTDX, planFlags{hostData: "ab"}, Code{}},
+		{attest.FormatVirtual, planFlags{}, CodeIdentity{"", digest}},
+		{attest.FormatVirtual, planFlags{hostData: "AB"}, CodeIdentity{"", "ab"}},
+		{attest.FormatVirtual, planFlags{measurement: "ab"}, CodeIdentity{}},
+		{attest.FormatSNP, planFlags{}, CodeIdentity{}},
+		{attest.FormatSNP, planFlags{measurement: "AB", hostData: "cd"}, CodeIdentity{"ab", "cd"}},
+		{attest.FormatSGX, planFlags{measurement: "ab"}, CodeIdentity{"ab", ""}},
+		{attest.FormatTDX, planFlags{hostData: "ab"}, CodeIdentity{}},
 	} {
 		got, err := l.flags.targetCode(actionsByPlatform[l.on], program)
-		if misused := cmdutil.CodeOf(err) == cmdutil.ExitUsage; misused != (l.want == Code{}) ||
+		if misused := cmdutil.ExitCode(err) == cmdutil.ExitUsage; misused !=
+			(l.want == CodeIdentity{}) ||
 			err == nil && got != l.want {
 			t.Errorf("%s, %+v: %v, %v", l.on, l.flags, got, err)
 		}
@@ -113,7 +114,8 @@ func TestTargetCode(t *testing.T) {
 func TestPlansNameRealActions(t *testing.T) {
 	for format, on := range actionsByPlatform {
 		s := &upgradeState{
-			platform: on, code: Code{"ab", "ab"}, measurements: []string{"cd"}, hostData: []string{
+			platform: on, code: CodeIdentity{"ab", "ab"}, measurements: []string{"cd"},
+			hostData: []string{
 				"cd",
 			},
 		}

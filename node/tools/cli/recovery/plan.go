@@ -79,7 +79,7 @@ func (f *planFlags) loadOptions() (o recoveryplan.Options, err error) {
 	if f.serviceCert == "" {
 		return o, nil
 	}
-	text, err := credential.Reader{}.Cert(f.serviceCert)
+	text, err := credential.Reader{}.ReadCert(f.serviceCert)
 	if err != nil {
 		return o, fmt.Errorf("the service's certificate: %w", err)
 	}
@@ -99,9 +99,9 @@ func addKnownCommit(o *recoveryplan.Options, known string) error {
 		return nil
 	}
 	if _, err := os.Stat(known); err != nil {
-		return cmdutil.Usage("--at-least %q: %w, or the place of roots", known, ledger.ErrTxID)
+		return cmdutil.Usagef("--at-least %q: %w, or the place of roots", known, ledger.ErrTxID)
 	}
-	roots, err := follow.RootsAt(known)
+	roots, err := follow.ReadRoots(known)
 	if err != nil {
 		return fmt.Errorf("--at-least: %w", err)
 	}
@@ -167,7 +167,7 @@ func newPlanView(p *recoveryplan.Plan) *planView {
 		v.Best = p.Best.Ledger
 	}
 	for _, c := range p.Copies {
-		cv := copyView{Copy: c, LastSigned: cmdutil.IDText(c.LastSigned)}
+		cv := copyView{Copy: c, LastSigned: cmdutil.FormatTxID(c.LastSigned)}
 		if cv.LastSigned != "" {
 			cv.Root = c.Root.Hex()
 		}
@@ -194,11 +194,11 @@ func writePlan(w io.Writer, p *recoveryplan.Plan, checked bool) {
 
 func writeCopy(w io.Writer, c *recoveryplan.Copy) {
 	fmt.Fprintf(w, "%s: %s\n", c.Ledger, describeCopy(c))
-	if c.Alone {
+	if c.SnapshotOnly {
 		fmt.Fprintf(w, "  no ledger files\n")
 	} else {
 		fmt.Fprintf(w, "  %d files, %d KiB, entries %d to %d; signed up to %s\n", c.Files,
-			c.Bytes>>10, c.First, c.Last, cmp.Or(cmdutil.IDText(c.LastSigned), "nothing"))
+			c.Bytes>>10, c.First, c.Last, cmp.Or(cmdutil.FormatTxID(c.LastSigned), "nothing"))
 	}
 	if !c.Usable {
 		fmt.Fprintf(w, "  NOT usable: %s\n", c.Reason)
@@ -226,7 +226,7 @@ func writeCopy(w io.Writer, c *recoveryplan.Copy) {
 		fmt.Fprintf(w, "  differs from the best copy from %s on\n", d.Here)
 	}
 	for _, s := range c.Snapshots {
-		if s.Read && !c.Foreign() {
+		if s.Read && !c.IsForeign() {
 			fmt.Fprintf(w, "  snapshot of %d: %s\n", s.Seqno, cmp.Or(s.Reason, "usable"))
 		}
 	}
@@ -245,7 +245,7 @@ func writeModels(w io.Writer, models []recoveryplan.Model) {
 
 func describeCopy(c *recoveryplan.Copy) string {
 	switch {
-	case c.Foreign():
+	case c.IsForeign():
 		return "the ledger of another service"
 	case !c.Usable:
 		return "damaged or incomplete"
@@ -287,7 +287,8 @@ func writeRequirements(w io.Writer, c *recoveryplan.Copy, checked bool) {
 		if h.Owner {
 			owner = ": an owner, whose share is enough"
 		}
-		fmt.Fprintf(w, "    member %s%s%s\n", cmdutil.Short(h.MemberID), owner, formatMemberData(h))
+		fmt.Fprintf(w, "    member %s%s%s\n", cmdutil.ShortID(h.MemberID), owner,
+			formatMemberData(h))
 	}
 }
 

@@ -13,7 +13,7 @@ func TestPlanAsText(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "trio_log")
 	runCLI(t, "", "plan", filepath.Join(dir, "ledger"), filepath.Join(dir, "ledger_killed_primary"),
 		"--service-cert", filepath.Join(dir, "common", "service_cert.pem")).Exits(cmdutil.ExitOK).
-		SaysNothing().Prints("ledger: the best copy",
+		PrintsNoStderr().Prints("ledger: the best copy",
 		"killed_primary: good, but it lacks 55 transactions", "snapshot of 115: usable",
 		"signed up to 4.124 is kept, the new service begins with 6.125",
 		"recovery shares needed: 2 of 3")
@@ -44,7 +44,7 @@ func TestPlanAsJSON(t *testing.T) {
 func TestUnsafePlanIsRefused(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "owner_p256")
 	runCLI(t, "", "plan", dir, "--at-least", "2.999999").Exits(cmdutil.ExitRefused).
-		Prints("WARNING: 2.999999 was committed").Says("do not recover yet")
+		Prints("WARNING: 2.999999 was committed").PrintsStderr("do not recover yet")
 }
 
 // TestPlanOfTheWrongService: the error says that the certificate is wrong, not that files are.

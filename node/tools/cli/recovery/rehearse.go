@@ -79,9 +79,9 @@ func (a app) runRehearsal(ctx context.Context, f *rehearseFlags, dir string) err
 		return fmt.Errorf("a folder for the sandbox: %w: name another with --sandbox", err)
 	}
 	defer os.RemoveAll(o.Sandbox)
-	ctx, stop := signal.NotifyContext(ctx, cmdutil.EndSignals()...)
+	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)
 	defer stop()
-	r, err := recoveryplan.Run(ctx, o)
+	r, err := recoveryplan.Rehearse(ctx, o)
 	if err != nil && !errors.Is(err, recoveryplan.ErrFailed) {
 		if errors.Is(err, context.Canceled) {
 			return cmdutil.NotReady(errors.New("interrupted: the sandbox is gone, and the copy is as it was"))
@@ -111,13 +111,13 @@ func (f *rehearseFlags) loadMember(name string) (*recoveryplan.Member, error) {
 		case member == name:
 			program = own
 		case !slices.Contains(f.members, member):
-			return nil, cmdutil.Usage("--signer %s: there is no --member %s", signer, member)
+			return nil, cmdutil.Usagef("--signer %s: there is no --member %s", signer, member)
 		}
 	}
 	if program == "" {
 		return recoveryplan.LoadMember(name)
 	}
-	sign, err := cmdutil.SignerProgram(program)
+	sign, err := cmdutil.NewProgramSigner(program)
 	if err != nil {
 		return nil, err
 	}
@@ -143,7 +143,7 @@ type rehearsalView struct {
 func newRehearsalView(dir string, r *recoveryplan.Report) *rehearsalView {
 	v := &rehearsalView{Ledger: dir, Complete: r.Complete(), Untouched: r.Untouched, Steps: r.Steps}
 	if r.Copy != nil {
-		v.Ledger, v.LastSigned = r.Copy.Ledger, cmdutil.IDText(r.Copy.LastSigned)
+		v.Ledger, v.LastSigned = r.Copy.Ledger, cmdutil.FormatTxID(r.Copy.LastSigned)
 	}
 	for _, s := range r.Steps {
 		v.Seconds += s.Seconds

@@ -28,14 +28,14 @@ const (
 )
 
 type shareFlags struct {
-	cmdutil.Service
-	signer                  cmdutil.Signer
+	cmdutil.ServiceFlags
+	signer                  cmdutil.SignerFlags
 	recoveryKey, share      string
 	dryRun, wait, checkOnly bool
 	timeout                 time.Duration
 	pin                     string
 	policy                  attest.Policy
-	memory                  cmdutil.Memory
+	memory                  cmdutil.MemoryFlags
 }
 
 // commitTimeout is how long a command waits for commit by default.
@@ -64,16 +64,16 @@ func (a app) submitShareCmd() *cobra.Command {
 		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
 	}
-	f.Service.Add(c, a.Env)
-	f.signer.Add(c)
+	f.ServiceFlags.AddFlags(c, a.Env)
+	f.signer.AddFlags(c)
 	c.Flags().StringVar(&f.recoveryKey, "recovery-key", "",
 		"private encryption key of that member, which opens the share")
 	c.Flags().StringVar(&f.share, "share", "",
 		"file with the share in base64, opened elsewhere, or -; instead of --recovery-key")
 	c.Flags().StringVar(&f.pin, "pin", "",
 		"file that says which code all nodes must run; the certificate in it does not count, since a recovered service has a new one")
-	f.policy.Add(c)
-	f.memory.Add(c, a.Env)
+	f.policy.AddFlags(c)
+	f.memory.AddFlags(c, a.Env)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "open the share and submit nothing")
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
 	c.Flags().DurationVar(&f.timeout, "timeout", commitTimeout,
@@ -94,7 +94,7 @@ func (a app) checkShareCmd() *cobra.Command {
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
 		RunE:    func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
 	}
-	f.Service.Add(c, a.Env)
+	f.ServiceFlags.AddFlags(c, a.Env)
 	c.Flags().StringVar(&f.signer.MemberCert, "member-cert", "",
 		"certificate of the member whose share it is")
 	c.Flags().StringVar(&f.recoveryKey, "recovery-key", "",
@@ -109,13 +109,13 @@ func (a app) checkShareCmd() *cobra.Command {
 func (f *shareFlags) validate() error {
 	switch {
 	case f.signer.MemberCert == "":
-		return cmdutil.Usage("--member-cert is missing: name the certificate of the member whose share it is")
-	case f.signer.ByHand() && !f.dryRun:
-		return cmdutil.Usage("--member-key or --signer is needed to sign; --dry-run does without")
+		return cmdutil.Usagef("--member-cert is missing: name the certificate of the member whose share it is")
+	case f.signer.IsManual() && !f.dryRun:
+		return cmdutil.Usagef("--member-key or --signer is needed to sign; --dry-run does without")
 	case (f.recoveryKey == "") == (f.share == ""):
-		return cmdutil.Usage("one of --recovery-key and --share is needed: the key that opens the share, or the opened share")
+		return cmdutil.Usagef("one of --recovery-key and --share is needed: the key that opens the share, or the opened share")
 	case f.timeout <= 0:
-		return cmdutil.Usage("--timeout %s: want more than 0, or --wait=false", f.timeout)
+		return cmdutil.Usagef("--timeout %s: want more than 0, or --wait=false", f.timeout)
 	}
 	return nil
 }
@@ -144,7 +144,7 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 		return err
 	}
 	if f.pin != "" {
-		if f.Demand, err = f.policy.Demand(f.pin); err != nil {
+		if f.VerifyEvidence, err = f.policy.LoadPinVerifier(f.pin); err != nil {
 			return err
 		}
 	}
@@ -194,25 +194,25 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 // is decrypted.
 func (a app) checkContinuity(ctx context.Context, f *shareFlags, service *client.Client,
 	info *client.ServiceInfo, id string, m *client.Member) error {
-	g, err := f.memory.Guard(a.App, service, id)
+	g, err := f.memory.NewGuard(a.App, service, id)
 	if err != nil || g == nil || f.checkOnly {
 		return err
 	}
 	g.Member, g.DryRun = m, f.dryRun
 	_, err = g.Check(ctx, info)
-	return cmdutil.Guarded(err)
+	return cmdutil.WithGuardExitCode(err)
 }
 
 // loadMember returns the member whose share it is. If nothing is signed, only the certificate is
 // needed, and m is nil.
 func (f *shareFlags) loadMember() (m *client.Member, id string, err error) {
-	if !f.signer.ByHand() {
-		if m, err = f.signer.Member(&f.Service); err != nil {
+	if !f.signer.IsManual() {
+		if m, err = f.signer.LoadMember(&f.ServiceFlags); err != nil {
 			return nil, "", err
 		}
 		return m, m.ID, nil
 	}
-	cert, err := f.Credentials.Cert(f.signer.MemberCert)
+	cert, err := f.Credentials.ReadCert(f.signer.MemberCert)
 	if err != nil {
 		return nil, "", fmt.Errorf("member certificate: %w", err)
 	}
@@ -238,7 +238,7 @@ func (a app) decryptShare(f *shareFlags, sealed []byte, id string) ([]byte, erro
 	if f.share != "" {
 		return a.readShare(f.share)
 	}
-	text, err := f.Credentials.Key(f.recoveryKey)
+	text, err := f.Credentials.ReadKey(f.recoveryKey)
 	if err != nil {
 		return nil, fmt.Errorf("the recovery key: %w", err)
 	}
@@ -248,7 +248,7 @@ func (a app) decryptShare(f *shareFlags, sealed []byte, id string) ([]byte, erro
 	}
 	plain, err := key.Decrypt(sealed)
 	if err != nil {
-		return nil, cmdutil.Refused(fmt.Errorf("%s does not open the share of member %s: name the private part of the encryption key that the service has of this member", f.recoveryKey, cmdutil.Short(id)))
+		return nil, cmdutil.Refused(fmt.Errorf("%s does not open the share of member %s: name the private part of the encryption key that the service has of this member", f.recoveryKey, cmdutil.ShortID(id)))
 	}
 	return plain, validateShareSize(plain)
 }
@@ -258,7 +258,7 @@ func explainMissingShare(err error, id string) error {
 	var refused *client.ServiceError
 	if errors.As(err, &refused) && refused.Status == http.StatusNotFound &&
 		refused.Code == "ResourceNotFound" {
-		return cmdutil.Refused(fmt.Errorf("member %s has no recovery share: shares are for active members with an encryption key", cmdutil.Short(id)))
+		return cmdutil.Refused(fmt.Errorf("member %s has no recovery share: shares are for active members with an encryption key", cmdutil.ShortID(id)))
 	}
 	return err
 }
@@ -270,7 +270,7 @@ func verifyShare(plain, commitments []byte, id string) (checked bool, err error)
 	}
 	if err := share.Verify(plain, commitments); err != nil {
 		return false,
-			cmdutil.Refused(fmt.Errorf("the share of member %s is wrong: %w: if it is the one that the service shows, have members vote for trigger_recovery_shares_refresh, and ask why", cmdutil.Short(id), err))
+			cmdutil.Refused(fmt.Errorf("the share of member %s is wrong: %w: if it is the one that the service shows, have members vote for trigger_recovery_shares_refresh, and ask why", cmdutil.ShortID(id), err))
 	}
 	return true, nil
 }
@@ -282,10 +282,10 @@ func (a app) readShare(path string) ([]byte, error) {
 		return nil, fmt.Errorf("--share: %w", err)
 	}
 	// Azure answers in base64url; the errors show nothing of a secret
-	encoded := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(string(textfile.Loose(text)))
+	encoded := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(string(textfile.DecodeLenient(text)))
 	plain, err := base64.RawStdEncoding.DecodeString(strings.TrimSpace(encoded))
 	if err != nil {
-		return nil, cmdutil.Usage("--share: want base64 of the opened share")
+		return nil, cmdutil.Usagef("--share: want base64 of the opened share")
 	}
 	return plain, validateShareSize(plain)
 }
@@ -305,7 +305,7 @@ func describeShare(plain []byte) string {
 	switch {
 	case len(plain) == legacyShareSize:
 		return "share of an old release"
-	case share.IsFull(plain):
+	case share.IsFullKey(plain):
 		return "full key of an owner"
 	}
 	return "share"
@@ -313,10 +313,10 @@ func describeShare(plain []byte) string {
 
 func (a app) sendShare(ctx context.Context, f *shareFlags, service *client.Client, m *client.Member,
 	plain []byte, out *shareReport) error {
-	if f.Demand == nil {
+	if f.VerifyEvidence == nil {
 		fmt.Fprintln(a.Err,
 			"warning: this node can read your share, and its code was not checked; --pin FILE does that, with the file that `concordat attest verify URL --pin FILE` wrote before the disaster")
-	} else if err := verifySecretHolders(ctx, service, f.Demand); err != nil {
+	} else if err := verifySecretHolders(ctx, service, f.VerifyEvidence); err != nil {
 		return err
 	}
 	s, err := service.SubmitShare(ctx, m, plain)
@@ -325,7 +325,7 @@ func (a app) sendShare(ctx context.Context, f *shareFlags, service *client.Clien
 	}
 	out.Submitted, out.Threshold, out.Missing, out.Message = s.Submitted, s.Threshold,
 		s.Missing(), s.Message
-	out.TxID = cmdutil.IDText(s.TxID)
+	out.TxID = cmdutil.FormatTxID(s.TxID)
 	var waitErr error
 	if f.wait && !s.TxID.IsZero() {
 		waitErr = waitCommitted(ctx, f, service, s)
@@ -346,7 +346,7 @@ func verifySecretHolders(ctx context.Context, service *client.Client,
 	for i := 0; err == nil && i < len(nodes); i++ {
 		if err = verifyEvidence(nodes[i]); err != nil {
 			err = fmt.Errorf("%w: node %s: %w", client.ErrEvidence,
-				cmdutil.Short(nodes[i].NodeID), err)
+				cmdutil.ShortID(nodes[i].NodeID), err)
 		}
 	}
 	if errors.Is(err, client.ErrEvidence) {
@@ -383,7 +383,7 @@ func waitCommitted(ctx context.Context, f *shareFlags, service *client.Client,
 }
 
 func (r *shareReport) writeText(w io.Writer) {
-	who := cmdutil.Short(r.MemberID)
+	who := cmdutil.ShortID(r.MemberID)
 	if r.DryRun {
 		fmt.Fprintf(w, "the recovery key opens the %s of member %s; nothing was submitted\n",
 			r.Kind, who)

@@ -91,12 +91,12 @@ func (p *fakeService) acceptShare(w http.ResponseWriter, r *http.Request) {
 		p.t.Errorf("%s signed as %s, posted to %s", m.Kid, m.Type, r.URL.Path)
 	}
 	var payload struct{ Share []byte }
-	fixture.Works(p.t, json.Unmarshal(m.Payload, &payload))
+	fixture.NoError(p.t, json.Unmarshal(m.Payload, &payload))
 	p.submitted = append(p.submitted, payload.Share)
 	w.Header().Set("x-ms-ccf-transaction-id", "4.44")
 	fmt.Fprintf(w,
 		`{"fullKeySubmitted":%t,"message":"m","recoveryThreshold":%d,"submittedCount":%d}`,
-		share.IsFull(payload.Share), p.threshold, len(p.submitted))
+		share.IsFullKey(payload.Share), p.threshold, len(p.submitted))
 }
 
 // recoveryFixture has members with shares, and their files.
@@ -120,7 +120,8 @@ func newRecoveryFixture(t *testing.T, members, threshold int) *recoveryFixture {
 	fixture.Check(t, err)
 	w.shares = append(parts, full) // the last one is an owner
 	for i, plain := range w.shares {
-		m, err := keys.NewMember(rand.Reader, fmt.Sprintf("member%d", i), keys.Days(time.Now(), 1))
+		m, err := keys.NewMember(rand.Reader, fmt.Sprintf("member%d", i),
+			keys.ValidForDays(time.Now(), 1))
 		fixture.Check(t, err)
 		w.writeText(fmt.Sprintf("member%d_cert.pem", i), m.Cert)
 		w.writeText(fmt.Sprintf("member%d_privk.pem", i), m.Key)
@@ -145,7 +146,7 @@ func (w *recoveryFixture) memberFile(member int, what string) string {
 }
 
 // runCLI runs one command line of the package in process. in is its standard input.
-func runCLI(t *testing.T, in string, args ...string) fixture.Ran {
+func runCLI(t *testing.T, in string, args ...string) fixture.CommandResult {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
 		a := &cmdutil.App{
 			Stdio: cmdutil.Stdio{In: strings.NewReader(in), Out: out, Err: errs},
@@ -157,13 +158,13 @@ func runCLI(t *testing.T, in string, args ...string) fixture.Ran {
 		c.SetArgs(args)
 		c.SetOut(out)
 		if err := c.Execute(); err != nil {
-			return a.Fail(c.CommandPath(), err)
+			return a.ReportError(c.CommandPath(), err)
 		}
 		return cmdutil.ExitOK
 	})
 }
 
-func (w *recoveryFixture) submit(member int, more ...string) fixture.Ran {
+func (w *recoveryFixture) submit(member int, more ...string) fixture.CommandResult {
 	args := []string{"submit-share", "--url", w.url, "--service-cert", w.cert,
 		"--member-cert", w.memberFile(member, "cert"),
 		"--member-key", w.memberFile(member, "privk"), "--recovery-key",
@@ -184,7 +185,7 @@ func TestShareIsDecryptedAndSubmitted(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	for i := range 2 {
-		fixture.Same(t, w.submitted[i], w.shares[i], "share", i, "arrived as other bytes")
+		fixture.DeepEqual(t, w.submitted[i], w.shares[i], "share", i, "arrived as other bytes")
 		if strings.Contains(got.Out, base64.StdEncoding.EncodeToString(w.shares[i])) {
 			t.Error("the share is printed")
 		}
@@ -230,7 +231,7 @@ func TestSharesGoToPinnedCode(t *testing.T) {
 	}{
 		"virtual evidence without --allow": {prove(known, asked), prove(known, other.SPKI()), w.id, "--wait", cmdutil.ExitRefused, "not accepted"},
 		"another program":                  {prove(his, asked), prove(known, other.SPKI()), w.id, "--allow=virtual", cmdutil.ExitRefused, "does not match the pin"},
-		"another program behind it":        {prove(known, asked), prove(his, other.SPKI()), w.id, "--allow=virtual", cmdutil.ExitRefused, "node " + cmdutil.Short(other.ID()) + ": the service does not match the pin"},
+		"another program behind it":        {prove(known, asked), prove(his, other.SPKI()), w.id, "--allow=virtual", cmdutil.ExitRefused, "node " + cmdutil.ShortID(other.ID()) + ": the service does not match the pin"},
 		"evidence of another key":          {prove(known, asked), prove(known, asked), w.id, "--allow=virtual", cmdutil.ExitRefused, "is not about node " + other.ID()},
 		"a leader that is not listed":      {prove(known, asked), prove(known, other.SPKI()), "beef", "--allow=virtual", cmdutil.ExitRefused, "beef, which leads"},
 		"no leader":                        {prove(known, asked), prove(known, other.SPKI()), "", "--allow=virtual", cmdutil.ExitNotReady, "try again"},
@@ -238,18 +239,19 @@ func TestSharesGoToPinnedCode(t *testing.T) {
 		w.evidence, w.leader = c.evidence, c.leader
 		w.listed = []any{evidenceJSON(c.evidence, w.id), evidenceJSON(c.behind, other.ID())}
 		t.Log(name)
-		w.submit(0, "--pin", file, c.flag).Exits(c.code).Says(c.want)
+		w.submit(0, "--pin", file, c.flag).Exits(c.code).PrintsStderr(c.want)
 	}
 	w.evidence, w.leader = prove(known, asked), w.id
 	w.listed = []any{evidenceJSON(w.evidence, w.id), map[string]any{"node_id": "unknown"}}
-	w.submit(0, "--pin", file, "--allow=virtual").Exits(cmdutil.ExitRefused).Says("node unknown")
+	w.submit(0, "--pin", file, "--allow=virtual").Exits(cmdutil.ExitRefused).
+		PrintsStderr("node unknown")
 	if len(w.submitted) != 0 {
 		t.Error("a share went to a node that was refused")
 	}
 	w.evidence, w.leader = prove(known, asked), other.ID()
 	w.listed = []any{evidenceJSON(w.evidence, w.id), evidenceJSON(prove(known, other.SPKI()),
 		other.ID())}
-	got := w.submit(0, "--pin", file, "--allow=virtual").Exits(cmdutil.ExitOK).SaysNothing()
+	got := w.submit(0, "--pin", file, "--allow=virtual").Exits(cmdutil.ExitOK).PrintsNoStderr()
 	fixture.Equal(t, len(w.submitted), 1, "the pinned program", got)
 	w.submit(0, "--pin", w.dir+"/none").Exits(cmdutil.ExitError)
 }
@@ -267,7 +269,7 @@ func TestShareDecryptedElsewhere(t *testing.T) {
 		"--member-key", w.memberFile(0, "privk"), "--share", "-",
 	}
 	got := runCLI(t, base64.StdEncoding.EncodeToString(w.shares[0])+"\n", args...).Exits(cmdutil.ExitOK)
-	fixture.Alike(t, w.submitted[0], w.shares[0], got)
+	fixture.SlicesEqual(t, w.submitted[0], w.shares[0], got)
 	for in, want := range map[string]int{
 		"no base64": cmdutil.ExitUsage, "AAAA": cmdutil.ExitRefused, "\xfa\x01\x02": cmdutil.ExitUsage,
 	} {
@@ -286,7 +288,7 @@ func TestCertificateOfTheKey(t *testing.T) {
 			fixture.File(t, w.memberFile(0, "cert"))...))
 
 	got := w.submit(0).Exits(cmdutil.ExitOK)
-	fixture.Alike(t, w.submitted[0], w.shares[0], got)
+	fixture.SlicesEqual(t, w.submitted[0], w.shares[0], got)
 }
 
 // TestDryRun: it needs no signing key, works while the service is open, and sends nothing.
@@ -300,7 +302,7 @@ func TestDryRun(t *testing.T) {
 	runCLI(t, "", append(args, w.memberFile(0, "enc_privk"))...).Exits(cmdutil.ExitOK).
 		Prints("nothing was submitted", "takes 2 shares")
 	runCLI(t, "", append(args, w.memberFile(1, "enc_privk"))...).Exits(cmdutil.ExitRefused).
-		Says("does not open the share of member")
+		PrintsStderr("does not open the share of member")
 	if len(w.submitted) != 0 {
 		t.Error("a dry run handed in a share")
 	}
@@ -313,7 +315,7 @@ func TestServiceAcceptsNoShares(t *testing.T) {
 		"Recovering": "members must accept transition_service_to_open",
 	} {
 		w.status = status
-		w.submit(0).Exits(cmdutil.ExitNotReady).PrintsOnly("").Says(want)
+		w.submit(0).Exits(cmdutil.ExitNotReady).PrintsOnly("").PrintsStderr(want)
 	}
 	if len(w.submitted) != 0 {
 		t.Error("a share was handed in to a service that takes none")
@@ -337,14 +339,14 @@ func TestSubmitShareRefusals(t *testing.T) {
 	} {
 		w := newRecoveryFixture(t, 1, 1)
 		w.refuse = refuse
-		w.submit(0).Exits(want.code).Says(want.text)
+		w.submit(0).Exits(want.code).PrintsStderr(want.text)
 	}
 }
 
 func TestMemberWithoutShare(t *testing.T) {
 	w := newRecoveryFixture(t, 1, 1)
 	clear(w.sealed)
-	w.submit(0).Exits(cmdutil.ExitRefused).Says("has no recovery share")
+	w.submit(0).Exits(cmdutil.ExitRefused).PrintsStderr("has no recovery share")
 }
 
 func TestShareFlags(t *testing.T) {

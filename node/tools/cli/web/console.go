@@ -15,9 +15,9 @@ import (
 
 // consoleFlags name the service, the member, and the port of the pages.
 type consoleFlags struct {
-	cmdutil.Service
-	signer  cmdutil.Signer
-	memory  cmdutil.Memory
+	cmdutil.ServiceFlags
+	signer  cmdutil.SignerFlags
+	memory  cmdutil.MemoryFlags
 	confirm bool
 	port    int
 }
@@ -36,24 +36,24 @@ func (a app) consoleCmd() *cobra.Command {
 		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error { return a.runConsole(c.Context(), &f) },
 	}
-	f.Add(c, a.Env)
-	f.AddExpired(c)
-	f.signer.Add(c)
-	f.memory.Add(c, a.Env)
+	f.AddFlags(c, a.Env)
+	f.AddExpiredFlag(c)
+	f.signer.AddFlags(c)
+	f.memory.AddFlags(c, a.Env)
 	c.Flags().BoolVar(&f.confirm, "confirm", false, "ask in this terminal before anything is signed")
 	c.Flags().IntVar(&f.port, "port", 0, "port of the pages on 127.0.0.1; 0 takes a free one")
 	return c
 }
 
 func (a app) runConsole(ctx context.Context, f *consoleFlags) error {
-	if f.signer.MemberCert == "" && !f.signer.ByHand() {
-		return cmdutil.Usage("--member-cert is missing: name the certificate of the member who signs, or leave out the key to look only")
+	if f.signer.MemberCert == "" && !f.signer.IsManual() {
+		return cmdutil.Usagef("--member-cert is missing: name the certificate of the member who signs, or leave out the key to look only")
 	}
 	notify := func(text string) { fmt.Fprintln(a.Err, text) }
 	prompt := &signingPrompt{print: notify}
-	c := &console.Console{Signing: prompt.announceSigning}
+	c := &console.Console{ConfirmSigning: prompt.announceSigning}
 	if f.confirm {
-		c.Signing = prompt.confirmSigning
+		c.ConfirmSigning = prompt.confirmSigning
 	}
 	var err error
 	if c.Service, err = f.Connect(); err != nil {
@@ -61,26 +61,26 @@ func (a app) runConsole(ctx context.Context, f *consoleFlags) error {
 	}
 	c.Service.LearnNodes(ctx)
 	if f.signer.MemberCert != "" {
-		if c.Member, err = f.signer.Member(&f.Service); err != nil {
+		if c.Member, err = f.signer.LoadMember(&f.ServiceFlags); err != nil {
 			return err
 		}
 	}
-	if c.Guard, err = f.memory.Guard(a.App, c.Service, ""); err != nil {
+	if c.Guard, err = f.memory.NewGuard(a.App, c.Service, ""); err != nil {
 		return err
 	}
 	if c.Guard != nil && c.Member != nil {
 		c.Guard.Member, c.Guard.MemberID = c.Member, c.Member.ID
 	}
-	c.Place = formatFlag("url", f.URL) + formatFlag("service-cert", f.Cert)
-	c.Signer = f.formatSignerFlags()
+	c.ServiceFlags = formatFlag("url", f.URL) + formatFlag("service-cert", f.Cert)
+	c.SignerFlags = f.formatSignerFlags()
 	s, err := webui.Listen(webui.Options{
 		Port: f.port, Files: console.Files(), Calls: c.Calls(), Notice: notify,
-		Attended: c.Member != nil,
+		RequireActivity: c.Member != nil,
 	})
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(ctx, cmdutil.EndSignals()...)
+	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)
 	defer stop()
 	go c.Watch(ctx)
 	return a.servePagesWithPrompt(ctx, s, prompt.handleLine)
@@ -101,4 +101,4 @@ func (f *consoleFlags) formatSignerFlags() string {
 }
 
 // formatFlag returns a flag as a shell reads it, to be copied from a page.
-func formatFlag(name, value string) string { return " --" + name + " " + escape.Word(value) }
+func formatFlag(name, value string) string { return " --" + name + " " + escape.ShellWord(value) }

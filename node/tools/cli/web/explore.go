@@ -37,7 +37,7 @@ func (a app) exploreCmd() *cobra.Command {
 			"  concordat explore ledger --export site",
 		Args: func(c *cobra.Command, args []string) error {
 			if c.Flags().Changed("recovery-key") {
-				return cmdutil.Usage("explore takes no keys, so that private tables never reach a browser: " +
+				return cmdutil.Usagef("explore takes no keys, so that private tables never reach a browser: " +
 					"use `concordat ledger show --transaction ID --recovery-key KEY`")
 			}
 			if f.export != "" {
@@ -49,7 +49,7 @@ func (a app) exploreCmd() *cobra.Command {
 			if f.export != "" {
 				return a.runExport(&f, args)
 			}
-			return a.runExplore(c.Context(), &f, cmdutil.Credentials(c), args)
+			return a.runExplore(c.Context(), &f, cmdutil.CredentialReader(c), args)
 		},
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
@@ -80,11 +80,11 @@ func (a app) runExplore(ctx context.Context, f *exploreFlags, files credential.R
 	o := explorer.Options{Ledger: dirs, NodeSignatures: f.nodeSignatures}
 	var err error
 	if f.serviceCert != "" {
-		if o.ServiceCert, err = files.Cert(f.serviceCert); err != nil {
+		if o.ServiceCert, err = files.ReadCert(f.serviceCert); err != nil {
 			return err
 		}
 	}
-	ctx, stop := signal.NotifyContext(ctx, cmdutil.EndSignals()...)
+	ctx, stop := signal.NotifyContext(ctx, cmdutil.StopSignals()...)
 	defer stop()
 	x, err := explorer.Open(ctx, o)
 	if err != nil {

@@ -15,11 +15,11 @@ import (
 // app is the invocation of the program that runs a command of this package.
 type app struct{ *cmdutil.App }
 
-// Console returns `concordat console`.
-func Console(base *cmdutil.App) *cobra.Command { return app{base}.consoleCmd() }
+// ConsoleCommand returns `concordat console`.
+func ConsoleCommand(base *cmdutil.App) *cobra.Command { return app{base}.consoleCmd() }
 
-// Explore returns `concordat explore`.
-func Explore(base *cmdutil.App) *cobra.Command { return app{base}.exploreCmd() }
+// ExploreCommand returns `concordat explore`.
+func ExploreCommand(base *cmdutil.App) *cobra.Command { return app{base}.exploreCmd() }
 
 // servePages serves pages until the person ends it. Each Enter prints a new address.
 func (a app) servePages(ctx context.Context, s *webui.Server) error {

@@ -42,8 +42,8 @@ func Kinds() []Kind {
 	}
 }
 
-// Grave reports whether alerts of the kind mean that the ledger cannot be trusted as before.
-func (k Kind) Grave() bool { return k == Fork || k == TurnedBack || k == Weaker }
+// IsCritical reports whether alerts of the kind mean that the ledger cannot be trusted as before.
+func (k Kind) IsCritical() bool { return k == Fork || k == TurnedBack || k == Weaker }
 
 // Alert is one thing that a person should look at. Kind and Subject identify it.
 type Alert struct {
@@ -51,8 +51,8 @@ type Alert struct {
 	Subject string    `json:"subject,omitempty"`
 	Text    string    `json:"text"` // safe to print
 	Since   time.Time `json:"since"`
-	// Left is how long an alert about an event stays. It is 0 for one that ends with its cause.
-	Left time.Duration `json:"left_nanoseconds,omitempty"`
+	// TTL is how long an alert about an event stays. It is 0 for one that ends with its cause.
+	TTL time.Duration `json:"left_nanoseconds,omitempty"`
 }
 
 // New returns an alert that holds as long as each Observation has it.
@@ -70,16 +70,16 @@ type Now struct {
 	Run  time.Duration // since any fixed moment
 }
 
-// Sight is what a follower sees at one time.
-type Sight struct {
+// Observation is what a follower sees at one time.
+type Observation struct {
 	// Verified is the end of its copy. Committed is the highest seqno that it has heard of.
 	Verified, Committed ledger.Seqno
-	// Led is true if a node of the open service responds and knows a primary.
-	Led          bool
+	// HasPrimary is true if a node of the open service responds and knows a primary.
+	HasPrimary   bool
 	Nodes        Nodes
 	Certificates []certs.Certificate
-	// Waiting has the titles of open proposals without this member's ballot, by id.
-	Waiting map[string]string
+	// PendingVotes has the titles of open proposals without this member's ballot, by id.
+	PendingVotes map[string]string
 	// Found are alerts that the follower raises itself.
 	Found []Alert
 }
@@ -114,8 +114,8 @@ type Board struct {
 	Known *Nodes `json:"known,omitempty"`
 	// KnownAt is the end of the copy at that time.
 	KnownAt ledger.Seqno `json:"known_at,omitempty"`
-	// Patience is how long a service may have no primary, and a follower may lag.
-	Patience time.Duration `json:"-"`
+	// AlertTimeout is how long a service may have no primary, and a follower may lag.
+	AlertTimeout time.Duration `json:"-"`
 
 	last           *Now
 	withoutPrimary time.Duration // without a primary
@@ -123,8 +123,9 @@ type Board struct {
 	lag            time.Duration // since it heard of the target
 }
 
-// See records the next observation, and returns the alerts that begin and those that end with it.
-func (b *Board) See(s *Sight, now Now) (raised, ended []Alert) {
+// Update records the next observation, and returns the alerts that begin and those that end with
+// it.
+func (b *Board) Update(s *Observation, now Now) (raised, ended []Alert) {
 	elapsed, events := b.advanceClock(now)
 	caughtUp := b.trackProgress(s, elapsed)
 	// A copy that is fetched or audited again shows the nodes of the past.
@@ -138,19 +139,20 @@ func (b *Board) See(s *Sight, now Now) (raised, ended []Alert) {
 	}
 	next := slices.Concat(s.Found, b.conditionAlerts(s, now.Wall), events)
 	for _, a := range b.Alerts {
-		a.Left -= elapsed
-		if a.Left > 0 {
+		a.TTL -= elapsed
+		if a.TTL > 0 {
 			next = append(next, a)
 		}
 	}
 	return b.replaceAlerts(next, now.Wall)
 }
 
-// Pause counts the time between two runs of a follower, so that alerts about events also end for
-// one that cron starts. Only the wall clock knows that time, so at most half of eventTTL counts.
-func (b *Board) Pause(d time.Duration) {
+// CountDowntime counts the time between two runs of a follower, so that alerts about events also
+// end for one that cron starts. Only the wall clock knows that time, so at most half of eventTTL
+// counts.
+func (b *Board) CountDowntime(d time.Duration) {
 	for i := range b.Alerts {
-		b.Alerts[i].Left = max(b.Alerts[i].Left-min(max(d, 0), eventTTL/2), 0)
+		b.Alerts[i].TTL = max(b.Alerts[i].TTL-min(max(d, 0), eventTTL/2), 0)
 	}
 }
 
@@ -174,15 +176,15 @@ func (b *Board) advanceClock(now Now) (elapsed time.Duration, events []Alert) {
 
 func newEventAlert(ttl time.Duration, kind Kind, subject, format string, args ...any) Alert {
 	a := New(kind, subject, format, args...)
-	a.Left = ttl
+	a.TTL = ttl
 	return a
 }
 
 // trackProgress measures how long the service has no primary and the follower lags. A busy service
 // is always a little ahead, so the lag is the age of the oldest commit that is not verified.
-func (b *Board) trackProgress(s *Sight, elapsed time.Duration) (caughtUp bool) {
+func (b *Board) trackProgress(s *Observation, elapsed time.Duration) (caughtUp bool) {
 	b.withoutPrimary += elapsed
-	if s.Led {
+	if s.HasPrimary {
 		b.withoutPrimary = 0
 	}
 	b.target = min(b.target, s.Committed)
@@ -196,19 +198,19 @@ func (b *Board) trackProgress(s *Sight, elapsed time.Duration) (caughtUp bool) {
 }
 
 // conditionAlerts returns the alerts whose causes are in the observation.
-func (b *Board) conditionAlerts(s *Sight, wall time.Time) (list []Alert) {
-	if b.withoutPrimary > b.Patience {
+func (b *Board) conditionAlerts(s *Observation, wall time.Time) (list []Alert) {
+	if b.withoutPrimary > b.AlertTimeout {
 		list = append(list, New(Still, "",
 			"the service stands still: no node is open and knows a primary; ask its operators"))
 	}
-	if b.lag > b.Patience {
+	if b.lag > b.AlertTimeout {
 		list = append(list, New(Lag, "",
 			"the follower lags: it has verified up to %d, and %d is committed", s.Verified, s.Committed))
 	}
 	for _, w := range certs.Warnings(s.Certificates, wall) {
 		list = append(list, New(Certificate, string(w.Kind)+" "+w.Name, "%s", w.Message))
 	}
-	for id, title := range s.Waiting {
+	for id, title := range s.PendingVotes {
 		list = append(list, New(Vote, id, "proposal %.8s waits for your vote: %s", id, title))
 	}
 	return list

@@ -18,14 +18,16 @@ import (
 type watch struct {
 	*testing.T
 	alert.Board
-	alert.Sight
+	alert.Observation
 	now alert.Now
 }
 
 func newWatch(t *testing.T) *watch {
 	w := &watch{T: t, now: alert.Now{Wall: time.Date(2026, 6, 1, 0, 0, 0, 0, time.UTC)}}
-	w.Patience = 30 * time.Second
-	w.Sight = alert.Sight{Verified: 10, Committed: 10, Led: true, Nodes: running("old")}
+	w.AlertTimeout = 30 * time.Second
+	w.Observation = alert.Observation{
+		Verified: 10, Committed: 10, HasPrimary: true, Nodes: running("old"),
+	}
 	w.after(0, "")
 	return w
 }
@@ -42,8 +44,8 @@ func running(codes ...string) alert.Nodes {
 func (w *watch) after(d time.Duration, want string) {
 	w.Helper()
 	w.now.Wall, w.now.Run = w.now.Wall.Add(d), w.now.Run+d
-	sight := w.Sight
-	raised, ended := w.See(&sight, w.now)
+	sight := w.Observation
+	raised, ended := w.Update(&sight, w.now)
 	var got []string
 	for _, a := range raised {
 		got = append(got, "+"+string(a.Kind))
@@ -57,15 +59,15 @@ func (w *watch) after(d time.Duration, want string) {
 func TestAnElectionIsNoStandstill(t *testing.T) {
 	w := newWatch(t)
 	w.after(time.Hour, "") // idle
-	w.Led = false
+	w.HasPrimary = false
 	w.after(20*time.Second, "")
-	w.Led = true
+	w.HasPrimary = true
 	w.after(time.Second, "")
-	w.Led = false
+	w.HasPrimary = false
 	w.after(20*time.Second, "")
 	w.after(20*time.Second, "+stands_still")
 	w.after(time.Hour, "")
-	w.Led = true
+	w.HasPrimary = true
 	w.after(time.Second, "-stands_still")
 }
 
@@ -83,8 +85,10 @@ func TestABusyServiceIsNoLag(t *testing.T) {
 
 func TestAClockThatJumpsChangesOnlyDates(t *testing.T) {
 	w := newWatch(t)
-	w.Certificates = []certs.Certificate{{Kind: certs.Service, Window: keys.Days(w.now.Wall, 300)}}
-	w.Led, w.Committed, w.Nodes = false, 99, running("new")
+	w.Certificates = []certs.Certificate{
+		{Kind: certs.Service, Window: keys.ValidForDays(w.now.Wall, 300)},
+	}
+	w.HasPrimary, w.Committed, w.Nodes = false, 99, running("new")
 	w.after(time.Second, "+code_changed")
 	w.now.Wall = w.now.Wall.AddDate(1, 0, 0)
 	w.after(time.Second, "+certificate +clock")
@@ -109,9 +113,9 @@ func TestAnEventStaysForADayAlsoAcrossARestart(t *testing.T) {
 }
 
 func TestThePastOfALedgerRaisesNothing(t *testing.T) {
-	w := &watch{T: t, Board: alert.Board{Patience: time.Hour}}
+	w := &watch{T: t, Board: alert.Board{AlertTimeout: time.Hour}}
 	for i := range uint64(5) {
-		w.Sight = alert.Sight{Verified: 20 * i, Committed: 80, Led: true}
+		w.Observation = alert.Observation{Verified: 20 * i, Committed: 80, HasPrimary: true}
 		w.Nodes = running(fmt.Sprint(i))
 		w.after(time.Second, "")
 	}
@@ -127,8 +131,8 @@ func TestWhatTheTablesShow(t *testing.T) {
 	var evidence []alert.Evidence
 	look := func(want string) {
 		t.Helper()
-		w.Sight = *alert.Look(tx, "me", evidence)
-		w.Verified, w.Committed, w.Led = 10, 10, true
+		w.Observation = *alert.Observe(tx, "me", evidence)
+		w.Verified, w.Committed, w.HasPrimary = 10, 10, true
 		w.after(time.Second, want)
 	}
 	node := func(id string, status tables.NodeStatus, format tables.QuoteFormat, code string) {
@@ -177,11 +181,11 @@ func TestAnEventEndsForAFollowerThatCronStarts(t *testing.T) {
 	w := newWatch(t)
 	w.Nodes = running("new")
 	w.after(time.Second, "+code_changed")
-	w.Pause(1000 * time.Hour) // a clock that jumped
+	w.CountDowntime(1000 * time.Hour) // a clock that jumped
 	for range 12 {
 		w.after(time.Second, "")
-		w.Pause(time.Hour)
+		w.CountDowntime(time.Hour)
 	}
-	w.Pause(time.Hour)
+	w.CountDowntime(time.Hour)
 	w.after(time.Second, "-code_changed")
 }

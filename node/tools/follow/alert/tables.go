@@ -24,11 +24,11 @@ type Evidence struct {
 // maxPendingVotes bounds the proposals that get an alert. A member can open many.
 const maxPendingVotes = 20
 
-// Look returns the part of an observation that the tables of governance show. member may be "".
+// Observe returns the part of an observation that the tables of governance show. member may be "".
 // Rows that cannot be read are left out, because the follower's audit reports them.
-func Look(tx *kv.Tx, member string, evidence []Evidence) *Sight {
-	s := &Sight{
-		Certificates: certs.Look(tx, "", true), Waiting: map[string]string{},
+func Observe(tx *kv.Tx, member string, evidence []Evidence) *Observation {
+	s := &Observation{
+		Certificates: certs.ListWatched(tx, "", true), PendingVotes: map[string]string{},
 		Nodes: Nodes{map[string]string{}, map[string]string{}, map[string]uint64{}},
 	}
 	for _, e := range evidence {
@@ -58,13 +58,13 @@ func (n *Nodes) addJoinPolicy(tx *kv.Tx) {
 	if len(tables.VirtualHosts.Keys(tx)) > 0 {
 		n.Flaws["virtual may join"] = "members let nodes without an enclave join"
 	}
-	tables.IntelTCB.Readable(tx, func(status string, row tables.AcceptedTCB) {
+	tables.IntelTCB.EachReadable(tx, func(status string, row tables.AcceptedTCB) {
 		n.Flaws["Intel "+status] = "members accept Intel platforms that are " + status
 		for _, advisory := range row.Advisories {
 			n.Flaws["Intel "+status+" "+advisory] = "members accept Intel platforms with " + advisory
 		}
 	})
-	tables.SNPTCB.Readable(tx, func(cpuid string, row tables.TCBVersion) {
+	tables.SNPTCB.EachReadable(tx, func(cpuid string, row tables.TCBVersion) {
 		for part, v := range map[string]*uint64{
 			"boot loader": row.BootLoader, "FMC": row.FMC, "microcode": row.Microcode,
 			"SNP firmware": row.SNP, "TEE": row.TEE,
@@ -76,17 +76,17 @@ func (n *Nodes) addJoinPolicy(tx *kv.Tx) {
 	})
 }
 
-func (s *Sight) addPendingVotes(tx *kv.Tx, member string) {
-	tables.ProposalsInfo.Readable(tx, func(id string, p tables.ProposalInfo) {
+func (s *Observation) addPendingVotes(tx *kv.Tx, member string) {
+	tables.ProposalsInfo.EachReadable(tx, func(id string, p tables.ProposalInfo) {
 		_, voted := p.Ballots[member]
-		if voted || p.State != tables.Open || len(s.Waiting) == maxPendingVotes {
+		if voted || p.State != tables.Open || len(s.PendingVotes) == maxPendingVotes {
 			return
 		}
 		text, _ := tables.Proposals.Get(tx, id)
 		var titles []string
-		for _, sentence := range action.Read(text) {
+		for _, sentence := range action.Describe(text) {
 			titles = append(titles, sentence.Title)
 		}
-		s.Waiting[id] = fmt.Sprintf("%.200s", strings.Join(titles, "; "))
+		s.PendingVotes[id] = fmt.Sprintf("%.200s", strings.Join(titles, "; "))
 	})
 }

@@ -86,8 +86,8 @@ func keyQuery(table, key string) string {
 		strings.ReplaceAll(url.QueryEscape(key), "+", "%20")
 }
 
-// Load writes values with the drill's app at a node. Each is committed before the next one.
-func (s *Service) Load(n *Node, count int) {
+// WriteValues writes values with the drill's app at a node. Each is committed before the next one.
+func (s *Service) WriteValues(n *Node, count int) {
 	s.Helper()
 	c := fixture.Must(n.Client())(s)
 	defer c.Close()
@@ -98,7 +98,7 @@ func (s *Service) Load(n *Node, count int) {
 			Key:   fmt.Sprintf("k%d", i%17), Value: fmt.Sprintf("value %d, %s", i,
 				strings.Repeat("x", i%200)),
 		}
-		w.ID = fixture.Must(service.Committed(s.Context(), c, http.MethodPut,
+		w.ID = fixture.Must(service.SendCommitted(s.Context(), c, http.MethodPut,
 			"/app/drill"+keyQuery(w.Table, w.Key), w.Value))(s)
 		s.written = append(s.written, w)
 	}
@@ -107,8 +107,8 @@ func (s *Service) Load(n *Node, count int) {
 // Written returns all acknowledged writes, oldest first.
 func (s *Service) Written() []Write { return s.written }
 
-// Lose forgets the writes after a seqno, because they are lost.
-func (s *Service) Lose(after ledger.Seqno) {
+// ForgetWritesAfter forgets the writes after a seqno, because they are lost.
+func (s *Service) ForgetWritesAfter(after ledger.Seqno) {
 	s.written = slices.DeleteFunc(s.written, func(w Write) bool { return w.ID.Seqno > after })
 }
 
@@ -116,7 +116,7 @@ func (s *Service) Lose(after ledger.Seqno) {
 // known yet.
 func pollUntilReady(ctx context.Context, c *client.Client, path string,
 	header http.Header) (*client.Answer, error) {
-	for end := time.Now().Add(Limit); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(Timeout); ; time.Sleep(20 * time.Millisecond) {
 		a, err := c.Do(ctx, http.MethodGet, path, header, nil)
 		if err != nil {
 			return nil, err
@@ -130,8 +130,8 @@ func pollUntilReady(ctx context.Context, c *client.Client, path string,
 	}
 }
 
-// ReadNow checks the newest value of every written key at a node.
-func (s *Service) ReadNow(n *Node) {
+// CheckLatestValues checks the newest value of every written key at a node.
+func (s *Service) CheckLatestValues(n *Node) {
 	s.Helper()
 	c, err := n.Client()
 	s.failOnError(err)
@@ -155,16 +155,17 @@ func (s *Service) ReadNow(n *Node) {
 	}
 }
 
-// Past returns the value of a key as of a transaction. ok is false if the key does not exist.
-func (n *Node) Past(c *client.Client, table, key string, at ledger.TxID) (value []byte,
+// ReadHistorical returns the value of a key as of a transaction. ok is false if the key does not
+// exist.
+func (n *Node) ReadHistorical(c *client.Client, table, key string, at ledger.TxID) (value []byte,
 	ok bool, err error) {
 	a, err := pollUntilReady(n.s.Context(), c, "/app/drill/past"+keyQuery(table, key),
 		http.Header{"X-Ms-Ccf-Transaction-Id": {at.String()}})
 	return parseLookup(a, err)
 }
 
-// Now returns the value of a key.
-func (n *Node) Now(c *client.Client, table, key string) (value []byte, ok bool, err error) {
+// ReadLatest returns the value of a key.
+func (n *Node) ReadLatest(c *client.Client, table, key string) (value []byte, ok bool, err error) {
 	a, err := c.Do(n.s.Context(), http.MethodGet, "/app/drill"+keyQuery(table, key), nil, nil)
 	if err == nil {
 		err = a.Err()
@@ -184,9 +185,9 @@ func parseLookup(a *client.Answer, err error) ([]byte, bool, error) {
 	return nil, false, err
 }
 
-// Prove reads every past write at a node, and checks its receipts up to the newest identity: with
-// this project's verifier, and with the public one if there is a Python that has it.
-func (s *Service) Prove(n *Node, list []Write, python string) {
+// VerifyWrites reads every past write at a node, and checks its receipts up to the newest identity:
+// with this project's verifier, and with the public one if there is a Python that has it.
+func (s *Service) VerifyWrites(n *Node, list []Write, python string) {
 	s.Helper()
 	c, err := n.Client()
 	s.failOnError(err)
@@ -194,16 +195,16 @@ func (s *Service) Prove(n *Node, list []Write, python string) {
 	var ids []ledger.TxID
 	for _, w := range list {
 		ids = append(ids, w.ID)
-		got, ok, err := n.Past(c, w.Table, w.Key, w.ID)
+		got, ok, err := n.ReadHistorical(c, w.Table, w.Key, w.ID)
 		if err != nil || !ok || string(got) != w.Value {
 			s.Errorf("%s as of %s is %.80q, %v, want %.80q", w.Key, w.ID, got, err, w.Value)
 		}
 	}
-	s.Receipts(n, ids, python)
+	s.VerifyReceipts(n, ids, python)
 }
 
-// Receipts fetches receipts of transactions and verifies them.
-func (s *Service) Receipts(n *Node, ids []ledger.TxID, python string) {
+// VerifyReceipts fetches receipts of transactions and verifies them.
+func (s *Service) VerifyReceipts(n *Node, ids []ledger.TxID, python string) {
 	s.Helper()
 	c, err := n.Client()
 	s.failOnError(err)
@@ -230,14 +231,15 @@ func (s *Service) Receipts(n *Node, ids []ledger.TxID, python string) {
 	runCCFScript(s, python, verifyReceiptsScript, s.CertFile(), dir)
 }
 
-// JudgeReceipts verifies a folder of receipts with the public package ccf.
-func JudgeReceipts(t testing.TB, python, serviceCert, dir string) {
+// VerifyReceiptsWithCCF verifies a folder of receipts with the public package ccf.
+func VerifyReceiptsWithCCF(t testing.TB, python, serviceCert, dir string) {
 	t.Helper()
 	runCCFScript(t, python, verifyReceiptsScript, serviceCert, dir)
 }
 
-// JudgeLedgers verifies ledger directories of nodes that do not run with the public package ccf.
-func JudgeLedgers(t testing.TB, python string, dirs ...string) {
+// ValidateLedgersWithCCF verifies ledger directories of nodes that do not run with the public
+// package ccf.
+func ValidateLedgersWithCCF(t testing.TB, python string, dirs ...string) {
 	t.Helper()
 	runCCFScript(t, python, validateLedgerScript, dirs...)
 }
@@ -300,9 +302,9 @@ func (s *Service) Backup(ledger, snapshots string) {
 	}
 }
 
-// Validator returns the Python of an environment that has the public package ccf, "" if there is
-// none.
-func Validator(root string) string {
+// FindCCFPython returns the Python of an environment that has the public package ccf, "" if there
+// is none.
+func FindCCFPython(root string) string {
 	found, _ := filepath.Glob(filepath.Join(root, ".cache", "ccf-*", "bin", "python"))
 	if len(found) == 0 {
 		return ""
@@ -338,11 +340,11 @@ func (s *Service) Validate(python string, nodes ...*Node) {
 	for _, n := range nodes {
 		dirs = append(dirs, filepath.Join(n.Dir, "ledger"))
 	}
-	JudgeLedgers(s, python, dirs...)
+	ValidateLedgersWithCCF(s, python, dirs...)
 }
 
-// Unmarked checks that a node's ledger directory has no file of an unfinished recovery.
-func (s *Service) Unmarked(n *Node) {
+// WaitNoRecoveryFiles checks that a node's ledger directory has no file of an unfinished recovery.
+func (s *Service) WaitNoRecoveryFiles(n *Node) {
 	s.Helper()
 	s.retryUntilOK("no file is marked as of a recovery", func() error {
 		entries, err := os.ReadDir(filepath.Join(n.Dir, "ledger"))

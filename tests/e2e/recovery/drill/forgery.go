@@ -50,7 +50,7 @@ func (s *Service) Forge(joining ...*Node) {
 	if len(joining) > 0 {
 		forged.Maps = s.forgeRekeyRow(forged.Maps, key, joining)
 	}
-	if s.Deals {
+	if s.ForgesShares {
 		s.forgeShares(forged.Maps, key)
 	}
 	f.file = fixture.Must(snapshot.Seal(forged, nil, key))(s)
@@ -183,8 +183,8 @@ func (s *Service) Forged() snapshot.Name {
 	return s.forged.name
 }
 
-// Plant puts the forgery among the snapshots of a node.
-func (s *Service) Plant(n *Node) {
+// PlantForgery puts the forgery among the snapshots of a node.
+func (s *Service) PlantForgery(n *Node) {
 	s.Helper()
 	if s.forged == nil {
 		return
@@ -194,8 +194,8 @@ func (s *Service) Plant(n *Node) {
 	s.failOnError(os.WriteFile(filepath.Join(dir, s.forged.name.String()), s.forged.file, 0o600))
 }
 
-// Undeceived checks that a node's state does not come from the forgery.
-func (s *Service) Undeceived(n *Node) {
+// CheckForgeryIgnored checks that a node's state does not come from the forgery.
+func (s *Service) CheckForgeryIgnored(n *Node) {
 	s.Helper()
 	if s.forged == nil {
 		return

@@ -36,7 +36,7 @@ func NewMembers(t testing.TB, roles ...string) (list []*Member) {
 	t.Helper()
 	for i, role := range roles {
 		name := fmt.Sprintf("member%d", i)
-		k := fixture.Must(keys.NewMember(rand.Reader, name, keys.Days(time.Now(), 90)))(t)
+		k := fixture.Must(keys.NewMember(rand.Reader, name, keys.ValidForDays(time.Now(), 90)))(t)
 		m := newMember(t, name, k.Cert, k.Key, k.EncryptionKey)
 		m.Role = role
 		list = append(list, m)
@@ -92,13 +92,13 @@ func (s *Service) Activate(via *Node) {
 type Action = service.Action
 
 // Trust returns the action that trusts a Pending node.
-func Trust(id string) Action { return sandbox.Replacement(id, "", time.Now())[0] }
+func Trust(id string) Action { return sandbox.ReplacementActions(id, "", time.Now())[0] }
 
-// Opening returns the action that opens the service, recovered or not.
-func (s *Service) Opening() Action {
+// OpenAction returns the action that opens the service, recovered or not.
+func (s *Service) OpenAction() Action {
 	args := map[string]any{"next_service_identity": string(s.Cert)}
-	if len(s.Past) > 1 {
-		args["previous_service_identity"] = string(s.Past[len(s.Past)-2])
+	if len(s.CertHistory) > 1 {
+		args["previous_service_identity"] = string(s.CertHistory[len(s.CertHistory)-2])
 	}
 	return Action{Name: "transition_service_to_open", Args: args}
 }
@@ -231,10 +231,10 @@ func (s *Service) SubmitByScript(python string, m *Member, via *Node) string {
 	return string(out)
 }
 
-// Decide makes members open a service that recovers, which then waits for their shares.
-func (s *Service) Decide(via *Node) {
+// VoteToOpen makes members open a service that recovers, which then waits for their shares.
+func (s *Service) VoteToOpen(via *Node) {
 	s.Helper()
-	s.Pass(via, s.Opening())
+	s.Pass(via, s.OpenAction())
 	via.WaitStatus("WaitingForRecoveryShares")
 }
 
@@ -242,7 +242,7 @@ func (s *Service) Decide(via *Node) {
 // wait until the service is open.
 func (s *Service) Reopen(via *Node, with ...*Member) {
 	s.Helper()
-	s.Decide(via)
+	s.VoteToOpen(via)
 	for _, m := range with {
 		s.SubmitOwn(m, via)
 	}
@@ -262,11 +262,11 @@ func (s *Service) WaitOpen() {
 	}
 }
 
-// ReopenWith makes members submit shares until the service has enough of them, and returns how many
-// that took.
-func (s *Service) ReopenWith(via *Node) (submitted int) {
+// ReopenWithAnyShares makes members submit shares until the service has enough of them, and returns
+// how many that took.
+func (s *Service) ReopenWithAnyShares(via *Node) (submitted int) {
 	s.Helper()
-	s.Decide(via)
+	s.VoteToOpen(via)
 	active, err := s.activeMembers(via)
 	s.failOnError(err)
 	for _, m := range active {

@@ -28,7 +28,7 @@ type Node struct {
 // CopyLedger copies the ledger files of a running node.
 func (n *Node) CopyLedger(to string) {
 	n.s.Helper()
-	n.s.failOnError(cluster.Frozen(n.PID(), func() error {
+	n.s.failOnError(cluster.WhilePaused(n.PID(), func() error {
 		return os.CopyFS(to, os.DirFS(filepath.Join(n.Dir, "ledger")))
 	}))
 }
@@ -36,7 +36,7 @@ func (n *Node) CopyLedger(to string) {
 // Pause stops the node's process for a while.
 func (n *Node) Pause(d time.Duration) {
 	n.s.Helper()
-	n.s.failOnError(cluster.Frozen(n.PID(), func() error { time.Sleep(d); return nil }))
+	n.s.failOnError(cluster.WhilePaused(n.PID(), func() error { time.Sleep(d); return nil }))
 }
 
 // WaitLog waits until the log has a text.
@@ -53,8 +53,8 @@ func (n *Node) WaitLog(text string) {
 	})
 }
 
-// Refused waits for the process to end with an error, and returns its last words.
-func (n *Node) Refused() string {
+// WaitFailure waits for the process to end with an error, and returns its last words.
+func (n *Node) WaitFailure() string {
 	n.s.Helper()
 	if n.WaitEnd() == nil {
 		n.s.Errorf("%s ended as if all was well:\n%s", n.Dir, n.Log())
@@ -215,14 +215,14 @@ func (n *Node) Commit() ledger.TxID {
 	return fixture.Must(ledger.ParseTxID(v.ID))(n.s)
 }
 
-// WaitWhole waits until a node that started from a snapshot also has the files before it.
-func (n *Node) WaitWhole() {
+// WaitWholeLedger waits until a node that started from a snapshot also has the files before it.
+func (n *Node) WaitWholeLedger() {
 	n.s.Helper()
-	n.WaitFrom(1)
+	n.WaitLedgerFrom(1)
 }
 
-// WaitFrom does the same as WaitWholeLedger, for a ledger that begins later.
-func (n *Node) WaitFrom(first ledger.Seqno) {
+// WaitLedgerFrom does the same as WaitWholeLedger, for a ledger that begins later.
+func (n *Node) WaitLedgerFrom(first ledger.Seqno) {
 	n.s.Helper()
 	n.s.retryUntilOK(filepath.Base(n.Dir)+" has the whole ledger", func() error {
 		first, err := filepath.Glob(filepath.Join(n.Dir,

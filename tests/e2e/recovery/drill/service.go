@@ -20,8 +20,8 @@ import (
 	"concordat/tests/service"
 )
 
-// Limit bounds each step, also on a busy machine.
-const Limit = service.Limit
+// Timeout bounds each step, also on a busy machine.
+const Timeout = service.Timeout
 
 // Service is a service with all nodes that it ever had.
 type Service struct {
@@ -34,14 +34,15 @@ type Service struct {
 	Launcher service.Launcher
 	// Adjust, if set, changes the configuration of each node.
 	Adjust func(config map[string]any)
-	// Deals makes the forged snapshot contain shares of its own secret, sealed for the members.
-	Deals bool
-	Cert  []byte // the newest identity
-	Nodes []*Node
-	// Past are the certificates of all identities, oldest first.
-	Past    [][]byte
-	written []Write
-	forged  *forgedSnapshot // nil before the first disaster
+	// ForgesShares makes the forged snapshot contain shares of its own secret, sealed for the
+	// members.
+	ForgesShares bool
+	Cert         []byte // the newest identity
+	Nodes        []*Node
+	// CertHistory are the certificates of all identities, oldest first.
+	CertHistory [][]byte
+	written     []Write
+	forged      *forgedSnapshot // nil before the first disaster
 }
 
 // New returns a service without nodes. Its nodes run the binary, and end with the test.
@@ -63,7 +64,7 @@ func New(t testing.TB, binary, dir string, members []*Member) *Service {
 func Adopt(t testing.TB, binary, dir string, members []*Member, identity []byte) *Service {
 	t.Helper()
 	s := New(t, binary, dir, members)
-	s.Cert, s.Past = identity, [][]byte{identity}
+	s.Cert, s.CertHistory = identity, [][]byte{identity}
 	return s
 }
 
@@ -84,11 +85,11 @@ func (s *Service) File(name string) string { return filepath.Join(s.Dir, "common
 
 // CertFile returns a file with the newest identity of the service.
 func (s *Service) CertFile() string {
-	return s.writeCommonFile(fmt.Sprintf("service_cert_%d.pem", len(s.Past)-1), s.Cert)
+	return s.writeCommonFile(fmt.Sprintf("service_cert_%d.pem", len(s.CertHistory)-1), s.Cert)
 }
 
-// Learn reads the identity that a node wrote.
-func (s *Service) Learn(n *Node) {
+// ReadIdentity reads the identity that a node wrote.
+func (s *Service) ReadIdentity(n *Node) {
 	s.Helper()
 	s.retryUntilOK("the node writes the service's certificate", func() error {
 		if err := n.checkAlive(); err != nil {
@@ -104,7 +105,7 @@ func (s *Service) Learn(n *Node) {
 		s.Cert = b
 		return err
 	})
-	s.Past = append(s.Past, s.Cert)
+	s.CertHistory = append(s.CertHistory, s.Cert)
 }
 
 // permanentError is an error that will not pass by waiting.
@@ -112,7 +113,7 @@ type permanentError struct{ error }
 
 func (s *Service) retryUntilOK(what string, try func() error) {
 	s.Helper()
-	service.Until(s, what, func() error {
+	service.RetryUntil(s, what, func() error {
 		err := try()
 		if h := (permanentError{}); errors.As(err, &h) {
 			s.Fatalf("%s: %v", what, err)
@@ -147,15 +148,15 @@ func (s *Service) Found() *Node {
 			"service_configuration": map[string]any{"recovery_threshold": s.Threshold},
 			"service_subject_name":  "CN=Drill Service",
 		},
-	}, Copy{})
-	s.Learn(n)
+	}, NodeFiles{})
+	s.ReadIdentity(n)
 	n.WaitState("PartOfNetwork")
 	s.Activate(n)
 	return n
 }
 
 // Join starts a node that asks to join, and waits until the service knows it.
-func (s *Service) Join(via *Node, files Copy) *Node {
+func (s *Service) Join(via *Node, files NodeFiles) *Node {
 	s.Helper()
 	n := s.Start(map[string]any{
 		"type": "Join", "service_certificate_file": s.CertFile(),
@@ -173,7 +174,7 @@ func (s *Service) Join(via *Node, files Copy) *Node {
 }
 
 // Add starts a node that joins and takes part. Members trust it if that is needed.
-func (s *Service) Add(via *Node, files Copy) *Node {
+func (s *Service) Add(via *Node, files NodeFiles) *Node {
 	s.Helper()
 	n := s.Join(via, files)
 	if n.fetchNodeStatus(via) == "Pending" {
@@ -184,24 +185,24 @@ func (s *Service) Add(via *Node, files Copy) *Node {
 		want = st
 	}
 	n.WaitState(want)
-	s.Undeceived(n)
+	s.CheckForgeryIgnored(n)
 	return n
 }
 
 // Recover starts a node with the files of a dead service, and waits until it serves
 // the public part.
-func (s *Service) Recover(files Copy) *Node {
+func (s *Service) Recover(files NodeFiles) *Node {
 	s.Helper()
 	n := s.TryRecover(files)
-	s.Learn(n)
+	s.ReadIdentity(n)
 	n.WaitState("PartOfPublicNetwork")
-	s.Undeceived(n)
+	s.CheckForgeryIgnored(n)
 	s.failOnError(n.findID(n))
 	return n
 }
 
 // TryRecover starts such a node without waiting.
-func (s *Service) TryRecover(files Copy) *Node {
+func (s *Service) TryRecover(files NodeFiles) *Node {
 	s.Helper()
 	previous := s.CertFile()
 	if files.Identity != nil {
@@ -216,16 +217,16 @@ func (s *Service) TryRecover(files Copy) *Node {
 	}, files)
 }
 
-// Copy has the files for a new node.
-type Copy struct {
+// NodeFiles has the files for a new node.
+type NodeFiles struct {
 	Ledger, Snapshots string   // folders that are copied into the node's
 	ReadOnly          []string // folders named as read-only ledger directories
 	Identity          []byte   // the previous identity, if not the newest
 }
 
 // Files returns the files of a node, which must not run any more.
-func (n *Node) Files() Copy {
-	return Copy{
+func (n *Node) Files() NodeFiles {
+	return NodeFiles{
 		Ledger: filepath.Join(n.Dir, "ledger"), Snapshots: filepath.Join(n.Dir, "snapshots"),
 	}
 }
@@ -233,7 +234,7 @@ func (n *Node) Files() Copy {
 const rpcInterface = "primary_rpc_interface"
 
 // Start starts a process with a command of the configuration.
-func (s *Service) Start(command map[string]any, files Copy) *Node {
+func (s *Service) Start(command map[string]any, files NodeFiles) *Node {
 	s.Helper()
 	n := &Node{s: s, Dir: filepath.Join(s.Dir, fmt.Sprintf("node_%d", len(s.Nodes)))}
 	s.failOnError(os.MkdirAll(n.Dir, 0o755))
@@ -248,7 +249,7 @@ func (s *Service) Start(command map[string]any, files Copy) *Node {
 	if command["type"] == "Recover" && files.ReadOnly == nil {
 		s.failOnError(os.MkdirAll(filepath.Join(n.Dir, "ledger"), 0o755))
 	}
-	s.Plant(n)
+	s.PlantForgery(n)
 	ledgerOptions := map[string]any{"chunk_size": "20KB"}
 	if files.ReadOnly != nil {
 		ledgerOptions["read_only_directories"] = files.ReadOnly
@@ -317,8 +318,8 @@ func (s *Service) Leader() (leader *Node) {
 // counts again.
 func (s *Service) Abort() {
 	s.KillAll()
-	s.Past = s.Past[:len(s.Past)-1]
-	s.Cert = s.Past[len(s.Past)-1]
+	s.CertHistory = s.CertHistory[:len(s.CertHistory)-1]
+	s.Cert = s.CertHistory[len(s.CertHistory)-1]
 }
 
 // Fingerprint returns digests of the files in a folder, to check later that they are unchanged.
