@@ -14,7 +14,7 @@ import (
 
 // mayReadWhole are the files and folders that read nothing of a user's choice.
 var mayReadWhole = []string{
-	"tests", "tests/fixture",
+	"tests",
 	"node/deploy",              // builds images of our own programs
 	"node/attest/snp/chain.go", // embedded files
 	// files of the kernel
@@ -30,7 +30,8 @@ func TestEveryReadHasABound(t *testing.T) {
 			continue
 		}
 		for _, line := range unboundedReads(t, text) {
-			t.Errorf("%s:%d: this read has no bound: use saved.File or saved.Bounded", name, line)
+			t.Errorf("%s:%d: this read has no bound: use textfile.ReadBounded or "+
+				"textfile.ReadAllBounded", name, line)
 		}
 	}
 }

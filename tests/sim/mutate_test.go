@@ -83,7 +83,7 @@ var ruleMutations = []mutant.Bug{
 	{"the old node keeps its vote", ruleDir + "replacer.go", "c.deadRow.Status = tables.NodeRetired", "c.deadRow.RetiredCommitted = false"},
 	{"a second change before the first is committed", ruleDir + "replacement.go", "(x.tx, id, x.Committed)", "(x.tx, id, x.Committed) && len(id) == 0"},
 	{"the place of another host", ruleDir + "replacement.go", "host == newHost", "newHost != \"\"",
-		"governance/tables/successor.go", "[]string{publishedHost(raw), ", "[]string{"},
+		"governance/tables/successor.go", "publishedHost(raw), string(", "string("},
 	{"a node that is not where it says", ruleDir + "replacer.go", "AddressOf(&first.newRow)); err != nil {", "AddressOf(&first.newRow)); err != nil && first.Used == 0 {"},
 	{"code that no living node runs", ruleDir + "replacement.go", "x.isAlive(id) && x.runsSameCode(id, claims)", "x.isAlive(id)"},
 	{"keys before the change is committed", ruleDir + "join.go", "(c.tx, c.id, c.local.Committed):", "(c.tx, c.id, c.local.Committed) && c.local == nil:"},
