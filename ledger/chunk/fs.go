@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 
+	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/textfile"
 )
 
@@ -84,13 +85,7 @@ func (osFS) List(dir string) ([]string, error) {
 	return names, err
 }
 
-func (osFS) SyncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
-}
+func (osFS) SyncDir(dir string) error { return atomicfile.SyncDir(dir) }
 
 // osFile is an *os.File that syncs only data where the system can do that.
 type osFile struct{ *os.File }

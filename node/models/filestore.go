@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/chunk"
 	"concordat/ledger/sealed"
 	"concordat/node/outputs"
@@ -229,16 +230,13 @@ func (d *tempFile) Write(p []byte) (int, error) {
 // publish makes the file durable under its name, and marks it as verified.
 func (d *tempFile) publish(n sealed.Name) error {
 	s := d.files
-	if err := errors.Join(d.file.Sync(), d.file.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(d.file.Name(), s.filePath(n)); err != nil {
+	if err := atomicfile.SyncAndRename(d.file, s.filePath(n)); err != nil {
 		return err
 	}
 	info, err := os.Stat(s.filePath(n))
 	// The folder may be new itself, so its own name is made durable too, if this node may.
-	_ = chunk.OS.SyncDir(filepath.Dir(s.cfg.Dir))
-	if err = errors.Join(err, chunk.OS.SyncDir(s.cfg.Dir)); err == nil {
+	_ = atomicfile.SyncDir(filepath.Dir(s.cfg.Dir))
+	if err = errors.Join(err, atomicfile.SyncDir(s.cfg.Dir)); err == nil {
 		s.markVerified(n, info)
 	}
 	return err

@@ -12,8 +12,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 
+	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/chunk"
 )
 
@@ -71,16 +71,12 @@ func CreateReadable(dir, pattern string) (*os.File, error) {
 	return f, nil
 }
 
-// syncDir makes the names in a folder durable, where the system can. Some file systems refuse that
-// for folders, and some folders are writable but not readable.
+// syncDir makes the names in a folder durable, where the system can.
 func syncDir(fs chunk.FS, dir string) error {
-	err := fs.SyncDir(dir)
-	for _, cannot := range []error{syscall.EINVAL, errors.ErrUnsupported, os.ErrPermission} {
-		if errors.Is(err, cannot) {
-			return nil
-		}
+	if err := fs.SyncDir(dir); !atomicfile.IsDirSyncUnsupported(err) {
+		return err
 	}
-	return err
+	return nil
 }
 
 // Preserve gives a file that is about to be replaced a second name, the first free one of path.1,

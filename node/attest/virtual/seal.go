@@ -7,8 +7,8 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"path/filepath"
 
+	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest"
 )
@@ -35,28 +35,19 @@ func NewSealer(path string, random io.Reader) (*attest.KeySealer, error) {
 	return attest.NewSealer(keyFile{key}, random), nil
 }
 
-// createKeyFile writes the file under another name first, so that it never has half a key.
+// createKeyFile makes the file whole or not at all, and returns the key in it. That is the key of
+// another node of this machine, if that one was faster.
 func createKeyFile(path string, random io.Reader) ([]byte, error) {
 	key := make([]byte, keySize)
 	if _, err := io.ReadFull(random, key); err != nil {
 		return nil, err
 	}
-	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".*") // mode 0600
+	err := atomicfile.Write(path, bytes.NewReader(key),
+		atomicfile.Options{KeepExisting: true, DirSyncOptional: true})
 	if err != nil {
 		return nil, err
 	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(key)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return nil, err
-	}
-	if err := os.Link(f.Name(), path); errors.Is(err, os.ErrExist) {
-		// another node of this machine was faster
-		return textfile.ReadBounded(path, textfile.MaxTextSize)
-	} else if err != nil {
-		return nil, err
-	}
-	return key, nil
+	return textfile.ReadBounded(path, textfile.MaxTextSize)
 }
 
 // NewestKey implements attest.SealingKeys.

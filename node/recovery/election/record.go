@@ -1,6 +1,7 @@
 package election
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"concordat/ledger/chunk"
+	"concordat/ledger/base/atomicfile"
 )
 
 // RecordName is the file with this node's record. It is in the ledger directory, because it is
@@ -61,20 +62,6 @@ func (r Record) Write(dir string) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, RecordName+".")
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(b)
-	if err == nil {
-		err = f.Sync()
-	}
-	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), filepath.Join(dir, RecordName))
-	}
-	if err != nil {
-		_ = os.Remove(f.Name())
-		return err
-	}
-	return chunk.OS.SyncDir(dir)
+	return atomicfile.Write(filepath.Join(dir, RecordName), bytes.NewReader(b),
+		atomicfile.Options{})
 }

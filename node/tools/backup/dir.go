@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"concordat/ledger/chunk"
+	"concordat/ledger/base/atomicfile"
 )
 
 // Dir is a Store in a directory.
@@ -85,27 +85,14 @@ func (d Dir) writeAtomically(name string, from io.Reader) error {
 			return err
 		}
 	}
-	tmp, err := os.CreateTemp(d.objectPath(Incoming), filepath.Base(name)+"-")
+	err := atomicfile.Write(d.objectPath(name), from, atomicfile.Options{
+		TempDir: d.objectPath(Incoming), TempPattern: filepath.Base(name) + "-", Mode: 0o644,
+	})
 	if err != nil {
 		return err
 	}
-	defer os.Remove(tmp.Name()) // it does nothing after the renaming
-	_, err = io.Copy(tmp, from)
-	if err == nil {
-		err = tmp.Chmod(0o644)
-	}
-	if err == nil {
-		err = tmp.Sync()
-	}
-	if err := errors.Join(err, tmp.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(tmp.Name(), d.objectPath(name)); err != nil {
-		return err
-	}
 	// The folder may be new itself, so its own name is made durable too.
-	return errors.Join(chunk.OS.SyncDir(filepath.Dir(d.objectPath(name))),
-		chunk.OS.SyncDir(string(d)))
+	return atomicfile.SyncDir(string(d))
 }
 
 // Replace implements Store.

@@ -14,7 +14,9 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 
+	"concordat/ledger/base/atomicfile"
 	"concordat/ledger/base/textfile"
 	"concordat/node/tools/backup"
 )
@@ -51,19 +53,8 @@ func LoadMACKey(name string) ([]byte, error) {
 // createKeyFile makes the file whole or not at all. It keeps one that another process made
 // meanwhile.
 func createKeyFile(name string) error {
-	tmp, err := os.CreateTemp(filepath.Dir(name), ".key-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(tmp.Name())
-	_, err = tmp.WriteString(rand.Text() + rand.Text() + "\n")
-	if err := errors.Join(err, tmp.Sync(), tmp.Close()); err != nil {
-		return err
-	}
-	if err := os.Link(tmp.Name(), name); !errors.Is(err, os.ErrExist) {
-		return err
-	}
-	return nil
+	return atomicfile.Write(name, strings.NewReader(rand.Text()+rand.Text()+"\n"),
+		atomicfile.Options{TempPattern: ".key-", KeepExisting: true, DirSyncOptional: true})
 }
 
 // macStore writes and reads the follower's own files. The first line of each is an HMAC in hex,
