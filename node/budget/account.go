@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"concordat/ledger/base/retry"
 )
 
 // Caller tells the clients of a node apart. It is a hash of who they are.
@@ -94,10 +96,9 @@ const (
 func (l *Lease) Await(ctx context.Context, size int64) (granted bool) {
 	l.account.enqueue(l.caller)
 	defer func() { l.account.dequeue(l.caller, granted) }()
-	for backoff := minBackoff; !l.Grow(size); backoff = min(2*backoff, maxBackoff) {
-		select {
-		case <-time.After(backoff):
-		case <-ctx.Done():
+	backoff := retry.Backoff{Min: minBackoff, Max: maxBackoff}
+	for !l.Grow(size) {
+		if backoff.Sleep(ctx) != nil {
 			return false
 		}
 	}

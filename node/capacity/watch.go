@@ -20,6 +20,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"concordat/ledger/base/retry"
 )
 
 // Config has what a Monitor needs.
@@ -242,18 +244,11 @@ const (
 // AwaitFreeSpace is for a writer of state that found the disk full. It waits a while, as consensus
 // does, and reports whether to try again. Waiting costs only memory. That grows only while other
 // nodes go on.
-func (w *Monitor) AwaitFreeSpace(ctx context.Context, unwritten int64) (retry bool) {
+func (w *Monitor) AwaitFreeSpace(ctx context.Context, unwritten int64) (tryAgain bool) {
 	if unwritten > maxUnwritten {
 		return false
 	}
 	w.stalled.Add(1)
 	defer w.stalled.Add(-1)
-	timer := time.NewTimer(diskFullRetryDelay)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
+	return retry.Sleep(ctx, diskFullRetryDelay) == nil
 }

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 )
 
 // Limits of the client, on purpose above anything that the service sends.
@@ -251,7 +252,7 @@ func (c *Client) WaitCommitted(ctx context.Context, id ledger.TxID) error {
 		case "Invalid":
 			return fmt.Errorf("%s: %w", id, ErrInvalid)
 		}
-		if err := sleep(ctx, pollInterval); err != nil {
+		if err := retry.Sleep(ctx, pollInterval); err != nil {
 			return fmt.Errorf("waiting for %s to commit: %w", id, err)
 		}
 	}
@@ -280,7 +281,7 @@ func (c *Client) pollReceipt(ctx context.Context, actor string, id ledger.TxID) 
 		if !isReceiptPending(a) {
 			return nil, a.Err()
 		}
-		if err := sleep(ctx, pollInterval); err != nil {
+		if err := retry.Sleep(ctx, pollInterval); err != nil {
 			return nil, fmt.Errorf("waiting for the receipt of %s: %w", id, err)
 		}
 	}
@@ -293,15 +294,4 @@ func isReceiptPending(a *Answer) bool {
 	}
 	var e *ServiceError
 	return errors.As(a.Err(), &e) && e.Code == "TransactionPendingOrUnknown"
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-t.C:
-		return nil
-	}
 }

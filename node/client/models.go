@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"concordat/ledger/base/retry"
 )
 
 // Model is one version of a model that members voted in.
@@ -86,7 +88,7 @@ func (c *Client) UploadModel(ctx context.Context, name, digest string, file io.R
 		case ctx.Err() != nil && u.status.State != "":
 			return fmt.Errorf("the upload is at the step %q: %w", u.status.State, ctx.Err())
 		case !errors.As(err, new(transientError)) || u.status.State == "" && !isServiceError(err) ||
-			time.Since(lastProgress) > uploadStallTimeout || sleep(ctx, maxBackoff) != nil:
+			time.Since(lastProgress) > uploadStallTimeout || retry.Sleep(ctx, maxBackoff) != nil:
 			return err
 		}
 	}
@@ -128,17 +130,17 @@ func isServiceError(err error) bool { return errors.As(err, new(*ServiceError)) 
 // got further.
 func (u *modelUpload) resume(ctx context.Context) (progressed bool, err error) {
 	a, err := u.sendRequest(ctx, http.MethodGet, u.path, nil)
-	for backoff := initialBackoff; err == nil; progressed = progressed || err == nil {
+	backoff := retry.Backoff{Min: initialBackoff, Max: maxBackoff}
+	for ; err == nil; progressed = progressed || err == nil {
 		switch state := u.status.State; {
 		case state == "ready":
 			return true, u.waitCommitted(ctx, a)
 		case state == "refused" && u.starts > 0:
 			return true, fmt.Errorf("%w: %s", ErrModelRefused, u.status.Reason)
 		case state == "checking" || state == "copying":
-			if err = sleep(ctx, backoff); err == nil {
+			if err = backoff.Sleep(ctx); err == nil {
 				a, err = u.sendRequest(ctx, http.MethodGet, u.path, nil)
 			}
-			backoff = min(2*backoff, maxBackoff)
 		default:
 			a, err = u.sendPart(ctx)
 		}

@@ -14,6 +14,8 @@ import (
 	"slices"
 	"sync/atomic"
 	"time"
+
+	"concordat/ledger/base/retry"
 )
 
 // request is a request of Do, which may take several connections.
@@ -36,12 +38,14 @@ func (c *Client) Do(ctx context.Context, method, path string, header http.Header
 	body []byte) (*Answer, error) {
 	r := &request{method, path, header, body}
 	deadline := time.Now().Add(c.retryTimeout)
-	for backoff := initialBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := retry.Backoff{Min: initialBackoff, Max: maxBackoff}
+	for {
 		a, retryable, err := c.tryEachNode(ctx, r)
-		if !retryable || ctx.Err() != nil || !time.Now().Add(backoff).Before(deadline) {
+		delay := backoff.Next()
+		if !retryable || ctx.Err() != nil || !time.Now().Add(delay).Before(deadline) {
 			return a, err
 		}
-		if sleep(ctx, backoff) != nil {
+		if retry.Sleep(ctx, delay) != nil {
 			return a, err
 		}
 	}

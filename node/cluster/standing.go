@@ -153,14 +153,11 @@ const (
 // Before that, it can neither pass on writes nor report a transaction as committed. The wait has a
 // timeout, because the group may have no primary. This node can vote for one meanwhile.
 func (c *Cluster) AwaitPrimary(ctx context.Context) {
-	deadline := time.After(awaitPrimaryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, awaitPrimaryTimeout)
+	defer cancel()
 	for c.Committed().IsZero() {
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, awaitPrimaryInterval) != nil {
 			return
-		case <-deadline:
-			return
-		case <-time.After(awaitPrimaryInterval):
 		}
 	}
 }

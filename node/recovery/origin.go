@@ -8,6 +8,7 @@ import (
 
 	"concordat/consensus/channel"
 	"concordat/governance/tables"
+	"concordat/ledger/base/retry"
 	"concordat/node/attest"
 	"concordat/node/cluster/peer"
 )
@@ -81,10 +82,8 @@ func (r *Recovery) ProbeOrigin(ctx context.Context) bool {
 // PollOrigin asks again until a node knows, the service is open, or ctx ends.
 func (r *Recovery) PollOrigin(ctx context.Context) {
 	for !r.Open() && !r.ProbeOrigin(ctx) {
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, originRetryDelay) != nil {
 			return
-		case <-time.After(originRetryDelay):
 		}
 	}
 }

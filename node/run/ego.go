@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"concordat/ledger/base/retry"
 	"concordat/node/attest/device"
 	"concordat/node/capacity"
 )
@@ -23,12 +24,7 @@ func watchPIDFile(ctx context.Context, name string, stop func()) {
 	if name == "" {
 		return
 	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pidPollInterval):
-		}
+	for retry.Sleep(ctx, pidPollInterval) == nil {
 		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
 			stop()
 			return

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
 )
@@ -209,10 +210,7 @@ func (c *Chooser) fetchNewest(ctx context.Context, have, notAfter ledger.Seqno) 
 		if err == nil || attempt >= c.Attempts {
 			return nil // all nodes answered and have none, or this was the last attempt
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(c.Interval):
-		}
+		_ = retry.Sleep(ctx, c.Interval) // the loop checks ctx
 	}
 	return nil
 }

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 )
 
 // errNotOffered is returned for a snapshot that no node offers. The node that made it still waits
@@ -31,10 +31,8 @@ func (c *Chooser) Copy(ctx context.Context, at ledger.Seqno) error {
 		if attempt >= c.Attempts {
 			return err
 		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(c.Interval):
+		if err := retry.Sleep(ctx, c.Interval); err != nil {
+			return err
 		}
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/ledger/prefix"
 	"concordat/ledger/reader"
@@ -94,7 +95,7 @@ const maxPeerMismatches = 3
 // may have been replaced.
 func (c Backfill) Run(ctx context.Context) error {
 	c.suspects, c.warned = newSuspectSet(c.Dir), map[string]time.Time{}
-	backoff, began := minBackoff, time.Now()
+	backoff, began := retry.Backoff{Min: minBackoff, Max: unavailableTimeout}, time.Now()
 	for mismatches := 0; ; {
 		err := c.tryOnce(ctx)
 		bad := (*damagedFilesError)(nil)
@@ -115,14 +116,14 @@ func (c Backfill) Run(ctx context.Context) error {
 		if bad != nil && c.suspects.add(bad.paths) {
 			continue
 		}
-		delay := backoff
+		delay := backoff.Next()
 		if bad != nil {
-			c.suspects, delay = newSuspectSet(c.Dir), max(backoff,
+			c.suspects, delay = newSuspectSet(c.Dir), max(delay,
 				cooldownFactor*(time.Since(began)-c.idle))
 		}
 		c.RotateSource()
-		sleep(ctx, delay)
-		backoff, began, c.idle = min(2*backoff, unavailableTimeout), time.Now(), 0
+		_ = retry.Sleep(ctx, delay)
+		began, c.idle = time.Now(), 0
 	}
 }
 
@@ -229,15 +230,15 @@ func (b *backfillAttempt) verifyAndFetch(ctx context.Context) error {
 		return v
 	})
 	b.check.AllowPublicOnlyThrough(b.To.Last.Seqno)
-	backoff, unavailable := minBackoff, time.Duration(0)
+	backoff, unavailable := retry.Backoff{Min: minBackoff, Max: maxFetchBackoff}, time.Duration(0)
 	for next := b.From.Last.Seqno + 1; next <= b.To.Last.Seqno; next = b.check.Last().Seqno + 1 {
 		has, to := b.hasLocal(next)
 		started, idle := time.Now(), b.idle
 		if local, err := b.verifyIfPresent(ctx, has, next, to); err != nil {
 			return b.blameFiles(err)
 		} else if local {
-			if sleep(ctx, time.Since(started)); ctx.Err() != nil {
-				return ctx.Err()
+			if err := retry.Sleep(ctx, time.Since(started)); err != nil {
+				return err
 			}
 			continue
 		}
@@ -247,7 +248,8 @@ func (b *backfillAttempt) verifyAndFetch(ctx context.Context) error {
 			b.Log.Debug("no node has the ledger before the snapshot now; trying again",
 				"from", next, "err", err)
 			b.warnOfUnreadable(err)
-			lost := time.Since(started) + backoff // a silent node is asked for seconds
+			delay := backoff.Next()
+			lost := time.Since(started) + delay // a silent node is asked for seconds
 			if unavailable+lost >= unavailableTimeout && b.suspects.coversSeqno(next) {
 				// the next attempt sees whether it was replaced
 				return &damagedFilesError{cause: err}
@@ -255,9 +257,8 @@ func (b *backfillAttempt) verifyAndFetch(ctx context.Context) error {
 			if unavailable < unavailableTimeout && unavailable+lost >= unavailableTimeout {
 				b.Log.Warn("no node has the ledger from before this one's snapshot: put any other copy into a folder of ledger.read_only_directories, or the service cannot be recovered without the snapshot", "from", next)
 			}
-			sleep(ctx, backoff)
-			unavailable, b.idle, backoff = unavailable+lost, b.idle+lost, min(2*backoff,
-				maxFetchBackoff)
+			_ = retry.Sleep(ctx, delay)
+			unavailable, b.idle = unavailable+lost, b.idle+lost
 			// a gap that is half written must keep its end
 			if b.files == nil && b.wasRestored(next) {
 				b.relistAndFind(next)
@@ -274,10 +275,11 @@ func (b *backfillAttempt) verifyAndFetch(ctx context.Context) error {
 		}); err != nil {
 			return b.blameFiles(err)
 		}
-		backoff, unavailable = minBackoff, 0
+		backoff.Reset()
+		unavailable = 0
 		// It works only half of the time, because this is not urgent. Waiting for free space is no
 		// work.
-		sleep(ctx, time.Since(started)-(b.idle-idle))
+		_ = retry.Sleep(ctx, time.Since(started)-(b.idle-idle))
 	}
 	mark := b.check.Mark()
 	if mark.Last != b.To.Last || mark.Root() != (&prefix.Mark{
@@ -364,13 +366,4 @@ func (b *backfillAttempt) verifyEntry(it chunk.Item) error {
 			"of", b.To.Last.Seqno)
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-ctx.Done():
-	case <-t.C:
-	}
 }

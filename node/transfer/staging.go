@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 )
 
@@ -110,11 +111,11 @@ var errReserve = fmt.Errorf("%w beyond ledger.free_space_reserve", syscall.ENOSP
 const diskFullRetryDelay = time.Second
 
 // awaitFreeSpace delays a write to a full disk, and reports whether to repeat it.
-func (b *backfillAttempt) awaitFreeSpace(ctx context.Context, cause error) (retry bool) {
+func (b *backfillAttempt) awaitFreeSpace(ctx context.Context, cause error) (tryAgain bool) {
 	if b.shouldWarn("room") {
 		b.Log.Warn("the copy of the ledger before the snapshot waits for free space: make room, and keep the nodes that have that ledger", "err", cause)
 	}
-	sleep(ctx, diskFullRetryDelay)
+	_ = retry.Sleep(ctx, diskFullRetryDelay)
 	b.idle += diskFullRetryDelay
 	return ctx.Err() == nil
 }

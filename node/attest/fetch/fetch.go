@@ -8,6 +8,7 @@
 package fetch
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/json"
@@ -22,6 +23,8 @@ import (
 	"strings"
 	"time"
 
+	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/base/textfile"
 )
 
@@ -153,13 +156,13 @@ var errPermanent = errors.New("the server has no answer")
 // busyTimeout.
 func (f *Fetcher) fetchWithRetry(ctx context.Context, q request,
 	busyTimeout time.Duration) (a *response, err error) {
-	backoff, waited := minBackoff, time.Duration(0)
+	backoff, waited := retry.Backoff{Min: minBackoff, Max: maxBackoff}, time.Duration(0)
 	for attempt := 1; ; attempt++ {
 		a, err = f.fetchOnce(ctx, q)
 		if err == nil || errors.Is(err, errPermanent) {
 			return a, err
 		}
-		delay := backoff
+		delay := backoff.Next()
 		var busy *busyError
 		if errors.As(err, &busy) {
 			delay = busy.retryDelay(attempt)
@@ -176,7 +179,6 @@ func (f *Fetcher) fetchWithRetry(ctx context.Context, q request,
 			return nil, err
 		}
 		waited += delay
-		backoff = min(2*backoff, maxBackoff)
 	}
 }
 
@@ -184,12 +186,7 @@ func (f *Fetcher) sleep(ctx context.Context, d time.Duration) error {
 	if f.Sleep != nil {
 		return f.Sleep(ctx, d)
 	}
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
+	return retry.Sleep(ctx, d)
 }
 
 func (f *Fetcher) fetchOnce(ctx context.Context, q request) (*response, error) {
@@ -306,13 +303,6 @@ func (f *Fetcher) writeCacheFile(a *response) error {
 	if err != nil {
 		return err
 	}
-	tmp, err := os.CreateTemp(f.Dir, "new-*")
-	if err != nil {
-		return err
-	}
-	_, err = tmp.Write(text)
-	if err := errors.Join(err, tmp.Close()); err != nil {
-		return errors.Join(err, os.Remove(tmp.Name()))
-	}
-	return os.Rename(tmp.Name(), f.cachePath(a.URL))
+	return atomicfile.Write(f.cachePath(a.URL), bytes.NewReader(text),
+		atomicfile.Options{TempPattern: "new-*", DirSyncOptional: true})
 }

@@ -22,6 +22,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/cosign"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -109,7 +110,7 @@ func (c *Collector) Run(ctx context.Context, l Ledger) {
 		}
 		c.logFirstFailure(ctx, err)
 		if busy || err != nil {
-			if !sleep(ctx, wait) {
+			if retry.Sleep(ctx, wait) != nil {
 				return
 			}
 			continue
@@ -129,15 +130,6 @@ func (c *Collector) logFirstFailure(ctx context.Context, err error) {
 			"err", err)
 	}
 	c.failed = err != nil
-}
-
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
 }
 
 // runRound gathers and writes the signatures that are due, and reports whether there was any.

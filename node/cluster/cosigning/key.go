@@ -7,6 +7,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/cosign"
 	"concordat/ledger/mldsa"
 )
@@ -129,7 +130,7 @@ func (c *Collector) HandleSignRequest(ctx context.Context, request []byte) ([]by
 	for err = c.cfg.Register.CheckStatement(&requested.Statement); errors.Is(err,
 		cosign.ErrNotYetCommitted); err =
 		c.cfg.Register.CheckStatement(&requested.Statement) {
-		if !sleep(ctx, commitWaitTimeout/100) {
+		if retry.Sleep(ctx, commitWaitTimeout/100) != nil {
 			return nil, err
 		}
 	}

@@ -27,6 +27,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/ledger/base/retry"
 	"concordat/ledger/keys"
 )
 
@@ -91,10 +92,8 @@ func Run(ctx context.Context, c Config) (*Response, error) {
 		if response != nil || err != nil {
 			return response, err
 		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(c.RetryDelay):
+		if err := retry.Sleep(ctx, c.RetryDelay); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"concordat/ledger/base/retry"
 	"concordat/ledger/keys"
 )
 
@@ -47,10 +48,7 @@ func fetchNetworkInfo(ctx context.Context, c Config) ([]byte, error) {
 		if err := a.handleTransportError(ctx, err); err != nil {
 			return nil, err
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(c.RetryDelay):
-		}
+		_ = retry.Sleep(ctx, c.RetryDelay) // the loop checks ctx
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/base/retry"
 )
 
 // acceptLoop takes connections until the listener is closed.
@@ -19,7 +20,7 @@ func (m *Manager) acceptLoop(l net.Listener) {
 				return
 			}
 			m.log.Warn("accepting a connection of another node", "error", err)
-			sleep(m.ctx, acceptRetryDelay) // for example out of descriptors: it may pass
+			_ = retry.Sleep(m.ctx, acceptRetryDelay) // for example out of descriptors: it may pass
 			continue
 		}
 		leave, ok := m.gate.TryAcquire(nc.RemoteAddr())

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/base/retry"
 )
 
 // raftPeer is a node to which Raft messages are sent.
@@ -122,29 +123,19 @@ func (q *sendQueue) dropAll() {
 // connectLoop keeps the queue connected until ctx ends.
 func (q *sendQueue) connectLoop(ctx context.Context) {
 	defer q.dropAll()
-	backoff := q.m.limits.BackoffMin
+	backoff := retry.Backoff{Min: q.m.limits.BackoffMin, Max: q.m.limits.BackoffMax}
 	for ctx.Err() == nil {
 		lasted, err := q.dialAndSend(ctx)
 		if ctx.Err() != nil {
 			return
 		}
 		if lasted >= backoffResetAfter {
-			backoff = q.m.limits.BackoffMin
+			backoff.Reset()
 		}
 		q.logDisconnect(err)
 		q.dropAll()
 		q.reportUnreachable()
-		sleep(ctx, time.Duration((0.5+q.m.cfg.Jitter()/2)*float64(backoff)))
-		backoff = min(2*backoff, q.m.limits.BackoffMax)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-	case <-ctx.Done():
+		_ = retry.Sleep(ctx, time.Duration((0.5+q.m.cfg.Jitter()/2)*float64(backoff.Next())))
 	}
 }
 

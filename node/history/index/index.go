@@ -26,6 +26,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/store"
 )
 
@@ -258,12 +259,8 @@ func (x *Index) Run(ctx context.Context) {
 			}
 			continue
 		}
-		timer := time.NewTimer(delay)
-		select {
-		case <-ctx.Done():
-			timer.Stop()
+		if retry.Sleep(ctx, delay) != nil {
 			return
-		case <-timer.C:
 		}
 	}
 }

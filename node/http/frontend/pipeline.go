@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/refusal"
 )
 
@@ -75,14 +76,7 @@ func (c *Context) waitBackoff() bool {
 	if c.totalBackoff += d; c.totalBackoff > maxTotalBackoff {
 		return false
 	}
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return true
-	case <-c.Ctx.Done():
-		return false
-	}
+	return retry.Sleep(c.Ctx, d) == nil
 }
 
 // runPipeline takes the steps of a request in CCF's order (docs/spec/http.md, Paths). Errors that

@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"concordat/governance/recovery"
+	"concordat/ledger/base/retry"
 	"concordat/node/recovery/lineage"
 )
 
@@ -126,10 +126,8 @@ func (v *Vote) AwaitVetoes(ctx context.Context) {
 		if len(safe) == len(v.Others) {
 			return
 		}
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, slowPollInterval) != nil {
 			return
-		case <-time.After(slowPollInterval):
 		}
 	}
 }

@@ -31,6 +31,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/node/recovery/lineage"
 )
 
@@ -172,10 +173,7 @@ func (v *Vote) Run(ctx context.Context) (Candidate, error) {
 			v.reportWaiting(&r)
 			delay = max(delay, slowPollInterval)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(delay):
-		}
+		_ = retry.Sleep(ctx, delay) // the loop checks ctx
 	}
 }
 

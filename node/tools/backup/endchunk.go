@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 )
 
 const (
@@ -46,7 +47,7 @@ func (r *Remote) EndChunk(ctx context.Context) error {
 		if r.OnWait != nil {
 			r.OnWait(delay)
 		}
-		if err := sleep(ctx, delay); err != nil {
+		if err := retry.Sleep(ctx, delay); err != nil {
 			return err
 		}
 	}
@@ -58,17 +59,8 @@ func (r *Remote) awaitChunkCommitted(ctx context.Context, seqno ledger.Seqno) er
 		if _, err := r.Chunk(ctx, seqno); !errors.Is(err, ErrNotFound) {
 			return err
 		}
-		if err := sleep(ctx, endPollInterval); err != nil {
+		if err := retry.Sleep(ctx, endPollInterval); err != nil {
 			return err
 		}
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/node/client"
 )
 
@@ -62,7 +63,7 @@ func (r *Remote) fetchEntriesFromFiles(ctx context.Context, from ledger.Seqno,
 		return nil, err
 	}
 	if at.atEnd {
-		if err := sleep(ctx, prefixDelay); err != nil {
+		if err := retry.Sleep(ctx, prefixDelay); err != nil {
 			return nil, err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/retry"
 	"concordat/node/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/manifest"
@@ -137,10 +138,8 @@ func stopByPIDFile(ctx context.Context, name string) error {
 		return err
 	}
 	for !outputs.TryLock(f) {
-		select {
-		case <-ctx.Done():
+		if retry.Sleep(ctx, stopPollInterval) != nil {
 			return fmt.Errorf("the node with PID %s has not stopped: if it does not run under EGo, send it SIGTERM", text)
-		case <-time.After(stopPollInterval):
 		}
 	}
 	return nil

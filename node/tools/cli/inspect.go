@@ -13,6 +13,7 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
@@ -199,10 +200,8 @@ func rerunWithRetry(ctx context.Context, o dev.Options, ledgers [][]string,
 		if time.Now().After(deadline) {
 			return nil, cmdutil.NotReady(last)
 		}
-		select {
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		case <-time.After(inspectInterval):
+		if err := retry.Sleep(ctx, inspectInterval); err != nil {
+			return nil, err
 		}
 	}
 }

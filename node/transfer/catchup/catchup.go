@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
@@ -402,9 +403,4 @@ func (r *syncer) finish() (*Result, error) {
 	return &Result{Origin: o, Files: r.files, Startup: r.start}, nil
 }
 
-func sleepBeforeRetry(ctx context.Context) {
-	select {
-	case <-ctx.Done():
-	case <-time.After(retryDelay):
-	}
-}
+func sleepBeforeRetry(ctx context.Context) { _ = retry.Sleep(ctx, retryDelay) }

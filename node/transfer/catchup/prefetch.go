@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
 	"concordat/node/snapshots"
 )
@@ -50,10 +51,7 @@ func (p *Prefetch) Run(ctx context.Context) {
 		if f.files != nil {
 			p.Report(ctx, f.files.Next()-1)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(prefetchInterval):
-		}
+		_ = retry.Sleep(ctx, prefetchInterval) // the loop checks ctx
 	}
 }
 
