@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 )
@@ -54,7 +55,7 @@ func decodeArgs(v jsondoc.Value) Args {
 func describeStep(name string, args Args, d *Directory) Step {
 	a := Find(name)
 	if a == nil {
-		return Step{name, truncateText(name, maxTitleBytes),
+		return Step{name, escape.Truncate(name, maxTitleBytes),
 			"An action that the default constitution does not have, with " + args.clippedJSON("") +
 				": read the service's constitution."}
 	}
@@ -150,7 +151,7 @@ func (a *Action) formatArg(name string, args Args, d *Directory, brief bool) str
 		s = args.clippedJSON(name)
 	}
 	if brief {
-		return truncateText(s, maxTitleBytes)
+		return escape.Truncate(s, maxTitleBytes)
 	}
 	return s
 }
@@ -177,7 +178,7 @@ func shortID(id string) string {
 	if len(id) <= shortDigits {
 		return id
 	}
-	return truncateText(id, shortDigits)
+	return escape.Truncate(id, shortDigits)
 }
 
 func (v Args) clippedText(name string) string {
@@ -188,7 +189,7 @@ func (v Args) clippedText(name string) string {
 // Clip returns the beginning of a long text, and its length.
 func Clip(s string) string {
 	if len(s) > maxArgBytes {
-		s = fmt.Sprintf("%s (%d bytes)", truncateText(s, maxArgBytes), len(s))
+		s = fmt.Sprintf("%s (%d bytes)", escape.Truncate(s, maxArgBytes), len(s))
 	}
 	return s
 }
@@ -216,7 +217,7 @@ func (v Args) describeCert(name string, brief bool) string {
 	case err != nil:
 		return "a certificate that cannot be read"
 	case brief:
-		return strings.TrimSpace(truncateText(cert.Subject.CommonName, maxTitleBytes) + " " +
+		return strings.TrimSpace(escape.Truncate(cert.Subject.CommonName, maxTitleBytes) + " " +
 			shortID(keys.CertID(cert.Raw)))
 	}
 	more := ""
@@ -226,14 +227,6 @@ func (v Args) describeCert(name string, brief bool) string {
 	return fmt.Sprintf("the certificate of %s (id %s, valid until %s%s)",
 		Clip(cert.Subject.String()), keys.CertID(cert.Raw),
 		cert.NotAfter.UTC().Format(time.DateOnly), more)
-}
-
-// truncateText shortens a text to n bytes, and marks that.
-func truncateText(s string, n int) string {
-	if len(s) > n {
-		s = strings.ToValidUTF8(s[:n], "") + "…"
-	}
-	return s
 }
 
 // validityTemplate is the part of a sentence about new certificates.
@@ -269,14 +262,8 @@ func describeSetApp(v Args) string {
 	metadata, _ := b["metadata"].(map[string]any)
 	endpoints, _ := metadata["endpoints"].(map[string]any)
 	return fmt.Sprintf("Replaces the application by one of %s, which answers on %s.",
-		pluralize(len(modules), "module"), pluralize(len(endpoints), "path"))
-}
-
-func pluralize(n int, of string) string {
-	if n == 1 {
-		return "1 " + of
-	}
-	return fmt.Sprintf("%d %ss", n, of)
+		escape.Plural(len(modules), "module", "modules"),
+		escape.Plural(len(endpoints), "path", "paths"))
 }
 
 func describeSetConfiguration(v Args) string {

@@ -39,7 +39,7 @@ var simpleName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@:-]*$`)
 // FormatName returns a name that a stranger chose, for use in a sentence: short, on one line, and
 // in quotes unless it is one plain word.
 func FormatName(name string) string {
-	if name = truncateText(name, maxTitleBytes); simpleName.MatchString(name) {
+	if name = escape.Truncate(name, maxTitleBytes); simpleName.MatchString(name) {
 		return escape.Line(name)
 	}
 	return escape.Line(strconv.Quote(name))

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"concordat/ledger/base/escape"
 )
 
 // modelName is the field that both actions about models have.
@@ -36,9 +38,9 @@ func checkModel(v Args) (field, why string) {
 
 func describeSetModel(v Args) string {
 	s := fmt.Sprintf("Lets the service run the file with the SHA-256 %s (%s bytes) as model %s, under the licence %s. %s",
-		truncateText(v.clippedText("digest"), idDigits),
-		truncateText(v.clippedJSON("size"), maxTitleBytes),
-		truncateText(v.clippedText("name"), idDigits), v.clippedJSON("licence"),
+		escape.Truncate(v.clippedText("digest"), idDigits),
+		escape.Truncate(v.clippedJSON("size"), maxTitleBytes),
+		escape.Truncate(v.clippedText("name"), idDigits), v.clippedJSON("licence"),
 		describeModelCallers(v))
 	if v["executor"] == "concordat-onnx/1" {
 		s += " It is run by the older executor concordat-onnx/1, which answers some models wrongly."
@@ -73,8 +75,8 @@ func describeModelCallers(v Args) string {
 	}
 	if v["token_issuer"] != nil {
 		list = append(list, "bearers of tokens of "+
-			truncateText(v.clippedText("token_issuer"), 2*maxTitleBytes)+
-			" for "+truncateText(v.clippedText("token_audience"), 2*maxTitleBytes))
+			escape.Truncate(v.clippedText("token_issuer"), 2*maxTitleBytes)+
+			" for "+escape.Truncate(v.clippedText("token_audience"), 2*maxTitleBytes))
 	}
 	if v["app"] == true {
 		list = append(list, "the application")

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
@@ -41,12 +40,7 @@ func printableLine(s string) string {
 }
 
 // truncateText shortens s to at most n bytes, at a character, and marks the cut.
-func truncateText(s string, n int) string {
-	for n > 0 && !utf8.RuneStart(s[n]) {
-		n--
-	}
-	return s[:n] + "…"
-}
+func truncateText(s string, n int) string { return escape.Prefix(s, n) + "…" }
 
 func firstLine(s string) string {
 	line, _, _ := strings.Cut(s, "\n")

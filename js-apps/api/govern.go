@@ -12,6 +12,7 @@ import (
 
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 )
 
 // Names that only governance scripts see.
@@ -470,9 +471,4 @@ func checkConstitution(i *runtime.Isolate, text string) string {
 	return ""
 }
 
-func formatArgCount(n int32) string {
-	if n == 1 {
-		return "1 arg"
-	}
-	return itoa(int(n)) + " args"
-}
+func formatArgCount(n int32) string { return escape.Plural(int(n), "arg", "args") }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"concordat/js-apps/runtime"
+	"concordat/ledger/base/escape"
 )
 
 // Names of the request and the response.
@@ -435,7 +436,7 @@ func (it *interpreter) describeException(e runtime.Value) *Details {
 	defer i.Free(e)
 	d := &Details{}
 	if !i.IsError(e) {
-		d.Reason = truncateExceptionText(it.formatThrownValue(e))
+		d.Reason = escape.Truncate(it.formatThrownValue(e), maxExceptionTextBytes)
 		return d
 	}
 	text, ok := toText(i, e)
@@ -443,7 +444,7 @@ func (it *interpreter) describeException(e runtime.Value) *Details {
 		i.DropException()
 		text = ""
 	}
-	d.Reason = truncateExceptionText(text)
+	d.Reason = escape.Truncate(text, maxExceptionTextBytes)
 	stack := i.Get(e, nameStack)
 	defer i.Free(stack)
 	if stack.IsException() {
@@ -457,7 +458,7 @@ func (it *interpreter) describeException(e runtime.Value) *Details {
 	if !ok {
 		i.DropException()
 	}
-	trace = truncateExceptionText(trace)
+	trace = escape.Truncate(trace, maxExceptionTextBytes)
 	d.Trace = &trace
 	return d
 }
@@ -466,13 +467,6 @@ func (it *interpreter) describeException(e runtime.Value) *Details {
 // and those of ballots are stored with the proposal. So a member's exception cannot make a proposal
 // too large to be decided.
 const maxExceptionTextBytes = 16 << 10
-
-func truncateExceptionText(s string) string {
-	if len(s) <= maxExceptionTextBytes {
-		return s
-	}
-	return strings.ToValidUTF8(s[:maxExceptionTextBytes], "") + "…"
-}
 
 // formatThrownValue returns the text of a thrown value that is not an error: JSON for objects.
 func (it *interpreter) formatThrownValue(v runtime.Value) string {

@@ -3,7 +3,6 @@ package diff
 import (
 	"fmt"
 	"strings"
-	"unicode/utf8"
 
 	"concordat/ledger/base/escape"
 )
@@ -154,9 +153,5 @@ func TruncateName(line string) string {
 	if len(line) <= MaxWidth {
 		return line
 	}
-	cut := MaxWidth
-	for cut > 0 && !utf8.RuneStart(line[cut]) {
-		cut--
-	}
-	return fmt.Sprintf("%s… (%d bytes)", line[:cut], len(line))
+	return fmt.Sprintf("%s… (%d bytes)", escape.Prefix(line, MaxWidth), len(line))
 }

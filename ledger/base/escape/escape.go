@@ -1,6 +1,7 @@
 // Package escape makes untrusted text safe to show, in a terminal and on a page. Members
 // choose their names, proposals and data. Such text must not steer a terminal, look like further
-// lines of the program, or turn the direction in which the rest is read.
+// lines of the program, or turn the direction in which the rest is read. The package also
+// shortens texts and forms plurals for messages.
 package escape
 
 import (

@@ -67,12 +67,7 @@ func markWhitespace(run string, first, last bool) string {
 	return run
 }
 
-func countMarker(n int, of string) string {
-	if n != 1 {
-		of += "s"
-	}
-	return fmt.Sprintf("⟨%d %s⟩", n, of)
-}
+func countMarker(n int, of string) string { return "⟨" + Plural(n, of, of+"s") + "⟩" }
 
 // isConfusable reports whether a character that prints could be taken for something else: the start
 // of a marker, an accent that is drawn over code, punctuation of code, or a letter of a similar

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"concordat/governance/jwtkeys"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 )
 
@@ -117,8 +118,5 @@ const (
 func truncateForLog(s string) string { return truncate(s, maxLoggedText) }
 
 func truncate(s string, limit int) string {
-	if len(s) > limit {
-		s = s[:limit] + "…"
-	}
-	return strings.ToValidUTF8(s, "")
+	return strings.ToValidUTF8(escape.Truncate(s, limit), "")
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"concordat/governance"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/http/frontend"
 )
@@ -66,8 +67,8 @@ func (h *Handlers) withErrorLog(handler handlerFunc) handlerFunc {
 			return err
 		}
 		if suppressed, ok := h.errorLog.allowLine(time.Now()); ok {
-			text := fmt.Sprintf("%s %s: %d %s: %s", c.Req.Method, truncate(c.Local, maxPath),
-				refused.Status, refused.Code, truncate(refused.Message, maxReason))
+			text := fmt.Sprintf("%s %s: %d %s: %s", c.Req.Method, escape.Truncate(c.Local, maxPath),
+				refused.Status, refused.Code, escape.Truncate(refused.Message, maxReason))
 			if suppressed > 0 {
 				text += fmt.Sprintf(" (%d more errors before it were not logged)", suppressed)
 			}
@@ -84,14 +85,6 @@ const (
 	maxReason             = 2000
 	maxErrorLogsPerSecond = 20
 )
-
-// truncate cuts a text between two characters.
-func truncate(s string, limit int) string {
-	if len(s) <= limit {
-		return s
-	}
-	return strings.ToValidUTF8(s[:limit], "") + "…"
-}
 
 // errorLogLimiter counts the lines of the current second, and the suppressed ones.
 type errorLogLimiter struct {

@@ -75,8 +75,8 @@ func formatRow(table string, row []byte) string {
 func safeText(s string, limit int, visible func(string) string) (shown string, whole bool) {
 	binary, cut := !utf8.ValidString(s), ""
 	if n := limit; len(s) > n {
-		for !binary && !utf8.RuneStart(s[n]) {
-			n--
+		if !binary {
+			n = len(escape.Prefix(s, limit))
 		}
 		s, cut = s[:n], fmt.Sprintf("… (%d bytes)", len(s))
 	}

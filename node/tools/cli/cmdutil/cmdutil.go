@@ -225,11 +225,3 @@ func ShortID(id string) string {
 	}
 	return id[:8] + "…"
 }
-
-// Plural returns a count with the matching form of its noun: "1 file", "2 files".
-func Plural(n uint64, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
-}

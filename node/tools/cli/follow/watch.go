@@ -96,7 +96,7 @@ func (a app) printStatus(dir string, maxAge time.Duration) error {
 	has := func(is func(alert.Kind) bool) bool {
 		return slices.ContainsFunc(s.Alerts, func(a alert.Alert) bool { return is(a.Kind) })
 	}
-	errAlerts := errors.New("the follower has " + cmdutil.Plural(uint64(len(s.Alerts)), "alert", "alerts"))
+	errAlerts := errors.New("the follower has " + escape.Plural(len(s.Alerts), "alert", "alerts"))
 	switch {
 	case has(alert.Kind.IsCritical):
 		return cmdutil.Refused(errAlerts)
@@ -140,7 +140,7 @@ func (a app) acknowledgeDiscrepancies(dir, transaction string) error {
 	}
 	return a.Print(found, func(w io.Writer) {
 		fmt.Fprintf(w, "acknowledged %s, up to %s: the alert ends at the follower's next step\n",
-			cmdutil.Plural(uint64(found.Count), "discrepancy", "discrepancies"), id)
+			escape.Plural(found.Count, "discrepancy", "discrepancies"), id)
 	})
 }
 
@@ -149,7 +149,7 @@ func writeStatus(w io.Writer, s *follow.Status) {
 		fmt.Fprintln(w, escape.Line(fmt.Sprintf(format, args...)))
 	}
 	line("verified up to %s, remembered up to %s, %s to go", cmp.Or(s.Verified, "nothing"),
-		cmp.Or(s.Remembered, "nothing"), cmdutil.Plural(s.Lag, "transaction", "transactions"))
+		cmp.Or(s.Remembered, "nothing"), escape.Plural(s.Lag, "transaction", "transactions"))
 	if s.Recorded > 0 {
 		line("your root of %d is recorded on the ledger", s.Recorded)
 	}
@@ -163,7 +163,7 @@ func writeStatus(w io.Writer, s *follow.Status) {
 		line("ALERT %s, since %s: %s", a.Kind, a.Since.Format(time.RFC3339), a.Text)
 	}
 	if d := s.Discrepancies; d != nil {
-		line("%s, the newest in %s", cmdutil.Plural(uint64(d.Count), "discrepancy", "discrepancies"), d.Last)
+		line("%s, the newest in %s", escape.Plural(d.Count, "discrepancy", "discrepancies"), d.Last)
 	}
 	if len(s.Alerts) == 0 {
 		line("no alerts")

@@ -209,14 +209,14 @@ func writeCopy(w io.Writer, c *recoveryplan.Copy) {
 	if c.Dropped > 0 && c.Usable {
 		fmt.Fprintf(w,
 			"  dropped: %s after the last signature, which no client was told are committed\n",
-			cmdutil.Plural(c.Dropped, "entry", "entries"))
+			escape.Plural(c.Dropped, "entry", "entries"))
 	}
 	if c.Torn != "" {
 		fmt.Fprintf(w, "  dropped: half an entry that was being written (%s)\n", c.Torn)
 	}
 	if len(c.Unfinished) > 0 {
 		fmt.Fprintf(w, "  set aside: %s of a recovery that did not end: %s\n",
-			cmdutil.Plural(uint64(len(c.Unfinished)), "file", "files"),
+			escape.Plural(len(c.Unfinished), "file", "files"),
 			strings.Join(c.Unfinished, ", "))
 	}
 	if d := c.Divergence; d != nil && d.Here != d.Best {
@@ -255,7 +255,7 @@ func describeCopy(c *recoveryplan.Copy) string {
 		return "as good as the best copy"
 	case c.Relation == recoveryplan.Behind:
 		return fmt.Sprintf("good, but it lacks %s of the best copy",
-			cmdutil.Plural(c.Missing, "transaction", "transactions"))
+			escape.Plural(c.Missing, "transaction", "transactions"))
 	case c.Relation == recoveryplan.Diverged:
 		return "another history than the best copy's"
 	}
@@ -307,5 +307,5 @@ func formatRecoveryCount(n uint64) string {
 	if n == 0 {
 		return "never recovered"
 	}
-	return "recovered " + cmdutil.Plural(n, "time", "times")
+	return "recovered " + escape.Plural(n, "time", "times")
 }
