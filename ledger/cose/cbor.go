@@ -6,6 +6,8 @@
 // of Concordat demand. Reading takes any order, and is strict and bounded: definite lengths only,
 // no duplicate labels, nothing after the end.
 //
+// The CBOR reader and the Append functions also serve the evidence extension of certificates.
+//
 // The package is pure: times and randomness are arguments.
 package cose
 
@@ -42,13 +44,13 @@ var ErrMalformed = errors.New("malformed COSE message")
 
 // Major types of CBOR, RFC 8949 section 3.1.
 const (
-	majorUint  = 0
-	majorNeg   = 1
-	majorBytes = 2
-	majorText  = 3
-	majorArray = 4
-	majorMap   = 5
-	majorTag   = 6
+	MajorUint  = 0
+	MajorNeg   = 1
+	MajorBytes = 2
+	MajorText  = 3
+	MajorArray = 4
+	MajorMap   = 5
+	MajorTag   = 6
 )
 
 // Single-byte values.
@@ -73,8 +75,8 @@ var strictDecoder = func() cbor.DecMode {
 	return mode
 }()
 
-// appendHead writes the head of a data item in its shortest form.
-func appendHead(dst []byte, major byte, n uint64) []byte {
+// AppendHead writes the head of a data item in its shortest form.
+func AppendHead(dst []byte, major byte, n uint64) []byte {
 	major <<= 5
 	switch {
 	case n < 24:
@@ -91,17 +93,19 @@ func appendHead(dst []byte, major byte, n uint64) []byte {
 
 func appendInt(dst []byte, n int64) []byte {
 	if n < 0 {
-		return appendHead(dst, majorNeg, uint64(-1-n))
+		return AppendHead(dst, MajorNeg, uint64(-1-n))
 	}
-	return appendHead(dst, majorUint, uint64(n))
+	return AppendHead(dst, MajorUint, uint64(n))
 }
 
-func appendBytes(dst, b []byte) []byte {
-	return append(appendHead(dst, majorBytes, uint64(len(b))), b...)
+// AppendBytes writes a byte string.
+func AppendBytes(dst, b []byte) []byte {
+	return append(AppendHead(dst, MajorBytes, uint64(len(b))), b...)
 }
 
-func appendText(dst []byte, s string) []byte {
-	return append(appendHead(dst, majorText, uint64(len(s))), s...)
+// AppendText writes a text string.
+func AppendText(dst []byte, s string) []byte {
+	return append(AppendHead(dst, MajorText, uint64(len(s))), s...)
 }
 
 // mapOrder is the order in which the entries of a map are written.
@@ -117,18 +121,21 @@ func (o mapOrder) appendMap(dst []byte, entries ...[]byte) []byte {
 	if o == deterministic {
 		slices.SortFunc(entries, bytes.Compare)
 	}
-	return append(appendHead(dst, majorMap, uint64(len(entries))), slices.Concat(entries...)...)
+	return append(AppendHead(dst, MajorMap, uint64(len(entries))), slices.Concat(entries...)...)
 }
 
-// cborReader walks over the items of a definite-length structure whose shape is known. After the
-// first mismatch it stays in error.
-type cborReader struct {
+// CBORReader walks over the items of a definite-length structure whose shape is known. After the
+// first mismatch it stays in error. It accepts heads that are longer than they need to be.
+type CBORReader struct {
 	b      []byte
 	failed bool
 }
 
+// NewCBORReader returns a reader at the start of b.
+func NewCBORReader(b []byte) *CBORReader { return &CBORReader{b: b} }
+
 // readHead reads one head. Indefinite lengths and reserved values are refused.
-func (c *cborReader) readHead() (major byte, n uint64) {
+func (c *CBORReader) readHead() (major byte, n uint64) {
 	if c.failed || len(c.b) == 0 {
 		c.failed = true
 		return 0, 0
@@ -150,21 +157,21 @@ func (c *cborReader) readHead() (major byte, n uint64) {
 	return major, binary.BigEndian.Uint64(word[:])
 }
 
-// expectMajor reads a head of the given major type and returns its argument.
-func (c *cborReader) expectMajor(major byte) uint64 {
+// ExpectMajor reads a head of the given major type and returns its argument.
+func (c *CBORReader) ExpectMajor(major byte) uint64 {
 	got, n := c.readHead()
 	c.failed = c.failed || got != major
 	return n
 }
 
-// expectHead reads a head that must have this type and argument.
-func (c *cborReader) expectHead(major byte, n uint64) {
-	if c.expectMajor(major) != n {
+// ExpectHead reads a head that must have this type and argument.
+func (c *CBORReader) ExpectHead(major byte, n uint64) {
+	if c.ExpectMajor(major) != n {
 		c.failed = true
 	}
 }
 
-func (c *cborReader) readN(n uint64) []byte {
+func (c *CBORReader) readN(n uint64) []byte {
 	if c.failed || n > uint64(len(c.b)) {
 		c.failed = true
 		return nil
@@ -174,12 +181,14 @@ func (c *cborReader) readN(n uint64) []byte {
 	return out
 }
 
-func (c *cborReader) readByteString() []byte { return c.readN(c.expectMajor(majorBytes)) }
+// ReadByteString reads a byte string. The result is a part of the input.
+func (c *CBORReader) ReadByteString() []byte { return c.readN(c.ExpectMajor(MajorBytes)) }
 
-func (c *cborReader) readTextString() string { return string(c.readN(c.expectMajor(majorText))) }
+// ReadTextString reads a text string. It does not check that the text is UTF-8.
+func (c *CBORReader) ReadTextString() string { return string(c.readN(c.ExpectMajor(MajorText))) }
 
-func (c *cborReader) readFixedBytes(dst []byte) {
-	if b := c.readByteString(); len(b) == len(dst) {
+func (c *CBORReader) readFixedBytes(dst []byte) {
+	if b := c.ReadByteString(); len(b) == len(dst) {
 		copy(dst, b)
 	} else {
 		c.failed = true
@@ -187,7 +196,7 @@ func (c *cborReader) readFixedBytes(dst []byte) {
 }
 
 // readRawItem reads one well-formed item of any shape, within the limits.
-func (c *cborReader) readRawItem() []byte {
+func (c *CBORReader) readRawItem() []byte {
 	if c.failed {
 		return nil
 	}
@@ -203,4 +212,4 @@ func (c *cborReader) readRawItem() []byte {
 }
 
 // finishedCleanly reports whether everything was as expected and nothing is left.
-func (c *cborReader) finishedCleanly() bool { return !c.failed && len(c.b) == 0 }
+func (c *CBORReader) finishedCleanly() bool { return !c.failed && len(c.b) == 0 }

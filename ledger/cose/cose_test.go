@@ -221,7 +221,7 @@ func TestMalformedMessages(t *testing.T) {
 		t.Fatal("accepted with a byte too many")
 	}
 	s := fixture.Must(ParseSign1(good))(t)
-	s.Protected = appendHead(nil, majorMap, 2)
+	s.Protected = AppendHead(nil, MajorMap, 2)
 	s.Protected = append(s.Protected, 1, 0x26, 1, 0x26)
 	if _, err := ParseSign1(s.Marshal()); err == nil {
 		t.Fatal("a label given twice is accepted")

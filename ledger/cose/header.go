@@ -131,18 +131,18 @@ func (h Header) Uint(label any) (n uint64, ok bool) { return n, h.decodeInteger(
 
 // Text returns a text.
 func (h Header) Text(label any) (s string, ok bool) {
-	return s, h.decodeMajor(label, majorText, &s)
+	return s, h.decodeMajor(label, MajorText, &s)
 }
 
 // Bytes returns a byte string.
 func (h Header) Bytes(label any) (b []byte, ok bool) {
-	return b, h.decodeMajor(label, majorBytes, &b)
+	return b, h.decodeMajor(label, MajorBytes, &b)
 }
 
 // Map returns a nested map.
 func (h Header) Map(label any) (Header, bool) {
 	raw, ok := h.items[label]
-	if !ok || len(raw) == 0 || raw[0]>>5 != majorMap {
+	if !ok || len(raw) == 0 || raw[0]>>5 != MajorMap {
 		return Header{}, false
 	}
 	m, err := parseHeader(raw)
@@ -154,7 +154,7 @@ func (h Header) Raw(label any) []byte { return h.items[label] }
 
 func (h Header) decodeInteger(label, into any) bool {
 	raw, ok := h.items[label]
-	return ok && len(raw) > 0 && raw[0]>>5 <= majorNeg && strictDecoder.Unmarshal(raw, into) == nil
+	return ok && len(raw) > 0 && raw[0]>>5 <= MajorNeg && strictDecoder.Unmarshal(raw, into) == nil
 }
 
 func (h Header) decodeMajor(label any, major byte, into any) bool {

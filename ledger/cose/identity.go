@@ -28,16 +28,16 @@ func SignIdentity(random io.Reader, key *keys.PrivateKey, id Identity) ([]byte, 
 }
 
 func (id *Identity) encodeProtected(alg int64, o mapOrder) []byte {
-	epoch := [][]byte{appendText(appendText(nil, labelEpochStart), id.Start.String())}
+	epoch := [][]byte{AppendText(AppendText(nil, labelEpochStart), id.Start.String())}
 	if !id.End.IsZero() {
-		epoch = append(epoch, appendText(appendText(nil, labelEpochEnd), id.End.String()),
-			appendBytes(appendText(nil, labelEpochRoot), id.EndRoot[:]))
+		epoch = append(epoch, AppendText(AppendText(nil, labelEpochEnd), id.End.String()),
+			AppendBytes(AppendText(nil, labelEpochRoot), id.EndRoot[:]))
 	}
 	return o.appendMap(nil,
 		appendInt(appendInt(nil, labelAlg), alg),
 		o.appendMap(appendInt(nil, labelClaims),
-			appendHead(appendInt(nil, claimIssuedAt), majorUint, id.IssuedAt)),
-		o.appendMap(appendText(nil, labelCCF), epoch...))
+			AppendHead(appendInt(nil, claimIssuedAt), MajorUint, id.IssuedAt)),
+		o.appendMap(AppendText(nil, labelCCF), epoch...))
 }
 
 // ParseIdentity reads an identity endorsement.

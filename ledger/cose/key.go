@@ -21,9 +21,9 @@ var keyCurves = map[int64]elliptic.Curve{1: elliptic.P256(), 2: elliptic.P384(),
 // ParseKeySet reads a COSE_KeySet or one COSE_Key. It skips keys of other types and curves than
 // those of services.
 func ParseKeySet(b []byte) (list []*ecdsa.PublicKey, err error) {
-	c, n := &cborReader{b: b}, uint64(1)
-	if len(b) > 0 && b[0]>>5 == majorArray {
-		n = c.expectMajor(majorArray)
+	c, n := NewCBORReader(b), uint64(1)
+	if len(b) > 0 && b[0]>>5 == MajorArray {
+		n = c.ExpectMajor(MajorArray)
 	}
 	for i := range min(n, maxElements) {
 		m, err := parseHeader(c.readRawItem())

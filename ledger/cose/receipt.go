@@ -28,32 +28,32 @@ const (
 // Marshal writes the proof as CCF does.
 func (p *Proof) Marshal() []byte {
 	b := make([]byte, 0, 96+len(p.CommitEvidence)+36*len(p.Path))
-	b = appendHead(b, majorMap, 2)
-	b = appendHead(appendInt(b, proofLeaf), majorArray, 3)
-	b = appendBytes(b, p.WriteSetDigest[:])
-	b = appendText(b, p.CommitEvidence)
-	b = appendBytes(b, p.Claims[:])
-	b = appendHead(appendInt(b, proofPath), majorArray, uint64(len(p.Path)))
+	b = AppendHead(b, MajorMap, 2)
+	b = AppendHead(appendInt(b, proofLeaf), MajorArray, 3)
+	b = AppendBytes(b, p.WriteSetDigest[:])
+	b = AppendText(b, p.CommitEvidence)
+	b = AppendBytes(b, p.Claims[:])
+	b = AppendHead(appendInt(b, proofPath), MajorArray, uint64(len(p.Path)))
 	for i := range p.Path {
-		b = appendHead(b, majorArray, 2)
+		b = AppendHead(b, MajorArray, 2)
 		if p.Path[i].Left {
 			b = append(b, simpleTrue)
 		} else {
 			b = append(b, simpleFalse)
 		}
-		b = appendBytes(b, p.Path[i].Hash[:])
+		b = AppendBytes(b, p.Path[i].Hash[:])
 	}
 	return b
 }
 
 // ParseProof reads a proof. Its two parts may be in either order.
 func ParseProof(b []byte) (*Proof, error) {
-	c := &cborReader{b: b}
+	c := NewCBORReader(b)
 	p := &Proof{}
-	c.expectHead(majorMap, 2)
-	first := c.expectMajor(majorUint)
+	c.ExpectHead(MajorMap, 2)
+	first := c.ExpectMajor(MajorUint)
 	c.readProofPart(p, first)
-	second := c.expectMajor(majorUint)
+	second := c.ExpectMajor(MajorUint)
 	c.readProofPart(p, second)
 	if !c.finishedCleanly() || first == second {
 		return nil, fmt.Errorf("%w: not an inclusion proof of a CCF ledger", ErrMalformed)
@@ -61,19 +61,19 @@ func ParseProof(b []byte) (*Proof, error) {
 	return p, nil
 }
 
-func (c *cborReader) readProofPart(p *Proof, label uint64) {
+func (c *CBORReader) readProofPart(p *Proof, label uint64) {
 	switch label {
 	case proofLeaf:
-		c.expectHead(majorArray, 3)
+		c.ExpectHead(MajorArray, 3)
 		c.readFixedBytes(p.WriteSetDigest[:])
-		p.CommitEvidence = c.readTextString()
+		p.CommitEvidence = c.ReadTextString()
 		c.readFixedBytes(p.Claims[:])
 		if n := len(p.CommitEvidence); n == 0 || n > MaxEvidence ||
 			!utf8.ValidString(p.CommitEvidence) {
 			c.failed = true
 		}
 	case proofPath:
-		n := c.expectMajor(majorArray)
+		n := c.ExpectMajor(MajorArray)
 		if c.failed || n == 0 || n > MaxPath {
 			c.failed = true
 			return
@@ -87,8 +87,8 @@ func (c *cborReader) readProofPart(p *Proof, label uint64) {
 	}
 }
 
-func (c *cborReader) readProofStep(s *merkle.Step) {
-	c.expectHead(majorArray, 2)
+func (c *CBORReader) readProofStep(s *merkle.Step) {
+	c.ExpectHead(MajorArray, 2)
 	switch b := c.readN(1); {
 	case c.failed:
 	case b[0] == simpleTrue:
@@ -121,10 +121,10 @@ func BuildReceipt(signature []byte, proof []byte) ([]byte, error) {
 	if !s.Detached {
 		return nil, fmt.Errorf("%w: a ledger signature has a detached payload", ErrMalformed)
 	}
-	u := appendHead(nil, majorMap, 1)
-	u = appendHead(appendInt(u, labelVDP), majorMap, 1)
-	u = appendHead(appendInt(u, labelInclusion), majorArray, 1)
-	s.Unprotected = appendBytes(u, proof)
+	u := AppendHead(nil, MajorMap, 1)
+	u = AppendHead(appendInt(u, labelVDP), MajorMap, 1)
+	u = AppendHead(appendInt(u, labelInclusion), MajorArray, 1)
+	s.Unprotected = AppendBytes(u, proof)
 	return s.Marshal(), nil
 }
 
@@ -143,13 +143,13 @@ func ParseReceipt(b []byte) (*Receipt, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: a receipt without proofs (label 396)", ErrMalformed)
 	}
-	c := &cborReader{b: proofs.Raw(labelInclusion)}
-	n := c.expectMajor(majorArray)
+	c := NewCBORReader(proofs.Raw(labelInclusion))
+	n := c.ExpectMajor(MajorArray)
 	if c.failed || n == 0 || n > MaxProofs {
 		return nil, fmt.Errorf("%w: a receipt without inclusion proofs", ErrMalformed)
 	}
 	for range n {
-		p, err := ParseProof(c.readByteString())
+		p, err := ParseProof(c.ReadByteString())
 		if err != nil {
 			return nil, err
 		}

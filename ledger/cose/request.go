@@ -100,7 +100,7 @@ func ParseUser(b []byte) (*Request, error) { return parseRequest(b, false) }
 
 // parseRequest checks a message in CCF's order, so that the first error is the same.
 func parseRequest(b []byte, gov bool) (*Request, error) {
-	c := &cborReader{b: b}
+	c := NewCBORReader(b)
 	tag, length, ok := c.readTagsAndArray()
 	if !ok {
 		return nil, &DecodeError{"Failed to parse COSE_Sign1 outer array"}
@@ -113,7 +113,7 @@ func parseRequest(b []byte, gov bool) (*Request, error) {
 	if c.failed {
 		return nil, headerError(codeHitEnd)
 	}
-	if major != majorBytes {
+	if major != MajorBytes {
 		return nil, headerError(codeWrongType)
 	}
 	if r.Protected = c.readN(n); c.failed {
@@ -129,15 +129,15 @@ func parseRequest(b []byte, gov bool) (*Request, error) {
 }
 
 // readTagsAndArray reads the tags and the array head. It returns the tag nearest to the array.
-func (c *cborReader) readTagsAndArray() (tag, length uint64, ok bool) {
+func (c *CBORReader) readTagsAndArray() (tag, length uint64, ok bool) {
 	for range maxTagsBeforeArray {
 		major, n := c.readHead()
 		switch {
 		case c.failed:
 			return 0, 0, false
-		case major == majorArray:
+		case major == MajorArray:
 			return tag, n, true
-		case major != majorTag:
+		case major != MajorTag:
 			return 0, 0, false
 		}
 		tag = n
@@ -147,18 +147,18 @@ func (c *cborReader) readTagsAndArray() (tag, length uint64, ok bool) {
 
 // parseBody reads the unprotected header, which is ignored, the payload and the signature. It
 // accepts a payload of another type, which Verify then refuses.
-func (r *Request) parseBody(c *cborReader, length uint64) bool {
+func (r *Request) parseBody(c *CBORReader, length uint64) bool {
 	c.readRawItem()
 	if c.failed || len(c.b) == 0 || length < 4 {
 		return false
 	}
-	if r.attached = c.b[0]>>5 == majorBytes; r.attached {
-		r.Payload = c.readByteString()
+	if r.attached = c.b[0]>>5 == MajorBytes; r.attached {
+		r.Payload = c.ReadByteString()
 	} else {
 		r.detached = c.b[0] == simpleNull
 		c.readRawItem()
 	}
-	r.Signature = c.readByteString()
+	r.Signature = c.ReadByteString()
 	for range min(length-4, maxElements) {
 		c.readRawItem()
 	}
@@ -211,10 +211,10 @@ func (r *Request) parseProtected(gov bool) error {
 }
 
 func parseRequestHeader(b []byte) (Header, error) {
-	if len(b) == 0 || len(b) == 1 && b[0] == majorMap<<5 {
+	if len(b) == 0 || len(b) == 1 && b[0] == MajorMap<<5 {
 		return Header{}, headerError(codeEmptyHeader)
 	}
-	if b[0]>>5 != majorMap {
+	if b[0]>>5 != MajorMap {
 		return Header{}, headerError(codeWrongType)
 	}
 	var duplicate *cbor.DupMapKeyError
@@ -305,7 +305,7 @@ func PrepareGov(alg int64, h RequestHeader, payload []byte) (protected, digest [
 // FinishGov assembles a request from a signature made elsewhere.
 func FinishGov(protected, payload, signature []byte) []byte {
 	s := &Sign1{
-		Protected: protected, Unprotected: []byte{majorMap << 5}, Payload: payload,
+		Protected: protected, Unprotected: []byte{MajorMap << 5}, Payload: payload,
 		Signature: signature,
 	}
 	return s.Marshal()
@@ -326,18 +326,18 @@ func (h RequestHeader) encodeProtected(alg int64, gov bool) ([]byte, error) {
 	var rest []byte
 	if h.Type != "" {
 		items++
-		rest = appendText(appendText(rest, typ), h.Type)
+		rest = AppendText(AppendText(rest, typ), h.Type)
 	}
 	if gov || h.CreatedAt != 0 {
 		items++
-		rest = appendHead(appendText(rest, created), majorUint, h.CreatedAt)
+		rest = AppendHead(AppendText(rest, created), MajorUint, h.CreatedAt)
 	}
 	if h.ProposalID != "" {
 		items++
-		rest = appendText(appendText(rest, labelGovProposalID), h.ProposalID)
+		rest = AppendText(AppendText(rest, labelGovProposalID), h.ProposalID)
 	}
-	b := appendHead(nil, majorMap, items)
+	b := AppendHead(nil, MajorMap, items)
 	b = appendInt(appendInt(b, labelAlg), alg)
-	b = appendBytes(appendInt(b, labelKid), []byte(h.Kid))
+	b = AppendBytes(appendInt(b, labelKid), []byte(h.Kid))
 	return append(b, rest...), nil
 }

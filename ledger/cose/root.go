@@ -45,14 +45,14 @@ func UnixSeconds(t time.Time) uint64 { return uint64(max(t.Unix(), 0)) }
 func (h RootHeader) encodeProtected(o mapOrder) []byte {
 	return o.appendMap(nil,
 		appendInt(appendInt(nil, labelAlg), h.Alg),
-		appendBytes(appendInt(nil, labelKid), []byte(h.Kid)),
+		AppendBytes(appendInt(nil, labelKid), []byte(h.Kid)),
 		appendInt(appendInt(nil, labelVDS), vdsCCFLedgerHash),
 		o.appendMap(appendInt(nil, labelClaims),
-			appendHead(appendInt(nil, claimIssuedAt), majorUint, h.IssuedAt),
-			appendText(appendInt(nil, claimIssuer), h.Issuer),
-			appendText(appendInt(nil, claimSubject), h.Subject)),
-		o.appendMap(appendText(nil, labelCCF),
-			appendText(appendText(nil, labelTxID), h.TxID.String())))
+			AppendHead(appendInt(nil, claimIssuedAt), MajorUint, h.IssuedAt),
+			AppendText(appendInt(nil, claimIssuer), h.Issuer),
+			AppendText(appendInt(nil, claimSubject), h.Subject)),
+		o.appendMap(AppendText(nil, labelCCF),
+			AppendText(AppendText(nil, labelTxID), h.TxID.String())))
 }
 
 // ParseRoot reads a ledger signature. It accepts headers in any order.

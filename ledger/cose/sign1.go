@@ -31,17 +31,17 @@ func ParseSign1(b []byte) (*Sign1, error) {
 		return nil, fmt.Errorf("%w: %d bytes are more than the limit of %d", ErrMalformed,
 			len(b), MaxMessage)
 	}
-	c := &cborReader{b: b}
-	c.expectHead(majorTag, tagSign1)
-	c.expectHead(majorArray, 4)
-	s := &Sign1{Protected: c.readByteString(), Unprotected: c.readRawItem()}
+	c := NewCBORReader(b)
+	c.ExpectHead(MajorTag, tagSign1)
+	c.ExpectHead(MajorArray, 4)
+	s := &Sign1{Protected: c.ReadByteString(), Unprotected: c.readRawItem()}
 	if !c.failed && len(c.b) > 0 && c.b[0] == simpleNull {
 		c.b, s.Detached = c.b[1:], true
 	} else {
-		s.Payload = c.readByteString()
+		s.Payload = c.ReadByteString()
 	}
-	s.Signature = c.readByteString()
-	if !c.finishedCleanly() || len(s.Unprotected) == 0 || s.Unprotected[0]>>5 != majorMap {
+	s.Signature = c.ReadByteString()
+	if !c.finishedCleanly() || len(s.Unprotected) == 0 || s.Unprotected[0]>>5 != MajorMap {
 		return nil, fmt.Errorf("%w: not a tagged COSE_Sign1", ErrMalformed)
 	}
 	var err error
@@ -55,23 +55,23 @@ func ParseSign1(b []byte) (*Sign1, error) {
 // Marshal writes the message with the shortest heads.
 func (s *Sign1) Marshal() []byte {
 	b := make([]byte, 0, len(s.Protected)+len(s.Unprotected)+len(s.Payload)+len(s.Signature)+24)
-	b = appendHead(b, majorTag, tagSign1)
-	b = appendHead(b, majorArray, 4)
-	b = appendBytes(b, s.Protected)
+	b = AppendHead(b, MajorTag, tagSign1)
+	b = AppendHead(b, MajorArray, 4)
+	b = AppendBytes(b, s.Protected)
 	b = append(b, s.Unprotected...)
 	if s.Detached {
 		b = append(b, simpleNull)
 	} else {
-		b = appendBytes(b, s.Payload)
+		b = AppendBytes(b, s.Payload)
 	}
-	return appendBytes(b, s.Signature)
+	return AppendBytes(b, s.Signature)
 }
 
 // hasKnownEncoding reports whether message is s with the shortest heads, no unprotected header, and
 // the given protected header in one of the two orders.
 func (s *Sign1) hasKnownEncoding(message []byte, protected func(mapOrder) []byte) bool {
 	bare := *s
-	bare.Unprotected = []byte{majorMap << 5}
+	bare.Unprotected = []byte{MajorMap << 5}
 	return bytes.Equal(bare.Marshal(), message) && (bytes.Equal(s.Protected, protected(asListed)) ||
 		bytes.Equal(s.Protected, protected(deterministic)))
 }
@@ -116,11 +116,11 @@ func verifySignature(alg int64, key *keys.Verifier, protected, payload, signatur
 // toBeSigned returns the Sig_structure of RFC 9052 section 4.4, with no external data.
 func toBeSigned(protected, payload []byte) []byte {
 	b := make([]byte, 0, len(protected)+len(payload)+32)
-	b = appendHead(b, majorArray, 4)
-	b = appendText(b, "Signature1")
-	b = appendBytes(b, protected)
-	b = appendBytes(b, nil)
-	return appendBytes(b, payload)
+	b = AppendHead(b, MajorArray, 4)
+	b = AppendText(b, "Signature1")
+	b = AppendBytes(b, protected)
+	b = AppendBytes(b, nil)
+	return AppendBytes(b, payload)
 }
 
 // ToBeSigned returns the digest to sign, for signers that keep their key elsewhere.
@@ -141,7 +141,7 @@ func signMessage(random io.Reader, key *keys.PrivateKey, s *Sign1, payload []byt
 	if s.Signature, err = key.SignRaw(random, digest); err != nil {
 		return nil, err
 	}
-	s.Unprotected = []byte{majorMap << 5}
+	s.Unprotected = []byte{MajorMap << 5}
 	if !s.Detached {
 		s.Payload = payload
 	}

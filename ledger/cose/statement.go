@@ -26,25 +26,25 @@ type TransparentStatement struct {
 // bytes that are no COSE_Sign1 with label 394. The protected header is the issuer's business, and
 // is not read.
 func ParseTransparent(b []byte) (*TransparentStatement, error) {
-	c := &cborReader{b: b}
-	c.expectHead(majorTag, tagSign1)
-	c.expectHead(majorArray, 4)
-	c.readByteString()
+	c := NewCBORReader(b)
+	c.ExpectHead(MajorTag, tagSign1)
+	c.ExpectHead(MajorArray, 4)
+	c.ReadByteString()
 	before := b[:len(b)-len(c.b)]
 	unprotected, err := parseHeader(c.readRawItem())
 	if c.failed || err != nil || !unprotected.Has(labelReceipts) {
 		return nil, nil
 	}
 	t := &TransparentStatement{
-		Statement: slices.Concat(before, []byte{majorMap << 5}, c.b),
+		Statement: slices.Concat(before, []byte{MajorMap << 5}, c.b),
 		Unproven:  unprotected.Len() > 1,
 	}
 	c.readRawItem()
-	if c.readByteString(); !c.finishedCleanly() {
+	if c.ReadByteString(); !c.finishedCleanly() {
 		return nil, fmt.Errorf("%w: the statement is not a whole COSE_Sign1", ErrMalformed)
 	}
-	c = &cborReader{b: unprotected.Raw(labelReceipts)}
-	n := c.expectMajor(majorArray)
+	c = NewCBORReader(unprotected.Raw(labelReceipts))
+	n := c.ExpectMajor(MajorArray)
 	if c.failed || n == 0 || n > maxReceipts {
 		return nil, fmt.Errorf("%w: label 394 is not a list of 1 to %d receipts",
 			ErrMalformed, maxReceipts)
@@ -52,7 +52,7 @@ func ParseTransparent(b []byte) (*TransparentStatement, error) {
 	for range n {
 		item := c.readRawItem()
 		// early services did not wrap
-		if wrapped := (&cborReader{b: item}).readByteString(); wrapped != nil {
+		if wrapped := NewCBORReader(item).ReadByteString(); wrapped != nil {
 			item = wrapped
 		}
 		t.Receipts = append(t.Receipts, item)

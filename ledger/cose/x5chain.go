@@ -42,8 +42,8 @@ func (h Header) Chain() ([][]byte, error) {
 	}
 	chain := make([][]byte, len(raw))
 	for i, item := range raw {
-		c := &cborReader{b: item}
-		if chain[i] = c.readByteString(); !c.finishedCleanly() {
+		c := NewCBORReader(item)
+		if chain[i] = c.ReadByteString(); !c.finishedCleanly() {
 			return nil, fmt.Errorf("%w: x5chain has a certificate that cannot be read",
 				ErrMalformed)
 		}

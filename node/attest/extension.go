@@ -1,10 +1,12 @@
 package attest
 
 import (
-	"encoding/binary"
+	"bytes"
 	"errors"
 	"fmt"
 	"unicode/utf8"
+
+	"concordat/ledger/cose"
 )
 
 // The evidence extension of a certificate is CBOR (RFC 8949), in the one encoding that section
@@ -31,15 +33,8 @@ const (
 	labelUVM          = 3
 )
 
-// Major types of CBOR.
-const (
-	majorUint  = 0
-	majorBytes = 2
-	majorText  = 3
-	majorArray = 4
-	majorMap   = 5
-	majorTag   = 6
-)
+// maxPairs is the size of a map with all labels.
+const maxPairs = 3
 
 // ErrExtension means that the bytes are not an evidence extension.
 var ErrExtension = errors.New("malformed evidence extension")
@@ -61,14 +56,16 @@ func MarshalExtension(e *Evidence) ([]byte, error) {
 			pairs++
 		}
 	}
-	out := appendHead(appendHead(nil, majorTag, extensionTag), majorMap, pairs)
-	out = appendHead(appendHead(out, majorUint, labelEvidence), majorArray, 2)
-	out = append(appendHead(out, majorText, uint64(len(e.Format))), e.Format...)
-	out = append(appendHead(out, majorBytes, uint64(len(e.Quote))), e.Quote...)
+	out := cose.AppendHead(nil, cose.MajorTag, extensionTag)
+	out = cose.AppendHead(out, cose.MajorMap, pairs)
+	out = cose.AppendHead(out, cose.MajorUint, labelEvidence)
+	out = cose.AppendHead(out, cose.MajorArray, 2)
+	out = cose.AppendText(out, string(e.Format))
+	out = cose.AppendBytes(out, e.Quote)
 	for _, o := range optional {
 		if len(o.value) > 0 {
-			out = appendHead(out, majorUint, o.label)
-			out = append(appendHead(out, majorBytes, uint64(len(o.value))), o.value...)
+			out = cose.AppendHead(out, cose.MajorUint, o.label)
+			out = cose.AppendBytes(out, o.value)
 		}
 	}
 	if len(out) > MaxExtension {
@@ -83,94 +80,31 @@ func ParseExtension(ext []byte) (*Evidence, error) {
 	if len(ext) > MaxExtension {
 		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrExtension, len(ext), MaxExtension)
 	}
-	c := &cborCursor{b: ext}
-	c.expectHead(majorTag, extensionTag)
-	pairs := c.readHead(majorMap)
-	c.expectHead(majorUint, labelEvidence)
-	c.expectHead(majorArray, 2)
-	e := &Evidence{Format: Format(c.readBytes(c.readHead(majorText)))}
-	e.Quote = append([]byte(nil), c.readBytes(c.readHead(majorBytes))...)
-	last := uint64(labelEvidence)
-	for i := uint64(1); i < pairs && !c.failed; i++ {
-		label := c.readHead(majorUint)
-		value := append([]byte(nil), c.readBytes(c.readHead(majorBytes))...)
-		c.failed = c.failed || label <= last || len(value) == 0
-		last = label
-		switch label {
-		case labelEndorsements:
-			e.Endorsements = value
-		case labelUVM:
-			e.UVMEndorsements = value
-		default:
-			c.failed = true
-		}
-	}
-	if c.failed || len(c.b) != 0 || pairs == 0 || e.Format == "" || len(e.Format) > maxFormat ||
-		!utf8.ValidString(string(e.Format)) || len(e.Quote) == 0 {
+	// This one comparison refuses all that is malformed, out of order or not in its shortest form.
+	e := decodeExtension(ext)
+	if canonical, err := MarshalExtension(e); err != nil || !bytes.Equal(canonical, ext) {
 		return nil, ErrExtension
 	}
 	return e, nil
 }
 
-// appendHead writes the head of an item in its shortest form.
-func appendHead(dst []byte, major byte, n uint64) []byte {
-	major <<= 5
-	switch {
-	case n < 24:
-		return append(dst, major|byte(n))
-	case n < 1<<8:
-		return append(dst, major|24, byte(n))
-	case n < 1<<16:
-		return binary.BigEndian.AppendUint16(append(dst, major|25), uint16(n))
+// decodeExtension returns the evidence in a well-formed extension, and any evidence for other
+// input.
+func decodeExtension(ext []byte) *Evidence {
+	c := cose.NewCBORReader(ext)
+	c.ExpectHead(cose.MajorTag, extensionTag)
+	pairs := c.ExpectMajor(cose.MajorMap)
+	c.ExpectHead(cose.MajorUint, labelEvidence)
+	c.ExpectHead(cose.MajorArray, 2)
+	e := &Evidence{Format: Format(c.ReadTextString())}
+	e.Quote = bytes.Clone(c.ReadByteString())
+	for i := uint64(1); i < min(pairs, maxPairs); i++ {
+		switch c.ExpectMajor(cose.MajorUint) {
+		case labelEndorsements:
+			e.Endorsements = bytes.Clone(c.ReadByteString())
+		case labelUVM:
+			e.UVMEndorsements = bytes.Clone(c.ReadByteString())
+		}
 	}
-	return binary.BigEndian.AppendUint32(append(dst, major|26), uint32(n)) // all numbers here fit
-}
-
-// cborCursor reads items of known types. After the first mismatch it stays failed.
-type cborCursor struct {
-	b      []byte
-	failed bool
-}
-
-// readHead reads a head of this major type, shortest form only, and returns its
-// argument.
-func (c *cborCursor) readHead(major byte) uint64 {
-	if c.failed || len(c.b) == 0 || c.b[0]>>5 != major {
-		c.failed = true
-		return 0
-	}
-	low, width := c.b[0]&0x1f, 0
-	switch {
-	case low < 24:
-		c.b = c.b[1:]
-		return uint64(low)
-	case low <= 26:
-		width = 1 << (low - 24)
-	}
-	if width == 0 || len(c.b) < 1+width {
-		c.failed = true
-		return 0
-	}
-	var word [8]byte
-	copy(word[8-width:], c.b[1:1+width])
-	n := binary.BigEndian.Uint64(word[:])
-	c.failed = len(appendHead(nil, major, n)) != 1+width
-	c.b = c.b[1+width:]
-	return n
-}
-
-func (c *cborCursor) expectHead(major byte, n uint64) {
-	if c.readHead(major) != n {
-		c.failed = true
-	}
-}
-
-func (c *cborCursor) readBytes(n uint64) []byte {
-	if c.failed || n > uint64(len(c.b)) {
-		c.failed = true
-		return nil
-	}
-	out := c.b[:n:n]
-	c.b = c.b[n:]
-	return out
+	return e
 }

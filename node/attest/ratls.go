@@ -8,6 +8,8 @@ import (
 	"encoding/binary"
 	"encoding/pem"
 	"fmt"
+
+	"concordat/ledger/cose"
 )
 
 // Evidence also goes into certificates in forms that other clients verify during the TLS handshake,
@@ -47,8 +49,8 @@ func ClientExtensions(p Provider, own *Evidence, spki []byte) ([]pkix.Extension,
 	if err != nil {
 		return nil, fmt.Errorf("evidence for clients of other makes: %w", err)
 	}
-	value := appendHead(appendHead(nil, majorTag, tag), majorArray, 2)
-	value = appendBytes(appendBytes(value, stripOEHeader(e.Quote)), claims)
+	value := cose.AppendHead(cose.AppendHead(nil, cose.MajorTag, tag), cose.MajorArray, 2)
+	value = cose.AppendBytes(cose.AppendBytes(value, stripOEHeader(e.Quote)), claims)
 	list := []pkix.Extension{{Id: oidInterop, Value: value}}
 	if own.Format == FormatSGX {
 		if e, err = p.Attest(openEnclaveReportData(spki)); err != nil {
@@ -69,13 +71,10 @@ func openEnclaveReportData(spki []byte) ReportData {
 func interopClaims(spki []byte) []byte {
 	const name = "pubkey-hash"
 	digest := sha256.Sum256(spki)
-	entry := appendBytes(appendHead(appendHead(nil, majorArray, 2), majorUint, sha256ID), digest[:])
-	out := append(appendHead(appendHead(nil, majorMap, 1), majorText, uint64(len(name))), name...)
-	return appendBytes(out, entry)
-}
-
-func appendBytes(dst, b []byte) []byte {
-	return append(appendHead(dst, majorBytes, uint64(len(b))), b...)
+	entry := cose.AppendHead(nil, cose.MajorArray, 2)
+	entry = cose.AppendBytes(cose.AppendHead(entry, cose.MajorUint, sha256ID), digest[:])
+	out := cose.AppendText(cose.AppendHead(nil, cose.MajorMap, 1), name)
+	return cose.AppendBytes(out, entry)
 }
 
 // Open Enclave's header of a remote report: version 1, type 2, size of the quote.
