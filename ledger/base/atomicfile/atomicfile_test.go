@@ -44,7 +44,8 @@ func TestFailedWriteLeavesOnlyTheOldFile(t *testing.T) {
 func TestFailedRenameRemovesTheTemporaryFile(t *testing.T) {
 	dir := t.TempDir()
 	fixture.Check(t, os.Mkdir(filepath.Join(dir, "folder"), 0o755))
-	fixture.Fails(t, Write(filepath.Join(dir, "folder"), strings.NewReader("new"), Options{}), "rename")
+	err := Write(filepath.Join(dir, "folder"), strings.NewReader("new"), Options{})
+	fixture.Fails(t, err, "rename")
 	fixture.Equal(t, len(fixture.Must(os.ReadDir(dir))(t)), 1, "files in the folder")
 }
 
