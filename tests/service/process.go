@@ -7,18 +7,16 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
-	"time"
 
+	"concordat/node/tools/nodeproc"
 	"concordat/tests/fixture"
 )
 
 // Process is a node that a test configures itself.
 type Process struct {
-	t      testing.TB
-	Dir    string
-	cmd    *exec.Cmd
-	exited chan struct{} // closed when the process has ended; err is set before
-	err    error
+	t    testing.TB
+	Dir  string
+	proc *nodeproc.Process
 }
 
 // Config returns the configuration of a node with this command, on loopback.
@@ -34,7 +32,7 @@ func Config(command map[string]any) map[string]any {
 			"iPAddress:127.0.0.1", "dNSName:localhost",
 		}, "initial_validity_days": 90},
 		"output_files": map[string]any{
-			"pid_file": "node.pid", "rpc_addresses_file": "rpc_addresses.json",
+			"pid_file": "node.pid", "rpc_addresses_file": nodeproc.AddressesFile,
 		},
 	}
 }
@@ -57,73 +55,57 @@ func LaunchWith(t testing.TB, launch Launcher, dir string, config map[string]any
 	auditAtEnd(t)
 	text := fixture.Must(json.MarshalIndent(config, "", "  "))(t)
 	fixture.Check(t, os.MkdirAll(dir, 0o755))
-	fixture.Check(t, os.WriteFile(filepath.Join(dir, "config.json"), text, 0o644))
-	log := fixture.Must(os.Create(filepath.Join(dir, "node.log")))(t)
-	defer log.Close() // the process has its own
-	p := &Process{
-		t: t, Dir: dir, cmd: fixture.Must(launch(dir, "--config", "config.json"))(t),
-		exited: make(chan struct{}),
-	}
-	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, log, log
-	fixture.Check(t, p.cmd.Start())
-	go func() { // ends with the process
-		p.err = p.cmd.Wait()
-		close(p.exited)
-	}()
+	fixture.Check(t, os.WriteFile(filepath.Join(dir, nodeproc.ConfigFile), text, 0o644))
+	cmd := fixture.Must(launch(dir, "--config", nodeproc.ConfigFile))(t)
+	p := &Process{t: t, Dir: dir, proc: nodeproc.New(cmd, dir)}
+	fixture.Check(t, p.proc.Start())
 	t.Cleanup(func() {
 		p.Kill()
 		if t.Failed() {
-			t.Logf("%s (%v) says:\n%s", filepath.Base(dir), p.cmd.ProcessState, p.Log())
+			t.Logf("%s (%v) says:\n%s", filepath.Base(dir), cmd.ProcessState, p.Log())
 		}
 	})
 	return p
 }
 
 // PID returns the process id.
-func (p *Process) PID() int { return p.cmd.Process.Pid }
+func (p *Process) PID() int { return p.proc.PID() }
 
 // Log returns the node's log.
 func (p *Process) Log() string {
 	p.t.Helper()
-	return string(fixture.File(p.t, p.Dir, "node.log"))
+	return string(fixture.File(p.t, p.Dir, nodeproc.LogFile))
 }
 
 // Signal sends a signal to the process.
 func (p *Process) Signal(s syscall.Signal) {
 	p.t.Helper()
-	fixture.Check(p.t, p.cmd.Process.Signal(s))
+	fixture.Check(p.t, p.proc.Signal(s))
 }
 
 // Kill ends the process as a power cut does.
-func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill()
-	<-p.exited
-}
+func (p *Process) Kill() { p.proc.Kill() }
 
 // Ended reports whether the process has ended, and how.
 func (p *Process) Ended() (bool, error) {
-	select {
-	case <-p.exited:
-		return true, p.err
-	default:
+	if p.proc.Alive() {
 		return false, nil
 	}
+	return true, p.proc.Err()
 }
 
 // WaitEnd waits until the process has ended, and returns how.
 func (p *Process) WaitEnd() error {
 	p.t.Helper()
-	select {
-	case <-p.exited:
-	case <-time.After(Timeout):
+	if !p.proc.WaitExit(Timeout) {
 		p.t.Fatalf("%s goes on:\n%s", p.Dir, p.Log())
 	}
-	return p.err
+	return p.proc.Err()
 }
 
 // Stop asks the process to end, and checks that it ends well.
 func (p *Process) Stop() {
 	p.t.Helper()
-	_ = p.cmd.Process.Signal(syscall.SIGTERM)
+	_ = p.proc.Signal(syscall.SIGTERM)
 	fixture.NoError(p.t, p.WaitEnd(), p.Dir, "ended badly")
 }

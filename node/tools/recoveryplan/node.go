@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/node/client"
+	"concordat/node/tools/nodeproc"
 )
 
 const (
@@ -31,9 +31,8 @@ const (
 
 // nodeProcess is the process that recovers the copy.
 type nodeProcess struct {
-	dir    string
-	cmd    *exec.Cmd
-	exited chan struct{} // closed when the process has ended
+	dir  string
+	proc *nodeproc.Process
 	*client.Client
 }
 
@@ -118,14 +117,14 @@ func (r *rehearsalRun) prepareNodeDir() error {
 		// Only a virtual node may read the copy where it is, outside its own folder.
 		"attestation": map[string]any{"platform": "Virtual"},
 		"output_files": map[string]any{
-			"pid_file": "node.pid", "rpc_addresses_file": "rpc_addresses.json",
+			"pid_file": "node.pid", "rpc_addresses_file": nodeproc.AddressesFile,
 		},
 		"jwt": map[string]any{"key_refresh_interval": "1000h"}, // contacts no token issuer
 	}, "", "  ")
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(r.Sandbox, "config.json"), text, 0o600)
+	return os.WriteFile(filepath.Join(r.Sandbox, nodeproc.ConfigFile), text, 0o600)
 }
 
 // copyUncommitted copies the files that are not committed, because a recovery cuts and renames
@@ -157,31 +156,19 @@ func copyUncommitted(from, to string) error {
 }
 
 func startNode(binary, dir string) (*nodeProcess, error) {
-	log, err := os.Create(filepath.Join(dir, "node.log"))
-	if err != nil {
-		return nil, err
-	}
-	defer log.Close() // the process has its own handle
-	n := &nodeProcess{
-		dir: dir, exited: make(chan struct{}),
-		cmd: exec.Command(binary, "node", "--config", "config.json"),
-	}
-	n.cmd.Dir, n.cmd.Stdout, n.cmd.Stderr = dir, log, log
+	cmd := nodeproc.Command(binary)
 	// Such variables would override the configuration file. They may name the folders of a node
 	// that runs on this machine.
-	n.cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
 		return strings.HasPrefix(v, "CONCORDAT_")
 	})
 	// With a process group of its own, the node gets no interrupt from the terminal. The rehearsal
 	// gets it, and ends the node.
-	n.cmd.SysProcAttr = newProcessGroup()
-	if err := n.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("starting the node: %w", err)
+	nodeproc.SetOwnGroup(cmd)
+	n := &nodeProcess{dir: dir, proc: nodeproc.New(cmd, dir)}
+	if err := n.proc.Start(); err != nil {
+		return nil, err
 	}
-	go func() { // ends with the process
-		_ = n.cmd.Wait()
-		close(n.exited)
-	}()
 	return n, nil
 }
 
@@ -189,38 +176,27 @@ func (n *nodeProcess) stop() error {
 	if n.Client != nil {
 		n.Close()
 	}
-	_ = n.cmd.Process.Signal(syscall.SIGTERM)
-	select {
-	case <-n.exited:
-		return nil
-	case <-time.After(stopTimeout):
-		_ = n.cmd.Process.Kill()
-		<-n.exited
+	_ = n.proc.Signal(syscall.SIGTERM)
+	if !n.proc.WaitExit(stopTimeout) {
+		n.proc.Kill()
 		return errors.New("the node did not stop in time and was killed")
 	}
+	return nil
 }
 
 // pollUntil calls done again and again until it returns true. It returns an error if the node ends.
 func (n *nodeProcess) pollUntil(ctx context.Context,
 	done func(context.Context) (bool, error)) error {
-	for {
-		ok, err := done(ctx)
-		if ok || err != nil {
-			return err
-		}
-		select {
-		case <-n.exited:
-			return fmt.Errorf("the node ended: %s", n.lastLogLine())
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(pollInterval):
-		}
+	err := n.proc.Poll(ctx, pollInterval, func() (bool, error) { return done(ctx) })
+	if errors.Is(err, nodeproc.ErrExited) {
+		return fmt.Errorf("the node ended: %s", n.lastLogLine())
 	}
+	return err
 }
 
 // lastLogLine returns the last line of the node's log, which usually names the error.
 func (n *nodeProcess) lastLogLine() string {
-	line, err := textfile.LastLine(filepath.Join(n.dir, "node.log"))
+	line, err := n.proc.LastLogLine()
 	if err != nil {
 		return err.Error()
 	}
@@ -230,23 +206,16 @@ func (n *nodeProcess) lastLogLine() string {
 // tryConnect makes the client from the files that the node writes when it starts. It returns false
 // while they are missing.
 func (n *nodeProcess) tryConnect(context.Context) (bool, error) {
-	text, err := textfile.ReadBounded(filepath.Join(n.dir, "rpc_addresses.json"),
-		textfile.MaxTextSize)
+	address, err := nodeproc.ReadAddress(n.dir, rpcInterface)
 	if err != nil {
-		return false, nil
-	}
-	var addresses map[string]string
-	if json.Unmarshal(text, &addresses) != nil {
-		return false, nil // it is being written
+		return false, nil // it is not written yet
 	}
 	cert, err := textfile.ReadBounded(filepath.Join(n.dir, "service_cert.pem"),
 		textfile.MaxTextSize)
 	if err != nil {
 		return false, err
 	}
-	n.Client, err = client.New(client.Options{
-		URL: "https://" + addresses[rpcInterface], ServiceCert: cert,
-	})
+	n.Client, err = client.New(client.Options{URL: "https://" + address, ServiceCert: cert})
 	return err == nil, err
 }
 

@@ -5,16 +5,15 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"concordat/node/tools/nodeproc"
 )
 
 // Names in the generated configurations.
 const (
-	rpcInterface  = "primary_rpc_interface"
-	configFile    = "config.json"
-	addressesFile = "rpc_addresses.json"
-	certFile      = "nodecert.pem" // the default of nodes
-	pidFile       = "node.pid"
-	logFile       = "node.log"
+	rpcInterface = "primary_rpc_interface"
+	certFile     = "nodecert.pem" // the default of nodes
+	pidFile      = "node.pid"
 )
 
 // Timeouts of nodes on one machine. They are short enough that a new user who kills the primary
@@ -50,7 +49,7 @@ func nodeConfig(command map[string]any, port int, delay, maxBody string) map[str
 			"message_timeout": messageTimeout, "election_timeout": electionTimeout,
 		},
 		"output_files": map[string]any{
-			"pid_file": pidFile, "rpc_addresses_file": addressesFile,
+			"pid_file": pidFile, "rpc_addresses_file": nodeproc.AddressesFile,
 		},
 		"attestation": map[string]any{"platform": "Virtual"}, // on every developer's machine
 	}
@@ -110,7 +109,7 @@ func writeConfig(dir string, doc map[string]any, adjust func(map[string]any)) er
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(filepath.Join(dir, configFile), text, 0o644)
+	return os.WriteFile(filepath.Join(dir, nodeproc.ConfigFile), text, 0o644)
 }
 
 // ServeFiles lets a node serve its ledger and its snapshots, to followers and backups. It is for

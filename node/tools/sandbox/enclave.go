@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"concordat/node/tools/nodeproc"
 )
 
 // Enclave is a signed node, and the parts of EGo that load it.
@@ -71,7 +73,8 @@ func (e *Enclave) Command(dir string, args ...string) (*exec.Cmd, error) {
 	if e.Simulation {
 		cmd.Env = append(os.Environ(), "OE_SIMULATION=1")
 	}
-	shieldFromTerminal(cmd)
+	nodeproc.SetOwnGroup(cmd) // Ctrl-C would end an enclave at once
+	nodeproc.SetKillWithParent(cmd)
 	return cmd, nil
 }
 
@@ -79,6 +82,6 @@ func (e *Enclave) Command(dir string, args ...string) (*exec.Cmd, error) {
 // or is stopping already, and is killed.
 func stopEnclave(n *Node) {
 	if os.Remove(filepath.Join(n.Dir, pidFile)) != nil {
-		_ = n.cmd.Process.Signal(syscall.SIGTERM) // fatal under EGo
+		_ = n.proc.Signal(syscall.SIGTERM) // fatal under EGo
 	}
 }

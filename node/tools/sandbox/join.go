@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/textfile"
+	"concordat/node/tools/nodeproc"
 )
 
 // JoinOptions describe a node that joins a service of an earlier Start.
@@ -93,12 +94,10 @@ func (s *Sandbox) discoverNodes() error {
 		}
 	}
 	for k := range count {
-		n := &Node{Index: k, Dir: nodeDir(s.opts.Workspace, k), exited: make(chan struct{})}
-		address, err := readRPCAddress(n.Dir)
+		n := &Node{Index: k, Dir: nodeDir(s.opts.Workspace, k)}
+		address, err := nodeproc.ReadAddress(n.Dir, rpcInterface)
 		n.URL = "https://" + address
-		if err != nil || !isListening(address) {
-			close(n.exited)
-		}
+		n.listening = err == nil && isListening(address)
 		s.nodes = append(s.nodes, n)
 	}
 	return nil

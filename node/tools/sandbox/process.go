@@ -2,7 +2,6 @@ package sandbox
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -18,44 +17,43 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/tools/nodeproc"
 )
 
 // Node is one process of the service.
 type Node struct {
-	Index  int    // its folder is sandbox_INDEX
-	Dir    string // that folder
-	URL    string // its address for clients
-	ID     string // node id, once the service knows it
-	cmd    *exec.Cmd
-	exited chan struct{} // closed when the process has ended; err is set before
-	err    error
+	Index int    // its folder is sandbox_INDEX
+	Dir   string // that folder
+	URL   string // its address for clients
+	ID    string // node id, once the service knows it
+
+	proc      *nodeproc.Process // nil for a node that discoverNodes found
+	listening bool              // whether such a node accepted a connection then
 }
 
 // PID returns the node's process id.
-func (n *Node) PID() int { return n.cmd.Process.Pid }
+func (n *Node) PID() int { return n.proc.PID() }
 
 // Exited returns a channel that is closed when the process has ended.
-func (n *Node) Exited() <-chan struct{} { return n.exited }
+func (n *Node) Exited() <-chan struct{} { return n.proc.Exited() }
 
 // Alive reports whether the process runs.
 func (n *Node) Alive() bool {
-	select {
-	case <-n.exited:
-		return false
-	default:
-		return true
+	if n.proc == nil {
+		return n.listening
 	}
+	return n.proc.Alive()
 }
 
 // Err returns how the process ended. Call it only after that.
-func (n *Node) Err() error { return n.err }
+func (n *Node) Err() error { return n.proc.Err() }
 
 func (n *Node) hostPort() string { return strings.TrimPrefix(n.URL, "https://") }
 
 // launchNode writes the next node's configuration and starts the process.
 func (s *Sandbox) launchNode(command func(dir string) (map[string]any, error)) (*Node, error) {
 	index := len(s.nodes)
-	n := &Node{Index: index, Dir: nodeDir(s.opts.Workspace, index), exited: make(chan struct{})}
+	n := &Node{Index: index, Dir: nodeDir(s.opts.Workspace, index)}
 	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
 		return nil, err
 	}
@@ -71,9 +69,11 @@ func (s *Sandbox) launchNode(command func(dir string) (map[string]any, error)) (
 	}); err != nil {
 		return nil, err
 	}
-	if n.cmd, err = s.nodeCommand(n.Dir); err != nil {
+	cmd, err := s.nodeCommand(n.Dir)
+	if err != nil {
 		return nil, err
 	}
+	n.proc = nodeproc.New(cmd, n.Dir)
 	if err := s.startProcess(n); err != nil {
 		return nil, err
 	}
@@ -89,7 +89,7 @@ func (s *Sandbox) nodeCommand(dir string) (*exec.Cmd, error) {
 	if err := os.Symlink(filepath.Join("..", commonDir), filepath.Join(dir, commonDir)); err != nil {
 		return nil, err
 	}
-	return s.opts.Enclave.Command(dir, "--config", configFile)
+	return s.opts.Enclave.Command(dir, "--config", nodeproc.ConfigFile)
 }
 
 // eventsFD is the number of the first file in exec.Cmd.ExtraFiles, in the new process.
@@ -98,9 +98,9 @@ const eventsFD = "3"
 // nodeArgs returns the command line of a node, or of one that reports its requests.
 func (s *Sandbox) nodeArgs() []string {
 	if s.opts.Observe == nil {
-		return []string{"node", "--config", configFile}
+		return []string{"node", "--config", nodeproc.ConfigFile}
 	}
-	return []string{"dev", "node", "--config", configFile, "--events", eventsFD}
+	return []string{"dev", "node", "--config", nodeproc.ConfigFile, "--events", eventsFD}
 }
 
 // attachEventPipe gives the process a pipe for its events. Call started when the process has it.
@@ -112,7 +112,7 @@ func (s *Sandbox) attachEventPipe(n *Node) (started func(), err error) {
 	if err != nil {
 		return nil, err
 	}
-	n.cmd.ExtraFiles = []*os.File{w}
+	n.proc.Cmd.ExtraFiles = []*os.File{w}
 	s.observers.Add(1)
 	go func() { // ends with the process, or when it was not started
 		defer s.observers.Done()
@@ -132,33 +132,18 @@ func (s *Sandbox) nodePort(node int) int {
 // startProcess starts the process. A single node writes to the caller's log. Of several, each has
 // its own file, since mixed lines would be hard to read.
 func (s *Sandbox) startProcess(n *Node) error {
-	n.cmd.Dir = n.Dir
-	n.cmd.Stdout, n.cmd.Stderr = s.opts.NodeLog, s.opts.NodeLog
-	if s.logsToFile() {
-		log, err := os.Create(filepath.Join(n.Dir, logFile))
-		if err != nil {
-			return err
-		}
-		defer log.Close() // the process has its own copy
-		n.cmd.Stdout, n.cmd.Stderr = log, log
+	if !s.logsToFile() {
+		n.proc.Log = s.opts.NodeLog
+	}
+	if s.opts.Start != nil {
+		n.proc.StartCmd = func() error { return s.opts.Start(n.Index, n.proc.Cmd) }
 	}
 	started, err := s.attachEventPipe(n)
 	if err != nil {
 		return err
 	}
 	defer started()
-	start := n.cmd.Start
-	if s.opts.Start != nil {
-		start = func() error { return s.opts.Start(n.Index, n.cmd) }
-	}
-	if err := start(); err != nil {
-		return fmt.Errorf("starting the node: %w", err)
-	}
-	go func() { // ends with the process
-		n.err = n.cmd.Wait()
-		close(n.exited)
-	}()
-	return nil
+	return n.proc.Start()
 }
 
 // isStopSignalExit reports whether a signal that asks a process to end has ended it. At a terminal
@@ -177,26 +162,10 @@ func isStopSignalExit(err error) bool {
 // awaitAddress waits for the node's address, and learns its id if the service knows it already.
 func (s *Sandbox) awaitAddress(ctx context.Context, n *Node) error {
 	return s.pollUntil(ctx, n, "write its addresses", func() bool {
-		address, err := readRPCAddress(n.Dir)
+		address, err := nodeproc.ReadAddress(n.Dir, rpcInterface)
 		n.URL = "https://" + address
 		return err == nil
 	})
-}
-
-// readRPCAddress returns the address at which the node of a folder serves clients.
-func readRPCAddress(dir string) (string, error) {
-	b, err := textfile.ReadBounded(filepath.Join(dir, addressesFile), textfile.MaxTextSize)
-	if err != nil {
-		return "", err
-	}
-	var addresses map[string]string
-	if err := json.Unmarshal(b, &addresses); err != nil {
-		return "", err
-	}
-	if addresses[rpcInterface] == "" {
-		return "", errors.New("the interface has no address")
-	}
-	return addresses[rpcInterface], nil
 }
 
 // NodeInfo is a node as the service describes it.
@@ -273,16 +242,14 @@ var ErrTimeout = errors.New("in time")
 
 // pollUntil polls a condition while the node is alive.
 func (s *Sandbox) pollUntil(ctx context.Context, n *Node, what string, done func() bool) error {
-	for !done() {
-		select {
-		case <-n.exited:
-			return fmt.Errorf("node %d ended before it could %s; its log says why%s",
-				n.Index, what, s.logHint(n))
-		case <-ctx.Done():
-			return fmt.Errorf("node %d did not %s %w; its log may say why%s", n.Index, what,
-				ErrTimeout, s.logHint(n))
-		case <-time.After(pollInterval):
-		}
+	err := n.proc.Poll(ctx, pollInterval, func() (bool, error) { return done(), nil })
+	switch {
+	case errors.Is(err, nodeproc.ErrExited):
+		return fmt.Errorf("node %d ended before it could %s; its log says why%s",
+			n.Index, what, s.logHint(n))
+	case err != nil:
+		return fmt.Errorf("node %d did not %s %w; its log may say why%s", n.Index, what,
+			ErrTimeout, s.logHint(n))
 	}
 	return nil
 }
@@ -294,8 +261,8 @@ func (s *Sandbox) logHint(n *Node) string {
 	if !s.logsToFile() {
 		return ""
 	}
-	name := filepath.Join(n.Dir, logFile)
-	line, err := textfile.LastLine(name)
+	name := n.proc.LogPath()
+	line, err := n.proc.LastLogLine()
 	if err != nil {
 		return ": " + name
 	}

@@ -320,19 +320,13 @@ func (s *Sandbox) Stop() error {
 			s.requestStop(n)
 		}
 	}
-	deadline := time.NewTimer(stopTimeout)
-	defer deadline.Stop()
+	deadline := time.Now().Add(stopTimeout)
 	for _, n := range live {
-		select {
-		case <-n.exited:
-			if !isStopSignalExit(n.err) {
-				errs = append(errs, n.err)
-			}
-		case <-deadline.C:
-			deadline.Reset(0) // the same for the other nodes
-			_ = n.cmd.Process.Kill()
-			<-n.exited
+		if !n.proc.WaitExit(time.Until(deadline)) {
+			n.proc.Kill()
 			errs = append(errs, fmt.Errorf("node %d did not stop in time and was killed", n.Index))
+		} else if !isStopSignalExit(n.Err()) {
+			errs = append(errs, n.Err())
 		}
 	}
 	s.observers.Wait() // they end with the nodes
@@ -345,7 +339,7 @@ func (s *Sandbox) requestStop(n *Node) {
 		stopEnclave(n)
 		return
 	}
-	_ = n.cmd.Process.Signal(os.Interrupt)
+	_ = n.proc.Signal(os.Interrupt)
 }
 
 func (s *Sandbox) commonPath(name string) string {

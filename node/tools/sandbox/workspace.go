@@ -16,6 +16,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/tools/nodeproc"
 )
 
 // Folders of a workspace, with CCF's names: a shared one, and one for each node.
@@ -77,7 +78,7 @@ func findRunningNode(dir string) (pid int, address string) {
 	if err != nil || pid <= 0 || hasExited(pid) {
 		return 0, ""
 	}
-	if address, err = readRPCAddress(dir); err != nil || !isListening(address) {
+	if address, err = nodeproc.ReadAddress(dir, rpcInterface); err != nil || !isListening(address) {
 		return 0, ""
 	}
 	return pid, address

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"concordat/governance/constitution"
+	"concordat/node/tools/nodeproc"
 	"concordat/tests/compat/table"
 )
 
@@ -19,15 +20,12 @@ import (
 // applications require.
 const AcceptAll = "export function resolve(proposal, proposerId, votes, proposalId) { return \"Accepted\"; }\n"
 
-const addressesFile = "rpc_addresses.json"
-
 // nodeProcess is the process under test.
 type nodeProcess struct {
 	dir       string
 	addresses map[string]string // of the interfaces
 	plaintext map[string]bool   // those without TLS
-	exited    chan struct{}
-	err       error // once exited is closed
+	proc      *nodeproc.Process
 	stop      func()
 }
 
@@ -35,33 +33,25 @@ func startNode(ctx context.Context, binary, dir string, s *table.Scenario) (*nod
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	n := &nodeProcess{dir: dir, plaintext: map[string]bool{}, exited: make(chan struct{})}
+	n := &nodeProcess{dir: dir, plaintext: map[string]bool{}}
 	if err := n.writeConfigFiles(s); err != nil {
 		return nil, err
 	}
-	log, err := os.Create(filepath.Join(dir, "node.log"))
+	binary, err := filepath.Abs(binary)
 	if err != nil {
 		return nil, err
 	}
-	defer log.Close() // the process has its own copy
-	if binary, err = filepath.Abs(binary); err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithCancel(ctx)
-	cmd := exec.CommandContext(ctx, binary, "node", "--config", "config.json")
-	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, log, log
-	if err := cmd.Start(); err != nil {
+	n.proc = nodeproc.New(exec.CommandContext(ctx, binary, "node", "--config", nodeproc.ConfigFile),
+		dir)
+	if err := n.proc.Start(); err != nil {
 		cancel()
 		return nil, err
 	}
-	go func() { // ends with the process
-		n.err = cmd.Wait()
-		close(n.exited)
-	}()
-	n.stop = func() { cancel(); <-n.exited }
+	n.stop = func() { cancel(); <-n.proc.Exited() }
 	if err := n.waitReady(ctx); err != nil {
 		n.stop()
-		return nil, fmt.Errorf("%w; see %s", err, log.Name())
+		return nil, fmt.Errorf("%w; see %s", err, n.proc.LogPath())
 	}
 	return n, nil
 }
@@ -97,12 +87,12 @@ func (n *nodeProcess) writeConfigFiles(s *table.Scenario) error {
 		endorsed, _ := i["endorsement"].(map[string]any)
 		n.plaintext[name] = endorsed["authority"] == "Unsecured"
 	}
-	s.Config["output_files"] = map[string]any{"rpc_addresses_file": addressesFile}
+	s.Config["output_files"] = map[string]any{"rpc_addresses_file": nodeproc.AddressesFile}
 	text, err := json.MarshalIndent(s.Config, "", " ")
 	if err != nil {
 		return err
 	}
-	files["config.json"] = string(text)
+	files[nodeproc.ConfigFile] = string(text)
 	for name, text := range files {
 		if err := os.WriteFile(filepath.Join(n.dir, name), []byte(text), 0o600); err != nil {
 			return err
@@ -114,11 +104,8 @@ func (n *nodeProcess) writeConfigFiles(s *table.Scenario) error {
 // waitReady returns when the node answers with the service's certificate.
 func (n *nodeProcess) waitReady(ctx context.Context) error {
 	for end := time.Now().Add(responseTimeout); ; time.Sleep(pollInterval) {
-		b, err := os.ReadFile(filepath.Join(n.dir, addressesFile))
-		if err == nil {
-			err = json.Unmarshal(b, &n.addresses)
-		}
-		if err == nil {
+		var err error
+		if n.addresses, err = nodeproc.ReadAddresses(n.dir); err == nil {
 			_, err = n.roundTrip(ctx, "", "", "GET",
 				[]byte("GET /node/state HTTP/1.1\r\nhost: x\r\n\r\n"))
 		}
@@ -135,12 +122,10 @@ func (n *nodeProcess) waitReady(ctx context.Context) error {
 }
 
 func (n *nodeProcess) checkAlive() error {
-	select {
-	case <-n.exited:
-		return fmt.Errorf("the node ended: %w", n.err)
-	default:
+	if n.proc.Alive() {
 		return nil
 	}
+	return fmt.Errorf("the node ended: %w", n.proc.Err())
 }
 
 // defaultBindings returns this project's texts for the table's requests, by placeholder.

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/receipt"
 	"concordat/node/client"
 	"concordat/tests/fixture"
@@ -116,7 +117,7 @@ func (s *Service) ForgetWritesAfter(after ledger.Seqno) {
 // known yet.
 func pollUntilReady(ctx context.Context, c *client.Client, path string,
 	header http.Header) (*client.Answer, error) {
-	for end := time.Now().Add(Timeout); ; time.Sleep(20 * time.Millisecond) {
+	for end := time.Now().Add(Timeout); ; {
 		a, err := c.Do(ctx, http.MethodGet, path, header, nil)
 		if err != nil {
 			return nil, err
@@ -126,6 +127,9 @@ func pollUntilReady(ctx context.Context, c *client.Client, path string,
 		}
 		if time.Now().After(end) {
 			return nil, fmt.Errorf("GET %s: still not ready", path)
+		}
+		if err := retry.Sleep(ctx, 20*time.Millisecond); err != nil {
+			return nil, err
 		}
 	}
 }

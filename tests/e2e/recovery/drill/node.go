@@ -1,7 +1,6 @@
 package drill
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
@@ -11,6 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/node/client"
+	"concordat/node/tools/nodeproc"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
@@ -75,18 +75,11 @@ func (n *Node) URL() (string, error) {
 	if n.url != "" {
 		return n.url, nil
 	}
-	b, err := os.ReadFile(filepath.Join(n.Dir, "rpc_addresses.json"))
+	address, err := nodeproc.ReadAddress(n.Dir, rpcInterface)
 	if err != nil {
 		return "", err
 	}
-	var addresses map[string]string
-	if err := json.Unmarshal(b, &addresses); err != nil {
-		return "", err
-	}
-	if addresses[rpcInterface] == "" {
-		return "", errors.New("the interface has no address yet")
-	}
-	n.url = "https://" + addresses[rpcInterface]
+	n.url = "https://" + address
 	return n.url, nil
 }
 

@@ -1,0 +1,8 @@
+//go:build !linux
+
+package nodeproc
+
+import "os/exec"
+
+// SetKillWithParent does nothing: it works on Linux only.
+func SetKillWithParent(*exec.Cmd) {}
