@@ -22,20 +22,18 @@ func (t jwtTables) ForEach(table string, f func(key string, value []byte) bool) 
 
 // Errors that scripts see when keys cannot be changed. The reason is in the log.
 var (
-	errSetKeys    = errors.New("set_jwt_public_signing_keys() failed")
-	errRemoveKeys = errors.New("remove_jwt_public_signing_keys() failed")
+	ErrSetJWTKeys    = errors.New("set_jwt_public_signing_keys() failed")
+	ErrRemoveJWTKeys = errors.New("remove_jwt_public_signing_keys() failed")
 )
 
 // SetJWTPublicSigningKeys implements ccf.setJwtPublicSigningKeys.
 func (a *nodeActions) SetJWTPublicSigningKeys(issuer string, _, jwks []byte) error {
-	changes, err := jwtkeys.Import(issuer, jwks, jwtTables{a.tx})
-	return a.applyKeyChanges(changes, err, errSetKeys)
+	return a.maskKeyError(ImportJWTKeys(a.tx, issuer, jwks), ErrSetJWTKeys)
 }
 
 // RemoveJWTPublicSigningKeys implements ccf.removeJwtPublicSigningKeys.
 func (a *nodeActions) RemoveJWTPublicSigningKeys(issuer string) error {
-	changes, err := jwtkeys.Remove(issuer, jwtTables{a.tx})
-	return a.applyKeyChanges(changes, err, errRemoveKeys)
+	return a.maskKeyError(RemoveJWTKeys(a.tx, issuer), ErrRemoveJWTKeys)
 }
 
 // ImportJWTKeys stores the keys that an issuer publishes. The automatic refresh uses it. The rules
@@ -43,6 +41,16 @@ func (a *nodeActions) RemoveJWTPublicSigningKeys(issuer string) error {
 // error the transaction must be dropped.
 func ImportJWTKeys(tx *kv.Tx, issuer string, jwks []byte) error {
 	changes, err := jwtkeys.Import(issuer, jwks, jwtTables{tx})
+	if err != nil {
+		return err
+	}
+	storeJWTKeys(tx, changes)
+	return nil
+}
+
+// RemoveJWTKeys removes the keys of an issuer, as ccf.removeJwtPublicSigningKeys does.
+func RemoveJWTKeys(tx *kv.Tx, issuer string) error {
+	changes, err := jwtkeys.Remove(issuer, jwtTables{tx})
 	if err != nil {
 		return err
 	}
@@ -61,13 +69,13 @@ func storeJWTKeys(tx *kv.Tx, changes []jwtkeys.Change) {
 	}
 }
 
-func (a *nodeActions) applyKeyChanges(changes []jwtkeys.Change, err, scriptErr error) error {
-	if err != nil {
-		if a.log != nil {
-			a.log(slog.LevelError, "gov", err.Error())
-		}
-		return scriptErr
+// maskKeyError logs err, and returns in its place the error that a script may see.
+func (a *nodeActions) maskKeyError(err, scriptErr error) error {
+	if err == nil {
+		return nil
 	}
-	storeJWTKeys(a.tx, changes)
-	return nil
+	if a.log != nil {
+		a.log(slog.LevelError, "gov", err.Error())
+	}
+	return scriptErr
 }

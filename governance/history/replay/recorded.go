@@ -1,11 +1,9 @@
 package replay
 
 import (
-	"errors"
 	"fmt"
 
 	"concordat/governance"
-	"concordat/governance/jwtkeys"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -157,46 +155,18 @@ func (n *recordedNode) putService(service tables.ServiceInfo, status tables.Serv
 	return tables.Service.Put(n.tx, service)
 }
 
-// jwtTables passes the transaction to package jwtkeys.
-type jwtTables struct{ tx *kv.Tx }
-
-func (t jwtTables) Get(table, key string) ([]byte, bool) {
-	return tables.Bytes{Name: table}.Get(t.tx, key)
-}
-
-func (t jwtTables) ForEach(table string, f func(key string, value []byte) bool) {
-	tables.Bytes{Name: table}.Each(t.tx, f)
-}
-
-// Errors as scripts see them.
-var (
-	errSetKeys    = errors.New("set_jwt_public_signing_keys() failed")
-	errRemoveKeys = errors.New("remove_jwt_public_signing_keys() failed")
-)
-
 // SetJWTPublicSigningKeys implements api.NodeActions.
 func (n *recordedNode) SetJWTPublicSigningKeys(issuer string, _, jwks []byte) error {
-	changes, err := jwtkeys.Import(issuer, jwks, jwtTables{n.tx})
-	return n.applyKeyChanges(changes, err, errSetKeys)
+	if governance.ImportJWTKeys(n.tx, issuer, jwks) != nil {
+		return governance.ErrSetJWTKeys
+	}
+	return nil
 }
 
 // RemoveJWTPublicSigningKeys implements api.NodeActions.
 func (n *recordedNode) RemoveJWTPublicSigningKeys(issuer string) error {
-	changes, err := jwtkeys.Remove(issuer, jwtTables{n.tx})
-	return n.applyKeyChanges(changes, err, errRemoveKeys)
-}
-
-func (n *recordedNode) applyKeyChanges(changes []jwtkeys.Change, err, scriptErr error) error {
-	if err != nil {
-		return scriptErr
-	}
-	for _, c := range changes {
-		table := tables.Bytes{Name: c.Table}
-		if c.Value == nil {
-			table.Delete(n.tx, c.Key)
-		} else {
-			table.Put(n.tx, c.Key, c.Value)
-		}
+	if governance.RemoveJWTKeys(n.tx, issuer) != nil {
+		return governance.ErrRemoveJWTKeys
 	}
 	return nil
 }
