@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
@@ -81,7 +82,7 @@ func checkValidityDates(tx *kv.Tx, table string, w ledger.Write, now time.Time) 
 // blameAction names the action that caused a fault, if its arguments show it: the only action, or
 // the first one with an argument of that name.
 func blameAction(text string, err error) string {
-	doc, parseErr := jsondoc.Parse([]byte(text))
+	p, parseErr := action.ParseProposal([]byte(text))
 	if parseErr != nil {
 		return ""
 	}
@@ -90,10 +91,9 @@ func blameAction(text string, err error) string {
 	if errors.As(err, &fault) {
 		argument = fault.Member[strings.LastIndexByte(fault.Member, '.')+1:]
 	}
-	list := doc.Get("actions").Items()
-	for _, item := range list {
-		if name, _ := item.Get("name").Str(); len(list) == 1 ||
-			argument != "" && jsonContains(item.Get("args"), argument) {
+	for _, a := range p.Actions {
+		if name, _ := a.Name(); len(p.Actions) == 1 ||
+			argument != "" && jsonContains(a.Args(), argument) {
 			return name + ": "
 		}
 	}

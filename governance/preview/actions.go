@@ -20,17 +20,14 @@ type proposedAction struct {
 	args   jsondoc.Value
 }
 
-// parseActions reads the proposal as the constitution's JSON.parse does. It returns nothing if the
-// text is not a proposal in the form of the default constitution.
+// parseActions returns nothing if the text is not a proposal in the form of the default
+// constitution.
 func parseActions(text string) []proposedAction {
-	doc, err := jsondoc.Parse([]byte(text))
-	if err != nil {
-		return nil
-	}
+	p, _ := action.ParseProposal([]byte(text)) // a text that is not JSON has no actions
 	var list []proposedAction
-	for i, item := range doc.Get("actions").Items() {
-		name, _ := item.Get("name").Str()
-		list = append(list, proposedAction{i + 1, name, item.Get("args")})
+	for i, a := range p.Actions {
+		name, _ := a.Name()
+		list = append(list, proposedAction{i + 1, name, a.Args()})
 	}
 	return list
 }

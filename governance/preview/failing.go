@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"concordat/ledger/base/jsondoc"
+	"concordat/governance/action"
 )
 
 // separateActionsTimeout bounds the runs of checkActionsSeparately together.
@@ -14,7 +14,7 @@ const separateActionsTimeout = 2 * time.Second
 // stay when the cause of the failure is gone, so one action that fails today must not hide the
 // warnings of the rest.
 func (r *dryRun) checkActionsSeparately() {
-	doc, err := jsondoc.Parse([]byte(r.subject.Text))
+	proposal, err := action.ParseProposal([]byte(r.subject.Text))
 	if err != nil {
 		r.warnNotChecked()
 		return
@@ -27,8 +27,8 @@ func (r *dryRun) checkActionsSeparately() {
 	r.ctx = ctx
 	defer func() { cancel(); r.ctx, r.result.Effects = parent, []Effect{} }()
 	revertWrites(r.Tx)
-	for _, item := range doc.Get("actions").Items() {
-		text := `{"actions":[` + string(item.Append(nil)) + `]}`
+	for _, a := range proposal.Actions {
+		text := `{"actions":[` + string(a.JSON.Append(nil)) + `]}`
 		if _, err = splitRefusal(r.Accept(ctx, r.p, text)); err != nil {
 			break
 		}

@@ -19,12 +19,13 @@ import (
 	"slices"
 	"time"
 
+	"concordat/governance/action"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/node/outputs"
 )
 
-// proposalDoc has the parts of a proposal that are written and read here.
+// proposalDoc has the parts of a proposal that are written here.
 type proposalDoc struct {
 	Actions []proposalAction `json:"actions"`
 }
@@ -154,10 +155,10 @@ func ReadFormer(certificate, proposal string) []string {
 	} else if cert, err := keys.ParseCertPEM(readBounded(certificate)); err == nil {
 		ids[keys.CertKeyID(cert)] = true
 	}
-	var d proposalDoc
-	if json.Unmarshal(readBounded(proposal), &d) == nil {
-		for _, a := range d.Actions {
-			ids[a.Args.Node] = true
+	p, _ := action.ParseProposal(readBounded(proposal)) // a broken file has no actions
+	for _, a := range p.Actions {
+		if id, ok := a.Args().Get("node_id").Str(); ok {
+			ids[id] = true
 		}
 	}
 	return slices.Sorted(maps.Keys(ids))

@@ -30,16 +30,16 @@ func UndescribedArguments(text []byte, steps []action.Step) []Argument {
 	if code.Unreadable {
 		return []Argument{{Name: "text", Text: string(text)}}
 	}
-	doc, _ := jsondoc.Parse(text) // it is readable
-	list := unknownMembers(0, "", doc, "actions")
-	for i, item := range doc.Get("actions").Items() {
-		name, named := item.Get("name").Str()
-		args, given := item.Lookup("args")
-		if !named || given && !args.IsNull() && args.Kind() != jsondoc.Object {
-			list = append(list, newArgument(i+1, "action", item))
+	p, _ := action.ParseProposal(text) // it is readable
+	list := unknownMembers(0, "", p.Doc, "actions")
+	for i, a := range p.Actions {
+		name, named := a.Name()
+		args := a.Args()
+		if !named || !args.IsNull() && args.Kind() != jsondoc.Object {
+			list = append(list, newArgument(i+1, "action", a.JSON))
 			continue
 		}
-		list = append(list, unknownMembers(i+1, "beside args: ", item, "name", "args")...)
+		list = append(list, unknownMembers(i+1, "beside args: ", a.JSON, "name", "args")...)
 		sentence := ""
 		if i < len(steps) {
 			sentence = steps[i].Sentence

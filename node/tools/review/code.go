@@ -7,6 +7,7 @@ import (
 	"math"
 	"strings"
 
+	"concordat/governance/action"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/jsondoc"
 )
@@ -33,11 +34,11 @@ type App struct {
 
 // ParseCode reads the text of a proposal.
 func ParseCode(text []byte) *Code {
-	doc, err := jsondoc.Parse(text)
-	c := &Code{Unreadable: err != nil || doc.Get("actions").Kind() != jsondoc.Array}
-	for i, item := range doc.Get("actions").Items() {
-		name, _ := item.Get("name").Str()
-		args, replaces, known := item.Get("args"), false, true
+	p, err := action.ParseProposal(text)
+	c := &Code{Unreadable: err != nil || !p.HasActionList}
+	for i, a := range p.Actions {
+		name, _ := a.Name()
+		args, replaces, known := a.Args(), false, true
 		switch name {
 		case "set_constitution":
 			var script string

@@ -3,9 +3,9 @@ package gov
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 
+	"concordat/governance/action"
 	"concordat/js-apps/bundle"
 )
 
@@ -13,20 +13,13 @@ import (
 // them. It leaves to the service a text that is not JSON, or not a proposal in the form of the
 // default constitution.
 func (a app) checkBundles(ctx context.Context, text []byte) error {
-	var p struct {
-		Actions []struct {
-			Name string
-			Args struct{ Bundle json.RawMessage }
-		}
-	}
-	if json.Unmarshal(text, &p) != nil {
-		return nil
-	}
-	for i, action := range p.Actions {
-		if action.Name != "set_js_app" || len(action.Args.Bundle) == 0 {
+	p, _ := action.ParseProposal(text) // a text that is not JSON has no actions
+	for i, proposed := range p.Actions {
+		value, given := proposed.Args().Lookup("bundle")
+		if name, _ := proposed.Name(); name != "set_js_app" || !given {
 			continue
 		}
-		b, err := bundle.Parse(bytes.NewReader(action.Args.Bundle))
+		b, err := bundle.Parse(bytes.NewReader(value.Append(nil)))
 		var warnings []string
 		if err == nil {
 			warnings, err = b.CheckHandlers(ctx)

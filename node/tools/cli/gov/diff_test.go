@@ -90,6 +90,24 @@ func TestBundleIsCheckedHere(t *testing.T) {
 	flags.gov(t, "propose", text, "--dry-run", "--unchecked").Exits(cmdutil.ExitOK)
 }
 
+// The bundle that is checked is the one that the constitution reads, whatever is beside it.
+func TestBundleCheckReadsNamesAsJavaScriptDoes(t *testing.T) {
+	const broken = `{"metadata":{"endpoints":{"/a":{"get":{"js_module":"nosuch.js"}}}},"modules":[]}`
+	const deploy = `{"name":"set_js_app","args":{"bundle":` + broken + `}}`
+	f := &cannedService{answers: map[string]string{"/gov/members/proposals:preview": previewed}}
+	flags := startService(t, f)
+	for _, proposal := range []string{
+		`{"actions":[` + deploy + `],"Actions":[]}`,
+		`{"actions":[{"name":"set_js_app","NAME":"other","args":{"bundle":` + broken + `}}]}`,
+		`{"actions":[` + deploy + `,{"name":"ours","args":[]}]}`,
+	} {
+		flags.gov(t, "propose", fixture.Save(t, "p.json", proposal), "--dry-run").
+			Exits(cmdutil.ExitError).PrintsStderr("the application in action 0: ")
+	}
+	ignored := fixture.Save(t, "p.json", `{"actions":[],"Actions":[`+deploy+`]}`)
+	flags.gov(t, "propose", ignored, "--dry-run").Exits(cmdutil.ExitOK)
+}
+
 // TestShowReadsLikeASentence: actions, ballots and history of a proposal, also from a service that
 // has no history.
 func TestShowReadsLikeASentence(t *testing.T) {

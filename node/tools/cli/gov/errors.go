@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"concordat/governance/action"
 	"concordat/governance/constitution"
-	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
 )
@@ -20,16 +20,15 @@ func whyNotProposal(text []byte) string {
 	if _, err := textfile.DecodeJSON(text); err != nil {
 		return "it is not JSON: " + err.Error()
 	}
-	doc, err := jsondoc.Parse(text)
+	p, err := action.ParseProposal(text)
 	if err != nil {
 		return "it is not JSON: " + err.Error()
 	}
-	list := doc.Get("actions")
-	if list.Kind() != jsondoc.Array {
+	if !p.HasActionList {
 		return `it has no list "actions": ` + proposalShapeHint
 	}
-	for i, action := range list.Items() {
-		if _, ok := action.Get("name").Str(); !ok {
+	for i, a := range p.Actions {
+		if _, ok := a.Name(); !ok {
 			return fmt.Sprintf(`action %d has no "name": %s`, i+1, proposalShapeHint)
 		}
 	}
@@ -60,9 +59,9 @@ func explainProposalError(err error, file string, text []byte) error {
 		return &explainedError{stripStackTrace(err.Error()) +
 			": the service's constitution is older; members add the executor with `concordat gov constitution --upgrade`", err}
 	}
-	for _, action := range constitution.Missing("") {
+	for _, name := range constitution.Missing("") {
 		if errors.As(err, &refused) &&
-			strings.Contains(refused.Message, action+": no such action") {
+			strings.Contains(refused.Message, name+": no such action") {
 			return &explainedError{stripStackTrace(err.Error()) +
 				": the service's constitution is older; members add the action with `concordat gov constitution --upgrade`", err}
 		}
@@ -80,12 +79,12 @@ func stripStackTrace(text string) string {
 // checkNoPrivateKeys returns an error if there is a private key beside a certificate. On the ledger
 // everybody could read it for ever.
 func checkNoPrivateKeys(text []byte) error {
-	doc, err := jsondoc.Parse(text)
+	p, err := action.ParseProposal(text)
 	if err != nil {
 		return nil
 	}
-	for i, action := range doc.Get("actions").Items() {
-		for _, m := range action.Get("args").Members() {
+	for i, a := range p.Actions {
+		for _, m := range a.Args().Members() {
 			if s, _ := m.Value.Str(); strings.Contains(s, "PRIVATE KEY-----") &&
 				m.Name != "constitution" {
 				return fmt.Errorf("%s in action %d holds a private key, which would be published: leave only the certificate or the public key", m.Name, i+1)
