@@ -104,10 +104,11 @@ func (c *Client) Holders(ctx context.Context) ([]*Evidence, error) {
 
 // withOwnConnections returns the same client with connections of its own.
 func (c *Client) withOwnConnections() *Client {
-	own := &Client{retryTimeout: c.retryTimeout, http: &http.Client{
+	own := &Client{retryTimeout: c.retryTimeout, maxBodyBytes: c.maxBodyBytes, cert: c.cert}
+	own.http = &http.Client{
 		Timeout: c.http.Timeout, Transport: c.http.Transport.(*http.Transport).Clone(),
 		CheckRedirect: c.http.CheckRedirect,
-	}}
+	}
 	own.urls.Store(c.urls.Load())
 	own.preferred.Store(c.preferred.Load())
 	return own

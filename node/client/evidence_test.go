@@ -7,6 +7,8 @@ import (
 	"net"
 	"net/http"
 	"testing"
+
+	"concordat/tests/fixture"
 )
 
 // TestHoldersUsesItsOwnConnections: on a connection that once needed the primary, a node lets the
@@ -48,6 +50,14 @@ func TestHoldersReadsLinearizably(t *testing.T) {
 	if list, err := c.Holders(t.Context()); err != nil || len(list) != 2 {
 		t.Errorf("%d nodes, %v: the one that joined last is not among them", len(list), err)
 	}
+}
+
+func TestHoldersObeysMaxAnswer(t *testing.T) {
+	s := newTestService(t)
+	node, _ := s.node(answer(http.StatusOK, `{"primary_id":"a","quotes":[{"node_id":"a"}]}`))
+	c := fixture.Must(New(Options{URL: node, ServiceCert: s.PEM, MaxAnswer: 10}))(t)
+	defer c.Close()
+	fixture.Fails(t, fixture.Err(c.Holders(t.Context())), "the answer is over 10 bytes")
 }
 
 // The server has not proved anything yet.
