@@ -224,7 +224,8 @@ func (r *Replica) runNotify() {
 }
 
 // stopWithError stops the replica permanently, since its disk, its signer or its state cannot be
-// trusted any more. Nothing is retried.
+// trusted any more. Nothing is retried. If Stop has ended the replica already, the error is only
+// logged.
 func (r *Replica) stopWithError(err error) {
 	r.disableCore()
 	r.shutdownOnce(err, func() {
@@ -233,6 +234,9 @@ func (r *Replica) stopWithError(err error) {
 			r.cfg.OnFatal(err)
 		}
 	})
+	if r.end.err == nil {
+		r.log.Error("consensus failed while it stopped", "err", err)
+	}
 }
 
 // shutdownOnce ends the replica and runs then. Later calls do nothing.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -140,6 +141,47 @@ type gatedSigner struct {
 func (g gatedSigner) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
 	<-g.gate
 	return g.signer.SignNode(root)
+}
+
+// lateFailingSigner fails once the gate opens. It closes entered when it begins to wait.
+type lateFailingSigner struct {
+	*signer
+	entered, gate chan struct{}
+}
+
+func (s lateFailingSigner) SignNode(ledger.Digest) (consensus.NodeSignature, error) {
+	close(s.entered)
+	<-s.gate
+	return consensus.NodeSignature{}, errors.New("the key is gone")
+}
+
+// logLines passes on each line of a log.
+type logLines chan string
+
+func (l logLines) Write(line []byte) (int, error) {
+	l <- string(line)
+	return len(line), nil
+}
+
+func TestFatalErrorAfterStopIsLogged(t *testing.T) {
+	s := lateFailingSigner{newSigner(t), make(chan struct{}), make(chan struct{})}
+	lines := make(logLines, 1)
+	n := start(t, func(c *consensus.Config) {
+		c.Signer = s
+		c.Log = slog.New(slog.NewTextHandler(lines, &slog.HandlerOptions{Level: slog.LevelError}))
+	})
+	n.put(t, "m", "k", "v")
+	<-s.entered
+	ended, cancel := context.WithCancel(t.Context())
+	cancel()
+	fixture.Fails(t, n.Stop(ended), context.Canceled)
+	close(s.gate)
+	select {
+	case line := <-lines:
+		fixture.Equal(t, strings.Contains(line, "the key is gone"), true, line)
+	case <-timeoutContext(t, 10*time.Second).Done():
+		t.Error("nothing was logged")
+	}
 }
 
 func TestTooMuchPendingIsRefused(t *testing.T) {
