@@ -17,14 +17,15 @@ import (
 func CometBFT() Peer { return Peer{"CometBFT", startCometBFT} }
 
 func startCometBFT(nodes int) (*Target, error) {
+	list, err := freePorts(2 * nodes)
+	if err != nil {
+		return nil, err
+	}
 	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}
-	list, err := freePorts(2 * nodes)
-	if err == nil {
-		err = h.startValidators(list[:nodes], list[nodes:])
-	}
+	err = h.startValidators(list[:nodes], list[nodes:])
 	address := loopbackAddress(list[0])
 	if err == nil {
 		err = retryUntilReady("CometBFT commits nothing", func() error {

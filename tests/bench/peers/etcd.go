@@ -23,11 +23,11 @@ var (
 func Etcd() Peer { return Peer{"etcd", startEtcd} }
 
 func startEtcd(nodes int) (*Target, error) {
-	h, err := newProcessGroup()
+	list, err := freePorts(3 * nodes)
 	if err != nil {
 		return nil, err
 	}
-	list, err := freePorts(3 * nodes)
+	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}

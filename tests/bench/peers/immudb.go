@@ -24,11 +24,11 @@ import (
 func Immudb() Peer { return Peer{"immudb", startImmudb} }
 
 func startImmudb(nodes int) (*Target, error) {
-	h, err := newProcessGroup()
+	list, err := freePorts(nodes)
 	if err != nil {
 		return nil, err
 	}
-	list, err := freePorts(nodes)
+	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}

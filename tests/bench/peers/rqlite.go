@@ -13,11 +13,11 @@ import (
 func Rqlite() Peer { return Peer{"rqlite", startRqlite} }
 
 func startRqlite(nodes int) (*Target, error) {
-	h, err := newProcessGroup()
+	list, err := freePorts(2 * nodes)
 	if err != nil {
 		return nil, err
 	}
-	list, err := freePorts(2 * nodes)
+	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}

@@ -14,11 +14,11 @@ func startTessera(nodes int) (*Target, error) {
 	if nodes > 1 {
 		return nil, nil
 	}
-	h, err := newProcessGroup()
+	list, err := freePorts(1)
 	if err != nil {
 		return nil, err
 	}
-	list, err := freePorts(1)
+	h, err := newProcessGroup()
 	if err != nil {
 		return nil, err
 	}
