@@ -411,8 +411,8 @@ func withKeyArgument(f func(i *runtime.Isolate, c *callState, t *openTable,
 		if !ok {
 			return i.Throw(runtime.TypeError, wantBuffer)
 		}
-		i.Hold() // the store reads the key under its locks
-		defer i.Release()
+		i.PinMemory() // the store reads the key under its locks
+		defer i.UnpinMemory()
 		return f(i, c, t, key)
 	}
 }
@@ -469,9 +469,9 @@ func kvDelete(i *runtime.Isolate, _ *callState, t *openTable, key []byte) runtim
 
 func kvClear(i *runtime.Isolate, _ *callState, _ runtime.Value, t *openTable,
 	_ []runtime.Value) runtime.Value {
-	i.Hold() // a refusal writes to the engine's memory, under the store's locks
+	i.PinMemory() // a refusal writes to the engine's memory, under the store's locks
 	cleared := t.m.ClearWithin(owningInterpreter(i).chargeWrite)
-	i.Release()
+	i.UnpinMemory()
 	if !cleared {
 		return i.ThrowOutOfMemory()
 	}

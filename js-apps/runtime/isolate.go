@@ -51,9 +51,6 @@ var ErrNoMemory = errors.New("no memory for a JavaScript interpreter")
 type Isolate struct {
 	// State belongs to the owner: host functions find their call in it.
 	State any
-	// Impure is set by host functions whose result differs between calls. A caller that loads
-	// modules clears it before and reads it after.
-	Impure bool
 
 	arena    arena
 	tls      *libc.TLS

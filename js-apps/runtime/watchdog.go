@@ -156,14 +156,14 @@ func (a *arena) revokeMemory() {
 	a.protectAll()
 }
 
-// Hold keeps the watchdog from revoking the memory of an overdue script, until Release. Host
-// functions call it before they pass that memory to code with locks, since a fault would leave
+// PinMemory keeps the watchdog from revoking the memory of an overdue script, until UnpinMemory.
+// Host functions call it before they pass that memory to code with locks, since a fault would leave
 // these locked. No script may run meanwhile.
-func (i *Isolate) Hold() {
+func (i *Isolate) PinMemory() {
 	if !i.watchdog.memoryState.CompareAndSwap(memoryRevocable, memoryPinned) {
 		panic(ErrOverdue) // for Run
 	}
 }
 
-// Release ends Hold.
-func (i *Isolate) Release() { i.watchdog.memoryState.Store(memoryRevocable) }
+// UnpinMemory ends PinMemory.
+func (i *Isolate) UnpinMemory() { i.watchdog.memoryState.Store(memoryRevocable) }
