@@ -44,4 +44,8 @@
 //     it claims more than the head, each other source is read for at most two short rounds. A
 //     slower one suffices while the others send nothing, because the stall timeout then grows.
 //  6. A source that is honest again loses its fault, even if it is never read again.
+//
+// A source that feeds a lookahead for ever can starve an honest one that is slower than
+// MinStallTimeout. It has no fault, so it shortens the other's rounds and resets the stall timeout.
+// Until its route is proven, it cannot be told from an honest source with a long recovery.
 package core
