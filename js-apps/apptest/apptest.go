@@ -47,8 +47,8 @@ type endpointSpec struct {
 	Models     []string              `json:"models"`
 }
 
-// Request is one call. The query of Target is decoded before the application sees it, the path is
-// not.
+// Request is one call. The application sees the path and the query of Target as they are, and the
+// decoded parameters of the query in searchParams.
 type Request struct {
 	Method, Target string
 	Body           string

@@ -49,7 +49,9 @@ func readRuntimeMetric(name string) uint64 {
 	return s[0].Value.Uint64()
 }
 
-// chooseGCPercent returns multiples of 25, because each change stops the program for a moment.
+// chooseGCPercent returns a percentage of the live heap that is at most garbage bytes, but not less
+// than minGCPercent. It goes down from maxGCPercent in steps of about a quarter, so that the result
+// seldom changes: each change stops the program for a moment.
 func chooseGCPercent(live, garbage uint64) int {
 	p := maxGCPercent
 	for p > minGCPercent && live/100*uint64(p) > garbage {

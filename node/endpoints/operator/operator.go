@@ -123,8 +123,7 @@ func Endpoints(cfg Config) []frontend.Endpoint {
 	return attachDocs(append(list, h.internalEndpoints()...))
 }
 
-// getEndpoint makes a read-only endpoint without authentication that is never forwarded
-// ("sometimes" and "never" differ only on backups).
+// getEndpoint makes an endpoint for GET without authentication.
 func getEndpoint(path string, f frontend.Forwarding, mode frontend.Mode,
 	handler func(*frontend.Context) error) frontend.Endpoint {
 	return frontend.Endpoint{

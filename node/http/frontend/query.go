@@ -24,8 +24,8 @@ func (q *Query) Lookup(name string) (string, bool) {
 	return "", false
 }
 
-// splitTarget cuts a request target into its path and its raw query. A fragment after "?" belongs
-// to the query, one before it to the path.
+// splitTarget cuts a request target into its normalized path and its raw query. A fragment after
+// "?" is dropped. A "#" before it stays in the path.
 func splitTarget(target string) (path, query string) {
 	path, query, _ = strings.Cut(target, "?")
 	query, _, _ = strings.Cut(query, "#")

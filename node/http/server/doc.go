@@ -7,11 +7,13 @@
 // in lower case, and date, server and connection are never sent. Of a repeated request header only
 // the first counts. A malformed request is answered with the name of the parser error and its byte
 // offset, followed by the bytes read. Header names, values and their number have separate limits,
-// each with its own response, and these limits apply before routing. "connection: close", HTTP/1.0
-// and request lines without a version keep the connection open. A session over the soft cap is
-// answered before it has sent anything. Work-arounds for all of that inside another server would
-// need more code than the loop here. The loop also takes half the CPU time of net/http for a
-// request (BenchmarkEchoTLS measures both in one run).
+// each with its own response, and these limits apply before routing. A request line without a
+// version is accepted, and keeps the connection open. A session over the soft cap is answered
+// before it has sent anything. Work-arounds for all of that inside another server would need more
+// code than the loop here. The loop also takes half the CPU time of net/http for a request
+// (BenchmarkEchoTLS measures both in one run).
+//
+// "connection: close", and HTTP/1.0 without keep-alive, end the connection after the response.
 //
 // # Goroutines
 //

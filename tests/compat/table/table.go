@@ -1,6 +1,6 @@
-// Package table has requests, and a running CCF's responses to them without texts: status, error
-// code, names of headers and the shape of the body. The requests are steps that a node of this
-// project can be asked to run.
+// Package table has requests, and CCF's recorded responses to them without their values: status,
+// error code, names of headers and the shape of the body. It makes the table from the recordings,
+// and reduces other responses in the same way. Package play sends the requests to a node.
 package table
 
 import (
