@@ -250,7 +250,7 @@ func TestTransfer(t *testing.T) {
 					continue
 				}
 				deposed := make(chan error, 1)
-				go func() { deposed <- p.Deposed(ctx) }()
+				go func() { deposed <- p.WaitDeposed(ctx) }()
 				synctest.Wait()
 				if len(deposed) > 0 {
 					t.Errorf("%d is deposed while it leads: %v", p.id, <-deposed)

@@ -207,9 +207,9 @@ func (r *Replica) waitUntil(ctx context.Context, cond func(*core.Core) bool) err
 	}
 }
 
-// Deposed waits until this node is not the primary, or accepts no transactions because it will
+// WaitDeposed waits until this node is not the primary, or accepts no transactions because it will
 // transfer the leadership, and returns nil then. It fails when ctx ends.
-func (r *Replica) Deposed(ctx context.Context) error {
+func (r *Replica) WaitDeposed(ctx context.Context) error {
 	return r.waitUntil(ctx, func(c *core.Core) bool { return !c.Role().Serving })
 }
 

@@ -22,23 +22,17 @@ type Step struct {
 	Sentence string `json:"sentence"`
 }
 
-// Describe describes the actions of a proposal. It reads the text as the constitution's JSON.parse
-// does: a member with another spelling is another member, and of two with one name the last one
-// counts. A text that is not a proposal in the form of the default constitution is no error,
-// because the service may have another constitution.
+// Describe describes the actions of a proposal, as ParseProposal finds them. A text that is not a
+// proposal in the form of the default constitution has no steps.
 func Describe(text []byte) []Step { return DescribeWith(text, &Directory{}) }
 
 // DescribeWith does the same as Describe, and names the members, users and nodes that d knows.
 func DescribeWith(text []byte, d *Directory) []Step {
-	doc, err := jsondoc.Parse(text)
-	if err != nil {
-		return []Step{}
-	}
-	items := doc.Get("actions").Items()
-	list := make([]Step, 0, len(items))
-	for _, item := range items {
-		name, _ := item.Get("name").Str()
-		list = append(list, describeStep(name, decodeArgs(item.Get("args")), d))
+	p, _ := ParseProposal(text) // a text that is not JSON has no actions
+	list := make([]Step, 0, len(p.Actions))
+	for _, a := range p.Actions {
+		name, _ := a.Name()
+		list = append(list, describeStep(name, decodeArgs(a.Args()), d))
 	}
 	return list
 }

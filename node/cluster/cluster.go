@@ -167,7 +167,7 @@ type Backends struct {
 	}
 	Disks interface{ Status() capacity.Status }
 	// TokenKeys fetches the keys of an issuer that another node lacks.
-	TokenKeys interface{ Want(issuer string) }
+	TokenKeys interface{ RequestRefresh(issuer string) }
 	// Origin answers which code began a recovery.
 	Origin peer.Handler
 }

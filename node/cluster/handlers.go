@@ -218,7 +218,7 @@ func (s peerServer) handleLedgerReport(_ context.Context, _ *channel.Remote, _ p
 
 func (s peerServer) handleTokenKeys(_ context.Context, _ *channel.Remote, _ peer.Level, req []byte,
 	_ peer.ResponseWriter) error {
-	s.parts.TokenKeys.Want(string(req))
+	s.parts.TokenKeys.RequestRefresh(string(req))
 	return nil
 }
 

@@ -21,7 +21,7 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// verifier is that of Example. No stable package makes one.
+// verifier is that of Example.
 var verifier = attest.Registry{attest.FormatSNP: &snp.Verifier{Now: time.Now}}
 
 // fakeNode is a server with a service's certificate, and evidence of a machine.

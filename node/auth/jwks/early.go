@@ -42,15 +42,15 @@ func (w missingKeyPolicy) Authenticate(c *frontend.Context) (*frontend.Identity,
 	if d, ok := errors.AsType[*frontend.Denied](err); ok && strings.HasPrefix(d.Reason,
 		jwt.UnknownKeyPrefix) {
 		text, _ := c.Req.Lookup("authorization")
-		w.r.Want(jwt.UnverifiedIssuer(text))
+		w.r.RequestRefresh(jwt.UnverifiedIssuer(text))
 	}
 	return id, err
 }
 
-// Want requests a refresh of a token's issuer before the next round. Members may know the issuer by
-// another name on the same host: tokens of Microsoft Entra name one tenant of many. It does not
-// wait, and does nothing for issuers that members did not name.
-func (r *Refresher) Want(issuer string) {
+// RequestRefresh requests a refresh of a token's issuer before the next round. Members may know the
+// issuer by another name on the same host: tokens of Microsoft Entra name one tenant of many. It
+// does not wait, and does nothing for issuers that members did not name.
+func (r *Refresher) RequestRefresh(issuer string) {
 	host, ok := jwtkeys.Host(issuer)
 	if !ok {
 		return

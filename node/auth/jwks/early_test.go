@@ -43,10 +43,11 @@ func newEarlyFixture(t *testing.T, issuers ...string) *earlyFixture {
 	return s
 }
 
-// want calls Want for an issuer, and expects that these are asked, by this node or by the primary.
+// want calls RequestRefresh for an issuer, and expects that these are asked, by this node or by the
+// primary.
 func (s *earlyFixture) want(issuer string, asked ...string) {
 	s.Helper()
-	s.r.Want(issuer)
+	s.r.RequestRefresh(issuer)
 	s.asked, s.told = nil, nil
 	select {
 	case <-s.r.earlyWake:

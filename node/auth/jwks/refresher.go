@@ -19,7 +19,7 @@ type Config struct {
 	Log      *slog.Logger
 	// Fetch fetches the key set of an issuer; nil is that of a Fetcher.
 	Fetch func(context.Context, Issuer) ([]byte, error)
-	// NotifyPrimary passes a call of Want on to the primary, on a backup.
+	// NotifyPrimary passes a call of RequestRefresh on to the primary, on a backup.
 	NotifyPrimary func(ctx context.Context, issuer string) error
 }
 
@@ -124,7 +124,7 @@ func (r *Refresher) refreshIssuers(ctx context.Context, l Ledger, list []issuerS
 	ctx, cancel := context.WithCancelCause(ctx)
 	var watch, fetches sync.WaitGroup
 	watch.Go(func() {
-		if l.Deposed(ctx) == nil {
+		if l.WaitDeposed(ctx) == nil {
 			cancel(errDeposed)
 		}
 	})

@@ -16,9 +16,9 @@ import (
 // Ledger is the part of consensus that the refresh uses.
 type Ledger interface {
 	CanReplicate() bool
-	// Deposed waits until this node is no longer the primary, and returns nil then. It fails when
-	// ctx ends.
-	Deposed(ctx context.Context) error
+	// WaitDeposed waits until this node is no longer the primary, and returns nil then. It fails
+	// when ctx ends.
+	WaitDeposed(ctx context.Context) error
 	Begin() *kv.Tx
 	// Submit sequences a transaction and releases it. It fails with
 	// refusal.ErrConflict when the transaction must run again.

@@ -113,7 +113,7 @@ func (c *memLedger) depose(recovered bool) {
 	close(c.deposed)
 }
 
-func (c *memLedger) Deposed(ctx context.Context) error {
+func (c *memLedger) WaitDeposed(ctx context.Context) error {
 	select {
 	case <-c.deposed:
 		return nil

@@ -47,8 +47,8 @@ type Machine struct {
 	// CheckPIDFile returns an error if a node that runs has this PID file.
 	CheckPIDFile func(pid string) error
 	// Listen binds an address until the checks are over.
-	Listen   func(address string) error
-	ReadFile func(name string) ([]byte, error)
+	Listen      func(address string) error
+	ReadBounded func(name string) ([]byte, error)
 	// Confine returns an error if a path of the configuration leaves the node's folder.
 	Confine func(*config.Node) error
 	// ProbeCollateral probes a server of Intel's collateral.
@@ -211,7 +211,7 @@ func checkFiles(_ context.Context, m *Machine, c *config.Node, report reportFunc
 		if name == "" {
 			continue
 		}
-		if _, err := m.ReadFile(name); err != nil {
+		if _, err := m.ReadBounded(name); err != nil {
 			good = false
 			report(Fault, "%v: name a file that this process can read", err)
 		}
@@ -242,7 +242,7 @@ func checkCertificates(_ context.Context, m *Machine, c *config.Node, report rep
 }
 
 func checkCertificate(m *Machine, name string, checkExpiry bool, report reportFunc) {
-	text, err := m.ReadFile(name)
+	text, err := m.ReadBounded(name)
 	if err != nil {
 		report(Fault, "%v: name the file of a certificate that this process can read", err)
 		return

@@ -34,7 +34,7 @@ func healthyMachine(t *testing.T) *Machine {
 		CheckPIDFile:    func(string) error { return nil },
 		Listen:          func(string) error { return nil },
 		Confine:         func(*config.Node) error { return nil },
-		ReadFile:        func(string) ([]byte, error) { return cert, nil },
+		ReadBounded:     func(string) ([]byte, error) { return cert, nil },
 		ProbeCollateral: func(context.Context, string) error { return nil },
 	}
 }
@@ -60,7 +60,7 @@ func TestAHealthyMachine(t *testing.T) {
 	}
 	m := healthyMachine(t)
 	// these need a configuration
-	m.Listen, m.ReadFile, m.CheckPIDFile, m.ProbeCollateral = nil, nil, nil, nil
+	m.Listen, m.ReadBounded, m.CheckPIDFile, m.ProbeCollateral = nil, nil, nil, nil
 	if found := RunChecks(t.Context(), m, nil); len(found) != 4 {
 		t.Errorf("without a configuration: %+v", found)
 	}
@@ -118,7 +118,7 @@ func TestFindings(t *testing.T) {
 		{"certificates", Warning, "ask the members to renew", withClockOffset(80 * 24 * time.Hour)},
 		{"certificates", Warning, "get the service's present certificate", withClockOffset(91 * 24 * time.Hour)},
 		{"certificates", Fault, "get the certificate again", func(m *Machine, _ *config.Node) {
-			m.ReadFile = func(string) ([]byte, error) { return []byte("no certificate"), nil }
+			m.ReadBounded = func(string) ([]byte, error) { return []byte("no certificate"), nil }
 		}},
 		{"collateral", Fault, "name another one", func(m *Machine, _ *config.Node) {
 			m.ProbeCollateral = func(context.Context, string) error { return broken }
@@ -153,8 +153,8 @@ func withClockOffset(after time.Duration) func(*Machine, *config.Node) {
 
 func withUnreadableFile(file string) func(*Machine, *config.Node) {
 	return func(m *Machine, _ *config.Node) {
-		read := m.ReadFile
-		m.ReadFile = func(name string) ([]byte, error) {
+		read := m.ReadBounded
+		m.ReadBounded = func(name string) ([]byte, error) {
 			if name == file {
 				return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrPermission}
 			}
@@ -191,8 +191,11 @@ func TestFilesOfAFounder(t *testing.T) {
 	}}
 	withClockOffset(91*24*time.Hour)(m, c)
 	var read []string
-	was := m.ReadFile
-	m.ReadFile = func(name string) ([]byte, error) { read = append(read, name); return was(name) }
+	was := m.ReadBounded
+	m.ReadBounded = func(name string) ([]byte, error) {
+		read = append(read, name)
+		return was(name)
+	}
 	for _, f := range RunChecks(t.Context(), m, c) {
 		fixture.Equal(t, f.State, OK, f)
 	}

@@ -103,7 +103,7 @@ func (p Doctor) localMachine(ports *boundPorts) *Machine {
 		CheckPIDFile: outputs.CheckPIDFileFree,
 		Listen:       ports.listen,
 		Confine:      config.Folder(".").Confine,
-		ReadFile: func(name string) ([]byte, error) {
+		ReadBounded: func(name string) ([]byte, error) {
 			return textfile.ReadBounded(name, maxFileBytes)
 		},
 		ProbeCollateral: func(ctx context.Context, url string) error {
