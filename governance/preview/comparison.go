@@ -168,7 +168,7 @@ func (c *stateComparison) runChecks() []Warning {
 	c.checkEndpoints()
 	c.checkModels()
 	c.checkExceptions()
-	c.checkNames()
+	c.warnOfLookalikeNames()
 	c.checkConstitution()
 	return c.warnings
 }

@@ -13,9 +13,9 @@ import (
 // namedIdentity is a member or a user.
 type namedIdentity struct{ kind, id, name string }
 
-// checkNames warns of a new member or user whose name looks like that of another one, even of one
-// whom the same proposal removes.
-func (c *stateComparison) checkNames() {
+// warnOfLookalikeNames warns of a new member or user whose name looks like that of another one,
+// even of one whom the same proposal removes.
+func (c *stateComparison) warnOfLookalikeNames() {
 	if len(c.writtenKeys(tables.MembersCerts))+len(c.writtenKeys(tables.UsersCerts)) == 0 {
 		return
 	}

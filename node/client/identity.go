@@ -52,7 +52,7 @@ func (k vaultKey) Sign(_ io.Reader, digest []byte, _ crypto.SignerOpts) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	list, err := parseSignature(answer, scalarSize(k.public))
+	list, err := parseSignerResponse(answer, scalarSize(k.public))
 	if err != nil {
 		return nil, err
 	}

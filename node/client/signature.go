@@ -31,9 +31,9 @@ func (s ecdsaSignature) encodeRaw(size int) []byte {
 	return append(s.R.FillBytes(make([]byte, size)), s.S.FillBytes(make([]byte, size))...)
 }
 
-// parseSignature returns every signature that a response can mean. Forms overlap, so the caller
-// takes the one that verifies.
-func parseSignature(answer []byte, size int) (list []ecdsaSignature, err error) {
+// parseSignerResponse returns every signature that a response can mean. Forms overlap, so the
+// caller takes the one that verifies.
+func parseSignerResponse(answer []byte, size int) (list []ecdsaSignature, err error) {
 	text := signatureText(answer)
 	forms := [][]byte{answer}
 	if b, err := base64.RawURLEncoding.DecodeString(toBase64URL.Replace(text)); err == nil {

@@ -146,7 +146,7 @@ func (p *Prepared) Sign(signature []byte) (envelope []byte, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("the prepared request: member certificate: %w", err)
 	}
-	list, err := parseSignature(signature, scalarSize(key))
+	list, err := parseSignerResponse(signature, scalarSize(key))
 	if err != nil {
 		return nil, err
 	}

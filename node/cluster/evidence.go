@@ -27,7 +27,7 @@ func Verifiers(own attest.Format, now func() time.Time) attest.Registry {
 // expired statements are accepted here.
 func JoinedVerifiers(own attest.Format, now func() time.Time) attest.Registry {
 	return newVerifiers(own, now, dcap.Policy{
-		Statuses: dcap.AcceptableStatuses(), AllowExpired: true,
+		Statuses: dcap.AcceptableStatuses(), Expired: true,
 	})
 }
 

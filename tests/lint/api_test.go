@@ -31,6 +31,14 @@ var built = []string{
 	"ledger/audit", "js-apps/apptest",
 }
 
+// written lists the names of other packages that such programs have to write themselves.
+var written = map[string][]string{
+	"node/attest":      {"Registry", "FormatSGX", "FormatSNP", "FormatTDX", "FormatVirtual"},
+	"node/attest/dcap": {"New", "Options"},
+	"node/attest/snp":  {"Verifier"},
+	"js-apps/api":      {"Caller", "JWT", "State"},
+}
+
 const apiFile = "testdata/api.txt"
 
 // changed lists what is not as it was, and why programs compile all the same.
@@ -96,6 +104,14 @@ func exports(t *testing.T, root string) map[string]bool {
 			}
 		}
 	}
+	for path, names := range written {
+		p := fixture.Must(from.Import(module + path))(t)
+		for _, name := range names {
+			if o := p.Scope().Lookup(name); o != nil { // the first release lacks some
+				l.object(o)
+			}
+		}
+	}
 	return l.lines
 }
 
@@ -103,7 +119,7 @@ func exports(t *testing.T, root string) map[string]bool {
 func compiled(t *testing.T, root string) map[string]string {
 	t.Helper()
 	cmd := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Export")
-	for _, path := range built {
+	for _, path := range slices.AppendSeq(slices.Clone(built), maps.Keys(written)) {
 		cmd.Args = append(cmd.Args, "./"+path)
 	}
 	cmd.Dir = root

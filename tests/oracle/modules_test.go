@@ -64,7 +64,7 @@ func ourVerifier(t testing.TB, at int64) func(tee dcap.TEE, q []byte,
 	v, err := dcap.New(dcap.Options{
 		Now: func() time.Time { return time.Unix(at, 0) },
 		// as oasis does
-		Policy: dcap.Policy{AllowExpired: true, Statuses: []dcap.Status{dcap.HardeningNeeded}},
+		Policy: dcap.Policy{Expired: true, Statuses: []dcap.Status{dcap.HardeningNeeded}},
 	})
 	if err != nil {
 		t.Fatal(err)

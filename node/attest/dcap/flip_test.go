@@ -75,7 +75,7 @@ func TestEveryFlippedBitIsDetected(t *testing.T) {
 		{"tdx/quote_v5.bin", "tdx/quote_v5.collateral.bin", time.Date(2026, 6, 20, 0, 0, 0, 0, time.UTC), false, 120, pointers},
 	} {
 		j := verification{
-			Options: &Options{Root: Intel, Policy: Policy{AllowExpired: true}},
+			Options: &Options{Root: Intel, Policy: Policy{Expired: true}},
 			now:     c.at, links: SignatureCache{},
 		}
 		var certs []byte // unchanged, of the quote

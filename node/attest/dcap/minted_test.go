@@ -113,7 +113,7 @@ func TestValidityPeriods(t *testing.T) {
 		}
 	}
 	lax := func(days int) func(*dcap.Options) {
-		return func(o *dcap.Options) { at(days)(o); o.Policy.AllowExpired = true }
+		return func(o *dcap.Options) { at(days)(o); o.Policy.Expired = true }
 	}
 	longer := func(name string) func(*mint) {
 		return func(m *mint) {
@@ -174,7 +174,7 @@ func TestLevels(t *testing.T) {
 		{name: "debug", change: func(m *mint) { m.Body[48] |= 2 }, refusal: "can read the memory"},
 		{name: "64-bit code in 32 bits", change: func(m *mint) { m.Body[48] &^= 4 }, refusal: "a mode that it was not written for"},
 		{name: "an enclave that was not begun", change: func(m *mint) { m.Body[48] &^= 1 }, refusal: "a mode that it was not written for"},
-		{name: "debug, allowed", change: func(m *mint) { m.Body[48] |= 2 }, options: func(o *dcap.Options) { o.Policy.AllowDebug = true }},
+		{name: "debug, allowed", change: func(m *mint) { m.Body[48] |= 2 }, options: func(o *dcap.Options) { o.Policy.Debug = true }},
 	})
 }
 

@@ -10,11 +10,11 @@ import (
 // Policy says what is accepted beside production code on an up-to-date platform with valid
 // collateral. Its zero value accepts nothing else.
 type Policy struct {
-	// AllowDebug accepts code whose memory the operator can read: for tests only.
-	AllowDebug bool
-	// AllowExpired accepts collateral that has expired. Each piece is verified as of the time when
+	// Debug accepts code whose memory the operator can read: for tests only.
+	Debug bool
+	// Expired accepts collateral that has expired. Each piece is verified as of the time when
 	// it was made. Newer flaws of the platform are then missed.
-	AllowExpired bool
+	Expired bool
 	// Statuses are accepted beside UpToDate. Revoked cannot be one of them.
 	Statuses []Status
 	// Advisories are those that may apply to the platform, such as INTEL-SA-00615. With nil, any
@@ -38,7 +38,7 @@ func (p *Policy) validate() error {
 // checkQuote refuses a verified quote that the policy does not accept.
 func (p *Policy) checkQuote(q *Quote, l Level) error {
 	switch {
-	case !p.AllowDebug && isDebug(q):
+	case !p.Debug && isDebug(q):
 		return errors.New("the operator can read the memory of this code (debug)")
 	case q.Enclave != nil && !q.Enclave.IsInitialized64Bit():
 		return errors.New("the operator runs this code in a mode that it was not written for (32 bits)")

@@ -54,9 +54,9 @@ func TestRecordedSGX(t *testing.T) {
 	for i := range 6 {
 		e := recordedSGX(t, i)
 		for at, why := range strict {
-			wantRefused(t, newVerifier(t, at, dcap.Policy{AllowDebug: true}), e, why)
+			wantRefused(t, newVerifier(t, at, dcap.Policy{Debug: true}), e, why)
 		}
-		c, err := newVerifier(t, "2025-06-01", dcap.Policy{AllowExpired: true, AllowDebug: true}).
+		c, err := newVerifier(t, "2025-06-01", dcap.Policy{Expired: true, Debug: true}).
 			Verify(e)
 		if err != nil {
 			t.Errorf("quote %d: %v", i, err)
@@ -73,7 +73,7 @@ func TestRecordedSGX(t *testing.T) {
 		}
 		if c.Debug {
 			debug++
-			wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{AllowExpired: true}), e,
+			wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{Expired: true}), e,
 				"can read the memory")
 		}
 	}
@@ -87,7 +87,7 @@ func TestRecordedSGX(t *testing.T) {
 func TestRecordedUntrustedChain(t *testing.T) {
 	e := recordedEvidence(t, attest.FormatSGX, "sgx/untrusted-root-report.bin",
 		"sgx/endorsements0.bin")
-	wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{AllowExpired: true, AllowDebug: true}),
+	wantRefused(t, newVerifier(t, "2025-06-01", dcap.Policy{Expired: true, Debug: true}),
 		e,
 		`"Intel SGX PCK Certificate" names another issuer than the next one in the chain`)
 }
@@ -105,7 +105,7 @@ func TestRecordedTDX(t *testing.T) {
 	e = recordedEvidence(t, attest.FormatTDX, "tdx/quote_v4.bin",
 		"tdx/quote_v4.wrong-fmspc-collateral.bin")
 	wantRefused(t, newVerifier(t, "2026-06-20", dcap.Policy{
-		Statuses: []dcap.Status{dcap.OutOfDate}, AllowExpired: true,
+		Statuses: []dcap.Status{dcap.OutOfDate}, Expired: true,
 	}), e, "the TCB info is about processors \"90c06f000000\", the quote is by one of 50806f000000")
 }
 
@@ -143,7 +143,7 @@ func BenchmarkVerify(b *testing.B) {
 		v *dcap.Verifier
 		e *attest.Evidence
 	}{
-		"SGX":  {newVerifier(b, "2025-06-01", dcap.Policy{AllowExpired: true}), recordedSGX(b, 1)},
+		"SGX":  {newVerifier(b, "2025-06-01", dcap.Policy{Expired: true}), recordedSGX(b, 1)},
 		"TDX5": {newVerifier(b, "2026-06-20", dcap.Policy{Statuses: []dcap.Status{dcap.OutOfDate}}), recordedEvidence(b, attest.FormatTDX, "tdx/quote_v5.bin", "tdx/quote_v5.collateral.bin")},
 	} {
 		b.Run(name, func(b *testing.B) {

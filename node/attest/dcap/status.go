@@ -25,8 +25,8 @@ var Statuses = []Status{
 // AcceptableStatuses returns the statuses of platforms with flaws that a policy may accept.
 func AcceptableStatuses() []Status { return slices.Clone(Statuses[1 : len(Statuses)-1]) }
 
-// IsOutdated reports whether newer versions exist that fix flaws of the platform.
-func (s Status) IsOutdated() bool {
+// Old reports whether newer versions exist that fix flaws of the platform.
+func (s Status) Old() bool {
 	return s == OutOfDate || s == OutOfDateAndConfig || s == Revoked
 }
 

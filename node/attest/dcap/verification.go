@@ -85,9 +85,9 @@ func (v *verification) verifyCollateral(set *Collateral) error {
 		return err
 	}
 	v.level = level.Combine(enclave)
-	if td := v.quote.TD; td != nil && v.level.Status.IsOutdated() && td.Relaunched() != nil {
+	if td := v.quote.TD; td != nil && v.level.Status.Old() && td.Relaunched() != nil {
 		relaunched, err := info.Evaluate(v.platform, td.Relaunched())
-		v.relaunch = err == nil && !relaunched.Combine(enclave).Status.IsOutdated()
+		v.relaunch = err == nil && !relaunched.Combine(enclave).Status.Old()
 	}
 	return nil
 }
@@ -179,7 +179,7 @@ func (v *verification) checkValidity(what string, from, to time.Time) (time.Time
 	switch {
 	case v.now.Before(from):
 		return from, fmt.Errorf("%s is not valid before %s", what, from.UTC().Format(time.RFC3339))
-	case v.Policy.AllowExpired:
+	case v.Policy.Expired:
 		return from, nil
 	case v.now.After(to):
 		return to, fmt.Errorf("%s expired at %s: fetch newer collateral; a cache (attestation.pccs_url, --pccs) may still have the old one, Intel's own service does not", what, to.UTC().Format(time.RFC3339))

@@ -88,7 +88,7 @@ func (p *amdProvider) hostEndorsements(r *snp.Report, table []byte) *snp.Endorse
 	}
 	e, err := snp.ParseTable(table)
 	if err == nil {
-		err = e.CheckEndorses(r, p.o.Fetch.Now())
+		err = e.Endorses(r, p.o.Fetch.Now())
 	}
 	if err != nil {
 		p.o.Log.Info("the host's certificates of this processor cannot be used: asking the servers",

@@ -45,9 +45,9 @@ func ParseTable(b []byte) (*Endorsements, error) {
 	return out, nil
 }
 
-// CheckEndorses checks that these are the certificates above a report. Whether their root is AMD's
+// Endorses checks that these are the certificates above a report. Whether their root is AMD's
 // is checked when the evidence is verified.
-func (e *Endorsements) CheckEndorses(r *Report, now time.Time) error {
+func (e *Endorsements) Endorses(r *Report, now time.Time) error {
 	if err := e.verifyChain(r.Product, Roots{r.Product: {e.Root}}, now); err != nil {
 		return err
 	}

@@ -39,7 +39,7 @@ type Verifier struct {
 // Verify implements attest.Verifier. A UVM endorsement, if there is one, must be for the report's
 // measurement.
 func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
-	r, chain, err := v.VerifyReport(e.Quote, e.Endorsements)
+	r, chain, err := v.Report(e.Quote, e.Endorsements)
 	if err != nil {
 		return nil, err
 	}
@@ -60,8 +60,8 @@ func (v *Verifier) Verify(e *attest.Evidence) (*attest.Claims, error) {
 	return c, nil
 }
 
-// VerifyReport verifies a report with its endorsements, and no UVM endorsement.
-func (v *Verifier) VerifyReport(report, endorsements []byte) (*Report, *Endorsements, error) {
+// Report verifies a report with its endorsements, and no UVM endorsement.
+func (v *Verifier) Report(report, endorsements []byte) (*Report, *Endorsements, error) {
 	r, err := ParseReport(report)
 	if err != nil {
 		return nil, nil, err

@@ -134,8 +134,8 @@ func parseNode(message wireField, depth int) *op.SourceNode {
 	return n
 }
 
-// unsupportedAttr is an attribute of a type that no operator here takes.
-type unsupportedAttr struct{}
+// unsupportedAttrValue is an attribute of a type that no operator here takes.
+type unsupportedAttrValue struct{}
 
 func parseAttribute(message wireField, depth int) (name string, value any) {
 	message.r.reserveMemory(partSize)
@@ -147,7 +147,8 @@ func parseAttribute(message wireField, depth int) (name string, value any) {
 	)
 	// By AttributeType. A writer may leave out a value that is zero.
 	values := [...]any{
-		unsupportedAttr{}, float32(0), int64(0), "", unsupportedAttr{}, unsupportedAttr{},
+		unsupportedAttrValue{}, float32(0), int64(0), "", unsupportedAttrValue{},
+		unsupportedAttrValue{},
 		nil, nil, nil,
 	}
 	for f := range message.subfields() {

@@ -93,7 +93,7 @@ func (p *Policy) newVerifiers(now func() time.Time) (attest.Registry, error) {
 			return nil, err
 		}
 	}
-	intel := dcap.Policy{AllowDebug: p.allows(allowDebug), AllowExpired: p.allows(allowExpired)}
+	intel := dcap.Policy{Debug: p.allows(allowDebug), Expired: p.allows(allowExpired)}
 	for _, word := range p.allow {
 		switch word {
 		case allowDebug, allowExpired, allowVLEK, allowVirtual:
