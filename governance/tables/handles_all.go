@@ -24,6 +24,10 @@ var (
 	RenewingCerts  = Cell[RenewalRule]{CertificateRenewal}
 	Models         = Rows[Model]{ModelsTable}
 	RecordingRoots = Cell[RecordingRule]{RootRecording}
+	VacantSeats    = Rows[VacantSeat]{VacantSeatsTable}
+
+	ApprovingRecoveries = Cell[ApprovalRule]{RecoveryApproval}
+	RequestedAuthority  = Cell[AuthorityRequest]{AuthorityRequestTable}
 
 	ConstitutionText = Cell[string]{Constitution}
 	Service          = Cell[ServiceInfo]{ServiceInfoTable}
@@ -58,6 +62,9 @@ var (
 	Replaced         = Cell[Replacement]{ReplacementTable}
 	Renewed          = Cell[Renewal]{RenewalTable}
 	MemberRoots      = Rows[MemberRoot]{MemberRootsTable}
+	Seating          = Cell[SeatingRecord]{SeatingTable}
+	Approvals        = Rows[[]byte]{ApprovalsTable} // COSE_Sign1 over a witness.Approval
+	Authority        = Cell[AuthorityCerts]{AuthorityTable}
 	Inputs           = Cell[map[string]ScriptInputs]{ScriptInputsTable}
 	Endorsement      = Cell[IdentityEndorsement]{IdentityEndorsementTable}
 	LastRecoveryType = Cell[string]{LastRecoveryTypeTable}

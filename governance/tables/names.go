@@ -48,6 +48,15 @@ const (
 	// RootRecording is Concordat's own. Its row is the rule by which members record on the ledger
 	// the roots that they verified.
 	RootRecording = "public:ccf.gov.members.root_recording"
+	// RecoveryApproval is Concordat's own. Its row is the rule by which the members' followers open
+	// a recovered service without a vote.
+	RecoveryApproval = "public:ccf.gov.service.recovery_approval"
+	// VacantSeatsTable is Concordat's own. It has the seats that no node has taken yet, by the id
+	// of the node that had the seat, or of a founder's operator.
+	VacantSeatsTable = "public:ccf.gov.nodes.vacant_seats"
+	// AuthorityRequestTable is Concordat's own. An entry that writes its row makes a new
+	// certificate authority, and one that removes it ends the authority.
+	AuthorityRequestTable = "public:ccf.gov.service.certificate_authority"
 
 	ProposalsTable        = "public:ccf.gov.proposals"
 	ProposalsInfoTable    = "public:ccf.gov.proposals_info"
@@ -103,6 +112,13 @@ const (
 	// MemberRootsTable is Concordat's own. It has the newest root that each member recorded by the
 	// rule in RootRecording.
 	MemberRootsTable = internal + "concordat.member_roots"
+	// SeatingTable is Concordat's own. Its row says which seats the service began with, and who
+	// took them before it opened.
+	SeatingTable = internal + "concordat.seating"
+	// ApprovalsTable is Concordat's own. It has the signed approvals of a recovery, by member.
+	ApprovalsTable = internal + "concordat.recovery_approvals"
+	// AuthorityTable is Concordat's own. Its row has the certificates of the certificate authority.
+	AuthorityTable = internal + "concordat.certificate_authority"
 	// ScriptInputsTable is Concordat's own. An entry writes its row if the scripts of its request
 	// read the clock or random numbers, or if a ballot was aborted.
 	ScriptInputsTable = internal + "concordat.script_inputs"

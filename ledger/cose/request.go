@@ -27,6 +27,7 @@ const (
 	TypeRoot        = "ledger_root"
 	TypeLoss        = "accepted_loss"
 	TypeCheckpoints = "ledger_checkpoints"
+	TypeApproval    = "recovery_approval"
 )
 
 const (

@@ -1,0 +1,58 @@
+package tables
+
+import "concordat/ledger/kv"
+
+// VacantSeat is a row of VacantSeatsTable.
+type VacantSeat struct {
+	// Node is the row of the node that had the seat, without its evidence. It is nil for a
+	// founder's seat, which names only the operator.
+	Node     *NodeInfo `json:"node,omitempty"`
+	Operator string    `json:"operator,omitempty"`
+	// Voting: the previous service had a trusted node in this seat at its end.
+	Voting bool `json:"voting,omitempty"`
+}
+
+// SeatingRecord is the row of SeatingTable. A recovery that inherits no seats removes it.
+type SeatingRecord struct {
+	// Holders are the nodes that took a seat before the service opened, and whether that was a
+	// voting one.
+	Holders map[string]bool `json:"holders"`
+	// Seats counts all seats that the service began with, and Voting the voting ones among them.
+	Seats  uint64 `json:"seats"`
+	Voting uint64 `json:"voting"`
+}
+
+// SeatCount compares the seats that a service began with to those that trusted nodes hold.
+type SeatCount struct {
+	Seats, Voting      uint64
+	Taken, TakenVoting uint64
+	// Unseated counts the trusted nodes that took no seat.
+	Unseated uint64
+}
+
+// HasQuorum reports whether more than half of all seats are taken, and of the voting ones.
+func (c SeatCount) HasQuorum() bool { return 2*c.Taken > c.Seats && 2*c.TakenVoting > c.Voting }
+
+// CountSeats counts the seats of a service that is not open yet. ok is false if it has no record of
+// seats.
+func CountSeats(tx *kv.Tx) (c SeatCount, ok bool, err error) {
+	record, ok, err := Seating.Get(tx)
+	if err != nil || !ok {
+		return c, false, err
+	}
+	c.Seats, c.Voting = record.Seats, record.Voting
+	err = Nodes.Each(tx, func(id string, n NodeInfo) bool {
+		voting, seated := record.Holders[id]
+		switch {
+		case n.Status != NodeTrusted:
+		case !seated:
+			c.Unseated++
+		case voting:
+			c.Taken, c.TakenVoting = c.Taken+1, c.TakenVoting+1
+		default:
+			c.Taken++
+		}
+		return true
+	})
+	return c, err == nil, err
+}
