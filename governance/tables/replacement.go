@@ -23,10 +23,20 @@ type ReplacementRule struct {
 	CertificateDays uint64 `json:"certificate_days"`
 }
 
+// Cause says why a seat was free without the silence that the rule demands.
+type Cause string
+
+// Causes. A use of the rule for a silent node has none.
+const (
+	CauseStopped Cause = "stopped" // the old node said that it had stopped
+	CauseVacant  Cause = "vacant"  // the seat was a row of VacantSeatsTable
+)
+
 // Replacement is the row of ReplacementTable: one use of the rule.
 type Replacement struct {
 	// UnsettledDeaths counts the nodes in a row that died in this seat before they had settled.
 	UnsettledDeaths uint64 `json:"again,omitempty"`
+	Cause           Cause  `json:"cause,omitempty"`
 	NodeID          string `json:"node_id"`
 	Replaces        string `json:"replaces"`
 	// Rule is the seqno of the rule. It tells the uses of one vote from those of the next.
