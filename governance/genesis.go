@@ -56,6 +56,9 @@ type Genesis struct {
 	Node         tables.NodeInfo
 	EndorsedCert string
 	Trust        Trust
+	// Operators are the ids of the operators' certificates. Each gets a founder's seat. Without
+	// any, every node with trusted code can join until the service opens.
+	Operators []string
 }
 
 // Check checks the founding configuration without writing anything. Its errors are about the
@@ -75,6 +78,9 @@ func (g *Genesis) Check() error {
 			return fmt.Errorf("member %s: another member has the same certificate: name each member once", m.Name)
 		}
 		seen[id] = true
+	}
+	if err := g.checkOperators(); err != nil {
+		return err
 	}
 	_, err := g.effectiveConfig()
 	return err
@@ -101,6 +107,9 @@ func (g *Genesis) Write(tx *kv.Tx) error {
 		return err
 	}
 	if err := g.writeNode(tx); err != nil {
+		return err
+	}
+	if err := g.writeSeats(tx); err != nil {
 		return err
 	}
 	if err := g.Trust.Write(tx); err != nil {

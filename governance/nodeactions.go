@@ -207,6 +207,9 @@ func (a *nodeActions) reopenService(service tables.ServiceInfo, previous []byte)
 	if !ok || !SameCert(string(previous), recorded) {
 		return actionError("Previous service identity does not match.")
 	}
+	if err := CheckSeatQuorum(a.tx); err != nil { // before a secret is unsealed
+		return err
+	}
 	kind := tables.RecoveryTypeShares
 	if a.node.Unseal != nil {
 		// If unsealing fails, members continue with their shares. In CCF the proposal fails.
@@ -220,6 +223,9 @@ func (a *nodeActions) reopenService(service tables.ServiceInfo, previous []byte)
 // AwaitRecovery makes a recovering service wait for the secrets of its private ledger, which come
 // from the members' shares or from a secret that a node had sealed.
 func AwaitRecovery(tx *kv.Tx, service tables.ServiceInfo, kind string) error {
+	if err := CheckSeatQuorum(tx); err != nil {
+		return err
+	}
 	tx.Map(tables.SubmittedSharesTable).Clear()
 	if err := tables.LastRecoveryType.Put(tx, kind); err != nil {
 		return err

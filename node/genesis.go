@@ -115,6 +115,10 @@ func (n *genesisStarter) buildGenesis() (*governance.Genesis, error) {
 		return nil, err
 	}
 	info.Status = tables.NodeTrusted
+	operators, err := o.readOperators()
+	if err != nil {
+		return nil, err
+	}
 	trust, err := n.id.initialTrust(o.Config.Attestation.IntelTCB)
 	if err != nil {
 		return nil, err
@@ -126,8 +130,26 @@ func (n *genesisStarter) buildGenesis() (*governance.Genesis, error) {
 		Members: members, Constitution: text, Config: o.serviceConfig(),
 		ServiceCert: string(n.id.service.cert),
 		ServiceData: serviceData, NodeID: n.id.node.ID(), Node: info,
-		EndorsedCert: string(n.id.service.endorsed), Trust: trust,
+		EndorsedCert: string(n.id.service.endorsed), Trust: trust, Operators: operators,
 	}, nil
+}
+
+// readOperators returns the ids of the operators that get a founder's seat.
+func (o *Options) readOperators() (ids []string, err error) {
+	const remedy = "name the PEM certificate of an operator"
+	for i, name := range o.Config.Command.Start.Operators {
+		what := fmt.Sprintf("command.start.operator_certificate_files[%d]", i)
+		text, err := o.configDir().ReadText(what, name, remedy)
+		if err != nil {
+			return nil, err
+		}
+		cert, err := keys.ParseCertPEM(text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %s: %w: %s", what, name, err, remedy)
+		}
+		ids = append(ids, keys.CertID(cert.Raw))
+	}
+	return ids, nil
 }
 
 // initialTrust returns what may join the new service: this node's own code, and the platforms that

@@ -38,6 +38,9 @@ type Create struct {
 	Node         tables.NodeInfo
 	EndorsedCert string
 	Trust        governance.Trust
+	// InheritsSeats: the service begins with the seats of the one before, and Node takes its own.
+	// It lists no new code, so Trust is not written.
+	InheritsSeats bool
 	// Last is the last signature transaction of the service before, and Root the root that it
 	// signed.
 	Last ledger.TxID
@@ -64,10 +67,14 @@ func (c *Create) Write(tx *kv.Tx) error {
 		return fmt.Errorf("the state is that of %v, and the service is to be recovered after %v",
 			at, c.Last)
 	}
+	if err := c.writeSeats(tx); err != nil {
+		return err
+	}
 	if err := c.writeService(tx); err != nil {
 		return err
 	}
 	dropIdentities(tx)
+	tx.Map(tables.ApprovalsTable).Clear()
 	if err := retireOldNodes(tx, c.NodeID); err != nil {
 		return err
 	}
@@ -77,7 +84,23 @@ func (c *Create) Write(tx *kv.Tx) error {
 		return err
 	}
 	tables.EndorsedCerts.Put(tx, c.NodeID, []byte(c.EndorsedCert))
+	if c.InheritsSeats {
+		return nil
+	}
 	return c.Trust.Write(tx)
+}
+
+// writeSeats inherits or removes the seats. The rows of nodes must still be those of before.
+func (c *Create) writeSeats(tx *kv.Tx) error {
+	if !c.InheritsSeats {
+		tables.ClearSeats(tx)
+		return nil
+	}
+	seats, err := tables.InheritedSeats(tx)
+	if err != nil {
+		return err
+	}
+	return seats.Begin(tx, c.NodeID, &c.Node)
 }
 
 // writeService starts the new service and keeps the proofs of the old one.
