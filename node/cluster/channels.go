@@ -30,10 +30,9 @@ type Channels struct {
 
 	mu   sync.Mutex
 	list []peer.Address // the nodes that get messages
+	// stopped are nodes of the list that said that they have stopped.
+	stopped []string
 }
-
-// Close ends all channels, and waits for the calls on them.
-func (c *Channels) Close() error { return c.manager.Close() }
 
 // admitPeer decides what the node at the other end of a channel may do. Before this node has the
 // tables, a certificate by the service is enough. This node then uses only answers that it can

@@ -154,6 +154,7 @@ func New(cfg Config) (*Cluster, error) {
 		Serve:  peerServer{c}.streamHandlers(),
 		ServeUnary: map[peer.Kind]peer.UnaryHandler{
 			peer.KindForward: peerServer{c}.handleForward, peer.KindPing: c.handlePing,
+			peer.KindStopped: c.handleStopped,
 		},
 	})
 	return c, nil

@@ -32,7 +32,7 @@ func (c *Cluster) observeNodes() membership.Observation {
 	}
 	return membership.Observation{
 		Silent: silent, Ready: c.CaughtUp, ElectionTimeout: c.cfg.ElectionTimeout,
-		JoinVerifier: c.cfg.JoinVerifiers, PeerVerifier: c.cfg.Verifiers,
+		JoinVerifier: c.cfg.JoinVerifiers, PeerVerifier: c.cfg.Verifiers, Stopped: c.stoppedNodes(),
 	}
 }
 

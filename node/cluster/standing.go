@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"concordat/consensus"
@@ -98,8 +99,12 @@ func (c *Cluster) CaughtUp(id string) bool { return c.CaughtUpByRaftID(peer.Raft
 // second, unless its operator chose another time.
 const joinRequestTTL = 10 * time.Second
 
-// IsRunning reports whether a node is this one, is connected, or asked to join a moment ago.
+// IsRunning reports whether a node is this one, is connected, or asked to join a moment ago,
+// and has not stopped since.
 func (c *Cluster) IsRunning(id string) bool {
+	if slices.Contains(c.stoppedNodes(), id) {
+		return false
+	}
 	if id == c.selfID() || c.manager.Connected(id) {
 		return true
 	}

@@ -96,7 +96,7 @@ func (j *JoinHandler) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Res
 //
 //	none -> Pending             it needs a vote, or first has to fetch a long ledger
 //	none, Pending -> Trusted    here if it need not wait (mustWait), else by members or their rule
-//	Trusted -> Retired          not here; the node's requests are refused from then on
+//	Trusted -> Retired          here only for the node's next process, which takes its seat back
 //
 // Invariant: the secrets go only to a node whose Trusted row is committed. If this request writes
 // that row, the caller of Join waits for the commit.
@@ -120,9 +120,10 @@ func (c *joinAttempt) trustsWithoutVote() bool {
 }
 
 // mustWait reports whether a node must first be Pending. It then waits for the members' vote or, if
-// it needs no vote, until it has fetched a long ledger.
-func (c *joinAttempt) mustWait() bool {
-	return !c.trustsWithoutVote() || c.local.CaughtUp != nil && !c.local.CaughtUp(c.id)
+// it needs no vote, until it has fetched a long ledger. A node that lacks a seat needs a vote.
+func (c *joinAttempt) mustWait(row *tables.NodeInfo) bool {
+	return !c.trustsWithoutVote() || c.local.CaughtUp != nil && !c.local.CaughtUp(c.id) ||
+		c.lacksSeat(row)
 }
 
 // respondIfKnown answers a node that has a row. It returns nil for one that has to be added.
@@ -143,7 +144,7 @@ func (c *joinAttempt) respondIfKnown() (*Response, error) {
 		pem, _ := tables.EndorsedCerts.PEM(c.tx, c.id)
 		a.Network, err = c.buildNetwork(row.LedgerSecretSeqno, pem)
 		return a, err
-	case row.Status == tables.NodePending && c.mustWait():
+	case row.Status == tables.NodePending && c.mustWait(&row):
 		return &Response{Status: tables.NodePending, NodeID: c.id}, nil
 	case row.Status == tables.NodePending:
 		return nil, nil // it has the ledger now, or is known from before the disaster: starts over
@@ -199,7 +200,7 @@ func (c *joinAttempt) addNode() (*Response, error) {
 	for _, id := range c.staleRows {
 		tables.Nodes.Delete(c.tx, id) // nobody would ever trust it
 	}
-	if c.mustWait() {
+	if c.mustWait(&row) {
 		return &Response{Status: row.Status, NodeID: c.id}, tables.Nodes.Put(c.tx, c.id, row)
 	}
 	return c.addTrusted(row)
@@ -234,6 +235,9 @@ func (c *joinAttempt) addTrusted(row tables.NodeInfo) (*Response, error) {
 	row.Status, row.LedgerSecretSeqno = tables.NodeTrusted, &latest.Start
 	endorsed, err := c.endorseCSR(row.CertificateSigningRequest)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.takeSeat(&row); err != nil {
 		return nil, err
 	}
 	if err := tables.Nodes.Put(c.tx, c.id, row); err != nil {
@@ -289,6 +293,7 @@ func (c *joinAttempt) checkUnique() error {
 			c.id)
 	}
 	address := comparableAddress(c.req.Info.NodeToNodeInterface)
+	bySeat := tables.JoinsBySeat(c.tx)
 	var clash error
 	tables.Bytes{Name: tables.NodesInfo}.Each(c.tx, func(id string, value []byte) bool {
 		var row tables.NodeInfo
@@ -299,7 +304,8 @@ func (c *joinAttempt) checkUnique() error {
 			clash = newRefusal(AlreadyExists,
 				"Node n[%s] has the same consensus identity as n[%s]: restart it, so that it makes another key.", c.id, id)
 		case jsondoc.Unmarshal(value, &row) != nil || row.Status == tables.NodeRetired:
-		case comparableAddress(row.NodeToNodeInterface) != address:
+		case comparableAddress(row.NodeToNodeInterface) != address &&
+			!(bySeat && row.Address() == c.req.Info.Address()): // as seats compare it
 		case (c.IsRunning == nil || c.IsRunning(id)) && !c.displacesPending(&row):
 			clash = newRefusal(AlreadyExists,
 				"A node with the same published node address %s already exists (node id: n[%s]).",
@@ -309,24 +315,35 @@ func (c *joinAttempt) checkUnique() error {
 		}
 		return clash == nil
 	})
-	return c.retryableUnderRule(clash)
+	return c.makeRetryable(clash)
 }
 
-// displacesPending reports whether a node that waits has to give up its address to this one. Under
-// a rule for dead nodes, it has to if this one's operator holds the seat, and not its own. Anybody
-// can ask to join at the address of a dead node, and would keep its operator's next node out.
+// displacesPending reports whether a node that waits has to give up its address to this one. Where
+// seats are given without a vote, it has to if the seat is this one's, and not its own. Anybody can
+// ask to join at the address of a dead node, and would keep its operator's next node out.
 func (c *joinAttempt) displacesPending(row *tables.NodeInfo) bool {
-	rule, ruled, err := tables.ReplacingNodes.Get(c.tx)
-	if err != nil || !ruled || row.Status != tables.NodePending {
+	operator, err := c.verifyWarrant()
+	if err != nil || row.Status != tables.NodePending {
 		return false
 	}
-	operator, err := c.verifyWarrant()
-	return err == nil && slices.Contains(rule.Operators, operator) && c.operatorHasSeat(operator) &&
+	if tables.JoinsBySeat(c.tx) {
+		own := c.req.Info
+		own.Operator = operator
+		return c.lacksSeat(row) && !c.lacksSeat(&own)
+	}
+	rule, ruled, err := tables.ReplacingNodes.Get(c.tx)
+	return err == nil && ruled && slices.Contains(rule.Operators, operator) &&
+		c.operatorHasSeat(operator) &&
 		!c.operatorHasSeat(row.Operator)
 }
 
-// operatorHasSeat reports whether an operator has a trusted node at this one's host.
+// operatorHasSeat reports whether an operator has the vacant seat at this node's address or, if
+// there is none, a trusted node at its host.
 func (c *joinAttempt) operatorHasSeat(operator string) (holds bool) {
+	vacant := tables.ReadVacantSeats(c.tx)
+	if id := vacant.At(c.req.Info.Address()); id != "" {
+		return vacant[id].Operator == operator
+	}
 	host, _ := c.req.Info.Seat()
 	tables.Nodes.EachReadable(c.tx, func(_ string, n tables.NodeInfo) {
 		at, of := n.Seat()
@@ -335,11 +352,11 @@ func (c *joinAttempt) operatorHasSeat(operator string) (holds bool) {
 	return holds
 }
 
-// retryableUnderRule lets a node ask again whose seat another one has, if members set a rule for
-// that: the other one may be dead, and the service does not know it yet.
-func (c *joinAttempt) retryableUnderRule(clash error) error {
-	if r, ok := clash.(*Refusal); ok && tables.Bytes(tables.ReplacingNodes).Has(c.tx,
-		string(tables.Z8)) {
+// makeRetryable lets a node ask again whose seat another one has, if seats are given without a
+// vote: the other one may be dead, and the service does not know it yet.
+func (c *joinAttempt) makeRetryable(clash error) error {
+	if r, ok := clash.(*Refusal); ok && (tables.JoinsBySeat(c.tx) ||
+		tables.Bytes(tables.ReplacingNodes).Has(c.tx, string(tables.Z8))) {
 		r.Reason = NotYet
 	}
 	return clash

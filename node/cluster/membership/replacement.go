@@ -19,6 +19,8 @@ type Observation struct {
 	Committed ledger.Seqno
 	// Silent is the time without a sign of life of each voting node, 0 for the primary itself.
 	Silent map[string]time.Duration
+	// Stopped are the nodes that said that they have stopped.
+	Stopped []string
 	// Ready reports whether a node that is not trusted yet runs and has nearly the whole ledger.
 	Ready func(id string) bool
 	// ElectionTimeout is the time after which a silent node counts as gone.
@@ -54,17 +56,22 @@ type replacementSearch struct {
 	next tables.Replacement
 	rows map[string]tables.NodeInfo
 	ids  []string // of rows, in order
+	// vacant are the seats that the service inherited, and that no node has taken.
+	vacant tables.Seats
 }
 
 // chooseReplacement returns the next change, or nil. If a node is dead and keeps its seat, why says
 // for what members have to do something.
 func (s *Observation) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, err error) {
 	x := &replacementSearch{Observation: s, tx: tx, rows: map[string]tables.NodeInfo{}}
+	if tables.JoinsBySeat(tx) {
+		return nil, "", x.recordMissingSeats()
+	}
 	if ruled, err := x.loadTables(); err != nil || !ruled {
 		return nil, "", err
 	}
 	dead := x.deadNodes()
-	if len(dead) == 0 || !x.allRowsCommitted() {
+	if len(dead)+len(x.vacant) == 0 || !x.allRowsCommitted() {
 		return nil, "", nil
 	}
 	for _, limit := range []func() string{
@@ -72,12 +79,18 @@ func (s *Observation) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, e
 	} {
 		if why = limit(); why != "" {
 			x.recordReasons(func(string) string { return why })
+			if len(dead) == 0 {
+				why = "" // a seat may stay vacant
+			}
 			return nil, why, nil
 		}
 	}
+	if c := x.fillVacantSeat(); c != nil {
+		return c, "", nil
+	}
 	for _, out := range dead {
 		for _, in := range x.ids {
-			if x.rows[in].Status == tables.NodePending && x.Ready(in) && x.isSeatAvailable(out) &&
+			if x.isCandidate(in) && x.vacantSeatAt(in) == "" && x.isSeatAvailable(out) &&
 				x.matchesSeat(out, in) && x.rowDifferences(out, in) == "" && x.runsTrustedCode(in) {
 				return x.newSeatChange(out, in), "", nil
 			}
@@ -87,15 +100,22 @@ func (s *Observation) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, e
 	return nil, x.uncoveredReason(dead), nil
 }
 
+// isCandidate reports whether a node waits and is ready.
+func (x *replacementSearch) isCandidate(id string) bool {
+	return x.rows[id].Status == tables.NodePending && x.Ready(id)
+}
+
 // recordReasons notes a reason for each node that waits and is ready.
 func (x *replacementSearch) recordReasons(why func(id string) string) {
 	x.ineligible = map[string]string{}
 	for _, id := range x.ids {
-		if x.rows[id].Status == tables.NodePending && x.Ready(id) {
+		if x.isCandidate(id) {
 			x.ineligible[id] = why(id)
 		}
 	}
 }
+
+const reasonOtherCode = "no living node runs its code, or members do not allow its code or machine: they have to trust it themselves"
 
 // ineligibleReason says why a node takes none of these seats.
 func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
@@ -106,6 +126,8 @@ func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
 	}
 	seat := slices.IndexFunc(dead, func(out string) bool { return x.matchesSeat(out, in) })
 	switch {
+	case len(dead) == 0 || x.vacantSeatAt(in) != "":
+		return x.vacantSeatRefusal(in)
 	case !slices.ContainsFunc(dead, func(out string) bool { return hostOf(out) == hostOf(in) }):
 		return "no dead node has the host of its node_to_node_interface: publish the same one"
 	case seat < 0:
@@ -115,7 +137,7 @@ func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
 	}):
 		return fmt.Sprintf("it differs from the dead node in %s: configure it like that node, or let members trust it", x.rowDifferences(dead[seat], in))
 	case !x.runsTrustedCode(in):
-		return "no living node runs its code, or members do not allow its code or machine: they have to trust it themselves"
+		return reasonOtherCode
 	}
 	return "the node that last took a place has not lived for long enough: wait"
 }
@@ -144,17 +166,24 @@ func (x *replacementSearch) loadTables() (ruled bool, err error) {
 	if x.last.Rule == since {
 		x.next.Used = x.last.Used + 1
 	}
-	return true, tables.Nodes.Each(x.tx, func(id string, row tables.NodeInfo) bool {
+	x.vacant = tables.ReadVacantSeats(x.tx)
+	return true, x.loadNodes()
+}
+
+func (x *replacementSearch) loadNodes() error {
+	return tables.Nodes.Each(x.tx, func(id string, row tables.NodeInfo) bool {
 		x.rows[id], x.ids = row, append(x.ids, id)
 		return true
 	})
 }
 
-// deadNodes returns the voting nodes that were silent for the time of the rule, the longest first.
+// deadNodes returns the voting nodes that have stopped or were silent for the time of the rule, the
+// longest first.
 func (x *replacementSearch) deadNodes() (ids []string) {
 	for _, id := range x.ids {
 		silent, votes := x.Silent[id]
-		if votes && x.rows[id].Status == tables.NodeTrusted && silent >= x.silenceTimeout() {
+		if votes && x.rows[id].Status == tables.NodeTrusted &&
+			(x.hasStopped(id) || silent >= x.silenceTimeout()) {
 			ids = append(ids, id)
 		}
 	}
@@ -163,6 +192,8 @@ func (x *replacementSearch) deadNodes() (ids []string) {
 	})
 	return ids
 }
+
+func (x *replacementSearch) hasStopped(id string) bool { return slices.Contains(x.Stopped, id) }
 
 // silenceTimeout is longer than an election timeout. A node that is stalled counts as silent for
 // just that time, until it was stalled for longer.
@@ -214,12 +245,17 @@ func (x *replacementSearch) requireLiveMajority() string {
 
 func (x *replacementSearch) isAlive(id string) bool {
 	silent, votes := x.Silent[id]
-	return votes && x.rows[id].Status == tables.NodeTrusted && silent < x.ElectionTimeout
+	return votes && x.rows[id].Status == tables.NodeTrusted && silent < x.ElectionTimeout &&
+		!x.hasStopped(id)
 }
 
 // isSeatAvailable reports whether a dead node's seat can be taken now. The newest node must have
-// settled first. If it died before that, its own seat waits twice as long each time.
+// settled first. If it died before that, its own seat waits twice as long each time. A node
+// that was told to stop is no sign of a fault, so its seat waits for nothing.
 func (x *replacementSearch) isSeatAvailable(out string) bool {
+	if x.hasStopped(out) {
+		return true
+	}
 	if x.newestHasSettled() {
 		return true
 	}
@@ -240,17 +276,23 @@ func (x *replacementSearch) newestHasSettled() bool {
 	return !votes || x.Age-silent >= time.Duration(x.rule.SettleSeconds)*time.Second
 }
 
-// matchesSeat: no operator gains a seat from another one. Without operators, the rule is for the
-// virtual platform alone, because anybody can start the same code on a genuine machine.
+// matchesSeat: no operator gains a seat from another one.
 func (x *replacementSearch) matchesSeat(out, in string) bool {
 	was, is := x.rows[out], x.rows[in]
 	host, operator := was.Seat()
 	newHost, newOperator := is.Seat()
-	named := slices.Contains(x.rule.Operators, operator)
+	named := x.namesOperator(&is)
+	return named && host != "" && host == newHost && operator == newOperator
+}
+
+// namesOperator: without operators, the rule is for the virtual platform alone, because anybody can
+// start the same code on a genuine machine.
+func (x *replacementSearch) namesOperator(is *tables.NodeInfo) bool {
+	named := slices.Contains(x.rule.Operators, is.Operator)
 	if len(x.rule.Operators) == 0 {
 		named = is.QuoteInfo.Format == tables.QuoteVirtual
 	}
-	return named && host != "" && host == newHost && operator == newOperator
+	return named
 }
 
 // rowDifferences: members saw the row of the dead node, and never see that of the new one. It names
@@ -300,7 +342,9 @@ func (x *replacementSearch) newSeatChange(out, in string) *seatChange {
 	}
 	c.NodeID, c.Replaces = in, out
 	c.SilentSeconds = uint64(x.Silent[out] / time.Second)
-	if out == x.last.NodeID && !x.newestHasSettled() {
+	if x.hasStopped(out) {
+		c.Cause = tables.CauseStopped
+	} else if out == x.last.NodeID && !x.newestHasSettled() {
 		c.UnsettledDeaths = x.last.UnsettledDeaths + 1
 	}
 	return c

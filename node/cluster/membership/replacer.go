@@ -1,6 +1,7 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"sync/atomic"
@@ -51,8 +52,8 @@ type Replacer struct {
 	ineligible atomic.Pointer[map[string]string]
 }
 
-// IneligibleReason returns why a node that waits does not get the seat of a dead one. It is ""
-// while no node is dead, or there is no rule. Any goroutine may call it.
+// IneligibleReason returns why a node that waits does not get a seat. It is "" while none is given
+// without a vote. Any goroutine may call it.
 func (k *Replacer) IneligibleReason(id string) string {
 	if all := k.ineligible.Load(); all != nil {
 		return (*all)[id]
@@ -170,12 +171,12 @@ func (k *Replacer) replaceOne(ctx context.Context) error {
 	k.lastLogged = ""
 	k.Log.Warn("a node takes the place of a dead one, by the rule of the members",
 		"node", c.NodeID, "replaces", c.Replaces, "silent_seconds", c.SilentSeconds,
-		"use", c.Used, "tx", id.String())
+		"cause", cmp.Or(string(c.Cause), "silent"), "use", c.Used, "tx", id.String())
 	return nil
 }
 
 // writeReplacement makes the change. The rows of both nodes change together, so the group keeps its
-// size.
+// size, or grows by a seat that was vacant.
 func (k *Replacer) writeReplacement(tx *kv.Tx, c *seatChange) error {
 	tx.Map(tables.EncryptedSecretsTable).Has(tables.Z8) // a rekey meanwhile is a conflict
 	secret, err := k.Secret(tx)
@@ -191,7 +192,9 @@ func (k *Replacer) writeReplacement(tx *kv.Tx, c *seatChange) error {
 		}
 		tables.EndorsedCerts.Put(tx, c.NodeID, pem)
 	}
-	if err := tables.Nodes.Put(tx, c.Replaces, c.deadRow); err != nil {
+	if c.Cause == tables.CauseVacant {
+		tables.VacantSeats.Delete(tx, c.Replaces)
+	} else if err := tables.Nodes.Put(tx, c.Replaces, c.deadRow); err != nil {
 		return err
 	}
 	if err := tables.Nodes.Put(tx, c.NodeID, c.newRow); err != nil {

@@ -38,7 +38,7 @@ type PeerProgress struct {
 	NodeID           string
 	Seqno            ledger.Seqno  // the node has the ledger up to here
 	Silent           time.Duration // since it was last heard from
-	IneligibleReason string        // why it waits although a node is dead, see Replacer
+	IneligibleReason string        // why it gets no seat, see Replacer
 }
 
 // Peer finds what is known of a node.

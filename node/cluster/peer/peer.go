@@ -64,6 +64,7 @@ const (
 	// request: the same; response: one byte if this node has a good copy, else nothing
 	KindHasModel Kind = 15
 	KindPing     Kind = 16 // response: one byte if this node is about to stop, else nothing
+	KindStopped  Kind = 17 // the caller has stopped, and gives up its seat
 )
 
 // requiredLevel returns the level that the caller of a kind needs. Undeclared kinds need a voter.

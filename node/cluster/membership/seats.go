@@ -1,0 +1,77 @@
+package membership
+
+import "concordat/governance/tables"
+
+// lacksSeat reports whether the service gives seats, and has none for a node.
+func (c *joinAttempt) lacksSeat(row *tables.NodeInfo) bool {
+	if !tables.JoinsBySeat(c.tx) {
+		return false
+	}
+	claim, err := tables.ClaimSeat(c.tx, row)
+	return err != nil || claim.Refusal != ""
+}
+
+// takeSeat gives its seat to a node that lacks none, if the service gives seats. checkUnique has
+// found that no holder of that seat runs.
+func (c *joinAttempt) takeSeat(row *tables.NodeInfo) error {
+	if !tables.JoinsBySeat(c.tx) {
+		return nil
+	}
+	claim, err := tables.ClaimSeat(c.tx, row)
+	if err != nil {
+		return err
+	}
+	return claim.Take(c.tx, c.id)
+}
+
+// recordMissingSeats notes why nodes wait in a service that gives seats.
+func (x *replacementSearch) recordMissingSeats() error {
+	if err := x.loadNodes(); err != nil {
+		return err
+	}
+	x.recordReasons(func(id string) string {
+		row := x.rows[id]
+		claim, err := tables.ClaimSeat(x.tx, &row)
+		if err != nil {
+			return err.Error()
+		}
+		return claim.Refusal
+	})
+	return nil
+}
+
+// vacantSeatAt returns the vacant seat at a node's address, "" if there is none. Such a node takes
+// no other seat, or the node that belongs there would find none.
+func (x *replacementSearch) vacantSeatAt(in string) string {
+	row := x.rows[in]
+	return x.vacant.At(row.Address())
+}
+
+// vacantSeatRefusal says why a node does not get the vacant seat at its address, "" if it does.
+func (x *replacementSearch) vacantSeatRefusal(in string) string {
+	row := x.rows[in]
+	_, why := x.vacant.Find(&row)
+	switch {
+	case why != "":
+		return why
+	case !x.namesOperator(&row):
+		return "the rule does not name its operator: members have to trust it themselves"
+	case !x.runsTrustedCode(in):
+		return reasonOtherCode
+	}
+	return ""
+}
+
+// fillVacantSeat returns the change that gives a node its vacant seat, or nil. No node loses its
+// vote by that, so it waits for no silence and no backoff.
+func (x *replacementSearch) fillVacantSeat() *seatChange {
+	for _, in := range x.ids {
+		seat := x.vacantSeatAt(in)
+		if seat != "" && x.isCandidate(in) && x.vacantSeatRefusal(in) == "" {
+			c := x.newSeatChange(seat, in)
+			c.Cause = tables.CauseVacant
+			return c
+		}
+	}
+	return nil
+}
