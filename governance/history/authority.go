@@ -27,6 +27,7 @@ var voteOrRecoveryTables = []string{
 
 // checkAuthority looks for changes that were not made by anybody with the right to make them.
 func (x *entryCheck) checkAuthority() {
+	seated := x.checkSeats()
 	if x.accepted || x.id.Seqno == 1 {
 		return
 	}
@@ -49,8 +50,8 @@ func (x *entryCheck) checkAuthority() {
 		return
 	}
 	if by := x.checkReplacement(); by == "" {
-		x.checkNodeChanges()
-		x.checkNodeCerts("")
+		x.checkNodeChanges(seated)
+		x.checkNodeCerts(seated.node)
 	} else {
 		x.checkNodeCerts(by)
 	}
@@ -98,8 +99,11 @@ func (x *entryCheck) checkMemberChanges() {
 }
 
 // checkNodeChanges: once a service is open, trusting and retiring nodes needs a vote.
-func (x *entryCheck) checkNodeChanges() {
+func (x *entryCheck) checkNodeChanges(seated seatTaking) {
 	for _, r := range x.changedRows(tables.NodesInfo) {
+		if r.key != "" && (r.key == seated.node || r.key == seated.retired) {
+			continue
+		}
 		var before, now tables.NodeInfo
 		if r.before != nil {
 			_ = jsondoc.Unmarshal(r.before, &before) // reported when it was written
@@ -125,8 +129,10 @@ func (x *entryCheck) checkNodeChanges() {
 			}
 			continue
 		}
-		joins := before.Status == "" && (now.Status == tables.NodePending ||
-			now.Status == tables.NodeTrusted && x.allowsJoinWithoutVote())
+		// a node that needs no vote is pending while it fetches a long ledger
+		joins := (before.Status == "" || before.Status == tables.NodePending) &&
+			(now.Status == tables.NodePending ||
+				now.Status == tables.NodeTrusted && x.allowsJoinWithoutVote())
 		if !joins {
 			x.addDiscrepancy("node %s becomes %s, but no proposal is accepted", shortID(r.key),
 				now.Status)
@@ -134,17 +140,18 @@ func (x *entryCheck) checkNodeChanges() {
 	}
 }
 
-// allowsJoinWithoutVote reports whether nodes may join without a vote.
+// allowsJoinWithoutVote reports whether nodes may join without a vote and without a seat.
 func (x *entryCheck) allowsJoinWithoutVote() bool {
 	status := x.statusBefore()
-	return status == tables.ServiceOpening || status == tables.ServiceRecovering
+	return (status == tables.ServiceOpening || status == tables.ServiceRecovering) &&
+		!tables.JoinsBySeat(x.tx)
 }
 
 // checkNodeCerts: new certificates of nodes need authority, because with one a node can sign for
-// the service. A node that takes a seat by the rule gets one.
-func (x *entryCheck) checkNodeCerts(byRule string) {
+// the service. A node that takes a seat gets one.
+func (x *entryCheck) checkNodeCerts(seated string) {
 	for _, r := range x.changedRows(tables.NodesEndorsedCerts) {
-		if r.after != nil && r.key != byRule && !x.allowsJoinWithoutVote() {
+		if r.after != nil && r.key != seated && !x.allowsJoinWithoutVote() {
 			x.addDiscrepancy(
 				"node %s is given a certificate of the service, but no proposal is accepted",
 				shortID(r.key))

@@ -11,8 +11,8 @@ import (
 )
 
 // A node may take the seat of a dead one without a vote, under a rule that members voted before.
-// The entry says which rule and which use of it. Whether the old node was really silent cannot be
-// proven from a ledger.
+// The entry says which rule and which use of it. Whether the old node was really silent, or had
+// stopped, cannot be proven from a ledger.
 
 // nodeSwap is a change of nodes by the rule: one leaves, and one takes its seat.
 type nodeSwap struct {
@@ -73,11 +73,32 @@ func (x *entryCheck) readSwap(s *nodeSwap) string {
 		_ = jsondoc.Unmarshal(text, &s.last) // reported when it was written
 	}
 	rows := x.changedRows(tables.NodesInfo)
+	if s.use.Cause == tables.CauseVacant {
+		return x.readVacantSwap(s, rows)
+	}
 	if len(rows) != 2 || !x.hasNodeTransition(rows, s.use.Replaces, tables.NodeTrusted,
 		tables.NodeRetired, &s.out) ||
 		!x.hasNodeTransition(rows, s.use.NodeID, tables.NodePending, tables.NodeTrusted, &s.in) {
 		return "these are not the two nodes that change"
 	}
+	return ""
+}
+
+// readVacantSwap reads the node that fills a vacant seat, and the one that had it.
+func (x *entryCheck) readVacantSwap(s *nodeSwap, rows []rowChange) string {
+	if len(rows) != 1 ||
+		!x.hasNodeTransition(rows, s.use.NodeID, tables.NodePending, tables.NodeTrusted, &s.in) {
+		return "that is not the one node that changes"
+	}
+	vacant := tables.ReadVacantSeats(x.tx)
+	id, why := vacant.Find(&s.in)
+	switch {
+	case why != "":
+		return why
+	case id != s.use.Replaces || vacant[id].Node == nil:
+		return "that is not its vacant seat"
+	}
+	s.out = *vacant[id].Node
 	return ""
 }
 
@@ -120,6 +141,7 @@ func (x *entryCheck) usageViolation(s *nodeSwap) string {
 		return fmt.Sprintf("this is use %d of the rule, not %d", used, s.use.Used)
 	case used > s.rule.Uses:
 		return fmt.Sprintf("the rule allows %d uses, and this is use %d", s.rule.Uses, used)
+	case s.use.Cause == tables.CauseStopped || s.use.Cause == tables.CauseVacant:
 	case s.use.SilentSeconds < s.rule.SilentSeconds:
 		return fmt.Sprintf("that one was silent for %d seconds, not %d", s.use.SilentSeconds,
 			s.rule.SilentSeconds)
@@ -164,6 +186,13 @@ func (x *entryCheck) describeReplacement(r *rowChange) {
 	if r.after == nil || !x.decodeRow(tables.ReplacementTable, r.key, r.after, &use) {
 		return
 	}
-	x.addEffect("node %s took the place of %s, which was silent for %d seconds: use %d of the rule of %d",
-		shortID(use.NodeID), shortID(use.Replaces), use.SilentSeconds, use.Used, use.Rule)
+	cause := fmt.Sprintf("which was silent for %d seconds", use.SilentSeconds)
+	switch use.Cause {
+	case tables.CauseStopped:
+		cause = "which said that it had stopped"
+	case tables.CauseVacant:
+		cause = "whose seat was vacant"
+	}
+	x.addEffect("node %s took the place of %s, %s: use %d of the rule of %d", shortID(use.NodeID),
+		shortID(use.Replaces), cause, use.Used, use.Rule)
 }
