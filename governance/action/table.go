@@ -255,7 +255,8 @@ var actionTable = []Action{
 		Fields:        []Field{nodeID, validFrom, validityDays},
 	},
 	{
-		Name: "remove_node", Topic: Nodes, About: "Take a node out of the service", subject: "node",
+		Name: "remove_node", Topic: Nodes, About: "Take a node or a vacant seat out of the service",
+		subject:       "node",
 		titleTemplate: "Remove node {node_id}",
 		template:      "Takes node {node_id} out of the service.",
 		Fields:        []Field{nodeID},
@@ -305,6 +306,33 @@ var actionTable = []Action{
 		template:      "Lets members record no more roots on the ledger.",
 	},
 
+	{
+		Name: "set_recovery_approval", Topic: Secrets,
+		About:         "Let the members' followers open a recovered service",
+		titleTemplate: "Recover by the followers' approval",
+		template:      "Lets the followers of more than half of the members open a recovered service, without a vote or shares.",
+	},
+	{
+		Name: "remove_recovery_approval", Topic: Secrets, About: "Vote on each recovery again",
+		titleTemplate: "No recovery by the followers' approval",
+		template:      "Lets the members' followers open no more recovered services.",
+	},
+
+	{
+		Name: "set_certificate_authority", Topic: Certificates,
+		About:         "Make or replace the certificate authority, which outlasts recoveries",
+		titleTemplate: "Make a new certificate authority",
+		template:      "Makes a new certificate authority[ for {validity_days} days], in place of any present one: clients that trust it need nothing new after a recovery.",
+		Fields: []Field{
+			{Name: "validity_days", Flag: "days", Kind: Number, Min: 1, Max: 36500, Default: "3650", Example: "3650", About: "how many days the authority's certificate is valid"},
+		},
+	},
+	{
+		Name: "remove_certificate_authority", Topic: Certificates,
+		About:         "End the certificate authority",
+		titleTemplate: "No certificate authority",
+		template:      "Ends the certificate authority: clients need the certificate of the service, and a new one after each recovery.",
+	},
 	{
 		Name: "set_node_certificate_validity", Topic: Certificates,
 		About:         "Renew the certificate of one node",

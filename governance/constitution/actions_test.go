@@ -137,6 +137,8 @@ var rows = [][3]string{
 	{"nodes.info", "@trusted", `{"certificate_signing_request":"CSR2","status":"Trusted"}`},
 	{"nodes.info", "@retired", `{"certificate_signing_request":"CSR3","status":"Retired"}`},
 	{"nodes.info", "@bare", `{"status":"Pending"}`},
+	{"nodes.vacant_seats", "@retired", `{"operator":"o"}`},
+	{"nodes.vacant_seats", "@eve", `{"operator":"@eve"}`},
 	{"proposals_info", "@self", `{"ballots":{},"proposer_id":"p","state":"Accepted"}`},
 	{"proposals_info", "@open", `{"ballots":{"x":"y"},"proposer_id":"p","state":"Open"}`},
 	{"proposals_info", "@accepted", `{"ballots":{},"proposer_id":"p","state":"Accepted"}`},

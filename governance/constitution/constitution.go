@@ -36,6 +36,8 @@ var (
 	models string
 	//go:embed js/roots.js
 	roots string
+	//go:embed js/recovery.js
+	recovery string
 	//go:embed js/virtual.js
 	virtual string
 	//go:embed js/roles.js
@@ -48,7 +50,7 @@ func Files() []File {
 	return []File{
 		{"validate.js", validate}, {"apply.js", apply}, {"resolve.js", resolve},
 		{"actions.js", actions}, {"replacement.js", replacement}, {"renewal.js", renewal},
-		{"models.js", models}, {"roots.js", roots},
+		{"models.js", models}, {"roots.js", roots}, {"recovery.js", recovery},
 	}
 }
 
@@ -63,6 +65,10 @@ var addOns = []addOn{
 	{renewal, []string{"set_certificate_renewal", "remove_certificate_renewal"}},
 	{models, []string{"set_model", "remove_model"}},
 	{roots, []string{"set_root_recording", "remove_root_recording"}},
+	{recovery, []string{
+		"set_recovery_approval", "remove_recovery_approval",
+		"set_certificate_authority", "remove_certificate_authority",
+	}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {
@@ -126,11 +132,30 @@ func Development() string { return Join(append(Files(), Virtual())) }
 // Identify returns the digest of a constitution, and says whether it is this program's default.
 func Identify(text string) string {
 	which := "not this program's default"
-	switch strings.TrimSpace(text) {
-	case strings.TrimSpace(Default()):
+	if isDefault, hasVirtual := matchDefault(Upgrade(text)); isDefault {
 		which = "this program's default"
-	case strings.TrimSpace(Development()):
-		which = "this program's default, with the actions for virtual nodes"
+		if len(Missing(text)) > 0 {
+			which += " without its newest actions"
+		}
+		if hasVirtual {
+			which += ", with the actions for virtual nodes"
+		}
 	}
 	return fmt.Sprintf("SHA-256 %x (%s)", sha256.Sum256([]byte(text)), which)
+}
+
+// matchDefault reports whether a text has the files of the default constitution in order, and
+// nothing else. Upgrade appends, so the file for virtual nodes may stand before an add-on.
+func matchDefault(text string) (isDefault, hasVirtual bool) {
+	cut := func(file string) (found bool) {
+		text, found = strings.CutPrefix(strings.TrimSpace(text), strings.TrimSpace(file))
+		return found
+	}
+	for _, f := range Files() {
+		if !cut(f.Text) {
+			return false, false
+		}
+		hasVirtual = hasVirtual || cut(virtual)
+	}
+	return strings.TrimSpace(text) == "", hasVirtual
 }

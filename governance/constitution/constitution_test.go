@@ -33,7 +33,7 @@ func TestDefaultsPassTheirOwnCheck(t *testing.T) {
 func TestFilesHaveTheNamesOfTheStartCommand(t *testing.T) {
 	want := []string{
 		"validate.js", "apply.js", "resolve.js", "actions.js", "replacement.js",
-		"renewal.js", "models.js", "roots.js", "virtual.js", "roles.js",
+		"renewal.js", "models.js", "roots.js", "recovery.js", "virtual.js", "roles.js",
 	}
 	for i, f := range append(constitution.Files(), constitution.Virtual(), constitution.Roles()) {
 		if f.Name != want[i] || f.Text == "" {
@@ -59,11 +59,13 @@ func TestUpgradesAddWhatIsMissing(t *testing.T) {
 		older: {
 			"set_node_replacement", "remove_node_replacement",
 			"set_certificate_renewal", "remove_certificate_renewal", "set_model", "remove_model",
-			"set_root_recording", "remove_root_recording",
+			"set_root_recording", "remove_root_recording", "set_recovery_approval",
+			"remove_recovery_approval", "set_certificate_authority", "remove_certificate_authority",
 		},
 		some: {
 			"set_certificate_renewal", "remove_certificate_renewal", "set_model", "remove_model",
-			"set_root_recording", "remove_root_recording",
+			"set_root_recording", "remove_root_recording", "set_recovery_approval",
+			"remove_recovery_approval", "set_certificate_authority", "remove_certificate_authority",
 		},
 		constitution.Default(): nil,
 	} {
@@ -82,4 +84,25 @@ func TestAnUpgradeAddsTheNewExecutor(t *testing.T) {
 		"set_model for concordat-onnx/2",
 	})
 	fixture.Equal(t, constitution.Upgrade(released) == constitution.Default(), true)
+}
+
+// Members who review an upgrade learn that its result is the default, and nothing else is.
+func TestTheDefaultIsRecognisedBeforeAndAfterAnUpgrade(t *testing.T) {
+	files := constitution.Files()
+	older := constitution.Join(files[:len(files)-1])
+	olderVirtual := older + "\n" + constitution.Virtual().Text
+	const virtual = ", with the actions for virtual nodes)"
+	for text, want := range map[string]string{
+		constitution.Default():             "(this program's default)",
+		constitution.Development():         "(this program's default" + virtual,
+		older:                              "(this program's default without its newest actions)",
+		constitution.Upgrade(older):        "(this program's default)",
+		constitution.Upgrade(olderVirtual): "(this program's default" + virtual,
+		constitution.Default() + "1;":      "(not this program's default)",
+		"//" + constitution.Default():      "(not this program's default)",
+		constitution.Join(files[1:]):       "(not this program's default)",
+		"":                                 "(not this program's default)",
+	} {
+		fixture.Contains(t, constitution.Identify(text), want)
+	}
 }

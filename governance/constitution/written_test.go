@@ -48,6 +48,10 @@ func TestArgumentsAsPeopleWriteThem(t *testing.T) {
 			fixture.Equal(t, act(written), want, name, written)
 		}
 	}
+	seat := newConsortium(t, scripts)
+	fixture.Contains(t, seat.act(constitution.Default(), "remove_node",
+		singleActionProposal("remove_node", `{"node_id":"`+withColons(seat.ids["eve"])+`"}`)),
+		"nodes.vacant_seats @eve removed")
 	from := func(date string) string {
 		step := `{"actions":[{"name":"set_service_certificate_validity","args":{"valid_from":"` +
 			date + `"}}]}`

@@ -1,0 +1,25 @@
+// The names that recovery.js takes from actions.js and from the node, for the type checker.
+
+declare class Action {
+  constructor(validate: Action["validate"], apply: Action["apply"]);
+  validate: (args?: Record<string, unknown>) => void;
+  apply: (args: Record<string, unknown> | undefined, proposalId: string) => void;
+}
+
+declare const actions: Map<string, Action>;
+declare function checkNone(args: unknown): void;
+declare function getSingletonKvKey(): ArrayBuffer;
+
+interface ConstitutionHost {
+  kv: Record<
+    | "public:ccf.gov.nodes.vacant_seats"
+    | "public:ccf.gov.service.certificate_authority"
+    | "public:ccf.gov.service.recovery_approval",
+    {
+      has(key: ArrayBuffer): boolean;
+      set(key: ArrayBuffer, value: ArrayBuffer): void;
+      delete(key: ArrayBuffer): void;
+    }
+  >;
+  jsonCompatibleToBuf(value: unknown): ArrayBuffer;
+}
