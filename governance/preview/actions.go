@@ -105,6 +105,7 @@ func (r *dryRun) checkSubjects() {
 			key = action.PlainID(written)
 		}
 		switch exists, same := r.compareSubjectRow(s, key); {
+		case a.name == "remove_node" && r.removesVacantSeat(key):
 		case !exists && !same: // a row is stored all the same
 			r.warnAboutAction(&a, WithoutUse, "has no effect: there is no %s %s.", s.what,
 				diff.TruncateName(key))
@@ -119,6 +120,12 @@ func (r *dryRun) checkSubjects() {
 				s.what, diff.TruncateName(key))
 		}
 	}
+}
+
+func (r *dryRun) removesVacantSeat(id string) bool {
+	seats := r.Tx.Map(tables.VacantSeatsTable)
+	_, was := seats.Before([]byte(id))
+	return was && !seats.Has([]byte(id))
 }
 
 // compareSubjectRow reports whether the row exists, before or afterwards, and whether the proposal

@@ -102,6 +102,10 @@ func (c *stateComparison) checkSealing() {
 		c.warn(UnattendedRecovery,
 			"With unattended recovery, operators of nodes that seal could reopen the service without a vote or a recovery share, also from an older copy of the ledger.")
 	}
+	if len(c.writtenKeys(tables.RecoveryApproval)) > 0 {
+		c.warn(FollowersRecover,
+			"The followers of more than half of the members could reopen the service on nodes that seal, without a vote or a recovery share.")
+	}
 	if len(c.writtenKeys(tables.NodesReplacement)) > 0 {
 		c.warn(NodesWithoutVote,
 			"By the replacement rule, new nodes could get the ledger secret without a vote.")

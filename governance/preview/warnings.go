@@ -47,6 +47,7 @@ const (
 	Recovery               = "Recovery"
 	NumberRounded          = "NumberRounded"
 	NotChecked             = "NotChecked"
+	AuthorityEnds          = "AuthorityEnds"
 
 	// Fewer people could read or decide more.
 	RecoveryOwner       = "RecoveryOwner"
@@ -55,6 +56,8 @@ const (
 	EncryptionKeyShared = "EncryptionKeyShared"
 	NodeSeals           = "NodeSeals"
 	UnattendedRecovery  = "UnattendedRecovery"
+	FollowersRecover    = "FollowersRecover"
+	AuthorityExposed    = "AuthorityExposed"
 	NodesWithoutVote    = "NodesWithoutVote"
 	WeakPlatform        = "WeakPlatform"
 	EndpointOpened      = "EndpointOpened"
@@ -103,6 +106,7 @@ func (r *dryRun) runChecks() error {
 	r.checkNodes(after)
 	r.checkCertificates(after)
 	r.checkMeasurements(after)
+	r.checkAuthority(after)
 	r.checkEndOfRecovery(after)
 	r.result.Warnings = append(r.result.Warnings, compareWithWrites(r.Tx).runChecks()...)
 	return r.checkSoloDeciders(after)

@@ -1,0 +1,50 @@
+package preview
+
+import (
+	"slices"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+)
+
+// checkAuthority says what becomes of the certificate authority. It warns if the authority stays
+// although the proposal distrusts a member or code that can open its key.
+func (r *dryRun) checkAuthority(after *stateSummary) {
+	const name = "certificateAuthority"
+	requests := r.Tx.Map(tables.AuthorityRequestTable)
+	_, existed := requests.Before(tables.Z8)
+	_, requested := r.Tx.WriteSet().Single(tables.AuthorityRequestTable)
+	switch {
+	case requested && !existed:
+		r.addEffect(name, "The service would make a certificate authority. Clients that trust it need no new certificate after a recovery.")
+	case requested:
+		r.warn(AuthorityEnds, "A new certificate authority would replace the present one: clients and followers that trust ca_cert.pem could not connect until they have the new file.")
+	case !existed:
+	case !requests.Has(tables.Z8):
+		r.warn(AuthorityEnds, "The certificate authority would end: clients and followers that trust ca_cert.pem could not connect until they have service_cert.pem.")
+	default:
+		r.warnOfAuthorityHolders(after)
+	}
+}
+
+func (r *dryRun) warnOfAuthorityHolders(after *stateSummary) {
+	const text = "The certificate authority stays, and a new ledger secret does not protect its key: %s. If you distrust them, add set_certificate_authority."
+	if slices.ContainsFunc(r.before.active, func(id string) bool {
+		_, stays := after.members[id]
+		return r.before.keys[id] && !stays
+	}) {
+		r.warn(AuthorityExposed, text, "removed members can still open it with enough old shares")
+	}
+	if slices.ContainsFunc(r.Tx.WriteSet(), r.removesCode) {
+		r.warn(AuthorityExposed, text, "nodes that ran the removed code can still open it")
+	}
+}
+
+// removesCode reports whether writes take code off a list.
+func (r *dryRun) removesCode(m ledger.MapWrites) bool {
+	return slices.Contains(measurementTables, m.Name) &&
+		slices.ContainsFunc(m.Removes, func(key []byte) bool {
+			_, listed := r.Tx.Map(m.Name).Before(key)
+			return listed
+		})
+}
