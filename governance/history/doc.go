@@ -29,6 +29,10 @@ const (
 	Ack           Kind = "ack"
 	RecoveryShare Kind = "recovery_share"
 	Service       Kind = "service"
+	// Approval is a follower's approval of a recovery. ApprovedOpening takes the place of a vote to
+	// open the service; an event has this kind only if the approvals were verified and suffice.
+	Approval        Kind = "approval"
+	ApprovedOpening Kind = "approved_opening"
 )
 
 // Verdicts on the signature of an event's request. In the older form, which CCF 1 to 3 took,
@@ -71,6 +75,8 @@ type Event struct {
 	// decided proposal, by member id.
 	State string            `json:"state,omitempty"`
 	Votes map[string]string `json:"votes,omitempty"`
+	// Approvals has the members whose followers opened the service, for ApprovedOpening.
+	Approvals []string `json:"approvals,omitempty"`
 	// Dropped are other proposals that this one ended.
 	Dropped []string `json:"dropped,omitempty"`
 	Effects []string `json:"effects,omitempty"`
@@ -87,6 +93,7 @@ var headings = map[Kind]string{
 	Genesis: "the service is founded", Recovery: "a recovery begins", Service: "nobody's request",
 	Proposal: "proposal", Ballot: "ballot on", Withdrawal: "withdrawal of",
 	StateDigest: "state digest to sign", Ack: "acknowledgement", RecoveryShare: "recovery share",
+	Approval: "approval of the recovery", ApprovedOpening: "followers open the service",
 }
 
 // Heading returns who did what, in one line.

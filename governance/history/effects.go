@@ -57,6 +57,8 @@ var effectDescribers = []struct {
 	{tables.RenewalTable, (*entryCheck).describeRenewal},
 	{tables.ModelsTable, namedRowDescriber("model", true)},
 	{tables.RootRecording, singleRowDescriber("rule for the roots that members record")},
+	{tables.RecoveryApproval, singleRowDescriber("rule for recoveries that followers approve")},
+	{tables.AuthorityRequestTable, singleRowDescriber("request for a certificate authority")},
 	{tables.EndpointsTable, namedRowDescriber("endpoint", false)},
 	{tables.ModulesTable, namedRowDescriber("module", false)},
 	{tables.JSRuntimeOptions, singleRowDescriber("JavaScript runtime options")},
@@ -258,11 +260,12 @@ func (x *entryCheck) describeServiceInfo(r *rowChange) {
 }
 
 // describeRecoveryPoint describes what is left of the previous service, if this entry has the vote
-// that ends a recovery.
+// or the approvals that end a recovery.
 func (x *entryCheck) describeRecoveryPoint() string {
 	before, now := x.serviceInfo(x.rowBefore), x.serviceInfo(x.rowAfter)
 	start, err := ledger.ParseTxID(now.CurrentServiceCreateTxID)
-	if !x.accepted || before.Status != tables.ServiceRecovering || now.Status == before.Status ||
+	decided := x.accepted || x.event.Kind == ApprovedOpening
+	if !decided || before.Status != tables.ServiceRecovering || now.Status == before.Status ||
 		err != nil {
 		return ""
 	}

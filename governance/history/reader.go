@@ -175,6 +175,8 @@ func (x *entryCheck) buildEvent() {
 	x.checkProposals(req)
 	x.checkAcks()
 	x.checkMemberRoots()
+	x.checkApprovals()
+	x.checkAuthorityRequest()
 	x.describeEffects()
 	if x.id.Seqno == 1 {
 		x.event.Kind, x.reportable = Genesis, true

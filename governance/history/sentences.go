@@ -56,6 +56,10 @@ func (x *entryCheck) describeRequest() []string {
 		return []string{member + " asked for a state to acknowledge"}
 	case Ack:
 		return []string{member + " acknowledged the state of the service"}
+	case Approval:
+		return []string{"the follower of " + member + " approved the recovery"}
+	case ApprovedOpening:
+		return []string{x.describeApprovedOpening(), x.describeRecoveryPoint()}
 	}
 	return nil
 }
@@ -102,18 +106,22 @@ func actionNames(actions []jsondoc.Value) string {
 
 // formatTally counts the votes of one kind, out of all members who could vote.
 func (x *entryCheck) formatTally(kind string) string {
-	votes, active := 0, 0
+	votes := 0
 	for _, vote := range x.event.Votes {
 		if vote == kind {
 			votes++
 		}
 	}
+	return fmt.Sprintf("%d of %d votes", votes, x.countActiveMembers())
+}
+
+func (x *entryCheck) countActiveMembers() (active int) {
 	for _, id := range (tables.Bytes{Name: tables.MembersInfo}).Keys(x.tx) {
 		if x.memberInfo(id).Status == tables.MemberActive {
 			active++
 		}
 	}
-	return fmt.Sprintf("%d of %d votes", votes, active)
+	return active
 }
 
 // memberNames returns a function that names members, also those whom this entry adds or removes. A
@@ -186,6 +194,7 @@ func (x *entryCheck) describeRecoveryChanges() (list []string) {
 // describeDecision says what an accepted proposal did to members, users, nodes, rules and code.
 func (x *entryCheck) describeDecision() []string {
 	list := append(x.describePeopleChanges(), x.describeRecoveryChanges()...)
+	list = append(list, x.describeRecoveryRules()...)
 	for _, r := range x.changedRows(tables.NodesInfo) {
 		var before, now tables.NodeInfo
 		// absent, or reported as an effect
