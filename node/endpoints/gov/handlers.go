@@ -23,13 +23,14 @@ type Handlers struct {
 	refreshStatus func(issuer string) (jwks.Status, bool)
 	// previews has the running previews; observeNodes returns this node's knowledge of other nodes,
 	// nil for none.
-	previews      previewCache
-	observeNodes  func() preview.Nodes
-	signedRoots   SignedRoots
-	storedLedger  StoredLedger
-	memberLimiter memberLimiter
-	writeLock     FairLock
-	errorLog      errorLogLimiter
+	previews       previewCache
+	observeNodes   func() preview.Nodes
+	signedRoots    SignedRoots
+	approvalStatus ApprovalStatus
+	storedLedger   StoredLedger
+	memberLimiter  memberLimiter
+	writeLock      FairLock
+	errorLog       errorLogLimiter
 	// overviewSlot has a slot for the one overview that is computed at a time.
 	overviewSlot chan struct{}
 }
@@ -97,6 +98,7 @@ func (h *Handlers) Endpoints() []frontend.Endpoint {
 		noTxEndpoint("/service/transactions/commit", getCommit),
 	}
 	e = append(e, h.previewEndpoints()...)
+	e = append(e, h.approvalEndpoints()...)
 	for i := range e {
 		if e[i].Mode == frontend.ReadWrite {
 			e[i].Handler = h.withWriteLock(e[i].Handler)

@@ -57,6 +57,13 @@ func oneOf(values ...string) jsonObject { return jsonObject{"type": "string", "e
 
 // schemas are the shapes of responses and payloads.
 var schemas = jsonObject{
+	"Approval": objectSchema(jsonObject{
+		"previous_root": id, "previous_service": id, "service": id, "transaction_id": text,
+	}),
+	"ApprovalStatus": objectSchema(jsonObject{
+		"rule": boolean, "ready": boolean, "waitingFor": text, "needed": number,
+		"approved": arrayOf(id), "missing": arrayOf(id), "approval": schemaRef("Approval"),
+	}),
 	"Ballot": objectSchema(jsonObject{"ballot": text}),
 	"EncryptedShare": objectSchema(jsonObject{
 		"commitments?": bytes64, "encryptedShare": bytes64, "memberId": id,
