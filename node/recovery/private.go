@@ -138,7 +138,7 @@ func (r *Recovery) tryToOpen() error {
 		tx.Release()
 		return openBlockedError{err}
 	}
-	_, err = l.Submit(tx, consensus.SubmitOptions{ForceSnapshot: true})
+	_, err = l.Submit(tx, consensus.SubmitOptions{ForceSnapshot: true, Awaited: true})
 	if isTransient(err) {
 		return nil
 	}
@@ -177,4 +177,14 @@ func (r *Recovery) NewestSecret(ctx context.Context) (service string, l *secret.
 		}
 	}
 	return "", nil, fmt.Errorf("this node does not know the ledger secret from %d", newest.Start)
+}
+
+// LatestSecret returns the newest ledger secret that this node knows, and the id of the service. It
+// may never be committed, and the service may never open.
+func (r *Recovery) LatestSecret(context.Context) (service string, l *secret.Link, err error) {
+	latest, ok := r.Gov.Secrets.Latest()
+	if !ok {
+		return "", nil, nil
+	}
+	return r.Gov.ServiceKey.ID(), &latest, nil
 }

@@ -141,7 +141,7 @@ func TestSealerSealsEachSecretOnce(t *testing.T) {
 		l := secrets[0]
 		secrets = secrets[1:]
 		return service, l, nil
-	}, fixture.Quiet)
+	}, nil, fixture.Quiet)
 	stop := fixture.Background(t, k.Run)
 	first, last := secrets[1], secrets[3]
 	for range secrets {

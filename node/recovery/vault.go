@@ -10,9 +10,13 @@ import (
 	"strconv"
 	"strings"
 
+	governing "concordat/governance/recovery"
+	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/outputs"
@@ -34,7 +38,13 @@ type Vault struct {
 	FS     chunk.FS // nil: the operating system's
 }
 
-const sealedSuffix = ".sealed.json"
+// A secret that may never be committed has a file of its own, so that it cannot replace one that
+// was. A successor of an older copy begins at the same seqno as the service that followed that
+// copy.
+const (
+	sealedSuffix = ".sealed.json"
+	earlySuffix  = ".sealed.early"
+)
 
 // maxFile is much larger than any sealed secret.
 const maxFile = 64 << 10
@@ -66,13 +76,32 @@ func (v *Vault) fileSystem() chunk.FS {
 	return v.FS
 }
 
-func (v *Vault) secretPath(start ledger.Seqno) string {
-	return filepath.Join(v.Dir, strconv.FormatUint(start, 10)+sealedSuffix)
+func (v *Vault) secretPath(start ledger.Seqno, suffix string) string {
+	return filepath.Join(v.Dir, strconv.FormatUint(start, 10)+suffix)
 }
 
-// Store seals a secret of a service. It replaces a file for the same seqno, which may be from an
-// attempt that failed.
+// Store seals a committed secret of an open service. It replaces a file for the same seqno, which
+// may be from an attempt that failed.
 func (v *Vault) Store(service string, l secret.Link) error {
+	return v.storeFile(v.secretPath(l.Start, sealedSuffix), service, l)
+}
+
+// storeEarly seals a secret that is not committed yet, or whose service is not open.
+func (v *Vault) storeEarly(service string, l secret.Link) error {
+	return v.storeFile(v.secretPath(l.Start, earlySuffix), service, l)
+}
+
+// pruneEarly removes the early files up to a secret that was stored. That one opens all older ones.
+func (v *Vault) pruneEarly(stored ledger.Seqno) {
+	starts, _ := v.listStarts(earlySuffix)
+	for _, start := range starts {
+		if start <= stored {
+			_ = v.fileSystem().Remove(v.secretPath(start, earlySuffix)) // or after the next secret
+		}
+	}
+}
+
+func (v *Vault) storeFile(path, service string, l secret.Link) error {
 	text, err := jsondoc.Marshal(sealedLabel{Service: service, Version: l.Start})
 	if err != nil {
 		return err
@@ -95,13 +124,37 @@ func (v *Vault) Store(service string, l secret.Link) error {
 	if err := v.fileSystem().MkdirAll(v.Dir); err != nil {
 		return err
 	}
-	return outputs.Write(v.fileSystem(), v.secretPath(l.Start), b, 0)
+	return outputs.Write(v.fileSystem(), path, b, 0)
 }
 
 // Open returns the secret of a service that is valid from a seqno on. Only the newest secret of a
-// ledger is useful: it opens all older ones, and no older one opens it. So no other file is tried.
+// ledger is useful: it opens all older ones, and no older one opens it. So no other seqno is
+// tried. An early file may have a secret that was rolled back, which opens nothing in the ledger.
 func (v *Vault) Open(service string, start ledger.Seqno) (*secret.Secret, error) {
-	path := v.secretPath(start)
+	s, err := v.openFile(v.secretPath(start, sealedSuffix), service, start)
+	if err == nil {
+		return s, nil
+	}
+	if s, early := v.openFile(v.secretPath(start, earlySuffix), service, start); early == nil {
+		return s, nil
+	}
+	return nil, err
+}
+
+// HasNewest reports whether this machine can open the newest secret of a ledger. tx sees the public
+// state at the end of that ledger. It reads at most two small files.
+func (v *Vault) HasNewest(tx *kv.Tx) bool {
+	service, _, errService := tables.Service.Get(tx)
+	cert, errCert := keys.ParseCertPEM([]byte(service.Cert))
+	newest, _, errNewest := governing.NewestSecretLink(tx)
+	if errors.Join(errService, errCert, errNewest) != nil {
+		return false
+	}
+	_, err := v.Open(keys.CertKeyID(cert), newest.Start)
+	return err == nil
+}
+
+func (v *Vault) openFile(path, service string, start ledger.Seqno) (*secret.Secret, error) {
 	b, err := v.readFile(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, v.missingError(start)
@@ -167,7 +220,7 @@ func (v *Vault) unsealFile(b []byte, service string, start ledger.Seqno) (*secre
 func (v *Vault) Boxes() (boxes [][]byte) {
 	names, _ := v.fileSystem().List(v.Dir)
 	for _, name := range names {
-		if !strings.HasSuffix(name, sealedSuffix) {
+		if !strings.HasSuffix(name, sealedSuffix) && !strings.HasSuffix(name, earlySuffix) {
 			continue
 		}
 		var f sealedFile
@@ -179,20 +232,28 @@ func (v *Vault) Boxes() (boxes [][]byte) {
 	return boxes
 }
 
-// missingError returns an error that names the secrets that the folder has instead.
-func (v *Vault) missingError(start ledger.Seqno) error {
+// listStarts returns the seqnos in the names with a suffix, ascending.
+func (v *Vault) listStarts(suffix string) (there []ledger.Seqno, err error) {
 	names, err := v.fileSystem().List(v.Dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w: %w", ErrRefused, err)
+		return nil, err
 	}
-	var there []ledger.Seqno
 	for _, name := range names {
-		number, ok := strings.CutSuffix(filepath.Base(name), sealedSuffix)
+		number, ok := strings.CutSuffix(filepath.Base(name), suffix)
 		if at, err := strconv.ParseUint(number, 10, 64); ok && err == nil {
 			there = append(there, at)
 		}
 	}
 	slices.Sort(there)
+	return there, nil
+}
+
+// missingError returns an error that names the secrets that the folder has instead.
+func (v *Vault) missingError(start ledger.Seqno) error {
+	there, err := v.listStarts(sealedSuffix)
+	if err != nil {
+		return fmt.Errorf("%w: %w", ErrRefused, err)
+	}
 	if len(there) == 0 {
 		return fmt.Errorf("%w: %s has none", ErrRefused, v.Dir)
 	}
