@@ -3,8 +3,8 @@
 // One node begins (PublicRecovery): it reads the public part of the ledger and makes a new service
 // after it. Other nodes join that service. Each node has a Recovery. It gets the old ledger secrets
 // once members submit enough recovery shares, or a machine unseals the secret that it sealed
-// earlier. Then it reads the private part of the ledger. A SecretSealer seals new ledger secrets
-// for the next recovery.
+// earlier, after a vote or the approval of followers. Then it reads the private part of the ledger.
+// A SecretSealer seals new ledger secrets for the next recovery.
 //
 // No goroutine outlives the call that started it. Package node runs the calls that wait.
 package recovery
@@ -121,17 +121,25 @@ type Recovery struct {
 	ballot          atomic.Pointer[election.Ballot]
 	// advertised is what other nodes see of the services in this node's files.
 	advertised atomic.Pointer[election.Known]
+	approvals  approvalState
 	// done is the last seqno that was read so far, and target the last one to read.
 	target, done atomic.Uint64
 }
 
 // New returns the Recovery of a node that takes part in none yet.
-func New(c Config) *Recovery { return &Recovery{Config: c, secretsReceived: make(chan struct{})} }
+func New(c Config) *Recovery {
+	r := &Recovery{Config: c, secretsReceived: make(chan struct{})}
+	r.approvals.recorded = make(chan struct{}, 1)
+	return r
+}
 
 // RegisterHooks registers what the Recovery does when the state changes.
 func (r *Recovery) RegisterHooks(state *kv.Store) {
 	r.state = state
 	state.OnCommit(tables.EncryptedSecretsTable, r.onSecretsCommitted)
+	state.OnApply(tables.ApprovalsTable, func(ledger.TxID, ledger.MapWrites) {
+		signal(r.approvals.recorded)
+	})
 }
 
 // EnterPublicOnly records that the state has only its public part up to last, the end of the old

@@ -100,14 +100,20 @@ func (r *Recovery) proveLoneSnapshot(links []secret.Link) error {
 // unsealLocally implements governance.Node.Unseal with the secret that this machine sealed for the
 // old service. It logs a failure; the members can then submit their recovery shares.
 func (r *Recovery) unsealLocally(tx *kv.Tx) error {
-	links, err := r.openLocalSecrets(tx)
-	if err == nil {
-		err = r.distributeSecrets(tx, links)
-	}
+	err := r.unsealInto(tx)
 	if err != nil {
 		r.Log.Warn("recovery: this machine does not unseal the ledger secret; members submit their shares instead", "err", err)
 	}
 	return err
+}
+
+// unsealInto hands the secrets that this machine sealed to the nodes, in a transaction.
+func (r *Recovery) unsealInto(tx *kv.Tx) error {
+	links, err := r.openLocalSecrets(tx)
+	if err != nil {
+		return err
+	}
+	return r.distributeSecrets(tx, links)
 }
 
 func (r *Recovery) openLocalSecrets(tx *kv.Tx) ([]secret.Link, error) {
