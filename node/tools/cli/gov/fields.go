@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"concordat/governance/action"
@@ -120,9 +121,25 @@ func (r *fieldReader) fetchCandidates(what string) ([]idCandidate, error) {
 			err
 	}
 	list, err := service.Machines(r.ctx)
-	return mapSlice(list, func(n client.NodeInfo) idCandidate {
+	if err != nil {
+		return nil, err
+	}
+	return r.appendVacantSeats(service, mapSlice(list, func(n client.NodeInfo) idCandidate {
 		return idCandidate{n.ID, n.Status}
-	}), err
+	})), nil
+}
+
+// appendVacantSeats adds the seats that remove_node takes too. One may have the id of a retired
+// node.
+func (r *fieldReader) appendVacantSeats(service *client.Client, nodes []idCandidate) []idCandidate {
+	var vacant struct{ Seats []struct{ ID string } }
+	_ = service.GetJSON(r.ctx, "/node/network/vacant_seats", &vacant) // older services have none
+	for _, seat := range vacant.Seats {
+		if !slices.ContainsFunc(nodes, func(n idCandidate) bool { return n.id == seat.ID }) {
+			nodes = append(nodes, idCandidate{seat.ID, "vacant seat"})
+		}
+	}
+	return nodes
 }
 
 func mapSlice[T, U any](list []T, f func(T) U) []U {
