@@ -179,7 +179,9 @@ func (m *Memory) rootWithCheckpoints() (*witness.Root, error) {
 func (k *rootWriter) pendingCheckpoints(root *witness.Root, losses []*witness.Loss,
 	list []witness.Checkpoint) []witness.Checkpoint {
 	var followed []string
-	for _, s := range k.follower.view.Load().Services {
+	v := k.follower.view.Load()
+	list = v.dropSiblings(list, root.ID.Seqno)
+	for _, s := range v.Services {
 		followed = append(followed, s.KeyID)
 	}
 	edges := k.copyEdges()
@@ -204,17 +206,27 @@ func (k *rootWriter) writeLooseCheckpoints(written []witness.Checkpoint) (err er
 	return err
 }
 
-// removeFiles removes the files of those checkpoints that were moved into the root's file.
-func removeFiles(files []string) (err error) {
-	for _, file := range files {
-		err = cmp.Or(err, os.Remove(file))
+// removeMovedFiles removes the files of loose checkpoints that were moved into the root's file.
+// Those for which the list had no room stay.
+func removeMovedFiles(files []string, loose, list []witness.Checkpoint) (err error) {
+	for i := 0; len(files) == len(loose) && i < len(files); i++ {
+		if hasCheckpointOf(list, loose[i].Service) {
+			err = cmp.Or(err, os.Remove(files[i]))
+		}
 	}
 	return err
 }
 
+func hasCheckpointOf(list []witness.Checkpoint, service string) bool {
+	return slices.ContainsFunc(list, func(c witness.Checkpoint) bool {
+		return c.Service == service
+	})
+}
+
 // checkpointAlerts returns an alert for each other service that is ahead of a root or beside it.
 // No source needs to show that service any more, so a rollback does not end the alert.
-func checkpointAlerts(root *witness.Root, head *Signature) (list []alert.Alert) {
+// patient leaves out those that the follower may be about to verify.
+func checkpointAlerts(root *witness.Root, head *Signature, patient bool) (list []alert.Alert) {
 	const check = "`concordat roots check` tells how to go on"
 	for _, c := range root.Checkpoints() {
 		add := func(kind alert.Kind, text string) {
@@ -228,7 +240,7 @@ func checkpointAlerts(root *witness.Root, head *Signature) (list []alert.Alert) 
 			add(alert.Trouble, "and the ledger went on without it: if it opened, its transactions are lost; "+check)
 		case beside:
 			add(alert.TurnedBack, "and the ledger that this follower verified lacks that: "+check)
-		case !c.Voted:
+		case !c.Voted && !patient:
 			add(alert.Trouble, "which this follower has not verified: name a source that has it, and give its certificate as --service-cert if members did not vote to open it")
 		}
 	}

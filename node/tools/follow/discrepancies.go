@@ -26,7 +26,7 @@ func (v *verifier) resetIfOtherRevision() (bool, error) {
 	if v.Discrepancies == 0 {
 		v.Revision = replayRevision
 	}
-	if v.Revision == replayRevision || v.Goal != nil || !v.knowsService(v.opts.ServiceCert) {
+	if v.Revision == replayRevision || v.Goal != nil || v.namesNewService() {
 		return false, nil
 	}
 	v.opts.Log.Info("auditing the copy from its first entry on",

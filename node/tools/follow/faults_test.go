@@ -213,10 +213,12 @@ func TestLookaheadCountsRetainedRows(t *testing.T) {
 		{tables.HistoricalSecretTable, ledger.SingleKey, true},
 		{tables.SnapshotEvidenceTable, ledger.SingleKey, false}, {"public:app", "#", false},
 	} {
-		s := fixture.Must((&verifier{}).newLookahead())(t)
+		s := fixture.Must((&verifier{}).newLookahead(Claim{}))(t)
 		for i := range rows {
 			number := strings.NewReplacer("#", strconv.Itoa(i)).Replace
-			fixture.Check(t, s.observeEntry(entryWithWrite(number(c.table), number(c.key), value)))
+			fixture.Check(t, s.observeEntry([]ledger.Entry{
+				*entryWithWrite(number(c.table), number(c.key), value),
+			}))
 		}
 		fixture.Equal(t, s.governanceBytes >= rows*len(value), c.stays, c.table)
 	}

@@ -61,7 +61,8 @@ const DefaultMaxUnsigned = 256 << 20
 type Options struct {
 	Dir     string
 	Sources []Source
-	// ServiceCert is the PEM certificate of the service, or of one that it was recovered from.
+	// ServiceCert is the PEM certificate of the service, of one that it was recovered from, or of
+	// the authority that certified one of them.
 	ServiceCert []byte
 	// NodeSignatures accepts signatures of nodes alone, as audit.Options does.
 	NodeSignatures bool

@@ -29,7 +29,8 @@ type Guard struct {
 	Accept ledger.Seqno
 	// DryRun records nothing.
 	DryRun bool
-	// ServiceCert is the PEM certificate that the member trusts.
+	// ServiceCert is the PEM certificate that the member trusts: of the service, or of its
+	// authority.
 	ServiceCert []byte
 	Service     *client.Client
 	// MemberID is whose act it is. Member signs a loss, unless it is nil or cannot sign.
@@ -65,6 +66,7 @@ func (g *Guard) Memories() (list []*Memory, err error) {
 // or lacks only what the member accepts to lose. It returns where that loss begins, or 0. Each
 // memory then has a checkpoint of the service, which may open while no follower runs.
 func (g *Guard) Check(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
+	g = g.withCertifiedService(ctx)
 	status := tables.ServiceStatus(info.Status)
 	if (status == tables.ServiceOpen || status == tables.ServiceOpening) &&
 		g.checkSameService(info) == nil {
@@ -73,17 +75,38 @@ func (g *Guard) Check(ctx context.Context, info *client.ServiceInfo) (ledger.Seq
 	return g.checkMemories(ctx, info, !g.DryRun)
 }
 
+// withCertifiedService returns the guard with the service that an authority has certified, if the
+// member trusts only that. An authority certifies no service before it opens, so no request of the
+// member can reach one.
+func (g *Guard) withCertifiedService(ctx context.Context) *Guard {
+	if !isAuthority(g.ServiceCert) || !hasOneKey(g.ServiceCert) {
+		return g
+	}
+	with := *g
+	if cert, err := g.Service.ServiceCertificate(ctx); err == nil { // else checkSameService refuses
+		with.ServiceCert = cert
+	}
+	return &with
+}
+
+// hasOneKey reports whether all certificates in a PEM file have the same key.
+func hasOneKey(certs []byte) bool {
+	for b, rest := pem.Decode(certs); b != nil; b, rest = pem.Decode(rest) {
+		if keyID(pem.EncodeToMemory(b)) != keyID(certs) {
+			return false
+		}
+	}
+	return true
+}
+
 // checkSameService returns an error unless a response is about the only service that can get the
 // member's request. A node that has just joined a recovery shows the old service, and forwards to
 // the new.
 func (g *Guard) checkSameService(info *client.ServiceInfo) error {
-	service := keyID(g.ServiceCert)
-	for b, rest := pem.Decode(g.ServiceCert); b != nil; b, rest = pem.Decode(rest) {
-		if keyID(pem.EncodeToMemory(b)) != service {
-			return errors.New("--service-cert has the certificates of several services, so one could pass the check for another: name only the one that you mean")
-		}
+	if !hasOneKey(g.ServiceCert) {
+		return errors.New("--service-cert has the certificates of several services, so one could pass the check for another: name only the one that you mean")
 	}
-	if keyID([]byte(info.Certificate)) != service {
+	if keyID([]byte(info.Certificate)) != keyID(g.ServiceCert) {
 		return fmt.Errorf("%w: the node shows another service than --service-cert: wait until it has read the whole ledger, or ask another", witness.ErrUnproven)
 	}
 	return nil
@@ -92,7 +115,7 @@ func (g *Guard) checkSameService(info *client.ServiceInfo) error {
 // CheckReadOnly does the same as Check, also for a service that is open. It is for a member who
 // sends nothing, so it leaves no checkpoint.
 func (g *Guard) CheckReadOnly(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
-	return g.checkMemories(ctx, info, false)
+	return g.withCertifiedService(ctx).checkMemories(ctx, info, false)
 }
 
 func (g *Guard) checkMemories(ctx context.Context, info *client.ServiceInfo,
@@ -119,12 +142,41 @@ func (g *Guard) checkMemories(ctx context.Context, info *client.ServiceInfo,
 		lost = max(lost, from)
 	}
 	for i := 0; leaveCheckpoint && i < len(memories); i++ {
-		// a member may have no right to write there, and must still be able to vote
-		if err := memories[i].addCheckpoint(successor.VotedCheckpoint(service)); err != nil {
-			g.Notify(fmt.Sprintf("warning: your memory cannot note that you help to open this service, so keep your follower running: %v", err))
+		if err := g.noteHelp(memories[i], successor, service); err != nil {
+			return 0, err
 		}
 	}
 	return lost, nil
+}
+
+// noteHelp leaves a checkpoint of a service, and refuses it if the follower has approved another
+// one since the check. The follower too reads after it writes, so at least one of the two sees the
+// other's checkpoint.
+func (g *Guard) noteHelp(m *Memory, successor *witness.Heir, service string) error {
+	// a member may have no right to write there, and must still be able to vote
+	if err := m.addCheckpoint(successor.VotedCheckpoint(service)); err != nil {
+		g.Notify(fmt.Sprintf("warning: your memory cannot note that you help to open this service, so keep your follower running: %v", err))
+	}
+	root, d, err := m.decide(successor, service)
+	if err == nil && d.Outcome != witness.Continues {
+		return newRefusal(m, root, &d)
+	}
+	return err
+}
+
+// decide compares a service with the memory as it is now.
+func (m *Memory) decide(successor *witness.Heir,
+	service string) (*witness.Root, witness.Decision, error) {
+	root, errRoot := m.rootWithCheckpoints()
+	losses, err := m.Losses()
+	if err := errors.Join(errRoot, err); err != nil {
+		return nil, witness.Decision{}, fmt.Errorf("the memory of your follower: %w", err)
+	}
+	d := root.Memory(losses).Decide(successor.Candidate(service, root, m.Edges()))
+	if d.Err != nil {
+		err = fmt.Errorf("%w: ask a node that has the ledger files from %d on, or decide without your follower: --memory none", d.Err, root.ID.Seqno-1)
+	}
+	return root, d, err
 }
 
 // receiptTimeout is how long a service may take for the receipt of its first transaction.
@@ -153,15 +205,10 @@ func (g *Guard) fetchSuccessor(ctx context.Context,
 // checkMemory checks the service against one memory.
 func (g *Guard) checkMemory(ctx context.Context, m *Memory, successor *witness.Heir,
 	service string) (lost ledger.Seqno, err error) {
-	root, errRoot := m.rootWithCheckpoints()
-	losses, err := m.Losses()
-	if err := errors.Join(errRoot, err); err != nil {
-		return 0, fmt.Errorf("the memory of your follower: %w", err)
-	}
-	d := root.Memory(losses).Decide(successor.Candidate(service, root, m.Edges()))
+	root, d, err := m.decide(successor, service)
 	switch {
-	case d.Err != nil:
-		return 0, fmt.Errorf("%w: ask a node that has the ledger files from %d on, or decide without your follower: --memory none", d.Err, root.ID.Seqno-1)
+	case err != nil:
+		return 0, err
 	case d.Outcome != witness.Continues && g.Accept != d.From:
 		return 0, newRefusal(m, root, &d)
 	case d.Outcome == witness.Continues && len(d.Accepted) == 0:

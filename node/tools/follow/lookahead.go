@@ -23,6 +23,7 @@ const rowCost = 64
 // that members opened. The follower then reads them again, from waypoint to waypoint.
 type lookahead struct {
 	from     ledger.Seqno // the follower's head; the lookahead is void with another one
+	claimed  string       // id of the source's service when it began
 	head     *Signature
 	stream   *audit.Stream
 	route    *core.Route
@@ -33,20 +34,26 @@ type lookahead struct {
 	governanceBytes int            // bytes of the framework's tables, which stay in memory
 	singleRowBytes  map[string]int // the largest row of each table with one row
 	awaitsVote      bool           // the newest recovery waits for its vote
-	openedByVote    bool           // members opened it
+	openedByVote    bool           // members opened it, or their followers
+	start           *recoveryStart // of that recovery
+	// the follower has the rule for approvals; the newest service is not open
+	ruled, recovers bool
+	checksScripts   bool // the history runs scripts again
 	discrepancy     string
 	revivedLoss     *Loss // the route leads through it
 }
 
-func (v *verifier) newLookahead() (*lookahead, error) {
+func (v *verifier) newLookahead(claim Claim) (*lookahead, error) {
 	s := &lookahead{
 		from: v.headSeqno(), head: v.Signed, stream: audit.NewStream(v.Point),
 		route:          core.NewRoute(v.headSeqno(), v.Goal),
 		singleRowBytes: map[string]int{},
+		claimed:        keyID(claim.Service), checksScripts: v.opts.Replay != nil,
 	}
 	if v.Point == nil || v.verifySigner(v.Point) != nil {
 		return s, nil
 	}
+	s.ruled = hasApprovalRule(v.history)
 	past, err := v.history.Save()
 	if err == nil {
 		s.history, err = history.Resume(past, v.opts.Replay)
@@ -54,24 +61,32 @@ func (v *verifier) newLookahead() (*lookahead, error) {
 	return s, err
 }
 
+// isVoid reports whether the follower has moved on, or the source has: a node that gave a successor
+// up may never come as far with the next one.
+func (s *lookahead) isVoid(head ledger.Seqno, claim Claim) bool {
+	return s.from != head || !s.route.IsProven() && s.claimed != keyID(claim.Service)
+}
+
 // auditAhead audits a batch without storing it, and extends the lookahead's route.
-func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) error {
+func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) (*audit.Point, error) {
 	at, err := s.stream.Next(batch)
 	if err != nil {
-		return core.NewFault(Lies, "%v", err)
+		return nil, core.NewFault(Lies, "%v", err)
 	}
 	size := 0
 	for i := range len(batch) - 1 {
 		size += len(batch[i].Raw) + entryCost
-		if err := s.observeEntry(&batch[i]); err != nil {
-			return err
+		if err := s.observeEntry(batch[i:]); err != nil {
+			return nil, err
 		}
 	}
 	if s.governanceBytes > v.opts.MaxUnsigned {
-		return core.NewFault(Lies, "it sent more than %d bytes of governance that no trusted service signed; if that is right, raise --max-unsigned", v.opts.MaxUnsigned)
+		return nil, core.NewFault(Lies, "it sent more than %d bytes of governance that no trusted service signed; if that is right, raise --max-unsigned", v.opts.MaxUnsigned)
 	}
+	s.recovers = at.Recovers()
 	s.head, s.distrust = parseSignature(&batch[len(batch)-1]), v.verifySigner(at)
-	if s.distrust != nil && at.Belongs(v.opts.ServiceCert, true) == nil && !at.Recovers() {
+	if s.distrust != nil && at.Belongs(v.opts.ServiceCert, true) == nil && !at.Recovers() &&
+		at.Belongs(at.ServiceCert(), false) != nil {
 		s.distrust = fmt.Errorf("%w; --accept-node-signatures accepts that", s.distrust)
 	}
 	end := core.SignedRoot{ID: s.head.ID, Root: s.head.Root}
@@ -92,11 +107,13 @@ func (v *verifier) auditAhead(s *lookahead, batch []ledger.Entry) error {
 		End: end, Bytes: size, Trusted: trusted, InRecovery: s.history != nil,
 	}
 	s.route.Extend(audited, v.opts.MaxUnsigned)
-	return nil
+	return at, nil
 }
 
-// observeEntry records what an entry means for a recovery.
-func (s *lookahead) observeEntry(e *ledger.Entry) error {
+// observeEntry records what the first of some entries means for a recovery. They reach to a
+// signature.
+func (s *lookahead) observeEntry(entries []ledger.Entry) error {
+	e := &entries[0]
 	for i := range e.Public.Writes {
 		s.countGovernanceBytes(&e.Public.Writes[i])
 	}
@@ -110,13 +127,19 @@ func (s *lookahead) observeEntry(e *ledger.Entry) error {
 	if err != nil {
 		return core.NewFault(Lies, "%v", err)
 	}
-	if ev != nil {
-		s.observeEvent(ev, e)
+	if ev == nil {
+		return nil
+	}
+	s.observeEvent(ev, e)
+	if ev.Kind == history.Recovery {
+		if s.start, err = readRecoveryStart(entries); err != nil {
+			s.start = nil // nothing approves it, and members can still open it
+		}
 	}
 	return nil
 }
 
-// observeEvent tracks whether members voted to open the newest recovery.
+// observeEvent tracks whether members or their followers opened the newest recovery.
 func (s *lookahead) observeEvent(ev *history.Event, e *ledger.Entry) {
 	switch {
 	case len(ev.Discrepancies) > 0:
@@ -124,7 +147,9 @@ func (s *lookahead) observeEvent(ev *history.Event, e *ledger.Entry) {
 	case ev.Kind == history.Recovery:
 		s.awaitsVote, s.openedByVote = true, false
 	case s.awaitsVote && opensService(e):
-		s.awaitsVote, s.openedByVote = false, ev.State == string(tables.Accepted) && ev.Replayed
+		// without scripts, a forged vote could have added the members who approve
+		s.awaitsVote, s.openedByVote = false, ev.State == string(tables.Accepted) && ev.Replayed ||
+			isOpeningByApprovals(ev) && s.checksScripts
 	}
 }
 
@@ -173,6 +198,8 @@ func (s *lookahead) exhaustedFault() *Fault {
 	case s.discrepancy != "":
 		return core.NewFault(Lies, "it has a recovery that contradicts the members, at %s; %s",
 			s.discrepancy, name)
+	case s.history != nil && s.ruled && s.recovers:
+		return core.NewFault(Undecided, "it has a recovery that is not open yet")
 	case s.history != nil:
 		return core.NewFault(Undecided,
 			"it has a recovery that members have not opened by vote; %s",

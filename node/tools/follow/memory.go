@@ -17,8 +17,8 @@ import (
 )
 
 // Names in a follower's folder. Only a Watcher writes the root, forks and status; only a Guard
-// writes losses. Each has names of its own among the checkpoints, which the Watcher then moves into
-// the root's file. So they need no lock.
+// writes losses. Both add checkpoints, each in a file, which the Watcher then moves into the root's
+// file. So they need no lock.
 const (
 	memoryFolder       = "memory"
 	memoryRoot         = "root.json"

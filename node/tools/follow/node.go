@@ -2,13 +2,19 @@ package follow
 
 import (
 	"context"
+	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net/http/httptrace"
+	"slices"
+	"sync"
 	"sync/atomic"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/keys"
+	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/tools/backup"
 )
@@ -56,12 +62,18 @@ func (n *Node) Close() { n.conn.Load().Client.Close() }
 
 // Claim implements Source. A node of another service is asked which one that is, because a
 // recovered service has a new certificate. Only its ledger can show whether it may be followed.
+// A claim is always about one service, so an authority's certificate is not used for it.
 func (n *Node) Claim(ctx context.Context) (Claim, error) {
-	c, err := n.conn.Load().fetchClaim(ctx)
-	if !errors.As(err, new(x509.UnknownAuthorityError)) {
-		return c, err
+	if conn := n.conn.Load(); !isAuthority(conn.service) {
+		c, err := conn.fetchClaim(ctx)
+		if !errors.As(err, new(x509.UnknownAuthorityError)) {
+			return c, err
+		}
 	}
 	service, err := client.ServiceOf(ctx, n.url)
+	if err == nil && isAuthority(service) {
+		err = errors.New("it names an authority as its service")
+	}
 	if err == nil {
 		err = n.connectToService(service)
 	}
@@ -102,4 +114,62 @@ func (l *nodeConn) fetchClaim(ctx context.Context) (Claim, error) {
 // Entries implements Source.
 func (n *Node) Entries(ctx context.Context, from ledger.Seqno, maxEntry int) ([]byte, error) {
 	return n.conn.Load().Entries(ctx, from, maxEntry)
+}
+
+// clientOf returns a client that speaks only to nodes which a service has endorsed.
+func (n *Node) clientOf(service string) (*client.Client, error) {
+	conn := n.conn.Load()
+	if keyID(conn.service) != service {
+		return nil, errors.New("the node has gone on to another service")
+	}
+	return conn.Client, nil
+}
+
+func (n *Node) fetchApprovals(ctx context.Context,
+	service string) (*witness.ApprovalStatus, []string, error) {
+	c, err := n.clientOf(service)
+	if err != nil {
+		return nil, nil, err
+	}
+	var mu sync.Mutex
+	var nodes []string // of each redirection too
+	trace := &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
+		id := "" // no node has it
+		if conn, ok := info.Conn.(*tls.Conn); ok {
+			id = keys.CertKeyID(conn.ConnectionState().PeerCertificates[0])
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		nodes = append(nodes, id)
+	}}
+	s, err := c.RecoveryApprovals(httptrace.WithClientTrace(ctx, trace))
+	mu.Lock()
+	defer mu.Unlock()
+	return s, slices.Clone(nodes), err
+}
+
+func (n *Node) sendApproval(ctx context.Context, service, member string, message []byte) error {
+	c, err := n.clientOf(service)
+	if err != nil {
+		return err
+	}
+	return c.ApproveRecovery(ctx, member, message)
+}
+
+func (n *Node) showsPrimary(ctx context.Context, service string) bool {
+	c, err := n.clientOf(service)
+	return err == nil && checkPrimary(ctx, c) == nil
+}
+
+// checkPrimary returns nil if a node's service is open, and the node knows a primary.
+func checkPrimary(ctx context.Context, c *client.Client) error {
+	var network struct {
+		Primary string               `json:"primary_id"`
+		Status  tables.ServiceStatus `json:"service_status"`
+	}
+	err := c.GetJSON(ctx, "/node/network", &network)
+	if err == nil && (network.Primary == "" || network.Status != tables.ServiceOpen) {
+		err = client.ErrNoLeader
+	}
+	return err
 }

@@ -15,7 +15,6 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
-	"concordat/node/client"
 	"concordat/node/metrics"
 	"concordat/node/tools/follow/alert"
 	"concordat/node/tools/follow/internal/core"
@@ -41,10 +40,11 @@ func (r *statusReporter) restoreAlerts() {
 }
 
 func (r *statusReporter) updateStatus(ctx context.Context) {
-	p, c := r.follower.Progress(), r.lastExchange.Load()
+	p, c, approved := r.follower.Progress(), r.lastExchange.Load(), r.lastApproval.Load()
 	s := &Status{
 		Verified: formatTxID(p.Head), verified: p.Head.Seqno, Peers: c.peers,
-		Lag: max(p.Target.Seqno, p.Withheld, c.ahead) - p.Head.Seqno,
+		Recovery: approved.text,
+		Lag:      max(p.Target.Seqno, p.Withheld, c.ahead) - p.Head.Seqno,
 	}
 	if root := r.root.Load(); root != nil {
 		s.Remembered, s.remembered = root.ID.String(), root.ID.Seqno
@@ -60,7 +60,7 @@ func (r *statusReporter) updateStatus(ctx context.Context) {
 	observed := r.observeTables(&p, s)
 	observed.Verified, observed.Committed = s.verified, max(s.verified+s.Lag, s.remembered)
 	observed.Found = slices.Concat(observed.Found, *r.rootAlerts.Load(), c.alerts,
-		progressAlerts(&p),
+		approved.alerts, progressAlerts(&p, hasApprovalRule(r.follower.view.Load().history)),
 		r.memory.discrepancyAlerts(s.Discrepancies))
 	if r.writeErr != nil {
 		observed.Found = append(observed.Found, alert.New(alert.Trouble, "status", "%v",
@@ -156,8 +156,9 @@ func describeFlaw(e *Evidence) string {
 }
 
 // progressAlerts returns alerts about the follower's own progress. One node that does not answer is
-// none, because the others are enough.
-func progressAlerts(p *Progress) (list []alert.Alert) {
+// none, because the others are enough. With the rule for approvals, neither is a recovery that is
+// not open yet.
+func progressAlerts(p *Progress, ruled bool) (list []alert.Alert) {
 	add := func(kind alert.Kind, subject, text string) {
 		if text != "" {
 			list = append(list, alert.New(kind, subject, "%s: %s", subject, text))
@@ -169,7 +170,7 @@ func progressAlerts(p *Progress) (list []alert.Alert) {
 	}
 	for _, s := range p.Sources {
 		switch {
-		case s.Fault == nil || core.IsTransient(s.Fault):
+		case s.Fault == nil || core.IsTransient(s.Fault) || ruled && s.Fault.Kind == Undecided:
 		case s.Fault.Kind == Drops:
 			add(alert.TurnedBack, s.Name, s.Fault.Text)
 		default:
@@ -192,17 +193,7 @@ func (r *statusReporter) hasPrimary(ctx context.Context) bool {
 	if _, some := r.nodeClients(keyID(service)); !some {
 		return true
 	}
-	return r.callAnyNode(ctx, keyID(service), func(ctx context.Context, c *client.Client) error {
-		var network struct {
-			Primary string               `json:"primary_id"`
-			Status  tables.ServiceStatus `json:"service_status"`
-		}
-		err := c.GetJSON(ctx, "/node/network", &network)
-		if err == nil && (network.Primary == "" || network.Status != tables.ServiceOpen) {
-			err = client.ErrNoLeader
-		}
-		return err
-	}) == nil
+	return r.callAnyNode(ctx, keyID(service), checkPrimary) == nil
 }
 
 func (r *statusReporter) logAlerts(raised, ended []alert.Alert) {
@@ -221,7 +212,7 @@ func (r *statusReporter) logAlerts(raised, ended []alert.Alert) {
 
 // writeStatus replaces the file if more than its times has changed, or if it would soon be stale.
 func (r *statusReporter) writeStatus(s *Status) error {
-	content := fmt.Sprint(s.Verified, s.Remembered, s.Recorded, s.Lag, s.Sources)
+	content := fmt.Sprint(s.Verified, s.Remembered, s.Recorded, s.Lag, s.Sources, s.Recovery)
 	for _, a := range s.Alerts {
 		content += a.Text
 	}

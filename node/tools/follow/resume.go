@@ -97,7 +97,7 @@ func (v *verifier) openCopy(ctx context.Context, hasState bool) error {
 	if v.Signed == nil {
 		return v.macFiles.writeFile(stateName, &v.resumeState, nil)
 	}
-	if v.trustedCert() != nil && !v.knowsService(v.opts.ServiceCert) {
+	if v.trustedCert() != nil && v.namesNewService() {
 		v.opts.Log.Warn("the given certificate is not of the service that this folder follows: it counts only if that service is recovered as this one")
 	}
 	v.secrets = v.secrets.At(v.Point, v.opts.RecoveryKeys)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"concordat/governance/tables"
@@ -27,6 +28,8 @@ type rootWriter struct {
 	withoutEvidence ledger.TxID // a root for which nodes have no commit evidence
 	registered      bool        // the member's registry has this folder
 	recordedAt      time.Time   // when it last tried to record a root on the ledger
+	// aheadSince is since when the memory has known of an open service ahead of the head.
+	aheadSince time.Time
 }
 
 func (k *rootWriter) updateMemory(ctx context.Context) {
@@ -41,7 +44,7 @@ func (k *rootWriter) updateMemory(ctx context.Context) {
 	alertOnError("the memory", k.advanceRoot(ctx))
 	root := k.root.Load()
 	if root != nil {
-		alerts = append(alerts, checkpointAlerts(root, k.follower.Head())...)
+		alerts = append(alerts, checkpointAlerts(root, k.follower.Head(), k.isPatient(root))...)
 	}
 	if root != nil && k.opts.Member != nil {
 		if !k.registered {
@@ -55,6 +58,24 @@ func (k *rootWriter) updateMemory(ctx context.Context) {
 		k.recordOnLedger(ctx, root)
 	}
 	k.rootAlerts.Store(&alerts)
+}
+
+// openingDelay is how long a follower may take to follow a service that it has seen open.
+const openingDelay = 5 * time.Second
+
+// isPatient reports whether an open service ahead of the head is no reason for an alert yet. With
+// the rule for approvals recoveries are routine, and a probe may see the opening before a read.
+func (k *rootWriter) isPatient(root *witness.Root) bool {
+	v := k.follower.view.Load()
+	if !slices.ContainsFunc(root.Checkpoints(), func(c witness.Checkpoint) bool {
+		return !c.Voted && c.Began > v.headSeqno()
+	}) {
+		k.aheadSince = time.Time{}
+	} else if k.aheadSince.IsZero() {
+		k.aheadSince = time.Now()
+	}
+	return !v.ended && hasApprovalRule(v.history) &&
+		(k.aheadSince.IsZero() || time.Since(k.aheadSince) < openingDelay)
 }
 
 // advanceRoot brings the memory to the follower's head. It writes a root also if the member's
@@ -80,7 +101,7 @@ func (k *rootWriter) advanceRoot(ctx context.Context) error {
 	written, err := k.writeRoot(ctx, root.WithCheckpoints(pending))
 	if written {
 		k.follower.pruneCheckpoints(all, pending)
-		err = errors.Join(err, removeFiles(files))
+		err = errors.Join(err, removeMovedFiles(files, loose, all))
 	}
 	return errors.Join(errNext, err)
 }

@@ -40,7 +40,7 @@ type readSession struct {
 // one of the follower itself.
 func (v *verifier) readFrom(ctx context.Context, from *trackedSource, until ledger.Seqno) error {
 	s := &readSession{verifier: v, source: from, until: until}
-	if from.lookahead != nil && from.lookahead.from != v.headSeqno() {
+	if from.lookahead != nil && from.lookahead.isVoid(v.headSeqno(), from.loadState().Claim) {
 		from.lookahead = nil
 	}
 	s.resetBuffer()
@@ -142,7 +142,7 @@ func (s *readSession) applyBatch(batch []ledger.Entry) error {
 			return core.NewFault(Lies, "it sent other entries up to %v than before",
 				batch[len(batch)-1].ID())
 		}
-		s.source.lookahead, err = s.newLookahead()
+		s.source.lookahead, err = s.newLookahead(s.source.loadState().Claim)
 		return err // the lookahead begins with the same batch
 	}
 	if err != nil {
@@ -162,10 +162,12 @@ func (s *readSession) applyBatch(batch []ledger.Entry) error {
 
 func (s *readSession) lookAhead(batch []ledger.Entry) error {
 	ahead := s.source.lookahead
-	if err := s.auditAhead(ahead, batch); err != nil {
+	at, err := s.auditAhead(ahead, batch)
+	if err != nil {
 		s.source.lookahead = nil // it is in the middle of the batch
 		return err
 	}
+	s.source.successor.Store(ahead.successorAt(at, s.Signed))
 	s.source.updateState(s.Follower, func(c *core.Source) { c.LookedAhead(ahead.head.ID.Seqno) })
 	s.buffer.discardBefore(ahead.head)
 	if ahead.route.IsProven() {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"concordat/ledger"
@@ -33,6 +34,9 @@ type trackedSource struct {
 	// Owned by the goroutine of Run.
 	lookahead   *lookahead
 	failedRange core.Range // what it sent in vain before its last fault
+
+	// successor is the last one that a lookahead found there. The goroutine of Run writes it.
+	successor atomic.Pointer[auditedSuccessor]
 
 	// Owned by the goroutine that probes the source.
 	prober       core.Prober

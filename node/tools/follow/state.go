@@ -6,6 +6,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/keys"
+	"concordat/ledger/witness"
 	"concordat/node/tools/follow/internal/core"
 )
 
@@ -27,6 +28,8 @@ type resumeState struct {
 	LastDiscrepancy ledger.TxID
 	Revision        int
 	Losses          []Loss
+	// Openings are those by approvals in the copy.
+	Openings []witness.Opening `json:",omitempty"`
 	// Goal is set while the follower is on a route that a lookahead proved. No trusted service may
 	// have signed the head then, so the next lookahead could not prove the route again.
 	Goal *core.SignedRoot `json:",omitempty"`
@@ -68,6 +71,12 @@ func keyID(pem []byte) string {
 		return ""
 	}
 	return keys.CertKeyID(cert)
+}
+
+// isAuthority reports whether a PEM certificate is that of a certificate authority.
+func isAuthority(pem []byte) bool {
+	cert, err := keys.ParseCertPEM(pem)
+	return err == nil && keys.IsAuthority(cert)
 }
 
 // signersSince returns the key ids of the services that signed from a seqno on.

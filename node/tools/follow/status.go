@@ -26,6 +26,9 @@ type Status struct {
 	Lag      uint64         `json:"lag"`
 	Sources  []SourceStatus `json:"sources"`
 	Peers    []*Peer        `json:"roots"`
+	// Recovery says whether the follower approved a recovered service that is not open yet, or why
+	// not.
+	Recovery string `json:"recovery,omitempty"`
 	// Discrepancies is nil if there are none. It also has those that were acknowledged.
 	Discrepancies *Discrepancies `json:"discrepancies,omitempty"`
 	alert.Board

@@ -58,8 +58,7 @@ var errNotOpen = errors.New("the recovered service is not open yet")
 func (v *verifier) verifySigner(at *audit.Point) (err error) {
 	if cert := v.trustedCert(); cert != nil {
 		err = at.Belongs(cert, v.opts.NodeSignatures)
-		if err == nil ||
-			v.knowsService(v.opts.ServiceCert) {
+		if err == nil || !v.namesNewService() {
 			return err
 		}
 	}
@@ -68,6 +67,13 @@ func (v *verifier) verifySigner(at *audit.Point) (err error) {
 		return errNotOpen
 	}
 	return err
+}
+
+// namesNewService reports whether the given certificate is of a service that the follower has not
+// followed yet. An authority names only the first one: its word does not replace the checks of a
+// recovery.
+func (v *verifier) namesNewService() bool {
+	return !v.knowsService(v.opts.ServiceCert) && !isAuthority(v.opts.ServiceCert)
 }
 
 // errUntrustedSigner: the entries are in order, but no trusted service signed them, or they were
@@ -178,6 +184,9 @@ func (v *verifier) buildNotes(batch []ledger.Entry) ([]byte, error) {
 		}
 		notes[batch[i].Seqno] = &Note{
 			Event: ev, Says: ev.Sentences, Nodes: v.updateEvidence(batch[i:]),
+		}
+		if isOpeningByApprovals(ev) {
+			v.recordOpening()
 		}
 		v.Discrepancies += len(ev.Discrepancies)
 		if len(ev.Discrepancies) > 0 {

@@ -18,7 +18,8 @@ import (
 
 // WatchOptions tell a Watcher for whom it works.
 type WatchOptions struct {
-	// Member is nil for an organisation that is none. Roots are signed if it can sign.
+	// Member is nil for an organisation that is none. If it can sign, roots are signed and
+	// recoveries approved.
 	Member   *client.Member
 	Registry Registry
 	// Exchanges are folders and addresses at which other followers have their roots.
@@ -29,20 +30,22 @@ type WatchOptions struct {
 	AlertTimeout time.Duration
 }
 
-// Watcher remembers how far a follower has come, compares that with other followers, and raises
-// alerts. Each of the three has a goroutine, so that a vault or a shared folder that hangs stops
-// neither the follower nor the alerts.
+// Watcher remembers how far a follower has come, approves recoveries, compares roots with other
+// followers, and raises alerts. Each of the four has a goroutine, so that a vault or a shared
+// folder that hangs stops neither the follower nor the alerts.
 type Watcher struct {
 	follower *Follower // from Run on
 	opts     WatchOptions
 	memory   *Memory
 
 	rootWriter rootWriter
+	approver   approver
 	exchange   rootExchange
 	reporter   statusReporter
 
 	root         atomic.Pointer[witness.Root]   // as on the disk; written by rootWriter
 	rootAlerts   atomic.Pointer[[]alert.Alert]  // written by rootWriter
+	lastApproval atomic.Pointer[approvalResult] // written by approver
 	lastExchange atomic.Pointer[exchangeResult] // written by rootExchange
 	status       atomic.Pointer[Status]         // written by statusReporter
 }
@@ -51,7 +54,7 @@ type Watcher struct {
 // one could begin with an older ledger.
 func NewWatcher(dir string, o WatchOptions) (*Watcher, error) {
 	w := &Watcher{opts: o, memory: MemoryIn(dir)}
-	w.rootWriter.Watcher, w.exchange.Watcher, w.reporter.Watcher = w, w, w
+	w.rootWriter.Watcher, w.approver.Watcher, w.exchange.Watcher, w.reporter.Watcher = w, w, w, w
 	w.exchange.published = map[string]*witness.Root{}
 	root, err := w.memory.Root()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -59,6 +62,7 @@ func NewWatcher(dir string, o WatchOptions) (*Watcher, error) {
 	}
 	w.root.Store(root)
 	w.rootAlerts.Store(new([]alert.Alert))
+	w.lastApproval.Store(new(approvalResult))
 	w.lastExchange.Store(new(exchangeResult))
 	w.reporter.restoreAlerts()
 	return w, nil
@@ -83,9 +87,11 @@ func (w *Watcher) Run(ctx context.Context, f *Follower) error {
 	defer stop()
 	var loops sync.WaitGroup
 	steps := []func(context.Context){
-		w.rootWriter.updateMemory, w.exchange.exchangeRoots, w.reporter.updateStatus,
+		w.rootWriter.updateMemory, w.approver.approveRecovery, w.exchange.exchangeRoots,
+		w.reporter.updateStatus,
 	}
-	for i, interval := range []time.Duration{w.opts.Interval, w.opts.Interval, reportInterval} {
+	intervals := []time.Duration{w.opts.Interval, approveInterval, w.opts.Interval, reportInterval}
+	for i, interval := range intervals {
 		loops.Go(func() {
 			steps[i](running)
 			retry.Every(running, interval, steps[i])

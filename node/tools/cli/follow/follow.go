@@ -74,6 +74,8 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"The newest root goes to DIR/memory, signed by the member. That member's commands then give no vote and no share to\n" +
 			"a recovered service that lacks it. With --roots, followers compare their roots and prove forks. Alerts go to the log,\n" +
 			"to `concordat follow status`, and to GET /metrics at --listen.\n\n" +
+			"If members voted set_recovery_approval, a follower with its member's key or signer approves a recovery by itself,\n" +
+			"if that loses nothing which the follower knows of and runs listed code. More than half of the members' followers open it.\n\n" +
 			"With --once, exit code 4 means that a source has something else than the service signed or the follower verified,\n" +
 			"and 3 that a source was not read to its end.",
 		Example: "  concordat follow https://127.0.0.1:8000,https://127.0.0.1:8001 --service-cert service_cert.pem --to copy --feed -\n" +
@@ -97,7 +99,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 func (f *followFlags) addFlags(c *cobra.Command) {
 	flags := c.Flags()
 	flags.StringVar(&f.cert, "service-cert", "service_cert.pem",
-		"certificate of the service, or of one that it was recovered from")
+		"certificate of the service, of one that it was recovered from, or of its authority")
 	flags.StringVar(&f.dir, "to", "", "the follower's folder, for the copy and its own files")
 	flags.StringVar(&f.sealKey, "seal-key", "",
 		"file with the key that seals the follower's own files, made if it is missing (default: DIR.key, beside the folder)")

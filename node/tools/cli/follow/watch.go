@@ -156,6 +156,9 @@ func writeStatus(w io.Writer, s *follow.Status) {
 	for _, source := range s.Sources {
 		line("source %s: %s", source.Name, cmp.Or(source.Fault, "committed "+cmp.Or(source.Commit, "nothing")))
 	}
+	if s.Recovery != "" {
+		line("%s", s.Recovery)
+	}
 	for _, p := range s.Peers {
 		line("%s", formatPeer(p))
 	}

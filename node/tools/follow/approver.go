@@ -1,0 +1,234 @@
+// approver.go approves recoveries in the member's name. node/recovery/DESIGN.md has the protocol,
+// and witness.Memory.DecideApproval decides.
+
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"sync"
+	"time"
+
+	"concordat/ledger/base/escape"
+	"concordat/ledger/cose"
+	"concordat/ledger/witness"
+	"concordat/node/tools/follow/alert"
+)
+
+// approveInterval is the time between two looks at a successor. Without one a look costs nothing.
+const approveInterval = 500 * time.Millisecond
+
+// approvalSource is a Source that takes part in approvals. Services are named by their key ids.
+type approvalSource interface {
+	// fetchApprovals asks a successor whether it is ready. nodes are the ids of those at which the
+	// connections ended.
+	fetchApprovals(ctx context.Context, service string) (s *witness.ApprovalStatus, nodes []string,
+		err error)
+	sendApproval(ctx context.Context, service, member string, message []byte) error
+	// showsPrimary reports whether it shows a service open, with a primary.
+	showsPrimary(ctx context.Context, service string) bool
+}
+
+// approvalResult is what the follower does about a recovery. It is zero without one.
+type approvalResult struct {
+	text   string // one sentence that is safe to print
+	alerts []alert.Alert
+}
+
+// approver approves successors. One goroutine uses it.
+type approver struct {
+	*Watcher
+	// message is the member's signature over signed. It is kept, so that a vault is asked once.
+	signed  witness.Approval
+	message []byte
+	taken   string // the service that has last taken it
+}
+
+// approveRecovery approves the successor that passes all checks, if there is one.
+func (a *approver) approveRecovery(ctx context.Context) {
+	var r approvalResult
+	if m := a.opts.Member; m != nil && m.Signs() &&
+		hasApprovalRule(a.follower.view.Load().history) {
+		r = a.considerSources(ctx)
+	}
+	if ctx.Err() != nil {
+		return
+	}
+	if old := a.lastApproval.Swap(&r); r.text != "" && r.text != old.text {
+		a.follower.opts.Log.Info(r.text)
+	}
+}
+
+// considerSources goes through the sources until one has taken the member's approval.
+func (a *approver) considerSources(ctx context.Context) (r approvalResult) {
+	for _, source := range a.follower.sources {
+		state, v, s := source.loadState(), a.follower.view.Load(), source.successor.Load()
+		service := keyID(state.Claim.Service)
+		node, ok := source.Source.(approvalSource)
+		var refusal *witness.Refusal
+		switch fault := state.ProbeFault; {
+		case !ok || state.Claim.Open || v.knowsService(state.Claim.Service):
+			continue
+		case fault != nil && fault.Kind == Drops: // the source has the alert
+			refusal = &witness.Refusal{Objection: witness.NotYet, Reason: fault.Text}
+		case fault != nil || s == nil || s.service != service || s.after != v.Signed:
+			continue
+		default:
+			refusal = a.consider(ctx, source, node, s)
+		}
+		if refusal == nil {
+			return approvalResult{text: fmt.Sprintf("approved the recovered service %.8s", service)}
+		}
+		r.addRefusal(service, refusal)
+	}
+	return r
+}
+
+// addRefusal records a refusal. The text is that of the first one, or of the first with an alert.
+func (r *approvalResult) addRefusal(service string, refusal *witness.Refusal) {
+	subject := fmt.Sprintf("recovery %.8s", service)
+	text := escape.Line(fmt.Sprintf("the recovered service %.8s is not approved: %.600s", service, refusal.Reason))
+	kind, raises := map[witness.Objection]alert.Kind{
+		witness.Doubt: alert.Trouble, witness.Rollback: alert.TurnedBack,
+	}[refusal.Objection]
+	if r.text == "" || raises && len(r.alerts) == 0 {
+		r.text = text
+	}
+	if raises {
+		r.alerts = append(r.alerts, alert.New(kind, subject, "%s; members can decide with `concordat recover approve`", text))
+	}
+}
+
+func newRefusalOf(objection witness.Objection, format string, args ...any) *witness.Refusal {
+	return &witness.Refusal{Objection: objection, Reason: fmt.Sprintf(format, args...)}
+}
+
+// consider returns nil if a successor has the member's approval. It checks, writes the checkpoint,
+// checks what it reads back, and only then signs. A Guard writes and reads in the same order, so
+// of the two at least one sees the other's checkpoint.
+func (a *approver) consider(ctx context.Context, source *trackedSource, node approvalSource,
+	s *auditedSuccessor) *witness.Refusal {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	status, speakers, err := node.fetchApprovals(limited, s.service)
+	// an election can take an approval back, and then it is sent again
+	if a.taken == s.service && (err != nil || slices.Contains(status.Approved, a.memberID())) {
+		return nil
+	}
+	found := a.examine(s, speakers)
+	switch {
+	case err != nil:
+		found.NotReady = err.Error()
+	case !status.Ready:
+		found.NotReady = "its node says: " + status.WaitingFor
+	case !slices.Contains(slices.Concat(s.tally.Missing, s.tally.Approved), a.memberID()):
+		found.NotReady = "the follower's member is not active"
+	default:
+		found.PreviousRuns = a.findPrimary(ctx, keyID(s.after.Service))
+	}
+	reading, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	heir := witness.AuditedHeir(s.id, s.edge, a.follower.sourceEdges(reading, source))
+	point := heir.VotedCheckpoint(s.service)
+	noted, refusal := a.decide(s, heir, found)
+	if refusal != nil {
+		return refusal
+	}
+	if a.signed.Service != s.service { // also if it was noted: that write may not have been synced
+		if err := a.memory.addCheckpoint(point); err != nil {
+			return newRefusalOf(witness.Doubt, "the memory cannot note it: %v", err)
+		}
+		if noted, refusal = a.decide(s, heir, found); refusal != nil {
+			return refusal
+		}
+	}
+	if !noted {
+		return newRefusalOf(witness.Doubt, "its checkpoint does not read back from the memory")
+	}
+	return a.signAndSend(ctx, node, s)
+}
+
+// examine returns what the audit of a successor shows. speakers are the nodes that were asked
+// whether it is ready.
+func (a *approver) examine(s *auditedSuccessor, speakers []string) *witness.Successor {
+	textOf := func(err error) string {
+		if err == nil {
+			return ""
+		}
+		return err.Error()
+	}
+	return &witness.Successor{
+		Discrepancy: s.discrepancy, NotAllowed: textOf(s.tally.CheckAllowed()),
+		Unlisted: textOf(a.follower.checkCode(s)), NoQuorum: textOf(s.tally.CheckApprovable()),
+		OwnNodeSpoke: s.trustsAll(speakers),
+	}
+}
+
+// decide holds a successor against the memory as it is on the disk now, and against the checkpoints
+// that are not there yet. noted reports whether the disk has a checkpoint of the successor.
+func (a *approver) decide(s *auditedSuccessor, heir *witness.Heir,
+	found *witness.Successor) (noted bool, refusal *witness.Refusal) {
+	root, err := a.memory.rootWithCheckpoints()
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, newRefusalOf(witness.NotYet, "the memory has no root yet")
+	} else if err != nil {
+		return false, newRefusalOf(witness.Doubt, "the memory cannot be read: %v", err)
+	}
+	v, m := a.follower.view.Load(), root.Memory(nil)
+	noted = hasCheckpointOf(m.Unverified, s.service)
+	m.Unverified = witness.MergeCheckpoints(m.Unverified, a.follower.loadCheckpoints()...)
+	if len(m.Unverified) < witness.MaxCheckpoints { // a full list must be seen as one
+		m.Unverified = v.dropSiblings(m.Unverified, v.headSeqno())
+	}
+	found.Candidate = heir.Candidate(s.service, root, a.copyEdges())
+	found.AfterHead = s.after == v.Signed && s.id.Seqno == v.headSeqno()+1
+	return noted, m.DecideApproval(found)
+}
+
+// findPrimary returns the name of a source that shows a service open with a primary, or "". It asks
+// all at once, because dead machines do not answer.
+func (a *approver) findPrimary(ctx context.Context, service string) string {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	sources := a.follower.sources
+	shows := make([]bool, len(sources))
+	var all sync.WaitGroup
+	for i, s := range sources {
+		if node, ok := s.Source.(approvalSource); ok {
+			all.Go(func() { shows[i] = node.showsPrimary(ctx, service) })
+		}
+	}
+	all.Wait()
+	if i := slices.Index(shows, true); i >= 0 {
+		return sources[i].String()
+	}
+	return ""
+}
+
+// signAndSend signs what the follower itself has verified, and sends it. The next look retries.
+func (a *approver) signAndSend(ctx context.Context, node approvalSource,
+	s *auditedSuccessor) *witness.Refusal {
+	statement := witness.Approval{
+		PreviousRoot: s.after.Root.Hex(), Previous: keyID(s.after.Service), Service: s.service,
+		Created: s.id.String(),
+	}
+	if a.signed != statement {
+		limited, cancel := context.WithTimeout(ctx, signTimeout)
+		defer cancel()
+		seal, err := a.opts.Member.Seal(limited, cose.TypeApproval, statement.Marshal())
+		if err != nil {
+			return newRefusalOf(witness.Doubt, "%v", err)
+		}
+		a.signed, a.message = statement, seal.Message
+	}
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := node.sendApproval(limited, s.service, a.memberID(), a.message); err != nil {
+		return newRefusalOf(witness.NotYet, "it has not taken the approval: %v", err)
+	}
+	a.taken = s.service
+	return nil
+}
