@@ -55,6 +55,12 @@ var (
 	caKeyUsage = []byte{0x03, 0x02, 0x02, 0x84} // digitalSignature, keyCertSign
 )
 
+// caProfile has the extensions that let a certificate sign others, as DER.
+type caProfile struct{ constraints, usage []byte }
+
+// serviceProfile is that of CCF, for services and for self-signed certificates of nodes.
+var serviceProfile = &caProfile{caPathLen1, caKeyUsage}
+
 // ServiceCert makes the self-signed certificate of a service, the root of trust for its clients.
 // subject is a name as in "CN=CCF Service".
 func ServiceCert(random io.Reader, key *PrivateKey, subject string, w Validity) ([]byte, error) {
@@ -63,7 +69,7 @@ func ServiceCert(random io.Reader, key *PrivateKey, subject string, w Validity) 
 		return nil, err
 	}
 	return issueCertPEM(random, certTemplate{
-		subject: name, issuer: name, key: key.Public(), signer: key, ca: true, window: w,
+		subject: name, issuer: name, key: key.Public(), signer: key, ca: serviceProfile, window: w,
 	})
 }
 
@@ -76,7 +82,7 @@ func RenewServiceCert(random io.Reader, key *PrivateKey, old *x509.Certificate,
 	}
 	return issueCertPEM(random, certTemplate{
 		subject: old.RawSubject, issuer: old.RawSubject, key: key.Public(), signer: key,
-		ca: true, window: w,
+		ca: serviceProfile, window: w,
 	})
 }
 
@@ -90,7 +96,7 @@ func NodeSelfCert(random io.Reader, key *PrivateKey, subject string, sans []SAN,
 		return nil, err
 	}
 	return issueCertPEM(random, certTemplate{
-		subject: name, issuer: name, key: key.Public(), signer: key, ca: true, san: alt,
+		subject: name, issuer: name, key: key.Public(), signer: key, ca: serviceProfile, san: alt,
 		window: w, extraExtensions: add,
 	})
 }
@@ -110,7 +116,7 @@ func NodeEvidenceCert(random io.Reader, key *PrivateKey, subject string, evidenc
 		return nil, err
 	}
 	return issueCertDER(random, certTemplate{
-		subject: name, issuer: name, key: key.Public(), signer: key, ca: true,
+		subject: name, issuer: name, key: key.Public(), signer: key, ca: serviceProfile,
 		evidence: evidence, window: w,
 	})
 }
@@ -151,7 +157,7 @@ func EndorseIdentity(random io.Reader, old *x509.Certificate, service Issuer) ([
 	}
 	return issueCertPEM(random, certTemplate{
 		subject: old.RawSubject, issuer: service.Cert.RawSubject, key: pub, signer: service.Key,
-		issuerCert: service.Cert, ca: true, window: CertValidity(service.Cert),
+		issuerCert: service.Cert, ca: serviceProfile, window: CertValidity(service.Cert),
 	})
 }
 
@@ -161,9 +167,9 @@ type certTemplate struct {
 	key             *ecdsa.PublicKey
 	signer          *PrivateKey
 	issuerCert      *x509.Certificate // nil when self-signed
-	ca              bool
-	san             []byte // DER GeneralNames, or none
-	evidence        []byte // of the code that holds the key, or none
+	ca              *caProfile        // nil if it may sign no certificates
+	san             []byte            // DER GeneralNames, or none
+	evidence        []byte            // of the code that holds the key, or none
 	extraExtensions []pkix.Extension
 	window          Validity
 }
@@ -225,13 +231,13 @@ func (c *certTemplate) authorityKeyID() ([]byte, error) {
 	return keyID(c.signer.spki), nil
 }
 
-func standardExtensions(ca bool, subjectID, authorityID, san []byte) []pkix.Extension {
+func standardExtensions(ca *caProfile, subjectID, authorityID, san []byte) []pkix.Extension {
 	constraints := pkix.Extension{Id: oidBasicConstraints, Critical: true, Value: notCA}
 	out := make([]pkix.Extension, 0, 5)
-	if ca {
-		constraints.Value = caPathLen1
+	if ca != nil {
+		constraints.Value = ca.constraints
 		out = append(out, constraints, pkix.Extension{
-			Id: oidKeyUsage, Critical: true, Value: caKeyUsage,
+			Id: oidKeyUsage, Critical: true, Value: ca.usage,
 		})
 	} else {
 		out = append(out, constraints)
