@@ -120,6 +120,9 @@ func (e *Engine) executeAccepted(ctx context.Context, tx *kv.Tx, p *Proposal, te
 	if err == nil {
 		err = e.checkAppliedWrites(tx, text)
 	}
+	if err == nil {
+		err = e.Node.updateAuthority(tx)
+	}
 	if err == nil && e.Accepted != nil {
 		e.Accepted(ctx, tx)
 	}
@@ -237,7 +240,11 @@ func (e *Engine) callApply(ctx context.Context, tx *kv.Tx, p *Proposal, text str
 // checkAppliedWrites returns an error if an accepted proposal wrote rows that the service could not
 // use.
 func (e *Engine) checkAppliedWrites(tx *kv.Tx, text string) error {
-	if err := checkWrites(tx, text, e.Node.Now()); err != nil {
+	err := checkWrites(tx, text, e.Node.Now())
+	if err == nil {
+		err = checkAuthorityChange(tx)
+	}
+	if err != nil {
 		return constitutionError("Failed to apply(): "+err.Error(), "")
 	}
 	return nil

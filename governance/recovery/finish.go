@@ -19,8 +19,8 @@ var ErrNotWaiting = errors.New("the service does not wait for the end of a recov
 
 // Finish writes the entry that opens a recovered service. It removes the members' submissions, and
 // gives members shares of the new secret. The new secret seals the newest old one, and the chain of
-// identities gets its next link. The state tells whether this is still needed, so that only one of
-// several primaries does it.
+// identities gets its next link. An authority certifies the new key if the opening is endorsed. The
+// state tells whether this is still needed, so that only one of several primaries does it.
 func Finish(tx *kv.Tx, n *governance.Node, old secret.Link) error {
 	service, _, err := tables.Service.Get(tx)
 	if err != nil {
@@ -46,6 +46,9 @@ func Finish(tx *kv.Tx, n *governance.Node, old secret.Link) error {
 	if err := n.IssueShares(tx, current.Secret, nil); err != nil {
 		return err
 	}
+	if err := n.CertifyRecovered(tx); err != nil {
+		return err
+	}
 	tx.Map(tables.SubmittedSharesTable).Clear()
 	service.Status = tables.ServiceOpen
 	return tables.Service.Put(tx, service)
@@ -64,7 +67,7 @@ func CheckUnattendedAllowed(tx *kv.Tx) error {
 }
 
 // Reopen does without members what their vote on transition_service_to_open does. Members must have
-// allowed that before the disaster, and unseal must succeed.
+// allowed that before the disaster, and unseal must succeed. No authority certifies such a service.
 func Reopen(tx *kv.Tx, unseal func(*kv.Tx) error) error {
 	service, _, err := tables.Service.Get(tx)
 	if err != nil {

@@ -24,6 +24,7 @@ var decisionTables = []string{
 	tables.ProposalsTable, tables.ProposalsInfoTable, tables.CoseHistoryTable,
 	tables.RecentProposalsTable, tables.HistoryTable, tables.ScriptInputsTable,
 	tables.MembersAcks, tables.LastRecoveryTypeTable, tables.SubmittedSharesTable,
+	tables.EndorsedOpeningTable,
 }
 
 // CheckUnprovenWrites returns ErrUnproven for a transaction that does more than ask for shares.

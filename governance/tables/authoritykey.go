@@ -1,0 +1,15 @@
+package tables
+
+// Tables with which the certificate authority certifies a recovered service. Both are Concordat's
+// own, and have one row.
+const (
+	// AuthorityKeyTable has the authority's private key, as PEM. It is private, and its name keeps
+	// applications and constitutions out. Tools that decrypt entries leave it out.
+	AuthorityKeyTable = "ccf.internal.concordat.authority_key"
+	// EndorsedOpeningTable has the id of the key of the newest recovered service whose opening
+	// members or their followers began. Only a service with an authority writes it.
+	EndorsedOpeningTable = internal + "concordat.endorsed_opening"
+)
+
+// EndorsedOpening is the handle of EndorsedOpeningTable.
+var EndorsedOpening = Cell[string]{EndorsedOpeningTable}
