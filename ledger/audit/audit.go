@@ -56,8 +56,8 @@ var (
 
 // Options are the auditor's settings, and everything that the auditor knows besides the files.
 type Options struct {
-	// ServiceCert is the PEM certificate of the service as it is now. Without it the audit only
-	// shows that the ledger agrees with itself.
+	// ServiceCert is the PEM certificate of the service as it is now, or of its authority. Without
+	// it the audit only shows that the ledger agrees with itself.
 	ServiceCert []byte
 	// NodeSignatures accepts a ledger whose last signature is only by a node that the service
 	// endorsed, as CCF before 6 wrote it. See ByNode.
@@ -172,7 +172,7 @@ func verifyOnce(dirs []string, o Options) (*Report, error) {
 	return r, nil
 }
 
-// setTrustedCert parses the service certificate that the auditor trusts, if one was given.
+// setTrustedCert parses the certificate that the auditor trusts, if one was given.
 func (c *checker) setTrustedCert(pem []byte) error {
 	if len(pem) == 0 {
 		return nil
@@ -180,6 +180,11 @@ func (c *checker) setTrustedCert(pem []byte) error {
 	cert, err := keys.ParseCertPEM(pem)
 	if err != nil {
 		return fmt.Errorf("the service certificate: %w", err)
+	}
+	if keys.IsAuthority(cert) {
+		c.authority = cert
+		c.trustCertifiedService()
+		return nil
 	}
 	c.trusted = cert
 	return nil

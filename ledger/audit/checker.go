@@ -29,7 +29,8 @@ import (
 // first maxWindow leaves that were read from lastSignature on.
 type checker struct {
 	report       *Report
-	trusted      *x509.Certificate          // what the auditor was given, or nil
+	trusted      *x509.Certificate          // the service that the auditor trusts, or nil
+	authority    *x509.Certificate          // what the auditor trusts instead; it sets trusted
 	partial      bool                       // the beginning is missing, as Options.Partial allows
 	reportedOnce map[string]bool            // texts of reportOddOnce so far
 	verifiers    keys.Verifiers             // of services and nodes, which sign many roots
@@ -221,6 +222,7 @@ const serviceTablePrefix = "public:ccf."
 func (c *checker) applyServiceTables(e *ledger.Entry) {
 	ws := e.Public.Writes
 	c.applyServiceIdentity(e)
+	c.applyAuthority(ws)
 	c.applyNodeTables(ws)
 	c.applySecretTables(ws)
 	c.applyMemberTables(ws)

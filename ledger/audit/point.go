@@ -48,14 +48,15 @@ type pointState struct {
 }
 
 type pointService struct {
-	Cert     string       `json:"cert"`
-	Status   string       `json:"status"`
-	Create   string       `json:"create_txid"`
-	Count    uint64       `json:"recovery_count"`
-	Started  ledger.Seqno `json:"started"`
-	Identity *identityRow `json:"identity,omitempty"`
-	Written  ledger.Seqno `json:"identity_written"`
-	LastRoot string       `json:"last_root"`
+	Cert        string       `json:"cert"`
+	Status      string       `json:"status"`
+	Create      string       `json:"create_txid"`
+	Count       uint64       `json:"recovery_count"`
+	Started     ledger.Seqno `json:"started"`
+	Identity    *identityRow `json:"identity,omitempty"`
+	Written     ledger.Seqno `json:"identity_written"`
+	LastRoot    string       `json:"last_root"`
+	Endorsement string       `json:"ca_endorsement,omitempty"`
 }
 
 type pointNode struct {
@@ -139,7 +140,8 @@ func (s *pointState) signedBy() (Voucher, error) {
 }
 
 // Belongs returns an error unless the ledger up to the point is proven to be that of the service
-// with this certificate. nodesSuffice accepts signatures of nodes, as Options.NodeSignatures does.
+// with this certificate, or of one that this authority certified. nodesSuffice accepts signatures
+// of nodes, as Options.NodeSignatures does.
 func (p *Point) Belongs(serviceCert []byte, nodesSuffice bool) error {
 	trusted, err := keys.ParseCertPEM(serviceCert)
 	if err != nil {
@@ -148,6 +150,12 @@ func (p *Point) Belongs(serviceCert []byte, nodesSuffice bool) error {
 	cert, err := keys.ParseCertPEM(p.ServiceCert())
 	if err != nil {
 		return fmt.Errorf("%w: its service: %w", ErrPoint, err)
+	}
+	if keys.IsAuthority(trusted) {
+		trusted = keys.CertifiedService([]byte(p.state.Service.Endorsement), trusted)
+		if text := explainUncertified(trusted, cert); text != "" {
+			return fmt.Errorf("%w: %s", ErrNotProven, text)
+		}
 	}
 	by, err := p.state.signedBy()
 	if err != nil {
@@ -205,6 +213,7 @@ func (c *checker) resumePoint() *Point {
 			Cert: s.certPEM, Status: s.status, Create: s.createTxID, Count: s.recoveryCount,
 			Started:  s.startSeqno,
 			Identity: s.identity, Written: s.identitySeqno, LastRoot: s.lastRoot.Hex(),
+			Endorsement: s.endorsement,
 		},
 		Secrets: c.secrets.toPoint(),
 		Partial: c.partial,
@@ -282,6 +291,7 @@ func (c *checker) resumeService(p *pointService) error {
 		cert: cert, certPEM: p.Cert, status: p.Status, createTxID: p.Create, recoveryCount: p.Count,
 		startSeqno: p.Started,
 		identity:   p.Identity, identitySeqno: p.Written, lastRoot: root,
+		endorsement: p.Endorsement,
 	}
 	return nil
 }

@@ -68,7 +68,7 @@ var ErrNoSecret = errors.New("the ledger secret of this entry is not at hand")
 // whether the entry is the one that was signed.
 func (r *Report) Open(e *ledger.Entry) (ledger.WriteSet, error) { return r.secrets.openEntry(e) }
 
-// openEntry decrypts the private domain of an entry. s may be nil.
+// openEntry decrypts the private domain of an entry, without the key of an authority. s may be nil.
 func (s *secretChain) openEntry(e *ledger.Entry) (ledger.WriteSet, error) {
 	if len(e.Sealed) == 0 {
 		return nil, nil
@@ -76,7 +76,8 @@ func (s *secretChain) openEntry(e *ledger.Entry) (ledger.WriteSet, error) {
 	if s == nil || s.secretAt(e.Seqno) == nil {
 		return nil, ErrNoSecret
 	}
-	return s.secretAt(e.Seqno).Open(e)
+	ws, err := s.secretAt(e.Seqno).Open(e)
+	return withoutAuthorityKey(ws), err
 }
 
 // Secrets are the ledger secrets that recovery keys restore at a Point. They do not change, and any

@@ -298,10 +298,14 @@ func (c *checker) verifyCOSESignature(s *signedRoot, service *ecdsa.PublicKey) b
 // checkOwnership compares the last signer with the service that the auditor trusts.
 func (c *checker) checkOwnership(nodesSuffice bool) {
 	if c.lastSignature == nil {
+		c.checkCertified()
 		return // finishReport reported that nothing is signed
 	}
 	c.report.SignedBy = c.lastSignature.by
 	c.report.markProven(c.lastSignature)
+	if !c.checkCertified() {
+		return
+	}
 	if c.trusted == nil {
 		c.report.addFinding(Finding{
 			Kind: Owner, File: c.pos.file.name,

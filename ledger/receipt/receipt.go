@@ -1,5 +1,5 @@
 // Package receipt builds and checks receipts. A receipt proves that a transaction is in the ledger
-// of a service, to anybody who has the certificate of the service.
+// of a service, to anybody who has the certificate of the service or of its authority.
 //
 // There are two forms. A JSON receipt has a signature by the node that signed the covering Merkle
 // root, and the certificate that ties the node to the service. A COSE receipt has a signature by
@@ -45,6 +45,9 @@ type Receipt struct {
 	// Cosignatures are signatures of other nodes and keys over the same root, nil if there are
 	// none. CCF's verifiers ignore them.
 	Cosignatures *cosign.Signed
+	// CAEndorsement is the certificate that the service's authority gave it, as PEM, "" if there is
+	// none. CCF's verifiers ignore it.
+	CAEndorsement string
 	// Around is the envelope of the receipt, nil if there was none.
 	Around *Envelope
 }
@@ -61,7 +64,7 @@ func (r *Receipt) Marshal() []byte {
 	signature := base64.StdEncoding.EncodeToString(r.Signature)
 	w := wireReceipt{
 		Cert: r.Cert, Cosignatures: r.Cosignatures, NodeID: r.NodeID, Endorsements: r.Endorsements,
-		Signature: &signature, Proof: make([]wireStep, 0, len(r.Proof)),
+		Signature: &signature, Proof: make([]wireStep, 0, len(r.Proof)), Authority: r.CAEndorsement,
 	}
 	if r.Leaf != nil {
 		w.Leaf = hexPointer(*r.Leaf)
@@ -112,7 +115,7 @@ func Parse(b []byte) (*Receipt, error) {
 	}
 	r := &Receipt{
 		Cert: w.Cert, Cosignatures: w.Cosignatures, NodeID: w.NodeID,
-		Endorsements: w.Endorsements, Around: w.envelope,
+		Endorsements: w.Endorsements, Around: w.envelope, CAEndorsement: w.Authority,
 	}
 	if r.Signature, err = base64.StdEncoding.Strict().DecodeString(*w.Signature); err != nil {
 		return nil, fmt.Errorf("%w: signature is not base64", ErrMalformed)

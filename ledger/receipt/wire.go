@@ -10,6 +10,7 @@ import (
 // wireReceipt is the JSON form. Fields are in the byte order of their keys, because receipts are
 // compared byte for byte.
 type wireReceipt struct {
+	Authority    string          `json:"ca_endorsement,omitempty"`
 	Cert         string          `json:"cert"`
 	Cosignatures *cosign.Signed  `json:"cosignatures,omitempty"`
 	Leaf         *string         `json:"leaf,omitempty"`
@@ -52,6 +53,9 @@ func parseWire(b []byte) (*wireReceipt, error) {
 		"leaf"), Signature: r.readString(doc, "signature")}
 	if s := r.readString(doc, "cert"); s != nil {
 		w.Cert = *s
+	}
+	if s := r.readString(doc, "ca_endorsement"); s != nil {
+		w.Authority = *s
 	}
 	if s := r.readString(doc, "node_id"); s != nil {
 		w.NodeID = *s

@@ -1,0 +1,36 @@
+package snapshot
+
+import (
+	"fmt"
+
+	"concordat/ledger"
+	"concordat/ledger/keys"
+	"concordat/ledger/receipt"
+)
+
+// resolveService returns the certificate of the service that must have made the snapshot. That is
+// the trusted one, or for an authority the one that it certified in the snapshot's own tables.
+func (s *Snapshot) resolveService(trustedPEM []byte) ([]byte, error) {
+	trusted, _ := keys.ParseCertPEM(trustedPEM) // the check of the receipt reports an error
+	if !keys.IsAuthority(trusted) {
+		return trustedPEM, nil
+	}
+	if text := s.authorityEndorsement(); keys.CertifiedService(text, trusted) != nil {
+		return text, nil
+	}
+	return nil, fmt.Errorf("%w: it names no service that this authority certified", ErrInvalid)
+}
+
+func (s *Snapshot) authorityEndorsement() []byte {
+	for _, m := range s.Maps {
+		if m.Name != receipt.AuthorityTable {
+			continue
+		}
+		for _, item := range m.Items {
+			if string(item.Key) == ledger.SingleKey {
+				return []byte(receipt.AuthorityEndorsement(item.Value))
+			}
+		}
+	}
+	return nil
+}
