@@ -2,14 +2,17 @@ package node
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"io"
+	"sync"
 	"sync/atomic"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/ledger/receipt"
 	"concordat/node/http/server"
 )
 
@@ -29,12 +32,23 @@ type certManager struct {
 	selfSigned atomic.Pointer[string] // PEM
 	// endorsed is true once a certificate by the service is committed: the service surely exists.
 	endorsed atomic.Bool
+
+	// chain has the parts of what Service interfaces serve. Hooks change it.
+	chain struct {
+		sync.Mutex
+		own *tls.Certificate // nil until it is committed
+		// tables.AuthorityCerts.ServiceCert, perhaps of an earlier service
+		authority string
+	}
+	// certified is the authority's certificate for this node's service, nil if there is none.
+	certified atomic.Pointer[x509.Certificate]
 }
 
 // registerHooks registers the hooks for a new certificate of this node in the ledger.
 func (c *certManager) registerHooks(state *kv.Store) {
 	state.OnApply(tables.NodesEndorsedCerts, c.onApply)
 	state.OnCommit(tables.NodesEndorsedCerts, c.onCommit)
+	state.OnApply(tables.AuthorityTable, c.onAuthorityApplied)
 	state.OnRollback(func(ledger.Seqno) { c.onRollback(state) })
 }
 
@@ -63,6 +77,53 @@ func (c *certManager) onRollback(state *kv.Store) {
 	if pem, ok := tables.EndorsedCerts.PEM(tx, c.id.node.ID()); ok {
 		c.signer.setEndorsedCert([]byte(pem))
 	}
+	c.loadAuthority(tx)
+}
+
+// onAuthorityApplied serves the authority's certificate for the service. It does not wait for the
+// commit, which opens the application: so no client finds that open without it.
+func (c *certManager) onAuthorityApplied(_ ledger.TxID, w ledger.MapWrites) {
+	row, _ := ledger.WriteSet{w}.Single(tables.AuthorityTable)
+	c.setAuthority(row)
+}
+
+// loadAuthority does the same for a state that no hook announced.
+func (c *certManager) loadAuthority(tx *kv.Tx) {
+	row, _ := tx.Map(tables.AuthorityTable).Get(tables.Z8)
+	c.setAuthority(row)
+}
+
+func (c *certManager) setAuthority(row []byte) {
+	c.chain.Lock()
+	defer c.chain.Unlock()
+	if text := receipt.AuthorityEndorsement(row); text != c.chain.authority {
+		c.chain.authority = text
+		c.serveChainLocked()
+	}
+}
+
+func (c *certManager) setOwn(cert *tls.Certificate) {
+	c.chain.Lock()
+	defer c.chain.Unlock()
+	c.chain.own = cert
+	c.serveChainLocked()
+}
+
+// serveChainLocked serves the node's certificate, and after it the authority's one for the service,
+// if that service signed the first.
+func (c *certManager) serveChainLocked() {
+	if c.chain.own == nil {
+		return
+	}
+	served := *c.chain.own
+	certified, err := keys.ParseCertPEM([]byte(c.chain.authority))
+	if err == nil && served.Leaf.CheckSignatureFrom(certified) == nil {
+		served.Certificate = [][]byte{served.Leaf.Raw, certified.Raw}
+	} else {
+		certified = nil
+	}
+	c.certified.Store(certified)
+	c.server.SetServiceCertificate(&served)
 }
 
 // onCommit serves the committed certificate. The first time it also opens governance, since the
@@ -78,7 +139,7 @@ func (c *certManager) onCommit(_ ledger.TxID, w ledger.MapWrites) {
 		c.fatal(fmt.Errorf("serving the endorsed certificate: %w", err))
 		return
 	}
-	c.server.SetServiceCertificate(cert)
+	c.setOwn(cert)
 	if c.endorsed.Swap(true) {
 		if err := c.renewSelfSigned(pem); err != nil {
 			c.fatal(fmt.Errorf("renewing the self-signed certificate: %w", err))
@@ -122,8 +183,7 @@ func (c *certManager) servedSelfSigned() string {
 	return *c.selfSigned.Load()
 }
 
-// tlsCertificate returns a certificate of the node's key for TLS. It has only the leaf, because
-// clients have the service's certificate already.
+// tlsCertificate returns a certificate of the node's key for TLS. It has only the leaf.
 func (id *nodeIdentity) tlsCertificate(pem []byte) (*tls.Certificate, error) {
 	cert, err := keys.ParseCertPEM(pem)
 	if err != nil {

@@ -1,6 +1,7 @@
 // Package client talks to a service over its public HTTP interface, as the tools of any consortium
-// would. It pins the service certificate, follows the primary, waits for commits and fetches
-// receipts. It uses the proxy that HTTPS_PROXY and NO_PROXY name, but never for loopback.
+// would. It pins the certificate of the service or of its authority, follows the primary, waits for
+// commits and fetches receipts. It uses the proxy that HTTPS_PROXY and NO_PROXY name, but never for
+// loopback.
 //
 // It imports no server code, so that programs with it stay small.
 package client
@@ -43,7 +44,7 @@ type Options struct {
 	// URL is a node's address, for example https://127.0.0.1:8000. It may name several nodes of one
 	// service, with commas between them. If one cannot be reached, the client tries the next one.
 	URL         string
-	ServiceCert []byte           // PEM of the service's certificate, the only trusted root
+	ServiceCert []byte           // PEM of the only trusted root: the service or its authority
 	Identity    *tls.Certificate // client certificate, or nil for none
 	// Expired accepts expired certificates of the service and its nodes, for members who renew
 	// them. It cannot be used with Demand.

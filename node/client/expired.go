@@ -4,8 +4,9 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/pem"
 	"net"
+
+	"concordat/ledger/keys"
 )
 
 // expiredCertDialer connects to nodes whose certificate has expired. A certificate can only be
@@ -16,16 +17,9 @@ type expiredCertDialer struct {
 	services []*x509.Certificate
 }
 
-// newExpiredCertDialer trusts the certificates in a PEM file, as CertPool.AppendCertsFromPEM reads
-// it.
+// newExpiredCertDialer trusts the certificates in a PEM file.
 func newExpiredCertDialer(conf *tls.Config, service []byte) *expiredCertDialer {
-	d := &expiredCertDialer{conf: conf}
-	for block, rest := pem.Decode(service); block != nil; block, rest = pem.Decode(rest) {
-		if cert, err := x509.ParseCertificate(block.Bytes); err == nil {
-			d.services = append(d.services, cert)
-		}
-	}
-	return d
+	return &expiredCertDialer{conf: conf, services: parseCerts(service)}
 }
 
 // dial makes the transport's connections.
@@ -37,7 +31,7 @@ func (d *expiredCertDialer) dial(ctx context.Context, network, address string) (
 	conf := d.conf.Clone()
 	conf.InsecureSkipVerify = true // it would check the time too; its other checks are done here
 	conf.VerifyConnection = func(s tls.ConnectionState) error {
-		return d.verifyIgnoringExpiry(s.PeerCertificates[0], host)
+		return d.verifyIgnoringExpiry(s.PeerCertificates, host)
 	}
 	conn, err := dialTLS(ctx, conf, network, address)
 	if err != nil {
@@ -46,12 +40,16 @@ func (d *expiredCertDialer) dial(ctx context.Context, network, address string) (
 	return conn, nil
 }
 
-func (d *expiredCertDialer) verifyIgnoringExpiry(node *x509.Certificate, host string) error {
+func (d *expiredCertDialer) verifyIgnoringExpiry(chain []*x509.Certificate, host string) error {
+	node := chain[0]
 	if err := node.VerifyHostname(host); err != nil {
 		return err
 	}
 	for _, service := range d.services {
-		if node.CheckSignatureFrom(service) == nil {
+		if len(chain) > 1 && keys.IsCertifiedBy(chain[1], service) {
+			service = chain[1]
+		}
+		if !keys.IsAuthority(service) && node.CheckSignatureFrom(service) == nil {
 			return nil
 		}
 	}

@@ -17,7 +17,8 @@ import (
 
 // Pin describes the expected service.
 type Pin struct {
-	// Service is the service's certificate in PEM. Only its key counts, not its dates.
+	// Service is the service's certificate in PEM, or its authority's, which outlasts recoveries.
+	// Only its key counts, not its dates.
 	Service string `json:"service_certificate"`
 	Code    []Code `json:"code"`
 }

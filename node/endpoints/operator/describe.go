@@ -29,7 +29,7 @@ type schemaMembers = map[string]any
 
 var (
 	warningSchema = object(schemaMembers{
-		"certificate": oneOf("service", "node", "node_self_signed", "ca_cert_bundle"),
+		"certificate": oneOf("service", "node", "node_self_signed", "ca_cert_bundle", "authority"),
 		"name?":       text, "state": oneOf("expires_soon", "expired", "not_yet_valid"),
 		"not_before": text, "not_after": text,
 		"seconds_left": Schema{"type": "integer"}, "message": text,
@@ -60,6 +60,7 @@ var (
 		"current_service_create_txid": orNull(TxID), "current_view": orNull(count),
 		"primary_id": orNull(hash), "recovery_count": count,
 		"service_certificate": text, "service_data": AnyJSON, "service_status": text,
+		"ca_certificate?": text, "ca_endorsement?": text,
 		"lineage?": lineageSchema, "self_healing?": healingSchema,
 		"replacements?": object(schemaMembers{
 			"used": count, "left": count, "newest?": object(schemaMembers{
@@ -133,7 +134,7 @@ var (
 			"claims_digest?": hash, "commit_evidence": text, "write_set_digest": hash,
 		}),
 		"node_id": hash, "proof": list(object(schemaMembers{"left?": hash, "right?": hash})),
-		"service_endorsements?": list(text), "signature": base64Text,
+		"service_endorsements?": list(text), "signature": base64Text, "ca_endorsement?": text,
 	})
 )
 

@@ -10,6 +10,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/membership"
 	"concordat/node/http/frontend"
@@ -52,6 +53,10 @@ type networkInfo struct {
 	Certificate string               `json:"service_certificate"`
 	Data        jsondoc.Opaque       `json:"service_data"`
 	Status      tables.ServiceStatus `json:"service_status"`
+	// Authority is beyond CCF. It is present while the service has a certificate authority, and
+	// Endorsement once that has certified the present key.
+	Authority   string `json:"ca_certificate,omitempty"`
+	Endorsement string `json:"ca_endorsement,omitempty"`
 	// Healing is beyond CCF. It is present only during a recovery without members.
 	Healing *election.Ballot `json:"self_healing,omitempty"`
 	// Lineage is beyond CCF. It is present until a node that joins or recovers is open.
@@ -126,6 +131,9 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 	if info.Renewal, err = readRenewalStatus(c.Tx()); err != nil {
 		return err
 	}
+	if err := info.readAuthority(c.Tx()); err != nil {
+		return err
+	}
 	if row.CurrentServiceCreateTxID != "" {
 		info.Created = &row.CurrentServiceCreateTxID
 	}
@@ -141,6 +149,23 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 		}
 	}
 	return c.JSON(info)
+}
+
+// readAuthority adds the certificates of the authority. In a recovery, and after one without
+// members, the certified key is that of an earlier service.
+func (info *networkInfo) readAuthority(tx *kv.Tx) error {
+	row, ok, err := tables.Authority.Get(tx)
+	if err != nil || !ok {
+		return err
+	}
+	info.Authority = row.Cert
+	certified, errCertified := keys.ParseCertPEM([]byte(row.ServiceCert))
+	service, errService := keys.ParseCertPEM([]byte(info.Certificate))
+	if errCertified == nil && errService == nil &&
+		keys.CertKeyID(certified) == keys.CertKeyID(service) {
+		info.Endorsement = row.ServiceCert
+	}
+	return nil
 }
 
 // readCell reads a table with one row. There is no row before the node has a ledger.

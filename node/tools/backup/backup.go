@@ -130,7 +130,7 @@ type Job struct {
 	// Staging is a folder of this machine with enough space for the largest chunk or snapshot. The
 	// run owns the files in it.
 	Staging string
-	// ServiceCert is the PEM certificate of the service as it is now.
+	// ServiceCert is the PEM certificate of the service as it is now, or of its authority.
 	ServiceCert []byte
 	// NodeSignatures accepts a ledger whose last signature is only by a node of the service, as CCF
 	// before 6 wrote it.
@@ -158,8 +158,13 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	resolved := *j
+	if resolved.ServiceCert, err = j.resolveService(ctx, m.Point); err != nil {
+		return nil, err
+	}
 	r := &jobRun{
-		Job: j, verified: m.Point, services: m.Services, models: m.Models, chunkBytes: m.ChunkBytes,
+		Job: &resolved, verified: m.Point, services: m.Services, models: m.Models,
+		chunkBytes: m.ChunkBytes,
 	}
 	r.result.Lag.EndChunkErr = j.From.EndChunk(ctx)
 	r.target = j.From.LastSeqno(ctx)

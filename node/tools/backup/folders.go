@@ -140,9 +140,10 @@ func (f *Folders) Fetch(_ context.Context, o Object, to io.Writer) error {
 }
 
 // VerifyNewestChunk checks that the service signed the newest committed chunk, and so every chunk
-// before it. It refuses a ledger of another service at once.
+// before it. It refuses a ledger of another service at once. For an authority, Job.Run does this
+// once it knows the service.
 func (f *Folders) VerifyNewestChunk(staging string, service []byte) error {
-	if len(f.chunks) == 0 {
+	if len(f.chunks) == 0 || parseAuthority(service) != nil {
 		return nil
 	}
 	_, err := fetchAndVerifyEnd(context.Background(), f, f.chunks[len(f.chunks)-1].Name, staging,

@@ -55,7 +55,7 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error { return a.verifyReceipt(f, args[0]) },
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "service_cert.pem",
-		"certificate of the service, or its public key, or a set of its keys")
+		"certificate of the service or of its authority, or its public key, or a set of its keys")
 	c.Flags().StringVar(&f.claims, "claims-file", "",
 		"file whose SHA-256 must be the claims digest in the receipt")
 	c.Flags().StringVar(&f.digest, "claims-digest", "",

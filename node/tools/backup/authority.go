@@ -1,0 +1,100 @@
+package backup
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+
+	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/ledger/receipt"
+)
+
+// parseAuthority returns the certificate in a PEM text if it is that of an authority, else nil.
+func parseAuthority(text []byte) *x509.Certificate {
+	if cert, err := keys.ParseCertPEM(text); err == nil && keys.IsAuthority(cert) {
+		return cert
+	}
+	return nil
+}
+
+// resolveService returns the certificate of the service whose ledger a run copies. For an authority
+// it is the one that the source proves. The chunks before it may end in a recovery, where no
+// service is certified. end is where the backup ends, or nil.
+func (j *Job) resolveService(ctx context.Context, end *audit.Point) ([]byte, error) {
+	authority := parseAuthority(j.ServiceCert)
+	if authority == nil {
+		return j.ServiceCert, nil
+	}
+	switch from := j.From.(type) {
+	case *Remote:
+		return from.certifiedService(ctx, authority)
+	case *Folders:
+		// nearly always the service is that of the last run, which saves the search
+		if end != nil && end.Belongs(j.ServiceCert, j.NodeSignatures) == nil &&
+			from.VerifyNewestChunk(j.Staging, end.ServiceCert()) == nil {
+			return end.ServiceCert(), nil
+		}
+		service, err := from.certifiedService(authority)
+		if err != nil {
+			return nil, err
+		}
+		return service, from.VerifyNewestChunk(j.Staging, service)
+	}
+	return nil, errors.New("this source needs the certificate of the service, not of its authority")
+}
+
+var errUncertified = fmt.Errorf("%w: the source names no service that this authority certified: give the certificate of the service", ErrRefused)
+
+// certifiedService returns the authority's certificate for the node's service.
+func (r *Remote) certifiedService(ctx context.Context,
+	authority *x509.Certificate) ([]byte, error) {
+	var network struct {
+		Endorsement string `json:"ca_endorsement"`
+	}
+	if err := r.Client.GetJSON(ctx, "/node/network", &network); err != nil {
+		return nil, err
+	}
+	return verifyEndorsement(network.Endorsement, authority)
+}
+
+// certifiedService returns the authority's certificate for a service in the newest committed chunk
+// that changes the authority.
+func (f *Folders) certifiedService(authority *x509.Certificate) ([]byte, error) {
+	d, err := chunk.DirOptions{CommittedOnly: true}.Open(f.ledger...)
+	if err != nil {
+		return nil, err
+	}
+	errChunkEnd := errors.New("the chunk ends")
+	for _, c := range slices.Backward(f.chunks) {
+		endorsement, found := "", false
+		err := d.WalkParsed(c.First, func(e *ledger.Entry, _ chunk.Item) error {
+			if e.Seqno > c.Last {
+				return errChunkEnd
+			}
+			if _, changed := e.Public.Writes.Map(receipt.AuthorityTable); changed {
+				row, _ := e.Public.Writes.Single(receipt.AuthorityTable)
+				endorsement, found = receipt.AuthorityEndorsement(row), true
+			}
+			return nil
+		})
+		if err != nil && !errors.Is(err, errChunkEnd) {
+			return nil, err
+		}
+		if found {
+			return verifyEndorsement(endorsement, authority)
+		}
+	}
+	return nil, errUncertified
+}
+
+func verifyEndorsement(text string, authority *x509.Certificate) ([]byte, error) {
+	if keys.CertifiedService([]byte(text), authority) == nil {
+		return nil, errUncertified
+	}
+	return []byte(text), nil
+}
