@@ -33,6 +33,13 @@ func fetchAuthority(t *testing.T, n *drill.Node) (info authorityInfo) {
 	return info
 }
 
+func fetchNewestReceipt(t *testing.T, s *drill.Service, n *drill.Node) []byte {
+	t.Helper()
+	c, writes := fixture.Must(n.Client())(t), s.Written()
+	defer c.Close()
+	return fixture.Must(c.Receipt(t.Context(), writes[len(writes)-1].ID))(t)
+}
+
 // curlTrusts reports whether curl, with one root, accepts a node.
 func curlTrusts(t *testing.T, n *drill.Node, root string) bool {
 	t.Helper()
@@ -105,6 +112,7 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	verifyUnderAuthority(t, s, n, ca)
 	s.VerifyWrites(n, s.Written(), findPython(t))
 	m.previous = waitSealed(t, n, 1)
+	certified := fetchAuthority(t, n).Endorsement
 	s.KillAll()
 	verifyFilesUnderAuthority(t, s, n, ca)
 
@@ -116,6 +124,10 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	s.WriteValues(n, 1)
 	fixture.Equal(t, curlTrusts(t, n, ca), false, "after an unattended recovery")
 	fixture.Equal(t, fetchAuthority(t, n), authorityInfo{Cert: string(fixture.File(t, ca))})
+	borrowed := fixture.Must(receipt.Parse(fetchNewestReceipt(t, s, n)))(t)
+	borrowed.CAEndorsement = certified
+	fixture.Fails(t, fixture.Err(receipt.Verify(borrowed.Marshal(), fixture.File(t, ca),
+		receipt.Options{})), "is not signed by the service certificate")
 	m.previous, m.own, m.healing = waitSealed(t, n, 1), "", nil
 	s.KillAll()
 	fixture.Contains(t, runExpecting(t, 4, "ledger", "verify", n.Files().Ledger,
@@ -176,7 +188,7 @@ func TestAuthorityComesAndGoes(t *testing.T) {
 	s.WaitOpen()
 	fixture.Equal(t, curlTrusts(t, second, ca), true, "a node that began with a snapshot")
 
-	old := fixture.Must(fixture.Must(first.Client())(t).Receipt(t.Context(), s.Written()[0].ID))(t)
+	old := fetchNewestReceipt(t, s, first)
 	s.Pass(first, setAuthority)
 	next := fixture.Save(t, "next.pem", fetchAuthority(t, first).Cert)
 	fixture.Equal(t, curlTrusts(t, first, ca), false, "the replaced authority")
