@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/url"
 	"strings"
 	"sync"
@@ -267,9 +268,27 @@ func firstError(errs []error) error {
 	return nil
 }
 
+// listeningTimeout is how long a node may take to accept a connection before the next one is tried.
+const listeningTimeout = 3 * time.Second
+
+// firstListening returns the first address that accepts a connection, or else the last one.
+func firstListening(urls []string) string {
+	for _, text := range urls[:len(urls)-1] {
+		u, err := url.Parse(text)
+		if err != nil || u.Scheme != "https" || u.Port() == "" {
+			return text // the caller reports it
+		}
+		if conn, err := net.DialTimeout("tcp", u.Host, listeningTimeout); err == nil {
+			_ = conn.Close() // nothing was sent
+			return text
+		}
+	}
+	return urls[len(urls)-1]
+}
+
 // dialConfig returns the address of the connections and their trusted certificates.
 func (f *benchFlags) dialConfig() (*tls.Config, string, error) {
-	text, _, _ := strings.Cut(f.service.URL, ",")
+	text := firstListening(strings.Split(f.service.URL, ","))
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" || u.Port() == "" {
 		return nil, "", cmdutil.Usagef("--url %q: want https://HOST:PORT", text)

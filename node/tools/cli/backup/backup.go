@@ -81,6 +81,7 @@ func (a app) runCmd() *cobra.Command {
 		"address of a node to copy from, or of several, separated by commas; CONCORDAT_URL is the default if set")
 	f.target.addFlags(c, a.Env, &f.cert)
 	f.limits.addFlags(c)
+	cmdutil.UseProfile(c)
 	return c
 }
 

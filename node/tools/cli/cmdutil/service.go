@@ -1,6 +1,7 @@
 package cmdutil
 
 import (
+	"cmp"
 	"crypto/tls"
 	"fmt"
 	"strings"
@@ -25,16 +26,16 @@ type ServiceFlags struct {
 	VerifyEvidence func(*client.Evidence) error
 }
 
+// DefaultURL is the address of the first node of `concordat dev`.
+const DefaultURL = "https://127.0.0.1:8000"
+
 // AddFlags declares the flags.
 func (s *ServiceFlags) AddFlags(c *cobra.Command, env func(string) string) {
-	url := env("CONCORDAT_URL")
-	if url == "" {
-		url = "https://127.0.0.1:8000"
-	}
 	s.Credentials = CredentialReader(c)
-	c.Flags().StringVar(&s.URL, "url", url,
+	c.Flags().StringVar(&s.URL, "url", cmp.Or(env("CONCORDAT_URL"), DefaultURL),
 		"address of the service, or of several of its nodes, separated by commas; CONCORDAT_URL is the default if set")
 	c.Flags().StringVar(&s.Cert, "service-cert", "service_cert.pem", "certificate of the service")
+	UseProfile(c)
 }
 
 // AddExpiredFlag declares the flag of commands with which members renew certificates.

@@ -21,7 +21,10 @@ const (
 
 // idCompletion offers ids that the service lists. Without a response, a shell shows nothing.
 func idCompletion(list func(context.Context) ([]idCandidate, error)) cobra.CompletionFunc {
-	return func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
+	return func(c *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+		if c.Root().PersistentPreRunE(c, nil) != nil { // applies the profile, as for a run
+			return nil, cobra.ShellCompDirectiveNoFileComp
+		}
 		ctx, cancel := context.WithTimeout(context.Background(), completionTimeout)
 		defer cancel()
 		found, _ := list(ctx)

@@ -1,0 +1,28 @@
+package follow
+
+import (
+	"cmp"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/tools/cli/cmdutil"
+)
+
+// sourcesOfProfile returns the sources to follow: the arguments, or else the profile's addresses.
+// Only the follower in the profile's own folder signs as its member. A second one with that key
+// could approve another successor of the same service.
+func (a app) sourcesOfProfile(c *cobra.Command, f *followFlags, args []string) ([]string, error) {
+	if len(args) > 0 {
+		return args, nil
+	}
+	p := cmdutil.ActiveProfile(c)
+	if p == nil || len(p.URLs) == 0 {
+		return nil, cmdutil.Usagef("want the addresses of nodes, or folders of ledger files")
+	}
+	f.dir = cmp.Or(f.dir, p.Memory)
+	if dir, err := filepath.Abs(f.dir); err == nil && dir == p.Memory {
+		a.ApplyMember(c, p)
+	}
+	return p.URLs, nil
+}
