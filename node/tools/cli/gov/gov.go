@@ -54,7 +54,7 @@ func (f *memberFlags) connectAsMember() (*client.Client, *client.Member, error) 
 	switch {
 	case f.signer.MemberCert == "" || f.signer.IsManual():
 		return nil, nil,
-			cmdutil.Usagef("--member-cert and --member-key are missing: name the files of the member who signs")
+			cmdutil.Usagef("--member-cert and --member-key are missing: name the files of the member who signs, or keep them with `concordat login`")
 	case f.timeout <= 0:
 		return nil, nil, cmdutil.Usagef("--timeout %s: want more than 0, or --wait=false",
 			f.timeout)
@@ -252,7 +252,8 @@ func (a app) voteCmd() *cobra.Command {
 		Short: "Vote on an open proposal",
 		Long: "Votes for the proposal, or against it with --no. --ballot submits a script of your own, which exports vote(proposal, proposerId).\n" +
 			"Look first: `concordat gov diff PROPOSAL_ID` shows what the proposal would do. If that cannot show all of it, or cannot\n" +
-			"verify it, a vote at a terminal asks before it signs anything but a no.",
+			"verify it, a vote at a terminal asks before it signs anything but a no. So does a vote with a short id, since\n" +
+			"another proposal may have had the same first digits.",
 		Example: "  concordat gov vote 2f1a… --member-cert bob_cert.pem --member-key bob_privk.pem\n" +
 			"  concordat gov vote 2f1a… --prepare vote.request --member-cert bob_cert.pem > to_sign.json",
 		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
@@ -264,14 +265,16 @@ func (a app) voteCmd() *cobra.Command {
 	f.addFlags(c, a.Env)
 	f.memory.AddFlags(c, a.Env)
 	c.Flags().BoolVar(&f.no, "no", false, "vote against")
+	c.Flags().BoolVar(&f.yes, "yes", false,
+		"take the proposal that a short id fits, without a question")
 	c.Flags().StringVar(&f.ballot, "ballot", "", "file with a ballot script")
 	return cmdutil.AllowIDOutput(c)
 }
 
 type voteFlags struct {
 	memberFlags
-	no     bool
-	ballot string
+	no, yes bool
+	ballot  string
 }
 
 func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
@@ -292,9 +295,9 @@ func (a app) runVote(ctx context.Context, f *voteFlags, args []string) error {
 		}
 		text = string(b)
 	}
-	id, isWhole := parseID(args[0])
-	if !isWhole { // somebody may have made another proposal with the same beginning
-		return cmdutil.Usagef("a vote is signed for one proposal: give its whole id, as `concordat gov show` prints it")
+	id, err := a.resolveVotedID(ctx, f, args[0], text)
+	if err != nil {
+		return err
 	}
 	if f.prepare != "" {
 		f.ifConnected(func(service *client.Client) { a.showOverviewBeforeVote(ctx, service, id) })

@@ -39,8 +39,7 @@ func matchIDPrefix(what, start string, all []string) (string, error) {
 	case 1:
 		return found[0], nil
 	}
-	return "", fmt.Errorf("the ids of %d %ss begin with %s: give more characters",
-		len(found), what, start)
+	return "", cmdutil.AmbiguousID(what, start, found)
 }
 
 // resolveProposalID completes the id of a proposal. It contacts the service only if the id is

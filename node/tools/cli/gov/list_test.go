@@ -108,9 +108,8 @@ func TestShortIDs(t *testing.T) {
 		f.answers["/gov/members/proposals/"+paddedID("ab")]
 	flags.gov(t, "withdraw", "ab", "--wait=false").Exits(cmdutil.ExitOK)
 	for line, want := range map[string]string{
-		"vote ab":                           "give its whole id",
 		"show ee00":                         "the service has no proposal whose id begins with ee00",
-		"draft remove_member member_id=2f1": "the ids of 2 members begin with 2f1",
+		"draft remove_member member_id=2f1": "the ids of 2 members begin with 2f1: give more characters of one of " + paddedID("2f1a") + ", " + paddedID("2f1b"),
 		"draft remove_member member_id=bob": "`concordat gov members`",
 	} {
 		flags[:4].gov(t, strings.Fields(line)...).Fails().PrintsStderr(want)
