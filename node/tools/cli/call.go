@@ -34,6 +34,7 @@ type callFlags struct {
 	headers                   []string
 	committed, includeHeaders bool
 	receipt                   string
+	wait                      cmdutil.WaitFlags
 }
 
 func (a *app) callCmd() *cobra.Command {
@@ -55,6 +56,8 @@ func (a *app) callCmd() *cobra.Command {
 		},
 	}
 	f.service.AddFlags(c, a.Env)
+	cmdutil.UseProfile(c, filepath.Join(filepath.FromSlash(sandboxFolder), f.service.Cert))
+	f.wait.AddFlags(c, "the service is ready and answers a GET with something else than 202")
 	c.Flags().StringVar(&f.as, "as", "", "name of the caller, e.g. user0 or member0")
 	c.Flags().StringVar(&f.cert, "cert", "", "certificate of the caller, instead of --as")
 	c.Flags().StringVar(&f.key, "key", "", "private key of the caller, instead of --as")
@@ -111,12 +114,16 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 	if path = f.expandNames(path); !strings.HasPrefix(path, "/") {
 		return usage("the path %q: want one like /app/commit", path)
 	}
+	if f.wait.Wait && f.method != http.MethodGet {
+		return usage(
+			"--wait repeats the request, so it is only for GET: --committed waits for a write")
+	}
 	c, err := f.connect(ctx)
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	response, err := c.Do(ctx, f.method, path, header, body)
+	response, err := f.send(ctx, c, path, header, body)
 	if err != nil {
 		return err
 	}
@@ -135,6 +142,23 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 		return statusErr
 	}
 	return f.saveReceipt(ctx, c, response)
+}
+
+// send sends the request, and with --wait repeats it until its response is final.
+func (f *callFlags) send(ctx context.Context, c *client.Client, path string, header http.Header,
+	body []byte) (response *client.Answer, err error) {
+	err = f.wait.Poll(ctx, func(ctx context.Context) (err error) {
+		switch response, err = c.Do(ctx, f.method, path, header, body); {
+		case err != nil || !f.wait.Wait:
+			return err
+		case response.Status == http.StatusAccepted:
+			return cmdutil.NotReady(errors.New("the service still answers 202"))
+		case cmdutil.ExitCode(response.Err()) == exitNotReady:
+			return response.Err()
+		}
+		return nil
+	})
+	return response, err
 }
 
 // hasServiceMessage reports whether an error has the reason that the response gave. Applications

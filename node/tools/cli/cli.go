@@ -168,7 +168,10 @@ func (a *app) rootCmd() *cobra.Command {
 	cmdutil.AddPassphraseFlag(root)
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		a.started, a.output = true, a.Output
-		return a.ValidateOutput(c)
+		if err := a.ValidateOutput(c); err != nil {
+			return err
+		}
+		return a.ApplyProfile(c)
 	}
 	root.AddCommand(
 		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), web.ConsoleCommand(a.App),
@@ -176,7 +179,7 @@ func (a *app) rootCmd() *cobra.Command {
 		a.receiptCmd(), snapshotCommand(a.App), backup.Command(a.App), recovery.Command(a.App),
 		attest.Command(a.App), enclaveCommand(a.App), benchCommand(a.App), a.doctorCmd(),
 		operate.UpgradeCommand(a.App), follow.Command(a.App), follow.RootsCommand(a.App),
-		a.versionCmd(),
+		a.loginCmd(), operate.StatusCommand(a.App), a.versionCmd(),
 	)
 	root.SetHelpCommand(helpCmd(root))
 	return root

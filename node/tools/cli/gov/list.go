@@ -39,14 +39,17 @@ func (a app) usersCmd() *cobra.Command {
 }
 
 func (a app) nodesCmd() *cobra.Command {
-	return newListCmd(a, "nodes", []string{"ID", "STATUS", "ADDRESSES", "DATA"},
-		(*client.Client).Machines, func(n client.NodeInfo) []string {
+	var counts nodeCounts
+	c := newListCmd(a, "nodes", []string{"ID", "STATUS", "ADDRESSES", "DATA"},
+		counts.fetchNodes, func(n client.NodeInfo) []string {
 			var at []string
 			for _, name := range slices.Sorted(maps.Keys(n.Interfaces)) {
 				at = append(at, n.Interfaces[name].Address)
 			}
 			return []string{n.ID, n.Status, strings.Join(at, ","), formatData(n.Data)}
 		})
+	counts.addFlags(c)
+	return c
 }
 
 // newListCmd returns a command that lists members, users or nodes of the service.

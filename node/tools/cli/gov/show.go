@@ -45,6 +45,9 @@ func (a app) showCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if view.wait.Wait {
+				return refusedIfNotSigned(a.showWhenDecided(c.Context(), service, id, view))
+			}
 			return refusedIfNotSigned(a.showProposal(c.Context(), service, id, view))
 		},
 	}
@@ -55,6 +58,7 @@ func (a app) showCmd() *cobra.Command {
 	c.Flags().BoolVar(&view.full, "full", false, "print all arguments, also code")
 	c.Flags().StringVar(&view.extract, "extract", "",
 		"write the proposal, its constitution and its application into this new folder")
+	view.wait.AddFlags(c, "the proposal is decided; exit code 1 unless it was accepted")
 	return c
 }
 
@@ -62,6 +66,7 @@ func (a app) showCmd() *cobra.Command {
 type showFlags struct {
 	actions, full bool
 	extract       string
+	wait          cmdutil.WaitFlags
 }
 
 func (f *showFlags) validate(c *cobra.Command, args []string) error {
@@ -70,6 +75,8 @@ func (f *showFlags) validate(c *cobra.Command, args []string) error {
 		return cmdutil.Usagef("--extract needs a proposal's id and a folder")
 	case extracts && (f.actions || f.full):
 		return cmdutil.Usagef("--extract excludes --actions and --full")
+	case f.wait.Wait && len(args) == 0:
+		return cmdutil.Usagef("--wait needs a proposal's id")
 	case f.full && len(args) == 0:
 		return cmdutil.Usagef("--full needs a proposal's id")
 	}

@@ -1,6 +1,7 @@
 // Package operate has the commands for people who run nodes: `concordat doctor` examines a machine
-// before a node starts there, `concordat node replace` replaces a dead node with a new one, and
-// `concordat upgrade plan` says what to do for a new version.
+// before a node starts there, `concordat node replace` replaces a dead node with a new one,
+// `concordat upgrade plan` says what to do for a new version, and `concordat status` how a service
+// is doing.
 //
 // checks.go has the checks of a machine, as rows of a table. They see it only through Machine.
 package operate

@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/health"
 )
 
 // Node is a node of a service, as the primary sees it.
@@ -75,9 +76,8 @@ func orElse(text, otherwise string) string {
 	return text
 }
 
-// silenceTimeout is how long a node may be silent before it counts as dead: two election timeouts,
-// by default.
-const silenceTimeout = 10 * time.Second
+// silenceTimeout is how long a node may be silent before it counts as dead.
+const silenceTimeout = health.SilenceTimeout
 
 func (n *Node) silentFor() time.Duration {
 	if n.SilentMillis == nil {
@@ -128,8 +128,11 @@ func findByIDPrefix(list []*Node, what, input string) (*Node, error) {
 	case len(found) == 0:
 		return nil, fmt.Errorf("no node that %s has an id that begins with %q: `concordat gov nodes` lists them", what, input)
 	case len(found) > 1:
-		return nil, fmt.Errorf("the ids of %d nodes begin with %q: give more characters",
-			len(found), input)
+		var ids []string
+		for _, n := range found {
+			ids = append(ids, n.ID)
+		}
+		return nil, cmdutil.AmbiguousID("node", start, ids)
 	default:
 		return found[0], nil
 	}

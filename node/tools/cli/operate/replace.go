@@ -25,6 +25,7 @@ type replaceFlags struct {
 	submit   bool
 	signer   cmdutil.SignerFlags
 	memory   cmdutil.MemoryFlags
+	wait     cmdutil.WaitFlags
 }
 
 // replaceRunner is one call of `concordat node replace`.
@@ -56,6 +57,8 @@ func ReplaceCommand(base *cmdutil.App) *cobra.Command {
 		"the node that takes its place; default: the one of the same operator that waits, at the same host if there are several")
 	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
 	r.signer.AddFlags(c)
+	r.wait.AddFlags(c, "a node is dead and another one waits for its place")
+	cmdutil.SignOnlyWith(c, "submit")
 	return cmdutil.AllowIDOutput(c)
 }
 
@@ -76,10 +79,10 @@ func (r *replaceRunner) validateFlags() error {
 	switch {
 	case r.submit && (r.signer.MemberCert == "" || r.signer.IsManual()):
 		return cmdutil.Usagef("--submit needs --member-cert and --member-key or --signer: name the files of the member who signs")
-	case !r.submit && r.signer != (cmdutil.SignerFlags{}):
-		return cmdutil.Usagef("--signer, --member-cert and --member-key are for --submit")
 	case !r.submit && r.Output == "id":
 		return cmdutil.Usagef("--output id prints the id of a submitted proposal: add --submit")
+	case !r.submit && r.signer != (cmdutil.SignerFlags{}):
+		return cmdutil.Usagef("--signer, --member-cert and --member-key are for --submit")
 	}
 	return nil
 }
@@ -92,12 +95,14 @@ func (r *replaceRunner) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := fetchNodes(ctx, service)
-	if err != nil {
+	var out *replacement
+	if err := r.wait.Poll(ctx, func(ctx context.Context) error {
+		nodes, err := fetchNodes(ctx, service)
+		if err == nil {
+			out, err = chooseReplacement(nodes, r.old, r.new)
+		}
 		return err
-	}
-	out, err := chooseReplacement(nodes, r.old, r.new)
-	if err != nil {
+	}); err != nil {
 		return err
 	}
 	if out.Proposal, err = join.BuildProposal(out.New.ID, []string{out.Old.ID}, time.Now()); err !=

@@ -1,0 +1,51 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+)
+
+// waitFlags name a transaction that a follower must have reached.
+type waitFlags struct {
+	cmdutil.WaitFlags
+	reached string
+}
+
+func (f *waitFlags) addFlags(c *cobra.Command) {
+	c.Flags().StringVar(&f.reached, "reached", "",
+		"exit code 5 unless the follower remembers the ledger up to the seqno of this transaction")
+	f.AddFlags(c, "the follower remembers a root, or has --reached a transaction")
+}
+
+// waitReached returns an error unless the follower in dir has come as far as the flags ask.
+func (f *waitFlags) waitReached(ctx context.Context, dir string) error {
+	want := ledger.TxID{Seqno: 1}
+	if f.reached != "" {
+		var err error
+		if want, err = ledger.ParseTxID(f.reached); err != nil {
+			return cmdutil.Usagef("--reached %q: %w", f.reached, err)
+		}
+	} else if !f.Wait {
+		return nil
+	}
+	return f.Poll(ctx, func(context.Context) error {
+		s, err := follow.MemoryIn(dir).Status()
+		if errors.Is(err, fs.ErrNotExist) {
+			return cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --to", dir))
+		} else if err != nil {
+			return err
+		}
+		if has, err := ledger.ParseTxID(s.Remembered); err != nil || has.Seqno < want.Seqno {
+			return cmdutil.Behind(fmt.Errorf("the follower does not remember seqno %d yet", want.Seqno))
+		}
+		return nil
+	})
+}

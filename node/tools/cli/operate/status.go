@@ -1,0 +1,115 @@
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/client"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/health"
+)
+
+// statusRunner is one call of `concordat status`.
+type statusRunner struct {
+	*cmdutil.App
+	service            cmdutil.ServiceFlags
+	wait               cmdutil.WaitFlags
+	memberCert, memory string
+}
+
+// StatusCommand returns `concordat status`.
+func StatusCommand(base *cmdutil.App) *cobra.Command {
+	r := statusRunner{App: base}
+	c := &cobra.Command{
+		Use:   "status",
+		Short: "Say in five lines how a service is doing, and what waits for you",
+		Long: "Prints whether all is well, how many nodes may still fail, whether a power cut needs people, which certificates expire\n" +
+			"soon, and what waits for the member. What a node says without a trusted certificate is marked as unverified.\n\n" +
+			"Exit code 3: the service is not open, a node is silent, a seat is vacant, or a certificate needs renewal. Exit code 4:\n" +
+			"your follower found a fork or a loss. Exit code 5: your follower lags, or does not run.",
+		Example: "  concordat status\n  concordat status --wait --timeout 1m --output json",
+		Args:    cmdutil.ExactArgs(0, "no arguments"),
+		RunE:    func(c *cobra.Command, _ []string) error { return r.run(c.Context()) },
+	}
+	r.service.AddFlags(c, base.Env)
+	c.Flags().StringVar(&r.memberCert, "member-cert", "", "certificate of the member who asks")
+	c.Flags().StringVar(&r.memory, "memory", base.Env("CONCORDAT_MEMORY"),
+		"your follower's folder, or none; CONCORDAT_MEMORY is the default if set")
+	r.wait.AddFlags(c, "all is well")
+	return c
+}
+
+func (r *statusRunner) run(ctx context.Context) error {
+	var last *health.Summary
+	err := r.wait.Poll(ctx, func(ctx context.Context) error {
+		target, err := r.loadTarget()
+		if err != nil {
+			return err
+		}
+		facts, err := health.Observe(ctx, target)
+		if err != nil {
+			return err
+		}
+		s := health.Summarize(facts, time.Now())
+		if last == nil || s.Well || ctx.Err() == nil { // an attempt that was cut short knows less
+			last = s
+		}
+		return problemOf(s)
+	})
+	if last == nil {
+		return err
+	}
+	return errors.Join(r.Print(last, func(w io.Writer) { writeSummary(w, last) }), err)
+}
+
+// loadTarget reads the files for each attempt, since a node that starts writes the certificate.
+func (r *statusRunner) loadTarget() (t health.Target, err error) {
+	t.URLs = strings.Fields(strings.ReplaceAll(r.service.URL, ",", " "))
+	if r.memory != "none" {
+		t.Memory = r.memory
+	}
+	t.ServiceCert, err = cmdutil.ReadServiceCert(r.service.Cert)
+	if r.wait.Wait && errors.Is(err, fs.ErrNotExist) {
+		return t, cmdutil.NotReady(err)
+	}
+	if err != nil || r.memberCert == "" {
+		return t, err
+	}
+	cert, err := r.service.Credentials.ReadCert(r.memberCert)
+	if err != nil {
+		return t, fmt.Errorf("member certificate: %w", err)
+	}
+	t.MemberID, err = client.MemberIDOf(cert)
+	return t, err
+}
+
+// problemOf returns the worst problem with its exit code, nil if all is well.
+func problemOf(s *health.Summary) error {
+	switch err := errors.New(s.Problem); s.Severity {
+	case health.Behind:
+		return cmdutil.Behind(err)
+	case health.NotReady:
+		return cmdutil.NotReady(err)
+	case health.Critical:
+		return cmdutil.Refused(err)
+	}
+	return nil
+}
+
+func writeSummary(w io.Writer, s *health.Summary) {
+	for _, row := range [][2]string{
+		{"Service:", s.Service}, {"Nodes:", s.Nodes}, {"Power cut:", s.PowerCut},
+		{"Certificates:", s.Certificates}, {"You:", s.You},
+	} {
+		if row[1] != "" {
+			fmt.Fprintf(w, "%-13s %s\n", row[0], row[1])
+		}
+	}
+}

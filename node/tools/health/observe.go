@@ -1,0 +1,237 @@
+// Package health tells a member in five lines how a service is doing. Observe asks the nodes and
+// reads the follower's files; Summarize, which is pure, judges what it found.
+package health
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/node/client"
+	"concordat/node/tools/follow"
+)
+
+// Target names the service and the member who asks.
+type Target struct {
+	URLs        []string
+	ServiceCert []byte // PEM of the service's certificate, or of its authority's
+	MemberID    string // "" for none
+	Memory      string // folder of the member's follower, "" for none
+}
+
+// Facts are what Observe found.
+type Facts struct {
+	Target
+	// Network is the best response of a node, nil if none belongs to a service.
+	Network *Network
+	// Unverified is why Network and Approvals are only the word of what answers at an
+	// address. It is nil if that showed a trusted certificate.
+	Unverified error
+	// Waiting is what a node without a service says that it waits for. It is never verified.
+	Waiting string
+	// Fault is the first failure to learn something.
+	Fault error
+
+	Approvals   *Approvals // of a service that is being recovered
+	Progress    []Progress
+	VacantSeats int
+	Nodes       []client.NodeInfo
+	Member      *client.MemberInfo // nil if the service does not list it
+	Unvoted     []string           // open proposals without the member's ballot
+
+	Follower      *follow.Status
+	FollowerFault error
+}
+
+// Network is the response of GET /node/network.
+type Network struct {
+	Status    tables.ServiceStatus `json:"service_status"`
+	Cert      string               `json:"service_certificate"`
+	Authority string               `json:"ca_certificate"`
+	Primary   string               `json:"primary_id"`
+	Renewal   *tables.RenewalRule  `json:"certificate_renewal"`
+	Approval  *ApprovalRule        `json:"recovery_approval"`
+}
+
+// ApprovalRule is present if followers may approve a recovery.
+type ApprovalRule struct {
+	NotSealing int `json:"nodes_without_sealing"`
+}
+
+// Approvals is the response of GET /gov/recovery/approvals.
+type Approvals struct {
+	Rule, Ready       bool
+	WaitingFor        string
+	Needed            int
+	Approved, Missing []string
+}
+
+// Progress is what the primary knows of a node.
+type Progress struct {
+	Status tables.NodeStatus
+	// SilentMillis is nil if the primary never heard of the node.
+	SilentMillis *int64 `json:"last_received_ms"`
+}
+
+// probeTimeout bounds the first request to each address, and requestTimeout each later one.
+const (
+	probeTimeout   = 3 * time.Second
+	requestTimeout = 10 * time.Second
+)
+
+// Observe collects the facts. It fails only if the target is malformed.
+func Observe(ctx context.Context, t Target) (*Facts, error) {
+	var found []*Facts
+	var clients []*client.Client
+	for _, url := range t.URLs {
+		c, err := client.New(client.Options{
+			URL: url, ServiceCert: t.ServiceCert, Timeout: requestTimeout,
+		})
+		if err != nil {
+			return nil, err
+		}
+		defer c.Close()
+		found, clients = append(found, &Facts{Target: t}), append(clients, c)
+	}
+	if len(found) == 0 {
+		return nil, errors.New("the service has no address: name one with --url")
+	}
+	var probes sync.WaitGroup
+	for i, f := range found {
+		probes.Go(func() { f.probe(ctx, clients[i], t.URLs[i]) })
+	}
+	probes.Wait()
+	f := slices.MaxFunc(found, func(a, b *Facts) int { return cmp.Compare(a.rank(), b.rank()) })
+	if f.Network != nil && f.Unverified == nil {
+		f.Fault = f.fetchDetails(ctx, clients[slices.Index(found, f)])
+	}
+	f.readFollower()
+	return f, nil
+}
+
+// rank orders what nodes say by its worth. A node that is left over from before a recovery has a
+// trusted certificate but no primary, and knows less than the successor.
+func (f *Facts) rank() int {
+	switch n := f.Network; {
+	case n != nil && n.Primary != "" && f.Unverified == nil:
+		return 4
+	case n != nil && f.isRecovering():
+		return 3
+	case n != nil && f.Unverified == nil:
+		return 2
+	case n != nil || f.Waiting != "":
+		return 1
+	}
+	return 0
+}
+
+func (f *Facts) isRecovering() bool {
+	return f.Network != nil && (f.Network.Status == tables.ServiceRecovering ||
+		f.Network.Status == tables.ServiceWaiting)
+}
+
+// probe asks one node about its service.
+func (f *Facts) probe(ctx context.Context, c *client.Client, url string) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	get, network := c.GetJSON, new(Network)
+	f.Fault = get(ctx, "/node/network", network)
+	if bad, ok := errors.AsType[*tls.CertificateVerificationError](f.Fault); ok {
+		get = func(ctx context.Context, path string, v any) error {
+			return client.GetUnverifiedJSON(ctx, url, path, v)
+		}
+		f.Unverified, f.Fault = bad.Err, get(ctx, "/node/network", network)
+	}
+	if f.Fault != nil || network.Status == "" {
+		f.Fault = cmp.Or(f.Fault, errors.New(url+" names no service"))
+		f.probeBoot(ctx, url)
+		return
+	}
+	f.Network = network
+	if approvals := new(Approvals); network.Status == tables.ServiceRecovering &&
+		get(ctx, "/gov/recovery/approvals", approvals) == nil { // older nodes lack it
+		f.Approvals = approvals
+	}
+}
+
+// probeBoot asks a node without a service what it waits for. It has no certificate while it waits,
+// and then answers without TLS.
+func (f *Facts) probeBoot(ctx context.Context, url string) {
+	address := strings.TrimPrefix(url, "https://")
+	for _, scheme := range []string{"https://", "http://"} {
+		var boot struct {
+			Phase      string
+			WaitingFor string `json:"waiting_for"`
+		}
+		if client.GetUnverifiedJSON(ctx, scheme+address, "/node/boot", &boot) == nil && boot.Phase != "" {
+			f.Waiting = strings.TrimSuffix(address+": "+boot.Phase+": "+boot.WaitingFor, ": ")
+			return
+		}
+	}
+}
+
+// fetchDetails asks a verified node for the rest.
+func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) {
+	var lag struct{ Nodes []Progress }
+	if err := c.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
+		return err
+	}
+	var vacant struct{ Seats []struct{} }
+	if err := c.GetJSON(ctx, "/node/network/vacant_seats", &vacant); err != nil && !client.NotThere(err) {
+		return err
+	}
+	f.Progress, f.VacantSeats = lag.Nodes, len(vacant.Seats)
+	if f.Nodes, err = c.Machines(ctx); err != nil {
+		return err
+	}
+	if err := f.fetchDuties(ctx, c); err != nil || f.Network.Status != tables.ServiceOpen {
+		return err
+	}
+	ready, err := c.Do(ctx, http.MethodGet, "/node/ready/app", nil, nil)
+	if err != nil {
+		return err
+	}
+	return ready.Err()
+}
+
+// fetchDuties finds the member, and the proposals on which it has not voted.
+func (f *Facts) fetchDuties(ctx context.Context, c *client.Client) error {
+	if f.MemberID == "" {
+		return nil
+	}
+	members, err := c.Members(ctx)
+	i := slices.IndexFunc(members, func(m client.MemberInfo) bool { return m.ID == f.MemberID })
+	if err != nil || i < 0 {
+		return err
+	}
+	f.Member = &members[i]
+	proposals, err := c.Proposals(ctx)
+	for _, p := range proposals {
+		if p.State != string(tables.Open) {
+			continue
+		}
+		if _, err := c.Ballot(ctx, p.ID, f.MemberID); client.NotThere(err) {
+			f.Unvoted = append(f.Unvoted, p.ID)
+		} else if err != nil {
+			return err
+		}
+	}
+	return err
+}
+
+func (f *Facts) readFollower() {
+	if f.Memory == "" {
+		return
+	}
+	var m *follow.Memory
+	if m, f.FollowerFault = follow.MemoryAt(f.Memory); f.FollowerFault == nil {
+		f.Follower, f.FollowerFault = m.Status()
+	}
+}

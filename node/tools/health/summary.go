@@ -1,0 +1,301 @@
+package health
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"concordat/governance/certs"
+	"concordat/governance/tables"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/keys"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/alert"
+)
+
+// Severity says how bad a problem is. A later one is worse.
+type Severity int
+
+// The severities.
+const (
+	None     Severity = iota
+	Behind            // the member's follower does not run, or lags
+	NotReady          // the service needs time or people
+	Critical          // the member's follower found that the service misbehaves
+)
+
+// SilenceTimeout is how long a node may be silent before it counts as dead: two election timeouts,
+// by default.
+const SilenceTimeout = 10 * time.Second
+
+// maxForeignBytes bounds a text from elsewhere within a line.
+const maxForeignBytes = 300
+
+// Summary is how a service is doing. Each text is one line, or "" if nothing is known of its
+// subject.
+type Summary struct {
+	Well bool `json:"well"`
+	// Verified is false if no node showed a trusted certificate.
+	Verified      bool                 `json:"verified"`
+	ServiceStatus tables.ServiceStatus `json:"service_status,omitempty"`
+	Counts        *Counts              `json:"counts,omitempty"`
+	Unvoted       []string             `json:"proposals_to_vote_on,omitempty"`
+
+	Service      string `json:"service"`
+	Nodes        string `json:"nodes,omitempty"`
+	PowerCut     string `json:"power_cut,omitempty"`
+	Certificates string `json:"certificates,omitempty"`
+	You          string `json:"you,omitempty"`
+
+	// Problem is the first of the worst problems, "" if all is well.
+	Problem  string   `json:"problem,omitempty"`
+	Severity Severity `json:"-"`
+}
+
+// Counts are the numbers of a service's nodes.
+type Counts struct {
+	Trusted int `json:"trusted"`
+	Alive   int `json:"alive"`
+	// FailuresLeft is how many more nodes may stop while the service goes on.
+	FailuresLeft int `json:"failures_left"`
+	Pending      int `json:"pending"`
+	VacantSeats  int `json:"vacant_seats"`
+}
+
+// Summarize judges the facts.
+func Summarize(f *Facts, now time.Time) *Summary {
+	s := &Summary{Verified: f.Network != nil && f.Unverified == nil}
+	if f.Network != nil {
+		s.ServiceStatus = f.Network.Status
+	}
+	s.Service = describeService(f)
+	if !s.Verified || s.ServiceStatus != tables.ServiceOpen || f.Fault != nil {
+		s.report(NotReady, "the service is not known to be open and working")
+	}
+	if len(f.Progress) > 0 {
+		s.judgeNodes(f)
+	}
+	s.judgePowerCut(f, now)
+	if s.Verified {
+		s.judgeCertificates(f, now)
+	}
+	s.listDuties(f)
+	if s.Well = s.Severity == None; s.Well {
+		s.Service += ", and all is well"
+	} else if s.Service == "open" {
+		s.Service += ", but " + s.Problem
+	}
+	return s
+}
+
+func (s *Summary) report(severity Severity, problem string) {
+	if severity > s.Severity {
+		s.Severity, s.Problem = severity, problem
+	}
+}
+
+// quote makes a text from elsewhere fit into a line.
+func quote(text any) string {
+	return escape.Line(escape.Truncate(fmt.Sprint(text), maxForeignBytes))
+}
+
+func shortIDs(ids []string) string {
+	const listed, digits = 5, 8
+	var short []string
+	for _, id := range ids[:min(len(ids), listed)] {
+		short = append(short, quote(escape.Prefix(id, digits))+"…")
+	}
+	if len(ids) > listed {
+		short = append(short, "and more")
+	}
+	return strings.Join(short, " ")
+}
+
+func describeService(f *Facts) string {
+	var text string
+	switch n := f.Network; {
+	case n == nil && f.Waiting == "":
+		return "down: " + quote(f.Fault)
+	case n == nil:
+		return "(unverified) down: " + quote(f.Waiting)
+	case n.Status == tables.ServiceRecovering:
+		text = "being recovered: " + describeApprovals(f.Approvals)
+	case n.Status == tables.ServiceWaiting:
+		text = "being recovered: it waits for members' shares, or reads its private ledger"
+	case n.Status == tables.ServiceOpening:
+		text = "not open yet: it waits for its members to become active and vote"
+	case n.Status != tables.ServiceOpen:
+		text = quote(n.Status)
+	case f.Unverified != nil:
+		text = "open, under a certificate that you do not trust: " + quote(f.Unverified)
+	case n.Primary == "":
+		text = "down: its nodes have no primary"
+	case f.Fault != nil:
+		text = "open, but a request failed: " + quote(f.Fault)
+	default:
+		text = "open"
+	}
+	if f.Unverified != nil {
+		return "(unverified) " + text
+	}
+	return text
+}
+
+func describeApprovals(a *Approvals) string {
+	switch {
+	case a == nil || !a.Rule:
+		return "it waits for the members' votes"
+	case !a.Ready:
+		return quote(a.WaitingFor)
+	}
+	return fmt.Sprintf("%d of %d approvals; it waits for the followers of %s", len(a.Approved), a.Needed, shortIDs(a.Missing))
+}
+
+func (s *Summary) judgeNodes(f *Facts) {
+	c := &Counts{VacantSeats: f.VacantSeats}
+	for _, p := range f.Progress {
+		alive := p.SilentMillis != nil && *p.SilentMillis < SilenceTimeout.Milliseconds()
+		switch {
+		case p.Status == tables.NodeTrusted && alive:
+			c.Trusted, c.Alive = c.Trusted+1, c.Alive+1
+		case p.Status == tables.NodeTrusted:
+			c.Trusted++
+		case p.Status == tables.NodePending && alive:
+			c.Pending++
+		}
+	}
+	c.FailuresLeft = max(c.Alive-(c.Trusted/2+1), 0)
+	s.Counts = c
+	s.Nodes = fmt.Sprintf("%d of %d alive, %s left", c.Alive, c.Trusted, escape.Plural(c.FailuresLeft, "failure", "failures"))
+	if dead := c.Trusted - c.Alive; dead > 0 {
+		s.report(NotReady, escape.Plural(dead, "node is", "nodes are")+" silent")
+	}
+	if c.VacantSeats > 0 {
+		vacant := escape.Plural(c.VacantSeats, "seat is", "seats are") + " vacant"
+		s.Nodes += "; " + vacant
+		s.report(NotReady, vacant)
+	}
+	if c.Pending > 0 {
+		s.Nodes += "; " + escape.Plural(c.Pending, "node asks", "nodes ask") + " to join"
+	}
+}
+
+func (s *Summary) judgePowerCut(f *Facts, now time.Time) {
+	var parts []string
+	switch {
+	case !s.Verified || s.ServiceStatus != tables.ServiceOpen:
+	case f.Network.Approval == nil:
+		parts = append(parts, "needs the members, who have not voted set_recovery_approval")
+	case f.Network.Approval.NotSealing > 0:
+		parts = append(parts, "may need the members' shares, since "+
+			escape.Plural(f.Network.Approval.NotSealing, "node seals", "nodes seal")+" no secret")
+	default:
+		parts = append(parts, "needs no person, if most members' followers run")
+	}
+	if f.Memory != "" {
+		severity, text := judgeFollower(f, now)
+		s.report(severity, text)
+		parts = append(parts, text)
+	}
+	s.PowerCut = strings.Join(parts, "; ")
+}
+
+// judgeFollower weighs alerts as `concordat follow status` does.
+func judgeFollower(f *Facts, now time.Time) (Severity, string) {
+	switch {
+	case errors.Is(f.FollowerFault, fs.ErrNotExist):
+		return Behind, "your follower has never run"
+	case f.FollowerFault != nil:
+		return Behind, "your follower's status cannot be read: " + quote(f.FollowerFault)
+	}
+	alerts := f.Follower.Alerts
+	if i := slices.IndexFunc(alerts, func(a alert.Alert) bool { return a.Kind.IsCritical() }); i >=
+		0 {
+		return Critical, "your follower alerts: " + quote(alerts[i].Text)
+	}
+	switch {
+	case f.Follower.IsStale(now, follow.MaxStatusAge):
+		return Behind, "your follower has not run since " + f.Follower.At.UTC().Format(time.RFC3339)
+	case slices.ContainsFunc(alerts, func(a alert.Alert) bool { return a.Kind == alert.Lag }):
+		return Behind, "your follower lacks " + escape.Plural(f.Follower.Lag, "transaction", "transactions")
+	case len(alerts) > 0:
+		return NotReady, "your follower alerts: " + quote(alerts[0].Text)
+	case f.Follower.Remembered == "":
+		return Behind, "your follower remembers nothing yet"
+	}
+	return None, "your follower remembers " + quote(f.Follower.Remembered)
+}
+
+// judgeCertificates names the first to expire of the certificates about which nodes would warn.
+func (s *Summary) judgeCertificates(f *Facts, now time.Time) {
+	due := certs.Warnings(listCertificates(f), now)
+	if len(due) == 0 {
+		s.Certificates = "none expires soon"
+		return
+	}
+	w := slices.MinFunc(due, func(a, b certs.Warning) int { return a.NotAfter.Compare(b.NotAfter) })
+	s.Certificates = fmt.Sprintf("%s is valid only until %s", w.Name, w.NotAfter.Format(time.RFC3339))
+	if w.State == certs.NotYetValid {
+		s.Certificates = fmt.Sprintf("%s is valid only from %s", w.Name, w.NotBefore.Format(time.RFC3339))
+	}
+	if len(due) > 1 {
+		s.Certificates += fmt.Sprintf(", and %d more need renewal", len(due)-1)
+	}
+	s.report(NotReady, escape.Plural(len(due), "certificate needs", "certificates need")+" renewal")
+}
+
+// listCertificates returns the certificates that clients need, each named in words.
+func listCertificates(f *Facts) (list []certs.Certificate) {
+	add := func(name, pem string, leadTime time.Duration) {
+		if cert, err := keys.ParseCertPEM([]byte(pem)); err == nil {
+			list = append(list, certs.Certificate{
+				Name: name, Window: keys.CertValidity(cert), RenewalLeadTime: leadTime,
+			})
+		}
+	}
+	var leadTime time.Duration
+	if rule := f.Network.Renewal; rule != nil {
+		leadTime = time.Duration(rule.DaysLeft) * 24 * time.Hour
+	}
+	add("the service's", f.Network.Cert, leadTime)
+	add("the authority's", f.Network.Authority, 0)
+	if own := strings.TrimSpace(string(f.ServiceCert)); own != strings.TrimSpace(f.Network.Cert) &&
+		own != strings.TrimSpace(f.Network.Authority) {
+		add("your copy in --service-cert", own, 0)
+	}
+	for _, n := range f.Nodes {
+		if n.Status == string(tables.NodeTrusted) {
+			add("that of node "+shortIDs([]string{n.ID}), n.Cert, leadTime)
+		}
+	}
+	return list
+}
+
+func (s *Summary) listDuties(f *Facts) {
+	switch a := f.Approvals; {
+	case f.MemberID == "":
+		s.You = "name no member: `concordat login` keeps one"
+	case s.ServiceStatus == tables.ServiceWaiting:
+		s.You = "hand in your share, unless you have: `concordat recover approve`"
+	case a != nil && a.Rule && slices.Contains(a.Approved, f.MemberID):
+		s.You = "your follower has approved"
+	case a != nil && a.Rule:
+		s.You = "keep your follower running; if the service goes on waiting: `concordat recover approve`"
+	case s.ServiceStatus == tables.ServiceRecovering:
+		s.You = "look at the recovery and approve it: `concordat recover approve`"
+	case !s.Verified || f.Fault != nil:
+	case f.Member == nil:
+		s.You = "are no member of this service"
+		s.report(NotReady, "you are no member of it")
+	case f.Member.Status != string(tables.MemberActive):
+		s.You = "become active: `concordat gov activate`"
+	case len(f.Unvoted) > 0:
+		s.Unvoted = f.Unvoted
+		s.You = fmt.Sprintf("vote on %s: %s (`concordat gov show`)", escape.Plural(len(f.Unvoted), "proposal", "proposals"), shortIDs(f.Unvoted))
+	default:
+		s.You = "nothing waits for you"
+	}
+}
