@@ -1,0 +1,110 @@
+package founding
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+
+	"concordat/governance/tables"
+	"concordat/node/attest"
+	"concordat/node/attest/dcap"
+	"concordat/node/attest/pin"
+	"concordat/node/attest/platform"
+	"concordat/node/attest/virtual"
+	"concordat/node/client"
+)
+
+// Code is what the nodes of a new service run, and on which platform.
+type Code struct {
+	Platform    platform.Kind `json:"platform"`
+	Measurement string        `json:"measurement"`
+	// HostData is for SEV-SNP, and for the virtual platform, where it is the program's SHA-256.
+	HostData string `json:"host_data,omitempty"`
+	// Flaws are the weaker evidence that members accept, in the words of --allow.
+	Flaws []string `json:"allow,omitempty"`
+}
+
+// platformRules say how a platform names code. The tables list that code on the ledger.
+type platformRules struct {
+	format                          attest.Format
+	measurement                     *regexp.Regexp
+	measurementTable, hostDataTable string
+}
+
+var sha384Hex = regexp.MustCompile(`^[0-9a-f]{96}$`)
+
+var platforms = map[platform.Kind]platformRules{
+	platform.Virtual: {
+		attest.FormatVirtual, regexp.MustCompile("^" + virtual.Measurement + "$"),
+		tables.VirtualMeasure.Name, tables.VirtualHosts.Name,
+	},
+	platform.SNP: {
+		attest.FormatSNP, sha384Hex,
+		tables.SNPMeasure.Name, tables.SNPHosts.Name,
+	},
+	platform.SGX: {attest.FormatSGX, sha256Hex, tables.CodeIDs.Name, ""},
+	platform.TDX: {attest.FormatTDX, sha384Hex, tables.CodeIDs.Name, ""},
+}
+
+func (c *Code) validate() error {
+	rules, ok := platforms[c.Platform]
+	switch {
+	case !ok:
+		return fmt.Errorf("the platform %.20q: want Virtual, SGX, SNP or TDX", c.Platform)
+	case !rules.measurement.MatchString(c.Measurement):
+		return fmt.Errorf("the measurement %.130q is none of %s: want the one that `concordat attest` prints", c.Measurement, c.Platform)
+	case rules.hostDataTable == "" && c.HostData != "":
+		return fmt.Errorf("the platform %s has no host data: leave it out", c.Platform)
+	case rules.hostDataTable != "" && !sha256Hex.MatchString(c.HostData):
+		return fmt.Errorf("the host data %.70q: want 64 digits in hex", c.HostData)
+	}
+	for _, word := range c.Flaws {
+		if word != "vlek" && !slices.Contains(dcap.AcceptableStatuses(), dcap.Status(word)) {
+			return fmt.Errorf("%.40q cannot be allowed: want vlek, or one of %q", word,
+				dcap.AcceptableStatuses())
+		}
+	}
+	return nil
+}
+
+// Allowed returns the words of --allow with which the evidence of this code verifies.
+func (c *Code) Allowed() []string {
+	if c.Platform == platform.Virtual {
+		return append([]string{"virtual"}, c.Flaws...)
+	}
+	return c.Flaws
+}
+
+// CanSeal reports whether the platform has keys to seal with.
+func (c *Code) CanSeal() bool { return c.Platform != platform.TDX }
+
+// verifyEvidence refuses a node that does not prove to run this code.
+func (c *Code) verifyEvidence(v attest.Verifier, e *client.Evidence) error {
+	rules := platforms[c.Platform]
+	if attest.Format(e.Format) != rules.format {
+		return mismatch("its node is on the platform %.40q, not on %s", e.Format, c.Platform)
+	}
+	claims, err := pin.Verify(v, e)
+	switch {
+	case err != nil:
+		return mismatch("the evidence of its node does not verify: %v", err)
+	case claims.Measurement != c.Measurement:
+		return mismatch("its node runs other code, with the measurement %.130q", claims.Measurement)
+	case rules.hostDataTable != "" && claims.HostData != c.HostData:
+		return mismatch("its node runs other code, with the host data %.70q", claims.HostData)
+	}
+	return nil
+}
+
+// listable returns the keys that each table of trusted code may have.
+func (c *Code) listable() map[string][]string {
+	listed := map[string][]string{tables.IntelTCB.Name: c.Flaws}
+	for _, rules := range platforms {
+		listed[rules.measurementTable], listed[rules.hostDataTable] = nil, nil
+	}
+	own := platforms[c.Platform]
+	listed[own.measurementTable], listed[own.hostDataTable] = []string{c.Measurement},
+		[]string{c.HostData}
+	delete(listed, "")
+	return listed
+}

@@ -1,0 +1,186 @@
+// join.go has what an organisation does with an invitation: it makes one, joins by it, and
+// completes the founding.
+
+package founding
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"concordat/node/client"
+)
+
+// Found signs a charter as its founder, and writes the invitation and the first node's folder. It
+// fills in the founder, the address and the constitution.
+func (f *Folder) Found(ctx context.Context, c Charter, constitution string, at Addresses,
+	by *client.Member) (*Invitation, error) {
+	c.Founder, c.Address, c.Constitution = f.Card.Name, at.RPC, DigestOf(constitution)
+	c.Cards = slices.SortedFunc(slices.Values(c.Cards), func(a, b Card) int {
+		return cmp.Compare(a.Name, b.Name)
+	})
+	if !c.has(f.Card.Identity) {
+		return nil, fmt.Errorf("your own card is missing: name %s too", CardFile(f.Card.Name))
+	}
+	if err := c.validateConstitution(ctx, constitution); err != nil {
+		return nil, err
+	}
+	inv, err := signCharter(ctx, c, by)
+	if err != nil {
+		return nil, err
+	}
+	if err := f.CheckInvitation(inv); err != nil {
+		return nil, err
+	}
+	if f.IsComplete() {
+		return nil, errors.New("this service is open already: `concordat status` shows it")
+	}
+	if err := f.writeNode(founderFiles(&c, at, constitution)); err != nil {
+		return nil, err
+	}
+	f.Profile.URLs = nil
+	if err := f.saveInvitation(inv); err != nil {
+		return nil, err
+	}
+	return inv, f.replaceFile(InvitationFile, inv.Marshal())
+}
+
+// CheckInvitation refuses an invitation that is not for this organisation, or is for another
+// service than the one that it has joined.
+func (f *Folder) CheckInvitation(inv *Invitation) error {
+	if !inv.has(f.Card.Identity) {
+		return fmt.Errorf("the invitation does not have your card, %s, unchanged: send it to the founder, who makes a new invitation", CardFile(f.Card.Name))
+	}
+	if !f.exists(serviceCertFile) && !f.IsComplete() {
+		return nil
+	}
+	if !f.HasAccepted(inv) {
+		return fmt.Errorf("this folder has joined by another invitation: use a new folder for each service; if that one never opened, remove %s/ and %s", NodeDir, serviceCertFile)
+	}
+	return nil
+}
+
+// HasAccepted reports whether the organisation has made this invitation, or has joined by it.
+func (f *Folder) HasAccepted(inv *Invitation) bool {
+	own, err := f.ReadInvitation()
+	return err == nil && own.Fingerprint() == inv.Fingerprint()
+}
+
+// Join verifies the service of an invitation, pins it and activates the member. It writes the
+// node's folder, unless at is nil. It waits for the service until a deadline, unless that is zero.
+func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Actor,
+	deadline time.Time) error {
+	if err := f.CheckInvitation(inv); err != nil {
+		return err
+	}
+	if f.IsComplete() {
+		return f.restoreNode(inv, at)
+	}
+	s, err := f.newSession(inv, a)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	if err := s.poll(ctx, deadline, func(context.Context) error { return nil }); err != nil {
+		return err
+	}
+	if !f.HasAccepted(inv) {
+		f.Profile.URLs = nil // of an invitation that this organisation made, and gave up
+	}
+	if at != nil {
+		trusted := cmp.Or(s.authority, s.serviceCert)
+		if err := f.writeNode(joinerFiles(&inv.Charter, *at, inv.Address, trusted)); err != nil {
+			return err
+		}
+		f.addURL("https://" + at.RPC)
+	}
+	if err := f.saveInvitation(inv); err != nil {
+		return err
+	}
+	if err := f.pin(s.serviceCert); err != nil {
+		return err
+	}
+	if err := s.poll(ctx, deadline, s.activate); err != nil || !s.isOpen() {
+		return err
+	}
+	return f.finish(s)
+}
+
+// restoreNode writes the folder of a node whose disk was lost after the opening. The founder's node
+// joins then as all others do.
+func (f *Folder) restoreNode(inv *Invitation, at *Addresses) error {
+	if at == nil || f.HasNode() {
+		return nil
+	}
+	i := slices.IndexFunc(f.Profile.URLs, func(url string) bool { return url != "https://"+at.RPC })
+	if i < 0 {
+		return errors.New("the service has no other node to join: see `concordat recover plan`")
+	}
+	trusted, err := readFile(f.Profile.ServiceCert)
+	if err != nil {
+		return err
+	}
+	target := strings.TrimPrefix(f.Profile.URLs[i], "https://")
+	return f.writeNode(joinerFiles(&inv.Charter, *at, target, string(trusted)))
+}
+
+// Complete does the member's part until the service is open, and then makes the profile trust the
+// service's certificate authority. It votes for the charter's opening proposal, and nothing else.
+// It may be interrupted and called again at any time, also after a recovery.
+func (f *Folder) Complete(ctx context.Context, inv *Invitation, a Actor) error {
+	if err := f.CheckInvitation(inv); err != nil || f.IsComplete() {
+		return err
+	}
+	s, err := f.newSession(inv, a)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	pin := func(context.Context) error { return f.pin(s.serviceCert) }
+	for _, step := range []func(context.Context) error{pin, s.open} {
+		if err := s.poll(ctx, time.Time{}, step); err != nil {
+			return err
+		}
+	}
+	s.withdrawLateProposal(ctx)
+	return f.finish(s)
+}
+
+func (f *Folder) newSession(inv *Invitation, a Actor) (*session, error) {
+	if a.Member.ID != f.Card.MemberID() {
+		return nil, fmt.Errorf("the member who signs is not the one of %s", CardFile(f.Card.Name))
+	}
+	pinned, err := f.readPin()
+	if err != nil {
+		return nil, err
+	}
+	known := []string{"https://" + inv.Address}
+	if pinned != "" {
+		known = append(known, f.Profile.URLs...)
+	}
+	return &session{Actor: a, reader: newReader(&inv.Charter, a.Verifier, pinned), known: known},
+		nil
+}
+
+// finish writes the profile last, so that an interruption leaves the founding to be completed.
+func (f *Folder) finish(s *session) error {
+	if err := f.replaceFile(AuthorityFile, []byte(s.authority)); err != nil {
+		return err
+	}
+	for _, url := range s.urls() {
+		f.addURL(url)
+	}
+	f.Profile.ServiceCert, f.Profile.Invitation = f.path(AuthorityFile), ""
+	if err := f.saveProfile(); err != nil {
+		return err
+	}
+	s.Say("the service is open, as the invitation describes it. Clients trust " + AuthorityFile)
+	if !s.active[s.Member.ID] {
+		s.Say("it opened without you: `concordat gov activate` makes you an active member")
+	}
+	return nil
+}

@@ -1,0 +1,193 @@
+// node.go writes the folder of an organisation's node. The folder has all that the node needs, and
+// no key of the member. Its paths begin at the folder above it, where the node is started.
+
+package founding
+
+import (
+	"cmp"
+	"fmt"
+	"net"
+	"net/netip"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+
+	"concordat/node/attest/platform"
+	"concordat/node/config"
+)
+
+const (
+	rpcInterface = "primary_rpc_interface"
+	// peerPortOffset is far enough that nodes on neighbouring ports of one machine do not collide.
+	peerPortOffset = 1000
+	maxPort        = 65535
+)
+
+// Addresses say where a node is reached, and where it listens.
+type Addresses struct {
+	RPC, Peer         string
+	rpcBind, peerBind string
+}
+
+// NewAddresses fills in the defaults. bind is a host, or HOST:PORT for another port than rpc has.
+func NewAddresses(rpc, peer, bind string) (Addresses, error) {
+	host, port, err := splitAddress(rpc)
+	if err != nil {
+		return Addresses{}, fmt.Errorf("--address: %w", err)
+	}
+	if peer == "" && port+peerPortOffset > maxPort {
+		return Addresses{}, fmt.Errorf("there is no port %d: name one for other nodes with --peer-address", port+peerPortOffset)
+	}
+	peer = cmp.Or(peer, net.JoinHostPort(host, strconv.Itoa(port+peerPortOffset)))
+	_, peerPort, err := splitAddress(peer)
+	if err != nil {
+		return Addresses{}, fmt.Errorf("--peer-address: %w", err)
+	}
+	a := Addresses{rpc, peer, rpc, peer}
+	if bind != "" {
+		bindHost, bindPort, err := net.SplitHostPort(bind)
+		if err != nil {
+			bindHost, bindPort = bind, strconv.Itoa(port)
+		}
+		if _, ok := parsePort(bindPort); !ok || !isHost(bindHost) {
+			return a, fmt.Errorf("--bind %.80q: want an address of this machine, as 0.0.0.0 or 10.0.0.5:8000", bind)
+		}
+		a.rpcBind = net.JoinHostPort(bindHost, bindPort)
+		a.peerBind = net.JoinHostPort(bindHost, strconv.Itoa(peerPort))
+	}
+	if a.RPC == a.Peer || a.rpcBind == a.peerBind {
+		return a, fmt.Errorf("clients and other nodes cannot share %s: name another port with --peer-address", a.peerBind)
+	}
+	return a, nil
+}
+
+var hostName = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9.-]{0,251}[A-Za-z0-9])?$`)
+
+func isHost(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return err == nil && ip.Zone() == "" || hostName.MatchString(host)
+}
+
+func parsePort(text string) (port int, ok bool) {
+	port, err := strconv.Atoi(text)
+	return port, err == nil && port >= 1 && port <= maxPort && strconv.Itoa(port) == text
+}
+
+// splitAddress accepts only an address that others can connect to, also after a restart.
+func splitAddress(address string) (host string, port int, err error) {
+	host, text, err := net.SplitHostPort(address)
+	port, ok := parsePort(text)
+	if err != nil || !ok || !isHost(host) || config.IsWildcardAddress(address) {
+		return "", 0, fmt.Errorf("%.80q: want the HOST:PORT at which others reach the node, as node.example.com:8000", address)
+	}
+	return host, port, nil
+}
+
+type object = map[string]any
+
+func inNode(name string) string { return path.Join(NodeDir, name) }
+
+// nodeFiles are the content of a node's folder, apart from the operator's key.
+type nodeFiles struct {
+	config object
+	others []file
+	// trusted is the first content of the service's certificate, which the node keeps current.
+	trusted string
+}
+
+// nodeConfig returns the configuration for every boot. section is the one of the first boot.
+func nodeConfig(c *Charter, at Addresses, name string, section object) object {
+	days := c.Rules.CertificateDays
+	attestation := object{"platform": c.Code.Platform}
+	output := object{
+		"node_certificate_file": inNode("nodecert.pem"), "pid_file": inNode("node.pid"),
+		"join_proposal_file": inNode("join_proposal.json"),
+	}
+	if c.Code.CanSeal() {
+		output["sealed_ledger_secret_location"] = inNode("sealed")
+	}
+	if c.Code.Platform == platform.Virtual {
+		attestation["virtual_sealing_key_file"] = inNode("virtual_sealing.key")
+	} else {
+		attestation["collateral_directory"] = inNode("collateral")
+	}
+	return object{
+		"network": object{
+			"node_to_node_interface": object{
+				"bind_address": at.peerBind, "published_address": at.Peer,
+			},
+			"rpc_interfaces": object{rpcInterface: object{
+				"bind_address": at.rpcBind, "published_address": at.RPC,
+				"enabled_operator_features": []string{"LedgerChunkRead", "SnapshotRead"},
+			}},
+		},
+		"command": object{
+			"type": "Auto", "service_certificate_file": inNode(serviceCertFile), name: section,
+			"recover": object{"initial_service_certificate_validity_days": days},
+		},
+		"operator": object{
+			"certificate_file": inNode(operatorCertFile),
+			"private_key_file": inNode(operatorKeyFile),
+		},
+		"node_certificate": object{"initial_validity_days": days},
+		"ledger":           object{"directory": inNode("ledger"), "state_directory": inNode("state")},
+		"snapshots": object{
+			"directory": inNode("snapshots"), "backup_fetch": object{"enabled": true},
+		},
+		"attestation":  attestation,
+		"output_files": output,
+	}
+}
+
+func founderFiles(c *Charter, at Addresses, constitution string) nodeFiles {
+	var n nodeFiles
+	add := func(name, content string) string {
+		n.others = append(n.others, file{name: inNode(name), content: []byte(content)})
+		return inNode(name)
+	}
+	var members []object
+	var operators []string
+	for _, card := range c.Cards {
+		dir := "members/" + card.Name + "/"
+		members = append(members, object{
+			"certificate_file":           add(dir+memberCertFile, card.MemberCert),
+			"encryption_public_key_file": add(dir+"member_enc_pubk.pem", card.RecoveryKey),
+			"data_json_file":             add(dir+"data.json", string(encodeFile(card.memberData()))),
+		})
+		operators = append(operators, add(dir+operatorCertFile, card.OperatorCert))
+	}
+	n.config = nodeConfig(c, at, "start", object{
+		"constitution_files": []string{add("constitution.js", constitution)},
+		"members":            members, "operator_certificate_files": operators,
+		"service_configuration":                     object{"recovery_threshold": c.Threshold},
+		"initial_service_certificate_validity_days": c.Rules.CertificateDays,
+	})
+	return n
+}
+
+func joinerFiles(c *Charter, at Addresses, target, trusted string) nodeFiles {
+	return nodeFiles{
+		config: nodeConfig(c, at, "join", object{"target_rpc_address": target}), trusted: trusted,
+	}
+}
+
+// writeNode writes the configuration last, so that no node starts with a part of its files.
+func (f *Folder) writeNode(n nodeFiles) error {
+	key, err := readFile(f.path(operatorKeyFile))
+	if err != nil {
+		return fmt.Errorf("your operator's key: %w", err)
+	}
+	files := slices.Concat(n.others, []file{
+		{inNode(operatorKeyFile), key, true},
+		{inNode(operatorCertFile), []byte(f.Card.OperatorCert), false},
+	})
+	if n.trusted != "" && !f.exists(inNode(serviceCertFile)) {
+		files = append(files, file{name: inNode(serviceCertFile), content: []byte(n.trusted)})
+	}
+	err = f.createFiles(append(files, file{name: NodeConfigFile, content: encodeFile(n.config)}))
+	if err != nil {
+		return fmt.Errorf("%w: give the same arguments as before; or, if that node is in no open service, stop it and remove %s/", err, NodeDir)
+	}
+	return nil
+}
