@@ -1,0 +1,88 @@
+// describe.go tells people what they found or join, and what they do next.
+
+package founding
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"concordat/governance/constitution"
+	"concordat/node/attest/platform"
+	"concordat/node/tools/founding"
+)
+
+const nodeCommand = "concordat node --config " + founding.NodeConfigFile
+
+// result is what init service and join print as JSON.
+type result struct {
+	Fingerprint string           `json:"fingerprint"`
+	Charter     founding.Charter `json:"charter"`
+}
+
+func newResult(inv *founding.Invitation) result { return result{inv.Fingerprint(), inv.Charter} }
+
+func writeCharter(w io.Writer, c *founding.Charter, own string) {
+	line := func(name, format string, args ...any) {
+		fmt.Fprintf(w, "%-13s %s\n", name, fmt.Sprintf(format, args...))
+	}
+	line("founder", "%s, with the node at %s", c.Founder, c.Address)
+	for _, card := range c.Cards {
+		name := card.Name
+		if name == own {
+			name += " (you)"
+		}
+		line("member", "%s  %s", card.Fingerprint(), name)
+	}
+	line("threshold", "%d of %d shares open the private ledger", c.Threshold, len(c.Cards))
+	line("constitution", "%s", describeConstitution(c.Constitution))
+	line("platform", "%s", c.Code.Platform)
+	if c.Code.Platform != platform.Virtual {
+		line("measurement", "%s", c.Code.Measurement)
+	}
+	if c.Code.HostData != "" {
+		line("host data", "%s", c.Code.HostData)
+	}
+	r := c.Rules
+	line("replacement", "an operator's next node takes the seat of one that is silent for %d s, %d times",
+		r.SilentSeconds, r.Replacements)
+	line("renewal", "certificates last %d days, and are renewed %d days before their end",
+		r.CertificateDays, r.RenewalDays)
+	line("recovery", "after a power cut, the followers of more than half of the members open the service")
+	line("authority", "one certificate for clients, across recoveries, for %d days", r.AuthorityDays)
+	line("fingerprint", "%s", c.Fingerprint())
+}
+
+func describeConstitution(digest string) string {
+	for _, text := range []string{constitution.Default(), constitution.Development()} {
+		if founding.DigestOf(text) == digest {
+			return constitution.Identify(text)
+		}
+	}
+	return "SHA-256 " + digest + " (NOT this program's default: read the founder's node/constitution.js)"
+}
+
+func warnings(c *founding.Charter) (list []string) {
+	if c.Code.Platform == platform.Virtual {
+		list = append(list, "the virtual platform protects nothing: each operator can read and change everything, also what is sealed; for production the founder names --platform and --measurement")
+	}
+	if len(c.Code.Flaws) > 0 {
+		list = append(list, "weaker evidence is accepted: "+strings.Join(c.Code.Flaws, ", "))
+	}
+	if !c.Code.CanSeal() {
+		list = append(list, "this platform seals nothing: after a power cut members run `concordat recover approve`")
+	}
+	if c.Threshold == 1 && len(c.Cards) > 1 {
+		list = append(list, "with a threshold of 1, each member alone can read the private ledger")
+	}
+	return list
+}
+
+// writeNextCommands names the ports too, unless at is nil.
+func writeNextCommands(w io.Writer, at *founding.Addresses) {
+	if at != nil {
+		fmt.Fprintf(w, "your node must be reachable at %s, and for other nodes at %s\n", at.RPC, at.Peer)
+	}
+	fmt.Fprintf(w, "\nnext, in this folder, each in a terminal of its own, now and after every boot:\n  %s\n  concordat follow\n"+
+		"your follower votes in your name for the opening with these rules, once all members and nodes are there\n", nodeCommand)
+}

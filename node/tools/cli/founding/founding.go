@@ -1,0 +1,113 @@
+// Package founding is `concordat init` and `concordat join`. It reads flags and prints results;
+// node/tools/founding does the work.
+package founding
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/base/escape"
+	"concordat/node/attest/platform"
+	"concordat/node/client"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/founding"
+	"concordat/node/tools/profile"
+)
+
+type app struct{ *cmdutil.App }
+
+// InitCommand returns `concordat init`.
+func InitCommand(base *cmdutil.App) *cobra.Command {
+	a := app{base}
+	return cmdutil.Group(cobra.Command{
+		Use: "init", Short: "Make a member, or found a service",
+		Example: "  concordat init member alice\n" +
+			"  concordat init service alice.card bob.card carol.card --threshold 2 --address alice.example.com:8000",
+	}, a.memberCmd(), a.serviceCmd())
+}
+
+// Complete finishes the founding for a profile that has an invitation, and returns the profile of
+// the open service.
+func Complete(ctx context.Context, base *cmdutil.App, files credential.Reader,
+	p *profile.Profile) (*profile.Profile, error) {
+	f, err := founding.OpenFolder(filepath.Dir(p.Invitation), base.ProfileStore())
+	if err != nil {
+		return nil, err
+	}
+	inv, err := f.ReadInvitation()
+	if err != nil {
+		return nil, err
+	}
+	actor, err := app{base}.newActor(f, inv, files)
+	if err != nil {
+		return nil, err
+	}
+	return f.Profile, withExitCode(f.Complete(ctx, inv, actor))
+}
+
+func (a app) newActor(f *founding.Folder, inv *founding.Invitation,
+	files credential.Reader) (actor founding.Actor, err error) {
+	actor.Say = func(text string) { fmt.Fprintln(a.Err, escape.Line(text)) }
+	if actor.Verifier, err = attest.NewVerifier(inv.Code.Allowed()); err != nil {
+		return actor, err
+	}
+	actor.Member, err = loadMember(f.Profile, files)
+	return actor, err
+}
+
+func loadMember(p *profile.Profile, files credential.Reader) (*client.Member, error) {
+	s := cmdutil.SignerFlags{MemberCert: p.MemberCert, MemberKey: p.MemberKey, Program: p.Signer}
+	return s.LoadMember(&cmdutil.ServiceFlags{Credentials: files})
+}
+
+func withExitCode(err error) error {
+	switch {
+	case errors.Is(err, founding.ErrMismatch):
+		return cmdutil.Refused(err)
+	case errors.As(err, new(*founding.Waiting)):
+		return cmdutil.NotReady(fmt.Errorf("still %w: run this command again when that node runs, or add --wait", err))
+	}
+	return cmdutil.WithCopyExitCode(err)
+}
+
+// addressFlags say where an organisation's node is.
+type addressFlags struct{ rpc, peer, bind string }
+
+func (f *addressFlags) addFlags(c *cobra.Command) {
+	c.Flags().StringVar(&f.rpc, "address", "", "HOST:PORT at which clients and members reach your node")
+	c.Flags().StringVar(&f.peer, "peer-address", "",
+		"HOST:PORT at which other nodes reach it (default: the same host, and the port plus 1000)")
+	c.Flags().StringVar(&f.bind, "bind", "",
+		"HOST or HOST:PORT to listen at, if the machine does not have that address itself, as behind NAT")
+}
+
+func (f *addressFlags) parse() (*founding.Addresses, error) {
+	if f.rpc == "" {
+		return nil, cmdutil.Usagef("say where others reach your node: --address HOST:PORT")
+	}
+	at, err := founding.NewAddresses(f.rpc, f.peer, f.bind)
+	if err != nil {
+		return nil, cmdutil.UsageError(err)
+	}
+	return &at, nil
+}
+
+// programDigest returns the host data of a virtual node that this program runs.
+func programDigest() (string, error) {
+	program, err := platform.LocalDevices().Program()
+	if err != nil {
+		return "", err
+	}
+	defer program.Close()
+	h := sha256.New()
+	_, err = io.Copy(h, program)
+	return fmt.Sprintf("%x", h.Sum(nil)), err
+}

@@ -1,0 +1,156 @@
+package founding
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/base/textfile"
+	"concordat/node/attest/platform"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/founding"
+)
+
+// joinTimeout is how long join waits for the founder's node without --wait: enough for one that is
+// just starting.
+const joinTimeout = 15 * time.Second
+
+type joinFlags struct {
+	addressFlags
+	fingerprint string
+	yes, wait   bool
+}
+
+// JoinCommand returns `concordat join`.
+func JoinCommand(base *cmdutil.App) *cobra.Command {
+	var f joinFlags
+	c := &cobra.Command{
+		Use:   "join INVITATION",
+		Short: "Join a new service: check it, become active, and write your node's folder",
+		Long: "Shows what the invitation says, and asks on a terminal. Then it verifies the evidence of the founder's node, and that\n" +
+			"the service's ledger has exactly these members, keys, seats and code, this threshold and this constitution. It pins the\n" +
+			"service, makes your member active, and writes node/. It may be repeated. Exit code 4 means that the invitation or the\n" +
+			"service is refused, and 3 that the founder's node did not answer.\n\n" +
+			"Your `concordat follow` then votes for the opening that the invitation describes. If you run no follower, --wait does.",
+		Example: "  concordat join service.invitation --address bob.example.com:8000\n" +
+			"  concordat join service.invitation --wait",
+		Args: cmdutil.ExactArgs(1, "the file of the invitation"),
+		RunE: func(c *cobra.Command, args []string) error {
+			ctx, stop := cmdutil.CancelOnSignal(c.Context())
+			defer stop()
+			return withExitCode(app{base}.runJoin(ctx, &f, cmdutil.CredentialReader(c), args[0]))
+		},
+	}
+	f.addFlags(c)
+	c.Flags().StringVar(&f.fingerprint, "fingerprint", "",
+		"the invitation's fingerprint, as the founder told it to you; do not ask if it matches")
+	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask")
+	c.Flags().BoolVar(&f.wait, "wait", false,
+		"wait for the founder's node and for all members, vote for the opening, and end when the service is open")
+	return c
+}
+
+func (f *joinFlags) readInvitation(file string) (*founding.Invitation, error) {
+	text, err := textfile.ReadJSON(file, founding.MaxInvitationBytes)
+	if err != nil {
+		return nil, fmt.Errorf("%w: name the file that the founder's `concordat init service` wrote", err)
+	}
+	inv, err := founding.ParseInvitation(text)
+	if err != nil {
+		return nil, cmdutil.Refused(fmt.Errorf("%s: %w", file, err))
+	}
+	if f.fingerprint != "" && !founding.SameFingerprint(f.fingerprint, inv.Fingerprint()) {
+		return nil, cmdutil.Refused(fmt.Errorf("%s has the fingerprint %s, so it is another invitation: ask the founder", file, inv.Fingerprint()))
+	}
+	return inv, nil
+}
+
+// nodeAddresses returns nil if there is no node's folder to write.
+func (f *joinFlags) nodeAddresses(folder *founding.Folder, inv *founding.Invitation,
+	accepted bool) (*founding.Addresses, error) {
+	founds := inv.Founder == folder.Card.Name && !folder.IsComplete()
+	switch {
+	case founds && f.rpc != "" && f.rpc != inv.Address:
+		return nil, cmdutil.Usagef("you are the founder, and your node is at %s: leave --address out", inv.Address)
+	case founds, accepted && f.addressFlags == addressFlags{}:
+		return nil, nil
+	case f.rpc == inv.Address && inv.Founder != folder.Card.Name:
+		return nil, cmdutil.Usagef("--address %s is the founder's node: name where others reach yours", f.rpc)
+	}
+	return f.parse()
+}
+
+func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
+	file string) error {
+	folder, err := founding.OpenFolder(".", a.ProfileStore())
+	if err != nil {
+		return err
+	}
+	inv, err := f.readInvitation(file)
+	if err != nil {
+		return err
+	}
+	if err := folder.CheckInvitation(inv); err != nil {
+		return cmdutil.Refused(err)
+	}
+	accepted := folder.HasAccepted(inv)
+	at, err := f.nodeAddresses(folder, inv, accepted)
+	if err != nil {
+		return err
+	}
+	if err := a.showAndAsk(ctx, inv, folder.Card.Name,
+		!accepted && !f.yes && f.fingerprint == ""); err != nil {
+		return err
+	}
+	actor, err := a.newActor(folder, inv, files)
+	if err != nil {
+		return err
+	}
+	var deadline time.Time
+	if !f.wait {
+		deadline = time.Now().Add(joinTimeout)
+	}
+	if err := folder.Join(ctx, inv, at, actor, deadline); err != nil {
+		return err
+	}
+	if f.wait && !folder.IsComplete() {
+		fmt.Fprintf(a.Err, "start your node in another terminal, unless it runs:\n  %s\n", nodeCommand)
+		if err := folder.Complete(ctx, inv, actor); err != nil {
+			return err
+		}
+	}
+	return a.Print(newResult(inv), func(w io.Writer) { writeJoined(w, folder, at) })
+}
+
+// showAndAsk writes to standard error, since scripts read standard output. Without a terminal it
+// asks nothing.
+func (a app) showAndAsk(ctx context.Context, inv *founding.Invitation, own string, ask bool) error {
+	writeCharter(a.Err, &inv.Charter, own)
+	a.Warn(warnings(&inv.Charter)...)
+	if inv.Code.Platform == platform.Virtual {
+		if digest, err := programDigest(); err == nil && digest != inv.Code.HostData {
+			a.Warn("this program is not the one of the invitation: run your node with the founder's, or the service refuses it")
+		}
+	}
+	if ask && a.CanPrompt() && !a.Confirm(ctx,
+		"Has the founder told you this fingerprint in another way, and do you join and vote for this?") {
+		return errors.New("nothing was joined")
+	}
+	return nil
+}
+
+func writeJoined(w io.Writer, folder *founding.Folder, at *founding.Addresses) {
+	if !folder.IsComplete() {
+		fmt.Fprintf(w, "the service is the one of the invitation, and %s is an active member\n",
+			folder.Card.Name)
+		writeNextCommands(w, at)
+		return
+	}
+	fmt.Fprintf(w, "%s has joined, and the service has opened\n\nnext, unless they run:\n  %s\n  concordat follow\n"+
+		"and to see how it is doing:\n  concordat status\n", folder.Card.Name, nodeCommand)
+}

@@ -1,0 +1,140 @@
+package founding
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/constitution"
+	"concordat/ledger/base/textfile"
+	"concordat/node/attest/platform"
+	"concordat/node/attest/virtual"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/founding"
+)
+
+type serviceFlags struct {
+	addressFlags
+	threshold              int
+	platform, constitution string
+	code                   founding.Code
+}
+
+func (a app) serviceCmd() *cobra.Command {
+	var f serviceFlags
+	c := &cobra.Command{
+		Use:   "service CARD...",
+		Short: "Found a service: write its first node's folder, and the invitation",
+		Long: "Takes the cards of all members, yours too. Each of them will run one node. It writes node/, which has all that your\n" +
+			"node needs and no key of your member, and service.invitation, which you send to the others. The invitation is public:\n" +
+			"it has the cards, the threshold, the code and the rules, signed by you. It starts nothing.",
+		Example: "  concordat init service alice.card bob.card carol.card --threshold 2 --address alice.example.com:8000\n" +
+			"  concordat init service *.card --address alice.example.com:8000 --bind 0.0.0.0 --platform SGX --measurement 5fee…",
+		Args: cmdutil.AtLeastOne("the cards of all members"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if !c.Flags().Changed("threshold") {
+				f.threshold = len(args)/2 + 1
+			}
+			return a.runService(c, &f, args)
+		},
+	}
+	f.addFlags(c)
+	flags := c.Flags()
+	flags.IntVar(&f.threshold, "threshold", 0,
+		"how many members' shares open the private ledger (default: more than half)")
+	flags.StringVar(&f.constitution, "constitution", "", "file with the constitution (default: this program's)")
+	flags.StringVar(&f.platform, "platform", "Virtual", "of all nodes: SNP, SGX, TDX, or Virtual, which protects nothing")
+	flags.StringVar(&f.code.Measurement, "measurement", "", "of the nodes' code, on SEV-SNP, SGX or TDX")
+	flags.StringVar(&f.code.HostData, "host-data", "",
+		"on SEV-SNP (default: zeros); on the virtual platform the SHA-256 of the nodes' program (default: this one)")
+	flags.StringSliceVar(&f.code.Flaws, "allow", nil,
+		"also accept these, separated by commas: vlek, or statuses of Intel's platforms such as SWHardeningNeeded")
+	return c
+}
+
+// parseCode fills in the defaults of the platform. The charter validates the result.
+func (f *serviceFlags) parseCode() (code founding.Code, err error) {
+	code = f.code
+	code.Platform = platform.Kind(strings.ToUpper(f.platform))
+	code.Measurement = strings.ToLower(code.Measurement)
+	code.HostData = strings.ToLower(code.HostData)
+	switch isVirtual := strings.EqualFold(f.platform, string(platform.Virtual)); {
+	case isVirtual != (code.Measurement == ""):
+		return code, cmdutil.Usagef("name --platform SNP, SGX or TDX with --measurement, or neither")
+	case isVirtual:
+		code.Platform, code.Measurement = platform.Virtual, virtual.Measurement
+		if code.HostData == "" {
+			code.HostData, err = programDigest()
+		}
+	case code.Platform == platform.SNP:
+		code.HostData = cmp.Or(code.HostData, strings.Repeat("0", 64))
+	}
+	return code, err
+}
+
+func (a app) readConstitution(file string, on platform.Kind) (string, error) {
+	switch {
+	case file != "":
+		text, err := a.ReadText(file)
+		return string(text), err
+	case on == platform.Virtual:
+		return constitution.Development(), nil
+	}
+	return constitution.Default(), nil
+}
+
+func readCards(files []string) (cards []founding.Card, err error) {
+	for _, name := range files {
+		text, err := textfile.ReadJSON(name, founding.MaxCardBytes)
+		if err != nil {
+			return nil, fmt.Errorf("%w: name the files that `concordat init member` wrote", err)
+		}
+		card, err := founding.ParseCard(text)
+		if err != nil {
+			return nil, cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
+		}
+		cards = append(cards, *card)
+	}
+	return cards, nil
+}
+
+func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) error {
+	at, err := f.parse()
+	if err != nil {
+		return err
+	}
+	charter := founding.Charter{Threshold: f.threshold, Rules: founding.DefaultRules()}
+	if charter.Code, err = f.parseCode(); err != nil {
+		return err
+	}
+	folder, err := founding.OpenFolder(".", a.ProfileStore())
+	if err != nil {
+		return err
+	}
+	if charter.Cards, err = readCards(cardFiles); err != nil {
+		return err
+	}
+	text, err := a.readConstitution(f.constitution, charter.Code.Platform)
+	if err != nil {
+		return err
+	}
+	member, err := loadMember(folder.Profile, cmdutil.CredentialReader(c))
+	if err != nil {
+		return err
+	}
+	inv, err := folder.Found(c.Context(), charter, text, *at, member)
+	if err != nil {
+		return err
+	}
+	a.Warn(warnings(&inv.Charter)...)
+	return a.Print(newResult(inv), func(w io.Writer) {
+		writeCharter(w, &inv.Charter, folder.Card.Name)
+		fmt.Fprintf(w, "\nwrote %s/ and %s\n", founding.NodeDir, founding.InvitationFile)
+		writeNextCommands(w, at)
+		fmt.Fprintf(w, "then send %s to the others, and tell them its fingerprint in another way. Each runs:\n"+
+			"  concordat join %[1]s --address HOST:PORT\n", founding.InvitationFile)
+	})
+}
