@@ -1,0 +1,234 @@
+// Package orgs founds a service as organisations do: each in its own folder, by the commands of
+// docs/FOUNDING.md, with real processes. The test's TestMain must call service.Main.
+package orgs
+
+import (
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"concordat/node/client"
+	"concordat/node/tools/follow"
+	"concordat/tests/fixture"
+	"concordat/tests/service"
+)
+
+// Org is one organisation. Node and Follower are its newest processes, nil before the first.
+type Org struct {
+	Name, Dir, Address string
+	Node, Follower     *Process
+
+	t    testing.TB
+	home string
+}
+
+// New makes an empty folder for each name, side by side. The nodes get neighbouring ports.
+func New(t testing.TB, names ...string) (list []*Org) {
+	t.Helper()
+	root, port := t.TempDir(), freePorts(t, len(names))
+	for i, name := range names {
+		o := &Org{
+			Name: name, Dir: filepath.Join(root, name), t: t, home: t.TempDir(),
+			Address: fmt.Sprintf("127.0.0.1:%d", port+i),
+		}
+		fixture.Check(t, os.Mkdir(o.Dir, 0o755))
+		list = append(list, o)
+	}
+	return list
+}
+
+// freePorts finds ports in a row that are free, as are those 1000 above. They are below the range
+// from which the system hands out ports, so that none is taken while its node is down.
+func freePorts(t testing.TB, n int) int {
+	t.Helper()
+	isFree := func(port int) bool {
+		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
+		return err == nil && l.Close() == nil
+	}
+	for range 100 {
+		first, free := 12000+2000*rand.IntN(9)+10*rand.IntN(100), true
+		for k := range n {
+			free = free && isFree(first+k) && isFree(first+k+1000)
+		}
+		if free {
+			return first
+		}
+	}
+	t.Fatal("no ports in a row are free")
+	return 0
+}
+
+// Found runs the lines of docs/FOUNDING.md, and waits until all three followers follow the open
+// service. It returns alice, bob and carol, and the lines.
+func Found(t testing.TB) (list []*Org, lines []string) {
+	t.Helper()
+	list = New(t, "alice", "bob", "carol")
+	byComment, ports := map[string]*Org{}, []string{}
+	for i, o := range list {
+		byComment["# "+o.Name] = o
+		ports = append(ports, fmt.Sprintf("127.0.0.1:%d", 8000+i), o.Address)
+	}
+	page := string(fixture.File(t, fixture.Root(t), "docs", "FOUNDING.md"))
+	var in *Org
+	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(page, -1) {
+		for line := range strings.SplitSeq(strings.NewReplacer(ports...).Replace(block[1]), "\n") {
+			if o, ok := byComment[line]; ok {
+				in = o
+				continue
+			}
+			switch lines = append(lines, line); line {
+			case nodeLine:
+				in.StartNode()
+			case followerLine:
+				in.StartFollower()
+			default:
+				in.Run(line).Exits(0).Prints("next")
+			}
+		}
+	}
+	for _, o := range list {
+		o.Follower.WaitOutput("the service is open")
+	}
+	return list, lines
+}
+
+// The lines of every boot.
+const (
+	nodeLine     = "concordat node --config node/config.json"
+	followerLine = "concordat follow"
+)
+
+// command returns a line as a shell runs it in the organisation's folder.
+func (o *Org) command(line string) *exec.Cmd {
+	o.t.Helper()
+	args, ok := strings.CutPrefix(line, "concordat ")
+	if !ok {
+		o.t.Fatalf("%q is no command of the product", line)
+	}
+	cmd := exec.CommandContext(o.t.Context(), "bash", "-c", `exec "$0" `+args, service.Binary(o.t))
+	cmd.Dir = o.Dir
+	cmd.Env = append(os.Environ(), "HOME="+o.home, "XDG_CONFIG_HOME="+o.home,
+		"XDG_STATE_HOME="+o.home, "XDG_DATA_HOME="+o.home, "XDG_CACHE_HOME="+o.home)
+	return cmd
+}
+
+// Run runs a line that ends by itself.
+func (o *Org) Run(line string) fixture.CommandResult {
+	o.t.Helper()
+	return fixture.Command(o.t, []string{o.Name + ":", line}, func(out, errs io.Writer) int {
+		cmd := o.command(line)
+		cmd.Stdout, cmd.Stderr = out, errs
+		fixture.Check(o.t, cmd.Start())
+		return o.watch(line, cmd, new(fixture.Log)).WaitExit()
+	})
+}
+
+// Start starts a line that keeps running. It ends with the test at the latest.
+func (o *Org) Start(line string) *Process {
+	o.t.Helper()
+	cmd, log := o.command(line), new(fixture.Log)
+	cmd.Stdout, cmd.Stderr = log, log
+	fixture.Check(o.t, cmd.Start())
+	p := o.watch(line, cmd, log)
+	o.t.Cleanup(func() {
+		if p.Kill(); o.t.Failed() {
+			o.t.Logf("%s\n%s", p.name, p.Output())
+		}
+	})
+	return p
+}
+
+// StartNode runs the node's line, for the first boot or a later one.
+func (o *Org) StartNode() { o.Node = o.Start(nodeLine) }
+
+// StartFollower runs the follower's line, for the first boot or a later one.
+func (o *Org) StartFollower() { o.Follower = o.Start(followerLine) }
+
+// WaitFollowing waits until the follower remembers a root, and has no alert.
+func (o *Org) WaitFollowing() {
+	o.t.Helper()
+	memory := follow.MemoryIn(o.Path("follower"))
+	service.RetryUntil(o.t, "the follower of "+o.Name+" follows", func() error {
+		s, err := memory.Status()
+		if err == nil && (s.Remembered == "" || len(s.Alerts) > 0) {
+			err = fmt.Errorf("it remembers %q, with the alerts %v", s.Remembered, s.Alerts)
+		}
+		return err
+	})
+}
+
+// Path returns the path of a file in the organisation's folder.
+func (o *Org) Path(name string) string { return filepath.Join(o.Dir, name) }
+
+// Client returns a client of the organisation's node that trusts only its ca_cert.pem of now.
+func (o *Org) Client() *client.Client {
+	o.t.Helper()
+	c := fixture.Must(client.New(client.Options{
+		URL: "https://" + o.Address, ServiceCert: fixture.File(o.t, o.Path("ca_cert.pem")),
+	}))(o.t)
+	o.t.Cleanup(c.Close)
+	return c
+}
+
+// Process is a command in a terminal of its own.
+type Process struct {
+	t      testing.TB
+	name   string
+	cmd    *exec.Cmd
+	log    *fixture.Log
+	exited chan struct{}
+}
+
+func (o *Org) watch(line string, cmd *exec.Cmd, log *fixture.Log) *Process {
+	p := &Process{o.t, o.Name + ": " + line, cmd, log, make(chan struct{})}
+	go func() {
+		_ = cmd.Wait() // WaitExit has the code
+		close(p.exited)
+	}()
+	return p
+}
+
+// Output returns all that the process has printed.
+func (p *Process) Output() string { return p.log.String() }
+
+// HasExited reports whether the process has ended.
+func (p *Process) HasExited() bool {
+	select {
+	case <-p.exited:
+		return true
+	default:
+		return false
+	}
+}
+
+// WaitOutput waits until the process has printed a text.
+func (p *Process) WaitOutput(text string) {
+	p.t.Helper()
+	service.Wait(p.t, fmt.Sprintf("%s prints %q", p.name, text), func() bool {
+		exited, found := p.HasExited(), strings.Contains(p.Output(), text)
+		if exited && !found {
+			p.t.Fatalf("%s ended without printing %q", p.name, text)
+		}
+		return found
+	})
+}
+
+// WaitExit waits until the process ends by itself, and returns its exit code.
+func (p *Process) WaitExit() int {
+	p.t.Helper()
+	service.Wait(p.t, p.name+" ends", p.HasExited)
+	return p.cmd.ProcessState.ExitCode()
+}
+
+// Kill is kill -9. It returns when the process has ended.
+func (p *Process) Kill() {
+	_ = p.cmd.Process.Kill() // it may have ended
+	<-p.exited
+}
