@@ -1,0 +1,107 @@
+package monitoring
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/prometheus/common/model"
+	"github.com/prometheus/prometheus/model/labels"
+	"github.com/prometheus/prometheus/model/rulefmt"
+	engine "github.com/prometheus/prometheus/promql"
+	"github.com/prometheus/prometheus/storage"
+)
+
+// scrapes is what a node answered for concordat_consensus_has_primary, once a minute from the
+// start.
+type scrapes struct {
+	job            string
+	minutes, value int
+}
+
+func TestOutagesRaiseAnAlert(t *testing.T) {
+	const now = 120 // minutes
+	answers, ended := scrapes{"ledger", now, 1}, scrapes{"ledger", 60, 1}
+	for name, c := range map[string]struct {
+		nodes []scrapes
+		want  []string
+	}{
+		"all answer":          {[]scrapes{answers, answers, answers}, nil},
+		"one has ended":       {[]scrapes{answers, answers, ended}, nil},
+		"none answers":        {[]scrapes{ended, ended, ended}, []string{"ConcordatAllNodesDown ledger"}},
+		"another job answers": {[]scrapes{ended, {"other", now, 1}}, []string{"ConcordatAllNodesDown ledger"}},
+		"one waits":           {[]scrapes{ended, ended, {"ledger", now, 0}}, []string{"ConcordatNoPrimary ledger"}},
+	} {
+		if got := activeAlerts(t, c.nodes, time.Unix(now*60, 0)); !slices.Equal(got, c.want) {
+			t.Errorf("%s: the alerts are %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+// activeAlerts evaluates all rules with Prometheus' engine, and returns those that hold, each with
+// its job.
+func activeAlerts(t *testing.T, nodes []scrapes, at time.Time) (active []string) {
+	t.Helper()
+	groups, errs := rulefmt.Parse(read(t, "monitoring/alerts.yaml"), false, model.UTF8Validation,
+		promql, slog.New(slog.DiscardHandler))
+	if errs != nil {
+		t.Fatal(errs)
+	}
+	e := engine.NewEngine(engine.EngineOpts{MaxSamples: 1e6, Timeout: time.Minute, Parser: promql})
+	for _, rule := range groups.Groups[0].Rules {
+		query, err := e.NewInstantQuery(context.Background(), store(nodes), nil, rule.Expr, at)
+		if err != nil {
+			t.Fatal(err)
+		}
+		found, err := query.Exec(context.Background()).Vector()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, sample := range found {
+			active = append(active, rule.Alert+" "+sample.Metric.Get("job"))
+		}
+	}
+	return active
+}
+
+// store returns a database with the series of nodes.
+func store(nodes []scrapes) storage.Queryable {
+	return &storage.MockQueryable{MockQuerier: &storage.MockQuerier{
+		SelectMockFunction: func(_ bool, _ *storage.SelectHints,
+			matchers ...*labels.Matcher) storage.SeriesSet {
+			var set seriesSet
+			for i, n := range nodes {
+				s := engine.Series{Metric: labels.FromStrings("__name__", "concordat_consensus_has_primary",
+					"instance", string(rune('a'+i)), "job", n.job)}
+				for minute := range int64(n.minutes + 1) {
+					s.Floats = append(s.Floats, engine.FPoint{
+						T: minute * 60_000, F: float64(n.value),
+					})
+				}
+				if labels.Selector(matchers).Matches(s.Metric) {
+					set.rest = append(set.rest, engine.NewStorageSeries(s))
+				}
+			}
+			set.SeriesSet = storage.EmptySeriesSet()
+			return &set
+		},
+	}}
+}
+
+type seriesSet struct {
+	storage.SeriesSet // for errors and warnings
+	at                storage.Series
+	rest              []storage.Series
+}
+
+func (s *seriesSet) At() storage.Series { return s.at }
+
+func (s *seriesSet) Next() bool {
+	if len(s.rest) == 0 {
+		return false
+	}
+	s.at, s.rest = s.rest[0], s.rest[1:]
+	return true
+}
