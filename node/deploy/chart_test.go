@@ -4,183 +4,270 @@
 package deploy
 
 import (
-	"encoding/json"
-	"errors"
-	"os"
-	"path/filepath"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
 	"strings"
 	"testing"
+
+	"concordat/tests/revision"
 )
 
-// namespace demands the strictest of Kubernetes' standards for pods.
-const namespace = `{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "ledger",
-	"labels": {"pod-security.kubernetes.io/enforce": "restricted"}}}`
-
-// TestChart installs the chart as docs/KUBERNETES.md says. A real API server must accept all of it,
-// and the pods that the controller would make. A node must accept its configuration.
+// TestChart runs the lines of docs/KUBERNETES.md, and those that must not end a service.
 func TestChart(t *testing.T) {
-	concordat, err := filepath.Abs("../../bin/concordat")
-	if err != nil {
-		t.Fatal(err)
-	}
-	chart, err := filepath.Abs("chart")
-	if err != nil {
-		t.Fatal(err)
-	}
 	c := startCluster(t)
-	c.mustRun(t, namespace, "kubectl", "create", "-f", "-")
-	c.mustRun(t, "", "helm", "lint", "--strict", "--kube-version=1.34.0", chart,
-		"--set=service.certificate=-----BEGIN CERTIFICATE-----")
-	page, err := os.ReadFile("../../docs/KUBERNETES.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	script := strings.NewReplacer("node/deploy/chart", chart, "concordat keygen",
-		concordat+" keygen", "concordat gov", concordat+" gov",
-		"kubectl create namespace ledger\n", "") // it is there, with its demands
-	for i, block := range shellBlocks(string(page)) {
-		if strings.Contains(block, "rollout status") { // needs machines
-			c.writeFile(t, "service_cert.pem", c.mustRun(t, "", "cat", "alice_cert.pem"))
-			continue
-		}
-		c.mustRun(t, "", "bash", "-ec", script.Replace(block))
-		t.Logf("block %d ran", i)
-		c.checkPod(t, concordat)
-		c.checkOperator(t)
-	}
-	for _, values := range []string{"values-snp.yaml", "values-sgx.yaml"} {
-		c.mustRun(t, "", "helm", "upgrade", "ledger", chart, "--namespace", "ledger",
-			"--reuse-values",
-			"--values", filepath.Join(chart, values))
-		c.checkPod(t, "")
-		c.checkFolder(t, values == "values-sgx.yaml")
-	}
-}
-
-// checkFolder checks that a confidential node finds its files inside its folder, and that an
-// enclave is stopped by the PID file that it writes.
-func (c *cluster) checkFolder(t *testing.T, sgx bool) {
-	t.Helper()
-	get := func(kind, path string) string {
-		return c.mustRun(t, "", "kubectl", "-n", "ledger", "get", kind, "ledger", "-o", "jsonpath="+path)
-	}
-	folder, command, preStop, pidFile := "/data", `["/usr/bin/concordat-node"]`, "", ""
-	if sgx {
-		folder, command, pidFile = "/data/node", "", "node.pid"
-		preStop = `["/usr/bin/concordat","enclave","stop","/data/node/node.pid"]`
-	}
-	for path, want := range map[string]string{
-		`volumeMounts[?(@.name=="data")].mountPath`:   folder,
-		`volumeMounts[?(@.name=="config")].mountPath`: folder + "/config",
-		"args[1]": "--config=config/config.json", "command": command,
-		"lifecycle.preStop.exec.command": preStop,
+	for name, test := range map[string]func(*release){
+		"rollout": testRollout, "helm": testHelmLines, "scale": testScale, "drain": testDrain,
+		"machines": testMachines, "values": testValues, "platforms": testPlatforms,
+		"released": testReleasedChart, "nodes": testNodes,
 	} {
-		if got := get("statefulset", "{.spec.template.spec.containers[0]."+path+"}"); got != want {
-			t.Errorf("%s is %q, want %q", path, got, want)
-		}
-	}
-	config := get("configmap", `{.data.config\.json}`)
-	if strings.Contains(config, `"/`) || !strings.Contains(config, `"config/service_cert.pem"`) ||
-		!strings.Contains(config, `"pid_file": "`+pidFile+`"`) {
-		t.Errorf("want relative paths and the PID file %q: %s", pidFile, config)
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			machines := 5
+			if name == "machines" {
+				machines = 2
+			}
+			test(newRelease(t, c, machines))
+		})
 	}
 }
 
-// shellBlocks returns the shell blocks of a page.
-func shellBlocks(page string) (list []string) {
-	for _, part := range strings.Split(page, "```sh\n")[1:] {
-		block, _, _ := strings.Cut(part, "```")
-		list = append(list, block)
+const quorumAway = "could take the quorum away"
+
+func testRollout(r *release) {
+	r.install()
+	r.setReady("ledger-0", "False")
+	r.awaitHealthy(2)
+	r.keepsPods("kubectl -n ledger rollout restart statefulset/ledger", "")
+	r.keepsPods(upgrade+"--set image.tag=2", "")
+	r.awaitPolicy()
+	r.keepsPods(`kubectl -n ledger patch statefulset ledger -p '{"spec":{"updateStrategy":{"type":"RollingUpdate"}}}'`,
+		quorumAway)
+	r.runPods(3)
+	r.evictAll()
+	if images := r.get("pods", "{..containers[0].image}"); strings.Count(images, "concordat:2") !=
+		3 {
+		r.t.Errorf("after the evictions: %s", images)
 	}
-	return list
 }
 
-// checkPod checks the pod that the StatefulSet describes, and the configuration of the node in it.
-func (c *cluster) checkPod(t *testing.T, concordat string) {
-	t.Helper()
-	var set struct {
-		Spec struct{ Template map[string]any }
-	}
-	text := c.mustRun(t, "", "kubectl", "-n", "ledger", "get", "statefulset", "ledger", "-o",
-		"json")
-	if err := json.Unmarshal([]byte(text), &set); err != nil {
-		t.Fatal(err)
-	}
-	pod := set.Spec.Template
-	pod["apiVersion"], pod["kind"] = "v1", "Pod"
-	pod["metadata"].(map[string]any)["name"] = "ledger-0"
-	spec := pod["spec"].(map[string]any)
-	create := func() error {
-		text, err := json.Marshal(pod)
-		if err != nil {
-			return err
+// evictAll runs the manual's loop. A new pod gets ready only after the loop was refused.
+func (r *release) evictAll() {
+	r.t.Helper()
+	before := r.living()
+	done := make(chan error, 1)
+	r.do("mkfifo refused go-on")
+	go func() {
+		_, err := r.try("sleep() { echo > refused; read < go-on; }\n" +
+			r.manual("Restart and upgrade")[0])
+		done <- err
+	}()
+	for _, name := range []string{"ledger-2", "ledger-1"} {
+		r.do(`timeout 120 cat refused`)
+		delete(before, name)
+		living := r.living()
+		if len(living) != 2 || living[name] != "" || living["ledger-0"] != before["ledger-0"] {
+			r.t.Fatalf("want only %s evicted: %v", name, living)
 		}
-		_, err = c.run(string(text), "kubectl", "-n", "ledger", "create",
-			"--dry-run=server", "-f", "-")
-		return err
+		r.runPods(3)
+		r.do("echo > go-on")
 	}
-	// The controller adds the claimed volume.
-	spec["volumes"] = append(spec["volumes"].([]any), map[string]any{
-		"name": "data", "persistentVolumeClaim": map[string]any{"claimName": "data-ledger-0"},
+	r.await("the end of the loop", func() bool { return len(done) == 1 })
+	if err := <-done; err != nil {
+		r.t.Fatal(err)
+	}
+	r.runPods(3)
+}
+
+// testHelmLines does without the admission policy.
+func testHelmLines(r *release) {
+	first := strings.TrimSpace(r.manual("Found a service")[0]) +
+		" --set admissionPolicy.enabled=false\n"
+	r.do(first + upgrade + "--set-file service.certificate=alice_cert.pem")
+	r.runPods(3)
+	r.keepsPods(first[strings.Index(first, "helm "):], "")
+	r.keepsPods("helm rollback ledger 2 --namespace ledger", "")
+	r.keepsPods(upgrade+"--set replicas=1", quorumAway)
+	r.keepsPods("helm rollback ledger 1 --namespace ledger", "")
+	// The first pod must not found another service if it loses its volume now.
+	p := r.pods()[0]
+	if got := r.projectFiles(p)["service_cert.pem"]; got != r.do("cat alice_cert.pem") {
+		r.t.Errorf("the certificate after the rollback: %q", got)
+	}
+	if target := "target_rpc_address=ledger.helm.svc:8000"; !strings.Contains(
+		fmt.Sprint(r.expandArgs(p)), target) {
+		r.t.Errorf("no %s: %q", target, r.expandArgs(p))
+	}
+}
+
+func testScale(r *release) {
+	r.install()
+	r.awaitPolicy()
+	r.keepsPods("kubectl -n ledger scale statefulset/ledger --replicas=1", quorumAway)
+	r.keepsPods("kubectl -n ledger scale statefulset/ledger --replicas=0", quorumAway)
+	r.do(upgrade + "--set replicas=5")
+	r.runPods(5)
+	r.keepsPods("helm rollback ledger 1 --namespace ledger", quorumAway)
+	r.do(r.manual("Fewer nodes, larger volumes")[0])
+	r.runPods(3)
+}
+
+func testDrain(r *release) {
+	evict := func(want int) {
+		r.t.Helper()
+		status, text := r.request("POST", "/api/v1/NS/pods/ledger-0/eviction",
+			`{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": "ledger-0"}}`)
+		if status != want {
+			r.t.Fatalf("want %d: %s", want, text)
+		}
+	}
+	r.do(strings.TrimSpace(r.manual("Found a service")[0]) + " --set replicas=1")
+	r.runPods(1)
+	evict(http.StatusTooManyRequests)
+	r.do(upgrade + "--set replicas=3 --set-file service.certificate=alice_cert.pem")
+	r.runPods(3)
+	r.setReady("ledger-1", "False")
+	r.awaitHealthy(2)
+	r.keepsPods("kubectl drain --timeout=1s "+r.pods()[0].Spec.NodeName+" --delete-emptydir-data",
+		"disruption budget")
+	r.runPods(3)
+	evict(http.StatusCreated)
+}
+
+func testMachines(r *release) {
+	r.do(r.manual("Found a service")[0] + upgrade + "--set-file service.certificate=alice_cert.pem")
+	var waiting string
+	r.await("the scheduler", func() bool {
+		placed := map[string]bool{}
+		for _, p := range r.pods() {
+			if p.Spec.NodeName == "" {
+				if strings.Contains(fmt.Sprint(p.Status.Conditions), "anti-affinity") {
+					waiting = p.Metadata.Name
+				}
+			} else if placed[p.Spec.NodeName] {
+				r.t.Fatalf("two pods on %s", p.Spec.NodeName)
+			}
+			placed[p.Spec.NodeName] = true
+		}
+		return waiting != "" && len(placed) == 3 // two machines, and none
 	})
-	if err := create(); err != nil {
-		t.Error(err)
-	}
-	spec["hostNetwork"] = true
-	if err := create(); err == nil || !strings.Contains(err.Error(), "violates PodSecurity") {
-		t.Errorf("a pod with the machine's network: %v", err)
-	}
-	if concordat != "" {
-		c.checkConfig(t, concordat, spec["containers"].([]any)[0].(map[string]any)["args"].([]any))
-	}
+	// The rule of a pod that runs keeps others away too.
+	r.do(upgrade + "--set spread.whenUnsatisfiable=ScheduleAnyway")
+	r.living()
+	r.do("kubectl -n ledger delete pods --all --wait=false")
+	r.placePods(3)
 }
 
-func (c *cluster) checkConfig(t *testing.T, concordat string, args []any) {
-	t.Helper()
-	c.writeFile(t, "config.json", c.mustRun(t, "", "kubectl", "-n", "ledger", "get", "configmap",
-		"ledger",
-		"-o", `jsonpath={.data.config\.json}`))
-	line := []string{concordat, "node", "--config=config.json", "--check"}
-	for _, a := range args {
-		if set := strings.ReplaceAll(a.(string),
-			"$(POD_NAME)", "ledger-0"); strings.HasPrefix(set, "--set=") {
-			line = append(line, set)
+func testValues(r *release) {
+	r.do("helm lint --strict --kube-version=1.34.0 node/deploy/chart '--set=service.certificate=-----BEGIN CERTIFICATE-----'")
+	const constitution = "  // indented\nexport function apply() {}\n\n"
+	r.writeFile(r.t, "odd.js", constitution)
+	r.do(strings.TrimSpace(r.manual("Found a service")[0]) +
+		" --set image.tag=20261226 --set-file founding.constitution=odd.js")
+	r.living()
+	before := r.get("statefulset/ledger", "{.status.updateRevision}")
+	notes := r.do(upgrade + "--set storage.size=50Gi --set config.ledger_signatures.majority=true")
+	if r.living(); r.get("statefulset/ledger", "{.status.updateRevision}") == before {
+		r.t.Error("a change of config makes no revision")
+	}
+	for _, want := range []string{"No pod was restarted", "patch pvc data-ledger-2", `"50Gi"`} {
+		if !strings.Contains(notes, want) {
+			r.t.Errorf("the notes lack %q: %s", want, notes)
 		}
 	}
-	if out := c.mustRun(t, "", line...); len(line) != 7 || !strings.Contains(out, "is valid") {
-		t.Errorf("%q: %s", line, out)
+	if image := r.get("statefulset/ledger", "{..containers[0].image}"); !strings.HasSuffix(image,
+		":20261226") {
+		r.t.Errorf("the image is %s", image)
+	}
+	if got := r.projectFiles(r.placePods(3)[0])["constitution.js"]; got != constitution {
+		r.t.Errorf("the constitution is %q", got)
+	}
+	r.refuse(upgrade+"--set replicaCount=5", "'replicaCount' not allowed")
+	r.refuse(upgrade+"--set storage.storageClass=fast", "'storageClass' not allowed")
+	r.do(`helm install n node/deploy/chart --namespace ledger --set external.domain=example.com \
+		--set-file service.certificate=alice_cert.pem`)
+	if got := r.get("service/n-2", "{.spec.publishNotReadyAddresses} {.spec.selector.*}"); got !=
+		"true n-2" {
+		r.t.Errorf("the Service of a pod: %s", got)
+	}
+	if args := r.get("statefulset/n", "{..args}"); !strings.Contains(args,
+		"dNSName:$(POD_NAME).example.com") {
+		r.t.Errorf("no external name: %s", args)
 	}
 }
 
-// checkOperator checks that the files which the configuration names have the operator's certificate
-// and key.
-func (c *cluster) checkOperator(t *testing.T) {
-	t.Helper()
-	get := func(kind, name, path string) string {
-		return c.mustRun(t, "", "kubectl", "-n", "ledger", "get", kind, name, "-o",
-			"jsonpath="+path)
-	}
-	var config struct{ Operator map[string]string }
-	var secret struct {
-		Name  string
-		Items []struct{ Key, Path string }
-	}
-	if err := errors.Join(
-		json.Unmarshal([]byte(get("configmap", "ledger", `{.data.config\.json}`)), &config),
-		json.Unmarshal([]byte(get("statefulset", "ledger", "{..sources[*].secret}")), &secret),
-	); err != nil {
-		t.Fatal(err)
-	}
-	mounted := map[string]string{}
-	for _, item := range secret.Items {
-		mounted["/etc/concordat/"+item.Path] = get("secret", secret.Name,
-			"{.data."+strings.ReplaceAll(item.Key, ".", `\.`)+"}")
-	}
-	for key, file := range map[string]string{
-		"certificate_file": "operator_cert.pem", "private_key_file": "operator_privk.pem",
+// testPlatforms checks that a confidential node finds its files inside its folder, and that an
+// enclave is stopped by the PID file that it writes.
+func testPlatforms(r *release) {
+	r.do(r.manual("Found a service")[0])
+	for _, platform := range []struct{ values, folder, command, preStop, pidFile string }{
+		{"values-snp.yaml", "/data", `["/usr/bin/concordat-node"]`, "", ""},
+		{"values-sgx.yaml", "/data/node", "", `["/usr/bin/concordat","enclave","stop","/data/node/node.pid"]`, "node.pid"},
 	} {
-		if mounted[config.Operator[key]] != c.mustRun(t, "", "base64", "-w0", file) {
-			t.Errorf("operator.%s, %q, is not %s", key, config.Operator[key], file)
+		r.do(upgrade + "--values node/deploy/chart/" + platform.values)
+		for path, want := range map[string]string{
+			`volumeMounts[?(@.name=="data")].mountPath`:   platform.folder,
+			`volumeMounts[?(@.name=="config")].mountPath`: platform.folder + "/config",
+			"args[1]": "--config=config/config.json", "command": platform.command,
+			"lifecycle.preStop.exec.command": platform.preStop,
+			"livenessProbe":                  "", "startupProbe": "",
+		} {
+			if got := r.get("statefulset/ledger", "{.spec.template.spec.containers[0]."+path+
+				"}"); got != want {
+				r.t.Errorf("%s is %q, want %q", path, got, want)
+			}
+		}
+		config := r.get("statefulset/ledger",
+			"{.spec.template.metadata.annotations.concordat/config}")
+		if strings.Contains(config, `"/`) ||
+			!strings.Contains(config, `"config/service_cert.pem"`) ||
+			!strings.Contains(config, `"pid_file": "`+platform.pidFile+`"`) {
+			r.t.Errorf("want relative paths and the PID file %q: %s", platform.pidFile, config)
+		}
+		// Only a pod that the namespace's standard admits is made.
+		r.do("kubectl -n ledger delete pod ledger-0 --force --ignore-not-found")
+		r.await("a pod for "+platform.values, func() bool {
+			return slices.ContainsFunc(r.pods(), func(p pod) bool {
+				return p.Metadata.Annotations["concordat/config"] == config
+			})
+		})
+	}
+}
+
+// testReleasedChart upgrades from the first release that had a chart, while a pod is not ready.
+func testReleasedChart(r *release) {
+	r.do("git -C " + absolute(r.t, "../..") + " archive --prefix=released/ " + revision.Second +
+		`:node/deploy/"chart" | tar -x`)
+	present := r.chart
+	r.chart = "./released"
+	r.install()
+	r.chart = present
+	r.setReady("ledger-0", "False")
+	r.awaitHealthy(2)
+	files := r.projectFiles(r.pods()[0])
+	r.keepsPods(upgrade, "kubectl -n released patch statefulset ledger")
+	patch, line, _ := strings.Cut(r.manual("From chart 0.1")[0], "\n")
+	first := r.manual("Found a service")[0] // it has no certificate
+	r.keepsPods(patch+"\n"+first[strings.Index(first, "helm "):]+line, "")
+	if r.get("configmap/ledger-certificate", "{.binaryData.*}") !=
+		r.do("base64 -w0 alice_cert.pem") {
+		r.t.Error("the certificate was not taken over")
+	}
+	r.awaitPolicy()
+	r.keepsPods("helm rollback ledger 2 --namespace ledger", quorumAway)
+	r.keepsPods("helm rollback ledger 1 --namespace ledger", quorumAway)
+	r.keepsPods(`helm get values ledger --namespace ledger --revision 2 -o yaml > values.yaml
+		helm upgrade ledger node/deploy/chart --namespace ledger -f released/values.yaml -f values.yaml`, "")
+	if !maps.Equal(files, r.projectFiles(r.pods()[0])) {
+		r.t.Error("the files of a pod with the old image have changed")
+	}
+	r.runPods(3)
+	r.evictAll()
+	for _, p := range r.pods() {
+		if files := r.projectFiles(p); !strings.Contains(files["config.json"], `"Auto"`) ||
+			files["service_cert.pem"] == "" {
+			r.t.Errorf("%s has %v", p.Metadata.Name, files)
 		}
 	}
 }

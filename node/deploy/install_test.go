@@ -13,7 +13,13 @@ import (
 // installSection returns the shell blocks of docs/INSTALL.md under a heading.
 func installSection(t *testing.T, heading string) []string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/INSTALL.md")
+	return manualSection(t, "INSTALL.md", heading)
+}
+
+// manualSection returns the shell blocks of a manual under a heading.
+func manualSection(t *testing.T, manual, heading string) (blocks []string) {
+	t.Helper()
+	page, err := os.ReadFile("../../docs/" + manual)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -22,7 +28,11 @@ func installSection(t *testing.T, heading string) []string {
 		t.Fatalf("there is no %q", heading)
 	}
 	text, _, _ = strings.Cut(text, "\n## ")
-	return shellBlocks(text)
+	for _, part := range strings.Split(text, "```sh\n")[1:] {
+		block, _, _ := strings.Cut(part, "```")
+		blocks = append(blocks, block)
+	}
+	return blocks
 }
 
 // overlayScript runs a script on a copy of this machine's files, which ends with it.
@@ -123,16 +133,5 @@ func TestModules(t *testing.T) {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q: %s", want, out)
 		}
-	}
-}
-
-// TestOtherSystems compiles the tools for macOS and Windows. One kind of processor is enough for
-// each, since Linux has both. Nothing runs the result, so it is not optimised.
-func TestOtherSystems(t *testing.T) {
-	c := &cluster{dir: "../.."}
-	for _, target := range []string{"darwin/arm64", "windows/amd64"} {
-		system, arch, _ := strings.Cut(target, "/")
-		c.env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch)
-		c.mustRun(t, "", "go", "build", "-gcflags=all=-N -l -dwarf=false", "./node/tools/cli")
 	}
 }

@@ -15,24 +15,32 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
 	"concordat/tests/fixture"
 )
 
-// cluster is a real API server of Kubernetes, on loopback, with no machine behind it. It accepts or
-// refuses what is installed, and runs nothing.
+// cluster is a folder and an environment for programs. That of startCluster has Kubernetes' real
+// API server, controllers and scheduler, on loopback, with no machine behind them.
 type cluster struct {
-	dir string // has the file kubeconfig
-	env []string
+	dir        string
+	env        []string
+	url, token string // of the API server
+	client     *http.Client
 }
 
 func startCluster(t *testing.T) *cluster {
 	t.Helper()
-	requirePrograms(t, "helm", "kubectl", "kube-apiserver", "etcd")
+	requirePrograms(t, "helm", "kubectl", "kube-apiserver", "kube-controller-manager",
+		"kube-scheduler", "etcd")
 	c := &cluster{dir: t.TempDir()}
-	c.env = append(os.Environ(), "KUBECONFIG="+filepath.Join(c.dir, "kubeconfig"), "HOME="+c.dir)
+	// No other variable is passed on: some would lead Helm to another cluster.
+	c.env = []string{
+		"PATH=" + os.Getenv("PATH"), "KUBECONFIG=" + filepath.Join(c.dir, "kubeconfig"),
+		"HOME=" + c.dir,
+	}
 	store, peer, port := freeAddress(t), freeAddress(t), freeAddress(t)
 	c.startDaemon(t, "etcd", "--data-dir=etcd", "--listen-client-urls=http://"+store,
 		"--advertise-client-urls=http://"+store, "--listen-peer-urls=http://"+peer,
@@ -58,8 +66,20 @@ func startCluster(t *testing.T) *cluster {
 		"--service-account-key-file=accounts.pem",
 		"--service-account-signing-key-file=accounts.pem",
 		"--authorization-mode=RBAC", "--token-auth-file=tokens.csv",
-		"--disable-admission-plugins=ServiceAccount")
-	awaitReady(t, server, "https://"+port+"/readyz", token)
+		"--disable-admission-plugins=ServiceAccount,TaintNodesByCondition")
+	c.url, c.token = "https://"+port, token
+	c.client = &http.Client{Transport: &http.Transport{
+		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, // a certificate that it just made
+	}}
+	awaitReady(t, server, c.url+"/readyz", token)
+	common := []string{
+		"--kubeconfig=kubeconfig", "--secure-port=0", "--leader-elect=false",
+		"--kube-api-qps=500", "--kube-api-burst=500",
+	}
+	c.startDaemon(t, "kube-scheduler", common...)
+	c.startDaemon(t, "kube-controller-manager",
+		append(common, "--controllers=statefulset,disruption,persistentvolume-binder",
+			"--flex-volume-plugin-dir=plugins")...)
 	return c
 }
 
@@ -95,13 +115,14 @@ func (c *cluster) writeFile(t *testing.T, name, text string) {
 // program, and has its error as cause.
 func (c *cluster) startDaemon(t *testing.T, name string, args ...string) context.Context {
 	t.Helper()
-	log, err := os.Create(filepath.Join(c.dir, name+".log"))
+	log, err := os.CreateTemp(c.dir, filepath.Base(name)+"-*.log")
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer log.Close() // the process has its own handle
 	cmd := exec.Command(name, args...)
 	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = c.dir, c.env, log, log
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // if the test is killed
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}

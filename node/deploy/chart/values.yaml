@@ -1,4 +1,4 @@
-# Nodes: 1, 3, 5 or 7. Until service.certificate is set, one pod runs, whatever this says.
+# Nodes: 1, 3, 5 or 7. A release refuses a lower number than it has: see docs/KUBERNETES.md.
 replicas: 3
 
 # command replaces the image's entry point: [/usr/bin/concordat-node] is a node without the tools.
@@ -9,8 +9,8 @@ image: {repository: concordat, tag: "", digest: "", pullPolicy: IfNotPresent, co
 platform: Virtual
 
 service:
-  # The service's certificate, in PEM. While it is empty, the first pod founds a service. From then on
-  # it must be set, and every pod joins.
+  # The certificate of the service or of its authority, in PEM. Until it is set, the first pod founds
+  # a service and the others wait. The cluster then keeps it, also if this is empty again.
   certificate: ""
 
 # What a new service begins with.
@@ -34,10 +34,18 @@ resources:
   requests: {cpu: "1", memory: 1Gi}
   limits: {memory: 4Gi}
 
-# No two nodes on one machine.
+# Two nodes never share a machine, and pods are spread over topologyKey, such as zones. For
+# development, ScheduleAnyway with the key kubernetes.io/hostname lets them share one.
 spread: {topologyKey: kubernetes.io/hostname, whenUnsatisfiable: DoNotSchedule}
 nodeSelector: {}
 tolerations: []
 podAnnotations: {}
 # Other nodes reach the port for nodes; everybody reaches the port for clients.
 networkPolicy: {enabled: true}
+
+# With a domain, each pod gets a Service of this type, and the name POD.DOMAIN in its certificate.
+external: {domain: "", type: LoadBalancer}
+
+# Has the API server refuse fewer pods and rolling updates, also from kubectl and helm rollback. It
+# needs Kubernetes 1.30, and the right to create a ValidatingAdmissionPolicy.
+admissionPolicy: {enabled: true}

@@ -1,10 +1,15 @@
+{{- /*
+With --reuse-values Helm takes the defaults of the chart that was installed. So the templates read a
+value that was added later with dig, and repeat its default.
+*/}}
+
 {{- define "name" -}}
 {{ .Release.Name | trunc 40 | trimSuffix "-" }}
 {{- end }}
 
 {{- define "labels" -}}
 app.kubernetes.io/name: concordat
-app.kubernetes.io/instance: {{ .Release.Name }}
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
 {{- /* The host of clients and of nodes that join: any pod that is ready. */}}
@@ -17,9 +22,12 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ include "name" . }}-nodes.{{ .Release.Namespace }}.svc
 {{- end }}
 
+{{- /* Helm stores a tag of digits as a float, which would be printed with an exponent. */}}
 {{- define "image" -}}
-{{- with .Values.image -}}
-{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ .tag | default $.Chart.AppVersion }}{{ end }}
+{{- with .Values.image }}
+{{- $tag := .tag | default $.Chart.AppVersion }}
+{{- if and (kindIs "float64" $tag) (eq (floor $tag) $tag) }}{{ $tag = int64 $tag }}{{ end -}}
+{{ .repository }}{{ if .digest }}@{{ .digest }}{{ else }}:{{ $tag }}{{ end }}
 {{- end }}
 {{- end }}
 
@@ -28,35 +36,58 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 /data{{ if eq .Values.platform "SGX" }}/node{{ end }}
 {{- end }}
 
-{{- /* The ConfigMap's files, as the node names them. Only a virtual node reads outside its folder. */}}
+{{- /* The chart's files, as the node names them. Only a virtual node reads outside its folder. */}}
 {{- define "files" -}}
 {{ if eq .Values.platform "Virtual" }}/etc/concordat{{ else }}config{{ end }}
 {{- end }}
 
-{{- /* The configuration file. What differs from pod to pod is in the command line. */}}
+{{- /* The certificate that pods trust: the value, else the one that this chart or chart 0.1 stored. */}}
+{{- define "certificate" -}}
+{{- $kept := lookup "v1" "ConfigMap" .Release.Namespace (print (include "name" .) "-certificate") }}
+{{- $old := lookup "v1" "ConfigMap" .Release.Namespace (include "name" .) }}
+{{- coalesce .Values.service.certificate (dig "binaryData" "service_cert.pem" "" $kept | b64dec) (dig "data" "service_cert.pem" "" $old) | default "" }}
+{{- end }}
+
+{{- /* The names in a node's certificate. */}}
+{{- define "names" -}}
+{{- $names := list (print "dNSName:$(POD_NAME)." (include "pods" .)) (print "dNSName:" (include "host" .)) "dNSName:localhost" "iPAddress:127.0.0.1" }}
+{{- with dig "external" "domain" "" .Values.AsMap }}
+{{- $names = append $names (print "dNSName:$(POD_NAME)." .) }}
+{{- end }}
+{{- toJson $names }}
+{{- end }}
+
+{{- /* The configuration of all pods, for every boot. What differs is in the command line. */}}
 {{- define "config" -}}
 {{- $files := include "files" . -}}
 network:
   node_to_node_interface: {bind_address: "0.0.0.0:{{ .Values.ports.node }}"}
   rpc_interfaces:
-    main: {bind_address: "0.0.0.0:{{ .Values.ports.rpc }}"}
-attestation: {platform: {{ .Values.platform }}}
+    main:
+      bind_address: "0.0.0.0:{{ .Values.ports.rpc }}"
+      enabled_operator_features: [LedgerChunkRead, SnapshotRead]
+attestation:
+  platform: {{ .Values.platform }}
+  {{- if eq .Values.platform "Virtual" }}
+  virtual_sealing_key_file: sealing.key
+  {{- end }}
 node_certificate: {initial_validity_days: {{ .Values.founding.certificateDays }}}
-# Only an enclave needs a PID file: it stops when that is removed.
-output_files: {pid_file: "{{ if eq .Values.platform "SGX" }}node.pid{{ end }}", node_certificate_file: ""}
+output_files:
+  # Only an enclave needs a PID file: it stops when that is removed.
+  pid_file: "{{ if eq .Values.platform "SGX" }}node.pid{{ end }}"
+  node_certificate_file: ""
+  {{- if ne .Values.platform "TDX" }}
+  sealed_ledger_secret_location: sealed
+  {{- end }}
 {{- if .Values.operator.secret }}
 operator:
   certificate_file: {{ $files }}/operator/cert.pem
   private_key_file: {{ $files }}/operator/privk.pem
 {{- end }}
 command:
-{{- if .Values.service.certificate }}
-  type: Join
+  type: Auto
   service_certificate_file: {{ $files }}/service_cert.pem
-  join: {target_rpc_address: "{{ include "host" . }}:{{ .Values.ports.rpc }}"}
-{{- else }}
-  type: Start
-  service_certificate_file: service_cert.pem
+{{- if and .Values.founding.constitution .Values.founding.members }}
   start:
     constitution_files: [{{ $files }}/constitution.js]
     initial_service_certificate_validity_days: {{ .Values.founding.certificateDays }}

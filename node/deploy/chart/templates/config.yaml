@@ -1,21 +1,48 @@
 {{- if not (or .Values.service.certificate (and .Values.founding.constitution .Values.founding.members)) }}
 {{- fail "a new service needs founding.constitution and founding.members; for one that exists, set service.certificate" }}
 {{- end }}
+# Files are binaryData: that keeps each byte, and keeps them out of the pods' environment.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "name" . }}
+  name: {{ include "name" . }}-founding
   labels: {{- include "labels" . | nindent 4 }}
 data:
-  config.json: |- {{- mergeOverwrite (include "config" . | fromYaml) .Values.config | toPrettyJson | nindent 4 }}
-{{- if .Values.service.certificate }}
-  service_cert.pem: | {{- .Values.service.certificate | nindent 4 }}
-{{- else }}
-  constitution.js: | {{- .Values.founding.constitution | nindent 4 }}
+  # Only the pod that is its own target founds a service.
+  JOIN_TARGET: {{ include "name" . }}-0.{{ include "pods" . }}:{{ .Values.ports.rpc }}
+binaryData:
+  constitution.js: {{ .Values.founding.constitution | b64enc | quote }}
 {{- range $name, $member := .Values.founding.members }}
-  {{ $name }}_cert.pem: | {{- $member.certificate | nindent 4 }}
-{{- if $member.encryptionKey }}
-  {{ $name }}_enc_pubk.pem: | {{- $member.encryptionKey | nindent 4 }}
+  {{ $name }}_cert.pem: {{ $member.certificate | b64enc | quote }}
+{{- with $member.encryptionKey }}
+  {{ $name }}_enc_pubk.pem: {{ b64enc . | quote }}
 {{- end }}
+{{- end }}
+{{- with include "certificate" . }}
+---
+# While this exists no pod founds a service. It stays like the volumes: through a rollback, an
+# upgrade without the value, and helm uninstall.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "name" $ }}-certificate
+  labels: {{- include "labels" $ | nindent 4 }}
+  annotations: {helm.sh/resource-policy: keep}
+data:
+  JOIN_TARGET: {{ include "host" $ }}:{{ $.Values.ports.rpc }}
+binaryData:
+  service_cert.pem: {{ b64enc . | quote }}
+{{- end }}
+{{- with lookup "v1" "ConfigMap" .Release.Namespace (include "name" .) }}
+{{- if eq (dig "metadata" "labels" "app.kubernetes.io/name" "" .) "concordat" }}
+---
+# Pods of chart 0.1 read this until they are restarted. No rollback may have them found a service.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ include "name" $ | quote }}
+  labels: {{- include "labels" $ | nindent 4 }}
+immutable: true
+data: {{ toJson .data }}
 {{- end }}
 {{- end }}

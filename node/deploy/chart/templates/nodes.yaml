@@ -1,22 +1,28 @@
+{{- $old := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "name" .) }}
+{{- include "checkUpgrade" (list . $old) }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ include "name" . }}
+  name: {{ include "name" . | quote }}
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   serviceName: {{ include "name" . }}-nodes
-  replicas: {{ if .Values.service.certificate }}{{ .Values.replicas }}{{ else }}1{{ end }}
+  replicas: {{ .Values.replicas }}
   # One after another, a pod would wait for one that needs it for a majority.
   podManagementPolicy: Parallel
-  minReadySeconds: 30
+  # A rolling update deletes pods whatever the disruption budget says. Evictions restart them here.
+  updateStrategy: {type: OnDelete}
   selector:
     matchLabels: {{- include "labels" . | nindent 6 }}
   template:
     metadata:
       labels: {{- include "labels" . | nindent 8 }}
-      {{- with .Values.podAnnotations }}
-      annotations: {{- toYaml . | nindent 8 }}
-      {{- end }}
+      annotations:
+        {{- with .Values.podAnnotations }}
+        {{- toYaml . | nindent 8 }}
+        {{- end }}
+        # The configuration is part of the pod, so that it changes together with the image.
+        concordat/config: |- {{- mergeOverwrite (include "config" . | fromYaml) .Values.config | toPrettyJson | nindent 10 }}
     spec:
       automountServiceAccountToken: false
       # The variables of a Service called concordat would look like keys of the configuration.
@@ -35,9 +41,18 @@ spec:
       {{- with .Values.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
       {{- end }}
+      {{- if ne (print .Values.spread.topologyKey " " .Values.spread.whenUnsatisfiable) "kubernetes.io/hostname ScheduleAnyway" }}
+      # Spreading alone puts two pods on a machine when there are too few.
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {{- include "labels" . | nindent 18 }}
+      {{- end }}
       topologySpreadConstraints:
         - maxSkew: 1
-          topologyKey: {{ .Values.spread.topologyKey }}
+          topologyKey: {{ .Values.spread.topologyKey | quote }}
           whenUnsatisfiable: {{ .Values.spread.whenUnsatisfiable }}
           labelSelector:
             matchLabels: {{- include "labels" . | nindent 14 }}
@@ -53,10 +68,15 @@ spec:
             - --config={{ include "files" . }}/config.json
             - --set=network.rpc_interfaces.main.published_address=$(POD_NAME).{{ include "pods" . }}:{{ .Values.ports.rpc }}
             - --set=network.node_to_node_interface.published_address=$(POD_NAME).{{ include "pods" . }}:{{ .Values.ports.node }}
-            - --set=node_certificate.subject_alt_names=["dNSName:$(POD_NAME).{{ include "pods" . }}","dNSName:{{ include "host" . }}","dNSName:localhost","iPAddress:127.0.0.1"]
+            - --set=node_certificate.subject_alt_names={{ include "names" . }}
+            - --set=command.join.target_rpc_address=$(JOIN_TARGET)
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+          # Both set JOIN_TARGET, and the later one wins.
+          envFrom:
+            - configMapRef: {name: {{ include "name" . }}-founding}
+            - configMapRef: {name: {{ include "name" . }}-certificate, optional: true}
           workingDir: /data
           {{- if eq .Values.platform "SGX" }}
           # No signal reaches an enclave. The node hands over and stops when its PID file is gone.
@@ -67,8 +87,8 @@ spec:
           ports:
             - {name: rpc, containerPort: {{ .Values.ports.rpc }}}
             - {name: node, containerPort: {{ .Values.ports.node }}}
-          # Members must reach a service before it is open. There is no liveness probe: a node that
-          # cannot go on ends by itself, and each restart is a new node.
+          # Members must reach a service before it is open. There is no liveness or startup probe: a
+          # node may wait for others for any time, and one that cannot go on ends by itself.
           readinessProbe:
             httpGet: {scheme: HTTPS, path: /node/ready/gov, port: rpc}
             periodSeconds: 2
@@ -88,7 +108,12 @@ spec:
         - name: config
           projected:
             sources:
-              - configMap: {name: {{ include "name" . }}}
+              - downwardAPI:
+                  items:
+                    - path: config.json
+                      fieldRef: {fieldPath: "metadata.annotations['concordat/config']"}
+              - configMap: {name: {{ include "name" . }}-founding}
+              - configMap: {name: {{ include "name" . }}-certificate, optional: true}
               {{- with .Values.operator.secret }}
               - secret:
                   name: {{ . | quote }}
@@ -103,17 +128,20 @@ spec:
       spec:
         accessModes: [ReadWriteOncePod]
         {{- with .Values.storage.className }}
-        storageClassName: {{ . }}
+        storageClassName: {{ . | quote }}
         {{- end }}
-        resources: {requests: {storage: {{ .Values.storage.size }}}}
+        {{- /* Kubernetes allows no change here. The notes say how claims grow. */}}
+        {{- $size := .Values.storage.size }}
+        {{- with $old }}{{ $size = (first .spec.volumeClaimTemplates).spec.resources.requests.storage }}{{ end }}
+        resources: {requests: {storage: {{ $size | quote }}}}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "name" . }}
+  name: {{ include "name" . | quote }}
   labels: {{- include "labels" . | nindent 4 }}
 spec:
-  maxUnavailable: 1
+  maxUnavailable: {{ if eq (int .Values.replicas) 1 }}0{{ else }}1{{ end }}
   selector:
     matchLabels: {{- include "labels" . | nindent 6 }}
 {{- if .Values.networkPolicy.enabled }}
@@ -121,7 +149,7 @@ spec:
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ include "name" . }}
+  name: {{ include "name" . | quote }}
   labels: {{- include "labels" . | nindent 4 }}
 spec:
   podSelector:
