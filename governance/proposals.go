@@ -234,6 +234,9 @@ func (e *Engine) callApply(ctx context.Context, tx *kv.Tx, p *Proposal, text str
 	if s, ok := asScriptError(err); ok {
 		return constitutionError("Failed to apply(): "+failureReason(s), s.Trace)
 	}
+	if err == nil {
+		tables.RemoveEndedSeats(tx)
+	}
 	return err
 }
 

@@ -138,6 +138,9 @@ func (n *recordedNode) TransitionServiceToOpen(previous, next []byte) error {
 	if !governance.SameCert(string(previous), before) {
 		return n.failMissing("another service is recovered than the one recorded")
 	}
+	if err := governance.CheckSeatQuorum(n.tx); err != nil {
+		return n.failMissing("%v", err)
+	}
 	return n.putService(service, tables.ServiceWaiting)
 }
 

@@ -221,7 +221,7 @@ func (c *joinClient) handleOK(ctx context.Context, body []byte) (*Response, erro
 		return &Response{c.target, body}, nil
 	case statusPending:
 		c.logOnce(
-			"the service knows this node; its members must trust it (transition_node_to_trusted)")
+			"the service knows this node; it waits for a free seat, if members set a rule for that, or else for their vote (transition_node_to_trusted); see GET /node/network/lag")
 		if c.OnPending != nil {
 			c.OnPending(c.target)
 		}

@@ -65,7 +65,7 @@ var (
 		"replacements?": object(schemaMembers{
 			"used": count, "left": count, "newest?": object(schemaMembers{
 				"again?": count, "node_id": hash, "replaces": hash, "rule": count,
-				"silent_seconds": count, "used": count,
+				"silent_seconds": count, "used": count, "cause?": oneOf("stopped", "vacant"),
 			}),
 		}), "certificate_renewal?": object(schemaMembers{
 			"days_left": count, "node_days": count, "service_days": count,
@@ -187,6 +187,7 @@ var docsByRoute = map[string]frontend.Doc{
 	"GET /network/nodes/self":         responseDoc(nodeSchema),
 	"GET /network/nodes/primary":      responseDoc(nodeSchema),
 	"GET /network/removable_nodes":    responseDoc(nodesSchema),
+	"GET /network/vacant_seats":       responseDoc(vacantSeatsSchema),
 	"DELETE /network/nodes/{node_id}": responseDoc(flag),
 	"GET /network/lag":                responseDoc(lagSchema),
 

@@ -28,6 +28,8 @@ func (h *handlers) networkEndpoints() []frontend.Endpoint {
 			frontend.ReadOnly, h.getPrimaryNode),
 		getEndpoint("/network/removable_nodes", frontend.ForwardSometimes,
 			frontend.ReadOnly, h.getRemovable),
+		getEndpoint("/network/vacant_seats", frontend.ForwardSometimes,
+			frontend.ReadOnly, h.getVacantSeats),
 		{Verb: http.MethodDelete, Path: "/network/nodes/{node_id}", Handler: h.deleteNode, Doc: &frontend.Doc{}},
 	}
 }
