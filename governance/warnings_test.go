@@ -125,6 +125,9 @@ func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 		"unattended recovery": {actionJSON("set_service_configuration",
 			object{"unattended_recovery": true}), "UnattendedRecovery", ""},
 		"replacement": {actionJSON("set_node_replacement", object{}), "NodesWithoutVote", ""},
+		"followers": {
+			actionJSON("set_recovery_approval", nil), "FollowersRecover", "on nodes that seal",
+		},
 		"virtual code": {actionJSON("add_virtual_host_data", object{"host_data": "ab"}),
 			"WeakPlatform", "virtual"},
 		"vulnerable processors": {actionJSON("set_intel_tcb_status",

@@ -15,6 +15,9 @@ func (n *Node) registerHooks() {
 	n.certificates.registerHooks(n.state)
 	n.state.OnCommit(tables.ServiceInfoTable, n.onServiceCommitted)
 	n.state.OnApply(tables.EncryptedSecretsTable, n.rekeys.Applied)
+	n.state.OnApply(tables.EncryptedSecretsTable, func(ledger.TxID, ledger.MapWrites) {
+		n.secretSealer.Wake()
+	})
 	n.recovery.RegisterHooks(n.state)
 	n.state.OnCommit(tables.HistoricalSecretTable, func(ledger.TxID, ledger.MapWrites) {
 		n.secretSealer.Wake()

@@ -185,7 +185,7 @@ func (n *Node) initComponents() (err error) {
 	n.rekeyer = cluster.NewRekeyer(n.gov.RenewSecret, n.opts.Log)
 	if dir := n.opts.resolvePath(n.opts.Config.Output.Sealed); dir != "" {
 		n.secretSealer = recovery.NewSecretSealer(&recovery.Vault{Dir: dir, Sealer: n.opts.Sealer},
-			n.recovery.NewestSecret, n.opts.Log)
+			n.recovery.NewestSecret, n.recovery.LatestSecret, n.opts.Log)
 	}
 	n.signer = &rootSigner{random: n.opts.Random, now: n.opts.Now, node: n.id.node, nodeID: n.ID()}
 	n.certificates = &certManager{
@@ -221,6 +221,9 @@ func (n *Node) setServiceIdentity(s *serviceIdentity, cert *x509.Certificate) {
 	n.serviceCert.Store(cert)
 	n.gov.ServiceKey, n.signer.service = s.key, s.key
 	n.signer.cose.Issuer, n.signer.cose.Subject = s.cose.Issuer, s.cose.Subject
+	if n.secretSealer != nil {
+		n.goBackground(n.secretSealer.RunEarly)
+	}
 }
 
 // startReplica starts consensus after an origin, and lets the frontends use it. The writer is for a
@@ -244,6 +247,7 @@ func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 	if n.appOpen.Load() {
 		replica.EndRecovery() // the hook ran while there was no replica
 	}
+	n.secretSealer.Wake() // a service that this node made has its first secret now
 	n.goBackground(n.disks.Run)
 	n.goBackground(n.cluster.Run)
 	n.goBackground(func(ctx context.Context) {
@@ -254,6 +258,7 @@ func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 		n.rekeyer.Run(ctx, endpoints.KeyLedger{Replica: replica})
 	})
 	if n.recovery.InProgress() {
+		n.goBackground(n.recovery.OpenByApprovals)
 		n.goBackground(n.recoverPrivate)
 		return nil
 	}
@@ -277,7 +282,7 @@ func (n *Node) startFullStateJobs() {
 func (n *Node) startServers() error {
 	n.cluster.Listen(n.peer, cluster.Backends{
 		Frontend: n.endpoints, Disks: n.disks, TokenKeys: n.endpoints.TokenKeys,
-		Origin: n.recovery.ServeOrigin,
+		Origin: n.recovery.ServePeer,
 	})
 	n.goBackground(n.cluster.WatchCertificates)
 	n.rpc.Serve(n.server, n.reportFatal)

@@ -93,6 +93,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 			return n.appOpen.Load() && n.currentReplica() != nil && !n.recovery.InProgress()
 		},
 		Unsealing: func() bool { return n.stage.Load() == operator.ReadingPrivateLedger },
+		Approvals: n.recovery.ApprovalStatus,
 		Endpoints: o.AppEndpoints, App: o.App,
 		COSE: func() (string, string) {
 			return n.signer.cose.Issuer, n.signer.cose.Subject

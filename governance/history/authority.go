@@ -15,7 +15,7 @@ var voteOnlyTables = []string{
 	tables.ModulesTable, tables.ModulesBytecode, tables.ModulesEngine, tables.EndpointsTable,
 	tables.JSRuntimeOptions, tables.CACertBundlesTable,
 	tables.JWTIssuersTable, tables.CertificateRenewal, tables.ModelsTable, tables.RootRecording,
-	tables.NodesReplacement,
+	tables.NodesReplacement, tables.RecoveryApproval, tables.AuthorityRequestTable,
 }
 
 // voteOrRecoveryTables are the tables that the entry that recovers a service may write too.
@@ -234,7 +234,8 @@ func (x *entryCheck) checkServiceChanges() {
 	}
 	before, now := x.serviceInfo(x.rowBefore), x.serviceInfo(x.rowAfter)
 	finished := before.Status == tables.ServiceWaiting && now.Status == tables.ServiceOpen
-	if before.Status != now.Status && !finished && !x.isUnattendedRecovery() {
+	if before.Status != now.Status && !finished && !x.isUnattendedRecovery() &&
+		x.event.Kind != ApprovedOpening {
 		x.addDiscrepancy("the service becomes %s, but no proposal is accepted", now.Status)
 	}
 	if before.Cert != now.Cert {

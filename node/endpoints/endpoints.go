@@ -73,6 +73,8 @@ type Config struct {
 	// reports whether the ledger secrets are open already, so that no more recovery shares are
 	// needed.
 	GovernanceOpen, AppOpen, Unsealing func() bool
+	// Approvals says whether followers may approve a recovered service.
+	Approvals gov.ApprovalStatus
 
 	// Endpoints are native endpoints beside those of the JavaScript application. App makes the
 	// application that is compiled in; nil for none.
@@ -271,6 +273,7 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 		return seen
 	})
 	members.SetSignedRoots(cfg.Historical.SignedRoot)
+	members.SetApprovalStatus(c.Approvals)
 	members.SetStoredLedger(cfg.Historical)
 	members.SetRefreshStatus(s.TokenKeys.Status)
 	return []frontend.Actor{

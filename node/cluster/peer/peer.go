@@ -53,7 +53,8 @@ const (
 	KindCosign    Kind = 7
 	KindMLDSASeed Kind = 8 // response: the seed of the service's ML-DSA key, nothing without one
 	// request: the id of a recovered service's key; response, if this node knows that code like its
-	// own made it: 1 if that was on the members' terms, else 0
+	// own made it: 1 if that was on the members' terms, else 0. After "approvals of " the same id
+	// asks for the JSON of GET /gov/recovery/approvals.
 	KindOrigin       Kind = 9
 	KindFreeSpace    Kind = 10 // response: the free space of the node's disks, as JSON
 	KindLedgerReport Kind = 11 // response: the JSON of what this node has of the ledger's files
