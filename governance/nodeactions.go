@@ -217,7 +217,7 @@ func (a *nodeActions) reopenService(service tables.ServiceInfo, previous []byte)
 			kind = tables.RecoveryTypeLocalUnsealing
 		}
 	}
-	return AwaitRecovery(a.tx, service, kind)
+	return AwaitEndorsedRecovery(a.tx, service, kind)
 }
 
 // AwaitRecovery makes a recovering service wait for the secrets of its private ledger, which come

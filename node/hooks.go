@@ -49,6 +49,7 @@ func (n *Node) onSnapshotLoaded() {
 		n.rekeys.Applied(ledger.TxID{Seqno: at}, w)
 		n.secrets.MarkFinal()
 	}
+	n.certificates.loadAuthority(tx)
 	if w, _, ok := row(tables.NodesEndorsedCerts, n.ID()); ok {
 		n.certificates.onApply(head, w)
 		n.certificates.onCommit(head, w)

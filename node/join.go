@@ -116,6 +116,13 @@ const maxFetchAttempts = 1 << 20
 
 // runJoin does everything from the request to the node's part in consensus.
 func (j *joinStarter) runJoin(ctx context.Context) error {
+	if given := j.serviceCert.Load(); keys.IsAuthority(given) {
+		service, err := join.CertifiedService(ctx, j.joiner.JoinConfig, given)
+		if err != nil {
+			return err
+		}
+		j.serviceCert.Store(service)
+	}
 	j.recovery.PublishLineage(j.serviceCert.Load(), j.joiner.Dir, j.joiner.Archives)
 	response, err := j.joiner.Join(ctx)
 	if err != nil {

@@ -30,7 +30,7 @@ func (n *Node) wireEndpoints() (err error) {
 		SoftLimit: n.historyCacheSize(), Now: o.Now,
 		Identities: history.NewIdentities(history.IdentitiesConfig{
 			State: n.cluster.Begin, Service: n.id.serviceIssuer, Read: reader.Public,
-			Rand: o.Random,
+			Rand: o.Random, Certified: n.certificates.certified.Load,
 		}),
 	})
 	files := &snapshots.Files{Dir: o.resolvePath(o.Config.Snapshots.Directory)}

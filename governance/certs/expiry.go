@@ -27,6 +27,7 @@ const (
 	Node       Kind = "node"
 	SelfSigned Kind = "node_self_signed" // if an interface serves it
 	CABundle   Kind = "ca_cert_bundle"   // used to fetch keys of token issuers
+	Authority  Kind = "authority"        // certifies the keys of services
 )
 
 // State is the state of a certificate at some time. The zero value needs no action.
@@ -42,7 +43,7 @@ const (
 // Certificate is one certificate with its purpose.
 type Certificate struct {
 	Kind Kind
-	Name string // id of the node, or name of the bundle; "" for the service
+	Name string // id of the node, or name of the bundle; "" for the others
 	// Renewable: members can renew the certificate. It is false only for the self-signed
 	// certificate of a node that they do not trust yet.
 	Renewable bool

@@ -20,13 +20,13 @@ const (
 // Tables are the tables that ListWatched reads.
 var Tables = []string{
 	tables.ServiceInfoTable, tables.NodesInfo, tables.NodesEndorsedCerts, tables.CACertBundlesTable,
-	tables.JWTIssuersTable, tables.CertificateRenewal,
+	tables.JWTIssuersTable, tables.CertificateRenewal, tables.AuthorityTable,
 }
 
-// ListWatched finds the certificates that a node watches in the tables: the service's and its own.
-// With all set it adds those of other nodes and of CA bundles in use. Only one node of a service
-// should set all, or every node gives the same warnings. Certificates that cannot be read are left
-// out, because the code that needs them reports them.
+// ListWatched finds the certificates that a node watches in the tables: the service's, its
+// authority's and its own. With all set it adds those of other nodes and of CA bundles in use. Only
+// one node of a service should set all, or every node gives the same warnings. Certificates that
+// cannot be read are left out, because the code that needs them reports them.
 func ListWatched(tx *kv.Tx, self string, all bool) (list []Certificate) {
 	nodes, service := renewalLeadTimes(tx)
 	if row, ok, err := tables.Service.Get(tx); err == nil && ok {
@@ -34,6 +34,13 @@ func ListWatched(tx *kv.Tx, self string, all bool) (list []Certificate) {
 			list = append(list, Certificate{
 				Kind: Service, Renewable: true, Window: keys.CertValidity(cert),
 				RenewalLeadTime: service,
+			})
+		}
+	}
+	if row, ok, err := tables.Authority.Get(tx); err == nil && ok {
+		if cert, err := keys.ParseCertPEM([]byte(row.Cert)); err == nil {
+			list = append(list, Certificate{
+				Kind: Authority, Renewable: true, Window: keys.CertValidity(cert),
 			})
 		}
 	}

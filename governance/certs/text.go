@@ -18,6 +18,8 @@ func describeCertificate(c Certificate) string {
 	switch c.Kind {
 	case Service:
 		return "the certificate of the service"
+	case Authority:
+		return "the certificate of the authority"
 	case Node:
 		return "the certificate of node " + c.Name
 	case SelfSigned:
@@ -71,6 +73,8 @@ func describeRemedy(c Certificate, state State) string {
 	case Service:
 		return "members should propose set_service_certificate_validity" + validFromHint(state) +
 			", and hand the new certificate, which GET /node/network shows, to everybody who has the old one"
+	case Authority:
+		return "members should propose set_certificate_authority, and hand the new ca_certificate, which GET /node/network shows, to everybody who has the old one"
 	case CABundle:
 		return "members should propose set_ca_cert_bundle with certificates that last"
 	case SelfSigned:

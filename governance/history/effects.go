@@ -67,6 +67,7 @@ var effectDescribers = []struct {
 	{tables.JWTKeysTable, namedRowDescriber("JWT key", false)},
 	{tables.JWTKeysCerts, namedRowDescriber("JWT key", false)},
 	{tables.PreviousServiceIdentityTable, func(x *entryCheck, _ *rowChange) { x.addEffect("the identity of the previous service is recorded") }},
+	{tables.AuthorityTable, (*entryCheck).describeCertAuthority},
 	{tables.EncryptedSecretsTable, (*entryCheck).describeSecrets},
 	{tables.RecoverySharesTable, (*entryCheck).describeShares},
 	{tables.SubmittedSharesTable, (*entryCheck).describeSubmittedShare},

@@ -186,6 +186,7 @@ func (x *entryCheck) buildEvent() {
 		x.checkRecovery()
 	}
 	x.checkAuthority()
+	x.checkCertAuthority()
 	if root != "" {
 		x.r.lastSignature = signaturePoint{x.id, root}
 	}

@@ -97,6 +97,7 @@ var All = []Table{
 	jsonTable[[]byte](ApprovalsTable, Native),
 	jsonCell[AuthorityCerts](AuthorityTable, Native),
 	rawCell(LostTreeTable),
+	jsonCell[string](EndorsedOpeningTable, Native),
 	rawTable(legacyInternalValues),
 }
 

@@ -45,6 +45,8 @@ type IdentitiesConfig struct {
 	// Read returns the public part of a committed entry, authenticated.
 	Read func(ledger.Seqno) (ledger.WriteSet, error)
 	Rand io.Reader
+	// Certified, if set, returns the authority's certificate for the present service, or nil.
+	Certified func() *x509.Certificate
 }
 
 // Resolver finds proofs for earlier services, and caches them. It is safe for concurrent use. It
@@ -162,6 +164,14 @@ func (r *Resolver) Certificates(id ledger.TxID, node string) ([]string, error) {
 		return nil, err
 	}
 	return []string{pem}, nil
+}
+
+// Certified implements Identities.
+func (r *Resolver) Certified() *x509.Certificate {
+	if r == nil || r.cfg.Certified == nil {
+		return nil
+	}
+	return r.cfg.Certified()
 }
 
 // findEndorser returns the service that endorsed a node.

@@ -1,10 +1,13 @@
 package history
 
 import (
+	"crypto/x509"
 	"errors"
 	"fmt"
 
 	"concordat/ledger"
+	"concordat/ledger/cose"
+	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 )
@@ -72,6 +75,8 @@ type Identities interface {
 	// Recovering reports whether a transaction is of an earlier service while the present one is
 	// not open yet.
 	Recovering(id ledger.TxID) bool
+	// Certified returns the authority's certificate for the present service, nil if there is none.
+	Certified() *x509.Certificate
 }
 
 // Evidence returns the commit evidence, which shows that the transaction committed.
@@ -84,7 +89,18 @@ func (t *Transaction) Receipt() (*receipt.Receipt, error) {
 	if err != nil {
 		return nil, err
 	}
-	return receipt.Build(t.Entry, t.Evidence(), t.Cover, certs)
+	r, err := receipt.Build(t.Entry, t.Evidence(), t.Cover, certs)
+	if service := t.certified(); err == nil && service != nil {
+		r.CAEndorsement = string(keys.CertPEM(service.Raw))
+	}
+	return r, err
+}
+
+func (t *Transaction) certified() *x509.Certificate {
+	if t.identities == nil {
+		return nil
+	}
+	return t.identities.Certified()
 }
 
 // Certificates returns the service endorsements of the JSON receipt, none if the present service
@@ -107,7 +123,11 @@ func (t *Transaction) Endorsements() ([][]byte, error) {
 
 // COSEReceipt returns the transaction's COSE receipt; a signature transaction has none.
 func (t *Transaction) COSEReceipt() ([]byte, error) {
-	return receipt.BuildCOSE(t.Entry, t.Evidence(), t.Cover)
+	b, err := receipt.BuildCOSE(t.Entry, t.Evidence(), t.Cover)
+	if service := t.certified(); err == nil && service != nil {
+		return cose.AddSignerCert(b, service)
+	}
+	return b, err
 }
 
 // ErrDamaged means that the bytes of an entry are not those that the service wrote.

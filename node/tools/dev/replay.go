@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"iter"
 	"maps"
+	"slices"
 
 	governing "concordat/governance/recovery"
 	"concordat/governance/tables"
@@ -181,7 +182,10 @@ func replayLedger(ctx context.Context, d *chunk.Dir, id ledger.TxID,
 			return &chunk.Error{File: e.File, Offset: e.Offset, Err: err}
 		}
 		if e.Seqno == id.Seqno {
-			p.entry, p.writes = c.Entry, c.Writes
+			p.entry = c.Entry
+			p.writes = slices.DeleteFunc(slices.Clone(c.Writes), func(m ledger.MapWrites) bool {
+				return m.Name == tables.AuthorityKeyTable
+			})
 			return errDone
 		}
 		if len(p.views) == 0 || p.views[len(p.views)-1].view != c.Entry.View {

@@ -162,6 +162,9 @@ func (c *Copy) dryRunRecovery(ctx context.Context, o *Options) error {
 		ServiceCert: func() string { return readServiceCert(state) },
 		Verifier:    signatureVerifier{state, o, c},
 	}
+	if keys.IsAuthority(o.Service) {
+		conf.Service = nil // the verifier takes only a certified one
+	}
 	if c.needsSnapshot() {
 		s := c.newestSnapshot()
 		if s != nil && c.SnapshotOnly {
@@ -251,7 +254,7 @@ type filteredState struct {
 var surveyTables = map[string]bool{
 	tables.ServiceInfoTable: true, tables.ServiceConfigTable: true, tables.MembersInfo: true,
 	tables.MembersEncryption: true, tables.ModelsTable: true,
-	tables.MembersCerts: true, tables.RecoverySharesTable: true,
+	tables.MembersCerts: true, tables.RecoverySharesTable: true, tables.AuthorityTable: true,
 }
 
 // Apply implements recovery.State.
@@ -293,9 +296,11 @@ type signatureVerifier struct {
 // VerifyPast implements recovery.Verifier.
 func (v signatureVerifier) VerifyPast(id ledger.TxID, root ledger.Digest,
 	writes ledger.WriteSet) error {
-	cert := v.o.Service
+	cert, err := v.o.namedService(v.state)
+	if err != nil {
+		return err
+	}
 	if cert == nil {
-		var err error
 		if cert, err = keys.ParseCertPEM([]byte(readServiceCert(v.state))); err != nil {
 			return err
 		}

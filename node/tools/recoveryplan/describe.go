@@ -61,7 +61,7 @@ func (c *Copy) describeService(state *kv.Store, o *Options) error {
 		Subject: cert.Subject.String(), Certificate: info.Cert, Fingerprint: keys.CertID(cert.Raw),
 		KeyID:  keys.CertKeyID(cert),
 		Status: string(info.Status), Created: info.CurrentServiceCreateTxID,
-		Other: o.Service != nil && keys.CertKeyID(o.Service) != keys.CertKeyID(cert),
+		Other: o.namesOther(state, cert),
 	}
 	if info.RecoveryCount != nil {
 		c.Service.Recoveries = *info.RecoveryCount

@@ -17,14 +17,15 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/recovery/lineage"
 )
 
 // Options has what the operator knows besides the copies.
 type Options struct {
-	// Service is the certificate that clients have of the service. If it is nil, a survey takes the
-	// service that each copy names. ServiceText is its PEM.
+	// Service is the certificate that clients have of the service or its authority. If it is nil, a
+	// survey takes the service that each copy names. ServiceText is its PEM.
 	Service     *x509.Certificate
 	ServiceText string
 	// Archives are further folders with committed files, which belong to every copy.
@@ -267,7 +268,8 @@ func (p *Plan) warnOfService(s *Service, o *Options) {
 	case "Recovering", "WaitingForRecoveryShares":
 		p.addNote("the ledger ends in a recovery that did not end (status %s); it can be recovered from here all the same", s.Status)
 	}
-	if o.ServiceText != "" && o.ServiceText != s.Certificate && !s.Other {
+	if o.ServiceText != "" && o.ServiceText != s.Certificate && !s.Other &&
+		!keys.IsAuthority(o.Service) {
 		p.addNote("the certificate given is of the same key as the ledger's newest one and is not the same text: members must name the newest as previous_service_identity")
 	}
 }

@@ -58,7 +58,7 @@ func (c *Copy) findSnapshots(ctx context.Context, o *Options) error {
 // snapshotSigner returns the certificate of the service that must have made the snapshots: the one
 // that the operator named, or else the one in the ledger. It returns nil if neither is known.
 func (c *Copy) snapshotSigner(o *Options) *x509.Certificate {
-	if o.Service != nil || c.Service == nil {
+	if o.Service != nil && !keys.IsAuthority(o.Service) || c.Service == nil || c.Service.Other {
 		return o.Service
 	}
 	cert, err := keys.ParseCertPEM([]byte(c.Service.Certificate))

@@ -197,6 +197,9 @@ func (m *actionBuilder) buildAction(ctx context.Context, spec *action.Action,
 			return nil, err
 		}
 	}
+	if err := m.completeIdentities(ctx, spec, draft); err != nil {
+		return nil, err
+	}
 	args, err := jsondoc.MarshalInOrder(draft.Args)
 	if err != nil {
 		return nil, err
