@@ -29,8 +29,8 @@ const envPrefix = "CONCORDAT_"
 // Overrides are values that override the file, by dotted key.
 type Overrides map[string]string
 
-// addressVariable is the command line's default for --url. It is not a key of the file.
-const addressVariable = envPrefix + "URL"
+// toolVariables are the command line's defaults for flags. They are not keys of the file.
+var toolVariables = []string{envPrefix + "URL", envPrefix + "MEMORY", envPrefix + "PROFILE"}
 
 // kubernetesVariable matches the variables that Kubernetes sets in every container for a service
 // whose name begins with "concordat": CONCORDAT_PORT, CONCORDAT_NODES_SERVICE_HOST. No key of the
@@ -40,7 +40,7 @@ var kubernetesVariable = regexp.MustCompile(`^CONCORDAT_(\w+_)?` +
 
 // isOverrideVariable reports whether a variable is for the configuration.
 func isOverrideVariable(name string) bool {
-	return name != addressVariable && (strings.Contains(name, "__") ||
+	return !slices.Contains(toolVariables, name) && (strings.Contains(name, "__") ||
 		!kubernetesVariable.MatchString(name))
 }
 

@@ -96,7 +96,10 @@ var manuals = map[string][]string{
 	"MONITORING.md": {"# TYPE concordat_consensus_has_primary gauge", "concordat_consensus_has_primary 1"},
 	"MEMBER.md": {
 		"wrote dave_enc_pubk.pem", "Open: 1 ballots", `"organisation":"Dave & Co"`,
-		"Accepted: 2 ballots", "is active", "Open: 1 ballots", "Open: 2 ballots",
+		"Accepted: 2 ballots", "is active", "Commands now use the profile sandbox",
+		"Open: 1 ballots", "open, and all is well",
+		"1 of 1 alive, 0 failures left", "vote on 1 proposal", "Accepted: 3 ballots",
+		"There are no profiles", "Open: 1 ballots", "Open: 2 ballots",
 		"Accepted: 3 ballots",
 		"Withdrawn", "Accepted: 3 ballots", `"days_left":30`, "voted for no model",
 		"Accepted: 3 ballots",
@@ -118,7 +121,7 @@ func TestManuals(t *testing.T) {
 			}
 			script := scriptWithPort(port, shellBlocks(string(text)))
 			expectInOrder(t, runScript(t, dir, "set -euo pipefail\n"+script,
-				"CONCORDAT_URL=https://127.0.0.1:"+port), want...)
+				"CONCORDAT_URL=https://127.0.0.1:"+port, "XDG_CONFIG_HOME="+t.TempDir()), want...)
 		})
 	}
 }

@@ -63,6 +63,8 @@ type networkInfo struct {
 	Healing *election.Ballot `json:"self_healing,omitempty"`
 	// Lineage is beyond CCF. It is present until a node that joins or recovers is open.
 	Lineage *election.Known `json:"lineage,omitempty"`
+	// Approval is beyond CCF. It is present while members let their followers approve a recovery.
+	Approval *approvalStatus `json:"recovery_approval,omitempty"`
 	// Replacements is beyond CCF. It is present while members allow them.
 	Replacements *Replacements `json:"replacements,omitempty"`
 	// Renewal is beyond CCF. It is present while members let the primary renew certificates.
@@ -126,6 +128,9 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 		Certificate: row.Cert, Data: row.ServiceData, Status: row.Status,
 		Healing: h.Node.HealingBallot(),
 		Lineage: h.Node.Lineage(),
+	}
+	if info.Approval, err = readApprovalStatus(c); err != nil {
+		return err
 	}
 	if info.Replacements, err = ReadReplacements(c.Tx()); err != nil {
 		return err

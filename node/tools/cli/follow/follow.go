@@ -63,12 +63,13 @@ func Command(base *cmdutil.App) *cobra.Command {
 	a := app{base}
 	var f followFlags
 	c := &cobra.Command{
-		Use:   "follow SOURCE[,SOURCE]...",
+		Use:   "follow [SOURCE[,SOURCE]...]",
 		Short: "Keep a verified copy of a running ledger, and tell what happens",
 		Long: "Reads the ledger while it grows, from nodes whose interface has the operator feature LedgerChunkRead, or from folders\n" +
 			"of ledger files. It trusts none of them. It checks signatures, Merkle roots, members' decisions and nodes' evidence,\n" +
 			"and keeps the ledger in DIR/ledger, from which a service can be recovered. After an interruption, run the same\n" +
 			"command again to continue. It follows a recovered service if members opened it, and if it has all that was verified.\n\n" +
+			"Without sources it is the follower of the profile's member: it follows the profile's addresses into its --memory.\n\n" +
 			"The feed has a line of JSON for each committed transaction. It goes to a file or standard output (--feed), to\n" +
 			"webhooks (--webhook), and to programs of this machine as Server-Sent Events (--listen, GET /feed).\n\n" +
 			"The newest root goes to DIR/memory, signed by the member. That member's commands then give no vote and no share to\n" +
@@ -80,8 +81,12 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"and 3 that a source was not read to its end.",
 		Example: "  concordat follow https://127.0.0.1:8000,https://127.0.0.1:8001 --service-cert service_cert.pem --to copy --feed -\n" +
 			"  concordat follow ledger --to copy --once --feed feed.jsonl --kind governance",
-		Args: cmdutil.AtLeastOne("the addresses of nodes, or folders of ledger files"),
+		Args: cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
+			args, err := a.sourcesOfProfile(c, &f, args)
+			if err != nil {
+				return err
+			}
 			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()
 			if a.Env("GOGC") == "" {
@@ -91,6 +96,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 		},
 	}
 	f.addFlags(c)
+	cmdutil.UseProfile(c)
 	f.watch.addFlags(c)
 	c.AddCommand(a.statusCmd(), a.acknowledgeCmd())
 	return c

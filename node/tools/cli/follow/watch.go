@@ -65,6 +65,7 @@ func (a app) loadWatchOptions(f *watchFlags,
 
 func (a app) statusCmd() *cobra.Command {
 	var maxAge time.Duration
+	var wait waitFlags
 	c := &cobra.Command{
 		Use:   "status DIR",
 		Short: "Say how a follower is doing, with an exit code for cron",
@@ -73,12 +74,16 @@ func (a app) statusCmd() *cobra.Command {
 			"does not run. Exit code 3: any other alert.",
 		Example: "  concordat follow status copy",
 		Args:    cmdutil.ExactArgs(1, "the follower's folder"),
-		RunE: func(_ *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := wait.waitReached(c.Context(), args[0]); err != nil {
+				return err
+			}
 			return a.printStatus(args[0], maxAge)
 		},
 	}
 	c.Flags().DurationVar(&maxAge, "max-age", follow.MaxStatusAge,
 		"how long ago the follower may have run last; for one that cron starts with --once")
+	wait.addFlags(c)
 	return c
 }
 

@@ -70,6 +70,7 @@ func (m *actionBuilder) addFlags(c *cobra.Command) {
 	m.flags.addSignerFlags(c)
 	m.flags.addPrepareFlags(c)
 	m.flags.addProposeFlags(c, m.Env)
+	cmdutil.SignOnlyWith(c, "vote", "dry-run", "prepare", "member-cert", "member-key", "signer")
 	c.Flags().StringVar(&m.addTo, "add-to", "",
 		"add the action to the proposal in this file, which is made if there is none, or to standard input for -; nothing is submitted")
 }
