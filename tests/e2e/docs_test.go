@@ -165,6 +165,9 @@ func copyCCFService(t *testing.T, dir string) {
 // need.
 var installManuals = []string{"INSTALL.md", "KUBERNETES.md"}
 
+// foundingManual is the page whose lines tests/e2e/founding runs.
+const foundingManual = "FOUNDING.md"
+
 // Every page with shell blocks must be in a list above.
 func TestEveryManualRuns(t *testing.T) {
 	pages, err := filepath.Glob(filepath.Join(fixture.Root(t), "docs", "*.md"))
@@ -174,7 +177,7 @@ func TestEveryManualRuns(t *testing.T) {
 	for _, page := range pages {
 		text := fixture.File(t, page)
 		_, ok := manuals[filepath.Base(page)]
-		if !ok && filepath.Base(page) != modelsPage &&
+		if !ok && filepath.Base(page) != modelsPage && filepath.Base(page) != foundingManual &&
 			!slices.Contains(installManuals, filepath.Base(page)) &&
 			strings.Contains(string(text), "```sh") {
 			t.Errorf("%s has shell blocks that no test runs", page)

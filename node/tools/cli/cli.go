@@ -18,6 +18,7 @@ import (
 	"concordat/node/tools/cli/backup"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/follow"
+	"concordat/node/tools/cli/founding"
 	"concordat/node/tools/cli/gov"
 	"concordat/node/tools/cli/model"
 	"concordat/node/tools/cli/operate"
@@ -182,6 +183,7 @@ func (a *app) rootCmd() *cobra.Command {
 		a.loginCmd(), operate.StatusCommand(a.App), a.versionCmd(),
 	)
 	root.SetHelpCommand(helpCmd(root))
+	root.AddCommand(founding.InitCommand(a.App), founding.JoinCommand(a.App))
 	return root
 }
 
