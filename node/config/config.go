@@ -141,6 +141,8 @@ type Start struct {
 	CertDays       uint64        `key:"initial_service_certificate_validity_days"`
 	ServiceSubject string        `key:"service_subject_name"`
 	COSE           *COSE         `key:"cose_signatures"`
+	// Concordat's own: each of these operators gets one seat in the new service.
+	Operators []string `key:"operator_certificate_files,path"`
 }
 
 // Member is one of the first members of the consortium.
