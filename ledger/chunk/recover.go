@@ -32,7 +32,7 @@ func Recover(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := w.checkAdoptable(d, last); err != nil {
+	if err := w.checkAdoptable(d, last, o.GapsThrough); err != nil {
 		return nil, err
 	}
 	if err = w.quarantineStaleFiles(d); err == nil {
@@ -61,7 +61,7 @@ func Continue(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 	}
 	d, err := DirOptions{FS: w.fs}.Open(dir)
 	if err == nil {
-		err = w.checkAdoptable(d, last)
+		err = w.checkAdoptable(d, last, 0)
 	}
 	if err == nil {
 		err = w.adoptDir(d, last)
@@ -150,7 +150,7 @@ func (w *Writer) adoptDir(d *Dir, last ledger.Seqno) error {
 }
 
 // checkAdoptable checks that the ledger can continue after last, before anything changes.
-func (w *Writer) checkAdoptable(d *Dir, last ledger.Seqno) error {
+func (w *Writer) checkAdoptable(d *Dir, last, gapsThrough ledger.Seqno) error {
 	for i := range d.infos {
 		info := &d.infos[i]
 		switch {
@@ -159,7 +159,7 @@ func (w *Writer) checkAdoptable(d *Dir, last ledger.Seqno) error {
 				File: info.Path, Offset: -1, Err: fmt.Errorf("%w: recovery to %d",
 					ErrCommitted, last),
 			}
-		case i > 0 && info.First <= last &&
+		case i > 0 && info.First <= last && info.First > gapsThrough+1 &&
 			!w.mu.archive.coversRange(d.infos[i-1].Last+1, info.First):
 			return &Error{File: info.Path, Offset: -1, Err: ErrGap}
 		}

@@ -28,6 +28,9 @@ type Options struct {
 	// Archives are read-only directories in which ReadEntry looks for committed entries that the
 	// writer's own directory lacks.
 	Archives []string
+	// GapsThrough lets Recover take over a directory that lacks entries up to this seqno, because a
+	// snapshot stands for them.
+	GapsThrough ledger.Seqno
 }
 
 // Writer owns the chunk files of one directory.

@@ -54,6 +54,10 @@ func (r *Recovery) RecoveryCodeTrusted() bool {
 	return !r.InProgress() || r.origin.Load() != originUnknown
 }
 
+// IsOriginAccepted reports whether this node knows that its own code began the recovery, and that
+// the old service would have accepted that node.
+func (r *Recovery) IsOriginAccepted() bool { return r.origin.Load() == originAccepted }
+
 // ProbeOrigin asks the other nodes which code began the recovery. It returns false if none knows
 // yet.
 func (r *Recovery) ProbeOrigin(ctx context.Context) bool {

@@ -48,6 +48,10 @@ type Inputs struct {
 	SnapshotMemory int64
 	// SelfHealing is nil if only members may reopen the service.
 	SelfHealing *SelfHealing
+	// InheritsSeats is for a successor that a boot begins. It adds no Trust, and starts from
+	// StartSnapshot, or from the first entry if that is "".
+	InheritsSeats bool
+	StartSnapshot string
 
 	// Accept returns an error if this machine could not join a service with that row about its
 	// platform.
@@ -75,9 +79,12 @@ type PublicRecovery struct {
 // Begin makes this node the one that begins the recovery. It must be called first.
 func (r *Recovery) Begin(s Inputs) *PublicRecovery {
 	r.cert = s.ServiceCert
+	if s.InheritsSeats {
+		s.Trust = governance.Trust{}
+	}
 	return &PublicRecovery{Recovery: r, Inputs: s, create: governing.Create{
 		ServiceCert: s.ServiceCert, ServiceData: s.ServiceData, NodeID: r.NodeID, Node: s.Node,
-		EndorsedCert: s.EndorsedCert, Trust: s.Trust,
+		EndorsedCert: s.EndorsedCert, Trust: s.Trust, InheritsSeats: s.InheritsSeats,
 	}}
 }
 
@@ -157,7 +164,7 @@ func (b *PublicRecovery) makeLedgerDir() error {
 // the ledger is read from its first entry. If there is no ledger, the receipt is enough until the
 // members' recovery shares prove the snapshot.
 func (b *PublicRecovery) startFromSnapshot(dir *chunk.Dir) (prefix.Origin, error) {
-	list, err := snapshots.Find(b.Snapshots, dir.Last())
+	list, err := b.findSnapshots(dir)
 	if err != nil {
 		return prefix.Origin{}, err
 	}
@@ -184,8 +191,22 @@ func (b *PublicRecovery) startFromSnapshot(dir *chunk.Dir) (prefix.Origin, error
 	return prefix.Origin{}, nil
 }
 
-// verifySnapshot checks that the recovery may start from a snapshot.
+func (b *PublicRecovery) findSnapshots(dir *chunk.Dir) ([]string, error) {
+	switch {
+	case !b.InheritsSeats:
+		return snapshots.Find(b.Snapshots, dir.Last())
+	case b.StartSnapshot == "":
+		return nil, nil
+	}
+	return []string{b.StartSnapshot}, nil
+}
+
+// verifySnapshot checks that the recovery may start from a snapshot. That of a boot may be by an
+// earlier service, so only the ledger proves it.
 func (b *PublicRecovery) verifySnapshot(dir *chunk.Dir, l *snapshots.Loaded) error {
+	if b.InheritsSeats {
+		return public.VerifySnapshotEvidence(dir, l.Name, l.Snapshot)
+	}
 	err := l.Verify(b.Previous)
 	if err == nil && !b.snapshotOnly {
 		err = public.VerifySnapshotEvidence(dir, l.Name, l.Snapshot)
@@ -219,6 +240,9 @@ func (b *PublicRecovery) continueFromSnapshot(start prefix.Origin) (*public.Resu
 // replayConfig returns the configuration for reading the ledger after start.
 func (b *PublicRecovery) replayConfig(start prefix.Origin) public.Config {
 	c := public.Config{Dir: b.Dir, Archives: b.Archives, NoSync: b.NoSync}
+	if b.InheritsSeats { // its node may not have fetched all files before its snapshot
+		c.GapsThrough = start.Last.Seqno
+	}
 	if from := b.startSnapshot.Load(); from != nil {
 		c.Witness = from.Snapshot.ExpectedEvidence(from.Name)
 	}

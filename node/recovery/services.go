@@ -28,6 +28,11 @@ func (r *Recovery) PublishLineage(named *x509.Certificate, dir string,
 	return l
 }
 
+// PublishServices does the same for a node that is told no service, and has read its files.
+func (r *Recovery) PublishServices(l lineage.Lineage) {
+	r.advertised.Store(&election.Known{Services: l.Abridged()})
+}
+
 func openLedger(dir string, archives []string) (*chunk.Dir, error) {
 	return chunk.OpenDir(chunk.ReadableArchives(append([]string{dir}, archives...))...)
 }
@@ -59,7 +64,7 @@ func (b *PublicRecovery) completeLineage(ctx context.Context) error {
 		return err
 	}
 	b.leftovers = &lineage.Leftovers{}
-	if unattended {
+	if unattended && !b.InheritsSeats { // a boot has read them
 		if err := b.readLeftovers(ctx); err != nil {
 			return err
 		}

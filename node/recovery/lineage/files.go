@@ -84,7 +84,7 @@ func (l *Leftovers) scanFile(file singleFileDir) {
 		if row, ok := serviceRow(e); ok {
 			l.addIfOpen(row, file.path)
 		}
-		if key := signingKeyID(e); key != "" && Later(e.ID(), l.Signed[key]) {
+		if key := SigningKeyID(e); key != "" && Later(e.ID(), l.Signed[key]) {
 			l.Signed[key] = e.ID()
 		}
 		return nil
@@ -115,9 +115,9 @@ func (l *Leftovers) Add(s Service, path string) {
 	}
 }
 
-// signingKeyID returns the id of the service's key in a signature transaction, "" for other
+// SigningKeyID returns the id of the service's key in a signature transaction, "" for other
 // entries.
-func signingKeyID(e *ledger.Entry) string {
+func SigningKeyID(e *ledger.Entry) string {
 	row, ok := e.Public.Writes.Single(receipt.COSESignaturesTable)
 	if !ok {
 		return ""

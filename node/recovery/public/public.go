@@ -44,6 +44,8 @@ type Config struct {
 	Archives []string
 	FS       chunk.FS // nil: the operating system's
 	NoSync   bool
+	// GapsThrough is that of chunk.Options.
+	GapsThrough ledger.Seqno
 	// Start is where the ledger goes on after the snapshot that is in the state already; zero for
 	// none. Witness is what the ledger must say about that snapshot.
 	Start   prefix.Origin
@@ -360,7 +362,7 @@ func (r *ledgerReplay) truncateAndReopen() (*Result, error) {
 	}
 	var err error
 	res.Files, err = chunk.Recover(r.Dir, o.Last.Seqno,
-		chunk.Options{FS: r.FS, NoSync: r.NoSync, Archives: r.Archives})
+		chunk.Options{FS: r.FS, NoSync: r.NoSync, Archives: r.Archives, GapsThrough: r.GapsThrough})
 	if err != nil {
 		return nil, fmt.Errorf("ledger.directory: %w", err)
 	}

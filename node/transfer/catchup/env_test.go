@@ -353,7 +353,7 @@ func (j *joiner) put(t testing.TB, name, content string) {
 func (j *joiner) aside(t testing.TB) map[string]string {
 	t.Helper()
 	out := map[string]string{}
-	fixture.Check(t, filepath.WalkDir(filepath.Join(j.dir, quarantineDir),
+	fixture.Check(t, filepath.WalkDir(filepath.Join(j.dir, QuarantineDir),
 		func(path string, e os.DirEntry, err error) error {
 			if err != nil || e.IsDir() {
 				return nil
@@ -363,7 +363,7 @@ func (j *joiner) aside(t testing.TB) map[string]string {
 				return nil
 			}
 			b, err := os.ReadFile(path)
-			rel, _ := filepath.Rel(filepath.Join(j.dir, quarantineDir), path)
+			rel, _ := filepath.Rel(filepath.Join(j.dir, QuarantineDir), path)
 			_, rel, _ = strings.Cut(rel, string(filepath.Separator)) // the number
 			out[rel] = string(b)
 			return err

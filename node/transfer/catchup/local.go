@@ -320,7 +320,7 @@ func (c *cacheDir) removeCopied() {
 		}
 	}
 	_ = os.Remove(c.path) // this works only if the folder is empty
-	if above := filepath.Dir(c.path); filepath.Base(above) == quarantineDir {
+	if above := filepath.Dir(c.path); filepath.Base(above) == QuarantineDir {
 		_ = os.Remove(above)
 	}
 }

@@ -107,7 +107,7 @@ func (f *prefetchState) fetchNewEntries(ctx context.Context) error {
 func (f *prefetchState) openFiles(ctx context.Context, end ledger.Seqno) error {
 	waiting := filepath.Join(f.Dir, prefetchDir)
 	if pathExists(waiting) {
-		folder, err := newQuarantineDir(f.Dir)
+		folder, err := NewQuarantineDir(f.Dir)
 		if err == nil {
 			err = os.Rename(waiting, filepath.Join(folder, prefetchDir))
 		}

@@ -15,8 +15,8 @@ import (
 
 // Folders inside a ledger directory. Readers of a ledger ignore them.
 const (
-	// quarantineDir has the files that could not be used, in one numbered folder for each start.
-	quarantineDir = "set-aside"
+	// QuarantineDir has the files that could not be used, in one numbered folder for each start.
+	QuarantineDir = "set-aside"
 	// prefetchDir has entries that were fetched before they could be checked.
 	prefetchDir = "prefetched"
 )
@@ -32,7 +32,7 @@ func quarantineFiles(dir string, retained []chunk.Info, why map[string]string,
 	if err != nil {
 		return "", err
 	}
-	stay := map[string]bool{quarantineDir: true, prefetchDir: true, election.RecordName: true}
+	stay := map[string]bool{QuarantineDir: true, prefetchDir: true, election.RecordName: true}
 	for _, k := range retained {
 		stay[filepath.Base(k.Path)] = true
 	}
@@ -42,7 +42,7 @@ func quarantineFiles(dir string, retained []chunk.Info, why map[string]string,
 			continue
 		}
 		if folder == "" {
-			if folder, err = newQuarantineDir(dir); err != nil {
+			if folder, err = NewQuarantineDir(dir); err != nil {
 				return "", err
 			}
 		}
@@ -70,16 +70,16 @@ func quarantineReason(name string, why map[string]string) string {
 	return "it is no ledger file"
 }
 
-// newQuarantineDir makes the next numbered folder.
-func newQuarantineDir(dir string) (string, error) {
-	above := filepath.Join(dir, quarantineDir)
+// NewQuarantineDir makes the next numbered folder.
+func NewQuarantineDir(dir string) (string, error) {
+	above := filepath.Join(dir, QuarantineDir)
 	if info, err := os.Lstat(above); err == nil && !info.IsDir() { // another file has the name
 		if err := os.Rename(above, above+".file"); err != nil {
 			return "", err
 		}
 	}
 	for n := 1; n < maxQuarantineDirs; n++ {
-		path := filepath.Join(dir, quarantineDir, strconv.Itoa(n))
+		path := filepath.Join(dir, QuarantineDir, strconv.Itoa(n))
 		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 			return "", err
 		}
