@@ -19,6 +19,7 @@ import (
 // joinStarter starts a node that joins a service.
 type joinStarter struct {
 	*Node
+	target string // the node to ask
 	joiner *transfer.Joiner
 }
 
@@ -39,11 +40,16 @@ func (j *joinStarter) prepareJoin() error {
 	if j.opts.Config.ServiceDataFile != "" {
 		j.opts.Log.Warn("service_data_json_file has no effect on a node that joins")
 	}
-	if _, err = j.encodeJoinRequest(nil); err != nil {
-		return err
-	}
 	// before the members are asked to trust a node that cannot start
 	if err := j.openState(); err != nil {
+		return err
+	}
+	return j.makeJoiner()
+}
+
+// makeJoiner needs the certificate of the service, and the state.
+func (j *joinStarter) makeJoiner() error {
+	if _, err := j.encodeJoinRequest(nil); err != nil {
 		return err
 	}
 	c, err := j.joinerConfig()
@@ -85,8 +91,8 @@ func (j *joinStarter) joinerConfig() (transfer.Config, error) {
 	}
 	return transfer.Config{
 		JoinConfig: join.Config{
-			Target: c.Target, Identity: *self, RetryDelay: c.Retry.Duration,
-			FollowRedirect: c.FollowRedirect, Log: j.opts.Log,
+			Target: j.target, Identity: *self, RetryDelay: c.Retry.Duration,
+			FollowRedirect: c.FollowRedirect, Auto: j.opts.isAuto(), Log: j.opts.Log,
 		},
 		Request: j.encodeJoinRequest,
 		OnPending: func(ctx context.Context, c join.Config, target string) {

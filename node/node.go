@@ -27,6 +27,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
+	"concordat/node/boot"
 	"concordat/node/budget"
 	"concordat/node/capacity"
 	"concordat/node/cluster"
@@ -92,6 +93,9 @@ type Node struct {
 	// secretSealer seals ledger secrets for this machine; nil if that is not configured.
 	secretSealer *recovery.SecretSealer
 
+	// boot decides what the node does; nil unless command.type is Auto.
+	boot *boot.Boot
+
 	// stage is the node's state, as operators see it. It begins as Initialized and only moves
 	// forward:
 	//
@@ -136,11 +140,14 @@ func (n *Node) start() error {
 	begin, then := (&genesisStarter{n}).createService, func() error { return nil }
 	switch n.opts.Config.Command.Type {
 	case "Join":
-		j := &joinStarter{Node: n}
+		j := &joinStarter{Node: n, target: n.opts.Config.Command.Join.Target}
 		begin, then = j.prepareJoin, j.startJoin
 	case "Recover":
 		r := &recoveryStarter{genesisStarter: genesisStarter{n}}
 		begin, then = r.prepareRecovery, r.startRecovery
+	case "Auto":
+		a := &autoStarter{Node: n}
+		begin, then = a.prepareBoot, a.startBoot
 	}
 	for _, step := range []func() error{
 		n.initComponents, begin, n.opts.makeFolders, n.writeOutputs, n.startServers, then,
@@ -280,13 +287,20 @@ func (n *Node) startFullStateJobs() {
 
 // startServers starts the servers on the bound listeners.
 func (n *Node) startServers() error {
+	if !n.opts.isAuto() { // that one does not know its service yet
+		n.listenToPeers()
+	}
+	n.rpc.Serve(n.server, n.reportFatal)
+	return nil
+}
+
+// listenToPeers accepts the connections of other nodes.
+func (n *Node) listenToPeers() {
 	n.cluster.Listen(n.peer, cluster.Backends{
 		Frontend: n.endpoints, Disks: n.disks, TokenKeys: n.endpoints.TokenKeys,
 		Origin: n.recovery.ServePeer,
 	})
 	n.goBackground(n.cluster.WatchCertificates)
-	n.rpc.Serve(n.server, n.reportFatal)
-	return nil
 }
 
 // reportFatal records the first reason why the node cannot go on, for Failed.

@@ -17,6 +17,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
+	"concordat/node/boot"
 	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/config"
@@ -50,6 +51,9 @@ type Options struct {
 	Observe func(*frontend.Context)
 	// ReadDisk returns size and free space of a folder's file system; nil for capacity.Read.
 	ReadDisk func(dir string) (capacity.Disk, error)
+
+	// setback is what a Restarter knows of the nodes before this one.
+	setback boot.Setback
 }
 
 func (o *Options) readDisk(dir string) (capacity.Disk, error) {
@@ -263,7 +267,7 @@ func (o *Options) checkLedgerDirEmpty() error {
 func (o *Options) checkOutputs() error {
 	out := o.Config.Output
 	service, proposal := o.Config.Command.ServiceCert, ""
-	if o.Config.Command.Type == "Join" {
+	if o.Config.Command.Type == "Join" || o.isAuto() {
 		service, proposal = "", out.Proposal // a joining node reads the certificate of the service
 	}
 	for _, f := range []struct{ what, name string }{

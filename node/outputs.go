@@ -19,7 +19,8 @@ func (n *Node) writeOutputs() error {
 		}
 	}
 	service, cert := "", []byte(nil)
-	if s := n.id.service; s != nil { // a joining node reads the certificate of the service
+	// a joining node reads the certificate of the service, and a boot keeps it current itself
+	if s := n.id.service; s != nil && !n.opts.isAuto() {
 		service, cert = n.opts.Config.Command.ServiceCert, s.cert
 	}
 	if service != "" {
@@ -31,7 +32,7 @@ func (n *Node) writeOutputs() error {
 			n.opts.Log.Warn("the service's certificate is written over that of another service, which is kept under another name", "new", service, "kept", backup)
 		}
 	}
-	if out.Proposal != "" && n.opts.Config.Command.Type == "Join" {
+	if out.Proposal != "" && n.id.service == nil {
 		n.invitation = &join.Invitation{
 			Name: out.Proposal, File: n.opts.resolvePath(out.Proposal),
 			Certificate: n.opts.resolvePath(out.NodeCert), Now: n.opts.Now, Log: n.opts.Log,

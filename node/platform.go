@@ -27,19 +27,32 @@ func (o *Options) checkHostLimits() error {
 // detachPlatform derives the sealing keys that the configuration needs, and drops the node's means
 // to get further keys or evidence. The identity must be made before, and no script has run yet.
 func (o *Options) detachPlatform() {
+	o.Platform = nil
+	o.detachSealer()
+}
+
+func (o *Options) detachSealer() {
 	sealer := o.Sealer
-	o.Platform, o.Sealer = nil, nil
+	o.Sealer = nil
 	if !o.usesSealing() {
 		return
 	}
 	var boxes [][]byte
-	if dir := o.resolvePath(o.Config.Command.Recover.PreviousSealed); dir != "" {
+	if dir := o.previousSealedDir(); dir != "" {
 		boxes = (&recovery.Vault{Dir: dir}).Boxes()
 	}
 	o.Sealer = sealer.Detach(boxes)
 }
 
+// previousSealedDir returns the folder from which a recovery takes sealed secrets, "" for none.
+func (o *Options) previousSealedDir() string {
+	if o.isAuto() {
+		return o.resolvePath(o.Config.Output.Sealed)
+	}
+	return o.resolvePath(o.Config.Command.Recover.PreviousSealed)
+}
+
 // usesSealing reports whether the configuration has the node seal or unseal ledger secrets.
 func (o *Options) usesSealing() bool {
-	return o.Config.Output.Sealed != "" || o.Config.Command.Recover.PreviousSealed != ""
+	return o.Config.Output.Sealed != "" || o.previousSealedDir() != ""
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"crypto/x509"
 	"fmt"
 	"slices"
 
@@ -23,7 +24,7 @@ func (n *Node) recoveryConfig() recovery.Config {
 		Ledger: n.currentReplica, Open: n.appOpen.Load, Fatal: n.reportFatal,
 		Evidence: n.peerVerifiers,
 	}
-	if dir := n.opts.resolvePath(n.opts.Config.Command.Recover.PreviousSealed); dir != "" {
+	if dir := n.opts.previousSealedDir(); dir != "" {
 		c.Sealed = &recovery.Vault{Dir: dir, Sealer: n.opts.Sealer}
 	}
 	return c
@@ -54,22 +55,30 @@ func (r *recoveryStarter) prepareRecovery() error {
 	if err != nil {
 		return err
 	}
-	options, err := r.opts.identityOptions(r.rpc.Hosts())
+	start, err := r.makeSuccessor(previous)
 	if err != nil {
 		return err
 	}
-	options.serviceSubject, options.serviceDays = previous.Subject.String(), int(c.CertDays)
-	if err := r.makeService(options); err != nil {
-		return err
-	}
-	// This comes before the ledger's files are changed, so that a mistake leaves them as they are.
-	start, err := r.recoveryInputs()
-	if err != nil {
-		return err
-	}
-	start.Previous, start.SelfHealing = previous, alone
+	start.SelfHealing = alone
 	r.publicRecovery = r.recovery.Begin(start)
 	return r.openState()
+}
+
+// makeSuccessor makes the identity of the new service. It comes before the ledger's files are
+// changed, so that a mistake leaves them as they are.
+func (r *recoveryStarter) makeSuccessor(previous *x509.Certificate) (s recovery.Inputs, err error) {
+	options, err := r.opts.identityOptions(r.rpc.Hosts())
+	if err != nil {
+		return s, err
+	}
+	options.serviceSubject = previous.Subject.String()
+	options.serviceDays = int(r.opts.Config.Command.Recover.CertDays)
+	if err := r.makeService(options); err != nil {
+		return s, err
+	}
+	s, err = r.recoveryInputs()
+	s.Previous = previous
+	return s, err
 }
 
 // selfHealingConfig returns how this node may reopen the service without members, nil if it may

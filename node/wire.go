@@ -80,7 +80,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 				func(i *server.Interface) *x509.Certificate { return n.server.Certificate(i) }),
 		},
 		Node: operatorView{n, n.cluster, n.recovery}, Cluster: n.cluster, Governance: n.gov,
-		Verifiers: n.verifiers, History: n.history, Index: n.index,
+		Verifiers: n.verifiers, History: n.history, Index: n.index, Boot: n.bootEndpoints(),
 		Files: &operator.FileStore{
 			Snapshots: files, Ledger: chunks, Published: n.rpc.Published,
 			Entries: n.readCommittedEntries,
@@ -124,12 +124,13 @@ func (n *Node) clusterConfig() cluster.Config {
 		},
 		Files: cluster.Files{Ledger: append([]string{n.opts.resolvePath(c.Ledger.Directory)},
 			n.opts.archiveDirs()...), Snapshots: n.opts.snapshotDirs()},
-		Models:             func() cluster.Models { return n.endpoints.Models() },
-		Backfills:          c.Command.Type == "Join" && c.Command.Join.FetchLedger,
+		Models: func() cluster.Models { return n.endpoints.Models() },
+		Backfills: (c.Command.Type == "Join" || n.opts.isAuto()) &&
+			c.Command.Join.FetchLedger,
 		ArchivedExternally: !c.Command.Join.FetchLedger,
 		Majority:           c.LedgerSignatures.Majority, MLDSA: c.LedgerSignatures.MLDSA,
 		Tick: tick, ElectionTimeout: c.Consensus.ElectionTimeout.Duration, Random: n.opts.Random,
-		Now: n.opts.Now, Log: n.opts.Log, Fatal: n.reportFatal,
+		Now: n.opts.Now, Log: n.opts.Log, Fatal: n.reportRemoval,
 	}
 }
 

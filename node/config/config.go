@@ -126,7 +126,7 @@ type Operator struct {
 
 // Command selects what the node does.
 type Command struct {
-	Type        string  `key:"type,required,one of:Start|Join|Recover"`
+	Type        string  `key:"type,required,one of:Start|Join|Recover|Auto"`
 	ServiceCert string  `key:"service_certificate_file,path"`
 	Start       Start   `key:"start"`
 	Join        Join    `key:"join"`

@@ -19,10 +19,10 @@ import (
 type keyedPath struct{ key, name string }
 
 // configuredPaths returns the values of all keys with the option "path", and the folder of models
-// if it follows from the ledger's. Only a node that starts a service reads command.start.
+// if it follows from the ledger's. Only a node that may found a service reads command.start.
 func (n *Node) configuredPaths() []keyedPath {
 	used := *n
-	if used.Command.Type != "Start" {
+	if used.Command.Type != "Start" && used.Command.Type != "Auto" {
 		used.Command.Start = Start{}
 	}
 	if used.Models.Directory == "" {

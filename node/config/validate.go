@@ -66,6 +66,8 @@ func (n *Node) validate() error {
 		return n.Command.Join.validate()
 	case "Recover":
 		return n.Command.Recover.validate(n.Command.ServiceCert)
+	case "Auto":
+		return n.validateAuto()
 	}
 	return nil
 }
@@ -157,6 +159,10 @@ func (j *Join) validate() error {
 	if err := validateAddress("command.join.target_rpc_address", j.Target); err != nil {
 		return err
 	}
+	return j.validateRetry()
+}
+
+func (j *Join) validateRetry() error {
 	if j.Retry.Duration < minRetryInterval {
 		return fmt.Errorf("command.join.retry_timeout: %s: want at least %s (a bare number counts microseconds)", j.Retry.Duration, minRetryInterval)
 	}
@@ -172,16 +178,20 @@ func (r *Recover) validate(newCert string) error {
 	case newCert:
 		return fmt.Errorf("command.recover.previous_service_identity_file: %s is also command.service_certificate_file, where the new service's certificate is written: give them different names", newCert)
 	}
-	if r.CertDays == 0 || r.CertDays > maxDays {
-		return fmt.Errorf("command.recover.initial_service_certificate_validity_days: %d: want 1 to %d", r.CertDays, maxDays)
-	}
-	if r.SelfHealing == nil {
-		return nil
+	if err := r.validateCertDays(); err != nil || r.SelfHealing == nil {
+		return err
 	}
 	if r.PreviousSealed == "" {
 		return errors.New("command.recover.self_healing_open: needs command.recover.previous_sealed_ledger_secret_location: without members only a sealed ledger secret leads to the private ledger")
 	}
 	return r.SelfHealing.validate()
+}
+
+func (r *Recover) validateCertDays() error {
+	if r.CertDays == 0 || r.CertDays > maxDays {
+		return fmt.Errorf("command.recover.initial_service_certificate_validity_days: %d: want 1 to %d", r.CertDays, maxDays)
+	}
+	return nil
 }
 
 // Defaults for the timeouts of CCF's self-healing open.

@@ -57,6 +57,13 @@ func (n *Node) shortValidityWarnings() (list []string) {
 	case "Recover":
 		warn("command.recover."+days, "the service",
 			"set_service_certificate_validity", n.Command.Recover.CertDays)
+	case "Auto":
+		if len(n.Command.Start.Members) > 0 {
+			warn("command.start."+days, "the service",
+				"set_service_certificate_validity", n.Command.Start.CertDays)
+		}
+		warn("command.recover."+days, "a recovered service",
+			"set_service_certificate_validity", n.Command.Recover.CertDays)
 	case "Join":
 		if !n.servesSelfSigned() {
 			return list

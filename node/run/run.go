@@ -86,7 +86,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, ShutdownSignals()...)
 	defer signal.Stop(signals)
-	n, err := node.Start(node.Options{
+	n, err := startNode(node.Options{
 		Config: c, Dir: ".", Platform: machine.Provider, Sealer: machine.Sealer,
 		Verifiers: p.Verifiers, Log: log, Now: clock.Wall, Random: rand.Reader,
 		Version: Version, App: p.App, Observe: p.Observe, ReadDisk: p.readDisk,
@@ -109,6 +109,22 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 	return errors.Join(cause, p.notifyManager("STOPPING=1"), n.Stop())
 }
 
+// runningNode is a node, or those that follow each other in one process.
+type runningNode interface {
+	ID() string
+	Failed() <-chan error
+	Notice()
+	CheckQuorum(context.Context) error
+	Stop() error
+}
+
+func startNode(o node.Options) (runningNode, error) {
+	if o.Config.Command.Type == "Auto" {
+		return node.StartAuto(o)
+	}
+	return node.Start(o)
+}
+
 // ShutdownSignals returns the signals that stop a process. If it was started with nohup, to outlive
 // the terminal, a hangup is not one of them.
 func ShutdownSignals() []os.Signal {
@@ -119,7 +135,7 @@ func ShutdownSignals() []os.Signal {
 	return end
 }
 
-func waitForShutdown(ctx context.Context, n *node.Node, signals <-chan os.Signal, ignoreFirst bool,
+func waitForShutdown(ctx context.Context, n runningNode, signals <-chan os.Signal, ignoreFirst bool,
 	log *slog.Logger) error {
 	for {
 		select {
@@ -142,7 +158,7 @@ func waitForShutdown(ctx context.Context, n *node.Node, signals <-chan os.Signal
 }
 
 // reportLostQuorum logs an error if the service cannot go on without this node.
-func reportLostQuorum(ctx context.Context, n *node.Node, log *slog.Logger) {
+func reportLostQuorum(ctx context.Context, n runningNode, log *slog.Logger) {
 	if err := n.CheckQuorum(ctx); err != nil {
 		log.Error("stopping this node ends the quorum: it cannot rejoin as the same node, so the service needs a recovery unless enough other voters come back; see `concordat recover plan`", "err", err)
 	}

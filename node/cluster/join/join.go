@@ -53,7 +53,9 @@ type Config struct {
 	Request        []byte          // body of /node/join
 	RetryDelay     time.Duration   // delay between two attempts
 	FollowRedirect bool
-	Log            *slog.Logger
+	// Auto: the node notices by itself that a service has ended, and needs no advice then.
+	Auto bool
+	Log  *slog.Logger
 	// OnPending is called each time that a node answers that the service knows this node, but
 	// members do not trust it yet. target is the node that answered.
 	OnPending func(target string)
@@ -281,7 +283,7 @@ const warnAfterFailures = 10
 // down at once what to do, because a service that is gone never answers.
 func (c *joinClient) countFailure() {
 	c.failures++
-	for n := c.failures; n%warnAfterFailures == 0; {
+	for n := c.failures; n%warnAfterFailures == 0 && !c.Auto; {
 		if n /= warnAfterFailures; n == 1 {
 			c.Log.Warn("join: no node accepts this one, and it keeps asking; if more than half of the service's nodes stopped, even to start again, the service has ended: start the one with the best copy of the ledger, which `concordat recover plan` finds, with command.type Recover, and the others with Join",
 				"target", c.target, "attempts", c.failures)

@@ -1,0 +1,205 @@
+package node
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"os"
+	"slices"
+
+	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/ledger/kv"
+	"concordat/node/boot"
+	"concordat/node/endpoints"
+	"concordat/node/http/frontend"
+	"concordat/node/outputs"
+	"concordat/node/recovery/election"
+	"concordat/node/recovery/lineage"
+)
+
+// autoStarter starts a node with command.type Auto, and carries out what package boot decides.
+type autoStarter struct {
+	*Node
+	// keptCert is the last certificate that KeepCertificate got; owner: the goroutine of the boot.
+	keptCert string
+}
+
+func (o *Options) isAuto() bool { return o.Config.Command.Type == "Auto" }
+
+// prepareBoot founds the service, if that is the decision. All others are made in the background.
+func (a *autoStarter) prepareBoot() error {
+	row, err := a.buildNodeInfo()
+	if err != nil {
+		return err
+	}
+	c := a.opts.Config
+	a.boot = boot.New(boot.Config{
+		Node: a, Target: a.otherTarget(), Setback: a.opts.setback, Folders: boot.Folders{
+			Ledger: a.opts.resolvePath(c.Ledger.Directory), Archives: a.opts.archiveDirs(),
+			Snapshots: a.opts.snapshotDirs(), SnapshotMemory: a.budget.Plan.StartSnapshot,
+		},
+		Row: &row, SPKI: a.id.node.SPKI(), Evidence: a.id.evidence, Claims: a.id.claims,
+		Verifier: a.peerVerifiers, ElectionTimeout: c.Consensus.ElectionTimeout.Duration,
+		Log: a.opts.Log,
+	})
+	a.server.SetNotice(election.NoticePath, a.recovery.Notice)
+	a.server.SetNotice(boot.Path, a.encodeBootAnswer)
+	self := boot.Self{Answer: boot.Answer{Phase: boot.Waiting}, MayFound: a.mayFound()}
+	if boot.Decide(&boot.View{Self: self}).Action != boot.Found {
+		return a.openState()
+	}
+	if err := (&genesisStarter{a.Node}).createService(); err != nil {
+		return err
+	}
+	a.KeepCertificate(string(a.id.service.cert))
+	return nil
+}
+
+// otherTarget returns the configured target, "" if that is this node.
+func (a *autoStarter) otherTarget() string {
+	target := a.opts.Config.Command.Join.Target
+	if slices.ContainsFunc(a.rpc, func(l *endpoints.Listener) bool {
+		return target == l.Published || target == a.opts.Config.Network.RPC[l.Name].Bind
+	}) {
+		return ""
+	}
+	return target
+}
+
+// mayFound reports whether nothing here shows that a service exists.
+func (a *autoStarter) mayFound() bool {
+	c := &a.opts.Config.Command
+	_, errCert := os.Stat(a.opts.resolvePath(c.ServiceCert))
+	archives, err := chunk.OpenDir(chunk.ReadableArchives(a.opts.archiveDirs())...)
+	return len(c.Start.Members) > 0 && a.otherTarget() == "" && errors.Is(errCert, fs.ErrNotExist) &&
+		a.opts.checkLedgerDirEmpty() == nil && err == nil && archives.Empty()
+}
+
+// startBoot starts deciding in the background.
+func (a *autoStarter) startBoot() error {
+	if a.currentReplica() != nil {
+		a.listenToPeers()
+	}
+	a.goBackground(func(ctx context.Context) {
+		if err := a.boot.Run(ctx); ctx.Err() == nil {
+			a.reportFatal(err)
+		}
+	})
+	return nil
+}
+
+func (n *Node) encodeBootAnswer() []byte {
+	text, _ := json.Marshal(n.boot.Answer()) // texts and numbers cannot fail
+	return text
+}
+
+// bootEndpoints returns GET /node/boot, for a node with command.type Auto.
+func (n *Node) bootEndpoints() []frontend.Endpoint {
+	if !n.opts.isAuto() {
+		return nil
+	}
+	return []frontend.Endpoint{{
+		Verb: http.MethodGet, Path: "/boot", Hidden: true, Forwarding: frontend.ForwardNever,
+		Mode: frontend.NoTx, Handler: func(c *frontend.Context) error {
+			return c.Raw(http.StatusOK, "application/json", n.encodeBootAnswer())
+		},
+	}}
+}
+
+// reportRemoval ends a node that lost its seat while it took no part.
+func (n *Node) reportRemoval(err error) {
+	if n.opts.isAuto() {
+		err = &boot.GaveUpError{Reason: "it lost its seat while it stood still or was cut off"}
+	}
+	n.reportFatal(err)
+}
+
+// JoinService implements boot.Node.
+func (a *autoStarter) JoinService(target string, service *x509.Certificate) error {
+	j := &joinStarter{Node: a.Node, target: target}
+	a.serviceCert.Store(service)
+	if err := j.makeJoiner(); err != nil {
+		return err
+	}
+	a.listenToPeers()
+	return j.startJoin()
+}
+
+// BeginSuccessor implements boot.Node.
+func (a *autoStarter) BeginSuccessor(d *boot.Disk, previous *x509.Certificate) (string, error) {
+	r := &recoveryStarter{genesisStarter: genesisStarter{a.Node}}
+	inputs, err := r.makeSuccessor(previous)
+	if err != nil {
+		return "", err
+	}
+	if err := d.Restore(); err != nil {
+		return "", fmt.Errorf("ledger.directory: %w", err)
+	}
+	inputs.InheritsSeats, inputs.StartSnapshot = true, d.Snapshot()
+	r.publicRecovery = a.recovery.Begin(inputs)
+	a.invitation.ClearFormer() // the successor retires them all
+	a.listenToPeers()
+	return a.id.service.key.ID(), r.startRecovery()
+}
+
+// BeginTx implements boot.Node.
+func (a *autoStarter) BeginTx() *kv.Tx {
+	if a.currentReplica() == nil {
+		return nil
+	}
+	return a.state.Begin()
+}
+
+// HasPrimary implements boot.Node.
+func (a *autoStarter) HasPrimary() bool {
+	_, known := a.cluster.PrimaryID()
+	return known && !a.cluster.IsIsolated() // a removed node still names its last one
+}
+
+// IsTrusted implements boot.Node.
+func (a *autoStarter) IsTrusted() bool { return a.signer.endorsedCert() != nil }
+
+// VouchesForOrigin implements boot.Node.
+func (a *autoStarter) VouchesForOrigin() bool { return a.recovery.IsOriginAccepted() }
+
+// HasSealed implements boot.Node.
+func (a *autoStarter) HasSealed(tx *kv.Tx) bool {
+	return a.recovery.Sealed != nil && a.recovery.Sealed.HasNewest(tx)
+}
+
+// ShowServices implements boot.Node.
+func (a *autoStarter) ShowServices(l lineage.Lineage) { a.recovery.PublishServices(l) }
+
+// NamedCertificate implements boot.Node. A file that cannot be read is as none: the node then says
+// that it waits for one.
+func (a *autoStarter) NamedCertificate() *x509.Certificate {
+	text, _ := a.opts.configDir().ReadText("", a.opts.Config.Command.ServiceCert, "")
+	cert, _ := keys.ParseCertPEM(text)
+	return cert
+}
+
+// KeepCertificate implements boot.Node. It leaves the certificate of an authority as it is.
+func (a *autoStarter) KeepCertificate(pem string) {
+	name := a.opts.Config.Command.ServiceCert
+	if pem == a.keptCert || name == "" {
+		return
+	}
+	a.keptCert = pem
+	service, err := keys.ParseCertPEM([]byte(pem))
+	if named := a.NamedCertificate(); err != nil ||
+		named != nil && (named.Equal(service) || boot.IsAuthority(named, service)) {
+		return
+	}
+	path := a.opts.resolvePath(name)
+	if info, err := os.Stat(path); err == nil && info.Mode()&0o200 == 0 {
+		return // a rename would replace a file that is read-only
+	}
+	if err := outputs.Write(chunk.OS, path, []byte(pem), outputs.ReadableMode); err != nil {
+		a.opts.Log.Warn("command.service_certificate_file does not get the service's present certificate; GET /node/network shows it", "err", err)
+	}
+}

@@ -1,0 +1,346 @@
+// boot.go is the shell around Decide: it observes, and carries decisions out.
+
+package boot
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/base/retry"
+	"concordat/ledger/keys"
+	"concordat/ledger/kv"
+	"concordat/node/attest"
+	"concordat/node/cluster/membership"
+	"concordat/node/recovery/lineage"
+)
+
+// Node is the node that boots.
+type Node interface {
+	// BeginTx returns a transaction on its state, nil until it takes part in consensus.
+	BeginTx() *kv.Tx
+	HasPrimary() bool
+	// IsTrusted reports whether the service that it joins has given it the secrets.
+	IsTrusted() bool
+	// VouchesForOrigin reports whether it may offer its successor: see Offer.
+	VouchesForOrigin() bool
+	// HasSealed reports whether its machine can open the newest secret of a state.
+	HasSealed(*kv.Tx) bool
+	// NamedCertificate reads command.service_certificate_file, nil if there is none.
+	// KeepCertificate keeps that file current.
+	NamedCertificate() *x509.Certificate
+	KeepCertificate(pem string)
+	// ShowServices tells nodes with self_healing_open which services the disk has.
+	ShowServices(lineage.Lineage)
+	// JoinService and BeginSuccessor return at once, and go on in the background. BeginSuccessor
+	// returns the id of the new service's key.
+	JoinService(target string, service *x509.Certificate) error
+	BeginSuccessor(d *Disk, previous *x509.Certificate) (string, error)
+}
+
+// Setback is what a process remembers of the attempts before its last restart.
+type Setback struct {
+	Refusal Refusal
+	// Failure is why its own successor ended. From then on it begins no other.
+	Failure string
+}
+
+// Config has what a Boot needs.
+type Config struct {
+	Node    Node
+	Folders Folders
+	Target  string // command.join.target_rpc_address, "" if that is the node itself
+	Setback Setback
+
+	// About the node: its row, its key, and the evidence about that key.
+	Row      *tables.NodeInfo
+	SPKI     []byte
+	Evidence *attest.Evidence
+	Claims   *attest.Claims
+	// Verifier verifies the evidence of other nodes.
+	Verifier attest.Verifier
+
+	ElectionTimeout time.Duration
+	Log             *slog.Logger
+}
+
+// Boot is the boot of one node. Any goroutine may call Answer and Setback.
+type Boot struct {
+	cfg Config
+	// base is what the node knows about itself beside its state. Only Run replaces it.
+	base atomic.Pointer[Self]
+
+	// The rest is owned by Run. disk is nil once the node has decided.
+	disk      *Disk
+	trust     trust
+	addresses []string // of the disk's seats
+}
+
+// New returns the Boot of a node that has not read its disk.
+func New(c Config) *Boot {
+	b := &Boot{cfg: c}
+	b.base.Store(&Self{
+		Answer:  Answer{Node: keys.NodeID(c.SPKI), Phase: Reading},
+		Address: answerAddress(c.Row), Refusal: c.Setback.Refusal,
+	})
+	return b
+}
+
+func (b *Boot) update(change func(*Self)) {
+	self := *b.base.Load()
+	change(&self)
+	b.base.Store(&self)
+}
+
+// Answer returns what the node says about itself now.
+func (b *Boot) Answer() Answer {
+	base := b.base.Load()
+	tx := b.cfg.Node.BeginTx()
+	if tx == nil {
+		return base.Answer
+	}
+	defer tx.Release()
+	a := Answer{Node: base.Node, WaitingFor: base.WaitingFor, HasPrimary: b.cfg.Node.HasPrimary()}
+	if readService(tx, &a) != nil {
+		return base.Answer
+	}
+	if a.isSuccessor() && b.cfg.Node.VouchesForOrigin() {
+		evidence, _ := attest.MarshalExtension(b.cfg.Evidence) // the channels have it already
+		authority, _, _ := tables.Authority.Get(tx)            // without it fewer nodes join
+		a.Offer = &Offer{Evidence: evidence, Endorsement: authority.ServiceCert}
+	}
+	return a
+}
+
+// GaveUpError is why a node has to boot again.
+type GaveUpError struct{ Reason string }
+
+func (e *GaveUpError) Error() string { return e.Reason }
+
+// pollInterval is the delay between two decisions. A node that has waited for slowPollAfter uses
+// slowPollInterval: the other machines are probably off.
+const (
+	pollInterval     = 200 * time.Millisecond
+	slowPollInterval = time.Second
+	slowPollAfter    = time.Minute
+)
+
+// Run decides until ctx ends, or the node has to restart. It always returns an error.
+func (b *Boot) Run(ctx context.Context) error {
+	if tx := b.cfg.Node.BeginTx(); tx != nil { // it has founded the service
+		tx.Release()
+	} else {
+		b.surveyDisk(ctx)
+		defer b.dropDisk()
+	}
+	var timers Timers
+	for {
+		v := b.observe(ctx)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		timers.Advance(time.Now(), v)
+		if err := b.carryOut(Decide(v)); err != nil {
+			return err
+		}
+		delay := pollInterval
+		if v.Elapsed.Boot > slowPollAfter {
+			delay = slowPollInterval
+		}
+		_ = retry.Sleep(ctx, delay) // the loop checks ctx
+	}
+}
+
+func (b *Boot) dropDisk() {
+	if b.disk != nil {
+		b.disk.close()
+		b.disk, b.trust = nil, trust{}
+	}
+}
+
+// observe returns the view without its times. A node of an open service with a primary asks no
+// other node.
+func (b *Boot) observe(ctx context.Context) *View {
+	v := &View{Self: *b.base.Load(), ElectionTimeout: b.cfg.ElectionTimeout}
+	self := &v.Self
+	self.Answer, self.Trusted = b.Answer(), b.cfg.Node.IsTrusted()
+	if self.ServiceCert != "" {
+		b.cfg.Node.KeepCertificate(self.ServiceCert)
+	}
+	if self.isServing() {
+		return v
+	}
+	addresses := append([]string{self.Target, b.cfg.Target}, b.addresses...)
+	if tx := b.cfg.Node.BeginTx(); tx != nil {
+		if readGroup(tx, self) != nil {
+			self.Seats = nil // so it never gives up
+		}
+		tx.Release()
+	}
+	for _, seat := range self.Seats {
+		addresses = append(addresses, seat.Address)
+	}
+	slices.Sort(addresses)
+	addresses = slices.DeleteFunc(slices.Compact(addresses), func(a string) bool {
+		return a == "" || a == self.Address
+	})
+	for _, r := range pollNodes(ctx, addresses) {
+		if r.Node != self.Node {
+			v.Seen = append(v.Seen, b.verified(r))
+		}
+	}
+	return v
+}
+
+// verified adds to an answer whether a waiting node could join its service.
+func (b *Boot) verified(r *response) Seen {
+	if b.disk == nil || r.ServiceCert == "" {
+		return r.Seen
+	}
+	b.trust.named = b.cfg.Node.NamedCertificate() // the operator may bring it at any time
+	if err := b.trust.verify(r); err != nil {
+		r.Doubt = err.Error()
+	} else {
+		r.Verified = true
+	}
+	return r.Seen
+}
+
+func (b *Boot) carryOut(d Decision) error {
+	reason := escape.Line(d.Reason)
+	if d.Action == GiveUp {
+		return &GaveUpError{reason}
+	}
+	if reason != b.base.Load().WaitingFor {
+		b.update(func(s *Self) { s.WaitingFor = reason })
+		b.cfg.Log.Info("boot: "+string(d.Action), "because",
+			cmp.Or(reason, "its service is open, and has a primary"))
+	}
+	switch d.Action {
+	case Join:
+		defer b.dropDisk()
+		service, err := keys.ParseCertPEM([]byte(d.Target.ServiceCert))
+		if err != nil {
+			return err
+		}
+		b.update(func(s *Self) {
+			s.Phase, s.Service, s.Target = Joining, d.Target.Service, d.Target.Address
+			s.Position, s.Floor = Position{}, Position{}
+		})
+		b.cfg.Node.KeepCertificate(d.Target.ServiceCert)
+		return b.cfg.Node.JoinService(d.Target.Address, service)
+	case Begin:
+		defer b.dropDisk()
+		b.update(func(s *Self) { s.Phase, s.Floor = Successor, Position{} })
+		service, err := b.cfg.Node.BeginSuccessor(b.disk, b.disk.service)
+		b.update(func(s *Self) { s.Service = service })
+		return err
+	}
+	return nil
+}
+
+// Bounds of the delay before a node asks a service again after a failure.
+const (
+	minBackoff = time.Second
+	maxBackoff = 30 * time.Second
+)
+
+// Setback returns what the next node of this process has to know after this one ended. ok is false
+// if it should not try: the node failed in a service that had opened, or was just founded.
+func (b *Boot) Setback(cause error) (next Setback, ok bool) {
+	base, phase := b.base.Load(), b.Answer().Phase
+	_, gaveUp := errors.AsType[*GaveUpError](cause)
+	next = b.cfg.Setback
+	switch reason := escape.Line(cause.Error()); {
+	case phase == Open || phase == Founded:
+		return Setback{}, gaveUp
+	case gaveUp:
+	case base.Phase == Joining:
+		backoff := min(max(2*next.Refusal.Backoff, minBackoff), maxBackoff)
+		next.Refusal = Refusal{Service: base.Service, Reason: reason, Backoff: backoff}
+	case base.Phase == Successor:
+		next.Failure = reason
+	default:
+		return next, false
+	}
+	return next, true
+}
+
+// surveyDisk reads the disk, and makes the node one that waits.
+func (b *Boot) surveyDisk(ctx context.Context) {
+	d := readDisk(ctx, &b.cfg.Folders, b.cfg.Log)
+	tx := d.state.Begin()
+	defer tx.Release()
+	b.disk, b.trust = d, trust{service: d.service, state: d.state, evidence: b.cfg.Verifier}
+	if row, ok, err := tables.Authority.Get(tx); ok && err == nil {
+		b.trust.authority, _ = keys.ParseCertPEM([]byte(row.Cert)) // nil if it is none
+	}
+	seats, err := tables.InheritedSeats(tx)
+	if d.err = cmp.Or(d.err, err); d.err != nil {
+		b.addresses = d.files.salvageAddresses(ctx)
+	}
+	self := *b.base.Load()
+	self.Phase, self.Seats, self.Ledger = Waiting, listSeats(seats), cmp.Or(d.floor, d.position)
+	for _, seat := range self.Seats {
+		b.addresses = append(b.addresses, seat.Address)
+	}
+	if self.Obstacle = b.ledgerObstacle(d); self.Obstacle == "" {
+		bar := b.seatObstacle(tx, seats)
+		self.Floor, self.Barred, self.Obstacle = d.floor, bar != "", cmp.Or(bar, b.ownObstacle(d))
+	}
+	if self.Obstacle == "" {
+		self.Position = d.position
+		self.Sealed = b.cfg.Node.HasSealed(tx) && (d.mayUnseal() || d.isWhole())
+	}
+	if !self.Ledger.IsZero() {
+		b.cfg.Node.ShowServices(lineage.ReadLedger(d.dir).With(lineage.Service{
+			Generation: self.Ledger.Recoveries, Key: self.Ledger.Service,
+		}))
+	}
+	b.base.Store(&self)
+}
+
+// ledgerObstacle says why a node takes no part in a successor, "" if it may.
+func (b *Boot) ledgerObstacle(d *Disk) string {
+	switch {
+	case errors.Is(d.err, errNoLedger) && b.cfg.Target == "":
+		return "it has no ledger, and knows no other node: name one as command.join.target_rpc_address, or to found a service, name command.start.members, empty ledger.directory and remove command.service_certificate_file"
+	case errors.Is(d.err, errNoLedger):
+		return fmt.Sprintf("it has no ledger, and waits for an open service at %s", b.cfg.Target)
+	case d.serviceRow().Status == tables.ServiceOpening && d.err == nil:
+		return "its service was never opened, and no node of it runs: to found it again, empty ledger.directory and remove command.service_certificate_file on all its machines"
+	case d.err != nil:
+		return fmt.Sprintf("it waits for an open service, because its ledger does not replay: %v", d.err)
+	}
+	return ""
+}
+
+// seatObstacle says why the ledger here would not let this node into a successor.
+func (b *Boot) seatObstacle(tx *kv.Tx, seats tables.Seats) string {
+	if _, why := seats.Find(b.cfg.Row); why != "" {
+		return "it has no seat in its ledger, and waits for the other nodes, because " + why
+	}
+	if err := membership.CheckPolicy(tx, b.cfg.Claims, b.cfg.SPKI); err != nil {
+		return fmt.Sprintf("its ledger does not list its code or machine (%v): start the program that ran before, or let members accept this one with command.type Recover", err)
+	}
+	return ""
+}
+
+// ownObstacle says why a node with a seat leaves the beginning of a successor to others.
+func (b *Boot) ownObstacle(d *Disk) string {
+	if failure := b.cfg.Setback.Failure; failure != "" {
+		return "it waits for another seat to begin a successor, until its process is started again, because its own failed: " + failure
+	}
+	if d.floor != d.position {
+		return fmt.Sprintf("it waits for a seat whose ledger reaches %d.%d: a file here has that signature, and those before it are missing or damaged", d.floor.View, d.floor.Seqno)
+	}
+	return ""
+}

@@ -1,0 +1,92 @@
+// verify.go verifies a service before a node shows its warrant there, or changes a file.
+
+package boot
+
+import (
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+
+	"concordat/ledger/keys"
+	"concordat/ledger/kv"
+	"concordat/node/attest"
+	"concordat/node/cluster/membership"
+)
+
+// trust is what a node verifies services with.
+type trust struct {
+	// service and authority are those of the ledger here, and named is the operator's file. Each
+	// may be nil.
+	service, authority, named *x509.Certificate
+	// state has the code that the ledger here lists.
+	state    *kv.Store
+	evidence attest.Verifier
+}
+
+// IsAuthority reports whether the operator's certificate is not one of a service, or of its
+// predecessors: those all have the same subject.
+func IsAuthority(named, service *x509.Certificate) bool {
+	return named.Subject.String() != service.Subject.String()
+}
+
+var errNoChain = errors.New("put its certificate, or that of its authority, at command.service_certificate_file")
+
+// verify verifies the service of an answer. Dates and names are for the request to join.
+func (t *trust) verify(r *response) error {
+	service, err := keys.ParseCertPEM([]byte(r.ServiceCert))
+	if err != nil || len(r.chain) == 0 || keys.CertKeyID(service) != r.Service ||
+		r.chain[0].CheckSignatureFrom(service) != nil {
+		return errors.New("that interface shows no certificate of the service yet")
+	}
+	if r.isSuccessor() {
+		return t.verifyOffer(r, service)
+	}
+	if !t.knows(r.Service, service, r.chain[1:]) {
+		return errNoChain
+	}
+	return nil
+}
+
+// knows reports whether the key of a service is trusted, or has an authority's endorsement among
+// some certificates. like is a certificate with the subject of that service.
+func (t *trust) knows(key string, like *x509.Certificate, endorsements []*x509.Certificate) bool {
+	hasKey := func(c *x509.Certificate) bool { return c != nil && keys.CertKeyID(c) == key }
+	if hasKey(t.service) || hasKey(t.named) {
+		return true
+	}
+	return slices.ContainsFunc(endorsements, func(e *x509.Certificate) bool {
+		// A service is no authority: it also signs the keys of its nodes, and of the one before.
+		return hasKey(e) && (t.authority != nil && keys.IsCertifiedBy(e, t.authority) ||
+			t.named != nil && IsAuthority(t.named, like) && keys.IsCertifiedBy(e, t.named))
+	})
+}
+
+// verifyOffer verifies that listed code sent an answer, and that its successor continues a service
+// which this node knows.
+func (t *trust) verifyOffer(r *response, service *x509.Certificate) error {
+	if r.Offer == nil {
+		return errors.New("that node does not vouch for the code that began it")
+	}
+	evidence, err := attest.ParseExtension(r.Offer.Evidence)
+	if err != nil {
+		return err
+	}
+	claims, err := t.evidence.Verify(evidence)
+	if err != nil {
+		return errors.New("the evidence of that node does not verify")
+	}
+	tx := t.state.Begin()
+	defer tx.Release()
+	if err := membership.CheckPolicy(tx, claims, r.chain[0].RawSubjectPublicKeyInfo); err != nil {
+		return fmt.Errorf("the ledger here does not accept that node (%w), so this one joins once the service is open", err)
+	}
+	var endorsements []*x509.Certificate
+	if e, err := keys.ParseCertPEM([]byte(r.Offer.Endorsement)); err == nil {
+		endorsements = append(endorsements, e)
+	}
+	if !t.knows(r.Position.Service, service, endorsements) {
+		return errors.New("put the certificate of the service that it continues at command.service_certificate_file")
+	}
+	return nil
+}

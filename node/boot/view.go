@@ -1,0 +1,154 @@
+// view.go has all that a decision depends on.
+
+package boot
+
+import (
+	"slices"
+	"time"
+)
+
+// Seat is a seat of the ledger here, or of the node's service.
+type Seat struct {
+	Address string // where its node answers
+	Voting  bool
+	Node    string // the id of the node that has or had it
+}
+
+// Self is what a node knows about itself.
+type Self struct {
+	Answer
+	// Address is that of its seat, "" if it has none.
+	Address string
+	Seats   []Seat
+	// Ledger is the newest service that its disk shows, also if that cannot be replayed. It is zero
+	// without a ledger.
+	Ledger Position
+	// Obstacle says in one sentence why a waiting node has no Position.
+	Obstacle string
+	// Barred: the ledger here gives it no seat, or does not list its code.
+	Barred bool
+	// MayFound: it has no ledger and no service certificate, but founding members, and no target
+	// but itself.
+	MayFound bool
+	// Target is where a joining node asks, and Trusted whether it has got the service's secrets.
+	Target  string
+	Trusted bool
+	// Removed: it saw that members removed it.
+	Removed bool
+	// HasRule: followers may approve a successor of its service.
+	HasRule bool
+	// Refusal is why the last attempt of this process to join ended.
+	Refusal Refusal
+}
+
+// Refusal keeps a node from asking the same service again at once.
+type Refusal struct {
+	Service, Reason string
+	Backoff         time.Duration
+}
+
+// Seen is the answer of another node.
+type Seen struct {
+	Address string
+	Answer
+	// Verified: a waiting node has verified the service of the answer. If it has not, Doubt says
+	// why, and what to do.
+	Verified bool
+	Doubt    string
+}
+
+// Elapsed has the times that a decision depends on. Timers keeps them.
+type Elapsed struct {
+	Boot      time.Duration // since the node made its keys
+	Quorum    time.Duration // since enough seats wait
+	NoPrimary time.Duration // since its service had a primary
+}
+
+// View is the input of Decide.
+type View struct {
+	Self            Self
+	Seen            []Seen
+	Elapsed         Elapsed
+	ElectionTimeout time.Duration
+}
+
+// Timers measures Elapsed for one node, from its keys to its next restart. The zero value is ready.
+type Timers struct{ boot, noQuorum, primary time.Time }
+
+// Advance sets v.Elapsed. It must be called before each decision.
+func (t *Timers) Advance(now time.Time, v *View) {
+	if t.boot.IsZero() {
+		*t = Timers{now, now, now}
+	}
+	if v.Self.Phase != Waiting || !v.isQuorum(v.wouldJoin) {
+		t.noQuorum = now
+	}
+	if v.Self.Service == "" || v.hasPrimary() {
+		t.primary = now
+	}
+	v.Elapsed = Elapsed{now.Sub(t.boot), now.Sub(t.noQuorum), now.Sub(t.primary)}
+}
+
+// hasPrimary reports whether the node's service has a primary. A joining node knows that only from
+// others.
+func (v *View) hasPrimary() bool {
+	if v.Self.Phase != Joining {
+		return v.Self.HasPrimary
+	}
+	return v.find(func(s *Seen) bool { return v.isInOwnService(s) && s.HasPrimary }) != nil
+}
+
+func (v *View) isInOwnService(s *Seen) bool { return s.isRunning() && s.Service == v.Self.Service }
+
+// find returns the first answer that fits, nil if there is none.
+func (v *View) find(fits func(*Seen) bool) *Seen {
+	for i := range v.Seen {
+		if fits(&v.Seen[i]) {
+			return &v.Seen[i]
+		}
+	}
+	return nil
+}
+
+// answerAt returns the answer from an address, nil if it was silent.
+func (v *View) answerAt(address string) *Seen {
+	return v.find(func(s *Seen) bool { return s.Address == address })
+}
+
+// missingSeats returns the other seats whose answers do not fit. A node counts once, however many
+// addresses lead to it.
+func (v *View) missingSeats(fits func(*Seen) bool) (missing []Seat) {
+	counted := []string{v.Self.Node}
+	for _, seat := range v.Self.Seats {
+		switch s := v.answerAt(seat.Address); {
+		case seat.Address == v.Self.Address:
+		case s != nil && fits(s) && !slices.Contains(counted, s.Node):
+			counted = append(counted, s.Node)
+		default:
+			missing = append(missing, seat)
+		}
+	}
+	return missing
+}
+
+// isQuorum reports whether this node and those that fit have more than half of all seats, and of
+// the voting ones.
+func (v *View) isQuorum(fits func(*Seen) bool) bool {
+	all, missing := v.Self.Seats, v.missingSeats(fits)
+	return 2*len(missing) < len(all) && 2*countVoting(missing) < countVoting(all)
+}
+
+func countVoting(seats []Seat) (n int) {
+	for _, s := range seats {
+		if s.Voting {
+			n++
+		}
+	}
+	return n
+}
+
+// wouldJoin reports whether a node waits, and would join a successor of this node's position.
+func (v *View) wouldJoin(s *Seen) bool {
+	own := v.Self.Position
+	return s.Phase == Waiting && s.Floor.isComparable(own) && !s.Floor.After(own)
+}
