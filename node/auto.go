@@ -192,7 +192,7 @@ func (a *autoStarter) KeepCertificate(pem string) {
 	a.keptCert = pem
 	service, err := keys.ParseCertPEM([]byte(pem))
 	if named := a.NamedCertificate(); err != nil ||
-		named != nil && (named.Equal(service) || boot.IsAuthority(named, service)) {
+		named != nil && (named.Equal(service) || keys.IsAuthority(named)) {
 		return
 	}
 	path := a.opts.resolvePath(name)

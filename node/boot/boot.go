@@ -239,7 +239,8 @@ func (b *Boot) carryOut(d Decision) error {
 		return b.cfg.Node.JoinService(d.Target.Address, service)
 	case Begin:
 		defer b.dropDisk()
-		b.update(func(s *Self) { s.Phase, s.Floor = Successor, Position{} })
+		// Until its first entry the successor has no voters that could end.
+		b.update(func(s *Self) { s.Phase, s.Floor, s.Seats = Successor, Position{}, nil })
 		service, err := b.cfg.Node.BeginSuccessor(b.disk, b.disk.service)
 		b.update(func(s *Self) { s.Service = service })
 		return err
@@ -300,7 +301,7 @@ func (b *Boot) surveyDisk(ctx context.Context) {
 		self.Position = d.position
 		self.Sealed = b.cfg.Node.HasSealed(tx) && (d.mayUnseal() || d.isWhole())
 	}
-	if !self.Ledger.IsZero() {
+	if !self.Ledger.IsZero() && d.dir != nil {
 		b.cfg.Node.ShowServices(lineage.ReadLedger(d.dir).With(lineage.Service{
 			Generation: self.Ledger.Recoveries, Key: self.Ledger.Service,
 		}))

@@ -242,6 +242,8 @@ func (v *View) decideRunning() Decision {
 	}
 	missing := listAddresses(v.missingSeats(v.isInOwnService))
 	switch {
+	case own.Phase == Successor && len(own.Seats) == 0:
+		return decide(Stay, "it reads the ledger for its successor")
 	case own.Phase == Successor && !own.HasQuorum:
 		return decide(Stay, "its successor waits for a quorum of seats, and misses %s", missing)
 	case !own.HasPrimary && missing != "":

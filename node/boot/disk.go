@@ -28,10 +28,16 @@ func readDisk(ctx context.Context, f *Folders, log *slog.Logger) *Disk {
 	if err != nil {
 		d.err = err
 	}
-	if d.err != nil && !errors.Is(d.err, errNoLedger) {
-		return d // any other version may lack what the damage hides
-	}
 	leftovers := append([]fileSet{marked}, listSetAside(f.Ledger)...)
+	for _, files := range leftovers[1:] {
+		// The power may have failed while a join moved files, which it does in any order.
+		if whole := plain.over(files); d.isDamaged() && len(whole) > len(plain) {
+			d.tryVersion(ctx, whole, log)
+		}
+	}
+	if d.isDamaged() {
+		return d // a version without all these files may lack what the damage hides
+	}
 	for _, files := range leftovers {
 		d.tryLeftovers(ctx, files, plain.over(marked), log)
 	}
@@ -59,18 +65,23 @@ func (d *Disk) tryLeftovers(ctx context.Context, files, present fileSet, log *sl
 	all := files.over(d.files.over(present))
 	versions := []fileSet{all, all.before(files.lastFirst() + 1), all.before(files.lastFirst())}
 	for _, version := range slices.CompactFunc(versions, slices.Equal) {
-		next := d.folders.replayFiles(ctx, version, log)
-		if next.err != nil {
-			next.close()
-			continue
+		if d.tryVersion(ctx, version, log) {
+			return
 		}
-		if d.err != nil || next.position.After(d.position) {
-			d.replay, next = next, d.replay
-		}
-		next.close()
-		return
 	}
 }
+
+// tryVersion reports whether files replay, and takes them if they are the best so far.
+func (d *Disk) tryVersion(ctx context.Context, files fileSet, log *slog.Logger) (replays bool) {
+	next := d.folders.replayFiles(ctx, files, log)
+	if replays = next.err == nil; replays && (d.err != nil || next.position.After(d.position)) {
+		d.replay, next = next, d.replay
+	}
+	next.close()
+	return replays
+}
+
+func (d *Disk) isDamaged() bool { return d.err != nil && !errors.Is(d.err, errNoLedger) }
 
 func (r *replay) close() { _ = r.state.Close() } // it is only in memory
 

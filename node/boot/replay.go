@@ -57,6 +57,7 @@ var errNoLedger = errors.New("there is no ledger")
 // replayFiles reads files up to the last signature of their newest opened service.
 func (f *Folders) replayFiles(ctx context.Context, files fileSet, log *slog.Logger) *replay {
 	r := &replay{files: files, state: kv.NewMemory()}
+	r.state.Start()
 	r.err = r.run(ctx, f, log)
 	return r
 }
@@ -64,11 +65,6 @@ func (f *Folders) replayFiles(ctx context.Context, files fileSet, log *slog.Logg
 func (r *replay) run(ctx context.Context, f *Folders, log *slog.Logger) error {
 	if err := r.openFiles(f, r.files); err != nil {
 		return err
-	}
-	if first := unopenedFrom(r.dir); first > 0 {
-		if err := r.openFiles(f, r.files.before(first)); err != nil {
-			return err
-		}
 	}
 	c := public.Config{
 		Dir: f.Ledger, Archives: f.Archives, State: bootState{r.state}, Log: log, Now: time.Now,
@@ -96,14 +92,20 @@ func (r *replay) run(ctx context.Context, f *Folders, log *slog.Logger) error {
 	return err
 }
 
+// openFiles makes some files the ledger, without those of an unopened successor.
 func (r *replay) openFiles(f *Folders, files fileSet) (err error) {
 	r.files = files
 	o := chunk.DirOptions{FS: files.overlay(f.Ledger)}
-	if r.dir, err = o.Open(append([]string{f.Ledger}, f.Archives...)...); err == nil &&
-		r.dir.Empty() {
+	if r.dir, err = o.Open(append([]string{f.Ledger}, f.Archives...)...); err != nil {
+		return err
+	}
+	if r.dir.Empty() {
 		return errNoLedger
 	}
-	return err
+	if first := unopenedFrom(r.dir); first > 0 && first <= files.lastFirst() {
+		return r.openFiles(f, files.before(first))
+	}
+	return nil
 }
 
 func (r *replay) serviceRow() tables.ServiceInfo {

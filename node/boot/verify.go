@@ -24,12 +24,6 @@ type trust struct {
 	evidence attest.Verifier
 }
 
-// IsAuthority reports whether the operator's certificate is not one of a service, or of its
-// predecessors: those all have the same subject.
-func IsAuthority(named, service *x509.Certificate) bool {
-	return named.Subject.String() != service.Subject.String()
-}
-
 var errNoChain = errors.New("put its certificate, or that of its authority, at command.service_certificate_file")
 
 // verify verifies the service of an answer. Dates and names are for the request to join.
@@ -40,31 +34,30 @@ func (t *trust) verify(r *response) error {
 		return errors.New("that interface shows no certificate of the service yet")
 	}
 	if r.isSuccessor() {
-		return t.verifyOffer(r, service)
+		return t.verifyOffer(r)
 	}
-	if !t.knows(r.Service, service, r.chain[1:]) {
+	if !t.knows(r.Service, r.chain[1:]) {
 		return errNoChain
 	}
 	return nil
 }
 
 // knows reports whether the key of a service is trusted, or has an authority's endorsement among
-// some certificates. like is a certificate with the subject of that service.
-func (t *trust) knows(key string, like *x509.Certificate, endorsements []*x509.Certificate) bool {
+// some certificates.
+func (t *trust) knows(key string, endorsements []*x509.Certificate) bool {
 	hasKey := func(c *x509.Certificate) bool { return c != nil && keys.CertKeyID(c) == key }
 	if hasKey(t.service) || hasKey(t.named) {
 		return true
 	}
 	return slices.ContainsFunc(endorsements, func(e *x509.Certificate) bool {
-		// A service is no authority: it also signs the keys of its nodes, and of the one before.
 		return hasKey(e) && (t.authority != nil && keys.IsCertifiedBy(e, t.authority) ||
-			t.named != nil && IsAuthority(t.named, like) && keys.IsCertifiedBy(e, t.named))
+			t.named != nil && keys.IsCertifiedBy(e, t.named))
 	})
 }
 
 // verifyOffer verifies that listed code sent an answer, and that its successor continues a service
 // which this node knows.
-func (t *trust) verifyOffer(r *response, service *x509.Certificate) error {
+func (t *trust) verifyOffer(r *response) error {
 	if r.Offer == nil {
 		return errors.New("that node does not vouch for the code that began it")
 	}
@@ -85,7 +78,7 @@ func (t *trust) verifyOffer(r *response, service *x509.Certificate) error {
 	if e, err := keys.ParseCertPEM([]byte(r.Offer.Endorsement)); err == nil {
 		endorsements = append(endorsements, e)
 	}
-	if !t.knows(r.Position.Service, service, endorsements) {
+	if !t.knows(r.Position.Service, endorsements) {
 		return errors.New("put the certificate of the service that it continues at command.service_certificate_file")
 	}
 	return nil

@@ -1,0 +1,179 @@
+package boot
+
+import (
+	"testing"
+	"time"
+
+	"concordat/tests/fixture"
+)
+
+var (
+	earlier = Position{Service: "old", View: 2, Seqno: 90}
+	here    = Position{Service: "old", View: 3, Seqno: 50}
+	later   = Position{Service: "old", View: 3, Seqno: 60}
+	next    = Position{Recoveries: 1, Service: "new", View: 5, Seqno: 70}
+)
+
+func threeSeats() []Seat { return []Seat{{"a", true, "A"}, {"b", true, "B"}, {"c", true, "C"}} }
+
+// waiter is the node at b, after a boot.
+func waiter(change ...func(*Self)) Self {
+	s := Self{
+		Answer:  Answer{Node: "B2", Phase: Waiting, Position: here, Floor: here},
+		Address: "b", Seats: threeSeats(), Ledger: here, Obstacle: "the obstacle",
+	}
+	for _, f := range change {
+		f(&s)
+	}
+	return s
+}
+
+func emptied(s *Self) {
+	s.Position, s.Floor, s.Ledger, s.Seats = Position{}, Position{}, Position{}, nil
+}
+
+// member is the node at b, in a service.
+func member(a Answer, change ...func(*Self)) Self {
+	a.Node = "B"
+	return waiter(append([]func(*Self){func(s *Self) { s.Answer = a }}, change...)...)
+}
+
+func waits(address string, p Position) Seen {
+	return Seen{Address: address, Answer: Answer{Node: address + "2", Phase: Waiting, Position: p, Floor: p}}
+}
+
+func serves(address, service string, recoveries uint64) Seen {
+	return Seen{Address: address, Verified: true, Answer: Answer{
+		Node: map[string]string{"a": "A", "c": "C"}[address], Phase: Open, Service: service,
+		Recoveries: recoveries, HasPrimary: true,
+	}}
+}
+
+func offers(address, service string, p Position) Seen {
+	s := serves(address, service, p.Recoveries+1)
+	s.Phase, s.Position = Successor, p
+	return s
+}
+
+func with(s Seen, change func(*Seen)) Seen {
+	change(&s)
+	return s
+}
+
+func TestDecide(t *testing.T) {
+	doubted := func(s *Seen) { s.Verified, s.Doubt = false, "the doubt" }
+	headless := func(s *Seen) { s.HasPrimary = false }
+	quorum := func(s *Seen) { s.HasQuorum = true }
+	floorOnly := func(s *Seen) { s.Position = Position{} }
+	rule := func(s *Self) { s.HasRule = true }
+	trusted := func(s *Self) { s.Trusted = true }
+	toA := func(s *Self) { s.Target = "a" }
+	refused := func(s *Self) { s.Refusal = Refusal{"old", "no", 2 * time.Second} }
+	open := serves("a", "old", 0)
+	survivor := with(open, headless).Answer
+	joining := Answer{Phase: Joining, Service: "old"}
+	lone := offers("b", "m", here).Answer
+	quorate := with(offers("b", "m", here), quorum).Answer
+	for _, c := range []struct {
+		name    string
+		self    Self
+		seen    []Seen
+		seconds time.Duration
+		want    Action
+		says    string
+	}{
+		{"a founder", waiter(emptied, func(s *Self) { s.MayFound = true }), nil, 0, Found, ""},
+		{"no ledger, an open service", waiter(emptied), []Seen{open}, 0, Join, "a has"},
+		{"no ledger, a successor", waiter(emptied), []Seen{offers("a", "m", later)}, 99, Wait, "the obstacle"},
+		{"an open service", waiter(), []Seen{open, waits("c", here)}, 0, Join, "a has"},
+		{"an unverified one", waiter(), []Seen{with(serves("a", "new", 1), doubted), waits("c", here)}, 99, Wait, "the doubt"},
+		{"one with fewer recoveries", waiter(func(s *Self) { s.Ledger = next }), []Seen{open}, 99, Wait, "misses a, c"},
+		{"one without a primary", waiter(), []Seen{with(open, headless)}, 99, Wait, "misses a, c"},
+		{"one that refused", waiter(refused), []Seen{open}, 1, Wait, "failure: no"},
+		{"one that refused long ago", waiter(refused), []Seen{open}, 2, Join, ""},
+
+		{"a successor at its position", waiter(), []Seen{offers("a", "m", here)}, 0, Join, "a has"},
+		{"a successor of a later service", waiter(), []Seen{offers("a", "m", next)}, 0, Join, "a has"},
+		{"a longer successor of an earlier view", waiter(), []Seen{with(offers("a", "m", earlier), quorum)}, 99, Wait, "successor at a"},
+		{"a successor below its floor", waiter(func(s *Self) { s.Position, s.Floor = Position{}, later }), []Seen{offers("a", "m", here)}, 99, Wait, "the obstacle"},
+		{"a successor of another service", waiter(), []Seen{offers("a", "m", Position{0, "other", 9, 99})}, 99, Wait, "misses a, c"},
+		{"an unverified successor", waiter(), []Seen{with(offers("a", "m", here), doubted), waits("c", here)}, 99, Wait, "the doubt"},
+		{"a successor with no seat for it", waiter(func(s *Self) { s.Position, s.Barred = Position{}, true }), []Seen{offers("a", "m", here)}, 0, Wait, "the obstacle"},
+		{"two successors", waiter(), []Seen{offers("a", "m", later), with(offers("c", "n", here), quorum)}, 0, Join, "c has"},
+
+		{"the best of all", waiter(), []Seen{waits("a", earlier), waits("c", here)}, 0, Begin, ""},
+		{"the best of a quorum, early", waiter(), []Seen{waits("c", here)}, 4, Wait, "a moment for a"},
+		{"the best of a quorum", waiter(), []Seen{waits("c", here)}, 5, Begin, ""},
+		{"a survivor is about to give up", waiter(), []Seen{with(open, headless), waits("c", here)}, 8, Wait, "a moment for a"},
+		{"a survivor that does not", waiter(), []Seen{with(open, headless), waits("c", here)}, 9, Begin, ""},
+		{"a better ledger", waiter(), []Seen{waits("a", earlier), waits("c", later)}, 99, Wait, "for c"},
+		{"a lower address", waiter(), []Seen{waits("a", here)}, 99, Wait, "for a"},
+		{"a lower address, not sealed", waiter(func(s *Self) { s.Sealed = true }), []Seen{waits("a", here)}, 99, Begin, ""},
+		{"a later floor is no seat for it", waiter(), []Seen{with(waits("a", later), floorOnly)}, 99, Wait, "misses a, c"},
+		{"a seat that cannot begin", waiter(), []Seen{with(waits("a", here), floorOnly)}, 99, Begin, ""},
+		{"a floor in a later service", waiter(), []Seen{with(waits("a", next), floorOnly), waits("c", here)}, 99, Wait, "later service"},
+		{"empty disks", waiter(), []Seen{waits("a", Position{}), waits("c", Position{})}, 99, Wait, "misses a, c"},
+		{"one node at two seats", waiter(func(s *Self) { s.Seats = append(s.Seats, Seat{"d", true, "D"}) }), []Seen{waits("c", here), with(waits("c", here), func(s *Seen) { s.Address = "d" })}, 99, Wait, "misses a, d"},
+		{"most seats, but not most voting ones", waiter(func(s *Self) { s.Seats = append(s.Seats, Seat{"d", false, "D"}, Seat{"e", false, "E"}) }), []Seen{waits("d", earlier), waits("e", earlier)}, 99, Wait, "misses a, c"},
+
+		{"it asks to join", member(joining, toA), []Seen{open}, 0, Stay, "gives it a seat"},
+		{"its target has ended", member(joining, toA), []Seen{waits("a", here)}, 0, GiveUp, "has ended"},
+		{"only its target has ended", member(joining, toA), []Seen{waits("a", here), serves("c", "old", 0)}, 0, Stay, ""},
+		{"it asks a service without a primary", member(joining, toA), []Seen{with(open, headless)}, 4, GiveUp, "no primary"},
+		{"that service needs its vote", member(joining, toA, trusted), []Seen{with(open, headless)}, 99, Stay, "fetches"},
+		{"that service is silent", member(joining, toA, trusted), nil, 4, GiveUp, "no primary"},
+
+		{"a successor alone", member(lone), []Seen{waits("a", here)}, 0, Stay, "misses a, c"},
+		{"it sees a better ledger", member(lone), []Seen{waits("a", later)}, 0, GiveUp, "a has"},
+		{"it sees the old service", member(lone), []Seen{open}, 0, GiveUp, "a has"},
+		{"it sees a rival that goes first", member(lone), []Seen{offers("a", "l", here)}, 0, GiveUp, "a has"},
+		{"it sees a rival that gives way", member(lone), []Seen{offers("a", "n", here)}, 0, Stay, ""},
+		{"a quorum sees a better ledger", member(quorate), []Seen{waits("a", later)}, 0, Stay, "recover approve"},
+		{"a quorum sees a later service", member(quorate), []Seen{waits("a", next)}, 0, GiveUp, "later service"},
+		{"a quorum sees its own opening", member(quorate), []Seen{serves("a", "m", 1)}, 0, Stay, ""},
+
+		{"a survivor, early", member(survivor), []Seen{waits("a", here), waits("c", here)}, 3, Stay, "no primary"},
+		{"a survivor", member(survivor), []Seen{waits("a", here), waits("c", here)}, 4, GiveUp, "have ended"},
+		{"a removed node", member(survivor, func(s *Self) { s.Removed = true }), []Seen{waits("a", here), waits("c", here)}, 99, Stay, "removed"},
+		{"cut off from all", member(survivor, rule), nil, 99, Stay, "misses a, c"},
+		{"one silent, one waits", member(survivor), []Seen{waits("a", here)}, 99, Stay, "no primary"},
+		{"the same with the rule, early", member(survivor, rule), []Seen{waits("a", here)}, 29, Stay, "no primary"},
+		{"the same with the rule", member(survivor, rule), []Seen{waits("a", here)}, 30, GiveUp, "quorum of seats waits"},
+	} {
+		d := c.seconds * time.Second
+		got := Decide(&View{c.self, c.seen, Elapsed{d, d, d}, time.Second})
+		fixture.Equal(t, got.Action, c.want, c.name, got.Reason)
+		if c.says != "" {
+			fixture.Contains(t, c.name+": "+got.Reason, c.says)
+		}
+	}
+	fixture.Equal(t, Decide(&View{Self: member(open.Answer)}), Decision{Action: Stay})
+}
+
+func TestTheWaitForAllSeatsBeginsWithTheQuorum(t *testing.T) {
+	var timers Timers
+	at := func(second int64, seen ...Seen) Action {
+		v := &View{Self: waiter(), Seen: seen}
+		timers.Advance(time.Unix(second, 0), v)
+		return Decide(v).Action
+	}
+	c := waits("c", here)
+	fixture.SlicesEqual(t, []Action{at(0), at(100), at(101, c), at(104, c), at(105, c)},
+		[]Action{Wait, Wait, Wait, Wait, Begin})
+}
+
+func FuzzParseAnswer(f *testing.F) {
+	f.Add(`{"node_id":"a","phase":"successor","position":{"service":"old","view":3,"seqno":50},"offer":{"evidence":"AA=="}}`)
+	f.Add(`{"node_id":"a","phase":"asleep"}`)
+	f.Fuzz(func(t *testing.T, text string) {
+		a, err := ParseAnswer([]byte(text))
+		if err != nil {
+			return
+		}
+		r := &response{Seen: Seen{Address: "a", Answer: a}}
+		fixture.Fails(t, new(trust).verify(r), "no certificate")
+		if d := Decide(&View{Self: waiter(), Seen: []Seen{r.Seen}}); d.Action != Wait {
+			t.Errorf("%s at once, after one unverified answer", d.Action)
+		}
+	})
+}
