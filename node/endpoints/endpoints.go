@@ -80,6 +80,8 @@ type Config struct {
 	// application that is compiled in; nil for none.
 	Endpoints []frontend.Endpoint
 	App       Native
+	// Boot are further endpoints below /node, about the node's boot.
+	Boot []frontend.Endpoint
 	// COSE returns issuer and subject of the service's COSE signatures.
 	COSE func() (issuer, subject string)
 
@@ -277,7 +279,7 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 	members.SetStoredLedger(cfg.Historical)
 	members.SetRefreshStatus(s.TokenKeys.Status)
 	return []frontend.Actor{
-		{Name: "node", Exempt: true, Endpoints: with(operator.Endpoints(cfg)), Info: frontend.Info{
+		{Name: "node", Exempt: true, Endpoints: with(append(operator.Endpoints(cfg), c.Boot...)), Info: frontend.Info{
 			Title:       "CCF Public Node API",
 			Description: "This API provides public, uncredentialed access to service and node state.", Version: "4.14.0",
 		}},

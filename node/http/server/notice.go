@@ -6,32 +6,37 @@ import (
 	"io"
 	"net"
 	"net/textproto"
+	"strings"
 	"time"
 )
 
-// plaintextNotice is the one response of a Service interface that has no certificate yet.
-type plaintextNotice struct {
-	requestPrefix string // how the request for it begins
-	json          func() []byte
-}
-
-// maxNoticeRequest is the most bytes that are read of that request.
+// maxNoticeRequest is the most bytes that are read of the request for a notice.
 const maxNoticeRequest = 1 << 10
 
-// SetNotice makes Service interfaces answer GET of one path until they have a certificate. They do
+// SetNotice makes Service interfaces answer GET of a path until they have a certificate. They do
 // so without TLS, and without the handler, so the response must be public and proves nothing.
 func (s *Server) SetNotice(path string, json func() []byte) {
-	s.notice.Store(&plaintextNotice{"GET " + path + " ", json})
+	s.notices.Store(path, json)
 }
 
-// serveNotice answers a request for the notice. Any other client only sees the connection end.
+// serveNotice answers a request for a notice. Any other client only sees the connection end.
 func (s *Server) serveNotice(nc net.Conn) {
-	n := s.notice.Load()
-	if n == nil || nc.SetDeadline(time.Now().Add(handshakeTimeout)) != nil {
+	hasNotice := false
+	for range s.notices.Range {
+		hasNotice = true
+	}
+	if !hasNotice || nc.SetDeadline(time.Now().Add(handshakeTimeout)) != nil {
 		return
 	}
 	in := bufio.NewReader(io.LimitReader(nc, maxNoticeRequest))
-	if begin, _ := in.Peek(len(n.requestPrefix)); string(begin) != n.requestPrefix {
+	const verb = "GET "
+	if begin, _ := in.Peek(len(verb)); string(begin) != verb { // a TLS client sends no line
+		return
+	}
+	line, _ := in.ReadString('\n')
+	path, _, _ := strings.Cut(strings.TrimPrefix(line, verb), " ")
+	json, ok := s.notices.Load(path)
+	if !ok {
 		return
 	}
 	// Closing a connection with unread bytes resets it, and the client may lose the response.
@@ -42,6 +47,6 @@ func (s *Server) serveNotice(nc net.Conn) {
 			break
 		}
 	}
-	body := n.json()
+	body := json.(func() []byte)()
 	_, _ = fmt.Fprintf(nc, "HTTP/1.0 200 OK\r\ncontent-type: application/json\r\ncontent-length: %d\r\n\r\n%s", len(body), body)
 }

@@ -30,7 +30,7 @@ type Server struct {
 	wg     sync.WaitGroup // accept loops and connections
 
 	certs             serverCerts
-	notice            atomic.Pointer[plaintextNotice]
+	notices           sync.Map // path → func() []byte
 	streamIdleTimeout time.Duration
 
 	mu struct {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"time"
@@ -201,7 +202,8 @@ func checkFiles(_ context.Context, m *Machine, c *config.Node, report reportFunc
 		}
 	}
 	named := []string{c.NodeDataFile, c.ServiceDataFile}
-	if c.Command.Type == "Start" {
+	if c.Command.Type == "Start" || c.Command.Type == "Auto" {
+		named = append(named, c.Command.Start.Operators...)
 		named = append(named, c.Command.Start.Constitution...)
 		for _, member := range c.Command.Start.Members {
 			named = append(named, member.EncryptionKey, member.Data)
@@ -236,6 +238,13 @@ func checkCertificates(_ context.Context, m *Machine, c *config.Node, report rep
 		}
 	case "Join":
 		checkCertificate(m, c.Command.ServiceCert, true, report)
+	case "Auto":
+		for _, member := range c.Command.Start.Members {
+			checkCertificate(m, member.Cert, false, report)
+		}
+		if _, err := m.ReadBounded(c.Command.ServiceCert); !errors.Is(err, fs.ErrNotExist) {
+			checkCertificate(m, c.Command.ServiceCert, false, report) // the node keeps it current
+		}
 	case "Recover":
 		checkCertificate(m, c.Command.Recover.PreviousIdentity, false, report)
 	}
