@@ -255,10 +255,9 @@ func TestForgedSeats(t *testing.T) {
 		}), "has no seat"},
 		"a seat outlasts Recover": {func(w *world) {
 			w.succeed("4", true, nil)
-			w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
-				return drop(ws, tables.VacantSeatsTable)
-			}
-			w.succeed("5", false, nil)
+			w.succeed("5", false, func(tx *kv.Tx) error {
+				return tables.VacantSeats.Put(tx, seatID("2"), tables.VacantSeat{})
+			})
 		}, inherited},
 		"a seat goes":       {next(just(dropSeat("2"))), unvoted},
 		"the count shrinks": {next(just(shrinkSeating)), unvoted},
