@@ -56,6 +56,10 @@ func TestSummarize(t *testing.T) {
 		{func(f *Facts) { f.Fault = errors.New("no quorum") }, NotReady, "a request failed: no quorum"},
 		{func(f *Facts) { f.Unverified = errors.New("unknown") }, NotReady, "(unverified) open, under a certificate that you do not trust"},
 		{func(f *Facts) { f.Network.Status = tables.ServiceRecovering }, NotReady, "approve it: `concordat recover approve`"},
+		{func(f *Facts) {
+			f.Network.Status, f.Approvals = tables.ServiceRecovering, &Approvals{Rule: true}
+			f.Follower.Recovery = "it lacks 2.9"
+		}, NotReady, "your follower says: it lacks 2.9"},
 	} {
 		f := &Facts{
 			Target:   Target{MemberID: "m", Memory: "copy", ServiceCert: []byte(lasting)},

@@ -282,6 +282,9 @@ func (s *Summary) listDuties(f *Facts) {
 		s.You = "hand in your share, unless you have: `concordat recover approve`"
 	case a != nil && a.Rule && slices.Contains(a.Approved, f.MemberID):
 		s.You = "your follower has approved"
+	case a != nil && a.Rule && f.Follower != nil && f.Follower.Recovery != "":
+		s.You = "your follower says: " + quote(f.Follower.Recovery) +
+			"; to decide yourself: `concordat recover approve`"
 	case a != nil && a.Rule:
 		s.You = "keep your follower running; if the service goes on waiting: `concordat recover approve`"
 	case s.ServiceStatus == tables.ServiceRecovering:

@@ -84,11 +84,24 @@ func (a *App) ApplyProfile(c *cobra.Command) error {
 	return nil
 }
 
-// ApplyMember fills in the flags of the member. A flag that the user gave also keeps out what the
-// profile has in its place, and another member's certificate keeps out everything.
+// ApplyMember fills in the flags of the member. If the command then has a key, it says which
+// profile that is used with.
 func (a *App) ApplyMember(c *cobra.Command, p *profile.Profile) {
 	l := commandLine{a, c}
-	if c.Flag("member-cert") == nil || !l.wantsMember() || l.given("cert", "key") ||
+	if c.Flag("member-cert") == nil || !l.wantsMember() {
+		return
+	}
+	l.fillMember(p)
+	if cmp.Or(l.value("member-key"), l.value("signer"), l.value("recovery-key")) != "" {
+		l.tell("using the profile %s, for %s", cmp.Or(p.Name, profile.FolderFile),
+			cmp.Or(l.value("url"), strings.Join(p.URLs, ",")))
+	}
+}
+
+// fillMember leaves out what the profile has in the place of a flag that the user gave, and
+// everything if that is the certificate of somebody else.
+func (l commandLine) fillMember(p *profile.Profile) {
+	if l.given("cert", "key") ||
 		l.given("member-cert") && !haveSameContent(l.value("member-cert"), p.MemberCert) {
 		return
 	}
@@ -97,11 +110,9 @@ func (a *App) ApplyMember(c *cobra.Command, p *profile.Profile) {
 	if !l.given("share") {
 		l.fill("recovery-key", p.RecoveryKey)
 	}
-	if l.given("member-cert", "member-key", "signer", "prepare", "finish") {
-		return
-	}
-	if l.fill("member-key", p.MemberKey) || l.fill("signer", p.Signer) {
-		l.tell("using the profile %s, for %s", cmp.Or(p.Name, profile.FolderFile), cmp.Or(l.value("url"), strings.Join(p.URLs, ",")))
+	if !l.given("member-cert", "member-key", "signer", "prepare", "finish") {
+		l.fill("member-key", p.MemberKey)
+		l.fill("signer", p.Signer)
 	}
 }
 
@@ -122,18 +133,20 @@ func (l commandLine) given(names ...string) bool {
 	})
 }
 
+// value returns the value of a flag that takes one text, "" if the command has no such flag.
 func (l commandLine) value(name string) string {
-	if f := l.cmd.Flag(name); f != nil {
+	if f := l.cmd.Flag(name); f != nil && f.Value.Type() == "string" {
 		return f.Value.String()
 	}
 	return ""
 }
 
-// fill sets a flag that takes one text, unless the user did. It reports whether it has.
-func (l commandLine) fill(name, value string) bool {
+// fill sets a flag that takes one text, unless the user did.
+func (l commandLine) fill(name, value string) {
 	f := l.cmd.Flag(name)
-	return f != nil && f.Value.Type() == "string" && value != "" && !l.given(name) &&
-		f.Value.Set(value) == nil
+	if f != nil && f.Value.Type() == "string" && value != "" && !l.given(name) {
+		_ = f.Value.Set(value) // takes any text
+	}
 }
 
 // tell prints a remark for a person at a terminal.
@@ -146,7 +159,7 @@ func (l commandLine) tell(format string, args ...any) {
 func (l commandLine) wantsMember() bool {
 	flags := l.cmd.Flag("profile").Annotations[signsWithAnnotation]
 	return flags == nil || l.app.Output == "id" || slices.ContainsFunc(flags, func(name string) bool {
-		return l.given(name) && l.value(name) != "false"
+		return l.given(name) && l.cmd.Flag(name).Value.String() != "false"
 	})
 }
 
