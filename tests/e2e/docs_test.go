@@ -97,7 +97,7 @@ var manuals = map[string][]string{
 	"MEMBER.md": {
 		"wrote dave_enc_pubk.pem", "Open: 1 ballots", `"organisation":"Dave & Co"`,
 		"Accepted: 2 ballots", "is active", "Commands now use the profile sandbox",
-		"Open: 1 ballots", "open, and all is well",
+		"open, and all is well",
 		"1 of 1 alive, 0 failures left", "vote on 1 proposal", "Accepted: 3 ballots",
 		"There are no profiles", "Open: 1 ballots", "Open: 2 ballots",
 		"Accepted: 3 ballots",

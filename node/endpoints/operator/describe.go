@@ -62,6 +62,7 @@ var (
 		"service_certificate": text, "service_data": AnyJSON, "service_status": text,
 		"ca_certificate?": text, "ca_endorsement?": text,
 		"lineage?": lineageSchema, "self_healing?": healingSchema,
+		"recovery_approval?": object(schemaMembers{"nodes_without_sealing": count}),
 		"replacements?": object(schemaMembers{
 			"used": count, "left": count, "newest?": object(schemaMembers{
 				"again?": count, "node_id": hash, "replaces": hash, "rule": count,
