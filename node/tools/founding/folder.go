@@ -197,6 +197,7 @@ func (f *Folder) saveInvitation(inv *Invitation) error {
 	}
 	f.addURL("https://" + inv.Address)
 	f.Profile.ServiceCert, f.Profile.Invitation = f.path(serviceCertFile), f.path(acceptedFile)
+	f.Profile.Allow = inv.Code.Allowed()
 	return f.saveProfile()
 }
 

@@ -6,3 +6,10 @@ import "concordat/node/attest"
 func NewVerifier(allow []string) (attest.Verifier, error) {
 	return (&Policy{allow: allow}).newVerifiers(nil)
 }
+
+// AllowByDefault accepts these words, unless the flag --allow named any.
+func (p *Policy) AllowByDefault(words []string) {
+	if len(p.allow) == 0 {
+		p.allow = words
+	}
+}

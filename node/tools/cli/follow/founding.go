@@ -1,0 +1,30 @@
+package follow
+
+import (
+	"github.com/spf13/cobra"
+
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/cli/founding"
+	"concordat/node/tools/profile"
+)
+
+// foundedProfile returns the profile of a service that has opened. If the active one still has an
+// invitation, it first does the member's part in the founding, which waits for all others.
+func (a app) foundedProfile(c *cobra.Command, f *followFlags) (*profile.Profile, error) {
+	p := cmdutil.ActiveProfile(c)
+	switch {
+	case p == nil:
+		return nil, cmdutil.Usagef("want the addresses of nodes, or folders of ledger files")
+	case len(p.URLs) == 0:
+		return nil, cmdutil.Usagef("this member has no service yet: run `concordat init service` or `concordat join` first")
+	case p.Invitation == "":
+		return p, nil
+	}
+	ctx, stop := cmdutil.CancelOnSignal(c.Context())
+	defer stop()
+	p, err := founding.Complete(ctx, a.App, cmdutil.CredentialReader(c), p)
+	if err == nil && !c.Flags().Changed("service-cert") {
+		f.cert = p.ServiceCert
+	}
+	return p, err
+}
