@@ -133,7 +133,7 @@ func adoptFolderProfile(c *cobra.Command, unknown error) (*profile.Profile, erro
 		return nil, err
 	case p == nil:
 		return nil, fmt.Errorf("%w, and --url with --service-cert makes one", unknown)
-	case p.Invitation != "": // the service may not run yet
+	case p.Invitation != "" || len(p.URLs) == 0: // the service may not run yet
 		return p, nil
 	}
 	return p, checkProfile(c.Context(), p, cmdutil.CredentialReader(c))

@@ -37,6 +37,8 @@ type Profile struct {
 	Memory string `json:"memory,omitempty"`
 	// Invitation is the file with which the member was invited.
 	Invitation string `json:"invitation,omitempty"`
+	// Allow is the default of --allow for the member's follower.
+	Allow []string `json:"allow,omitempty"`
 }
 
 // Read reads a profile. The paths of the result are absolute.

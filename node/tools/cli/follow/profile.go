@@ -5,8 +5,6 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
-
-	"concordat/node/tools/cli/cmdutil"
 )
 
 // sourcesOfProfile returns the sources to follow: the arguments, or else the profile's addresses.
@@ -16,10 +14,11 @@ func (a app) sourcesOfProfile(c *cobra.Command, f *followFlags, args []string) (
 	if len(args) > 0 {
 		return args, nil
 	}
-	p := cmdutil.ActiveProfile(c)
-	if p == nil || len(p.URLs) == 0 {
-		return nil, cmdutil.Usagef("want the addresses of nodes, or folders of ledger files")
+	p, err := a.foundedProfile(c, f)
+	if err != nil {
+		return nil, err
 	}
+	f.policy.AllowByDefault(p.Allow)
 	f.dir = cmp.Or(f.dir, p.Memory)
 	if dir, err := filepath.Abs(f.dir); err == nil && dir == p.Memory {
 		a.ApplyMember(c, p)
