@@ -153,7 +153,7 @@ func (v *View) reasonNotToBegin() string {
 		return fmt.Sprintf("it waits for a quorum of seats, and misses %s: start those nodes, or if most machines are lost, use command.type Recover", missing)
 	}
 	delay := seatDelay
-	if v.find(isAboutToWait) != nil {
+	if v.Elapsed.Busy < seatDelay { // a node will wait once it has read its disk, or given up
 		delay += v.lostDelay()
 	}
 	if missing != "" && v.Elapsed.Quorum < delay {
@@ -204,9 +204,6 @@ func (v *View) isSeat(address string) bool {
 	}
 	return false
 }
-
-// isAboutToWait reports whether a node runs, and will wait once it has read its disk or given up.
-func isAboutToWait(s *Seen) bool { return s.Phase != Waiting }
 
 func listAddresses(seats []Seat) string {
 	list := make([]string, len(seats))

@@ -104,8 +104,6 @@ func TestDecide(t *testing.T) {
 		{"the best of all", waiter(), []Seen{waits("a", earlier), waits("c", here)}, 0, Begin, ""},
 		{"the best of a quorum, early", waiter(), []Seen{waits("c", here)}, 4, Wait, "a moment for a"},
 		{"the best of a quorum", waiter(), []Seen{waits("c", here)}, 5, Begin, ""},
-		{"a survivor is about to give up", waiter(), []Seen{with(open, headless), waits("c", here)}, 8, Wait, "a moment for a"},
-		{"a survivor that does not", waiter(), []Seen{with(open, headless), waits("c", here)}, 9, Begin, ""},
 		{"a better ledger", waiter(), []Seen{waits("a", earlier), waits("c", later)}, 99, Wait, "for c"},
 		{"a lower address", waiter(), []Seen{waits("a", here)}, 99, Wait, "for a"},
 		{"a lower address, not sealed", waiter(func(s *Self) { s.Sealed = true }), []Seen{waits("a", here)}, 99, Begin, ""},
@@ -141,7 +139,7 @@ func TestDecide(t *testing.T) {
 		{"the same with the rule", member(survivor, rule), []Seen{waits("a", here)}, 30, GiveUp, "quorum of seats waits"},
 	} {
 		d := c.seconds * time.Second
-		got := Decide(&View{c.self, c.seen, Elapsed{d, d, d}, time.Second})
+		got := Decide(&View{c.self, c.seen, Elapsed{d, d, d, d}, time.Second})
 		fixture.Equal(t, got.Action, c.want, c.name, got.Reason)
 		if c.says != "" {
 			fixture.Contains(t, c.name+": "+got.Reason, c.says)
@@ -153,13 +151,20 @@ func TestDecide(t *testing.T) {
 func TestTheWaitForAllSeatsBeginsWithTheQuorum(t *testing.T) {
 	var timers Timers
 	at := func(second int64, seen ...Seen) Action {
-		v := &View{Self: waiter(), Seen: seen}
+		v := &View{Self: waiter(), Seen: seen, ElectionTimeout: 5 * time.Second}
 		timers.Advance(time.Unix(second, 0), v)
 		return Decide(v).Action
 	}
 	c := waits("c", here)
 	fixture.SlicesEqual(t, []Action{at(0), at(100), at(101, c), at(104, c), at(105, c)},
 		[]Action{Wait, Wait, Wait, Wait, Begin})
+
+	// A survivor is silent while it restarts. One that never gives up is left out in the end.
+	survivor := with(serves("a", "old", 0), func(s *Seen) { s.HasPrimary = false })
+	fixture.SlicesEqual(t,
+		[]Action{at(200), at(215, c, survivor), at(219, c), at(220, c), at(224, c,
+			survivor), at(225, c, survivor)},
+		[]Action{Wait, Wait, Wait, Begin, Wait, Begin})
 }
 
 func FuzzParseAnswer(f *testing.F) {

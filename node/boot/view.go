@@ -62,6 +62,8 @@ type Elapsed struct {
 	Boot      time.Duration // since the node made its keys
 	Quorum    time.Duration // since enough seats wait
 	NoPrimary time.Duration // since its service had a primary
+	// Busy is the time since another node answered that it does not wait. It may be restarting.
+	Busy time.Duration
 }
 
 // View is the input of Decide.
@@ -73,12 +75,12 @@ type View struct {
 }
 
 // Timers measures Elapsed for one node, from its keys to its next restart. The zero value is ready.
-type Timers struct{ boot, noQuorum, primary time.Time }
+type Timers struct{ boot, noQuorum, primary, busy time.Time }
 
 // Advance sets v.Elapsed. It must be called before each decision.
 func (t *Timers) Advance(now time.Time, v *View) {
 	if t.boot.IsZero() {
-		*t = Timers{now, now, now}
+		*t = Timers{now, now, now, now}
 	}
 	if v.Self.Phase != Waiting || !v.isQuorum(v.wouldJoin) {
 		t.noQuorum = now
@@ -86,7 +88,10 @@ func (t *Timers) Advance(now time.Time, v *View) {
 	if v.Self.Service == "" || v.hasPrimary() {
 		t.primary = now
 	}
-	v.Elapsed = Elapsed{now.Sub(t.boot), now.Sub(t.noQuorum), now.Sub(t.primary)}
+	if v.find(func(s *Seen) bool { return s.Phase != Waiting }) != nil {
+		t.busy = now
+	}
+	v.Elapsed = Elapsed{now.Sub(t.boot), now.Sub(t.noQuorum), now.Sub(t.primary), now.Sub(t.busy)}
 }
 
 // hasPrimary reports whether the node's service has a primary. A joining node knows that only from

@@ -3,11 +3,15 @@ package reboot
 import (
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
 
+	"concordat/ledger/chunk"
 	"concordat/node/boot"
+	"concordat/node/recovery/election"
+	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 	"concordat/tests/service"
@@ -42,6 +46,8 @@ func TestThreeMachinesComeBackWithOneConfiguration(t *testing.T) {
 	powerOn(a, c)
 	c.await(boot.Waiting, "it has no ledger")
 	a.await(boot.Waiting, "waits for a quorum of seats")
+	known := fixture.Must(election.ProbeHTTP(t.Context(), a.address))(t).Services
+	fixture.Equal(t, known.Newest().Generation, 1, "the veto of self_healing_open sees its service")
 	powerOn(b)
 	a.await(boot.Successor, "concordat recover approve")
 	c.await(boot.Waiting, "it has no ledger")
@@ -53,6 +59,18 @@ func TestThreeMachinesComeBackWithOneConfiguration(t *testing.T) {
 	c.awaitValues()
 	s.WriteValues(c.Node, 1)
 	fixture.Equal(t, c.await(boot.Open, "").Recoveries, 2)
+
+	t.Log("the founder, which has no target, finds the others in a damaged ledger")
+	a.Stop()
+	files := fixture.Must(chunk.OpenDir(filepath.Join(a.Dir, "ledger")))(t).Chunks()
+	files = slices.DeleteFunc(files, func(f chunk.Info) bool { return !f.Committed })
+	fixture.Write(t, files[len(files)-1].Path, "damage")
+	powerOn(a)
+	a.awaitValues()
+
+	t.Log("a node that members remove does not come back")
+	s.Pass(a.Node, drill.Action{Name: "remove_node", Args: service.Args{"node_id": c.ID}})
+	fixture.Equal(t, c.await(boot.Open, "members removed it").Node, c.ID)
 	c.Stop()
 	fixture.Fails(t, fixture.Err(os.Stat(filepath.Join(c.Dir, "node.pid"))), os.ErrNotExist)
 }
