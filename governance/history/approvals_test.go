@@ -14,6 +14,7 @@ import (
 	"concordat/governance/recovery"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -29,6 +30,13 @@ type successor struct {
 
 func newSuccessor(t *testing.T, hasRule bool) *successor {
 	s := &successor{newWorld(t), oldNode}
+	s.tamper = func(ws ledger.WriteSet) ledger.WriteSet { // a seat needs an address
+		m, _ := ws.Map(tables.NodesInfo)
+		var n tables.NodeInfo
+		fixture.Check(t, jsondoc.Unmarshal(m.Writes[0].Value, &n))
+		n.NodeToNodeInterface = jsondoc.Opaque(`{"bind_address":"a:1"}`)
+		return set(ws, tables.NodesInfo, oldNode, fixture.Must(jsondoc.Marshal(n))(t))
+	}
 	s.open()
 	if hasRule {
 		s.decide(`{"actions":[{"name":"set_recovery_approval"}]}`)
@@ -99,8 +107,9 @@ func (s *successor) forceOpen() {
 	s.commit(func(tx *kv.Tx) error {
 		service, _, err := tables.Service.Get(tx)
 		tx.Map(tables.ApprovalsTable).Clear()
-		return errors.Join(err, s.unseal(tx),
-			governance.AwaitRecovery(tx, service, tables.RecoveryTypeLocalUnsealing))
+		service.Status = tables.ServiceWaiting
+		return errors.Join(err, s.unseal(tx), tables.Service.Put(tx, service),
+			tables.LastRecoveryType.Put(tx, tables.RecoveryTypeLocalUnsealing))
 	})
 }
 
@@ -158,7 +167,7 @@ func TestForgedApprovals(t *testing.T) {
 		"the member signed something else": func(s *successor) {
 			s.plant("alice", s.envelope("alice", cose.TypeRoot))
 		},
-		"but the member signed something else": func(s *successor) {
+		"is recorded, but the member signed": func(s *successor) {
 			other := s.envelope("alice", cose.TypeApproval)
 			s.recover()
 			s.plant("alice", other)

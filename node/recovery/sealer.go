@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"concordat/ledger"
 	"concordat/ledger/secret"
 )
 
@@ -23,9 +24,10 @@ type SecretSealer struct {
 	committed, latest SecretSource
 	wake, wakeEarly   chan struct{}
 
-	// mu is held while a file is written. It guards the secrets of the last two.
-	mu             sync.Mutex
-	lasting, early secret.Link
+	// mu is held while a file is written. It guards what the last file of each kind has.
+	mu           sync.Mutex
+	lastingStart ledger.Seqno
+	early        secret.Link
 }
 
 // NewSecretSealer returns a SecretSealer that does nothing before Run and RunEarly.
@@ -85,13 +87,13 @@ func (k *SecretSealer) sealCommitted(ctx context.Context) error {
 	service, l, err := k.committed(ctx)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if err != nil || l == nil || isSameLink(k.lasting, *l) {
+	if err != nil || l == nil || l.Start == k.lastingStart {
 		return err
 	}
 	if err := k.Vault.Store(service, *l); err != nil {
 		return err
 	}
-	k.lasting = *l
+	k.lastingStart = l.Start
 	k.Vault.pruneEarly(l.Start)
 	k.Log.Info("the newest ledger secret is sealed for this machine", "from", l.Start,
 		"folder", k.Vault.Dir)
@@ -102,7 +104,7 @@ func (k *SecretSealer) sealLatest(ctx context.Context) error {
 	service, l, err := k.latest(ctx)
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	if err != nil || l == nil || l.Start <= k.lasting.Start || isSameLink(k.early, *l) {
+	if err != nil || l == nil || l.Start <= k.lastingStart || isSameLink(k.early, *l) {
 		return err
 	}
 	if err := k.Vault.storeEarly(service, *l); err != nil {
