@@ -92,7 +92,7 @@ func TestForgedCertAuthority(t *testing.T) {
 	} {
 		t.Run(want, func(t *testing.T) {
 			w := newWorld(t)
-			w.foundService()
+			w.open()
 			voteOnAuthority(w, vote, nil)
 			for _, ev := range fixture.Must(w.history(nil))(t) {
 				fixture.SlicesEqual(t, ev.Discrepancies, nil, ev.ID)

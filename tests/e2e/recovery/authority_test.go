@@ -4,12 +4,14 @@ import (
 	"encoding/json"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/receipt"
+	"concordat/ledger/snapshot"
 	"concordat/node/client"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
@@ -18,7 +20,7 @@ import (
 
 var (
 	setAuthority    = drill.Action{Name: "set_certificate_authority", Args: map[string]any{}}
-	removeAuthority = drill.Action{Name: "remove_certificate_authority", Args: map[string]any{}}
+	removeAuthority = drill.Action{Name: "remove_certificate_authority"}
 )
 
 // authorityInfo is what GET /node/network says about the authority.
@@ -110,11 +112,22 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	s.Reopen(n, s.Members[0])
 	s.WriteValues(n, 2)
 	verifyUnderAuthority(t, s, n, ca)
+	checkKeyUnreadable(t, s, n)
+	verifyCOSEWithCCF(t, s, n)
+	var snapshots []string
+	service.Wait(t, "a snapshot of the recovered service", func() bool {
+		snapshots = slices.DeleteFunc(fixture.Find(t, n.Files().Snapshots, "*.committed"),
+			func(path string) bool {
+				name, _ := snapshot.ParseName(filepath.Base(path))
+				return name.Seqno < s.Written()[0].ID.Seqno
+			})
+		return len(snapshots) > 0
+	})
 	s.VerifyWrites(n, s.Written(), findPython(t))
 	m.previous = waitSealed(t, n, 1)
 	certified := fetchAuthority(t, n).Endorsement
 	s.KillAll()
-	verifyFilesUnderAuthority(t, s, n, ca)
+	verifyFilesUnderAuthority(t, s, n, ca, snapshots[0])
 
 	m.own = freeAddress(t)
 	m.healing = []string{m.own}
@@ -141,15 +154,51 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	verifyUnderAuthority(t, s, n, ca)
 }
 
+// checkKeyUnreadable lets the application read the authority's key, now and in the past.
+func checkKeyUnreadable(t *testing.T, s *drill.Service, n *drill.Node) {
+	t.Helper()
+	c := fixture.Must(n.Client())(t)
+	defer c.Close()
+	for table, readable := range map[string]bool{
+		tables.AuthorityTable: true, tables.AuthorityKeyTable: false,
+	} {
+		_, _, err := n.ReadLatest(c, table, ledger.SingleKey)
+		fixture.Equal(t, err == nil, readable, table, err)
+		_, _, err = n.ReadHistorical(c, table, ledger.SingleKey, s.Written()[0].ID)
+		fixture.Equal(t, err == nil, readable, table, "in the past", err)
+	}
+}
+
+// verifyCOSEWithCCF shows a COSE receipt with the authority's certificate to CCF's verifier.
+func verifyCOSEWithCCF(t *testing.T, s *drill.Service, n *drill.Node) {
+	t.Helper()
+	python := findPython(t)
+	if python == "" {
+		return
+	}
+	c, writes := fixture.Must(n.Client())(t), s.Written()
+	defer c.Close()
+	a := fixture.Must(c.Do(t.Context(), "GET",
+		"/node/receipt?format=cose&transaction_id="+writes[len(writes)-1].ID.String(), nil, nil))(t)
+	out, err := exec.CommandContext(t.Context(), python, "-c", `
+import sys, ccf.receipt
+from cryptography.x509 import load_pem_x509_certificate as load
+receipt, cert = (open(name, "rb").read() for name in sys.argv[1:])
+ccf.receipt.verify_cose(receipt, load(cert).public_key(), bytes(32))
+`, fixture.Save(t, "receipt.cose", a.Body), s.CertFile()).CombinedOutput()
+	fixture.Check(t, err, string(out))
+}
+
 // verifyFilesUnderAuthority runs the offline tools on the files of a node that has ended.
-func verifyFilesUnderAuthority(t *testing.T, s *drill.Service, n *drill.Node, ca string) {
+func verifyFilesUnderAuthority(t *testing.T, s *drill.Service, n *drill.Node,
+	ca, snapshotFile string) {
 	t.Helper()
 	files, backup := n.Files(), filepath.Join(s.Dir, "backup")
 	copying := []string{"backup", "run", backup, "--ledger", files.Ledger}
 	for _, args := range [][]string{
 		{"ledger", "verify", files.Ledger},
 		{"ledger", "show", files.Ledger, "--governance", "--replay"},
-		append([]string{"snapshot", "verify"}, fixture.Find(t, files.Snapshots, "*.committed")...),
+		{"snapshot", "verify", snapshotFile},
 		copying, copying, {"backup", "verify", backup}, {"recover", "plan", n.Dir},
 	} {
 		runExpecting(t, 0, append(args, "--service-cert", ca)...)
