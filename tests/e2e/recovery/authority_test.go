@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -215,7 +216,7 @@ func verifyFilesUnderAuthority(t *testing.T, s *drill.Service, n *drill.Node,
 }
 
 // TestAuthorityComesAndGoes: it certifies nothing before the service opens. A node joins with its
-// certificate, from a snapshot. Members replace it, and end it.
+// certificate, from a snapshot. It outlasts a renewal. Members replace it, and end it.
 func TestAuthorityComesAndGoes(t *testing.T) {
 	s := newConsortium(t, 1, "")
 	first := s.Found()
@@ -236,6 +237,15 @@ func TestAuthorityComesAndGoes(t *testing.T) {
 	second := s.Add(first, drill.NodeFiles{Snapshots: first.Files().Snapshots})
 	s.WaitOpen()
 	fixture.Equal(t, curlTrusts(t, second, ca), true, "a node that began with a snapshot")
+
+	s.Pass(first, drill.Action{Name: "set_service_certificate_validity", Args: map[string]any{
+		"valid_from":           time.Now().Add(-time.Hour).UTC().Format(time.RFC3339),
+		"validity_period_days": 9,
+	}})
+	c := fixture.Must(first.Client())(t)
+	defer c.Close()
+	s.Cert = fixture.Must(c.ServiceCertificate(t.Context()))(t)
+	verifyUnderAuthority(t, s, first, ca)
 
 	old := fetchNewestReceipt(t, s, first)
 	s.Pass(first, setAuthority)
