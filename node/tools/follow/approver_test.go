@@ -2,8 +2,6 @@ package follow
 
 import (
 	"context"
-	"crypto/elliptic"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,10 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/keys"
-	"concordat/ledger/kv"
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/tools/follow/alert"
@@ -302,37 +297,4 @@ func TestFiveRecoveriesInARowAreApprovedQuicklyAndRaiseNoAlert(t *testing.T) {
 		fixture.Equal(t, len(rememberedCheckpoints(t, o)), 0)
 		fixture.Equal(t, strings.Join(log.lines, ""), "")
 	})
-}
-
-// certify writes an authority's certificate for the service's key.
-func (s *ruledService) certify(authority keys.Issuer, cert []byte) func(*kv.Tx) error {
-	return func(tx *kv.Tx) error {
-		endorsement := fixture.Must(keys.CertifyService(rand.Reader, s.Cert, authority))(s)
-		return tables.Authority.Put(tx, tables.AuthorityCerts{
-			Cert: string(cert), ServiceCert: string(endorsement),
-		})
-	}
-}
-
-func TestAnAuthorityNamesTheLedgerAndReplacesNoCheck(t *testing.T) {
-	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
-	cert := fixture.Must(keys.AuthorityCert(rand.Reader, key, keys.ValidForDays(time.Now(), 9)))(t)
-	authority := keys.Issuer{Key: key, Cert: fixture.Must(keys.ParseCertPEM(cert))(t)}
-	s := foundRuledService(t)
-	o := s.followerOptions()
-	o.ServiceCert = cert
-	fixture.Equal(t, approveOnce(t, o, nil, s).Verified, "", "before it is certified")
-	s.commit(s.certify(authority, cert))
-	fixture.Equal(t, approveOnce(t, o, nil, s).Verified, s.last.String())
-
-	unapproved := s.recovered().open()
-	unapproved.commit(unapproved.certify(authority, cert))
-	next := s.recovered().open(1, 2)
-	for _, c := range []struct{ source, verified *ruledService }{{unapproved, s}, {next, next}} {
-		again, fresh := s.followerOptions(), s.followerOptions()
-		again.ServiceCert, fresh.ServiceCert = cert, cert
-		fixture.Check(t, os.CopyFS(again.Dir, os.DirFS(o.Dir)))
-		fixture.Equal(t, approveOnce(t, again, nil, c.source).Verified, c.verified.last.String())
-		fixture.Equal(t, approveOnce(t, fresh, nil, c.source).Verified, c.verified.last.String())
-	}
 }

@@ -48,12 +48,12 @@ func (v *verifier) newLookahead(claim Claim) (*lookahead, error) {
 		from: v.headSeqno(), head: v.Signed, stream: audit.NewStream(v.Point),
 		route:          core.NewRoute(v.headSeqno(), v.Goal),
 		singleRowBytes: map[string]int{},
-		claimed:        keyID(claim.Service), checksScripts: v.opts.Replay != nil,
+		claimed:        keyID(claim.Service),
 	}
 	if v.Point == nil || v.verifySigner(v.Point) != nil {
 		return s, nil
 	}
-	s.ruled = hasApprovalRule(v.history)
+	s.ruled, s.checksScripts = hasApprovalRule(v.history), v.opts.Replay != nil
 	past, err := v.history.Save()
 	if err == nil {
 		s.history, err = history.Resume(past, v.opts.Replay)

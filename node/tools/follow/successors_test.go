@@ -15,9 +15,11 @@ import (
 	"concordat/governance"
 	"concordat/governance/approval"
 	"concordat/governance/constitution"
+	"concordat/governance/history"
 	"concordat/governance/recovery"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/chunk"
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
@@ -47,8 +49,9 @@ var nodeEncryptionKey = sync.OnceValues(func() ([]byte, error) {
 type ruledService struct {
 	testing.TB
 	*notary.Identity
-	members []*client.Member
-	first   []byte // the certificate of the first service
+	members  []*client.Member
+	first    []byte // the certificate of the first service
+	replayer history.Replayer
 
 	mu          sync.Mutex
 	store       *kv.Store
@@ -72,7 +75,7 @@ func foundRuledService(t testing.TB) *ruledService {
 		isOpen: true,
 	}
 	t.Cleanup(func() { _ = s.store.Close() })
-	s.first = s.ServiceCert
+	s.first, s.replayer = s.ServiceCert, newReplayer(t)
 	g := governance.Genesis{
 		Constitution: constitution.Default(), ServiceCert: string(s.ServiceCert),
 		NodeID: s.Node.ID(), Node: s.nodeRow(listedHost), EndorsedCert: string(s.NodeCert),
@@ -109,8 +112,9 @@ func markOpen(tx *kv.Tx) error {
 // nodeRow returns the row of the node. Its quote is its host data, as verifyTestEvidence reads it.
 func (s *ruledService) nodeRow(hostData string) tables.NodeInfo {
 	return tables.NodeInfo{
-		Status:           tables.NodeTrusted,
-		EncryptionPubKey: string(fixture.Must(nodeEncryptionKey())(s)),
+		Status:              tables.NodeTrusted,
+		EncryptionPubKey:    string(fixture.Must(nodeEncryptionKey())(s)),
+		NodeToNodeInterface: jsondoc.Opaque(`{"bind_address":"127.0.0.1:9000"}`),
 		QuoteInfo: tables.QuoteInfo{
 			Format: tables.QuoteVirtual, Quote: []byte(hostData), Endorsements: s.Node.SPKI(),
 		},
@@ -166,7 +170,8 @@ func (s *ruledService) recovered() *ruledService { return s.recoveredOn(listedHo
 func (s *ruledService) recoveredOn(hostData string) *ruledService {
 	next := &ruledService{
 		TB: s.TB, Identity: notary.NewIdentity(s), members: s.members, first: s.first,
-		store: kv.NewMemory(), entries: slices.Clone(s.entries), tree: s.tree, peaks: s.peaks,
+		replayer: s.replayer,
+		store:    kv.NewMemory(), entries: slices.Clone(s.entries), tree: s.tree, peaks: s.peaks,
 		leaves: slices.Clone(s.leaves), began: recovery.FirstTxIDAfter(s.last),
 	}
 	s.Cleanup(func() { _ = next.store.Close() })
@@ -193,6 +198,7 @@ func (s *ruledService) open(by ...int) *ruledService {
 	}
 	s.commit(func(tx *kv.Tx) error {
 		info, _, err := tables.Service.Get(tx)
+		tx.Map(tables.ApprovalsTable).Clear()
 		old := []secret.Link{{Start: 1, Secret: s.Secret}}
 		return errors.Join(err, recovery.DistributeSecrets(tx, old, rand.Reader),
 			governance.AwaitRecovery(tx, info, tables.RecoveryTypeLocalUnsealing))
@@ -213,7 +219,7 @@ func (s *ruledService) tally() *approval.Tally {
 // followerOptions are those of a follower with a new folder and the first certificate.
 func (s *ruledService) followerOptions() Options {
 	return Options{
-		Dir: filepath.Join(s.TempDir(), "copy"), ServiceCert: s.first, Replay: newReplayer(s),
+		Dir: filepath.Join(s.TempDir(), "copy"), ServiceCert: s.first, Replay: s.replayer,
 		MACKey: bytes.Repeat([]byte("k"), minKeyBytes), FS: &faultyDisk{FS: chunk.OS},
 		Verify: verifyTestEvidence,
 	}
@@ -237,8 +243,11 @@ func (s *ruledService) fetchApprovals(context.Context,
 	string) (*witness.ApprovalStatus, []string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.isOpen {
+		return nil, nil, errors.New("the service is not Recovering")
+	}
 	status := s.tally().Status(approval.Primary{
-		Committed: s.last.Seqno, KnowsOrigin: !s.notReady, Unseals: true,
+		Committed: s.last.Seqno, KnowsOrigin: !s.notReady, Leads: true, Unseals: true,
 	}, func(id string) string { return id })
 	return &status, []string{s.speaker}, nil
 }
