@@ -136,7 +136,10 @@ func testDrain(r *release) {
 }
 
 func testMachines(r *release) {
-	r.do(r.manual("Found a service")[0] + upgrade + "--set-file service.certificate=alice_cert.pem")
+	// Spreading must not count the machines of other tests.
+	r.do(strings.TrimSpace(r.manual("Found a service")[0]) +
+		" --set nodeSelector.release=machines\n" +
+		upgrade + "--set-file service.certificate=alice_cert.pem")
 	var waiting string
 	r.await("the scheduler", func() bool {
 		placed := map[string]bool{}

@@ -157,10 +157,10 @@ func (r *release) install() {
 // await polls until a condition holds. The limit only ends a test that has failed.
 func (r *release) await(what string, holds func() bool) {
 	r.t.Helper()
-	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(50 * time.Millisecond) {
+	for deadline := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(200 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			r.t.Fatalf("waited in vain for %s: %s", what,
-				r.do("kubectl -n ledger get pods,pvc,pdb,events -o wide"))
+				r.do("kubectl -n ledger get pods,pvc,pdb -o wide"))
 		}
 	}
 }

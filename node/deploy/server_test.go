@@ -40,6 +40,7 @@ func startCluster(t *testing.T) *cluster {
 	c.env = []string{
 		"PATH=" + os.Getenv("PATH"), "KUBECONFIG=" + filepath.Join(c.dir, "kubeconfig"),
 		"HOME=" + c.dir,
+		"GOGC=400",
 	}
 	store, peer, port := freeAddress(t), freeAddress(t), freeAddress(t)
 	c.startDaemon(t, "etcd", "--data-dir=etcd", "--listen-client-urls=http://"+store,
@@ -65,6 +66,7 @@ func startCluster(t *testing.T) *cluster {
 		"--service-account-issuer=https://kubernetes.default",
 		"--service-account-key-file=accounts.pem",
 		"--service-account-signing-key-file=accounts.pem",
+		"--enable-priority-and-fairness=false", "--watch-cache=false",
 		"--authorization-mode=RBAC", "--token-auth-file=tokens.csv",
 		"--disable-admission-plugins=ServiceAccount,TaintNodesByCondition")
 	c.url, c.token = "https://"+port, token

@@ -87,6 +87,7 @@ operator:
 command:
   type: Auto
   service_certificate_file: {{ $files }}/service_cert.pem
+  recover: {initial_service_certificate_validity_days: {{ .Values.founding.certificateDays }}}
 {{- if and .Values.founding.constitution .Values.founding.members }}
   start:
     constitution_files: [{{ $files }}/constitution.js]
