@@ -4,6 +4,7 @@
 package deploy
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"net/http"
@@ -20,14 +21,11 @@ func TestChart(t *testing.T) {
 	for name, test := range map[string]func(*release){
 		"rollout": testRollout, "helm": testHelmLines, "scale": testScale, "drain": testDrain,
 		"machines": testMachines, "values": testValues, "platforms": testPlatforms,
-		"released": testReleasedChart, "nodes": testNodes,
+		"released": testReleasedChart, "nodes": testNodes, "shared": testSharedMachine,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			machines := 5
-			if name == "machines" {
-				machines = 2
-			}
+			machines := cmp.Or(map[string]int{"machines": 2, "shared": 1}[name], 5)
 			test(newRelease(t, c, machines))
 		})
 	}
@@ -155,10 +153,11 @@ func testMachines(r *release) {
 		}
 		return waiting != "" && len(placed) == 3 // two machines, and none
 	})
-	// The rule of a pod that runs keeps others away too.
-	r.do(upgrade + "--set spread.whenUnsatisfiable=ScheduleAnyway")
-	r.living()
-	r.do("kubectl -n ledger delete pods --all --wait=false")
+}
+
+func testSharedMachine(r *release) {
+	r.do(strings.TrimSpace(r.manual("Found a service")[0]) +
+		" --set spread.whenUnsatisfiable=ScheduleAnyway")
 	r.placePods(3)
 }
 
