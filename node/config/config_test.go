@@ -276,7 +276,11 @@ func TestVariablesOfKubernetes(t *testing.T) {
 	for _, field := range reflect.VisibleFields(reflect.TypeFor[Node]()) {
 		key, _, _ := strings.Cut(field.Tag.Get("key"), ",")
 		name := "CONCORDAT_" + strings.ToUpper(key)
-		if o := OverridesFromEnv([]string{name + "=1", name + "__PORT=2"}); len(o) != 2 {
+		want := 2
+		if key == "memory" { // that section has no effect, and the variable names a follower's folder
+			want = 1
+		}
+		if o := OverridesFromEnv([]string{name + "=1", name + "__PORT=2"}); len(o) != want {
 			t.Errorf("%s does not set its key: %v", name, o)
 		}
 	}
