@@ -122,6 +122,8 @@ func (a *approver) consider(ctx context.Context, source *trackedSource, node app
 	switch {
 	case err != nil:
 		found.NotReady = err.Error()
+	case status.Approval.Service != s.service: // a chain may lead on to another service's node
+		found.NotReady = "its node speaks of another service"
 	case !status.Ready:
 		found.NotReady = "its node says: " + status.WaitingFor
 	case !slices.Contains(slices.Concat(s.tally.Missing, s.tally.Approved), a.memberID()):

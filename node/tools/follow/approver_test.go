@@ -151,6 +151,9 @@ func TestARefusalLeavesNoCheckpoint(t *testing.T) {
 		"is not trusted on its ledger": {
 			func(n *ruledService) *ruledService { n.speaker = s.Node.ID(); return n }, "",
 		},
+		"speaks of another service": {
+			func(n *ruledService) *ruledService { n.speaksOf = s.Service.ID(); return n }, "",
+		},
 		"code that members had listed": {
 			func(*ruledService) *ruledService { return s.recoveredOn("22") }, alert.Trouble,
 		},

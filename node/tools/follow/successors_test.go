@@ -64,7 +64,7 @@ type ruledService struct {
 
 	// What it shows as a node.
 	hasPrimary, notReady bool
-	speaker              string
+	speaker, speaksOf    string // the node that answers, and its service if that is another
 	posts                int
 }
 
@@ -249,6 +249,9 @@ func (s *ruledService) fetchApprovals(context.Context,
 	status := s.tally().Status(approval.Primary{
 		Committed: s.last.Seqno, KnowsOrigin: !s.notReady, Leads: true, Unseals: true,
 	}, func(id string) string { return id })
+	if s.speaksOf != "" {
+		status.Approval.Service = s.speaksOf
+	}
 	return &status, []string{s.speaker}, nil
 }
 
