@@ -16,7 +16,7 @@ import (
 
 // replayRevision is raised whenever governance/history stops finding a discrepancy that it found
 // before. Followers that have counted any then audit their copies again.
-const replayRevision = 1
+const replayRevision = 2
 
 // resetIfOtherRevision makes the follower audit its copy again if another revision counted its
 // discrepancies. It reports whether it did. The audit must end at the same head, so it waits for a
