@@ -168,3 +168,21 @@ func TestProfileOfTheFolder(t *testing.T) {
 	w.run("gov vote p1")
 	fixture.Equal(t, fileExists("ran"), true)
 }
+
+// An operator may send a folder with the certificate of a recovered service, and a memory that fits
+// an older copy.
+func TestAFolderDoesNotChooseTheMemoryForAnotherKey(t *testing.T) {
+	w := newLoginWorld(t)
+	p := &profile.Profile{
+		URLs: []string{w.other.url}, ServiceCert: w.other.cert, Memory: "planted",
+		MemberCert: filepath.Join(w.keys, "alice_cert.pem"),
+	}
+	fixture.Check(t, p.Write(profile.FolderFile))
+	w.expectSigned("gov vote p1 --member-key $KEYS/alice_privk.pem", "alice for other")
+
+	fixture.Write(t, "key.pem", fixture.File(t, w.keys, "alice_privk.pem"))
+	fixture.Check(t, os.Chmod("key.pem", 0o600))
+	p.MemberKey = "key.pem"
+	fixture.Check(t, p.Write(profile.FolderFile))
+	w.run("gov vote p1").Fails().PrintsStderr("planted")
+}

@@ -182,7 +182,13 @@ func (l commandLine) chooseProfile() (*profile.Profile, error) {
 	case l.given("url") && l.given("service-cert") && l.otherCert(p) != "":
 		return nil, nil
 	default:
-		return p, store.CheckFolder(".", p)
+		err := store.CheckFolder(".", p)
+		// The folder may be an operator's, with a memory that fits an older copy of the ledger.
+		if l.cmd.Flag("memory") != nil &&
+			l.given("member-key", "signer", "prepare", "finish", "recovery-key", "share") {
+			p.Memory = ""
+		}
+		return p, err
 	}
 }
 
