@@ -70,6 +70,8 @@ type Config struct {
 	// ArchivedExternally is true if the operator keeps the beginning of the ledger outside of the
 	// nodes.
 	ArchivedExternally bool
+	// FreesSeat is true if the node gives up its seat when it is told to stop.
+	FreesSeat bool
 	// Majority and MLDSA say which further signatures the node collects while it is the primary.
 	Majority, MLDSA bool
 

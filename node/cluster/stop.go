@@ -13,11 +13,11 @@ import (
 // stopNoticeTimeout bounds the wait for nodes that do not answer. They find out by the silence.
 const stopNoticeTimeout = time.Second
 
-// Close ends all channels, and waits for the calls on them. The replica must have stopped. If the
-// node was told to stop, it first tells all others, because any of them may be the next primary.
+// Close ends all channels, and waits for the calls on them. The replica must have stopped. A node
+// that frees its seat first tells all others, because any of them may be the next primary.
 // A node that fails says nothing, so that the rule's backoff holds for one that fails again.
 func (c *Channels) Close() error {
-	if c.stopping.Load() {
+	if c.cfg.FreesSeat && c.stopping.Load() {
 		ctx, cancel := context.WithTimeout(context.Background(), stopNoticeTimeout)
 		defer cancel()
 		var calls sync.WaitGroup
