@@ -59,6 +59,9 @@ type Genesis struct {
 	// Operators are the ids of the operators' certificates. Each gets a founder's seat. Without
 	// any, every node with trusted code can join until the service opens.
 	Operators []string
+	// FounderSignature is the node's signature over tables.FounderDigest. It is written with the
+	// seats.
+	FounderSignature []byte
 }
 
 // Check checks the founding configuration without writing anything. Its errors are about the

@@ -31,7 +31,12 @@ func (g *Genesis) writeSeats(tx *kv.Tx) error {
 	for _, id := range g.Operators {
 		seats[id] = tables.VacantSeat{Operator: id}
 	}
-	return seats.Begin(tx, g.NodeID, &g.Node)
+	if err := seats.Begin(tx, g.NodeID, &g.Node); err != nil {
+		return err
+	}
+	record, _, err := tables.Seating.Get(tx)
+	record.FounderSignature = g.FounderSignature
+	return errors.Join(err, tables.Seating.Put(tx, record))
 }
 
 // CheckSeatQuorum refuses to open a recovered service that inherited seats, and has no quorum of

@@ -119,6 +119,10 @@ func (n *genesisStarter) buildGenesis() (*governance.Genesis, error) {
 	if err != nil {
 		return nil, err
 	}
+	signature, err := n.id.node.SignDigestDER(o.Random, tables.FounderDigest(n.id.service.key.ID()))
+	if err != nil {
+		return nil, err
+	}
 	trust, err := n.id.initialTrust(o.Config.Attestation.IntelTCB)
 	if err != nil {
 		return nil, err
@@ -131,6 +135,7 @@ func (n *genesisStarter) buildGenesis() (*governance.Genesis, error) {
 		ServiceCert: string(n.id.service.cert),
 		ServiceData: serviceData, NodeID: n.id.node.ID(), Node: info,
 		EndorsedCert: string(n.id.service.endorsed), Trust: trust, Operators: operators,
+		FounderSignature: signature,
 	}, nil
 }
 

@@ -1,6 +1,10 @@
 package tables
 
-import "concordat/ledger/kv"
+import (
+	"crypto/sha256"
+
+	"concordat/ledger/kv"
+)
 
 // VacantSeat is a row of VacantSeatsTable.
 type VacantSeat struct {
@@ -14,12 +18,23 @@ type VacantSeat struct {
 
 // SeatingRecord is the row of SeatingTable. A recovery that inherits no seats removes it.
 type SeatingRecord struct {
+	// FounderSignature is the first node's signature over FounderDigest, in DER. Only a new service
+	// has it.
+	FounderSignature []byte `json:"founder_signature,omitempty"`
 	// Holders are the nodes that took a seat before the service opened, and whether that was a
 	// voting one.
 	Holders map[string]bool `json:"holders"`
 	// Seats counts all seats that the service began with, and Voting the voting ones among them.
 	Seats  uint64 `json:"seats"`
 	Voting uint64 `json:"voting"`
+}
+
+// FounderDigest is what a node signs only if it made the key of a service itself. A signed root
+// does not prove that, because a node also signs the ledger of a forged service that it has joined.
+// The text is longer than the 64 bytes of which a root is the digest.
+func FounderDigest(serviceKeyID string) []byte {
+	sum := sha256.Sum256([]byte("concordat/founder/v1\x00" + serviceKeyID))
+	return sum[:]
 }
 
 // SeatCount compares the seats that a service began with to those that trusted nodes hold.

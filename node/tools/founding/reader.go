@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/keys"
@@ -94,7 +95,7 @@ func (r *reader) verifyAndApply(batch []ledger.Entry) error {
 	}
 	first, rest := &batch[0], batch[1:]
 	if r.signed == 0 {
-		if err := r.applyFirst(first, &rest[len(rest)-1]); err != nil {
+		if err := r.applyFirst(first); err != nil {
 			return err
 		}
 	}
@@ -111,7 +112,7 @@ func (r *reader) verifyAndApply(batch []ledger.Entry) error {
 }
 
 // applyFirst reads the first entry, and pins its service.
-func (r *reader) applyFirst(genesis, signature *ledger.Entry) error {
+func (r *reader) applyFirst(genesis *ledger.Entry) error {
 	if err := r.apply(genesis.Public.Writes); err != nil {
 		return err
 	}
@@ -121,7 +122,7 @@ func (r *reader) applyFirst(genesis, signature *ledger.Entry) error {
 	case r.pinned != "":
 		return errOtherService
 	default:
-		err := r.verifyOrigin(signature)
+		err := r.verifyOrigin(genesis.Public.Writes)
 		if err == nil {
 			r.pinned = id
 		}
@@ -130,9 +131,9 @@ func (r *reader) applyFirst(genesis, signature *ledger.Entry) error {
 }
 
 // verifyOrigin demands that the charter's code made the service: the node of the first entry shows
-// evidence of it, and signed the first root. The evidence of a connection is not enough, because an
-// honest node also joins a forged service if its operator names one.
-func (r *reader) verifyOrigin(signature *ledger.Entry) error {
+// evidence of it, and signed that it made the service's key. The evidence of a connection is not
+// enough, because an honest node also joins a forged service if its operator names one.
+func (r *reader) verifyOrigin(genesis ledger.WriteSet) error {
 	ids := slices.Collect(maps.Keys(r.nodes))
 	if _, ok := r.nodeOf(r.charter.founder().Identity); !ok || len(ids) != 1 {
 		return mismatch("the founder's node did not begin it")
@@ -153,10 +154,10 @@ func (r *reader) verifyOrigin(signature *ledger.Entry) error {
 	}); err != nil {
 		return err
 	}
-	// the audit has compared the root in this row with the entries
-	row, err := receipt.ParseNodeSignature(signature.Public.Writes.Only(receipt.SignaturesTable))
-	if err != nil || !keys.VerifyDigestDER(key, row.Root[:], row.Signature) {
-		return mismatch("its first node did not sign its first entry")
+	seating, err := decodeCell(genesis, tables.Seating)
+	digest := tables.FounderDigest(keyID([]byte(r.serviceCert)))
+	if err != nil || !keys.VerifyDigestDER(key, digest, seating.FounderSignature) {
+		return mismatch("its first node did not sign that it made the service's key")
 	}
 	return nil
 }

@@ -3,7 +3,6 @@ package founding
 import (
 	"crypto/elliptic"
 	"crypto/rand"
-	"encoding/hex"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -180,6 +179,7 @@ func TestOrigin(t *testing.T) {
 		return fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
 	}
 	node, other := generate(), generate()
+	signed := tables.FounderDigest(keyID([]byte(alice.MemberCert)))
 	verify := func(operator organisation, attested, signer *keys.PrivateKey) error {
 		provider := fixture.Must(virtual.New(strings.NewReader("program")))(t)
 		evidence := fixture.Must(provider.Attest(attest.BindKey(attested.SPKI())))(t)
@@ -187,15 +187,16 @@ func TestOrigin(t *testing.T) {
 		row.PublicKey, row.QuoteInfo.Quote = string(node.PublicPEM()), evidence.Quote
 		r := newReader(newCharter(t), virtual.Verifier{}, "")
 		r.charter.Code.HostData, r.nodes[node.ID()] = evidence.HostData, row
-		root, signature := digest("root"), &ledger.Entry{}
-		signature.Public.Writes = entry{tables.SignaturesTable: {single: object{
-			"root": hex.EncodeToString(root), "node": node.ID(), "seqno": 2, "view": 2,
-			"sig": fixture.Must(signer.SignDigestDER(rand.Reader, root))(t),
-		}}}.writes(t)
-		return r.verifyOrigin(signature)
+		r.serviceCert = alice.MemberCert // any certificate will do
+		return r.verifyOrigin(entry{tables.SeatingTable: {single: tables.SeatingRecord{
+			FounderSignature: fixture.Must(signer.SignDigestDER(rand.Reader, signed))(t),
+		}}}.writes(t))
 	}
 	fixture.NoError(t, verify(alice, node, node))
 	fixture.Fails(t, verify(alice, node, other), "did not sign")
 	fixture.Fails(t, verify(alice, other, node), "another node's key")
 	fixture.Fails(t, verify(bob, node, node), "did not begin it")
+	// a genuine node that founded one service, and then is named in the first entry of another
+	signed = tables.FounderDigest(other.ID())
+	fixture.Fails(t, verify(alice, node, node), "did not sign")
 }
