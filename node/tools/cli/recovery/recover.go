@@ -1,5 +1,5 @@
 // Package recovery is `concordat recover`, the commands for a service that lost its nodes: choose
-// a copy of the ledger, rehearse the recovery, and check and submit members' recovery shares.
+// a copy of the ledger, rehearse the recovery, approve it, and check and submit recovery shares.
 package recovery
 
 import (
@@ -20,6 +20,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"The node itself is started with `concordat node` and command.type Recover; docs/OPERATOR.md goes through it step by step.",
 		Example: "  concordat recover plan node0 node1 node2 --service-cert service_cert.pem\n" +
 			"  concordat recover rehearse backup --service-cert service_cert.pem\n" +
+			"  concordat recover approve\n" +
 			"  concordat recover submit-share --dry-run --member-cert alice_cert.pem --recovery-key alice_enc_privk.pem",
-	}, a.planCmd(), a.rehearseCmd(), a.checkShareCmd(), a.submitShareCmd())
+	}, a.planCmd(), a.rehearseCmd(), a.approveCmd(), a.checkShareCmd(), a.submitShareCmd())
 }

@@ -64,7 +64,17 @@ func (a app) submitShareCmd() *cobra.Command {
 		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
 	}
-	f.ServiceFlags.AddFlags(c, a.Env)
+	f.addFlags(c, a.Env)
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "open the share and submit nothing")
+	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
+	c.Flags().DurationVar(&f.timeout, "timeout", commitTimeout,
+		"how long to wait for the commit; exit code 3 if that was not long enough")
+	return c
+}
+
+// addFlags declares the flags of the commands that hand in a share.
+func (f *shareFlags) addFlags(c *cobra.Command, env func(string) string) {
+	f.ServiceFlags.AddFlags(c, env)
 	f.signer.AddFlags(c)
 	c.Flags().StringVar(&f.recoveryKey, "recovery-key", "",
 		"private encryption key of that member, which opens the share")
@@ -73,12 +83,7 @@ func (a app) submitShareCmd() *cobra.Command {
 	c.Flags().StringVar(&f.pin, "pin", "",
 		"file that says which code all nodes must run; the certificate in it does not count, since a recovered service has a new one")
 	f.policy.AddFlags(c)
-	f.memory.AddFlags(c, a.Env)
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "open the share and submit nothing")
-	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
-	c.Flags().DurationVar(&f.timeout, "timeout", commitTimeout,
-		"how long to wait for the commit; exit code 3 if that was not long enough")
-	return c
+	f.memory.AddFlags(c, env)
 }
 
 func (a app) checkShareCmd() *cobra.Command {

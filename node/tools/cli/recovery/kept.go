@@ -1,0 +1,134 @@
+// kept.go describes a successor to the member who decides about it.
+
+package recovery
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/keys"
+	"concordat/node/client"
+	"concordat/node/tools/backup"
+)
+
+// keptView is a successor. Services are named by the ids of their keys.
+type keptView struct {
+	Service  string `json:"service"`
+	Previous string `json:"previous_service"`
+	// Last is the last transaction of Previous. SignedAt is zero if the node serves no entries.
+	Last     string    `json:"last_transaction"`
+	SignedAt time.Time `json:"signed_at,omitzero"`
+	// Nodes and VacantSeats are addresses.
+	Nodes       []string `json:"nodes"`
+	VacantSeats []string `json:"vacant_seats,omitempty"`
+	// Code is what the nodes prove to run, "" if that was not checked.
+	Code string `json:"code,omitempty"`
+	// Memory has what the member's followers say, and LostFrom where an accepted loss begins.
+	Memory   []string     `json:"memory,omitempty"`
+	LostFrom ledger.Seqno `json:"lost_from,omitempty"`
+}
+
+func describeKept(ctx context.Context, n *contact) (*keptView, error) {
+	previous, err := keys.ParseCertPEM([]byte(n.previous.Cert))
+	if err != nil {
+		return nil, err
+	}
+	created, err := ledger.ParseTxID(n.info.Created)
+	if err != nil {
+		return nil, fmt.Errorf("the service names no first transaction: %w", err)
+	}
+	const viewsPerRecovery = 2
+	last := ledger.TxID{View: created.View - viewsPerRecovery, Seqno: created.Seqno - 1}
+	k := &keptView{
+		Service: keys.CertKeyID(n.service), Previous: keys.CertKeyID(previous), Last: last.String(),
+		SignedAt: fetchSignatureTime(ctx, n.Client, last), Code: n.codeSource,
+	}
+	k.Nodes, k.VacantSeats, err = fetchSeats(ctx, n.Client)
+	return k, err
+}
+
+// maxSignatureBytes bounds a signature transaction.
+const maxSignatureBytes = 1 << 20
+
+// fetchSignatureTime returns when a signature was made, zero if the node does not serve it.
+func fetchSignatureTime(ctx context.Context, c *client.Client, id ledger.TxID) (at time.Time) {
+	entries, err := (&backup.Remote{Client: c}).Entries(ctx, id.Seqno, maxSignatureBytes)
+	if err != nil {
+		return at
+	}
+	var e ledger.Entry
+	if raw, _, err := ledger.Cut(entries); err == nil && e.Parse(raw) == nil && e.ID() == id {
+		at, _ = backup.SignedAt(&e)
+	}
+	return at
+}
+
+// fetchSeats returns the addresses of the trusted nodes, and of the vacant seats.
+func fetchSeats(ctx context.Context, c *client.Client) (trusted, vacant []string, err error) {
+	nodes, err := c.Machines(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, n := range nodes {
+		if names := slices.Sorted(maps.Keys(n.Interfaces)); n.Status == "Trusted" && names != nil {
+			trusted = append(trusted, n.Interfaces[names[0]].Address)
+		}
+	}
+	var list struct{ Seats []struct{ Address string } }
+	err = c.GetJSON(ctx, "/node/network/vacant_seats", &list)
+	if err != nil && !client.NotThere(err) { // an older release has no seats
+		return nil, nil, err
+	}
+	for _, s := range list.Seats {
+		vacant = append(vacant, s.Address)
+	}
+	slices.Sort(trusted)
+	return trusted, vacant, nil
+}
+
+// checkSeats waits while a successor surely has no quorum of seats. It may still give up, and a
+// member's memory takes only one successor.
+func (n *contact) checkSeats(ctx context.Context) error {
+	trusted, vacant, err := fetchSeats(ctx, n.Client)
+	if err == nil && n.Status != statusWaiting && len(trusted) <= len(vacant) {
+		return waitingf("it needs more of its nodes: %s", strings.Join(vacant, ", "))
+	}
+	return err
+}
+
+func (k *keptView) writeText(w io.Writer) {
+	line := func(label, format string, args ...any) {
+		fmt.Fprintf(w, "  %-8s %s\n", label, escape.Line(fmt.Sprintf(format, args...)))
+	}
+	fmt.Fprintf(w, "service %.8s recovers service %.8s\n", k.Service, k.Previous)
+	if k.SignedAt.IsZero() {
+		line("keeps", "all transactions up to %s; the node does not tell its time", k.Last)
+	} else {
+		line("keeps", "all transactions up to %s, signed at %s", k.Last, k.SignedAt.Format(time.RFC3339))
+	}
+	if k.LostFrom > 0 {
+		line("LOSES", "the transactions from %d on", k.LostFrom)
+	}
+	line("nodes", "%s", strings.Join(k.Nodes, ", "))
+	if len(k.VacantSeats) > 0 {
+		line("vacant", "%s", strings.Join(k.VacantSeats, ", "))
+	}
+	if k.Code == "" {
+		line("code", "NOT checked, since you brought this service's certificate: its nodes can read your share; --pin checks them")
+	} else {
+		line("code", "every node proves to run %s", k.Code)
+	}
+	for _, text := range k.Memory {
+		line("memory", "%s", text)
+	}
+	if len(k.Memory) == 0 && k.LostFrom == 0 {
+		line("memory", "NO follower was asked: compare the last transaction with other members")
+	}
+}

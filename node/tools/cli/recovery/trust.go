@@ -1,0 +1,179 @@
+// trust.go has what a member knows from before a recovery. Nothing in it comes from the network.
+
+package recovery
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"concordat/governance/history"
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/keys"
+	"concordat/ledger/witness"
+	"concordat/node/client"
+	"concordat/node/cluster/membership"
+	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+)
+
+// memberTrust is the certificates, the pin and the followers of a member.
+type memberTrust struct {
+	certFile  string
+	certs     []*x509.Certificate // of services and authorities
+	policy    *attest.Policy
+	verifyPin func(*client.Evidence) error // nil without a pin
+	followers []*followerMemory
+}
+
+// followerMemory is what one follower has verified.
+type followerMemory struct {
+	*follow.Memory
+	root *witness.Root
+	// tables are those of its copy at the root, nil until they are needed.
+	tables *history.Reader
+}
+
+func (a app) loadTrust(f *approveFlags, member string) (*memberTrust, error) {
+	t := &memberTrust{certFile: f.Cert, policy: &f.policy}
+	trusted, err := f.Connect()
+	if err != nil {
+		return nil, err
+	}
+	for b, rest := pem.Decode(trusted.ServiceCert()); b != nil; b, rest = pem.Decode(rest) {
+		if cert, err := x509.ParseCertificate(b.Bytes); err == nil {
+			t.certs = append(t.certs, cert)
+		}
+	}
+	if f.pin != "" {
+		if t.verifyPin, err = f.policy.LoadPinVerifier(f.pin); err != nil {
+			return nil, err
+		}
+	}
+	g, err := f.memory.NewGuard(a.App, trusted, member)
+	if err != nil {
+		return nil, err
+	}
+	memories, err := g.Memories()
+	if err != nil {
+		return nil, fmt.Errorf("%w: --memory none decides without it", err)
+	}
+	for _, m := range memories {
+		roots, err := follow.ReadRoots(m.File()) // one, with its checkpoints
+		if err != nil {
+			return nil, fmt.Errorf("the memory of your follower: %w: --memory none decides without it", err)
+		}
+		t.followers = append(t.followers, &followerMemory{Memory: m, root: roots[0]})
+	}
+	return t, nil
+}
+
+// covers reports whether --service-cert has a service's key, or an authority that endorsed it.
+func (t *memberTrust) covers(service *x509.Certificate, endorsement string) bool {
+	return slices.ContainsFunc(t.certs, func(cert *x509.Certificate) bool {
+		if keys.IsAuthority(cert) {
+			cert = keys.CertifiedService([]byte(endorsement), cert)
+		}
+		return cert != nil && keys.CertKeyID(cert) == keys.CertKeyID(service)
+	})
+}
+
+// trusts is like covers, and also takes the service that a follower is at.
+func (t *memberTrust) trusts(service *x509.Certificate, endorsement string) bool {
+	return t.covers(service, endorsement) ||
+		slices.ContainsFunc(t.followers, func(f *followerMemory) bool {
+			return f.root.Service == keys.CertKeyID(service)
+		})
+}
+
+// knowsOpen is like trusts, and also takes a service that the member has helped to open.
+func (t *memberTrust) knowsOpen(service *x509.Certificate, endorsement string) bool {
+	return t.trusts(service, endorsement) ||
+		slices.ContainsFunc(t.followers, func(f *followerMemory) bool {
+			return slices.ContainsFunc(f.root.Checkpoints(), func(c witness.Checkpoint) bool {
+				return c.Voted && c.Service == keys.CertKeyID(service)
+			})
+		})
+}
+
+// checkPrevious returns an error unless the member brought the certificate of a successor, or
+// trusts the service that it continues.
+func (t *memberTrust) checkPrevious(n *contact) error {
+	previous, err := keys.ParseCertPEM([]byte(n.previous.Cert))
+	switch {
+	case err != nil:
+		return cmdutil.Refused(fmt.Errorf("the service names no previous one: %w", err))
+	case t.covers(n.service, "") || t.trusts(previous, n.previous.Endorsement):
+		return nil
+	}
+	return cmdutil.Refused(fmt.Errorf("this recovery continues service %.8s, and neither %s nor a follower of yours knows that one. Nothing was sent: check the address, or bring the certificate of the service that was lost as --service-cert",
+		keys.CertKeyID(previous), t.certFile))
+}
+
+// knownCode returns the check for the nodes of a successor, and its source in words. The check is
+// nil only if the member brought that successor's certificate.
+func (t *memberTrust) knownCode(ctx context.Context,
+	successor *x509.Certificate) (func(*client.Evidence) error, string, error) {
+	const advice = "Nothing was sent. Bring one of these: the new service's certificate from its operator (--service-cert), " +
+		"the file that `concordat attest verify --pin` wrote before (--pin), or your follower's folder (--memory)"
+	switch {
+	case t.verifyPin != nil:
+		return t.verifyPin, "the code of your pin", nil
+	case t.covers(successor, ""):
+		return nil, "", nil
+	case len(t.followers) == 0:
+		return nil, "", cmdutil.Refused(fmt.Errorf("nothing shows that this recovered service is yours: %s does not certify it, and you name no code that it must run. %s", t.certFile, advice))
+	}
+	for _, f := range t.followers {
+		if err := f.readTables(ctx); err != nil {
+			return nil, "", cmdutil.Refused(fmt.Errorf("%s does not tell which code members had listed: %w. %s", f.File(), err, advice))
+		}
+	}
+	return t.verifyListed, "code that members had listed in your follower's copy", nil
+}
+
+// readTables reads the follower's copy up to the remembered root, which proves it.
+func (f *followerMemory) readTables(ctx context.Context) error {
+	if f.tables != nil {
+		return nil
+	}
+	h, errAtRoot := history.New(nil), errors.New("at the root")
+	err := f.Walk()(1, func(e *ledger.Entry) error {
+		if e.Seqno == f.root.ID.Seqno {
+			return errAtRoot
+		}
+		if _, err := h.Entry(ctx, e); err != nil {
+			return err
+		}
+		return ctx.Err()
+	})
+	switch {
+	case err != nil && !errors.Is(err, errAtRoot):
+		return err
+	case h.Root() != f.root.Digest:
+		return errors.New("the follower's copy does not lead to its root")
+	}
+	f.tables = h
+	return nil
+}
+
+// verifyListed accepts a node that could have joined the service as each follower has verified it.
+func (t *memberTrust) verifyListed(e *client.Evidence) error {
+	row := &tables.NodeInfo{QuoteInfo: tables.QuoteInfo{
+		Format: tables.QuoteFormat(e.Format), Quote: e.Quote, Endorsements: e.Endorsements,
+		UVMEndorsements: e.UVMEndorsements,
+	}}
+	claims, err := t.policy.VerifyNode(e.NodeID, row, time.Time{})
+	for i := 0; err == nil && i < len(t.followers); i++ {
+		tx := t.followers[i].tables.Begin()
+		err = membership.CheckPolicy(tx, claims, e.Key)
+		tx.Release()
+	}
+	return err
+}
