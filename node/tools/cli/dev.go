@@ -30,7 +30,7 @@ type devFlags struct {
 	workspace, constitution, delay string
 	models, enclave                string
 	nodes, members, users, port    int
-	noApp, noWatch, quiet          bool
+	noApp, noWatch, quiet, resume  bool
 	inspect                        inspectFlags
 }
 
@@ -46,11 +46,12 @@ func (a *app) devCmd() *cobra.Command {
 			"The terminal shows each request, what the app printed, and its exceptions at the lines of their sources: source maps\n" +
 			"are read from the app's folder. Each node is a process of its own, in WORKSPACE/sandbox_0 and so on, with its log in\n" +
 			"node.log there; any minority of --nodes N may be killed, and the service goes on. `concordat dev join` brings a new one.\n" +
+			"--resume goes on with the workspace's service and data, by a recovery. Clients that trust ca_cert.pem need nothing new.\n" +
 			"--inspect TXID runs the request of a committed transaction again, on the tables as they were, with the console on.\n" +
 			"--table NAME prints the rows of a table as they are, while the service runs or after it ended.\n" +
 			"The platform is virtual: nothing is protected from this machine, and the workspace keeps requests in the clear.",
 		Example: "  concordat dev js-apps/banking\n  concordat dev --members 3 --http-port 8443 my-app\n  concordat dev --nodes 3\n" +
-			"  concordat dev --inspect 2.31\n  concordat dev --table notes",
+			"  concordat dev --resume\n  concordat dev --inspect 2.31\n  concordat dev --table notes",
 		Args: atMostOne("the app's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
@@ -58,12 +59,16 @@ func (a *app) devCmd() *cobra.Command {
 				return a.runInspect(c.Context(), f, cmdutil.CredentialReader(c), args)
 			case c.Flags().Changed("table"):
 				return a.printTable(c.Context(), f, cmdutil.CredentialReader(c))
+			case f.resume:
+				return a.resumeDev(c, f, args)
 			}
 			return a.runDev(c.Context(), f, args)
 		},
 	}
 	c.Flags().StringVar(&f.workspace, "workspace", "workspace",
 		"folder for credentials, ledger and log; an earlier sandbox in it is replaced")
+	c.Flags().BoolVar(&f.resume, "resume", false,
+		"go on with the workspace's service, its data, members, users and app")
 	c.Flags().IntVar(&f.nodes, "nodes", 1, "number of nodes, 1 to 7")
 	c.Flags().IntVar(&f.members, "members", 1, "number of members")
 	c.Flags().IntVar(&f.users, "users", 1, "number of users")
@@ -194,8 +199,12 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 	if err != nil {
 		return err
 	}
-	s, err := sandbox.Start(ctx, sandbox.Options{
-		MaxBody: sandbox.BundleSize, Enclave: enclave,
+	start := sandbox.Start
+	if f.resume {
+		start = sandbox.Resume
+	}
+	s, err := start(ctx, sandbox.Options{
+		MaxBody: sandbox.BundleSize, Enclave: enclave, Lasting: true, AppDir: app.dir,
 		Workspace: f.workspace, App: l.WrapBuild(ctx, app.build), Nodes: f.nodes,
 		Members: f.members,
 		Users:   f.users, Port: f.port, Constitution: texts,
@@ -209,8 +218,7 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 	if err != nil {
 		return err
 	}
-	models := dev.NewModels(f.modelsDir(app), s, l.Remark)
-	models.Poll(ctx)
+	models := f.deployModels(ctx, s, app, l)
 	page, err := f.newPage(s, l).Serve(ctx)
 	if err == nil {
 		err = a.printServing(s, f, app, time.Since(started), page)
@@ -227,6 +235,18 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 		}
 	})
 	return errors.Join(err, s.Stop())
+}
+
+// deployModels deploys the models of the app's folder, and returns their watcher.
+func (f *devFlags) deployModels(ctx context.Context, s *sandbox.Sandbox, app devApp,
+	l *dev.Live) *dev.Models {
+	models := dev.NewModels(f.modelsDir(app), s, l.Remark)
+	if f.resume {
+		versions, _ := s.Models(ctx) // without them each file is deployed again
+		models.Adopt(versions)
+	}
+	models.Poll(ctx)
+	return models
 }
 
 // newPage returns the developer's page of a service.

@@ -34,20 +34,22 @@ type Journal struct {
 	size  int64
 }
 
-// CreateJournal begins a new journal in a folder.
-func CreateJournal(dir string, limit int64) (*Journal, error) {
-	if err := os.Remove(filepath.Join(dir, previousJournal)); err != nil &&
-		!errors.Is(err, fs.ErrNotExist) {
-		return nil, err
-	}
+// OpenJournal begins the journal in a folder, or continues that of a resumed service.
+func OpenJournal(dir string, limit int64) (*Journal, error) {
 	j := &Journal{dir: dir, limit: limit}
-	return j, j.openFile()
+	if err := j.openFile(); err != nil || j.size == 0 {
+		return j, err
+	}
+	_, err := j.file.WriteString("\n") // a crash may have cut the last line
+	return j, err
 }
 
 func (j *Journal) openFile() (err error) {
-	j.size = 0
 	j.file, err = os.OpenFile(filepath.Join(j.dir, currentJournal),
-		os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+		os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err == nil {
+		j.size, err = j.file.Seek(0, io.SeekEnd)
+	}
 	return err
 }
 

@@ -22,7 +22,7 @@ func newEvent(seqno uint64, body string) *dev.Event {
 func TestJournal(t *testing.T) {
 	dir := t.TempDir()
 	const limit = 64 << 10
-	j := fixture.Must(dev.CreateJournal(dir, limit))(t)
+	j := fixture.Must(dev.OpenJournal(dir, limit))(t)
 	body := strings.Repeat("x", 1000)
 	const last = 301
 	for n := uint64(1); n <= last; n++ {
@@ -58,10 +58,10 @@ func TestJournal(t *testing.T) {
 	if len(files) != 2 || total > limit+8*limit {
 		t.Errorf("%d files, %d bytes", len(files), total)
 	}
-	j = fixture.Must(dev.CreateJournal(dir, limit))(t)
+	j = fixture.Must(dev.OpenJournal(dir, limit))(t)
 	defer j.Close()
-	if e, err := dev.FindRequest(dir, "2.301"); e != nil || err != nil {
-		t.Errorf("a new journal has old requests: %v, %v", e, err)
+	if e, err := dev.FindRequest(dir, "2.301"); e == nil || err != nil {
+		t.Errorf("a continued journal lacks old requests: %v, %v", e, err)
 	}
 }
 

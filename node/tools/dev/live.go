@@ -108,7 +108,7 @@ func LoadMaps(dir string, b *bundle.Bundle) *sourcemap.Files {
 
 // ConsumeEvents is for sandbox.Options.Observe: it prints and stores a node's events.
 func (l *Live) ConsumeEvents(n *sandbox.Node, events io.Reader) {
-	j, err := CreateJournal(n.Dir, DefaultJournalBytes)
+	j, err := OpenJournal(n.Dir, DefaultJournalBytes)
 	if err != nil {
 		l.Remark("requests are not kept for --inspect: %v", err)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"concordat/js-apps/onnx/pack"
 	"concordat/ledger/base/escape"
+	"concordat/node/client"
 )
 
 // Consortium votes models in and out.
@@ -38,6 +39,15 @@ type Models struct {
 func NewModels(dir string, consortium Consortium, remark func(string, ...any)) *Models {
 	return &Models{
 		dir, consortium, remark, modelStamps(dir), map[string]string{}, map[string]string{},
+	}
+}
+
+// Adopt takes the versions that answer in a resumed service for those that the files replace.
+func (m *Models) Adopt(versions []client.Model) {
+	for _, v := range versions {
+		if v.Default && v.Ready && m.seen[v.Name] != "" {
+			m.deployed[v.Name] = v.Digest
+		}
 	}
 }
 

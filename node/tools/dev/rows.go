@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
@@ -43,6 +44,9 @@ func ReadTable(ctx context.Context, dirs []string, recoveryKeys [][]byte,
 	tx := p.state.Begin()
 	defer tx.Release()
 	t := &Table{Rows: []Row{}, Names: tableNames(tx)}
+	if !slices.Contains(t.Names, name) {
+		return t, nil
+	}
 	tx.Map(name).ForEachVersion(func(r kv.Row) bool {
 		t.Rows = append(t.Rows, Row{textOrHex(r.Key), textOrHex(r.Value), r.Version})
 		return true
@@ -67,10 +71,13 @@ func Rows(ctx context.Context, dirs []string, recoveryKeys [][]byte, name string
 // serviceTablePrefix is the beginning of the names of the service's tables.
 const serviceTablePrefix = "public:ccf."
 
-// tableNames returns the names of all tables, those of the application first.
+// tableNames returns the names of all tables, those of the application first. No tool shows the
+// key of the authority.
 func tableNames(tx *kv.Tx) (list []string) {
 	for _, m := range tx.Maps() {
-		list = append(list, m.Name)
+		if m.Name != tables.AuthorityKeyTable {
+			list = append(list, m.Name)
+		}
 	}
 	slices.SortFunc(list, func(a, b string) int {
 		if service := strings.HasPrefix(a, serviceTablePrefix); service != strings.HasPrefix(b,

@@ -75,7 +75,7 @@ func (s *Sandbox) startCommand(string) (map[string]any, error) {
 	}
 	var files []string
 	for i, text := range s.opts.Constitution {
-		name := fmt.Sprintf("constitution%d.js", i)
+		name := constitutionFile(i)
 		if err := os.WriteFile(s.commonPath(name), []byte(text), 0o644); err != nil {
 			return nil, err
 		}

@@ -49,6 +49,16 @@ func (s *Sandbox) RemoveModel(ctx context.Context, name, digest string) error {
 	})
 }
 
+// Models lists the versions of all models.
+func (s *Sandbox) Models(ctx context.Context) ([]client.Model, error) {
+	c, err := s.ClientAt(s.nodes[0])
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	return c.Models(ctx)
+}
+
 // MemberIDs returns the ids of the members.
 func (s *Sandbox) MemberIDs() (ids []string) {
 	for _, m := range s.members {

@@ -84,7 +84,11 @@ func (s *Sandbox) launchNode(command func(dir string) (map[string]any, error)) (
 // nodeCommand returns the command of the node in a folder.
 func (s *Sandbox) nodeCommand(dir string) (*exec.Cmd, error) {
 	if s.opts.Enclave == nil {
-		return exec.Command(s.opts.Binary, s.nodeArgs()...), nil
+		cmd := exec.Command(s.opts.Binary, s.nodeArgs()...)
+		if s.opts.Lasting { // a node that outlived the sandbox would keep the workspace in use
+			nodeproc.SetKillWithParent(cmd)
+		}
+		return cmd, nil
 	}
 	if err := os.Symlink(filepath.Join("..", commonDir), filepath.Join(dir, commonDir)); err != nil {
 		return nil, err

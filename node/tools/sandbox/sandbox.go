@@ -13,6 +13,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -50,6 +51,10 @@ type Options struct {
 	Binary         string   // the node's executable
 	Progress       func(format string, args ...any)
 	NodeLog        io.Writer // of a single node; nil for node.log in its folder, as with several
+	// Lasting makes a service that Resume can go on with. It has a certificate authority, if the
+	// constitution has the action. AppDir is the folder of App, for its Record.
+	Lasting bool
+	AppDir  string
 	// Enclave, if set, runs the nodes instead of Binary. They report nothing to Observe.
 	Enclave *Enclave
 	// Observe, if set, reads a node's reports about its requests until the node ends (package dev).
@@ -68,6 +73,7 @@ type Sandbox struct {
 	members     []*client.Member
 	app         *bundle.Bundle // deployed when the service opens; nil for none
 	serviceCert []byte         // its certificate
+	record      *Record        // nil unless the service is lasting, and has opened
 	// observers run Options.Observe.
 	observers sync.WaitGroup
 	// firstPort is the index of the node that has Options.Port.
@@ -94,7 +100,7 @@ func Start(ctx context.Context, o Options) (*Sandbox, error) {
 		return nil, err
 	}
 	if earlier == nil {
-		o.Progress("a new service: the last one in %s, with its ledger and keys, is deleted (--workspace keeps several)", o.Workspace)
+		o.Progress("a new service: the last one in %s, with its ledger and keys, is deleted (--resume goes on with a service, --workspace keeps several)", o.Workspace)
 	}
 	o.Progress("making keys for %s and %s", formatCount(o.Members, "member"),
 		formatCount(o.Users, "user"))
@@ -127,7 +133,7 @@ func (s *Sandbox) setUp(ctx context.Context) error {
 	timeout := time.Duration(s.opts.Nodes) * nodeStartTimeout(s.opts.Enclave)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := s.startFirstNode(ctx); err != nil {
+	if err := s.startFirstNode(ctx, s.startCommand); err != nil {
 		return err
 	}
 	for range s.opts.Nodes - 1 {
@@ -153,18 +159,31 @@ func (s *Sandbox) setUp(ctx context.Context) error {
 	if err := s.PassProposal(ctx, s.nodes[0], actions...); err != nil {
 		return err
 	}
+	if err := s.awaitOpen(ctx); err != nil || !s.opts.Lasting {
+		return err
+	}
+	s.record = &Record{Members: s.opts.Members, Users: s.opts.Users, Nodes: s.opts.Nodes}
+	return s.recordApp(s.app)
+}
+
+// awaitOpen waits until each node serves the app.
+func (s *Sandbox) awaitOpen(ctx context.Context) error {
 	for _, n := range s.nodes {
 		if err := s.waitReady(ctx, n, "/node/ready/app"); err != nil {
 			return err
 		}
 	}
-	return nil
+	if !s.opts.Lasting {
+		return nil
+	}
+	return s.writeAuthority(ctx)
 }
 
-// startFirstNode starts the first node, which founds the service.
-func (s *Sandbox) startFirstNode(ctx context.Context) error {
+// startFirstNode starts the first node, which founds or recovers the service.
+func (s *Sandbox) startFirstNode(ctx context.Context,
+	command func(dir string) (map[string]any, error)) error {
 	s.opts.Progress("starting the node")
-	n, err := s.launchNode(s.startCommand)
+	n, err := s.launchNode(command)
 	if err != nil {
 		return err
 	}
@@ -214,13 +233,17 @@ func (s *Sandbox) Add(ctx context.Context, via *Node) (*Node, error) {
 // AwaitPartOfNetwork waits until a node is part of the network and serves with the
 // service's certificate.
 func (s *Sandbox) AwaitPartOfNetwork(ctx context.Context, n *Node) error {
+	return s.awaitState(ctx, n, "PartOfNetwork")
+}
+
+func (s *Sandbox) awaitState(ctx context.Context, n *Node, want string) error {
 	c, err := s.ClientAt(n)
 	if err != nil {
 		return err
 	}
 	return s.pollUntil(ctx, n, "become part of the network", func() bool {
 		var state struct{ State string }
-		return c.GetJSON(ctx, "/node/state", &state) == nil && state.State == "PartOfNetwork"
+		return c.GetJSON(ctx, "/node/state", &state) == nil && state.State == want
 	})
 }
 
@@ -243,6 +266,9 @@ func (s *Sandbox) openingActions() ([]Action, error) {
 	}
 	if s.app != nil {
 		list = append(list, appAction(s.app))
+	}
+	if s.opts.Lasting && strings.Contains(strings.Join(s.opts.Constitution, ""), setAuthority) {
+		list = append(list, Action{setAuthority, map[string]any{}})
 	}
 	return append(list, Action{
 		"transition_service_to_open", map[string]any{
@@ -288,7 +314,13 @@ func (s *Sandbox) Deploy(ctx context.Context, b *bundle.Bundle) error {
 	if err != nil {
 		return err
 	}
-	return s.PassProposal(ctx, via, appAction(b))
+	if err := s.recordApp(nil); err != nil { // a crash may leave either app
+		return err
+	}
+	if err := s.PassProposal(ctx, via, appAction(b)); err != nil {
+		return err
+	}
+	return s.recordApp(b)
 }
 
 // Nodes returns all nodes that were started, dead ones too.

@@ -54,8 +54,8 @@ func claimWorkspace(dir string) error {
 		if _, ok := parseNodeDir(e.Name()); !ok && e.Name() != commonDir {
 			return fmt.Errorf("workspace %s holds %s, which no sandbox made: name another --workspace", dir, e.Name())
 		}
-		if pid, address := findRunningNode(filepath.Join(dir, e.Name())); pid != 0 {
-			return fmt.Errorf("workspace %s is in use by the node at %s (PID %d): stop that service, or name another --workspace, and another --http-port", dir, address, pid)
+		if err := checkStopped(filepath.Join(dir, e.Name())); err != nil {
+			return err
 		}
 	}
 	for _, e := range entries {
@@ -64,6 +64,14 @@ func claimWorkspace(dir string) error {
 		}
 	}
 	return os.MkdirAll(filepath.Join(dir, commonDir), 0o755)
+}
+
+// checkStopped returns an error if a node serves from a folder of a workspace.
+func checkStopped(dir string) error {
+	if pid, address := findRunningNode(dir); pid != 0 {
+		return fmt.Errorf("workspace %s is in use by the node at %s (PID %d): stop that service, or name another --workspace, and another --http-port", filepath.Dir(dir), address, pid)
+	}
+	return nil
 }
 
 // findRunningNode returns the process and address of the node that serves from a folder; 0 for
