@@ -118,7 +118,7 @@ func findBestCopy(ctx context.Context, dirs []string) (*recoveryplan.Copy, error
 	return recoveryplan.Choose(copies).Best, nil
 }
 
-// swapDirs exchanges two folders, of which the second may be missing. spare is also the name of a
+// swapDirs exchanges two folders. The second one may be missing, and spare is also the name of a
 // node's folder, so that a crash hides no ledger.
 func swapDirs(a, b, spare string) error {
 	switch {
