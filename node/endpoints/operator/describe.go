@@ -244,7 +244,7 @@ var docsByRoute = map[string]frontend.Doc{
 		"index": count, "leaf": hash, "siblings": list(hash), "size": count,
 	}), queryDoc("seqno", true, count)),
 	"GET /service/previous_identity": responseDoc(object(schemaMembers{
-		"previous_service_identity": text,
+		"previous_service_identity": text, "ca_endorsement?": text, "unsealed?": flag,
 	})),
 	"GET /service/configuration": {
 		Response: configurationSchema, Also: []frontend.AnswerDoc{{

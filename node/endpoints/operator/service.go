@@ -60,7 +60,11 @@ func (h *handlers) getPreviousIdentity(c *frontend.Context) error {
 	if err != nil || !ok {
 		return orNotFound(err, "This service is not a recovery of a previous service.")
 	}
-	return c.JSON(map[string]string{"previous_service_identity": pem})
+	view := previousView{Cert: pem}
+	if err := view.addRecovery(c.Tx()); err != nil {
+		return err
+	}
+	return c.JSON(view)
 }
 
 // getConfiguration shows the stored row; a service without one answers 204.
