@@ -173,3 +173,30 @@ func TestOlderCopyIsNotApproved(t *testing.T) {
 	s.approve(n, 1, s.CertFile(), cmdutil.ExitNotReady, "needed 1 more share", "--wait=false")
 	s.approve(n, 0, s.ca, cmdutil.ExitOK, "LOSES", accept...)
 }
+
+// The old service goes on, and the follower learns of that while its member waits for the others.
+func TestMemoryIsCheckedAgainBeforeShare(t *testing.T) {
+	t.Parallel()
+	s := newApprovingService(t)
+	older := filepath.Join(t.TempDir(), "ledger")
+	s.follow()
+	fixture.Check(t, os.CopyFS(older, os.DirFS(filepath.Join(s.followerFolder, "ledger"))))
+	s.WriteValues(s.first, 2)
+	n := s.Recover(drill.NodeFiles{Ledger: older})
+	c := fixture.Must(n.Client())(t)
+	defer c.Close()
+
+	var waiting sync.WaitGroup
+	defer waiting.Wait()
+	waiting.Go(func() {
+		s.approve(n, 0, s.ca, cmdutil.ExitRefused, "are missing", "--memory", s.followerFolder)
+	})
+	service.Wait(t, "the first member votes", func() bool {
+		list, _ := c.Proposals(t.Context())
+		return slices.ContainsFunc(list, func(p client.Proposal) bool {
+			return p.State == "Open" && p.Ballots == 1
+		})
+	})
+	s.follow()
+	s.approve(n, 1, s.CertFile(), cmdutil.ExitNotReady, "needed 1 more share", "--wait=false")
+}

@@ -97,7 +97,7 @@ type approval struct {
 	member *client.Member
 	trust  *memberTrust
 	report approveReport
-	// ballot is set once the member's memory has noted the successor.
+	// ballot is the yes that the last check of the member's memory allows.
 	ballot string
 	// proposal is the id of the member's own one, "" if this run made none.
 	proposal string
@@ -258,10 +258,11 @@ func (r *approval) review(ctx context.Context, n *contact) error {
 	return nil
 }
 
-// checkBeforeSending runs before each message that helps to open the service. Nodes may have joined
-// since the last one, and under sealing a vote alone gives them the secrets.
+// checkBeforeSending runs before each message that helps to open the service. Since the last one,
+// the follower may have verified more, and nodes may have joined. Under sealing a vote alone gives
+// those the secrets.
 func (r *approval) checkBeforeSending(ctx context.Context, n *contact) error {
-	if err := n.checkHolders(ctx); err != nil || r.ballot != "" {
+	if err := n.checkHolders(ctx); err != nil {
 		return err
 	}
 	g, err := r.flags.memory.NewGuard(r.App, n.Client, r.member.ID)
@@ -271,10 +272,7 @@ func (r *approval) checkBeforeSending(ctx context.Context, n *contact) error {
 	if g != nil {
 		g.Member, g.Notify = r.member, r.tell
 	}
-	ballot, err := g.CheckBallot(ctx, client.BallotYes)
-	if err == nil {
-		r.ballot = ballot
-	}
+	r.ballot, err = g.CheckBallot(ctx, client.BallotYes)
 	return cmdutil.WithGuardExitCode(err)
 }
 
