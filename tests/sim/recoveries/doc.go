@@ -7,6 +7,8 @@
 // (node/recovery/election), the choice of a copy (node/tools/recoveryplan) and the followers' guard
 // (ledger/witness).
 //
+// The package auto models command.type Auto, and openings by approvals.
+//
 // No service may open without a committed transaction, unless a member accepted that loss or a
 // manual names that risk. The model judges this by what happened, not by what the product noted.
 //

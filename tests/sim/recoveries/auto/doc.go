@@ -1,0 +1,19 @@
+// Package auto has a seeded model of the protocol in node/recovery/DESIGN.md: a service with
+// command.type Auto comes back by itself, and its members' followers approve that.
+//
+// One to five seats and three to five followers run in virtual time. The power fails after any
+// step. Machines are late or dead, and lose their disks or get older ones. The network splits.
+// Operators run a second node from a copy of their disk, or code that is not listed. Followers are
+// behind, down or restored from a backup.
+//
+// Raft, disks and signatures are modelled. The decisions are the product's: node/boot, the seats in
+// governance/tables, governance/approval and ledger/witness. The members have voted for approvals,
+// a certificate authority and the replacement of dead nodes. Rekeys, sealing, torn files and
+// changes of the members are not modelled.
+//
+// The model judges the design's invariants by what happened, not by what the product noted. After
+// the faults the service must open with all seats, or wait for a reason that the design names.
+//
+//	go test ./tests/sim/recoveries/auto -run TestSeeds -seeds 100000
+//	go test ./tests/sim/recoveries/auto -run TestSeeds -seed 17 -v
+package auto

@@ -1,0 +1,39 @@
+package auto
+
+import (
+	"testing"
+
+	"concordat/tests/fixture/mutant"
+)
+
+const (
+	decideFile   = "node/boot/decide.go"
+	viewFile     = "node/boot/view.go"
+	seatsFile    = "governance/tables/seats.go"
+	tallyFile    = "governance/approval/approval.go"
+	followerFile = "ledger/witness/approve.go"
+)
+
+// mutations take one safeguard away each. The seeds of TestSeeds must find them.
+var mutations = []mutant.Bug{
+	{"a follower approves two successors", followerFile, "Unverified: m.Unverified}", "Unverified: slices.DeleteFunc(slices.Clone(m.Unverified), func(c Checkpoint) bool { return c.Voted })}"},
+	{"a follower ignores its root", followerFile, "Memory{Verified: m.Verified,", "Memory{Verified: Checkpoint{Service: c.Service},"},
+	{"a follower ignores the commits that it noted", followerFile, "Unverified: m.Unverified}", "Unverified: slices.DeleteFunc(slices.Clone(m.Unverified), func(c Checkpoint) bool { return !c.Voted })}"},
+	{"a follower approves unlisted code", followerFile, `case s.Unlisted != "":`, "case false:"},
+	{"a follower approves while the previous service runs", followerFile, `case s.PreviousRuns != "":`, "case false:"},
+	{"a follower keeps the checkpoint of a sibling", followerFile, "return c.Voted &&", "return false &&"},
+	{"half of the followers open", tallyFile, "(len(t.Approved)+len(t.Missing))/2 + 1", "(len(t.Approved) + len(t.Missing) + 1) / 2"},
+	{"followers open without the rule", tallyFile, "case !t.Rule:", "case false:"},
+	{"half of all seats are a quorum", seatsFile, "2*c.Taken > c.Seats &&", "2*c.Taken >= c.Seats &&", seatsFile, "2*c.TakenVoting > c.Voting", "2*c.TakenVoting >= c.Voting"},
+	{"a quorum needs no voting seats", seatsFile, "&& 2*c.TakenVoting > c.Voting", "", viewFile, "&& 2*countVoting(missing) < countVoting(all)", ""},
+	{"a quorum needs only voting seats", seatsFile, "2*c.Taken > c.Seats &&", "", viewFile, "2*len(missing) < len(all) &&", ""},
+	{"a node joins below its floor", decideFile, "!floor.After(s.Position) &&", ""},
+	{"a node without a ledger joins a successor", decideFile, "s.Position.isComparable(floor) &&", "(floor.IsZero() || s.Position.isComparable(floor)) &&"},
+	{"a node joins unlisted code", decideFile, "s.Verified && s.isSuccessor()", "s.isSuccessor()"},
+	{"a node stays when the other voters have ended", decideFile, "return ended > 0 &&", "return false &&"},
+}
+
+// TestMutations proves that the model finds these bugs.
+func TestMutations(t *testing.T) {
+	mutant.Gate(t, mutations, "-test.run", "TestSeeds", "-seeds", "1500")
+}

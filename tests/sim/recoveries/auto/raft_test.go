@@ -1,0 +1,136 @@
+package auto
+
+import (
+	"slices"
+	"time"
+
+	"concordat/governance/approval"
+	"concordat/ledger"
+)
+
+// replica is a node's part in consensus. An election and a transfer of entries take one step each.
+type replica struct {
+	log, committed *entry // nil until it has fetched the ledger
+	view           ledger.View
+	leads          bool
+	// heardAt is when it last heard its primary or, as the primary, a majority.
+	heardAt    time.Duration
+	noQuorumAt time.Duration // when it last saw no quorum of seats
+}
+
+func (n *node) write(e *entry) { n.log, n.disk = e, e }
+
+func (n *node) reaches(other *node) bool { return n.side.reaches(other.side) }
+
+func (w *world) hasPrimary(n *node) bool {
+	return n.log != nil && (n.unlisted || w.now-n.heardAt < electionTimeout)
+}
+
+// isMajority reports whether the nodes that a node reaches and that fit decide for its group. The
+// old group commits a change. Both groups commit the entry after it.
+func (w *world) isMajority(n *node, fits func(*node) bool) bool {
+	decides := func(group map[string]string) bool {
+		count := 0
+		for _, other := range w.running {
+			if group[other.id] != "" && n.reaches(other) && fits(other) {
+				count++
+			}
+		}
+		return 2*count > len(group)
+	}
+	committed := n.committed.id.Seqno
+	return (committed < n.log.changedAt || decides(n.log.group)) &&
+		(committed > n.log.changedAt || decides(n.log.oldGroup))
+}
+
+// isStuckInChange reports whether a node has no primary, and its group was being changed.
+func (w *world) isStuckInChange(n *node) bool {
+	return n.log != nil && !w.hasPrimary(n) && n.committed.id.Seqno <= n.log.changedAt
+}
+
+func (w *world) stepRaft(n *node) {
+	switch {
+	case n.log == nil:
+	case !w.hasPrimary(n):
+		if n.leads = false; w.oneIn(4) {
+			w.campaign(n)
+		}
+	case n.leads:
+		w.replicate(n)
+		if n.leads && n.log.id.Seqno == n.log.changedAt {
+			n.write(w.newEntry(n.log, n.view))
+		}
+		if n.leads && !w.isDelayed() {
+			w.admit(n)
+			w.advance(n)
+		}
+	}
+}
+
+func (w *world) campaign(n *node) {
+	votes := func(voter *node) bool {
+		return (voter.log != nil || voter.self.Trusted) && !w.hasPrimary(voter) &&
+			!voter.log.position().After(n.log.position())
+	}
+	if !w.isMajority(n, votes) {
+		return
+	}
+	peers := slices.DeleteFunc(slices.Clone(w.running), func(other *node) bool {
+		return other.service != n.service || !n.reaches(other)
+	})
+	view := n.view
+	for _, peer := range peers {
+		view = max(view, peer.view+1)
+	}
+	for _, peer := range peers {
+		peer.view, peer.leads = view, false
+	}
+	n.leads, n.heardAt, n.noQuorumAt = true, w.now, w.now
+	n.write(w.newEntry(n.log, view))
+	w.stepf("%s is elected, and writes %s", n.id, n.log)
+}
+
+func (w *world) replicate(p *node) {
+	for _, n := range w.running {
+		switch {
+		case n == p || p.committed.group[n.id] == "" || !p.reaches(n):
+		case n.view > p.view:
+			p.leads = false
+			return
+		default:
+			n.view, n.leads, n.heardAt, n.self.Trusted = p.view, false, w.now, true
+			if !w.isDelayed() && (n.log != nil || !w.isDelayed()) {
+				n.write(p.log)
+				n.committed = p.committed
+			}
+		}
+	}
+	if w.leadsMajority(p) {
+		p.heardAt = w.now
+	}
+	for e := p.log; e != p.committed && e.id.View == p.view; e = e.before {
+		if w.isMajority(p, func(n *node) bool { return n.log.has(e) }) {
+			if p.committed.id.Seqno < e.changedAt {
+				e = e.at(e.changedAt)
+			}
+			p.committed = e
+			w.checkCommit(e)
+			return
+		}
+	}
+}
+
+func (w *world) leadsMajority(p *node) bool {
+	return p.leads && w.isMajority(p, func(n *node) bool { return n.view == p.view })
+}
+
+func (w *world) primaryFacts(p *node) approval.Primary {
+	return approval.Primary{
+		Committed: p.committed.id.Seqno, QuorumFor: w.now - p.noQuorumAt, KnowsOrigin: true,
+		Leads: p.unlisted || w.leadsMajority(p), Unseals: true,
+	}
+}
+
+func (w *world) status(p *node) approval.Status {
+	return w.tally(p.log).Status(w.primaryFacts(p), func(member string) string { return member })
+}
