@@ -227,6 +227,12 @@ func (p *Process) WaitExit() int {
 	return p.cmd.ProcessState.ExitCode()
 }
 
+// Signal sends a signal, and does not wait for its effect.
+func (p *Process) Signal(s os.Signal) {
+	p.t.Helper()
+	fixture.Check(p.t, p.cmd.Process.Signal(s), p.name)
+}
+
 // Kill is kill -9. It returns when the process has ended.
 func (p *Process) Kill() {
 	_ = p.cmd.Process.Kill() // it may have ended

@@ -1,0 +1,119 @@
+package powercut
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net/http"
+	"sync"
+	"testing"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/base/retry"
+	"concordat/node/client"
+	"concordat/tests/fixture"
+	"concordat/tests/service"
+)
+
+// The application keeps values in a private table.
+const (
+	endpoints = `{"endpoints": {
+	"/values/{key}": {"put": {"js_module": "m.js", "js_function": "put", "mode": "readwrite",
+		"forwarding_required": "always", "authn_policies": ["no_auth"], "openapi": {}}},
+	"/values": {"get": {"js_module": "m.js", "js_function": "list", "mode": "readonly",
+		"forwarding_required": "never", "authn_policies": ["no_auth"], "openapi": {}}}}}`
+	module = `
+const values = () => ccf.kv["values"];
+export function put(request) {
+  values().set(ccf.strToBuf(request.params.key), request.body.arrayBuffer());
+  return {};
+}
+export function list() {
+  const body = {};
+  values().forEach((value, key) => { body[ccf.bufToStr(key)] = ccf.bufToStr(value); });
+  return { body };
+}`
+)
+
+const (
+	writersPerNode = 2
+	writeInterval  = 50 * time.Millisecond
+)
+
+// load has clients that write through all power cuts, each key once.
+type load struct {
+	stop func()
+
+	mu        sync.Mutex
+	committed map[string]string // the writes that a node reported committed
+	counts    []int             // of those, by node
+	newest    ledger.TxID
+}
+
+func startLoad(t *testing.T, clients []*client.Client) *load {
+	l := &load{committed: map[string]string{}, counts: make([]int, len(clients))}
+	l.stop = fixture.Background(t, func(ctx context.Context) {
+		var writers sync.WaitGroup
+		for i := range writersPerNode * len(clients) {
+			node := i % len(clients)
+			writers.Go(func() { l.write(ctx, clients[node], node, i) })
+		}
+		writers.Wait()
+	})
+	return l
+}
+
+func (l *load) write(ctx context.Context, c *client.Client, node, writer int) {
+	for n := 0; retry.Sleep(ctx, writeInterval) == nil; n++ {
+		key, value := fmt.Sprintf("%d-%d", writer, n), fmt.Sprintf("value %d of %d", n, writer)
+		id, err := service.SendCommitted(ctx, c, http.MethodPut, "/app/values/"+key, value)
+		if err != nil {
+			continue // it may be there or not
+		}
+		l.mu.Lock()
+		l.committed[key] = value
+		if l.counts[node]++; id.Seqno > l.newest.Seqno {
+			l.newest = id
+		}
+		l.mu.Unlock()
+	}
+}
+
+// waitCommits waits until each node has reported further commits, and returns the newest.
+func (l *load) waitCommits(t *testing.T) (newest ledger.TxID) {
+	t.Helper()
+	count := func(node int) int {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		newest = l.newest
+		return l.counts[node]
+	}
+	var wanted []int
+	for node := range l.counts {
+		wanted = append(wanted, count(node)+2*writersPerNode) // more than were under way
+	}
+	for node, want := range wanted {
+		service.Wait(t, fmt.Sprint("commits at node ", node), func() bool { return count(node) >= want })
+	}
+	return newest
+}
+
+// checkValues demands of each node all that was reported committed.
+func (l *load) checkValues(t *testing.T, clients []*client.Client) int {
+	t.Helper()
+	l.mu.Lock()
+	committed := maps.Clone(l.committed)
+	l.mu.Unlock()
+	l.waitCommits(t) // a node that reports a later commit has applied these
+	for node, c := range clients {
+		var values map[string]string
+		fixture.Check(t, c.GetJSON(t.Context(), "/app/values", &values))
+		for key, want := range committed {
+			if values[key] != want {
+				t.Fatalf("node %d has %q for %s, and %q was committed", node, values[key], key, want)
+			}
+		}
+	}
+	return len(committed)
+}
