@@ -60,6 +60,9 @@ func TestSummarize(t *testing.T) {
 			f.Network.Status, f.Approvals = tables.ServiceRecovering, &Approvals{Rule: true}
 			f.Follower.Recovery = "it lacks 2.9"
 		}, NotReady, "your follower says: it lacks 2.9"},
+		{func(f *Facts) {
+			f.Network.Status, f.Follower.Alerts = tables.ServiceRecovering, []alert.Alert{{Kind: alert.TurnedBack}}
+		}, Critical, "have the operators bring a whole copy"},
 	} {
 		f := &Facts{
 			Target:   Target{MemberID: "m", Memory: "copy", ServiceCert: []byte(lasting)},
@@ -103,7 +106,7 @@ func TestObserve(t *testing.T) {
 	}))
 	successor := pki.Flags(t, serve(map[string]string{
 		"/node/network":           `{"service_status":"Recovering","primary_id":"n"}`,
-		"/gov/recovery/approvals": `{"rule":true,"ready":true,"needed":2,"approved":["m"],"missing":["x","y"]}`,
+		"/gov/recovery/approvals": `{"rule":true,"ready":true,"needed":2,"approved":["m"],"waitingFor":"It waits for x."}`,
 	}))[1]
 	redirecting := pki.Flags(t, serve(map[string]string{"/node/network": successor + "/node/network"}))[1]
 	plain := httptest.NewServer(serve(map[string]string{"/node/boot": `{"phase":"waiting","waiting_for":"two more seats"}`}))
@@ -111,7 +114,7 @@ func TestObserve(t *testing.T) {
 	waiting := "https://" + plain.Listener.Addr().String()
 	for _, c := range []struct{ urls, want []string }{
 		{[]string{waiting, successor, open[1]}, []string{"1 of 1 alive", "1 seat is vacant", "vote on 1 proposal: b…"}},
-		{[]string{waiting, successor}, []string{"(unverified) being recovered: 1 of 2 approvals; it waits for the followers of x… y…", "your follower has approved"}},
+		{[]string{waiting, successor}, []string{"(unverified) being recovered: 1 of 2 approvals. It waits for x.", "your follower has approved"}},
 		{[]string{redirecting, waiting}, []string{"(unverified) down: 127.0.0.1:", "waiting: two more seats"}},
 		{[]string{redirecting}, []string{"down: ", "redirected to"}},
 	} {

@@ -67,10 +67,10 @@ type ApprovalRule struct {
 
 // Approvals is the response of GET /gov/recovery/approvals.
 type Approvals struct {
-	Rule, Ready       bool
-	WaitingFor        string
-	Needed            int
-	Approved, Missing []string
+	Rule, Ready bool
+	WaitingFor  string
+	Needed      int
+	Approved    []string
 }
 
 // Progress is what the primary knows of a node.

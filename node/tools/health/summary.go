@@ -151,7 +151,7 @@ func describeApprovals(a *Approvals) string {
 	case !a.Ready:
 		return quote(a.WaitingFor)
 	}
-	return fmt.Sprintf("%d of %d approvals; it waits for the followers of %s", len(a.Approved), a.Needed, shortIDs(a.Missing))
+	return strings.TrimSuffix(fmt.Sprintf("%d of %d approvals. %s", len(a.Approved), a.Needed, quote(a.WaitingFor)), " ")
 }
 
 func (s *Summary) judgeNodes(f *Facts) {
@@ -274,6 +274,8 @@ func listCertificates(f *Facts) (list []certs.Certificate) {
 	return list
 }
 
+func isTurnedBack(a alert.Alert) bool { return a.Kind == alert.TurnedBack }
+
 func (s *Summary) listDuties(f *Facts) {
 	switch a := f.Approvals; {
 	case f.MemberID == "":
@@ -282,6 +284,9 @@ func (s *Summary) listDuties(f *Facts) {
 		s.You = "hand in your share, unless you have: `concordat recover approve`"
 	case a != nil && a.Rule && slices.Contains(a.Approved, f.MemberID):
 		s.You = "your follower has approved"
+	case s.ServiceStatus == tables.ServiceRecovering && f.Follower != nil &&
+		slices.ContainsFunc(f.Follower.Alerts, isTurnedBack):
+		s.You = "have the operators bring a whole copy of the ledger, such as your follower's; or accept the loss with `concordat recover approve`"
 	case a != nil && a.Rule && f.Follower != nil && f.Follower.Recovery != "":
 		s.You = "your follower says: " + quote(f.Follower.Recovery) +
 			"; to decide yourself: `concordat recover approve`"

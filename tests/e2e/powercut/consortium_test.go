@@ -3,6 +3,7 @@ package powercut
 import (
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +13,7 @@ import (
 	"concordat/ledger/witness"
 	"concordat/node/client"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/alert"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -110,8 +112,7 @@ func (c *consortium) waitOpen(size int) {
 func (c *consortium) checkWell() {
 	c.Helper()
 	c.waitOpen(len(c.orgs))
-	count := c.load.checkValues(c.T, c.clients)
-	newest := c.load.waitCommits(c.T)
+	count, newest := c.load.checkValues(c.T, c.clients)
 	c.verifyReceipt(c.firstReceipt, c.first)
 	c.verifyReceipt(c.fetchReceipt(c.first), c.first)
 	c.verifyReceipt(c.fetchReceipt(newest), newest)
@@ -135,6 +136,17 @@ func (c *consortium) verifyReceipt(path string, id ledger.TxID) {
 
 func followerStatus(o *orgs.Org) (*follow.Status, error) {
 	return follow.MemoryIn(o.Path("follower")).Status()
+}
+
+func refusalOf(successor string) string {
+	return fmt.Sprintf("the recovered service %.8s is not approved", successor)
+}
+
+// refuses reports whether a follower's status refuses a successor, and has such an alert.
+func refuses(o *orgs.Org, successor string, kind alert.Kind) bool {
+	s, err := followerStatus(o)
+	return err == nil && strings.Contains(s.Recovery, refusalOf(successor)) &&
+		slices.ContainsFunc(s.Alerts, func(a alert.Alert) bool { return a.Kind == kind })
 }
 
 // waitRemembered waits until a follower remembers a transaction, and has no alert.

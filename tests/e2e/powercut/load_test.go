@@ -38,7 +38,7 @@ export function list() {
 
 const (
 	writersPerNode = 2
-	writeInterval  = 50 * time.Millisecond
+	writeInterval  = 100 * time.Millisecond
 )
 
 // load has clients that write through all power cuts, each key once.
@@ -99,13 +99,14 @@ func (l *load) waitCommits(t *testing.T) (newest ledger.TxID) {
 	return newest
 }
 
-// checkValues demands of each node all that was reported committed.
-func (l *load) checkValues(t *testing.T, clients []*client.Client) int {
+// checkValues demands of each node all that was reported committed. It returns how much that is,
+// and a later commit.
+func (l *load) checkValues(t *testing.T, clients []*client.Client) (int, ledger.TxID) {
 	t.Helper()
 	l.mu.Lock()
 	committed := maps.Clone(l.committed)
 	l.mu.Unlock()
-	l.waitCommits(t) // a node that reports a later commit has applied these
+	later := l.waitCommits(t) // a node that reports a later commit has applied these
 	for node, c := range clients {
 		var values map[string]string
 		fixture.Check(t, c.GetJSON(t.Context(), "/app/values", &values))
@@ -115,5 +116,5 @@ func (l *load) checkValues(t *testing.T, clients []*client.Client) int {
 			}
 		}
 	}
-	return len(committed)
+	return len(committed), later
 }

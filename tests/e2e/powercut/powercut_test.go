@@ -3,11 +3,9 @@
 package powercut
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -19,7 +17,10 @@ import (
 
 func TestMain(m *testing.M) { service.Main(m) }
 
-const exitNotReady, exitRefused = 3, 4
+const (
+	exitNotReady, exitRefused = 3, 4
+	waitsForFollowers         = "The service waits for the followers of"
+)
 
 func TestPowerCuts(t *testing.T) {
 	t.Parallel()
@@ -114,19 +115,17 @@ func (c *consortium) presentOlderCopies(earlierService string) {
 
 // checkRefused demands that each follower refuses the successor, and that all say why it waits.
 func (c *consortium) checkRefused() {
-	refusal := fmt.Sprintf("the recovered service %.8s is not approved", c.waitReady(0).Approval.Service)
+	const why = "was recovered from a ledger that lacks the transactions"
+	successor := c.waitReady(0).Approval.Service
+	refusal := refusalOf(successor)
 	for _, o := range c.orgs {
-		o.Follower.WaitOutput(refusal)
-		service.RetryUntil(c, "the follower of "+o.Name+" alerts", func() error {
-			s, err := followerStatus(o)
-			if err == nil && !(strings.Contains(s.Recovery, refusal) &&
-				slices.ContainsFunc(s.Alerts, func(a alert.Alert) bool { return a.Kind == alert.TurnedBack })) {
-				err = fmt.Errorf("it says %q, with the alerts %v", s.Recovery, s.Alerts)
-			}
-			return err
+		o.Follower.WaitOutput(refusal + ": its service " + successor + " " + why)
+		service.Wait(c, "the follower of "+o.Name+" alerts", func() bool {
+			return refuses(o, successor, alert.TurnedBack)
 		})
-		c.Log(o.Run("concordat follow status").Exits(exitRefused).Prints("turned_back", refusal).Out)
-		c.Log(o.Run("concordat status").Exits(exitRefused).Prints("0 of 2 approvals; it waits for the followers of", refusal).Out)
+		o.Run("concordat follow status").Exits(exitRefused).Prints("turned_back", refusal, why)
+		o.Run("concordat status").Exits(exitRefused).Prints("0 of 2 approvals", waitsForFollowers,
+			"alice (", "bob (", "carol (", why, "bring a whole copy")
 	}
 	c.waitReady(0)
 	for _, node := range c.clients {
