@@ -72,6 +72,18 @@ func (c *consortium) start(list ...*orgs.Org) {
 	}
 }
 
+// poll repeats a step that asks a node. It pauses, because a failure may cost a TLS handshake.
+func (c *consortium) poll(what string, step func() error) {
+	c.Helper()
+	service.RetryUntil(c, what, func() error {
+		err := step()
+		if err != nil {
+			time.Sleep(writeInterval)
+		}
+		return err
+	})
+}
+
 // checkOpen returns nil if a node serves the application, in a group of so many trusted nodes.
 func (c *consortium) checkOpen(node *client.Client, size int) error {
 	info, err := node.ServiceInfo(c.Context())
@@ -101,7 +113,7 @@ func (c *consortium) checkOpen(node *client.Client, size int) error {
 func (c *consortium) waitOpen(size int) {
 	c.Helper()
 	for i, node := range c.clients[:size] {
-		service.RetryUntil(c, "the node of "+c.orgs[i].Name+" is open", func() error {
+		c.poll("the node of "+c.orgs[i].Name+" is open", func() error {
 			return c.checkOpen(node, size)
 		})
 	}
@@ -174,7 +186,7 @@ func (c *consortium) fetchApprovals() (s witness.ApprovalStatus, err error) {
 // waitReady waits for a successor that lacks only approvals, and has so many.
 func (c *consortium) waitReady(approvals int) (s witness.ApprovalStatus) {
 	c.Helper()
-	service.RetryUntil(c, "a successor is ready", func() (err error) {
+	c.poll("a successor is ready", func() (err error) {
 		if s, err = c.fetchApprovals(); err == nil && (!s.Ready || len(s.Approved) != approvals) {
 			err = fmt.Errorf("it has %d approvals, want %d: %s", len(s.Approved), approvals, s.WaitingFor)
 		}

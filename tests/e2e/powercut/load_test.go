@@ -39,6 +39,7 @@ export function list() {
 const (
 	writersPerNode = 2
 	writeInterval  = 100 * time.Millisecond
+	failureDelay   = 300 * time.Millisecond
 )
 
 // load has clients that write through all power cuts, each key once.
@@ -69,7 +70,8 @@ func (l *load) write(ctx context.Context, c *client.Client, node, writer int) {
 		key, value := fmt.Sprintf("%d-%d", writer, n), fmt.Sprintf("value %d of %d", n, writer)
 		id, err := service.SendCommitted(ctx, c, http.MethodPut, "/app/values/"+key, value)
 		if err != nil {
-			continue // it may be there or not
+			_ = retry.Sleep(ctx, failureDelay) // the loop checks ctx
+			continue                           // the value may be there or not
 		}
 		l.mu.Lock()
 		l.committed[key] = value

@@ -1,5 +1,5 @@
-// Package powercut kills all nodes of a founded service under load. It must come back by itself with
-// every commit, and never from an older copy.
+// Package powercut kills all nodes of a founded service under load. It must come back by itself
+// with every commit, and never from an older copy.
 package powercut
 
 import (

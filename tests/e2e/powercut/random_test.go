@@ -38,7 +38,7 @@ var milestones = []string{
 // must open with everything, or say for whom it waits and open when they act.
 func TestRandomCuts(t *testing.T) {
 	if *rounds == 0 {
-		t.Skip("it runs with -rounds")
+		t.Skip("run by `make powercuts`")
 	}
 	c, random := found(t), rand.New(rand.NewPCG(*seed, 0))
 	for round := range *rounds {
@@ -54,7 +54,7 @@ func TestRandomCuts(t *testing.T) {
 			t.Logf("power cut %s after %q", delay, milestone)
 			c.cycle(random)
 		}
-		if !c.waitOutcome(func() bool { return c.checkOpen(c.clients[0], len(c.orgs)) == nil }) {
+		if !c.waitOutcome(func() bool { return c.hasLogged("its service is open") }) {
 			c.approveByHand()
 		}
 		if c.checkWell(); t.Failed() {
@@ -97,6 +97,13 @@ func (c *consortium) waitOutcome(is func() bool) (happened bool) {
 
 // findBound returns the organisations whose followers refuse the present successor as a second one.
 func (c *consortium) findBound() (bound []*orgs.Org) {
+	alerts := func(o *orgs.Org) bool {
+		s, err := followerStatus(o)
+		return err == nil && len(s.Alerts) > 0
+	}
+	if !slices.ContainsFunc(c.orgs, alerts) { // files cost less than a request
+		return nil
+	}
 	s, err := c.fetchApprovals()
 	for _, o := range c.orgs {
 		if err == nil && refuses(o, s.Approval.Service, alert.Trouble) {
@@ -116,12 +123,21 @@ func (c *consortium) approveByHand() {
 			"concordat recover approve")
 	}
 	for _, o := range bound {
-		refusal := o.Run("concordat recover approve --wait=false").Exits(exitRefused)
-		c.Log(refusal.Errs)
-		loss := regexp.MustCompile(`--accept-loss \d+`).FindString(refusal.Errs)
-		running = append(running, o.Start("concordat recover approve "+loss))
+		refusal := o.Run("concordat recover approve --wait=false").Exits(exitRefused).
+			PrintsStderr("Ask other members whether that service opened")
+		line := "concordat recover approve " + acceptLoss.FindString(refusal.Errs)
+		running = append(running, o.Start(line))
 	}
 	for _, p := range running {
 		fixture.Equal(c, p.WaitExit(), 0, p.Output())
 	}
+	for _, o := range c.orgs { // a member whose vote was not needed ends the follower's doubt so
+		if r := o.Run("concordat roots check"); r.Code == exitRefused {
+			o.Run("concordat roots check " + acceptLoss.FindString(r.Errs)).Exits(0)
+		} else {
+			r.Exits(0)
+		}
+	}
 }
+
+var acceptLoss = regexp.MustCompile(`--accept-loss \d+`)
