@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 
 	"github.com/spf13/cobra"
+
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // sourcesOfProfile returns the sources to follow: the arguments, or else the profile's addresses.
@@ -24,4 +26,15 @@ func (a app) sourcesOfProfile(c *cobra.Command, f *followFlags, args []string) (
 		a.ApplyMember(c, p)
 	}
 	return p.URLs, nil
+}
+
+// folderOfProfile returns a follower's folder: the argument, or else the profile's.
+func folderOfProfile(c *cobra.Command, args []string) (string, error) {
+	if len(args) == 1 {
+		return args[0], nil
+	}
+	if p := cmdutil.ActiveProfile(c); len(args) == 0 && p != nil && p.Memory != "" {
+		return p.Memory, nil
+	}
+	return "", cmdutil.Usagef("want the follower's folder, not %d arguments", len(args))
 }

@@ -67,20 +67,26 @@ func (a app) statusCmd() *cobra.Command {
 	var maxAge time.Duration
 	var wait waitFlags
 	c := &cobra.Command{
-		Use:   "status DIR",
+		Use:   "status [DIR]",
 		Short: "Say how a follower is doing, with an exit code for cron",
-		Long: "Prints how far the follower in DIR has come, what other followers' roots showed, and its alerts. It only reads.\n\n" +
+		Long: "Prints how far the follower in DIR has come, what other followers' roots showed, and its alerts. It only reads.\n" +
+			"Without DIR it takes the follower of the profile.\n\n" +
 			"Exit code 4: a fork, a service that lacks verified transactions, or weaker evidence. Exit code 5: the follower lags, or\n" +
 			"does not run. Exit code 3: any other alert.",
 		Example: "  concordat follow status copy",
-		Args:    cmdutil.ExactArgs(1, "the follower's folder"),
+		Args:    cobra.ArbitraryArgs,
 		RunE: func(c *cobra.Command, args []string) error {
-			if err := wait.waitReached(c.Context(), args[0]); err != nil {
+			dir, err := folderOfProfile(c, args)
+			if err != nil {
 				return err
 			}
-			return a.printStatus(args[0], maxAge)
+			if err := wait.waitReached(c.Context(), dir); err != nil {
+				return err
+			}
+			return a.printStatus(dir, maxAge)
 		},
 	}
+	cmdutil.UseProfile(c)
 	c.Flags().DurationVar(&maxAge, "max-age", follow.MaxStatusAge,
 		"how long ago the follower may have run last; for one that cron starts with --once")
 	wait.addFlags(c)
