@@ -116,7 +116,7 @@ flip: need-go ## change every byte of a recorded ledger and every bit of evidenc
 mutations: mutations-virtual mutations-timed ## bugs put in on purpose: simulators, model and tests must catch each
 
 mutations-virtual: need-go
-	$(GOTEST) ./tests/sim ./governance/certs ./ledger/snapshot ./node/transfer ./node/recovery/election -run TestMutations -mutations -count=1 -timeout 60m
+	$(GOTEST) ./tests/sim ./governance/certs ./ledger/snapshot ./node/transfer ./node/recovery/election ./tests/sim/recoveries/auto -run TestMutations -mutations -count=1 -timeout 60m
 
 # These tests use real time, or need both cores at once.
 mutations-timed: need-go
@@ -131,7 +131,10 @@ planted: need-go ## bugs put into real nodes on purpose: a history must show eac
 storms: need-go ## a rekey every second for a minute, a thousand proposals voted on at once: three real nodes
 	$(GOTEST) ./tests/e2e/storms -whole -count=1 -v -timeout 40m $(STORMS_ARGS)
 
-soak: storms ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts and of dying nodes, whole storms and floods
+powercuts: need-go ## power cuts at random moments of a recovery, again and again: three real nodes and followers
+	$(GOTEST) ./tests/e2e/powercut -run TestRandomCuts -rounds 30 -count=1 -v -timeout 1h $(POWERCUTS_ARGS)
+
+soak: storms powercuts ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts and of dying nodes, whole storms and floods
 	$(MAKE) floods FLOOD=10m
 	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
 	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)

@@ -43,6 +43,9 @@ const (
 	lostAfterElections = 4
 	// silentDelay is the same if the missing voters are silent, and may only be cut off.
 	silentDelay = 30 * time.Second
+	// approvalTimeout is how long a successor with a quorum waits for its first approval before it
+	// gives way to a better ledger. An earlier end could waste an approval that is on its way.
+	approvalTimeout = 30 * time.Second
 )
 
 // Decide returns what a node does next.
@@ -267,6 +270,11 @@ func (v *View) reasonToGiveUp() string {
 		}
 		if s := v.find(v.supersedesSuccessor); s != nil && !own.HasQuorum {
 			return s.Address + " has an open service, a better ledger or a better successor"
+		}
+		isBetter := func(s *Seen) bool { return s.Phase == Waiting && v.supersedesSuccessor(s) }
+		if s := v.find(isBetter); s != nil && own.HasRule && !own.HasApprovals &&
+			v.Elapsed.Seated >= approvalTimeout {
+			return s.Address + " has a better ledger, and no follower approves its successor"
 		}
 	}
 	if v.Elapsed.NoPrimary >= v.lostDelay() && v.isQuorumGone() {

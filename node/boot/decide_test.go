@@ -66,6 +66,7 @@ func TestDecide(t *testing.T) {
 	quorum := func(s *Seen) { s.HasQuorum = true }
 	floorOnly := func(s *Seen) { s.Position = Position{} }
 	rule := func(s *Self) { s.HasRule = true }
+	approved := func(s *Self) { s.HasApprovals = true }
 	trusted := func(s *Self) { s.Trusted = true }
 	toA := func(s *Self) { s.Target = "a" }
 	refused := func(s *Self) { s.Refusal = Refusal{"old", "no", 2 * time.Second} }
@@ -127,6 +128,10 @@ func TestDecide(t *testing.T) {
 		{"it sees a rival that goes first", member(lone), []Seen{offers("a", "l", here)}, 0, GiveUp, "a has"},
 		{"it sees a rival that gives way", member(lone), []Seen{offers("a", "n", here)}, 0, Stay, ""},
 		{"a quorum sees a better ledger", member(quorate), []Seen{waits("a", later)}, 0, Stay, "recover approve"},
+		{"followers may still approve it", member(quorate, rule), []Seen{waits("a", later)}, 29, Stay, "followers"},
+		{"followers do not approve it", member(quorate, rule), []Seen{waits("a", later)}, 30, GiveUp, "no follower approves"},
+		{"one has approved it", member(quorate, rule, approved), []Seen{waits("a", later)}, 99, Stay, "followers"},
+		{"members are deciding", member(quorate), []Seen{waits("a", later)}, 99, Stay, "recover approve"},
 		{"a quorum sees a later service", member(quorate), []Seen{waits("a", next)}, 0, GiveUp, "later service"},
 		{"a quorum sees its own opening", member(quorate), []Seen{serves("a", "m", 1)}, 0, Stay, ""},
 
@@ -139,7 +144,7 @@ func TestDecide(t *testing.T) {
 		{"the same with the rule", member(survivor, rule), []Seen{waits("a", here)}, 30, GiveUp, "quorum of seats waits"},
 	} {
 		d := c.seconds * time.Second
-		got := Decide(&View{c.self, c.seen, Elapsed{d, d, d, d}, time.Second})
+		got := Decide(&View{c.self, c.seen, Elapsed{d, d, d, d, d}, time.Second})
 		fixture.Equal(t, got.Action, c.want, c.name, got.Reason)
 		if c.says != "" {
 			fixture.Contains(t, c.name+": "+got.Reason, c.says)

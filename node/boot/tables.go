@@ -84,6 +84,7 @@ func readGroup(tx *kv.Tx, self *Self) error {
 	row, known, errRow := tables.Nodes.Get(tx, self.Node)
 	last, _, errLast := tables.Replaced.Get(tx)
 	self.Seats, self.HasRule = listSeats(seats), hasRule
+	self.HasApprovals = len(tables.Bytes(tables.Approvals).Keys(tx)) > 0
 	self.Removed = (!known || row.Status == tables.NodeRetired) && last.Replaces != self.Node &&
 		!tables.JoinsBySeat(tx) // there a seat goes from one node to the next
 	return errors.Join(errSeats, errRule, errRow, errLast)

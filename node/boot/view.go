@@ -37,6 +37,8 @@ type Self struct {
 	Removed bool
 	// HasRule: followers may approve a successor of its service.
 	HasRule bool
+	// HasApprovals: a follower has approved its successor, and so can approve no other.
+	HasApprovals bool
 	// Refusal is why the last attempt of this process to join ended.
 	Refusal Refusal
 }
@@ -64,6 +66,8 @@ type Elapsed struct {
 	NoPrimary time.Duration // since its service had a primary
 	// Busy is the time since another node answered that it does not wait. It may be restarting.
 	Busy time.Duration
+	// Seated is the time since its successor has had a quorum of seats.
+	Seated time.Duration
 }
 
 // View is the input of Decide.
@@ -75,12 +79,12 @@ type View struct {
 }
 
 // Timers measures Elapsed for one node, from its keys to its next restart. The zero value is ready.
-type Timers struct{ boot, noQuorum, primary, busy time.Time }
+type Timers struct{ boot, noQuorum, primary, busy, unseated time.Time }
 
 // Advance sets v.Elapsed. It must be called before each decision.
 func (t *Timers) Advance(now time.Time, v *View) {
 	if t.boot.IsZero() {
-		*t = Timers{now, now, now, now}
+		*t = Timers{now, now, now, now, now}
 	}
 	if v.Self.Phase != Waiting || !v.isQuorum(v.wouldJoin) {
 		t.noQuorum = now
@@ -91,7 +95,13 @@ func (t *Timers) Advance(now time.Time, v *View) {
 	if v.find(func(s *Seen) bool { return s.Phase != Waiting }) != nil {
 		t.busy = now
 	}
-	v.Elapsed = Elapsed{now.Sub(t.boot), now.Sub(t.noQuorum), now.Sub(t.primary), now.Sub(t.busy)}
+	if !v.Self.HasQuorum {
+		t.unseated = now
+	}
+	v.Elapsed = Elapsed{
+		now.Sub(t.boot), now.Sub(t.noQuorum), now.Sub(t.primary), now.Sub(t.busy),
+		now.Sub(t.unseated),
+	}
 }
 
 // hasPrimary reports whether the node's service has a primary. A joining node knows that only from

@@ -81,6 +81,7 @@ func (w *world) observe(n *node) *boot.View {
 	v := &boot.View{Self: n.self, ElectionTimeout: electionTimeout, Seen: w.seen[:0]}
 	if v.Self.Answer = w.answer(n); n.log != nil {
 		v.Self.Seats, v.Self.HasRule = n.log.seatList, w.hasRule
+		v.Self.HasApprovals = len(n.log.approved) > 0
 	}
 	for _, other := range w.running {
 		if other.address != n.address && n.reaches(other) && other.answer.Node != "" {
