@@ -144,7 +144,11 @@ func TestDecide(t *testing.T) {
 		{"the same with the rule", member(survivor, rule), []Seen{waits("a", here)}, 30, GiveUp, "quorum of seats waits"},
 	} {
 		d := c.seconds * time.Second
-		got := Decide(&View{c.self, c.seen, Elapsed{d, d, d, d, d}, time.Second})
+		elapsed := Elapsed{d, d, d, d, d}
+		if c.self.HasPrimary {
+			elapsed.NoPrimary = 0
+		}
+		got := Decide(&View{c.self, c.seen, elapsed, time.Second})
 		fixture.Equal(t, got.Action, c.want, c.name, got.Reason)
 		if c.says != "" {
 			fixture.Contains(t, c.name+": "+got.Reason, c.says)

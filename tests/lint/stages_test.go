@@ -112,7 +112,7 @@ func TestEveryTestPackageIsInAStage(t *testing.T) {
 var outsideTheStages = map[string][]string{
 	"they run the stages": {".ci/run", "tests/run/stages", "test", "test-rest", "test-all", "recorded"},
 	"stages run the same, in parts or shorter": {
-		"unit", "race", "mutations", "fuzz", "flip", "storms", "soak",
+		"unit", "race", "mutations", "fuzz", "flip", "storms", "powercuts", "soak",
 	},
 	"the end-to-end tests run the same command": {"dev"},
 	"the tests of node/deploy run their scripts": {

@@ -61,7 +61,8 @@ func TestSummarize(t *testing.T) {
 			f.Follower.Recovery = "it lacks 2.9"
 		}, NotReady, "your follower says: it lacks 2.9"},
 		{func(f *Facts) {
-			f.Network.Status, f.Follower.Alerts = tables.ServiceRecovering, []alert.Alert{{Kind: alert.TurnedBack}}
+			f.Network.Status = tables.ServiceRecovering
+			f.Follower.Alerts = []alert.Alert{{Kind: alert.TurnedBack}}
 		}, Critical, "have the operators bring a whole copy"},
 	} {
 		f := &Facts{

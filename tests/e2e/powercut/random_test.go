@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	rounds = flag.Int("rounds", 0, "rounds of power cuts at random moments; 0 runs none")
+	rounds = flag.Int("rounds", 1, "rounds of power cuts at random moments")
 	seed   = flag.Uint64("seed", 1, "chooses those moments")
 )
 
@@ -37,9 +37,6 @@ var milestones = []string{
 // Each round cuts the power of the open service, and then again during its recovery. The service
 // must open with everything, or say for whom it waits and open when they act.
 func TestRandomCuts(t *testing.T) {
-	if *rounds == 0 {
-		t.Skip("run by `make powercuts`")
-	}
 	c, random := found(t), rand.New(rand.NewPCG(*seed, 0))
 	for round := range *rounds {
 		t.Logf("round %d of seed %d", round, *seed)

@@ -18,6 +18,7 @@ const (
 	opensWithVacantSeats  outcome = "a successor opens with vacant seats"
 	opensWithoutFollower  outcome = "a successor opens although a follower approved its sibling"
 	givesUp               outcome = "a node gives up"
+	givesWay              outcome = "a successor that no follower approves gives way to a better ledger"
 	refusesRollback       outcome = "a follower refuses an older copy"
 	refusesSibling        outcome = "a follower refuses a second successor"
 	refusesCode           outcome = "a follower refuses unlisted code"
@@ -42,7 +43,7 @@ var risks = []outcome{olderDisk, twoNodes, restoredFollower, spentApprovals}
 var outcomes = append([]outcome{
 	servesAgain, opensTwice, opensWithVacantSeats, opensWithoutFollower, givesUp, refusesRollback,
 	refusesSibling, refusesCode, refusesBesidePrevious, waitsWithoutRule, waitsForDisks,
-	waitsAfterRollback,
+	waitsAfterRollback, givesWay,
 }, risks...)
 
 // history is what happened.

@@ -4,6 +4,8 @@ import (
 	"math"
 	"slices"
 	"time"
+
+	"concordat/node/boot"
 )
 
 // faults are the kinds that one seed has. With all kinds at once, few services would ever open.
@@ -40,14 +42,28 @@ func (w *world) run() {
 		}
 	}
 	w.endFaults()
+	gaveWay := w.reached[givesWay]
 	w.runFor(recoveryLimit, math.MaxInt, w.isServed)
 	if slices.ContainsFunc(w.running, w.isStuckInChange) {
 		// The seats do not show that the old group lost its quorum. Nodes give up after 30 s.
 		w.runFor(recoveryLimit, math.MaxInt, w.isServed)
 	}
+	if w.reached[givesWay] > gaveWay || slices.ContainsFunc(w.running, w.isAboutToGiveWay) {
+		// A successor waits 30 s for an approval before it gives way to a better ledger.
+		w.runFor(recoveryLimit, math.MaxInt, w.isServed)
+	}
 	if !w.isOver() {
 		w.checkEnd()
 	}
+}
+
+// isAboutToGiveWay reports whether a node's successor has no approval, and a waiting node has more
+// of the ledger.
+func (w *world) isAboutToGiveWay(n *node) bool {
+	return w.hasRule && n.answer.Phase == boot.Successor && n.log != nil &&
+		len(n.log.approved) == 0 && slices.ContainsFunc(w.running, func(o *node) bool {
+		return o.answer.Phase == boot.Waiting && o.answer.Position.After(n.answer.Position)
+	})
 }
 
 func (w *world) endFaults() {

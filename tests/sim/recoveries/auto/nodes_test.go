@@ -2,6 +2,7 @@ package auto
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
 	"concordat/governance/tables"
@@ -115,6 +116,9 @@ func (w *world) stepBoot(n *node) {
 		w.beginSuccessor(n)
 	case boot.GiveUp:
 		w.reached[givesUp]++
+		if strings.Contains(d.Reason, "no follower approves") {
+			w.reached[givesWay]++
+		}
 		w.stepf("%s gives up", n.id)
 		w.startNode(n.machine)
 	case boot.Found:
