@@ -253,13 +253,17 @@ func (s *Service) Reopen(via *Node, with ...*Member) {
 func (s *Service) WaitOpen() {
 	s.Helper()
 	for _, n := range s.Live() {
-		n.WaitStatus("Open")
-		n.WaitState("PartOfNetwork")
-		// The status shows before its commit, which opens the application.
-		s.retryUntilOK("the application opens", func() error {
-			return n.Get("/app/commit", new(any))
-		})
+		s.WaitOpenAt(n)
 	}
+}
+
+// WaitOpenAt waits until the service is open on one node.
+func (s *Service) WaitOpenAt(n *Node) {
+	s.Helper()
+	n.WaitStatus("Open")
+	n.WaitState("PartOfNetwork")
+	// The status shows before its commit, which opens the application.
+	s.retryUntilOK("the application opens", func() error { return n.Get("/app/commit", new(any)) })
 }
 
 // ReopenWithAnyShares makes members submit shares until the service has enough of them, and returns
