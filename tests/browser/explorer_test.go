@@ -148,7 +148,7 @@ func TestExploreTakesNoKeys(t *testing.T) {
 func TestDownloadSizes(t *testing.T) {
 	size := func(patterns ...string) (n int) {
 		for _, pattern := range patterns {
-			for _, name := range fixture.Must(filepath.Glob(root + "/node/" + pattern))(t) {
+			for _, name := range fixture.Must(filepath.Glob(root + "/node/tools/" + pattern))(t) {
 				n += len(fixture.File(t, name))
 			}
 		}
@@ -159,8 +159,8 @@ func TestDownloadSizes(t *testing.T) {
 		t.Errorf("the engine has %d bytes", n)
 	}
 	for _, app := range []string{"console", "dev", "explorer"} {
-		if n := size(app+"/web/*.js", app+"/web/*/*.js", "pages/web/shared/*.js",
-			"pages/web/shared/*/*.js"); n > 150_000 {
+		if n := size(app+"/web/*.js", app+"/web/*/*.js", "webui/web/shared/*.js",
+			"webui/web/shared/*/*.js"); n == 0 || n > 150_000 {
 			t.Errorf("the scripts of %s have %d bytes", app, n)
 		}
 	}
