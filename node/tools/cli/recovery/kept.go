@@ -114,7 +114,7 @@ func (k *keptView) writeText(w io.Writer) {
 		line("keeps", "all transactions up to %s, signed at %s", k.Last, k.SignedAt.Format(time.RFC3339))
 	}
 	if k.LostFrom > 0 {
-		line("LOSES", "the transactions from %d on", k.LostFrom)
+		line("LOSES", "any transactions that were committed from %d on", k.LostFrom)
 	}
 	line("nodes", "%s", strings.Join(k.Nodes, ", "))
 	if len(k.VacantSeats) > 0 {
