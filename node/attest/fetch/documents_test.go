@@ -54,7 +54,7 @@ func TestRateLimitedServers(t *testing.T) {
 		"a date":           {"Tue, 01 Dec 2026 00:00:20 GMT", 1, 0, 20 * time.Second},
 		"nothing":          {"", 2, 0, 9 * time.Second},
 		"longer than told": {"", 5, 3 * time.Minute, (3 + 6 + 12 + 24 + 30) * time.Second},
-		"no patience":      {"", 5, 0, 0},
+		"default timeout":  {"", 5, 0, 0},
 		"for ever":         {"", 99, 3 * time.Minute, 0},
 		"an hour":          {"3600", 1, 3 * time.Minute, 0},
 	} {

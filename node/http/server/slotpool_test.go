@@ -20,7 +20,7 @@ func newPoolFixture(t *testing.T, lim poolLimits) *poolFixture {
 	if lim.PerAddress == 0 {
 		lim.PerAddress = lim.Soft
 	}
-	lim.EvictionTimeout = patience
+	lim.EvictionTimeout = evictionTimeout
 	h := &poolFixture{slotPool: newSlotPool(lim), t: t, gone: map[*sessionSlot]bool{}}
 	h.time = h.epoch
 	h.now = func() time.Time { return h.time }
@@ -74,8 +74,8 @@ func asAnonymous(p *sessionSlot) {
 }
 
 const (
-	patience = defaultEvictionTimeout
-	toBegin  = patience / 5
+	evictionTimeout     = defaultEvictionTimeout
+	firstRequestTimeout = evictionTimeout / 5
 )
 
 const crowd, other, proxy = "10.0.0.1", "10.0.0.2", "10.0.0.3"
@@ -97,16 +97,16 @@ func TestWhichSessionIsEvicted(t *testing.T) {
 	}{
 		{"silent clients, at once, for another address", nil, 0, other, true},
 		{"silent clients, at once, for their own", nil, time.Second, crowd, false},
-		{"silent clients, soon, for their own", nil, toBegin, crowd, true},
+		{"silent clients, soon, for their own", nil, firstRequestTimeout, crowd, true},
 		{"anonymous clients, for another address", asAnonymous, 0, other, true},
-		{"anonymous clients, soon, for their own", asAnonymous, toBegin, crowd, false},
-		{"anonymous clients, later, for their own", asAnonymous, patience, crowd, true},
-		{"clients that do not take answers, soon", sending, toBegin, other, false},
-		{"clients that do not take answers, later", sending, patience, other, true},
+		{"anonymous clients, soon, for their own", asAnonymous, firstRequestTimeout, crowd, false},
+		{"anonymous clients, later, for their own", asAnonymous, evictionTimeout, crowd, true},
+		{"clients that do not take answers, soon", sending, firstRequestTimeout, other, false},
+		{"clients that do not take answers, later", sending, evictionTimeout, other, true},
 		{"requests that run", running, time.Hour, other, false},
-		{"known callers that were active just now", asRegistered, toBegin, other, false},
-		{"known callers that do nothing, for another address", asRegistered, patience, other, true},
-		{"known callers that do nothing, for their own", asRegistered, patience, crowd, false},
+		{"known callers that were active just now", asRegistered, firstRequestTimeout, other, false},
+		{"known callers that do nothing, for another address", asRegistered, evictionTimeout, other, true},
+		{"known callers that do nothing, for their own", asRegistered, evictionTimeout, crowd, false},
 	} {
 		h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 12})
 		h.fill(10, crowd, tt.as)
@@ -253,7 +253,9 @@ func TestStreams(t *testing.T) {
 
 // A session that resumes while others want its slot is either evicted or runs, never both.
 func TestRunningSessionIsNeverEvicted(t *testing.T) {
-	pool := newSlotPool(poolLimits{Soft: 1, Hard: 1, PerAddress: 1, EvictionTimeout: patience})
+	pool := newSlotPool(poolLimits{
+		Soft: 1, Hard: 1, PerAddress: 1, EvictionTimeout: evictionTimeout,
+	})
 	for range 2000 {
 		p, _, _ := pool.acquireSlot(tcpAddr(crowd), func() error { return nil })
 		p.markReading(time.Now().Add(-time.Hour))
@@ -288,7 +290,7 @@ func TestStreamProgressDelaysEviction(t *testing.T) {
 		h := newPoolFixture(t, poolLimits{Soft: 2, Hard: 2})
 		all := h.fill(2, proxy, as)
 		for range 3 {
-			h.time = h.time.Add(patience / 2)
+			h.time = h.time.Add(evictionTimeout / 2)
 			for _, p := range all {
 				if name != "a user who is silent" {
 					p.recordProgress(h.time)
