@@ -47,8 +47,11 @@ var ignoredSyscalls = []uint32{
 	unix.SYS_SCHED_YIELD, unix.SYS_SET_THREAD_AREA, unix.SYS_SIGALTSTACK,
 }
 
-// loaderSyscalls start a program and its threads. EGo does that without system calls.
-var loaderSyscalls = []uint32{unix.SYS_EXECVE, unix.SYS_CLONE, unix.SYS_ARCH_PRCTL}
+// loaderSyscalls start a program and its threads. EGo does that without system calls. Only the
+// loader returns from signal handlers: the program cannot install any.
+var loaderSyscalls = []uint32{
+	unix.SYS_EXECVE, unix.SYS_CLONE, unix.SYS_ARCH_PRCTL, unix.SYS_RT_SIGRETURN,
+}
 
 // seccompFilter returns a program for seccomp that answers every other call with ENOSYS, as EGo
 // does.
@@ -89,6 +92,12 @@ const probeCommand = "probe-filter"
 // probeSyscalls prints what calls on a file do under the filter.
 func probeSyscalls(name string) error {
 	if err := installFilter(); err != nil {
+		return err
+	}
+	// Go may preempt the thread before it executes a program. Other threads have no filter.
+	thread, sent := unix.Gettid(), make(chan error)
+	go func() { sent <- unix.Tgkill(os.Getpid(), thread, unix.SIGURG) }()
+	if err := <-sent; err != nil {
 		return err
 	}
 	fd, err := unix.Open(name, unix.O_CREAT|unix.O_RDWR, 0o600)
