@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/node/client"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
@@ -45,11 +46,28 @@ func commitFence(ctx context.Context, t *testing.T, c *cluster.Cluster) ledger.T
 	}
 	for _, n := range c.Nodes() {
 		k := fixture.Must(c.Client(n))(t)
+		waitCommitPoint(ctx, t, k, id)
 		fixture.Check(t, k.WaitCommitted(ctx, id), "node", n.Index, "last write")
 		k.Close()
 		waitWholeLedger(t, n)
 	}
 	return id
+}
+
+// waitCommitPoint waits until a node has committed as far as id. What it says of a transaction
+// before that is under test: the history judges it, and the harness must not depend on it.
+func waitCommitPoint(ctx context.Context, t *testing.T, k *client.Client, id ledger.TxID) {
+	t.Helper()
+	service.RetryUntil(t, "a node commits the last write", func() error {
+		var commit struct {
+			ID ledger.TxID `json:"transaction_id"`
+		}
+		err := k.GetJSON(ctx, "/node/commit", &commit)
+		if err == nil && commit.ID.Seqno < id.Seqno {
+			err = fmt.Errorf("it committed %s, not %s", commit.ID, id)
+		}
+		return err
+	})
 }
 
 func waitWholeLedger(t *testing.T, n *sandbox.Node) {
