@@ -58,15 +58,12 @@ func commitFence(ctx context.Context, t *testing.T, c *cluster.Cluster) ledger.T
 // before that is under test: the history judges it, and the harness must not depend on it.
 func waitCommitPoint(ctx context.Context, t *testing.T, k *client.Client, id ledger.TxID) {
 	t.Helper()
-	service.RetryUntil(t, "a node commits the last write", func() error {
+	service.Wait(t, "a node commits the last write", func() bool {
 		var commit struct {
-			ID ledger.TxID `json:"transaction_id"`
+			ID string `json:"transaction_id"`
 		}
-		err := k.GetJSON(ctx, "/node/commit", &commit)
-		if err == nil && commit.ID.Seqno < id.Seqno {
-			err = fmt.Errorf("it committed %s, not %s", commit.ID, id)
-		}
-		return err
+		fixture.Check(t, k.GetJSON(ctx, "/node/commit", &commit))
+		return fixture.Must(ledger.ParseTxID(commit.ID))(t).Seqno >= id.Seqno
 	})
 }
 
