@@ -37,12 +37,25 @@ type MapBatch struct {
 // Batch is a set of changes that readers of the base see all at once.
 type Batch []MapBatch
 
-// Base is the committed state under a Store. Any goroutine may call Get and View; one at a time may
-// call Write. An error of the base is final: it stops the Store.
+// SpanScan is a walk over the keys of a span that is not empty.
+type SpanScan struct {
+	Span
+	// Reverse begins with the greatest key.
+	Reverse bool
+	// Proceed is called now and then by a base that has to pass deleted keys. After false the scan
+	// ends soon.
+	Proceed func() bool
+}
+
+// Base is the committed state under a Store. Any goroutine may read it; one at a time may call
+// Write. An error of the base is final: it stops the Store.
 type Base interface {
 	// Get appends the value of key to dst. Found is false for a missing key.
 	Get(dst []byte, mapName string, key []byte) (value []byte, version ledger.Seqno,
 		found bool, err error)
+	// ScanSpan visits entries of a map as they are at the call, until f returns false. The row's
+	// slices are valid only during the call.
+	ScanSpan(mapName string, s SpanScan, f func(Row) bool) error
 	// View returns a consistent view of the base. The caller must close it.
 	View() (View, error)
 	// Write applies the batch. It does not keep the batch's slices.
@@ -95,6 +108,23 @@ func (b *MemBase) Get(dst []byte, mapName string, key []byte) ([]byte, ledger.Se
 	}
 	row, ok := m.byKey[string(key)]
 	return append(dst, row.Value...), row.Version, ok, nil
+}
+
+// ScanSpan implements Base. The first one after a write sorts the map.
+func (b *MemBase) ScanSpan(mapName string, s SpanScan, f func(Row) bool) error {
+	var rows []Row
+	b.mu.Lock()
+	if m := b.maps[mapName]; m != nil {
+		rows = m.sortedRows()
+	}
+	b.mu.Unlock()
+	rows = withinSpan(rows, s.Span, func(r Row) []byte { return r.Key })
+	for i := range rows {
+		if !f(nth(rows, i, s.Reverse)) {
+			break
+		}
+	}
+	return nil
 }
 
 // Write implements Base.

@@ -3,6 +3,7 @@ package kv_test
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"syscall"
 	"testing"
@@ -270,6 +271,38 @@ func BenchmarkSize(b *testing.B) {
 			}
 		})
 	}
+}
+
+// A page of 20 from a random key, in a transaction of its own. The overlay has so many keys of the
+// map.
+func BenchmarkRange(b *testing.B) {
+	for _, n := range []int{10_000, 100_000, 1_000_000} {
+		for _, overlay := range []int{0, 5000} {
+			b.Run(fmt.Sprintf("keys=%d/overlay=%d", n, overlay), func(b *testing.B) {
+				s := benchStore(b, n, store.Options{Dir: b.TempDir()})
+				for i := range overlay {
+					sequencer{s, math.MaxUint64}.run(b, func(tx *kv.Tx) {
+						tx.Map("m").Put(benchKey(nil, i), make([]byte, 256))
+					})
+				}
+				b.Run("forward", func(b *testing.B) { benchPages(b, s, n, false) })
+				b.Run("reverse", func(b *testing.B) { benchPages(b, s, n, true) })
+			})
+		}
+	}
+}
+
+func benchPages(b *testing.B, s *kv.Store, n int, reverse bool) {
+	rng := rand.New(rand.NewPCG(1, 1))
+	r, rows := kv.Range{Limit: 20, Reverse: reverse}, 0
+	reportCPU(b)
+	for b.Loop() {
+		r.After = benchKey(r.After[:0], rng.IntN(n))
+		tx := s.Begin()
+		tx.Map("m").Range(r, func(_, _ []byte) bool { rows++; return true })
+		tx.Release()
+	}
+	b.ReportMetric(float64(rows)/float64(b.N), "rows/op")
 }
 
 func BenchmarkForEach1000(b *testing.B) {

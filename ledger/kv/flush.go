@@ -356,6 +356,9 @@ func (s *Store) dropEntry(e *overlayEntry) {
 	e.removed = true
 	s.table.remove(e)
 	e.m.unlinkEntry(e)
+	if o := e.m.order.Load(); o != nil {
+		o.remove(e)
+	}
 }
 
 // pruneRolledBack removes rolled-back versions that no active transaction can see. epoch is the

@@ -30,6 +30,13 @@ func (b *failingBase) View() (View, error) {
 	return b.MemBase.View()
 }
 
+func (b *failingBase) ScanSpan(name string, s SpanScan, f func(Row) bool) error {
+	if b.broken {
+		return errBroken
+	}
+	return b.MemBase.ScanSpan(name, s, f)
+}
+
 func (b *failingBase) Write(batch Batch) error {
 	if b.broken {
 		return errBroken
@@ -43,6 +50,7 @@ func TestFailingBaseStopsTheStore(t *testing.T) {
 		"has":     func(tx *Tx) { tx.Map("m").Has([]byte("k")) },
 		"version": func(tx *Tx) { tx.Map("m").Version([]byte("k")) },
 		"size":    func(tx *Tx) { tx.Map("m").Size() },
+		"range":   func(tx *Tx) { page(tx, "m", Range{}) },
 		"each":    func(tx *Tx) { tx.Map("m").ForEach(func(_, _ []byte) bool { return true }) },
 		"clear":   func(tx *Tx) { tx.Map("m").Clear() },
 		"maps":    func(tx *Tx) { tx.Maps() },

@@ -109,6 +109,8 @@ func (w *graftPair) compare(when string) {
 		if x.Size() != y.Size() {
 			w.t.Fatalf("%s: %s has %d keys, want %d", when, name, y.Size(), x.Size())
 		}
+		r := Range{After: []byte("key 4"), Limit: 3, Reverse: true}
+		fixture.Equal(w.t, page(b, name, r), page(a, name, r), when, name)
 		mx, okx := x.Modified()
 		my, oky := y.Modified()
 		if ledger.IsPublic(name) {

@@ -51,7 +51,9 @@ type modelTx struct {
 	dead  bool         // its snapshot was rolled back
 	reads map[string]bool
 	whole map[string]bool
-	own   map[string]map[string]*string // nil is a remove
+	// ranged: it has read a range that can have keys. Those of the model are in reads.
+	ranged bool
+	own    map[string]map[string]*string // nil is a remove
 }
 
 // model runs the same random operations on a store and on the plain state.
@@ -160,7 +162,9 @@ func (m *model) begin() {
 func (m *model) use(x *modelTx) {
 	name, key := m.anyMap(), m.anyKey()
 	h := x.tx.Map(name)
-	switch m.rng.IntN(12) {
+	switch m.rng.IntN(14) {
+	case 12, 13:
+		m.readRange(x, name)
 	case 0, 1, 2:
 		v := fmt.Sprint(m.rng.Uint32())
 		h.Put([]byte(key), []byte(v))
@@ -225,6 +229,33 @@ func (m *model) iterate(x *modelTx, name string) {
 		want = want[:limit]
 	}
 	m.compare(x, "entries of "+name, fmt.Sprint(got), fmt.Sprint(want))
+}
+
+// readRange reads a range. That is a read of every key that it passes, present or not.
+func (m *model) readRange(x *modelTx, name string) {
+	r := Range{
+		Prefix: []byte(strings.Repeat("k", m.rng.IntN(3))), Limit: m.rng.IntN(4),
+		Reverse: m.rng.IntN(2) == 0,
+	}
+	if m.rng.IntN(2) == 0 {
+		r.After = []byte(m.anyKey())
+	}
+	var keys, want []string
+	for i := range modelKeys {
+		keys = append(keys, strings.Repeat("k", i%3)+fmt.Sprint(i/3))
+	}
+	visible := x.visible(name)
+	for _, key := range SelectKeys(keys, r) {
+		x.reads[name+"/"+key] = true
+		if value, ok := visible[key]; ok {
+			if want = append(want, key+"="+value); len(want) == r.Limit {
+				break
+			}
+		}
+	}
+	x.ranged = x.ranged || !r.span().isEmpty()
+	m.compare(x, fmt.Sprintf("range %+v of %s", r, name), page(x.tx, name, r),
+		strings.Join(want, " "))
 }
 
 func (x *modelTx) set(name, key string, value *string) {
@@ -306,7 +337,7 @@ func (m *model) finish(i int) {
 }
 
 func (m *model) conflicts2(x *modelTx) bool {
-	if len(x.reads)+len(x.whole) > 0 && x.dead {
+	if (len(x.reads)+len(x.whole) > 0 || x.ranged) && x.dead {
 		return true
 	}
 	for _, e := range m.history[min(x.at.id.Seqno+1, uint64(len(m.history))):] {
@@ -464,6 +495,9 @@ func (m *model) checkDrained() {
 	for name, state := range m.store.registry.maps {
 		if e := state.first.Load(); e != nil {
 			m.t.Errorf("%s of %s stays in the list", e.key, name)
+		}
+		for e := range m.store.orderOf(state).entries(Span{}, false) {
+			m.t.Errorf("%s of %s stays in the order", e.key, name)
 		}
 	}
 	st := m.store.Stats()

@@ -17,6 +17,13 @@ var mutations = []mutant.Bug{
 	{"sequence what has read the signature before", "ledger/kv/overlay.go", "return v.seqno > snapshot || v.epoch > epoch", "return v.seqno > snapshot"},
 	{"sequence what has not read a signature before it", "ledger/kv/store.go", "|| c.awaitsFill()", ""},
 	{"leave the old value in the cache", "ledger/kv/flush.go", "s.cache.writeThrough(e.cell.hash, e.m.name, e.key, e.flush.final)\n", "\n"},
+	{"sequence a range with a phantom", "ledger/kv/store.go", "|| len(m.spans) > 0 && s.spansChanged(m, c)", ""},
+	{"sequence a range that an election took back", "ledger/kv/span.go", "if c.seesRolledBack() { return true }", "if c.seesRolledBack() { return false }"},
+	{"a full page does not depend on its last key", "ledger/kv/range.go", "w.read, _ = w.read.split(key, w.Reverse)", "_, w.read = w.read.split(key, !w.Reverse)"},
+	{"a span that joins another loses its end", "ledger/kv/span.go", "s.To = other.To", "_ = other"},
+	{"a range misses keys that are written after the first one", "ledger/kv/store.go", "o.insert(e)", "_ = o", "ledger/kv/flush.go", "o.remove(e)", "_ = o"},
+	{"a range backwards misses a new key", "ledger/kv/order.go", "next.prev.Store(n) }", "_ = n }"},
+	{"a range reads the base beyond what it has of the overlay", "ledger/kv/range.go", "part, left = span.split(e.key, w.Reverse)", ""},
 }
 
 // Proves that TestSerial finds such bugs.

@@ -109,6 +109,7 @@ type mapState struct {
 	name  string
 	salt  uint64
 	first atomic.Pointer[overlayEntry] // entries in the overlay, in any order
+	order atomic.Pointer[keyOrder]     // the same by key, from the map's first range on
 
 	// modified is the newest valid seqno that names the map. Only the writer stores it.
 	// Transactions read it to know whether their cached data is still valid.

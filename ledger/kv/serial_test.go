@@ -341,8 +341,10 @@ func (w *worker) finish(i int) {
 // step does one thing in a transaction, and compares.
 func (w *worker) step(g *checkedTx) {
 	name, key := fmt.Sprint("table", w.rng.IntN(serialTables)),
-		fmt.Sprint("key", w.rng.IntN(serialKeys))
-	switch n := w.rng.IntN(26); {
+		serialKey(w.rng.IntN(serialKeys))
+	switch n := w.rng.IntN(30); {
+	case n >= 26:
+		g.readRange(name, w.anyRange())
 	case n < 8:
 		g.get(name, key)
 	case n < 10:
@@ -370,6 +372,20 @@ func (w *worker) step(g *checkedTx) {
 	default:
 		g.signature()
 	}
+}
+
+// serialKey returns keys with two prefixes.
+func serialKey(i int) string { return fmt.Sprint("key", i%2, i/2) }
+
+func (w *worker) anyRange() kv.Range {
+	r := kv.Range{Limit: w.rng.IntN(4), Reverse: w.rng.IntN(2) == 0}
+	if w.rng.IntN(2) == 0 {
+		r.Prefix = fmt.Append(nil, "key", w.rng.IntN(2))
+	}
+	if w.rng.IntN(2) == 0 {
+		r.After = []byte(serialKey(w.rng.IntN(serialKeys)))
+	}
+	return r
 }
 
 // checkedTx is a transaction, with the image that it must see.
@@ -459,6 +475,28 @@ func (g *checkedTx) each(name string) {
 		return true
 	})
 	g.same("all of "+name, got, g.visible(name))
+}
+
+// readRange reads a range. That is a read of every key that it passes, present or not.
+func (g *checkedTx) readRange(name string, r kv.Range) {
+	var keys, got, want []string
+	g.tx.Map(name).Range(r, func(k, v []byte) bool {
+		got = append(got, string(k), string(v))
+		return true
+	})
+	for i := range serialKeys {
+		keys = append(keys, serialKey(i))
+	}
+	visible := g.visible(name)
+	for _, key := range kv.SelectKeys(keys, r) {
+		g.read[[2]string{name, key}] = true
+		if value, ok := visible[key]; ok {
+			if want = append(want, key, value); len(want) == 2*r.Limit {
+				break
+			}
+		}
+	}
+	g.same("a range of "+name, got, want)
 }
 
 func (g *checkedTx) clear(name string) {

@@ -233,7 +233,8 @@ func (s *Store) Conflicts(t *Tx) bool {
 		return true
 	}
 	for i := range c.maps {
-		if m := &c.maps[i]; m.readWhole && s.modifiedAfter(m.name, c) {
+		m := &c.maps[i]
+		if m.readWhole && s.modifiedAfter(m.name, c) || len(m.spans) > 0 && s.spansChanged(m, c) {
 			return true
 		}
 	}
@@ -356,6 +357,9 @@ func (s *Store) pushVersion(r *writeSetRecord, m *mapState, key []byte, v *versi
 	e.pushVersion(v)
 	m.linkEntry(e)
 	s.table.insert(h, e)
+	if o := m.order.Load(); o != nil {
+		o.insert(e)
+	}
 }
 
 // Fill gives a write set to a transaction that was applied without changes. A signature transaction

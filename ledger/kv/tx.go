@@ -48,6 +48,8 @@ type mapTx struct {
 	readWhole bool // read as a whole
 	local     []localWrite
 	index     map[string]int32 // into local, once it is long; keys are arena bytes
+	spans     []Span           // read by ranges: sorted, and apart from each other
+	order     []int32          // into local, by key; as of the last range
 }
 
 // localWrite is a write or remove of this transaction.
