@@ -496,8 +496,8 @@ func (m *model) checkDrained() {
 		if e := state.first.Load(); e != nil {
 			m.t.Errorf("%s of %s stays in the list", e.key, name)
 		}
-		for e := range m.store.orderOf(state).entries(Span{}, false) {
-			m.t.Errorf("%s of %s stays in the order", e.key, name)
+		if n := m.store.orderOf(state).first(Span{}, false); n != nil {
+			m.t.Errorf("%s of %s stays in the order", n.entry.key, name)
 		}
 	}
 	st := m.store.Stats()

@@ -21,9 +21,8 @@ var mutations = []mutant.Bug{
 	{"sequence a range that an election took back", "ledger/kv/span.go", "if c.seesRolledBack() { return true }", "if c.seesRolledBack() { return false }"},
 	{"a full page does not depend on its last key", "ledger/kv/range.go", "w.read, _ = w.read.split(key, w.Reverse)", "_, w.read = w.read.split(key, !w.Reverse)"},
 	{"a span that joins another loses its end", "ledger/kv/span.go", "s.To = other.To", "_ = other"},
-	{"a range misses keys that are written after the first one", "ledger/kv/store.go", "o.insert(e)", "_ = o", "ledger/kv/flush.go", "o.remove(e)", "_ = o"},
 	{"a range backwards misses a new key", "ledger/kv/order.go", "next.prev.Store(n) }", "_ = n }"},
-	{"a range reads the base beyond what it has of the overlay", "ledger/kv/range.go", "part, left = span.split(e.key, w.Reverse)", ""},
+	{"a range misses keys that are flushed under it", "ledger/kv/range.go", "w.c.s.flushed.Load() != w.flushed;", "false;"},
 }
 
 // Proves that TestSerial finds such bugs.

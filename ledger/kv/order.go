@@ -2,7 +2,6 @@ package kv
 
 import (
 	"bytes"
-	"iter"
 	"math/bits"
 	"sync/atomic"
 )
@@ -95,20 +94,27 @@ func (o *keyOrder) remove(e *overlayEntry) {
 	}
 }
 
-// entries visits the entries in a span.
-func (o *keyOrder) entries(s Span, reverse bool) iter.Seq[*overlayEntry] {
-	return func(yield func(*overlayEntry) bool) {
-		if reverse {
-			path, _ := o.seek(s.To, true)
-			n := path[0].nodeOrNil()
-			for n != nil && bytes.Compare(n.entry.key, s.From) >= 0 && yield(n.entry) {
-				n = n.prev.Load()
-			}
-			return
-		}
-		_, n := o.seek(s.From, false)
-		for n != nil && s.endsAfter(n.entry.key) && yield(n.entry) {
-			n = n.next[0].Load()
-		}
+// first returns the node at which a walk over a span begins, or nil.
+func (o *keyOrder) first(s Span, reverse bool) *orderNode {
+	if reverse {
+		path, _ := o.seek(s.To, true)
+		return path[0].nodeOrNil().ifWithin(s)
 	}
+	_, n := o.seek(s.From, false)
+	return n.ifWithin(s)
+}
+
+// step returns the node after n in a walk over a span, or nil.
+func (n *orderNode) step(s Span, reverse bool) *orderNode {
+	if reverse {
+		return n.prev.Load().ifWithin(s)
+	}
+	return n.next[0].Load().ifWithin(s)
+}
+
+func (n *orderNode) ifWithin(s Span) *orderNode {
+	if n == nil || !s.contains(n.entry.key) {
+		return nil
+	}
+	return n
 }

@@ -3,6 +3,8 @@ package kv
 import (
 	"bytes"
 	"slices"
+
+	"concordat/ledger"
 )
 
 // Range selects entries of a map. The zero value selects all, in byte order of key.
@@ -29,8 +31,8 @@ func (r *Range) span() Span {
 	return s
 }
 
-// rangeBatch is the number of own writes, and of keys of the overlay, that a range takes at once.
-const rangeBatch = 256
+// proceedChanges is the number of own writes and keys of the overlay between two calls of Proceed.
+const proceedChanges = 256
 
 // Range visits entries, own writes included, until visit returns false. Key and value are only
 // valid during the call, and visit must not use the transaction.
@@ -44,75 +46,62 @@ func (m *Map) Range(r Range, visit func(key, value []byte) bool) {
 		return
 	}
 	mt.orderOwnWrites()
-	w := &rangeWalk{Range: r, c: c, mt: mt, state: c.s.mapState(mt.name), visit: visit, read: span}
-	batch := rangeBatch
-	if r.Limit > 0 {
-		batch = min(batch, r.Limit)
+	w := &rangeWalk{
+		Range: r, c: c, mt: mt, visit: visit, left: span, read: span,
+		own: withinSpan(mt.order, span, mt.ownKey),
 	}
-	for {
-		part, left := w.collectChanges(span, batch)
-		w.mergeWithBase(part)
-		if w.done || c.err != nil || left.isEmpty() || !w.proceed() {
-			break
-		}
-		span, batch = left, rangeBatch
+	for w.mergeLayers(); w.stale && !w.done && !w.left.isEmpty(); {
+		w.mergeLayers()
 	}
 	c.dependOn(mt, w.read)
 }
 
-// rangeWalk is one call of Map.Range. It goes part by part. For each it collects the overlay first
-// and opens the base second: a key that leaves the overlay in between is then in the base.
+// rangeWalk is one call of Map.Range. It merges the rows of the base with the changes that hide
+// them: the overlay's entries and own writes.
 type rangeWalk struct {
 	Range
 	c     *txState
 	mt    *mapTx
-	state *mapState // nil if no write set has named the map
 	visit func(key, value []byte) bool
 
-	changes []localWrite // what hides the base in the present part, in the order of the walk
-	merged  int          // of changes
-	visited int
-	read    Span // the dependency
-	done    bool
+	own     []int32    // the own writes that are left, of mapTx.order
+	node    *orderNode // the next entry of the overlay, nil at the end
+	version *version   // of node, nil if the transaction sees none
+
+	// flushed is what the base had at least when it was opened. A later flush may take keys out of
+	// the overlay that this view of the base lacks. The walk is then stale, and opens both again
+	// for the span that is left.
+	flushed ledger.Seqno
+	stale   bool
+	left    Span
+
+	changes, visited int
+	read             Span // the dependency
+	done             bool
 }
 
-// collectChanges takes own writes and versions of the overlay from the start of a span, at most
-// batch of each. It returns the part of the span for which it has all of them, and what is left.
-func (w *rangeWalk) collectChanges(span Span, batch int) (part, left Span) {
-	part, left = span, Span{To: []byte{}}
-	w.changes, w.merged = w.changes[:0], 0
-	own := withinSpan(w.mt.order, span, w.mt.ownKey)
-	for i := range min(len(own), batch) {
-		w.changes = append(w.changes, w.mt.local[nth(own, i, w.Reverse)])
-	}
-	if len(own) > batch {
-		part, left = span.split(w.changes[batch-1].key, w.Reverse)
-	}
-	if w.state == nil {
-		return part, left
-	}
-	for e := range w.c.s.orderOf(w.state).entries(part, w.Reverse) {
-		if v := e.versionAt(w.c.id.Seqno, w.c.epoch); v != nil {
-			w.changes = append(slices.Grow(w.changes, batch), localWrite{e.key, v.value, v.remove})
-		}
-		if batch--; batch == 0 {
-			part, left = span.split(e.key, w.Reverse)
-			break
+// mergeLayers walks until it is done or stale, or at the end of the span.
+func (w *rangeWalk) mergeLayers() {
+	s := w.c.s
+	if m := s.mapState(w.mt.name); m != nil {
+		w.flushed, w.stale = s.flushed.Load(), false
+		w.moveTo(s.orderOf(m).first(w.left, w.Reverse))
+		scan := SpanScan{Span: w.left, Reverse: w.Reverse, Proceed: w.proceed}
+		if err := s.base.ScanSpan(w.mt.name, scan, w.mergeRow); err != nil {
+			w.c.err, w.done = s.stopWithError(err), true
 		}
 	}
-	if len(own) > 0 {
-		w.sortChanges(part)
+	for key, ok := w.nextChange(); ok && w.goesOn(); key, ok = w.nextChange() {
+		w.takeChange(key, nil, false)
 	}
-	return part, left
 }
 
-// sortChanges keeps one change for each key in part. Own writes were collected first, and win.
-func (w *rangeWalk) sortChanges(part Span) {
-	list := slices.DeleteFunc(w.changes, func(c localWrite) bool { return !part.contains(c.key) })
-	slices.SortStableFunc(list, func(a, b localWrite) int { return w.compare(a.key, b.key) })
-	w.changes = slices.CompactFunc(list, func(a, b localWrite) bool {
-		return bytes.Equal(a.key, b.key)
-	})
+func (w *rangeWalk) goesOn() bool { return !w.done && !w.stale }
+
+func (w *rangeWalk) moveTo(n *orderNode) {
+	if w.node = n; n != nil {
+		w.version = n.entry.versionAt(w.c.id.Seqno, w.c.epoch)
+	}
 }
 
 // compare compares keys in the order of the walk.
@@ -123,42 +112,70 @@ func (w *rangeWalk) compare(a, b []byte) int {
 	return bytes.Compare(a, b)
 }
 
-func (w *rangeWalk) mergeWithBase(part Span) {
-	if w.state != nil {
-		scan := SpanScan{Span: part, Reverse: w.Reverse, Proceed: w.proceed}
-		if err := w.c.s.base.ScanSpan(w.mt.name, scan, w.mergeRow); err != nil {
-			w.c.err = w.c.s.stopWithError(err)
-			return
-		}
-	}
-	for w.merged < len(w.changes) && !w.done {
-		w.emitChange()
-	}
-}
-
-// mergeRow emits the changes before a row of the base, and then the row or the change that hides
-// it.
+// mergeRow takes the changes before a row of the base, and then the row.
 func (w *rangeWalk) mergeRow(r Row) bool {
-	for w.merged < len(w.changes) && !w.done {
-		order := w.compare(w.changes[w.merged].key, r.Key)
-		if order > 0 {
+	for w.goesOn() {
+		key, ok := w.nextChange()
+		order := w.compare(key, r.Key)
+		if !ok || order > 0 {
+			w.emit(r.Key, r.Value)
 			break
 		}
-		if w.emitChange(); order == 0 {
-			return !w.done
+		if w.takeChange(key, r.Value, order == 0); order == 0 {
+			break
 		}
 	}
-	if !w.done {
-		w.emit(r.Key, r.Value)
-	}
-	return !w.done
+	return w.goesOn()
 }
 
-func (w *rangeWalk) emitChange() {
-	c := &w.changes[w.merged]
-	if w.merged++; !c.remove {
-		w.emit(c.key, c.value)
+// nextChange returns the next key that the overlay has, or that the transaction wrote.
+func (w *rangeWalk) nextChange() (key []byte, ok bool) {
+	if ok = len(w.own) > 0; ok {
+		key = w.mt.ownKey(nth(w.own, 0, w.Reverse))
 	}
+	if w.node != nil && (!ok || w.compare(w.node.entry.key, key) < 0) {
+		return w.node.entry.key, true
+	}
+	return key, ok
+}
+
+// takeChange passes the key of nextChange. value and exists are what the base has of it.
+func (w *rangeWalk) takeChange(key, value []byte, exists bool) {
+	if w.node != nil && bytes.Equal(w.node.entry.key, key) {
+		if v := w.version; v != nil {
+			value, exists = v.value, !v.remove
+		}
+		w.moveTo(w.node.step(w.left, w.Reverse))
+		if w.stale = w.c.s.flushed.Load() != w.flushed; w.stale {
+			_, w.left = w.left.split(key, w.Reverse)
+		}
+	}
+	if own := w.takeOwnWrite(key); own != nil {
+		value, exists = own.value, !own.remove
+	}
+	if exists {
+		w.emit(key, value)
+	}
+	if w.changes++; w.changes%proceedChanges == 0 {
+		w.proceed()
+	}
+}
+
+// takeOwnWrite passes the next own write, if it has this key.
+func (w *rangeWalk) takeOwnWrite(key []byte) *localWrite {
+	if len(w.own) == 0 {
+		return nil
+	}
+	own := &w.mt.local[nth(w.own, 0, w.Reverse)]
+	switch {
+	case !bytes.Equal(own.key, key):
+		return nil
+	case w.Reverse:
+		w.own = w.own[:len(w.own)-1]
+	default:
+		w.own = w.own[1:]
+	}
+	return own
 }
 
 func (w *rangeWalk) emit(key, value []byte) {

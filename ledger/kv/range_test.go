@@ -46,7 +46,7 @@ func edgeKey(rng *rand.Rand, maxLen int) string {
 	return string(key)
 }
 
-// Each layer has more keys than a range takes at once, and the transaction writes between ranges.
+// Each layer has hundreds of keys, and the transaction writes between ranges.
 func TestRangeMergesTheLayers(t *testing.T) {
 	rng, d, rows := rand.New(rand.NewPCG(1, 1)), newDriver(t), map[string]string{}
 	change := func(n int, put func(k, v string), remove func(k string)) {
@@ -101,24 +101,29 @@ func filledDriver(t *testing.T, keys int) *driver {
 	return d
 }
 
+// Each visit flushes three keys, so that some leave the overlay ahead of the walk.
 func TestRangeKeepsKeysThatAreFlushedMeanwhile(t *testing.T) {
 	for _, reverse := range []bool{false, true} {
-		d := filledDriver(t, 3*rangeBatch)
-		tx, seen := d.Begin(), 0
-		tx.Map("m").Range(Range{Reverse: reverse}, func(_, _ []byte) bool {
-			seen++
-			d.Commit(d.Head().Seqno)
+		d := filledDriver(t, 30)
+		tx := d.Begin()
+		tx.Map("m").Put([]byte("0010"), []byte("own"))
+		tx.Map("m").Delete([]byte("0011"))
+		want, got := page(tx, "m", Range{Reverse: reverse}), []string{}
+		tx.Map("m").Range(Range{Reverse: reverse}, func(k, v []byte) bool {
+			got = append(got, string(k)+"="+string(v))
+			d.Commit(min(d.Committed()+3, d.Head().Seqno))
 			fixture.Check(t, d.Flush())
 			return true
 		})
 		tx.Release()
-		fixture.Equal(t, seen, 3*rangeBatch, "reverse:", reverse)
+		fixture.Equal(t, len(got), 29, "reverse:", reverse)
+		fixture.Equal(t, strings.Join(got, " "), want)
 	}
 }
 
 func TestRangeOverRemovedKeysCanBeStopped(t *testing.T) {
 	for _, own := range []bool{false, true} {
-		d := filledDriver(t, 4*rangeBatch)
+		d := filledDriver(t, 4*proceedChanges)
 		tx := d.Begin()
 		tx.Map("m").Clear()
 		tx.Map("m").Put([]byte("last"), nil)

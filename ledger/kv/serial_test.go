@@ -214,6 +214,21 @@ func (s *serialChecker) consensusStep(rng *rand.Rand) *checkedTx {
 	return nil
 }
 
+// flushAll commits what it can, and flushes at once.
+func (s *serialChecker) flushAll() {
+	s.mu.Lock()
+	to := s.store.Head().Seqno
+	if len(s.unsigned) > 0 {
+		to = s.unsigned[0].Seqno - 1
+	}
+	s.store.Commit(to)
+	s.tail = s.tail[to-s.tail[0].id.Seqno:]
+	s.mu.Unlock()
+	if err := s.store.Flush(); err != nil {
+		s.t.Error(err)
+	}
+}
+
 // elect starts a view on the state at a seqno.
 func (s *serialChecker) elect(to ledger.Seqno) {
 	s.view++
@@ -344,7 +359,11 @@ func (w *worker) step(g *checkedTx) {
 		serialKey(w.rng.IntN(serialKeys))
 	switch n := w.rng.IntN(30); {
 	case n >= 26:
-		g.readRange(name, w.anyRange())
+		g.readRange(name, w.anyRange(), func() {
+			if w.rng.IntN(16) == 0 {
+				w.s.flushAll()
+			}
+		})
 	case n < 8:
 		g.get(name, key)
 	case n < 10:
@@ -478,10 +497,12 @@ func (g *checkedTx) each(name string) {
 }
 
 // readRange reads a range. That is a read of every key that it passes, present or not.
-func (g *checkedTx) readRange(name string, r kv.Range) {
+// meanwhile is called after each entry.
+func (g *checkedTx) readRange(name string, r kv.Range, meanwhile func()) {
 	var keys, got, want []string
 	g.tx.Map(name).Range(r, func(k, v []byte) bool {
 		got = append(got, string(k), string(v))
+		meanwhile()
 		return true
 	})
 	for i := range serialKeys {

@@ -106,8 +106,8 @@ func (s *Store) spansChanged(m *mapTx, c *txState) bool {
 	}
 	order := s.orderOf(s.mapState(m.name))
 	for _, span := range m.spans {
-		for e := range order.entries(span, false) {
-			if e.changedSince(c.id.Seqno, c.epoch) {
+		for n := order.first(span, false); n != nil; n = n.step(span, false) {
+			if n.entry.changedSince(c.id.Seqno, c.epoch) {
 				return true
 			}
 		}

@@ -55,7 +55,8 @@ type Store struct {
 	// unfilled are the transactions after committed that were applied without changes, and that
 	// Fill may still fill in. Owner: the sequencing goroutine.
 	unfilled []ledger.Seqno
-	// flushed is the seqno that the base has reached. Only the flusher writes it.
+	// flushed is the seqno that the base has reached. Only the flusher writes it, before it
+	// trims the overlay.
 	flushed atomic.Uint64
 
 	// Hooks are registered before the store is used, and never change afterwards.
