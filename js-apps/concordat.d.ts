@@ -10,6 +10,30 @@ declare namespace concordat {
     entries(): [string, string][];
   }
 
+  namespace kv {
+    interface RangeOptions {
+      /** What the keys begin with. */
+      prefix?: ArrayBuffer | ArrayBufferView | undefined;
+      /** Leaves out this key and all that would come before it: the last key of the page before. */
+      after?: ArrayBuffer | ArrayBufferView | undefined;
+      /** The greatest number of entries. Without it, all must fit into the heap. */
+      limit?: number | undefined;
+      /** Begins with the greatest key. */
+      reverse?: boolean | undefined;
+    }
+
+    /** A table of `ccf.kv`, or of a historical state. */
+    interface Table {
+      get(key: ArrayBuffer): ArrayBuffer | undefined;
+    }
+
+    /** Returns entries in byte order of key, the request's own writes included. */
+    function range(
+      table: string | Table,
+      options?: RangeOptions,
+    ): [key: ArrayBuffer, value: ArrayBuffer][];
+  }
+
   /** Only for endpoints that declare "indexed_maps". */
   namespace index {
     function getSeqnos(

@@ -194,13 +194,14 @@ var (
 
 // Indexes of the values that an isolate retains for the host (runtime.Isolate.Retain).
 const (
-	engineDateIndex    = iota // the engine's own Date
-	engineNowIndex            // and Date.now
-	dateFunctionsIndex        // of the engine's own Date, for governance scripts
-	sizeGetterIndex           // the getter of KV handles
-	deniedMethodsIndex        // replacements for the methods of KV handles of read-only tables
-	objectProtoIndex          // Object.prototype
-	arrayProtoIndex           // Array.prototype
+	engineDateIndex     = iota // the engine's own Date
+	engineNowIndex             // and Date.now
+	dateFunctionsIndex         // of the engine's own Date, for governance scripts
+	sizeGetterIndex            // the getter of KV handles
+	deniedMethodsIndex         // replacements for the methods of KV handles of read-only tables
+	objectProtoIndex           // Object.prototype
+	arrayProtoIndex            // Array.prototype
+	yieldingGlobalIndex        // concordat, where an application's own global replaces it
 
 	// Templates, from which objects are copied.
 	requestTemplateIndex

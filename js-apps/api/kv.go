@@ -206,36 +206,60 @@ func withRightsCheck(name string, args int, writes bool, f kvFunc) runtime.HostF
 		if !ok {
 			return runtime.Exception
 		}
-		if h.state != nil && h.call != it.call {
-			return i.Throw(runtime.TypeError,
-				"Historical state of an earlier request is no longer available")
-		}
-		t, err := it.call.resolveHandle(h)
-		if err != nil {
-			return it.throwHostError("Failed to open a historical state: " + err.Error())
-		}
-		if writes && !t.rights.write || !writes && !t.rights.read {
-			why := t.rights.explanation
-			if name == "size" {
-				why = "" // CCF has no explanation for this accessor
-			}
-			return i.Throw(runtime.TypeError, deniedMessage(name, t.name, why))
+		t, ok := it.permittedTable(h, name, writes)
+		if !ok {
+			return runtime.Exception
 		}
 		if len(argv) != args {
 			return i.Throw(runtime.TypeError, argCountMessage(len(argv), args, args))
 		}
-		it.impure = true
-		if t.m == nil { // only now: an unused handle has no effect on the transaction
-			t.m = it.call.host.Tx.Map(t.name)
-		}
-		if touch := it.call.host.OnTableAccess; touch != nil && h.state == nil {
-			touch(name, t.name, keyArgument(i, argv))
-		}
-		if !it.chargeTx() { // the overhead of the operation before
-			return i.ThrowOutOfMemory()
+		if !it.beginAccess(h, t, name, argv) {
+			return runtime.Exception
 		}
 		return f(i, it.call, this, t, argv)
 	}
+}
+
+// permittedTable returns the table of a handle, if the present call may use a method on it. !ok
+// means that an exception is pending.
+func (it *interpreter) permittedTable(h *tableHandle, method string,
+	writes bool) (t *openTable, ok bool) {
+	if h.state != nil && h.call != it.call {
+		it.iso.Throw(runtime.TypeError,
+			"Historical state of an earlier request is no longer available")
+		return nil, false
+	}
+	t, err := it.call.resolveHandle(h)
+	if err != nil {
+		it.throwHostError("Failed to open a historical state: " + err.Error())
+		return nil, false
+	}
+	if writes && !t.rights.write || !writes && !t.rights.read {
+		why := t.rights.explanation
+		if method == "size" {
+			why = "" // CCF has no explanation for this accessor
+		}
+		it.iso.Throw(runtime.TypeError, deniedMessage(method, t.name, why))
+		return nil, false
+	}
+	return t, true
+}
+
+// beginAccess opens a permitted table for a method. After false an exception is pending.
+func (it *interpreter) beginAccess(h *tableHandle, t *openTable, method string,
+	args []runtime.Value) bool {
+	it.impure = true
+	if t.m == nil { // only now: an unused handle has no effect on the transaction
+		t.m = it.call.host.Tx.Map(t.name)
+	}
+	if touch := it.call.host.OnTableAccess; touch != nil && h.state == nil {
+		touch(method, t.name, keyArgument(it.iso, args))
+	}
+	if !it.chargeTx() { // the overhead of the operation before
+		it.iso.ThrowOutOfMemory()
+		return false
+	}
+	return true
 }
 
 // chargeTx counts what the transaction has grown by, which is outside the script's heap.
@@ -282,7 +306,12 @@ func (it *interpreter) lookupHandle(this runtime.Value) (*tableHandle, bool) {
 	if v.IsException() {
 		return nil, false
 	}
-	name, ok := toText(i, v)
+	return it.handleByName(v)
+}
+
+// handleByName returns the handle of the table that a value names. A reserved name ends the call.
+func (it *interpreter) handleByName(v runtime.Value) (*tableHandle, bool) {
+	name, ok := toText(it.iso, v)
 	if !ok {
 		return nil, false
 	}

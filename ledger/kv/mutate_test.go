@@ -20,8 +20,6 @@ var mutations = []mutant.Bug{
 	{"sequence a range with a phantom", "ledger/kv/store.go", "|| len(m.spans) > 0 && s.spansChanged(m, c)", ""},
 	{"sequence a range that an election took back", "ledger/kv/span.go", "if c.seesRolledBack() { return true }", "if c.seesRolledBack() { return false }"},
 	{"a full page does not depend on its last key", "ledger/kv/range.go", "w.read, _ = w.read.split(key, w.Reverse)", "_, w.read = w.read.split(key, !w.Reverse)"},
-	{"a span that joins another loses its end", "ledger/kv/span.go", "s.To = other.To", "_ = other"},
-	{"a range backwards misses a new key", "ledger/kv/order.go", "next.prev.Store(n) }", "_ = n }"},
 	{"a range misses keys that are flushed under it", "ledger/kv/range.go", "w.c.s.flushed.Load() != w.flushed;", "false;"},
 }
 

@@ -1,0 +1,57 @@
+package api
+
+import (
+	"bytes"
+
+	"concordat/js-apps/runtime"
+)
+
+// Earlier releases had no global concordat for most endpoints, so a deployed application may have
+// its own. One that writes `globalThis.concordat ??= …` would find ours instead. So ours is removed
+// before a module runs that assigns to that name.
+
+// yieldingLoader is the moduleLoader of an interpreter, which gives up the global for such modules.
+type yieldingLoader struct{ it *interpreter }
+
+// Get implements runtime.Bytecode. Each load of a module begins with it.
+func (y yieldingLoader) Get(name string) ([]byte, bool) {
+	code, ok := y.it.loader.Get(name)
+	// Bytecode has its names as text. That spares most modules the read of their source.
+	if !ok || bytes.Contains(code, []byte("concordat")) {
+		if source, _ := y.it.loader.readSource(name); assignsConcordat(source) {
+			removeConcordatGlobal(y.it.iso)
+		}
+	}
+	return code, ok
+}
+
+// Put implements runtime.Bytecode.
+func (y yieldingLoader) Put(name string, code []byte) { y.it.loader.Put(name, code) }
+
+// assignsConcordat reports whether a text has an assignment to globalThis.concordat.
+func assignsConcordat(source []byte) bool {
+	for _, target := range []string{".concordat", `["concordat"]`, "['concordat']"} {
+		target := []byte("globalThis" + target)
+		_, rest, found := bytes.Cut(source, target)
+		for ; found; _, rest, found = bytes.Cut(rest, target) {
+			operator := bytes.TrimLeft(rest, " \t\r\n?|")
+			if bytes.HasPrefix(operator, []byte("=")) && !bytes.HasPrefix(operator, []byte("==")) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// removeConcordatGlobal removes the global if it is still ours, and has only kv.
+func removeConcordatGlobal(i *runtime.Isolate) {
+	global := i.Global()
+	defer i.Free(global)
+	present := i.Get(global, nameConcordat)
+	defer i.Free(present)
+	if present.IsException() {
+		i.DropException()
+	} else if present.IsObject() && present == i.Retained(yieldingGlobalIndex) {
+		i.Delete(global, nameConcordat)
+	}
+}
