@@ -115,17 +115,9 @@ func (m Map[K, V]) Each(tx Tx, f func(K, V) bool) error {
 	}
 	var bad error
 	t.ForEach(func(k, v []byte) bool {
-		key, err := m.key.Decode(k)
-		if err != nil {
-			bad = errf("map %q: a key is not of its type: %w", m.name, err)
-			return false
-		}
-		value, err := m.decodeValue(v)
-		if err != nil {
-			bad = err
-			return false
-		}
-		return f(key, value)
+		var e Entry[K, V]
+		e, bad = m.decodeEntry(k, v)
+		return bad == nil && f(e.Key, e.Value)
 	})
 	return bad
 }
