@@ -3,6 +3,7 @@ package banking
 import (
 	"crypto/sha256"
 	"fmt"
+	"strings"
 	"testing"
 
 	"concordat/js-apps/api"
@@ -81,6 +82,45 @@ func TestOnTheEngine(t *testing.T) {
 			want, "audit")
 	}
 	do(t, app, alice, 403, "GET", "/audit/transfers", "")
+}
+
+// Pages on the engine's own ranges, beside an account whose name begins with this one's.
+func TestPagesOnTheEngine(t *testing.T) {
+	app := bank(t)
+	do(t, app, member, 201, "PUT", "/accounts/bob/main2", "")
+	do(t, app, member, 200, "POST", "/accounts/bob/main2/deposits", `{"amount":1}`)
+	do(t, app, member, 200, "POST", "/accounts/alice/main/deposits", `{"amount":100}`)
+	for n := 1; n <= 101; n++ {
+		do(t, app, alice, 201, "POST", "/transfers/main",
+			fmt.Sprintf(`{"id":"t%03d","to_user":"bob","to_account":"main","amount":1}`, n))
+	}
+	for target, want := range map[string]string{
+		"/statement/main":             "100 from {1 t001 }, next 101 ",
+		"/statement/main?from=2":      "100 from {2 t002 }, next 0 ",
+		"/statement/main?from=101":    "1 from {101 t101 }, next 0 ",
+		"/audit/transfers":            "100 from {0  t001}, next 100 t100",
+		"/audit/transfers?from=100":   "1 from {0  t101}, next 0 ",
+		"/audit/transfers?after=t":    "100 from {0  t001}, next 0 t100",
+		"/audit/transfers?after=t001": "100 from {0  t002}, next 0 ",
+	} {
+		var page struct {
+			Lines, Transfers []struct {
+				Version      int
+				Transfer, ID string
+			}
+			Next      int
+			NextAfter string `json:"next_after"`
+		}
+		as := bob
+		if strings.HasPrefix(target, "/audit") {
+			as = eve
+		}
+		fixture.Decode(t, do(t, app, as, 200, "GET", target, "").Body, &page)
+		rows := append(page.Lines, page.Transfers...)
+		fixture.Equal(t, fmt.Sprintf("%d from %v, next %d %s", len(rows), rows[0], page.Next,
+			page.NextAfter), want, target)
+	}
+	do(t, app, eve, 400, "GET", "/audit/transfers?after=", "")
 }
 
 func TestReceiptOnTheEngine(t *testing.T) {

@@ -68,18 +68,24 @@ function bodyOf(request) {
   }
   return body;
 }
+function queryValue(request, key) {
+  const pair = request.query.split("&").map((p) => p.split("=")).find(([k]) => k === key);
+  return pair && (pair[1] ?? "");
+}
+function queryName(request, key) {
+  const v = queryValue(request, key);
+  return v === void 0 ? void 0 : name(v, key);
+}
 function queryNumber(request, key, fallback, max) {
-  for (const pair of request.query.split("&")) {
-    const [k, v] = pair.split("=");
-    if (k === key) {
-      const n = Number(v);
-      if (v === void 0 || v === "" || !Number.isSafeInteger(n) || n < 0 || n > max) {
-        throw badInput(`${key} must be a whole number from 0 to ${max}.`);
-      }
-      return n;
-    }
+  const v = queryValue(request, key);
+  if (v === void 0) {
+    return fallback;
   }
-  return fallback;
+  const n = Number(v);
+  if (v === "" || !Number.isSafeInteger(n) || n < 0 || n > max) {
+    throw badInput(`${key} must be a whole number from 0 to ${max}.`);
+  }
+  return n;
 }
 
 // ts/host.ts
@@ -99,14 +105,11 @@ var Table = class {
   set(key, value) {
     ccf.kv[this.name].set(ccf.strToBuf(key), ccf.jsonCompatibleToBuf(value));
   }
-  // entries lists the table in the order of its keys, which the store itself
-  // does not promise.
-  entries() {
-    const found = [];
-    ccf.kv[this.name].forEach((value, key) => {
-      found.push([ccf.bufToStr(key), ccf.bufToJsonCompatible(value)]);
-    });
-    return found.sort((a, b) => a[0] < b[0] ? -1 : 1);
+  // range lists rows in the order of their keys. It costs as much as the rows
+  // that it returns, however many the table has.
+  range({ prefix, after, limit } = {}) {
+    const bytes = (text) => text === void 0 ? void 0 : ccf.strToBuf(text);
+    return concordat.kv.range(this.name, { prefix: bytes(prefix), after: bytes(after), limit }).map(([key, value]) => [ccf.bufToStr(key), ccf.bufToJsonCompatible(value)]);
   }
 };
 function sha256(text) {
@@ -124,8 +127,11 @@ var commitments = new Table("public:bank.commitments");
 function accountKey(user, name2) {
   return `${user}/${name2}`;
 }
+function linePrefix(account) {
+  return `${account}#`;
+}
 function lineKey(account, version) {
-  return `${account}#${String(version).padStart(10, "0")}`;
+  return linePrefix(account) + String(version).padStart(10, "0");
 }
 function claimOf(t) {
   return JSON.stringify({
@@ -247,12 +253,8 @@ var statement = answering((request) => {
   const key = ownAccount(request);
   const account = find(key);
   const first = Math.max(1, queryNumber(request, "from", 1, MAX_START));
-  const last = Math.min(account.version, first + PAGE - 1);
-  const found = [];
-  for (let version = first; version <= last; version++) {
-    found.push({ version, ...lines.get(lineKey(key, version)) });
-  }
-  const next = last < account.version ? { next: last + 1 } : {};
+  const found = lines.range({ prefix: linePrefix(key), after: lineKey(key, first - 1), limit: PAGE }).map(([, line], i) => ({ version: first + i, ...line }));
+  const next = first + PAGE <= account.version ? { next: first + PAGE } : {};
   return { body: { balance: account.balance, lines: found, ...next } };
 });
 var transfer = answering((request) => {
@@ -303,7 +305,7 @@ function isParty(user, t) {
 var audit_accounts = answering((request) => {
   requireAuditor(request);
   let total = 0;
-  const all = accounts.entries().map(([key, account]) => {
+  const all = accounts.range().map(([key, account]) => {
     total += account.balance;
     return { account: key, ...account };
   });
@@ -312,9 +314,10 @@ var audit_accounts = answering((request) => {
 var audit_transfers = answering((request) => {
   requireAuditor(request);
   const start = queryNumber(request, "from", 0, MAX_START);
-  const all = transfers.entries();
-  const page = all.slice(start, start + PAGE).map(([, made]) => ({ ...made, claims_digest: hex(sha256(claimOf(made))) }));
-  const next = start + PAGE < all.length ? { next: start + PAGE } : {};
+  const after = queryName(request, "after");
+  const rows = transfers.range({ after, limit: start + PAGE + 1 }).slice(start);
+  const page = rows.slice(0, PAGE).map(([, made]) => ({ ...made, claims_digest: hex(sha256(claimOf(made))) }));
+  const next = rows.length > PAGE ? { next: after === void 0 ? start + PAGE : void 0, next_after: page.at(-1).id } : {};
   return { body: { transfers: page, ...next } };
 });
 export {

@@ -11,7 +11,6 @@ class FakeMap {
   has = (k: Bytes) => this.rows.has(toText(k));
   get = (k: Bytes) => this.rows.get(toText(k));
   set = (k: Bytes, v: Bytes) => (this.rows.set(toText(k), v), this);
-  forEach = (f: (v: Bytes, k: Bytes) => void) => this.rows.forEach((v, k) => f(v, toBytes(Buffer.from(k, "latin1"))));
 }
 
 let maps: Record<string, FakeMap> = {};
@@ -32,6 +31,17 @@ export const ccf = {
   historicalState: undefined as unknown,
 };
 (globalThis as { ccf?: unknown }).ccf = ccf;
+
+// The part of concordat.kv.range that the application uses.
+function range(name: string, { prefix, after, limit }: { prefix?: Bytes; after?: Bytes; limit?: number }) {
+  const { rows } = map(name);
+  return [...rows.keys()]
+    .filter((k) => (!prefix || k.startsWith(toText(prefix))) && (!after || k > toText(after)))
+    .sort()
+    .slice(0, limit)
+    .map((k) => [toBytes(Buffer.from(k, "latin1")), rows.get(k)]);
+}
+(globalThis as { concordat?: unknown }).concordat = { kv: { range } };
 
 export function reset() {
   maps = {};

@@ -1,4 +1,4 @@
-// The one place that touches the global object of the ledger. Only the types
+// The one place that touches the globals of the ledger. Only the types
 // of @microsoft/ccf-app are used: they vanish in the build, so the bundle is
 // this application's code and nothing else.
 import type { CCF } from "@microsoft/ccf-app/global.js";
@@ -23,14 +23,13 @@ export class Table<T> {
     ccf.kv[this.name]!.set(ccf.strToBuf(key), ccf.jsonCompatibleToBuf(value as never));
   }
 
-  // entries lists the table in the order of its keys, which the store itself
-  // does not promise.
-  entries(): [string, T][] {
-    const found: [string, T][] = [];
-    ccf.kv[this.name]!.forEach((value, key) => {
-      found.push([ccf.bufToStr(key), ccf.bufToJsonCompatible(value)]);
-    });
-    return found.sort((a, b) => (a[0] < b[0] ? -1 : 1));
+  // range lists rows in the order of their keys. It costs as much as the rows
+  // that it returns, however many the table has.
+  range({ prefix, after, limit }: { prefix?: string; after?: string; limit?: number } = {}): [string, T][] {
+    const bytes = (text?: string) => (text === undefined ? undefined : ccf.strToBuf(text));
+    return concordat.kv
+      .range(this.name, { prefix: bytes(prefix), after: bytes(after), limit })
+      .map(([key, value]) => [ccf.bufToStr(key), ccf.bufToJsonCompatible(value)]);
   }
 }
 

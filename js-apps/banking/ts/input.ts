@@ -53,16 +53,24 @@ export function bodyOf(request: Request): Record<string, unknown> {
   return body as Record<string, unknown>;
 }
 
+function queryValue(request: Request, key: string): string | undefined {
+  const pair = request.query.split("&").map((p) => p.split("=")).find(([k]) => k === key);
+  return pair && (pair[1] ?? "");
+}
+
+export function queryName(request: Request, key: string): string | undefined {
+  const v = queryValue(request, key);
+  return v === undefined ? undefined : name(v, key);
+}
+
 export function queryNumber(request: Request, key: string, fallback: number, max: number): number {
-  for (const pair of request.query.split("&")) {
-    const [k, v] = pair.split("=");
-    if (k === key) {
-      const n = Number(v);
-      if (v === undefined || v === "" || !Number.isSafeInteger(n) || n < 0 || n > max) {
-        throw badInput(`${key} must be a whole number from 0 to ${max}.`);
-      }
-      return n;
-    }
+  const v = queryValue(request, key);
+  if (v === undefined) {
+    return fallback;
   }
-  return fallback;
+  const n = Number(v);
+  if (v === "" || !Number.isSafeInteger(n) || n < 0 || n > max) {
+    throw badInput(`${key} must be a whole number from 0 to ${max}.`);
+  }
+  return n;
 }

@@ -5,7 +5,7 @@ import { deposit as book, find, open, pay } from "./bank";
 import { requireAuditor, requireMayPay, requireUser, userOf } from "./callers";
 import { ccf, hex, sha256 } from "./host";
 import * as input from "./input";
-import { accountKey, accounts, claimOf, lineKey, lines, transfers, type Transfer } from "./model";
+import { accountKey, accounts, claimOf, lineKey, linePrefix, lines, transfers, type Transfer } from "./model";
 
 const PAGE = 100; // lines or transfers in one answer
 const MAX_START = 1e9;
@@ -35,12 +35,10 @@ export const statement = answering((request: Request): Response => {
   const key = ownAccount(request);
   const account = find(key);
   const first = Math.max(1, input.queryNumber(request, "from", 1, MAX_START));
-  const last = Math.min(account.version, first + PAGE - 1);
-  const found = [];
-  for (let version = first; version <= last; version++) {
-    found.push({ version, ...lines.get(lineKey(key, version)) });
-  }
-  const next = last < account.version ? { next: last + 1 } : {};
+  const found = lines
+    .range({ prefix: linePrefix(key), after: lineKey(key, first - 1), limit: PAGE })
+    .map(([, line], i) => ({ version: first + i, ...line }));
+  const next = first + PAGE <= account.version ? { next: first + PAGE } : {};
   return { body: { balance: account.balance, lines: found, ...next } };
 });
 
@@ -101,18 +99,21 @@ function isParty(user: string, t: Transfer): boolean {
 export const audit_accounts = answering((request: Request): Response => {
   requireAuditor(request);
   let total = 0;
-  const all = accounts.entries().map(([key, account]) => {
+  const all = accounts.range().map(([key, account]) => {
     total += account.balance;
     return { account: key, ...account };
   });
   return { body: { accounts: all, total } };
 });
 
+// audit_transfers pages by id. Each page costs the same with "after"; with
+// "from", which counts rows, it costs as much as all pages before it.
 export const audit_transfers = answering((request: Request): Response => {
   requireAuditor(request);
   const start = input.queryNumber(request, "from", 0, MAX_START);
-  const all = transfers.entries();
-  const page = all.slice(start, start + PAGE).map(([, made]) => ({ ...made, claims_digest: hex(sha256(claimOf(made))) }));
-  const next = start + PAGE < all.length ? { next: start + PAGE } : {};
+  const after = input.queryName(request, "after");
+  const rows = transfers.range({ after, limit: start + PAGE + 1 }).slice(start); // one more: is there a next page?
+  const page = rows.slice(0, PAGE).map(([, made]) => ({ ...made, claims_digest: hex(sha256(claimOf(made))) }));
+  const next = rows.length > PAGE ? { next: after === undefined ? start + PAGE : undefined, next_after: page.at(-1)!.id } : {};
   return { body: { transfers: page, ...next } };
 });

@@ -37,8 +37,12 @@ export function accountKey(user: string, name: string): string {
   return `${user}/${name}`;
 }
 
+export function linePrefix(account: string): string {
+  return `${account}#`;
+}
+
 export function lineKey(account: string, version: number): string {
-  return `${account}#${String(version).padStart(10, "0")}`;
+  return linePrefix(account) + String(version).padStart(10, "0");
 }
 
 // claimOf is the text whose SHA-256 is the claims digest: fixed order, no
