@@ -47,7 +47,7 @@ export function f(request) {
       else if (depth && v && typeof v === "object") gather(v, depth - 1);
     }
   };
-  for (const o of [ccf, snp_attestation, console, request.body]) gather(o, 1);
+  for (const o of [ccf, snp_attestation, console, request.body, concordat]) gather(o, 1);
   for (const o of [kv.t, kv["public:ccf.gov.t"]]) for (const k of ["has", "get", "set", "delete", "clear", "forEach", "getVersionOfPreviousWrite"]) functions.push([o, k]);
   const size = Object.getOwnPropertyDescriptor(kv.t, "size");
   let last;

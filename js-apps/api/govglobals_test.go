@@ -89,7 +89,7 @@ func TestGovernanceGlobalsByAccess(t *testing.T) {
 				"undefined", accessNames[a], "ccf.", name)
 		}
 		fixture.Equal(t, evalGovernance(t, a, &countingNode{},
-			`["std","os","require","process","print","setTimeout","queueMicrotask","scriptArgs","WeakRef","load","gc","fetch","actions"].filter((n) => n in globalThis).join()`), "", accessNames[a], "globals")
+			`["std","os","require","process","print","setTimeout","queueMicrotask","scriptArgs","WeakRef","load","gc","fetch","actions","concordat"].filter((n) => n in globalThis).join()`), "", accessNames[a], "globals")
 		fixture.Equal(t, evalGovernance(t, a, &countingNode{},
 			`Object.getOwnPropertyNames(console).join() + typeof console.debug`),
 			"log,info,warn,errorundefined", accessNames[a], "console")

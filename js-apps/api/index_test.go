@@ -33,7 +33,7 @@ const indexScript = `
 export function lookup(r) {
 	try { return { body: eval(r.body.text()) } } catch (e) { return { body: e.name + ": " + e.message } }
 }
-export function kind() { return { body: typeof concordat } }
+export function kind() { return { body: typeof concordat.index } }
 `
 
 func run(t *testing.T, apps *api.Apps, function, body string, h *api.Host, reuse *string) string {
@@ -54,7 +54,7 @@ func TestIndexOfAnEndpoint(t *testing.T) {
 	apps := api.NewTestApps(t)
 	for expr, want := range map[string]string{
 		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7, 9)`:                              `{"seqnos":[7,3,1099511627776],"through":8}`,
-		`Object.keys(concordat).join() + Object.keys(concordat.index).join()`:                          "indexgetSeqnos",
+		`Object.keys(concordat).join() + Object.keys(concordat.index).join()`:                          "index,kvgetSeqnos",
 		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7)`:                                 "TypeError: Passed 3 arguments, but expected 4",
 		`concordat.index.getSeqnos("records", "key", 7, 9)`:                                            "TypeError: Argument must be an ArrayBuffer",
 		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), -1, 9)`:                             "RangeError: Invalid seqno: cannot be negative",
@@ -71,7 +71,7 @@ func TestIndexOfAnEndpoint(t *testing.T) {
 	}
 }
 
-// Other endpoints of the same module, pristine or reused, have only CCF's globals.
+// Other endpoints of the same module, pristine or reused, lack it.
 func TestIndexRequiresDeclaration(t *testing.T) {
 	apps := api.NewTestApps(t)
 	key := "k"

@@ -104,7 +104,7 @@ func newInterpreter(gov bool, features concordatFeatures,
 	}
 	iso.State = it
 	err = iso.Run(context.Background(), DefaultLimits.toRuntime(), func() error {
-		if !it.installGlobals(gov) || !it.installConcordatGlobal(features) ||
+		if !it.installGlobals(gov) || !gov && !it.installConcordatGlobal(features) ||
 			!it.installAppGlobals() {
 			return runtime.ErrNoMemory
 		}

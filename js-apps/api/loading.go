@@ -27,7 +27,7 @@ type moduleLoader struct {
 // setModules sets the source of a call's modules.
 func (it *interpreter) setModules(m ModuleSource) {
 	it.loader = moduleLoader{codeCache: it.code, modules: m.Module}
-	it.iso.SetModules(it.loader.readSource, &it.loader)
+	it.iso.SetModules(it.loader.readSource, yieldingLoader{it})
 }
 
 // dropModules undoes setModules.

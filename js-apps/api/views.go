@@ -181,16 +181,17 @@ func (h *Host) concordatFeatures() concordatFeatures {
 	return concordatFeatures{h.Index != nil, h.Models != nil}
 }
 
-// installConcordatGlobal adds the global concordat, if it has any part.
+// installConcordatGlobal adds the global concordat of applications.
 func (it *interpreter) installConcordatGlobal(features concordatFeatures) bool {
-	if features == (concordatFeatures{}) {
-		return true
-	}
 	i := it.iso
 	global, concordat := i.Global(), i.NewObject()
 	defer i.Free(global)
+	if features == (concordatFeatures{}) {
+		i.Retain(yieldingGlobalIndex, runtime.Dup(concordat))
+	}
 	return (!features.index || i.Set(concordat, nameIndex, newFunctionObject(i, indexFunctions))) &&
 		(!features.models || i.Set(concordat, nameModels, newFunctionObject(i, modelsFunctions))) &&
+		i.Set(concordat, nameKV, newFunctionObject(i, rangeFunctions)) &&
 		i.Set(global, nameConcordat, concordat)
 }
 
