@@ -23,13 +23,9 @@ func runGate(base, only string, rounds int, length time.Duration) error {
 	if err != nil || rounds == 0 { // the rest is measured when the machine is quiet
 		return err
 	}
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
 	var list []*comparison
 	for _, p := range gatedScenarios() {
-		more, err := p.filterRows(only).compareBinaries([2]string{old, self}, rounds, length)
+		more, err := p.filterRows(only).compareBinaries([2]string{old}, rounds, length)
 		if err != nil {
 			return err
 		}
@@ -44,14 +40,11 @@ func (p scenario) compareBinaries(binaries [2]string, rounds int,
 	if len(p.rows) == 0 {
 		return nil, nil
 	}
-	var pair [2]*benchService
-	for i, binary := range binaries {
-		p.options.binary = binary
-		if pair[i], err = p.startPrepared(); err != nil {
-			return nil, fmt.Errorf("a service of %s: %w", binary, err)
-		}
-		defer pair[i].stop()
+	pair, err := p.startPair(binaries)
+	if err != nil {
+		return nil, err
 	}
+	defer pair.stop()
 	for _, r := range p.rows {
 		d := &comparison{benchRow: r}
 		if err := d.runRounds(pair, [2]benchRow{r, r}, rounds, length); err != nil {
@@ -60,6 +53,32 @@ func (p scenario) compareBinaries(binaries [2]string, rounds int,
 		list = append(list, d)
 	}
 	return list, nil
+}
+
+// servicePair is a service of another revision, and one of this working copy.
+type servicePair [2]*benchService
+
+// startPair starts the scenario with each binary; "" is this program.
+func (p scenario) startPair(binaries [2]string) (pair servicePair, err error) {
+	for i, binary := range binaries {
+		p.options.binary = binary
+		s, err := p.startPrepared()
+		if err != nil {
+			pair.stop()
+			return servicePair{}, fmt.Errorf("a service of %s: %w", cmp.Or(binary, "this program"),
+				err)
+		}
+		pair[i] = s
+	}
+	return pair, nil
+}
+
+func (pair servicePair) stop() {
+	for _, s := range pair {
+		if s != nil {
+			_ = s.stop()
+		}
+	}
 }
 
 // comparison is one row on two services.
@@ -93,17 +112,26 @@ func (d *comparison) runRounds(pair [2]*benchService, rows [2]benchRow, rounds i
 		if d.figure != nil { // such a figure takes long
 			sequence = roundOrder[round%2*2:][:2]
 		}
-		var cost [2]float64
-		for _, i := range sequence {
-			c, err := measure[i](length)
-			if err != nil {
-				return err
-			}
-			cost[i] += c / float64(len(sequence)/2)
+		cost, err := measureRound(measure, sequence, length)
+		if err != nil {
+			return err
 		}
 		d.recordRound(cost)
 	}
 	return nil
+}
+
+// measureRound returns the mean cost of each of two, which take turns in a sequence.
+func measureRound(measure [2]measureFunc, sequence []int,
+	length time.Duration) (cost [2]float64, err error) {
+	for _, i := range sequence {
+		c, err := measure[i](length)
+		if err != nil {
+			return cost, err
+		}
+		cost[i] += c / float64(len(sequence)/2)
+	}
+	return cost, nil
 }
 
 // recordRound adds the result of one round.
@@ -112,8 +140,8 @@ func (d *comparison) recordRound(cost [2]float64) {
 		d.cost[i] = append(d.cost[i], cost[i])
 	}
 	d.ratios = append(d.ratios, cost[1]/cost[0])
-	fmt.Fprintf(os.Stderr, "%-58s %8.4g before, %8.4g now: %.2f\n", d.name, cost[0],
-		cost[1], cost[1]/cost[0])
+	fmt.Fprintf(os.Stderr, "%-58s %9.6g ÷ %9.6g = %.2f\n", d.name, cost[1], cost[0],
+		cost[1]/cost[0])
 }
 
 // isRegression reports whether the median is above the limit and the cost grew in three of four

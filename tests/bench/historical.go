@@ -1,12 +1,12 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
 	"strconv"
-	"strings"
 	"time"
 
 	"concordat/node/history"
@@ -18,10 +18,15 @@ func historicalRequest(path, id string) []byte {
 		history.TxIDHeader, id)
 }
 
+// withWaitHeader makes a request wait for its commit.
+func withWaitHeader(request []byte) []byte {
+	return bytes.Replace(request, []byte("\r\n"), []byte("\r\n"+waitHeader), 1)
+}
+
 // writeCommitted writes a value, waits for the commit, and returns the transaction's id.
 func (c *clientConn) writeCommitted(text []byte) (string, error) {
 	c.CaptureHeader = history.TxIDHeader
-	a, err := c.roundTrip([]byte(strings.Replace(string(text), "\r\n", "\r\n"+waitHeader, 1)))
+	a, err := c.roundTrip(withWaitHeader(text))
 	if err != nil || len(a.Captured) == 0 {
 		return "", fmt.Errorf("a write was not answered with its transaction: %w", err)
 	}

@@ -1,16 +1,19 @@
 // Command bench measures the service on this machine. Every benchmarked path is a row of a table:
-// what is sent to which service, or another figure. Only -gate fails because of a number: on shared
-// cores only ratios within one run have a meaning.
+// what is sent to which service, or another figure. Only -gate and -apps fail because of a number:
+// on shared cores only ratios within one run have a meaning.
 //
 //	go run ./tests/bench [-only PREFIX] [-profile FILE]
 //	go run ./tests/bench -gate origin/main [-only PREFIX]
+//	go run ./tests/bench -apps 109eb08 [-only "handlers,page,hot key,history"]
 //	go run ./tests/bench -situations [-only "three nodes"]
 //	go run ./tests/bench -peers [-nodes 3] [-only SYSTEM]
+//	go run ./tests/bench -etcd
 //	go run ./tests/bench -growth 100000
 //	go run ./tests/bench -join 1000000
 //	go run ./tests/bench -follow 20000 [-only one|ten]
 //
-// All take -rounds and -seconds. Run make bench-peers before -peers: it builds the other systems.
+// All take -rounds and -seconds. Prefer the make targets, with flags in BENCH_ARGS: they build the
+// other systems, and give the nodes the engine for JavaScript that make build gives them.
 //
 // Each server is a separate process, so that its CPU time can be measured alone. The load comes
 // from this process, over loopback, for a limited time.
@@ -30,23 +33,21 @@ import (
 )
 
 func main() {
-	if len(os.Args) == 4 && os.Args[1] == "node" && os.Args[2] == "--config" { // as in a sandbox
-		exitWithError(app.Serve(os.Args[3]))
-	}
-	if len(os.Args) > 1 && os.Args[1] == "follow" {
-		os.Exit(cli.Main(os.Args[1:], cli.Stdio{Out: os.Stdout, Err: os.Stderr}, os.Getenv))
-	}
+	runIfChild()
 	seconds := flag.Float64("seconds", 1, "length of each measurement")
 	rounds := flag.Int("rounds", 5,
-		"how often each takes its turn; 0 only prints what the file of -json has or, with -gate, only builds the other revision")
+		"how often each takes its turn; 0 only prints what the file of -json has or, with -gate or -apps, only builds the other revision")
 	only := flag.String("only", "",
-		"measure only rows, services or systems whose name begins so; of systems several, with commas between; with -growth, keys or transactions")
+		"measure only rows, services or systems whose name begins so; of systems and with -apps several, with commas between; with -growth, keys or transactions")
 	out := flag.String("json", "", "also append lines of JSON to this file")
 	plots := flag.String("plots", ".cache/bench", "folder for plots")
 	profile := flag.String("profile", "",
 		"write a CPU profile of the node to this file; of further nodes to files with their number after the name")
 	against := flag.String("gate", "",
 		"compare this working copy with a revision, and fail when a row costs more than its limit")
+	goalsBase := flag.String("apps", "",
+		"measure what applications do, partly beside this revision, and fail when a goal is missed")
+	etcd := flag.Bool("etcd", false, "measure only committed writes of three nodes, beside etcd's")
 	situation := flag.Bool("situations", false, "measure this system in unusual circumstances")
 	others := flag.Bool("peers", false, "measure other systems too")
 	nodes := flag.Int("nodes", 1, "with -peers: nodes of each system")
@@ -71,6 +72,11 @@ func main() {
 		err = serveEcho()
 	case *against != "":
 		err = runGate(*against, r.only, r.Rounds, r.Length)
+	case *goalsBase != "":
+		err = runGoals(*goalsBase, r.only, r.Rounds, r.Length)
+	case *etcd:
+		r.Nodes = groupSize
+		err = r.measureAndPrint("beside etcd", committedWriters(), nil, systemRatios(r.Nodes))
 	case *most > 0:
 		err = runGrowthBench(*most, r.Rounds, r.Length, r.only)
 	case *joined > 0:
@@ -92,6 +98,16 @@ func main() {
 				pipelined)...)), defaultScenarios(), defaultRatios())
 	}
 	exitWithError(err)
+}
+
+// runIfChild does not return in a process that was started as a node or a follower.
+func runIfChild() {
+	if len(os.Args) == 4 && os.Args[1] == "node" && os.Args[2] == "--config" { // as in a sandbox
+		exitWithError(app.Serve(os.Args[3]))
+	}
+	if len(os.Args) > 1 && os.Args[1] == "follow" {
+		os.Exit(cli.Main(os.Args[1:], cli.Stdio{Out: os.Stdout, Err: os.Stderr}, os.Getenv))
+	}
 }
 
 func exitWithError(err error) {

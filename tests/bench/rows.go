@@ -24,6 +24,7 @@ const (
 // Names of scenarios, for ratios.
 const (
 	concordatName  = "Concordat"
+	scriptedName   = "Concordat with JavaScript"
 	echoName       = "TLS echo, net/http"
 	oneNode        = "one node"
 	oneNodeIndexed = "one node with an index"

@@ -232,8 +232,13 @@ func logReadRequests(path string) func(conn, i int) []byte {
 
 // scatteredRequests requests keys all over a state of this size.
 func scatteredRequests(keys int, request func(key int) []byte) func(conn, i int) []byte {
-	const stride = 2_654_435_761 // not a multiple of 2 or 5, so that every key is requested
-	return func(conn, i int) []byte { return request((conn*7919 + i) * stride % keys) }
+	return func(conn, i int) []byte { return request(scatter(conn*7919+i, keys)) }
+}
+
+// scatter maps consecutive numbers to keys that are far apart.
+func scatter(n, keys int) int {
+	const stride = 2_654_435_761 // a prime, so that every key has its turn
+	return n * stride % keys
 }
 
 var benchValue = strings.Repeat("v", valueSize)

@@ -312,9 +312,13 @@ func (c *serverProcess) waitCommitted() error {
 		return err
 	}
 	defer k.Close()
+	return k.writeUntilCommitted(postRequest("/app/bench/0", "settled", "text/plain"))
+}
+
+// writeUntilCommitted repeats a write, which is refused while too much waits for commit.
+func (c *clientConn) writeUntilCommitted(request []byte) error {
 	for deadline := time.Now().Add(30 * time.Second); ; {
-		_, err = k.writeCommitted(postRequest("/app/bench/0", "settled", "text/plain"))
-		if err == nil || time.Now().After(deadline) { // refused while too much waits for commit
+		if _, err := c.writeCommitted(request); err == nil || time.Now().After(deadline) {
 			return err
 		}
 	}

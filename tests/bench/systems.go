@@ -15,7 +15,7 @@ func concordatScenario() scenario {
 	sequenced := withCommitWait(writeRow(opWrite, peers.Shape{Connections: 64, Depth: 1},
 		pipelined))
 	sequenced.promise = peers.Promise{Means: "it is sequenced; all were committed before the clock stopped", Disk: "soon", Replicated: "soon", Verifiable: "after commit"}
-	whole := committedWriteRow(opCommitted, peers.Connections(64, 1024)...)
+	whole := committedWriteRow(opCommitted, peers.Connections(64, 1024, 1)...)
 	whole.promise = done
 	return scenario{concordatName, serviceOptions{}, (*benchService).seedValues, []benchRow{
 		sequenced, whole,
@@ -33,12 +33,31 @@ func concordatScenario() scenario {
 	}}
 }
 
+// scriptedScenario has the same writes by the logging app.
+func scriptedScenario() scenario {
+	write := logWriteRequests("/app")
+	return scenario{scriptedName, serviceOptions{}, nil, []benchRow{
+		withCommitWait(benchRow{name: opWrite, shapes: manyConns, request: write}),
+		{name: opCommitted, shapes: peers.Connections(64, 1), request: func(conn, i int) []byte {
+			return withWaitHeader(write(conn, i))
+		}},
+	}}
+}
+
+// committedWriters returns this system and etcd, each with one operation: committed writes on 64
+// connections.
+func committedWriters() []peers.Peer {
+	return []peers.Peer{
+		concordatScenario().asPeer().Only(opCommitted, manyConns),
+		peers.Etcd().Only("put", manyConns),
+	}
+}
+
 // comparedSystems returns this system and the others.
 func comparedSystems() []peers.Peer {
 	return []peers.Peer{
-		echoPeer(manyConns...), concordatScenario().asPeer(), peers.Etcd(), peers.Immudb(),
-		peers.CometBFT(), peers.Rqlite(),
-		peers.Tessera(),
+		echoPeer(manyConns...), concordatScenario().asPeer(), scriptedScenario().asPeer(),
+		peers.Etcd(), peers.Immudb(), peers.CometBFT(), peers.Rqlite(), peers.Tessera(),
 	}
 }
 
@@ -57,7 +76,7 @@ func systemRatios(nodes int) []peers.Ratio {
 	}
 	if nodes > 1 {
 		comet := [3]string{peers.CometBFT().Name, "broadcast_tx_commit", "256"}
-		list[1].Must, list[1].Aim, list[2].Must, list[2].Aim = "1×", "2×", "3×", "6×"
+		list[1].Must, list[1].Aim, list[2].Must, list[2].Aim = "1.6×", "2.5×", "3×", "6×"
 		return append(list, peers.Ratio{Name: "committed writes, 1024 / CometBFT, 256", Over: own(opCommitted, "1024"), Under: comet, Must: "10×", Aim: "30×"})
 	}
 	tessera := func(shape string) [3]string {

@@ -1,5 +1,5 @@
 // Package machine describes the machine of a measurement, what the measurement cost, and what else
-// ran meanwhile. All of it comes from /proc.
+// ran meanwhile. It needs Linux.
 package machine
 
 import (
@@ -11,6 +11,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // tick is the unit of times in /proc: USER_HZ is 100 on every Linux.
@@ -20,12 +22,11 @@ const tick = 10 * time.Millisecond
 func CPU(pids ...int) time.Duration {
 	var sum time.Duration
 	for _, pid := range pids {
-		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-		if err != nil {
-			continue
+		// The clock of clock_getcpuclockid(3). /proc has the same in steps of 10 ms.
+		var used unix.Timespec
+		if unix.ClockGettime(int32(^pid<<3|2), &used) == nil {
+			sum += time.Duration(used.Nano())
 		}
-		fields := strings.Fields(string(b[strings.LastIndexByte(string(b), ')')+1:]))
-		sum += parseTicks(fields[11]) + parseTicks(fields[12])
 	}
 	return sum
 }

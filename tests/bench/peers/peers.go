@@ -81,6 +81,25 @@ type Peer struct {
 	Start func(nodes int) (*Target, error)
 }
 
+// Only returns the system with one of its operations, in these shapes.
+func (p Peer) Only(operation string, shapes []Shape) Peer {
+	return Peer{p.Name, func(nodes int) (*Target, error) {
+		t, err := p.Start(nodes)
+		if err != nil || t == nil {
+			return t, err
+		}
+		for _, op := range t.Operations {
+			if op.Name == operation {
+				op.Shapes = shapes
+				t.Operations = []Operation{op}
+				return t, nil
+			}
+		}
+		t.Stop()
+		return nil, fmt.Errorf("%s has no operation %q", p.Name, operation)
+	}}
+}
+
 // connTimeout bounds all use of one connection, so that a server that hangs ends the run.
 const connTimeout = 2 * time.Minute
 
