@@ -84,7 +84,7 @@ func (r goalRun) compareHandler(g *goal, pair servicePair, request []byte) {
 			return
 		}
 	}
-	r.takeTurns(g, measure, len(roundOrder), r.length)
+	r.takeTurns(g, measure, 4, 2*r.length) // a request takes up to 50 ms
 }
 
 func checkBody(a *load.Response, want []byte) error {
