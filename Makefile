@@ -160,29 +160,40 @@ fuzz: need-go ## every fuzz target for FUZZTIME (default 10s) each
 fuzz-quick: need-go
 	@bash tests/run/fuzz 100x ./ledger/merkle
 
+# The nodes of the benchmarks have the engine for JavaScript that build gives them.
+BENCH = flags=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) run $$flags ./tests/bench
+
 bench: build ## ratios against a bare TLS echo, taken in one run
-	@$(GO) run ./tests/bench $(BENCH_ARGS)
+	@$(BENCH) $(BENCH_ARGS)
 
 bench-join: build ## how a node joins a service that has a million transactions (long)
-	@$(GO) run ./tests/bench -join 1000000 -rounds 1 $(BENCH_ARGS)
+	@$(BENCH) -join 1000000 -rounds 1 $(BENCH_ARGS)
 
 bench-follow: build ## what a follower costs at 20,000 writes a second, and what ten cost a node
-	@$(GO) run ./tests/bench -follow 20000 -seconds 5 $(BENCH_ARGS)
+	@$(BENCH) -follow 20000 -seconds 5 $(BENCH_ARGS)
 
 bench-peers: build ## this system beside etcd, immudb, CometBFT, rqlite and Tessera, in turns, 1 and 3 nodes (long)
 	@GO=$(GO) bash tests/run/peers
 	@mkdir -p .cache/bench
-	@for n in 1 3; do $(GO) run ./tests/bench -peers -nodes $$n -seconds 1.5 -json .cache/bench/peers.jsonl $(BENCH_ARGS) || exit 1; done
+	@for n in 1 3; do $(BENCH) -peers -nodes $$n -seconds 1.5 -json .cache/bench/peers.jsonl $(BENCH_ARGS) || exit 1; done
+
+bench-etcd: need-go ## committed writes of three nodes beside etcd's puts, in turns
+	@$(GO) build -C tests/bench/peers/etcd -o "$(CURDIR)/.cache/peers/etcd" .
+	@$(BENCH) -etcd -seconds 3 $(BENCH_ARGS)
 
 bench-situations: build ## this system where it has it hard: tokens, new connections, nodes far apart, crowds (long)
 	@mkdir -p .cache/bench
-	@$(GO) run ./tests/bench -situations -seconds 1.5 -json .cache/bench/situations.jsonl $(BENCH_ARGS)
+	@$(BENCH) -situations -seconds 1.5 -json .cache/bench/situations.jsonl $(BENCH_ARGS)
 
 bench-growth: build ## what changes up to ten million keys and transactions, beside a service that stays small (an hour, 30 GB of disk)
-	@$(GO) run ./tests/bench -growth 10000000 -seconds 0.5 -rounds 5 $(BENCH_ARGS)
+	@$(BENCH) -growth 10000000 -seconds 0.5 -rounds 5 $(BENCH_ARGS)
 
 bench-gate: need-go ## fail when a core workload costs more than a tenth more CPU than in BASE (default origin/main)
-	@$(GO) run ./tests/bench -gate $(BASE) -seconds 0.4 -rounds 3 $(BENCH_ARGS)
+	@$(BENCH) -gate $(BASE) -seconds 0.4 -rounds 3 $(BENCH_ARGS)
+
+bench-apps: BASE = 109eb08
+bench-apps: need-go ## real handlers, pages, hot keys and history; fails when one misses its goal (needs npm)
+	@$(BENCH) -apps $(BASE) -seconds 0.2 $(BENCH_ARGS)
 
 bench-onnx: need-go ## models beside onnxruntime; fails when one costs more than its limit (downloads 160 MB)
 	@mkdir -p .cache/onnx-bench

@@ -17,6 +17,12 @@ const (
 	Second = "109eb085420d"
 )
 
+// buildScript builds the package $2 as the file $1, with the engine for JavaScript that the
+// revision's make build has.
+const buildScript = `flags=
+if [ -e js-apps/runtime/engineflags ]; then flags=$(js-apps/runtime/engineflags); fi
+go build $flags -trimpath -o "$1" "$2"`
+
 // Build builds a package of a revision, once, and returns the path of the program. root is that of
 // this working copy.
 func Build(root, name, pkg string) (string, error) {
@@ -43,9 +49,12 @@ func Build(root, name, pkg string) (string, error) {
 	defer os.RemoveAll(source)
 	archive, made := filepath.Join(source, "source.tar"), filepath.Join(source, "program")
 	for _, args := range [][]string{
-		{"git", "-C", root, "archive", "-o", archive, commit}, {"tar", "-xf", archive, "-C", source}, {"go", "build", "-C", source, "-trimpath", "-o", made, pkg},
+		{"git", "-C", root, "archive", "-o", archive, commit}, {"tar", "-xf", archive},
+		{"sh", "-ec", buildScript, "build", made, pkg},
 	} {
-		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
+		cmd := exec.Command(args[0], args[1:]...)
+		cmd.Dir = source
+		if out, err := cmd.CombinedOutput(); err != nil {
 			return "", errors.Join(fmt.Errorf("building %s: %s: %w: %s", name, args[0], err, out),
 				os.RemoveAll(source))
 		}
