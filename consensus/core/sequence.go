@@ -202,7 +202,7 @@ func (c *Core) CloseSegmentIfDue(now time.Duration) {
 	due := seg.since + c.cfg.SigDelay
 	batchDeadline := now
 	if !c.waiters.hasMostWaiters(seg.awaited) {
-		batchDeadline = c.waiters.batchDeadline(seg.since, now)
+		batchDeadline = c.waiters.batchDeadline(seg.awaited, seg.since, now)
 	}
 	switch {
 	case c.isSegmentFull(seg) || now >= due:
@@ -296,10 +296,17 @@ func (c *Core) foldSegment(seg *segment) {
 // turns at the signer.
 type waiterEstimate struct {
 	size int
+	// the number of clients that waited at the last commit
+	counted int
+	// the last two commits found a crowd of exactly size clients. So they probably write only after
+	// their responses: the number of writes that come regardless of responses varies.
+	steady bool
 	// the last segment is not committed, so its clients cannot write again yet
 	awaitingCommit bool
 	// when they should have written again; 0 until computed
 	resubmitDeadline time.Duration
+	// how many had written when resubmitDeadline was computed
+	resubmitted int
 }
 
 const (
@@ -309,33 +316,51 @@ const (
 	maxBatchDelay          = 10 * time.Millisecond
 	maxResubmitDelay       = 3 * time.Millisecond
 	resubmitDelayPerClient = 200 * time.Microsecond
+
+	// minCrowd is the least number of clients that may keep the processors busy for longer than
+	// maxResubmitDelay. Smaller numbers also repeat too often by chance.
+	minCrowd = 32
 )
 
+func (c *waiterEstimate) isCrowd() bool { return c.size >= minCrowd }
+
 // observeClose records a closed segment and its number of waiting clients. If too few of the
-// expected clients came, that number becomes the estimate.
+// expected clients came, that number becomes the estimate. But the rest of a crowd may only be
+// late, and should then share the next segment.
 func (c *waiterEstimate) observeClose(awaited int) {
-	if !c.hasMostWaiters(awaited) {
+	if !c.hasMostWaiters(awaited) && !c.isCrowd() {
 		c.size = awaited
 	}
 	c.awaitingCommit = true
 }
 
 // observeCommit counts all clients that waited at the same time: those that get their response now,
-// and those still waiting.
-func (c *waiterEstimate) observeCommit(awaited int, last bool) {
-	c.size = max(awaited, c.size-c.size/16)
+// and those still waiting. If too few came and none has come since, the others have left.
+func (c *waiterEstimate) observeCommit(answered, waiting int, last bool) {
+	c.steady = c.isCrowd() && c.counted == c.size && answered+waiting == c.size
+	c.counted = answered + waiting
+	if c.isCrowd() && waiting == 0 && !c.hasMostWaiters(answered) {
+		c.size = answered
+	}
+	c.size = max(c.counted, c.size-c.size/16)
 	if last {
 		c.awaitingCommit, c.resubmitDeadline = false, 0
 	}
 }
 
-// batchDeadline returns the time until which a segment waits for more clients, if it began to wait
-// at since.
-func (c *waiterEstimate) batchDeadline(since, now time.Duration) time.Duration {
+// batchDeadline returns the time until which a segment with awaited clients waits for more, if it
+// began to wait at since. A steady crowd gets more time while its clients keep coming: busy
+// processors delay them, and a further signature would delay them more.
+func (c *waiterEstimate) batchDeadline(awaited int, since, now time.Duration) time.Duration {
 	if c.awaitingCommit {
 		return since + maxBatchDelay
 	}
-	if c.resubmitDeadline == 0 {
+	expired := c.resubmitDeadline != 0 && now >= c.resubmitDeadline
+	if expired && awaited == c.resubmitted {
+		c.steady = false
+	}
+	if c.resubmitDeadline == 0 || expired && c.steady {
+		c.resubmitted = awaited
 		c.resubmitDeadline = now + min(maxResubmitDelay,
 			time.Duration(c.size)*resubmitDelayPerClient)
 	}

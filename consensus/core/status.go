@@ -101,7 +101,7 @@ func (c *Core) advanceCommit() {
 		c.groupCommit = id
 		c.cfg.State.Commit(id.Seqno)
 		if c.leadTerm != 0 {
-			c.waiters.observeCommit(resolved+c.awaitedTxCount(),
+			c.waiters.observeCommit(resolved, c.awaitedTxCount(),
 				c.currentSegment().first == id.Seqno+1)
 			c.holdUntil = 0 // it may depend on the waiting clients
 		}

@@ -1,0 +1,137 @@
+package core
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+)
+
+// loadModel runs a core in simulated time, with clients that wait for commit.
+type loadModel struct {
+	waitingClients
+	arrivals  []time.Duration // of future writes, in order
+	sequenced []time.Duration // the arrivals of uncommitted writes
+	commits   []time.Duration // when the segments in jobs will be committed
+	latencies []time.Duration
+	// onCommit is called with the number of answered clients.
+	onCommit func(answered int)
+}
+
+// modelCommitTime is the time from the close of a segment to its commit.
+const modelCommitTime = 2 * time.Millisecond
+
+func newLoadModel(t *testing.T) *loadModel {
+	s := newHarness(t, nil)
+	s.elect()
+	s.runUntilIdle()
+	return &loadModel{waitingClients: waitingClients{harness: s}, onCommit: func(int) {}}
+}
+
+// runSegments runs until so many more segments are committed.
+func (m *loadModel) runSegments(n int) {
+	const step = 20 * time.Microsecond
+	for n += len(m.perSegment); len(m.perSegment) < n; m.now += step {
+		if m.now > 10*time.Second {
+			m.t.Fatalf("nothing is committed after segments of %v", m.perSegment)
+		}
+		for len(m.arrivals) > 0 && m.arrivals[0] <= m.now {
+			m.sequenced, m.arrivals = append(m.sequenced, m.now), m.arrivals[1:]
+			m.submitAwaited(1)
+		}
+		m.core.Wake(m.now)
+		m.takeEffects()
+		if len(m.commits) < len(m.jobs) {
+			m.commits = append(m.commits, m.now+modelCommitTime)
+		}
+		if len(m.commits) > 0 && m.commits[0] <= m.now {
+			m.commitOldest()
+		}
+	}
+}
+
+func (m *loadModel) commitOldest() {
+	answered, _ := m.commitSegment()
+	for _, at := range m.sequenced[:answered] {
+		m.latencies = append(m.latencies, m.now-at)
+	}
+	m.commits, m.sequenced = m.commits[1:], m.sequenced[answered:]
+	m.onCommit(answered)
+}
+
+// queueWrites makes clients write one after another, as they do on a busy processor. The first
+// one writes after a pause.
+func (m *loadModel) queueWrites(clients int, pause, each time.Duration) {
+	at := m.now + pause
+	if n := len(m.arrivals); n > 0 {
+		at = max(at, m.arrivals[n-1])
+	}
+	for range clients {
+		at += each
+		m.arrivals = append(m.arrivals, at)
+	}
+}
+
+// startCrowd starts 64 clients that need twice maxResubmitDelay to write again, and lets them
+// settle.
+func startCrowd(t *testing.T) (m *loadModel, pause *time.Duration) {
+	const each = 2 * maxResubmitDelay / 64
+	m, pause = newLoadModel(t), new(time.Duration)
+	m.onCommit = func(answered int) {
+		m.queueWrites(answered, *pause, each)
+		*pause = 0
+	}
+	m.onCommit(64)
+	m.runSegments(20)
+	m.perSegment = nil
+	return m, pause
+}
+
+func TestSlowCrowdSharesASignature(t *testing.T) {
+	m, _ := startCrowd(t)
+	m.runSegments(20)
+	if slices.Min(m.perSegment) < 56 {
+		t.Errorf("signatures covered %v of 64 clients", m.perSegment)
+	}
+}
+
+func TestPauseDoesNotSplitACrowd(t *testing.T) {
+	m, pause := startCrowd(t)
+	*pause = maxResubmitDelay
+	m.runSegments(20)
+	small := slices.DeleteFunc(slices.Clone(m.perSegment), func(n int) bool { return n >= 40 })
+	if len(small) != 1 || slices.Min(m.perSegment[5:]) < 56 {
+		t.Errorf("signatures covered %v of 64 clients", m.perSegment)
+	}
+}
+
+func TestCrowdThatLeftIsNotWaitedFor(t *testing.T) {
+	m, _ := startCrowd(t)
+	m.onCommit = func(int) {}
+	m.runSegments(1) // eight are left in the open segment
+	from := m.now
+	m.runSegments(1)
+	if waited := m.now - from - modelCommitTime; waited > maxResubmitDelay+time.Millisecond/10 {
+		t.Errorf("the last clients waited %v for the others", waited)
+	}
+}
+
+// Clients that send without waiting for answers never stop coming, so waiting for them is no use.
+func TestStreamOfWritesIsNotTakenForACrowd(t *testing.T) {
+	for _, perSecond := range []float64{3000, 6000, 18000} {
+		m, random := newLoadModel(t), rand.New(rand.NewPCG(1, 2))
+		for at := m.now; at < m.now+400*maxBatchDelay; {
+			at += time.Duration(random.ExpFloat64() / perSecond * float64(time.Second))
+			m.arrivals = append(m.arrivals, at)
+		}
+		m.runSegments(300)
+		slices.Sort(m.latencies)
+		n := len(m.latencies)
+		median, p99 := m.latencies[n/2], m.latencies[n*99/100]
+		// A segment is open while the one before is committed, and then for maxResubmitDelay.
+		const open = modelCommitTime + maxResubmitDelay
+		if median > modelCommitTime+open*11/20 || p99 > modelCommitTime+open*11/10 {
+			t.Errorf("%v writes a second: median %v, 99th percentile %v", perSecond, median, p99)
+		}
+	}
+}
