@@ -243,6 +243,8 @@ type Ledger struct {
 	Directory string   `key:"directory,path"`
 	ReadOnly  []string `key:"read_only_directories,path"`
 	ChunkSize Size     `key:"chunk_size"`
+	// Concordat's own: an HTTP server that has old ledger files, see package node/archive.
+	ArchiveURL string `key:"archive_url"`
 	// Concordat's own: what "committed" guarantees about this machine's disk.
 	Sync string `key:"sync,one of:commit|async|none"`
 	// Concordat's own: a directory for state that does not fit in memory. It is sealed under keys

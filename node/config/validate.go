@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"net"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -95,13 +96,22 @@ func (n *Node) validateFileSettings() error {
 	switch {
 	case s.Backup.Attempts == 0:
 		return errors.New("snapshots.backup_fetch.max_attempts: want at least 1")
+	case n.Ledger.ArchiveURL != "" && !isPlainURL(n.Ledger.ArchiveURL): // it may have a password
+		return errors.New("ledger.archive_url: want http://HOST:PORT or https://HOST:PORT, as concordat backup serve prints it, without a user, a password or a query")
 	case !c.Enabled():
 	case c.Snapshots != nil && *c.Snapshots == 0:
 		return errors.New("files_cleanup.max_snapshots: want at least 1, or leave it out to keep all")
-	case c.Chunks != nil && len(n.Ledger.ReadOnly) == 0:
-		return errors.New("files_cleanup.max_committed_ledger_chunks: ledger.read_only_directories is empty: name a folder that has copies, since nothing is removed without one")
+	case c.Chunks != nil && len(n.Ledger.ReadOnly) == 0 && n.Ledger.ArchiveURL == "":
+		return errors.New("files_cleanup.max_committed_ledger_chunks: ledger.read_only_directories is empty: name a folder that has copies, or set ledger.archive_url, since nothing is removed without a copy")
 	}
 	return nil
+}
+
+// isPlainURL reports whether a URL has only the scheme of HTTP, a host and perhaps a path.
+func isPlainURL(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" &&
+		!strings.ContainsAny(text, "@?#")
 }
 
 // maxModelThreads is more than any machine has processors.

@@ -1,0 +1,19 @@
+package snapshots
+
+import (
+	"slices"
+
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+)
+
+// surplusChunks returns the oldest ledger files beyond the number to keep that end before the
+// newest snapshot.
+func (p *Pruner) surplusChunks(newest ledger.Seqno) []chunk.Name {
+	if p.MaxChunks == nil {
+		return nil
+	}
+	all := p.committedChunks()
+	all = all[:uint64(len(all))-min(uint64(len(all)), *p.MaxChunks)]
+	return slices.DeleteFunc(all, func(n chunk.Name) bool { return n.Last >= newest })
+}
