@@ -10,6 +10,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
+	"concordat/node/archive"
 )
 
 // maxSegment bounds the search for the signature transaction over a transaction, in entries. No
@@ -50,6 +51,10 @@ type Reader struct {
 	// NewestSecretRow returns the seqno of the newest row with an older secret, 0 if there is none.
 	// It is only called for a secret whose predecessor's row is not known.
 	NewestSecretRow func() ledger.Seqno
+	// Archive is the one that Source reads from, nil if there is none. With one, Lacks must report
+	// whether an old entry is in none of the node's files.
+	Archive *archive.Archive
+	Lacks   func(ledger.Seqno) bool
 }
 
 // Transaction is one committed transaction with the signature transaction over it, both
@@ -137,9 +142,10 @@ var ErrDamaged = errors.New("the stored ledger is damaged")
 func (r *Reader) Open(seqno ledger.Seqno) (*Transaction, error) {
 	raw, err := r.Source.ReadEntry(seqno)
 	if err != nil {
-		return nil, fmt.Errorf("reading entry %d: %w", seqno, err)
+		return nil, r.blameArchive(seqno, fmt.Errorf("reading entry %d: %w", seqno, err))
 	}
-	return r.openEntry(raw, seqno)
+	t, err := r.openEntry(raw, seqno)
+	return t, r.blameArchive(seqno, err)
 }
 
 // OpenRun reads some of the entries first..last in one go, at least one.
@@ -152,6 +158,12 @@ func (r *Reader) OpenRun(first, last ledger.Seqno, maxBytes int) ([]*Transaction
 		}
 		return []*Transaction{t}, nil
 	}
+	list, err := r.openRunFrom(runs, first, last, maxBytes)
+	return list, r.blameArchive(first, err)
+}
+
+func (r *Reader) openRunFrom(runs RunSource, first, last ledger.Seqno,
+	maxBytes int) ([]*Transaction, error) {
 	raw, to, err := runs.ReadRun(first, last, maxBytes)
 	if err != nil {
 		return nil, fmt.Errorf("reading entry %d: %w", first, err)

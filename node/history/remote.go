@@ -1,5 +1,5 @@
-// remote.go reads committed entries that this node does not have from other nodes: entries before
-// the snapshot that it started from, and entries whose file is gone or broken.
+// remote.go reads committed entries that this node does not have from its archive, or from other
+// nodes: entries before the snapshot that it started from, and those whose file is gone or broken.
 //
 // The entries are not checked here, like those from a disk: the caller authenticates each one.
 
@@ -14,6 +14,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/node/archive"
 )
 
 // Local is the ledger of this node; *consensus.Replica is one.
@@ -24,8 +25,10 @@ type Local interface {
 	ReadRange(first, last ledger.Seqno, maxBytes int) (raw []byte, next ledger.Seqno, err error)
 }
 
-// RemoteSource reads from the local ledger, then from other nodes. It is safe for concurrent use.
+// RemoteSource reads from the local ledger, then from the archive or other nodes. It is safe for
+// concurrent use.
 type RemoteSource struct {
+	Archive *archive.Archive // nil for none
 	// PeerCount returns how many nodes can be called now.
 	PeerCount func() int
 	// Fetch requests committed entries from one of them, by its number. The response has whole
@@ -51,7 +54,7 @@ func (r *RemoteSource) ReadEntry(local Local, seqno ledger.Seqno) ([]byte, error
 	if err == nil || !isMissingLocally(err) {
 		return raw, err
 	}
-	raw, _, err = r.fetchFromPeers(seqno, seqno, 1, err)
+	raw, _, err = r.fetchMissing(seqno, seqno, 1, err)
 	return raw, err
 }
 
@@ -62,13 +65,36 @@ func (r *RemoteSource) ReadRun(local Local, first, last ledger.Seqno, maxBytes i
 	if err == nil || !isMissingLocally(err) {
 		return raw, next - 1, err
 	}
-	return r.fetchFromPeers(first, last, maxBytes, err)
+	return r.fetchMissing(first, last, maxBytes, err)
 }
 
 // FetchRun does the same as ReadRun, without the local ledger.
 func (r *RemoteSource) FetchRun(first, last ledger.Seqno,
 	maxBytes int) ([]byte, ledger.Seqno, error) {
-	return r.fetchFromPeers(first, last, maxBytes, chunk.ErrNotFound)
+	return r.fetchMissing(first, last, maxBytes, chunk.ErrNotFound)
+}
+
+// fetchMissing asks the archive first if that is known to have the entries. Otherwise it asks it
+// last: it may have got them since it was listed.
+func (r *RemoteSource) fetchMissing(first, last ledger.Seqno, maxBytes int,
+	cause error) ([]byte, ledger.Seqno, error) {
+	listed := r.Archive != nil && r.Archive.Has(first)
+	if listed {
+		raw, to, err := r.Archive.ReadRun(first, last, maxBytes)
+		if err == nil {
+			return raw, to, nil
+		}
+		cause = fmt.Errorf("%w; %w", cause, err)
+	}
+	raw, to, cause := r.fetchFromPeers(first, last, maxBytes, cause)
+	if cause == nil || listed || r.Archive == nil {
+		return raw, to, cause
+	}
+	raw, to, err := r.Archive.ReadRun(first, last, maxBytes)
+	if err != nil {
+		return nil, 0, fmt.Errorf("%w; %w", cause, err)
+	}
+	return raw, to, nil
 }
 
 // fetchFromPeers tries the peers until one responds, beginning with the preferred one.
@@ -89,8 +115,14 @@ func (r *RemoteSource) fetchFromPeers(first, last ledger.Seqno, targetBytes int,
 	return nil, 0, cause
 }
 
-// RotatePeer makes the next call begin with another node, since the last response was wrong.
-func (r *RemoteSource) RotatePeer() { r.preferred.Add(1) }
+// RotatePeer makes the next call begin with another node, since the last response was wrong. It
+// may also have come from the archive.
+func (r *RemoteSource) RotatePeer() {
+	r.preferred.Add(1)
+	if r.Archive != nil {
+		r.Archive.DropCache()
+	}
+}
 
 var errWrongEntries = errors.New("it sent other entries than it was asked for")
 
