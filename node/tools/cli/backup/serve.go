@@ -1,0 +1,75 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/tools/backup"
+	"concordat/node/tools/cli/cmdutil"
+)
+
+// Limits for clients of the gateway. A node lets an idle connection go sooner.
+const (
+	headerTimeout  = 10 * time.Second
+	idleTimeout    = 2 * time.Minute
+	maxHeaderBytes = 16 << 10
+)
+
+func (a app) serveCmd() *cobra.Command {
+	var target targetFlags
+	var listen string
+	c := &cobra.Command{
+		Use:   "serve PLACE",
+		Short: "Let nodes read old ledger files from a backup",
+		Long: "Serves the ledger files of a backup over HTTP, until it is interrupted. A node whose ledger.archive_url is this\n" +
+			"address reads receipts and history there, and may remove its own copies. The command only reads, and the store's keys\n" +
+			"stay with it. Everybody who reaches the address can read the public part of the ledger.\n\n" + targetHelp,
+		Example: "  concordat backup serve s3://backups/banking --s3-endpoint https://s3.example:9000 --listen 127.0.0.1:8100",
+		Args:    cmdutil.ExactArgs(1, "the place of the backup"),
+		RunE: func(c *cobra.Command, args []string) error {
+			store, err := target.openStore(a.Env, args[0], false)
+			if err != nil {
+				return err
+			}
+			return a.serveBackup(c.Context(), store, listen)
+		},
+	}
+	c.Flags().StringVar(&listen, "listen", "127.0.0.1:8100", "address to listen on, HOST:PORT")
+	target.addStoreFlags(c, a.Env)
+	return c
+}
+
+func (a app) serveBackup(ctx context.Context, store backup.RangeStore, listen string) error {
+	l, err := net.Listen("tcp", listen)
+	if err != nil {
+		return fmt.Errorf("%w: name another address with --listen", err)
+	}
+	errs := log.New(a.Err, "", log.LstdFlags|log.LUTC)
+	server := &http.Server{
+		Handler:           backup.NewGateway(store, func(err error) { errs.Print(err) }),
+		ReadHeaderTimeout: headerTimeout, IdleTimeout: idleTimeout, MaxHeaderBytes: maxHeaderBytes,
+		ErrorLog: errs,
+	}
+	ctx, stop := cmdutil.CancelOnSignal(ctx)
+	defer stop()
+	context.AfterFunc(ctx, func() { _ = server.Close() }) // nodes ask again
+	out := struct {
+		URL string `json:"url"`
+	}{"http://" + l.Addr().String()}
+	err = a.Print(out, func(w io.Writer) { fmt.Fprintf(w, "serving the backup at %s\n", out.URL) })
+	if err != nil {
+		return errors.Join(err, l.Close())
+	}
+	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
