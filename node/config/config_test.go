@@ -120,6 +120,8 @@ func sampleDocument(typ reflect.Type, at string, idle *[]string) any {
 	switch {
 	case strings.Contains(at, "address"):
 		return "127.0.0.1:0"
+	case strings.Contains(at, "archive_url"):
+		return "http://127.0.0.1:8100"
 	case strings.Contains(at, "allowed_origins"):
 		return "*"
 	case strings.Contains(at, "subject_alt_names"):
