@@ -188,6 +188,9 @@ bench-situations: build ## this system where it has it hard: tokens, new connect
 bench-growth: build ## what changes up to ten million keys and transactions, beside a service that stays small (an hour, 30 GB of disk)
 	@$(BENCH) -growth 10000000 -seconds 0.5 -rounds 5 $(BENCH_ARGS)
 
+bench-archive: needs ## how much of a ledger of 10 GB stays on a node's disk beside a bucket (11 GB of disk)
+	@$(GOTEST) ./tests/e2e/backup -run TestOldFilesLiveInTheBucket -count=1 -v -timeout 2h -ledger-mb 10000 $(BENCH_ARGS)
+
 bench-gate: need-go ## fail when a core workload costs more than a tenth more CPU than in BASE (default origin/main)
 	@$(BENCH) -gate $(BASE) -seconds 0.4 -rounds 3 $(BENCH_ARGS)
 

@@ -67,7 +67,13 @@ func (n *Node) startBackgroundJobs() {
 			Verify:   n.verifySnapshot,
 			Release:  r.Release, Log: n.opts.Log,
 		}
+		if n.archive != nil {
+			files.Offload = n.offloadChunks
+		}
 		every(c.Cleanup.Interval.Duration, files.Prune)
+	}
+	if n.archive != nil {
+		n.goBackground(n.pollArchive)
 	}
 	if timeout := c.PendingTimeout.Duration; timeout > 0 {
 		n.goBackground(func(ctx context.Context) { n.cluster.PrunePending(ctx, timeout) })

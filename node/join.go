@@ -212,7 +212,8 @@ func (j *joinStarter) finishJoin(startup, end ledger.Seqno, publicOnly bool) {
 // backfillLedger fetches the ledger before the snapshot that the node started from. It does not
 // wait until a recovered service is open: members may first remove the only node with that ledger.
 func (j *joinStarter) backfillLedger(ctx context.Context) {
-	if j.joiner.Backfill(ctx, j.cluster, j.currentReplica().Adopt) == nil {
+	from, err := j.backfillSource(ctx)
+	if err == nil && j.joiner.Backfill(ctx, from, j.currentReplica().Adopt) == nil {
 		j.cluster.MarkBackfilled()
 	}
 }

@@ -26,6 +26,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/node/archive"
 	"concordat/node/attest"
 	"concordat/node/boot"
 	"concordat/node/budget"
@@ -78,6 +79,7 @@ type Node struct {
 
 	endpoints *endpoints.Set
 	history   *history.Cache
+	archive   *archive.Archive // nil without ledger.archive_url
 	index     *index.Index
 	rekeyer   *cluster.Rekeyer
 	// snapshots makes snapshots while this node is the primary.
@@ -202,6 +204,7 @@ func (n *Node) initComponents() (err error) {
 		},
 		servesSelfSigned: n.rpc.ServesSelfSigned(), fatal: n.reportFatal,
 	}
+	n.archive = n.openArchive()
 	if n.cluster, err = cluster.New(n.clusterConfig()); err != nil {
 		return err
 	}

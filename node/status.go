@@ -90,6 +90,9 @@ func (n *Node) readCommittedEntries(first, last ledger.Seqno, maxBytes int) ([][
 	if r == nil {
 		return nil, consensus.ErrUncommitted
 	}
+	if n.history.Reader().IsDistant(first) {
+		return n.fetchDistantEntries(first, last, maxBytes)
+	}
 	runs, _, err := r.ReadRuns(first, last, maxBytes)
 	return runs, err
 }

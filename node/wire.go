@@ -23,7 +23,7 @@ func (n *Node) wireEndpoints() (err error) {
 	lost := func() ledger.Seqno { return n.cluster.Lost().Last.Seqno }
 	reader := history.Reader{
 		Source: &n.cluster.LedgerReader, Secrets: n.secrets, ViewAt: n.cluster.ViewAt,
-		NewestSecretRow: n.cluster.NewestSecretRow,
+		NewestSecretRow: n.cluster.NewestSecretRow, Archive: n.archive, Lacks: n.lacksEntry,
 	}
 	n.history = history.New(history.Config{
 		Reader: reader, Committed: n.cluster.Committed, LostThrough: lost,
@@ -83,7 +83,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 		Verifiers: n.verifiers, History: n.history, Index: n.index, Boot: n.bootEndpoints(),
 		Files: &operator.FileStore{
 			Snapshots: files, Ledger: chunks, Published: n.rpc.Published,
-			Entries: n.readCommittedEntries,
+			Entries: n.readCommittedEntries, IsOnlyArchived: n.isOnlyArchived,
 		},
 		Version: o.Version, LedgerMetrics: &n.measured, Settings: o.Config, Folder: o.configDir(),
 		GovernanceOpen: func() bool {
@@ -124,7 +124,8 @@ func (n *Node) clusterConfig() cluster.Config {
 		},
 		Files: cluster.Files{Ledger: append([]string{n.opts.resolvePath(c.Ledger.Directory)},
 			n.opts.archiveDirs()...), Snapshots: n.opts.snapshotDirs()},
-		Models: func() cluster.Models { return n.endpoints.Models() },
+		Archive: n.archive,
+		Models:  func() cluster.Models { return n.endpoints.Models() },
 		Backfills: (c.Command.Type == "Join" || n.opts.isAuto()) &&
 			c.Command.Join.FetchLedger,
 		ArchivedExternally: !c.Command.Join.FetchLedger,

@@ -26,6 +26,7 @@ import (
 	"concordat/ledger/cosign"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/node/archive"
 	"concordat/node/attest"
 	"concordat/node/capacity"
 	"concordat/node/cluster/cosigning"
@@ -63,6 +64,8 @@ type Config struct {
 	Issuer func() (keys.Issuer, error)
 	// Files has the folders of the ledger and its snapshots.
 	Files Files
+	// Archive has old ledger files; nil if there is none.
+	Archive *archive.Archive
 	// Models returns the sealed files of models.
 	Models func() Models
 	// Backfills is true if the node copies the ledger before the snapshot that it started from.

@@ -51,6 +51,7 @@ func (p *LedgerReader) initReaders(n *Nodes, c *Channels) {
 
 // bindReader makes a reader ask the nodes of a list for entries.
 func (p *LedgerReader) bindReader(r *history.RemoteSource, nodes func() []peer.Address) {
+	r.Archive = p.cfg.Archive
 	r.PeerCount = func() int { return len(nodes()) }
 	r.Fetch = func(ctx context.Context, other int, first, last ledger.Seqno, enough int,
 		f func([]byte) error) error {
@@ -251,10 +252,16 @@ func (p *LedgerReader) hasAllFiles(r entrySource) bool {
 	}
 	next := p.Lost().Last.Seqno + 1
 	for _, file := range dir.Chunks() {
+		if file.First > next && p.cfg.Archive != nil {
+			next = p.cfg.Archive.FirstMissing(next)
+		}
 		if file.First > next {
 			return false
 		}
 		next = max(next, file.Last+1)
+	}
+	if p.cfg.Archive != nil {
+		next = p.cfg.Archive.FirstMissing(next)
 	}
 	if next <= r.Committed().Seqno { // the newest complete files may be missing, or all
 		_, err = r.ReadEntry(next)

@@ -17,6 +17,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"concordat/ledger"
@@ -74,6 +75,8 @@ type Cache struct {
 	cosignatures   seqnoList     // transactions with co-signatures
 	cosignSearches searchCache   // for co-signatures older than that list
 	slots          chan struct{} // bounds the callers that wait
+	distantSlots   chan struct{} // likewise, for entries that are not here: see archived.go
+	distantCount   atomic.Int32  // requests that have or want one of those
 	maxHandles     int
 
 	mu struct {
@@ -122,6 +125,7 @@ func New(cfg Config) *Cache {
 		cfg.SoftLimit = DefaultSoftLimit
 	}
 	c := &Cache{cfg: cfg, slots: make(chan struct{}, maxFetches), maxHandles: maxHandles}
+	c.distantSlots = make(chan struct{}, maxFetches)
 	c.signatures.maxBlocks, c.cosignatures.maxBlocks = maxSeqnoBlocks, maxSeqnoBlocks
 	c.mu.handles, c.mu.covers = map[requestKey]*rangeRequest{}, map[ledger.Seqno]*sharedCover{}
 	return c
@@ -179,9 +183,10 @@ func (c *Cache) consumeError(r *rangeRequest) error {
 
 // Fetch returns a committed transaction at once, for callers that can wait.
 func (c *Cache) Fetch(ctx context.Context, seqno ledger.Seqno) (*Transaction, error) {
+	slots := c.slotsFor(seqno)
 	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -268,7 +273,7 @@ func (c *Cache) runWorker() {
 		}
 		skip, from, last := r.dropped, r.first+ledger.Seqno(len(r.txs)), r.last
 		c.mu.Unlock()
-		if !skip {
+		if !skip && !c.handOffDistant(r, from, last) {
 			txs, covers, err := c.fetchSlice(from, last)
 			c.completeSlice(r, txs, covers, err)
 		}

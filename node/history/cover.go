@@ -38,7 +38,7 @@ func (c *Cache) attachCovers(txs []*Transaction, covers []fetchedCover) ([]fetch
 		}
 		t.Cover, t.identities = covers[len(covers)-1].covering, c.cfg.Identities
 		if err := t.verifyLeaf(); err != nil {
-			return nil, err
+			return nil, c.cfg.blameArchive(t.ID.Seqno, err)
 		}
 	}
 	return covers, nil

@@ -13,9 +13,10 @@ import (
 // so it works while a service is being recovered. For the same reason it is not authenticated: the
 // caller checks it against a signed root.
 func (c *Cache) Edge(ctx context.Context, seqno ledger.Seqno) (*merkle.Branch, error) {
+	slots := c.slotsFor(seqno)
 	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -31,7 +32,7 @@ func (c *Cache) Edge(ctx context.Context, seqno ledger.Seqno) (*merkle.Branch, e
 func (c *Cache) walkStored(first ledger.Seqno, count uint64) witness.Walk {
 	return func(_ ledger.Seqno, f func(*ledger.Entry) error) error {
 		for s := first; s < first+count; s++ {
-			raw, err := c.cfg.Source.ReadEntry(s)
+			raw, err := c.cfg.readStored(s)
 			if err != nil {
 				return err
 			}

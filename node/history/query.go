@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"time"
@@ -47,6 +48,9 @@ func Query(c *frontend.Context, cache *Cache, text string) (*Transaction, error)
 	if lost := cache.cfg.LostThrough; err != nil && lost != nil && id.Seqno <= lost() {
 		return nil, frontend.Errorf(http.StatusNotFound, frontend.CodeTransactionInvalid,
 			"Transaction %s is not in the ledger any more: the service was recovered from a snapshot, without the files of before.", id)
+	}
+	if unavailable, ok := errors.AsType[*frontend.Error](err); ok {
+		return nil, unavailable
 	}
 	if err != nil {
 		return nil, frontend.Errorf(http.StatusInternalServerError,

@@ -18,9 +18,10 @@ var ErrNoRoot = errors.New("no such Merkle root was found before the transaction
 // Stored returns the public writes of a committed entry as it is stored. Like Edge it needs no
 // ledger secret, and is not authenticated.
 func (c *Cache) Stored(ctx context.Context, seqno ledger.Seqno) (ws ledger.WriteSet, err error) {
+	slots := c.slotsFor(seqno)
 	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -35,9 +36,10 @@ func (c *Cache) Stored(ctx context.Context, seqno ledger.Seqno) (ws ledger.Write
 // transaction. It goes back signature by signature, and is not authenticated.
 func (c *Cache) FindRoot(ctx context.Context, before ledger.Seqno,
 	wanted func(ledger.Digest) bool) (ledger.Digest, error) {
+	slots := c.slotsFor(before)
 	select {
-	case c.slots <- struct{}{}:
-		defer func() { <-c.slots }()
+	case slots <- struct{}{}:
+		defer func() { <-slots }()
 	case <-ctx.Done():
 		return ledger.Digest{}, ctx.Err()
 	}

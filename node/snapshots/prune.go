@@ -30,6 +30,8 @@ type Pruner struct {
 	Verify func(path string) error
 	// Release removes ledger files, and makes the node read their entries from the archives.
 	Release func(files []chunk.Name, archives ...string) error
+	// Offload, if set, removes those of some ledger files that ledger.archive_url has.
+	Offload func(ctx context.Context, files []chunk.Name)
 	Log     *slog.Logger
 
 	lastVerified string          // the last snapshot that was verified
@@ -55,6 +57,9 @@ func (p *Pruner) Prune(ctx context.Context) {
 		p.removeSnapshots(paths[*p.MaxSnaps:])
 	}
 	newest, _ := snapshot.ParseName(filepath.Base(paths[0]))
+	if p.Offload != nil {
+		p.Offload(ctx, p.surplusChunks(newest.Seqno))
+	}
 	if files := p.prunableChunks(ctx, newest.Seqno); len(files) > 0 {
 		p.releaseChunks(files)
 	}
@@ -118,16 +123,12 @@ func (p *Pruner) committedChunks() (list []chunk.Name) {
 // prunableChunks returns the oldest ledger files beyond the number to keep. It returns only files
 // that end before the newest snapshot and that an archive has.
 func (p *Pruner) prunableChunks(ctx context.Context, newest ledger.Seqno) (files []chunk.Name) {
-	if p.MaxChunks == nil {
-		return nil
-	}
-	all := p.committedChunks()
-	if uint64(len(all)) <= *p.MaxChunks {
+	if len(p.Archives) == 0 {
 		return nil
 	}
 	var without error // the first file without a copy: one line in the log is enough
-	for _, n := range all[:uint64(len(all))-*p.MaxChunks] {
-		if n.Last >= newest || len(files) == maxRelease || ctx.Err() != nil {
+	for _, n := range p.surplusChunks(newest) {
+		if len(files) == maxRelease || ctx.Err() != nil {
 			break
 		}
 		if err := p.checkArchived(n.String()); err != nil {

@@ -36,7 +36,7 @@ var seriesTable = []seriesSpec{
 	{"ledger_sync_duration_seconds", "", "Time that the disk takes to keep new transactions.", histogramSeries(func(r *scrapeState) *metrics.Histogram { return &r.Ledger.Syncs })},
 	{"ledger_written_bytes_total", "", "Bytes appended to the ledger.", numberSeries(func(r *scrapeState) uint64 { return r.Ledger.Written.Load() })},
 	{"ledger_free_bytes", "", "Free space of the fullest disk that the node needs.", freeBytes},
-	{"ledger_whole", "", "Whether this node has the files of the ledger from the first transaction on.", wholeLedger},
+	{"ledger_whole", "", "Whether this node, with its archive, has the files of the ledger from the first transaction on.", wholeLedger},
 	{"snapshot_seqno", "", "The newest snapshot in this node's folder.", newestSnapshot},
 	{"state_bytes", "place", "Memory of the state: its newest writes, a cache, and a filter of its keys.", stateBytes},
 	{"snapshot_too_large", "", "Whether the newest snapshot that was due did not fit in memory.", boolSeries(func(r *scrapeState) bool { return r.Node.SnapshotTooLarge() })},

@@ -36,6 +36,8 @@ type FileStore struct {
 	// Entries returns entries from first to at most last, in runs: up to maxBytes, but at least
 	// one entry.
 	Entries func(first, last ledger.Seqno, maxBytes int) ([][]byte, error)
+	// IsOnlyArchived, if set, reports whether ledger.archive_url has an entry that this node lacks.
+	IsOnlyArchived func(ledger.Seqno) bool
 }
 
 // fileServer serves one kind of file over HTTP.
@@ -233,6 +235,9 @@ func (h *handlers) getLedgerEntries(c *frontend.Context) error {
 		return c.Raw(http.StatusNoContent, "", nil)
 	}
 	runs, err := h.Files.Entries(since, signed, maxEntriesBytes)
+	if unavailable, ok := errors.AsType[*frontend.Error](err); ok {
+		return unavailable
+	}
 	size := 0
 	for _, run := range runs {
 		size += len(run)
@@ -266,6 +271,10 @@ func (h *handlers) redirectToChunk(c *frontend.Context) error {
 	}
 	if !errors.Is(err, snapshots.ErrNotFound) {
 		return err
+	}
+	if h.Files.IsOnlyArchived != nil && h.Files.IsOnlyArchived(since) {
+		return frontend.Errorf(http.StatusGone, frontend.CodeResourceNotFound,
+			"The ledger chunk with seqno %d is only in the service's backup: ask the operator for it.", since)
 	}
 	query := "?since=" + strconv.FormatUint(since, 10)
 	if text, _ := c.Query.Lookup("include_committed_prefix"); text == "true" {

@@ -36,6 +36,9 @@ func (h *handlers) getEdge(c *frontend.Context) error {
 		return notFound(fmt.Sprintf("Transaction %d is not committed on this node.", seqno))
 	}
 	edge, err := h.Historical.Edge(c.Ctx, seqno)
+	if unavailable, ok := errors.AsType[*frontend.Error](err); ok {
+		return unavailable
+	}
 	if err != nil {
 		return notFound(fmt.Sprintf("This node lacks the ledger file with transaction %d.", seqno))
 	}

@@ -110,4 +110,6 @@ const (
 	CodeReconfigurationRefused = "ReconfigurationRefused"
 	// CodeTooManyLedgerChunks means that a ledger chunk was ended on request a moment ago.
 	CodeTooManyLedgerChunks = "TooManyLedgerChunks"
+	// CodeArchiveUnavailable means that old entries cannot be read from ledger.archive_url now.
+	CodeArchiveUnavailable = "ArchiveUnavailable"
 )

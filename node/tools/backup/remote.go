@@ -74,6 +74,9 @@ func (r *Remote) headObject(ctx context.Context, s *fileRoute, path string) (Obj
 	if a.Status == http.StatusNotFound {
 		return Object{}, r.explainNotFound(ctx, s, path)
 	}
+	if a.Status == http.StatusGone {
+		return Object{}, fmt.Errorf("%s: the node keeps this file only in the backup of its ledger.archive_url: restore that one, and copy from its folder with --ledger first", path)
+	}
 	if err := a.Err(); err != nil {
 		return Object{}, err
 	}

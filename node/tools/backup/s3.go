@@ -1,5 +1,5 @@
-// s3.go keeps backups in buckets of S3-compatible stores. Only it and credentials.go import the
-// client library.
+// s3.go keeps backups in buckets of S3-compatible stores. Only it, s3range.go and credentials.go
+// import the client library.
 
 package backup
 

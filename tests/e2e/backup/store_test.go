@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"bufio"
 	"bytes"
 	"encoding/pem"
 	"io"
@@ -9,10 +8,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"sync/atomic"
 	"testing"
 
@@ -20,7 +16,6 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
 	"concordat/tests/fixture"
-	"concordat/tests/service"
 )
 
 // Keys of the store. The secret must never be seen anywhere.
@@ -76,37 +71,6 @@ func (s *s3Store) observeResponse(r *http.Response) error {
 		}
 	}
 	return nil
-}
-
-// serverBinary is the server's program, which is built once.
-var serverBinary string
-
-func buildServer(t *testing.T) {
-	t.Helper()
-	if serverBinary != "" {
-		return
-	}
-	to := filepath.Join(service.PackageScoped(t).TempDir(), "s3server")
-	c := exec.Command("go", "build", "-o", to, ".")
-	c.Dir = filepath.Join(fixture.Root(t), "tests", "s3server")
-	if out, err := c.CombinedOutput(); err != nil {
-		t.Fatalf("%v: %s", err, out)
-	}
-	serverBinary = to
-}
-
-// startServer runs the server until the test ends.
-func startServer(t *testing.T) string {
-	t.Helper()
-	buildServer(t)
-	server := exec.Command(serverBinary)
-	server.Env = append(os.Environ(), "AWS_ACCESS_KEY_ID="+storeID,
-		"AWS_SECRET_ACCESS_KEY="+storeSecret)
-	life := fixture.Must(server.StdinPipe())(t) // the server ends when it is closed
-	out := fixture.Must(server.StdoutPipe())(t)
-	fixture.Check(t, server.Start())
-	t.Cleanup(func() { _, _ = life.Close(), server.Wait() })
-	return strings.TrimSpace(fixture.Must(bufio.NewReader(out).ReadString('\n'))(t)) // its address
 }
 
 // target returns a backup in the store's bucket, over TLS.

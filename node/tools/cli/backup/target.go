@@ -27,6 +27,13 @@ func (p *targetFlags) addFlags(c *cobra.Command, env func(string) string, cert *
 	f.StringVar(cert, "service-cert", "service_cert.pem", "certificate of the service as it is now")
 	f.BoolVar(&p.nodeSignatures, "accept-node-signatures", false,
 		"accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6")
+	f.StringVar(&p.staging, "staging", "",
+		"folder for temporary files, with room for the largest chunk and snapshot (default: the system's temporary folder)")
+	p.addStoreFlags(c, env)
+}
+
+func (p *targetFlags) addStoreFlags(c *cobra.Command, env func(string) string) {
+	f := c.Flags()
 	f.StringVar(&p.endpoint, "s3-endpoint",
 		cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL")),
 		"address of the store, https://HOST:PORT; AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is the default")
@@ -39,8 +46,6 @@ func (p *targetFlags) addFlags(c *cobra.Command, env func(string) string, cert *
 	f.StringVar(&p.keys, "s3-keys", "",
 		"file of the store's keys, as AWS's tools write it; AWS_SHARED_CREDENTIALS_FILE is the default")
 	f.StringVar(&p.profile, "s3-profile", "", "which keys of that file; AWS_PROFILE is the default")
-	f.StringVar(&p.staging, "staging", "",
-		"folder for temporary files, with room for the largest chunk and snapshot (default: the system's temporary folder)")
 }
 
 // makeStagingDir makes a folder for this run's temporary files.
@@ -55,7 +60,7 @@ func (p *targetFlags) makeStagingDir() (string, error) {
 
 // openStore opens a backup's target. To read from a directory, it must exist.
 func (p *targetFlags) openStore(env func(string) string, target string,
-	forWriting bool) (backup.Store, error) {
+	forWriting bool) (backup.RangeStore, error) {
 	if urlWithPassword.MatchString(target) {
 		return nil, cmdutil.Usagef("the place of a backup takes no keys: write s3://BUCKET/PREFIX, and name the keys with --s3-keys")
 	}
