@@ -2,6 +2,10 @@ package frontend
 
 import (
 	"context"
+	"crypto/sha256"
+	"fmt"
+	"sync"
+	"sync/atomic"
 	"testing"
 
 	"concordat/node/http/server"
@@ -38,6 +42,42 @@ func BenchmarkHandle(b *testing.B) {
 					w.ledger.commitAll()
 				}
 			}
+		})
+	}
+}
+
+// Measures 64 clients that each read and write a key, with handlers that compute for a while. The
+// time is no measure here, since one key has one processor: compare the CPU time of the process.
+func BenchmarkWriters(b *testing.B) {
+	for _, bb := range []struct{ keys, hashes int }{{64, 0}, {1, 0}, {64, 500}, {1, 500}} {
+		b.Run(fmt.Sprintf("%d keys, %d hashes", bb.keys, bb.hashes), func(b *testing.B) {
+			var runs, sent atomic.Int64
+			page := make([]byte, 8<<10)
+			w := newWorld(b, func(c *Config) {
+				c.addToApp(Endpoint{Verb: "POST", Path: "/add", Handler: func(c *Context) error {
+					runs.Add(1)
+					m := c.Tx().Map("m")
+					m.Get(c.Req.Body)
+					for range bb.hashes {
+						sha256.Sum256(page)
+					}
+					m.Put(c.Req.Body, c.Req.Body)
+					return c.Raw(200, "application/json", []byte("true"))
+				}})
+			})
+			var clients sync.WaitGroup
+			for n := range 64 {
+				s, key := server.NewSession(w.session.Interface, "", nil), fmt.Sprint(n%bb.keys)
+				clients.Go(func() {
+					for sent.Add(1) <= int64(b.N) {
+						if r := w.callOn(s, "POST", "/app/add", key); r.Status != 200 {
+							b.Error(formatResponse(r))
+						}
+					}
+				})
+			}
+			clients.Wait()
+			b.ReportMetric(float64(runs.Load())/float64(b.N), "runs/op")
 		})
 	}
 }

@@ -56,6 +56,8 @@ type Context struct {
 	began           time.Duration // on the clock of package metrics
 	responseMetrics *metrics.Answers
 	memory          *requestLeases // nil until the request needs one
+	ticket          *ticket        // nil until the request queues
+	queued          bool           // it must wait for its turn before it runs
 }
 
 // Ledger returns the node's consensus, nil before the node has any.

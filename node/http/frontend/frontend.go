@@ -78,8 +78,8 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Frontend answers requests. It is safe for concurrent use. Only its counters and its cache of
-// clients change after New.
+// Frontend answers requests. It is safe for concurrent use. Only its counters, its queue and its
+// cache of clients change after New.
 type Frontend struct {
 	cfg     Config
 	actors  map[string]*compiledActor
@@ -87,6 +87,7 @@ type Frontend struct {
 	clients keys.Memo[*server.Learned] // clients of forwarded requests, by certificate
 
 	conflicts atomic.Uint64
+	queue     conflictQueue
 	slowSlots chan struct{} // one for each slow request that waits for the primary's response
 }
 
@@ -180,8 +181,10 @@ func (f *Frontend) Handle(ctx context.Context, s *server.Session, req *server.Re
 // these ways:
 //
 //   - with a response, which ends the loop;
-//   - with a conflict, a passed read barrier, or a rollback of what a linearizable read saw: the
-//     next attempt follows;
+//   - with a conflict over what others write: the next attempt follows when it is the request's
+//     turn;
+//   - with another conflict, a passed read barrier, or a rollback of what a linearizable read saw:
+//     the next follows;
 //   - with a cause whose policy is retryWithBackoff: the next follows after waitBackoff;
 //   - without enough memory: the next follows once awaitMemory has got it.
 //
@@ -208,9 +211,17 @@ func (f *Frontend) serveWithRetries(c *Context) {
 		defer cancel()
 	}
 	defer c.releaseRetained()
+	defer c.endTurn()
 	for c.Attempt = 1; c.Attempt <= maxAttempts; c.Attempt++ {
 		if done := c.runAttempt(a); done {
 			return
+		}
+		if c.queued && c.Attempt < maxAttempts {
+			if err := c.awaitTurn(); err != nil {
+				c.respondWithError(err)
+				return
+			}
+			continue
 		}
 		c.resetForRetry()
 		if c.Attempt > 3 { // it may wait for a signature transaction that is being made

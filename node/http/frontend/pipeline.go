@@ -98,6 +98,12 @@ func (c *Context) runPipeline(a *compiledActor) error {
 	if err := c.awaitReadBarrier(); err != nil {
 		return err
 	}
+	if c.enterOnGuess() {
+		if err := c.awaitTurn(); err != nil {
+			return err
+		}
+		return c.runPipeline(a) // on a newer state; it has a ticket now
+	}
 	c.pinView()
 	if err := c.authenticateAndHandle(); err != nil {
 		return err
@@ -413,15 +419,20 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	if err := c.chargeWrites(); err != nil {
 		return ledger.TxID{}, err
 	}
+	if c.yieldToTurns() {
+		return ledger.TxID{}, refusal.ErrConflict
+	}
 	tx := c.tx
 	c.tx = nil // Submit releases it
 	c.opts.Awaited = c.waitsForCommit()
 	id, err := c.Ledger().Submit(tx, c.opts)
-	if err == nil {
-		c.written = id
-		c.holdWriteLeases(id)
+	if err != nil {
+		c.enterAfterConflict(tx.Contest())
+		return id, err
 	}
-	return id, err
+	c.written = id
+	c.holdWriteLeases(id)
+	return id, nil
 }
 
 // checkTxSize refuses writes whose ledger entry would be over the operator's limit.

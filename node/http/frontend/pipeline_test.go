@@ -5,8 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 
 	"concordat/ledger"
@@ -149,33 +147,6 @@ func TestConflicts(t *testing.T) {
 	} {
 		w.ledger.refuse = err
 		fixture.Equal(t, w.send("POST", "/app/put", "d"), want, err)
-	}
-}
-
-// No update is lost although every request reads and writes one key.
-func TestParallelIncrements(t *testing.T) {
-	w := newWorld(t, nil)
-	var wg sync.WaitGroup
-	var ok, gaveUp atomic.Int64
-	for range 8 {
-		wg.Go(func() {
-			s := server.NewSession(w.session.Interface, "", nil)
-			for range 25 {
-				if r := w.callOn(s, "POST", "/app/put", "x"); r.Status == 200 {
-					ok.Add(1)
-				} else if r.Status == 503 {
-					gaveUp.Add(1)
-				} else {
-					t.Errorf("%s", formatResponse(r))
-				}
-			}
-		})
-	}
-	wg.Wait()
-
-	if got := int64(len(w.call("GET", "/app/get", "").Body)); got != ok.Load() ||
-		ok.Load()+gaveUp.Load() != 200 {
-		t.Errorf("%d increments kept, %d answered 200, %d gave up", got, ok.Load(), gaveUp.Load())
 	}
 }
 

@@ -1,0 +1,236 @@
+package frontend
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/ledger/refusal"
+)
+
+// This file lets the application's requests take turns on what they conflict over (DESIGN.md,
+// Conflicts). Turns only save runs: Submit checks every transaction as if there were none.
+
+const (
+	// tickInterval is the unit of turnTicks, and the time within which waiters learn of an
+	// election.
+	tickInterval = 50 * time.Millisecond
+	// maxKeyAttempts is the number of runs after which a request claims whole maps: its keys differ
+	// from run to run, or are too many.
+	maxKeyAttempts = 3
+	// maxYieldingAttempts is the number of runs that a request may lose for the turns of others.
+	maxYieldingAttempts = 8
+)
+
+// conflictQueue is turnQueues for the goroutines of all requests. While no ticket is there, a
+// request only reads busy.
+type conflictQueue struct {
+	busy atomic.Bool // a ticket waits or runs
+
+	mu      sync.Mutex // guards what follows, and all tickets
+	turns   turnQueues
+	guesses map[guessKey]*guess // dropped after a tick without tickets
+	ticking bool
+	used    bool // a ticket has entered since the last tick
+}
+
+type guessKey struct{ verb, path string }
+
+// guess is a resource that the requests of an endpoint have lately both read and written.
+type guess struct {
+	resource kv.Resource
+	score    int
+}
+
+// Each first run that confirms a guess adds one to its score. So a guess is followed while four in
+// five do.
+const (
+	minGuessScore = 8
+	maxGuessScore = 16
+	guessPenalty  = 4
+	maxGuesses    = 1024
+)
+
+func (q *conflictQueue) unlock() {
+	q.busy.Store(len(q.turns.tickets) > 0)
+	q.mu.Unlock()
+}
+
+// The caller holds the lock for the next three functions.
+
+// enter queues a request.
+func (q *conflictQueue) enter(c *Context, claims []kv.Claim) {
+	if c.ticket == nil {
+		c.ticket = newTicket()
+	}
+	q.turns.enter(c.ticket, claims)
+	if q.used = true; !q.ticking {
+		q.ticking = true
+		q.scheduleTick(c.Ledger(), c.Ledger().View())
+	}
+}
+
+// proposeGuess begins a guess for an endpoint without one.
+func (q *conflictQueue) proposeGuess(key guessKey, claims []kv.Claim) {
+	at := slices.IndexFunc(claims, func(c kv.Claim) bool { return c.Access == kv.Reads|kv.Writes })
+	if at < 0 || q.guesses[key] != nil || len(q.guesses) >= maxGuesses {
+		return
+	}
+	if q.guesses == nil {
+		q.guesses = map[guessKey]*guess{}
+	}
+	q.guesses[key] = &guess{resource: claims[at].Resource, score: 1}
+}
+
+// scoreGuess counts a first run for or against its endpoint's guess.
+func (q *conflictQueue) scoreGuess(key guessKey, confirms func(kv.Resource) bool) {
+	switch g := q.guesses[key]; {
+	case g == nil:
+	case confirms(g.resource):
+		g.score = min(g.score+1, maxGuessScore)
+	case g.score > guessPenalty:
+		g.score -= guessPenalty
+	default:
+		delete(q.guesses, key)
+	}
+}
+
+// scheduleTick ticks until the queue is unused. If the view has ended or the node has stopped,
+// waiters run at once, and are forwarded or refused like new requests.
+func (q *conflictQueue) scheduleTick(l Ledger, view ledger.View) {
+	time.AfterFunc(tickInterval, func() {
+		now, primary := l.View(), l.CanReplicate()
+		q.mu.Lock()
+		defer q.unlock()
+		if now != view || !primary {
+			q.turns.dismissAll()
+		}
+		q.turns.tick()
+		if q.ticking = q.used || len(q.turns.tickets) > 0; q.ticking {
+			q.scheduleTick(l, now)
+		} else {
+			q.turns, q.guesses = turnQueues{lastNumber: q.turns.lastNumber}, nil
+		}
+		q.used = false
+	})
+}
+
+// takesTurns reports whether the request is one of the application. Governance has a lock of its
+// own, and no script may delay it.
+func (c *Context) takesTurns() bool { return c.Actor == appActor }
+
+func (c *Context) guessKey() guessKey { return guessKey{c.Endpoint.Verb, c.Endpoint.fullPath} }
+
+// enterOnGuess queues a request before its first run, if others queue for what its endpoint nearly
+// always reads and writes. Slow endpoints keep their results for a further run, which is so much
+// shorter that only it should take a turn.
+func (c *Context) enterOnGuess() bool {
+	q := &c.Frontend.queue
+	if !q.busy.Load() || c.ticket != nil || c.Endpoint.Mode != ReadWrite || c.Endpoint.Slow > 0 ||
+		!c.takesTurns() {
+		return false
+	}
+	q.mu.Lock()
+	defer q.unlock()
+	g := q.guesses[c.guessKey()]
+	if g == nil || g.score < minGuessScore || q.turns.byResource[g.resource] == nil {
+		return false
+	}
+	q.enter(c, []kv.Claim{{Resource: g.resource, Access: kv.Reads | kv.Writes}})
+	c.ticket.guessed, c.queued = true, true
+	return true
+}
+
+// yieldToTurns queues a request whose writes would make an older one conflict during its turn. The
+// run must then be dropped.
+func (c *Context) yieldToTurns() bool {
+	q := &c.Frontend.queue
+	if !q.busy.Load() && c.ticket == nil || !c.takesTurns() || c.Attempt > maxYieldingAttempts {
+		return false
+	}
+	written := c.tx.AppendWritten(make([]kv.Resource, 0, 8))
+	q.mu.Lock()
+	defer q.unlock()
+	if c.Attempt == 1 {
+		q.scoreGuess(c.guessKey(), func(r kv.Resource) bool {
+			return slices.Contains(written, r) && c.tx.HasRead(r)
+		})
+	}
+	if t := c.ticket; t != nil {
+		t.guessed = false
+	}
+	var claims []kv.Claim
+	for _, r := range written {
+		if len(claims) < maxClaims && q.turns.isProtected(r, c.ticket) {
+			claims = append(claims, kv.Claim{Resource: r, Access: kv.Writes})
+			if c.tx.HasRead(r) {
+				claims[len(claims)-1].Access |= kv.Reads
+			}
+		}
+	}
+	if claims != nil {
+		q.proposeGuess(c.guessKey(), claims)
+		q.enter(c, claims)
+		c.queued = true
+	}
+	return c.queued
+}
+
+// enterAfterConflict queues a request for what others wrote during its run.
+func (c *Context) enterAfterConflict(contest *kv.Contest) {
+	if contest == nil || !c.takesTurns() {
+		return
+	}
+	claims := contest.Changed
+	if claims == nil || c.Attempt >= maxKeyAttempts {
+		claims = slices.Concat(claims, contest.Maps)
+	}
+	q := &c.Frontend.queue
+	q.mu.Lock()
+	defer q.unlock()
+	q.proposeGuess(c.guessKey(), contest.Changed)
+	q.enter(c, claims)
+	c.queued = true
+}
+
+// awaitTurn drops all that the run of a queued request had, and waits until it may run again.
+func (c *Context) awaitTurn() error {
+	c.queued = false
+	c.releaseTx()
+	if c.memory != nil {
+		c.releaseAttemptLeases()
+		c.memory.response.Release()
+	}
+	c.resetForRetry()
+	select {
+	case <-c.ticket.wake:
+		return nil
+	default:
+	}
+	c.Session.Away()
+	select {
+	case <-c.ticket.wake:
+	case <-c.Ctx.Done():
+	}
+	if !c.Session.Back() || c.Ctx.Err() != nil {
+		return refusal.ErrStopped
+	}
+	return nil
+}
+
+// endTurn lets the next requests run.
+func (c *Context) endTurn() {
+	if c.ticket == nil {
+		return
+	}
+	q := &c.Frontend.queue
+	q.mu.Lock()
+	defer q.unlock()
+	if c.ticket.guessed && c.Endpoint != nil { // it wrote nothing
+		q.scoreGuess(c.guessKey(), func(kv.Resource) bool { return false })
+	}
+	q.turns.leave(c.ticket)
+}
