@@ -2,6 +2,7 @@ package api_test
 
 import (
 	"context"
+	"errors"
 	"testing"
 
 	"concordat/js-apps/api"
@@ -92,4 +93,84 @@ func TestTableAccessCallback(t *testing.T) {
 		"delete t k", "clear t ", "get t ",
 	}
 	fixture.SlicesEqual(t, seen, want)
+}
+
+// receiptStates has states whose receipts are made on demand. That of seqno 9 fails.
+type receiptStates struct{ made []ledger.Seqno }
+
+func (p *receiptStates) StateRange(_ context.Context, r api.RangeRequest) (states []*api.State,
+	_ error) {
+	for seqno := r.First; seqno <= r.Last; seqno++ {
+		states = append(states, &api.State{ID: ledger.TxID{View: 2, Seqno: seqno},
+			MakeReceipt: func() (*api.Receipt, error) {
+				if p.made = append(p.made, seqno); seqno == 9 {
+					return nil, errors.New("no proof")
+				}
+				return &api.Receipt{NodeID: "n", Proof: []api.ProofStep{{Left: true}}}, nil
+			}})
+	}
+	return states, nil
+}
+
+func (*receiptStates) Drop(uint64) bool { return false }
+
+// A script cannot tell a state from an object literal, whatever it does with it first.
+func TestStatesArePlainObjects(t *testing.T) {
+	apps, tx := api.NewTestApps(t), api.EmptyTx(t)
+	app := sources{"/m.js": `const uses = [
+  (s) => Reflect.ownKeys(s), (s) => Object.entries(s), (s) => s, (s) => ({ ...s }),
+  (s) => { const names = []; for (const k in s) names.push(k); return names; },
+  (s) => Object.getOwnPropertyDescriptors(s), (s) => ["receipt" in s, s.receipt === s.receipt],
+  (s) => [Object.getPrototypeOf(s) === Object.prototype, String(s)],
+  (s) => (s.receipt = 1), (s) => (s.receipt.proof.length = 0), (s) => delete s.receipt,
+  (s) => [Object.isFrozen(Object.freeze(s)), Reflect.set(s, "receipt", 1), s.receipt === s.receipt],
+  (s) => Object.defineProperty(s, "receipt", { enumerable: false }).receipt,
+  (s) => Object.defineProperty(s, "receipt", { get: () => 2 }),
+  (s) => Object.create(s).receipt, (s) => (Object.create(s).receipt = 3),
+  (s) => new Proxy(s, {}).receipt, (s) => Object.setPrototypeOf(s, null).receipt,
+  (s) => { try { return ccf.kv.t.size + ccf.kv.t.has.call(s); } catch (e) { return e.message; } },
+  (s) => ccf.bufToStr(ccf.jsonCompatibleToBuf(Object.assign(s, { kv: 0 }))),
+];
+const state = () => ccf.historical.getStateRange(1, 2, 2, 60)[0];
+const text = (use, s) => JSON.stringify([use(s), s], (k, v) => (k === "kv" ? typeof v : v));
+export function f() {
+  const { receipt, kv } = state();
+  const literal = () => ({ transactionId: "2.2", receipt: JSON.parse(JSON.stringify(receipt)), kv });
+  const wrong = uses.filter((use) => text(use, state()) !== text(use, literal()));
+  return { body: receipt.node_id + wrong.map((use) => " " + text(use, state())) };
+}`}
+	r, err := apps.Call(t.Context(), api.F, app, api.DefaultOptions(), &api.Request{},
+		&api.Host{Tx: tx, Historical: &receiptStates{}})
+	if err != nil || r.Error != nil || string(r.Body) != "n" {
+		t.Fatalf("%s, %+v, %v", r.Body, r.Error, err)
+	}
+}
+
+// A receipt is made once, if it is used: also by a later request in a reused interpreter. If that
+// fails, no script goes on without it.
+func TestReceiptsAreMadeWhenUsed(t *testing.T) {
+	apps, tx, past := api.NewTestApps(t), api.EmptyTx(t), &receiptStates{}
+	app := sources{"/m.js": `let states;
+export async function f(request) {
+  states ??= ccf.historical.getStateRange(1, 0, 9, 60);
+  try {
+    return { body: states[request.query].receipt.node_id + states[request.query].receipt.node_id };
+  } catch {
+    return { body: "caught" };
+  }
+}`}
+	e := api.F
+	e.ReuseKey, e.Await = new("k"), true
+	for _, tt := range [][2]string{
+		{"3", "nn"}, {"5", "nn"}, {"3", "nn"}, {"9", "Failed to make the receipt of 2.9: no proof"},
+	} {
+		r := fixture.Must(apps.Call(t.Context(), e, app, api.DefaultOptions(),
+			&api.Request{Query: tt[0]}, &api.Host{Tx: tx, Historical: past}))(t)
+		got := string(r.Body)
+		if r.Error != nil {
+			got = r.Error.HTTPMessage
+		}
+		fixture.Equal(t, got, tt[1])
+	}
+	fixture.SlicesEqual(t, past.made, []ledger.Seqno{3, 5, 9})
 }

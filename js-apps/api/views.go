@@ -3,35 +3,18 @@ package api
 import (
 	"bytes"
 	"encoding/json"
-	"time"
 
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
 	"concordat/ledger/kv"
 )
 
-// Names of ccf.rpc, ccf.consensus, ccf.historical and their results.
+// Names of ccf.rpc, ccf.consensus and their results.
 var (
-	nameRPC             = runtime.NewName("rpc")
-	nameConsensus       = runtime.NewName("consensus")
-	nameHistorical      = runtime.NewName("historical")
-	nameHistoricalState = runtime.NewName("historicalState")
-	nameView            = runtime.NewName("view")
-	nameSeqno           = runtime.NewName("seqno")
-	nameTransactionID   = runtime.NewName("transactionId")
-	nameReceipt         = runtime.NewName("receipt")
-	nameSignature       = runtime.NewName("signature")
-	nameCert            = runtime.NewName("cert")
-	nameNodeID          = runtime.NewName("node_id")
-	nameIsSignature     = runtime.NewName("is_signature_transaction")
-	nameRootHex         = runtime.NewName("root_hex")
-	nameLeafComponents  = runtime.NewName("leaf_components")
-	nameWriteSetDigest  = runtime.NewName("write_set_digest")
-	nameCommitEvidence  = runtime.NewName("commit_evidence")
-	nameClaimsDigest    = runtime.NewName("claims_digest")
-	nameProof           = runtime.NewName("proof")
-	nameLeft            = runtime.NewName("left")
-	nameRight           = runtime.NewName("right")
+	nameRPC       = runtime.NewName("rpc")
+	nameConsensus = runtime.NewName("consensus")
+	nameView      = runtime.NewName("view")
+	nameSeqno     = runtime.NewName("seqno")
 )
 
 var rpcFunctions = []hostFunction{
@@ -79,26 +62,10 @@ var consensusFunctions = []hostFunction{
 		requireArgs(1, withConsensusView("Invalid seqno: cannot be negative", viewForSeqno))),
 }
 
-var historicalFunctions = []hostFunction{
-	newHostFunction("getStateRange", 4, requireArgs(4,
-		withHistoricalView("Invalid handle or seqno or expiry: cannot be negative",
-			getStateRange))),
-	newHostFunction("dropCachedStates", 1,
-		requireArgs(1, withHistoricalView("Invalid handle: cannot be negative",
-			dropCachedStates))),
-}
-
 func withConsensusView(negative string, f func(*runtime.Isolate, ConsensusView,
 	[]uint64) runtime.Value) runtime.HostFunc {
 	return withHostView(negative, "No consensus available", func(h *Host) ConsensusView {
 		return h.Consensus
-	}, f)
-}
-
-func withHistoricalView(negative string, f func(*runtime.Isolate, HistoricalView,
-	[]uint64) runtime.Value) runtime.HostFunc {
-	return withHostView(negative, "No historical queries available", func(h *Host) HistoricalView {
-		return h.Historical
 	}, f)
 }
 
@@ -121,10 +88,10 @@ func withHostView[V any](negative, missing string, part func(*Host) V,
 
 func lastCommitted(i *runtime.Isolate, c ConsensusView, _ []uint64) runtime.Value {
 	id := c.LastCommitted()
-	obj := i.NewObject()
-	i.Set(obj, nameView, runtime.Int64(int64(id.View)))
-	i.Set(obj, nameSeqno, runtime.Int64(int64(id.Seqno)))
-	return obj
+	b := buildObject(i)
+	b.set(nameView, runtime.Int64(int64(id.View)))
+	b.set(nameSeqno, runtime.Int64(int64(id.Seqno)))
+	return b.obj
 }
 
 // toUnsignedArgs converts all arguments before it checks their signs.
@@ -225,100 +192,12 @@ func getSeqnos(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 }
 
 func seqnosObject(i *runtime.Isolate, list []ledger.Seqno, through ledger.Seqno) runtime.Value {
-	array := i.NewArray()
-	for k, s := range list {
-		if !i.Append(array, k, runtime.Int64(int64(s))) {
-			i.Free(array)
-			return runtime.Exception
-		}
-	}
-	obj := i.NewObject()
-	if !i.Set(obj, nameSeqnos, array) || !i.Set(obj, nameThrough, runtime.Int64(int64(through))) {
-		i.Free(obj)
-		return runtime.Exception
-	}
-	return obj
-}
-
-// maxExpirySeconds is the longest expiry that fits into time.Duration.
-const maxExpirySeconds = uint64(1<<63-1) / uint64(time.Second)
-
-func getStateRange(i *runtime.Isolate, h HistoricalView, n []uint64) runtime.Value {
-	it := owningInterpreter(i)
-	states, err := h.StateRange(it.call.ctx, RangeRequest{
-		Handle: n[0], First: n[1], Last: n[2],
-		Expiry: time.Duration(min(n[3], maxExpirySeconds)) * time.Second,
-	})
-	if err != nil {
-		return i.Throw(runtime.InternalError, "Failed to get state range: "+err.Error())
-	}
-	if states == nil {
-		return runtime.Null
-	}
-	array := i.NewArray()
-	for k, s := range states {
-		if !i.Append(array, k, it.stateObject(s)) {
-			i.Free(array)
-			return runtime.Exception
-		}
-	}
-	return array
-}
-
-func dropCachedStates(_ *runtime.Isolate, h HistoricalView, n []uint64) runtime.Value {
-	return runtime.Bool(h.Drop(n[0]))
-}
-
-// stateObject returns {transactionId, receipt, kv}. The tables are only valid during the present
-// call, like the State.
-func (it *interpreter) stateObject(s *State) runtime.Value {
-	i, c := it.iso, it.call
-	tables := i.NewExotic(func(name string) runtime.Value {
-		return it.newHandleByName(name, func(name string) (*tableHandle, tableRights) {
-			return &tableHandle{name: name, state: s, call: c}, it.call.host.historicalRights(name)
-		})
-	})
-	obj := i.NewObject()
-	ok := i.Set(obj, nameTransactionID, i.String(s.ID.String())) &&
-		i.Set(obj, nameReceipt, receiptObject(i, s.Receipt)) &&
-		i.Set(obj, nameKV, tables)
-	if !ok {
-		i.Free(obj)
-		return runtime.Exception
-	}
-	return obj
-}
-
-func receiptObject(i *runtime.Isolate, r *Receipt) runtime.Value {
-	if r == nil {
-		return runtime.Null
-	}
-	obj := i.NewObject()
-	i.Set(obj, nameSignature, i.String(r.SignatureB64))
-	i.Set(obj, nameCert, i.String(r.CertPEM))
-	i.Set(obj, nameNodeID, i.String(r.NodeID))
-	i.Set(obj, nameIsSignature, runtime.Bool(r.IsSignature))
-	if r.IsSignature {
-		i.Set(obj, nameRootHex, i.String(r.Root.Hex()))
-		return obj
-	}
-	leaf := i.NewObject()
-	i.Set(leaf, nameWriteSetDigest, i.String(r.WriteSetDigest.Hex()))
-	i.Set(leaf, nameCommitEvidence, i.String(r.CommitEvidence))
-	i.Set(leaf, nameClaimsDigest, i.String(r.ClaimsDigest.Hex()))
-	i.Set(obj, nameLeafComponents, leaf)
-	proof := i.NewArray()
-	for k, step := range r.Proof {
-		side := nameRight
-		if step.Left {
-			side = nameLeft
-		}
-		s := i.NewObject()
-		i.Set(s, side, i.String(step.Hash.Hex()))
-		i.Append(proof, k, s)
-	}
-	i.Set(obj, nameProof, proof)
-	return obj
+	b := buildObject(i)
+	b.set(nameSeqnos, buildArray(i, len(list), func(k int) runtime.Value {
+		return runtime.Int64(int64(list[k]))
+	}))
+	b.set(nameThrough, runtime.Int64(int64(through)))
+	return b.obj
 }
 
 // Globals are the objects of a compiled-in application that scripts find beside ccf, by name.

@@ -152,6 +152,11 @@ func (c *Cache) cachedCover(s ledger.Seqno) *receipt.Covering {
 	return nil
 }
 
+// txOverhead is about what a Transaction, its entry and its write set take beside their bytes. For
+// small transactions that is more than half. It counts against the soft limit, but not against the
+// share of a request, which maxRange bounds too.
+const txOverhead = 600
+
 // The caller holds the lock for all functions below.
 
 // retainSlice adds transactions and the signatures over them to a request.
@@ -161,7 +166,7 @@ func (c *Cache) retainSlice(r *rangeRequest, txs []*Transaction, covers []fetche
 	}
 	for _, t := range txs {
 		r.txBytes += t.chargedBytes
-		c.mu.bytes += t.chargedBytes
+		c.mu.bytes += t.chargedBytes + txOverhead
 	}
 	r.txs = append(r.txs, txs...)
 }
@@ -192,6 +197,6 @@ func (c *Cache) releaseMemory(r *rangeRequest) {
 			c.mu.bytes -= known.bytes
 		}
 	}
-	c.mu.bytes -= r.txBytes
+	c.mu.bytes -= r.txBytes + len(r.txs)*txOverhead
 	r.txBytes, r.signatureBytes, r.txs, r.covers = 0, 0, nil, nil
 }

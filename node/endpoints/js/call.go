@@ -35,7 +35,7 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	h.Consensus, h.SNP, h.Log, h.Restrict = a.cfg.Consensus, a.cfg.SNP, a.logScriptLine,
 		a.cfg.Restrict
 	if a.cfg.Historical != nil {
-		h.Historical = rangeView{a.cfg.Historical, c}
+		h.Historical = rangeView{a.cfg.Historical}
 	}
 	h.Index, h.Models = a.newIndexView(m), a.newModelsView(m, c)
 	e := api.Endpoint{

@@ -19,24 +19,27 @@ func (a *App) handleHistorical(c *frontend.Context) error {
 	if err != nil || t == nil {
 		return err
 	}
-	state, err := buildHistoricalState(t)
-	if err != nil {
-		return err
-	}
-	return a.callHandler(c, &api.Host{Tx: c.Tx(), Access: api.AppRO, HistoricalState: state})
+	return a.callHandler(c, &api.Host{
+		Tx: c.Tx(), Access: api.AppRO, HistoricalState: newHistoricalState(t),
+	})
 }
 
-// buildHistoricalState returns a transaction in the shape that scripts see.
-func buildHistoricalState(t *history.Transaction) (*api.State, error) {
+// newHistoricalState returns a transaction in the shape that scripts see. Its parts are made when a
+// script uses them.
+func newHistoricalState(t *history.Transaction) *api.State {
+	return &api.State{
+		ID: t.ID, Begin: t.Begin,
+		MakeReceipt: func() (*api.Receipt, error) { return buildReceipt(t) },
+	}
+}
+
+func buildReceipt(t *history.Transaction) (*api.Receipt, error) {
 	r := &api.Receipt{
 		SignatureB64: base64.StdEncoding.EncodeToString(t.Cover.Node.Signature),
 		CertPEM:      t.Cover.Node.Cert,
 		NodeID:       t.Cover.Node.NodeID, IsSignature: t.IsSig,
 	}
-	if err := addProof(r, t); err != nil {
-		return nil, err
-	}
-	return &api.State{ID: t.ID, Receipt: r, Begin: t.Begin}, nil
+	return r, addProof(r, t)
 }
 
 // addProof fills in the path from the transaction to the signed root.
@@ -65,10 +68,7 @@ func toProofSteps(path []merkle.Step) []api.ProofStep {
 }
 
 // rangeView is ccf.historical for one call.
-type rangeView struct {
-	cache *history.Cache
-	c     *frontend.Context
-}
+type rangeView struct{ cache *history.Cache }
 
 // StateRange implements api.HistoricalView.
 func (v rangeView) StateRange(_ context.Context, r api.RangeRequest) ([]*api.State, error) {
@@ -78,9 +78,7 @@ func (v rangeView) StateRange(_ context.Context, r api.RangeRequest) ([]*api.Sta
 	}
 	states := make([]*api.State, len(txs))
 	for i, t := range txs {
-		if states[i], err = buildHistoricalState(t); err != nil {
-			return nil, err
-		}
+		states[i] = newHistoricalState(t)
 	}
 	return states, nil
 }
