@@ -92,7 +92,9 @@ func callInAFullHeap(t *testing.T, call string) {
 		fixture.Check(t, i.Run(t.Context(), l, func() error {
 			fill, damaged := i.GetText(script, "fill"), i.GetText(script, "damaged")
 			i.Call(fill, runtime.Undefined)
-			got := cmp.Or(it.call.hostError, it.describeException(i.Exception()).Reason)
+			i.ExtendLimits(time.Minute)
+			thrown, _ := i.Text(i.Exception())
+			got := cmp.Or(it.call.hostError, thrown)
 			if it.call.hostError = ""; !strings.HasSuffix(got, "out of memory") {
 				t.Errorf("with room for %d bytes the error is %q", freeHeap, got)
 			}
