@@ -150,11 +150,13 @@ func rethrowWithCCFMessage(i *runtime.Isolate) runtime.Value {
 	e := i.Exception()
 	if i.IsError(e) {
 		m := i.Get(e, nameMessage)
-		if text, ok := i.Text(m); ok && m.IsString() && ccfJSONMessages[text] != "" {
-			i.Define(e, nameMessage, i.String(ccfJSONMessages[text]),
-				runtime.Writable|runtime.Configurable)
+		defer i.Free(m)
+		if text, ok := i.Text(m); ok && m.IsString() && ccfJSONMessages[text] != "" &&
+			!i.Define(e, nameMessage, i.String(ccfJSONMessages[text]),
+				runtime.Writable|runtime.Configurable) {
+			i.Free(e)
+			return runtime.Exception
 		}
-		i.Free(m)
 	}
 	return i.ThrowValue(e)
 }
@@ -227,8 +229,8 @@ func tcbHexToPolicy(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) r
 	if err != nil {
 		return throwCrypto(i, err)
 	}
-	obj := i.NewObject()
-	i.Set(obj, nameHexstring, i.String(p.Hexstring))
+	object := buildObject(i)
+	object.set(nameHexstring, i.String(p.Hexstring))
 	for _, m := range []struct {
 		name  runtime.Name
 		value *uint8
@@ -237,10 +239,10 @@ func tcbHexToPolicy(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) r
 		{nameBootLoader, p.BootLoader}, {nameFMC, p.FMC},
 	} {
 		if m.value != nil {
-			i.Set(obj, m.name, runtime.Int(int32(*m.value)))
+			object.set(m.name, runtime.Int(int32(*m.value)))
 		}
 	}
-	return obj
+	return object.obj
 }
 
 // throwCrypto throws an error of package jscrypto.

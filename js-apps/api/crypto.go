@@ -267,10 +267,10 @@ func keyPairOrThrow(i *runtime.Isolate) func(jscrypto.KeyPair, error) runtime.Va
 		if !ok {
 			return runtime.Exception
 		}
-		obj := i.NewObject()
-		i.Set(obj, namePrivateKey, i.StringFromBytes(private))
-		i.Set(obj, namePublicKey, i.StringFromBytes(public))
-		return obj
+		object := buildObject(i)
+		object.set(namePrivateKey, i.StringFromBytes(private))
+		object.set(namePublicKey, i.StringFromBytes(public))
+		return object.obj
 	}
 }
 
@@ -389,18 +389,18 @@ func verifySNP(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 }
 
 func snpResult(i *runtime.Isolate, r *SNPResult) runtime.Value {
-	obj := i.NewObject()
+	object := buildObject(i)
 	if len(r.Attestation) == snpReportSize {
-		i.Set(obj, nameAttestation, snpReport(i, r.Attestation))
+		object.set(nameAttestation, snpReport(i, r.Attestation))
 	}
 	if r.UVM != nil {
-		uvm := i.NewObject()
-		i.Set(uvm, nameDID, i.String(r.UVM.DID))
-		i.Set(uvm, nameFeed, i.String(r.UVM.Feed))
-		i.Set(uvm, nameSVN, i.String(r.UVM.SVN))
-		i.Set(obj, nameUVM, uvm)
+		uvm := buildObject(i)
+		uvm.set(nameDID, i.String(r.UVM.DID))
+		uvm.set(nameFeed, i.String(r.UVM.Feed))
+		uvm.set(nameSVN, i.String(r.UVM.SVN))
+		object.set(nameUVM, uvm.obj)
 	}
-	return obj
+	return object.obj
 }
 
 // snpField is one member of the report: bytes, a number of 1, 4 or 8 bytes, or a TCB version.
@@ -457,34 +457,34 @@ var snpLayout = []snpField{
 }
 
 func snpReport(i *runtime.Isolate, report []byte) runtime.Value {
-	obj := i.NewObject()
+	object := buildObject(i)
 	for _, f := range snpLayout {
 		b := report[f.offset : f.offset+f.size]
 		switch f.kind {
 		case snpBytes:
-			i.Set(obj, f.name, i.NewBuffer(b))
+			object.set(f.name, i.NewBuffer(b))
 		case snpNumber:
-			i.Set(obj, f.name, runtime.Int64(int64(littleEndianUint(b))))
+			object.set(f.name, runtime.Int64(int64(littleEndianUint(b))))
 		case snpPlatform:
 			v := snpBits(i, littleEndianUint(b), snpPlatformBits)
-			i.Set(obj, namePlatformInfoMisspelt, v)
-			i.Set(obj, namePlatformInfo, runtime.Dup(v))
+			object.set(namePlatformInfoMisspelt, runtime.Dup(v))
+			object.set(namePlatformInfo, v)
 		case snpPolicy:
-			i.Set(obj, f.name, snpBits(i, littleEndianUint(b), snpPolicyBits))
+			object.set(f.name, snpBits(i, littleEndianUint(b), snpPolicyBits))
 		case snpFlags:
-			i.Set(obj, f.name, snpBits(i, littleEndianUint(b), snpFlagBits))
+			object.set(f.name, snpBits(i, littleEndianUint(b), snpFlagBits))
 		case snpTCB:
 			// The TypeScript declarations have an object here. CCF returns a text since it supports
 			// processors with another layout.
-			i.Set(obj, f.name, i.String(fmt.Sprintf("%016x", littleEndianUint(b))))
+			object.set(f.name, i.String(fmt.Sprintf("%016x", littleEndianUint(b))))
 		case snpSignature:
-			v := i.NewObject()
-			i.Set(v, nameSignatureR, i.NewBuffer(b[:72]))
-			i.Set(v, nameSignatureS, i.NewBuffer(b[72:]))
-			i.Set(obj, f.name, v)
+			v := buildObject(i)
+			v.set(nameSignatureR, i.NewBuffer(b[:72]))
+			v.set(nameSignatureS, i.NewBuffer(b[72:]))
+			object.set(f.name, v.obj)
 		}
 	}
-	return obj
+	return object.obj
 }
 
 var (
@@ -515,11 +515,11 @@ var (
 )
 
 func snpBits(i *runtime.Isolate, n uint64, fields []bitField) runtime.Value {
-	obj := i.NewObject()
+	object := buildObject(i)
 	for _, f := range fields {
-		i.Set(obj, f.name, runtime.Int64(int64(n>>f.shift&(1<<f.width-1))))
+		object.set(f.name, runtime.Int64(int64(n>>f.shift&(1<<f.width-1))))
 	}
-	return obj
+	return object.obj
 }
 
 func littleEndianUint(b []byte) uint64 {

@@ -133,6 +133,9 @@ type RangeRequest struct {
 type State struct {
 	ID      ledger.TxID
 	Receipt *Receipt
+	// MakeReceipt makes Receipt when that is nil and a script uses it, which may be in a later
+	// call.
+	MakeReceipt func() (*Receipt, error)
 	// Tx reads the tables as that transaction left them. Scripts cannot write them.
 	Tx *kv.Tx
 	// Begin opens Tx when that is nil and a script uses a table. A range has thousands of states,

@@ -425,10 +425,7 @@ func (it *interpreter) methodFunction(k int, allowed bool, why string) runtime.V
 // others.
 func deniedFunction(i *runtime.Isolate, m *handleMethod, why string, flags int32) runtime.Value {
 	f := i.NewFunction(m.deniedID, m.name, m.args)
-	if !f.IsException() {
-		i.Define(f, nameErrorMessage, i.String(why), flags)
-	}
-	return f
+	return completeOrFree(i, f, i.Define(f, nameErrorMessage, i.String(why), flags))
 }
 
 // withKeyArgument serves the methods with a key as their only argument.

@@ -438,6 +438,7 @@ func objectArgument(i *runtime.Isolate, members Object) runtime.Value {
 	obj := i.NewObject()
 	for _, m := range members {
 		if !i.SetText(obj, m.Name, toScriptValue(i, m.Value)) {
+			i.Free(obj)
 			return runtime.Exception
 		}
 	}
@@ -445,11 +446,7 @@ func objectArgument(i *runtime.Isolate, members Object) runtime.Value {
 }
 
 func arrayArgument(i *runtime.Isolate, elements []any) runtime.Value {
-	array := i.NewArray()
-	for k, e := range elements {
-		if !i.Append(array, k, toScriptValue(i, e)) {
-			return runtime.Exception
-		}
-	}
-	return array
+	return buildArray(i, len(elements), func(k int) runtime.Value {
+		return toScriptValue(i, elements[k])
+	})
 }

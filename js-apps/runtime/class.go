@@ -7,7 +7,7 @@ import (
 	lib "modernc.org/libquickjs"
 )
 
-// There are two classes of host objects.
+// There are three classes of host objects. Lazy ones are in lazy.go.
 //
 // A slot object has a Go value that scripts can neither see nor change. The engine has only a
 // number, and the isolate a table of the values. So a KV handle keeps its table name whatever a
@@ -52,6 +52,7 @@ var exoticClassDef = func() uintptr {
 
 func (i *Isolate) registerClasses() error {
 	if lib.XJS_NewClass(i.tls, i.rt, slotClassID, slotClassDef) < 0 ||
+		lib.XJS_NewClass(i.tls, i.rt, lazyClassID, slotClassDef) < 0 ||
 		lib.XJS_NewClass(i.tls, i.rt, exoticClassID, exoticClassDef) < 0 {
 		return ErrNoMemory
 	}

@@ -109,6 +109,9 @@ func (i *Isolate) SetText(obj Value, name string, v Value) bool {
 	if n, ok := nameByText[name]; ok && name != "__proto__" {
 		return i.Set(obj, n, v)
 	}
+	if i.failedBefore(obj, v) {
+		return false
+	}
 	atom := i.newAtom(name)
 	if atom == lib.MJS_ATOM_NULL {
 		i.Free(v)
@@ -122,16 +125,25 @@ func (i *Isolate) SetText(obj Value, name string, v Value) bool {
 }
 
 func (i *Isolate) defineProperty(obj Value, atom lib.TJSAtom, v Value, flags int32) bool {
-	if v.IsException() {
+	if i.failedBefore(obj, v) {
 		return false
 	}
 	return lib.XJS_DefinePropertyValue(i.tls, i.ctx, lib.TJSValue(obj), atom,
 		lib.TJSValue(v), flags) >= 0
 }
 
+// failedBefore reports whether making an object, or a value for it, has failed, and then frees the
+// value. The engine would replace that exception by "not an object".
+func (i *Isolate) failedBefore(obj, v Value) bool {
+	if obj.IsException() {
+		i.Free(v)
+	}
+	return obj.IsException() || v.IsException()
+}
+
 // Append stores v at index n of an array and takes it over.
 func (i *Isolate) Append(array Value, n int, v Value) bool {
-	if v.IsException() {
+	if i.failedBefore(array, v) {
 		return false
 	}
 	return lib.XJS_DefinePropertyValueUint32(i.tls, i.ctx, lib.TJSValue(array), uint32(n),
@@ -140,7 +152,7 @@ func (i *Isolate) Append(array Value, n int, v Value) bool {
 
 // DefineGetter makes an accessor without a setter and takes getter over.
 func (i *Isolate) DefineGetter(obj Value, name Name, getter Value, flags int32) bool {
-	if getter.IsException() {
+	if i.failedBefore(obj, getter) {
 		return false
 	}
 	return lib.XJS_DefinePropertyGetSet(i.tls, i.ctx, lib.TJSValue(obj), i.atoms[name],

@@ -17,7 +17,7 @@ import (
 // finds the newer one in the overlay. A reader that fills the cache is an active transaction that
 // found nothing in the overlay. So the base keeps the value that it read until the transaction is
 // released.
-type rowCache struct{ shards [cacheShards]cacheShard }
+type rowCache struct{ shards *[cacheShards]cacheShard }
 
 const (
 	cacheShards = 32
@@ -46,6 +46,7 @@ type cacheShard struct {
 }
 
 func (c *rowCache) init(budget int) {
+	c.shards = new([cacheShards]cacheShard)
 	for i := range c.shards {
 		c.shards[i].init(budget / cacheShards)
 	}

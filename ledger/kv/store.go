@@ -225,10 +225,10 @@ func (s *Store) ensureMap(name string) *mapState {
 	return m
 }
 
-// Conflicts reports whether t must not be sequenced now. There are four reasons: something that it
+// conflicts reports whether t must not be sequenced now. There are four reasons: something that it
 // read was written since it began, a signature that already has its seqno will write it, the
 // snapshot of t was rolled back, or the store failed. The caller holds the consensus lock.
-func (s *Store) Conflicts(t *Tx) bool {
+func (s *Store) conflicts(t *Tx) bool {
 	c := t.c
 	if c == nil || c.err != nil || s.failure.err.Load() != nil {
 		return true

@@ -16,6 +16,8 @@ type Tx struct {
 	err  error // of the txState, once released
 	done struct{ touched, wrote bool }
 	maps [2]Map // the first handles, to save allocations
+
+	contest *Contest
 }
 
 // txState is the pooled working memory of a transaction.
