@@ -125,10 +125,9 @@ var outsideTheStages = map[string][]string{
 		"node/deploy/image-sgx",
 	},
 	"they measure, which needs a quiet machine": {
-		"bench", "bench-apps", "bench-etcd", "bench-follow", "bench-gate", "bench-growth",
-		"bench-join", "bench-onnx", "bench-peers", "bench-situations", "tests/run/peers",
-		"bench", "bench-archive", "bench-follow", "bench-gate", "bench-growth", "bench-join",
-		"bench-onnx", "bench-peers", "bench-situations", "tests/run/peers",
+		"bench", "bench-apps", "bench-archive", "bench-etcd", "bench-follow", "bench-gate",
+		"bench-growth", "bench-join", "bench-onnx", "bench-peers", "bench-situations",
+		"tests/run/peers",
 	},
 	"they change the working copy": {"clean", "generate"},
 	"a test here runs it":          {"help"},
