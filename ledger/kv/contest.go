@@ -2,7 +2,7 @@ package kv
 
 import "slices"
 
-// Resource is something that transactions read and write: one key of a map, or a map as a whole. It
+// Resource is something that transactions read and write: a key, a span of keys or a whole map. It
 // is a hash that is only valid in this process.
 type Resource uint64
 
@@ -28,7 +28,7 @@ type Claim struct {
 
 // Contest names what others wrote while a transaction depended on it.
 type Contest struct {
-	// Changed has the keys and whole maps that it read and that changed, at most maxContested.
+	// Changed has the keys, spans and maps that it read and that changed, at most maxContested.
 	Changed []Claim
 	// Maps has the maps that it opened and that changed anywhere, at most maxContested. A run
 	// during which they stand still does not conflict, whichever of their keys it reads.
@@ -66,6 +66,11 @@ func (c *txState) findContest() *Contest {
 			if add(&found.Maps, Resource(m.salt)); m.readWhole {
 				add(&found.Changed, Resource(m.salt))
 			}
+			m.writtenSpans(func(k int, r Resource) {
+				if c.s.spansChanged(&mapTx{name: m.name, spans: m.spans[k : k+1]}, c) {
+					add(&found.Changed, r)
+				}
+			})
 		}
 	}
 	if found.Maps == nil {
@@ -91,7 +96,7 @@ func markWritten(claims []Claim, r Resource) {
 	}
 }
 
-// AppendWritten appends all that t has written: each key, and each map with such a key.
+// AppendWritten appends all that t has written: each key, with its map and its span.
 func (t *Tx) AppendWritten(list []Resource) []Resource {
 	return t.activeState().appendWritten(list)
 }
@@ -102,6 +107,7 @@ func (c *txState) appendWritten(list []Resource) []Resource {
 		if len(m.local) > 0 {
 			list = append(list, Resource(m.salt))
 		}
+		m.writtenSpans(func(_ int, r Resource) { list = append(list, r) })
 		for k := range m.local {
 			list = append(list, Resource(keyHash(m.salt, m.local[k].key)))
 		}
@@ -109,12 +115,15 @@ func (c *txState) appendWritten(list []Resource) []Resource {
 	return list
 }
 
-// HasRead reports whether t has read a key, or a map as a whole.
+// HasRead reports whether t has read a key, a whole map, or a span that it writes into.
 func (t *Tx) HasRead(r Resource) bool {
 	c := t.activeState()
 	for i := range c.maps {
-		if m := &c.maps[i]; Resource(m.salt) == r {
-			return m.readWhole
+		m := &c.maps[i]
+		found := m.readWhole && Resource(m.salt) == r
+		m.writtenSpans(func(_ int, span Resource) { found = found || span == r })
+		if found {
+			return true
 		}
 	}
 	return slices.Contains(c.reads.list, uint64(r))

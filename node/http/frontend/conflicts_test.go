@@ -60,6 +60,13 @@ func (w *contended) runSteps(c *Context) error {
 			m.Get(fmt.Append(nil, key, c.Attempt))
 		case "put":
 			m.Put([]byte(key), nil)
+		case "last", "append":
+			n := 0
+			m.Range(kv.Range{Prefix: []byte(key + "/"), Limit: 1, Reverse: true},
+				func(_, v []byte) bool { n = len(v); return true })
+			if verb == "append" {
+				m.Put(fmt.Appendf(nil, "%s/%05d", key, n), make([]byte, n+1))
+			}
 		case "size":
 			m.Size()
 		case "work":
@@ -127,6 +134,11 @@ func TestWritersTakeTurns(t *testing.T) {
 			return [2]string{"add:k add:l", "add:l add:k"}[n%2]
 		}, 1.1},
 		{"a whole map", func(n int, _ *rand.Rand) string { return fmt.Sprint("size put:", n) }, 1.1},
+		{"one list", func(int, *rand.Rand) string { return "append:list" }, 1.1},
+		{"own lists", func(n int, _ *rand.Rand) string { return fmt.Sprint("append:", n) }, 1},
+		{"one list among others", func(n int, _ *rand.Rand) string {
+			return fmt.Sprint("append:", max(n, 7))
+		}, 1.2},
 		{"one of four keys", func(n int, _ *rand.Rand) string { return fmt.Sprint("add:", n%4) }, 2.2},
 		{"two of five keys", func(_ int, r *rand.Rand) string {
 			return fmt.Sprint("add:", r.IntN(5), " add:", r.IntN(5))
@@ -161,13 +173,14 @@ func TestWritersTakeTurns(t *testing.T) {
 func TestASlowRequestIsNotOvertaken(t *testing.T) {
 	for steps, runs := range map[string]string{
 		"add:k work:20ms":              "2",
+		"last:l put:a work:20ms":       "2",
 		"size put:a work:20ms":         "2",
 		"another:k put:a work:20ms":    "4", // then it claims the map
 		"add:k work:1500ms":            "3", // its first turn is too short
 		"get:k1 get:k put:a work:20ms": "2",
 	} {
 		withContention(t, func(t *testing.T, w *contended) {
-			for _, key := range []string{"k", "k1", "k2", "k3", "k4"} {
+			for _, key := range []string{"k", "k1", "k2", "k3", "k4", "l/1"} {
 				w.repeat(400, func() string { return "work:7ms put:" + key })
 			}
 			r := w.do(t.Context(), "/app/do", steps)
