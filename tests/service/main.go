@@ -13,6 +13,7 @@ package service
 
 import (
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"strings"
@@ -21,6 +22,7 @@ import (
 
 	"concordat/node/tools/cli"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/quickkeys"
 )
 
 // asProductEnv is the variable that makes a test's executable run as the product.
@@ -32,16 +34,22 @@ const asProductEnv = "BE_THE_PRODUCT"
 func Main(m *testing.M, programs ...func()) {
 	if os.Getenv(asProductEnv) != "" &&
 		!strings.HasPrefix(strings.Join(os.Args[1:], " "), "-test.") {
+		quickkeys.Join()
 		for _, run := range programs {
 			run()
 		}
 		os.Exit(cli.Main(os.Args[1:], Stdio(), os.Getenv))
 	}
 	os.Setenv(asProductEnv, "yes") // for the children
+	removeCounter, err := quickkeys.Share()
+	if err != nil {
+		log.Fatal(err)
+	}
 	code := m.Run()
 	if !runCleanups() {
 		code = 1
 	}
+	removeCounter()
 	os.Exit(code)
 }
 
