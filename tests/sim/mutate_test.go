@@ -1,9 +1,8 @@
 package sim
 
 import (
-	"cmp"
-	"maps"
 	"slices"
+	"strconv"
 	"testing"
 
 	"concordat/tests/fixture/mutant"
@@ -11,7 +10,7 @@ import (
 
 const coreDir, simDir = "consensus/core/", "tests/sim/"
 
-// mutations are realistic bugs. 200 seeds must find each of them; rareBugSeeds says which.
+// mutations are realistic bugs. A seed must find each of them.
 var mutations = []mutant.Bug{
 	{"commit what the own disk has", coreDir + "status.go", "index := c.rawNode.BasicStatus().GetCommit()", "index := max(c.log.stableTo, c.rawNode.BasicStatus().GetCommit())"},
 	{"commit without a majority of synced disks", coreDir + "disk.go", "if wrote && d.Mode == SyncCommit {", "if wrote && d.Mode == SyncAsync {"},
@@ -93,26 +92,30 @@ var ruleMutations = []mutant.Bug{
 	{"the ledger secret before a new one", ruleDir + "replacer.go", "tx.Map(tables.EncryptedSecretsTable).Has(tables.Z8)", "_ = tables.Z8"},
 }
 
-// rareBugSeeds names the first seed for bugs that the seeds 1 to 200 miss. A change of the
-// simulator gives other runs: then look for a new one with -seeds 5000.
-var rareBugSeeds = map[string]string{
-	"read behind a question that was asked before": "229",
-	"tell what an election commits":                "786",
+// knownSeeds has a seed that finds a bug, which saves the search. A change of the simulator gives
+// other runs: then -v prints new lines for this table. For a bug that the seeds 1 to 200 miss, look
+// for one with a larger Count.
+var knownSeeds = map[string]int{
+	"wait for ever for a pointer snapshot":                 21,
+	"install without rolling back":                         17,
+	"install without a look":                               31,
+	"read behind a question that was asked before":         229,
+	"tell what an election commits":                        786,
+	"a vote for who does not know that the change is over": 57,
+	"let who waits wait for the bucket":                    5,
+	"do not look again when somebody begins to wait":       8,
+	"wait for a token, and then for the crowd":             16,
+	"a node that is not where it says":                     15,
+	"code that no living node runs":                        120,
+	"while the service is recovered":                       6,
 }
 
 // TestMutations proves that the seeds find bugs.
 func TestMutations(t *testing.T) {
-	byFirstSeed := map[string][]mutant.Bug{}
-	for _, bug := range slices.Concat(mutations, ruleMutations) {
-		seed := cmp.Or(rareBugSeeds[bug[0]], "1")
-		byFirstSeed[seed] = append(byFirstSeed[seed], bug)
-	}
-	for _, seed := range slices.Sorted(maps.Keys(byFirstSeed)) {
-		count := "10" // the unchanged code runs all of them
-		if seed == "1" {
-			count = "200"
-		}
-		mutant.Gate(t, byFirstSeed[seed], "-test.run", "TestSeeds",
-			"-first", seed, "-seeds", count, "-enough", "1")
-	}
+	mutant.GateSeeds(t, slices.Concat(mutations, ruleMutations), mutant.Seeds{
+		Count: 200, Known: knownSeeds,
+		Args: func(seed int) []string {
+			return []string{"-test.run", "TestSeeds", "-first", strconv.Itoa(seed), "-seeds", "1"}
+		},
+	})
 }

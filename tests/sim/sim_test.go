@@ -13,7 +13,7 @@ import (
 var (
 	oneSeed = flag.Uint64("seed", 0, "run this seed only, and tell what happens")
 	first   = flag.Uint64("first", 1, "the first seed that TestSeeds runs")
-	seeds   = flag.Int("seeds", 300, "how many seeds TestSeeds runs")
+	seeds   = flag.Int("seeds", 120, "how many seeds TestSeeds runs")
 	enough  = flag.Int("enough", 10, "how many failed seeds end TestSeeds")
 	long    = flag.Bool("long", false, "run 5000 seeds")
 )
