@@ -42,11 +42,11 @@ type deathDriver struct {
 	r *rand.Rand
 }
 
-// Lets nodes of a service die at random under load. New nodes take their seats, and no member
-// votes.
+// Lets the primary and a backup of a service die under load in each way, and then nodes at random.
+// New nodes take their seats, and no member votes.
 func TestDeaths(t *testing.T) {
 	needProcesses(t)
-	ctx, cancel := context.WithTimeout(context.Background(), *dying+runTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), *dying+2*runTimeout)
 	defer cancel()
 	c := startCluster(t, 3, frequentSnapshots)
 	p := &deathDriver{t: t, c: c, r: rand.New(rand.NewPCG(*firstSeed, 5))}
@@ -61,8 +61,13 @@ func TestDeaths(t *testing.T) {
 		Delay: clientDelay * max(1, *dying/time.Minute), // a history that can be checked
 	}
 	fixture.Check(t, l.Start(ctx))
-	for end := time.Now().Add(*dying); time.Now().Before(end) && !t.Failed(); {
-		p.injectDeath(ctx, everyDeath[p.r.IntN(len(everyDeath))])
+	end := time.Now().Add(*dying)
+	for _, how := range []deathKind{oneDies, twoDie, oneFreezes} {
+		p.injectDeath(ctx, how, true)
+		p.injectDeath(ctx, how, false)
+	}
+	for time.Now().Before(end) && !t.Failed() {
+		p.injectDeath(ctx, everyDeath[p.r.IntN(len(everyDeath))], p.r.IntN(3) > 0)
 	}
 	for rec.ResponseCount() < minAnswers && ctx.Err() == nil {
 		time.Sleep(100 * time.Millisecond)
@@ -101,11 +106,12 @@ func (p *deathDriver) waitOtherFullCopy(victim *sandbox.Node) {
 }
 
 // injectDeath takes a node's seat away, and waits until another one has it.
-func (p *deathDriver) injectDeath(ctx context.Context, how deathKind) {
+func (p *deathDriver) injectDeath(ctx context.Context, how deathKind, primary bool) {
 	p.t.Helper()
 	old := fixture.Must(p.c.WaitHealthy(ctx))(p.t)
-	if nodes := p.c.Nodes(); p.r.IntN(2) == 0 {
-		old = nodes[p.r.IntN(len(nodes))]
+	if !primary {
+		backups := slices.DeleteFunc(p.c.Nodes(), func(n *sandbox.Node) bool { return n == old })
+		old = backups[p.r.IntN(len(backups))]
 	}
 	p.waitOtherFullCopy(old)
 	began := time.Now()

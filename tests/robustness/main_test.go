@@ -27,8 +27,8 @@ var (
 	election = flag.Duration("election", cluster.DefaultElectionTimeout,
 		"election timeout of the nodes")
 	rounds = flag.Int("leaders", 10, "how many leaders are killed in a row")
-	dying  = flag.Duration("deaths", 2*time.Minute,
-		"how long nodes die at random, and others take their places")
+	dying  = flag.Duration("deaths", 0,
+		"how long nodes go on dying at random, after each kind of death")
 )
 
 // binary is the path of the node's program.
