@@ -37,7 +37,9 @@ func runStages(t *testing.T, allowSkip string, args ...string) (string, error) {
 }
 
 func TestAFailedStageFailsTheRunAndHidesNoOther(t *testing.T) {
-	for _, args := range [][]string{{"bad", "good"}, {"--background", "bad good"}} {
+	for _, args := range [][]string{
+		{"bad", "good"}, {"--background", "bad good"}, {"--beside", "bad", "good"},
+	} {
 		out, err := runStages(t, "", args...)
 		fixture.Fails(t, err, "exit status 1", args)
 		fixture.Contains(t, out, "\nbad FAILED ", "\ngood ok ", "1 passed, 1 failed")
@@ -45,9 +47,11 @@ func TestAFailedStageFailsTheRunAndHidesNoOther(t *testing.T) {
 }
 
 func TestBackgroundStagesRunBesideTheOthers(t *testing.T) {
-	out, err := runStages(t, "", "--background", "waits", "wakes", "--wait", "good")
-	fixture.Check(t, err, out)
-	fixture.Contains(t, out, "3 passed, 0 failed")
+	for _, how := range []string{"--background", "--beside"} {
+		out, err := runStages(t, "", how, "waits", "wakes", "--wait", "good")
+		fixture.Check(t, err, out)
+		fixture.Contains(t, out, "3 passed, 0 failed")
+	}
 }
 
 func TestASkippedStageFailsUnlessAllowed(t *testing.T) {
