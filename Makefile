@@ -8,6 +8,8 @@ FUZZTIME   ?= 10s
 BASE       ?= origin/main
 SIZE       ?= small
 FLOOD      ?= 15s
+# Folders of the stage e2e that run at once. Much of their time is waiting.
+E2E_JOBS   ?= 3
 STATICCHECK := .cache/staticcheck/staticcheck
 SKIPPED    := .cache/skipped
 # lint vets everything. go test would do a part of that again, for all dependencies.
@@ -17,12 +19,16 @@ export CGO_ENABLED ?= 0
 export GOFLAGS ?= -trimpath
 
 # The stages of make test, and those that make test-all adds. The first of them mostly wait for
-# processes. Beside them run those that only compute, and have no time limits. Floods run alone.
+# processes. Beside them run those that only compute, and have no time limits. Those that need all
+# cores run alone. The rest need about one core each, and run in two lanes: after build, so that
+# neither lane changes bin or the explorer's engine under the other.
 QUICK      := needs-quick lint unit-quick e2e-quick race-quick
 WAITING    := e2e robustness planted
-COMPUTING  := mutations-virtual lint-modules lint-scripts onnx-bits vuln fuzz-quick
-SERIAL     := compat race-rest race-service mutations-timed interop openapi oracle onnx models npm browser alerts deploy floods
-REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(SERIAL)
+COMPUTING  := mutations-virtual lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases
+ALONE      := race-rest mutations-timed floods build
+LANE_1     := browser deploy
+LANE_2     := compat race-service models interop openapi npm onnx oracle alerts
+REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --beside "$(LANE_1)" $(LANE_2)
 
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*/\1/p' $(MAKEFILE_LIST))
@@ -81,7 +87,7 @@ e2e-quick: need-go ## README and manuals line by line, nodes that die and are up
 
 e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
-	@$(GOTEST) -timeout 30m $$(bash tests/run/test-packages e2e)
+	@$(GOTEST) -timeout 30m -p $(E2E_JOBS) $$(bash tests/run/test-packages e2e)
 
 # tagged are the packages that have files for a build tag.
 tagged = $(sort $(addprefix ./,$(dir $(shell git grep -lE '^//go:build .*\b$(1)\b' -- '*.go'))))
@@ -214,6 +220,10 @@ oracle: need-go ## evidence of Intel's platforms judged by other people's verifi
 
 onnx: need-go ## models answer as ONNX's official cases and onnxruntime say
 	@bash tests/run/onnx
+
+# What onnx installs and writes before its tests, which have time limits.
+onnx-cases: need-go
+	@bash tests/run/onnx -list '^$$'
 
 onnx-bits: needs ## models give the same bits with AVX2, in plain Go and on emulated arm64
 	@bash tests/run/onnx-bits
