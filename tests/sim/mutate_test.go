@@ -108,6 +108,8 @@ var knownSeeds = map[string]int{
 	"a node that is not where it says":                     15,
 	"code that no living node runs":                        120,
 	"while the service is recovered":                       6,
+	"one use too many":                                     140,
+	"the ledger secret before a new one":                   87,
 }
 
 // TestMutations proves that the seeds find bugs.

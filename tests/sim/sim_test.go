@@ -60,7 +60,11 @@ func TestSeeds(t *testing.T) {
 	}
 	var total Stats
 	failed, began := 0, time.Now()
-	for seed := *first; seed < *first+uint64(n) && failed < *enough; seed++ {
+	// A full run must have each event, and goes on for a rare one.
+	isIncomplete := func() bool { return failed == 0 && n >= 100 && len(missingEvents(total)) > 0 }
+	ran := 0
+	for ; failed < *enough && (ran < n || ran < 4*n && isIncomplete()); ran++ {
+		seed := *first + uint64(ran)
 		seedRaftJitter(t, seed)
 		r := Run(seed, nil)
 		if r.Err != nil {
@@ -69,15 +73,21 @@ func TestSeeds(t *testing.T) {
 		}
 		addStats(&total, r.Stats)
 	}
-	t.Logf("%d seeds from %d on in %v: %+v", n, *first, time.Since(began).Round(time.Second), total)
-	if failed == 0 && n >= 100 {
-		for v, i := reflect.ValueOf(total), 0; i < v.NumField(); i++ {
-			if v.Field(i).Int() == 0 {
-				t.Errorf("no run had any %s: the simulation proves nothing about them",
-					v.Type().Field(i).Name)
-			}
+	t.Logf("%d seeds from %d on in %v: %+v", ran, *first,
+		time.Since(began).Round(time.Second), total)
+	if isIncomplete() {
+		t.Errorf("no run had any %v: the simulation proves nothing about them",
+			missingEvents(total))
+	}
+}
+
+func missingEvents(total Stats) (names []string) {
+	for v, i := reflect.ValueOf(total), 0; i < v.NumField(); i++ {
+		if v.Field(i).Int() == 0 {
+			names = append(names, v.Type().Field(i).Name)
 		}
 	}
+	return names
 }
 
 func addStats(total *Stats, s Stats) {
