@@ -29,6 +29,9 @@ var (
 // It never prints its secret.
 type EncryptionKey struct{ rsa *rsa.PrivateKey }
 
+// generateRSA is a variable for tests/fixture/quickkeys, which no program links.
+var generateRSA = rsa.GenerateKey
+
 // GenerateEncryptionKey makes an RSA key, which takes at least a third of a second. Go does not
 // read random for it.
 func GenerateEncryptionKey(random io.Reader) (*EncryptionKey, error) {
@@ -38,7 +41,7 @@ func GenerateEncryptionKey(random io.Reader) (*EncryptionKey, error) {
 // GenerateEncryptionKeyWithSize makes one of a given size, as other tools may have made for a
 // member.
 func GenerateEncryptionKeyWithSize(random io.Reader, bits int) (*EncryptionKey, error) {
-	key, err := rsa.GenerateKey(random, bits)
+	key, err := generateRSA(random, bits)
 	if err != nil {
 		return nil, fmt.Errorf("generating an encryption key: %w", err)
 	}
