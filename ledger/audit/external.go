@@ -13,6 +13,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/textfile"
+	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
@@ -225,18 +226,21 @@ type externalSnapshot struct {
 	receiptError string        // what is wrong with the receipt
 }
 
-// loadSnapshot reads a whole snapshot file, and keeps what is compared later.
+// loadSnapshot reads a snapshot file, and keeps what is compared later.
 func (w *externalEvidence) loadSnapshot(path string) error {
-	b, err := textfile.ReadBounded(path, snapshot.MaxFile)
+	file, err := chunk.OS.Open(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("a snapshot file: %w", err)
 	}
 	if err != nil {
 		return fmt.Errorf("reading a snapshot: %w", err)
 	}
+	defer file.Close()
 	x := externalSnapshot{path: path}
-	if s, err := snapshot.Parse(b); err != nil {
+	if s, err := snapshot.Read(file); errors.Is(err, snapshot.ErrMalformed) {
 		x.reason = err.Error()
+	} else if err != nil {
+		return fmt.Errorf("reading a snapshot: %w", err)
 	} else {
 		x.digest, x.seqno, x.leaf, x.views = s.Digest(), s.Seqno, s.Leaf, slices.Clone(s.Views)
 		w.evidence[x.digest], w.leaves[x.seqno] = evidenceLocation{}, signedLeaf{}

@@ -3,8 +3,8 @@
 //
 // A Secret seals and opens entries under AES-256-GCM with the transaction id as nonce, so its owner
 // must never seal two different entries under one id. A Chain finds the secret that is valid at a
-// seqno. SealBlob and OpenBlob make and open the "tag, IV, ciphertext" boxes in which governance
-// tables store secrets and shares.
+// seqno. A Stream is a message that is too large for memory. SealBlob and OpenBlob make and open
+// the "tag, IV, ciphertext" boxes in which governance tables store secrets and shares.
 //
 // Nothing here reads a clock, a file or a global source of randomness, and nothing prints key
 // material: every form of a Secret is "[redacted]".
@@ -134,16 +134,6 @@ func (s *Secret) OpenBytes(e *ledger.Entry) ([]byte, error) {
 	plain, err := s.aead.Open(buf[:0], e.IV, buf, e.PublicRaw)
 	if err != nil {
 		return nil, fmt.Errorf("entry %v: %w", e.ID(), ErrOpen)
-	}
-	return plain, nil
-}
-
-// OpenInPlace checks the tag after the sealed bytes, which also covers aad, and puts the plaintext
-// in their place.
-func (s *Secret) OpenInPlace(sealed, iv, aad []byte) ([]byte, error) {
-	plain, err := s.aead.Open(sealed[:0], iv, sealed, aad)
-	if err != nil {
-		return nil, ErrOpen
 	}
 	return plain, nil
 }

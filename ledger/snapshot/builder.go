@@ -2,102 +2,75 @@ package snapshot
 
 import (
 	"bytes"
-	"encoding/binary"
+	"crypto/sha256"
 	"fmt"
-	"slices"
+	"io"
+	"math"
 
 	"concordat/ledger"
 	"concordat/ledger/secret"
 )
 
-// Builder writes the entry of a snapshot. Maps come one at a time, the public ones first, with
-// items in any order. Beside the entry it holds the items of one map, or a few bytes for each item
-// of a large map (see BeginSecondPass).
+// Builder writes the entry of a snapshot of any size with MaxBuilderMemory. Maps come one at a
+// time, the public ones first, with their keys in byte order. The file has keys in the order of
+// their hashes, so the Builder sorts them (see sorter).
 //
-// The current map is in one of three states. BeginMap and Seal end it.
-//
-//	buffered  → measuring  its items exceed maxBufferedBytes; only hashes and sizes are retained
-//	measuring → writing    BeginSecondPass; the same items come again, and go to their offsets
-//
-// A map must not end while it is measuring. The first error is final. Invariant: the entry has each
-// ended map in CCF's order of keys, whichever states it went through.
+// The first error is final. Invariant: the entry depends on the state alone, and no byte of it is
+// written before all of the state is known. So attempts at one seqno, finished or not, never
+// encrypt different plaintexts under its IV.
 type Builder struct {
-	// Pause, if set, is called after each short stretch of work, a fraction of a millisecond. A
-	// large map is sorted and written in one call, and Pause lets more urgent work run in between.
-	Pause func()
+	// Pause, if set, is called after each short stretch of work, a fraction of a millisecond, to
+	// let more urgent work run. Its error ends the snapshot.
+	Pause func() error
+	// NewScratch, if set, is called once if the state is too large to be sorted in memory.
+	NewScratch func() (Scratch, error)
 
-	seqno            ledger.Seqno
-	entry            []byte // private maps in the clear
-	publicEnd        int    // where the public domain ends; 0 while its maps come
-	maxEntrySize     uint64
-	maxBufferedBytes int   // see defaultMaxBufferedBytes
-	err              error // why the entry cannot be made
+	seqno      ledger.Seqno
+	head       []byte // of the public domain, before its maps
+	sorter     sorter
+	size       uint64 // of the entry so far
+	publicEnd  uint64 // where the public domain ends; 0 while its maps come
+	maxSize    uint64
+	sincePause int // work, counted in bytes
+	err        error
 
 	// Of the current map.
-	mapOpen bool
-	name    string
-	version ledger.Seqno
-	arena   arena
-	items   []arenaItem
-	large   *largeMapLayout // nil while the map fits the arena
+	number     uint64 // from 1
+	name       string
+	version    ledger.Seqno
+	itemsStart uint64 // size before its first item
+	lastKey    []byte
 }
-
-// arena holds keys and values one after the other, in blocks that never move. A slice that grew to
-// gigabytes would leave as much garbage.
-type arena struct {
-	blocks [][]byte
-	size   int
-}
-
-const arenaBlockSize = 4 << 20
-
-// add copies a key and its value, and returns the offset of the key.
-func (a *arena) add(key, value []byte) arenaOffset {
-	n := len(a.blocks) - 1
-	if need := len(key) + len(value); n < 0 || cap(a.blocks[n])-len(a.blocks[n]) < need {
-		a.blocks = append(a.blocks, make([]byte, 0, max(arenaBlockSize, need)))
-		n++
-	}
-	at := arenaOffset{uint32(n), uint32(len(a.blocks[n]))}
-	a.blocks[n] = append(append(a.blocks[n], key...), value...)
-	a.size += len(key) + len(value)
-	return at
-}
-
-// reset empties the arena, and keeps one block for the next map.
-func (a *arena) reset() {
-	a.size = 0
-	if len(a.blocks) > 0 {
-		a.blocks = append(a.blocks[:0], a.blocks[0][:0])
-	}
-}
-
-// arenaOffset is the position of a byte in an arena.
-type arenaOffset struct{ block, offset uint32 }
-
-// arenaItem is one key in the arena.
-type arenaItem struct {
-	pos              arenaOffset // of the key; the value follows it
-	keyLen, valueLen int
-	hash             uint32
-	version          ledger.Seqno
-}
-
-const frameSize = ledger.HeaderSize + ledger.TagSize + ledger.IVSize + wordSize
 
 // NewBuilder begins the snapshot of a signature transaction: its seqno, its Merkle
 // leaf, and the first seqno of each view up to it.
 func NewBuilder(seqno ledger.Seqno, leaf ledger.Digest, views []ledger.Seqno) *Builder {
-	return &Builder{
-		seqno: seqno, maxEntrySize: ledger.MaxEntrySize, maxBufferedBytes: defaultMaxBufferedBytes,
-		entry: appendHead(make([]byte, frameSize), &State{Seqno: seqno, Leaf: leaf, Views: views}),
+	head := appendHead(nil, &State{Seqno: seqno, Leaf: leaf, Views: views})
+	b := &Builder{seqno: seqno, head: head, size: frameSize + uint64(len(head)), maxSize: MaxEntry}
+	b.sorter = sorter{runSize: defaultRunSize, countWork: b.countWork}
+	return b
+}
+
+// LimitSize lowers the size of the largest entry from MaxEntry.
+func (b *Builder) LimitSize(bytes uint64) { b.maxSize = min(b.maxSize, bytes) }
+
+// Err is why there will be no entry, once that is certain: nothing needs to be added any more.
+func (b *Builder) Err() error { return b.err }
+
+func (b *Builder) fail(err error) {
+	if b.err == nil {
+		b.err = err
 	}
 }
 
-// LimitSize lowers the size of the largest entry from that of the format, and returns the result.
-func (b *Builder) LimitSize(bytes uint64) uint64 {
-	b.maxEntrySize = min(b.maxEntrySize, bytes)
-	return b.maxEntrySize
+// pieceSize is how many bytes are handled between two pauses, and written at once.
+const pieceSize = 128 << 10
+
+func (b *Builder) countWork(bytes int) {
+	if b.sincePause += bytes; b.sincePause >= pieceSize && b.Pause != nil {
+		b.sincePause = 0
+		b.fail(b.Pause())
+	}
 }
 
 // BeginMap begins a map. Public maps come first, and the maps of one domain in ascending order of
@@ -107,180 +80,126 @@ func (b *Builder) BeginMap(name string, version ledger.Seqno) {
 	if public := ledger.IsPublic(name); public && b.publicEnd > 0 {
 		b.fail(fmt.Errorf("the public map %q came after a private one", name))
 	} else if !public && b.publicEnd == 0 {
-		b.publicEnd = len(b.entry)
+		b.publicEnd = b.size
 	}
-	b.mapOpen, b.name, b.version = true, name, version
-	b.arena.reset()
-	b.items, b.large = b.items[:0], nil
+	b.number++
+	b.name, b.version, b.itemsStart, b.lastKey = name, version, b.size, b.lastKey[:0]
 }
 
-func (b *Builder) fail(err error) {
-	if b.err == nil {
-		b.err = err
-	}
-}
-
-// Err is why there will be no entry, once that is certain: nothing needs to be added any more.
-func (b *Builder) Err() error { return b.err }
+// A record's rank is its place in the entry: the number of its map, a bit that puts the items after
+// the head of the map, and the hash of its key.
+const (
+	itemRank = 1 << 32
+	mapShift = 33
+	maxMaps  = math.MaxUint64 >> mapShift
+)
 
 // Add adds a key to the map. The slices may be used again afterwards.
 func (b *Builder) Add(key, value []byte, version ledger.Seqno) {
-	switch {
-	case b.err != nil:
-	case b.large != nil:
-		b.fail(b.large.addItem(b.entry, key, value, version))
-		if !b.large.secondPass && uint64(len(b.entry))+b.large.size > b.maxEntrySize {
-			b.fail(ErrTooLarge)
-		}
-	case uint64(b.Size()+len(key)+len(value)) > b.maxEntrySize:
-		b.fail(ErrTooLarge)
-	default:
-		b.items = append(b.items, arenaItem{
-			pos: b.arena.add(key, value), keyLen: len(key), valueLen: len(value),
-			hash: uint32(siphash(key)), version: version,
-		})
-		if b.arena.size > b.maxBufferedBytes {
-			b.switchToTwoPasses()
-		}
+	if bytes.Compare(key, b.lastKey) < 0 { // this order decides between keys with one hash
+		b.fail(fmt.Errorf("the keys of the map %q are out of order", b.name))
+	}
+	b.lastKey = append(b.lastKey[:0], key...)
+	rank := b.number<<mapShift | itemRank | uint64(uint32(siphash(key)))
+	if record := b.reserve(rank, itemSize(len(key), len(value))); record != nil {
+		appendItem(record, key, value, version)
 	}
 }
 
-// Size returns about how long the entry is so far.
-func (b *Builder) Size() int { return len(b.entry) + b.arena.size }
-
-func (b *Builder) itemKey(i arenaItem) []byte {
-	return b.arena.blocks[i.pos.block][i.pos.offset:][:i.keyLen]
-}
-
-func (b *Builder) itemValue(i arenaItem) []byte {
-	return b.arena.blocks[i.pos.block][int(i.pos.offset)+i.keyLen:][:i.valueLen]
-}
-
-// endMap writes the current map to its domain, in CCF's order of keys.
+// endMap adds the head of the current map, which has the size of its items.
 func (b *Builder) endMap() {
-	if !b.mapOpen || b.err != nil {
+	if b.number == 0 {
 		return
 	}
-	b.mapOpen = false
-	if b.large != nil {
-		b.fail(b.large.writeCollisions(b.entry))
-		return
-	}
-	const maxItemOverhead = 5 * wordSize // of an item beside its bytes: lengths, version, padding
-	b.entry = slices.Grow(b.entry,
-		b.arena.size+maxItemOverhead*len(b.items)+len(b.name)+3*wordSize+ledger.TagSize)
-	b.entry = appendMap(b.entry, b.name, b.version,
-		func(yield func(key, value []byte, version ledger.Seqno) bool) {
-			for n, row := range b.sortedItems() {
-				b.maybePause(n)
-				if i := b.items[uint32(row)]; !yield(b.itemKey(i), b.itemValue(i), i.version) {
-					return
-				}
-			}
-		})
-}
-
-// sortedItems returns the order of the items: the hash of each with its number. If hashes are
-// equal, the keys decide.
-func (b *Builder) sortedItems() []uint64 {
-	order := make([]uint64, len(b.items))
-	for n, i := range b.items {
-		order[n] = uint64(i.hash)<<32 | uint64(n)
-	}
-	bucketSort(order, b.maybePause)
-	for n := 1; n < len(order); n++ {
-		first := n - 1
-		for n < len(order) && order[n]>>32 == order[first]>>32 {
-			n++
-		}
-		if run := order[first:n]; len(run) > 1 {
-			slices.SortFunc(run, func(x, y uint64) int {
-				return bytes.Compare(b.itemKey(b.items[uint32(x)]), b.itemKey(b.items[uint32(y)]))
-			})
-		}
-	}
-	return order
-}
-
-// itemsPerPause is the number of items between two pauses.
-const itemsPerPause = 512
-
-func (b *Builder) maybePause(n int) {
-	if b.Pause != nil && n%itemsPerPause == itemsPerPause-1 {
-		b.Pause()
+	items := b.size - b.itemsStart
+	if record := b.reserve(b.number<<mapShift, uint64(3*wordSize+len(b.name))); record != nil {
+		appendMapHead(record, b.name, b.version, items)
 	}
 }
 
-// bucketBits is how many of a hash's 32 bits choose its bucket. In a map with millions of keys a
-// bucket has a few hundred of them.
-const bucketBits = 14
-
-// bucketSort sorts by buckets, which the upper bits choose. A bucket fits into a processor's cache,
-// and there can be a pause after each.
-func bucketSort(list []uint64, pause func(n int)) {
-	if len(list) < itemsPerPause {
-		slices.Sort(list)
-		return
-	}
-	var starts [1<<bucketBits + 1]int
-	for n, o := range list {
-		pause(n)
-		starts[o>>(64-bucketBits)+1]++
-	}
-	for n := 1; n < len(starts); n++ {
-		starts[n] += starts[n-1]
-	}
-	permuteIntoBuckets(list, starts, pause)
-	since := 0
-	for bucket := range 1 << bucketBits {
-		one := list[starts[bucket]:starts[bucket+1]]
-		slices.Sort(one)
-		if since += len(one); since >= itemsPerPause {
-			since = 0
-			pause(itemsPerPause - 1)
-		}
-	}
-}
-
-// permuteIntoBuckets moves each value into its bucket, by exchanging it with the value in its
-// place, until all are right.
-func permuteIntoBuckets(list []uint64, starts [1<<bucketBits + 1]int, pause func(n int)) {
-	next, moved := starts, 0
-	for bucket := range 1 << bucketBits {
-		for next[bucket] < starts[bucket+1] {
-			at := next[bucket]
-			to := list[at] >> (64 - bucketBits)
-			list[at], list[next[to]] = list[next[to]], list[at]
-			next[to]++
-			moved++
-			pause(moved)
-		}
-	}
-}
-
-// Seal ends the snapshot. It seals private maps under the ledger secret valid at the seqno. The
-// builder cannot be used afterwards.
-func (b *Builder) Seal(key *secret.Secret) ([]byte, error) {
-	b.endMap()
-	b.arena, b.items, b.large = arena{}, nil, nil
-	if b.publicEnd == 0 {
-		b.publicEnd = len(b.entry)
-	}
-	size := len(b.entry) - ledger.HeaderSize
-	if uint64(len(b.entry)) > b.maxEntrySize {
+// reserve returns an empty slice to which the caller appends a record; nil after an error.
+func (b *Builder) reserve(rank, size uint64) []byte {
+	if b.size += size; b.size > b.maxSize || size > maxItem || b.number > maxMaps {
 		b.fail(ErrTooLarge)
+	}
+	if b.err == nil && b.sorter.isFull(int(size)) {
+		b.fail(b.sorter.writeRun(b.NewScratch))
 	}
 	if b.err != nil {
-		return nil, b.err
+		return nil
 	}
-	out := slices.Grow(b.entry, ledger.TagSize)
-	domain := out[frameSize:b.publicEnd]
-	binary.LittleEndian.PutUint64(out, entryVersion|uint64(size)<<16)
-	iv := out[ledger.HeaderSize+ledger.TagSize : frameSize-wordSize]
-	binary.LittleEndian.PutUint64(iv, b.seqno)
-	binary.LittleEndian.PutUint32(iv[wordSize:], snapshotBit)
-	binary.LittleEndian.PutUint64(out[frameSize-wordSize:], uint64(len(domain)))
-	sealed := key.Seal(out[b.publicEnd:b.publicEnd], iv, out[b.publicEnd:], domain) // in place
-	copy(out[ledger.HeaderSize:], sealed[len(sealed)-ledger.TagSize:])
-	return out, nil
+	return b.sorter.add(rank, int(size))
+}
+
+// Finish writes the entry and returns its digest. It seals private maps under the ledger secret
+// valid at the seqno. The builder cannot be used afterwards.
+//
+// The tag is at the front, and the digest covers it. So the sorted state is read twice: for the
+// tag, and then to write and hash it. The output is never read back, because the host can change
+// it.
+func (b *Builder) Finish(to io.Writer, key *secret.Secret) (digest ledger.Digest, err error) {
+	b.endMap()
+	if b.publicEnd == 0 {
+		b.publicEnd = b.size
+	}
+	if b.err == nil {
+		b.fail(b.sorter.finish())
+	}
+	f := frame{
+		seqno: b.seqno, publicSize: int64(b.publicEnd - frameSize),
+		privateSize: int64(b.size - b.publicEnd),
+	}
+	stream := key.NewStream(f.iv())
+	b.encrypt(f, stream, stream.HashAdditional, stream.HashCiphertext)
+	if b.err != nil { // the tag of a part must not be known
+		return digest, b.err
+	}
+	f.tag = stream.Tag()
+	h := sha256.New()
+	write := func(piece []byte) {
+		h.Write(piece)
+		_, err := to.Write(piece)
+		b.fail(err)
+	}
+	write(f.encode())
+	b.encrypt(f, key.NewStream(f.iv()), write, write)
+	h.Sum(digest[:0])
+	return digest, b.err
+}
+
+// encrypt passes on the public domain and then the encrypted private one, in pieces, until there is
+// an error.
+func (b *Builder) encrypt(f frame, stream *secret.Stream, public, private func([]byte)) {
+	if b.err != nil {
+		return
+	}
+	body := io.MultiReader(bytes.NewReader(b.head), b.sorter.sorted())
+	buffer := make([]byte, min(pieceSize, b.size))
+	copyDomain := func(size int64, to func([]byte)) {
+		for size > 0 && b.err == nil {
+			piece := buffer[:min(size, int64(len(buffer)))]
+			if _, err := io.ReadFull(body, piece); err != nil {
+				b.fail(fmt.Errorf("reading the sorted state: %w", err))
+				return
+			}
+			to(piece)
+			size -= int64(len(piece))
+			b.countWork(len(piece))
+		}
+	}
+	copyDomain(f.publicSize, public)
+	copyDomain(f.privateSize, func(piece []byte) {
+		if b.fail(stream.Crypt(piece)); b.err == nil {
+			private(piece)
+		}
+	})
+}
+
+// Seal is Finish for an entry that fits in memory.
+func (b *Builder) Seal(key *secret.Secret) ([]byte, error) {
+	var entry bytes.Buffer
+	if _, err := b.Finish(&entry, key); err != nil {
+		return nil, err
+	}
+	return entry.Bytes(), nil
 }

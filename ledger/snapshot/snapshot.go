@@ -6,17 +6,21 @@
 // signature of the service covers the snapshot. Only the ledger entry shows that the transaction is
 // evidence, and not a claim of a client.
 //
-// The package is pure: it works on bytes.
+// No step holds a whole snapshot in memory: a Builder writes one in pieces, and a Snapshot reads
+// its file again for each use. The package is pure: the caller supplies the files.
 package snapshot
 
 import (
 	"bytes"
-	"encoding/binary"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"hash"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"concordat/ledger"
 	"concordat/ledger/receipt"
@@ -27,14 +31,20 @@ import (
 // because an application may have one for each user.
 const MaxViews = 1 << 20
 
-// MaxFile bounds a snapshot file that is read: one entry and a receipt.
-const MaxFile = min(ledger.MaxEntrySize+receipt.MaxReceipt, math.MaxInt-1)
+// MaxEntry bounds the entry of a snapshot. Its private domain is one message of AES-GCM, and the
+// frame alone is longer than what secret.MaxMessage lacks of 64 GiB.
+const MaxEntry = 64 << 30
+
+// MaxFile bounds a snapshot file: one entry and a receipt.
+const MaxFile = MaxEntry + receipt.MaxReceipt
 
 var (
 	// ErrMalformed: the bytes are not a snapshot.
 	ErrMalformed = errors.New("malformed snapshot")
 	// ErrInvalid: the receipt does not prove the snapshot.
 	ErrInvalid = errors.New("the snapshot is not valid")
+	// ErrChanged: the file no longer has the bytes that were read first.
+	ErrChanged = errors.New("the file changed while it was in use")
 )
 
 // Name is a parsed name of a snapshot file.
@@ -102,91 +112,159 @@ type State struct {
 	Maps  []Map // of one domain, ascending by name
 }
 
-// Snapshot is a parsed snapshot file. It aliases the bytes from which it was read.
+// Snapshot is a snapshot file that was read once. The methods for its maps and its tag read the
+// file again, so that must stay open for them. They see the bytes of Digest, or return ErrChanged.
 type Snapshot struct {
-	State                    // with the public maps
-	Entry      []byte        // the sealed entry alone
-	Proof      []byte        // the receipt, JSON or COSE; empty in a file still being written
-	entry      *ledger.Entry // parsed frame
-	digest     ledger.Digest // of the entry
-	sealedTail []byte        // the sealed private maps, and the rest of the file after them
+	State         // with the public maps that were asked for
+	Public Counts // of all public maps
+	Entry  []byte // the sealed entry alone; only Parse sets it
+	Proof  []byte // the receipt, JSON or COSE; empty in a file still being written
+
+	frame           frame
+	digest          ledger.Digest // of the entry
+	public, private *domain
+	sealedBy        *atomic.Pointer[secret.Secret] // set once the tag is verified
 }
 
-// Parse reads a snapshot file. Private maps stay sealed, see PrivateMaps.
+// Read reads a snapshot file from front to back, and validates its public maps. It retains only the
+// named ones, which must be small. Private maps stay sealed, see Open.
+func Read(file File, maps ...string) (*Snapshot, error) {
+	return read(file, maxRetained, func(name string) bool {
+		return name == receipt.AuthorityTable || slices.Contains(maps, name)
+	})
+}
+
+// Parse is Read for a file in memory, and retains all public maps.
 func Parse(b []byte) (*Snapshot, error) {
-	h, err := ledger.ParseHeader(b)
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
+	s, err := read(Bytes(b), math.MaxInt64, allMaps)
+	if err == nil {
+		s.Entry = slices.Clip(b[:s.frame.entrySize()])
 	}
-	if h.Total() > uint64(len(b)) {
-		return nil, fmt.Errorf("%w: it needs %d bytes and has %d", ErrMalformed, h.Total(), len(b))
-	}
-	e, err := ledger.ParseEntry(b[:h.Total():h.Total()])
-	if err != nil {
-		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
-	}
-	if !e.IsSnapshot || e.View != 0 || h.Flags != 0 {
-		return nil, fmt.Errorf("%w: not a snapshot entry", ErrMalformed)
-	}
-	s := &Snapshot{
-		Entry: e.Raw, Proof: b[h.Total():], entry: e, digest: e.WriteSetDigest(),
-		sealedTail: b[h.Total()-uint64(len(e.Sealed)):],
-	}
-	s.State, err = parsePublic(e.PublicRaw)
 	return s, err
+}
+
+func read(file File, limit int64, wanted func(name string) bool) (*Snapshot, error) {
+	s := &Snapshot{sealedBy: new(atomic.Pointer[secret.Secret])}
+	if err := s.readFrameAndProof(file); err != nil {
+		return nil, err
+	}
+	h := sha256.New().(hash.Cloner)
+	h.Write(s.frame.encode())
+	s.public = &domain{file: file, start: frameSize, size: s.frame.publicSize, before: h}
+	p := s.public.newPass()
+	p.first = true
+	c := newMapCursor(p.size, p.nextPiece)
+	s.State = c.readHead(s.frame.seqno)
+	var err error
+	if s.Maps, err = c.readMaps(wanted, limit); err != nil {
+		return nil, err
+	}
+	s.Public = c.counts
+	s.private = &domain{
+		file: file, start: p.start + p.size, size: s.frame.privateSize, before: p.hash,
+	}
+	p = s.private.newPass()
+	p.first = true
+	if err := p.forEachPiece(func([]byte) {}); err != nil {
+		return nil, err
+	}
+	p.hash.Sum(s.digest[:0])
+	return s, nil
+}
+
+func (s *Snapshot) readFrameAndProof(file File) error {
+	size, err := file.Size()
+	if err != nil {
+		return err
+	}
+	b := make([]byte, min(size, frameSize))
+	if err := readFull(file, b, 0); err != nil {
+		return err
+	}
+	if s.frame, err = parseFrame(b, size); err != nil {
+		return err
+	}
+	rest := size - s.frame.entrySize()
+	if rest > receipt.MaxReceipt {
+		return fmt.Errorf("%w: the %d bytes after its entry are no receipt", ErrMalformed, rest)
+	}
+	s.Proof = make([]byte, rest)
+	return readFull(file, s.Proof, s.frame.entrySize())
 }
 
 // Digest returns the digest that the evidence transaction claims.
 func (s *Snapshot) Digest() ledger.Digest { return s.digest }
 
-// PrivateMaps opens the private maps with the ledger secret valid at the snapshot.
-// The tag it checks covers the public maps too.
-func (s *Snapshot) PrivateMaps(key *secret.Secret) ([]Map, error) {
-	plain, err := s.decryptPrivate(key)
-	if err != nil {
-		return nil, err
-	}
-	return parseMaps(plain)
+// PublicMaps returns a reader of the wanted public maps.
+func (s *Snapshot) PublicMaps(wanted func(name string) bool) *MapReader {
+	c := newMapCursor(s.public.size, s.public.newPass().nextPiece)
+	c.readHead(s.frame.seqno)
+	return &MapReader{cursor: c, wanted: wanted}
 }
 
-// Open does the same as PrivateMaps, but in the memory of the sealed bytes, for states of
-// gigabytes. The sealed bytes are gone afterwards, and only State and Digest of the snapshot are
-// left.
-func (s *Snapshot) Open(key *secret.Secret) (*PrivateMapReader, error) {
-	plain, err := s.openInPlace(key)
-	if err != nil {
-		return nil, err
-	}
-	return newOpened(plain)
-}
-
-func (s *Snapshot) openInPlace(key *secret.Secret) ([]byte, error) {
-	end := len(s.entry.Sealed) + ledger.TagSize
-	if len(s.sealedTail) < end { // there is no receipt after it that the tag could replace
-		return s.decryptPrivate(key)
-	}
-	sealed, e := s.sealedTail[:end], s.entry
-	copy(sealed[end-ledger.TagSize:], e.Tag)
-	*s = Snapshot{State: s.State, digest: s.digest}
-	plain, err := key.OpenInPlace(sealed, e.IV, e.PublicRaw)
-	if err != nil {
-		return nil, fmt.Errorf("snapshot at %d: %w", s.Seqno, err)
-	}
-	return plain, nil
-}
-
-// VerifyTag checks only the tag, which shows that the writer of the snapshot had the secret.
+// VerifyTag checks the tag, which covers both domains, and shows that the writer of the snapshot
+// had the secret. It decrypts nothing.
 func (s *Snapshot) VerifyTag(key *secret.Secret) error {
-	_, err := s.decryptPrivate(key)
-	return err
+	if key.Equal(s.sealedBy.Load()) {
+		return nil
+	}
+	stream := key.NewStream(s.frame.iv())
+	err := s.public.newPass().forEachPiece(stream.HashAdditional)
+	if err == nil {
+		err = s.private.newPass().forEachPiece(stream.HashCiphertext)
+	}
+	if err == nil {
+		err = stream.Verify(s.frame.tag)
+	}
+	if err != nil {
+		return fmt.Errorf("snapshot at %d: %w", s.Seqno, err)
+	}
+	s.sealedBy.Store(key)
+	return nil
 }
 
-func (s *Snapshot) decryptPrivate(key *secret.Secret) ([]byte, error) {
-	plain, err := key.OpenBytes(s.entry)
-	if err != nil {
-		return nil, fmt.Errorf("snapshot at %d: %w", s.Seqno, err)
+// privateCursor is the only way to the plaintext, and verifies the tag first.
+func (s *Snapshot) privateCursor(key *secret.Secret) (*mapCursor, error) {
+	if err := s.VerifyTag(key); err != nil {
+		return nil, err
 	}
-	return plain, nil
+	p, stream := s.private.newPass(), key.NewStream(s.frame.iv())
+	return newMapCursor(p.size, func() ([]byte, error) {
+		piece, err := p.nextPiece()
+		if err != nil {
+			return nil, err
+		}
+		return piece, stream.Crypt(piece)
+	}), nil
+}
+
+// CountPrivate verifies the tag with the ledger secret valid at the snapshot, and then validates
+// and counts the private maps.
+func (s *Snapshot) CountPrivate(key *secret.Secret) (Counts, error) {
+	c, err := s.privateCursor(key)
+	if err != nil {
+		return Counts{}, err
+	}
+	_, err = c.readMaps(noMaps, 0)
+	return c.counts, err
+}
+
+// Open returns a reader of the private maps, once CountPrivate has passed.
+func (s *Snapshot) Open(key *secret.Secret) (*MapReader, error) {
+	if _, err := s.CountPrivate(key); err != nil {
+		return nil, err
+	}
+	c, err := s.privateCursor(key)
+	return &MapReader{cursor: c, wanted: allMaps}, err
+}
+
+// PrivateMaps is Open for maps that fit in memory.
+func (s *Snapshot) PrivateMaps(key *secret.Secret) ([]Map, error) {
+	c, err := s.privateCursor(key)
+	if err != nil {
+		return nil, err
+	}
+	return c.readMaps(allMaps, math.MaxInt64)
 }
 
 // Verify checks that the receipt in the file is of a transaction of the service that claims the
@@ -224,33 +302,4 @@ func (s *Snapshot) Verify(serviceCertPEM []byte, name Name,
 			ErrInvalid, name.Seqno, name.Evidence, s.Seqno, v.TxID.Seqno)
 	}
 	return v, nil
-}
-
-// parsePublic reads the public domain: type, seqno, a zero, the leaf, the view
-// history, the maps.
-func parsePublic(b []byte) (State, error) {
-	r := &domainReader{b: b, off: 1}
-	s := State{Seqno: r.readUint64()}
-	if r.readUint64() != 0 {
-		r.fail("max conflict version is not zero")
-	}
-	if leaf := r.readSized(); len(leaf) == len(s.Leaf) {
-		copy(s.Leaf[:], leaf)
-	} else {
-		r.fail("leaf is not a digest")
-	}
-	views := r.readSized()
-	if len(views)%8 != 0 || len(views)/8 > MaxViews {
-		r.fail("view history is not a list of seqnos")
-	}
-	if r.err != nil {
-		return s, r.err
-	}
-	s.Views = make([]ledger.Seqno, len(views)/8)
-	for i := range s.Views {
-		s.Views[i] = binary.LittleEndian.Uint64(views[8*i:])
-	}
-	var err error
-	s.Maps, err = parseMaps(b[r.off:])
-	return s, err
 }

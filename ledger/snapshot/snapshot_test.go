@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -65,11 +66,11 @@ func TestRecordedSnapshotsVerifyAndAreRebuilt(t *testing.T) {
 		if err != nil {
 			t.Fatalf("%s: %v", file, err)
 		}
-		if inPlace, err := openInPlace(t, file, key); err != nil ||
-			!reflect.DeepEqual(inPlace, private) {
-			t.Errorf("%s: opened in place it has other maps, %v", file, err)
+		if inParts, err := openInParts(t, file, key); err != nil ||
+			!reflect.DeepEqual(inParts, private) {
+			t.Errorf("%s: read in parts it has other maps, %v", file, err)
 		}
-		if _, err := openInPlace(t, file, other); !errors.Is(err, secret.ErrOpen) {
+		if _, err := openInParts(t, file, other); !errors.Is(err, secret.ErrOpen) {
 			t.Errorf("%s with another secret: %v", file, err)
 		}
 		for _, m := range append(slices.Clone(s.Maps), private...) {
@@ -82,31 +83,37 @@ func TestRecordedSnapshotsVerifyAndAreRebuilt(t *testing.T) {
 	}
 }
 
-func openInPlace(t *testing.T, file string, key *secret.Secret) ([]Map, error) {
+func openInParts(t *testing.T, file string, key *secret.Secret) ([]Map, error) {
 	t.Helper()
 	s := fixture.Must(Parse(fixture.File(t, file)))(t)
 	opened, err := s.Open(key)
 	if err != nil {
 		return nil, err
 	}
-	return collectMaps(opened), nil
+	return collectMaps(opened)
 }
 
-// collectMaps puts together maps that come a few items at a time.
-func collectMaps(o *PrivateMapReader) (maps []Map) {
-	into := make([]Item, 0, 3)
+// collectMaps puts the parts of maps together. With an error it returns those before it.
+func collectMaps(r *MapReader) (maps []Map, err error) {
 	for {
-		part, ok := o.Next(into, 100)
+		part, ok, err := r.Next()
 		if !ok {
-			return maps
+			return maps, err
 		}
-		if n := len(maps); n > 0 && maps[n-1].Name == part.Name {
-			maps[n-1].Items = append(maps[n-1].Items, part.Items...)
-			continue
+		if n := len(maps); n == 0 || maps[n-1].Name != part.Name {
+			maps = append(maps, Map{Name: part.Name, Version: part.Version})
 		}
-		part.Items = append([]Item(nil), part.Items...)
-		maps = append(maps, part)
+		m := &maps[len(maps)-1]
+		for _, i := range part.Items {
+			m.Items = append(m.Items,
+				Item{append([]byte{}, i.Key...), append([]byte{}, i.Value...), i.Version})
+		}
 	}
+}
+
+func parseMaps(b []byte) ([]Map, error) {
+	return newMapCursor(int64(len(b)), func() ([]byte, error) { return b, nil }).
+		readMaps(allMaps, maxRetained)
 }
 
 func verifyWithAny(t *testing.T, service string, s *Snapshot, name Name) error {
@@ -235,32 +242,21 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		again, err := parsePublic(AppendPublic(nil, &s.State))
-		if err != nil || !bytes.Equal(AppendPublic(nil, &again), AppendPublic(nil, &s.State)) {
+		again, err := parseMaps(AppendMaps(nil, s.Maps))
+		if err != nil || !reflect.DeepEqual(again, s.Maps) {
 			t.Fatalf("does not survive re-encoding: %v", err)
 		}
-	})
-}
-
-// Adds a recorded state in reverse order, through one buffer.
-func TestBuilderTakesItemsInAnyOrder(t *testing.T) {
-	file := fixture.Dir(t, "ccf-services", "trio_log", "snapshots", "snapshot_52_53.committed")
-	s := fixture.Must(Parse(fixture.File(t, file)))(t)
-	key := secretAt(t, filepath.Dir(filepath.Dir(file)), s.Seqno)
-	private := fixture.Must(s.PrivateMaps(key))(t)
-	b := NewBuilder(s.Seqno, s.Leaf, s.Views)
-	var k, v []byte
-	for _, m := range append(slices.Clone(s.Maps), private...) {
-		b.BeginMap(m.Name, m.Version)
-		for _, item := range slices.Backward(m.Items) {
-			k, v = append(k[:0], item.Key...), append(v[:0], item.Value...)
-			b.Add(k, v, item.Version)
+		if s.Digest() != sha256.Sum256(s.Entry) {
+			t.Fatal("the digest is not that of the entry")
 		}
-	}
-	again, err := b.Seal(key)
-	if err != nil || !bytes.Equal(again, s.Entry) {
-		t.Errorf("built differently: %v", err)
-	}
+		if e, err := ledger.ParseEntry(s.Entry); err != nil || !e.IsSnapshot {
+			t.Fatalf("it is no entry: %v", err)
+		}
+		inParts, err := collectMaps(s.PublicMaps(allMaps))
+		if err != nil || !reflect.DeepEqual(inParts, s.Maps) {
+			t.Fatalf("read in parts it has other maps: %v", err)
+		}
+	})
 }
 
 // Uses a state with one map for each of many users.
@@ -275,20 +271,6 @@ func TestManyMapsRoundTrip(t *testing.T) {
 	s := fixture.Must(Parse(raw))(t)
 	if maps, err := s.PrivateMaps(key); err != nil || len(maps) != users {
 		t.Errorf("%d maps, %v", len(maps), err)
-	}
-}
-
-func TestBuilderRefusesWhatFitsNoEntry(t *testing.T) {
-	key := fixture.Must(secret.FromBytes(make([]byte, secret.Size)))(t)
-	b := NewBuilder(1, ledger.Digest{}, nil)
-	b.BeginMap("m", 1)
-	b.maxEntrySize = 1 << 10
-	b.Add(make([]byte, 1<<10), nil, 1)
-	if b.arena.size != 0 {
-		t.Error("what does not fit was kept")
-	}
-	if _, err := b.Seal(key); !errors.Is(err, ErrTooLarge) {
-		t.Errorf("%v", err)
 	}
 }
 
@@ -326,58 +308,5 @@ func TestFlippedBitsAreNeverSilent(t *testing.T) {
 	}
 	if accepted > 30 {
 		t.Errorf("%d changed receipts were accepted", accepted)
-	}
-}
-
-// Overwrites what ConsumedBytes returns after each part. That must not change later parts, and in
-// the end ConsumedBytes has returned all bytes.
-func TestUsedReturnsConsumedBytes(t *testing.T) {
-	var plain []byte
-	for m := range 5 {
-		one := Map{Name: fmt.Sprint("map ", m), Version: 3}
-		for i := range m * 7 { // the first one is empty
-			one.Items = append(one.Items, Item{
-				Key: fmt.Appendf(nil, "%d", i), Value: bytes.Repeat([]byte{byte(i)}, i), Version: 2,
-			})
-		}
-		plain = AppendMap(plain, &one)
-	}
-	want := fixture.Must(parseMaps(bytes.Clone(plain)))(t)
-	o := fixture.Must(newOpened(plain))(t)
-	items, given := 0, 0
-	for into := make([]Item, 0, 4); ; {
-		part, ok := o.Next(into, 30)
-		if !ok {
-			break
-		}
-		for _, i := range part.Items {
-			if string(i.Key) != fmt.Sprint(len(i.Value)) {
-				t.Errorf("%s: key %q has a value of %d bytes", part.Name, i.Key, len(i.Value))
-			}
-			items++
-		}
-		used := o.ConsumedBytes()
-		given += len(used)
-		clear(used)
-	}
-	all := 0
-	for _, m := range want {
-		all += len(m.Items)
-	}
-	if items != all || given != len(plain) {
-		t.Errorf("%d of %d items, %d of %d bytes", items, all, given, len(plain))
-	}
-}
-
-func TestOpenedIsCheckedBeforeItIsRead(t *testing.T) {
-	good := AppendMap(AppendMap(nil, &Map{Name: "a", Items: []Item{{Key: []byte("k")}}}),
-		&Map{Name: "b", Items: []Item{{Key: []byte("k")}}})
-	for name, bad := range map[string][]byte{
-		"cut short":    good[:len(good)-1],
-		"out of order": append(bytes.Clone(good), good...),
-	} {
-		if _, err := newOpened(bad); !errors.Is(err, ErrMalformed) {
-			t.Errorf("%s: %v", name, err)
-		}
 	}
 }

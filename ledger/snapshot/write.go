@@ -11,13 +11,8 @@ import (
 	"concordat/ledger/secret"
 )
 
-// ErrTooLarge means that the state does not fit into one entry, or is above Builder.LimitSize.
+// ErrTooLarge means that the entry would be above MaxEntry, or above Builder.LimitSize.
 var ErrTooLarge = errors.New("the state does not fit a snapshot")
-
-const (
-	entryVersion = 1
-	snapshotBit  = 1 << 31 // of the view word in the IV; keeps it apart from every entry's
-)
 
 // Seal writes the entry of a snapshot: public state in the clear, private maps under the ledger
 // secret valid at s.Seqno. Under one secret a seqno must always be sealed with the same content,
@@ -27,10 +22,10 @@ func Seal(s *State, private []Map, key *secret.Secret) ([]byte, error) {
 	for _, maps := range [][]Map{s.Maps, private} {
 		for i := range maps {
 			b.BeginMap(maps[i].Name, maps[i].Version)
-			for again := true; again; again = b.BeginSecondPass() {
-				for _, item := range maps[i].Items {
-					b.Add(item.Key, item.Value, item.Version)
-				}
+			items := slices.Clone(maps[i].Items)
+			slices.SortFunc(items, func(a, b Item) int { return bytes.Compare(a.Key, b.Key) })
+			for _, item := range items {
+				b.Add(item.Key, item.Value, item.Version)
 			}
 		}
 	}
