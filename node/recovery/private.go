@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
 	"concordat/node/recovery/private"
+	"concordat/node/snapshots"
 )
 
 // ReadPrivate reads the private part of the ledger into the state. The node must have the old
@@ -43,8 +44,12 @@ func (r *Recovery) readPrivate(ctx context.Context) error {
 		ViewAt:     func(s ledger.Seqno) ledger.View { v, _ := r.Ledger().ViewAt(s); return v },
 		OnProgress: r.setProgress,
 	}
-	if replay.Snapshot, err = r.openPrivateSnapshot(); err != nil {
-		return err
+	if from := r.startSnapshot.Load(); from != nil {
+		defer from.Close()
+		if replay.Snapshot, err = r.openPrivateSnapshot(from); err != nil {
+			return err
+		}
+		r.startSnapshot.Store(nil)
 	}
 	shadow, err := replay.Run(ctx)
 	if err != nil {
@@ -68,25 +73,19 @@ func (r *Recovery) pinCommitted(ctx context.Context) (*kv.Tx, error) {
 	}
 }
 
-// openPrivateSnapshot opens the private part of the snapshot that the public state came from, if
-// any.
-func (r *Recovery) openPrivateSnapshot() (*private.From, error) {
-	from := r.startSnapshot.Load()
-	if from == nil {
-		return nil, nil
-	}
+// openPrivateSnapshot opens the private part of the snapshot that the public state came from.
+func (r *Recovery) openPrivateSnapshot(from *snapshots.Loaded) (*private.From, error) {
 	s := from.Origin.Last.Seqno
 	key, ok := r.Gov.Secrets.At(s)
 	if !ok {
 		return nil, fmt.Errorf("the shares open no ledger secret of %d, where %s begins",
 			s, from.Path)
 	}
-	maps, err := from.Snapshot.PrivateMaps(key)
+	maps, err := from.Snapshot.Open(key)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", from.Path, err)
 	}
-	r.startSnapshot.Store(nil) // it may be large
-	return &private.From{Origin: from.Origin, Maps: maps}, nil
+	return &private.From{Origin: from.Origin, NextPart: snapshots.Batches(maps)}, nil
 }
 
 // openRetryInterval is the delay between two attempts to open the service.

@@ -44,8 +44,6 @@ type Inputs struct {
 	NoSync   bool
 	// Snapshots are the folders of snapshots.
 	Snapshots []string
-	// SnapshotMemory is the size of the largest one that fits in memory; 0 for any.
-	SnapshotMemory int64
 	// SelfHealing is nil if only members may reopen the service.
 	SelfHealing *SelfHealing
 	// InheritsSeats is for a successor that a boot begins. It adds no Trust, and starts from
@@ -169,12 +167,11 @@ func (b *PublicRecovery) startFromSnapshot(dir *chunk.Dir) (prefix.Origin, error
 		return prefix.Origin{}, err
 	}
 	for _, path := range list {
-		l, err := snapshots.LoadWithin(path, b.SnapshotMemory)
-		if errors.Is(err, snapshots.ErrNoMemory) { // an older one may lack committed transactions
-			return prefix.Origin{}, err
-		}
+		l, err := snapshots.Load(path, 0)
 		if err == nil {
-			err = b.verifySnapshot(dir, l)
+			if err = b.verifySnapshot(dir, l); err != nil {
+				l.Close()
+			}
 		}
 		if err != nil {
 			b.Log.Warn("recovery: a snapshot cannot be used and is skipped",
@@ -182,7 +179,8 @@ func (b *PublicRecovery) startFromSnapshot(dir *chunk.Dir) (prefix.Origin, error
 			continue
 		}
 		if err := l.Fill(b.state, nil); err != nil {
-			return prefix.Origin{}, fmt.Errorf("%s: %w", path, err)
+			l.Close()
+			return prefix.Origin{}, err
 		}
 		b.SetStartSnapshot(l)
 		b.Log.Info("recovery: starting from a snapshot", "file", path, "seqno", l.Origin.Last.Seqno)

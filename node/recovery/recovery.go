@@ -111,7 +111,8 @@ type Recovery struct {
 	cert                              string
 	snapshotOnly, snapshotUnshareable bool
 
-	// startSnapshot is the snapshot that the public state came from, nil for none.
+	// startSnapshot is the snapshot that the public state came from, nil for none. Its file is open
+	// until the private part is read.
 	startSnapshot atomic.Pointer[snapshots.Loaded]
 	// origin is what this node knows about the code that began the recovery.
 	origin atomic.Int32

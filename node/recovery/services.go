@@ -97,7 +97,8 @@ func (b *PublicRecovery) readLeftovers(ctx context.Context) error {
 			filepath.Base(from.Path) == filepath.Base(path) {
 			break
 		}
-		if l, err := snapshots.LoadWithin(path, b.SnapshotMemory); err == nil {
+		if l, err := snapshots.Load(path, 0); err == nil {
+			l.Close()
 			b.leftovers.AddSnapshot(&l.Snapshot.State, path)
 		}
 	}

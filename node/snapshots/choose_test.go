@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/kv"
 	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
 )
@@ -214,7 +215,7 @@ func TestPeersAreNotTrusted(t *testing.T) {
 			o.offers = func([]Offer) ([]Offer, error) { return nil, errors.New("nobody there") }
 		}, 0, ""},
 		"not opened": {func(c *Chooser, _ *fakeSource) {
-			c.Open = func(*Loaded) (*snapshot.PrivateMapReader, error) {
+			c.Open = func(*Loaded) (*snapshot.MapReader, error) {
 				return nil, errors.New("no secret")
 			}
 		}, 0, "no secret"},
@@ -237,16 +238,20 @@ func TestPeersAreNotTrusted(t *testing.T) {
 	}
 }
 
-// Memory grows with the received bytes, and not with the size that was offered.
-func TestAnOfferAllocatesNothing(t *testing.T) {
-	tr := &downloadBuffer{
-		Offer: Offer{Size: maxFile}, b: make([]byte, 0, initialBufferBytes),
-		log: slog.New(slog.DiscardHandler), nextLog: time.Now().Add(time.Hour),
-	}
-	if err := tr.appendPiece(make([]byte, 2*initialBufferBytes)); err != nil ||
-		cap(tr.b) > 5*initialBufferBytes {
-		t.Errorf("%d bytes are allocated, %v", cap(tr.b), err)
-	}
+// The file of a snapshot that snapshots.directory cannot take is open and has no name.
+func TestASnapshotIsUsedThatCannotBeKept(t *testing.T) {
+	c, _, log := trio(t)
+	c.Dirs[0] = filepath.Join(fixture.Save(t, "file", []byte("x")), "below")
+	c.SpareDir = t.TempDir()
+	choice := c.Choose(t.Context(), math.MaxUint64)
+	fixture.Equal(t, seqnoOf(choice), 115, "chosen")
+	defer choice.Close()
+	fixture.Check(t, choice.Fill(kv.NewMemory(), nil))
+	fixture.Contains(t, log.String(), "cannot be kept")
+	fixture.Equal(t, len(fixture.Must(os.ReadDir(c.SpareDir))(t)), 0, "files are left")
+}
+
+func TestNothingIsFetchedAfterTheEnd(t *testing.T) {
 	c, o, _ := trio(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()

@@ -24,7 +24,9 @@ func (c *Chooser) Copy(ctx context.Context, at ledger.Seqno) error {
 			if _, there := os.Lstat(filepath.Join(c.Dirs[0], o.Name)); there == nil {
 				return nil
 			}
-			if _, err = c.fetchAndStore(ctx, o); err == nil {
+			var choice *Choice
+			if choice, err = c.fetchAndStore(ctx, o); err == nil {
+				choice.Close()
 				return nil
 			}
 		}

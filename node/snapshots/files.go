@@ -23,6 +23,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
+	"concordat/ledger/store"
 )
 
 // ErrNotFound is returned for a file that does not exist or must not be served.
@@ -143,83 +144,94 @@ func (c *Chunks) ChunkOf(seqno ledger.Seqno) (string, error) {
 // pendingFile is a snapshot file that does not have its final name yet. It ends with commit, which
 // syncs and renames it, or with abort, which removes it. So a file with a final name is complete.
 type pendingFile struct {
-	files *Files
-	name  snapshot.Name
-	file  chunk.File
-	size  int64
+	files    *Files
+	path     string
+	file     chunk.File
+	size     int64
+	unsynced int
 }
 
-// createPending writes the entry of a snapshot to a new file. It never overwrites a file.
-func (f *Files) createPending(name snapshot.Name, entry []byte) (*pendingFile, error) {
+// createPending makes an empty file with an unfinished name. If there is one, a node left it when
+// it ended, and it is replaced.
+func (f *Files) createPending(name snapshot.Name) (*pendingFile, error) {
 	fs := f.fileSystem()
 	if err := fs.MkdirAll(f.Dir); err != nil {
 		return nil, err
 	}
 	name.Committed = false
-	file, err := fs.Create(f.filePath(name.String()))
+	path := f.filePath(name.String())
+	_ = fs.Remove(path) // if that fails, Create returns an error
+	file, err := fs.Create(path)
 	if err != nil {
 		return nil, err
 	}
-	u := &pendingFile{files: f, name: name, file: file}
-	if err := u.append(entry); err != nil {
-		return nil, errors.Join(err, u.abort())
-	}
-	return u, nil
+	return &pendingFile{files: f, path: path, file: file}, nil
 }
 
-// writePiece is how many bytes are written at once. syncPiece is how many may wait for the disk.
-// The ledger's writes have to wait for them, too, so there must not be many.
-const (
-	writePiece = 1 << 20
-	syncPiece  = 8 << 20
-)
+// syncPiece is how many bytes may wait for the disk. The ledger's writes have to wait for them,
+// too, so there must not be many.
+const syncPiece = 8 << 20
 
-func (f *pendingFile) append(b []byte) error {
-	p, behind := newPacer(), 0
-	for piece := range slices.Chunk(b, writePiece) {
-		if _, err := f.file.WriteAt(piece, f.size); err != nil {
-			return err
-		}
-		f.size += int64(len(piece))
-		if behind += len(piece); behind >= syncPiece {
-			behind = 0
-			if err := f.file.Sync(); err != nil {
-				return err
-			}
-		}
-		p.throttle()
+// Write implements io.Writer.
+func (f *pendingFile) Write(b []byte) (int, error) {
+	n, err := f.file.WriteAt(b, f.size)
+	f.size += int64(n)
+	if f.unsynced += n; err == nil && f.unsynced >= syncPiece {
+		f.unsynced, err = 0, f.file.Sync()
 	}
-	return nil
+	return n, err
 }
 
-// commit adds the receipt, and gives the file its final name once everything is on the disk.
-func (f *pendingFile) commit(receipt []byte) (snapshot.Name, error) {
-	err := f.append(receipt)
+// commit adds the receipt, and gives the file its final name once everything is on the disk. It
+// never overwrites a file.
+func (f *pendingFile) commit(name snapshot.Name, receipt []byte) error {
+	_, err := f.Write(receipt)
 	if err == nil {
 		err = f.file.Sync()
 	}
 	if err != nil {
-		return f.name, errors.Join(err, f.abort())
+		return errors.Join(err, f.abort())
 	}
 	if err := f.file.Close(); err != nil {
-		return f.name, errors.Join(err, f.remove())
+		return errors.Join(err, f.remove())
 	}
-	final := f.name
-	final.Committed = true
-	if file, err := f.files.fileSystem().Open(f.files.filePath(final.String())); err == nil {
-		return final, errors.Join(fmt.Errorf("%s is there already", final),
-			file.Close(), f.remove())
+	fs, final := f.files.fileSystem(), f.files.filePath(name.String())
+	if file, err := fs.Open(final); err == nil {
+		return errors.Join(fmt.Errorf("%s is there already", name), file.Close(), f.remove())
 	}
-	if err := f.files.fileSystem().Rename(f.files.filePath(f.name.String()),
-		f.files.filePath(final.String())); err != nil {
-		return final, errors.Join(err, f.remove())
+	if err := fs.Rename(f.path, final); err != nil {
+		return errors.Join(err, f.remove())
 	}
-	return final, f.files.fileSystem().SyncDir(f.files.Dir)
+	return fs.SyncDir(f.files.Dir)
 }
 
 // abort removes the file.
 func (f *pendingFile) abort() error { return errors.Join(f.file.Close(), f.remove()) }
 
-func (f *pendingFile) remove() error {
-	return f.files.fileSystem().Remove(f.files.filePath(f.name.String()))
+func (f *pendingFile) remove() error { return f.files.fileSystem().Remove(f.path) }
+
+// scratchFile is the sealed file in which a large state is sorted. It loses its name at once, so
+// that the system frees its space even if the node is killed.
+type scratchFile struct {
+	files *Files
+	path  string
+	file  chunk.File // nil unless it was needed
+}
+
+func (s *scratchFile) create() (snapshot.Scratch, error) {
+	fs := s.files.fileSystem()
+	file, err := fs.Create(s.path)
+	if err != nil {
+		return nil, err
+	}
+	s.file = file
+	_ = fs.Remove(s.path) // some file systems remove only closed files
+	return store.NewScratch(s.path, file)
+}
+
+func (s *scratchFile) close() {
+	if s.file != nil {
+		_ = s.file.Close() // its content is not needed any more
+		_ = s.files.fileSystem().Remove(s.path)
+	}
 }

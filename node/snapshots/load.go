@@ -9,10 +9,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 
+	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
@@ -20,111 +21,81 @@ import (
 	"concordat/ledger/snapshot"
 )
 
-// maxFile is the largest possible snapshot file: one entry and a receipt.
-const maxFile = int64(ledger.MaxEntrySize) + receipt.MaxReceipt
-
-// Loaded is a snapshot that was read. Its parts fit each other, but only Verify checks which
-// service made it.
+// Loaded is a snapshot that was read once. Its parts fit each other, but only Verify checks which
+// service made it. Its maps stay in the file, which is open until Close.
 type Loaded struct {
-	Name     snapshot.Name
-	Path     string
+	Name snapshot.Name
+	Path string
+	// Snapshot has the public maps of retainedTables.
 	Snapshot *snapshot.Snapshot
 	// Origin is where a ledger goes on after the snapshot. A new chunk begins there, because the
 	// signature at a snapshot always ends a chunk.
 	Origin prefix.Origin
 
-	raw []byte // the whole file, if it was fetched
+	file io.Closer
 }
 
-// Load reads a committed snapshot file of at most maxSize bytes. With 0, only the limit of the
-// format counts.
-func Load(path string, maxSize int64) (*Loaded, error) {
-	b, err := readWhole(path, maxSize)
-	if err != nil {
-		return nil, fmt.Errorf("snapshot %s: %w", path, err)
-	}
-	return parseSnapshot(path, b)
-}
-
-// ErrNoMemory is wrapped for a snapshot that is not read, because it would not fit in memory.
-var ErrNoMemory = errors.New("this node has too little memory for the snapshot")
-
-// LoadWithin is Load for a node that has so much memory for it; 0 for any amount.
-func LoadWithin(path string, memory int64) (*Loaded, error) {
-	if info, err := os.Stat(path); err == nil { // Load reports the error
-		if err := checkMemory(info.Size(), memory); err != nil {
-			return nil, fmt.Errorf("snapshot %s: %w", path, err)
-		}
-	}
-	return Load(path, 0)
-}
-
-func checkMemory(size, memory int64) error {
-	if memory > 0 && size > memory {
-		return fmt.Errorf("%w: it has %d MiB, and %d fit: raise the node's memory limit",
-			ErrNoMemory, size>>20, memory>>20)
-	}
-	return nil
-}
-
-// parseSnapshot reads the bytes of a snapshot file, and keeps them.
-func parseSnapshot(path string, b []byte) (*Loaded, error) {
-	l := &Loaded{Path: path}
-	var ok bool
-	if l.Name, ok = snapshot.ParseName(filepath.Base(path)); !ok || !l.Name.Committed {
-		return nil, fmt.Errorf("snapshot %s: this is not the name of a complete snapshot", path)
-	}
-	var err error
-	if l.Snapshot, err = snapshot.Parse(b); err == nil {
-		l.Origin, err = deriveOrigin(l.Snapshot)
-	}
-	if err != nil {
-		return nil, fmt.Errorf("snapshot %s: %w", path, err)
-	}
-	if l.Snapshot.Seqno != l.Name.Seqno {
-		return nil, fmt.Errorf("snapshot %s: %w: it is of %d", path,
-			snapshot.ErrInvalid, l.Snapshot.Seqno)
-	}
-	return l, nil
+// retainedTables are needed before a snapshot is in a state. Each has a single row.
+var retainedTables = []string{
+	prefix.TreeTable, prefix.SignaturesTable, prefix.CoseSignaturesTable,
+	tables.EncryptedSecretsTable, tables.ServiceInfoTable,
 }
 
 // errNoFile is returned for a path that does not lead to a regular file.
 var errNoFile = errors.New("it is no regular file")
 
-func readWhole(path string, maxSize int64) ([]byte, error) {
-	if maxSize <= 0 || maxSize > maxFile {
-		maxSize = maxFile
-	}
+// Load reads a committed snapshot file of at most maxSize bytes. With 0, only the limit of the
+// format counts.
+func Load(path string, maxSize int64) (*Loaded, error) {
 	info, err := os.Stat(path)
 	switch {
 	case err != nil:
-		return nil, err
 	case !info.Mode().IsRegular():
-		return nil, errNoFile
-	case info.Size() > maxSize:
-		return nil, fmt.Errorf("it has %d bytes, more than the limit of %d", info.Size(), maxSize)
+		err = errNoFile
+	case info.Size() > sizeLimit(maxSize):
+		err = fmt.Errorf("it has %d bytes, more than the limit of %d", info.Size(),
+			sizeLimit(maxSize))
+	default:
+		return loadFile(chunk.OS, path, path)
 	}
-	f, err := os.Open(path)
+	return nil, fmt.Errorf("snapshot %s: %w", path, err)
+}
+
+// sizeLimit returns a configured limit, or that of the format if there is none below it.
+func sizeLimit(configured int64) int64 {
+	if configured <= 0 {
+		return snapshot.MaxFile
+	}
+	return min(configured, snapshot.MaxFile)
+}
+
+// loadFile reads the file at path as the snapshot at finalPath.
+func loadFile(fs chunk.Source, path, finalPath string) (*Loaded, error) {
+	name, ok := snapshot.ParseName(filepath.Base(finalPath))
+	if !ok || !name.Committed {
+		return nil, fmt.Errorf("snapshot %s: this is not the name of a complete snapshot",
+			finalPath)
+	}
+	file, err := fs.Open(path)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("snapshot %s: %w", finalPath, err)
 	}
-	defer f.Close()
-	b := allocBuffer(info.Size())
-	_, err = io.ReadFull(f, b)
-	return b, err
+	l := &Loaded{Name: name, Path: finalPath, file: file}
+	if l.Snapshot, err = snapshot.Read(file, retainedTables...); err == nil {
+		l.Origin, err = deriveOrigin(l.Snapshot)
+	}
+	if err == nil && l.Snapshot.Seqno != name.Seqno {
+		err = fmt.Errorf("%w: it is of %d", snapshot.ErrInvalid, l.Snapshot.Seqno)
+	}
+	if err != nil {
+		l.Close()
+		return nil, fmt.Errorf("snapshot %s: %w", finalPath, err)
+	}
+	return l, nil
 }
 
-// freeMemoryThreshold is the size from which on allocBuffer collects garbage first.
-const freeMemoryThreshold = 64 << 20
-
-// allocBuffer allocates memory for the bytes of a snapshot. If they are many, it frees unused
-// memory first. That may have the previous snapshot, and there may not be enough memory for two.
-func allocBuffer(size int64) []byte {
-	if size >= freeMemoryThreshold {
-		debug.FreeOSMemory()
-	}
-	return make([]byte, size)
-}
+// Close closes the file. All but the maps in it can still be used.
+func (l *Loaded) Close() { _ = l.file.Close() } // it was only read
 
 // deriveOrigin checks that the parts of a snapshot fit each other. It returns where the ledger goes
 // on.
@@ -174,8 +145,8 @@ func singletonRow(maps []snapshot.Map, name string) []byte {
 	return nil
 }
 
-// Newest returns the newest row of a table and the transaction that wrote it, in the form in which
-// a hook of the state gets them.
+// Newest returns the newest row of a retained table and the transaction that wrote it, in the form
+// in which a hook of the state gets them.
 func Newest(l *Loaded, table string) (id ledger.TxID, w ledger.MapWrites) {
 	w.Name = table
 	for i := range l.Snapshot.Maps {
@@ -219,66 +190,52 @@ type State interface {
 	Load(id ledger.TxID, next func() (kv.MapBatch, bool, error)) error
 }
 
-// fillRows and fillBytes limit one batch of Fill.
-const (
-	fillRows  = 4096
-	fillBytes = 4 << 20
-)
-
 // Fill puts the public maps of a snapshot into an empty state, and the private ones that
-// Snapshot.Open returned, nil for none. Meanwhile it frees the memory of the private ones.
-func (l *Loaded) Fill(state State, private *snapshot.PrivateMapReader) error {
-	f := &batchIterator{
-		public: l.Snapshot.Maps, private: private, items: make([]snapshot.Item, 0, fillRows),
+// Snapshot.Open returned, nil for none. After an error the state has only some of them.
+func (l *Loaded) Fill(state State, private *snapshot.MapReader) error {
+	readers := []*snapshot.MapReader{l.Snapshot.PublicMaps(func(string) bool { return true })}
+	if private != nil {
+		readers = append(readers, private)
 	}
-	if err := state.Load(l.Origin.Last, f.nextBatch); err != nil {
+	return l.fillFrom(state, readers...)
+}
+
+// FillTables is Fill for some public maps.
+func (l *Loaded) FillTables(state State, wanted func(name string) bool) error {
+	return l.fillFrom(state, l.Snapshot.PublicMaps(wanted))
+}
+
+func (l *Loaded) fillFrom(state State, readers ...*snapshot.MapReader) error {
+	if err := state.Load(l.Origin.Last, Batches(readers...)); err != nil {
 		return fmt.Errorf("snapshot %s: %w", l.Path, err)
 	}
 	return nil
 }
 
-// batchIterator returns the maps in pieces.
-type batchIterator struct {
-	public  []snapshot.Map // the maps that are left
-	at      int            // the next item of the first map
-	private *snapshot.PrivateMapReader
-	items   []snapshot.Item
-	rows    []kv.Row
-	gc      gcTrigger
-}
-
-func (it *batchIterator) nextBatch() (kv.MapBatch, bool, error) {
-	m, ok := it.nextMapPart()
-	if !ok {
+// Batches returns a function that returns the next part of a map, from one reader after the other.
+// A part is valid until the next call.
+func Batches(readers ...*snapshot.MapReader) func() (kv.MapBatch, bool, error) {
+	var rows []kv.Row
+	var gc GCTrigger
+	return func() (kv.MapBatch, bool, error) {
+		for ; len(readers) > 0; readers = readers[1:] {
+			m, ok, err := readers[0].Next()
+			if err != nil {
+				return kv.MapBatch{}, false, err
+			}
+			if !ok {
+				continue
+			}
+			rows = rows[:0]
+			for _, item := range m.Items {
+				gc.CountBytes(len(item.Key) + len(item.Value))
+				rows = append(rows, kv.Row(item))
+			}
+			return kv.MapBatch{Name: m.Name, Row: kv.MapRow{Version: m.Version}, Puts: rows}, true,
+				nil
+		}
 		return kv.MapBatch{}, false, nil
 	}
-	it.rows = it.rows[:0]
-	for _, item := range m.Items {
-		it.gc.countBytes(len(item.Key) + len(item.Value))
-		it.rows = append(it.rows, kv.Row(item))
-	}
-	return kv.MapBatch{Name: m.Name, Row: kv.MapRow{Version: m.Version}, Puts: it.rows}, true, nil
-}
-
-// nextMapPart returns the next piece of a map. The pieces before it are in the state already.
-func (it *batchIterator) nextMapPart() (m snapshot.Map, ok bool) {
-	if len(it.public) == 0 {
-		if it.private == nil {
-			return m, false
-		}
-		releasePages(it.private.ConsumedBytes())
-		return it.private.Next(it.items, fillBytes)
-	}
-	m = it.public[0]
-	from, size := it.at, 0
-	for ; it.at < len(m.Items) && it.at-from < fillRows && size < fillBytes; it.at++ {
-		size += len(m.Items[it.at].Key) + len(m.Items[it.at].Value)
-	}
-	m.Items = m.Items[from:it.at]
-	if it.at == len(it.public[0].Items) {
-		it.public, it.at = it.public[1:], 0
-	}
-	return m, true
 }
 
 // Find returns the paths of the complete snapshots in some directories, newest first. It leaves out

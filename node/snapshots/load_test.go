@@ -75,7 +75,7 @@ func TestRecordedSnapshotsAreLoaded(t *testing.T) {
 		if !ok {
 			t.Fatal("no secret")
 		}
-		entry := bytes.Clone(l.Snapshot.Entry) // Open overwrites it
+		entry := fixture.Must(snapshot.Parse(fixture.File(t, r.path)))(t).Entry
 		private := fixture.Must(l.Snapshot.Open(key))(t)
 		state := kv.NewMemory()
 		fixture.Check(t, l.Fill(state, private))
@@ -210,7 +210,7 @@ func TestPartsOfASnapshotMustFit(t *testing.T) {
 		change(&l.Snapshot.State)
 		b, err := snapshot.Seal(&l.Snapshot.State, nil, key)
 		fixture.Check(t, err)
-		_, err = parseSnapshot(file, b)
+		_, err = Load(fixture.Save(t, filepath.Base(file), b), 0)
 		if name == "" && err == nil {
 			continue
 		}
@@ -252,8 +252,14 @@ func TestFindListsTheNewestFirst(t *testing.T) {
 	}
 }
 
-func TestASnapshotThatDoesNotFitInMemoryIsNotRead(t *testing.T) {
-	path := fixture.Save(t, "snapshot_5_9.committed", make([]byte, 101))
-	fixture.Fails(t, fixture.Err(LoadWithin(path, 100)), ErrNoMemory)
-	fixture.Fails(t, fixture.Err(LoadWithin(path, 101)), "malformed snapshot")
+func TestAFileThatChangesAfterItsVerificationFillsNothing(t *testing.T) {
+	r := allRecorded(t)[0]
+	b := fixture.File(t, r.path)
+	l := fixture.Must(Load(fixture.Save(t, filepath.Base(r.path), b), 0))(t)
+	defer l.Close()
+	b[200] ^= 1
+	fixture.Write(t, l.Path, b)
+	state := kv.NewMemory()
+	fixture.Fails(t, l.Fill(state, nil), snapshot.ErrChanged)
+	fixture.Equal(t, state.Stats().Keys, 0, "keys")
 }

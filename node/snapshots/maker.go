@@ -3,12 +3,10 @@ package snapshots
 import (
 	"cmp"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -47,10 +45,6 @@ type Config struct {
 	Ledger  Ledger
 	Secrets Secrets
 	Log     *slog.Logger
-	// Memory returns the size of the largest snapshot that fits in memory now; nil for any.
-	Memory func() int64
-	// Slot is held while a snapshot is in memory; nil if nothing else uses that memory.
-	Slot *sync.Mutex
 }
 
 // Maker makes snapshots, one at a time. It works only on the primary, which alone can write the
@@ -63,6 +57,7 @@ type Maker struct {
 	done          atomic.Bool         // true once Run has ended
 	cooldownUntil atomic.Int64        // time since start until which no snapshot by count is begun
 
+	maxSize  uint64 // snapshot.MaxEntry, less in tests
 	tooLarge atomic.Bool
 }
 
@@ -75,7 +70,9 @@ type Due struct {
 
 // NewMaker returns a Maker that does nothing before Run.
 func NewMaker(cfg Config) *Maker {
-	return &Maker{cfg: cfg, start: time.Now(), wake: make(chan struct{}, 1)}
+	return &Maker{
+		cfg: cfg, start: time.Now(), wake: make(chan struct{}, 1), maxSize: snapshot.MaxEntry,
+	}
 }
 
 // cooldownFactor is how long no snapshot is begun by count after the last one, as a multiple of the
@@ -127,9 +124,6 @@ func (m *Maker) Run(ctx context.Context) {
 		}
 		start := time.Now()
 		name, size, err := m.makeSnapshot(ctx, d)
-		if size > largeSnapshot {
-			debug.FreeOSMemory()
-		}
 		m.tooLarge.Store(errors.Is(err, snapshot.ErrTooLarge))
 		switch {
 		case err == nil:
@@ -141,110 +135,70 @@ func (m *Maker) Run(ctx context.Context) {
 	}
 }
 
-// largeSnapshot is the size from which on the memory is freed directly after the work. It is more
-// than twice that size, and the next garbage collection may be far away.
-const largeSnapshot = 256 << 20
-
 func (m *Maker) dropQueued() {
 	if d := m.next.Swap(nil); d != nil {
 		d.State.Release()
 	}
 }
 
-// makeSnapshot writes one snapshot, waits for its receipt and finishes the file.
+// makeSnapshot writes one snapshot, proves it and finishes the file.
 func (m *Maker) makeSnapshot(ctx context.Context,
 	d *Due) (name snapshot.Name, size int64, err error) {
-	file, evidence, err := m.writeAndSubmit(ctx, d)
+	began := time.Since(m.start)
+	file, digest, err := m.writeEntry(ctx, d)
+	now := time.Since(m.start)
+	m.cooldownUntil.Store(int64(now + cooldownFactor*(now-began)))
+	if errors.Is(err, snapshot.ErrTooLarge) {
+		err = fmt.Errorf("%w of at most 64 GiB: remove data, or keep all ledger files since the last snapshot", err)
+	}
 	if err != nil {
 		return name, 0, err
 	}
-	receipt, err := m.awaitReceipt(ctx, evidence)
+	evidence, receipt, err := m.prove(ctx, snapshot.Evidence{Hash: digest, Version: d.ID.Seqno})
 	if err != nil {
 		return name, 0, errors.Join(err, file.abort())
 	}
-	name, err = file.commit(receipt)
+	name = snapshot.Name{Seqno: d.ID.Seqno, Evidence: evidence.Seqno, Committed: true}
+	err = file.commit(name, receipt)
 	return name, file.size, err
 }
 
-// writeAndSubmit writes the snapshot and submits its evidence. It does not wait for the commit.
-func (m *Maker) writeAndSubmit(ctx context.Context, d *Due) (file *pendingFile,
-	evidence ledger.TxID, err error) {
-	if slot := m.cfg.Slot; slot != nil {
-		slot.Lock()
-		defer slot.Unlock()
-	}
-	began := time.Since(m.start)
-	defer func() {
-		now := time.Since(m.start)
-		m.cooldownUntil.Store(int64(now + cooldownFactor*(now-began)))
-	}()
-	entry, err := m.buildEntry(ctx, d)
-	if err != nil {
-		return nil, evidence, err
-	}
-	digest := m.hashEntry(entry)
-	tx := m.cfg.Ledger.Begin()
-	tx.Map(snapshot.EvidenceTable).Put([]byte(ledger.SingleKey),
-		snapshot.Evidence{Hash: digest, Version: d.ID.Seqno}.Marshal())
-	if evidence, err = m.cfg.Ledger.SubmitEvidence(tx, digest); err != nil {
-		return nil, evidence, fmt.Errorf("writing the evidence: %w", err)
-	}
-	if file, err = m.cfg.Files.createPending(snapshot.Name{
-		Seqno: d.ID.Seqno, Evidence: evidence.Seqno,
-	},
-		entry); err != nil {
-		return nil, evidence, fmt.Errorf("snapshots.directory: %w", err)
-	}
-	return file, evidence, nil
-}
-
-// buildEntry makes the entry of the snapshot, and releases the state.
-func (m *Maker) buildEntry(ctx context.Context, d *Due) ([]byte, error) {
-	defer d.State.Release()
+// writeEntry writes the entry of the snapshot to an unfinished file. It releases the state as soon
+// as that is read, because until then no newer write is flushed.
+func (m *Maker) writeEntry(ctx context.Context,
+	d *Due) (file *pendingFile, digest ledger.Digest, err error) {
+	release := sync.OnceFunc(d.State.Release)
+	defer release()
 	at := d.ID.Seqno
 	leaf, err := m.cfg.Ledger.Leaf(ctx, at)
 	if err != nil {
-		return nil, err
+		return nil, digest, err
 	}
 	key, ok := m.cfg.Secrets.At(at)
 	if !ok {
-		return nil, fmt.Errorf("no ledger secret is known for %d", at)
+		return nil, digest, fmt.Errorf("no ledger secret is known for %d", at)
 	}
-	b := snapshot.NewBuilder(at, leaf, viewsAt(m.cfg.Ledger.ViewHistory(), at))
-	limit := uint64(ledger.MaxEntrySize)
-	if m.cfg.Memory != nil {
-		limit = b.LimitSize(uint64(max(m.cfg.Memory(), 0)))
+	// The evidence needs the digest, so the name has the first seqno that it can get.
+	if file, err = m.cfg.Files.createPending(snapshot.Name{Seqno: at, Evidence: at + 1}); err !=
+		nil {
+		return nil, digest, fmt.Errorf("snapshots.directory: %w", err)
 	}
-	p := newPacer()
-	b.Pause = p.throttle
-	var entry []byte
-	if err = Collect(ctx, d.State, b); err == nil {
-		entry, err = b.Seal(key)
-	}
-	return entry, withLimit(err, limit)
-}
-
-// withLimit names the limit in the error of a snapshot that is too large.
-func withLimit(err error, limit uint64) error {
-	switch {
-	case !errors.Is(err, snapshot.ErrTooLarge):
-		return err
-	case limit < ledger.MaxEntrySize:
-		return fmt.Errorf("%w: this node has memory for one of %d MiB: give the nodes more, or new ones must read the ledger since the last snapshot", err, limit>>20)
-	}
-	return fmt.Errorf("%w: at most 4 GiB", err)
-}
-
-// hashEntry hashes an entry, in pieces.
-func (m *Maker) hashEntry(entry []byte) (d ledger.Digest) {
-	const piece = 256 << 10
-	p, h := newPacer(), sha256.New()
-	for part := range slices.Chunk(entry, piece) {
-		h.Write(part)
+	scratch := scratchFile{files: m.cfg.Files, path: file.path + ".sort"}
+	defer scratch.close()
+	b, p := snapshot.NewBuilder(at, leaf, viewsAt(m.cfg.Ledger.ViewHistory(), at)), newPacer()
+	b.LimitSize(m.maxSize)
+	b.NewScratch, b.Pause = scratch.create, func() error {
 		p.throttle()
+		return ctx.Err()
 	}
-	h.Sum(d[:0])
-	return d
+	err = Collect(ctx, d.State, b)
+	if release(); err == nil {
+		digest, err = b.Finish(file, key)
+	}
+	if err != nil {
+		return nil, digest, errors.Join(err, file.abort())
+	}
+	return file, digest, nil
 }
 
 // pacer slows background work down, so that requests need not wait for it. The work gets at most
@@ -296,25 +250,19 @@ func Collect(ctx context.Context, state *kv.Tx, b *snapshot.Builder) error {
 	slices.SortStableFunc(list, func(x, y kv.MapInfo) int { // public maps first
 		return cmp.Compare(domainOrder(x), domainOrder(y))
 	})
-	var read gcTrigger
+	var read GCTrigger
 	for _, m := range list {
 		b.BeginMap(m.Name, m.Version)
-		for again := true; again; again = b.BeginSecondPass() {
-			n := 0
-			state.Map(m.Name).ForEachVersion(func(r kv.Row) bool {
-				b.Add(r.Key, r.Value, r.Version)
-				read.countBytes(len(r.Key) + len(r.Value))
-				if n++; n%64 == 0 && b.Pause != nil {
-					b.Pause()
-				}
-				return ctx.Err() == nil && b.Err() == nil
-			})
-			if err := errors.Join(state.Err(), ctx.Err(), b.Err()); err != nil {
-				return err
-			}
+		state.Map(m.Name).ForEachVersion(func(r kv.Row) bool {
+			b.Add(r.Key, r.Value, r.Version)
+			read.CountBytes(len(r.Key) + len(r.Value))
+			return b.Err() == nil
+		})
+		if err := errors.Join(state.Err(), ctx.Err(), b.Err()); err != nil {
+			return err
 		}
 	}
-	return nil
+	return state.Err() // a list of maps that could not be read is empty
 }
 
 func domainOrder(m kv.MapInfo) int {
@@ -324,29 +272,35 @@ func domainOrder(m kv.MapInfo) int {
 	return 1
 }
 
-// gcTrigger collects garbage while a large state is read or filled. Each row needs memory for a
-// block of the base for a moment. With a snapshot of gigabytes in memory, the next collection would
-// come very late.
-type gcTrigger int
+// GCTrigger collects garbage while a large state is read or filled. Each row needs memory for a
+// block of the base for a moment. Left alone, the collector would let that garbage grow as large as
+// the node's whole heap.
+type GCTrigger int
 
 // gcIntervalBytes is how much of a state is handled between two collections.
 const gcIntervalBytes = 16 << 20
 
-func (s *gcTrigger) countBytes(size int) {
-	if *s += gcTrigger(size); *s > gcIntervalBytes {
+// CountBytes counts a row, and collects garbage if that is due.
+func (s *GCTrigger) CountBytes(size int) {
+	if *s += GCTrigger(size); *s > gcIntervalBytes {
 		*s = 0
 		runtime.GC()
 	}
 }
 
-// awaitReceipt waits until the evidence is committed, and returns its receipt.
-func (m *Maker) awaitReceipt(ctx context.Context, evidence ledger.TxID) ([]byte, error) {
-	if err := m.cfg.Ledger.WaitCommitted(ctx, evidence); err != nil {
-		return nil, fmt.Errorf("the evidence %s: %w", evidence, err)
+// prove submits the evidence, and returns its receipt once it is committed.
+func (m *Maker) prove(ctx context.Context,
+	e snapshot.Evidence) (id ledger.TxID, receipt []byte, err error) {
+	tx := m.cfg.Ledger.Begin()
+	tx.Map(snapshot.EvidenceTable).Put([]byte(ledger.SingleKey), e.Marshal())
+	if id, err = m.cfg.Ledger.SubmitEvidence(tx, e.Hash); err != nil {
+		return id, nil, fmt.Errorf("writing the evidence: %w", err)
 	}
-	r, err := m.cfg.Ledger.Receipt(ctx, evidence)
-	if err != nil {
-		return nil, fmt.Errorf("the receipt of the evidence %s: %w", evidence, err)
+	if err := m.cfg.Ledger.WaitCommitted(ctx, id); err != nil {
+		return id, nil, fmt.Errorf("the evidence %s: %w", id, err)
 	}
-	return r, nil
+	if receipt, err = m.cfg.Ledger.Receipt(ctx, id); err != nil {
+		return id, nil, fmt.Errorf("the receipt of the evidence %s: %w", id, err)
+	}
+	return id, receipt, nil
 }

@@ -132,15 +132,15 @@ func (s *service) listed() []string {
 	return names
 }
 
-func TestASnapshotThatDoesNotFitInMemoryIsNotMade(t *testing.T) {
+func TestASnapshotAboveTheLimitIsNotMade(t *testing.T) {
 	s := newService(t)
 	m := s.maker()
-	m.cfg.Memory = func() int64 { return 10 }
+	m.maxSize = 10
 	d := s.due(5, false)
 	s.gate <- struct{}{}
 	_, _, err := m.makeSnapshot(context.Background(), &d)
 	fixture.Fails(t, err, snapshot.ErrTooLarge)
-	fixture.Fails(t, err, "give the nodes more")
+	fixture.Fails(t, err, "at most 64 GiB")
 	fixture.Equal(t, len(s.listed()), 0, "files")
 	s.unpinned()
 }
@@ -201,20 +201,18 @@ func TestAFailedSnapshotLeavesNothing(t *testing.T) {
 	}
 }
 
-func TestNoFileIsOverwritten(t *testing.T) {
-	for _, there := range []string{"snapshot_5_9", "snapshot_5_9.committed"} {
-		s := newService(t)
-		fixture.Check(t, errors.Join(os.MkdirAll(s.files.Dir, 0o755),
-			os.WriteFile(s.files.filePath(there), []byte("mine"), 0o644)))
-		d := s.due(5, false)
-		s.gate <- struct{}{}
-		if _, _, err := s.maker().makeSnapshot(context.Background(), &d); err == nil {
-			t.Errorf("%s was in the way and nobody said so", there)
-		}
-		if b, err := os.ReadFile(s.files.filePath(there)); err != nil || string(b) != "mine" ||
-			len(s.listed()) != 1 {
-			t.Errorf("%s: %q %v %v", there, b, s.listed(), err)
-		}
+func TestNoCommittedFileIsOverwritten(t *testing.T) {
+	const there = "snapshot_5_9.committed"
+	s := newService(t)
+	fixture.Check(t, errors.Join(os.MkdirAll(s.files.Dir, 0o755),
+		os.WriteFile(s.files.filePath(there), []byte("mine"), 0o644)))
+	d := s.due(5, false)
+	s.gate <- struct{}{}
+	_, _, err := s.maker().makeSnapshot(context.Background(), &d)
+	fixture.Fails(t, err, "is there already")
+	if b, err := os.ReadFile(s.files.filePath(there)); err != nil || string(b) != "mine" ||
+		len(s.listed()) != 1 {
+		t.Errorf("%q %v %v", b, s.listed(), err)
 	}
 }
 
@@ -360,7 +358,7 @@ func TestNothingIsReadForASnapshotThatCannotBe(t *testing.T) {
 	state := store.Begin()
 	defer state.Release()
 	b, pauses := snapshot.NewBuilder(1, ledger.Digest{}, nil), 0
-	b.Pause = func() { pauses++ }
+	b.Pause = func() error { pauses++; return nil }
 	b.BeginMap("private", 1) // no public map may follow
 	if err := Collect(t.Context(), state, b); err == nil || pauses > 0 {
 		t.Errorf("%v, after %d pauses", err, pauses)

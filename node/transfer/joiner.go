@@ -54,7 +54,7 @@ type Config struct {
 	State  *kv.Store
 	Rekeys *governance.Rekeys
 	// Loaded is called when a snapshot has filled the state, which calls no hooks. sealed is that
-	// snapshot if its private part cannot be opened yet, else nil.
+	// snapshot if its private part cannot be opened yet, else nil. Its receiver closes it.
 	Loaded func(sealed *snapshots.Loaded)
 
 	Log *slog.Logger
@@ -105,6 +105,7 @@ func (j *Joiner) buildJoinConfig(ctx context.Context) (c join.Config, err error)
 		startup = new(ledger.Seqno)
 		if choice := j.newChooser().Choose(ctx, ^ledger.Seqno(0)); choice != nil {
 			*startup = choice.Name.Seqno
+			choice.Close()
 		}
 	}
 	c = j.JoinConfig
@@ -146,7 +147,7 @@ func (j *Joiner) CatchUp(ctx context.Context, target string,
 			j.Loaded(sealed)
 		}, Log: j.Log, Now: j.Now,
 	}
-	c.Snapshots.Open = func(l *snapshots.Loaded) (*snapshot.PrivateMapReader, error) {
+	c.Snapshots.Open = func(l *snapshots.Loaded) (*snapshot.MapReader, error) {
 		if s.PublicOnly && l.Name.Seqno <= s.LastRecovered {
 			err := j.source.verifySnapshotEvidence(ctx, l, s.LastRecovered)
 			if err == nil {
@@ -154,8 +155,11 @@ func (j *Joiner) CatchUp(ctx context.Context, target string,
 			}
 			return nil, err
 		}
-		sealed = nil
-		return j.openSnapshot(ctx, l)
+		private, err := j.openSnapshot(ctx, l)
+		if err == nil { // the last one that opens is chosen
+			sealed = nil
+		}
+		return private, err
 	}
 	if s.PublicOnly {
 		c.PublicOnly, c.PublicTo = true, s.LastRecovered
@@ -172,7 +176,7 @@ func (j *Joiner) CatchUp(ctx context.Context, target string,
 
 // openSnapshot opens the private maps of a snapshot.
 func (j *Joiner) openSnapshot(ctx context.Context,
-	l *snapshots.Loaded) (*snapshot.PrivateMapReader, error) {
+	l *snapshots.Loaded) (*snapshot.MapReader, error) {
 	o := snapshots.SecretResolver{
 		Known: j.Rekeys.Secrets, Table: tables.EncryptedSecretsTable, Announced: j.Rekeys.Announced,
 	}

@@ -10,7 +10,7 @@
 //
 // Goroutines, all ended when Run returns: those of package reader, and one that writes the shadow.
 //
-// Memory: a few blocks of the ledger and two buffers, for a ledger of any length.
+// Memory: a few blocks of the ledger and two buffers, for a ledger and a snapshot of any size.
 package private
 
 // Limits, in bytes unless said otherwise.
@@ -19,9 +19,13 @@ const (
 	blockBytes = 1 << 20
 	// maxBufferBytes is how much private data is collected in memory before it is written.
 	maxBufferBytes = 32 << 20
+	// shadowCacheBytes and shadowMemTableBytes size the shadow's store, which has up to four
+	// memtables. It is seldom read before its end.
+	shadowCacheBytes    = 4 << 20
+	shadowMemTableBytes = 8 << 20
 	// rowOverhead is an estimate of the memory that a row needs besides its bytes.
 	rowOverhead = 160
 	// partRows and partBytes limit the pieces in which the live state gets the shadow.
 	partRows  = 16384
-	partBytes = 4 << 20
+	partBytes = 1 << 20
 )

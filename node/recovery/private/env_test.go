@@ -12,7 +12,6 @@ import (
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
-	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
 )
 
@@ -153,21 +152,29 @@ func (w *testEnv) replay() *Replay {
 func (w *testEnv) from() *From {
 	tx := w.store.Begin()
 	defer tx.Release()
-	f := &From{Origin: w.p.Origin()}
+	var parts []kv.MapBatch
 	for _, info := range tx.Maps() {
 		if ledger.IsPublic(info.Name) {
 			continue
 		}
-		m := snapshot.Map{Name: info.Name, Version: info.Version}
+		m := kv.MapBatch{Name: info.Name, Row: kv.MapRow{Version: info.Version}}
 		tx.Map(info.Name).ForEachVersion(func(r kv.Row) bool {
-			m.Items = append(m.Items, snapshot.Item{
+			m.Puts = append(m.Puts, kv.Row{
 				Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Version: r.Version,
 			})
 			return true
 		})
-		f.Maps = append(f.Maps, m)
+		parts = append(parts, m)
 	}
-	return f
+	next := 0
+	return &From{Origin: w.p.Origin(), NextPart: func() (kv.MapBatch, bool, error) {
+		if next == len(parts) {
+			next = 0 // for another replay
+			return kv.MapBatch{}, false, nil
+		}
+		next++
+		return parts[next-1], true, nil
+	}}
 }
 
 // late returns the state of a node that knows only the public part up to r, and everything after

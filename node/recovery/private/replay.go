@@ -10,9 +10,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
 	"concordat/ledger/reader"
-	"concordat/ledger/snapshot"
 	"concordat/ledger/store"
 )
 
@@ -51,7 +51,8 @@ type Replay struct {
 // From is a verified snapshot.
 type From struct {
 	Origin prefix.Origin
-	Maps   []snapshot.Map // the private ones
+	// NextPart returns the next part of a private map, and false after the last one.
+	NextPart func() (kv.MapBatch, bool, error)
 }
 
 // startOrigin returns where the replay begins.
@@ -68,7 +69,9 @@ func (r *Replay) Run(ctx context.Context) (*Shadow, error) {
 	if err := r.checkPreconditions(); err != nil {
 		return nil, err
 	}
-	base, err := store.Open(store.Options{Dir: r.Dir, Bulk: true})
+	base, err := store.Open(store.Options{
+		Dir: r.Dir, Bulk: true, CacheBytes: shadowCacheBytes, MemTableBytes: shadowMemTableBytes,
+	})
 	if err != nil {
 		return nil, fmt.Errorf("private recovery: %w", err)
 	}
@@ -107,10 +110,8 @@ func (r *Replay) fillShadow(ctx context.Context, s *Shadow) error {
 	defer stop()
 	w := newShadowWriter(s, cmp.Or(r.maxBufferBytes, maxBufferBytes))
 	if r.Snapshot != nil {
-		for i := range r.Snapshot.Maps {
-			if err := w.loadSnapshotMap(ctx, &r.Snapshot.Maps[i]); err != nil {
-				return err
-			}
+		if err := w.loadSnapshot(ctx, r.Snapshot); err != nil {
+			return err
 		}
 	}
 	all.Go(func() { w.writeLoop() })

@@ -8,8 +8,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/ledger/snapshot"
 	"concordat/ledger/store"
+	"concordat/node/snapshots"
 )
 
 // Shadow is the private part of the state after one transaction.
@@ -36,8 +36,12 @@ func (s *Shadow) Graft(into *kv.Store) error {
 	defer view.Close() //nolint:errcheck // a view holds nothing that could be lost
 	next, stop := iter.Pull2(mapBatches(view))
 	defer stop()
+	var gc snapshots.GCTrigger
 	return into.Graft(func() (kv.MapBatch, bool, error) {
 		part, err, ok := next()
+		for _, row := range part.Puts {
+			gc.CountBytes(len(row.Key) + len(row.Value))
+		}
 		return part, ok, err
 	})
 }
@@ -115,25 +119,19 @@ func newShadowWriter(s *Shadow, limit int) *shadowWriter {
 	}
 }
 
-// loadSnapshotMap writes a map of a snapshot, before writeLoop begins.
-func (w *shadowWriter) loadSnapshotMap(ctx context.Context, m *snapshot.Map) error {
-	w.versions[m.Name] = m.Version
-	part := kv.MapBatch{Name: m.Name, Row: kv.MapRow{Version: m.Version}}
-	for items, first := m.Items, true; first || len(items) > 0; first = false {
-		if err := ctx.Err(); err != nil {
+// loadSnapshot writes the maps of a snapshot, before writeLoop begins.
+func (w *shadowWriter) loadSnapshot(ctx context.Context, from *From) error {
+	for ctx.Err() == nil {
+		part, ok, err := from.NextPart()
+		if !ok {
 			return err
 		}
-		part.Puts = part.Puts[:0]
-		size := 0
-		for ; len(items) > 0 && size < partBytes; items = items[1:] {
-			size += rowOverhead + len(items[0].Key) + len(items[0].Value)
-			part.Puts = append(part.Puts, kv.Row(items[0]))
-		}
+		w.versions[part.Name] = part.Row.Version
 		if err := w.s.base.Write(kv.Batch{part}); err != nil {
 			return err
 		}
 	}
-	return nil
+	return ctx.Err()
 }
 
 // flushIfFull passes the buffer to writeLoop if it is full, and begins another one.

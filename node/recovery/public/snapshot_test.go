@@ -200,7 +200,7 @@ func TestWhatASnapshotAloneMayNotSay(t *testing.T) {
 // trusted returns the id of a trusted node in the state of a snapshot.
 func trusted(t *testing.T, l *snapshots.Loaded) string {
 	t.Helper()
-	for _, m := range l.Snapshot.Maps {
+	for _, m := range fixture.Must(snapshot.Parse(fixture.File(t, l.Path)))(t).Maps {
 		if m.Name == tables.NodesInfo {
 			return string(m.Items[0].Key)
 		}

@@ -3,14 +3,12 @@ package backup
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
@@ -130,13 +128,17 @@ func readEntry(dir string, at ledger.Seqno) (*ledger.Entry, error) {
 // verifySnapshot verifies a snapshot by its receipt, which must be by one of the services that
 // wrote the ledger. It returns the digest of the snapshot.
 func verifySnapshot(file string, n snapshot.Name, services []string) (ledger.Digest, error) {
-	b, err := textfile.ReadBounded(file, min(ledger.MaxEntrySize+receipt.MaxReceipt, math.MaxInt-1))
+	content, err := chunk.OS.Open(file)
 	if err != nil {
 		return ledger.Digest{}, err
 	}
-	s, err := snapshot.Parse(b)
+	defer content.Close()
+	s, err := snapshot.Read(content)
+	if errors.Is(err, snapshot.ErrMalformed) {
+		err = fmt.Errorf("%w: %w", ErrRefused, err)
+	}
 	if err != nil {
-		return ledger.Digest{}, fmt.Errorf("%w: %w", ErrRefused, err)
+		return ledger.Digest{}, err
 	}
 	err = errors.New("no service is known")
 	for _, service := range slices.Backward(services) {

@@ -213,14 +213,20 @@ func (s *Bucket) Put(ctx context.Context, name, file string) error {
 	return s.putObject(ctx, name, f, size, sum)
 }
 
-// putObject sends an object in one request. No object is longer than the 5 GiB that a request may
-// have. Its checksum is the one that all stores know, and only protects against broken networks.
-// The object's own digest, which Verify checks, is SHA-256.
+// maxSinglePut is the most that S3 takes in one request. Only a snapshot is longer, and is sent in
+// parts of partSize: S3 takes 10,000 of them.
+const (
+	maxSinglePut = 5_000_000_000
+	partSize     = 16 << 20
+)
+
+// putObject sends an object. Its checksum is the one that all stores know, and only protects
+// against broken networks. The object's own digest, which Verify checks, is SHA-256.
 func (s *Bucket) putObject(ctx context.Context, name string, from io.Reader, size int64,
 	sum string) error {
 	o := minio.PutObjectOptions{
 		ContentType: "application/octet-stream", UserMetadata: map[string]string{sumKey: sum},
-		SendContentMd5: true, DisableMultipart: true,
+		SendContentMd5: true, DisableMultipart: size <= maxSinglePut, PartSize: partSize,
 	}
 	info, err := s.client.PutObject(ctx, s.bucket, s.prefix+name, from, size, o)
 	if err == nil && info.Size != size {

@@ -83,12 +83,8 @@ type snapshotCounts struct {
 	Keys   int `json:"keys"`
 }
 
-func countRows(maps []snapshot.Map) *snapshotCounts {
-	c := &snapshotCounts{Tables: len(maps)}
-	for i := range maps {
-		c.Keys += len(maps[i].Items)
-	}
-	return c
+func newSnapshotCounts(c snapshot.Counts) *snapshotCounts {
+	return &snapshotCounts{Tables: c.Maps, Keys: c.Keys}
 }
 
 func (a snapshotApp) verifySnapshots(f snapshotFlags, names []string) error {
@@ -164,31 +160,27 @@ type snapshotVerifier struct {
 // the report.
 func (v *snapshotVerifier) verifyFile(path string) (snapshotReport, error) {
 	r := snapshotReport{File: path}
-	info, err := os.Stat(path)
+	file, err := chunk.OS.Open(path)
 	if err != nil {
 		return r, err
 	}
-	if info.Size() > ledger.MaxEntrySize+receipt.MaxReceipt {
-		r.Reason = fmt.Sprintf("%d bytes are more than any snapshot has", info.Size())
-		return r, nil
-	}
-	b, err := textfile.ReadBounded(path, snapshot.MaxFile)
-	if err != nil {
-		return r, err
-	}
-	if err := v.verifyContent(&r, b); err != nil {
-		if !errors.Is(err, snapshot.ErrMalformed) && !errors.Is(err, snapshot.ErrInvalid) {
-			err = fmt.Errorf("%w: check that --ledger-secret was the one in force at %d", err, r.Seqno)
-		}
+	defer file.Close()
+	switch err := v.verifyContent(&r, file); {
+	case err == nil:
+		r.Valid = true
+	case errors.Is(err, secret.ErrOpen):
+		r.Reason = fmt.Sprintf("%v: check that --ledger-secret was the one in force at %d", err,
+			r.Seqno)
+	case errors.Is(err, snapshot.ErrMalformed) || errors.Is(err, snapshot.ErrInvalid):
 		r.Reason = err.Error()
-		return r, nil
+	default:
+		return r, fmt.Errorf("%s: %w", path, err)
 	}
-	r.Valid = true
 	return r, nil
 }
 
-func (v *snapshotVerifier) verifyContent(r *snapshotReport, b []byte) error {
-	s, err := snapshot.Parse(b)
+func (v *snapshotVerifier) verifyContent(r *snapshotReport, content snapshot.File) error {
+	s, err := snapshot.Read(content)
 	if err != nil {
 		return err
 	}
@@ -203,13 +195,13 @@ func (v *snapshotVerifier) verifyContent(r *snapshotReport, b []byte) error {
 	}
 	r.Seqno, r.Evidence, r.Digest, r.SignedBy = s.Seqno, verdict.TxID.String(),
 		s.Digest().Hex(), verdict.SignedBy
-	r.View, r.Public = ledger.View(len(s.Views)), countRows(s.Maps)
+	r.View, r.Public = ledger.View(len(s.Views)), newSnapshotCounts(s.Public)
 	if v.key == nil {
 		return v.ledgers.verifyEvidence(r.File, name, s)
 	}
-	private, err := s.PrivateMaps(v.key)
+	private, err := s.CountPrivate(v.key)
 	if err == nil {
-		r.Private = countRows(private)
+		r.Private = newSnapshotCounts(private)
 	}
 	return err
 }

@@ -154,6 +154,9 @@ func (r *syncer) loadSnapshot(c *snapshots.Choice) error {
 	if err := c.Fill(r.State, c.Private); err != nil {
 		return &localError{err}
 	}
+	if c.Private != nil { // otherwise a recovery will read that part
+		c.Close()
+	}
 	r.Log.Info("catch-up: starting from a snapshot", "file", c.Path, "seqno", r.start)
 	if r.Loaded != nil {
 		r.Loaded(r.origin)

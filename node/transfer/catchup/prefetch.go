@@ -120,6 +120,7 @@ func (f *prefetchState) openFiles(ctx context.Context, end ledger.Seqno) error {
 	if f.Snapshots != nil {
 		if choice := f.Snapshots.Choose(ctx, end); choice != nil {
 			after = choice.Name.Seqno
+			choice.Close()
 			f.Log.Info("prefetch: the ledger is needed after a snapshot only", "file", choice.Path)
 		}
 	}

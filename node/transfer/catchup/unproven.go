@@ -79,6 +79,7 @@ func (r *syncer) applyProven() error {
 	u := r.unproven
 	if u.witnessErr != nil {
 		r.Log.Warn("catch-up: the ledger does not know the snapshot, which is not used; the whole ledger is read", "file", u.choice.Path, "because", u.witnessErr)
+		u.choice.Close()
 		r.origin, r.start, r.applied = prefix.Origin{}, 0, 0
 		r.unproven = &unprovenLog{}
 		return r.restartFromOrigin(errors.New("it continues after that snapshot"))
