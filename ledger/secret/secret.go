@@ -131,9 +131,19 @@ func (s *Secret) CommitNonce(id ledger.TxID) [32]byte {
 func (s *Secret) OpenBytes(e *ledger.Entry) ([]byte, error) {
 	buf := make([]byte, 0, len(e.Sealed)+len(e.Tag))
 	buf = append(append(buf, e.Sealed...), e.Tag...)
-	plain, err := s.aead.Open(buf[:0], e.IV, buf, e.PublicRaw)
+	plain, err := s.OpenInPlace(buf, e.IV, e.PublicRaw)
 	if err != nil {
-		return nil, fmt.Errorf("entry %v: %w", e.ID(), ErrOpen)
+		return nil, fmt.Errorf("entry %v: %w", e.ID(), err)
+	}
+	return plain, nil
+}
+
+// OpenInPlace checks the tag after the sealed bytes, which also covers aad, and puts the plaintext
+// in their place.
+func (s *Secret) OpenInPlace(sealed, iv, aad []byte) ([]byte, error) {
+	plain, err := s.aead.Open(sealed[:0], iv, sealed, aad)
+	if err != nil {
+		return nil, ErrOpen
 	}
 	return plain, nil
 }
