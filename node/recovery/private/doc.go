@@ -22,7 +22,7 @@ const (
 	// shadowCacheBytes and shadowMemTableBytes size the shadow's store, which has up to four
 	// memtables. It is seldom read before its end.
 	shadowCacheBytes    = 4 << 20
-	shadowMemTableBytes = 8 << 20
+	shadowMemTableBytes = 4 << 20
 	// rowOverhead is an estimate of the memory that a row needs besides its bytes.
 	rowOverhead = 160
 	// partRows and partBytes limit the pieces in which the live state gets the shadow.
