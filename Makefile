@@ -197,6 +197,9 @@ bench-growth: build ## what changes up to ten million keys and transactions, bes
 bench-archive: needs ## how much of a ledger of 10 GB stays on a node's disk beside a bucket (11 GB of disk)
 	@$(GOTEST) ./tests/e2e/backup -run TestOldFilesLiveInTheBucket -count=1 -v -timeout 2h -ledger-mb 10000 $(BENCH_ARGS)
 
+bench-large: need-go ## memory that snapshots, joins and recoveries add to nodes whose state is five times their limit (14 GB of disk)
+	$(GOTEST) ./tests/e2e/floods -run TestSnapshotsOfALargeState -flood 1s -state 5 -count=1 -v -timeout 1h $(BENCH_ARGS)
+
 bench-gate: need-go ## fail when a core workload costs more than a tenth more CPU than in BASE (default origin/main)
 	@$(BENCH) -gate $(BASE) -seconds 0.4 -rounds 3 $(BENCH_ARGS)
 

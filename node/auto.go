@@ -41,7 +41,7 @@ func (a *autoStarter) prepareBoot() error {
 	a.boot = boot.New(boot.Config{
 		Node: a, Target: a.otherTarget(), Setback: a.opts.setback, Folders: boot.Folders{
 			Ledger: a.opts.resolvePath(c.Ledger.Directory), Archives: a.opts.archiveDirs(),
-			Snapshots: a.opts.snapshotDirs(), SnapshotMemory: a.budget.Plan.StartSnapshot,
+			Snapshots: a.opts.snapshotDirs(),
 		},
 		Row: &row, SPKI: a.id.node.SPKI(), Evidence: a.id.evidence, Claims: a.id.claims,
 		Verifier: a.peerVerifiers, ElectionTimeout: c.Consensus.ElectionTimeout.Duration,

@@ -41,7 +41,6 @@ func (n *Node) startBackgroundJobs() {
 				Dirs:     n.opts.snapshotDirs()[:1],
 				Services: []*x509.Certificate{n.serviceCert.Load()},
 				MaxSize:  int64(b.MaxSize.Bytes), SizeKey: "snapshots.backup_fetch.max_size",
-				Memory:   n.snapshotMemory(),
 				Source:   &transfer.PeerSource{Cluster: n.cluster, Self: n.ID()},
 				Attempts: int(min(b.Attempts, maxFetchAttempts)),
 				Interval: b.Interval.Duration, Log: n.opts.Log,
@@ -53,11 +52,7 @@ func (n *Node) startBackgroundJobs() {
 		every(min(interval, snapshotPollInterval), s.RequestIfDue)
 	}
 	if c.Snapshots.Backup.Enabled {
-		every(snapshotPollInterval, func(ctx context.Context) {
-			n.snapshotSlot.Lock()
-			defer n.snapshotSlot.Unlock()
-			s.FetchNewest(ctx)
-		})
+		every(snapshotPollInterval, s.FetchNewest)
 	}
 	if c.Cleanup.Enabled() {
 		files := &snapshots.Pruner{
@@ -82,11 +77,10 @@ func (n *Node) startBackgroundJobs() {
 
 // verifySnapshot checks a snapshot's file.
 func (n *Node) verifySnapshot(path string) error {
-	n.snapshotSlot.Lock()
-	defer n.snapshotSlot.Unlock()
-	l, err := snapshots.LoadWithin(path, n.snapshotMemory())
+	l, err := snapshots.Load(path, 0)
 	if err != nil {
 		return err
 	}
+	defer l.Close()
 	return l.Verify(n.serviceCert.Load())
 }

@@ -105,7 +105,7 @@ func (j *joinStarter) joinerConfig() (transfer.Config, error) {
 		Snapshots: snapshots.Chooser{
 			Dirs: j.opts.snapshotDirs(), MaxSize: int64(c.FetchMax.Bytes),
 			SizeKey:  "command.join.fetch_snapshot_max_size",
-			Memory:   j.budget.Plan.StartSnapshot,
+			SpareDir: j.opts.stateDir(""),
 			Attempts: int(min(c.FetchAttempts, maxFetchAttempts)),
 			Interval: c.FetchInterval.Duration, Log: j.opts.Log,
 		},

@@ -35,9 +35,3 @@ func (n *Node) baseOptions() store.Options {
 	p := &n.budget.Plan
 	return store.Options{CacheBytes: p.BlockCache, MemTableBytes: uint64(p.MemTable)}
 }
-
-// snapshotMemory returns the size of the largest snapshot that fits beside the loaded models.
-func (n *Node) snapshotMemory() int64 {
-	p := &n.budget.Plan
-	return max(p.Snapshot-n.endpoints.ModelMemory(), p.Snapshot/8)
-}

@@ -84,10 +84,8 @@ type Node struct {
 	rekeyer   *cluster.Rekeyer
 	// snapshots makes snapshots while this node is the primary.
 	snapshots *snapshots.Maker
-	// snapshotSlot is held while a snapshot is in memory: the budget allows for one.
-	snapshotSlot sync.Mutex
-	server       *server.Server
-	measured     endpoints.LedgerMetrics
+	server    *server.Server
+	measured  endpoints.LedgerMetrics
 	// disks watches the free space of the disks, and says whose writes to refuse.
 	disks *capacity.Monitor
 	// recovery is this node's part in the recovery of a service.

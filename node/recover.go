@@ -106,8 +106,8 @@ func (r *recoveryStarter) recoveryInputs() (s recovery.Inputs, err error) {
 		ServiceCert: string(r.id.service.cert), EndorsedCert: string(r.id.service.endorsed),
 		Dir: r.opts.resolvePath(l.Directory), Archives: r.opts.archiveDirs(),
 		NoSync:    l.Sync == "none",
-		Snapshots: r.opts.snapshotDirs(), SnapshotMemory: r.budget.Plan.StartSnapshot,
-		Accept: r.id.checkTCBAccepted, OnSnapshotLoaded: r.onSnapshotLoaded,
+		Snapshots: r.opts.snapshotDirs(),
+		Accept:    r.id.checkTCBAccepted, OnSnapshotLoaded: r.onSnapshotLoaded,
 		SetCOSEIdentity: r.setCOSEIdentity,
 	}
 	if s.Node, err = r.buildNodeInfo(); err != nil {

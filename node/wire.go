@@ -36,7 +36,6 @@ func (n *Node) wireEndpoints() (err error) {
 	files := &snapshots.Files{Dir: o.resolvePath(o.Config.Snapshots.Directory)}
 	n.snapshots = snapshots.NewMaker(snapshots.Config{
 		Files: files, Ledger: snapshotLedger{n}, Secrets: n.secrets, Log: o.Log,
-		Memory: n.snapshotMemory, Slot: &n.snapshotSlot,
 	})
 	n.index = index.New(index.Config{
 		Dir: o.stateDir(indexDir), Committed: n.cluster.Committed, Read: n.history.Writes,

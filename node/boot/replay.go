@@ -17,7 +17,6 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/ledger/snapshot"
 	"concordat/node/cluster/membership"
 	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/public"
@@ -29,8 +28,6 @@ type Folders struct {
 	Ledger    string
 	Archives  []string // read-only ledger directories
 	Snapshots []string
-	// SnapshotMemory is the size of the largest snapshot that fits in memory; 0 for any.
-	SnapshotMemory int64
 }
 
 // replay is a version of the ledger that was read. Its caller must close state.
@@ -120,7 +117,7 @@ func (r *replay) serviceRow() tables.ServiceInfo {
 func (r *replay) loadSnapshot(f *Folders, c *public.Config) error {
 	paths, _ := snapshots.Find(f.Snapshots, r.dir.Last()) // snapshots only save time
 	for _, path := range paths {
-		l, err := snapshots.LoadWithin(path, f.SnapshotMemory)
+		l, err := snapshots.Load(path, 0)
 		if err != nil {
 			continue
 		}
@@ -128,9 +125,10 @@ func (r *replay) loadSnapshot(f *Folders, c *public.Config) error {
 		if public.VerifySnapshotEvidence(r.dir, l.Name, l.Snapshot) == nil {
 			c.Start, c.Witness = l.Origin, l.Snapshot.ExpectedEvidence(l.Name)
 			r.snapshot = &startSnapshot{path, l.Snapshot.Digest().Hex(), seqno}
-			l.Snapshot.Maps = keepBootMaps(l)
-			return l.Fill(r.state, nil)
+			defer l.Close()
+			return l.FillTables(r.state, isBootTable)
 		}
+		l.Close()
 		if r.followsGap(seqno + 1) {
 			if err := r.openFiles(f, r.files.before(seqno+1)); err != nil {
 				return err
@@ -164,12 +162,6 @@ func isBootTable(name string) bool {
 	return strings.HasPrefix(name, "public:ccf.gov.nodes.") ||
 		strings.HasPrefix(name, "public:ccf.gov.service.") || name == tables.AuthorityTable ||
 		name == tables.HistoricalSecretTable || name == tables.SnapshotEvidenceTable
-}
-
-func keepBootMaps(l *snapshots.Loaded) []snapshot.Map {
-	return slices.DeleteFunc(l.Snapshot.Maps, func(m snapshot.Map) bool {
-		return !isBootTable(m.Name)
-	})
 }
 
 // bootState is a state that keeps only the tables that a boot reads.

@@ -8,7 +8,8 @@
 // Goroutines: none. A request waits on its own.
 package budget
 
-// Plan has the shares of a node's memory, in bytes.
+// Plan has the shares of a node's memory, in bytes. They leave a fourth of Total for loaded models,
+// and snapshot.MaxBuilderMemory for a snapshot of any size.
 type Plan struct {
 	// Limit is the least of the machine's memory, the process's limits and GOMEMLIMIT.
 	Limit int64
@@ -29,10 +30,6 @@ type Plan struct {
 	BlockCache          int64 // of the state's base
 	MemTable            int64 // of the state's base, which has up to four
 	CatchUp             int64 // entries that a lagging backup fetches at once
-	// Snapshot bounds a snapshot that the node makes or copies. Loaded models draw on it too.
-	Snapshot int64
-	// StartSnapshot bounds the snapshot that a node starts from, while nothing else takes memory.
-	StartSnapshot int64
 }
 
 // Shares that gain nothing from more memory.
@@ -59,8 +56,7 @@ func NewPlan(hard, soft int64) Plan {
 		Uncommitted:         min(total/32, maxUncommitted), Unflushed: total / 16,
 		StateCache: total / 16, HistoryCache: total / 16,
 		BlockCache: min(total/24, maxBlockCache), MemTable: min(total/96, maxMemTable),
-		CatchUp: min(total/8, maxCatchUp), Snapshot: total / 4,
-		StartSnapshot: max(min(hard, soft), minTotal) / 3 * 2,
+		CatchUp: min(total/8, maxCatchUp),
 	}
 }
 

@@ -6,12 +6,13 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/kv"
+	"concordat/ledger/snapshot"
 	"concordat/tests/fixture"
 )
 
 func TestAHardLimitAndAnEnclaveOfTheSameSizeHaveTheSameShares(t *testing.T) {
 	hard, enclave := NewPlan(2<<30, math.MaxInt64), NewPlan(math.MaxInt64, 1536<<20)
-	enclave.Limit, enclave.StartSnapshot = hard.Limit, hard.StartSnapshot
+	enclave.Limit = hard.Limit
 	fixture.Equal(t, enclave, hard)
 	// twice the default heap limit and the arena's slack
 	fixture.Equal(t, hard.MaxScript() >= 208<<20, true, "a script of the default size fits")
@@ -21,8 +22,8 @@ func TestAllSharesTogetherFit(t *testing.T) {
 	for limit := int64(512 << 20); limit <= 1<<40; limit *= 2 {
 		p := NewPlan(limit, math.MaxInt64)
 		sum := p.MaxScript() + p.Requests + p.Responses + p.GovernanceResponses + p.Unflushed +
-			p.StateCache + p.HistoryCache + p.BlockCache + 4*p.MemTable + p.Snapshot
-		if sum > p.Total/8*7 {
+			p.StateCache + p.HistoryCache + p.BlockCache + 4*p.MemTable + p.Total/4 // models
+		if sum > p.Total/8*7 || sum+snapshot.MaxBuilderMemory > p.Total {
 			t.Errorf("with %d MiB the shares are %d of %d", limit>>20, sum>>20, p.Total>>20)
 		}
 	}

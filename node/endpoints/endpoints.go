@@ -153,9 +153,6 @@ func New(c Config) (*Set, error) {
 // Models returns the sealed files of models, for other nodes.
 func (s *Set) Models() cluster.Models { return s.models }
 
-// ModelMemory returns the bytes that the loaded models take.
-func (s *Set) ModelMemory() int64 { return s.models.Memory() }
-
 // Close ends the JavaScript interpreters.
 func (s *Set) Close() { s.apps.Close() }
 

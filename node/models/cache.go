@@ -3,7 +3,6 @@
 package models
 
 import (
-	"math"
 	"sync"
 
 	"concordat/js-apps/onnx"
@@ -111,9 +110,6 @@ func (c *modelCache) evictDownTo(maxBytes int64) int64 {
 		delete(c.entries, oldest.id)
 	}
 }
-
-// Memory returns the bytes that the loaded models take.
-func (s *Store) Memory() int64 { return s.loaded.evictDownTo(math.MaxInt64) }
 
 // evictDigests drops the unused models whose digest matches.
 func (c *modelCache) evictDigests(gone func(digest string) bool) {

@@ -137,7 +137,7 @@ func flippedSnapshot(t *testing.T, rng *rand.Rand) (refused bool) {
 	if err != nil {
 		return true
 	}
-	fixture.SlicesEqual(t, bad.Snapshot.Entry, good.Snapshot.Entry, file,
+	fixture.Equal(t, bad.Snapshot.Digest(), good.Snapshot.Digest(), file,
 		"is taken, and is another one")
 	return false
 }

@@ -48,7 +48,7 @@ type Node interface {
 	Seen() preview.Nodes
 	Standing() membership.ConsensusStatus
 	StateSizes() kv.Stats
-	// SnapshotTooLarge reports whether the newest snapshot that was due did not fit in memory.
+	// SnapshotTooLarge reports whether the newest snapshot that was due was above 64 GiB.
 	SnapshotTooLarge() bool
 	// HasWholeLedger reports whether the files of this node begin with the first entry, without
 	// gaps.

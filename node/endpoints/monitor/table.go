@@ -39,7 +39,7 @@ var seriesTable = []seriesSpec{
 	{"ledger_whole", "", "Whether this node, with its archive, has the files of the ledger from the first transaction on.", wholeLedger},
 	{"snapshot_seqno", "", "The newest snapshot in this node's folder.", newestSnapshot},
 	{"state_bytes", "place", "Memory of the state: its newest writes, a cache, and a filter of its keys.", stateBytes},
-	{"snapshot_too_large", "", "Whether the newest snapshot that was due did not fit in memory.", boolSeries(func(r *scrapeState) bool { return r.Node.SnapshotTooLarge() })},
+	{"snapshot_too_large", "", "Whether the newest snapshot that was due was above 64 GiB.", boolSeries(func(r *scrapeState) bool { return r.Node.SnapshotTooLarge() })},
 
 	{"memory_budget_bytes", "", "The memory that the node divides.", numberSeries(func(r *scrapeState) uint64 { return uint64(r.Budget.Plan.Total) })},
 	{"memory_share_bytes", "account", "The part of it that requests may take for one purpose.", accountSeries(func(u budget.Usage) float64 { return float64(u.Capacity) })},

@@ -56,7 +56,7 @@ func (x *Explorer) Snapshot(ctx context.Context, name string, b []byte) (*Eviden
 	if !ok {
 		return invalidEvidence(fmt.Errorf("%q is not the name of a snapshot", name)), nil
 	}
-	s, err := snapshot.Parse(b)
+	s, err := snapshot.Read(snapshot.Bytes(b))
 	if err == nil {
 		_, err = s.Verify(x.serviceCert(), n, receipt.Options{})
 	}

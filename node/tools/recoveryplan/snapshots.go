@@ -109,6 +109,9 @@ func (s *Snapshot) loadAndVerify(c *Copy, service *x509.Certificate) {
 	if !c.needsSnapshot() {
 		s.loaded = nil
 	}
+	if l != nil && s.loaded == nil {
+		l.Close()
+	}
 }
 
 // newestSnapshot returns the snapshot that a recovery would start from, nil if there is none.
@@ -121,14 +124,8 @@ func (c *Copy) newestSnapshot() *Snapshot {
 	return nil
 }
 
-// loadTablesInto puts the tables that a survey reads into a state.
+// loadTablesInto puts the tables that a survey reads into a state, and closes the file.
 func (s *Snapshot) loadTablesInto(state *kv.Store) error {
-	var filtered []snapshot.Map
-	for _, m := range s.loaded.Snapshot.Maps {
-		if surveyTables[m.Name] {
-			filtered = append(filtered, m)
-		}
-	}
-	s.loaded.Snapshot.Maps = filtered
-	return s.loaded.Fill(state, nil)
+	defer s.loaded.Close()
+	return s.loaded.FillTables(state, func(name string) bool { return surveyTables[name] })
 }

@@ -28,7 +28,7 @@ const hardLimit = 2 << 30
 
 func TestMain(m *testing.M) {
 	service.Main(m, func() {
-		limit := syscall.Rlimit{Cur: hardLimit, Max: hardLimit}
+		limit := syscall.Rlimit{Cur: processLimit(), Max: processLimit()}
 		if err := syscall.Setrlimit(syscall.RLIMIT_DATA, &limit); err != nil {
 			panic(err)
 		}
@@ -90,31 +90,6 @@ func TestAllNodesSurviveFloodsAtABackup(t *testing.T) {
 	runFlood(s, s.Backups()[0], min(*duration, time.Minute), // three ledgers must fit on the disk
 		largeWrites, fullHeaps, unreadResponses(http.MethodPost))
 	fixture.Equal(t, len(s.Backups()), 2, "backups that follow the primary")
-}
-
-func TestASnapshotThatDoesNotFitIsRefused(t *testing.T) {
-	s := startService(t, 1)
-	n, c := s.Leader(), s.HTTP("user0")
-	value := string(make([]byte, 1_000_000))
-	grow := func(from, to int) {
-		for key := from; key < to; key++ {
-			service.RetryUntil(t, "a write", func() error {
-				r := service.Send(t, c, http.MethodPut, n.URL+"/app/values/"+strconv.Itoa(key), nil, value)
-				if r.Status == http.StatusServiceUnavailable {
-					return fmt.Errorf("refused: %s", r.Body)
-				}
-				r.Must(http.StatusNoContent)
-				return nil
-			})
-		}
-		s.Pass(service.Action{Name: "trigger_snapshot"})
-	}
-	grow(0, 380) // the limit is 384 MiB
-	s.WaitLogLine(n, "snapshot written", "bytes=380")
-	fixture.Equal(t, fetchMetric(s, n, "snapshot_too_large"), 0)
-	grow(380, 420)
-	s.WaitLogLine(n, "a snapshot could not be made", "memory for one of 384 MiB")
-	fixture.Equal(t, fetchMetric(s, n, "snapshot_too_large"), 1)
 }
 
 // runFlood floods a node as user0. Meanwhile members vote, and user1 is served.
