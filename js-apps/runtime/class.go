@@ -5,6 +5,8 @@ import (
 
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/cstack"
 )
 
 // There are three classes of host objects. Lazy ones are in lazy.go.
@@ -23,8 +25,8 @@ var (
 )
 
 func newClassID() lib.TJSClassID {
-	tls := libc.NewTLS()
-	defer tls.Close()
+	tls := cstack.New()
+	defer cstack.Close(tls)
 	return lib.XJS_NewClassID(tls, static.alloc(8))
 }
 

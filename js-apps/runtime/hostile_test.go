@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"concordat/js-apps/runtime/cstack"
 	"concordat/tests/fixture"
 )
 
@@ -261,12 +262,12 @@ func TestResetReturnsStack(t *testing.T) {
 	i := newTestIsolate(t)
 	fixture.Check(t, i.SaveBaseline())
 	runIn(t, i, generous, "(function f() { f() })()")
-	if n := stackFrames(i.tls); n <= maxCachedFrames {
-		t.Fatalf("the recursion took %d frames only", n)
+	if !cstack.IsLarge(i.tls) {
+		t.Fatal("the recursion took little stack")
 	}
 	i.Reset()
-	if n := stackFrames(i.tls); n > maxCachedFrames {
-		t.Errorf("%d frames are kept", n)
+	if cstack.IsLarge(i.tls) {
+		t.Error("the stack is kept")
 	}
 	fixture.Equal(t, runIn(t, i, generous, "1+1"), "2")
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
 
+	"concordat/js-apps/runtime/cstack"
 	"concordat/ledger/base/clock"
 )
 
@@ -133,7 +133,7 @@ func funcPointer(f any) uintptr {
 
 // New makes an isolate with only the standard globals.
 func New() (i *Isolate, err error) {
-	i = &Isolate{tls: libc.NewTLS()}
+	i = &Isolate{tls: cstack.New()}
 	registerIsolate(i)
 	defer func() {
 		if r := recover(); r != nil {
@@ -194,7 +194,7 @@ func (i *Isolate) Close() {
 	unregisterIsolate(i)
 	i.arena.unmapAll()
 	i.scratch.unmap()
-	i.tls.Close()
+	cstack.Close(i.tls)
 	i.tls = nil
 }
 
@@ -229,18 +229,10 @@ const gcHeadroom = 4 << 20
 func (i *Isolate) Reset() {
 	i.arena.resetToBaseline()
 	i.slots.resetToBaseline()
-	if stackFrames(i.tls) > maxCachedFrames {
-		i.tls.Close()
-		i.tls = libc.NewTLS()
+	if cstack.IsLarge(i.tls) { // it is outside the arena
+		cstack.Close(i.tls)
+		i.tls = cstack.New()
 	}
-}
-
-// maxCachedFrames is the number of engine frames whose memory an isolate caches across a reset. The
-// engine's stack is outside the arena and never shrinks by itself.
-const maxCachedFrames = 512
-
-func stackFrames(tls *libc.TLS) int {
-	return reflect.ValueOf(tls).Elem().FieldByName("stack").Len()
 }
 
 // HeapBytes returns the size of the heap, as the limit counts it.

@@ -4,6 +4,8 @@ import (
 	"errors"
 
 	lib "modernc.org/libquickjs"
+
+	"concordat/js-apps/runtime/cstack"
 )
 
 // Meter is called before a call takes more memory, with all that it will then have, in bytes. If it
@@ -79,7 +81,7 @@ func (i *Isolate) requestMemory(more int) bool {
 
 // meterStack counts the engine's stack, which grows without a call to the allocator.
 func (i *Isolate) meterStack() bool {
-	if frames := i.tls.StackSlots(); frames > i.metering.frames {
+	if frames := cstack.Depth(i.tls); frames > i.metering.frames {
 		i.metering.frames = frames
 		return i.requestMemory(0)
 	}
