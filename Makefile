@@ -49,9 +49,9 @@ needs: need-go
 needs-quick: need-go
 	@bash tests/run/needs quick
 
-build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node
+build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; both with the rewritten JavaScript engine
 	@GO=$(GO) node/tools/explorer/build
-	@$(GO) build -trimpath -o $(dir $(BIN)) ./node/cmd/...
+	@engine=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) build -trimpath $$engine -o $(dir $(BIN)) ./node/cmd/...
 
 dev: build ## run a one-node consortium with the banking app on it, until interrupted
 	@$(BIN) dev $(DEV_ARGS)

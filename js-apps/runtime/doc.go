@@ -1,5 +1,6 @@
 // Package runtime is a thin binding of the JavaScript engine, QuickJS 2026-06-04 as
-// modernc.org/libquickjs translates it to Go. No other package imports the engine.
+// modernc.org/libquickjs translates it to Go. No other package imports the engine. Releases
+// have a faster copy of it: see the command rewrite.
 //
 // # Isolates
 //
