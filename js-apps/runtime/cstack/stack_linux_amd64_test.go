@@ -38,7 +38,8 @@ func TestFramesKeepTheirContent(t *testing.T) {
 	var call func(depth byte)
 	call = func(depth byte) {
 		size := []uintptr{16, 1280, MaxFrame}[random.IntN(3)]
-		more := []uintptr{0, 24, 9000, segmentBytes - MaxFrame, 70000}[random.IntN(1+random.IntN(5))]
+		sizes := []uintptr{0, 24, 9000, segmentBytes - MaxFrame, 70000}
+		more := sizes[random.IntN(1+random.IntN(5))]
 		bp := s.enter(size)
 		frame := fill(bp, size, depth)
 		extra := fill(Alloca(tls, uint64(more)), more, ^depth)

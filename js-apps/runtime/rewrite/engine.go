@@ -44,7 +44,8 @@ func rewriteFile(name, text string) (string, error) {
 }
 
 // rewriteFunctions replaces the body of each function, and imports cstack.
-func rewriteFunctions(text string, body func(*source, *ast.FuncDecl) (string, error)) (string, error) {
+func rewriteFunctions(text string,
+	body func(*source, *ast.FuncDecl) (string, error)) (string, error) {
 	src, err := parse(text)
 	if err != nil {
 		return "", err

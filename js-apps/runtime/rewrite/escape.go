@@ -238,7 +238,8 @@ func (f *frame) placesOf(n ast.Node) []ast.Expr {
 		return []ast.Expr{n.X}
 	case *ast.AssignStmt:
 		kind, _, _ := f.dereference(ast.Unparen(n.Lhs[0]))
-		if word, ok := words[kind]; n.Tok != token.ASSIGN || len(n.Lhs) > 1 || ok && word.bits == "" {
+		word, ok := words[kind]
+		if n.Tok != token.ASSIGN || len(n.Lhs) > 1 || ok && word.bits == "" {
 			return n.Lhs
 		}
 	}
