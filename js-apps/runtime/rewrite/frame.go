@@ -10,8 +10,8 @@ import (
 
 // frame is the memory in which a translated function keeps the C variables that have an address.
 type frame struct {
-	base      string // the variable that has its address
-	size      int // 0 if the function only calls alloca
+	base      string     // the variable that has its address
+	size      int        // 0 if the function only calls alloca
 	prologue  []ast.Stmt // the statements that allocate and free it
 	hasAlloca bool
 	variables []*variable
@@ -87,4 +87,3 @@ func (f *frame) offsetOf(n ast.Node) (int, bool) {
 	}
 	return 0, isName(n, f.base)
 }
-
