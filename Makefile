@@ -25,7 +25,7 @@ export GOFLAGS ?= -trimpath
 QUICK      := needs-quick lint unit-quick e2e-quick race-quick
 WAITING    := e2e robustness planted
 COMPUTING  := mutations-virtual lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases
-ALONE      := race-rest mutations-timed floods build
+ALONE      := race-rest mutations-timed floods build engine
 LANE_1     := browser deploy
 LANE_2     := compat race-service models interop openapi npm onnx oracle alerts
 REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --beside "$(LANE_1)" $(LANE_2)
@@ -144,6 +144,7 @@ soak: storms powercuts ## what is run now and then, hours: 5000 simulations, hal
 	$(MAKE) floods FLOOD=10m
 	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
 	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
+	GO=$(GO) bash tests/run/engine 100000 $$(date +%s)
 	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
 	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
 
@@ -211,6 +212,9 @@ bench-onnx: need-go ## models beside onnxruntime; fails when one costs more than
 	@mkdir -p .cache/onnx-bench
 	@$(GO) build -o .cache/onnx-bench/bench ./tests/onnx/bench
 	@python=$$(bash tests/run/onnx-python) && $$python -B tests/onnx/bench/bench.py .cache/onnx-bench/bench .cache/onnx-bench $(BENCH_ARGS)
+
+engine: need-go ## the rewritten JavaScript engine passes the suites, and agrees with the plain one on generated programs
+	@GO=$(GO) bash tests/run/engine 1500
 
 vuln: need-go ## known vulnerabilities in what the binary links
 	@bash tests/run/vuln $(GOVULNCHECK_VERSION)

@@ -25,7 +25,7 @@ func scriptCommand(t testing.TB, env []string, args ...string) *exec.Cmd {
 	for _, name := range []string{
 		args[0], "tests/run/enclave", "node/cmd/concordat-node/main.go", "node/attest/device/ego.go",
 		"node/attest/device/small.json", "node/attest/device/medium.json",
-		"node/attest/device/large.json",
+		"node/attest/device/large.json", "js-apps/runtime/engineflags",
 	} {
 		fixture.File(t, fixture.Root(t), name)
 	}
