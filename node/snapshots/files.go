@@ -158,6 +158,7 @@ func (f *Files) createPending(name snapshot.Name) (*pendingFile, error) {
 	if err := fs.MkdirAll(f.Dir); err != nil {
 		return nil, err
 	}
+	f.removeUnfinished(name.Seqno)
 	name.Committed = false
 	path := f.filePath(name.String())
 	_ = fs.Remove(path) // if that fails, Create returns an error
@@ -166,6 +167,18 @@ func (f *Files) createPending(name snapshot.Name) (*pendingFile, error) {
 		return nil, err
 	}
 	return &pendingFile{files: f, path: path, file: file}, nil
+}
+
+// removeUnfinished removes the unfinished snapshots before a seqno. A node that ends while it makes
+// or fetches one leaves it, with up to the size of the state. If one is still being written, it
+// fails in favour of the newer one.
+func (f *Files) removeUnfinished(before ledger.Seqno) {
+	names, _ := f.fileSystem().List(f.Dir) // they only take space
+	for _, s := range names {
+		if n, ok := snapshot.ParseName(s); ok && !n.Committed && n.Seqno < before {
+			_ = f.fileSystem().Remove(f.filePath(s))
+		}
+	}
 }
 
 // syncPiece is how many bytes may wait for the disk. The ledger's writes have to wait for them,
