@@ -122,7 +122,7 @@ func (s peerServer) handleSnapshotList(_ context.Context, _ *channel.Remote, _ p
 		s.cfg.Log.Warn("snapshots cannot be offered to another node", "err", err)
 		return errors.New("this node cannot read its snapshots")
 	}
-	response := SnapshotList{Begins: s.StartupSeqno() + 1, Snapshots: []SnapshotInfo{}}
+	response := SnapshotList{Begins: s.firstServed(), Snapshots: []SnapshotInfo{}}
 	for _, path := range paths {
 		if info, err := os.Stat(path); err == nil && len(response.Snapshots) < maxOffered {
 			response.Snapshots = append(response.Snapshots,

@@ -1,13 +1,17 @@
 package cluster
 
 import (
+	"bytes"
 	"crypto/elliptic"
 	"crypto/rand"
+	"encoding/json"
+	"path/filepath"
 	"strings"
 	"testing"
 
 	"concordat/consensus/channel"
 	"concordat/governance/tables"
+	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -78,5 +82,40 @@ func TestNoPeersBeforeTheServiceIsMade(t *testing.T) {
 	write(n.selfID())
 	if list := n.Peers(); len(list) != 1 {
 		t.Errorf("afterwards: %v", list)
+	}
+}
+
+// A joining node keeps its own, older snapshot if another node says that it has the ledger after
+// it. It would wait for ever for entries that are only in the archive.
+func TestANodeSaysWhereItsFilesBegin(t *testing.T) {
+	const first, second, third = "ledger_1-2.committed", "ledger_3-12.committed",
+		"ledger_13-34.committed"
+	for name, c := range map[string]struct {
+		files, readOnly []string
+		startup, want   ledger.Seqno
+	}{
+		"all":                  {[]string{first, second, third}, nil, 0, 1},
+		"none is complete":     {[]string{"ledger_1"}, nil, 0, 1},
+		"from a snapshot":      {nil, nil, 12, 13},
+		"the oldest is gone":   {[]string{second, third}, nil, 0, 3},
+		"one in between":       {[]string{first, second + ".ignored", third}, nil, 2, 13},
+		"in another directory": {[]string{second, third}, []string{first, second}, 0, 1},
+	} {
+		a := peerServer{&Cluster{}}
+		a.LedgerReader.cfg = &a.cfg
+		a.SetStartupSeqno(c.startup)
+		for _, files := range [][]string{c.files, c.readOnly} {
+			dir := t.TempDir()
+			a.cfg.Files.Ledger = append(a.cfg.Files.Ledger, dir)
+			for _, file := range files {
+				fixture.Write(t, filepath.Join(dir, file), []byte("x"))
+			}
+		}
+		var text bytes.Buffer
+		var list SnapshotList
+		fixture.Check(t, a.handleSnapshotList(t.Context(), nil, peer.LevelVoter, make([]byte, 8),
+			&text))
+		fixture.Check(t, json.Unmarshal(text.Bytes(), &list))
+		fixture.Equal(t, list.Begins, c.want, name)
 	}
 }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -78,6 +79,29 @@ func (p *LedgerReader) StartupSeqno() ledger.Seqno { return p.startup.Load() }
 
 // SetStartupSeqno sets the StartupSeqno.
 func (p *LedgerReader) SetStartupSeqno(snapshot ledger.Seqno) { p.startup.Store(snapshot) }
+
+// firstServed returns the seqno from which this node can send all entries to another one. Files
+// that only the archive has do not count.
+func (p *LedgerReader) firstServed() ledger.Seqno {
+	var files []chunk.Name
+	for _, dir := range p.cfg.Files.Ledger {
+		names, _ := chunk.OS.List(dir) // one that cannot be listed has none
+		for _, text := range names {
+			if name, ok := chunk.ParseName(text); ok && name.Committed && !name.Ignored {
+				files = append(files, name)
+			}
+		}
+	}
+	slices.SortFunc(files, func(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) })
+	first, last := p.StartupSeqno()+1, p.StartupSeqno()
+	for _, file := range files {
+		if file.First > last+1 {
+			first = file.First
+		}
+		last = max(last, file.Last)
+	}
+	return first
+}
 
 // Begin starts a transaction on the newest state. It returns nil while the node has no ledger.
 func (p *LedgerReader) Begin() *kv.Tx {
