@@ -8,6 +8,7 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/node/capacity"
 	"concordat/node/snapshots"
@@ -39,6 +40,7 @@ func (n *Node) startBackgroundJobs() {
 			b := &c.Snapshots.Backup
 			return &snapshots.Chooser{
 				Dirs:     n.opts.snapshotDirs()[:1],
+				FS:       snapshots.KeepReserve(chunk.OS, n.hasFreeSpace),
 				Services: []*x509.Certificate{n.serviceCert.Load()},
 				MaxSize:  int64(b.MaxSize.Bytes), SizeKey: "snapshots.backup_fetch.max_size",
 				Source:   &transfer.PeerSource{Cluster: n.cluster, Self: n.ID()},
@@ -73,6 +75,11 @@ func (n *Node) startBackgroundJobs() {
 	if timeout := c.PendingTimeout.Duration; timeout > 0 {
 		n.goBackground(func(ctx context.Context) { n.cluster.PrunePending(ctx, timeout) })
 	}
+}
+
+// hasFreeSpace reports whether the disk of a folder keeps its reserve with so many more bytes.
+func (n *Node) hasFreeSpace(dir string, bytes int64) bool {
+	return capacity.Limits{Reserve: n.opts.Config.Ledger.FreeReserve.Bytes}.HasFreeSpace(dir, bytes)
 }
 
 // verifySnapshot checks a snapshot's file.

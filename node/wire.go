@@ -36,6 +36,7 @@ func (n *Node) wireEndpoints() (err error) {
 	files := &snapshots.Files{Dir: o.resolvePath(o.Config.Snapshots.Directory)}
 	n.snapshots = snapshots.NewMaker(snapshots.Config{
 		Files: files, Ledger: snapshotLedger{n}, Secrets: n.secrets, Log: o.Log,
+		HasFreeSpace: n.hasFreeSpace,
 	})
 	n.index = index.New(index.Config{
 		Dir: o.stateDir(indexDir), Committed: n.cluster.Committed, Read: n.history.Writes,

@@ -45,6 +45,9 @@ type Config struct {
 	Ledger  Ledger
 	Secrets Secrets
 	Log     *slog.Logger
+	// HasFreeSpace, if set, reports whether the disk of a folder keeps its reserve if it takes so
+	// many more bytes. Only a snapshot that was asked for may take the reserve.
+	HasFreeSpace func(dir string, bytes int64) bool
 }
 
 // Maker makes snapshots, one at a time. It works only on the primary, which alone can write the
@@ -178,12 +181,15 @@ func (m *Maker) writeEntry(ctx context.Context,
 	if !ok {
 		return nil, digest, fmt.Errorf("no ledger secret is known for %d", at)
 	}
+	files := m.cfg.Files
+	if m.cfg.HasFreeSpace != nil && !d.Forced {
+		files = &Files{Dir: files.Dir, FS: KeepReserve(files.fileSystem(), m.cfg.HasFreeSpace)}
+	}
 	// The evidence needs the digest, so the name has the first seqno that it can get.
-	if file, err = m.cfg.Files.createPending(snapshot.Name{Seqno: at, Evidence: at + 1}); err !=
-		nil {
+	if file, err = files.createPending(snapshot.Name{Seqno: at, Evidence: at + 1}); err != nil {
 		return nil, digest, fmt.Errorf("snapshots.directory: %w", err)
 	}
-	scratch := scratchFile{files: m.cfg.Files, path: file.path + ".sort"}
+	scratch := scratchFile{files: files, path: file.path + ".sort"}
 	defer scratch.close()
 	b, p := snapshot.NewBuilder(at, leaf, viewsAt(m.cfg.Ledger.ViewHistory(), at)), newPacer()
 	b.LimitSize(m.maxSize)
