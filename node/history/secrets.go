@@ -53,7 +53,22 @@ func (r *Reader) findPreviousSecret(newer secret.Link) (link secret.Link, err er
 	} else if r.NewestSecretRow != nil {
 		at = r.NewestSecretRow()
 	}
+	// Until a recovered service opens, no row has the secret before its own.
+	mustExist := newer.PreviousStored != nil || at+1 >= newer.Start
+	var distant ledger.Seqno // a row that was read from the archive
+	defer func() {
+		if distant == 0 {
+			return
+		}
+		if mustExist && errors.Is(err, ErrNoSecret) {
+			err = fmt.Errorf("entry %d leads to no older ledger secret: %w", distant, ErrDamaged)
+		}
+		err = r.blameArchive(distant, err)
+	}()
 	for at != 0 {
+		if r.IsDistant(at) {
+			distant = at
+		}
 		row, e, err := r.readSecretRow(at)
 		if err != nil {
 			return link, err
