@@ -34,7 +34,7 @@ type Pruner struct {
 	Offload func(ctx context.Context, files []chunk.Name)
 	Log     *slog.Logger
 
-	lastVerified string          // the last snapshot that was verified
+	lastVerified os.FileInfo     // of the last snapshot that was verified
 	warned       map[string]bool // what the log has already
 }
 
@@ -82,16 +82,23 @@ func (p *Pruner) warnOnce(what string, err error) {
 	}
 }
 
+// isVerified reads a snapshot again only if its file has changed, because it may have gigabytes.
 func (p *Pruner) isVerified(path string) bool {
-	if p.lastVerified == path {
-		return true
+	info, err := os.Stat(path)
+	if err == nil && !isUnchanged(p.lastVerified, info) {
+		err = p.Verify(path)
 	}
-	if err := p.Verify(path); err != nil {
+	if err != nil {
 		p.warnOnce(path, err)
 		return false
 	}
-	p.lastVerified = path
+	p.lastVerified = info
 	return true
+}
+
+func isUnchanged(was, is os.FileInfo) bool {
+	return was != nil && os.SameFile(was, is) && was.Name() == is.Name() &&
+		was.Size() == is.Size() && was.ModTime().Equal(is.ModTime())
 }
 
 func (p *Pruner) removeSnapshots(paths []string) {

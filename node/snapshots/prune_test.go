@@ -125,3 +125,25 @@ func TestLedgerFilesWithoutACopyStay(t *testing.T) {
 		}
 	}
 }
+
+// The copies of ledger files may come long after the snapshot was verified.
+func TestASnapshotThatChangedIsVerifiedAgain(t *testing.T) {
+	k := newPrunerFixture(t)
+	before, archives, checks := k.count(k.Ledger), k.Archives, 0
+	k.MaxChunks, k.Archives = new(uint64(0)), nil
+	k.Verify = func(path string) error {
+		checks++
+		l, err := Load(path, 0)
+		if err == nil {
+			l.Close()
+		}
+		return err
+	}
+	k.Prune(t.Context())
+	k.Prune(t.Context())
+	fixture.Equal(t, checks, 1, "while it stays the same")
+	fixture.Check(t, os.Truncate(filepath.Join(k.Snapshots, "snapshot_115_116.committed"), 100))
+	k.Archives = archives
+	k.Prune(t.Context())
+	fixture.Equal(t, k.count(k.Ledger), before)
+}
