@@ -35,10 +35,11 @@ func (n *Node) openArchive() *archive.Archive {
 }
 
 // pollArchive keeps the list of the archive's files current, and retries sooner after a failure.
+// The end of ctx lets a listing finish, or it would count as one.
 func (n *Node) pollArchive(ctx context.Context) {
 	backoff := retry.Backoff{Min: time.Second, Max: archivePollInterval}
 	for delay := time.Duration(0); retry.Sleep(ctx, delay) == nil; {
-		if delay = archivePollInterval; n.archive.Refresh(ctx) != nil { // it warns
+		if delay = archivePollInterval; n.archive.Refresh(n.ctx) != nil { // it warns
 			delay = backoff.Next()
 		} else {
 			backoff.Reset()

@@ -98,7 +98,7 @@ func (j *joinStarter) joinerConfig() (transfer.Config, error) {
 		OnPending: func(ctx context.Context, c join.Config, target string) {
 			j.invitation.Write(ctx, c, target, j.ID(), j.peer.Published)
 		},
-		NodeID: j.ID(), Service: j.serviceCert.Load, Cluster: j.cluster,
+		NodeID: j.ID(), Service: j.serviceCert.Load, Cluster: j.cluster, Archive: j.archive,
 		Dir: j.opts.resolvePath(l.Directory), Archives: j.opts.archiveDirs(),
 		NoSync:       l.Sync == "none",
 		HasFreeSpace: capacity.Limits{Reserve: l.FreeReserve.Bytes}.HasFreeSpace,
@@ -122,6 +122,11 @@ const maxFetchAttempts = 1 << 20
 
 // runJoin does everything from the request to the node's part in consensus.
 func (j *joinStarter) runJoin(ctx context.Context) error {
+	if j.archive != nil {
+		joining, stop := context.WithCancel(ctx)
+		defer stop()
+		j.goBackground(func(context.Context) { j.pollArchive(joining) })
+	}
 	if given := j.serviceCert.Load(); keys.IsAuthority(given) {
 		service, err := join.CertifiedService(ctx, j.joiner.JoinConfig, given)
 		if err != nil {

@@ -21,6 +21,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
 	"concordat/ledger/snapshot"
+	"concordat/node/archive"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
@@ -42,6 +43,7 @@ type Config struct {
 	NodeID  string
 	Service func() *x509.Certificate // a certificate of the service
 	Cluster Cluster
+	Archive *archive.Archive // of ledger.archive_url, nil for none
 
 	Dir          string   // the ledger directory
 	Archives     []string // read-only ones
@@ -70,7 +72,8 @@ type Joiner struct {
 
 // NewJoiner returns a Joiner that has not asked any node yet.
 func NewJoiner(c Config) *Joiner {
-	return &Joiner{Config: c, source: PeerSource{Cluster: c.Cluster, Self: c.NodeID}}
+	source := PeerSource{Cluster: c.Cluster, Self: c.NodeID, archive: c.Archive}
+	return &Joiner{Config: c, source: source}
 }
 
 // Join asks to join until the service accepts this node. While members vote on it, the node fetches

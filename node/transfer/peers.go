@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/prefix"
 	"concordat/ledger/snapshot"
+	"concordat/node/archive"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/peer"
 	"concordat/node/snapshots"
@@ -33,6 +34,7 @@ type PeerSource struct {
 	Cluster
 	Self string // id of this node
 
+	archive    *archive.Archive // nil for none
 	joinConfig join.Config
 	targets    []string // RPC addresses of nodes that name the others
 	known      []peer.Address
@@ -138,24 +140,42 @@ func (o *PeerSource) Descriptor(ctx context.Context) (d prefix.Descriptor, err e
 	return d, err
 }
 
-// Entries implements catchup.Source.
+// Entries implements catchup.Source. If a node sends nothing, they come from the archive as far as
+// that has them: the nodes may remove those files at any time.
 func (o *PeerSource) Entries(ctx context.Context, first, last ledger.Seqno,
 	f func([]byte) error) error {
-	return o.callNext(ctx, func(a peer.Address) error {
-		next := first
+	next, received := first, false
+	pass := func(piece []byte) error {
+		n, _ := chunk.CountEntries(piece) // the receiver checks the entries
+		next, received = next+n, true
+		return f(piece)
+	}
+	err := o.callNext(ctx, func(a peer.Address) error {
 		req := binary.LittleEndian.AppendUint64(nil, first)
-		err := o.Call(ctx, a, peer.KindEntries, binary.LittleEndian.AppendUint64(req, last),
-			func(piece []byte) error {
-				n, _ := chunk.CountEntries(piece) // the receiver checks the entries
-				next += n
-				return f(piece)
-			})
+		err := o.Call(ctx, a, peer.KindEntries, binary.LittleEndian.AppendUint64(req, last), pass)
 		if err == nil && next <= last {
 			err = fmt.Errorf("its ledger ends at %d", next-1)
 		}
 		return err
 	})
+	if err == nil || received || o.archive == nil {
+		return err
+	}
+	o.archive.DropCache() // the receiver may ask again because the last entries were wrong
+	for ctx.Err() == nil && o.archive.Has(next) {
+		piece, _, bad := o.archive.ReadRun(next, last, archivePieceBytes)
+		if bad == nil {
+			bad = pass(piece)
+		}
+		if bad != nil || next > last {
+			return bad
+		}
+	}
+	return err
 }
+
+// archivePieceBytes is the size of the pieces in which the archive's entries are passed on.
+const archivePieceBytes = 1 << 20
 
 // verifySnapshotEvidence checks a snapshot of a service that is being recovered, whose ledger
 // secret this node does not have. The ledger up to last, the end of the old service, must have the
