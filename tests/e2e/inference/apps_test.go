@@ -102,7 +102,7 @@ func TestApplicationsBesideTheProtocol(t *testing.T) {
 	w.send("", infer, request).Must(200)
 	w.send("", "PUT /ask/risk", request).Must(200)
 	for what, words := range map[string]string{
-		"POST /bare/risk":    "ReferenceError",
+		"POST /bare/risk":    "property 'infer' of undefined",
 		"POST /ask/other":    "declare it in app.json",
 		"PUT /ask/kept":      "only an endpoint that may write",
 		"POST /ask/risk?300": "256 times",
