@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"strconv"
 	"strings"
 	"syscall"
@@ -202,6 +203,9 @@ func (s largeService) makeSnapshot(n *drill.Node) (path string) {
 
 // verifySnapshot counts all memory of the tool as added.
 func (s largeService) verifySnapshot(path string) {
+	// A child's Maxrss begins at the peak of its parent, which earlier tests have raised.
+	debug.FreeOSMemory()
+	fixture.Check(s, machine.ResetPeak(os.Getpid()))
 	cmd := service.Command(s, "snapshot", "verify", path, "--service-cert", s.CertFile())
 	if out, err := cmd.CombinedOutput(); err != nil {
 		s.Fatalf("%v: %s", err, out)
