@@ -33,7 +33,7 @@ const indexScript = `
 export function lookup(r) {
 	try { return { body: eval(r.body.text()) } } catch (e) { return { body: e.name + ": " + e.message } }
 }
-export function kind() { return { body: typeof concordat.index } }
+export function kind() { return { body: typeof concordat } }
 `
 
 func run(t *testing.T, apps *api.Apps, function, body string, h *api.Host, reuse *string) string {

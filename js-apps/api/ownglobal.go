@@ -2,13 +2,14 @@ package api
 
 import (
 	"bytes"
+	"regexp"
 
 	"concordat/js-apps/runtime"
 )
 
 // Earlier releases had no global concordat for most endpoints, so a deployed application may have
-// its own. One that writes `globalThis.concordat ??= …` would find ours instead. So ours is removed
-// before a module runs that assigns to that name.
+// its own, or take it for a sign that there is an index. One that writes `globalThis.concordat ??=
+// …` or `typeof concordat` would find ours. So ours is removed before such a module runs.
 
 // yieldingLoader is the moduleLoader of an interpreter, which gives up the global for such modules.
 type yieldingLoader struct{ it *interpreter }
@@ -18,7 +19,8 @@ func (y yieldingLoader) Get(name string) ([]byte, bool) {
 	code, ok := y.it.loader.Get(name)
 	// Bytecode has its names as text. That spares most modules the read of their source.
 	if !ok || bytes.Contains(code, []byte("concordat")) {
-		if source, _ := y.it.loader.readSource(name); assignsConcordat(source) {
+		if source, _ := y.it.loader.readSource(name); assignsConcordat(source) ||
+			probesConcordat(source) {
 			removeConcordatGlobal(y.it.iso)
 		}
 	}
@@ -41,6 +43,29 @@ func assignsConcordat(source []byte) bool {
 		}
 	}
 	return false
+}
+
+var globalProbe = regexp.MustCompile(
+	`(typeof[\s(]+|globalThis\.)concordat\s*([^\s\w$.?]|\?[^.])|["']concordat["']\s*in\b`)
+
+// probesConcordat reports whether a text asks if the global exists, and never names its kv.
+func probesConcordat(source []byte) bool {
+	for _, use := range []string{"concordat.kv", "concordat?.kv", ".kv.range("} {
+		if bytes.Contains(source, []byte(use)) {
+			return false
+		}
+	}
+	const name, around = "concordat", 24 // the expression would be slow on a whole module
+	for at := 0; ; at += len(name) {
+		next := bytes.Index(source[at:], []byte(name))
+		if next < 0 {
+			return false
+		}
+		at += next
+		if globalProbe.Match(source[max(at-around, 0):min(at+len(name)+around, len(source))]) {
+			return true
+		}
+	}
 }
 
 // removeConcordatGlobal removes the global if it is still ours, and has only kv.

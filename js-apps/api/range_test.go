@@ -210,7 +210,7 @@ func TestAnApplicationKeepsItsOwnGlobal(t *testing.T) {
 		`if (!("concordat" in globalThis)) globalThis.concordat = {own: 1}`:       "own",
 		`if (typeof concordat === "undefined") globalThis.concordat = {own: 1}`:   "own",
 		`import "./lib.js"; globalThis.concordat ??= {}`:                          "lib",
-		`const c = globalThis.concordat; globalThis.concordat === c`:              "kv",
+		`const c = globalThis.concordat.kv; globalThis.concordat === c`:           "kv",
 		`globalThis.concordats = 1; globalThis.concordat?.kv; concordat.kv.x = 1`: "kv",
 	} {
 		// The clock makes each call load the modules again, from their bytecode.
@@ -223,6 +223,28 @@ func TestAnApplicationKeepsItsOwnGlobal(t *testing.T) {
 				&api.Request{}, &api.Host{Tx: tx}))(t)
 			fixture.Equal(t, string(r.Body), want, source)
 		}
+	}
+}
+
+// The manuals of earlier releases taught `typeof concordat` as the test for an index.
+func TestAnOlderTestForTheGlobalStaysFalse(t *testing.T) {
+	tx := api.EmptyTx(t)
+	for test, want := range map[string]string{
+		`typeof concordat`: "undefined",
+		`typeof concordat!=="undefined"?"index":"none"`:                    "none",
+		`typeof(concordat)`:                                                "undefined",
+		`typeof globalThis.concordat`:                                      "undefined",
+		`globalThis.concordat ? "index" : "none"`:                          "none",
+		`String("concordat" in globalThis)`:                                "false",
+		`typeof concordat && typeof concordat.kv`:                          "object",
+		`typeof globalThis.concordat?.kv`:                                  "object",
+		`((c) => c ? typeof c.kv : c.kv.range("m"))(globalThis.concordat)`: "object",
+		`(({kv}) => typeof kv)(concordat)`:                                 "object",
+	} {
+		app := api.Sources{"/m.js": "export const f = () => ({body: " + test + "})"}
+		r := fixture.Must(api.NewTestApps(t).Call(t.Context(), api.F, app, api.DefaultOptions(),
+			&api.Request{}, &api.Host{Tx: tx}))(t)
+		fixture.Equal(t, string(r.Body), want, test)
 	}
 }
 

@@ -79,7 +79,7 @@ func TestAnAnswerOutlivesItsPrimaryAndItsModel(t *testing.T) {
 const notaryModule = `export function note(r) {
 	ccf.kv["notes"].set(r.body.arrayBuffer(), new ArrayBuffer(0))
 	ccf.rpc.setClaimsDigest(r.body.arrayBuffer())
-	return { body: { concordat: typeof concordat.models } }
+	return { body: { concordat: typeof concordat } }
 }`
 
 // Its endpoint has a property models with a meaning of its own, which the first release ignored.

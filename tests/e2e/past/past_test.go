@@ -32,7 +32,7 @@ const appJSON = `{"endpoints": {
 const appModule = `
 export function put(r) { ccf.kv["records"].set(ccf.strToBuf(r.params.id), r.body.arrayBuffer()); return { statusCode: 204 } }
 export function remove(r) { ccf.kv["records"].delete(ccf.strToBuf(r.params.id)); return { statusCode: 204 } }
-export function globals() { return { body: typeof concordat.index } }
+export function globals() { return { body: typeof concordat } }
 export function writes(r) {
 	const key = ccf.strToBuf(r.params.id), last = ccf.consensus.getLastCommittedTxId().seqno;
 	const upTo = Number(r.query.split("=")[1]);
@@ -195,5 +195,5 @@ func (w *testService) checkWatermarks(n *sandbox.Node) {
 		w.Errorf("the index is at %+v, the last write was %s", list, w.last)
 	}
 	service.Send(w, w.HTTP("user0"), "GET", n.URL+"/app/globals", nil, "").
-		Text("undefined") // an endpoint that declares nothing has no index
+		Text("undefined") // an endpoint that declares nothing sees no global that CCF has not
 }
