@@ -17,6 +17,8 @@ const (
 	FormatSNP     Format = "AMD_SEV_SNP_v1"
 	FormatTDX     Format = "INTEL_TDX_v1" // beyond CCF, like the next one
 	FormatMAA     Format = "AZURE_MAA_v1" // a token of Azure Attestation about SGX or SEV-SNP
+	// FormatAzureSNP is a report of SEV-SNP about Azure's paravisor, with a quote of its TPM.
+	FormatAzureSNP Format = "AZURE_SNP_vTPM_v1"
 )
 
 // ReportData binds evidence to a key: SHA-256 of the node's public key in SPKI DER.
