@@ -1,6 +1,8 @@
 package app
 
 import (
+	"bytes"
+	"cmp"
 	"fmt"
 	"hash/fnv"
 	"net/http"
@@ -11,6 +13,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/node/history"
+	"concordat/node/http/frontend"
 )
 
 // Past is one committed transaction. As a Tx it shows only the writes of that transaction: a key
@@ -81,6 +84,51 @@ func (c *Ctx) beginPastTx(p *Past) (err error) {
 	}
 	c.openPast = append(c.openPast, p)
 	return nil
+}
+
+// CodeTransactionInvalid is the code of the Error for a transaction that will never be readable.
+const CodeTransactionInvalid = frontend.CodeTransactionInvalid
+
+// At returns a transaction once it is committed and read. ready is false if that takes longer than
+// the timeout: Ctx.Status says whether it is still pending. The function of OnLocalCommit may call
+// it with the request's own id. The error is an *Error: a 404 with CodeTransactionInvalid if the
+// transaction was rolled back, or if its part of the ledger is lost.
+func (c *Ctx) At(id ledger.TxID, timeout time.Duration) (p *Past, ready bool, err error) {
+	t, err := history.Await(c.fc, c.host.Historical, id, timeout)
+	if err != nil || t == nil {
+		return nil, false, err
+	}
+	return &Past{t: t, c: c}, true, nil
+}
+
+// ValuesAt calls f with the value that each of these committed transactions wrote to a key, until f
+// returns false. Those that wrote none are left out. The seqnos must ascend, as those of WritesIn
+// do. It is for lists: the values are authenticated, but no proof is built and nothing is cached.
+// It waits for the disk, or for other nodes if this one lacks the entries.
+func (m Map[K, V]) ValuesAt(c *Ctx, key K, seqnos []ledger.Seqno,
+	f func(ledger.TxID, V) bool) error {
+	if err := checkNameReadable(m.name); err != nil {
+		return err
+	}
+	k, err := m.encodeKey(key)
+	if err != nil {
+		return err
+	}
+	var bad error
+	err = c.host.Historical.WritesAt(c.Context(), seqnos,
+		func(id ledger.TxID, ws ledger.WriteSet) bool {
+			table, _ := ws.Map(m.name)
+			i, ok := slices.BinarySearchFunc(table.Writes, k, func(w ledger.Write, k []byte) int {
+				return bytes.Compare(w.Key, k)
+			})
+			if !ok {
+				return true
+			}
+			var value V
+			value, bad = m.decodeValue(table.Writes[i].Value)
+			return bad == nil && f(id, value)
+		})
+	return cmp.Or(err, bad)
 }
 
 // Transactions returns committed transactions by their seqnos, in the given order. ready is false

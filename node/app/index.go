@@ -1,7 +1,9 @@
 package app
 
 import (
+	"context"
 	"errors"
+	"time"
 
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
@@ -61,9 +63,68 @@ func (c *Ctx) Writes(mapName string, key []byte, first, last ledger.Seqno) (seqn
 // named.
 func (m Map[K, V]) Writes(c *Ctx, key K, first, last ledger.Seqno) (seqnos []ledger.Seqno,
 	through ledger.Seqno, err error) {
-	k, err := m.key.Encode(key)
+	k, err := m.encodeKey(key)
 	if err != nil {
-		return nil, 0, errf("map %q: key: %w", m.name, err)
+		return nil, 0, err
 	}
 	return c.Writes(m.name, k, first, last)
+}
+
+// Span selects writes of a key.
+type Span struct {
+	// First and Last are included. No list is complete beyond Ctx.LastCommitted.
+	First, Last ledger.Seqno
+	// Limit is the greatest number of seqnos. 0 means 10,000, and so does a greater one.
+	Limit int
+	// Timeout is how long to wait for an index that does not reach First yet.
+	Timeout time.Duration
+}
+
+// WritesIn does the same as Writes, for one page. The next one begins at through+1, unless through
+// is Last. If through is before First, the index has not come so far: see IndexedThrough.
+func (m Map[K, V]) WritesIn(c *Ctx, key K, s Span) (seqnos []ledger.Seqno, through ledger.Seqno,
+	err error) {
+	k, err := m.encodeKey(key)
+	if err != nil {
+		return nil, 0, err
+	}
+	if s.Limit < 0 {
+		return nil, 0, errf("map %q: the limit of a span is %d, want 0 or more", m.name, s.Limit)
+	}
+	first := max(s.First, 1)
+	if first > s.Last {
+		return nil, s.Last, nil
+	}
+	c.awaitIndex(m.name, first, s.Timeout)
+	a, err := c.host.Index.FindSome(m.name, k, first, s.Last, s.Limit)
+	if err != nil {
+		return nil, 0, err
+	}
+	return a.Seqnos, max(a.Through, first-1), nil
+}
+
+// LastWrite returns the newest committed transaction at or before a seqno that wrote or removed a
+// key, 0 if there is none. ready is false if the index does not come so far within the timeout.
+func (m Map[K, V]) LastWrite(c *Ctx, key K, atOrBefore ledger.Seqno,
+	timeout time.Duration) (seqno ledger.Seqno, ready bool, err error) {
+	k, err := m.encodeKey(key)
+	if err != nil {
+		return 0, false, err
+	}
+	c.awaitIndex(m.name, atOrBefore, timeout)
+	return c.host.Index.FindLast(m.name, k, atOrBefore)
+}
+
+// IndexedThrough returns the seqno up to which this node has indexed the map. It is before
+// Ctx.LastCommitted while the node reads the ledger: after it has joined, or the index has started.
+func (m Map[K, V]) IndexedThrough(c *Ctx) (ledger.Seqno, error) {
+	return c.host.Index.Through(m.name)
+}
+
+func (c *Ctx) awaitIndex(mapName string, seqno ledger.Seqno, timeout time.Duration) {
+	if timeout > 0 {
+		ctx, cancel := context.WithTimeout(c.Context(), timeout)
+		defer cancel()
+		c.host.Index.Await(ctx, mapName, seqno)
+	}
 }

@@ -71,7 +71,8 @@ func (m Map[K, V]) Put(tx Tx, key K, value V) error {
 	return nil
 }
 
-// Delete removes a key. It is not an error if the key has no value.
+// Delete removes a key. It is not an error if the key has no value: an index then lists the
+// transaction under the key all the same, and the state has no row for it.
 func (m Map[K, V]) Delete(tx Tx, key K) error {
 	t, k, err := m.tableAndKey(tx, key)
 	if err != nil {
@@ -138,11 +139,16 @@ func (m Map[K, V]) tableAndKey(tx Tx, key K) (*kv.Map, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
+	k, err := m.encodeKey(key)
+	return t, k, err
+}
+
+func (m Map[K, V]) encodeKey(key K) ([]byte, error) {
 	k, err := m.key.Encode(key)
 	if err != nil {
-		return nil, nil, errf("map %q: key: %w", m.name, err)
+		return nil, errf("map %q: key: %w", m.name, err)
 	}
-	return t, k, nil
+	return k, nil
 }
 
 func (m Map[K, V]) decodeValue(row []byte) (V, error) {

@@ -439,13 +439,3 @@ func (c *Cache) Receipt(ctx context.Context, id ledger.TxID,
 	}
 	return r.Marshal(), nil
 }
-
-// Writes calls f with what some committed transactions wrote, each authenticated.
-func (c *Cache) Writes(first, last ledger.Seqno, maxBytes int,
-	f func(ledger.Seqno, ledger.WriteSet)) error {
-	txs, err := c.Reader().OpenRun(first, last, maxBytes)
-	for _, t := range txs {
-		f(t.ID.Seqno, t.Writes)
-	}
-	return err
-}

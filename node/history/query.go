@@ -38,14 +38,40 @@ func Query(c *frontend.Context, cache *Cache, text string) (*Transaction, error)
 	if err := checkCommitted(c, id, l.TxStatus(id)); err != nil {
 		return nil, err
 	}
-	if ids := cache.cfg.Identities; ids != nil && ids.Recovering(id) {
+	ctx, cancel := context.WithTimeout(c.Ctx, queryTimeout)
+	defer cancel()
+	t, err := cache.fetchForClient(ctx, id)
+	if t != nil || err != nil {
+		return t, err
+	}
+	c.Resp.Set("retry-after", retryAfter)
+	return nil, c.Raw(http.StatusAccepted,
+		"text/plain", fmt.Appendf(nil, "Historical transaction %s is not currently available.", id))
+}
+
+// Await waits for the commit of a transaction and then for its read. It returns nil without an
+// error if that takes longer than the timeout; a read that has begun goes on for the next call.
+func Await(c *frontend.Context, cache *Cache, id ledger.TxID,
+	timeout time.Duration) (*Transaction, error) {
+	ctx, cancel := context.WithTimeout(c.Ctx, timeout)
+	defer cancel()
+	if l := c.Ledger(); l.WaitCommitted(ctx, id) != nil {
+		if status := l.TxStatus(id); status == "Invalid" {
+			return nil, checkCommitted(c, id, status)
+		}
+		return nil, nil
+	}
+	return cache.fetchForClient(ctx, id)
+}
+
+// fetchForClient is Soon for a committed transaction, with errors in the form of responses.
+func (c *Cache) fetchForClient(ctx context.Context, id ledger.TxID) (*Transaction, error) {
+	if ids := c.cfg.Identities; ids != nil && ids.Recovering(id) {
 		return nil, frontend.Errorf(http.StatusNotFound, frontend.CodeTransactionInvalid,
 			"Transaction %s was committed before the service was recovered. It can be queried once members have submitted their recovery shares and the service is open.", id)
 	}
-	ctx, cancel := context.WithTimeout(c.Ctx, queryTimeout)
-	defer cancel()
-	t, err := cache.Soon(ctx, id.Seqno)
-	if lost := cache.cfg.LostThrough; err != nil && lost != nil && id.Seqno <= lost() {
+	t, err := c.Soon(ctx, id.Seqno)
+	if lost := c.cfg.LostThrough; err != nil && lost != nil && id.Seqno <= lost() {
 		return nil, frontend.Errorf(http.StatusNotFound, frontend.CodeTransactionInvalid,
 			"Transaction %s is not in the ledger any more: the service was recovered from a snapshot, without the files of before.", id)
 	}
@@ -55,12 +81,6 @@ func Query(c *frontend.Context, cache *Cache, text string) (*Transaction, error)
 	if err != nil {
 		return nil, frontend.Errorf(http.StatusInternalServerError,
 			frontend.CodeTransactionPendingOrUnknown, "%s", err.Error())
-	}
-	if t == nil {
-		c.Resp.Set("retry-after", retryAfter)
-		return nil, c.Raw(http.StatusAccepted,
-			"text/plain", fmt.Appendf(nil, "Historical transaction %s is not currently available.",
-				id))
 	}
 	return t, nil
 }

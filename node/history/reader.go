@@ -150,39 +150,20 @@ func (r *Reader) Open(seqno ledger.Seqno) (*Transaction, error) {
 
 // OpenRun reads some of the entries first..last in one go, at least one.
 func (r *Reader) OpenRun(first, last ledger.Seqno, maxBytes int) ([]*Transaction, error) {
-	runs, ok := r.Source.(RunSource)
-	if !ok || first == last {
-		t, err := r.Open(first)
-		if err != nil {
-			return nil, err
-		}
-		return []*Transaction{t}, nil
-	}
-	list, err := r.openRunFrom(runs, first, last, maxBytes)
-	return list, r.blameArchive(first, err)
-}
-
-func (r *Reader) openRunFrom(runs RunSource, first, last ledger.Seqno,
-	maxBytes int) ([]*Transaction, error) {
-	raw, to, err := runs.ReadRun(first, last, maxBytes)
+	run, err := r.readRun(first, last, maxBytes)
 	if err != nil {
-		return nil, fmt.Errorf("reading entry %d: %w", first, err)
+		return nil, r.blameArchive(first, err)
 	}
-	if to < first || to > last {
-		return nil, fmt.Errorf("entries %d to %d were asked for, and there are some up to %d: %w",
-			first, last, to, ErrDamaged)
-	}
-	list := make([]*Transaction, 0, to-first+1)
-	for s := first; s <= to; s++ {
-		var one []byte
-		if one, raw, err = ledger.Cut(raw); err != nil {
-			return nil, fmt.Errorf("entry %d is cut short: %w", s, ErrDamaged)
+	list := make([]*Transaction, run.last-first+1)
+	for i := range list {
+		seqno := first + ledger.Seqno(i)
+		raw, err := run.cut(seqno)
+		if err == nil {
+			list[i], err = run.reader.openEntry(raw, seqno)
 		}
-		t, err := r.openEntry(one, s)
 		if err != nil {
-			return nil, err
+			return nil, r.blameArchive(first, err)
 		}
-		list = append(list, t)
 	}
 	return list, nil
 }
@@ -212,22 +193,30 @@ func (r *Reader) parseCommitted(raw []byte, seqno ledger.Seqno) (*ledger.Entry, 
 	return e, nil
 }
 
-// openEntry authenticates one entry by its GCM tag and decodes both domains.
-func (r *Reader) openEntry(raw []byte, seqno ledger.Seqno) (*Transaction, error) {
-	e, err := r.parseCommitted(raw, seqno)
-	if err != nil {
-		return nil, err
+// openWrites authenticates one entry by its GCM tag and decodes both domains.
+func (r *Reader) openWrites(raw []byte, seqno ledger.Seqno) (e *ledger.Entry, s *secret.Secret,
+	writes ledger.WriteSet, err error) {
+	if e, err = r.parseCommitted(raw, seqno); err != nil {
+		return nil, nil, nil, err
 	}
-	s, err := r.secretAt(seqno)
-	if err != nil {
-		return nil, err
+	if s, err = r.secretAt(seqno); err != nil {
+		return nil, nil, nil, err
 	}
 	private, err := s.Open(e)
 	if err != nil {
-		return nil, fmt.Errorf("entry %d: %w: %w", seqno, ErrDamaged, err)
+		return nil, nil, nil, fmt.Errorf("entry %d: %w: %w", seqno, ErrDamaged, err)
+	}
+	return e, s, mergeWriteSets(e.Public.Writes, private), nil
+}
+
+// openEntry does the same as openWrites, and adds what a receipt needs of the entry.
+func (r *Reader) openEntry(raw []byte, seqno ledger.Seqno) (*Transaction, error) {
+	e, s, writes, err := r.openWrites(raw, seqno)
+	if err != nil {
+		return nil, err
 	}
 	return &Transaction{
-		ID: e.ID(), Entry: e, Writes: mergeWriteSets(e.Public.Writes, private),
+		ID: e.ID(), Entry: e, Writes: writes,
 		Nonce:        s.CommitNonce(e.ID()),
 		chargedBytes: 2 * len(raw),
 		IsSig:        receipt.IsSignature(e.Public.Writes),

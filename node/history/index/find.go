@@ -1,6 +1,7 @@
 package index
 
 import (
+	"errors"
 	"fmt"
 
 	"concordat/ledger"
@@ -11,7 +12,7 @@ import (
 type Answer struct {
 	Seqnos []ledger.Seqno
 	// Through is the seqno up to which the answer is complete. It is less than requested when the
-	// index does not reach so far yet, or when there are more than MaxSeqnos. Ask from Through+1
+	// index does not reach so far yet, or when there are more than the limit. Ask from Through+1
 	// on, now or later, for the rest.
 	Through ledger.Seqno
 }
@@ -27,12 +28,21 @@ func (x *Index) Seqnos(mapName string, key []byte, first, last ledger.Seqno) (li
 
 // Find is like Seqnos, and says how far the answer goes.
 func (x *Index) Find(mapName string, key []byte, first, last ledger.Seqno) (Answer, error) {
+	return x.FindSome(mapName, key, first, last, MaxSeqnos)
+}
+
+// FindSome is like Find, with a lower limit than MaxSeqnos. 0 means that one.
+func (x *Index) FindSome(mapName string, key []byte, first, last ledger.Seqno,
+	limit int) (Answer, error) {
+	if limit <= 0 || limit > MaxSeqnos {
+		limit = MaxSeqnos
+	}
 	first = max(first, 1)
 	if last < first {
 		return Answer{Through: last}, nil
 	}
 	x.drainLog()
-	f := seqnoCollector{first: first, max: MaxSeqnos}
+	f := seqnoCollector{first: first, max: limit}
 	prefix := appendKey(nil, key)
 	x.mu.RLock()
 	w := x.mu.maps[mapName]
@@ -45,7 +55,7 @@ func (x *Index) Find(mapName string, key []byte, first, last ledger.Seqno) (Answ
 	recent.first, recent.through, recent.max = first, f.through, f.max
 	for _, part := range []map[string]*postingList{w.spilling, w.fresh} {
 		if p := part[string(prefix)]; p != nil {
-			p.forEach(recent.collect)
+			p.forEachFrom(first, recent.collect)
 		}
 	}
 	resets := x.mu.resets
@@ -79,12 +89,14 @@ func (x *Index) wasReset(w *watchedMap, resets uint64) bool {
 	return w.removed || x.mu.resets != resets
 }
 
+var errNoStore = errors.New("the index has no store: this node is stopping, ask another one")
+
 // scanStore adds the seqnos from the store.
 func (x *Index) scanStore(table string, prefix []byte, f *seqnoCollector) error {
 	x.storeMu.RLock()
 	defer x.storeMu.RUnlock()
 	if x.base == nil {
-		return fmt.Errorf("the index has no store: this node is stopping, ask another one")
+		return errNoStore
 	}
 	err := x.base.ScanFrom(table, appendRowKey(nil, string(prefix), f.first),
 		func(row kv.Row) bool {

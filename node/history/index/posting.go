@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
+	"sort"
 
 	"concordat/ledger"
 	"concordat/ledger/kv"
@@ -86,14 +87,41 @@ func (p *postingList) append(s ledger.Seqno) int {
 	return p.bytes - before
 }
 
-// forEach calls f for the seqnos in order, until f returns false.
-func (p *postingList) forEach(f func(ledger.Seqno) bool) bool {
-	for i := range p.full {
+// forEachFrom calls f for the seqnos in order, until f returns false. It begins with the run that
+// may contain first, so that a page costs the same however many came before it.
+func (p *postingList) forEachFrom(first ledger.Seqno, f func(ledger.Seqno) bool) {
+	i := sort.Search(len(p.full), func(i int) bool { return p.full[i].last >= first })
+	for ; i < len(p.full); i++ {
 		if !p.full[i].forEach(f) {
-			return false
+			return
 		}
 	}
-	return p.tail.forEach(f)
+	p.tail.forEach(f)
+}
+
+// lastUpTo returns the greatest seqno that is at most last, 0 if there is none.
+func (p *postingList) lastUpTo(last ledger.Seqno) ledger.Seqno {
+	if p.tail.first <= last {
+		return p.tail.lastUpTo(last)
+	}
+	i := sort.Search(len(p.full), func(i int) bool { return p.full[i].first > last })
+	if i == 0 {
+		return 0
+	}
+	return p.full[i-1].lastUpTo(last)
+}
+
+func (r *seqnoRun) lastUpTo(last ledger.Seqno) (found ledger.Seqno) {
+	if r.last <= last {
+		return r.last
+	}
+	r.forEach(func(s ledger.Seqno) bool {
+		if s <= last {
+			found = s
+		}
+		return s < last
+	})
+	return found
 }
 
 func (r *seqnoRun) forEach(f func(ledger.Seqno) bool) bool {
