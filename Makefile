@@ -27,7 +27,7 @@ WAITING    := e2e robustness planted
 COMPUTING  := mutations-virtual lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases
 ALONE      := race-rest mutations-timed floods build engine
 LANE_1     := browser deploy
-LANE_2     := compat race-service models interop openapi npm onnx oracle alerts
+LANE_2     := compat race-service models interop openapi npm clients onnx oracle alerts
 REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --beside "$(LANE_1)" $(LANE_2)
 
 .DEFAULT_GOAL := help
@@ -240,6 +240,9 @@ models: need-go ## the manual for data scientists, with scikit-learn, Hugging Fa
 
 npm: needs build ## applications of public npm packages answer on a node as on the polyfill of @microsoft/ccf-app
 	@bash tests/run/npm
+
+clients: needs ## the official clients of the built-in ledger and transparency service use them, unmodified
+	@bash tests/run/clients
 
 browser: needs ## members, operators and auditors use the pages in Chromium
 	@bash tests/run/browser
