@@ -53,7 +53,7 @@ func (n *Node) wireEndpoints() (err error) {
 		return err
 	}
 	n.server = server.NewServer(server.Config{
-		Handler: n.endpoints.Handle, ErrorBody: n.endpoints.ErrorBody, Log: o.Log,
+		Handler: n.endpoints.Handle, RefuseBody: n.endpoints.RefuseBody, Log: o.Log,
 	})
 	return nil
 }

@@ -262,6 +262,9 @@ func validateEndpoint(raw json.RawMessage, modules map[string]bool) error {
 		nil {
 		return err
 	}
+	if _, _, err := ParseIdempotencyKey((*e)["idempotency_key"], *mode); err != nil {
+		return err
+	}
 	list, _ := decodeAs[[]json.RawMessage]((*e)["authn_policies"])
 	for _, policy := range *list {
 		if err := validatePolicy(policy); err != nil {

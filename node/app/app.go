@@ -60,6 +60,7 @@ type App struct {
 	endpoints     []*endpoint
 	dynamic       frontend.Dynamic
 	genesisClaims func(constitution string) ledger.Digest
+	style         *frontend.Style
 	errs          []error
 }
 
@@ -115,6 +116,7 @@ func (a *App) compileEndpoints() (*native.App, error) {
 			a.errs = append(a.errs, fmt.Errorf("endpoint %s %s: %w", e.method, e.path, err))
 			continue
 		}
+		f.Style = a.style
 		out.Endpoints = append(out.Endpoints, f)
 	}
 	return out, errors.Join(a.errs...)

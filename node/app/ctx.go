@@ -2,6 +2,7 @@ package app
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"net/http"
 
@@ -80,7 +81,7 @@ func (c *Ctx) Text(status int, text string) error {
 func (c *Ctx) JSON(v any) error { return c.fc.JSON(v) }
 
 // SetHeader adds a header to the answer; the name is in lower case. If the handler returns an
-// error, the header is dropped: see Error.Header.
+// error, the header is dropped: see Error.Header and App.ResponseHeaders.
 func (c *Ctx) SetHeader(name, value string) { c.fc.Resp.Set(name, value) }
 
 // SetClaims binds a claims digest to the transaction. Its receipt then proves the digest too.
@@ -103,11 +104,18 @@ func (c *Ctx) OnCommit(f func(id ledger.TxID, committed bool)) {
 // their state at that time, but not write. The transaction stays sequenced whatever f does, and can
 // still be rolled back. If f fails, the answer is a 500 that names the transaction. f is not called
 // for a run that was repeated, whose writes do not count, or that used no map. Only the last f
-// counts.
+// counts. To wait for the commit, use the option Finish.
 func (c *Ctx) OnLocalCommit(f func(id ledger.TxID) error) { c.onLocalCommit = f }
 
 // Caller returns the authenticated caller, nil for endpoints without policies.
 func (c *Ctx) Caller() *Caller { return c.caller }
+
+// PeerCertificate returns the client's TLS certificate, nil if it has shown none. The client has
+// proved that it has the key; nothing else is verified, neither issuer nor dates. It is read-only.
+func (c *Ctx) PeerCertificate() *x509.Certificate {
+	cert, _ := c.fc.Session.PeerCertificate() // TLS refuses one that cannot be parsed
+	return cert
+}
 
 // Past returns the transaction that the request names, for an endpoint with the option Historical;
 // nil for others.
@@ -180,6 +188,10 @@ func (e *endpoint) serveRequest(host *native.Host, fc *frontend.Context) error {
 		c.past = &Past{t: t, c: c}
 	}
 	err := e.handler(c)
+	if e.idempotency != nil && c.onLocalCommit != nil {
+		fc.SetApplyWrites(false)
+		return errLocalCommitOnRepeat
+	}
 	c.registerCommitCallbacks() // for every response: with ApplyWrites any may have a transaction
 	if errors.Is(err, ErrAnswered) {
 		return nil

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/ledger"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
 )
@@ -25,6 +26,8 @@ type endpoint struct {
 	maxBody             int
 	after               frontend.After
 	receipt             frontend.ReceiptFormat
+	idempotency         *frontend.Idempotency
+	finish              func(*Ctx, ledger.TxID) error
 	host                *native.Host
 	registrationErr     error // found during registration
 }
@@ -43,8 +46,11 @@ func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 		Verb: e.method, Path: e.path, Mode: e.mode, Forwarding: e.forwarding, Redirect: e.redirect,
 		Slow:   e.extraForwardTimeout,
 		Hidden: e.hidden, Doc: &e.doc,
-		After: e.after, Receipt: e.receipt,
+		After: e.after, Receipt: e.receipt, Idempotency: e.idempotency,
 		Handler: func(c *frontend.Context) error { return e.serveRequest(e.host, c) },
+	}
+	if e.finish != nil {
+		f.Finish = e.finishResponse
 	}
 	for _, p := range e.policies {
 		compiled, err := p.toFrontend(e)
@@ -72,6 +78,8 @@ func (e *endpoint) validate() (errs []error) {
 	refuse(e.maxBody < 0, "app.MaxBody must not be negative")
 	refuse(e.after == frontend.AfterCommitReceipt && e.mode != frontend.ReadWrite,
 		"only transactions that write have a receipt of their own: use app.AfterCommit, or declare the endpoint app.ReadWrite()")
+	refuse(e.idempotency != nil && e.mode != frontend.ReadWrite,
+		"app.Idempotent is for endpoints that write: others can be repeated without it")
 	if _, err := frontend.CompileTemplate(e.path); err != nil {
 		errs = append(errs, err)
 	}

@@ -37,12 +37,13 @@ func errf(format string, args ...any) error { return fmt.Errorf(format, args...)
 // callRecovering runs a function of the application outside of a request. It logs a panic, and the
 // node goes on.
 func callRecovering(log *slog.Logger, endpointName string, f func()) {
-	defer func() {
-		if p := recover(); p != nil {
-			log.Error("a commit callback panicked", "endpoint", endpointName, "panic",
-				fmt.Sprint(p),
-				"stack", frontend.Stack())
-		}
-	}()
+	defer logPanic(log, "a commit callback panicked", "endpoint", endpointName)
 	f()
+}
+
+// logPanic ends a panic, if it is deferred, and logs it with a message and one attribute.
+func logPanic(log *slog.Logger, message, key, value string) {
+	if p := recover(); p != nil {
+		log.Error(message, key, value, "panic", fmt.Sprint(p), "stack", frontend.Stack())
+	}
 }

@@ -35,6 +35,8 @@ type endpointMetadata struct {
 	// DecodeQuery is Concordat's own too. It overrides the default of the deployment.
 	DecodeQuery  json.RawMessage `json:"decode_query"`
 	decodesQuery bool            // the choice in force
+	// IdempotencyKey is Concordat's own too.
+	IdempotencyKey json.RawMessage `json:"idempotency_key"`
 }
 
 // parseMetadata reads a row. The constitution validates rows, but a custom one may have let
@@ -139,7 +141,19 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	if e.Broken == nil {
 		e.Broken = m.respondAfterProperties.applyTo(&e, m.Mode)
 	}
+	if e.Broken == nil {
+		e.Idempotency, e.Broken = m.parseIdempotency()
+	}
 	return e, true
+}
+
+// parseIdempotency returns nil for an endpoint that runs repeated requests again.
+func (m *endpointMetadata) parseIdempotency() (*frontend.Idempotency, error) {
+	honoured, requestIDs, err := bundle.ParseIdempotencyKey(m.IdempotencyKey, m.Mode)
+	if !honoured {
+		return nil, err
+	}
+	return &frontend.Idempotency{RequestIDs: requestIDs}, nil
 }
 
 // resolvePolicies resolves authn_policies. The texts are CCF's, as recorded.

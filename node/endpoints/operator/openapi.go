@@ -102,18 +102,38 @@ func pathItem(e *frontend.Endpoint) jsonObject {
 }
 
 func buildOperation(e *frontend.Endpoint, schemes jsonObject) jsonObject {
+	responses := buildResponses(e.Doc)
+	if e.Style.RendersErrors() {
+		responses["default"] = jsonObject{"description": "An error, in the application's own form"}
+	}
 	op := jsonObject{
 		"operationId": operationID(e),
-		"responses":   buildResponses(e.Doc),
+		"responses":   responses,
 		"x-ccf-forwarding": jsonObject{
 			"$ref": "#/components/x-ccf-forwarding/" + e.ForwardingName(),
 		},
 	}
 	applyDoc(op, e.Doc)
+	describeIdempotency(op, e.Idempotency)
 	if s := securityRequirements(e, schemes); len(s) > 0 {
 		op["security"] = s
 	}
 	return op
+}
+
+// describeIdempotency adds the headers with which a request can be repeated.
+func describeIdempotency(op jsonObject, i *frontend.Idempotency) {
+	if i == nil {
+		return
+	}
+	params, _ := op["parameters"].([]any)
+	for _, name := range append([]string{frontend.HeaderIdempotencyKey}, i.RequestIDs...) {
+		params = append(params, jsonObject{
+			"in": "header", "name": name, "required": false, "schema": jsonObject{"type": "string"},
+			"description": "A repeat of the request with this value gets the first response",
+		})
+	}
+	op["parameters"] = params
 }
 
 func applyDoc(op jsonObject, d *frontend.Doc) {

@@ -42,6 +42,7 @@ type Context struct {
 	headRequest     *server.Request // the request itself while an endpoint for GET answers a HEAD
 	tx              *kv.Tx
 	written         ledger.TxID
+	repeats         ledger.TxID // the transaction whose response this run sends again
 	root            ledger.Digest
 	opts            SubmitOptions
 	applyWrites     *bool
@@ -58,6 +59,10 @@ type Context struct {
 	memory          *requestLeases // nil until the request needs one
 	ticket          *ticket        // nil until the request queues
 	queued          bool           // it must wait for its turn before it runs
+	knowsPathStyle  bool
+	pathStyle       *Style          // for responses without an endpoint
+	keyed           *keyedRequest   // nil without a key of idempotency
+	retained        *server.Request // nil unless the response needs it after Handle
 }
 
 // Ledger returns the node's consensus, nil before the node has any.
@@ -152,7 +157,7 @@ func (c *Context) resetForRetry() {
 	}
 	c.Endpoint, c.Params, c.Caller, c.Trace = nil, nil, nil, nil
 	c.root, c.opts, c.applyWrites = ledger.Digest{}, SubmitOptions{}, nil
-	c.lastWrites, c.localCommit = nil, nil
+	c.lastWrites, c.localCommit, c.repeats = nil, nil, ledger.TxID{}
 	c.Resp.Reset()
 	c.restoreHead()
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"concordat/ledger"
 )
 
 // Mode says what an endpoint does with the key-value store.
@@ -99,6 +101,14 @@ type Endpoint struct {
 	// receipt, when After includes one.
 	After   After
 	Receipt ReceiptFormat
+	// Finish completes a response below 400 that names a transaction: after the wait for its commit,
+	// if there is one, and on the node that the client talks to. Its context has no body and no
+	// caller, and what it writes is dropped.
+	Finish func(*Context, ledger.TxID) error
+	// Idempotency answers the repeat of a write with the first response; nil to run it again.
+	Idempotency *Idempotency
+	// Style is that of the endpoint's application; nil for the node's own.
+	Style *Style
 
 	fullPath string    // with the actor's prefix; what accepted_endpoints matches
 	protocol *Protocol // that it belongs to; nil for an endpoint of the actor itself

@@ -112,4 +112,8 @@ const (
 	CodeTooManyLedgerChunks = "TooManyLedgerChunks"
 	// CodeArchiveUnavailable means that old entries cannot be read from ledger.archive_url now.
 	CodeArchiveUnavailable = "ArchiveUnavailable"
+	// CodeIdempotencyKeyReused means that the caller has sent another request with this key.
+	CodeIdempotencyKeyReused = "IdempotencyKeyReused"
+	// CodeResponseNotStored means that a repeated request was executed, and its response is gone.
+	CodeResponseNotStored = "ResponseNotStored"
 )

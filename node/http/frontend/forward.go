@@ -160,7 +160,7 @@ func (c *Context) handleForwardFailure(ctx context.Context, id string, cause err
 	}
 	c.Resp.Reset()
 	text := fmt.Sprintf("Request was forwarded to node %s, but %v", id, timeout)
-	if c.Endpoint.protocol != nil {
+	if c.Endpoint.protocol != nil || c.Endpoint.Style.RendersErrors() {
 		return Errorf(http.StatusGatewayTimeout, CodeInternalError,
 			"%s: ask the primary, or let the operators raise forwarding_timeout_ms.", text)
 	}

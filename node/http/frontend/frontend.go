@@ -89,6 +89,8 @@ type Frontend struct {
 	conflicts atomic.Uint64
 	queue     conflictQueue
 	slowSlots chan struct{} // one for each slow request that waits for the primary's response
+
+	keyedWrites keyedWriteCounter
 }
 
 type compiledActor struct {
@@ -104,7 +106,8 @@ const appActor = "app"
 func New(cfg Config) (*Frontend, error) {
 	f := &Frontend{
 		cfg: cfg, actors: map[string]*compiledActor{}, rules: map[string]*compiledRules{},
-		slowSlots: make(chan struct{}, maxSlowForwards),
+		slowSlots:   make(chan struct{}, maxSlowForwards),
+		keyedWrites: keyedWriteCounter{slots: retainedResponses},
 	}
 	for _, a := range cfg.Actors {
 		routes := newRoutes(a.Name, a.Endpoints, false)
@@ -165,6 +168,7 @@ func (f *Frontend) Handle(ctx context.Context, s *server.Session, req *server.Re
 		c.began = metrics.Now()
 	}
 	defer c.recordMetrics()
+	defer c.addStyleHeaders()
 	var err error
 	if c.wait, err = parseWaitHeader(req); err != nil {
 		c.respondWithError(err)

@@ -121,7 +121,9 @@ func notAcceptable(accept string) error {
 
 // respondWithError makes err the response.
 func (c *Context) respondWithError(err error) {
-	toHTTPError(err).fillResponse(c.Resp, c.errorProtocol())
+	e := toHTTPError(err)
+	e.fillResponse(c.Resp, c.errorProtocol())
+	c.responseStyle().renderError(e, c.Resp)
 }
 
 // fillResponse makes e the response, in the form of a protocol unless that is nil.

@@ -229,15 +229,16 @@ func notAllowed(allow, format string, args ...any) *Error {
 func (c *Context) authenticateAndHandle() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.Frontend.logger().Error("endpoint panicked", "endpoint", c.Endpoint.fullPath,
-				"panic", fmt.Sprint(p), "stack", Stack())
-			err = Errorf(http.StatusInternalServerError, CodeInternalError, "Internal error.")
+			err = c.panicError(p)
 		}
 	}()
 	if err := c.openWithRoot(); err != nil {
 		return err
 	}
 	if err := c.authenticate(c.Endpoint.Auth); err != nil {
+		return err
+	}
+	if replayed, err := c.replayResponse(); replayed || err != nil {
 		return err
 	}
 	if err := c.Endpoint.Handler(c); err != nil {
@@ -346,6 +347,11 @@ func (c *Context) applyTransaction() error {
 	if err := c.ChargeResponse(int64(c.Resp.Size())); err != nil {
 		return err
 	}
+	if id := c.repeats; id != (ledger.TxID{}) {
+		c.Resp.Set(headerTxID, id.String())
+		c.deferUntilCommit(id)
+		return nil
+	}
 	if !c.shouldApplyWrites() || c.tx == nil {
 		return nil
 	}
@@ -413,6 +419,9 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	if full := c.Frontend.cfg.DiskFull; full != nil && full(c.Actor) {
 		return ledger.TxID{}, refusal.ErrDiskFull
 	}
+	if err := c.storeResponse(); err != nil {
+		return ledger.TxID{}, err
+	}
 	if err := c.checkTxSize(); err != nil {
 		return ledger.TxID{}, err
 	}
@@ -424,8 +433,9 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	}
 	tx := c.tx
 	c.tx = nil // Submit releases it
-	c.opts.Awaited = c.waitsForCommit()
-	id, err := c.Ledger().Submit(tx, c.opts)
+	opts := c.opts
+	opts.Awaited = c.waitsForCommit() || c.Endpoint.Finish != nil
+	id, err := c.Ledger().Submit(tx, opts)
 	if err != nil {
 		c.enterAfterConflict(tx.Contest())
 		return id, err

@@ -85,7 +85,7 @@ func (f *Frontend) findProtocol(req *server.Request) *Protocol {
 	return a.Protocol
 }
 
-// ErrorBody is for server.Config: it renders the refusal of a request to a protocol.
+// ErrorBody renders the refusal of a request to a protocol; nil for other requests.
 func (f *Frontend) ErrorBody(req *server.Request, message string) []byte {
 	if p := f.findProtocol(req); p != nil {
 		return p.Error(message)

@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
@@ -133,6 +134,7 @@ type Routes struct {
 	all       []Endpoint
 	err       error
 	fallback  *Routes
+	style     *Style // the first that an endpoint has
 }
 
 // Hides lists the endpoints of the set below that these routes replace, as "GET /path".
@@ -175,6 +177,7 @@ func newRoutes(actorName string, endpoints []Endpoint, dynamic bool) *Routes {
 	for i := range r.all {
 		e := &r.all[i]
 		e.fullPath = "/" + actorName + e.Path
+		r.style = cmp.Or(r.style, e.Style)
 		if verbOrder(e.Verb) < 0 && r.err == nil {
 			r.err = fmt.Errorf("Unknown HTTP method '%s'", e.Verb) // CCF's text
 		}

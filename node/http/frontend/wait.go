@@ -127,7 +127,12 @@ func invalidWaitHeader(text string) error {
 // session's next pipelined request. The allowed time counts from here. A node that runs a forwarded
 // request leaves the waiting to the node that forwarded it.
 func (c *Context) deferUntilCommit(id ledger.TxID) {
-	if c.forwarded || !c.waitsForCommit() {
+	if c.forwarded {
+		return
+	}
+	waits := c.waitsForCommit()
+	finishes := c.Endpoint.Finish != nil && c.Resp.Status < http.StatusBadRequest
+	if !waits && !finishes {
 		return
 	}
 	a := &commitWaiter{
@@ -136,7 +141,10 @@ func (c *Context) deferUntilCommit(id ledger.TxID) {
 		responseMetrics: c.responseMetrics,
 	}
 	a.inBody, a.bodyFormat = c.effectiveAfter() == AfterCommitReceipt, c.Endpoint.Receipt
-	a.protocol = c.Endpoint.protocol
+	a.waits, a.protocol, a.style = waits, c.Endpoint.protocol, c.Endpoint.Style
+	if finishes {
+		a.finisher = c.detachForFinish()
+	}
 	c.Resp.Later = a.finishResponse
 }
 
@@ -154,12 +162,16 @@ func (c *Context) effectiveAfter() After {
 	return c.Endpoint.After
 }
 
-// commitWaiter is a response that waits for its transaction. It keeps nothing of the request.
+// commitWaiter is a response that waits for its transaction. Only for Endpoint.Finish does it keep
+// something of the request.
 type commitWaiter struct {
 	frontend        *Frontend
 	ledger          Ledger
 	id              ledger.TxID
 	wait            waitOptions
+	waits           bool     // for the commit; otherwise there is only the finisher
+	finisher        *Context // nil without Endpoint.Finish
+	style           *Style
 	inBody          bool // the endpoint declares a receipt
 	bodyFormat      ReceiptFormat
 	protocol        *Protocol // of the endpoint
@@ -171,13 +183,17 @@ type commitWaiter struct {
 
 func (a *commitWaiter) finishResponse(resp *server.Response) {
 	defer func() { a.responseMetrics.Add(resp.Status, metrics.Now()-a.began) }()
+	if !a.waits {
+		a.finisher.runFinish(a.id, resp)
+		return
+	}
 	ctx, cancel := context.WithDeadline(a.ctx, a.deadline)
 	defer cancel()
 	if err := a.ledger.WaitCommitted(ctx, a.id); err != nil {
 		a.respondWithError(ctx, resp, err)
 		return
 	}
-	if a.frontend.cfg.Receipt == nil {
+	if a.finisher != nil && !a.finisher.runFinish(a.id, resp) || a.frontend.cfg.Receipt == nil {
 		return
 	}
 	if err := a.addReceipts(ctx, resp); err != nil {
@@ -255,4 +271,5 @@ func (a *commitWaiter) respondWithError(ctx context.Context, resp *server.Respon
 	e := toHTTPError(cause)
 	e.Header = append(e.Header, headerField(headerTxID, a.id.String()))
 	e.fillResponse(resp, a.protocol)
+	a.style.renderError(e, resp)
 }

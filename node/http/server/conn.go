@@ -167,7 +167,7 @@ func (c *conn) queueResponse() error {
 		return c.writeResponse(&c.resp, a)
 	}
 	c.deferred = append(c.deferred, deferredResponse{c.resp, a})
-	c.deferredBytes += c.resp.Size()
+	c.deferredBytes += c.resp.Size() + c.resp.Retained
 	urgent := c.resp.Close || c.resp.Lease != nil // the next request might wait for that lease
 	c.resp = Response{}                           // the queued one keeps its storage
 	if !urgent && len(c.deferred) < maxDeferred && c.deferredBytes < maxDeferredBytes {
@@ -417,7 +417,7 @@ func (c *conn) rejectRequest(f *requestFault) {
 		c.resp.Body = f.formatParseError(chunk, at)
 	} else {
 		f.fillResponse(&c.resp)
-		c.srv.applyErrorBody(f, c.req.Method, c.req.Target, &c.resp)
+		c.srv.refuseBody(f, &c.req, &c.resp)
 	}
 	if p := c.iface.CORS; p != nil && f.kind == faultBody { // other refusals have no parsed request
 		p.addHeaders(c.requestTraits().corsOrigin, &c.resp)

@@ -136,13 +136,14 @@ func (f *requestFault) fillResponse(resp *Response) {
 	}
 }
 
-// applyErrorBody lets Config.ErrorBody render the refusal of its body.
-func (s *Server) applyErrorBody(f *requestFault, method, target string, resp *Response) {
-	if f.kind != faultBody || s.cfg.ErrorBody == nil {
+// refuseBody lets Config.RefuseBody change the refusal of a request's body.
+func (s *Server) refuseBody(f *requestFault, req *Request, resp *Response) {
+	if f.kind != faultBody || s.cfg.RefuseBody == nil {
 		return
 	}
-	if body := s.cfg.ErrorBody(&Request{Method: method, Target: target}, f.message); body != nil {
-		resp.Body = body
+	s.cfg.RefuseBody(req, f.message, resp)
+	if resp.Check() != nil {
+		f.fillResponse(resp)
 	}
 }
 

@@ -104,7 +104,7 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case f != nil:
 		f.incrementCounter(&iface.counters)
 		f.fillResponse(&resp)
-		h.srv.applyErrorBody(f, r.Method, r.RequestURI, &resp)
+		h.srv.refuseBody(f, req, &resp)
 	case req == nil: // the stream ended early; the client reads no response
 		sess.slot.startStreamResponse()
 		return
@@ -137,7 +137,7 @@ func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 // readHTTP2Request translates a request. The pseudo headers are among the others, as CCF shows them
-// to applications.
+// to applications. The refusal of a large body comes with the rest of its request.
 func readHTTP2Request(r *http.Request, lim *Limits, mem *memoryClaim) (*Request, *requestFault) {
 	req := &Request{Method: r.Method, Target: r.RequestURI, Proto: protoHTTP2}
 	req.Fields = append(req.Fields, Field{":authority", r.Host}, Field{":method", r.Method},
@@ -172,7 +172,7 @@ func readHTTP2Request(r *http.Request, lim *Limits, mem *memoryClaim) (*Request,
 		}
 	}
 	if r.ContentLength > int64(lim.Body.Bytes) {
-		return nil, bodyTooLarge(lim)
+		return req, bodyTooLarge(lim)
 	}
 	if size > readBufferSize && mem.reserve(size) != nil {
 		return nil, noMemoryFault()
@@ -184,7 +184,7 @@ func readHTTP2Request(r *http.Request, lim *Limits, mem *memoryClaim) (*Request,
 	case err != nil:
 		return nil, nil
 	case len(body) > lim.Body.Bytes:
-		return nil, bodyTooLarge(lim)
+		return req, bodyTooLarge(lim)
 	}
 	req.Body = body
 	return req, nil

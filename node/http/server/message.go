@@ -58,6 +58,8 @@ type Response struct {
 	// HTTP/1.1 the connection goes on with the pipelined requests it has already read, and calls
 	// Later in order before it waits for more input. Later may change the response it is given.
 	Later func(*Response)
+	// Retained is how many bytes of the request Later keeps in memory.
+	Retained int
 
 	// Stream writes a body that is not held in memory, exactly as many bytes as SetLength
 	// announced. It runs when the response is sent, so it opens its source itself. It does not run

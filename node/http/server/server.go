@@ -16,10 +16,9 @@ import (
 // Config has what a Server needs beside its interfaces.
 type Config struct {
 	Handler Handler
-	// ErrorBody, when set, may render the refusal of a body that is too large. The request has only
-	// its method and target. With nil as the result the usual body is sent.
-	ErrorBody func(req *Request, message string) []byte
-	Log       *slog.Logger
+	// RefuseBody, when set, may change the response to a request whose body is too large.
+	RefuseBody func(req *Request, message string, resp *Response)
+	Log        *slog.Logger
 }
 
 // Server accepts connections of any number of interfaces and hands their requests to one Handler.

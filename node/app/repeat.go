@@ -1,0 +1,56 @@
+package app
+
+import (
+	"errors"
+	"strings"
+	"time"
+
+	"concordat/ledger"
+	"concordat/node/http/frontend"
+)
+
+// Idempotent lets clients repeat a write safely. If a request with the header Idempotency-Key has
+// written, the handler does not run for its repeat: the same caller gets the first answer and its
+// transaction id. Another request with that key is a 422.
+//
+// Without that header, the first of requestIDHeaders that a request has is its key. Another request
+// with the same id is then simply a new one.
+//
+// Callers are told apart by Caller.ID, which a Custom policy should set, or by a token's issuer and
+// subject. Use Finish in place of Ctx.OnLocalCommit, whose changes a repeat would lack.
+func Idempotent(requestIDHeaders ...string) Option {
+	return func(e *endpoint) {
+		e.idempotency = &frontend.Idempotency{}
+		for _, name := range requestIDHeaders {
+			e.idempotency.RequestIDs = append(e.idempotency.RequestIDs, strings.ToLower(name))
+		}
+	}
+}
+
+var errLocalCommitOnRepeat = errors.New(
+	"a repeat of this request would lack what OnLocalCommit does: use the option app.Finish")
+
+// Finish lets f complete each answer that names a transaction and has a status below 400, also
+// that to a repeat. f may wait with Ctx.Await, and then keep the handler's answer, replace it, or
+// return an error. The transaction stays sequenced whatever f does.
+//
+// f runs on the node that the client talks to, which may be a backup, and after the wait of
+// AfterCommit. Its Ctx has neither Body nor Caller. It may read maps, but not write.
+func Finish(f func(c *Ctx, id ledger.TxID) error) Option {
+	return func(e *endpoint) { e.finish = f }
+}
+
+// finishResponse is the frontend.Endpoint.Finish of an endpoint.
+func (e *endpoint) finishResponse(fc *frontend.Context, id ledger.TxID) error {
+	c := &Ctx{fc: fc, host: e.host, endpoint: e, sequenced: true}
+	defer c.releasePastTxs()
+	defer c.releasePostSequenceTx()
+	if err := e.finish(c, id); !errors.Is(err, ErrAnswered) {
+		return err
+	}
+	return nil
+}
+
+// Await waits until a transaction is committed or rolled back, at most for limit. It returns what
+// Status would: "Committed", "Invalid", or else "Pending" or "Unknown".
+func (c *Ctx) Await(id ledger.TxID, limit time.Duration) string { return c.fc.Await(id, limit) }
