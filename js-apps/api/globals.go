@@ -150,6 +150,9 @@ func (it *interpreter) installCCF(gov bool) bool {
 // installRequestGlobals adds the members of ccf that are new for every request. A reused
 // interpreter still has the objects of earlier requests; they act on the present one.
 func (it *interpreter) installRequestGlobals(c *callState) bool {
+	if c.noTables {
+		return true
+	}
 	i := it.iso
 	ok := i.Set(it.ccf, nameKV, it.newKVObject())
 	if c.gov {

@@ -62,6 +62,8 @@ type callState struct {
 	host *Host
 	req  *Request // nil for scripts
 	gov  bool
+	// noTables: the script has no ccf.kv.
+	noTables bool
 	// cursor is the position in the inputs of host.Record.
 	cursor inputCursor
 

@@ -20,11 +20,13 @@ const maxIdleScripts = 8
 
 // Scripts runs governance scripts. Each call starts from an interpreter with only the script
 // loaded. There is no module loader, and the limits are never below DefaultLimits. It is safe for
-// concurrent use.
+// concurrent use. See also NewBareScripts.
 type Scripts struct {
 	// minLimits has the least limits of a call: DefaultLimits, except in tests of the limits.
 	minLimits Limits
-	mu        struct {
+	// noTables: the scripts have no ccf.kv.
+	noTables bool
+	mu       struct {
 		sync.Mutex
 		idle []idleScript // reset to their baseline, least recently used first
 		// by Script.cacheKey; the second map is the older one
@@ -46,6 +48,14 @@ type idleScript struct {
 func NewScripts() *Scripts {
 	s := &Scripts{minLimits: DefaultLimits}
 	goruntime.SetFinalizer(s, (*Scripts).Close)
+	return s
+}
+
+// NewBareScripts returns a runner whose scripts have no tables, and exactly the limits of their
+// call. Its calls need no Host.Tx, and their access is GovRO.
+func NewBareScripts() *Scripts {
+	s := NewScripts()
+	s.minLimits, s.noTables = Limits{}, true
 	return s
 }
 
@@ -183,7 +193,7 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 	}
 	it := x.it
 	r := scriptRun{it: it, script: sc, args: args, module: x.module}
-	it.call = &callState{ctx: ctx, host: h, gov: true}
+	it.call = &callState{ctx: ctx, host: h, gov: true, noTables: s.noTables}
 	err = r.loadAndCall(l, used)
 	if err == nil && sc.ArgsDigest != nil && !it.impure && !it.iso.TimedOut() &&
 		!used.Aborted && !used.OutOfHeap {

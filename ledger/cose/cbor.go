@@ -91,7 +91,8 @@ func AppendHead(dst []byte, major byte, n uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, major|27), n)
 }
 
-func appendInt(dst []byte, n int64) []byte {
+// AppendInt writes a whole number.
+func AppendInt(dst []byte, n int64) []byte {
 	if n < 0 {
 		return AppendHead(dst, MajorNeg, uint64(-1-n))
 	}

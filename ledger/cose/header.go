@@ -4,6 +4,7 @@ import (
 	"crypto/elliptic"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/fxamacker/cbor/v2"
 
@@ -92,6 +93,9 @@ func parseHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
+// ParseMap reads a CBOR map whose labels are numbers or texts, as those of a header are.
+func ParseMap(b []byte) (Header, error) { return parseHeader(b) }
+
 // understoodLabels are the parameters that this package and its callers read.
 var understoodLabels = []any{
 	labelAlg, int64(3), labelKid, labelClaims, labelX5Chain, int64(259), labelVDS,
@@ -117,6 +121,9 @@ func (h Header) understandsCritical(read []any) bool {
 	})
 }
 
+// CriticalOnly reports whether the signer calls no other parameters critical than these.
+func (h Header) CriticalOnly(labels ...any) bool { return h.understandsCritical(labels) }
+
 // Len returns the number of parameters.
 func (h Header) Len() int { return len(h.items) }
 
@@ -128,6 +135,15 @@ func (h Header) Int(label any) (n int64, ok bool) { return n, h.decodeInteger(la
 
 // Uint returns a number that is not negative.
 func (h Header) Uint(label any) (n uint64, ok bool) { return n, h.decodeInteger(label, &n) }
+
+// Seconds returns a time in seconds since 1970, which is a number or is tagged as a date.
+func (h Header) Seconds(label any) (int64, bool) {
+	var date time.Time
+	if h.decodeMajor(label, MajorTag, &date) {
+		return date.Unix(), true
+	}
+	return h.Int(label)
+}
 
 // Text returns a text.
 func (h Header) Text(label any) (s string, ok bool) {

@@ -34,9 +34,9 @@ func (id *Identity) encodeProtected(alg int64, o mapOrder) []byte {
 			AppendBytes(AppendText(nil, labelEpochRoot), id.EndRoot[:]))
 	}
 	return o.appendMap(nil,
-		appendInt(appendInt(nil, labelAlg), alg),
-		o.appendMap(appendInt(nil, labelClaims),
-			AppendHead(appendInt(nil, claimIssuedAt), MajorUint, id.IssuedAt)),
+		AppendInt(AppendInt(nil, labelAlg), alg),
+		o.appendMap(AppendInt(nil, labelClaims),
+			AppendHead(AppendInt(nil, claimIssuedAt), MajorUint, id.IssuedAt)),
 		o.appendMap(AppendText(nil, labelCCF), epoch...))
 }
 

@@ -10,6 +10,7 @@ import (
 // Parameters of a COSE_Key on an elliptic curve, RFC 9053 section 7.1.
 const (
 	keyType    int64 = 1
+	keyID      int64 = 2
 	keyCurve   int64 = -1
 	keyX       int64 = -2
 	keyY       int64 = -3
@@ -47,6 +48,23 @@ func ParseKeySet(b []byte) (list []*ecdsa.PublicKey, err error) {
 		return nil, fmt.Errorf("%w: not a COSE_KeySet", ErrMalformed)
 	}
 	return list, nil
+}
+
+// AppendKey writes the COSE_Key of a key on one of the curves of services.
+func AppendKey(dst []byte, key *ecdsa.PublicKey, kid []byte) ([]byte, error) {
+	point, err := key.Bytes()
+	if err != nil {
+		return nil, err
+	}
+	for number, curve := range keyCurves {
+		if curve == key.Curve {
+			x, y := point[1:1+len(point)/2], point[1+len(point)/2:]
+			return asListed.appendMap(dst, AppendInt(AppendInt(nil, keyType), keyTypeEC2),
+				AppendBytes(AppendInt(nil, keyID), kid), AppendInt(AppendInt(nil, keyCurve), number),
+				AppendBytes(AppendInt(nil, keyX), x), AppendBytes(AppendInt(nil, keyY), y)), nil
+		}
+	}
+	return nil, fmt.Errorf("a COSE_Key cannot have the curve %s", key.Params().Name)
 }
 
 // PublicKey returns the key with these coordinates, which may lack their leading zeros.

@@ -29,11 +29,11 @@ const (
 func (p *Proof) Marshal() []byte {
 	b := make([]byte, 0, 96+len(p.CommitEvidence)+36*len(p.Path))
 	b = AppendHead(b, MajorMap, 2)
-	b = AppendHead(appendInt(b, proofLeaf), MajorArray, 3)
+	b = AppendHead(AppendInt(b, proofLeaf), MajorArray, 3)
 	b = AppendBytes(b, p.WriteSetDigest[:])
 	b = AppendText(b, p.CommitEvidence)
 	b = AppendBytes(b, p.Claims[:])
-	b = AppendHead(appendInt(b, proofPath), MajorArray, uint64(len(p.Path)))
+	b = AppendHead(AppendInt(b, proofPath), MajorArray, uint64(len(p.Path)))
 	for i := range p.Path {
 		b = AppendHead(b, MajorArray, 2)
 		if p.Path[i].Left {
@@ -122,8 +122,8 @@ func BuildReceipt(signature []byte, proof []byte) ([]byte, error) {
 		return nil, fmt.Errorf("%w: a ledger signature has a detached payload", ErrMalformed)
 	}
 	u := AppendHead(nil, MajorMap, 1)
-	u = AppendHead(appendInt(u, labelVDP), MajorMap, 1)
-	u = AppendHead(appendInt(u, labelInclusion), MajorArray, 1)
+	u = AppendHead(AppendInt(u, labelVDP), MajorMap, 1)
+	u = AppendHead(AppendInt(u, labelInclusion), MajorArray, 1)
 	s.Unprotected = AppendBytes(u, proof)
 	return s.Marshal(), nil
 }

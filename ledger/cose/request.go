@@ -338,7 +338,7 @@ func (h RequestHeader) encodeProtected(alg int64, gov bool) ([]byte, error) {
 		rest = AppendText(AppendText(rest, labelGovProposalID), h.ProposalID)
 	}
 	b := AppendHead(nil, MajorMap, items)
-	b = appendInt(appendInt(b, labelAlg), alg)
-	b = AppendBytes(appendInt(b, labelKid), []byte(h.Kid))
+	b = AppendInt(AppendInt(b, labelAlg), alg)
+	b = AppendBytes(AppendInt(b, labelKid), []byte(h.Kid))
 	return append(b, rest...), nil
 }

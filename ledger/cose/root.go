@@ -44,13 +44,13 @@ func UnixSeconds(t time.Time) uint64 { return uint64(max(t.Unix(), 0)) }
 // encodeProtected writes the protected header.
 func (h RootHeader) encodeProtected(o mapOrder) []byte {
 	return o.appendMap(nil,
-		appendInt(appendInt(nil, labelAlg), h.Alg),
-		AppendBytes(appendInt(nil, labelKid), []byte(h.Kid)),
-		appendInt(appendInt(nil, labelVDS), vdsCCFLedgerHash),
-		o.appendMap(appendInt(nil, labelClaims),
-			AppendHead(appendInt(nil, claimIssuedAt), MajorUint, h.IssuedAt),
-			AppendText(appendInt(nil, claimIssuer), h.Issuer),
-			AppendText(appendInt(nil, claimSubject), h.Subject)),
+		AppendInt(AppendInt(nil, labelAlg), h.Alg),
+		AppendBytes(AppendInt(nil, labelKid), []byte(h.Kid)),
+		AppendInt(AppendInt(nil, labelVDS), vdsCCFLedgerHash),
+		o.appendMap(AppendInt(nil, labelClaims),
+			AppendHead(AppendInt(nil, claimIssuedAt), MajorUint, h.IssuedAt),
+			AppendText(AppendInt(nil, claimIssuer), h.Issuer),
+			AppendText(AppendInt(nil, claimSubject), h.Subject)),
 		o.appendMap(AppendText(nil, labelCCF),
 			AppendText(AppendText(nil, labelTxID), h.TxID.String())))
 }

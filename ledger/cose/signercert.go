@@ -18,7 +18,7 @@ func AddSignerCert(receipt []byte, cert *x509.Certificate) ([]byte, error) {
 	if header.ExpectHead(MajorMap, 1); header.failed {
 		return nil, ErrMalformed
 	}
-	u := AppendBytes(appendInt(AppendHead(nil, MajorMap, 2), labelX5Chain), cert.Raw)
+	u := AppendBytes(AppendInt(AppendHead(nil, MajorMap, 2), labelX5Chain), cert.Raw)
 	s.Unprotected = append(u, header.b...)
 	return s.Marshal(), nil
 }

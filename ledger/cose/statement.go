@@ -59,3 +59,25 @@ func ParseTransparent(b []byte) (*TransparentStatement, error) {
 	}
 	return t, nil
 }
+
+// WithReceipts returns a copy of a COSE_Sign1 whose unprotected header has these receipts and
+// nothing else. Without receipts that header is empty. All other bytes stay as they are.
+func WithReceipts(message []byte, receipts ...[]byte) ([]byte, error) {
+	c := NewCBORReader(message)
+	c.ExpectHead(MajorTag, tagSign1)
+	c.ExpectHead(MajorArray, 4)
+	c.ReadByteString()
+	before := message[:len(message)-len(c.b)]
+	if old := c.readRawItem(); c.failed || old[0]>>5 != MajorMap {
+		return nil, fmt.Errorf("%w: not a tagged COSE_Sign1", ErrMalformed)
+	}
+	header := []byte{MajorMap << 5}
+	if len(receipts) > 0 {
+		header = AppendInt(AppendHead(nil, MajorMap, 1), labelReceipts)
+		header = AppendHead(header, MajorArray, uint64(len(receipts)))
+		for _, receipt := range receipts {
+			header = AppendBytes(header, receipt)
+		}
+	}
+	return slices.Concat(before, header, c.b), nil
+}

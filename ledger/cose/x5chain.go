@@ -3,6 +3,7 @@ package cose
 import (
 	"crypto"
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/rsa"
 	"fmt"
 
@@ -16,6 +17,21 @@ const (
 	PS384 int64 = -38
 	PS512 int64 = -39
 )
+
+// EdDSA is the algorithm of statements that others signed with Ed25519, RFC 9053 section 2.2.
+const EdDSA int64 = -8
+
+// ed25519Alg is the name that RFC 9864 gives to the same algorithm.
+const ed25519Alg int64 = -19
+
+var algNames = map[int64]string{
+	ES256: "ES256", ES384: "ES384", ES512: "ES512", esp256: "ES256", esp384: "ES384",
+	esp512: "ES512", PS256: "PS256", PS384: "PS384", PS512: "PS512", EdDSA: "EdDSA",
+	ed25519Alg: "EdDSA",
+}
+
+// AlgName returns the name that JOSE has for an algorithm of VerifyAny, "" for any other.
+func AlgName(alg int64) string { return algNames[alg] }
 
 // labelX5Chain is the certificate chain of a signer, RFC 9360 section 2.
 const labelX5Chain int64 = 33
@@ -52,15 +68,31 @@ func (h Header) Chain() ([][]byte, error) {
 }
 
 // VerifyAny checks the signature over the attached payload, for signers outside of the service,
-// whose keys may be RSA. The key decides which algorithms are accepted.
+// whose keys may be RSA or Ed25519. The key decides which algorithms are accepted.
 func (s *Sign1) VerifyAny(pub crypto.PublicKey) error {
 	switch key := pub.(type) {
 	case *ecdsa.PublicKey:
 		return s.Verify(key, nil)
 	case *rsa.PublicKey:
 		return s.verifyRSA(key)
+	case ed25519.PublicKey:
+		return s.verifyEd25519(key)
 	}
 	return fmt.Errorf("%w: unsupported kind of key", ErrSignature)
+}
+
+// SignedBytes returns what the signature is over, for a message with its payload.
+func (s *Sign1) SignedBytes() []byte { return toBeSigned(s.Protected, s.Payload) }
+
+func (s *Sign1) verifyEd25519(key ed25519.PublicKey) error {
+	if alg := s.Alg(); alg != EdDSA && alg != ed25519Alg {
+		return fmt.Errorf("%w: algorithm %d does not fit the key", ErrSignature, alg)
+	}
+	if s.Detached || len(key) != ed25519.PublicKeySize ||
+		!ed25519.Verify(key, s.SignedBytes(), s.Signature) {
+		return ErrSignature
+	}
+	return nil
 }
 
 func (s *Sign1) verifyRSA(key *rsa.PublicKey) error {

@@ -16,6 +16,7 @@ import (
 	"strconv"
 
 	"concordat/ledger/cose"
+	"concordat/ledger/didx509"
 	"concordat/node/attest"
 )
 
@@ -73,11 +74,11 @@ func OpenUVM(endorsement []byte) (c *attest.UVMClaims, measurement []byte, err e
 	if err != nil {
 		return nil, nil, fmt.Errorf("UVM endorsement: %w", err)
 	}
-	key, err := resolveDID(c.DID, chain)
+	signer, err := didx509.Resolve(c.DID, chain)
 	if err != nil {
 		return nil, nil, fmt.Errorf("UVM endorsement: %w", err)
 	}
-	if err := m.VerifyAny(key); err != nil {
+	if err := m.VerifyAny(signer.PublicKey); err != nil {
 		return nil, nil, fmt.Errorf("UVM endorsement: %w", err)
 	}
 	return c, measurement, nil

@@ -1,7 +1,11 @@
-package snp
+// Package didx509 resolves identifiers of the method did:x509 (github.com/microsoft/did-x509). Such
+// an identifier pins an authority by its fingerprint, and has policies for the certificate of a
+// signer below it. Errors speak of the signed message whose issuer the identifier is.
+//
+// The package is pure. It does not ask whether a certificate has expired or was revoked.
+package didx509
 
 import (
-	"crypto"
 	"crypto/sha256"
 	"crypto/sha512"
 	"crypto/x509"
@@ -25,10 +29,12 @@ const (
 
 var errDID = errors.New("its issuer is not did:x509:0:HASH:FINGERPRINT::POLICY")
 
-// resolveDID returns the key that a did:x509 (github.com/microsoft/did-x509) names, given the
-// signer's certificates, leaf first. The identifier pins one of the authorities above the leaf by
-// its fingerprint, and has policies for the leaf.
-func resolveDID(did string, ders [][]byte) (crypto.PublicKey, error) {
+// ErrUnknownPolicy means that an identifier has a policy other than eku, subject and san.
+var ErrUnknownPolicy = errors.New("its issuer has a policy that is not known here")
+
+// Resolve returns the signer's certificate if the identifier names it. ders has that certificate
+// and those above it, leaf first.
+func Resolve(did string, ders [][]byte) (*x509.Certificate, error) {
 	parts := strings.Split(did, "::")
 	head := strings.Split(parts[0], ":")
 	if len(did) > maxDID || len(parts) < 2 || len(parts)-1 > maxPolicies || len(head) != 5 ||
@@ -53,7 +59,7 @@ func resolveDID(did string, ders [][]byte) (crypto.PublicKey, error) {
 			return nil, err
 		}
 	}
-	return chain[0].PublicKey, nil
+	return chain[0], nil
 }
 
 var didHashes = map[string]func([]byte) []byte{
@@ -107,7 +113,7 @@ func checkDIDPolicy(leaf *x509.Certificate, policy string) error {
 	check := map[string]func(*x509.Certificate,
 		[]string) bool{"eku": hasExtKeyUsage, "subject": hasSubject, "san": hasAltName}[name]
 	if check == nil {
-		return errors.New("its issuer has a policy that is not known here")
+		return ErrUnknownPolicy
 	}
 	values := strings.Split(value, ":")
 	for i, v := range values {
