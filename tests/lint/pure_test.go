@@ -25,7 +25,7 @@ var pure = []string{
 	"consensus/core", "governance", "governance/auth", "governance/preview",
 	"governance/tables", "governance/jwtkeys", "governance/certs",
 	"governance/action",
-	"ledger/base/diff",
+	"ledger/base/diff", "ledger/didx509", "ledger/scitt",
 	"js-apps/onnx/protocol", "node/attest/dcap", "node/attest/snp",
 	"js-apps/onnx", "js-apps/onnx/tensor", "js-apps/onnx/internal/file", "js-apps/onnx/internal/op",
 	"js-apps/onnx/internal/array", "js-apps/onnx/internal/standard", "js-apps/onnx/internal/ml",
