@@ -157,6 +157,9 @@ dev-enclave: build ## the same as dev, with its nodes under EGo; in simulation w
 image-sgx: build ## the container image of the signed enclave, as an OCI layout in dist/image-sgx (needs EGo)
 	@GO=$(GO) node/deploy/image-sgx $(SIZE)
 
+machine-image: need-go ## the image for SEV-SNP, TDX and Azure in dist/machine, with its measurements: FOR=snp AGAINST=FILE compares
+	@GO=$(GO) node/deploy/machine-image
+
 floods: need-go ## a node with 2 GiB lives through large writes, full heaps and unread answers: FLOOD=10m for the long form
 	$(GOTEST) ./tests/e2e/floods -flood $(FLOOD) -count=1 -v -timeout 2h
 

@@ -183,7 +183,7 @@ func (a *app) rootCmd() *cobra.Command {
 		a.loginCmd(), operate.StatusCommand(a.App), a.versionCmd(),
 	)
 	root.SetHelpCommand(helpCmd(root))
-	root.AddCommand(founding.InitCommand(a.App), founding.JoinCommand(a.App))
+	root.AddCommand(founding.InitCommand(a.App), founding.JoinCommand(a.App), imageCommand(a.App))
 	return root
 }
 

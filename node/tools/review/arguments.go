@@ -10,6 +10,7 @@ import (
 	"concordat/governance/action"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
+	"concordat/node/tools/image"
 )
 
 // Argument is a part of a proposal that the sentence about its action does not have in full.
@@ -31,7 +32,8 @@ func UndescribedArguments(text []byte, steps []action.Step) []Argument {
 		return []Argument{{Name: "text", Text: string(text)}}
 	}
 	p, _ := action.ParseProposal(text) // it is readable
-	list := unknownMembers(0, "", p.Doc, "actions")
+	list := append(unknownMembers(0, "", p.Doc, "actions", image.ProposalMember),
+		describedImage(p.Doc)...)
 	for i, a := range p.Actions {
 		name, named := a.Name()
 		args := a.Args()

@@ -15,7 +15,7 @@ import (
 // Comparison says how the code of a proposal differs from a member's own build.
 type Comparison struct {
 	Equal bool `json:"equal"`
-	// Compared names what the proposal sets: the constitution, the application, or both.
+	// Compared names what the proposal sets: the constitution, the application, a machine image.
 	Compared []string `json:"compared"`
 	// Problems are reasons other than differences why the two are not equal.
 	Problems    []string     `json:"problems"`
@@ -26,14 +26,15 @@ type Comparison struct {
 
 // Difference is a file or an endpoint that is not the same in the build and in the proposal.
 type Difference struct {
-	What   string   `json:"what"` // file, module or endpoint
+	What   string   `json:"what"` // file, module, endpoint or image
 	Name   string   `json:"name"`
 	Change string   `json:"change"` // extra, missing or different, in the proposal
 	Lines  []string `json:"lines"`  // from the build to the proposal, raw
 }
 
 // Compare compares the code of a proposal with a build. That is a folder with constitution.js or an
-// application, or the file of a constitution or a bundle. It is read as for a proposal.
+// application, or the file of a constitution or a bundle. It is read as for a proposal. It may also
+// be the folder of a machine image.
 func Compare(text []byte, build string) (*Comparison, error) {
 	info, err := os.Stat(build)
 	if err != nil {
@@ -55,6 +56,9 @@ func Compare(text []byte, build string) (*Comparison, error) {
 	}
 	if code.App != nil {
 		c.compareApp(code.App, build)
+	}
+	if err := c.compareImage(text, build); err != nil {
+		c.Problems = append(c.Problems, err.Error())
 	}
 	switch {
 	case code.Unreadable:

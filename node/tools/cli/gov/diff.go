@@ -58,7 +58,7 @@ func (a app) diffCmd() *cobra.Command {
 	f.AddFlags(c, a.Env)
 	f.AddExpiredFlag(c)
 	c.Flags().StringVar(&build, "against", "",
-		"your own build: a folder with an application or constitution.js, or the file of a bundle or a constitution")
+		"your own build: a folder with an application or constitution.js, or the file of a bundle or a constitution;\nor the folder of a machine image")
 	c.Flags().BoolVar(&full, "full", false, "also print the proposed code that does not change")
 	return c
 }

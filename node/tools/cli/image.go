@@ -1,0 +1,14 @@
+package cli
+
+import (
+	"github.com/spf13/cobra"
+
+	"concordat/node/tools/cli/cmdutil"
+)
+
+func imageCommand(base *cmdutil.App) *cobra.Command {
+	return cmdutil.Group(cobra.Command{
+		Use: "image", Short: "Build and start the machine image for SEV-SNP, TDX and Azure",
+		Example: "  concordat image build --for snp",
+	}, imageBuildCommand(base))
+}

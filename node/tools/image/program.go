@@ -1,0 +1,45 @@
+package image
+
+import (
+	"bytes"
+	"debug/buildinfo"
+	"debug/elf"
+	"errors"
+	"slices"
+	"strings"
+)
+
+// describeProgram returns the compiler of a program and the settings of its build. It refuses a
+// program that the kernel could not start in an image.
+func describeProgram(program []byte) (compiler, settings string, err error) {
+	const advice = ": build it with CGO_ENABLED=0 GOOS=linux GOARCH=amd64"
+	f, err := elf.NewFile(bytes.NewReader(program))
+	if err != nil || f.Machine != elf.EM_X86_64 {
+		return "", "", errors.New("the program is not one for Linux on x86-64" + advice)
+	}
+	if slices.ContainsFunc(f.Progs, func(p *elf.Prog) bool { return p.Type == elf.PT_INTERP }) {
+		return "", "", errors.New("the program needs libraries, and an image has none" + advice)
+	}
+	info, err := buildinfo.Read(bytes.NewReader(program))
+	if err != nil {
+		return "", "", errors.New("the program is not written in Go, so it is not a node")
+	}
+	var words []string
+	for _, s := range info.Settings {
+		words = append(words, s.Key+"="+s.Value)
+	}
+	return info.GoVersion, strings.Join(words, " "), nil
+}
+
+// CheckNodeOnly checks that a program can be a machine's first process, and has no tools. It goes
+// by the names of functions, which also a stripped program has.
+func CheckNodeOnly(program []byte) error {
+	has := func(pkg string) bool { return bytes.Contains(program, []byte("\x00concordat/"+pkg+".")) }
+	switch {
+	case has("node/tools/cli"):
+		return errors.New("the program has the tools of the command line: take concordat-node, or build your application with -tags nodeonly")
+	case !has("node/machine"):
+		return errors.New("the program cannot be a machine's first process: take concordat-node, or an application that is built with this version")
+	}
+	return nil
+}
