@@ -51,7 +51,8 @@ needs-quick: need-go
 
 build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; both with the rewritten JavaScript engine
 	@GO=$(GO) node/tools/explorer/build
-	@engine=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) build -trimpath $$engine -o $(dir $(BIN)) ./node/cmd/...
+	@engine=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) build -trimpath $$engine -o $(dir $(BIN)) ./node/cmd/concordat && \
+	  $(GO) build -trimpath $$engine -tags nodeonly -o $(dir $(BIN)) ./node/cmd/concordat-node
 
 dev: build ## run a one-node consortium with the banking app on it, until interrupted
 	@$(BIN) dev $(DEV_ARGS)

@@ -15,6 +15,7 @@ import (
 	"context"
 	"log/slog"
 
+	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger/kv"
 )
@@ -37,6 +38,8 @@ type Engine struct {
 	// Accepted, if set, is called after a proposal was accepted and carried out. The transaction is
 	// not yet sequenced, and that may still fail.
 	Accepted func(ctx context.Context, tx *kv.Tx)
+	// ValidateBuiltin, if set, refuses a built-in application that this node could not run.
+	ValidateBuiltin func(tables.BuiltinApp) error
 	// ProposalIndex indexes the store's proposals. Without one they are read each time, and members
 	// may leave any number open.
 	ProposalIndex *ProposalIndex

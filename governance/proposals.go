@@ -247,6 +247,9 @@ func (e *Engine) checkAppliedWrites(tx *kv.Tx, text string) error {
 	if err == nil {
 		err = checkAuthorityChange(tx)
 	}
+	if err == nil {
+		err = e.checkBuiltinApp(tx)
+	}
 	if err != nil {
 		return constitutionError("Failed to apply(): "+err.Error(), "")
 	}

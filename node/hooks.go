@@ -58,7 +58,7 @@ func (n *Node) onSnapshotLoaded() {
 		n.onServiceCommitted(head, w)
 	}
 	n.onSignatureCommitted(head, ledger.MapWrites{})
-	n.endpoints.OnSnapshotLoaded()
+	n.endpoints.OnSnapshotLoaded(tx)
 	n.cluster.OnSnapshotLoaded(tx)
 }
 

@@ -45,6 +45,8 @@ type Options struct {
 	AppEndpoints []frontend.Endpoint
 	// App makes the application that is compiled in; nil for none.
 	App endpoints.Native
+	// Builtins are the applications that members may switch on, for a node without App.
+	Builtins endpoints.Builtins
 	// Observe, if set, is called with every request and its response. Context.Trace has what the
 	// JavaScript application did. It sees everything in the clear, so Start refuses it unless the
 	// platform is virtual.

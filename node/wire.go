@@ -3,6 +3,7 @@ package node
 import (
 	"crypto/x509"
 
+	"concordat/governance/recovery"
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -49,13 +50,27 @@ func (n *Node) wireEndpoints() (err error) {
 		IsStalled: func() bool { return n.currentReplica().DiskFull() }, Voters: n.cluster.Voters,
 		FetchReport: n.cluster.FetchDiskReport, ID: n.ID(), Now: o.Now, Log: o.Log,
 	})
-	if n.endpoints, err = endpoints.New(n.endpointsConfig(files)); err != nil {
+	config := n.endpointsConfig(files)
+	config.ServiceKeys = func() ([][]byte, error) { return n.serviceKeys(&reader) }
+	if n.endpoints, err = endpoints.New(config); err != nil {
 		return err
 	}
 	n.server = server.NewServer(server.Config{
 		Handler: n.endpoints.Handle, RefuseBody: n.endpoints.RefuseBody, Log: o.Log,
 	})
 	return nil
+}
+
+// serviceKeys returns the key of the open service, and those of the services before it.
+func (n *Node) serviceKeys(reader *history.Reader) ([][]byte, error) {
+	tx := n.state.Begin()
+	defer tx.Release()
+	return recovery.ServiceKeys(tx, func(seqno ledger.Seqno) (ledger.WriteSet, error) {
+		if seqno <= n.cluster.Lost().Last.Seqno {
+			return nil, nil
+		}
+		return reader.Public(seqno)
+	})
 }
 
 // endpointsConfig returns the configuration of the endpoints. Governance and applications open when
@@ -94,7 +109,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 		},
 		Unsealing: func() bool { return n.stage.Load() == operator.ReadingPrivateLedger },
 		Approvals: n.recovery.ApprovalStatus,
-		Endpoints: o.AppEndpoints, App: o.App,
+		Endpoints: o.AppEndpoints, App: o.App, Builtins: o.Builtins, NodeID: n.ID(),
 		COSE: func() (string, string) {
 			return n.signer.cose.Issuer, n.signer.cose.Subject
 		},

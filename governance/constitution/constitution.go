@@ -38,6 +38,8 @@ var (
 	roots string
 	//go:embed js/recovery.js
 	recovery string
+	//go:embed js/builtin.js
+	builtin string
 	//go:embed js/virtual.js
 	virtual string
 	//go:embed js/roles.js
@@ -51,6 +53,7 @@ func Files() []File {
 		{"validate.js", validate}, {"apply.js", apply}, {"resolve.js", resolve},
 		{"actions.js", actions}, {"replacement.js", replacement}, {"renewal.js", renewal},
 		{"models.js", models}, {"roots.js", roots}, {"recovery.js", recovery},
+		{"builtin.js", builtin},
 	}
 }
 
@@ -69,6 +72,7 @@ var addOns = []addOn{
 		"set_recovery_approval", "remove_recovery_approval",
 		"set_certificate_authority", "remove_certificate_authority",
 	}},
+	{builtin, []string{"set_builtin_app", "remove_builtin_app", "set_scitt_configuration"}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {

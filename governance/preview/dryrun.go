@@ -47,7 +47,8 @@ func previewProposal(ctx context.Context, engine *governance.Engine, tx *kv.Tx, 
 		}}
 	quiet := &governance.Engine{
 		Scripts: engine.Scripts, Node: node, SNP: engine.SNP,
-		Log: func(slog.Level, string, string) {},
+		ValidateBuiltin: engine.ValidateBuiltin,
+		Log:             func(slog.Level, string, string) {},
 	}
 	r.DryRun = governance.DryRun{
 		Engine: quiet, Tx: tx, Flags: (*ledgerFlags)(r), Wrap: r.wrapNodeActions,

@@ -112,6 +112,9 @@ func endorsePreviousIdentity(tx *kv.Tx, n *governance.Node, service *tables.Serv
 	if id.EndRoot, err = lastRoot(tx); err != nil {
 		return err
 	}
+	if err := retainEndorsement(tx, stored, previous); err != nil {
+		return err
+	}
 	return n.EndorseIdentity(tx, id, &stored)
 }
 

@@ -68,6 +68,8 @@ var (
 	Inputs           = Cell[map[string]ScriptInputs]{ScriptInputsTable}
 	Endorsement      = Cell[IdentityEndorsement]{IdentityEndorsementTable}
 	LastRecoveryType = Cell[string]{LastRecoveryTypeTable}
+
+	EarlierEndorsements = Rows[IdentityEndorsement]{EarlierEndorsementsTable}
 )
 
 // JWTIssuer has the members of a row of JWTIssuersTable that the service reads. The row also keeps

@@ -94,6 +94,9 @@ const (
 	PreviousRootTable        = internal + "previous_service_last_signed_root"
 	IdentityEndorsementTable = internal + "previous_service_identity_endorsement"
 	LastRecoveryTypeTable    = internal + "last_recovery_type"
+	// EarlierEndorsementsTable is Concordat's own. It has the rows of IdentityEndorsementTable
+	// between the first and the newest, by the seqno that wrote them.
+	EarlierEndorsementsTable = internal + "concordat.earlier_endorsements"
 	// SnapshotRequestTable is Concordat's own. Its row is a request for a snapshot.
 	SnapshotRequestTable = internal + "snapshot_request"
 	// ChunkRequestTable is Concordat's own. It has the time of the last request to end a ledger

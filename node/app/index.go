@@ -7,6 +7,7 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
+	"concordat/node/endpoints/native"
 	"concordat/node/history/index"
 )
 
@@ -16,8 +17,7 @@ import (
 func (a *App) Index(maps ...string) {
 	if err := checkIndexable(a.host.Index, maps); err != nil {
 		a.errs = append(a.errs, err)
-	} else if err := a.host.Index.Watch("the application that is compiled in",
-		maps...); err != nil {
+	} else if err := a.host.Index.Watch(native.IndexOwner, maps...); err != nil {
 		a.errs = append(a.errs, err)
 	}
 }

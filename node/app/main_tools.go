@@ -10,7 +10,7 @@ import (
 )
 
 // runCommandLine runs concordat's whole command line, and returns the exit code.
-func runCommandLine(name string, app native.Build) int {
+func runCommandLine(name string, app native.Build, builtins ...native.Builtin) int {
 	std := cli.Stdio{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}
-	return cli.Program{Name: name, App: app}.Main(os.Args[1:], std, os.Getenv)
+	return cli.Program{Name: name, App: app, Builtins: builtins}.Main(os.Args[1:], std, os.Getenv)
 }

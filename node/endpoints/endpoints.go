@@ -46,6 +46,9 @@ type LedgerMetrics = metrics.Ledger
 // Native makes an application that is compiled in.
 type Native = native.Build
 
+// Builtins are applications that members may switch on.
+type Builtins = native.Builtins
+
 // Node is the process as endpoints see it.
 type Node interface {
 	operator.Node
@@ -80,10 +83,15 @@ type Config struct {
 	// application that is compiled in; nil for none.
 	Endpoints []frontend.Endpoint
 	App       Native
+	// Builtins are for nodes without App.
+	Builtins Builtins
 	// Boot are further endpoints below /node, about the node's boot.
 	Boot []frontend.Endpoint
 	// COSE returns issuer and subject of the service's COSE signatures.
 	COSE func() (issuer, subject string)
+	// NodeID and ServiceKeys are those of native.Host.
+	NodeID      string
+	ServiceKeys func() ([][]byte, error)
 
 	KeyRefreshInterval time.Duration // time between two fetches of the keys of a token issuer
 	Random             io.Reader
@@ -109,6 +117,7 @@ type Set struct {
 	recorder monitor.Recorder
 	// compiled has the compiled-in endpoints, which a deployed application may hide.
 	compiled *native.Compiled
+	builtin  *builtinSwitch
 }
 
 // New makes the endpoints. Unless it fails, the caller must call Close.
@@ -161,6 +170,7 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 	state.OnApply(tables.ProposalsInfoTable, s.proposals.Applied)
 	state.OnRollback(s.proposals.RolledBack)
 	s.models.RegisterHooks(state)
+	s.builtin.registerHooks(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.NotifyDeployed()
 		s.compiled.NotifyDeployed()
@@ -175,7 +185,8 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 
 // OnSnapshotLoaded does the work of the hooks of RegisterHooks for a state that came from a
 // snapshot.
-func (s *Set) OnSnapshotLoaded() {
+func (s *Set) OnSnapshotLoaded(tx *kv.Tx) {
+	s.builtin.onSnapshotLoaded(tx)
 	s.app.NotifyDeployed()
 	s.app.NotifyApplied()
 	s.TokenKeys.Wake()
@@ -187,6 +198,7 @@ func (s *Set) Run(ctx context.Context, begin func() *kv.Tx) {
 	var workers sync.WaitGroup
 	workers.Go(func() { s.recorder.Run(ctx) })
 	workers.Go(func() { s.models.Serve(ctx) })
+	workers.Go(func() { s.builtin.run(ctx, begin) })
 	workers.Go(func() { s.app.RunPreloader(ctx, begin) })
 	workers.Go(func() {
 		s.compiled.LogHiddenEndpoints(ctx, func() []string {
@@ -219,27 +231,32 @@ func (s *Set) appPolicies(policies policy.Set) map[string]frontend.Policy {
 // and both before those of models.
 func (s *Set) buildAppActor(c *Config, policies policy.Set,
 	inference *models.Service) (frontend.Actor, error) {
-	a := frontend.Actor{Name: "app", Open: c.AppOpen, Endpoints: c.Endpoints, Dynamic: s.app}
+	a := frontend.Actor{Name: "app", Open: c.AppOpen, Endpoints: c.Endpoints}
 	a.Protocol = inference.Protocol([]frontend.Policy{
 		policies.UserCert(), policies.MemberCert(), s.TokenKeys.WrapPolicy(policies.JWT()),
 		policies.NoAuth(),
 	})
+	host := native.Host{
+		Policies: s.appPolicies(policies), AllOf: policy.AllOf, Historical: c.History,
+		Index: c.Index, Consensus: consensusView{c.Cluster}, Now: c.Now, Log: c.Log,
+		COSE: c.COSE, Models: inference, NodeID: c.NodeID, ServiceKeys: c.ServiceKeys,
+	}
+	s.builtin = newBuiltinSwitch(c.Builtins, host, s.app)
+	a.Dynamic = s.builtin
 	if c.App == nil {
 		return a, nil
 	}
-	built, err := c.App(native.Host{
-		Policies: s.appPolicies(policies), AllOf: policy.AllOf, Historical: c.History,
-		Index:     c.Index,
-		Consensus: consensusView{c.Cluster}, Now: c.Now, Log: c.Log,
-		COSE: c.COSE, Models: inference,
-	})
+	if len(c.Builtins) > 0 {
+		return a, errors.New("a program has one application compiled in, or built-in ones, not both")
+	}
+	built, err := c.App(host)
 	if err != nil {
 		return a, fmt.Errorf("the application that is compiled in: %w", err)
 	}
 	s.Genesis = built.Genesis
 	a.Info, a.Endpoints = built.Info, append(built.Endpoints, a.Endpoints...)
 	if built.Dynamic != nil {
-		a.Dynamic = native.Overlay(s.app, built.Dynamic)
+		s.builtin.Dynamic = native.Overlay(s.app, built.Dynamic)
 	}
 	return a, nil
 }
@@ -264,7 +281,10 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 	}
 	common := append(operator.CommonEndpoints(cfg), operator.OpenAPIEndpoint())
 	with := func(own []frontend.Endpoint) []frontend.Endpoint { return append(own, common...) }
-	application.Endpoints = with(application.Endpoints)
+	document := operator.OpenAPIEndpoint()
+	document.Handler = s.builtin.serveOpenAPI
+	application.Endpoints = append(
+		slices.Concat(application.Endpoints, operator.CommonEndpoints(cfg)), document)
 	members := gov.New(s.newGovernanceEngine(c), c.Unsealing)
 	members.SetNodeObserver(func() preview.Nodes {
 		seen := c.Cluster.Seen()
@@ -301,11 +321,12 @@ func govCommonEndpoints(cfg operator.Config) []frontend.Endpoint {
 // newGovernanceEngine makes the governance engine with this node's keys.
 func (s *Set) newGovernanceEngine(c *Config) *governance.Engine {
 	return &governance.Engine{
-		Scripts:       api.NewScripts(),
-		Node:          c.Governance,
-		SNP:           cluster.ScriptVerifier(c.Verifiers),
-		Accepted:      s.app.Stage,
-		ProposalIndex: &s.proposals,
+		Scripts:         api.NewScripts(),
+		Node:            c.Governance,
+		SNP:             cluster.ScriptVerifier(c.Verifiers),
+		Accepted:        s.app.Stage,
+		ProposalIndex:   &s.proposals,
+		ValidateBuiltin: s.builtin.validate,
 		Log: func(level slog.Level, tag, msg string) {
 			c.Log.Log(context.Background(), level, "["+tag+"] "+msg)
 		},

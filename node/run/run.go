@@ -37,6 +37,8 @@ type Process struct {
 	App            native.Build // the application that is compiled in; nil for none
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string
+	// Builtins are the applications that members may switch on.
+	Builtins native.Builtins
 	// Observe is node.Options.Observe. Only `concordat dev` sets it.
 	Observe func(*frontend.Context)
 	// Devices give access to the machine, Kernel has its folders /proc and /sys, and Verifiers
@@ -90,6 +92,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 		Config: c, Dir: ".", Platform: machine.Provider, Sealer: machine.Sealer,
 		Verifiers: p.Verifiers, Log: log, Now: clock.Wall, Random: rand.Reader,
 		Version: Version, App: p.App, Observe: p.Observe, ReadDisk: p.readDisk,
+		Builtins: p.Builtins,
 	})
 	if err != nil {
 		return p.classifyStartError(err)

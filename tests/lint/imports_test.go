@@ -33,6 +33,9 @@ var rooms = []struct {
 	{"ledger/base", []string{"ledger/chunk", "ledger/keys", "ledger/kv", "ledger/store"}},
 }
 
+// builtinApps are written on the public API for applications, and on nothing else of the node.
+var builtinApps = []string{"js-apps/ledger", "js-apps/transparency"}
+
 func TestRoomsImportOnlyDownwards(t *testing.T) {
 	for _, p := range packages(t) {
 		for _, rule := range rooms {
@@ -40,6 +43,9 @@ func TestRoomsImportOnlyDownwards(t *testing.T) {
 				continue
 			}
 			for _, imp := range p.Imports {
+				if imp == module+"node/app" && inAny(p.ImportPath, builtinApps) {
+					continue
+				}
 				if strings.HasPrefix(imp, module) && inAny(imp, rule.never) {
 					t.Errorf("%s imports %s: %s must not", p.ImportPath, imp, rule.room)
 				}

@@ -66,6 +66,7 @@ func linkedPackages(t *testing.T, mode buildMode, program string) []linkedPackag
 // trustedLines names the modules, packages and embedded files of one build of concordat-node. Go's
 // own packages are left out, because they change with the compiler and not with a commit.
 func trustedLines(t *testing.T, mode buildMode) (lines []string) {
+	mode.tags = strings.Trim(mode.tags+",nodeonly", ",")
 	for _, p := range linkedPackages(t, mode, nodeProgram) {
 		if p.Standard {
 			continue
@@ -133,7 +134,10 @@ func TestNodeOnlyProgramsHaveNoTools(t *testing.T) {
 	fixture.SlicesEqual(t, toolsIn(linkedPackages(t, ordinaryBuild, nodeOnlySample)), toolPackages,
 		"the tools of a program that has them all")
 	for _, mode := range []buildMode{ordinaryBuild, enclaveBuild} {
-		for program, tag := range map[string]string{nodeProgram: "", nodeOnlySample: "nodeonly"} {
+		for _, build := range [][2]string{
+			{nodeProgram, ""}, {nodeProgram, "nodeonly"}, {nodeOnlySample, "nodeonly"},
+		} {
+			program, tag := build[0], build[1]
 			tagged := buildMode{strings.Trim(mode.tags+","+tag, ","), mode.cgo}
 			if tools := toolsIn(linkedPackages(t, tagged, program)); len(tools) > 0 {
 				t.Errorf("%s with the tags %q has %v", program, tagged.tags, tools)

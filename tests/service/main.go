@@ -20,6 +20,8 @@ import (
 	"testing"
 	"time"
 
+	"concordat/node/app"
+	"concordat/node/builtins"
 	"concordat/node/tools/cli"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/quickkeys"
@@ -38,7 +40,7 @@ func Main(m *testing.M, programs ...func()) {
 		for _, run := range programs {
 			run()
 		}
-		os.Exit(cli.Main(os.Args[1:], Stdio(), os.Getenv))
+		app.Offer("concordat", builtins.All()...)
 	}
 	os.Setenv(asProductEnv, "yes") // for the children
 	removeCounter, err := quickkeys.Share()

@@ -1,4 +1,4 @@
-// The names that recovery.js takes from actions.js and from the node, for the type checker.
+// The names that recovery.js and builtin.js take from actions.js and from the node, for the type checker.
 
 declare class Action {
   constructor(validate: Action["validate"], apply: Action["apply"]);
@@ -12,6 +12,7 @@ declare function getSingletonKvKey(): ArrayBuffer;
 
 interface ConstitutionHost {
   kv: Record<
+    | "public:ccf.gov.builtin_app"
     | "public:ccf.gov.nodes.vacant_seats"
     | "public:ccf.gov.service.certificate_authority"
     | "public:ccf.gov.service.recovery_approval",

@@ -1,8 +1,11 @@
 // Command concordat is the whole product in one binary: the replica, the
 // development sandbox, and the tools of members, operators and auditors. It is an
-// application in Go like any other, with nothing in it.
+// application in Go like any other, with the applications that members may switch on.
 package main
 
-import "concordat/node/app"
+import (
+	"concordat/node/app"
+	"concordat/node/builtins"
+)
 
-func main() { app.Main("concordat", nil) }
+func main() { app.Offer("concordat", builtins.All()...) }

@@ -29,6 +29,12 @@ type Host struct {
 	Consensus Consensus
 	// COSE returns issuer and subject of the service's COSE signatures.
 	COSE func() (issuer, subject string)
+	// NodeID is the id of this node.
+	NodeID string
+	// ServiceKeys returns the key of the service, then the earlier ones, each as an SPKI.
+	ServiceKeys func() ([][]byte, error)
+	// Settings is what Builtin.ParseSettings returned; nil for other applications.
+	Settings any
 	// Now is untrusted host time.
 	Now func() time.Time
 	Log *slog.Logger

@@ -52,6 +52,8 @@ type Stdio = cmdutil.Stdio
 type Program struct {
 	Name string       // of the executable, in help and version
 	App  native.Build // nil for concordat itself
+	// Builtins are the applications that members may switch on.
+	Builtins native.Builtins
 	// Devices give access to the machine, Kernel has its folders /proc and /sys, and Verifiers
 	// verify other nodes. Nil means the real ones. They are for tests with made-up machines: no
 	// flag, file or variable sets them.

@@ -42,7 +42,7 @@ func (a *app) nodeCmd() *cobra.Command {
 // nodeProcess returns this call of the binary as the process of a node.
 func (a *app) nodeProcess() *run.Process {
 	return &run.Process{
-		Name: a.program.Name, App: a.program.App, Getenv: a.Env,
+		Name: a.program.Name, App: a.program.App, Builtins: a.program.Builtins, Getenv: a.Env,
 		Stdout: a.Out, Stderr: cmdutil.Unescaped(a.Err),
 		Devices: a.program.Devices, Kernel: a.program.Kernel, Verifiers: a.program.Verifiers,
 	}

@@ -81,14 +81,17 @@ func (s *Sandbox) startCommand(string) (map[string]any, error) {
 		}
 		files = append(files, s.commonPathForNode(name))
 	}
+	start := map[string]any{
+		"constitution_files": files, "members": members,
+		"service_configuration":                     map[string]any{"recovery_threshold": 1},
+		"initial_service_certificate_validity_days": certValidityDays,
+	}
+	if s.opts.Lasting || s.opts.Builtin != "" {
+		start["cose_signatures"] = s.receiptNames()
+	}
 	return map[string]any{
-		"type":                     "Start",
-		"service_certificate_file": s.commonPathForNode("service_cert.pem"),
-		"start": map[string]any{
-			"constitution_files": files, "members": members,
-			"service_configuration":                     map[string]any{"recovery_threshold": 1},
-			"initial_service_certificate_validity_days": certValidityDays,
-		},
+		"type": "Start", "service_certificate_file": s.commonPathForNode("service_cert.pem"),
+		"start": start,
 	}, nil
 }
 

@@ -33,6 +33,8 @@ type Record struct {
 	AppDir string `json:"app_dir,omitempty"`
 	// AppHash is of the app that the sandbox deployed last, "" if that is not known.
 	AppHash string `json:"app_hash,omitempty"`
+	// Builtin names the built-in application that the service opened with, "" for none.
+	Builtin string `json:"builtin,omitempty"`
 }
 
 // ReadRecord returns the record of a workspace, or says that it has no service.

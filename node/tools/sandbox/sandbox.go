@@ -55,6 +55,9 @@ type Options struct {
 	// constitution has the action. AppDir is the folder of App, for its Record.
 	Lasting bool
 	AppDir  string
+	// Builtin names a built-in application to switch on, in place of App. BuiltinSettings is JSON;
+	// "" means settings that work at once, and that are only for development.
+	Builtin, BuiltinSettings string
 	// Enclave, if set, runs the nodes instead of Binary. They report nothing to Observe.
 	Enclave *Enclave
 	// Observe, if set, reads a node's reports about its requests until the node ends (package dev).
@@ -162,7 +165,9 @@ func (s *Sandbox) setUp(ctx context.Context) error {
 	if err := s.awaitOpen(ctx); err != nil || !s.opts.Lasting {
 		return err
 	}
-	s.record = &Record{Members: s.opts.Members, Users: s.opts.Users, Nodes: s.opts.Nodes}
+	s.record = &Record{
+		Members: s.opts.Members, Users: s.opts.Users, Nodes: s.opts.Nodes, Builtin: s.opts.Builtin,
+	}
 	return s.recordApp(s.app)
 }
 
@@ -266,6 +271,13 @@ func (s *Sandbox) openingActions() ([]Action, error) {
 	}
 	if s.app != nil {
 		list = append(list, appAction(s.app))
+	}
+	if s.opts.Builtin != "" {
+		a, err := s.builtinAction()
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, a)
 	}
 	if s.opts.Lasting && strings.Contains(strings.Join(s.opts.Constitution, ""), setAuthority) {
 		list = append(list, Action{setAuthority, map[string]any{}})

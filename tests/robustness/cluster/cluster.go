@@ -33,6 +33,9 @@ type Options struct {
 	Nodes        int
 	Members      int // 0 is one
 	Users        int // 0 is one
+	// Builtin names a built-in application to switch on. BuiltinSettings is JSON; "" means as in
+	// `concordat dev`.
+	Builtin, BuiltinSettings string
 	// Constitution has the texts of its files. Nil means the default one with the actions for
 	// virtual nodes.
 	Constitution    []string
@@ -96,7 +99,7 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 		Workspace: o.Dir, App: o.appBuilder(), Nodes: o.Nodes, Members: max(o.Members, 1),
 		Users: max(o.Users, 1), Constitution: o.Constitution, SignatureDelay: o.SignatureDelay,
 		Binary: o.Binary, Progress: o.Log, Adjust: c.adjustConfig, Start: c.startProcess,
-		MaxBody: o.MaxBody,
+		MaxBody: o.MaxBody, Builtin: o.Builtin, BuiltinSettings: o.BuiltinSettings,
 	})
 	if err != nil {
 		return nil, errors.Join(err, c.closeNetwork())

@@ -1,0 +1,64 @@
+package app
+
+import (
+	"errors"
+	"os"
+
+	"concordat/node/endpoints/native"
+)
+
+// Builtin is an application that members switch on, with the action set_builtin_app. Until then it
+// has no routes, no index and no cost. A service runs one of them or a JavaScript application.
+type Builtin struct {
+	Name string // in the proposal
+	// ParseSettings validates the JSON object that members vote; its error fails the proposal. It
+	// also runs on each node once for each change, and must have the same result everywhere. Nil
+	// means that there are no settings.
+	ParseSettings func(text []byte) (any, error)
+	// NamesReceipts fails the proposal unless the service has an issuer and a subject for its COSE
+	// receipts (Ctx.COSESignatures).
+	NamesReceipts bool
+	// Build runs on each node for each change of the settings, which the index outlasts. So it
+	// starts no goroutines. It cannot use App.Dynamic or App.GenesisClaims.
+	Build func(*App) error
+}
+
+// Offer does the same as Main, for a program whose applications members switch on.
+func Offer(name string, builtins ...Builtin) {
+	list := make(native.Builtins, len(builtins))
+	for i, b := range builtins {
+		list[i] = b.Native()
+	}
+	os.Exit(runCommandLine(name, nil, list...))
+}
+
+// Native returns the application in the node's form, for tests that start nodes themselves.
+func (b Builtin) Native() native.Builtin {
+	if b.ParseSettings == nil {
+		b.ParseSettings = refuseSettings
+	}
+	return native.Builtin{
+		Name: b.Name, ParseSettings: b.ParseSettings, NamesReceipts: b.NamesReceipts,
+		Build: Build(func(a *App) error {
+			err := b.Build(a)
+			if err == nil && (a.dynamic != nil || a.genesisClaims != nil) {
+				err = errors.New("a built-in application has neither Dynamic nor GenesisClaims")
+			}
+			return err
+		}),
+	}
+}
+
+func refuseSettings(text []byte) (any, error) {
+	if string(text) != "{}" {
+		return nil, errors.New("it takes none: leave them out")
+	}
+	return nil, nil
+}
+
+// Settings returns what Builtin.ParseSettings returned; nil in other applications.
+func (a *App) Settings() any { return a.host.Settings }
+
+// Settings returns what Builtin.ParseSettings made of the settings that the request's transaction
+// sees; nil in other applications. All requests share the value, so it is read-only.
+func (c *Ctx) Settings() any { return c.host.Settings }

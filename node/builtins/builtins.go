@@ -1,0 +1,11 @@
+// Package builtins lists the applications that concordat and concordat-node offer to members.
+package builtins
+
+import (
+	"concordat/node/app"
+)
+
+// All returns the applications.
+func All() []app.Builtin {
+	return []app.Builtin{}
+}
