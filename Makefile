@@ -118,7 +118,7 @@ race-service: needs-quick
 	@bash tests/run/race service
 
 flip: need-go ## change every byte of a recorded ledger and every bit of evidence, one at a time; each must be noticed (slow)
-	FLIP=all $(GO) test -timeout 3h -run 'Flipped|LastSignature' ./ledger/audit ./node/attest/snp
+	FLIP=all $(GO) test -timeout 3h -run 'Flipped|LastSignature' ./ledger/audit ./node/attest/snp ./node/attest/azure
 
 mutations: mutations-virtual mutations-timed ## bugs put in on purpose: simulators, model and tests must catch each
 

@@ -13,7 +13,7 @@ import (
 
 var platforms = map[tables.QuoteFormat]string{
 	tables.QuoteVirtual: "virtual", tables.QuoteSNP: "SEV-SNP", tables.QuoteSGX: "SGX",
-	tables.QuoteTDX: "TDX",
+	tables.QuoteTDX: "TDX", tables.QuoteAzureSNP: "SEV-SNP on Azure",
 }
 
 // describeNode returns the words that follow a node's id: its operator, address, platform and code.

@@ -126,6 +126,7 @@ func (c *stateComparison) checkPlatforms() {
 			c.warn(WeakPlatform, "Node %s runs %s", action.NameWithID("", id), unprotected)
 		}
 	}
+	c.checkFirmwareOnly()
 	for _, status := range c.writtenKeys(tables.NodesIntelTCB) {
 		old, now := decodeBoth[*tables.AcceptedTCB](c, tables.NodesIntelTCB, status)
 		if now != nil && (old == nil || !isSubset(now.Advisories, old.Advisories)) {

@@ -26,7 +26,9 @@ const (
 	QuoteSGX     QuoteFormat = "OE_SGX_v1"
 	QuoteVirtual QuoteFormat = "Insecure_Virtual"
 	QuoteSNP     QuoteFormat = "AMD_SEV_SNP_v1"
-	QuoteTDX     QuoteFormat = "INTEL_TDX_v1" // beyond CCF
+	QuoteTDX     QuoteFormat = "INTEL_TDX_v1" // beyond CCF, like the next one
+	// QuoteAzureSNP is a confidential virtual machine of Azure.
+	QuoteAzureSNP QuoteFormat = "AZURE_SNP_vTPM_v1"
 )
 
 // QuoteInfo is a node's attestation evidence.

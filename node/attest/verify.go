@@ -26,6 +26,21 @@ type Claims struct {
 	Advisories []string       // security advisories that apply to them, such as INTEL-SA-00615
 	// the earliest expiry among the used certificates and collateral; zero for none
 	Expires time.Time
+	// FirmwareOnly means that the measurement is known not to cover the program (SEV-SNP in some
+	// clouds). False does not prove that it does.
+	FirmwareOnly bool
+}
+
+// SameCode reports whether both are about the same program on the same platform. On Azure's virtual
+// machines that is the same image under the same ID key: the measurement is the paravisor's.
+func (c *Claims) SameCode(other *Claims) bool {
+	if c.Format != other.Format || c.HostData != other.HostData {
+		return false
+	}
+	if c.Format == FormatAzureSNP {
+		return c.UVM != nil && other.UVM != nil && c.UVM.DID == other.UVM.DID
+	}
+	return c.Measurement == other.Measurement
 }
 
 // EnclaveClaims has the author's statements about an SGX enclave.
@@ -57,7 +72,8 @@ func (m *MachineClaims) Mend() string {
 	return "; it is enough to start this machine again, since its host has a newer TDX module already"
 }
 
-// UVMClaims has the verified endorsement of a utility VM (SEV-SNP on ACI).
+// UVMClaims has the verified endorsement of a utility VM (SEV-SNP on ACI), or the ID key, family
+// and version of Azure's paravisor.
 type UVMClaims struct{ DID, Feed, SVN string }
 
 // TCBClaims has the versions of firmware and microcode.

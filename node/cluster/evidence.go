@@ -9,6 +9,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/node/attest"
+	"concordat/node/attest/azure"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/snp"
 	"concordat/node/attest/virtual"
@@ -36,8 +37,10 @@ func newVerifiers(own attest.Format, now func() time.Time, p dcap.Policy) attest
 	if err != nil {
 		panic("evidence: " + err.Error()) // both policies are constants here
 	}
+	amd := &snp.Verifier{Now: now}
 	r := attest.Registry{
-		attest.FormatSNP: &snp.Verifier{Now: now}, attest.FormatSGX: intel, attest.FormatTDX: intel,
+		attest.FormatSNP: amd, attest.FormatSGX: intel, attest.FormatTDX: intel,
+		attest.FormatAzureSNP: &azure.Verifier{SNP: amd, AnyParavisor: true}, // members list it
 	}
 	if own == attest.FormatVirtual {
 		r[attest.FormatVirtual] = virtual.Verifier{}
@@ -51,7 +54,7 @@ func InitialTrust(c *attest.Claims, securityPolicy string) (governance.Trust, er
 	switch c.Format {
 	case attest.FormatVirtual:
 		return governance.Trust{VirtualMeasurement: c.Measurement, VirtualHostData: c.HostData}, nil
-	case attest.FormatSNP:
+	case attest.FormatSNP, attest.FormatAzureSNP:
 		return trustSNP(c, securityPolicy)
 	case attest.FormatTDX:
 		if c.Machine == nil || !c.Machine.Booted() {
@@ -90,7 +93,11 @@ func trustSNP(c *attest.Claims, securityPolicy string) (governance.Trust, error)
 		t.SNPMeasurement = c.Measurement
 		return t, nil
 	}
-	if !snp.IsMicrosoftUVM(c.UVM) { // the endorsement comes from the host, which could have made it
+	if c.Format == attest.FormatAzureSNP {
+		if err := azure.CheckParavisor(c.UVM); err != nil {
+			return t, fmt.Errorf("no service begins on this machine: %w", err)
+		}
+	} else if !snp.IsMicrosoftUVM(c.UVM) { // the endorsement comes from the host, which could have made it
 		return t, fmt.Errorf("this machine is endorsed by %q as %.64q, version %s, which is not Microsoft's: its issuer could let any machine join; "+
 			"leave attestation.snp_uvm_endorsements_file out, and the service lists what this machine measures", c.UVM.DID, c.UVM.Feed, c.UVM.SVN)
 	}

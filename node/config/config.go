@@ -219,7 +219,9 @@ type Attestation struct {
 	Servers          []EndorsementServer `key:"snp_endorsements_servers"`
 	Environment      map[string]any      `key:"environment,idle" why:"write snp_security_policy_file, snp_uvm_endorsements_file and snp_endorsements_file instead"`
 	// Concordat's own: the platform. "" means to detect it.
-	Platform string `key:"platform,one of:|Virtual|SGX|SNP|TDX"`
+	Platform string `key:"platform,one of:|Virtual|SGX|SNP|AzureSNP|TDX"`
+	// Concordat's own: accepts an SEV-SNP machine whose measurement is only a cloud's firmware.
+	AllowFirmwareOnly bool `key:"snp_allow_firmware_only"`
 	// Concordat's own: a server with Intel's collateral, and a folder that keeps all responses
 	// about this machine.
 	PCCS      string `key:"pccs_url"`

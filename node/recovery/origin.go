@@ -106,7 +106,7 @@ func (r *Recovery) runsThisCode(id string) bool {
 		UVMEndorsements: q.UVMEndorsements,
 	})
 	return err == nil && hex.EncodeToString(c.ReportData[:len(attest.ReportData{})]) == id &&
-		c.Format == own.Format && c.Measurement == own.Measurement && c.HostData == own.HostData &&
+		c.SameCode(own) && c.Measurement == own.Measurement && // on Azure also the same paravisor
 		c.Debug == own.Debug
 }
 

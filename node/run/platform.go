@@ -44,8 +44,8 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 	path := config.Folder(".").Path // the names as Confine checks them
 	machine, err := platform.Open(ctx, platform.Options{
 		Kind: platform.Kind(o.Platform), PolicyFile: o.PolicyFile, UVMFile: o.UVMFile,
-		EndorsementsFile: o.EndorsementsFile,
-		Servers:          servers, PCCS: o.PCCS, VirtualKey: path(o.VirtualSealingKey),
+		EndorsementsFile: o.EndorsementsFile, AllowFirmwareOnly: o.AllowFirmwareOnly,
+		Servers: servers, PCCS: o.PCCS, VirtualKey: path(o.VirtualSealingKey),
 		Fetch: &fetch.Fetcher{
 			Dir: path(o.Directory), MaxAttempts: tries, BusyTimeout: throttleTimeout,
 			Now: time.Now, Log: log,
@@ -118,7 +118,7 @@ func loopsPreemptible(info *debug.BuildInfo) bool {
 // protects, reads the log. The kernel cannot write an enclave's memory anywhere, and the virtual
 // platform is for debugging.
 func (p *Process) keepMemoryOffDisk(kind platform.Kind) error {
-	if kind != platform.SNP && kind != platform.TDX {
+	if kind != platform.SNP && kind != platform.AzureSNP && kind != platform.TDX {
 		return nil
 	}
 	files := p.Kernel

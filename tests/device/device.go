@@ -16,11 +16,13 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/google/go-sev-guest/client/linuxabi"
 
 	"concordat/node/attest"
+	"concordat/node/attest/azure"
 	"concordat/node/attest/device"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/snp"
@@ -39,9 +41,12 @@ type Machine struct {
 	Level uint32
 	// Table is the host's table of certificates.
 	Table []byte
+	// Vendor is the maker that its SMBIOS tables name.
+	Vendor string
 	// Busy is how many times the kernel first has to finish an earlier request.
 	Busy int
-	// Trace, if set, is called for each use of the machine: "open", "close", "report" or "key".
+	// Trace, if set, is called for each use of the machine: "open", "close", "report" or "key";
+	// on Azure also "quote" and "extend".
 	Trace func(use string)
 
 	verifiers attest.Registry // nil means the processor's own
@@ -74,6 +79,8 @@ func New(t testing.TB, measurement string) *Machine {
 // Devices returns a node's access to the machine.
 func (m *Machine) Devices() *platform.Devices {
 	d := platform.LocalDevices()
+	d.Root = fstest.MapFS{"sys/class/dmi/id/sys_vendor": {Data: []byte(m.Vendor + "\n")}}
+	d.TPM, d.CPUID = nil, nil
 	d.TSM = func() (device.Files, error) { return m, nil }
 	d.Guest = func() (device.Processor, error) {
 		m.traceUse("open")
@@ -87,7 +94,10 @@ func (m *Machine) Verifiers() attest.Registry {
 	if m.verifiers != nil {
 		return m.verifiers
 	}
-	return attest.Registry{attest.FormatSNP: &snp.Verifier{Now: time.Now, Roots: m.Roots()}}
+	amd := &snp.Verifier{Now: time.Now, Roots: m.Roots()}
+	return attest.Registry{
+		attest.FormatSNP: amd, attest.FormatAzureSNP: &azure.Verifier{SNP: amd, AnyParavisor: true},
+	}
 }
 
 // File returns the processor's certificates in the form of an Azure file.

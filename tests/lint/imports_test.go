@@ -87,6 +87,7 @@ var owners = map[string]string{
 	"github.com/fxamacker/cbor":      "ledger/cose",
 	"github.com/minio/minio-go":      "node/tools/backup",
 	"github.com/google/go-sev-guest": "node/attest",
+	"github.com/google/go-tpm":       "node/attest/azure",
 	"github.com/smallstep/pkcs7":     "node/client/credential",
 	"github.com/youmark/pkcs8":       "node/client/credential",
 	"software.sslmate.com":           "node/client/credential",

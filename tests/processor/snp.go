@@ -29,6 +29,10 @@ type Processor struct {
 	VMPL            uint32
 	Flags           uint32 // of the report, beside the kind of key
 	UVMEndorsements []byte
+	// IDKeyDigest names the key that signed the launch, with FamilyID and GuestSVN.
+	IDKeyDigest [48]byte
+	FamilyID    [16]byte
+	GuestSVN    uint32
 	// TCB is the version in the report. The endorsements are for the one that NewVendor set.
 	TCB snp.TCB
 
@@ -164,6 +168,9 @@ func (p *Processor) Report(data [64]byte) ([]byte, error) {
 	b := make([]byte, snp.ReportSize)
 	put32, put64 := binary.LittleEndian.PutUint32, binary.LittleEndian.PutUint64
 	put32(b, abi.ReportVersion3)
+	put32(b[0x04:], p.GuestSVN)
+	copy(b[0x10:], p.FamilyID[:])
+	copy(b[0xe0:], p.IDKeyDigest[:])
 	put64(b[0x08:], p.Policy|policyReserved)
 	put32(b[0x30:], p.VMPL)
 	put32(b[0x34:], abi.SignEcdsaP384Sha384)

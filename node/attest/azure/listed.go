@@ -5,9 +5,12 @@ package azure
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
+	"concordat/governance/firmware"
 	"concordat/node/attest"
 )
 
@@ -32,8 +35,7 @@ func EmptyPCR2() [32]byte {
 const didPrefix = "did:snp:idkey:"
 
 // MicrosoftDID names the ID key with which Microsoft signs the launch of Azure's paravisor.
-const MicrosoftDID = didPrefix + "942fd93ebde6ea7a96efadeafc60f1c6b3d10e703b1dafd7" +
-	"555b92f7f3d32d0e006767648cba5b102af3d65756af4177"
+const MicrosoftDID = didPrefix + firmware.AzureIDKey
 
 // MinVersion is the lowest version of the paravisor that is accepted where no table of members
 // decides. The version is the lower half of GUEST_SVN.
@@ -48,9 +50,18 @@ func KnownParavisors() []attest.UVMClaims {
 	}
 }
 
-// IsMicrosoftParavisor reports whether Microsoft's known ID key signed a paravisor of at least
-// MinVersion. Anybody with an SEV-SNP server can sign a paravisor that quotes any registers.
-func IsMicrosoftParavisor(c *attest.UVMClaims) bool {
-	svn, err := strconv.ParseUint(c.SVN, 10, 32)
-	return err == nil && c.DID == MicrosoftDID && uint16(svn) >= MinVersion
+// IsParavisor reports whether verified claims are about a paravisor, and not about a utility VM.
+func IsParavisor(c *attest.UVMClaims) bool { return strings.HasPrefix(c.DID, didPrefix) }
+
+// CheckParavisor returns an error unless Microsoft's known ID key signed a paravisor of at least
+// MinVersion.
+func CheckParavisor(c *attest.UVMClaims) error {
+	if c.DID != MicrosoftDID {
+		return fmt.Errorf("the paravisor has an unknown ID key, %s: whoever has that key can quote any registers", c.DID)
+	}
+	if svn, err := strconv.ParseUint(c.SVN, 10, 32); err != nil || uint16(svn) < MinVersion {
+		return fmt.Errorf("the paravisor's version %s is older than %d: start a new machine",
+			c.SVN, MinVersion)
+	}
+	return nil
 }

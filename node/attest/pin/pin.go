@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 
 	"concordat/ledger/keys"
 	"concordat/node/attest"
@@ -32,6 +33,13 @@ type Code struct {
 	CPUID string `json:"cpuid,omitempty"`
 	TCB   string `json:"tcb,omitempty"`
 	Debug bool   `json:"debug,omitempty"`
+	// On Azure's virtual machines the paravisor is named as members list it, with its least
+	// version, and there is no measurement.
+	DID  string `json:"did,omitempty"`
+	Feed string `json:"feed,omitempty"`
+	SVN  uint64 `json:"svn,omitempty"`
+	// FirmwareOnly tells the reader of a pin that the measurement does not cover the program.
+	FirmwareOnly bool `json:"firmware_only,omitempty"`
 }
 
 // Of returns the code that verified evidence is about.
@@ -40,6 +48,11 @@ func Of(c *attest.Claims) Code {
 	if c.TCB != nil {
 		code.CPUID, code.TCB = c.TCB.CPUID, c.TCB.Version
 	}
+	if c.Format == attest.FormatAzureSNP && c.UVM != nil {
+		code.Measurement, code.DID, code.Feed = "", c.UVM.DID, c.UVM.Feed
+		code.SVN, _ = strconv.ParseUint(c.UVM.SVN, 10, 64) // the verifier wrote a number
+	}
+	code.FirmwareOnly = c.FirmwareOnly
 	return code
 }
 
@@ -67,7 +80,11 @@ func (p *Pin) Allows(c *attest.Claims) error {
 	if slices.ContainsFunc(p.Code, func(want Code) bool { return want.covers(got) }) {
 		return nil
 	}
-	return fmt.Errorf("%w: code %.100s on %s, host data %s, versions %s", ErrOther, got.Measurement,
+	code := got.Measurement
+	if got.DID != "" {
+		code = fmt.Sprintf("of paravisor %s %d (ID key %.24s)", got.Feed, got.SVN, got.DID)
+	}
+	return fmt.Errorf("%w: code %.100s on %s, host data %s, versions %s", ErrOther, code,
 		got.Format, orNone(got.HostData), orNone(got.TCB))
 }
 
@@ -81,6 +98,7 @@ func orNone(s string) string {
 func (c Code) covers(got Code) bool {
 	return c.Format == got.Format && c.Measurement == got.Measurement &&
 		c.HostData == got.HostData && c.Debug == got.Debug &&
+		c.DID == got.DID && c.Feed == got.Feed && c.SVN <= got.SVN &&
 		c.CPUID == got.CPUID && meetsMinTCB(got.TCB, c.TCB)
 }
 

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 
+	"concordat/governance/firmware"
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest"
 	"concordat/node/attest/device"
@@ -22,6 +23,8 @@ type amdProvider struct {
 	report reportFunc
 	uvm    []byte // about the builder of the machine; nil when it is the operator's own
 	policy string // the text with the digest in the host data; "" if unknown
+	// mark is the second half of the report data. It tells others if the node is not measured.
+	mark [32]byte
 }
 
 // Attest implements attest.Provider.
@@ -45,6 +48,7 @@ func (p *amdProvider) Attest(data attest.ReportData) (*attest.Evidence, error) {
 func (p *amdProvider) requestReport(data attest.ReportData) (*device.Response, *snp.Report, error) {
 	var all [64]byte
 	copy(all[:], data[:])
+	copy(all[len(data):], p.mark[:])
 	resp, err := p.report(all)
 	if err != nil {
 		return nil, nil, err
@@ -100,7 +104,11 @@ func (p *amdProvider) hostEndorsements(r *snp.Report, table []byte) *snp.Endorse
 
 func (o *Options) openSNP(ctx context.Context, report reportFunc) (*Platform, error) {
 	provider := &amdProvider{ctx: ctx, o: o, report: report}
-	_, r, err := provider.requestReport(attest.ReportData{})
+	resp, r, err := provider.requestReport(attest.ReportData{})
+	if err != nil {
+		return nil, err
+	}
+	firmwareOnly, err := o.checkFirmwareOnly(resp.Report, r)
 	if err != nil {
 		return nil, err
 	}
@@ -110,6 +118,10 @@ func (o *Options) openSNP(ctx context.Context, report reportFunc) (*Platform, er
 	}
 	if provider.policy, err = o.readSecurityPolicy(hex.EncodeToString(r.HostData[:])); err != nil {
 		return nil, err
+	}
+	if firmwareOnly { // every other program on this processor would get the same keys
+		provider.mark = firmware.Mark()
+		return &Platform{Kind: SNP, Provider: provider}, nil
 	}
 	return &Platform{Kind: SNP, Provider: provider, Sealer: o.snpSealer(r, provider.uvm != nil)},
 		nil

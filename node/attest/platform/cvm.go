@@ -29,7 +29,18 @@ type CPUID func(leaf uint32) (eax, ebx, ecx, edx uint32)
 const (
 	needTDX = "its evidence comes from the kernel's files: use Linux 6.7 or newer, and let this process write to /sys/kernel/config/tsm/report, in a container too"
 	needSNP = "load the kernel's module sev-guest (Linux 5.19 or newer), and let this process open /dev/sev-guest or write to /sys/kernel/config/tsm/report, in a container too"
-	needTPM = "its evidence comes from a virtual TPM alone, which nodes cannot use: run them on another kind of confidential machine"
+)
+
+// Azure's confidential machines.
+var (
+	azureSNPGuest = Guest{
+		"a confidential virtual machine of Azure", "Microsoft's hypervisor says so",
+		"its evidence comes from a virtual TPM: set attestation.platform to AzureSNP",
+	}
+	azureTDXGuest = Guest{
+		"a confidential virtual machine of Azure", "Microsoft's hypervisor says so",
+		"it has TDX behind a virtual TPM, and this kind is not supported: take one with SEV-SNP",
+	}
 )
 
 // FindGuest examines the folders /dev, /proc and /sys below root. It returns nil for an ordinary
@@ -129,12 +140,13 @@ func detectAzureGuest(cpuid CPUID) *Guest {
 		features&featureRoot != 0 {
 		return nil
 	}
-	if _, kind, _, _ := cpuid(leafIsolation); kind&kindMask != kindSNP && kind&kindMask != kindTDX {
-		return nil
+	switch _, kind, _, _ := cpuid(leafIsolation); kind & kindMask {
+	case kindSNP:
+		return new(azureSNPGuest)
+	case kindTDX:
+		return new(azureTDXGuest)
 	}
-	return &Guest{
-		"a confidential virtual machine of Azure", "Microsoft's hypervisor says so", needTPM,
-	}
+	return nil
 }
 
 func registersToString(registers ...uint32) string {

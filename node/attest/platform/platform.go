@@ -18,6 +18,7 @@ import (
 	"syscall"
 
 	"concordat/node/attest"
+	"concordat/node/attest/azure"
 	"concordat/node/attest/device"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/virtual"
@@ -32,6 +33,8 @@ const (
 	SGX     Kind = "SGX"
 	SNP     Kind = "SNP"
 	TDX     Kind = "TDX"
+	// AzureSNP is a confidential virtual machine of Azure. Azure's containers are SNP.
+	AzureSNP Kind = "AzureSNP"
 )
 
 // Options has the configuration, and access to the machine.
@@ -46,6 +49,8 @@ type Options struct {
 	PCCS string
 	// VirtualKey is the file with the sealing key of the virtual platform; "" for none.
 	VirtualKey string
+	// AllowFirmwareOnly accepts an SEV-SNP machine whose measurement does not cover the node.
+	AllowFirmwareOnly bool
 
 	Fetch   *fetch.Fetcher
 	Devices Devices
@@ -59,6 +64,8 @@ type Devices struct {
 	TSM     func() (device.Files, error)
 	Guest   func() (device.Processor, error)
 	Enclave func() (*device.Enclave, error)
+	// TPM opens the TPM; nil for none.
+	TPM func() (azure.Device, error)
 	// Program opens the running executable.
 	Program func() (io.ReadCloser, error)
 	// Root has the folders /dev, /proc and /sys; nil for none.
@@ -70,7 +77,7 @@ type Devices struct {
 // LocalDevices returns the devices of the machine that the process runs on.
 func LocalDevices() Devices {
 	return Devices{TSM: device.OpenConfigFS, Guest: device.OpenProcessor, Enclave: device.OpenSGX,
-		Root: os.DirFS("/"), CPUID: Processor, Program: openProgram}
+		Root: os.DirFS("/"), CPUID: Processor, Program: openProgram, TPM: azure.OpenTPM}
 }
 
 // openProgram opens the running executable. Under EGo that is not among the files.
@@ -107,6 +114,8 @@ func Open(ctx context.Context, o Options) (*Platform, error) {
 		return o.openSGX(ctx)
 	case SNP, TDX:
 		return o.openConfiguredVM(ctx)
+	case AzureSNP:
+		return o.openAzure(ctx)
 	case "":
 		return o.openDetected(ctx)
 	}
@@ -124,6 +133,8 @@ func (o *Options) DetectKind() (kind Kind, err error) {
 		_, err = o.Devices.Enclave()
 	case SNP, TDX:
 		_, err = o.findConfiguredDevice()
+	case AzureSNP:
+		_, err = o.readParavisor()
 	case Virtual:
 	default:
 		err = o.unknownKindError()
@@ -132,7 +143,7 @@ func (o *Options) DetectKind() (kind Kind, err error) {
 }
 
 func (o *Options) unknownKindError() error {
-	return fmt.Errorf("attestation.platform: %q: want Virtual, SGX, SNP or TDX", o.Kind)
+	return fmt.Errorf("attestation.platform: %q: want Virtual, SGX, SNP, AzureSNP or TDX", o.Kind)
 }
 
 // openDetected returns the platform that detectKind finds.
@@ -145,6 +156,8 @@ func (o *Options) openDetected(ctx context.Context) (*Platform, error) {
 		return o.openSGX(ctx)
 	case kind == Virtual:
 		return o.openVirtual()
+	case kind == AzureSNP:
+		return o.openAzure(ctx)
 	}
 	return o.openVM(ctx, kind, report)
 }
@@ -157,6 +170,10 @@ func (o *Options) detectKind() (Kind, reportFunc, error) {
 		return SGX, nil, nil
 	}
 	kind, report, err := o.findDevice()
+	if errors.Is(err, errNoDevice) && o.hasParavisor() {
+		kind = AzureSNP
+		_, err = o.readParavisor()
+	}
 	if errors.Is(err, errNoDevice) {
 		if err = o.checkNotConfidential(); err == nil {
 			return Virtual, nil, nil
@@ -170,6 +187,15 @@ func (o *Options) detectKind() (Kind, reportFunc, error) {
 	}
 	return "", nil, fmt.Errorf("%w; or set attestation.platform to Virtual, which protects nothing",
 		err)
+}
+
+// hasParavisor reports whether this is an SEV-SNP machine of Azure that has only a TPM for evidence.
+func (o *Options) hasParavisor() bool {
+	if o.Devices.Root == nil {
+		return false
+	}
+	m := FindGuest(o.Devices.Root, o.Devices.CPUID)
+	return m != nil && *m == azureSNPGuest
 }
 
 // checkNotConfidential returns an error on a confidential machine, for a caller that found no

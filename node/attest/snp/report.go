@@ -56,6 +56,11 @@ type Report struct {
 	Policy Policy
 	// VLEK means that the signing key is the cloud's, not the chip's own.
 	VLEK bool
+	// IDKeyDigest names the key that signed the guest's launch, zeros for none. Its owner chose
+	// FamilyID and GuestSVN.
+	IDKeyDigest [48]byte
+	FamilyID    [16]byte
+	GuestSVN    uint32
 
 	raw    []byte
 	signer abi.SignerInfo
@@ -125,6 +130,8 @@ func newReport(b []byte, p *sevsnp.Report, product Product) (*Report, error) {
 		ChipID:     p.GetChipId(), VMPL: p.GetVmpl(),
 		Policy: Policy{Debug: policy.Debug, Migration: policy.MigrateMA},
 		VLEK:   signer.SigningKey == abi.VlekReportSigner, raw: b, signer: signer,
+		IDKeyDigest: [48]byte(p.GetIdKeyDigest()), FamilyID: [16]byte(p.GetFamilyId()),
+		GuestSVN: p.GetGuestSvn(),
 	}
 	binary.LittleEndian.PutUint64(r.TCB[:], p.GetReportedTcb())
 	r.ChipID = r.ChipID[:product.chipSize()]

@@ -18,6 +18,7 @@ import (
 
 	"github.com/google/go-sev-guest/abi"
 
+	"concordat/governance/firmware"
 	"concordat/node/attest"
 )
 
@@ -156,6 +157,7 @@ func (r *Report) buildClaims() *attest.Claims {
 		Format: attest.FormatSNP, Measurement: hex.EncodeToString(r.Measurement[:]),
 		HostData:   hex.EncodeToString(r.HostData[:]),
 		ReportData: r.ReportData, Debug: r.Policy.Debug,
-		TCB: &attest.TCBClaims{CPUID: r.CPUID, Version: r.TCB.String(), Chip: r.Chip()},
+		TCB:          &attest.TCBClaims{CPUID: r.CPUID, Version: r.TCB.String(), Chip: r.Chip()},
+		FirmwareOnly: firmware.IsAllThatIsMeasured(r.raw),
 	}
 }

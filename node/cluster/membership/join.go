@@ -215,10 +215,14 @@ func (c *joinAttempt) pendingRow(claims *attest.Claims) tables.NodeInfo {
 	return row
 }
 
-// CodeDigest returns the measurement as the row has it: hex, also for virtual evidence.
+// CodeDigest returns the measurement as the row has it: hex, also for virtual evidence. On Azure's
+// virtual machines it is the host data, because the measurement says nothing of the program.
 func CodeDigest(c *attest.Claims) string {
-	if c.Format == attest.FormatVirtual {
+	switch c.Format {
+	case attest.FormatVirtual:
 		return hex.EncodeToString([]byte(c.Measurement))
+	case attest.FormatAzureSNP:
+		return c.HostData
 	}
 	return c.Measurement
 }

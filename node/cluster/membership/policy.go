@@ -31,6 +31,10 @@ var platforms = map[attest.Format]platformPolicy{
 		checkMeasurement: checkSNPMeasurement,
 		allowsHostData:   tables.Bytes(tables.SNPHosts).Has,
 	},
+	attest.FormatAzureSNP: {
+		checkMeasurement: checkParavisor,
+		allowsHostData:   tables.Bytes(tables.SNPHosts).Has,
+	},
 	attest.FormatSGX: {checkMeasurement: checkCodeID},
 	attest.FormatTDX: {checkMeasurement: checkTDXMachine, allowsHostData: isZeroHostData},
 }
@@ -112,11 +116,25 @@ func checkSNPMeasurement(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	return newRefusal(BadQuote, textUVM), nil
 }
 
+// checkParavisor checks the ID key, family and version of Azure's paravisor. A listed measurement
+// does not replace them. CCF has no such nodes, and so no text. Ours says what to vote.
+func checkParavisor(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
+	if c.UVM == nil {
+		return newRefusal(BadQuote, textUVM), nil
+	}
+	if r, err := checkSNPMeasurement(tx, c); r == nil {
+		return nil, err
+	}
+	return newRefusal(BadQuote,
+		"The ID key, family or version of the paravisor is not authorised: members who know it to be Microsoft's list it with add_snp_uvm_endorsement {\"did\":%q,\"feed\":%q,\"svn\":%q}",
+		c.UVM.DID, c.UVM.Feed, c.UVM.SVN), nil
+}
+
 // checkSNPFirmware compares the versions below the code with the lowest ones that members accept.
 // It refuses a processor that is not listed, and one whose fields differ from the row's. CCF has no
 // text of its own for either.
 func checkSNPFirmware(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
-	if c.Format != attest.FormatSNP {
+	if c.Format != attest.FormatSNP && c.Format != attest.FormatAzureSNP {
 		return nil, nil
 	}
 	const unknown = "Unknown quote verification error"

@@ -331,8 +331,7 @@ func (x *replacementSearch) runsSameCode(id string, code *attest.Claims) bool {
 		return false
 	}
 	claims, err := x.PeerVerifier.Verify(EvidenceOf(&row.QuoteInfo))
-	return err == nil && claims.Format == code.Format && claims.HostData == code.HostData &&
-		claims.Measurement == code.Measurement
+	return err == nil && claims.SameCode(code)
 }
 
 func (x *replacementSearch) newSeatChange(out, in string) *seatChange {

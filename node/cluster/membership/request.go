@@ -266,7 +266,7 @@ func splitAddress(address string) (host, port string) {
 
 var formats = map[string]bool{
 	string(tables.QuoteSGX): true, string(tables.QuoteVirtual): true, string(tables.QuoteSNP): true,
-	string(tables.QuoteTDX): true,
+	string(tables.QuoteTDX): true, string(tables.QuoteAzureSNP): true,
 }
 
 func (r *requestParser) parseQuote(p jsonField) (q tables.QuoteInfo) {

@@ -90,7 +90,7 @@ type sgxView struct {
 // the SEV-SNP report itself.
 func viewQuote(q tables.QuoteInfo) (any, error) {
 	switch q.Format {
-	case tables.QuoteSNP:
+	case tables.QuoteSNP, tables.QuoteAzureSNP:
 		return snpView{q.EndorsedTCB, q.Format, q.UVMEndorsements}, nil
 	case tables.QuoteSGX, tables.QuoteTDX:
 		return sgxView{q.Endorsements, q.Format, q.Quote}, nil

@@ -121,7 +121,7 @@ func (s *serviceState) buildDirectory() *action.Directory {
 
 var platforms = map[tables.QuoteFormat]string{
 	tables.QuoteVirtual: "virtual", tables.QuoteSNP: "SEV-SNP", tables.QuoteSGX: "SGX",
-	tables.QuoteTDX: "TDX",
+	tables.QuoteTDX: "TDX", tables.QuoteAzureSNP: "SEV-SNP on Azure",
 }
 
 func (n *nodeListing) toActionNode() action.Node {

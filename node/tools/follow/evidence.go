@@ -20,6 +20,8 @@ type Evidence struct {
 	TCBStatus   string `json:"tcb_status,omitempty"`
 	Debug       bool   `json:"debug,omitempty"`
 	Fault       string `json:"fault,omitempty"` // why it does not verify
+	// FirmwareOnly means that the measurement is known not to cover the program.
+	FirmwareOnly bool `json:"firmware_only,omitempty"`
 }
 
 // updateEvidence verifies the nodes that become trusted in the first of some entries, and forgets
@@ -55,5 +57,6 @@ func (v *verifier) verifyEvidence(id string, row *tables.NodeInfo,
 		return e
 	}
 	e.Measurement, e.HostData, e.TCBStatus, e.Debug = c.Measurement, c.HostData, c.Status, c.Debug
+	e.FirmwareOnly = c.FirmwareOnly
 	return e
 }

@@ -149,6 +149,8 @@ func describeFlaw(e *Evidence) string {
 		return "its evidence does not verify"
 	case e.Debug:
 		return "its enclave can be debugged"
+	case e.FirmwareOnly:
+		return "its measurement covers only a cloud's firmware"
 	case e.TCBStatus != "" && e.TCBStatus != "UpToDate":
 		return "its platform is " + e.TCBStatus
 	}

@@ -7,6 +7,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/node/attest"
+	"concordat/node/attest/azure"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/pin"
 	"concordat/node/attest/platform"
@@ -17,7 +18,7 @@ import (
 // Code is what the nodes of a new service run, and on which platform.
 type Code struct {
 	Platform    platform.Kind `json:"platform"`
-	Measurement string        `json:"measurement"`
+	Measurement string        `json:"measurement"` // "" on Azure's virtual machines
 	// HostData is for SEV-SNP, and for the virtual platform, where it is the program's SHA-256.
 	HostData string `json:"host_data,omitempty"`
 	// Flaws are the weaker evidence that members accept, in the words of --allow.
@@ -42,15 +43,16 @@ var platforms = map[platform.Kind]platformRules{
 		attest.FormatSNP, sha384Hex,
 		tables.SNPMeasure.Name, tables.SNPHosts.Name,
 	},
-	platform.SGX: {attest.FormatSGX, sha256Hex, tables.CodeIDs.Name, ""},
-	platform.TDX: {attest.FormatTDX, sha384Hex, tables.CodeIDs.Name, ""},
+	platform.AzureSNP: {attest.FormatAzureSNP, regexp.MustCompile("^$"), "", tables.SNPHosts.Name},
+	platform.SGX:      {attest.FormatSGX, sha256Hex, tables.CodeIDs.Name, ""},
+	platform.TDX:      {attest.FormatTDX, sha384Hex, tables.CodeIDs.Name, ""},
 }
 
 func (c *Code) validate() error {
 	rules, ok := platforms[c.Platform]
 	switch {
 	case !ok:
-		return fmt.Errorf("the platform %.20q: want Virtual, SGX, SNP or TDX", c.Platform)
+		return fmt.Errorf("the platform %.20q: want Virtual, SGX, SNP, AzureSNP or TDX", c.Platform)
 	case !rules.measurement.MatchString(c.Measurement):
 		return fmt.Errorf("the measurement %.130q is none of %s: want the one that `concordat attest` prints", c.Measurement, c.Platform)
 	case rules.hostDataTable == "" && c.HostData != "":
@@ -59,24 +61,34 @@ func (c *Code) validate() error {
 		return fmt.Errorf("the host data %.70q: want 64 digits in hex", c.HostData)
 	}
 	for _, word := range c.Flaws {
-		if word != "vlek" && !slices.Contains(dcap.AcceptableStatuses(), dcap.Status(word)) {
-			return fmt.Errorf("%.40q cannot be allowed: want vlek, or one of %q", word,
+		if word != "vlek" && word != firmwareOnly &&
+			!slices.Contains(dcap.AcceptableStatuses(), dcap.Status(word)) {
+			return fmt.Errorf("%.40q cannot be allowed: want vlek, firmware-only, or one of %q", word,
 				dcap.AcceptableStatuses())
 		}
 	}
 	return nil
 }
 
+// firmwareOnly is the flaw of SEV-SNP machines that measure only a cloud's firmware. It is no word
+// for verifiers: such evidence verifies.
+const firmwareOnly = "firmware-only"
+
+func (c *Code) allowsFirmwareOnly() bool { return slices.Contains(c.Flaws, firmwareOnly) }
+
 // Allowed returns the words of --allow with which the evidence of this code verifies.
 func (c *Code) Allowed() []string {
+	words := slices.DeleteFunc(slices.Clone(c.Flaws), func(w string) bool { return w == firmwareOnly })
 	if c.Platform == platform.Virtual {
-		return append([]string{"virtual"}, c.Flaws...)
+		return append([]string{"virtual"}, words...)
 	}
-	return c.Flaws
+	return words
 }
 
 // CanSeal reports whether the platform has keys to seal with.
-func (c *Code) CanSeal() bool { return c.Platform != platform.TDX }
+func (c *Code) CanSeal() bool {
+	return c.Platform != platform.TDX && c.Platform != platform.AzureSNP && !c.allowsFirmwareOnly()
+}
 
 // verifyEvidence refuses a node that does not prove to run this code.
 func (c *Code) verifyEvidence(v attest.Verifier, e *client.Evidence) error {
@@ -88,7 +100,9 @@ func (c *Code) verifyEvidence(v attest.Verifier, e *client.Evidence) error {
 	switch {
 	case err != nil:
 		return mismatch("the evidence of its node does not verify: %v", err)
-	case claims.Measurement != c.Measurement:
+	case claims.FirmwareOnly && !c.allowsFirmwareOnly():
+		return mismatch("the measurement of its node covers only a cloud's firmware")
+	case rules.measurementTable != "" && claims.Measurement != c.Measurement:
 		return mismatch("its node runs other code, with the measurement %.130q", claims.Measurement)
 	case rules.hostDataTable != "" && claims.HostData != c.HostData:
 		return mismatch("its node runs other code, with the host data %.70q", claims.HostData)
@@ -105,6 +119,9 @@ func (c *Code) listable() map[string][]string {
 	own := platforms[c.Platform]
 	listed[own.measurementTable], listed[own.hostDataTable] = []string{c.Measurement},
 		[]string{c.HostData}
+	if c.Platform == platform.AzureSNP {
+		listed[tables.SNPUVM.Name] = []string{azure.MicrosoftDID}
+	}
 	delete(listed, "")
 	return listed
 }

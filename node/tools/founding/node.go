@@ -112,6 +112,12 @@ func nodeConfig(c *Charter, at Addresses, name string, section object) object {
 	} else {
 		attestation["collateral_directory"] = inNode("collateral")
 	}
+	if c.Code.Platform == platform.AzureSNP { // its hosts hand over no certificates
+		attestation["snp_endorsements_servers"] = []object{{"type": "AMD"}, {"type": "Azure"}}
+	}
+	if c.Code.allowsFirmwareOnly() {
+		attestation["snp_allow_firmware_only"] = true
+	}
 	return object{
 		"network": object{
 			"node_to_node_interface": object{

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/attest"
+	"concordat/node/attest/azure"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/snp"
 	"concordat/node/attest/virtual"
@@ -55,6 +56,8 @@ const (
 	allowExpired = "expired-collateral"
 	allowVLEK    = "vlek"
 	allowVirtual = "virtual"
+	// allowParavisor accepts one that is not known to be Microsoft's, or is old.
+	allowParavisor = "other-paravisor"
 )
 
 // AddFlags declares the flags.
@@ -68,7 +71,7 @@ func (p *Policy) AddFlags(c *cobra.Command) {
 	c.Flags().StringVar(&p.at, "at", "",
 		"check certificates and collateral as of this time, e.g. 2026-06-20T00:00:00Z (default: now)")
 	c.Flags().StringSliceVar(&p.allow, "allow", nil,
-		"also accept these, separated by commas: debug, expired-collateral, vlek (a key of the cloud instead of the chip's), virtual, "+
+		"also accept these, separated by commas: debug, expired-collateral, vlek (a key of the cloud instead of the chip's), other-paravisor (on Azure), virtual, "+
 			strings.Join(words, ", "))
 }
 
@@ -96,7 +99,7 @@ func (p *Policy) newVerifiers(now func() time.Time) (attest.Registry, error) {
 	intel := dcap.Policy{Debug: p.allows(allowDebug), Expired: p.allows(allowExpired)}
 	for _, word := range p.allow {
 		switch word {
-		case allowDebug, allowExpired, allowVLEK, allowVirtual:
+		case allowDebug, allowExpired, allowVLEK, allowVirtual, allowParavisor:
 		default:
 			if s := dcap.Status(word); s == dcap.Revoked || !slices.Contains(dcap.Statuses, s) {
 				return nil, cmdutil.Usagef("--allow %q: see --help for what may be allowed", word)
@@ -112,12 +115,13 @@ func (p *Policy) newVerifiers(now func() time.Time) (attest.Registry, error) {
 	if p.fetchCollateral != nil {
 		intelVerifier = refreshingVerifier{v, p.fetchCollateral}
 	}
+	amd := &snp.Verifier{
+		Now: now, AllowDebug: p.allows(allowDebug), AllowVLEK: p.allows(allowVLEK),
+		AllowExpired: p.allows(allowExpired), CRLs: p.crls,
+	}
 	r := attest.Registry{
-		attest.FormatSGX: intelVerifier, attest.FormatTDX: intelVerifier,
-		attest.FormatSNP: &snp.Verifier{
-			Now: now, AllowDebug: p.allows(allowDebug), AllowVLEK: p.allows(allowVLEK),
-			AllowExpired: p.allows(allowExpired), CRLs: p.crls,
-		},
+		attest.FormatSGX: intelVerifier, attest.FormatTDX: intelVerifier, attest.FormatSNP: amd,
+		attest.FormatAzureSNP: &azure.Verifier{SNP: amd, AnyParavisor: p.allows(allowParavisor)},
 	}
 	if p.allows(allowVirtual) {
 		r[attest.FormatVirtual] = virtual.Verifier{}
@@ -154,6 +158,8 @@ type claimsView struct {
 	Enclave     *enclaveClaims `json:"enclave,omitempty"`
 	Machine     *machineClaims `json:"machine,omitempty"`
 	UVM         *uvmClaims     `json:"uvm,omitempty"`
+	// FirmwareOnly means that the measurement is known not to cover the program.
+	FirmwareOnly bool `json:"firmware_only,omitempty"`
 }
 
 type tcbClaims struct {
@@ -182,7 +188,7 @@ type uvmClaims struct {
 func newClaimsView(c *attest.Claims) *claimsView {
 	out := &claimsView{
 		Format: c.Format, Measurement: c.Measurement, HostData: c.HostData, Debug: c.Debug,
-		Status: c.Status, Advisories: c.Advisories,
+		Status: c.Status, Advisories: c.Advisories, FirmwareOnly: c.FirmwareOnly,
 	}
 	if c.ReportData != [64]byte{} { // an endorsement alone has none
 		out.ReportData = fmt.Sprintf("%x", c.ReportData)
@@ -223,15 +229,17 @@ func (c *claimsView) writeText(w io.Writer) {
 		line("ANY KERNEL",
 			"the firmware did not measure it: the operator can start another under the same measurement")
 	}
+	if c.FirmwareOnly {
+		line("ANY PROGRAM",
+			"the measurement covers only a cloud's firmware: every program there has the same one")
+	}
 	if e := c.Enclave; e != nil {
 		line("enclave", fmt.Sprintf("signer %s, product %d, security version %d", e.Signer,
 			e.ProductID, e.SVN))
 	}
 	if u := c.UVM; u != nil {
 		line("machine by", fmt.Sprintf("%s, %s, version %s", u.DID, u.Feed, u.SVN))
-		if !snp.IsMicrosoftUVM(&attest.UVMClaims{DID: u.DID, Feed: u.Feed, SVN: u.SVN}) {
-			line("", "this is not Microsoft, and anybody can endorse a machine: check that you trust this issuer")
-		}
+		line("", describeEndorser(c.Format, (*attest.UVMClaims)(u)))
 	}
 	if t := c.TCB; t != nil {
 		line("versions", t.Version+" on "+t.CPUID)
@@ -240,4 +248,18 @@ func (c *claimsView) writeText(w io.Writer) {
 	if c.Expires != nil {
 		line("until", c.Expires.UTC().Format(time.RFC3339))
 	}
+}
+
+// describeEndorser returns what a reader must know about the builder of a machine; "" for nothing.
+func describeEndorser(format attest.Format, u *attest.UVMClaims) string {
+	switch {
+	case format == attest.FormatAzureSNP:
+		if err := azure.CheckParavisor(u); err != nil {
+			return err.Error()
+		}
+		return "the measurement is the paravisor's: compare the host data with that of `concordat image build`"
+	case !snp.IsMicrosoftUVM(u):
+		return "this is not Microsoft, and anybody can endorse a machine: check that you trust this issuer"
+	}
+	return ""
 }

@@ -16,6 +16,7 @@ import (
 
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest"
+	"concordat/node/attest/azure"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/snp"
@@ -41,6 +42,8 @@ func (a app) checkCmd() *cobra.Command {
 			"sgx, tdx: Open Enclave's endorsements, a dump of Intel's library, or TCB info, QE identity, issuer chains and lists of\n" +
 			"revoked certificates, each in a file.\n" +
 			"snp: the three certificates (PEM) and, if there are any, AMD's list of revoked ones (DER) and the UVM endorsement.\n" +
+			"azure: the same certificates. The evidence is a node's, or the paravisor's report; that needs the TPM's quote, its\n" +
+			"signature and the registers' values too.\n" +
 			"uvm: the report that is endorsed, or nothing.\n" +
 			"maa: the issuer's keys (JWKS). Without this file they are fetched from ISSUER/certs, where ISSUER is the address in\n" +
 			"--issuer, never one from the token. Nothing else is fetched.",
@@ -51,7 +54,7 @@ func (a app) checkCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return a.runCheck(c.Context(), f) },
 	}
 	c.Flags().StringVar(&f.format, "format", "",
-		"sgx, tdx, snp, uvm, maa or virtual (proves nothing)")
+		"sgx, tdx, snp, azure, uvm, maa or virtual (proves nothing)")
 	c.Flags().StringVar(&f.evidence, "evidence", "",
 		"file of the quote, report, endorsement or token")
 	c.Flags().StringArrayVar(&f.collateral, "collateral", nil,
@@ -91,7 +94,7 @@ func (a app) runCheck(ctx context.Context, f checkFlags) error {
 	}
 	verify, ok := formatVerifiers[f.format]
 	if !ok {
-		return cmdutil.Usagef("--format %q: want sgx, tdx, snp, uvm, maa or virtual", f.format)
+		return cmdutil.Usagef("--format %q: this kind is not supported: want sgx, tdx, snp, azure, uvm, maa or virtual", f.format)
 	}
 	fetcher := &fetch.Fetcher{
 		Dir: f.cache, MaxAttempts: fetchAttempts, Now: time.Now,
@@ -115,7 +118,8 @@ func (a app) runCheck(ctx context.Context, f checkFlags) error {
 // checkEndorser returns an error if the endorser of a machine is neither the one that the user
 // names nor Microsoft. An endorsement itself names the authority under which it verifies.
 func (p *Policy) checkEndorser(c *attest.UVMClaims) error {
-	if c == nil || p.issuer == c.DID || p.issuer == "" && snp.IsMicrosoftUVM(c) {
+	if c == nil || p.issuer == c.DID ||
+		p.issuer == "" && (snp.IsMicrosoftUVM(c) || azure.IsParavisor(c)) { // that has --allow
 		return nil
 	}
 	return fmt.Errorf("the machine is endorsed by %q as %.64q, version %s, and not by %s: anybody can make such an endorsement; if you expect this one, name it with --issuer",
@@ -133,9 +137,10 @@ var formatVerifiers = map[string]formatVerifier{
 	"tdx": func(p *Policy, e []byte, c [][]byte) (*attest.Claims, error) {
 		return verifyIntel(p, attest.FormatTDX, dcap.TDX, e, c)
 	},
-	"snp": verifySNP,
-	"uvm": verifyUVM,
-	"maa": verifyMAA,
+	"snp":   verifySNP,
+	"azure": verifyAzure,
+	"uvm":   verifyUVM,
+	"maa":   verifyMAA,
 	// For development nodes: anybody can write such evidence.
 	"virtual": func(p *Policy, e []byte, _ [][]byte) (*attest.Claims, error) {
 		return verifyEvidence(p, &attest.Evidence{Format: attest.FormatVirtual, Quote: e})
@@ -180,9 +185,13 @@ func verifySNP(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, erro
 		}
 	}
 	if e.Endorsements == nil {
-		return nil, cmdutil.Usagef("--collateral: name the file with the processor's certificates (VCEK, ASK and ARK in PEM)")
+		return nil, errNoAMDCertificates()
 	}
 	return verifyEvidence(p, e)
+}
+
+func errNoAMDCertificates() error {
+	return cmdutil.Usagef("--collateral: name the file with the processor's certificates (VCEK, ASK and ARK in PEM)")
 }
 
 // verifyUVM verifies an endorsement alone, or also that it is about a report.

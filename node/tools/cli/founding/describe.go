@@ -37,7 +37,7 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 	line("threshold", "%d of %d shares open the private ledger", c.Threshold, len(c.Cards))
 	line("constitution", "%s", describeConstitution(c.Constitution))
 	line("platform", "%s", c.Code.Platform)
-	if c.Code.Platform != platform.Virtual {
+	if c.Code.Platform != platform.Virtual && c.Code.Measurement != "" {
 		line("measurement", "%s", c.Code.Measurement)
 	}
 	if c.Code.HostData != "" {

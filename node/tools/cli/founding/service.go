@@ -46,12 +46,12 @@ func (a app) serviceCmd() *cobra.Command {
 	flags.IntVar(&f.threshold, "threshold", 0,
 		"how many members' shares open the private ledger (default: more than half)")
 	flags.StringVar(&f.constitution, "constitution", "", "file with the constitution (default: this program's)")
-	flags.StringVar(&f.platform, "platform", "Virtual", "of all nodes: SNP, SGX, TDX, or Virtual, which protects nothing")
+	flags.StringVar(&f.platform, "platform", "Virtual", "of all nodes: SNP, AzureSNP, SGX, TDX, or Virtual, which protects nothing")
 	flags.StringVar(&f.code.Measurement, "measurement", "", "of the nodes' code, on SEV-SNP, SGX or TDX")
 	flags.StringVar(&f.code.HostData, "host-data", "",
-		"on SEV-SNP (default: zeros); on the virtual platform the SHA-256 of the nodes' program (default: this one)")
+		"on SEV-SNP (default: zeros); on AzureSNP that of the image; on the virtual platform the SHA-256 of the nodes' program (default: this one)")
 	flags.StringSliceVar(&f.code.Flaws, "allow", nil,
-		"also accept these, separated by commas: vlek, or statuses of Intel's platforms such as SWHardeningNeeded")
+		"also accept these, separated by commas: vlek, firmware-only, or statuses of Intel's platforms such as SWHardeningNeeded")
 	return c
 }
 
@@ -62,6 +62,11 @@ func (f *serviceFlags) parseCode() (code founding.Code, err error) {
 	code.Measurement = strings.ToLower(code.Measurement)
 	code.HostData = strings.ToLower(code.HostData)
 	switch isVirtual := strings.EqualFold(f.platform, string(platform.Virtual)); {
+	case strings.EqualFold(f.platform, string(platform.AzureSNP)):
+		code.Platform = platform.AzureSNP
+		if code.Measurement != "" || code.HostData == "" {
+			return code, cmdutil.Usagef("name --platform AzureSNP with --host-data, as `concordat image build` prints it, and without --measurement")
+		}
 	case isVirtual != (code.Measurement == ""):
 		return code, cmdutil.Usagef("name --platform SNP, SGX or TDX with --measurement, or neither")
 	case isVirtual:

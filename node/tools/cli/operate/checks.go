@@ -36,7 +36,9 @@ type Finding struct {
 // Machine has the probes through which the checks see the machine. Tests replace them.
 type Machine struct {
 	Platform func(platform.Kind) (platform.Kind, error)
-	Now      func() time.Time
+	// FirmwareOnlyCloud is true in a cloud whose SEV-SNP machines measure only their firmware.
+	FirmwareOnlyCloud bool
+	Now               func() time.Time
 	// Synchronised reports whether the clock follows others; known is false if the system does not
 	// tell.
 	Synchronised func() (yes, known bool)
@@ -101,6 +103,10 @@ func checkPlatform(_ context.Context, m *Machine, c *config.Node, report reportF
 		report(Fault, "%v", err)
 	case kind == platform.Virtual:
 		report(Warning, "this machine can read all that its node has: keep secrets only on a machine with SEV-SNP, TDX or SGX")
+	case kind == platform.SNP && m.FirmwareOnlyCloud && c != nil && c.Attestation.AllowFirmwareOnly:
+		report(Warning, "this machine proves only its cloud's firmware, not the node: keep no secrets on it")
+	case kind == platform.SNP && m.FirmwareOnlyCloud:
+		report(Fault, "%s", platform.FirmwareOnlyAdvice)
 	default:
 		report(OK, "this machine proves itself as %s", kind)
 	}

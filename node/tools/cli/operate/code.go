@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"concordat/node/attest"
+	"concordat/node/attest/azure"
 	"concordat/node/attest/snp"
 	"concordat/node/attest/virtual"
 	"concordat/node/client"
@@ -51,6 +52,12 @@ var actionsByPlatform = map[attest.Format]*platformActions{
 		" security_policy=",
 		func(p *client.JoinPolicy) ([]string, []string) {
 			return p.SNP.Measurements, slices.Sorted(maps.Keys(p.SNP.HostData))
+		},
+	},
+	attest.FormatAzureSNP: {
+		"Azure's virtual machines", "", "snp_host_data host_data=", " security_policy=",
+		func(p *client.JoinPolicy) ([]string, []string) {
+			return nil, slices.Sorted(maps.Keys(p.SNP.HostData))
 		},
 	},
 	attest.FormatSGX: {"Intel SGX", "node_code code_id=", "", "", trustedIntelCode},
@@ -100,6 +107,10 @@ func parseHostData(format attest.Format, raw []byte) string {
 	case attest.FormatSNP:
 		if r, err := snp.ParseReport(raw); err == nil {
 			return hex.EncodeToString(r.HostData[:])
+		}
+	case attest.FormatAzureSNP:
+		if chain, err := azure.ParseChain(raw); err == nil {
+			return chain.HostData()
 		}
 	}
 	return ""

@@ -97,7 +97,8 @@ func (p Doctor) localMachine(ports *boundPorts) *Machine {
 		Platform: func(wanted platform.Kind) (platform.Kind, error) {
 			return (&platform.Options{Kind: wanted, Devices: devices}).DetectKind()
 		},
-		Now: time.Now, Synchronised: isClockSynchronised, SyncLatency: measureSyncLatency,
+		FirmwareOnlyCloud: devices.IsFirmwareOnlyCloud(),
+		Now:               time.Now, Synchronised: isClockSynchronised, SyncLatency: measureSyncLatency,
 		FreeSpace: func(dir string) (capacity.Disk, error) {
 			return capacity.Read(nearestExistingDir(dir))
 		},

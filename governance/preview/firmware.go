@@ -1,0 +1,37 @@
+package preview
+
+import (
+	"slices"
+
+	"concordat/governance/action"
+	"concordat/governance/firmware"
+	"concordat/governance/tables"
+)
+
+// checkFirmwareOnly warns of nodes and measurements of SEV-SNP that are known not to cover the
+// program.
+func (c *stateComparison) checkFirmwareOnly() {
+	const consequence = "covers only a cloud's firmware, not the program: whoever rents such a machine could pass with any program, and read and change everything."
+	for _, id := range c.writtenKeys(tables.NodesInfo) {
+		old, now := decodeBoth[tables.NodeInfo](c, tables.NodesInfo, id)
+		if now.Status == tables.NodeTrusted && old.Status != tables.NodeTrusted &&
+			isFirmwareOnly(&now) {
+			c.warn(WeakPlatform, "The evidence of node %s %s", action.NameWithID("", id), consequence)
+		}
+	}
+	for _, measurement := range c.writtenKeys(tables.NodesSNPMeasurements) {
+		shownByNode := func(id string) bool {
+			_, now := decodeBoth[tables.NodeInfo](c, tables.NodesInfo, id)
+			return now.CodeDigest == measurement && isFirmwareOnly(&now)
+		}
+		if firmware.IsCloudMeasurement(measurement) ||
+			slices.ContainsFunc(c.allKeys(tables.NodesInfo), shownByNode) {
+			c.warn(WeakPlatform, "The measurement %s %s", action.NameWithID("", measurement),
+				consequence)
+		}
+	}
+}
+
+func isFirmwareOnly(n *tables.NodeInfo) bool {
+	return n.QuoteInfo.Format == tables.QuoteSNP && firmware.IsAllThatIsMeasured(n.QuoteInfo.Quote)
+}

@@ -1,0 +1,43 @@
+// firmware.go keeps a node from running unawares on an SEV-SNP machine that does not measure it.
+
+package platform
+
+import (
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+
+	"concordat/governance/firmware"
+	"concordat/node/attest/snp"
+)
+
+// firmwareOnlyVendors are the clouds whose SEV-SNP machines measure only their firmware, by the
+// names in their SMBIOS tables. A guest on a rented server has its own host's name.
+var firmwareOnlyVendors = []string{"Google", "Amazon EC2"}
+
+// FirmwareOnlyAdvice says what to do on such a machine.
+const FirmwareOnlyAdvice = "the measurement of this SEV-SNP machine covers only the cloud's firmware, so every other program there would pass for this node: choose a place of docs/MACHINES.md, or accept that with attestation.snp_allow_firmware_only"
+
+// IsFirmwareOnlyCloud reports whether the machine names a cloud that measures only firmware on
+// SEV-SNP. The host can name any vendor, so this prevents mistakes and no attack.
+func (d *Devices) IsFirmwareOnlyCloud() bool {
+	if d.Root == nil {
+		return false
+	}
+	vendor, _ := fs.ReadFile(d.Root, "sys/class/dmi/id/sys_vendor") // no file: no cloud
+	return slices.Contains(firmwareOnlyVendors, strings.TrimSpace(string(vendor)))
+}
+
+// checkFirmwareOnly reports whether the measurement is only firmware. That is an error unless the
+// configuration accepts it. A report by a cloud's key is left to the verifier, which refuses it.
+func (o *Options) checkFirmwareOnly(raw []byte, r *snp.Report) (bool, error) {
+	if !firmware.IsAllThatIsMeasured(raw) && !o.Devices.IsFirmwareOnlyCloud() {
+		return false, nil
+	}
+	if !o.AllowFirmwareOnly && !r.VLEK {
+		return true, fmt.Errorf("attestation: %s", FirmwareOnlyAdvice)
+	}
+	o.Log.Warn("the measurement of this machine covers only the cloud's firmware: its evidence does not show which program runs, and it seals nothing")
+	return true, nil
+}
