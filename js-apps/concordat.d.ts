@@ -41,7 +41,11 @@ declare namespace concordat {
       key: ArrayBuffer,
       first: number,
       last: number,
+      limit?: number,
     ): { seqnos: number[]; through: number };
+
+    /** The newest of them up to `last`: 0 if there is none, null while the index is not so far. */
+    function getLastSeqno(map: string, key: ArrayBuffer, last: number): number | null;
   }
 
   /** Only for endpoints that declare "models". */

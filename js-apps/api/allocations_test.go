@@ -24,12 +24,17 @@ func (longResults) Drop(uint64) bool { return false }
 
 func (longResults) StateRange(context.Context, RangeRequest) ([]*State, error) {
 	r := &Receipt{CertPEM: longText, CommitEvidence: longText, Proof: make([]ProofStep, 3)}
+	r.Endorsements = []string{longText}
 	return []*State{{Receipt: r}, {Receipt: &Receipt{IsSignature: true}}}, nil
 }
 
-func (longResults) Find(string, []byte, ledger.Seqno, ledger.Seqno) ([]ledger.Seqno,
+func (longResults) Find(string, []byte, ledger.Seqno, ledger.Seqno, int) ([]ledger.Seqno,
 	ledger.Seqno, error) {
 	return []ledger.Seqno{1, 2}, 2, nil
+}
+
+func (longResults) FindLast(string, []byte, ledger.Seqno) (ledger.Seqno, bool, error) {
+	return 2, true, nil
 }
 
 func (longResults) VerifySNP(_, _, _ []byte, _ *string) (*SNPResult, error) {

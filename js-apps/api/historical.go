@@ -16,6 +16,7 @@ var (
 	nameCert            = runtime.NewName("cert")
 	nameNodeID          = runtime.NewName("node_id")
 	nameIsSignature     = runtime.NewName("is_signature_transaction")
+	nameEndorsements    = runtime.NewName("service_endorsements")
 	nameRootHex         = runtime.NewName("root_hex")
 	nameLeafComponents  = runtime.NewName("leaf_components")
 	nameWriteSetDigest  = runtime.NewName("write_set_digest")
@@ -114,6 +115,11 @@ func receiptObject(i *runtime.Isolate, r *Receipt) runtime.Value {
 	b.set(nameCert, i.String(r.CertPEM))
 	b.set(nameNodeID, i.String(r.NodeID))
 	b.set(nameIsSignature, runtime.Bool(r.IsSignature))
+	if len(r.Endorsements) > 0 {
+		b.set(nameEndorsements, buildArray(i, len(r.Endorsements), func(k int) runtime.Value {
+			return i.String(r.Endorsements[k])
+		}))
+	}
 	if r.IsSignature {
 		b.set(nameRootHex, i.String(r.Root.Hex()))
 		return b.obj

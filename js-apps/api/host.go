@@ -108,10 +108,15 @@ type HistoricalView interface {
 // IndexView serves concordat.index.
 type IndexView interface {
 	// Find lists the committed transactions of [first, last] that wrote a key of a map. The list is
-	// complete up to through, which is less than last when the index lags or the list is long. The
-	// script sees the text of an error after "Failed to look up the index: ".
-	Find(mapName string, key []byte, first, last ledger.Seqno) (seqnos []ledger.Seqno,
+	// complete up to through, which is less than last when the index lags or the list is long. A
+	// limit of 0 is the index's own. The script sees the text of an error after "Failed to look up
+	// the index: ".
+	Find(mapName string, key []byte, first, last ledger.Seqno, limit int) (seqnos []ledger.Seqno,
 		through ledger.Seqno, err error)
+	// FindLast returns the newest of them up to last, 0 if there is none. complete is false while
+	// the index does not reach last.
+	FindLast(mapName string, key []byte, last ledger.Seqno) (seqno ledger.Seqno, complete bool,
+		err error)
 }
 
 // ModelsView serves concordat.models.
@@ -155,6 +160,9 @@ type Receipt struct {
 	CommitEvidence string
 	ClaimsDigest   ledger.Digest
 	Proof          []ProofStep
+	// Endorsements are PEM certificates that lead from the present service to an earlier one that
+	// signed.
+	Endorsements []string
 }
 
 // ProofStep is one sibling on the way from the leaf to the root.

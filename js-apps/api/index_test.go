@@ -16,12 +16,20 @@ import (
 // fakeIndex returns its own arguments.
 type fakeIndex struct{}
 
-func (fakeIndex) Find(mapName string, key []byte, first, last ledger.Seqno) ([]ledger.Seqno,
-	ledger.Seqno, error) {
+func (fakeIndex) Find(mapName string, key []byte, first, last ledger.Seqno,
+	limit int) ([]ledger.Seqno, ledger.Seqno, error) {
 	if mapName != "records" {
 		return nil, 0, errors.New(mapName + " is not among the indexed_maps of this endpoint")
 	}
-	return []ledger.Seqno{first, uint64(len(key)), 1 << 40}, last - 1, nil
+	return []ledger.Seqno{first, uint64(len(key)), 1 << 40}, last - 1 - uint64(limit), nil
+}
+
+func (fakeIndex) FindLast(mapName string, key []byte, last ledger.Seqno) (ledger.Seqno, bool,
+	error) {
+	if mapName != "records" {
+		return 0, false, errors.New(mapName + " is not among the indexed_maps of this endpoint")
+	}
+	return last - uint64(len(key)), last < 100, nil
 }
 
 type script string
@@ -54,8 +62,12 @@ func TestIndexOfAnEndpoint(t *testing.T) {
 	apps := api.NewTestApps(t)
 	for expr, want := range map[string]string{
 		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7, 9)`:                              `{"seqnos":[7,3,1099511627776],"through":8}`,
-		`Object.keys(concordat).join() + Object.keys(concordat.index).join()`:                          "index,kvgetSeqnos",
-		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7)`:                                 "TypeError: Passed 3 arguments, but expected 4",
+		`Object.keys(concordat).join() + Object.keys(concordat.index).join()`:                          "index,kvgetSeqnos,getLastSeqno",
+		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7, 9, 2)`:                           `{"seqnos":[7,3,1099511627776],"through":6}`,
+		`[3, 9, 100].map((s) => concordat.index.getLastSeqno("records", ccf.strToBuf("key"), s))`:      "[0,6,null]",
+		`concordat.index.getLastSeqno("other", ccf.strToBuf("key"), 9)`:                                "InternalError: Failed to look up the index: other is not among",
+		`concordat.index.getLastSeqno("ccf.gov.x", ccf.strToBuf("key"), 9)`:                            "TypeError: Cannot look up ccf.gov.x in the index.",
+		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7)`:                                 "TypeError: Passed 3 arguments, but expected between 4 and 5",
 		`concordat.index.getSeqnos("records", "key", 7, 9)`:                                            "TypeError: Argument must be an ArrayBuffer",
 		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), -1, 9)`:                             "RangeError: Invalid seqno: cannot be negative",
 		`concordat.index.getSeqnos("other", ccf.strToBuf("key"), 1, 9)`:                                "InternalError: Failed to look up the index: other is not among",

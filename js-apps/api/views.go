@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"math"
 
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
@@ -138,7 +139,8 @@ var (
 )
 
 var indexFunctions = []hostFunction{
-	newHostFunction("getSeqnos", 4, requireArgs(4, markImpure(getSeqnos))),
+	newHostFunction("getSeqnos", 4, requireArgsBetween(4, 5, withIndexedKey(getSeqnos))),
+	newHostFunction("getLastSeqno", 3, requireArgs(3, withIndexedKey(getLastSeqno))),
 }
 
 // concordatFeatures are the optional parts of the global concordat, which CCF does not have.
@@ -162,33 +164,64 @@ func (it *interpreter) installConcordatGlobal(features concordatFeatures) bool {
 		i.Set(global, nameConcordat, concordat)
 }
 
-// getSeqnos implements concordat.index.getSeqnos(map, key, first, last).
-func getSeqnos(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	name, ok := i.Text(args[0])
-	if !ok {
-		return runtime.Exception
+// indexLookup is a function of concordat.index. Its arguments are a map, a key and numbers.
+type indexLookup func(i *runtime.Isolate, index IndexView, name string, key []byte,
+	n []uint64) (runtime.Value, error)
+
+// withIndexedKey converts the arguments of a lookup, and checks that the script may read the map.
+func withIndexedKey(f indexLookup) runtime.HostFunc {
+	return markImpure(func(i *runtime.Isolate, _ runtime.Value,
+		args []runtime.Value) runtime.Value {
+		name, ok := i.Text(args[0])
+		if !ok {
+			return runtime.Exception
+		}
+		key, ok := i.Buffer(args[1])
+		if !ok {
+			return i.Throw(runtime.TypeError, wantBuffer)
+		}
+		key = bytes.Clone(key) // converting the others may run scripts, which may detach it
+		n, ok := toUnsignedArgs(i, args[2:], "Invalid seqno: cannot be negative")
+		if !ok {
+			return runtime.Exception
+		}
+		h := owningInterpreter(i).call.host
+		if r := h.historicalRights(name); !r.read {
+			return i.Throw(runtime.TypeError, "Cannot look up "+name+" in the index. "+r.explanation)
+		}
+		if h.Index == nil {
+			return i.Throw(runtime.InternalError, "No index available")
+		}
+		v, err := f(i, h.Index, name, key, n)
+		if err != nil {
+			return i.Throw(runtime.InternalError, "Failed to look up the index: "+err.Error())
+		}
+		return v
+	})
+}
+
+// getSeqnos implements concordat.index.getSeqnos(map, key, first, last, limit).
+func getSeqnos(i *runtime.Isolate, index IndexView, name string, key []byte,
+	n []uint64) (runtime.Value, error) {
+	limit := 0
+	if len(n) > 2 {
+		limit = int(min(n[2], math.MaxInt32))
 	}
-	key, ok := i.Buffer(args[1])
-	if !ok {
-		return i.Throw(runtime.TypeError, wantBuffer)
-	}
-	key = bytes.Clone(key) // converting the others may run scripts, which may detach it
-	n, ok := toUnsignedArgs(i, args[2:], "Invalid seqno: cannot be negative")
-	if !ok {
-		return runtime.Exception
-	}
-	h := owningInterpreter(i).call.host
-	if r := h.historicalRights(name); !r.read {
-		return i.Throw(runtime.TypeError, "Cannot look up "+name+" in the index. "+r.explanation)
-	}
-	if h.Index == nil {
-		return i.Throw(runtime.InternalError, "No index available")
-	}
-	list, through, err := h.Index.Find(name, key, n[0], n[1])
+	list, through, err := index.Find(name, key, n[0], n[1], limit)
 	if err != nil {
-		return i.Throw(runtime.InternalError, "Failed to look up the index: "+err.Error())
+		return runtime.Null, err
 	}
-	return seqnosObject(i, list, through)
+	return seqnosObject(i, list, through), nil
+}
+
+// getLastSeqno implements concordat.index.getLastSeqno(map, key, last).
+func getLastSeqno(_ *runtime.Isolate, index IndexView, name string, key []byte,
+	n []uint64) (runtime.Value, error) {
+	seqno, complete, err := index.FindLast(name, key, n[0])
+	if !complete {
+		return runtime.Null, err
+	}
+	return runtime.Int64(int64(seqno)), err
 }
 
 func seqnosObject(i *runtime.Isolate, list []ledger.Seqno, through ledger.Seqno) runtime.Value {

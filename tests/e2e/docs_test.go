@@ -49,10 +49,11 @@ var manuals = map[string][]string{
 		`{"decision":"declined","reason":"the debts at all banks`, "answer.json is valid",
 	},
 	"APPS_GO.md": {
+		"Wrote the folder notes",
 		`{"id":"1","receipt":{"`, `"cert":"`, `{"text":"pay the rent","author":"`,
 		"key 'text' is missing", "Notes that nobody can take back",
 		"receipt.json is valid", "claims",
-		`{"text":"pay the rent","author":"`, `{"decision":"granted"`, "ready to build: main",
+		`{"text":"pay the rent","author":"`, `{"decision":"granted"`,
 	},
 	"AUDITOR.md": {
 		"Accepted: ", "proposed by member0 ", "+// Agreed at the meeting.", "discrepancies: 0",

@@ -16,6 +16,6 @@ if ! cmp -s package-lock.json node_modules/.installed-lock.json; then
   npm ci --no-audit --no-fund --ignore-scripts --loglevel=error >&2
   cp package-lock.json node_modules/.installed-lock.json
 fi
-MANUAL=$root/docs/APPS_TYPESCRIPT.md node tools/build.mjs >&2
+node tools/build.mjs >&2
 echo "$work/dist/kitchen"
 for app in dist/*; do [ "$app" = dist/kitchen ] || echo "$work/$app"; done

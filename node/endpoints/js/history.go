@@ -3,6 +3,7 @@ package js
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"fmt"
 
 	"concordat/js-apps/api"
@@ -34,10 +35,15 @@ func newHistoricalState(t *history.Transaction) *api.State {
 }
 
 func buildReceipt(t *history.Transaction) (*api.Receipt, error) {
+	// If no service on the ledger endorsed the signer, the script still gets the rest.
+	endorsements, err := t.Certificates()
+	if err != nil && !errors.Is(err, history.ErrUnendorsed) {
+		return nil, err
+	}
 	r := &api.Receipt{
 		SignatureB64: base64.StdEncoding.EncodeToString(t.Cover.Node.Signature),
 		CertPEM:      t.Cover.Node.Cert,
-		NodeID:       t.Cover.Node.NodeID, IsSignature: t.IsSig,
+		NodeID:       t.Cover.Node.NodeID, IsSignature: t.IsSig, Endorsements: endorsements,
 	}
 	return r, addProof(r, t)
 }

@@ -18,15 +18,30 @@ type indexView struct {
 }
 
 // Find implements api.IndexView.
-func (v indexView) Find(mapName string, key []byte, first, last ledger.Seqno) ([]ledger.Seqno,
-	ledger.Seqno, error) {
-	if !slices.Contains(v.maps, mapName) {
-		return nil, 0,
-			fmt.Errorf("%s is not among the indexed_maps of this endpoint: declare it in app.json",
-				mapName)
+func (v indexView) Find(mapName string, key []byte, first, last ledger.Seqno,
+	limit int) ([]ledger.Seqno, ledger.Seqno, error) {
+	if err := v.checkDeclared(mapName); err != nil {
+		return nil, 0, err
 	}
-	a, err := v.index.Find(mapName, key, first, last)
+	a, err := v.index.FindSome(mapName, key, first, last, limit)
 	return a.Seqnos, a.Through, err
+}
+
+// FindLast implements api.IndexView.
+func (v indexView) FindLast(mapName string, key []byte, last ledger.Seqno) (ledger.Seqno, bool,
+	error) {
+	if err := v.checkDeclared(mapName); err != nil {
+		return 0, false, err
+	}
+	return v.index.FindLast(mapName, key, last)
+}
+
+func (v indexView) checkDeclared(mapName string) error {
+	if slices.Contains(v.maps, mapName) {
+		return nil
+	}
+	return fmt.Errorf("%s is not among the indexed_maps of this endpoint: declare it in app.json",
+		mapName)
 }
 
 // newIndexView returns concordat.index for an endpoint; nil for one that declares no map.

@@ -261,6 +261,11 @@ func (w *memLedger) checkPartial(t *testing.T, x *Index, mapName, key string,
 	fixture.DeepEqual(t, a.Seqnos, w.wantSeqnos(mapName, key, first, min(last, a.Through)), mapName,
 		key,
 		first, "to", last, "through", a.Through)
+	seqno, complete, err := x.FindLast(mapName, []byte(key), first)
+	fixture.Check(t, err)
+	if want := append([]ledger.Seqno{0}, w.wantSeqnos(mapName, key, 1, first)...); complete {
+		fixture.Equal(t, seqno, want[len(want)-1], "the last write of", mapName, key, "up to", first)
+	}
 }
 
 func TestLongAnswersComeInParts(t *testing.T) {

@@ -9,8 +9,9 @@ import (
 )
 
 func (a *app) appCmd() *cobra.Command {
-	return a.groupCmd("app", "Work with JavaScript applications",
-		"", "  concordat app proposal js-apps/banking > banking.json", a.appProposalCmd())
+	return a.groupCmd("app", "Work with applications", "",
+		"  concordat app new notes\n  concordat app proposal js-apps/banking > banking.json",
+		a.appNewCmd(), a.appProposalCmd())
 }
 
 func (a *app) appProposalCmd() *cobra.Command {

@@ -16,8 +16,6 @@ import (
 	"concordat/tests/service"
 )
 
-func TestMain(m *testing.M) { service.Main(m) }
-
 const appJSON = `{"endpoints": {
 "/r/{id}": {
   "put": {"js_module": "m.js", "js_function": "put", "mode": "readwrite", "authn_policies": ["user_cert"], "forwarding_required": "always"},
@@ -38,6 +36,9 @@ export function writes(r) {
 	const upTo = Number(r.query.split("=")[1]);
 	const found = concordat.index.getSeqnos("records", key, 1, upTo);
 	if (last < upTo || found.through < upTo) return { statusCode: 202 };
+	const first = concordat.index.getSeqnos("records", key, 1, upTo, 1);
+	if (first.seqnos.join() != found.seqnos[0] || first.through != found.seqnos[0] ||
+		concordat.index.getLastSeqno("records", key, upTo) != found.seqnos.at(-1)) return { statusCode: 500 };
 	const states = found.seqnos.map((s) => ccf.historical.getStateRange(s, s, s, 600));
 	if (states.includes(null)) return { statusCode: 202 };
 	return { body: states.map(([s]) => {

@@ -1,13 +1,16 @@
 package recovery
 
 import (
+	"bytes"
 	"net/url"
 	"slices"
 	"testing"
 
 	"concordat/ledger"
+	"concordat/ledger/receipt"
 	"concordat/node/app"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 
@@ -46,6 +49,13 @@ func TestAnIndexAfterARecovery(t *testing.T) {
 	s.WriteValues(n, 10)
 	for _, n := range s.Live() {
 		expectIndexedWrites(t, n, s.Written())
+	}
+	// Receipts of scripts verify with the new certificate. Only the old ones need endorsements.
+	all := s.Written()
+	for id, old := range map[ledger.TxID]bool{all[0].ID: true, all[len(all)-1].ID: false} {
+		text := n.ScriptReceipt(id)
+		fixture.Must(receipt.Verify(text, s.Cert, receipt.Options{TxID: id}))(t)
+		fixture.Equal(t, bytes.Contains(text, []byte("service_endorsements")), old, id)
 	}
 }
 

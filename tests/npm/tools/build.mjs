@@ -8,7 +8,6 @@ import commonjs from "@rollup/plugin-commonjs";
 import { nodeResolve } from "@rollup/plugin-node-resolve";
 import { build as esbuild } from "esbuild";
 import { rollup } from "@rollup/wasm-node";
-import { follow } from "./manual.mjs";
 import { describeApp, generate } from "./tsoa.mjs";
 
 const plugins = () => [nodeResolve({ browser: true }), commonjs({ strictRequires: "auto" })];
@@ -70,6 +69,3 @@ for (const [app, bundle] of Object.entries(apps)) {
   await bundle(app);
   measure(app);
 }
-follow(process.env.MANUAL, "manual");
-for (const part of ["app.json", "src"]) cpSync(join("manual", part), join("dist/manual", part), { recursive: true });
-measure("manual");

@@ -42,7 +42,9 @@ function read(kv, r) {
 	return v === undefined ? { statusCode: 404, body: "` + noSuchKey + `" } : { body: v };
 }
 export function get(r) { return read(ccf.kv, r); }
-export function past(r) { return read(ccf.historicalState.kv, r); }
+export function past(r) {
+	return r.query === "receipt" ? { body: ccf.historicalState.receipt } : read(ccf.historicalState.kv, r);
+}
 export function register(r) {
 	ccf.rpc.setClaimsDigest(r.body.arrayBuffer());
 	ccf.kv["public:registered"].set(ccf.strToBuf("last"), r.body.arrayBuffer());
@@ -166,6 +168,17 @@ func (n *Node) ReadHistorical(c *client.Client, table, key string, at ledger.TxI
 	a, err := pollUntilReady(n.s.Context(), c, "/app/drill/past"+keyQuery(table, key),
 		http.Header{"X-Ms-Ccf-Transaction-Id": {at.String()}})
 	return parseLookup(a, err)
+}
+
+// ScriptReceipt returns the receipt of a transaction as a script sees it.
+func (n *Node) ScriptReceipt(id ledger.TxID) []byte {
+	c, err := n.Client()
+	n.s.failOnError(err)
+	defer c.Close()
+	a, err := pollUntilReady(n.s.Context(), c, "/app/drill/past?receipt",
+		http.Header{"X-Ms-Ccf-Transaction-Id": {id.String()}})
+	n.s.failOnError(err)
+	return a.Body
 }
 
 // ReadLatest returns the value of a key.

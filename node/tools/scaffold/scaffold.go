@@ -1,0 +1,120 @@
+// Package scaffold writes a new application into a folder: a small one with a test, which
+// `concordat dev` runs. The files are those below templates, without their suffix.
+package scaffold
+
+import (
+	"embed"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+//go:embed all:templates
+var templates embed.FS
+
+// Language is that of an application, and the folder of its templates.
+type Language string
+
+// The languages.
+const (
+	JavaScript Language = "javascript"
+	TypeScript Language = "typescript"
+	Go         Language = "go"
+)
+
+// App is an application to write.
+type App struct {
+	Name     string
+	Language Language
+	// Source is where one in Go finds the module concordat: the result of FindSource.
+	Source string
+}
+
+// A name needs no quotes as a folder, a program, a module, or in a command line.
+var namePattern = regexp.MustCompile(`^[a-z][a-z0-9]*([-_][a-z0-9]+)*$`)
+
+const maxNameLength = 40
+
+// ValidateName refuses what is not a plain name.
+func ValidateName(name string) error {
+	if len(name) > maxNameLength || !namePattern.MatchString(name) {
+		return fmt.Errorf("name %q: want up to %d lower-case letters and digits, a letter first, with - or _ between words, as in my-app",
+			name, maxNameLength)
+	}
+	return nil
+}
+
+// Write makes the application's folder in parent, and returns the names of the files in it. The
+// folder must not exist. After an error nothing is left of it.
+func (a App) Write(parent string) (files []string, err error) {
+	if err := ValidateName(a.Name); err != nil {
+		return nil, err
+	}
+	dir := filepath.Join(parent, a.Name)
+	if err := os.Mkdir(dir, 0o777); errors.Is(err, fs.ErrExist) {
+		return nil, fmt.Errorf("%s exists already: choose another name, or another folder", dir)
+	} else if err != nil {
+		return nil, err
+	}
+	root := path.Join("templates", string(a.Language))
+	err = fs.WalkDir(templates, root, func(template string, d fs.DirEntry, err error) error {
+		if err != nil || d.IsDir() {
+			return err
+		}
+		name := strings.TrimSuffix(strings.TrimPrefix(template, root+"/"), ".tmpl")
+		files = append(files, name)
+		return a.writeFile(filepath.Join(dir, filepath.FromSlash(name)), template)
+	})
+	if err != nil {
+		return nil, errors.Join(err, os.RemoveAll(dir))
+	}
+	return files, nil
+}
+
+func (a App) writeFile(name, template string) error {
+	text, err := templates.ReadFile(template)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(filepath.Dir(name), 0o777); err != nil {
+		return err
+	}
+	filled := strings.NewReplacer("{{name}}", a.Name, "{{source}}", a.Source).Replace(string(text))
+	return os.WriteFile(name, []byte(filled), 0o666)
+}
+
+// Steps are the command lines that follow Write.
+type Steps struct {
+	// Needs names the tools that they use.
+	Needs string `json:"needs"`
+	// Run builds and tests the application. The last line runs it.
+	Run []string `json:"run"`
+	// Try calls it, from another terminal.
+	Try []string `json:"try"`
+}
+
+// Steps returns what to do next. program is the name of concordat's executable.
+func (a App) Steps(program string) Steps {
+	enter := "cd " + a.Name
+	s := Steps{Needs: "Node.js 18 or newer"}
+	switch a.Language {
+	case JavaScript:
+		s.Needs += ", for the test only"
+		s.Run = []string{enter, "npm install", "npm test", program + " dev ."}
+	case TypeScript:
+		s.Run = []string{enter, "npm install", "npm test", "npm run build", program + " dev ."}
+	case Go:
+		program, s.Needs = "bin/"+a.Name, "Go 1.26 or newer"
+		s.Run = []string{
+			enter, "go get", "go test -trimpath", "go build -trimpath -o " + program, program + " dev",
+		}
+	}
+	call := program + " call /app/notes/1 --as user0"
+	s.Try = []string{call + ` --method PUT --data '{"text":"pay the rent"}'`, call}
+	return s
+}

@@ -1,0 +1,45 @@
+package e2e
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+var withNPM = flag.Bool("npm", false, "test the new apps that need npm, instead of the one in Go")
+
+// Runs the lines that `concordat app new` prints, as they are but for the port.
+func TestNewApps(t *testing.T) {
+	passes := map[string]string{"--go": "ok  \tmy-app.example"}
+	if *withNPM {
+		passes = map[string]string{"": "pass 2", "--typescript": "pass 2"}
+	}
+	for language, passed := range passes {
+		t.Run(strings.TrimSpace("new "+language), func(t *testing.T) {
+			dir, port := fakeCheckout(t), fmt.Sprint(freePorts(t, 1))
+			env := []string{
+				"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"),
+				"CONCORDAT_URL=https://127.0.0.1:" + port, "XDG_CONFIG_HOME=" + t.TempDir(),
+				// Otherwise go test reads all dependencies again, for vet.
+				"GOFLAGS=" + os.Getenv("GOFLAGS") + " -vet=off",
+			}
+			script := "set -euo pipefail\n"
+			for line := range strings.Lines(runScript(t, dir, "concordat app new my-app "+language,
+				env...)) {
+				switch {
+				case !strings.HasPrefix(line, "  "):
+				case strings.Contains(line, " dev"):
+					script += strings.TrimSpace(line) + " --http-port " + port + " > dev.log 2>&1 &\n" +
+						"until grep -s 'Serving at' dev.log; do kill -0 $! || { cat dev.log; exit 1; }; sleep 0.2; done\n"
+				default:
+					script += line
+				}
+			}
+			expectInOrder(t, runScript(t, dir, script+"kill $!\nwait $!\n", env...),
+				passed, "Serving at", `{"text":"pay the rent","author":"`)
+		})
+	}
+}
