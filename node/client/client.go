@@ -22,6 +22,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/scitt"
 )
 
 // Limits of the client, on purpose above anything that the service sends.
@@ -204,6 +205,11 @@ func (a *Answer) Err() error {
 		return nil
 	}
 	e := &ServiceError{Status: a.Status}
+	if a.Header.Get("Content-Type") == scitt.ProblemType {
+		problem, _ := scitt.ParseProblem(a.Body)
+		e.Code, e.Message = problem.Title, problem.Detail
+		return e
+	}
 	var body struct {
 		Error struct {
 			Code    string

@@ -31,7 +31,7 @@ func (a *app) receiptCmd() *cobra.Command {
 
 type receiptFlags struct {
 	serviceCert, claims, digest, txid string
-	anchors                           string
+	anchors, file                     string
 	require                           []string
 	inference                         bool
 }
@@ -50,7 +50,8 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 			"that were trusted, and mldsa, by the service's post-quantum key. Both are checked against --anchors.",
 		Example: "  concordat receipt verify receipt.json --service-cert service_cert.pem\n" +
 			"  concordat receipt verify receipt.json --service-cert service_cert.pem --require majority,mldsa --anchors anchors.json\n" +
-			"  concordat receipt verify receipt.cose --service-cert service_cert.pem --claims-file statement.txt",
+			"  concordat receipt verify receipt.cose --service-cert service_cert.pem --claims-file statement.txt\n" +
+			"  concordat receipt verify tool.tgz.cose --service-cert service_cert.pem --file tool.tgz",
 		Args: exactArgs(1, "the receipt's file, or -"),
 		RunE: func(_ *cobra.Command, args []string) error { return a.verifyReceipt(f, args[0]) },
 	}
@@ -60,6 +61,8 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		"file whose SHA-256 must be the claims digest in the receipt")
 	c.Flags().StringVar(&f.digest, "claims-digest", "",
 		"claims digest that must be in the receipt, in hex")
+	c.Flags().StringVar(&f.file, "file", "",
+		"file that the transparent statement must be about; also checks the issuer's signature")
 	c.Flags().BoolVar(&f.inference, "inference", false,
 		"the claims must be those of an inference that a node computed")
 	c.Flags().StringVar(&f.txid, "transaction", "", "transaction id the receipt must be about")
@@ -130,7 +133,9 @@ type receiptReport struct {
 	ApplicationClaims int `json:"application_claims,omitempty"`
 	// Statement: the file is a transparent statement, and the receipt is of that statement.
 	Statement bool `json:"transparent_statement,omitempty"`
-	anchors   string
+	// About is the result of --file.
+	About   *statementReport `json:"statement,omitempty"`
+	anchors string
 }
 
 // receiptVerifier checks receipts against one trust anchor.
@@ -191,6 +196,11 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 		SignedBy: v.SignedBy, Older: v.Older, Cosigned: f.require, anchors: f.anchors,
 		ClaimsRead: how, Inference: v.Inference, Wrapped: v.Wrapped,
 		ApplicationClaims: v.ApplicationClaims, Statement: v.Statement,
+	}
+	if f.file != "" {
+		if out.About, err = verifyStatementFile(name, text, v, f.file); err != nil {
+			return err
+		}
 	}
 	if v.Proves == receipt.ProvesTransaction {
 		out.Transaction = v.TxID.String()
@@ -293,6 +303,9 @@ func (v *receiptReport) writeText(w io.Writer, name string) {
 func (v *receiptReport) writeChecked(w io.Writer) {
 	what := "only the receipt"
 	switch {
+	case v.About != nil:
+		what = "the receipt and the statement"
+		v.About.writeText(w)
 	case v.Statement:
 		what = "the receipt and the statement"
 		fmt.Fprintln(w,
