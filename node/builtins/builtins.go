@@ -2,10 +2,11 @@
 package builtins
 
 import (
+	"concordat/js-apps/transparency"
 	"concordat/node/app"
 )
 
 // All returns the applications.
 func All() []app.Builtin {
-	return []app.Builtin{}
+	return []app.Builtin{transparency.Builtin}
 }

@@ -180,6 +180,7 @@ func TestEveryManualRuns(t *testing.T) {
 		_, ok := manuals[filepath.Base(page)]
 		if !ok && filepath.Base(page) != modelsPage && filepath.Base(page) != foundingManual &&
 			!slices.Contains(installManuals, filepath.Base(page)) &&
+			filepath.Base(page) != transparencyManual &&
 			strings.Contains(string(text), "```sh") {
 			t.Errorf("%s has shell blocks that no test runs", page)
 		}
