@@ -1,0 +1,318 @@
+package frontend
+
+import (
+	"cmp"
+	"encoding/hex"
+	"fmt"
+	"strings"
+	"testing"
+
+	"concordat/ledger"
+	"concordat/ledger/refusal"
+	"concordat/node/http/server"
+	"concordat/tests/fixture"
+)
+
+const keyHeader = HeaderIdempotencyKey
+
+// headerPolicy admits whom the headers of a request name.
+type headerPolicy struct{ fixedPolicy }
+
+func (headerPolicy) Authenticate(c *Context) (*Identity, error) {
+	id := &Identity{Policy: cmp.Or(c.Req.Get("policy"), "p"), ID: c.Req.Get("user")}
+	if id.ID == "removed" {
+		return nil, Deny("no")
+	}
+	if issuer := c.Req.Get("issuer"); issuer != "" {
+		id.JWT = &JWT{KeyIssuer: issuer, Subject: c.Req.Get("subject")}
+	}
+	if second := c.Req.Get("and"); second != "" {
+		each := map[string]*Identity{"a": id, "b": {ID: second}}
+		id = &Identity{Policy: "a+b", Names: []string{"a", "b"}, Each: each}
+	}
+	return id, nil
+}
+
+// keyedWorld has endpoints that write without reading, and answer with the number of their runs.
+type keyedWorld struct {
+	*world
+	runs int
+}
+
+func newKeyedWorld(t testing.TB) *keyedWorld {
+	w := &keyedWorld{}
+	handler := func(c *Context) error {
+		w.runs++
+		if c.Param("how") != "idle" {
+			c.Tx().Map("public:m").Put([]byte("k"), c.Req.Body)
+		}
+		body := fmt.Sprint("run ", w.runs)
+		if f := w.before; f != nil {
+			w.before = nil
+			f()
+		}
+		switch c.Param("how") {
+		case "kept":
+			c.SetApplyWrites(true)
+			fallthrough
+		case "refused":
+			return Errorf(400, "X", "%s", body)
+		case "fits":
+			return c.Raw(200, "", make([]byte, maxStoredResponse))
+		case "large":
+			return c.Raw(200, "", make([]byte, maxStoredResponse+1))
+		}
+		c.Resp.Set("location", "/here")
+		return c.Raw(201, "text/plain", []byte(body))
+	}
+	w.world = newWorld(t, func(c *Config) {
+		e := Endpoint{
+			Verb: "POST", Path: "/once/{how}", Auth: []Policy{headerPolicy{}}, Handler: handler,
+			Idempotency: &Idempotency{RequestIDs: []string{"x-id"}},
+		}
+		put, plain := e, e
+		put.Verb, plain.Path, plain.Idempotency = "PUT", "/plain/{how}", nil
+		c.addToApp(e, put, plain)
+	})
+	return w
+}
+
+func (w *keyedWorld) post(body string, header ...string) string {
+	s := server.NewSession(w.session.Interface, "", nil)
+	return w.sendOn(s, "POST", "/app/once/a", body, header...)
+}
+
+func (w *keyedWorld) rows(table string) int {
+	tx := w.ledger.Begin()
+	defer tx.Release()
+	return tx.Map(table).Size()
+}
+
+func executed(id string, run int) string {
+	return fmt.Sprintf("201 location=/here x-ms-ccf-transaction-id=%s run %d", id, run)
+}
+
+func replayed(id string, run int) string {
+	return strings.Replace(executed(id, run), "201", "201 idempotent-replayed=true", 1)
+}
+
+func TestARepeatGetsTheFirstResponse(t *testing.T) {
+	w := newKeyedWorld(t)
+	fixture.Equal(t, w.post("x", keyHeader, "a"), executed("2.1", 1))
+	fixture.Equal(t, w.post("x", keyHeader, "b"), executed("2.2", 2))
+	fixture.Equal(t, w.post("x", keyHeader, "a"), replayed("2.1", 1), "while it is pending")
+	w.ledger.commitAll()
+	fixture.Equal(t, w.post("x", keyHeader, `"a"`), replayed("2.1", 1), "in quotes")
+	r := w.call("POST", "/once/a", "x", keyHeader, "a")
+	fixture.Equal(t, formatResponse(r), replayed("2.1", 1), "without /app")
+	fixture.Equal(t, r.Get(contentType), "text/plain")
+	fixture.Equal(t, w.ledger.seqno, 2, "transactions")
+}
+
+func TestRequestsWithoutAKeyStoreNothing(t *testing.T) {
+	w := newKeyedWorld(t)
+	for range 2 {
+		w.post("x")
+		w.send("POST", "/app/plain/a", "x", keyHeader, "a")
+	}
+	fixture.Equal(t, w.runs, 4)
+	fixture.Equal(t, w.rows(responsesTable)+w.rows(expiryTable), 0)
+}
+
+func TestAKeyNamesOneRequest(t *testing.T) {
+	w := newKeyedWorld(t)
+	w.post("x", keyHeader, "a")
+	for what, got := range map[string]string{
+		"body":  w.post("y", keyHeader, "a"),
+		"type":  w.post("x", keyHeader, "a", contentType, "text/plain"),
+		"path":  w.send("POST", "/app/once/b", "x", keyHeader, "a"),
+		"query": w.send("POST", "/app/once/a?q", "x", keyHeader, "a"),
+	} {
+		fixture.Contains(t, what+": "+got, what+`: 422 {"error":{"code":"IdempotencyKeyReused"`)
+	}
+	for _, key := range []string{"", `""`, strings.Repeat("k", maxIdempotencyKey+1)} {
+		fixture.Contains(t, w.post("x", keyHeader, key), `400 {"error":{"code":"InvalidHeaderValue"`)
+	}
+	fixture.Equal(t, w.post("x", keyHeader, strings.Repeat("k", maxIdempotencyKey)),
+		executed("2.2", 2))
+	fixture.Equal(t, w.send("PUT", "/app/once/a", "x", keyHeader, "a"), executed("2.3", 3),
+		"another endpoint")
+}
+
+func TestARequestIDMayNameSeveralRequests(t *testing.T) {
+	w := newKeyedWorld(t)
+	fixture.Equal(t, w.post("x", "x-id", "a"), executed("2.1", 1))
+	fixture.Equal(t, w.post("y", "x-id", "a"), executed("2.2", 2))
+	fixture.Equal(t, w.post("x", "x-id", "a"), replayed("2.1", 1))
+	fixture.Equal(t, w.post("y", "x-id", "a"), replayed("2.2", 2))
+	fixture.Equal(t, w.post("x", "x-id", "a", keyHeader, "a"), executed("2.3", 3), "the key wins")
+	fixture.Equal(t, w.post("x", "x-id", "b", keyHeader, "a"), replayed("2.3", 3))
+}
+
+func TestCallersDoNotShareKeys(t *testing.T) {
+	w := newKeyedWorld(t)
+	callers := [][]string{
+		{}, {"authorization", "a"}, {"authorization", "b"}, {"user", "a"}, {"user", "b"},
+		{"user", "a", "policy", "q"}, {"user", "a", "and", "a"}, {"user", "a", "and", "b"},
+		{"issuer", "a", "subject", "bc"}, {"issuer", "ab", "subject", "c"},
+		{"issuer", "a", "subject", "c"},
+		{"issuer", "a", "authorization", "c"}, {"issuer", "a", "authorization", "d"},
+	}
+	for _, want := range []func(string, int) string{executed, replayed} {
+		for i, caller := range callers {
+			fixture.Equal(t, w.post("x", append(caller, keyHeader, "k")...),
+				want(fmt.Sprint("2.", i+1), i+1), caller)
+		}
+	}
+	fixture.Equal(t, w.post("x", keyHeader, "k", "issuer", "a", "subject", "bc", "authorization",
+		"renewed"), replayed("2.9", 9))
+	withCert := server.NewSession(w.session.Interface, "", []byte{1})
+	fixture.Equal(t, w.sendOn(withCert, "POST", "/app/once/a", "x", keyHeader, "k"),
+		executed("2.14", 14))
+	fixture.Contains(t, w.post("x", keyHeader, "k", "user", "removed"), "401 ")
+}
+
+func TestOnlyWritesThatCountAreRemembered(t *testing.T) {
+	for how, runs := range map[string]int{"refused": 2, "idle": 2, "kept": 1} {
+		w := newKeyedWorld(t)
+		first := w.call("POST", "/app/once/"+how, "x", keyHeader, "a")
+		second := w.call("POST", "/app/once/"+how, "x", keyHeader, "a")
+		fixture.Equal(t, second.Status, first.Status, how)
+		fixture.Equal(t, w.runs, runs, how)
+		fixture.Equal(t, int(w.ledger.seqno), 2-runs, how)
+	}
+	w := newKeyedWorld(t)
+	w.ledger.refuse = refusal.ErrNotPrimary
+	fixture.Contains(t, w.post("x", keyHeader, "a"), "503 ")
+	w.ledger.refuse = nil
+	fixture.Equal(t, w.post("x", keyHeader, "a"), executed("2.1", 2))
+	w.ledger.rollback(0)
+	fixture.Equal(t, w.post("x", keyHeader, "a"), executed("3.1", 3), "after a rollback")
+}
+
+func TestALargeResponseIsNotStoredAndNotWrittenAgain(t *testing.T) {
+	w := newKeyedWorld(t)
+	for range 2 {
+		r := w.call("POST", "/app/once/fits", "x", keyHeader, "a")
+		fixture.Equal(t, len(r.Body), maxStoredResponse)
+	}
+	fixture.Equal(t, w.call("POST", "/app/once/large", "x", keyHeader, "b").Status, 200)
+	fixture.Contains(t, w.send("POST", "/app/once/large", "x", keyHeader, "b"),
+		`409 x-ms-ccf-transaction-id=2.2 {"error":{"code":"ResponseNotStored"`)
+	fixture.Equal(t, w.runs, 2)
+}
+
+func TestOnlyAttemptsOfOneRequestConflict(t *testing.T) {
+	w := newKeyedWorld(t)
+	w.before = func() { fixture.Equal(t, w.post("x", keyHeader, "b"), executed("2.1", 2)) }
+	fixture.Equal(t, w.post("x", keyHeader, "a"), executed("2.2", 1))
+	fixture.Equal(t, w.front.conflicts.Load(), 0)
+
+	w.before = func() { fixture.Equal(t, w.post("x", keyHeader, "c"), executed("2.3", 4)) }
+	fixture.Equal(t, w.post("x", keyHeader, "c"), replayed("2.3", 4), "the attempt that lost")
+}
+
+func TestARepeatWaitsForTheFirstTransaction(t *testing.T) {
+	w := newKeyedWorld(t)
+	w.front.cfg.Receipt = describeReceipt
+	w.post("x", keyHeader, "a")
+	w.post("x", keyHeader, "b")
+	fixture.Contains(t, w.post("x", keyHeader, "a", headerWait, "committed;timeout=1ms"),
+		"504 x-ms-ccf-transaction-id=2.1 ")
+	w.ledger.commitAll()
+	r := w.call("POST", "/app/once/a", "x", keyHeader, "a", headerWait, "committed+receipt")
+	fixture.Equal(t, r.Get(headerReceipt), "Mi4x") // 2.1
+}
+
+func TestTheOldestResponseExpires(t *testing.T) {
+	const slots = 4
+	w := newKeyedWorld(t)
+	w.front.keyedWrites.slots = slots
+	for i := range 3 * slots {
+		switch i {
+		case slots + 1: // another primary, which has only the tables
+			w.front.keyedWrites = keyedWriteCounter{slots: slots}
+		case 2 * slots: // conflicts use up no slots
+			w.ledger.conflicts = 2
+		case 2*slots + 1: // the number of a request that has waited for a round
+			w.front.keyedWrites.next -= slots
+		}
+		w.post("x", keyHeader, fmt.Sprint(i))
+		for old := max(0, i-slots+1); old <= i; old++ {
+			fixture.Contains(t, w.post("x", keyHeader, fmt.Sprint(old)),
+				fmt.Sprintf("replayed=true location=/here x-ms-ccf-transaction-id=2.%d ", old+1))
+		}
+		fixture.Equal(t, w.rows(responsesTable), min(i+1, slots))
+		fixture.Equal(t, w.rows(expiryTable), min(i+1, slots))
+	}
+	fixture.Equal(t, w.post("x", keyHeader, "7"), executed("2.13", 15))
+}
+
+// A node that is elected again must go on after what other primaries wrote meanwhile.
+func TestNumbersAreReadAgainInEachView(t *testing.T) {
+	w := newKeyedWorld(t)
+	w.post("x", keyHeader, "a")
+	w.post("x", keyHeader, "b")
+	earlier := keyedWriteCounter{view: 2, next: 1}
+	w.ledger.rollback(2)
+	fixture.Equal(t, fixture.Must(earlier.takeNumber(w.ledger, 3))(t), 2)
+	_, err := earlier.takeNumber(w.ledger, 2)
+	fixture.Equal(t, err, refusal.ErrNotPrimary)
+}
+
+// viewsLedger has the view of each seqno from 1.
+type viewsLedger struct {
+	Ledger
+	views []ledger.View
+}
+
+func (l viewsLedger) TxStatus(id ledger.TxID) string {
+	if l.views[id.Seqno-1] == id.View {
+		return "Pending"
+	}
+	return "Unknown"
+}
+
+func TestASeqnoOfARolledBackSnapshotNamesNothing(t *testing.T) {
+	l := viewsLedger{views: []ledger.View{2, 2, 5, 5}}
+	id, ok := findTxID(l, ledger.TxID{View: 5, Seqno: 4}, 2)
+	fixture.Equal(t, fmt.Sprint(id, " ", ok), "2.2 true")
+	_, ok = findTxID(l, ledger.TxID{View: 3, Seqno: 4}, 2) // it saw 3.2, not 2.2
+	fixture.Equal(t, ok, false)
+}
+
+// Later versions must find and read what this one stored.
+func TestStoredRowsOfARequest(t *testing.T) {
+	w := newKeyedWorld(t)
+	w.post("x", keyHeader, "a", "user", "u")
+	tx := w.ledger.Begin()
+	defer tx.Release()
+	var got []string
+	for _, table := range []string{responsesTable, expiryTable} {
+		tx.Map(table).ForEach(func(key, value []byte) bool {
+			got = append(got, hex.EncodeToString(key), hex.EncodeToString(value))
+			return true
+		})
+	}
+	fixture.DeepEqual(t, got, []string{
+		"6488ff6f9dcbc8f42691f6ed5a400c43", "c0717e15847ebbbe67214dfa933c6992" +
+			"0100c900000000000000000002000000080000006c6f636174696f6e050000002f686572650c0000" +
+			"00636f6e74656e742d747970650a000000746578742f706c61696e0500000072756e2031",
+		"00000000", "00000000000000006488ff6f9dcbc8f42691f6ed5a400c43",
+	})
+}
+
+// Measures a write with a key of its own, beside one without.
+func BenchmarkKeyedWrite(b *testing.B) {
+	for _, header := range []string{"x-other", keyHeader} {
+		b.Run(header, func(b *testing.B) {
+			w := newKeyedWorld(b)
+			b.ReportAllocs()
+			for i := 0; b.Loop(); i++ {
+				if w.call("POST", "/app/once/a", "x", header, fmt.Sprint(i)); i%100 == 0 {
+					w.ledger.commitAll()
+				}
+			}
+		})
+	}
+}
