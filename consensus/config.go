@@ -222,6 +222,9 @@ type SubmitOptions struct {
 	Awaited bool
 	// StartsChunk begins a new chunk with the entry: for the first entry of a recovered service.
 	StartsChunk bool
+	// View, unless 0, is the only view in which the transaction may be sequenced. It is for one
+	// that relies on what the primary knows beside the state.
+	View ledger.View
 }
 
 // Limits of this package; those of the core are in package core.

@@ -24,6 +24,8 @@ type Request struct {
 	Awaited bool
 	// CaughtUp reports whether a future voter is alive and has most of the ledger; nil if all have.
 	CaughtUp func(id uint64) bool
+	// View is the only one in which the transaction may be sequenced; 0 for any.
+	View ledger.View
 }
 
 // Sequence assigns a transaction its id. It checks the transaction's reads for conflicts, applies
@@ -31,6 +33,9 @@ type Request struct {
 // each Seal, the caller must call Fold.
 func (c *Core) Sequence(r *Request) (*Slot, error) {
 	if c.leadTerm == 0 || c.isDraining() {
+		return nil, refusal.ErrNotPrimary
+	}
+	if r.View != 0 && r.View != c.leadTerm {
 		return nil, refusal.ErrNotPrimary
 	}
 	if n := c.cfg.MaxUncommittedTx; n > 0 && c.nextSeqno-1-c.groupCommit.Seqno >= uint64(n) ||

@@ -78,8 +78,8 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Frontend answers requests. It is safe for concurrent use. Only its counters, its queue and its
-// cache of clients change after New.
+// Frontend answers requests. It is safe for concurrent use. Only its counters, its queue, its
+// cache of clients and its index of keys change after New.
 type Frontend struct {
 	cfg     Config
 	actors  map[string]*compiledActor
@@ -89,8 +89,7 @@ type Frontend struct {
 	conflicts atomic.Uint64
 	queue     conflictQueue
 	slowSlots chan struct{} // one for each slow request that waits for the primary's response
-
-	keyedWrites keyedWriteCounter
+	keys      keyIndex
 }
 
 type compiledActor struct {
@@ -106,8 +105,8 @@ const appActor = "app"
 func New(cfg Config) (*Frontend, error) {
 	f := &Frontend{
 		cfg: cfg, actors: map[string]*compiledActor{}, rules: map[string]*compiledRules{},
-		slowSlots:   make(chan struct{}, maxSlowForwards),
-		keyedWrites: keyedWriteCounter{slots: retainedResponses},
+		slowSlots: make(chan struct{}, maxSlowForwards),
+		keys:      keyIndex{slots: retainedResponses},
 	}
 	for _, a := range cfg.Actors {
 		routes := newRoutes(a.Name, a.Endpoints, false)

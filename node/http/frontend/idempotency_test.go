@@ -82,10 +82,10 @@ func (w *keyedWorld) post(body string, header ...string) string {
 	return w.sendOn(s, "POST", "/app/once/a", body, header...)
 }
 
-func (w *keyedWorld) rows(table string) int {
+func (w *keyedWorld) rows() int {
 	tx := w.ledger.Begin()
 	defer tx.Release()
-	return tx.Map(table).Size()
+	return tx.Map(IdempotencyTable).Size()
 }
 
 func executed(id string, run int) string {
@@ -116,7 +116,7 @@ func TestRequestsWithoutAKeyStoreNothing(t *testing.T) {
 		w.send("POST", "/app/plain/a", "x", keyHeader, "a")
 	}
 	fixture.Equal(t, w.runs, 4)
-	fixture.Equal(t, w.rows(responsesTable)+w.rows(expiryTable), 0)
+	fixture.Equal(t, w.rows(), 0)
 }
 
 func TestAKeyNamesOneRequest(t *testing.T) {
@@ -227,36 +227,69 @@ func TestARepeatWaitsForTheFirstTransaction(t *testing.T) {
 func TestTheOldestResponseExpires(t *testing.T) {
 	const slots = 4
 	w := newKeyedWorld(t)
-	w.front.keyedWrites.slots = slots
+	w.front.keys.slots = slots
 	for i := range 3 * slots {
 		switch i {
-		case slots + 1: // another primary, which has only the tables
-			w.front.keyedWrites = keyedWriteCounter{slots: slots}
-		case 2 * slots: // conflicts use up no slots
+		case slots + 1: // another primary, which has only the table
+			w.front.keys = keyIndex{slots: slots}
+		case 2 * slots: // conflicts use up no rows
 			w.ledger.conflicts = 2
-		case 2*slots + 1: // the number of a request that has waited for a round
-			w.front.keyedWrites.next -= slots
 		}
 		w.post("x", keyHeader, fmt.Sprint(i))
 		for old := max(0, i-slots+1); old <= i; old++ {
 			fixture.Contains(t, w.post("x", keyHeader, fmt.Sprint(old)),
 				fmt.Sprintf("replayed=true location=/here x-ms-ccf-transaction-id=2.%d ", old+1))
 		}
-		fixture.Equal(t, w.rows(responsesTable), min(i+1, slots))
-		fixture.Equal(t, w.rows(expiryTable), min(i+1, slots))
+		fixture.Equal(t, w.rows(), min(i+1, slots))
+		fixture.Equal(t, len(w.front.keys.numbers), min(i+1, slots))
 	}
 	fixture.Equal(t, w.post("x", keyHeader, "7"), executed("2.13", 15))
 }
 
-// A node that is elected again must go on after what other primaries wrote meanwhile.
-func TestNumbersAreReadAgainInEachView(t *testing.T) {
-	w := newKeyedWorld(t)
+// A write that fails leaves the old row in its place.
+func TestRowsThatWereNotReplacedAnswerNobody(t *testing.T) {
+	for _, elects := range []bool{false, true} {
+		w := newKeyedWorld(t)
+		w.front.keys.slots = 2
+		elect := func() {
+			if elects {
+				w.front.keys = keyIndex{slots: 2}
+			}
+		}
+		fail := func(key string) {
+			w.ledger.refuse = refusal.ErrTooManyPending
+			fixture.Contains(t, w.post("x", keyHeader, key), "503 ")
+			w.ledger.refuse = nil
+		}
+		w.post("x", keyHeader, "a")
+		w.post("x", keyHeader, "b")
+		fail("c") // at the row of a
+		fail("c")
+		fixture.Equal(t, w.post("y", keyHeader, "a"), executed("2.3", 5), "it has expired")
+		elect()
+		w.post("x", keyHeader, "d") // at the older row of a
+		fixture.Equal(t, w.post("y", keyHeader, "a"), replayed("2.3", 5))
+		fail("e") // at the newer row of a
+		w.post("x", keyHeader, "f")
+		elect()
+		fixture.Equal(t, w.post("y", keyHeader, "a"), executed("2.6", 9), "it has expired again")
+	}
+}
+
+// A node that is elected again must know what other primaries wrote meanwhile.
+func TestTheIndexHoldsForOneView(t *testing.T) {
+	w, other := newKeyedWorld(t), newKeyedWorld(t)
+	other.ledger = w.ledger
 	w.post("x", keyHeader, "a")
-	w.post("x", keyHeader, "b")
-	earlier := keyedWriteCounter{view: 2, next: 1}
+	fixture.Equal(t, w.ledger.options.View, 2)
+	w.ledger.rollback(1)
+	fixture.Equal(t, other.post("x", keyHeader, "b"), executed("3.2", 1))
 	w.ledger.rollback(2)
-	fixture.Equal(t, fixture.Must(earlier.takeNumber(w.ledger, 3))(t), 2)
-	_, err := earlier.takeNumber(w.ledger, 2)
+	fixture.Contains(t, w.post("y", keyHeader, "b"), "422 ")
+
+	w.ledger.rollback(2)
+	w.ledger.backup = true
+	_, _, err := w.front.keys.findNumber(w.ledger, w.ledger.View(), shortDigest{})
 	fixture.Equal(t, err, refusal.ErrNotPrimary)
 }
 
@@ -282,24 +315,19 @@ func TestASeqnoOfARolledBackSnapshotNamesNothing(t *testing.T) {
 }
 
 // Later versions must find and read what this one stored.
-func TestStoredRowsOfARequest(t *testing.T) {
+func TestStoredRowOfARequest(t *testing.T) {
 	w := newKeyedWorld(t)
 	w.post("x", keyHeader, "a", "user", "u")
 	tx := w.ledger.Begin()
 	defer tx.Release()
-	var got []string
-	for _, table := range []string{responsesTable, expiryTable} {
-		tx.Map(table).ForEach(func(key, value []byte) bool {
-			got = append(got, hex.EncodeToString(key), hex.EncodeToString(value))
-			return true
-		})
-	}
-	fixture.DeepEqual(t, got, []string{
-		"6488ff6f9dcbc8f42691f6ed5a400c43", "c0717e15847ebbbe67214dfa933c6992" +
-			"0100c900000000000000000002000000080000006c6f636174696f6e050000002f686572650c0000" +
-			"00636f6e74656e742d747970650a000000746578742f706c61696e0500000072756e2031",
-		"00000000", "00000000000000006488ff6f9dcbc8f42691f6ed5a400c43",
-	})
+	row, _ := tx.Map(IdempotencyTable).Get([]byte{0, 0, 0, 0})
+	fixture.Equal(t, hex.EncodeToString(row), "0000000000000000"+
+		"6488ff6f9dcbc8f42691f6ed5a400c43"+"c0717e15847ebbbe67214dfa933c6992"+
+		"0100c900000000000000000002000000080000006c6f636174696f6e050000002f686572650c0000"+
+		"00636f6e74656e742d747970650a000000746578742f706c61696e0500000072756e2031")
+	fixture.Equal(t, hex.EncodeToString(w.front.keys.rowKey(100_258)), "00000102")
+	_, err := decodeStoredRow(row[:rowHeadSize-1])
+	fixture.Equal(t, err, errStoredRow)
 }
 
 // Measures a write with a key of its own, beside one without.

@@ -13,7 +13,8 @@ type SubmitOptions struct {
 	Stamp         bool // the entry carries the ledger.Stamp of Claims
 	ForceChunk    bool
 	ForceSnapshot bool
-	Awaited       bool // the response is held back until commit
+	Awaited       bool        // the response is held back until commit
+	View          ledger.View // the only one in which it may be sequenced; 0 for any
 }
 
 // Ledger is the part of consensus that the pipeline uses. Implementations are safe for concurrent

@@ -27,6 +27,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/node/endpoints/js"
+	"concordat/node/http/frontend"
 	"concordat/node/models"
 )
 
@@ -279,8 +280,8 @@ func (r *Rerun) compareWrites(p *ledgerPrefix, out *api.Response, rerunWrites le
 		ours[[2]string{w.Table, w.Key}] = w.Value
 	}
 	for _, w := range r.Written {
-		if w.Table == models.RecordsTable { // the node wrote it, not the script
-			continue
+		if w.Table == models.RecordsTable || w.Table == frontend.IdempotencyTable {
+			continue // the node wrote it, not the script
 		}
 		at := [2]string{w.Table, w.Key}
 		v, ok := ours[at]

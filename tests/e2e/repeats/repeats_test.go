@@ -72,7 +72,7 @@ func TestThreeNodes(t *testing.T) {
 		stored = append(stored, fixture.File(t, path)...)
 	}
 	fixture.Equal(t, bytes.Contains(stored, []byte("public:js")), true, "public writes show")
-	fixture.Equal(t, bytes.Contains(stored, []byte(secret)), false, "responses show")
+	fixture.Equal(t, bytes.Contains(stored, []byte(count(1))), false, "responses show")
 }
 
 func testRepeats(t *testing.T, s *service.Service, first map[string]ledger.TxID) {

@@ -1,0 +1,18 @@
+package core
+
+import (
+	"testing"
+
+	"concordat/ledger/refusal"
+	"concordat/tests/fixture"
+)
+
+func TestARequestForAnotherViewIsRefused(t *testing.T) {
+	s := newHarness(t, nil)
+	s.elect()
+	first := fixture.Must(s.submit("m", "k", "v", Request{}))(t)
+	_, err := s.submit("m", "k", "v", Request{View: first.View - 1})
+	fixture.Equal(t, err, refusal.ErrNotPrimary)
+	next := fixture.Must(s.submit("m", "k", "v", Request{View: first.View}))(t)
+	fixture.Equal(t, next.Seqno, first.Seqno+1)
+}
