@@ -3,8 +3,8 @@ package app
 import "concordat/node/http/frontend"
 
 // RenderErrors gives all errors on the application's paths a form of its own: those of handlers,
-// those of the node, such as 401, 405, 413 and 503, and the 404 for a path that nobody has. f gets
-// a copy of the error, whose Status and Header it may change. If it returns a nil body, the error
+// those of the node, such as 401, 405, 413 and 503, and the 404 for an unknown path. f gets a
+// copy of the error, whose Status and Header it may change. If it returns a nil body, the error
 // keeps the node's form.
 func (a *App) RenderErrors(f func(e *Error) (contentType string, body []byte)) {
 	log := a.host.Log

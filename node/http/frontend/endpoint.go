@@ -101,9 +101,9 @@ type Endpoint struct {
 	// receipt, when After includes one.
 	After   After
 	Receipt ReceiptFormat
-	// Finish completes a response below 400 that names a transaction: after the wait for its commit,
-	// if there is one, and on the node that the client talks to. Its context has no body and no
-	// caller, and what it writes is dropped.
+	// Finish completes a response below 400 that names a transaction: after the wait for its
+	// commit, if there is one, and on the node that the client talks to. Its context has no body
+	// and no caller, and what it writes is dropped.
 	Finish func(*Context, ledger.TxID) error
 	// Idempotency answers the repeat of a write with the first response; nil to run it again.
 	Idempotency *Idempotency

@@ -16,8 +16,8 @@ import (
 
 // Idempotency lets the clients of an endpoint repeat a write safely.
 type Idempotency struct {
-	// RequestIDs are headers, in lower case, that stand in for Idempotency-Key. Clients may use such
-	// an id for several requests, so another request is a new one, and no mistake.
+	// RequestIDs are headers, in lower case, that stand in for Idempotency-Key. Clients may use
+	// such an id for several requests, so another request is a new one, and no mistake.
 	RequestIDs []string
 }
 

@@ -11,8 +11,8 @@ import (
 // Style is how an application wants the responses on its paths, also those that the node makes
 // without running a handler. Either function may be nil.
 type Style struct {
-	// Error renders an error. It gets a copy, whose Status and Header it may change. With a nil body
-	// the error has the node's form.
+	// Error renders an error. It gets a copy, whose Status and Header it may change. With a nil
+	// body the error has the node's form.
 	Error func(e *Error) (contentType string, body []byte)
 	// Headers runs last for each response, on the node that the client talks to.
 	Headers func(Headers)
@@ -66,7 +66,7 @@ func (c *Context) responseStyle() *Style {
 }
 
 // findStyle returns the style of a request that is answered without an endpoint: that of its path.
-// Paths that nobody has belong to the first application that has a style.
+// Unknown paths belong to the first application that has a style.
 func (f *Frontend) findStyle(req *server.Request) *Style {
 	path, _ := splitTarget(req.Target)
 	a, local := f.actorForPath(path)

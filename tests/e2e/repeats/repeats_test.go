@@ -127,7 +127,8 @@ func testPeerCertificate(t *testing.T, s *service.Service) {
 	private := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
 	old := &x509.Certificate{Subject: pkix.Name{CommonName: "old"}, NotAfter: time.Unix(1e9, 0)}
 	der := fixture.Must(x509.CreateCertificate(rand.Reader, old, old, private.Public(), private))(t)
-	c := service.HTTP(t, s.Cert(), []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: private}})
+	identity := tls.Certificate{Certificate: [][]byte{der}, PrivateKey: private}
+	c := service.HTTP(t, s.Cert(), []tls.Certificate{identity})
 	for _, n := range s.Nodes() {
 		post(t, c, n.URL+"/who").Text("old")
 	}
