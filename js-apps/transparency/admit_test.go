@@ -206,3 +206,18 @@ func TestBadQueriesAreRefused(t *testing.T) {
 		refuses(t, err, code, "")
 	}
 }
+
+func BenchmarkAdmit(b *testing.B) {
+	_, statement := signed(b)
+	s := withPolicy(b, "return true")
+	b.Run("known issuer", func(b *testing.B) {
+		for b.Loop() {
+			fixture.Must(s.admit(b.Context(), statement))(b)
+		}
+	})
+	b.Run("new issuer", func(b *testing.B) {
+		for b.Loop() {
+			fixture.Must((&service{settings: s.settings}).admit(b.Context(), statement))(b)
+		}
+	})
+}
