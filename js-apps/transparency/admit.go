@@ -41,7 +41,7 @@ func (s *service) admit(ctx context.Context, body []byte) (*scitt.Statement, err
 	return statement, nil
 }
 
-// applyPolicy runs the members' script. Its unprotected header is the one that is registered: empty.
+// applyPolicy runs the members' script. It gets the unprotected header as registered: empty.
 func (s *settings) applyPolicy(ctx context.Context, statement *scitt.Statement) error {
 	if s.policyScript == "" {
 		return badRequest(codePolicyFailed, "Policy was not met: members have not voted one yet.")

@@ -127,7 +127,8 @@ func respondPage(c *app.Ctx, l listing) error {
 			if !known {
 				return errNotIndexed(c, l)
 			}
-			p.TransactionIDs = append(p.TransactionIDs, ledger.TxID{View: view, Seqno: seqno}.String())
+			id := ledger.TxID{View: view, Seqno: seqno}
+			p.TransactionIDs = append(p.TransactionIDs, id.String())
 		}
 		if l.first = through + 1; time.Now().After(deadline) {
 			break

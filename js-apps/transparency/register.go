@@ -20,7 +20,7 @@ const receiptTimeout = 4 * time.Second
 type dialect int
 
 const (
-	standard   dialect = iota // SCRAPI: 201 with the receipt, or 202 and then 204 until there is one
+	standard   dialect = iota // SCRAPI: 201 with the receipt, or 202 and then 204
 	redirects                 // 303, and then 302
 	operations                // 202, and then /operations
 )

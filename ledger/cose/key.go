@@ -60,7 +60,8 @@ func AppendKey(dst []byte, key *ecdsa.PublicKey, kid []byte) ([]byte, error) {
 		if curve == key.Curve {
 			x, y := point[1:1+len(point)/2], point[1+len(point)/2:]
 			return asListed.appendMap(dst, AppendInt(AppendInt(nil, keyType), keyTypeEC2),
-				AppendBytes(AppendInt(nil, keyID), kid), AppendInt(AppendInt(nil, keyCurve), number),
+				AppendBytes(AppendInt(nil, keyID), kid),
+				AppendInt(AppendInt(nil, keyCurve), number),
 				AppendBytes(AppendInt(nil, keyX), x), AppendBytes(AppendInt(nil, keyY), y)), nil
 		}
 	}

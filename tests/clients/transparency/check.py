@@ -55,13 +55,10 @@ class Authority:
 trusted = Authority()
 
 
-class AnyIssuerIsHere(httpx.HTTPTransport):
-    """Sends pyscitt's requests for an issuer's keys to the service under test."""
-
-    def handle_request(self, request: httpx.Request) -> httpx.Response:
-        here = httpx.URL(URL)
-        request.url = request.url.copy_with(host=here.host, port=here.port)
-        return super().handle_request(request)
+def send_here(request: httpx.Request) -> None:
+    """Sends pyscitt's request for an issuer's keys to the service under test."""
+    here = httpx.URL(URL)
+    request.url = request.url.copy_with(host=here.host, port=here.port)
 
 
 def check_transparent(transparent: bytes, signed: bytes) -> None:
@@ -167,7 +164,7 @@ def check_refusals() -> None:
 def check_keys_and_earlier_entries() -> None:
     signed = trusted.sign()
     (FOLDER / f"{register(signed)}.cose").write_bytes(signed)
-    https = httpx.Client(transport=AnyIssuerIsHere(verify=SERVICE_CERT))
+    https = httpx.Client(verify=SERVICE_CERT, event_hooks={"request": [send_here]})
     by_issuer = verify.DynamicTrustStore(verify.DynamicTrustStoreClient(https), ["scitt.example"])
     for file in FOLDER.glob("*.cose"):
         transparent = client.get_transparent_statement(file.stem)
