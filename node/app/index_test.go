@@ -17,8 +17,8 @@ func TestAnIndexThatLags(t *testing.T) {
 	notes, proceed := NewMap("notes", String, String), make(chan struct{})
 	write := ledger.WriteSet{{Name: "notes", Writes: []ledger.Write{{Key: []byte("k")}}}}
 	x := index.New(index.Config{
-		Log: fixture.Quiet, Committed: func() ledger.TxID { return ledger.TxID{View: 2, Seqno: 20} },
-		CPUPercent: 100,
+		Log: fixture.Quiet, CPUPercent: 100,
+		Committed: func() ledger.TxID { return ledger.TxID{View: 2, Seqno: 20} },
 		Read: func(first, _ ledger.Seqno, _ int, f func(ledger.Seqno, ledger.WriteSet)) error {
 			if first > 10 {
 				select {

@@ -34,7 +34,8 @@ func TestWritesAtReadsNeighboursTogether(t *testing.T) {
 	c, _ := newTestCache(t, b, 0)
 	source := &notingRuns{runSource: runSource{b}}
 	c.cfg.Source = source
-	fixture.SlicesEqual(t, fixture.Must(valuesAt(t, c, 1, 2, 9, 30, 31, 200, 300, 301))(t), []string{
+	got := fixture.Must(valuesAt(t, c, 1, 2, 9, 30, 31, 200, 300, 301))(t)
+	fixture.SlicesEqual(t, got, []string{
 		"2.1 v0", "2.2 v1", "2.9 v8", "2.30 v29", "2.31 v30", "2.200 v199", "2.300 v299", "2.301 v300",
 	})
 	fixture.SlicesEqual(t, source.reads, []string{"1-31", "30-31", "300-301"})

@@ -85,7 +85,8 @@ func (x *Index) findLastInStore(table string, prefix []byte,
 	at := appendRowKey(nil, string(prefix), last)
 	if err = x.base.ScanFrom(table, at, visit); err == nil && seqno == 0 {
 		err = x.base.ScanSpan(table, kv.SpanScan{
-			Span: kv.Span{From: prefix, To: at}, Reverse: true, Proceed: func() bool { return true },
+			Span: kv.Span{From: prefix, To: at}, Reverse: true,
+			Proceed: func() bool { return true },
 		}, visit)
 	}
 	if err != nil {

@@ -12,10 +12,15 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"concordat/ledger/base/textfile"
 )
 
 //go:embed all:templates
 var templates embed.FS
+
+// maxTemplate bounds one of them, in bytes.
+const maxTemplate = 64 << 10
 
 // Language is that of an application, and the folder of its templates.
 type Language string
@@ -77,7 +82,12 @@ func (a App) Write(parent string) (files []string, err error) {
 }
 
 func (a App) writeFile(name, template string) error {
-	text, err := templates.ReadFile(template)
+	f, err := templates.Open(template)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	text, err := textfile.ReadAllBounded(f, template, maxTemplate)
 	if err != nil {
 		return err
 	}
