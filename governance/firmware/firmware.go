@@ -43,7 +43,7 @@ const (
 // Mark returns the second half of the report data of a node that knows that it is not measured.
 func Mark() [32]byte { return sha256.Sum256([]byte("concordat/firmware-only/v1")) }
 
-// IsCloudMeasurement reports whether a measurement, in lower-case hex, is known to be only firmware.
+// IsCloudMeasurement reports whether a measurement in lower-case hex is known to be only firmware.
 func IsCloudMeasurement(measurement string) bool {
 	return slices.Contains(cloudMeasurements, measurement)
 }

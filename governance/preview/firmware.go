@@ -11,7 +11,7 @@ import (
 // checkFirmwareOnly warns of nodes and measurements of SEV-SNP that are known not to cover the
 // program.
 func (c *stateComparison) checkFirmwareOnly() {
-	const consequence = "covers only a cloud's firmware, not the program: whoever rents such a machine could pass with any program, and read and change everything."
+	const consequence = "covers only a cloud's firmware, not the program: anybody who rents such a machine could pass with any program, and read and change everything."
 	for _, id := range c.writtenKeys(tables.NodesInfo) {
 		old, now := decodeBoth[tables.NodeInfo](c, tables.NodesInfo, id)
 		if now.Status == tables.NodeTrusted && old.Status != tables.NodeTrusted &&

@@ -97,7 +97,7 @@ func trustSNP(c *attest.Claims, securityPolicy string) (governance.Trust, error)
 		if err := azure.CheckParavisor(c.UVM); err != nil {
 			return t, fmt.Errorf("no service begins on this machine: %w", err)
 		}
-	} else if !snp.IsMicrosoftUVM(c.UVM) { // the endorsement comes from the host, which could have made it
+	} else if !snp.IsMicrosoftUVM(c.UVM) { // the host could have made the endorsement
 		return t, fmt.Errorf("this machine is endorsed by %q as %.64q, version %s, which is not Microsoft's: its issuer could let any machine join; "+
 			"leave attestation.snp_uvm_endorsements_file out, and the service lists what this machine measures", c.UVM.DID, c.UVM.Feed, c.UVM.SVN)
 	}

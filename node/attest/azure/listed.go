@@ -57,7 +57,7 @@ func IsParavisor(c *attest.UVMClaims) bool { return strings.HasPrefix(c.DID, did
 // MinVersion.
 func CheckParavisor(c *attest.UVMClaims) error {
 	if c.DID != MicrosoftDID {
-		return fmt.Errorf("the paravisor has an unknown ID key, %s: whoever has that key can quote any registers", c.DID)
+		return fmt.Errorf("the paravisor has an unknown ID key, %s: its holder can quote any registers", c.DID)
 	}
 	if svn, err := strconv.ParseUint(c.SVN, 10, 32); err != nil || uint16(svn) < MinVersion {
 		return fmt.Errorf("the paravisor's version %s is older than %d: start a new machine",

@@ -26,8 +26,8 @@ func (o *Options) openAzure(ctx context.Context) (*Platform, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Platform{Kind: AzureSNP, Provider: &azureProvider{ctx: ctx, o: o, paravisor: paravisor}},
-		nil
+	provider := &azureProvider{ctx: ctx, o: o, paravisor: paravisor}
+	return &Platform{Kind: AzureSNP, Provider: provider}, nil
 }
 
 func (o *Options) readParavisor() (*azure.Paravisor, error) {

@@ -4,17 +4,23 @@ package platform
 
 import (
 	"fmt"
-	"io/fs"
 	"slices"
 	"strings"
 
 	"concordat/governance/firmware"
+	"concordat/ledger/base/textfile"
 	"concordat/node/attest/snp"
 )
 
 // firmwareOnlyVendors are the clouds whose SEV-SNP machines measure only their firmware, by the
 // names in their SMBIOS tables. A guest on a rented server has its own host's name.
 var firmwareOnlyVendors = []string{"Google", "Amazon EC2"}
+
+// Linux's file with the vendor's name, and its bound in bytes.
+const (
+	vendorFile = "sys/class/dmi/id/sys_vendor"
+	maxVendor  = 4 << 10
+)
 
 // FirmwareOnlyAdvice says what to do on such a machine.
 const FirmwareOnlyAdvice = "the measurement of this SEV-SNP machine covers only the cloud's firmware, so every other program there would pass for this node: choose a place of docs/MACHINES.md, or accept that with attestation.snp_allow_firmware_only"
@@ -25,7 +31,12 @@ func (d *Devices) IsFirmwareOnlyCloud() bool {
 	if d.Root == nil {
 		return false
 	}
-	vendor, _ := fs.ReadFile(d.Root, "sys/class/dmi/id/sys_vendor") // no file: no cloud
+	f, err := d.Root.Open(vendorFile)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	vendor, _ := textfile.ReadAllBounded(f, vendorFile, maxVendor) // no name: no cloud
 	return slices.Contains(firmwareOnlyVendors, strings.TrimSpace(string(vendor)))
 }
 

@@ -189,7 +189,7 @@ func (o *Options) detectKind() (Kind, reportFunc, error) {
 		err)
 }
 
-// hasParavisor reports whether this is an SEV-SNP machine of Azure that has only a TPM for evidence.
+// hasParavisor reports whether this is an SEV-SNP machine of Azure, with only a TPM.
 func (o *Options) hasParavisor() bool {
 	if o.Devices.Root == nil {
 		return false

@@ -78,7 +78,9 @@ func (c *Code) allowsFirmwareOnly() bool { return slices.Contains(c.Flaws, firmw
 
 // Allowed returns the words of --allow with which the evidence of this code verifies.
 func (c *Code) Allowed() []string {
-	words := slices.DeleteFunc(slices.Clone(c.Flaws), func(w string) bool { return w == firmwareOnly })
+	words := slices.DeleteFunc(slices.Clone(c.Flaws), func(word string) bool {
+		return word == firmwareOnly
+	})
 	if c.Platform == platform.Virtual {
 		return append([]string{"virtual"}, words...)
 	}

@@ -35,7 +35,10 @@ const (
 	tdxHostEnv     = "HOST_OF_THE_MACHINE" // on TDX: the version of the module, and the host's address
 	// for a service on both: the address of the host of its TDX machines
 	otherHostEnv = "HOST_OF_THE_OTHERS"
-	swapEnv      = "SWAP_OF_THE_MACHINE" // the device that it swaps to, "" for none
+	swapEnv      = "SWAP_OF_THE_MACHINE"   // the device that it swaps to, "" for none
+	vendorEnv    = "VENDOR_OF_THE_MACHINE" // on SEV-SNP: the name in its SMBIOS tables
+	imageEnv     = "IMAGE_OF_THE_MACHINE"  // on Azure: what its firmware measured
+	idKeyEnv     = "ID_KEY_OF_THE_MACHINE" // on Azure: who signed the paravisor, "" for Microsoft
 	// if set, the program is concordat-node
 	nodeOnlyEnv = "PROGRAM_OF_THE_MACHINE"
 )
@@ -48,8 +51,14 @@ func TestMain(m *testing.M) { service.Main(m, runOnMachine) }
 // runOnMachine runs a node on the machine that the variables name.
 func runOnMachine() {
 	var machine *device.Machine
+	var onAzure *device.Azure
 	var err error
-	if on := os.Getenv(tdxHostEnv); on != "" {
+	if image := os.Getenv(imageEnv); image != "" {
+		if onAzure, err = device.StartAzure(image); err == nil {
+			machine = onAzure.Machine
+			copy(machine.IDKeyDigest[:], os.Getenv(idKeyEnv))
+		}
+	} else if on := os.Getenv(tdxHostEnv); on != "" {
 		var module int
 		var address string
 		if _, err = fmt.Sscan(on, &module, &address); err == nil {
@@ -62,6 +71,11 @@ func runOnMachine() {
 		panic(err)
 	}
 	machine.Trace = func(use string) { fmt.Fprintln(os.Stderr, tracePrefix+use) }
+	machine.Vendor = os.Getenv(vendorEnv)
+	devices := machine.Devices()
+	if onAzure != nil {
+		devices = onAzure.Devices()
+	}
 	verifiers := maps.Clone(machine.Verifiers())
 	if address := os.Getenv(otherHostEnv); address != "" {
 		others, err := device.StartTDX(address, device.NewModule)
@@ -79,12 +93,12 @@ func runOnMachine() {
 	if os.Getenv(nodeOnlyEnv) != "" {
 		p := run.Process{
 			Name: "concordat-node", Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv,
-			Devices: machine.Devices(), Kernel: kernel, Verifiers: verifiers,
+			Devices: devices, Kernel: kernel, Verifiers: verifiers,
 		}
 		os.Exit(p.Main(os.Args[1:]))
 	}
 	p := cli.Program{
-		Name: "concordat", Devices: machine.Devices(), Kernel: kernel, Verifiers: verifiers,
+		Name: "concordat", Devices: devices, Kernel: kernel, Verifiers: verifiers,
 	}
 	os.Exit(p.Main(os.Args[1:], service.Stdio(), os.Getenv))
 }
@@ -174,13 +188,7 @@ func (w *testService) writeUntilDone(ctx context.Context) {
 func (w *testService) expectJoinRefused(t *testing.T, measured string) {
 	t.Helper()
 	t.Setenv(measurementEnv, measured)
-	if n, err := w.Cluster.Join(t.Context()); err == nil {
-		t.Fatalf("node %s with %s was let in", n.ID, measured)
-	}
-	all := w.All()
-	last := all[len(all)-1]
-	service.Wait(t, "the end of the node that was refused", func() bool { return !last.Alive() })
-	w.WaitLogLine(last, "Quote does not contain known enclave measurement")
+	w.expectRefusal(t, "Quote does not contain known enclave measurement")
 }
 
 func measurement(measured string) map[string]string {

@@ -81,6 +81,12 @@ func TestFindings(t *testing.T) {
 		{"platform", Warning, "keep secrets only on", func(m *Machine, _ *config.Node) {
 			m.Platform = func(platform.Kind) (platform.Kind, error) { return platform.Virtual, nil }
 		}},
+		{"platform", Fault, "snp_allow_firmware_only", func(m *Machine, _ *config.Node) {
+			m.FirmwareOnlyCloud = true
+		}},
+		{"platform", Warning, "only its cloud's firmware", func(m *Machine, c *config.Node) {
+			m.FirmwareOnlyCloud, c.Attestation.AllowFirmwareOnly = true, true
+		}},
 		{"files", Fault, "broken", func(m *Machine, _ *config.Node) {
 			m.Confine = func(*config.Node) error { return broken }
 		}},

@@ -98,7 +98,8 @@ func (p Doctor) localMachine(ports *boundPorts) *Machine {
 			return (&platform.Options{Kind: wanted, Devices: devices}).DetectKind()
 		},
 		FirmwareOnlyCloud: devices.IsFirmwareOnlyCloud(),
-		Now:               time.Now, Synchronised: isClockSynchronised, SyncLatency: measureSyncLatency,
+
+		Now: time.Now, Synchronised: isClockSynchronised, SyncLatency: measureSyncLatency,
 		FreeSpace: func(dir string) (capacity.Disk, error) {
 			return capacity.Read(nearestExistingDir(dir))
 		},
