@@ -129,6 +129,29 @@ var actionTable = []Action{
 		template:      "Removes the application: none of its endpoints answers any more.",
 	},
 	{
+		Name: "set_builtin_app", Topic: Apps,
+		About:         "Run an application that is built into the nodes, or replace its settings",
+		titleTemplate: "Run the built-in application {name}", describe: describeSetBuiltin,
+		Fields: []Field{
+			{Name: "name", Kind: Name, Required: true, Example: "ledger", About: "the application: transparency or ledger"},
+			{Name: "settings", Kind: Data, Default: "none", Example: "issuer=https://issuer.example", About: "all of its settings, which are public"},
+		},
+	},
+	{
+		Name: "remove_builtin_app", Topic: Apps,
+		About:         "Switch the built-in application off; its tables stay",
+		titleTemplate: "Switch the built-in application off",
+		template:      "Switches the built-in application off: none of its endpoints answers any more.",
+	},
+	{
+		Name: "set_scitt_configuration", Topic: Apps,
+		About:         "The same as set_builtin_app for transparency, as pyscitt proposes it",
+		titleTemplate: "Run the built-in application transparency", describe: describeSetSCITT,
+		Fields: []Field{
+			{Name: "configuration", Kind: Data, Required: true, Example: `'{"policy":{"policyScript":"…"}}'`, About: "all settings of the transparency service"},
+		},
+	},
+	{
 		Name: "refresh_js_app_bytecode_cache", Topic: Apps, About: "Compile the application anew",
 		titleTemplate: "Compile the application anew",
 		template:      "Compiles the application anew; nothing else changes.",

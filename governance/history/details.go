@@ -18,6 +18,7 @@ type Detail struct{ Title, Old, New string }
 // detailTitles has the tables whose effects name a row and leave out its value.
 var detailTitles = map[string]string{
 	tables.Constitution:         "the constitution",
+	tables.BuiltinAppTable:      "the built-in application",
 	tables.ModulesTable:         "module",
 	tables.EndpointsTable:       "endpoint",
 	tables.CACertBundlesTable:   "CA bundle",
@@ -43,6 +44,9 @@ func (r *rowChange) toDetail(table string) Detail {
 func RowText(table string, value []byte) string {
 	if len(value) == 0 || table == tables.ModulesTable {
 		return string(value)
+	}
+	if table == tables.BuiltinAppTable {
+		return diff.FormatBuiltinApp(value)
 	}
 	if table == tables.Constitution || table == tables.CACertBundlesTable {
 		doc, _ := jsondoc.Parse(value) // a row of another form is shown as it is

@@ -59,6 +59,7 @@ var effectDescribers = []struct {
 	{tables.RootRecording, singleRowDescriber("rule for the roots that members record")},
 	{tables.RecoveryApproval, singleRowDescriber("rule for recoveries that followers approve")},
 	{tables.AuthorityRequestTable, singleRowDescriber("request for a certificate authority")},
+	{tables.BuiltinAppTable, (*entryCheck).describeBuiltinApp},
 	{tables.EndpointsTable, namedRowDescriber("endpoint", false)},
 	{tables.ModulesTable, namedRowDescriber("module", false)},
 	{tables.JSRuntimeOptions, singleRowDescriber("JavaScript runtime options")},

@@ -214,6 +214,7 @@ func (x *entryCheck) describeDecision() []string {
 	if len(x.changedRows(tables.ModulesTable))+len(x.changedRows(tables.EndpointsTable)) > 0 {
 		list = append(list, "the application was changed")
 	}
+	list = append(list, x.describeBuiltinDecision()...)
 	if x.statusBefore() != x.serviceInfo(x.rowAfter).Status {
 		list = append(list, "the service was opened")
 	}

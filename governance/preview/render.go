@@ -123,6 +123,9 @@ func (r *dryRun) renderText(v *Value, table string, b []byte) string {
 	if table == tables.ModulesTable && utf8.Valid(b) {
 		return string(b)
 	}
+	if table == tables.BuiltinAppTable && utf8.Valid(b) {
+		return diff.FormatBuiltinApp(b)
+	}
 	doc, err := jsondoc.Parse(b)
 	s, isString := doc.Str()
 	switch {

@@ -31,6 +31,7 @@ const (
 	EncryptionKeyUnusable  = "EncryptionKeyUnusable"
 	NoUserLeft             = "NoUserLeft"
 	NoEndpointLeft         = "NoEndpointLeft"
+	BuiltinAppEnds         = "BuiltinAppEnds"
 	QuorumLost             = "QuorumLost"
 	NoTrustedNodeLeft      = "NoTrustedNodeLeft"
 	PrimaryRemoved         = "PrimaryRemoved"
@@ -215,7 +216,8 @@ func (r *dryRun) checkServiceUsable(after *stateSummary) {
 	if r.before.users > 0 && after.users == 0 {
 		r.warn(NoUserLeft, "No user would be left.")
 	}
-	if len(r.before.endpoints) > 0 && len(after.endpoints) == 0 {
+	if len(r.before.endpoints) > 0 && len(after.endpoints) == 0 &&
+		!r.Tx.Map(tables.BuiltinAppTable).Has(tables.Z8) {
 		r.warn(NoEndpointLeft, "The application would have no endpoint left.")
 	}
 	if r.nodes.HiddenBy == nil {

@@ -1,4 +1,4 @@
-// The names that recovery.js and builtin.js take from actions.js and from the node, for the type checker.
+// What recovery.js and builtin.js take from actions.js and the node, for the type checker.
 
 declare class Action {
   constructor(validate: Action["validate"], apply: Action["apply"]);

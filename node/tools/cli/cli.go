@@ -185,7 +185,8 @@ func (a *app) rootCmd() *cobra.Command {
 		a.loginCmd(), operate.StatusCommand(a.App), a.versionCmd(), a.registerCmd(),
 	)
 	root.SetHelpCommand(helpCmd(root))
-	root.AddCommand(founding.InitCommand(a.App), founding.JoinCommand(a.App), imageCommand(a.App))
+	root.AddCommand(founding.InitCommand(a.App, a.program.Builtins))
+	root.AddCommand(founding.JoinCommand(a.App), imageCommand(a.App))
 	return root
 }
 

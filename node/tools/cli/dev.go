@@ -26,9 +26,12 @@ import (
 // watchInterval is how often dev checks whether the app's folder changed.
 const watchInterval = 250 * time.Millisecond
 
+// defaultDevPort is where other commands look for a service by default.
+const defaultDevPort = 8000
+
 type devFlags struct {
 	workspace, constitution, delay string
-	models, enclave                string
+	models, enclave, builtin       string
 	nodes, members, users, port    int
 	noApp, noWatch, quiet, resume  bool
 	inspect                        inspectFlags
@@ -51,7 +54,7 @@ func (a *app) devCmd() *cobra.Command {
 			"--table NAME prints the rows of a table as they are, while the service runs or after it ended.\n" +
 			"The platform is virtual: nothing is protected from this machine, and the workspace keeps requests in the clear.",
 		Example: "  concordat dev js-apps/banking\n  concordat dev --members 3 --http-port 8443 my-app\n  concordat dev --nodes 3\n" +
-			"  concordat dev --resume\n  concordat dev --inspect 2.31\n  concordat dev --table notes",
+			"  concordat dev --builtin ledger\n  concordat dev --resume\n  concordat dev --inspect 2.31\n  concordat dev --table notes",
 		Args: atMostOne("the app's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
@@ -72,7 +75,7 @@ func (a *app) devCmd() *cobra.Command {
 	c.Flags().IntVar(&f.nodes, "nodes", 1, "number of nodes, 1 to 7")
 	c.Flags().IntVar(&f.members, "members", 1, "number of members")
 	c.Flags().IntVar(&f.users, "users", 1, "number of users")
-	c.Flags().IntVar(&f.port, "http-port", 8000,
+	c.Flags().IntVar(&f.port, "http-port", defaultDevPort,
 		"port to serve at, the next node has the next; 0 lets the system choose")
 	c.Flags().StringVar(&f.constitution, "constitution", "",
 		"comma-separated files instead of the default constitution")
@@ -81,6 +84,7 @@ func (a *app) devCmd() *cobra.Command {
 	c.Flags().StringVar(&f.models, "models", "",
 		"folder with ONNX files to deploy (default: models in APP_DIR)")
 	c.Flags().StringVar(&f.enclave, "enclave", "", enclaveUsage)
+	c.Flags().StringVar(&f.builtin, "builtin", "", "run this built-in application: transparency or ledger")
 	c.Flags().BoolVar(&f.noApp, "no-app", false, "deploy no app")
 	c.Flags().BoolVar(&f.noWatch, "no-watch", false,
 		"do not propose the app again when its folder changes")
@@ -124,10 +128,13 @@ func (f *devFlags) selectApp(args []string) (devApp, error) {
 	return devApp{build: func() (*bundle.Bundle, error) { return bundle.Read(banking.App()) }}, nil
 }
 
-// appToDeploy returns the app that dev deploys. With a compiled-in application that is nothing,
-// unless a folder was named.
+// appToDeploy returns the app that dev deploys. With a built-in application that is nothing, and
+// with a compiled-in one too, unless a folder was named.
 func (a *app) appToDeploy(f *devFlags, args []string) (devApp, error) {
-	f.noApp = f.noApp || a.program.App != nil && len(args) == 0
+	if err := a.checkBuiltin(f, args); err != nil {
+		return devApp{}, err
+	}
+	f.noApp = f.noApp || f.builtin != "" || a.program.App != nil && len(args) == 0
 	return f.selectApp(args)
 }
 
@@ -206,8 +213,8 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 	s, err := start(ctx, sandbox.Options{
 		MaxBody: sandbox.BundleSize, Enclave: enclave, Lasting: true, AppDir: app.dir,
 		Workspace: f.workspace, App: l.WrapBuild(ctx, app.build), Nodes: f.nodes,
-		Members: f.members,
-		Users:   f.users, Port: f.port, Constitution: texts,
+		Members: f.members, Builtin: f.builtin,
+		Users: f.users, Port: f.port, Constitution: texts,
 		SignatureDelay: f.delay, Binary: binary, Progress: l.Remark, Observe: l.ConsumeEvents,
 		Adjust: sandbox.ServeFiles,
 	})
@@ -310,6 +317,7 @@ func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time
 				"The app answers below %s/app. A browser has to trust %s/service_cert.pem first.\n",
 				s.URL, common)
 		}
+		f.writeBuiltinCommands(w, s.URL)
 		fmt.Fprintf(w, "Logs of the nodes are in %s. %s\n",
 			filepath.Join(f.workspace, "sandbox_*", "node.log"), f.requestsHint())
 		if len(nodes) > 1 {

@@ -38,6 +38,11 @@ func (a *app) resumeDev(c *cobra.Command, f devFlags, args []string) error {
 		f.port = r.Port
 	}
 	switch {
+	case f.builtin != "" && f.builtin != r.Builtin:
+		return usage("--builtin %s: the service in %s began without it: leave the flag out, or --resume",
+			f.builtin, f.workspace)
+	case r.Builtin != "":
+		f.builtin = r.Builtin
 	case f.noApp && r.HasApp:
 		return usage("--no-app: the service in %s has %s: leave the flag out, or --resume",
 			f.workspace, cmp.Or(r.AppDir, "the banking app"))

@@ -12,6 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
+	"concordat/node/tools/appwords"
 )
 
 // queryRange returns the entries that a query asks for.
@@ -127,13 +128,21 @@ func (x *Explorer) describeEntry(seqno ledger.Seqno, e *ledger.Entry) Row {
 	case own:
 		r.Kind, r.Sentence = Service, "the service's own records"
 	default:
-		r.Kind, r.Sentence = Application, describeAppWrites(&r)
+		r.Kind, r.Sentence = Application, describeAppWrites(&r, e.Public.Writes)
 	}
 	return r
 }
 
-// describeAppWrites says which tables an application changed.
-func describeAppWrites(r *Row) string {
+// describeAppWrites says what a built-in application did, or else which tables an application
+// changed.
+func describeAppWrites(r *Row, public ledger.WriteSet) string {
+	var says []string
+	for i := range public {
+		says = append(says, appwords.Describe(&public[i])...)
+	}
+	if len(says) > 0 {
+		return strings.Join(says, "; ")
+	}
 	list := slices.Clone(r.Tables)
 	if r.Private > 0 {
 		list = append(list, "private tables")

@@ -64,7 +64,7 @@ func formatRow(table string, row []byte) string {
 	switch table {
 	case tables.ProposalsTable:
 		return diff.FormatProposal(row)
-	case tables.Constitution:
+	case tables.Constitution, tables.BuiltinAppTable:
 		return history.RowText(table, row)
 	}
 	return string(row)

@@ -16,6 +16,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
+	"concordat/node/tools/appwords"
 )
 
 // The kinds of lines. A loss passes every filter.
@@ -88,8 +89,28 @@ func (f Filter) appendLine(dst []byte, t *Transaction, after ledger.TxID) []byte
 	if t.Note != nil {
 		note, _ := json.Marshal(t.Note) // it was read from JSON
 		b = append(append(b, ','), escape.JSON(note[1:len(note)-1])...)
+	} else {
+		b = f.appendAppWords(b, t.Entry.Public.Writes)
 	}
 	return append(b, "}\n"...)
+}
+
+// appendAppWords appends what a built-in application did in the wanted tables, if anything.
+func (f Filter) appendAppWords(b []byte, public ledger.WriteSet) []byte {
+	var says []string
+	for i := range public {
+		if f.matchesTable(public[i].Name) {
+			says = append(says, appwords.Describe(&public[i])...)
+		}
+	}
+	if len(says) == 0 {
+		return b
+	}
+	b = append(b, `,"says":[`...)
+	for _, text := range says {
+		b = append(appendText(append(appendComma(b), '"'), []byte(text)), '"')
+	}
+	return append(b, ']')
 }
 
 // appendTables appends the rows. A transaction is wanted if it has a wanted table, or may have one

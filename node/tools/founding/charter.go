@@ -33,6 +33,8 @@ type Charter struct {
 	Code         Code   `json:"code"`
 	Rules        Rules  `json:"rules"`
 	Cards        []Card `json:"cards"`
+	// Builtin names the built-in application that the service opens with, "" for none.
+	Builtin string `json:"builtin,omitempty"`
 }
 
 // Rules are the settings of the proposal that opens the service.
@@ -97,7 +99,10 @@ func (inv *Invitation) Marshal() []byte { return encodeFile(inv) }
 // Fingerprint names the charter in a form that people compare.
 func (c *Charter) Fingerprint() string { return fingerprint(c) }
 
-var sha256Hex = regexp.MustCompile(`^[0-9a-f]{64}$`)
+var (
+	sha256Hex   = regexp.MustCompile(`^[0-9a-f]{64}$`)
+	builtinName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,63}$`)
+)
 
 func (c *Charter) validate() error {
 	n := len(c.Cards)
@@ -114,6 +119,8 @@ func (c *Charter) validate() error {
 		return fmt.Errorf("the threshold is %d: want 1 to %d, the number of cards", c.Threshold, n)
 	case !sha256Hex.MatchString(c.Constitution):
 		return errors.New("the digest of the constitution is no SHA-256")
+	case c.Builtin != "" && !builtinName.MatchString(c.Builtin):
+		return fmt.Errorf("%.70q is no name of a built-in application", c.Builtin)
 	}
 	if _, _, err := splitAddress(c.Address); err != nil {
 		return err
@@ -164,7 +171,7 @@ type action struct {
 
 func (c *Charter) openingActions(serviceCert string) []action {
 	r := c.Rules
-	return []action{
+	list := []action{
 		{"set_node_replacement", map[string]any{
 			"operators": c.operatorIDs(), "silent_seconds": r.SilentSeconds, "uses": r.Replacements,
 			"certificate_days": r.CertificateDays,
@@ -175,8 +182,12 @@ func (c *Charter) openingActions(serviceCert string) []action {
 		}},
 		{"set_recovery_approval", map[string]any{}},
 		{"set_certificate_authority", map[string]any{"validity_days": r.AuthorityDays}},
-		{"transition_service_to_open", map[string]any{"next_service_identity": serviceCert}},
 	}
+	if c.Builtin != "" {
+		list = append(list, action{"set_builtin_app", map[string]any{"name": c.Builtin}})
+	}
+	return append(list,
+		action{"transition_service_to_open", map[string]any{"next_service_identity": serviceCert}})
 }
 
 // openingProposal returns the only text that members vote for by this charter. They find each

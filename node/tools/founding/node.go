@@ -168,6 +168,8 @@ func founderFiles(c *Charter, at Addresses, constitution string) nodeFiles {
 		"members":            members, "operator_certificate_files": operators,
 		"service_configuration":                     object{"recovery_threshold": c.Threshold},
 		"initial_service_certificate_validity_days": c.Rules.CertificateDays,
+		// clients of a transparency service look for its keys at the issuer
+		"cose_signatures": object{"issuer": c.Address, "subject": "ledger.signature"},
 	})
 	return n
 }

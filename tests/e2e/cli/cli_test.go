@@ -18,17 +18,15 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
+	"concordat/node/app"
+	"concordat/node/builtins"
 	"concordat/node/client"
-	"concordat/node/tools/cli"
 	services "concordat/tests/service"
 )
 
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
-		"concordat": func() {
-			os.Exit(cli.Main(os.Args[1:], cli.Stdio{In: os.Stdin, Out: os.Stdout, Err: os.Stderr},
-				os.Getenv))
-		},
+		"concordat": func() { app.Offer("concordat", builtins.All()...) },
 	})
 }
 

@@ -22,6 +22,12 @@ type result struct {
 
 func newResult(inv *founding.Invitation) result { return result{inv.Fingerprint(), inv.Charter} }
 
+// builtinDefaults say what a built-in application does without settings.
+var builtinDefaults = map[string]string{
+	"transparency": "; it admits no statement until members vote a policy",
+	"ledger":       "; every user whom members vote in is an administrator",
+}
+
 func writeCharter(w io.Writer, c *founding.Charter, own string) {
 	line := func(name, format string, args ...any) {
 		fmt.Fprintf(w, "%-13s %s\n", name, fmt.Sprintf(format, args...))
@@ -50,6 +56,9 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 		r.CertificateDays, r.RenewalDays)
 	line("recovery", "after a power cut, the followers of more than half of the members open the service")
 	line("authority", "one certificate for clients, across recoveries, for %d days", r.AuthorityDays)
+	if c.Builtin != "" {
+		line("application", "%s, built in%s", c.Builtin, builtinDefaults[c.Builtin])
+	}
 	line("fingerprint", "%s", c.Fingerprint())
 }
 

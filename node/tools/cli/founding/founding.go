@@ -16,6 +16,7 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/client"
 	"concordat/node/client/credential"
+	"concordat/node/endpoints/native"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/founding"
@@ -25,13 +26,13 @@ import (
 type app struct{ *cmdutil.App }
 
 // InitCommand returns `concordat init`.
-func InitCommand(base *cmdutil.App) *cobra.Command {
+func InitCommand(base *cmdutil.App, offered native.Builtins) *cobra.Command {
 	a := app{base}
 	return cmdutil.Group(cobra.Command{
 		Use: "init", Short: "Make a member, or found a service",
 		Example: "  concordat init member alice\n" +
 			"  concordat init service alice.card bob.card carol.card --threshold 2 --address alice.example.com:8000",
-	}, a.memberCmd(), a.serviceCmd())
+	}, a.memberCmd(), a.serviceCmd(offered))
 }
 
 // Complete finishes the founding for a profile that has an invitation, and returns the profile of

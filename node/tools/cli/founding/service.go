@@ -12,6 +12,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/virtual"
+	"concordat/node/endpoints/native"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/founding"
 )
@@ -20,10 +21,11 @@ type serviceFlags struct {
 	addressFlags
 	threshold              int
 	platform, constitution string
+	builtin                string
 	code                   founding.Code
 }
 
-func (a app) serviceCmd() *cobra.Command {
+func (a app) serviceCmd(offered native.Builtins) *cobra.Command {
 	var f serviceFlags
 	c := &cobra.Command{
 		Use:   "service CARD...",
@@ -38,6 +40,9 @@ func (a app) serviceCmd() *cobra.Command {
 			if !c.Flags().Changed("threshold") {
 				f.threshold = len(args)/2 + 1
 			}
+			if _, err := offered.Find(f.builtin); f.builtin != "" && err != nil {
+				return cmdutil.Usagef("--builtin %s: %v", f.builtin, err)
+			}
 			return a.runService(c, &f, args)
 		},
 	}
@@ -47,6 +52,7 @@ func (a app) serviceCmd() *cobra.Command {
 		"how many members' shares open the private ledger (default: more than half)")
 	flags.StringVar(&f.constitution, "constitution", "", "file with the constitution (default: this program's)")
 	flags.StringVar(&f.platform, "platform", "Virtual", "of all nodes: SNP, AzureSNP, SGX, TDX, or Virtual, which protects nothing")
+	flags.StringVar(&f.builtin, "builtin", "", "open the service with this built-in application: transparency or ledger")
 	flags.StringVar(&f.code.Measurement, "measurement", "", "of the nodes' code, on SEV-SNP, SGX or TDX")
 	flags.StringVar(&f.code.HostData, "host-data", "",
 		"on SEV-SNP (default: zeros); on AzureSNP that of the image; on the virtual platform the SHA-256 of the nodes' program (default: this one)")
@@ -111,7 +117,9 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 	if err != nil {
 		return err
 	}
-	charter := founding.Charter{Threshold: f.threshold, Rules: founding.DefaultRules()}
+	charter := founding.Charter{
+		Threshold: f.threshold, Rules: founding.DefaultRules(), Builtin: f.builtin,
+	}
 	if charter.Code, err = f.parseCode(); err != nil {
 		return err
 	}
