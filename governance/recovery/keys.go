@@ -58,7 +58,8 @@ func ServiceKeys(tx *kv.Tx, read OldEntries) ([][]byte, error) {
 
 func earlierEndorsement(tx *kv.Tx, at ledger.Seqno,
 	read OldEntries) (link tables.IdentityEndorsement, ok bool, err error) {
-	if link, ok, err = tables.EarlierEndorsements.Get(tx, strconv.FormatUint(at, 10)); err != nil || ok {
+	link, ok, err = tables.EarlierEndorsements.Get(tx, strconv.FormatUint(at, 10))
+	if err != nil || ok {
 		return link, ok, err
 	}
 	writes, err := read(at)

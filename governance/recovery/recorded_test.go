@@ -369,6 +369,8 @@ func TestFinishAsRecorded(t *testing.T) {
 func (r *recorded) checkFinish(tx *kv.Tx, e *ledger.Entry) {
 	r.Helper()
 	n, old := r.node(e)
+	replaced, _, err := tables.Endorsement.Get(tx)
+	fixture.Check(r, err)
 	fixture.Check(r, recovery.Finish(tx, n, old))
 	ours := &ledger.Entry{Public: ledger.Public{Writes: tx.WriteSet()}}
 	for _, table := range []string{tables.ServiceInfoTable, tables.SubmittedSharesTable} {
@@ -390,6 +392,10 @@ func (r *recorded) checkFinish(tx *kv.Tx, e *ledger.Entry) {
 	}
 	for _, m := range e.Public.Writes {
 		theirs = append(theirs, m.Name)
+	}
+	if replaced.EpochEnd != "" { // beyond CCF, from the second recovery on
+		theirs = append(theirs, tables.EarlierEndorsementsTable)
+		slices.Sort(theirs)
 	}
 	if !slices.Equal(names, theirs) {
 		r.Errorf("%v: tables %v, recorded %v", e.ID(), names, theirs)

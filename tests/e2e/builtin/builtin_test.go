@@ -113,7 +113,8 @@ func takeSnapshot(t *testing.T, s *drill.Service, n *drill.Node) string {
 	before, dir := list(), t.TempDir()
 	s.Pass(n, drill.Action{Name: "trigger_snapshot"})
 	service.Wait(t, "a snapshot is committed", func() bool {
-		added := slices.DeleteFunc(list(), func(f string) bool { return slices.Contains(before, f) })
+		isOld := func(file string) bool { return slices.Contains(before, file) }
+		added := slices.DeleteFunc(list(), isOld)
 		for _, file := range added {
 			fixture.Write(t, filepath.Join(dir, filepath.Base(file)), fixture.File(t, file))
 		}
