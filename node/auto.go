@@ -39,7 +39,7 @@ func (a *autoStarter) prepareBoot() error {
 	}
 	c := a.opts.Config
 	a.boot = boot.New(boot.Config{
-		Node: a, Target: a.otherTarget(), Setback: a.opts.setback, Folders: boot.Folders{
+		Node: a, Target: a.otherTarget(), Setback: a.opts.Setback, Folders: boot.Folders{
 			Ledger: a.opts.resolvePath(c.Ledger.Directory), Archives: a.opts.archiveDirs(),
 			Snapshots: a.opts.snapshotDirs(),
 		},

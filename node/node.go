@@ -172,7 +172,9 @@ func (n *Node) initComponents() (err error) {
 	if n.id, err = newIdentity(n.opts.Random, n.opts.Now(), options, n.opts.Platform); err != nil {
 		return err
 	}
-	n.opts.detachPlatform()
+	if err := n.opts.detachPlatform(); err != nil {
+		return err
+	}
 	if n.operator, err = n.opts.loadOperator(); err != nil {
 		return err
 	}

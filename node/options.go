@@ -53,9 +53,12 @@ type Options struct {
 	Observe func(*frontend.Context)
 	// ReadDisk returns size and free space of a folder's file system; nil for capacity.Read.
 	ReadDisk func(dir string) (capacity.Disk, error)
-
-	// setback is what a Restarter knows of the nodes before this one.
-	setback boot.Setback
+	// CloseEvidence, if set, takes the means to make evidence from the process. It is called when
+	// the node has its identity and sealing keys, before any script runs. A Restarter then starts
+	// no second node, and fails with a *RestartError.
+	CloseEvidence func() error
+	// Setback is what is known of the nodes before this one, with command.type Auto.
+	Setback boot.Setback
 }
 
 func (o *Options) readDisk(dir string) (capacity.Disk, error) {

@@ -26,9 +26,13 @@ func (o *Options) checkHostLimits() error {
 
 // detachPlatform derives the sealing keys that the configuration needs, and drops the node's means
 // to get further keys or evidence. The identity must be made before, and no script has run yet.
-func (o *Options) detachPlatform() {
+func (o *Options) detachPlatform() error {
 	o.Platform = nil
 	o.detachSealer()
+	if o.CloseEvidence == nil {
+		return nil
+	}
+	return o.CloseEvidence()
 }
 
 func (o *Options) detachSealer() {

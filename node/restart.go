@@ -10,13 +10,15 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/node/boot"
 	"concordat/node/outputs"
 )
 
 // Restarter runs the nodes of a process with command.type Auto, one after the other. Each has new
 // keys. The PID file and the notice of a stop belong to the process, and so outlast them.
 //
-// Unlike a Node it keeps the platform's means to make evidence. Sealing keys are derived once.
+// Unlike a Node it keeps the platform's means to make evidence, unless Options.CloseEvidence is
+// set. Sealing keys are derived once.
 type Restarter struct {
 	opts    Options
 	files   outputs.Files
@@ -27,6 +29,15 @@ type Restarter struct {
 	cancel context.CancelFunc
 	ended  chan struct{} // closed when no further node is started
 }
+
+// RestartError ends a Restarter whose process can make no more evidence. The next process should
+// get the setback in its Options.
+type RestartError struct {
+	Setback boot.Setback
+	Cause   error
+}
+
+func (e *RestartError) Error() string { return "it needs new keys: " + e.Cause.Error() }
 
 // StartAuto starts the first node, as Start does.
 func StartAuto(o Options) (*Restarter, error) {
@@ -70,7 +81,10 @@ func (r *Restarter) run(ctx context.Context) error {
 		if !again {
 			return cause
 		}
-		r.opts.setback = setback
+		if r.opts.CloseEvidence != nil {
+			return &RestartError{Setback: setback, Cause: cause}
+		}
+		r.opts.Setback = setback
 		r.opts.Log.Warn("boot: this node starts again inside its process, with new keys",
 			"because", cause.Error())
 		r.current.Store(nil)

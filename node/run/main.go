@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"concordat/ledger/base/escape"
+	"concordat/node/machine"
 )
 
 const helpText = `Runs a node from the JSON configuration of a CCF 7 node (YAML works too), until SIGINT, SIGTERM or SIGHUP.
@@ -28,8 +29,10 @@ Flags:
   -v, --version                 print the version
 `
 
-// Main runs one command line, and returns its exit code.
+// Main runs one command line, and returns its exit code. As the first process of a machine image it
+// ignores the arguments, and does not return.
 func (p *Process) Main(args []string) int {
+	machine.RunIfFirst(args)
 	err := p.runCommandLine(args)
 	if err == nil {
 		return exitOK
@@ -61,7 +64,11 @@ func (p *Process) runCommandLine(args []string) error {
 	if line.Check {
 		return s.PrintValid(p.Stdout, p.Stderr)
 	}
-	if err := p.confineVirtual(s.Config); err != nil {
+	check := p.confineVirtual
+	if machine.IsNode() {
+		check = p.checkMachineConfig
+	}
+	if err := check(s.Config); err != nil {
 		return p.classifyStartError(err)
 	}
 	return p.Serve(context.Background(), s)

@@ -109,7 +109,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 	}
 	cause := waitForShutdown(ctx, n, signals, c.IgnoreFirstTerm, log)
 	log.Info("node stopping")
-	return errors.Join(cause, p.notifyManager("STOPPING=1"), n.Stop())
+	return errors.Join(requestRestart(".", cause), p.notifyManager("STOPPING=1"), n.Stop())
 }
 
 // runningNode is a node, or those that follow each other in one process.
@@ -122,6 +122,9 @@ type runningNode interface {
 }
 
 func startNode(o node.Options) (runningNode, error) {
+	if err := addMachineOptions(&o); err != nil {
+		return nil, err
+	}
 	if o.Config.Command.Type == "Auto" {
 		return node.StartAuto(o)
 	}

@@ -1,0 +1,139 @@
+// qemu.go makes QEMU's command line. That for SEV-SNP and TDX follows QEMU's manual, and has not
+// run on hardware.
+
+package vm
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"net/netip"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"concordat/node/tools/image"
+)
+
+// QEMU is the program that runs machines.
+const QEMU = "qemu-system-x86_64"
+
+// The network in which QEMU puts a machine.
+var (
+	DefaultAddress = netip.MustParsePrefix("10.0.2.15/24")
+	DefaultGateway = netip.MustParseAddr("10.0.2.2")
+	DefaultDNS     = netip.MustParseAddr("10.0.2.3")
+)
+
+// emulationFirmware is that of Debian's package ovmf.
+const emulationFirmware = "/usr/share/ovmf/OVMF.fd"
+
+// Machine describes a machine to run. Its paths are absolute, so that QEMU takes none for a
+// protocol.
+type Machine struct {
+	Image    string // folder
+	Manifest *image.Manifest
+	Disk     string
+	// Confidential asks for SEV-SNP or TDX. Without it the processors are emulated.
+	Confidential bool
+	Firmware     string // for images that start from a disk; "" for emulationFirmware
+	CPUs         int
+	MemoryMiB    int
+	// Publish has addresses of the host. Each leads to the same port of the machine.
+	Publish []netip.AddrPort
+	// Isolated lets the machine open no connection.
+	Isolated bool
+	// More are further arguments of QEMU.
+	More []string
+}
+
+// HostSupports reports whether the host can run an image confidentially. root has its folder /sys.
+func HostSupports(root fs.FS, target image.Target) bool {
+	parameter, known := map[image.Target]string{
+		image.SNP: "sys/module/kvm_amd/parameters/sev_snp",
+		image.TDX: "sys/module/kvm_intel/parameters/tdx",
+	}[target]
+	if !known {
+		return false
+	}
+	text, _ := fs.ReadFile(root, parameter) // no file: no
+	return strings.TrimSpace(string(text)) == "Y"
+}
+
+// Args returns QEMU's arguments. The serial port is its standard input and output.
+func (m *Machine) Args() ([]string, error) {
+	processor, err := m.processorArgs()
+	if err != nil {
+		return nil, err
+	}
+	virtio := ",disable-legacy=on"
+	if m.Confidential {
+		virtio += ",iommu_platform=on"
+	}
+	return slices.Concat(processor, m.bootArgs(virtio), []string{
+		"-smp", strconv.Itoa(m.CPUs), "-m", strconv.Itoa(m.MemoryMiB),
+		"-nodefaults", "-no-user-config", "-display", "none", "-no-reboot",
+		"-chardev", "stdio,id=log,mux=on,signal=off", "-serial", "chardev:log",
+		"-drive", "if=none,id=data,format=raw,file=" + quoteOption(m.Disk),
+		"-device", "virtio-blk-pci,drive=data" + virtio,
+		// The card's own driver for the firmware would change the TPM's register 2.
+		"-netdev", m.network(), "-device", "virtio-net-pci,netdev=net,romfile=" + virtio,
+	}, m.More), nil
+}
+
+// quoteOption keeps a comma from ending the value of an option.
+func quoteOption(value string) string { return strings.ReplaceAll(value, ",", ",,") }
+
+func (m *Machine) path(name string) string { return filepath.Join(m.Image, name) }
+
+// tdxObject names the socket at which Intel's service for quotes listens.
+const tdxObject = `{"qom-type":"tdx-guest","id":"guest","quote-generation-socket":` +
+	`{"type":"unix","path":"/var/run/tdx-qgs/qgs.socket"}}`
+
+func (m *Machine) processorArgs() ([]string, error) {
+	const confidential = "q35,confidential-guest-support=guest"
+	switch {
+	case !m.Confidential:
+		return []string{"-accel", "tcg", "-machine", "q35", "-cpu", "max"}, nil
+	case m.Manifest.For == image.TDX && m.Firmware == "":
+		return nil, errors.New("TDX needs the host's firmware for it: name that with --firmware")
+	case m.Manifest.For == image.TDX:
+		return []string{"-accel", "kvm", "-machine", confidential + ",kernel-irqchip=split",
+			"-cpu", "host", "-object", tdxObject}, nil
+	case m.Manifest.Launches[m.CPUs] == "":
+		return nil, fmt.Errorf("the image has no measurement for %d processors: name one of %v with --cpus",
+			m.CPUs, slices.Sorted(maps.Keys(m.Manifest.Launches)))
+	}
+	return []string{"-accel", "kvm", "-machine", confidential + ",memory-backend=ram,vmport=off",
+		"-cpu", "EPYC-v4", "-bios", m.path(image.FirmwareFile),
+		"-object", fmt.Sprintf("memory-backend-memfd,id=ram,share=on,size=%dM", m.MemoryMiB),
+		"-object", "sev-snp-guest,id=guest,cbitpos=51,reduced-phys-bits=1,kernel-hashes=on"}, nil
+}
+
+func (m *Machine) bootArgs(virtio string) []string {
+	if m.Manifest.For == image.SNP {
+		return []string{"-kernel", m.path(image.KernelFile), "-initrd", m.path(image.InitrdFile),
+			"-append", m.Manifest.CommandLine}
+	}
+	format, file := "raw", image.DiskFile
+	if m.Manifest.For == image.Azure {
+		format, file = "vpc", image.VHDFile
+	}
+	return []string{"-bios", cmp.Or(m.Firmware, emulationFirmware),
+		"-drive", "if=none,id=boot,readonly=on,format=" + format + ",file=" + quoteOption(m.path(file)),
+		"-device", "virtio-blk-pci,drive=boot,bootindex=0" + virtio}
+}
+
+func (m *Machine) network() string {
+	options := "user,id=net,ipv6=off"
+	if m.Isolated {
+		options += ",restrict=on"
+	}
+	for _, at := range m.Publish {
+		options += fmt.Sprintf(",hostfwd=tcp:%s-%s:%d", at, DefaultAddress.Addr(), at.Port())
+	}
+	return options
+}

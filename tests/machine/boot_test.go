@@ -1,0 +1,80 @@
+package machine
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+
+	"concordat/node/tools/image"
+	"concordat/tests/fixture"
+)
+
+func bootCheckScript(t *testing.T) string {
+	return filepath.Join(fixture.Root(t), "node", "deploy", "machine-check")
+}
+
+// The script for hardware boots, writes, verifies a receipt, cuts the power, and powers off.
+func TestTheCheckOfHardwareHoldsButIsNotConfidential(t *testing.T) {
+	dir, _ := vmImage(t, image.SNP)
+	out := vmShell(t, t.TempDir(), "PORT=%d %q %q %s", vmFreePort(t), bootCheckScript(t), dir,
+		vmFlags).exits(t, 3)
+	fixture.Contains(t, out, "held: the kernel starts, without ACPI's interpreter",
+		"held: a write is committed, and its receipt verifies",
+		"held: after a power cut the service comes back", "held: a request to power off",
+		"NOT CONFIDENTIAL")
+	if strings.Contains(out, "EVERYTHING HELD") || strings.Contains(out, "processor's evidence") {
+		t.Error("it claims too much")
+	}
+}
+
+// A host says that it has SEV-SNP, and starts an ordinary machine.
+func TestAMachineThatIsNotConfidentialIsRefused(t *testing.T) {
+	dir, _ := vmImage(t, image.SNP)
+	bin := t.TempDir()
+	fixture.Check(t, os.WriteFile(filepath.Join(bin, "concordat"), fmt.Appendf(nil, `#!/bin/bash
+[[ $* = *--dry-run* ]] || exec %[1]q "$@"
+%[1]q "$@" | jq '.confidential = true'
+`, *concordatFlag), 0o700))
+	out := vmShell(t, bin, "PATH=$PWD:$PATH PORT=%d bash %q %q %s", vmFreePort(t), bootCheckScript(t),
+		dir, vmFlags).exits(t, 1)
+	fixture.Contains(t, out, "attestation.platform is SNP: this machine has no device that makes evidence",
+		"the machine restarts in 30s", "NOT EVERYTHING HELD")
+}
+
+// Runs docs/MACHINES.md. Its first block is run by the stage, and its last by the tests above.
+func TestTheManual(t *testing.T) {
+	dir, _ := vmImage(t, image.SNP)
+	var blocks []string
+	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(
+		string(fixture.File(t, fixture.Root(t), "docs", "MACHINES.md")), -1) {
+		blocks = append(blocks, m[1])
+	}
+	fixture.Equal(t, blocks[0], "make machine-image FOR=snp\n")
+	fixture.Equal(t, blocks[len(blocks)-1], "node/deploy/machine-check dist/machine/snp\n")
+	address := fmt.Sprint("127.0.0.1:", vmFreePort(t))
+	script := strings.NewReplacer("127.0.0.1:8000", address, "dist/machine/snp", dir,
+		"image run", "image run "+vmFlags+" --publish "+address,
+	).Replace(strings.Join(blocks[1:len(blocks)-1], ""))
+	out := vmShell(t, t.TempDir(), "trap 'cat machine.log' EXIT\n%s\n"+
+		"cmp service_cert.pem copy/node/service_cert.pem\ne2fsck -fn data.img", script).exits(t, 0)
+	fixture.Contains(t, out, "emulated, and not confidential", "nodecert.pem",
+		"closed=/sys/kernel/config/tsm/report", "the host asks for a power-off", "node stopping",
+		"the node ended: exit status 0", "the machine is off")
+	if strings.Contains(out, "does not load") {
+		t.Error("a driver does not load")
+	}
+}
+
+func TestARefusedMachineRestartsByItself(t *testing.T) {
+	dir, _ := vmImage(t, image.SNP)
+	folder := vmFound(t)
+	vmShell(t, folder, "debugfs -w -R 'symlink node/ledger /dev' data.img").exits(t, 0)
+	p := vmShell(t, folder, "exec concordat image run %q data.img --publish= %s", dir, vmFlags)
+	p.prints(t, `no node starts: the data disk: "node/ledger" is a link`, 2)
+	fixture.Check(t, p.cmd.Process.Signal(syscall.SIGTERM))
+	fixture.Contains(t, p.exits(t, 0), "the machine restarts in 30s", "the machine is off")
+}
