@@ -33,12 +33,16 @@ func (b diskBoot) pcrs() (pcr2, pcr4, pcr9 []byte) {
 // rtmrs predicts TDX, where the events of PCR 2 to 6 go to RTMR1, and those of 8 to 15 to RTMR2.
 func (b diskBoot) rtmrs() (rtmr1, rtmr2 []byte) {
 	const hash = crypto.SHA384
-	// UEFI_GPT_DATA: the header, the number of partitions in use, and their entries
 	table := partitionTable()
-	partitions := digest(hash, primaryHeader(table), le.AppendUint64(nil, 1),
-		table[:partitionEntryBytes])
+	partitions := partitionsDigest(primaryHeader(table), table[:partitionEntryBytes])
 	return firmwareRTMR(partitions, b.unified.authenticode(hash), b.linux.authenticode(hash)),
 		b.kernelRegister(hash)
+}
+
+// partitionsDigest returns the digest of UEFI_GPT_DATA, for the entries that are in use.
+func partitionsDigest(header, entries []byte) []byte {
+	count := le.AppendUint64(nil, uint64(len(entries)/partitionEntryBytes))
+	return digest(crypto.SHA384, header, count, entries)
 }
 
 // firmwareRTMR returns RTMR1 for the digests of a disk's partitions and of two programs.
