@@ -21,7 +21,7 @@ func TestDiffComparesAMachineImage(t *testing.T) {
 
 	n.propose(string(own.Proposal()))
 	n.run("diff").Exits(cmdutil.ExitOK).Prints("machine_image, the proposer's word",
-		`"revision": "r1"`, "snp measurement: aa11")
+		`"revision": "r1"`, `{"measurement":"aa11"}`)
 	n.run("diff", "--against", build).Exits(cmdutil.ExitOK).
 		PrintsOnly("Identical to your build in " + build + ": the machine image.\n")
 	n.run("diff", "--against", filepath.Dir(build)).Exits(cmdutil.ExitRefused).
