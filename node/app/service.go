@@ -22,6 +22,7 @@ type nodeRow struct {
 		Format string
 		Quote  []byte
 	} `json:"quote_info"`
+	CodeDigest string `json:"code_digest"`
 }
 
 // NodeID returns the id of the node that runs the handler.
@@ -84,13 +85,14 @@ type Node struct {
 	ID          string
 	QuoteFormat string // as in GET /node/quotes
 	Quote       []byte
+	CodeDigest  string // in hex; on SGX it is MRENCLAVE
 }
 
 // Nodes returns the trusted nodes, in the order of their ids.
 func (c *Ctx) Nodes() (list []Node, err error) {
 	err = nodesTable.Each(c, func(id string, row nodeRow) bool {
 		if row.Status == "Trusted" {
-			list = append(list, Node{ID: id, QuoteFormat: row.Quote.Format, Quote: row.Quote.Quote})
+			list = append(list, Node{id, row.Quote.Format, row.Quote.Quote, row.CodeDigest})
 		}
 		return true
 	})
