@@ -74,8 +74,8 @@ func checkClosed(files []string) (closed []string, err error) {
 	return closed, nil
 }
 
-// tryAccess takes the first step to evidence: a new folder in the kernel's files, or an open device.
-// An ioctl needs no more than the right to read.
+// tryAccess takes the first step to evidence: a new folder in the kernel's files, or an open
+// device. An ioctl needs no more than the right to read.
 func tryAccess(name string, info fs.FileInfo) error {
 	if info.IsDir() {
 		return os.Mkdir(name+"/probe", 0o700)

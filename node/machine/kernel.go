@@ -60,7 +60,8 @@ var driverGroups = []struct {
 // each as /modules/NAME.ko.xz.
 func Drivers(places ...string) (names []string) {
 	for _, g := range driverGroups {
-		if slices.ContainsFunc(places, func(p string) bool { return slices.Contains(g.places, p) }) {
+		needs := func(place string) bool { return slices.Contains(g.places, place) }
+		if slices.ContainsFunc(places, needs) {
 			names = append(names, strings.Fields(g.names)...)
 		}
 	}

@@ -33,7 +33,8 @@ func TestSettings(t *testing.T) {
 	} {
 		fixture.Fails(t, fixture.Err(loadSettings(fixture.Save(t, SettingsFile, text))), want, text)
 	}
-	fixture.Fails(t, fixture.Err(loadSettings(filepath.Join(t.TempDir(), SettingsFile))), os.ErrNotExist)
+	absent := filepath.Join(t.TempDir(), SettingsFile)
+	fixture.Fails(t, fixture.Err(loadSettings(absent)), os.ErrNotExist)
 }
 
 func FuzzSettings(f *testing.F) {
@@ -44,7 +45,8 @@ func FuzzSettings(f *testing.F) {
 			return
 		}
 		again := fixture.Encode(t, s)
-		fixture.Equal(t, string(fixture.Encode(t, fixture.Must(parseSettings(again))(t))), string(again))
+		s = fixture.Must(parseSettings(again))(t)
+		fixture.Equal(t, string(fixture.Encode(t, s)), string(again))
 		fixture.Equal(t, len(s.Network.Address.Addr().AsSlice()), 4)
 	})
 }

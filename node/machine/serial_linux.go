@@ -23,7 +23,9 @@ func openSerialLog() *serialLog {
 	if err != nil {
 		return &serialLog{os.Stderr}
 	}
-	mode := unix.Termios{Cflag: unix.B115200 | unix.CS8 | unix.CLOCAL, Oflag: unix.OPOST | unix.ONLCR}
+	mode := unix.Termios{
+		Cflag: unix.B115200 | unix.CS8 | unix.CLOCAL, Oflag: unix.OPOST | unix.ONLCR,
+	}
 	if err := unix.IoctlSetTermios(fd, unix.TCSETS, &mode); err != nil {
 		_ = unix.Close(fd) // nothing was written
 		return &serialLog{os.Stderr}

@@ -73,7 +73,8 @@ func (f *imageDiskFlags) parse() (*vm.Disk, error) {
 	}
 	n := machine.Network{MTU: f.mtu}
 	if f.address == "" {
-		n.Address, n.Gateway, n.DNS = vm.DefaultAddress, vm.DefaultGateway, []netip.Addr{vm.DefaultDNS}
+		n.Address, n.Gateway = vm.DefaultAddress, vm.DefaultGateway
+		n.DNS = []netip.Addr{vm.DefaultDNS}
 	} else {
 		n.Address, _ = netip.ParsePrefix(f.address) // Validate refuses what does not parse
 	}
@@ -156,10 +157,11 @@ func (f *imageRunFlags) complete(args []string) (err error) {
 	if f.Image, err = filepath.Abs(args[0]); err != nil {
 		return err
 	}
-	if f.Manifest, err = image.ReadManifest(filepath.Join(args[0], image.ManifestFile)); err != nil {
+	f.Manifest, err = image.ReadManifest(filepath.Join(args[0], image.ManifestFile))
+	if err != nil {
 		return err
 	}
-	f.Confidential = !f.emulate && vm.HostSupports(os.DirFS("/"), f.Manifest.For)
+	f.Confidential = !f.emulate && vm.HostSupports("/", f.Manifest.For)
 	f.Disk, err = filepath.Abs(args[1])
 	return err
 }
@@ -171,7 +173,8 @@ func (f *imageRunFlags) run(base *cmdutil.App) error {
 	}
 	if f.dryRun {
 		result := map[string]any{"confidential": f.Confidential, "program": vm.QEMU, "arguments": args}
-		return base.Print(result, func(w io.Writer) { fmt.Fprintln(w, formatCommand(vm.QEMU, args)) })
+		line := formatCommand(vm.QEMU, args)
+		return base.Print(result, func(w io.Writer) { fmt.Fprintln(w, line) })
 	}
 	if _, err := os.Stat(f.Disk); err != nil {
 		return fmt.Errorf("%w: write the data disk with `concordat image disk`", err)
@@ -182,7 +185,8 @@ func (f *imageRunFlags) run(base *cmdutil.App) error {
 	stop := make(chan os.Signal, 2)
 	signal.Notify(stop, cmdutil.StopSignals()...)
 	defer signal.Stop(stop)
-	return (&vm.Runner{Program: vm.QEMU, Args: args, Log: base.Out, Stderr: base.Err, Stop: stop}).Run()
+	r := vm.Runner{Program: vm.QEMU, Args: args, Log: base.Out, Stderr: base.Err, Stop: stop}
+	return r.Run()
 }
 
 func formatCommand(program string, args []string) string {

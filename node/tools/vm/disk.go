@@ -90,7 +90,8 @@ func (d *Disk) checkConfig() error {
 	own := d.Settings.Network.Address.Addr()
 	for _, bind := range binds {
 		host, _, _ := net.SplitHostPort(bind) // config.Read has checked the form
-		if ip, err := netip.ParseAddr(host); err != nil || ip != own && ip != netip.IPv4Unspecified() {
+		ip, err := netip.ParseAddr(host)
+		if err != nil || ip != own && ip != netip.IPv4Unspecified() {
 			return fmt.Errorf("%s: the node would listen at %s, but the machine's address is %s: give `init service` or `join` the flag --bind 0.0.0.0", name, bind, own)
 		}
 	}

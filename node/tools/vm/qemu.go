@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
 	"net/netip"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 
+	"concordat/ledger/base/textfile"
 	"concordat/node/tools/image"
 )
 
@@ -50,8 +50,11 @@ type Machine struct {
 	More []string
 }
 
-// HostSupports reports whether the host can run an image confidentially. root has its folder /sys.
-func HostSupports(root fs.FS, target image.Target) bool {
+// maxParameterSize is the size that the kernel gives each file in /sys.
+const maxParameterSize = 4096
+
+// HostSupports reports whether the host can run an image confidentially. root is its root folder.
+func HostSupports(root string, target image.Target) bool {
 	parameter, known := map[image.Target]string{
 		image.SNP: "sys/module/kvm_amd/parameters/sev_snp",
 		image.TDX: "sys/module/kvm_intel/parameters/tdx",
@@ -59,7 +62,7 @@ func HostSupports(root fs.FS, target image.Target) bool {
 	if !known {
 		return false
 	}
-	text, _ := fs.ReadFile(root, parameter) // no file: no
+	text, _ := textfile.ReadBounded(filepath.Join(root, parameter), maxParameterSize) // no file: no
 	return strings.TrimSpace(string(text)) == "Y"
 }
 

@@ -100,7 +100,8 @@ func (r *Runner) awaitEnd(off <-chan bool, keys io.Writer, qemu *os.Process) (st
 			cut = true
 		case <-r.Stop:
 			if cut = stopped; !stopped {
-				stopped, repeat, deadline = true, time.Tick(breakInterval), time.After(powerOffTimeout)
+				stopped = true
+				repeat, deadline = time.Tick(breakInterval), time.After(powerOffTimeout)
 			}
 		}
 		// Both fail only if QEMU has ended.

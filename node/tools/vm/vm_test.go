@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/fstest"
 
 	"concordat/node/machine"
 	"concordat/node/tools/image"
@@ -16,7 +15,8 @@ import (
 )
 
 func testDisk(t *testing.T, bind string) *Disk {
-	return &Disk{Size: MinDiskSize, Settings: machine.Settings{Network: machine.Network{Address: DefaultAddress}},
+	network := machine.Network{Address: DefaultAddress}
+	return &Disk{Size: MinDiskSize, Settings: machine.Settings{Network: network},
 		Folder: fixture.Tree(t, t.TempDir(), map[string]string{
 			"member_privk.pem": "secret", "node/members/a": "a",
 			machine.ConfigFile: `{"network":{"node_to_node_interface":{"bind_address":"10.0.2.15:9000"},
@@ -46,10 +46,10 @@ func TestAnOldDiskIsNotReplaced(t *testing.T) {
 }
 
 func TestConfidentialMachines(t *testing.T) {
-	host := fstest.MapFS{
-		"sys/module/kvm_amd/parameters/sev_snp": {Data: []byte("Y\n")},
-		"sys/module/kvm_intel/parameters/tdx":   {Data: []byte("N\n")},
-	}
+	host := fixture.Tree(t, t.TempDir(), map[string]string{
+		"sys/module/kvm_amd/parameters/sev_snp": "Y\n",
+		"sys/module/kvm_intel/parameters/tdx":   "N\n",
+	})
 	for _, target := range []image.Target{image.SNP, image.TDX, image.Azure} {
 		fixture.Equal(t, HostSupports(host, target), target == image.SNP, target)
 	}
