@@ -102,8 +102,8 @@ func FuzzCompare(f *testing.F) {
 	f.Add(encodeJSON(own))
 	f.Fuzz(func(t *testing.T, text []byte) {
 		c, err := own.Compare(text)
-		if err == nil && len(c.Differences) == 0 && !bytes.Contains(text, []byte(own.Launches[2])) &&
-			!bytes.Contains(text, []byte(`\u`)) {
+		if err == nil && len(c.Differences) == 0 && !bytes.Contains(text, []byte(`\u`)) &&
+			!bytes.Contains(text, []byte(own.Launches[2])) {
 			t.Error("a text without the measurement is identical")
 		}
 	})

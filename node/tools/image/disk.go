@@ -132,7 +132,7 @@ func bootSectors() []byte {
 	copy(b, "\xeb\x58\x90CONCORDT")
 	le.PutUint16(b[11:], sectorBytes)
 	b[13], b[14], b[16], b[21] = clusterSectors, reservedSectors, 2, 0xf8 // two FATs, a fixed disk
-	b[24], b[26] = 32, 64                                                 // sectors of a track, heads
+	b[24], b[26] = 32, 64                                                 // the geometry
 	le.PutUint32(b[28:], volumeStart)
 	le.PutUint32(b[32:], volumeSectors)
 	le.PutUint32(b[36:], fatSectors)

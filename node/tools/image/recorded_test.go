@@ -33,7 +33,8 @@ func TestLaunchDigestIsThatOfARealProcessor(t *testing.T) {
 	l := fixture.Must(parseLayout(fakeFirmware(recorded)))(t)
 	raw := func(s string) []byte { return fixture.Must(hex.DecodeString(s))(t) }
 	hashes := payload{commandLine: in.CommandLine}.hashes()
-	hashes.initrd, hashes.kernel = [sha256.Size]byte(raw(in.Initrd)), [sha256.Size]byte(raw(in.Kernel))
+	hashes.initrd = [sha256.Size]byte(raw(in.Initrd))
+	hashes.kernel = [sha256.Size]byte(raw(in.Kernel))
 
 	got := launchDigest(raw(in.Firmware)).withMemory(l, hashes).withProcessors(l, in.VCPUs)
 	report := fixture.Must(snp.ParseReport(fixture.Read(t, "clouds/qemu-snp-launch/report.bin")))(t)

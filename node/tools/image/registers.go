@@ -19,8 +19,8 @@ type diskBoot struct {
 	unified, linux *executable
 }
 
-// pcrs predicts the SHA-256 bank of a TPM. The firmware writes the drivers of cards, of which there
-// must be none, to PCR 2, and the programs that it starts to PCR 4. The kernel writes PCR 9.
+// pcrs predicts the SHA-256 bank of a TPM. The firmware writes the drivers of cards to PCR 2, and
+// there must be none. It writes the programs that it starts to PCR 4. The kernel writes PCR 9.
 func (b diskBoot) pcrs() (pcr2, pcr4, pcr9 []byte) {
 	const hash = crypto.SHA256
 	separator := digest(hash, []byte(eventSeparator))
@@ -48,8 +48,8 @@ func partitionsDigest(header, entries []byte) []byte {
 // firmwareRTMR returns RTMR1 for the digests of a disk's partitions and of two programs.
 func firmwareRTMR(partitions, first, second []byte) []byte {
 	text := func(s string) []byte { return digest(crypto.SHA384, []byte(s)) }
-	return extend(crypto.SHA384, text(eventCalling), text(eventSeparator), partitions, first, second,
-		text(eventExiting), text(eventExited))
+	return extend(crypto.SHA384, text(eventCalling), text(eventSeparator), partitions,
+		first, second, text(eventExiting), text(eventExited))
 }
 
 // kernelRegister returns what Linux measures: its command line in UTF-16, and the initramfs.
