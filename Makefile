@@ -26,7 +26,7 @@ QUICK      := needs-quick lint unit-quick e2e-quick race-quick
 WAITING    := e2e robustness planted
 COMPUTING  := mutations-virtual lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases
 ALONE      := race-rest mutations-timed floods build engine
-LANE_1     := browser deploy
+LANE_1     := browser deploy machine
 LANE_2     := compat race-service models interop openapi npm clients onnx oracle alerts
 REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --beside "$(LANE_1)" $(LANE_2)
 
@@ -157,6 +157,9 @@ dev-enclave: build ## the same as dev, with its nodes under EGo; in simulation w
 
 image-sgx: build ## the container image of the signed enclave, as an OCI layout in dist/image-sgx (needs EGo)
 	@GO=$(GO) node/deploy/image-sgx $(SIZE)
+
+machine: need-go ## the machine image boots in emulation, loses power, and has the predicted registers
+	@bash tests/run/machine
 
 machine-image: need-go ## the image for SEV-SNP, TDX and Azure in dist/machine, with its measurements: FOR=snp AGAINST=FILE compares
 	@GO=$(GO) node/deploy/machine-image

@@ -181,6 +181,7 @@ func TestEveryManualRuns(t *testing.T) {
 		if !ok && filepath.Base(page) != modelsPage && filepath.Base(page) != foundingManual &&
 			!slices.Contains(installManuals, filepath.Base(page)) &&
 			filepath.Base(page) != transparencyManual &&
+			filepath.Base(page) != "MACHINES.md" && // tests/machine runs it
 			strings.Contains(string(text), "```sh") {
 			t.Errorf("%s has shell blocks that no test runs", page)
 		}

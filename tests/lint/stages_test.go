@@ -124,6 +124,9 @@ var outsideTheStages = map[string][]string{
 		"enclave", "dev-enclave", "image-sgx", "tests/run/enclave", "tests/run/dev-enclave",
 		"node/deploy/image-sgx",
 	},
+	"tests/run/machine runs them, through make and in its tests": {
+		"machine-image", "node/deploy/machine-image", "node/deploy/machine-check",
+	},
 	"they measure, which needs a quiet machine": {
 		"bench", "bench-apps", "bench-archive", "bench-etcd", "bench-follow", "bench-gate",
 		"bench-growth", "bench-join", "bench-large", "bench-onnx", "bench-peers",

@@ -10,5 +10,5 @@ func imageCommand(base *cmdutil.App) *cobra.Command {
 	return cmdutil.Group(cobra.Command{
 		Use: "image", Short: "Build and start the machine image for SEV-SNP, TDX and Azure",
 		Example: "  concordat image build --for snp",
-	}, imageBuildCommand(base))
+	}, imageBuildCommand(base), imageDiskCommand(base), imageRunCommand(base))
 }
