@@ -215,6 +215,9 @@ bench-apps: BASE = 109eb08
 bench-apps: need-go ## real handlers, pages, hot keys and history; fails when one misses its goal (needs npm)
 	@$(BENCH) -apps $(BASE) -seconds 0.2 $(BENCH_ARGS)
 
+bench-builtins: need-go ## the built-in ledger and transparency service; fails when one misses its goal
+	@$(BENCH) -builtins -seconds 0.3 $(BENCH_ARGS)
+
 bench-onnx: need-go ## models beside onnxruntime; fails when one costs more than its limit (downloads 160 MB)
 	@mkdir -p .cache/onnx-bench
 	@$(GO) build -o .cache/onnx-bench/bench ./tests/onnx/bench

@@ -1,10 +1,11 @@
 // Command bench measures the service on this machine. Every benchmarked path is a row of a table:
-// what is sent to which service, or another figure. Only -gate and -apps fail because of a number:
-// on shared cores only ratios within one run have a meaning.
+// what is sent to which service, or another figure. Only -gate, -apps and -builtins fail because of
+// a number: on shared cores only ratios within one run have a meaning.
 //
 //	go run ./tests/bench [-only PREFIX] [-profile FILE]
 //	go run ./tests/bench -gate origin/main [-only PREFIX]
 //	go run ./tests/bench -apps 109eb08 [-only "handlers,page,hot key,history"]
+//	go run ./tests/bench -builtins [-only "entry,page,registration"]
 //	go run ./tests/bench -situations [-only "three nodes"]
 //	go run ./tests/bench -peers [-nodes 3] [-only SYSTEM]
 //	go run ./tests/bench -etcd
@@ -47,6 +48,7 @@ func main() {
 		"compare this working copy with a revision, and fail when a row costs more than its limit")
 	goalsBase := flag.String("apps", "",
 		"measure what applications do, partly beside this revision, and fail when a goal is missed")
+	builtins := flag.Bool("builtins", false, "measure the built-in applications against their goals")
 	etcd := flag.Bool("etcd", false, "measure only committed writes of three nodes, beside etcd's")
 	situation := flag.Bool("situations", false, "measure this system in unusual circumstances")
 	others := flag.Bool("peers", false, "measure other systems too")
@@ -74,6 +76,8 @@ func main() {
 		err = runGate(*against, r.only, r.Rounds, r.Length)
 	case *goalsBase != "":
 		err = runGoals(*goalsBase, r.only, r.Rounds, r.Length)
+	case *builtins:
+		err = runBuiltinGoals(r.only, r.Rounds, r.Length)
 	case *etcd:
 		r.Nodes = groupSize
 		err = r.measureAndPrint("beside etcd", committedWriters(), nil, systemRatios(r.Nodes))

@@ -62,6 +62,8 @@ type serviceOptions struct {
 	nodes   int
 	latency time.Duration // between nodes, one way
 	indexed bool          // the nodes index the written values
+	program string        // a value of app.ProgramVariable; with one there is no script
+	builtin string        // the application that members switch on
 	adjust  func(config map[string]any)
 }
 
@@ -82,6 +84,11 @@ func startService(x serviceOptions) (s *benchService, err error) {
 			return nil, err
 		}
 	}
+	if x.program != "" {
+		folder = ""
+		os.Setenv(app.ProgramVariable, x.program)
+		defer os.Unsetenv(app.ProgramVariable)
+	}
 	if x.indexed {
 		os.Setenv(app.IndexVariable, "1")
 		defer os.Unsetenv(app.IndexVariable)
@@ -91,7 +98,7 @@ func startService(x serviceOptions) (s *benchService, err error) {
 	}
 	s.Cluster, err = cluster.Start(context.Background(), cluster.Options{
 		Binary: x.binary, Dir: filepath.Join(s.dir, "ws"), App: folder, Nodes: x.nodes,
-		ElectionTimeout: election, Latency: x.latency,
+		ElectionTimeout: election, Latency: x.latency, Builtin: x.builtin,
 		ChunkSize: "5MB", MaxBody: "64MB", Bare: true, Log: func(string, ...any) {},
 		Adjust: func(_ int, config map[string]any) {
 			setMaxSessions(config, maxSessions)

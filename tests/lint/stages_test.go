@@ -130,7 +130,7 @@ var outsideTheStages = map[string][]string{
 	"they measure, which needs a quiet machine": {
 		"bench", "bench-apps", "bench-archive", "bench-etcd", "bench-follow", "bench-gate",
 		"bench-growth", "bench-join", "bench-large", "bench-onnx", "bench-peers",
-		"bench-situations", "tests/run/peers",
+		"bench-builtins", "bench-situations", "tests/run/peers",
 	},
 	"they change the working copy": {"clean", "generate"},
 	"a test here runs it":          {"help"},

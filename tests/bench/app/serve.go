@@ -27,6 +27,7 @@ import (
 const (
 	ProfileVariable = "BENCH_CPU_PROFILE" // the file for a CPU profile
 	IndexVariable   = "BENCH_INDEX"       // not empty: the node indexes Map
+	ProgramVariable = "BENCH_PROGRAM"     // not empty: other applications than those here
 )
 
 // watchParentExit returns a channel that is closed when the measuring process has ended in any way.
@@ -113,12 +114,11 @@ func Serve(file string) error {
 	}
 	nodeLog := outputs.NewLog(os.Stderr) // to a file, with the same lines as a user's node
 	defer func() { _ = nodeLog.Flush() }()
-	n, err := node.Start(node.Options{
+	n, err := node.Start(withProgram(node.Options{
 		Config: c, Dir: ".", Platform: platform, Now: time.Now,
 		Random: rand.Reader, Version: "bench",
-		Log: slog.New(nodeLog.Text(slog.LevelInfo)), AppEndpoints: benchEndpoints(),
-		App: newHistoricalApp,
-	})
+		Log: slog.New(nodeLog.Text(slog.LevelInfo)),
+	}))
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,17 @@
+package main
+
+import (
+	"testing"
+
+	"concordat/tests/fixture"
+)
+
+func TestEveryGoalOfTheBuiltinsIsMeasured(t *testing.T) {
+	needNodes(t)
+	list := fixture.Must(tinyRun().measureBuiltins())(t)
+	fixture.Equal(t, len(list), 4)
+	for _, g := range list {
+		fixture.NoError(t, g.err, g.name)
+		fixture.Equal(t, len(g.ratios) == 1 && g.ratios[0] > 0, true, g.name, g.ratios)
+	}
+}

@@ -1,0 +1,107 @@
+"""Uses a ledger with Azure's client for Python.
+
+check.py use EARLIER   adds an entry to a collection that has so many, and reads them all
+check.py write         writes one entry at the end of its input, prints its id, and awaits the commit
+
+LEDGER_URL is the service and LEDGER_CERT the file of its certificate. LEDGER_USER is the file with
+the certificate and key of an administrator, and LEDGER_TOKEN the token of another.
+"""
+
+import copy
+import os
+import sys
+import time
+from typing import Any
+
+import pytest
+from azure.confidentialledger import (
+    ConfidentialLedgerCertificateCredential,
+    ConfidentialLedgerClient,
+)
+from azure.confidentialledger.receipt import verify_receipt
+from azure.core.credentials import AccessToken
+from azure.core.exceptions import ClientAuthenticationError, ResourceNotFoundError
+
+COLLECTION = "R&D = é"
+
+with open(os.environ["LEDGER_CERT"], encoding="ascii") as file:
+    SERVICE_CERT = file.read()  # without that file the client would ask Azure
+
+
+class Token:
+    def __init__(self, text: str) -> None:
+        self.text = text
+
+    def get_token(self, *_: object, **__: object) -> Any:
+        return AccessToken(self.text, int(time.time()) + 3600)
+
+
+def connect(credential: object) -> Any:
+    return ConfidentialLedgerClient(
+        os.environ["LEDGER_URL"], credential, ledger_certificate_path=os.environ["LEDGER_CERT"]
+    )
+
+
+def check_entry(client: Any, entry: dict[str, str]) -> None:
+    txid = entry["transactionId"]
+    past = client.begin_get_ledger_entry(txid, collection_id=COLLECTION).result()
+    assert past["entry"] == entry, past
+
+    answer = client.begin_get_receipt(txid).result()
+    claims = answer["applicationClaims"]
+    assert claims[0]["ledgerEntry"]["contents"] == entry["contents"], claims
+    verify_receipt(answer["receipt"], SERVICE_CERT, application_claims=claims)
+    forged = copy.deepcopy(claims)
+    forged[0]["ledgerEntry"]["contents"] += "!"
+    with pytest.raises(ValueError, match="claims digest"):
+        verify_receipt(answer["receipt"], SERVICE_CERT, application_claims=forged)
+
+
+def use(client: Any, earlier: int) -> None:
+    if earlier > 0:
+        newest = list(client.list_ledger_entries(collection_id=COLLECTION))[-1]
+        assert client.get_current_ledger_entry(collection_id=COLLECTION) == newest
+
+    # The same request twice, as after a timeout.
+    contents = [f"entry {n} ✓" for n in range(earlier + 1)]
+    first, repeat = (
+        client.begin_create_ledger_entry(
+            {"contents": contents[-1]}, collection_id=COLLECTION, request_id=f"request-{earlier}"
+        ).result()
+        for _ in range(2)
+    )
+    assert first == repeat, (first, repeat)
+
+    bearer = connect(Token(os.environ["LEDGER_TOKEN"]))
+    entries = list(bearer.list_ledger_entries(collection_id=COLLECTION))
+    assert [entry["contents"] for entry in entries] == contents, entries
+    for entry in entries:
+        check_entry(bearer, entry)
+    assert {"collectionId": COLLECTION} in list(client.list_collections())
+
+    # The client for JavaScript wrote more than a page.
+    many = [entry["transactionId"] for entry in client.list_ledger_entries(collection_id="a&b")]
+    assert len(set(many)) == len(many) == 1001, len(many)
+
+    with pytest.raises(ResourceNotFoundError, match="InvalidTransactionId"):
+        client.begin_wait_for_commit("999.1").result()
+    with pytest.raises(ClientAuthenticationError):
+        connect(Token(os.environ["LEDGER_TOKEN"][:-8])).get_current_ledger_entry()
+
+
+def write(client: Any) -> None:
+    print("ready", flush=True)
+    sys.stdin.read()
+    txid = client.create_ledger_entry({"contents": "once"}, collection_id="paused")["transactionId"]
+    print(txid, flush=True)
+    client.begin_wait_for_commit(txid).result()
+    entries = list(client.list_ledger_entries(collection_id="paused"))
+    assert [entry["transactionId"] for entry in entries] == [txid], entries
+
+
+if __name__ == "__main__":
+    user = connect(ConfidentialLedgerCertificateCredential(os.environ["LEDGER_USER"]))
+    if sys.argv[1] == "use":
+        use(user, int(sys.argv[2]))
+    else:
+        write(user)
