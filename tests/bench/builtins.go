@@ -53,7 +53,7 @@ func (r goalRun) measureBuiltins() (list []*goal, err error) {
 	}{
 		{newGoal("entry ÷ committed write", 1.5, 0), "ledger", r.compareEntries(false)},
 		{newGoal("entry with a request id ÷ committed write", 1.5, 0), "ledger", r.compareEntries(true)},
-		{newGoal("page of 1,000 entries, each ÷ 10 µs", 1, 0), "ledger", r.comparePage},
+		{newGoal("page of 1,000 entries, each ÷ 10 µs", 1, 0), "ledger", r.compareLedgerPage},
 		{newGoal("registration ÷ (two signature checks + committed write)", 1.2, 0), "transparency", r.compareRegistrations},
 	} {
 		if !r.selects(row.name) {
@@ -131,8 +131,8 @@ func (r goalRun) compareEntries(withID bool) func(*goal, *benchService, measureF
 	}
 }
 
-// comparePage reads a full page again and again. The node caches no entry of a list.
-func (r goalRun) comparePage(g *goal, s *benchService, _ measureFunc) error {
+// compareLedgerPage reads a full page again and again. The node caches no entry of a list.
+func (r goalRun) compareLedgerPage(g *goal, s *benchService, _ measureFunc) error {
 	pool, err := s.connectCallers(benchRow{
 		shapes: r.shapes, request: func(int, int) []byte { return entryRequest() },
 	})
