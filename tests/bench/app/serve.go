@@ -64,8 +64,11 @@ func startProfile(file string) (done func(), err error) {
 }
 
 // profileSuffix returns the suffix of a profile's name: nothing for the first node, and a number
-// for others, as in the name of the node's folder.
+// for others, as in the name of the node's folder. With ProgramVariable it is its value.
 func profileSuffix() string {
+	if program := os.Getenv(ProgramVariable); program != "" {
+		return "." + program
+	}
 	dir, err := os.Getwd()
 	if err != nil {
 		return ""
