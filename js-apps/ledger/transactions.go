@@ -190,7 +190,8 @@ func entryAt(c *app.Ctx, in entryRequest) (out entryAnswer, err error) {
 // Loading if it added none.
 func readEntry(c *app.Ctx, collection string, seqno ledger.Seqno) (entryAnswer, error) {
 	out := entryAnswer{State: stateLoading}
-	err := entries.ValuesAt(c, collection, []ledger.Seqno{seqno}, func(id ledger.TxID, e entry) bool {
+	seqnos := []ledger.Seqno{seqno}
+	err := entries.ValuesAt(c, collection, seqnos, func(id ledger.TxID, e entry) bool {
 		out = entryAnswer{State: stateReady, Entry: new(e.view(collection, id))}
 		return false
 	})

@@ -101,8 +101,8 @@ func (f userForm) patch(c *app.Ctx, in patchRequest) (out userView, err error) {
 	if f == oneRole {
 		given.Roles = []string{in.Role}
 	}
-	if len(given.Roles) == 0 ||
-		slices.ContainsFunc(given.Roles, func(name string) bool { return parseRole(name) == noRole }) {
+	isUnknown := func(name string) bool { return parseRole(name) == noRole }
+	if len(given.Roles) == 0 || slices.ContainsFunc(given.Roles, isUnknown) {
 		return out, invalidInput("Give assignedRole at /users, or assignedRoles at /ledgerUsers: Reader, Contributor or Administrator.")
 	}
 	if isObjectID(id) && given.Issuer == "" {

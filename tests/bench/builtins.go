@@ -59,7 +59,9 @@ func (r goalRun) measureBuiltins() (list []*goal, err error) {
 		if !r.selects(row.name) {
 			continue
 		}
-		s, err := startService(serviceOptions{nodes: 1, program: app.Builtins, builtin: row.builtin})
+		s, err := startService(serviceOptions{
+			nodes: 1, program: app.Builtins, builtin: row.builtin,
+		})
 		if err != nil {
 			return list, err
 		}
@@ -178,8 +180,8 @@ func (c *clientConn) readLedgerPage() (int, error) {
 	return len(page.Entries), err
 }
 
-// compareRegistrations sends statements with two certificates on P-256. Each takes one check for
-// the chain and one for itself.
+// compareRegistrations sends statements with two certificates on P-256. Each has one signature in
+// its chain and one of its own. All are of one issuer, whose chain the node verifies only once.
 func (r goalRun) compareRegistrations(g *goal, s *benchService, write measureFunc) error {
 	signer, err := issuer.Generate("bench", time.Now())
 	if err != nil {

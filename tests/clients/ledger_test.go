@@ -30,7 +30,8 @@ func TestLedger(t *testing.T) {
 	needClients(t)
 	t.Parallel()
 	const oid = "11111111-2222-3333-4444-555555555555"
-	user, issuer := pki.Issue(t, x509.Certificate{}, nil), pki.NewTokenIssuer(t, "https://i.example")
+	user := pki.Issue(t, x509.Certificate{}, nil)
+	issuer := pki.NewTokenIssuer(t, "https://i.example")
 	s := ledgerService{
 		Service: openService(t, nil,
 			service.Action{Name: "set_jwt_issuer", Args: issuer.Args(t)},

@@ -108,7 +108,8 @@ func testCollectionsAndTags(t *testing.T, admin caller) {
 		`{"collectionId":"R&D","contents":"two","tags":["big"],"transactionId":"%s"}`, second))
 	admin.get("/transactions/current").HasValue("subledger:0", "collectionId")
 	admin.get(fmt.Sprintf("/app/transactions/%s/status", second)).HasValue("Committed", "state")
-	for at, want := range map[ledger.TxID]ledger.TxID{first: first, between: first, second: second} {
+	newestAt := map[ledger.TxID]ledger.TxID{first: first, between: first, second: second}
+	for at, want := range newestAt {
 		admin.get(fmt.Sprintf("/app/transactions/%s?%s", at, rd)).
 			HasValue("Ready", "state").HasValue(want.String(), "entry", "transactionId")
 	}
@@ -209,7 +210,7 @@ func testPages(t *testing.T, admin caller) {
 	fixture.Equal(t, largest <= 1000, true, "a page has", largest)
 
 	names, largest := admin.list("/app/collections", "collections", "collectionId")
-	names = slices.DeleteFunc(names, func(name string) bool { return !strings.HasPrefix(name, "many") })
+	names = slices.DeleteFunc(names, func(s string) bool { return !strings.HasPrefix(s, "many") })
 	fixture.Equal(t, len(names), writers*each)
 	fixture.Equal(t, largest, 1000)
 	next := admin.get("/app/collections").Str("nextLink")
@@ -252,7 +253,8 @@ func testCertificates(t *testing.T, admin caller) {
 		NotBefore: time.Now().Add(-2 * time.Hour), NotAfter: time.Now().Add(-time.Hour),
 	}, nil)
 	id := service.CertID(t, ended.PEM)
-	user := caller{admin.Service, service.HTTP(t, admin.Cert(), []tls.Certificate{ended.TLS()}), nil}
+	client := service.HTTP(t, admin.Cert(), []tls.Certificate{ended.TLS()})
+	user := caller{admin.Service, client, nil}
 	user.checkRole(401, 401, 401)
 	admin.grant(id, "Administrator")
 	user.checkRole(200, 200, 204)

@@ -13,7 +13,10 @@ from functools import partialmethod
 from typing import Any
 
 import pytest
-from azure.confidentialledger.certificate import ConfidentialLedgerCertificateClient, aio
+from azure.confidentialledger.certificate import (
+    ConfidentialLedgerCertificateClient,
+    aio,
+)
 from azure.core.credentials import AccessToken
 
 URL = os.environ["LEDGER_URL"]
