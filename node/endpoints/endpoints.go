@@ -170,7 +170,9 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 	state.OnApply(tables.ProposalsInfoTable, s.proposals.Applied)
 	state.OnRollback(s.proposals.RolledBack)
 	s.models.RegisterHooks(state)
-	s.builtin.registerHooks(state)
+	if s.builtin != nil {
+		s.builtin.registerHooks(state)
+	}
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.NotifyDeployed()
 		s.compiled.NotifyDeployed()

@@ -71,10 +71,10 @@ func TestDeployedMapsAreWatched(t *testing.T) {
 	watched("q", true)
 	watched("m", false)
 	v := indexView{x, []string{"q"}}
-	if _, _, err := v.Find("public:o", nil, 1, 1); err == nil {
+	if _, _, err := v.Find("public:o", nil, 1, 1, 0); err == nil {
 		t.Error("an endpoint looks up a map that it did not declare")
 	}
-	if _, _, err := v.Find("q", nil, 1, 1); err != nil {
+	if _, _, err := v.Find("q", nil, 1, 1, 0); err != nil {
 		t.Error(err)
 	}
 }
