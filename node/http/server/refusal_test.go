@@ -27,6 +27,7 @@ func TestRefuseBodySeesTheHeadOfTheRequest(t *testing.T) {
 		url := "https://" + listenOn(t, s, iface)
 		c := &http.Client{Transport: &http.Transport{
 			TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: iface.HTTP2,
+			DisableKeepAlives: true, // a refusal ends the connection
 		}}
 		for target, want := range map[string]string{"/a": "/a 7", "/broken": "RequestBodyTooLarge"} {
 			// with a length, and without
