@@ -182,6 +182,7 @@ func TestEveryManualRuns(t *testing.T) {
 			!slices.Contains(installManuals, filepath.Base(page)) &&
 			filepath.Base(page) != transparencyManual &&
 			filepath.Base(page) != "MACHINES.md" && // tests/machine runs it
+			filepath.Base(page) != "LEDGER.md" && // TestLedgerManual runs it
 			strings.Contains(string(text), "```sh") {
 			t.Errorf("%s has shell blocks that no test runs", page)
 		}
