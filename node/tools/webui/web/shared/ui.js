@@ -188,6 +188,107 @@ export const Who = ({ of }) =>
 export const Notice = ({ kind = "", children }) =>
   html`<div class="notice ${kind}">${children}</div>`;
 
+/**
+ * The top of every page. children stand at its right end.
+ * @param {{name?: string, links: {href: string, title: unknown, current: boolean}[],
+ *   children?: unknown}} p
+ */
+export const Header = ({ name, links, children }) =>
+  html`<header>
+    <strong>Concordat${name && html` <span>${name}</span>`}</strong>
+    <nav aria-label="Pages">
+      ${links.map((l) => html`<a href=${l.href} aria-current=${l.current ? "page" : undefined}>${l.title}</a>`)}
+    </nav>
+    <div class="who">${children}</div>
+  </header>`;
+
+/** The title of a page, a line about it, and its buttons. @param {{title: unknown, about?: unknown, children?: unknown}} p */
+export const Heading = ({ title, about, children }) =>
+  html`<div class="heading">
+    <div>
+      <h1>${title}</h1>
+      ${about && html`<p class="soft">${about}</p>`}
+    </div>
+    ${children && html`<div class="row">${children}</div>`}
+  </div>`;
+
+/** What says the same as the colour of a state. @type {Record<string, string>} */
+const signs = { good: "✓ ", care: "⚠ ", bad: "✗ " };
+
+/** A state in a word or two. kind is good, care, bad, info or none. @param {{kind?: string, children?: unknown}} p */
+export const Badge = ({ kind = "", children }) =>
+  html`<span class="badge ${kind}">${signs[kind]}${children}</span>`;
+
+/** The same signs as drawings. @type {Record<string, string>} */
+const drawings = { good: "M4 13l5 5L20 7", care: "M12 4v10m0 6v0", bad: "M5 5l14 14M19 5L5 19" };
+
+/** The verdict with which a page opens, as its h1. @param {{kind?: string, title: unknown, children?: unknown}} p */
+export const Banner = ({ kind = "", title, children }) =>
+  html`<div class="banner ${kind}">
+    <svg viewBox="0 0 24 24" aria-hidden="true">
+      <path d=${drawings[kind] ?? "M12 4v0m0 6v10"} />
+    </svg>
+    <div>
+      <h1>${title}</h1>
+      ${children}
+    </div>
+  </div>`;
+
+/** @param {{title?: unknown, children?: unknown}} p */
+export const Card = ({ title, children }) =>
+  html`<section class="card">${title && html`<h2>${title}</h2>`}${children}</section>`;
+
+/** Figures in tiles. @param {{of: {name: string, value: unknown, note?: unknown}[]}} p */
+export const Stats = ({ of }) =>
+  html`<dl class="stats">
+    ${of.map(
+      (s) =>
+        html`<div class="stat">
+          <dt>${s.name}</dt>
+          <dd>${s.value}</dd>
+          ${s.note && html`<dd>${s.note}</dd>`}
+        </div>`,
+    )}
+  </dl>`;
+
+/** Names and values in two columns. Pairs that are false are left out. @param {{of: any[]}} p */
+export const Facts = ({ of }) =>
+  html`<dl class="facts">
+    ${of.filter(Boolean).map(
+      ([name, value]) =>
+        html`<dt>${name}</dt>
+          <dd>${value}</dd>`,
+    )}
+  </dl>`;
+
+/** Stands where a list has nothing, and says how to fill it. @param {{title: string, children?: unknown}} p */
+export const Empty = ({ title, children }) =>
+  html`<div class="empty"><strong>${title}</strong>${children}</div>`;
+
+/** A duration in its largest unit: 45 s, 3 min, 5 h, 12 days. @param {number} ms */
+export function duration(ms) {
+  const s = Math.max(0, Math.round(ms / 1000));
+  if (s < 60) return `${s} s`;
+  if (s < 3600) return `${Math.floor(s / 60)} min`;
+  return s < 2 * 86400 ? `${Math.floor(s / 3600)} h` : `${Math.floor(s / 86400)} days`;
+}
+
+/**
+ * A moment in the reader's time zone, or how long ago it was. Its title is the time in UTC.
+ * @param {{at: string | number, ago?: boolean}} p at is RFC 3339, or milliseconds since 1970
+ */
+export function Time({ at, ago = false }) {
+  const date = new Date(at);
+  if (Number.isNaN(date.getTime())) return html`<span>–</span>`;
+  const past = Date.now() - date.getTime();
+  const text =
+    ago && past > -1000
+      ? `${duration(past)} ago`
+      : date.toLocaleString(undefined, { dateStyle: "medium", timeStyle: "medium" });
+  const utc = date.toISOString();
+  return html`<time class="nowrap" datetime=${utc} title=${utc}>${text}</time>`;
+}
+
 /** What went wrong, read out when it appears. @param {{text: string}} p */
 export const Fault = ({ text }) =>
   html`<div role="alert">${text && html`<${Notice} kind="bad">${text}<//>`}</div>`;
