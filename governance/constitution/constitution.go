@@ -57,6 +57,10 @@ func Files() []File {
 	}
 }
 
+// HasMajorityRule reports whether a constitution has this version's resolve, for which all members'
+// votes weigh the same.
+func HasMajorityRule(text string) bool { return strings.Contains(text, strings.TrimSpace(resolve)) }
+
 // addOn is a file that can follow any constitution.
 type addOn struct {
 	text    string

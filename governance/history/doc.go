@@ -65,6 +65,10 @@ type Event struct {
 	// SignedAt is the time by the clock of the member's machine.
 	SignedAt  string `json:"signed_at,omitempty"`
 	Signature string `json:"signature,omitempty"`
+	// ProposerTitle and ProposerReason are the proposer's words, which nothing checks. Only the
+	// event that makes a proposal has its reason, which may have several lines.
+	ProposerTitle  string `json:"proposer_title,omitempty"`
+	ProposerReason string `json:"proposer_reason,omitempty"`
 	// Actions are those of a new proposal, one line each.
 	Actions []string `json:"actions,omitempty"`
 	// Ballot is the script of a vote. Vote is its result, if known: ballots run again at each vote,

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"slices"
 
+	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
@@ -350,9 +351,11 @@ func (x *entryCheck) describeProposal(c *proposalChange) {
 	if x.event.MemberID == "" && c.isNew {
 		x.setRequester(c.after.ProposerID)
 	}
+	text, _ := x.rowAfter(tables.ProposalsTable, c.id)
+	note := action.ParseNote(text)
+	ev.ProposerTitle = escape.Line(note.Title)
 	if c.isNew {
-		text, _ := x.rowAfter(tables.ProposalsTable, c.id)
-		ev.Actions = x.formatActions(text)
+		ev.ProposerReason, ev.Actions = escape.Text(note.Reason), x.formatActions(text)
 	}
 	if ev.Kind == Ballot {
 		ev.Ballot = escape.Text(c.after.Ballots[ev.MemberID])

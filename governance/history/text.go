@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
@@ -75,12 +76,12 @@ func certName(text []byte) string {
 	return printableLine(cert.Subject.CommonName)
 }
 
-// formatActions returns the actions of a proposal, one line each. If these lines leave anything
-// out, the whole text becomes a detail of the event.
+// formatActions returns the actions of a proposal, one line each. If these lines and the note leave
+// anything out, the whole text becomes a detail of the event.
 func (x *entryCheck) formatActions(text []byte) (lines []string) {
 	doc, err := jsondoc.Parse(text)
 	list := doc.Get("actions")
-	whole := len(doc.Members()) == 1
+	whole := len(doc.Members()) == 1+len(action.Proposal{Doc: doc}.Note().Members())
 	if err != nil || list.Kind() != jsondoc.Array {
 		lines = []string{fmt.Sprintf("%d bytes that are no proposal of the usual form", len(text))}
 		whole = false

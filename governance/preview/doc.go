@@ -86,6 +86,9 @@ type Result struct {
 	// what.
 	Truncated bool    `json:"truncated"`
 	Omitted   Omitted `json:"omitted"`
+	// VotesNeeded is the number of votes of yes that accept it, whoever casts the missing ones. It
+	// is 0 if the constitution is not known to have such a number.
+	VotesNeeded int `json:"votesNeeded,omitempty"`
 }
 
 // Omitted is what a preview leaves out besides lines of the rows that it lists.

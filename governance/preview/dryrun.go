@@ -186,6 +186,9 @@ func (r *dryRun) reportResolution() error {
 	if err := r.checkCanPass(ballots, res); err != nil {
 		return err
 	}
+	if err := r.reportNeeded(ballots, res); err != nil {
+		return err
+	}
 	return r.storeBallots(ballots)
 }
 

@@ -1,11 +1,9 @@
 package preview
 
 import (
-	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
-	"sort"
 	"strings"
 
 	"concordat/governance/tables"
@@ -54,31 +52,13 @@ func (r *dryRun) checkCanPass(ballots map[string]string, res *Resolution) error 
 		return err
 	}
 	count := fmt.Sprintf("%d yes, %d no", len(t.yes), len(t.no))
-	needed, err := r.countVotesNeeded(slices.Concat(t.yes, t.undecided, t.no))
+	needed, err := r.countYesNeeded(nil, map[string]bool{}, slices.Concat(t.yes, t.undecided, t.no))
 	if needed > len(t.yes)+len(t.undecided) {
 		count += fmt.Sprintf(", %d needed", needed)
 	}
 	r.warn(CannotPass,
 		"The proposal cannot pass: %s. With today's members no further vote can change that, and its proposer can withdraw it.", count)
 	return err
-}
-
-// countVotesNeeded returns how many of the members must vote yes. It is 0 if no number says that,
-// because it matters who votes.
-func (r *dryRun) countVotesNeeded(members []string) (n int, err error) {
-	fewest := func() int {
-		return sort.Search(len(members)+1, func(k int) bool {
-			o, failed := r.outcomeWithYes(nil, map[string]bool{}, members[:k]...)
-			err = cmp.Or(err, failed)
-			return o.State == tables.Accepted
-		})
-	}
-	n = fewest()
-	slices.Reverse(members)
-	if n > len(members) || n != fewest() {
-		n = 0
-	}
-	return n, err
 }
 
 // activateTemporarily pretends that members are active, until undo is called.

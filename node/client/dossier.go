@@ -29,6 +29,9 @@ type Dossier struct {
 	// previews.
 	Preview *Preview
 	Untried error
+	// CreatedAt is the time in the proposer's signed request, in seconds since 1970. It is nil
+	// unless Text was checked.
+	CreatedAt *uint64
 }
 
 // Ballot is one member's ballot.

@@ -41,6 +41,8 @@ type Preview struct {
 	Truncated bool `json:"truncated"`
 	// Omitted is nil from nodes that cut lines and values without counting them.
 	Omitted *Omitted `json:"omitted,omitempty"`
+	// VotesNeeded is the number of votes of yes that accept it; 0 if no such number is known.
+	VotesNeeded int `json:"votesNeeded,omitempty"`
 }
 
 // Omitted is what a preview leaves out besides lines of the rows that it lists.

@@ -52,6 +52,9 @@ func (c *Client) verifyProposal(ctx context.Context, id string,
 		return "", fmt.Errorf("%w: %w. Do not vote: ask another node, and tell the other members",
 			ErrNotSigned, err)
 	}
+	if request.HasCreatedAt {
+		d.CreatedAt = &request.CreatedAt
+	}
 	return "", nil
 }
 

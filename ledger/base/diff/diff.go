@@ -14,6 +14,9 @@ import (
 // contextLines is the number of unchanged lines shown around a change.
 const contextLines = 3
 
+// hunkFormat has the numbers of the next line in the new and the old text.
+const hunkFormat = "@@ line %d, was %d @@"
+
 // noLineBreak follows an added or removed line that ends its text without a line break.
 const noLineBreak = `\ no line break at the end`
 
@@ -52,7 +55,7 @@ func formatHunks(ops []editOp, write func(out []string, o editOp) []string) []st
 	for i, op := range ops {
 		if shown[i] {
 			if i > 0 && !shown[i-1] {
-				out = append(out, fmt.Sprintf("@@ line %d, was %d @@", n+1, o+1))
+				out = append(out, fmt.Sprintf(hunkFormat, n+1, o+1))
 			}
 			out = write(out, op)
 		}

@@ -23,22 +23,26 @@ const jsLineTerminators = "\r\u2028\u2029"
 // long line replaces another, a note says in which part they differ.
 func Render(lines []string) []string {
 	out := []string{}
-	for i := 0; i < len(lines); i++ {
-		sign, text := "", lines[i]
-		if strings.IndexAny(text, "+- ") == 0 {
-			sign, text = text[:1], text[1:]
-		}
-		if n := countBlankRun(lines[i:], text); n > maxBlankRun {
-			out = append(out, fmt.Sprintf("%s%s⟨%d blank lines⟩", sign, escape.Exact(text), n))
-			i += n - 1
-			continue
-		}
-		out = appendRows(out, sign, text)
-		if sign == "+" && len(text) > MaxWidth {
-			out = appendChangeNote(out, lines[:i], text)
-		}
+	for i, n := 0, 0; i < len(lines); i += n {
+		out, n = appendRendered(out, lines, i)
 	}
 	return out
+}
+
+// appendRendered adds the rows for the line at i, and returns how many lines they stand for.
+func appendRendered(out, lines []string, i int) (_ []string, n int) {
+	sign, text := "", lines[i]
+	if strings.IndexAny(text, "+- ") == 0 {
+		sign, text = text[:1], text[1:]
+	}
+	if n := countBlankRun(lines[i:], text); n > maxBlankRun {
+		return append(out, fmt.Sprintf("%s%s⟨%d blank lines⟩", sign, escape.Exact(text), n)), n
+	}
+	out = appendRows(out, sign, text)
+	if sign == "+" && len(text) > MaxWidth {
+		out = appendChangeNote(out, lines[:i], text)
+	}
+	return out, 1
 }
 
 // RenderText does the same for a whole text, whose lines have no signs.

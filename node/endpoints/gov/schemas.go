@@ -208,7 +208,7 @@ var outcomeSchema = jsonObject{"state?": oneOf("Open", "Accepted", "Rejected"), 
 
 var previewSchema = objectSchema(jsonObject{
 	"proposalId?": id, "proposerId": id, "transactionId": text, "valid": boolean, "refusal?": text,
-	"applies": boolean, "failure?": text,
+	"applies": boolean, "failure?": text, "votesNeeded?": number,
 	"resolution?": objectSchema(jsonObject{
 		"now": objectSchema(outcomeSchema), "afterYesOf": arrayOf(objectSchema(jsonObject{
 			"memberId": id, "state?": outcomeSchema["state?"], "failure?": text,

@@ -62,12 +62,7 @@ func (b *Briefing) CannotPass(ctx context.Context, p *client.Proposal) string {
 	if err != nil {
 		return ""
 	}
-	for _, w := range result.Warnings {
-		if w.Code == preview.CannotPass {
-			return cannotPassPattern.FindString(w.Text)
-		}
-	}
-	return ""
+	return findCannotPass(result)
 }
 
 // apiVersion is the version of the governance API whose answers are read here.

@@ -6,6 +6,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/js-apps/bundle"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 func (a *app) appCmd() *cobra.Command {
@@ -16,10 +17,11 @@ func (a *app) appCmd() *cobra.Command {
 
 func (a *app) appProposalCmd() *cobra.Command {
 	var unchecked bool
+	var note cmdutil.NoteFlags
 	c := &cobra.Command{
 		Use:     "proposal DIR",
 		Short:   "Print the proposal that deploys the app of a folder",
-		Long:    "DIR holds app.json and src/. The proposal has one action, set_js_app.",
+		Long:    "DIR holds app.json and src/. The proposal has one action, set_js_app. Its title names the folder, unless --title is given.",
 		Example: "  concordat app proposal js-apps/banking > banking.json",
 		Args:    exactArgs(1, "the app's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -38,10 +40,14 @@ func (a *app) appProposalCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
+			if text, err = note.ForApp(args[0]).AddTo(text); err != nil {
+				return err
+			}
 			_, err = a.Out.Write(append(text, '\n'))
 			return err
 		},
 	}
+	note.AddFlags(c)
 	c.Flags().BoolVar(&unchecked, "unchecked", false,
 		"do not check that the functions of the endpoints exist: calls of a missing one answer 500")
 	return c

@@ -18,6 +18,7 @@ import (
 )
 
 type devJoinFlags struct {
+	note             cmdutil.NoteFlags
 	workspace, delay string
 	enclave          string
 	replaces, port   int
@@ -42,6 +43,7 @@ func (a *app) devJoinCmd() *cobra.Command {
 	c.Flags().IntVar(&f.port, "http-port", 0, "port to serve at; 0 lets the system choose")
 	c.Flags().StringVar(&f.delay, "signature-delay", "1000ms",
 		"longest time between a write and the signature that covers it")
+	f.note.AddFlags(c)
 	c.Flags().StringVar(&f.enclave, "enclave", "", enclaveUsage)
 	return c
 }
@@ -76,6 +78,7 @@ func (a *app) runDevJoin(ctx context.Context, f devJoinFlags) error {
 	j, err := sandbox.Join(ctx, sandbox.JoinOptions{
 		Workspace: f.workspace, Replaces: f.replaces, Port: f.port, Delay: f.delay, Binary: binary,
 		Enclave: enclave, Progress: l.Remark, Observe: l.ConsumeEvents,
+		Note: f.note.WithTitle("Add a node to the sandbox"),
 	})
 	if ctx.Err() != nil && j == nil {
 		l.Remark("stopped before the node could ask to join")

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/governance/action"
 	"concordat/governance/history"
 	"concordat/governance/history/replay"
 	"concordat/ledger"
@@ -264,8 +265,17 @@ func (h *historyPrinter) writeEventSummary(w io.Writer, ev *history.Event) {
 	case ev.SignedAt != "":
 		detail("signed %s", ev.SignedAt)
 	}
-	for i, action := range ev.Actions {
-		detail("%d. %s", i+1, action)
+	if ev.Kind == history.Proposal && ev.ProposerTitle != "" {
+		detail("proposer's title: %s", action.Quote(ev.ProposerTitle))
+	}
+	if ev.ProposerReason != "" {
+		detail("proposer's reason:")
+	}
+	for _, line := range action.QuoteBlock(ev.ProposerReason) {
+		detail("  %s", line)
+	}
+	for _, f := range action.Fold(ev.Actions) {
+		detail("%d. %s%s", f.First+1, ev.Actions[f.First], f.Suffix())
 	}
 	if ev.Ballot != "" && ev.Vote == "" && len(ev.Ballot) <= maxInlineBallotBytes {
 		detail("script: %s", escape.Line(ev.Ballot))

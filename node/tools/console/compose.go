@@ -16,25 +16,31 @@ type actionForm struct {
 	Values map[string]string `json:"values"`
 }
 
+// proposalForm is all that a person filled in.
+type proposalForm struct {
+	action.Note
+	Actions []actionForm `json:"actions"`
+}
+
 // composedProposal is the text of a proposal, with what it is for. Pages get and send texts as
 // strings, since they would round the numbers in JSON.
 type composedProposal struct {
 	Text   string        `json:"text"`
 	Digest string        `json:"digest"`
 	Steps  []action.Step `json:"steps"`
-	// Summary describes the service that the proposal would open; "" if it opens none.
-	Summary string `json:"summary"`
+	// Opens describes the service that the proposal would open; "" if it opens none.
+	Opens string `json:"opens"`
 }
 
 // composeProposal makes the text of a proposal from forms.
 func (c *Console) composeProposal(ctx context.Context,
-	forms []actionForm) (*composedProposal, error) {
+	form proposalForm) (*composedProposal, error) {
 	type proposalAction struct {
 		Name string         `json:"name"`
 		Args map[string]any `json:"args"`
 	}
-	list := make([]proposalAction, 0, len(forms))
-	for _, f := range forms {
+	list := make([]proposalAction, 0, len(form.Actions))
+	for _, f := range form.Actions {
 		args, err := f.parseArgs()
 		if err != nil {
 			return nil, err
@@ -43,6 +49,9 @@ func (c *Console) composeProposal(ctx context.Context,
 	}
 	text, err := json.Marshal(map[string]any{"actions": list})
 	if err != nil {
+		return nil, err
+	}
+	if text, err = form.AddTo(text); err != nil {
 		return nil, err
 	}
 	summary, err := c.summaryIfOpening(ctx, text)

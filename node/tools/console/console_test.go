@@ -250,6 +250,6 @@ func TestThePageGetsTheTextAsItIs(t *testing.T) {
 
 func TestAFormWithoutFields(t *testing.T) {
 	var made composedProposal
-	fixture.Check(t, callConsole(t, &Console{}, "compose", `[{"name":"trigger_snapshot"}]`, &made))
+	fixture.Check(t, callConsole(t, &Console{}, "compose", `{"actions":[{"name":"trigger_snapshot"}]}`, &made))
 	fixture.Equal(t, made.Text, `{"actions":[{"name":"trigger_snapshot","args":null}]}`)
 }

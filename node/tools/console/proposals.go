@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"strings"
 
 	"concordat/governance/action"
 	"concordat/ledger/base/diff"
@@ -19,15 +20,42 @@ type proposalSummary struct {
 	State    string        `json:"state"`
 	Proposer *participant  `json:"proposer"`
 	Steps    []action.Step `json:"steps"`
-	Ballots  int           `json:"ballots"`
+	// Summary is what it does, on one line. Note is what its proposer says.
+	Summary string   `json:"summary"`
+	Note    noteView `json:"note"`
+	// CreatedAt is the time that the proposer signed, in seconds; nil if it is not known.
+	CreatedAt *uint64         `json:"createdAt"`
+	Ballots   int             `json:"ballots"`
+	Tally     *briefing.Tally `json:"tally"`
 	// Mine is how this member voted; "" for not yet.
 	Mine string `json:"mine"`
 	// CannotPass has the count of votes if no further ones could accept it.
 	CannotPass string `json:"cannotPass"`
 }
 
+// noteView has the proposer's words, with codes for what does not print.
+type noteView struct {
+	Title  string `json:"title"`
+	Reason string `json:"reason"`
+}
+
+func newNoteView(text []byte) noteView {
+	note := action.ParseNote(text)
+	return noteView{escape.Line(note.Title), escape.Text(strings.ReplaceAll(note.Reason, "\r\n", "\n"))}
+}
+
+func newProposalSummary(p *briefing.Listed, steps []action.Step,
+	members []client.MemberInfo) proposalSummary {
+	return proposalSummary{
+		ID: p.ID, State: p.State, Proposer: findMember(members, p.Proposer), Steps: steps,
+		Summary: action.Summarize(steps), Note: newNoteView(p.Text), CreatedAt: p.CreatedAt,
+		Ballots: p.Ballots, Tally: p.Tally, CannotPass: p.Tally.WhyNot(),
+	}
+}
+
 func (c *Console) listProposals(ctx context.Context) ([]proposalSummary, error) {
-	open, err := c.Service.Proposals(ctx)
+	brief := briefing.New(c.Service)
+	proposals, err := brief.List(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -35,17 +63,9 @@ func (c *Console) listProposals(ctx context.Context) ([]proposalSummary, error) 
 	if err != nil {
 		return nil, err
 	}
-	list, brief := make([]proposalSummary, 0, len(open)), briefing.New(c.Service)
-	for _, p := range open {
-		text, err := c.Service.Actions(ctx, p.ID)
-		if err != nil && !client.NotThere(err) { // it may have been forgotten meanwhile
-			return nil, err
-		}
-		l := proposalSummary{
-			ID: p.ID, State: p.State, Proposer: findMember(members, p.Proposer),
-			Steps: brief.Steps(ctx, text), Ballots: p.Ballots,
-			CannotPass: brief.CannotPass(ctx, &p),
-		}
+	list := make([]proposalSummary, 0, len(proposals))
+	for _, p := range proposals {
+		l := newProposalSummary(&p, brief.Steps(ctx, p.Text), members)
 		if c.Member != nil && p.State == "Open" {
 			source, err := c.Service.Ballot(ctx, p.ID, c.Member.ID)
 			if err != nil && !client.NotThere(err) {
@@ -75,12 +95,14 @@ type proposalDetail struct {
 	Digest    string            `json:"digest"`
 	Text      string            `json:"text"`
 	Arguments []review.Argument `json:"arguments"`
+	Folded    []action.Folded   `json:"folded"` // groups of equal steps
 	Votes     []memberVote      `json:"votes"`
 	Missing   []*participant    `json:"missing"` // active members who did not vote
 	Gone      int               `json:"gone"`
 	Preview   *client.Preview   `json:"preview"`
-	// Summary describes the service that the proposal would open; "" if it opens none.
-	Summary string         `json:"summary"`
+	Diffs     []rowDiff         `json:"diffs"`
+	// Opens describes the service that the proposal would open; "" if it opens none.
+	Opens   string         `json:"opens"`
 	History []client.Event `json:"history"`
 	// Decides tells what this member's yes would make of it; "" if that is unknown.
 	Decides  string            `json:"decides"`
@@ -102,19 +124,20 @@ func (c *Console) fetchProposal(ctx context.Context, ref proposalRef) (*proposal
 	if err != nil {
 		return nil, err
 	}
-	brief := briefing.New(c.Service)
+	listed := &briefing.Listed{
+		Proposal: *p.Proposal, Text: p.Text, CreatedAt: p.CreatedAt,
+		Tally: briefing.NewTally(p.Preview),
+	}
+	steps := briefing.New(c.Service).Steps(ctx, p.Text)
 	d := &proposalDetail{
-		voteCaveats: voteCaveats{Unverified: p.Unverified},
-		proposalSummary: proposalSummary{
-			ID: p.ID, State: p.State, Proposer: findMember(p.Members, p.Proposer),
-			Steps: brief.Steps(ctx, p.Text), Ballots: p.Proposal.Ballots,
-			CannotPass: brief.CannotPass(ctx, p.Proposal),
-		},
-		Digest: hexDigest(p.Text), Text: formatListing(diff.FormatProposal(p.Text)),
+		voteCaveats:     voteCaveats{Unverified: p.Unverified},
+		proposalSummary: newProposalSummary(listed, steps, p.Members),
+		Digest:          hexDigest(p.Text), Text: formatListing(diff.FormatProposal(p.Text)),
 		Gone: p.Gone, Preview: p.Preview, History: p.History,
 		Decides: c.stateAfterYes(p.Preview), Commands: c.cliCommands(p.ID),
 	}
 	d.Arguments = unshownArguments(p, d.Steps)
+	d.Folded = review.FoldSteps(steps, review.UndescribedArguments(p.Text, steps))
 	d.addVotes(p, c.Member)
 	if p.State != "Open" {
 		return d, nil
@@ -123,8 +146,9 @@ func (c *Console) fetchProposal(ctx context.Context, ref proposalRef) (*proposal
 		d.Incomplete = noPreviewCaveat(p.Untried)
 	} else {
 		d.extractFromPreview(p.Preview)
+		d.Diffs = extractDiffs(p.Preview)
 	}
-	if d.Summary, err = c.summaryIfOpening(ctx, p.Text); err != nil {
+	if d.Opens, err = c.summaryIfOpening(ctx, p.Text); err != nil {
 		d.Incomplete = joinSentences(d.Incomplete,
 			"The summary of the service could not be read: "+err.Error()+".")
 	}

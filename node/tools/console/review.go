@@ -26,8 +26,7 @@ func (d *voteCaveats) String() string { return joinSentences(d.Incomplete, d.Unv
 
 func joinSentences(a, b string) string { return strings.TrimSpace(a + " " + b) }
 
-// extractFromPreview makes the rows of a reviewed preview fit for a page, and moves its caveats out
-// of its warnings.
+// extractFromPreview moves the caveats of a reviewed preview out of its warnings.
 func (d *voteCaveats) extractFromPreview(p *client.Preview) {
 	p.Warnings = slices.DeleteFunc(p.Warnings, func(w client.Warning) bool {
 		switch w.Code {
@@ -40,18 +39,43 @@ func (d *voteCaveats) extractFromPreview(p *client.Preview) {
 		}
 		return true
 	})
+}
+
+// rowDiff is a row that would change, fit for a page.
+type rowDiff struct {
+	Table   string     `json:"table"`
+	Key     string     `json:"key"`
+	Change  string     `json:"change"`
+	IsFile  bool       `json:"isFile"`
+	Lines   []diff.Row `json:"lines"`
+	Omitted int        `json:"omitted"` // further lines
+}
+
+// extractDiffs moves the rows out of a reviewed preview. Files come last, so that a long one cannot
+// push a short row out of sight.
+func extractDiffs(p *client.Preview) []rowDiff {
+	var rows, files []rowDiff
 	for _, t := range p.Changes {
-		for i := range t.Rows {
-			row := &t.Rows[i]
-			row.Key, row.Lines = escape.Exact(row.Key), diff.Render(row.Lines)
+		list := &rows
+		if review.HoldsFiles(t.Table) {
+			list = &files
+		}
+		for _, r := range t.Rows {
+			*list = append(*list, rowDiff{
+				t.Table, escape.Exact(r.Key), r.Change, list == &files, diff.RenderNumbered(r.Lines),
+				r.Omitted,
+			})
 		}
 	}
+	p.Changes = nil
+	return append(rows, files...)
 }
 
 // draftPreview is the preview of a proposal that is not submitted.
 type draftPreview struct {
 	voteCaveats
 	*client.Preview
+	Diffs []rowDiff `json:"diffs"`
 }
 
 // reviewPreview completes a node's preview from the text of the proposal.
@@ -60,7 +84,7 @@ func (c *Console) reviewPreview(ctx context.Context, text []byte,
 	if err := review.CompletePreview(ctx, c.Service, text, p); err != nil {
 		return nil, err
 	}
-	t := &draftPreview{Preview: p}
+	t := &draftPreview{Preview: p, Diffs: extractDiffs(p)}
 	t.extractFromPreview(p)
 	return t, nil
 }

@@ -54,9 +54,9 @@ func TestThePageGetsCodeFromTheSignedText(t *testing.T) {
 	fixture.Check(t, callConsole(t, c, "proposal", `{"id":"p"}`, &d))
 	var draft draftPreview
 	fixture.Check(t, callConsole(t, c, "try", fmt.Sprintf(`{"text":%q}`, text), &draft))
-	for _, p := range []*draftPreview{{Preview: d.Preview}, &draft} {
-		fixture.Contains(t, strings.Join(p.Changes[0].Rows[0].Lines, "\n"),
-			"+/**/⟨300 spaces⟩a();//⟨U+2028⟩\n+⟨continued⟩ b();")
+	for _, diffs := range [][]rowDiff{d.Diffs, draft.Diffs} {
+		fixture.Equal(t, fmt.Sprint(diffs[0].Lines[len(diffs[0].Lines)-2:]),
+			"[{0 1 +/**/⟨300 spaces⟩a();//⟨U+2028⟩} {0 0 +⟨continued⟩ b();}]")
 	}
 	fixture.Contains(t, d.Unverified, "disagree about public:ccf.gov.constitution")
 	fixture.Contains(t, d.Text, "/**/⟨300 spaces⟩a();")
@@ -90,6 +90,6 @@ func TestTheOpeningComesWithASummary(t *testing.T) {
 		s.texts["proposals/p/actions"] = text
 		var d proposalDetail
 		fixture.Check(t, callConsole(t, c, "proposal", `{"id":"p"}`, &d))
-		fixture.Equal(t, d.Summary, want)
+		fixture.Equal(t, d.Opens, want)
 	}
 }

@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
+	"concordat/governance/action"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/cose"
@@ -86,13 +86,14 @@ func (c *Console) confirmAndSign(ctx context.Context, description string, send f
 	return err
 }
 
-// describeProposal names a proposal by its text.
+// describeProposal names a proposal by what it does, and only then by its proposer's title.
 func (c *Console) describeProposal(ctx context.Context, text []byte) string {
-	var titles []string
-	for _, s := range briefing.New(c.Service).Steps(ctx, text) {
-		titles = append(titles, s.Title)
+	summary := action.Summarize(briefing.New(c.Service).Steps(ctx, text))
+	description := fmt.Sprintf("(%s), text %.16s", summary, hexDigest(text))
+	if title := action.ParseNote(text).Title; title != "" {
+		description += ", proposer's title " + action.Quote(title)
 	}
-	return fmt.Sprintf("(%s), text %.16s", strings.Join(titles, "; "), hexDigest(text))
+	return description
 }
 
 // proposalDraft is the text of a proposal that is not submitted.

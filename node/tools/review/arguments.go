@@ -24,16 +24,16 @@ type Argument struct {
 	InDiff bool `json:"-"`
 }
 
-// UndescribedArguments returns all of a proposal that its steps do not say. A constitution may read
-// any of it.
+// UndescribedArguments returns all of a proposal that neither its steps nor its note say. A
+// constitution may read any of it.
 func UndescribedArguments(text []byte, steps []action.Step) []Argument {
 	code := ParseCode(text)
 	if code.Unreadable {
 		return []Argument{{Name: "text", Text: string(text)}}
 	}
 	p, _ := action.ParseProposal(text) // it is readable
-	list := append(unknownMembers(0, "", p.Doc, "actions", image.ProposalMember),
-		describedImage(p.Doc)...)
+	known := append(p.Note().Members(), "actions", image.ProposalMember)
+	list := append(unknownMembers(0, "", p.Doc, known...), describedImage(p.Doc)...)
 	for i, a := range p.Actions {
 		name, named := a.Name()
 		args := a.Args()
@@ -146,4 +146,27 @@ func sortedJSON(v jsondoc.Value) string {
 	_ = d.Decode(&value) // it was just written
 	text, _ := jsondoc.MarshalInOrder(value)
 	return string(text)
+}
+
+// FoldSteps groups the steps whose sentences and arguments are equal. A step of which an argument
+// is left out equals no other.
+func FoldSteps(steps []action.Step, arguments []Argument) []action.Folded {
+	keys := make([][]byte, len(steps))
+	for i, s := range steps {
+		keys[i] = fmt.Appendf(nil, "%q %q", s.Name, s.Sentence)
+	}
+	for _, a := range arguments {
+		if a.Action < 1 || a.Action > len(steps) {
+			continue
+		}
+		key := &keys[a.Action-1]
+		if *key = fmt.Appendf(*key, " %q %q", a.Name, a.Text); a.Omitted > 0 {
+			*key = fmt.Appendf(*key, " %d", a.Action)
+		}
+	}
+	lines := make([]string, len(keys))
+	for i, key := range keys {
+		lines[i] = string(key)
+	}
+	return action.Fold(lines)
 }

@@ -25,6 +25,11 @@ const (
 	CodeUnclear = "CodeUnclear"
 )
 
+// HoldsFiles reports whether the rows of a table are files of code, whose lines have numbers.
+func HoldsFiles(table string) bool {
+	return table == tables.ModulesTable || table == tables.Constitution
+}
+
 // FetchDossier returns the dossier of a proposal, with its preview completed.
 func FetchDossier(ctx context.Context, service *client.Client, id string) (*client.Dossier, error) {
 	d, err := service.Dossier(ctx, id)

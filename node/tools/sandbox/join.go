@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"concordat/governance/action"
 	"concordat/ledger/base/textfile"
 	"concordat/node/tools/nodeproc"
 )
@@ -20,6 +21,7 @@ type JoinOptions struct {
 	Replaces  int // number of the node that it replaces; -1 for none
 	Port      int // of its HTTP interface; 0 lets the system choose
 	Delay     string
+	Note      action.Note // of the proposal
 	Binary    string
 	Enclave   *Enclave // as in Options
 	Progress  func(format string, args ...any)
@@ -72,7 +74,7 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 	}
 	j := &Joiner{Node: n, sandbox: s, Via: via.URL, Proposal: filepath.Join(n.Dir, "trust.json")}
 	if err == nil {
-		err = j.writeProposal(remove)
+		err = j.writeProposal(remove, o.Note)
 	}
 	if err != nil {
 		return nil, errors.Join(err, j.Stop())
@@ -124,13 +126,16 @@ func (s *Sandbox) findReplacedID(ctx context.Context, index int) (string, error)
 
 // writeProposal writes the proposal. The certificate is valid from yesterday on, since clocks
 // differ.
-func (j *Joiner) writeProposal(remove string) error {
+func (j *Joiner) writeProposal(remove string, note action.Note) error {
 	text, err := json.MarshalIndent(map[string]any{"actions": ReplacementActions(j.ID, remove,
 		time.Now())}, "", "  ")
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(j.Proposal, append(text, '\n'), 0o644)
+	if text, err = note.AddTo(append(text, '\n')); err != nil {
+		return err
+	}
+	return os.WriteFile(j.Proposal, text, 0o644)
 }
 
 // ReplacementActions returns the actions that add a new node, and remove an old one if there is

@@ -33,17 +33,29 @@ func truncateArguments(arguments []review.Argument, maxLines, maxBytes int) (omi
 	return omitted
 }
 
+// maxUnsummarized is the number of sentences above which a summary precedes them.
+const maxUnsummarized = 5
+
 // writeActions writes the sentence of each action, and below it the arguments that belong to it.
-// These are in the order of their actions.
+// Equal actions are written once.
 func writeActions(w io.Writer, actions []action.Step, arguments []review.Argument) {
-	for number := range len(actions) + 1 {
-		if number > 0 {
-			action := actions[number-1]
-			fmt.Fprintf(w, "  %d. %s: %s\n", number, escape.Exact(action.Name),
-				escape.Line(action.Sentence))
-		}
-		for ; len(arguments) > 0 && arguments[0].Action == number; arguments = arguments[1:] {
-			writeArgument(w, arguments[0])
+	byAction := map[int][]review.Argument{}
+	for _, a := range arguments {
+		byAction[a.Action] = append(byAction[a.Action], a)
+	}
+	folded := review.FoldSteps(actions, arguments)
+	if len(folded) > maxUnsummarized {
+		fmt.Fprintf(w, "  In short: %s\n", escape.Line(action.Summarize(actions)))
+	}
+	for _, a := range byAction[0] {
+		writeArgument(w, a)
+	}
+	for _, f := range folded {
+		step := actions[f.First]
+		fmt.Fprintf(w, "  %d. %s: %s%s\n", f.First+1, escape.Exact(step.Name),
+			escape.Line(step.Sentence), f.Suffix())
+		for _, a := range byAction[f.First+1] {
+			writeArgument(w, a)
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -66,9 +67,11 @@ func (a app) diffCmd() *cobra.Command {
 // effectsView is the output of `gov diff` and of a dry run, which has only the preview.
 type effectsView struct {
 	*client.Preview
+	noteView
 	Verified  *bool             `json:"verified,omitempty"`
 	Actions   []action.Step     `json:"actions,omitempty"`
 	Arguments []review.Argument `json:"arguments,omitempty"`
+	numbered  bool              // lines of code have their numbers
 }
 
 // printDiff prints what an open proposal asks for, and its effects. If the node does not try it,
@@ -92,7 +95,10 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 	steps := briefing.New(service).Steps(ctx, dossier.Text)
 	arguments := slices.DeleteFunc(review.UndescribedArguments(dossier.Text, steps),
 		func(a review.Argument) bool { return a.InDiff && !full })
-	err := a.printEffects(&effectsView{p, new(dossier.Unverified == ""), steps, arguments})
+	err := a.printEffects(&effectsView{
+		Preview: p, noteView: newNoteView(dossier.Text), Verified: new(dossier.Unverified == ""),
+		Actions: steps, Arguments: arguments,
+	})
 	return cmp.Or(previewErr, err)
 }
 
@@ -114,11 +120,12 @@ func (a app) dryRun(ctx context.Context, f *memberFlags, text []byte) error {
 			return err
 		}
 	}
-	return a.printEffects(&effectsView{Preview: p})
+	return a.printEffects(&effectsView{Preview: p, noteView: newNoteView(text)})
 }
 
 // printEffects prints the effects, and fails if the proposal would.
 func (a app) printEffects(p *effectsView) error {
+	p.numbered = a.OnTerminal() // programs read the lines by their signs
 	if err := a.PrintWrapped(p, p.writeText); err != nil {
 		return err
 	}
@@ -136,6 +143,7 @@ func (p *effectsView) writeText(w io.Writer) {
 	if len(p.Warnings) > 0 {
 		fmt.Fprintln(w)
 	}
+	p.writeNote(w, "", "\n")
 	if len(p.Actions)+len(p.Arguments) > 0 {
 		fmt.Fprintln(w, "The proposal asks for:")
 		writeActions(w, p.Actions, p.Arguments)
@@ -150,7 +158,7 @@ func (p *effectsView) writeText(w io.Writer) {
 		fmt.Fprintf(w, "\nOpen proposals that would be dropped: %s\n",
 			escape.Line(strings.Join(p.Drops, ", ")))
 	}
-	writeChanges(w, p.Preview)
+	p.writeChanges(w)
 	if p.Verified != nil && *p.Verified {
 		fmt.Fprintln(w, "\n"+verifiedNotice)
 	}
@@ -211,7 +219,7 @@ func formatOutcome(o client.Outcome) string {
 	return escape.Line(o.State)
 }
 
-func writeChanges(w io.Writer, p *client.Preview) {
+func (p *effectsView) writeChanges(w io.Writer) {
 	if p.Applies && len(p.Changes) == 0 && !p.Truncated {
 		fmt.Fprintln(w, "\nNo table would be different.")
 	}
@@ -219,7 +227,11 @@ func writeChanges(w io.Writer, p *client.Preview) {
 		fmt.Fprintf(w, "\n%s\n", escape.Exact(t.Table))
 		for _, r := range t.Rows {
 			fmt.Fprintf(w, "  %s is %s\n", formatRowKey(r), escape.Line(r.Change))
-			writeDiffLines(w, r.Lines)
+			if p.numbered && review.HoldsFiles(t.Table) {
+				writeNumberedLines(w, r.Lines)
+			} else {
+				writeDiffLines(w, r.Lines)
+			}
 			if r.Omitted > 0 {
 				fmt.Fprintf(w, "  @@ %s @@\n", diff.Omissions{Lines: r.Omitted})
 			}
@@ -248,5 +260,18 @@ func formatRowKey(r client.PreviewRow) string {
 func writeDiffLines(w io.Writer, difference []string) {
 	for _, line := range diff.Render(difference) {
 		fmt.Fprintf(w, "  %s\n", line)
+	}
+}
+
+// writeNumberedLines writes each line after its numbers in the old and the new file.
+func writeNumberedLines(w io.Writer, difference []string) {
+	format := func(number int) string {
+		if number == 0 {
+			return ""
+		}
+		return strconv.Itoa(number)
+	}
+	for _, row := range diff.RenderNumbered(difference) {
+		fmt.Fprintf(w, "  %4s %4s %s\n", format(row.Old), format(row.New), row.Text)
 	}
 }

@@ -17,6 +17,7 @@ import (
 
 func (a app) draftCmd() *cobra.Command {
 	var f cmdutil.ServiceFlags
+	var note cmdutil.NoteFlags
 	c := &cobra.Command{
 		Use:   "draft [ACTION [NAME=VALUE]...]...",
 		Short: "Write a proposal of actions with arguments as NAME=VALUE",
@@ -35,10 +36,11 @@ func (a app) draftCmd() *cobra.Command {
 			if err := d.parseWords(args); err != nil {
 				return err
 			}
-			return a.printDraft(d.actions...)
+			return a.printDraft(note.Note, d.actions...)
 		},
 	}
 	f.AddFlags(c, a.Env)
+	note.AddFlags(c)
 	return c
 }
 
@@ -63,11 +65,14 @@ func newDraftAction(spec *action.Action) *draftAction {
 }
 
 // printDraft prints a proposal.
-func (a app) printDraft(actions ...*draftAction) error {
+func (a app) printDraft(note action.Note, actions ...*draftAction) error {
 	e := json.NewEncoder(a.Out)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", "  ")
-	return e.Encode(map[string]any{"actions": actions})
+	return e.Encode(struct {
+		action.Note
+		Actions []*draftAction `json:"actions"`
+	}{note, actions})
 }
 
 // draftParser makes actions from the words of a command line.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/governance/action"
 	"concordat/governance/constitution"
 	"concordat/ledger"
 	"concordat/ledger/base/textfile"
@@ -143,6 +144,7 @@ func (a app) proposeCmd() *cobra.Command {
 		Use:   "propose FILE",
 		Short: "Submit a proposal",
 		Long: "FILE holds the JSON of a proposal, {\"actions\":[{\"name\":…,\"args\":…}]}, as `concordat gov new` writes it; - reads it from standard input.\n" +
+			"--title and --reason replace those in the file. Voters see them as your words, apart from what the proposal does.\n" +
 			"--dry-run asks the service what the proposal would do, and submits nothing; exit code 4 means that it would be refused, or fail.",
 		Example: "  concordat gov propose set_user.json --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat gov propose set_user.json --dry-run --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
@@ -159,12 +161,14 @@ func (a app) proposeCmd() *cobra.Command {
 
 type proposeFlags struct {
 	memberFlags
+	note                    cmdutil.NoteFlags
 	vote, dryRun, unchecked bool
 }
 
 // addProposeFlags declares the flags of commands that submit proposals.
 func (f *proposeFlags) addProposeFlags(c *cobra.Command, env func(string) string) {
 	f.memory.AddFlags(c, env)
+	f.note.AddFlags(c)
 	c.Flags().BoolVar(&f.vote, "vote", false, "also vote for it: proposing alone is no vote")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what it would do instead of submitting it")
 	c.Flags().BoolVar(&f.unchecked, "unchecked", false,
@@ -175,6 +179,9 @@ func (f *proposeFlags) validate() error {
 	if f.dryRun && (f.vote || f.usesVault()) {
 		return cmdutil.Usagef(
 			"--dry-run submits nothing: it excludes --vote, --prepare and --finish")
+	}
+	if f.finish != "" && f.note.Note != (action.Note{}) {
+		return cmdutil.Usagef("--title and --reason are signed: give them with --prepare, not with --finish")
 	}
 	return nil
 }
@@ -193,6 +200,9 @@ func (a app) runPropose(ctx context.Context, f *proposeFlags, args []string) err
 	if !f.unchecked {
 		// a text that is not JSON may still be a proposal for the service's constitution
 		text = textfile.DecodeLenient(text)
+	}
+	if text, err = f.note.AddTo(text); err != nil {
+		return fmt.Errorf("%s: %w", args[0], err)
 	}
 	return a.submitProposal(ctx, f, args[0], text)
 }

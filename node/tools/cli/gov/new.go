@@ -172,6 +172,14 @@ func (m *actionBuilder) runAction(ctx context.Context, spec *action.Action,
 		return err
 	}
 	f := &m.flags
+	for _, v := range given {
+		if v.field.Kind == action.Application && m.addTo == "" {
+			f.note.Note = f.note.ForApp(v.list[0]) // the field is required
+		}
+	}
+	if text, err = f.note.AddTo(text); err != nil {
+		return err
+	}
 	signed := f.signer != (cmdutil.SignerFlags{}) || f.prepare != "" || f.vote || f.dryRun ||
 		m.Output == "id"
 	switch {
@@ -186,7 +194,7 @@ func (m *actionBuilder) runAction(ctx context.Context, spec *action.Action,
 	if m.addTo != "" {
 		return m.appendToFile(text)
 	}
-	return m.printDraft(draft)
+	return m.printDraft(f.note.Note, draft)
 }
 
 // buildAction returns the action that the flags describe.
@@ -282,8 +290,12 @@ func (m *actionBuilder) appendToFile(text []byte) error {
 	if why := whyNotProposal(old); why != "" {
 		return fmt.Errorf("--add-to: %s: %s", m.addTo, why)
 	}
+	merged, err := m.flags.note.AddTo(mergeProposals(old, text))
+	if err != nil {
+		return err
+	}
 	var all bytes.Buffer
-	if err := json.Indent(&all, mergeProposals(old, text), "", "  "); err != nil {
+	if err := json.Indent(&all, merged, "", "  "); err != nil {
 		return err
 	}
 	all.WriteByte('\n')

@@ -1,6 +1,7 @@
 package gov
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"maps"
@@ -9,6 +10,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
+	"concordat/node/tools/briefing"
 	"concordat/node/tools/cli/cmdutil"
 )
 
@@ -19,6 +21,7 @@ type proposalView struct {
 	Transaction string `json:"transaction_id,omitempty"`
 	Committed   *bool  `json:"committed,omitempty"`
 	CannotPass  string `json:"cannotPass,omitempty"`
+	tally       *briefing.Tally
 }
 
 // CreatedID implements cmdutil.CreatedResult.
@@ -45,8 +48,8 @@ func (p *proposalView) writeText(w io.Writer) {
 		fmt.Fprintf(w, ", %s failed: %s", cmdutil.ShortID(member),
 			escape.Line(string(p.VoteFailure[member])))
 	}
-	if p.CannotPass != "" {
-		fmt.Fprint(w, ", ", escape.Line(p.CannotPass))
+	if count := cmp.Or(p.CannotPass, p.tally.String()); count != "" {
+		fmt.Fprint(w, ", ", escape.Line(count))
 	}
 	if p.Committed != nil {
 		fmt.Fprint(w, formatTxStatus(p.TxID, *p.Committed))

@@ -36,6 +36,7 @@ func (a app) resolveVotedID(ctx context.Context, f *voteFlags,
 	}
 	fmt.Fprintf(a.Err, "%s is the proposal %s of %s:\n", escape.Line(input), escape.Line(id),
 		(&dossierView{source: dossier}).formatMember(dossier.Proposer))
+	newNoteView(dossier.Text).writeTitle(a.Err)
 	steps := briefing.New(service).Steps(ctx, dossier.Text)
 	arguments := review.UndescribedArguments(dossier.Text, steps)
 	truncateArguments(arguments, maxArgumentLines, maxArgumentBytes)

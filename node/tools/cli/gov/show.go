@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +22,7 @@ func (a app) showCmd() *cobra.Command {
 	var view showFlags
 	c := &cobra.Command{
 		Use:   "show [PROPOSAL_ID]",
-		Short: "Show a proposal, or list those the service remembers",
+		Short: "Show a proposal, or list those the service remembers, newest first",
 		Long: "Shows what each action of a proposal is for, who proposed it, who voted how, and when, as far as the newest state tells.\n" +
 			"It verifies the text against the id and the proposer's signature. If it leaves out code or long arguments, its first line says so.\n" +
 			"A service forgets closed proposals when the next one closes; the ledger keeps them for ever.",
@@ -104,43 +103,53 @@ const codeDoesNothing = "DoesNothing"
 // listedProposal is a proposal with its description.
 type listedProposal struct {
 	client.Proposal
-	Actions    []action.Step `json:"actions"`
-	CannotPass string        `json:"cannotPass,omitempty"`
+	noteView
+	CreatedAt  *uint64         `json:"createdAt,omitempty"`
+	Actions    []action.Step   `json:"actions"`
+	Tally      *briefing.Tally `json:"tally,omitempty"`
+	CannotPass string          `json:"cannotPass,omitempty"`
 	// Omitted is the number of lines of arguments that the sentences lack.
 	Omitted int `json:"omitted,omitempty"`
 }
 
 func (a app) listProposals(ctx context.Context, service *client.Client) error {
-	proposals, err := service.Proposals(ctx)
+	brief := briefing.New(service)
+	proposals, err := brief.List(ctx)
 	if err != nil {
 		return err
 	}
 	list := make([]listedProposal, 0, len(proposals)) // prints as [], not as null
-	brief := briefing.New(service)
 	for _, p := range proposals {
-		text, err := service.Actions(ctx, p.ID)
-		if err != nil && !client.NotThere(err) { // it may have been forgotten meanwhile
-			return err
-		}
-		steps := brief.Steps(ctx, text)
-		omitted := truncateArguments(review.UndescribedArguments(text, steps), 0, 0)
-		list = append(list, listedProposal{p, steps, brief.CannotPass(ctx, &p), omitted})
+		steps := brief.Steps(ctx, p.Text)
+		list = append(list, listedProposal{
+			p.Proposal, newNoteView(p.Text), p.CreatedAt, steps, p.Tally, p.Tally.WhyNot(),
+			truncateArguments(review.UndescribedArguments(p.Text, steps), 0, 0),
+		})
 	}
+	members, _ := service.Members(ctx) // without them the ids stand alone
 	return a.PrintWrapped(list, func(w io.Writer) {
 		if len(list) == 0 {
 			fmt.Fprintln(w,
 				"There are no proposals: none is open, and the service remembers no closed one.")
 		}
 		for i := range list {
-			(&proposalView{Proposal: &list[i].Proposal, CannotPass: list[i].CannotPass}).writeText(
-				w)
-			if n := list[i].Omitted; n > 0 {
-				fmt.Fprintf(w, "  %s\n",
-					diff.IncompleteWarning(n, "See `concordat gov show ID --full`."))
-			}
-			writeActions(w, list[i].Actions, nil)
+			list[i].writeText(w, &client.Dossier{Members: members})
 		}
 	})
+}
+
+func (p *listedProposal) writeText(w io.Writer, names *client.Dossier) {
+	(&proposalView{Proposal: &p.Proposal, tally: p.Tally}).writeText(w)
+	if p.Omitted > 0 {
+		fmt.Fprintf(w, "  %s\n",
+			diff.IncompleteWarning(p.Omitted, "See `concordat gov show ID --full`."))
+	}
+	writeActions(w, p.Actions, nil)
+	p.writeTitle(w)
+	if p.CreatedAt != nil {
+		fmt.Fprintf(w, "  Proposed by %s, signed %s\n",
+			(&dossierView{source: names}).formatMember(p.Proposer), formatSeconds(*p.CreatedAt))
+	}
 }
 
 // printProposalText prints the text of a proposal: byte for byte, unless it would steer a terminal.
@@ -157,8 +166,12 @@ func (a app) printProposalText(dossier *client.Dossier) error {
 // dossierView is the output for one proposal.
 type dossierView struct {
 	*client.Proposal
-	ProposerName string        `json:"proposerName,omitempty"`
-	Actions      []action.Step `json:"actions"`
+	noteView
+	// CreatedAt is the time in the proposer's signed request, in seconds.
+	CreatedAt    *uint64         `json:"createdAt,omitempty"`
+	Tally        *briefing.Tally `json:"tally,omitempty"`
+	ProposerName string          `json:"proposerName,omitempty"`
+	Actions      []action.Step   `json:"actions"`
 	// Arguments are those that the sentences lack. Incomplete: the first warning says what is
 	// left out.
 	Arguments  []review.Argument `json:"arguments"`
@@ -186,7 +199,8 @@ func (a app) printDossier(ctx context.Context, service *client.Client, id string
 		// lists print as [], not as null
 		Ballots: append([]client.Ballot{}, dossier.Ballots...), Warnings: []client.Warning{},
 		History: append([]client.Event{}, dossier.History...), source: dossier,
-		Verified: dossier.Unverified == "",
+		Verified: dossier.Unverified == "", noteView: newNoteView(dossier.Text),
+		CreatedAt: dossier.CreatedAt, Tally: briefing.NewTally(dossier.Preview),
 	}
 	if dossier.Untried != nil {
 		d.Untried, d.Warnings = dossier.Untried.Error(), append(d.Warnings,
@@ -247,11 +261,15 @@ func (d *dossierView) writeText(w io.Writer) {
 		first++
 	}
 	writeWarnings(w, d.Warnings[:first])
-	(&proposalView{Proposal: d.Proposal}).writeText(w)
+	(&proposalView{Proposal: d.Proposal, tally: d.Tally}).writeText(w)
 	fmt.Fprintf(w, "Proposed by %s\n", d.formatMember(d.Proposer))
+	if d.CreatedAt != nil {
+		fmt.Fprintf(w, "Signed %s, by the proposer's clock\n", formatSeconds(*d.CreatedAt))
+	}
 	if d.Verified {
 		fmt.Fprintln(w, "Verified: the actions are what the proposer signed under this id.")
 	}
+	d.writeNote(w, "\n", "")
 	if len(d.Warnings) > first {
 		fmt.Fprintln(w)
 		writeWarnings(w, d.Warnings[first:])
@@ -282,8 +300,7 @@ func (d *dossierView) writeText(w io.Writer) {
 			fmt.Fprintf(w, " by %s", d.formatMember(e.MemberID))
 		}
 		if e.CreatedAt != nil {
-			fmt.Fprintf(w, ", signed at %s by its clock",
-				time.Unix(int64(*e.CreatedAt), 0).UTC().Format(time.RFC3339))
+			fmt.Fprintf(w, ", signed at %s by its clock", formatSeconds(*e.CreatedAt))
 		}
 		fmt.Fprintln(w)
 	}

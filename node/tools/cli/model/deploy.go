@@ -7,12 +7,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"concordat/governance/action"
 	"concordat/js-apps/onnx"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -76,6 +78,9 @@ func (a app) setFlagsFromModel(c *cobra.Command, name, executor string) error {
 	}
 	if !flags.Changed("name") {
 		err = errors.Join(err, flags.Set("name", f.modelName()))
+	}
+	if !flags.Changed("title") && !flags.Changed("add-to") {
+		err = errors.Join(err, flags.Set("title", action.NewTitle("Deploy %s", filepath.Base(name))))
 	}
 	return errors.Join(err, flags.Set("digest", f.digest),
 		flags.Set("size", strconv.FormatInt(f.size, 10)))

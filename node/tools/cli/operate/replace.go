@@ -26,6 +26,7 @@ type replaceFlags struct {
 	signer   cmdutil.SignerFlags
 	memory   cmdutil.MemoryFlags
 	wait     cmdutil.WaitFlags
+	note     cmdutil.NoteFlags
 }
 
 // replaceRunner is one call of `concordat node replace`.
@@ -57,6 +58,7 @@ func ReplaceCommand(base *cmdutil.App) *cobra.Command {
 		"the node that takes its place; default: the one of the same operator that waits, at the same host if there are several")
 	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
 	r.signer.AddFlags(c)
+	r.note.AddFlags(c)
 	r.wait.AddFlags(c, "a node is dead and another one waits for its place")
 	cmdutil.SignOnlyWith(c, "submit")
 	return cmdutil.AllowIDOutput(c)
@@ -107,6 +109,10 @@ func (r *replaceRunner) run(ctx context.Context) error {
 	}
 	if out.Proposal, err = join.BuildProposal(out.New.ID, []string{out.Old.ID}, time.Now()); err !=
 		nil {
+		return err
+	}
+	note := r.note.WithTitle("Replace node %.8s by %.8s", out.Old.ID, out.New.ID)
+	if out.Proposal, err = note.AddTo(out.Proposal); err != nil {
 		return err
 	}
 	if !r.submit {

@@ -179,12 +179,13 @@ func (s *upgradeState) trustCodeStep() Step {
 		return Step{byMembers, true, "The new code may join.", nil}
 	}
 	return Step{byMembers, false, "Trust the new code, so that nodes with it may join.", []string{
-		draftCommand(actions) + "trust.json",
+		draftCommand("Upgrade: trust the new code", actions) + "trust.json",
 	}}
 }
 
-func draftCommand(actions []string) string {
-	return "concordat gov draft " + strings.Join(actions, " ") + " > "
+func draftCommand(title string, actions []string) string {
+	return "concordat gov draft " + strings.Join(actions, " ") + " --title " +
+		cmdutil.ShellQuote(title) + " > "
 }
 
 // constitutionStep returns the vote for new actions.
@@ -196,8 +197,8 @@ func (s *upgradeState) constitutionStep() Step {
 		strings.Join(s.missingActions, ", ") + ".",
 		[]string{
 			"concordat gov constitution --upgrade > constitution.js",
-			draftCommand([]string{"set_constitution", "constitution=constitution.js"}) +
-				"upgrade.json",
+			draftCommand("Upgrade: add the new actions",
+				[]string{"set_constitution", "constitution=constitution.js"}) + "upgrade.json",
 		}}
 }
 
@@ -237,6 +238,6 @@ func (s *upgradeState) distrustCodeStep() Step {
 		return Step{byMembers, true, "No other code may join.", nil}
 	}
 	return Step{byMembers, false, "Take the old code off the list, once no node runs it.", []string{
-		draftCommand(actions) + "distrust.json",
+		draftCommand("Upgrade: distrust the old code", actions) + "distrust.json",
 	}}
 }

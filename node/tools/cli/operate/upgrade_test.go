@@ -3,6 +3,7 @@ package operate
 import (
 	"fmt"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -128,7 +129,8 @@ func TestPlansNameRealActions(t *testing.T) {
 		for _, step := range []Step{s.trustCodeStep(), s.distrustCodeStep()} {
 			var takes []action.Field
 			known := true
-			for _, word := range strings.Fields(step.Commands[0])[3:] {
+			command := regexp.MustCompile(` --title '[^']+'`).ReplaceAllString(step.Commands[0], "")
+			for _, word := range strings.Fields(command)[3:] {
 				name, _, argument := strings.Cut(word, "=")
 				switch {
 				case word == ">":

@@ -1,7 +1,7 @@
 // @ts-check
 // What a proposal would change, and what is different since somebody looked.
 
-import { Code, Diff, Id, Incomplete, Line, Notice, html } from "./shared/ui.js";
+import { Code, Id, Incomplete, Line, Notice, html } from "./shared/ui.js";
 
 /** Tables whose rows people read: what a row is. All others go by their names. */
 const known = /** @type {Record<string, string>} */ ({
@@ -14,32 +14,51 @@ const known = /** @type {Record<string, string>} */ ({
   "public:ccf.gov.constitution": "Constitution",
 });
 
-/** @param {{of: any, table: string}} p */
-const Row = ({ of: r, table }) =>
-  html`<div>
-    <h3>
-      ${known[table] ?? html`<code><${Line} text=${table} /></code>`} <${Line} text=${r.key} /> is
-      ${r.change}
-    </h3>
+/** The classes of lines, by their first character. */
+const lineKinds = /** @type {Record<string, string>} */ ({
+  "+": "added",
+  "-": "removed",
+  "@": "skipped",
+  "\\": "skipped",
+});
+
+/** One file or row, with the numbers of a file's old and new lines. @param {{of: any}} p */
+function RowDiff({ of: r }) {
+  const count = (/** @type {string} */ sign) =>
+    r.lines.filter((/** @type {any} */ l) => l.text[0] === sign && (l.old || l.new)).length;
+  return html`<div class="file">
+    <div class="row apart">
+      <h3>
+        ${known[r.table] ?? html`<code><${Line} text=${r.table} /></code>`}
+        ${r.key && html`<code><${Line} text=${r.key} /></code>`} is ${r.change}
+      </h3>
+      <span class="small nowrap"
+        ><span class="good">+${count("+")}</span> <span class="bad">−${count("-")}</span></span
+      >
+    </div>
     ${r.omitted > 0 && html`<${Incomplete}>the last ${r.omitted} lines of this row are not shown.<//>`}
-    <${Diff} lines=${r.lines ?? []} />
+    <div class="lines">
+      ${r.lines.map(
+        (/** @type {any} */ l) =>
+          html`<div class=${lineKinds[l.text[0]] ?? ""}>
+            ${r.isFile && html`<div class="at" data-old=${l.old} data-new=${l.new}></div>`}
+            <div class="line">${l.text}</div>
+          </div>`,
+      )}
+    </div>
   </div>`;
-
-/** Code comes last, so that a long file cannot push a short row out of sight. @param {any} t */
-const rank = (t) => Number(/^public:ccf\.gov\.(modules|constitution)$/.test(t.table));
-
-/** What would be different. Nothing of it is folded away. @param {{of: any}} p */
-export function Effects({ of: p }) {
-  const tables = [...p.changes].sort((a, b) => rank(a) - rank(b));
-  return html`<section>
-    <h2>What it would change</h2>
-    <p class="soft">As tried on the state of transaction ${p.transactionId}.</p>
-    ${p.effects.map((/** @type {any} */ e) => html`<p><${Line} text=${e.text} /></p>`)}
-    ${p.drops.length > 0 && html`<${Notice} kind="care">Open proposals that would be dropped: ${p.drops.map((/** @type {string} */ id) => html`<${Id} id=${id} /> `)}<//>`}
-    ${p.applies && !p.changes.length && !p.truncated && html`<p>No table would be different.</p>`}
-    ${tables.map((t) => t.rows.map((/** @type {any} */ r) => html`<${Row} of=${r} table=${t.table} />`))}
-  </section>`;
 }
+
+/** What would be different. Nothing of it is folded away. @param {{of: any, diffs: any[] | null}} p */
+export const Effects = ({ of: p, diffs }) =>
+  html`<section>
+    <h2>What it would change</h2>
+    <p class="soft">From a dry run on the state of transaction ${p.transactionId}.</p>
+    ${p.effects.map((/** @type {any} */ e) => html`<${Notice}><${Line} text=${e.text} /><//>`)}
+    ${p.drops.length > 0 && html`<${Notice} kind="care">⚠ Open proposals that would be dropped: ${p.drops.map((/** @type {string} */ id) => html`<${Id} id=${id} /> `)}<//>`}
+    ${p.applies && !diffs && !p.truncated && html`<p>No table would be different.</p>`}
+    ${diffs?.map((r) => html`<${RowDiff} of=${r} />`)}
+  </section>`;
 
 /** The warnings of a preview. @param {{of: any}} p */
 export const Warnings = ({ of: p }) =>
@@ -69,18 +88,17 @@ function facts(d) {
   if (d.decides) add(`with your yes it would be ${d.decides}`);
   if (d.incomplete) add(`this page is incomplete: ${d.incomplete}`);
   if (d.unverified) add(d.unverified);
-  if (d.summary) add("it opens the service that is described below", d.summary);
+  if (d.opens) add("it opens the service that is described below", d.opens);
   if (!p) return all;
   if (!p.valid) add(`it is not valid: ${p.refusal}`);
   if (p.failure) add(`it would fail: ${p.failure}`);
   for (const { text } of [...p.warnings, ...p.effects]) add(text);
   for (const id of p.drops) add(`it would drop proposal ${id}`);
-  for (const t of p.changes)
-    for (const r of t.rows)
-      add(
-        `${known[t.table] ?? t.table} ${r.key} is ${r.change}`,
-        (r.lines ?? []).filter((/** @type {string} */ l) => l[0] !== "+").join("\n"),
-      );
+  for (const r of d.diffs ?? [])
+    add(
+      `${known[r.table] ?? r.table} ${r.key} is ${r.change}`,
+      r.lines.flatMap((/** @type {any} */ l) => (l.text[0] === "+" ? [] : l.text)).join("\n"),
+    );
   return all;
 }
 

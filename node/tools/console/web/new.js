@@ -3,13 +3,16 @@
 
 import {
   Act,
+  Card,
   Fault,
+  Heading,
   Incomplete,
   Line,
   Notice,
   call,
   html,
   useCall,
+  useRoute,
   useState,
 } from "./shared/ui.js";
 import { Effects, Summary, Warnings } from "./effects.js";
@@ -17,92 +20,146 @@ import { signed } from "./vault.js";
 
 /** @typedef {{name: string, values: Record<string, string>}} Draft */
 
+/**
+ * The form that the address asks for, as in #/new/ACTION/FIELD=VALUE. It only fills in fields.
+ * @param {string[]} route
+ * @returns {Draft}
+ */
+function requestedDraft([, name = "", ...pairs]) {
+  const split = (/** @type {string} */ pair) => pair.split(/=(.*)/s).slice(0, 2);
+  return { name, values: Object.fromEntries(pairs.map(split)) };
+}
+
 export function New() {
   const { data, error } = useCall("actions");
-  const [drafts, setDrafts] = useState(/** @type {Draft[]} */ ([]));
-  const [made, setMade] = useState(/** @type {any} */ ({ steps: [] }));
-  const [name, setName] = useState("");
-  const [tried, setTried] = useState(/** @type {any} */ (null));
-  // an answer may come after the actions were changed
-  const preview = tried && tried.text === made.text ? tried.preview : null;
+  const [chosen, choose] = useState(requestedDraft(useRoute()));
+  const [actions, setActions] = useState({ drafts: /** @type {Draft[]} */ ([]), steps: [] });
+  const [note, setNote] = useState({ title: "", reason: "" });
   if (!data)
     return html`<section>
       <h1>New proposal</h1>
       <${Fault} text=${error} />
     </section>`;
-  const topics = [...new Set(data.map((/** @type {any} */ a) => a.topic))];
-  const action = data.find((/** @type {any} */ a) => a.name === name);
+  const { drafts, steps } = actions;
+  const action = data.find((/** @type {any} */ a) => a.name === chosen.name);
   /** Keeps the forms if the text of a proposal can be made of them. @param {Draft[]} list */
-  const keep = async (list) => {
-    setMade(await call("compose", list));
-    setDrafts(list);
+  const keep = async (list) =>
+    setActions({ drafts: list, steps: (await call("compose", { actions: list })).steps });
+  const pick = (/** @type {string} */ name) => choose({ name, values: {} });
+  const add = (/** @type {Draft} */ d) => keep([...drafts, d]).then(() => pick(""));
+  const remove = (/** @type {number} */ i) => keep(drafts.filter((_, j) => j !== i));
+  const form = { title: note.title.trim(), reason: note.reason.trim(), actions: drafts };
+  return html`<section class="composer">
+    <${Heading} title="New proposal" about="Its actions take effect together, or not at all." />
+    <${Card} title="1. Actions">
+      ${steps.length > 0 && html`<${Added} steps=${steps} remove=${remove} />`}
+      <label for="action">${drafts.length ? "Another action" : "What should change?"}</label>
+      <${ActionChooser} all=${data} name=${chosen.name} pick=${pick} />
+      ${action && html`<${Form} key=${action.name} of=${action} given=${chosen.values} add=${add} />`}
+    <//>
+    <${NoteFields} of=${note} set=${setNote} />
+    <${Review} form=${form} />
+  </section>`;
+}
+
+/** @param {{steps: any[], remove: (i: number) => void}} p */
+const Added = ({ steps, remove }) =>
+  html`<ol class="steps">
+    ${steps.map(
+      (s, i) =>
+        html`<li>
+          <div class="row apart">
+            <strong><${Line} text=${s.title} /></strong>
+            <button class="small" onClick=${() => remove(i)}>Remove</button>
+          </div>
+          <p><${Line} text=${s.sentence} /></p>
+        </li>`,
+    )}
+  </ol>`;
+
+/** @param {{all: any[], name: string, pick: (name: string) => void}} p */
+const ActionChooser = ({ all, name, pick }) =>
+  html`<select id="action" value=${name} onChange=${(/** @type {any} */ e) => pick(e.target.value)}>
+    <option value="">Choose…</option>
+    ${[...new Set(all.map((a) => a.topic))].map((t) => html`<optgroup label=${t}>${all.filter((a) => a.topic === t).map((a) => html`<option value=${a.name}>${a.about}</option>`)}</optgroup>`)}
+  </select>`;
+
+/** The program checks their limits. @param {{of: any, set: (change: (old: any) => any) => void}} p */
+function NoteFields({ of: note, set }) {
+  /** @param {string} id */
+  const attributes = (id) => ({
+    id,
+    class: "prose",
+    value: note[id],
+    "aria-describedby": "note-about",
+    onInput: (/** @type {any} */ e) => set((old) => ({ ...old, [id]: e.target.value })),
+  });
+  return html`<${Card} title="2. Your words">
+    <p class="soft" id="note-about">
+      Voters see them beside what the proposal does. They are signed with it, and stay public on the
+      ledger.
+    </p>
+    <div class="field">
+      <label for="title">Title <span class="soft">(optional)</span></label>
+      <input ...${attributes("title")} />
+    </div>
+    <div class="field">
+      <label for="reason">Reason <span class="soft">(optional)</span></label>
+      <textarea ...${attributes("reason")} rows="3"></textarea>
+    </div>
+  <//>`;
+}
+
+/** The dry run, and then the signature for the very text that was tried. @param {{form: any}} p */
+function Review({ form }) {
+  const [tried, setTried] = useState(/** @type {any} */ (null));
+  const filled = JSON.stringify(form);
+  // an answer may come after the form was changed
+  const { made, preview } = tried?.filled === filled ? tried : { made: null, preview: null };
+  const attempt = async () => {
+    const made = await call("compose", form);
+    setTried({ filled, made, preview: await signed("try", { text: made.text }) });
   };
-  const attempt = async () =>
-    setTried({ text: made.text, preview: await signed("try", { text: made.text }) });
-  const add = (/** @type {Draft} */ d) => keep([...drafts, d]).then(() => setName(""));
   const submit = (/** @type {boolean} */ vote) => async () => {
     const { id, state, digest } = await signed("propose", { text: made.text });
     // without the vote, the page of the proposal offers it again
     if (vote && state === "Open") await signed("vote", { id, digest, yes: true }).catch(() => {});
     location.hash = "#/proposals/" + id;
   };
-  return html`<section>
-    <h1>New proposal</h1>
-    ${
-      drafts.length > 0 &&
-      html`<ol>
-        ${made.steps.map(
-          (/** @type {any} */ s, /** @type {number} */ i) =>
-            html`<li>
-              <strong><${Line} text=${s.title} /></strong>. <${Line} text=${s.sentence} />
-              <button onClick=${() => keep(drafts.filter((_, j) => j !== i))}>Remove</button>
-            </li>`,
-        )}
-      </ol>`
-    }
-    <label for="action">${drafts.length ? "Another action" : "What should change?"}</label>
-    <select id="action" value=${name} onChange=${(/** @type {any} */ e) => setName(e.target.value)}>
-      <option value="">Choose…</option>
-      ${topics.map((t) => html`<optgroup label=${t}>${data.filter((/** @type {any} */ a) => a.topic === t).map((/** @type {any} */ a) => html`<option value=${a.name}>${a.about}</option>`)}</optgroup>`)}
-    </select>
-    ${action && html`<${Form} key=${name} of=${action} add=${add} />`}
-    ${drafts.length > 0 && html`<div class="acts"><${Act} act=${attempt}>What would it do?<//></div>`}
-    ${
-      preview &&
-      html`<div role="status">
-        ${preview.incomplete && html`<${Incomplete}><${Line} text=${preview.incomplete} /> You can vote on the page of the proposal.<//>`}
-        ${!preview.valid && html`<${Notice} kind="bad">✗ It would be refused: <${Line} text=${preview.refusal ?? ""} /><//>`}
-        ${preview.failure && html`<${Notice} kind="bad">✗ It would fail: <${Line} text=${preview.failure} /><//>`}
-        ${preview.unverified && html`<${Notice} kind="care">⚠ <${Line} text=${preview.unverified} /><//>`}
-        <${Effects} of=${preview} />
-        ${made.summary && html`<${Summary} text=${made.summary} />`}
-        <${Warnings} of=${preview} />
-      </div>`
-    }
-    ${
-      drafts.length > 0 &&
-      html`<div class="acts">
-          <${Act}
-            main
-            disabled=${!preview || Boolean(preview.incomplete || preview.unverified)}
-            act=${submit(true)}
-            >Propose, and vote yes<//
-          >
-          <${Act} disabled=${!preview} act=${submit(false)}>Propose only<//>
-        </div>
-        <p class="soft">
-          ${preview ? html`You sign the text with the digest <code>${made.digest.slice(0, 16)}</code>. The terminal shows the same.` : "Look first at what it would do."}
-        </p>`
-    }
-  </section>`;
+  const doubtful = Boolean(preview?.incomplete || preview?.unverified);
+  return html`<${Card} title="3. Review and sign">
+    <div class="acts">
+      <${Act} disabled=${!form.actions.length} act=${attempt}>What would it do?<//>
+    </div>
+    <div role="status">${preview && html`<${DryRun} of=${preview} opens=${made.opens} />`}</div>
+    <div class="acts">
+      <${Act} main disabled=${!preview || doubtful} act=${submit(true)}>Propose, and vote yes<//>
+      <${Act} disabled=${!preview} act=${submit(false)}>Propose only<//>
+    </div>
+    <p class="soft">
+      ${preview ? html`You sign the text with the digest <code>${made.digest.slice(0, 16)}</code>. The terminal shows the same.` : form.actions.length ? "Look first at what it would do." : "Add an action first."}
+    </p>
+  <//>`;
 }
 
-/** @param {{of: any, add: (d: Draft) => Promise<void>}} p */
-function Form({ of: action, add }) {
-  const [values, set] = useState(/** @type {Record<string, string>} */ ({}));
+/** @param {{of: any, opens: string}} p */
+const DryRun = ({ of: p, opens }) =>
+  html`<div>
+    ${p.incomplete && html`<${Incomplete}><${Line} text=${p.incomplete} /> You can vote on the page of the proposal.<//>`}
+    ${!p.valid && html`<${Notice} kind="bad">✗ It would be refused: <${Line} text=${p.refusal ?? ""} /><//>`}
+    ${p.failure && html`<${Notice} kind="bad">✗ It would fail: <${Line} text=${p.failure} /><//>`}
+    ${p.unverified && html`<${Notice} kind="care">⚠ <${Line} text=${p.unverified} /><//>`}
+    <${Effects} of=${p} diffs=${p.diffs} />
+    ${opens && html`<${Summary} text=${opens} />`}
+    <${Warnings} of=${p} />
+  </div>`;
+
+/** @param {{of: any, given: Record<string, string>, add: (d: Draft) => Promise<void>}} p */
+function Form({ of: action, given, add }) {
+  const [values, set] = useState(given);
   const put = (/** @type {string} */ name) => (/** @type {string} */ value) =>
     set((old) => ({ ...old, [name]: value }));
-  const filled = Object.fromEntries(Object.entries(values).filter(([, v]) => v !== ""));
+  const filled = Object.fromEntries(Object.entries(values).filter(([, v]) => v));
   return html`<form onSubmit=${(/** @type {Event} */ e) => e.preventDefault()}>
     ${action.fields.map((/** @type {any} */ f) => html`<${Field} of=${f} value=${values[f.name] ?? ""} put=${put(f.name)} />`)}
     ${action.drops && html`<p class="care">⚠ All other open proposals are dropped when this is accepted.</p>`}

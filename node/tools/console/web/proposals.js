@@ -1,15 +1,22 @@
 // @ts-check
-// The list of proposals, and one proposal with what a vote for it would decide and change.
+// The list of proposals, and one proposal with what a vote for it would decide and change. What a
+// proposal does always comes first. Its title and reason are the proposer's claim, and look so.
 
 import {
   Act,
+  Badge,
+  Card,
   Code,
   Command,
+  Empty,
   Fault,
+  Heading,
   Id,
   Incomplete,
   Line,
   Notice,
+  Text,
+  Time,
   Who,
   html,
   useCall,
@@ -19,71 +26,102 @@ import {
 import { Effects, Summary, Warnings, differences } from "./effects.js";
 import { signed } from "./vault.js";
 
+/** Whether a proposal of the list waits for this member's vote. @param {any} me @param {any} p */
+export const waitsFor = (me, p) =>
+  me?.status === "Active" && p.state === "Open" && !p.mine && !p.cannotPass;
+
+/** @param {{title: string, error: string}} p */
+const Loading = ({ title, error }) =>
+  html`<section>
+    <h1>${title}</h1>
+    <${Fault} text=${error} />${error ? "" : html`<p class="soft">Loading…</p>`}
+  </section>`;
+
 /** @param {{me: any}} p */
 export function Proposals({ me }) {
   const { data, error } = useCall("proposals", null, 10);
-  if (!data)
-    return html`<section>
-      <h1>Proposals</h1>
-      <${Fault} text=${error} />${error ? "" : html`<p>Loading…</p>`}
-    </section>`;
-  const open = data.filter((/** @type {any} */ p) => p.state === "Open");
-  const canVote = me?.status === "Active";
-  const mine = open.filter((/** @type {any} */ p) => canVote && !p.mine && !p.cannotPass);
-  const others = open.filter((/** @type {any} */ p) => !mine.includes(p));
+  if (!data) return html`<${Loading} title="Proposals" error=${error} />`;
+  const mine = data.filter((/** @type {any} */ p) => waitsFor(me, p));
+  const others = data.filter((/** @type {any} */ p) => p.state === "Open" && !mine.includes(p));
   const closed = data.filter((/** @type {any} */ p) => p.state !== "Open");
+  const waiting = mine.length
+    ? `${mine.length} ${mine.length === 1 ? "proposal waits" : "proposals wait"} for your vote`
+    : "Nothing waits for your vote";
+  /** @param {string} title @param {any[]} list */
+  const group = (title, list) =>
+    list.length > 0 &&
+    html`<div>
+      <h2>${title}</h2>
+      <${List} of=${list} />
+    </div>`;
   return html`<section>
-    <h1>
-      ${mine.length ? `${mine.length} ${mine.length === 1 ? "proposal waits" : "proposals wait"} for your vote` : "Nothing waits for your vote"}
-    </h1>
+    <${Heading} title="Proposals" about=${me ? waiting : "Read-only"}
+      >${me && html`<a class="button main" href="#/new">New proposal</a>`}<//
+    >
     <${Fault} text=${error} />
     <${List} of=${mine} />
-    ${
-      others.length > 0 &&
-      html`<h2>Open</h2>
-        <${List} of=${others} />`
-    }
-    ${
-      closed.length > 0 &&
-      html`<h2>Closed lately</h2>
-        <${List} of=${closed} />`
-    }
-    ${!data.length && html`<p>There are no proposals. <a href="#/new">Make one</a></p>`}
+    ${group(me ? "Other open proposals" : "Open", others)} ${group("Recently closed", closed)}
+    ${!data.length && html`<${Empty} title="No proposals">Members change the service by proposing and voting.<//>`}
   </section>`;
 }
 
-/** @param {{of: any[]}} p */
-const List = ({ of }) =>
-  html`<ul class="list">
+/** Proposals, newest first. @param {{of: any[]}} p */
+export const List = ({ of }) =>
+  of.length > 0 &&
+  html`<ul class="list queue">
     ${of.map(
       (p) =>
-        html`<li>
-          <a href="#/proposals/${p.id}"
-            ><strong><${Line} text=${title(p)} /></strong
-          ></a>
-          <div class="soft">
-            ${p.state}, ${p.cannotPass || `${p.ballots} ${p.ballots === 1 ? "vote" : "votes"}`}, by
-            <${Who} of=${p.proposer} />${p.mine && `, you voted ${p.mine}`}
+        html`<li key=${p.id}>
+          <div class="subject">
+            <a href="#/proposals/${p.id}"><${Line} text=${summary(p)} /></a>
+            ${
+              p.note.title &&
+              html`<div class="words">
+                <span class="soft small">Proposer's title:</span> <${Line} text=${p.note.title} />
+              </div>`
+            }
+            <div class="soft small"><${Origin} of=${p} /></div>
           </div>
+          <div class="progress"><${Tally} of=${p} /></div>
+          <div class="standing"><${Standing} of=${p} /></div>
         </li>`,
     )}
   </ul>`;
 
-/** @param {any} p */
-function title(p) {
-  // each title once, so that many equal actions cannot hide another
-  const counts = new Map();
-  for (const s of p.steps) counts.set(s.title, (counts.get(s.title) ?? 0) + 1);
-  const titles = [...counts].map(([text, n]) => (n > 1 ? `${text} (${n} times)` : text));
-  return titles.join("; ") || "A proposal in a form of its own";
+/** What a proposal does, on one line. @param {any} p */
+const summary = (p) => p.summary || "A proposal in a form of its own";
+
+/** Who proposed it, and the date that it signed. @param {{of: any}} p */
+const Origin = ({ of: p }) =>
+  html`<span
+    ><${Id} id=${p.id} /> · proposed by <${Who} of=${p.proposer} />${
+      p.createdAt !== null && html` · <${Time} at=${p.createdAt * 1000} />`
+    }</span
+  >`;
+
+/** The count of votes, with the number that is needed if the constitution gives one. @param {{of: any}} p */
+function Tally({ of: { tally: t, ballots, cannotPass } }) {
+  if (cannotPass) return html`<span class="bad">${cannotPass}</span>`;
+  if (!t) return html`<span class="soft">${ballots} ${ballots === 1 ? "ballot" : "ballots"}</span>`;
+  const count = t.needed ? `${t.yes} of ${t.needed} needed` : `${t.yes} yes`;
+  return html`<span class="tally"
+    >${t.needed > 0 && html`<progress value=${t.yes} max=${t.needed} aria-hidden="true"></progress>`}
+    <span>${count}${t.no > 0 && `, ${t.no} no`}</span></span
+  >`;
 }
 
-const signs = /** @type {Record<string, string>} */ ({
-  yes: "✓ yes",
-  no: "✗ no",
-  script: "decides by a script",
-  failed: "✗ its ballot failed",
+const stateKinds = /** @type {Record<string, string>} */ ({
+  Open: "info",
+  Accepted: "good",
+  Rejected: "bad",
+  Failed: "bad",
 });
+
+/** The state of a proposal, or this member's vote on an open one. @param {{of: any}} p */
+const Standing = ({ of: p }) =>
+  p.state === "Open" && p.mine
+    ? html`<${Badge}>You voted ${p.mine === "script" ? "by script" : p.mine}<//>`
+    : html`<${Badge} kind=${stateKinds[p.state]}>${p.state}<//>`;
 
 /** @param {{id: string, me: any}} p */
 export function Proposal({ id, me }) {
@@ -92,66 +130,149 @@ export function Proposal({ id, me }) {
   useEffect(() => {
     if (data && !first) keep(data);
   }, [data]);
-  if (!data)
-    return html`<section>
-      <h1>Proposal</h1>
-      <${Fault} text=${error} />${error ? "" : html`<p>Loading…</p>`}
-    </section>`;
-  const p = data.preview;
-  return html`<section>
+  if (!data) return html`<${Loading} title="Proposal" error=${error} />`;
+  return html`<section class="proposal">
     ${data.incomplete && html`<${Incomplete}><${Line} text=${data.incomplete} /> “The text that is voted on” below has the proposal in full.<//>`}
-    <h1><${Line} text=${title(data)} /></h1>
-    <p class="soft">
-      ${data.state}. Proposed by <${Who} of=${data.proposer} />, id <${Id} id=${data.id} />
-    </p>
+    <h1><${Line} text=${summary(data)} /></h1>
+    <div class="row soft">
+      <${Badge} kind=${stateKinds[data.state]}>${data.state}<//><${Origin} of=${data} />
+    </div>
     <${Fault} text=${error} />
     <div role="status">
       ${data.state === "Open" && !data.mine && first && html`<${Moved} list=${differences(first, data)} />`}
     </div>
     <${Verdict} of=${data} />
-    ${
-      data.steps.length > 0 &&
-      html`<h2>What it is for</h2>
-        <ol>
-          ${data.steps.map((/** @type {any} */ s) => html`<li><code>${s.name}</code>: <${Line} text=${s.sentence} /></li>`)}
-        </ol>`
-    }
-    ${data.arguments.map((/** @type {any} */ a) => html`<${Argument} of=${a} />`)}
-    <details>
-      <summary>
-        The text that is voted on${data.unverified ? "" : ": ✓ it is what the proposer signed"}
-      </summary>
-      <${Code} text=${data.text} />
-    </details>
-    <h2>Votes</h2>
-    <ul>
-      ${data.votes.map(
-        (/** @type {any} */ v) =>
-          html`<li>
-            <${Who} of=${v.member} />:
-            ${signs[v.vote]}${v.void && ", not counted: not an active member"}
-            ${v.failure && html` <${Line} text=${v.failure} />`}${v.source && html`<${Code} text=${v.source} />`}
+    <div class="split">
+      <div><${Steps} of=${data} /><${Note} of=${data.note} /></div>
+      <div><${Votes} of=${data} /><${History} of=${data} /></div>
+    </div>
+    ${data.preview && html`<${Effects} of=${data.preview} diffs=${data.diffs} />`}
+    ${data.opens && html`<${Summary} text=${data.opens} />`}
+    ${data.state === "Open" && me && html`<${Vote} of=${data} reload=${reload} mine=${data.proposer.id === me.id} />`}
+  </section>`;
+}
+
+/** The actions of a proposal. Equal ones stand once. @param {{of: any}} p */
+function Steps({ of: d }) {
+  /** @param {number} action its number; 0 for what stands outside the actions */
+  const unsaid = (action) =>
+    d.arguments
+      .filter((/** @type {any} */ a) => a.action === action)
+      .map((/** @type {any} */ a) => html`<${Argument} of=${a} />`);
+  return html`<${Card} title="What it does">
+    <ol class="steps">
+      ${d.folded.map(
+        (/** @type {any} */ f) =>
+          html`<li value=${f.first + 1}>
+            <div class="row">
+              <code><${Line} text=${d.steps[f.first].name} /></code>
+              ${f.count > 1 && html`<${Badge}>${f.count} times: actions ${f.numbers}<//>`}
+            </div>
+            <p><${Line} text=${d.steps[f.first].sentence} /></p>
+            ${unsaid(f.first + 1)}
           </li>`,
       )}
-      ${data.state === "Open" && data.missing.map((/** @type {any} */ m) => html`<li class="soft"><${Who} of=${m} />: … has not voted</li>`)}
-    </ul>
-    ${data.gone > 0 && html`<p>${data.gone} of members who were removed since: not counted.</p>`}
-    ${p && html`<${Effects} of=${p} />`}
-    ${data.summary && html`<${Summary} text=${data.summary} />`}
-    ${data.state === "Open" && me && html`<${Vote} of=${data} reload=${reload} mine=${data.proposer.id === me.id} />`}
-    <h2>History</h2>
-    <ul>
-      ${(data.history ?? []).map((/** @type {any} */ e) => html`<li>${e.transactionId} ${e.what}</li>`)}
-    </ul>
-  </section>`;
+    </ol>
+    ${unsaid(0)}
+    <details>
+      <summary>
+        The text that is voted on${d.unverified ? "" : ": ✓ it is what the proposer signed"}
+      </summary>
+      <${Code} text=${d.text} />
+    </details>
+  <//>`;
 }
 
 /** A part of a proposal that its sentences do not have. @param {{of: any}} p */
 const Argument = ({ of: a }) =>
   html`<div>
-    <h3>${a.action > 0 && `Action ${a.action}: `}<${Line} text=${a.name} /></h3>
+    <h3><${Line} text=${a.name} /></h3>
     <${Code} text=${a.text ?? ""} />
   </div>`;
+
+/** @param {{of: {title: string, reason: string}}} p */
+const Note = ({ of: { title, reason } }) =>
+  (title || reason) &&
+  html`<section class="card claim">
+    <h2>The proposer's words</h2>
+    <p class="soft small">Nothing checks that they describe what the proposal does.</p>
+    <blockquote class="words">
+      ${
+        title &&
+        html`<p>
+          <strong><${Line} text=${title} /></strong>
+        </p>`
+      }
+      ${reason && html`<p><${Text} text=${reason} /></p>`}
+    </blockquote>
+  </section>`;
+
+/** The kind and the words of each sort of ballot. */
+const ballotBadges = /** @type {Record<string, string[]>} */ ({
+  yes: ["good", "yes"],
+  no: ["bad", "no"],
+  script: ["info", "decides by a script"],
+  failed: ["bad", "ballot failed"],
+});
+
+const outcomes = /** @type {Record<string, string>} */ ({
+  Accepted: "Accepted. It was carried out.",
+  Rejected: "Rejected. Nothing was changed.",
+  Withdrawn: "Withdrawn by its proposer.",
+  Dropped: "Dropped: another proposal changed the rules.",
+});
+
+/** @param {{of: any}} p */
+function Votes({ of: d }) {
+  const open = d.state === "Open";
+  return html`<${Card} title="Votes">
+    <div>${open ? html`<${Tally} of=${d} />` : outcomes[d.state]}</div>
+    <ul class="entries">
+      ${d.votes.map((/** @type {any} */ v) => html`<${Ballot} of=${v} />`)}
+      ${(open ? d.missing : []).map(
+        (/** @type {any} */ m) =>
+          html`<li class="row apart soft">
+            <span><${Who} of=${m} /></span><span class="small">has not voted</span>
+          </li>`,
+      )}
+    </ul>
+    ${d.gone > 0 && html`<p class="soft">${d.gone} of members who were removed since: not counted.</p>`}
+  <//>`;
+}
+
+/** @param {{of: any}} p */
+function Ballot({ of: v }) {
+  const [kind, words] = ballotBadges[v.vote] ?? ["", "empty ballot"];
+  return html`<li>
+    <div class="row apart">
+      <span><${Who} of=${v.member} /></span><${Badge} kind=${v.void ? "" : kind}>${words}<//>
+    </div>
+    ${v.void && html`<div class="soft small">Not counted: not an active member.</div>`}
+    ${v.failure && html`<div class="small"><${Line} text=${v.failure} /></div>`}
+    ${v.source && html`<${Code} text=${v.source} />`}
+  </li>`;
+}
+
+/** @param {{of: any}} p */
+function History({ of: d }) {
+  const members = [d.proposer, ...d.votes.map((/** @type {any} */ v) => v.member)];
+  /** @param {string} id */
+  const name = (id) => members.find((m) => m.id === id)?.name || id.slice(0, 8);
+  return (
+    d.history?.length > 0 &&
+    html`<${Card} title="History">
+      <ul class="entries small">
+        ${d.history.map(
+          (/** @type {any} */ e) =>
+            html`<li class="row apart">
+              <span>${e.memberId && html`<${Line} text=${name(e.memberId)} /> `}${e.what}</span>
+              <span class="soft">transaction ${e.transactionId}</span>
+            </li>`,
+        )}
+      </ul>
+    <//>`
+  );
+}
 
 /** @param {{list: string[]}} p */
 const Moved = ({ list }) =>
@@ -215,8 +336,7 @@ function Vote({ of: d, reload, mine }) {
     await signed("vote", { id: d.id, digest: d.digest, yes, anyway });
     await reload();
   };
-  return html`<section>
-    <h2>Your vote</h2>
+  return html`<${Card} title="Your vote">
     ${!d.mine && html`<${Warnings} of=${d.preview} />`}
     <p>${consequence(d)}</p>
     <div class="acts">
@@ -246,5 +366,5 @@ function Vote({ of: d, reload, mine }) {
         </p>
         <${Command} line=${d.commands.yes} />`
     }
-  </section>`;
+  <//>`;
 }

@@ -78,7 +78,7 @@ type Observation struct {
 	HasPrimary   bool
 	Nodes        Nodes
 	Certificates []certs.Certificate
-	// PendingVotes has the titles of open proposals without this member's ballot, by id.
+	// PendingVotes describes the open proposals without this member's ballot, by id.
 	PendingVotes map[string]string
 	// Found are alerts that the follower raises itself.
 	Found []Alert

@@ -8,6 +8,7 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/certs"
 	"concordat/governance/tables"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
 )
 
@@ -83,10 +84,21 @@ func (s *Observation) addPendingVotes(tx *kv.Tx, member string) {
 			return
 		}
 		text, _ := tables.Proposals.Get(tx, id)
-		var titles []string
-		for _, sentence := range action.Describe(text) {
-			titles = append(titles, sentence.Title)
-		}
-		s.PendingVotes[id] = fmt.Sprintf("%.200s", strings.Join(titles, "; "))
+		s.PendingVotes[id] = describeProposal(text)
 	})
+}
+
+// maxSummaryBytes bounds what an alert says of a proposal's actions.
+const maxSummaryBytes = 400
+
+// describeProposal says what a proposal does, and only then what its proposer calls it.
+func describeProposal(text []byte) string {
+	line := cmp.Or(action.Summarize(action.Describe(text)), "no action of the usual form")
+	if len(line) > maxSummaryBytes {
+		line = escape.Truncate(line, maxSummaryBytes) + " (and more: see `concordat gov show`)"
+	}
+	if title := action.ParseNote(text).Title; title != "" {
+		line += "; proposer's title: " + action.Quote(title)
+	}
+	return line
 }
