@@ -100,7 +100,7 @@ func collectKeys(typ reflect.Type, at string, idle bool, out map[string]bool) {
 // Compares the operator's manual with the configuration's keys. Each key has a row, each row is a
 // key, and keys without effect are marked.
 func TestManualNamesEveryKey(t *testing.T) {
-	text := fixture.File(t, "..", "..", "docs", "OPERATOR.md")
+	text := fixture.File(t, "..", "..", "docs", "OPERATE.md")
 	keys := map[string]bool{}
 	collectKeys(reflect.TypeFor[Node](), "", false, keys)
 	var seen []string

@@ -13,7 +13,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// hard are words that made readers read a sentence twice. docs/GLOSSARY.md has better ones.
+// hard are words that made readers read a sentence twice. docs/CONCEPTS.md has better ones.
 var hard = regexp.MustCompile(`(?i)\b(whoever|nobody)\b|, of which\b`)
 
 // maxWidth is the width of code, comments and prose, in columns; a tab counts as four.

@@ -95,7 +95,7 @@ func frequentSnapshots(o *cluster.Options) {
 
 // waitOtherFullCopy waits until a node other than this one has the ledger from its beginning. A new
 // node copies it in the background, and no service keeps a ledger whose last copy dies
-// (docs/OPERATOR.md).
+// (docs/OPERATE.md).
 func (p *deathDriver) waitOtherFullCopy(victim *sandbox.Node) {
 	p.t.Helper()
 	service.Wait(p.t, "another node has the whole ledger", func() bool {

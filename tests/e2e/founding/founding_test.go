@@ -1,4 +1,4 @@
-// Package founding tests init and join with real processes: the lines of docs/FOUNDING.md, other
+// Package founding tests init and join with real processes: the lines of docs/DEPLOY.md, other
 // orders of them, and bad input.
 package founding
 

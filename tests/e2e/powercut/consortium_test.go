@@ -19,7 +19,7 @@ import (
 	"concordat/tests/service"
 )
 
-// consortium is the service of docs/FOUNDING.md, with an application and its clients.
+// consortium is the service of docs/DEPLOY.md, with an application and its clients.
 type consortium struct {
 	*testing.T
 	orgs []*orgs.Org

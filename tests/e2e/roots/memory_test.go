@@ -12,7 +12,7 @@ import (
 	"concordat/tests/service"
 )
 
-// vaultScript signs as docs/MEMBER.md shows it, while there is no file "locked".
+// vaultScript signs as docs/GOVERN.md shows it, while there is no file "locked".
 const vaultScript = `#!/bin/sh
 [ ! -e locked ] || exit 1
 sed 's/.*"value":"\([^"]*\)".*/\1/' | base64 -d > digest.$$

@@ -6,11 +6,11 @@ import "slices"
 type documentedRisk struct{ manual, words string }
 
 var (
-	unseenService = documentedRisk{"OPERATOR.md", "Machines that never saw a newer service reopen the older one while all that know of it are off. So after an opening by members or without a majority, do not start the other machines with `self_healing_open`"}
-	staleDisk     = documentedRisk{"OPERATOR.md", "A disk that was put back from an older copy has forgotten its transactions, its vote and its veto, and still counts for the majority."}
-	minorityWins  = documentedRisk{"OPERATOR.md", "goes on after `failover_timeout` with those that answer. Then a node whose ledger lacks committed transactions can win"}
-	noFollower    = documentedRisk{"THREAT_MODEL.md", "Members without a follower, with CCF's tools or with `--memory none` are not protected"}
-	shortMemory   = documentedRisk{"THREAT_MODEL.md", "A memory ends where its follower was"}
+	unseenService = documentedRisk{"OPERATE.md", "Machines that never saw a newer service reopen the older one while all that know of it are off. So after an opening by members or without a majority, do not start the other machines with `self_healing_open`"}
+	staleDisk     = documentedRisk{"OPERATE.md", "A disk that was put back from an older copy has forgotten its transactions, its vote and its veto, and still counts for the majority."}
+	minorityWins  = documentedRisk{"OPERATE.md", "goes on after `failover_timeout` with those that answer. Then a node whose ledger lacks committed transactions can win"}
+	noFollower    = documentedRisk{"SECURITY.md", "Members without a follower, with CCF's tools or with `--memory none` are not protected"}
+	shortMemory   = documentedRisk{"SECURITY.md", "A memory ends where its follower was"}
 
 	risks = []documentedRisk{unseenService, staleDisk, minorityWins, noFollower, shortMemory}
 )

@@ -90,7 +90,7 @@ func fetchRunningCode(ctx context.Context,
 	formats := slices.Sorted(maps.Keys(seenFormats))
 	if len(formats) != 1 || actionsByPlatform[formats[0]] == nil {
 		return nil, nil,
-			fmt.Errorf("the nodes run on several platforms (%q), and a plan is for one: upgrade the nodes of each as docs/OPERATOR.md says", formats)
+			fmt.Errorf("the nodes run on several platforms (%q), and a plan is for one: upgrade the nodes of each as docs/OPERATE.md says", formats)
 	}
 	return actionsByPlatform[formats[0]], code, nil
 }

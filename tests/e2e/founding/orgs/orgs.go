@@ -1,5 +1,5 @@
 // Package orgs founds a service as organisations do: each in its own folder, by the commands of
-// docs/FOUNDING.md, with real processes. The test's TestMain must call service.Main.
+// docs/DEPLOY.md, with real processes. The test's TestMain must call service.Main.
 package orgs
 
 import (
@@ -65,7 +65,7 @@ func freePorts(t testing.TB, n int) int {
 	return 0
 }
 
-// Found runs the lines of docs/FOUNDING.md, and waits until all three followers follow the open
+// Found runs the lines of docs/DEPLOY.md, and waits until all three followers follow the open
 // service. It returns alice, bob and carol, and the lines.
 func Found(t testing.TB) (list []*Org, lines []string) {
 	t.Helper()
@@ -75,7 +75,7 @@ func Found(t testing.TB) (list []*Org, lines []string) {
 		byComment["# "+o.Name] = o
 		ports = append(ports, fmt.Sprintf("127.0.0.1:%d", 8000+i), o.Address)
 	}
-	page := string(fixture.File(t, fixture.Root(t), "docs", "FOUNDING.md"))
+	page := string(fixture.File(t, fixture.Root(t), "docs", "DEPLOY.md"))
 	var in *Org
 	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(page, -1) {
 		for line := range strings.SplitSeq(strings.NewReplacer(ports...).Replace(block[1]), "\n") {
