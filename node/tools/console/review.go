@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"concordat/governance/action"
+	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -51,24 +52,27 @@ type rowDiff struct {
 	Omitted int        `json:"omitted"` // further lines
 }
 
-// extractDiffs moves the rows out of a reviewed preview. Files come last, so that a long one cannot
-// push a short row out of sight.
+// extractDiffs moves the rows out of a reviewed preview. Files follow the other rows, so that a long
+// one cannot push a short row out of sight. Digests of compiled files say least, and come last.
 func extractDiffs(p *client.Preview) []rowDiff {
-	var rows, files []rowDiff
+	var rows, files, compiled []rowDiff
 	for _, t := range p.Changes {
 		list := &rows
-		if review.HoldsFiles(t.Table) {
+		isFile := review.HoldsFiles(t.Table)
+		if isFile {
 			list = &files
+		} else if t.Table == tables.ModulesBytecode {
+			list = &compiled
 		}
 		for _, r := range t.Rows {
 			*list = append(*list, rowDiff{
-				t.Table, escape.Exact(r.Key), r.Change, list == &files, diff.RenderNumbered(r.Lines),
+				t.Table, escape.Exact(r.Key), r.Change, isFile, diff.RenderNumbered(r.Lines),
 				r.Omitted,
 			})
 		}
 	}
 	p.Changes = nil
-	return append(rows, files...)
+	return slices.Concat(rows, files, compiled)
 }
 
 // draftPreview is the preview of a proposal that is not submitted.

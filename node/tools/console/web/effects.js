@@ -6,6 +6,8 @@ import { Code, Id, Incomplete, Line, Notice, html } from "./shared/ui.js";
 /** Tables whose rows people read: what a row is. All others go by their names. */
 const known = /** @type {Record<string, string>} */ ({
   "public:ccf.gov.modules": "File of the application",
+  "public:ccf.gov.modules_quickjs_bytecode": "Compiled form of",
+  "public:ccf.gov.users.info": "Data of a user",
   "public:ccf.gov.endpoints": "Endpoint of the application",
   "public:ccf.gov.members.certs": "Certificate of a member",
   "public:ccf.gov.users.certs": "Certificate of a user",
