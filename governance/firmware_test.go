@@ -45,3 +45,17 @@ func TestMembersAreWarnedOfFirmwareOnly(t *testing.T) {
 		}
 	}
 }
+
+func TestMembersAreWarnedOfAnOlderParavisor(t *testing.T) {
+	w := openThree(t, 2)
+	w.put(func(tx *kv.Tx) {
+		fixture.Check(t, tables.SNPUVM.Put(tx, "did", map[string]tables.UVMFeed{"own": {SVN: "12"}}))
+	})
+	warnings := func(feed, svn string) []preview.Warning {
+		list := actionJSON("add_snp_uvm_endorsement", object{"did": "did", "feed": feed, "svn": svn})
+		return w.previewText(proposalJSON(list), preview.Nodes{}).Warnings
+	}
+	checkWarnings(t, warnings("own", "9"), preview.WeakPlatform, "an older paravisor")
+	checkWarnings(t, warnings("own", "100"), "")
+	checkWarnings(t, warnings("other", "9"), "")
+}

@@ -1,6 +1,7 @@
 package preview
 
 import (
+	"maps"
 	"slices"
 
 	"concordat/governance/action"
@@ -28,6 +29,20 @@ func (c *stateComparison) checkFirmwareOnly() {
 			slices.ContainsFunc(c.allKeys(tables.NodesInfo), shownByNode) {
 			c.warn(WeakPlatform, "The measurement %s %s", action.NameWithID("", measurement),
 				consequence)
+		}
+	}
+}
+
+// checkEndorsedVersions warns if the lowest version of a paravisor or a utility VM is set back.
+func (c *stateComparison) checkEndorsedVersions() {
+	for _, did := range c.writtenKeys(tables.NodesSNPUVM) {
+		old, now := decodeBoth[map[string]tables.UVMFeed](c, tables.NodesSNPUVM, did)
+		for _, feed := range slices.Sorted(maps.Keys(old)) {
+			if now[feed].Admits(old[feed].SVN) && !old[feed].Admits(now[feed].SVN) {
+				c.warn(WeakPlatform,
+					"Nodes could join under an older paravisor or utility VM than today, of the feed %s.",
+					action.FormatName(feed))
+			}
 		}
 	}
 }

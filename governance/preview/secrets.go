@@ -127,6 +127,7 @@ func (c *stateComparison) checkPlatforms() {
 		}
 	}
 	c.checkFirmwareOnly()
+	c.checkEndorsedVersions()
 	for _, status := range c.writtenKeys(tables.NodesIntelTCB) {
 		old, now := decodeBoth[*tables.AcceptedTCB](c, tables.NodesIntelTCB, status)
 		if now != nil && (old == nil || !isSubset(now.Advisories, old.Advisories)) {

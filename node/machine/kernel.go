@@ -21,23 +21,36 @@ const commonParameters = roleVariable + "=" + roleFirst + " rdinit=" + program +
 	" ia32_emulation=0 efi=noruntime ipv6.disable=1 random.trust_cpu=on" +
 	" random.trust_bootloader=off sysctl.kernel.sysrq=0 sysctl.kernel.kexec_load_disabled=1"
 
-// noACPIPrograms keeps the kernel from running what the host's ACPI tables tell it to:
+// noACPITables keeps the kernel from reading the host's ACPI tables, which SEV-SNP does not
+// measure. It then knows only its first processor.
 //
-//   - Without acpi_init it loads no AML, which can reach all memory. It must then search the PCI
-//     buses itself; pci=noacpi would leave it one processor.
+// No less will do, not even maxcpus=1 with a check by the first process. The list of processors can
+// name an address at which they stop (acpi_mp_setup_reset). The kernel jumps there when it gets the
+// interrupt REBOOT_VECTOR, which the host can raise before any process runs.
+const noACPITables = "acpi=off"
+
+// noACPIPrograms keeps the kernel from running the programs in the tables. TDX measures the tables,
+// and starts its processors through them.
+//
+//   - Without acpi_init it loads no AML, which can reach all memory.
 //   - ERST has instructions of its own, and BERT names memory to read. Their drivers start without
 //     acpi_init.
-//   - A restart through ACPI writes a byte of the host's choice to an address of its choice.
-const noACPIPrograms = "initcall_blacklist=acpi_init pci=lastbus=1 erst_disable bert_disable" +
-	" reboot=triple"
+const noACPIPrograms = "initcall_blacklist=acpi_init erst_disable bert_disable"
+
+// withoutACPI has the kernel search the PCI buses itself. A restart through ACPI would write a byte
+// of the host's choice to an address of its choice.
+const withoutACPI = "pci=lastbus=1 reboot=triple"
 
 // CommandLine returns the kernel's command line for a place. Azure's TPM and devices need ACPI, and
 // there the tables come from Microsoft's firmware inside the machine.
 func CommandLine(place string) string {
-	if place == Azure {
+	switch place {
+	case Azure:
 		return commonParameters
+	case TDX:
+		return commonParameters + " " + noACPIPrograms + " " + withoutACPI
 	}
-	return commonParameters + " " + noACPIPrograms
+	return commonParameters + " " + noACPITables + " " + withoutACPI
 }
 
 // driverGroups has the drivers in the order of loading: each after those that it needs. NVMe, ext4

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"runtime"
 	"strings"
 	"syscall"
 	"time"
@@ -37,7 +38,7 @@ func prepare(log *serialLog) error {
 	if err := restrictKernel(); err != nil {
 		return err
 	}
-	log.printf("ACPI's interpreter is %s", acpiState())
+	log.printf("ACPI's interpreter is %s; processors: %d", acpiState(), runtime.NumCPU())
 	if err := mountDataDisk(); err != nil {
 		return err
 	}

@@ -77,7 +77,7 @@ func TestAnotherMemberBuildsTheSameBytes(t *testing.T) {
 
 	buildOffline(t, other, "GIT_OPTIONAL_LOCKS=0", "FOR=snp", "KEPT="+first+"/../kept",
 		"AGAINST="+filepath.Join(first, image.ProposalFile)).
-		Exits(0).Prints("The other image is identical to your build.", m.Launches[2])
+		Exits(0).Prints("The other image is identical to your build.", m.Measurement)
 	for _, file := range fixture.Find(t, first, "*") {
 		fixture.Equal(t, buildDigest(t, other, "dist/machine/snp", filepath.Base(file)),
 			buildDigest(t, file), file)
@@ -85,9 +85,8 @@ func TestAnotherMemberBuildsTheSameBytes(t *testing.T) {
 	fixture.Contains(t, m.Revision, buildOutput(t, root, "git", "rev-parse", "HEAD")[:40])
 
 	buildOffline(t, other, "GIT_OPTIONAL_LOCKS=0", "FOR=snp", "APP=tests/apps/logging/cmd/logging",
-		"CPUS=2", "AGAINST="+filepath.Join(first, image.ManifestFile)).Exits(cmdutil.ExitRefused).
-		Prints("input program is different", "measurement with 2 processors is different",
-			"measurement with 4 processors is extra")
+		"AGAINST="+filepath.Join(first, image.ManifestFile)).Exits(cmdutil.ExitRefused).
+		Prints("input program is different", "measurement is different")
 }
 
 func TestPackagesThatAreNotThePinnedOnesAreRefused(t *testing.T) {
@@ -104,7 +103,7 @@ func TestPackagesThatAreNotThePinnedOnesAreRefused(t *testing.T) {
 		PrintsStderr("is not the pinned package")
 }
 
-func TestLaunchDigestsAreThoseOfSevSnpMeasure(t *testing.T) {
+func TestTheLaunchDigestIsThatOfSevSnpMeasure(t *testing.T) {
 	dir, m := vmImage(t, image.SNP)
 	const venv = ".cache/sev-snp-measure"
 	buildOutput(t, fixture.Root(t), "bash", "-ec",
@@ -113,12 +112,9 @@ func TestLaunchDigestsAreThoseOfSevSnpMeasure(t *testing.T) {
 	if _, err := os.Stat(tool); err != nil {
 		fixture.Missing(t, "sev-snp-measure")
 	}
-	fixture.Equal(t, len(m.Launches), 4)
-	for cpus, digest := range m.Launches {
-		buildRun(t, dir, tool, "--mode", "snp", "--vcpus", fmt.Sprint(cpus), "--vcpu-type", "EPYC-v4",
-			"--ovmf", image.FirmwareFile, "--kernel", image.KernelFile, "--initrd", image.InitrdFile,
-			"--append", string(fixture.File(t, dir, image.CommandLineFile))).PrintsOnly(digest + "\n")
-	}
+	buildRun(t, dir, tool, "--mode", "snp", "--vcpus", "1", "--vcpu-type", "EPYC-v4",
+		"--ovmf", image.FirmwareFile, "--kernel", image.KernelFile, "--initrd", image.InitrdFile,
+		"--append", string(fixture.File(t, dir, image.CommandLineFile))).PrintsOnly(m.Measurement + "\n")
 }
 
 func TestOtherProgramsReadTheDisks(t *testing.T) {

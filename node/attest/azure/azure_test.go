@@ -59,7 +59,7 @@ func TestClaimsNameTheImageAndTheKey(t *testing.T) {
 	c := fixture.Must(s.verify(t))(t)
 	fixture.Equal(t, c.Format, attest.FormatAzureSNP)
 	fixture.Equal(t, c.HostData, s.HostData())
-	fixture.Equal(t, *c.UVM, azure.KnownParavisors()[1])
+	fixture.Equal(t, *c.UVM, recordedParavisors[1])
 	if !c.BoundTo(nodeKey) || c.BoundTo([]byte("another key")) || c.FirmwareOnly || c.TCB == nil {
 		t.Errorf("%+v", c)
 	}

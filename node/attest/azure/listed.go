@@ -41,15 +41,6 @@ const MicrosoftDID = didPrefix + firmware.AzureIDKey
 // decides. The version is the lower half of GUEST_SVN.
 const MinVersion = 10
 
-// KnownParavisors returns the families of Microsoft's paravisor in recorded evidence, each with its
-// GUEST_SVN, as arguments of add_snp_uvm_endorsement.
-func KnownParavisors() []attest.UVMClaims {
-	return []attest.UVMClaims{
-		{DID: MicrosoftDID, Feed: "01232000000000000000000000000000", SVN: "65547"},
-		{DID: MicrosoftDID, Feed: "02212000000000000000000000000000", SVN: "10"},
-	}
-}
-
 // IsParavisor reports whether verified claims are about a paravisor, and not about a utility VM.
 func IsParavisor(c *attest.UVMClaims) bool { return strings.HasPrefix(c.DID, didPrefix) }
 

@@ -15,6 +15,12 @@ import (
 	"concordat/tests/fixture"
 )
 
+// recordedParavisors are the families of Microsoft's paravisor in recorded evidence.
+var recordedParavisors = []attest.UVMClaims{
+	{DID: azure.MicrosoftDID, Feed: "01232000000000000000000000000000", SVN: "65547"},
+	{DID: azure.MicrosoftDID, Feed: "02212000000000000000000000000000", SVN: "10"},
+}
+
 // recordings have the data of their quotes.
 var recordings = map[string]string{
 	"azure-snp-genoa":       "0218488bae25d2509232bf676f1a66a30d7372add909109b36016ef136f2938ca05475f8b46094de6b64270ea35d950f",
@@ -46,7 +52,7 @@ func TestRecordingsVerify(t *testing.T) {
 		pcrs := fixture.Read(t, "clouds", name, "pcrs-sha256.bin")
 		fixture.Equal(t, c.HostData,
 			azure.HostData(azure.EmptyPCR2(), [32]byte(pcrs[4*32:]), [32]byte(pcrs[9*32:])))
-		if !slices.Contains(azure.KnownParavisors(), *c.UVM) {
+		if !slices.Contains(recordedParavisors, *c.UVM) {
 			t.Errorf("%s: %+v is not known", name, c.UVM)
 		}
 	}

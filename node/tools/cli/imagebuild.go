@@ -26,7 +26,6 @@ import (
 type imageBuild struct {
 	*cmdutil.App
 	target, inputs, out, program, revision, like, against string
-	cpus                                                  []int
 }
 
 func imageBuildCommand(base *cmdutil.App) *cobra.Command {
@@ -37,7 +36,7 @@ func imageBuildCommand(base *cmdutil.App) *cobra.Command {
 		Long: "Packs a node with a kernel, and prints what machines will measure. The same inputs give the same bytes.\n" +
 			"`make machine-image` fetches the inputs, builds the node with a fixed compiler, and runs this command.\n" +
 			"Exit code 4 means that the image differs from the one in --against.",
-		Example: "  concordat image build --for snp --cpus 4,8\n" +
+		Example: "  concordat image build --for snp\n" +
 			"  concordat image build --for tdx --like quote.json --against proposal.json",
 		Args: exactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
@@ -56,8 +55,6 @@ func imageBuildCommand(base *cmdutil.App) *cobra.Command {
 	f.StringVar(&b.program, "program", "",
 		"the node, built without tools (default: concordat-node beside this program)")
 	f.StringVar(&b.revision, "revision", "", "revision of the node's sources, for the manifest")
-	f.IntSliceVar(&b.cpus, "cpus", []int{2, 4, 8, 16},
-		"snp: numbers of processors that machines may have; each has its own measurement")
 	f.StringVar(&b.like, "like", "",
 		"tdx: quote of a machine of the same kind and size, or its answer to GET /node/quotes/self")
 	f.StringVar(&b.against, "against", "", "another member's proposal or manifest, to compare with")
@@ -70,15 +67,10 @@ func (b *imageBuild) validateFlags(c *cobra.Command) error {
 		return usage("--for %q: want snp, tdx or azure", b.target)
 	case b.like != "" && target != image.TDX:
 		return usage("--like is only for tdx")
-	case c.Flags().Changed("cpus") && target != image.SNP:
-		return usage("--cpus is only for snp")
 	case c.Flags().Changed("against") && b.against == "":
 		return usage("--against is empty: name a proposal or a manifest")
 	case b.program == "" && c.Root().Name() != defaultProgramName:
 		return usage("--program is missing: name your application, built with -tags nodeonly")
-	}
-	if err := image.ValidateCPUs(b.cpus); err != nil {
-		return usage("--cpus: %w", err)
 	}
 	return nil
 }
@@ -130,7 +122,7 @@ func (b *imageBuild) readInputs() (*image.Inputs, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--inputs: %w: `make machine-image` fetches them", err)
 	}
-	in.Revision, in.CommandLine, in.CPUs = b.revision, machine.CommandLine(b.target), b.cpus
+	in.Revision, in.CommandLine = b.revision, machine.CommandLine(b.target)
 	if b.like != "" {
 		if in.Like, err = b.readLike(); err != nil {
 			return nil, fmt.Errorf("--like: %w", err)
@@ -205,9 +197,6 @@ func (r imageBuildResult) writeText(w io.Writer) {
 	line("revision", m.Revision)
 	line("compiler", m.Compiler)
 	line("program", m.Inputs["program"])
-	for _, cpus := range slices.Sorted(maps.Keys(m.Launches)) {
-		line(fmt.Sprintf("%d processors", cpus), m.Launches[cpus])
-	}
 	for _, name := range slices.Sorted(maps.Keys(m.Registers)) {
 		if m.For == image.Azure || !strings.HasPrefix(name, "pcr") {
 			line(name, m.Registers[name])
@@ -217,9 +206,9 @@ func (r imageBuildResult) writeText(w io.Writer) {
 	line("host data", m.HostData)
 	line("proposal", r.Proposal)
 	switch {
-	case m.Measurement != "":
-		fmt.Fprintln(w, "mrtd and rtmr0 are copied from --like, unverified. mrtd is the host's firmware, which can lie about\n"+
-			"the image: compare it with that of a firmware that you trust.")
+	case m.For == image.TDX && m.Measurement != "":
+		fmt.Fprintln(w, "mrtd and rtmr0 are copied from --like, unverified. mrtd is the host's firmware, and rtmr0 has its ACPI\n"+
+			"tables. Either can take the machine over: compute both from a firmware and tables that you trust, and compare.")
 	case m.For == image.TDX:
 		fmt.Fprintln(w, "No proposal: the measurement also covers the host's firmware. Start a machine from this disk, and\n"+
 			"build again with its quote as --like.")

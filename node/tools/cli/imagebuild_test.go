@@ -11,8 +11,6 @@ func TestImageBuildRefusesWrongFlags(t *testing.T) {
 		"":                       "want snp, tdx or azure",
 		"--for sgx":              `--for "sgx"`,
 		"--for snp --like quote": "only for tdx",
-		"--for azure --cpus 2":   "only for snp",
-		"--for snp --cpus 2,513": "each from 1 to 512",
 		"--for snp --against=":   "--against is empty",
 	} {
 		runCLI(t, strings.Fields("image build "+args)...).Exits(exitUsage).PrintsStderr(want)

@@ -125,7 +125,7 @@ func imageRunCommand(base *cmdutil.App) *cobra.Command {
 		},
 	}
 	flags := c.Flags()
-	flags.IntVar(&f.CPUs, "cpus", 2, "number of processors")
+	flags.IntVar(&f.CPUs, "cpus", 1, "number of processors; the image for SEV-SNP has one")
 	flags.StringVar(&f.memory, "memory", "4GB", "of the machine")
 	flags.StringSliceVar(&f.publish, "publish", []string{"127.0.0.1:8000", "127.0.0.1:9000"},
 		"addresses of this host that lead to the same ports of the machine")

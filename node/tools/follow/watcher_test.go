@@ -145,6 +145,21 @@ func TestANodeThatCameAndWentMeanwhileAlerts(t *testing.T) {
 	fixture.Equal(t, len(openFollower(t, o).Progress().Evidence), len(asked)-1, "one is retired")
 }
 
+func TestANodeThatMeasuresOnlyFirmwareAlerts(t *testing.T) {
+	r := loadRecording(t, "trio_log")
+	node := r.node("node")
+	o, firmwareOnly := r.options(t, node), false
+	o.Verify = func(string, *tables.NodeInfo, time.Time) (*attest.Claims, error) {
+		return &attest.Claims{Measurement: "code", FirmwareOnly: firmwareOnly}, nil
+	}
+	node.upTo(1)
+	fixture.SlicesEqual(t, alertSubjects(runWatcherOnce(t, o), alert.Weaker), nil)
+	firmwareOnly = true
+	node.upTo(len(r.signs))
+	fixture.SlicesEqual(t, alertSubjects(runWatcherOnce(t, o), alert.Weaker),
+		[]string{"its measurement covers only a cloud's firmware"})
+}
+
 func TestAFollowersFolderIsVerifiedAsABackup(t *testing.T) {
 	r := loadRecording(t, "recover_twice_log")
 	o := r.options(t, r.node("node"))

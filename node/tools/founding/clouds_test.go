@@ -48,6 +48,16 @@ func TestFoundingOnAzure(t *testing.T) {
 	fixture.Fails(t, verifyClaims(code, claims), "runs other code")
 }
 
+// The machine of `image run` has no other way to its processor's certificates.
+func TestFoundingOnAServerNamesAMD(t *testing.T) {
+	n := founderConfig(t, Code{
+		Platform: platform.SNP, Measurement: strings.Repeat("5f", 48), HostData: strings.Repeat("0", 64),
+	})
+	if s := n.Attestation.Servers; len(s) != 1 || s[0].Type != "AMD" {
+		t.Errorf("%+v", s)
+	}
+}
+
 func TestFoundingWhereOnlyFirmwareIsMeasured(t *testing.T) {
 	code := Code{
 		Platform: platform.SNP, Measurement: strings.Repeat("5f", 48), HostData: strings.Repeat("0", 64),

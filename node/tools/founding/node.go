@@ -112,7 +112,10 @@ func nodeConfig(c *Charter, at Addresses, name string, section object) object {
 	} else {
 		attestation["collateral_directory"] = inNode("collateral")
 	}
-	if c.Code.Platform == platform.AzureSNP { // its hosts hand over no certificates
+	switch c.Code.Platform { // neither QEMU nor Azure hands over the processor's certificates
+	case platform.SNP:
+		attestation["snp_endorsements_servers"] = []object{{"type": "AMD"}}
+	case platform.AzureSNP:
 		attestation["snp_endorsements_servers"] = []object{{"type": "AMD"}, {"type": "Azure"}}
 	}
 	if c.Code.allowsFirmwareOnly() {

@@ -71,7 +71,6 @@ func (c *Comparison) compareManifests(own, other *Manifest) {
 	compareMaps(c, "input %s", own.Inputs, other.Inputs)
 	compareMaps(c, "file %s", own.Outputs, other.Outputs)
 	compareMaps(c, "register %s", own.Registers, other.Registers)
-	compareMaps(c, "measurement with %d processors", own.Launches, other.Launches)
 	c.compareValue("measurement", own.Measurement, other.Measurement)
 	c.compareValue("host data", own.HostData, other.HostData)
 }
@@ -82,7 +81,7 @@ func (c *Comparison) compareValue(name, own, other string) {
 	}
 }
 
-func compareMaps[K int | string](c *Comparison, format string, own, other map[K]string) {
+func compareMaps(c *Comparison, format string, own, other map[string]string) {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(own)), maps.Keys(other))
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {

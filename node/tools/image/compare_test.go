@@ -44,7 +44,6 @@ func TestEveryChangeIsMeasuredAndNamed(t *testing.T) {
 		{"input drivers", []Target{SNP}, func(in *Inputs) { in.Drivers[0].Code[0]++ }},
 		{"input roots", []Target{SNP}, func(in *Inputs) { in.Roots = append(in.Roots, '\n') }},
 		{"input firmware", []Target{SNP}, func(in *Inputs) { in.Firmware[2000]++ }},
-		{"measurement with 8 processors", []Target{SNP}, func(in *Inputs) { in.CPUs = []int{2, 4, 8} }},
 	} {
 		for _, target := range tt.targets {
 			in := fakeInputs(target)
@@ -74,9 +73,10 @@ func TestTheActionsOfAProposalCount(t *testing.T) {
 	}{
 		{encodeJSON(map[string]any{"actions": reordered}), ""},
 		{replace(`"r1"`, `"r2"`), "revision"},
-		{replace(own.Launches[2], "00"), "action " + addMeasurement},
+		{replace(own.Measurement, "00"), "action " + addMeasurement},
 		{replace(`"security_policy": ""`, `"security_policy": "x"`), "action " + addHostData},
 		{add(`{"name":"add_snp_measurement","args":{"measurement":"00"}}`), "action " + addMeasurement},
+		{add(`{"name":"add_snp_uvm_endorsement"}`), "action " + addEndorsement},
 		{add(`{"name":"add_node_code"}`), "action " + addCode},
 		{add(`{"name":"add_virtual_measurement","args":{}}`), "action add_virtual_measurement"},
 		{encodeJSON(map[string]any{"actions": reordered[1:]}), "action " + addHostData},
@@ -103,7 +103,7 @@ func FuzzCompare(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		c, err := own.Compare(text)
 		if err == nil && len(c.Differences) == 0 && !bytes.Contains(text, []byte(`\u`)) &&
-			!bytes.Contains(text, []byte(own.Launches[2])) {
+			!bytes.Contains(text, []byte(own.Measurement)) {
 			t.Error("a text without the measurement is identical")
 		}
 	})

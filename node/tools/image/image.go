@@ -11,7 +11,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"concordat/node/attest/azure"
@@ -30,6 +29,10 @@ const (
 
 // Valid reports whether t is one of the targets.
 func (t Target) Valid() bool { return t == SNP || t == TDX || t == Azure }
+
+// SNPProcessors is the number of processors of a machine with SEV-SNP. Its kernel reads none of the
+// host's ACPI tables, and so could not find more.
+const SNPProcessors = 1
 
 // Names of the files of an image.
 const (
@@ -51,8 +54,6 @@ const (
 	MaxProgramBytes = 512 << 20
 	maxInputBytes   = 64 << 20 // each other input, and all drivers together
 	maxCommandLine  = 2047     // the kernel cuts off what is longer
-	maxCPUs         = 512
-	maxLaunches     = 32
 )
 
 var le = binary.LittleEndian
@@ -68,7 +69,6 @@ type Inputs struct {
 	Roots       []byte   // certificates for HTTPS, in PEM
 	Stub        []byte   // TDX and Azure: systemd's linuxx64.efi.stub
 	Firmware    []byte   // SNP: OVMF's build AmdSevX64
-	CPUs        []int    // SNP: the numbers of processors that machines may have
 	Like        *dcap.TD // TDX: a machine of the same kind and size, or nil
 }
 
@@ -138,34 +138,19 @@ func (in *Inputs) validate() error {
 		strings.ContainsFunc(in.CommandLine, func(r rune) bool { return r < ' ' || r > '~' }):
 		return fmt.Errorf("the kernel's command line must be 1 to %d printable characters of ASCII",
 			maxCommandLine)
-	case in.Target == SNP:
-		return ValidateCPUs(in.CPUs)
 	}
 	return nil
 }
 
-// ValidateCPUs validates the numbers of processors for which launch digests are wanted.
-func ValidateCPUs(cpus []int) error {
-	if len(cpus) == 0 || len(cpus) > maxLaunches || slices.Min(cpus) < 1 ||
-		slices.Max(cpus) > maxCPUs {
-		return fmt.Errorf("want 1 to %d numbers of processors, each from 1 to %d",
-			maxLaunches, maxCPUs)
-	}
-	return nil
-}
-
-// addDirectBoot adds the files that QEMU starts on SEV-SNP, and their launch digests.
+// addDirectBoot adds the files that QEMU starts on SEV-SNP, and their launch digest.
 func (i *Image) addDirectBoot(in *Inputs, p payload) error {
 	l, err := parseLayout(in.Firmware)
 	if err != nil {
 		return fmt.Errorf("the firmware %w", err)
 	}
 	memory := measureFirmware(in.Firmware).withMemory(l, p.hashes())
-	i.Manifest.Launches = map[int]string{}
-	for _, n := range in.CPUs {
-		d := memory.withProcessors(l, n)
-		i.Manifest.Launches[n] = hex.EncodeToString(d[:])
-	}
+	launch := memory.withProcessors(l, SNPProcessors)
+	i.Manifest.Measurement = hex.EncodeToString(launch[:])
 	i.Files = []File{
 		newFile(KernelFile, p.kernel), newFile(InitrdFile, p.initrd),
 		newFile(CommandLineFile, []byte(p.commandLine)), newFile(FirmwareFile, in.Firmware),

@@ -76,7 +76,7 @@ func fakeLayout() layout {
 
 func fakeInputs(target Target) *Inputs {
 	return &Inputs{
-		Target: target, Revision: "r1", CommandLine: "quiet", CPUs: []int{2, 4},
+		Target: target, Revision: "r1", CommandLine: "quiet",
 		Program: fakeProgram("go1.26.1", "GOAMD64=v1", elf.PT_NULL), Kernel: fakeExecutable(),
 		Drivers: []Driver{{"disk", []byte("code")}}, Roots: []byte("-----BEGIN CERTIFICATE-----"),
 		Stub: fakeExecutable(), Firmware: fakeFirmware(fakeLayout()), Like: &dcap.TD{},
@@ -107,8 +107,6 @@ func TestBadInputsAreRefused(t *testing.T) {
 		{"no certificate", func(in *Inputs) { in.Roots = nil }},
 		{"printable", func(in *Inputs) { in.CommandLine += "\n" }},
 		{"1 to 2047", func(in *Inputs) { in.CommandLine = strings.Repeat("a", 2048) }},
-		{"numbers of processors", func(in *Inputs) { in.CPUs = nil }},
-		{"numbers of processors", func(in *Inputs) { in.CPUs = []int{2, 0} }},
 		{"not one for Linux", func(in *Inputs) { in.Program = []byte("#!/bin/sh") }},
 		{"not one for Linux", func(in *Inputs) { in.Program[18] = byte(elf.EM_AARCH64) }},
 		{"needs libraries", func(in *Inputs) { in.Program = fakeProgram("go1", "a=b", elf.PT_INTERP) }},

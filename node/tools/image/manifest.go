@@ -4,12 +4,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 
 	"concordat/ledger/base/jsondoc"
-	"concordat/node/attest/azure"
 )
 
 const (
@@ -31,12 +28,10 @@ type Manifest struct {
 	CommandLine string            `json:"command_line"`
 	Inputs      map[string]string `json:"inputs"`  // SHA-256
 	Outputs     map[string]string `json:"outputs"` // SHA-256, by the name of the file
-	// Launches has the measurement on SEV-SNP for each number of processors.
-	Launches map[int]string `json:"launch_digests,omitempty"`
 	// Registers has pcr2, pcr4 and pcr9 for a disk. TDX also has rtmr1 and rtmr2, and with a
 	// Measurement mrtd and rtmr0.
 	Registers   map[string]string `json:"registers,omitempty"`
-	Measurement string            `json:"measurement,omitempty"` // TDX, with Inputs.Like
+	Measurement string            `json:"measurement,omitempty"` // SNP; TDX with Inputs.Like
 	HostData    string            `json:"host_data,omitempty"`   // Azure
 }
 
@@ -97,21 +92,17 @@ func hostDataListing(digest string) listing {
 	return listing{addHostData, map[string]string{"host_data": digest, "security_policy": ""}}
 }
 
-// listings returns the actions that let nodes with the image join.
-func (m *Manifest) listings() (list []listing) {
+// listings returns the actions that list the image. What runs below it, such as AMD's firmware or
+// Azure's paravisor, is a vote of its own: an update must not set back what members have raised.
+func (m *Manifest) listings() []listing {
 	switch {
 	case m.For == SNP:
-		for _, cpus := range slices.Sorted(maps.Keys(m.Launches)) {
-			list = append(list,
-				listing{addMeasurement, map[string]string{"measurement": m.Launches[cpus]}})
+		return []listing{
+			{addMeasurement, map[string]string{"measurement": m.Measurement}},
+			hostDataListing(strings.Repeat("0", 64)),
 		}
-		return append(list, hostDataListing(strings.Repeat("0", 64)))
 	case m.For == Azure:
-		for _, p := range azure.KnownParavisors() {
-			list = append(list,
-				listing{addEndorsement, map[string]string{"did": p.DID, "feed": p.Feed, "svn": p.SVN}})
-		}
-		return append(list, hostDataListing(m.HostData))
+		return []listing{hostDataListing(m.HostData)}
 	case m.Measurement != "":
 		return []listing{{addCode, map[string]string{"code_id": m.Measurement}}}
 	}

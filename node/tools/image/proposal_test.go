@@ -10,7 +10,6 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
-	"concordat/node/attest/azure"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/memory"
 )
@@ -37,17 +36,14 @@ func expectListed(t *testing.T, tx *kv.Tx, table string, want ...string) {
 }
 
 func expectSNPIsListed(t *testing.T, source string) {
-	tx := enact(t, source, Manifest{For: SNP, Launches: map[int]string{2: "aa", 4: "bb"}})
-	expectListed(t, tx, tables.NodesSNPMeasurements, "aa", "bb")
+	tx := enact(t, source, Manifest{For: SNP, Measurement: "aa"})
+	expectListed(t, tx, tables.NodesSNPMeasurements, "aa")
 	expectListed(t, tx, tables.NodesSNPHostData, strings.Repeat("00", 32))
 
 	tx = enact(t, source, Manifest{For: Azure, HostData: "cc"})
 	expectListed(t, tx, tables.NodesSNPHostData, "cc")
-	for _, p := range azure.KnownParavisors() {
-		feeds, _, err := tables.SNPUVM.Get(tx, p.DID)
-		fixture.Check(t, err)
-		fixture.Equal(t, feeds[p.Feed].Admits(p.SVN), true, p)
-	}
+	// It would replace the lowest version that members have voted, and bring back a removed family.
+	expectListed(t, tx, tables.NodesSNPUVM)
 }
 
 func TestTheDefaultConstitutionListsImages(t *testing.T) {

@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"net/netip"
 	"path/filepath"
 	"slices"
@@ -99,6 +98,8 @@ const tdxObject = `{"qom-type":"tdx-guest","id":"guest","quote-generation-socket
 func (m *Machine) processorArgs() ([]string, error) {
 	const confidential = "q35,confidential-guest-support=guest"
 	switch {
+	case m.Manifest.For == image.SNP && m.CPUs != image.SNPProcessors:
+		return nil, errors.New("the image for SEV-SNP has one processor: leave --cpus out")
 	case !m.Confidential:
 		return []string{"-accel", "tcg", "-machine", "q35", "-cpu", "max"}, nil
 	case m.Manifest.For == image.TDX && m.Firmware == "":
@@ -106,9 +107,6 @@ func (m *Machine) processorArgs() ([]string, error) {
 	case m.Manifest.For == image.TDX:
 		return []string{"-accel", "kvm", "-machine", confidential + ",kernel-irqchip=split",
 			"-cpu", "host", "-object", tdxObject}, nil
-	case m.Manifest.Launches[m.CPUs] == "":
-		return nil, fmt.Errorf("the image has no measurement for %d processors: name one of %v with --cpus",
-			m.CPUs, slices.Sorted(maps.Keys(m.Manifest.Launches)))
 	}
 	return []string{"-accel", "kvm", "-machine", confidential + ",memory-backend=ram,vmport=off",
 		"-cpu", "EPYC-v4", "-bios", m.path(image.FirmwareFile),

@@ -120,17 +120,17 @@ var screenControl = regexp.MustCompile(`\x1b\[[0-9;=]*[A-Za-z]|[\r\n]`)
 // reports whether it did.
 func copyLog(log io.Writer, serial io.Reader, keys io.Writer) (off bool) {
 	lines := bufio.NewReaderSize(serial, maxLineSize)
-	for {
+	for continued := false; ; {
 		raw, err := lines.ReadSlice('\n')
 		line := screenControl.ReplaceAllString(string(raw), "")
 		if strings.TrimSpace(line) != "" {
 			fmt.Fprintln(log, escape.Line(line))
 		}
-		if line == machine.OffLine {
+		if line == machine.OffLine && !continued {
 			off = true
 			_, _ = io.WriteString(keys, quit) // with ACPI it ends by itself
 		}
-		if err != nil && !errors.Is(err, bufio.ErrBufferFull) {
+		if continued = errors.Is(err, bufio.ErrBufferFull); err != nil && !continued {
 			return off
 		}
 	}

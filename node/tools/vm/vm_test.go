@@ -54,10 +54,10 @@ func TestConfidentialMachines(t *testing.T) {
 		fixture.Equal(t, HostSupports(host, target), target == image.SNP, target)
 	}
 	m := Machine{Image: "/i", Disk: "/a,b", Confidential: true, CPUs: 3, MemoryMiB: 512, Isolated: true,
-		Manifest: &image.Manifest{For: image.SNP, Launches: map[int]string{2: "digest"}},
+		Manifest: &image.Manifest{For: image.SNP},
 		Publish:  []netip.AddrPort{netip.MustParseAddrPort("127.0.0.1:81")}}
-	fixture.Fails(t, fixture.Err(m.Args()), "no measurement for 3 processors")
-	m.CPUs = 2
+	fixture.Fails(t, fixture.Err(m.Args()), "has one processor")
+	m.CPUs = 1
 	fixture.Contains(t, strings.Join(fixture.Must(m.Args())(t), " "), "kernel-hashes=on", "-cpu EPYC-v4",
 		"-bios /i/OVMF.fd", "file=/a,,b ", "restrict=on,hostfwd=tcp:127.0.0.1:81-10.0.2.15:81")
 	m.Manifest.For = image.TDX
@@ -73,6 +73,8 @@ func TestTheLogStaysText(t *testing.T) {
 	if text := log.String(); !strings.HasPrefix(text, "x ") || strings.ContainsAny(text, "\x1b\a\r") {
 		t.Errorf("%.80q", text)
 	}
+	long := strings.Repeat("y", maxLineSize) + machine.OffLine + "\r\n" // an application's, say
+	fixture.Equal(t, copyLog(&log, strings.NewReader(long), &keys), false)
 	fixture.Equal(t, copyLog(&log, strings.NewReader(machine.OffLine+"\r\n"), &keys), true)
 	fixture.Equal(t, keys.String(), quit)
 }

@@ -13,7 +13,7 @@ import (
 func TestDiffComparesAMachineImage(t *testing.T) {
 	manifest := func(kernel, launch string) *image.Manifest {
 		return &image.Manifest{Version: 1, For: image.SNP, Revision: "r1",
-			Inputs: map[string]string{"kernel": kernel}, Launches: map[int]string{2: launch}}
+			Inputs: map[string]string{"kernel": kernel}, Measurement: launch}
 	}
 	own, build := manifest("k1", "aa11"), t.TempDir()
 	fixture.Check(t, (&image.Image{Manifest: own}).Write(build))

@@ -151,6 +151,13 @@ func TestWhatTheTablesShow(t *testing.T) {
 	look("")
 	microcode(6)
 	look("+evidence_weaker")
+	paravisor := func(svn string) {
+		fixture.Check(t, tables.SNPUVM.Put(tx, "did", map[string]tables.UVMFeed{"own": {SVN: svn}}))
+	}
+	paravisor("12")
+	look("")
+	paravisor("9")
+	look("+evidence_weaker")
 	node("b", tables.NodeTrusted, tables.QuoteVirtual, "other")
 	look("+evidence_weaker +code_changed")
 	fixture.Check(t, tables.IntelTCB.Put(tx, "OutOfDate", tables.AcceptedTCB{}))

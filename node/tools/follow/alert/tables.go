@@ -3,6 +3,7 @@ package alert
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"concordat/governance/action"
@@ -63,6 +64,13 @@ func (n *Nodes) addJoinPolicy(tx *kv.Tx) {
 		n.Flaws["Intel "+status] = "members accept Intel platforms that are " + status
 		for _, advisory := range row.Advisories {
 			n.Flaws["Intel "+status+" "+advisory] = "members accept Intel platforms with " + advisory
+		}
+	})
+	tables.SNPUVM.EachReadable(tx, func(did string, feeds map[string]tables.UVMFeed) {
+		for name, feed := range feeds {
+			if v, err := strconv.ParseUint(feed.SVN, 10, 64); err == nil {
+				n.Floors["feed "+name+" of "+did] = v
+			}
 		}
 	})
 	tables.SNPTCB.EachReadable(tx, func(cpuid string, row tables.TCBVersion) {
