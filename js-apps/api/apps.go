@@ -280,14 +280,18 @@ func (it *interpreter) loadModule(name string, o Options) (m runtime.Value, errT
 		!i.TimedOut() && !i.Canceled() && !i.OverBudget() {
 		it.logTopLevel(name, i.PromiseResult(result), o)
 	}
-	// The engine makes the object of exports at first use, and keeps it. Here it becomes part of
-	// the baseline. A failure is reported at each call.
+	prepareExports(i, m)
+	return m, ""
+}
+
+// prepareExports makes a module's object of exports part of the baseline. The engine makes it at
+// first use, and keeps it. A failure is reported at each call.
+func prepareExports(i *runtime.Isolate, m runtime.Value) {
 	if ns := i.Namespace(m); ns.IsException() {
 		i.DropException()
 	} else {
 		i.Free(ns)
 	}
-	return m, ""
 }
 
 // logTopLevel logs that loading a module threw, and the exception if exceptions may be logged. It

@@ -337,6 +337,7 @@ func (r *scriptRun) loadScript() error {
 	if it.impure || it.hasBaseline {
 		return nil
 	}
+	prepareExports(i, r.module)
 	return it.saveBaseline()
 }
 

@@ -46,7 +46,7 @@ func FuzzEntry(f *testing.F) {
 }
 
 func TestChangedCursorsAreRefused(t *testing.T) {
-	want := selection{"R&D", "tag", 7, 1 << 60}
+	want := selection{"R&D", "tag", 7, 1 << 60, 3}
 	cursor := fixture.Must(encodeCursor("/transactions", want))(t)
 	var got selection
 	fixture.Check(t, decodeCursor("/transactions", cursor, &got))

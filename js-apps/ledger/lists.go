@@ -25,12 +25,21 @@ type entriesRequest struct {
 type selection struct {
 	Collection, Tag string
 	First, Last     ledger.Seqno
+	// PendingView is that of Last if it was not committed at the first page.
+	PendingView ledger.View `json:",omitempty"`
 }
 
 func (in entriesRequest) selection(c *app.Ctx) (s selection, err error) {
 	if in.Cursor != nil {
-		err = decodeCursor(listName(c.Path()), *in.Cursor, &s)
-		return s, err
+		if err := decodeCursor(listName(c.Path()), *in.Cursor, &s); err != nil {
+			return s, err
+		}
+		// After a rollback, an idle ledger would never reach the end of the list.
+		end := ledger.TxID{View: s.PendingView, Seqno: s.Last}
+		if s.PendingView != 0 && c.Await(end, 0) == "Invalid" {
+			s.Last, s.PendingView = min(s.Last, c.LastCommitted().Seqno), 0
+		}
+		return s, nil
 	}
 	s = selection{Tag: valueOr(in.Tag, ""), First: 1, Last: c.LastCommitted().Seqno}
 	if s.Collection, err = parseCollection(in.Collection); err != nil {
@@ -51,18 +60,18 @@ func (in entriesRequest) selection(c *app.Ctx) (s selection, err error) {
 		if to.Seqno < s.First {
 			return s, invalidInput("toTransactionId is before fromTransactionId.")
 		}
-		s.Last = lastToList(c, to)
+		s.Last, s.PendingView = lastToList(c, to)
 	}
 	return s, validateTags(s.Tag, 1)
 }
 
 // lastToList returns the end of a list. It waits for a pending transaction, but not for one that
 // may never come.
-func lastToList(c *app.Ctx, to ledger.TxID) ledger.Seqno {
+func lastToList(c *app.Ctx, to ledger.TxID) (last ledger.Seqno, pendingView ledger.View) {
 	if c.Await(to, readTimeout) == statePending {
-		return to.Seqno
+		return to.Seqno, to.View
 	}
-	return min(to.Seqno, c.LastCommitted().Seqno)
+	return min(to.Seqno, c.LastCommitted().Seqno), 0
 }
 
 // find returns the transactions of the next page, and up to where they are complete.

@@ -110,47 +110,59 @@ type page struct {
 	NextLink       string   `json:"nextLink,omitempty"`
 }
 
-// respondPage fills a page. It waits a little for the index, so that a list has the entries that
-// were just committed, and a short list needs no second page.
 func respondPage(c *app.Ctx, l listing) error {
-	p, start, deadline := page{TransactionIDs: []string{}}, l.first, time.Now().Add(readTimeout)
-	for l.first <= l.last && len(p.TransactionIDs) < pageSize {
-		seqnos, through, err := l.find(c, pageSize-len(p.TransactionIDs), time.Until(deadline))
-		if err != nil {
-			return err
+	seqnos, rest, behind, err := l.collectPage(func(s app.Span) ([]ledger.Seqno, ledger.Seqno,
+		error) {
+		if l.mark == "" {
+			return statements.WritesIn(c, statementKey, s)
 		}
-		if through < l.first {
-			break
-		}
-		for _, seqno := range seqnos {
-			view, known := c.ViewAt(seqno)
-			if !known {
-				return errNotIndexed(c, l)
-			}
-			id := ledger.TxID{View: view, Seqno: seqno}
-			p.TransactionIDs = append(p.TransactionIDs, id.String())
-		}
-		if l.first = through + 1; time.Now().After(deadline) {
-			break
-		}
+		return marks.WritesIn(c, l.mark, s)
+	})
+	if err != nil {
+		return err
 	}
-	if l.first <= l.last {
-		if l.first == start {
+	if behind {
+		return errNotIndexed(c, l)
+	}
+	p := page{TransactionIDs: make([]string, len(seqnos))}
+	for i, seqno := range seqnos {
+		view, known := c.ViewAt(seqno)
+		if !known {
 			return errNotIndexed(c, l)
 		}
-		p.NextLink = pagesPath + l.cursor()
+		p.TransactionIDs[i] = ledger.TxID{View: view, Seqno: seqno}.String()
+	}
+	if rest.first <= rest.last {
+		p.NextLink = pagesPath + rest.cursor()
 	}
 	return c.JSON(p)
 }
 
-// find asks the index. Its result is complete up to through.
-func (l listing) find(c *app.Ctx, limit int, timeout time.Duration) (seqnos []ledger.Seqno,
-	through ledger.Seqno, err error) {
-	span := app.Span{First: l.first, Last: l.last, Limit: limit, Timeout: max(timeout, 0)}
-	if l.mark == "" {
-		return statements.WritesIn(c, statementKey, span)
+// finder asks the index. Its result is complete up to through.
+type finder func(app.Span) (seqnos []ledger.Seqno, through ledger.Seqno, err error)
+
+// collectPage waits a little for the index, so that a list has the entries that were just
+// committed, and a short list needs no second page. behind is set if the index lags and has no
+// entry so far: an empty page would look like "not registered".
+func (l listing) collectPage(find finder) (seqnos []ledger.Seqno, rest listing, behind bool,
+	err error) {
+	deadline := time.Now().Add(readTimeout)
+	for l.first <= l.last && len(seqnos) < pageSize {
+		found, through, err := find(app.Span{
+			First: l.first, Last: l.last, Limit: pageSize - len(seqnos),
+			Timeout: max(time.Until(deadline), 0),
+		})
+		if err != nil {
+			return nil, l, false, err
+		}
+		if through < l.first {
+			break
+		}
+		if seqnos, l.first = append(seqnos, found...), through+1; time.Now().After(deadline) {
+			break
+		}
 	}
-	return marks.WritesIn(c, l.mark, span)
+	return seqnos, l, len(seqnos) == 0 && l.first <= l.last, nil
 }
 
 func errNotIndexed(c *app.Ctx, l listing) error {

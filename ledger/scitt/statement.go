@@ -10,9 +10,11 @@ import (
 	"crypto/sha256"
 	_ "crypto/sha512" // for envelopes of such digests
 	"crypto/x509"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"concordat/ledger/cose"
@@ -107,11 +109,26 @@ func (s *Statement) Header() map[string]any {
 	if chain, err := h.Chain(); err == nil {
 		texts := make([]any, len(chain))
 		for i, der := range chain {
-			texts[i] = string(keys.CertPEM(der))
+			texts[i] = formatCertificate(der)
 		}
 		header["x5chain"] = texts
 	}
 	return header
+}
+
+// formatCertificate returns what keys.CertPEM does, in one allocation: it runs for each
+// registration.
+func formatCertificate(der []byte) string {
+	const begin, end, lineBytes = "-----BEGIN CERTIFICATE-----\n", "-----END CERTIFICATE-----\n", 48
+	var text strings.Builder
+	var line [65]byte
+	text.Grow(len(begin) + (len(der)/lineBytes+1)*len(line) + len(end))
+	text.WriteString(begin)
+	for part := range slices.Chunk(der, lineBytes) {
+		text.Write(append(base64.StdEncoding.AppendEncode(line[:0], part), '\n'))
+	}
+	text.WriteString(end)
+	return text.String()
 }
 
 func copyParameter[T any](to map[string]any, name string, label any, get func(any) (T, bool)) {

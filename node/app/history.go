@@ -104,7 +104,8 @@ func (c *Ctx) At(id ledger.TxID, timeout time.Duration) (p *Past, ready bool, er
 // ValuesAt calls f with the value that each of these committed transactions wrote to a key, until f
 // returns false. Those that wrote none are left out. The seqnos must ascend, as those of WritesIn
 // do. It is for lists: the values are authenticated, but no proof is built and nothing is cached.
-// It waits for the disk, or for other nodes if this one lacks the entries.
+// It waits for the disk, or for other nodes if this one lacks the entries. For an entry that
+// is lost, the error is that of Ctx.At.
 func (m Map[K, V]) ValuesAt(c *Ctx, key K, seqnos []ledger.Seqno,
 	f func(ledger.TxID, V) bool) error {
 	if err := checkNameReadable(m.name); err != nil {

@@ -50,13 +50,11 @@ type builtinVersion struct {
 	changed ledger.Seqno
 }
 
-func newBuiltinSwitch(offered native.Builtins, host native.Host,
-	otherwise frontend.Dynamic) *builtinSwitch {
-	b := &builtinSwitch{
-		Dynamic: otherwise, offered: offered, host: host, changed: make(chan struct{}, 1),
-	}
+// offer prepares the switch, before the first request.
+func (b *builtinSwitch) offer(offered native.Builtins, host native.Host,
+	otherwise frontend.Dynamic) {
+	b.Dynamic, b.offered, b.host, b.changed = otherwise, offered, host, make(chan struct{}, 1)
 	b.cached.Store(&builtinInstance{})
-	return b
 }
 
 // Routes implements frontend.Dynamic.

@@ -117,7 +117,7 @@ type Set struct {
 	recorder monitor.Recorder
 	// compiled has the compiled-in endpoints, which a deployed application may hide.
 	compiled *native.Compiled
-	builtin  *builtinSwitch
+	builtin  builtinSwitch
 }
 
 // New makes the endpoints. Unless it fails, the caller must call Close.
@@ -170,9 +170,7 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 	state.OnApply(tables.ProposalsInfoTable, s.proposals.Applied)
 	state.OnRollback(s.proposals.RolledBack)
 	s.models.RegisterHooks(state)
-	if s.builtin != nil {
-		s.builtin.registerHooks(state)
-	}
+	s.builtin.registerHooks(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.NotifyDeployed()
 		s.compiled.NotifyDeployed()
@@ -243,8 +241,8 @@ func (s *Set) buildAppActor(c *Config, policies policy.Set,
 		Index: c.Index, Consensus: consensusView{c.Cluster}, Now: c.Now, Log: c.Log,
 		COSE: c.COSE, Models: inference, NodeID: c.NodeID, ServiceKeys: c.ServiceKeys,
 	}
-	s.builtin = newBuiltinSwitch(c.Builtins, host, s.app)
-	a.Dynamic = s.builtin
+	s.builtin.offer(c.Builtins, host, s.app)
+	a.Dynamic = &s.builtin
 	if c.App == nil {
 		return a, nil
 	}

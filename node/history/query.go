@@ -64,6 +64,16 @@ func Await(c *frontend.Context, cache *Cache, id ledger.TxID,
 	return cache.fetchForClient(ctx, id)
 }
 
+// isLost reports whether a recovery has left no file with an entry.
+func (c *Cache) isLost(seqno ledger.Seqno) bool {
+	return c.cfg.LostThrough != nil && seqno <= c.cfg.LostThrough()
+}
+
+func lostError(id ledger.TxID) error {
+	return frontend.Errorf(http.StatusNotFound, frontend.CodeTransactionInvalid,
+		"Transaction %s is not in the ledger any more: the service was recovered from a snapshot, without the files of before.", id)
+}
+
 // fetchForClient is Soon for a committed transaction, with errors in the form of responses.
 func (c *Cache) fetchForClient(ctx context.Context, id ledger.TxID) (*Transaction, error) {
 	if ids := c.cfg.Identities; ids != nil && ids.Recovering(id) {
@@ -71,9 +81,8 @@ func (c *Cache) fetchForClient(ctx context.Context, id ledger.TxID) (*Transactio
 			"Transaction %s was committed before the service was recovered. It can be queried once members have submitted their recovery shares and the service is open.", id)
 	}
 	t, err := c.Soon(ctx, id.Seqno)
-	if lost := c.cfg.LostThrough; err != nil && lost != nil && id.Seqno <= lost() {
-		return nil, frontend.Errorf(http.StatusNotFound, frontend.CodeTransactionInvalid,
-			"Transaction %s is not in the ledger any more: the service was recovered from a snapshot, without the files of before.", id)
+	if err != nil && c.isLost(id.Seqno) {
+		return nil, lostError(id)
 	}
 	if unavailable, ok := errors.AsType[*frontend.Error](err); ok {
 		return nil, unavailable

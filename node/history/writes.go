@@ -49,15 +49,24 @@ func (c *Cache) WritesAt(ctx context.Context, seqnos []ledger.Seqno,
 		if s > run.last {
 			var err error
 			if run, err = c.readNeighbours(ctx, seqnos[i:]); err != nil {
-				return err
+				return c.explainLoss(s, err)
 			}
 		}
 		id, writes, err := run.open(s)
 		if err != nil || !f(id, writes) {
-			return c.cfg.blameArchive(s, err)
+			return c.explainLoss(s, c.cfg.blameArchive(s, err))
 		}
 	}
 	return nil
+}
+
+// explainLoss replaces the error for an entry that a recovery has lost.
+func (c *Cache) explainLoss(seqno ledger.Seqno, err error) error {
+	if err == nil || !c.isLost(seqno) {
+		return err
+	}
+	view, _ := c.cfg.ViewAt(seqno)
+	return lostError(ledger.TxID{View: view, Seqno: seqno})
 }
 
 // readNeighbours reads the first of these entries, and those that follow it closely.

@@ -43,6 +43,15 @@ func TestWritesAtReadsNeighboursTogether(t *testing.T) {
 	fixture.Equal(t, c.mu.bytes, 0, "bytes in the cache")
 }
 
+func TestWritesAtSaysWhatARecoveryLost(t *testing.T) {
+	b := newLedgerSignedEvery(t, 9, 1000)
+	c, _ := newTestCache(t, b, 0)
+	c.cfg.Source, c.cfg.LostThrough = runSource{b}, func() ledger.Seqno { return 4 }
+	b.entries[3], b.entries[4] = nil, nil
+	fixture.Fails(t, fixture.Err(valuesAt(t, c, 4)), "2.4 is not in the ledger any more")
+	fixture.Fails(t, fixture.Err(valuesAt(t, c, 5)), ErrDamaged)
+}
+
 func TestWritesAtServesOnlyWhatIsCommitted(t *testing.T) {
 	b := newLedgerSignedEvery(t, 9, 1000)
 	c, _ := newTestCache(t, b, 0)

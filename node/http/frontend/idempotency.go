@@ -7,6 +7,7 @@ import (
 	"net/http"
 
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/http/server"
 )
 
@@ -124,6 +125,11 @@ func (c *Context) appendCaller(b []byte, id *Identity) []byte {
 		}
 		return b
 	case id.JWT != nil && id.JWT.Subject != "":
+		// Only handlers check these claims, and they do not run for a repeat.
+		if claims, err := jsondoc.Parse(id.JWT.Payload); err == nil {
+			b = appendBytes(appendTexts(b, "for"),
+				claims.Get("aud").Append(append(claims.Get("iss").Append(nil), ',')))
+		}
 		return appendTexts(b, "subject", id.JWT.KeyIssuer, id.JWT.Subject)
 	case id.ID != "":
 		return appendTexts(b, "id", id.Policy, id.ID)

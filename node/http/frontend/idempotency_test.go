@@ -24,7 +24,9 @@ func (headerPolicy) Authenticate(c *Context) (*Identity, error) {
 		return nil, Deny("no")
 	}
 	if issuer := c.Req.Get("issuer"); issuer != "" {
-		id.JWT = &JWT{KeyIssuer: issuer, Subject: c.Req.Get("subject")}
+		id.JWT = &JWT{
+			KeyIssuer: issuer, Subject: c.Req.Get("subject"), Payload: []byte(c.Req.Get("claims")),
+		}
 	}
 	if second := c.Req.Get("and"); second != "" {
 		each := map[string]*Identity{"a": id, "b": {ID: second}}
@@ -170,6 +172,19 @@ func TestCallersDoNotShareKeys(t *testing.T) {
 	fixture.Equal(t, w.sendOn(withCert, "POST", "/app/once/a", "x", keyHeader, "k"),
 		executed("2.14", 14))
 	fixture.Contains(t, w.post("x", keyHeader, "k", "user", "removed"), "401 ")
+}
+
+// Handlers check audience and issuer, and they do not run for a repeat.
+func TestATokenForAnotherServiceGetsNoStoredResponse(t *testing.T) {
+	w := newKeyedWorld(t)
+	post := func(claims string) string {
+		return w.post("x", keyHeader, "k", "issuer", "keys", "subject", "s", "claims", claims)
+	}
+	fixture.Equal(t, post(`{"aud":"ours","exp":1,"iss":"a"}`), executed("2.1", 1))
+	fixture.Equal(t, post(`{"aud":"ours","exp":2,"iss":"a"}`), replayed("2.1", 1), "renewed")
+	fixture.Equal(t, post(`{"aud":"theirs","exp":1,"iss":"a"}`), executed("2.2", 2))
+	fixture.Equal(t, post(`{"aud":["theirs"],"exp":1,"iss":"a"}`), executed("2.3", 3))
+	fixture.Equal(t, post(`{"aud":"ours","exp":1,"iss":"b"}`), executed("2.4", 4), "another tenant")
 }
 
 func TestOnlyWritesThatCountAreRemembered(t *testing.T) {

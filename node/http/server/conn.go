@@ -109,6 +109,9 @@ func (c *conn) serveRequests(ctx context.Context) {
 		c.runHandler(ctx)
 		c.claim.release() // the client may never read the response
 		c.req.Body = nil
+		if c.resp.Close {
+			c.resp.announceClose()
+		}
 		last := c.head.isLastRequest()
 		c.resp.Close = c.resp.Close || last
 		if c.queueResponse() != nil {
@@ -418,6 +421,7 @@ func (c *conn) rejectRequest(f *requestFault) {
 	} else {
 		f.fillResponse(&c.resp)
 		c.srv.refuseBody(f, &c.req, &c.resp)
+		c.resp.announceClose()
 	}
 	if p := c.iface.CORS; p != nil && f.kind == faultBody { // other refusals have no parsed request
 		p.addHeaders(c.requestTraits().corsOrigin, &c.resp)

@@ -27,7 +27,6 @@ func TestRefuseBodySeesTheHeadOfTheRequest(t *testing.T) {
 		url := "https://" + listenOn(t, s, iface)
 		c := &http.Client{Transport: &http.Transport{
 			TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, ForceAttemptHTTP2: iface.HTTP2,
-			DisableKeepAlives: true, // a refusal ends the connection
 		}}
 		for target, want := range map[string]string{"/a": "/a 7", "/broken": "RequestBodyTooLarge"} {
 			// with a length, and without
@@ -43,6 +42,18 @@ func TestRefuseBodySeesTheHeadOfTheRequest(t *testing.T) {
 			}
 		}
 		c.CloseIdleConnections()
+	}
+}
+
+// Otherwise a client sends its next request into a connection that has ended.
+func TestTheServerSaysWhenItCloses(t *testing.T) {
+	iface := nodeInterface()
+	iface.Limits.Body = Limit{4, "4B"}
+	_, addr := serveOn(t, iface, func(_ context.Context, _ *Session, _ *Request, resp *Response) {
+		resp.Status, resp.Close = 500, true
+	})
+	for _, raw := range []string{get, "POST / HTTP/1.1\r\ncontent-length: 5\r\n\r\n"} {
+		fixture.Contains(t, runDialogue(t, addr, raw), "\r\nconnection: close\r\n")
 	}
 }
 

@@ -268,7 +268,7 @@ func TestResponses(t *testing.T) {
 		{"GET /cl", 500, "content-length content-type", "belongs to the server"},
 		{"GET /teapot", 418, "content-length", ""},
 		{"GET /sorted", 200, "allow content-length content-type x-z", ""},
-		{"GET /close", 200, "content-length", ""},
+		{"GET /close", 200, "connection content-length", ""},
 	} {
 		c := send(t, addr, tt.request+" HTTP/1.1\r\n\r\n")
 		a := c.readResponse(strings.HasPrefix(tt.request, "HEAD") || tt.status == 204)

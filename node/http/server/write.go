@@ -35,6 +35,9 @@ func appendResponse(out []byte, resp *Response, headOnly bool) []byte {
 	return append(out, resp.Body...)
 }
 
+// announceClose tells a client of HTTP/1.1 to send no further request (RFC 9112, 9.6).
+func (r *Response) announceClose() { r.Set("connection", "close") }
+
 // contentLength returns the content-length that is sent, also when the body is not, as for HEAD. It
 // is -1 for none: with a 204, and with a 304 unless the handler knows the length of the resource
 // (RFC 9110, 8.6).

@@ -30,6 +30,10 @@ var dataNamePattern = regexp.MustCompile(`^([0-9a-f]{16,}|[0-9.]+|https?://.*)$`
 func Normalize(status int, header http.Header, body []byte) *Response {
 	a := &Response{Status: status}
 	for name := range header {
+		// CCF closes after the same errors, but does not say so (RFC 9112, 9.6).
+		if status >= 400 && name == "Connection" && header.Get(name) == "close" {
+			continue
+		}
 		// A response that never has a body needs no length, and a 204 must not have one (RFC 9110,
 		// 8.6); CCF's do.
 		if name = strings.ToLower(name); name != "content-length" ||

@@ -132,7 +132,6 @@ func checkBadInput(u user) {
 	} {
 		u.expectProblem(u.send("POST", "/entries", c.body), c.status, c.code)
 	}
-	u.client.CloseIdleConnections() // the 413 has ended one
 	id := u.register(good)
 	fixture.SlicesEqual(u, u.list(""), []string{id})
 	fixture.SlicesEqual(u, u.list(fmt.Sprintf("digest=%X", sha256.Sum256([]byte("tool")))),
