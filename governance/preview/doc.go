@@ -86,7 +86,7 @@ type Result struct {
 	// what.
 	Truncated bool    `json:"truncated"`
 	Omitted   Omitted `json:"omitted"`
-	// VotesNeeded is the number of votes of yes that accept it, whoever casts the missing ones. It
+	// VotesNeeded is the number of votes of yes that accept it, from any of the members. It
 	// is 0 if the constitution is not known to have such a number.
 	VotesNeeded int `json:"votesNeeded,omitempty"`
 }

@@ -29,7 +29,8 @@ func changedApp(t *testing.T, app, file string, line int, text string) service.A
 	dir := t.TempDir()
 	fixture.Check(t, os.CopyFS(dir, os.DirFS(app)))
 	lines := strings.Split(string(fixture.File(t, dir, file)), "\n")
-	fixture.Write(t, filepath.Join(dir, file), strings.Join(slices.Insert(lines, line-1, text), "\n"))
+	lines = slices.Insert(lines, line-1, text)
+	fixture.Write(t, filepath.Join(dir, file), strings.Join(lines, "\n"))
 	built := fixture.Must(fixture.Must(bundle.Build(dir))(t).JSON())(t)
 	return service.Action{Name: "set_js_app", Args: service.Args{"bundle": json.RawMessage(built)}}
 }

@@ -23,7 +23,8 @@ func TestNumbersAreThoseOfTheTexts(t *testing.T) {
 		}
 		numbered++
 		if (row.Old == 0) != (row.Text[0] == '+') || (row.New == 0) != (row.Text[0] == '-') ||
-			row.Old > 0 && old[row.Old-1] != row.Text[1:] || row.New > 0 && new[row.New-1] != row.Text[1:] {
+			row.Old > 0 && old[row.Old-1] != row.Text[1:] ||
+			row.New > 0 && new[row.New-1] != row.Text[1:] {
 			t.Errorf("%+v", row)
 		}
 	}

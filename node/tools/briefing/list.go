@@ -23,7 +23,7 @@ type Listed struct {
 }
 
 // maxTriedWithoutBallots is the number of the newest proposals that a list has tried although
-// nobody voted on them. Each costs the node a preview.
+// they have no ballot. Each costs the node a preview.
 const maxTriedWithoutBallots = 20
 
 // List returns the proposals that the service remembers, newest first. That is the order of the

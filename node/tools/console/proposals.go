@@ -41,7 +41,8 @@ type noteView struct {
 
 func newNoteView(text []byte) noteView {
 	note := action.ParseNote(text)
-	return noteView{escape.Line(note.Title), escape.Text(strings.ReplaceAll(note.Reason, "\r\n", "\n"))}
+	reason := strings.ReplaceAll(note.Reason, "\r\n", "\n")
+	return noteView{escape.Line(note.Title), escape.Text(reason)}
 }
 
 func newProposalSummary(p *briefing.Listed, steps []action.Step,

@@ -52,8 +52,8 @@ type rowDiff struct {
 	Omitted int        `json:"omitted"` // further lines
 }
 
-// extractDiffs moves the rows out of a reviewed preview. Files follow the other rows, so that a long
-// one cannot push a short row out of sight. Digests of compiled files say least, and come last.
+// extractDiffs moves the rows out of a reviewed preview. Files follow the other rows, so that a
+// long one cannot push a short row out of sight. Digests of compiled files come last.
 func extractDiffs(p *client.Preview) []rowDiff {
 	var rows, files, compiled []rowDiff
 	for _, t := range p.Changes {
