@@ -57,7 +57,7 @@ func TestConsoleRefusesVoteForRollback(t *testing.T) {
 	p.press("Follower")
 	p.waitText("No alerts")
 	n.Kill()
-	p.waitText("Stands still") // the page needs no node
+	p.waitText("Stalled") // the page needs no node
 
 	stop()
 	n = s.Recover(drill.NodeFiles{Ledger: older})
@@ -65,10 +65,11 @@ func TestConsoleRefusesVoteForRollback(t *testing.T) {
 	text := fixture.Must(json.Marshal(map[string]any{"actions": []drill.Action{s.OpenAction()}}))(t)
 	fixture.Must(fixture.Must(n.Client())(t).Propose(t.Context(), s.Members[1].Member, text))(t)
 	p = pages(n)
+	p.press("Proposals")
 	p.press("Open the service")
 	p.press("Vote yes")
 	p.waitText("are missing. Nothing was sent")
-	p.waitText("Turned back")
+	p.waitText("Rollback detected")
 	p.press("see what your follower found")
 	p.waitText("<img src=x>.json")
 	p.auditAccessibility("console-follower")

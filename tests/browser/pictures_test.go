@@ -5,10 +5,12 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"flag"
+	"fmt"
 	"image"
 	"image/color"
 	"image/draw"
 	"image/png"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
@@ -18,6 +20,7 @@ import (
 	"github.com/chromedp/chromedp"
 
 	"concordat/ledger/keys"
+	"concordat/node/client"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
@@ -27,10 +30,8 @@ var pictures = flag.String("pictures", "",
 
 // inManuals are the pages that other tests examine and that the manuals show, with their heights.
 var inManuals = map[string]int{
-	"console-new": 760, "console-people": 520, "console-vault": 860,
-	"explorer-verdict": 640, "explorer-altered": 720, "explorer-transactions": 640,
-	"explorer-rules": 712, "explorer-members": 560, "explorer-check": 380, "explorer-hosted": 560,
-	"dev-requests": 960, "dev-transaction": 800, "dev-tables": 480, "welcome": 980,
+	"proposals": 620, "proposal": 1100,
+	"dev-requests": 960, "explorer-transactions": 720, "explorer-altered": 720,
 }
 
 // TestPictures makes the other pictures of the manuals anew: see tests/README.md.
@@ -38,26 +39,35 @@ func TestPictures(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("skipped: -pictures names no folder")
 	}
-	app := fixture.Must(filepath.Abs(filepath.Join(root, service.Register)))(t)
-	s := service.Start(t, service.Options{App: app, Nodes: 3, Members: 3})
+	s := startWithOperators(t, 3, "north-bank", "south-bank", "west-bank")
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(),
 		"carol", keys.ValidForDays(time.Now(), 90))
 	fixture.Check(t, err)
-	propose(s, 0, "set_user", service.Args{"cert": string(cert)})
-	propose(s, 2, "trigger_snapshot", nil)
-	p := openConsole(s, "member1")
-	p.waitText("2 proposals wait for your vote")
-	p.savePicture("proposals", 360)
-	p.press("Add user carol")
-	p.waitText("Your yes decides")
-	p.savePicture("proposal", 1050)
-	for i := range 60 { // so that the plots have something to show
-		s.Write(s.Leader(), 1+i%20)
+	text := fixture.Encode(t, map[string]any{
+		"title":   "Carol joins the fraud desk",
+		"actions": []service.Action{{Name: "set_user", Args: service.Args{"cert": string(cert)}}},
+	})
+	c := s.Client(s.Leader())
+	id := fixture.Must(c.Propose(t.Context(), s.Member(0), []byte(text)))(t).ID
+	fixture.Must(c.Vote(t.Context(), s.Member(0), id, client.BallotYes))(t)
+	for second := range 90 { // so that the plots have something to show
+		for i := range 30 + second/3 + second/10%3*12 {
+			a := fixture.Must(c.Do(t.Context(), http.MethodPut, fmt.Sprint("/app/register/k", i),
+				http.Header{"Content-Type": {"text/plain"}}, []byte("a value")))(t)
+			fixture.Check(t, a.Err())
+		}
 		time.Sleep(time.Second)
 	}
+	p := openConsole(s, "member1")
+	p.waitText("Healthy")
+	p.waitText("1 proposal waits for your vote")
+	p.waitText("Latency p99 (ms)")
+	p.savePicture("console", 900)
+	s.AddPending()
 	p.press("Nodes")
-	p.waitText("Transactions committed a second")
-	p.savePicture("nodes", 760)
+	p.waitText("Propose to trust")
+	p.waitText("Memory (MB)")
+	p.savePicture("nodes", 900)
 }
 
 // withoutTestFolders makes the paths on a page relative to the test's temporary folder.
@@ -72,11 +82,8 @@ const withoutTestFolders = `window.shortened = [];
 // savePicture keeps the upper part of a page as a small picture.
 func (p *tab) savePicture(name string, height int) {
 	p.Helper()
-	width := 800
-	if name == "dev-requests" { // it has two columns then
-		width = 1100
-	}
-	p.do(chromedp.EmulateViewport(int64(width), 900))
+	const width = 1100
+	p.setViewport(viewport{width: width, scheme: "light"})
 	// without the frame of the keyboard
 	eval[bool](p, "document.activeElement.blur(); scrollTo(0, 0); true")
 	eval[bool](p, withoutTestFolders)
@@ -89,7 +96,7 @@ func (p *tab) savePicture(name string, height int) {
 	draw.Draw(small, part, full, part.Min, draw.Src)
 	var out bytes.Buffer
 	fixture.Check(p, (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&out, small))
-	if out.Len() > 60_000 {
+	if out.Len() > 120_000 {
 		p.Errorf("%s has %d bytes, too many for a manual", name, out.Len())
 	}
 	dir := filepath.Join(root, *pictures)
@@ -110,5 +117,5 @@ func dominantColours(of image.Image, in image.Rectangle) color.Palette {
 		all = append(all, c)
 	}
 	slices.SortFunc(all, func(a, b color.Color) int { return count[b] - count[a] })
-	return all[:min(len(all), 64)]
+	return all[:min(len(all), 256)]
 }

@@ -44,6 +44,7 @@ func openTab(t testing.TB, address string) *tab {
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(browser), chromedp.DisableGPU, chromedp.Flag("disable-quic", true),
+		chromedp.Flag("disable-lcd-text", true),
 		chromedp.Flag("disable-component-update", true), chromedp.UserDataDir(t.TempDir()))
 	if os.Geteuid() == 0 { // Chromium has no sandbox for root
 		options = append(options, chromedp.NoSandbox)
@@ -178,15 +179,22 @@ var viewports = []viewport{{"light", 1100, "light"}, {"dark", 1100, "dark"}, {
 	"narrow", 320, "light",
 }}
 
+// setViewport returns when the page has been drawn for it.
+func (p *tab) setViewport(v viewport) {
+	p.Helper()
+	p.do(chromedp.EmulateViewport(v.width, 900))
+	_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
+		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: v.scheme}},
+	})
+	fixture.Check(p, err)
+	eval[bool](p, "new Promise((go) => requestAnimationFrame(() => requestAnimationFrame(() => go(true))))")
+}
+
 // auditAccessibility takes pictures of a page, and lets axe-core look for what keeps people out.
 func (p *tab) auditAccessibility(page string) {
 	p.Helper()
 	for _, l := range viewports {
-		p.do(chromedp.EmulateViewport(l.width, 900))
-		_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
-			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: l.scheme}},
-		})
-		fixture.Check(p, err)
+		p.setViewport(l)
 		picture, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
 		fixture.Check(p, err)
 		saveScreenshot(p, page+"-"+l.name+".png", picture)

@@ -31,6 +31,9 @@ func Files() fs.FS {
 // Console is a session of one person. It is safe for concurrent use.
 type Console struct {
 	Service *client.Client
+	// URLs are the addresses that the person named, and AllowExpired is what Service was made with.
+	URLs         []string
+	AllowExpired bool
 	// Member signs votes and proposals; nil for people who only look. The key may be in a vault.
 	Member *client.Member
 	// ServiceFlags and Signer are flags that name the service and the member, for the commands that
@@ -43,13 +46,17 @@ type Console struct {
 
 	// samples has what each node counted lately, by its id. "" is for the samples of this process.
 	samples sampleStore
+	// lastSighting is what an outage leaves known, and origins is a cache.
+	lastSighting atomic.Pointer[sighting]
+	origins      atomic.Pointer[nodeOrigins]
 	// pendingRequest is the newest request whose signature a person brings.
 	pendingRequest atomic.Pointer[signatureRequired]
 }
 
 // Calls returns the table for package webui.
 func (c *Console) Calls() map[string]webui.Call {
-	return map[string]webui.Call{
+	return explainOutages(map[string]webui.Call{
+		"verdict":   callWithoutArgs(c.fetchVerdict),
 		"service":   callWithoutArgs(c.fetchOverview),
 		"proposals": callWithoutArgs(c.listProposals),
 		"proposal":  callWithArgs(c.fetchProposal),
@@ -63,10 +70,10 @@ func (c *Console) Calls() map[string]webui.Call {
 		"finish":    c.signingCall(callWithArgs(c.finishSigning)),
 		"actions":   callWithoutArgs(c.listActions),
 		"people":    callWithoutArgs(c.listParticipants),
-		"nodes":     callWithoutArgs(c.fetchClusterStatus),
+		"nodes":     callWithoutArgs(c.listNodes),
 		"followers": callWithoutArgs(c.listFollowers),
 		"plots":     callWithoutArgs(c.fetchPlots),
-	}
+	})
 }
 
 // callWithoutArgs is a call without arguments.
@@ -88,18 +95,11 @@ func callWithArgs[A, R any](f func(context.Context, A) (R, error)) webui.Call {
 // serviceOverview is what every page shows at its top.
 type serviceOverview struct {
 	Status      string       `json:"status"`
-	Certificate string       `json:"certificate"` // fingerprint
+	Fingerprint string       `json:"fingerprint"`
 	Created     string       `json:"created"`
 	Recoveries  uint64       `json:"recoveries"`
 	Virtual     bool         `json:"virtual"` // nothing is protected from its machines
 	Me          *participant `json:"me"`
-}
-
-// participant is a member as pages show one.
-type participant struct {
-	ID     string `json:"id"`
-	Name   string `json:"name"`
-	Status string `json:"status"`
 }
 
 func (c *Console) fetchOverview(ctx context.Context) (*serviceOverview, error) {
@@ -111,7 +111,7 @@ func (c *Console) fetchOverview(ctx context.Context) (*serviceOverview, error) {
 		Status: info.Status, Created: info.Created, Recoveries: info.RecoveryCount,
 	}
 	if cert, err := keys.ParseCertPEM([]byte(info.Certificate)); err == nil {
-		o.Certificate = keys.CertID(cert.Raw)
+		o.Fingerprint = keys.CertKeyID(cert)
 	}
 	var quotes struct{ Quotes []struct{ Format string } }
 	if err := c.Service.GetJSON(ctx, "/node/quotes", &quotes); err == nil {
@@ -133,35 +133,6 @@ func (c *Console) fetchOverview(ctx context.Context) (*serviceOverview, error) {
 		}
 	}
 	return o, nil
-}
-
-func memberParticipant(m client.MemberInfo) *participant {
-	return &participant{ID: m.ID, Name: client.NameIn(m.Cert), Status: m.Status}
-}
-
-// participantList lists who belongs to the service.
-type participantList struct {
-	Members []*participant `json:"members"`
-	Users   []*participant `json:"users"`
-}
-
-func (c *Console) listParticipants(ctx context.Context) (*participantList, error) {
-	members, err := c.Service.Members(ctx)
-	if err != nil {
-		return nil, err
-	}
-	users, err := c.Service.Users(ctx)
-	if err != nil {
-		return nil, err
-	}
-	r := &participantList{Members: []*participant{}, Users: []*participant{}}
-	for _, m := range members {
-		r.Members = append(r.Members, memberParticipant(m))
-	}
-	for _, u := range users {
-		r.Users = append(r.Users, &participant{ID: u.ID, Name: client.NameIn(u.Cert)})
-	}
-	return r, nil
 }
 
 // fetchBody reads a resource of a node that a service of CCF may not have.

@@ -1,52 +1,67 @@
 package console
 
 import (
+	"cmp"
 	"context"
+	"maps"
+	"slices"
+	"sync"
 	"time"
 
+	"concordat/governance/action"
+	"concordat/governance/firmware"
+	"concordat/governance/tables"
 	"concordat/ledger/keys"
+	"concordat/node/capacity"
 	"concordat/node/client"
+	"concordat/node/tools/briefing"
+	"concordat/node/tools/health"
 )
 
-// nodeStatus is a node as operators see it.
+// nodeStatus is a node as operators see it. What nobody tells is nil or "".
 type nodeStatus struct {
 	ID      string     `json:"id"`
 	Address string     `json:"address"`
 	Status  string     `json:"status"`
 	Primary bool       `json:"primary"`
-	Ends    *time.Time `json:"ends"` // of its certificate
-	// Silent is how long the primary has not heard of it, Lag how many transactions it lacks; nil
-	// if the primary does not tell, or for the primary itself.
-	Silent *int64 `json:"silent_ms"`
-	Lag    *int64 `json:"lag"`
+	Expires *time.Time `json:"expires"` // its certificate
+
+	// Alive, SilentMillis and Lag, in transactions, are the word of the primary.
+	Alive        *bool   `json:"alive"`
+	SilentMillis *int64  `json:"silentMillis"`
+	Lag          *uint64 `json:"lag"`
+	WaitsBecause string  `json:"waitsBecause"`
+
+	Operator *participant `json:"operator"`
+	Platform string       `json:"platform"`
+	// FirmwareOnly means that its measurement is known not to cover the program.
+	FirmwareOnly bool             `json:"firmwareOnly"`
+	Version      string           `json:"version"`
+	Disk         *capacity.Report `json:"disk"`
 }
 
-// clusterStatus is the service from the operator's side.
-type clusterStatus struct {
+// nodeList has the nodes of a service: trusted ones first, each kind by address.
+type nodeList struct {
 	Nodes []*nodeStatus `json:"nodes"`
-	// Ends is when the service's certificate expires.
-	Ends *time.Time `json:"ends"`
 }
 
-func (c *Console) fetchClusterStatus(ctx context.Context) (*clusterStatus, error) {
-	list, err := c.Service.Machines(ctx)
-	if err != nil {
-		return nil, err
+// listNodes returns what the ledger says about the nodes' addresses and certificates.
+func (c *Console) listNodes(ctx context.Context) (*nodeList, error) {
+	rows, err := c.Service.Machines(ctx)
+	l := &nodeList{Nodes: []*nodeStatus{}}
+	for _, n := range rows {
+		l.Nodes = append(l.Nodes, newNodeStatus(n))
 	}
-	info, err := c.Service.ServiceInfo(ctx)
-	if err != nil {
-		return nil, err
-	}
-	g := &clusterStatus{Nodes: []*nodeStatus{}, Ends: certExpiry(info.Certificate)}
-	for _, n := range list {
-		g.Nodes = append(g.Nodes, newNodeStatus(n))
-	}
-	c.addReplicationStatus(ctx, g.Nodes)
-	return g, nil
+	order := []string{"Trusted", "Pending", "Retired"}
+	slices.SortFunc(l.Nodes, func(a, b *nodeStatus) int {
+		return cmp.Or(slices.Index(order, a.Status)-slices.Index(order, b.Status),
+			cmp.Compare(a.Address, b.Address), cmp.Compare(a.ID, b.ID))
+	})
+	return l, err
 }
 
 func newNodeStatus(n client.NodeInfo) *nodeStatus {
-	m := &nodeStatus{ID: n.ID, Status: n.Status, Ends: certExpiry(n.Cert)}
+	m := &nodeStatus{ID: n.ID, Status: n.Status, Expires: certExpiry(n.Cert)}
 	for _, i := range n.Interfaces {
 		if m.Address == "" || i.Address < m.Address { // always the same one of several
 			m.Address = i.Address
@@ -54,6 +69,8 @@ func newNodeStatus(n client.NodeInfo) *nodeStatus {
 	}
 	return m
 }
+
+func (n *nodeStatus) isTrusted() bool { return n.Status == string(tables.NodeTrusted) }
 
 func certExpiry(pem string) *time.Time {
 	cert, err := keys.ParseCertPEM([]byte(pem))
@@ -63,30 +80,140 @@ func certExpiry(pem string) *time.Time {
 	return &cert.NotAfter
 }
 
-// addReplicationStatus adds what the primary knows of the others. Without a primary nothing is
-// added.
-func (c *Console) addReplicationStatus(ctx context.Context, nodes []*nodeStatus) {
+// describeNodes returns all that is known about the nodes of a service that has a primary.
+func (c *Console) describeNodes(ctx context.Context, f *health.Facts) ([]*nodeStatus, error) {
+	l, err := c.listNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	origins, err := c.fetchOrigins(ctx, l.Nodes)
+	if err != nil {
+		return nil, err
+	}
+	progress := f.Progress
+	if len(progress) == 0 {
+		progress = c.fetchAcknowledgements(ctx)
+	}
+	for _, n := range l.Nodes {
+		n.Primary = n.ID == f.Network.Primary
+		origins.describe(n)
+		if i := slices.IndexFunc(progress, func(p health.Progress) bool { return p.ID == n.ID }); i >= 0 {
+			p := &progress[i]
+			n.Alive, n.SilentMillis = new(p.IsAlive()), p.SilentMillis
+			n.Lag, n.WaitsBecause = p.Behind, p.WaitsBecause
+		}
+	}
+	c.addSelfReports(ctx, l.Nodes)
+	return l.Nodes, nil
+}
+
+// fetchAcknowledgements returns the progress of the backups as a primary of CCF tells it, or nil.
+func (c *Console) fetchAcknowledgements(ctx context.Context) (list []health.Progress) {
 	var consensus struct {
 		Details struct {
-			Primary string `json:"primary_id"`
-			Acks    map[string]struct {
+			Leadership string `json:"leadership_state"`
+			Acks       map[string]struct {
 				Heard int64 `json:"last_received_ms"`
-				Seqno int64
+				Seqno uint64
 			}
 		}
 	}
-	if c.Service.GetJSON(ctx, "/node/consensus", &consensus) != nil {
-		return
+	err := c.Service.GetJSON(ctx, "/node/consensus", &consensus)
+	if err != nil || consensus.Details.Leadership != "Leader" { // a backup says 0 for all
+		return nil
 	}
-	d, newest := consensus.Details, int64(0)
-	for _, a := range d.Acks {
+	var newest uint64
+	for _, a := range consensus.Details.Acks {
 		newest = max(newest, a.Seqno)
 	}
-	for _, n := range nodes {
-		n.Primary = n.ID == d.Primary
-		if a, ok := d.Acks[n.ID]; ok {
-			lag := newest - a.Seqno
-			n.Silent, n.Lag = &a.Heard, &lag
+	for id, a := range consensus.Details.Acks {
+		list = append(list,
+			health.Progress{ID: id, SilentMillis: &a.Heard, Behind: new(newest - a.Seqno)})
+	}
+	return list
+}
+
+// nodeOrigins says who runs each node, and on what. It is not changed once it is made.
+type nodeOrigins struct {
+	*action.Directory
+	firmwareOnly map[string]bool
+	fetched      time.Time
+}
+
+// originsMaxAge is how long origins are cached. Names need the list of all users, which may be long.
+const originsMaxAge = time.Minute
+
+// fetchOrigins asks the service, unless the cache is young and knows these nodes as they are.
+func (c *Console) fetchOrigins(ctx context.Context, nodes []*nodeStatus) (*nodeOrigins, error) {
+	o := c.origins.Load()
+	isNew := func(n *nodeStatus) bool {
+		known, ok := o.Nodes[n.ID]
+		return !ok || known.Trusted != n.isTrusted()
+	}
+	if o != nil && time.Since(o.fetched) < originsMaxAge && !slices.ContainsFunc(nodes, isNew) {
+		return o, nil
+	}
+	directory, err := briefing.FetchDirectory(ctx, c.Service)
+	if err != nil {
+		return nil, err
+	}
+	evidence, err := c.Service.Nodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	o = &nodeOrigins{directory, map[string]bool{}, time.Now()}
+	for _, e := range evidence {
+		o.firmwareOnly[e.NodeID] = e.Format == string(tables.QuoteSNP) &&
+			firmware.IsAllThatIsMeasured(e.Quote)
+	}
+	c.origins.Store(o)
+	return o, nil
+}
+
+func (o *nodeOrigins) describe(n *nodeStatus) {
+	n.Platform, n.FirmwareOnly = o.Nodes[n.ID].Platform, o.firmwareOnly[n.ID]
+	if id := o.Nodes[n.ID].Operator; id != "" {
+		n.Operator = &participant{ID: id, Name: cmp.Or(o.Members[id], o.Users[id])}
+	}
+}
+
+// addSelfReports asks the trusted nodes that run for their versions and disks. Others are not
+// asked: anybody who asks to join chooses an address. The primary also knows the disks of nodes
+// that cannot be reached from here.
+func (c *Console) addSelfReports(ctx context.Context, nodes []*nodeStatus) {
+	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
+	defer cancel()
+	var fetches sync.WaitGroup
+	disks := make([]map[string]capacity.Report, len(nodes))
+	for i, n := range nodes {
+		if n.isTrusted() && (n.Alive == nil || *n.Alive) {
+			fetches.Go(func() { disks[i] = c.fetchSelfReport(ctx, n) })
 		}
 	}
+	fetches.Wait()
+	told := map[string]capacity.Report{}
+	for _, d := range disks {
+		maps.Copy(told, d)
+	}
+	for _, n := range nodes {
+		if d := told[n.ID]; n.Disk == nil && d.Size > 0 && n.Alive != nil && *n.Alive {
+			n.Disk = &d
+		}
+	}
+}
+
+// fetchSelfReport fills in the version and disk of a node, and returns the disks of the others.
+func (c *Console) fetchSelfReport(ctx context.Context, n *nodeStatus) map[string]capacity.Report {
+	one := c.Service.At("https://" + n.Address)
+	var version struct {
+		Text string `json:"ccf_version"`
+	}
+	if one.GetJSON(ctx, "/node/version", &version) == nil {
+		n.Version = version.Text
+	}
+	var metrics struct{ Disks capacity.Status }
+	if one.GetJSON(ctx, "/node/metrics", &metrics) == nil && metrics.Disks.Size > 0 {
+		n.Disk = &metrics.Disks.Report
+	}
+	return metrics.Disks.Nodes
 }

@@ -29,7 +29,7 @@ func TestSummarize(t *testing.T) {
 		return string(pki.Service(t, keys.ValidForDays(now.AddDate(0, 0, daysLeft-365), 365)).PEM)
 	}
 	lasting, expiring := certOf(100), certOf(20)
-	alive := Progress{tables.NodeTrusted, new(int64(5))}
+	alive := Progress{Status: tables.NodeTrusted, SilentMillis: new(int64(5))}
 	for _, c := range []struct {
 		change   func(*Facts)
 		severity Severity

@@ -75,9 +75,19 @@ type Approvals struct {
 
 // Progress is what the primary knows of a node.
 type Progress struct {
+	ID     string `json:"node_id"`
 	Status tables.NodeStatus
 	// SilentMillis is nil if the primary never heard of the node.
 	SilentMillis *int64 `json:"last_received_ms"`
+	// Behind is how many committed transactions the node lacks.
+	Behind *uint64
+	// WaitsBecause is why the rule for replacements gives a pending node no seat.
+	WaitsBecause string `json:"waits_because"`
+}
+
+// IsAlive reports whether the primary has heard of the node lately.
+func (p *Progress) IsAlive() bool {
+	return p.SilentMillis != nil && *p.SilentMillis < SilenceTimeout.Milliseconds()
 }
 
 // probeTimeout bounds the first request to each address, and requestTimeout each later one.

@@ -65,6 +65,9 @@ type Counts struct {
 	VacantSeats  int `json:"vacant_seats"`
 }
 
+// Quorum is how many trusted nodes must be alive for the service to commit.
+func (c *Counts) Quorum() int { return c.Trusted/2 + 1 }
+
 // Summarize judges the facts.
 func Summarize(f *Facts, now time.Time) *Summary {
 	s := &Summary{Verified: f.Network != nil && f.Unverified == nil}
@@ -157,7 +160,7 @@ func describeApprovals(a *Approvals) string {
 func (s *Summary) judgeNodes(f *Facts) {
 	c := &Counts{VacantSeats: f.VacantSeats}
 	for _, p := range f.Progress {
-		alive := p.SilentMillis != nil && *p.SilentMillis < SilenceTimeout.Milliseconds()
+		alive := p.IsAlive()
 		switch {
 		case p.Status == tables.NodeTrusted && alive:
 			c.Trusted, c.Alive = c.Trusted+1, c.Alive+1
@@ -167,7 +170,7 @@ func (s *Summary) judgeNodes(f *Facts) {
 			c.Pending++
 		}
 	}
-	c.FailuresLeft = max(c.Alive-(c.Trusted/2+1), 0)
+	c.FailuresLeft = max(c.Alive-c.Quorum(), 0)
 	s.Counts = c
 	s.Nodes = fmt.Sprintf("%d of %d alive, %s left", c.Alive, c.Trusted, escape.Plural(c.FailuresLeft, "failure", "failures"))
 	if dead := c.Trusted - c.Alive; dead > 0 {

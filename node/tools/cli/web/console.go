@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/signal"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -51,7 +52,10 @@ func (a app) runConsole(ctx context.Context, f *consoleFlags) error {
 	}
 	notify := func(text string) { fmt.Fprintln(a.Err, text) }
 	prompt := &signingPrompt{print: notify}
-	c := &console.Console{ConfirmSigning: prompt.announceSigning}
+	c := &console.Console{
+		ConfirmSigning: prompt.announceSigning, AllowExpired: f.AllowExpired,
+		URLs: strings.Fields(strings.ReplaceAll(f.URL, ",", " ")),
+	}
 	if f.confirm {
 		c.ConfirmSigning = prompt.confirmSigning
 	}

@@ -1,57 +1,88 @@
 // @ts-check
-// The frame of the console: who is here, which service this is, and the pages.
+// The frame of the console: who is here, how the service is doing, and the pages.
 
-import { Act, Fault, Line, Notice, begin, html, useCall, useRoute } from "./shared/ui.js";
+import {
+  Act,
+  Badge,
+  Fault,
+  Header,
+  Line,
+  Notice,
+  begin,
+  html,
+  useCall,
+  useRoute,
+} from "./shared/ui.js";
 import { Summary } from "./effects.js";
 import { Alarm, Followers } from "./follower.js";
 import { New } from "./new.js";
-import { Nodes } from "./nodes.js";
+import { Nodes, WeakPlatforms } from "./nodes.js";
+import { Overview } from "./overview.js";
 import { People } from "./people.js";
 import { Proposal, Proposals } from "./proposals.js";
 import { Vault, signed } from "./vault.js";
+import { Trouble, useVerdict } from "./verdict.js";
 
-/** @type {Record<string, {title: string, page: (p: any) => unknown}>} */
+/**
+ * offline pages have something to show while the service does not answer.
+ * @type {Record<string, {title: string, page: (p: any) => unknown, offline?: boolean}>}
+ */
 const pages = {
-  "": { title: "Proposals", page: Proposals },
+  "": { title: "Overview", page: Overview, offline: true },
+  proposals: { title: "Proposals", page: Proposals },
   new: { title: "New proposal", page: New },
   people: { title: "Members and users", page: People },
-  nodes: { title: "Nodes", page: Nodes },
-  follower: { title: "Follower", page: Followers },
+  nodes: { title: "Nodes", page: Nodes, offline: true },
+  follower: { title: "Follower", page: Followers, offline: true },
 };
 
 function Console() {
-  const [name, id] = useRoute();
-  const service = useCall("service", null, 30);
+  const route = useRoute();
+  const [name, id] = Object.hasOwn(pages, route[0]) ? route : [""];
+  const service = useCall("service", null, 10);
   const followers = useCall("followers", null, 10);
+  const verdict = useVerdict();
   const me = service.data?.me;
-  const Page = name === "proposals" ? Proposal : (pages[name] ?? pages[""]).page;
+  const Page = name === "proposals" && id ? Proposal : pages[name].page;
+  const links = Object.entries(pages).map(([path, { title }]) => ({
+    href: "#/" + path,
+    title,
+    current: path === name,
+  }));
+  const notices = html`<div>
+    ${name !== "follower" && html`<${Alarm} of=${followers.data} />`}
+    <${WeakPlatforms} virtual=${service.data?.virtual} nodes=${verdict.seen?.nodes ?? []} />
+    ${me?.status === "Accepted" && html`<${Activate} done=${service.reload} />`}
+    <${Fault} text=${verdict.kind === "bad" || verdict.state === "stale" ? "" : service.error} />
+  </div>`;
   return html`<div>
-    <header>
-      <strong>Concordat</strong>
-      <nav aria-label="Pages">
-        ${Object.entries(pages).map(
-          ([path, p]) =>
-            html` <a
-              href="#/${path}"
-              aria-current=${path === (name === "proposals" ? "" : name) ? "page" : undefined}
-              >${p.title}</a
-            >`,
-        )}
-      </nav>
-      <span class="who soft"
-        >${me ? html`You are <${Line} text=${me.name || me.id.slice(0, 8)} />` : "You look, and sign nothing"}</span
-      >
-    </header>
+    <${Header} links=${links}><${Me} me=${me} id=${verdict.member} /><//>
     <main>
       <${Vault} />
-      ${Page !== Followers && html`<${Alarm} of=${followers.data} />`}
-      ${service.data?.virtual && html`<${Notice} kind="care">⚠ This service runs on the virtual platform: its machines can read and change everything.<//>`}
-      ${service.data && service.data.status !== "Open" && html`<${Notice}>The service is ${service.data.status}: it does not serve users yet.<//>`}
-      ${me?.status === "Accepted" && html`<${Activate} done=${service.reload} />`}
-      <${Fault} text=${service.error} />
-      ${(service.data || Page === Followers) && html`<${Page} key=${name + id} id=${id} me=${me} service=${service.data} />`}
+      ${name !== "" && html`<div><${Trouble} of=${verdict} />${notices}</div>`}
+      ${
+        service.data || pages[name].offline
+          ? html`<${Page}
+              key=${route.join("/")}
+              id=${id}
+              me=${me}
+              service=${service.data}
+              verdict=${verdict}
+              notices=${notices}
+            />`
+          : html`<h1>${pages[name].title}</h1>`
+      }
     </main>
   </div>`;
+}
+
+/** id is known also while the service is not. @param {{me: any, id?: string}} p */
+function Me({ me, id = me?.id }) {
+  if (id === undefined) return null;
+  if (id === "") return html`<${Badge}>Read-only<//>`;
+  return html`<span class="soft"
+    >You are <strong><${Line} text=${me?.name || id.slice(0, 8)} /></strong
+  ></span>`;
 }
 
 /** Shows a new member the service, and only then the button. @param {{done: () => Promise<any>}} p */

@@ -1,7 +1,7 @@
 // @ts-check
 // What this organisation's follower has verified, and its alerts.
 
-import { Command, Fault, Id, Notice, Text, html, useCall } from "./shared/ui.js";
+import { Empty, Fault, Heading, Id, Notice, Stats, Text, html, useCall } from "./shared/ui.js";
 
 /**
  * @typedef {{kind: string, text: string, since: string}} Alert
@@ -15,9 +15,9 @@ import { Command, Fault, Id, Notice, Text, html, useCall } from "./shared/ui.js"
 /** @type {Record<string, string>} */
 const titles = {
   fork: "Fork",
-  turned_back: "Turned back",
+  turned_back: "Rollback detected",
   evidence_weaker: "Weaker evidence",
-  stands_still: "Stands still",
+  stands_still: "Stalled",
   lag: "Lag",
   trouble: "Trouble",
   other_root: "Another root",
@@ -50,17 +50,16 @@ export function Alarm({ of }) {
 export function Followers() {
   const { data, error } = useCall("followers", null, 2);
   return html`<section>
-    <h1>Follower</h1>
+    <${Heading}
+      title="Follower"
+      about="It verifies the ledger as it grows, and detects forks and rollbacks."
+    />
     <${Fault} text=${error} />
     ${
       data?.length === 0 &&
-      html`<div>
-        <p>
-          No follower of yours is known on this machine. A follower verifies the ledger while it
-          grows, and remembers how far it had come. Start one, or name its folder with --memory.
-        </p>
-        <${Command} line="concordat follow --help" />
-      </div>`
+      html`<${Empty} title="No follower of yours is known on this machine">
+        Start one with <code>concordat follow</code>, or name its folder with --memory.
+      <//>`
     }
     ${data?.map((/** @type {Watched} */ w) => html`<${Follower} of=${w} />`)}
   </section>`;
@@ -90,27 +89,34 @@ const sourceItem = (s) =>
 /** @param {{of: Watched}} p */
 function Follower({ of: { memory, status: s, stale, fault } }) {
   if (!s) return html`<${Fault} text=${fault ?? ""} />`;
+  const figures = [
+    { name: "Verified up to", value: s.verified || "–" },
+    { name: "Lag", value: s.lag.toLocaleString(), note: "committed transactions" },
+    {
+      name: "Rollback detection up to",
+      value: s.remembered || "–",
+      note: "a recovered service that lacks this gets no vote from you",
+    },
+  ];
   return html`<div>
     ${stale && html`<${Notice} kind="bad">✗ The follower does not run. This is what it knew at ${time(s.at)}.<//>`}
-    <p>
-      It has verified the ledger up to <strong>${s.verified || "nothing"}</strong>, and lacks
-      ${s.lag} committed transactions. It remembers <strong>${s.remembered || "nothing"}</strong>: a
-      recovered service that lacks this gets no vote from you.
+    <${Stats} of=${figures} />
+    <p class="soft small">
+      <${Text} text=${memory} /><br />
       ${s.recorded_on_ledger > 0 && `Your root of ${s.recorded_on_ledger} is recorded on the ledger.`}
     </p>
-    <p class="soft"><${Text} text=${memory} /></p>
     <h2>Alerts</h2>
-    ${s.alerts?.length ? s.alerts.map(alertNotice) : html`<p class="good">✓ No alerts.</p>`}
+    ${s.alerts?.length ? s.alerts.map(alertNotice) : html`<${Empty} title="No alerts" />`}
     <h2>Roots of other followers</h2>
     ${
       s.roots?.length
-        ? html`<ul>
+        ? html`<ul class="list">
             ${s.roots.map(rootItem)}
           </ul>`
-        : html`<p>It has none. With --roots, followers find a fork at once.</p>`
+        : html`<${Empty} title="No roots">With --roots, followers find a fork at once.<//>`
     }
     <h2>Sources</h2>
-    <ul>
+    <ul class="list">
       ${s.sources?.map(sourceItem)}
     </ul>
   </div>`;

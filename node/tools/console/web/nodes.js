@@ -1,177 +1,142 @@
 // @ts-check
-// The nodes of the service, and what they counted in the last day.
+// The nodes of the service: who runs what where, and how each is doing.
 
-import { Fault, Id, Table, html, useCall, useState } from "./shared/ui.js";
+import {
+  Badge,
+  Empty,
+  Heading,
+  Id,
+  Line,
+  Notice,
+  Table,
+  Time,
+  Who,
+  duration,
+  html,
+} from "./shared/ui.js";
+import { Plots } from "./plots.js";
 
-/** @param {string | null} date */
-function ends(date) {
-  if (!date) return "–";
-  const days = Math.floor((Date.parse(date) - Date.now()) / 86400000);
-  return html`<span class=${days < 30 ? "care" : ""}
-    >${days < 30 ? "⚠ " : ""}in ${days} days</span
+/** @typedef {import("./verdict.js").Verdict} Verdict */
+
+/** Certificates that expire sooner are marked. */
+const soonMillis = 30 * 86_400_000;
+
+/** When a certificate expires. @param {{at: string | null}} p */
+export function Expiry({ at }) {
+  if (!at) return html`<span>–</span>`;
+  const left = Date.parse(at) - Date.now();
+  if (left <= 0) return html`<span class="bad nowrap" title=${at}>✗ expired</span>`;
+  const soon = left < soonMillis;
+  return html`<span class="nowrap ${soon ? "care" : ""}" title=${at}
+    >${soon && "⚠ "}in ${duration(left)}</span
   >`;
 }
 
+/** Says on every page that the ledger is not confidential. @param {{virtual?: boolean, nodes: any[]}} p */
+export const WeakPlatforms = ({ virtual, nodes }) =>
+  html`<div>
+    ${virtual && html`<${Notice} kind="care">⚠ This service runs on the virtual platform: its machines can read and change everything.<//>`}
+    ${nodes.some((n) => n.firmwareOnly) && html`<${Notice} kind="care">⚠ The attestation of a node covers only a cloud's firmware, not the program: anybody who rents such a machine could pass for it.<//>`}
+  </div>`;
+
+/** A second line in a cell. @param {unknown} text */
+const below = (text) => html`<div class="soft small">${text}</div>`;
+
 /** @param {any} n */
-function health(n) {
-  if (n.status !== "Trusted") return n.status;
-  if (n.primary) return html`<span class="good">✓ primary</span>`;
-  if (n.silent_ms === null) return "… not told";
-  return n.silent_ms > 5000
-    ? html`<span class="bad">✗ silent for ${Math.round(n.silent_ms / 1000)} s</span>`
-    : html`<span class="good">✓ backup</span>`;
+function state(n) {
+  if (n.status === "Retired") return html`<${Badge}>Retired<//>`;
+  if (n.status === "Pending")
+    return html`<div>
+      <${Badge} kind="info">Pending<//>
+      ${n.alive === false && below("not heard from lately")}
+      ${n.waitsBecause && below(html`<${Line} text=${n.waitsBecause} />`)}
+    </div>`;
+  if (n.primary) return html`<${Badge} kind="good">Primary<//>`;
+  if (n.alive === null) return html`<${Badge}>Trusted<//>`;
+  if (!n.alive)
+    return html`<${Badge} kind="bad"
+      >Silent${n.silentMillis !== null && ` for ${duration(n.silentMillis)}`}<//
+    >`;
+  return html`<div>
+    <${Badge} kind="good">Backup<//>${n.lag !== null && below(`lag ${n.lag.toLocaleString()} tx`)}
+  </div>`;
 }
 
-export function Nodes() {
-  const { data, error } = useCall("nodes", null, 5);
-  if (!data)
-    return html`<section>
-      <h1>Nodes</h1>
-      <${Fault} text=${error} />
-    </section>`;
-  return html`<section>
-    <h1>Nodes</h1>
-    <${Fault} text=${error} />
-    <${Table}
-      label="Nodes"
-      head=${["Address", "State", "Lag", "Certificate ends", "Id"]}
-      rows=${data.nodes.map((/** @type {any} */ n) => [n.address, health(n), n.lag === null ? "–" : `${n.lag} transactions`, ends(n.ends), html`<${Id} id=${n.id} />`])}
-    />
-    <p>The service's own certificate ends ${ends(data.ends)}.</p>
-    <${Plots} />
-  </section>`;
+/** What a node was when it last answered. It has no colour: it may be over. @param {any} n */
+function formerState(n) {
+  let was = n.status.toLowerCase();
+  if (n.status === "Trusted" && n.alive !== null) was = n.alive ? "backup" : "silent";
+  return html`<${Badge}>was ${n.primary ? "primary" : was}<//>`;
 }
 
-/**
- * The plots, in the order of the values in an answer. field is that of the nodes' own history, series
- * that of their metrics: nodes without a history have only those.
- * @type {{title: string, field: string, series?: string, scale?: number}[]}
- */
-const kinds = [
-  {
-    title: "Transactions committed a second",
-    field: "committed_seqno",
-    series: "concordat_ledger_committed_seqno",
-  },
-  { title: "Transactions that wait for their commit", field: "uncommitted_transactions" },
-  { title: "Requests a second", field: "requests", series: "concordat_http_requests_total" },
-  {
-    title: "Errors of the node a second",
-    field: "requests, 5xx",
-    series: "concordat_http_requests_total, code 5xx",
-  },
-  { title: "Half of the requests take up to, ms", field: "request_seconds_50", scale: 1e3 },
-  { title: "99 of 100 requests take up to, ms", field: "request_seconds_99", scale: 1e3 },
-  { title: "Connections", field: "sessions", series: "concordat_http_sessions" },
-  {
-    title: "Memory, MB",
-    field: "memory_bytes",
-    series: "process_resident_memory_bytes",
-    scale: 1e-6,
-  },
-];
-
-/** What the nodes counted. The pointer on one plot shows the values of that time in all. */
-function Plots() {
-  const { data, error } = useCall("plots", null, 10);
-  const [at, point] = useState(/** @type {number | null} */ (null));
-  if (!data) return html`<${Fault} text=${error} />`;
-  if (data.at.length < 2)
-    return html`<h2>Lately</h2>
-      <p>The plots begin in half a minute.</p>`;
-  const i = at === null || at >= data.at.length ? data.at.length - 1 : at;
-  return html`<section>
-    <h2>Lately</h2>
-    <${Fault} text=${error} />
-    <p class="soft">
-      From ${time(data.at[0])} to ${time(data.at[data.at.length - 1])}. Each point is the highest
-      value in ${data.step} seconds. The numbers are those of ${time(data.at[i])}.
-    </p>
-    <div class="plots" onPointerLeave=${() => point(null)}>
-      ${kinds.map((k, n) => (data.recorded || k.series) && html`<${Plot} of=${data} kind=${k} n=${n} i=${i} point=${point} />`)}
-    </div>
-  </section>`;
+/** @param {any} n */
+function platform(n) {
+  if (n.platform === "virtual")
+    return html`<div><${Badge} kind="care">virtual<//>${below("not confidential")}</div>`;
+  if (n.firmwareOnly)
+    return html`<div><${Badge} kind="care">${n.platform}<//>${below("firmware only")}</div>`;
+  return n.platform || "–";
 }
 
-/** @param {{of: any, kind: typeof kinds[0], n: number, i: number, point: (i: number) => void}} p */
-function Plot({ of: data, kind: k, n, i, point }) {
-  /** @type {{name: string, values: (number | null)[]}[]} */
-  const nodes = data.nodes.map((/** @type {any} */ c) => ({
-    name: c.name,
-    values: c.values[n].map((/** @type {number | null} */ v) => v && v * (k.scale ?? 1)),
-  }));
-  const top = Math.max(0, ...nodes.flatMap((c) => c.values.map((v) => v ?? 0)));
-  const last = data.at.length - 1;
-  const [open, show] = useState(false);
-  const move = (/** @type {any} */ e) => {
-    const box = e.currentTarget.getBoundingClientRect();
-    point(Math.round(Math.min(1, Math.max(0, (e.clientX - box.left) / box.width)) * last));
-  };
-  const x = (1000 * i) / last;
-  return html`<section class="plot">
-    <h3>${k.title}</h3>
-    <svg
-      viewBox="0 0 1000 100"
-      preserveAspectRatio="none"
-      role="img"
-      aria-label="${k.title}, at most ${round(top)}"
-      onPointerMove=${move}
-    >
-      <path class="at" d="M${x} 0V100" />
-      ${nodes.map((c, j) => html`<path class="line${j % 5}" d=${path(c.values, top || 1)} />`)}
-    </svg>
-    <ul class="key">
-      ${nodes.map(
-        (c, j) =>
-          html`<li>
-            <svg viewBox="0 0 30 10" aria-hidden="true">
-              <path class="line${j % 5}" d="M0 5H30" />
-            </svg>
-            ${c.name}: <strong>${round(near(c.values, i))}</strong>
-          </li>`,
-      )}
-    </ul>
-    <p class="soft">
-      At most ${round(top)}. From
-      <code>${data.recorded ? "/node/metrics/history" : "/node/metrics"}</code>,
-      <code>${data.recorded ? k.field : k.series}</code>
-    </p>
-    <details onToggle=${(/** @type {any} */ e) => show(e.currentTarget.open)}>
-      <summary>The numbers of this plot</summary>
-      ${open && html`<${Table} label=${k.title} head=${["Time", ...nodes.map((c) => c.name)]} rows=${data.at.map((/** @type {number} */ t, /** @type {number} */ j) => [time(t), ...nodes.map((c) => round(c.values[j]))])} />`}
-    </details>
-  </section>`;
+/** @param {number} bytes */
+const size = (bytes) =>
+  bytes < 1e9
+    ? `${Math.round(bytes / 1e6)} MB`
+    : `${(bytes / 1e9).toFixed(bytes < 1e10 ? 1 : 0)} GB`;
+
+/** The levels of a disk that are not ample. @type {Record<string, [kind: string, word: string]>} */
+const levels = { low: ["care", "Low"], reserve: ["bad", "Full"], full: ["bad", "Full"] };
+
+/** @param {{free_bytes: number, size_bytes: number, state: string} | null} d */
+function disk(d) {
+  if (!d) return "–";
+  const [kind, word] = levels[d.state] ?? [];
+  const used = d.size_bytes - d.free_bytes;
+  return html`<div>
+    ${kind ? html`<${Badge} kind=${kind}>${word}<//>` : html`<progress aria-label="Disk used" max=${d.size_bytes} value=${used} />`}
+    ${below(html`<span class="nowrap">${size(d.free_bytes)} free</span>`)}
+  </div>`;
 }
 
-/** @param {number} seconds */
-const time = (seconds) => new Date(seconds * 1000).toLocaleTimeString();
+/** Opens the form of the proposal that lets a pending node in. @param {any} n */
+function trustButton(n) {
+  const today = new Date().toISOString().slice(0, 10);
+  const form = `#/new/transition_node_to_trusted/node_id=${encodeURIComponent(n.id)}/valid_from=${today}`;
+  return html`<a
+    class="button small nowrap"
+    href=${form}
+    aria-label="Propose to trust ${n.id.slice(0, 8)}"
+    >Propose to trust</a
+  >`;
+}
 
-/** @param {number | null} n */
-const round = (n) => {
-  if (n === null) return "–";
-  return n < 10 && !Number.isInteger(n) ? n.toFixed(1) : Math.round(n).toLocaleString();
-};
+/** @param {{verdict: Verdict, me: any}} p */
+export function NodeTable({ verdict: { seen, current }, me }) {
+  const canPropose = current && me?.status === "Active";
+  const rows = (seen?.nodes ?? []).map((n) => [
+    html`<div><${Line} text=${n.address} />${below(html`<${Id} id=${n.id} />`)}</div>`,
+    current ? state(n) : formerState(n),
+    n.operator ? html`<div><${Who} of=${n.operator} /></div>` : "–",
+    html`<${Line} text=${n.version.replace(/^ccf-[\d.]+-concordat-/, "") || "–"} />`,
+    platform(n),
+    disk(n.disk),
+    canPropose && n.status === "Pending" ? trustButton(n) : html`<${Expiry} at=${n.expires} />`,
+  ]);
+  const head = ["Node", "State", "Operator", "Version", "Platform", "Disk", "Certificate expires"];
+  return html`<${Table} label="Table of nodes" head=${head} rows=${rows} />`;
+}
 
-/**
- * Nodes count at times of their own, so one point may lack a value that the next one has.
- * @param {(number | null)[]} values
- * @param {number} i
- */
-const near = (values, i) => values[i] ?? values[i - 1] ?? null;
-
-/**
- * A line with gaps where the node told nothing.
- * @param {(number | null)[]} values
- * @param {number} top
- */
-function path(values, top) {
-  let last = -9;
-  return values
-    .map((v, i) => {
-      if (v === null) return "";
-      const go = i - last > 2 ? "M" : "L";
-      last = i;
-      return `${go}${(1000 * i) / (values.length - 1)} ${98 - (96 * v) / top}`;
-    })
-    .join("");
+/** @param {{verdict: Verdict, me: any}} p */
+export function Nodes({ verdict: v, me }) {
+  const c = v.current && v.seen?.counts;
+  const about = c && `${c.alive} of ${c.trusted} alive. The quorum is ${v.seen?.quorum}.`;
+  const old = v.seen && !v.current && html`As last seen, <${Time} ago at=${v.seen.at} />.`;
+  return html`<div>
+    <${Heading} title="Nodes" about=${about || old} />
+    ${
+      v.seen
+        ? html`<div><${NodeTable} verdict=${v} me=${me} /><${Plots} /></div>`
+        : html`<${Empty} title="No node is known yet">They appear once the service answers.<//>`
+    }
+  </div>`;
 }

@@ -1,9 +1,9 @@
 // @ts-check
 // What all pages share: calls to the program that serves them, the address, and components.
 
-import { html as build, render, useEffect, useState } from "./vendor/preact.js";
+import { html as build, render, useEffect, useRef, useState } from "./vendor/preact.js";
 
-export { useEffect, useState };
+export { useEffect, useRef, useState };
 
 /** @type {WeakMap<TemplateStringsArray, any>} */
 const joined = new WeakMap();
@@ -144,9 +144,17 @@ export function useCall(name, args = null, seconds = 0) {
         set((old) => ({ data: old.of === of ? old.data : null, error: e.message, of })),
     );
   useEffect(() => {
-    reload();
+    // One at a time: calls that wait for a service would use up the browser's connections.
+    let busy = false;
+    const poll = async () => {
+      if (busy) return;
+      busy = true;
+      await reload();
+      busy = false;
+    };
+    poll();
     if (!seconds) return undefined;
-    const timer = setInterval(reload, seconds * 1000);
+    const timer = setInterval(poll, seconds * 1000);
     return () => clearInterval(timer);
   }, [of, seconds]);
   return { data: state.of === of ? state.data : null, error: state.error, reload };

@@ -1,0 +1,143 @@
+package console
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/node/capacity"
+	"concordat/node/client"
+	"concordat/node/tools/health"
+)
+
+// verdictTimeout bounds each of the two steps of a verdict: the probes, and the list of nodes.
+const verdictTimeout = 8 * time.Second
+
+// verdict is how the service is doing: the summary of `concordat status`, with the nodes.
+type verdict struct {
+	// State chooses the page's headline and advice: see classify.
+	State   string          `json:"state"`
+	Summary *health.Summary `json:"summary"`
+	// Reason is why no node answers, or why it is not trusted; "" if that is not the matter.
+	Reason string `json:"reason"`
+	// Seen is the newest sight of the nodes, nil if there was none. Unless Current, it is from
+	// before this verdict.
+	Seen    *sighting `json:"seen"`
+	Current bool      `json:"current"`
+	// Member is the id of who signs here, "" for nobody. It is known without the service.
+	Member string `json:"member"`
+}
+
+// sighting is what a service with a primary said at one time. It is not changed once it is made.
+type sighting struct {
+	At     time.Time      `json:"at"`
+	Counts *health.Counts `json:"counts"` // nil if the nodes do not tell
+	Quorum int            `json:"quorum"`
+	Nodes  []*nodeStatus  `json:"nodes"`
+	// Expires is when the service's certificate does.
+	Expires *time.Time `json:"expires"`
+}
+
+// fetchVerdict fails only if the console has no address. An outage is a verdict.
+func (c *Console) fetchVerdict(ctx context.Context) (*verdict, error) {
+	f, err := c.observe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	v := &verdict{Summary: c.summarize(f), Member: f.MemberID}
+	v.State, v.Reason = classify(f, v.Summary)
+	// With --expired the client trusts a certificate that the verdict does not.
+	if !slices.Contains([]string{"unreachable", "waiting", "noQuorum", "failing"}, v.State) &&
+		f.Network != nil && (f.Unverified == nil || c.AllowExpired) {
+		v.Current = c.recordSighting(ctx, f, v.Summary.Counts)
+	}
+	v.Seen = c.lastSighting.Load()
+	if v.State == "healthy" && v.Current && slices.ContainsFunc(v.Seen.Nodes, hasFullDisk) {
+		v.State = "diskFull"
+	}
+	return v, nil
+}
+
+func hasFullDisk(n *nodeStatus) bool { return n.Disk != nil && n.Disk.State >= capacity.Reserve }
+
+// observe probes the addresses that the person named, and those of the nodes last seen.
+func (c *Console) observe(ctx context.Context) (*health.Facts, error) {
+	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
+	defer cancel()
+	t := health.Target{URLs: slices.Clone(c.URLs), ServiceCert: c.Service.ServiceCert()}
+	if c.Member != nil {
+		t.MemberID = c.Member.ID
+	}
+	if seen := c.lastSighting.Load(); seen != nil {
+		for _, n := range seen.Nodes {
+			if url := "https://" + n.Address; n.isTrusted() && !slices.Contains(t.URLs, url) {
+				t.URLs = append(t.URLs, url)
+			}
+		}
+	}
+	f, err := health.Observe(ctx, t)
+	if err == nil {
+		f.Fault = explainOutage(f.Fault)
+	}
+	return f, err
+}
+
+// summarize judges the facts with each follower of the member, and returns the worst result.
+func (c *Console) summarize(f *health.Facts) *health.Summary {
+	worst := health.Summarize(f, time.Now())
+	memories, _ := c.Guard.Memories() // the page of the followers shows the error
+	for _, m := range memories {
+		f.Memory = m.File()
+		f.Follower, f.FollowerFault = m.Status()
+		if s := health.Summarize(f, time.Now()); s.Severity >= worst.Severity {
+			worst = s
+		}
+	}
+	return worst
+}
+
+// classify names the situation that a summary describes.
+func classify(f *health.Facts, s *health.Summary) (state, reason string) {
+	switch n := f.Network; {
+	case n == nil && f.Waiting != "":
+		return "waiting", f.Waiting
+	case n == nil:
+		return "unreachable", f.Fault.Error()
+	case s.Severity == health.Critical:
+		return "alert", ""
+	case n.Status == tables.ServiceRecovering || n.Status == tables.ServiceWaiting:
+		return "recovering", ""
+	case f.Unverified != nil:
+		return "untrusted", f.Unverified.Error()
+	case n.Primary == "" || s.Counts != nil && s.Counts.Alive < s.Counts.Quorum():
+		return "noQuorum", ""
+	case n.Status == tables.ServiceOpening:
+		return "opening", ""
+	case client.NotThere(f.Fault) && s.Counts == nil:
+		return "untold", ""
+	case f.Fault != nil:
+		return "failing", f.Fault.Error()
+	case !s.Well:
+		return "attention", ""
+	}
+	return "healthy", ""
+}
+
+// recordSighting keeps what the service says about its nodes, and reports whether it answered.
+func (c *Console) recordSighting(ctx context.Context, f *health.Facts, counts *health.Counts) bool {
+	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
+	defer cancel()
+	nodes, err := c.describeNodes(ctx, f)
+	if err != nil {
+		return false
+	}
+	s := &sighting{
+		At: time.Now(), Counts: counts, Nodes: nodes, Expires: certExpiry(f.Network.Cert),
+	}
+	if counts != nil {
+		s.Quorum = counts.Quorum()
+	}
+	c.lastSighting.Store(s)
+	return true
+}

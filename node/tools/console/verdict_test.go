@@ -1,0 +1,56 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/url"
+	"testing"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/node/client"
+	"concordat/node/tools/health"
+	"concordat/tests/fixture"
+)
+
+func TestClassify(t *testing.T) {
+	alive := health.Progress{Status: tables.NodeTrusted, SilentMillis: new(int64(5))}
+	silent := health.Progress{Status: tables.NodeTrusted}
+	for want, change := range map[string]func(*health.Facts){
+		"healthy":     func(*health.Facts) {},
+		"attention":   func(f *health.Facts) { f.Progress[0] = silent },
+		"noQuorum":    func(f *health.Facts) { f.Progress[0], f.Progress[1] = silent, silent },
+		"opening":     func(f *health.Facts) { f.Network.Status = tables.ServiceOpening },
+		"recovering":  func(f *health.Facts) { f.Network.Status = tables.ServiceWaiting },
+		"untrusted":   func(f *health.Facts) { f.Unverified = errors.New("unknown authority") },
+		"failing":     func(f *health.Facts) { f.Fault = &client.ServiceError{Status: 503} },
+		"untold":      func(f *health.Facts) { f.Progress, f.Fault = nil, &client.ServiceError{Status: 404} },
+		"waiting":     func(f *health.Facts) { f.Network, f.Waiting = nil, "for a seat" },
+		"unreachable": func(f *health.Facts) { f.Network, f.Fault = nil, io.EOF },
+	} {
+		f := &health.Facts{
+			Network:  &health.Network{Status: tables.ServiceOpen, Primary: "n"},
+			Progress: []health.Progress{alive, alive, alive},
+		}
+		change(f)
+		state, _ := classify(f, health.Summarize(f, time.Now()))
+		fixture.Equal(t, state, want)
+	}
+}
+
+func TestExplainOutage(t *testing.T) {
+	for cause, want := range map[error]string{
+		io.EOF:                   "the node at n:1 closed the connection without an answer",
+		context.DeadlineExceeded: "the node at n:1 did not answer in time",
+		&net.OpError{Op: "dial", Err: errors.New("refused")}: "the node at n:1 accepts no connection",
+		errors.New("bad certificate"):                        `Get "https://n:1/x": bad certificate`,
+	} {
+		err := fmt.Errorf("GET /x: %w. Nothing was sent",
+			&url.Error{Op: "Get", URL: "https://n:1/x", Err: cause})
+		fixture.Equal(t, explainOutage(err).Error(), "GET /x: "+want+". Nothing was sent")
+	}
+	fixture.Check(t, explainOutage(nil))
+}

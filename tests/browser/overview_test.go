@@ -1,0 +1,140 @@
+package browser
+
+import (
+	"crypto/elliptic"
+	"crypto/rand"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/chromedp/chromedp/kb"
+
+	"concordat/ledger/keys"
+	"concordat/tests/fixture"
+	"concordat/tests/service"
+)
+
+// startWithOperators starts three nodes, which these operators run in turn. They are users too,
+// so that the service knows their names.
+func startWithOperators(t *testing.T, members int, names ...string) *service.Service {
+	dir := t.TempDir()
+	var operators []map[string]any
+	var users []service.Action
+	for i, name := range names {
+		key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), name,
+			keys.ValidForDays(time.Now(), 90))
+		fixture.Check(t, err)
+		file := filepath.Join(dir, fmt.Sprint(i))
+		fixture.Write(t, file+".crt", cert)
+		fixture.Write(t, file+".key", fixture.Must(key.PEM())(t))
+		operators = append(operators,
+			map[string]any{"certificate_file": file + ".crt", "private_key_file": file + ".key"})
+		users = append(users, service.Action{Name: "set_user", Args: service.Args{"cert": string(cert)}})
+	}
+	s := service.Start(t, service.Options{
+		App: service.Register, Nodes: 3, Members: members,
+		Adjust: func(node int, config map[string]any) {
+			config["operator"] = operators[node%len(operators)]
+		},
+	})
+	s.Pass(users...)
+	return s
+}
+
+func (p *tab) text() string { return eval[string](p, "document.body.innerText") }
+
+// patchVerdict changes each verdict that the page gets from now on, by a statement about v.
+func (p *tab) patchVerdict(statement string) {
+	eval[bool](p, `{ const send = (globalThis.unpatched ??= fetch);
+		globalThis.fetch = async (to, how) => { const answer = await send(to, how);
+			if (to !== "/api/verdict") return answer;
+			const v = await answer.json(); `+statement+`; return Response.json(v) }; true }`)
+}
+
+// TestTheConsoleFollowsAServiceIntoAnOutage: from healthy over a dead node to no node at all.
+func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
+	const markup = "<img src=x onerror=alert(1)>"
+	const hostile, shown = markup + "\u202enrut", markup + `\u{202e}nrut`
+	s := startWithOperators(t, 1, hostile)
+	s.Pass(service.Action{Name: "set_member_data", Args: service.Args{
+		"member_id":   s.Member(0).ID,
+		"member_data": service.Args{"note": hostile, "long": strings.Repeat("x", 200)},
+	}})
+	p := openConsole(s, "member0")
+	p.waitText("Healthy")
+	p.waitText("Nothing waits for your vote")
+	fixture.Contains(t, p.text(), "3 of 3", "the quorum is 2 nodes", "if 1 node fails", "✓ Primary",
+		"✓ Backup", shown, "⚠ virtual", "B free", "Service fingerprint")
+	p.waitText("Latency p99 (ms)")
+	p.auditAccessibility("console-overview")
+
+	p.press("Members and users")
+	p.waitText("A recovery needs 1 of 1 shares")
+	fixture.Contains(t, p.text(), "Holds a share", `"note": "`+shown)
+	p.auditAccessibility("console-people")
+	fixture.Equal(t, eval[int](p, "document.images.length"), 0)
+
+	pending := s.AddPending()
+	p.press("Nodes")
+	p.waitText("Propose to trust")
+	p.waitText("Memory (MB)")
+	checkPlotValues(p)
+	p.auditAccessibility("console-nodes")
+	eval[bool](p, "document.querySelector('header a').focus(); true")
+	p.press("Propose to trust " + pending.ID[:8])
+	p.press("Add")
+	p.waitText("Lets node " + pending.ID[:8])
+
+	// No hardware is here, so the verdict is given such a node.
+	p.press("Overview")
+	p.patchVerdict(`Object.assign(v.seen.nodes[0], {platform: "SEV-SNP", firmwareOnly: true})`)
+	p.waitText("covers only a cloud's firmware")
+	p.waitText("⚠ SEV-SNP")
+	p.patchVerdict(`throw new Error()`)
+	p.waitText("Status unknown")
+	if text := p.text(); strings.Contains(text, "Healthy") || strings.Contains(text, "✓") {
+		t.Errorf("without a verdict the page says\n%s", text)
+	}
+	p.patchVerdict("")
+
+	s.Kill(s.Backups()[0])
+	p.waitText("Needs attention")
+	fixture.Contains(t, p.text(), "2 of 3", "✗ Silent", "loses its quorum", "concordat node replace")
+	for _, n := range s.Nodes() {
+		s.Kill(n)
+	}
+	p.waitText("Service unreachable")
+	text := p.text()
+	fixture.Contains(t, text, "Last seen", "of 3 nodes alive", "was primary", "concordat recover plan",
+		"You are member0")
+	for _, word := range []string{"Healthy", "✓", "EOF", "dial tcp"} {
+		if strings.Contains(text, word) {
+			t.Errorf("in an outage the page says %q:\n%s", word, text)
+		}
+	}
+	p.auditAccessibility("console-outage")
+}
+
+// checkPlotValues: the keys and the pointer choose a time, and a table has the values as text.
+func checkPlotValues(p *tab) {
+	p.Helper()
+	const plot = `document.querySelector("[role=slider]")`
+	waitPoint := func(what, point string) {
+		service.Wait(p, what, func() bool { return eval[bool](p, plot+".ariaValueNow === "+point) })
+	}
+	p.focus("Throughput (tx/s)")
+	p.do(chromedp.KeyEvent(kb.Home))
+	waitPoint("Home chooses the first point", `"0"`)
+	p.do(chromedp.KeyEvent(kb.ArrowRight))
+	waitPoint("an arrow chooses the next point", `"1"`)
+	at := eval[[]float64](p, plot+`.scrollIntoView();
+		((r) => [r.left + 1, r.top + 9])(document.querySelector(".u-over").getBoundingClientRect())`)
+	eval[bool](p, fmt.Sprintf(`%s.dispatchEvent(new PointerEvent("pointermove", {clientX: %f}))`,
+		plot, at[0]))
+	waitPoint("the pointer chooses the first point", `"0"`)
+	p.press("Values as a table")
+	p.waitText("/node/metrics/history")
+}
