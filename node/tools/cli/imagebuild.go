@@ -26,6 +26,7 @@ import (
 type imageBuild struct {
 	*cmdutil.App
 	target, inputs, out, program, revision, like, against string
+	note                                                  cmdutil.NoteFlags
 }
 
 func imageBuildCommand(base *cmdutil.App) *cobra.Command {
@@ -58,6 +59,7 @@ func imageBuildCommand(base *cmdutil.App) *cobra.Command {
 	f.StringVar(&b.like, "like", "",
 		"tdx: quote of a machine of the same kind and size, or its answer to GET /node/quotes/self")
 	f.StringVar(&b.against, "against", "", "another member's proposal or manifest, to compare with")
+	b.note.AddFlags(c)
 	return c
 }
 
@@ -102,6 +104,7 @@ func (b *imageBuild) run() error {
 		}
 		r.Identical = new(len(r.Differences) == 0)
 	}
+	built.Note = b.note.WithTitle("Trust a machine image for %s", b.target)
 	if err := built.Write(r.Folder); err != nil {
 		return err
 	}

@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"strings"
 
+	"concordat/governance/action"
 	"concordat/node/attest/azure"
 	"concordat/node/attest/dcap"
 )
@@ -83,7 +84,8 @@ const driverSuffix = ".ko.xz"
 // Image is the result of a build.
 type Image struct {
 	Manifest *Manifest
-	Files    []File // without the manifest and the proposal
+	Files    []File      // without the manifest and the proposal
+	Note     action.Note // of the proposal
 }
 
 // Build makes an image.

@@ -70,6 +70,10 @@ func (i *Image) Write(dir string) error {
 	}
 	files := slices.Clone(i.Files)
 	if proposal := i.Manifest.Proposal(); proposal != nil {
+		proposal, err := i.Note.AddTo(proposal)
+		if err != nil {
+			return err
+		}
 		files = append(files, newFile(ProposalFile, proposal))
 	}
 	for n, f := range append(files, newFile(ManifestFile, encodeJSON(i.Manifest))) {
