@@ -101,7 +101,8 @@ func (a *App) ApplyMember(c *cobra.Command, p *profile.Profile) {
 // fillMember leaves out what the profile has in the place of a flag that the user gave, and
 // everything if that is the certificate of somebody else.
 func (l commandLine) fillMember(p *profile.Profile) {
-	if l.given("cert", "key") ||
+	// Without a flag --key beside it, --cert is an argument of an action such as set_user.
+	if l.cmd.Flag("key") != nil && l.given("cert", "key") ||
 		l.given("member-cert") && !haveSameContent(l.value("member-cert"), p.MemberCert) {
 		return
 	}
