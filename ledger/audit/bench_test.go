@@ -62,7 +62,7 @@ func (f *ledgerForge) writeLargeLedger(chunks, perSignature int) string {
 
 var largeTo = flag.String("large", "", "folder for the ledgers of TestWriteLargeLedgers")
 
-// TestWriteLargeLedgers makes those with which docs/PERFORMANCE.md measures the explorer.
+// TestWriteLargeLedgers makes those with which tests/bench/RESULTS.md measures the explorer.
 func TestWriteLargeLedgers(t *testing.T) {
 	if *largeTo == "" {
 		t.Skip("skipped: -large names no folder")

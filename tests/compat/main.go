@@ -24,7 +24,7 @@ import (
 const (
 	sharedDir    = "../shared"
 	recordedFile = "tests/compat/recorded.json"
-	listFile     = "docs/CCF_COMPATIBILITY.md"
+	listFile     = "tests/compat/DIFFERENCES.md"
 )
 
 // matchCount counts the matches of one probe or one group.

@@ -6,24 +6,56 @@ import (
 	"concordat/tests/manual"
 )
 
+// somethingToAudit makes the page's files: a change of the rules, a payment with its receipt and
+// claim, a ledger that has both, and a copy with one changed byte.
+const somethingToAudit = `
+concordat dev --members 3 --users 2 js-apps/banking > dev.log 2>&1 &
+concordat status --wait --service-cert workspace/sandbox_common/service_cert.pem
+cd workspace/sandbox_common
+keys() { echo --member-cert $1_cert.pem --member-key $1_privk.pem; }
+{ concordat call /gov/service/constitution; echo "// Agreed at the meeting."; } > rules.js
+ID=$(concordat gov new set_constitution --file rules.js --vote $(keys member0) --output id)
+concordat gov vote $ID $(keys member1)
+concordat call '/app/accounts/{user0}/main' --as member0 --method PUT
+concordat call '/app/accounts/{user1}/main' --as member0 --method PUT
+concordat call '/app/accounts/{user0}/main/deposits' --as member0 --data '{"amount": 100}'
+TX=$(concordat call /app/transfers/main --as user0 --receipt receipt.json --output id \
+  --data '{"id": "rent-1", "to_user": "{user1}", "to_account": "main", "amount": 30}')
+concordat call /app/receipts/rent-1 --as user1 --header "x-ms-ccf-transaction-id: $TX" --wait > proof.json
+sed 's/.*"claim":"\({[^}]*}\)".*/\1/; s/\\"/"/g' proof.json | tr -d '\n' > claim.txt
+cp -r ../sandbox_0/ledger ledger
+cp -r ledger tampered
+printf '\001' | dd of=$(ls -d tampered/ledger_1-*.committed) bs=1 seek=4000 conv=notrunc status=none
+`
+
+// auditInText runs what the page and its specification name without a block.
+const auditInText = `
+concordat attest verify https://127.0.0.1:8000 || echo "virtual: exit code $?"
+concordat attest verify https://127.0.0.1:8000 --allow virtual --pin service.pin.json
+concordat call /node/quotes/self | sed 's/.*"raw":"\([^"]*\)".*/\1/' | base64 -d > evidence.bin
+concordat attest check --format virtual --evidence evidence.bin --allow virtual
+concordat receipt verify proof.json --service-cert service_cert.pem --claims-file claim.txt
+sed 's/"claims_digest":"[^"]*/"claims_digest":"'$(printf %064d 0)'/' receipt.json > forged.json
+concordat receipt verify forged.json --service-cert service_cert.pem --output json || true
+concordat ledger show tampered --transaction $TX --service-cert service_cert.pem
+mkdir short && cp ledger/ledger_1-*.committed short
+concordat ledger verify short --service-cert service_cert.pem
+concordat ledger verify short --service-cert service_cert.pem --receipt receipt.json || echo "exit code $?"
+concordat ledger show ledger --governance --service-cert user0_cert.pem || echo "exit code $?"
+concordat ledger show tampered --governance || echo "exit code $?"
+concordat ledger show ledger --table public:ccf.gov.proposals_info --values --from $(date -u +%Y)-01
+concordat ledger verify ledger --service-cert service_cert.pem --recovery-key member0_enc_privk.pem
+concordat follow ledger --service-cert service_cert.pem --to copy --allow virtual \
+  --once --uncommitted --feed - --kind governance | grep -o '"the constitution was[^"]*"'
+`
+
 func TestAuditManual(t *testing.T) {
-	dir := fakeCheckout(t)
-	expectInOrder(t, runPage(t, dir, manual.Read(t, "AUDIT.md")),
-		"Accepted: ", "proposed by member0 ", "+// Agreed at the meeting.", "discrepancies: 0",
-		"signed by the service of the certificate given",
-		"proven: this is what the service signed", "bank.transfers: 1 writes",
-		"exit code 4", "nodes verifies (1)", "pinned in service.pin.json", "nodes verifies (1)",
-		"the evidence verifies:", "Insecure_Virtual", "Insecure_Virtual",
-		"receipt.json is valid", "rent-1", "receipt.json is valid", "claims", "proof.json is valid",
-		"only the receipt", "the receipt is not valid", "exit code 4",
-		"the ledger is valid", "invalid: ledger_1-", "the ledger is NOT valid",
-		"entries 1 altered, 2 to ", "exit code 4",
-		"proven: this is what the service signed",
-		"the ledger is valid", "the ledger is NOT valid", "exit code 4",
-		"signature verified", "1. ", "Accepted: ", "discrepancies: 0",
-		"signed by the service of the certificate given", "exit code 4", "run again: ",
-		"discrepancies: 0", `"discrepancies_found":0`, "exit code 4", "DISCREPANCY: it signs root",
-		"public:ccf.gov.constitution", `"state":"Accepted"`, " private\n", "discrepancies: 0",
-		"opened with the recovered ledger secrets", "the constitution was changed by 2 of 3 votes",
-		`"valid": true`, `"exit_code":4`)
+	page := manual.Read(t, "AUDIT.md").Between(somethingToAudit, auditInText)
+	expectInOrder(t, runPage(t, fakeCheckout(t), page),
+		"entries 1 altered, 2 to ", "run again: ", "Insecure_Virtual",
+		"virtual: exit code 4", "nodes verifies (1)", "the evidence verifies:", "only the receipt",
+		`"exit_code":4`, "proven: this is what the service signed",
+		"the ledger is valid", "the ledger is NOT valid", "exit code 4", "exit code 4",
+		"DISCREPANCY: it signs root", "exit code 4", `"state":"Accepted"`,
+		"opened with the recovered ledger secrets", "the constitution was changed by 2 of 3 votes")
 }

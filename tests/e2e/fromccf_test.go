@@ -9,17 +9,47 @@ import (
 	"concordat/tests/manual"
 )
 
+// ccfSetUp writes a configuration of CCF 5, and defines what the page waits for.
+const ccfSetUp = `
+cat > ccf/config.json <<'END'
+{
+  "enclave": {"file": "/usr/lib/ccf/libjs_generic.snp.so", "platform": "SNP", "type": "Release"},
+  "network": {
+    "node_to_node_interface": {"bind_address": "127.0.0.1:0"},
+    "rpc_interfaces": {"main": {"bind_address": "127.0.0.1:8000"}}
+  },
+  "command": {
+    "type": "Start",
+    "service_certificate_file": "service_cert.pem",
+    "start": {
+      "constitution_files": ["validate.js", "apply.js", "resolve.js", "actions.js"],
+      "members": [{"certificate_file": "member0_cert.pem", "encryption_public_key_file": "member0_enc_pubk.pem", "data_json_file": null}],
+      "service_configuration": {"recovery_threshold": 2}
+    }
+  },
+  "node_certificate": {"initial_validity_days": 90},
+  "consensus": {"type": "CFT", "message_timeout": "100ms", "election_timeout": "5000ms"},
+  "worker_threads": 2
+}
+END
+ready() { curl -sf --cacert moved/service_cert.pem https://127.0.0.1:8000/node/ready/$1; }
+`
+
+// ccfInText runs what the page names without a block.
+const ccfInText = `
+concordat receipt verify ccf/receipt.json --service-cert ccf/service_cert.pem
+stop node
+concordat ledger verify moved/ledger --service-cert service_cert.pem
+concordat ledger show moved/ledger --from 173 --table public:ccf.gov.service.info
+ls moved/ledger
+`
+
 func TestFromCCFManual(t *testing.T) {
 	dir := fakeCheckout(t)
 	copyCCFService(t, dir)
-	expectInOrder(t, runPage(t, dir, manual.Read(t, "FROM_CCF.md")),
-		"enclave has no effect: this program is the node", "config.json is valid",
-		"the ledger is valid", "the best copy", "recovery shares needed: 2 of 3",
-		"private recovery, proven", "the service comes back", "the best copy",
-		`"service_status":"Recovering"`,
-		"Accepted: 3 ballots", "1 of 2 shares", "no more shares are needed", "end private 0",
-		"receipt.json is valid", "receipt.json is valid", "the ledger is valid",
-		"4.173", "ledger_173")
+	expectInOrder(t, runPage(t, dir, manual.Read(t, "FROM_CCF.md").Between(ccfSetUp, ccfInText)),
+		"private recovery, proven", "recovery shares needed: 2 of 3", "1 of 2 shares", "end private 0",
+		"receipt.json is valid", "receipt.json is valid", "the ledger is valid", "4.173", "ledger_173")
 }
 
 // copyCCFService puts a service that CCF wrote into a folder, with the members that

@@ -59,6 +59,11 @@ func (p Page) Replace(oldNew ...string) Page {
 	return Page{strings.NewReplacer(oldNew...).Replace(p.Text)}
 }
 
+// Between adds hidden lines before the page and after it.
+func (p Page) Between(before, after string) Page {
+	return Page{"<!-- test:" + before + "-->\n" + p.Text + "\n<!-- test:" + after + "-->\n"}
+}
+
 // Step is a block of commands.
 type Step struct {
 	Script   string

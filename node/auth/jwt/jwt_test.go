@@ -92,7 +92,7 @@ func libraryText(s string) string {
 	return clock.ReplaceAllString(s, "Current time now")
 }
 
-// corrected has the recorded answers that differ here, as docs/CCF_COMPATIBILITY.md says: the
+// corrected has the recorded answers that differ here, as tests/compat/DIFFERENCES.md says: the
 // reason of the refusal, "" if the token is accepted.
 var corrected = map[string]string{
 	"auth-jwt/c010": "",

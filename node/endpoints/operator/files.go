@@ -18,7 +18,7 @@ import (
 	"concordat/node/snapshots"
 )
 
-// Operator features of an interface (docs/CCF_COMPATIBILITY.md).
+// Operator features of an interface (docs/spec/ccf.md).
 const (
 	featureSnapshots      = "SnapshotRead"
 	featureChunks         = "LedgerChunkRead"
@@ -338,7 +338,7 @@ func redirectError(location, text string) error {
 }
 
 // serveFile responds with a file or a part of it. Interfaces that name the feature behave as
-// released versions of CCF do, others as 7.0.0-dev5 (docs/CCF_COMPATIBILITY.md).
+// released versions of CCF do, others as 7.0.0-dev5 (docs/spec/ccf.md).
 func (s *fileServer) serveFile(c *frontend.Context, name string) error {
 	file, err := s.open(name)
 	if errors.Is(err, snapshots.ErrNotFound) {

@@ -3,7 +3,7 @@
 // their own with real TLS, and applications are deployed by vote.
 //
 // The list knownDifferences has the checks that expect another response than CCF's, and
-// partialChecks those that cannot be checked completely yet. docs/CCF_COMPATIBILITY.md gives the
+// partialChecks those that cannot be checked completely yet. tests/compat/DIFFERENCES.md gives the
 // reasons, and tests compare the lists.
 package apps
 
@@ -30,7 +30,7 @@ type check struct {
 const checklistSize = 76
 
 // knownDifferences are the checks whose responses here differ from the checklist's, as corrected by
-// recordings. The reasons are in docs/CCF_COMPATIBILITY.md.
+// recordings. The reasons are in tests/compat/DIFFERENCES.md.
 var knownDifferences = []int{12, 16, 25, 27, 28, 41, 45, 56, 62, 65, 68, 72}
 
 // partialChecks are checks that cannot be done completely yet, with the missing part.

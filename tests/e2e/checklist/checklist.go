@@ -24,11 +24,11 @@ func CheckComplete(t *testing.T, list string, size int, numbers []int) {
 	}
 }
 
-// CheckDocumented checks that docs/CCF_COMPATIBILITY.md gives a reason for exactly these
+// CheckDocumented checks that tests/compat/DIFFERENCES.md gives a reason for exactly these
 // differences, in rows of a table that begin with a word.
 func CheckDocumented(t *testing.T, words string, want []string) {
 	t.Helper()
-	text := fixture.File(t, fixture.Root(t), "docs", "CCF_COMPATIBILITY.md")
+	text := fixture.File(t, fixture.Root(t), "tests", "compat", "DIFFERENCES.md")
 	var rows []string
 	row := regexp.MustCompile(`(?m)^\| ((?:` + words + `) \d+) \| (.+) \|$`)
 	for _, row := range row.FindAllStringSubmatch(string(text), -1) {

@@ -6,7 +6,7 @@
 // Every number of a checklist is in exactly one place: a check that runs here, or one of two tables
 // of those that do not (unimplementedChecks; externalChecks, with the test that has the check). The
 // list knownDifferences has the checks that expect another response than CCF's.
-// docs/CCF_COMPATIBILITY.md gives the reasons, and tests compare the lists.
+// tests/compat/DIFFERENCES.md gives the reasons, and tests compare the lists.
 package conformance
 
 import (
@@ -41,7 +41,7 @@ const (
 )
 
 // knownDifferences has the checks, as CHECKLIST NUMBER, whose responses here differ from CCF's. The
-// reasons are in docs/CCF_COMPATIBILITY.md.
+// reasons are in tests/compat/DIFFERENCES.md.
 var knownDifferences = []string{
 	"governance 1", "governance 74", "governance 83", "http 5", "http 12", "http 46", "http 62",
 	"http 65",
