@@ -8,12 +8,13 @@ import (
 
 	"concordat/js-apps/apptest"
 	"concordat/tests/fixture"
+	"concordat/tests/manual"
 )
 
-// tablesApp deploys the code of docs/TABLES.md as it is printed.
+// tablesApp deploys the examples of data modelling in docs/APPS.md as they are printed.
 func tablesApp(t *testing.T) *apptest.App {
 	var module string
-	page := string(fixture.File(t, fixture.Root(t), "docs", "TABLES.md"))
+	page := manual.Read(t, "APPS.md").Section(t, "## Data modelling").Text
 	for _, block := range strings.Split(page, "```js\n")[1:] {
 		code, _, _ := strings.Cut(block, "```")
 		module += code

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/manual"
 	"concordat/tests/service"
 )
 
@@ -25,35 +26,19 @@ export const get = () => ({ body: { text: ccf.bufToStr(ccf.kv.notes.get(key)) } 
 export function put({ caller, headers, body }) {
   if (caller?.policy !== "user_cert" && headers.authorization !== "Bearer good") return { statusCode: 401 };
   ccf.kv.notes.set(key, ccf.strToBuf(body.text()));
-  return { statusCode: body.text() === "pay the rent" ? 204 : 400 };
+  return { statusCode: body.json().text === "pay the rent" ? 204 : 400 };
 }`
 )
 
-var (
-	fenced  = regexp.MustCompile("(?s)```(\\w+)\n(.*?)```")
-	written = regexp.MustCompile(`(?m)^204 \d+\.\d+$`)
-)
+var written = regexp.MustCompile(`(?m)^204 \d+\.\d+$`)
 
-// manualExamples returns the blocks of the manual's part about clients, by their language.
-func manualExamples(t *testing.T, node string) map[string][]string {
-	_, text, _ := strings.Cut(string(fixture.File(t, root+"/docs/APPS.md")), "\n## Clients\n")
-	text, _, _ = strings.Cut(text, "\n## ")
-	text = strings.ReplaceAll(text, "8000", node[strings.LastIndex(node, ":")+1:])
-	found := map[string][]string{}
-	for _, m := range fenced.FindAllStringSubmatch(text, -1) {
-		found[m[1]] = append(found[m[1]], m[2])
-	}
-	return found
+// example returns a file of js-apps/examples/clients, for the node at a URL.
+func example(t *testing.T, name, node string) string {
+	text := string(fixture.File(t, root, "js-apps", "examples", "clients", name))
+	return strings.ReplaceAll(text, "8000", node[strings.LastIndex(node, ":")+1:])
 }
 
-// transcriptCommands returns the commands of a transcript, without its last line, which is the
-// response.
-func transcriptCommands(transcript string) string {
-	lines := strings.Split(strings.TrimSpace(transcript), "\n")
-	return strings.ReplaceAll("\n"+strings.Join(lines[:len(lines)-1], "\n"), "\n$ ", "\n")
-}
-
-// TestTheClientsOfTheManual runs the examples of docs/APPS.md as they are printed.
+// TestTheClientsOfTheManual runs the examples as their README says.
 func TestTheClientsOfTheManual(t *testing.T) {
 	shop := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		w.Write([]byte("<!doctype html>"))
@@ -68,20 +53,21 @@ func TestTheClientsOfTheManual(t *testing.T) {
 			}
 		},
 	})
-	code := manualExamples(t, s.Leader().URL)
+	readme := manual.Page{Text: example(t, "README.md", s.Leader().URL)}
 	fixture.Check(t, os.Symlink(fixture.Root(t)+"/.cache/browser/node_modules", dir+"/node_modules"))
-	for _, c := range []struct{ program, file, text, line string }{
-		{"node", "notes.mjs", code["js"][0], "node notes.mjs"},
-		{"python3", "notes.py", code["python"][0], "python3 notes.py"},
-		{"java", "Notes.java", code["java"][0], transcriptCommands(code["console"][0])},
-		{"dotnet", "Notes.cs", code["csharp"][0], transcriptCommands(code["console"][1])},
+	for _, c := range []struct{ program, file, heading string }{
+		{"node", "notes.mjs", "## Node.js"},
+		{"python3", "notes.py", "## Python"},
+		{"java", "Notes.java", "## Java"},
+		{"dotnet", "Notes.cs", "## .NET"},
 	} {
 		t.Run(c.program, func(t *testing.T) {
 			if _, err := exec.LookPath(c.program); err != nil {
 				fixture.Missing(t, c.program)
 			}
-			fixture.Write(t, filepath.Join(dir, c.file), c.text)
-			run := exec.CommandContext(t.Context(), "bash", "-ec", c.line)
+			fixture.Write(t, filepath.Join(dir, c.file), example(t, c.file, s.Leader().URL))
+			lines := readme.Section(t, c.heading).Steps()[0].Script
+			run := exec.CommandContext(t.Context(), "bash", "-ec", lines)
 			run.Dir, run.Env = dir, append(os.Environ(), "DOTNET_CLI_HOME="+dir, "DOTNET_NOLOGO=1",
 				"DOTNET_CLI_TELEMETRY_OPTOUT=1", "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=1",
 				"NuGetAudit=false", "UseSharedCompilation=false", "MSBUILDDISABLENODEREUSE=1",
@@ -92,7 +78,9 @@ func TestTheClientsOfTheManual(t *testing.T) {
 		})
 	}
 	t.Run("page", func(t *testing.T) {
-		script := strings.Replace(code["js"][1], "https://node.example:8443",
+		_, script, _ := strings.Cut(readme.Text, "```js\n")
+		script, _, _ = strings.Cut(script, "```")
+		script = strings.Replace(script, "https://node.example:8443",
 			proxyWithoutTLS(t, s.Leader().URL, s.Cert()), 1)
 		said := eval[string](openTab(t, shop.URL), `(async () => { let said; const token = "good",
 			console = { log: (...words) => (said = words.join(" ")) };`+script+"return said })()")

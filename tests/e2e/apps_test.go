@@ -1,36 +1,135 @@
 package e2e
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 
+	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
 	"concordat/tests/manual"
 )
 
+// hidden returns a step that a test adds to a page.
+func hidden(script string) string { return "\n<!-- test:" + script + "\n-->\n" }
+
+// runBefore adds a step to a page, in front of a heading.
+func runBefore(t *testing.T, page manual.Page, heading, script string) manual.Page {
+	t.Helper()
+	fixture.Contains(t, page.Text, "\n"+heading+"\n")
+	return page.Replace("\n"+heading+"\n", hidden(script)+"\n"+heading+"\n")
+}
+
+// codeBlocks returns a page's blocks in one language.
+func codeBlocks(page manual.Page, language string) (blocks []string) {
+	pattern := regexp.MustCompile("(?s)```" + language + "\n(.*?)```")
+	for _, m := range pattern.FindAllStringSubmatch(page.Text, -1) {
+		blocks = append(blocks, m[1])
+	}
+	return blocks
+}
+
+// Parts of APPS.md that need something other than its sandbox.
+const (
+	deploySection = "## Deploy to a service"
+	goSection     = "## Apps in Go"
+)
+
+// devLoop breaks the app and mends it, while dev watches.
+const devLoop = `
+cp src/notes.js good.js
+echo 'export function broken( {' >> src/notes.js
+shows dev "is refused; the old one still answers"
+concordat call /app/notes/1 --as user0
+echo 'export function put(r) { console.log("saving", r.params.id); JSON.parse("a"); }
+export function get() {}' > src/notes.js
+shows dev "notes.js: deployed in"
+concordat call /app/notes/1 --as user0 -X PUT || echo "exit $?"
+shows dev " 500 "
+cat $terminals/dev.log
+mv good.js src/notes.js`
+
+// tokens lets the members trust a key for tests, and calls with tokens that it signs.
+const tokens = `
+openssl req -x509 -newkey rsa:2048 -nodes -keyout issuer.key -out issuer.pem -subj /CN=issuer -days 1
+X5C=$(openssl x509 -in issuer.pem -outform der | base64 -w0)
+echo '{"keys":[{"kid":"key-1","kty":"RSA","x5c":["'$X5C'"],"issuer":"https://issuer.example"}]}' > jwks.json
+keys=workspace/sandbox_common
+concordat gov new set_jwt_issuer --issuer https://issuer.example --keys jwks.json --vote \
+  --service-cert $keys/ca_cert.pem --member-cert $keys/member0_cert.pem --member-key $keys/member0_privk.pem
+b64url() { base64 -w0 | tr '+/' '-_' | tr -d '='; }
+with_token() {
+  local text=$(printf '{"alg":"RS256","kid":"key-1"}' | b64url).$(
+    printf '{"iss":"%s","aud":"%s","sub":"alice","exp":%s}' $1 $2 $(($(date +%s) + $3)) | b64url)
+  curl -s -w ' %{http_code}\n' --cacert $keys/ca_cert.pem https://127.0.0.1:8000/app/whoami \
+    -H "authorization: Bearer $text.$(printf %s $text | openssl dgst -sha256 -sign issuer.key | b64url)"
+}
+with_token https://issuer.example notes 600
+with_token https://issuer.example other 600
+with_token https://issuer.example notes -600
+with_token https://other.example notes 600`
+
+// addExamples returns lines that add the page's endpoints and functions to the app.
+func addExamples(page manual.Page) string {
+	endpoints := strings.ReplaceAll(strings.Join(codeBlocks(page, "json"), ","), "notes.js", "more.js")
+	return fmt.Sprintf(`
+cat > src/more.js <<'END'
+%sEND
+jq '.endpoints += {%s}' app.json > more.json && mv more.json app.json
+await sh -c 'concordat call /app/api | grep whoami'`, strings.Join(codeBlocks(page, "js"), ""), endpoints)
+}
+
+// Without -npm the app is the same one in JavaScript, which needs no build.
 func TestAppsManual(t *testing.T) {
-	dir := fakeCheckout(t)
-	expectInOrder(t, runPage(t, dir, manual.Read(t, "APPS.md")),
-		`{"text":"pay the rent","author":"`, "notes.js: deployed in ", "a note needs a text",
-		"is refused; the old one still answers: notes: module '/notes.js' does not compile: SyntaxError", `{"text":"pay the rent","author":"`,
-		"Exception thrown while executing", "saving 1 buy milk", "SyntaxError: ",
-		"at put (notes/src/notes.js:", " 500   PUT /app/notes/1: user_cert ",
-		"PUT /app/notes/1 by user_cert ", "console info  saving 1 buy milk", "same: it wrote",
-		"Accepted: 1 ballots", `{"text":"pay the rent","author":"`, "x-concordat-receipt: ",
-		`{"text":"pay the rent","author":"`, "x-concordat-read: linearizable", "answers a second, ",
-		`"asked_per_second": 200`, "receipt.json is valid", "claims", "receipt.cose is valid",
-		"claims", "}200", "200", `"note":"pay the rent","signedBy":"`,
-		`"note":"pay the rent and the gas"`, `"target_map":"notes"`,
-		"Accepted: 1 ballots", `{"id":"`, `{"issuer":"https://issuer.example","name":"alice"}`,
-		"token's Expiration Time (exp) claim",
-		"failed issuer constraint validation https://issuer.example",
-		`{"decision":"declined","reason":"the debts at all banks`, "answer.json is valid")
+	page := manual.Read(t, "APPS.md")
+	page = page.Replace(page.Section(t, deploySection).Text, "", page.Section(t, goSection).Text, "")
+	if !*withNPM {
+		page = page.Replace(" --typescript\n", "\n",
+			"npm install\n", "", "npm run build\n", "", "npm test\n", "true\n")
+	}
+	page = runBefore(t, page, "## Request and response", devLoop+addExamples(page))
+	page = runBefore(t, page, "## History", `
+cose="/app/receipt?format=cose&transaction_id=$TX"
+concordat call $cose --wait > /dev/null
+curl -sf --cacert workspace/sandbox_common/ca_cert.pem -o receipt.cose "https://127.0.0.1:8000$cose"
+concordat receipt verify receipt.cose --transaction $TX --service-cert workspace/sandbox_common/ca_cert.pem`)
+	page = runBefore(t, page, "## Data modelling", tokens)
+	expectInOrder(t, runPage(t, fakeCheckout(t), page),
+		"same: it wrote", `{"text":"pay the rent","author":"`, "Exception thrown while executing", "exit 1",
+		"does not compile: SyntaxError", "saving 1", "SyntaxError: ", "at put (",
+		" 500   PUT /app/notes/1: user_cert ", "receipt.cose is valid",
+		`{"name":"alice"} 200`, " 403", "token's Expiration Time (exp) claim",
+		"failed issuer constraint validation https://issuer.example", `{"text":"paid","author":"`)
+}
+
+// The service is the one that DEPLOY.md founds.
+func TestAppsManualOnAFoundedService(t *testing.T) {
+	list, _ := orgs.Found(t)
+	dir := filepath.Dir(list[0].Dir)
+	page := manual.Read(t, "APPS.md").Section(t, deploySection).Replace("127.0.0.1:8000", list[0].Address)
+	for _, name := range []string{"alice", "bob", "dave"} {
+		page = page.Replace("# "+name+"\n", fmt.Sprintf("cd %q\n", filepath.Join(dir, name)))
+	}
+	shell := manual.NewShell(t, dir, "XDG_CONFIG_HOME="+t.TempDir(),
+		"PATH="+filepath.Join(fakeCheckout(t), "bin")+":"+os.Getenv("PATH"))
+	shell.Exec("concordat app new notes; mkdir dave")
+	expectInOrder(t, shell.Run(page), "Notes 1.0", "export function put", "Accepted", "Accepted")
 }
 
 func TestGoAppsManual(t *testing.T) {
-	dir := fakeCheckout(t)
-	expectInOrder(t, runPage(t, dir, manual.Read(t, "APPS_GO.md")),
-		"Wrote the folder notes",
-		`{"id":"1","receipt":{"`, `"cert":"`, `{"text":"pay the rent","author":"`,
-		"key 'text' is missing", "Notes that nobody can take back",
-		"receipt.json is valid", "claims",
-		`{"text":"pay the rent","author":"`, `{"decision":"granted"`)
+	page := manual.Read(t, "APPS.md").Section(t, goSection).Replace(
+		"bin/notes dev\n", "bin/notes dev --models ../js-apps/loans/models\n",
+		"<!-- test: stop go -->", hidden(`
+bin/notes call /app/notes/2 --as user0 -X PUT --data '{"txt":"pay"}' || echo "exit $?"
+bin/notes call /app/api
+TX=$(grep -m1 -o 'transaction 2\.[0-9]*' $terminals/go.log | cut -d' ' -f2)
+bin/notes call /app/past/1 --as user0 -H "x-ms-ccf-transaction-id: $TX" --wait
+bin/notes model list --service-cert workspace/sandbox_common/service_cert.pem
+stop go`))
+	expectInOrder(t, runPage(t, fakeCheckout(t), page),
+		"Wrote the folder notes", "response.json is valid", "claims", "key 'text' is missing", "exit 1",
+		`Notes that nobody can take back`, `{"text":"pay the rent","author":"`, "loan-risk")
 }

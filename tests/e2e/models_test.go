@@ -5,11 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/manual"
 )
 
 var (
@@ -17,41 +16,63 @@ var (
 	hub    = flag.Bool("hub", true, "also run the lines that download from Hugging Face")
 )
 
-// modelsPage needs Python with its packages, which tests/run/models installs.
-const modelsPage = "MODELS.md"
+// trainModel makes the reader's model.pkl.
+const trainModel = `
+python - <<'END'
+import pickle
+from sklearn.datasets import make_classification
+from sklearn.ensemble import RandomForestClassifier
 
-// Runs the page for data scientists, and then what else tritonclient can do.
+X, y = make_classification(n_samples=500, n_features=4, random_state=1)
+with open("model.pkl", "wb") as file:
+    pickle.dump(RandomForestClassifier(n_estimators=20, random_state=1).fit(X, y), file)
+END`
+
+// moreProofs does what the page only tells of: a later receipt, two forgeries, and a record.
+const moreProofs = `
+risk=/app/v2/models/risk
+concordat call $risk --as user0
+concordat call $risk/infer --as user0 --data "$(sed 's/"features"/"input"/' request.json)" || echo "exit $?"
+concordat call $risk/infer --as user0 --data "$(jq '.parameters.receipt = "later"' request.json)" > early.json
+TX=$(jq -r .parameters.transaction_id early.json)
+await sh -c "concordat call $risk/records --as user1 | grep -F '\"$TX\"'"
+concordat call "/app/receipt?transaction_id=$TX" --wait > late.json
+concordat model replay risk.onnx request.json early.json
+concordat receipt verify late.json --claims-file claims.json --inference
+sed 's/"shape":\[1\],"data":\[[01]\]/"shape":[1],"data":[7]/' answer.json > forged.json
+concordat model replay risk.onnx request.json forged.json || echo "exit $?"
+concordat receipt verify receipt.json --claims-file claims.json --inference || echo "exit $?"
+concordat call $risk/records/$TX --as user1 --wait > records.json
+jq -r '"called by " + .records[0].caller.id' records.json
+python - <<'END'
+import json
+
+record = json.load(open("records.json"))["records"][0]
+json.dump(record["request"], open("recorded-request.json", "w"))
+json.dump(record["answer"], open("recorded-answer.json", "w"))
+END
+concordat model replay risk.onnx recorded-request.json recorded-answer.json`
+
+// Runs MODELS.md, the example from Hugging Face, and then what else tritonclient can do.
 func TestModelsManual(t *testing.T) {
 	if *python == "" {
 		t.Skip("tests/run/models runs this, with Python")
 	}
+	t.Setenv("PIP_NO_INDEX", "1")
+	t.Setenv("PATH", filepath.Dir(*python)+string(os.PathListSeparator)+os.Getenv("PATH"))
 	root := fixture.Root(t)
-	text := string(fixture.File(t, root, "docs", modelsPage))
-	first, rest, _ := strings.Cut(text, "## From Hugging Face")
-	download, end, _ := strings.Cut(rest, "## The end")
-	want := []string{
-		"risk.onnx can be run by concordat-onnx/2", "input     features FP32 [-1,4]",
-		`"data":[0,0,0,0]`, `{"model_name":"risk"`, "Accepted: 2 ballots", "model risk is ready",
-		`"platform":"onnx_onnxv1"`, `"name":"probabilities"`, `{"error":"`, "features",
-		"probabilities [[0.", "beside them: model_name model_version outputs parameters receipt",
-		"answer.json is exact: this program", "receipt.json is valid", "early.json is exact",
-		"late.json is valid", "not those of its claims", "exit code 4", "exit code 4",
-		"answer.json is exact: a node", "receipt.json is valid", `{"transactions":["`, "called by ",
-		"recorded-answer.json is exact",
+	page := runBefore(t, manual.Read(t, "MODELS.md"), "## Convert a model", trainModel)
+	page = runBefore(t, page, "## Call a model from an app", moreProofs)
+	var last string
+	if *hub {
+		example := filepath.Join(root, "js-apps", "examples", "models")
+		last = hidden(fmt.Sprintf("cp %q/sentences.py .", example)) +
+			string(fixture.File(t, example, "README.md"))
 	}
-	if !*hub {
-		download = ""
-	} else {
-		want = append(want, "input     input_ids INT64 [-1,-1]", "model minilm is ready",
-			"similarity to the first: 0.6 and 0.1", "vectors.json is exact", "receipt.json is valid")
-	}
-	client := "PYTHONPATH=. python - < \"$TRITON_TEST\"\n"
-	port := fmt.Sprint(freePorts(t, 1))
-	script := scriptWithPort(port, slices.Concat(shellBlocks(first+download), []string{client},
-		shellBlocks(end)))
-	expectInOrder(t, runScript(t, fakeCheckout(t), "set -euo pipefail\n"+script,
-		"CONCORDAT_URL=https://127.0.0.1:"+port, "PIP_NO_INDEX=1",
-		"TRITON_TEST="+filepath.Join(root, "tests", "e2e", "testdata", "triton.py"),
-		"PATH="+filepath.Dir(*python)+string(os.PathListSeparator)+os.Getenv("PATH")),
-		append(want, "tritonclient is content")...)
+	last += hidden(fmt.Sprintf("PYTHONPATH=. python - < %q/tests/e2e/testdata/triton.py\nstop dev", root))
+	expectInOrder(t, runPage(t, fakeCheckout(t), page.Replace("<!-- test: stop dev -->", last)),
+		`"data":[0,0,0,0]`, `{"model_name":"risk"`, "Accepted", `"platform":"onnx_onnxv1"`,
+		"features", "exit 1", "early.json is exact", "late.json is valid",
+		"not those of its claims", "exit 4", "exit 4", "called by ", "recorded-answer.json is exact",
+		"tritonclient is content")
 }
