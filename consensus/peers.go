@@ -150,7 +150,7 @@ func (r *Replica) ReadIndex(ctx context.Context) (ledger.Seqno, error) {
 		select {
 		case a = <-response:
 		case <-ctx.Done():
-			return 0, fmt.Errorf("no majority confirmed the primary: %w", ctx.Err())
+			return 0, fmt.Errorf("no quorum confirmed the primary: %w", ctx.Err())
 		case <-r.end.done:
 			return 0, ErrStopped
 		}
@@ -160,7 +160,7 @@ func (r *Replica) ReadIndex(ctx context.Context) (ledger.Seqno, error) {
 			})
 		}
 		if err := r.waitForChange(ctx); err != nil {
-			return 0, fmt.Errorf("no majority confirmed the primary: %w", err)
+			return 0, fmt.Errorf("no quorum confirmed the primary: %w", err)
 		}
 	}
 }

@@ -31,7 +31,7 @@ func TestPreviewsOfTheCertificateAuthority(t *testing.T) {
 	checkWarnings(t, warnings(code("remove", "cc")), "DoesNothing")
 	checkWarnings(t, warnings(leave, code("remove", "aa"), set), "AuthorityEnds", "would replace")
 	checkWarnings(t, warnings(leave, actionJSON("remove_certificate_authority", nil)),
-		"AuthorityEnds", "would end")
+		"AuthorityEnds", "would be removed")
 }
 
 func TestRemovingAVacantSeatDoesSomething(t *testing.T) {

@@ -67,7 +67,7 @@ func checkValidityDates(tx *kv.Tx, table string, w ledger.Write, now time.Time) 
 	switch {
 	case now.After(cert.NotAfter):
 		return &tables.ValueError{
-			Problem: "has a certificate that ended at " + stamp(cert.NotAfter) + ", and it is " +
+			Problem: "has a certificate that expired at " + stamp(cert.NotAfter) + ", and it is " +
 				stamp(now) + " now: choose a later valid_from or more validity_period_days",
 		}
 	case cert.NotBefore.After(now.Add(maxFutureValidity)):

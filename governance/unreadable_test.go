@@ -170,7 +170,7 @@ func TestExpiredOrFutureCertificateIsRefused(t *testing.T) {
 		})
 		want := "Failed to apply(): " + name + ": "
 		if err := w.tryAll(over); !fixture.ErrorContains(err, want) ||
-			!strings.Contains(err.Error(), "ended at 2020-03-30T23:59:59Z") {
+			!strings.Contains(err.Error(), "expired at 2020-03-30T23:59:59Z") {
 			t.Errorf("%s: %v", name, err)
 		}
 		if r := w.previewText(proposalJSON(over), preview.Nodes{}); r.Applies ||

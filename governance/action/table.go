@@ -295,9 +295,9 @@ var actionTable = []Action{
 	},
 	{
 		Name: "set_node_replacement", Topic: Nodes,
-		About: "Let new nodes take the places of dead ones without a vote", Drops: true,
+		About: "Enable automatic node replacement", Drops: true,
 		titleTemplate: "Replace dead nodes without a vote",
-		template:      "Lets new nodes take the places of dead ones without a vote, by the rule {}: same operator, host and code.",
+		template:      "Lets new nodes replace dead ones without a vote, by the rule {}: same operator, host and code.",
 		Fields: []Field{
 			{Name: "silent_seconds", Kind: Number, Min: 1, Max: daySeconds, Default: "60", Example: "60", About: "how long nobody must have heard of the dead node"},
 			{Name: "uses", Kind: Number, Min: 1, Max: 1000, Default: "50", Example: "20", About: "how many replacements until members vote again"},
@@ -311,7 +311,7 @@ var actionTable = []Action{
 		Name: "remove_node_replacement", Topic: Nodes,
 		About: "Vote on each new node again", Drops: true,
 		titleTemplate: "No replacement without a vote",
-		template:      "Lets no more nodes take the places of dead ones without a vote.",
+		template:      "Disables automatic node replacement.",
 	},
 
 	{
@@ -381,9 +381,9 @@ var actionTable = []Action{
 	{
 		Name: "set_certificate_renewal", Topic: Certificates, About: "Let the service renew certificates without a vote",
 		titleTemplate: "Renew certificates without a vote", checkArgs: checkRenewal,
-		template: "Lets the service renew certificates that end without a vote, by the rule {}: same key and names.",
+		template: "Lets the service renew expiring certificates without a vote, by the rule {}: same key and names.",
 		Fields: []Field{
-			{Name: "days_left", Kind: Number, Min: 1, Max: 1825, Default: "30", Example: "30", About: "how many days before its end a certificate is renewed"},
+			{Name: "days_left", Kind: Number, Min: 1, Max: 1825, Default: "30", Example: "30", About: "how many days before its expiry a certificate is renewed"},
 			{Name: "node_days", Kind: Number, Min: 2, Max: 3650, Default: "90", Example: "90", About: "how many days a node's new certificate is valid"},
 			{Name: "service_days", Kind: Number, Min: 2, Max: 3650, Default: "365", Example: "365", About: "how many days the service's new certificate is valid"},
 		},

@@ -64,7 +64,7 @@ func (t *Tally) describeObstacle(p Primary) string {
 	case !p.KnowsOrigin:
 		return fmt.Sprintf(byMembers, "this node does not know that listed code began the recovery")
 	case !p.Leads:
-		return "The service waits for a primary that a majority of its nodes answer."
+		return "The service waits for a primary that a quorum of its nodes answer."
 	case !p.Unseals:
 		return fmt.Sprintf(byMembers, "the primary has not sealed the newest ledger secret")
 	case t.SeatedAt > p.Committed:

@@ -67,7 +67,7 @@ func (r *Rule) checkTiming(old, renewed keys.Validity, days uint64) string {
 	case renewed.NotBefore.Add(r.backdating(days)).Before(old.NotAfter.Add(-r.leadTime(days))):
 		return fmt.Sprintf("the one before had more than %g days left", r.leadTime(days).Hours()/24)
 	case !renewed.NotAfter.After(old.NotAfter):
-		return "it does not end after the one before"
+		return "it does not expire after the one before"
 	}
 	return ""
 }

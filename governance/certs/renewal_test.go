@@ -235,7 +235,7 @@ func TestOnlyTheDatesMayChange(t *testing.T) {
 		{&forged, "the service did not sign it"},
 		{made(named("CN=Node"), r.issuer, from, 11), "it is valid for more than 10 days"},
 		{made(named("CN=Node"), r.issuer, from.Add(-2*time.Second), 10), "the one before had more than 5 days left"},
-		{made(named("CN=Node"), r.issuer, from, 5), "it does not end after the one before"},
+		{made(named("CN=Node"), r.issuer, from, 5), "it does not expire after the one before"},
 	} {
 		if got := rule.Violation(old, l.renewed, r.issuer.Cert, 10); !strings.HasPrefix(got,
 			l.want) ||

@@ -40,7 +40,7 @@ func (x *entryCheck) checkReplacement() string {
 		}
 	}
 	if why != "" {
-		x.addDiscrepancy("node %s takes the place of %s, but %s", shortID(s.use.NodeID),
+		x.addDiscrepancy("node %s takes the seat of %s, but %s", shortID(s.use.NodeID),
 			shortID(s.use.Replaces),
 			why)
 		return ""
@@ -57,7 +57,7 @@ func (x *entryCheck) remarkOnDifferences(s *nodeSwap) {
 		fields = []string{"a field that cannot be read"}
 	}
 	if len(fields) > 0 {
-		x.addRemark("node %s differs from %s, whose place it takes, in %s: no member saw that, and only earlier releases allow it",
+		x.addRemark("node %s differs from %s, whose seat it takes, in %s: no member saw that, and only earlier releases allow it",
 			shortID(s.use.NodeID), shortID(s.use.Replaces), strings.Join(fields, ", "))
 	}
 }
@@ -193,6 +193,6 @@ func (x *entryCheck) describeReplacement(r *rowChange) {
 	case tables.CauseVacant:
 		cause = "whose seat was vacant"
 	}
-	x.addEffect("node %s took the place of %s, %s: use %d of the rule of %d", shortID(use.NodeID),
+	x.addEffect("node %s took the seat of %s, %s: use %d of the rule of %d", shortID(use.NodeID),
 		shortID(use.Replaces), cause, use.Used, use.Rule)
 }

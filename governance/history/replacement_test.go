@@ -178,7 +178,7 @@ func TestANodeThatDiffersGetsARemark(t *testing.T) {
 		w.commit(c.write)
 		events := fixture.Must(w.history(nil))(t)
 		said := strings.Join(events[len(events)-1].Remarks, "\n")
-		fixture.Equal(t, strings.Count(said, "whose place it takes"), remarks, said)
+		fixture.Equal(t, strings.Count(said, "whose seat it takes"), remarks, said)
 		fixture.Equal(t, strings.Count(said, "in will_locally_seal_ledger_secrets:"), remarks, said)
 		fixture.Equal(t, len(discrepancies(events)), 0, discrepancies(events))
 	}

@@ -178,7 +178,7 @@ func TestSeatsOfAnHonestSuccessor(t *testing.T) {
 	w.commit(w.putNode("0", "n:9", tables.NodeTrusted)) // it has fetched a long ledger
 	w.checkTold("seat 22222222 is vacant: the one at n:2, of no operator",
 		"node 44444444 takes a seat: 1 of 3", "node 66666666 takes a seat: 2 of 3",
-		"node 55555555 is Retired", "took the place of 33333333, whose seat was vacant",
+		"node 55555555 is Retired", "took the seat of 33333333, whose seat was vacant",
 		"the service inherits no seats")
 }
 
@@ -186,7 +186,7 @@ func TestSeatOfAStoppedNode(t *testing.T) {
 	w, c := newReplacementFixture(t, twoUses)
 	c.use.Cause, c.use.SilentSeconds = tables.CauseStopped, 0
 	w.commit(c.write)
-	w.checkTold("took the place of cccccccc, which said that it had stopped")
+	w.checkTold("took the seat of cccccccc, which said that it had stopped")
 }
 
 // The seat does not come back when members remove that node.

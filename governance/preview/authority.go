@@ -21,7 +21,7 @@ func (r *dryRun) checkAuthority(after *stateSummary) {
 		r.warn(AuthorityEnds, "A new certificate authority would replace the present one: clients and followers that trust ca_cert.pem could not connect until they have the new file.")
 	case !existed:
 	case !requests.Has(tables.Z8):
-		r.warn(AuthorityEnds, "The certificate authority would end: clients and followers that trust ca_cert.pem could not connect until they have service_cert.pem.")
+		r.warn(AuthorityEnds, "The certificate authority would be removed: clients and followers that trust ca_cert.pem could not connect until they have service_cert.pem.")
 	default:
 		r.warnOfAuthorityHolders(after)
 	}

@@ -39,7 +39,7 @@ const (
 )
 
 // ErrTimeout: the scripts took more than Timeout together.
-var ErrTimeout = errors.New("the preview took too long: one of the proposal's scripts does not come to an end in time")
+var ErrTimeout = errors.New("the preview took too long: one of the proposal's scripts does not finish in time")
 
 // Nodes describes the other nodes, as far as the node that makes the preview knows them.
 type Nodes struct {

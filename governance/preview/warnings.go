@@ -257,7 +257,7 @@ func (r *dryRun) checkNodes(after *stateSummary) {
 	}
 	if n := len(after.trusted); n > 0 && live <= n/2 {
 		r.warn(QuorumLost,
-			"%d of %d trusted nodes answer, fewer than a majority: the service could commit nothing until more do.", live, n)
+			"%d of %d trusted nodes answer, fewer than a quorum: the service could commit nothing until more do.", live, n)
 	}
 }
 
@@ -288,10 +288,10 @@ func (r *dryRun) checkCertificate(whose, pem string) {
 	}
 	switch left := cert.NotAfter.Sub(r.nodes.Now); {
 	case left <= 0:
-		r.warn(CertificateEnds, "The new certificate of %s ended at %s: nobody could connect.",
+		r.warn(CertificateEnds, "The new certificate of %s expired at %s: nobody could connect.",
 			whose, formatTime(cert.NotAfter))
 	case left < minRemainingValidity:
-		r.warn(CertificateEnds, "The new certificate of %s ends within a day, at %s.", whose,
+		r.warn(CertificateEnds, "The new certificate of %s expires within a day, at %s.", whose,
 			formatTime(cert.NotAfter))
 	case cert.NotBefore.After(r.nodes.Now):
 		r.warn(CertificateNotYetValid,

@@ -454,7 +454,7 @@ func checkConstitution(i *runtime.Isolate, text string) string {
 		return missing(constitutionExports[0].name, "Failed to execute "+constitutionName)
 	}
 	if i.TimedOut() { // it could never be replaced: every proposal would have to load it first
-		return "proposed constitution does not come to an end while it is loaded: " +
+		return "proposed constitution does not finish while it is loaded: " +
 			messageTimedOut
 	}
 	for _, s := range constitutionExports {

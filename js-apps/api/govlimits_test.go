@@ -319,7 +319,7 @@ func TestConstitutionsThatNeverLoad(t *testing.T) {
 	fixture.NoError(t, check("throw new Error('shown to nobody');"+exports), "one that throws")
 	var e *api.ScriptError
 	if err := check("for (;;) {}" + exports); !errors.As(err, &e) ||
-		!e.TimedOut && !strings.Contains(e.Reason, "does not come to an end") {
+		!e.TimedOut && !strings.Contains(e.Reason, "does not finish") {
 		t.Errorf("one that does not end: %v", err)
 	}
 }

@@ -39,7 +39,7 @@ func (e *ExpiryMonitor) logRenewal(done *tables.Renewal, tx string) {
 	e.cfg.Log.Info("certificates are renewed by the rule of the members",
 		"nodes", done.Nodes, "service", done.Service, "tx", tx)
 	if done.Service {
-		e.cfg.Log.Warn("the service has a new certificate: hand it, as GET /node/network shows it, to everybody who has the old one, before that ends")
+		e.cfg.Log.Warn("the service has a new certificate: hand it, as GET /node/network shows it, to everybody who has the old one, before that expires")
 	}
 }
 

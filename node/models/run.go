@@ -63,7 +63,7 @@ func (s *Store) checkRunnable(v *Version) error {
 		return unsupportedExecutorError(v)
 	case f == nil && v.row.Copying != nil:
 		return unavailableError(CodeNotReady,
-			"Model %s is not ready: its file has not reached a majority of the nodes yet.", v.Name)
+			"Model %s is not ready: its file has not reached a quorum of the nodes yet.", v.Name)
 	case f == nil:
 		return unavailableError(CodeNotReady,
 			"Model %s is not ready: upload its file with `concordat model upload`.", v.Name)

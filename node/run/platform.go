@@ -99,7 +99,7 @@ func exitOnStuckScript(log *slog.Logger) {
 		log.Warn("this enclave was built without GOEXPERIMENT=preemptibleloops: a long built-in function of a script can block it; build it with `make enclave`")
 	}
 	runtime.SetStuckHandler(stuckGrace, func() {
-		log.Error("a built-in function of a script did not end in time, and an enclave cannot stop it: this node ends itself; start it again, and bound the lengths of texts and lists that the application searches")
+		log.Error("a built-in function of a script did not end in time, and an enclave cannot stop it: this node exits; start it again, and bound the lengths of texts and lists that the application searches")
 		os.Exit(1)
 	})
 }

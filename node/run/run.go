@@ -166,6 +166,6 @@ func waitForShutdown(ctx context.Context, n runningNode, signals <-chan os.Signa
 // reportLostQuorum logs an error if the service cannot go on without this node.
 func reportLostQuorum(ctx context.Context, n runningNode, log *slog.Logger) {
 	if err := n.CheckQuorum(ctx); err != nil {
-		log.Error("stopping this node ends the quorum: it cannot rejoin as the same node, so the service needs a recovery unless enough other voters come back; see `concordat recover plan`", "err", err)
+		log.Error("stopping this node breaks the quorum: it cannot rejoin as the same node, so the service needs a recovery unless enough other voters come back; see `concordat recover plan`", "err", err)
 	}
 }

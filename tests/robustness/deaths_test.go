@@ -78,7 +78,7 @@ func TestDeaths(t *testing.T) {
 	stopAndCheck(ctx, t, p.c, l, rec)
 	out := fixture.Must(exec.Command(binary, "ledger", "show", cluster.LedgerDir(auditor),
 		"--governance", "--replay").Output())(t)
-	if strings.Count(string(out), "took the place of") != used ||
+	if strings.Count(string(out), "took the seat of") != used ||
 		strings.Contains(string(out), "DISCREPANCY") {
 		t.Errorf("after %d replacements an auditor reads:\n%s", used, out)
 	}

@@ -19,7 +19,7 @@ func Roots(ctx context.Context, c Config, given *x509.Certificate, now time.Time
 	if !now.After(given.NotAfter) {
 		return newCertPool(given)
 	}
-	c.Log.Warn("join: command.service_certificate_file has ended: asking the target for the service's present certificate; put that into the file")
+	c.Log.Warn("join: command.service_certificate_file has expired: asking the target for the service's present certificate; put that into the file")
 	byKey := *given
 	byKey.NotAfter = now.AddDate(100, 0, 0)
 	c.Roots = newCertPool(&byKey)

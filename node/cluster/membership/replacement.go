@@ -139,7 +139,7 @@ func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
 	case !x.runsTrustedCode(in):
 		return reasonOtherCode
 	}
-	return "the node that last took a place has not lived for long enough: wait"
+	return "the node that last took a seat has not run for long enough: wait"
 }
 
 // uncoveredReason says which dead node the rule is not for. No new node ever takes its seat.

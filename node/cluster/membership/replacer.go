@@ -169,7 +169,7 @@ func (k *Replacer) replaceOne(ctx context.Context) error {
 		return err
 	}
 	k.lastLogged = ""
-	k.Log.Warn("a node takes the place of a dead one, by the rule of the members",
+	k.Log.Warn("automatic node replacement: a new node takes the seat of a dead one",
 		"node", c.NodeID, "replaces", c.Replaces, "silent_seconds", c.SilentSeconds,
 		"cause", cmp.Or(string(c.Cause), "silent"), "use", c.Used, "tx", id.String())
 	return nil

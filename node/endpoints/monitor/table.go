@@ -58,9 +58,9 @@ var seriesTable = []seriesSpec{
 	{"peer_dropped_messages_total", "reason", "Messages and connections between nodes that were dropped.", droppedMessages},
 
 	{"nodes", "status", "Nodes in the service's table.", nodesByStatus},
-	{"replacements_total", "", "Nodes that took the place of a dead one, since members allowed it.", replacementSeries(func(r *operator.Replacements) uint64 { return r.Used })},
+	{"replacements_total", "", "Automatic node replacements.", replacementSeries(func(r *operator.Replacements) uint64 { return r.Used })},
 	{"replacements_left", "", "How often nodes may still do so before members vote again.", replacementSeries(func(r *operator.Replacements) uint64 { return r.Left })},
 	{"proposals_open", "", "Proposals that wait for votes.", ledgerSeries(func(r *scrapeState) uint64 { return uint64(r.Proposals(r.tx)) })},
-	{"certificate_expiry_timestamp_seconds", "certificate", "When the first certificate of a kind ends, in seconds since 1970.", certificateExpiries},
+	{"certificate_expiry_timestamp_seconds", "certificate", "When the first certificate of a kind expires, in seconds since 1970.", certificateExpiries},
 	{"token_key_refresh_failures_total", "", "Failed attempts to fetch the keys of token issuers.", numberSeries(func(r *scrapeState) uint64 { return r.TokenKeys.Metrics().Failures })},
 }

@@ -68,7 +68,7 @@ var errorMappings = []errorMapping{
 	{errCommitTimeout, noRetry, http.StatusGatewayTimeout, CodeCommitTimeout,
 		"Transaction %v did not commit within %v. It may still commit.", ""},
 	{errNotConfirmed, noRetry, unavailable, CodeReadNotConfirmed,
-		"The service did not confirm within %v that this read is up to date: there may be no primary just now, or no majority. Send it again.", "1"},
+		"The service did not confirm within %v that this read is up to date: there may be no primary just now, or no quorum. Send it again.", "1"},
 	{errNotForwarded, noRetry, unavailable, CodeInternalError,
 		"Unable to establish channel to forward to primary.", ""},
 	{errTooManySlow, noRetry, unavailable, CodeInternalError,

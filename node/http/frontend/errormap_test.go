@@ -32,7 +32,7 @@ func TestErrorMappings(t *testing.T) {
 		{fmt.Errorf("%w: it leaves no node; trust another node first", refusal.ErrWouldStall), `503 retry-after=5 {"error":{"code":"ReconfigurationRefused","message":"Nothing of this request was recorded: this change would stop the service: it leaves no node; trust another node first. Then send it again."}}`},
 		{refusal.ErrInvalid, `503 {"error":{"code":"TransactionReplicationFailed","message":"The transaction was rolled back: send the request again."}}`},
 		{errorWithArgs{errCommitTimeout, []any{id, time.Second}}, `504 {"error":{"code":"CommitTimeout","message":"Transaction 2.15 did not commit within 1s. It may still commit."}}`},
-		{errorWithArgs{errNotConfirmed, []any{time.Second}}, `503 retry-after=1 {"error":{"code":"ReadNotConfirmed","message":"The service did not confirm within 1s that this read is up to date: there may be no primary just now, or no majority. Send it again."}}`},
+		{errorWithArgs{errNotConfirmed, []any{time.Second}}, `503 retry-after=1 {"error":{"code":"ReadNotConfirmed","message":"The service did not confirm within 1s that this read is up to date: there may be no primary just now, or no quorum. Send it again."}}`},
 		{errNotForwarded, `503 {"error":{"code":"InternalError","message":"Unable to establish channel to forward to primary."}}`},
 		{errTooManySlow, `503 retry-after=1 {"error":{"code":"InternalError","message":"Too many slow requests wait for the primary. This one was not forwarded: send it again."}}`},
 		{refusal.ErrTooLargeToForward, `413 {"error":{"code":"RequestBodyTooLarge","message":"the request is too large to be forwarded: send it to the primary"}}`},

@@ -108,7 +108,7 @@ func TestLinearizableReadUnavailable(t *testing.T) {
 	w.app.install()
 	w.call("POST", "/app/put", "a")
 	want := `503 retry-after=1 {"error":{"code":"ReadNotConfirmed","message":"The service did not confirm within 10ms that this read is up to date: ` +
-		`there may be no primary just now, or no majority. Send it again."}}`
+		`there may be no primary just now, or no quorum. Send it again."}}`
 	w.ledger.index = func(ctx context.Context) (ledger.Seqno, error) {
 		<-ctx.Done()
 		return 0, ctx.Err()

@@ -48,7 +48,7 @@ func TestWelcome(t *testing.T) {
 // refuses.
 func TestApplicationOverridesWelcome(t *testing.T) {
 	w := newWorld(t, func(cfg *Config) {
-		cfg.Welcome = func(*Context) { t.Error("the page took the place of the application") }
+		cfg.Welcome = func(*Context) { t.Error("the page took the seat of the application") }
 	})
 	w.app.install("POST /")
 	if got := w.call("GET", "/", "", "accept", asChromium); got.Status != 405 {

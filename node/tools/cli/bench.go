@@ -44,7 +44,7 @@ func benchCommand(base *cmdutil.App) *cobra.Command {
 	var f benchFlags
 	c := &cobra.Command{
 		Use:   "bench PATH",
-		Short: "Send load to a running service and time its answers",
+		Short: "Measure a running service's throughput and latency",
 		Long: "Sends one kind of request again and again, and prints how many were answered in a second and how long answers took.\n" +
 			"{n} in the path and in --data becomes a number that changes.\n\n" +
 			"With --rate, requests are sent at that rate, however long the answers take. The time of a delayed request counts from\n" +

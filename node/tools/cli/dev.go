@@ -388,10 +388,10 @@ func watchExits(ctx context.Context, nodes []*sandbox.Node) <-chan *sandbox.Node
 func handleNodeExit(ctx context.Context, s *sandbox.Sandbox, l *dev.Live,
 	n *sandbox.Node) (hasQuorum bool, err error) {
 	if len(s.Nodes()) == 1 {
-		l.Remark("the node ended")
+		l.Remark("the node exited")
 		return false, n.Err()
 	}
-	l.Remark("node %d (PID %d) ended: %s", n.Index, n.PID(), describeExit(n.Err()))
+	l.Remark("node %d (PID %d) exited: %s", n.Index, n.PID(), describeExit(n.Err()))
 	voters, reached, err := s.CountVoters(ctx)
 	switch {
 	case err != nil:
@@ -400,7 +400,7 @@ func handleNodeExit(ctx context.Context, s *sandbox.Sandbox, l *dev.Live,
 		l.Remark("the service goes on with %d of %d nodes; replace a dead one: concordat dev join --replaces NUMBER", reached, voters)
 		return true, nil
 	}
-	return false, fmt.Errorf("%d of %d nodes live, which is no majority: the service cannot go on",
+	return false, fmt.Errorf("%d of %d nodes are alive, which is no quorum: the service cannot go on",
 		reached, voters)
 }
 

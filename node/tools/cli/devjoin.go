@@ -101,7 +101,7 @@ func (a *app) runDevJoin(ctx context.Context, f devJoinFlags) error {
 	case <-ctx.Done():
 		l.Remark("stopping")
 	case <-j.Exited():
-		l.Remark("node %d ended: %s", j.Index, describeExit(j.Err()))
+		l.Remark("node %d exited: %s", j.Index, describeExit(j.Err()))
 		return j.Err()
 	}
 	return j.Stop()

@@ -96,7 +96,7 @@ func (a enclaveApp) stopCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "stop PID_FILE",
 		Short: "Stop a node under EGo, and wait until it has stopped",
-		Long: "Signals do not reach an enclave: SIGTERM ends it before a primary can hand over. Such a node stops when its PID\n" +
+		Long: "Signals do not reach an enclave: SIGTERM kills it before a primary can hand over. Such a node stops when its PID\n" +
 			"file is gone. This command removes the file and waits, for systemd's ExecStop and a pod's preStop. If no node\n" +
 			"has the file, there is nothing to stop.",
 		Example: "  concordat enclave stop node/node.pid",

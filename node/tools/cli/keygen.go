@@ -33,7 +33,7 @@ func (a *app) keygenCmd() *cobra.Command {
 	var f keygenFlags
 	c := &cobra.Command{
 		Use:   "keygen",
-		Short: "Make the keys of a member, a user or an operator",
+		Short: "Generate the keys of a member, a user or an operator",
 		Long: "Writes NAME_privk.pem and NAME_cert.pem (a self-signed certificate, valid for a year). With --enc-key also\n" +
 			"NAME_enc_privk.pem and NAME_enc_pubk.pem, an RSA-3072 pair: a member who has one receives a recovery share.\n" +
 			"Private keys are readable by their owner only; an existing file is never overwritten.",

@@ -29,7 +29,7 @@ func (a *app) loginCmd() *cobra.Command {
 	var f loginFlags
 	c := &cobra.Command{
 		Use:   "login [NAME]",
-		Short: "Keep a service and a member under a name, for all other commands",
+		Short: "Store a service and a member as a profile for all other commands",
 		Long: "Checks that the service answers under its certificate and knows the member, and keeps the addresses and the paths of the\n" +
 			"files, never a key. Other commands then take from this profile what their flags leave out.\n\n" +
 			"Flags change the profile NAME, or make it. NAME alone switches to that profile, or adopts " + profile.FolderFile + " of\n" +
@@ -79,7 +79,7 @@ func (a *app) runLogin(c *cobra.Command, f *loginFlags, args []string) error {
 	case f.remove && f.changesProfile():
 		return usage("--remove excludes all other flags")
 	case f.given.MemberKey != "" && f.given.Signer != "":
-		return usage("--member-key and --signer exclude each other: name the place of the key")
+		return usage("--member-key and --signer exclude each other: name one source of the key")
 	}
 	name := args[0]
 	if err := profile.ValidateName(name); err != nil {

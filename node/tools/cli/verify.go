@@ -31,7 +31,7 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 	var f verifyFlags
 	c := &cobra.Command{
 		Use:   "verify DIR...",
-		Short: "Check a ledger, byte by byte",
+		Short: "Verify a ledger, byte by byte",
 		Long: "Reads the chunk files of a ledger, also of one that CCF wrote, recomputes every digest and root, and checks every\n" +
 			"signature and certificate. With --service-cert, valid means that this service signed the ledger. With members' recovery\n" +
 			"keys, as many as the threshold asks, private tables are opened and checked too. A finding names file and offset.\n" +

@@ -112,7 +112,7 @@ func (p *Process) WaitExit(timeout time.Duration) bool {
 }
 
 // ErrExited means that the process ended before the condition of Poll held.
-var ErrExited = errors.New("the node ended")
+var ErrExited = errors.New("the node exited")
 
 // Poll calls done at an interval, until it returns true or an error. It returns ErrExited if the
 // process ends first, and ctx.Err() if ctx does.

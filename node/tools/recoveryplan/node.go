@@ -189,7 +189,7 @@ func (n *nodeProcess) pollUntil(ctx context.Context,
 	done func(context.Context) (bool, error)) error {
 	err := n.proc.Poll(ctx, pollInterval, func() (bool, error) { return done(ctx) })
 	if errors.Is(err, nodeproc.ErrExited) {
-		return fmt.Errorf("the node ended: %s", n.lastLogLine())
+		return fmt.Errorf("the node exited: %s", n.lastLogLine())
 	}
 	return err
 }

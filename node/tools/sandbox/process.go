@@ -249,7 +249,7 @@ func (s *Sandbox) pollUntil(ctx context.Context, n *Node, what string, done func
 	err := n.proc.Poll(ctx, pollInterval, func() (bool, error) { return done(), nil })
 	switch {
 	case errors.Is(err, nodeproc.ErrExited):
-		return fmt.Errorf("node %d ended before it could %s; its log says why%s",
+		return fmt.Errorf("node %d exited before it could %s; its log says why%s",
 			n.Index, what, s.logHint(n))
 	case err != nil:
 		return fmt.Errorf("node %d did not %s %w; its log may say why%s", n.Index, what,

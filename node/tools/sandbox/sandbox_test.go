@@ -84,7 +84,7 @@ func TestANodeThatDoesNotStart(t *testing.T) {
 	o := options(t)
 	o.Adjust = func(_ int, config map[string]any) { config["ledger"] = map[string]any{"colour": 1} }
 	s, err := sandbox.Start(t.Context(), o)
-	if s != nil || !fixture.ErrorContains(err, "ended before it could") ||
+	if s != nil || !fixture.ErrorContains(err, "exited before it could") ||
 		!strings.Contains(err.Error(), "colour") {
 		t.Errorf("%v", err)
 	}

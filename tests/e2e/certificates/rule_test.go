@@ -76,7 +76,7 @@ func TestNodeJoinsWithPreviousCertificate(t *testing.T) {
 	w.Pass(action("set_certificate_renewal", service.Args{}))
 	w.WaitLogLine(w.Leader(), "the service has a new certificate")
 	time.Sleep(time.Until(ended[1].Add(time.Second)))
-	w.WaitLogLine(w.Join(), "command.service_certificate_file has ended")
+	w.WaitLogLine(w.Join(), "command.service_certificate_file has expired")
 }
 
 // renewal is what members and operators see of the rule.

@@ -13,7 +13,7 @@ import (
 func (w *testService) stopNode(n *sandbox.Node) []string {
 	w.Helper()
 	w.expectCleanExit(n)
-	return w.LogLines(n, "level=ERROR", "ends the quorum")
+	return w.LogLines(n, "level=ERROR", "breaks the quorum")
 }
 
 func TestNodeWarnsWhenItsStopBreaksQuorum(t *testing.T) {

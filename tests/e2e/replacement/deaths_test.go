@@ -37,7 +37,7 @@ func TestEachPlaceDiesTwice(t *testing.T) {
 		old, died := *place, time.Now()
 		w.Kill(old)
 		*place = w.startSuccessor()
-		t.Logf("node %d took the place of node %d %.1f s after its death",
+		t.Logf("node %d took the seat of node %d %.1f s after its death",
 			(*place).Index, old.Index,
 			time.Since(died).Seconds())
 		if r := w.fetchReplacements(); r.Used != uint64(death+1) ||
@@ -85,7 +85,7 @@ func (w *testService) checkFinalState(nodes []*sandbox.Node, l *load.Clients,
 			n.Index)
 	}
 	out := mustOutput(w, "ledger", "show", cluster.LedgerDir(nodes[0]), "--governance", "--replay")
-	if strings.Count(out, "took the place of") != 6 || strings.Contains(out, "DISCREPANCY") {
+	if strings.Count(out, "took the seat of") != 6 || strings.Contains(out, "DISCREPANCY") {
 		w.Errorf("an auditor reads:\n%s", out)
 	}
 }

@@ -185,7 +185,7 @@ func TestNodesReplaceDeadOnes(t *testing.T) {
 	w.checkQuotaExhausted()
 	out := mustOutput(t, "ledger", "show", cluster.LedgerDir(w.Nodes()[0]), "--governance",
 		"--replay")
-	if strings.Count(out, "took the place of") != 2 || strings.Contains(out, "DISCREPANCY") {
+	if strings.Count(out, "took the seat of") != 2 || strings.Contains(out, "DISCREPANCY") {
 		t.Errorf("an auditor reads:\n%s", out)
 	}
 }

@@ -39,7 +39,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 }
 
 // targetHelp describes the targets of backups.
-const targetHelp = "A backup's place is a directory, or s3://BUCKET/PREFIX with --s3-endpoint. The store's keys come from --s3-keys FILE\n" +
+const targetHelp = "A backup's location is a directory, or s3://BUCKET/PREFIX with --s3-endpoint. The store's keys come from --s3-keys FILE\n" +
 	"or --s3-profile, or else from the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN)."
 
 type runFlags struct {
@@ -63,7 +63,7 @@ func (a app) runCmd() *cobra.Command {
 			"backup lacks. If that is more than --max-missing or --max-age allows, the exit code is 5.\n\n" + targetHelp,
 		Example: "  concordat backup run /mnt/backup --ledger ledger --snapshots snapshots --service-cert service_cert.pem\n" +
 			"  concordat backup run s3://backups/banking --s3-endpoint https://s3.example:9000 --url https://127.0.0.1:8000 --max-age 24h",
-		Args: cmdutil.ExactArgs(1, "the place of the backup"),
+		Args: cmdutil.ExactArgs(1, "the location of the backup"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := f.limits.validate(c); err != nil {
 				return err
@@ -230,7 +230,7 @@ func (a app) verifyCmd() *cobra.Command {
 			"Anybody who can write to the backup can replace all of it by an older state, which is valid in itself. --at-least\n" +
 			"names a transaction that must be there, for instance the last one that backup run printed.\n\n" + targetHelp,
 		Example: "  concordat backup verify /mnt/backup --service-cert service_cert.pem --at-least 2.4711",
-		Args:    cmdutil.ExactArgs(1, "the place of the backup"),
+		Args:    cmdutil.ExactArgs(1, "the location of the backup"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.runVerification(c.Context(), &f, args[0],
 				func(ctx context.Context, k *backup.Check) (*verifyReport, error) {
@@ -271,7 +271,7 @@ func (a app) restoreCmd() *cobra.Command {
 		Long: "Writes DIR/ledger, DIR/snapshots, DIR/models and DIR/service_cert.pem, each file after it was audited. service_cert.pem is written\n" +
 			"last: if it exists, the folder is complete. After an interruption, run the same command again to continue.\n\n" + targetHelp,
 		Example: "  concordat backup restore /mnt/backup restored --service-cert service_cert.pem",
-		Args:    cmdutil.ExactArgs(2, "the place of the backup and a folder"),
+		Args:    cmdutil.ExactArgs(2, "the location of the backup and a folder"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if follow.IsFollowerDir(args[0]) {
 				return cmdutil.Usagef("%s is a follower's folder, which needs no restoring: check it with backup verify, and copy its ledger and service_cert.pem", args[0])

@@ -33,7 +33,7 @@ func (a app) serveCmd() *cobra.Command {
 			"address reads receipts and history there, and may remove its own copies. The command only reads, and the store's keys\n" +
 			"stay with it. Everybody who reaches the address can read the public part of the ledger.\n\n" + targetHelp,
 		Example: "  concordat backup serve s3://backups/banking --s3-endpoint https://s3.example:9000 --listen 127.0.0.1:8100",
-		Args:    cmdutil.ExactArgs(1, "the place of the backup"),
+		Args:    cmdutil.ExactArgs(1, "the location of the backup"),
 		RunE: func(c *cobra.Command, args []string) error {
 			store, err := target.openStore(a.Env, args[0], false)
 			if err != nil {

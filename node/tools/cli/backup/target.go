@@ -62,7 +62,7 @@ func (p *targetFlags) makeStagingDir() (string, error) {
 func (p *targetFlags) openStore(env func(string) string, target string,
 	forWriting bool) (backup.RangeStore, error) {
 	if urlWithPassword.MatchString(target) {
-		return nil, cmdutil.Usagef("the place of a backup takes no keys: write s3://BUCKET/PREFIX, and name the keys with --s3-keys")
+		return nil, cmdutil.Usagef("the location of a backup takes no keys: write s3://BUCKET/PREFIX, and name the keys with --s3-keys")
 	}
 	rest, ok := strings.CutPrefix(target, "s3://")
 	if !ok {

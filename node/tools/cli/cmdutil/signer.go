@@ -40,7 +40,7 @@ func (s *SignerFlags) LoadMember(from *ServiceFlags) (*client.Member, error) {
 	switch {
 	case s.MemberKey != "" && s.Program != "":
 		return nil,
-			Usagef("--member-key and --signer exclude each other: name the place of the key")
+			Usagef("--member-key and --signer exclude each other: name one source of the key")
 	case s.MemberKey != "":
 		return from.LoadMember(s.MemberCert, s.MemberKey)
 	}

@@ -64,7 +64,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 	var f followFlags
 	c := &cobra.Command{
 		Use:   "follow [SOURCE[,SOURCE]...]",
-		Short: "Keep a verified copy of a running ledger, and tell what happens",
+		Short: "Keep a verified copy of a running ledger, with a feed and rollback detection",
 		Long: "Reads the ledger while it grows, from nodes whose interface has the operator feature LedgerChunkRead, or from folders\n" +
 			"of ledger files. It trusts none of them. It checks signatures, Merkle roots, members' decisions and nodes' evidence,\n" +
 			"and keeps the ledger in DIR/ledger, from which a service can be recovered. After an interruption, run the same\n" +
@@ -113,7 +113,7 @@ func (f *followFlags) addFlags(c *cobra.Command) {
 		"accept a ledger that only nodes of the service sign, as CCF wrote it before version 6")
 	flags.BoolVar(&f.uncommitted, "uncommitted", false,
 		"in folders, also read what is signed in files that are not committed; only for a service that has stopped")
-	flags.BoolVar(&f.once, "once", false, "end when the sources have nothing more")
+	flags.BoolVar(&f.once, "once", false, "exit when the sources have nothing more")
 	flags.IntVar(&f.maxUnsigned, "max-unsigned", follow.DefaultMaxUnsigned>>20,
 		"MiB of entries that may wait in memory for their signature")
 	flags.StringArrayVar(&f.recoveryKeys, "recovery-key", nil,

@@ -68,7 +68,7 @@ func (a app) statusCmd() *cobra.Command {
 	var wait waitFlags
 	c := &cobra.Command{
 		Use:   "status [DIR]",
-		Short: "Say how a follower is doing, with an exit code for cron",
+		Short: "Show a follower's status and alerts, with an exit code for cron",
 		Long: "Prints how far the follower in DIR has come, what other followers' roots showed, and its alerts. It only reads.\n" +
 			"Without DIR it takes the follower of the profile.\n\n" +
 			"Exit code 4: a fork, a service that lacks verified transactions, or weaker evidence. Exit code 5: the follower lags, or\n" +
@@ -125,7 +125,7 @@ func (a app) printStatus(dir string, maxAge time.Duration) error {
 func (a app) acknowledgeCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:   "acknowledge DIR TRANSACTION_ID",
-		Short: "End the alert about discrepancies that you have looked at",
+		Short: "Acknowledge the alert about discrepancies",
 		Long: "Records in DIR/memory that your organisation knows of all that the service did without the members' decision, up to\n" +
 			"the transaction that the alert names. The alert ends at the follower's next step, and begins again with the next\n" +
 			"discrepancy. The ledger and the feed keep them all.",

@@ -52,7 +52,7 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 	r := c.Rules
 	line("replacement", "an operator's next node takes the seat of one that is silent for %d s, %d times",
 		r.SilentSeconds, r.Replacements)
-	line("renewal", "certificates last %d days, and are renewed %d days before their end",
+	line("renewal", "certificates last %d days, and are renewed %d days before they expire",
 		r.CertificateDays, r.RenewalDays)
 	line("recovery", "after a power cut, the followers of more than half of the members open the service")
 	line("authority", "one certificate for clients, across recoveries, for %d days", r.AuthorityDays)

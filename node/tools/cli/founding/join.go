@@ -51,7 +51,7 @@ func JoinCommand(base *cmdutil.App) *cobra.Command {
 		"the invitation's fingerprint, as the founder told it to you; do not ask if it matches")
 	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask")
 	c.Flags().BoolVar(&f.wait, "wait", false,
-		"wait for the founder's node and for all members, vote for the opening, and end when the service is open")
+		"wait for the founder's node and for all members, vote for the opening, and exit when the service is open")
 	return c
 }
 

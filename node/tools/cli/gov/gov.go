@@ -334,7 +334,7 @@ func (a app) withdrawCmd() *cobra.Command {
 	var f memberFlags
 	c := &cobra.Command{
 		Use:               "withdraw PROPOSAL_ID",
-		Short:             "Take back your own open proposal",
+		Short:             "Withdraw your own open proposal",
 		Example:           "  concordat gov withdraw 2f1a… --member-cert alice_cert.pem --member-key alice_privk.pem",
 		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
 		ValidArgsFunction: proposalCompletion(&f.ServiceFlags, true),

@@ -96,7 +96,7 @@ type uploadFlags struct {
 func (a app) uploadCmd() *cobra.Command {
 	var f uploadFlags
 	c := &cobra.Command{
-		Use: "upload FILE", Short: "Send the file of a model that members voted in",
+		Use: "upload FILE", Short: "Upload the file of a model that members voted in",
 		Long: "Sends the file in parts to any node, and returns when it is checked and a majority of the nodes has it. Active members may\n" +
 			"upload, and the user whom the vote names as owner. After an interruption, run the command again to continue.\n" +
 			"Exit code 3 means that the model is not ready in time, 4 that it is refused.",

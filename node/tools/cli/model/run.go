@@ -133,7 +133,7 @@ func (a app) inspectCmd() *cobra.Command {
 	var request bool
 	var executor string
 	c := &cobra.Command{
-		Use: "inspect MODEL", Short: "Show what a model takes and gives, and whether nodes can run it",
+		Use: "inspect MODEL", Short: "Show a model's inputs and outputs, and whether nodes can run it",
 		Long: "Loads an ONNX file as a node would. Prints the digest that members vote for, the inputs, outputs and operators, and the\n" +
 			"memory that it takes. A size of -1 varies. Exit code 4 means that nodes would refuse the model.",
 		Example: "  concordat model inspect loan-risk.onnx\n" +

@@ -118,7 +118,7 @@ func checkClock(_ context.Context, m *Machine, _ *config.Node, report reportFunc
 	case !known:
 		report(Warning, "the system does not tell whether its clock is right: compare %s with another clock", now)
 	case !yes:
-		report(Warning, "the clock says %s and follows no other one: start a time service, such as chrony", now)
+		report(Warning, "the clock says %s and is not synchronised: start an NTP client, such as chrony", now)
 	default:
 		report(OK, "the clock says %s and follows others", now)
 	}
@@ -275,10 +275,10 @@ func checkCertificate(m *Machine, name string, checkExpiry bool, report reportFu
 	case !checkExpiry:
 		report(OK, "%s can be read", name)
 	case left < 0:
-		report(Warning, "%s ended at %s, so the node joins only if members renewed it: get the service's present certificate from a member",
+		report(Warning, "%s expired at %s, so the node joins only if members renewed it: get the service's present certificate from a member",
 			name, until)
 	case left < minCertValidity:
-		report(Warning, "%s ends at %s: ask the members to renew the service's certificate",
+		report(Warning, "%s expires at %s: ask the members to renew the service's certificate",
 			name, until)
 	default:
 		report(OK, "%s is valid until %s", name, until)

@@ -90,7 +90,7 @@ func TestFindings(t *testing.T) {
 		{"files", Fault, "broken", func(m *Machine, _ *config.Node) {
 			m.Confine = func(*config.Node) error { return broken }
 		}},
-		{"clock", Warning, "start a time service", func(m *Machine, _ *config.Node) {
+		{"clock", Warning, "start an NTP client", func(m *Machine, _ *config.Node) {
 			m.Synchronised = func() (bool, bool) { return false, true }
 		}},
 		{"clock", Warning, "compare 2026-01-01T01:00:00Z", func(m *Machine, _ *config.Node) {

@@ -40,7 +40,7 @@ func ReplaceCommand(base *cmdutil.App) *cobra.Command {
 	r := replaceRunner{App: base}
 	c := &cobra.Command{
 		Use:   "replace",
-		Short: "Write the proposal that puts a new node in the place of a dead one",
+		Short: "Write the proposal that replaces a dead node by a new one",
 		Long: "Asks the service which node is dead and which one waits to join, and prints one proposal that removes the first and\n" +
 			"trusts the second. With --submit and a member's key it is proposed, with that member's vote. Exit code 3 means that no\n" +
 			"node is dead, or that none waits.",
@@ -55,11 +55,11 @@ func ReplaceCommand(base *cmdutil.App) *cobra.Command {
 	r.memory.AddFlags(c, base.Env)
 	c.Flags().StringVar(&r.old, "old", "", "the node that leaves; default: the one that is dead")
 	c.Flags().StringVar(&r.new, "new", "",
-		"the node that takes its place; default: the one of the same operator that waits, at the same host if there are several")
+		"the node that replaces it; default: the one of the same operator that waits, at the same host if there are several")
 	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
 	r.signer.AddFlags(c)
 	r.note.AddFlags(c)
-	r.wait.AddFlags(c, "a node is dead and another one waits for its place")
+	r.wait.AddFlags(c, "a node is dead and another one waits for its seat")
 	cmdutil.SignOnlyWith(c, "submit")
 	return cmdutil.AllowIDOutput(c)
 }
@@ -181,7 +181,7 @@ func chooseSuccessor(waiting []*Node, old *Node) (*Node, error) {
 	case len(here) == 0 && len(waiting) > 0:
 		return nil, cmdutil.NotReady(fmt.Errorf("no node that waits is of the operator of %s: start one with that operator's key and try again, or name another with --new", old))
 	case len(here) == 0:
-		return nil, cmdutil.NotReady(fmt.Errorf("no node waits for the place of %s: start one with the command Join, and try again", old))
+		return nil, cmdutil.NotReady(fmt.Errorf("no node waits for the seat of %s: start one with the command Join, and try again", old))
 	case len(here) == 1:
 		return here[0], nil
 	}
@@ -189,7 +189,7 @@ func chooseSuccessor(waiting []*Node, old *Node) (*Node, error) {
 	for _, n := range here {
 		names = append(names, n.String())
 	}
-	return nil, fmt.Errorf("several nodes wait (%s): name the one that is to take the place of %s with --new",
+	return nil, fmt.Errorf("several nodes wait (%s): name the one that is to replace %s with --new",
 		strings.Join(names, ", "), old)
 }
 
@@ -199,7 +199,7 @@ func (r *replacement) describeProposal() string {
 	if r.Old.isDead() {
 		why = fmt.Sprintf("was not heard of for %.0f seconds", r.Old.silentFor().Seconds())
 	}
-	return fmt.Sprintf("Node %s %s. Node %s waits, and lacks %d transactions. This proposal puts it in the place of the other; members submit it with `concordat gov propose FILE --vote`:",
+	return fmt.Sprintf("Node %s %s. Node %s waits, and lacks %d transactions. This proposal gives it the other's seat; members submit it with `concordat gov propose FILE --vote`:",
 		r.Old, why, r.New, *r.New.Behind)
 }
 
@@ -241,11 +241,11 @@ func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Clie
 func (r *replacement) writeText(w io.Writer) {
 	p := r.Submitted
 	if p.State == string(tables.Accepted) {
-		fmt.Fprintf(w, "Node %s takes the place of node %s: proposal %s is accepted.\n",
+		fmt.Fprintf(w, "Node %s replaces node %s: proposal %s is accepted.\n",
 			r.New, r.Old, p.ID)
 		return
 	}
 	fmt.Fprintf(w,
-		"Node %s is to take the place of node %s: proposal %s is %s with %d ballots. The other members look at it with `concordat gov diff %s`, and vote with\n  concordat gov vote %s\n",
+		"Node %s is to replace node %s: proposal %s is %s with %d ballots. The other members look at it with `concordat gov diff %s`, and vote with\n  concordat gov vote %s\n",
 		r.New, r.Old, p.ID, p.State, p.Ballots, cmdutil.ShortID(p.ID), p.ID)
 }

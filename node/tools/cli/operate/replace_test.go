@@ -34,7 +34,7 @@ func TestChooseReplacement(t *testing.T) {
 		want        string // ids of both, or a part of the error
 	}{
 		{"nothing is wrong", []*Node{newNode("d", "d.example:1", pending, 0)}, "", "", "no node is dead"},
-		{"nothing waits", []*Node{dead}, "", "", "no node waits for the place of cccccccc… at c.example:1"},
+		{"nothing waits", []*Node{dead}, "", "", "no node waits for the seat of cccccccc… at c.example:1"},
 		{"the one that waited is gone", []*Node{dead, newNode("d", "c.example:1", pending, 60)}, "", "", "no node waits"},
 		{"one that never came", []*Node{dead, newNode("d", "c.example:1", pending, -1)}, "", "", "no node waits"},
 		{"on another machine", []*Node{dead, newNode("d", "d.example:1", pending, 0)}, "", "", "cd"},

@@ -29,7 +29,7 @@ func StatusCommand(base *cmdutil.App) *cobra.Command {
 	r := statusRunner{App: base}
 	c := &cobra.Command{
 		Use:   "status",
-		Short: "Say in five lines how a service is doing, and what waits for you",
+		Short: "Show a service's health and quorum, and what waits for you",
 		Long: "Prints whether all is well, how many nodes may still fail, whether a power cut needs people, which certificates expire\n" +
 			"soon, and what waits for the member. What a node says without a trusted certificate is marked as unverified.\n\n" +
 			"Exit code 3: the service is not open, a node is silent, a seat is vacant, or a certificate needs renewal. Exit code 4:\n" +

@@ -38,7 +38,7 @@ func (a app) approveCmd() *cobra.Command {
 	var f approveFlags
 	c := &cobra.Command{
 		Use:   "approve",
-		Short: "Check a recovered service, vote for it, and hand in your share",
+		Short: "Check a recovered service, vote for it, and submit your share",
 		Long: "Shows what a recovered service keeps, and asks. It then votes to open that service, waits for the other members, hands\n" +
 			"in your share if the service needs it, and waits until it is open. Members run it in any order, and may repeat it.\n\n" +
 			"Nothing certifies a recovered service before it opens, so it must pass one of two checks before anything is sent:\n" +

@@ -15,7 +15,7 @@ type app struct{ *cmdutil.App }
 func Command(base *cmdutil.App) *cobra.Command {
 	a := app{base}
 	return cmdutil.Group(cobra.Command{
-		Use: "recover", Short: "Get a service back that lost its nodes",
+		Use: "recover", Short: "Recover a service that lost its quorum",
 		Long: "A service that lost most of its nodes comes back from one copy of its ledger and the recovery shares of its members.\n" +
 			"The node itself is started with `concordat node` and command.type Recover; docs/OPERATE.md goes through it step by step.",
 		Example: "  concordat recover plan node0 node1 node2 --service-cert service_cert.pem\n" +

@@ -27,7 +27,7 @@ func (a app) consoleCmd() *cobra.Command {
 	var f consoleFlags
 	c := &cobra.Command{
 		Use:   "console",
-		Short: "Open pages in a browser, to govern a service and to look after its nodes",
+		Short: "Govern and monitor a service in a browser",
 		Long: "Serves pages on this machine only, for one browser, until Ctrl-C. With a member's certificate and key they vote and propose;\n" +
 			"the key stays in this program, and the terminal shows what it signs. --signer names a program that signs with a key in a vault.\n" +
 			"With the certificate alone, the pages give each request as a file and take its signature. Without a certificate they only look.\n" +

@@ -26,7 +26,7 @@ func (a app) exploreCmd() *cobra.Command {
 	var f exploreFlags
 	c := &cobra.Command{
 		Use:   "explore LEDGER...",
-		Short: "Verify a ledger and look into it in a browser",
+		Short: "Verify and explore a ledger in a browser",
 		Long: "Verifies every byte and signature as `concordat ledger verify` does. Then it serves pages on this machine only, for one browser,\n" +
 			"until Ctrl-C: the verdict, each transaction with its proof, what members did, and whether a receipt belongs to the ledger.\n" +
 			"The printed address works once. Press Enter for a new one.\n" +
@@ -59,7 +59,7 @@ func (a app) exploreCmd() *cobra.Command {
 	c.Flags().BoolVar(&f.nodeSignatures, "accept-node-signatures", false,
 		"accept a last signature by a node alone, as CCF before version 6 made them")
 	c.Flags().StringVar(&f.export, "export", "",
-		"write pages and ledger to this new folder, for a web server, and end")
+		"write pages and ledger to this new folder, for a web server, and exit")
 	c.Flags().IntVar(&f.port, "port", 0, "port of the pages on 127.0.0.1; 0 takes a free one")
 	return c
 }

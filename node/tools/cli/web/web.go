@@ -30,7 +30,7 @@ func (a app) servePages(ctx context.Context, s *webui.Server) error {
 // whether it consumed it.
 func (a app) servePagesWithPrompt(ctx context.Context, s *webui.Server,
 	handleLine func(line string) bool) error {
-	fmt.Fprintf(a.Out, "Open this address in a browser on this machine. It works once; Enter prints a new one, Ctrl-C ends.\n  %s\n",
+	fmt.Fprintf(a.Out, "Open this address in a browser on this machine. It works once; Enter prints a new one, Ctrl-C stops.\n  %s\n",
 		s.Address())
 	go func() {
 		for lines := bufio.NewScanner(a.In); lines.Scan(); {

@@ -168,7 +168,7 @@ func (b *Board) advanceClock(now Now) (elapsed time.Duration, events []Alert) {
 	elapsed = max(now.Run-last.Run, 0)
 	if off := now.Wall.Sub(last.Wall.Add(elapsed)); off.Abs() > maxClockSkew {
 		events = append(events, newEventAlert(time.Hour, Clock, "",
-			"the clock of this machine jumped by %s: check it, since certificates end by it",
+			"the clock of this machine jumped by %s: check it, since certificates expire by it",
 			off.Round(time.Second)))
 	}
 	return elapsed, events

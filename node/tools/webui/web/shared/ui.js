@@ -61,7 +61,7 @@ let answer = async (/** @type {string} */ name, /** @type {unknown} */ args) => 
     body: JSON.stringify(args),
   }).catch(() => {
     throw new Error(
-      "The program that serves this page has ended. Start it again, and open the new address.",
+      "The program that serves this page has exited. Start it again, and open the new address.",
     );
   });
   const body = await response.json();
