@@ -15,7 +15,7 @@ import (
 	"concordat/tests/revision"
 )
 
-// TestChart runs the lines of docs/KUBERNETES.md, and those that must not end a service.
+// TestChart runs the chart's lines of docs/DEPLOY.md, and those that must not end a service.
 func TestChart(t *testing.T) {
 	c := startCluster(t)
 	for name, test := range map[string]func(*release){
@@ -80,7 +80,7 @@ func (r *release) evictAll() {
 
 // testHelmLines does without the admission policy.
 func testHelmLines(r *release) {
-	first := strings.TrimSpace(r.manual("Found a service")[0]) +
+	first := strings.TrimSpace(r.manual("Install the chart")[0]) +
 		" --set admissionPolicy.enabled=false\n"
 	r.do(first + upgrade + "--set-file service.certificate=alice_cert.pem")
 	r.runPods(3)
@@ -107,7 +107,7 @@ func testScale(r *release) {
 	r.do(upgrade + "--set replicas=5")
 	r.runPods(5)
 	r.keepsPods("helm rollback ledger 1 --namespace ledger", quorumAway)
-	r.do(r.manual("Fewer nodes, larger volumes")[0])
+	r.do(r.manual("Scale up or down")[0])
 	r.runPods(3)
 }
 
@@ -120,7 +120,7 @@ func testDrain(r *release) {
 			r.t.Fatalf("want %d: %s", want, text)
 		}
 	}
-	r.do(strings.TrimSpace(r.manual("Found a service")[0]) + " --set replicas=1")
+	r.do(strings.TrimSpace(r.manual("Install the chart")[0]) + " --set replicas=1")
 	r.runPods(1)
 	evict(http.StatusTooManyRequests)
 	r.do(upgrade + "--set replicas=3 --set-file service.certificate=alice_cert.pem")
@@ -135,7 +135,7 @@ func testDrain(r *release) {
 
 func testMachines(r *release) {
 	// Spreading must not count the machines of other tests.
-	r.do(strings.TrimSpace(r.manual("Found a service")[0]) +
+	r.do(strings.TrimSpace(r.manual("Install the chart")[0]) +
 		" --set nodeSelector.release=machines\n" +
 		upgrade + "--set-file service.certificate=alice_cert.pem")
 	var waiting string
@@ -156,7 +156,7 @@ func testMachines(r *release) {
 }
 
 func testSharedMachine(r *release) {
-	r.do(strings.TrimSpace(r.manual("Found a service")[0]) +
+	r.do(strings.TrimSpace(r.manual("Install the chart")[0]) +
 		" --set spread.whenUnsatisfiable=ScheduleAnyway")
 	r.placePods(3)
 }
@@ -165,7 +165,7 @@ func testValues(r *release) {
 	r.do("helm lint --strict --kube-version=1.34.0 node/deploy/chart '--set=service.certificate=-----BEGIN CERTIFICATE-----'")
 	const constitution = "  // indented\nexport function apply() {}\n\n"
 	r.writeFile(r.t, "odd.js", constitution)
-	r.do(strings.TrimSpace(r.manual("Found a service")[0]) +
+	r.do(strings.TrimSpace(r.manual("Install the chart")[0]) +
 		" --set image.tag=20261226 --set-file founding.constitution=odd.js")
 	r.living()
 	before := r.get("statefulset/ledger", "{.status.updateRevision}")
@@ -202,7 +202,7 @@ func testValues(r *release) {
 // testPlatforms checks that a confidential node finds its files inside its folder, and that an
 // enclave is stopped by the PID file that it writes.
 func testPlatforms(r *release) {
-	r.do(r.manual("Found a service")[0])
+	r.do(r.manual("Install the chart")[0])
 	for _, platform := range []struct{ values, folder, command, preStop, pidFile string }{
 		{"values-snp.yaml", "/data", `["/usr/bin/concordat-node"]`, "", ""},
 		{"values-sgx.yaml", "/data/node", "", `["/usr/bin/concordat","enclave","stop","/data/node/node.pid"]`, "node.pid"},
@@ -249,8 +249,9 @@ func testReleasedChart(r *release) {
 	r.awaitHealthy(2)
 	files := r.projectFiles(r.pods()[0])
 	r.keepsPods(upgrade, "kubectl -n released patch statefulset ledger")
-	patch, line, _ := strings.Cut(r.manual("From chart 0.1")[0], "\n")
-	first := r.manual("Found a service")[0] // it has no certificate
+	steps := manualSection(r.t, "spec/packaging.md", "### From chart 0.1")[0]
+	patch, line, _ := strings.Cut(steps, "\n")
+	first := r.manual("Install the chart")[0] // it has no certificate
 	r.keepsPods(patch+"\n"+first[strings.Index(first, "helm "):]+line, "")
 	if r.get("configmap/ledger-certificate", "{.binaryData.*}") !=
 		r.do("base64 -w0 alice_cert.pem") {

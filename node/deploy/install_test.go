@@ -8,29 +8,21 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/manual"
 )
 
-// installSection returns the shell blocks of docs/INSTALL.md under a heading.
-func installSection(t *testing.T, heading string) []string {
+// deploySection returns the shell blocks of docs/DEPLOY.md under a heading of the third level.
+func deploySection(t *testing.T, heading string) []string {
 	t.Helper()
-	return manualSection(t, "INSTALL.md", heading)
+	return manualSection(t, "DEPLOY.md", "### "+heading)
 }
 
-// manualSection returns the shell blocks of a manual under a heading.
-func manualSection(t *testing.T, manual, heading string) (blocks []string) {
+// manualSection returns the shell blocks of a page in docs under a heading.
+func manualSection(t *testing.T, name, heading string) (blocks []string) {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/" + manual)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, text, ok := strings.Cut(string(page), "\n## "+heading+"\n")
-	if !ok {
-		t.Fatalf("there is no %q", heading)
-	}
-	text, _, _ = strings.Cut(text, "\n## ")
-	for _, part := range strings.Split(text, "```sh\n")[1:] {
-		block, _, _ := strings.Cut(part, "```")
-		blocks = append(blocks, block)
+	page := manual.Page{Text: string(fixture.File(t, "../../docs", name))}
+	for _, step := range page.Section(t, heading).Steps() {
+		blocks = append(blocks, step.Script)
 	}
 	return blocks
 }
@@ -63,14 +55,16 @@ while read -r name; do [ ! -f "$name" ] || { echo "$name is left"; exit 1; }; do
 echo nothing is left
 `
 
-// firstServiceScript returns the lines of docs/INSTALL.md that begin with a service and end with a
-// receipt.
-func firstServiceScript(t *testing.T) string {
-	return strings.ReplaceAll(installSection(t, "A first receipt")[0], "do sleep",
-		"do kill -0 $SERVICE || { cat dev.log; exit 1; }; sleep")
-}
+// firstServiceScript begins with a service and ends with a receipt.
+const firstServiceScript = `concordat dev > dev.log 2>&1 &
+SERVICE=$!
+until grep 'Serving at' dev.log; do kill -0 $SERVICE || { cat dev.log; exit 1; }; sleep 0.2; done
+concordat call '/app/accounts/{user0}/main' --as member0 --method PUT --receipt receipt.json
+kill $SERVICE && wait $SERVICE
+concordat receipt verify receipt.json --service-cert workspace/sandbox_common/service_cert.pem
+`
 
-// TestPackages installs the packages for Debian and for RPM as docs/INSTALL.md says, uses them, and
+// TestPackages installs the packages for Debian and for RPM as docs/DEPLOY.md says, uses them, and
 // removes them.
 func TestPackages(t *testing.T) {
 	requirePrograms(t, "unshare", "dpkg", "apt-get", "rpm")
@@ -83,11 +77,11 @@ func TestPackages(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Log(c.mustRun(t, "", filepath.Join(root, "node/deploy/packages"), "linux/amd64"))
-	try := strings.ReplaceAll(smokeTestScript, "FIRST", firstServiceScript(t))
+	try := strings.ReplaceAll(smokeTestScript, "FIRST", firstServiceScript)
 	// Debian's database of RPM knows no other packages.
-	rpm := strings.Replace(installSection(t, "Fedora, RHEL and SUSE")[0], "--install",
+	rpm := strings.Replace(deploySection(t, "Fedora, RHEL and SUSE")[0], "--install",
 		"--install --nodeps", 1)
-	script := installSection(t, "Debian and Ubuntu")[0] + "dpkg -L concordat > /files\n" + try +
+	script := deploySection(t, "Debian and Ubuntu")[0] + "dpkg -L concordat > /files\n" + try +
 		"apt-get remove -y concordat\n" + checkRemovedScript + "userdel concordat\n" +
 		rpm + "rpm -ql concordat > /files\n" + try + "rpm --erase concordat\n" + checkRemovedScript
 	out := c.mustRun(t, "", "unshare", "--mount", "--propagation", "private", "bash", "-ec",
@@ -126,9 +120,10 @@ func TestModules(t *testing.T) {
 		"GIT_CONFIG_VALUE_0=https://git.example/acme/concordat")
 	c.mustRun(t, "", "git", "clone", "--quiet", "--bare", root, "served.git")
 	c.mustRun(t, "", "git", "-C", "served.git", "branch", "--force", "main", "HEAD")
-	lines := installSection(t, "With Go")
+	install := deploySection(t, "With Go")[0]
+	app := manualSection(t, "spec/packaging.md", "## An application in its own Go module")[0]
 	out := c.mustRun(t, "", "bash", "-ec",
-		withFreePort(t, c, lines[0]+firstServiceScript(t)+lines[1])+"./notes version")
+		withFreePort(t, c, install+firstServiceScript+app)+"./notes version")
 	for _, want := range []string{"receipt.json is valid", "\ncommit "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q: %s", want, out)

@@ -159,7 +159,7 @@ func (n network) awaitNode(running []context.Context, i int, path string) {
 	n.setReady(p.Metadata.Name, "True")
 }
 
-var portForwarding = regexp.MustCompile(`(?m)^(kubectl .* port-forward .*|kill \$!)\n`)
+var portForwarding = regexp.MustCompile(`(?m)^kubectl .* port-forward .*\n`)
 
 // direct has lines of the manual reach the first pod without a forwarded port.
 func (n network) direct(lines string) string {
@@ -182,17 +182,17 @@ func testNodes(r *release) {
 	}
 	r.writeFile(r.t, "hosts", hosts)
 
-	found := r.manual("Found a service")
+	found := r.manual("Install the chart")
 	r.do(strings.TrimSpace(found[0]) + " --set ports.rpc=" + port + ",ports.node=" + nodePort)
 	running := n.startNodes()
 	n.awaitNode(running, 0, "/node/ready/gov")
-	r.keepsPods(n.direct(found[1]), "")
+	r.keepsPods(n.direct(found[1]+found[2]), "")
 	n.writeFiles()
 	n.awaitNode(running, 1, "/node/ready/gov")
 	n.awaitNode(running, 2, "/node/ready/gov")
-	r.keepsPods(n.direct(r.manual("Open it")[0]), "")
+	r.keepsPods(n.direct(r.manual("Open the service")[0]), "")
 
-	follow := strings.ReplaceAll(n.direct(r.manual("Followers")[0]), ".ledger.svc", ".nodes.svc")
+	follow := strings.ReplaceAll(n.direct(r.manual("Run followers")[0]), ".ledger.svc", ".nodes.svc")
 	r.do("mkdir follower; cp ca_cert.pem alice_* follower")
 	follower := cluster{dir: filepath.Join(r.dir, "follower"), env: r.env}
 	follower.mustRun(r.t, "", "unshare", "--mount", "bash", "-ec", withNames+strings.TrimSpace(follow)+" --once")

@@ -140,7 +140,7 @@ func (r *release) refuse(lines, reason string) {
 
 func (r *release) manual(heading string) []string {
 	r.t.Helper()
-	return manualSection(r.t, "KUBERNETES.md", heading)
+	return deploySection(r.t, heading)
 }
 
 // upgrade begins a line that changes values.
@@ -150,7 +150,7 @@ const upgrade = "helm upgrade ledger node/deploy/chart --namespace ledger --reus
 // when all three pods are ready.
 func (r *release) install() {
 	r.t.Helper()
-	r.do(r.manual("Found a service")[0] + upgrade + "--set-file service.certificate=alice_cert.pem")
+	r.do(r.manual("Install the chart")[0] + upgrade + "--set-file service.certificate=alice_cert.pem")
 	r.runPods(3)
 }
 

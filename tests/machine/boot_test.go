@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"syscall"
 	"testing"
 
 	"concordat/node/tools/image"
 	"concordat/tests/fixture"
+	"concordat/tests/manual"
 )
 
 func bootCheckScript(t *testing.T) string {
@@ -45,20 +45,29 @@ func TestAMachineThatIsNotConfidentialIsRefused(t *testing.T) {
 		"the machine restarts in 30s", "NOT EVERYTHING HELD")
 }
 
-// Runs docs/MACHINES.md. Its first block is run by the stage, and its last by the tests above.
+// manualScript returns the lines of docs/ENCLAVES.md that boot and stop a machine, with the
+// machine's terminal in the background. The stage runs the page's first block, and the tests above
+// its last.
+func manualScript(t *testing.T) (script string) {
+	steps := manual.Read(t, "ENCLAVES.md").Steps()
+	fixture.Equal(t, steps[0].Script, "make machine-image FOR=snp\n")
+	fixture.Equal(t, steps[len(steps)-1].Script, "node/deploy/machine-check dist/machine/snp\n")
+	for _, step := range steps[1 : len(steps)-1] {
+		script += strings.TrimSpace(step.Script)
+		if step.Terminal != "" {
+			script += " > machine.log &"
+		}
+		script += "\n"
+	}
+	return script
+}
+
 func TestTheManual(t *testing.T) {
 	dir, _ := vmImage(t, image.SNP)
-	var blocks []string
-	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(
-		string(fixture.File(t, fixture.Root(t), "docs", "MACHINES.md")), -1) {
-		blocks = append(blocks, m[1])
-	}
-	fixture.Equal(t, blocks[0], "make machine-image FOR=snp\n")
-	fixture.Equal(t, blocks[len(blocks)-1], "node/deploy/machine-check dist/machine/snp\n")
 	address := fmt.Sprint("127.0.0.1:", vmFreePort(t))
 	script := strings.NewReplacer("127.0.0.1:8000", address, "dist/machine/snp", dir,
 		"image run", "image run "+vmFlags+" --publish "+address,
-	).Replace(strings.Join(blocks[1:len(blocks)-1], ""))
+	).Replace(manualScript(t))
 	out := vmShell(t, t.TempDir(), "trap 'cat machine.log' EXIT\n%s\n"+
 		"cmp service_cert.pem copy/node/service_cert.pem\ne2fsck -fn data.img", script).exits(t, 0)
 	fixture.Contains(t, out, "emulated, and not confidential", "nodecert.pem",

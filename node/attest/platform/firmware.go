@@ -23,7 +23,7 @@ const (
 )
 
 // FirmwareOnlyAdvice says what to do on such a machine.
-const FirmwareOnlyAdvice = "the measurement of this SEV-SNP machine covers only the cloud's firmware, so every other program there would pass for this node: choose a place of docs/MACHINES.md, or accept that with attestation.snp_allow_firmware_only"
+const FirmwareOnlyAdvice = "the measurement of this SEV-SNP machine covers only the cloud's firmware, so every other program there would pass for this node: choose a place of docs/ENCLAVES.md, or accept that with attestation.snp_allow_firmware_only"
 
 // IsFirmwareOnlyCloud reports whether the machine names a cloud that measures only firmware on
 // SEV-SNP. The host can name any vendor, so this prevents mistakes and no attack.

@@ -1,7 +1,7 @@
 # For machines with Intel SGX and Intel's device plugin. Written from documents: it never ran on one.
 #
 # The image is that of `make image-sgx SIZE=medium`. Name it by its digest, or by the tag that the
-# command prints. For another size take the memory from docs/ENCLAVES.md.
+# command prints. For another size take the memory from docs/spec/platforms.md.
 platform: SGX
 image: {repository: concordat-enclave, command: []}
 resources:

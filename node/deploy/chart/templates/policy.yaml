@@ -25,14 +25,14 @@ spec:
     - expression: >-
         variables.replicas >= oldObject.spec.?replicas.orValue(0) ||
         oldObject.metadata.?annotations[?'concordat/shrink-to'].orValue('') == string(variables.replicas)
-      message: 'fewer pods could take the quorum away: see "Fewer nodes" in docs/KUBERNETES.md'
+      message: 'fewer pods could take the quorum away: see "Scale up or down" in docs/DEPLOY.md'
     - expression: variables.isScale || object.spec.updateStrategy.type == 'OnDelete'
-      message: 'a rolling update could take the quorum away: see "Restart and upgrade" in docs/KUBERNETES.md'
+      message: 'a rolling update could take the quorum away: see "Restart and upgrade" in docs/DEPLOY.md'
     - expression: >-
         variables.isScale ||
         object.spec.template.metadata.?annotations[?'concordat/config'].hasValue() ||
         !oldObject.spec.template.metadata.?annotations[?'concordat/config'].hasValue()
-      message: 'chart 0.1 could take the quorum away: see "From chart 0.1" in docs/KUBERNETES.md'
+      message: 'chart 0.1 could take the quorum away: see "From chart 0.1" in docs/spec/packaging.md'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

@@ -10,13 +10,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
 	"concordat/node/client"
 	"concordat/node/tools/follow"
 	"concordat/tests/fixture"
+	"concordat/tests/manual"
 	"concordat/tests/service"
 )
 
@@ -65,38 +66,70 @@ func freePorts(t testing.TB, n int) int {
 	return 0
 }
 
-// Found runs the lines of docs/DEPLOY.md, and waits until all three followers follow the open
-// service. It returns alice, bob and carol, and the lines.
+// Found runs "Found a service" of docs/DEPLOY.md, and waits until all three followers follow the
+// open service. It returns alice, bob and carol, and the lines.
 func Found(t testing.TB) (list []*Org, lines []string) {
 	t.Helper()
 	list = New(t, "alice", "bob", "carol")
-	byComment, ports := map[string]*Org{}, []string{}
+	page := manual.Read(t, "DEPLOY.md").Section(t, "## Found a service")
+	var ports []string
 	for i, o := range list {
-		byComment["# "+o.Name] = o
 		ports = append(ports, fmt.Sprintf("127.0.0.1:%d", 8000+i), o.Address)
 	}
-	page := string(fixture.File(t, fixture.Root(t), "docs", "DEPLOY.md"))
-	var in *Org
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)\n```").FindAllStringSubmatch(page, -1) {
-		for line := range strings.SplitSeq(strings.NewReplacer(ports...).Replace(block[1]), "\n") {
-			if o, ok := byComment[line]; ok {
-				in = o
-				continue
-			}
+	for _, step := range page.Replace(ports...).Steps() {
+		ran, _ := RunStep(t, list, step)
+		lines = append(lines, ran...)
+	}
+	return list, lines
+}
+
+// RunStep runs a block of the manual, in which a comment such as "# alice, bob" names the folders
+// of the lines below it. The output that the page prints is that of each follower that the block
+// starts, or else of its commands. RunStep returns the lines that ran, and what those commands
+// printed.
+func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, output string) {
+	t.Helper()
+	var folders []*Org
+	var followers []*Process
+	for line := range strings.SplitSeq(strings.TrimSpace(step.Script), "\n") {
+		if names, ok := strings.CutPrefix(line, "# "); ok {
+			folders = slices.DeleteFunc(slices.Clone(list), func(o *Org) bool {
+				return !slices.Contains(strings.Split(names, ", "), o.Name)
+			})
+			continue
+		}
+		if len(folders) == 0 {
+			t.Fatalf("no comment names the folder of %q", line)
+		}
+		for _, o := range folders {
 			switch lines = append(lines, line); line {
 			case nodeLine:
-				in.StartNode()
+				o.StartNode()
 			case followerLine:
-				in.StartFollower()
+				o.StartFollower()
+				followers = append(followers, o.Follower)
 			default:
-				in.Run(line).Exits(0).Prints("next")
+				output += o.runLine(line)
 			}
 		}
 	}
-	for _, o := range list {
-		o.Follower.WaitOutput("the service is open")
+	for _, p := range followers {
+		p.WaitOutput(strings.TrimSpace(step.Output))
 	}
-	return list, lines
+	if line := step.Lacks(output); line != "" && len(followers) == 0 {
+		t.Fatalf("the output lacks %q:\n%s\n%s", line, step.Script, output)
+	}
+	return lines, output
+}
+
+// runLine runs a line that must succeed. Those of the founding must say what comes next.
+func (o *Org) runLine(line string) string {
+	o.t.Helper()
+	result := o.Run(line).Exits(0)
+	if strings.HasPrefix(line, "concordat init ") || strings.HasPrefix(line, "concordat join ") {
+		result.Prints("next")
+	}
+	return result.Out
 }
 
 // The lines of every boot.
