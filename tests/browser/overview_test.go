@@ -99,6 +99,21 @@ func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 		t.Errorf("without a verdict the page says\n%s", text)
 	}
 	p.patchVerdict("")
+	p.waitText("Healthy")
+	// A minute passes, and the call does not return.
+	p.patchVerdict(`const now = Date.now; Date.now = () => now() + 60000;
+		await new Promise((go) => (globalThis.release = go)); Date.now = now`)
+	p.waitText("Status unknown")
+	p.patchVerdict("")
+	eval[bool](p, "release(); true")
+
+	reader := openTab(s, startPageServer(s, "console", "--url", s.Leader().URL, "--service-cert",
+		s.File("service_cert.pem")))
+	reader.waitText("Read-only")
+	reader.waitText("Pending")
+	if text := reader.text(); strings.Contains(text, "Propose to trust") {
+		t.Errorf("without a member the page says\n%s", text)
+	}
 
 	s.Kill(s.Backups()[0])
 	p.waitText("Needs attention")
@@ -132,8 +147,7 @@ func checkPlotValues(p *tab) {
 	waitPoint("an arrow chooses the next point", `"1"`)
 	at := eval[[]float64](p, plot+`.scrollIntoView();
 		((r) => [r.left + 1, r.top + 9])(document.querySelector(".u-over").getBoundingClientRect())`)
-	eval[bool](p, fmt.Sprintf(`%s.dispatchEvent(new PointerEvent("pointermove", {clientX: %f}))`,
-		plot, at[0]))
+	p.movePointer(at[0], at[1])
 	waitPoint("the pointer chooses the first point", `"0"`)
 	p.press("Values as a table")
 	p.waitText("/node/metrics/history")

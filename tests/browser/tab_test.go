@@ -150,6 +150,14 @@ func (p *tab) selectOption(name, option string) {
 	p.Fatalf("%s has no option %q", name, option)
 }
 
+// movePointer moves the mouse to a place in the window.
+func (p *tab) movePointer(x, y float64) {
+	p.Helper()
+	_, err := chromedp.Call(p.ctx, input.DispatchMouseEvent,
+		input.DispatchMouseEventParams{Type: "mouseMoved", X: x, Y: y})
+	fixture.Check(p, err)
+}
+
 // uploadFile gives a file or a folder to the field for it.
 func (p *tab) uploadFile(field, path string) {
 	p.Helper()

@@ -10,7 +10,6 @@ import {
   Notice,
   Table,
   Time,
-  Who,
   duration,
   html,
 } from "./shared/ui.js";
@@ -72,10 +71,16 @@ function formerState(n) {
 /** @param {any} n */
 function platform(n) {
   if (n.platform === "virtual")
-    return html`<div><${Badge} kind="care">virtual<//>${below("not confidential")}</div>`;
+    return html`<div><${Badge} kind="care">virtual<//>${below("not\u00a0confidential")}</div>`;
   if (n.firmwareOnly)
-    return html`<div><${Badge} kind="care">${n.platform}<//>${below("firmware only")}</div>`;
+    return html`<div><${Badge} kind="care">${n.platform}<//>${below("firmware\u00a0only")}</div>`;
   return n.platform || "–";
+}
+
+/** @param {{id: string, name: string}} o */
+function operator(o) {
+  const id = html`<${Id} id=${o.id} />`;
+  return o.name ? html`<div><${Line} text=${o.name} />${below(id)}</div>` : id;
 }
 
 /** @param {number} bytes */
@@ -116,7 +121,7 @@ export function NodeTable({ verdict: { seen, current }, me }) {
   const rows = (seen?.nodes ?? []).map((n) => [
     html`<div><${Line} text=${n.address} />${below(html`<${Id} id=${n.id} />`)}</div>`,
     current ? state(n) : formerState(n),
-    n.operator ? html`<div><${Who} of=${n.operator} /></div>` : "–",
+    n.operator ? operator(n.operator) : "–",
     html`<${Line} text=${n.version.replace(/^ccf-[\d.]+-concordat-/, "") || "–"} />`,
     platform(n),
     disk(n.disk),

@@ -246,7 +246,7 @@ function chartOptions(card, series) {
   return {
     legend: { show: false },
     cursor: { y: false },
-    padding: [8, 20, 0, 0],
+    padding: [8, 28, 0, 0],
     scales: { y: { range: fromZero } },
     axes: [
       {
