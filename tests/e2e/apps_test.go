@@ -125,7 +125,7 @@ func TestGoAppsManual(t *testing.T) {
 		"<!-- test: stop go -->", hidden(`
 bin/notes call /app/notes/2 --as user0 -X PUT --data '{"txt":"pay"}' || echo "exit $?"
 bin/notes call /app/api
-TX=$(grep -m1 -o 'transaction 2\.[0-9]*' $terminals/go.log | cut -d' ' -f2)
+TX=$(jq -r .receipt.leaf_components.commit_evidence response.json | cut -d: -f2)
 bin/notes call /app/past/1 --as user0 -H "x-ms-ccf-transaction-id: $TX" --wait
 bin/notes model list --service-cert workspace/sandbox_common/service_cert.pem
 stop go`))

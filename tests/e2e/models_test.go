@@ -70,7 +70,11 @@ func TestModelsManual(t *testing.T) {
 			string(fixture.File(t, example, "README.md"))
 	}
 	last += hidden(fmt.Sprintf("PYTHONPATH=. python - < %q/tests/e2e/testdata/triton.py\nstop dev", root))
-	expectInOrder(t, runPage(t, fakeCheckout(t), page.Replace("<!-- test: stop dev -->", last)),
+	out := runPage(t, fakeCheckout(t), page.Replace("<!-- test: stop dev -->", last))
+	if *hub { // on a page, such numbers stand for any
+		fixture.Contains(t, out, "similarity to the first: 0.6 and 0.1")
+	}
+	expectInOrder(t, out,
 		`"data":[0,0,0,0]`, `{"model_name":"risk"`, "Accepted", `"platform":"onnx_onnxv1"`,
 		"features", "exit 1", "early.json is exact", "late.json is valid",
 		"not those of its claims", "exit 4", "exit 4", "called by ", "recorded-answer.json is exact",

@@ -8,7 +8,7 @@ var handler = new SocketsHttpHandler();
 handler.SslOptions.ClientCertificateContext = SslStreamCertificateContext.Create(user, null, offline: true);
 handler.SslOptions.CertificateChainPolicy = new() {
   TrustMode = X509ChainTrustMode.CustomRootTrust, RevocationMode = X509RevocationMode.NoCheck,
-  CustomTrustStore = { X509Certificate2.CreateFromPem(Pem("ca_cert")) },
+  CustomTrustStore = { X509Certificate2.CreateFromPem(Pem("service_cert")) },
 };
 var answer = await new HttpClient(handler).PutAsync("https://127.0.0.1:8000/app/notes/1", new StringContent("{\"text\":\"pay the rent\"}"));
 Console.WriteLine($"{(int)answer.StatusCode} {answer.Headers.GetValues("x-ms-ccf-transaction-id").First()}");

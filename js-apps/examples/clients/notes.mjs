@@ -5,7 +5,7 @@ import { Agent, fetch } from "undici";
 /** @param {string} name */
 const pem = (name) => readFileSync(`workspace/sandbox_common/${name}.pem`);
 const dispatcher = new Agent({
-  connect: { ca: pem("ca_cert"), cert: pem("user0_cert"), key: pem("user0_privk") },
+  connect: { ca: pem("service_cert"), cert: pem("user0_cert"), key: pem("user0_privk") },
 });
 const response = await fetch("https://127.0.0.1:8000/app/notes/1", {
   method: "PUT",

@@ -5,7 +5,7 @@ import json
 import ssl
 
 folder = "workspace/sandbox_common/"
-tls = ssl.create_default_context(cafile=folder + "ca_cert.pem")
+tls = ssl.create_default_context(cafile=folder + "service_cert.pem")
 tls.load_cert_chain(folder + "user0_cert.pem", folder + "user0_privk.pem")
 node = http.client.HTTPSConnection("127.0.0.1", 8000, context=tls)
 node.request("PUT", "/app/notes/1", body=json.dumps({"text": "pay the rent"}))
