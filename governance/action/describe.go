@@ -139,8 +139,10 @@ func (a *Action) formatArg(name string, args Args, d *Directory, brief bool) str
 		s = args.clippedText(name)
 	case ID:
 		return d.formatSubject(f.Of, normalizeIfID(args.clippedText(name)), brief)
-	case Certificate, Identity:
+	case Certificate:
 		return args.describeCert(name, brief)
+	case Identity:
+		return args.describeService(name)
 	default:
 		s = args.clippedJSON(name)
 	}
@@ -214,13 +216,28 @@ func (v Args) describeCert(name string, brief bool) string {
 		return strings.TrimSpace(escape.Truncate(cert.Subject.CommonName, maxTitleBytes) + " " +
 			shortID(keys.CertID(cert.Raw)))
 	}
-	more := ""
-	if n := strings.Count(s, "-----BEGIN "); n > 1 {
-		more = fmt.Sprintf("; the first of %d in the text", n)
-	}
 	return fmt.Sprintf("the certificate of %s (id %s, valid until %s%s)",
 		Clip(cert.Subject.String()), keys.CertID(cert.Raw),
-		cert.NotAfter.UTC().Format(time.DateOnly), more)
+		cert.NotAfter.UTC().Format(time.DateOnly), describeFurtherCerts(s))
+}
+
+// describeService names the service whose certificate an argument is, by its fingerprint.
+func (v Args) describeService(name string) string {
+	s, _ := v[name].(string)
+	cert, err := keys.ParseCertPEM([]byte(s))
+	if err != nil {
+		return "the service of a certificate that cannot be read"
+	}
+	return fmt.Sprintf("the service %s (certificate of %s, valid until %s%s)", keys.CertKeyID(cert),
+		Clip(cert.Subject.String()), cert.NotAfter.UTC().Format(time.DateOnly),
+		describeFurtherCerts(s))
+}
+
+func describeFurtherCerts(pem string) string {
+	if n := strings.Count(pem, "-----BEGIN "); n > 1 {
+		return fmt.Sprintf("; the first of %d in the text", n)
+	}
+	return ""
 }
 
 // validityTemplate is the part of a sentence about new certificates.

@@ -174,9 +174,8 @@ const Opening = "transition_service_to_open"
 
 // describeRecovery describes the opening of a recovered service.
 func (d *Directory) describeRecovery(args Args) Step {
-	s := "Ends a recovery: the service of " + args.describeCert("previous_service_identity",
-		false) +
-		" continues as that of " + args.describeCert("next_service_identity", false) + "."
+	s := "Ends a recovery: " + args.describeService("previous_service_identity") +
+		" continues as " + args.describeService("next_service_identity") + "."
 	if d.LastRetained != "" {
 		s += " Transactions up to " + d.LastRetained + " are kept, and any later ones are lost."
 	}

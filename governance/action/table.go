@@ -207,7 +207,7 @@ var actionTable = []Action{
 	{
 		Name: Opening, Topic: Service, About: "Open the service to users",
 		titleTemplate: "Open the service",
-		template:      "Opens the service of {next_service_identity} to users.",
+		template:      "Opens {next_service_identity} to users.",
 		Fields: []Field{
 			{Name: "next_service_identity", Flag: "identity", Kind: Identity, Required: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service to open"},
 			{Name: "previous_service_identity", Flag: "previous-identity", Kind: Certificate, Example: "old_service_cert.pem", About: "certificate of the service that is recovered; needed in a recovery"},
@@ -217,7 +217,7 @@ var actionTable = []Action{
 		Name: "assert_service_identity", Topic: Service,
 		About:         "Make the proposal void on any other service",
 		titleTemplate: "Only on one service",
-		template:      "Does nothing itself. The proposal is invalid on any service but that of {service_identity}.",
+		template:      "Does nothing itself. The proposal is invalid on any but {service_identity}.",
 		Fields: []Field{
 			{Name: "service_identity", Flag: "identity", Kind: Identity, Required: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service"},
 		},

@@ -280,12 +280,13 @@ func (x *entryCheck) isRecoveryRestart(before, now *tables.ServiceInfo) bool {
 		before.CurrentServiceCreateTxID != now.CurrentServiceCreateTxID
 }
 
+// formatCertificate names the certificate of a service, its authority or a node by its key.
 func formatCertificate(pem string) string {
 	cert, err := keys.ParseCertPEM([]byte(strings.TrimRight(pem, "\x00")))
 	if err != nil {
 		return "not readable"
 	}
-	return fmt.Sprintf("%s, valid to %s", shortID(keys.CertID(cert.Raw)),
+	return fmt.Sprintf("%s, valid to %s", shortID(keys.CertKeyID(cert)),
 		cert.NotAfter.UTC().Format("2006-01-02 15:04:05Z"))
 }
 

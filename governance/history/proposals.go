@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"concordat/governance/action"
+	"concordat/governance/action/note"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
@@ -352,10 +352,11 @@ func (x *entryCheck) describeProposal(c *proposalChange) {
 		x.setRequester(c.after.ProposerID)
 	}
 	text, _ := x.rowAfter(tables.ProposalsTable, c.id)
-	note := action.ParseNote(text)
-	ev.ProposerTitle = escape.Line(note.Title)
+	doc, _ := jsondoc.Parse(text) // a text that is not JSON has no note
+	words := note.Of(doc)
+	ev.ProposerTitle = escape.Line(words.Title)
 	if c.isNew {
-		ev.ProposerReason, ev.Actions = escape.Text(note.Reason), x.formatActions(text)
+		ev.ProposerReason, ev.Actions = escape.Text(words.Reason), x.formatActions(text)
 	}
 	if ev.Kind == Ballot {
 		ev.Ballot = escape.Text(c.after.Ballots[ev.MemberID])

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"concordat/governance/action"
+	"concordat/governance/action/note"
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
@@ -81,7 +81,7 @@ func certName(text []byte) string {
 func (x *entryCheck) formatActions(text []byte) (lines []string) {
 	doc, err := jsondoc.Parse(text)
 	list := doc.Get("actions")
-	whole := len(doc.Members()) == 1+len(action.Proposal{Doc: doc}.Note().Members())
+	whole := len(doc.Members()) == 1+len(note.Of(doc).Members())
 	if err != nil || list.Kind() != jsondoc.Array {
 		lines = []string{fmt.Sprintf("%d bytes that are no proposal of the usual form", len(text))}
 		whole = false

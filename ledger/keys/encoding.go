@@ -118,8 +118,8 @@ func CertPEM(der []byte) []byte { return encodePEM(pemCertificate, der) }
 // CertKey returns the elliptic-curve key in a certificate.
 func CertKey(cert *x509.Certificate) (*ecdsa.PublicKey, error) { return asEC(cert.PublicKey) }
 
-// CertKeyID returns the id of the key in a certificate: the node id for a node, the kid for a
-// service.
+// CertKeyID returns the id of the key in a certificate: the node id for a node. For a service it
+// is the kid, and the fingerprint that all pages and commands show: a renewal does not change it.
 func CertKeyID(cert *x509.Certificate) string { return NodeID(cert.RawSubjectPublicKeyInfo) }
 
 // RawFromDER converts an ASN.1 signature to r and s side by side. It accepts only the one DER form;

@@ -10,6 +10,7 @@ import (
 	"html/template"
 	"time"
 
+	"concordat/ledger/keys"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 )
@@ -33,7 +34,8 @@ var welcomePolicy = func() string {
 type welcomeView struct {
 	Style      template.CSS
 	Address    string
-	Open       bool // the application answers
+	Service    string // its fingerprint; "" while the node knows none
+	Open       bool   // the application answers
 	SelfSigned bool
 	// of the certificate; "" without one
 	Fingerprint, Issuer, End string
@@ -42,8 +44,8 @@ type welcomeView struct {
 
 // Welcome returns the response to a person who opens a node's address in a browser: what it is, why
 // the browser warned, and where to go on. published returns the address of an interface, and
-// certificate its certificate, nil for none.
-func Welcome(published func(name string) string,
+// certificate its certificate; service returns that of the service. Both are nil for none.
+func Welcome(published func(name string) string, service func() *x509.Certificate,
 	certificate func(*server.Interface) *x509.Certificate) func(*frontend.Context) {
 	return func(c *frontend.Context) {
 		g := welcomeView{
@@ -54,6 +56,9 @@ func Welcome(published func(name string) string,
 		g.Open = app.Open == nil || app.Open()
 		if cert := certificate(c.Session.Interface); cert != nil {
 			g.setCertificate(cert)
+		}
+		if cert := service(); cert != nil {
+			g.Service = keys.CertKeyID(cert)
 		}
 		var page bytes.Buffer
 		_ = welcomePage.Execute(&page, g) // a buffer takes everything, and a test runs each branch

@@ -20,6 +20,7 @@ func TestWelcomePage(t *testing.T) {
 		Issuer:   pkix.Name{CommonName: "<script>alert(1)</script>"},
 		NotAfter: time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC),
 	}
+	service := &x509.Certificate{Raw: []byte("renewed"), RawSubjectPublicKeyInfo: []byte("abc")}
 	own := &x509.Certificate{Raw: []byte("own"), RawIssuer: []byte("a"), RawSubject: []byte("a")}
 	for _, c := range []struct {
 		name       string
@@ -29,6 +30,7 @@ func TestWelcomePage(t *testing.T) {
 	}{
 		{"a service that is open", endorsed, true, []string{
 			"9f91161f", "&lt;script&gt;", "2026-03-01", `href="/app/api"`,
+			"Service fingerprint</dt><dd><code>ba7816bf", // of the key
 			"curl --cacert service_cert.pem https://n0.example:443/node/version",
 		}, []string{"<script", "does not answer yet"}},
 		{"a service that is not", endorsed, false,
@@ -36,11 +38,12 @@ func TestWelcomePage(t *testing.T) {
 		{"the node's own certificate", own, true,
 			[]string{"this node itself", "--cacert node_cert.pem"}, []string{"service_cert.pem"}},
 		{"no certificate", nil, true,
-			[]string{"does not encrypt this connection"}, []string{"curl", "fingerprint"}},
+			[]string{"does not encrypt this connection"}, []string{"curl", "SHA-256 fingerprint"}},
 	} {
 		front, err := frontend.New(frontend.Config{
 			Actors: []frontend.Actor{{Name: "app", Open: func() bool { return c.open }}},
 			Welcome: Welcome(func(string) string { return "n0.example:443" },
+				func() *x509.Certificate { return service },
 				func(*server.Interface) *x509.Certificate { return c.cert }),
 		})
 		if err != nil {

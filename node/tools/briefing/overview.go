@@ -12,6 +12,7 @@ import (
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/keys"
 	"concordat/node/client"
 )
 
@@ -43,6 +44,9 @@ func (b *Briefing) Overview(ctx context.Context) (string, error) {
 	}
 	p := new(textPage)
 	p.writeLine("The service is %s.", s.info.Status)
+	if cert, err := keys.ParseCertPEM([]byte(s.info.Certificate)); err == nil {
+		p.writeLine("Service fingerprint: %s", keys.CertKeyID(cert))
+	}
 	p.writeMembers(&s)
 	p.writeNodes(&s, b.directory)
 	p.writeLine("Constitution: %s", constitution.Identify(rules))

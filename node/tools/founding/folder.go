@@ -245,6 +245,12 @@ func (f *Folder) readPin() (string, error) {
 	return keyID(text), err
 }
 
+// ServiceFingerprint returns that of the service which the folder has verified, "" if there is none.
+func (f *Folder) ServiceFingerprint() string {
+	id, _ := f.readPin() // joining reports a pin that cannot be read
+	return id
+}
+
 func (f *Folder) path(name string) string { return filepath.Join(f.dir, name) }
 
 func (f *Folder) exists(name string) bool {

@@ -1,4 +1,4 @@
-// Package health tells a member in five lines how a service is doing. Observe asks the nodes and
+// Package health tells a member in a few lines how a service is doing. Observe asks the nodes and
 // reads the follower's files; Summarize, which is pure, judges what it found.
 package health
 

@@ -41,6 +41,7 @@ type Summary struct {
 	// Verified is false if no node showed a trusted certificate.
 	Verified      bool                 `json:"verified"`
 	ServiceStatus tables.ServiceStatus `json:"service_status,omitempty"`
+	Fingerprint   string               `json:"service_fingerprint,omitempty"` // only if verified
 	Counts        *Counts              `json:"counts,omitempty"`
 	Unvoted       []string             `json:"proposals_to_vote_on,omitempty"`
 
@@ -84,6 +85,9 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.judgePowerCut(f, now)
 	if s.Verified {
 		s.judgeCertificates(f, now)
+		if cert, err := keys.ParseCertPEM([]byte(f.Network.Cert)); err == nil {
+			s.Fingerprint = keys.CertKeyID(cert)
+		}
 	}
 	s.listDuties(f)
 	if s.Well = s.Severity == None; s.Well {

@@ -151,7 +151,7 @@ func (p *Plan) addWarnings(o *Options) {
 	switch {
 	case p.Best != nil:
 	case !slices.ContainsFunc(p.Copies, func(c *Copy) bool { return !c.IsForeign() }):
-		p.warnUnsafe("the certificate given is that of another service: name the newest one of the service that wrote this ledger; its SHA-256 is %s", p.Copies[0].Service.Fingerprint)
+		p.warnUnsafe("the certificate given is that of another service: name the newest one of the service that wrote this ledger; its fingerprint is %s", p.Copies[0].Service.KeyID)
 	default:
 		p.warnUnsafe("no copy can be used as it is: bring more copies, or repair one with files of another")
 	}

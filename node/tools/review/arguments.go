@@ -128,6 +128,9 @@ func sentenceCovers(sentence, name string, m jsondoc.Member) bool {
 	text, isString := m.Value.Str()
 	if cert, err := keys.ParseCertPEM([]byte(text)); err == nil &&
 		strings.Count(text, "-----BEGIN ") == 1 {
+		if strings.HasSuffix(m.Name, "service_identity") { // named by its fingerprint
+			return strings.Contains(sentence, keys.CertKeyID(cert))
+		}
 		return strings.Contains(sentence, keys.CertID(cert.Raw))
 	}
 	if !isString {

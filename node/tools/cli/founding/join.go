@@ -145,6 +145,9 @@ func (a app) showAndAsk(ctx context.Context, inv *founding.Invitation, own strin
 }
 
 func writeJoined(w io.Writer, folder *founding.Folder, at *founding.Addresses) {
+	if id := folder.ServiceFingerprint(); id != "" {
+		fmt.Fprintf(w, "service fingerprint %s\n", id)
+	}
 	if !folder.IsComplete() {
 		fmt.Fprintf(w, "the service is the one of the invitation, and %s is an active member\n",
 			folder.Card.Name)

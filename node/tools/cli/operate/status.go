@@ -106,7 +106,7 @@ func problemOf(s *health.Summary) error {
 func writeSummary(w io.Writer, s *health.Summary) {
 	for _, row := range [][2]string{
 		{"Service:", s.Service}, {"Nodes:", s.Nodes}, {"Power cut:", s.PowerCut},
-		{"Certificates:", s.Certificates}, {"You:", s.You},
+		{"Certificates:", s.Certificates}, {"You:", s.You}, {"Fingerprint:", s.Fingerprint},
 	} {
 		if row[1] != "" {
 			fmt.Fprintf(w, "%-13s %s\n", row[0], row[1])

@@ -272,7 +272,7 @@ func writeRequirements(w io.Writer, c *recoveryplan.Copy, checked bool) {
 	}
 	fmt.Fprintf(w, "  previous service: %s, %s, %s\n", s.Subject, s.Status,
 		formatRecoveryCount(s.Recoveries))
-	fmt.Fprintf(w, "    certificate SHA-256 %s\n", s.Fingerprint)
+	fmt.Fprintf(w, "    service fingerprint %s\n", s.KeyID)
 	if !checked {
 		fmt.Fprintf(w,
 			"    not checked that this is your service: name its certificate with --service-cert, or compare the line above\n")
