@@ -85,6 +85,9 @@ func (c *checker) applyNodeInfo(id string, row []byte) {
 	}
 	n.status, n.removed = info.Status, false
 	n.everTrusted = n.everTrusted || info.Status == statusTrusted
+	if info.Status == statusTrusted {
+		c.report.notePlatform(row)
+	}
 	if info.Cert != "" {
 		n.legacyCert = trimPEM(info.Cert)
 	}

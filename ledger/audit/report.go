@@ -142,6 +142,10 @@ type Report struct {
 	Receipts       int // receipts from elsewhere that are of this ledger
 	Cosigned       int // statements that nodes co-signed
 
+	// Platforms are those of the nodes that the audited entries trust, at any time. They are the
+	// ledger's word: the audit does not verify evidence.
+	Platforms []string
+
 	SecretStarts   []ledger.Seqno // of every ledger secret the ledger speaks of
 	SecretsKnown   []ledger.Seqno // of those at hand
 	Opened         uint64         // entries whose tag was checked

@@ -72,12 +72,12 @@ func TestEveryWayToReadAFile(t *testing.T) {
 			p.waitText("is published here")
 			p.typeInto("The service's certificate", string(cert))
 			p.press("Verify")
-			p.waitText("✓ Verified")
+			p.waitText(verifiedVirtual)
 			if got := p.pageOverview(); !reflect.DeepEqual(got, want) {
 				t.Errorf("the page says %v, this process %v", got, want)
 			}
 			p.press("Transactions")
-			p.waitText("signs everything before it")
+			p.waitText("folded")
 		})
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"flag"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,7 +15,9 @@ import (
 	"testing"
 	"time"
 
+	"concordat/governance/action"
 	"concordat/ledger"
+	"concordat/ledger/keys"
 	"concordat/node/tools/explorer"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -91,24 +94,25 @@ func TestAPublishedLedger(t *testing.T) {
 	p := openHostedSite(t, dir)
 	p.auditAccessibility("explorer-hosted")
 	p.press("Verify")
-	p.waitText("… It agrees with itself")
-	p.waitText("… signed, by whom is not checked: 1 to 172")
+	p.waitText("Consistent, but its origin is not verified")
+	p.waitText("⚠ signer not verified 1 to 172")
 
 	p = openHostedSite(t, dir)
 	p.typeInto("The service's certificate",
 		string(fixture.File(t, from+"/common/service_cert.pem")))
 	p.press("Verify")
-	p.waitText("✓ Verified")
-	p.press("Check a receipt")
+	p.checkNotGreen()
+	p.press("Verify a receipt")
 	p.waitText("A receipt proves")
 	p.uploadFile("#file", from+"/receipts/2.15.json")
 	p.waitText("The service committed 2.15")
+	p.waitText("protects nothing from the operator")
 	p.auditAccessibility("explorer-check")
 	p.press("Transactions")
-	p.waitText("signs everything before it")
-	p.typeInto("from", "2020-03")
-	p.typeInto("member", "member3")
-	p.typeInto("table", "public:ccf.gov.constitution")
+	p.waitText("folded")
+	p.typeInto("From", "2020-03")
+	p.typeInto("Member", "member3")
+	p.typeInto("Table", "public:ccf.gov.constitution")
 	p.focus("2.") // which leaves the field
 	service.Wait(t, "one row is left", func() bool {
 		return eval[int](p, `document.querySelectorAll("tbody tr").length`) == 1
@@ -195,11 +199,35 @@ func BenchmarkHosted(b *testing.B) {
 	b.ReportMetric(entries/spent, "tx/cpu-s")
 }
 
+// verifiedVirtual is the verdict on a genuine ledger of virtual nodes.
+const verifiedVirtual = "Verified, but written on the virtual platform"
+
+// checkNotGreen checks the verdict on a ledger of virtual nodes.
+func (p *tab) checkNotGreen() {
+	p.Helper()
+	p.waitText(verifiedVirtual)
+	p.checkOrder(".banner.care", "protects nothing from the operator")
+}
+
+// countRows returns the number of rows in the page's table that have a text.
+func (p *tab) countRows(text string) int {
+	p.Helper()
+	return eval[int](p, fmt.Sprintf(`[...document.querySelectorAll("tbody tr")].filter(
+		(r) => r.innerText.includes(%q)).length`, text))
+}
+
 func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	s := service.Start(t, service.Options{App: service.Register, ChunkSize: "5MB"})
-	for range 3 {
+	const markup = "<img src=x onerror=document.title='broken'>"
+	proposeWithNote(s, 0, action.Note{Title: markup + "\u202enrut", Reason: "✓ proven\n" + markup},
+		service.Action{Name: "trigger_snapshot"}, service.Action{Name: "trigger_snapshot"})
+	for range 12 { // so that the manual's picture ends above that title
 		s.Write(s.Leader(), 1)
 	}
+	proposeWithNote(s, 0, action.Note{
+		Title: "Rotate the ledger secret", Reason: "Quarterly rotation, as the bylaws ask.",
+	}, service.Action{Name: "trigger_ledger_rekey"})
+	s.Write(s.Leader(), 1)
 	changed := s.Put(s.Leader(), "key", "a value that nobody may change")
 	s.Write(s.Leader(), 1)
 	dir := filepath.Join(s.Leader().Dir, "ledger")
@@ -207,23 +235,45 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	cert := s.File("service_cert.pem")
 
 	p := openTab(t, startPageServer(t, "explore", dir, "--service-cert", cert))
-	p.waitText("✓ Verified")
+	p.checkNotGreen()
+	fingerprint := keys.CertKeyID(fixture.Must(keys.ParseCertPEM(s.Cert()))(t))
+	p.checkOrder("main", "Platform", "virtual", "Service fingerprint", fingerprint)
+	_, said := service.Run(t, "ledger", "verify", dir, "--service-cert", cert)
+	for _, line := range []string{
+		"service fingerprint " + fingerprint, "platform virtual (the virtual platform protects nothing",
+	} {
+		fixture.Equal(t, strings.Contains(said, line), true, line, said)
+	}
 	p.auditAccessibility("explorer-verdict")
 	p.press("Transactions")
 	p.waitText(changed.String())
+	p.checkOrder("main", "by the primary's clock", "Time", "Transaction", "trigger_ledger_rekey",
+		"Proposer's title: “Rotate the ledger secret”", markup+`\u{202e}nrut`)
+	fixture.Equal(t, eval[bool](p, `[...document.querySelectorAll("tbody td:first-child")].every(
+		(c) => Math.abs(Date.now() - new Date(c.querySelector("time").dateTime)) < 3600_000)`), true)
+	fixture.Equal(t, p.countRows("signs everything"), 0)
 	p.auditAccessibility("explorer-transactions")
+	p.toggle("Show signatures")
+	p.waitText("signs everything before it")
 	p.press(changed.String())
 	p.waitText("The service signed the root below")
 	p.auditAccessibility("explorer-transaction")
-	p.press("What members did")
+	p.press("Governance")
 	p.waitText("What followed")
+	p.checkOrder("main", "trigger_ledger_rekey", "The proposer's words", "Quarterly rotation",
+		"2 times: trigger_snapshot", "The proposer's words", markup)
+	fixture.Equal(t, eval[int](p, `document.querySelectorAll("main img").length`), 0)
 	p.auditAccessibility("explorer-members")
 
 	service.SkipAudit(t, filepath.Dir(dir), "a byte is flipped")
 	flipByte(t, dir, changed.Seqno)
 	p = openTab(t, startPageServer(t, "explore", dir, "--service-cert", cert))
-	p.waitText("✗ Altered")
+	p.waitText("This ledger was altered")
+	p.checkOrder(".banner.bad", "Altered")
 	p.auditAccessibility("explorer-altered")
+	p.press("Transactions")
+	p.waitText("no signed time")
+	fixture.Equal(t, p.countRows("no signed time"), p.countRows("✗ altered"))
 	for id, verdict := range map[ledger.TxID]string{
 		changed: "✗ altered",
 		{View: changed.View, Seqno: changed.Seqno - 1}: "✓ proven",

@@ -28,7 +28,7 @@ cert.value = %q;
 cert.dispatchEvent(new Event("input"));
 await new Promise((go) => setTimeout(go));
 document.querySelector("button.main").click();
-await see("✓ Verified");
+await see("Verified, but written on the virtual platform");
 location.hash = "#/tx/2.159";
 await see("+// tail");
 fetch("seen", { method: "POST", body: JSON.stringify(await call("overview")) });

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -102,6 +103,8 @@ type auditResult struct {
 	LastSigned     string           `json:"last_signed"`
 	Root           string           `json:"signed_root"`
 	ServiceStatus  string           `json:"service_status,omitempty"`
+	Fingerprint    string           `json:"service_fingerprint,omitempty"`
+	Platforms      []string         `json:"platforms,omitempty"`
 	Services       int              `json:"services"`
 	SignedBy       string           `json:"signed_by"`
 	Parts          []auditPart      `json:"parts"`
@@ -217,6 +220,7 @@ func newAuditResult(r *audit.Report, trusted bool) *auditResult {
 		Root:          r.SignedRoot.Hex(),
 		ServiceStatus: r.Service.Status, Services: r.Services, Opened: r.Opened,
 		Private: r.PrivateEntries, Requests: r.Requests, Receipts: r.Receipts,
+		Fingerprint: r.Service.KeyID, Platforms: r.Platforms,
 	}
 	out.SignedBy, out.Parts, out.altered, out.trusted = r.SignedBy.String(), []auditPart{},
 		r.Altered(), trusted
@@ -335,6 +339,7 @@ func (r *auditResult) writeText(w io.Writer) {
 	}
 	fmt.Fprintf(w, "  last signed %s, root %s\n", r.LastSigned, r.Root)
 	r.writeParts(w)
+	r.writeService(w)
 	if r.Opened > 0 {
 		fmt.Fprintf(w,
 			"  opened with the recovered ledger secrets: %d entries, %d of them with private tables\n", r.Opened, r.Private)
@@ -353,6 +358,22 @@ func (r *auditResult) writeText(w io.Writer) {
 		fmt.Fprintf(w,
 			"  not provable without the ledger secret or a later signature: %d bytes at offset %d of %s (%s)\n", u.Length, u.Offset, u.File, u.What)
 	}
+}
+
+// writeService writes which service wrote the ledger, and on what.
+func (r *auditResult) writeService(w io.Writer) {
+	if r.Fingerprint != "" {
+		fmt.Fprintf(w, "  service fingerprint %s\n", r.Fingerprint)
+	}
+	note := "as the ledger says: `concordat ledger show --nodes` verifies the evidence"
+	switch {
+	case len(r.Platforms) == 0:
+		fmt.Fprintln(w, "  platform unknown: these files record no trusted node")
+		return
+	case slices.Contains(r.Platforms, audit.Virtual):
+		note = audit.VirtualWarning
+	}
+	fmt.Fprintf(w, "  platform %s (%s)\n", strings.Join(r.Platforms, ", "), note)
 }
 
 // signerDescriptions describe each kind of signer, for text output.

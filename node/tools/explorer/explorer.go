@@ -43,6 +43,7 @@ type Explorer struct {
 	report           *audit.Report
 	trustedCert      []byte // the certificate given, or nil
 	blocks           blockList
+	times            []signatureTime // of all signatures; the report tells which are proven
 	days             dayIndex
 	events           []govEvent
 	memberNames      map[string]string // of the members in events, by id

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"concordat/governance/history"
-	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/receipt"
 )
@@ -19,12 +18,6 @@ type auditIndexer struct {
 	x       *Explorer
 	builder blockBuilder
 	history *history.Reader
-	times   []signatureTime // only the report tells which of them are proven
-}
-
-type signatureTime struct {
-	seqno ledger.Seqno
-	unix  int64
 }
 
 func newAuditIndexer() *auditIndexer {
@@ -50,12 +43,14 @@ func (s *auditIndexer) addEntry(ctx context.Context, seen *audit.Seen) {
 				err)
 		}
 	}
-	if seen.Entry == nil {
+	if seen.Entry == nil || !receipt.IsSignature(seen.Entry.Public.Writes) {
 		return
 	}
+	t := signatureTime{seqno: seen.Seqno}
 	if at, ok := receipt.SignedAt(seen.Entry.Public.Writes); ok {
-		s.times = append(s.times, signatureTime{seen.Seqno, at.Unix()})
+		t.unix = at.Unix()
 	}
+	s.x.times = append(s.x.times, t)
 }
 
 // addGovernance notes what an entry did in governance.
@@ -81,8 +76,8 @@ func (s *auditIndexer) addGovernance(ctx context.Context, seen *audit.Seen) erro
 // finishExplorer returns the Explorer, after the audit has ended.
 func (s *auditIndexer) finishExplorer(r *audit.Report) *Explorer {
 	s.x.report, s.x.blocks, s.x.summary = r, s.builder.finishBlock(), s.history.Summary()
-	for _, t := range s.times {
-		if r.Of(t.seqno) == audit.Proven {
+	for _, t := range s.x.times {
+		if t.unix != 0 && r.Of(t.seqno) == audit.Proven {
 			s.x.days.addSignature(t.seqno, time.Unix(t.unix, 0))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/audit"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
 	"concordat/node/tools/appwords"
@@ -40,6 +41,10 @@ func (x *Explorer) Transactions(ctx context.Context, q Query) (*Page[Row], error
 			if !q.matchesRow(&row, x.eventAt(at)) {
 				return true
 			}
+			if q.foldsRow(&row) {
+				p.Folded++
+				return true
+			}
 			if len(p.Items) == q.pageSize() {
 				return false
 			}
@@ -52,6 +57,12 @@ func (x *Explorer) Transactions(ctx context.Context, q Query) (*Page[Row], error
 func (q *Query) matchesRow(r *Row, ev *history.Event) bool {
 	return (q.Kind == "" || q.Kind == r.Kind) && (q.Verdict == "" || q.Verdict == r.Verdict) &&
 		(q.Table == "" || slices.Contains(r.Tables, q.Table)) && q.matchesEvent(ev)
+}
+
+// foldsRow reports whether a row is a signature that tells nothing. One with a fault stays.
+func (q *Query) foldsRow(r *Row) bool {
+	return q.FoldSignatures && q.Kind == "" && r.Kind == Signature &&
+		(r.Verdict == audit.Proven.String() || r.Verdict == consistent)
 }
 
 // matchesEvent reports whether an event is of the member and about the proposal that are wanted.
@@ -98,7 +109,9 @@ func (x *Explorer) describeEvent(seqno ledger.Seqno) *GovernanceEvent {
 	if ev == nil {
 		return nil
 	}
-	d := &GovernanceEvent{Event: ev, Verdict: x.verdictName(x.report.Of(seqno))}
+	d := &GovernanceEvent{
+		Event: ev, Verdict: x.verdictName(x.report.Of(seqno)), Time: x.signedAt(seqno),
+	}
 	for _, id := range slices.Sorted(maps.Keys(ev.Votes)) {
 		d.Voters = append(d.Voters, fmt.Sprintf("%s (%.8s): %s", x.memberNames[id], id,
 			ev.Votes[id]))
@@ -113,7 +126,7 @@ func (x *Explorer) describeEntry(seqno ledger.Seqno, e *ledger.Entry) Row {
 		r.ID, r.Kind, r.Sentence = fmt.Sprintf("?.%d", seqno), Unreadable, "cannot be read"
 		return r
 	}
-	r.ID, r.Size, r.Private = e.ID().String(), len(e.Raw), len(e.Sealed)
+	r.ID, r.Size, r.Private, r.Time = e.ID().String(), len(e.Raw), len(e.Sealed), x.signedAt(seqno)
 	for _, m := range e.Public.Writes {
 		r.Tables = append(r.Tables, escape.Line(m.Name))
 	}
@@ -125,12 +138,24 @@ func (x *Explorer) describeEntry(seqno ledger.Seqno, e *ledger.Entry) Row {
 		r.Kind, r.Sentence = Signature, "signs everything before it"
 	case ev != nil:
 		r.Kind, r.Sentence = Governance, ev.Heading()
+		r.Actions, r.ProposerTitle = actionNames(ev), ev.ProposerTitle
 	case own:
 		r.Kind, r.Sentence = Service, "the service's own records"
 	default:
 		r.Kind, r.Sentence = Application, describeAppWrites(&r, e.Public.Writes)
 	}
 	return r
+}
+
+// actionNames returns the names with which the lines of a proposal's actions begin, each once.
+func actionNames(ev *history.Event) (names []string) {
+	for _, line := range ev.Actions {
+		end := strings.IndexAny(line+" ", " :")
+		if !slices.Contains(names, line[:end]) {
+			names = append(names, line[:end])
+		}
+	}
+	return names
 }
 
 // describeAppWrites says what a built-in application did, or else which tables an application

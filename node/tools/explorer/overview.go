@@ -2,6 +2,7 @@ package explorer
 
 import (
 	"fmt"
+	"slices"
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
@@ -16,7 +17,9 @@ func (x *Explorer) Overview() *Overview {
 		Service: r.Service.KeyID,
 		Status:  r.Service.Status, Entries: r.Entries, Signatures: r.Signatures,
 		First: formatTxID(r.First), Last: formatTxID(r.Last), LastSigned: formatTxID(r.LastSigned),
-		Governance: x.summary,
+		Governance: x.summary, Platforms: append([]string{}, r.Platforms...),
+		Unprotected: describeUnprotected(r.Platforms),
+		FirstTime:   x.signedAt(r.First.Seqno), LastTime: x.signedAt(r.LastSigned.Seqno),
 	}
 	switch {
 	case r.Altered():
@@ -49,6 +52,19 @@ func (x *Explorer) Overview() *Overview {
 		x.addDiscrepancies(o)
 	}
 	return o
+}
+
+// describeUnprotected returns why the service's signature may be no more than an operator's, "" if
+// the ledger names hardware for all its nodes.
+func describeUnprotected(platforms []string) string {
+	switch {
+	case slices.Contains(platforms, audit.Virtual):
+		return "A virtual node had the service's key: " + audit.VirtualWarning + "."
+	case len(platforms) == 0 || slices.Contains(platforms, audit.UnknownPlatform):
+		return "These files do not tell on which platform the nodes ran. It may be virtual: " +
+			audit.VirtualWarning + "."
+	}
+	return ""
 }
 
 // addDiscrepancies adds what is wrong in the history of governance.
@@ -89,6 +105,10 @@ func (x *Explorer) listUnproven() []string {
 		add("Whose ledger this is: anybody can write one that agrees with itself. Compare it with the service's certificate.")
 	}
 	add("That nothing was cut off at the end: only a receipt from elsewhere shows that.")
+	add("When anything happened: times are read from the primary's clock, which its operator sets.")
+	if describeUnprotected(r.Platforms) == "" {
+		add("That the nodes ran on the hardware that the ledger names: `concordat ledger show --nodes` verifies their evidence.")
+	}
 	if u := r.Unsigned; u != nil {
 		add("%s to %s: no signature covers them yet.", u.First, u.Last)
 	}

@@ -14,14 +14,21 @@ type Overview struct {
 	Verdicts []Stretch `json:"verdicts"`
 	More     int       `json:"more_findings,omitempty"`
 	// NotProven is what the verdict does not prove.
-	NotProven  []string `json:"not_proven"`
-	Service    string   `json:"service_id"`
-	Status     string   `json:"service_status"`
-	Entries    uint64   `json:"entries"`
-	Signatures int      `json:"signatures"`
-	First      string   `json:"first"`
-	Last       string   `json:"last"`
-	LastSigned string   `json:"last_signed"`
+	NotProven []string `json:"not_proven"`
+	Service   string   `json:"service_id"`
+	Status    string   `json:"service_status"`
+	// Platforms are those of the trusted nodes, as the ledger names them. Unprotected is set if one
+	// is virtual or unknown, and says what that means, also for a valid ledger.
+	Platforms   []string `json:"platforms"`
+	Unprotected string   `json:"unprotected,omitempty"`
+	// FirstTime and LastTime are as Row.Time, of the first entry and the last signature.
+	FirstTime  string `json:"first_time,omitempty"`
+	LastTime   string `json:"last_time,omitempty"`
+	Entries    uint64 `json:"entries"`
+	Signatures int    `json:"signatures"`
+	First      string `json:"first"`
+	Last       string `json:"last"`
+	LastSigned string `json:"last_signed"`
 	// Governance counts what members did.
 	Governance history.Summary `json:"governance"`
 }
@@ -66,6 +73,8 @@ type Query struct {
 	Table    string `json:"table,omitempty"`
 	Member   string `json:"member,omitempty"`
 	Proposal string `json:"proposal,omitempty"`
+	// FoldSignatures leaves out signatures with a good verdict, unless Kind asks for them.
+	FoldSignatures bool `json:"fold_signatures,omitempty"`
 }
 
 // Limits of a page.
@@ -86,6 +95,8 @@ func (q *Query) pageSize() int {
 type Page[T any] struct {
 	Items []T    `json:"items"`
 	Next  uint64 `json:"next,omitempty"`
+	// Folded counts the signatures that Query.FoldSignatures left out.
+	Folded int `json:"folded,omitempty"`
 }
 
 // Kinds of transactions.
@@ -107,6 +118,11 @@ type Row struct {
 	Tables   []string `json:"tables"`
 	Size     int      `json:"size"`
 	Private  int      `json:"private_bytes"`
+	// Time is that in the signature which covers it, by the primary's clock; "" if there is none.
+	Time string `json:"time,omitempty"`
+	// Actions are the names of those of a new proposal. ProposerTitle is only a claim.
+	Actions       []string `json:"actions,omitempty"`
+	ProposerTitle string   `json:"proposer_title,omitempty"`
 }
 
 // Transaction is all that is known of one transaction.
@@ -126,7 +142,8 @@ type Transaction struct {
 // GovernanceEvent is what a transaction did in governance.
 type GovernanceEvent struct {
 	*history.Event
-	Verdict string `json:"verdict"` // see Stretch
+	Verdict string `json:"verdict"`        // see Stretch
+	Time    string `json:"time,omitempty"` // see Row
 	// Voters has a line for each vote that decided a proposal.
 	Voters []string `json:"voters,omitempty"`
 }

@@ -1,12 +1,14 @@
 // @ts-check
 // A receipt or a snapshot from elsewhere, held against this ledger.
 
-import { Fault, Notice, Text, call, html, useState } from "./shared/ui.js";
+import { Card, Fault, Heading, Notice, Text, call, html, useState } from "./shared/ui.js";
+import { Reminder } from "./verdict.js";
 
 /** A file is sent whole, in one call. */
 const maxFile = 32 << 20;
 
-export function Check() {
+/** @param {{ledger: any}} p */
+export function Check({ ledger }) {
   const [state, set] = useState(
     /** @type {{answer: any, error: string}} */ ({ answer: null, error: "" }),
   );
@@ -28,12 +30,14 @@ export function Check() {
   };
   const a = state.answer;
   return html`<section>
-    <h1>Check a receipt or a snapshot</h1>
-    <p>
-      A receipt proves one transaction to those who have no ledger. Here it is held against this
-      one, which also shows a fork.
-    </p>
-    <label for="file">File</label><input id="file" type="file" onChange=${check} />
+    <${Heading} title="Verify a receipt or a snapshot"><${Reminder} ledger=${ledger} /><//>
+    <${Card}>
+      <p>
+        A receipt proves one transaction to those who have no ledger. Here it is compared with this
+        one, which also shows a fork.
+      </p>
+      <label for="file">File</label><input id="file" type="file" onChange=${check} />
+    <//>
     <${Fault} text=${state.error} />
     <div role="status">
       ${
@@ -44,6 +48,7 @@ export function Check() {
           ${a.transaction_id && html` <a href="#/tx/${a.transaction_id}">Transaction ${a.transaction_id}</a>`}<//
         >`
       }
+      ${a?.valid && ledger.unprotected && html`<${Notice} kind="care">⚠ ${ledger.unprotected}<//>`}
     </div>
   </section>`;
 }

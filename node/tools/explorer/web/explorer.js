@@ -1,37 +1,32 @@
 // @ts-check
 // The frame of the explorer: which ledger this is, the search, and the pages.
 
-import { Fault, Text, call, html, useCall, useRoute, useState } from "./shared/ui.js";
+import { Fault, Header, Text, call, html, useCall, useRoute, useState } from "./shared/ui.js";
 import { Check } from "./check.js";
 import { Events } from "./events.js";
-import { Transaction, Transactions } from "./transactions.js";
+import { Transaction } from "./transaction.js";
+import { Transactions } from "./transactions.js";
 import { Verdict } from "./verdict.js";
 
 /** @type {Record<string, {title: string, page: (p: any) => unknown}>} */
 const pages = {
-  "": { title: "Verdict", page: Verdict },
+  "": { title: "Overview", page: Verdict },
   tx: { title: "Transactions", page: Transactions },
-  members: { title: "What members did", page: Events },
-  check: { title: "Check a receipt", page: Check },
+  members: { title: "Governance", page: Events },
+  check: { title: "Verify a receipt", page: Check },
 };
 
 export function Explorer() {
   const [name, id] = useRoute();
   const ledger = useCall("overview");
   const Page = name === "tx" && id ? Transaction : (pages[name] ?? pages[""]).page;
+  const links = Object.entries(pages).map(([path, p]) => ({
+    href: "#/" + path,
+    title: p.title,
+    current: path === name,
+  }));
   return html`<div>
-    <header>
-      <strong>Concordat explorer</strong>
-      <nav aria-label="Pages">
-        ${Object.entries(pages).map(
-          ([path, p]) =>
-            html` <a href="#/${path}" aria-current=${path === name ? "page" : undefined}
-              >${p.title}</a
-            >`,
-        )}
-      </nav>
-      <${Search} />
-    </header>
+    <${Header} name="explorer" links=${links}><${Search} /><//>
     <main>
       <${Fault} text=${ledger.error} />
       ${!ledger.data && !ledger.error && html`<p role="status">The ledger is being verified…</p>`}
@@ -54,21 +49,28 @@ function Search() {
       (error) => set({ list: null, error: error.message }),
     );
   };
-  return html`<form class="who" role="search" onSubmit=${search}>
-    <input name="what" aria-label="Search" placeholder="2.145, a proposal, a member…" />
+  const close = () => set({ list: null, error: "" });
+  const hit = (/** @type {any} */ h) =>
+    html`<li>
+      <a href=${link(h)} onClick=${close}><${Text} text=${h.title} /></a>
+    </li>`;
+  return html`<form
+    class="search"
+    role="search"
+    onSubmit=${search}
+    onKeyDown=${(/** @type {any} */ e) => e.key === "Escape" && close()}
+  >
+    <input name="what" aria-label="Search" placeholder="Transaction, proposal, member" />
     <button>Search</button>
     <div role="status">
-      ${found.error}${found.list?.length === 0 && "Nothing found"}
       ${
-        found.list &&
-        html`<ul>
-          ${found.list.map(
-            (h) =>
-              html`<li>
-                <a href=${link(h)}><${Text} text=${h.title} /></a>
-              </li>`,
-          )}
-        </ul>`
+        (found.list || found.error) &&
+        html`<div class="card">
+          ${found.error}${found.list?.length === 0 && "Nothing found"}
+          <ul class="list">
+            ${found.list?.map(hit)}
+          </ul>
+        </div>`
       }
     </div>
   </form>`;

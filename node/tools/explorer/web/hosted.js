@@ -2,7 +2,7 @@
 // The explorer on any web server. A visitor's own browser verifies the ledger, which never leaves
 // the machine; or one that is published beside these pages.
 
-import { Act, Notice, answerWith, call, html, show, useState } from "./shared/ui.js";
+import { Act, Card, Notice, answerWith, call, html, show, useState } from "./shared/ui.js";
 import { Explorer } from "./explorer.js";
 
 /** @typedef {{name: string, size: number, file?: File, url?: string}} Part */
@@ -67,33 +67,35 @@ function Entrance({ parts: here }) {
     await call("open", { cert });
     setOpen(true);
   };
-  return html`<main>
+  return html`<main class="entrance">
     <h1>Is this ledger genuine?</h1>
     <p>
       Your browser checks every byte and every signature itself. Nothing is sent anywhere. The
       verifier comes from this site: if you do not trust the site, use
       <code>concordat explore</code> on your own machine.
     </p>
-    ${here.length > 0 && html`<p>A ledger of ${here.length} ${here.length === 1 ? "file" : "files"} is published here.</p>`}
-    <label for="ledger"
-      >${here.length ? "Or the folder of another ledger" : "The ledger's folder"}</label
-    >
-    <input id="ledger" type="file" webkitdirectory multiple onChange=${choose} />
-    <label for="cert">The service's certificate</label>
-    <p class="soft">
-      From somebody whom you trust, not from this site. Without it you only learn whether the ledger
-      agrees with itself.
-    </p>
-    <textarea
-      id="cert"
-      rows="4"
-      placeholder="-----BEGIN CERTIFICATE-----"
-      onInput=${(/** @type {any} */ e) => setCert(e.target.value)}
-    ></textarea>
-    <div class="acts">
-      <${Act} main disabled=${!parts.length} act=${verify}>Verify<//>
-    </div>
-    ${!parts.length && html`<${Notice}>Choose a ledger first.<//>`}
+    <${Card}>
+      ${here.length > 0 && html`<p>A ledger of ${here.length} ${here.length === 1 ? "file" : "files"} is published here.</p>`}
+      <label for="ledger"
+        >${here.length ? "Or the folder of another ledger" : "The ledger's folder"}</label
+      >
+      <input id="ledger" type="file" webkitdirectory multiple onChange=${choose} />
+      <label for="cert">The service's certificate</label>
+      <p class="soft">
+        From somebody whom you trust, not from this site. Without it you only learn whether the
+        ledger agrees with itself.
+      </p>
+      <textarea
+        id="cert"
+        rows="4"
+        placeholder="-----BEGIN CERTIFICATE-----"
+        onInput=${(/** @type {any} */ e) => setCert(e.target.value)}
+      ></textarea>
+      <div class="acts">
+        <${Act} main disabled=${!parts.length} act=${verify}>Verify<//>
+      </div>
+      ${!parts.length && html`<${Notice}>Choose a ledger first.<//>`}
+    <//>
   </main>`;
 }
 

@@ -1,0 +1,26 @@
+package audit
+
+import (
+	"strings"
+	"testing"
+
+	"concordat/tests/fixture"
+)
+
+// TestPlatformsOfTrustedNodes: a node counts once it has had the service's key, and for ever.
+func TestPlatformsOfTrustedNodes(t *testing.T) {
+	c := &checker{report: &Report{}, nodes: map[string]*nodeState{}}
+	for _, step := range [][4]string{
+		{"a", "Trusted", `{"format":"AMD_SEV_SNP_v1","quote":"AA=="}`, "SEV-SNP"},
+		{"b", "Pending", `{"format":"Insecure_Virtual","quote":"AA=="}`, "SEV-SNP"},
+		{"b", "Retired", `{"format":"Insecure_Virtual","quote":"AA=="}`, "SEV-SNP"},
+		{"c", "Trusted", `{"format":"OE_SGX_v1","quote":""}`, "SEV-SNP virtual"},
+		{"c", "Retired", `{"format":"OE_SGX_v1","quote":""}`, "SEV-SNP virtual"},
+		{"d", "Trusted", `{"format":"Insecure_Virtual","quote":"AA=="}`, "SEV-SNP virtual"},
+		{"e", "Trusted", `7`, "SEV-SNP virtual unknown"},
+	} {
+		c.applyNodeInfo(step[0], []byte(`{"status":"`+step[1]+`","quote_info":`+step[2]+`}`))
+		fixture.Equal(t, strings.Join(c.report.Platforms, " "), step[3], step)
+	}
+	fixture.Equal(t, c.report.OK(), true)
+}
