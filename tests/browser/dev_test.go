@@ -4,6 +4,8 @@ import (
 	"bufio"
 	"crypto/tls"
 	"crypto/x509"
+	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
@@ -12,15 +14,20 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/chromedp/chromedp"
+
+	"concordat/ledger/keys"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 
 const notes = `{"endpoints": {"/echo": {
-	"post": {"js_module": "m.js", "js_function": "echo", "mode": "readonly", "authn_policies": ["user_cert"], "forwarding_required": "never"}
+	"post": {"js_module": "m.js", "js_function": "echo", "mode": "readonly", "authn_policies": ["user_cert"], "forwarding_required": "never",
+		"openapi": {"summary": "<img src=x onerror=document.title='broken'>\u202enrut"}}
 }, "/notes/{id}": {
 	"get": {"js_module": "m.js", "js_function": "get", "mode": "readonly", "authn_policies": ["user_cert"], "forwarding_required": "sometimes"},
 	"put": {"js_module": "m.js", "js_function": "put", "mode": "readwrite", "authn_policies": ["user_cert"], "forwarding_required": "always"}
@@ -38,11 +45,11 @@ export function put(request) {
 
 // startDevService starts a service for development, and returns its address, that of the page, and
 // the service's certificate.
-func startDevService(t *testing.T) (node, page string, cert []byte) {
+func startDevService(t *testing.T, app ...string) (node, page string, cert []byte) {
 	workspace := filepath.Join(t.TempDir(), "workspace")
 	// not service.Command, which would kill it before it can end its node
-	c := exec.Command(service.Binary(t), "dev", "--workspace", workspace, "--http-port", "0",
-		service.WriteApp(t, notes, notesModule))
+	c := exec.Command(service.Binary(t),
+		append([]string{"dev", "--workspace", workspace, "--http-port", "0"}, app...)...)
 	out := fixture.Must(c.StdoutPipe())(t)
 	fixture.Check(t, c.Start())
 	t.Cleanup(func() {
@@ -56,6 +63,7 @@ func startDevService(t *testing.T) (node, page string, cert []byte) {
 		}
 		page = address.FindString(lines.Text())
 	}
+	go io.Copy(io.Discard, out) // ends with the process
 	if node == "" || page == "" {
 		t.Fatalf("dev printed the addresses %q and %q", node, page)
 	}
@@ -75,66 +83,171 @@ func proxyWithoutTLS(t *testing.T, node string, cert []byte) string {
 }
 
 func TestADeveloperTriesAnAppByKeyboard(t *testing.T) {
-	node, page, cert := startDevService(t)
+	node, page, cert := startDevService(t, service.WriteApp(t, notes, notesModule))
+	fingerprint := keys.CertKeyID(fixture.Must(keys.ParseCertPEM(cert))(t))
 	door := openTab(t, proxyWithoutTLS(t, node, cert))
 	door.waitText("Why your browser warned you")
+	door.waitText(fingerprint)
 	door.auditAccessibility("welcome")
 	door.press("/app/api")
 	door.waitText("/app/notes/{id}")
 
 	p := openTab(t, page)
-	p.waitText("What happens")
-	p.selectOption("Endpoint", "PUT")
-	p.typeInto("id", "1")
+	p.waitText("Service " + fingerprint[:8])
+	p.waitText(`<img src=x onerror=document.title='broken'>\u{202e}nrut`)
+	p.chooseEndpoint("PUT /app/notes/{id}")
 	p.typeInto("Body", `{"text": "pay <b>the rent</b> "}`)
 	p.press("Send")
 	p.waitText("✓ 204")
 	p.waitText("saving 1")
-	p.selectOption("As", "nobody")
+	p.waitText("✓ Verified")
+	p.selectOption("Caller", "anonymous")
 	p.press("Send")
 	p.waitText("InvalidAuthenticationInfo")
-	p.selectOption("As", "user0")
+	fixture.Equal(t, eval[bool](p, `!document.querySelector(".receipt")`), true, "a refusal's receipt")
+	p.selectOption("Caller", "user0")
 	p.typeInto("Body", "}")
 	p.press("Send")
 	p.waitText("✗ 500")
 	p.waitText("The line: table.set(ccf.strToBuf(request.params.id)")
-	p.auditAccessibility("dev-requests")
+	p.auditAccessibility("dev-exception")
 	p.press("Transaction")
 	p.waitText("It wrote the same as the first time")
 	p.waitText("pay <b>the rent</b>")
+	p.waitText("✓ Verified")
 	p.auditAccessibility("dev-transaction")
 	p.press("Tables")
 	p.waitText("The ledger has this table encrypted")
 	p.waitText("pay <b>the rent</b>")
 	p.auditAccessibility("dev-tables")
 	if shown := eval[string](p, "document.body.innerText"); strings.Contains(shown,
-		"What happens") {
+		"Activity") {
 		t.Errorf("the page of tables shows the requests too:\n%s", shown)
 	}
 }
 
 // TestADeveloperGetsWhatWasSent: neither the page nor its command changes a text.
 func TestADeveloperGetsWhatWasSent(t *testing.T) {
-	_, page, _ := startDevService(t)
+	_, page, _ := startDevService(t, service.WriteApp(t, notes, notesModule))
 	p := openTab(t, page)
-	p.waitText("What happens")
-	p.selectOption("Endpoint", "POST")
-	p.typeInto("Body", `{"amount":12345678901234567890}`)
+	p.waitText("/app/echo")
+	p.chooseEndpoint("POST /app/echo")
+	p.typeInto("Body", `{"amount":12345678901234567890,"a, [b":[]}`)
 	p.press("Send")
 	service.Wait(t, "the answer is shown", func() bool { // the list of requests may come first
 		return eval[bool](p, `!!document.querySelector(".answer pre")`)
 	})
 	if got := eval[string](p,
 		`document.querySelector(".answer pre").textContent`); !strings.Contains(got,
-		"12345678901234567890") {
+		"{\n  \"amount\": 12345678901234567890,\n  \"a, [b\": []\n}") {
 		t.Errorf("the page shows another number: %s", got)
 	}
-	p.selectOption("Endpoint", "PUT") // and back, for an empty form
-	p.selectOption("Endpoint", "POST")
+	p.chooseEndpoint("PUT") // and back, for an empty form
+	p.chooseEndpoint("POST")
 	p.typeInto("Body", "@dev_test.go")
 	line := eval[string](p, `document.querySelector("details pre").textContent`)
 	got := fixture.Must(exec.CommandContext(t.Context(), "bash", "-c", line).Output())(t)
 	if string(got) != "@dev_test.go" {
 		t.Errorf("%s\nsent %.80q", line, got)
 	}
+}
+
+// toggle changes the checkbox with a name, by keyboard.
+func (p *tab) toggle(name string) {
+	p.Helper()
+	p.focus(name)
+	p.do(chromedp.KeyEvent(" "))
+}
+
+// chooseEndpoint opens the form of the endpoint that begins so, by keyboard.
+func (p *tab) chooseEndpoint(endpoint string) {
+	p.Helper()
+	p.press(strings.Replace(endpoint, " ", "\n", 1))
+	service.Wait(p, "the form of "+endpoint+" has the keyboard", func() bool {
+		return eval[bool](p, `document.activeElement.id === "endpoint"`)
+	})
+}
+
+// sendExample chooses an endpoint and presses Send. It returns the response and any receipt.
+func (p *tab) sendExample(endpoint string) string {
+	p.Helper()
+	return eval[string](p, fmt.Sprintf(`(async () => {
+		const text = (selector) => document.querySelector(selector)?.innerText ?? "";
+		const until = async (done) => { while (!done()) await new Promise((go) => setTimeout(go, 20)) };
+		document.querySelector('[data-endpoint=%[1]q]').click();
+		await until(() => text("#endpoint") === %[1]q);
+		document.querySelector("button.main").click();
+		await until(() => text(".request [role=alert]") || text(".answer"));
+		await until(() => !text(".receipt").includes("Waiting"));
+		return text(".request [role=alert]") + text(".answer") + text(".receipt");
+	})()`, endpoint))
+}
+
+// sendAllExamples expects a success of each example, unless refused has its status, and a verified
+// receipt of each write. It goes from the last to the first, so that none relies on the order of
+// the list, and deletes at the end. idle are those that could write, and do not.
+func (p *tab) sendAllExamples(want int, refused map[string]string, idle ...string) {
+	p.Helper()
+	p.waitText("/app/receipt/cose")
+	all := eval[[]string](p, `const rank = (e) => e.startsWith("DELETE") + e.endsWith("/all");
+		[...document.querySelectorAll(".endpoints button")].map((b) => b.dataset.endpoint)
+		.reverse().sort((a, b) => rank(a) - rank(b))`)
+	fixture.Equal(p, len(all), want, all)
+	for _, endpoint := range all {
+		got := p.sendExample(endpoint)
+		status, isRefused := refused[endpoint]
+		if !isRefused {
+			status = "✓ 20"
+		}
+		writes := !isRefused && !strings.HasPrefix(endpoint, "GET") && !slices.Contains(idle, endpoint)
+		if !strings.Contains(got, status) || strings.Contains(got, "✓ 202") ||
+			strings.Contains(got, "✓ Verified") != writes {
+			p.Errorf("%s: %.400s", endpoint, got)
+		}
+	}
+}
+
+func TestExamplesWorkAtTheFirstClick(t *testing.T) {
+	const builtIn = 5
+	t.Run("banking", func(t *testing.T) {
+		_, page, _ := startDevService(t)
+		p := openTab(t, page)
+		p.waitText("Open an account for a user")
+		p.press("Send") // the form that the page opens with
+		p.waitText("✓ 201")
+		p.chooseEndpoint("POST /app/transfers")
+		p.press("Send")
+		p.waitText(`"to": "{user0}/savings"`)
+		p.waitText("✓ Verified")
+		p.chooseEndpoint("POST /app/accounts")
+		p.press("Send")
+		p.waitText(`"balance": 1600`)
+		p.waitText("✓ Verified")
+		p.auditAccessibility("dev-requests")
+		p.sendAllExamples(builtIn+9, map[string]string{
+			"PUT /app/accounts/{user}/{account}": "AccountExists", // it was sent above
+		}, "POST /app/transfers/{account}")
+
+		// The program verifies: see TestOnlyAGenuineReceiptIsVerified. The page must pass its no on.
+		eval[bool](p, `{ const real = fetch; fetch = async (url, o) => url !== "/api/receipt" ? real(url, o) :
+			Response.json({ verified: false, problem: "its signature is wrong", text: "{}" }) } true`)
+		got := p.sendExample("POST /app/accounts/{user}/{account}/deposits")
+		if !strings.Contains(got, "✗ Not verified") || !strings.Contains(got, "signature is wrong") ||
+			strings.Contains(got, "committed") {
+			t.Errorf("a false receipt: %s", got)
+		}
+	})
+	t.Run("logging", func(t *testing.T) {
+		_, page, _ := startDevService(t, filepath.Join(root, service.Logging))
+		openTab(t, page).sendAllExamples(builtIn+32, map[string]string{
+			"POST /app/log/private/admin_only": "✗ 403", "POST /app/log/cose_signed_content": "✗",
+		}, "POST /app/multi_auth", "DELETE /app/log/public/all", "DELETE /app/log/private/all")
+	})
+	t.Run("app new", func(t *testing.T) {
+		c := service.Command(t, "app", "new", "notes")
+		c.Dir = t.TempDir()
+		fixture.Check(t, c.Run())
+		_, page, _ := startDevService(t, filepath.Join(c.Dir, "notes"))
+		openTab(t, page).sendAllExamples(builtIn+2, nil)
+	})
 }

@@ -6,6 +6,7 @@ package dev
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"embed"
 	"encoding/json"
 	"errors"
@@ -18,6 +19,7 @@ import (
 	"slices"
 	"strings"
 
+	"concordat/ledger"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
@@ -69,6 +71,7 @@ func (p *Page) callTable() map[string]webui.Call {
 		"send":      callWithArgs(p.handleSend),
 		"news":      callWithArgs(p.pollFeed),
 		"again":     callWithArgs(p.rerunTransaction),
+		"receipt":   callWithArgs(p.fetchReceipt),
 		"table":     callWithArgs(p.readTable),
 	}
 }
@@ -94,43 +97,61 @@ type sandboxCaller struct {
 
 type serviceOverview struct {
 	URL         string          `json:"url"`
+	Fingerprint string          `json:"service_fingerprint"`
 	Credentials string          `json:"credentials"`
 	Workspace   string          `json:"workspace"`
 	Callers     []sandboxCaller `json:"callers"`
 }
 
-const certSuffix = "_cert.pem"
+// Names of the files of the sandbox's consortium.
+const (
+	certSuffix      = "_cert.pem"
+	keySuffix       = "_privk.pem"
+	serviceCertFile = "service" + certSuffix
+)
 
 func (p *Page) serviceOverview(context.Context, struct{}) (*serviceOverview, error) {
 	url, err := p.URL()
 	if err != nil {
 		return nil, err
 	}
-	o := &serviceOverview{
-		URL: url, Credentials: p.Credentials, Workspace: filepath.Dir(p.Credentials),
-		Callers: []sandboxCaller{},
+	service, err := p.readCert(serviceCertFile)
+	if err != nil {
+		return nil, err
 	}
-	for _, kind := range []string{"user", "member"} {
-		names, err := filepath.Glob(filepath.Join(p.Credentials, kind+"[0-9]*"+certSuffix))
-		if err != nil {
-			return nil, err
+	callers, err := p.listCallers()
+	return &serviceOverview{
+		URL: url, Fingerprint: keys.CertKeyID(service), Credentials: p.Credentials,
+		Workspace: filepath.Dir(p.Credentials), Callers: callers,
+	}, err
+}
+
+// listCallers returns all who have a certificate and a key beside the service's, users first.
+func (p *Page) listCallers() ([]sandboxCaller, error) {
+	files, err := os.ReadDir(p.Credentials)
+	users, others := []sandboxCaller{}, []sandboxCaller{}
+	for _, f := range files {
+		name, isKey := strings.CutSuffix(f.Name(), keySuffix)
+		if !isKey {
+			continue
 		}
-		for _, name := range names {
-			text, err := textfile.ReadBounded(name, textfile.MaxTextSize)
-			if err != nil {
-				return nil, err
-			}
-			cert, err := keys.ParseCertPEM(text)
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", name, err)
-			}
-			o.Callers = append(o.Callers,
-				sandboxCaller{
-					strings.TrimSuffix(filepath.Base(name), certSuffix), keys.CertID(cert.Raw),
-				})
+		switch cert, err := p.readCert(name + certSuffix); {
+		case err != nil: // such as a member's encryption key
+		case strings.HasPrefix(name, "user"):
+			users = append(users, sandboxCaller{name, keys.CertID(cert.Raw)})
+		default:
+			others = append(others, sandboxCaller{name, keys.CertID(cert.Raw)})
 		}
 	}
-	return o, nil
+	return append(users, others...), err
+}
+
+func (p *Page) readCert(name string) (*x509.Certificate, error) {
+	text, err := p.readCredential(name)
+	if err != nil {
+		return nil, err
+	}
+	return keys.ParseCertPEM(text)
 }
 
 // endpointInfo is an endpoint that the page can call.
@@ -173,7 +194,7 @@ func (p *Page) listEndpoints(ctx context.Context, _ struct{}) ([]*endpointInfo, 
 		}
 	}
 	slices.SortFunc(list, func(a, b *endpointInfo) int {
-		return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(a.Method, b.Method))
+		return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(b.Method, a.Method)) // PUT first
 	})
 	return list, nil
 }
@@ -181,6 +202,7 @@ func (p *Page) listEndpoints(ctx context.Context, _ struct{}) ([]*endpointInfo, 
 // builtinPaths are the endpoints that every application has.
 var builtinPaths = map[string]bool{
 	"/app/api": true, "/app/commit": true, "/app/receipt": true, "/app/tx": true,
+	"/app/receipt/cose": true,
 }
 
 // deployedEndpoints lists the endpoints in app.json of the deployed application.
@@ -217,14 +239,18 @@ type pageRequest struct {
 	Caller  string            `json:"caller"`
 	Headers map[string]string `json:"headers"`
 	Body    string            `json:"body"`
+	// MayWrite asks to find out whether the request wrote.
+	MayWrite bool `json:"may_write"`
 }
 
 // pageResponse is the service's response to a pageRequest.
 type pageResponse struct {
-	Status  int               `json:"status"`
-	Headers map[string]string `json:"headers"`
-	Body    string            `json:"body"`
-	More    int               `json:"more,omitempty"` // bytes that are not shown
+	Status     int               `json:"status"`
+	StatusText string            `json:"status_text"`
+	Wrote      string            `json:"wrote,omitempty"` // the id of its transaction
+	Headers    map[string]string `json:"headers"`
+	Body       string            `json:"body"`
+	More       int               `json:"more,omitempty"` // bytes that are not shown
 }
 
 // maxShownBody is how much of a body the page shows.
@@ -234,11 +260,25 @@ func (p *Page) handleSend(ctx context.Context, m *pageRequest) (*pageResponse, e
 	if m == nil {
 		return nil, errors.New("there is no request to send")
 	}
+	// A response names the state that it read, if it wrote nothing. So only a newer one is a write.
+	var before ledger.TxID
+	if m.MayWrite {
+		a, err := p.sendRequest(ctx, &pageRequest{Method: http.MethodGet, Path: "/node/network"})
+		if err != nil {
+			return nil, err
+		}
+		before = a.TxID()
+	}
 	a, err := p.sendRequest(ctx, m)
 	if err != nil {
 		return nil, err
 	}
-	r := &pageResponse{Status: a.Status, Headers: map[string]string{}}
+	r := &pageResponse{
+		Status: a.Status, StatusText: http.StatusText(a.Status), Headers: map[string]string{},
+	}
+	if m.MayWrite && a.Err() == nil && a.TxID().Seqno > before.Seqno {
+		r.Wrote = a.TxID().String()
+	}
 	for name, values := range a.Header {
 		r.Headers[strings.ToLower(name)] = strings.Join(values, ", ")
 	}
@@ -253,25 +293,7 @@ func (p *Page) sendRequest(ctx context.Context, m *pageRequest) (*client.Answer,
 	if !strings.HasPrefix(m.Path, "/") {
 		return nil, fmt.Errorf("the path %q does not begin with /", m.Path)
 	}
-	url, err := p.URL()
-	if err != nil {
-		return nil, err
-	}
-	o := client.Options{URL: url}
-	if o.ServiceCert, err = p.readCredential("service_cert.pem"); err != nil {
-		return nil, err
-	}
-	if m.Caller != "" {
-		cert, err := p.readCredential(m.Caller + certSuffix)
-		key, err2 := p.readCredential(m.Caller + "_privk.pem")
-		if err := errors.Join(err, err2); err != nil {
-			return nil, err
-		}
-		if o.Identity, err = client.Identity(cert, key); err != nil {
-			return nil, err
-		}
-	}
-	c, err := client.New(o)
+	c, err := p.connect(m.Caller)
 	if err != nil {
 		return nil, err
 	}
@@ -281,6 +303,29 @@ func (p *Page) sendRequest(ctx context.Context, m *pageRequest) (*client.Answer,
 		header.Set(name, value)
 	}
 	return c.Do(ctx, m.Method, m.Path, header, []byte(m.Body))
+}
+
+// connect returns a client with the certificate of a caller, or with none for "".
+func (p *Page) connect(caller string) (*client.Client, error) {
+	url, err := p.URL()
+	if err != nil {
+		return nil, err
+	}
+	o := client.Options{URL: url}
+	if o.ServiceCert, err = p.readCredential(serviceCertFile); err != nil {
+		return nil, err
+	}
+	if caller != "" {
+		cert, err := p.readCredential(caller + certSuffix)
+		key, err2 := p.readCredential(caller + keySuffix)
+		if err := errors.Join(err, err2); err != nil {
+			return nil, err
+		}
+		if o.Identity, err = client.Identity(cert, key); err != nil {
+			return nil, err
+		}
+	}
+	return client.New(o)
 }
 
 // readCredential reads a file of the sandbox's consortium, and no other.

@@ -3,6 +3,8 @@
 
 import {
   Fault,
+  Header,
+  Id,
   begin,
   call,
   html,
@@ -12,7 +14,6 @@ import {
   useRoute,
   useState,
 } from "./shared/ui.js";
-import { News } from "./news.js";
 import { Tables } from "./tables.js";
 import { Transaction } from "./transaction.js";
 import { Try } from "./try.js";
@@ -50,30 +51,22 @@ function Dev() {
   const [name, id] = useRoute();
   const service = useCall("service");
   const news = useNews();
-  const at = name === "tx" ? "" : name;
+  const links = [
+    { href: "#/", title: "Requests", current: name !== "tables" },
+    { href: "#/tables", title: "Tables", current: name === "tables" },
+  ];
   const workspace = service.data?.workspace ?? "workspace";
   const dev =
     "concordat dev" + (workspace === "workspace" ? "" : ` --workspace ${quoted(workspace)}`);
   return html`<div>
-    <header>
-      <strong>Concordat dev</strong>
-      <nav aria-label="Pages">
-        <a href="#/" aria-current=${at === "" ? "page" : undefined}>Requests</a>${" "}
-        <a href="#/tables" aria-current=${at === "tables" ? "page" : undefined}>Tables</a>
-      </nav>
-      <span class="who soft">${service.data?.url}</span>
-    </header>
+    <${Header} name="dev" links=${links}>
+      ${service.data && html`<span class="soft small">Service <${Id} id=${service.data.service_fingerprint} /> at ${service.data.url}</span>`}
+    <//>
     <main>
       <${Fault} text=${service.error || news.error} />
-      ${name === "tx" && html`<${Transaction} key=${id} id=${id} dev=${dev} callers=${service.data?.callers ?? []} />`}
-      ${name === "tables" && html`<${Tables} name=${id ?? ""} dev=${dev} />`}
-      ${
-        service.data &&
-        html`<div class="two" hidden=${at !== "" || name === "tx"}>
-          <${Try} service=${service.data} news=${news.list} />
-          <${News} of=${news.list} callers=${service.data.callers} />
-        </div>`
-      }
+      ${service.data && name === "tx" && html`<${Transaction} key=${id} id=${id} dev=${dev} service=${service.data} />`}
+      ${name === "tables" && html`<${Tables} name=${id ?? ""} dev=${dev} callers=${service.data?.callers ?? []} />`}
+      ${service.data && html`<div hidden=${name !== ""}><${Try} service=${service.data} news=${news.list} /></div>`}
     </main>
   </div>`;
 }

@@ -1,15 +1,16 @@
 // @ts-check
 // The requests as they happen, with what the application printed and threw.
 
-import { Text, html } from "./shared/ui.js";
+import { Badge, Empty, Text, html } from "./shared/ui.js";
+import { named } from "./values.js";
 
-/** @typedef {{name: string, id: string}} Caller */
+/** @typedef {import("./values.js").Caller} Caller */
 
 /** @param {{of: any[], callers: Caller[]}} p */
 export const News = ({ of, callers }) =>
-  html`<section aria-labelledby="news">
-    <h1 id="news">What happens</h1>
-    ${!of.length && html`<p>Each request to the application appears here.</p>`}
+  html`<section class="card">
+    <h2>Activity</h2>
+    ${!of.length && html`<${Empty} title="No requests yet">Each request to the application appears here.<//>`}
     <ul class="list news" tabindex="0" aria-label="Requests, newest first">
       ${of.map((n) => html`<li key=${n.number}>${n.event ? html`<${Request} of=${n} callers=${callers} />` : html`<span class="soft">${time(n.time)}</span> <${Text} text=${n.remark} />`}</li>`)}
     </ul>
@@ -23,12 +24,12 @@ function Request({ of, callers }) {
   const e = of.event;
   const good = e.status < 400;
   return html`<div>
-    <div class="head">
+    <div class="row">
       <span class="soft">${time(of.time)}</span>
-      <strong class=${good ? "good" : "bad"}>${good ? "✓" : "✗"} ${e.status}</strong>
-      <span>${e.method} <${Text} text=${e.path} /></span>
+      <${Badge} kind=${good ? "good" : "bad"}>${e.status}<//>
+      <code>${e.method} <bdi>${named(e.path, callers)}</bdi></code>
     </div>
-    <div class="head soft">
+    <div class="row soft small">
       <span>${who(e.caller, callers)}</span>
       ${e.micros > 0 && html`<span>${(e.micros / 1000).toFixed(1)} ms</span>`}
       ${e.runs > 1 && html`<span>ran ${e.runs} times, since it conflicted with others</span>`}
@@ -36,7 +37,7 @@ function Request({ of, callers }) {
     </div>
     <${Console} lines=${e.lines} more=${e.more} />
     <${Exception} text=${of.failure} line=${of.line} />
-    ${of.refusal && html`<p class="bad"><${Text} text=${of.refusal} /></p>`}
+    ${of.refusal && html`<p class="bad"><bdi class="text">${named(of.refusal, callers)}</bdi></p>`}
   </div>`;
 }
 
@@ -46,7 +47,7 @@ function Request({ of, callers }) {
  * @param {Caller[]} callers
  */
 export function who(caller, callers) {
-  if (!caller) return "nobody";
+  if (!caller) return "anonymous";
   const [policy, id] = caller.split(" ");
   const known = callers.find((c) => id && c.id.startsWith(id));
   return known ? `${known.name} (${policy})` : caller;
