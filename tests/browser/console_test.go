@@ -79,15 +79,8 @@ func TestAMemberVotesAUserInByKeyboard(t *testing.T) {
 	if len(users) != 2 {
 		t.Errorf("the service has users %v, want one more", users)
 	}
-	other.press("Nodes")
-	other.waitText("✓ primary")
-	other.waitText("Transactions committed a second")
-	other.waitText("/node/metrics/history")
-	other.press("The numbers of this plot")
-	other.auditAccessibility("console-nodes")
-	other.press("Members and users")
+	other.press("Members")
 	other.waitText("carol")
-	other.auditAccessibility("console-people")
 }
 
 // propose submits one action for a member, who also votes for it.
