@@ -16,7 +16,7 @@ import (
 )
 
 // tablesWithMailbox returns QEMU's arguments for tables that name a mailbox for waking processors,
-// at which nobody listens. A kernel that obeys them writes there, and waits for ever.
+// at which no processor listens. A kernel that obeys them writes there, and hangs.
 func tablesWithMailbox(t *testing.T) string {
 	const file, mailbox, rsdtAt, madtAt, headSize = "opt/tables", 0x8000, 32, 72, 36
 	word := func(v int) []byte { return binary.LittleEndian.AppendUint32(nil, uint32(v)) }
