@@ -21,7 +21,7 @@ func TestTutorial(t *testing.T) {
 	runPage(t, fakeCheckout(t), page)
 }
 
-// Dev reports one dead node of three, and ends after two.
+// Dev reports one dead node of three, and exits after two.
 func TestDevEndsWithoutMajority(t *testing.T) {
 	dir := fakeCheckout(t)
 	dev := startBackground(t, dir, "bin/concordat dev --nodes 3 --no-app --http-port 0")
@@ -35,7 +35,7 @@ func TestDevEndsWithoutMajority(t *testing.T) {
 	dev.waitOutput("node 0")
 	dev.waitOutput("goes on with 2 of 3 nodes")
 	kill(2)
-	dev.waitOutput("1 of 3 nodes live, which is no majority: the service cannot go on")
+	dev.waitOutput("1 of 3 nodes are alive, which is no quorum: the service cannot go on")
 	dev.once.Do(func() {
 		fixture.Fails(t, dev.cmd.Wait(), "", "dev ended as if all were well")
 	})
