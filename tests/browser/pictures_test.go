@@ -2,6 +2,7 @@ package browser
 
 import (
 	"bytes"
+	"context"
 	"crypto/elliptic"
 	"crypto/rand"
 	"flag"
@@ -14,6 +15,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -28,10 +30,17 @@ import (
 var pictures = flag.String("pictures", "",
 	"folder of the repository in which to write the manuals' pictures, docs/pictures")
 
-// inManuals are the pages that other tests examine and that the manuals show, with their heights.
-var inManuals = map[string]int{
-	"proposals": 620, "proposal": 1100,
-	"dev-requests": 960, "explorer-transactions": 720, "explorer-altered": 720,
+// inManuals are the pages that other tests examine and that the manuals show: the picture's name,
+// and its height.
+var inManuals = map[string]struct {
+	name   string
+	height int
+}{
+	"console-queue":         {"proposals", 640},
+	"console-titled":        {"proposal", 1245},
+	"dev-requests":          {"dev-requests", 960},
+	"explorer-transactions": {"explorer-transactions", 720},
+	"explorer-altered":      {"explorer-altered", 720},
 }
 
 // TestPictures makes the other pictures of the manuals anew: see tests/README.md.
@@ -50,24 +59,40 @@ func TestPictures(t *testing.T) {
 	c := s.Client(s.Leader())
 	id := fixture.Must(c.Propose(t.Context(), s.Member(0), []byte(text)))(t).ID
 	fixture.Must(c.Vote(t.Context(), s.Member(0), id, client.BallotYes))(t)
-	for second := range 90 { // so that the plots have something to show
-		for i := range 30 + second/3 + second/10%3*12 {
-			a := fixture.Must(c.Do(t.Context(), http.MethodPut, fmt.Sprint("/app/register/k", i),
-				http.Header{"Content-Type": {"text/plain"}}, []byte("a value")))(t)
-			fixture.Check(t, a.Err())
-		}
-		time.Sleep(time.Second)
-	}
+	ctx, stop := context.WithCancel(t.Context())
+	var load sync.WaitGroup
+	load.Go(func() { writeSteadily(ctx, t, c) })
+	defer load.Wait()
+	defer stop()
+	time.Sleep(90 * time.Second) // so that the plots have something to show
 	p := openConsole(s, "member1")
 	p.waitText("Healthy")
 	p.waitText("1 proposal waits for your vote")
 	p.waitText("Latency p99 (ms)")
-	p.savePicture("console", 900)
+	p.savePicture("console", 862)
 	s.AddPending()
 	p.press("Nodes")
 	p.waitText("Propose to trust")
 	p.waitText("Memory (MB)")
-	p.savePicture("nodes", 900)
+	p.savePicture("nodes", 866)
+}
+
+// writeSteadily writes some tens of values each second, until the context ends.
+func writeSteadily(ctx context.Context, t *testing.T, c *client.Client) {
+	for second := 0; ctx.Err() == nil; second++ {
+		for i := range 40 + second/10%3*12 {
+			a, err := c.Do(ctx, http.MethodPut, fmt.Sprint("/app/register/k", i),
+				http.Header{"Content-Type": {"text/plain"}}, []byte("a value"))
+			if err == nil {
+				err = a.Err()
+			}
+			if err != nil && ctx.Err() == nil {
+				t.Error(err)
+				return
+			}
+		}
+		time.Sleep(time.Second)
+	}
 }
 
 // withoutTestFolders makes the paths on a page relative to the test's temporary folder.

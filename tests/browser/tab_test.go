@@ -213,8 +213,8 @@ func (p *tab) auditAccessibility(page string) {
 			p.Errorf("%s, %s: the page scrolls sideways", page, l.name)
 		}
 	}
-	if height := inManuals[page]; height > 0 && *pictures != "" {
-		p.savePicture(page, height)
+	if picture, shown := inManuals[page]; shown && *pictures != "" {
+		p.savePicture(picture.name, picture.height)
 	}
 	p.do(chromedp.EmulateViewport(1100, 900))
 }

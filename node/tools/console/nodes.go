@@ -18,7 +18,7 @@ import (
 	"concordat/node/tools/health"
 )
 
-// nodeStatus is a node as operators see it. What nobody tells is nil or "".
+// nodeStatus is a node as operators see it. What is unknown is nil or "".
 type nodeStatus struct {
 	ID      string     `json:"id"`
 	Address string     `json:"address"`
@@ -97,7 +97,8 @@ func (c *Console) describeNodes(ctx context.Context, f *health.Facts) ([]*nodeSt
 	for _, n := range l.Nodes {
 		n.Primary = n.ID == f.Network.Primary
 		origins.describe(n)
-		if i := slices.IndexFunc(progress, func(p health.Progress) bool { return p.ID == n.ID }); i >= 0 {
+		i := slices.IndexFunc(progress, func(p health.Progress) bool { return p.ID == n.ID })
+		if i >= 0 {
 			p := &progress[i]
 			n.Alive, n.SilentMillis = new(p.IsAlive()), p.SilentMillis
 			n.Lag, n.WaitsBecause = p.Behind, p.WaitsBecause
@@ -140,7 +141,7 @@ type nodeOrigins struct {
 	fetched      time.Time
 }
 
-// originsMaxAge is how long origins are cached. Names need the list of all users, which may be long.
+// originsMaxAge is how long origins are cached. Names need the long list of all users.
 const originsMaxAge = time.Minute
 
 // fetchOrigins asks the service, unless the cache is young and knows these nodes as they are.

@@ -25,7 +25,7 @@ type verdict struct {
 	// before this verdict.
 	Seen    *sighting `json:"seen"`
 	Current bool      `json:"current"`
-	// Member is the id of who signs here, "" for nobody. It is known without the service.
+	// Member is the id of who signs here, "" if read-only. It is known without the service.
 	Member string `json:"member"`
 }
 
