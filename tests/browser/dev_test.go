@@ -224,11 +224,11 @@ func TestExamplesWorkAtTheFirstClick(t *testing.T) {
 		p.waitText(`"balance": 1600`)
 		p.waitText("✓ Verified")
 		p.auditAccessibility("dev-requests")
-		p.sendAllExamples(builtIn+9, map[string]string{
+		p.sendAllExamples(builtIn+8, map[string]string{
 			"PUT /app/accounts/{user}/{account}": "AccountExists", // it was sent above
 		}, "POST /app/transfers/{account}")
 
-		// The program verifies: see TestOnlyAGenuineReceiptIsVerified. The page must pass its no on.
+		// The page passes on a refusal. TestOnlyAGenuineReceiptIsVerified has false receipts.
 		eval[bool](p, `{ const real = fetch; fetch = async (url, o) => url !== "/api/receipt" ? real(url, o) :
 			Response.json({ verified: false, problem: "its signature is wrong", text: "{}" }) } true`)
 		got := p.sendExample("POST /app/accounts/{user}/{account}/deposits")

@@ -186,6 +186,7 @@ func (p *Page) listEndpoints(ctx context.Context, _ struct{}) ([]*endpointInfo, 
 		delete(document.Paths[r.Path], method)
 	}
 	for path, methods := range document.Paths {
+		delete(methods, "parameters") // those of the path, beside its methods
 		for method, operation := range methods {
 			list = append(list, &endpointInfo{
 				Method: strings.ToUpper(method), Path: path, Operation: operation,
@@ -194,7 +195,8 @@ func (p *Page) listEndpoints(ctx context.Context, _ struct{}) ([]*endpointInfo, 
 		}
 	}
 	slices.SortFunc(list, func(a, b *endpointInfo) int {
-		return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(b.Method, a.Method)) // PUT first
+		// PUT and POST come before GET and DELETE
+		return cmp.Or(strings.Compare(a.Path, b.Path), strings.Compare(b.Method, a.Method))
 	})
 	return list, nil
 }

@@ -116,3 +116,25 @@ func TestPageAsksOnlyTheService(t *testing.T) {
 		t.Errorf("the service itself: %+v, %v", a, err)
 	}
 }
+
+// A compiled-in application is only in the node's document.
+func TestEndpointsOfACompiledApp(t *testing.T) {
+	service := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_, _ = w.Write([]byte(`{"paths": {"/app/tx": {"get": {}},
+			"/app/notes/{id}": {"get": {}, "put": {}, "parameters": []}}}`))
+	}))
+	defer service.Close()
+	p := Page{
+		Live: &Live{}, Credentials: t.TempDir(),
+		URL: func() (string, error) { return service.URL, nil },
+	}
+	fixture.Write(t, filepath.Join(p.Credentials, serviceCertFile),
+		keys.CertPEM(service.Certificate().Raw))
+	var own []string
+	for _, e := range fixture.Must(p.listEndpoints(t.Context(), struct{}{}))(t) {
+		if e.Own {
+			own = append(own, e.Method+" "+e.Path)
+		}
+	}
+	fixture.DeepEqual(t, own, []string{"PUT /app/notes/{id}", "GET /app/notes/{id}"})
+}

@@ -245,7 +245,7 @@ func (f *Folder) readPin() (string, error) {
 	return keyID(text), err
 }
 
-// ServiceFingerprint returns that of the service which the folder has verified, "" if there is none.
+// ServiceFingerprint returns that of the service which the folder has verified, or "".
 func (f *Folder) ServiceFingerprint() string {
 	id, _ := f.readPin() // joining reports a pin that cannot be read
 	return id

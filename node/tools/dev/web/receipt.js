@@ -22,8 +22,7 @@ export function Receipt({ id, service }) {
       html`<div>
         <p>
           Service <${Id} id=${service.service_fingerprint} /> committed
-          <a href="#/tx/${id}">transaction ${id}</a>. Anybody with its certificate can verify that
-          offline.
+          <a href="#/tx/${id}">transaction ${id}</a>. Its certificate is enough to verify that.
         </p>
         <${Facts}
           of=${[

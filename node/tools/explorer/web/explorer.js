@@ -60,7 +60,7 @@ function Search() {
     onSubmit=${search}
     onKeyDown=${(/** @type {any} */ e) => e.key === "Escape" && close()}
   >
-    <input name="what" aria-label="Search" placeholder="Transaction, proposal, member" />
+    <input name="what" aria-label="Search" placeholder="2.145, proposal, member" />
     <button>Search</button>
     <div role="status">
       ${

@@ -63,7 +63,7 @@ export function Did({ of: e, level }) {
       <strong>${kind}</strong
       >${e.member_id && html` by <${Line} text=${e.member || e.member_id.slice(0, 8)} />`}${e.vote && `: ${e.vote}`}.
       ${e.proposal_id && html`<a href="#/members/${e.proposal_id}">Proposal ${e.proposal_id.slice(0, 8)}</a>`}
-      ${e.state && ` is ${e.state}.`}
+      ${e.state && ` was then ${e.state}.`}
       ${e.signed_at && html`<span class="soft">Signed <${Time} at=${e.signed_at} /> by the member's clock.</span>`}
     </p>
     ${e.ballot && !e.vote && html`<${Code} text=${e.ballot} />`}

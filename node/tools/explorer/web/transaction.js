@@ -86,7 +86,9 @@ const Changes = ({ of: t }) =>
   html`<${Card} title="What changed">
     ${t.changes.map(
       (/** @type {any} */ c) =>
-        html`<details open=${Boolean(c.lines || (t.event && !records.test(c.table)))}>
+        html`<details
+          open=${Boolean(c.lines || ((t.event || t.changes.length <= 3) && !records.test(c.table)))}
+        >
           <summary>
             <code>${c.table}</code>
             <${Line} text=${c.key} /> ${c.now === undefined ? "was removed" : ""}
