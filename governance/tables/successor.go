@@ -15,7 +15,7 @@ import (
 // mayDiffer lists the fields of a row in which a node may differ from the one whose seat it takes
 // without a vote. Members saw the whole row of that one, so all other fields must be equal, also
 // those that are added later. A field with a function is compared as that returns it.
-// docs/OPERATE.md has the same list.
+// docs/spec/node.md has the same list.
 var mayDiffer = map[string]func(*NodeInfo) any{
 	// Each process has keys of its own, and evidence about them.
 	"cert": nil, "encryption_pub_key": nil, "public_key": nil,

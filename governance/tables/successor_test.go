@@ -49,7 +49,7 @@ func TestEachFieldIsComparedOrListed(t *testing.T) {
 		fixture.DeepEqual(t, fixture.Must(changed.Differences(&empty))(t), want, field.Name)
 		fixture.DeepEqual(t, fixture.Must(empty.Differences(&changed))(t), want, field.Name)
 	}
-	_, table, _ := strings.Cut(string(fixture.File(t, fixture.Root(t), "docs", "OPERATE.md")),
+	_, table, _ := strings.Cut(string(fixture.File(t, fixture.Root(t), "docs", "spec", "node.md")),
 		"| fields of the row | what may differ |")
 	table, _, _ = strings.Cut(table, "\n\n")
 	for name := range mayDiffer {

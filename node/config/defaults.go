@@ -3,7 +3,7 @@ package config
 import "time"
 
 // Default returns the configuration of an empty file: CCF 7's defaults,
-// and those of Concordat's own keys (docs/OPERATE.md).
+// and those of Concordat's own keys (docs/REFERENCE.md).
 func Default() Node {
 	idle := Duration{60 * time.Second}
 	return Node{

@@ -102,36 +102,3 @@ func nullDocument(typ reflect.Type) (text string) {
 	}
 	return text
 }
-
-// Compares the manual's list of keys without effect with the reasons in the log.
-func TestReasonsAreDocumented(t *testing.T) {
-	text := fixture.File(t, "..", "..", "docs", "CCF_COMPATIBILITY.md")
-	var want []string
-	collectReasons(reflect.TypeFor[Node](), "", &want)
-	fixture.Contains(t, text, want...)
-}
-
-func collectReasons(typ reflect.Type, at string, out *[]string) {
-	for typ.Kind() == reflect.Pointer || typ.Kind() == reflect.Slice || typ.Kind() == reflect.Map {
-		if typ.Kind() == reflect.Map {
-			at += ".NAME"
-		}
-		typ = typ.Elem()
-	}
-	if typ.Kind() != reflect.Struct || typ == reflect.TypeFor[Size]() ||
-		typ == reflect.TypeFor[Duration]() {
-		return
-	}
-	for i := range typ.NumField() {
-		f := typ.Field(i)
-		k := parseTag(f.Tag.Get("key"))
-		if strings.HasPrefix(k.name, "-") {
-			continue
-		}
-		if k.idle {
-			*out = append(*out, fmt.Sprintf("| `%s` | %s |", joinKey(at, k.name), f.Tag.Get("why")))
-			continue
-		}
-		collectReasons(f.Type, joinKey(at, k.name), out)
-	}
-}

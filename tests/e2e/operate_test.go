@@ -1,49 +1,98 @@
 package e2e
 
 import (
+	"fmt"
+	"path/filepath"
 	"testing"
 
+	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/manual"
+	"concordat/tests/service"
 )
 
+// operateFunctions are for the hidden lines of docs/OPERATE.md. Bob's vote is the second of three.
+const operateFunctions = `
+open_proposal() { concordat gov show | grep -E '^[0-9a-f]{64} Open'; }
+bob_votes() (
+  cd ../bob
+  await open_proposal
+  concordat gov vote "$(open_proposal | cut -c1-64)" | grep Accepted
+)
+removable() {
+  curl -s --cacert ca_cert.pem https://127.0.0.1:8000/node/network/removable_nodes | grep "$NODE"
+}
+follower_is_current() {
+  commit=$(curl -s --cacert ca_cert.pem https://127.0.0.1:8000/node/commit | grep -oE '[0-9]+\.[0-9]+')
+  concordat follow status | grep -F "verified up to $commit,"
+}
+# No follower may know more than Alice's, whose copy is recovered. One of her sources is dead.
+settle_followers() {
+  stop alice_follower bob_follower carol_follower
+  concordat follow --once || [ $? = 3 ]
+}
+`
+
+// shellWithHome starts a shell that has the program, and keeps profiles out of the user's home.
+func shellWithHome(t *testing.T, dir string, env ...string) *manual.Shell {
+	home, bin := t.TempDir(), t.TempDir()
+	shell := manual.NewShell(t, dir, append(env, "XDG_CONFIG_HOME="+home, "XDG_STATE_HOME="+home)...)
+	shell.Exec(fmt.Sprintf(`ln -s %q %q/concordat; export PATH=%[2]q:$PATH`, service.Binary(t), bin))
+	return shell
+}
+
+// foundInTerminals founds a service. Each node gets a terminal with the name of its organisation,
+// and the shell stays in the first one's folder.
+func foundInTerminals(t *testing.T, list []*orgs.Org) *manual.Shell {
+	shell := shellWithHome(t, filepath.Dir(list[0].Dir))
+	for _, o := range list {
+		shell.Exec(fmt.Sprintf("cd %q; concordat init member %s", o.Dir, o.Name))
+	}
+	for i, o := range list {
+		command := "join ../alice/service.invitation"
+		if i == 0 {
+			command = "init service ../*/*.card --threshold 2"
+		}
+		shell.Exec(fmt.Sprintf("cd %q; concordat %s --address %s", o.Dir, command, o.Address))
+		shell.RunStep(manual.Step{
+			Terminal: o.Name, Script: "concordat node --config node/config.json\n",
+			Output: "node started",
+		})
+		shell.RunStep(manual.Step{Terminal: o.Name + "_follower", Script: "concordat follow\n"})
+	}
+	for _, o := range list {
+		shell.Exec(fmt.Sprintf("shows %s_follower 'the service is open'", o.Name))
+	}
+	shell.Exec(fmt.Sprintf("cd %q; await concordat status", list[0].Dir))
+	return shell
+}
+
 func TestOperateManual(t *testing.T) {
-	dir := fakeCheckout(t)
-	expectInOrder(t, runPage(t, dir, manual.Read(t, "OPERATE.md")),
-		"config.json is valid", "all addresses of the configuration are free",
-		`"service_status":"Opening"`, "is active", "Accepted: 2 ballots",
-		`"state":"PartOfNetwork"`, "node started",
-		"node started", `"behind"`, "Accepted: 2 ballots", "Accepted: 2 ballots",
-		`"leadership_state":"Leader"`,
-		"the third node is dead", "waits, and lacks", "Accepted: 2 ballots",
-		"config.json is valid", "The upgrade is complete.", "Accepted: 2 ballots", `"behind"`, "Accepted: 2 ballots", "the third node ended well",
-		"Accepted: 2 ballots", `"state":"expires_soon"`, "level=WARN",
-		"propose set_node_certificate_validity", "Accepted: 2 ballots",
-		`"state":"PartOfNetwork"`, "both ended well", "node stopping",
-		"ledger_1", "the ledger is valid", "already holds files", "exit code 1",
-		"previous", "private recovery, proven", "the service comes back", "recover.json is valid",
-		`"service_status":"Recovering"`, "the public ledger is read", "Accepted: 2 ballots",
-		"1 of 2 shares", "no more shares are needed",
-		`"state":"PartOfNetwork"`, "the ledger is valid",
-		"the backup reaches", "the backup is valid", "restored to restored", "the best copy",
-		"config.json is valid")
+	list := orgs.New(t, "alice", "bob", "carol", "spare")
+	shell := foundInTerminals(t, list[:3])
+	addresses := []string{
+		"127.0.0.1:8000", list[0].Address, "127.0.0.1:8001", list[1].Address,
+		"node4.example.com:8000", "localhost" + list[3].Address[len("127.0.0.1"):],
+		"127.0.0.1:8100", "127.0.0.1:0",
+	}
+	shell.Exec(manual.Page{Text: operateFunctions}.Replace(addresses...).Text)
+
+	// Alice's first node dies as late as possible, because the other sections use its address.
+	const recovery = "## Recover a service\n"
+	page := manual.Read(t, "OPERATE.md").Replace(addresses...)
+	death := page.Section(t, "## Replace a dead node").Text
+	shell.Run(page.Replace(death, "", recovery, death+recovery))
+
+	shell.RunStep(manual.Step{Terminal: "alice_follower", Script: "concordat follow\n"})
+	shell.Exec(`shows alice_follower 'following a service'; await concordat status
+shows gateway 127.0.0.1; stop gateway alice alice_follower
+concordat ledger verify node/ledger --service-cert ca_cert.pem
+concordat backup verify follower --service-cert ca_cert.pem`)
 }
 
-func TestFollowManual(t *testing.T) {
-	dir := fakeCheckout(t)
-	expectInOrder(t, runPage(t, dir, manual.Read(t, "FOLLOW.md")),
-		"Accepted: 2 ballots", "user1 was removed by 2 of 3 votes", "msg=verified", `"kind":"signature"`,
-		`"kind":"app"`, `{"name":"bank.`, "id: 2.", "id: 2.", "the backup is valid", "the best copy",
-		"msg=verified", "agrees: it is on this ledger", "no alerts",
-		"waits for your vote: Record members' roots", "exit code 3", "Accepted: 2 ballots",
-		"the best copy lacks the transactions from", "exit code 4", "next: copy these files",
-		"the service continues the ledger", "are missing. Nothing was sent", "recorded in",
-		"Accepted: 2 ballots", "no more shares are needed", "you accepted the loss",
-		"the loss was accepted", "FORK: the proof is fork.json", "exit code 4",
-		"fork: one ledger has two committed histories", "accepted_loss: member", "exit code 4")
-}
-
-func TestMonitoringManual(t *testing.T) {
-	dir := fakeCheckout(t)
-	expectInOrder(t, runPage(t, dir, manual.Read(t, "MONITORING.md")),
-		"# TYPE concordat_consensus_has_primary gauge", "concordat_consensus_has_primary 1")
+func TestNodeAndRecoverySpecs(t *testing.T) {
+	address := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	shell := shellWithHome(t, t.TempDir(), "CONCORDAT_URL=https://"+address)
+	for _, name := range []string{"spec/node.md", "spec/recovery.md"} {
+		shell.Run(manual.Read(t, name).Replace("127.0.0.1:8000", address))
+	}
 }

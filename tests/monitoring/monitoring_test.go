@@ -1,5 +1,5 @@
 // Package monitoring parses the alerts and the dashboard with Prometheus' own parser, and looks for
-// their series in the manual. A test of node/endpoints/monitor proves that the manual lists what a
+// their series in the manual. A test of node/tools/reference proves that the manual lists what a
 // node shows.
 package monitoring
 
@@ -33,7 +33,7 @@ func read(t *testing.T, name string) []byte {
 func documentedSeries(t *testing.T) map[string]bool {
 	names := map[string]bool{"process_resident_memory_bytes": true}
 	row := regexp.MustCompile("(?m)^\\| `(concordat_[a-z_]+)")
-	for _, m := range row.FindAllSubmatch(read(t, "MONITORING.md"), -1) {
+	for _, m := range row.FindAllSubmatch(read(t, "REFERENCE.md"), -1) {
 		name := string(m[1])
 		if strings.HasSuffix(name, "_duration_seconds") {
 			name += "_bucket"

@@ -105,9 +105,18 @@ func (m *Monitor) ServeMetrics(c *frontend.Context, format string) error {
 
 // collectSeries reads the whole table.
 func (r *scrapeState) collectSeries() []metrics.Series {
+	out := DescribeSeries()
+	for i, s := range seriesTable {
+		out[i].Samples = s.read(r)
+	}
+	return out
+}
+
+// DescribeSeries returns the names, labels and help texts of a node's own series.
+func DescribeSeries() []metrics.Series {
 	out := make([]metrics.Series, len(seriesTable))
 	for i, s := range seriesTable {
-		out[i] = metrics.Series{Name: seriesPrefix + s.name, Help: s.help, Samples: s.read(r)}
+		out[i] = metrics.Series{Name: seriesPrefix + s.name, Help: s.help}
 		if s.labels != "" {
 			out[i].Labels = strings.Split(s.labels, ",")
 		}

@@ -204,25 +204,6 @@ func readManualPage(t *testing.T, name string) string {
 	return string(b)
 }
 
-// Each row is `name` or `name{labels}`, and the help text.
-func TestTheManualListsAllSeries(t *testing.T) {
-	var want, got []string
-	for _, s := range seriesTable {
-		name := seriesPrefix + s.name
-		if s.labels != "" {
-			name += "{" + s.labels + "}"
-		}
-		want = append(want, fmt.Sprintf("| `%s` | %s |", name, strings.TrimSuffix(s.help, ".")))
-	}
-	for line := range strings.Lines(readManualPage(t, "MONITORING.md")) {
-		if strings.HasPrefix(line, "| `"+seriesPrefix) {
-			got = append(got, strings.TrimSpace(line))
-		}
-	}
-	fixture.Equal(t, strings.Join(want, "\n"), strings.Join(got, "\n"),
-		"docs/MONITORING.md lists", "and should list")
-}
-
 // TestAlertsUseKnownSeries: so does the dashboard. tests/monitoring also parses the expressions.
 func TestAlertsUseKnownSeries(t *testing.T) {
 	known := map[string]bool{}
@@ -250,8 +231,8 @@ func TestAlertsUseKnownSeries(t *testing.T) {
 	}
 	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(readManualPage(t,
 		"monitoring/alerts.yaml"), -1) {
-		if !strings.Contains(readManualPage(t, "MONITORING.md"), "`"+m[1]+"`") {
-			t.Errorf("docs/MONITORING.md does not say what to do about %s", m[1])
+		if !strings.Contains(readManualPage(t, "OPERATE.md"), "`"+m[1]+"`") {
+			t.Errorf("docs/OPERATE.md does not say what to do about %s", m[1])
 		}
 	}
 }

@@ -24,6 +24,7 @@ import (
 	"concordat/node/tools/cli/operate"
 	"concordat/node/tools/cli/recovery"
 	"concordat/node/tools/cli/web"
+	"concordat/node/tools/reference"
 	"concordat/node/tools/sandbox"
 )
 
@@ -200,9 +201,13 @@ func (a *app) groupCmd(use, short, long, example string,
 func helpCmd(root *cobra.Command) *cobra.Command {
 	return &cobra.Command{
 		Use:     "help [COMMAND]...",
-		Short:   "Say what a command does",
-		Example: "  concordat help gov propose",
+		Short:   "Say what a command does; `help config` lists the keys of a node's configuration",
+		Example: "  concordat help gov propose\n  concordat help config",
 		RunE: func(_ *cobra.Command, args []string) error {
+			if len(args) == 1 && args[0] == "config" {
+				reference.WriteKeys(root.OutOrStdout())
+				return nil
+			}
 			c, rest, err := root.Find(args)
 			if err != nil {
 				return cmdutil.UsageError(err)
