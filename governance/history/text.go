@@ -111,6 +111,10 @@ func formatAction(item jsondoc.Value) (line string, whole bool) {
 			break // no more is shown
 		}
 		value, complete := formatValue(m.Value)
+		if s, _ := m.Value.Str(); strings.HasSuffix(m.Name, "service_identity") &&
+			formatPEM(s) != "" && certKeyID(s) != "" { // a service is named by its fingerprint
+			value = "certificate of " + formatPerson(certName([]byte(s)), certKeyID(s))
+		}
 		line += ifElse(i == 0, " ", ", ") + quoteIfAmbiguous(m.Name) + ": " + value
 		whole = whole && complete
 	}

@@ -261,7 +261,8 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	p.press("Governance")
 	p.waitText("What followed")
 	p.checkOrder("main", "trigger_ledger_rekey", "The proposer's words", "Quarterly rotation",
-		"2 times: trigger_snapshot", "The proposer's words", markup)
+		"2 times: trigger_snapshot", "The proposer's words", markup,
+		"next_service_identity: certificate of CCF Service ("+fingerprint[:8]+")")
 	fixture.Equal(t, eval[int](p, `document.querySelectorAll("main img").length`), 0)
 	p.auditAccessibility("explorer-members")
 

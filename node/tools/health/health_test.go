@@ -125,3 +125,12 @@ func TestObserve(t *testing.T) {
 		fixture.Contains(t, Summarize(f, time.Now()).text(), c.want...)
 	}
 }
+
+// TestOnlyAVerifiedServiceHasAFingerprint: that of a stranger would invite trust.
+func TestOnlyAVerifiedServiceHasAFingerprint(t *testing.T) {
+	cert := fixture.File(t, pki.Flags(t, serve(nil))[3])
+	f := &Facts{Network: &Network{Status: tables.ServiceOpen, Cert: string(cert)}}
+	fixture.Equal(t, Summarize(f, time.Now()).Fingerprint, keys.CertKeyID(pki.Parse(t, cert)))
+	f.Unverified = errors.New("another certificate")
+	fixture.Equal(t, Summarize(f, time.Now()).Fingerprint, "")
+}
