@@ -2,8 +2,10 @@ package governance_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
+	"concordat/governance/constitution"
 	"concordat/governance/preview"
 	"concordat/tests/fixture"
 )
@@ -50,4 +52,21 @@ func TestVotesNeededAreThoseOfTheConstitution(t *testing.T) {
 			fixture.Equal(t, len(r.Changes), 0, "pretended ballots are shown as changes")
 		})
 	}
+}
+
+// The text of the default rule may be in a constitution in which another rule decides.
+func TestVotesNeededOfARuleThatOnlyQuotesTheDefault(t *testing.T) {
+	fixture.Equal(t, constitution.HasMajorityRule(constitution.Development()), true)
+	old := constitution.Files()[2].Text
+	w := threeActive(t, 2)
+	w.acceptActions(actionJSON("set_constitution", object{
+		"constitution": strings.Replace(constitution.Development(), old, "/*"+old+`*/
+			export function resolve(proposal, proposerId, votes) {
+				return votes.some((v) => v.vote && v.member_id === proposerId) ? "Accepted" : "Open";
+			}`, 1),
+	}))
+	const text = `{"actions":[{"name":"trigger_snapshot"}]}`
+	p := fixture.Must(w.proposeNext("alice", text))(t)
+	r := fixture.Must(w.preview(preview.Subject{Text: text, Stored: p}, preview.Nodes{}))(t)
+	fixture.Equal(t, r.VotesNeeded, 0)
 }

@@ -58,8 +58,11 @@ func Files() []File {
 }
 
 // HasMajorityRule reports whether a constitution has this version's resolve, for which all members'
-// votes weigh the same.
-func HasMajorityRule(text string) bool { return strings.Contains(text, strings.TrimSpace(resolve)) }
+// votes weigh the same, and names no other: this one might be a comment, or be replaced later.
+func HasMajorityRule(text string) bool {
+	before, after, found := strings.Cut(text, strings.TrimSpace(resolve))
+	return found && !strings.Contains(before, "resolve") && !strings.Contains(after, "resolve")
+}
 
 // addOn is a file that can follow any constitution.
 type addOn struct {

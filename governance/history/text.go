@@ -94,7 +94,25 @@ func (x *entryCheck) formatActions(text []byte) (lines []string) {
 		x.addDetails(Detail{Title: "the text of the proposal", New: diff.FormatProposal(text) +
 			"\n"})
 	}
+	markDifferences(lines, list.Items())
 	return lines
+}
+
+// markDifferences changes the lines of actions so that only equal actions have equal lines. A line
+// abbreviates, and views fold equal ones.
+func markDifferences(lines []string, actions []jsondoc.Value) {
+	lineOf, firstWith := map[[sha256.Size]byte]string{}, map[string]int{}
+	for i, a := range actions {
+		digest := sha256.Sum256(a.Append(nil))
+		if line, seen := lineOf[digest]; seen {
+			lines[i] = line
+			continue
+		}
+		for firstWith[lines[i]] > 0 {
+			lines[i] += fmt.Sprintf(" (action %d differs from action %d)", i+1, firstWith[lines[i]])
+		}
+		lineOf[digest], firstWith[lines[i]] = lines[i], i+1
+	}
 }
 
 // formatAction returns the line of an action, and whether it has all of the action.

@@ -3,6 +3,7 @@ package history
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -26,5 +27,23 @@ func TestActionsWithManyArguments(t *testing.T) {
 	runtime.ReadMemStats(&after)
 	if took := after.TotalAlloc - before.TotalAlloc; took > 100<<20 {
 		t.Errorf("took %d MiB", took>>20)
+	}
+}
+
+// Views fold equal lines, so only equal actions may have them.
+func TestDifferentActionsHaveDifferentLines(t *testing.T) {
+	deploy := func(code string) string {
+		return `{"name":"set_js_app","args":{"bundle":{"modules":["` + code + `"]}}},`
+	}
+	text := `{"actions":[` + deploy("a") + deploy("b") + deploy("a") + deploy("c") + deploy("b") +
+		`{"name":"x"},{"name":"x","beside":1}]}`
+	const app = "set_js_app bundle: 1 modules, 0 endpoints"
+	want := []string{
+		app, app + " (action 2 differs from action 1)", app,
+		app + " (action 4 differs from action 1)", app + " (action 2 differs from action 1)",
+		"x", "x (action 7 differs from action 6)",
+	}
+	if got := (&entryCheck{event: &Event{}}).formatActions([]byte(text)); !slices.Equal(got, want) {
+		t.Errorf("%q", got)
 	}
 }

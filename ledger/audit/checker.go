@@ -329,6 +329,9 @@ func (c *checker) endFile(f *chunkFile, complete bool) {
 // finishReport draws the conclusions that need the whole ledger.
 func (c *checker) finishReport() {
 	r := c.report
+	if c.partial && len(r.Platforms) > 0 {
+		r.addPlatform(UnknownPlatform) // of the nodes that the missing files trust
+	}
 	if !c.treeLost {
 		r.Root = c.tree.hashPending().Root()
 	}

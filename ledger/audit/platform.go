@@ -19,7 +19,8 @@ var platformNames = map[string]string{
 	"INTEL_TDX_v1": "TDX", "AZURE_SNP_vTPM_v1": "SEV-SNP on Azure",
 }
 
-// UnknownPlatform stands for evidence of an unfamiliar format.
+// UnknownPlatform stands for evidence of an unfamiliar format, and for the nodes of a missing
+// beginning.
 const UnknownPlatform = "unknown"
 
 // notePlatform records the platform in the row of a trusted node.
@@ -35,6 +36,10 @@ func (r *Report) notePlatform(row []byte) {
 	if quote := node.Evidence.Quote; quote != nil && *quote == "" {
 		name = Virtual // no evidence at all, whatever format it names
 	}
+	r.addPlatform(name)
+}
+
+func (r *Report) addPlatform(name string) {
 	if !slices.Contains(r.Platforms, name) {
 		r.Platforms = append(r.Platforms, name)
 	}

@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,4 +25,17 @@ func TestPlatformsOfTrustedNodes(t *testing.T) {
 		fixture.Equal(t, strings.Join(c.report.Platforms, " "), step[3], step)
 	}
 	fixture.Equal(t, c.report.OK(), true)
+}
+
+// The missing files may be those that name a virtual node.
+func TestPlatformsOfALedgerWithoutItsBeginning(t *testing.T) {
+	from := filepath.Join(fixture.Dir(t, "ccf-services", "trio_log"), "ledger")
+	full := mustVerify(t, Options{Partial: true}, from)
+	fixture.Equal(t, slices.Contains(full.Platforms, UnknownPlatform), false)
+	var names []string
+	for _, f := range full.Files[1:] {
+		names = append(names, filepath.Base(f.Path))
+	}
+	rest := mustVerify(t, Options{Partial: true}, composeDir(t, names, from))
+	fixture.SlicesEqual(t, rest.Platforms, append(full.Platforms, UnknownPlatform))
 }

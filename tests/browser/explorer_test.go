@@ -220,7 +220,8 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	s := service.Start(t, service.Options{App: service.Register, ChunkSize: "5MB"})
 	const markup = "<img src=x onerror=document.title='broken'>"
 	proposeWithNote(s, 0, action.Note{Title: markup + "\u202enrut", Reason: "✓ proven\n" + markup},
-		service.Action{Name: "trigger_snapshot"}, service.Action{Name: "trigger_snapshot"})
+		service.Action{Name: "trigger_snapshot"}, service.Action{Name: "trigger_snapshot"},
+		service.Action{Name: "remove_node_replacement"}, service.Action{Name: "trigger_snapshot"})
 	for range 12 { // so that the manual's picture ends above that title
 		s.Write(s.Leader(), 1)
 	}

@@ -264,12 +264,13 @@ func (p *Page) handleSend(ctx context.Context, m *pageRequest) (*pageResponse, e
 	}
 	// A response names the state that it read, if it wrote nothing. So only a newer one is a write.
 	var before ledger.TxID
+	var firstItem int
 	if m.MayWrite {
 		a, err := p.sendRequest(ctx, &pageRequest{Method: http.MethodGet, Path: "/node/network"})
 		if err != nil {
 			return nil, err
 		}
-		before = a.TxID()
+		before, firstItem = a.TxID(), p.Live.feed.nextNumber()
 	}
 	a, err := p.sendRequest(ctx, m)
 	if err != nil {
@@ -278,7 +279,8 @@ func (p *Page) handleSend(ctx context.Context, m *pageRequest) (*pageResponse, e
 	r := &pageResponse{
 		Status: a.Status, StatusText: http.StatusText(a.Status), Headers: map[string]string{},
 	}
-	if m.MayWrite && a.Err() == nil && a.TxID().Seqno > before.Seqno {
+	if m.MayWrite && a.Err() == nil && a.TxID().Seqno > before.Seqno &&
+		!p.Live.reportsNoWrite(ctx, firstItem, m, a.TxID()) {
 		r.Wrote = a.TxID().String()
 	}
 	for name, values := range a.Header {

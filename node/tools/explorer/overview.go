@@ -61,7 +61,7 @@ func describeUnprotected(platforms []string) string {
 	case slices.Contains(platforms, audit.Virtual):
 		return "A virtual node had the service's key: " + audit.VirtualWarning + "."
 	case len(platforms) == 0 || slices.Contains(platforms, audit.UnknownPlatform):
-		return "These files do not tell on which platform the nodes ran. It may be virtual: " +
+		return "These files do not tell on which platform all nodes ran. It may be virtual: " +
 			audit.VirtualWarning + "."
 	}
 	return ""

@@ -39,11 +39,16 @@ const maxUnsummarized = 5
 // writeActions writes the sentence of each action, and below it the arguments that belong to it.
 // Equal actions are written once.
 func writeActions(w io.Writer, actions []action.Step, arguments []review.Argument) {
+	writeFolded(w, actions, review.FoldSteps(actions, arguments), arguments)
+}
+
+// writeFolded is writeActions for a caller that shows fewer arguments than tell the actions apart.
+func writeFolded(w io.Writer, actions []action.Step, folded []action.Folded,
+	arguments []review.Argument) {
 	byAction := map[int][]review.Argument{}
 	for _, a := range arguments {
 		byAction[a.Action] = append(byAction[a.Action], a)
 	}
-	folded := review.FoldSteps(actions, arguments)
 	if len(folded) > maxUnsummarized {
 		fmt.Fprintf(w, "  In short: %s\n", escape.Line(action.Summarize(actions)))
 	}

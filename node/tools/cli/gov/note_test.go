@@ -91,3 +91,18 @@ a Open: 1 ballots, 1 yes
   Proposed by m, signed 1970-01-01T00:01:30Z
 `)
 }
+
+func TestTheListFoldsNoActionsThatDiffer(t *testing.T) {
+	deploy := func(code string) string {
+		return `{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":{}},` +
+			`"modules":[{"name":"a.js","module":"` + code + `"}]}}}`
+	}
+	f := &cannedService{answers: map[string]string{
+		"/gov/service/members":   `{"value":[]}`,
+		"/gov/members/proposals": `{"value":[{"proposalId":"a","proposalState":"Open"}]}`,
+		"/gov/members/proposals/a/actions": `{"actions":[` + deploy("a()") + "," + deploy("b()") +
+			"," + deploy("a()") + `,{"name":"remove_js_app"},{"name":"remove_js_app","beside":1}]}`,
+	}}
+	startService(t, f)[:4].gov(t, "show").Exits(cmdutil.ExitOK).
+		Prints("(2 times: actions 1, 3)", "  2. set_js_app: ", "  5. remove_js_app: ")
+}

@@ -110,6 +110,7 @@ type listedProposal struct {
 	CannotPass string          `json:"cannotPass,omitempty"`
 	// Omitted is the number of lines of arguments that the sentences lack.
 	Omitted int `json:"omitted,omitempty"`
+	folded  []action.Folded
 }
 
 func (a app) listProposals(ctx context.Context, service *client.Client) error {
@@ -121,9 +122,11 @@ func (a app) listProposals(ctx context.Context, service *client.Client) error {
 	list := make([]listedProposal, 0, len(proposals)) // prints as [], not as null
 	for _, p := range proposals {
 		steps := brief.Steps(ctx, p.Text)
+		arguments := review.UndescribedArguments(p.Text, steps)
+		folded := review.FoldSteps(steps, arguments)
 		list = append(list, listedProposal{
 			p.Proposal, newNoteView(p.Text), p.CreatedAt, steps, p.Tally, p.Tally.WhyNot(),
-			truncateArguments(review.UndescribedArguments(p.Text, steps), 0, 0),
+			truncateArguments(arguments, 0, 0), folded,
 		})
 	}
 	members, _ := service.Members(ctx) // without them the ids stand alone
@@ -144,7 +147,7 @@ func (p *listedProposal) writeText(w io.Writer, names *client.Dossier) {
 		fmt.Fprintf(w, "  %s\n",
 			diff.IncompleteWarning(p.Omitted, "See `concordat gov show ID --full`."))
 	}
-	writeActions(w, p.Actions, nil)
+	writeFolded(w, p.Actions, p.folded, nil)
 	p.writeTitle(w)
 	if p.CreatedAt != nil {
 		fmt.Fprintf(w, "  Proposed by %s, signed %s\n",

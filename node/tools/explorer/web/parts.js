@@ -37,12 +37,16 @@ const Words = ({ of: e }) =>
     ${e.proposer_reason && html`<p><${Text} text=${e.proposer_reason} /></p>`}
   </blockquote>`;
 
-/** Equal lines once, with their count. @param {string[]} lines */
+/** A run of equal lines once, with its length. The order counts. @param {string[]} lines */
 function folded(lines) {
-  const counts = new Map();
-  for (const line of lines) counts.set(line, (counts.get(line) ?? 0) + 1);
-  return [...counts].map(
-    ([line, n]) =>
+  const runs = /** @type {{line: string, n: number}[]} */ ([]);
+  for (const line of lines) {
+    const last = runs.at(-1);
+    if (last?.line === line) last.n++;
+    else runs.push({ line, n: 1 });
+  }
+  return runs.map(
+    ({ line, n }) =>
       html`<li>${n > 1 && html`<strong>${n} times: </strong>`}<${Line} text=${line} /></li>`,
   );
 }

@@ -35,6 +35,7 @@ export function Verdict({ ledger: l }) {
     <${Banner} kind=${look.kind} title=${look.title}>
       <p><${Text} text=${l.sentence} /></p>
       ${l.unprotected && html`<p>${l.unprotected}</p>`}
+      ${look.kind === "good" && html`<p>That its nodes ran on hardware is not verified here.</p>`}
     <//>
     ${
       l.causes.length > 0 &&
