@@ -27,7 +27,7 @@ func runPage(t *testing.T, dir string, page manual.Page) string {
 // scriptWithPort joins the blocks of a page, with its service at another port.
 func scriptWithPort(port string, blocks []string) string {
 	pairs := []string{"127.0.0.1:8000", "127.0.0.1:" + port}
-	for _, dev := range []string{"concordat dev", "bin/notes dev", "bin/loans dev"} {
+	for _, dev := range []string{"concordat dev", "bin/notes dev"} {
 		pairs = append(pairs, dev+" join ", dev+" join ",
 			dev+" ", dev+" --http-port "+port+" ", dev+"\n", dev+" --http-port "+port+"\n")
 	}

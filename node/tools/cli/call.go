@@ -12,6 +12,7 @@ import (
 	"regexp"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 
@@ -168,7 +169,8 @@ func hasServiceMessage(err error) bool {
 	return errors.As(err, &s) && s.Message != ""
 }
 
-// writeResponse prints a response as text, and ends its body with a newline.
+// writeResponse prints a response. A body of text gets a final newline; a binary one, such as a
+// COSE receipt, stays as it is.
 func (f *callFlags) writeResponse(w io.Writer, r *callResult) {
 	if f.includeHeaders {
 		fmt.Fprintf(w, "%d %s\n", r.Status, http.StatusText(r.Status))
@@ -176,7 +178,7 @@ func (f *callFlags) writeResponse(w io.Writer, r *callResult) {
 		fmt.Fprintln(w)
 	}
 	fmt.Fprint(w, r.Body)
-	if r.Body != "" && !strings.HasSuffix(r.Body, "\n") {
+	if r.Body != "" && !strings.HasSuffix(r.Body, "\n") && utf8.ValidString(r.Body) {
 		fmt.Fprintln(w)
 	}
 }

@@ -21,6 +21,10 @@ func echoHandler(w http.ResponseWriter, r *http.Request) {
 		fmt.Fprint(w, `{"error":"not enough money"}`)
 		return
 	}
+	if r.URL.Path == "/cose" {
+		fmt.Fprint(w, "\xd2\x84\x58")
+		return
+	}
 	if r.URL.Path == "/refused" {
 		w.WriteHeader(http.StatusForbidden)
 		fmt.Fprint(w, `{"error":{"code":"AuthorizationFailed","message":"not you"}}`)
@@ -51,6 +55,7 @@ func TestCall(t *testing.T) {
 		{[]string{"/x", "--data", `{"to":"{carol}"}`, "--committed"}, `POST /x by nobody: application/json committed "{\"to\":\"` + id + `\"}"` + "\n"},
 		{[]string{"/x", "--data", "@" + filepath.Join(dir, "body"), "-X", "PUT", "-H", "Content-Type: text/plain"}, `PUT /x by nobody: text/plain  "{carol}"` + "\n"},
 		{[]string{"/x", "--output", "id"}, "2.7\n"},
+		{[]string{"/cose"}, "\xd2\x84\x58"},
 	} {
 		runCLI(t, slices.Concat([]string{"call"}, c.args, flags)...).Exits(exitOK).
 			PrintsOnly(c.want)

@@ -208,7 +208,7 @@ func (r *statusReporter) logAlerts(raised, ended []alert.Alert) {
 			a.Text)
 	}
 	for _, a := range ended {
-		r.follower.opts.Log.Info("alert ended", "kind", a.Kind, "text", escape.Line(a.Text))
+		r.follower.opts.Log.Info("alert cleared", "kind", a.Kind, "text", escape.Line(a.Text))
 	}
 }
 

@@ -142,9 +142,9 @@ func checkDisk(_ context.Context, m *Machine, c *config.Node, report reportFunc)
 	case err != nil:
 		report(Fault, "the ledger cannot be written: %v: let this process write there, or name another ledger.directory", err)
 	case took >= slowSyncThreshold:
-		report(Warning, "the disk takes %v to keep a transaction, and each commit waits for it: use a faster disk for the ledger", text)
+		report(Warning, "fsync takes %v, and each commit waits for it: use a faster disk for the ledger", text)
 	default:
-		report(OK, "the disk takes %v to keep a transaction", text)
+		report(OK, "fsync takes %v", text)
 	}
 }
 

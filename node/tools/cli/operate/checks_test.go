@@ -99,7 +99,7 @@ func TestFindings(t *testing.T) {
 		{"disk", Fault, "name another ledger.directory", func(m *Machine, _ *config.Node) {
 			m.SyncLatency = func(string) (time.Duration, error) { return 0, broken }
 		}},
-		{"disk", Warning, "takes 20ms to keep a transaction", func(m *Machine, _ *config.Node) {
+		{"disk", Warning, "fsync takes 20ms", func(m *Machine, _ *config.Node) {
 			m.SyncLatency = func(string) (time.Duration, error) { return slowSyncThreshold, nil }
 		}},
 		{"space", Warning, "only 4.0 GB are free", withFreeSpace(4<<30 - 1)},
