@@ -1,0 +1,127 @@
+package lint
+
+import (
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"concordat/tests/fixture"
+)
+
+// maxManualWords bounds the README and docs, without the specification and the generated reference.
+const maxManualWords = 30_000
+
+// manualPages returns the pages that people write for users.
+func manualPages(t *testing.T) map[string]string {
+	return repositoryFiles(t, ":(top,glob)README.md", "docs/*.md", ":!docs/spec", ":!docs/REFERENCE.md")
+}
+
+func TestTheManualIsShort(t *testing.T) {
+	words := 0
+	for _, text := range manualPages(t) {
+		words += len(strings.Fields(text))
+	}
+	if t.Logf("%d words", words); words > maxManualWords {
+		t.Errorf("the manual has %d words, more than %d", words, maxManualWords)
+	}
+}
+
+// documented-names.txt has what earlier editions of the manual named, and so users may rely on.
+func TestEveryDocumentedNameHasAHome(t *testing.T) {
+	pages := repositoryFiles(t, ":(top,glob)README.md", "docs/*.md")
+	all := strings.Join(slices.Collect(maps.Values(pages)), "\n")
+	for line := range strings.Lines(string(fixture.File(t, "testdata", "documented-names.txt"))) {
+		kind, name, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if !hasName(all, kind, name) {
+			t.Errorf("no page has the %s %s", kind, name)
+		}
+	}
+}
+
+// routeParameter matches a placeholder in a route, whose name does not matter.
+var routeParameter = regexp.MustCompile(`\\\{\w*\\\}`)
+
+func hasName(text, kind, name string) bool {
+	pattern := regexp.QuoteMeta(name)
+	switch kind {
+	case "exit":
+		pattern = `(?i:exit code|exits with) ` + name
+	case "route":
+		pattern = routeParameter.ReplaceAllLiteralString(pattern, `\{\w+\}`)
+	}
+	for _, at := range regexp.MustCompile(pattern).FindAllStringIndex(text, -1) {
+		before, after := text[max(at[0]-1, 0):at[0]], text[at[1]:min(at[1]+1, len(text))]
+		if (kind == "route" || !partOfName.MatchString(before)) && !partOfName.MatchString(after) {
+			return true
+		}
+	}
+	return false
+}
+
+var partOfName = regexp.MustCompile(`[\w-]`)
+
+func TestOnlyAWholeNameCounts(t *testing.T) {
+	const text = "`--service-cert`, GET /gov/nodes/{nodeId}, `ledger.sync_all`; it exits with 4"
+	for line, want := range map[string]bool{
+		"flag --service-cert": true, "flag --service": false, "route /gov/nodes/{id}": true,
+		"route /gov/node": false, "key ledger.sync": false, "exit 4": true, "exit 5": false,
+	} {
+		kind, name, _ := strings.Cut(line, " ")
+		fixture.Equal(t, hasName(text, kind, name), want, line)
+	}
+}
+
+var (
+	codeBlock   = regexp.MustCompile("(?sm)^```.*?^```$")
+	heading     = regexp.MustCompile(`(?m)^#+ (.+)$`)
+	anchorLink  = regexp.MustCompile(`\]\(([\w./-]*)#([^)]+)\)`)
+	notInAnchor = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
+)
+
+// anchorsOf returns the anchors that GitHub gives a page's headings.
+func anchorsOf(text string) (anchors []string) {
+	for _, m := range heading.FindAllStringSubmatch(codeBlock.ReplaceAllString(text, ""), -1) {
+		words := notInAnchor.ReplaceAllString(strings.ToLower(m[1]), "")
+		anchors = append(anchors, strings.ReplaceAll(words, " ", "-"))
+	}
+	return anchors
+}
+
+func TestLinksLeadToHeadings(t *testing.T) {
+	pages := repositoryFiles(t, "*.md")
+	for name, text := range pages {
+		for _, m := range anchorLink.FindAllStringSubmatch(text, -1) {
+			target := name
+			if m[1] != "" {
+				target = path.Join(path.Dir(name), m[1])
+			}
+			if !slices.Contains(anchorsOf(pages[target]), m[2]) {
+				t.Errorf("%s links to %s#%s, which does not exist", name, m[1], m[2])
+			}
+		}
+	}
+}
+
+var (
+	shellBlock = regexp.MustCompile("(?sm)^```sh\\b.*?^```$")
+	// testScript matches what a test needs and a reader does not.
+	testScript = regexp.MustCompile(`(?m)^(until|sleep|wait) | &$`)
+)
+
+// A page with commands is read by a test, and shows none of that test's waiting.
+func TestCommandsOfTheManualAreRun(t *testing.T) {
+	sources := repositoryFiles(t, "tests/e2e/*.go", "tests/machine/*.go", "node/deploy/*_test.go")
+	tests := strings.Join(slices.Collect(maps.Values(sources)), "\n")
+	for name, text := range manualPages(t) {
+		blocks := shellBlock.FindAllString(text, -1)
+		if len(blocks) > 0 && !strings.Contains(tests, `"`+path.Base(name)+`"`) {
+			t.Errorf("%s has commands, and no test reads it", name)
+		}
+		if found := testScript.FindString(strings.Join(blocks, "\n")); found != "" {
+			t.Errorf("%s shows %q: move it into a hidden line, see tests/manual", name, found)
+		}
+	}
+}
