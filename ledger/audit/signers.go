@@ -347,7 +347,7 @@ func (l ownershipClaim) checkAgainst(trusted *x509.Certificate,
 			fmt.Sprintf("service %s, whose certificate was given, has signed nothing yet: service %s, which it says it follows, signed last. Audit with that one's certificate", want, keys.CertKeyID(l.signer))
 	case !sameKey(l.signer, trusted):
 		return Invalid,
-			fmt.Sprintf("the ledger is of service %s, the certificate given is of service %s",
+			fmt.Sprintf("the ledger is of service %s, the certificate given is of service %s; after a recovery, give the newest certificate or ca_cert.pem",
 				keys.CertKeyID(l.signer), want)
 	case l.by == ByNamedNode:
 		return Unproven,

@@ -32,12 +32,13 @@ func (c *Cluster) Standing() membership.ConsensusStatus {
 	if s.Leadership == "" {
 		s.Leadership = membership.NoLeadership
 	}
-	voting := map[string]bool{}
+	voting, stopped := map[string]bool{}, c.stoppedNodes()
 	for _, p := range r.Peers() {
 		if id := list.NodeID(p.ID); id != "" {
 			voting[id] = true
 			s.Peers = append(s.Peers, membership.PeerProgress{
 				NodeID: id, Seqno: p.Match, Silent: time.Duration(p.SilentTicks) * c.cfg.Tick,
+				Stopped: slices.Contains(stopped, id),
 			})
 		}
 	}

@@ -38,6 +38,7 @@ type PeerProgress struct {
 	NodeID           string
 	Seqno            ledger.Seqno  // the node has the ledger up to here
 	Silent           time.Duration // since it was last heard from
+	Stopped          bool          // it said that it has stopped
 	IneligibleReason string        // why it gets no seat, see Replacer
 }
 

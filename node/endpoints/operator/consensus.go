@@ -217,6 +217,7 @@ type nodeLag struct {
 	Operator     string            `json:"operator,omitempty"`
 	Seqno        *ledger.Seqno     `json:"seqno"`
 	Status       tables.NodeStatus `json:"status"`
+	Stopped      bool              `json:"stopped,omitempty"`
 	WaitsBecause string            `json:"waits_because,omitempty"`
 }
 
@@ -240,7 +241,7 @@ func (h *handlers) getLag(c *frontend.Context) error {
 		if p, ok := s.Peer(id); ok {
 			behind, ms := target-min(target, p.Seqno), p.Silent.Milliseconds()
 			one.Behind, one.Seqno, one.LastReceived = &behind, &p.Seqno, &ms
-			one.WaitsBecause = p.IneligibleReason
+			one.Stopped, one.WaitsBecause = p.Stopped, p.IneligibleReason
 		}
 		nodes = append(nodes, one)
 	})

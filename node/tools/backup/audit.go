@@ -85,7 +85,7 @@ type trustAnchor struct {
 // verifyPoint checks that a point is of that service.
 func (t trustAnchor) verifyPoint(at *audit.Point) error {
 	if err := at.Belongs(t.service, t.nodeSignatures); err != nil {
-		return fmt.Errorf("%w: at %s: %w; if the service was recovered, give the certificate of the one that signed last", ErrRefused, at.Last, err)
+		return fmt.Errorf("%w: at %s: %w; if the service was recovered, give the certificate of the one that signed last, or ca_cert.pem", ErrRefused, at.Last, err)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ const (
 
 // EndChunk implements Source. It always fails, because folders cannot end a chunk.
 func (f *Folders) EndChunk(context.Context) error {
-	return errors.New("members end it with the proposal trigger_ledger_chunk, an operator with POST /node/ledger_chunk:create")
+	return errors.New("members end it with the proposal trigger_ledger_chunk, an operator with POST /node/ledger_chunk:create on an interface that has LedgerChunkCreate")
 }
 
 // EndChunk implements Source. The interface must allow it (LedgerChunkCreate).

@@ -123,6 +123,8 @@ type receiptReport struct {
 	Claims      string         `json:"claims_digest,omitempty"`
 	// ClaimsRead is the difference between the claims and their file, "" if there is none.
 	ClaimsRead string `json:"claims_read,omitempty"`
+	// ClaimsMatch: the claims are those that the caller named.
+	ClaimsMatch bool `json:"claims_match,omitempty"`
 	// Inference: the claims are those of an inference that a node computed.
 	Inference bool `json:"inference,omitempty"`
 	// Cosigned has the co-signatures that --require demanded and that were found.
@@ -194,7 +196,8 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	out := receiptReport{
 		Valid: true, Form: string(v.Form), Proves: v.Proves, Root: v.Root.Hex(),
 		SignedBy: v.SignedBy, Older: v.Older, Cosigned: f.require, anchors: f.anchors,
-		ClaimsRead: how, Inference: v.Inference, Wrapped: v.Wrapped,
+		ClaimsMatch: f.claims != "" || f.digest != "",
+		ClaimsRead:  how, Inference: v.Inference, Wrapped: v.Wrapped,
 		ApplicationClaims: v.ApplicationClaims, Statement: v.Statement,
 	}
 	if f.file != "" {
@@ -285,6 +288,9 @@ func (v *receiptReport) writeText(w io.Writer, name string) {
 	}
 	if v.ClaimsRead != "" {
 		fmt.Fprintf(w, "            which is the digest of the file of the claims %s\n", v.ClaimsRead)
+	}
+	if v.ClaimsMatch {
+		fmt.Fprintln(w, "  matches   the claims that you gave")
 	}
 	if v.Inference {
 		fmt.Fprintln(w, "  inference a node computed it in this transaction, and stamped its claims")

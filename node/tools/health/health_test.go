@@ -134,3 +134,11 @@ func TestOnlyAVerifiedServiceHasAFingerprint(t *testing.T) {
 	f.Unverified = errors.New("another certificate")
 	fixture.Equal(t, Summarize(f, time.Now()).Fingerprint, "")
 }
+
+func TestAStoppedNodeIsDownAtOnce(t *testing.T) {
+	var f Facts
+	fixture.Decode(t, []byte(`[{"status":"Trusted","last_received_ms":0},
+		{"status":"Trusted","last_received_ms":5},
+		{"status":"Trusted","last_received_ms":5,"stopped":true}]`), &f.Progress)
+	fixture.Equal(t, Summarize(&f, time.Now()).Nodes, "2 of 3 alive, 0 failures left")
+}

@@ -79,15 +79,17 @@ type Progress struct {
 	Status tables.NodeStatus
 	// SilentMillis is nil if the primary never heard of the node.
 	SilentMillis *int64 `json:"last_received_ms"`
+	// Stopped is set if the node said that it has stopped.
+	Stopped bool
 	// Behind is how many committed transactions the node lacks.
 	Behind *uint64
 	// WaitsBecause is why the rule for replacements gives a pending node no seat.
 	WaitsBecause string `json:"waits_because"`
 }
 
-// IsAlive reports whether the primary has heard of the node lately.
+// IsAlive reports whether the primary has heard of the node lately, and not that it stops.
 func (p *Progress) IsAlive() bool {
-	return p.SilentMillis != nil && *p.SilentMillis < SilenceTimeout.Milliseconds()
+	return !p.Stopped && p.SilentMillis != nil && *p.SilentMillis < SilenceTimeout.Milliseconds()
 }
 
 // probeTimeout bounds the first request to each address, and requestTimeout each later one.

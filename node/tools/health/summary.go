@@ -231,7 +231,7 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 	case len(alerts) > 0:
 		return NotReady, "your follower alerts: " + quote(alerts[0].Text)
 	case f.Follower.Remembered == "":
-		return Behind, "your follower remembers nothing yet"
+		return Behind, "your follower remembers nothing yet: it is starting; try `concordat status --wait`"
 	}
 	return None, "your follower remembers " + quote(f.Follower.Remembered)
 }

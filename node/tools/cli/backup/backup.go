@@ -217,6 +217,7 @@ func (f *verifyFlags) addFlags(c *cobra.Command, env func(string) string) {
 	f.target.addFlags(c, env, &f.cert)
 	c.Flags().StringVar(&f.atLeast, "at-least", "",
 		"id of a transaction known to be committed, which the backup must hold")
+	cmdutil.UseProfile(c)
 }
 
 func (a app) verifyCmd() *cobra.Command {

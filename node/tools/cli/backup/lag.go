@@ -24,6 +24,9 @@ func (l *lagLimits) addFlags(c *cobra.Command) {
 		"exit with code 5 if the backup lacks more committed transactions than this, signatures included (default: no limit)")
 	c.Flags().DurationVar(&l.maxAge, "max-age", -1,
 		"exit with code 5 if the backup lacks a committed transaction that is older than this, for instance 24h (default: no limit)")
+	for _, name := range []string{"max-missing", "max-age"} {
+		c.Flags().Lookup(name).DefValue = "0" // so that the help does not print -1
+	}
 }
 
 func (l *lagLimits) validate(c *cobra.Command) error {

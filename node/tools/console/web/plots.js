@@ -1,5 +1,6 @@
 // @ts-check
 // What the nodes counted in the last day. uPlot draws; the pointer, the keys and the text are ours.
+/// <reference path="./vendor/uplot.d.ts" />
 
 import {
   Empty,
@@ -12,7 +13,6 @@ import {
   useRef,
   useState,
 } from "./shared/ui.js";
-import uPlot from "./vendor/uplot.js";
 
 /**
  * @typedef {(number | null | undefined)[]} Values null is a gap, undefined a point that a line spans
