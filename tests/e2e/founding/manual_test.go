@@ -45,6 +45,9 @@ func TestAppPowerCutAndReceipt(t *testing.T) {
 	run("## Survive a power cut")
 	checkOpen(t, list, 1)
 	run("## Verify a receipt")
+	// The folder's service_cert.pem is of the service before.
+	list[0].Run("concordat backup run ../backup").Exits(0)
+	list[0].Run("concordat backup verify ../backup").Exits(0).Prints("the backup is valid")
 }
 
 // The manual's lines put a node's files where the unit looks for them. There is no systemd here, so
