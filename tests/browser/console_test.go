@@ -285,7 +285,7 @@ func TestWhatIsProposedIsWhatWasShown(t *testing.T) {
 func TestAllTextIsEscaped(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "owner_p256", "ledger")
 	p := openTab(t, startPageServer(t, "explore", dir))
-	p.waitText("It agrees with itself")
+	p.waitText("This ledger agrees with itself")
 	eval[bool](p, `location.hash = "#/tx/a%E2%80%AEb"; true`)
 	p.waitText(`Transaction a\u{202e}b`)
 }
@@ -297,14 +297,14 @@ func TestANewAddressWorksInTheSameTab(t *testing.T) {
 	p := openTab(t, without)
 	p.waitText("take a new address from the terminal")
 	eval[bool](p, `location.href = "`+address+`"; true`)
-	p.waitText("It agrees with itself")
+	p.waitText("This ledger agrees with itself")
 }
 
 // TestPageReportsIdleUser: it refreshes itself, and that must not keep a member's key.
 func TestPageReportsIdleUser(t *testing.T) {
 	p := openTab(t, startPageServer(t, "explore", fixture.Dir(t, "ccf-services", "owner_p256",
 		"ledger")))
-	p.waitText("It agrees with itself")
+	p.waitText("This ledger agrees with itself")
 	const alone = `import("./shared/ui.js").then(async (ui) => { const send = fetch; let sent;
 		globalThis.fetch = (to, how) => ((sent = how.headers), send(to, how));
 		await ui.call("overview"); return "x-alone" in sent })`
