@@ -1,6 +1,7 @@
 // @ts-check
 // What the nodes counted in the last day. uPlot draws; the pointer, the keys and the text are ours.
 /// <reference path="./vendor/uplot.d.ts" />
+/* global uPlot */
 
 import {
   Empty,
