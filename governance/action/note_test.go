@@ -13,7 +13,7 @@ import (
 func TestANoteIsWhatAConstitutionWouldRead(t *testing.T) {
 	long := strings.Repeat("é", MaxTitleLength)
 	for text, want := range map[string]Note{
-		`{"title":"a","reason":"b\nc","actions":[]}`: {"a", "b\nc"},
+		`{"title":"a","reason":"b\nc","actions":[]}`: {Title: "a", Reason: "b\nc"},
 		`{"title":"first","title":"last"}`:           {Title: "last"},
 		`{"title":"plain","\u0074itle":"escaped"}`:   {Title: "escaped"},
 		`{"title":"small","Title":"big"}`:            {Title: "small"},
@@ -72,7 +72,7 @@ func TestQuotedWordsStayInsideTheirMarks(t *testing.T) {
 func FuzzNote(f *testing.F) {
 	f.Add(`{"title":"a","actions":[]}`, "b\u202e", "c\n\x1b")
 	f.Fuzz(func(t *testing.T, text, title, reason string) {
-		note := Note{title, reason}
+		note := Note{Title: title, Reason: reason}
 		out, err := note.AddTo([]byte(text))
 		if err == nil && title != "" && reason != "" && ParseNote(out) != note {
 			t.Errorf("%q was written, and %q is read", note, ParseNote(out))

@@ -309,7 +309,7 @@ func TestPageReportsIdleUser(t *testing.T) {
 		globalThis.fetch = (to, how) => ((sent = how.headers), send(to, how));
 		await ui.call("overview"); return "x-alone" in sent })`
 	before := eval[bool](p, alone)
-	p.focus("Verdict")
+	p.focus("Overview")
 	if after, later := eval[bool](p, alone), eval[bool](p, alone); !before || after || !later {
 		t.Errorf("alone: %t before a key, %t after it, %t later", before, after, later)
 	}
