@@ -24,7 +24,7 @@ func TestAModelIsReadyOnlyOnAMajority(t *testing.T) {
 	w.deploy("m", large)
 	w.requireUploadState("m", stateCopying)
 	_, err := w.nodes[0].run("m", 1)
-	requireError(t, err, CodeNotReady, "majority")
+	requireError(t, err, CodeNotReady, "quorum")
 	w.nodes[2].requireFiles(0)
 
 	w.nodes[2].full = false

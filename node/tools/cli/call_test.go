@@ -22,7 +22,7 @@ func echoHandler(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	if r.URL.Path == "/cose" {
-		fmt.Fprint(w, "\xd2\x84\x58")
+		fmt.Fprint(w, "\xd2\x84\x58\x7d\xa4")
 		return
 	}
 	if r.URL.Path == "/refused" {
@@ -55,7 +55,7 @@ func TestCall(t *testing.T) {
 		{[]string{"/x", "--data", `{"to":"{carol}"}`, "--committed"}, `POST /x by nobody: application/json committed "{\"to\":\"` + id + `\"}"` + "\n"},
 		{[]string{"/x", "--data", "@" + filepath.Join(dir, "body"), "-X", "PUT", "-H", "Content-Type: text/plain"}, `PUT /x by nobody: text/plain  "{carol}"` + "\n"},
 		{[]string{"/x", "--output", "id"}, "2.7\n"},
-		{[]string{"/cose"}, "\xd2\x84\x58"},
+		{[]string{"/cose"}, "\xd2\x84\x58\x7d\xa4"},
 	} {
 		runCLI(t, slices.Concat([]string{"call"}, c.args, flags)...).Exits(exitOK).
 			PrintsOnly(c.want)
