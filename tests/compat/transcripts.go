@@ -77,15 +77,21 @@ type fieldMismatch struct {
 	Expected, Got any
 }
 
-// isIgnored reports a difference that does not count: see isOmittedContentLength and
-// table.AddedMember.
+// isIgnored reports a difference that does not count: see isOmittedContentLength,
+// isAnnouncedClose and table.AddedMember.
 func (m fieldMismatch) isIgnored() bool {
 	if strings.HasPrefix(m.Where, "body-keys:") {
 		got := strings.Replace(fmt.Sprint(m.Got), " "+table.AddedMember, "", 1)
 		return got == fmt.Sprint(m.Expected)
 	}
 	return strings.HasSuffix(m.Where, "/"+table.AddedMember) ||
-		isOmittedContentLength(m.Where, m.Expected, m.Got)
+		isOmittedContentLength(m.Where, m.Expected, m.Got) || m.isAnnouncedClose()
+}
+
+// isAnnouncedClose reports the header of an error after which the node closes the connection (RFC
+// 9112, 9.6). CCF closes without it. The rest of such a response is still compared.
+func (m fieldMismatch) isAnnouncedClose() bool {
+	return m.Where == "header:connection" && m.Expected == "<absent>" && m.Got == "close"
 }
 
 // ignoreMismatchExit accepts the exit code for "some responses differ".

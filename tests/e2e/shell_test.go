@@ -9,7 +9,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -21,13 +20,6 @@ import (
 )
 
 func TestMain(m *testing.M) { service.Main(m) }
-
-func shellBlocks(text string) (list []string) {
-	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(text, -1) {
-		list = append(list, m[1])
-	}
-	return list
-}
 
 // fakeCheckout makes a folder that looks like the repository after `make build`.
 func fakeCheckout(t *testing.T) string {
