@@ -59,6 +59,7 @@ func replayJSProbes(work string) (groupCounts, []responseDiff, error) {
 	var diffs []responseDiff
 	for _, d := range result.Differences {
 		if len(d.Differs) == 1 && (differsByAddedMember(d.Differs[0].Expected, d.Differs[0].Got) ||
+			isAnnouncedClose(d.Differs[0].What, d.Differs[0].Expected, d.Differs[0].Got) ||
 			isOmittedContentLength(d.Differs[0].What, d.Differs[0].Expected, d.Differs[0].Got)) {
 			probe, _, _ := strings.Cut(d.ID, "/")
 			got[probe] = got[probe].withMatch()

@@ -52,6 +52,13 @@ func isOmittedContentLength(where string, expected, got any) bool {
 		strings.Trim(fmt.Sprint(expected), "[]") == "0" && (got == nil || got == "<absent>")
 }
 
+// isAnnouncedClose reports the header of an error after which the node closes the connection (RFC
+// 9112, 9.6). CCF closes without it. The rest of such a response is still compared.
+func isAnnouncedClose(where string, expected, got any) bool {
+	return strings.HasSuffix(where, "connection") && (expected == nil || expected == "<absent>") &&
+		strings.Trim(fmt.Sprint(got), "[]") == "close"
+}
+
 // replaySuite is one of the two recordings.
 type replaySuite struct {
 	name string

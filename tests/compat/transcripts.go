@@ -85,13 +85,8 @@ func (m fieldMismatch) isIgnored() bool {
 		return got == fmt.Sprint(m.Expected)
 	}
 	return strings.HasSuffix(m.Where, "/"+table.AddedMember) ||
-		isOmittedContentLength(m.Where, m.Expected, m.Got) || m.isAnnouncedClose()
-}
-
-// isAnnouncedClose reports the header of an error after which the node closes the connection (RFC
-// 9112, 9.6). CCF closes without it. The rest of such a response is still compared.
-func (m fieldMismatch) isAnnouncedClose() bool {
-	return m.Where == "header:connection" && m.Expected == "<absent>" && m.Got == "close"
+		isOmittedContentLength(m.Where, m.Expected, m.Got) ||
+		isAnnouncedClose(m.Where, m.Expected, m.Got)
 }
 
 // ignoreMismatchExit accepts the exit code for "some responses differ".
