@@ -72,10 +72,11 @@ func TestExamples(t *testing.T) {
 const maxLineWidth = 100
 
 var (
-	link   = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`) // to a file, not to a URL
-	span   = regexp.MustCompile("`[^`\n]+`")
-	inCode = regexp.MustCompile("`((?:consensus|governance|js-apps|ledger|node|tests)/[a-zA-Z0-9_/.-]+)`")
-	title  = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	link      = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`) // to a file, not to a URL
+	span      = regexp.MustCompile("`[^`\n]+`")
+	inCode    = regexp.MustCompile("`((?:consensus|governance|js-apps|ledger|node|tests)/[a-zA-Z0-9_/.-]+)`")
+	codeBlock = regexp.MustCompile("(?sm)^```.*?^```$")
+	title     = regexp.MustCompile(`(?m)^#+ (.*)$`)
 )
 
 // Checks lines and links, and whether the packages that pages name exist.
@@ -95,7 +96,8 @@ func TestPages(t *testing.T) {
 				t.Errorf("%s names %s, which is not there", page, m[1])
 			}
 		}
-		for _, m := range link.FindAllStringSubmatch(span.ReplaceAllString(text, ""), -1) {
+		prose := span.ReplaceAllString(codeBlock.ReplaceAllString(text, ""), "")
+		for _, m := range link.FindAllStringSubmatch(prose, -1) {
 			to := filepath.Join(root, "docs", "spec", page)
 			if m[1] != "" {
 				to = filepath.Join(root, "docs", "spec", m[1])
