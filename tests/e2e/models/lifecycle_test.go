@@ -218,7 +218,9 @@ func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 		"json")...), &plan)
 	draft, _, _ := strings.Cut(plan.Steps[0].Commands[0], ">")
 	var trust struct{ Actions []service.Action }
-	fixture.Decode(t, mustOutput(t, strings.Fields(draft)[1:]...), &trust)
+	args := strings.TrimPrefix(draft, "concordat")
+	line := exec.Command("sh", "-c", `"$0"`+args, service.Binary(t))
+	fixture.Decode(t, fixture.Must(line.Output())(t, draft), &trust)
 	s.Pass(trust.Actions...)
 	n, _ := s.Join(), s.Join()
 	fixture.Check(t, s.Pause(old))
