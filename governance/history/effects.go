@@ -8,6 +8,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 )
@@ -296,8 +297,9 @@ func (x *entryCheck) describeConstitution(r *rowChange) {
 		x.addDiscrepancy("the constitution is gone")
 		return
 	}
-	x.addEffect("constitution %s: %d lines, %s", r.chooseVerb("set", "changed", ""),
-		strings.Count(text, "\n")+1, formatFingerprint([]byte(text)))
+	x.addEffect("constitution %s: %s, %s", r.chooseVerb("set", "changed", ""),
+		escape.Plural(strings.Count(text, "\n")+1, "line", "lines"),
+		formatFingerprint([]byte(text)))
 }
 
 func (x *entryCheck) describeConfig(r *rowChange) {
@@ -374,7 +376,8 @@ func (x *entryCheck) describeShares(r *rowChange) {
 	if r.after == nil || !x.decodeRow(tables.RecoverySharesTable, "", r.after, &shares) {
 		return
 	}
-	x.addEffect("recovery shares dealt to %d members", len(shares.EncryptedShares))
+	x.addEffect("recovery shares dealt to %s",
+		escape.Plural(len(shares.EncryptedShares), "member", "members"))
 	for _, id := range slices.Sorted(maps.Keys(shares.EncryptedShares)) {
 		var m tables.MemberInfo
 		if b, ok := x.rowAfter(tables.MembersInfo, id); ok {

@@ -7,6 +7,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 )
 
@@ -140,7 +141,8 @@ func (x *entryCheck) usageViolation(s *nodeSwap) string {
 	case s.use.Used != used:
 		return fmt.Sprintf("this is use %d of the rule, not %d", used, s.use.Used)
 	case used > s.rule.Uses:
-		return fmt.Sprintf("the rule allows %d uses, and this is use %d", s.rule.Uses, used)
+		return fmt.Sprintf("the rule allows %s, and this is use %d",
+			escape.Plural(s.rule.Uses, "use", "uses"), used)
 	case s.use.Cause == tables.CauseStopped || s.use.Cause == tables.CauseVacant:
 	case s.use.SilentSeconds < s.rule.SilentSeconds:
 		return fmt.Sprintf("that one was silent for %d seconds, not %d", s.use.SilentSeconds,

@@ -197,5 +197,5 @@ func TestUsesRunOut(t *testing.T) {
 	again.out = c.in
 	again.out.Status = tables.NodeRetired
 	w.commit(again.write)
-	w.checkReplacementReported("the rule allows 1 uses, and this is use 2")
+	w.checkReplacementReported("the rule allows 1 use, and this is use 2")
 }

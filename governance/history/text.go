@@ -155,8 +155,9 @@ func formatValue(v jsondoc.Value) (text string, whole bool) {
 		return key, true
 	}
 	if modules := v.Get("modules"); modules.Kind() == jsondoc.Array {
-		return fmt.Sprintf("%d modules, %d endpoints", len(modules.Items()),
-			len(v.Get("metadata").Get("endpoints").Members())), false
+		endpoints := v.Get("metadata").Get("endpoints").Members()
+		return escape.Plural(len(modules.Items()), "module", "modules") + ", " +
+			escape.Plural(len(endpoints), "endpoint", "endpoints"), false
 	}
 	if !isText {
 		s = string(v.Append(nil))

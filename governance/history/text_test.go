@@ -37,7 +37,7 @@ func TestDifferentActionsHaveDifferentLines(t *testing.T) {
 	}
 	text := `{"actions":[` + deploy("a") + deploy("b") + deploy("a") + deploy("c") + deploy("b") +
 		`{"name":"x"},{"name":"x","beside":1}]}`
-	const app = "set_js_app bundle: 1 modules, 0 endpoints"
+	const app = "set_js_app bundle: 1 module, 0 endpoints"
 	want := []string{
 		app, app + " (action 2 differs from action 1)", app,
 		app + " (action 4 differs from action 1)", app + " (action 2 differs from action 1)",

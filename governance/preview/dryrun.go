@@ -15,6 +15,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
@@ -277,7 +278,8 @@ func (r *dryRun) describeShares() string {
 	if err != nil {
 		return "" // the transaction's own error is checked at the end
 	}
-	return fmt.Sprintf("%d members would get new recovery shares; the old ones would open nothing that is written from then on.", len(row.EncryptedShares))
+	return fmt.Sprintf("%s would get new recovery shares; the old ones would open nothing that is written from then on.",
+		escape.Plural(len(row.EncryptedShares), "member", "members"))
 }
 
 // TransitionServiceToOpen implements ccf.node.transitionServiceToOpen.

@@ -12,6 +12,7 @@ import (
 	"concordat/governance/recovery"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
 )
 
@@ -113,7 +114,8 @@ func summariseValue(value []byte) string {
 	case len(value) <= maxDecidedValue && utf8.Valid(value):
 		return string(value)
 	}
-	return fmt.Sprintf("%d bytes, SHA-256 %x", len(value), sha256.Sum256(value))
+	return fmt.Sprintf("%s, SHA-256 %x", escape.Plural(len(value), "byte", "bytes"),
+		sha256.Sum256(value))
 }
 
 // LastRetainedTxID returns the last transaction of the previous service, given the one that created

@@ -147,7 +147,7 @@ func (r *dryRun) renderText(v *Value, table string, b []byte) string {
 // renderBinary returns a line with the size and the digest of a binary value.
 func (v *Value) renderBinary(b []byte) string {
 	v.Kind, v.Hex = "binary", hex.EncodeToString(b[:min(len(b), hexLine)])
-	return fmt.Sprintf("%d bytes, SHA-256 %s\n", v.Size, v.SHA256)
+	return fmt.Sprintf("%s, SHA-256 %s\n", escape.Plural(v.Size, "byte", "bytes"), v.SHA256)
 }
 
 // renderJSON returns a document as indented lines.

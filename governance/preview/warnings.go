@@ -8,6 +8,7 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/tables"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/keys"
 )
 
@@ -198,8 +199,8 @@ func (r *dryRun) checkRecoveryThreshold(after *stateSummary) {
 		return
 	}
 	if threshold > uint64(len(after.active)) {
-		r.warn(ThresholdAboveMembers, "The recovery threshold would be %d with %d active members.",
-			threshold, len(after.active))
+		r.warn(ThresholdAboveMembers, "The recovery threshold would be %d with %s.", threshold,
+			escape.Plural(len(after.active), "active member", "active members"))
 	}
 	switch held := after.participants; {
 	case held == 0 && after.owners == 0:
@@ -207,7 +208,8 @@ func (r *dryRun) checkRecoveryThreshold(after *stateSummary) {
 			"No active member would hold a recovery share: new shares could not be issued, and the ledger not be rekeyed.")
 	case held > 0 && uint64(held) < threshold, held == 0 && threshold > 1:
 		r.warn(TooFewParticipants,
-			"The recovery threshold would be %d with %d recovery participants: new shares could not be issued, and the ledger not be rekeyed.", threshold, held)
+			"The recovery threshold would be %d with %s: new shares could not be issued, and the ledger not be rekeyed.",
+			threshold, escape.Plural(held, "recovery participant", "recovery participants"))
 	}
 }
 

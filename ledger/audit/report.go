@@ -207,20 +207,21 @@ func (r *Report) addFinding(f Finding) {
 // Summary returns the report in a few lines for a person.
 func (r *Report) Summary() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "entries %d, from %v to %v, in %d files\n", r.Entries, r.First,
-		r.Last, len(r.Files))
+	fmt.Fprintf(&b, "entries %d, from %v to %v, in %s\n", r.Entries, r.First, r.Last,
+		escape.Plural(len(r.Files), "file", "files"))
 	fmt.Fprintf(&b, "signatures %d, of which with COSE %d; last signed %v, root %s\n", r.Signatures,
 		r.COSESignatures, r.LastSigned, r.SignedRoot.Hex())
 	fmt.Fprintf(&b, "service %s, status %s, recoveries %d\n", r.Service.KeyID, r.Service.Status,
 		max(r.Services-1, 0))
 	if r.Cosigned > 0 {
-		fmt.Fprintf(&b, "co-signatures: %d statements of nodes about the roots before them\n",
-			r.Cosigned)
+		fmt.Fprintf(&b, "co-signatures: %s of nodes about the roots before them\n",
+			escape.Plural(r.Cosigned, "statement", "statements"))
 	}
 	if r.Opened > 0 {
-		fmt.Fprintf(&b,
-			"private part: %d entries opened with %d secrets, %d commit evidences match\n",
-			r.Opened, len(r.SecretsKnown), r.Evidence)
+		fmt.Fprintf(&b, "private part: %s opened with %s, %s\n",
+			escape.Plural(r.Opened, "entry", "entries"),
+			escape.Plural(len(r.SecretsKnown), "secret", "secrets"),
+			escape.Plural(r.Evidence, "commit evidence matches", "commit evidences match"))
 	}
 	if e := r.EndsEarly; e != nil {
 		fmt.Fprintf(&b, "ENDS EARLY: %s was left out, and seems to go on from %d\n",
@@ -231,12 +232,12 @@ func (r *Report) Summary() string {
 			r.Unsigned.Last, r.Unsigned.Offset, r.Unsigned.File)
 	}
 	if r.Torn != nil {
-		fmt.Fprintf(&b, "torn: %d bytes of an unfinished entry at byte %d of %s\n", r.Torn.Bytes,
-			r.Torn.Offset, r.Torn.File)
+		fmt.Fprintf(&b, "torn: %s of an unfinished entry at byte %d of %s\n",
+			escape.Plural(r.Torn.Bytes, "byte", "bytes"), r.Torn.Offset, r.Torn.File)
 	}
 	for _, u := range r.Uncovered {
-		fmt.Fprintf(&b, "not provable: %s, %d bytes at byte %d of %s\n", u.What,
-			u.Length, u.Offset, u.File)
+		fmt.Fprintf(&b, "not provable: %s, %s at byte %d of %s\n", u.What,
+			escape.Plural(u.Length, "byte", "bytes"), u.Offset, u.File)
 	}
 	for _, f := range r.Findings {
 		if f.Follows != nil {
@@ -245,7 +246,7 @@ func (r *Report) Summary() string {
 		fmt.Fprintln(&b, f)
 	}
 	if r.Dropped > 0 {
-		fmt.Fprintf(&b, "and %d more findings\n", r.Dropped)
+		fmt.Fprintf(&b, "and %s\n", escape.Plural(r.Dropped, "more finding", "more findings"))
 	}
 	return b.String()
 }

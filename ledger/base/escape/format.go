@@ -30,7 +30,7 @@ func Prefix(s string, maxBytes int) string {
 }
 
 // Plural returns a count with the matching form of its noun: "1 file", "2 files".
-func Plural[N int | uint64](n N, one, many string) string {
+func Plural[N ~int | ~uint | ~int64 | ~uint64](n N, one, many string) string {
 	if n == 1 {
 		return "1 " + one
 	}

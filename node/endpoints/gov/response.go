@@ -70,7 +70,9 @@ func (h *Handlers) withErrorLog(handler handlerFunc) handlerFunc {
 			text := fmt.Sprintf("%s %s: %d %s: %s", c.Req.Method, escape.Truncate(c.Local, maxPath),
 				refused.Status, refused.Code, escape.Truncate(refused.Message, maxReason))
 			if suppressed > 0 {
-				text += fmt.Sprintf(" (%d more errors before it were not logged)", suppressed)
+				text += fmt.Sprintf(" (%s not logged)",
+					escape.Plural(suppressed, "more error before it was",
+						"more errors before it were"))
 			}
 			h.engine.Log(slog.LevelInfo, "gov", text)
 		}

@@ -113,7 +113,8 @@ func (p *textPage) writeDecisions(o *preview.Overview) {
 			p.writeLine("    %s%s (at seqno %d)", row.Key, row.Value, row.Seqno)
 		}
 		if t.More > 0 {
-			p.writeLine("    and %d more rows, which are not shown", t.More)
+			p.writeLine("    and %s not shown",
+				escape.Plural(t.More, "more row, which is", "more rows, which are"))
 		}
 		if t.Removed {
 			p.writeLine("    rows were removed")

@@ -18,6 +18,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
@@ -138,8 +139,8 @@ func (a benchApp) run(ctx context.Context, f benchFlags, path string) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(a.Err, "%d connections are open; measuring takes %s\n", len(callers),
-		f.duration+f.duration/5)
+	fmt.Fprintf(a.Err, "%s open; measuring takes %s\n",
+		escape.Plural(len(callers), "connection is", "connections are"), f.duration+f.duration/5)
 	if _, err := load.ClosedLoop(callers, 1, f.duration/5); err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
@@ -165,9 +166,8 @@ func (r benchReport) writeText(w io.Writer) {
 	fmt.Fprintf(w,
 		"they took %.2f ms (half of them), %.2f ms (99 %%), %.2f ms (99.9 %%), %.2f ms (the longest)\n", r.P50/1000, r.P99/1000, r.P999/1000, r.Longest/1000)
 	if r.Refused > 0 {
-		fmt.Fprintf(w,
-			"%d requests were refused with 503: more was written than could be committed\n",
-			r.Refused)
+		fmt.Fprintf(w, "%s refused with 503: more was written than could be committed\n",
+			escape.Plural(r.Refused, "request was", "requests were"))
 	}
 }
 

@@ -318,8 +318,8 @@ func (s *historySummary) writeText(w io.Writer) {
 		open -= s.States[state]
 		states += fmt.Sprintf("%d %s, ", s.States[state], state)
 	}
-	fmt.Fprintf(w, "%d entries, to %s; proposals: %d (%s%d Open)\n", s.Entries, s.Last,
-		s.Proposals, states, open)
+	fmt.Fprintf(w, "%s, to %s; proposals: %d (%s%d Open)\n",
+		escape.Plural(s.Entries, "entry", "entries"), s.Last, s.Proposals, states, open)
 	fmt.Fprintf(w, "  signed requests verified: %d", s.Requests)
 	if s.Older > 0 {
 		fmt.Fprintf(w, "; verified, of an older form: %d", s.Older)

@@ -19,7 +19,7 @@ func TestShowGovernance(t *testing.T) {
 	runCLI(t, "ledger", "show", dir, "--governance", "--replay").Exits(exitOK).PrintsNoStderr().
 		Prints("2.1       the service is founded\n",
 			"proposal a5b8f434… by member0 (f3054c55…), signature verified\n",
-			"1. set_js_app bundle: 1 modules, 20 endpoints",
+			"1. set_js_app bundle: 1 module, 20 endpoints",
 			"ballot on a5b8f434… by member1 (3c9bfef9…): yes, signature verified\n          signed 20",
 			"Accepted: member1 (3c9bfef9…) yes, member0 (f3054c55…) yes\n", "withdrawal of 776001f6…",
 			"Withdrawn\n", "proposal e6212922… is dropped\n", "            +// tail\n",

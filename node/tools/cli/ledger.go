@@ -415,8 +415,9 @@ func (s *entryView) writeText(w io.Writer) {
 		fmt.Fprintf(w, "           %s\n", s.verdictText)
 	}
 	for _, t := range s.Tables {
-		fmt.Fprintf(w, "           %s: %d writes, %d removes\n", escape.Line(t.Name),
-			t.Writes, t.Removes)
+		fmt.Fprintf(w, "           %s: %s, %s\n", escape.Line(t.Name),
+			escape.Plural(t.Writes, "write", "writes"),
+			escape.Plural(t.Removes, "remove", "removes"))
 		for _, line := range t.diffLines {
 			fmt.Fprintf(w, "             %s\n", line)
 		}

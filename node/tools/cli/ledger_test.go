@@ -126,8 +126,8 @@ func TestShowOneTransaction(t *testing.T) {
 		want      string
 	}{
 		{whole, "2.31" + cert + key(0) + key(1), exitOK,
-			"proven: this is what the service signed\n           records: 1 writes, 0 removes\n             1 = after rekey 1 private 1\n"},
-		{whole, "2.26" + cert, exitOK, "public:records: 0 writes, 1 removes\n             101 is removed\n"},
+			"proven: this is what the service signed\n           records: 1 write, 0 removes\n             1 = after rekey 1 private 1\n"},
+		{whole, "2.26" + cert, exitOK, "public:records: 0 writes, 1 remove\n             101 is removed\n"},
 		{whole, "2.31" + cert, exitOK, "87 private\n           proven: "},
 		{whole, "2.31" + key(0) + key(1), exitOK, "by whom is not checked"},
 		{whole, "2.31" + key(0), exitError, "not enough recovery shares: name the keys of as many"},
@@ -162,7 +162,7 @@ func TestShowConstitutionChanges(t *testing.T) {
 			"proposed by member0 (f3054c55…) in 2.156\n", "            +// tail\n172 entries",
 		}},
 		{"--governance --member member3 --from 2.100", []string{" by member3 (", "\n172 entries"}},
-		{"--transaction 2.159 --table " + rules, []string{rules + ": 1 writes, 0 removes\n", "+// tail\n"}},
+		{"--transaction 2.159 --table " + rules, []string{rules + ": 1 write, 0 removes\n", "+// tail\n"}},
 		{"--transaction 2.159 --output json", []string{"export function validate(input)"}},
 		{"--member f3054c55… --from 2.156 --to 2.157", []string{"2.156 "}},
 	} {

@@ -440,8 +440,8 @@ func (v *anchorsView) writeText(w io.Writer, name string, f *anchorsFlags) {
 		fmt.Fprintf(w, "ML-DSA key %s%s\n", v.MLDSA, f.keyTrustReason())
 	}
 	for _, g := range v.Groups {
-		fmt.Fprintf(w, "from %s%s: %d trusted nodes\n", g.From,
-			prefixIfSet(" to ", g.To), len(g.Nodes))
+		fmt.Fprintf(w, "from %s%s: %s\n", g.From, prefixIfSet(" to ", g.To),
+			escape.Plural(len(g.Nodes), "trusted node", "trusted nodes"))
 		for _, id := range g.Nodes {
 			fmt.Fprintf(w, "  %s\n", id)
 		}

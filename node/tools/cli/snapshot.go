@@ -213,9 +213,11 @@ func (r *snapshotReport) writeText(w io.Writer) {
 	}
 	fmt.Fprintf(w, "%s is valid: the state at %d.%d, proven by %s\n", escape.Line(r.File),
 		r.View, r.Seqno, r.Evidence)
-	fmt.Fprintf(w, "  digest    %s\n  signed by %s\n  public    %d tables, %d keys\n", r.Digest,
-		r.SignedBy, r.Public.Tables, r.Public.Keys)
+	fmt.Fprintf(w, "  digest    %s\n  signed by %s\n  public    %s, %s\n", r.Digest, r.SignedBy,
+		escape.Plural(r.Public.Tables, "table", "tables"),
+		escape.Plural(r.Public.Keys, "key", "keys"))
 	if r.Private != nil {
-		fmt.Fprintf(w, "  private   %d tables, %d keys\n", r.Private.Tables, r.Private.Keys)
+		fmt.Fprintf(w, "  private   %s, %s\n", escape.Plural(r.Private.Tables, "table", "tables"),
+			escape.Plural(r.Private.Keys, "key", "keys"))
 	}
 }

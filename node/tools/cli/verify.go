@@ -238,8 +238,8 @@ func newAuditResult(r *audit.Report, trusted bool) *auditResult {
 			s.Last, s.File, s.Offset)
 	}
 	if t := r.Torn; t != nil {
-		out.Torn = fmt.Sprintf("%d bytes of an unfinished entry, in %s at offset %d",
-			t.Bytes, t.File, t.Offset)
+		out.Torn = fmt.Sprintf("%s of an unfinished entry, in %s at offset %d",
+			escape.Plural(t.Bytes, "byte", "bytes"), t.File, t.Offset)
 	}
 	if e := r.EndsEarly; e != nil {
 		out.EndsEarly =
@@ -315,7 +315,8 @@ func (r *auditResult) writeVerdicts(w io.Writer) {
 		list = append(list, text+" "+v.Verdict)
 	}
 	if more := len(r.Verdicts) - maxVerdictRanges; more > 0 {
-		list = append(list, fmt.Sprintf("and %d more stretches", more))
+		list = append(list, fmt.Sprintf("and %s",
+			escape.Plural(more, "more stretch", "more stretches")))
 	}
 	fmt.Fprintf(w, "  entries %s\n", strings.Join(list, ", "))
 }
@@ -331,8 +332,9 @@ func (r *auditResult) writeText(w io.Writer) {
 	case r.EndsEarly != "":
 		word = "valid, but ENDS EARLY"
 	}
-	fmt.Fprintf(w, "the ledger is %s: %d entries in %d files, %s to %s, %d signatures (%d COSE)\n",
-		word, r.Entries, r.Files, r.First, r.Last, r.Signatures, r.COSESignatures)
+	fmt.Fprintf(w, "the ledger is %s: %s in %s, %s to %s, %s (%d COSE)\n", word,
+		escape.Plural(r.Entries, "entry", "entries"), escape.Plural(r.Files, "file", "files"),
+		r.First, r.Last, escape.Plural(r.Signatures, "signature", "signatures"), r.COSESignatures)
 	r.writeVerdicts(w)
 	if r.EndsEarly != "" {
 		fmt.Fprintf(w, "  ends early: %s\n", escape.Line(r.EndsEarly))
@@ -342,7 +344,8 @@ func (r *auditResult) writeText(w io.Writer) {
 	r.writeService(w)
 	if r.Opened > 0 {
 		fmt.Fprintf(w,
-			"  opened with the recovered ledger secrets: %d entries, %d of them with private tables\n", r.Opened, r.Private)
+			"  opened with the recovered ledger secrets: %s, %d of them with private tables\n",
+			escape.Plural(r.Opened, "entry", "entries"), r.Private)
 	}
 	fmt.Fprintf(w, "  signed requests of members checked: %d\n", r.Requests)
 	if r.Receipts > 0 {
@@ -356,7 +359,8 @@ func (r *auditResult) writeText(w io.Writer) {
 	}
 	for _, u := range r.Uncovered {
 		fmt.Fprintf(w,
-			"  not provable without the ledger secret or a later signature: %d bytes at offset %d of %s (%s)\n", u.Length, u.Offset, u.File, u.What)
+			"  not provable without the ledger secret or a later signature: %s at offset %d of %s (%s)\n",
+			escape.Plural(u.Length, "byte", "bytes"), u.Offset, u.File, u.What)
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"concordat/ledger/base/escape"
 	"concordat/node/tools/dev/sourcemap"
 )
 
@@ -87,8 +88,8 @@ func (p *Printer) takeSkippedNotice(lost int) string {
 	if n == 0 {
 		return ""
 	}
-	return fmt.Sprintf("… %d requests are not shown: they came faster than they can be printed\n",
-		n)
+	return fmt.Sprintf("… %s not shown: they came faster than they can be printed\n",
+		escape.Plural(n, "request is", "requests are"))
 }
 
 func (p *Printer) writeText(text string) {
@@ -112,7 +113,8 @@ func FormatEvent(e *Event, maps *sourcemap.Files, quiet bool) string {
 		printLine(&b, l.Time, l.Level, where, l.Text)
 	}
 	if e.More > 0 {
-		printLine(&b, e.Time, "warn", where, fmt.Sprintf("… and %d more lines", e.More))
+		printLine(&b, e.Time, "warn", where, fmt.Sprintf("… and %s",
+			escape.Plural(e.More, "more line", "more lines")))
 	}
 	if f := e.Failure; f != nil {
 		printLine(&b, e.Time, "error", where, formatFailure(f, maps))

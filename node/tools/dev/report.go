@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"concordat/ledger/base/escape"
 	"concordat/node/tools/dev/sourcemap"
 )
 
@@ -58,7 +59,8 @@ func printRun(b *strings.Builder, r *Run, maps *sourcemap.Files) {
 		b.WriteByte('\n')
 	}
 	if r.More > 0 {
-		fmt.Fprintf(b, "  … and %d more operations on tables\n", r.More)
+		fmt.Fprintf(b, "  … and %s on tables\n",
+			escape.Plural(r.More, "more operation", "more operations"))
 	}
 	if r.Exception != nil {
 		fmt.Fprintf(b, "  exception %s\n", indentLines(formatFailure(r.Exception, maps)))

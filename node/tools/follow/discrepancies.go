@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/node/tools/follow/alert"
 )
 
@@ -71,6 +72,6 @@ func (m *Memory) discrepancyAlerts(found *Discrepancies) []alert.Alert {
 		return nil
 	}
 	return []alert.Alert{alert.New(alert.Trouble, "governance",
-		"governance: %d times the service did what members had not decided; `concordat ledger show --governance --replay` lists them, and `concordat follow acknowledge DIR %s` ends this alert",
-		found.Count, found.Last)}
+		"governance: %s the service did what members had not decided; `concordat ledger show --governance --replay` lists them, and `concordat follow acknowledge DIR %s` ends this alert",
+		escape.Plural(found.Count, "time", "times"), found.Last)}
 }

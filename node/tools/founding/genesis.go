@@ -11,6 +11,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 )
 
@@ -68,7 +69,8 @@ func (c *Charter) checkMembers(ws ledger.WriteSet) error {
 	}
 	certs, recoveryKeys := rawRows(ws, tables.MemberCerts.Name), rawRows(ws, tables.MemberKeys.Name)
 	if n := len(c.Cards); len(infos) != n || len(certs) != n {
-		return mismatch("it has %d members, not %d", max(len(infos), len(certs)), n)
+		return mismatch("it has %s, not %d",
+			escape.Plural(max(len(infos), len(certs)), "member", "members"), n)
 	}
 	for _, card := range c.Cards {
 		id := card.MemberID()

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/http"
 
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
@@ -86,10 +87,12 @@ func (r *rehearsalRun) voteToOpen(ctx context.Context) (string, bool, error) {
 	}
 	switch p.State {
 	case "Accepted":
-		return fmt.Sprintf("%d ballots opened the service, as its constitution asks", p.Ballots),
+		return fmt.Sprintf("%s opened the service, as its constitution asks",
+				escape.Plural(p.Ballots, "ballot", "ballots")),
 			false, r.node.WaitCommitted(ctx, p.TxID)
 	case "Open":
-		return fmt.Sprintf("the votes of the %d members who came are not enough for the constitution", len(r.Members)), true, nil
+		return fmt.Sprintf("the votes of the %s who came are not enough for the constitution",
+			escape.Plural(len(r.Members), "member", "members")), true, nil
 	}
 	return "", false, fmt.Errorf("the proposal to open the service is %s", p.State)
 }

@@ -22,6 +22,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 )
 
 // ErrFailed is returned if a real recovery with this copy, or with a member's keys, would fail. The
@@ -183,7 +184,8 @@ func (r *rehearsalRun) surveyFiles(ctx context.Context) (string, bool, error) {
 	case c.Service == nil:
 		return "", false, errors.New("the ledger names no service")
 	}
-	return fmt.Sprintf("%d files are whole, and signed up to %s", c.Files, c.LastSigned), false, nil
+	return fmt.Sprintf("%s whole, and signed up to %s",
+		escape.Plural(c.Files, "file is", "files are"), c.LastSigned), false, nil
 }
 
 // listFileStats lists names, sizes and times of the files in a folder.

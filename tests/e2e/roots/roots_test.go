@@ -61,7 +61,7 @@ func TestAnOlderCopyGetsNoVoteAndNoShare(t *testing.T) {
 	alice.runAsMember(at, 4, missing, "gov", "propose", c.openingProposalFile(), "--vote")
 	alice.runAsMember(at, 4, missing, "gov", "new", "trigger_ledger_chunk", "--vote")
 	alice.runAsMember(at, 4, missing, "gov", "vote", id, "--accept-loss", "1")
-	alice.runAsMember(at, 0, "1 ballots", "gov", "vote", id, "--no")
+	alice.runAsMember(at, 0, ": 1 ballot", "gov", "vote", id, "--no")
 	c.VoteToOpen(n) // as members without followers would
 	for _, o := range c.orgs {
 		o.submitShare(at, 4, missing)

@@ -15,6 +15,7 @@ import (
 
 	"concordat/governance/certs"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/config"
 	"concordat/node/tools/backup"
@@ -114,8 +115,8 @@ func (a app) runBackup(ctx context.Context, f *runFlags, target string) error {
 	r, err := j.Run(ctx)
 	if err != nil {
 		if r != nil && r.Chunks > 0 {
-			err = fmt.Errorf("%w (%d chunks were copied before; the next run continues after them)",
-				err, r.Chunks)
+			err = fmt.Errorf("%w (%s copied before; the next run continues after them)", err,
+				escape.Plural(r.Chunks, "chunk was", "chunks were"))
 		}
 		return cmdutil.WithCopyExitCode(err)
 	}
@@ -175,8 +176,8 @@ func (a app) progressPrinter(verb string) func(backup.Progress) {
 		if p.Target > 0 {
 			of = fmt.Sprintf(" of %d", p.Target)
 		}
-		fmt.Fprintf(a.Err, "%s %d MiB in %d chunks, up to seqno %d%s\n", verb, p.Bytes>>20,
-			p.Chunks, p.Seqno, of)
+		fmt.Fprintf(a.Err, "%s %d MiB in %s, up to seqno %d%s\n", verb, p.Bytes>>20,
+			escape.Plural(p.Chunks, "chunk", "chunks"), p.Seqno, of)
 	}
 }
 
@@ -194,8 +195,8 @@ type runReport struct {
 }
 
 func (r *runReport) writeText(w io.Writer) {
-	fmt.Fprintf(w, "the backup reaches %s: %d chunks copied, %d bytes\n  root %s\n", r.Last,
-		r.Chunks, r.Bytes, r.Root)
+	fmt.Fprintf(w, "the backup reaches %s: %s copied, %d bytes\n  root %s\n", r.Last,
+		escape.Plural(r.Chunks, "chunk", "chunks"), r.Bytes, r.Root)
 	if r.Snapshot != "" {
 		fmt.Fprintf(w, "  copied %s\n", r.Snapshot)
 	}
@@ -347,9 +348,9 @@ func newVerifyReport(target, folder string, v *backup.Verdict) *verifyReport {
 }
 
 func (c *verifyReport) writeText(w io.Writer) {
-	fmt.Fprintf(w,
-		"the backup is valid: %d entries in %d chunks, up to %s, and %d snapshots; %d bytes\n  root %s\n",
-		c.Entries, c.Chunks, c.Last, len(c.Snapshots), c.Bytes, c.Root)
+	fmt.Fprintf(w, "the backup is valid: %s in %s, up to %s, and %s; %d bytes\n  root %s\n",
+		escape.Plural(c.Entries, "entry", "entries"), escape.Plural(c.Chunks, "chunk", "chunks"),
+		c.Last, escape.Plural(len(c.Snapshots), "snapshot", "snapshots"), c.Bytes, c.Root)
 	for _, name := range c.Models {
 		fmt.Fprintf(w, "  model %.64s\n", name)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"concordat/governance/certs"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/cli/cmdutil"
 )
@@ -50,9 +51,13 @@ func (l *lagLimits) checkLag(lag *backup.Lag, now time.Time) error {
 	case lag.TailErr != nil:
 		return cmdutil.Behind(fmt.Errorf("cannot tell what the backup lacks: %w", lag.TailErr))
 	case l.maxMissing >= 0 && lag.Missing > ledger.Seqno(l.maxMissing):
-		return cmdutil.Behind(fmt.Errorf("the backup lacks %d committed transactions, and --max-missing allows %d", lag.Missing, l.maxMissing))
+		return cmdutil.Behind(fmt.Errorf("the backup lacks %s, and --max-missing allows %d",
+			escape.Plural(lag.Missing, "committed transaction", "committed transactions"),
+			l.maxMissing))
 	case l.maxAge >= 0 && !known:
-		return cmdutil.Behind(fmt.Errorf("the ledger does not say how old the %d transactions are that the backup lacks: use --max-missing", lag.Missing))
+		return cmdutil.Behind(fmt.Errorf(
+			"the backup lacks %s, whose age the ledger does not say: use --max-missing",
+			escape.Plural(lag.Missing, "transaction", "transactions")))
 	case l.maxAge >= 0 && age > l.maxAge:
 		return cmdutil.Behind(fmt.Errorf("the backup lacks a committed transaction that was signed %s ago, and --max-age allows %s", certs.FormatDuration(age), l.maxAge))
 	}
@@ -103,7 +108,8 @@ func writeLag(w io.Writer, lag *backup.Lag, now time.Time) {
 			since = fmt.Sprintf(", the oldest signed %s ago",
 				certs.FormatDuration(now.Sub(lag.Since)))
 		}
-		fmt.Fprintf(w, "  %d committed transactions are NOT in it, up to %s%s%s\n", lag.Missing,
+		fmt.Fprintf(w, "  %s NOT in it, up to %s%s%s\n",
+			escape.Plural(lag.Missing, "committed transaction is", "committed transactions are"),
 			lag.Last, since, lagRemedy(lag))
 	}
 }

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"concordat/ledger/base/escape"
 )
 
 // Group returns a command that only has other commands. The caller fills in the long text and the
@@ -63,7 +65,8 @@ func ShellQuote(text string) string {
 func ExactArgs(n int, what string) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) error {
 		if len(args) != n {
-			return fmt.Errorf("want %s, not %d arguments", what, len(args))
+			return fmt.Errorf("want %s, not %s", what,
+				escape.Plural(len(args), "argument", "arguments"))
 		}
 		return nil
 	}

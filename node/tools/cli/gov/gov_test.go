@@ -83,7 +83,7 @@ func TestCommandsWaitForCommit(t *testing.T) {
 		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
 	}
 	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitOK).
-		PrintsOnly("p1 Accepted: 1 ballots, aaaaaaaa… yes, b no (transaction 2.9, committed)\n")
+		PrintsOnly("p1 Accepted: 1 ballot, aaaaaaaa… yes, b no (transaction 2.9, committed)\n")
 }
 
 // TestCommitTimeout: exit code 3 means that the transaction exists and is not committed. The result

@@ -82,12 +82,12 @@ func TestTheListIsNewestFirstAndFolded(t *testing.T) {
 	}
 	f.answers["/gov/members/proposals"] = `{"value":[` + strings.Join(list, ",") + `]}`
 	sentences := action.Describe([]byte(`{"actions":[{"name":"trigger_snapshot"},{"name":"remove_js_app"}]}`))
-	startService(t, f)[:4].gov(t, "show").Exits(cmdutil.ExitOK).PrintsOnly(`b Open: 1 ballots, 1 of 2 needed
+	startService(t, f)[:4].gov(t, "show").Exits(cmdutil.ExitOK).PrintsOnly(`b Open: 1 ballot, 1 of 2 needed
   1. trigger_snapshot: ` + sentences[0].Sentence + ` (80 times: actions 1-40, 42-81)
   41. remove_js_app: ` + sentences[1].Sentence + `
   Proposer's title: "Only \"snapshots\""
   Proposed by m, signed 1970-01-01T00:01:00Z
-a Open: 1 ballots, 1 yes
+a Open: 1 ballot, 1 yes
   Proposed by m, signed 1970-01-01T00:01:30Z
 `)
 }

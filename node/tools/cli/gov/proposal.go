@@ -36,7 +36,8 @@ func newProposalView(p *client.Proposal, committed bool) *proposalView {
 func (a app) printProposal(p *proposalView) error { return a.Print(p, p.writeText) }
 
 func (p *proposalView) writeText(w io.Writer) {
-	fmt.Fprintf(w, "%s %s: %d ballots", escape.Line(p.ID), escape.Line(p.State), p.Ballots)
+	fmt.Fprintf(w, "%s %s: %s", escape.Line(p.ID), escape.Line(p.State),
+		escape.Plural(p.Ballots, "ballot", "ballots"))
 	for _, member := range slices.Sorted(maps.Keys(p.FinalVotes)) {
 		word := "no"
 		if p.FinalVotes[member] {

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 )
@@ -20,7 +21,8 @@ func waitDecided(ctx context.Context, w *cmdutil.WaitFlags, service *client.Clie
 			return err
 		}
 		if state = p.State; state == string(tables.Open) {
-			return cmdutil.NotReady(fmt.Errorf("the proposal is still open, with %d ballots", p.Ballots))
+			return cmdutil.NotReady(fmt.Errorf("the proposal is still open, with %s",
+				escape.Plural(p.Ballots, "ballot", "ballots")))
 		}
 		return nil
 	})
@@ -65,7 +67,8 @@ func (n *nodeCounts) fetchNodes(service *client.Client,
 		}
 		pending, trusted := count[tables.NodePending], count[tables.NodeTrusted]
 		if pending < n.pending || trusted < n.trusted {
-			return cmdutil.NotReady(fmt.Errorf("the service has only %d pending and %d trusted nodes", pending, trusted))
+			return cmdutil.NotReady(fmt.Errorf("the service has only %d pending and %s", pending,
+				escape.Plural(trusted, "trusted node", "trusted nodes")))
 		}
 		return nil
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/cluster/join"
 	"concordat/node/tools/cli/cmdutil"
@@ -199,8 +200,8 @@ func (r *replacement) describeProposal() string {
 	if r.Old.isDead() {
 		why = fmt.Sprintf("was not heard of for %.0f seconds", r.Old.silentFor().Seconds())
 	}
-	return fmt.Sprintf("Node %s %s. Node %s waits, and lacks %d transactions. This proposal gives it the other's seat; members submit it with `concordat gov propose FILE --vote`:",
-		r.Old, why, r.New, *r.New.Behind)
+	return fmt.Sprintf("Node %s %s. Node %s waits, and lacks %s. This proposal gives it the other's seat; members submit it with `concordat gov propose FILE --vote`:",
+		r.Old, why, r.New, escape.Plural(*r.New.Behind, "transaction", "transactions"))
 }
 
 // ballotYes is the vote of the member who proposes.
@@ -246,6 +247,7 @@ func (r *replacement) writeText(w io.Writer) {
 		return
 	}
 	fmt.Fprintf(w,
-		"Node %s is to replace node %s: proposal %s is %s with %d ballots. The other members look at it with `concordat gov diff %s`, and vote with\n  concordat gov vote %s\n",
-		r.New, r.Old, p.ID, p.State, p.Ballots, cmdutil.ShortID(p.ID), p.ID)
+		"Node %s is to replace node %s: proposal %s is %s with %s. The other members look at it with `concordat gov diff %s`, and vote with\n  concordat gov vote %s\n",
+		r.New, r.Old, p.ID, p.State, escape.Plural(p.Ballots, "ballot", "ballots"),
+		cmdutil.ShortID(p.ID), p.ID)
 }

@@ -197,8 +197,9 @@ func writeCopy(w io.Writer, c *recoveryplan.Copy) {
 	if c.SnapshotOnly {
 		fmt.Fprintf(w, "  no ledger files\n")
 	} else {
-		fmt.Fprintf(w, "  %d files, %d KiB, entries %d to %d; signed up to %s\n", c.Files,
-			c.Bytes>>10, c.First, c.Last, cmp.Or(cmdutil.FormatTxID(c.LastSigned), "nothing"))
+		fmt.Fprintf(w, "  %s, %d KiB, entries %d to %d; signed up to %s\n",
+			escape.Plural(c.Files, "file", "files"), c.Bytes>>10, c.First, c.Last,
+			cmp.Or(cmdutil.FormatTxID(c.LastSigned), "nothing"))
 	}
 	if !c.Usable {
 		fmt.Fprintf(w, "  NOT usable: %s\n", c.Reason)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/ledger/share"
@@ -396,7 +397,8 @@ func (r *shareReport) writeText(w io.Writer) {
 			fmt.Fprintln(w,
 				"  it is right: it fits the commitments on the ledger, which are the same for all members")
 		}
-		fmt.Fprintf(w, "  the service is %s; its recovery takes %d shares\n", r.Status, r.Threshold)
+		fmt.Fprintf(w, "  the service is %s; its recovery takes %s\n", r.Status,
+			escape.Plural(r.Threshold, "share", "shares"))
 		return
 	}
 	committed := "not committed yet"
