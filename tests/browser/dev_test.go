@@ -124,6 +124,15 @@ func TestADeveloperTriesAnAppByKeyboard(t *testing.T) {
 		"Activity") {
 		t.Errorf("the page of tables shows the requests too:\n%s", shown)
 	}
+
+	// A late response about another table leaves the chosen one on the page.
+	p.holdNextCall("table", func() {
+		eval[bool](p, `location.hash = "#/tables/public:ccf.gov.users.certs"; true`)
+	})
+	eval[bool](p, `location.hash = "#/tables/public:ccf.gov.members.certs"; true`)
+	p.waitText("Everybody who has the ledger")
+	p.releaseCall()
+	fixture.Contains(t, p.text(), "Everybody who has the ledger")
 }
 
 // TestADeveloperGetsWhatWasSent: neither the page nor its command changes a text.
@@ -150,6 +159,26 @@ func TestADeveloperGetsWhatWasSent(t *testing.T) {
 	if string(got) != "@dev_test.go" {
 		t.Errorf("%s\nsent %.80q", line, got)
 	}
+}
+
+// holdNextCall keeps the response to the call that cause brings about from the page.
+func (p *tab) holdNextCall(name string, cause func()) {
+	p.Helper()
+	eval[bool](p, `{ const send = fetch; globalThis.release = null;
+		fetch = async (to, how) => { if (to !== "/api/`+name+`") return send(to, how);
+			fetch = send;
+			const response = await send(to, how), body = await response.json();
+			await new Promise((go) => (globalThis.release = go));
+			return { ok: response.ok, json: async () => body } } } true`)
+	cause()
+	service.Wait(p, "the response is held", func() bool { return eval[bool](p, "!!release") })
+}
+
+// releaseCall returns when the page has had that response, and was drawn.
+func (p *tab) releaseCall() {
+	p.Helper()
+	eval[bool](p, `release();
+		new Promise((go) => requestAnimationFrame(() => requestAnimationFrame(() => go(true))))`)
 }
 
 // toggle changes the checkbox with a name, by keyboard.
@@ -185,13 +214,12 @@ func (p *tab) sendExample(endpoint string) string {
 
 // sendAllExamples expects a success of each example, unless refused has its status, and a verified
 // receipt of each write. It goes from the last to the first, so that none relies on the order of
-// the list, and deletes at the end. idle are those that could write, and do not.
+// the list, and reads follow deletions. idle are those that could write, and do not.
 func (p *tab) sendAllExamples(want int, refused map[string]string, idle ...string) {
 	p.Helper()
 	p.waitText("/app/receipt/cose")
-	all := eval[[]string](p, `const rank = (e) => e.startsWith("DELETE") + e.endsWith("/all");
-		[...document.querySelectorAll(".endpoints button")].map((b) => b.dataset.endpoint)
-		.reverse().sort((a, b) => rank(a) - rank(b))`)
+	all := eval[[]string](p, `[...document.querySelectorAll(".endpoints button")].map(
+		(b) => b.dataset.endpoint).reverse()`)
 	fixture.Equal(p, len(all), want, all)
 	for _, endpoint := range all {
 		got := p.sendExample(endpoint)
@@ -239,9 +267,15 @@ func TestExamplesWorkAtTheFirstClick(t *testing.T) {
 	})
 	t.Run("logging", func(t *testing.T) {
 		_, page, _ := startDevService(t, filepath.Join(root, service.Logging))
-		openTab(t, page).sendAllExamples(builtIn+32, map[string]string{
-			"POST /app/log/private/admin_only": "✗ 403", "POST /app/log/cose_signed_content": "✗",
-		}, "POST /app/multi_auth", "DELETE /app/log/public/all", "DELETE /app/log/private/all")
+		p := openTab(t, page)
+		p.waitText("/app/receipt/cose")
+		// Without its setup the example is refused: the sandbox's users are no admins.
+		eval[bool](p, `document.querySelector('[data-endpoint$="/admin_only"]').click(); true`)
+		p.waitText("Write a private record as a user whose data says isAdmin read-write")
+		eval[bool](p, `document.querySelector(".setup input")?.click(); true`)
+		fixture.Contains(t, p.sendExample("POST /app/log/private/admin_only"), "✗ 403")
+		p.sendAllExamples(builtIn+32, nil, "POST /app/multi_auth",
+			"POST /app/log/cose_signed_content")
 	})
 	t.Run("app new", func(t *testing.T) {
 		c := service.Command(t, "app", "new", "notes")

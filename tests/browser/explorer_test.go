@@ -231,6 +231,7 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	s.Write(s.Leader(), 1)
 	changed := s.Put(s.Leader(), "key", "a value that nobody may change")
 	s.Write(s.Leader(), 1)
+	receipt := fixture.Must(s.Client(s.Leader()).Receipt(t.Context(), changed))(t)
 	dir := filepath.Join(s.Leader().Dir, "ledger")
 	s.Stop()
 	cert := s.File("service_cert.pem")
@@ -266,6 +267,7 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 		"next_service_identity: certificate of CCF Service ("+fingerprint[:8]+")")
 	fixture.Equal(t, eval[int](p, `document.querySelectorAll("main img").length`), 0)
 	p.auditAccessibility("explorer-members")
+	checkVerdictIsOfChosenFile(p, receipt)
 
 	service.SkipAudit(t, filepath.Dir(dir), "a byte is flipped")
 	flipByte(t, dir, changed.Seqno)
@@ -285,6 +287,33 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 		p.waitText("Transaction " + id.String())
 		p.waitText(verdict)
 	}
+}
+
+// checkVerdictIsOfChosenFile: the verdict on a genuine receipt never stands beside another file.
+func checkVerdictIsOfChosenFile(p *tab, receipt []byte) {
+	p.Helper()
+	dir := fixture.Tree(p, p.TempDir(), map[string]string{"good": string(receipt), "bad": "{}"})
+	choose := func(name string) func() {
+		return func() { p.uploadFile("#file", filepath.Join(dir, name)) }
+	}
+	checkNotValid := func(when string) {
+		if strings.Contains(p.text(), "The service committed") {
+			p.Errorf("%s, the page calls the false receipt valid", when)
+		}
+	}
+	p.press("Verify a receipt")
+	p.waitText("A receipt proves")
+	choose("good")()
+	p.waitText("The service committed")
+	p.holdNextCall("check", choose("bad"))
+	checkNotValid("while it is verified")
+	p.releaseCall()
+
+	p.holdNextCall("check", choose("good"))
+	choose("bad")()
+	p.waitText("✗")
+	p.releaseCall()
+	checkNotValid("after a late verdict on another")
 }
 
 // flipByte changes one byte in the middle of a transaction.

@@ -93,6 +93,13 @@ func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 	p.patchVerdict(`Object.assign(v.seen.nodes[0], {platform: "SEV-SNP", firmwareOnly: true})`)
 	p.waitText("covers only a cloud's firmware")
 	p.waitText("⚠ SEV-SNP")
+	// The warning about the platform outlasts a failure to fetch the quotes.
+	eval[bool](p, `{ const send = unpatched; unpatched = async (to, how) => to !== "/api/service" ?
+		send(to, how) : Response.json({ ...await (await send(to, how)).json(), virtual: false,
+			fingerprint: "without quotes" }) } true`)
+	p.patchVerdict("")
+	p.waitText("without quotes")
+	fixture.Contains(t, p.text(), "runs on the virtual platform")
 	p.patchVerdict(`throw new Error()`)
 	p.waitText("Status unknown")
 	if text := p.text(); strings.Contains(text, "Healthy") || strings.Contains(text, "✓") {

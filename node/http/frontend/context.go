@@ -38,6 +38,8 @@ type Context struct {
 	// what the handler needs when it runs again; a method Done, if it has one, is called when the
 	// request has its response
 	Kept any
+	// the attempts that ended in a conflict; a read barrier or a wait for memory is none
+	Conflicts int
 
 	headRequest     *server.Request // the request itself while an endpoint for GET answers a HEAD
 	tx              *kv.Tx

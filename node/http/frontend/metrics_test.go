@@ -60,6 +60,18 @@ func TestBarriersAreNoConflicts(t *testing.T) {
 	}
 }
 
+// A read barrier costs an attempt, but is no conflict.
+func TestObserverSeesConflicts(t *testing.T) {
+	w := newWorld(t, nil)
+	w.app.install()
+	var seen []int
+	w.front.cfg.Observe = func(c *Context) { seen = append(seen, c.Conflicts) }
+	w.call("GET", "/app/get", "", headerRead, readLinearizable)
+	w.ledger.conflicts = 2
+	w.call("POST", "/app/put", "x")
+	fixture.DeepEqual(t, seen, []int{0, 2})
+}
+
 // The observer sees each request once, after its last run, and knows what the request wrote.
 func TestObserver(t *testing.T) {
 	w := newWorld(t, nil)

@@ -26,6 +26,7 @@ func (c *Context) runAttempt(a *compiledActor) (done bool) {
 	c.releaseAttemptLeases()
 	if err != nil {
 		if errors.Is(err, refusal.ErrConflict) && !errors.Is(err, errStaleSnapshot) {
+			c.Conflicts++
 			c.Frontend.conflicts.Add(1)
 		}
 		switch retryPolicyFor(err) {

@@ -279,6 +279,7 @@ func (f *devFlags) newPage(s *sandbox.Sandbox, l *dev.Live) *dev.Page {
 			}
 			return dev.ReadTable(ctx, dirs, pems, name)
 		},
+		SetUserData: s.SetUserData,
 	}
 }
 

@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -50,7 +51,11 @@ func (c *Console) fetchVerdict(ctx context.Context) (*verdict, error) {
 	// With --expired the client trusts a certificate that the verdict does not.
 	if !slices.Contains([]string{"unreachable", "waiting", "noQuorum", "failing"}, v.State) &&
 		f.Network != nil && (f.Unverified == nil || c.AllowExpired) {
-		v.Current = c.recordSighting(ctx, f, v.Summary.Counts)
+		err := c.recordSighting(ctx, f, v.Summary.Counts)
+		v.Current = err == nil
+		if err != nil && v.State == "healthy" { // the disks are not known
+			v.State, v.Reason = "failing", explainOutage(err).Error()
+		}
 	}
 	v.Seen = c.lastSighting.Load()
 	if v.State == "healthy" && v.Current && slices.ContainsFunc(v.Seen.Nodes, hasFullDisk) {
@@ -85,8 +90,11 @@ func (c *Console) observe(ctx context.Context) (*health.Facts, error) {
 
 // summarize judges the facts with each follower of the member, and returns the worst result.
 func (c *Console) summarize(f *health.Facts) *health.Summary {
+	memories, err := c.Guard.Memories()
+	if err != nil { // not wrapped: a missing file would pass for a follower that has never run
+		f.Memory, f.FollowerFault = "unknown", errors.New(err.Error())
+	}
 	worst := health.Summarize(f, time.Now())
-	memories, _ := c.Guard.Memories() // the page of the followers shows the error
 	for _, m := range memories {
 		f.Memory = m.File()
 		f.Follower, f.FollowerFault = m.Status()
@@ -124,13 +132,13 @@ func classify(f *health.Facts, s *health.Summary) (state, reason string) {
 	return "healthy", ""
 }
 
-// recordSighting keeps what the service says about its nodes, and reports whether it answered.
-func (c *Console) recordSighting(ctx context.Context, f *health.Facts, counts *health.Counts) bool {
+// recordSighting keeps what the service says about its nodes.
+func (c *Console) recordSighting(ctx context.Context, f *health.Facts, counts *health.Counts) error {
 	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
 	defer cancel()
 	nodes, err := c.describeNodes(ctx, f)
 	if err != nil {
-		return false
+		return err
 	}
 	s := &sighting{
 		At: time.Now(), Counts: counts, Nodes: nodes, Expires: certExpiry(f.Network.Cert),
@@ -139,5 +147,5 @@ func (c *Console) recordSighting(ctx context.Context, f *health.Facts, counts *h
 		s.Quorum = counts.Quorum()
 	}
 	c.lastSighting.Store(s)
-	return true
+	return nil
 }

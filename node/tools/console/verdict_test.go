@@ -6,12 +6,17 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
+	"path/filepath"
 	"testing"
 	"time"
 
 	"concordat/governance/tables"
+	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/tools/follow"
 	"concordat/node/tools/health"
 	"concordat/tests/fixture"
 )
@@ -39,6 +44,46 @@ func TestClassify(t *testing.T) {
 		state, _ := classify(f, health.Summarize(f, time.Now()))
 		fixture.Equal(t, state, want)
 	}
+}
+
+// newConsoleOfOneNode returns a console whose service is well, but fails requests for one path.
+func newConsoleOfOneNode(t *testing.T, failing string) *Console {
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch r.URL.Path {
+		case failing:
+			w.WriteHeader(http.StatusInternalServerError)
+		case "/node/network":
+			fmt.Fprint(w, `{"service_status":"Open","primary_id":"n"}`)
+		case "/node/network/lag":
+			fmt.Fprint(w, `{"nodes":[{"node_id":"n","status":"Trusted","last_received_ms":0}]}`)
+		default:
+			fmt.Fprint(w, `{"value":[]}`)
+		}
+	}))
+	t.Cleanup(server.Close)
+	c := fixture.Must(client.New(client.Options{
+		URL: server.URL, ServiceCert: keys.CertPEM(server.Certificate().Raw),
+	}))(t)
+	t.Cleanup(c.Close)
+	return &Console{Service: c, URLs: []string{server.URL}}
+}
+
+// What could not be read is not healthy: it may be an alert, or a full disk.
+func TestHealthyNeedsAllFacts(t *testing.T) {
+	c := newConsoleOfOneNode(t, "")
+	fixture.Equal(t, fixture.Must(c.fetchVerdict(t.Context()))(t).State, "healthy")
+
+	unmounted, registry := filepath.Join(t.TempDir(), "unmounted"), follow.Registry(t.TempDir())
+	fixture.Check(t, registry.Register("m", unmounted))
+	for _, c.Guard = range []*follow.Guard{{Memory: unmounted}, {Registry: registry, MemberID: "m"}} {
+		v := fixture.Must(c.fetchVerdict(t.Context()))(t)
+		fixture.Equal(t, v.State, "attention")
+		fixture.Contains(t, v.Summary.Service, "cannot be read", unmounted)
+	}
+
+	v := fixture.Must(newConsoleOfOneNode(t, "/gov/service/users").fetchVerdict(t.Context()))(t)
+	fixture.Equal(t, v.State, "failing")
+	fixture.Contains(t, v.Reason, "500")
 }
 
 func TestExplainOutage(t *testing.T) {

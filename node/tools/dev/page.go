@@ -39,6 +39,8 @@ type Page struct {
 	// Rerun runs the request of a transaction again, and Table reads one.
 	Rerun func(ctx context.Context, id string) (*Rerun, error)
 	Table func(ctx context.Context, name string) (*Table, error)
+	// SetUserData lets the members vote for the data of a user.
+	SetUserData func(ctx context.Context, id string, data json.RawMessage) error
 }
 
 // Serve serves the page until the context ends, and returns its address. That works once. If it is
@@ -73,6 +75,7 @@ func (p *Page) callTable() map[string]webui.Call {
 		"again":     callWithArgs(p.rerunTransaction),
 		"receipt":   callWithArgs(p.fetchReceipt),
 		"table":     callWithArgs(p.readTable),
+		"user_data": callWithArgs(p.setUserData),
 	}
 }
 
@@ -243,6 +246,8 @@ type pageRequest struct {
 	Body    string            `json:"body"`
 	// MayWrite asks to find out whether the request wrote.
 	MayWrite bool `json:"may_write"`
+	// Sign sends the body as the payload of a COSE_Sign1 by the caller.
+	Sign bool `json:"sign"`
 }
 
 // pageResponse is the service's response to a pageRequest.
@@ -306,7 +311,14 @@ func (p *Page) sendRequest(ctx context.Context, m *pageRequest) (*client.Answer,
 	for name, value := range m.Headers {
 		header.Set(name, value)
 	}
-	return c.Do(ctx, m.Method, m.Path, header, []byte(m.Body))
+	body := []byte(m.Body)
+	if m.Sign {
+		if body, err = p.signAs(m.Caller, body); err != nil {
+			return nil, err
+		}
+		header.Set("Content-Type", "application/cose")
+	}
+	return c.Do(ctx, m.Method, m.Path, header, body)
 }
 
 // connect returns a client with the certificate of a caller, or with none for "".

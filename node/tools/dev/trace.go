@@ -129,7 +129,7 @@ func (r *Recorder) Observe(c *frontend.Context) {
 func newEvent(c *frontend.Context, t *js.Trace) *Event {
 	e := &Event{
 		Time: time.Now(), Method: c.Req.Method, Path: c.Path,
-		Status: c.Resp.Status, Runs: c.Attempt,
+		Status: c.Resp.Status, Runs: min(c.Conflicts+1, c.Attempt),
 	}
 	if id := c.Written(); !id.IsZero() {
 		e.TxID = id.String()

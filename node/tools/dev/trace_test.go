@@ -70,6 +70,21 @@ func TestRecorder(t *testing.T) {
 	}
 }
 
+// A linearizable read takes a second attempt, without any conflict.
+func TestOnlyConflictsCountAsRuns(t *testing.T) {
+	r, w := io.Pipe()
+	rec := dev.NewRecorder(w)
+	for conflicts := range 2 {
+		c := request("/app/x", 404, nil)
+		c.Attempt, c.Conflicts = 2+conflicts, conflicts
+		rec.Observe(c)
+	}
+	go rec.Close()
+	var runs []int
+	fixture.Check(t, dev.ReadEvents(r, func(e *dev.Event) { runs = append(runs, e.Runs) }))
+	fixture.DeepEqual(t, runs, []int{1, 2})
+}
+
 // TestRecorderWithoutReader: a service goes on when its terminal is closed.
 func TestRecorderWithoutReader(t *testing.T) {
 	r, w, err := os.Pipe()

@@ -34,7 +34,7 @@ export function Expiry({ at }) {
 /** Says on every page that the ledger is not confidential. @param {{virtual?: boolean, nodes: any[]}} p */
 export const WeakPlatforms = ({ virtual, nodes }) =>
   html`<div>
-    ${virtual && html`<${Notice} kind="care">⚠ This service runs on the virtual platform: its machines can read and change everything.<//>`}
+    ${(virtual || nodes.some((n) => n.platform === "virtual")) && html`<${Notice} kind="care">⚠ This service runs on the virtual platform: its machines can read and change everything.<//>`}
     ${nodes.some((n) => n.firmwareOnly) && html`<${Notice} kind="care">⚠ The attestation of a node covers only a cloud's firmware, not the program: anybody who rents such a machine could pass for it.<//>`}
   </div>`;
 

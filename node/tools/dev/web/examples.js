@@ -85,13 +85,20 @@ function parameters(route) {
 /** The policies of an endpoint; none for a compiled-in one. @param {any} route @returns {any[]} */
 export const policies = (route) => route.authn_policies ?? [];
 
-/** The caller whom an endpoint admits; undefined if it needs more than a certificate. @param {any} route @param {Caller[]} callers */
+/** Whether an endpoint needs a body that a user signed. @param {any} route */
+const needsSignature = (route) =>
+  hasBody(route) &&
+  policies(route).includes("user_cose_sign1") &&
+  !policies(route).some((p) => ["user_cert", "any_cert", "member_cert", "no_auth"].includes(p));
+
+/** The caller whom an endpoint admits; undefined if it needs more than a caller's key. @param {any} route @param {Caller[]} callers */
 export function fittingCaller(route, callers) {
   const all = policies(route);
   const named = callers.find((c) => c.name === route.operation?.["x-example-caller"]);
   if (named) return named.name;
   const first = (/** @type {string} */ kind) => callers.find((c) => c.name.startsWith(kind))?.name;
-  if (all.includes("user_cert") || all.includes("any_cert")) return first("user");
+  if (all.includes("user_cert") || all.includes("any_cert") || needsSignature(route))
+    return first("user");
   if (all.includes("member_cert")) return first("member");
   if (all.includes("no_auth")) return "";
   if (all.length) return undefined;
@@ -137,7 +144,14 @@ export function request(route, draft, names) {
     caller: draft.caller,
     headers,
     body,
+    sign: needsSignature(route) && draft.caller !== "",
   };
+}
+
+/** The data that an example needs its caller to have, if any. @param {any} route @param {Caller[]} callers */
+export function userData(route, callers) {
+  const [data, caller] = [route.operation?.["x-example-user-data"], fittingCaller(route, callers)];
+  return data !== undefined && caller?.startsWith("user") ? { caller, data } : undefined;
 }
 
 /** The example of a step's endpoint, with the step's path. @param {Step} step @param {Caller[]} callers */

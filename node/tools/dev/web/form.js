@@ -13,6 +13,7 @@ import {
   resolve,
   setup,
   stepDraft,
+  userData,
 } from "./examples.js";
 import { Receipt } from "./receipt.js";
 import { Body } from "./values.js";
@@ -38,9 +39,27 @@ async function send(route, r) {
     await new Promise((next) => setTimeout(next, 250));
     response = await once();
   }
-  if (mayWrite(route) && response.status < 300)
-    sessionStorage.setItem(sentKey(r), response.wrote ?? sessionStorage.getItem(sentKey(r)) ?? "");
+  if (!mayWrite(route) || response.status >= 300) return response;
+  if (r.method === "DELETE") forgetWrites(); // it may have undone any of them
+  sessionStorage.setItem(sentKey(r), response.wrote ?? sessionStorage.getItem(sentKey(r)) ?? "");
   return response;
+}
+
+function forgetWrites() {
+  for (const key of Object.keys(sessionStorage))
+    if (key.startsWith("sent ")) sessionStorage.removeItem(key);
+}
+
+/** The data that an example's caller lacks, as far as the tab knows. @param {any} route @param {Caller[]} callers */
+function dueUserData(route, callers) {
+  const u = userData(route, callers);
+  return u && sessionStorage.getItem("data " + u.caller) !== JSON.stringify(u.data) && u;
+}
+
+/** @param {{caller: string, data: unknown}} u */
+async function sendUserData(u) {
+  await call("user_data", u);
+  sessionStorage.setItem("data " + u.caller, JSON.stringify(u.data));
 }
 
 /** @param {Step} step @param {Caller[]} callers */
@@ -72,11 +91,14 @@ export function Form({ route, routes, service }) {
   const due = steps.filter(
     (s) => sessionStorage.getItem(sentKey(stepRequest(s, callers))) === null,
   );
+  const grant = dueUserData(route, callers);
   const names = namesAfter(steps, callers);
+  const planned = request(route, draft, names);
   const submit = async () => {
     const missing = draft.parameters.find((p) => p.in === "path" && !p.value);
     if (missing) throw new Error(`Fill in ${missing.name}: it is a part of the path.`);
     setResponse(null);
+    if (prepare && grant) await sendUserData(grant);
     if (prepare) await sendSetup(due, callers);
     setPrepare(false);
     setResponse(await send(route, request(route, draft, namesAfter(steps, callers))));
@@ -86,18 +108,19 @@ export function Form({ route, routes, service }) {
       <${About} route=${route} callers=${callers} />
       <${Fields} route=${route} draft=${draft} set=${setDraft} callers=${callers} names=${names} />
       ${
-        due.length > 0 &&
+        (due.length > 0 || grant) &&
         html`<label class="setup">
           <input type="checkbox" checked=${prepare} onChange=${() => setPrepare(!prepare)} />
           <span
             >First send what this example needs:
+            ${grant && html`<div>a vote that sets the data of ${grant.caller} to <code>${JSON.stringify(grant.data)}</code></div>`}
             ${due.map((s) => html`<div><code>${s.route.method} ${s.path}</code></div>`)}</span
           >
         </label>`
       }
       <div class="acts">
         <${Act} main act=${submit}>Send<//>
-        <${Command} line=${curl(service, request(route, draft, names))} />
+        ${planned.sign ? html`<span class="soft">${draft.caller} signs the body, as COSE_Sign1.</span>` : html`<${Command} line=${curl(service, planned)} />`}
       </div>
     </section>
     <div role="status">${response && html`<${Response} of=${response} service=${service} />`}</div>
@@ -125,7 +148,7 @@ function About({ route, callers }) {
     ${
       fittingCaller(route, callers) === undefined &&
       html`<${Notice} kind="care"
-        >⚠ This page signs in with certificates only, and has none that this endpoint admits.<//
+        >⚠ This page has only the keys of members and users, and none that this endpoint admits.<//
       >`
     }
   </div>`;

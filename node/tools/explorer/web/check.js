@@ -14,6 +14,7 @@ export function Check({ ledger }) {
   );
   const check = async (/** @type {any} */ e) => {
     const file = e.target.files[0];
+    set({ answer: null, error: "" });
     if (!file) return;
     if (file.size > maxFile) {
       set({
@@ -22,11 +23,13 @@ export function Check({ ledger }) {
       });
       return;
     }
-    const content = await base64(file);
-    await call("check", { name: file.name, content }).then(
-      (answer) => set({ answer, error: "" }),
-      (error) => set({ answer: null, error: error.message }),
-    );
+    const result = await base64(file)
+      .then((content) => call("check", { name: file.name, content }))
+      .then(
+        (answer) => ({ answer, error: "" }),
+        (error) => ({ answer: null, error: error.message }),
+      );
+    if (e.target.files[0] === file) set(result); // else another one was chosen meanwhile
   };
   const a = state.answer;
   return html`<section>

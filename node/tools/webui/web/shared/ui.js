@@ -134,15 +134,24 @@ export function useRoute() {
 export function useCall(name, args = null, seconds = 0) {
   const [state, set] = useState({ data: /** @type {any} */ (null), error: "", of: "" });
   const of = name + JSON.stringify(args);
-  const reload = () =>
-    call(name, args).then(
+  const calls = useRef({ sent: 0, shown: 0 }).current;
+  const reload = () => {
+    const n = ++calls.sent;
+    // A late answer does not replace that of a later call.
+    const keep = (/** @type {Parameters<typeof set>[0]} */ next) => {
+      if (n < calls.shown) return;
+      calls.shown = n;
+      set(next);
+    };
+    return call(name, args).then(
       (data) => {
-        set({ data, error: "", of });
+        keep({ data, error: "", of });
         return data;
       },
       (/** @type {Error} */ e) =>
-        set((old) => ({ data: old.of === of ? old.data : null, error: e.message, of })),
+        keep((old) => ({ data: old.of === of ? old.data : null, error: e.message, of })),
     );
+  };
   useEffect(() => {
     // One at a time: calls that wait for a service would use up the browser's connections.
     let busy = false;
@@ -157,7 +166,7 @@ export function useCall(name, args = null, seconds = 0) {
     const timer = setInterval(poll, seconds * 1000);
     return () => clearInterval(timer);
   }, [of, seconds]);
-  return { data: state.of === of ? state.data : null, error: state.error, reload };
+  return state.of === of ? { ...state, reload } : { data: null, error: "", reload };
 }
 
 /** A character as its code. @param {string} c */
