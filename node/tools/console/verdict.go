@@ -133,7 +133,8 @@ func classify(f *health.Facts, s *health.Summary) (state, reason string) {
 }
 
 // recordSighting keeps what the service says about its nodes.
-func (c *Console) recordSighting(ctx context.Context, f *health.Facts, counts *health.Counts) error {
+func (c *Console) recordSighting(ctx context.Context, f *health.Facts,
+	counts *health.Counts) error {
 	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
 	defer cancel()
 	nodes, err := c.describeNodes(ctx, f)

@@ -75,7 +75,9 @@ func TestHealthyNeedsAllFacts(t *testing.T) {
 
 	unmounted, registry := filepath.Join(t.TempDir(), "unmounted"), follow.Registry(t.TempDir())
 	fixture.Check(t, registry.Register("m", unmounted))
-	for _, c.Guard = range []*follow.Guard{{Memory: unmounted}, {Registry: registry, MemberID: "m"}} {
+	for _, c.Guard = range []*follow.Guard{
+		{Memory: unmounted}, {Registry: registry, MemberID: "m"},
+	} {
 		v := fixture.Must(c.fetchVerdict(t.Context()))(t)
 		fixture.Equal(t, v.State, "attention")
 		fixture.Contains(t, v.Summary.Service, "cannot be read", unmounted)
