@@ -34,7 +34,7 @@ func (r *Remote) EndChunk(ctx context.Context) error {
 			return err
 		}
 		if a.Status == http.StatusNotFound {
-			return errors.New("add LedgerChunkCreate to the interface's enabled_operator_features, and each run ends it; or let members propose trigger_ledger_chunk")
+			return errors.New("members vote for `concordat gov new trigger_ledger_chunk`. To have each run complete it, add LedgerChunkCreate to network.rpc_interfaces.NAME.enabled_operator_features of each node, restart them one by one, and give that interface as --url. It needs no credentials, so choose one that only operators reach")
 		}
 		seconds, parseErr := strconv.Atoi(a.Header.Get("retry-after"))
 		if a.Status != http.StatusTooManyRequests || parseErr != nil {

@@ -151,6 +151,8 @@ func TestAnInterfaceWithoutTheFeature(t *testing.T) {
 			!strings.Contains(err.Error(), "add LedgerChunkRead to its enabled_operator_features") {
 			t.Errorf("%q: %v", body, err)
 		}
-		fixture.Fails(t, r.EndChunk(t.Context()), "add LedgerChunkCreate", body)
+		err = r.EndChunk(t.Context())
+		fixture.Fails(t, err, "add LedgerChunkCreate", body)
+		fixture.Fails(t, err, "only operators reach", body)
 	}
 }
