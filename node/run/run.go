@@ -28,8 +28,8 @@ import (
 	"concordat/node/outputs"
 )
 
-// Version is the version of this release.
-const Version = "0.1.0"
+// Version is that of the release, or between releases that of the last one with "+dev".
+const Version = "0.1.0+dev"
 
 // Process is a process that runs a node.
 type Process struct {
