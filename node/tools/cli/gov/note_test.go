@@ -2,6 +2,7 @@ package gov_test
 
 import (
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -90,6 +91,24 @@ func TestTheListIsNewestFirstAndFolded(t *testing.T) {
 a Open: 1 ballot, 1 yes
   Proposed by m, signed 1970-01-01T00:01:30Z
 `)
+}
+
+func TestTheListBeginsWithWhatWaits(t *testing.T) {
+	const closed = `{"proposalId":"a","proposalState":"Dropped"}`
+	f := &cannedService{answers: map[string]string{
+		"/gov/members/proposals":           `{"value":[` + closed + `,{"proposalId":"b","proposalState":"Open"}]}`,
+		"/gov/members/proposals/a/actions": `{"actions":[]}`,
+		"/gov/members/proposals/b/actions": `{"actions":[]}`,
+	}}
+	s := startService(t, f)[:4]
+	s.gov(t, "show").PrintsOnly("b Open: 0 ballots\n\nClosed:\na Dropped: 0 ballots\n")
+	out := s.gov(t, "show", "--output", "json").Exits(cmdutil.ExitOK).Out
+	fixture.Equal(t, strings.Index(out, "Dropped") < strings.Index(out, "Open"), true, out)
+
+	f = &cannedService{answers: maps.Clone(f.answers)}
+	f.answers["/gov/members/proposals"] = `{"value":[` + closed + `]}`
+	startService(t, f)[:4].gov(t, "show").
+		PrintsOnly("No proposal is open.\n\nClosed:\na Dropped: 0 ballots\n")
 }
 
 func TestTheListFoldsNoActionsThatDiffer(t *testing.T) {

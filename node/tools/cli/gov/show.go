@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/governance/action"
+	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -22,7 +23,7 @@ func (a app) showCmd() *cobra.Command {
 	var view showFlags
 	c := &cobra.Command{
 		Use:   "show [PROPOSAL_ID]",
-		Short: "Show a proposal, or list those the service remembers, newest first",
+		Short: "Show a proposal, or list those the service remembers, open ones first",
 		Long: "Shows what each action of a proposal is for, who proposed it, who voted how, and when, as far as the newest state tells.\n" +
 			"It verifies the text against the id and the proposer's signature. If it leaves out code or long arguments, its first line says so.\n" +
 			"A service forgets closed proposals when the next one closes; the ledger keeps them for ever.",
@@ -131,14 +132,33 @@ func (a app) listProposals(ctx context.Context, service *client.Client) error {
 	}
 	members, _ := service.Members(ctx) // without them the ids stand alone
 	return a.PrintWrapped(list, func(w io.Writer) {
-		if len(list) == 0 {
-			fmt.Fprintln(w,
-				"There are no proposals: none is open, and the service remembers no closed one.")
-		}
-		for i := range list {
-			list[i].writeText(w, &client.Dossier{Members: members})
-		}
+		writeProposals(w, list, &client.Dossier{Members: members})
 	})
+}
+
+// writeProposals puts the open proposals first, since they wait for the reader.
+func writeProposals(w io.Writer, list []listedProposal, names *client.Dossier) {
+	var closed []*listedProposal
+	for i := range list {
+		if p := &list[i]; p.State == string(tables.Open) {
+			p.writeText(w, names)
+		} else {
+			closed = append(closed, p)
+		}
+	}
+	switch len(list) {
+	case 0:
+		fmt.Fprintln(w,
+			"There are no proposals: none is open, and the service remembers no closed one.")
+	case len(closed):
+		fmt.Fprintln(w, "No proposal is open.")
+	}
+	if len(closed) > 0 {
+		fmt.Fprintln(w, "\nClosed:")
+	}
+	for _, p := range closed {
+		p.writeText(w, names)
+	}
 }
 
 func (p *listedProposal) writeText(w io.Writer, names *client.Dossier) {
