@@ -48,7 +48,7 @@ func foundInTerminals(t *testing.T, list []*orgs.Org) *manual.Shell {
 		shell.Exec(fmt.Sprintf("cd %q; concordat init member %s", o.Dir, o.Name))
 	}
 	for i, o := range list {
-		command := "join ../alice/service.invitation"
+		command := "join ../alice/service.invitation --yes"
 		if i == 0 {
 			command = "init service ../*/*.card --threshold 2"
 		}

@@ -33,7 +33,7 @@ concordat image disk data.img --size 1GB`, m.Inputs["program"]).exits(t, 0)
 	fixture.Contains(t, founder.String(), "ACPI's interpreter is off; processors: 2")
 
 	second := shell(`cd bob
-concordat join ../alice/service.invitation --address $bob --peer-address $gateway --bind 127.0.0.1
+concordat join ../alice/service.invitation --yes --address $bob --peer-address $gateway --bind 127.0.0.1
 no_elections
 exec concordat-node --config node/config.json`)
 	second.prints(t, "node started", 1)

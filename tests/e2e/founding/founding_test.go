@@ -24,7 +24,9 @@ const (
 	invitation                        = "../alice/service.invitation"
 )
 
-func joinLine(o *orgs.Org) string { return "concordat join " + invitation + " --address " + o.Address }
+func joinLine(o *orgs.Org) string {
+	return "concordat join " + invitation + " --yes --address " + o.Address
+}
 
 func foundLine(o *orgs.Org) string {
 	return "concordat init service ../*/*.card --address " + o.Address
@@ -190,6 +192,8 @@ func TestBadFiles(t *testing.T) {
 		PrintsStderr("it was altered")
 	bob.Run(joinLine(bob) + " --fingerprint 1234").Exits(exitRefused).PrintsStderr("another invitation")
 	bob.Run("concordat join " + invitation).Exits(exitUsage).PrintsStderr("--address")
+	bob.Run("concordat join "+invitation+" --address "+bob.Address).Exits(exitUsage).
+		PrintsStderr("nothing was joined", "--fingerprint")
 	bob.Run(joinLine(alice)).Exits(exitUsage).PrintsStderr("is the founder's node")
 	fixture.Equal(t, exists(bob.Path("node")) || exists(eve.Path("node")), false)
 }

@@ -32,7 +32,8 @@ func JoinCommand(base *cmdutil.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "join INVITATION",
 		Short: "Join a new service: check it, become active, and write your node's folder",
-		Long: "Shows what the invitation says, and asks on a terminal. Then it verifies the evidence of the founder's node, and that\n" +
+		Long: "Shows what the invitation says, and asks you to confirm; a script needs --fingerprint or --yes.\n" +
+			"Then it verifies the evidence of the founder's node, and that\n" +
 			"the service's ledger has exactly these members, keys, seats and code, this threshold and this constitution. It pins the\n" +
 			"service, makes your member active, and writes node/. It may be repeated. Exit code 4 means that the invitation or the\n" +
 			"service is refused, and 3 that the founder's node did not answer.\n\n" +
@@ -128,7 +129,7 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 }
 
 // showAndAsk writes to standard error, since scripts read standard output. Without a terminal it
-// asks nothing.
+// refuses what it would have to ask about.
 func (a app) showAndAsk(ctx context.Context, inv *founding.Invitation, own string, ask bool) error {
 	writeCharter(a.Err, &inv.Charter, own)
 	a.Warn(warnings(&inv.Charter)...)
@@ -137,8 +138,12 @@ func (a app) showAndAsk(ctx context.Context, inv *founding.Invitation, own strin
 			a.Warn("this program is not the one of the invitation: run your node with the founder's, or the service refuses it")
 		}
 	}
-	if ask && a.CanPrompt() && !a.Confirm(ctx,
-		"Has the founder told you this fingerprint in another way, and do you join and vote for this?") {
+	switch {
+	case !ask:
+	case !a.CanPrompt():
+		return cmdutil.Usagef("nothing was joined, since there is no terminal to confirm at: add --fingerprint with the one that the founder told you in another way")
+	case !a.Confirm(ctx,
+		"Has the founder told you this fingerprint in another way, and do you join and vote for this?"):
 		return errors.New("nothing was joined")
 	}
 	return nil

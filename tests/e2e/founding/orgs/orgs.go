@@ -125,6 +125,9 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 // runLine runs a line that must succeed. Those of the founding must say what comes next.
 func (o *Org) runLine(line string) string {
 	o.t.Helper()
+	if strings.HasPrefix(line, "concordat join ") {
+		line += " --yes" // the reader's answer, at a terminal
+	}
 	result := o.Run(line).Exits(0)
 	if strings.HasPrefix(line, "concordat init ") || strings.HasPrefix(line, "concordat join ") {
 		result.Prints("next")
