@@ -78,7 +78,7 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 		return err
 	}
 	if f.IsComplete() {
-		return f.restoreNode(inv, at)
+		return f.restoreNode(ctx, inv, at, a)
 	}
 	s, err := f.newSession(inv, a)
 	if err != nil {
@@ -112,20 +112,46 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 
 // restoreNode writes the folder of a node whose disk was lost after the opening. The founder's node
 // joins then as all others do.
-func (f *Folder) restoreNode(inv *Invitation, at *Addresses) error {
+func (f *Folder) restoreNode(ctx context.Context, inv *Invitation, at *Addresses, a Actor) error {
 	if at == nil || f.HasNode() {
 		return nil
 	}
-	i := slices.IndexFunc(f.Profile.URLs, func(url string) bool { return url != "https://"+at.RPC })
-	if i < 0 {
+	others := slices.DeleteFunc(slices.Clone(f.Profile.URLs), func(url string) bool {
+		return url == "https://"+at.RPC
+	})
+	if len(others) == 0 {
 		return errors.New("the service has no other node to join: see `concordat recover plan`")
 	}
 	trusted, err := readFile(f.Profile.ServiceCert)
 	if err != nil {
 		return err
 	}
-	target := strings.TrimPrefix(f.Profile.URLs[i], "https://")
+	i := slices.IndexFunc(others, func(url string) bool { return isOpenAt(ctx, url, trusted) })
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	target := strings.TrimPrefix(others[max(i, 0)], "https://")
+	if i < 0 { // a recovery by hand needs the folder too
+		a.Say("no node of the open service answers, so yours will wait for " + target +
+			": for another one, change command.join.target_rpc_address in " + NodeConfigFile)
+	}
 	return f.writeNode(joinerFiles(&inv.Charter, *at, target, string(trusted)))
+}
+
+// probeTimeout bounds the wait for a machine that is off, and so does not even refuse.
+const probeTimeout = 5 * time.Second
+
+// isOpenAt reports whether a node is part of the trusted service, and that is open.
+func isOpenAt(ctx context.Context, url string, trusted []byte) bool {
+	c, err := client.New(client.Options{URL: url, ServiceCert: trusted})
+	if err != nil {
+		return false
+	}
+	defer c.Close()
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	info, err := c.ServiceInfo(ctx)
+	return err == nil && info.Status == "Open"
 }
 
 // Complete does the member's part until the service is open, and then makes the profile trust the

@@ -111,6 +111,20 @@ func TestTwelveCommands(t *testing.T) {
 	config := string(fixture.File(t, alice.Path("node/config.json")))
 	fixture.Contains(t, config, `"target_rpc_address": "`+bob.Address)
 	fixture.Equal(t, strings.Contains(config, `"start"`), false)
+
+	// A node at a new address passes over Alice's dead one, which the profile names first.
+	fixture.Check(t, os.RemoveAll(alice.Path("node")))
+	another := "concordat join " + invitation + " --address 127.0.0.1:1"
+	alice.Run(another).Exits(0)
+	fixture.Contains(t, string(fixture.File(t, alice.Path("node/config.json"))),
+		`"target_rpc_address": "`+bob.Address)
+
+	// A recovery by hand needs the folder when no node is left.
+	bob.Node.Kill()
+	list[2].Node.Kill()
+	fixture.Check(t, os.RemoveAll(alice.Path("node")))
+	alice.Run(another).Exits(0).PrintsStderr("no node of the open service answers")
+	fixture.Equal(t, exists(alice.Path("node/config.json")), true)
 }
 
 // Bob is before the founder's node, no follower votes, and Carol comes back after a recovery.
