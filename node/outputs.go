@@ -28,7 +28,10 @@ func (n *Node) writeOutputs() error {
 		if err != nil {
 			return fmt.Errorf("command.service_certificate_file: keeping the certificate of another service: %w", err)
 		}
-		if backup != "" {
+		if backup != "" && n.opts.Config.Command.Type == "Recover" {
+			n.opts.Log.Info("recovery: the new service has a new certificate; the previous one is kept",
+				"new", service, "kept", backup)
+		} else if backup != "" {
 			n.opts.Log.Warn("the service's certificate is written over that of another service, which is kept under another name", "new", service, "kept", backup)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
 	"concordat/ledger/chunk"
+	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 )
 
@@ -43,6 +44,9 @@ type Chooser struct {
 	FS       chunk.FS // for writing; nil: the operating system's
 	// Services are the certificates of the services that may have made a snapshot.
 	Services []*x509.Certificate
+	// LacksEarlier says that Services lacks those before a recovery, so that a snapshot in Dirs which
+	// none of them proves is no reason for a warning.
+	LacksEarlier bool
 	// Open, if set, decrypts the private maps. A snapshot for which it fails is not used.
 	Open func(*Loaded) (*snapshot.MapReader, error)
 	// MaxSize is the largest size to fetch, 0 for the limit of the format. SizeKey is the name of
@@ -129,6 +133,11 @@ func (c *Chooser) newestLocal(notAfter ledger.Seqno) *Choice {
 			if choice, err = c.verifyAndOpen(l); err == nil {
 				return choice
 			}
+		}
+		if c.LacksEarlier && errors.Is(err, receipt.ErrInvalid) {
+			c.Log.Info("a snapshot is not proven by the present service, as is usual after a recovery; skipping it",
+				"file", path)
+			continue
 		}
 		c.rejectOnce(path, err)
 	}

@@ -131,6 +131,18 @@ func TestWhatADeadNodeLeftIsNotInTheWay(t *testing.T) {
 	}
 }
 
+// A pending node knows only the present service, and may have snapshots from before a recovery.
+func TestASnapshotOfAnEarlierServiceIsNoWarning(t *testing.T) {
+	c, o, log := trio(t)
+	c.LacksEarlier = true
+	c.put(t, "snapshot_122_123.committed", fixture.File(t, fixture.Dir(t,
+		"ccf-services", "solo_js", "snapshots", "snapshot_122_123.committed")))
+	c.put(t, "snapshot_70_71.committed", o.files["snapshot_70_71.committed"][:9000])
+	fixture.Equal(t, seqnoOf(c.Choose(t.Context(), math.MaxUint64)), 115, "chosen")
+	fixture.Contains(t, log.String(), `INFO msg="a snapshot is not proven by the present service`)
+	fixture.Equal(t, strings.Count(log.String(), "WARN"), 1, "the damaged one warns", log)
+}
+
 // Each kind of unusable snapshot leads to one warning.
 func TestUnusableSnapshots(t *testing.T) {
 	c, o, log := trio(t)

@@ -82,6 +82,10 @@ func TestOperateManual(t *testing.T) {
 	death := page.Section(t, "## Replace a dead node").Text
 	shell.Run(page.Replace(death, "", recovery, death+recovery))
 
+	// Up to its opening, the recovered service has warned only of the virtual platform.
+	shell.Exec(`shows alice 'the private ledger is read'
+test -z "$(sed -n '/the private ledger is read/q; /level=[WE]/p' "$terminals/alice.log" | grep -v virtual | tee /dev/stderr)"`)
+
 	shell.RunStep(manual.Step{Terminal: "alice_follower", Script: "concordat follow\n"})
 	shell.Exec(`shows alice_follower 'following a service'; await concordat status
 shows gateway 127.0.0.1; stop gateway alice alice_follower

@@ -58,12 +58,13 @@ func toHTTPError(c *frontend.Context, err error) error {
 }
 
 // withErrorLog writes every error response to the node's log, as CCF does: members ask operators
-// why a request was refused.
+// why a request was refused. That a member has not voted yet is no refusal, and followers poll it.
 func (h *Handlers) withErrorLog(handler handlerFunc) handlerFunc {
 	return func(c *frontend.Context) error {
 		err := handler(c)
 		var refused *frontend.Error
-		if !errors.As(err, &refused) || h.engine.Log == nil {
+		if !errors.As(err, &refused) || h.engine.Log == nil ||
+			refused.Code == frontend.CodeVoteNotFound {
 			return err
 		}
 		if suppressed, ok := h.errorLog.allowLine(time.Now()); ok {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http/httptrace"
+	"net/url"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -71,6 +72,9 @@ func (n *Node) Claim(ctx context.Context) (Claim, error) {
 		}
 	}
 	service, err := client.ServiceOf(ctx, n.url)
+	if errors.As(err, new(*url.Error)) {
+		return Claim{}, err // it did not answer, which says nothing about its service
+	}
 	if err == nil && isAuthority(service) {
 		err = errors.New("it names an authority as its service")
 	}

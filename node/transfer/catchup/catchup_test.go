@@ -156,6 +156,10 @@ func TestDamagedDirectories(t *testing.T) {
 				!strings.Contains(j.log.String(), "set aside") && name != "aside already" {
 				t.Errorf("nothing is set aside:\n%s", j.log)
 			}
+			warnings := strings.Count(j.log.String(), `WARN msg="catch-up: set aside`)
+			if name == "a gap" && warnings != 1 {
+				t.Errorf("want a warning only for the file after the gap:\n%s", j.log)
+			}
 		})
 	}
 }

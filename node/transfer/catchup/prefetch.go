@@ -118,7 +118,9 @@ func (f *prefetchState) openFiles(ctx context.Context, end ledger.Seqno) error {
 	}
 	after := ledger.Seqno(0)
 	if f.Snapshots != nil {
-		if choice := f.Snapshots.Choose(ctx, end); choice != nil {
+		chooser := *f.Snapshots
+		chooser.LacksEarlier = true // only a trusted node is told of them
+		if choice := chooser.Choose(ctx, end); choice != nil {
 			after = choice.Name.Seqno
 			choice.Close()
 			f.Log.Info("prefetch: the ledger is needed after a snapshot only", "file", choice.Path)

@@ -1,6 +1,7 @@
 package catchup
 
 import (
+	"cmp"
 	"errors"
 	"io/fs"
 	"log/slog"
@@ -54,20 +55,21 @@ func quarantineFiles(dir string, retained []chunk.Info, why map[string]string,
 				"file", name, "err", err)
 			continue
 		}
-		log.Warn("catch-up: set aside", "file", name, "folder", folder,
-			"because", quarantineReason(name, why))
+		logQuarantined(log, name, folder, why[name])
 	}
 	return folder, nil
 }
 
-func quarantineReason(name string, why map[string]string) string {
-	if text, ok := why[name]; ok {
-		return text
+// logQuarantined warns only of a file with a fault, or one that does not belong here. A ledger file
+// without one is left over, as after a recovery; a damaged file before it has its own warning.
+func logQuarantined(log *slog.Logger, name, folder, fault string) {
+	if _, isLedger := chunk.ParseName(name); isLedger && fault == "" {
+		log.Info("catch-up: set aside", "file", name, "folder", folder, "because",
+			"it does not continue the files in use; the service's ledger takes its place")
+		return
 	}
-	if _, ok := chunk.ParseName(name); ok {
-		return "the files before it are not all there, or do not fit the service's ledger"
-	}
-	return "it is no ledger file"
+	log.Warn("catch-up: set aside", "file", name, "folder", folder,
+		"because", cmp.Or(fault, "it is no ledger file"))
 }
 
 // NewQuarantineDir makes the next numbered folder.
