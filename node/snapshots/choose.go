@@ -44,8 +44,8 @@ type Chooser struct {
 	FS       chunk.FS // for writing; nil: the operating system's
 	// Services are the certificates of the services that may have made a snapshot.
 	Services []*x509.Certificate
-	// LacksEarlier says that Services lacks those before a recovery, so that a snapshot in Dirs which
-	// none of them proves is no reason for a warning.
+	// LacksEarlier says that Services lacks those before a recovery, so that a snapshot in Dirs
+	// which none of them proves is no reason for a warning.
 	LacksEarlier bool
 	// Open, if set, decrypts the private maps. A snapshot for which it fails is not used.
 	Open func(*Loaded) (*snapshot.MapReader, error)
