@@ -4,9 +4,9 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/governance/firmware"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
+	"concordat/ledger/firmware"
 	"concordat/ledger/kv"
 	"concordat/tests/fixture"
 )

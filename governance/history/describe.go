@@ -9,6 +9,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/firmware"
 )
 
 var platforms = map[tables.QuoteFormat]string{
@@ -34,6 +35,9 @@ func (x *entryCheck) describeNode(n *tables.NodeInfo) (about string) {
 		code = virtual.HostData
 	}
 	platform := cmp.Or(platforms[n.QuoteInfo.Format], "unknown platform")
+	if n.QuoteInfo.Format == tables.QuoteSNP && firmware.IsAllThatIsMeasured(n.QuoteInfo.Quote) {
+		platform = firmware.Platform
+	}
 	return about + " (" + platform + ifElse(code == "", "", ", code "+shortIDWithEllipsis(code)) +
 		")"
 }

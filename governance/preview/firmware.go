@@ -5,8 +5,8 @@ import (
 	"slices"
 
 	"concordat/governance/action"
-	"concordat/governance/firmware"
 	"concordat/governance/tables"
+	"concordat/ledger/firmware"
 )
 
 // checkFirmwareOnly warns of nodes and measurements of SEV-SNP that are known not to cover the

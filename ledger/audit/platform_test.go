@@ -1,6 +1,8 @@
 package audit
 
 import (
+	"crypto/sha256"
+	"encoding/base64"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -25,6 +27,25 @@ func TestPlatformsOfTrustedNodes(t *testing.T) {
 		fixture.Equal(t, strings.Join(c.report.Platforms, " "), step[3], step)
 	}
 	fixture.Equal(t, c.report.OK(), true)
+}
+
+func TestFirmwareOnlyIsAPlatformOfItsOwn(t *testing.T) {
+	marked, mark := make([]byte, 1184), sha256.Sum256([]byte("concordat/firmware-only/v1"))
+	copy(marked[0x70:], mark[:])
+	for name, c := range map[string]struct {
+		report []byte
+		want   string
+	}{
+		"marked": {marked, "firmware-only SEV-SNP"},
+		"Google": {fixture.Read(t, "clouds", "google-snp", "report.bin"), "firmware-only SEV-SNP"},
+		"QEMU":   {fixture.Read(t, "clouds", "qemu-snp-launch", "report.bin"), "SEV-SNP"},
+		"ACI":    {fixture.Read(t, "attestation", "snp", "npm.bin"), "SEV-SNP"},
+	} {
+		var r Report
+		r.notePlatform([]byte(`{"quote_info":{"format":"AMD_SEV_SNP_v1","quote":"` +
+			base64.StdEncoding.EncodeToString(c.report) + `"}}`))
+		fixture.Equal(t, strings.Join(r.Platforms, ", "), c.want, name)
+	}
 }
 
 // The missing files may be those that name a virtual node.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/google/go-tpm/tpm2"
 
-	"concordat/governance/firmware"
+	"concordat/ledger/firmware"
 	"concordat/node/attest/azure"
 	"concordat/node/attest/device"
 	"concordat/node/attest/platform"

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"concordat/governance/firmware"
+	"concordat/ledger/firmware"
 	"concordat/node/attest"
 )
 

@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"os"
 
-	"concordat/governance/firmware"
 	"concordat/ledger/base/textfile"
+	"concordat/ledger/firmware"
 	"concordat/node/attest"
 	"concordat/node/attest/device"
 	"concordat/node/attest/snp"

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/governance/firmware"
 	"concordat/ledger/base/textfile"
+	"concordat/ledger/firmware"
 	"concordat/node/attest/snp"
 )
 

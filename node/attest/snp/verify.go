@@ -18,7 +18,7 @@ import (
 
 	"github.com/google/go-sev-guest/abi"
 
-	"concordat/governance/firmware"
+	"concordat/ledger/firmware"
 	"concordat/node/attest"
 )
 

@@ -106,6 +106,10 @@ func checkSNPMeasurement(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	if c.UVM == nil {
 		return checkListed(tx, tables.SNPMeasure, c.Measurement)
 	}
+	if isZeroHostData(tx, c.HostData) { // members list zeros for machine images
+		return newRefusal(BadQuote,
+			"The utility VM names no policy for its containers: its host data is zero"), nil
+	}
 	feeds, _, err := tables.SNPUVM.Get(tx, c.UVM.DID)
 	if err != nil {
 		return nil, err

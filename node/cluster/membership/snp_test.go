@@ -73,6 +73,22 @@ func TestRecordedEvidenceOfSNP(t *testing.T) {
 	w.refuses(joiner, BadQuote, badKey)
 }
 
+// The proposal of a machine image lists zeros as host data. They name no policy of a container.
+func TestZerosAdmitNoContainer(t *testing.T) {
+	c := &attest.Claims{
+		Format: attest.FormatSNP, Measurement: "aa", HostData: hex.EncodeToString(make([]byte, 32)),
+		UVM: &attest.UVMClaims{DID: "did", Feed: "feed", SVN: "1"},
+	}
+	newTestEnv(t, tables.ServiceOpen).put(func(tx *kv.Tx) {
+		fixture.Check(t, errors.Join(tables.SNPHosts.Put(tx, c.HostData, ""),
+			tables.SNPMeasure.Put(tx, c.Measurement, tables.AllowedToJoin),
+			tables.SNPUVM.Put(tx, "did", map[string]tables.UVMFeed{"feed": {SVN: "1"}})))
+		fixture.Fails(t, CheckPolicy(tx, c, nil), "its host data is zero")
+		c.UVM = nil
+		fixture.Fails(t, CheckPolicy(tx, c, nil), badFirmware, "an image gets to the next check")
+	})
+}
+
 // Uses synthetic processors, because no recorded evidence is about a key that a test has.
 func TestANodeOnSNPJoins(t *testing.T) {
 	for _, product := range []snp.Product{snp.Milan, snp.Turin} {

@@ -376,6 +376,8 @@ func (r *auditResult) writeService(w io.Writer) {
 		return
 	case slices.Contains(r.Platforms, audit.Virtual):
 		note = audit.VirtualWarning
+	case slices.Contains(r.Platforms, audit.FirmwareOnly):
+		note = audit.FirmwareOnlyWarning
 	}
 	fmt.Fprintf(w, "  platform %s (%s)\n", strings.Join(r.Platforms, ", "), note)
 }

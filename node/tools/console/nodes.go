@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"concordat/governance/action"
-	"concordat/governance/firmware"
 	"concordat/governance/tables"
+	"concordat/ledger/firmware"
 	"concordat/ledger/keys"
 	"concordat/node/capacity"
 	"concordat/node/client"

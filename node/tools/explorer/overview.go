@@ -55,11 +55,13 @@ func (x *Explorer) Overview() *Overview {
 }
 
 // describeUnprotected returns why the service's signature may be no more than an operator's, "" if
-// the ledger names hardware for all its nodes.
+// the ledger names hardware for all its nodes, and none is known to measure only firmware.
 func describeUnprotected(platforms []string) string {
 	switch {
 	case slices.Contains(platforms, audit.Virtual):
 		return "A virtual node had the service's key: " + audit.VirtualWarning + "."
+	case slices.Contains(platforms, audit.FirmwareOnly):
+		return "A firmware-only node had the service's key: " + audit.FirmwareOnlyWarning + "."
 	case len(platforms) == 0 || slices.Contains(platforms, audit.UnknownPlatform):
 		return "These files do not tell on which platform all nodes ran. It may be virtual: " +
 			audit.VirtualWarning + "."

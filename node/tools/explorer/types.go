@@ -18,7 +18,7 @@ type Overview struct {
 	Service   string   `json:"service_id"`
 	Status    string   `json:"service_status"`
 	// Platforms are those of the trusted nodes, as the ledger names them. Unprotected is set if one
-	// is virtual or unknown, and says what that means, also for a valid ledger.
+	// is virtual, firmware-only or unknown, and says what that means, also for a valid ledger.
 	Platforms   []string `json:"platforms"`
 	Unprotected string   `json:"unprotected,omitempty"`
 	// FirstTime and LastTime are as Row.Time, of the first entry and the last signature.

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"concordat/ledger/firmware"
 	"concordat/node/attest"
 )
 
@@ -36,6 +37,7 @@ type tokenClaims struct {
 
 	Launch     string `json:"x-ms-sevsnpvm-launchmeasurement"`
 	HostData   string `json:"x-ms-sevsnpvm-hostdata"`
+	IDKey      string `json:"x-ms-sevsnpvm-idkeydigest"`
 	SNPReport  string `json:"x-ms-sevsnpvm-reportdata"`
 	SNPDebug   *bool  `json:"x-ms-sevsnpvm-is-debuggable"`
 	Migratable *bool  `json:"x-ms-sevsnpvm-migration-allowed"`
@@ -90,7 +92,11 @@ func (s *tokenClaims) fillSNPClaims(c *attest.Claims) error {
 		return errors.New("the machine's policy allows migration: there could be two copies of it")
 	}
 	c.Measurement, c.HostData, c.Debug = s.Launch, s.HostData, *s.SNPDebug
-	return setReportData(c, s.SNPReport)
+	if err := setReportData(c, s.SNPReport); err != nil {
+		return err
+	}
+	c.FirmwareOnly = firmware.HasSign(c.ReportData, c.Measurement, s.IDKey)
+	return nil
 }
 
 // setReportData reads the report data, which must have its full length.

@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"concordat/ledger/firmware"
 	"concordat/node/attest"
 	"concordat/node/tools/maa"
 	"concordat/tests/fixture"
@@ -129,6 +130,23 @@ func TestTokensOfBothPlatforms(t *testing.T) {
 	if c.Measurement != strings.Repeat("ab", 48) || c.HostData != strings.Repeat("ef", 32) ||
 		!c.BoundTo([]byte("key")) || c.Status != "azure-compliant-uvm" || c.Enclave != nil {
 		t.Errorf("%+v", c)
+	}
+}
+
+func TestTokensAboutFirmwareAlone(t *testing.T) {
+	p := newProvider(t)
+	v := newVerifier(p.keys(t))
+	google, mark := fixture.Read(t, "clouds", "google-snp", "report.bin"), firmware.Mark()
+	for claim, value := range map[string]string{
+		"launchmeasurement": hex.EncodeToString(google[0x90:][:48]),
+		"reportdata":        strings.Repeat("00", 32) + hex.EncodeToString(mark[:]),
+		"idkeydigest":       firmware.AzureIDKey,
+		"hostdata":          strings.Repeat("00", 32),
+	} {
+		claims := snpClaims()
+		claims["x-ms-sevsnpvm-"+claim] = value
+		c := fixture.Must(verifyToken(v, p.token(t, validHeader, claims)))(t)
+		fixture.Equal(t, c.FirmwareOnly, claim != "hostdata", claim)
 	}
 }
 

@@ -31,7 +31,7 @@ const AzureIDKey = "942fd93ebde6ea7a96efadeafc60f1c6b3d10e703b1dafd7" +
 const (
 	reportSize    = 1184
 	signerAt      = 0x48
-	markAt        = 0x70 // the second half of the report data
+	dataAt        = 0x50
 	measurementAt = 0x90
 	idKeyAt       = 0xe0
 	digestSize    = 48
@@ -39,6 +39,9 @@ const (
 	signerMask = 7 << 2
 	signerVLEK = 1 << 2
 )
+
+// Platform is what tools call the platform of a node with such a report.
+const Platform = "firmware-only SEV-SNP"
 
 // Mark returns the second half of the report data of a node that knows that it is not measured.
 func Mark() [32]byte { return sha256.Sum256([]byte("concordat/firmware-only/v1")) }
@@ -55,6 +58,12 @@ func IsAllThatIsMeasured(report []byte) bool {
 		return false
 	}
 	digestAt := func(at int) string { return hex.EncodeToString(report[at:][:digestSize]) }
-	return [32]byte(report[markAt:]) == Mark() || IsCloudMeasurement(digestAt(measurementAt)) ||
-		digestAt(idKeyAt) == AzureIDKey || report[signerAt]&signerMask == signerVLEK
+	return report[signerAt]&signerMask == signerVLEK ||
+		HasSign([64]byte(report[dataAt:]), digestAt(measurementAt), digestAt(idKeyAt))
+}
+
+// HasSign does the same for the fields of a report that a token repeats, with digests in lower-case
+// hex.
+func HasSign(data [64]byte, measurement, idKey string) bool {
+	return [32]byte(data[32:]) == Mark() || IsCloudMeasurement(measurement) || idKey == AzureIDKey
 }
