@@ -34,6 +34,17 @@ declare namespace concordat {
     ): [key: ArrayBuffer, value: ArrayBuffer][];
   }
 
+  namespace node {
+    /** The id of the node that runs the function. */
+    function getId(): string;
+
+    /** The service's key, then those from before each recovery. `id` is the kid of receipts. */
+    function getServiceKeys(): { id: string; publicKey: string }[];
+
+    /** The client's TLS certificate in PEM. Neither its issuer nor its dates are checked. */
+    function getPeerCertificate(): string | null;
+  }
+
   /** Only for endpoints that declare "indexed_maps". */
   namespace index {
     function getSeqnos(

@@ -54,6 +54,8 @@ type Host struct {
 	Index IndexView
 	// Models serves concordat.models, which only exists for endpoints that have some.
 	Models ModelsView
+	// Self serves concordat.node. Without it, those functions throw that need it.
+	Self *Self
 	// Node serves ccf.node, ccf.network and the JWT functions. Only GovRW scripts see them.
 	Node NodeActions
 	// SNP serves snp_attestation.verifySnpAttestation.

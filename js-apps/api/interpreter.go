@@ -164,6 +164,8 @@ type Request struct {
 	Body   []byte
 	// Caller is nil for an endpoint that declares no policy.
 	Caller *Caller
+	// PeerDER is the TLS certificate of the client, nil for none.
+	PeerDER []byte `json:",omitempty"`
 }
 
 // Header is one header field.

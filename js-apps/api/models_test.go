@@ -33,7 +33,7 @@ func TestModelsOfAnEndpoint(t *testing.T) {
 	for _, reuse := range []*string{nil, &key} {
 		for expr, want := range map[string]string{
 			`concordat.models.infer("echo", {inputs: [1]})`:                        `{"inputs":[1]}`,
-			`Object.keys(concordat).join()`:                                        "models,kv",
+			`Object.keys(concordat).join()`:                                        "models,kv,node",
 			`concordat.models.infer("wrong", {})`:                                  "TypeError: Failed to infer: want x",
 			`concordat.models.infer("busy", {})`:                                   "InternalError: Failed to infer: busy",
 			`concordat.models.infer("echo")`:                                       "TypeError: Passed 1 arguments, but expected 2",
@@ -42,7 +42,7 @@ func TestModelsOfAnEndpoint(t *testing.T) {
 			fixture.Equal(t, run(t, apps, "lookup", expr, &api.Host{Models: models}, reuse), want, expr)
 		}
 		for want, h := range map[string]*api.Host{
-			"index,kv": {Index: fakeIndex{}}, "index,models,kv": {
+			"index,kv,node": {Index: fakeIndex{}}, "index,models,kv,node": {
 				Index: fakeIndex{}, Models: models,
 			},
 		} {

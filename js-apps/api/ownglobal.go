@@ -48,9 +48,11 @@ func assignsConcordat(source []byte) bool {
 var globalProbe = regexp.MustCompile(
 	`(typeof[\s(]+|globalThis\.)concordat\s*([^\s\w$.?]|\?[^.])|["']concordat["']\s*in\b`)
 
-// probesConcordat reports whether a text asks if the global exists, and never names its kv.
+// probesConcordat reports whether a text asks if the global exists, and names no common part.
 func probesConcordat(source []byte) bool {
-	for _, use := range []string{"concordat.kv", "concordat?.kv", ".kv.range("} {
+	for _, use := range []string{
+		"concordat.kv", "concordat?.kv", ".kv.range(", "concordat.node", "concordat?.node",
+	} {
 		if bytes.Contains(source, []byte(use)) {
 			return false
 		}
@@ -68,7 +70,7 @@ func probesConcordat(source []byte) bool {
 	}
 }
 
-// removeConcordatGlobal removes the global if it is still ours, and has only kv.
+// removeConcordatGlobal removes the global if it is still ours, and has no optional part.
 func removeConcordatGlobal(i *runtime.Isolate) {
 	global := i.Global()
 	defer i.Free(global)

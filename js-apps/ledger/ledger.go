@@ -74,18 +74,14 @@ func setHeaders(h app.Headers) {
 // route registers an endpoint for the callers that have at least a role.
 func route[In, Out any](a *app.App, method, path string, least role,
 	handle func(*app.Ctx, In) (Out, error), options ...app.Option) {
-	options = append(options, app.Auth(app.UserCert, app.JWT, listedCertificate))
+	options = append(options, app.Auth(app.UserCert, app.JWT, listedCertificate),
+		app.Authorize(func(c *app.Ctx) error { return checkRole(c, least) }))
 	if method == "GET" {
 		options = append(options, app.ReadOnly())
 	} else {
 		options = append(options, app.Finish(awaitCommit))
 	}
-	app.JSON(a, method, path, func(c *app.Ctx, in In) (out Out, err error) {
-		if err := checkRole(c, least); err != nil {
-			return out, err
-		}
-		return handle(c, in)
-	}, options...)
+	app.JSON(a, method, path, handle, options...)
 }
 
 // awaitCommit holds the answer to a write. One that is still pending at the end is a success all

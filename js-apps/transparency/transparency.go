@@ -71,13 +71,13 @@ func build(a *app.App) error {
 	a.RenderErrors(renderProblem)
 	a.ResponseHeaders(setCommonHeaders)
 
-	callers := app.Auth(app.UserCert, app.JWT, app.NoAuth) // service.guard decides
-	a.Handle("POST", "/entries", s.guard(s.register), callers,
+	callers, allowed := app.Auth(app.UserCert, app.JWT, app.NoAuth), app.Authorize(s.checkCaller)
+	a.Handle("POST", "/entries", s.register, callers, allowed,
 		app.Idempotent(clientRequestID), app.Finish(finishRegistration),
 		app.Summary("Register a signed statement"), app.Query("waitForCommit", false, false))
 	read := func(path, summary string, h app.Handler, more ...app.Option) {
-		a.Handle("GET", path, s.guard(h),
-			append(more, callers, app.ReadOnly(), app.Summary(summary))...)
+		a.Handle("GET", path, h,
+			append(more, callers, allowed, app.ReadOnly(), app.Summary(summary))...)
 	}
 	read("/entries/{id}", "The receipt of an entry", getReceipt)
 	read("/entries/{id}/statement", "The statement with its receipt", getStatement)
@@ -103,15 +103,13 @@ func build(a *app.App) error {
 	return nil
 }
 
-// guard runs a handler only for callers that the settings allow.
-func (s *service) guard(h app.Handler) app.Handler {
-	return func(c *app.Ctx) error {
-		if !s.allows(c.Caller()) {
-			return app.Errorf(http.StatusUnauthorized, codeUnauthenticated,
-				"Present a user's certificate, or a token with the claims that /configuration lists.")
-		}
-		return h(c)
+// checkCaller refuses callers that the settings do not allow.
+func (s *service) checkCaller(c *app.Ctx) error {
+	if !s.allows(c.Caller()) {
+		return app.Errorf(http.StatusUnauthorized, codeUnauthenticated,
+			"Present a user's certificate, or a token with the claims that /configuration lists.")
 	}
+	return nil
 }
 
 // renderProblem gives the application's errors and the node's the form of RFC 9290.

@@ -27,6 +27,7 @@ type endpoint struct {
 	after               frontend.After
 	receipt             frontend.ReceiptFormat
 	idempotency         *frontend.Idempotency
+	authorize           func(*Ctx) error
 	finish              func(*Ctx, ledger.TxID) error
 	host                *native.Host
 	registrationErr     error // found during registration
@@ -48,6 +49,9 @@ func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 		Hidden: e.hidden, Doc: &e.doc,
 		After: e.after, Receipt: e.receipt, Idempotency: e.idempotency,
 		Handler: func(c *frontend.Context) error { return e.serveRequest(e.host, c) },
+	}
+	if e.authorize != nil {
+		f.Authorize = e.authorizeCaller
 	}
 	if e.finish != nil {
 		f.Finish = e.finishResponse

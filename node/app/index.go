@@ -76,7 +76,7 @@ type Span struct {
 	First, Last ledger.Seqno
 	// Limit is the greatest number of seqnos. 0 means 10,000, and so does a greater one.
 	Limit int
-	// Timeout is how long to wait for an index that does not reach First yet.
+	// Timeout is how long to wait while the index has found nothing, and does not reach Last.
 	Timeout time.Duration
 }
 
@@ -95,12 +95,17 @@ func (m Map[K, V]) WritesIn(c *Ctx, key K, s Span) (seqnos []ledger.Seqno, throu
 	if first > s.Last {
 		return nil, s.Last, nil
 	}
-	c.awaitIndex(m.name, first, s.Timeout)
-	a, err := c.host.Index.FindSome(m.name, k, first, s.Last, s.Limit)
-	if err != nil {
-		return nil, 0, err
+	for deadline := time.Now().Add(s.Timeout); ; first = through + 1 {
+		c.awaitIndex(m.name, first, time.Until(deadline))
+		a, err := c.host.Index.FindSome(m.name, k, first, s.Last, s.Limit)
+		if err != nil {
+			return nil, 0, err
+		}
+		through = max(a.Through, first-1)
+		if len(a.Seqnos) > 0 || through >= s.Last || through < first || time.Until(deadline) <= 0 {
+			return a.Seqnos, through, nil
+		}
 	}
-	return a.Seqnos, max(a.Through, first-1), nil
 }
 
 // LastWrite returns the newest committed transaction at or before a seqno that wrote or removed a

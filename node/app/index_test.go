@@ -52,7 +52,11 @@ func TestAnIndexThatLags(t *testing.T) {
 	if _, ready, err := notes.LastWrite(c, "k", 15, time.Millisecond); ready || err != nil {
 		t.Errorf("beyond the index: %v, %v", ready, err)
 	}
-	close(proceed)
+	// The index is past First, and has nothing yet for this key.
+	time.AfterFunc(20*time.Millisecond, func() { close(proceed) })
+	_, through, err := notes.WritesIn(c, "other", Span{Last: 20, Timeout: time.Hour})
+	fixture.Check(t, err)
+	fixture.Equal(t, through, 20, "an empty page before the timeout")
 	if s, ready, err := notes.LastWrite(c, "k", 15, time.Hour); s != 15 || !ready || err != nil {
 		t.Errorf("after waiting: %d, %v, %v", s, ready, err)
 	}

@@ -17,7 +17,8 @@ import (
 // with the same id is then simply a new one.
 //
 // Callers are told apart by Caller.ID, which a Custom policy should set, or by a token's issuer and
-// subject. Use Finish in place of Ctx.OnLocalCommit, whose changes a repeat would lack.
+// subject. Use Finish in place of Ctx.OnLocalCommit, whose changes a repeat would lack, and
+// Authorize for checks that a repeat must pass too.
 func Idempotent(requestIDHeaders ...string) Option {
 	return func(e *endpoint) {
 		e.idempotency = &frontend.Idempotency{}
@@ -25,6 +26,17 @@ func Idempotent(requestIDHeaders ...string) Option {
 			e.idempotency.RequestIDs = append(e.idempotency.RequestIDs, strings.ToLower(name))
 		}
 	}
+}
+
+// Authorize calls f after authentication: before the handler, and before the answer to a repeat. An
+// error of f is the answer. f may read the request, Ctx.Caller and maps. Only the last f counts.
+func Authorize(f func(c *Ctx) error) Option { return func(e *endpoint) { e.authorize = f } }
+
+// authorizeCaller is the frontend.Endpoint.Authorize of an endpoint.
+func (e *endpoint) authorizeCaller(fc *frontend.Context) error {
+	c := &Ctx{fc: fc, host: e.host, endpoint: e, caller: identityToCaller(fc.Caller)}
+	defer c.releasePastTxs()
+	return e.authorize(c)
 }
 
 var errLocalCommitOnRepeat = errors.New(

@@ -96,6 +96,7 @@ func New(a *app.App, o Options) (*Registry, error) {
 	r.jsApp = js.New(js.Config{
 		Apps: apps, Policies: r.host.Policies, AllOf: r.host.AllOf, Consensus: r.host.Consensus,
 		Historical: r.host.Historical, Log: r.host.Log,
+		Self:   api.Self{NodeID: r.host.NodeID, ServiceKeys: r.host.ServiceKeys},
 		Tables: r.tables, Restrict: r.restrict, Overrides: compiledEndpoints,
 	})
 	a.Dynamic(r)

@@ -139,6 +139,7 @@ func New(c Config) (*Set, error) {
 		Consensus: consensusView{c.Cluster}, Historical: c.History, Index: c.Index, Log: c.Log,
 		Trace: c.Frontend.Observe != nil, SNP: cluster.ScriptVerifier(c.Verifiers),
 		Scripts: &s.scripts, Models: inference,
+		Self: api.Self{NodeID: c.NodeID, ServiceKeys: c.ServiceKeys},
 	})
 	s.recorder = monitor.Recorder{
 		Connections:     func() int64 { return c.Node.Sessions().Active },

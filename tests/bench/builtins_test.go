@@ -1,10 +1,18 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"concordat/tests/fixture"
 )
+
+func TestListsAreTimedAtANodeThatJoins(t *testing.T) {
+	needNodes(t)
+	var out strings.Builder
+	fixture.Check(t, runListsBench(&out, 1))
+	fixture.Contains(t, out.String(), "all entries: ")
+}
 
 func TestEveryGoalOfTheBuiltinsIsMeasured(t *testing.T) {
 	needNodes(t)

@@ -11,6 +11,7 @@
 //	go run ./tests/bench -etcd
 //	go run ./tests/bench -growth 100000
 //	go run ./tests/bench -join 1000000
+//	go run ./tests/bench -lists 1000000
 //	go run ./tests/bench -follow 20000 [-only one|ten]
 //
 // All take -rounds and -seconds. Prefer the make targets, with flags in BENCH_ARGS: they build the
@@ -56,6 +57,7 @@ func main() {
 	most := flag.Int("growth", 0,
 		"measure what changes as a service grows, up to so many keys and transactions")
 	joined := flag.Int("join", 0, "measure how a node joins a service with so many transactions")
+	listed := flag.Int("lists", 0, "time lists at a node that joins a ledger of so many entries")
 	followed := flag.Int("follow", 0, "measure followers of a node with so many writes a second")
 	serve := flag.String("serve", "", "internal: be the echo server")
 	flag.Parse()
@@ -85,15 +87,13 @@ func main() {
 		err = runGrowthBench(*most, r.Rounds, r.Length, r.only)
 	case *joined > 0:
 		err = r.measureAndPrint("joining", nil, []scenario{joinScenario(*joined)}, nil)
+	case *listed > 0:
+		err = runListsBench(os.Stdout, *listed)
 	case *followed > 0:
 		err = runFollowBench(*followed, r.Rounds, r.Length, r.only)
 	case *others:
 		r.Nodes = *nodes
-		title := fmt.Sprintf("%d nodes", r.Nodes)
-		if r.Nodes == 1 {
-			title = oneNode
-		}
-		err = r.measureAndPrint(title, comparedSystems(), nil, systemRatios(r.Nodes))
+		err = r.compareSystems()
 	case *situation:
 		err = r.measureAndPrint("situations", nil, specialScenarios(), specialRatios())
 	default:
@@ -148,6 +148,14 @@ func (r benchRun) measureAndPrint(title string, others []peers.Peer, scenarios [
 	report.Print(os.Stdout)
 	report.Ratios(os.Stdout, ratios)
 	return errors.Join(err, report.Draw(r.plots))
+}
+
+func (r benchRun) compareSystems() error {
+	title := fmt.Sprintf("%d nodes", r.Nodes)
+	if r.Nodes == 1 {
+		title = oneNode
+	}
+	return r.measureAndPrint(title, comparedSystems(), nil, systemRatios(r.Nodes))
 }
 
 func (r benchRun) measurePeers(list []peers.Peer) (*peers.Report, error) {

@@ -86,8 +86,7 @@ func startService(x serviceOptions) (s *benchService, err error) {
 	}
 	if x.program != "" {
 		folder = ""
-		os.Setenv(app.ProgramVariable, x.program)
-		defer os.Unsetenv(app.ProgramVariable)
+		defer selectProgram(x.program)()
 	}
 	if x.indexed {
 		os.Setenv(app.IndexVariable, "1")
@@ -118,6 +117,12 @@ func startService(x serviceOptions) (s *benchService, err error) {
 		s.nodes = append(s.nodes, c)
 	}
 	return s, nil
+}
+
+// selectProgram gives a value of app.ProgramVariable to the nodes that start until done is called.
+func selectProgram(program string) (done func()) {
+	os.Setenv(app.ProgramVariable, program)
+	return func() { os.Unsetenv(app.ProgramVariable) }
 }
 
 // setMaxSessions lets a node have so many connections.

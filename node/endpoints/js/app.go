@@ -38,6 +38,8 @@ type Config struct {
 	Models *models.Service
 	SNP    api.SNPVerifier
 	Log    *slog.Logger
+	// Self serves concordat.node.
+	Self api.Self
 	// Tables hold the application; Governed by default.
 	Tables Tables
 	// Restrict limits further what scripts may do with a table; nil for CCF's rules alone.

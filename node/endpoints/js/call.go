@@ -37,7 +37,7 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	if a.cfg.Historical != nil {
 		h.Historical = rangeView{a.cfg.Historical}
 	}
-	h.Index, h.Models = a.newIndexView(m), a.newModelsView(m, c)
+	h.Index, h.Models, h.Self = a.newIndexView(m), a.newModelsView(m, c), &a.cfg.Self
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),
@@ -112,7 +112,7 @@ func buildRequest(c *frontend.Context, m *endpointMetadata) *api.Request {
 	r := &api.Request{
 		Method: c.Req.Method, Path: c.Path, Route: c.Endpoint.FullPath(), URL: c.Path,
 		Query: m.handlerQuery(&c.Query), RawQuery: c.Query.Raw,
-		Body: c.Req.Body, Caller: identityToCaller(c.Caller),
+		Body: c.Req.Body, Caller: identityToCaller(c.Caller), PeerDER: c.Session.PeerDER,
 	}
 	r.SearchParams = make([]api.Param, len(c.Query.Params))
 	for k, p := range c.Query.Params {

@@ -105,6 +105,8 @@ type Endpoint struct {
 	// commit, if there is one, and on the node that the client talks to. Its context has no body
 	// and no caller, and what it writes is dropped.
 	Finish func(*Context, ledger.TxID) error
+	// Authorize refuses an authenticated caller, also for a repeat; nil to refuse none.
+	Authorize func(*Context) error
 	// Idempotency answers the repeat of a write with the first response; nil to run it again.
 	Idempotency *Idempotency
 	// Style is that of the endpoint's application; nil for the node's own.

@@ -261,6 +261,19 @@ func TestTheOldestResponseExpires(t *testing.T) {
 	fixture.Equal(t, w.post("x", keyHeader, "7"), executed("2.13", 15))
 }
 
+// The age of a key counts from its first attempt, even if that wrote nothing.
+func TestARetryDoesNotRenewAKey(t *testing.T) {
+	w := newKeyedWorld(t)
+	w.front.keys.slots = 2
+	w.ledger.refuse = refusal.ErrTooManyPending
+	fixture.Contains(t, w.post("x", keyHeader, "a"), "503 ")
+	w.ledger.refuse = nil
+	w.post("x", keyHeader, "b", "user", "another")
+	fixture.Equal(t, w.post("x", keyHeader, "a"), executed("2.2", 3))
+	w.post("x", keyHeader, "c", "user", "another")
+	fixture.Equal(t, w.post("x", keyHeader, "a"), executed("2.4", 5))
+}
+
 // A write that fails leaves the old row in its place.
 func TestRowsThatWereNotReplacedAnswerNobody(t *testing.T) {
 	for _, elects := range []bool{false, true} {

@@ -239,6 +239,11 @@ func (c *Context) authenticateAndHandle() (err error) {
 	if err := c.authenticate(c.Endpoint.Auth); err != nil {
 		return err
 	}
+	if authorize := c.Endpoint.Authorize; authorize != nil {
+		if err := authorize(c); err != nil {
+			return err
+		}
+	}
 	if replayed, err := c.replayResponse(); replayed || err != nil {
 		return err
 	}

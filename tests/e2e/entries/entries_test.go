@@ -258,8 +258,14 @@ func testCertificates(t *testing.T, admin caller) {
 	user.checkRole(401, 401, 401)
 	admin.grant(id, "Administrator")
 	user.checkRole(200, 200, 204)
+	repeater := user.withHeader("Idempotency-Key", "before the demotion")
+	repeater.write("collectionId=roles", "once")
 	admin.grant(id, "Reader")
 	user.checkRole(200, 403, 403)
+	for _, body := range []string{`{"contents":"once"}`, `{`} {
+		repeater.send("POST", "/app/transactions?collectionId=roles", body).
+			Refused(403, "AuthorizationFailed")
+	}
 	admin.send("PATCH", "/app/ledgerUsers/"+id, `{"assignedRoles":["Contributor"]}`).
 		Contains(`["Contributor"]`)
 	admin.get("/app/ledgerUsers/" + id).Contains(`["Contributor","Reader"]`)

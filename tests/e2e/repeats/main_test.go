@@ -21,12 +21,19 @@ func TestMain(m *testing.M) { service.Main(m, func() { app.Main("concordat", bui
 const (
 	secret   = "only for the caller"
 	metadata = `{"endpoints": {"/js/{name}": {"post": {"js_module": "m.js", "js_function": "add",
-		"mode": "readwrite", "authn_policies": ["user_cert"], "idempotency_key": ["x-id"]}}}}`
+		"mode": "readwrite", "authn_policies": ["user_cert"], "idempotency_key": ["x-id"]}},
+		"/self": {"post": {"js_module": "m.js", "js_function": "node",
+		"mode": "readwrite", "authn_policies": []}}}}`
 	module = `export function add(request) {
 		const counts = ccf.kv["public:js"], name = ccf.strToBuf(request.params.name);
 		const count = 1 + (counts.has(name) ? ccf.bufToJsonCompatible(counts.get(name)) : 0);
 		counts.set(name, ccf.jsonCompatibleToBuf(count));
 		return { statusCode: 201, body: count + " ` + secret + `" };
+	}
+	export function node() {
+		const { getId, getServiceKeys, getPeerCertificate } = globalThis.concordat?.node;
+		const [key, ...earlier] = getServiceKeys();
+		return { body: { node: getId(), peer: getPeerCertificate() ?? "none", ...key, earlier } };
 	}`
 )
 

@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
+	"crypto/sha256"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/keys"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
@@ -131,7 +133,12 @@ func testPeerCertificate(t *testing.T, s *service.Service) {
 	c := service.HTTP(t, s.Cert(), []tls.Certificate{identity})
 	for _, n := range s.Nodes() {
 		post(t, c, n.URL+"/who").Text("old")
+		post(t, c, n.URL+"/self").HasValue(string(keys.CertPEM(der)), "peer")
 	}
+	spki := fixture.Must(keys.ParseCertPEM(s.Cert()))(t).RawSubjectPublicKeyInfo
+	post(t, s.HTTP(""), s.Backups()[0].URL+"/self").HasValue("none", "peer").
+		HasValue(s.Leader().ID, "node").HasValue(fmt.Sprintf("%x", sha256.Sum256(spki)), "id").
+		HasValue(string(keys.PublicPEM(spki)), "publicKey").Contains(`"earlier":[]`)
 }
 
 // cutOffPrimary holds back all that the primary sends to its backups.

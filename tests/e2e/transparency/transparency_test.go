@@ -8,6 +8,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
@@ -187,6 +188,16 @@ func checkTokens(u user) {
 	holder.get("/jwks").Must(200)
 	u.register(u.sign("later"))
 	fixture.SlicesEqual(u, u.list("subject=by+token"), []string{id})
+
+	repeat := func() *service.Reply {
+		return holder.send("POST", "/entries?api-version=2026-03-26", statement,
+			"authorization", byA(a, "scitt"), "idempotency-key", "before the vote")
+	}
+	repeat().Must(303)
+	u.Pass(service.Action{Name: "set_scitt_configuration", Args: service.Args{
+		"configuration": json.RawMessage(strings.Replace(settings, `"scitt"`, `"another"`, 1)),
+	}})
+	holder.expectProblem(repeat(), 401, "InvalidAuthenticationInfo")
 }
 
 func checkRepeats(u user) {
