@@ -43,7 +43,7 @@ stop dev`)
 		"made a new issuer", "registered tool.tgz as entry 2.", "Accepted", "registered tool.tgz",
 		"tool.tgz.cose is valid", "about another file", "exit 4", "only a receipt", "exit 2",
 		"would replace", "exit 2",
-		"401 InvalidAuthenticationInfo", "exit 1", "registered tool.tgz",
+		"401 InvalidAuthenticationInfo", "your issuer is did:x509:", "exit 1", "registered tool.tgz",
 		"made a new issuer", "PolicyFailed: Policy was not met: unknown issuer", "exit 1",
 		"Accepted", `{"collectionId":"switched"}`)
 }

@@ -273,8 +273,11 @@ func (f *callFlags) saveReceipt(ctx context.Context, c *client.Client,
 		return cmdutil.NotReady(err)
 	}
 	r, err := c.Receipt(ctx, id)
-	if err != nil {
-		return err
+	if err == nil {
+		err = os.WriteFile(f.receipt, append(bytes.TrimSpace(r), '\n'), 0o644)
 	}
-	return os.WriteFile(f.receipt, append(bytes.TrimSpace(r), '\n'), 0o644)
+	if err != nil {
+		return fmt.Errorf("%w: transaction %s is committed, and has its receipt at /node/receipt?transaction_id=%[2]s", err, id)
+	}
+	return nil
 }

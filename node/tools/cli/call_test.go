@@ -73,6 +73,17 @@ func TestCall(t *testing.T) {
 	}
 }
 
+// The write has happened, so the caller must learn its id and not repeat it.
+func TestCallNamesTheTransactionWhoseReceiptIsNotSaved(t *testing.T) {
+	flags := pki.Flags(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("x-ms-ccf-transaction-id", "2.7")
+		fmt.Fprint(w, `{"status":"Committed","transaction_id":"2.7"}`)
+	})
+	file := filepath.Join(t.TempDir(), "missing", "receipt.json")
+	runCLI(t, append([]string{"call", "/x", "-X", "PUT", "--receipt", file}, flags...)...).
+		Exits(exitError).PrintsStderr("transaction 2.7 is committed", "/node/receipt?transaction_id=2.7")
+}
+
 func TestCallUsageErrors(t *testing.T) {
 	flags := pki.Flags(t, echoHandler)
 	for _, c := range []struct {

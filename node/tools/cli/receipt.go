@@ -53,7 +53,9 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 			"  concordat receipt verify receipt.cose --service-cert service_cert.pem --claims-file statement.txt\n" +
 			"  concordat receipt verify tool.tgz.cose --service-cert service_cert.pem --file tool.tgz",
 		Args: exactArgs(1, "the receipt's file, or -"),
-		RunE: func(_ *cobra.Command, args []string) error { return a.verifyReceipt(f, args[0]) },
+		RunE: func(c *cobra.Command, args []string) error {
+			return explainStaleCert(c, a.verifyReceipt(f, args[0]))
+		},
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "service_cert.pem",
 		"certificate of the service or of its authority, or its public key, or a set of its keys")

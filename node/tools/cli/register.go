@@ -120,8 +120,8 @@ func (a *app) runRegister(ctx context.Context, f *registerFlags, file string) er
 		return err
 	}
 	id, transparent, err := registerStatement(ctx, c, header, statement)
-	if err != nil {
-		return err
+	if err != nil { // members need the issuer for the policy that admits its first statement
+		return fmt.Errorf("%w; your issuer is %s", err, signer.DID)
 	}
 	if err := os.WriteFile(r.File, transparent, 0o644); err != nil {
 		return fmt.Errorf("%w: the service has it at /entries/%s/statement", err, id)

@@ -46,6 +46,12 @@ func TestSummarize(t *testing.T) {
 		{func(f *Facts) { f.Network.Cert, f.Network.Renewal = expiring, &tables.RenewalRule{DaysLeft: 30} }, None, "none expires soon"},
 		{func(f *Facts) { f.ServiceCert = []byte(expiring) }, NotReady, "your copy"},
 		{func(f *Facts) { f.Unvoted = []string{"0123456789"} }, None, "vote on 1 proposal: 01234567…"},
+		{func(f *Facts) {
+			f.Follower.Alerts = []alert.Alert{{Kind: alert.Vote}}
+		}, None, "your follower remembers 2.9"},
+		{func(f *Facts) {
+			f.Follower.Alerts = []alert.Alert{{Kind: alert.Vote}, {Kind: alert.Clock, Text: "jump"}}
+		}, NotReady, "your follower alerts: jump"},
 		{func(f *Facts) { f.Member.Status = "Accepted" }, None, "gov activate"},
 		{func(f *Facts) { f.Member = nil }, NotReady, "no member of"},
 		{func(f *Facts) { f.FollowerFault = fs.ErrNotExist }, Behind, "has never run"},

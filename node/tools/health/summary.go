@@ -210,7 +210,8 @@ func (s *Summary) judgePowerCut(f *Facts, now time.Time) {
 	s.PowerCut = strings.Join(parts, "; ")
 }
 
-// judgeFollower weighs alerts as `concordat follow status` does.
+// judgeFollower weighs alerts as `concordat follow status` does, but a proposal that waits for a
+// vote is a duty of the member, and no problem of the service.
 func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 	switch {
 	case errors.Is(f.FollowerFault, fs.ErrNotExist):
@@ -218,7 +219,8 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 	case f.FollowerFault != nil:
 		return Behind, "your follower's status cannot be read: " + quote(f.FollowerFault)
 	}
-	alerts := f.Follower.Alerts
+	alerts := slices.DeleteFunc(slices.Clone(f.Follower.Alerts),
+		func(a alert.Alert) bool { return a.Kind == alert.Vote })
 	if i := slices.IndexFunc(alerts, func(a alert.Alert) bool { return a.Kind.IsCritical() }); i >=
 		0 {
 		return Critical, "your follower alerts: " + quote(alerts[i].Text)

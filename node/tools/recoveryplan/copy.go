@@ -198,7 +198,7 @@ func (c *Copy) dryRunRecovery(ctx context.Context, o *Options) error {
 		return err
 	}
 	if c.IsForeign() && c.File == "" {
-		c.Reason = "it is of another service than the certificate given"
+		c.Reason = "it is of another service than the certificate given, or ends before the recovery that began that one: ca_cert.pem fits all copies of a service"
 	}
 	return nil
 }

@@ -53,7 +53,7 @@ func TestPlanOfTheWrongService(t *testing.T) {
 		fixture.Dir(t, "ccf-services", "trio_log")
 	got := runCLI(t, "", "plan", dir, "--service-cert",
 		filepath.Join(other, "common", "service_cert.pem")).Exits(cmdutil.ExitRefused).
-		Prints("the ledger of another service",
+		Prints("the ledger of another service", "or ends before the recovery that began that one",
 			"WARNING: the certificate given is that of another service")
 	if strings.Contains(got.Out, "damaged") {
 		t.Errorf("%+v", got)
