@@ -15,7 +15,8 @@ const looks = /** @type {Record<string, {kind: string, title: string}>} */ ({
 /** A ledger is green only if it names hardware for all its nodes. @param {any} l */
 function lookOf(l) {
   if (l.verdict !== "valid" || !l.unprotected) return looks[l.verdict] ?? looks.unproven;
-  const platform = l.platforms.includes("virtual") ? "the virtual" : "an unknown";
+  const other = l.platforms.includes("firmware-only SEV-SNP") ? "a firmware-only" : "an unknown";
+  const platform = l.platforms.includes("virtual") ? "the virtual" : other;
   return { kind: "care", title: `Verified, but written on ${platform} platform` };
 }
 
