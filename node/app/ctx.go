@@ -63,7 +63,7 @@ func (c *Ctx) Body() []byte { return c.fc.Req.Body }
 // object. Its error is a 400, for the handler to return.
 func (c *Ctx) Decode(v any) error { return c.fc.Decode(v) }
 
-// Attempt returns 1 for the first run, and more when the request runs again after a conflict.
+// Attempt returns 1 for the first run, and more after a conflict or a linearizable read's barrier.
 func (c *Ctx) Attempt() int { return c.fc.Attempt }
 
 // Respond answers with the given body. Its error is always nil. An empty contentType sends none.

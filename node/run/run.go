@@ -28,7 +28,7 @@ import (
 	"concordat/node/outputs"
 )
 
-// Version is that of the release, or between releases that of the last one with "+dev".
+// Version is what the program reports. Between releases it ends in "+dev".
 const Version = "0.1.0+dev"
 
 // Process is a process that runs a node.
