@@ -52,20 +52,23 @@ func fillHeap(t *testing.T, r *Request) {
 		return seen, it.iso.HeapBytes()
 	}
 	all, before := try(1 << 20)
-	failed := 0
-	for freeHeap := uint64(0); freeHeap < 8<<10; freeHeap += 16 {
+	// The engine takes memory in blocks, so the need depends on what the heap held before.
+	failed, served := 0, 0
+	for freeHeap := uint64(0); freeHeap < 16<<10; freeHeap += 16 {
 		seen, after := try(freeHeap)
 		switch {
 		case seen == "":
 			failed++
 		case seen != all:
 			t.Fatalf("with room for %d bytes a script sees %s", freeHeap, seen)
+		default:
+			served++
 		}
 		if after != before {
 			t.Fatalf("with room for %d bytes the heap grew from %d to %d", freeHeap, before, after)
 		}
 	}
-	if failed == 0 || failed == 512 {
-		t.Errorf("%d requests had no memory", failed)
+	if failed == 0 || served == 0 {
+		t.Errorf("%d requests had no memory, and %d had enough", failed, served)
 	}
 }

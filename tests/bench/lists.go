@@ -33,7 +33,8 @@ func runListsBench(w io.Writer, entries int) (err error) {
 		return err
 	}
 	fmt.Fprintf(w, "%s.\n%d entries. The node joined in %.1f s, with %.1f s of CPU.\n",
-		machine.Describe(), entries, time.Since(started).Seconds(), machine.CPU(joined.pid).Seconds())
+		machine.Describe(), entries, time.Since(started).Seconds(),
+		machine.CPU(joined.pid).Seconds())
 	for _, list := range []struct {
 		name, query string
 		entries     int
