@@ -68,8 +68,9 @@ type memberSigner struct {
 	name string
 }
 
-func (s memberSigner) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
-	sig, err := s.signer.SignNode(root)
+func (s memberSigner) SignNode(root ledger.Digest,
+	id ledger.TxID) (consensus.NodeSignature, error) {
+	sig, err := s.signer.SignNode(root, id)
 	sig.NodeID = s.name
 	return sig, err
 }

@@ -92,7 +92,8 @@ type NodeSignature = core.NodeSignature
 // root after another. An error stops the node, since a primary that cannot sign can commit nothing.
 type Signer interface {
 	// SignNode signs the root itself, as a digest, with the node's key.
-	SignNode(root ledger.Digest) (NodeSignature, error)
+	// Its certificate must be one that the ledger has before id: later entries may be applied.
+	SignNode(root ledger.Digest, id ledger.TxID) (NodeSignature, error)
 	// SignService returns the whole COSE_Sign1 message over the root, signed with the service's
 	// key. id is that of the signature transaction.
 	SignService(root ledger.Digest, id ledger.TxID) ([]byte, error)

@@ -402,9 +402,10 @@ type switchableSigner struct {
 	gate atomic.Pointer[chan struct{}]
 }
 
-func (s *switchableSigner) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
+func (s *switchableSigner) SignNode(root ledger.Digest,
+	id ledger.TxID) (consensus.NodeSignature, error) {
 	<-*s.gate.Load()
-	return s.signer.SignNode(root)
+	return s.signer.SignNode(root, id)
 }
 
 // The primary's own files are missing or damaged. A follower gets the entries that it lacks from

@@ -111,7 +111,7 @@ func (r *Replica) signRoot(job *core.SignJob, requests chan<- *core.SignJob,
 	case <-r.quit:
 		return nil
 	}
-	node, err := r.cfg.Signer.SignNode(job.Root)
+	node, err := r.cfg.Signer.SignNode(job.Root, job.ID)
 	service := <-responses
 	if err = errors.Join(err, service.err); err != nil {
 		return err

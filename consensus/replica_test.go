@@ -35,7 +35,8 @@ func newSigner(t testing.TB) *signer {
 	return &signer{node: key(), service: key()}
 }
 
-func (s *signer) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
+func (s *signer) SignNode(root ledger.Digest,
+	id ledger.TxID) (consensus.NodeSignature, error) {
 	der, err := ecdsa.SignASN1(rand.Reader, s.node, root[:])
 	return consensus.NodeSignature{NodeID: "n0", CertPEM: "cert", DER: der}, errors.Join(err, s.err)
 }

@@ -138,9 +138,10 @@ type gatedSigner struct {
 	gate chan struct{}
 }
 
-func (g gatedSigner) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
+func (g gatedSigner) SignNode(root ledger.Digest,
+	id ledger.TxID) (consensus.NodeSignature, error) {
 	<-g.gate
-	return g.signer.SignNode(root)
+	return g.signer.SignNode(root, id)
 }
 
 // lateFailingSigner fails once the gate opens. It closes entered when it begins to wait.
@@ -149,7 +150,7 @@ type lateFailingSigner struct {
 	entered, gate chan struct{}
 }
 
-func (s lateFailingSigner) SignNode(ledger.Digest) (consensus.NodeSignature, error) {
+func (s lateFailingSigner) SignNode(ledger.Digest, ledger.TxID) (consensus.NodeSignature, error) {
 	close(s.entered)
 	<-s.gate
 	return consensus.NodeSignature{}, errors.New("the key is gone")

@@ -162,7 +162,7 @@ func (a *autoStarter) HasPrimary() bool {
 }
 
 // IsTrusted implements boot.Node.
-func (a *autoStarter) IsTrusted() bool { return a.signer.endorsedCert() != nil }
+func (a *autoStarter) IsTrusted() bool { return a.signer.endorsed.newest() != nil }
 
 // VouchesForOrigin implements boot.Node.
 func (a *autoStarter) VouchesForOrigin() bool { return a.recovery.IsOriginAccepted() }

@@ -62,10 +62,10 @@ func (c *certManager) findOwnRow(w ledger.MapWrites) ([]byte, bool) {
 	return nil, false
 }
 
-// onApply makes signatures carry the newest certificate.
-func (c *certManager) onApply(_ ledger.TxID, w ledger.MapWrites) {
+// onApply makes later signatures carry the newest certificate.
+func (c *certManager) onApply(id ledger.TxID, w ledger.MapWrites) {
 	if pem, ok := c.findOwnRow(w); ok {
-		c.signer.setEndorsedCert(pem)
+		c.signer.endorsed.add(id.Seqno, pem)
 	}
 }
 
@@ -75,7 +75,7 @@ func (c *certManager) onRollback(state *kv.Store) {
 	tx := state.Begin()
 	defer tx.Release()
 	if pem, ok := tables.EndorsedCerts.PEM(tx, c.id.node.ID()); ok {
-		c.signer.setEndorsedCert([]byte(pem))
+		c.signer.endorsed.reset([]byte(pem))
 	}
 	c.loadAuthority(tx)
 }
@@ -129,11 +129,12 @@ func (c *certManager) serveChainLocked() {
 // onCommit serves the committed certificate. The first time it also opens governance, since the
 // service surely exists now. After that it renews the self-signed certificate to the same validity
 // (docs/spec/governance.md, Nodes).
-func (c *certManager) onCommit(_ ledger.TxID, w ledger.MapWrites) {
+func (c *certManager) onCommit(id ledger.TxID, w ledger.MapWrites) {
 	pem, ok := c.findOwnRow(w)
 	if !ok {
 		return
 	}
+	c.signer.endorsed.dropReplaced(id.Seqno)
 	cert, err := c.id.tlsCertificate(pem)
 	if err != nil {
 		c.fatal(fmt.Errorf("serving the endorsed certificate: %w", err))

@@ -68,7 +68,7 @@ func (n *genesisStarter) makeService(o identityOptions) error {
 		return err
 	}
 	n.setServiceIdentity(service, cert)
-	n.signer.setEndorsedCert(service.endorsed)
+	n.signer.endorsed.reset(service.endorsed)
 	return nil
 }
 

@@ -5,7 +5,6 @@ import (
 	"crypto/x509/pkix"
 	"fmt"
 	"io"
-	"sync/atomic"
 	"time"
 
 	"concordat/consensus"
@@ -116,7 +115,7 @@ func (id *nodeIdentity) makeService(random io.Reader, now time.Time,
 }
 
 // rootSigner signs roots with the node's and the service's key. Its signatures carry the newest
-// certificate that the service endorsed.
+// certificate that the ledger has before them.
 type rootSigner struct {
 	random   io.Reader
 	now      func() time.Time
@@ -124,33 +123,19 @@ type rootSigner struct {
 	nodeID   string
 	service  *keys.PrivateKey
 	cose     membership.COSESignatures
-	endorsed atomic.Pointer[string] // PEM
+	endorsed endorsedCerts
 }
 
 // SignNode implements consensus.Signer: the root itself is the digest.
-func (s *rootSigner) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
+func (s *rootSigner) SignNode(root ledger.Digest, id ledger.TxID) (consensus.NodeSignature, error) {
 	der, err := s.node.SignDigestDER(s.random, root[:])
 	if err != nil {
 		return consensus.NodeSignature{}, err
 	}
-	return consensus.NodeSignature{NodeID: s.nodeID, CertPEM: *s.endorsed.Load(), DER: der}, nil
+	return consensus.NodeSignature{NodeID: s.nodeID, CertPEM: s.endorsed.before(id.Seqno), DER: der}, nil
 }
 
 // SignService implements consensus.Signer.
 func (s *rootSigner) SignService(root ledger.Digest, id ledger.TxID) ([]byte, error) {
 	return s.cose.Sign(s.random, s.service, s.now(), id, root)
-}
-
-// setEndorsedCert makes signatures and channels present a certificate of this node.
-func (s *rootSigner) setEndorsedCert(pem []byte) {
-	text := string(pem)
-	s.endorsed.Store(&text)
-}
-
-// endorsedCert returns this node's newest certificate by the service.
-func (s *rootSigner) endorsedCert() []byte {
-	if text := s.endorsed.Load(); text != nil {
-		return []byte(*text)
-	}
-	return nil
 }

@@ -192,7 +192,7 @@ func (j *joinStarter) installNetworkInfo(s *membership.Network) error {
 		identity.cose.Issuer, identity.cose.Subject = s.COSE.Issuer, s.COSE.Subject
 	}
 	j.setServiceIdentity(identity, cert)
-	j.signer.setEndorsedCert(identity.endorsed)
+	j.signer.endorsed.reset(identity.endorsed)
 	if s.PublicOnly {
 		j.recovery.EnterPublicOnly(s.LastRecovered)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/tables"
+	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
@@ -93,7 +94,7 @@ func TestRenewalTakesEffectInSteps(t *testing.T) {
 	f := newRenewalFixture(t)
 	wants := func(when, signs string, gov bool, self int) {
 		t.Helper()
-		if got := string(f.signer.endorsedCert()); got != signs {
+		if got := string(f.signer.endorsed.newest()); got != signs {
 			t.Errorf("%s: signatures show a certificate of %d days, want %d", when,
 				f.validityDays(got), f.validityDays(signs))
 		}
@@ -119,14 +120,34 @@ func TestRenewalRolledBack(t *testing.T) {
 	f := newRenewalFixture(t)
 	kept := f.endorse(10)
 	f.state.Commit(1)
-	if undone := f.endorse(20); string(f.signer.endorsedCert()) != undone {
+	if undone := f.endorse(20); string(f.signer.endorsed.newest()) != undone {
 		t.Fatal("signatures do not show the newest certificate")
 	}
 	f.state.Rollback(1)
-	if got := string(f.signer.endorsedCert()); got != kept {
+	if got := string(f.signer.endorsed.newest()); got != kept {
 		t.Errorf("signatures show a certificate of %d days, which is on no ledger",
 			f.validityDays(got))
 	}
 	fixture.Equal(t, f.validityDays(*f.certificates.selfSigned.Load()), 1,
 		"days of the self-signed certificate")
+}
+
+// A root is signed while later transactions are applied. Their certificates are not for it.
+func TestRenewalOvertakesASignature(t *testing.T) {
+	f := newRenewalFixture(t)
+	f.signer.random, f.signer.node = rand.Reader, f.id.node
+	daysAt := func(seqno ledger.Seqno) int {
+		signed := fixture.Must(f.signer.SignNode(ledger.Digest{1}, ledger.TxID{Seqno: seqno}))(t)
+		return f.validityDays(signed.CertPEM)
+	}
+	f.endorse(10)
+	memory.Write(f.state, func(tx *kv.Tx) { tables.EndorsedCerts.Put(tx, "another", nil) })
+	f.endorse(20)
+	f.endorse(30)
+	f.state.Commit(1)
+	fixture.Equal(t, daysAt(2), 10, "days in a signature before two renewals")
+	fixture.Equal(t, daysAt(5), 30, "days in a signature after them")
+	f.state.Commit(4)
+	fixture.Equal(t, daysAt(5), 30, "days once they are committed")
+	fixture.Equal(t, len(f.signer.endorsed.certs), 1, "certificates kept")
 }

@@ -131,7 +131,7 @@ func (n *Node) clusterConfig() cluster.Config {
 		Verifiers:     n.peerVerifiers,
 		JoinVerifiers: n.verifiers, Secret: n.secretInForce, Endorse: n.endorseCSR,
 		Issuer:   n.id.serviceIssuer,
-		Endorsed: n.signer.endorsedCert, SelfSigned: n.certificates.servedSelfSigned,
+		Endorsed: n.signer.endorsed.newest, SelfSigned: n.certificates.servedSelfSigned,
 		Ledger: n.currentReplica, Service: n.serviceCert.Load, Open: n.appOpen.Load,
 		Recovery: cluster.Recovery{
 			Unproven: n.recovery.Unproven, Creates: n.recovery.IsInitiator,

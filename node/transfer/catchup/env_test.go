@@ -26,7 +26,7 @@ import (
 // signer makes empty signatures, because a catch-up checks roots and no signatures.
 type signer struct{}
 
-func (signer) SignNode(ledger.Digest) (consensus.NodeSignature, error) {
+func (signer) SignNode(ledger.Digest, ledger.TxID) (consensus.NodeSignature, error) {
 	return consensus.NodeSignature{NodeID: "n0", CertPEM: "cert", DER: []byte{1}}, nil
 }
 
