@@ -132,7 +132,8 @@ func (s *rootSigner) SignNode(root ledger.Digest, id ledger.TxID) (consensus.Nod
 	if err != nil {
 		return consensus.NodeSignature{}, err
 	}
-	return consensus.NodeSignature{NodeID: s.nodeID, CertPEM: s.endorsed.before(id.Seqno), DER: der}, nil
+	cert := s.endorsed.before(id.Seqno)
+	return consensus.NodeSignature{NodeID: s.nodeID, CertPEM: cert, DER: der}, nil
 }
 
 // SignService implements consensus.Signer.
