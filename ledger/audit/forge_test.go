@@ -226,6 +226,7 @@ func hasUncovered(r *Report, what string) bool {
 
 // TestForgedSignatures has one line for each forgery in a signature transaction.
 func TestForgedSignatures(t *testing.T) {
+	const notGiven = "not one that the ledger gave"
 	stranger := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	for name, c := range map[string]struct {
 		want   string
@@ -240,7 +241,17 @@ func TestForgedSignatures(t *testing.T) {
 		"node key": {"does not verify", func(f *ledgerForge, v *signatureRows) {
 			v.row.Signature = fixture.Must(stranger.SignDigestDER(rand.Reader, v.row.Root[:]))(t)
 		}},
-		"node certificate": {"not one that the ledger gave", func(f *ledgerForge, v *signatureRows) { v.row.Cert = string(f.endorse(f.node)) }},
+		"certificate of another node": {notGiven, func(f *ledgerForge, v *signatureRows) {
+			v.row.Cert = string(f.endorse(stranger))
+			v.row.Signature = fixture.Must(stranger.SignDigestDER(rand.Reader, v.row.Root[:]))(t)
+		}},
+		"certificate by another service": {notGiven, func(f *ledgerForge, v *signatureRows) {
+			v.row.Cert = string(newForge(t).endorse(f.node))
+		}},
+		"certificate in other bytes": {notGiven, func(_ *ledgerForge, v *signatureRows) {
+			v.row.Cert += "\n"
+		}},
+		"no certificate": {notGiven, func(_ *ledgerForge, v *signatureRows) { v.row.Cert = "x" }},
 		"signature's id": {"its signature says it is of 2.9",
 			func(_ *ledgerForge, v *signatureRows) {
 				v.row.TxID.Seqno = 9

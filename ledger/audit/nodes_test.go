@@ -67,3 +67,41 @@ func TestNodeCertRenewalsAreBounded(t *testing.T) {
 			maxCertsPerNode, c.report.Findings)
 	}
 }
+
+// Released nodes could sign with a renewed certificate before the renewal had its place in the
+// ledger. An election may also have undone that renewal.
+func TestSignatureBeforeItsRenewal(t *testing.T) {
+	for _, isUndone := range []bool{false, true} {
+		f := newForge(t)
+		f.sign(nil)
+		f.addDataEntry()
+		renewed := string(f.endorse(f.node))
+		f.sign(func(v *signatureRows) { v.row.Cert = renewed })
+		public := Options{ServiceCert: f.serviceCert}
+		r := f.auditWith(public)
+		if !r.OK() || r.LastSigned != f.id || !hasFinding(r, Odd, "", "renewal") ||
+			!hasUncovered(r, uncoveredExtra) {
+			t.Errorf("ending with that signature:\n%s", r.Summary())
+		}
+		if !isUndone {
+			f.add(writeRow(endorsedCertsTable, f.node.ID(), renewed))
+			f.nodeCert = []byte(renewed)
+		}
+		f.sign(nil)
+		r = f.auditWith(public)
+		if !r.OK() || len(r.Findings) != 1 || hasUncovered(r, uncoveredExtra) {
+			t.Errorf("undone %v:\n%s", isUndone, r.Summary())
+		}
+		follower := NewStream(nil)
+		var entries []ledger.Entry
+		for rest := f.out; len(rest) > 0; {
+			size := ledger.HeaderSize + int(fixture.Must(ledger.ParseHeader(rest))(t).Size)
+			entries = append(entries, *fixture.Must(ledger.ParseEntry(rest[:size]))(t))
+			rest = rest[size:]
+		}
+		for _, step := range [][]ledger.Entry{entries[:2], entries[1:4], entries[3:]} {
+			at := fixture.Must(follower.Next(step))(t)
+			follower = NewStream(roundTripPoint(t, at))
+		}
+	}
+}

@@ -164,7 +164,7 @@ func (c *checker) verifyNodeSigner(s *signedRoot) Voucher {
 		c.reportInvalid(Signer, "signed by node %s, which is %s", n.NodeID, node.status)
 		return noVoucher
 	}
-	if err := c.loadSignerCert(n, node); err != nil {
+	if err := c.loadSignerCert(s, node); err != nil {
 		c.reportInvalid(Signer, "%v", err)
 		return noVoucher
 	}
@@ -188,12 +188,8 @@ func (c *checker) verifyNodeSigner(s *signedRoot) Voucher {
 // ledger's beginning is missing or an entry is damaged. The service must have signed the
 // certificate.
 func (c *checker) adoptEndorsedNode(n *receipt.NodeSignature) {
-	service, known := c.currentServiceCert(), c.nodes[n.NodeID]
-	if service == nil || known != nil && known.status != "" && known.hasCert(n.Cert) {
-		return
-	}
-	cert, err := keys.ParseCertPEM([]byte(n.Cert))
-	if err != nil || keys.CertKeyID(cert) != n.NodeID || cert.CheckSignatureFrom(service) != nil {
+	known := c.nodes[n.NodeID]
+	if known != nil && known.status != "" && known.hasCert(n.Cert) || c.parseEndorsedCert(n) == nil {
 		return
 	}
 	node := c.ensureNode(n.NodeID)
@@ -218,14 +214,20 @@ type signerCert struct {
 }
 
 // loadSignerCert sets c.signer to the certificate to verify with. It is the one in the row, which
-// must be one that the ledger gave the node. In the oldest ledgers it is the node's own.
-func (c *checker) loadSignerCert(n *receipt.NodeSignature, node *nodeState) error {
+// must be one that the service gave the node. In the oldest ledgers it is the node's own.
+func (c *checker) loadSignerCert(s *signedRoot, node *nodeState) error {
+	n := s.Node
 	text := trimPEM(n.Cert)
-	if text == "" {
+	switch {
+	case text == "":
 		if text = node.newestCert(); text == "" {
 			return fmt.Errorf("the ledger has no certificate of node %s", n.NodeID)
 		}
-	} else if !node.hasCert(text) {
+	case node.hasCert(text):
+	case c.isUnrecordedRenewal(n, node):
+		s.hasUncoveredBytes = true
+		c.reportOddOnce(Signer, unrecordedRenewalText)
+	default:
 		return fmt.Errorf("the certificate in the signature is not one that the ledger gave node %s", n.NodeID)
 	}
 	service := c.currentServiceCert()
@@ -244,6 +246,32 @@ func (c *checker) loadSignerCert(n *receipt.NodeSignature, node *nodeState) erro
 		endorsed: service != nil && cert.CheckSignatureFrom(service) == nil,
 	}
 	return nil
+}
+
+const unrecordedRenewalText = "the service signed the node's certificate, but the ledger does not have it yet: a renewal overtook the signature"
+
+// isUnrecordedRenewal reports whether a signature has a further certificate of its node by the
+// service. Released nodes sign with a renewal that follows the signature, or that an election
+// undoes. A recorded certificate in other bytes is damage.
+func (c *checker) isUnrecordedRenewal(n *receipt.NodeSignature, node *nodeState) bool {
+	cert := c.parseEndorsedCert(n)
+	return cert != nil && len(node.certs) > 0 &&
+		!slices.ContainsFunc(node.certs, func(text string) bool {
+			known, err := keys.ParseCertPEM([]byte(text))
+			return err == nil && bytes.Equal(known.RawTBSCertificate, cert.RawTBSCertificate)
+		})
+}
+
+// parseEndorsedCert returns the certificate in a signature if it is for the key of the node, and
+// signed by the service. Otherwise it returns nil.
+func (c *checker) parseEndorsedCert(n *receipt.NodeSignature) *x509.Certificate {
+	service := c.currentServiceCert()
+	cert, err := keys.ParseCertPEM([]byte(n.Cert))
+	if service == nil || err != nil || keys.CertKeyID(cert) != n.NodeID ||
+		cert.CheckSignatureFrom(service) != nil {
+		return nil
+	}
+	return cert
 }
 
 // checkCOSESignature checks the service's own signature. A transaction may be valid without one.
