@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/retry"
 )
 
@@ -17,19 +18,25 @@ import (
 type WaitFlags struct {
 	Wait    bool
 	Timeout time.Duration
+	stderr  func() io.Writer
 }
 
-// waitInterval is the time between two attempts.
-const waitInterval = 200 * time.Millisecond
+const (
+	// waitInterval is the time between two attempts.
+	waitInterval = 200 * time.Millisecond
+	// progressInterval is the least time before a line of progress, and between two.
+	progressInterval = 3 * time.Second
+)
 
 // AddFlags declares the flags. until completes the words "wait until".
 func (w *WaitFlags) AddFlags(c *cobra.Command, until string) {
+	w.stderr = c.ErrOrStderr
 	c.Flags().BoolVar(&w.Wait, "wait", false, "wait until "+until)
 	c.Flags().DurationVar(&w.Timeout, "timeout", 5*time.Minute, "how long --wait waits")
 }
 
 // Poll makes an attempt. With --wait it repeats it while its error may pass, and returns the last
-// such error after the timeout.
+// such error after the timeout. Meanwhile it says on standard error what it waits for.
 func (w *WaitFlags) Poll(ctx context.Context, attempt func(context.Context) error) error {
 	if !w.Wait {
 		return attempt(ctx)
@@ -40,6 +47,7 @@ func (w *WaitFlags) Poll(ctx context.Context, attempt func(context.Context) erro
 	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
 	var last error
+	progress := waitProgress{out: w.stderr(), printedAt: time.Now()}
 	for {
 		err := attempt(ctx)
 		if err == nil || ctx.Err() == nil && !mayPass(err) {
@@ -47,6 +55,7 @@ func (w *WaitFlags) Poll(ctx context.Context, attempt func(context.Context) erro
 		}
 		if last == nil || ctx.Err() == nil { // an attempt that was cut short knows less
 			last = err
+			progress.report(err, time.Now())
 		}
 		if retry.Sleep(ctx, waitInterval) != nil {
 			break
@@ -56,6 +65,21 @@ func (w *WaitFlags) Poll(ctx context.Context, attempt func(context.Context) erro
 		return NotReady(last)
 	}
 	return last
+}
+
+// waitProgress prints why a command still waits, once for each reason.
+type waitProgress struct {
+	out       io.Writer
+	printed   string
+	printedAt time.Time
+}
+
+func (p *waitProgress) report(reason error, now time.Time) {
+	line := escape.Line(reason.Error())
+	if line != p.printed && now.Sub(p.printedAt) >= progressInterval {
+		fmt.Fprintln(p.out, "waiting:", line)
+		p.printed, p.printedAt = line, now
+	}
 }
 
 // mayPass reports whether a later attempt may go better. A node that starts or stops drops
