@@ -10,6 +10,7 @@ import (
 	"net/netip"
 	"os"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -94,6 +95,25 @@ func TestANodeUnderAnAuthoritySpeaksForItsService(t *testing.T) {
 	fixture.Equal(t, status.Ready && slices.Equal(speakers, []string{s.Node.ID()}), true, speakers)
 	fixture.Equal(t, n.showsPrimary(t.Context(), s.Service.ID()), true)
 	fixture.Equal(t, n.showsPrimary(t.Context(), keyID(cert)), false)
+}
+
+func TestADeadNodeIsNotCalledForeign(t *testing.T) {
+	_, cert := newAuthority(t)
+	for _, isForeign := range []bool{false, true} {
+		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if !isForeign {
+				panic(http.ErrAbortHandler)
+			}
+			_, _ = w.Write([]byte("{}"))
+		}))
+		defer server.Close()
+		n := fixture.Must(NewNode(server.URL, cert))(t)
+		defer n.Close()
+		_, err := n.Claim(t.Context())
+		if err == nil || strings.Contains(err.Error(), "no node of the service") != isForeign {
+			t.Errorf("foreign %v: %v", isForeign, err)
+		}
+	}
 }
 
 func TestAMemberWhoTrustsTheAuthorityPassesTheGuard(t *testing.T) {
