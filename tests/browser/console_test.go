@@ -83,6 +83,30 @@ func TestAMemberVotesAUserInByKeyboard(t *testing.T) {
 	other.waitText("carol")
 }
 
+// TestAFailedVoteIsShown: the proposal stands, so the page says why the vote does not.
+func TestAFailedVoteIsShown(t *testing.T) {
+	s := service.Start(t, service.Options{Members: 2})
+	p := openConsole(s, "member0")
+	p.waitText("Nothing waits for your vote")
+	p.press("New proposal")
+	p.selectOption("What should change?", "Add a user")
+	p.typeInto("cert", string(s.Read("user0_cert.pem")))
+	p.press("Add")
+	p.press("What would it do?")
+	p.waitText("You sign the text")
+	eval[bool](p, `{ const send = fetch; globalThis.fetch = (to, how) => {
+		if (to !== "/api/vote") return send(to, how);
+		globalThis.fetch = send;
+		return send(to, {...how, body: how.body.replace(/"id":"\w+"/, '"id":"unknown"')}) }; true }`)
+	p.press("Propose, and vote yes")
+	p.waitText("Proposed, but your vote failed")
+	p.waitText("unknown")
+	p.auditAccessibility("console-unvoted")
+	p.press("Open the proposal")
+	p.press("Vote yes")
+	p.waitText("You voted yes")
+}
+
 // propose submits one action for a member, who also votes for it.
 func propose(s *service.Service, by int, name string, args service.Args) {
 	s.Helper()

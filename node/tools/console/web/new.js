@@ -113,6 +113,7 @@ function NoteFields({ of: note, set }) {
 /** The dry run, and then the signature for the very text that was tried. @param {{form: any}} p */
 function Review({ form }) {
   const [tried, setTried] = useState(/** @type {any} */ (null));
+  const [unvoted, setUnvoted] = useState(/** @type {any} */ (null));
   const filled = JSON.stringify(form);
   // an answer may come after the form was changed
   const { made, preview } = tried?.filled === filled ? tried : { made: null, preview: null };
@@ -122,10 +123,14 @@ function Review({ form }) {
   };
   const submit = (/** @type {boolean} */ vote) => async () => {
     const { id, state, digest } = await signed("propose", { text: made.text });
-    // without the vote, the page of the proposal offers it again
-    if (vote && state === "Open") await signed("vote", { id, digest, yes: true }).catch(() => {});
-    location.hash = "#/proposals/" + id;
+    try {
+      if (vote && state === "Open") await signed("vote", { id, digest, yes: true });
+      location.hash = "#/proposals/" + id;
+    } catch (e) {
+      setUnvoted({ filled, id, error: e instanceof Error ? e.message : String(e) });
+    }
   };
+  if (unvoted?.filled === filled) return html`<${Unvoted} ...${unvoted} />`;
   const doubtful = Boolean(preview?.incomplete || preview?.unverified);
   return html`<${Card} title="3. Review and sign">
     <div class="acts">
@@ -141,6 +146,13 @@ function Review({ form }) {
     </p>
   <//>`;
 }
+
+/** Takes the place of the buttons, which would propose it twice. @param {{id: string, error: string}} p */
+const Unvoted = ({ id, error }) =>
+  html`<${Card} title="3. Proposed, but your vote failed">
+    <${Fault} text=${error} />
+    <a class="button main" href="#/proposals/${id}">Open the proposal</a>
+  <//>`;
 
 /** @param {{of: any, opens: string}} p */
 const DryRun = ({ of: p, opens }) =>
