@@ -20,8 +20,9 @@ import (
 func TestMain(m *testing.M) { service.Main(m) }
 
 const (
-	exitError, exitUsage, exitRefused = 1, 2, 4
-	invitation                        = "../alice/service.invitation"
+	exitError, exitUsage, exitNotReady, exitRefused = 1, 2, 3, 4
+
+	invitation = "../alice/service.invitation"
 )
 
 func joinLine(o *orgs.Org) string {
@@ -137,6 +138,7 @@ func TestAnotherOrder(t *testing.T) {
 	early := bob.Start(joinLine(bob) + " --wait")
 	early.WaitOutput("waiting for the node of alice at " + alice.Address)
 	alice.StartNode()
+	alice.Run("concordat status").Exits(exitNotReady).PrintsStderr("then `concordat follow`")
 	early.WaitOutput("alice to run `concordat follow`, and the node of bob, and carol to run `concordat join`")
 	founder := alice.Start("concordat join service.invitation --wait")
 	bob.StartNode()

@@ -14,6 +14,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/health"
+	"concordat/node/tools/profile"
 )
 
 // statusRunner is one call of `concordat status`.
@@ -22,6 +23,7 @@ type statusRunner struct {
 	service            cmdutil.ServiceFlags
 	wait               cmdutil.WaitFlags
 	memberCert, memory string
+	profile            *profile.Profile // nil if none is used
 }
 
 // StatusCommand returns `concordat status`.
@@ -36,7 +38,10 @@ func StatusCommand(base *cmdutil.App) *cobra.Command {
 			"your follower found a fork or a loss. Exit code 5: your follower lags, or does not run.",
 		Example: "  concordat status\n  concordat status --wait --timeout 1m --output json",
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
-		RunE:    func(c *cobra.Command, _ []string) error { return r.run(c.Context()) },
+		RunE: func(c *cobra.Command, _ []string) error {
+			r.profile = cmdutil.ActiveProfile(c)
+			return r.run(c.Context())
+		},
 	}
 	r.service.AddFlags(c, base.Env)
 	c.Flags().StringVar(&r.memberCert, "member-cert", "", "certificate of the member who asks")
@@ -76,7 +81,11 @@ func (r *statusRunner) loadTarget() (t health.Target, err error) {
 		t.Memory = r.memory
 	}
 	t.ServiceCert, err = cmdutil.ReadServiceCert(r.service.Cert)
-	if r.wait.Wait && errors.Is(err, fs.ErrNotExist) {
+	switch p := r.profile; {
+	case !errors.Is(err, fs.ErrNotExist):
+	case p != nil && p.Invitation != "" && p.ServiceCert == r.service.Cert:
+		return t, cmdutil.NotReady(errors.New("you have not verified the new service yet: start its first node, then `concordat follow`"))
+	case r.wait.Wait:
 		return t, cmdutil.NotReady(err)
 	}
 	if err != nil || r.memberCert == "" {
