@@ -100,12 +100,13 @@ func TestANodeUnderAnAuthoritySpeaksForItsService(t *testing.T) {
 func TestADeadNodeIsNotCalledForeign(t *testing.T) {
 	_, cert := newAuthority(t)
 	for _, isForeign := range []bool{false, true} {
-		server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		respond := func(w http.ResponseWriter, _ *http.Request) {
 			if !isForeign {
 				panic(http.ErrAbortHandler)
 			}
 			_, _ = w.Write([]byte("{}"))
-		}))
+		}
+		server := httptest.NewTLSServer(http.HandlerFunc(respond))
 		defer server.Close()
 		n := fixture.Must(NewNode(server.URL, cert))(t)
 		defer n.Close()
