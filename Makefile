@@ -30,6 +30,10 @@ LANE_1     := browser deploy machine
 LANE_2     := compat race-service models interop openapi npm clients onnx oracle alerts
 REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --beside "$(LANE_1)" $(LANE_2)
 
+# One test of these compiles for six systems, or boots machines in emulation. They have only their
+# own time limits, and not the five minutes after which tests/run/stages takes a test as hanging.
+deploy machine: export HANG_TIMEOUT = 0
+
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*/\1/p' $(MAKEFILE_LIST))
 
@@ -75,6 +79,9 @@ COUNT_SKIPPED = n=$$(ls $(SKIPPED) 2>/dev/null | wc -l); [ $$n = 0 ] || echo "sk
 # depends. Once the recordings are there, they run.
 recorded:
 	@[ ! -d ../shared/fixtures ] || rm -rf $(SKIPPED)
+
+skipped: needs-quick ## the tests that make test skipped for want of recordings, now that they are there
+	@GO=$(GO) bash tests/run/skipped
 
 unit: need-go ## go test ./...: unit, simulation, transcript and end-to-end tests
 	@bash tests/run/ccf-python >/dev/null

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -24,9 +23,7 @@ import (
 func recordedBallots(f *testing.F) map[string]bool {
 	f.Helper()
 	out := map[string]bool{}
-	paths, _ := filepath.Glob(filepath.Join(fixture.Root(f),
-		"../shared/fixtures/ccf-services/*/ledger"))
-	for _, path := range paths {
+	for _, path := range fixture.Optional(f, "ccf-services/*/ledger") {
 		d := fixture.Must(chunk.OpenDir(path))(f)
 		fixture.Check(f, d.Entries(func(_ ledger.Seqno, raw []byte) error {
 			e, err := ledger.ParseEntry(raw)

@@ -3,7 +3,6 @@ package auth_test
 import (
 	"encoding/base64"
 	"errors"
-	"path/filepath"
 	"testing"
 
 	"concordat/governance/auth"
@@ -19,11 +18,11 @@ import (
 // recordedService applies a recorded ledger, if there is one, and returns its signed requests.
 func recordedService(f *testing.F, store *kv.Store, name string) [][]byte {
 	f.Helper()
-	d, err := chunk.OpenDir(filepath.Join(fixture.Root(f),
-		"../shared/fixtures/ccf-services", name, "ledger"))
-	if err != nil {
+	paths := fixture.Optional(f, "ccf-services/"+name+"/ledger")
+	if len(paths) == 0 {
 		return nil
 	}
+	d := fixture.Must(chunk.OpenDir(paths[0]))(f)
 	var envelopes [][]byte
 	fixture.Check(f, d.Entries(func(_ ledger.Seqno, raw []byte) error {
 		e, err := ledger.ParseEntry(raw)

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -62,7 +61,7 @@ func TestActions(t *testing.T) {
 // recordedConstitution returns the constitution of the newest recorded service, or "".
 func recordedConstitution(t *testing.T) string {
 	t.Helper()
-	if _, err := os.Stat(filepath.Join(filepath.Dir(fixture.Root(t)), "shared")); err != nil {
+	if len(fixture.Optional(t, "ccf-services/solo_js")) == 0 {
 		return ""
 	}
 	_, text := recorded(t, "solo_js")

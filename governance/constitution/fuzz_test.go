@@ -26,10 +26,8 @@ import (
 // recordedProposals returns the texts of the proposals of all recorded ledgers.
 func recordedProposals(f *testing.F) []string {
 	f.Helper()
-	paths, _ := filepath.Glob(filepath.Join(fixture.Root(f),
-		"../shared/fixtures/ccf-services/*/ledger"))
 	var out []string
-	for _, path := range paths {
+	for _, path := range fixture.Optional(f, "ccf-services/*/ledger") {
 		replay(f, path, func(_ *kv.Store, e *ledger.Entry) {
 			out = slices.AppendSeq(out, maps.Values(written(e, tables.ProposalsTable)))
 		})
@@ -196,15 +194,12 @@ func FuzzBundle(f *testing.F) {
 // FuzzCertificates: if an action accepts a text as a certificate, its row has the id of the first
 // certificate in the text, and the code that reads the row later accepts it too.
 func FuzzCertificates(f *testing.F) {
-	for _, glob := range []string{
-		"testdata/certs/*.pem", filepath.Join(fixture.Root(f),
-			"../shared/fixtures/js-probes/keys/*.pem"),
-		filepath.Join(fixture.Root(f), "../shared/fixtures/ccf-services/*/common/*.pem"),
-	} {
-		paths, _ := filepath.Glob(glob)
-		for _, path := range paths {
-			f.Add(fixture.File(f, path), []byte("KEY"))
-		}
+	for _, path := range slices.Concat(
+		fixture.Find(f, "testdata/certs/*.pem"),
+		fixture.Optional(f, "js-probes/keys/*.pem"),
+		fixture.Optional(f, "ccf-services/*/common/*.pem"),
+	) {
+		f.Add(fixture.File(f, path), []byte("KEY"))
 	}
 	f.Add([]byte("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"),
 		[]byte("-----BEGIN PUBLIC KEY-----\n-----END PUBLIC KEY-----\n"))

@@ -3,8 +3,6 @@ package jscrypto
 import (
 	"bytes"
 	"crypto/rand"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,12 +14,8 @@ func seedPEM(f *testing.F) {
 	f.Add("")
 	f.Add("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
 	f.Add("-----BEGIN PUBLIC KEY-----\n-----END PUBLIC KEY-----\n")
-	paths, _ := filepath.Glob(filepath.Join(fixture.Root(f),
-		"../shared/fixtures/js-probes/keys/*.pem"))
-	for _, path := range paths {
-		if text, err := os.ReadFile(path); err == nil {
-			f.Add(string(text))
-		}
+	for _, path := range fixture.Optional(f, "js-probes/keys/*.pem") {
+		f.Add(string(fixture.File(f, path)))
 	}
 }
 

@@ -391,7 +391,7 @@ func (r *renamingFS) List(dir string) ([]string, error)    { r.step(); return r.
 
 // TestAFileThatANodeRenames is not damaged, at whichever moment that happens.
 func TestAFileThatANodeRenames(t *testing.T) {
-	for moment := 1; ; moment++ {
+	for moment := range fixture.Rounds(t) {
 		r := &renamingFS{newMemFS(), moment}
 		r.put("d/ledger_1-3.committed", string(buildChunkFile(1, 3, true)))
 		r.put("d/ledger_4", string(buildChunkFile(4, 3, false)))

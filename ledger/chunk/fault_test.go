@@ -29,7 +29,7 @@ func TestEveryDiskErrorStopsTheWriter(t *testing.T) {
 	faults := []fault{{syscall.EIO, -1}, {syscall.ENOSPC, 2}, {syscall.ENOSPC, 0}, {nil, 3}}
 	for seed := range uint64(4) {
 		for _, f := range faults {
-			for at := 1; ; at++ {
+			for at := range fixture.Rounds(t) {
 				d := newDriver(t, seed)
 				count, hit := 0, ""
 				d.fs.fail = func(op, name string) (error, int) {

@@ -43,7 +43,7 @@ func recoveredLedger(t *testing.T) *driver {
 // handed out only when the service opens.
 func TestEndRecoveryIsAtomic(t *testing.T) {
 	rng, halves := rand.New(rand.NewPCG(4, 4)), 0
-	for stop := 1; ; stop++ {
+	for stop := range fixture.Rounds(t) {
 		d := recoveredLedger(t)
 		met := d.fs.cutAt(stop)
 		if err := d.w.EndRecovery(); !met() {
@@ -99,7 +99,7 @@ func TestEntriesAreReadWhileMarksComeOff(t *testing.T) {
 // Recover may itself be interrupted while half of the marks are left.
 func TestMarksAreTakenOffInSteps(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 5))
-	for stop := 1; ; stop++ {
+	for stop := range fixture.Rounds(t) {
 		d := recoveredLedger(t)
 		d.fs.cutAt(3) // one mark is off
 		if err := d.w.EndRecovery(); err == nil {
@@ -138,12 +138,12 @@ func TestFilesOfEarlierAttemptAreIgnored(t *testing.T) {
 // any operation.
 func TestRecoverAfterCrashDuringCompletion(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
-	for first := 1; ; first++ {
+	for first := range fixture.Rounds(t) {
 		d := disasterAt(t, first)
 		if d == nil {
 			break
 		}
-		for stop := 1; ; stop++ {
+		for stop := range fixture.Rounds(t) {
 			half := d.fs.crash(rng)
 			for name, node := range half.names {
 				node.durable = node.data

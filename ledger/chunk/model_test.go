@@ -262,7 +262,7 @@ func checkCrash(t *testing.T, d *driver, when string) {
 // once.
 func TestPowerCutInsideAnOperation(t *testing.T) {
 	for seed := range uint64(12) {
-		for stop := 1; ; stop++ {
+		for stop := range fixture.Rounds(t) {
 			d := newDriver(t, seed)
 			died := d.fs.cutAt(stop)
 			for n := 0; n < 40 && !died(); n++ {

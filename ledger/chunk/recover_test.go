@@ -177,7 +177,7 @@ func TestRecoverRefuses(t *testing.T) {
 func TestRecoverSurvivesPowerCuts(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	for last := ledger.Seqno(2); last <= 9; last++ {
-		for stop := 1; ; stop++ {
+		for stop := range fixture.Rounds(t) {
 			d := crashedDir(t, 1)
 			met := d.fs.cutAt(stop)
 			_, err := chunk.Recover(testDir, last, chunk.Options{FS: d.fs})
@@ -228,7 +228,7 @@ func partitionedNodeDir(t *testing.T) *driver {
 func TestRecoverPrefersArchiveToStaleFile(t *testing.T) {
 	o := chunk.Options{Archives: []string{archiveDir}}
 	rng := rand.New(rand.NewPCG(8, 8))
-	for stop := 1; ; stop++ {
+	for stop := range fixture.Rounds(t) {
 		d := partitionedNodeDir(t)
 		met := d.fs.cutAt(stop)
 		o.FS = d.fs

@@ -117,7 +117,7 @@ func TestNothingIsWrittenOfAnEntryAboveTheLimit(t *testing.T) {
 
 func TestAPauseCanEndEachStep(t *testing.T) {
 	m, stop := randomMap("m", 500, 1000), errors.New("stop")
-	for at := 1; ; at++ {
+	for at := range fixture.Rounds(t) {
 		b, pauses := builderOf(100_000), 0
 		b.Pause = func() error {
 			if pauses++; pauses == at {

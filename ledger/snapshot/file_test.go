@@ -42,7 +42,8 @@ func TestAFileThatChangesIsNoticed(t *testing.T) {
 		"a flipped bit": flipped, "cut short": good[:len(good)-1],
 		"another snapshot": sealWhole(key, public, other),
 	} {
-		for reads := 0; ; reads++ {
+		for round := range fixture.Rounds(t) {
+			reads := round - 1
 			f := &changingFile{Bytes: good, later: later, changeAt: 1 << 30}
 			s := fixture.Must(Read(f))(t)
 			f.changeAt = f.reads + reads

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/node/config"
+	_ "concordat/tests/fixture/watchdog"
 )
 
 // The published address is always one that others can connect to.

@@ -184,6 +184,7 @@ func TestALedgerThatLostItsPast(t *testing.T) {
 
 // Files from before that point may be their only copy, and nothing would take their place.
 func TestFilesOfTheLostPastStay(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := begun(t, "solo_js", "snapshot_122_123.committed")
 		w.from = fixture.Must(snapshots.Load(fixture.Dir(t,
@@ -310,6 +311,7 @@ func (w *testEnv) waits(mend func()) {
 
 // Another node's copy takes the place of a damaged file, on either side of an archive.
 func TestDamageBesideAnArchiveIsRepaired(t *testing.T) {
+	fixture.Shared(t)
 	for name, h := range damageCases(t) {
 		for _, inArchive := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
@@ -328,6 +330,7 @@ func TestDamageBesideAnArchiveIsRepaired(t *testing.T) {
 // No other node has the ledger. The log names the damaged file, the good files stay, and the
 // copy goes on when the operator has replaced it.
 func TestTheOnlyCopyHasADamagedFile(t *testing.T) {
+	fixture.Shared(t)
 	for name, h := range damageCases(t) {
 		synctest.Test(t, func(t *testing.T) {
 			w, good := harmed(t, h, true)
@@ -344,6 +347,7 @@ func TestTheOnlyCopyHasADamagedFile(t *testing.T) {
 
 // The operator takes hours to find a copy, which is damaged too. That delays no later attempt.
 func TestWaitingIsNoWork(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		h := damageCases(t)["late"]
 		w, good := harmed(t, h, true)
@@ -358,6 +362,7 @@ func TestWaitingIsNoWork(t *testing.T) {
 
 // A file that the operator puts into the ledger directory is found, also after a damaged one.
 func TestAMissingFileIsPutBack(t *testing.T) {
+	fixture.Shared(t)
 	for _, damaged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			w, h := recovered(t), damageCases(t)["late"]
@@ -378,6 +383,7 @@ func TestAMissingFileIsPutBack(t *testing.T) {
 
 // Files that come into an archive while the node waits are copied, so the operator can take them.
 func TestAnArchiveIsFilledLater(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := recovered(t)
 		w.archive, w.begins = t.TempDir(), 1000
@@ -398,6 +404,7 @@ func TestADamagedArchiveHidesAGoodOne(t *testing.T) {
 
 // After a damaged file, an outage of the other node does not end the attempt.
 func TestAGapAfterDamageIsWaitedFor(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		w, _ := harmed(t, damageCases(t)["late"], false)
 		fixture.Check(t, os.Remove(filepath.Join(w.archive, "ledger_70-77.committed")))
@@ -417,6 +424,7 @@ func TestAGapAfterDamageIsWaitedFor(t *testing.T) {
 
 // This node alone has the beginning, and the other one has a damaged file after that.
 func TestDamageOnAnotherNodeCostsNoFileHere(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := recovered(t)
 		w.putUpTo(w.dir, 12)
@@ -488,6 +496,7 @@ func lastEntry(t *testing.T, file []byte) int {
 // A node that has just joined may not reach any other node yet. The others may be gone a few
 // seconds later.
 func TestFirstRetryIsQuick(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := recovered(t)
 		w.deaf = 3
@@ -502,6 +511,7 @@ func TestFirstRetryIsQuick(t *testing.T) {
 
 // If no node has the first entries, the log warns the operator once.
 func TestNobodyHasTheBeginning(t *testing.T) {
+	fixture.Shared(t)
 	for deaf, want := range map[int]int{10: 0, 100: 1} { // some 25 seconds, and eight minutes
 		synctest.Test(t, func(t *testing.T) {
 			w := recovered(t)
@@ -516,6 +526,7 @@ func TestNobodyHasTheBeginning(t *testing.T) {
 
 // The time in which silent nodes are asked counts towards the warning.
 func TestSilentNodesDoNotDelayTheWarning(t *testing.T) {
+	fixture.Shared(t)
 	for deaf, want := range map[int]int{3: 0, 4: 1, 20: 1} {
 		synctest.Test(t, func(t *testing.T) {
 			w := recovered(t)

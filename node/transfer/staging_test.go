@@ -81,23 +81,29 @@ func (w *testEnv) whole() {
 
 // Each change of the new files fails once.
 func TestNoErrorEndsTheCopy(t *testing.T) {
+	fixture.Shared(t) // a skip in a bubble would end only its round
 	causes := []error{syscall.ENOSPC, syscall.EMFILE, syscall.EIO}
-	for at, reached := 0, true; reached; at++ {
+	for at := range fixture.Rounds(t) {
+		reached := false
 		synctest.Test(t, func(t *testing.T) {
-			w, changes, cause := recovered(t), 0, causes[at%len(causes)]
+			w, changes, cause := recovered(t), 0, causes[(at-1)%len(causes)]
 			w.failWith(func(string, string) error {
-				if changes++; changes == at+1 {
+				changes++
+				if changes == at {
 					return cause
 				}
 				return nil
 			})
 			w.completes("change", at, cause)
-			reached = changes > at
+			reached = changes >= at
 			fixture.Equal(t, strings.Contains(w.said.String(), cause.Error()), reached, &w.said)
-			if !reached && at < 20 {
-				t.Errorf("only %d changes were tried", at)
+			if !reached && changes < 20 {
+				t.Errorf("only %d changes were tried", changes)
 			}
 		})
+		if !reached {
+			break
+		}
 	}
 }
 
@@ -112,6 +118,7 @@ func lastFile(op string, cause error, failing func() bool) func(op, name string)
 }
 
 func TestTheCopyKeepsWhatItFetched(t *testing.T) {
+	fixture.Shared(t)
 	for op, cause := range map[string]error{
 		"write": syscall.ENOSPC, "sync": syscall.ENOSPC, "rename": syscall.EIO,
 	} {
@@ -136,6 +143,7 @@ func TestTheCopyKeepsWhatItFetched(t *testing.T) {
 
 // The disk that failed may have damaged what it took before.
 func TestStagedFilesAreVerifiedAgain(t *testing.T) {
+	fixture.Shared(t)
 	for name, h := range damageCases(t) {
 		if h.file != "ledger_13-34.committed" {
 			continue // the last file is not kept
@@ -158,6 +166,7 @@ func TestStagedFilesAreVerifiedAgain(t *testing.T) {
 }
 
 func TestTheCopyLeavesTheReserveFree(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := recovered(t)
 		var room atomic.Bool
@@ -174,6 +183,7 @@ func TestTheCopyLeavesTheReserveFree(t *testing.T) {
 }
 
 func TestTheLedgerAdoptsTheFilesAtASecondAttempt(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		w, attempts := recovered(t), 0
 		w.adjust = func(b *transfer.Backfill) {

@@ -184,7 +184,7 @@ func (s *script) check(t *testing.T, disk *simfs.FS, told ledger.Seqno) *recover
 func TestCrashAtEveryOperation(t *testing.T) {
 	s := newScript(t, 260)
 	crashes, midway := 0, 0
-	for at := 1; ; at++ {
+	for at := range fixture.Rounds(t) {
 		disk := simfs.New()
 		disk.FailIn = at
 		told, err := s.run(disk)

@@ -152,7 +152,7 @@ func TestCrashAtEveryOperationOfARecovery(t *testing.T) {
 	for name, base := range s.crashedDisks(t, 5) {
 		a := fixture.Must(recoverFrom(t, base.AfterKill(), s.book.who))(t, name)
 		first := a.Origin.Last.Seqno
-		for at := 1; ; at++ {
+		for at := range fixture.Rounds(t) {
 			disk := base.AfterKill()
 			disk.FailIn = at
 			l, err := s.runRecovered(t, disk, s.book.who, who)

@@ -33,7 +33,7 @@ func sealedSecretDir(t *testing.T) (v *secrets.Vault, disk *simfs.FS, l secret.L
 
 // The folder then has either the old secret or the new one, and the next attempt works.
 func TestCrashWhileSealing(t *testing.T) {
-	for at := 1; ; at++ {
+	for at := range fixture.Rounds(t) {
 		v, disk, old := sealedSecretDir(t)
 		fresh := secret.Link{Start: 42, Secret: fixture.Must(secret.Generate(crand.Reader))(t)}
 		disk.FailIn = at

@@ -84,7 +84,7 @@ func makeSnapshot(t *testing.T, state *kv.Store, disk *simfs.FS) (message string
 // A file with the name of a committed snapshot is whole, the snapshot before it stays, and the next
 // one can be made beside the remains.
 func TestCrashAtEveryOperationOfASnapshot(t *testing.T) {
-	for at := 1; ; at++ {
+	for at := range fixture.Rounds(t) {
 		state := kv.NewMemory()
 		state.Apply(ledger.TxID{View: 2, Seqno: 1},
 			ledger.WriteSet{notary.Row("public:records", "k", "v"),

@@ -21,6 +21,8 @@ waits:
 	@read line <pipe
 wakes:
 	@echo >pipe
+watched:
+	@echo "a hang is $$HANG_TIMEOUT."
 `
 
 // runStages gives arguments to tests/run/stages, in a folder with the sample's targets.
@@ -31,7 +33,7 @@ func runStages(t *testing.T, allowSkip string, args ...string) (string, error) {
 	cmd := exec.CommandContext(t.Context(), "bash", append([]string{run + "/stages"}, args...)...)
 	cmd.Dir = dir
 	cmd.Env = append(os.Environ(), "COMMON="+run+"/common", "ALLOW_SKIP="+allowSkip,
-		"STAGE_TABLE=", "MAKEFLAGS=")
+		"STAGE_TABLE=", "MAKEFLAGS=", "HANG_TIMEOUT=")
 	out, err := cmd.CombinedOutput()
 	return regexp.MustCompile(` +`).ReplaceAllString(string(out), " "), err
 }
@@ -60,4 +62,17 @@ func TestASkippedStageFailsUnlessAllowed(t *testing.T) {
 	out, err = runStages(t, "1", "lacking")
 	fixture.Check(t, err, out)
 	fixture.Contains(t, out, "CPU\nbash: skipped: no tool\n")
+}
+
+func TestStagesAreWatchedUnlessInTheBackground(t *testing.T) {
+	for want, runs := range map[string][][]string{
+		"5m": {{"watched"}, {"--beside", "watched"}, {"--background", "good", "watched"}},
+		"0":  {{"--background", "watched"}},
+	} {
+		for _, args := range runs {
+			out, err := runStages(t, "", args...)
+			fixture.Check(t, err, out)
+			fixture.Contains(t, out, "a hang is "+want+".")
+		}
+	}
 }

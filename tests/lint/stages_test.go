@@ -111,6 +111,7 @@ func TestEveryTestPackageIsInAStage(t *testing.T) {
 // outsideTheStages has the targets and scripts that no stage names, by the reason.
 var outsideTheStages = map[string][]string{
 	"they run the stages": {".ci/run", "tests/run/stages", "test", "test-rest", "test-all", "recorded"},
+	".ci/run runs them, after make test without recordings": {"skipped", "tests/run/skipped"},
 	"stages run the same, in parts or shorter": {
 		"unit", "race", "mutations", "fuzz", "flip", "storms", "powercuts", "soak",
 	},

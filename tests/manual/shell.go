@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/watchdog"
 )
 
 const (
@@ -112,6 +113,7 @@ func (s *Shell) RunStep(step Step) string {
 // Exec runs lines that must succeed, and returns their output.
 func (s *Shell) Exec(script string) string {
 	s.t.Helper()
+	watchdog.Progress()
 	s.scripts++
 	file := filepath.Join(s.terminals, fmt.Sprint(s.scripts))
 	fixture.Write(s.t, file, script)

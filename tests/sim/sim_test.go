@@ -8,6 +8,8 @@ import (
 	"runtime/debug"
 	"testing"
 	"time"
+
+	"concordat/tests/fixture/watchdog"
 )
 
 var (
@@ -72,6 +74,7 @@ func TestSeeds(t *testing.T) {
 			t.Errorf("seed %d: %v", seed, r.Err)
 		}
 		addStats(&total, r.Stats)
+		watchdog.Progress()
 	}
 	t.Logf("%d seeds from %d on in %v: %+v", ran, *first,
 		time.Since(began).Round(time.Second), total)

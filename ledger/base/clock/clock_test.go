@@ -3,6 +3,8 @@ package clock
 import (
 	"testing"
 	"time"
+
+	_ "concordat/tests/fixture/watchdog"
 )
 
 func TestWallFollowsAClockThatIsSet(t *testing.T) {

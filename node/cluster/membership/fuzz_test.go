@@ -2,8 +2,6 @@ package membership
 
 import (
 	"encoding/json"
-	"os"
-	"path/filepath"
 	"testing"
 
 	"concordat/governance/tables"
@@ -12,12 +10,9 @@ import (
 
 // recordedBodies adds the recorded exchanges of joining nodes as seeds.
 func recordedBodies(f *testing.F, pick func(r *recorded) []byte) {
-	root := filepath.Join("..", "..", "..", "shared", "fixtures", "ccf-services")
-	names, _ := filepath.Glob(filepath.Join(root, "*", "wire", "*.json"))
-	for _, name := range names {
+	for _, name := range fixture.Optional(f, "ccf-services/*/wire/*.json") {
 		var r recorded
-		b, err := os.ReadFile(name)
-		if err == nil && json.Unmarshal(b, &r) == nil {
+		if json.Unmarshal(fixture.File(f, name), &r) == nil {
 			f.Add(pick(&r))
 		}
 	}

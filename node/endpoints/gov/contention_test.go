@@ -48,6 +48,7 @@ func TestConcurrentBallots(t *testing.T) {
 // Each time that a request is about to be sequenced, another member makes a proposal. That changes
 // a row which the request had read.
 func TestManyProposalsKeepNobodyWaiting(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t, "member0", "member1")
 		propose := func(name string) int { return s.propose(name, 2000).Status }
@@ -72,6 +73,7 @@ func TestManyProposalsKeepNobodyWaiting(t *testing.T) {
 // A request that is due gets another answer, for example because this node is no longer the
 // primary. The next request does not wait for it.
 func TestRefusedRequestReleasesWriteLock(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := newService(t, "member0", "member1")
 		propose := func(name string) int { return s.propose(name, 2000).Status }

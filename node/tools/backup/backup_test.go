@@ -365,7 +365,8 @@ func TestInterruptedRuns(t *testing.T) {
 	whole := Dir(t.TempDir())
 	fixture.Must(s.run(t, whole))(t)
 	want := files(t, string(whole))
-	for n := 0; ; n++ {
+	for round := range fixture.Rounds(t) {
+		n := round - 1
 		f := &faultyStore{Dir(t.TempDir()), n}
 		_, err := s.run(t, f)
 		if err == nil {

@@ -169,7 +169,8 @@ func TestKilledAtAnyPoint(t *testing.T) {
 	r := loadRecording(t, "rollback_trio")
 	want := r.wholeFeed(t)
 	const tag = ledger.HeaderSize
-	for dies := int64(1); ; dies++ {
+	for round := range fixture.Rounds(t) {
+		dies := int64(round)
 		liar, honest := r.altered(r.signs[2].Seqno, tag, 1).upTo(3), r.node("honest")
 		honest.entriesPerResponse = 5
 		o := r.options(t, liar)
@@ -325,6 +326,7 @@ func TestAnEndlessResponse(t *testing.T) {
 
 // A node that is not followed at the moment is compared all the same.
 func TestNodesThatDiffer(t *testing.T) {
+	fixture.Shared(t)
 	synctest.Test(t, func(t *testing.T) {
 		r, other := loadRecording(t, "rollback_trio"), loadRecording(t, "trio_log").node("other")
 		f := openFollower(t, r.options(t, other, r.node("honest")))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/watchdog"
 )
 
 // differences returns the names of what differs.
@@ -46,6 +47,7 @@ func TestEveryChangeIsMeasuredAndNamed(t *testing.T) {
 		{"input firmware", []Target{SNP}, func(in *Inputs) { in.Firmware[2000]++ }},
 	} {
 		for _, target := range tt.targets {
+			watchdog.Progress()
 			in := fakeInputs(target)
 			tt.change(in)
 			got := differences(t, own[target], build(t, in).Manifest.Proposal())

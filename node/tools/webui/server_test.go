@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/fstest"
 	"time"
+
+	_ "concordat/tests/fixture/watchdog"
 )
 
 // fakeBrowser is a browser that shows the pages of a server.

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"concordat/node/tools/load"
+	_ "concordat/tests/fixture/watchdog"
 )
 
 // serveStatuses is a server that answers requests for the status of 2.7 with these bodies, one

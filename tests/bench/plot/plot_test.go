@@ -5,6 +5,8 @@ import (
 	"io"
 	"strings"
 	"testing"
+
+	_ "concordat/tests/fixture/watchdog"
 )
 
 // parseSVG reads the whole document and counts its elements.

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+
+	_ "concordat/tests/fixture/watchdog"
 )
 
 func TestCodeOfAnotherSourceOrNameIsNotFound(t *testing.T) {

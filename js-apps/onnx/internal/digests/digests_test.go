@@ -20,6 +20,7 @@ import (
 	"concordat/js-apps/onnx/internal/text"
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
+	_ "concordat/tests/fixture/watchdog"
 )
 
 const table = "testdata/digests.txt"

@@ -6,6 +6,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	_ "concordat/tests/fixture/watchdog"
 )
 
 var special = []float32{

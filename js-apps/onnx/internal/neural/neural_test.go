@@ -17,6 +17,7 @@ import (
 	"concordat/js-apps/onnx/internal/kernel"
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
+	_ "concordat/tests/fixture/watchdog"
 )
 
 type (

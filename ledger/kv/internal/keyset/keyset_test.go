@@ -4,6 +4,8 @@ import (
 	"math/rand/v2"
 	"testing"
 	"unsafe"
+
+	_ "concordat/tests/fixture/watchdog"
 )
 
 // Compares a Set with a map. Few marks in few parts make long runs that wrap.

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"testing"
 	"testing/synctest"
+
+	_ "concordat/tests/fixture/watchdog"
 )
 
 // TestOnlyYesSigns: any other line, an empty one too, or a closed page means no. Without a question

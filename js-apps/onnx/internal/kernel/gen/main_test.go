@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"os"
 	"testing"
+
+	_ "concordat/tests/fixture/watchdog"
 )
 
 func TestGeneratedFilesAreCurrent(t *testing.T) {
