@@ -17,7 +17,7 @@ import (
 func TestWelcomePage(t *testing.T) {
 	endorsed := &x509.Certificate{
 		Raw: []byte("leaf"), RawIssuer: []byte("service"), RawSubject: []byte("node"),
-		Issuer:   pkix.Name{CommonName: "<script>alert(1)</script>"},
+		Issuer:   pkix.Name{CommonName: `<script>alert("${style}&")</script>`},
 		NotAfter: time.Date(2026, 3, 1, 0, 0, 0, 0, time.UTC),
 	}
 	service := &x509.Certificate{Raw: []byte("renewed"), RawSubjectPublicKeyInfo: []byte("abc")}
@@ -29,10 +29,11 @@ func TestWelcomePage(t *testing.T) {
 		shows, not []string
 	}{
 		{"a service that is open", endorsed, true, []string{
-			"9f91161f", "&lt;script&gt;", "2026-03-01", `href="/app/api"`,
+			"9f91161f", "2026-03-01", `href="/app/api"`, "from a member or an operator",
+			"&lt;script&gt;alert(&#34;${style}&amp;&#34;)&lt;/script&gt;, the service itself",
 			"Service fingerprint</dt><dd><code>ba7816bf", // of the key
-			"curl --cacert service_cert.pem https://n0.example:443/node/version",
-		}, []string{"<script", "does not answer yet"}},
+			"curl --cacert service_cert.pem https://&lt;b&gt;n0.example:443/node/version",
+		}, []string{"<script", "<b>", "does not answer yet"}},
 		{"a service that is not", endorsed, false,
 			[]string{"does not answer yet"}, []string{"/app/api"}},
 		{"the node's own certificate", own, true,
@@ -42,7 +43,7 @@ func TestWelcomePage(t *testing.T) {
 	} {
 		front, err := frontend.New(frontend.Config{
 			Actors: []frontend.Actor{{Name: "app", Open: func() bool { return c.open }}},
-			Welcome: Welcome(func(string) string { return "n0.example:443" },
+			Welcome: Welcome(func(string) string { return "<b>n0.example:443" },
 				func() *x509.Certificate { return service },
 				func(*server.Interface) *x509.Certificate { return c.cert }),
 		})
@@ -56,6 +57,7 @@ func TestWelcomePage(t *testing.T) {
 			}}, &resp)
 		page := string(resp.Body)
 		if !strings.HasSuffix(page, "</main>\n") ||
+			!strings.Contains(page, "<style>"+welcomeStyle+"</style>") ||
 			!strings.Contains(resp.Get("content-security-policy"), "default-src 'none'") {
 			t.Errorf("%s: not a whole page with its policy: %s", c.name, page)
 		}
