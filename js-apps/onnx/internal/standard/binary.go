@@ -77,8 +77,7 @@ func (z binaryOp[R, T, U]) computeInto(c *op.Call, dst []R, shape tensor.Shape,
 		z.rows(dst, x, y)
 		return nil
 	}
-	w := array.NewWalk(shape, array.DenseLayout(shape),
-		array.BroadcastLayout(a.Shape(), len(shape)), array.BroadcastLayout(b.Shape(), len(shape)))
+	w := broadcastWalk(shape, a.Shape(), b.Shape())
 	scratch := make([]struct {
 		xs []T
 		ys []U
@@ -91,6 +90,12 @@ func (z binaryOp[R, T, U]) computeInto(c *op.Call, dst []R, shape tensor.Shape,
 			z.rows(to, left, broadcastRow(&scratch[worker].ys, y[at[2]:], w.Step[2], n))
 		}
 	})
+}
+
+// broadcastWalk returns a walk over an output and two inputs that broadcast to its shape.
+func broadcastWalk(shape, a, b tensor.Shape) array.Walk {
+	return array.NewWalk(shape, array.DenseLayout(shape),
+		array.BroadcastLayout(a, len(shape)), array.BroadcastLayout(b, len(shape)))
 }
 
 // broadcastRow returns n elements that are step apart, which is 0 or 1. n is at most
@@ -200,7 +205,10 @@ func withZeroDivisorCheck[T tensor.Number](z binaryOp[T, T, T]) op.Func {
 	}
 }
 
-// foldInputs applies an operation to any number of inputs, from the first to the last.
+// foldInputs applies an operation to any number of inputs, from the first to the last. Each
+// inlined call would have a copy of the closure, for each type.
+//
+//go:noinline
 func foldInputs[T tensor.Number](z binaryOp[T, T, T], mean bool) op.Func {
 	return func(c *op.Call) error {
 		if c.InputCount() == 2 && !mean {

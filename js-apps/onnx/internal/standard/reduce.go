@@ -178,23 +178,28 @@ func (r reducer[T]) buildFunc(n *op.Node) op.Func {
 func reduceAxes[R, T tensor.Element](
 	c *op.Call, i int, axes []int, keep bool, before func(dst, x []T), group func([]T) R,
 ) (*tensor.Tensor, error) {
-	in := c.Input(0).Shape()
-	shape := tensor.Shape(array.Pick(in, otherAxes(axes, len(in))))
+	shape, size := reducedShape(c.Input(0).Shape(), axes, keep)
+	out, err1 := c.NewOutput(i, tensor.TypeOf[R](), shape)
+	x, err2 := groupByAxes(c, axes, before)
+	err := cmp.Or(err1, err2)
+	dst := tensor.Data[R](out)
+	for k := 0; k < len(dst) && err == nil; k++ {
+		dst[k] = group(x[k*size:][:size])
+		err = c.CountWork(size)
+	}
+	return out, err
+}
+
+// reducedShape returns the shape that is left of an input, and the size of each group.
+func reducedShape(in tensor.Shape, axes []int, keep bool) (shape tensor.Shape, groupSize int) {
+	shape = array.Pick(in, otherAxes(axes, len(in)))
 	if keep {
 		shape = slices.Clone(in)
 		for _, axis := range axes {
 			shape[axis] = 1
 		}
 	}
-	out, err1 := c.NewOutput(i, tensor.TypeOf[R](), shape)
-	x, err2 := groupByAxes(c, axes, before)
-	err := cmp.Or(err1, err2)
-	dst, size := tensor.Data[R](out), tensor.Shape(array.Pick(in, axes)).Product()
-	for k := 0; k < len(dst) && err == nil; k++ {
-		dst[k] = group(x[k*size:][:size])
-		err = c.CountWork(size)
-	}
-	return out, err
+	return shape, tensor.Shape(array.Pick(in, axes)).Product()
 }
 
 // groupByAxes returns the first input with the axes moved to the end, and with f applied, if any.
