@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"sort"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -39,7 +40,7 @@ func (c *Core) voterChangesFrom(voters []uint64, ws ledger.WriteSet) []NodeChang
 			list = append(list, n)
 		}
 	}
-	slices.SortFunc(list, func(a, b NodeChange) int { return cmp.Compare(a.ID, b.ID) })
+	sort.Slice(list, func(i, j int) bool { return list[i].ID < list[j].ID })
 	return list
 }
 

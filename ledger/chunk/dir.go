@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"sort"
 
 	"concordat/ledger"
 )
@@ -183,9 +184,10 @@ func (d *Dir) recordDamage(info Info, err error) {
 // indexFiles sorts the files and sets aside those that add nothing: copies in a second directory,
 // and open files whose entries are in a committed one.
 func (d *Dir) indexFiles(found []Info) {
-	slices.SortStableFunc(found, func(a, b Info) int {
+	sort.SliceStable(found, func(i, j int) bool {
+		a, b := &found[i], &found[j]
 		return cmp.Or(cmp.Compare(a.First, b.First), cmpBool(b.Committed, a.Committed),
-			cmp.Compare(b.Last, a.Last))
+			cmp.Compare(b.Last, a.Last)) < 0
 	})
 	for _, info := range found {
 		last := d.Last()

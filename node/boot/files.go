@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sort"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -58,7 +59,7 @@ func listSetAside(dir string) (sets []fileSet) {
 }
 
 func (s fileSet) sorted() fileSet {
-	slices.SortStableFunc(s, func(a, b file) int { return cmp.Compare(a.name.First, b.name.First) })
+	sort.SliceStable(s, func(i, j int) bool { return s[i].name.First < s[j].name.First })
 	return s
 }
 

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"sort"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -42,7 +43,7 @@ func listSeats(seats tables.Seats) (list []Seat) {
 	for id, s := range seats {
 		list = append(list, Seat{Address: answerAddress(s.Node), Voting: s.Voting, Node: id})
 	}
-	slices.SortFunc(list, func(a, b Seat) int { return cmp.Compare(a.Address, b.Address) })
+	sort.Slice(list, func(i, j int) bool { return list[i].Address < list[j].Address })
 	return list
 }
 

@@ -1,11 +1,10 @@
 package cluster
 
 import (
-	"cmp"
 	"crypto/rand"
 	"math/big"
 	"net"
-	"slices"
+	"sort"
 
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
@@ -70,9 +69,7 @@ func (n *Nodes) retiredAddresses() (list []peer.Address) {
 			retired = append(retired, m)
 		}
 	}
-	slices.SortFunc(retired, func(a, b membership.Member) int {
-		return cmp.Compare(b.Written, a.Written)
-	})
+	sort.Slice(retired, func(i, j int) bool { return retired[i].Written > retired[j].Written })
 	for _, m := range retired[:min(len(retired), maxRetiredSources)] {
 		list = append(list, peerAddress(&m))
 	}

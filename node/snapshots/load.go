@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sort"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -265,15 +266,7 @@ func Find(dirs []string, notAfter ledger.Seqno) ([]string, error) {
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b namedPath) int {
-		switch {
-		case isNewer(a.name, b.name):
-			return -1
-		case isNewer(b.name, a.name):
-			return 1
-		}
-		return 0
-	})
+	sort.SliceStable(all, func(i, j int) bool { return isNewer(all[i].name, all[j].name) })
 	paths := make([]string, len(all))
 	for i := range all {
 		paths[i] = all[i].path

@@ -9,7 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
+	"sort"
 	"syscall"
 
 	"concordat/ledger"
@@ -123,7 +123,7 @@ func (p *Pruner) committedChunks() (list []chunk.Name) {
 			list = append(list, n)
 		}
 	}
-	slices.SortFunc(list, func(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) })
+	sort.Slice(list, func(i, j int) bool { return list[i].First < list[j].First })
 	return list
 }
 

@@ -1,8 +1,7 @@
 package membership
 
 import (
-	"slices"
-	"strings"
+	"sort"
 	"sync"
 	"time"
 
@@ -54,6 +53,6 @@ func (p *Progress) List() []Report {
 	for _, r := range p.reports {
 		list = append(list, r)
 	}
-	slices.SortFunc(list, func(a, b Report) int { return strings.Compare(a.NodeID, b.NodeID) })
+	sort.Slice(list, func(i, j int) bool { return list[i].NodeID < list[j].NodeID })
 	return list
 }

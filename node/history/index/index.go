@@ -21,6 +21,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -329,8 +330,9 @@ func (x *Index) Watermarks() []Watermark {
 			}
 		}
 	}
-	slices.SortFunc(list, func(a, b Watermark) int {
-		return cmp.Or(cmp.Compare(a.Map, b.Map), cmp.Compare(a.Name, b.Name))
+	sort.Slice(list, func(i, j int) bool {
+		a, b := list[i], list[j]
+		return cmp.Or(cmp.Compare(a.Map, b.Map), cmp.Compare(a.Name, b.Name)) < 0
 	})
 	return list
 }

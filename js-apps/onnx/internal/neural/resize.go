@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sort"
 
 	"concordat/js-apps/onnx/internal/array"
 	"concordat/js-apps/onnx/internal/op"
@@ -142,7 +143,7 @@ func (r resizeOp) planAxes(c *op.Call) ([]axisResize, error) {
 	if err := r.roundSizes(all, len(sizes) > 0 && r.policy != "stretch"); err != nil {
 		return nil, err
 	}
-	slices.SortFunc(all, func(a, b axisResize) int { return a.axis - b.axis })
+	sort.Slice(all, func(i, j int) bool { return all[i].axis < all[j].axis })
 	return all, nil
 }
 
