@@ -27,7 +27,7 @@ WAITING    := e2e robustness planted
 COMPUTING  := mutations-virtual lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases
 ALONE      := race-rest mutations-timed floods build engine
 LANE_1     := browser deploy machine
-LANE_2     := compat race-service models interop openapi npm clients onnx oracle alerts
+LANE_2     := node-size compat race-service models interop openapi npm clients onnx oracle alerts
 REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --beside "$(LANE_1)" $(LANE_2)
 
 # One test of these compiles for six systems, or boots machines in emulation. They have only their
@@ -232,6 +232,9 @@ bench-onnx: need-go ## models beside onnxruntime; fails when one costs more than
 
 engine: need-go ## the rewritten JavaScript engine passes the suites, and agrees with the plain one on generated programs
 	@GO=$(GO) bash tests/run/engine 1500
+
+node-size: build ## concordat-node keeps within its limit of machine code
+	@$(GOTEST) ./tests/lint -count=1 -v -run TestTheBuiltNodeStaysSmall -node "$(abspath $(dir $(BIN)))/concordat-node"
 
 vuln: need-go ## known vulnerabilities in what the binary links
 	@bash tests/run/vuln $(GOVULNCHECK_VERSION)

@@ -19,7 +19,8 @@ var updateTrusted = flag.Bool("update", false, "write "+trustedFile+" again")
 
 const (
 	trustedFile   = "testdata/trusted.txt"
-	trustedHeader = `# All that is compiled into concordat-node for linux/amd64, but for Go's standard library.
+	trustedHeader = `# All that is compiled into concordat-node for linux/amd64.
+# Of Go's standard library it has the packages that the others import.
 # "enclave" marks what only the build for EGo has, and "ordinary" what only the other one has.
 # Write it again with: go test ./tests/lint -run TestTrustedCodeIsListed -update
 `
@@ -39,6 +40,7 @@ var (
 type linkedPackage struct {
 	ImportPath           string
 	Standard             bool
+	Imports              []string
 	CgoFiles, EmbedFiles []string
 	Module               *struct{ Path, Version string }
 }
@@ -47,7 +49,7 @@ type linkedPackage struct {
 func linkedPackages(t *testing.T, mode buildMode, program string) []linkedPackage {
 	t.Helper()
 	cmd := exec.Command("go", "list", "-deps", "-tags", mode.tags,
-		"-json=ImportPath,Standard,CgoFiles,EmbedFiles,Module", program)
+		"-json=ImportPath,Standard,Imports,CgoFiles,EmbedFiles,Module", program)
 	cmd.Dir, cmd.Stderr = fixture.Root(t), os.Stderr
 	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "CGO_ENABLED="+mode.cgo)
 	d := json.NewDecoder(strings.NewReader(string(fixture.Must(cmd.Output())(t, "go list"))))
@@ -63,13 +65,21 @@ func linkedPackages(t *testing.T, mode buildMode, program string) []linkedPackag
 	}
 }
 
-// trustedLines names the modules, packages and embedded files of one build of concordat-node. Go's
-// own packages are left out, because they change with the compiler and not with a commit.
+// trustedLines names the modules, packages and embedded files of one build of concordat-node. It
+// leaves out the standard packages that only other standard packages import, because they change
+// with the compiler and not with a commit.
 func trustedLines(t *testing.T, mode buildMode) (lines []string) {
 	mode.tags = strings.Trim(mode.tags+",nodeonly", ",")
-	for _, p := range linkedPackages(t, mode, nodeProgram) {
+	isStandard := map[string]bool{}
+	for _, p := range linkedPackages(t, mode, nodeProgram) { // each after those that it imports
+		isStandard[p.ImportPath] = p.Standard
 		if p.Standard {
 			continue
+		}
+		for _, imported := range p.Imports {
+			if isStandard[imported] {
+				lines = append(lines, "package "+imported)
+			}
 		}
 		lines = append(lines, "package "+p.ImportPath)
 		for _, file := range p.EmbedFiles {
