@@ -2,7 +2,7 @@
 //
 // The plain engine takes its frames from libc's TLS. The rewritten one (see ../rewrite) takes them
 // from a Stack that begins with that TLS. Both count the same frames, and the functions of this
-// package serve both.
+// package serve both. The Stack also carries the request that halts the rewritten engine.
 package cstack
 
 import (

@@ -2,6 +2,7 @@ package cstack
 
 import (
 	"sync"
+	"sync/atomic"
 	"unsafe"
 
 	"modernc.org/libc"
@@ -34,6 +35,11 @@ type Stack struct {
 	Top        uintptr // the first free byte
 	Base, Room uintptr // of segments[current]
 	Frames     int     // in use, without those of libc
+
+	// HaltRequested is read atomically in each round of each loop of the engine. The engine sets
+	// Halted before it panics with a Halt.
+	HaltRequested uint32
+	Halted        bool
 
 	segments []segment
 	current  int
@@ -72,6 +78,19 @@ func Close(tls *libc.TLS) {
 
 // Depth returns the number of frames in use.
 func Depth(tls *libc.TLS) int { return stackOf(tls).Frames + tls.StackSlots() }
+
+// RequestHalt makes the rewritten engine panic with Overdue in its next loop, or withdraws that
+// request. Any goroutine may call it.
+func RequestHalt(tls *libc.TLS, requested bool) {
+	flag := uint32(0)
+	if requested {
+		flag = 1
+	}
+	atomic.StoreUint32(&stackOf(tls).HaltRequested, flag)
+}
+
+// IsHalted reports whether the engine has panicked with a Halt.
+func IsHalted(tls *libc.TLS) bool { return stackOf(tls).Halted }
 
 // IsLarge reports whether the stack has grown so far that it should be closed. It never shrinks.
 func IsLarge(tls *libc.TLS) bool {

@@ -23,7 +23,12 @@ var inputs = map[string]string{
 	"LICENSE-LIBQUICKJS": "598fd7fc928e4350abce36e337ba5a1346923c5c692f5be92c3d8e29ddd7c18d",
 }
 
-const stackImport = `; import "concordat/js-apps/runtime/cstack"`
+// The imports of the added code. They are on the line of the package clause.
+const (
+	stackImport   = `; import "concordat/js-apps/runtime/cstack"`
+	engineImports = stackImport +
+		`; import (own_atomic "sync/atomic"; own_bits "math/bits"; own_rand "crypto/rand")`
+)
 
 func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(text))) }
 
@@ -35,16 +40,16 @@ func rewriteFile(name, text string) (string, error) {
 	}
 	switch name {
 	case translatedFile:
-		text, err := rewriteFunctions(text, rewriteBody)
-		return text + fmt.Sprintf(additions, maxFrame), err
+		text, err := rewriteFunctions(text, engineImports, rewriteBody)
+		return text + fmt.Sprintf(additions, maxFrame) + haltAdditions + hashAdditions, err
 	case depthFile:
-		return rewriteFunctions(text, rewriteDepth)
+		return rewriteFunctions(text, stackImport, rewriteDepth)
 	}
 	return text, nil
 }
 
-// rewriteFunctions replaces the body of each function, and imports cstack.
-func rewriteFunctions(text string,
+// rewriteFunctions replaces the body of each function, and adds imports.
+func rewriteFunctions(text, imports string,
 	body func(*source, *ast.FuncDecl) (string, error)) (string, error) {
 	src, err := parse(text)
 	if err != nil {
@@ -52,7 +57,7 @@ func rewriteFunctions(text string,
 	}
 	var out strings.Builder
 	at := src.file.Name.End()
-	out.WriteString(src.between(1, at) + stackImport)
+	out.WriteString(src.between(1, at) + imports)
 	for _, d := range src.file.Decls {
 		decl, ok := d.(*ast.FuncDecl)
 		if !ok {

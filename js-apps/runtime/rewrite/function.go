@@ -30,10 +30,14 @@ var words = map[string]struct{ read, bits string }{
 
 // function rewrites one function. Lines keep their numbers.
 type function struct {
-	src   *source
-	decl  *ast.FuncDecl
-	frame *frame // nil for none
-	err   error
+	src    *source
+	decl   *ast.FuncDecl
+	frame  *frame // nil for none
+	labels map[string]*ast.LabeledStmt
+	// dispatchLoop is nil except in the interpreter.
+	dispatchLoop ast.Stmt
+	hashes       int // that were replaced
+	err          error
 }
 
 // rewriteBody returns the new body of a function.
@@ -42,11 +46,15 @@ func rewriteBody(src *source, decl *ast.FuncDecl) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	f := &function{src: src, decl: decl, frame: frame}
+	f := &function{src: src, decl: decl, frame: frame, labels: readLabels(decl.Body)}
+	f.dispatchLoop = findDispatchLoop(decl, f.labels)
 	body := f.text(decl.Body)
 	entry, exit := "", ""
 	if decl.Name.Name == "XJS_NewRuntime2" {
 		entry = "cstack.MustOwn(tls); "
+	}
+	if slices.Contains(uncheckedRecursions, decl.Name.Name) {
+		entry = testDepth
 	}
 	if frame != nil {
 		entry += f.enter()
@@ -54,7 +62,7 @@ func rewriteBody(src *source, decl *ast.FuncDecl) (string, error) {
 			exit = "; " + f.leave()
 		}
 	}
-	return "{" + entry + body[1:len(body)-1] + exit + "}", f.err
+	return "{" + entry + body[1:len(body)-1] + exit + "}", errors.Join(f.err, f.checkHashes())
 }
 
 // enter returns the code that begins a frame. A frame counts even if it needs no memory any more:
@@ -99,6 +107,12 @@ func (f *function) text(n ast.Node) string {
 		}
 	}
 	f.refuseUnknown(n)
+	if text, ok := f.haltingText(n); ok {
+		return text
+	}
+	if text, ok := f.keyedText(n); ok {
+		return text
+	}
 	if text, ok := f.shortcut(n); ok {
 		return text
 	}

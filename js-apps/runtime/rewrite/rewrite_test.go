@@ -16,7 +16,7 @@ func f(tls *libc.TLS, v TJSValue) (r int32) {
 func rewrite(body string) (string, error) {
 	body = strings.NewReplacer("V(", "*(*TJSValue)(unsafe.Pointer(", ")V", "))").Replace(body)
 	return rewriteFunctions(header+"bp := tls.Alloc(64)\ndefer tls.Free(64)\n"+body+"\nreturn r\n}",
-		rewriteBody)
+		"", rewriteBody)
 }
 
 func TestOnlyValuesWithoutAnAddressLeaveTheFrame(t *testing.T) {
@@ -79,6 +79,34 @@ func TestUnknownShapesAreRefused(t *testing.T) {
 func TestOtherInputIsRefused(t *testing.T) {
 	_, err := rewriteFile(translatedFile, header+"}")
 	fixture.Equal(t, err != nil && strings.Contains(err.Error(), "was tested with"), true)
-	_, err = rewriteFunctions("package p\nfunc _set_value() {}", rewriteBody)
+	_, err = rewriteFunctions("package p\nfunc _set_value() {}", "", rewriteBody)
 	fixture.Equal(t, err != nil && strings.Contains(err.Error(), "has changed"), true)
+}
+
+func TestWhatTakesLongCanBeHalted(t *testing.T) {
+	for body, want := range map[string]int{
+		"for { g() }":                          1,
+		"for r > 0 { for { g() } }":            2,
+		"again: g(); goto again":               1,
+		"goto later; later: g()":               0,
+		"g(libc.Xmemcmp(tls, 0, 0, 8))":        1,
+		"libc.Xmemset(tls, libc.Xstrlen(tls))": 2,
+		"g(libc.Xfloor(tls, 1))":               0,
+	} {
+		text := fixture.Must(rewrite(body))(t)
+		fixture.Equal(t, strings.Count(text, testRequest)+strings.Count(text, "own_unlessHalted"),
+			want, body)
+	}
+	fixture.Contains(t, fixture.Must(rewrite("libc.Xabort(tls)"))(t), "own_abort(tls)")
+}
+
+// A hash that is not replaced everywhere would lose entries.
+func TestUnknownHashesAreRefused(t *testing.T) {
+	for _, function := range []string{
+		"func _hash_string8() { h = h*uint32(31) + c }", "func _find_own_property() {}",
+		"func _new_lookup() { h = atom & hash_mask }",
+	} {
+		_, err := rewriteFunctions("package p\n"+function, "", rewriteBody)
+		fixture.Fails(t, err, "hashes")
+	}
 }

@@ -1,0 +1,107 @@
+package main
+
+import (
+	"go/ast"
+	"go/token"
+	"slices"
+	"strings"
+)
+
+// The rewritten engine can be halted wherever it is: see cstack.Halt. Work that takes long either
+// repeats a backward branch, or is done by one of libc's functions for memory and strings. Each of
+// these tests the request first.
+
+// haltWith is followed by the name of a cause, and a parenthesis.
+const haltWith = stack + ".Halted = true; panic(cstack."
+
+// testRequest loads the flag atomically, or the compiler could load it once for a whole loop.
+const testRequest = "if own_atomic.LoadUint32(&" + stack + ".HaltRequested) != 0 { " +
+	haltWith + "Overdue) }; "
+
+const testDepth = "if " + stack + ".Frames > cstack.MaxDepth { " + haltWith + "TooDeep) }; "
+
+// haltAdditions is appended to the engine.
+const haltAdditions = `
+func init() { cstack.Rewritten = true }
+
+func own_unlessHalted(tls *libc.TLS) *libc.TLS { ` + testRequest + `return tls }
+
+func own_abort(tls *libc.TLS) { ` + haltWith + `Aborted) }
+`
+
+// uncheckedRecursions follow chains of bound functions and of proxies, which are as long as the
+// heap allows, without a look at the stack.
+var uncheckedRecursions = []string{"XJS_IsInstanceOf", "_JS_GetFunctionRealm"}
+
+// dispatchLabel precedes the interpreter's loop over instructions. That loop needs no test: a
+// script's own branches and calls check the time, and code without them ends.
+const dispatchLabel = "restart"
+
+// readLabels returns the labelled statements of a function.
+func readLabels(body *ast.BlockStmt) map[string]*ast.LabeledStmt {
+	labels := map[string]*ast.LabeledStmt{}
+	ast.Inspect(body, func(n ast.Node) bool {
+		if s, ok := n.(*ast.LabeledStmt); ok {
+			labels[s.Label.Name] = s
+		}
+		return true
+	})
+	return labels
+}
+
+// findDispatchLoop returns the interpreter's loop over instructions, and nil in other functions.
+func findDispatchLoop(decl *ast.FuncDecl, labels map[string]*ast.LabeledStmt) ast.Stmt {
+	if decl.Name.Name != interpreter {
+		return nil
+	}
+	list := decl.Body.List
+	k := slices.Index(list, ast.Stmt(labels[dispatchLabel]))
+	if k < 0 || k+1 == len(list) {
+		return nil
+	}
+	return list[k+1]
+}
+
+// haltingText returns n with a test of the request, if it needs one.
+func (f *function) haltingText(n ast.Node) (string, bool) {
+	switch n := n.(type) {
+	case *ast.ForStmt:
+		if n == f.dispatchLoop {
+			break
+		}
+		return f.src.splice(n, func(part ast.Node) string {
+			if part == n.Body {
+				return "{" + testRequest + f.text(part)[1:]
+			}
+			return f.text(part)
+		}), true
+	case *ast.BranchStmt:
+		if n.Tok == token.GOTO && f.labels[n.Label.Name].Pos() < n.Pos() {
+			return "{ " + testRequest + f.src.of(n) + " }", true
+		}
+	case *ast.CallExpr:
+		return f.libcCallText(n)
+	}
+	return "", false
+}
+
+// libcCallText rewrites the calls of libc that can take long, or end the process.
+func (f *function) libcCallText(call *ast.CallExpr) (string, bool) {
+	callee, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok || !isName(callee.X, "libc") {
+		return "", false
+	}
+	name := callee.Sel.Name
+	if name == "Xabort" {
+		return "own_abort(tls)", true
+	}
+	if !strings.HasPrefix(name, "Xmem") && !strings.HasPrefix(name, "Xstr") {
+		return "", false
+	}
+	return f.src.splice(call, func(part ast.Node) string {
+		if part == call.Args[0] {
+			return "own_unlessHalted(tls)"
+		}
+		return f.text(part)
+	}), true
+}
