@@ -3,6 +3,7 @@ package api
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -72,14 +73,14 @@ const keepResults = `(parameters) => {
 	};
 }`
 
-func callInAFullHeap(t *testing.T, call string) {
+// loadKeepResults returns an interpreter whose baseline has keepResults for a call.
+func loadKeepResults(t *testing.T, call string) (it *interpreter, script runtime.Value) {
 	results := longResults{}
 	host := &Host{Consensus: results, Historical: results, Index: results, SNP: results}
-	it := fixture.Must(newInterpreter(false, host.concordatFeatures(), Globals{}))(t)
-	defer it.close()
+	it = fixture.Must(newInterpreter(false, host.concordatFeatures(), Globals{}))(t)
+	t.Cleanup(it.close)
 	i := it.iso
 	it.call = &callState{host: host, req: &Request{SearchParams: []Param{{"a", "b"}}}}
-	var script runtime.Value
 	fixture.Check(t, i.Run(t.Context(), DefaultLimits.toRuntime(), func() error {
 		fixture.Check(t, it.prepareGlobals(it.call))
 		f := i.Eval("f.js", strings.Replace(keepResults, "CALL", call, 1))
@@ -90,11 +91,17 @@ func callInAFullHeap(t *testing.T, call string) {
 		return nil
 	}))
 	fixture.Check(t, it.saveBaseline())
+	return it, script
+}
+
+func callInAFullHeap(t *testing.T, call string) {
+	it, script := loadKeepResults(t, call)
 	for freeHeap := uint64(0); freeHeap < 48<<10; freeHeap += 2 << 10 {
+		i := it.iso
 		l := runtime.Limits{
 			HeapBytes: i.HeapBytes() + freeHeap, StackBytes: 1 << 20, Time: time.Minute,
 		}
-		fixture.Check(t, i.Run(t.Context(), l, func() error {
+		err := i.Run(t.Context(), l, func() error {
 			fill, damaged := i.GetText(script, "fill"), i.GetText(script, "damaged")
 			i.Call(fill, runtime.Undefined)
 			i.ExtendLimits(time.Minute)
@@ -107,7 +114,12 @@ func callInAFullHeap(t *testing.T, call string) {
 				t.Errorf("with room for %d bytes a script sees %.200s", freeHeap, got)
 			}
 			return nil
-		}))
+		})
+		if errors.Is(err, runtime.ErrOutOfHeap) { // then the script sees nothing more
+			it, script = loadKeepResults(t, call)
+			continue
+		}
+		fixture.Check(t, err)
 		it.reset()
 	}
 }

@@ -132,6 +132,11 @@ func (a *Apps) callOnLease(c *callState, e Endpoint, m ModuleSource,
 		return &Response{Error: &Failure{
 			HTTPMessage: messageTimedOut, TimedOut: true, DropWrites: true,
 		}}, false, nil
+	case isMemoryLimit(err):
+		out = &Response{Error: &Failure{
+			HTTPMessage: messageThrown, Details: &Details{Reason: limitReason(err)},
+			DropWrites: true,
+		}}
 	case errors.Is(err, runtime.ErrCrashed):
 		c.writeLog(slog.LevelError, "js", err.Error())
 		return &Response{Error: &Failure{HTTPMessage: messageCrashed, DropWrites: true}}, false, nil
@@ -144,6 +149,15 @@ func (a *Apps) callOnLease(c *callState, e Endpoint, m ModuleSource,
 	}
 	return out, metrics && out.Error == nil, nil
 }
+
+// isMemoryLimit reports whether the limit of heap or stack has ended an interpreter. Callers are
+// told the same as for an exception that the script did not catch.
+func isMemoryLimit(err error) bool {
+	return errors.Is(err, runtime.ErrOutOfHeap) || errors.Is(err, runtime.ErrOutOfStack)
+}
+
+// limitReason returns the text of the exception for an error that isMemoryLimit accepts.
+func limitReason(err error) string { return "InternalError: " + err.Error() }
 
 // serveMetered serves a call within the memory that its host grants.
 func (it *interpreter) serveMetered(c *callState, e Endpoint, m ModuleSource, o Options,

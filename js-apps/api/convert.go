@@ -162,10 +162,7 @@ func rethrowWithCCFMessage(i *runtime.Isolate) runtime.Value {
 }
 
 func parseJSON(i *runtime.Isolate, text []byte, name string) runtime.Value {
-	if v, ok := tryParseJSON(i, text); ok {
-		return v
-	}
-	v := i.ParseJSON(text, name)
+	v := i.ParseJSONWith(tryParseJSON, text, name)
 	if v.IsException() {
 		return rethrowWithCCFMessage(i)
 	}

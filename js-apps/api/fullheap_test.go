@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"strings"
 	"testing"
 	"time"
@@ -32,11 +33,18 @@ func fillHeap(t *testing.T, r *Request) {
 	it := newEmptyInterpreter(t)
 	// try returns what a script sees of a request for which there was some heap, "" for none, and
 	// the size of the heap after it.
-	try := func(freeHeap uint64) (seen string, size uint64) {
+	var try func(freeHeap uint64) (seen string, size uint64)
+	sizeAfterFirst := func() uint64 {
+		it.close()
+		it = newEmptyInterpreter(t)
+		_, size := try(1 << 20)
+		return size
+	}
+	try = func(freeHeap uint64) (seen string, size uint64) {
 		l := runtime.Limits{
 			HeapBytes: it.iso.HeapBytes() + freeHeap, StackBytes: 1 << 20, Time: time.Minute,
 		}
-		fixture.Check(t, it.iso.Run(context.Background(), l, func() error {
+		err := it.iso.Run(context.Background(), l, func() error {
 			obj := requestObject(it.iso, r)
 			it.iso.ExtendLimits(time.Minute)
 			if obj.IsException() {
@@ -48,7 +56,11 @@ func fillHeap(t *testing.T, r *Request) {
 			it.iso.Free(text)
 			it.iso.Free(obj)
 			return nil
-		}))
+		})
+		if errors.Is(err, runtime.ErrOutOfHeap) { // nothing of it stays either
+			return "", sizeAfterFirst()
+		}
+		fixture.Check(t, err)
 		return seen, it.iso.HeapBytes()
 	}
 	all, before := try(1 << 20)

@@ -323,3 +323,21 @@ func TestConstitutionsThatNeverLoad(t *testing.T) {
 		t.Errorf("one that does not end: %v", err)
 	}
 }
+
+// The host keeps the names of tables that a script has dropped. They count against its limit.
+func TestNamesOfTablesCount(t *testing.T) {
+	run := runner(t, api.NewScriptsWithin(api.Limits{}))
+	limits := api.Limits{HeapBytes: 12 << 20, StackBytes: 1 << 20, Time: time.Minute}
+	const start = "export function f() { const kept = [], long = 'public:ccf.gov.'.padEnd(1e5); let n = 0; " +
+		"try { for (; n < 1000; n++) "
+	for name, c := range map[string]struct{ step, want string }{
+		"handles":     {"{ kept.push(ccf.kv[long + n]); delete kept[n]._map_name }", "InternalError: out of memory"},
+		"open tables": {"ccf.kv[long + n].has(new ArrayBuffer(1))", "InternalError: out of memory"},
+		"borrowed":    {"ccf.kv[long].has.call({ _map_name: long + n }, new ArrayBuffer(1))", "InternalError: out of memory"},
+		"one name":    {"ccf.kv[long].has(new ArrayBuffer(1))", "1000"},
+	} {
+		v, err := run(limits, start+c.step+" } catch (e) { return e } return n }")
+		fixture.NoError(t, err)
+		fixture.Equal(t, v.Text, c.want, name)
+	}
+}

@@ -73,8 +73,8 @@ type callState struct {
 	// nothing of the call is kept.
 	hostError    string
 	tables       []openTable
-	writtenBytes int   // bytes of keys and values
-	txBytes      int64 // of the transaction, as far as they were charged
+	writtenBytes int // bytes of keys and values
+	memory       hostMemory
 	// bytes that console printed, or would have printed once the limit was reached
 	loggedBytes int
 	// inferDeadline is when the inferences of the call must have ended; zero before the first.

@@ -262,21 +262,6 @@ func (it *interpreter) beginAccess(h *tableHandle, t *openTable, method string,
 	return true
 }
 
-// chargeTx counts what the transaction has grown by, which is outside the script's heap.
-func (it *interpreter) chargeTx() bool {
-	c := it.call
-	if c.host.Meter == nil || c.host.Tx == nil {
-		return true
-	}
-	return it.chargeWrite(c.host.Tx.Bytes() - c.txBytes)
-}
-
-// chargeWrite counts bytes before the transaction takes them.
-func (it *interpreter) chargeWrite(bytes int64) bool {
-	it.call.txBytes += bytes
-	return it.iso.ChargeHost(bytes)
-}
-
 // keyArgument returns the first argument, if it is a buffer.
 func keyArgument(i *runtime.Isolate, args []runtime.Value) []byte {
 	if len(args) == 0 {
@@ -312,14 +297,26 @@ func (it *interpreter) lookupHandle(this runtime.Value) (*tableHandle, bool) {
 // handleByName returns the handle of the table that a value names. A reserved name ends the call.
 func (it *interpreter) handleByName(v runtime.Value) (*tableHandle, bool) {
 	name, ok := toText(it.iso, v)
+	if ok {
+		name, ok = it.acceptTableName(name)
+	}
 	if !ok {
 		return nil, false
 	}
+	return &tableHandle{name: name}, true
+}
+
+// acceptTableName returns a name for a handle; !ok means that an exception is pending.
+func (it *interpreter) acceptTableName(name string) (_ string, ok bool) {
 	if text, bad := reservedNameMessage(name); bad {
 		it.throwHostError(text)
-		return nil, false
+		return "", false
 	}
-	return &tableHandle{name: name}, true
+	name, ok = it.retainName(name)
+	if !ok {
+		it.iso.ThrowOutOfMemory()
+	}
+	return name, ok
 }
 
 // newDeniedMethod returns a function that throws the handle's explanation for the method.
@@ -360,9 +357,9 @@ func (it *interpreter) newKVObject() runtime.Value {
 // newHandleByName returns the handle for a name. A reserved name ends the call.
 func (it *interpreter) newHandleByName(name string,
 	open func(name string) (*tableHandle, tableRights)) runtime.Value {
-	name = cutLegacyNUL(it.iso, name)
-	if text, bad := reservedNameMessage(name); bad {
-		return it.throwHostError(text)
+	name, ok := it.acceptTableName(cutLegacyNUL(it.iso, name))
+	if !ok {
+		return runtime.Exception
 	}
 	return it.newHandle(open(name))
 }

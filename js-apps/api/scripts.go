@@ -193,7 +193,9 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 	}
 	it := x.it
 	r := scriptRun{it: it, script: sc, args: args, module: x.module}
-	it.call = &callState{ctx: ctx, host: h, gov: true, noTables: s.noTables}
+	it.call = &callState{
+		ctx: ctx, host: h, gov: true, noTables: s.noTables, memory: newScriptMemory(h, l),
+	}
 	err = r.loadAndCall(l, used)
 	if err == nil && sc.ArgsDigest != nil && !it.impure && !it.iso.TimedOut() &&
 		!used.Aborted && !used.OutOfHeap {
@@ -207,6 +209,8 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 	switch {
 	case errors.Is(err, runtime.ErrOverdue):
 		return Value{}, &ScriptError{Reason: err.Error(), TimedOut: true}
+	case isMemoryLimit(err):
+		return Value{}, &ScriptError{Reason: limitReason(err)}
 	case errors.Is(err, runtime.ErrCrashed):
 		return Value{}, &ScriptError{Reason: err.Error(), Host: true}
 	}

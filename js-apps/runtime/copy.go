@@ -61,12 +61,17 @@ const (
 	flagsShift    = 26
 )
 
+// shapeProperty returns the first word of property k of a shape.
+func shapeProperty(shape uintptr, k int) *uint32 {
+	hashes := uintptr(ptrAt[lib.TJSShape](shape).Fprop_hash_mask) + 1
+	const propertyBytes = unsafe.Sizeof(lib.TJSShapeProperty{})
+	return ptrAt[uint32](shape + shapeBytes + 4*hashes + propertyBytes*uintptr(k))
+}
+
 // refCountedValue returns the value that property k of a shape holds a count of: an accessor's is
 // its getter.
 func refCountedValue(shape uintptr, k int, v Value) Value {
-	hashes := uintptr(ptrAt[lib.TJSShape](shape).Fprop_hash_mask) + 1
-	property := shape + shapeBytes + 4*hashes + unsafe.Sizeof(lib.TJSShapeProperty{})*uintptr(k)
-	if *ptrAt[uint32](property)>>flagsShift&lib.MJS_PROP_TMASK == lib.MJS_PROP_GETSET {
+	if *shapeProperty(shape, k)>>flagsShift&lib.MJS_PROP_TMASK == lib.MJS_PROP_GETSET {
 		return taggedValue(lib.EJS_TAG_OBJECT, v.Fu.Fuint641)
 	}
 	return v

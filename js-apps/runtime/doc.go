@@ -12,11 +12,13 @@
 // # Limits
 //
 // Run limits heap, stack and time. The arena's allocator counts the heap, whose mapped size is also
-// bounded. The stack is counted in engine frames. The engine checks the time at branches and calls,
-// and in regular expressions. Once the deadline has passed, a watchdog makes it check at every
-// call, which stops loops of slow builtins. If a single builtin runs for a second more, access to
-// its memory is revoked. That is a fault (see below), which Run returns as ErrOverdue. In an
-// enclave memory cannot be revoked, and the process must end instead: see SetStuckHandler.
+// bounded. The stack is counted in engine frames, and a large frame counts as several. The engine
+// checks the time at branches and calls, and in regular expressions. Once the deadline has passed,
+// a watchdog makes it check at every call, which stops loops of slow builtins.
+//
+// A limit is an exception where the engine can throw one safely. Elsewhere a panic of Go leaves the
+// engine, and the isolate is dead: Run returns ErrOverdue, ErrOutOfHeap or ErrOutOfStack. Only the
+// plain engine needs a fault for that, inside a long builtin: see HaltsWithoutFault.
 //
 // A limit in steps is counted at the same checks, and does not depend on the machine: see Usage.
 //
@@ -26,7 +28,7 @@
 //
 // The translated engine is as unsafe as C. A fault inside it is a Go panic here: Run recovers it,
 // marks the isolate dead and returns ErrCrashed. The isolate must then be closed. Other isolates
-// are not affected.
+// are not affected. In an enclave it would end the process, so no limit may lead to one.
 //
 // # Goroutines
 //

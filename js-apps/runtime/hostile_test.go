@@ -64,7 +64,8 @@ func TestHostileScripts(t *testing.T) {
 			t.Parallel()
 			start := time.Now()
 			got := run(t, tight, source)
-			if strings.HasPrefix(got, "error") && got != "error "+ErrOverdue.Error() {
+			if strings.HasPrefix(got, "error") && got != "error "+ErrOverdue.Error() &&
+				got != "error "+ErrOutOfHeap.Error() {
 				t.Errorf("%s", got)
 			}
 			if d := time.Since(start); d > 20*time.Second {
@@ -77,26 +78,36 @@ func TestHostileScripts(t *testing.T) {
 // A single call that never reaches a branch of the script, and needs no memory, ends too, wherever
 // it is made.
 func TestEndlessBuiltins(t *testing.T) {
-	tight := Limits{HeapBytes: 16 << 20, StackBytes: 1 << 20, Time: 500 * time.Millisecond}
+	tight := Limits{HeapBytes: 32 << 20, StackBytes: 1 << 20, Time: 500 * time.Millisecond}
+	// They are made before, or a busy machine could use the time up for them.
+	const operands = `const text = 'a'.repeat(4e6), same = 'a'.repeat(4e6), part = 'b'.padStart(2e6, 'a');
+		const marks = '\u0301'.repeat(2e5).padEnd(4e5, '\u0323');
+		const compare = Function('a', 'b', 'a == b;'.repeat(5e4));`
 	const endless = "Array.prototype.indexOf.call({ length: 2**53 - 1 }, 1)"
 	for name, source := range map[string]string{
 		"indexOf":         endless,
 		"no prototype":    "const o = { length: 2**53 - 1, __proto__: null }; Array.prototype.lastIndexOf.call(o, 1)",
-		"later memory":    "const a = []; for (let i = 0; i < 5e4; i++) a.push({ i }); Array.prototype.includes.call({ length: 2**53 - 1, __proto__: null }, 1)",
+		"later memory":    "const a = new ArrayBuffer(2e6); Array.prototype.includes.call({ length: 2**53 - 1, __proto__: null }, 1)",
 		"copyWithin":      "Array.prototype.copyWithin.call({ length: 2**53 - 1 }, 0, 1)",
 		"sparse array":    "new Array(2**32 - 1).reverse()",
-		"long texts":      "'a'.repeat(4e6).indexOf('a'.repeat(2e6) + 'b')",
+		"long texts":      "text.indexOf(part)",
+		"split":           "text.split(part)",
+		"combining marks": "marks.normalize()",
+		"no branch":       "compare(text, same)",
 		"catch":           "for (;;) try { " + endless + " } catch {}",
 		"exception shown": "throw { toString() { return " + endless + " } }",
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			i := newTestIsolate(t)
+			runIn(t, i, unhurried, operands)
 			start := time.Now()
 			if got := runIn(t, i, tight, source); got != "error "+ErrOverdue.Error() ||
 				!i.IsDead() || !i.TimedOut() {
 				t.Errorf("%s, dead %v, timed out %v", got, i.IsDead(), i.TimedOut())
 			}
+			revoked := i.watchdog.memoryState.Load() == memoryRevoked
+			fixture.Equal(t, revoked, !HaltsWithoutFault(), "the memory was revoked")
 			if d := time.Since(start); d > 20*time.Second {
 				t.Errorf("took %v", d)
 			}
@@ -129,8 +140,11 @@ eval("let x = (a, ...r) => { for (const y of r) a += y; return a }; x(1,2,3)");
 const m = new Map([[1, [...'abc'].map(s => s.toUpperCase())]]);
 function* g() { try { yield* [1,2] } finally { m.clear() } }
 [...g()]; new Proxy({}, { get: () => 1 }).z; Promise.resolve(1).then(() => 2);
+Array.from({ length: 300 }, (_, k) => g.bind(k, k));
 (function f(n) { return n ? [f(n - 1)] : [] })(20);
 new Function("a", "return a**2n")(3n) + "" + new A().q + JSON.stringify(o)`
+
+func isFault(result string) bool { return strings.HasPrefix(result, "error "+ErrCrashed.Error()) }
 
 // Runs one script under every kind of limit that is too low.
 func TestLimitSweep(t *testing.T) {
@@ -138,13 +152,9 @@ func TestLimitSweep(t *testing.T) {
 	if !testing.Short() {
 		heapStep, stackStep = 2<<10, 2<<10
 	}
-	crashed := 0
 	try := func(l Limits) {
-		if got := run(t, l, sweepScript); strings.HasPrefix(got, "error") {
-			if !strings.HasPrefix(got, "error "+ErrCrashed.Error()) {
-				t.Errorf("%+v: %s", l, got)
-			}
-			crashed++
+		if got := run(t, l, sweepScript); isFault(got) {
+			t.Fatalf("%+v: %s", l, got)
 		}
 	}
 	for heap := uint64(0); heap < 700<<10; heap += heapStep {
@@ -153,18 +163,20 @@ func TestLimitSweep(t *testing.T) {
 	for stack := uint64(0); stack < 256<<10; stack += stackStep {
 		try(Limits{HeapBytes: 64 << 20, StackBytes: stack, Time: time.Second})
 	}
-	t.Logf("%d faults, all contained", crashed)
 }
 
-// Looks for limits under which the engine ends the process.
+// Looks for scripts and limits with which the engine faults, or ends the process.
 func FuzzLimits(f *testing.F) {
 	f.Add(uint32(300<<10), uint32(1<<20), sweepScript)
 	f.Add(uint32(1<<20), uint32(4096), "JSON.parse('['.repeat(1e4))")
 	f.Fuzz(func(t *testing.T, heap, stack uint32, source string) {
-		run(t, Limits{
+		got := run(t, Limits{
 			HeapBytes: uint64(heap % (8 << 20)), StackBytes: uint64(stack % (2 << 20)),
 			Time: 50 * time.Millisecond,
 		}, source)
+		if isFault(got) {
+			t.Fatal(got)
+		}
 	})
 }
 

@@ -26,23 +26,21 @@ type Limits struct {
 	Steps uint64
 }
 
-// Bounds of the values in Limits.
-const (
-	// maxHeapBytes also keeps sums of sizes from wrapping.
-	maxHeapBytes = 8 << 30
-	// framesPerMiB converts bytes of C stack to engine frames. The C engine reaches about 5000
-	// frames with 1 MiB in every kind of recursion tried. Here they take 16 to 31 MiB of goroutine
-	// stack.
-	framesPerMiB = 5000
-	// maxFrames keeps the goroutine stack far below the 1 GB at which Go aborts.
-	maxFrames = 20000
+// maxHeapBytes bounds Limits.HeapBytes. It also keeps sums of sizes from wrapping.
+const maxHeapBytes = 8 << 30
+
+// The errors with which Run ends an isolate, which is then dead. Those of the limits have the text
+// of the exception that the engine throws where it can.
+var (
+	// ErrOverdue: the time ended inside one built-in function.
+	ErrOverdue = errors.New("a built-in function did not end in time")
+	// ErrOutOfHeap: the heap was full at a place where the engine cannot throw.
+	ErrOutOfHeap = errors.New("out of memory")
+	// ErrOutOfStack: a recursion that the engine does not check went far beyond the limit.
+	ErrOutOfStack = errors.New("stack overflow")
+	// ErrCrashed: a fault happened inside the engine, or a host function panicked.
+	ErrCrashed = errors.New("the JavaScript engine crashed")
 )
-
-// ErrCrashed means that a fault happened inside the engine. The isolate is dead.
-var ErrCrashed = errors.New("the JavaScript engine crashed")
-
-// ErrOverdue means that the engine could not stop a script. The isolate is dead here too.
-var ErrOverdue = fmt.Errorf("%w: a built-in function did not end in time", ErrCrashed)
 
 // ErrNoMemory means that an isolate could not even be created.
 var ErrNoMemory = errors.New("no memory for a JavaScript interpreter")
@@ -75,6 +73,7 @@ type Isolate struct {
 		maxSteps uint64
 		usage    Usage
 	}
+	stack    stackState
 	metering meterState
 	watchdog watchdog
 }
@@ -125,7 +124,7 @@ func unregisterIsolate(i *Isolate) {
 }
 
 // funcPointer returns the engine's form of a function pointer: the address of the function value. f
-// must be a top-level function, whose value never moves.
+// must be a top-level function, or stay reachable.
 func funcPointer(f any) uintptr {
 	type iface [2]uintptr
 	return (*iface)(unsafe.Pointer(&f))[1]
@@ -160,6 +159,7 @@ func New() (i *Isolate, err error) {
 	if i.scratch, err = mapMemory(scratchBytes); err != nil {
 		return i, ErrNoMemory
 	}
+	i.watchFrames()
 	i.internNames()
 	return i, i.registerClasses()
 }
@@ -198,8 +198,17 @@ func (i *Isolate) Close() {
 	i.tls = nil
 }
 
-// IsDead reports whether a fault made the isolate unusable.
-func (i *Isolate) IsDead() bool { return i.dead }
+// IsDead reports whether the isolate has ended, and must be closed.
+func (i *Isolate) IsDead() bool { return i.dead || cstack.IsHalted(i.tls) }
+
+// ending is the value of the panic with which the host ends an isolate.
+type ending struct{ error }
+
+// end leaves the engine wherever it is, and makes Run return err.
+func (i *Isolate) end(err error) {
+	i.dead = true
+	panic(ending{err})
+}
 
 // SaveBaseline saves the present state as the baseline, which Reset restores. Call it once, outside
 // Run.
@@ -209,6 +218,7 @@ func (i *Isolate) SaveBaseline() error {
 	used := ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
 	lib.XJS_SetGCThreshold(i.tls, i.rt, used+used/2+gcHeadroom)
 	i.slots.saveBaseline()
+	i.stack.baselineLargestFrame = i.stack.largestFrame
 	i.modules = moduleLoader{}
 	return i.arena.saveBaseline()
 }
@@ -229,6 +239,7 @@ const gcHeadroom = 4 << 20
 func (i *Isolate) Reset() {
 	i.arena.resetToBaseline()
 	i.slots.resetToBaseline()
+	i.stack.largestFrame = i.stack.baselineLargestFrame
 	if cstack.IsLarge(i.tls) { // it is outside the arena
 		cstack.Close(i.tls)
 		i.tls = cstack.New()
@@ -240,8 +251,8 @@ func (i *Isolate) HeapBytes() uint64 {
 	return ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
 }
 
-// Run calls f under limits. They cover everything that f does with the isolate. After a fault in
-// the engine or a panic in a host function it returns ErrCrashed.
+// Run calls f under limits. They cover everything that f does with the isolate. f may be left by a
+// panic at any call of the engine, so it must defer what it has to release.
 func (i *Isolate) Run(ctx context.Context, l Limits, f func() error) (err error) {
 	if i.dead {
 		return ErrCrashed
@@ -250,12 +261,15 @@ func (i *Isolate) Run(ctx context.Context, l Limits, f func() error) (err error)
 	defer func() {
 		debug.SetPanicOnFault(fault)
 		r := recover()
-		switch {
-		case i.watchdog.disarm():
-			i.dead, i.run.timedOut, err = true, true, ErrOverdue
-		case r != nil:
-			i.dead, err = true, fmt.Errorf("%w: %v", ErrCrashed, r)
-		case i.metering.refused:
+		revoked := i.watchdog.disarm()
+		if revoked {
+			r = ending{ErrOverdue}
+		}
+		if r != nil {
+			i.dead, err = true, panicError(r)
+			i.run.timedOut = i.run.timedOut || err == ErrOverdue
+		}
+		if i.metering.refused && (r == nil || err == ErrOutOfHeap) {
 			err = ErrOverBudget
 		}
 		i.endRun()
@@ -264,13 +278,27 @@ func (i *Isolate) Run(ctx context.Context, l Limits, f func() error) (err error)
 	return f()
 }
 
+// panicError returns the error of a Run that ended with a panic.
+func panicError(r any) error {
+	switch r := r.(type) {
+	case ending:
+		return r.error
+	case cstack.Halt:
+		if r == cstack.Overdue {
+			return ErrOverdue
+		} else if r == cstack.TooDeep {
+			return ErrOutOfStack
+		}
+	}
+	return fmt.Errorf("%w: %v", ErrCrashed, r)
+}
+
 func (i *Isolate) beginRun(ctx context.Context, l Limits) {
 	heap := min(l.HeapBytes, maxHeapBytes)
 	i.heapAtStart = i.HeapBytes()
 	i.arena.maxMapped = int(2*heap) + arenaSlack + i.arena.mapped
 	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap)
-	lib.XJS_SetMaxStackSize(i.tls, i.rt, stackBytesToFrames(l.StackBytes))
-	ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = stepsPerPoll
+	i.setStackLimit(stackBytesToFrames(l.StackBytes))
 	i.run.ctx, i.run.start, i.run.timeout = ctx, clock.Now(), l.Time
 	i.run.timedOut, i.run.canceled, i.run.polls = false, false, 0
 	i.run.maxSteps, i.run.usage = l.Steps, Usage{}
@@ -293,13 +321,6 @@ func (i *Isolate) endRun() {
 	i.run.ctx, i.run.maxSteps = nil, 0
 }
 
-// stackBytesToFrames converts a stack limit. The smallest result is one frame, since the engine
-// takes 0 for its default.
-func stackBytesToFrames(bytes uint64) uint64 {
-	const maxBytes = maxFrames << 20 / framesPerMiB
-	return max(min(bytes, maxBytes)*framesPerMiB>>20, 1)
-}
-
 // Additional limits of ExtendLimits.
 const (
 	extendHeap  = 1 << 20
@@ -316,11 +337,9 @@ func (i *Isolate) ExtendLimits(d time.Duration) {
 	if i.run.maxSteps != 0 {
 		i.run.maxSteps = i.run.usage.Steps + extendSteps
 	}
-	ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = stepsPerPoll
 	heap := max(ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit, i.HeapBytes())
 	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap+extendHeap)
-	stack := ptrAt[lib.TJSRuntime](i.rt).Fstack_size
-	lib.XJS_SetMaxStackSize(i.tls, i.rt, max(stack, stackBytesToFrames(extendStack)))
+	i.setStackLimit(max(i.stack.limit, stackBytesToFrames(extendStack)))
 }
 
 // TimeLeft returns the time that the present Run has left.
@@ -333,7 +352,7 @@ func (i *Isolate) TimeLeft() time.Duration {
 func (i *Isolate) WithClockPaused(f func() error) error {
 	left := i.TimeLeft()
 	if i.watchdog.disarm() {
-		panic(ErrOverdue) // for Run: the memory was revoked
+		i.end(ErrOverdue) // the memory was revoked
 	}
 	defer func() {
 		i.run.start, i.run.timeout = clock.Now(), left
@@ -370,9 +389,12 @@ func engineInterrupt(_ *libc.TLS, _, opaque uintptr) int32 {
 		return 0
 	}
 	counter := &ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter
-	if i.meterStack() && !i.mustStop() && !i.exceedsStepLimit(*counter) {
-		*counter = stepsPerPoll
-		return 0
+	if i.meterStack(i.checkStack()) && !i.mustStop() {
+		next := i.countSteps(*counter)
+		if !i.exceedsStepLimit() {
+			i.schedulePoll(next)
+			return 0
+		}
 	}
 	*counter = 0
 	return 1
@@ -387,6 +409,9 @@ func (i *Isolate) mustStop() bool {
 	switch {
 	case clock.Now()-r.start > r.timeout:
 		r.usage.Aborted = r.usage.Aborted || !r.timedOut // the steps may have ended it before
+		if !r.timedOut {
+			i.watchdog.acknowledge()
+		}
 		r.timedOut = true
 	case r.ctx.Err() != nil:
 		r.canceled = true

@@ -1,8 +1,6 @@
 package runtime
 
 import (
-	"unsafe"
-
 	lib "modernc.org/libquickjs"
 
 	"modernc.org/libc"
@@ -30,15 +28,18 @@ func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
 	s := ptrAt[lib.TJSMallocState](state)
 	i := isolateAt(s.Fopaque)
 	// The separate bound of the size keeps the sum from overflowing.
-	if size > maxHeapBytes ||
-		s.Fmalloc_size+size > s.Fmalloc_limit && !mayUseErrorReserve(state, size) {
+	if size > maxHeapBytes || s.Fmalloc_size+size > s.Fmalloc_limit {
 		i.run.usage.OutOfHeap = true
-		return 0
+		fitsReserve := size < errorReserve &&
+			s.Fmalloc_size+size < max(s.Fmalloc_limit, i.heapAtStart)+errorReserve
+		if r := chooseRefusal(); r != useReserve || !fitsReserve {
+			return i.refuseBlock(r)
+		}
 	}
 	p := i.arena.alloc(int(size))
 	if p == 0 {
 		i.run.usage.Aborted = true
-		return 0
+		return i.refuseBlock(chooseRefusal())
 	}
 	s.Fmalloc_count++
 	s.Fmalloc_size += lib.Tsize_t(blockSize(p)) + countedOverhead
@@ -46,22 +47,6 @@ func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
 		i.spendSteps(uint64(size) / bytesPerStep)
 	}
 	return p
-}
-
-// errorReserve may be used above the limit while the engine makes its error for missing memory.
-// Without it the script and its caller would get null instead.
-const errorReserve = 32 << 10
-
-// mayUseErrorReserve reports whether the engine is making its error for missing memory, and size
-// fits into errorReserve.
-func mayUseErrorReserve(state uintptr, size lib.Tsize_t) bool {
-	const stateOffset = unsafe.Offsetof(lib.TJSRuntime{}.Fmalloc_ctx) +
-		unsafe.Offsetof(lib.TJSMallocContext{}.Fmalloc_state)
-	const throwing = 0xff00 // flag of the runtime: in_out_of_memory
-	rt := ptrAt[lib.TJSRuntime](state - stateOffset)
-	s := ptrAt[lib.TJSMallocState](state)
-	return rt.F__ccgo1256&throwing != 0 && size < errorReserve &&
-		s.Fmalloc_size+size < max(s.Fmalloc_limit, isolateAt(s.Fopaque).heapAtStart)+errorReserve
 }
 
 func engineFree(_ *libc.TLS, state, p uintptr) {

@@ -4,8 +4,6 @@ import (
 	"errors"
 
 	lib "modernc.org/libquickjs"
-
-	"concordat/js-apps/runtime/cstack"
 )
 
 // Meter is called before a call takes more memory, with all that it will then have, in bytes. If it
@@ -80,8 +78,8 @@ func (i *Isolate) requestMemory(more int) bool {
 }
 
 // meterStack counts the engine's stack, which grows without a call to the allocator.
-func (i *Isolate) meterStack() bool {
-	if frames := cstack.Depth(i.tls); frames > i.metering.frames {
+func (i *Isolate) meterStack(frames int) bool {
+	if frames > i.metering.frames {
 		i.metering.frames = frames
 		return i.requestMemory(0)
 	}

@@ -99,6 +99,8 @@ func engineLoad(_ *libc.TLS, ctx, name, _ uintptr) uintptr {
 // LoadModule compiles a module and everything it imports; !ok means that there is no such module.
 // It runs no code of them.
 func (i *Isolate) LoadModule(name string) (m Value, ok bool) {
+	i.watchdog.loading.Add(1)
+	defer i.watchdog.loading.Add(-1)
 	if i.modules.code != nil {
 		if code, ok := i.modules.code.Get(name); ok {
 			return i.readModule(code), true
@@ -135,7 +137,7 @@ func (i *Isolate) evalSource(name string, source []byte, flags int32) Value {
 	if cname == 0 {
 		return Exception
 	}
-	defer lib.Xjs_free(i.tls, i.ctx, cname)
+	defer i.freeBlock(cname)
 	// withCString cannot be used: compiling loads other modules, which would overwrite the text.
 	text, err := mapMemory(roundUp(len(source)+1, pageSize))
 	if err != nil {
@@ -155,7 +157,7 @@ func (i *Isolate) WriteModule(m Value) ([]byte, bool) {
 		i.DropException()
 		return nil, false
 	}
-	defer lib.Xjs_free(i.tls, i.ctx, p)
+	defer i.freeBlock(p)
 	return append([]byte(nil), bytesAt(p, int(*ptrAt[lib.Tsize_t](size)))...), true
 }
 
@@ -165,13 +167,14 @@ func (i *Isolate) readModule(code []byte) Value {
 	if p == 0 {
 		return Exception
 	}
-	defer lib.Xjs_free(i.tls, i.ctx, p)
+	defer i.freeBlock(p)
 	copy(bytesAt(p, len(code)), code)
 	m := Value(lib.XJS_ReadObject(i.tls, i.ctx, p, lib.Tsize_t(len(code)),
 		lib.MJS_READ_OBJ_BYTECODE))
 	if m.IsException() {
 		return m
 	}
+	i.noteFrames(m)
 	if lib.XJS_ResolveModule(i.tls, i.ctx, lib.TJSValue(m)) < 0 {
 		i.Free(m)
 		return Exception

@@ -72,7 +72,7 @@ func (i *Isolate) GetText(obj Value, name string) Value {
 	if atom == lib.MJS_ATOM_NULL {
 		return Exception
 	}
-	defer lib.XJS_FreeAtom(i.tls, i.ctx, atom)
+	defer i.freeAtom(atom)
 	return Value(lib.XJS_GetPropertyInternal(i.tls, i.ctx, lib.TJSValue(obj), atom,
 		lib.TJSValue(obj), 0))
 }
@@ -84,7 +84,7 @@ func (i *Isolate) HasText(obj Value, name string) bool {
 		i.DropException()
 		return false
 	}
-	defer lib.XJS_FreeAtom(i.tls, i.ctx, atom)
+	defer i.freeAtom(atom)
 	n := lib.XJS_HasProperty(i.tls, i.ctx, lib.TJSValue(obj), atom)
 	if n < 0 {
 		i.DropException()
@@ -117,7 +117,7 @@ func (i *Isolate) SetText(obj Value, name string, v Value) bool {
 		i.Free(v)
 		return false
 	}
-	defer lib.XJS_FreeAtom(i.tls, i.ctx, atom)
+	defer i.freeAtom(atom)
 	if name == "__proto__" {
 		return lib.XSetProperty(i.tls, i.ctx, lib.TJSValue(obj), atom, lib.TJSValue(v)) >= 0
 	}
@@ -175,7 +175,11 @@ func (i *Isolate) ForEachProperty(obj Value, visit func(name string, v Value) bo
 		return false
 	}
 	tab, n := *ptrAt[uintptr](out), *ptrAt[uint32](out + 8)
-	defer lib.XJS_FreePropertyEnum(i.tls, i.ctx, tab, n)
+	defer func() {
+		if !i.IsDead() {
+			lib.XJS_FreePropertyEnum(i.tls, i.ctx, tab, n)
+		}
+	}()
 	for k := range uintptr(n) {
 		atom := ptrAt[lib.TJSPropertyEnum](tab + 8*k).Fatom
 		name, ok := i.atomText(atom)

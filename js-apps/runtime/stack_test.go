@@ -1,10 +1,15 @@
 package runtime
 
 import (
+	"fmt"
 	goruntime "runtime"
 	"runtime/debug"
+	"strconv"
 	"strings"
 	"testing"
+
+	"concordat/js-apps/runtime/cstack"
+	"concordat/tests/fixture"
 )
 
 // In each kind of recursion the goroutine's stack stays within what the Meter is charged for it. At
@@ -41,5 +46,99 @@ func TestGoStackAtTheLimit(t *testing.T) {
 		if !strings.Contains(got, "stack overflow") || used > int64(allowed) {
 			t.Errorf("%s: %s, with %d of %d bytes", source, got, used, allowed)
 		}
+	}
+}
+
+// manyVariables declares n variables.
+func manyVariables(n int) string {
+	return "var " + joinN(n, func(k int) string { return fmt.Sprint("a", k) }) + ";"
+}
+
+// However a script comes by large frames, they take about as much as the limit allows small ones.
+// Afterwards the script has its whole stack again.
+func TestLargeFramesCount(t *testing.T) {
+	const variables = 8000
+	function := "(function f() { " + manyVariables(variables) + " depth++; f() })"
+	for name, source := range map[string]string{
+		"variables":     function + "()",
+		"parameters":    "(function f(" + manyVariables(variables)[4:len(manyVariables(variables))-1] + ") { depth++; f() })()",
+		"operands":      "(function f() { depth++; f(" + strings.Repeat("1,", variables) + ") })()",
+		"inner":         "(() => () => " + function + ")()()()",
+		"direct eval":   "eval('" + function + "()')",
+		"indirect eval": "(0, eval)('" + function + "')()",
+		"new Function":  "Function('return " + function + "')()()",
+		"bound":         fmt.Sprintf("const g = (() => { depth++; g() }).bind(0, ...Array(%d)); g()", variables),
+	} {
+		i := newTestIsolate(t)
+		got := runIn(t, i, unhurried, "var depth = 0, thrown; try { "+source+" } catch (e) { thrown = e }"+
+			"thrown + ' ' + (function small(n) { return n && 1 + small(n - 1) })(4000)")
+		fixture.Equal(t, got, "InternalError: stack overflow 4000", name)
+		fixture.Equal(t, i.Usage().Aborted, true, name, "differs from earlier releases")
+		depth := fixture.Must(strconv.Atoi(runIn(t, i, unhurried, "depth")))(t)
+		const allowed = framesPerMiB * bytesPerExtraFrame
+		if bytes := depth * variables * 16; bytes < allowed*9/10 || bytes > allowed+maxBytesBetweenPolls {
+			t.Errorf("%s: %d calls took %d bytes", name, depth, bytes)
+		}
+	}
+}
+
+// Code from another isolate, and code of the baseline, is known for its frames too.
+func TestLargeFramesOfCompiledModules(t *testing.T) {
+	source := []byte("globalThis.depth = 0; globalThis.f = () => { " + manyVariables(8000) + " depth++; f() }")
+	var code []byte
+	compiler, i := newTestIsolate(t), newTestIsolate(t)
+	fixture.Check(t, compiler.Run(t.Context(), unhurried, func() error {
+		code, _ = compiler.WriteModule(compiler.CompileModule("/m.js", source))
+		return nil
+	}))
+	fixture.Check(t, i.Run(t.Context(), unhurried, func() error {
+		i.Evaluate(i.readModule(code))
+		return i.SaveBaseline()
+	}))
+	i.Reset()
+	fixture.Equal(t, runIn(t, i, unhurried, "try { f() } catch {} depth < 120"), "true")
+}
+
+// Early polls change no count of steps: auditors repeat scripts that earlier releases ran.
+func TestLargeFramesCostNoSteps(t *testing.T) {
+	limits := unhurried
+	limits.Steps = 1 << 30
+	steps := func(variables int) uint64 {
+		i := newTestIsolate(t)
+		runIn(t, i, limits, "function large() { "+manyVariables(variables)+" }")
+		runIn(t, i, limits, "for (let k = 0; k < 12345; k++) if (k % 1000 == 0) /(a+)+b/.test('a'.repeat(12))")
+		return i.Usage().Steps
+	}
+	fixture.Equal(t, steps(9000), steps(1))
+}
+
+// QuickJS follows these chains without a look at its stack.
+func TestUncheckedRecursions(t *testing.T) {
+	const repeat = "for (let k = 0; k < 3e4; k++) "
+	for name, source := range map[string]string{
+		"helpers": "let it = [1].values(); " + repeat + "it = it.map(Number); it.next()",
+		"closing": "let it = [1].values(); " + repeat + "it = it.drop(0); it.return()",
+		"wrapped": "let it = [1].values(); " + repeat + "{ it = Iterator.from(it); const next = it.next;" +
+			"Object.setPrototypeOf(it, { next }) } it.next()",
+		"unwrapping": "let it = { next() {} }; " + repeat + "{ it = Iterator.from(it); const back = it.return;" +
+			"Object.setPrototypeOf(it, { next() {}, return: back }) } it.return()",
+		"concat": "let it = [1].values(); " + repeat + "it = Iterator.concat(it); it.next()",
+		"resolvers": "let f = () => {}; " + repeat + "{ const last = f; function P(run) { run(last, last) }" +
+			"P.resolve = () => ({ then(next) { f = next } }); Promise.all.call(P, [1]) } f()",
+	} {
+		if got := run(t, unhurried, source); !strings.HasSuffix(got, "stack overflow") {
+			t.Errorf("%s: %s", name, got)
+		}
+	}
+	// The plain engine has no place for a check of these two. Their frames are no larger than the
+	// chain is in the heap.
+	const chain = "const bind = Function.prototype.bind; let f = Object; " + repeat +
+		"{ f = Object.setPrototypeOf(bind.call(f), null); delete f.name }"
+	for source, plain := range map[string]string{
+		"({}) instanceof f":                "throws InternalError: stack overflow",
+		"!!Reflect.construct(Date, [], f)": "true",
+	} {
+		want := map[bool]string{true: "error stack overflow", false: plain}[cstack.Rewritten]
+		fixture.Equal(t, run(t, unhurried, chain+source), want, source)
 	}
 }

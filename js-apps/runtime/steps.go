@@ -9,8 +9,8 @@ type Usage struct {
 	Steps uint64
 	// OutOfSteps and OutOfHeap: the script reached that limit.
 	OutOfSteps, OutOfHeap bool
-	// Aborted: the machine interfered, by the time limit, a lack of memory or a fault. Another run
-	// may have another result.
+	// Aborted: the machine interfered, by the time limit, a lack of memory or a fault; or the script
+	// reached a limit at which earlier releases went on. Another run may have another result.
 	Aborted bool
 }
 
@@ -35,7 +35,7 @@ const (
 // Usage returns the usage of the present or the last Run.
 func (i *Isolate) Usage() Usage {
 	u := i.run.usage
-	u.Aborted = u.Aborted || i.dead
+	u.Aborted = u.Aborted || i.IsDead()
 	return u
 }
 
@@ -61,20 +61,27 @@ func (i *Isolate) spendSteps(steps uint64) {
 	}
 }
 
-// exceedsStepLimit counts the steps since the last poll, and reports whether they exceed
-// Limits.Steps. The interpreter refills its counter before it checks. A regular expression has a
-// counter of its own, and leaves this one alone.
-func (i *Isolate) exceedsStepLimit(counter int32) bool {
+// countSteps counts the steps since the last poll, and returns those until the next count. The
+// interpreter refills its counter before it polls. A regular expression has a counter of its own,
+// and leaves this one alone.
+func (i *Isolate) countSteps(counter int32) (next int32) {
+	deferred, steps := i.stack.deferredSteps, uint64(stepsPerPoll)
+	i.stack.deferredSteps = 0
+	if counter <= stepsPerPoll {
+		steps = regexpSteps
+	} else if deferred > 0 {
+		return deferred
+	}
+	if i.run.maxSteps != 0 {
+		i.run.usage.Steps += steps
+	}
+	return stepsPerPoll
+}
+
+// exceedsStepLimit reports whether the steps exceed Limits.Steps.
+func (i *Isolate) exceedsStepLimit() bool {
 	r := &i.run
-	if r.maxSteps == 0 {
-		return false
-	}
-	if counter > stepsPerPoll {
-		r.usage.Steps += stepsPerPoll
-	} else {
-		r.usage.Steps += regexpSteps
-	}
-	if r.usage.Steps <= r.maxSteps {
+	if r.maxSteps == 0 || r.usage.Steps <= r.maxSteps {
 		return false
 	}
 	r.timedOut, r.usage.OutOfSteps = true, true

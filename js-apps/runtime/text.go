@@ -70,21 +70,27 @@ func (i *Isolate) AppendText(dst []byte, v Value) ([]byte, bool) {
 		return dst, true
 	}
 	defer i.Free(s)
-	return i.appendRope(dst, s)
+	ok := i.withUTF8(s, func(text []byte) { dst = append(dst, text...) })
+	return dst, ok
 }
 
-// appendRope makes the engine join a string that it still has in pieces.
-func (i *Isolate) appendRope(dst []byte, s Value) ([]byte, bool) {
+// withUTF8 makes the engine join and encode a string, which it may still have in pieces, and calls
+// use. After false an exception is pending.
+func (i *Isolate) withUTF8(s Value, use func(text []byte)) bool {
 	n := i.tls.Alloc(16)
-	defer i.tls.Free(16)
 	p := lib.XJS_ToCStringLen2(i.tls, i.ctx, n, lib.TJSValue(s), 0)
+	size := int(*ptrAt[lib.Tsize_t](n))
+	i.tls.Free(16)
 	if p == 0 {
-		return dst, false
+		return false
 	}
-	dst = append(dst, bytesAt(p, int(*ptrAt[lib.Tsize_t](n)))...)
+	use(bytesAt(p, size))
 	lib.XJS_FreeCString(i.tls, i.ctx, p)
-	return dst, true
+	return true
 }
+
+// stringLen returns the length of a string, flat or in pieces.
+func stringLen(s Value) int { return int(*ptrAt[uint32](s.ptr()) & stringLength) }
 
 // Layout of the engine's strings.
 const (
@@ -140,12 +146,28 @@ func appendUTF16(dst []byte, p uintptr, n int) []byte {
 
 // ParseJSON implements JSON.parse; name appears in the stack of a SyntaxError.
 func (i *Isolate) ParseJSON(text []byte, name string) Value {
+	return i.withCheckedNames(text, func() Value { return i.parseUncheckedJSON(text, name) })
+}
+
+// ParseJSONWith is ParseJSON with a faster parser, which leaves to the engine what it reports as
+// !ok.
+func (i *Isolate) ParseJSONWith(try func(*Isolate, []byte) (v Value, ok bool), text []byte,
+	name string) Value {
+	return i.withCheckedNames(text, func() Value {
+		if v, ok := try(i, text); ok {
+			return v
+		}
+		return i.parseUncheckedJSON(text, name)
+	})
+}
+
+func (i *Isolate) parseUncheckedJSON(text []byte, name string) Value {
 	v := Exception
 	cname := i.newCString(name)
 	if cname == 0 {
 		return Exception
 	}
-	defer lib.Xjs_free(i.tls, i.ctx, cname)
+	defer i.freeBlock(cname)
 	if !i.withCString(text, func(addr uintptr) {
 		v = Value(lib.XJS_ParseJSON(i.tls, i.ctx, addr, lib.Tsize_t(len(text)), cname))
 	}) {

@@ -94,7 +94,8 @@ func Dup(v Value) Value {
 	return v
 }
 
-// Free returns a count.
+// Free returns a count. It may be deferred: once the isolate has ended, its heap is half-changed,
+// and Free leaves it alone. The same holds for freeBlock and freeAtom.
 func (i *Isolate) Free(v Value) {
 	if !v.isRefCounted() {
 		return
@@ -103,7 +104,22 @@ func (i *Isolate) Free(v Value) {
 		*count--
 		return
 	}
-	lib.XFreeValue(i.tls, i.ctx, lib.TJSValue(v))
+	if !i.IsDead() {
+		lib.XFreeValue(i.tls, i.ctx, lib.TJSValue(v))
+	}
+}
+
+// freeBlock frees memory from the engine's js_malloc.
+func (i *Isolate) freeBlock(p uintptr) {
+	if !i.IsDead() {
+		lib.Xjs_free(i.tls, i.ctx, p)
+	}
+}
+
+func (i *Isolate) freeAtom(atom lib.TJSAtom) {
+	if !i.IsDead() {
+		lib.XJS_FreeAtom(i.tls, i.ctx, atom)
+	}
 }
 
 // TypeOf returns the result of the typeof operator, except "null" for null.

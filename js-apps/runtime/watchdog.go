@@ -7,6 +7,7 @@ import (
 
 	lib "modernc.org/libquickjs"
 
+	"concordat/js-apps/runtime/cstack"
 	"concordat/ledger/base/clock"
 )
 
@@ -15,8 +16,15 @@ import (
 const (
 	interruptGrace    = 10 * time.Millisecond
 	interruptInterval = 2 * time.Millisecond
-	// This long after the deadline, and after this many attempts, it revokes the memory. The time
-	// alone could not tell an engine that never checks from one that a busy machine did not run.
+	// This long after the deadline, and after this many attempts, it halts the rewritten engine.
+	// The time alone could not tell an engine that never checks from one that a busy machine did
+	// not run.
+	haltGrace               = 100 * time.Millisecond
+	minInterruptsBeforeHalt = 5
+	// loadGrace replaces haltGrace while a module is compiled. The next attempt to load a large
+	// application continues after it.
+	loadGrace = time.Second
+	// The same for the plain engine, whose memory it revokes. That cannot be withdrawn.
 	revokeGrace               = time.Second
 	minInterruptsBeforeRevoke = 20
 )
@@ -26,14 +34,17 @@ const (
 // races with the engine's own countdown on purpose: if the engine misses it, the next one follows.
 //
 // A single builtin may never reach a branch or call. indexOf of an object with length 2**53, for
-// example, runs for ever without using heap. So in the end the watchdog revokes access to the
-// engine's memory. The engine's next step is then a fault, which Run recovers.
+// example, runs for ever without using heap. So in the end the watchdog halts the engine, which
+// tests for that in each of its loops. The plain engine's loops have no such test. Its memory is
+// revoked instead, and its next step is a fault, which Run recovers. That cannot work in an
+// enclave: see HaltsWithoutFault.
 //
 // States and transitions:
 //
 //	disarmed, armed, overdue -> armed     arm sets a deadline
 //	armed                    -> overdue   interruptGrace after it; interrupts begin
-//	overdue                  -> revoked   after overdueGrace and minInterruptsBeforeRevoke; final
+//	overdue                  -> overdue   after haltGrace a halt is requested
+//	overdue                  -> revoked   the same for the plain engine, after revokeGrace; final
 //	armed, overdue           -> disarmed  disarm
 //
 // Invariant: the timer touches an isolate only between arm and disarm, and never revokes pinned
@@ -49,6 +60,8 @@ type watchdog struct {
 	interrupts        int
 	// overdue makes each poll of the engine check the time.
 	overdue atomic.Bool
+	// loading counts the calls of LoadModule in progress.
+	loading atomic.Int32
 	// memoryState says whether the arena may be revoked, or has been.
 	memoryState atomic.Int32
 }
@@ -63,7 +76,8 @@ const (
 func (w *watchdog) arm(i *Isolate, now, timeout time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.isolate, w.interrupts = i, 0
+	w.forgetInterrupts()
+	w.isolate = i
 	w.overdue.Store(false)
 	w.deadline = now + min(timeout, 1<<62) // a huge limit must not overflow
 	if first := w.deadline + interruptGrace; w.firesAt == 0 || w.firesAt > first {
@@ -93,16 +107,47 @@ func (w *watchdog) onTimer() {
 		w.setTimer(now, first)
 		return
 	}
-	if w.interrupts++; w.interrupts > minInterruptsBeforeRevoke &&
-		now > w.deadline+overdueGrace() &&
-		w.memoryState.CompareAndSwap(memoryRevocable, memoryRevoked) {
-		w.isolate.arena.revokeMemory()
-		w.isolate = nil
-		return
+	w.interrupts++
+	late := now - w.deadline
+	if cstack.Rewritten {
+		graceOver := late > loadGrace || late > haltGrace && w.loading.Load() == 0
+		cstack.RequestHalt(w.isolate.tls, graceOver && w.interrupts > minInterruptsBeforeHalt)
+	} else if late > revokeGrace && w.interrupts > minInterruptsBeforeRevoke {
+		revoked := w.tryRevoke()
+		if revoked {
+			return
+		}
 	}
 	w.overdue.Store(true)
 	ptrAt[lib.TJSContext](w.isolate.ctx).Finterrupt_counter = 0
 	w.setTimer(now, now+interruptInterval)
+}
+
+// tryRevoke revokes the isolate's memory, unless that is pinned. The caller holds mu.
+func (w *watchdog) tryRevoke() bool {
+	if !w.memoryState.CompareAndSwap(memoryRevocable, memoryRevoked) {
+		return false
+	}
+	w.isolate.arena.protectAll()
+	w.isolate = nil
+	return true
+}
+
+// acknowledge is called when the engine has noticed the deadline. It gets the grace anew, to unwind
+// the script and to tell where it was.
+func (w *watchdog) acknowledge() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.deadline = clock.Now()
+	w.forgetInterrupts()
+}
+
+// forgetInterrupts also withdraws a request to halt. The caller holds mu.
+func (w *watchdog) forgetInterrupts() {
+	if w.isolate != nil && w.interrupts > minInterruptsBeforeHalt {
+		cstack.RequestHalt(w.isolate.tls, false)
+	}
+	w.interrupts = 0
 }
 
 // disarm returns once the watchdog can no longer affect the isolate. It reports whether the memory
@@ -110,6 +155,7 @@ func (w *watchdog) onTimer() {
 func (w *watchdog) disarm() (revoked bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.forgetInterrupts()
 	w.isolate = nil
 	return w.memoryState.Load() == memoryRevoked
 }
@@ -123,45 +169,16 @@ func (w *watchdog) stopTimer() {
 	}
 }
 
-// activeStuckPolicy is set if memory cannot be revoked.
-var activeStuckPolicy atomic.Pointer[stuckPolicy]
-
-type stuckPolicy struct {
-	grace time.Duration
-	exit  func()
-}
-
-// SetStuckHandler sets a function for a script that does not end, instead of revoking its memory.
-// In an enclave mprotect has no effect and there are no faults, so the script would run for ever:
-// exit must end the process. It is called when the script is overdue by grace, which must be far
-// more than a busy node keeps a harmless script from running.
-func SetStuckHandler(grace time.Duration, exit func()) {
-	activeStuckPolicy.Store(&stuckPolicy{grace, exit})
-}
-
-// overdueGrace returns how long after its deadline a script loses its memory, or counts as stuck.
-func overdueGrace() time.Duration {
-	if s := activeStuckPolicy.Load(); s != nil {
-		return s.grace
-	}
-	return revokeGrace
-}
-
-// revokeMemory makes the engine's next step a fault, or calls the handler of SetStuckHandler.
-func (a *arena) revokeMemory() {
-	if s := activeStuckPolicy.Load(); s != nil {
-		s.exit()
-		return
-	}
-	a.protectAll()
-}
+// HaltsWithoutFault reports whether every script can be stopped by a panic of Go, as an enclave
+// needs: there a fault cannot be recovered. That is so if the program has the rewritten engine.
+func HaltsWithoutFault() bool { return cstack.Rewritten }
 
 // PinMemory keeps the watchdog from revoking the memory of an overdue script, until UnpinMemory.
 // Host functions call it before they pass that memory to code with locks, since a fault would leave
 // these locked. No script may run meanwhile.
 func (i *Isolate) PinMemory() {
 	if !i.watchdog.memoryState.CompareAndSwap(memoryRevocable, memoryPinned) {
-		panic(ErrOverdue) // for Run
+		i.end(ErrOverdue)
 	}
 }
 

@@ -3,6 +3,7 @@ package run
 import (
 	"context"
 	"crypto/rand"
+	"errors"
 	"log/slog"
 	"os"
 	"runtime/debug"
@@ -56,7 +57,9 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 		return nil, err
 	}
 	if device.UnderEGo() {
-		exitOnStuckScript(log)
+		if err := checkEnclaveBuild(runtime.HaltsWithoutFault(), log); err != nil {
+			return nil, err
+		}
 		clock.CacheReadings()
 		limitThreads()
 	} else if err := image.WatchWrites(); err != nil {
@@ -85,23 +88,16 @@ func (p *Process) confineVirtual(c *config.Node) error {
 	return config.Folder(".").Confine(c)
 }
 
-// stuckGrace is how long after its time limit a script counts as stuck. A busy enclave can keep a
-// harmless script from running for more than a second.
-const stuckGrace = 30 * time.Second
-
-// exitOnStuckScript ends an enclave's node if one of its scripts cannot be stopped. Such a script
-// keeps a thread for ever. If its loops cannot be interrupted, it also blocks the garbage
-// collector, which stops all other threads. A node that has ended is replaced, but one that hangs
-// is not.
-func exitOnStuckScript(log *slog.Logger) {
+// checkEnclaveBuild refuses an enclave in which a script could keep a thread for ever.
+func checkEnclaveBuild(haltsWithoutFault bool, log *slog.Logger) error {
+	if !haltsWithoutFault {
+		return errors.New("this enclave has the plain JavaScript engine, in which it could not stop every script: build it with `make enclave`")
+	}
 	info, _ := debug.ReadBuildInfo()
 	if !loopsPreemptible(info) {
 		log.Warn("this enclave was built without GOEXPERIMENT=preemptibleloops: a long built-in function of a script can block it; build it with `make enclave`")
 	}
-	runtime.SetStuckHandler(stuckGrace, func() {
-		log.Error("a built-in function of a script did not end in time, and an enclave cannot stop it: this node exits; start it again, and bound the lengths of texts and lists that the application searches")
-		os.Exit(1)
-	})
+	return nil
 }
 
 // loopsPreemptible reports whether the loops of a program can be interrupted without signals, which

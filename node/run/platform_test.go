@@ -1,6 +1,7 @@
 package run
 
 import (
+	"log/slog"
 	"runtime/debug"
 	"testing"
 
@@ -19,4 +20,10 @@ func TestLoopsPreemptible(t *testing.T) {
 	if loopsPreemptible(nil) {
 		t.Error("a program that tells nothing of its build")
 	}
+}
+
+func TestAnEnclaveNeedsTheRewrittenEngine(t *testing.T) {
+	log := slog.New(slog.DiscardHandler)
+	fixture.Fails(t, checkEnclaveBuild(false, log), "make enclave")
+	fixture.NoError(t, checkEnclaveBuild(true, log))
 }
