@@ -152,7 +152,7 @@ soak: storms powercuts ## what is run now and then, hours: 5000 simulations, hal
 	$(MAKE) floods FLOOD=10m
 	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
 	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
-	GO=$(GO) bash tests/run/engine 100000 $$(date +%s)
+	GO=$(GO) bash tests/run/engine 200000 $$(date +%s) 30m
 	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
 	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
 
@@ -230,7 +230,7 @@ bench-onnx: need-go ## models beside onnxruntime; fails when one costs more than
 	@$(GO) build -o .cache/onnx-bench/bench ./tests/onnx/bench
 	@python=$$(bash tests/run/onnx-python) && $$python -B tests/onnx/bench/bench.py .cache/onnx-bench/bench .cache/onnx-bench $(BENCH_ARGS)
 
-engine: need-go ## the rewritten JavaScript engine passes the suites, and agrees with the plain one on generated programs
+engine: need-go ## the rewritten JavaScript engine passes the suites, agrees with the plain one on generated programs, and neither faults on hostile ones
 	@GO=$(GO) bash tests/run/engine 1500
 
 node-size: build ## concordat-node keeps within its limit of machine code

@@ -4,6 +4,11 @@
 //	engine -against REWRITTEN -first 1 -count 3000
 //
 // Without -against it prints its own outcome for each seed; with -show, the programs too.
+//
+// With -hostile it runs hostile scripts on hostile bodies instead, as applications and as ballots,
+// and fails at the first fault of the engine:
+//
+//	engine -hostile -count 1000000 -for 30m
 package main
 
 import (
@@ -15,9 +20,10 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"runtime/debug"
-	"slices"
 	"strings"
+	"time"
+
+	"concordat/js-apps/runtime"
 )
 
 var (
@@ -25,6 +31,8 @@ var (
 	first   = flag.Uint64("first", 1, "the first seed")
 	count   = flag.Uint64("count", 1, "the number of programs")
 	show    = flag.Bool("show", false, "print programs, and all that they log")
+	hostile = flag.Bool("hostile", false, "run hostile scripts and bodies, and compare nothing")
+	period  = flag.Duration("for", time.Hour, "with -hostile, begin no further program after this time")
 )
 
 func main() {
@@ -32,6 +40,8 @@ func main() {
 	run := printOutcomes
 	if *against != "" {
 		run = compareOutcomes
+	} else if *hostile {
+		run = survive
 	}
 	if err := run(); err != nil {
 		fmt.Fprintln(os.Stderr, "engine:", err)
@@ -39,12 +49,8 @@ func main() {
 	}
 }
 
-// engineName tells the builds apart by the replaced module.
 func engineName() string {
-	info, ok := debug.ReadBuildInfo()
-	if ok && slices.ContainsFunc(info.Deps, func(m *debug.Module) bool {
-		return m.Path == "modernc.org/libquickjs" && m.Replace != nil
-	}) {
+	if runtime.HaltsWithoutFault() {
 		return "rewritten"
 	}
 	return "plain"
@@ -119,7 +125,7 @@ func checkEnds(ends map[string]uint64) error {
 			return fmt.Errorf("no program ended with %q: take more", end)
 		}
 	}
-	if ends[outOfTime]+ends[fault] > *count/50 {
+	if ends[outOfTime] > *count/50 {
 		return errors.New("too many programs ended early")
 	}
 	return nil

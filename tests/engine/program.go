@@ -88,7 +88,7 @@ func newProgram(seed uint64) program {
 	var out strings.Builder
 	out.WriteString("var g = 1; () => (function (a, b, c) {\n")
 	for range statements {
-		expand(r, &out, "try { #T } catch (e) { log(e) }\n", 0)
+		expand(grammar, r, &out, "try { #T } catch (e) { log(e) }\n", 0)
 	}
 	out.WriteString("log([a, b, c, g]) })(1, 2.5, 'c')")
 	// A limit is tight once in so many programs.
@@ -110,7 +110,7 @@ func newProgram(seed uint64) program {
 }
 
 // expand writes text with its symbols replaced. ## stands for #.
-func expand(r *rand.Rand, out *strings.Builder, text string, nesting int) {
+func expand(g map[byte][]string, r *rand.Rand, out *strings.Builder, text string, nesting int) {
 	for {
 		before, after, found := strings.Cut(text, "#")
 		out.WriteString(before)
@@ -125,11 +125,13 @@ func expand(r *rand.Rand, out *strings.Builder, text string, nesting int) {
 		case symbol == 'K':
 			fmt.Fprint(out, r.IntN(100_000))
 		case symbol == 'E' && nesting >= maxNesting:
-			expand(r, out, "#L", nesting)
+			expand(g, r, out, "#L", nesting)
 		case symbol == 'S' && nesting >= maxNesting-1:
-			expand(r, out, "log(#E);", nesting)
+			expand(g, r, out, "log(#E);", nesting)
+		case symbol == 'J' && nesting >= maxNesting:
+			out.WriteByte('0')
 		default:
-			expand(r, out, grammar[symbol][r.IntN(len(grammar[symbol]))], nesting+1)
+			expand(g, r, out, g[symbol][r.IntN(len(g[symbol]))], nesting+1)
 		}
 	}
 }

@@ -18,8 +18,7 @@ const (
 	outOfHeap   = "heap"
 	outOfSteps  = "steps"
 	outOfBudget = "budget"
-	fault       = "fault" // a defect of QuickJS, if both engines have it
-	outOfTime   = "time"  // depends on the machine, and is not compared
+	outOfTime   = "time" // depends on the machine, and is not compared
 )
 
 //go:embed testdata/prelude.js
@@ -82,7 +81,6 @@ func (r *runner) run(p program) (outcome, error) {
 	}
 	i, log, granted := r.isolate, &strings.Builder{}, int64(0)
 	i.State = log
-	// A full heap makes QuickJS's parser read wild addresses, with results that differ by chance.
 	function, err := r.evaluate("program.js", p.source)
 	if err != nil {
 		return outcome{}, err
@@ -108,8 +106,11 @@ func (r *runner) run(p program) (outcome, error) {
 		end = outOfBudget
 	case errors.Is(err, runtime.ErrOverdue), err == nil && i.TimedOut() && usage.Aborted:
 		return outcome{end: outOfTime}, nil
+	case errors.Is(err, runtime.ErrOutOfHeap):
+		end = outOfHeap
+		log.WriteString("ended")
 	case err != nil:
-		return outcome{end: fault, log: log.String()}, nil
+		return outcome{}, err
 	case usage.OutOfSteps:
 		end = outOfSteps
 	case usage.OutOfHeap:
