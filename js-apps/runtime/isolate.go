@@ -160,6 +160,7 @@ func New() (i *Isolate, err error) {
 		return i, ErrNoMemory
 	}
 	i.watchFrames()
+	i.replaceProxy()
 	i.internNames()
 	return i, i.registerClasses()
 }
@@ -280,15 +281,11 @@ func (i *Isolate) Run(ctx context.Context, l Limits, f func() error) (err error)
 
 // panicError returns the error of a Run that ended with a panic.
 func panicError(r any) error {
-	switch r := r.(type) {
-	case ending:
-		return r.error
-	case cstack.Halt:
-		if r == cstack.Overdue {
-			return ErrOverdue
-		} else if r == cstack.TooDeep {
-			return ErrOutOfStack
-		}
+	if e, ok := r.(ending); ok {
+		return e.error
+	}
+	if r == cstack.Overdue {
+		return ErrOverdue
 	}
 	return fmt.Errorf("%w: %v", ErrCrashed, r)
 }

@@ -21,6 +21,15 @@ var wrapFuncs [2]lib.TJSCFunctionListEntry
 //go:linkname concatFuncs modernc.org/libquickjs._js_iterator_concat_proto_funcs
 var concatFuncs [3]lib.TJSCFunctionListEntry
 
+//go:linkname functionFuncs modernc.org/libquickjs._js_function_proto_funcs
+var functionFuncs [8]lib.TJSCFunctionListEntry
+
+//go:linkname proxyFuncs modernc.org/libquickjs._js_proxy_funcs
+var proxyFuncs [1]lib.TJSCFunctionListEntry
+
+//go:linkname newProxy modernc.org/libquickjs._js_proxy_constructor
+func newProxy(tls *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32, argv uintptr) lib.TJSValue
+
 //go:linkname jsonFuncs modernc.org/libquickjs._js_json_funcs
 var jsonFuncs [5]lib.TJSCFunctionListEntry
 
@@ -40,6 +49,8 @@ func init() {
 	replaceNative(wrapFuncs[:], "next", withStackCheck)
 	replaceNative(wrapFuncs[:], "return", withStackCheck)
 	replaceNative(concatFuncs[:], "next", withStackCheck)
+	replaceNative(functionFuncs[:], "bind", withBoundedThis)
+	replaceNative(proxyFuncs[:], "revocable", withBoundedTarget)
 	replaceNative(jsonFuncs[:], "parse", withNameCheck)
 }
 
@@ -59,6 +70,65 @@ func replaceNative[F nativeFunc | iteratorFunc](list []lib.TJSCFunctionListEntry
 	panic("the JavaScript engine has no built-in function " + name + " in the expected list")
 }
 
+var boundedProxy = withBoundedTarget(newProxy)
+
+// replaceProxy replaces the function of the constructor Proxy, which is in no list.
+func (i *Isolate) replaceProxy() {
+	global := Value(ptrAt[lib.TJSContext](i.ctx).Fglobal_obj)
+	proxy := Value(lib.XJS_GetPropertyInternal(i.tls, i.ctx, lib.TJSValue(global),
+		lib.TJSAtom(lib.EJS_ATOM_Proxy), lib.TJSValue(global), 0))
+	defer i.Free(proxy)
+	union := &ptrAt[lib.TJSObject](proxy.ptr()).Fu
+	unsafe.SliceData(union.Fcfunc[:]).Fc_function.Fgeneric = funcPointer(boundedProxy)
+}
+
+// withBoundedThis is for bind, and withBoundedTarget for proxies. instanceof and the search for a
+// function's realm follow a chain of those without a check of the stack. So no chain may become
+// longer than any stack, which could not call it anyway.
+func withBoundedThis(bind nativeFunc) nativeFunc {
+	return func(tls *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32,
+		argv uintptr) lib.TJSValue {
+		if isChainFull(Value(this)) {
+			return contextIsolate(ctx).throwOverflow()
+		}
+		return bind(tls, ctx, this, argc, argv)
+	}
+}
+
+func withBoundedTarget(makeProxy nativeFunc) nativeFunc {
+	return func(tls *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32,
+		argv uintptr) lib.TJSValue {
+		if isChainFull(*ptrAt[Value](argv)) { // the engine pads the arguments
+			return contextIsolate(ctx).throwOverflow()
+		}
+		return makeProxy(tls, ctx, this, argc, argv)
+	}
+}
+
+// isChainFull reports whether f begins with maxFrames bound functions and proxies of functions.
+func isChainFull(f Value) bool {
+	for range maxFrames {
+		if !f.IsObject() {
+			return false
+		}
+		switch class := ptrAt[lib.TJSObject](f.ptr()).Fclass_id; {
+		case class == lib.EJS_CLASS_BOUND_FUNCTION:
+			f = Value(ptrAt[lib.TJSBoundFunction](*opaquePtr(f)).Ffunc_obj)
+		case class == lib.EJS_CLASS_PROXY && ptrAt[lib.TJSProxyData](*opaquePtr(f)).Fis_func != 0:
+			f = Value(ptrAt[lib.TJSProxyData](*opaquePtr(f)).Ftarget)
+		default:
+			return false
+		}
+	}
+	return true
+}
+
+// throwOverflow throws the engine's error for a full stack, at a place where QuickJS does not.
+func (i *Isolate) throwOverflow() lib.TJSValue {
+	i.run.usage.Aborted = true // earlier releases went on here, and their verdicts must stand
+	return lib.TJSValue(i.Throw(InternalError, ErrOutOfStack.Error()))
+}
+
 // withStackCheck is for iterators that wrap others. The engine lets them call each other directly,
 // with neither a poll nor a check of the stack, and a chain is as long as the heap allows.
 func withStackCheck(next iteratorFunc) iteratorFunc {
@@ -67,9 +137,8 @@ func withStackCheck(next iteratorFunc) iteratorFunc {
 		i := contextIsolate(ctx)
 		depth := cstack.Depth(tls)
 		if depth >= i.stack.limit {
-			i.run.usage.Aborted = true // as in checkStack
 			*ptrAt[int32](done) = 0
-			return lib.TJSValue(i.Throw(InternalError, ErrOutOfStack.Error()))
+			return i.throwOverflow()
 		}
 		i.meterStack(depth)
 		return next(tls, ctx, this, argc, argv, done, magic)

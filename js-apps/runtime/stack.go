@@ -31,8 +31,6 @@ const (
 	maxFrameBytesPerSourceByte = 32
 )
 
-const _ = uint(cstack.MaxDepth - maxFrames - maxUncheckedFrames)
-
 // stackState has what the limit of the stack needs beside the engine's count of frames.
 type stackState struct {
 	limit int // of the present Run, in frames

@@ -8,7 +8,6 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/js-apps/runtime/cstack"
 	"concordat/tests/fixture"
 )
 
@@ -123,22 +122,15 @@ func TestUncheckedRecursions(t *testing.T) {
 		"unwrapping": "let it = { next() {} }; " + repeat + "{ it = Iterator.from(it); const back = it.return;" +
 			"Object.setPrototypeOf(it, { next() {}, return: back }) } it.return()",
 		"concat": "let it = [1].values(); " + repeat + "it = Iterator.concat(it); it.next()",
+		"bound": "const bind = Function.prototype.bind; let f = Object; " + repeat +
+			"{ f = Object.setPrototypeOf(bind.call(f), null); delete f.name } !!Reflect.construct(Date, [], f)",
+		"proxies": "const a = []; a.constructor = Array; " + repeat +
+			"a.constructor = k % 2 ? new Proxy(a.constructor, {}) : Proxy.revocable(a.constructor, {}).proxy; 'made'",
 		"resolvers": "let f = () => {}; " + repeat + "{ const last = f; function P(run) { run(last, last) }" +
 			"P.resolve = () => ({ then(next) { f = next } }); Promise.all.call(P, [1]) } f()",
 	} {
 		if got := run(t, unhurried, source); !strings.HasSuffix(got, "stack overflow") {
 			t.Errorf("%s: %s", name, got)
 		}
-	}
-	// The plain engine has no place for a check of these two. Their frames are no larger than the
-	// chain is in the heap.
-	const chain = "const bind = Function.prototype.bind; let f = Object; " + repeat +
-		"{ f = Object.setPrototypeOf(bind.call(f), null); delete f.name }"
-	for source, plain := range map[string]string{
-		"({}) instanceof f":                "throws InternalError: stack overflow",
-		"!!Reflect.construct(Date, [], f)": "true",
-	} {
-		want := map[bool]string{true: "error stack overflow", false: plain}[cstack.Rewritten]
-		fixture.Equal(t, run(t, unhurried, chain+source), want, source)
 	}
 }

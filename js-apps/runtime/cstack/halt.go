@@ -6,14 +6,9 @@ type Halt string
 
 // The causes of a Halt.
 const (
-	Overdue Halt = "overdue"  // after RequestHalt
-	TooDeep Halt = "too deep" // a recursion that QuickJS does not check has reached MaxDepth
-	Aborted Halt = "abort()"  // QuickJS has found its own state broken
+	Overdue Halt = "overdue" // after RequestHalt
+	Aborted Halt = "abort()" // QuickJS has found its own state broken
 )
-
-// MaxDepth is the number of frames that no recursion of the rewritten engine exceeds. It is above
-// every limit of the stack.
-const MaxDepth = 25000
 
 // Rewritten reports whether the program has the rewritten engine, whose initialisation sets it.
 var Rewritten bool

@@ -53,9 +53,6 @@ func rewriteBody(src *source, decl *ast.FuncDecl) (string, error) {
 	if decl.Name.Name == "XJS_NewRuntime2" {
 		entry = "cstack.MustOwn(tls); "
 	}
-	if slices.Contains(uncheckedRecursions, decl.Name.Name) {
-		entry = testDepth
-	}
 	if frame != nil {
 		entry += f.enter()
 		if decl.Type.Results == nil {

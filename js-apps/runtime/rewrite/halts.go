@@ -18,8 +18,6 @@ const haltWith = stack + ".Halted = true; panic(cstack."
 const testRequest = "if own_atomic.LoadUint32(&" + stack + ".HaltRequested) != 0 { " +
 	haltWith + "Overdue) }; "
 
-const testDepth = "if " + stack + ".Frames > cstack.MaxDepth { " + haltWith + "TooDeep) }; "
-
 // haltAdditions is appended to the engine.
 const haltAdditions = `
 func init() { cstack.Rewritten = true }
@@ -28,10 +26,6 @@ func own_unlessHalted(tls *libc.TLS) *libc.TLS { ` + testRequest + `return tls }
 
 func own_abort(tls *libc.TLS) { ` + haltWith + `Aborted) }
 `
-
-// uncheckedRecursions follow chains of bound functions and of proxies, which are as long as the
-// heap allows, without a look at the stack.
-var uncheckedRecursions = []string{"XJS_IsInstanceOf", "_JS_GetFunctionRealm"}
 
 // dispatchLabel precedes the interpreter's loop over instructions. That loop needs no test: a
 // script's own branches and calls check the time, and code without them ends.
