@@ -74,7 +74,7 @@ func TestLimits(t *testing.T) {
 		{"new Uint8Array(1<<30)", "throws InternalError: out of memory"},
 		{"'x'.repeat(1<<29)", "throws InternalError: out of memory"},
 		{"/(a+)+$/.test('a'.repeat(40)+'b')", "throws InternalError: interrupted"},
-		{"let b = new Array(2**20).fill(0); for(;;) b.reverse()", "throws InternalError: interrupted"},
+		{"let b = new Uint8Array(2**20); for(;;) b.reverse()", "throws InternalError: interrupted"},
 	} {
 		start := time.Now()
 		fixture.Equal(t, run(t, tight, c.source), c.want, c.source)

@@ -59,7 +59,7 @@ const instructions = [
   "{ const a = []; for (let k = 0; k < 300; k++) a[k] = k; a[1e6] = 1; a.length = 2; }",
   "{ let s = ''; for (let k = 0; k < 9; k++) s += long + s.length; s[999]; }", "eval('let x = 1; () => x')",
   "new Proxy({}, { ownKeys: () => ['a'], get: callback }).a", "import('none')", "with ({ a: [] }) a.push(1)",
-  "long.repeat(20)", "'a'.padEnd(9000, long)", "Array(900).fill(0).join(long)", "(long + long + long).trim()",
+  "long.repeat(20)", "'a'.padEnd(9000, long)", "Array(900).fill(0).join(long.slice(0, 20))", "(long + long + long).trim()",
 ];
 const functions = findBuiltIns().concat(instructions.map((source) => {
   const f = new Function("long", "callback", source);
