@@ -16,7 +16,10 @@ import (
 )
 
 // keyedPath is a file or folder that a configuration names.
-type keyedPath struct{ key, name string }
+type keyedPath struct {
+	key, name string
+	field     reflect.Value
+}
 
 // configuredPaths returns the values of all keys with the option "path", and the folder of models
 // if it follows from the ledger's. Only a node that may found a service reads command.start.
@@ -35,7 +38,7 @@ func collectPaths(key string, v reflect.Value, isPath bool) (found []keyedPath) 
 	switch v.Kind() {
 	case reflect.String:
 		if isPath && v.String() != "" {
-			found = []keyedPath{{key, v.String()}}
+			found = []keyedPath{{key, v.String(), v}}
 		}
 	case reflect.Pointer:
 		found = collectPaths(key, v.Elem(), isPath)
@@ -56,6 +59,17 @@ func collectPaths(key string, v reflect.Value, isPath bool) (found []keyedPath) 
 		}
 	}
 	return found
+}
+
+// TrimFolder removes a folder from the start of all paths that lead into it, for a node that works
+// in that folder and not above it. Other paths stay as they are.
+func (n *Node) TrimFolder(folder string) {
+	for _, p := range collectPaths("", reflect.ValueOf(n), false) {
+		rest, ok := strings.CutPrefix(filepath.Clean(p.name), folder+string(filepath.Separator))
+		if ok {
+			p.field.SetString(rest)
+		}
+	}
 }
 
 // OutsideError is the refusal of a path that leaves the node's folder.

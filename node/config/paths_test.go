@@ -152,3 +152,39 @@ func TestAJoiningNodeIgnoresTheFilesOfTheStart(t *testing.T) {
 	n.Command.Type, n.Command.Start.Constitution = "Join", []string{"../constitution.js"}
 	fixture.Check(t, Folder(t.TempDir()).Confine(n))
 }
+
+func TestEveryKeyThatNamesAFileLosesTheFolder(t *testing.T) {
+	whole := func(n *Node, fill func(reflect.Value)) { fill(reflect.ValueOf(n).Elem()) }
+	eachText(reflect.TypeFor[Node](), "", whole, func(key string, set func(*Node, string)) {
+		got, want := startConfig(), startConfig()
+		set(got, "node/file")
+		last := key[strings.LastIndex(key, ".")+1:]
+		if slices.Contains(azureFiles, key) || slices.Contains(otherTexts, last) {
+			set(want, "node/file")
+		} else {
+			set(want, "file")
+		}
+		got.TrimFolder("node")
+		fixture.Equal(t, reflect.DeepEqual(got, want), true, key)
+	})
+}
+
+// No path gets out of the folder by losing its start, and none that led out is let in.
+func TestTrimmedPathsAreConfined(t *testing.T) {
+	for _, c := range []struct{ name, want, refusal string }{
+		{"./node/a/b", "a/b", ""},
+		{"node/node/a", "node/a", ""},
+		{"node//etc/a", "etc/a", ""},
+		{"nodes/a", "nodes/a", ""},
+		{"a/node/b", "a/node/b", ""},
+		{"node/../../a", "node/../../a", "leads out"},
+		{"../node/a", "../node/a", "leads out"},
+		{"/node/a", "/node/a", "leads out"},
+	} {
+		n := startConfig()
+		n.Snapshots.Directory = c.name
+		n.TrimFolder("node")
+		fixture.Equal(t, n.Snapshots.Directory, c.want)
+		fixture.FailsOrNoError(t, Folder(t.TempDir()).Confine(n), c.refusal, c.name)
+	}
+}

@@ -1,4 +1,5 @@
-// ego.go makes up for what a process lacks under EGo: signals, and the truth about its disks.
+// ego.go makes up for what a process lacks under EGo: the folder in which it was started, signals,
+// and the truth about its disks.
 
 package run
 
@@ -8,12 +9,30 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strings"
 	"time"
 
 	"concordat/ledger/base/retry"
 	"concordat/node/attest/device"
 	"concordat/node/capacity"
 )
+
+// mountedFolder is the folder that the manifests mount, and in which an enclave works.
+const mountedFolder = "node"
+
+// trimMountedFolder turns node/FILE into FILE for an enclave. The paths of a founded node begin
+// above the folder node, and an enclave works inside it. If it has a further folder of that name,
+// the path means what it says.
+func trimMountedFolder(name string) (trimmed string, ok bool) {
+	trimmed, ok = strings.CutPrefix(filepath.Clean(name), mountedFolder+"/")
+	if !ok || !device.UnderEGo() {
+		return name, false
+	}
+	if _, err := os.Stat(mountedFolder); !errors.Is(err, fs.ErrNotExist) {
+		return name, false
+	}
+	return trimmed, true
+}
 
 // pidPollInterval is how often the PID file is checked.
 const pidPollInterval = time.Second

@@ -92,6 +92,7 @@ func parseOverrides(pairs []string) (config.Overrides, error) {
 
 func (p *Process) readConfig(name string,
 	overrides config.Overrides) (*config.Node, []config.IgnoredKey, error) {
+	name, _ = trimMountedFolder(name)
 	text, err := textfile.ReadBounded(name, textfile.MaxTextSize)
 	if _, unread := errors.AsType[*fs.PathError](err); unread { // the file may yet appear
 		return nil, nil, err
@@ -101,6 +102,11 @@ func (p *Process) readConfig(name string,
 	c, idle, err := config.Read(text, config.OverridesFromEnv(os.Environ()), overrides)
 	if err != nil {
 		return nil, nil, p.markPermanent(fmt.Errorf("%s: %w", name, err))
+	}
+	// A node makes the folders of its data, but never that of this file. So this path shows where
+	// all of them begin.
+	if _, beginsAbove := trimMountedFolder(c.Command.ServiceCert); beginsAbove {
+		c.TrimFolder(mountedFolder)
 	}
 	return c, append(idle, findDuplicateKeys(text)...), nil
 }
