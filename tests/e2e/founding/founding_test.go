@@ -253,3 +253,23 @@ func TestServiceDiffersFromInvitation(t *testing.T) {
 	begin("", func() {})
 	bob.Run("concordat follow").Exits(exitRefused).PrintsStderr("If the founder has begun again")
 }
+
+func TestTheFounderIsToldThePlatformsCommand(t *testing.T) {
+	t.Parallel()
+	short, long := strings.Repeat("5f", 32), strings.Repeat("5f", 48)
+	const process = "concordat node --config node/config.json"
+	for flags, want := range map[string]string{
+		"":                                      process,
+		"--host-data " + short:                  "OE_SIMULATION=1 ego run concordat-enclave --config node/config.json",
+		"--platform SGX --measurement " + short: "ego run concordat-enclave --config node/config.json",
+		"--platform SNP --measurement " + long:  "concordat image run dist/machine/snp data.img",
+		"--platform TDX --measurement " + long:  "concordat image run dist/machine/tdx data.img",
+
+		"--platform AzureSNP --host-data " + short: "concordat image disk data.img",
+	} {
+		alice := initMembers(t, "alice")[0]
+		result := alice.Run(foundLine(alice) + " " + flags).Exits(0)
+		result.Prints("\n  " + want)
+		fixture.Equal(t, strings.Contains(result.Out, process), want == process, flags)
+	}
+}

@@ -12,7 +12,54 @@ import (
 	"concordat/node/tools/founding"
 )
 
-const nodeCommand = "concordat node --config " + founding.NodeConfigFile
+// The lines that start the node whose folder init service or join wrote.
+const (
+	configFlag     = " --config " + founding.NodeConfigFile
+	processCommand = "concordat node" + configFlag
+	enclaveCommand = "ego run concordat-enclave" + configFlag
+	diskCommand    = "concordat image disk data.img"
+)
+
+// nodeCommands returns the lines that start a node with this code, with shell comments.
+func nodeCommands(code *founding.Code) string {
+	var lines []string
+	switch code.Platform {
+	case platform.SGX:
+		lines = []string{enclaveCommand + "  # with the file that `make enclave` built"}
+	case platform.SNP, platform.TDX:
+		lines = []string{
+			diskCommand + "  # only once",
+			"concordat image run dist/machine/" + strings.ToLower(string(code.Platform)) +
+				" data.img  # with the folder that `make machine-image` built",
+		}
+	case platform.AzureSNP:
+		lines = []string{
+			diskCommand + " --address IP/BITS --gateway IP --dns IP  # only once",
+			"# attach that disk to a VM that boots from dist/machine/azure/boot.vhd",
+		}
+	default:
+		lines = []string{processCommand}
+		if isOtherProgram(code) {
+			lines = []string{
+				"# the one of these whose program has the host data above:",
+				"OE_SIMULATION=1 " + enclaveCommand,
+				"concordat image run IMAGE data.img  # after `" + diskCommand + "`, only once",
+				"PROGRAM node" + configFlag,
+				"# and then:",
+			}
+		}
+	}
+	return strings.Join(lines, "\n  ")
+}
+
+// isOtherProgram reports whether virtual nodes run another program than this one.
+func isOtherProgram(code *founding.Code) bool {
+	if code.Platform != platform.Virtual {
+		return false
+	}
+	digest, err := programDigest()
+	return err == nil && digest != code.HostData
+}
 
 // result is what init service and join print as JSON.
 type result struct {
@@ -88,10 +135,10 @@ func warnings(c *founding.Charter) (list []string) {
 }
 
 // writeNextCommands names the ports too, unless at is nil.
-func writeNextCommands(w io.Writer, at *founding.Addresses) {
+func writeNextCommands(w io.Writer, code *founding.Code, at *founding.Addresses) {
 	if at != nil {
 		fmt.Fprintf(w, "your node must be reachable at %s, and for other nodes at %s\n", at.RPC, at.Peer)
 	}
 	fmt.Fprintf(w, "\nnext, in this folder, each in a terminal of its own, now and after every boot:\n  %s\n  concordat follow\n"+
-		"your follower votes in your name for the opening with these rules, once all members and nodes are there\n", nodeCommand)
+		"your follower votes in your name for the opening with these rules, once all members and nodes are there\n", nodeCommands(code))
 }

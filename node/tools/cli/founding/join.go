@@ -10,7 +10,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/base/textfile"
-	"concordat/node/attest/platform"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/founding"
@@ -120,12 +119,13 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 		return err
 	}
 	if f.wait && !folder.IsComplete() {
-		fmt.Fprintf(a.Err, "start your node in another terminal, unless it runs:\n  %s\n", nodeCommand)
+		fmt.Fprintf(a.Err, "start your node in another terminal, unless it runs:\n  %s\n",
+			nodeCommands(&inv.Code))
 		if err := folder.Complete(ctx, inv, actor); err != nil {
 			return err
 		}
 	}
-	return a.Print(newResult(inv), func(w io.Writer) { writeJoined(w, folder, at) })
+	return a.Print(newResult(inv), func(w io.Writer) { writeJoined(w, folder, &inv.Code, at) })
 }
 
 // showAndAsk writes to standard error, since scripts read standard output. Without a terminal it
@@ -133,10 +133,8 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 func (a app) showAndAsk(ctx context.Context, inv *founding.Invitation, own string, ask bool) error {
 	writeCharter(a.Err, &inv.Charter, own)
 	a.Warn(warnings(&inv.Charter)...)
-	if inv.Code.Platform == platform.Virtual {
-		if digest, err := programDigest(); err == nil && digest != inv.Code.HostData {
-			a.Warn("this program is not the one of the invitation: run your node with the founder's, or the service refuses it")
-		}
+	if isOtherProgram(&inv.Code) {
+		a.Warn("this program is not the one of the invitation: run your node with the founder's, or the service refuses it")
 	}
 	switch {
 	case !ask:
@@ -149,16 +147,17 @@ func (a app) showAndAsk(ctx context.Context, inv *founding.Invitation, own strin
 	return nil
 }
 
-func writeJoined(w io.Writer, folder *founding.Folder, at *founding.Addresses) {
+func writeJoined(w io.Writer, folder *founding.Folder, code *founding.Code,
+	at *founding.Addresses) {
 	if id := folder.ServiceFingerprint(); id != "" {
 		fmt.Fprintf(w, "service fingerprint %s\n", id)
 	}
 	if !folder.IsComplete() {
 		fmt.Fprintf(w, "the service is the one of the invitation, and %s is an active member\n",
 			folder.Card.Name)
-		writeNextCommands(w, at)
+		writeNextCommands(w, code, at)
 		return
 	}
 	fmt.Fprintf(w, "%s has joined, and the service has opened\n\nnext, unless they run:\n  %s\n  concordat follow\n"+
-		"and to see how it is doing:\n  concordat status\n", folder.Card.Name, nodeCommand)
+		"and to see how it is doing:\n  concordat status\n", folder.Card.Name, nodeCommands(code))
 }

@@ -55,7 +55,7 @@ func (a app) serviceCmd(offered native.Builtins) *cobra.Command {
 	flags.StringVar(&f.builtin, "builtin", "", "open the service with this built-in application: transparency or ledger")
 	flags.StringVar(&f.code.Measurement, "measurement", "", "of the nodes' code, on SEV-SNP, SGX or TDX")
 	flags.StringVar(&f.code.HostData, "host-data", "",
-		"on SEV-SNP (default: zeros); on AzureSNP that of the image; on the virtual platform the SHA-256 of the nodes' program (default: this one)")
+		"on SEV-SNP (default: zeros); on AzureSNP that of the image; on the virtual platform the SHA-256 of the nodes' program (default: this one), or what make enclave prints")
 	flags.StringSliceVar(&f.code.Flaws, "allow", nil,
 		"also accept these, separated by commas: vlek, firmware-only, or statuses of Intel's platforms such as SWHardeningNeeded")
 	return c
@@ -146,7 +146,7 @@ func (a app) runService(c *cobra.Command, f *serviceFlags, cardFiles []string) e
 	return a.Print(newResult(inv), func(w io.Writer) {
 		writeCharter(w, &inv.Charter, folder.Card.Name)
 		fmt.Fprintf(w, "\nwrote %s/ and %s\n", founding.NodeDir, founding.InvitationFile)
-		writeNextCommands(w, at)
+		writeNextCommands(w, &inv.Code, at)
 		fmt.Fprintf(w, "then send %s to the others, and tell them its fingerprint in another way. Each runs:\n"+
 			"  concordat join %[1]s --address HOST:PORT\n", founding.InvitationFile)
 	})
