@@ -7,33 +7,16 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
 
 	"concordat/node/tools/sandbox"
+	"concordat/tests/e2e/enclave/standin"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
-
-// scriptCommand returns the command of a script of the repository, with more variables.
-func scriptCommand(t testing.TB, env []string, args ...string) *exec.Cmd {
-	t.Helper()
-	// The cache of go test knows only the files that the test itself has read.
-	for _, name := range []string{
-		args[0], "tests/run/enclave", "node/cmd/concordat-node/main.go", "node/attest/device/ego.go",
-		"node/attest/device/small.json", "node/attest/device/medium.json",
-		"node/attest/device/large.json", "js-apps/runtime/engineflags",
-	} {
-		fixture.File(t, fixture.Root(t), name)
-	}
-	cmd := exec.CommandContext(t.Context(), "bash", args...)
-	cmd.Dir = fixture.Root(t)
-	cmd.Env = append(append(os.Environ(), "BIN="+service.Binary(t), "APP=", "KEY="), env...)
-	return cmd
-}
 
 func hasEGo(dir string) bool { return fixture.Err(os.Stat(filepath.Join(dir, "ego"))) == nil }
 
@@ -59,7 +42,7 @@ func TestScriptsRunUntilTheyNeedEGo(t *testing.T) {
 		{"tests/run/enclave small", "APP=missing", 2, "want the folder of a Go program"},
 		{"tests/run/enclave small", "KEY=missing", 2, "want the file of a private key"},
 	} {
-		cmd := scriptCommand(t, slices.Concat(env, strings.Fields(c.variable)),
+		cmd := standin.Script(t, slices.Concat(env, strings.Fields(c.variable)),
 			strings.Fields(c.line)...)
 		out, err := cmd.CombinedOutput()
 		if cmd.ProcessState.ExitCode() != c.code || !strings.Contains(string(out), c.words) {
@@ -74,24 +57,12 @@ func TestTheSigningKeyIsKept(t *testing.T) {
 	out, other := t.TempDir(), filepath.Join(t.TempDir(), "other.pem")
 	fixture.Check(t, os.WriteFile(filepath.Join(out, "private.pem"), []byte("first"), 0o600))
 	fixture.Check(t, os.WriteFile(other, []byte("second"), 0o600))
-	env := []string{"PATH=" + installStandIn(t) + ":" + os.Getenv("PATH"), "OUT=" + out, "KEY=" + other}
-	text, err := scriptCommand(t, env, "tests/run/enclave", "small").CombinedOutput()
+	env := []string{"PATH=" + standin.Install(t) + ":" + os.Getenv("PATH"), "OUT=" + out, "KEY=" + other}
+	text, err := standin.Script(t, env, "tests/run/enclave", "small").CombinedOutput()
 	if err == nil || string(fixture.File(t, out, "private.pem")) != "first" {
 		t.Errorf("%v: %s", err, text)
 	}
 	fixture.Contains(t, string(text), "is another key")
-}
-
-// buildEnclave runs `make enclave` with the EGo on PATH.
-func buildEnclave(t *testing.T) *sandbox.Enclave {
-	t.Helper()
-	out := t.TempDir()
-	text, err := scriptCommand(t, []string{"OUT=" + out}, "tests/run/enclave", "small").
-		CombinedOutput()
-	if err != nil || !regexp.MustCompile(`\(MRENCLAVE\) [0-9a-f]{64}\n`).Match(text) {
-		t.Fatalf("%v: %s", err, text)
-	}
-	return fixture.Must(sandbox.FindEnclave(filepath.Join(out, "concordat-enclave")))(t)
 }
 
 // session is a command that runs in a terminal.
@@ -138,7 +109,7 @@ func checkDevEnclave(t *testing.T, e *sandbox.Enclave) {
 	var served struct {
 		Nodes []struct{ PID int }
 	}
-	dev := startSession(t, scriptCommand(t, []string{"OUT=" + filepath.Dir(e.Program)},
+	dev := startSession(t, standin.Script(t, []string{"OUT=" + filepath.Dir(e.Program)},
 		"tests/run/dev-enclave", "small", "--workspace", workspace, "--http-port", "0",
 		"--signature-delay", "100ms", "--output", "json"), &served)
 

@@ -14,26 +14,17 @@ import (
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/e2e/enclave/standin"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 
 func TestNodesRunWithTheSystemCallsOfEGo(t *testing.T) {
-	paths := map[string]string{"seccomp": installStandIn(t) + ":" + os.Getenv("PATH")}
-	if _, err := exec.LookPath("ego"); err == nil {
-		paths["ego"] = os.Getenv("PATH")
-	} else {
-		t.Log("ego is not on PATH: nodes run only under the filter")
-	}
-	for name, path := range paths {
-		t.Run(name, func(t *testing.T) {
-			t.Setenv("PATH", path)
-			e := buildEnclave(t)
-			t.Run("service", func(t *testing.T) { checkServiceLifecycle(t, e) })
-			t.Run("sandbox", func(t *testing.T) { checkDevEnclave(t, e) })
-		})
-	}
+	standin.WithEachEGo(t, func(t *testing.T, e *sandbox.Enclave) {
+		t.Run("service", func(t *testing.T) { checkServiceLifecycle(t, e) })
+		t.Run("sandbox", func(t *testing.T) { checkDevEnclave(t, e) })
+	})
 }
 
 // checkServiceLifecycle takes a service of three nodes from its founding to a recovery.

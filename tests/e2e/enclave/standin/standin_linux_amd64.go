@@ -1,4 +1,4 @@
-package enclave
+package standin
 
 import (
 	"errors"
@@ -22,18 +22,16 @@ var standIns = map[string]func(args []string) error{
 	"ego": standInTool, "ego-go": standInCompiler, "ego-host": standInLoader,
 }
 
-func TestMain(m *testing.M) {
-	service.Main(m, func() {
-		if run := standIns[filepath.Base(os.Args[0])]; run != nil {
-			exitWithError(run(os.Args[1:]))
-		}
-		if len(os.Args) == 3 && os.Args[1] == probeCommand {
-			exitWithError(probeSyscalls(os.Args[2]))
-		}
-	})
+// Main is service.Main for tests that use the stand-in.
+func Main(m *testing.M, programs ...func()) {
+	if run := standIns[filepath.Base(os.Args[0])]; run != nil { // also without any variables
+		Exit(run(os.Args[1:]))
+	}
+	service.Main(m, programs...)
 }
 
-func exitWithError(err error) {
+// Exit ends a program that the test's executable stands in for.
+func Exit(err error) {
 	if err != nil {
 		fmt.Fprintf(os.Stderr, "%s: %v\n", os.Args[0], err)
 		os.Exit(1)
@@ -41,8 +39,8 @@ func exitWithError(err error) {
 	os.Exit(0)
 }
 
-// installStandIn returns the folder bin of an installation like EGo's.
-func installStandIn(t testing.TB) string {
+// Install returns the folder bin of an installation like EGo's.
+func Install(t testing.TB) string {
 	t.Helper()
 	prefix := t.TempDir()
 	bin, share := filepath.Join(prefix, "bin"), filepath.Join(prefix, "share")
@@ -125,7 +123,7 @@ func standInLoader(args []string) error {
 	}
 	// EGo's loader ignores it too. The node cannot, since its own rt_sigaction has no effect.
 	signal.Ignore(syscall.SIGPIPE)
-	if err := errors.Join(os.Chdir(m.Mounts[0].Source), installFilter()); err != nil {
+	if err := errors.Join(os.Chdir(m.Mounts[0].Source), InstallFilter()); err != nil {
 		return err
 	}
 	return syscall.Exec(program, append([]string{program}, args[1:]...), env)
