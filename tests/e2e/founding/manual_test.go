@@ -2,46 +2,22 @@ package founding
 
 import (
 	"os"
-	"regexp"
 	"strings"
 	"testing"
 
-	"concordat/ledger"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/manual"
 )
 
-// decided matches what a command prints of a proposal, with its id and its transaction.
-var decided = regexp.MustCompile(`(?m)^([0-9a-f]{64}) .*\(transaction ([\d.]+), committed\)`)
-
 // The newcomer's path through docs/DEPLOY.md.
 func TestAppPowerCutAndReceipt(t *testing.T) {
 	t.Parallel()
 	list, _ := orgs.Found(t)
-	page, proposal := manual.Read(t, "DEPLOY.md"), ""
-	run := func(heading string) {
-		t.Helper()
-		for _, step := range page.Section(t, heading).Steps() {
-			step.Script = strings.ReplaceAll(step.Script, " ID\n", " "+proposal+"\n")
-			_, out := orgs.RunStep(t, list, step)
-			if m := decided.FindStringSubmatch(out); m != nil {
-				proposal = m[1]
-				for _, o := range list { // no reader types faster than a node replicates
-					id := fixture.Must(ledger.ParseTxID(m[2]))(t)
-					fixture.Check(t, o.Client().WaitCommitted(t.Context(), id))
-				}
-			}
-		}
-	}
+	page := manual.Read(t, "DEPLOY.md")
+	run := func(heading string) { orgs.RunPage(t, list, page.Section(t, heading)) }
 	run("## Deploy your app")
-	for _, o := range list {
-		o.WaitFollowing()
-		o.Follower.Kill()
-	}
-	for _, o := range list {
-		o.Node.Kill()
-	}
+	orgs.CutPower(list)
 	run("## Survive a power cut")
 	checkOpen(t, list, 1)
 	run("## Verify a receipt")

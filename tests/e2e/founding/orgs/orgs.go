@@ -10,10 +10,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
+	"concordat/ledger"
 	"concordat/node/client"
 	"concordat/node/tools/follow"
 	"concordat/tests/fixture"
@@ -71,16 +74,45 @@ func freePorts(t testing.TB, n int) int {
 func Found(t testing.TB) (list []*Org, lines []string) {
 	t.Helper()
 	list = New(t, "alice", "bob", "carol")
-	page := manual.Read(t, "DEPLOY.md").Section(t, "## Found a service")
+	return list, RunPage(t, list, manual.Read(t, "DEPLOY.md").Section(t, "## Found a service"))
+}
+
+// decided matches what a command prints of a proposal, with its id and its transaction.
+var decided = regexp.MustCompile(`(?m)^([0-9a-f]{64}) .*\(transaction ([\d.]+), committed\)`)
+
+// RunPage runs all blocks of a page with the organisations' addresses, and with the id of the last
+// proposal in place of ID. It returns the lines that ran.
+func RunPage(t testing.TB, list []*Org, page manual.Page) (lines []string) {
+	t.Helper()
 	var ports []string
 	for i, o := range list {
 		ports = append(ports, fmt.Sprintf("127.0.0.1:%d", 8000+i), o.Address)
 	}
+	proposal := ""
 	for _, step := range page.Replace(ports...).Steps() {
-		ran, _ := RunStep(t, list, step)
+		step.Script = strings.ReplaceAll(step.Script, " ID\n", " "+proposal+"\n")
+		ran, out := RunStep(t, list, step)
 		lines = append(lines, ran...)
+		if m := decided.FindStringSubmatch(out); m != nil {
+			proposal = m[1]
+			for _, o := range list { // no reader types faster than a node replicates
+				id := fixture.Must(ledger.ParseTxID(m[2]))(t)
+				fixture.Check(t, o.Client().WaitCommitted(t.Context(), id))
+			}
+		}
 	}
-	return list, lines
+	return lines
+}
+
+// CutPower kills all followers, once they follow, and then all nodes.
+func CutPower(list []*Org) {
+	for _, o := range list {
+		o.WaitFollowing()
+		o.Follower.Kill()
+	}
+	for _, o := range list {
+		o.Node.Kill()
+	}
 }
 
 // RunStep runs a block of the manual, in which a comment such as "# alice, bob" names the folders
@@ -102,10 +134,11 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 			t.Fatalf("no comment names the folder of %q", line)
 		}
 		for _, o := range folders {
-			switch lines = append(lines, line); line {
-			case nodeLine:
-				o.StartNode()
-			case followerLine:
+			lines = append(lines, line)
+			switch {
+			case strings.HasSuffix(line, nodeFlags):
+				o.Node = o.Start(line)
+			case line == followerLine:
 				o.StartFollower()
 				followers = append(followers, o.Follower)
 			default:
@@ -137,7 +170,8 @@ func (o *Org) runLine(line string) string {
 
 // The lines of every boot.
 const (
-	nodeLine     = "concordat node --config node/config.json"
+	nodeFlags    = " --config node/config.json"
+	nodeLine     = "concordat node" + nodeFlags
 	followerLine = "concordat follow"
 )
 
@@ -145,10 +179,17 @@ const (
 func (o *Org) command(line string) *exec.Cmd {
 	o.t.Helper()
 	args, ok := strings.CutPrefix(line, "concordat ")
-	if !ok {
+	script, isEnclave := `exec "$0" `+args, strings.Contains(line, "ego run ")
+	if isEnclave {
+		script = "exec env " + line
+	} else if !ok {
 		o.t.Fatalf("%q is no command of the product", line)
 	}
-	cmd := exec.CommandContext(o.t.Context(), "bash", "-c", `exec "$0" `+args, service.Binary(o.t))
+	cmd := exec.CommandContext(o.t.Context(), "bash", "-c", script, service.Binary(o.t))
+	if isEnclave { // its loader is a child, which would outlive it
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+		cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
+	}
 	cmd.Dir = o.Dir
 	cmd.Env = append(os.Environ(), "HOME="+o.home, "XDG_CONFIG_HOME="+o.home,
 		"XDG_STATE_HOME="+o.home, "XDG_DATA_HOME="+o.home, "XDG_CACHE_HOME="+o.home)
@@ -271,6 +312,8 @@ func (p *Process) Signal(s os.Signal) {
 
 // Kill is kill -9. It returns when the process has ended.
 func (p *Process) Kill() {
-	_ = p.cmd.Process.Kill() // it may have ended
+	if !p.HasExited() {
+		_ = p.cmd.Cancel() // it may just have ended
+	}
 	<-p.exited
 }
