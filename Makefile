@@ -156,7 +156,7 @@ soak: storms powercuts ## what is run now and then, hours: 5000 simulations, hal
 	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
 	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
 
-enclave: build ## a node for Intel SGX, signed, with its measurement: SIZE=small, medium or large (needs EGo)
+enclave: build ## a node for Intel SGX, signed, with its measurement: SIZE=small, medium or large; AGAINST=FILE compares (needs EGo)
 	@GO=$(GO) bash tests/run/enclave $(SIZE)
 
 dev-enclave: build ## the same as dev, with its nodes under EGo; in simulation where there is no SGX

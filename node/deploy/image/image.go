@@ -10,7 +10,6 @@ import (
 	"archive/tar"
 	"bytes"
 	"compress/gzip"
-	"encoding/pem"
 	"errors"
 	"flag"
 	"fmt"
@@ -27,7 +26,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/tarball"
 	"github.com/google/go-containerregistry/pkg/v1/types"
-	"golang.org/x/crypto/x509roots/fallback/bundle"
+
+	"concordat/node/deploy/roots"
 )
 
 // userID owns /data, and the program runs as it. 65532 is what images without a shell usually take.
@@ -177,10 +177,6 @@ const caBundlePath = "/etc/ssl/certs/ca-certificates.crt"
 
 // baseFiles returns what all architectures share.
 func baseFiles() []layerFile {
-	var pems bytes.Buffer
-	for c := range bundle.Roots() {
-		_ = pem.Encode(&pems, &pem.Block{Type: "CERTIFICATE", Bytes: c.Certificate})
-	}
 	passwd := fmt.Sprintf("root:x:0:0::/:\nconcordat:x:%d:%d::/data:\n", userID, userID)
 	group := fmt.Sprintf("root:x:0:\nconcordat:x:%d:\n", userID)
 	return []layerFile{
@@ -190,7 +186,7 @@ func baseFiles() []layerFile {
 		{name: "etc/passwd", mode: 0o644, data: []byte(passwd)},
 		{name: "etc/ssl/", mode: 0o755},
 		{name: "etc/ssl/certs/", mode: 0o755},
-		{name: caBundlePath[1:], mode: 0o644, data: pems.Bytes()},
+		{name: caBundlePath[1:], mode: 0o644, data: roots.PEM()},
 		{name: "tmp/", mode: 0o1777},
 	}
 }

@@ -201,6 +201,10 @@ func (l *linter) lintFiles() {
 		if f.Source == "" {
 			l.addFinding(Error, key+".source", "missing")
 		}
+		if path.IsAbs(f.Source) {
+			l.addFinding(Warning, key+".source",
+				"%s is a file of the building machine, so other members may get another measurement: keep a copy beside the manifest", f.Source)
+		}
 		if !path.IsAbs(f.Target) {
 			l.addFinding(Error, key+".target", "%q: want an absolute path", f.Target)
 		}

@@ -68,6 +68,9 @@ func TestEachRuleFinds(t *testing.T) {
 		"hidden measured file":   {func(m *Manifest) { m.Files = append(m.Files, File{"a", "/node/a"}) }, "files[1].target", Error},
 		"measured file twice":    {func(m *Manifest) { m.Files = append(m.Files, m.Files[0]) }, "files[1].target", Error},
 		"no roots":               {func(m *Manifest) { m.Files = nil }, "files", Warning},
+		"roots of the builder": {func(m *Manifest) {
+			m.Files[0].Source = m.Files[0].Target
+		}, "files[0].source", Warning},
 		"roots of the host": {func(m *Manifest) {
 			m.Files, m.Mounts = nil, append(m.Mounts,
 				Mount{

@@ -49,7 +49,7 @@ func FindEnclave(program string) (*Enclave, error) {
 			!slices.ContainsFunc(sgxDevices, fileExists),
 	}
 	if !fileExists(e.Host) || !fileExists(e.Runtime) {
-		return nil, fmt.Errorf("%s lacks bin/ego-host or share/ego-enclave: put the folder bin of EGo's installation first on PATH", prefix)
+		return nil, fmt.Errorf("%s lacks bin/ego-host or share/ego-enclave: install EGo's DEB package, not its snap, and put /opt/ego/bin first on PATH", prefix)
 	}
 	return e, nil
 }

@@ -41,6 +41,7 @@ func TestScriptsRunUntilTheyNeedEGo(t *testing.T) {
 		{"tests/run/enclave small", "APP=node/run", 2, "want a package main"},
 		{"tests/run/enclave small", "APP=missing", 2, "want the folder of a Go program"},
 		{"tests/run/enclave small", "KEY=missing", 2, "want the file of a private key"},
+		{"tests/run/enclave small", "AGAINST=missing", 2, "want another member's build.json"},
 	} {
 		cmd := standin.Script(t, slices.Concat(env, strings.Fields(c.variable)),
 			strings.Fields(c.line)...)
@@ -63,6 +64,25 @@ func TestTheSigningKeyIsKept(t *testing.T) {
 		t.Errorf("%v: %s", err, text)
 	}
 	fixture.Contains(t, string(text), "is another key")
+}
+
+func TestOtherInstallationsOfEGoAreRefused(t *testing.T) {
+	const older = `echo '2026/01/02 03:04:05 INFO EGo version=1.8.1 git_commit=0' >&2`
+	for want, script := range map[string]string{
+		"is 1.8.1: install EGo 1.9.0":             `echo "#!/bin/sh" >ego; echo "$0" >>ego`,
+		"names no version: install EGo 1.9.0":     `echo "#!/bin/sh" >ego`,
+		"install EGo's DEB package, not its snap": `mkdir -p usr/bin; mv ego usr/bin/snap; ln -s usr/bin/snap ego`,
+	} {
+		bin, out := standin.Install(t), filepath.Join(t.TempDir(), "out")
+		change := exec.Command("sh", "-ec", script, older)
+		change.Dir = bin
+		fixture.Check(t, change.Run())
+		text, err := standin.Script(t, []string{"PATH=" + bin + ":" + os.Getenv("PATH"), "OUT=" + out},
+			"tests/run/enclave", "small").CombinedOutput()
+		fixture.Fails(t, err, "exit status 1", string(text))
+		fixture.Contains(t, string(text), want)
+		fixture.Fails(t, fixture.Err(os.Stat(out)), os.ErrNotExist)
+	}
 }
 
 // session is a command that runs in a terminal.

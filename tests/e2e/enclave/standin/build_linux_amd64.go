@@ -19,13 +19,16 @@ func Script(t testing.TB, env []string, args ...string) *exec.Cmd {
 	for _, name := range []string{
 		args[0], "tests/run/enclave", "node/cmd/concordat-node/main.go", "node/attest/device/ego.go",
 		"node/attest/device/small.json", "node/attest/device/medium.json",
-		"node/attest/device/large.json", "js-apps/runtime/engineflags",
+		"node/attest/device/large.json", "js-apps/runtime/engineflags", "node/deploy/go.mod",
+		"node/deploy/enclave/main.go", "node/deploy/enclave/record.go",
+		"node/deploy/enclave/hostdata.go", "node/deploy/roots/roots.go",
 	} {
 		fixture.File(t, fixture.Root(t), name)
 	}
 	cmd := exec.CommandContext(t.Context(), "bash", args...)
 	cmd.Dir = fixture.Root(t)
-	cmd.Env = append(append(os.Environ(), "BIN="+service.Binary(t), "APP=", "KEY="), env...)
+	cmd.Env = append(append(os.Environ(), "BIN="+service.Binary(t), "APP=", "KEY=", "AGAINST="),
+		env...)
 	return cmd
 }
 

@@ -1,6 +1,8 @@
 package standin
 
 import (
+	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"os"
@@ -54,42 +56,92 @@ func Install(t testing.TB) string {
 	return bin
 }
 
-func readManifest(name string) (*manifest.Manifest, error) {
-	text, err := os.ReadFile(name)
+// readManifest returns the manifest with which a program was signed.
+func readManifest(program string) (*manifest.Manifest, error) {
+	text, err := os.ReadFile(program)
 	if err != nil {
 		return nil, err
 	}
-	return manifest.Parse(text)
+	_, signed, _ := bytes.Cut(text, []byte(manifestMark))
+	return manifest.Parse(signed)
 }
 
-// standInTool signs nothing, but needs the files that `ego` needs.
+// standInTool signs nothing, but needs the files that `ego` needs, and measures them.
 func standInTool(args []string) error {
-	if args[0] != "sign" {
-		fmt.Println(strings.Repeat("0", 64))
-		return fixture.Err(os.Stat(args[1]))
+	fmt.Fprintln(os.Stderr, "2026/01/02 03:04:05 INFO EGo version=1.9.0 git_commit=0000000")
+	switch args[0] {
+	case "--help":
+		return nil
+	case "run":
+		return runLoader(args[1], args[2:])
+	case "sign":
+		return appendManifest(args[1])
 	}
-	m, err := readManifest(args[1])
+	program, err := os.ReadFile(args[1])
+	fmt.Printf("%x\n", sha256.Sum256(program))
+	return err
+}
+
+// runLoader starts the loader as a child, as `ego run` does.
+func runLoader(program string, args []string) error {
+	cmd := exec.Command("ego-host", append([]string{"ego-enclave:" + program}, args...)...)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	return cmd.Run()
+}
+
+// manifestMark is before the manifest at the end of a signed program.
+const manifestMark = "\x00the manifest follows\x00"
+
+// appendManifest puts a manifest and the files that it names into its program.
+func appendManifest(name string) error {
+	text, err := os.ReadFile(name)
 	if err != nil {
 		return err
 	}
-	return fixture.Err(os.Stat(m.Exe))
+	m, err := manifest.Parse(text)
+	if err != nil {
+		return err
+	}
+	var files []byte
+	for _, f := range m.Files {
+		content, err := os.ReadFile(f.Source)
+		if err != nil {
+			return err
+		}
+		files = append(files, content...)
+	}
+	return appendToFile(m.Exe, slices.Concat(files, []byte(manifestMark), text))
+}
+
+func appendToFile(name string, data []byte) error {
+	f, err := os.OpenFile(name, os.O_WRONLY|os.O_APPEND, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(fixture.Err(f.Write(data)), f.Close())
 }
 
 // standInCompiler builds with the ordinary Go, without cgo and without GOEXPERIMENT: either would
 // compile all dependencies once more. Without cgo a node never believes that it is under EGo, so an
-// overlay changes that one answer.
+// overlay changes that one answer. Settings that would change EGo's program change this one too.
 func standInCompiler(args []string) error {
 	if !slices.Contains(strings.Split(os.Getenv("GOEXPERIMENT"), ","), "preemptibleloops") {
 		return errors.New("an enclave needs GOEXPERIMENT=preemptibleloops")
 	}
-	overlay, err := writeOverlay(filepath.Dir(args[slices.Index(args, "-o")+1]))
+	cmd := exec.Command("go", args...)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	if args[0] != "build" {
+		return cmd.Run()
+	}
+	program := args[slices.Index(args, "-o")+1]
+	overlay, err := writeOverlay(filepath.Dir(program))
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command("go", args...)
+	settings, err := exec.Command("go", "env", "CC", "CGO_CFLAGS", "CGO_LDFLAGS", "GOFLAGS",
+		"GOTOOLCHAIN").Output()
 	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOEXPERIMENT=", "GOFLAGS=-overlay="+overlay)
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	return cmd.Run()
+	return errors.Join(err, cmd.Run(), appendToFile(program, settings))
 }
 
 // writeOverlay writes an overlay for `go build` in which device.UnderEGo is true.
@@ -113,9 +165,10 @@ func writeOverlay(dir string) (name string, err error) {
 // manifest. Unlike EGo it hides no files.
 func standInLoader(args []string) error {
 	_, program, _ := strings.Cut(args[0], ":")
-	m, err := readManifest(filepath.Join(filepath.Dir(program), "enclave.json"))
-	if err != nil {
-		return err
+	program, errPath := filepath.Abs(program)
+	m, err := readManifest(program)
+	if err != nil || errPath != nil {
+		return errors.Join(errPath, err)
 	}
 	var env []string
 	for _, e := range m.Env {
