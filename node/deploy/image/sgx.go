@@ -12,9 +12,12 @@ func sgxVariant(root fs.FS, simulation bool) (imageVariant, error) {
 		// The enclave sees /data/node, and nothing else.
 		cmd:   []string{"node", "--config", "config.json"},
 		files: []layerFile{{name: "data/node/", mode: 0o750, owner: userID}},
+		// The quote provider keeps its cache in the first folder that is named, also if it cannot
+		// write there, as in the home /data.
+		env: []string{"LD_LIBRARY_PATH=/usr/lib/x86_64-linux-gnu", "XDG_CACHE_HOME=/tmp"},
 	}
 	if simulation {
-		v.env = []string{"OE_SIMULATION=1"}
+		v.env = append(v.env, "OE_SIMULATION=1")
 	}
 	err := fs.WalkDir(root, ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || name == "." {
