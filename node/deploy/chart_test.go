@@ -22,6 +22,7 @@ func TestChart(t *testing.T) {
 		"rollout": testRollout, "helm": testHelmLines, "scale": testScale, "drain": testDrain,
 		"machines": testMachines, "values": testValues, "platforms": testPlatforms,
 		"released": testReleasedChart, "nodes": testNodes, "shared": testSharedMachine,
+		"quotes": testQuoteValues, "folder": testExistingFolder,
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -234,6 +235,33 @@ func testPlatforms(r *release) {
 				return p.Metadata.Annotations["concordat/config"] == config
 			})
 		})
+	}
+}
+
+// testQuoteValues checks that a pod gets what Intel's libraries need from it.
+func testQuoteValues(r *release) {
+	const warning, address = "may make no quote", "https://pccs.example/sgx/certification/v4/"
+	if notes := r.do(strings.TrimSpace(r.manual("Install the chart")[0]) +
+		" --values node/deploy/chart/values-sgx.yaml"); !strings.Contains(notes, warning) {
+		r.t.Errorf("the notes lack %q: %s", warning, notes)
+	}
+	r.refuse(upgrade+"--set 'deviceGroups={sgx_prv}'", "deviceGroups/0")
+	r.refuse(upgrade+"--set quoteProvider.pccs_url=https://pccs.example", "pccs_url")
+	if notes := r.do(upgrade + "--set 'deviceGroups={108,1000001}' --set quoteProvider.pccs_url=" +
+		address + ",quoteProvider.use_secure_cert=false"); strings.Contains(notes, warning) {
+		r.t.Errorf("the notes still warn: %s", notes)
+	}
+	r.do("kubectl -n ledger delete pod ledger-0 --force --ignore-not-found")
+	r.await("a pod with the provider's file", func() bool {
+		return slices.ContainsFunc(r.pods(), func(p pod) bool {
+			return p.Metadata.Name == "ledger-0" && r.projectFiles(p)["qcnl.conf"] ==
+				`{"pccs_url":"`+address+`","use_secure_cert":false}`
+		})
+	})
+	const mount = `{..volumeMounts[?(@.mountPath=="/etc/sgx_default_qcnl.conf")]['name','subPath']}`
+	if got := r.get("pod/ledger-0", "{..supplementalGroups} "+mount); got !=
+		"[108,1000001] quote-provider qcnl.conf" {
+		r.t.Errorf("the groups and the provider's file: %s", got)
 	}
 }
 

@@ -211,3 +211,34 @@ func testNodes(r *release) {
 		r.t.Errorf("the service is %s", got)
 	}
 }
+
+// testExistingFolder puts the folder of `init service` on a pod's volume, and opens its service.
+func testExistingFolder(r *release) {
+	address, peer := freeAddress(r.t), freeAddress(r.t)
+	r.env = append(r.env, "HOME="+r.dir, "XDG_CONFIG_HOME="+r.dir, "XDG_STATE_HOME="+r.dir)
+	r.do("concordat init member alice; concordat init service alice.card --address " + address +
+		" --peer-address " + peer)
+	install := strings.TrimSpace(r.manual("Run a founded node")[0])
+	r.refuse(install+" --set replicas=3", "set replicas=1")
+	r.do(install)
+	p := r.placePods(1)[0]
+	if got := r.get("service/ledger-0", "{..port}") + " " +
+		r.get("networkpolicy/ledger", "{.spec.ingress[1]}"); got !=
+		`8000 9000 {"ports":[{"port":"node","protocol":"TCP"}]}` {
+		r.t.Errorf("other organisations' nodes must reach both ports: %s", got)
+	}
+	for _, values := range []string{"", "values-snp.yaml", "values-sgx.yaml"} {
+		if values != "" {
+			r.do(upgrade + "--values node/deploy/chart/" + values)
+		}
+		if got := r.get("statefulset/ledger", "{..workingDir} {..mountPath} {..args}"); got !=
+			`/data /data/node /tmp ["node","--config=node/config.json"]` {
+			r.t.Errorf("%s: the folders and arguments are %s", values, got)
+		}
+	}
+	r.do("mkdir data; mv node data/node")
+	volume := cluster{dir: filepath.Join(r.dir, "data"), env: r.env}
+	node := volume.startDaemon(r.t, absolute(r.t, "../../bin/concordat"), r.expandArgs(p)...)
+	awaitReady(r.t, node, "https://"+address+"/node/ready/gov", "")
+	r.do("concordat join service.invitation --wait")
+}

@@ -2,6 +2,9 @@
 #
 # The image is that of `make image-sgx SIZE=medium`. Name it by its digest, or by the tag that the
 # command prints. For another size take the memory from docs/spec/platforms.md.
+#
+# No quote is made without two values of your own: deviceGroups and quoteProvider.pccs_url. See
+# "Set up the quote provider" in docs/ENCLAVES.md.
 platform: SGX
 image: {repository: concordat-enclave, command: []}
 resources:

@@ -8,6 +8,17 @@ image: {repository: concordat, tag: "", digest: "", pullPolicy: IfNotPresent, co
 # have what confidential machines need; neither has run on such a machine.
 platform: Virtual
 
+# The numbers of the groups that own the platform's devices on the workers, such as /dev/sgx_provision.
+deviceGroups: []
+
+# On SGX, the content of /etc/sgx_default_qcnl.conf, in place of the image's. It says where Intel's
+# quote provider fetches the processor's certificate: {pccs_url: https://HOST/sgx/certification/v4/}.
+quoteProvider: {}
+
+# The volume of the only pod has the folder node/ of `concordat init service` or `concordat join`.
+# The values service, founding, operator and config are then not used.
+existingFolder: false
+
 service:
   # The certificate of the service or of its authority, in PEM. Until it is set, the first pod founds
   # a service and the others wait. The cluster then keeps it, also if this is empty again.

@@ -33,7 +33,7 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 
 {{- /* The node's folder. An enclave sees only the folder node in the working directory. */}}
 {{- define "folder" -}}
-/data{{ if eq .Values.platform "SGX" }}/node{{ end }}
+/data{{ if or (eq .Values.platform "SGX") .Values.existingFolder }}/node{{ end }}
 {{- end }}
 
 {{- /* The chart's files, as the node names them. Only a virtual node reads outside its folder. */}}

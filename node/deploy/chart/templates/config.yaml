@@ -1,4 +1,8 @@
-{{- if not (or .Values.service.certificate (and .Values.founding.constitution .Values.founding.members)) }}
+{{- if .Values.existingFolder }}
+{{- if ne (int .Values.replicas) 1 }}
+{{- fail "the folder of `concordat init service` or `concordat join` is that of one node: set replicas=1" }}
+{{- end }}
+{{- else if not (or .Values.service.certificate (and .Values.founding.constitution .Values.founding.members)) }}
 {{- fail "a new service needs founding.constitution and founding.members; for one that exists, set service.certificate" }}
 {{- end }}
 # Files are binaryData: that keeps each byte, and keeps them out of the pods' environment.

@@ -21,8 +21,13 @@ spec:
         {{- with .Values.podAnnotations }}
         {{- toYaml . | nindent 8 }}
         {{- end }}
+        {{- with .Values.quoteProvider }}
+        concordat/quote-provider: {{ toJson . | quote }}
+        {{- end }}
+        {{- if not .Values.existingFolder }}
         # The configuration is part of the pod, so that it changes together with the image.
         concordat/config: |- {{- mergeOverwrite (include "config" . | fromYaml) .Values.config | toPrettyJson | nindent 10 }}
+        {{- end }}
     spec:
       automountServiceAccountToken: false
       # The variables of a Service called concordat would look like keys of the configuration.
@@ -34,6 +39,9 @@ spec:
         runAsGroup: 65532
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
+        {{- with .Values.deviceGroups }}
+        supplementalGroups: {{ toJson . }}
+        {{- end }}
         seccompProfile: {type: RuntimeDefault}
       {{- with .Values.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
@@ -65,11 +73,15 @@ spec:
           {{- end }}
           args:
             - node
+            {{- if .Values.existingFolder }}
+            - --config=node/config.json
+            {{- else }}
             - --config={{ include "files" . }}/config.json
             - --set=network.rpc_interfaces.main.published_address=$(POD_NAME).{{ include "pods" . }}:{{ .Values.ports.rpc }}
             - --set=network.node_to_node_interface.published_address=$(POD_NAME).{{ include "pods" . }}:{{ .Values.ports.node }}
             - --set=node_certificate.subject_alt_names={{ include "names" . }}
             - --set=command.join.target_rpc_address=$(JOIN_TARGET)
+            {{- end }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -100,11 +112,26 @@ spec:
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
             - {name: data, mountPath: {{ include "folder" . }} }
+            {{- if not .Values.existingFolder }}
             - name: config
               mountPath: {{ if ne .Values.platform "Virtual" }}{{ include "folder" . }}/{{ end }}{{ include "files" . }}
               readOnly: true
+            {{- end }}
+            {{- if .Values.quoteProvider }}
+            - {name: quote-provider, mountPath: /etc/sgx_default_qcnl.conf, subPath: qcnl.conf, readOnly: true}
+            {{- end }}
             - {name: tmp, mountPath: /tmp}
       volumes:
+        {{- if .Values.quoteProvider }}
+        - name: quote-provider
+          projected:
+            sources:
+              - downwardAPI:
+                  items:
+                    - path: qcnl.conf
+                      fieldRef: {fieldPath: "metadata.annotations['concordat/quote-provider']"}
+        {{- end }}
+        {{- if not .Values.existingFolder }}
         - name: config
           projected:
             sources:
@@ -121,6 +148,7 @@ spec:
                     - {key: tls.crt, path: operator/cert.pem}
                     - {key: tls.key, path: operator/privk.pem, mode: 0440}
               {{- end }}
+        {{- end }}
         - name: tmp
           emptyDir: {medium: Memory, sizeLimit: 16Mi}
   volumeClaimTemplates:
@@ -157,8 +185,10 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: rpc}]
-    - from:
+    - ports: [{port: node}]
+      {{- if not .Values.existingFolder }}
+      from:
         - podSelector:
             matchLabels: {{- include "labels" . | nindent 14 }}
-      ports: [{port: node}]
+      {{- end }}
 {{- end }}

@@ -38,5 +38,8 @@ spec:
     statefulset.kubernetes.io/pod-name: {{ include "name" $ }}-{{ . }}
   ports:
     - {name: rpc, port: {{ $.Values.ports.rpc }}, targetPort: rpc}
+    {{- if $.Values.existingFolder }}
+    - {name: node, port: {{ $.Values.ports.node }}, targetPort: node} # for other organisations' nodes
+    {{- end }}
 {{- end }}
 {{- end }}
