@@ -46,10 +46,12 @@ func TestAMachineThatIsNotConfidentialIsRefused(t *testing.T) {
 }
 
 // manualScript returns the lines of docs/ENCLAVES.md that boot and stop a machine, with the
-// machine's terminal in the background. The stage runs the page's first block, and the tests above
-// its last.
+// machine's terminal in the background. The stage runs their first block, and the tests above
+// their last.
 func manualScript(t *testing.T) (script string) {
-	steps := manual.Read(t, "ENCLAVES.md").Steps()
+	page := manual.Read(t, "ENCLAVES.md")
+	steps := append(page.Section(t, "## Confidential VMs").Steps(),
+		page.Section(t, "## Test your hardware").Steps()...)
 	fixture.Equal(t, steps[0].Script, "make machine-image FOR=snp\n")
 	fixture.Equal(t, steps[len(steps)-1].Script, "node/deploy/machine-check dist/machine/snp\n")
 	for _, step := range steps[1 : len(steps)-1] {
