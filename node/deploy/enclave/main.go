@@ -1,4 +1,4 @@
-// Command enclave is the part of `make enclave` that is not shell. It works in the enclave's folder.
+// Command enclave is the part of `make enclave` that is not shell. It runs in the output folder.
 //
 //	enclave roots
 //	enclave record [--against FILE] --measurement HEX NAME=VALUE... < PACKAGES

@@ -40,5 +40,6 @@ func checkOneMeasurement(t *testing.T, e *sandbox.Enclave) {
 	for _, f := range m.Files {
 		fixture.Equal(t, filepath.IsLocal(f.Source), true, f.Source, "is the builder's")
 	}
-	fixture.Equal(t, x509.NewCertPool().AppendCertsFromPEM(fixture.File(t, first, "roots.pem")), true)
+	roots := fixture.File(t, first, "roots.pem")
+	fixture.Equal(t, x509.NewCertPool().AppendCertsFromPEM(roots), true)
 }
