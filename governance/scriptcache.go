@@ -23,9 +23,12 @@ const (
 	maxBallotRuns       = 12
 )
 
-// maxCachedReads is the number of reads that are tracked for one script. If a script reads more,
-// its result is not cached.
-const maxCachedReads = 4096
+// Bounds of the reads that are tracked for one script: their number, and the bytes of each key. If
+// a script exceeds one, its result is not cached.
+const (
+	maxCachedReads    = 4096
+	maxCachedKeyBytes = 1 << 10
+)
 
 // ScriptCache caches the results of members' scripts while one request runs several times, as it
 // does after each conflict. A result is valid as long as nothing changed that the script had read.
@@ -120,9 +123,10 @@ func (c *cachedResult) shortenTimeout(l *api.Limits) bool {
 // runTracked runs the script and records what it reads.
 func (c *cachedResult) runTracked(ctx context.Context, r Scripts, h *api.Host, l api.Limits) {
 	watched := *h
-	touched := map[keyRead]struct{}{}
+	touched, untracked := map[keyRead]struct{}{}, false
 	watched.OnTableAccess = func(_, table string, key []byte) {
-		if len(touched) <= maxCachedReads {
+		untracked = untracked || len(touched) > maxCachedReads || len(key) > maxCachedKeyBytes
+		if !untracked {
 			touched[keyRead{table, string(key), key == nil}] = struct{}{}
 		}
 	}
@@ -139,7 +143,7 @@ func (c *cachedResult) runTracked(ctx context.Context, r Scripts, h *api.Host, l
 	switch {
 	case used.Aborted, failed && s.TimedOut && !used.OutOfSteps:
 		c.timedOut = c.script.Export == ballotExport
-	case c.err != nil && !failed, ctx.Err() != nil, len(touched) > maxCachedReads:
+	case c.err != nil && !failed, ctx.Err() != nil, untracked, len(touched) > maxCachedReads:
 	default:
 		c.recordReads(h.Tx, touched)
 	}

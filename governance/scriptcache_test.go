@@ -3,6 +3,7 @@ package governance_test
 import (
 	"context"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -80,16 +81,17 @@ func TestScriptCacheReusesValidResults(t *testing.T) {
 		access  api.Access
 		runs    int
 	}{
-		"nothing changed":      {"a", "", script, "x", api.GovRO, 1},
-		"another row":          {"a", "b", script, "x", api.GovRO, 1},
-		"its row":              {"a", "a", script, "x", api.GovRO, 2},
-		"a row of its table":   {"", "b", script, "x", api.GovRO, 2},
-		"no row, and then one": {"none", "none", script, "x", api.GovRO, 2},
-		"another text":         {"a", "", other, "x", api.GovRO, 2},
-		"another argument":     {"a", "", script, "y", api.GovRO, 2},
-		"a script that writes": {"a", "", script, "x", api.GovRW, 2},
-		"still no row":         {"none", "b", script, "x", api.GovRO, 1},
-		"all of a quiet table": {"", "", script, "x", api.GovRO, 1},
+		"nothing changed":        {"a", "", script, "x", api.GovRO, 1},
+		"another row":            {"a", "b", script, "x", api.GovRO, 1},
+		"its row":                {"a", "a", script, "x", api.GovRO, 2},
+		"a row of its table":     {"", "b", script, "x", api.GovRO, 2},
+		"no row, and then one":   {"none", "none", script, "x", api.GovRO, 2},
+		"another text":           {"a", "", other, "x", api.GovRO, 2},
+		"another argument":       {"a", "", script, "y", api.GovRO, 2},
+		"a script that writes":   {"a", "", script, "x", api.GovRW, 2},
+		"a key too long to keep": {strings.Repeat("a", 1<<20), "", script, "x", api.GovRO, 2},
+		"still no row":           {"none", "b", script, "x", api.GovRO, 1},
+		"all of a quiet table":   {"", "", script, "x", api.GovRO, 1},
 	} {
 		s, r := newCacheFixture(t), &keyReadingRunner{}
 		if c.key != "" {
