@@ -2,9 +2,9 @@ package api
 
 import "concordat/js-apps/runtime"
 
-// A script makes the host hold memory outside its heap: what its transaction grows by, and the
-// names of its tables. An application's Meter counts that. A script that one member can run, such
-// as a ballot, has no Meter, and may hold as much again as its heap.
+// A script makes the host hold memory outside its heap: what its transaction grows by, the lists
+// of its visits, and the names of its tables. An application's Meter counts that. A script that one
+// member can run, such as a ballot, has no Meter, and may hold as much again as its heap.
 
 // hostMemory is what the host holds for one call.
 type hostMemory struct {
@@ -24,7 +24,7 @@ func newScriptMemory(h *Host, l Limits) hostMemory {
 	return hostMemory{limit: int64(min(l.HeapBytes, 1<<62)), txBytes: h.Tx.Bytes()}
 }
 
-// chargeHost counts more bytes. After false the function must throw.
+// chargeHost counts more bytes, or fewer. After false the function must throw.
 func (it *interpreter) chargeHost(bytes int64) bool {
 	m := &it.call.memory
 	m.bytes += bytes

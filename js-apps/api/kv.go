@@ -513,8 +513,13 @@ func kvForEach(i *runtime.Isolate, _ *callState, this runtime.Value, t *openTabl
 		return i.Throw(runtime.TypeError, "Argument must be a function")
 	}
 	callback, m := args[0], t.m // args and t may be invalid after the first callback
-	result := runtime.Undefined
-	m.ForEach(func(key, value []byte) bool {
+	// The callback can begin another visit, and each holds its own lists.
+	it, held, result := owningInterpreter(i), int64(0), runtime.Undefined
+	reserve := func(bytes int64) bool {
+		held = bytes
+		return it.chargeHost(bytes)
+	}
+	reserved := m.ForEachWithin(reserve, func(key, value []byte) bool {
 		k, v := i.NewBuffer(key), i.NewBuffer(value)
 		defer i.Free(k)
 		defer i.Free(v)
@@ -530,5 +535,9 @@ func kvForEach(i *runtime.Isolate, _ *callState, this runtime.Value, t *openTabl
 		i.Free(r)
 		return true
 	})
+	it.chargeHost(-held)
+	if !reserved {
+		return i.ThrowOutOfMemory()
+	}
 	return result
 }

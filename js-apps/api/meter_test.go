@@ -37,6 +37,7 @@ func TestTheMeterSeesAllMemoryOfACall(t *testing.T) {
 		"stack":     `const down = n => n && down(n - 1) + 1; down(4000)`,
 		"writes":    `const v = new ArrayBuffer(1e6); for (let i = 0; i < 40; i++) ccf.kv.m.set(new ArrayBuffer(1), v)`,
 		"deletes":   `const k = new ArrayBuffer(1e6); for (let i = 0; i < 40; i++) ccf.kv.m.delete(k)`,
+		"visits":    `const t = ccf.kv.m; let depth = 0; for (let i = 0; i < 5000; i++) t.set(Int32Array.of(i).buffer, new ArrayBuffer(1)); const visit = () => { if (depth++ < 80) t.forEach(visit); throw 0 }; try { visit() } catch {}`,
 		"bytes":     `return {body: new Uint8Array(1e7)}`,
 		"text":      `return {body: "x".repeat(1e7)}`,
 		"JSON":      `return {body: Array(40).fill("x".repeat(1e6))}`,
@@ -106,4 +107,12 @@ func TestTheMeterSeesTheLastOperationOnATable(t *testing.T) {
 		tx.Release()
 		apps.Close()
 	}
+}
+
+// A visit of a table holds its memory only while it lasts.
+func TestVisitsInTurnDoNotAddUp(t *testing.T) {
+	s := script(`export function f() { for (let i = 0; i < 5000; i++) ccf.kv.m.forEach(() => {}); return {} }`)
+	_, r, err := callMetered(t, api.NewTestApps(t), s, nil, 16<<20)
+	fixture.Check(t, err)
+	fixture.Equal(t, r.Error, nil)
 }

@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"slices"
+	"unsafe"
 
 	"concordat/ledger"
 )
@@ -47,7 +48,11 @@ func (c *txState) collectOverlay(name string, from []byte) []keyVersion {
 // scanMap visits a map's entries at the snapshot from a key on, own writes apart, in byte order.
 // Keys and values are only valid during the call.
 func (c *txState) scanMap(name string, from []byte, f func(Row) bool) {
-	list := c.collectOverlay(name, from)
+	c.scanLayers(name, from, c.collectOverlay(name, from), f)
+}
+
+// scanLayers is scanMap with the result of collectOverlay.
+func (c *txState) scanLayers(name string, from []byte, list []keyVersion, f func(Row) bool) {
 	done := false
 	emit := func(o keyVersion) {
 		if !done && !o.v.remove {
@@ -98,11 +103,24 @@ func (m *Map) Glance(f func(key, value []byte) bool) {
 // this transaction did not write, in byte order, then its own writes, in byte order. CCF's order is
 // the same, except that it has the first part in hash order. Depends on the whole map.
 func (m *Map) ForEach(f func(key, value []byte) bool) {
+	m.ForEachWithin(func(int64) bool { return true }, f)
+}
+
+// scanOverhead estimates the memory of a scan of the base.
+const scanOverhead = 16 << 10
+
+// ForEachWithin is ForEach for a caller that counts memory: reserve is called once, with what the
+// visit holds until it ends. If it refuses, nothing is visited and the result is false.
+func (m *Map) ForEachWithin(reserve func(bytes int64) bool, f func(key, value []byte) bool) bool {
 	c, mt := m.txAndMap()
 	mt.readWhole = true
-	own := mt.sortedWrites()
+	own, overlay := mt.sortedWrites(), c.collectOverlay(mt.name, nil)
+	held := cap(own)*int(unsafe.Sizeof(localWrite{})) + cap(overlay)*int(unsafe.Sizeof(keyVersion{}))
+	if !reserve(int64(held + scanOverhead)) {
+		return false
+	}
 	rest, stopped := own, false
-	c.scanMap(mt.name, nil, func(r Row) bool {
+	c.scanLayers(mt.name, nil, overlay, func(r Row) bool {
 		for len(rest) > 0 && bytes.Compare(rest[0].key, r.Key) < 0 {
 			rest = rest[1:]
 		}
@@ -118,6 +136,7 @@ func (m *Map) ForEach(f func(key, value []byte) bool) {
 			stopped = !f(own[i].key, own[i].value)
 		}
 	}
+	return true
 }
 
 // cloneRow copies a row out of the memory of a scan, with one allocation.
