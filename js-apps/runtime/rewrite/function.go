@@ -36,6 +36,7 @@ type function struct {
 	labels map[string]*ast.LabeledStmt
 	// dispatchLoop is nil except in the interpreter.
 	dispatchLoop ast.Stmt
+	takesLock    bool
 	hashes       int // that were replaced
 	err          error
 }
@@ -47,7 +48,7 @@ func rewriteBody(src *source, decl *ast.FuncDecl) (string, error) {
 		return "", err
 	}
 	f := &function{src: src, decl: decl, frame: frame, labels: readLabels(decl.Body)}
-	f.dispatchLoop = findDispatchLoop(decl, f.labels)
+	f.dispatchLoop, f.takesLock = findDispatchLoop(decl, f.labels), takesLock(src, decl)
 	body := f.text(decl.Body)
 	entry, exit := "", ""
 	if decl.Name.Name == "XJS_NewRuntime2" {

@@ -56,8 +56,18 @@ func findDispatchLoop(decl *ast.FuncDecl, labels map[string]*ast.LabeledStmt) as
 	return list[k+1]
 }
 
+// takesLock reports whether a function takes one of the engine's locks, which all isolates share. A
+// panic would leave it locked. The only such loops that a script reaches are over the waiters of
+// Atomics, and no script may wait.
+func takesLock(src *source, decl *ast.FuncDecl) bool {
+	return strings.Contains(src.of(decl.Body), "libc.Xpthread_mutex_lock(")
+}
+
 // haltingText returns n with a test of the request, if it needs one.
 func (f *function) haltingText(n ast.Node) (string, bool) {
+	if f.takesLock {
+		return "", false
+	}
 	switch n := n.(type) {
 	case *ast.ForStmt:
 		if n == f.dispatchLoop {

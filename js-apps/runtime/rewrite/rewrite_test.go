@@ -85,13 +85,14 @@ func TestOtherInputIsRefused(t *testing.T) {
 
 func TestWhatTakesLongCanBeHalted(t *testing.T) {
 	for body, want := range map[string]int{
-		"for { g() }":                          1,
-		"for r > 0 { for { g() } }":            2,
-		"again: g(); goto again":               1,
-		"goto later; later: g()":               0,
-		"g(libc.Xmemcmp(tls, 0, 0, 8))":        1,
-		"libc.Xmemset(tls, libc.Xstrlen(tls))": 2,
-		"g(libc.Xfloor(tls, 1))":               0,
+		"for { g() }":                                   1,
+		"for r > 0 { for { g() } }":                     2,
+		"again: g(); goto again":                        1,
+		"libc.Xpthread_mutex_lock(tls, 0); for { g() }": 0,
+		"goto later; later: g()":                        0,
+		"g(libc.Xmemcmp(tls, 0, 0, 8))":                 1,
+		"libc.Xmemset(tls, libc.Xstrlen(tls))":          2,
+		"g(libc.Xfloor(tls, 1))":                        0,
 	} {
 		text := fixture.Must(rewrite(body))(t)
 		fixture.Equal(t, strings.Count(text, testRequest)+strings.Count(text, "own_unlessHalted"),
