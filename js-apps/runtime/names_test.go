@@ -116,6 +116,7 @@ func TestManyOrdinaryNames(t *testing.T) {
 		"numbered":      members(`"k%d":0`, 1),
 		"hexadecimal":   members(`"%016x":"a:b"`, 4096),
 		"indices":       members(`"%d":0`, 1),
+		"offsets":       members(`"%d":0`, 4096),
 		"round times":   members(`"%d":0`, 3600),
 		"escapes":       members(`"\"\u00e9%d" : {}`, 1),
 		"records":       "[" + joinN(20_000, func(int) string { return `{"a":1,"b":{"c":[]}}` }) + "]",
