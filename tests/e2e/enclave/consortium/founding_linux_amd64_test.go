@@ -132,14 +132,13 @@ func checkFolder(t *testing.T, e *sandbox.Enclave, l layout) {
 		program, _, _ := strings.Cut(start, "--config")
 		start = program + l.flags
 	}
-	server.Node = server.Start(start)
-	server.Node.WaitOutput("node started")
+	server.StartEnclave(start)
 	alice.Run("concordat join service.invitation --wait").Exits(0)
 	if l.reboots {
 		alice.StartFollower()
 		alice.WaitFollowing()
 		stopEnclave(&server, setting("ExecStop"))
-		server.Node = server.Start(start)
+		server.StartEnclave(start)
 		alice.Run("concordat status --wait").Exits(0).Prints("open")
 	}
 	stopEnclave(&server, setting("ExecStop"))

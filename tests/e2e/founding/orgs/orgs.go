@@ -13,6 +13,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 
@@ -136,8 +137,10 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 		for _, o := range folders {
 			lines = append(lines, line)
 			switch {
-			case strings.HasSuffix(line, nodeFlags):
-				o.Node = o.Start(line)
+			case line == nodeLine:
+				o.StartNode()
+			case isEnclaveLine(line):
+				o.StartEnclave(line)
 			case line == followerLine:
 				o.StartFollower()
 				followers = append(followers, o.Follower)
@@ -170,16 +173,17 @@ func (o *Org) runLine(line string) string {
 
 // The lines of every boot.
 const (
-	nodeFlags    = " --config node/config.json"
-	nodeLine     = "concordat node" + nodeFlags
+	nodeLine     = "concordat node --config node/config.json"
 	followerLine = "concordat follow"
 )
+
+func isEnclaveLine(line string) bool { return strings.Contains(line, "ego run ") }
 
 // command returns a line as a shell runs it in the organisation's folder.
 func (o *Org) command(line string) *exec.Cmd {
 	o.t.Helper()
 	args, ok := strings.CutPrefix(line, "concordat ")
-	script, isEnclave := `exec "$0" `+args, strings.Contains(line, "ego run ")
+	script, isEnclave := `exec "$0" `+args, isEnclaveLine(line)
 	if isEnclave {
 		script = "exec env " + line
 	} else if !ok {
@@ -224,6 +228,18 @@ func (o *Org) Start(line string) *Process {
 
 // StartNode runs the node's line, for the first boot or a later one.
 func (o *Org) StartNode() { o.Node = o.Start(nodeLine) }
+
+// loading is held while an enclave is loaded, which keeps a core busy for seconds.
+var loading sync.Mutex
+
+// StartEnclave runs a node's line with `ego run`, and waits until the node has started.
+func (o *Org) StartEnclave(line string) {
+	o.t.Helper()
+	loading.Lock()
+	defer loading.Unlock()
+	o.Node = o.Start(line)
+	o.Node.WaitOutput("node started")
+}
 
 // StartFollower runs the follower's line, for the first boot or a later one.
 func (o *Org) StartFollower() { o.Follower = o.Start(followerLine) }
