@@ -19,8 +19,8 @@ const (
 	maxUncheckedNames = 2048
 	// minNameBytes is the least that a member takes of a text: `"":0,`.
 	minNameBytes = 5
-	// A text may cost baseProbes, and probesPerByte. Names that were not chosen to collide cost less,
-	// except many thousands of indices that are all multiples of a large power of two.
+	// A text may cost baseProbes, and probesPerByte. Names that were not chosen to collide cost
+	// less, except many thousands of indices that are all multiples of a large power of two.
 	baseProbes    = 1 << 26
 	probesPerByte = 32
 	// pointerProbe is the cost of an atom or a shape, which lie apart. A property costs 1.

@@ -81,11 +81,13 @@ func (i *Isolate) checkStack() int {
 // countExtraFrames walks the calls in progress. Generators and async functions, which are of other
 // classes, have their variables in the heap.
 func (i *Isolate) countExtraFrames() (extra int) {
+	const plainFunction = lib.EJS_CLASS_BYTECODE_FUNCTION
 	for at := ptrAt[lib.TJSRuntime](i.rt).Fcurrent_stack_frame; at != 0; {
 		frame := ptrAt[lib.TJSStackFrame](at)
 		f := Value(frame.Fcur_func)
-		if f.IsObject() && ptrAt[lib.TJSObject](f.ptr()).Fclass_id == lib.EJS_CLASS_BYTECODE_FUNCTION {
-			extra += variableBytes(ptrAt[lib.TJSFunctionBytecode](*opaquePtr(f))) / bytesPerExtraFrame
+		if f.IsObject() && ptrAt[lib.TJSObject](f.ptr()).Fclass_id == plainFunction {
+			code := ptrAt[lib.TJSFunctionBytecode](*opaquePtr(f))
+			extra += variableBytes(code) / bytesPerExtraFrame
 		}
 		at = frame.Fprev_frame
 	}

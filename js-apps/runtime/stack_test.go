@@ -75,7 +75,8 @@ func TestLargeFramesCount(t *testing.T) {
 		fixture.Equal(t, i.Usage().Aborted, true, name, "differs from earlier releases")
 		depth := fixture.Must(strconv.Atoi(runIn(t, i, unhurried, "depth")))(t)
 		const allowed = framesPerMiB * bytesPerExtraFrame
-		if bytes := depth * variables * 16; bytes < allowed*9/10 || bytes > allowed+maxBytesBetweenPolls {
+		bytes := depth * variables * 16
+		if bytes < allowed*9/10 || bytes > allowed+maxBytesBetweenPolls {
 			t.Errorf("%s: %d calls took %d bytes", name, depth, bytes)
 		}
 	}

@@ -9,8 +9,9 @@ type Usage struct {
 	Steps uint64
 	// OutOfSteps and OutOfHeap: the script reached that limit.
 	OutOfSteps, OutOfHeap bool
-	// Aborted: the machine interfered, by the time limit, a lack of memory or a fault; or the script
-	// reached a limit at which earlier releases went on. Another run may have another result.
+	// Aborted: the machine interfered, by the time limit, a lack of memory or a fault; or the
+	// script reached a limit at which earlier releases went on. Another run may have another
+	// result.
 	Aborted bool
 }
 

@@ -74,7 +74,8 @@ func (s *sweep) try(c builtInCall, tighten func() Limits) (failure string) {
 	i := s.i
 	var values []Value
 	fixture.Check(s.t, i.Run(s.t.Context(), unhurried, func() error {
-		list := i.Call(s.prepare, Undefined, Int(c.operands[0]), Int(c.operands[1]), Int(c.operands[2]))
+		function, receiver, arguments := Int(c.operands[0]), Int(c.operands[1]), Int(c.operands[2])
+		list := i.Call(s.prepare, Undefined, function, receiver, arguments)
 		n, _ := i.GetText(list, "length").EngineInt()
 		for k := range int(n) {
 			values = append(values, i.Index(list, k))
@@ -171,9 +172,9 @@ func sweepStack(t *testing.T, calls []builtInCall) {
 		failure := "not tried"
 		for frames := uint64(1); failure != "" && frames < 200; frames++ {
 			failure = s.try(c, func() Limits {
-				return Limits{
-					HeapBytes: 100 << 20, StackBytes: frames<<20/framesPerMiB + 1, Time: time.Minute,
-				}
+				limits := unhurried
+				limits.StackBytes = frames<<20/framesPerMiB + 1
+				return limits
 			})
 			if strings.HasSuffix(failure, "stack overflow") {
 				overflows++

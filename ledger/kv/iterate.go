@@ -115,7 +115,8 @@ func (m *Map) ForEachWithin(reserve func(bytes int64) bool, f func(key, value []
 	c, mt := m.txAndMap()
 	mt.readWhole = true
 	own, overlay := mt.sortedWrites(), c.collectOverlay(mt.name, nil)
-	held := cap(own)*int(unsafe.Sizeof(localWrite{})) + cap(overlay)*int(unsafe.Sizeof(keyVersion{}))
+	held := cap(own)*int(unsafe.Sizeof(localWrite{})) +
+		cap(overlay)*int(unsafe.Sizeof(keyVersion{}))
 	if !reserve(int64(held + scanOverhead)) {
 		return false
 	}
