@@ -1,5 +1,5 @@
 // Finds every built-in function, and calls of it that succeed. The sweeps make each of them fail.
-/* exported findCalls, prepare */
+/* eslint no-unused-vars: off -- the test uses findCalls */
 const long = "Straße 12, ÉCOLE \u{1F600} ".repeat(40);
 const callback = () => (x) => [x, { long: long + 1 }];
 const receivers = [
