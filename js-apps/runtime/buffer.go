@@ -10,6 +10,21 @@ var freeBufferPointer = funcPointer(engineFreeBuffer)
 // engineFreeBuffer is called when an ArrayBuffer made here is freed.
 func engineFreeBuffer(tls *libc.TLS, rt, _, p uintptr) { lib.Xjs_free_rt(tls, rt, p) }
 
+// Without these functions the engine allocates only the first length of a SharedArrayBuffer, and
+// grow then opens the memory behind it. With them it allocates the largest length at once.
+func (i *Isolate) allocateSharedBuffers() {
+	ptrAt[lib.TJSRuntime](i.rt).Fsab_funcs = lib.TJSSharedArrayBufferFunctions{
+		Fsab_alloc: funcPointer(engineAllocShared), Fsab_free: funcPointer(engineFreeShared),
+		Fsab_opaque: i.ctx,
+	}
+}
+
+func engineAllocShared(tls *libc.TLS, ctx uintptr, size lib.Tsize_t) uintptr {
+	return lib.Xjs_malloc(tls, ctx, size)
+}
+
+func engineFreeShared(tls *libc.TLS, ctx, p uintptr) { lib.Xjs_free(tls, ctx, p) }
+
 // NewBuffer makes an ArrayBuffer with a copy of data.
 func (i *Isolate) NewBuffer(data []byte) Value {
 	p := lib.Xjs_malloc(i.tls, i.ctx, lib.Tsize_t(max(len(data), 1)))

@@ -3,6 +3,9 @@ package runtime
 import (
 	goruntime "runtime"
 	"strings"
+	"unsafe"
+
+	lib "modernc.org/libquickjs"
 )
 
 // What happens when the heap is full. QuickJS expects a null pointer then, but not all of its code
@@ -100,4 +103,25 @@ func (i *Isolate) refuseBlock(r refusal) uintptr {
 		i.end(ErrOutOfHeap)
 	}
 	return 0
+}
+
+// The compiler numbers the scopes of a function in 16 bits, without a check. Beyond that it would
+// write bytecode for the wrong variables. So their list may not grow so far.
+const (
+	scopeMaker    = "_push_scope"
+	maxScopeBytes = 64_000 * lib.Tsize_t(unsafe.Sizeof(lib.TJSVarScope{}))
+)
+
+// isCalledBy reports whether a function of the engine is among the allocator's nearest callers.
+func isCalledBy(name string) bool {
+	var callers [8]uintptr
+	frames := goruntime.CallersFrames(callers[:goruntime.Callers(2, callers[:])])
+	for more := true; more; {
+		var frame goruntime.Frame
+		frame, more = frames.Next()
+		if frame.Function == enginePrefix+name {
+			return true
+		}
+	}
+	return false
 }

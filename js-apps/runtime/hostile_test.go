@@ -3,6 +3,7 @@ package runtime
 import (
 	"context"
 	"errors"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -282,4 +283,22 @@ func TestResetReturnsStack(t *testing.T) {
 		t.Error("the stack is kept")
 	}
 	fixture.Equal(t, runIn(t, i, generous, "1+1"), "2")
+}
+
+// A shared buffer has all the memory to which it can grow, and the limit counts that.
+func TestSharedBuffersGrowWithinTheHeap(t *testing.T) {
+	const grow = "const b = new SharedArrayBuffer(8, { maxByteLength: %d }); b.grow(b.maxByteLength);" +
+		"const bytes = new Uint8Array(b), clean = bytes.every((x) => x == 0); bytes.fill(65); clean"
+	i := newTestIsolate(t)
+	fixture.Equal(t, runIn(t, i, unhurried, fmt.Sprintf(grow, 1<<20)), "true")
+	fixture.Equal(t, i.HeapBytes() > 1<<20, true, "the heap has", i.HeapBytes())
+	fixture.Equal(t, run(t, unhurried, fmt.Sprintf(grow, 1<<30)), "throws InternalError: out of memory")
+	fixture.Equal(t, run(t, unhurried, "for (let k = 0; k < 300; k++) new SharedArrayBuffer(1 << 20); 1"), "1")
+}
+
+// The compiler numbers the blocks of a function in 16 bits, and would confuse them beyond that.
+func TestTooManyScopes(t *testing.T) {
+	const source = "eval('(function () {' + '{;}'.repeat(%d) + '{ let a = 1; { let b = 2; return (() => a + b)() } } })()')"
+	fixture.Equal(t, run(t, unhurried, fmt.Sprintf(source, 40_000)), "3")
+	fixture.Equal(t, run(t, unhurried, fmt.Sprintf(source, 65_533)), "error out of memory")
 }

@@ -161,6 +161,7 @@ func New() (i *Isolate, err error) {
 	}
 	i.watchFrames()
 	i.replaceProxy()
+	i.allocateSharedBuffers()
 	i.internNames()
 	return i, i.registerClasses()
 }

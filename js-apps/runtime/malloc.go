@@ -71,6 +71,9 @@ func engineRealloc(tls *libc.TLS, state, p uintptr, size lib.Tsize_t) uintptr {
 		engineFree(tls, state, p)
 		return 0
 	}
+	if size > maxScopeBytes && isCalledBy(scopeMaker) {
+		isolateAt(ptrAt[lib.TJSMallocState](state).Fopaque).end(ErrOutOfHeap)
+	}
 	old := blockSize(p)
 	if int(min(size, maxHeapBytes)) <= old && int(size) > old/2 {
 		return p
