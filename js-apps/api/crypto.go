@@ -129,7 +129,7 @@ func toHMACKey(i *runtime.Isolate, v runtime.Value) (string, bool) {
 	if v.IsString() || usesLegacyValues(i) {
 		return toText(i, v)
 	}
-	b, ok := v.Bytes()
+	b, ok := i.Bytes(v)
 	if !ok {
 		i.Throw(runtime.TypeError, "The key of an HMAC must be a string, an ArrayBuffer or a view")
 	}

@@ -324,6 +324,25 @@ func TestConstitutionsThatNeverLoad(t *testing.T) {
 	}
 }
 
+// A host function holds copies of its first arguments while a getter of the next calls it again.
+func TestCopiesOfArgumentsCount(t *testing.T) {
+	run := runner(t, api.NewScriptsWithin(api.Limits{}))
+	limits := api.Limits{HeapBytes: 12 << 20, StackBytes: 1 << 20, Time: time.Minute}
+	for _, call := range []string{
+		"ccf.crypto.wrapKey(bytes, new ArrayBuffer(8), { get name() { again() } })",
+		"ccf.tcbHexToPolicy(text, { toString: again })",
+	} {
+		v, err := run(limits, "export function f() { const bytes = new ArrayBuffer(2e6), text = 'a'.repeat(2e6); let depth = 0;"+
+			"const again = () => { if (++depth < 50) "+call+" }; try { again() } catch (e) { return depth + ' ' + e } }")
+		fixture.NoError(t, err)
+		fixture.Equal(t, v.Text, "8 InternalError: out of memory", call)
+	}
+	v, err := run(limits, "export function f() { const bytes = new ArrayBuffer(2e6);"+
+		"ccf.kv['public:ccf.gov.t'].forEach(() => ccf.bufToStr(bytes)); return 'in turn' }")
+	fixture.NoError(t, err)
+	fixture.Equal(t, v.Text, "in turn")
+}
+
 // The host keeps the names of tables that a script has dropped. They count against its limit.
 func TestNamesOfTablesCount(t *testing.T) {
 	run := runner(t, api.NewScriptsWithin(api.Limits{}))

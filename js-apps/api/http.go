@@ -272,7 +272,7 @@ func (a *responseBuilder) setBody(result runtime.Value) bool {
 		return true
 	}
 	contentType := typeJSON
-	if b, ok := v.Bytes(); ok {
+	if b, ok := i.Bytes(v); ok {
 		if !i.ChargeHost(int64(len(b))) {
 			return false
 		}

@@ -103,10 +103,10 @@ func setRangeOption(i *runtime.Isolate, r *kv.Range, name string, v runtime.Valu
 	ok := false
 	switch name {
 	case "prefix":
-		r.Prefix, ok = copyBytes(v)
+		r.Prefix, ok = copyBytes(i, v)
 		wanted = "an ArrayBuffer or a view of one"
 	case "after":
-		r.After, ok = copyBytes(v)
+		r.After, ok = copyBytes(i, v)
 		wanted = "an ArrayBuffer or a view of one"
 	case "limit":
 		if i.TypeOf(v) == "number" {
@@ -129,8 +129,8 @@ func setRangeOption(i *runtime.Isolate, r *kv.Range, name string, v runtime.Valu
 
 // copyBytes copies the content of a buffer or a view, which a later getter could change. The copy
 // is nil only for other values.
-func copyBytes(v runtime.Value) ([]byte, bool) {
-	b, ok := v.Bytes()
+func copyBytes(i *runtime.Isolate, v runtime.Value) ([]byte, bool) {
+	b, ok := i.Bytes(v)
 	if !ok {
 		return nil, false
 	}

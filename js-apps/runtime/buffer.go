@@ -61,13 +61,20 @@ func (i *Isolate) Buffer(v Value) (data []byte, ok bool) {
 		}
 		return nil, false
 	}
+	i.copiedBytes += uint64(size)
 	return bytesAt(p, size), true
 }
 
 // Bytes returns the memory of an ArrayBuffer, or the part that a typed array or DataView shows now.
 // It is empty if the buffer is detached or has become too short for the view, and valid until the
 // script runs again. For other values ok is false.
-func (v Value) Bytes() (data []byte, ok bool) {
+func (i *Isolate) Bytes(v Value) (data []byte, ok bool) {
+	data, ok = v.bytes()
+	i.copiedBytes += uint64(len(data))
+	return data, ok
+}
+
+func (v Value) bytes() (data []byte, ok bool) {
 	if !v.IsObject() {
 		return nil, false
 	}

@@ -158,7 +158,9 @@ func engineExoticGet(_ *libc.TLS, ctx, desc uintptr, obj lib.TJSValue, atom lib.
 	if desc == 0 {
 		return 1
 	}
+	outer := i.copiedBytes
 	name, ok := i.atomText(atom)
+	i.copiedBytes = outer // get runs no script
 	if !ok {
 		return -1
 	}

@@ -34,7 +34,14 @@ func engineCall(_ *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32, argv ui
 	if argc > 0 {
 		args = unsafe.Slice(ptrAt[Value](argv), int(argc))
 	}
-	return lib.TJSValue(funcs[magic](contextIsolate(ctx), Value(this), args))
+	i := contextIsolate(ctx)
+	outer := i.copiedBytes
+	if outer > maxUncheckedCopies && !i.mayHoldCopies() {
+		return lib.TJSValue(i.ThrowOutOfMemory())
+	}
+	result := funcs[magic](i, Value(this), args)
+	i.copiedBytes = outer
+	return lib.TJSValue(result)
 }
 
 // NewFunction makes a function object.

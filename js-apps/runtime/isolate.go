@@ -62,6 +62,8 @@ type Isolate struct {
 	dead     bool
 	// heapAtStart is the size of the heap when Run began.
 	heapAtStart uint64
+	// copiedBytes are those of the texts and buffers that the host functions in progress have read.
+	copiedBytes uint64
 
 	run struct {
 		ctx      context.Context
@@ -293,7 +295,7 @@ func panicError(r any) error {
 
 func (i *Isolate) beginRun(ctx context.Context, l Limits) {
 	heap := min(l.HeapBytes, maxHeapBytes)
-	i.heapAtStart = i.HeapBytes()
+	i.heapAtStart, i.copiedBytes = i.HeapBytes(), 0
 	i.arena.maxMapped = int(2*heap) + arenaSlack + i.arena.mapped
 	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap)
 	i.setStackLimit(stackBytesToFrames(l.StackBytes))

@@ -85,3 +85,16 @@ func (i *Isolate) meterStack(frames int) bool {
 	}
 	return !i.metering.refused
 }
+
+// maxUncheckedCopies keeps mayHoldCopies off the path of ordinary calls.
+const maxUncheckedCopies = 1 << 20
+
+// mayHoldCopies is for a host function that begins while others are in progress, as from a getter
+// of their arguments. Those hold their copies meanwhile, which may be as large as the heap in all.
+func (i *Isolate) mayHoldCopies() bool {
+	if i.copiedBytes > ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit {
+		i.run.usage.OutOfHeap = true
+		return false
+	}
+	return i.requestMemory(int(i.copiedBytes))
+}

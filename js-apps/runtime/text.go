@@ -57,6 +57,12 @@ func (i *Isolate) Text(v Value) (text string, ok bool) {
 
 // AppendText appends Text(v) to dst.
 func (i *Isolate) AppendText(dst []byte, v Value) ([]byte, bool) {
+	out, ok := i.appendText(dst, v)
+	i.copiedBytes += uint64(len(out) - len(dst))
+	return out, ok
+}
+
+func (i *Isolate) appendText(dst []byte, v Value) ([]byte, bool) {
 	if v.tag() == lib.EJS_TAG_STRING {
 		return appendString(dst, v.ptr()), true
 	}
