@@ -131,12 +131,18 @@ func recordOrReplay(i *runtime.Isolate, made []byte) (result []byte, ok bool) {
 	if r == nil || r.Usage.Secret {
 		return made, true
 	}
+	// A recorded result may exceed the limit: earlier releases let the last one pass. After a
+	// refusal no further one is made, so that a replay cannot take it for the refused one.
+	isNew := c.cursor.results == len(r.Inputs.Results)
+	if isNew && c.cursor.resultBytes+len(made) > maxResultBytes {
+		c.cursor.resultBytes += len(made)
+	}
 	if c.cursor.resultBytes > maxResultBytes {
 		i.Throw(runtime.RangeError, "A governance script may make "+itoa(maxResultBytes)+
 			" bytes of keys and signatures")
 		return nil, false
 	}
-	if c.cursor.results == len(r.Inputs.Results) {
+	if isNew {
 		r.Inputs.Results, r.Usage.Unrecorded = append(r.Inputs.Results, made), true
 	}
 	result = r.Inputs.Results[c.cursor.results]

@@ -204,3 +204,21 @@ func TestGovernanceTimeIsUTC(t *testing.T) {
 		fixture.Equal(t, got[k], want[k])
 	}
 }
+
+// No result, however large, takes the record beyond its limit. One that an earlier release has
+// recorded is still replayed.
+func TestOneLargeResultIsRefused(t *testing.T) {
+	const body = `const key = ccf.strToBuf(ccf.crypto.generateRsaKeyPair(2048).publicKey);
+		const sizes = [1e6, 32].map((size) => { try {
+			return ccf.crypto.wrapKey(new ArrayBuffer(size), key, { name: "RSA-OAEP-AES-KWP", aesKeySize: 256 }).byteLength
+		} catch (e) { return e.name } }); return sizes`
+	s, first := api.NewTestScripts(t), newRecord()
+	run := func(r *api.Record) string {
+		return fixture.Must(runRecorded(t, s, r, api.Limits{Time: time.Minute}, body))(t)
+	}
+	fixture.Equal(t, run(first), "RangeError,RangeError")
+	replay := &api.Record{Replay: true, Inputs: first.Inputs}
+	fixture.Equal(t, run(replay), "RangeError,RangeError")
+	replay.Inputs.Results = append(replay.Inputs.Results, make([]byte, 1e6))
+	fixture.Equal(t, run(replay), "1000000,RangeError")
+}
