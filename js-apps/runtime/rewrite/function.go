@@ -54,6 +54,9 @@ func rewriteBody(src *source, decl *ast.FuncDecl) (string, error) {
 	if decl.Name.Name == "XJS_NewRuntime2" {
 		entry = "cstack.MustOwn(tls); "
 	}
+	if f.isTestedOnEntry() {
+		entry = testRequest
+	}
 	if frame != nil {
 		entry += f.enter()
 		if decl.Type.Results == nil {

@@ -70,12 +70,12 @@ func (f *function) haltingText(n ast.Node) (string, bool) {
 	}
 	switch n := n.(type) {
 	case *ast.ForStmt:
-		if n == f.dispatchLoop {
+		if n == f.dispatchLoop || f.isTestedOnEntry() {
 			break
 		}
 		return f.src.splice(n, func(part ast.Node) string {
 			if part == n.Body {
-				return "{" + testRequest + f.text(part)[1:]
+				return withTest(f.text(part), hasContinue(n.Body))
 			}
 			return f.text(part)
 		}), true
@@ -88,6 +88,33 @@ func (f *function) haltingText(n ast.Node) (string, bool) {
 	}
 	return "", false
 }
+
+// withTest returns the body of a loop with a test at its end, which costs nothing if the loop ends
+// in its first round. A continue would pass that by: then the test comes first.
+func withTest(body string, continues bool) string {
+	if continues {
+		return "{" + testRequest + body[1:]
+	}
+	return body[:len(body)-1] + "; " + testRequest + "}"
+}
+
+func hasContinue(body *ast.BlockStmt) (found bool) {
+	ast.Inspect(body, func(n ast.Node) bool {
+		branch, ok := n.(*ast.BranchStmt)
+		found = found || ok && branch.Tok == token.CONTINUE
+		return !found
+	})
+	return found
+}
+
+// limbLoops each pass once over a big integer, which has at most a million bits. They test the
+// request on entry, and not for each limb.
+var limbLoops = []string{
+	"_mp_add", "_mp_sub", "_mp_mul1", "_mp_div1", "_mp_add_mul1", "_mp_sub_mul1", "_mp_div1norm",
+	"_mp_shl", "_mp_shr",
+}
+
+func (f *function) isTestedOnEntry() bool { return slices.Contains(limbLoops, f.decl.Name.Name) }
 
 // libcCallText rewrites the calls of libc that can take long, or end the process.
 func (f *function) libcCallText(call *ast.CallExpr) (string, bool) {

@@ -98,6 +98,7 @@ func TestWhatTakesLongCanBeHalted(t *testing.T) {
 		fixture.Equal(t, strings.Count(text, testRequest)+strings.Count(text, "own_unlessHalted"),
 			want, body)
 	}
+	fixture.Contains(t, fixture.Must(rewrite("for { continue }"))(t), testRequest+" continue")
 	fixture.Contains(t, fixture.Must(rewrite("libc.Xabort(tls)"))(t), "own_abort(tls)")
 }
 
