@@ -87,7 +87,7 @@ func TestRecordedResultsAreBounded(t *testing.T) {
 	_, err := runRecorded(t, api.NewTestScripts(t), r, api.Limits{},
 		"for (;;) ccf.crypto.generateAesKey(256)")
 	fixture.Fails(t, err, "RangeError")
-	fixture.Equal(t, len(r.Inputs.Results), 256<<10/32+1)
+	fixture.Equal(t, len(r.Inputs.Results), 256<<10/32)
 }
 
 // A script runs out of steps at the same point in a new interpreter and in a used one.
