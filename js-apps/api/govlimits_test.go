@@ -128,7 +128,8 @@ func TestGreedyScripts(t *testing.T) {
 				t.Errorf("%s, %s: %v", name, place, err)
 			case err != nil && s.Host:
 				t.Errorf("%s, %s: %v", name, place, s.Reason)
-			case place == "catching" && !s.TimedOut:
+			case place == "catching" && !s.TimedOut && s.Reason != "InternalError: out of memory":
+				// Only these two can end a script that catches everything.
 				t.Errorf("%s, %s: %v", name, place, s.Reason)
 			}
 			if v, err := run(tightLimits, "export function f(p, id) { return p + id }", "{}",
