@@ -5,6 +5,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -24,7 +25,7 @@ var bugs = []bug{
 		"\tfor {\n\t\tresponse := make(chan readIndexResult, 1)",
 		"\tif ctx.Err() == nil {\n\t\treturn r.Committed().Seqno, nil\n\t}\n\tfor {\n\t\tresponse := make(chan readIndexResult, 1)",
 		"not linearizable"},
-	{"Committed once it is sequenced", "consensus/core/status.go", "\t\treturn StatusPending\n", "\t\treturn StatusCommitted\n", "reported Committed"},
+	{"Committed once it is sequenced", "consensus/core/status.go", "\t\treturn StatusPending\n", "\t\treturn StatusCommitted\n", "reported (both )?Committed"},
 	{"Invalid because it is unknown", "consensus/core/status.go", "\treturn StatusUnknown\n", "\treturn StatusInvalid\n", "reported Invalid"},
 }
 
@@ -45,7 +46,7 @@ func TestHarnessFindsPlantedBugs(t *testing.T) {
 			run := exec.Command(self, "-test.run", "TestHistories/6-", "-processes", "-binary",
 				node, "-keep", t.TempDir())
 			out, err := run.CombinedOutput()
-			if err == nil || !strings.Contains(string(out), b.noticed) {
+			if err == nil || !regexp.MustCompile(b.noticed).Match(out) {
 				t.Errorf("want %q; %v:\n%s", b.noticed, err, out)
 			}
 		})
