@@ -38,8 +38,9 @@ func digest(document any) []byte {
 	return sum[:]
 }
 
-func fingerprint(document any) string {
-	sum := digest(document)
+func fingerprint(document any) string { return formatFingerprint(digest(document)) }
+
+func formatFingerprint(sum []byte) string {
 	var groups []string
 	for i := 0; i < fingerprintBytes; i += 2 {
 		groups = append(groups, hex.EncodeToString(sum[i:i+2]))
