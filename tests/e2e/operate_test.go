@@ -77,10 +77,11 @@ func TestOperateManual(t *testing.T) {
 	shell.Exec(manual.Page{Text: operateFunctions}.Replace(addresses...).Text)
 
 	// Alice's first node dies as late as possible, because the other sections use its address.
-	const recovery = "## Recover a service\n"
+	const last = "## Files\n"
 	page := manual.Read(t, "OPERATE.md").Replace(addresses...)
 	death := page.Section(t, "## Replace a dead node").Text
-	shell.Run(page.Replace(death, "", recovery, death+recovery))
+	recovery := page.Section(t, "## Recover a service").Text
+	shell.Run(page.Replace(death, "", recovery, "", last, death+recovery+last))
 
 	// Up to its opening, the recovered service has warned only of the virtual platform.
 	shell.Exec(`shows alice 'the private ledger is read'
