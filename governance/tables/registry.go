@@ -59,6 +59,7 @@ var All = []Table{
 	jsonCell[BuiltinApp](BuiltinAppTable, Script),
 	jsonCell[ApprovalRule](RecoveryApproval, Script),
 	jsonTable[VacantSeat](VacantSeatsTable, Script),
+	rawTable(ReservedSeatsTable),
 	jsonCell[AuthorityRequest](AuthorityRequestTable, Script),
 	rawTable(ProposalsTable),
 	jsonTable[ProposalInfo](ProposalsInfoTable, Script),

@@ -30,6 +30,8 @@ type Cause string
 const (
 	CauseStopped Cause = "stopped" // the old node said that it had stopped
 	CauseVacant  Cause = "vacant"  // the seat was a row of VacantSeatsTable
+	// CauseReserved: the seat was a row of ReservedSeatsTable, and Replaces is its operator.
+	CauseReserved Cause = "reserved"
 )
 
 // Replacement is the row of ReplacementTable: one use of the rule.

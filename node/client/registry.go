@@ -51,6 +51,8 @@ type NodeInfo struct {
 	Interfaces map[string]struct {
 		Address string `json:"publishedAddress"`
 	} `json:"rpcInterfaces"`
+	// Operator is the id of its operator's certificate, "" for none.
+	Operator string `json:"operator,omitempty"`
 }
 
 // Machines returns the nodes of the service, as members see them.

@@ -24,7 +24,7 @@ var pure = []string{
 	"ledger/witness", "node/tools/follow/alert", "node/tools/follow/internal/core",
 	"consensus/core", "governance", "governance/auth", "governance/preview", "governance/snpfloor",
 	"governance/tables", "governance/jwtkeys", "governance/certs",
-	"governance/action", "governance/electorate",
+	"governance/action", "governance/electorate", "governance/organisation",
 	"ledger/base/diff", "ledger/didx509", "ledger/scitt",
 	"js-apps/onnx/protocol", "node/attest/dcap", "node/attest/snp",
 	"js-apps/onnx", "js-apps/onnx/tensor", "js-apps/onnx/internal/file", "js-apps/onnx/internal/op",

@@ -17,17 +17,24 @@ type vacantSeat struct {
 }
 
 var vacantSeatsSchema = object(schemaMembers{
-	"seats": list(object(schemaMembers{"address": text, "id": hash, "operator": text})),
+	"seats":     list(object(schemaMembers{"address": text, "id": hash, "operator": text})),
+	"reserved?": list(text),
 })
 
 func (h *handlers) getVacantSeats(c *frontend.Context) error {
 	var vacant tables.Seats
+	var reserved []string
 	if c.Tx() != nil {
+		reserved = tables.ReservedSeats.Keys(c.Tx())
 		vacant = tables.ReadVacantSeats(c.Tx())
 	}
 	seats := []vacantSeat{}
 	for _, id := range slices.Sorted(maps.Keys(vacant)) {
 		seats = append(seats, vacantSeat{vacant[id].Address(), id, vacant[id].Operator})
 	}
-	return c.JSON(map[string]any{"seats": seats})
+	response := map[string]any{"seats": seats}
+	if len(reserved) > 0 {
+		response["reserved"] = reserved
+	}
+	return c.JSON(response)
 }

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
@@ -83,14 +84,25 @@ func (c *Charter) checkMembers(ws ledger.WriteSet) error {
 			return mismatch("it has another recovery key for %s", card.Name)
 		case info.EffectiveRole(true) != tables.Participant:
 			return mismatch("it gives %s the recovery role %.20q", card.Name, info.RecoveryRole)
-		case json.Unmarshal(info.MemberData, &data) != nil || !maps.Equal(data, card.memberData()):
+		case json.Unmarshal(info.MemberData, &data) != nil || !card.hasMemberData(data):
 			return mismatch("it has other member data for %s", card.Name)
 		}
 	}
 	return nil
 }
 
-func (id Identity) memberData() map[string]string { return map[string]string{"name": id.Name} }
+// memberData returns the record of the organisation.
+func (id Identity) memberData() map[string]string {
+	return map[string]string{
+		organisation.NameField: id.Name, organisation.OperatorField: id.operatorID(),
+	}
+}
+
+// hasMemberData also accepts the name alone, which founders of earlier releases wrote.
+func (id Identity) hasMemberData(data map[string]string) bool {
+	return maps.Equal(data, id.memberData()) ||
+		maps.Equal(data, map[string]string{organisation.NameField: id.Name})
+}
 
 func (c *Charter) checkGovernance(ws ledger.WriteSet) error {
 	text, errText := decodeCell(ws, tables.ConstitutionText)

@@ -1,0 +1,53 @@
+package tables
+
+import (
+	"concordat/governance/organisation"
+	"concordat/ledger/kv"
+)
+
+// ReservedSeatsTable is Concordat's own. Its keys are the operators of admitted organisations whose
+// first node has not come yet. Unlike a vacant seat, such a seat has no address and no disk. So it
+// counts for no quorum, and a recovery leaves it as it is.
+const ReservedSeatsTable = "public:ccf.gov.nodes.reserved_seats"
+
+// ReservedSeats is the handle of ReservedSeatsTable.
+var ReservedSeats = Bytes{ReservedSeatsTable}
+
+// ReadOrganisations returns an organisation for each member whose row can be read.
+func ReadOrganisations(tx *kv.Tx) (list organisation.List) {
+	Members.EachReadable(tx, func(id string, m MemberInfo) {
+		o := organisation.FromMember(id, m.MemberData)
+		o.Active = m.Status == MemberActive
+		o.RecoveryKey, _ = MemberKeys.PEM(tx, id)
+		list = append(list, o)
+	})
+	Nodes.EachReadable(tx, func(id string, n NodeInfo) {
+		list.AddNode(n.Operator, organisation.Node{ID: id, Status: string(n.Status)})
+	})
+	list.Reserve(ReservedSeats.Keys(tx))
+	return list
+}
+
+// ReservedSeatRefusal says why a node may not take a reserved seat, "" if it may. An operator gets
+// no second seat this way, and no address that belongs to another seat.
+func ReservedSeatRefusal(tx *kv.Tx, n *NodeInfo) (why string) {
+	if n.Operator == "" || !ReservedSeats.Has(tx, n.Operator) {
+		return "no seat is reserved for its operator"
+	}
+	compare := func(operator, address string) {
+		if operator == n.Operator {
+			why = "its operator has a seat already: members have to trust a second node themselves"
+		} else if why == "" && address == n.Address() {
+			why = "another seat has the address of its node_to_node_interface: publish another one"
+		}
+	}
+	for _, seat := range ReadVacantSeats(tx) {
+		compare(seat.Operator, seat.Address())
+	}
+	Nodes.EachReadable(tx, func(_ string, other NodeInfo) {
+		if other.Status == NodeTrusted {
+			compare(other.Operator, other.Address())
+		}
+	})
+	return why
+}
