@@ -40,7 +40,7 @@ var All = []Table{
 	rawTable(MembersCerts).withValidator(decodeCertificate), rawTable(MembersEncryption),
 	jsonTable[MemberInfo](MembersInfo, Script),
 	jsonTable[MemberAck](MembersAcks, Script),
-	rawTable(UsersCerts),
+	rawTable(UsersCerts), rawTable(UsersAccounts), rawTable(UsersCurrent),
 	jsonTable[UserInfo](UsersInfo, Script),
 	jsonTable[NodeInfo](NodesInfo, Script),
 	rawTable(NodesEndorsedCerts).withValidator(decodeCertificate),

@@ -183,6 +183,8 @@ type Caller struct {
 	ID   string
 	Data []byte
 	Cert string
+	// Account outlasts the credential; "" for none. An all_of list has one too.
+	Account string
 	// COSEContent is the payload of a user_cose_sign1 envelope.
 	COSEContent []byte
 	// JWT is set by the jwt policy.

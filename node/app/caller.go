@@ -3,6 +3,7 @@ package app
 import (
 	"encoding/json"
 	"fmt"
+	"net/url"
 
 	"concordat/ledger/base/jsondoc"
 	"concordat/node/http/frontend"
@@ -57,6 +58,10 @@ type Caller struct {
 	Each  map[string]*Caller
 	// Extra is for data from a custom policy to its handlers.
 	Extra any
+	// Account names the caller in rows and events: unlike ID, it outlasts a renewed certificate or
+	// token. It is "" for a caller who is nobody in particular. If a custom policy sets only ID, it
+	// is "custom:POLICY:ID".
+	Account string
 }
 
 // Token is the content of a bearer token. Issuer is the one that members trust.
@@ -74,7 +79,7 @@ func identityToCaller(id *frontend.Identity) *Caller {
 	}
 	c := &Caller{
 		Policy: id.Policy, ID: id.ID, Data: canonicalJSON(id.Data), CertPEM: id.CertPEM,
-		Names: id.Names,
+		Names: id.Names, Account: id.Account,
 	}
 	if id.JWT != nil {
 		c.JWT = &Token{id.JWT.KeyIssuer, id.JWT.Header, id.JWT.Payload}
@@ -144,7 +149,14 @@ func (p customPolicy) Authenticate(fc *frontend.Context) (*frontend.Identity, er
 		caller = &Caller{}
 	}
 	caller.Policy = p.name
-	return &frontend.Identity{Policy: p.name, ID: caller.ID, Extra: caller}, nil
+	if caller.Account == "" && caller.ID != "" {
+		named := *caller // the policy may use its value again
+		named.Account = "custom:" + url.QueryEscape(p.name) + ":" + caller.ID
+		caller = &named
+	}
+	return &frontend.Identity{
+		Policy: p.name, ID: caller.ID, Account: caller.Account, Extra: caller,
+	}, nil
 }
 
 // Challenge implements frontend.Policy.

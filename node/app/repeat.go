@@ -19,8 +19,8 @@ import (
 //
 // A key that is a UUIDv7, and older than what the service remembers of its caller, is a 409.
 //
-// Callers are told apart by Caller.ID, which a Custom policy should set, or by a token's issuer and
-// subject. Use Finish in place of Ctx.OnLocalCommit, whose changes a repeat would lack, and
+// Callers are told apart by their accounts, and those of a Custom policy by Caller.ID, which it
+// should set. Use Finish in place of Ctx.OnLocalCommit, whose changes a repeat would lack, and
 // Authorize for checks that a repeat must pass too.
 func Idempotent(requestIDHeaders ...string) Option {
 	return func(e *endpoint) {

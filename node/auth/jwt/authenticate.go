@@ -21,6 +21,7 @@ import (
 type Identity struct {
 	KeyIssuer string
 	Subject   string // the claim sub; "" if that is no text
+	Account   string // see Account
 	Header    []byte
 	Payload   []byte
 }
@@ -88,6 +89,7 @@ func Authenticate(authorization string, present bool, tables jwtkeys.Tables, now
 				KeyIssuer: key.Issuer, Subject: t.subjectClaim(),
 				Header: canonicalJSON(t.header), Payload: canonicalJSON(t.payload),
 			}
+			id.Account = Account(key.Issuer, t.claims.iss, id.Subject)
 			cache.addToken(text, t, key, id)
 			return id.clone(), nil
 		}
@@ -131,7 +133,7 @@ func (s *TokenCache) addToken(text string, t *parsedToken, key jwtkeys.Key, id I
 // clone returns a copy for the caller, since an application may write into it.
 func (id Identity) clone() *Identity {
 	return &Identity{
-		KeyIssuer: id.KeyIssuer, Subject: id.Subject,
+		KeyIssuer: id.KeyIssuer, Subject: id.Subject, Account: id.Account,
 		Header: bytes.Clone(id.Header), Payload: bytes.Clone(id.Payload),
 	}
 }

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"slices"
@@ -56,7 +57,37 @@ func (p *allOf) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 		}
 		id.Each[part.Name()] = found
 	}
+	id.Account = jointAccount(id)
 	return id, nil
+}
+
+// jointAccount returns the account of a conjunction. Several accounts make one of their own: the
+// bearers of tokens behind a gateway must not share the account of its certificate.
+func jointAccount(id *frontend.Identity) string {
+	var accounts []string
+	unregistered := ""
+	for _, name := range id.Names {
+		switch account := id.Each[name].Account; {
+		case name == nameNoAuth:
+		case name == nameAnyCert:
+			unregistered = account
+		case account == "":
+			return ""
+		case !slices.Contains(accounts, account):
+			accounts = append(accounts, account)
+		}
+	}
+	switch len(accounts) {
+	case 0:
+		return unregistered
+	case 1:
+		return accounts[0]
+	}
+	var netstrings []byte
+	for _, account := range accounts {
+		netstrings = fmt.Appendf(netstrings, "%d:%s,", len(account), account)
+	}
+	return fmt.Sprintf("all:%x", sha256.Sum256(netstrings))
 }
 
 // Challenge implements frontend.Policy. It is empty, since each refusal brings its own.

@@ -108,8 +108,7 @@ func (s Set) authenticateUser(c *frontend.Context) (*frontend.Identity, error) {
 	}
 	version, cacheable := readUserTablesVersion(tx)
 	if u, ok := c.Session.Caller.(*cachedUser); ok && cacheable && u.version == version {
-		return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM(), Data: u.data},
-			s.checkCertValidity(c)
+		return u.identity(c), s.checkCertValidity(c)
 	}
 	if !tables.UserCerts.Has(tx, id) {
 		return nil, frontend.Deny("Could not find matching user certificate")
@@ -121,20 +120,28 @@ func (s Set) authenticateUser(c *frontend.Context) (*frontend.Identity, error) {
 	if err != nil {
 		return nil, err
 	}
+	u := &cachedUser{version: version, account: tables.AccountOf(tx, id), data: info.UserData}
 	if cacheable && len(info.UserData) <= maxCachedUserData {
-		c.Session.Caller = &cachedUser{version: version, data: info.UserData}
+		c.Session.Caller = u
 	}
-	return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM(), Data: info.UserData}, nil
+	return u.identity(c), nil
 }
 
 // maxCachedUserData bounds the data of a user that a session caches.
 const maxCachedUserData = 4 << 10
 
 // cachedUser is the user of a session's certificate. The result holds as long as the tables of
-// users do not change.
+// users do not change. A certificate gets its account in the transaction that registers it.
 type cachedUser struct {
 	version userTablesVersion
+	account string
 	data    []byte
+}
+
+func (u *cachedUser) identity(c *frontend.Context) *frontend.Identity {
+	return &frontend.Identity{
+		ID: c.Session.PeerID(), Account: u.account, CertPEM: c.Session.PeerPEM(), Data: u.data,
+	}
 }
 
 // userTablesVersion identifies the content of the two tables: the seqnos of their newest changes,
@@ -167,7 +174,9 @@ func authenticateMember(c *frontend.Context) (*frontend.Identity, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM(), Data: info.MemberData}, nil
+	return &frontend.Identity{
+		ID: id, Account: "member:" + id, CertPEM: c.Session.PeerPEM(), Data: info.MemberData,
+	}, nil
 }
 
 func (s Set) authenticateAnyCert(c *frontend.Context) (*frontend.Identity, error) {
@@ -177,7 +186,9 @@ func (s Set) authenticateAnyCert(c *frontend.Context) (*frontend.Identity, error
 	if err := s.checkCertValidity(c); err != nil {
 		return nil, err
 	}
-	return &frontend.Identity{CertPEM: c.Session.PeerPEM()}, nil
+	return &frontend.Identity{
+		Account: "cert:" + c.Session.PeerID(), CertPEM: c.Session.PeerPEM(),
+	}, nil
 }
 
 func authenticateNode(c *frontend.Context) (*frontend.Identity, error) {

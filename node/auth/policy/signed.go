@@ -34,7 +34,7 @@ func (p bearerPolicy) Authenticate(c *frontend.Context) (*frontend.Identity, err
 	switch {
 	case failure == nil:
 		return &frontend.Identity{
-			Policy: nameJWT, JWT: &frontend.JWT{
+			Policy: nameJWT, Account: id.Account, JWT: &frontend.JWT{
 				KeyIssuer: id.KeyIssuer, Subject: id.Subject,
 				Header: id.Header, Payload: id.Payload,
 			},
@@ -118,7 +118,8 @@ func (userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	}
 	return &frontend.Identity{
 		Policy: nameUserCOSE, ID: m.Kid, CertPEM: certPEM, Data: info.UserData,
-		Signed: &frontend.Signed{Content: m.Payload, Envelope: c.Req.Body, Message: m},
+		Account: tables.AccountOf(tx, m.Kid),
+		Signed:  &frontend.Signed{Content: m.Payload, Envelope: c.Req.Body, Message: m},
 	}, nil
 }
 

@@ -157,7 +157,10 @@ func identityToCaller(id *frontend.Identity) *api.Caller {
 	if id == nil {
 		return nil
 	}
-	p := &api.Caller{Policy: id.Policy, ID: id.ID, Data: canonicalJSON(id.Data), Cert: id.CertPEM}
+	p := &api.Caller{
+		Policy: id.Policy, ID: id.ID, Account: id.Account, Data: canonicalJSON(id.Data),
+		Cert: id.CertPEM,
+	}
 	if id.Signed != nil {
 		p.COSEContent = id.Signed.Content
 	}

@@ -220,6 +220,7 @@ func asDenied(err error) (*Denied, bool) {
 type Identity struct {
 	Policy  string // the policy that succeeded
 	ID      string // user, member or node id
+	Account string // outlasts the credential (docs/spec/accounts.md); "" for none
 	CertPEM string // the caller's certificate; for cert policies and signed requests
 	Data    []byte // user or member data as stored JSON; nil when there is none
 	JWT     *JWT
@@ -229,6 +230,15 @@ type Identity struct {
 	Each  map[string]*Identity
 	// Extra holds data of policies in other packages.
 	Extra any
+}
+
+// stableID is ID, except that a user keeps that of its first certificate. Stored keys of
+// idempotency are digests of it.
+func (id *Identity) stableID() string {
+	if id.Account != "" && (id.Policy == "user_cert" || id.Policy == "user_cose_sign1") {
+		return id.Account
+	}
+	return id.ID
 }
 
 // JWT is the content of a bearer token.

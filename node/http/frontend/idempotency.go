@@ -200,7 +200,7 @@ func (c *Context) appendCaller(b []byte, id *Identity) []byte {
 		}
 		return appendTexts(b, "subject", id.JWT.KeyIssuer, id.JWT.Subject)
 	case id.ID != "":
-		return appendTexts(b, "id", id.Policy, id.ID)
+		return appendTexts(b, "id", id.Policy, id.stableID())
 	}
 	// The handler may know more than the policy.
 	return appendTexts(b, "credentials", c.Session.PeerID(), c.Req.Get("authorization"))

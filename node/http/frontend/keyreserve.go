@@ -31,7 +31,7 @@ func ownerOf(id *Identity) shortDigest {
 	case id.JWT != nil && id.JWT.Subject != "":
 		return digestTexts("subject", id.JWT.KeyIssuer, id.JWT.Subject)
 	case id.ID != "" && id.Policy != "any_cert":
-		return digestTexts("id", id.Policy, id.ID)
+		return digestTexts("id", id.Policy, id.stableID())
 	}
 	return anonymousOwner
 }
