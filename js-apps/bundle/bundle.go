@@ -54,8 +54,8 @@ func (b *Bundle) Hash() string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
-// JSON returns the bundle alone, as ccf-build-bundle writes bundle.json.
-func (b *Bundle) JSON() ([]byte, error) { return jsondoc.MarshalInOrder(b) }
+// JSON returns the bundle alone, as ccf-build-bundle writes bundle.json, without source maps.
+func (b *Bundle) JSON() ([]byte, error) { return jsondoc.MarshalInOrder(b.WithoutSourceMaps()) }
 
 // Proposal returns the text of the whole proposal, for a member to sign.
 func (b *Bundle) Proposal(o Options) ([]byte, error) {
@@ -69,7 +69,7 @@ func (b *Bundle) Proposal(o Options) ([]byte, error) {
 	}
 	return jsondoc.MarshalInOrder(struct {
 		Actions []proposalAction `json:"actions"`
-	}{[]proposalAction{{"set_js_app", setAppArgs{b, o.DisableBytecodeCache}}}})
+	}{[]proposalAction{{"set_js_app", setAppArgs{b.WithoutSourceMaps(), o.DisableBytecodeCache}}}})
 }
 
 func sortModules(m []Module) {

@@ -87,7 +87,7 @@ func (c *Comparison) compareConstitution(proposed, file string) error {
 
 func (c *Comparison) compareApp(proposed *App, build string) {
 	c.Compared = append(c.Compared, "application")
-	own, err := buildApp(build)
+	own, err := buildApp(build, proposed)
 	if err != nil {
 		c.Problems = append(c.Problems,
 			"the proposal replaces the application, and none was built: "+err.Error())
@@ -98,7 +98,9 @@ func (c *Comparison) compareApp(proposed *App, build string) {
 	c.addDifferences("file", own.otherMetadata(), proposed.otherMetadata())
 }
 
-func buildApp(build string) (*App, error) {
+// buildApp returns the app of a folder. Its modules keep their source maps where the proposal has
+// the same ones, as the proposals of other tools do.
+func buildApp(build string, proposed *App) (*App, error) {
 	b, err := bundle.Build(build)
 	if err != nil {
 		return nil, err
@@ -108,7 +110,16 @@ func buildApp(build string) (*App, error) {
 		return nil, err
 	}
 	doc, err := jsondoc.Parse(text)
-	return new(Code).readApp(doc), err
+	if err != nil {
+		return nil, err
+	}
+	own := new(Code).readApp(doc)
+	for _, m := range b.Modules {
+		if source, ok := proposed.Modules[m.Name]; ok && source == m.Module {
+			own.Modules[m.Name] = source
+		}
+	}
+	return own, nil
 }
 
 // otherMetadata returns what app.json has besides the endpoints.
