@@ -50,6 +50,19 @@ func Default() Node {
 	}
 }
 
+// DefaultMaxProposal is the size of the largest proposal at an interface that sets no
+// max_body_size. It holds the largest application, with its sources escaped.
+const DefaultMaxProposal = "64MB"
+
+// MaxProposal returns the limit for the body of a proposal. An operator's max_body_size holds for
+// all requests.
+func (h HTTP) MaxProposal() Size {
+	if h.MaxBody.Text != "" {
+		return h.MaxBody
+	}
+	return mustSize(DefaultMaxProposal)
+}
+
 // DefaultHTTP returns the limits of an interface that has no http_configuration.
 func DefaultHTTP() HTTP {
 	return HTTP{

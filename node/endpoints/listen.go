@@ -244,11 +244,16 @@ var authorities = map[string]server.Authority{
 
 func newServerInterface(name string, i *config.Interface, c *config.Node) *server.Interface {
 	h := i.HTTP.OrDefault()
+	maxProposal := toServerLimit(i.HTTP.MaxProposal())
 	out := &server.Interface{
 		Name: name, Authority: authorities[i.Endorsement.Authority],
 		HTTP2: i.AppProtocol == "HTTP2", Hybrid: i.HybridKeyExchange == nil || *i.HybridKeyExchange,
 		Limits: server.Limits{
 			Body: toServerLimit(h.MaxBody), Header: toServerLimit(h.MaxHeader),
+			BodyByPath: map[string]server.Limit{
+				"/gov/members/proposals:create":  maxProposal,
+				"/gov/members/proposals:preview": maxProposal,
+			},
 			Headers: int(h.MaxHeaders),
 			Target:  toServerLimit(h.MaxTarget),
 			SoftCap: capOrDefault(i.SoftCap, config.DefaultSoftCap),

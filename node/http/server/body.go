@@ -116,6 +116,7 @@ const (
 
 func (c *conn) readChunked() (*requestFault, error) {
 	var body []byte
+	limit := c.lim.bodyLimit(&c.req)
 	for {
 		n, f, err := c.readChunkSize()
 		if f != nil || err != nil {
@@ -124,10 +125,10 @@ func (c *conn) readChunked() (*requestFault, error) {
 		if n == 0 {
 			break
 		}
-		if n > int64(c.lim.Body.Bytes-len(body)) {
-			return bodyTooLarge(&c.lim), nil
+		if n > int64(limit.Bytes-len(body)) {
+			return bodyTooLarge(limit), nil
 		}
-		if body, err = c.readChunkData(body, int(n)); err != nil {
+		if body, err = c.readChunkData(body, int(n), limit.Bytes); err != nil {
 			return nil, err
 		}
 		if f, err = c.readChunkEnd(); f != nil || err != nil {
@@ -204,7 +205,7 @@ func hexValue(c byte) byte {
 	return c - 'a' + 10
 }
 
-func (c *conn) readChunkData(body []byte, n int) ([]byte, error) {
+func (c *conn) readChunkData(body []byte, n, limit int) ([]byte, error) {
 	for n > 0 {
 		if c.r == c.w {
 			if err := c.fillBuffer(); err != nil {
@@ -214,7 +215,7 @@ func (c *conn) readChunkData(body []byte, n int) ([]byte, error) {
 		take := min(n, c.w-c.r)
 		if len(body)+take > cap(body) {
 			var err error
-			if body, err = c.claim.growBody(body, take, c.lim.Body.Bytes); err != nil {
+			if body, err = c.claim.growBody(body, take, limit); err != nil {
 				return nil, err
 			}
 		}

@@ -275,8 +275,10 @@ func (c *conn) readRequest() (*requestFault, error) {
 	}
 	c.head.fillRequest(c.buf[c.r:c.w], &c.req)
 	c.r += c.head.pos
-	if c.head.length > int64(c.lim.Body.Bytes) {
-		return bodyTooLarge(&c.lim), nil
+	if c.head.length > int64(c.lim.Body.Bytes) { // rare, so most requests look up no path
+		if limit := c.lim.bodyLimit(&c.req); c.head.length > int64(limit.Bytes) {
+			return bodyTooLarge(limit), nil
+		}
 	}
 	if c.head.expectsContinue {
 		if err := c.sendContinue(); err != nil {

@@ -73,10 +73,10 @@ func headTooLarge() *requestFault {
 	return &requestFault{kind: faultHeader, message: "Request head is too large"}
 }
 
-func bodyTooLarge(lim *Limits) *requestFault {
+func bodyTooLarge(limit Limit) *requestFault {
 	return &requestFault{
 		kind: faultBody, message: "HTTP request body is too large (max size allowed: " +
-			lim.Body.Text + ")",
+			limit.Text + ")",
 	}
 }
 

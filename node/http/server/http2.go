@@ -174,20 +174,21 @@ func readHTTP2Request(r *http.Request, lim *Limits, mem *memoryClaim) (*Request,
 			return nil, valueTooLarge(f.Name, lim) // CCF quotes the value, which may be a token
 		}
 	}
-	if r.ContentLength > int64(lim.Body.Bytes) {
-		return req, bodyTooLarge(lim)
+	limit := lim.bodyLimit(req)
+	if r.ContentLength > int64(limit.Bytes) {
+		return req, bodyTooLarge(limit)
 	}
 	if size > readBufferSize && mem.reserve(size) != nil {
 		return nil, noMemoryFault()
 	}
-	body, err := mem.readAll(r.Body, int(r.ContentLength), lim.Body.Bytes+1)
+	body, err := mem.readAll(r.Body, int(r.ContentLength), limit.Bytes+1)
 	switch {
 	case errors.Is(err, errNoMemory):
 		return nil, noMemoryFault()
 	case err != nil:
 		return nil, nil
-	case len(body) > lim.Body.Bytes:
-		return req, bodyTooLarge(lim)
+	case len(body) > limit.Bytes:
+		return req, bodyTooLarge(limit)
 	}
 	req.Body = body
 	return req, nil

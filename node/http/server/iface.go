@@ -1,6 +1,7 @@
 package server
 
 import (
+	"strings"
 	"sync/atomic"
 	"time"
 )
@@ -38,6 +39,17 @@ type Limits struct {
 	Streams    uint32
 	WindowSize uint32
 	FrameSize  uint32
+	// BodyByPath replaces Body for a POST to one of these paths, if it is larger.
+	BodyByPath map[string]Limit
+}
+
+// bodyLimit returns the limit for the body of a request.
+func (l *Limits) bodyLimit(req *Request) Limit {
+	path, _, _ := strings.Cut(req.Target, "?")
+	if larger := l.BodyByPath[path]; req.Method == "POST" && larger.Bytes > l.Body.Bytes {
+		return larger
+	}
+	return l.Body
 }
 
 // Interface is one listening address. It must not change after Serve.

@@ -7,12 +7,13 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/cli/gov"
 )
 
 func (a *app) appCmd() *cobra.Command {
 	return a.groupCmd("app", "Work with applications", "",
 		"  concordat app new notes\n  concordat app proposal js-apps/banking > banking.json",
-		a.appNewCmd(), a.appProposalCmd())
+		a.appNewCmd(), gov.DeployCommand(a.App), a.appProposalCmd())
 }
 
 func (a *app) appProposalCmd() *cobra.Command {

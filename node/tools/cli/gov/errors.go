@@ -54,6 +54,9 @@ func explainProposalError(err error, file string, text []byte) error {
 			fmt.Sprintf("%s: %s (%s)", file, why, stripStackTrace(err.Error())), err,
 		}
 	}
+	if errors.As(err, &refused) && strings.Contains(refused.Message, "request body is too large") {
+		return fmt.Errorf("%w: the proposal has %d bytes: ask the node's operator to raise max_body_size", err, len(text))
+	}
 	if errors.As(err, &refused) &&
 		strings.Contains(refused.Message, "executor must be one of concordat-onnx/1") {
 		return &explainedError{stripStackTrace(err.Error()) +

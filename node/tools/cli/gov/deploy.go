@@ -1,0 +1,56 @@
+package gov
+
+import (
+	"context"
+
+	"github.com/spf13/cobra"
+
+	"concordat/js-apps/bundle"
+	"concordat/node/tools/cli/cmdutil"
+)
+
+// DeployCommand returns `concordat app deploy`.
+func DeployCommand(base *cmdutil.App) *cobra.Command {
+	a := app{base}
+	var f proposeFlags
+	var noBuild bool
+	c := &cobra.Command{
+		Use:   "deploy DIR",
+		Short: "Build the app of a folder, and propose it",
+		Long: "Runs `npm run build` if DIR/package.json has that script, checks the app, and proposes it as a member. Source maps stay out of\n" +
+			"the proposal. The script runs with your rights: if you do not trust it beside your keys, build elsewhere and give --no-build.",
+		Example: "  concordat app deploy notes --title \"Notes 1.0\" --vote",
+		Args:    cmdutil.ExactArgs(1, "the app's folder"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if !noBuild {
+				if err := a.RunBuildScript(c.Context(), args[0]); err != nil {
+					return err
+				}
+			}
+			return a.proposeApp(c.Context(), &f, args[0])
+		},
+	}
+	f.ServiceFlags.AddFlags(c, a.Env)
+	f.AddExpiredFlag(c)
+	f.addSignerFlags(c)
+	f.addPrepareFlags(c)
+	f.addProposeFlags(c, a.Env)
+	c.Flags().BoolVar(&noBuild, "no-build", false, "propose the modules as they are, and run no script")
+	return cmdutil.AllowIDOutput(c)
+}
+
+func (a app) proposeApp(ctx context.Context, f *proposeFlags, dir string) error {
+	b, err := bundle.Build(dir)
+	if err != nil {
+		return err
+	}
+	text, err := b.Proposal(bundle.Options{})
+	if err != nil {
+		return err
+	}
+	text, err = f.note.ForApp(dir).AddTo(text)
+	if err != nil {
+		return err
+	}
+	return a.submitProposal(ctx, f, dir, text)
+}
