@@ -31,12 +31,17 @@ func (c *CORS) validate(at string) error {
 		return errors.New(at +
 			`.allowed_origins: name the origins of the pages, such as "https://shop.example", or leave the section out`)
 	}
-	for k, text := range c.Origins {
-		if text == "*" && len(c.Origins) == 1 {
+	return CheckOrigins(at+".allowed_origins", c.Origins)
+}
+
+// CheckOrigins refuses a list of origins with one that no browser sends. at names the list.
+func CheckOrigins(at string, origins []string) error {
+	for k, text := range origins {
+		if text == "*" && len(origins) == 1 {
 			break
 		}
 		if !isOrigin(text) {
-			return fmt.Errorf(`%s.allowed_origins[%d]: %q is no origin as browsers send it: want "https://shop.example", in lower case, without a path and without the scheme's own port; "*" stands alone`, at, k, text)
+			return fmt.Errorf(`%s[%d]: %q is no origin as browsers send it: want "https://shop.example", in lower case, without a path and without the scheme's own port; "*" stands alone`, at, k, text)
 		}
 	}
 	return nil

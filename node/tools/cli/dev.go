@@ -35,6 +35,7 @@ type devFlags struct {
 	nodes, members, users, port    int
 	noApp, noWatch, quiet, resume  bool
 	inspect                        inspectFlags
+	web                            sandbox.Web
 }
 
 func (a *app) devCmd() *cobra.Command {
@@ -54,6 +55,7 @@ func (a *app) devCmd() *cobra.Command {
 			"--table NAME prints the rows of a table as they are, while the service runs or after it ended.\n" +
 			"The platform is virtual: nothing is protected from this machine, and the workspace keeps requests in the clear.",
 		Example: "  concordat dev js-apps/banking\n  concordat dev --members 3 --http-port 8443 my-app\n  concordat dev --nodes 3\n" +
+			"  concordat dev --cors http://localhost:5173 --test-issuer\n" +
 			"  concordat dev --builtin ledger\n  concordat dev --resume\n  concordat dev --inspect 2.31\n  concordat dev --table notes",
 		Args: atMostOne("the app's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -90,6 +92,7 @@ func (a *app) devCmd() *cobra.Command {
 		"do not propose the app again when its folder changes")
 	c.Flags().BoolVar(&f.quiet, "quiet", false,
 		"show only requests that failed or printed something")
+	f.addWebFlags(c.Flags())
 	f.inspect.addFlags(c.Flags())
 	c.AddCommand(a.devJoinCmd(), a.devNodeCmd())
 	return c
@@ -170,7 +173,7 @@ func (f *devFlags) validate() error {
 	if info, err := os.Stat(f.models); f.models != "" && (err != nil || !info.IsDir()) {
 		return usage("--models %s: want a folder with ONNX files", f.models)
 	}
-	return nil
+	return f.validateWeb()
 }
 
 // modelsDir returns the folder with the models to deploy, "" for none.
@@ -216,7 +219,7 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 		Members: f.members, Builtin: f.builtin,
 		Users: f.users, Port: f.port, Constitution: texts,
 		SignatureDelay: f.delay, Binary: binary, Progress: l.Remark, Observe: l.ConsumeEvents,
-		Adjust: sandbox.ServeFiles,
+		Adjust: sandbox.ServeFiles, Web: f.web,
 	})
 	if ctx.Err() != nil && s == nil {
 		l.Remark("stopped before the service was open")
@@ -226,9 +229,13 @@ func (a *app) runDev(ctx context.Context, f devFlags, args []string) error {
 		return err
 	}
 	models := f.deployModels(ctx, s, app, l)
+	tokenURL, err := f.startTestIssuer(ctx, s)
+	if err != nil {
+		return errors.Join(err, s.Stop())
+	}
 	page, err := f.newPage(s, l).Serve(ctx)
 	if err == nil {
-		err = a.printServing(s, f, app, time.Since(started), page)
+		err = a.printServing(s, f, app, time.Since(started), page, tokenURL)
 	}
 	if err != nil {
 		return errors.Join(err, s.Stop())
@@ -292,7 +299,7 @@ type servingNode struct {
 }
 
 func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time.Duration,
-	page string) error {
+	page, tokenURL string) error {
 	common := filepath.Join(f.workspace, "sandbox_common")
 	word := cmdutil.ShellQuote(common)
 	var nodes []servingNode
@@ -307,6 +314,9 @@ func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time
 		"url": s.URL, "credentials": common, "curl": nodes[0].Curl, "app": app.dir, "nodes": nodes,
 		"page": page,
 	}
+	if tokenURL != "" {
+		result["token_url"] = tokenURL
+	}
 	return a.print(result, func(w io.Writer) {
 		fmt.Fprintf(w, "Serving at %s\n", s.URL)
 		fmt.Fprintf(w, "Started in %.1f s. Credentials are in %s. Try:\n", took.Seconds(), common)
@@ -317,6 +327,10 @@ func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time
 			fmt.Fprintf(w,
 				"The app answers below %s/app. A browser has to trust %s/service_cert.pem first.\n",
 				s.URL, common)
+		}
+		if tokenURL != "" {
+			fmt.Fprintf(w, "The test issuer %s gives a token to anybody on this machine:\n  curl '%s?sub=alice'\n",
+				f.web.Issuer, tokenURL)
 		}
 		f.writeBuiltinCommands(w, s.URL)
 		fmt.Fprintf(w, "Logs of the nodes are in %s. %s\n",

@@ -37,6 +37,7 @@ func (a *app) resumeDev(c *cobra.Command, f devFlags, args []string) error {
 	if !c.Flags().Changed("http-port") {
 		f.port = r.Port
 	}
+	f.resumeWeb(c.Flags(), r.Web)
 	switch {
 	case f.builtin != "" && f.builtin != r.Builtin:
 		return usage("--builtin %s: the service in %s began without it: leave the flag out, or --resume",

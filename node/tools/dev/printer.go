@@ -121,6 +121,9 @@ func FormatEvent(e *Event, maps *sourcemap.Files, quiet bool) string {
 	if e.KeyIgnored {
 		printLine(&b, e.Time, "warn", where, ignoredKeyWarning)
 	}
+	if e.Oversized {
+		printLine(&b, e.Time, "warn", where, oversizedWarning)
+	}
 	if f := e.Failure; f != nil {
 		printLine(&b, e.Time, "error", where, formatFailure(f, maps))
 	}
@@ -201,3 +204,5 @@ func replaceControlChars(s string) string {
 		return r
 	}, s)
 }
+
+const oversizedWarning = "the body is over 1MB: outside this sandbox it gets 413, unless operators raise max_body_size"

@@ -20,6 +20,7 @@ import (
 	"concordat/ledger"
 	"concordat/node/endpoints/js"
 	"concordat/node/http/frontend"
+	"concordat/node/http/server"
 )
 
 // Event is one request to the application, with its response.
@@ -40,6 +41,8 @@ type Event struct {
 	Answer  string   `json:"answer,omitempty"` // the body of a refusal
 	// KeyIgnored is set when the endpoint does not honour the request's Idempotency-Key.
 	KeyIgnored bool `json:"key_ignored,omitempty"`
+	// Oversized is set when a node with the default limits would have refused the body.
+	Oversized bool `json:"oversized,omitempty"`
 	// Call is set when the request wrote: it has all that is needed to run it again.
 	Call *Call `json:"call,omitempty"`
 	// Lost is the number of lost events before this one.
@@ -107,10 +110,12 @@ func NewRecorder(w io.WriteCloser) *Recorder {
 func (r *Recorder) Observe(c *frontend.Context) {
 	t, _ := c.Trace.(*js.Trace)
 	unprotected := c.IgnoresKey() && !c.Written().IsZero()
-	if c.Actor != "app" || t == nil && c.Resp.Status < 400 && !unprotected {
+	oversized := len(c.Req.Body) > server.DefaultMaxBody
+	if c.Actor != "app" || t == nil && c.Resp.Status < 400 && !unprotected && !oversized {
 		return
 	}
 	e := newEvent(c, t)
+	e.Oversized = oversized
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	e.Lost = r.lost

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"concordat/node/config"
 	"concordat/node/tools/nodeproc"
 )
 
@@ -24,16 +25,19 @@ const (
 	joinRetry       = "200ms"
 )
 
-// BundleSize is the allowed size of requests for applications with npm packages. They exceed a
-// node's default, which a consortium raises for them too.
-const BundleSize = "64MB"
+// BundleSize is the size of the largest request to a developer's sandbox. By default a node allows
+// it only for proposals, so dev warns of other requests that are too large for such a node.
+const BundleSize = config.DefaultMaxProposal
 
 // nodeConfig returns a node's configuration file with this command. Paths are relative to the
 // node's folder.
-func nodeConfig(command map[string]any, port int, delay, maxBody string) map[string]any {
+func (o *Options) nodeConfig(command map[string]any, port int) map[string]any {
 	rpc := map[string]any{"bind_address": fmt.Sprintf("127.0.0.1:%d", port)}
-	if maxBody != "" {
-		rpc["http_configuration"] = map[string]any{"max_body_size": maxBody}
+	if o.MaxBody != "" {
+		rpc["http_configuration"] = map[string]any{"max_body_size": o.MaxBody}
+	}
+	if len(o.Web.Origins) > 0 {
+		rpc["cors"] = map[string]any{"allowed_origins": o.Web.Origins}
 	}
 	return map[string]any{
 		"network": map[string]any{
@@ -44,7 +48,7 @@ func nodeConfig(command map[string]any, port int, delay, maxBody string) map[str
 		"node_certificate": map[string]any{"subject_alt_names": []string{
 			"iPAddress:127.0.0.1", "dNSName:localhost",
 		}, "initial_validity_days": certValidityDays},
-		"ledger_signatures": map[string]any{"delay": delay},
+		"ledger_signatures": map[string]any{"delay": o.SignatureDelay},
 		"consensus": map[string]any{
 			"message_timeout": messageTimeout, "election_timeout": electionTimeout,
 		},
@@ -106,8 +110,7 @@ func (s *Sandbox) joinCommand(target string) map[string]any {
 	}
 }
 
-func writeConfig(dir string, doc map[string]any, adjust func(map[string]any)) error {
-	adjust(doc)
+func writeConfig(dir string, doc map[string]any) error {
 	text, err := json.MarshalIndent(doc, "", "  ")
 	if err != nil {
 		return err

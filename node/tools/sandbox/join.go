@@ -56,6 +56,9 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 	if o.Enclave == nil && fileExists(filepath.Join(nodeDir(o.Workspace, 0), mountSource)) {
 		return nil, fmt.Errorf("the nodes of %s run under EGo, and admit only their own code: name it with --enclave", o.Workspace)
 	}
+	if r, err := ReadRecord(o.Workspace); err == nil { // only a lasting sandbox has one
+		s.opts.MaxBody, s.opts.Web = r.MaxBody, r.Web
+	}
 	if err := s.discoverNodes(); err != nil {
 		return nil, err
 	}

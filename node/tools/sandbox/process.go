@@ -61,12 +61,11 @@ func (s *Sandbox) launchNode(command func(dir string) (map[string]any, error)) (
 	if err != nil {
 		return nil, err
 	}
-	if err := writeConfig(n.Dir, nodeConfig(commandConfig, s.nodePort(index), s.opts.SignatureDelay,
-		s.opts.MaxBody), func(doc map[string]any) {
-		if s.opts.Adjust != nil {
-			s.opts.Adjust(index, doc)
-		}
-	}); err != nil {
+	doc := s.opts.nodeConfig(commandConfig, s.nodePort(index))
+	if s.opts.Adjust != nil {
+		s.opts.Adjust(index, doc)
+	}
+	if err := writeConfig(n.Dir, doc); err != nil {
 		return nil, err
 	}
 	cmd, err := s.nodeCommand(n.Dir)

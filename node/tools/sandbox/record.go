@@ -35,6 +35,16 @@ type Record struct {
 	AppHash string `json:"app_hash,omitempty"`
 	// Builtin names the built-in application that the service opened with, "" for none.
 	Builtin string `json:"builtin,omitempty"`
+	// MaxBody and Web are the options of the latest start, which nodes that join later share.
+	MaxBody string `json:"max_body_size,omitempty"`
+	Web     Web    `json:"web,omitzero"`
+}
+
+// Web has the settings with which a web page is developed against a sandbox.
+type Web struct {
+	Origins    []string `json:"origins,omitempty"` // of the pages that may call the nodes
+	Issuer     string   `json:"issuer,omitempty"`  // the name of the test issuer, "" for none
+	IssuerPort int      `json:"issuer_port,omitempty"`
 }
 
 // ReadRecord returns the record of a workspace, or says that it has no service.
@@ -60,6 +70,7 @@ func (s *Sandbox) recordApp(deployed *bundle.Bundle) (err error) {
 		return nil
 	}
 	r.Port, r.HasApp, r.AppDir, r.AppHash = s.opts.Port, s.app != nil, "", ""
+	r.MaxBody, r.Web = s.opts.MaxBody, s.opts.Web
 	if deployed != nil {
 		r.AppHash = deployed.Hash()
 	}

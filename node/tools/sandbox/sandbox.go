@@ -58,6 +58,8 @@ type Options struct {
 	// Builtin names a built-in application to switch on, in place of App. BuiltinSettings is JSON;
 	// "" means settings that work at once, and that are only for development.
 	Builtin, BuiltinSettings string
+	// Web is what web pages need. The caller runs its issuer.
+	Web Web
 	// Enclave, if set, runs the nodes instead of Binary. They report nothing to Observe.
 	Enclave *Enclave
 	// Observe, if set, reads a node's reports about its requests until the node ends (package dev).
@@ -289,7 +291,9 @@ func (s *Sandbox) openingActions() ([]Action, error) {
 	}), nil
 }
 
-func appAction(b *bundle.Bundle) Action { return Action{"set_js_app", map[string]any{"bundle": b}} }
+func appAction(b *bundle.Bundle) Action {
+	return Action{"set_js_app", map[string]any{"bundle": b.WithoutSourceMaps()}}
+}
 
 // PassProposal proposes the actions to a node as the first member, lets members vote until the
 // constitution accepts, and waits for the commit.
