@@ -10,6 +10,18 @@ declare namespace concordat {
     entries(): [string, string][];
   }
 
+  /**
+   * The transaction's time, in milliseconds since 1970. It is the same throughout a request, and
+   * never decreases along the ledger.
+   */
+  function now(): number;
+
+  /**
+   * Makes the service POST `body` as JSON to `path` (without /app), at `time` or soon after. The
+   * endpoint needs the policy "scheduler". The job is retried until its writes count, exactly once.
+   */
+  function schedule(time: number | Date, path: string, body?: unknown): void;
+
   namespace kv {
     interface RangeOptions {
       /** What the keys begin with. */

@@ -58,6 +58,8 @@ type Host struct {
 	Models ModelsView
 	// Self serves concordat.node. Without it, those functions throw that need it.
 	Self *Self
+	// Time serves concordat.now and concordat.schedule. Without it they throw.
+	Time TimeView
 	// Node serves ccf.node, ccf.network and the JWT functions. Only GovRW scripts see them.
 	Node NodeActions
 	// SNP serves snp_attestation.verifySnpAttestation.

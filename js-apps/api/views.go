@@ -162,6 +162,7 @@ func (it *interpreter) installConcordatGlobal(features concordatFeatures) bool {
 		(!features.models || i.Set(concordat, nameModels, newFunctionObject(i, modelsFunctions))) &&
 		i.Set(concordat, nameKV, newFunctionObject(i, rangeFunctions)) &&
 		i.Set(concordat, nameNode, newFunctionObject(i, selfFunctions)) &&
+		installFunctions(i, concordat, timeFunctions) &&
 		i.Set(global, nameConcordat, concordat)
 }
 

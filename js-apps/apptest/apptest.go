@@ -16,6 +16,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/js-apps/bundle"
+	"concordat/js-apps/jobs"
 	"concordat/ledger"
 	"concordat/ledger/kv"
 )
@@ -32,6 +33,7 @@ type App struct {
 	routes  []endpointSpec
 	models  map[string]loadedModel
 	head    ledger.TxID
+	clock   time.Time // zero for that of the machine
 	// Consensus and Historical serve ccf.consensus and ccf.historical.
 	Consensus  api.ConsensusView
 	Historical api.HistoricalView
@@ -45,6 +47,7 @@ type endpointSpec struct {
 	Mode       string                `json:"mode"`
 	Reuse      *struct{ Key string } `json:"interpreter_reuse"`
 	Models     []string              `json:"models"`
+	Policies   []any                 `json:"authn_policies"`
 }
 
 // Request is one call. The application sees the path and the query of Target as they are, and the
@@ -137,13 +140,20 @@ func (a *App) commitWrites(tx *kv.Tx) {
 // Do runs one request.
 func (a *App) Do(r Request) *Response {
 	a.t.Helper()
+	return a.runRequest(r, nil)
+}
+
+// runRequest runs the request of a client, or of a job.
+func (a *App) runRequest(r Request, job *jobs.Job) *Response {
+	a.t.Helper()
 	path, query, _ := strings.Cut(r.Target, "?")
 	e, params := a.findEndpoint(r.Method, path)
 	tx := a.store.Begin()
 	defer tx.Release()
+	clock := &requestTime{app: a, tx: tx}
 	host := &api.Host{
 		Tx: tx, Access: api.AppRO, Consensus: a.Consensus, Historical: a.Historical,
-		HistoricalState: r.Past,
+		HistoricalState: r.Past, Time: clock,
 	}
 	if e.Mode == "readwrite" {
 		host.Access = api.AppRW
@@ -164,7 +174,11 @@ func (a *App) Do(r Request) *Response {
 	if err != nil {
 		a.t.Fatalf("%s %s: %v", r.Method, r.Target, err)
 	}
+	if job != nil {
+		job.Remove(tx)
+	}
 	if appliesWrites(out) && tx.Wrote() {
+		clock.record()
 		a.commitWrites(tx)
 	}
 	return &Response{Response: out, ID: a.head}
@@ -216,18 +230,25 @@ func appliesWrites(r *api.Response) bool {
 // applications use no other ones.
 func (a *App) findEndpoint(verb, path string) (endpointSpec, []api.Param) {
 	a.t.Helper()
+	e, params, ok := a.lookupEndpoint(verb, path)
+	if !ok {
+		a.t.Fatal(fmt.Errorf("no endpoint %s %s", verb, path))
+	}
+	return e, params
+}
+
+func (a *App) lookupEndpoint(verb, path string) (endpointSpec, []api.Param, bool) {
 	for _, r := range a.routes {
 		if r.Verb == verb && r.Path == path {
-			return r, nil
+			return r, nil, true
 		}
 	}
 	for _, r := range a.routes {
 		if params, ok := matchTemplate(r.Path, path); ok && r.Verb == verb {
-			return r, params
+			return r, params, true
 		}
 	}
-	a.t.Fatal(fmt.Errorf("no endpoint %s %s", verb, path))
-	return endpointSpec{}, nil
+	return endpointSpec{}, nil, false
 }
 
 func matchTemplate(template, path string) ([]api.Param, bool) {

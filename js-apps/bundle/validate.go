@@ -21,7 +21,9 @@ var (
 	// fails every request of the application.
 	verbs = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
 	// policies that app.json may name.
-	policies = []string{"any_cert", "jwt", "member_cert", "no_auth", "user_cert", "user_cose_sign1"}
+	policies = []string{
+		"any_cert", "jwt", "member_cert", "no_auth", "scheduler", "user_cert", "user_cose_sign1",
+	}
 )
 
 func validateBundle(b *Bundle) error {
@@ -294,6 +296,9 @@ func validatePolicy(raw json.RawMessage) error {
 	for _, name := range all.Of {
 		if !slices.Contains(policies, name) {
 			return fmt.Errorf("unknown authentication policy %q in all_of", name)
+		}
+		if name == "scheduler" {
+			return fmt.Errorf("a job has no credentials: take %q out of all_of", name)
 		}
 		if seen[name] {
 			return fmt.Errorf("authentication policy %q appears twice in all_of", name)

@@ -46,7 +46,7 @@ func (t *Tx) Contest() *Contest { return t.contest }
 // caller holds the consensus lock.
 func (s *Store) Conflicts(t *Tx) bool {
 	if !s.conflicts(t) {
-		return false
+		return t.c.lowersValue() // no contest: taking turns would not help
 	}
 	if c := t.c; c != nil && c.err == nil && !c.awaitsFill() && !c.seesRolledBack() {
 		t.contest = c.findContest()
@@ -62,7 +62,7 @@ func (c *txState) findContest() *Contest {
 		}
 	}
 	for i := range c.maps {
-		if m := &c.maps[i]; c.s.modifiedAfter(m.name, c) {
+		if m := &c.maps[i]; !m.rises && c.s.modifiedAfter(m.name, c) {
 			if add(&found.Maps, Resource(m.salt)); m.readWhole {
 				add(&found.Changed, Resource(m.salt))
 			}

@@ -48,6 +48,7 @@ type mapTx struct {
 	salt      uint64
 	handle    *Map
 	readWhole bool // read as a whole
+	rises     bool // written by Raise
 	local     []localWrite
 	index     map[string]int32 // into local, once it is long; keys are arena bytes
 	spans     []Span           // read by ranges: sorted, and apart from each other

@@ -40,6 +40,7 @@ func (s Set) ForApps() map[string]frontend.Policy {
 	m := map[string]frontend.Policy{}
 	for _, p := range []frontend.Policy{
 		s.NoAuth(), s.UserCert(), s.MemberCert(), s.AnyCert(), s.JWT(), s.UserCOSE(),
+		frontend.SchedulerPolicy{},
 	} {
 		m[p.Name()] = p
 	}

@@ -40,6 +40,7 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 		h.Historical = rangeView{a.cfg.Historical}
 	}
 	h.Index, h.Models, h.Self = a.newIndexView(m), a.newModelsView(m, c), &a.cfg.Self
+	h.Time = c
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),

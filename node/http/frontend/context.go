@@ -68,6 +68,8 @@ type Context struct {
 	pathStyle       *Style          // for responses without an endpoint
 	keyed           *keyedRequest   // nil without a key of idempotency
 	retained        *server.Request // nil unless the response needs it after Handle
+	time            *runTime        // nil until the request asks for it
+	job             *jobRun         // nil for the request of a client
 }
 
 // Ledger returns the node's consensus, nil before the node has any.
@@ -172,6 +174,7 @@ func (c *Context) resetForRetry() {
 	c.root, c.opts, c.applyWrites = ledger.Digest{}, SubmitOptions{}, nil
 	c.lastWrites, c.localCommit, c.repeats = nil, nil, ledger.TxID{}
 	c.confirmation.separate, c.handedOn, c.retained = ledger.TxID{}, false, nil
+	c.resetTime()
 	c.Resp.Reset()
 	c.restoreHead()
 }
@@ -200,6 +203,7 @@ func (c *Context) releaseRetained() {
 }
 
 func (c *Context) releaseTx() {
+	c.releaseTime()
 	if c.tx != nil {
 		c.tx.Release()
 		c.tx = nil

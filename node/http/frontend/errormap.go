@@ -55,6 +55,8 @@ var errorMappings = []errorMapping{
 		"The disks of the service's nodes are nearly full. Nothing of this request was recorded: send it again when the operators have made room.", "10"},
 	{errNoMemory, noRetry, unavailable, CodeInsufficientMemory,
 		"This node has no memory for the request now. Nothing of it was recorded: send it again.", "1"},
+	{errNoTime, noRetry, unavailable, CodeTimeUnavailable,
+		"No majority of the nodes has told this one its clock. Nothing of the request was recorded: send it again.", "1"},
 	{errScriptTooBig, noRetry, http.StatusInternalServerError, CodeInternalError,
 		"The script needs more than the %v MiB that this node has for one: give the node more memory, or let the request do less.", ""},
 	{refusal.ErrReconfiguring, retryWithBackoff, unavailable, CodeReconfigurationInProgress,

@@ -11,6 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/refusal"
+	"concordat/ledger/txtime"
 	"concordat/node/budget"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
@@ -64,6 +65,8 @@ type Config struct {
 	// DiskFull reports that the disks are too full for a write of this actor's endpoints; nil for
 	// never.
 	DiskFull func(actor string) bool
+	// Clock is the source of the times of transactions; nil for the machine's clock.
+	Clock func() (time.Time, error)
 	// Budget bounds the memory of requests; nil for no bound.
 	Budget *budget.Budget
 	// Receipt renders the receipt of a committed transaction, for responses that wait for it; nil
@@ -92,6 +95,7 @@ type Frontend struct {
 	queue     conflictQueue
 	slowSlots chan struct{} // one for each slow request that waits for the primary's response
 	keys      keyIndex
+	times     txtime.Issuer
 }
 
 type compiledActor struct {

@@ -18,6 +18,7 @@ import (
 func (c *Context) runAttempt(a *compiledActor) (done bool) {
 	defer c.releaseTx()
 	err := c.runPipeline(a)
+	c.releaseTime()
 	if c.lacksMemory() {
 		if err = c.awaitMemory(); err == nil {
 			return false
@@ -233,11 +234,14 @@ func (c *Context) authenticateAndHandle() (err error) {
 		if p := recover(); p != nil {
 			err = c.panicError(p)
 		}
+		if c.lacksTime() { // whatever the handler made of it
+			err = errNoTime
+		}
 	}()
 	if err := c.openWithRoot(); err != nil {
 		return err
 	}
-	if err := c.authenticate(c.Endpoint.Auth); err != nil {
+	if err := c.admitCaller(); err != nil {
 		return err
 	}
 	if authorize := c.Endpoint.Authorize; authorize != nil {
@@ -413,6 +417,9 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	if err := c.tx.Err(); err != nil {
 		return ledger.TxID{}, fmt.Errorf("reading the store: %w", err)
 	}
+	if c.job != nil {
+		c.job.Remove(c.tx)
+	}
 	if !c.tx.Wrote() {
 		if !c.tx.Touched() {
 			return ledger.TxID{}, nil
@@ -432,6 +439,7 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	if err := c.storeResponse(); err != nil {
 		return ledger.TxID{}, err
 	}
+	c.recordTime()
 	if err := c.checkTxSize(); err != nil {
 		return ledger.TxID{}, droppedRun{err}
 	}

@@ -26,6 +26,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
+	"concordat/ledger/txtime"
 	"concordat/node/endpoints/js"
 	"concordat/node/http/frontend"
 	"concordat/node/models"
@@ -183,6 +184,7 @@ func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) err
 	host := &api.Host{Tx: tx, Access: api.AppRW, Consensus: replayConsensus{
 		p, c.Committed,
 	}, Log: run.recordLog}
+	host.Time = recordedTime{tx, txtime.Written(p.writes)}
 	if c.ReadOnly {
 		host.Access = api.AppRO
 	}
@@ -280,6 +282,9 @@ func (r *Rerun) compareWrites(p *ledgerPrefix, out *api.Response, rerunWrites le
 		ours[[2]string{w.Table, w.Key}] = w.Value
 	}
 	for _, w := range r.Written {
+		if isTimekeeping(w) {
+			continue
+		}
 		if w.Table == models.RecordsTable || strings.HasPrefix(w.Table, frontend.IdempotencyTable) {
 			continue // the node wrote it, not the script
 		}
