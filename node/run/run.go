@@ -52,6 +52,9 @@ type Process struct {
 
 // Serve runs a node until it is told to stop or fails.
 func (p *Process) Serve(ctx context.Context, s *Settings) error {
+	if err := s.checkWorkingFolder(); err != nil {
+		return p.markPermanent(err)
+	}
 	out := outputs.NewLog(p.Stderr)
 	defer func() { _ = out.Flush() }()
 	log := newLogger(out, s.Config.Logging.Format, s.level)

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"os"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -109,6 +110,17 @@ func (p *Process) readConfig(name string,
 		c.TrimFolder(mountedFolder)
 	}
 	return c, append(idle, findDuplicateKeys(text)...), nil
+}
+
+// checkWorkingFolder refuses a founded node that was not started in the folder above its own.
+func (s *Settings) checkWorkingFolder() error {
+	cert, above := s.Config.Operator.Cert, filepath.Join(s.file, "..", "..")
+	_, errHere := os.Stat(cert)
+	_, errAbove := os.Stat(filepath.Join(above, cert))
+	if cert == "" || errHere == nil || errAbove != nil {
+		return nil
+	}
+	return fmt.Errorf("the paths in %s are relative to the working folder: start the node in %s, or name that folder to `concordat up`", s.file, above)
 }
 
 // PrintValid prints the result of --check. Warnings go to standard error, so that they do not
