@@ -99,6 +99,9 @@ func (a *app) runLogin(c *cobra.Command, f *loginFlags, args []string) error {
 	if err := a.ProfileStore().Save(p); err != nil {
 		return err
 	}
+	if other := a.HiddenBy(p); other != "" {
+		a.Warn(fmt.Sprintf("%s comes first, so commands here use %s only with --profile %[2]s", other, name))
+	}
 	return a.print(p, func(w io.Writer) { writeProfile(w, p) })
 }
 

@@ -8,7 +8,7 @@ func (s Store) UpdateAdopted(before, after *Profile) error {
 		return err
 	}
 	for _, p := range list {
-		if !before.actsLike(p) {
+		if !before.ActsLike(p) {
 			continue
 		}
 		changed := *after

@@ -38,7 +38,7 @@ func (s Store) CheckFolder(dir string, p *Profile) error {
 		return nil
 	}
 	adopted, err := s.List()
-	if err != nil || slices.ContainsFunc(adopted, p.actsLike) {
+	if err != nil || slices.ContainsFunc(adopted, p.ActsLike) {
 		return err
 	}
 	return fmt.Errorf("%s names %s: if you mean that, adopt it with `concordat login NAME` under a new name, or do without by --profile %s", FolderFile, what, None)
@@ -75,8 +75,8 @@ func realPath(path string) string {
 	return path
 }
 
-// actsLike reports whether two profiles use the same keys for the same service.
-func (p *Profile) actsLike(other *Profile) bool {
+// ActsLike reports whether two profiles use the same keys for the same service.
+func (p *Profile) ActsLike(other *Profile) bool {
 	files := func(p *Profile) []string {
 		return []string{p.ServiceCert, p.MemberCert, p.MemberKey, p.Signer, p.RecoveryKey, p.Memory}
 	}

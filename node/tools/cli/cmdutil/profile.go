@@ -177,7 +177,7 @@ func (l commandLine) chooseProfile() (*profile.Profile, error) {
 	switch p, err := profile.ReadFolder("."); {
 	case err != nil:
 		return nil, err
-	case p == nil:
+	case p == nil || givesWayToLogin(store, p):
 		return l.currentProfile(store)
 	// A certificate alone is that of the same service after a recovery.
 	case l.given("url") && l.given("service-cert") && l.otherCert(p) != "":
@@ -191,6 +191,31 @@ func (l commandLine) chooseProfile() (*profile.Profile, error) {
 		}
 		return p, err
 	}
+}
+
+// givesWayToLogin reports whether a folder's profile has no service yet, and its member has logged
+// in to one.
+func givesWayToLogin(store profile.Store, p *profile.Profile) bool {
+	if len(p.URLs) > 0 {
+		return false
+	}
+	name, _ := store.CurrentName() // no profile loads without a name
+	current, err := store.Load(name)
+	return err == nil && len(current.URLs) > 0 && haveSameContent(current.MemberCert, p.MemberCert)
+}
+
+// HiddenBy names what commands here use in the place of the current profile, "" if they use that.
+func (a *App) HiddenBy(current *profile.Profile) string {
+	if name := a.Env("CONCORDAT_PROFILE"); name == current.Name {
+		return ""
+	} else if name != "" {
+		return "CONCORDAT_PROFILE"
+	}
+	p, err := profile.ReadFolder(".")
+	if err == nil && (p == nil || p.ActsLike(current) || givesWayToLogin(a.ProfileStore(), p)) {
+		return ""
+	}
+	return profile.FolderFile + " of this folder"
 }
 
 func (l commandLine) currentProfile(store profile.Store) (*profile.Profile, error) {
