@@ -23,6 +23,7 @@ import (
 	"concordat/node/tools/cli/model"
 	"concordat/node/tools/cli/operate"
 	"concordat/node/tools/cli/recovery"
+	"concordat/node/tools/cli/up"
 	"concordat/node/tools/cli/web"
 	"concordat/node/tools/reference"
 	"concordat/node/tools/sandbox"
@@ -190,7 +191,7 @@ func (a *app) rootCmd() *cobra.Command {
 	)
 	root.SetHelpCommand(helpCmd(root))
 	root.AddCommand(founding.InitCommand(a.App, a.program.Builtins))
-	root.AddCommand(founding.JoinCommand(a.App), imageCommand(a.App))
+	root.AddCommand(founding.JoinCommand(a.App), up.Command(a.App), imageCommand(a.App))
 	return root
 }
 

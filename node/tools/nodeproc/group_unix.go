@@ -3,6 +3,7 @@
 package nodeproc
 
 import (
+	"os"
 	"os/exec"
 	"syscall"
 )
@@ -17,3 +18,6 @@ func ensureSysProcAttr(cmd *exec.Cmd) *syscall.SysProcAttr {
 	}
 	return cmd.SysProcAttr
 }
+
+// InterruptGroup sends SIGINT to a process with a group of its own, and to its children.
+func InterruptGroup(p *os.Process) error { return syscall.Kill(-p.Pid, syscall.SIGINT) }

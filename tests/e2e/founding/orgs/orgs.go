@@ -146,6 +146,9 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 				o.StartNode()
 			case isEnclaveLine(line):
 				o.StartEnclave(line)
+			case line == upLine:
+				o.StartUp()
+				followers = append(followers, o.Follower)
 			case line == followerLine:
 				o.StartFollower()
 				followers = append(followers, o.Follower)
@@ -183,6 +186,7 @@ func (o *Org) runLine(line string) string {
 const (
 	nodeLine     = "concordat node --config node/config.json"
 	followerLine = "concordat follow"
+	upLine       = "concordat up"
 )
 
 func isEnclaveLine(line string) bool { return strings.Contains(line, "ego run ") }
@@ -264,6 +268,12 @@ func (o *Org) StartEnclave(line string) {
 
 // StartFollower runs the follower's line, for the first boot or a later one.
 func (o *Org) StartFollower() { o.Follower = o.Start(followerLine) }
+
+// StartUp runs `concordat up`, which is then both Node and Follower.
+func (o *Org) StartUp() {
+	o.Node = o.Start(upLine)
+	o.Follower = o.Node
+}
 
 // WaitFollowing waits until the follower remembers a root, and has no alert.
 func (o *Org) WaitFollowing() {

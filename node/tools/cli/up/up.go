@@ -1,0 +1,233 @@
+// Package up is `concordat up`, which runs an organisation's node and follower.
+//
+// They are two processes, so that the node never has the member's key, and so that the end of the
+// follower costs the service no node. One goroutine watches each.
+package up
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/base/escape"
+	"concordat/ledger/base/textfile"
+	"concordat/node/attest/platform"
+	"concordat/node/config"
+	"concordat/node/outputs"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/founding"
+	"concordat/node/tools/profile"
+)
+
+// Command returns `concordat up`.
+func Command(a *cmdutil.App) *cobra.Command {
+	c := &cobra.Command{
+		Use:   "up [DIR] [-- NODE_COMMAND...]",
+		Short: "Run your organisation's node and follower",
+		Long: "Runs the node and the follower of the folder that `init service` or `join` wrote, by default the working folder, until\n" +
+			"SIGINT, SIGTERM or SIGHUP. It serves every boot. Of a folder with only node/, or without it, it runs what is there.\n\n" +
+			"If one of the two ends, it is started again, and the other keeps running. Only a node that fails at its first start\n" +
+			"ends this command, with the node's exit code.\n\n" +
+			"The node is this program, or the enclave or image that `init service` and `join` advise. Name any other command\n" +
+			"after --; it runs in DIR.",
+		Example: "  concordat up\n  concordat up /srv/alice --listen 127.0.0.1:8500\n" +
+			"  concordat up -- concordat-node --config node/config.json",
+		Args: cobra.ArbitraryArgs,
+		RunE: func(c *cobra.Command, args []string) error {
+			args, nodeLine := SplitArgs(c, args)
+			if len(args) > 1 {
+				return cmdutil.Usagef("want one folder, and the node's command after --")
+			}
+			dir := "."
+			if len(args) == 1 {
+				dir = args[0]
+			}
+			s, err := Open(a, c, dir, nodeLine)
+			if err != nil {
+				return err
+			}
+			defer s.Close()
+			ctx, stop := cmdutil.CancelOnSignal(c.Context())
+			defer stop()
+			return s.Run(ctx, nil)
+		},
+	}
+	AddFlags(c)
+	return c
+}
+
+// AddFlags declares the flags that Open reads.
+func AddFlags(c *cobra.Command) {
+	c.Flags().String("listen", "",
+		"serve the follower's metrics and feed at this address on loopback, as in 127.0.0.1:8500")
+}
+
+// SplitArgs returns the arguments before and after "--".
+func SplitArgs(c *cobra.Command, args []string) (own, nodeLine []string) {
+	if at := c.ArgsLenAtDash(); at >= 0 {
+		return args[:at], args[at:]
+	}
+	return args, nil
+}
+
+// lockFile is held while a folder's processes run.
+const lockFile = "up.lock"
+
+// Site is what runs in one folder.
+type Site struct {
+	app  *cmdutil.App
+	dir  string // absolute
+	lock *os.File
+	// A line is empty if the folder lacks that part.
+	nodeLine, followerLine []string
+	pidFile                string // the node's
+}
+
+// Open reads and locks a folder. An empty nodeLine means the default of the node's platform.
+func Open(a *cmdutil.App, c *cobra.Command, dir string, nodeLine []string) (*Site, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	s := &Site{app: a, dir: dir, nodeLine: nodeLine}
+	if err := errors.Join(s.readNode(), s.readFollower(c)); err != nil {
+		return nil, err
+	}
+	if len(s.nodeLine) == 0 && len(s.followerLine) == 0 {
+		return nil, cmdutil.Usagef("%s has no node and no follower: name the folder in which you ran `concordat init service` or `concordat join`", dir)
+	}
+	s.lock, err = os.OpenFile(filepath.Join(dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if !outputs.TryLock(s.lock) || isLocked(s.pidFile) {
+		s.Close()
+		return nil, fmt.Errorf("%s is up already: stop what runs there first", dir)
+	}
+	return s, nil
+}
+
+// Close unlocks the folder.
+func (s *Site) Close() { _ = s.lock.Close() } // nothing was written
+
+func isLocked(path string) bool {
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	return !outputs.TryLock(f)
+}
+
+func (s *Site) readNode() error {
+	path := filepath.Join(s.dir, founding.NodeConfigFile)
+	text, err := textfile.ReadBounded(path, textfile.MaxTextSize)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	c, _, err := config.Read(text, config.OverridesFromEnv(os.Environ()))
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	if c.Output.PID != "" {
+		s.pidFile = config.Folder(s.dir).Path(c.Output.PID)
+	}
+	if len(s.nodeLine) == 0 {
+		s.nodeLine, err = defaultNodeLine(platform.Kind(c.Attestation.Platform))
+	}
+	return err
+}
+
+func (s *Site) readFollower(c *cobra.Command) error {
+	p, err := profile.ReadFolder(s.dir)
+	if err != nil || p == nil || len(p.URLs) == 0 {
+		return err
+	}
+	s.followerLine = []string{thisProgram, "follow", "--output", s.app.Output}
+	if address, _ := c.Flags().GetString("listen"); address != "" {
+		s.followerLine = append(s.followerLine, "--listen", address)
+	}
+	if file, _ := c.Flags().GetString("passphrase-file"); file != "" {
+		if file, err = filepath.Abs(file); err != nil {
+			return err
+		}
+		s.followerLine = append(s.followerLine, "--passphrase-file", file)
+	}
+	return s.app.ProfileStore().CheckFolder(s.dir, p)
+}
+
+// FirstBoot is a start of the node that differs from all later ones.
+type FirstBoot struct {
+	// Args follow the node's command.
+	Args []string
+	// AwaitEnd returns when that node should make way for an ordinary one, or the context ends.
+	AwaitEnd func(context.Context)
+	// OnExit is called if that node ends by itself. If it returns nil, an ordinary one follows.
+	OnExit func(error) error
+}
+
+// Run runs node and follower until the context ends. first may be nil.
+func (s *Site) Run(ctx context.Context, first *FirstBoot) error {
+	follower := &child{name: "follower", command: s.followerCommand, say: s.say}
+	switch {
+	case len(s.nodeLine) == 0:
+		s.say("there is no %s, so only the follower runs", founding.NodeConfigFile)
+		follower.mustStart = true
+		return follower.supervise(ctx)
+	case len(s.followerLine) == 0:
+		s.say("there is no profile of a service, so only the node runs")
+		return s.runNode(ctx, first)
+	}
+	ctx, stop := context.WithCancel(ctx)
+	followed := make(chan error)
+	go func() { followed <- follower.supervise(ctx) }()
+	err := s.runNode(ctx, first)
+	stop()
+	return errors.Join(err, <-followed)
+}
+
+func (s *Site) runNode(ctx context.Context, first *FirstBoot) error {
+	if first != nil {
+		if err := s.runFirstBoot(ctx, first); err != nil {
+			return err
+		}
+	}
+	node := s.newNode(nil)
+	node.mustStart = first == nil
+	return node.supervise(ctx)
+}
+
+func (s *Site) runFirstBoot(ctx context.Context, first *FirstBoot) error {
+	ctx, stop := context.WithCancel(ctx)
+	awaited := make(chan struct{})
+	go func() {
+		defer close(awaited)
+		first.AwaitEnd(ctx)
+		stop()
+	}()
+	err := s.newNode(first.Args).runOnce(ctx)
+	stop()
+	<-awaited
+	if err != nil {
+		return first.OnExit(err)
+	}
+	return nil
+}
+
+func (s *Site) newNode(args []string) *child {
+	return &child{name: "node", say: s.say, command: func(ctx context.Context) (*exec.Cmd, error) {
+		return s.nodeCommand(ctx, args)
+	}}
+}
+
+func (s *Site) say(format string, args ...any) {
+	fmt.Fprintf(s.app.Err, "up: %s\n", escape.Line(fmt.Sprintf(format, args...)))
+}
