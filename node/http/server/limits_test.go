@@ -246,6 +246,7 @@ func TestOnlyTheNamedPathsTakeLargerBodies(t *testing.T) {
 		"PUT /large": 10, "POST /large/": 10, "POST /large/../app": 10, "POST /app?/large": 10,
 	} {
 		method, target, _ := strings.Cut(line, " ")
-		fixture.Equal(t, limits.bodyLimit(&Request{Method: method, Target: target}).Bytes, want, line)
+		got := limits.bodyLimit(&Request{Method: method, Target: target})
+		fixture.Equal(t, got.Bytes, want, line)
 	}
 }

@@ -192,6 +192,7 @@ func (a *app) rootCmd() *cobra.Command {
 	root.SetHelpCommand(helpCmd(root))
 	root.AddCommand(founding.InitCommand(a.App, a.program.Builtins))
 	root.AddCommand(founding.JoinCommand(a.App), up.Command(a.App), imageCommand(a.App))
+	groupCommands(root)
 	return root
 }
 
