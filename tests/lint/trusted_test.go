@@ -31,6 +31,10 @@ const (
 // buildMode is a way to build a program.
 type buildMode struct{ tags, cgo string }
 
+func (m buildMode) nodeOnly() buildMode {
+	return buildMode{strings.Trim(m.tags+",nodeonly", ","), m.cgo}
+}
+
 var (
 	ordinaryBuild = buildMode{cgo: "0"}
 	enclaveBuild  = buildMode{tags: "ego,pebblegozstd", cgo: "1"}
@@ -69,7 +73,7 @@ func linkedPackages(t *testing.T, mode buildMode, program string) []linkedPackag
 // leaves out the standard packages that only other standard packages import, because they change
 // with the compiler and not with a commit.
 func trustedLines(t *testing.T, mode buildMode) (lines []string) {
-	mode.tags = strings.Trim(mode.tags+",nodeonly", ",")
+	mode = mode.nodeOnly()
 	isStandard := map[string]bool{}
 	for _, p := range linkedPackages(t, mode, nodeProgram) { // each after those that it imports
 		isStandard[p.ImportPath] = p.Standard
@@ -144,16 +148,22 @@ func TestNodeOnlyProgramsHaveNoTools(t *testing.T) {
 	fixture.SlicesEqual(t, toolsIn(linkedPackages(t, ordinaryBuild, nodeOnlySample)), toolPackages,
 		"the tools of a program that has them all")
 	for _, mode := range []buildMode{ordinaryBuild, enclaveBuild} {
-		for _, build := range [][2]string{
-			{nodeProgram, ""}, {nodeProgram, "nodeonly"}, {nodeOnlySample, "nodeonly"},
-		} {
-			program, tag := build[0], build[1]
-			tagged := buildMode{strings.Trim(mode.tags+","+tag, ","), mode.cgo}
+		for _, program := range []string{nodeProgram, nodeOnlySample} {
+			tagged := mode.nodeOnly()
 			if tools := toolsIn(linkedPackages(t, tagged, program)); len(tools) > 0 {
 				t.Errorf("%s with the tags %q has %v", program, tagged.tags, tools)
 			}
 		}
 	}
+}
+
+// It would lack the built-in applications, or have the tools.
+func TestTheNodeProgramDoesNotBuildWithoutItsTag(t *testing.T) {
+	build := exec.Command("go", "build", "-o", t.TempDir(), nodeProgram)
+	build.Dir = fixture.Root(t)
+	out, err := build.CombinedOutput()
+	fixture.Fails(t, err, "exit status")
+	fixture.Contains(t, out, "build constraints exclude all Go files")
 }
 
 // EGo has only a part of the C library, and refuses to sign a program that needs more. So a further
@@ -165,7 +175,7 @@ func TestPackagesWithCgoInTheEnclave(t *testing.T) {
 		"net", "runtime/cgo",
 	}
 	var got []string
-	for _, p := range linkedPackages(t, enclaveBuild, nodeProgram) {
+	for _, p := range linkedPackages(t, enclaveBuild.nodeOnly(), nodeProgram) {
 		if len(p.CgoFiles) > 0 {
 			got = append(got, p.ImportPath)
 		}

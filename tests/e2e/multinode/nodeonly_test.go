@@ -29,7 +29,7 @@ func buildProgram(t *testing.T, pkg, tags string) string {
 func TestBothProgramsServeInOneService(t *testing.T) {
 	whole := service.Binary(t)
 	w := startService(t, service.Options{
-		Nodes: 1, Binary: buildProgram(t, "./node/cmd/concordat-node", ""), JoinerBinary: whole,
+		Nodes: 1, Binary: buildProgram(t, "./node/cmd/concordat-node", "nodeonly"), JoinerBinary: whole,
 	})
 	founder := w.Leader()
 	digest := sha256.Sum256(fixture.File(t, whole))
