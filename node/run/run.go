@@ -29,8 +29,8 @@ import (
 	_ "concordat/node/run/utc" // the host's time zone must not reach an application
 )
 
-// Version is what the program reports. Between releases it ends in "+dev".
-const Version = "0.1.0+dev"
+// Version is what the program reports. Between releases it is the next one's, with "-dev".
+const Version = "0.4.0-dev"
 
 // Process is a process that runs a node.
 type Process struct {
@@ -150,16 +150,15 @@ func waitForShutdown(ctx context.Context, n runningNode, signals <-chan os.Signa
 	for {
 		select {
 		case <-ctx.Done():
-			reportLostQuorum(context.WithoutCancel(ctx), n, log)
+			announceStop(context.WithoutCancel(ctx), n, log)
 			return nil
 		case err := <-n.Failed():
 			return fmt.Errorf("the node cannot go on: %w", err)
 		case s := <-signals:
-			reportLostQuorum(ctx, n, log)
+			announceStop(ctx, n, log)
 			if s == syscall.SIGTERM && ignoreFirst {
 				ignoreFirst = false
 				log.Info("first SIGTERM: no longer ready, still serving")
-				n.Notice()
 				continue
 			}
 			return nil
@@ -167,8 +166,9 @@ func waitForShutdown(ctx context.Context, n runningNode, signals <-chan os.Signa
 	}
 }
 
-// reportLostQuorum logs an error if the service cannot go on without this node.
-func reportLostQuorum(ctx context.Context, n runningNode, log *slog.Logger) {
+// announceStop makes the node unready, and logs an error if the service cannot go on without it.
+func announceStop(ctx context.Context, n runningNode, log *slog.Logger) {
+	n.Notice() // first, since asking the other nodes can take seconds
 	if err := n.CheckQuorum(ctx); err != nil {
 		log.Error("stopping this node breaks the quorum: it cannot rejoin as the same node, so the service needs a recovery unless enough other voters come back; see `concordat recover plan`", "err", err)
 	}
