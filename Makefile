@@ -7,6 +7,9 @@ GOVULNCHECK_VERSION := v1.9.0
 FUZZTIME   ?= 10s
 BASE       ?= origin/main
 SIZE       ?= small
+# The JavaScript engine: rewritten or plain. Only the command line sets it, since shells often have
+# a variable of this name.
+export ENGINE = rewritten
 FLOOD      ?= 15s
 # Folders of the stage e2e that run at once. Much of their time is waiting.
 E2E_JOBS   ?= 3
@@ -53,7 +56,7 @@ needs: need-go
 needs-quick: need-go
 	@bash tests/run/needs quick
 
-build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; both with the rewritten JavaScript engine
+build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; ENGINE=plain keeps the plain JavaScript engine
 	@GO=$(GO) node/tools/explorer/build
 	@engine=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) build -trimpath $$engine -o $(dir $(BIN)) ./node/cmd/concordat && \
 	  $(GO) build -trimpath $$engine -tags nodeonly -o $(dir $(BIN)) ./node/cmd/concordat-node

@@ -124,7 +124,7 @@ func TestModules(t *testing.T) {
 	app := manualSection(t, "spec/packaging.md", "## An application in its own Go module")[0]
 	out := c.mustRun(t, "", "bash", "-ec",
 		withFreePort(t, c, install+firstServiceScript+app)+"./notes version")
-	for _, want := range []string{"receipt.json is valid", "\ncommit "} {
+	for _, want := range []string{"receipt.json is valid", "\ncommit ", "engine: rewritten"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q: %s", want, out)
 		}

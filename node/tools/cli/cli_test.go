@@ -211,7 +211,8 @@ func TestVersion(t *testing.T) {
 	}
 	runCLI(t, "--version", "--output", "json").Exits(exitOK).
 		PrintsOnly("{\n  \"version\": \"" + Version + "\"\n}\n")
-	got := runCLI(t, "version").Exits(exitOK).Prints("built with go")
+	got := runCLI(t, "version").Exits(exitOK).Prints("built with go", "JavaScript engine: plain",
+		"explorer: ", "built-in apps: none")
 	if !strings.HasPrefix(got.Out, "concordat "+Version+"\n") {
 		t.Errorf("version: %+v", got)
 	}
@@ -251,9 +252,20 @@ func TestAppProposal(t *testing.T) {
 
 // TestHelpOfGroups: a group called alone lists its commands.
 func TestHelpOfGroups(t *testing.T) {
-	for _, args := range []string{"", "gov", "ledger", "receipt", "app", "help gov", "help"} {
+	for _, args := range []string{"gov", "ledger", "receipt", "app", "help gov"} {
 		runCLI(t, strings.Fields(args)...).Exits(exitOK).PrintsNoStderr().
 			Prints("Available Commands:")
+	}
+}
+
+func TestTheTopLevelHelpIsOrderedByRole(t *testing.T) {
+	for _, args := range [][]string{nil, {"help"}} {
+		runCLI(t, args...).Exits(exitOK).PrintsNoStderr().Prints("For developers:", "For auditors:")
+	}
+	for _, c := range Commands().Commands() {
+		if c.GroupID == "" && c.Name() != "version" {
+			t.Errorf("%s is for nobody: add it to helpGroups", c.Name())
+		}
 	}
 }
 

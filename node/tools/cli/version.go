@@ -1,14 +1,18 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"runtime"
 	"runtime/debug"
 	"strings"
 
 	"github.com/spf13/cobra"
 
+	"concordat/js-apps/runtime/cstack"
 	"concordat/node/run"
+	"concordat/node/tools/explorer"
 )
 
 // Version is the version of this release.
@@ -18,25 +22,61 @@ const Version = run.Version
 func (a *app) versionCmd() *cobra.Command {
 	return &cobra.Command{
 		Use:     "version",
-		Short:   "Print the version, and the commit it was built from",
+		Short:   "Print the version, the commit, and what this build includes",
 		Example: "  concordat version --output json",
 		Args:    exactArgs(0, "no arguments"),
 		RunE: func(*cobra.Command, []string) error {
-			info, ok := debug.ReadBuildInfo()
-			if !ok {
-				info = &debug.BuildInfo{}
-			}
-			commit, compiler := buildCommit(info), info.GoVersion
-			return a.print(map[string]string{"version": Version, "commit": commit, "go": compiler},
-				func(w io.Writer) {
-					fmt.Fprintf(w, "concordat %s\n", Version)
-					if commit != "" {
-						fmt.Fprintf(w, "commit %s\n", commit)
-					}
-					fmt.Fprintf(w, "built with %s\n", compiler)
-				})
+			build := a.describeBuild()
+			return a.print(build, build.writeText)
 		},
 	}
+}
+
+// buildDescription tells apart the programs that one source can give. All its members are texts,
+// for programs that decode it as a map.
+type buildDescription struct {
+	Commit   string `json:"commit"`
+	Go       string `json:"go"`
+	Version  string `json:"version"`
+	Engine   string `json:"engine"`
+	Explorer string `json:"explorer"`
+	Builtins string `json:"builtins"`
+}
+
+func (a *app) describeBuild() buildDescription {
+	b := buildDescription{Version: Version, Engine: "plain", Explorer: "local"}
+	if info, ok := debug.ReadBuildInfo(); ok {
+		b.Commit, b.Go = buildCommit(info), info.GoVersion
+	}
+	if cstack.Rewritten {
+		b.Engine = "rewritten"
+	}
+	if explorer.HasEngine() {
+		b.Explorer = "exportable"
+	}
+	var names []string
+	for _, builtin := range a.program.Builtins {
+		names = append(names, builtin.Name)
+	}
+	b.Builtins = strings.Join(names, ", ")
+	return b
+}
+
+func (b buildDescription) writeText(w io.Writer) {
+	fmt.Fprintf(w, "concordat %s\n", b.Version)
+	if b.Commit != "" {
+		fmt.Fprintf(w, "commit %s\n", b.Commit)
+	}
+	fmt.Fprintf(w, "built with %s\n", b.Go)
+	fmt.Fprintf(w, "JavaScript engine: %s\n", b.Engine)
+	if b.Engine == "plain" && runtime.GOOS == "linux" && runtime.GOARCH == "amd64" {
+		fmt.Fprintln(w, "  For the faster one, add to go build: -trimpath $(go run concordat/js-apps/runtime/rewrite)")
+	}
+	fmt.Fprintf(w, "explorer: %s\n", b.Explorer)
+	if b.Explorer == "local" {
+		fmt.Fprintln(w, "  To export it as a site that verifies in the browser, take a package, or use make build.")
+	}
+	fmt.Fprintf(w, "built-in apps: %s\n", cmp.Or(b.Builtins, "none"))
 }
 
 // commit is set by builds of packages and images, for which a Go command in another folder would

@@ -18,3 +18,9 @@ func Files() fs.FS {
 	}
 	return tree
 }
+
+// HasEngine reports whether the pages include the engine that verifies ledgers in a browser.
+func HasEngine() bool {
+	_, err := fs.Stat(Files(), "engine/engine.wasm.gz")
+	return err == nil
+}

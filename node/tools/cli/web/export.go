@@ -15,7 +15,7 @@ import (
 // exportSite writes a folder that any web server can offer: the pages, their engine, and a ledger.
 // Each visitor's browser verifies it.
 func exportSite(to string, ledgers []string) error {
-	if _, err := fs.Stat(explorer.Files(), "engine/engine.wasm.gz"); err != nil {
+	if !explorer.HasEngine() {
 		return errors.New("this program was built without the engine for web pages: " +
 			"build it with `make build`, or take a released one")
 	}
