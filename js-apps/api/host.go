@@ -44,6 +44,9 @@ type Host struct {
 	// can never add rights.
 	Restrict func(mapName string) Restriction
 
+	// WebGlobals gives an application URL, TextEncoder and the other globals of package web.
+	WebGlobals bool
+
 	// Consensus serves ccf.consensus.
 	Consensus ConsensusView
 	// Historical serves ccf.historical.

@@ -107,7 +107,7 @@ func newInterpreter(gov bool, features concordatFeatures,
 	iso.State = it
 	err = iso.Run(context.Background(), DefaultLimits.toRuntime(), func() error {
 		if !it.installGlobals(gov) || !gov && !it.installConcordatGlobal(features) ||
-			!it.installAppGlobals() {
+			features.web && !installWebGlobals(iso) || !it.installAppGlobals() {
 			return runtime.ErrNoMemory
 		}
 		return nil

@@ -308,6 +308,9 @@ func (g *generation) claimReused(key string, o Options, h *Host) (*reusedEntry, 
 	if h.Models != nil {
 		key += " (models)"
 	}
+	if h.WebGlobals {
+		key += " (web)"
+	}
 	e := g.findUnusedEntry(key, o.CachedInterpreters)
 	if e == nil {
 		return nil, nil

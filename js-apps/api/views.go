@@ -143,11 +143,12 @@ var indexFunctions = []hostFunction{
 	newHostFunction("getLastSeqno", 3, requireArgs(3, withIndexedKey(getLastSeqno))),
 }
 
-// concordatFeatures are the optional parts of the global concordat, which CCF does not have.
-type concordatFeatures struct{ index, models bool }
+// concordatFeatures are the optional parts of the global concordat, and the web globals. CCF has
+// none of them.
+type concordatFeatures struct{ index, models, web bool }
 
 func (h *Host) concordatFeatures() concordatFeatures {
-	return concordatFeatures{h.Index != nil, h.Models != nil}
+	return concordatFeatures{h.Index != nil, h.Models != nil, h.WebGlobals}
 }
 
 // installConcordatGlobal adds the global concordat of applications.
@@ -155,7 +156,7 @@ func (it *interpreter) installConcordatGlobal(features concordatFeatures) bool {
 	i := it.iso
 	global, concordat := i.Global(), i.NewObject()
 	defer i.Free(global)
-	if features == (concordatFeatures{}) {
+	if !features.index && !features.models {
 		i.Retain(yieldingGlobalIndex, runtime.Dup(concordat))
 	}
 	return (!features.index || i.Set(concordat, nameIndex, newFunctionObject(i, indexFunctions))) &&

@@ -45,6 +45,8 @@ type endpointSpec struct {
 	Module     string                `json:"js_module"`
 	Function   string                `json:"js_function"`
 	Mode       string                `json:"mode"`
+	Await      bool                  `json:"await_promise"`
+	WebGlobals bool                  `json:"web_globals"`
 	Reuse      *struct{ Key string } `json:"interpreter_reuse"`
 	Models     []string              `json:"models"`
 	Policies   []any                 `json:"authn_policies"`
@@ -153,7 +155,7 @@ func (a *App) runRequest(r Request, job *jobs.Job) *Response {
 	clock := &requestTime{app: a, tx: tx}
 	host := &api.Host{
 		Tx: tx, Access: api.AppRO, Consensus: a.Consensus, Historical: a.Historical,
-		HistoricalState: r.Past, Time: clock,
+		HistoricalState: r.Past, Time: clock, WebGlobals: e.WebGlobals,
 	}
 	if e.Mode == "readwrite" {
 		host.Access = api.AppRW
@@ -163,6 +165,7 @@ func (a *App) runRequest(r Request, job *jobs.Job) *Response {
 	}
 	endpoint := api.Endpoint{
 		Module: "/" + e.Module, Function: e.Function, Method: r.Method, Route: "/app" + e.Path,
+		Await: e.Await,
 	}
 	if e.Reuse != nil {
 		endpoint.ReuseKey = &e.Reuse.Key

@@ -31,16 +31,19 @@ func (b *Bundle) CheckHandlers(ctx context.Context) (warnings []string, err erro
 	for _, route := range slices.Sorted(maps.Keys(metadata.Endpoints)) {
 		for _, verb := range slices.Sorted(maps.Keys(metadata.Endpoints[route])) {
 			h := metadata.Endpoints[route][verb]
-			exports, ok, err := l.loadExports(ctx, h.Module)
+			exports, ok, err := l.loadExports(ctx, h)
 			if err != nil {
 				return warnings, err
 			}
 			warnings, l.warnings = append(warnings, l.warnings...), nil
+			where := fmt.Sprintf("%s: endpoint %s %q", metadataFile, strings.ToUpper(verb), route)
+			if advice := l.adviseWebGlobals(h); advice != "" {
+				warnings = append(warnings, where+": "+advice)
+			}
 			if !ok {
 				continue
 			}
 			warning, err := h.checkExported(exports)
-			where := fmt.Sprintf("%s: endpoint %s %q", metadataFile, strings.ToUpper(verb), route)
 			if err != nil {
 				return warnings, fmt.Errorf("%s: %w", where, err)
 			}
@@ -57,6 +60,16 @@ type handlerRef struct {
 	Module   string `json:"js_module"`
 	Function string `json:"js_function"`
 	Await    bool   `json:"await_promise"`
+	// WebGlobals is nil if the endpoint does not say.
+	WebGlobals *bool `json:"web_globals"`
+}
+
+func (h *handlerRef) storedName() string { return "/" + strings.TrimPrefix(h.Module, "/") }
+
+// entryModule is a module, and the globals with which it is loaded.
+type entryModule struct {
+	name       string
+	webGlobals bool
 }
 
 // checkExported checks the function against the exports of its module.
@@ -91,9 +104,13 @@ func replaceUnprintable(text string) string {
 // exportLoader loads modules on empty tables. It implements api.ModuleSource.
 type exportLoader struct {
 	modules     map[string]string
-	exportCache map[string]map[string]api.Export // nil for a module whose exports are unknown
+	exportCache map[entryModule]map[string]api.Export // nil for a module whose exports are unknown
 	store       *kv.Store
 	warnings    []string // about modules that threw while loading
+
+	loading  string              // the entry module
+	imports  map[string][]string // all modules that an entry module loads
+	searched map[string]bool     // for web globals
 }
 
 // collectWarning collects a node's log lines about a module that threw. Its functions are still
@@ -107,8 +124,8 @@ func (l *exportLoader) collectWarning(level slog.Level, tag, text string) {
 
 func newLoader(b *Bundle) *exportLoader {
 	l := &exportLoader{
-		modules: map[string]string{}, exportCache: map[string]map[string]api.Export{},
-		store: kv.NewMemory(),
+		modules: map[string]string{}, exportCache: map[entryModule]map[string]api.Export{},
+		store: kv.NewMemory(), imports: map[string][]string{}, searched: map[string]bool{},
 	}
 	for _, m := range b.Modules {
 		l.modules["/"+strings.TrimPrefix(m.Name, "/")] = m.Module
@@ -123,25 +140,27 @@ func (l *exportLoader) Version() string { return "" }
 
 // Module implements api.ModuleSource.
 func (l *exportLoader) Module(name string) ([]byte, bool) {
+	l.imports[l.loading] = append(l.imports[l.loading], name)
 	text, ok := l.modules[name]
 	return []byte(text), ok
 }
 
 func (l *exportLoader) loadExports(ctx context.Context,
-	module string) (exports map[string]api.Export,
+	h handlerRef) (exports map[string]api.Export,
 	ok bool, err error) {
-	name := "/" + strings.TrimPrefix(module, "/")
-	if exports, done := l.exportCache[name]; done {
+	entry := entryModule{h.storedName(), h.WebGlobals != nil && *h.WebGlobals}
+	if exports, done := l.exportCache[entry]; done {
 		return exports, exports != nil, nil
 	}
 	tx := l.store.Begin()
 	defer tx.Release()
-	exports, ok, err = api.Exports(ctx, name, l, &api.Host{
-		Tx: tx, Access: api.AppRW, Log: l.collectWarning,
+	l.loading = entry.name
+	exports, ok, err = api.Exports(ctx, entry.name, l, &api.Host{
+		Tx: tx, Access: api.AppRW, Log: l.collectWarning, WebGlobals: entry.webGlobals,
 	})
 	if !ok {
 		exports = nil
 	}
-	l.exportCache[name] = exports
+	l.exportCache[entry] = exports
 	return exports, ok, err
 }

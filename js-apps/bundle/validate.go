@@ -195,6 +195,7 @@ var propertyRules = []propertyRule{
 	{"openapi", true, "an object", isObjectOrNothing},
 	{"openapi_hidden", true, "true or false", isBool},
 	{"interpreter_reuse", true, `{"key": "a text"}`, isReuse},
+	{"web_globals", true, "true or false", isBool},
 	{"await_promise", true, "true or false", isBool},
 	{"decode_query", true, "true or false", isBool},
 }

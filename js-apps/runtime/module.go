@@ -103,7 +103,7 @@ func (i *Isolate) LoadModule(name string) (m Value, ok bool) {
 	defer i.watchdog.loading.Add(-1)
 	if i.modules.code != nil {
 		if code, ok := i.modules.code.Get(name); ok {
-			return i.readModule(code), true
+			return i.ReadModule(code), true
 		}
 	}
 	if i.modules.source == nil {
@@ -161,8 +161,8 @@ func (i *Isolate) WriteModule(m Value) ([]byte, bool) {
 	return append([]byte(nil), bytesAt(p, int(*ptrAt[lib.Tsize_t](size)))...), true
 }
 
-// readModule loads bytecode from WriteModule in this process.
-func (i *Isolate) readModule(code []byte) Value {
+// ReadModule loads bytecode from WriteModule in this process.
+func (i *Isolate) ReadModule(code []byte) Value {
 	p := lib.Xjs_malloc(i.tls, i.ctx, lib.Tsize_t(len(code)))
 	if p == 0 {
 		return Exception

@@ -92,7 +92,7 @@ func TestLargeFramesOfCompiledModules(t *testing.T) {
 		return nil
 	}))
 	fixture.Check(t, i.Run(t.Context(), unhurried, func() error {
-		i.Evaluate(i.readModule(code))
+		i.Evaluate(i.ReadModule(code))
 		return i.SaveBaseline()
 	}))
 	i.Reset()

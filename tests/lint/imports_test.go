@@ -81,6 +81,7 @@ var owners = map[string]string{
 	"modernc.org/libquickjs":         "js-apps/runtime",
 	"modernc.org/libc":               "js-apps/runtime",
 	"github.com/spf13/cobra":         "node/tools/cli",
+	"github.com/nlnwa/whatwg-url":    "js-apps/api/internal/web",
 	"go.yaml.in/yaml":                "node/config",
 	"github.com/golang-jwt/jwt":      "node/auth/jwt",
 	"golang.org/x/net/http2":         "node/http/server",

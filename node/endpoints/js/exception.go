@@ -15,8 +15,8 @@ import (
 // into an error's name and stack. So they only choose among what the deployed code has.
 
 var builtinErrors = []string{
-	"AggregateError", "Error", "EvalError", "InternalError", "RangeError", "ReferenceError",
-	"SyntaxError", "TypeError", "URIError",
+	"AggregateError", "DOMException", "Error", "EvalError", "InternalError", "RangeError",
+	"ReferenceError", "SyntaxError", "TypeError", "URIError",
 }
 
 // maxFrames bounds the lines of a stack that are looked up.

@@ -32,6 +32,8 @@ type endpointMetadata struct {
 	indexed []string        // parsed Indexed
 	Models  json.RawMessage `json:"models"`
 	models  []string        // parsed Models
+	// WebGlobals is Concordat's own too. Any value except true has no effect.
+	WebGlobals json.RawMessage `json:"web_globals"`
 	// DecodeQuery is Concordat's own too. It overrides the default of the deployment.
 	DecodeQuery  json.RawMessage `json:"decode_query"`
 	decodesQuery bool            // the choice in force
@@ -93,6 +95,8 @@ func (m *endpointMetadata) reuseKey() *string { return m.reuse }
 func (m *endpointMetadata) awaitsPromise() bool {
 	return string(bytes.TrimSpace(m.Await)) == "true"
 }
+
+func (m *endpointMetadata) hasWebGlobals() bool { return string(m.WebGlobals) == "true" }
 
 // rawQueryKey is a row of the table Flush. The default constitution writes it with each deployment,
 // and the handlers then get the query as sent, as since CCF 7.0.10. Applications that were deployed

@@ -19,6 +19,8 @@ type Trace struct {
 	Request  *api.Request
 	ReadOnly bool
 	Tables   Tables // those of the application
+	// WebGlobals is set when the endpoint has them.
+	WebGlobals bool
 	// Historical is set when the handler ran on a historical state.
 	Historical bool
 	// Inferred has the responses of models, in order; one that failed is nil.
@@ -52,7 +54,7 @@ func (a *App) startTrace(c *frontend.Context, e api.Endpoint, r *api.Request, h 
 	}
 	t := &Trace{
 		Start: time.Now(), Endpoint: e, Request: r, ReadOnly: h.Access == api.AppRO,
-		Tables: a.cfg.Tables, Historical: h.HistoricalState != nil,
+		Tables: a.cfg.Tables, Historical: h.HistoricalState != nil, WebGlobals: h.WebGlobals,
 	}
 	if h.Consensus != nil {
 		t.Committed = h.Consensus.LastCommitted()

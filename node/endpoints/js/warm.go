@@ -79,10 +79,11 @@ func (a *App) forEachEntryModule(tx *kv.Tx, f func(module string, h *api.Host)) 
 		m := e.Data.(*endpointMetadata)
 		h := api.Host{
 			Tx: tx, Access: modeAccess(e.Mode), Restrict: a.cfg.Restrict, Index: a.newIndexView(m),
-			Models: a.newModelsView(m, nil),
+			Models: a.newModelsView(m, nil), WebGlobals: m.hasWebGlobals(),
 		}
 		for i := range names {
 			if names[i] == m.Module && hosts[i].Access == h.Access &&
+				hosts[i].WebGlobals == h.WebGlobals &&
 				(hosts[i].Index == nil) == (h.Index == nil) &&
 				(hosts[i].Models == nil) == (h.Models == nil) {
 				return true

@@ -183,7 +183,7 @@ func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) err
 	run := &Run{Console: []Line{}, Accesses: []Access{}}
 	host := &api.Host{Tx: tx, Access: api.AppRW, Consensus: replayConsensus{
 		p, c.Committed,
-	}, Log: run.recordLog}
+	}, Log: run.recordLog, WebGlobals: c.Web}
 	host.Time = recordedTime{tx, txtime.Written(p.writes)}
 	if c.ReadOnly {
 		host.Access = api.AppRO
@@ -199,7 +199,7 @@ func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) err
 	start := time.Now()
 	endpoint := api.Endpoint{
 		Module: c.Module, Function: c.Function, Method: c.Request.Method,
-		Route: c.Route, ReuseKey: c.Reuse,
+		Route: c.Route, ReuseKey: c.Reuse, Await: c.Await,
 	}
 	out, err := apps.Call(ctx, endpoint, tableModules{tx.Map(c.Tables.Modules)},
 		options, c.Request, host)

@@ -69,6 +69,8 @@ type Call struct {
 	Function  string       `json:"function"`
 	Route     string       `json:"route"`
 	Reuse     *string      `json:"reuse,omitempty"`
+	Await     bool         `json:"await,omitempty"`
+	Web       bool         `json:"web_globals,omitempty"`
 	ReadOnly  bool         `json:"read_only,omitempty"`
 	Past      bool         `json:"past,omitempty"`
 	Tables    js.Tables    `json:"tables"`
@@ -175,7 +177,7 @@ func (e *Event) addTrace(t *js.Trace) {
 	if e.TxID != "" {
 		e.Call = &Call{
 			Module: t.Endpoint.Module, Function: t.Endpoint.Function, Route: t.Endpoint.Route,
-			Reuse:    t.Endpoint.ReuseKey,
+			Reuse: t.Endpoint.ReuseKey, Await: t.Endpoint.Await, Web: t.WebGlobals,
 			ReadOnly: t.ReadOnly, Past: t.Historical, Tables: t.Tables, Committed: t.Committed,
 			Request: t.Request, Inferred: t.Inferred,
 		}

@@ -1,0 +1,110 @@
+package api
+
+import (
+	"crypto/rand"
+	"errors"
+
+	"concordat/js-apps/api/internal/web"
+	"concordat/js-apps/runtime"
+)
+
+// webFunctions serve the modules of package web, whose install.js has their types. Applications
+// cannot reach them.
+var webFunctions = []hostFunction{
+	newHostFunction("load", 1, loadWebModule),
+	newHostFunction("encodeUTF8", 1, strToBuf),
+	newHostFunction("decodeUTF8", 2, decodeUTF8),
+	newHostFunction("parseURL", 3, parseURL),
+	newHostFunction("fillRandom", 1, markImpure(fillRandom)),
+	newHostFunction("className", 1, className),
+	newHostFunction("tracksLength", 1, tracksLength),
+}
+
+// installWebGlobals adds a getter for each web global, which loads its code at the first use.
+func installWebGlobals(i *runtime.Isolate) bool {
+	if web.Compile() != nil {
+		return false
+	}
+	exports, natives := web.Load(i, "install"), newFunctionObject(i, webFunctions)
+	defer i.Free(exports)
+	defer i.Free(natives)
+	if exports.IsException() || natives.IsException() {
+		return false
+	}
+	install := i.GetText(exports, "install")
+	defer i.Free(install)
+	return !i.Call(install, runtime.Undefined, natives).IsException()
+}
+
+func loadWebModule(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	name, ok := i.Text(args[0])
+	if !ok {
+		return runtime.Exception
+	}
+	return web.Load(i, name)
+}
+
+// maxWebChunkBytes bounds what one call decodes or fills, and so its time and host memory.
+const maxWebChunkBytes = 64 << 10
+
+func decodeUTF8(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	data, _ := i.Bytes(args[0])
+	flush := i.ToBool(args[1]) && len(data) <= maxWebChunkBytes
+	text, read, valid := web.DecodeUTF8(data[:min(len(data), maxWebChunkBytes)], flush)
+	return arrayArgument(i, []any{string(text), read, valid})
+}
+
+func fillRandom(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	data, _ := i.Bytes(args[0])
+	if len(data) > maxWebChunkBytes {
+		return runtime.Bool(false)
+	}
+	_, _ = rand.Read(data) // it never fails
+	return runtime.Bool(true)
+}
+
+// urlWorkFactor estimates the bytes that the parser holds for each byte of its input.
+const urlWorkFactor = 32
+
+// parseURL gets a URL, then "base" or the name of an attribute to set, then its value.
+func parseURL(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	var texts [3]string
+	for k := range texts {
+		text, ok := i.Text(args[k])
+		if !ok {
+			return runtime.Exception
+		}
+		texts[k] = text
+	}
+	input, part, value := texts[0], texts[1], texts[2]
+	work := int64(min(len(input)+len(value), 2*web.MaxURLBytes)) * urlWorkFactor
+	granted := i.ChargeHost(work)
+	defer i.ChargeHost(-work)
+	if !granted {
+		return i.ThrowOutOfMemory()
+	}
+	var u web.URL
+	var err error
+	if part == "base" {
+		u, err = web.ParseURL(input, value)
+	} else {
+		u, err = web.SetURLPart(input, part, value)
+	}
+	switch {
+	case !i.CheckTime():
+		return runtime.Exception
+	case errors.Is(err, web.ErrLongURL):
+		return i.Throw(runtime.RangeError, err.Error())
+	case err != nil:
+		return runtime.Null
+	}
+	return buildArray(i, len(u), func(k int) runtime.Value { return i.String(u[k]) })
+}
+
+func className(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	return i.ClassName(args[0])
+}
+
+func tracksLength(_ *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	return runtime.Bool(args[0].TracksLength())
+}
