@@ -29,7 +29,8 @@ func TestPreviewsOfTheCertificateAuthority(t *testing.T) {
 	checkWarnings(t, warnings(leave), "AuthorityExposed", "removed members can still open it")
 	checkWarnings(t, warnings(code("remove", "aa")), "AuthorityExposed", "the removed code")
 	checkWarnings(t, warnings(code("remove", "cc")), "DoesNothing")
-	checkWarnings(t, warnings(leave, code("remove", "aa"), set), "AuthorityEnds", "would replace")
+	checkWarnings(t, warnings(leave, code("remove", "aa"), set), "AuthorityEnds AuthorityExposed",
+		"would replace", "under the old ledger secret")
 	checkWarnings(t, warnings(leave, actionJSON("remove_certificate_authority", nil)),
 		"AuthorityEnds", "would be removed")
 }

@@ -40,6 +40,8 @@ var (
 	recovery string
 	//go:embed js/builtin.js
 	builtin string
+	//go:embed js/organisations.js
+	organisations string
 	//go:embed js/virtual.js
 	virtual string
 	//go:embed js/roles.js
@@ -54,6 +56,7 @@ func Files() []File {
 		{"actions.js", actions}, {"replacement.js", replacement}, {"renewal.js", renewal},
 		{"models.js", models}, {"roots.js", roots}, {"recovery.js", recovery},
 		{"builtin.js", builtin},
+		{"organisations.js", organisations},
 	}
 }
 
@@ -80,6 +83,7 @@ var addOns = []addOn{
 		"set_certificate_authority", "remove_certificate_authority",
 	}},
 	{builtin, []string{"set_builtin_app", "remove_builtin_app", "set_scitt_configuration"}},
+	{organisations, []string{"admit_organisation", "expel_organisation"}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {

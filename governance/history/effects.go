@@ -219,7 +219,7 @@ func (x *entryCheck) describeMemberInfo(r *rowChange) {
 			ifElse(now.RecoveryRole == "", "not set", string(now.RecoveryRole)))
 	}
 	if string(before.MemberData) != string(now.MemberData) {
-		x.addEffect("member %s: data %s", x.memberName(r.key), now.MemberData)
+		x.describeMemberData(r.key, now.MemberData)
 	}
 	x.describeOtherFields("member "+x.memberName(r.key), r, "status", "recovery_role",
 		"member_data")

@@ -77,6 +77,9 @@ func (x *entryCheck) readSwap(s *nodeSwap) string {
 	if s.use.Cause == tables.CauseVacant {
 		return x.readVacantSwap(s, rows)
 	}
+	if s.use.Cause == tables.CauseReserved {
+		return x.readReservedSwap(s, rows)
+	}
 	if len(rows) != 2 || !x.hasNodeTransition(rows, s.use.Replaces, tables.NodeTrusted,
 		tables.NodeRetired, &s.out) ||
 		!x.hasNodeTransition(rows, s.use.NodeID, tables.NodePending, tables.NodeTrusted, &s.in) {
@@ -144,6 +147,7 @@ func (x *entryCheck) usageViolation(s *nodeSwap) string {
 		return fmt.Sprintf("the rule allows %s, and this is use %d",
 			escape.Plural(s.rule.Uses, "use", "uses"), used)
 	case s.use.Cause == tables.CauseStopped || s.use.Cause == tables.CauseVacant:
+	case s.use.Cause == tables.CauseReserved:
 	case s.use.SilentSeconds < s.rule.SilentSeconds:
 		return fmt.Sprintf("that one was silent for %d seconds, not %d", s.use.SilentSeconds,
 			s.rule.SilentSeconds)
@@ -194,6 +198,8 @@ func (x *entryCheck) describeReplacement(r *rowChange) {
 		cause = "which said that it had stopped"
 	case tables.CauseVacant:
 		cause = "whose seat was vacant"
+	case tables.CauseReserved:
+		cause = "its operator, for whom it was reserved"
 	}
 	x.addEffect("node %s took the seat of %s, %s: use %d of the rule of %d", shortID(use.NodeID),
 		shortID(use.Replaces), cause, use.Used, use.Rule)

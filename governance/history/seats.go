@@ -21,6 +21,7 @@ type seatTaking struct{ node, retired string }
 // checkSeats describes and checks what an entry does to seats.
 func (x *entryCheck) checkSeats() (taken seatTaking) {
 	x.describeTable(tables.VacantSeatsTable, (*entryCheck).describeVacantSeat)
+	x.describeTable(tables.ReservedSeatsTable, (*entryCheck).describeReservedSeat)
 	x.describeTable(tables.SeatingTable, (*entryCheck).describeSeating)
 	if x.id.Seqno == 1 {
 		return taken
@@ -47,6 +48,8 @@ func (x *entryCheck) checkSeats() (taken seatTaking) {
 		if b, ok := x.writtenRow(tables.ReplacementTable, ledger.SingleKey); ok &&
 			jsondoc.Unmarshal(b, &use) == nil && use.Cause == tables.CauseVacant {
 			tables.VacantSeats.Delete(expected, use.Replaces)
+		} else if use.Cause == tables.CauseReserved {
+			tables.ReservedSeats.Delete(expected, use.Replaces)
 		}
 	}
 	x.compareSeats(expected,
@@ -56,7 +59,9 @@ func (x *entryCheck) checkSeats() (taken seatTaking) {
 
 // compareSeats reports each row about seats that the entry leaves otherwise than expected.
 func (x *entryCheck) compareSeats(expected *kv.Tx, format string) {
-	for _, table := range []string{tables.VacantSeatsTable, tables.SeatingTable} {
+	for _, table := range []string{
+		tables.VacantSeatsTable, tables.ReservedSeatsTable, tables.SeatingTable,
+	} {
 		touched := map[string]bool{}
 		for _, ws := range []ledger.WriteSet{x.ws, expected.WriteSet()} {
 			m, _ := ws.Map(table)

@@ -6,6 +6,8 @@
 package organisation
 
 import (
+	"crypto/sha256"
+	"encoding/pem"
 	"fmt"
 	"regexp"
 	"strings"
@@ -18,6 +20,8 @@ import (
 const (
 	NameField     = "name"
 	OperatorField = "operator_id"
+	// OperatorCertField is optional. With it, an organisation needs to keep only its private keys.
+	OperatorCertField = "operator_cert"
 )
 
 // Organisation is a member with all that belongs to it.
@@ -27,8 +31,10 @@ type Organisation struct {
 	MemberID string `json:"member_id"`
 	// OperatorID is "" if the organisation runs no node, or has no record.
 	OperatorID string `json:"operator_id,omitempty"`
-	Recorded   bool   `json:"recorded"`
-	Active     bool   `json:"active"`
+	// OperatorCert is the certificate of that id in PEM, "" if the record lacks it.
+	OperatorCert string `json:"operator_cert,omitempty"`
+	Recorded     bool   `json:"recorded"`
+	Active       bool   `json:"active"`
 	// RecoveryKey is PEM, or "" for a member who gets no share.
 	RecoveryKey string `json:"recovery_key,omitempty"`
 	Nodes       []Node `json:"nodes,omitempty"`
@@ -63,7 +69,33 @@ func FromMember(id string, data []byte) Organisation {
 	if ok && optionalID.MatchString(operator) {
 		o.OperatorID, o.Recorded = operator, true
 	}
+	text, _ := fields.Get(OperatorCertField).Str()
+	block, _ := pem.Decode([]byte(text))
+	if block != nil && fmt.Sprintf("%x", sha256.Sum256(block.Bytes)) == o.OperatorID &&
+		text == string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: block.Bytes})) {
+		o.OperatorCert = text
+	}
 	return o
+}
+
+// OtherData returns a member's data without its record, nil if nothing is left.
+func OtherData(data []byte) []byte {
+	o := FromMember("", data)
+	if !o.Recorded {
+		return data
+	}
+	fields, _ := jsondoc.Parse(data) // it has a record
+	var others []jsondoc.Member
+	for _, m := range fields.Members() {
+		isCert := m.Name == OperatorCertField && o.OperatorCert != ""
+		if m.Name != NameField && m.Name != OperatorField && !isCert {
+			others = append(others, m)
+		}
+	}
+	if len(others) == 0 {
+		return nil
+	}
+	return jsondoc.NewObject(others...).Append(nil)
 }
 
 // List has an organisation for each member. CCF's actions can give two members the same name or

@@ -123,9 +123,13 @@ func (r *dryRun) checkSubjects() {
 }
 
 func (r *dryRun) removesVacantSeat(id string) bool {
-	seats := r.Tx.Map(tables.VacantSeatsTable)
-	_, was := seats.Before([]byte(id))
-	return was && !seats.Has([]byte(id))
+	for _, table := range []string{tables.VacantSeatsTable, tables.ReservedSeatsTable} {
+		seats := r.Tx.Map(table)
+		if _, was := seats.Before([]byte(id)); was && !seats.Has([]byte(id)) {
+			return true
+		}
+	}
+	return false
 }
 
 // compareSubjectRow reports whether the row exists, before or afterwards, and whether the proposal

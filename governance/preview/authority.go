@@ -19,6 +19,9 @@ func (r *dryRun) checkAuthority(after *stateSummary) {
 		r.addEffect(name, "The service would make a certificate authority. Clients that trust it need no new certificate after a recovery.")
 	case requested:
 		r.warn(AuthorityEnds, "A new certificate authority would replace the present one: clients and followers that trust ca_cert.pem could not connect until they have the new file.")
+		if r.removesShareHolder(after) {
+			r.warn(AuthorityExposed, "The key of the new certificate authority would be written under the old ledger secret, which removed members can open with enough old shares. Vote for set_certificate_authority afterwards instead.")
+		}
 	case !existed:
 	case !requests.Has(tables.Z8):
 		r.warn(AuthorityEnds, "The certificate authority would be removed: clients and followers that trust ca_cert.pem could not connect until they have service_cert.pem.")
@@ -28,16 +31,20 @@ func (r *dryRun) checkAuthority(after *stateSummary) {
 }
 
 func (r *dryRun) warnOfAuthorityHolders(after *stateSummary) {
-	const text = "The certificate authority stays, and a new ledger secret does not protect its key: %s. If you distrust them, add set_certificate_authority."
-	if slices.ContainsFunc(r.before.active, func(id string) bool {
-		_, stays := after.members[id]
-		return r.before.keys[id] && !stays
-	}) {
+	const text = "The certificate authority stays, and a new ledger secret does not protect its key: %s. If you distrust them, vote for set_certificate_authority afterwards."
+	if r.removesShareHolder(after) {
 		r.warn(AuthorityExposed, text, "removed members can still open it with enough old shares")
 	}
 	if slices.ContainsFunc(r.Tx.WriteSet(), r.removesCode) {
 		r.warn(AuthorityExposed, text, "nodes that ran the removed code can still open it")
 	}
+}
+
+func (r *dryRun) removesShareHolder(after *stateSummary) bool {
+	return slices.ContainsFunc(r.before.active, func(id string) bool {
+		_, stays := after.members[id]
+		return r.before.keys[id] && !stays
+	})
 }
 
 // removesCode reports whether writes take code off a list.

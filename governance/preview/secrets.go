@@ -108,7 +108,7 @@ func (c *stateComparison) checkSealing() {
 		c.warn(FollowersRecover,
 			"The followers of more than half of the members could reopen the service on nodes that seal, without a vote or a recovery share.")
 	}
-	if len(c.writtenKeys(tables.NodesReplacement)) > 0 {
+	if len(c.writtenKeys(tables.NodesReplacement)) > 0 && !c.onlyLosesOperators() {
 		c.warn(NodesWithoutVote,
 			"By the replacement rule, new nodes could get the ledger secret without a vote.")
 	}

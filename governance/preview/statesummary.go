@@ -1,6 +1,7 @@
 package preview
 
 import (
+	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
 )
@@ -21,6 +22,10 @@ type stateSummary struct {
 	config       tables.ServiceConfig
 	constitution string
 	measurements map[string]int // rows, by table
+
+	organisations organisation.List
+	rule          *tables.ReplacementRule // nil for none
+	waiting       []string                // operators of vacant and reserved seats
 }
 
 // measurementTables are the tables that must have a row before nodes of their platform can join.
@@ -41,6 +46,7 @@ func readStateSummary(tx *kv.Tx) (*stateSummary, error) {
 		measurements: map[string]int{},
 	}
 	s.readMembers(tx)
+	s.readOrganisations(tx)
 	tables.Nodes.EachReadable(tx, func(id string, n tables.NodeInfo) {
 		s.nodes[id] = n
 		if n.Status == tables.NodeTrusted {

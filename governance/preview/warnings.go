@@ -106,6 +106,7 @@ func (r *dryRun) runChecks() error {
 	r.reportSecretRenewal(after)
 	r.checkServiceUsable(after)
 	r.checkNodes(after)
+	r.checkOrganisations(after)
 	r.checkCertificates(after)
 	r.checkMeasurements(after)
 	r.checkAuthority(after)
@@ -178,7 +179,7 @@ func (r *dryRun) reportSecretRenewal(after *stateSummary) {
 	}
 	for _, id := range r.before.trusted {
 		if after.nodes[id].Status != tables.NodeTrusted {
-			r.addEffect(name, text, "node "+id+" knows the present one")
+			r.addEffect(name, text, r.before.formatNode(id)+" knows the present one")
 		}
 	}
 	row, _, _ := tables.Shares.Get(r.Tx) // a row that cannot be read has no holders
@@ -245,7 +246,7 @@ func (r *dryRun) checkNodes(after *stateSummary) {
 	if p := r.nodes.Primary; p != "" && r.before.nodes[p].Status == tables.NodeTrusted &&
 		after.nodes[p].Status != tables.NodeTrusted {
 		r.warn(PrimaryRemoved,
-			"Node %s is the primary: the others would elect another one, and clients connected to it lose their sessions.", p)
+			"%s is the primary: the others would elect another one, and clients connected to it lose their sessions.", r.before.formatNodeFirst(p))
 	}
 	if r.nodes.Live == nil {
 		return
@@ -278,7 +279,7 @@ func (r *dryRun) checkCertificates(after *stateSummary) {
 	}
 	for _, id := range sortedKeys(after.certs) {
 		if after.certs[id] != r.before.certs[id] {
-			r.checkCertificate("node "+id, after.certs[id])
+			r.checkCertificate(after.formatNode(id), after.certs[id])
 		}
 	}
 }

@@ -34,6 +34,9 @@ func ReservedSeatRefusal(tx *kv.Tx, n *NodeInfo) (why string) {
 	if n.Operator == "" || !ReservedSeats.Has(tx, n.Operator) {
 		return "no seat is reserved for its operator"
 	}
+	if ReadOrganisations(tx).ByOperator(n.Operator) == nil {
+		return "its operator no longer belongs to a member"
+	}
 	compare := func(operator, address string) {
 		if operator == n.Operator {
 			why = "its operator has a seat already: members have to trust a second node themselves"

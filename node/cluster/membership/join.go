@@ -366,12 +366,13 @@ func (c *joinAttempt) displacesPending(row *tables.NodeInfo) bool {
 }
 
 // operatorHasSeat reports whether an operator has the vacant seat at this node's address or, if
-// there is none, a trusted node at its host.
+// there is none, a reserved seat or a trusted node at its host.
 func (c *joinAttempt) operatorHasSeat(operator string) (holds bool) {
 	vacant := tables.ReadVacantSeats(c.tx)
 	if id := vacant.At(c.req.Info.Address()); id != "" {
 		return vacant[id].Operator == operator
 	}
+	holds = tables.ReservedSeats.Has(c.tx, operator)
 	host, _ := c.req.Info.Seat()
 	tables.Nodes.EachReadable(c.tx, func(_ string, n tables.NodeInfo) {
 		at, of := n.Seat()

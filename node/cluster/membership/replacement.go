@@ -71,7 +71,8 @@ func (s *Observation) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, e
 		return nil, "", err
 	}
 	dead := x.deadNodes()
-	if len(dead)+len(x.vacant) == 0 || !x.allRowsCommitted() {
+	reserved := tx.Map(tables.ReservedSeatsTable).Size()
+	if len(dead)+len(x.vacant)+reserved == 0 || !x.allRowsCommitted() {
 		return nil, "", nil
 	}
 	for _, limit := range []func() string{
@@ -126,6 +127,8 @@ func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
 	}
 	seat := slices.IndexFunc(dead, func(out string) bool { return x.matchesSeat(out, in) })
 	switch {
+	case x.hasReservedSeat(in):
+		return x.reservedSeatRefusal(in)
 	case len(dead) == 0 || x.vacantSeatAt(in) != "":
 		return x.vacantSeatRefusal(in)
 	case !slices.ContainsFunc(dead, func(out string) bool { return hostOf(out) == hostOf(in) }):

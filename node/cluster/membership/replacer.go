@@ -194,6 +194,8 @@ func (k *Replacer) writeReplacement(tx *kv.Tx, c *seatChange) error {
 	}
 	if c.Cause == tables.CauseVacant {
 		tables.VacantSeats.Delete(tx, c.Replaces)
+	} else if c.Cause == tables.CauseReserved {
+		tables.ReservedSeats.Delete(tx, c.Replaces)
 	} else if err := tables.Nodes.Put(tx, c.Replaces, c.deadRow); err != nil {
 		return err
 	}

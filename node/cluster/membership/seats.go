@@ -50,10 +50,16 @@ func (x *replacementSearch) vacantSeatAt(in string) string {
 // vacantSeatRefusal says why a node does not get the vacant seat at its address, "" if it does.
 func (x *replacementSearch) vacantSeatRefusal(in string) string {
 	row := x.rows[in]
-	_, why := x.vacant.Find(&row)
-	switch {
-	case why != "":
+	if _, why := x.vacant.Find(&row); why != "" {
 		return why
+	}
+	return x.ruleRefusal(in)
+}
+
+// ruleRefusal says why the rule is not for a node's operator or code, "" if it is.
+func (x *replacementSearch) ruleRefusal(in string) string {
+	row := x.rows[in]
+	switch {
 	case !x.namesOperator(&row):
 		return "the rule does not name its operator: members have to trust it themselves"
 	case !x.runsTrustedCode(in):
@@ -62,8 +68,8 @@ func (x *replacementSearch) vacantSeatRefusal(in string) string {
 	return ""
 }
 
-// fillVacantSeat returns the change that gives a node its vacant seat, or nil. No node loses its
-// vote by that, so it waits for no silence and no backoff.
+// fillVacantSeat returns the change that gives a node its vacant or reserved seat, or nil. No node
+// loses its vote by that, so it waits for no silence and no backoff.
 func (x *replacementSearch) fillVacantSeat() *seatChange {
 	for _, in := range x.ids {
 		seat := x.vacantSeatAt(in)
@@ -73,5 +79,5 @@ func (x *replacementSearch) fillVacantSeat() *seatChange {
 			return c
 		}
 	}
-	return nil
+	return x.fillReservedSeat()
 }

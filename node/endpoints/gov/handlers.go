@@ -85,6 +85,7 @@ func (h *Handlers) Endpoints() []frontend.Endpoint {
 		readEndpoint("/service/constitution", getConstitution),
 		readEndpoint("/service/info", getServiceInfo),
 		readEndpoint("/service/overview", h.getOverview),
+		readEndpoint("/service/rules", getRules),
 		readEndpoint("/service/members", listMembers),
 		readEndpoint("/service/members/{memberId}", getMember),
 		readEndpoint("/service/users", listUsers),

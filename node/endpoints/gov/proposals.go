@@ -156,6 +156,9 @@ func (h *Handlers) createProposal(c *frontend.Context) error {
 		return toHTTPError(c, err)
 	}
 	p, err := h.engineForRequest(c).Propose(detachedContext(c), c.Tx(), c.Root(), req, c)
+	if err == nil {
+		err = h.checkQuorumStays(c.Tx(), p)
+	}
 	return respondWithProposal(c, p, err)
 }
 
@@ -206,6 +209,9 @@ func (h *Handlers) submitBallot(c *frontend.Context) error {
 	}
 	defer done()
 	p, err := h.engineForRequest(c).Vote(detachedContext(c), c.Tx(), req, id, c)
+	if err == nil {
+		err = h.checkQuorumStays(c.Tx(), p)
+	}
 	return respondWithProposal(c, p, err)
 }
 

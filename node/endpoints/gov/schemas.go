@@ -95,6 +95,7 @@ var schemas = jsonObject{
 	"Preview":      previewSchema,
 	"PreviewValue": previewValueSchema,
 	"Proposal":     proposalSchema,
+	"Rules":        mapOf(anyValue),
 	"Root":         objectSchema(jsonObject{"root": text, "service": text, "transaction_id": text}),
 	"ProposalHistory": objectSchema(jsonObject{
 		"proposalId": id, "events": arrayOf(objectSchema(jsonObject{

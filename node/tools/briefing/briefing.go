@@ -78,8 +78,8 @@ type serviceState struct {
 
 type nodeListing struct {
 	client.NodeInfo
-	Code, Operator string
-	QuoteInfo      struct {
+	Code      string
+	QuoteInfo struct {
 		Format  tables.QuoteFormat
 		Details struct{ Measurement, HostData string } // of a virtual node
 	}

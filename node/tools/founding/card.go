@@ -14,9 +14,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"regexp"
 	"strings"
 
+	"concordat/governance/organisation"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 )
@@ -25,12 +25,7 @@ import (
 const MaxCardBytes = 32 << 10
 
 // Identity is the public part of an organisation. The keys are PEM.
-type Identity struct {
-	Name         string `json:"name"`
-	MemberCert   string `json:"member_cert"`
-	RecoveryKey  string `json:"recovery_key"`
-	OperatorCert string `json:"operator_cert"`
-}
+type Identity organisation.Identity
 
 // Card is an identity that its member signed.
 type Card struct {
@@ -38,12 +33,9 @@ type Card struct {
 	Signature []byte `json:"signature"`
 }
 
-// plainName matches names that are safe in a file's name, a certificate and a terminal.
-var plainName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
-
 // ValidateName refuses what cannot be the name of a member.
 func ValidateName(name string) error {
-	if !plainName.MatchString(name) {
+	if !organisation.IsName(name) {
 		return fmt.Errorf("the name %.50q: want at most 40 letters, digits, dots and dashes, as in bank-a", name)
 	}
 	return nil
@@ -88,7 +80,7 @@ func (c *Card) verify() error {
 }
 
 // Fingerprint names the identity in a form that people compare.
-func (id Identity) Fingerprint() string { return fingerprint(id) }
+func (id Identity) Fingerprint() string { return organisation.Identity(id).Fingerprint() }
 
 // MemberID returns the id that the service gives to the member of a verified card.
 func (id Identity) MemberID() string { return certID(id.MemberCert) }

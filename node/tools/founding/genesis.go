@@ -95,6 +95,7 @@ func (c *Charter) checkMembers(ws ledger.WriteSet) error {
 func (id Identity) memberData() map[string]string {
 	return map[string]string{
 		organisation.NameField: id.Name, organisation.OperatorField: id.operatorID(),
+		organisation.OperatorCertField: id.OperatorCert,
 	}
 }
 

@@ -1,0 +1,303 @@
+// Organisations come and go by one action each (beyond CCF). The record of one is in the data of
+// its member. All effects are computed at the deciding vote, from the state in force.
+// This file needs only the names that files written for CCF use, so it can follow any
+// constitution: `concordat gov constitution --upgrade` adds it to that of a service.
+/// <reference path="names.d.ts" />
+/// <reference path="organisations.d.ts" />
+/* global actions, Action, getSingletonKvKey, invalidateOtherOpenProposals */
+{
+  const MAX_SEATS = 7;
+  const NAME = /^[A-Za-z0-9][\w.-]{0,39}$/;
+  const ID = /^[0-9a-f]{64}$/;
+
+  const host = () => /** @type {Organisations.Host} */ (/** @type {unknown} */ (ccf));
+  /** @type {(name: string) => Organisations.Table} */
+  const table = (name) => host().kv[`public:ccf.gov.${name}`];
+  /** @type {(key?: string) => ArrayBuffer} */
+  const keyOf = (key) => (key === undefined ? getSingletonKvKey() : ccf.strToBuf(key));
+  /** @type {(id: unknown) => string} */
+  const plain = (id) => String(id).replace(/[\s:]/g, "").toLowerCase();
+
+  /** @type {Organisations.Get} */
+  const get = (name, key) => {
+    const row = table(name).get(keyOf(key));
+    return row === undefined ? undefined : JSON.parse(ccf.bufToStr(row));
+  };
+
+  /** @type {Organisations.Rows} */
+  const rows = (name) => {
+    /** @type {[string, ArrayBuffer][]} */
+    const all = [];
+    table(name).forEach((row, key) => all.push([ccf.bufToStr(key), row]));
+    return all.map(([id, row]) => ({ ...JSON.parse(ccf.bufToStr(row)), id }));
+  };
+
+  /** @type {(name: string) => Action} */
+  const action = (name) => {
+    const found = actions.get(name);
+    if (found === undefined) {
+      throw new Error(`the constitution lacks the action ${name}`);
+    }
+    return found;
+  };
+
+  /** @type {(args: Record<string, unknown>, names: string[]) => void} */
+  const checkFields = (args, names) => {
+    const other = Object.keys(args).find((name) => !names.includes(name));
+    if (other !== undefined) {
+      throw new Error(`there is no argument ${other}`);
+    }
+  };
+
+  /** @type {(id: unknown, field: string) => void} */
+  const checkId = (id, field) => {
+    if (typeof id !== "string" || !ID.test(plain(id))) {
+      throw new Error(`${field} must be the id of a member`);
+    }
+  };
+
+  const checkOpen = () => {
+    if (get("service.info")?.status !== "Open") {
+      throw new Error("organisations can come and go only while the service is open");
+    }
+  };
+
+  // ---- records, seats and the replacement rule -------------------------------
+
+  /**
+   * The operator in a member's record: "" if it runs no node, and undefined without a record.
+   * @type {(member: Organisations.Member) => string | undefined}
+   */
+  const operatorOf = ({ member_data: data }) => {
+    const { name, operator_id: id } = data ?? {};
+    const named = typeof name === "string" && NAME.test(name);
+    return named && typeof id === "string" && (id === "" || ID.test(id)) ? id : undefined;
+  };
+
+  const reserved = () => table("nodes.reserved_seats");
+  const trustedNodes = () => rows("nodes.info").filter((node) => node.status === "Trusted");
+  const seats = () => [...trustedNodes(), ...rows("nodes.vacant_seats")];
+
+  /** @type {(operator: string) => void} */
+  const reserveSeat = (operator) => {
+    if (seats().length + reserved().size < MAX_SEATS) {
+      reserved().set(keyOf(operator), ccf.strToBuf("{}"));
+    }
+  };
+
+  /** @type {(operator?: string) => void} */
+  const releaseSeat = (operator) => {
+    if (operator && reserved().has(keyOf(operator))) {
+      reserved().delete(keyOf(operator));
+    }
+  };
+
+  const ruledOperators = () => get("nodes.replacement")?.operators ?? [];
+
+  /**
+   * A rule without operators is for all virtual nodes. So it gets none, and a rule ends that
+   * would have none left.
+   * @type {(leaves: string, comes: string[]) => void}
+   */
+  const editRule = (leaves, comes) => {
+    const before = ruledOperators();
+    const operators = [...before.filter((id) => id !== leaves), ...comes];
+    if (before.length === 0 || operators.join() === before.join()) {
+      return;
+    }
+    if (operators.length === 0) {
+      table("nodes.replacement").delete(keyOf());
+      return;
+    }
+    const rule = { ...get("nodes.replacement"), operators };
+    table("nodes.replacement").set(keyOf(), ccf.strToBuf(JSON.stringify(rule)));
+  };
+
+  // ---- leaving ----------------------------------------------------------------
+
+  /** @type {(id: string) => Organisations.Leaver} */
+  const findLeaver = (id) => {
+    const member = get("members.info", id);
+    if (member === undefined) {
+      throw new Error(`there is no member ${id}`);
+    }
+    const operator = operatorOf(member);
+    if (operator === undefined) {
+      throw new Error(`member ${id} has no record, so its nodes are unknown: run \`concordat gov record\``);
+    }
+    const others = rows("members.info").filter((other) => other.id !== id);
+    if (!others.some((other) => other.status === "Active")) {
+      throw new Error("no active member would be left: admit another organisation first");
+    }
+    if (operator !== "" && others.some((other) => operatorOf(other) === operator)) {
+      throw new Error("the record of another member has the same operator: correct it first");
+    }
+    if (operator !== "" && trustedNodes().every((node) => node.operator === operator)) {
+      throw new Error("no trusted node would be left: let another organisation start one first");
+    }
+    const hasShare = table("members.encryption_public_keys").has(keyOf(id));
+    return { ...member, id, operator, hasShare };
+  };
+
+  /** @type {(leaver: Organisations.Leaver, proposalId: string) => void} */
+  const removeKeys = ({ id, operator }, proposalId) => {
+    /** @type {(seat: Organisations.Seat) => boolean} */
+    const isTheirs = (seat) => operator !== "" && seat.operator === operator;
+    for (const node of rows("nodes.info").filter(isTheirs)) {
+      if (node.status !== "Retired") {
+        action("remove_node").apply({ node_id: node.id }, proposalId);
+      }
+    }
+    for (const seat of rows("nodes.vacant_seats").filter(isTheirs)) {
+      table("nodes.vacant_seats").delete(keyOf(seat.id));
+    }
+    releaseSeat(operator);
+    for (const user_id of [id, operator]) {
+      if (table("users.certs").has(keyOf(user_id))) {
+        action("remove_user").apply({ user_id }, proposalId);
+      }
+    }
+    // This one keeps the recovery threshold, rekeys the ledger and deals new shares.
+    action("remove_member").apply({ member_id: id }, proposalId);
+    // Any open proposal may be the work of a thief, or bring one of these keys back.
+    invalidateOtherOpenProposals(proposalId);
+  };
+
+  actions.set(
+    "expel_organisation",
+    new Action(
+      (args = {}) => {
+        checkFields(args, ["member_id"]);
+        checkId(args.member_id, "member_id");
+      },
+      (args = {}, proposalId) => {
+        checkOpen();
+        const leaver = findLeaver(plain(args.member_id));
+        removeKeys(leaver, proposalId);
+        editRule(leaver.operator, []);
+      },
+    ),
+  );
+
+  // ---- coming -----------------------------------------------------------------
+
+  /**
+   * Names that are easily confused have the same skeleton.
+   * @type {(name: string) => string}
+   */
+  const skeleton = (name) =>
+    name.toLowerCase().replace(/[._-]/g, "").replace(/0/g, "o").replace(/[1i]/g, "l").replace(/rn/g, "m");
+
+  /** @type {(name: string, except?: string) => void} */
+  const checkNameIsFree = (name, except) => {
+    for (const { id, member_data: data } of rows("members.info")) {
+      if (id !== except && typeof data?.name === "string" && skeleton(data.name) === skeleton(name)) {
+        throw new Error(`the name ${name} is too close to that of member ${id}: ask for a card with another one`);
+      }
+    }
+  };
+
+  /**
+   * A card does not prove that its member has the other two keys. With the operator of somebody
+   * else, its expulsion would take their nodes.
+   * @type {(member: string, operator: string, recoveryKey: string) => void}
+   */
+  const checkKeysAreNew = (member, operator, recoveryKey) => {
+    const known = [
+      ...rows("members.info").flatMap((other) => [other.id, operatorOf(other)]),
+      ...seats().map((seat) => seat.operator),
+      ...ruledOperators(),
+    ];
+    let used = member === operator || known.includes(member) || known.includes(operator);
+    table("members.encryption_public_keys").forEach((key) => {
+      used ||= plain(ccf.bufToStr(key)) === plain(recoveryKey);
+    });
+    if (used) {
+      throw new Error("the service knows a key of this card already: ask for a new card");
+    }
+  };
+
+  /** @type {Action["validate"]} */
+  const checkAdmission = (args = {}) => {
+    checkFields(args, ["name", "cert", "encryption_pub_key", "operator_cert", "replaces"]);
+    if (typeof args.name !== "string" || !NAME.test(args.name)) {
+      throw new Error("name must have at most 40 letters, digits, dots and dashes");
+    }
+    for (const field of ["cert", "operator_cert"]) {
+      const pem = args[field];
+      const alone = /^-----BEGIN CERTIFICATE-----\n[^-]+-----END CERTIFICATE-----\n?$/;
+      if (typeof pem !== "string" || !alone.test(pem) || !host().crypto.isValidX509CertBundle(pem)) {
+        throw new Error(`${field} must be one certificate in PEM format`);
+      }
+    }
+    if (typeof args.encryption_pub_key !== "string") {
+      throw new Error("encryption_pub_key must be a public RSA key in PEM format");
+    }
+    if (args.replaces !== undefined) {
+      checkId(args.replaces, "replaces");
+    }
+    action("set_member").validate({ cert: args.cert, encryption_pub_key: args.encryption_pub_key });
+  };
+
+  /** @type {Action["apply"]} */
+  const admit = (args, proposalId) => {
+    const { name, cert, encryption_pub_key, operator_cert, replaces } = /** @type {Organisations.Admission} */ (args);
+    const operator_id = host().pemToId(operator_cert);
+    checkOpen();
+    checkKeysAreNew(host().pemToId(cert), operator_id, encryption_pub_key);
+    const former = replaces === undefined ? undefined : findLeaver(plain(replaces));
+    checkNameIsFree(name, former?.id);
+    if (former !== undefined) {
+      removeKeys(former, proposalId);
+    }
+    const member_data = { ...former?.member_data, name, operator_id, operator_cert };
+    const recovery_role = former?.hasShare === false ? "NonParticipant" : former?.recovery_role;
+    action("set_member").apply({ cert, encryption_pub_key, member_data, recovery_role }, proposalId);
+    reserveSeat(operator_id);
+    editRule(former?.operator ?? "", [operator_id]);
+  };
+
+  actions.set("admit_organisation", new Action(checkAdmission, admit));
+
+  // ---- what CCF's actions mean for reserved seats -----------------------------
+
+  /** @type {(name: string, first: (args: Record<string, unknown>) => void) => void} */
+  const precede = (name, first) => {
+    const original = actions.get(name);
+    if (original === undefined) {
+      return;
+    }
+    actions.set(
+      name,
+      new Action(original.validate, (args, proposalId) => {
+        first(args ?? {});
+        original.apply(args, proposalId);
+      }),
+    );
+  };
+
+  // A reserved seat has the id of its operator.
+  precede("remove_node", ({ node_id }) => releaseSeat(plain(node_id)));
+
+  precede("transition_node_to_trusted", ({ node_id }) => {
+    const node = get("nodes.info", plain(node_id));
+    if (node?.status === "Pending") {
+      releaseSeat(node.operator);
+    }
+  });
+
+  // A recovery from a backup inherits no seats. Each organisation gets one back when it opens.
+  precede("transition_service_to_open", () => {
+    const inherited = host().kv["public:ccf.internal.concordat.seating"];
+    if (get("service.info")?.status !== "Recovering" || inherited.has(keyOf())) {
+      return;
+    }
+    const seated = seats().map((seat) => seat.operator);
+    seated.forEach(releaseSeat);
+    for (const operator of rows("members.info").map(operatorOf).sort()) {
+      if (operator && !seated.includes(operator) && ruledOperators().includes(operator)) {
+        reserveSeat(operator);
+      }
+    }
+  });
+}
