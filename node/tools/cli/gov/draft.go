@@ -19,6 +19,7 @@ import (
 func (a app) draftCmd() *cobra.Command {
 	var f cmdutil.ServiceFlags
 	var note cmdutil.NoteFlags
+	var reset bool
 	c := &cobra.Command{
 		Use:   "draft [ACTION [NAME=VALUE]...]...",
 		Short: "Write a proposal of actions with arguments as NAME=VALUE",
@@ -33,7 +34,7 @@ func (a app) draftCmd() *cobra.Command {
 			if len(args) == 0 {
 				return a.listActions()
 			}
-			d := &draftParser{fieldReader: fieldReader{a, c.Context(), &f}}
+			d := &draftParser{fieldReader: fieldReader{a, c.Context(), &f}, reset: reset}
 			if err := d.parseWords(args); err != nil {
 				return err
 			}
@@ -42,6 +43,7 @@ func (a app) draftCmd() *cobra.Command {
 	}
 	f.AddFlags(c, a.Env)
 	note.AddFlags(c)
+	c.Flags().BoolVar(&reset, "reset", false, resetUsage)
 	return c
 }
 
@@ -80,6 +82,7 @@ func (a app) printDraft(note action.Note, actions ...*draftAction) error {
 type draftParser struct {
 	fieldReader
 	actions []*draftAction
+	reset   bool
 }
 
 func (d *draftParser) parseWords(words []string) error {
@@ -113,6 +116,13 @@ func (d *draftParser) finishAction() error {
 		return nil
 	}
 	last := d.actions[len(d.actions)-1]
+	if !d.reset {
+		rule, err := d.fetchRule(last.Name, false)
+		if err != nil {
+			return err
+		}
+		d.keepRule(last, rule)
+	}
 	spec := action.Find(last.Name)
 	for _, f := range spec.Fields {
 		_, given := last.Args[f.Name]

@@ -137,7 +137,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 		Example: "  concordat gov new set_user --cert carol_cert.pem --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n  concordat gov show",
 	},
 		a.activateCmd(), a.newCmd(), a.draftCmd(), a.proposeCmd(), a.diffCmd(),
-		a.voteCmd(), a.withdrawCmd(),
+		a.voteCmd(), a.withdrawCmd(), a.admitCmd(), a.expelCmd(), a.recordCmd(),
 		a.showCmd(), a.membersCmd(), a.usersCmd(), a.nodesCmd(), a.constitutionCmd())
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/governance/action"
+	"concordat/governance/organisation"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
@@ -22,7 +23,12 @@ import (
 func (a app) membersCmd() *cobra.Command {
 	return newListCmd(a, "members", []string{"ID", "STATUS", "NAME", "RECOVERY", "DATA"},
 		(*client.Client).Members, func(m client.MemberInfo) []string {
-			return []string{m.ID, m.Status, client.NameIn(m.Cert), m.Role, formatData(m.Data)}
+			name := client.NameIn(m.Cert)
+			if o := organisation.FromMember(m.ID, m.Data); o.Recorded {
+				name = o.Name
+			}
+			data := formatData(organisation.OtherData(m.Data))
+			return []string{m.ID, m.Status, name, m.Role, data}
 		})
 }
 

@@ -24,6 +24,7 @@ import (
 type actionBuilder struct {
 	app
 	flags proposeFlags
+	rule  ruleFlags
 	addTo string
 }
 
@@ -106,6 +107,7 @@ func (m *actionBuilder) actionCmd(spec *action.Action) *cobra.Command {
 		}
 		m.registerCompletion(c, f)
 	}
+	m.rule.addFlags(c, spec)
 	c.Example = example
 	if spec.Drops {
 		c.Long = spec.About + ".\nAll other open proposals are dropped when this one is accepted."
@@ -181,8 +183,7 @@ func (m *actionBuilder) runAction(ctx context.Context, spec *action.Action,
 	if text, err = f.note.AddTo(text); err != nil {
 		return err
 	}
-	signed := f.signer != (cmdutil.SignerFlags{}) || f.prepare != "" || f.vote || f.dryRun ||
-		m.Output == "id"
+	signed := m.isSigned()
 	switch {
 	case m.addTo != "" && signed:
 		return cmdutil.Usagef("--add-to submits nothing: leave out the member's flags, and propose %s when it is complete", m.addTo)
@@ -198,14 +199,20 @@ func (m *actionBuilder) runAction(ctx context.Context, spec *action.Action,
 	return m.printDraft(f.note.Note, draft)
 }
 
+// isSigned reports whether the flags ask for more than the proposal's text.
+func (m *actionBuilder) isSigned() bool {
+	f := &m.flags
+	return f.signer != (cmdutil.SignerFlags{}) || f.prepare != "" || f.vote || f.dryRun ||
+		m.Output == "id"
+}
+
 // buildAction returns the action that the flags describe.
 func (m *actionBuilder) buildAction(ctx context.Context, spec *action.Action,
 	given []fieldValues) (*draftAction, error) {
 	draft := newDraftAction(spec)
-	for i := range given {
-		if err := m.setField(ctx, draft, &given[i]); err != nil {
-			return nil, err
-		}
+	r := &fieldReader{m.app, ctx, &m.flags.ServiceFlags}
+	if err := m.setFields(r, draft, given); err != nil {
+		return nil, err
 	}
 	if err := m.completeIdentities(ctx, spec, draft); err != nil {
 		return nil, err

@@ -1,0 +1,242 @@
+// organisations.go has the commands by which organisations come and go.
+
+package gov
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/preview"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/base/textfile"
+	"concordat/node/client"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/consortium"
+	"concordat/node/tools/founding"
+)
+
+// eventCommand submits the one proposal for an event in the life of a consortium.
+type eventCommand struct {
+	app
+	flags     proposeFlags
+	threshold int
+	replaces  string
+}
+
+// complete gives a command the flags of a proposal, and a connection for run.
+func (e *eventCommand) complete(c *cobra.Command,
+	run func(context.Context, *client.Client, []string) error) *cobra.Command {
+	f := &e.flags
+	f.ServiceFlags.AddFlags(c, e.Env)
+	f.addSignerFlags(c)
+	f.addPrepareFlags(c)
+	f.addProposeFlags(c, e.Env)
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if err := e.validateFlags(c); err != nil {
+			return err
+		}
+		service, err := f.Connect()
+		if err != nil {
+			return err
+		}
+		defer service.Close()
+		err = run(c.Context(), service, args)
+		if errors.As(err, new(consortium.Refusal)) {
+			return cmdutil.Refused(err)
+		}
+		return err
+	}
+	return cmdutil.AllowIDOutput(c)
+}
+
+func (e *eventCommand) validateFlags(c *cobra.Command) error {
+	if c.Flags().Changed("threshold") && e.threshold < 1 {
+		return cmdutil.Usagef("--threshold %d: want 1 or more", e.threshold)
+	}
+	if c.Flags().Changed("replaces") && e.replaces == "" {
+		return cmdutil.Usagef("--replaces is empty: name the organisation whose keys end")
+	}
+	return e.flags.validate()
+}
+
+const thresholdUsage = "also set the number of shares that a recovery needs (default: as it is)"
+
+func (a app) admitCmd() *cobra.Command {
+	e := &eventCommand{app: a}
+	c := &cobra.Command{
+		Use:   "admit CARD",
+		Short: "Propose to admit an organisation, or to replace its keys",
+		Long: "CARD is the file that `concordat init member` made. One proposal gives its organisation a vote, a recovery share and a seat\n" +
+			"for one node. Compare the card's fingerprint with its owner first. The command prints the line with which the newcomer joins.\n" +
+			"With --replaces, the old keys and nodes end as with `concordat gov expel`. Exit code 4 means that nothing was proposed.",
+		Example: "  concordat gov admit dave.card --vote\n  concordat gov admit bob.card --replaces bob --vote",
+		Args:    cmdutil.ExactArgs(1, "the newcomer's card"),
+	}
+	c.Flags().StringVar(&e.replaces, "replaces", "",
+		"the organisation whose lost or stolen keys this card replaces")
+	c.Flags().IntVar(&e.threshold, "threshold", 0, thresholdUsage)
+	return e.complete(c, e.admit)
+}
+
+func (e *eventCommand) admit(ctx context.Context, service *client.Client, args []string) error {
+	card, err := readCard(args[0])
+	if err != nil {
+		return err
+	}
+	text, err := consortium.Admit(ctx, service, card, e.replaces, e.threshold)
+	if err != nil {
+		return err
+	}
+	line, err := consortium.JoinLine(ctx, service, e.replaces)
+	if err != nil {
+		return err
+	}
+	fmt.Fprintf(e.Err, "The card of %s has the fingerprint %s.\n", card.Name, card.Fingerprint())
+	if err := e.submit(ctx, text); err != nil || e.flags.dryRun {
+		return err
+	}
+	fmt.Fprintf(e.Err, "Once it is accepted, %s runs:\n  %s\n", card.Name, line)
+	return nil
+}
+
+func readCard(name string) (*founding.Card, error) {
+	text, err := textfile.ReadJSON(name, founding.MaxCardBytes)
+	if err != nil {
+		return nil, cmdutil.UsageIfMalformed(err)
+	}
+	card, err := founding.ParseCard(text)
+	switch {
+	case errors.As(err, new(founding.MalformedError)):
+		return nil, cmdutil.Usagef("%s: %w", name, err)
+	case err != nil:
+		return nil, cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
+	}
+	return card, nil
+}
+
+func (a app) expelCmd() *cobra.Command {
+	e := &eventCommand{app: a}
+	c := &cobra.Command{
+		Use:   "expel NAME",
+		Short: "Propose to remove an organisation with its operator and nodes",
+		Long: "One proposal ends the organisation's vote, recovery share, operator, nodes and seats. The others get a new ledger secret and\n" +
+			"new shares, and all other open proposals are dropped. Exit code 4 means that nothing was proposed, as when too few nodes\n" +
+			"would answer, or too few members hold a share.",
+		Example: "  concordat gov expel carol --vote",
+		Args:    cmdutil.ExactArgs(1, "the organisation's name"),
+	}
+	c.Flags().IntVar(&e.threshold, "threshold", 0, thresholdUsage)
+	return e.complete(c, e.expel)
+}
+
+func (e *eventCommand) expel(ctx context.Context, service *client.Client, args []string) error {
+	text, err := consortium.Expel(ctx, service, args[0], e.threshold)
+	if err != nil {
+		return err
+	}
+	return e.submit(ctx, text)
+}
+
+func (a app) recordCmd() *cobra.Command {
+	e := &eventCommand{app: a}
+	return e.complete(&cobra.Command{
+		Use:   "record [CARD | NAME=OPERATOR_CERT]...",
+		Short: "Propose to record which operator belongs to which member",
+		Long: "A service that an earlier release founded, or that was founded by hand, does not know whose nodes are whose. Without\n" +
+			"arguments this takes the cards of the invitation in this folder. NAME=none records a member who runs no node.",
+		Example: "  concordat gov record --vote\n  concordat gov record alice=alice_operator.pem bob=none --vote",
+	}, e.record)
+}
+
+func (e *eventCommand) record(ctx context.Context, service *client.Client, args []string) error {
+	members, err := service.Members(ctx)
+	if err != nil {
+		return err
+	}
+	records := make([]consortium.Record, len(args))
+	for i, word := range args {
+		records[i], err = e.readRecord(word)
+		if err != nil {
+			return err
+		}
+	}
+	steps, err := consortium.Records(members, records)
+	if len(args) == 0 {
+		steps, err = consortium.MissingRecords(ctx, service, ".")
+	}
+	if err != nil {
+		return err
+	}
+	if len(steps) > 0 {
+		return e.submit(ctx, consortium.Proposal(steps...))
+	}
+	if err := consortium.CheckRecorded(members); err != nil {
+		return err
+	}
+	if e.Output == "id" {
+		return consortium.Refusal("every member has a record, so there is nothing to propose")
+	}
+	return e.Print(map[string]bool{"recorded": true}, func(w io.Writer) {
+		fmt.Fprintln(w, "Every member has a record: there is nothing to propose.")
+	})
+}
+
+func (e *eventCommand) readRecord(word string) (consortium.Record, error) {
+	member, file, isPair := strings.Cut(word, "=")
+	if !isPair {
+		card, err := readCard(word)
+		if err != nil {
+			return consortium.Record{}, err
+		}
+		return consortium.RecordOf(card), nil
+	}
+	if file == "none" {
+		return consortium.Record{Member: member}, nil
+	}
+	cert, err := e.flags.Credentials.ReadCert(file)
+	return consortium.Record{Member: member, OperatorCert: string(cert)}, err
+}
+
+// submit tries the proposal first, unless the member's key is not at hand.
+func (e *eventCommand) submit(ctx context.Context, text []byte) error {
+	text, err := e.flags.note.AddTo(text)
+	if err != nil {
+		return err
+	}
+	if !e.flags.dryRun && e.flags.prepare == "" {
+		if err := e.tryProposal(ctx, text); err != nil {
+			return err
+		}
+	}
+	return e.submitProposal(ctx, &e.flags, "the proposal", text)
+}
+
+// tryProposal prints the warnings of a proposal, and refuses one that could not be carried out.
+func (e *eventCommand) tryProposal(ctx context.Context, text []byte) error {
+	service, m, err := e.flags.connectAsMember()
+	if err != nil {
+		return err
+	}
+	defer service.Close()
+	p, err := consortium.PreviewAtPrimary(ctx, service, m, text)
+	if err != nil {
+		return err
+	}
+	if !p.Applies {
+		why := stripStackTrace(cmp.Or(p.Refusal, p.Failure))
+		return consortium.Refusal("nothing was proposed: " + escape.Line(why))
+	}
+	for _, w := range p.Warnings {
+		if w.Code == preview.QuorumLost {
+			return consortium.Refusal("nothing was proposed. Afterwards only " + escape.Line(w.Text))
+		}
+	}
+	writeWarnings(e.Err, p.Warnings)
+	return nil
+}

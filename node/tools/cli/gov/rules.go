@@ -1,0 +1,136 @@
+// rules.go lets an action that replaces a rule start from the rule in force.
+
+package gov
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/action"
+	"concordat/ledger/base/escape"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/consortium"
+)
+
+// ruleFlags say how much of the rule in force stays.
+type ruleFlags struct {
+	reset   bool
+	without []string
+}
+
+const resetUsage = "start from the defaults, not from the rule in force"
+
+func (f *ruleFlags) addFlags(c *cobra.Command, spec *action.Action) {
+	if !consortium.IsRule(spec.Name) {
+		return
+	}
+	c.Flags().BoolVar(&f.reset, "reset", false, resetUsage)
+	if spec.Field("operators") != nil {
+		c.Flags().StringSliceVar(&f.without, "without", nil,
+			"an operator or machine to take out of the rule in force; --operator and --machine add to it")
+	}
+}
+
+// fetchRule returns the rule in force, nil for none. A proposal can be written without a service,
+// and for one of an earlier release. Only one that is submitted now needs an answer.
+func (r *fieldReader) fetchRule(name string, submits bool) (map[string]any, error) {
+	if !consortium.IsRule(name) {
+		return nil, nil
+	}
+	service, err := r.service.Connect()
+	if err != nil {
+		return nil, nil // no service is named; a command that needs one says so
+	}
+	defer service.Close()
+	rule, err := consortium.RuleInForce(r.ctx, service, name)
+	if err != nil && (!submits || errors.Is(err, consortium.ErrRuleUnknown)) {
+		fmt.Fprintf(r.Err, "WARNING: this replaces the whole rule, with defaults for what you leave out: %s\n", escape.Line(err.Error()))
+		return nil, nil
+	}
+	return rule, err
+}
+
+// keepRule adds to an action what it leaves out of a rule, and says so. Lists of flags grow, and
+// lists in JSON replace.
+func (r *fieldReader) keepRule(draft *draftAction, rule map[string]any) {
+	var kept []string
+	for _, field := range slices.Sorted(maps.Keys(rule)) {
+		given, isGiven := draft.Args[field]
+		added, grows := given.([]string)
+		if isGiven && !grows {
+			continue
+		}
+		draft.Args[field] = rule[field]
+		if present, isList := rule[field].([]any); isList {
+			draft.Args[field] = appendMissing(present, added)
+		}
+		kept = append(kept, field)
+	}
+	if len(kept) > 0 {
+		fmt.Fprintf(r.Err, "Kept from the rule in force, unless you give --reset: %s.\n",
+			strings.Join(kept, ", "))
+	}
+}
+
+func appendMissing(present []any, added []string) []string {
+	list := mapSlice(present, func(item any) string { return fmt.Sprint(item) })
+	for _, item := range added {
+		if !slices.Contains(list, item) {
+			list = append(list, item)
+		}
+	}
+	return list
+}
+
+// removeFromRule takes an operator or a machine out of the replacement rule.
+func (r *fieldReader) removeFromRule(draft *draftAction, word string) error {
+	id, err := r.resolveID(action.Find(draft.Name).Field("operators"), word)
+	if err != nil {
+		id = action.PlainID(word) // a machine
+	}
+	for _, field := range []string{"operators", "machines"} {
+		list, _ := draft.Args[field].([]string)
+		rest := slices.DeleteFunc(slices.Clone(list), func(item string) bool { return item == id })
+		if len(rest) == len(list) {
+			continue
+		}
+		if len(rest) == 0 {
+			return cmdutil.Usagef("--without: a rule with no %s is for all of them: if you mean that, give --reset", field)
+		}
+		draft.Args[field] = rest
+		return nil
+	}
+	return cmdutil.Usagef("--without: the rule has no %q: give a certificate or a whole id", word)
+}
+
+// setFields puts the values of the flags into an action, on top of its rule in force.
+func (m *actionBuilder) setFields(r *fieldReader, draft *draftAction, given []fieldValues) error {
+	var rule map[string]any
+	if !m.rule.reset {
+		var err error
+		rule, err = r.fetchRule(draft.Name, m.isSigned() && m.flags.prepare == "")
+		if err != nil {
+			return err
+		}
+	}
+	for i := range given {
+		if len(given[i].list) == 0 && rule[given[i].field.Name] != nil {
+			continue
+		}
+		if err := m.setField(r.ctx, draft, &given[i]); err != nil {
+			return err
+		}
+	}
+	r.keepRule(draft, rule)
+	for _, word := range m.rule.without {
+		if err := r.removeFromRule(draft, word); err != nil {
+			return err
+		}
+	}
+	return nil
+}

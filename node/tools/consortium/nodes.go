@@ -1,0 +1,82 @@
+package consortium
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/node/client"
+	"concordat/node/tools/founding"
+	"concordat/node/tools/roster"
+)
+
+// network is what the builders read about the nodes of a service.
+type network struct {
+	Primary   string `json:"primary_id"`
+	Authority string `json:"ca_certificate"`
+	Service   string `json:"service_certificate"`
+	nodes     []client.NodeInfo
+}
+
+func fetchNetwork(ctx context.Context, c *client.Client) (n network, err error) {
+	if err := c.GetJSON(ctx, "/node/network", &n); err != nil {
+		return n, err
+	}
+	n.nodes, err = c.Machines(ctx)
+	return n, err
+}
+
+// urls returns the addresses of the trusted nodes that match, in order.
+func (n network) urls(matches func(id string) bool) (list []string) {
+	for _, node := range n.nodes {
+		if node.Status != string(tables.NodeTrusted) || !matches(node.ID) {
+			continue
+		}
+		for _, i := range node.Interfaces {
+			list = append(list, "https://"+i.Address)
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// JoinLine returns the command with which a newcomer joins. It leaves out the nodes of the
+// organisation whose keys the newcomer replaces.
+func JoinLine(ctx context.Context, c *client.Client, replaces string) (string, error) {
+	n, err := fetchNetwork(ctx, c)
+	if err != nil {
+		return "", err
+	}
+	members, err := c.Members(ctx)
+	if err != nil {
+		return "", err
+	}
+	list := roster.FromLists(members, n.nodes)
+	leaver := cmp.Or(list.ByName(replaces), list.ByMember(replaces))
+	urls := n.urls(func(id string) bool { return leaver == nil || list.ByNode(id) != leaver })
+	return founding.JoinLine(urls, []byte(cmp.Or(n.Authority, n.Service))), nil
+}
+
+// primaryTimeout bounds the wait for a primary that this machine may be unable to reach.
+const primaryTimeout = 3 * time.Second
+
+// PreviewAtPrimary tries a proposal at the primary, which alone knows who answers. If that is not
+// reached, any node tries it: the primary checks the quorum again at the deciding vote.
+func PreviewAtPrimary(ctx context.Context, c *client.Client, m *client.Member,
+	text []byte) (*client.Preview, error) {
+	n, err := fetchNetwork(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	probe, cancel := context.WithTimeout(ctx, primaryTimeout)
+	defer cancel()
+	for _, url := range n.urls(func(id string) bool { return id == n.Primary }) {
+		primary := c.At(url)
+		if _, err := primary.ServiceInfo(probe); err == nil {
+			return primary.PreviewText(ctx, m, text)
+		}
+	}
+	return c.PreviewText(ctx, m, text)
+}

@@ -1,0 +1,73 @@
+package consortium
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"net/http"
+
+	"concordat/governance/action"
+	"concordat/governance/tables"
+	"concordat/node/client"
+)
+
+// ErrRuleUnknown comes from a node of an earlier release.
+var ErrRuleUnknown = errors.New("this node's release does not tell the rule in force")
+
+// IsRule reports whether an action replaces a whole rule, so that an edit has to start from it.
+func IsRule(name string) bool { return tables.Rules[name] != "" }
+
+// RuleInForce returns the arguments with which an action would leave its rule as it is. It returns
+// nil if there is no such rule. Numbers are json.Number.
+func RuleInForce(ctx context.Context, c *client.Client, name string) (map[string]any, error) {
+	if !IsRule(name) {
+		return nil, nil
+	}
+	var rules map[string]json.RawMessage
+	err := c.GetJSON(ctx, "/gov/service/rules"+apiVersion, &rules)
+	row := rules[name]
+	if isNotFound(err) {
+		row, err = fetchFromOverview(ctx, c, tables.Rules[name])
+	}
+	if err != nil || row == nil {
+		return nil, err
+	}
+	var args map[string]any
+	d := json.NewDecoder(bytes.NewReader(row))
+	d.UseNumber()
+	if d.Decode(&args) != nil {
+		return nil, ErrRuleUnknown // an overview has only the digest of a long row
+	}
+	maps.DeleteFunc(args, func(field string, value any) bool {
+		list, isList := value.([]any)
+		return value == nil || isList && len(list) == 0 || action.Find(name).Field(field) == nil
+	})
+	return args, nil
+}
+
+// fetchFromOverview returns the one row of a table as earlier releases show it, nil for none.
+func fetchFromOverview(ctx context.Context, c *client.Client, table string) ([]byte, error) {
+	var overview struct {
+		Decided []struct {
+			Table string
+			Rows  []struct{ Value string }
+		}
+	}
+	err := c.GetJSON(ctx, "/gov/service/overview"+apiVersion, &overview)
+	if isNotFound(err) {
+		return nil, ErrRuleUnknown
+	}
+	for _, t := range overview.Decided {
+		if t.Table == table && len(t.Rows) == 1 {
+			return []byte(t.Rows[0].Value), err
+		}
+	}
+	return nil, err
+}
+
+func isNotFound(err error) bool {
+	var refusal *client.ServiceError
+	return errors.As(err, &refusal) && refusal.Status == http.StatusNotFound
+}
