@@ -214,6 +214,8 @@ type SubmitOptions struct {
 	Claims ledger.Digest
 	// Stamp makes the entry carry the ledger.Stamp of Claims instead: the node attests to them.
 	Stamp bool
+	// Answer does the same with answer.Stamp.
+	Answer bool
 	// ForceChunk ends the ledger chunk at the next signature transaction.
 	ForceChunk bool
 	// ForceSnapshot does the same, and makes a snapshot due there.

@@ -6,6 +6,7 @@ import (
 	"concordat/governance/certs"
 	"concordat/governance/recovery"
 	"concordat/ledger"
+	"concordat/ledger/answer"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/capacity"
@@ -116,6 +117,10 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 		Approvals:    n.recovery.ApprovalStatus,
 		Readiness:    n.readiness,
 		Endpoints:    o.AppEndpoints, App: o.App, Builtins: o.Builtins, NodeID: n.ID(),
+		Program: answer.App{
+			Kind: answer.KindProgram, Measurement: n.id.claims.Measurement,
+			HostData: n.id.claims.HostData,
+		},
 		COSE: func() (string, string) {
 			return n.signer.cose.Issuer, n.signer.cose.Subject
 		},

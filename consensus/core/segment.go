@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/answer"
 	"concordat/ledger/chunk"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
@@ -83,6 +84,7 @@ type Slot struct {
 	flags  ledger.Flags
 	claims ledger.Digest
 	stamp  bool
+	answer bool
 	ws     ledger.WriteSet
 	secret Secret
 
@@ -103,6 +105,10 @@ func (s *Slot) Seal() (err error) {
 	claims := s.claims
 	if s.stamp {
 		claims = ledger.StampFor(claims, s.id, s.secret)
+	}
+	if s.answer {
+		evidence := ledger.CommitEvidence(s.id, s.secret.CommitNonce(s.id))
+		claims = answer.Stamp(claims, ledger.CommitEvidenceDigest(evidence))
 	}
 	s.entry, _, s.leaf, err = ledger.AppendEntry(s.entry[:0], s.id, s.flags, claims, s.ws, s.secret)
 	if err != nil {

@@ -15,6 +15,7 @@ type Request struct {
 	Writes ledger.WriteSet
 	Claims ledger.Digest
 	Stamp  bool // the entry carries the ledger.Stamp of Claims
+	Answer bool // or their answer.Stamp
 	// Size is ledger.EntrySize(Writes).
 	Size          int
 	ForceChunk    bool
@@ -70,7 +71,7 @@ func (c *Core) Sequence(r *Request) (*Slot, error) {
 	c.cfg.State.Apply(id, r.Writes)
 	slot := seg.addSlot()
 	slot.id, slot.ws, slot.secret, slot.flags, slot.awaited = id, r.Writes, secret, 0, r.Awaited
-	slot.claims, slot.stamp = r.Claims, r.Stamp
+	slot.claims, slot.stamp, slot.answer = r.Claims, r.Stamp, r.Answer
 	if r.StartsChunk {
 		slot.flags = ledger.FlagChunkBefore
 	}

@@ -272,9 +272,9 @@ func describeSetApp(v Args) string {
 	modules, _ := b["modules"].([]any)
 	metadata, _ := b["metadata"].(map[string]any)
 	endpoints, _ := metadata["endpoints"].(map[string]any)
-	return fmt.Sprintf("Replaces the application by one of %s, which answers on %s.",
+	return fmt.Sprintf("Replaces the application by one of %s, which answers on %s.%s",
 		escape.Plural(len(modules), "module", "modules"),
-		escape.Plural(len(endpoints), "path", "paths"))
+		escape.Plural(len(endpoints), "path", "paths"), describeAppDigest(b))
 }
 
 func describeSetConfiguration(v Args) string {

@@ -11,7 +11,7 @@ import (
 // Properties of the objects in app.json, besides those of propertyRules.
 var (
 	parsedProperties = []string{
-		"idempotency_key", "indexed_maps", "models", "receipt_format", "respond_after",
+		"idempotency_key", "indexed_maps", "models", "provable", "receipt_format", "respond_after",
 	}
 	// What is below an operation is OpenAPI's, and has names of the application's choice.
 	operationProperties = []string{

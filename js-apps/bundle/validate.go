@@ -268,6 +268,9 @@ func validateEndpoint(raw json.RawMessage, modules map[string]bool) error {
 	if _, _, err := ParseIdempotencyKey((*e)["idempotency_key"], *mode); err != nil {
 		return err
 	}
+	if _, err := ParseProvable((*e)["provable"], (*e)["respond_after"], *mode); err != nil {
+		return err
+	}
 	list, _ := decodeAs[[]json.RawMessage]((*e)["authn_policies"])
 	for _, policy := range *list {
 		if err := validatePolicy(policy); err != nil {

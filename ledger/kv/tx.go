@@ -150,6 +150,16 @@ func (t *Tx) Wrote() bool {
 	return t.c.writes > 0
 }
 
+// DiscardWrites drops the writes so far. The reads stay, and can still conflict.
+func (t *Tx) DiscardWrites() {
+	c := t.activeState()
+	for i := range c.maps {
+		m := &c.maps[i]
+		m.local, m.index, m.order = nil, nil, nil
+	}
+	c.writes, c.ws = 0, nil
+}
+
 // readOverhead is the most that the read set takes for a key.
 const readOverhead = 64
 

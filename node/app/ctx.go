@@ -192,6 +192,10 @@ func (e *endpoint) serveRequest(host *native.Host, fc *frontend.Context) error {
 		fc.SetApplyWrites(false)
 		return errLocalCommitOnRepeat
 	}
+	if e.provable && c.onLocalCommit != nil {
+		fc.SetApplyWrites(false)
+		return errLocalCommitOnProof
+	}
 	c.registerCommitCallbacks() // for every response: with ApplyWrites any may have a transaction
 	if errors.Is(err, ErrAnswered) {
 		return nil

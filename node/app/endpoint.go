@@ -23,6 +23,7 @@ type endpoint struct {
 	extraForwardTimeout time.Duration
 	doc                 frontend.Doc
 	hidden              bool
+	provable            bool
 	maxBody             int
 	after               frontend.After
 	receipt             frontend.ReceiptFormat
@@ -52,6 +53,9 @@ func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 	}
 	if e.authorize != nil {
 		f.Authorize = e.authorizeCaller
+	}
+	if e.provable {
+		f.ProvenApp = e.identifyProgram
 	}
 	if e.finish != nil {
 		f.Finish = e.finishResponse
@@ -84,6 +88,10 @@ func (e *endpoint) validate() (errs []error) {
 		"only transactions that write have a receipt of their own: use app.AfterCommit, or declare the endpoint app.ReadWrite()")
 	refuse(e.idempotency != nil && e.mode != frontend.ReadWrite,
 		"app.Idempotent is for endpoints that write: others can be repeated without it")
+	refuse(e.provable && e.mode == frontend.Historical,
+		"app.Provable is not for historical endpoints: they have the receipt of their transaction")
+	refuse(e.provable && (e.finish != nil || e.after == frontend.AfterCommitReceipt),
+		"app.Finish and app.AfterCommitWithReceipt would change the answer that app.Provable proves: use app.AfterCommit")
 	if _, err := frontend.CompileTemplate(e.path); err != nil {
 		errs = append(errs, err)
 	}

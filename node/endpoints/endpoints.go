@@ -20,6 +20,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
+	"concordat/ledger/answer"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/auth/jwks"
@@ -94,8 +95,9 @@ type Config struct {
 	Boot []frontend.Endpoint
 	// COSE returns issuer and subject of the service's COSE signatures.
 	COSE func() (issuer, subject string)
-	// NodeID and ServiceKeys are those of native.Host.
+	// NodeID, Program and ServiceKeys are those of native.Host.
 	NodeID      string
+	Program     answer.App
 	ServiceKeys func() ([][]byte, error)
 
 	KeyRefreshInterval time.Duration // time between two fetches of the keys of a token issuer
@@ -246,6 +248,7 @@ func (s *Set) buildAppActor(c *Config, policies policy.Set,
 		Policies: s.appPolicies(policies), AllOf: policy.AllOf, Historical: c.History,
 		Index: c.Index, Consensus: consensusView{c.Cluster}, Now: c.Now, Log: c.Log,
 		COSE: c.COSE, Models: inference, NodeID: c.NodeID, ServiceKeys: c.ServiceKeys,
+		Program: c.Program,
 	}
 	s.builtin.offer(c.Builtins, host, s.app)
 	a.Dynamic = &s.builtin
@@ -302,8 +305,9 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 	members.SetReadiness(c.Readiness)
 	members.SetStoredLedger(cfg.Historical)
 	members.SetRefreshStatus(s.TokenKeys.Status)
+	ofNode := append(operator.Endpoints(cfg), s.app.DigestEndpoint())
 	return []frontend.Actor{
-		{Name: "node", Exempt: true, Endpoints: with(append(operator.Endpoints(cfg), c.Boot...)), Info: frontend.Info{
+		{Name: "node", Exempt: true, Endpoints: with(append(ofNode, c.Boot...)), Info: frontend.Info{
 			Title:       "CCF Public Node API",
 			Description: "This API provides public, uncredentialed access to service and node state.", Version: "4.14.0",
 		}},

@@ -19,6 +19,7 @@ import (
 var pure = []string{
 	"ledger", "ledger/cose", "ledger/base/jsondoc", "ledger/keys", "ledger/keys/internal/p384",
 	"ledger/cosign",
+	"ledger/answer", "ledger/proof",
 	"ledger/mldsa", "ledger/merkle", "ledger/base/escape", "ledger/prefix", "ledger/receipt",
 	"ledger/sealed", "ledger/secret", "ledger/base/sha", "ledger/share", "ledger/snapshot",
 	"ledger/witness", "node/tools/follow/alert", "node/tools/follow/internal/core",

@@ -4,6 +4,7 @@
 package pin
 
 import (
+	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -22,6 +23,8 @@ type Pin struct {
 	// Only its key counts, not its dates.
 	Service string `json:"service_certificate"`
 	Code    []Code `json:"code"`
+	// App is the digest of the JavaScript application, "" for none: see CheckApp and AllowsApp.
+	App string `json:"app,omitempty"`
 }
 
 // Code is code that nodes may run.
@@ -126,6 +129,10 @@ func Parse(text []byte) (*Pin, error) {
 	if _, err := keys.ParseCertPEM([]byte(p.Service)); err != nil || len(p.Code) == 0 {
 		return nil, errors.New("this is not the pin of a service: it needs service_certificate and code")
 	}
+	digest, _ := hex.DecodeString(p.App)
+	if p.App != "" && (len(digest) != sha256.Size || hex.EncodeToString(digest) != p.App) {
+		return nil, errors.New("the app of a pin is 64 hex digits in lower case: see `concordat app digest`")
+	}
 	return p, nil
 }
 
@@ -149,7 +156,7 @@ func Verify(v attest.Verifier, e *client.Evidence) (*attest.Claims, error) {
 }
 
 // Demand returns a check for client.Options: the client then talks only to nodes that the pin
-// allows.
+// allows. Evidence does not cover App.
 func (p *Pin) Demand(v attest.Verifier) func(*client.Evidence) error {
 	return func(e *client.Evidence) error {
 		c, err := Verify(v, e)

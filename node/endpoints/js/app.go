@@ -74,6 +74,7 @@ type App struct {
 	routes    atomic.Pointer[routeCache]
 	options   atomic.Pointer[optionCache]
 	version   atomic.Pointer[appVersion]
+	digest    atomic.Pointer[digestCache]
 	scheduler requestScheduler
 	// deployed wakes SyncIndexedMaps, applied wakes RunPreloader.
 	deployed, applied chan struct{}

@@ -37,8 +37,9 @@ type endpointMetadata struct {
 	// DecodeQuery is Concordat's own too. It overrides the default of the deployment.
 	DecodeQuery  json.RawMessage `json:"decode_query"`
 	decodesQuery bool            // the choice in force
-	// IdempotencyKey is Concordat's own too.
+	// IdempotencyKey and Provable are Concordat's own too.
 	IdempotencyKey json.RawMessage `json:"idempotency_key"`
+	Provable       json.RawMessage `json:"provable"`
 }
 
 // parseMetadata reads a row. The constitution validates rows, but a custom one may have let
@@ -147,6 +148,13 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	}
 	if e.Broken == nil {
 		e.Idempotency, e.Broken = m.parseIdempotency()
+	}
+	provable, err := bundle.ParseProvable(m.Provable, m.After, m.Mode)
+	if provable {
+		e.ProvenApp = a.identifyApp
+	}
+	if e.Broken == nil {
+		e.Broken = err
 	}
 	return e, true
 }

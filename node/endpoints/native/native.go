@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/answer"
 	"concordat/node/history"
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
@@ -31,6 +32,8 @@ type Host struct {
 	COSE func() (issuer, subject string)
 	// NodeID is the id of this node.
 	NodeID string
+	// Program names the code of this node in provable answers.
+	Program answer.App
 	// ServiceKeys returns the key of the service, then the earlier ones, each as an SPKI.
 	ServiceKeys func() ([][]byte, error)
 	// Settings is what Builtin.ParseSettings returned; nil for other applications.

@@ -56,6 +56,8 @@ func (c *Context) awaitReadBarrier() error {
 	case c.linearRead.requested && l == nil:
 		return c.notConfirmedError()
 	case c.linearRead.requested:
+	case c.wait.proof: // it may become a transaction, like a write
+		return nil
 	case l == nil || mode == NoTx || mode == ReadWrite && l.CanReplicate():
 		return nil
 	}

@@ -53,6 +53,7 @@ type Context struct {
 	wait            waitOptions
 	linearRead      linearizableRead
 	confirmation    confirmation
+	onlyProves      bool          // the transaction is that of a proven read or refusal
 	handedOn        bool          // it belongs on another node, and may have run there
 	forwarded       bool          // another node forwarded the request to this one
 	relayed         bool          // the response is the primary's
@@ -175,6 +176,7 @@ func (c *Context) resetForRetry() {
 	c.lastWrites, c.localCommit, c.repeats = nil, nil, ledger.TxID{}
 	c.confirmation.separate, c.handedOn, c.retained = ledger.TxID{}, false, nil
 	c.resetTime()
+	c.onlyProves = false
 	c.Resp.Reset()
 	c.restoreHead()
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/answer"
 )
 
 // Mode says what an endpoint does with the key-value store.
@@ -109,6 +110,9 @@ type Endpoint struct {
 	Authorize func(*Context) error
 	// Idempotency answers the repeat of a write with the first response; nil to run it again.
 	Idempotency *Idempotency
+	// ProvenApp makes the endpoint provable, and names its application as the request's transaction
+	// sees it; nil for other endpoints.
+	ProvenApp func(*Context) answer.App
 	// Style is that of the endpoint's application; nil for the node's own.
 	Style *Style
 

@@ -30,7 +30,11 @@ func (c *Context) forwardIfNeeded(r *compiledRules, primary bool) (bool, error) 
 	if primary {
 		return false, nil
 	}
-	switch c.Endpoint.effectiveForwarding() {
+	forwarding := c.Endpoint.effectiveForwarding()
+	if c.needsPrimaryForProof() {
+		forwarding = ForwardAlways
+	}
+	switch forwarding {
 	case ForwardNever:
 		return false, nil
 	case ForwardSometimes:
@@ -147,7 +151,7 @@ func (c *Context) buildForwardedRequest(budget time.Duration) *ForwardedRequest 
 	}
 	return &ForwardedRequest{
 		View: c.Session.View, Timeout: budget, Peer: c.Session.PeerDER, Client: client,
-		Method: method, Target: c.Req.Target, Fields: c.Req.Fields, Body: c.Req.Body,
+		Method: method, Target: c.Req.Target, Fields: c.fieldsToForward(), Body: c.Req.Body,
 	}
 }
 
@@ -228,7 +232,7 @@ func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 		forwarded: true, Resp: &server.Response{},
 		Req: &server.Request{
 			Method: in.Method, Target: in.Target, Proto: "HTTP/1.1",
-			Fields: in.Fields, Body: in.Body,
+			Fields: withoutProofGuard(in.Fields), Body: in.Body,
 		},
 	}
 	c.Session.View, c.Session.ForwardedFor = in.View, in.Client

@@ -64,7 +64,7 @@ var errStoredRow = errors.New("a row of " + IdempotencyTable + " is malformed")
 
 // encode returns the row with a response, or with a refusal if that is too large to store.
 func (r storedRow) encode(resp *server.Response) []byte {
-	if resp.Size() > maxStoredResponse || resp.Stream != nil {
+	if resp.Size()-proofHeaderSize(resp) > maxStoredResponse || resp.Stream != nil {
 		return r.encodeRefusal(rowTooLarge)
 	}
 	label := append(append(make([]byte, 0, labelSize), r.key[:]...), r.owner[:]...)

@@ -11,6 +11,7 @@ import (
 type SubmitOptions struct {
 	Claims        ledger.Digest
 	Stamp         bool // the entry carries the ledger.Stamp of Claims
+	Answer        bool // or their answer.Stamp
 	ForceChunk    bool
 	ForceSnapshot bool
 	Awaited       bool        // the response is held back until commit

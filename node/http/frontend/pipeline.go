@@ -98,6 +98,9 @@ func (c *Context) runPipeline(a *compiledActor) error {
 		c.handedOn = true
 		return err
 	}
+	if err := c.checkProvable(); err != nil {
+		return err
+	}
 	if err := c.awaitReadBarrier(); err != nil {
 		return err
 	}
@@ -260,10 +263,13 @@ func (c *Context) authenticateAndHandle() (err error) {
 }
 
 // handlerError turns the error into the response right away when the handler wants its writes kept
-// although it failed.
+// although it failed, or when the refusal may be proven.
 func (c *Context) handlerError(err error) error {
 	if c.applyWrites == nil || !*c.applyWrites || errors.Is(err, refusal.ErrConflict) {
-		return err
+		if !c.isProvableRefusal(err) {
+			return err
+		}
+		c.SetApplyWrites(false)
 	}
 	c.respondWithError(err)
 	return nil
@@ -356,6 +362,9 @@ func (c *Context) applyTransaction() error {
 	if err := c.Resp.Check(); err != nil { // before anything is written
 		return err
 	}
+	if err := c.proveAnswer(); err != nil {
+		return err
+	}
 	if err := c.ChargeResponse(int64(c.Resp.Size())); err != nil {
 		return err
 	}
@@ -426,7 +435,7 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 		}
 		return c.tx.SnapshotID(), nil
 	}
-	if c.Endpoint.Mode != ReadWrite {
+	if c.Endpoint.Mode != ReadWrite && !c.onlyProves {
 		return ledger.TxID{}, fmt.Errorf("endpoint %s is read-only but wrote", c.Endpoint.fullPath)
 	}
 	if c.headRequest != nil {

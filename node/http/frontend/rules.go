@@ -118,7 +118,11 @@ func (c *Context) redirectOrForward(r *compiledRules) (bool, error) {
 	if r == nil || r.ToPrimary == nil && r.ToBackup == nil {
 		return c.forwardIfNeeded(r, primary)
 	}
-	switch c.Endpoint.effectiveRedirect() {
+	redirect := c.Endpoint.effectiveRedirect()
+	if c.needsPrimaryForProof() {
+		redirect = RedirectToPrimary
+	}
+	switch redirect {
 	case RedirectToPrimary:
 		if primary {
 			return false, nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/answer"
 	"concordat/ledger/base/clock"
 	"concordat/ledger/receipt"
 	"concordat/ledger/refusal"
@@ -64,6 +65,7 @@ func (f ReceiptFormat) String() string {
 // waitOptions is the client's request to wait.
 type waitOptions struct {
 	requested, receipt bool
+	proof              bool // implies receipt; see proof.go
 	format             ReceiptFormat
 	timeout            time.Duration
 }
@@ -79,6 +81,8 @@ func parseWaitHeader(req *server.Request) (waitOptions, error) {
 	case "committed":
 	case "committed+receipt":
 		w.receipt = true
+	case answer.Wait:
+		w.receipt, w.proof = true, true
 	default:
 		return w, invalidWaitHeader(text)
 	}
@@ -120,7 +124,7 @@ func cutTimeout(text string, fallback time.Duration) (mode string,
 
 func invalidWaitHeader(text string) error {
 	return Errorf(http.StatusBadRequest, CodeInvalidHeaderValue,
-		"Invalid value for %s: %q, expected committed or committed+receipt, optionally followed by ;timeout=<duration up to %s>, "+
+		"Invalid value for %s: %q, expected committed, committed+receipt or committed+proof, optionally followed by ;timeout=<duration up to %s>, "+
 			"and for a receipt by ;format=json or ;format=cose", headerWait, text, maxWaitTimeout)
 }
 
@@ -218,6 +222,9 @@ func (a *commitWaiter) addReceipts(ctx context.Context, resp *server.Response) e
 		}
 		a.addDeclaredReceipt(resp, r)
 	}
+	if a.wait.proof && resp.Get(answer.Header) == "" {
+		return nil // the receipt would prove something else
+	}
 	if a.wait.receipt {
 		r, err := a.buildReceipt(ctx, a.wait.format)
 		if err != nil {
@@ -266,6 +273,13 @@ func setReceiptHeader(resp *server.Response, r []byte) {
 }
 
 func (a *commitWaiter) respondWithError(ctx context.Context, resp *server.Response, cause error) {
+	if a.wait.proof && provesNoWrite(resp) {
+		// It names no transaction: the client would take its commit for that of a write.
+		e := toHTTPError(errorWithArgs{errNotConfirmed, []any{a.wait.timeout}})
+		e.fillResponse(resp, a.protocol)
+		a.style.renderError(e, resp)
+		return
+	}
 	switch {
 	case a.ledger.TxStatus(a.id) == "Invalid":
 		cause = refusal.ErrInvalid

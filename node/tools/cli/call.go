@@ -75,7 +75,7 @@ func (a *app) callCmd() *cobra.Command {
 	c.Flags().BoolVar(&f.committed, "committed", false,
 		"wait until the transaction is committed")
 	c.Flags().StringVar(&f.receipt, "receipt", "",
-		"write the receipt of the transaction to this file")
+		"write the receipt of the transaction to this file; for a provable endpoint, the proof of its answer")
 	return cmdutil.AllowIDOutput(c)
 }
 
@@ -124,7 +124,7 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 		return err
 	}
 	defer c.Close()
-	response, err := f.send(ctx, c, path, header, body)
+	response, err := f.sendForProof(ctx, c, path, header, body)
 	if err != nil {
 		return err
 	}
@@ -138,6 +138,9 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 		if err := a.PrintData(r, func(w io.Writer) { f.writeResponse(w, r) }); err != nil {
 			return err
 		}
+	}
+	if f.receipt != "" && isOfProvableEndpoint(response) {
+		return errors.Join(statusErr, f.saveProof(ctx, c, body, response))
 	}
 	if statusErr != nil || f.receipt == "" {
 		return statusErr

@@ -35,6 +35,7 @@ type receiptFlags struct {
 	serviceCert, claims, digest, txid string
 	anchors, file                     string
 	require                           []string
+	proof                             proofFlags
 	inference                         bool
 }
 
@@ -46,6 +47,8 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		Long: "FILE is a receipt, JSON or COSE; - reads standard input. The service's certificate is all that is trusted. The first\n" +
 			"line says what is proven. A receipt that names no transaction proves less than one that does. Exit code 4 means that\n" +
 			"the receipt proves nothing, and 2 that an input is malformed. For an answer of a model, give --inference.\n\n" +
+			"For the proof that `call --receipt` saves at a provable endpoint, it also says what was asked and answered, and by\n" +
+			"which app. --app or --pin demand that app.\n\n" +
 			"The receipt may be in base64, in the header x-concordat-receipt, or in a saved response.\n" +
 			"FILE may also be a transparent statement (SCITT), or a receipt with its application claims. Both are checked against\n" +
 			"the claims digest. --service-cert also takes the service's public key, or a set of its keys: PEM, JWK or COSE_Key.\n\n" +
@@ -57,6 +60,9 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 			"  concordat receipt verify tool.tgz.cose --service-cert service_cert.pem --file tool.tgz",
 		Args: exactArgs(1, "the receipt's file, or -"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := f.proof.load(c); err != nil {
+				return err
+			}
 			return explainStaleCert(c, a.verifyReceipt(f, args[0]))
 		},
 	}
@@ -75,6 +81,7 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		"co-signatures that the receipt must carry: majority, mldsa")
 	c.Flags().StringVar(&f.anchors, "anchors", "anchors.json",
 		"file with the anchors that verify co-signatures")
+	f.proof.addFlags(c)
 	return c
 }
 
@@ -142,7 +149,9 @@ type receiptReport struct {
 	// Statement: the file is a transparent statement, and the receipt is of that statement.
 	Statement bool `json:"transparent_statement,omitempty"`
 	// About is the result of --file.
-	About   *statementReport `json:"statement,omitempty"`
+	About *statementReport `json:"statement,omitempty"`
+	// Answer is what the proof of an answer proves.
+	Answer  *answerReport `json:"answer,omitempty"`
 	anchors string
 }
 
@@ -182,12 +191,15 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if err != nil {
 		return err
 	}
-	service, err := loadTrustAnchor(f.serviceCert)
+	service, err := f.loadVerifier()
 	if err != nil {
-		return fmt.Errorf("the service's certificate: %w: name it with --service-cert",
-			cmdutil.UsageIfMalformed(err))
+		return err
 	}
 	file, err := receiptfile.Parse(text)
+	if err != nil {
+		return withReceiptExitCode(name, err)
+	}
+	service, answered, err := f.proof.extendVerifier(service, file.Proof)
 	if err != nil {
 		return withReceiptExitCode(name, err)
 	}
@@ -198,7 +210,7 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if err != nil {
 		return withReceiptExitCode(name, err)
 	}
-	if f.inference && !v.Inference && f.claims == "" { // the digest may be the stamp itself
+	if f.inference && !v.Inference && f.claims == "" && answered == nil { // it may be the stamp
 		return refused(fmt.Errorf("%s: --claims-digest is the digest in the receipt itself, and a stamp cannot be checked without the claims or their SHA-256: give --claims-file, which `concordat model replay` writes", name))
 	}
 	if f.inference && !v.Inference {
@@ -209,7 +221,7 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 		SignedBy: v.SignedBy, Older: v.Older, Cosigned: f.require, anchors: f.anchors,
 		ClaimsMatch: f.claims != "" || f.digest != "",
 		ClaimsRead:  how, Inference: v.Inference, Wrapped: v.Wrapped,
-		ApplicationClaims: v.ApplicationClaims, Statement: v.Statement,
+		ApplicationClaims: v.ApplicationClaims, Statement: v.Statement, Answer: answered,
 	}
 	if f.file != "" {
 		if out.About, err = verifyStatementFile(name, file.Receipt, v, f.file); err != nil {
@@ -302,6 +314,9 @@ var provenFormats = map[receipt.Proves]string{
 
 func (v *receiptReport) writeText(w io.Writer, name string) {
 	fmt.Fprintf(w, "%s is valid: "+provenFormats[v.Proves]+"\n", name, v.Transaction+v.Digest)
+	if v.Answer != nil {
+		v.Answer.writeText(w)
+	}
 	if v.Proves != receipt.ProvesSignature {
 		fmt.Fprintf(w, "  root      %s\n", v.Root)
 	}

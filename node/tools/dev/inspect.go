@@ -144,6 +144,8 @@ func (p *ledgerPrefix) explainMissingRequest() string {
 		switch w.Name {
 		case tables.SignaturesTable, tables.CoseSignaturesTable:
 			return "it is a signature of the service, not a request"
+		case frontend.ProofsTable:
+			return "it proves a read or a refusal, whose request was not kept"
 		case tables.ProposalsTable, tables.ProposalsInfoTable:
 			return "it is a request of governance: `concordat ledger show DIR --governance --replay` runs those again"
 		}
@@ -209,8 +211,7 @@ func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) err
 	run.Micros = time.Since(start).Microseconds()
 	run.recordResponse(out)
 	r.Run = run
-	r.compareWrites(p, out, tx.WriteSet())
-	return nil
+	return r.compareRuns(p, c, out, tx.WriteSet())
 }
 
 // tableModules reads the application's modules from their table.
@@ -275,8 +276,21 @@ func (r *Run) recordResponse(out *api.Response) {
 	}
 }
 
+// compareRuns compares the second run with the ledger.
+func (r *Rerun) compareRuns(p *ledgerPrefix, c *Call, out *api.Response,
+	writes ledger.WriteSet) (err error) {
+	if len(c.Proven) > 0 {
+		err = r.compareAnswer(p, c.Proven, out, writes)
+	} else {
+		r.compareWrites(writes)
+		r.compareClaims(p, out)
+	}
+	r.Same = err == nil && len(r.Differs) == 0
+	return err
+}
+
 // compareWrites compares the writes of both runs.
-func (r *Rerun) compareWrites(p *ledgerPrefix, out *api.Response, rerunWrites ledger.WriteSet) {
+func (r *Rerun) compareWrites(rerunWrites ledger.WriteSet) {
 	ours := map[[2]string]*string{}
 	for _, w := range listWrites(rerunWrites, nil) {
 		ours[[2]string{w.Table, w.Key}] = w.Value
@@ -285,7 +299,8 @@ func (r *Rerun) compareWrites(p *ledgerPrefix, out *api.Response, rerunWrites le
 		if isTimekeeping(w) {
 			continue
 		}
-		if w.Table == models.RecordsTable || strings.HasPrefix(w.Table, frontend.IdempotencyTable) {
+		if w.Table == models.RecordsTable || w.Table == frontend.ProofsTable ||
+			strings.HasPrefix(w.Table, frontend.IdempotencyTable) {
 			continue // the node wrote it, not the script
 		}
 		at := [2]string{w.Table, w.Key}
@@ -302,6 +317,9 @@ func (r *Rerun) compareWrites(p *ledgerPrefix, out *api.Response, rerunWrites le
 			r.Differs = append(r.Differs, Difference{w.Table, w.Key, nil, diffValue(v, true)})
 		}
 	}
+}
+
+func (r *Rerun) compareClaims(p *ledgerPrefix, out *api.Response) {
 	claims := ledger.Digest{}
 	if out.Claims != nil {
 		claims = *out.Claims
@@ -311,7 +329,6 @@ func (r *Rerun) compareWrites(p *ledgerPrefix, out *api.Response, rerunWrites le
 		a, b := first.Claims.Hex(), claims.Hex()
 		r.Differs = append(r.Differs, Difference{Table: "claims digest", Ledger: &a, Run: &b})
 	}
-	r.Same = len(r.Differs) == 0
 }
 
 // diffValue returns a value of a difference; nil means "not written".

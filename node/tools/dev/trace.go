@@ -8,6 +8,7 @@ package dev
 
 import (
 	"bufio"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
+	"concordat/ledger/answer"
 	"concordat/node/endpoints/js"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
@@ -78,6 +80,8 @@ type Call struct {
 	Request   *api.Request `json:"request"`
 	// Inferred has the answers of models; nil for an endpoint that declares none.
 	Inferred []json.RawMessage `json:"inferred,omitzero"`
+	// Proven has the claims of a provable answer.
+	Proven []byte `json:"proven,omitempty"`
 }
 
 // Bounds of the queue. A larger event is sent without its call.
@@ -158,6 +162,9 @@ func newEvent(c *frontend.Context, t *js.Trace) *Event {
 	}
 	if t != nil {
 		e.addTrace(t)
+	}
+	if e.Call != nil && c.Endpoint.ProvenApp != nil { // the node has set the header
+		e.Call.Proven, _ = base64.RawURLEncoding.DecodeString(c.Resp.Get(answer.Header))
 	}
 	return e
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"concordat/ledger"
+	"concordat/ledger/proof"
 )
 
 // Calls returns the calls of the pages, by name. Each takes JSON and returns a value that becomes
@@ -65,6 +66,9 @@ type uploadedFile struct {
 func (x *Explorer) verifyFile(ctx context.Context, f uploadedFile) (any, error) {
 	if strings.HasPrefix(f.Name, snapshotPrefix) {
 		return x.Snapshot(ctx, f.Name, f.Content)
+	}
+	if proof.Resembles(f.Content) {
+		return x.Proof(ctx, f.Content)
 	}
 	return x.Receipt(ctx, f.Content)
 }

@@ -6,8 +6,10 @@ import (
 
 	"concordat/ledger/audit"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/proof"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
+	"concordat/node/tools/receiptfile"
 )
 
 // uncheckedSentence is the best that can be said of evidence without the service's certificate.
@@ -47,6 +49,23 @@ func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {
 		out.Valid, out.Sentence = true, "The service committed "+out.ID+", and this ledger has it."
 	}
 	return out, nil
+}
+
+// Proof verifies the proof of an answer as Receipt does, and says what was asked and answered.
+func (x *Explorer) Proof(ctx context.Context, b []byte) (*Evidence, error) {
+	p, err := proof.Parse(b)
+	if err != nil {
+		return invalidEvidence(err), nil
+	}
+	v, err := p.Verify(x.serviceCert(), receipt.Options{})
+	if err != nil {
+		return invalidEvidence(err), nil
+	}
+	out, err := x.Receipt(ctx, p.Receipt)
+	if err == nil && (out.Valid || out.Consistent) {
+		out.Answer = receiptfile.DescribeAnswer(p, v.Answer)
+	}
+	return out, err
 }
 
 // Snapshot verifies a snapshot file, by its receipt and by the transaction in the ledger that has

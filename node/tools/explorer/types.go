@@ -1,6 +1,9 @@
 package explorer
 
-import "concordat/governance/history"
+import (
+	"concordat/governance/history"
+	"concordat/node/tools/receiptfile"
+)
 
 // Overview is the verdict on the whole ledger.
 type Overview struct {
@@ -193,4 +196,6 @@ type Evidence struct {
 	Sentence   string `json:"sentence"`
 	ID         string `json:"transaction_id,omitempty"`
 	Claims     string `json:"claims_digest,omitempty"`
+	// Answer is what the proof of an answer says.
+	Answer []receiptfile.Fact `json:"answer,omitempty"`
 }

@@ -11,6 +11,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/cose"
+	"concordat/ledger/proof"
 	"concordat/ledger/receipt"
 )
 
@@ -21,16 +22,22 @@ const MaxSize = 64 << 20
 type File struct {
 	// Receipt is what receipt.Verify takes: JSON, COSE or a transparent statement.
 	Receipt []byte
+	// Proof is set for the file of a provable answer.
+	Proof *proof.Proof
 	// envelope is the JSON that has the receipt, or null.
 	envelope jsondoc.Value
 	// hasMore: the file says more than the receipt does.
 	hasMore bool
 }
 
-// Parse reads a file. Each error is a receipt.ErrMalformed that names the cause.
+// Parse reads a file. Each error is a receipt.ErrMalformed that names the cause, or a
+// receipt.ErrInvalid for a proof whose parts do not belong together.
 func Parse(b []byte) (*File, error) {
 	if len(b) > MaxSize {
 		return nil, malformedf("it has more than %d bytes", MaxSize)
+	}
+	if proof.Resembles(b) {
+		return parseProof(b)
 	}
 	text := bytes.TrimLeft(textfile.DecodeLenient(b), blanks)
 	if isHTTP(text) {

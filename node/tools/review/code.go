@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"concordat/governance/action"
+	"concordat/ledger/answer"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/jsondoc"
 )
@@ -99,22 +100,10 @@ func (c *Code) readApp(bundle jsondoc.Value) *App {
 	for _, path := range a.Metadata.Get("endpoints").Members() {
 		for _, verb := range path.Value.Members() {
 			put(a.Endpoints, "endpoint", strings.ToUpper(verb.Name)+" "+path.Name,
-				normalizeJSON(endpointRow(verb.Value)))
+				normalizeJSON(answer.EndpointRow(verb.Value)))
 		}
 	}
 	return a
-}
-
-// endpointRow returns an endpoint as it is stored: its module's name begins with a slash.
-func endpointRow(endpoint jsondoc.Value) []byte {
-	var row []jsondoc.Member
-	for _, m := range endpoint.Members() {
-		if name, ok := m.Value.Str(); ok && m.Name == "js_module" {
-			m.Value = jsondoc.NewString("/" + name)
-		}
-		row = append(row, m)
-	}
-	return jsondoc.NewObject(row...).Append(nil)
 }
 
 // normalizeJSON returns a document as indented lines, in one form for all spellings that the

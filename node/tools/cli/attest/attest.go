@@ -134,7 +134,7 @@ func (p *Policy) allows(word string) bool { return slices.Contains(p.allow, word
 
 // LoadPinVerifier reads a saved pin, and returns a function that accepts only nodes with its code.
 func (p *Policy) LoadPinVerifier(file string) (func(*client.Evidence) error, error) {
-	expected, err := readPin(file)
+	expected, err := ReadPin(file)
 	if err != nil {
 		return nil, err
 	}

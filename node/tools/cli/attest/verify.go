@@ -24,6 +24,7 @@ import (
 
 type verifyFlags struct {
 	cert, pin, pccs string
+	app             string // the digest that --app names
 	recovered       bool
 	policy          Policy
 }
@@ -49,7 +50,11 @@ func (a app) verifyCmd() *cobra.Command {
 			"  concordat attest verify https://127.0.0.1:8000 --service-cert service_cert.pem --allow virtual --output json\n" +
 			"  concordat attest verify https://127.0.0.1:8000 --recovered --service-cert new_service_cert.pem --pin service.pin.json",
 		Args: cmdutil.ExactArgs(1, "the address of a node"),
-		RunE: func(c *cobra.Command, args []string) error {
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			f.app, err = ReadAppFlag(c)
+			if err != nil {
+				return err
+			}
 			ctx, cancel := context.WithTimeout(c.Context(), verifyTimeout)
 			defer cancel()
 			return a.runVerify(ctx, f, args[0])
@@ -59,6 +64,8 @@ func (a app) verifyCmd() *cobra.Command {
 		"certificate of the service, if you have it from somebody you trust")
 	c.Flags().StringVar(&f.pin, "pin", "",
 		"file with the expected code, versions and certificate; it is written if it does not exist")
+	c.Flags().String("app", "",
+		"digest or folder of the JavaScript app that must be deployed; a new pin then names it")
 	c.Flags().BoolVar(&f.recovered, "recovered", false,
 		"the service was recovered after it was pinned: check it against the pinned code and --service-cert")
 	f.policy.AddFlags(c)
@@ -78,6 +85,7 @@ type verifiedService struct {
 	Service string         `json:"service_certificate"`
 	ID      string         `json:"service_id"` // digest of the service's key
 	Nodes   []verifiedNode `json:"nodes"`
+	App     string         `json:"app,omitempty"`    // if it was checked
 	Pinned  string         `json:"pinned,omitempty"` // the written file
 }
 
@@ -103,6 +111,10 @@ func (a app) runVerify(ctx context.Context, f verifyFlags, url string) error {
 		return err
 	}
 	observed := &pin.Pin{Service: string(cert)}
+	observed.App, err = f.expectedApp(expected)
+	if err != nil {
+		return err
+	}
 	list := (*client.Client).Nodes
 	if f.recovered {
 		expected.Service, list = observed.Service, (*client.Client).Holders
@@ -125,7 +137,7 @@ func (f *verifyFlags) loadPin() (*pin.Pin, error) {
 	if f.pin == "" {
 		return nil, nil
 	}
-	p, err := readPin(f.pin)
+	p, err := ReadPin(f.pin)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -135,7 +147,8 @@ func (f *verifyFlags) loadPin() (*pin.Pin, error) {
 // maxPinBytes bounds the file with a pin, in bytes.
 const maxPinBytes = 1 << 20
 
-func readPin(file string) (*pin.Pin, error) {
+// ReadPin reads the file of --pin.
+func ReadPin(file string) (*pin.Pin, error) {
 	text, err := textfile.ReadJSON(file, maxPinBytes)
 	if err != nil {
 		return nil, fmt.Errorf("--pin: %w", cmdutil.UsageIfMalformed(err))
@@ -218,7 +231,8 @@ func verifyService(ctx context.Context, url string, v attest.Verifier, observed,
 		}
 		out.Nodes = append(out.Nodes, verifiedNode{e.NodeID, newClaimsView(claims)})
 	}
-	return out, nil
+	out.App = observed.App
+	return out, checkApp(ctx, c, observed)
 }
 
 func writePin(name string, p *pin.Pin) error {
@@ -235,6 +249,9 @@ func writePin(name string, p *pin.Pin) error {
 func (s *verifiedService) writeText(w io.Writer) {
 	fmt.Fprintf(w, "the evidence of the service's nodes verifies (%d)\n  service      %s\n",
 		len(s.Nodes), s.ID)
+	if s.App != "" {
+		fmt.Fprintf(w, "  app          %s\n", s.App)
+	}
 	for _, n := range s.Nodes {
 		fmt.Fprintf(w, "node %s\n", n.ID)
 		n.claimsView.writeText(w)

@@ -1,7 +1,7 @@
 // @ts-check
 // A receipt or a snapshot from elsewhere, held against this ledger.
 
-import { Card, Fault, Heading, Notice, Text, call, html, useState } from "./shared/ui.js";
+import { Card, Facts, Fault, Heading, Notice, Text, call, html, useState } from "./shared/ui.js";
 import { Reminder } from "./verdict.js";
 
 /** A file is sent whole, in one call. */
@@ -37,7 +37,7 @@ export function Check({ ledger }) {
     <${Card}>
       <p>
         A receipt proves one transaction to those who have no ledger. Here it is compared with this
-        one, which also shows a fork.
+        one, which also shows a fork. The proof of an answer shows what was asked and answered.
       </p>
       <label for="file">File</label><input id="file" type="file" onChange=${check} />
     <//>
@@ -51,10 +51,17 @@ export function Check({ ledger }) {
           ${a.transaction_id && html` <a href="#/tx/${a.transaction_id}">Transaction ${a.transaction_id}</a>`}<//
         >`
       }
+      ${a?.answer && html`<${Card} title="Request and answer"><${Facts} of=${a.answer.map(fact)} /><//>`}
       ${a?.valid && ledger.unprotected && html`<${Notice} kind="care">⚠ ${ledger.unprotected}<//>`}
     </div>
   </section>`;
 }
+
+/** @param {{label: string, text: string}} line */
+const fact = ({ label, text }) => [
+  label.charAt(0).toUpperCase() + label.slice(1),
+  html`<code>${text}</code>`,
+];
 
 /** @param {Blob} file @returns {Promise<string>} */
 const base64 = (file) =>

@@ -1,0 +1,164 @@
+// Package answer has the claims of a provable answer: which application answered which request of
+// which caller, and how (docs/spec/proofs.md). Nodes write them, and package proof verifies them.
+package answer
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"strconv"
+	"unicode/utf8"
+
+	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
+)
+
+const (
+	// Version is the first member of the claims.
+	Version = "concordat-answer/1"
+	// MaxClaims bounds encoded claims, in bytes. They travel in a header.
+	MaxClaims = 4 << 10
+
+	// Header is the response header with the claims, in base64url without padding.
+	Header = "x-concordat-proof"
+	// UnprovenHeader says why the answer of a provable endpoint has no claims.
+	UnprovenHeader = "x-concordat-unproven"
+	// Wait is the value of the request header x-concordat-wait that asks for a proof.
+	Wait = "committed+proof"
+)
+
+// Values of UnprovenHeader.
+const (
+	UnprovenNotRequested = "not-requested"
+	UnprovenAnonymous    = "anonymous"
+	UnprovenStatus       = "status"
+)
+
+// Claims are what a node vouches for.
+type Claims struct {
+	// Salt keeps readers of the ledger from guessing the rest.
+	Salt ledger.Digest
+	App  App
+	// Caller has one item for each policy that the caller passed.
+	Caller []Credential
+	// Target is path and query, as they were sent.
+	Method, Target    string
+	Request, Response Content
+	Status            int
+	// AppClaims is the claims digest that the application set, zero for none.
+	AppClaims ledger.Digest
+	// Inference: AppClaims is of an inference that the node computed in this transaction.
+	Inference bool
+	// Wrote: the transaction has writes of the handler.
+	Wrote bool
+}
+
+// Credential is the caller as one policy found it. Issuer and Subject are those of a token.
+type Credential struct {
+	Policy  string `json:"policy"`
+	ID      string `json:"id,omitempty"`
+	Account string `json:"account,omitempty"`
+	Issuer  string `json:"issuer,omitempty"`
+	Subject string `json:"subject,omitempty"`
+}
+
+// Content names a body by its content-type and its SHA-256.
+type Content struct {
+	Type   string
+	Digest ledger.Digest
+}
+
+// HasBody reports whether HTTP sends the body of a response. Claims have an empty one otherwise.
+func HasBody(method string, status int) bool {
+	const noContent, resetContent, notModified = 204, 205, 304
+	return method != "HEAD" && status != noContent && status != resetContent && status != notModified
+}
+
+// ErrUnencodable means that claims are too long, or have a text that JSON would change.
+var ErrUnencodable = errors.New("the claims of an answer must be at most 4 KiB of UTF-8")
+
+// Encode returns the one encoding of the claims.
+func (c *Claims) Encode() ([]byte, error) {
+	e := encoder{b: make([]byte, 0, 896)}
+	e.text(`{"version":`, Version)
+	e.digest(`,"salt":`, &c.Salt)
+	e.text(`,"app":{"kind":`, c.App.Kind)
+	e.optionalText(`,"digest":`, c.App.Digest)
+	e.optionalText(`,"measurement":`, c.App.Measurement)
+	e.optionalText(`,"host_data":`, c.App.HostData)
+	e.literal(`},"caller":[`)
+	for i := range c.Caller {
+		if i > 0 {
+			e.literal(",")
+		}
+		e.credential(&c.Caller[i])
+	}
+	e.text(`],"method":`, c.Method)
+	e.text(`,"target":`, c.Target)
+	e.text(`,"request_type":`, c.Request.Type)
+	e.digest(`,"request_digest":`, &c.Request.Digest)
+	e.literal(`,"status":`)
+	e.b = strconv.AppendInt(e.b, int64(c.Status), 10)
+	e.text(`,"response_type":`, c.Response.Type)
+	e.digest(`,"response_digest":`, &c.Response.Digest)
+	if !c.AppClaims.IsZero() {
+		e.digest(`,"claims_digest":`, &c.AppClaims)
+	}
+	if c.Inference {
+		e.literal(`,"inference":true`)
+	}
+	if c.Wrote {
+		e.literal(`,"wrote":true}`)
+	} else {
+		e.literal(SuffixWithoutWrites)
+	}
+	if e.invalid || len(e.b) > MaxClaims {
+		return nil, ErrUnencodable
+	}
+	return e.b, nil
+}
+
+// SuffixWithoutWrites ends the encoded claims of a read or a refusal.
+const SuffixWithoutWrites = `,"wrote":false}`
+
+// encoder appends JSON values, each after a literal prefix.
+type encoder struct {
+	b       []byte
+	invalid bool // a text was not UTF-8
+}
+
+func (e *encoder) literal(text string) { e.b = append(e.b, text...) }
+
+func (e *encoder) text(prefix, value string) {
+	e.invalid = e.invalid || !utf8.ValidString(value)
+	e.b = jsondoc.AppendString(append(e.b, prefix...), value)
+}
+
+func (e *encoder) optionalText(prefix, value string) {
+	if value != "" {
+		e.text(prefix, value)
+	}
+}
+
+func (e *encoder) digest(prefix string, d *ledger.Digest) {
+	e.literal(prefix)
+	e.b = append(hex.AppendEncode(append(e.b, '"'), d[:]), '"')
+}
+
+func (e *encoder) credential(c *Credential) {
+	e.text(`{"policy":`, c.Policy)
+	e.optionalText(`,"id":`, c.ID)
+	e.optionalText(`,"account":`, c.Account)
+	e.optionalText(`,"issuer":`, c.Issuer)
+	e.optionalText(`,"subject":`, c.Subject)
+	e.literal("}")
+}
+
+// Stamp returns the claims digest in the leaf of a provable answer, from the SHA-256 of its claims
+// and of its commit evidence. As with ledger.Stamp, no application can compute it
+// in time to set it. Its label differs, so that an answer cannot pass for an inference.
+func Stamp(claims, evidence ledger.Digest) ledger.Digest {
+	const label = "concordat/answer/v1\x00"
+	b := append(make([]byte, 0, len(label)+2*sha256.Size), label...)
+	return sha256.Sum256(append(append(b, evidence[:]...), claims[:]...))
+}

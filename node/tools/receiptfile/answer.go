@@ -1,0 +1,125 @@
+package receiptfile
+
+import (
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"concordat/ledger/answer"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/cose"
+	"concordat/ledger/proof"
+)
+
+// parseProof reads the file of a provable answer, whose parts must belong together.
+func parseProof(b []byte) (*File, error) {
+	p, err := proof.Parse(b)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := p.Validate(); err != nil {
+		return nil, err
+	}
+	return &File{Receipt: p.Receipt, Proof: p}, nil
+}
+
+// Fact is one line about a proven answer. Its text is safe to show.
+type Fact struct {
+	Label string `json:"label"`
+	Text  string `json:"text"`
+}
+
+// maxShownBody bounds what a Fact shows of a body, in bytes.
+const maxShownBody = 2000
+
+// DescribeAnswer says in words what a verified proof with these claims proves.
+func DescribeAnswer(p *proof.Proof, c *answer.Claims) []Fact {
+	facts := []Fact{{"app", DescribeApp(c.App)}}
+	for _, credential := range c.Caller {
+		facts = append(facts, describeCredential(credential)...)
+	}
+	if len(c.Caller) == 0 {
+		facts = append(facts, Fact{"caller", anonymous})
+	}
+	facts = append(facts, Fact{"asked", escape.Exact(c.Method + " " + c.Target)})
+	if payload, signed := signedPayload(p.Request, c); signed {
+		facts = append(facts, describeBody("signed", "", payload)...)
+	} else {
+		facts = append(facts, describeBody("request", c.Request.Type, p.Request)...)
+	}
+	status := strings.TrimSpace(fmt.Sprint(c.Status, " ", http.StatusText(c.Status)))
+	effect := ", and changed nothing"
+	if c.Wrote {
+		effect = ", and its writes were committed"
+	}
+	facts = append(facts, Fact{"answered", status + effect})
+	return append(facts, describeBody("response", c.Response.Type, p.Response)...)
+}
+
+// DescribeApp names an application, in a text that is safe to show.
+func DescribeApp(a answer.App) string {
+	switch a.Kind {
+	case answer.KindVoted:
+		return escape.Line(a.Digest) + ", which members voted in"
+	case answer.KindCustom:
+		return escape.Line(a.Digest) + ", which was installed without a vote"
+	case answer.KindProgram:
+		text := "the node's program, with measurement " + escape.Line(a.Measurement)
+		if a.HostData != "" {
+			text += " and host data " + escape.Line(a.HostData)
+		}
+		return text
+	}
+	return fmt.Sprintf("of the unknown kind %.40q", a.Kind)
+}
+
+const anonymous = "anybody, without authentication"
+
+func describeCredential(c answer.Credential) []Fact {
+	text := "by " + escape.Exact(c.Policy)
+	switch {
+	case c.Policy == "no_auth":
+		text = anonymous
+	case c.Issuer != "":
+		text += fmt.Sprintf(": subject %+q of issuer %+q", c.Subject, c.Issuer)
+	case c.ID != "":
+		text += ": " + escape.Exact(c.ID)
+	}
+	if c.Account == "" {
+		return []Fact{{"caller", text}}
+	}
+	return []Fact{{"caller", text}, {"account", escape.Exact(c.Account)}}
+}
+
+// signedPayload returns the content of a request whose signature the node has verified.
+func signedPayload(body []byte, c *answer.Claims) (payload []byte, signed bool) {
+	signs := func(c answer.Credential) bool { return c.Policy == "user_cose_sign1" }
+	if !slices.ContainsFunc(c.Caller, signs) {
+		return nil, false
+	}
+	message, err := cose.ParseSign1(body)
+	if err != nil {
+		return nil, false
+	}
+	return message.Payload, true
+}
+
+// describeBody gives what it says about a body a line of its own, which no body can imitate.
+func describeBody(label, contentType string, body []byte) []Fact {
+	switch {
+	case len(body) == 0:
+		return nil
+	case !utf8.Valid(body):
+		return []Fact{{"not shown", fmt.Sprintf("the %s body: %d binary bytes of type %+q",
+			label, len(body), contentType)}}
+	}
+	shown := escape.Prefix(string(body), maxShownBody)
+	facts := []Fact{{label, escape.Exact(shown)}}
+	if rest := len(body) - len(shown); rest > 0 {
+		facts = append(facts, Fact{"not shown", escape.Plural(rest, "more byte", "more bytes") +
+			": `concordat receipt verify --output json` has all"})
+	}
+	return facts
+}
