@@ -70,6 +70,7 @@ func (n *Node) onSignatureCommitted(id ledger.TxID, _ ledger.MapWrites) {
 	n.history.Signed(id.Seqno)
 	if n.cluster.OnSignatureCommitted() {
 		n.endpoints.TokenKeys.Wake()
+		n.endpoints.Scheduler.Wake()
 	}
 }
 

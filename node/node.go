@@ -316,6 +316,7 @@ func (n *Node) listenToPeers() {
 	n.cluster.Listen(n.peer, cluster.Backends{
 		Frontend: n.endpoints, Disks: n.disks, TokenKeys: n.endpoints.TokenKeys,
 		Origin: n.recovery.ServePeer, Readiness: func() any { return n.readiness.PeerReport() },
+		Clock: func() any { return n.endpoints.Scheduler.Clock.Reading() },
 	})
 	n.goBackground(n.cluster.WatchCertificates)
 }

@@ -190,6 +190,8 @@ type Backends struct {
 	Origin peer.Handler
 	// Readiness returns the response to peer.KindReadiness.
 	Readiness func() any
+	// Clock returns the response to peer.KindClock.
+	Clock func() any
 }
 
 // Listen accepts connections of other nodes.

@@ -33,6 +33,7 @@ func (s peerServer) streamHandlers() map[peer.Kind]peer.Handler {
 		peer.KindModel: s.handleModel, peer.KindHasModel: s.handleHasModel,
 		peer.KindStorage:   s.handleStorage,
 		peer.KindReadiness: s.handleReadiness,
+		peer.KindClock:     s.handleClock,
 	}
 }
 

@@ -40,6 +40,7 @@ import (
 
 	"concordat/node/metrics"
 	"concordat/node/models"
+	"concordat/node/scheduler"
 )
 
 // LedgerMetrics has what consensus and the disk took.
@@ -111,6 +112,8 @@ type Set struct {
 	*frontend.Frontend
 	// TokenKeys fetches the keys of token issuers.
 	TokenKeys *jwks.Refresher
+	// Scheduler keeps the time, and runs the application's jobs.
+	Scheduler *scheduler.Scheduler
 	// Genesis returns the claims digest for the first transaction of a new service; nil for none.
 	Genesis func(constitution string) ledger.Digest
 
@@ -131,6 +134,7 @@ type Set struct {
 func New(c Config) (*Set, error) {
 	s := &Set{apps: api.NewApps(), models: newModelStore(&c)}
 	c.Files.Models = s.models
+	s.Scheduler = newScheduler(&c)
 	s.apps.MaxIdleBytes = c.Frontend.Budget.Plan.IdleScripts
 	inference := &models.Service{
 		Store: s.models, History: c.History, Index: c.Index, Random: c.Random, Program: c.Version,
@@ -178,6 +182,7 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 	state.OnApply(tables.ProposalsInfoTable, s.proposals.Applied)
 	state.OnRollback(s.proposals.RolledBack)
 	s.models.RegisterHooks(state)
+	s.Scheduler.RegisterHooks(state)
 	s.builtin.registerHooks(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.NotifyDeployed()
@@ -195,6 +200,7 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 // snapshot.
 func (s *Set) OnSnapshotLoaded(tx *kv.Tx) {
 	s.builtin.onSnapshotLoaded(tx)
+	s.Scheduler.OnSnapshotLoaded(tx)
 	s.app.NotifyDeployed()
 	s.app.NotifyApplied()
 	s.TokenKeys.Wake()
@@ -206,6 +212,7 @@ func (s *Set) Run(ctx context.Context, begin func() *kv.Tx) {
 	var workers sync.WaitGroup
 	workers.Go(func() { s.recorder.Run(ctx) })
 	workers.Go(func() { s.models.Serve(ctx) })
+	workers.Go(func() { s.Scheduler.Run(ctx, s.Frontend) })
 	workers.Go(func() { s.builtin.run(ctx, begin) })
 	workers.Go(func() { s.app.RunPreloader(ctx, begin) })
 	workers.Go(func() {
@@ -284,9 +291,9 @@ func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Acto
 		Series: (&monitor.Monitor{
 			Node: c.Node, Version: c.Version, Snapshots: c.Files.Snapshots, TokenKeys: s.TokenKeys,
 			Ledger: c.LedgerMetrics, Scripts: &s.scripts, Proposals: s.proposals.CountOpen,
-			Budget: c.Frontend.Budget,
+			Budget: c.Frontend.Budget, Scheduler: s.Scheduler,
 		}).ServeMetrics,
-		History: s.recorder.ServeHistory,
+		History: s.recorder.ServeHistory, Time: s.Scheduler.ServeReport,
 	}
 	common := append(operator.CommonEndpoints(cfg), operator.OpenAPIEndpoint())
 	with := func(own []frontend.Endpoint) []frontend.Endpoint { return append(own, common...) }

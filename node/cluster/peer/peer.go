@@ -71,6 +71,7 @@ const (
 	KindStorage  Kind = 21 // response: the JSON of this node's report on damaged files
 	// response: the JSON of how this node would boot, and of the followers that checked in
 	KindReadiness Kind = 24
+	KindClock     Kind = 27 // response: the JSON of this node's clock
 )
 
 // requiredLevel returns the level that the caller of a kind needs. Undeclared kinds need a voter.

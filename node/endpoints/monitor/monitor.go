@@ -26,6 +26,7 @@ import (
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
+	"concordat/node/scheduler"
 	"concordat/node/scrub"
 	"concordat/node/snapshots"
 )
@@ -67,6 +68,7 @@ type Monitor struct {
 	Ledger    *metrics.Ledger
 	Scripts   *metrics.Scripts
 	Budget    *budget.Budget
+	Scheduler *scheduler.Scheduler
 	// Proposals returns the number of open proposals.
 	Proposals func(*kv.Tx) int
 
@@ -90,6 +92,7 @@ type scrapeState struct {
 	list            *membership.List
 	standing        membership.ConsensusStatus
 	storage         scrub.Report
+	jobs            scheduler.JobsReport
 }
 
 // ServeMetrics responds with all series in a format of package metrics.
@@ -100,6 +103,7 @@ func (m *Monitor) ServeMetrics(c *frontend.Context, format string) error {
 		defer r.tx.Release()
 		r.list, r.standing = m.roster.At(r.tx), m.Node.Standing()
 		r.storage = m.Node.Storage()
+		r.jobs = m.Scheduler.ReadJobs(c)
 	}
 	text, err := metrics.Encode(format, r.collectSeries())
 	if err != nil {
@@ -256,6 +260,13 @@ func wholeLedger(r *scrapeState) []sample {
 		return nil
 	}
 	return []sample{newSample(boolToFloat(r.Node.HasWholeLedger()))}
+}
+
+func timeDrift(r *scrapeState) []sample {
+	if r.ledger == nil {
+		return nil
+	}
+	return []sample{newSample(float64(r.Scheduler.Clock.Reading().DriftSeconds))}
 }
 
 func stateBytes(r *scrapeState) []sample {

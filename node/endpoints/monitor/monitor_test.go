@@ -32,6 +32,7 @@ import (
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
+	"concordat/node/scheduler"
 	"concordat/node/scrub"
 	"concordat/node/snapshots"
 	"concordat/tests/fixture"
@@ -127,7 +128,8 @@ func newMemLedger(t *testing.T) memLedger {
 func scrape(t *testing.T, l frontend.Ledger) string {
 	t.Helper()
 	m := &Monitor{
-		Node: fakeNode{}, Version: "1", Snapshots: &snapshots.Files{Dir: t.TempDir()},
+		Scheduler: scheduler.New(scheduler.Config{Clock: &scheduler.Clock{Local: time.Now}}),
+		Node:      fakeNode{}, Version: "1", Snapshots: &snapshots.Files{Dir: t.TempDir()},
 		TokenKeys: &jwks.Refresher{}, Ledger: &metrics.Ledger{}, Scripts: &metrics.Scripts{},
 		Proposals: func(*kv.Tx) int { return 3 },
 		Budget:    budget.New(budget.Plan{Total: 800, Scripts: 100}),

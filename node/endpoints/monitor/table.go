@@ -63,6 +63,10 @@ var seriesTable = []seriesSpec{
 	{"script_duration_seconds", "", "Time of calls of the JavaScript application.", histogramSeries(func(r *scrapeState) *metrics.Histogram { return &r.Scripts.Calls })},
 	{"script_exceptions_total", "", "Calls of the JavaScript application that ended with an exception.", numberSeries(func(r *scrapeState) uint64 { return r.Scripts.Exceptions.Load() })},
 
+	{"jobs_failing", "", "Jobs of the application that have failed, and wait for a retry.", ledgerSeries(func(r *scrapeState) uint64 { return r.jobs.Failing })},
+	{"jobs_overdue_seconds", "", "How long the oldest job that has not run yet is due.", ledgerSeries(func(r *scrapeState) uint64 { return r.jobs.OverdueSeconds })},
+	{"time_drift_seconds", "", "How far the time of transactions is ahead of this node's clock, or behind if negative; 0 within a minute.", timeDrift},
+
 	{"peer_sent_bytes_total", "", "Bytes of consensus sent to other nodes.", numberSeries(func(r *scrapeState) uint64 { return r.Node.PeerTraffic().SentBytes })},
 	{"peer_dropped_messages_total", "reason", "Messages and connections between nodes that were dropped.", droppedMessages},
 

@@ -190,6 +190,7 @@ var docsByRoute = map[string]frontend.Doc{
 	"GET /network/removable_nodes":    responseDoc(nodesSchema),
 	"GET /network/vacant_seats":       responseDoc(vacantSeatsSchema),
 	"GET /network/storage":            responseDoc(storageSchema),
+	"GET /time":                       responseDoc(timeSchema),
 	"DELETE /network/nodes/{node_id}": responseDoc(flag),
 	"GET /network/lag":                responseDoc(lagSchema),
 
@@ -254,3 +255,13 @@ var docsByRoute = map[string]frontend.Doc{
 		}},
 	},
 }
+
+var timeSchema = object(schemaMembers{
+	"recorded": count,
+	"nodes?": list(object(schemaMembers{
+		"node_id": hash, "clock": count, "drift_seconds": map[string]any{"type": "integer"},
+	})),
+	"jobs": object(schemaMembers{
+		"failing": count, "failing_routes?": list(text), "overdue_seconds": count,
+	}),
+})

@@ -111,6 +111,8 @@ type Config struct {
 	Series func(c *frontend.Context, format string) error
 	// History responds with what this node counted in the last day.
 	History func(c *frontend.Context) error
+	// Time responds with the ledger's time, the voters' clocks, and how jobs are doing.
+	Time func(c *frontend.Context) error
 }
 
 type handlers struct {

@@ -24,6 +24,7 @@ import (
 type statusReporter struct {
 	*Watcher
 	board     alert.Board
+	drift     driftWatch
 	writtenAt time.Time
 	content   string // of the file, without its time
 	writeErr  error  // the last write
@@ -68,6 +69,7 @@ func (r *statusReporter) updateStatus(ctx context.Context) {
 		observed.Found = append(observed.Found, alert.New(alert.Trouble, "status", "%v",
 			r.writeErr))
 	}
+	observed.Found = append(observed.Found, r.driftAlerts(ctx)...)
 	observed.HasPrimary = r.hasPrimary(ctx)
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return

@@ -16,6 +16,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/node/client"
 	"concordat/node/recovery/readiness"
+	"concordat/node/scheduler"
 	"concordat/node/scrub"
 	"concordat/node/tools/follow"
 )
@@ -53,6 +54,7 @@ type Facts struct {
 	Unvoted     []string           // open proposals without the member's ballot
 
 	Storage []scrub.Report // of the trusted nodes that tell
+	Time    scheduler.Report
 
 	Follower      *follow.Status
 	FollowerFault error
@@ -230,6 +232,9 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 		return err
 	}
 	if err := f.fetchStorage(ctx, c); err != nil {
+		return err
+	}
+	if err := f.fetchTime(ctx, c); err != nil {
 		return err
 	}
 	ready, err := c.Do(ctx, http.MethodGet, "/node/ready/app", nil, nil)

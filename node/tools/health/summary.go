@@ -55,6 +55,9 @@ type Summary struct {
 	Storage      string `json:"storage,omitempty"`
 	// Repairs has a line for each problem of storage, with what to do.
 	Repairs []string `json:"repairs,omitempty"`
+	// Jobs is set while jobs fail or are late, and Time while a clock disagrees with the ledger.
+	Jobs string `json:"jobs,omitempty"`
+	Time string `json:"time,omitempty"`
 
 	// Members is set while a change of the members has yet to be seen, and SetAside while a node
 	// has signed entries that a recovery left out.
@@ -107,6 +110,8 @@ func Summarize(f *Facts, now time.Time) *Summary {
 		}
 	}
 	s.judgeStorage(f, now)
+	s.judgeTime(f)
+	s.judgeJobs(&f.Time.Jobs)
 	s.noteRecovery(f)
 	s.listDuties(f)
 	if s.Well = s.Severity == None; s.Well {

@@ -122,6 +122,7 @@ func writeSummary(w io.Writer, s *health.Summary) {
 		{"Nodes:", s.Nodes}, {"Power cut:", s.PowerCut},
 		{"Members:", s.Members}, {"Set aside:", s.SetAside},
 		{"Certificates:", s.Certificates}, {"You:", s.You}, {"Fingerprint:", s.Fingerprint},
+		{"Time:", s.Time}, {"Jobs:", s.Jobs},
 		{"Storage:", s.Storage}, {"Recovered:", s.Recovered},
 	}) {
 		if row[1] != "" {

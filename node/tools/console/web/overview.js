@@ -85,13 +85,15 @@ function Waiting({ list, error, me }) {
 }
 
 /** @param {{service: any, summary: any}} p */
-function About({ service, summary: { power_cut: powerCut, certificates, storage } }) {
+function About({ service, summary: { power_cut: powerCut, certificates, storage, time, jobs } }) {
   const facts = [
     ["Service fingerprint", html`<code>${service.fingerprint}</code>`],
     ["Recoveries", String(service.recoveries)],
     powerCut && ["After a power cut", html`<${Sentence} text=${powerCut} />`],
     certificates && ["Certificates", html`<${Sentence} text=${certificates} />`],
     storage && ["Storage", html`<${Sentence} text=${storage} />`],
+    time && ["Time", html`<${Sentence} text=${time} />`],
+    jobs && ["Jobs", html`<${Sentence} text=${jobs} />`],
   ];
   return html`<section>
     <h2>Service</h2>

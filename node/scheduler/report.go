@@ -1,0 +1,112 @@
+package scheduler
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"concordat/js-apps/jobs"
+	"concordat/ledger/txtime"
+	"concordat/node/http/frontend"
+)
+
+// Report is the response of GET /node/time. Anybody may read it, so it has nothing of a job's path
+// or body.
+type Report struct {
+	Jobs JobsReport `json:"jobs"`
+	// Nodes are the voters that told their clocks. They are asked only if the ledger has a time.
+	Nodes []Reading `json:"nodes,omitempty"`
+	// Recorded is the ledger's newest time in milliseconds since 1970, 0 if it has none.
+	Recorded int64 `json:"recorded"`
+}
+
+// JobsReport says how the jobs are doing.
+type JobsReport struct {
+	Failing uint64 `json:"failing"`
+	// FailingRoutes has the path templates of the next retries, or RemovedRoute.
+	FailingRoutes []string `json:"failing_routes,omitempty"`
+	// OverdueSeconds is how long the oldest job that has not run yet is due.
+	OverdueSeconds uint64 `json:"overdue_seconds"`
+}
+
+// RemovedRoute stands for an endpoint that is gone, or takes jobs no more.
+const RemovedRoute = "removed"
+
+const (
+	maxSampledRetries = 16
+	// reportInterval is the least time between two readings, since anybody may ask for one.
+	reportInterval = 250 * time.Millisecond
+)
+
+// reportCache has two locks, so that a scrape never waits for other nodes.
+type reportCache struct {
+	jobsMu sync.Mutex
+	jobs   JobsReport
+	jobsAt time.Time
+
+	nodesMu sync.Mutex
+	nodes   []Reading
+	nodesAt time.Time
+}
+
+// ServeReport responds with a Report.
+func (s *Scheduler) ServeReport(c *frontend.Context) error {
+	if !s.timed.Load() || !s.IsOpen() {
+		return c.JSON(Report{})
+	}
+	nodes := s.pollNodes() // before the transaction opens
+	return c.JSON(Report{s.ReadJobs(c), nodes, txtime.Recorded(c.Tx())})
+}
+
+func (s *Scheduler) pollNodes() []Reading {
+	cache := &s.reports
+	cache.nodesMu.Lock()
+	defer cache.nodesMu.Unlock()
+	if time.Since(cache.nodesAt) < reportInterval {
+		return cache.nodes
+	}
+	cache.nodes = nil
+	readings := s.Clock.fetchReadings()
+	for range cap(readings) {
+		if r := <-readings; r.Clock > 0 {
+			cache.nodes = append(cache.nodes, r)
+		}
+	}
+	cache.nodesAt = time.Now()
+	return cache.nodes
+}
+
+// ReadJobs returns what this node's state says about the jobs.
+func (s *Scheduler) ReadJobs(c *frontend.Context) JobsReport {
+	if !s.timed.Load() || !s.IsOpen() {
+		return JobsReport{}
+	}
+	cache := &s.reports
+	cache.jobsMu.Lock()
+	defer cache.jobsMu.Unlock()
+	if time.Since(cache.jobsAt) >= reportInterval {
+		cache.jobs = describeJobs(c, s.Clock.Local().UnixMilli())
+		cache.jobsAt = time.Now()
+	}
+	return cache.jobs
+}
+
+func describeJobs(c *frontend.Context, now int64) (r JobsReport) {
+	tx := c.Tx()
+	if first, ok := jobs.Next(tx, jobs.Table, nil); ok && first.Due < now {
+		r.OverdueSeconds = uint64(now-first.Due) / 1000
+	}
+	r.Failing = uint64(tx.Map(jobs.RetriesTable).Size())
+	var job jobs.Job
+	for range min(r.Failing, maxSampledRetries) {
+		job, _ = jobs.Next(tx, jobs.RetriesTable, job.Key)
+		route := RemovedRoute
+		if e := c.JobEndpoint(job.Path); e != nil {
+			route = e.FullPath()
+		}
+		r.FailingRoutes = append(r.FailingRoutes, route)
+	}
+	slices.Sort(r.FailingRoutes)
+	r.FailingRoutes = slices.Compact(r.FailingRoutes)
+	return r
+}

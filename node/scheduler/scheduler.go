@@ -1,0 +1,111 @@
+// Package scheduler keeps the time of a node, and runs the application's jobs when they are due
+// (DESIGN.md).
+//
+// Goroutines: Scheduler.Run has one for each table of jobs, and one that watches the ledger's time.
+// A survey of clocks has one for each other voter, for at most surveyTimeout.
+package scheduler
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"concordat/js-apps/jobs"
+	"concordat/ledger"
+	"concordat/ledger/base/retry"
+	"concordat/ledger/kv"
+	"concordat/ledger/txtime"
+	"concordat/node/http/frontend"
+)
+
+// Runner is the part of the frontend that runs jobs.
+type Runner interface {
+	Time() (int64, error)
+	RunJob(context.Context, jobs.Job) (frontend.JobResult, error)
+}
+
+// Config has what a Scheduler needs.
+type Config struct {
+	Clock *Clock
+	// IsOpen reports whether the application is served. From then on Ledger is not nil.
+	IsOpen func() bool
+	Ledger func() frontend.Ledger
+	// MaxUncommitted is that of the frontend.
+	MaxUncommitted uint64
+}
+
+// Scheduler runs jobs while its node is the primary. Any goroutine may use it.
+type Scheduler struct {
+	Config
+	lanes [2]lane
+	// timed is set, and firstTime closed, once the ledger has a time.
+	timed     atomic.Bool
+	firstTime chan struct{}
+	reports   reportCache
+}
+
+// New returns a Scheduler that does not run yet.
+func New(cfg Config) *Scheduler {
+	s := &Scheduler{Config: cfg, firstTime: make(chan struct{})}
+	for i, table := range []string{jobs.Table, jobs.RetriesTable} {
+		s.lanes[i] = lane{Config: &s.Config, table: table, woken: make(chan struct{}, 1)}
+	}
+	return s
+}
+
+// RegisterHooks makes the scheduler notice the first time, and new jobs.
+func (s *Scheduler) RegisterHooks(state *kv.Store) {
+	state.OnApply(txtime.Table, func(ledger.TxID, ledger.MapWrites) { s.markTimed() })
+	for i := range s.lanes {
+		state.OnApply(s.lanes[i].table, func(_ ledger.TxID, w ledger.MapWrites) {
+			if len(w.Writes) > 0 {
+				s.lanes[i].wake()
+			}
+		})
+	}
+}
+
+// OnSnapshotLoaded does the work of the hooks for a state that came without them.
+func (s *Scheduler) OnSnapshotLoaded(tx *kv.Tx) {
+	if txtime.Recorded(tx) > 0 {
+		s.markTimed()
+	}
+}
+
+func (s *Scheduler) markTimed() {
+	if !s.timed.Swap(true) {
+		close(s.firstTime)
+	}
+}
+
+// Wake makes the scheduler look for jobs. A node calls it when its role has changed.
+func (s *Scheduler) Wake() {
+	for i := range s.lanes {
+		s.lanes[i].wake()
+	}
+}
+
+// openPollInterval is how often a node whose ledger has a time checks whether the service is open.
+const openPollInterval = 100 * time.Millisecond
+
+// Run works until ctx ends. It sleeps until the ledger has a time, without which there is no job.
+func (s *Scheduler) Run(ctx context.Context, runner Runner) {
+	select {
+	case <-s.firstTime:
+	case <-ctx.Done():
+		return
+	}
+	for !s.IsOpen() {
+		if retry.Sleep(ctx, openPollInterval) != nil {
+			return
+		}
+	}
+	var lanes sync.WaitGroup
+	for i := range s.lanes {
+		s.lanes[i].runner = runner
+		lanes.Go(func() { s.lanes[i].run(ctx) })
+	}
+	s.Clock.watchDrift(ctx, s.Ledger())
+	lanes.Wait()
+}

@@ -1,0 +1,28 @@
+package health
+
+import (
+	"testing"
+
+	"concordat/node/scheduler"
+	"concordat/tests/fixture"
+)
+
+func TestJudgeTimeAndJobs(t *testing.T) {
+	type jobs = scheduler.JobsReport
+	for want, report := range map[string]scheduler.Report{
+		"": {Jobs: jobs{OverdueSeconds: maxOverdueSeconds}, Nodes: []scheduler.Reading{{}}},
+
+		"5 minutes late":        {Jobs: jobs{OverdueSeconds: maxOverdueSeconds + 1}},
+		"2 hours behind node":   {Nodes: []scheduler.Reading{{DriftSeconds: -7200}}},
+		"2 hours ahead of node": {Nodes: []scheduler.Reading{{DriftSeconds: 7200}}},
+		"2 jobs fail at /app/a, an endpoint that was removed": {
+			Jobs: jobs{Failing: 2, FailingRoutes: []string{"/app/a", scheduler.RemovedRoute}},
+		},
+	} {
+		s := new(Summary)
+		s.judgeTime(&Facts{Time: report})
+		s.judgeJobs(&report.Jobs)
+		fixture.Contains(t, s.Time+s.Jobs, want)
+		fixture.Equal(t, s.Severity == None, want == "", want)
+	}
+}
