@@ -160,6 +160,7 @@ damage: need-go ## each kind of file of a node, a follower and a backup is remov
 
 soak: storms powercuts damage ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts and of dying nodes, whole storms and floods
 	$(MAKE) floods FLOOD=10m
+	$(GOTEST) ./tests/e2e/jobs -run Flood -jobs 1000000 -count=1 -v -timeout 1h
 	bash tests/run/machine -long -run UnderAHostsFirmware
 	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
 	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)

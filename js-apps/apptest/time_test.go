@@ -68,7 +68,7 @@ func TestScheduleRefuses(t *testing.T) {
 		`schedule(1, "/job", new ArrayBuffer(1))`:      "JSON can hold",
 		`schedule(1, "/job", 1n)`:                      "TypeError",
 		`schedule(1, "/job", "x".repeat(65535))`:       "keep more in a table",
-		`ccf.kv["ccf.internal.concordat.jobs"].size`:   "inaccessible",
+		`ccf.kv["ccf.internal.concordat.jobs"].size`:   "Cannot call",
 		`ccf.kv["public:ccf.internal.values"].clear()`: "read-only",
 	} {
 		fixture.Contains(t, eval("POST", code), "TypeError", want)

@@ -97,7 +97,7 @@ func startNode(t *testing.T) *testNode {
 			{Verb: "POST", Path: "/open/{name}", Handler: n.countRun},
 			{Verb: "POST", Path: "/stamp/{takes}", Handler: stamp},
 			{Verb: "POST", Path: "/schedule/{in}", Handler: schedule},
-			{Verb: "POST", Path: "/report", Handler: n.scheduler.ServeReport},
+			{Verb: "POST", Path: "/report", Mode: frontend.ReadOnly, Handler: n.scheduler.ServeReport},
 		}}},
 	}))(t)
 	fixture.Background(t, func(ctx context.Context) { n.scheduler.Run(ctx, n.front) })
