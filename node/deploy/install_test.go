@@ -41,6 +41,8 @@ const smokeTestScript = `(
 getent passwd concordat
 MANPAGER=cat man concordat-node | grep -c -- --config-timeout
 systemd-analyze verify concordat@alice.service
+getent passwd concordat-follow
+systemd-analyze verify concordat-follow@alice.service
 install -D /bin/true /opt/ego/bin/ego
 systemd-analyze verify concordat-sgx@alice.service
 concordat-node --version

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -20,7 +21,7 @@ type scrapes struct {
 	minutes, value int
 }
 
-// database has the scrapes of each series.
+// database has the scrapes of each series. A key NAME/KIND is a series with the label kind.
 type database map[string][]scrapes
 
 func TestOutagesRaiseAnAlert(t *testing.T) {
@@ -75,23 +76,27 @@ func store(series database) storage.Queryable {
 		SelectMockFunction: func(_ bool, _ *storage.SelectHints,
 			matchers ...*labels.Matcher) storage.SeriesSet {
 			var set seriesSet
-			name := matchers[len(matchers)-1].Value // the parser puts the name last
-			for i, n := range series[name] {
-				s := engine.Series{Metric: labels.FromStrings("__name__", name,
-					"instance", string(rune('a'+i)), "job", n.job)}
-				for minute := range int64(n.minutes + 1) {
-					s.Floats = append(s.Floats, engine.FPoint{
-						T: minute * 60_000, F: float64(n.value),
-					})
-				}
-				if labels.Selector(matchers).Matches(s.Metric) {
-					set.rest = append(set.rest, engine.NewStorageSeries(s))
+			for key, list := range series {
+				for i, n := range list {
+					if s := n.series(key, i); labels.Selector(matchers).Matches(s.Metric) {
+						set.rest = append(set.rest, engine.NewStorageSeries(s))
+					}
 				}
 			}
 			set.SeriesSet = storage.EmptySeriesSet()
 			return &set
 		},
 	}}
+}
+
+func (n scrapes) series(key string, instance int) engine.Series {
+	name, kind, _ := strings.Cut(key, "/")
+	s := engine.Series{Metric: labels.FromStrings("__name__", name,
+		"instance", string(rune('a'+instance)), "job", n.job, "kind", kind).WithoutEmpty()}
+	for minute := range int64(n.minutes + 1) {
+		s.Floats = append(s.Floats, engine.FPoint{T: minute * 60_000, F: float64(n.value)})
+	}
+	return s
 }
 
 type seriesSet struct {
