@@ -34,6 +34,12 @@ type autoStarter struct {
 
 func (o *Options) isAuto() bool { return o.Config.Command.Type == "Auto" }
 
+// freesSeat reports whether a clean stop frees the node's seat at once. An operator's node that
+// began a recovery by hand comes back as one with Auto.
+func (o *Options) freesSeat() bool {
+	return o.isAuto() || o.Config.Command.Type == "Recover" && o.Config.Operator.Cert != ""
+}
+
 // prepareBoot founds the service, if that is the decision. All others are made in the background.
 func (a *autoStarter) prepareBoot() error {
 	row, err := a.buildNodeInfo()

@@ -159,7 +159,7 @@ func (n *Node) clusterConfig() cluster.Config {
 		ArchivedExternally: !c.Command.Join.FetchLedger,
 		Majority:           c.LedgerSignatures.Majority, MLDSA: c.LedgerSignatures.MLDSA,
 		Tick: tick, ElectionTimeout: c.Consensus.ElectionTimeout.Duration, Random: n.opts.Random,
-		Now: n.opts.Now, Log: n.opts.Log, Fatal: n.reportRemoval, FreesSeat: n.opts.isAuto(),
+		Now: n.opts.Now, Log: n.opts.Log, Fatal: n.reportRemoval, FreesSeat: n.opts.freesSeat(),
 	}
 }
 
