@@ -5,6 +5,9 @@
 // that service from its first entry, and compare it with the charter. While the two agree, they
 // become active, and vote for the one proposal that the charter describes.
 //
+// After the opening the ledger takes the place of the charter. An organisation that comes later, or
+// has lost its disks, reads the Present from it.
+//
 // Cards, charters and the record of a ledger are pure. A Folder has an organisation's files, and a
 // session talks to the service.
 package founding

@@ -54,7 +54,7 @@ func (f *Folder) Found(ctx context.Context, c Charter, constitution string, at A
 // service than the one that it has joined.
 func (f *Folder) CheckInvitation(inv *Invitation) error {
 	if !inv.has(f.Card.Identity) {
-		return fmt.Errorf("the invitation does not have your card, %s, unchanged: send it to the founder, who makes a new invitation", CardFile(f.Card.Name))
+		return fmt.Errorf("the invitation does not have your card, %s, unchanged: before the opening, send it to the founder for another one; afterwards a member runs `concordat gov admit`, and you `concordat join URL`", CardFile(f.Card.Name))
 	}
 	if !f.exists(serviceCertFile) && !f.IsComplete() {
 		return nil
@@ -121,7 +121,7 @@ func (f *Folder) restoreNode(ctx context.Context, inv *Invitation, at *Addresses
 		return url == "https://"+at.RPC
 	})
 	if len(others) == 0 {
-		return errors.New("the service has no other node to join: see `concordat recover plan`")
+		return errors.New("the service has no other node to join: see `concordat recover start`")
 	}
 	trusted, err := readFile(f.Profile.ServiceCert)
 	if err != nil {

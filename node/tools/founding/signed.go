@@ -65,20 +65,28 @@ func sign(ctx context.Context, by *client.Member, kind string, document any) ([]
 var errAltered = errors.New("its signature does not verify, so it was altered")
 
 func verifySignature(signature []byte, signerCert, kind string, document any) error {
+	payload, err := verifyMessage(signature, signerCert, kind)
+	if err == nil && !bytes.Equal(payload, digest(document)) {
+		return errAltered
+	}
+	return err
+}
+
+// verifyMessage returns the payload of a member's message.
+func verifyMessage(message []byte, signerCert, kind string) ([]byte, error) {
 	cert, err := keys.ParseCertPEM([]byte(signerCert))
 	if err != nil {
-		return err
+		return nil, err
 	}
 	key, err := keys.CertKey(cert)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	m, err := cose.ParseGov(signature)
-	if err != nil || m.Verify(key) != nil || m.Kid != keys.CertID(cert.Raw) || m.Type != kind ||
-		!bytes.Equal(m.Payload, digest(document)) {
-		return errAltered
+	m, err := cose.ParseGov(message)
+	if err != nil || m.Verify(key) != nil || m.Kid != keys.CertID(cert.Raw) || m.Type != kind {
+		return nil, errAltered
 	}
-	return nil
+	return m.Payload, nil
 }
 
 // MalformedError says why a text does not have the form of a card or an invitation.

@@ -11,6 +11,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/governance/snpfloor"
+	"concordat/ledger/base/escape"
 	"concordat/node/attest/platform"
 	"concordat/node/tools/founding"
 )
@@ -55,9 +56,18 @@ func nodeCommands(code *founding.Code) string {
 	return strings.Join(lines, "\n  ")
 }
 
+// bootCommands returns the lines that start node and follower.
+func bootCommands(code *founding.Code) string {
+	node := nodeCommands(code)
+	if node == processCommand {
+		return "concordat up"
+	}
+	return node + "\n  concordat follow  # in a terminal of its own"
+}
+
 // isOtherProgram reports whether virtual nodes run another program than this one.
 func isOtherProgram(code *founding.Code) bool {
-	if code.Platform != platform.Virtual {
+	if code.Platform != platform.Virtual || code.HostData == "" {
 		return false
 	}
 	digest, err := programDigest()
@@ -78,10 +88,26 @@ var builtinDefaults = map[string]string{
 	"ledger":       "; every user whom members vote in is an administrator",
 }
 
-func writeCharter(w io.Writer, c *founding.Charter, own string) {
-	line := func(name, format string, args ...any) {
-		fmt.Fprintf(w, "%-13s %s\n", name, fmt.Sprintf(format, args...))
+func writeLine(w io.Writer, name, format string, args ...any) {
+	fmt.Fprintf(w, "%-13s %s\n", name, escape.Line(fmt.Sprintf(format, args...)))
+}
+
+func writeCode(w io.Writer, code *founding.Code) {
+	writeLine(w, "platform", "%s", code.Platform)
+	if code.Platform != platform.Virtual && code.Measurement != "" {
+		writeLine(w, "measurement", "%s", code.Measurement)
 	}
+	if code.HostData != "" {
+		writeLine(w, "host data", "%s", code.HostData)
+	}
+	floor := code.Minimums()
+	for _, cpuid := range slices.Sorted(maps.Keys(floor)) {
+		writeLine(w, "firmware", "at least %s on processor %s", floor[cpuid], cpuid)
+	}
+}
+
+func writeCharter(w io.Writer, c *founding.Charter, own string) {
+	line := func(name, format string, args ...any) { writeLine(w, name, format, args...) }
 	line("founder", "%s, with the node at %s", c.Founder, c.Address)
 	for _, card := range c.Cards {
 		name := card.Name
@@ -92,17 +118,7 @@ func writeCharter(w io.Writer, c *founding.Charter, own string) {
 	}
 	line("threshold", "%d of %d shares open the private ledger", c.Threshold, len(c.Cards))
 	line("constitution", "%s", describeConstitution(c.Constitution))
-	line("platform", "%s", c.Code.Platform)
-	if c.Code.Platform != platform.Virtual && c.Code.Measurement != "" {
-		line("measurement", "%s", c.Code.Measurement)
-	}
-	if c.Code.HostData != "" {
-		line("host data", "%s", c.Code.HostData)
-	}
-	floor := c.Code.Minimums()
-	for _, cpuid := range slices.Sorted(maps.Keys(floor)) {
-		line("firmware", "at least %s on processor %s", floor[cpuid], cpuid)
-	}
+	writeCode(w, &c.Code)
 	r := c.Rules
 	line("replacement", "an operator's next node takes the seat of one that is silent for %d s, %d times",
 		r.SilentSeconds, r.Replacements)
@@ -125,19 +141,26 @@ func describeConstitution(digest string) string {
 	return "SHA-256 " + digest + " (NOT this program's default: read the founder's node/constitution.js)"
 }
 
-func warnings(c *founding.Charter) (list []string) {
-	if c.Code.Platform == platform.Virtual {
+func codeWarnings(code *founding.Code) (list []string) {
+	if code.Platform == platform.Virtual {
 		list = append(list, "the virtual platform protects nothing: each operator can read and change everything, also what is sealed; for production the founder names --platform and --measurement")
 	}
-	if len(c.Code.Flaws) > 0 {
-		list = append(list, "weaker evidence is accepted: "+strings.Join(c.Code.Flaws, ", "))
+	if len(code.Flaws) > 0 {
+		list = append(list, "weaker evidence is accepted: "+strings.Join(code.Flaws, ", "))
 	}
-	list = append(list, floorWarnings(&c.Code)...)
-	if !c.Code.CanSeal() {
+	list = append(list, floorWarnings(code)...)
+	if !code.CanSeal() {
 		list = append(list, "this platform seals nothing: after a power cut members run `concordat recover approve`")
 	}
+	return list
+}
+
+const thresholdWarning = "with a threshold of 1, each member alone can read the private ledger"
+
+func warnings(c *founding.Charter) []string {
+	list := codeWarnings(&c.Code)
 	if c.Threshold == 1 && len(c.Cards) > 1 {
-		list = append(list, "with a threshold of 1, each member alone can read the private ledger")
+		list = append(list, thresholdWarning)
 	}
 	return list
 }
@@ -160,8 +183,12 @@ func floorWarnings(code *founding.Code) (list []string) {
 // writeNextCommands names the ports too, unless at is nil.
 func writeNextCommands(w io.Writer, code *founding.Code, at *founding.Addresses) {
 	if at != nil {
-		fmt.Fprintf(w, "your node must be reachable at %s, and for other nodes at %s\n", at.RPC, at.Peer)
+		writeAddresses(w, at)
 	}
-	fmt.Fprintf(w, "\nnext, in this folder, each in a terminal of its own, now and after every boot:\n  %s\n  concordat follow\n"+
-		"your follower votes in your name for the opening with these rules, once all members and nodes are there\n", nodeCommands(code))
+	fmt.Fprintf(w, "\nnext, in this folder, now and after every boot:\n  %s\n"+
+		"your follower votes in your name for the opening with these rules, once all members and nodes are there\n", bootCommands(code))
+}
+
+func writeAddresses(w io.Writer, at *founding.Addresses) {
+	fmt.Fprintf(w, "your node must be reachable at %s, and for other nodes at %s\n", at.RPC, at.Peer)
 }

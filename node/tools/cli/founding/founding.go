@@ -19,6 +19,7 @@ import (
 	"concordat/node/endpoints/native"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/profile"
 )
@@ -75,10 +76,11 @@ func loadMember(p *profile.Profile, files credential.Reader) (*client.Member, er
 
 func withExitCode(err error) error {
 	switch {
-	case errors.Is(err, founding.ErrMismatch):
+	case errors.Is(err, founding.ErrMismatch), errors.Is(err, founding.ErrRefused),
+		errors.Is(err, follow.ErrRefused):
 		return cmdutil.Refused(err)
 	case errors.As(err, new(*founding.Waiting)):
-		return cmdutil.NotReady(fmt.Errorf("still %w: run this command again when that node runs, or add --wait", err))
+		return cmdutil.NotReady(fmt.Errorf("still %w: run this command again when that node runs, or add --wait. If it is gone, name another with `concordat join URL`; if all disks are lost, run `concordat recover start BACKUP`", err))
 	}
 	return cmdutil.WithCopyExitCode(err)
 }
@@ -94,9 +96,27 @@ func (f *addressFlags) addFlags(c *cobra.Command) {
 		"HOST or HOST:PORT to listen at, as behind NAT (default: all interfaces for a name other than localhost if the two ports differ, else that address)")
 }
 
+var errNoAddress = cmdutil.Usagef("say where others reach your node: --address HOST:PORT")
+
+// forFolder returns the addresses of the folder's node, or else of the flags, or else nil. The
+// folder may be nil.
+func (f *addressFlags) forFolder(folder *founding.Folder) (at *founding.Addresses, err error) {
+	if *f != (addressFlags{}) {
+		at, err = f.parse()
+	}
+	if err != nil || folder == nil || !folder.HasNode() {
+		return at, err
+	}
+	own, err := folder.NodeAddresses()
+	if err == nil && at != nil && !at.IsSame(*own) {
+		return nil, cmdutil.Usagef("%s has other addresses: leave yours out; or, if that node has no seat, stop it and remove that file", founding.NodeConfigFile)
+	}
+	return own, err
+}
+
 func (f *addressFlags) parse() (*founding.Addresses, error) {
 	if f.rpc == "" {
-		return nil, cmdutil.Usagef("say where others reach your node: --address HOST:PORT")
+		return nil, errNoAddress
 	}
 	at, err := founding.NewAddresses(f.rpc, f.peer, f.bind)
 	if err != nil {

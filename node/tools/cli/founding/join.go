@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -23,35 +24,52 @@ type joinFlags struct {
 	addressFlags
 	fingerprint string
 	yes, wait   bool
+	// These two are for a URL.
+	allow       []string
+	discrepancy string
 }
 
 // JoinCommand returns `concordat join`.
 func JoinCommand(base *cmdutil.App) *cobra.Command {
 	var f joinFlags
 	c := &cobra.Command{
-		Use:   "join INVITATION",
-		Short: "Join a new service: check it, become active, and write your node's folder",
+		Use:   "join INVITATION|URL",
+		Short: "Join a service: check it, become active, and write your node's folder",
 		Long: "Shows what the invitation says, and asks you to confirm; a script needs --fingerprint or --yes.\n" +
 			"Then it verifies the evidence of the founder's node, and that\n" +
 			"the service's ledger has exactly these members, keys, seats and code, this threshold and this constitution. It pins the\n" +
 			"service, makes your member active, and writes node/. It may be repeated. Exit code 4 means that the invitation or the\n" +
 			"service is refused, and 3 that the founder's node did not answer.\n\n" +
-			"Your `concordat follow` then votes for the opening that the invitation describes. If you run no follower, --wait does.",
+			"Your `concordat follow` then votes for the opening that the invitation describes. If you run no follower, --wait does.\n\n" +
+			"After the opening, name the URL of a node, with the fingerprint that `concordat gov admit` printed. It audits the whole\n" +
+			"ledger, verifies the nodes' evidence and that the service has the keys of your card, and shows today's members, code\n" +
+			"and constitution. Exit code 3 then also means that members have not admitted you yet.",
 		Example: "  concordat join service.invitation --address bob.example.com:8000\n" +
-			"  concordat join service.invitation --wait",
-		Args: cmdutil.ExactArgs(1, "the file of the invitation"),
+			"  concordat join service.invitation --wait\n" +
+			"  concordat join https://alice.example.com:8000 --fingerprint 3f9a-… --address dora.example.com:8000",
+		Args: cmdutil.ExactArgs(1, "the file of the invitation, or the URL of a node"),
 		RunE: func(c *cobra.Command, args []string) error {
 			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()
-			return withExitCode(app{base}.runJoin(ctx, &f, cmdutil.CredentialReader(c), args[0]))
+			join := app{base}.runJoin
+			if strings.Contains(args[0], "://") {
+				join = app{base}.runJoinURL
+			} else if len(f.allow) > 0 || f.discrepancy != "" {
+				return cmdutil.Usagef("--allow and --accept-discrepancy are for a URL: leave them out")
+			}
+			return withExitCode(join(ctx, &f, cmdutil.CredentialReader(c), args[0]))
 		},
 	}
 	f.addFlags(c)
 	c.Flags().StringVar(&f.fingerprint, "fingerprint", "",
-		"the invitation's fingerprint, as the founder told it to you; do not ask if it matches")
+		"the fingerprint of the invitation or service, as a member told it to you; do not ask if it matches")
 	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask")
 	c.Flags().BoolVar(&f.wait, "wait", false,
-		"wait for the founder's node and for all members, vote for the opening, and exit when the service is open")
+		"wait for the founder's node and for all members, vote for the opening, and exit when the service is open; with a URL, wait until you are admitted")
+	c.Flags().StringSliceVar(&f.allow, "allow", nil,
+		"with a URL: weaker evidence to accept beyond what members listed, as for concordat follow")
+	c.Flags().StringVar(&f.discrepancy, "accept-discrepancy", "",
+		"with a URL: go on although the service did what members had not decided, last in this transaction")
 	return c
 }
 
@@ -133,6 +151,7 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 	if err := folder.Join(ctx, inv, at, actor, deadline); err != nil {
 		return err
 	}
+	code := a.adviseCode(ctx, folder, &inv.Code, actor.PastVerifier)
 	if f.wait && !folder.IsComplete() {
 		fmt.Fprintf(a.Err, "start your node in another terminal, unless it runs:\n  %s\n",
 			nodeCommands(&inv.Code))
@@ -140,7 +159,7 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 			return err
 		}
 	}
-	return a.Print(newResult(inv), func(w io.Writer) { writeJoined(w, folder, &inv.Code, at) })
+	return a.Print(newResult(inv), func(w io.Writer) { writeJoined(w, folder, code, at) })
 }
 
 // showAndAsk writes to standard error, since scripts read standard output. Without a terminal it
@@ -148,9 +167,6 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 func (a app) showAndAsk(ctx context.Context, inv *founding.Invitation, own string, ask bool) error {
 	writeCharter(a.Err, &inv.Charter, own)
 	a.Warn(warnings(&inv.Charter)...)
-	if isOtherProgram(&inv.Code) {
-		a.Warn("this program is not the one of the invitation: run your node with the founder's, or the service refuses it")
-	}
 	switch {
 	case !ask:
 	case !a.CanPrompt():
@@ -173,6 +189,6 @@ func writeJoined(w io.Writer, folder *founding.Folder, code *founding.Code,
 		writeNextCommands(w, code, at)
 		return
 	}
-	fmt.Fprintf(w, "%s has joined, and the service has opened\n\nnext, unless they run:\n  %s\n  concordat follow\n"+
-		"and to see how it is doing:\n  concordat status\n", folder.Card.Name, nodeCommands(code))
+	fmt.Fprintf(w, "%s has joined, and the service has opened\n\nnext, unless they run:\n  %s\n"+
+		"and to see how it is doing:\n  concordat status\n", folder.Card.Name, bootCommands(code))
 }

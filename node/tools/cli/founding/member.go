@@ -63,6 +63,7 @@ func (a app) runMember(c *cobra.Command, name string, signer *cmdutil.SignerFlag
 		fmt.Fprintf(w, "\nnext, if you found the service, with the cards of all members:\n"+
 			"  concordat init service CARD... --threshold N --address HOST:PORT\n"+
 			"otherwise send %s to the founder, and with the invitation that you get back:\n"+
-			"  concordat join INVITATION --address HOST:PORT\n", card)
+			"  concordat join INVITATION --address HOST:PORT\n"+
+			"or, for a service that is open, send it to a member, whose `concordat gov admit` prints your line\n", card)
 	})
 }

@@ -1,0 +1,145 @@
+// audit.go audits a whole ledger as a follower does, for a folder that has no follower yet.
+
+package founding
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"concordat/governance/history/replay"
+	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/kv"
+	evidence "concordat/node/attest"
+	"concordat/node/attest/dcap"
+	"concordat/node/cluster"
+	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/founding"
+)
+
+// audit is a follower that reads one ledger once. It works beside the organisation's follower, and
+// takes that place only if it is free, after all checks have passed.
+type audit struct {
+	// followerDir is the folder of the organisation's follower.
+	followerDir string
+	// anchor is the trusted certificate, and allow has the user's words of --allow.
+	anchor []byte
+	allow  []string
+	// remembers: it writes a memory, which recover approve needs.
+	remembers bool
+
+	// The results of run.
+	present  *founding.Present
+	progress follow.Progress
+	head     *follow.Signature
+}
+
+// dir has the anchor in its name, so that an interrupted audit resumes under no other one.
+func (x *audit) dir() string { return x.followerDir + "." + founding.KeyFingerprint(x.anchor) }
+
+// run audits a source to its end. If members have replaced the trusted authority, it begins again
+// with a service that this one had certified.
+func (x *audit) run(ctx context.Context, from follow.Source) error {
+	err := x.follow(ctx, from)
+	if fault, ok := errors.AsType[*follow.Fault](err); !ok || fault.Kind != follow.Foreign {
+		return err
+	}
+	service, _ := founding.FindCertified(ctx, from, x.anchor) // the fault says more
+	if service == nil {
+		return err
+	}
+	x.discard()
+	x.anchor = service
+	return x.follow(ctx, from)
+}
+
+func (x *audit) follow(ctx context.Context, from follow.Source) error {
+	key, err := follow.LoadMACKey(x.followerDir + ".key")
+	if err != nil {
+		return err
+	}
+	scripts := replay.New()
+	defer scripts.Close()
+	scripts.VerifySNP(cluster.ScriptVerifier(cluster.Verifiers(evidence.FormatSNP, time.Now)))
+	f, err := follow.Open(ctx, follow.Options{
+		Dir: x.dir(), Sources: []follow.Source{from}, ServiceCert: x.anchor, MACKey: key,
+		Replay: scripts, Verify: x.newPolicy().VerifyNode,
+	})
+	if err != nil {
+		return err
+	}
+	return errors.Join(x.read(ctx, f), f.Close())
+}
+
+// newPolicy accepts whatever members can list. ReadPresent holds nodes to what they have listed.
+func (x *audit) newPolicy() *attest.Policy {
+	words := append([]string{"virtual"}, x.allow...)
+	for _, status := range dcap.AcceptableStatuses() {
+		words = append(words, string(status))
+	}
+	policy := new(attest.Policy)
+	policy.AllowByDefault(words)
+	return policy
+}
+
+func (x *audit) read(ctx context.Context, f *follow.Follower) (err error) {
+	if err := f.CatchUp(ctx); err != nil {
+		return err
+	}
+	x.progress, x.head = f.Progress(), f.Head()
+	if x.head == nil {
+		return fmt.Errorf("%w: this ledger has no signature", founding.ErrRefused)
+	}
+	f.State(func(tx *kv.Tx) {
+		x.present, err = founding.ReadPresent(tx, x.allow, attest.NewPastVerifier)
+	})
+	if err != nil || !x.remembers {
+		return err
+	}
+	w, err := follow.NewWatcher(x.dir(),
+		follow.WatchOptions{Interval: time.Second, AlertTimeout: time.Minute})
+	if err != nil {
+		return err
+	}
+	return w.Run(ctx, f)
+}
+
+// adopt makes the audited copy the organisation's follower, unless there is one. It reports whether
+// it did. A follower that is there keeps the folder's certificate current; otherwise the copy's
+// takes its place.
+func (x *audit) adopt(folder *founding.Folder) (bool, error) {
+	if names, _ := os.ReadDir(x.followerDir); len(names) > 0 {
+		return false, nil
+	}
+	folder.Profile.ServiceCert = ""
+	_ = os.Remove(x.followerDir) // it is empty or missing
+	if err := os.Rename(x.dir(), x.followerDir); err != nil {
+		return false, err
+	}
+	return true, atomicfile.SyncDir(filepath.Dir(x.followerDir))
+}
+
+// discard removes the copy, unless it was adopted.
+func (x *audit) discard() {
+	if x.anchor != nil {
+		_ = os.RemoveAll(x.dir()) // the next run would use it
+	}
+}
+
+// defaultFollowerDir is where `init member` has the follower.
+const defaultFollowerDir = "follower"
+
+func newAudit(folder *founding.Folder, allow []string) *audit {
+	x := &audit{followerDir: defaultFollowerDir, allow: allow}
+	if folder != nil {
+		x.followerDir = cmp.Or(folder.Profile.Memory, x.followerDir)
+		x.anchor, x.allow = folder.TrustedCert(), slices.Concat(allow, folder.Profile.Allow)
+	}
+	return x
+}

@@ -1,0 +1,204 @@
+// joinurl.go joins a service that is open already.
+
+package founding
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"concordat/ledger/base/escape"
+	"concordat/ledger/base/retry"
+	"concordat/node/client"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/founding"
+)
+
+// joinInterval is the time between two attempts.
+const joinInterval = 500 * time.Millisecond
+
+// lateJoin is one run of `join URL`.
+type lateJoin struct {
+	app
+	*audit
+	flags  *joinFlags
+	urls   []string
+	told   string // the fingerprint, "" for none
+	folder *founding.Folder
+	member *client.Member
+	at     *founding.Addresses
+}
+
+// ParseURLs reads the addresses of nodes, separated by commas.
+func ParseURLs(text string) (urls []string, err error) {
+	for address := range strings.SplitSeq(text, ",") {
+		address = strings.TrimSuffix(strings.TrimSpace(address), "/")
+		u, err := url.Parse(address)
+		if err != nil || u.Hostname() == "" || address != "https://"+u.Host {
+			return nil, cmdutil.Usagef("want the addresses of nodes as https://HOST:PORT, separated by commas")
+		}
+		urls = append(urls, address)
+	}
+	return urls, nil
+}
+
+func (a app) newLateJoin(f *joinFlags, files credential.Reader,
+	addresses string) (j *lateJoin, err error) {
+	j = &lateJoin{app: a, flags: f}
+	if j.urls, err = ParseURLs(addresses); err != nil {
+		return nil, err
+	}
+	if j.folder, err = founding.OpenFolder(".", a.ProfileStore()); err != nil {
+		return nil, err
+	}
+	j.audit = newAudit(j.folder, f.allow)
+	if f.fingerprint != "" {
+		j.told, err = cmdutil.ParseHex("--fingerprint", f.fingerprint, founding.FingerprintDigits)
+	} else if j.anchor == nil {
+		err = cmdutil.Usagef("anybody could answer at that address: add --fingerprint with the one that `concordat gov admit` printed, as a member told it to you")
+	}
+	if err != nil {
+		return nil, err
+	}
+	if _, err := attest.NewVerifier(f.allow); err != nil {
+		return nil, err
+	}
+	if j.at, err = f.forFolder(j.folder); err != nil {
+		return nil, err
+	}
+	j.member, err = loadMember(j.folder.Profile, files)
+	return j, err
+}
+
+func (a app) runJoinURL(ctx context.Context, f *joinFlags, files credential.Reader,
+	addresses string) error {
+	j, err := a.newLateJoin(f, files, addresses)
+	if err != nil {
+		return err
+	}
+	defer j.discard()
+	if err := j.poll(ctx); err != nil {
+		return err
+	}
+	if _, err := j.adopt(j.folder); err != nil {
+		return err
+	}
+	if err := j.folder.Settle(j.present, j.at, j.urls); err != nil {
+		return err
+	}
+	a.Warn(presentWarnings(j.present, j.folder.Card.Identity)...)
+	return a.Print(newPresentView(j.present), j.writeText)
+}
+
+// poll asks the nodes in turn, since each may be down or behind.
+func (j *lateJoin) poll(ctx context.Context) error {
+	deadline, said := time.Now().Add(joinTimeout), map[string]bool{}
+	for {
+		var last error
+		for _, address := range j.urls {
+			last = j.attempt(ctx, address)
+			if !errors.As(last, new(*founding.Waiting)) {
+				return last
+			}
+			if text := escape.Line(last.Error()); !said[text] {
+				said[text] = true
+				fmt.Fprintln(j.Err, text)
+			}
+		}
+		if !j.flags.wait && time.Now().After(deadline) {
+			return cmdutil.NotReady(fmt.Errorf("still %v: run this command again then, or add --wait", last))
+		}
+		if err := retry.Sleep(ctx, joinInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// attempt verifies the service at one node, and only then signs.
+func (j *lateJoin) attempt(ctx context.Context, address string) error {
+	if err := j.auditNode(ctx, address); err != nil {
+		return err
+	}
+	if err := j.checkPresent(ctx); err != nil {
+		return err
+	}
+	if j.present.Organisations.ByMember(j.folder.Card.MemberID()).Active {
+		return nil
+	}
+	return founding.Activate(ctx, j.present, address, j.member)
+}
+
+func (j *lateJoin) auditNode(ctx context.Context, address string) error {
+	waitUnlessRefused := func(err error) error {
+		if errors.Is(err, founding.ErrRefused) || errors.Is(err, follow.ErrRefused) {
+			return err
+		}
+		return &founding.Waiting{For: fmt.Sprintf("the node at %s (%v)", address, err)}
+	}
+	named, err := client.ServiceOf(ctx, address)
+	if err != nil {
+		return waitUnlessRefused(err)
+	}
+	node, err := follow.NewNode(address, named)
+	if err != nil {
+		return waitUnlessRefused(err)
+	}
+	defer node.Close()
+	if claim, err := node.Claim(ctx); err != nil || !claim.Open {
+		return waitUnlessRefused(cmp.Or(err, errors.New("its service is not open")))
+	}
+	if j.anchor == nil {
+		if j.anchor, err = founding.FindFingerprint(ctx, node, j.told); err != nil {
+			return waitUnlessRefused(err)
+		}
+	}
+	err = j.run(ctx, node)
+	if errors.As(err, new(*follow.Fault)) {
+		return waitUnlessRefused(err)
+	}
+	return err
+}
+
+func (j *lateJoin) checkPresent(ctx context.Context) error {
+	if j.told != "" { // the anchor may be that of the folder
+		audited := &follow.Folder{Dirs: []string{filepath.Join(j.dir(), "ledger")}, Uncommitted: true}
+		if _, err := founding.FindFingerprint(ctx, audited, j.told); err != nil {
+			return err
+		}
+	}
+	last := j.progress.LastDiscrepancy.String()
+	if j.progress.Discrepancies > 0 && j.flags.discrepancy != last {
+		return cmdutil.Refused(fmt.Errorf("the service did what its members had not decided, last in %s: ask them, and only then add --accept-discrepancy %[1]s", last))
+	}
+	id := j.folder.Card.Identity
+	if err := j.present.CheckCard(id); err != nil {
+		return err
+	}
+	if j.at == nil {
+		j.at = j.present.SeatOf(id)
+	}
+	if j.at == nil {
+		return errNoAddress
+	}
+	if err := j.present.CheckAddresses(id, j.at); err != nil {
+		return cmdutil.UsageError(err)
+	}
+	return nil
+}
+
+func (j *lateJoin) writeText(w io.Writer) {
+	writePresent(w, j.present, j.member.ID)
+	fmt.Fprintf(w, "\nthe ledger is verified up to %s, and %s is an active member\n", j.head.ID,
+		j.folder.Card.Name)
+	writeAddresses(w, j.at)
+	fmt.Fprintf(w, "\nnext, now and after every boot:\n  %s\n", bootCommands(&j.present.Code))
+}

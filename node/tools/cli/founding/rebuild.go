@@ -1,0 +1,152 @@
+// rebuild.go makes an organisation's folder again, from its keys and a copy of the ledger.
+
+package founding
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/attest/platform"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/founding"
+	"concordat/node/tools/profile"
+)
+
+// Rebuild says how to rebuild the working folder.
+type Rebuild struct {
+	addressFlags
+	// ServiceCert names a certificate to trust, "" for what the folder or the member's key shows.
+	ServiceCert string
+	// Allow has words of --allow, and URLs addresses that the ledger lacks.
+	Allow, URLs []string
+	// Check, unless nil, may refuse the audited ledger. It gets the certificate of its service.
+	Check func(serviceCert []byte) error
+}
+
+// AddFlags declares the flags for a node whose address differs from the ledger's.
+func (r *Rebuild) AddFlags(c *cobra.Command) { r.addFlags(c) }
+
+// Rebuilt is a folder with the service of a ledger.
+type Rebuilt struct {
+	*founding.Folder
+	*founding.Present
+	// At is nil if the folder has no node.
+	At *founding.Addresses
+}
+
+// RunsOtherProgram reports whether nodes are virtual, and this program is not listed for them.
+func (r *Rebuilt) RunsOtherProgram() bool {
+	digest, err := programDigest()
+	return r.Code.Platform == platform.Virtual && err == nil && !r.ListsProgram(digest)
+}
+
+// Run audits a folder of ledger files, and writes what the working folder lacks. It never changes a
+// follower that is there.
+func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
+	ledgerDir string) (_ *Rebuilt, err error) {
+	defer func() { err = withExitCode(err) }()
+	k, err := openKept(a, c)
+	if err != nil {
+		return nil, err
+	}
+	at, err := r.forFolder(k.folder)
+	if err != nil {
+		return nil, err
+	}
+	x := newAudit(k.folder, r.Allow)
+	defer x.discard()
+	if err := r.auditCopy(ctx, x, ledgerDir, k.memberKeyID); err != nil {
+		return nil, err
+	}
+	folder, err := k.complete(ctx, x.present)
+	if err != nil {
+		return nil, err
+	}
+	isNew, err := x.adopt(folder)
+	if err != nil {
+		return nil, err
+	}
+	if at == nil {
+		at = x.present.SeatOf(folder.Card.Identity)
+	}
+	describeCopy(a, x, folder.Card.Identity, isNew)
+	return &Rebuilt{folder, x.present, at}, folder.Settle(x.present, at, r.URLs)
+}
+
+// kept is what an organisation has kept: its folder, or else bare keys.
+type kept struct {
+	folder      *founding.Folder
+	bare        *founding.BareKeys
+	memberKeyID string
+}
+
+func openKept(a *cmdutil.App, c *cobra.Command) (*kept, error) {
+	if p, err := profile.ReadFolder("."); p == nil && err == nil {
+		bare, err := founding.ReadBareKeys(".", a.ProfileStore(), cmdutil.CredentialReader(c))
+		if err != nil {
+			return nil, err
+		}
+		return &kept{bare: bare, memberKeyID: bare.MemberKeyID()}, nil
+	}
+	folder, err := founding.OpenFolder(".", a.ProfileStore())
+	if err != nil {
+		return nil, err
+	}
+	return &kept{folder: folder, memberKeyID: folder.Card.MemberKeyID()}, nil
+}
+
+// complete returns the folder of a member of the service.
+func (k *kept) complete(ctx context.Context, p *founding.Present) (*founding.Folder, error) {
+	if k.folder == nil {
+		return k.bare.Rebuild(ctx, p)
+	}
+	if p.Organisations.ByMember(k.folder.Card.MemberID()) == nil {
+		return nil, founding.ErrNoMember
+	}
+	return k.folder, nil
+}
+
+func (r *Rebuild) auditCopy(ctx context.Context, x *audit, dir, memberKeyID string) (err error) {
+	files := &follow.Folder{Dirs: []string{dir}, Uncommitted: true}
+	if r.ServiceCert != "" {
+		x.anchor, err = cmdutil.ReadServiceCert(r.ServiceCert)
+	} else if x.anchor == nil {
+		x.anchor, err = founding.FindAcknowledged(ctx, files, memberKeyID)
+	}
+	if err != nil {
+		return err
+	}
+	x.discard() // an interrupted run may have read another copy
+	x.remembers = true
+	if err := x.run(ctx, files); err != nil {
+		return fmt.Errorf("%w; `concordat recover plan` says what this copy still allows", err)
+	}
+	if !x.present.IsOpen {
+		return fmt.Errorf("%w: this ledger ends at %s, before its service opened: take a newer backup", founding.ErrRefused, x.head.ID)
+	}
+	if r.Check == nil {
+		return nil
+	}
+	return r.Check(x.head.Service)
+}
+
+func describeCopy(a *cmdutil.App, x *audit, id founding.Identity, isFollowerNew bool) {
+	fmt.Fprintf(a.Err, "the backup is of your service, %s, and ends at %s, signed at %s\n",
+		founding.KeyFingerprint(x.present.Trusted()), x.head.ID, x.head.Time.UTC().Format(time.RFC3339))
+	if isFollowerNew {
+		a.Warn("your follower begins again from this backup, so it cannot tell what came later: ask the other members whether they have a newer copy")
+	}
+	if x.progress.Discrepancies > 0 {
+		a.Warn(fmt.Sprintf("the service did what its members had not decided, last in %s", x.progress.LastDiscrepancy))
+	}
+	if !x.present.IsInRule(id) {
+		a.Warn("the rule for dead nodes does not name operator_cert.pem: after the opening, members add it with `concordat gov new set_node_replacement --operator`")
+	}
+	if !x.present.Organisations.ByMember(id.MemberID()).Recorded {
+		a.Warn("this ledger has no record of your organisation: members have to accept node/join_proposal.json of each node that comes back")
+	}
+}
