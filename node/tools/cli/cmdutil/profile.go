@@ -75,13 +75,28 @@ func (a *App) ApplyProfile(c *cobra.Command) error {
 	if p == nil || err != nil {
 		return err
 	}
+	a.fillFromProfile(c, p)
+	return nil
+}
+
+// ReplaceProfile is for a command that has just written the profile with which it goes on.
+func (a *App) ReplaceProfile(c *cobra.Command, p *profile.Profile) {
+	for _, name := range []string{"member-key", "signer", "recovery-key", "memory"} {
+		if f := c.Flag(name); f != nil && !f.Changed {
+			_ = f.Value.Set(f.DefValue) // takes any text
+		}
+	}
+	a.fillFromProfile(c, p)
+}
+
+func (a *App) fillFromProfile(c *cobra.Command, p *profile.Profile) {
+	line := commandLine{a, c}
 	c.SetContext(context.WithValue(c.Context(), profileKey{}, p))
 	line.fill("service-cert", p.ServiceCert)
 	if c.Flag("url") != nil {
 		line.fill("url", strings.Join(p.URLs, ","))
 		a.ApplyMember(c, p)
 	}
-	return nil
 }
 
 // ApplyMember fills in the flags of the member. If the command then has a key, it says which

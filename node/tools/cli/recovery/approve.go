@@ -33,13 +33,14 @@ const (
 
 type approveFlags struct {
 	shareFlags
-	yes bool
+	backup backupFlags
+	yes    bool
 }
 
 func (a app) approveCmd() *cobra.Command {
 	var f approveFlags
 	c := &cobra.Command{
-		Use:   "approve",
+		Use:   "approve [BACKUP]",
 		Short: "Check a recovered service, vote for it, and submit your share",
 		Long: "Shows what a recovered service keeps, and asks. It then votes to open that service, waits for the other members, hands\n" +
 			"in your share if the service needs it, and waits until it is open. Members run it in any order, and may repeat it.\n\n" +
@@ -49,11 +50,17 @@ func (a app) approveCmd() *cobra.Command {
 			"    --pin, or else what members had listed in your follower's copy of the ledger.\n" +
 			"It must also continue the ledger as your follower verified it. --accept-loss gives missing transactions up.\n" +
 			"And no known address may show the earlier service with a primary. --accept-fork opens a second service beside it.\n\n" +
+			"With BACKUP it first rebuilds the working folder from your keys, as `recover start` does. `concordat up` then runs it.\n\n" +
 			"Exit code 3: the service is not open yet. Exit code 4: it failed a check.",
 		Example: "  concordat recover approve\n" +
 			"  concordat recover approve --service-cert ca_cert.pem --pin service.pin.json --member-cert alice_cert.pem --member-key alice_privk.pem --recovery-key alice_enc_privk.pem",
-		Args: cmdutil.ExactArgs(0, "no arguments"),
-		RunE: func(c *cobra.Command, _ []string) error {
+		Args: cmdutil.AtMostOne("the location of a backup"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 1 {
+				if err := a.rebuildForApproval(c.Context(), c, &f, args[0]); err != nil {
+					return err
+				}
+			}
 			if p := cmdutil.ActiveProfile(c); p != nil {
 				f.policy.AllowByDefault(p.Allow)
 			}
@@ -61,6 +68,7 @@ func (a app) approveCmd() *cobra.Command {
 		},
 	}
 	f.addFlags(c, a.Env)
+	f.backup.addFlags(c, a.Env)
 	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask at a terminal")
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait for nodes and members until the service is open")
 	c.Flags().DurationVar(&f.timeout, "timeout", approveTimeout,
@@ -72,7 +80,7 @@ func (a app) approveCmd() *cobra.Command {
 func (f *approveFlags) validate() error {
 	switch {
 	case f.signer.MemberCert == "" || f.signer.IsManual():
-		return cmdutil.Usagef("--member-cert is needed, and --member-key or --signer: name them, or a profile that has them")
+		return cmdutil.Usagef("--member-cert is needed, and --member-key or --signer: name them, or a profile that has them, or the BACKUP if you have only your keys")
 	case f.recoveryKey != "" && f.share != "":
 		return cmdutil.Usagef("--recovery-key and --share exclude each other")
 	case f.timeout <= 0:

@@ -1,0 +1,166 @@
+// startfiles.go gives the node of `recover start` the best ledger that the organisation has.
+
+package recovery
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/node/recovery/lineage"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/founding"
+	"concordat/node/tools/recoveryplan"
+)
+
+const (
+	nodeLedgerDir    = founding.NodeDir + "/ledger"
+	previousCertFile = founding.NodeDir + "/previous_service_cert.pem"
+)
+
+// hasLaterService reports whether the node's files show that a later service has opened.
+func hasLaterService(ctx context.Context, than lineage.Lineage) bool {
+	files, err := chunk.OpenDir(nodeLedgerDir)
+	if err != nil {
+		return false
+	}
+	left, _ := lineage.ScanLeftovers(ctx, nodeLedgerDir, files) // it fails only with the context
+	return than.Lacks(lineage.ReadLedger(files)) || left.Supersedes(than)
+}
+
+func hasLedger(dir string) bool {
+	names, _ := os.ReadDir(filepath.Join(dir, "ledger"))
+	return slices.ContainsFunc(names, func(e fs.DirEntry) bool {
+		_, ok := chunk.ParseName(e.Name())
+		return ok
+	})
+}
+
+// listCopies returns the folders with a ledger. The node's is first, so that it stays if it is as
+// good as the others.
+func (s *start) listCopies() (dirs []string, err error) {
+	for _, dir := range []string{founding.NodeDir, s.copy, s.folder.Profile.Memory} {
+		if dir, err = filepath.Abs(dir); err != nil {
+			return nil, err
+		}
+		if hasLedger(dir) && !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	return dirs, nil
+}
+
+// prepareLedger makes the checks of `recover plan` with the follower's memory, and gives the node
+// the best copy.
+func (s *start) prepareLedger(ctx context.Context, o recoveryplan.Options) error {
+	files, err := chunk.OpenDir(filepath.Join(s.copy, "ledger"))
+	if err != nil {
+		return err
+	}
+	if hasLaterService(ctx, lineage.ReadLedger(files)) {
+		return cmdutil.Refused(errors.New("your node has a later service than this backup: run `concordat up`; only if that one is lost too, name your follower's folder as the backup"))
+	}
+	dirs, err := s.listCopies()
+	if err != nil {
+		return err
+	}
+	roots, err := follow.ReadRoots(follow.MemoryIn(s.folder.Profile.Memory).File())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("the memory of your follower: %w", err)
+	}
+	// Checkpoints of an interrupted recovery are for `recover approve`, which has the override.
+	for _, root := range roots {
+		o.Roots = append(o.Roots, root.WithCheckpoints(nil))
+	}
+	if o.Service, err = keys.ParseCertPEM(s.folder.TrustedCert()); err != nil {
+		return err
+	}
+	o.Progress = s.progressPrinter()
+	plan, err := recoveryplan.Survey(ctx, dirs, o)
+	if err != nil {
+		return err
+	}
+	s.Warn(plan.Warnings...)
+	if !plan.Safe {
+		return cmdutil.Refused(errUnsafePlan)
+	}
+	s.best = plan.Best
+	return s.placeFiles(ctx)
+}
+
+// placeFiles leaves the node its own ledger or the whole best one, whenever the power fails.
+func (s *start) placeFiles(ctx context.Context) error {
+	own, err := filepath.Abs(nodeLedgerDir)
+	if err == nil && s.best.Ledger != own {
+		err = replaceLedger(ctx, s.best.Ledger)
+	}
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{"snapshots", "models"} {
+		if err := copyMissing(ctx, filepath.Join(s.copy, name),
+			filepath.Join(founding.NodeDir, name)); err != nil {
+			return err
+		}
+	}
+	return atomicfile.Write(previousCertFile, strings.NewReader(s.best.Service.Certificate),
+		atomicfile.Options{Mode: 0o644, DirSyncOptional: true})
+}
+
+// replaceLedger keeps the node's former files in a new folder beside its ledger.
+func replaceLedger(ctx context.Context, from string) error {
+	const partial = nodeLedgerDir + ".partial"
+	if err := os.RemoveAll(partial); err != nil {
+		return err
+	}
+	if err := copyMissing(ctx, from, partial); err != nil {
+		return err
+	}
+	aside, err := os.MkdirTemp(founding.NodeDir, "before-recovery-")
+	if err != nil {
+		return err
+	}
+	if err := os.Rename(nodeLedgerDir, filepath.Join(aside, "ledger")); err != nil {
+		return err
+	}
+	return os.Rename(partial, nodeLedgerDir)
+}
+
+// copyMissing copies the files of a folder, if it exists, that another one lacks.
+func copyMissing(ctx context.Context, from, to string) error {
+	names, err := os.ReadDir(from)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	for _, e := range names {
+		if _, err := os.Lstat(filepath.Join(to, e.Name())); err == nil || !e.Type().IsRegular() {
+			continue
+		}
+		if err := cmp.Or(ctx.Err(), os.MkdirAll(to, 0o755)); err != nil {
+			return err
+		}
+		if err := copyFile(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func copyFile(from, to string) error {
+	f, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	return atomicfile.Write(to, f, atomicfile.Options{Mode: 0o644, DirSyncOptional: true})
+}
