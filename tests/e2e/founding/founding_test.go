@@ -84,10 +84,10 @@ func checkKeysStay(t *testing.T, o *orgs.Org, root string) {
 	}
 }
 
-func TestTwelveCommands(t *testing.T) {
+func TestNineCommands(t *testing.T) {
 	t.Parallel()
 	list, lines := orgs.Found(t)
-	fixture.Equal(t, len(lines), 12)
+	fixture.Equal(t, len(lines), 9)
 	checkOpen(t, list, 0)
 	alice, bob := list[0], list[1]
 	nodes := fixture.Must(alice.Client().Machines(t.Context()))(t)
@@ -261,7 +261,7 @@ func TestServiceDiffersFromInvitation(t *testing.T) {
 func TestTheFounderIsToldThePlatformsCommand(t *testing.T) {
 	t.Parallel()
 	short, long := strings.Repeat("5f", 32), strings.Repeat("5f", 48)
-	const process = "concordat node --config node/config.json"
+	const process = "concordat up"
 	for flags, want := range map[string]string{
 		"":                                      process,
 		"--host-data " + short:                  "OE_SIMULATION=1 ego run concordat-enclave --config node/config.json",

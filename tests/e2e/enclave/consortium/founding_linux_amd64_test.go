@@ -42,7 +42,7 @@ func checkRehearsal(t *testing.T, e *sandbox.Enclave) {
 	page := manual.Read(t, "DEPLOY.md")
 	plain := strings.Split(page.Section(t, "## Found a service").Steps()[1].Script, "\n")
 	changed := strings.Split(steps[1].Script, "\n")
-	page = page.Replace(plain[1], changed[1], plain[2], changed[2])
+	page = page.Replace(plain[1], changed[1], plain[2], changed[2]+"\nconcordat follow")
 	run := func(heading string) { orgs.RunPage(t, list, page.Section(t, heading)) }
 	run("## Found a service")
 	run("## Deploy your app")

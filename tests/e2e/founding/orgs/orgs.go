@@ -34,6 +34,9 @@ type Org struct {
 	Bind string
 	// NodeProgram runs the node, and Program all other lines; "" for this version.
 	Program, NodeProgram string
+	// UsesUp runs the manual's `concordat up` as it is. Otherwise node and follower are started
+	// apart, so that a test can stop each, or run earlier releases.
+	UsesUp bool
 
 	t    testing.TB
 	home string
@@ -122,13 +125,12 @@ func CutPower(list []*Org) {
 }
 
 // RunStep runs a block of the manual, in which a comment such as "# alice, bob" names the folders
-// of the lines below it. The output that the page prints is that of each follower that the block
-// starts, or else of its commands. RunStep returns the lines that ran, and what those commands
+// of the lines below it. The output that the page prints is that of all followers if the block
+// starts one, or else of its commands. RunStep returns the lines that ran, and what those commands
 // printed.
 func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, output string) {
 	t.Helper()
 	var folders []*Org
-	var followers []*Process
 	for line := range strings.SplitSeq(strings.TrimSpace(step.Script), "\n") {
 		if names, ok := strings.CutPrefix(line, "# "); ok {
 			folders = slices.DeleteFunc(slices.Clone(list), func(o *Org) bool {
@@ -146,21 +148,25 @@ func RunStep(t testing.TB, list []*Org, step manual.Step) (lines []string, outpu
 				o.StartNode()
 			case isEnclaveLine(line):
 				o.StartEnclave(line)
-			case line == upLine:
+			case line == upLine && o.UsesUp:
 				o.StartUp()
-				followers = append(followers, o.Follower)
+			case line == upLine:
+				o.StartNode()
+				o.StartFollower()
 			case line == followerLine:
 				o.StartFollower()
-				followers = append(followers, o.Follower)
 			default:
 				output += o.runLine(line)
 			}
 		}
 	}
-	for _, p := range followers {
-		p.WaitOutput(strings.TrimSpace(step.Output))
+	follows := slices.Contains(lines, upLine) || slices.Contains(lines, followerLine)
+	for _, o := range list {
+		if follows && o.Follower != nil {
+			o.Follower.WaitOutput(strings.TrimSpace(step.Output))
+		}
 	}
-	if line := step.Lacks(output); line != "" && len(followers) == 0 {
+	if line := step.Lacks(output); line != "" && !follows {
 		t.Fatalf("the output lacks %q:\n%s\n%s", line, step.Script, output)
 	}
 	return lines, output

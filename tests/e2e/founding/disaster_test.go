@@ -1,0 +1,130 @@
+package founding
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"concordat/ledger"
+	"concordat/ledger/keys"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/founding"
+	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
+	"concordat/tests/manual"
+	"concordat/tests/service"
+)
+
+// keepOnly empties an organisation's folder, apart from some files.
+func keepOnly(t *testing.T, o *orgs.Org, names ...string) {
+	for _, e := range fixture.Must(os.ReadDir(o.Dir))(t) {
+		if !slices.Contains(names, e.Name()) {
+			fixture.Check(t, os.RemoveAll(o.Path(e.Name())))
+		}
+	}
+}
+
+// backUp returns when ../backup has all that is committed now.
+func backUp(t *testing.T, alice, bob *orgs.Org) {
+	id := alice.Run("concordat gov new trigger_ledger_chunk --vote --output id").Exits(0).Out
+	voted := bob.Run("concordat gov vote " + strings.TrimSpace(id) + " --url https://" + alice.Address)
+	last := regexp.MustCompile(`transaction ([\d.]+)`).FindStringSubmatch(voted.Exits(0).Out)[1]
+	service.Wait(t, "the backup has "+last, func() bool {
+		alice.Run("concordat backup run ../backup")
+		return alice.Run("concordat backup verify ../backup --at-least "+last).Code == 0
+	})
+}
+
+// Alice and Bob have kept their three keys, and Carol the folder of `init member`.
+func TestAllDisksAreLost(t *testing.T) {
+	t.Parallel()
+	list := orgs.New(t, "alice", "bob", "carol")
+	alice, bob, carol := list[0], list[1], list[2]
+	page, kept := manual.Read(t, "DEPLOY.md"), t.TempDir()
+	founded := page.Section(t, "## Found a service")
+	makeKeys := founded.Steps()[0]
+	orgs.RunStep(t, list, makeKeys)
+	fixture.Check(t, exec.Command("cp", "-a", carol.Dir, kept).Run())
+	for _, o := range list {
+		o.UsesUp = true
+	}
+	orgs.RunPage(t, list, founded.Replace(makeKeys.Script, "# alice\n"))
+	orgs.RunPage(t, list, page.Section(t, "## Deploy your app"))
+	backUp(t, alice, bob)
+	checkAnchor(t, alice)
+	steps := page.Section(t, "## Survive the loss of all disks").Steps()
+	start, approve := strings.Split(steps[0].Script, "\n")[1], strings.Split(steps[1].Script, "\n")[1]
+	alice.Run(start).Exits(exitRefused).PrintsStderr("still answers")
+	authority := string(fixture.File(t, alice.Path("ca_cert.pem")))
+
+	orgs.CutPower(list)
+	threeKeys := []string{"member_privk.pem", "member_enc_privk.pem", "operator_privk.pem"}
+	keepOnly(t, alice, append(threeKeys, "dave_cert.pem", "dave_privk.pem", "receipt.json")...)
+	keepOnly(t, bob, threeKeys...)
+	fixture.Check(t, os.RemoveAll(carol.Dir))
+	fixture.Check(t, os.Rename(filepath.Join(kept, "carol"), carol.Dir))
+	alice.Run(start + " --at-least 9.999").Exits(exitRefused).PrintsStderr("9.999 was committed")
+	interrupted := alice.Start(start)
+	interrupted.WaitOutput("the public ledger is read")
+	interrupted.Kill()
+
+	alice.Node = alice.Start(start)
+	alice.Follower = alice.Node
+	alice.Node.WaitOutput("the public ledger is read")
+	first := alice.Start(approve)
+	bob.Run(approve).Exits(0).Prints("the service is open").
+		PrintsStderr("cannot tell what came later", "every node proves to run")
+	fixture.Equal(t, first.WaitExit(), 0)
+	carol.Run(approve).Exits(0).Prints("nothing to approve")
+	orgs.RunStep(t, list, steps[2])
+	alice.Node.WaitOutput("the other nodes are back")
+	awaitStatus(t, bob, "3 of 3 alive", "needs no person")
+
+	orgs.CutPower(list)
+	alice.Run(start).Exits(exitRefused).PrintsStderr("a later service")
+	orgs.RunPage(t, list, page.Section(t, "## Survive a power cut"))
+	checkOpen(t, list, 2)
+	orgs.RunPage(t, list, page.Section(t, "## Verify a receipt"))
+	fixture.Equal(t, string(fixture.File(t, alice.Path("ca_cert.pem"))), authority)
+}
+
+// editedLedger is a ledger in which one text has taken the place of another.
+type editedLedger struct {
+	*follow.Folder
+	was, is []byte
+}
+
+func (l editedLedger) Entries(ctx context.Context, from ledger.Seqno, limit int) ([]byte, error) {
+	run, err := l.Folder.Entries(ctx, from, limit)
+	return bytes.ReplaceAll(run, l.was, l.is), err
+}
+
+// checkAnchor shows that a member's key accepts only the ledger that it has signed.
+func checkAnchor(t *testing.T, o *orgs.Org) {
+	files := &follow.Folder{Dirs: []string{o.Path("../backup/ledger")}}
+	keyOf := func(name string) string {
+		return keys.CertKeyID(fixture.Must(keys.ParseCertPEM(fixture.File(t, o.Path(name))))(t))
+	}
+	member, serviceCert := keyOf("member_cert.pem"), fixture.File(t, o.Path("service_cert.pem"))
+	found := fixture.Must(founding.FindAcknowledged(t.Context(), files, member))(t)
+	fixture.Equal(t, string(found), string(serviceCert))
+
+	line := bytes.Split(serviceCert, []byte("\n"))[3]
+	for why, edited := range map[string]editedLedger{
+		"not the ledger that you signed": {files, line, bytes.ToUpper(line)},
+		"never became active":            {files, []byte(`"cose_sign1_req":"0`), []byte(`"cose_sign1_req":"1`)},
+	} {
+		_, err := founding.FindAcknowledged(t.Context(), edited, member)
+		fixture.Equal(t, errors.Is(err, founding.ErrRefused), true, why, err)
+		fixture.Contains(t, err.Error(), why)
+	}
+	_, err := founding.FindAcknowledged(t.Context(), files, keyOf("dave_cert.pem"))
+	fixture.Equal(t, errors.Is(err, founding.ErrRefused), true, err)
+}
