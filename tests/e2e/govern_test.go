@@ -45,6 +45,11 @@ concordat login sandbox --remove
 
 func TestGovernManual(t *testing.T) {
 	page := manual.Read(t, "GOVERN.md").Replace("https://issuer.example", "https://127.0.0.1:1/tenant")
+	for _, heading := range []string{ // tests/e2e/founding runs these
+		"## Admit an organisation", "## Replace lost or stolen keys", "## Expel an organisation",
+	} {
+		page = page.Replace(page.Section(t, heading).Text, "")
+	}
 	expectInOrder(t, runPage(t, fakeCheckout(t), page.Between(otherMembers, governInText)),
 		`"days_left":30`, "dave", "Accepted: 3 ballots", "Withdrawn", "exit code 4")
 }
