@@ -10,6 +10,7 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
 )
 
@@ -74,7 +75,8 @@ func (r *dryRun) checkLeaver(o *organisation.Organisation, after *stateSummary) 
 
 func (r *dryRun) reportLeavingNode(id string, left int) {
 	node := r.before.formatNode(id)
-	r.addEffect(organisationEffect, "The service would retire %s, and go on with %d.", node, left)
+	r.addEffect(organisationEffect, "The service would retire %s, and go on with %s.", node,
+		escape.Plural(left, "node", "nodes"))
 	if left == 1 || left == 2 {
 		r.warn(NoFailureLeft,
 			"Without %s the service stops whenever a node fails or restarts, until it has three again.", node)

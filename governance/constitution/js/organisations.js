@@ -101,7 +101,7 @@
    */
   const editRule = (leaves, comes) => {
     const before = ruledOperators();
-    const operators = [...before.filter((id) => id !== leaves), ...comes];
+    const operators = [...comes, ...before.filter((id) => id !== leaves)];
     if (before.length === 0 || operators.join() === before.join()) {
       return;
     }

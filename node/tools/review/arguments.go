@@ -66,10 +66,18 @@ func omittedArguments(position int, name string, args jsondoc.Value,
 		if files := codeArgument(position, name, m); files != nil {
 			list = append(list, files...)
 		} else if truncated || !sentenceCovers(sentence, name, m) {
-			list = append(list, newArgument(position, m.Name, m.Value))
+			argument := newArgument(position, m.Name, m.Value)
+			argument.InDiff = isKeyOfCard(name, m)
+			list = append(list, argument)
 		}
 	}
 	return list
+}
+
+// isKeyOfCard reports whether the fingerprint in the sentence of an admission covers an argument.
+func isKeyOfCard(name string, m jsondoc.Member) bool {
+	return name == action.Admission && m.Value.Kind() == jsondoc.String &&
+		slices.Contains([]string{"cert", "encryption_pub_key", "operator_cert"}, m.Name)
 }
 
 // newArgument returns a string of several lines as that text, and any other value as JSON.

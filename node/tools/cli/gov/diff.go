@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/governance/action"
+	"concordat/governance/organisation"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -72,6 +73,7 @@ type effectsView struct {
 	Actions   []action.Step     `json:"actions,omitempty"`
 	Arguments []review.Argument `json:"arguments,omitempty"`
 	numbered  bool              // lines of code have their numbers
+	names     organisation.List
 }
 
 // printDiff prints what an open proposal asks for, and its effects. If the node does not try it,
@@ -97,7 +99,7 @@ func (a app) printDiff(ctx context.Context, service *client.Client, dossier *cli
 		func(a review.Argument) bool { return a.InDiff && !full })
 	err := a.printEffects(&effectsView{
 		Preview: p, noteView: newNoteView(dossier.Text), Verified: new(dossier.Unverified == ""),
-		Actions: steps, Arguments: arguments,
+		Actions: steps, Arguments: arguments, names: fetchNames(ctx, service),
 	})
 	return cmp.Or(previewErr, err)
 }
@@ -120,7 +122,9 @@ func (a app) dryRun(ctx context.Context, f *memberFlags, text []byte) error {
 			return err
 		}
 	}
-	return a.printEffects(&effectsView{Preview: p, noteView: newNoteView(text)})
+	return a.printEffects(&effectsView{
+		Preview: p, noteView: newNoteView(text), names: fetchNames(ctx, service),
+	})
 }
 
 // printEffects prints the effects, and fails if the proposal would.
@@ -150,7 +154,7 @@ func (p *effectsView) writeText(w io.Writer) {
 		fmt.Fprintln(w)
 	}
 	p.writeOutcome(w)
-	writeResolution(w, p.Preview)
+	p.writeResolution(w)
 	for _, e := range p.Effects {
 		fmt.Fprintf(w, "\n%s\n", escape.Line(e.Text))
 	}
@@ -197,17 +201,17 @@ func writeWarnings(w io.Writer, list []client.Warning) {
 	}
 }
 
-func writeResolution(w io.Writer, p *client.Preview) {
+func (p *effectsView) writeResolution(w io.Writer) {
 	if p.Resolution == nil {
 		return
 	}
 	fmt.Fprintf(w, "\nWith today's votes: %s\n", formatOutcome(p.Resolution.Now))
 	for member, failure := range p.Resolution.Failures {
-		fmt.Fprintf(w, "  the ballot of %s fails: %s\n", escape.Line(cmdutil.ShortID(member)),
+		fmt.Fprintf(w, "  the ballot of %s fails: %s\n", formatVoter(p.names, member),
 			escape.Line(string(failure)))
 	}
 	for _, o := range p.Resolution.AfterYesOf {
-		fmt.Fprintf(w, "  and one more yes, of %s: %s\n", escape.Line(cmdutil.ShortID(o.MemberID)),
+		fmt.Fprintf(w, "  and one more yes, of %s: %s\n", formatVoter(p.names, o.MemberID),
 			formatOutcome(o.Outcome))
 	}
 }

@@ -67,7 +67,7 @@ func (r *fieldReader) keepRule(draft *draftAction, rule map[string]any) {
 		}
 		draft.Args[field] = rule[field]
 		if present, isList := rule[field].([]any); isList {
-			draft.Args[field] = appendMissing(present, added)
+			draft.Args[field] = prependMissing(present, added)
 		}
 		kept = append(kept, field)
 	}
@@ -77,11 +77,12 @@ func (r *fieldReader) keepRule(draft *draftAction, rule map[string]any) {
 	}
 }
 
-func appendMissing(present []any, added []string) []string {
+// prependMissing keeps the last item last. With a new comma, a diff would show it as removed.
+func prependMissing(present []any, added []string) []string {
 	list := mapSlice(present, func(item any) string { return fmt.Sprint(item) })
 	for _, item := range added {
 		if !slices.Contains(list, item) {
-			list = append(list, item)
+			list = slices.Insert(list, 0, item)
 		}
 	}
 	return list
