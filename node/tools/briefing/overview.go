@@ -9,6 +9,7 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/constitution"
+	"concordat/governance/organisation"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
@@ -68,7 +69,7 @@ func (p *textPage) writeMembers(s *serviceState) {
 		p.writeLine("  %s (id %s): %s, recovery role %s%s",
 			action.FormatName(client.NameIn(m.Cert)),
 			m.ID,
-			status, m.Role, formatDataSuffix(m.Data))
+			status, m.Role, formatDataSuffix(organisation.OtherData(m.Data)))
 	}
 	p.writeLine("Recovery threshold: %d", s.info.Configuration.RecoveryThreshold)
 }

@@ -20,7 +20,7 @@ type Argument struct {
 	Text   string `json:"text,omitempty"` // raw
 	// Omitted is the number of lines of the text, if a view leaves it out.
 	Omitted int `json:"omitted,omitempty"`
-	// InDiff: the rows that CompletePreview computes show it.
+	// InDiff: the rows that CompletePreview computes show it, or a fingerprint covers it.
 	InDiff bool `json:"-"`
 }
 

@@ -73,7 +73,8 @@ func TestDryRun(t *testing.T) {
 		text := fixture.Save(t, "p.json", `{"actions":[]}`)
 		flags.gov(t, "propose", text, "--dry-run").Exits(want.code).Prints(want.out).
 			PrintsStderr(want.errs)
-		fixture.Equal(t, len(f.asked), 1, f.asked)
+		fixture.SlicesEqual(t, f.asked,
+			[]string{"POST /gov/members/proposals:preview", "GET /gov/service/members"})
 	}
 }
 
