@@ -12,13 +12,13 @@ import (
 	"concordat/tests/fixture"
 )
 
-type organisation struct {
+type cardHolder struct {
 	Card
 	member *client.Member
 }
 
 // organisations are made once, since recovery keys take long.
-var organisations = sync.OnceValues(func() (list []organisation, err error) {
+var organisations = sync.OnceValues(func() (list []cardHolder, err error) {
 	for _, name := range []string{"alice", "bob", "eve"} {
 		id, _, err := generateKeys(name)
 		if err != nil {
@@ -37,12 +37,12 @@ var organisations = sync.OnceValues(func() (list []organisation, err error) {
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, organisation{*card, m})
+		list = append(list, cardHolder{*card, m})
 	}
 	return list, nil
 })
 
-func people(t testing.TB) (alice, bob, eve organisation) {
+func people(t testing.TB) (alice, bob, eve cardHolder) {
 	list := fixture.Must(organisations())(t)
 	return list[0], list[1], list[2]
 }
@@ -63,7 +63,7 @@ func newCharter(t testing.TB) *Charter {
 }
 
 // changed returns the card that a member signs after a change, valid or not.
-func (o organisation) changed(t testing.TB, change func(*Identity)) Card {
+func (o cardHolder) changed(t testing.TB, change func(*Identity)) Card {
 	id := o.Identity
 	change(&id)
 	return Card{id, fixture.Must(sign(context.Background(), o.member, typeCard, id))(t)}

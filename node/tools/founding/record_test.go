@@ -37,7 +37,7 @@ func (e entry) writes(t *testing.T) (ws ledger.WriteSet) {
 	return ws
 }
 
-func nodeRow(o organisation, status tables.NodeStatus) tables.NodeInfo {
+func nodeRow(o cardHolder, status tables.NodeStatus) tables.NodeInfo {
 	return tables.NodeInfo{
 		Operator: o.operatorID(), Status: status,
 		QuoteInfo: tables.QuoteInfo{Format: tables.QuoteVirtual},
@@ -181,7 +181,7 @@ func TestOrigin(t *testing.T) {
 	}
 	node, other := generate(), generate()
 	signed := tables.FounderDigest(keyID([]byte(alice.MemberCert)))
-	verify := func(operator organisation, attested, signer *keys.PrivateKey) error {
+	verify := func(operator cardHolder, attested, signer *keys.PrivateKey) error {
 		provider := fixture.Must(virtual.New(strings.NewReader("program")))(t)
 		evidence := fixture.Must(provider.Attest(attest.BindKey(attested.SPKI())))(t)
 		row := nodeRow(operator, tables.NodeTrusted)
