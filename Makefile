@@ -153,6 +153,7 @@ storms: need-go ## a rekey every second for a minute, a thousand proposals voted
 
 powercuts: need-go ## power cuts with a lasting fault, then at random moments of a recovery: three real nodes and followers
 	$(GOTEST) ./tests/e2e/powercut -run TestLastingFaults -rounds 30 -within 60s -count=1 -v -timeout 1h $(POWERCUTS_ARGS)
+	$(GOTEST) ./tests/e2e/powercut -run SecondRelease -older -count=1 -v -timeout 1h
 	$(GOTEST) ./tests/e2e/powercut -run TestRandomCuts -rounds 30 -count=1 -v -timeout 1h $(POWERCUTS_ARGS)
 
 damage: need-go ## each kind of file of a node, a follower and a backup is removed, cut and changed: SEED=N repeats a run

@@ -196,6 +196,10 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 				delete(needed, f.Name)
 			}
 		}
+		if a.Name == "set_code_upgrade" { // it needs one of two
+			try(needed, "no code")
+			needed["host_data"] = valid["host_data"]
+		}
 		try(needed, "")
 		for _, odd := range []string{"null", "{}", "[]", "3"} {
 			if no := j.refuses(t, a.Name, odd); no != "" && a.Check([]byte(odd)) == nil {

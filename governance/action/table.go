@@ -314,6 +314,22 @@ var actionTable = []Action{
 		titleTemplate: "No replacement without a vote",
 		template:      "Disables automatic node replacement.",
 	},
+	{
+		Name: "set_code_upgrade", Topic: Nodes,
+		About:         "Move all seats to listed code, then drop the other code",
+		titleTemplate: "Move all seats to new code",
+		describe:      describeCodeUpgrade, checkArgs: checkCodeUpgrade,
+		Fields: []Field{
+			{Name: "platform", Kind: Choice, Required: true, Choices: []string{"virtual", "sgx", "tdx", "azure-snp", "snp"}, Example: "snp", About: "where the nodes run"},
+			{Name: "measurement", Kind: Hex, Default: "unchanged", Example: "5fee…", About: "of the new code, on snp, sgx or tdx"},
+			{Name: "host_data", Kind: Hex, Default: "unchanged", Example: "9f86…", About: "of the new code, on virtual, snp or azure-snp"},
+		},
+	},
+	{
+		Name: "remove_code_upgrade", Topic: Nodes, About: "End an upgrade, and drop no code",
+		titleTemplate: "End the upgrade",
+		template:      "Ends the upgrade: the service drops no code by itself.",
+	},
 
 	{
 		Name: "set_root_recording", Topic: Service,

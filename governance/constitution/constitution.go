@@ -7,9 +7,7 @@
 package constitution
 
 import (
-	"crypto/sha256"
 	_ "embed"
-	"fmt"
 	"strconv"
 	"strings"
 )
@@ -42,6 +40,8 @@ var (
 	builtin string
 	//go:embed js/organisations.js
 	organisations string
+	//go:embed js/upgrade.js
+	upgrade string
 	//go:embed js/virtual.js
 	virtual string
 	//go:embed js/roles.js
@@ -57,6 +57,7 @@ func Files() []File {
 		{"models.js", models}, {"roots.js", roots}, {"recovery.js", recovery},
 		{"builtin.js", builtin},
 		{"organisations.js", organisations},
+		{"upgrade.js", upgrade},
 	}
 }
 
@@ -84,11 +85,15 @@ var addOns = []addOn{
 	}},
 	{builtin, []string{"set_builtin_app", "remove_builtin_app", "set_scitt_configuration"}},
 	{organisations, []string{"admit_organisation", "expel_organisation"}},
+	{upgrade, []string{"set_code_upgrade", "remove_code_upgrade"}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {
-	return strings.Contains(constitution, strconv.Quote(a.actions[0]))
+	return HasAction(constitution, a.actions[0])
 }
+
+// HasAction reports whether a constitution names an action. Only a preview proves that it runs.
+func HasAction(text, name string) bool { return strings.Contains(text, strconv.Quote(name)) }
 
 // The line by which the first models.js differs from today's.
 const (
@@ -109,9 +114,15 @@ func Missing(text string) (actions []string) {
 	return actions
 }
 
-// Upgrade returns a service's constitution with the actions of this version that it lacks and that
-// can follow any constitution. Its set_model gets the newest executor. Nothing else in it changes.
+// Upgrade returns a service's constitution with today's text for each file of a release in it, and
+// with the actions that it lacks. An edited file stays, but its set_model gets the newest executor.
+// The default of a release becomes today's default.
 func Upgrade(text string) string {
+	found := findFiles(text)
+	if found.isDefault {
+		return Join(append(Files(), found.extras...))
+	}
+	text = found.replaced
 	text = strings.ReplaceAll(text, oldExecutors, executors)
 	for _, a := range addOns {
 		if !a.isIncludedIn(text) {
@@ -143,34 +154,3 @@ func Default() string { return Join(Files()) }
 
 // Development returns the default constitution with the actions for virtual nodes.
 func Development() string { return Join(append(Files(), Virtual())) }
-
-// Identify returns the digest of a constitution, and says whether it is this program's default.
-func Identify(text string) string {
-	which := "not this program's default"
-	if isDefault, hasVirtual := matchDefault(Upgrade(text)); isDefault {
-		which = "this program's default"
-		if len(Missing(text)) > 0 {
-			which += " without its newest actions"
-		}
-		if hasVirtual {
-			which += ", with the actions for virtual nodes"
-		}
-	}
-	return fmt.Sprintf("SHA-256 %x (%s)", sha256.Sum256([]byte(text)), which)
-}
-
-// matchDefault reports whether a text has the files of the default constitution in order, and
-// nothing else. Upgrade appends, so the file for virtual nodes may stand before an add-on.
-func matchDefault(text string) (isDefault, hasVirtual bool) {
-	cut := func(file string) (found bool) {
-		text, found = strings.CutPrefix(strings.TrimSpace(text), strings.TrimSpace(file))
-		return found
-	}
-	for _, f := range Files() {
-		if !cut(f.Text) {
-			return false, false
-		}
-		hasVirtual = hasVirtual || cut(virtual)
-	}
-	return strings.TrimSpace(text) == "", hasVirtual
-}

@@ -32,6 +32,10 @@ func (x *entryCheck) checkAuthority() {
 	if x.accepted || x.id.Seqno == 1 {
 		return
 	}
+	endsUpgrade := x.checkUpgradeEnd()
+	if endsUpgrade {
+		return
+	}
 	recovery := x.event.Kind == Recovery
 	for _, table := range voteOnlyTables {
 		x.checkUnchanged(table)

@@ -52,6 +52,7 @@ var effectDescribers = []struct {
 	{tables.NodesSNPUVM, namedRowDescriber("SEV-SNP UVM endorsement", true)},
 	{tables.NodesSNPTCB, namedRowDescriber("SEV-SNP TCB version", true)},
 	{tables.NodesIntelTCB, namedRowDescriber("accepted Intel platform", true)},
+	{tables.CodeUpgradeTable, singleRowDescriber("upgrade")},
 	{tables.NodesReplacement, singleRowDescriber("rule for automatic node replacement")},
 	{tables.ReplacementTable, (*entryCheck).describeReplacement},
 	{tables.CertificateRenewal, singleRowDescriber("rule for automatic certificate renewal")},

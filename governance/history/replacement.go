@@ -173,10 +173,10 @@ func (x *entryCheck) seatViolation(s *nodeSwap) string {
 	return ""
 }
 
-// codeViolation: the new node runs what another trusted node runs. `ledger show --nodes` verifies
-// the evidence of both.
+// codeViolation: the new node runs what another trusted node runs, or what an upgrade names.
+// `ledger show --nodes` verifies the evidence of both.
 func (x *entryCheck) codeViolation(s *nodeSwap) string {
-	found := false
+	found := x.isUpgradeCode(&s.in)
 	tables.Nodes.EachReadable(x.tx, func(id string, n tables.NodeInfo) {
 		found = found || id != s.use.Replaces && n.Status == tables.NodeTrusted &&
 			n.CodeDigest == s.in.CodeDigest && n.QuoteInfo.Format == s.in.QuoteInfo.Format

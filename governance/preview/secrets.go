@@ -108,6 +108,10 @@ func (c *stateComparison) checkSealing() {
 		c.warn(FollowersRecover,
 			"The followers of more than half of the members could reopen the service on nodes that seal, without a vote or a recovery share.")
 	}
+	if len(c.writtenKeys(tables.CodeUpgradeTable)) > 0 {
+		c.warn(NodesWithoutVote,
+			"Under a replacement rule, nodes with the new code or any old one could get the ledger secret without a further vote.")
+	}
 	if len(c.writtenKeys(tables.NodesReplacement)) > 0 && !c.onlyLosesOperators() {
 		c.warn(NodesWithoutVote,
 			"By the replacement rule, new nodes could get the ledger secret without a vote.")

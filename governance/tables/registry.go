@@ -53,6 +53,7 @@ var All = []Table{
 	jsonTable[TCBVersion](NodesSNPTCB, Script),
 	jsonTable[AcceptedTCB](NodesIntelTCB, Script),
 	jsonCell[ReplacementRule](NodesReplacement, Script),
+	jsonCell[CodeUpgrade](CodeUpgradeTable, Script),
 	jsonCell[RenewalRule](CertificateRenewal, Script),
 	jsonTable[Model](ModelsTable, Script),
 	jsonCell[RecordingRule](RootRecording, Script),

@@ -180,3 +180,6 @@ func parseOverrideValue(value string) any {
 	}
 	return v
 }
+
+// ReadDocument returns a configuration as it is written, for tools that change it.
+func ReadDocument(file []byte) (map[string]any, error) { return decodeDocument(file) }

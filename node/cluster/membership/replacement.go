@@ -19,6 +19,8 @@ type Observation struct {
 	Committed ledger.Seqno
 	// Silent is the time without a sign of life of each voting node, 0 for the primary itself.
 	Silent map[string]time.Duration
+	// Acked is the last seqno that each voting node is known to have.
+	Acked map[string]ledger.Seqno
 	// Stopped are the nodes that said that they have stopped.
 	Stopped []string
 	// Ready reports whether a node that is not trusted yet runs and has nearly the whole ledger.
@@ -309,8 +311,8 @@ func (x *replacementSearch) rowDifferences(out, in string) string {
 	return strings.Join(fields, ", ")
 }
 
-// runsTrustedCode: the new node runs what a living node runs, and what is still in the tables of
-// trusted code, on a machine that the rule allows.
+// runsTrustedCode: the new node runs what a living node runs or an upgrade names, and what is still
+// in the tables of trusted code, on a machine that the rule allows.
 func (x *replacementSearch) runsTrustedCode(in string) bool {
 	row := x.rows[in]
 	claims, err := x.JoinVerifier.Verify(EvidenceOf(&row.QuoteInfo))
@@ -321,6 +323,9 @@ func (x *replacementSearch) runsTrustedCode(in string) bool {
 	if x.rule.Machines != nil && (claims.TCB == nil || claims.TCB.Chip == "" ||
 		!slices.Contains(x.rule.Machines, claims.TCB.Chip)) {
 		return false
+	}
+	if u := x.committedUpgrade(); u != nil && u.Admits(&row) {
+		return true
 	}
 	return slices.ContainsFunc(x.ids, func(id string) bool {
 		return x.isAlive(id) && x.runsSameCode(id, claims)

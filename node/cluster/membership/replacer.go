@@ -89,6 +89,9 @@ func (k *Replacer) Check(ctx context.Context) {
 	if err := k.replaceOne(ctx); err != nil && ctx.Err() == nil {
 		k.logOnce("a dead node cannot be replaced yet: trying again", "err", err.Error())
 	}
+	if err := k.finishUpgrade(); err != nil {
+		k.logOnce("the old code cannot be dropped yet: trying again", "err", err.Error())
+	}
 }
 
 // trackLastReplacement records when this node learned of the newest replacement.

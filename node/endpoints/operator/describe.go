@@ -188,6 +188,7 @@ var docsByRoute = map[string]frontend.Doc{
 	"GET /network/nodes/self":         responseDoc(nodeSchema),
 	"GET /network/nodes/primary":      responseDoc(nodeSchema),
 	"GET /network/removable_nodes":    responseDoc(nodesSchema),
+	"GET /network/upgrade":            responseDoc(upgradeSchema),
 	"GET /network/vacant_seats":       responseDoc(vacantSeatsSchema),
 	"GET /network/storage":            responseDoc(storageSchema),
 	"GET /time":                       responseDoc(timeSchema),

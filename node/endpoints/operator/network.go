@@ -30,6 +30,7 @@ func (h *handlers) networkEndpoints() []frontend.Endpoint {
 			frontend.ReadOnly, h.getRemovable),
 		getEndpoint("/network/vacant_seats", frontend.ForwardSometimes,
 			frontend.ReadOnly, h.getVacantSeats),
+		getEndpoint("/network/upgrade", frontend.ForwardNever, frontend.ReadOnly, h.getUpgrade),
 		getEndpoint("/network/storage", frontend.ForwardNever, frontend.NoTx, h.getStorage),
 		getEndpoint("/time", frontend.ForwardNever, frontend.ReadOnly, h.Time),
 		{Verb: http.MethodDelete, Path: "/network/nodes/{node_id}", Handler: h.deleteNode, Doc: &frontend.Doc{}},

@@ -102,6 +102,7 @@ func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.
 	}
 	r.follower.State(func(tx *kv.Tx) {
 		observed = alert.Observe(tx, r.memberID(), evidence)
+		observed.AddConsent(tx, r.memberID(), r.opts.Operator, evidence)
 		row, _, _ := tables.MemberRoots.Get(tx, r.memberID()) // the audit reports a bad row
 		s.Recorded, s.NodeURLs = row.Seqno, trustedNodeURLs(tx)
 	})

@@ -22,6 +22,8 @@ type WatchOptions struct {
 	// recoveries approved.
 	Member   *client.Member
 	Registry Registry
+	// Operator is the id of the organisation's operator, or "". Its nodes' code raises no alert.
+	Operator string
 	// AuthorityFile, unless "", gets the new certificate when members replace the authority in it.
 	AuthorityFile string
 	// Exchanges are folders and addresses at which other followers have their roots.

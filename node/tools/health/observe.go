@@ -53,6 +53,8 @@ type Facts struct {
 	Member      *client.MemberInfo // nil if the service does not list it
 	Unvoted     []string           // open proposals without the member's ballot
 
+	Upgrade Upgrade
+
 	Storage []scrub.Report // of the trusted nodes that tell
 	Time    scheduler.Report
 
@@ -242,6 +244,7 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 		return err
 	}
 	f.Readiness, _ = fetchReadiness(ctx, c, readinessPath) // without it the summary says unknown
+	f.fetchUpgrade(ctx, c)
 	return ready.Err()
 }
 

@@ -52,6 +52,7 @@ type Summary struct {
 	Certificates string `json:"certificates,omitempty"`
 	Recovered    string `json:"recovered,omitempty"`
 	You          string `json:"you,omitempty"`
+	Upgrade      string `json:"upgrade,omitempty"`
 	Storage      string `json:"storage,omitempty"`
 	// Repairs has a line for each problem of storage, with what to do.
 	Repairs []string `json:"repairs,omitempty"`
@@ -96,6 +97,7 @@ func Summarize(f *Facts, now time.Time) *Summary {
 		s.report(NotReady, "the service is not known to be open and working")
 	}
 	s.Waiting, s.Remedy = describeSeats(f), describeRemedy(f)
+	s.Upgrade = describeUpgrade(f)
 	s.judgeSetAside(f)
 	s.judgeMembers(f)
 	if len(f.Progress) > 0 {

@@ -213,14 +213,8 @@ func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 	expectExit(t, 0, "Accepted", propose...)
 	expectExit(t, 1, "upgrade", commandAs(s, "member0", old, "model", "upload", m.path)...)
 
-	var plan struct{ Steps []struct{ Commands []string } }
-	fixture.Decode(t, mustOutput(t, commandAs(s, "", old, "upgrade", "plan", "--output",
-		"json")...), &plan)
-	draft, _, _ := strings.Cut(plan.Steps[0].Commands[0], ">")
 	var trust struct{ Actions []service.Action }
-	args := strings.TrimPrefix(draft, "concordat")
-	line := exec.Command("sh", "-c", `"$0"`+args, service.Binary(t))
-	fixture.Decode(t, fixture.Must(line.Output())(t, draft), &trust)
+	fixture.Decode(t, mustOutput(t, commandAs(s, "", old, "gov", "upgrade")...), &trust)
 	s.Pass(trust.Actions...)
 	n, _ := s.Join(), s.Join()
 	fixture.Check(t, s.Pause(old))

@@ -26,18 +26,20 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 		Constitution: []string{string(rules), constitution.Virtual().Text},
 	})
 	w.Write(w.Leader(), 20)
-	w.passPlanStep("Trust the new code", "trust.json")
-	w.passPlanStep("Add the new actions", "upgrade.json")
+	w.passPlanStep("Vote for the upgrade", "upgrade.json")
 	w.Pass(service.Action{Name: "set_certificate_renewal", Args: service.Args{}},
 		service.Action{Name: "set_node_replacement", Args: service.Args{}})
 	led := map[bool]bool{}
 	for range 3 {
+		if len(led) > 0 && w.nextPlanStep().Node == "" { // now a node can act on set_code_upgrade
+			w.passPlanStep("Vote for the upgrade", "upgrade.json")
+		}
 		next := w.nextPlanStep()
 		i := slices.IndexFunc(w.Nodes(), func(n *sandbox.Node) bool {
-			return strings.HasSuffix(next.Commands[0], n.ID)
+			return next.Node == n.ID
 		})
 		old, n := w.Nodes()[i], w.addPendingNode()
-		w.runShell(next.Commands[0] + " --submit" + memberFlags)
+		w.runShell("concordat node replace --old " + old.ID + " --submit" + memberFlags)
 		fixture.Check(w, w.WaitPartOfNetwork(w.Context(), n))
 		w.Write(n, 5) // the old one still runs, but has no part in the service
 		w.Kill(old)
@@ -48,10 +50,9 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 	if !led[false] || !led[true] {
 		t.Errorf("both versions should have led: %v", led)
 	}
-	w.passPlanStep("Take the old code off the list", "distrust.json")
-	if out := w.runShell("concordat upgrade plan"); !strings.Contains(out, "The upgrade is complete.") {
-		t.Errorf("at the end the plan is\n%s", out)
-	}
+	service.Wait(w, "the old code is dropped", func() bool {
+		return strings.Contains(w.runShell("concordat upgrade plan"), "The upgrade is complete.")
+	})
 	service.CompareLedgerFiles(w, w.Nodes())
 	w.auditLedgers()
 }
@@ -86,6 +87,7 @@ type planStep struct {
 	Text     string
 	Done     bool
 	Commands []string
+	Node     string `json:"node_id"`
 }
 
 // nextPlanStep returns the first step that is not done.

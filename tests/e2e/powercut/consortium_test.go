@@ -32,8 +32,6 @@ type consortium struct {
 	first        ledger.TxID
 	firstReceipt string
 	started      time.Time // when nodes last started
-	// isUpgraded: followers rightly alert that nodes run other code.
-	isUpgraded bool
 }
 
 func newOrgs(t *testing.T) []*orgs.Org { return orgs.New(t, "alice", "bob", "carol") }
@@ -144,8 +142,7 @@ func (c *consortium) checkWell() {
 
 func (c *consortium) checkStatus(o *orgs.Org) error {
 	r := o.Run("concordat status")
-	isWell := r.Code == 0 && strings.Contains(r.Out, "open, and all is well") ||
-		c.isUpgraded && strings.Contains(r.Out, "runs other code than the nodes before it")
+	isWell := r.Code == 0 && strings.Contains(r.Out, "open, and all is well")
 	if !isWell || !strings.Contains(r.Out, "3 of 3 alive") {
 		return fmt.Errorf("it exits with %d:\n%s", r.Code, r.Out)
 	}
@@ -186,9 +183,6 @@ func (c *consortium) waitRemembered(o *orgs.Org, id ledger.TxID) {
 		if err != nil {
 			return err
 		}
-		s.Alerts = slices.DeleteFunc(s.Alerts, func(a alert.Alert) bool {
-			return c.isUpgraded && a.Kind == alert.Code
-		})
 		if root, _ := ledger.ParseTxID(s.Remembered); root.Seqno < id.Seqno || len(s.Alerts) > 0 {
 			return fmt.Errorf("it remembers %q, with the alerts %v", s.Remembered, s.Alerts)
 		}

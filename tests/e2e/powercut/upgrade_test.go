@@ -1,17 +1,21 @@
 package powercut
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
 
+	"concordat/governance/constitution"
+	"concordat/node/tools/roster"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/revision"
+	"concordat/tests/service"
 )
 
 // The last release founds a service, which is upgraded as docs/OPERATE.md says. It loses power with
-// one, two and three new nodes.
+// one, two and three new nodes. Alice never votes, since the others are a majority.
 func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
 	released := fixture.Must(revision.Build(fixture.Root(t), revision.Third, "./node/cmd/concordat"))(t)
@@ -27,18 +31,18 @@ func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 		o.Program = ""
 		o.StartFollower()
 	}
-	c.passPlanSteps()
-	c.isUpgraded = true
+	c.waitPrints("concordat upgrade plan", "the default of 0.3.0", "it can be carried out")
+	c.voteUpgrade("")
 	for i, o := range list {
 		o.NodeProgram = ""
+		// On hardware, other code gets another key.
+		fixture.Check(t, os.Remove(o.Path("node/virtual_sealing.key")))
 		c.restart(o)
-		if i == 0 { // later ones run the code of a living node, and need no vote
-			o.Node.WaitOutput("the proposal to let this node in is written")
-			c.pass(o.Path("node/join_proposal.json"))
+		if i == 0 { // the released primary admits no code that no living node runs
+			c.voteUpgrade("")
 		}
 		o.Node.WaitOutput("this node is part of the service")
 		c.checkWell()
-		c.passPlanSteps()
 		t.Logf("power cut with %d new nodes", i+1)
 		c.cutWithFollowers()
 		c.checkWell()
@@ -46,8 +50,48 @@ func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 			return
 		}
 	}
-	list[0].Run("concordat upgrade plan").Exits(0).Prints("The upgrade is complete.")
-	fixture.Equal(t, strings.Count(c.audit(), `"kind":"approved_opening"`), len(list))
+	c.checkUpgraded()
+	for _, o := range fixture.Must(roster.Fetch(t.Context(), c.clients[0]))(t) {
+		fixture.Equal(t, o.Recorded, true, o.Name)
+	}
+	history := c.audit()
+	fixture.Equal(t, strings.Count(history, `"kind":"approved_opening"`), len(list))
+	fixture.Contains(t, history, "the upgrade is complete")
+}
+
+// An upgrade to code that does not start is given up. The next one takes one vote.
+func TestAnUpgradeIsOneVote(t *testing.T) {
+	t.Parallel()
+	c := found(t)
+	alice := c.orgs[0]
+	broken := saveProgram(t, []byte("#!/bin/sh\nexit 1\n"))
+	c.voteUpgrade(broken)
+	alice.NodeProgram = broken
+	c.restart(alice)
+	c.waitPrints("concordat status", "or the old one if that fails")
+	alice.NodeProgram = ""
+	c.start(alice)
+	alice.Node.WaitOutput("this node is part of the service")
+	c.voteUpgrade(service.Binary(t))
+	c.checkUpgraded()
+
+	next := saveProgram(t, append(fixture.File(t, service.Binary(t)), 0))
+	c.voteUpgrade(next)
+	for _, o := range c.orgs {
+		c.waitPrints("concordat status", "one at a time: "+o.Name+"'s node", "all is well")
+		o.NodeProgram = next
+		c.restart(o)
+		o.Node.WaitOutput("this node is part of the service")
+	}
+	c.waitPrints("concordat upgrade plan "+next, "The upgrade is complete.")
+	c.checkWell()
+	fixture.Contains(t, c.audit(), "the upgrade is complete")
+}
+
+func saveProgram(t *testing.T, content []byte) string {
+	path := fixture.Save(t, "concordat", content)
+	fixture.Check(t, os.Chmod(path, 0o755))
+	return path
 }
 
 // restart stops a node cleanly, and starts it again.
@@ -57,36 +101,39 @@ func (c *consortium) restart(o *orgs.Org) {
 	c.start(o)
 }
 
-// passPlanSteps does the next steps of `concordat upgrade plan`, as far as they are the members'.
-func (c *consortium) passPlanSteps() {
-	var plan struct {
-		Steps []struct {
-			Who      string
-			Done     bool
-			Commands []string
+// waitPrints repeats a line of Bob's until it prints all the texts.
+func (c *consortium) waitPrints(line string, texts ...string) {
+	c.Helper()
+	c.poll(line, func() error {
+		r := c.orgs[1].Run(line)
+		for _, text := range texts {
+			if !strings.Contains(r.Out, text) {
+				return fmt.Errorf("no %q in:\n%s%s", text, r.Out, r.Errs)
+			}
 		}
-	}
-	bob := c.orgs[1]
-	fixture.Decode(c, []byte(bob.Run("concordat upgrade plan --output json").Exits(0).Out), &plan)
-	for _, step := range plan.Steps {
-		if step.Done {
-			continue
-		}
-		if step.Who != "members" {
-			return
-		}
-		var words []string
-		for _, line := range step.Commands {
-			bob.Run(line).Exits(0)
-			words = strings.Fields(line)
-		}
-		c.pass(words[len(words)-1]) // the file that the last command wrote
-	}
+		return nil
+	})
 }
 
-// pass has Bob propose a file, and Carol cast the deciding vote.
-func (c *consortium) pass(file string) {
-	bob, carol := c.orgs[1], c.orgs[2]
-	id := bob.Run("concordat gov propose " + file + " --vote --output id").Exits(0).Out
-	carol.Run("concordat gov vote " + strings.TrimSpace(id)).Exits(0).Prints("Accepted")
+// voteUpgrade has Bob propose the next vote once there is one, and Carol decide it.
+func (c *consortium) voteUpgrade(args string) {
+	c.Helper()
+	var r fixture.CommandResult
+	c.poll("the upgrade's next vote", func() error {
+		r = c.orgs[1].Run("concordat gov upgrade --vote --output id " + args)
+		if r.Code != 0 {
+			return fmt.Errorf("it exits with %d: %s", r.Code, r.Errs)
+		}
+		return nil
+	})
+	c.Log(r.Errs)
+	c.orgs[2].Run("concordat gov vote " + strings.TrimSpace(r.Out)).Exits(0).Prints("Accepted")
+}
+
+// checkUpgraded demands that the service has only this program, and today's constitution.
+func (c *consortium) checkUpgraded() {
+	c.Helper()
+	c.waitPrints("concordat upgrade plan", "The upgrade is complete.")
+	text := fixture.Must(c.clients[1].Constitution(c.Context()))(c)
+	fixture.Equal(c, text == constitution.Development(), true, constitution.Name(text))
 }

@@ -10,6 +10,7 @@ import (
 	"io"
 	"io/fs"
 	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/founding"
 )
 
 type watchFlags struct {
@@ -56,6 +58,7 @@ func (a app) loadWatchOptions(f *watchFlags,
 	case o.Interval <= 0 || o.AlertTimeout <= 0:
 		return o, cmdutil.Usagef("--remember-every and --alert-after: want more than 0")
 	case f.signer.MemberCert != "":
+		o.Operator = founding.ReadOperatorID(filepath.Dir(f.signer.MemberCert))
 		o.Member, err = f.signer.LoadMember(&cmdutil.ServiceFlags{Credentials: files})
 	case !f.signer.IsManual():
 		err = cmdutil.Usagef("--member-cert is missing: name the certificate of the member who signs")

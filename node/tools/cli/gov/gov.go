@@ -137,7 +137,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 		Example: "  concordat gov new set_user --cert carol_cert.pem --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n  concordat gov show",
 	},
 		a.activateCmd(), a.newCmd(), a.draftCmd(), a.proposeCmd(), a.diffCmd(),
-		a.voteCmd(), a.withdrawCmd(), a.admitCmd(), a.expelCmd(), a.recordCmd(),
+		a.voteCmd(), a.withdrawCmd(), a.admitCmd(), a.expelCmd(), a.recordCmd(), a.upgradeCmd(),
 		a.showCmd(), a.membersCmd(), a.usersCmd(), a.nodesCmd(), a.constitutionCmd())
 }
 
@@ -369,7 +369,8 @@ func (a app) constitutionCmd() *cobra.Command {
 		Use:   "constitution",
 		Short: "Print the default constitution, or a service's with new actions",
 		Long: "The default constitution accepts a proposal when more than half of the active members voted for it. Until the service is open, all founders count.\n" +
-			"--upgrade prints the constitution of the service at --url, with the actions that this version adds. Nothing else in it changes.",
+			"--upgrade prints the constitution of the service at --url, with today's text for each file of a release, and with the\n" +
+			"actions that it lacks. Edited files stay, and the fixes that they lack are listed on standard error.",
 		Example: "  concordat gov constitution > constitution.js\n" +
 			"  concordat gov constitution --upgrade > constitution.js && concordat gov new set_constitution --file constitution.js > upgrade.json",
 		Args: cmdutil.ExactArgs(0, "no arguments"),
@@ -377,7 +378,7 @@ func (a app) constitutionCmd() *cobra.Command {
 			text := constitution.Default()
 			if upgrade {
 				var err error
-				if text, err = fetchUpgradedConstitution(c.Context(), &f); err != nil {
+				if text, err = a.fetchUpgradedConstitution(c.Context(), &f); err != nil {
 					return err
 				}
 			}
@@ -389,19 +390,6 @@ func (a app) constitutionCmd() *cobra.Command {
 	f.AddFlags(c, a.Env)
 	f.AddExpiredFlag(c)
 	c.Flags().BoolVar(&upgrade, "upgrade", false,
-		"print the service's own constitution, with the actions that it lacks")
+		"print the service's own constitution, brought up to date")
 	return c
-}
-
-// fetchUpgradedConstitution returns the constitution of a service, with the actions that it lacks.
-func fetchUpgradedConstitution(ctx context.Context, f *cmdutil.ServiceFlags) (string, error) {
-	service, err := f.Connect()
-	if err != nil {
-		return "", err
-	}
-	text, err := service.Constitution(ctx)
-	if err != nil {
-		return "", err
-	}
-	return constitution.Upgrade(text), nil
 }

@@ -120,7 +120,7 @@ func writeSummary(w io.Writer, s *health.Summary) {
 	}
 	for _, row := range slices.Concat(rows, [][2]string{
 		{"Nodes:", s.Nodes}, {"Power cut:", s.PowerCut},
-		{"Members:", s.Members}, {"Set aside:", s.SetAside},
+		{"Members:", s.Members}, {"Set aside:", s.SetAside}, {"Upgrade:", s.Upgrade},
 		{"Certificates:", s.Certificates}, {"You:", s.You}, {"Fingerprint:", s.Fingerprint},
 		{"Time:", s.Time}, {"Jobs:", s.Jobs},
 		{"Storage:", s.Storage}, {"Recovered:", s.Recovered},

@@ -1,258 +1,216 @@
 package operate
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/constitution"
-	"concordat/governance/tables"
+	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/escape"
+	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/health"
+	"concordat/node/tools/upgrade"
 )
 
-type planFlags struct {
-	cmdutil.ServiceFlags
-	measurement, hostData string
+// UpgradeFlags name the new code, for `upgrade plan` and `gov upgrade`.
+type UpgradeFlags struct{ request upgrade.Request }
+
+// AddFlags declares the flags.
+func (f *UpgradeFlags) AddFlags(c *cobra.Command) {
+	r := &f.request
+	c.Flags().StringVar(&r.Measurement, "measurement", "", "of the new code, on SEV-SNP, SGX or TDX")
+	c.Flags().StringVar(&r.HostData, "host-data", "",
+		"of the new code, on SEV-SNP; on the virtual platform the program's SHA-256")
+	c.Flags().BoolVar(&r.Unattended, "unattended", false,
+		"also prepare the service to come back from a power cut by itself")
+}
+
+// Fetch asks the service how far the upgrade is. args may name the new program.
+func (f *UpgradeFlags) Fetch(c *cobra.Command, service *client.Client,
+	args []string) (*upgrade.State, error) {
+	r := f.request
+	if len(args) > 0 {
+		r.Program = args[0]
+	}
+	if p := cmdutil.ActiveProfile(c); p != nil && p.MemberCert != "" {
+		r.Folder = filepath.Dir(p.MemberCert)
+	}
+	s, err := upgrade.Fetch(c.Context(), service, &r)
+	return s, markMisuse(err)
+}
+
+func markMisuse(err error) error {
+	if _, misused := errors.AsType[upgrade.RequestError](err); misused {
+		return cmdutil.Usagef("%w", err)
+	}
+	return err
+}
+
+// UpgradeCommand returns `concordat upgrade`.
+func UpgradeCommand(base *cmdutil.App) *cobra.Command {
+	return cmdutil.Group(cobra.Command{
+		Use: "upgrade", Short: "Upgrade a service without downtime",
+		Long:    "Members propose an upgrade with `concordat gov upgrade`. Then each operator restarts a node.",
+		Example: "  concordat upgrade plan",
+	}, planCommand(base), configCommand(base))
 }
 
 // upgradePlanner is one call of `concordat upgrade plan`.
 type upgradePlanner struct {
 	*cmdutil.App
-	planFlags
+	service cmdutil.ServiceFlags
+	signer  cmdutil.SignerFlags
+	code    UpgradeFlags
 }
 
-// UpgradeCommand returns `concordat upgrade`.
-func UpgradeCommand(base *cmdutil.App) *cobra.Command {
+func planCommand(base *cmdutil.App) *cobra.Command {
 	p := upgradePlanner{App: base}
 	c := &cobra.Command{
 		Use:   "plan [PROGRAM]",
 		Short: "Say what members and operators do for an upgrade, and what is done",
-		Long: "Looks at a running service and at the new program, which is this one if none is named. It prints in order what members\n" +
-			"vote and what operators do, so that the service never stops. It changes nothing: run it again after each step.",
+		Long: "Looks at a running service and at the new program: the one named, that of the upgrade under way, or this one. It prints\n" +
+			"in order what members vote and what operators do, so that the service never stops. With a member's key the service\n" +
+			"previews the next vote; exit code 4 means that it would fail. It changes nothing: run it again after each step.",
 		Example: "  concordat upgrade plan\n  concordat upgrade plan ./concordat-new --output json\n" +
 			"  concordat upgrade plan --measurement 5fee…",
 		Args: cmdutil.AtMostOne("the new program"),
-		RunE: func(c *cobra.Command, args []string) error { return p.run(c.Context(), args) },
+		RunE: p.run,
 	}
-	p.AddFlags(c, base.Env)
-	p.AddExpiredFlag(c)
-	c.Flags().StringVar(&p.measurement, "measurement", "",
-		"of the new code, on SEV-SNP, SGX or TDX")
-	c.Flags().StringVar(&p.hostData, "host-data", "", "of the new code, on SEV-SNP")
-	return cmdutil.Group(cobra.Command{
-		Use: "upgrade", Short: "Upgrade a service without downtime",
-		Example: "  concordat upgrade plan",
-	}, c)
+	p.service.AddFlags(c, base.Env)
+	p.service.AddExpiredFlag(c)
+	p.signer.AddFlags(c)
+	p.code.AddFlags(c)
+	return c
 }
 
-func (p *upgradePlanner) run(ctx context.Context, args []string) error {
-	s, err := p.fetchState(ctx, args)
+func (p *upgradePlanner) run(c *cobra.Command, args []string) error {
+	service, err := p.service.Connect()
 	if err != nil {
 		return err
 	}
-	steps := s.planSteps()
-	done := !slices.ContainsFunc(steps, func(s Step) bool { return !s.Done })
-	return p.Print(map[string]any{"code": s.code, "done": done, "steps": steps}, func(w io.Writer) {
+	s, err := p.code.Fetch(c, service, args)
+	if err != nil {
+		return err
+	}
+	preview, refusal := p.preview(c.Context(), service, s.NextProposal())
+	steps, notes := s.Plan(), append(s.Notes(), preview...)
+	done := !slices.ContainsFunc(steps, func(s upgrade.Step) bool { return !s.Done })
+	result := map[string]any{"code": s.Code, "done": done, "steps": steps}
+	if len(notes) > 0 {
+		result["notes"] = notes
+	}
+	return errors.Join(refusal, p.Print(result, func(w io.Writer) {
 		for i := range steps {
-			steps[i].writeText(w, i+1)
+			writeStep(w, i+1, &steps[i])
+		}
+		for _, note := range notes {
+			fmt.Fprintln(w, note)
 		}
 		if done {
 			fmt.Fprintln(w, "The upgrade is complete.")
 		}
-	})
+	}))
 }
 
-// fetchState fetches all that the plan depends on.
-func (p *upgradePlanner) fetchState(ctx context.Context, args []string) (*upgradeState, error) {
-	service, err := p.Connect()
+// preview has the service try the next proposal. The error is only for one that would fail.
+func (p *upgradePlanner) preview(ctx context.Context, service *client.Client,
+	proposal []byte) (notes []string, err error) {
+	if proposal == nil {
+		return nil, nil
+	}
+	notes = []string{"With --vote in place of the file, `gov upgrade` proposes and votes."}
+	if p.signer.MemberCert == "" || p.signer.IsManual() {
+		return append(notes, "The next vote is not previewed: that takes a member's key."), nil
+	}
+	var result *client.Preview
+	m, err := p.signer.LoadMember(&p.service)
+	if err == nil {
+		result, err = service.PreviewText(ctx, m, proposal)
+	}
 	if err != nil {
-		return nil, err
+		return append(notes, "The next vote is not previewed: "+escape.Line(err.Error())), nil
 	}
-	s := &upgradeState{}
-	if s.platform, s.codeByNode, err = fetchRunningCode(ctx, service); err != nil {
-		return nil, err
+	if !result.Valid || !result.Applies {
+		why, _, _ := strings.Cut(cmp.Or(result.Refusal, result.Failure), "\n")
+		return nil, cmdutil.Refused(fmt.Errorf("the constitution would refuse the next vote (%s): write it to a file, and adapt it", escape.Line(why)))
 	}
-	program, err := os.Executable()
-	if len(args) > 0 {
-		program, err = args[0], nil
+	notes = append(notes, "The service has previewed the next vote: it can be carried out.")
+	for _, w := range result.Warnings {
+		notes = append(notes, "  "+escape.Line(w.Text))
 	}
-	if err != nil {
-		return nil, err
-	}
-	if s.code, err = p.targetCode(s.platform, program); err != nil {
-		return nil, err
-	}
-	policy, err := service.JoinPolicy(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s.measurements, s.hostData = s.platform.trustedCode(policy)
-	text, err := service.Constitution(ctx)
-	if err != nil {
-		return nil, err
-	}
-	s.missingActions = constitution.Missing(text)
-	s.auto, err = health.UsesAuto(ctx, service)
-	if err != nil {
-		return nil, err
-	}
-	s.nodes, err = fetchNodes(ctx, service)
-	return s, err
+	return notes, nil
 }
 
-// upgradeState is what the plan depends on.
-type upgradeState struct {
-	platform               *platformActions
-	code                   CodeIdentity // the new one
-	measurements, hostData []string
-	missingActions         []string // actions that the constitution lacks
-	nodes                  []*Node
-	codeByNode             map[string]CodeIdentity // by node
-	auto                   bool                    // nodes should have command.type Auto
-}
-
-// Step is one thing that members vote or operators do.
-type Step struct {
-	Who  string `json:"who"` // "members" or "operators"
-	Done bool   `json:"done"`
-	// Text is one sentence about what is done or to be done.
-	Text     string   `json:"text"`
-	Commands []string `json:"commands,omitempty"`
-}
-
-func (s *Step) writeText(w io.Writer, number int) {
+func writeStep(w io.Writer, number int, s *upgrade.Step) {
 	state := "to do"
 	if s.Done {
 		state = "done"
 	}
 	fmt.Fprintf(w, "%2d. %-5s  %-9s  %s\n", number, state, s.Who, s.Text)
+	for _, line := range s.Actions {
+		fmt.Fprintf(w, "%22s- %s\n", "", line)
+	}
 	for _, line := range s.Commands {
-		fmt.Fprintf(w, "                        %s\n", line)
+		fmt.Fprintf(w, "%24s%s\n", "", line)
 	}
 }
 
-// Values of Step.Who.
-const (
-	byMembers   = "members"
-	byOperators = "operators"
-)
-
-// planSteps returns all steps in order.
-func (s *upgradeState) planSteps() []Step {
-	steps := []Step{s.trustCodeStep(), s.constitutionStep()}
-	trusted := filterNodes(s.nodes, func(n *Node) bool { return n.Status == tables.NodeTrusted })
-	// a backup first: each change of the primary interrupts clients
-	slices.SortStableFunc(trusted, func(a, b *Node) int {
-		return cmp.Compare(s.replacementRank(a), s.replacementRank(b))
-	})
-	for _, n := range trusted {
-		steps = append(steps, s.replaceNodeStep(n, len(trusted)))
+func configCommand(a *cmdutil.App) *cobra.Command {
+	var platform string
+	c := &cobra.Command{
+		Use:   "config FILE",
+		Short: "Prepare an older node's configuration for power cuts",
+		Long: "Sets command.type Auto, sealing where the platform has it, and certificates of 90 days after a recovery. It writes JSON,\n" +
+			"and keeps the former file as FILE.before for the old program. The node reads it at its next start.",
+		Example: "  concordat upgrade config config.json --platform snp",
+		Args:    cmdutil.ExactArgs(1, "the node's configuration"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			changed, err := rewriteConfig(a, args[0], platform)
+			if err != nil {
+				return markMisuse(err)
+			}
+			return a.Print(map[string]any{"changed": append([]string{}, changed...)}, func(w io.Writer) {
+				fmt.Fprintf(w, "Changed: %s.\n", cmp.Or(strings.Join(changed, ", "), "nothing"))
+			})
+		},
 	}
-	return append(steps, s.distrustCodeStep())
+	c.Flags().StringVar(&platform, "platform", "",
+		"virtual, snp, azure-snp, sgx or tdx, if the configuration names none")
+	return c
 }
 
-// replacementRank returns the rank of a node in the plan; lower ranks are replaced first.
-func (s *upgradeState) replacementRank(n *Node) int {
-	switch {
-	case n.isDead(): // or the next one that stops may leave no majority
-		return 0
-	case s.code.matches(s.codeByNode[n.ID]):
-		return 1
-	case !n.Primary:
-		return 2
+func rewriteConfig(a *cmdutil.App, file, platform string) (changed []string, err error) {
+	info, err := os.Stat(file)
+	if err != nil {
+		return nil, err
 	}
-	return 3
-}
-
-// trustCodeStep returns the vote for the new code.
-func (s *upgradeState) trustCodeStep() Step {
-	var actions []string
-	if m := s.code.Measurement; m != "" && !slices.Contains(s.measurements, m) {
-		actions = append(actions, "add_"+s.platform.measurement+cmdutil.ShellQuote(m))
+	before, err := a.ReadInput(file)
+	if err != nil {
+		return nil, err
 	}
-	if h := s.code.HostData; h != "" && !slices.Contains(s.hostData, h) {
-		actions = append(actions, "add_"+s.platform.hostData+cmdutil.ShellQuote(h)+
-			s.platform.hostDataArgs)
+	after, changed, err := upgrade.UnattendedConfig(before, platform)
+	if err != nil || len(changed) == 0 {
+		return nil, err
 	}
-	if len(actions) == 0 {
-		return Step{byMembers, true, "The new code may join.", nil}
+	err = atomicfile.Write(file+".before", bytes.NewReader(before),
+		atomicfile.Options{Mode: info.Mode().Perm()})
+	if err != nil {
+		return nil, err
 	}
-	return Step{byMembers, false, "Trust the new code, so that nodes with it may join.", []string{
-		draftCommand("Upgrade: trust the new code", actions) + "trust.json",
-	}}
-}
-
-func draftCommand(title string, actions []string) string {
-	return "concordat gov draft " + strings.Join(actions, " ") + " --title " +
-		cmdutil.ShellQuote(title) + " > "
-}
-
-// constitutionStep returns the vote for new actions.
-func (s *upgradeState) constitutionStep() Step {
-	if len(s.missingActions) == 0 {
-		return Step{byMembers, true, "The constitution has all actions of this version.", nil}
+	// In place, so that the file keeps the owner and group by which the node reads it.
+	f, err := os.OpenFile(file, os.O_WRONLY|os.O_TRUNC, 0)
+	if err != nil {
+		return nil, err
 	}
-	return Step{byMembers, false, "Add the new actions to the constitution: " +
-		strings.Join(s.missingActions, ", ") + ".",
-		[]string{
-			"concordat gov constitution --upgrade > constitution.js",
-			draftCommand("Upgrade: add the new actions",
-				[]string{"set_constitution", "constitution=constitution.js"}) + "upgrade.json",
-		}}
-}
-
-// minFaultTolerantNodes is the number of nodes below which none may stop.
-const minFaultTolerantNodes = 3
-
-// replaceNodeStep returns the replacement of one of nodeCount nodes.
-func (s *upgradeState) replaceNodeStep(n *Node, nodeCount int) Step {
-	how := "Stop node %s, start the new program there with the command %s, and wait until members accept this proposal:"
-	switch {
-	case n.isDead():
-		how = "Node %s is dead: start the new program there with the command %s, and have members accept this proposal:"
-	case s.code.matches(s.codeByNode[n.ID]):
-		return Step{byOperators, true, fmt.Sprintf("Node %s runs the new code.", n), nil}
-	case nodeCount < minFaultTolerantNodes:
-		how = "Start the new program beside node %s with the command %s, have members accept this proposal, and stop the old node when GET /node/network/removable_nodes names it:"
-	}
-	return Step{byOperators, false, fmt.Sprintf(how, n, s.restartCommand()), []string{
-		"concordat node replace --old " + cmdutil.ShellQuote(n.ID),
-	}}
-}
-
-// restartCommand returns the command.type for a node's replacement. One with Join would take no
-// part in a recovery after a power cut.
-func (s *upgradeState) restartCommand() string {
-	if s.auto {
-		return "Auto"
-	}
-	return "Join"
-}
-
-// distrustCodeStep returns the vote against code that no node needs any more.
-func (s *upgradeState) distrustCodeStep() Step {
-	var actions []string
-	for _, m := range s.measurements {
-		if s.code.Measurement != "" && m != s.code.Measurement {
-			actions = append(actions, "remove_"+s.platform.measurement+cmdutil.ShellQuote(m))
-		}
-	}
-	for _, h := range s.hostData {
-		if s.code.HostData != "" && h != s.code.HostData {
-			actions = append(actions, "remove_"+s.platform.hostData+cmdutil.ShellQuote(h))
-		}
-	}
-	if len(actions) == 0 {
-		return Step{byMembers, true, "No other code may join.", nil}
-	}
-	return Step{byMembers, false, "Take the old code off the list, once no node runs it.", []string{
-		draftCommand("Upgrade: distrust the old code", actions) + "distrust.json",
-	}}
+	_, err = f.Write(after)
+	return changed, errors.Join(err, f.Sync(), f.Close())
 }

@@ -84,6 +84,8 @@ type Observation struct {
 	PendingVotes map[string]string
 	// Found are alerts that the follower raises itself.
 	Found []Alert
+
+	agreed Nodes // see AddConsent
 }
 
 // Nodes says how far the trusted nodes can be trusted.
@@ -139,10 +141,11 @@ func (b *Board) Update(s *Observation, now Now) (raised, ended []Alert) {
 			b.Known, b.KnownAt = &s.Nodes, s.Verified
 		}
 	}
+	events = slices.DeleteFunc(events, s.isAgreed)
 	next := slices.Concat(s.Found, b.conditionAlerts(s, now.Wall), events)
 	for _, a := range b.Alerts {
 		a.TTL -= elapsed
-		if a.TTL > 0 {
+		if a.TTL > 0 && !(a.Kind == Code && s.isAgreed(a)) {
 			next = append(next, a)
 		}
 	}

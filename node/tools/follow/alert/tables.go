@@ -3,6 +3,7 @@ package alert
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -25,6 +26,10 @@ type Evidence struct {
 	Recent bool
 }
 
+func (e *Evidence) code() string {
+	return cmp.Or(strings.TrimSpace(e.Measurement+" "+e.HostData), "unknown")
+}
+
 // maxPendingVotes bounds the proposals that get an alert. A member can open many.
 const maxPendingVotes = 20
 
@@ -40,7 +45,7 @@ func Observe(tx *kv.Tx, member string, evidence []Evidence) *Observation {
 			s.Nodes.addEvidence(&e)
 		}
 	}
-	s.Nodes.addJoinPolicy(tx)
+	s.Nodes.addJoinPolicy(tx, func(_, _ string) bool { return true })
 	if me, _, _ := tables.Members.Get(tx, member); me.Status == tables.MemberActive {
 		s.addPendingVotes(tx, member)
 	}
@@ -48,7 +53,7 @@ func Observe(tx *kv.Tx, member string, evidence []Evidence) *Observation {
 }
 
 func (n *Nodes) addEvidence(e *Evidence) {
-	n.Code[cmp.Or(strings.TrimSpace(e.Measurement+" "+e.HostData), "unknown")] = e.Node
+	n.Code[e.code()] = e.Node
 	if e.Format == tables.QuoteVirtual {
 		n.Flaws["virtual"] = fmt.Sprintf("node %.8s runs without an enclave", e.Node)
 	}
@@ -61,12 +66,16 @@ func (n *Nodes) addEvidence(e *Evidence) {
 	}
 }
 
-// addJoinPolicy adds what members accept of nodes that may join.
-func (n *Nodes) addJoinPolicy(tx *kv.Tx) {
-	if len(tables.VirtualHosts.Keys(tx)) > 0 {
+// addJoinPolicy adds what members accept of nodes that may join, from the rows that count.
+func (n *Nodes) addJoinPolicy(tx *kv.Tx, counts func(table, key string) bool) {
+	isCounted := func(key string) bool { return counts(tables.NodesVirtualHostData, key) }
+	if slices.ContainsFunc(tables.VirtualHosts.Keys(tx), isCounted) {
 		n.Flaws["virtual may join"] = "members let nodes without an enclave join"
 	}
 	tables.IntelTCB.EachReadable(tx, func(status string, row tables.AcceptedTCB) {
+		if !counts(tables.NodesIntelTCB, status) {
+			return
+		}
 		n.Flaws["Intel "+status] = "members accept Intel platforms that are " + status
 		for _, advisory := range row.Advisories {
 			n.Flaws["Intel "+status+" "+advisory] = "members accept Intel platforms with " + advisory
@@ -74,7 +83,8 @@ func (n *Nodes) addJoinPolicy(tx *kv.Tx) {
 	})
 	tables.SNPUVM.EachReadable(tx, func(did string, feeds map[string]tables.UVMFeed) {
 		for name, feed := range feeds {
-			if v, err := strconv.ParseUint(feed.SVN, 10, 64); err == nil {
+			v, err := strconv.ParseUint(feed.SVN, 10, 64)
+			if err == nil && counts(tables.NodesSNPUVM, did) {
 				n.Floors["feed "+name+" of "+did] = v
 			}
 		}
@@ -84,7 +94,7 @@ func (n *Nodes) addJoinPolicy(tx *kv.Tx) {
 			"boot loader": row.BootLoader, "FMC": row.FMC, "microcode": row.Microcode,
 			"SNP firmware": row.SNP, "TEE": row.TEE,
 		} {
-			if v != nil {
+			if v != nil && counts(tables.NodesSNPTCB, cpuid) {
 				n.Floors[part+" of processor "+cpuid] = *v
 			}
 		}

@@ -1,0 +1,50 @@
+package constitution
+
+import "strings"
+
+// Fix is a change of a released file. Upgrade cannot make it in a file that members have edited.
+type Fix struct {
+	File, Text string
+	// marks are pieces of code that only the corrected file has. Each change since the last
+	// release needs one.
+	marks []string
+}
+
+var fixes = []Fix{
+	{"resolve.js", "ballots of removed members do not count", []string{"active.has(member_id)"}},
+	{"resolve.js", "all founders count until the service opens", []string{"isFounder(id)"}},
+	{"apply.js", "large integers in data stay exact", []string{"JSON.parse(proposal, exact)"}},
+	{"actions.js", "ids and dates are read in their usual forms", []string{"formed(args)"}},
+	{"actions.js", "certificates are stored without the text around them", []string{"tidy(cert)"}},
+	{"actions.js", "negative limits for scripts are refused", []string{"args[limit] < 0"}},
+	{"actions.js", "token keys that verify nothing are left out", []string{"usable(issuer, jwks)"}},
+	{"actions.js", "weak, repeated and mislabelled token keys are refused", []string{"MIN_RSA_BITS", "kids.has(jwk.kid)", "does not fit the key"}},
+	{"actions.js", "token issuers need HTTPS", []string{"checkIssuer(args.issuer"}},
+	{"actions.js", "CA bundles have only roots", []string{"isValidX509RootCACert"}},
+	{"actions.js", "members' encryption keys are checked", []string{"checkEncryptionKey(args."}},
+	{"actions.js", "large integers in rows stay exact", []string{"bufToStr(row), exact)"}},
+	{"actions.js", "forwarding_required is optional", []string{"op.forwarding_required !== undefined"}},
+	{"actions.js", "applications get the query as it was sent", []string{`"raw_query"`}},
+	{"models.js", "models may use concordat-onnx/2", []string{`"concordat-onnx/2"`}},
+}
+
+// MissingFixes returns the fixes whose code a constitution lacks. It may have its own for them.
+func MissingFixes(text string) (missing []Fix) {
+	for _, f := range fixes {
+		for _, mark := range f.marks {
+			if !strings.Contains(text, mark) {
+				missing = append(missing, f)
+				break
+			}
+		}
+	}
+	return missing
+}
+
+// UpgradeVirtual is Upgrade for a service on the virtual platform, which needs its actions too.
+func UpgradeVirtual(text string) string {
+	if !HasAction(text, "add_virtual_host_data") {
+		text += "\n" + virtual
+	}
+	return Upgrade(text)
+}

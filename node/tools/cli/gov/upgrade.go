@@ -1,0 +1,111 @@
+package gov
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/constitution"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/cli/operate"
+	"concordat/node/tools/upgrade"
+)
+
+func (a app) upgradeCmd() *cobra.Command {
+	var f proposeFlags
+	var code operate.UpgradeFlags
+	c := &cobra.Command{
+		Use:   "upgrade [PROGRAM]",
+		Short: "Propose that all nodes move to new code",
+		Long: "One proposal lists the new code, updates the constitution, and lets each seat take the new code. The service drops the\n" +
+			"old code when the last seat has moved. The new code is the one named, that of the upgrade under way, or this program.\n" +
+			"Name the old code to give an upgrade up. Without --vote, --dry-run or a member's flags, it prints the proposal.\n" +
+			"If nodes of an earlier release need a further vote, run it again. Exit code 3 means that the next step is no vote.",
+		Example: "  concordat gov upgrade /usr/bin/concordat-node --vote\n" +
+			"  concordat gov upgrade --measurement 5fee… --dry-run",
+		Args: cmdutil.AtMostOne("the new program"),
+		RunE: func(c *cobra.Command, args []string) error {
+			service, err := f.Connect()
+			if err != nil {
+				return err
+			}
+			s, err := code.Fetch(c, service, args)
+			if err != nil {
+				return err
+			}
+			return a.proposeUpgrade(c.Context(), &f, s)
+		},
+	}
+	f.ServiceFlags.AddFlags(c, a.Env)
+	f.AddExpiredFlag(c)
+	f.addSignerFlags(c)
+	f.addPrepareFlags(c)
+	f.addProposeFlags(c, a.Env)
+	code.AddFlags(c)
+	cmdutil.SignOnlyWith(c, "vote", "dry-run", "prepare", "member-cert", "member-key", "signer")
+	return cmdutil.AllowIDOutput(c)
+}
+
+func (a app) proposeUpgrade(ctx context.Context, f *proposeFlags, s *upgrade.State) error {
+	text, left := s.NextProposal(), s.DescribeStepsLeft()
+	switch {
+	case text == nil && len(left) > 0:
+		return cmdutil.NotReady(fmt.Errorf("nothing needs a vote now. %s", left[0]))
+	case text == nil && a.Output == "id":
+		return nil
+	case text == nil:
+		return a.Print(map[string]bool{"done": true}, func(w io.Writer) {
+			fmt.Fprintln(w, "The upgrade is complete.")
+		})
+	}
+	text, err := f.note.WithTitle("Upgrade to %.8s", s.Code.Measurement+s.Code.HostData).AddTo(text)
+	if err != nil {
+		return err
+	}
+	a.printNotes(s.Notes())
+	if f.signer == (cmdutil.SignerFlags{}) && f.prepare == "" && !f.vote && !f.dryRun &&
+		a.Output != "id" {
+		return a.PrintData(json.RawMessage(text), func(w io.Writer) {
+			fmt.Fprintln(w, strings.TrimSpace(string(text)))
+		})
+	}
+	err = a.submitProposal(ctx, f, "the upgrade", text)
+	if err == nil && len(left) > 1 {
+		a.printNotes([]string{"Once it is accepted:\n  " + strings.Join(left[1:], "\n  ")})
+	}
+	return err
+}
+
+// printNotes leaves standard output to the result.
+func (a app) printNotes(lines []string) {
+	if len(lines) > 0 && !a.JSON() {
+		fmt.Fprintln(a.Err, strings.Join(lines, "\n"))
+	}
+}
+
+// fetchUpgradedConstitution returns a service's constitution, brought up to date.
+func (a app) fetchUpgradedConstitution(ctx context.Context,
+	f *cmdutil.ServiceFlags) (string, error) {
+	service, err := f.Connect()
+	if err != nil {
+		return "", err
+	}
+	text, err := service.Constitution(ctx)
+	if err != nil {
+		return "", err
+	}
+	policy, err := service.JoinPolicy(ctx)
+	if err != nil {
+		return "", err
+	}
+	next := constitution.Upgrade(text)
+	if len(policy.Virtual.HostData) > 0 {
+		next = constitution.UpgradeVirtual(text)
+	}
+	a.printNotes(upgrade.DescribeConstitution(text, next))
+	return next, nil
+}

@@ -1,0 +1,152 @@
+package upgrade
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"concordat/governance/tables"
+	"concordat/node/attest/azure"
+	"concordat/node/client"
+	"concordat/node/tools/consortium"
+)
+
+// Code identifies a program as the evidence of its nodes does. A part that is not known is "".
+type Code struct {
+	Measurement string `json:"measurement,omitempty"`
+	HostData    string `json:"host_data,omitempty"`
+}
+
+// matches reports whether a node with other code runs this, as far as this is known.
+func (c Code) matches(other Code) bool {
+	return (c.Measurement == "" || c.Measurement == other.Measurement) &&
+		(c.HostData == "" || c.HostData == other.HostData)
+}
+
+// codeList is a list of one part of the code that may join.
+type codeList struct {
+	action, argument string // the action without add_ or remove_
+	keys             func(*client.JoinPolicy) []string
+}
+
+var (
+	virtualHosts = &codeList{"virtual_host_data", "host_data",
+		func(p *client.JoinPolicy) []string { return p.Virtual.HostData }}
+	snpHosts = &codeList{"snp_host_data", "host_data",
+		func(p *client.JoinPolicy) []string { return slices.Sorted(maps.Keys(p.SNP.HostData)) }}
+	snpMeasurements = &codeList{"snp_measurement", "measurement",
+		func(p *client.JoinPolicy) []string { return p.SNP.Measurements }}
+	intelCode = &codeList{"node_code", "code_id",
+		func(p *client.JoinPolicy) []string { return p.SGX.Measurements }}
+)
+
+// add returns the action that lists a key, unless it is listed or "".
+func (l *codeList) add(p *client.JoinPolicy, key string) []consortium.Step {
+	if key == "" || slices.Contains(l.keys(p), key) {
+		return nil
+	}
+	a := args{l.argument: key}
+	if l == snpHosts {
+		a["security_policy"] = ""
+	}
+	return act("add_"+l.action, a)
+}
+
+// removeOthers returns the actions that leave only one key, unless that is "".
+func (l *codeList) removeOthers(p *client.JoinPolicy, key string) (list []consortium.Step) {
+	if key == "" {
+		return nil
+	}
+	for _, other := range l.keys(p) {
+		if other != key {
+			list = append(list, act("remove_"+l.action, args{l.argument: other})...)
+		}
+	}
+	return list
+}
+
+// platform says how members name the code that may join.
+type platform struct {
+	name                   string    // as set_code_upgrade has it
+	measurements, hostData *codeList // nil if members do not name that part
+}
+
+// All programs on the virtual platform have the same measurement.
+var platforms = map[tables.QuoteFormat]platform{
+	tables.QuoteVirtual:  {"virtual", nil, virtualHosts},
+	tables.QuoteSNP:      {"snp", snpMeasurements, snpHosts},
+	tables.QuoteAzureSNP: {"azure-snp", nil, snpHosts},
+	tables.QuoteSGX:      {"sgx", intelCode, nil},
+	tables.QuoteTDX:      {"tdx", intelCode, nil},
+}
+
+// parseCode reads the code from evidence that the service has verified.
+func parseCode(format tables.QuoteFormat, measurement string, raw []byte) (c Code) {
+	n := tables.NodeInfo{
+		CodeDigest: measurement, QuoteInfo: tables.QuoteInfo{Format: format, Quote: raw},
+	}
+	if format == tables.QuoteAzureSNP {
+		chain, err := azure.ParseChain(raw)
+		if err != nil {
+			return c
+		}
+		n.CodeDigest = chain.HostData()
+	}
+	c.Measurement, c.HostData = n.Code()
+	return c
+}
+
+// RequestError says that a request does not fit the service's platform.
+type RequestError string
+
+func (e RequestError) Error() string { return string(e) }
+
+// targetCode returns the code that a request names. Without any it is that of the upgrade in
+// force, or on the virtual platform this program.
+func (s *State) targetCode(r *Request) (Code, error) {
+	c, on := Code{strings.ToLower(r.Measurement), strings.ToLower(r.HostData)}, s.platform()
+	switch {
+	case c.Measurement != "" && on.measurements == nil:
+		return c, RequestError("--measurement is not for nodes on the platform " + on.name + ": name the program's file, or --host-data")
+	case c.HostData != "" && on.hostData == nil:
+		return c, RequestError("--host-data is not for nodes on the platform " + on.name + ": name --measurement")
+	case !isDigest(c.Measurement) || !isDigest(c.HostData):
+		return c, RequestError("the new code is named by 64 or 96 hex digits: copy all that `concordat attest check` prints")
+	case c != Code{}:
+		return c, nil
+	case r.Program == "" && s.voted != nil && s.voted.Format == s.format:
+		return s.votedCode(), nil
+	case s.format != tables.QuoteVirtual:
+		return c, RequestError("the nodes run on the platform " + on.name + ", where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them")
+	}
+	return measureProgram(r.Program)
+}
+
+// isDigest accepts "", and SHA-256 and SHA-384 in hex.
+func isDigest(text string) bool {
+	b, err := hex.DecodeString(text)
+	return err == nil && (len(b) == 0 || len(b) == 32 || len(b) == 48)
+}
+
+// measureProgram returns the code of a program on the virtual platform. "" is this one.
+func measureProgram(program string) (c Code, err error) {
+	if program == "" {
+		program, err = os.Executable()
+	}
+	if err != nil {
+		return c, err
+	}
+	file, err := os.Open(program)
+	if err != nil {
+		return c, err
+	}
+	defer func() { _ = file.Close() }() // only read
+	h := sha256.New()
+	_, err = io.Copy(h, file)
+	return Code{HostData: fmt.Sprintf("%x", h.Sum(nil))}, err
+}

@@ -1,0 +1,215 @@
+package upgrade
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"concordat/governance/action"
+	"concordat/governance/constitution"
+	"concordat/ledger/base/escape"
+	"concordat/node/tools/consortium"
+)
+
+// Step is one thing that members vote, operators do, or the service does by itself.
+type Step struct {
+	Who  string `json:"who"`
+	Done bool   `json:"done"`
+	// Text is one sentence about what is done or to be done.
+	Text string `json:"text"`
+	// Actions say what a vote decides.
+	Actions  []string `json:"actions,omitempty"`
+	Commands []string `json:"commands,omitempty"`
+	// Node is the node or vacant seat that an operator's step is about.
+	Node string `json:"node_id,omitempty"`
+}
+
+// Values of Step.Who.
+const (
+	ByMembers   = "members"
+	ByOperators = "operators"
+	ByService   = "service"
+)
+
+// Plan returns all steps in order.
+func (s *State) Plan() []Step {
+	steps := s.voteSteps()
+	seats := slices.Concat(s.vacant, s.trusted)
+	slices.SortStableFunc(seats, func(a, b *node) int { return cmp.Compare(s.rank(a), s.rank(b)) })
+	isFirst := !s.ruleAdmitsCode()
+	for _, n := range seats {
+		steps = append(steps, s.seatStep(n, isFirst))
+		isFirst = isFirst && s.hasMoved(n)
+	}
+	if s.unattended && len(s.missingRecoveryRules()) > 0 && len(s.recoveryRules()) == 0 {
+		steps = append(steps, s.voteStep("Vote for unattended recovery:", s.missingRecoveryRules()))
+	}
+	if len(s.unlistOtherCode()) == 0 {
+		return append(steps, Step{Who: ByMembers, Done: true, Text: "No other code may join."})
+	}
+	if len(s.possible(s.dropCode())) > 0 { // the first vote does that
+		return steps
+	}
+	return append(steps, Step{
+		Who: ByService, Text: "The old code is dropped when all seats run the new one.",
+	})
+}
+
+// DescribeStepsLeft returns a line for each step that is not done, without the seat that the next
+// vote moves.
+func (s *State) DescribeStepsLeft() (lines []string) {
+	for _, step := range s.Plan() {
+		isDecided := slices.ContainsFunc(s.seatNode(),
+			func(a consortium.Step) bool { return a.Args["node_id"] == step.Node })
+		if !step.Done && !isDecided {
+			lines = append(lines, strings.TrimSpace(step.Text+" "+strings.Join(step.Commands, "; ")))
+		}
+	}
+	return lines
+}
+
+// voteSteps returns what members have decided, and the votes that need no node to start.
+func (s *State) voteSteps() (steps []Step) {
+	if len(s.listCode()) == 0 {
+		steps = append(steps, Step{Who: ByMembers, Done: true, Text: "The new code may join."})
+	}
+	if len(s.updateConstitution()) == 0 {
+		steps = append(steps, Step{
+			Who: ByMembers, Done: true, Text: "The constitution has all actions of this version.",
+		})
+	}
+	first := s.nextActions()
+	if len(first) == 0 {
+		return steps
+	}
+	steps = append(steps, s.voteStep("Vote for the upgrade:", first))
+	after := *s
+	after.constitution = s.nextConstitution()
+	second := slices.DeleteFunc(after.nextActions(), func(a consortium.Step) bool {
+		return slices.ContainsFunc(first, func(b consortium.Step) bool { return a.Name == b.Name })
+	})
+	// Under older nodes the rest goes into the vote for the first new one.
+	isListed := len(s.possible(s.listCode())) == len(s.listCode())
+	if len(second) > 0 && (!isListed || s.primaryKnowsUpgrades()) {
+		steps = append(steps, s.voteStep("Vote for what only the new constitution can do:", second))
+	}
+	return steps
+}
+
+func (s *State) voteStep(text string, actions []consortium.Step) Step {
+	step := Step{Who: ByMembers, Text: text, Commands: []string{s.command() + " > upgrade.json"}}
+	for _, a := range action.Describe(consortium.Proposal(actions...)) {
+		step.Actions = append(step.Actions, escape.Line(a.Title))
+	}
+	return step
+}
+
+// command returns the line for each vote. It names the code, so any member can run it.
+func (s *State) command() string {
+	line := "concordat gov upgrade"
+	if s.Code.Measurement != "" {
+		line += " --measurement " + hexWord(s.Code.Measurement)
+	}
+	if s.Code.HostData != "" {
+		line += " --host-data " + hexWord(s.Code.HostData)
+	}
+	if s.unattended {
+		line += " --unattended"
+	}
+	return line
+}
+
+// hexWord keeps a node's word from becoming a part of a command, unless it is a digest.
+func hexWord(text string) string {
+	if !isDigest(text) {
+		return "INVALID"
+	}
+	return text
+}
+
+// rank orders the seats; lower ranks move first.
+func (s *State) rank(n *node) int {
+	switch {
+	case n.isDead(): // or the next one that stops may leave no majority
+		return 0
+	case s.hasMoved(n):
+		return 1
+	case n.ID != s.network.Primary: // each change of the primary interrupts clients
+		return 2
+	}
+	return 3
+}
+
+// seatStep returns the move of one seat. isFirst: the primary does not admit its code by the rule.
+func (s *State) seatStep(n *node, isFirst bool) Step {
+	step := Step{Who: ByOperators, Node: n.ID}
+	replace := "concordat node replace --old " + hexWord(n.ID)
+	command := "Join"
+	if s.auto || s.unattended { // with Join it would take no part after a power cut
+		command = "Auto"
+	}
+	needsConfig := s.unattended && (s.network.Approval == nil || s.network.Approval.NotSealing > 0)
+	if needsConfig {
+		step.Commands = []string{"concordat upgrade config config.json --platform " + s.platform().name}
+	}
+	switch {
+	case n.isDead():
+		step.Text = fmt.Sprintf("Start the new program for %s, which is down, with the command %s", n, command)
+	case s.hasMoved(n):
+		step.Done, step.Commands, step.Text = true, nil, fmt.Sprintf("The new code runs on %s.", n)
+		return step
+	case len(s.trusted)+len(s.vacant) < minFaultTolerantNodes:
+		step.Text = fmt.Sprintf("Start the new program beside %s with the command %s, have members accept this proposal, and stop the old node when GET /node/network/removable_nodes names it:", n, command)
+		step.Commands = append(step.Commands, replace)
+		return step
+	default:
+		step.Text = fmt.Sprintf("Restart %s with the new program and the command %s", n, command)
+	}
+	hasRule := s.hasRule() || len(s.replacementRule()) > 0
+	switch {
+	case !s.isIdentifiable(n) || s.hasMoved(n) && !s.hasRule():
+		step.Text += ", and have members accept this proposal:"
+		step.Commands = append(step.Commands, replace)
+	case isFirst || !hasRule || needsConfig:
+		step.Text += ". If it waits for a vote, a member proposes that:"
+		step.Commands = append(step.Commands, s.command()+" --vote")
+	default:
+		step.Text += "."
+	}
+	return step
+}
+
+// Notes returns what members should know beside the steps.
+func (s *State) Notes() (notes []string) {
+	notes = DescribeConstitution(s.constitution, s.nextConstitution())
+	if s.voted != nil && s.votedCode() != s.Code {
+		notes = append(notes, "This gives up the upgrade that members voted for before.")
+	}
+	if len(s.seatsLeft()) > 0 && !s.primaryKnowsUpgrades() {
+		notes = append(notes, "The primary is of an earlier release, so the first new node needs a vote of its own.",
+			"Restart all followers with the new program before the last node: older ones refuse the drop of the old code.")
+	}
+	switch a := s.network.Approval; {
+	case s.unattended && len(s.seatsLeft()) == 0 && (a == nil || a.NotSealing > 0):
+		notes = append(notes, "For each node that `concordat status` names under \"Power cut\": run `concordat upgrade config FILE`, restart it, and vote for `concordat node replace`.")
+	case !s.unattended && a == nil && len(s.seatsLeft()) > 0:
+		notes = append(notes, "This service needs its members after a power cut. --unattended changes that with the same restarts.")
+	}
+	return notes
+}
+
+// DescribeConstitution says what an upgrade makes of a constitution, and which fixes it lacks then.
+func DescribeConstitution(before, after string) (lines []string) {
+	if was, is := constitution.Name(before), constitution.Name(after); was != is {
+		lines = append(lines, fmt.Sprintf("The constitution is %s. It becomes %s.", was, is))
+	}
+	fixes := constitution.MissingFixes(after)
+	if len(fixes) > 0 {
+		lines = append(lines, "Edited files of the constitution stay as they are. They lack these fixes, which `concordat gov constitution` has:")
+	}
+	for _, f := range fixes {
+		lines = append(lines, "  "+f.File+": "+f.Text)
+	}
+	return lines
+}

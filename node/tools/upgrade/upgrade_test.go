@@ -1,0 +1,198 @@
+package upgrade
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+
+	"concordat/governance/action"
+	"concordat/governance/constitution"
+	"concordat/governance/tables"
+	"concordat/node/client"
+	"concordat/node/config"
+	"concordat/node/tools/health"
+	"concordat/tests/fixture"
+)
+
+var oldCode, newCode = Code{HostData: strings.Repeat("0", 64)}, Code{HostData: strings.Repeat("1", 64)}
+
+func newNode(name string, code Code) *node {
+	return &node{
+		Progress: health.Progress{ID: strings.Repeat(name, 64), SilentMillis: new(int64)},
+		Operator: strings.Repeat(name, 64), label: name, address: name + ":1", code: code, knowsUpgrades: true,
+	}
+}
+
+// newState is a service of this version before an upgrade. Its primary is a.
+func newState() *State {
+	s := &State{
+		Code: newCode, format: tables.QuoteVirtual, constitution: constitution.Development(),
+		policy:  &client.JoinPolicy{},
+		trusted: []*node{newNode("a", oldCode), newNode("b", oldCode), newNode("c", oldCode)},
+	}
+	s.policy.Virtual.HostData = []string{oldCode.HostData}
+	s.network.Primary, s.network.Replacements = s.trusted[0].ID, &struct{ Left int }{9}
+	return s
+}
+
+func listed(s *State) { s.policy.Virtual.HostData = []string{oldCode.HostData, newCode.HostData} }
+
+func voted(s *State) {
+	listed(s)
+	s.voted = &tables.CodeUpgrade{Format: s.format, HostData: newCode.HostData}
+}
+
+func olderNodes(s *State) {
+	for _, n := range s.trusted {
+		n.knowsUpgrades = false
+	}
+}
+
+func allMoved(s *State) {
+	for _, n := range s.trusted {
+		n.code = newCode
+	}
+}
+
+func restarted(s *State)  { s.trusted[1].Stopped, s.waiting = true, []*node{newNode("b", newCode)} }
+func noRule(s *State)     { s.network.Replacements = nil }
+func backwards(s *State)  { s.Code = oldCode }
+func unattended(s *State) { s.unattended = true }
+
+// nextNames returns the actions of the next vote, whose arguments must be valid.
+func (s *State) nextNames(t *testing.T) string {
+	var names []string
+	for _, a := range s.nextActions() {
+		names = append(names, a.Name)
+		if fault := action.Find(a.Name).Check(fixture.Must(json.Marshal(a.Args))(t)); fault != nil {
+			t.Errorf("%s: %+v", a.Name, fault)
+		}
+	}
+	return strings.Join(names, " ")
+}
+
+func TestTheNextVote(t *testing.T) {
+	type changes = []func(*State)
+	const begin, seat = "add_virtual_host_data set_code_upgrade", "transition_node_to_trusted remove_node"
+	const drop = "remove_virtual_host_data remove_code_upgrade"
+	olderRules := func(s *State) {
+		s.constitution = constitution.Join(append(constitution.Files()[:10], constitution.Virtual()))
+	}
+	for name, c := range map[string]struct {
+		changes
+		want string
+	}{
+		"the only one":            {nil, begin},
+		"without a rule":          {changes{noRule}, begin + " set_node_replacement"},
+		"with few uses left":      {changes{func(s *State) { s.network.Replacements.Left, s.rule = 2, args{"uses": 9} }}, begin + " set_node_replacement"},
+		"without virtual actions": {changes{func(s *State) { s.constitution = constitution.Default() }}, "set_constitution"},
+		"a restart needs none":    {changes{voted, restarted}, ""},
+		"unless there is no rule": {changes{voted, restarted, noRule}, seat + " set_node_replacement"},
+		"or the row differs":      {changes{voted, restarted, func(s *State) { s.waiting[0].WaitsBecause = "let members trust it" }}, seat},
+		"the drop needs none":     {changes{voted, allMoved}, ""},
+		"unless none was voted":   {changes{listed, allMoved}, "remove_virtual_host_data"},
+		"given up at once":        {changes{voted, backwards}, drop},
+		"given up later":          {changes{voted, backwards, func(s *State) { s.trusted[1].code = newCode }}, "set_code_upgrade"},
+		"a second upgrade":        {changes{voted, func(s *State) { s.Code.HostData = strings.Repeat("2", 64) }}, begin},
+		"nothing to do":           {changes{backwards, noRule}, ""},
+		"unattended":              {changes{backwards, unattended}, "set_recovery_approval set_certificate_authority"},
+
+		"older: first":              {changes{olderNodes, olderRules, unattended}, "add_virtual_host_data set_constitution"},
+		"older: before a restart":   {changes{olderNodes, listed}, ""},
+		"older: second":             {changes{olderNodes, listed, restarted}, seat + " set_code_upgrade"},
+		"older: a vacant seat":      {changes{olderNodes, listed, restarted, func(s *State) { s.vacant, s.trusted = s.trusted[1:2], s.trusted[:1] }}, seat + " set_code_upgrade"},
+		"older: a stranger waits":   {changes{olderNodes, listed, restarted, func(s *State) { s.waiting[0].Operator = "" }}, ""},
+		"older: at another host":    {changes{olderNodes, listed, restarted, func(s *State) { s.waiting[0].address = "x:1" }}, ""},
+		"older: other code waits":   {changes{olderNodes, listed, restarted, func(s *State) { s.waiting[0].code = oldCode }}, ""},
+		"older: the old node lives": {changes{olderNodes, listed, restarted, func(s *State) { s.trusted[1].Stopped = false }}, ""},
+		"older: given up":           {changes{olderNodes, listed, backwards}, drop},
+	} {
+		s := newState()
+		for _, change := range c.changes {
+			change(s)
+		}
+		fixture.Equal(t, s.nextNames(t), c.want, name)
+	}
+}
+
+func TestEachPlatformHasOneVote(t *testing.T) {
+	digest := strings.Repeat("ab", 48)
+	for format, c := range map[tables.QuoteFormat]struct {
+		Code
+		want string
+	}{
+		tables.QuoteSNP:      {Code{digest, digest[:64]}, "add_snp_measurement add_snp_host_data"},
+		tables.QuoteAzureSNP: {Code{"", digest[:64]}, "add_snp_host_data"},
+		tables.QuoteSGX:      {Code{digest[:64], ""}, "add_node_code"},
+		tables.QuoteTDX:      {Code{digest, ""}, "add_node_code"},
+	} {
+		s := newState()
+		s.format, s.Code, s.constitution = format, c.Code, constitution.Default()
+		fixture.Equal(t, s.nextNames(t), c.want+" set_code_upgrade")
+		// Without operators, no rule and no guess gives a seat to a node on hardware.
+		noRule(s)
+		restarted(s)
+		s.trusted[1].Operator, s.waiting[0].Operator, s.waiting[0].code = "", "", c.Code
+		fixture.Equal(t, s.nextNames(t), c.want+" set_code_upgrade")
+		fixture.Contains(t, s.DescribeStepsLeft()[1], "node replace --old bbbb")
+	}
+}
+
+func TestThePlanMovesDeadNodesFirstAndThePrimaryLast(t *testing.T) {
+	s := newState()
+	s.trusted[2].Stopped, s.auto = true, true
+	for i, want := range []string{"gov upgrade --host-data 1111", "c:1, which is down", "Restart b", "a:1 with the new program and the command Auto.", "is dropped"} {
+		fixture.Contains(t, s.DescribeStepsLeft()[i], want)
+	}
+	s.trusted, s.auto = s.trusted[:2], false
+	fixture.Contains(t, s.DescribeStepsLeft()[1], "beside b at b:1 with the command Join")
+	s.constitution = constitution.Default()
+	fixture.Contains(t, s.DescribeStepsLeft()[1], "only the new constitution")
+}
+
+func TestTargetCode(t *testing.T) {
+	program := fixture.Save(t, "program", "abc")
+	const digest = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
+	for _, c := range []struct {
+		on          tables.QuoteFormat
+		given, want Code
+	}{
+		{tables.QuoteVirtual, Code{}, Code{"", digest}},
+		{tables.QuoteVirtual, Code{digest, ""}, Code{}},
+		{tables.QuoteSNP, Code{}, Code{}},
+		{tables.QuoteSNP, Code{strings.ToUpper(digest), digest}, Code{digest, digest}},
+		{tables.QuoteSGX, Code{digest[:8], ""}, Code{}},
+		{tables.QuoteTDX, Code{"", digest}, Code{}},
+	} {
+		got, err := (&State{format: c.on}).targetCode(&Request{Code: c.given, Program: program})
+		if _, misused := errors.AsType[RequestError](err); misused != (c.want == Code{}) || err == nil && got != c.want {
+			t.Errorf("%s, %+v: %v, %v", c.on, c.given, got, err)
+		}
+	}
+	s := newState()
+	voted(s)
+	fixture.Fails(t, fixture.Err(s.targetCode(&Request{Program: program + "2"})), os.ErrNotExist)
+	fixture.Equal(t, fixture.Must(s.targetCode(&Request{}))(t), newCode)
+}
+
+func TestUnattendedConfig(t *testing.T) {
+	const form = `{"network": {"node_to_node_interface": {"bind_address": "127.0.0.1:%d"},
+	"rpc_interfaces": {"main": {"bind_address": "127.0.0.1:8000"}}}, "ledger": {"directory": "data/ledger"},
+	"command": {"type": "Join", "join": {"target_rpc_address": "127.0.0.1:8001"}}}`
+	for platform, sealed := range map[string]string{"virtual": "data/sealed", "snp": "data/sealed", "tdx": ""} {
+		text, _, err := UnattendedConfig(fmt.Appendf(nil, form, 9000), platform)
+		fixture.Check(t, err)
+		n, _, _ := config.Read(text)
+		fixture.Equal(t, n.Command.Type+" "+n.Output.Sealed, "Auto "+sealed)
+		fixture.Equal(t, n.Attestation.VirtualSealingKey != "", platform == "virtual")
+		_, changed, _ := UnattendedConfig(text, platform)
+		fixture.Equal(t, len(changed), 0)
+	}
+	_, _, err := UnattendedConfig(fmt.Appendf(nil, form, 0), "snp")
+	fixture.Fails(t, err, "a port other than 0")
+	_, _, err = UnattendedConfig(fmt.Appendf(nil, form, 9000), "")
+	fixture.Fails(t, err, "--platform")
+}

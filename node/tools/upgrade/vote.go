@@ -1,0 +1,234 @@
+package upgrade
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"concordat/governance/certs"
+	"concordat/governance/constitution"
+	"concordat/governance/tables"
+	"concordat/node/tools/consortium"
+)
+
+type args = map[string]any
+
+const (
+	setUpgrade     = "set_code_upgrade"
+	setReplacement = "set_node_replacement"
+	// minFaultTolerantNodes is the number of nodes below which none may stop.
+	minFaultTolerantNodes = 3
+	// These are as in a founded service.
+	unattendedUses, certificateDays = 1000, 90
+)
+
+func act(name string, a args) []consortium.Step { return []consortium.Step{{Name: name, Args: a}} }
+
+// NextProposal returns what members vote on now, nil for nothing.
+func (s *State) NextProposal() []byte {
+	actions := s.nextActions()
+	if len(actions) == 0 {
+		return nil
+	}
+	return consortium.Proposal(actions...)
+}
+
+// nextActions returns all that can be decided now. The constitution in force runs the whole
+// proposal, so an action that only the new one has waits for the next vote.
+func (s *State) nextActions() []consortium.Step {
+	listing := s.possible(s.listCode())
+	if len(listing) < len(s.listCode()) {
+		return s.updateConstitution()
+	}
+	due := slices.Concat(listing, s.updateConstitution(), s.seatNode(),
+		s.possible(s.dropCode()), s.possible(s.recoveryRules()))
+	begin := s.possible(s.beginUpgrade())
+	// While no node acts on it, the upgrade is worth no vote of its own.
+	if len(due) == 0 && (len(begin) == 0 || !slices.ContainsFunc(s.trusted, knowsUpgrades)) {
+		return nil
+	}
+	due = append(due, begin...)
+	if len(s.recoveryRules()) == 0 && len(s.seatsLeft()) > 0 {
+		due = append(due, s.possible(s.replacementRule())...)
+	}
+	return append(due, s.possible(s.records)...)
+}
+
+// possible returns the actions that the constitution in force has.
+func (s *State) possible(actions []consortium.Step) []consortium.Step {
+	return slices.DeleteFunc(slices.Clone(actions), func(a consortium.Step) bool {
+		return !constitution.HasAction(s.constitution, a.Name)
+	})
+}
+
+func (s *State) listCode() []consortium.Step {
+	return append(s.platform().measurements.add(s.policy, s.Code.Measurement),
+		s.platform().hostData.add(s.policy, s.Code.HostData)...)
+}
+
+func (s *State) unlistOtherCode() []consortium.Step {
+	return append(s.platform().measurements.removeOthers(s.policy, s.Code.Measurement),
+		s.platform().hostData.removeOthers(s.policy, s.Code.HostData)...)
+}
+
+func (s *State) nextConstitution() string {
+	if s.format == tables.QuoteVirtual && len(s.listCode())+len(s.unlistOtherCode()) > 0 {
+		return constitution.UpgradeVirtual(s.constitution)
+	}
+	return constitution.Upgrade(s.constitution)
+}
+
+func (s *State) updateConstitution() []consortium.Step {
+	next := s.nextConstitution()
+	if slices.Equal(strings.Fields(next), strings.Fields(s.constitution)) {
+		return nil
+	}
+	return act("set_constitution", args{"constitution": next})
+}
+
+func (s *State) votedCode() Code {
+	if s.voted == nil {
+		return Code{}
+	}
+	return Code{s.voted.Measurement, s.voted.HostData}
+}
+
+func (s *State) hasMoved(n *node) bool { return s.Code.matches(n.code) }
+
+func (s *State) seatsLeft() []*node {
+	return slices.DeleteFunc(slices.Concat(s.vacant, s.trusted), s.hasMoved)
+}
+
+func knowsUpgrades(n *node) bool { return n.knowsUpgrades }
+
+func (s *State) primaryKnowsUpgrades() bool {
+	return slices.ContainsFunc(s.trusted, func(n *node) bool {
+		return n.knowsUpgrades && n.ID == s.network.Primary
+	})
+}
+
+func (s *State) beginUpgrade() []consortium.Step {
+	if s.votedCode() == s.Code || len(s.seatsLeft()) == 0 ||
+		len(s.listCode())+len(s.unlistOtherCode()) == 0 && s.voted == nil {
+		return nil
+	}
+	a := args{"platform": s.platform().name}
+	if s.Code.Measurement != "" {
+		a["measurement"] = s.Code.Measurement
+	}
+	if s.Code.HostData != "" {
+		a["host_data"] = s.Code.HostData
+	}
+	return act(setUpgrade, a)
+}
+
+// dropCode removes the other code once all seats have moved, if the service does not do that. So it
+// also gives up an upgrade that no seat has taken.
+func (s *State) dropCode() []consortium.Step {
+	if len(s.seatsLeft()) > 0 || s.votedCode() == s.Code && s.primaryKnowsUpgrades() {
+		return nil
+	}
+	actions := s.unlistOtherCode()
+	if s.voted != nil || len(actions) > 0 && !s.primaryKnowsUpgrades() { // that one does not tell
+		actions = append(actions, act("remove_code_upgrade", nil)...)
+	}
+	return actions
+}
+
+// replacementRule returns a rule under which all seats can move, unless there is one, or none is
+// possible. A rule in force keeps its terms. A new one lasts for the way there and back.
+func (s *State) replacementRule() []consortium.Step {
+	inForce, seats := s.network.Replacements, slices.Concat(s.trusted, s.vacant)
+	if len(seats) < minFaultTolerantNodes || inForce != nil &&
+		(inForce.Left >= max(len(s.seatsLeft()), 1) || s.rule == nil) {
+		return nil
+	}
+	if inForce != nil {
+		return act(setReplacement, s.rule)
+	}
+	rule := args{
+		"uses":             2 * len(seats),
+		"certificate_days": min(certificateDays, cmp.Or(s.maxNodeDays, certificateDays)),
+	}
+	if s.unattended {
+		rule["uses"] = unattendedUses
+	}
+	operators := map[string]bool{}
+	for _, n := range seats {
+		operators[n.Operator] = true
+	}
+	if !operators[""] {
+		rule["operators"] = slices.Sorted(maps.Keys(operators))
+	} else if s.format != tables.QuoteVirtual {
+		return nil
+	}
+	return act(setReplacement, rule)
+}
+
+func (s *State) missingRecoveryRules() (actions []consortium.Step) {
+	if s.network.Approval == nil {
+		actions = act("set_recovery_approval", nil)
+	}
+	if s.network.Authority == "" {
+		actions = append(actions, act("set_certificate_authority", args{})...)
+	}
+	return actions
+}
+
+// recoveryRules waits until no older node can become the primary, which would make no authority.
+func (s *State) recoveryRules() []consortium.Step {
+	isOlder := func(n *node) bool { return !n.knowsUpgrades && s.successorOf(n) == nil }
+	if !s.unattended || !s.primaryKnowsUpgrades() || slices.ContainsFunc(s.trusted, isOlder) {
+		return nil
+	}
+	return append(s.missingRecoveryRules(), s.replacementRule()...)
+}
+
+// isIdentifiable reports whether the node that waits for a seat can be told from a stranger's.
+func (s *State) isIdentifiable(seat *node) bool {
+	return seat.Operator != "" || s.format == tables.QuoteVirtual
+}
+
+// successorOf returns the only node that waits with the new code where a seat's node has stopped.
+func (s *State) successorOf(seat *node) *node {
+	found := slices.DeleteFunc(slices.Clone(s.waiting), func(n *node) bool {
+		isThere := seat.isDead() && n.host() == seat.host()
+		return !isThere || n.Operator != seat.Operator || n.code != Code{} && !s.hasMoved(n)
+	})
+	if len(found) != 1 || !s.isIdentifiable(seat) {
+		return nil
+	}
+	return found[0]
+}
+
+// ruleAdmitsCode reports whether the primary gives seats to the new code, after the upgrade's vote.
+func (s *State) ruleAdmitsCode() bool {
+	return s.primaryKnowsUpgrades() ||
+		slices.ContainsFunc(s.trusted, func(n *node) bool { return s.hasMoved(n) && !n.isDead() })
+}
+
+func (s *State) hasRule() bool {
+	return s.network.Replacements != nil && s.network.Replacements.Left > 0
+}
+
+// seatNode trusts one node that waits with the new code, if the rule does not.
+func (s *State) seatNode() []consortium.Step {
+	for _, seat := range s.seatsLeft() {
+		n := s.successorOf(seat)
+		if n == nil || s.hasRule() && s.ruleAdmitsCode() && !needsMembers(n.WaitsBecause) {
+			continue
+		}
+		from := s.now.Add(-certs.ClockAllowance).UTC().Format(time.RFC3339)
+		return append(act("transition_node_to_trusted", args{"node_id": n.ID, "valid_from": from}),
+			act("remove_node", args{"node_id": seat.ID})...)
+	}
+	return nil
+}
+
+// needsMembers reports whether a primary's reason for a node to wait ends only by a vote. Released
+// primaries give it only in words.
+func needsMembers(reason string) bool {
+	return strings.Contains(reason, "members") || strings.Contains(reason, "rule does not name")
+}
