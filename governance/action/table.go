@@ -295,6 +295,23 @@ var actionTable = []Action{
 		},
 	},
 	{
+		Name: "move_node", Topic: Nodes, About: "Let a node take its seat to another address",
+		titleTemplate: "Move the node of {operator} to {address}",
+		template:      "Lets the node of {operator} move from {from} to {address}, and to {peer_address} for other nodes. It keeps its seat until it starts there, with the same code and settings.",
+		Fields: []Field{
+			movingOperator,
+			{Name: "from", Kind: Text, Required: true, Example: "old.example.com:8000", About: "where clients reach the node now"},
+			{Name: "address", Kind: Text, Required: true, Example: "new.example.com:8000", About: "where clients are to reach it"},
+			{Name: "peer_address", Kind: Text, Required: true, Example: "new.example.com:9000", About: "where other nodes are to reach it"},
+		},
+	},
+	{
+		Name: "cancel_node_move", Topic: Nodes, About: "Keep a node that was to move at its address",
+		titleTemplate: "Cancel the move of the node of {operator}",
+		template:      "Keeps the node of {operator} at its address, unless it has moved already.",
+		Fields:        []Field{movingOperator},
+	},
+	{
 		Name: "set_node_replacement", Topic: Nodes,
 		About: "Enable automatic node replacement", Drops: true,
 		titleTemplate: "Replace dead nodes without a vote",
@@ -609,4 +626,9 @@ var actionTable = []Action{
 			{Name: "host_data", Kind: Text, Required: true, Example: "73973b…", About: "the host data as it is listed"},
 		},
 	},
+}
+
+var movingOperator = Field{
+	Name: "operator", Kind: ID, Of: "operator", Required: true, Example: "operator_cert.pem",
+	About: "whose node it is: the operator's id or certificate",
 }

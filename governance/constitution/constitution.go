@@ -44,6 +44,8 @@ var (
 	upgrade string
 	//go:embed js/virtual.js
 	virtual string
+	//go:embed js/moves.js
+	moves string
 	//go:embed js/roles.js
 	roles string
 )
@@ -58,6 +60,7 @@ func Files() []File {
 		{"builtin.js", builtin},
 		{"organisations.js", organisations},
 		{"upgrade.js", upgrade},
+		{"moves.js", moves},
 	}
 }
 
@@ -86,6 +89,7 @@ var addOns = []addOn{
 	{builtin, []string{"set_builtin_app", "remove_builtin_app", "set_scitt_configuration"}},
 	{organisations, []string{"admit_organisation", "expel_organisation"}},
 	{upgrade, []string{"set_code_upgrade", "remove_code_upgrade"}},
+	{moves, []string{"move_node", "cancel_node_move"}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {

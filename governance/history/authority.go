@@ -40,6 +40,7 @@ func (x *entryCheck) checkAuthority() {
 	for _, table := range voteOnlyTables {
 		x.checkUnchanged(table)
 	}
+	x.checkMovesUnchanged()
 	x.checkMemberChanges()
 	x.checkJWTKeys()
 	if recovery {

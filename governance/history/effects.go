@@ -57,6 +57,7 @@ var effectDescribers = []struct {
 	{tables.ReplacementTable, (*entryCheck).describeReplacement},
 	{tables.CertificateRenewal, singleRowDescriber("rule for automatic certificate renewal")},
 	{tables.RenewalTable, (*entryCheck).describeRenewal},
+	{tables.MovesTable, (*entryCheck).describeMove},
 	{tables.ModelsTable, namedRowDescriber("model", true)},
 	{tables.RootRecording, singleRowDescriber("rule for the roots that members record")},
 	{tables.RecoveryApproval, singleRowDescriber("rule for recoveries that followers approve")},

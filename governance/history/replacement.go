@@ -57,7 +57,7 @@ func (x *entryCheck) remarkOnDifferences(s *nodeSwap) {
 	if err != nil {
 		fields = []string{"a field that cannot be read"}
 	}
-	if len(fields) > 0 {
+	if len(fields) > 0 && !s.use.Moved {
 		x.addRemark("node %s differs from %s, whose seat it takes, in %s: no member saw that, and only earlier releases allow it",
 			shortID(s.use.NodeID), shortID(s.use.Replaces), strings.Join(fields, ", "))
 	}
@@ -96,6 +96,9 @@ func (x *entryCheck) readVacantSwap(s *nodeSwap, rows []rowChange) string {
 	}
 	vacant := tables.ReadVacantSeats(x.tx)
 	id, why := vacant.Find(&s.in)
+	if s.use.Moved { // moveViolation checks the seat
+		id, why = s.use.Replaces, ""
+	}
 	switch {
 	case why != "":
 		return why
@@ -163,6 +166,8 @@ func (x *entryCheck) seatViolation(s *nodeSwap) string {
 		named = s.in.QuoteInfo.Format == tables.QuoteVirtual
 	}
 	switch {
+	case s.use.Moved && named:
+		return x.moveViolation(s)
 	case host == "" || host != oldHost:
 		return "they are on different hosts"
 	case operator != oldOperator:

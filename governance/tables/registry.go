@@ -55,6 +55,7 @@ var All = []Table{
 	jsonCell[ReplacementRule](NodesReplacement, Script),
 	jsonCell[CodeUpgrade](CodeUpgradeTable, Script),
 	jsonCell[RenewalRule](CertificateRenewal, Script),
+	jsonTable[Move](MovesTable, Script),
 	jsonTable[Model](ModelsTable, Script),
 	jsonCell[RecordingRule](RootRecording, Script),
 	jsonCell[BuiltinApp](BuiltinAppTable, Script),

@@ -39,6 +39,7 @@ type Replacement struct {
 	// UnsettledDeaths counts the nodes in a row that died in this seat before they had settled.
 	UnsettledDeaths uint64 `json:"again,omitempty"`
 	Cause           Cause  `json:"cause,omitempty"`
+	Moved           bool   `json:"moved,omitempty"` // it ends a row of MovesTable
 	NodeID          string `json:"node_id"`
 	Replaces        string `json:"replaces"`
 	// Rule is the seqno of the rule. It tells the uses of one vote from those of the next.

@@ -304,8 +304,9 @@ func (b *Boot) surveyDisk(ctx context.Context) {
 		b.trust.authority, _ = keys.ParseCertPEM([]byte(row.Cert)) // nil if it is none
 	}
 	seats, err := tables.InheritedSeats(tx)
+	b.addresses = b.cfg.Folders.readHints()
 	if d.err = cmp.Or(d.err, err); d.err != nil {
-		b.addresses = append(b.cfg.Folders.readHints(), d.files.salvageAddresses(ctx)...)
+		b.addresses = append(b.addresses, d.files.salvageAddresses(ctx)...)
 	}
 	self := *b.base.Load()
 	self.Phase, self.Seats, self.Ledger = Waiting, listSeats(seats), cmp.Or(d.floor, d.position)

@@ -1,5 +1,5 @@
-// hints.go keeps the addresses of the seats for a boot whose ledger does not replay. They are not
-// trusted: a node verifies each service before it joins.
+// hints.go keeps the addresses of the seats for a boot whose ledger does not replay, or is older
+// than a move. They are not trusted: a node verifies each service before it joins.
 
 package boot
 

@@ -366,13 +366,15 @@ func (c *joinAttempt) displacesPending(row *tables.NodeInfo) bool {
 }
 
 // operatorHasSeat reports whether an operator has the vacant seat at this node's address or, if
-// there is none, a reserved seat or a trusted node at its host.
+// there is none, a reserved seat, a move to there or a trusted node at its host.
 func (c *joinAttempt) operatorHasSeat(operator string) (holds bool) {
 	vacant := tables.ReadVacantSeats(c.tx)
 	if id := vacant.At(c.req.Info.Address()); id != "" {
 		return vacant[id].Operator == operator
 	}
-	holds = tables.ReservedSeats.Has(c.tx, operator)
+	moved := c.req.Info
+	moved.Operator = operator
+	holds = tables.ReservedSeats.Has(c.tx, operator) || tables.FindMove(c.tx, &moved) != nil
 	host, _ := c.req.Info.Seat()
 	tables.Nodes.EachReadable(c.tx, func(_ string, n tables.NodeInfo) {
 		at, of := n.Seat()

@@ -88,6 +88,9 @@ func (s *Observation) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, e
 			return nil, why, nil
 		}
 	}
+	if c := x.completeMove(dead); c != nil {
+		return c, "", nil
+	}
 	if c := x.fillVacantSeat(); c != nil {
 		return c, "", nil
 	}
@@ -122,6 +125,9 @@ const reasonOtherCode = "no living node runs its code, or members do not allow i
 
 // ineligibleReason says why a node takes none of these seats.
 func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
+	if m := x.moveOf(in); m != nil {
+		return x.moveRefusal(m, dead, in)
+	}
 	hostOf := func(id string) string {
 		row := x.rows[id]
 		host, _ := row.Seat()

@@ -205,6 +205,9 @@ func (k *Replacer) writeReplacement(tx *kv.Tx, c *seatChange) error {
 	if err := tables.Nodes.Put(tx, c.NodeID, c.newRow); err != nil {
 		return err
 	}
+	if c.Moved {
+		tables.Moves.Delete(tx, c.newRow.Operator)
+	}
 	return tables.Replaced.Put(tx, c.Replacement)
 }
 

@@ -63,7 +63,7 @@ func (a *approver) approveRecovery(ctx context.Context) {
 
 // considerSources goes through the sources until one has taken the member's approval.
 func (a *approver) considerSources(ctx context.Context) (r approvalResult) {
-	for _, source := range a.follower.sources {
+	for _, source := range a.follower.listSources() {
 		state, v, s := source.loadState(), a.follower.view.Load(), source.successor.Load()
 		service := keyID(state.Claim.Service)
 		node, ok := source.Source.(approvalSource)

@@ -27,7 +27,7 @@ type Doubt struct {
 
 // listDoubts returns the doubts about the successors that sources have shown after the head.
 func (f *Follower) listDoubts() (list []Doubt) {
-	for _, source := range f.sources {
+	for _, source := range f.listSources() {
 		s := source.successor.Load()
 		if s == nil || s.after != f.Head() {
 			continue

@@ -62,6 +62,8 @@ const DefaultMaxUnsigned = 264 << 20
 type Options struct {
 	Dir     string
 	Sources []Source
+	// Learn makes those only seeds: the nodes that the copy names become sources too.
+	Learn bool
 	// ServiceCert is the PEM certificate of the service, of one that it was recovered from, or of
 	// the authority that certified one of them.
 	ServiceCert []byte
@@ -110,6 +112,9 @@ type Follower struct {
 	writing   atomic.Bool                  // that goroutine is storing a batch, and reads no source
 	savedHead atomic.Pointer[Signature]    // the head of the saved state
 	retrying  atomic.Int32                 // goroutines that wait in waitToRetry
+
+	allSources      atomic.Pointer[[]*trackedSource] // with the learnt ones; written by Run
+	sourcesOutdated atomic.Bool
 
 	mu struct {
 		sync.Mutex

@@ -134,7 +134,7 @@ func (f *Follower) acceptLoss(ctx context.Context, s *trackedSource) (lost bool,
 	if !ok || f.opts.AcceptsLoss == nil || !f.opts.AcceptsLoss(keyID(state.Claim.Service), from) {
 		return false, nil
 	}
-	for _, s := range f.sources {
+	for _, s := range f.listSources() {
 		s.lookahead = nil
 		s.updateState(f, (*core.Source).Reset)
 	}

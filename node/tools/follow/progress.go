@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"slices"
 	"time"
 
 	"concordat/ledger"
@@ -55,10 +56,11 @@ func (f *Follower) Progress() Progress {
 	if v.Signed != nil {
 		p.Head = v.Signed.ID
 	}
-	states := f.loadSourceStates()
+	sources := slices.DeleteFunc(slices.Clone(f.listSources()), f.isAbandoned)
+	states := loadStates(sources)
 	for i, s := range states {
 		p.Sources = append(p.Sources, SourceProgress{
-			f.sources[i].String(), s.Claim.Commit, s.Fault(),
+			sources[i].String(), s.Claim.Commit, s.Fault(),
 		})
 	}
 	p.Target, p.Withheld = core.Target(states, p.Head), core.Withheld(states, p.Head.Seqno)

@@ -105,6 +105,7 @@ func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.
 		observed.AddConsent(tx, r.memberID(), r.opts.Operator, evidence)
 		row, _, _ := tables.MemberRoots.Get(tx, r.memberID()) // the audit reports a bad row
 		s.Recorded, s.NodeURLs = row.Seqno, trustedNodeURLs(tx)
+		s.SeatURLs = seatURLs(tx)
 	})
 	if err != nil { // the next observation reads the same transactions again
 		observed.Nodes = alert.Nodes{}

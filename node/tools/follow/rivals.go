@@ -30,7 +30,7 @@ type rival struct {
 // because a primary that was paused takes a moment to notice its end.
 func (x *rootExchange) watchRivals(ctx context.Context, own *witness.Root, c *exchangeResult) {
 	since := map[string]time.Time{}
-	for _, source := range x.follower.sources {
+	for _, source := range x.follower.listSources() {
 		r := x.findRival(ctx, own, source)
 		if r == nil {
 			continue

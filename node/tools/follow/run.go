@@ -24,13 +24,9 @@ func (f *Follower) Run(ctx context.Context) error {
 	defer f.publishEnd()
 	defer all.Wait()
 	defer stop()
-	for _, s := range f.sources {
-		all.Go(func() {
-			probe := func(ctx context.Context) { f.probeSource(ctx, s) }
-			probe(ctx)
-			retry.Every(ctx, core.ProbeInterval, probe)
-		})
-	}
+	f.learnSources()
+	f.startProbes(ctx, &all, f.listSources())
+	all.Go(func() { retry.Every(ctx, core.ProbeInterval, f.checkSources) })
 	all.Go(func() {
 		retry.Every(ctx, syncInterval, func(context.Context) {
 			_ = f.syncCopy() // the next write meets the error
@@ -39,6 +35,12 @@ func (f *Follower) Run(ctx context.Context) error {
 	f.verifier.stopped = ctx.Done()
 	var scheduler core.Scheduler
 	for ctx.Err() == nil {
+		if f.sourcesOutdated.Load() {
+			f.sourcesOutdated.Store(false)
+			f.learnSources()
+			f.startProbes(ctx, &all, f.listUnprobed())
+			scheduler = core.Scheduler{}
+		}
 		if err := f.readNextSource(ctx, &scheduler); err != nil && ctx.Err() == nil {
 			return err
 		}
@@ -62,7 +64,7 @@ func (f *Follower) readNextSource(ctx context.Context, scheduler *core.Scheduler
 		return err
 	}
 	if scheduler.BeginLossCheck(time.Now()) {
-		for _, s := range f.sources {
+		for _, s := range f.listSources() {
 			if _, err := f.acceptLoss(ctx, s); err != nil {
 				return err
 			}
@@ -72,7 +74,7 @@ func (f *Follower) readNextSource(ctx context.Context, scheduler *core.Scheduler
 	if read == nil {
 		return retry.Sleep(ctx, PollInterval)
 	}
-	s := f.sources[read.Source]
+	s := f.listSources()[read.Source]
 	err := f.runRead(ctx, s, read)
 	stall := scheduler.Finish(read, s.loadState())
 	if err == nil && stall != nil {
@@ -90,7 +92,7 @@ func (f *Follower) runRead(ctx context.Context, s *trackedSource, read *core.Rea
 	defer stop()
 	ticker.Go(func() {
 		retry.Every(ctx, core.TickInterval, func(context.Context) {
-			if read.Tick(f.observe()) {
+			if read.Tick(f.observe()) || f.sourcesOutdated.Load() {
 				stop()
 			}
 		})
@@ -113,17 +115,23 @@ func (f *Follower) finishRead(s *trackedSource, err error) error {
 func (f *Follower) CatchUp(ctx context.Context) error {
 	defer f.publishEnd()
 	f.verifier.stopped = ctx.Done()
-	var faults error
-	for _, s := range f.sources {
+	faults := map[*trackedSource]*Fault{}
+	for i := 0; i < len(f.listSources()); i++ {
+		s := f.listSources()[i]
 		if err := f.catchUpWith(ctx, s); err != nil {
 			return err
 		}
-		if fault := s.loadState().Fault(); fault != nil {
-			faults = errors.Join(faults, fmt.Errorf("%s: %w", s, fault))
+		faults[s] = s.loadState().Fault()
+		f.learnSources()
+	}
+	var failed error
+	for _, s := range f.listSources() {
+		if faults[s] != nil && !f.isAbandoned(s) {
+			failed = errors.Join(failed, fmt.Errorf("%s: %w", s, faults[s]))
 		}
 	}
 	err := f.verifier.store.files.Wait()
-	return cmp.Or(ctx.Err(), err, faults)
+	return cmp.Or(ctx.Err(), err, failed)
 }
 
 // catchUpWith probes a source, and reads it up to its claim. An error is no fault of the source.

@@ -156,7 +156,7 @@ func (s *serviceSearch) findRunning(ctx context.Context, successor string) []wit
 func (f *Follower) newSearch() *serviceSearch {
 	s := new(serviceSearch)
 	s.addCerts(f.view.Load().trustedCert())
-	for _, source := range f.sources {
+	for _, source := range f.listSources() {
 		if node, ok := source.Source.(primaryProber); ok {
 			s.nodes = append(s.nodes, node)
 		}

@@ -33,6 +33,7 @@ type trackedSource struct {
 
 	// Owned by the goroutine of Run.
 	lookahead   *lookahead
+	stopProbes  context.CancelFunc
 	failedRange core.Range // what it sent in vain before its last fault
 
 	// successor is the last one that a lookahead found there. The goroutine of Run writes it.
@@ -78,8 +79,12 @@ func (s *trackedSource) recordFault(f *Follower, fault *Fault) {
 
 // loadSourceStates returns the states of all sources, in their order.
 func (f *Follower) loadSourceStates() []core.Source {
-	states := make([]core.Source, len(f.sources))
-	for i, s := range f.sources {
+	return loadStates(f.listSources())
+}
+
+func loadStates(sources []*trackedSource) []core.Source {
+	states := make([]core.Source, len(sources))
+	for i, s := range sources {
 		states[i] = s.loadState()
 	}
 	return states

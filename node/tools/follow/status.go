@@ -38,6 +38,8 @@ type Status struct {
 	Recovered *Recovered `json:"recovered,omitempty"`
 	// NodeURLs are the addresses of the trusted nodes in the copy.
 	NodeURLs []string `json:"node_urls,omitempty"`
+	// SeatURLs are those at which members reach the seats in the copy.
+	SeatURLs []string `json:"seat_urls,omitempty"`
 	// Discrepancies is nil if there are none. It also has those that were acknowledged.
 	Discrepancies *Discrepancies `json:"discrepancies,omitempty"`
 	// Electorate has the changes of the members in the copy.

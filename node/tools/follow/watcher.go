@@ -134,7 +134,7 @@ func (w *Watcher) memberID() string {
 // nodeClients returns clients of the sources that are nodes of a service, and whether any source is
 // a node at all.
 func (w *Watcher) nodeClients(service string) (list []*client.Client, some bool) {
-	for _, s := range w.follower.sources {
+	for _, s := range w.follower.listSources() {
 		if n, ok := s.Source.(*Node); ok {
 			if conn := n.conn.Load(); keyID(conn.service) == service {
 				list = append(list, conn.Client)

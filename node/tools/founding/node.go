@@ -33,6 +33,9 @@ type Addresses struct {
 	isBindGiven       bool
 }
 
+// Binds returns where the node listens for clients, and for other nodes.
+func (a Addresses) Binds() (rpc, peer string) { return a.rpcBind, a.peerBind }
+
 // bindPublished returns the addresses with the published ones as the default to listen at.
 func (a Addresses) bindPublished() Addresses {
 	if !a.isBindGiven {

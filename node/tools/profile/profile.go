@@ -39,7 +39,20 @@ type Profile struct {
 	Invitation string `json:"invitation,omitempty"`
 	// Allow is the default of --allow for the member's follower.
 	Allow []string `json:"allow,omitempty"`
+
+	file string // from which it was read
 }
+
+// NodesFile returns the file for the addresses that were learnt from the ledger. It is "" for a
+// profile that has no file itself.
+func (p *Profile) NodesFile() string {
+	if p.file == "" {
+		return ""
+	}
+	return nodesFileOf(p.file)
+}
+
+func nodesFileOf(path string) string { return strings.TrimSuffix(path, fileSuffix) + ".nodes" }
 
 // Read reads a profile. The paths of the result are absolute.
 func Read(path string) (*Profile, error) {
@@ -51,6 +64,7 @@ func Read(path string) (*Profile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the profile %s: %w", path, err)
 	}
+	p.file = path
 	return p, p.Resolve(filepath.Dir(path))
 }
 

@@ -123,5 +123,5 @@ func (s Store) Remove(name string) error {
 	if err != nil {
 		return err
 	}
-	return os.Remove(s.path(name))
+	return errors.Join(os.Remove(s.path(name)), os.RemoveAll(nodesFileOf(s.path(name))))
 }

@@ -70,7 +70,7 @@ func (a app) runCmd() *cobra.Command {
 			if err := f.limits.validate(c); err != nil {
 				return err
 			}
-			return a.runBackup(c.Context(), &f, args[0])
+			return a.runBackup(c, &f, args[0])
 		},
 	}
 	c.Flags().StringArrayVar(&f.ledger, "ledger", nil,
@@ -87,7 +87,8 @@ func (a app) runCmd() *cobra.Command {
 	return c
 }
 
-func (a app) runBackup(ctx context.Context, f *runFlags, target string) error {
+func (a app) runBackup(c *cobra.Command, f *runFlags, target string) error {
+	ctx := c.Context()
 	to, err := f.target.openStore(a.Env, target, true)
 	if err != nil {
 		return err
@@ -95,6 +96,9 @@ func (a app) runBackup(ctx context.Context, f *runFlags, target string) error {
 	cert, err := cmdutil.ReadServiceCert(f.cert)
 	if err != nil {
 		return err
+	}
+	if len(f.ledger) == 0 {
+		f.url = cmdutil.CurrentURL(ctx, c, f.url, cert)
 	}
 	staging, err := f.target.makeStagingDir()
 	if err != nil {

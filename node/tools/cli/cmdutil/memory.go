@@ -89,7 +89,7 @@ func (l commandLine) listKnownURLs() []string {
 	given := l.value("url") + "," + l.app.Env("CONCORDAT_URL")
 	urls := strings.Fields(strings.ReplaceAll(given, ",", " "))
 	if p := l.nearestProfile(); p != nil {
-		urls = append(urls, p.URLs...)
+		urls = append(urls, KnownURLs(p)...)
 	}
 	return urls
 }

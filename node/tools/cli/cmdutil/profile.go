@@ -94,7 +94,7 @@ func (a *App) fillFromProfile(c *cobra.Command, p *profile.Profile) {
 	c.SetContext(context.WithValue(c.Context(), profileKey{}, p))
 	line.fill("service-cert", p.ServiceCert)
 	if c.Flag("url") != nil {
-		line.fill("url", strings.Join(p.URLs, ","))
+		line.fillURLs(p)
 		a.ApplyMember(c, p)
 	}
 }

@@ -24,6 +24,8 @@ type ServiceFlags struct {
 	// VerifyEvidence checks the evidence of a node before anything is sent to it. Nil checks
 	// nothing.
 	VerifyEvidence func(*client.Evidence) error
+
+	cmd *cobra.Command // that has the flags, or nil
 }
 
 // DefaultURL is the address of the first node of `concordat dev`.
@@ -31,7 +33,7 @@ const DefaultURL = "https://127.0.0.1:8000"
 
 // AddFlags declares the flags.
 func (s *ServiceFlags) AddFlags(c *cobra.Command, env func(string) string) {
-	s.Credentials = CredentialReader(c)
+	s.cmd, s.Credentials = c, CredentialReader(c)
 	c.Flags().StringVar(&s.URL, "url", cmp.Or(env("CONCORDAT_URL"), DefaultURL),
 		"address of the service, or of several of its nodes, separated by commas; CONCORDAT_URL is the default if set")
 	c.Flags().StringVar(&s.Cert, "service-cert", "service_cert.pem", "certificate of the service")
@@ -69,7 +71,10 @@ func (s *ServiceFlags) Connect() (*client.Client, error) {
 		URL: s.URL, ServiceCert: cert, Expired: s.AllowExpired, Identity: s.Identity,
 		Demand: s.VerifyEvidence,
 	}
-	if strings.Contains(s.URL, ",") {
+	if s.cmd != nil {
+		o.URL = s.CurrentURL(s.cmd.Context(), cert)
+	}
+	if strings.Contains(o.URL, ",") {
 		o.Retry = PrimaryWaitTimeout
 	}
 	return client.New(o)

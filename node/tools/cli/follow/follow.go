@@ -42,6 +42,7 @@ type followFlags struct {
 	cert, dir, sealKey string
 	nodeSignatures     bool
 	uncommitted, once  bool
+	learn              bool
 	maxUnsigned        int // MiB
 	recoveryKeys       []string
 	policy             attest.Policy
@@ -114,6 +115,8 @@ func (f *followFlags) addFlags(c *cobra.Command) {
 		"accept a ledger that only nodes of the service sign, as CCF wrote it before version 6")
 	flags.BoolVar(&f.uncommitted, "uncommitted", false,
 		"in folders, also read what is signed in files that are not committed; only for a service that has stopped")
+	flags.BoolVar(&f.learn, "learn", false,
+		"take the sources as seeds, and also follow the nodes that the ledger names; a profile's follower always does")
 	flags.BoolVar(&f.once, "once", false, "exit when the sources have nothing more")
 	flags.IntVar(&f.maxUnsigned, "max-unsigned", follow.DefaultMaxUnsigned>>20,
 		"MiB of entries that may wait in memory for their signature")
@@ -168,7 +171,7 @@ func (f *followFlags) loadOptions(files credential.Reader,
 	args []string) (o follow.Options, err error) {
 	o = follow.Options{
 		Dir: f.dir, NodeSignatures: f.nodeSignatures, MaxUnsigned: f.maxUnsigned << 20,
-		Verify: f.policy.VerifyNode,
+		Verify: f.policy.VerifyNode, Learn: f.learn,
 	}
 	if o.ServiceCert, err = cmdutil.ReadServiceCert(f.cert); err != nil {
 		return o, err

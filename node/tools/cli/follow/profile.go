@@ -25,7 +25,8 @@ func (a app) sourcesOfProfile(c *cobra.Command, f *followFlags, args []string) (
 	if dir, err := filepath.Abs(f.dir); err == nil && dir == p.Memory {
 		a.ApplyMember(c, p)
 	}
-	return p.URLs, nil
+	f.learn = true
+	return cmdutil.KnownURLs(p), nil
 }
 
 // folderOfProfile returns a follower's folder: the argument, or else the profile's.

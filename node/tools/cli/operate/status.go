@@ -55,7 +55,7 @@ func StatusCommand(base *cmdutil.App) *cobra.Command {
 func (r *statusRunner) run(ctx context.Context) error {
 	var last *health.Summary
 	err := r.wait.Poll(ctx, func(ctx context.Context) error {
-		target, err := r.loadTarget()
+		target, err := r.loadTarget(ctx)
 		if err != nil {
 			return err
 		}
@@ -76,12 +76,12 @@ func (r *statusRunner) run(ctx context.Context) error {
 }
 
 // loadTarget reads the files for each attempt, since a node that starts writes the certificate.
-func (r *statusRunner) loadTarget() (t health.Target, err error) {
-	t.URLs = strings.Fields(strings.ReplaceAll(r.service.URL, ",", " "))
+func (r *statusRunner) loadTarget(ctx context.Context) (t health.Target, err error) {
 	if r.memory != "none" {
 		t.Memory = r.memory
 	}
 	t.ServiceCert, err = cmdutil.ReadServiceCert(r.service.Cert)
+	t.URLs = strings.Fields(strings.ReplaceAll(r.service.CurrentURL(ctx, t.ServiceCert), ",", " "))
 	switch p := r.profile; {
 	case !errors.Is(err, fs.ErrNotExist):
 	case p != nil && p.Invitation != "" && p.ServiceCert == r.service.Cert:

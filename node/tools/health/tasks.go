@@ -1,0 +1,170 @@
+// tasks.go says who must do what, by the records of the organisations.
+
+package health
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"concordat/governance/organisation"
+	"concordat/governance/organisation/owners"
+	"concordat/governance/tables"
+	"concordat/node/client"
+)
+
+// Seating is the response of GET /node/network/vacant_seats.
+type Seating struct {
+	Seats    []VacantSeat
+	Moves    []tables.OpenMove
+	Reserved []string
+}
+
+// VacantSeat is a seat without a node.
+type VacantSeat struct{ ID, Operator string }
+
+// Owners returns whose nodes the service has.
+func (f *Facts) Owners() owners.Names {
+	names := owners.Of(f.Organisations)
+	for _, n := range f.Nodes {
+		names.Add(n.ID, n.Operator)
+	}
+	return names
+}
+
+// nameOwners comes after all lines are written.
+func (s *Summary) nameOwners(f *Facts) {
+	names := f.Owners()
+	for _, line := range []*string{
+		&s.Service, &s.Problem, &s.Nodes, &s.PowerCut, &s.Certificates, &s.SetAside,
+	} {
+		*line = names.Label(*line)
+	}
+	for _, lines := range [][]string{s.Repairs, s.Tasks} {
+		for i := range lines {
+			lines[i] = names.Label(lines[i])
+		}
+	}
+}
+
+// describeSilent returns "bob's node is silent" if that is the only one, and else counts them.
+func describeSilent(f *Facts, count int) string {
+	if count > 1 {
+		return fmt.Sprintf("%d nodes are silent", count)
+	}
+	for _, p := range f.Progress {
+		if name := f.Owners()[p.ID]; name != "" && p.Status == tables.NodeTrusted && !p.IsAlive() {
+			return name + "'s node is silent"
+		}
+	}
+	return "1 node is silent"
+}
+
+func (s *Summary) addTask(format string, args ...any) {
+	if task := fmt.Sprintf(format, args...); !slices.Contains(s.Tasks, task) {
+		s.Tasks = append(s.Tasks, task)
+	}
+}
+
+// listTasks changes no exit code: the service works in each of these states.
+func (s *Summary) listTasks(f *Facts) {
+	if !f.isServing() {
+		return
+	}
+	s.listStrayNodes(f)
+	for _, m := range f.Seating.Moves {
+		s.listMove(f, &m)
+	}
+	for _, o := range f.Organisations {
+		if o.Recorded {
+			s.listOwnTask(f, &o)
+		}
+	}
+}
+
+// findWaiting returns an operator's node that runs and asks to join, or nil.
+func (f *Facts) findWaiting(operator string) *Progress {
+	for i, p := range f.Progress {
+		isOwn := func(n client.NodeInfo) bool { return n.ID == p.ID && n.Operator == operator }
+		if operator != "" && p.Status == tables.NodePending && p.IsAlive() &&
+			slices.ContainsFunc(f.Nodes, isOwn) {
+			return &f.Progress[i]
+		}
+	}
+	return nil
+}
+
+func describeWaiting(p *Progress) string {
+	if p.WaitsBecause == "" {
+		return "node " + shortIDs([]string{p.ID}) +
+			" asks to join: if it gets no seat within a minute, members vote on its node/join_proposal.json"
+	}
+	return "node " + shortIDs([]string{p.ID}) + " gets no seat, because " + quote(p.WaitsBecause)
+}
+
+func (s *Summary) listMove(f *Facts, m *tables.OpenMove) {
+	who := cmp.Or(f.Owners()[m.Operator], "operator "+shortIDs([]string{m.Operator}))
+	s.report(Notice, who+" has yet to finish a move")
+	s.addTask("%s has to finish the move from %s to %s: stop the node, and run `concordat up` at the new address; or `concordat node move --cancel`", who, quote(m.From), quote(m.Address))
+	if p := f.findWaiting(m.Operator); p != nil {
+		s.addTask("%s", describeWaiting(p))
+	}
+}
+
+// listOwnTask adds the next step of an organisation that does not take its full part.
+func (s *Summary) listOwnTask(f *Facts, o *organisation.Organisation) {
+	isMoving := slices.ContainsFunc(f.Seating.Moves,
+		func(m tables.OpenMove) bool { return m.Operator == o.OperatorID })
+	isVacant := slices.ContainsFunc(f.Seating.Seats,
+		func(v VacantSeat) bool { return v.Operator != "" && v.Operator == o.OperatorID })
+	isSilent := slices.ContainsFunc(f.Progress, func(p Progress) bool {
+		return !p.IsAlive() &&
+			slices.Contains(o.Nodes, organisation.Node{ID: p.ID, Status: string(tables.NodeTrusted)})
+	})
+	isAwaited := o.Reserved && !slices.ContainsFunc(o.Nodes,
+		func(n organisation.Node) bool { return n.Status == string(tables.NodeTrusted) })
+	if !o.Active || isAwaited {
+		s.report(Notice, o.Name+" has yet to start")
+	}
+	switch waiting := f.findWaiting(o.OperatorID); {
+	case !o.Active && isAwaited:
+		s.addTask("%s is admitted, and has to run `concordat join URL` and `concordat up`; or members undo that with `concordat gov expel %[1]s`", o.Name)
+	case !o.Active:
+		s.addTask("%s has to become active: `concordat gov activate`", o.Name)
+	case isMoving:
+	case waiting != nil:
+		s.addTask("%s", describeWaiting(waiting))
+	case isAwaited || isVacant || isSilent:
+		s.addTask("%s has to start its node: `concordat up`", o.Name)
+	}
+}
+
+// listStrayNodes finds the trusted nodes that no record or no rule covers.
+func (s *Summary) listStrayNodes(f *Facts) {
+	var unrecorded []string
+	for _, o := range f.Organisations {
+		if !o.Recorded {
+			unrecorded = append(unrecorded, f.Organisations.MemberLabel(o.MemberID))
+		}
+	}
+	for _, n := range f.Nodes {
+		node := "node " + shortIDs([]string{n.ID})
+		isStray := n.Operator != "" && len(f.Organisations) > 0 && !slices.ContainsFunc(
+			f.Organisations, func(o organisation.Organisation) bool { return o.OperatorID == n.Operator })
+		switch {
+		case n.Status != string(tables.NodeTrusted):
+			continue
+		case isStray && len(unrecorded) == 0:
+			s.report(Notice, "a node belongs to no member")
+			s.addTask("%s belongs to no member, and gets every ledger secret: if its member has left, members vote `concordat gov new remove_node --node %.8s`", node, quote(n.ID))
+			continue
+		case isStray:
+			s.addTask("a member has to propose `concordat gov record`: the ledger does not say which nodes belong to %s", quote(strings.Join(unrecorded, ", ")))
+		}
+		if len(f.RuleOperators) > 0 && n.Operator != "" && !slices.Contains(f.RuleOperators, n.Operator) {
+			s.report(Notice, node+" would get no seat after a restart")
+			s.addTask("members have to add the operator of %s to the rule for restarts: `concordat gov new set_node_replacement --operator %s`", node, quote(n.Operator))
+		}
+	}
+}
