@@ -18,6 +18,8 @@ type Directory struct {
 	// Members and Users have the names in their certificates, by id.
 	Members, Users map[string]string
 	Nodes          map[string]Node
+	// Owners has the names of organisations, by the ids of their operators and nodes.
+	Owners map[string]string
 	// LastRetained is the last transaction of the previous service during a recovery, otherwise "".
 	LastRetained string
 }
@@ -55,7 +57,9 @@ func NameWithID(name, id string) string {
 
 // lookupName returns the name of a member, user or operator. A certificate has one name, whichever
 // of them has it.
-func (d *Directory) lookupName(id string) string { return cmp.Or(d.Members[id], d.Users[id]) }
+func (d *Directory) lookupName(id string) string {
+	return cmp.Or(d.Owners[id], d.Members[id], d.Users[id])
+}
 
 // formatSubject returns the words for the member, user or node of an id.
 func (d *Directory) formatSubject(of, id string, brief bool) string {
@@ -64,12 +68,16 @@ func (d *Directory) formatSubject(of, id string, brief bool) string {
 		shown = shortID(id)
 	}
 	switch {
+	case of == "node" && brief && name != "":
+		return shown + " of " + FormatName(name) + d.Nodes[id].formatAddresses()
 	case of == "node" && brief:
 		return shown + d.Nodes[id].formatAddresses()
 	case of == "node":
 		return shown + d.DescribeNode(id)
 	case name == "":
 		return shown
+	case of == "operator":
+		return NameWithID(name, id)
 	case brief:
 		return FormatName(name) + " " + shown
 	}

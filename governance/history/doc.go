@@ -84,6 +84,10 @@ type Event struct {
 	// Dropped are other proposals that this one ended.
 	Dropped []string `json:"dropped,omitempty"`
 	Effects []string `json:"effects,omitempty"`
+	// Title says what happened, if a node asks to join or joins without a vote.
+	Title string `json:"title,omitempty"`
+	// Owners has the organisations' names for the nodes whose rows change, by the nodes' ids.
+	Owners map[string]string `json:"owners,omitempty"`
 	// Replayed: the scripts were run again.
 	Replayed      bool     `json:"replayed,omitempty"`
 	Remarks       []string `json:"remarks,omitempty"`
@@ -94,7 +98,7 @@ type Event struct {
 
 // headings begin the line of an event. The proposal or the member follows.
 var headings = map[Kind]string{
-	Genesis: "the service is founded", Recovery: "a recovery begins", Service: "nobody's request",
+	Genesis: "the service is founded", Recovery: "a recovery begins", Service: "the service acts",
 	Proposal: "proposal", Ballot: "ballot on", Withdrawal: "withdrawal of",
 	StateDigest: "state digest to sign", Ack: "acknowledgement", RecoveryShare: "recovery share",
 	Approval: "approval of the recovery", ApprovedOpening: "followers open the service",
@@ -102,6 +106,9 @@ var headings = map[Kind]string{
 
 // Heading returns who did what, in one line.
 func (ev *Event) Heading() string {
+	if ev.Title != "" {
+		return ev.Title
+	}
 	line := headings[ev.Kind]
 	if ev.Proposal != "" {
 		line += " " + shortIDWithEllipsis(ev.Proposal)

@@ -91,6 +91,7 @@ func (r *Reader) checkEntry(ctx context.Context, e *ledger.Entry) (*Event, error
 	}}
 	if x.buildEvent(); x.isReportable() {
 		x.event.Sentences = x.buildSentences()
+		x.nameOwners()
 	}
 	if err := errors.Join(tx.Err(), x.abortErr); err != nil || !x.isReportable() {
 		return nil, err

@@ -11,9 +11,11 @@ import (
 	"slices"
 
 	"concordat/governance/action"
+	"concordat/governance/organisation/owners"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/node/client"
+	"concordat/node/tools/roster"
 )
 
 // Briefing asks one service, and keeps the names that it learned. It is for one command or one
@@ -105,9 +107,12 @@ func (s *serviceState) buildDirectory() *action.Directory {
 	for _, u := range s.users {
 		d.Users[u.ID] = client.NameIn(u.Cert)
 	}
+	names := owners.Of(roster.FromLists(s.members, nil))
 	for _, n := range s.nodes.Value {
 		d.Nodes[n.ID] = n.toActionNode()
+		names.Add(n.ID, n.Operator)
 	}
+	d.Owners = names
 	if s.info.Status == string(tables.ServiceRecovering) {
 		d.LastRetained = preview.LastRetainedTxID(s.info.Created)
 	}

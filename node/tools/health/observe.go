@@ -13,12 +13,14 @@ import (
 	"sync"
 	"time"
 
+	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/node/client"
 	"concordat/node/recovery/readiness"
 	"concordat/node/scheduler"
 	"concordat/node/scrub"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/roster"
 )
 
 // Target names the service and the member who asks.
@@ -53,7 +55,10 @@ type Facts struct {
 	Member      *client.MemberInfo // nil if the service does not list it
 	Unvoted     []string           // open proposals without the member's ballot
 
-	Upgrade Upgrade
+	Upgrade       Upgrade
+	Seating       Seating
+	Organisations organisation.List
+	RuleOperators []string // of automatic node replacement, if it names any
 
 	Storage []scrub.Report // of the trusted nodes that tell
 	Time    scheduler.Report
@@ -222,11 +227,11 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 		return err
 	}
 	f.Unreachable = findUnreachable(lag.Nodes)
-	var vacant struct{ Seats []struct{} }
-	if err := c.GetJSON(ctx, "/node/network/vacant_seats", &vacant); err != nil && !client.NotThere(err) {
+	err = c.GetJSON(ctx, "/node/network/vacant_seats", &f.Seating)
+	if err != nil && !client.NotThere(err) {
 		return err
 	}
-	f.Progress, f.VacantSeats = lag.Nodes, len(vacant.Seats)
+	f.Progress, f.VacantSeats = lag.Nodes, len(f.Seating.Seats)
 	if f.Nodes, err = c.Machines(ctx); err != nil {
 		return err
 	}
@@ -248,12 +253,14 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 	return ready.Err()
 }
 
-// fetchDuties finds the member, and the proposals on which it has not voted.
+// fetchDuties finds the organisations, the member, and the proposals on which it has not voted.
 func (f *Facts) fetchDuties(ctx context.Context, c *client.Client) error {
-	if f.MemberID == "" {
-		return nil
-	}
 	members, err := c.Members(ctx)
+	f.Organisations = roster.FromLists(members, f.Nodes)
+	f.Organisations.Reserve(f.Seating.Reserved)
+	if f.MemberID == "" {
+		return nil // without the members, nodes go by their ids
+	}
 	i := slices.IndexFunc(members, func(m client.MemberInfo) bool { return m.ID == f.MemberID })
 	if err != nil || i < 0 {
 		return err

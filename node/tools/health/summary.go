@@ -68,6 +68,9 @@ type Summary struct {
 	Waiting []string `json:"waiting,omitempty"`
 	Remedy  string   `json:"remedy,omitempty"`
 
+	// Tasks say who must do what.
+	Tasks []string `json:"tasks,omitempty"`
+
 	// Problem is the first of the worst problems, "" if all is well.
 	Problem  string   `json:"problem,omitempty"`
 	Severity Severity `json:"-"`
@@ -116,6 +119,8 @@ func Summarize(f *Facts, now time.Time) *Summary {
 	s.judgeJobs(&f.Time.Jobs)
 	s.noteRecovery(f)
 	s.listDuties(f)
+	s.listTasks(f)
+	s.nameOwners(f)
 	if s.Well = s.Severity == None; s.Well {
 		s.Service += ", and all is well"
 	} else if s.Service == "open" {
@@ -204,7 +209,7 @@ func (s *Summary) judgeNodes(f *Facts) {
 	s.Counts = c
 	s.Nodes = fmt.Sprintf("%d of %d alive, %s left", c.Alive, c.Trusted, escape.Plural(c.FailuresLeft, "failure", "failures"))
 	if dead := c.Trusted - c.Alive; dead > 0 {
-		s.report(NotReady, escape.Plural(dead, "node is", "nodes are")+" silent")
+		s.report(NotReady, describeSilent(f, dead))
 	}
 	if c.VacantSeats > 0 {
 		vacant := escape.Plural(c.VacantSeats, "seat is", "seats are") + " vacant"

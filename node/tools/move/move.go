@@ -44,16 +44,16 @@ func Fetch(ctx context.Context, service *client.Client) (*State, error) {
 			tables.NodeInfo
 		}
 	}
-	var listed struct {
-		Value []struct{ NodeID, Operator string }
+	if err := service.GetJSON(ctx, "/node/network/nodes?status=Trusted", &rows); err != nil {
+		return nil, err
 	}
-	if err := errors.Join(service.GetJSON(ctx, "/node/network/nodes?status=Trusted", &rows),
-		service.GetJSON(ctx, "/gov/service/nodes?api-version=2024-07-01", &listed)); err != nil {
+	listed, err := service.Machines(ctx)
+	if err != nil {
 		return nil, err
 	}
 	operators := map[string]string{}
-	for _, n := range listed.Value {
-		operators[n.NodeID] = n.Operator
+	for _, n := range listed {
+		operators[n.ID] = n.Operator
 	}
 	for _, n := range rows.Nodes {
 		addresses := n.RPCAddresses()
@@ -107,7 +107,21 @@ func (s *State) Plan(operator, from string, to founding.Addresses) (m tables.Mov
 	case len(s.Seats) < minSeats:
 		return m, fmt.Errorf("a service of %s loses its quorum while one moves: add a node at the new address, then remove the old one", escape.Plural(len(s.Seats), "node", "nodes"))
 	}
+	for _, seat := range s.Seats {
+		if slices.Contains(seat.Addresses, m.Address) && !slices.Contains(seat.Addresses, m.From) {
+			return m, fmt.Errorf("%s is the address of another node: name a free one", m.Address)
+		}
+	}
 	return m, nil
+}
+
+// CheckConstitution refuses a service that is older than moves.
+func CheckConstitution(ctx context.Context, service *client.Client) error {
+	text, err := service.Constitution(ctx)
+	if err == nil && !strings.Contains(text, `"move_node"`) {
+		return errors.New("the service's constitution has no move_node: upgrade it first, as `concordat upgrade plan` says")
+	}
+	return err
 }
 
 // Proposal returns the proposal of a move.

@@ -46,13 +46,13 @@ func (a app) usersCmd() *cobra.Command {
 
 func (a app) nodesCmd() *cobra.Command {
 	var counts nodeCounts
-	c := newListCmd(a, "nodes", []string{"ID", "STATUS", "ADDRESSES", "DATA"},
-		counts.fetchNodes, func(n client.NodeInfo) []string {
+	c := newListCmd(a, "nodes", []string{"ID", "STATUS", "ADDRESSES", "OWNER", "DATA"},
+		counts.fetchOwnedNodes, func(n ownedNode) []string {
 			var at []string
 			for _, name := range slices.Sorted(maps.Keys(n.Interfaces)) {
 				at = append(at, n.Interfaces[name].Address)
 			}
-			return []string{n.ID, n.Status, strings.Join(at, ","), formatData(n.Data)}
+			return []string{n.ID, n.Status, strings.Join(at, ","), n.Owner, formatData(n.Data)}
 		})
 	counts.addFlags(c)
 	return c

@@ -6,10 +6,12 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/roster"
 )
 
 // waitDecided waits until a proposal is no longer open, and returns its state.
@@ -52,6 +54,26 @@ func (n *nodeCounts) addFlags(c *cobra.Command) {
 	c.Flags().UintVar(&n.pending, "pending", 0, "exit code 3 unless at least so many nodes are pending")
 	c.Flags().UintVar(&n.trusted, "trusted", 0, "exit code 3 unless at least so many nodes are trusted")
 	n.AddFlags(c, "the service answers, with as many nodes as --pending and --trusted say")
+}
+
+// ownedNode is a node with the name of its organisation.
+type ownedNode struct {
+	client.NodeInfo
+	Owner string `json:"owner,omitempty"`
+}
+
+func (n *nodeCounts) fetchOwnedNodes(service *client.Client,
+	ctx context.Context) (list []ownedNode, err error) {
+	nodes, err := n.fetchNodes(service, ctx)
+	if err != nil {
+		return nil, err
+	}
+	members, _ := service.Members(ctx) // without them nodes go by their ids
+	names := owners.Of(roster.FromLists(members, nil))
+	for _, node := range nodes {
+		list = append(list, ownedNode{node, names[node.Operator]})
+	}
+	return list, nil
 }
 
 // fetchNodes returns the nodes of a service if they are enough.

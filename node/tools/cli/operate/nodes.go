@@ -10,11 +10,13 @@ import (
 	"time"
 
 	"concordat/governance/action"
+	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/health"
+	"concordat/node/tools/roster"
 )
 
 // Node is a node of a service, as the primary sees it.
@@ -31,6 +33,10 @@ type Node struct {
 	Behind *uint64 `json:"behind"`
 	// Operator is the id of the operator who signed for the node, if one did.
 	Operator string `json:"operator,omitempty"`
+	// Owner is the name of that operator's organisation, if the ledger has one.
+	Owner string `json:"owner,omitempty"`
+	// Stopped is set if the node said that it has stopped.
+	Stopped bool `json:"stopped,omitempty"`
 }
 
 // fetchNodes fetches a service's nodes, with their lag.
@@ -51,6 +57,8 @@ func fetchNodes(ctx context.Context, c *client.Client) ([]*Node, error) {
 	if err := c.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
 		return nil, err
 	}
+	members, _ := c.Members(ctx) // without them nodes go by their ids
+	names := owners.Of(roster.FromLists(members, nil))
 	var list []*Node
 	for _, row := range rows.Nodes {
 		n := row.Node
@@ -63,6 +71,7 @@ func fetchNodes(ctx context.Context, c *client.Client) ([]*Node, error) {
 		if i := slices.IndexFunc(lag.Nodes, func(l Node) bool { return l.ID == n.ID }); i >= 0 {
 			l := &lag.Nodes[i]
 			n.SilentMillis, n.Behind, n.Operator = l.SilentMillis, l.Behind, l.Operator
+			n.Stopped, n.Owner = l.Stopped, names[l.Operator]
 		}
 		list = append(list, &n)
 	}
@@ -86,15 +95,15 @@ func (n *Node) silentFor() time.Duration {
 	return time.Duration(*n.SilentMillis) * time.Millisecond
 }
 
-// isDead reports whether members trust a node that the primary has not heard of lately.
+// isDead reports whether members trust a node that has stopped, or was not heard of lately.
 func (n *Node) isDead() bool {
-	return n.Status == tables.NodeTrusted && n.silentFor() >= silenceTimeout
+	return n.Status == tables.NodeTrusted && (n.Stopped || n.silentFor() >= silenceTimeout)
 }
 
 // isWaiting reports whether a node asks to join and runs.
 func (n *Node) isWaiting() bool {
 	return n.Status == tables.NodePending && n.SilentMillis != nil && n.Behind != nil &&
-		n.silentFor() < silenceTimeout
+		n.silentFor() < silenceTimeout && !n.Stopped
 }
 
 // mayReplace reports whether a node may take the seat of another one without being named. Anybody
@@ -115,7 +124,11 @@ func (n *Node) host() string {
 // String names a node in a sentence. Anybody who asks to join chooses an address, which must not
 // steer a terminal.
 func (n *Node) String() string {
-	return escape.Line(cmdutil.ShortID(n.ID) + " at " + n.Address)
+	text := escape.Line(cmdutil.ShortID(n.ID) + " at " + n.Address)
+	if n.Owner != "" {
+		text += " (" + n.Owner + "'s)"
+	}
+	return text
 }
 
 // findByIDPrefix returns the only node of a list whose id begins as written. what describes the

@@ -20,14 +20,19 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 )
 
-type replaceFlags struct {
+// proposerFlags are those of a command that proposes and votes.
+type proposerFlags struct {
 	cmdutil.ServiceFlags
+	signer cmdutil.SignerFlags
+	memory cmdutil.MemoryFlags
+	note   cmdutil.NoteFlags
+}
+
+type replaceFlags struct {
+	proposerFlags
 	old, new string
 	submit   bool
-	signer   cmdutil.SignerFlags
-	memory   cmdutil.MemoryFlags
 	wait     cmdutil.WaitFlags
-	note     cmdutil.NoteFlags
 }
 
 // replaceRunner is one call of `concordat node replace`.
@@ -160,7 +165,7 @@ func chooseDeadNode(trusted, waiting []*Node) (*Node, error) {
 		found = awaited
 	}
 	return slices.MaxFunc(found, func(a, b *Node) int {
-			return cmp.Compare(*a.SilentMillis, *b.SilentMillis)
+			return cmp.Compare(a.silentFor(), b.silentFor())
 		}),
 		nil
 }
@@ -197,7 +202,9 @@ func chooseSuccessor(waiting []*Node, old *Node) (*Node, error) {
 // describeProposal returns a sentence that says what the proposal does.
 func (r *replacement) describeProposal() string {
 	why := "is to leave"
-	if r.Old.isDead() {
+	if r.Old.Stopped {
+		why = "has stopped"
+	} else if r.Old.isDead() {
 		why = fmt.Sprintf("was not heard of for %.0f seconds", r.Old.silentFor().Seconds())
 	}
 	return fmt.Sprintf("Node %s %s. Node %s waits, and lacks %s. This proposal gives it the other's seat; members submit it with `concordat gov propose FILE --vote`:",
@@ -212,30 +219,40 @@ const commitTimeout = 10 * time.Second
 
 func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Client,
 	out *replacement) error {
-	m, err := r.signer.LoadMember(&r.ServiceFlags)
-	if err != nil {
+	p, err := r.proposeAndVote(ctx, r.App, service, out.Proposal)
+	if p == nil {
 		return err
+	}
+	out.Submitted, out.Transaction = p, cmdutil.FormatTxID(p.TxID)
+	return errors.Join(r.Print(out, out.writeText), err)
+}
+
+// proposeAndVote returns a proposal and an error if only the wait for the commit failed.
+func (f *proposerFlags) proposeAndVote(ctx context.Context, a *cmdutil.App, service *client.Client,
+	text []byte) (*client.Proposal, error) {
+	m, err := f.signer.LoadMember(&f.ServiceFlags)
+	if err != nil {
+		return nil, err
 	}
 	service.LearnNodes(ctx) // the contacted node may be the one that leaves
-	yes, err := r.memory.GuardBallot(ctx, r.App, service, m.ID, m, ballotYes)
+	yes, err := f.memory.GuardBallot(ctx, a, service, m.ID, m, ballotYes)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	p, err := service.Propose(ctx, m, out.Proposal)
+	p, err := service.Propose(ctx, m, text)
 	if err == nil && p.State == string(tables.Open) {
 		p, err = service.Vote(ctx, m, p.ID, yes)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
-	out.Submitted, out.Transaction = p, cmdutil.FormatTxID(p.TxID)
 	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
 	defer cancel()
-	waitErr := service.WaitCommitted(ctx, p.TxID)
-	if errors.Is(waitErr, context.DeadlineExceeded) {
-		waitErr = cmdutil.NotReady(waitErr)
+	err = service.WaitCommitted(ctx, p.TxID)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = cmdutil.NotReady(err)
 	}
-	return errors.Join(r.Print(out, out.writeText), waitErr)
+	return p, err
 }
 
 // writeText prints what became of the submitted proposal.

@@ -132,4 +132,7 @@ func writeSummary(w io.Writer, s *health.Summary) {
 	for _, repair := range s.Repairs {
 		fmt.Fprintf(w, "  - %s\n", repair)
 	}
+	for _, task := range s.Tasks {
+		fmt.Fprintf(w, "%-13s %s\n", "To do:", task)
+	}
 }

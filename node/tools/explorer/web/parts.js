@@ -61,7 +61,7 @@ export function Did({ of: e, level }) {
     ["Remarks", e.remarks],
     ["✗ What is wrong", e.discrepancies],
   ];
-  const kind = e.kind[0].toUpperCase() + e.kind.slice(1).replaceAll("_", " ");
+  const kind = e.title ?? e.kind[0].toUpperCase() + e.kind.slice(1).replaceAll("_", " ");
   return html`<div class="event">
     <p>
       <strong>${kind}</strong

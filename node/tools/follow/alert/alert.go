@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"concordat/governance/certs"
+	"concordat/governance/organisation/owners"
 	"concordat/ledger"
 	"concordat/ledger/base/escape"
 )
@@ -82,6 +83,8 @@ type Observation struct {
 	Certificates []certs.Certificate
 	// PendingVotes describes the open proposals without this member's ballot, by id.
 	PendingVotes map[string]string
+	// Owners name the nodes in the texts of alerts.
+	Owners owners.Names
 	// Found are alerts that the follower raises itself.
 	Found []Alert
 
@@ -143,6 +146,11 @@ func (b *Board) Update(s *Observation, now Now) (raised, ended []Alert) {
 	}
 	events = slices.DeleteFunc(events, s.isAgreed)
 	next := slices.Concat(s.Found, b.conditionAlerts(s, now.Wall), events)
+	for i, a := range next {
+		if a.Kind != Vote { // that one quotes the proposer
+			next[i].Text = s.Owners.Label(a.Text)
+		}
+	}
 	for _, a := range b.Alerts {
 		a.TTL -= elapsed
 		if a.TTL > 0 && !(a.Kind == Code && s.isAgreed(a)) {

@@ -9,6 +9,7 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/certs"
+	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
@@ -46,6 +47,7 @@ func Observe(tx *kv.Tx, member string, evidence []Evidence) *Observation {
 		}
 	}
 	s.Nodes.addJoinPolicy(tx, func(_, _ string) bool { return true })
+	s.Owners = owners.Read(tx)
 	if me, _, _ := tables.Members.Get(tx, member); me.Status == tables.MemberActive {
 		s.addPendingVotes(tx, member)
 	}
@@ -108,7 +110,7 @@ func (s *Observation) addPendingVotes(tx *kv.Tx, member string) {
 			return
 		}
 		text, _ := tables.Proposals.Get(tx, id)
-		s.PendingVotes[id] = describeProposal(text)
+		s.PendingVotes[id] = describeProposal(text, s.Owners)
 	})
 }
 
@@ -116,8 +118,9 @@ func (s *Observation) addPendingVotes(tx *kv.Tx, member string) {
 const maxSummaryBytes = 400
 
 // describeProposal says what a proposal does, and only then what its proposer calls it.
-func describeProposal(text []byte) string {
-	line := cmp.Or(action.Summarize(action.Describe(text)), "no action of the usual form")
+func describeProposal(text []byte, names owners.Names) string {
+	steps := action.DescribeWith(text, &action.Directory{Owners: names})
+	line := cmp.Or(action.Summarize(steps), "no action of the usual form")
 	if len(line) > maxSummaryBytes {
 		line = escape.Truncate(line, maxSummaryBytes) + " (and more: see `concordat gov show`)"
 	}
