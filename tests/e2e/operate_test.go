@@ -81,6 +81,7 @@ func TestOperateManual(t *testing.T) {
 	page := manual.Read(t, "OPERATE.md").Replace(addresses...)
 	death := page.Section(t, "## Replace a dead node").Text
 	recovery := page.Section(t, "## Recover a service").Text
+	page = page.Replace(page.Section(t, "## Move a node").Text, "") // package moves runs it
 	shell.Run(page.Replace(death, "", recovery, "", last, death+recovery+last))
 
 	// Up to its opening, the recovered service has warned only of the virtual platform.

@@ -24,7 +24,7 @@ var vacantSeatsSchema = object(schemaMembers{
 	})),
 	"moves?": list(object(schemaMembers{
 		"from": text, "address": text, "peer_address": text, "operator": text, "seat": hash,
-		"vacant": boolean,
+		"vacant": Flag,
 	})),
 	"reserved?": list(text),
 })

@@ -20,6 +20,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/seeds"
 	"concordat/node/transfer/catchup"
 )
 
@@ -32,8 +33,8 @@ const (
 	hintsFile = founding.NodeDir + "/ledger/" + catchup.SeatHintsName
 )
 
-// probeTimeout bounds one request or dial.
-const probeTimeout = 3 * time.Second
+// probeTimeout bounds one request or dial, and fetchTimeout how long the node's start is held up.
+const probeTimeout, fetchTimeout = 3 * time.Second, 10 * time.Second
 
 // Folder is the path of an organisation's folder.
 type Folder string
@@ -69,40 +70,47 @@ func (f Folder) SaveBind(address, bind string) error {
 
 // Prepare readies the folder of a node that does not run. It hands the node the known addresses,
 // and carries out or undoes a move. note says what became of that. While no node answers, the
-// configuration stays as it is.
+// configuration stays as it is. urls and cert add to what the node's own files say.
 func (f Folder) Prepare(ctx context.Context, urls []string, cert []byte) (note string, err error) {
+	ownCert := f.read(founding.NodeDir + "/service_cert.pem")
+	book := seeds.Book{Seeds: urls}
+	urls = book.URLs(f.readHints()...)
+	if ownCert == nil || len(urls) == 0 { // the node has yet to found or join its service
+		return "", nil
+	}
+	if err := f.writeHints(urls); err != nil {
+		return "", err
+	}
 	service, err := client.New(client.Options{
-		URL: strings.Join(urls, ","), ServiceCert: cert, Timeout: probeTimeout,
+		URL: strings.Join(urls, ","), ServiceCert: slices.Concat(cert, []byte("\n"), ownCert),
+		Timeout: probeTimeout,
 	})
 	if err != nil {
 		return "", err
 	}
 	defer service.Close()
-	if err := f.addHints(urls); err != nil {
-		return "", err
-	}
+	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
+	defer cancel()
 	state, err := Fetch(ctx, service)
 	if err != nil {
-		return "", nil
+		return "", nil // as after a power cut
 	}
 	return f.follow(state, probePlace)
 }
 
-// addHints is for a node that was off while all that it knew have moved.
-func (f Folder) addHints(urls []string) error {
-	if f.read(founding.NodeDir+"/service_cert.pem") == nil {
-		return nil // the node has yet to found its service
+func (f Folder) readHints() (urls []string) {
+	for address := range strings.FieldsSeq(string(f.read(hintsFile))) {
+		urls = append(urls, "https://"+address)
 	}
-	var addresses []string
-	for _, url := range slices.Concat(urls, strings.Fields(string(f.read(hintsFile)))) {
-		if address := strings.TrimPrefix(url, "https://"); !slices.Contains(addresses, address) {
-			addresses = append(addresses, address)
-		}
-	}
+	return urls
+}
+
+// writeHints is for a node that was off while all that it knew have moved.
+func (f Folder) writeHints(urls []string) error {
 	if err := os.MkdirAll(filepath.Dir(filepath.Join(string(f), hintsFile)), 0o755); err != nil {
 		return err
 	}
-	return f.write(hintsFile, []byte(strings.Join(addresses, "\n")+"\n"))
+	return f.write(hintsFile, []byte(strings.ReplaceAll(strings.Join(urls, "\n"), "https://", "")+"\n"))
 }
 
 // place says how an interface relates to this machine.

@@ -107,11 +107,6 @@ func (s *State) Plan(operator, from string, to founding.Addresses) (m tables.Mov
 	case len(s.Seats) < minSeats:
 		return m, fmt.Errorf("a service of %s loses its quorum while one moves: add a node at the new address, then remove the old one", escape.Plural(len(s.Seats), "node", "nodes"))
 	}
-	for _, seat := range s.Seats {
-		if slices.Contains(seat.Addresses, m.Address) && !slices.Contains(seat.Addresses, m.From) {
-			return m, fmt.Errorf("%s is the address of another node: name a free one", m.Address)
-		}
-	}
 	return m, nil
 }
 

@@ -121,8 +121,25 @@ func (r *moveRunner) run(ctx context.Context) error {
 			fmt.Fprintf(w, "Members have accepted this move already.\nnext: %s\n", nextMoveStep)
 		})
 	}
-	sentence := briefing.New(service).Steps(ctx, text)[0].Sentence
-	p, err := r.proposeAndVote(ctx, r.App, service, out.Proposal)
+	return r.submitProposal(ctx, service, out)
+}
+
+// submitProposal tries the proposal first, so that nobody votes on one that would fail.
+func (r *moveRunner) submitProposal(ctx context.Context, service *client.Client,
+	out *moveResult) error {
+	m, err := r.signer.LoadMember(&r.ServiceFlags)
+	if err != nil {
+		return err
+	}
+	preview, err := service.PreviewText(ctx, m, out.Proposal)
+	if err != nil {
+		return err
+	}
+	if why := cmp.Or(preview.Refusal, preview.Failure); why != "" {
+		return fmt.Errorf("nothing was proposed: %s", escape.Line(why))
+	}
+	sentence := briefing.New(service).Steps(ctx, out.Proposal)[0].Sentence
+	p, err := r.proposeAndVote(ctx, r.App, service, m, out.Proposal)
 	if p == nil {
 		return err
 	}

@@ -219,7 +219,11 @@ const commitTimeout = 10 * time.Second
 
 func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Client,
 	out *replacement) error {
-	p, err := r.proposeAndVote(ctx, r.App, service, out.Proposal)
+	m, err := r.signer.LoadMember(&r.ServiceFlags)
+	if err != nil {
+		return err
+	}
+	p, err := r.proposeAndVote(ctx, r.App, service, m, out.Proposal)
 	if p == nil {
 		return err
 	}
@@ -229,11 +233,7 @@ func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Clie
 
 // proposeAndVote returns a proposal and an error if only the wait for the commit failed.
 func (f *proposerFlags) proposeAndVote(ctx context.Context, a *cmdutil.App, service *client.Client,
-	text []byte) (*client.Proposal, error) {
-	m, err := f.signer.LoadMember(&f.ServiceFlags)
-	if err != nil {
-		return nil, err
-	}
+	m *client.Member, text []byte) (*client.Proposal, error) {
 	service.LearnNodes(ctx) // the contacted node may be the one that leaves
 	yes, err := f.memory.GuardBallot(ctx, a, service, m.ID, m, ballotYes)
 	if err != nil {

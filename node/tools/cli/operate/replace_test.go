@@ -71,3 +71,11 @@ func TestJoinerAddressIsNotTrusted(t *testing.T) {
 		t.Error("a node of which nothing is known can take a place")
 	}
 }
+
+func TestANodeThatHasJustStoppedIsReplaced(t *testing.T) {
+	out := fixture.Must(chooseReplacement([]*Node{
+		{ID: "a", Status: "Trusted", SilentMillis: new(int64), Stopped: true, Owner: "bob"},
+		{ID: "b", Status: "Pending", SilentMillis: new(int64), Behind: new(uint64)},
+	}, "", ""))(t)
+	fixture.Contains(t, out.describeProposal(), "(bob's) has stopped")
+}

@@ -1,0 +1,67 @@
+package health
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"concordat/governance/organisation"
+	"concordat/governance/tables"
+	"concordat/node/client"
+	"concordat/tests/fixture"
+)
+
+func TestStatusSaysWhoMustDoWhat(t *testing.T) {
+	admit := func(active bool) func(*Facts) {
+		return func(f *Facts) {
+			f.Organisations = append(f.Organisations, organisation.Organisation{
+				Name: "dora", OperatorID: "d0", Recorded: true, Reserved: true, Active: active,
+			})
+		}
+	}
+	for _, c := range []struct {
+		change        func(*Facts)
+		service, task string
+		severity      Severity
+	}{
+		{func(*Facts) {}, "all is well", "", None},
+		{admit(false), "dora has yet to start", "has to run `concordat join URL`", Notice},
+		{admit(true), "dora has yet to start", "dora has to start its node", Notice},
+		{
+			func(f *Facts) { f.Progress[1].Stopped = true },
+			"bob's node is silent", "bob has to start its node", NotReady,
+		}, {
+			func(f *Facts) { f.Seating.Moves = []tables.OpenMove{{Operator: "b0"}} },
+			"bob has yet to finish a move", "bob has to finish the move", Notice,
+		}, {
+			func(f *Facts) { f.Organisations = f.Organisations[:1] },
+			"belongs to no member", "remove_node --node bbbbbbbb`", Notice,
+		}, {
+			func(f *Facts) { f.RuleOperators = []string{"a0"} },
+			"bob's node bbbbbbbb… would get no seat", "set_node_replacement --operator b0`", Notice,
+		}, {
+			func(f *Facts) { f.Organisations[1] = organisation.Organisation{Name: "bob"} },
+			"all is well", "`concordat gov record`", None,
+		}, {
+			func(f *Facts) { f.Progress[1].Status, f.Progress[1].WaitsBecause = "Pending", "why" },
+			"all is well", "bob's node bbbbbbbb… gets no seat, because why", None,
+		},
+	} {
+		f := &Facts{Network: &Network{Status: tables.ServiceOpen, Primary: "a"}}
+		for _, name := range []string{"alice", "bob"} {
+			id, operator := strings.Repeat(name[:1], 64), name[:1]+"0"
+			f.Nodes = append(f.Nodes, client.NodeInfo{ID: id, Status: "Trusted", Operator: operator})
+			f.Progress = append(f.Progress, Progress{ID: id, Status: "Trusted", SilentMillis: new(int64)})
+			f.Organisations = append(f.Organisations, organisation.Organisation{
+				Name: name, MemberID: name, OperatorID: operator, Recorded: true, Active: true,
+				Nodes: []organisation.Node{{ID: id, Status: "Trusted"}},
+			})
+		}
+		c.change(f)
+		s := Summarize(f, time.Now())
+		fixture.Contains(t, s.Service, c.service)
+		fixture.Contains(t, strings.Join(s.Tasks, "\n"), c.task)
+		fixture.Equal(t, len(s.Tasks), min(len(c.task), 1), s.Tasks)
+		fixture.Equal(t, s.Severity, c.severity, c.task)
+	}
+}

@@ -1,0 +1,73 @@
+package seeds
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"concordat/ledger/base/jsondoc"
+	"concordat/node/client"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
+)
+
+func TestOnlyAnInterfaceForMembersIsLearnt(t *testing.T) {
+	for text, want := range map[string]string{
+		`{"published_address":"a:1"}`:                                    "https://a:1",
+		`{"published_address":"[::1]:1"}`:                                "https://[::1]:1",
+		`{"published_address":"0.0.0.0:1"}`:                              "",
+		`{"published_address":"a:1,https://b:1"}`:                        "",
+		`{"published_address":"a/path:1"}`:                               "",
+		`{"published_address":"a:1","accepted_endpoints":["/app"]}`:      "",
+		`{"published_address":"a:1","endorsement":{"authority":"Node"}}`: "",
+	} {
+		got, _ := NodeURL(map[string]jsondoc.Opaque{"i": jsondoc.Opaque(text)})
+		fixture.Equal(t, got, want, text)
+	}
+}
+
+func TestABookOutlivesItsSeeds(t *testing.T) {
+	var rows atomic.Value
+	list := func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"nodes":[%s]}`, rows.Load())
+	}
+	row := func(status, url string) string {
+		return fmt.Sprintf(`{"status":%q,"rpc_interfaces":{"i":{"published_address":%q}}}`, status,
+			strings.TrimPrefix(url, "https://"))
+	}
+	authority := pki.Authority(t, "service")
+	host := pki.Host(t, "127.0.0.1", authority)
+	seed, moved, pending := host.Serve(t, list), host.Serve(t, list), host.Serve(t, list)
+	c := fixture.Must(client.New(client.Options{URL: seed.URL, ServiceCert: authority.PEM}))(t)
+	defer c.Close()
+	path, given := filepath.Join(t.TempDir(), "nodes"), []string{seed.URL}
+	refresh := func() []string {
+		b := Read(path, given)
+		if b.Refresh(t.Context(), c) {
+			fixture.Check(t, b.Write(path))
+		}
+		return Read(path, given).URLs()
+	}
+	rows.Store(row("Trusted", moved.URL) + "," + row("Pending", pending.URL))
+	fixture.SlicesEqual(t, refresh(), []string{seed.URL, moved.URL}, "a load balancer stays in front")
+	rows.Store(row("Trusted", moved.URL) + "," + row("Retired", seed.URL))
+	fixture.SlicesEqual(t, refresh(), []string{moved.URL, seed.URL}, "a retired node comes last")
+	rows.Store("")
+	fixture.SlicesEqual(t, refresh(), []string{moved.URL, seed.URL}, "an outage changes nothing")
+	fixture.SlicesEqual(t, Read(path, []string{pending.URL}).URLs(), []string{pending.URL})
+}
+
+func FuzzBook(f *testing.F) {
+	f.Add([]byte(`{"nodes":["https://a:1","http://b:1","https://c:1,d"],"former":["https://a:1"]}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		for i, url := range parse(text, nil).URLs() {
+			if i >= MaxNodes+maxFormer || !strings.HasPrefix(url, "https://") ||
+				strings.ContainsAny(url, ", \n") {
+				t.Errorf("address %d is %q", i, url)
+			}
+		}
+	})
+}
