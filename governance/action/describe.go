@@ -133,6 +133,12 @@ func (a *Action) formatArg(name string, args Args, d *Directory, brief bool) str
 	if f == nil {
 		return args.clippedJSON("")
 	}
+	if _, given := args[name]; !given && f.Default != "" && (f.Kind == Number || f.Kind == HexList) {
+		return f.Default
+	}
+	if ids, _ := args[name].([]any); f.Of != "" && len(ids) > 0 {
+		return d.formatSubjects(ids)
+	}
 	s := ""
 	switch f.Kind {
 	case Text, Name, Choice, Hex, Time:

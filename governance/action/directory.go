@@ -84,6 +84,16 @@ func (d *Directory) formatSubject(of, id string, brief bool) string {
 	return FormatName(name) + " (id " + id + ")"
 }
 
+// formatSubjects returns the names and short ids of a list of members, users or operators.
+func (d *Directory) formatSubjects(ids []any) string {
+	var names []string
+	for _, value := range ids {
+		id := normalizeIfID(fmt.Sprint(value))
+		names = append(names, NameWithID(d.lookupName(id), id))
+	}
+	return Clip(strings.Join(names, ", "))
+}
+
 // DescribeNode returns what follows the id of a node: " of west at 10.0.0.3:8000 (virtual, same
 // code)".
 func (d *Directory) DescribeNode(id string) string {

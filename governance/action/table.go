@@ -315,7 +315,7 @@ var actionTable = []Action{
 		Name: "set_node_replacement", Topic: Nodes,
 		About: "Enable automatic node replacement", Drops: true,
 		titleTemplate: "Replace dead nodes without a vote",
-		template:      "Lets new nodes replace dead ones without a vote, by the rule {}: same operator, host and code.",
+		template:      "Lets new nodes replace dead ones without a vote, if they have the same operator, host and code: up to {uses} times, after {silent_seconds} seconds of silence, and {settle_seconds} seconds apart. Their certificates last {certificate_days} days. Operators: {operators}. Machines: {machines}.",
 		Fields: []Field{
 			{Name: "silent_seconds", Kind: Number, Min: 1, Max: daySeconds, Default: "60", Example: "60", About: "how long nobody must have heard of the dead node"},
 			{Name: "uses", Kind: Number, Min: 1, Max: 1000, Default: "50", Example: "20", About: "how many replacements until members vote again"},
@@ -352,7 +352,7 @@ var actionTable = []Action{
 		Name: "set_root_recording", Topic: Service,
 		About:         "Let members record on the ledger how far they verified it",
 		titleTemplate: "Record members' roots",
-		template:      "Lets members record on the ledger the roots that they verified, by the rule {}.",
+		template:      "Lets members record on the ledger the roots that they verified, at least {every} transactions apart.",
 		Fields: []Field{
 			{Name: "every", Kind: Number, Min: 10, Max: 1_000_000_000, Default: "1000", Example: "1000", About: "how many transactions are at least between two roots of a member"},
 		},
@@ -415,7 +415,7 @@ var actionTable = []Action{
 	{
 		Name: "set_certificate_renewal", Topic: Certificates, About: "Let the service renew certificates without a vote",
 		titleTemplate: "Renew certificates without a vote", checkArgs: checkRenewal,
-		template: "Lets the service renew expiring certificates without a vote, by the rule {}: same key and names.",
+		template: "Lets the service renew expiring certificates without a vote, with the same key and names, {days_left} days before they end. A node's then lasts {node_days} days, and the service's {service_days}.",
 		Fields: []Field{
 			{Name: "days_left", Kind: Number, Min: 1, Max: 1825, Default: "30", Example: "30", About: "how many days before its expiry a certificate is renewed"},
 			{Name: "node_days", Kind: Number, Min: 2, Max: 3650, Default: "90", Example: "90", About: "how many days a node's new certificate is valid"},

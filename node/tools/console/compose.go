@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"concordat/governance/action"
 	"concordat/js-apps/bundle"
@@ -30,22 +31,22 @@ type composedProposal struct {
 	Steps  []action.Step `json:"steps"`
 	// Opens describes the service that the proposal would open; "" if it opens none.
 	Opens string `json:"opens"`
+	// Forms has the index of each step's form, and Notes what the proposer should check or pass on.
+	Forms []int    `json:"forms"`
+	Notes []string `json:"notes"`
 }
 
 // composeProposal makes the text of a proposal from forms.
 func (c *Console) composeProposal(ctx context.Context,
 	form proposalForm) (*composedProposal, error) {
-	type proposalAction struct {
-		Name string         `json:"name"`
-		Args map[string]any `json:"args"`
-	}
-	list := make([]proposalAction, 0, len(form.Actions))
-	for _, f := range form.Actions {
-		args, err := f.parseArgs()
+	list, made := []json.RawMessage{}, &composedProposal{Notes: []string{}}
+	for i, f := range form.Actions {
+		actions, notes, err := c.buildActions(ctx, f)
 		if err != nil {
 			return nil, err
 		}
-		list = append(list, proposalAction{f.Name, args})
+		list, made.Notes = append(list, actions...), append(made.Notes, notes...)
+		made.Forms = append(made.Forms, slices.Repeat([]int{i}, len(actions))...)
 	}
 	text, err := json.Marshal(map[string]any{"actions": list})
 	if err != nil {
@@ -54,9 +55,10 @@ func (c *Console) composeProposal(ctx context.Context,
 	if text, err = form.AddTo(text); err != nil {
 		return nil, err
 	}
-	summary, err := c.summaryIfOpening(ctx, text)
-	steps := briefing.New(c.Service).Steps(ctx, text)
-	return &composedProposal{string(text), hexDigest(text), steps, summary}, err
+	made.Text, made.Digest = string(text), hexDigest(text)
+	made.Steps = briefing.New(c.Service).Steps(ctx, text)
+	made.Opens, err = c.summaryIfOpening(ctx, text)
+	return made, err
 }
 
 // parseArgs reads the values as the command line does, and checks them.

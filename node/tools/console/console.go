@@ -34,6 +34,8 @@ type Console struct {
 	// URLs are the addresses that the person named, and AllowExpired is what Service was made with.
 	URLs         []string
 	AllowExpired bool
+	// LearnURLs, unless nil, is called when the nodes have changed, so that a profile remembers them.
+	LearnURLs func(context.Context)
 	// Member signs votes and proposals; nil for people who only look. The key may be in a vault.
 	Member *client.Member
 	// ServiceFlags and Signer are flags that name the service and the member, for the commands that
@@ -69,6 +71,7 @@ func (c *Console) Calls() map[string]webui.Call {
 		"summary":   callWithoutArgs(c.fetchSummary),
 		"finish":    c.signingCall(callWithArgs(c.finishSigning)),
 		"actions":   callWithoutArgs(c.listActions),
+		"rule":      callWithArgs(c.fetchRule),
 		"people":    callWithoutArgs(c.listParticipants),
 		"nodes":     callWithoutArgs(c.listNodes),
 		"followers": callWithoutArgs(c.listFollowers),

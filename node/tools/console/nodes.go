@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"concordat/governance/action"
+	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
 	"concordat/ledger/firmware"
 	"concordat/ledger/keys"
@@ -16,11 +17,13 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
 	"concordat/node/tools/health"
+	"concordat/node/tools/roster"
 )
 
 // nodeStatus is a node as operators see it. What is unknown is nil or "".
 type nodeStatus struct {
 	ID      string     `json:"id"`
+	Name    string     `json:"name"` // "bob's node", or "" without a record
 	Address string     `json:"address"`
 	Status  string     `json:"status"`
 	Primary bool       `json:"primary"`
@@ -49,8 +52,9 @@ type nodeList struct {
 func (c *Console) listNodes(ctx context.Context) (*nodeList, error) {
 	rows, err := c.Service.Machines(ctx)
 	l := &nodeList{Nodes: []*nodeStatus{}}
+	names := c.fetchOwners(ctx)
 	for _, n := range rows {
-		l.Nodes = append(l.Nodes, newNodeStatus(n))
+		l.Nodes = append(l.Nodes, newNodeStatus(n, names))
 	}
 	order := []string{"Trusted", "Pending", "Retired"}
 	slices.SortFunc(l.Nodes, func(a, b *nodeStatus) int {
@@ -60,8 +64,17 @@ func (c *Console) listNodes(ctx context.Context) (*nodeList, error) {
 	return l, err
 }
 
-func newNodeStatus(n client.NodeInfo) *nodeStatus {
+// fetchOwners returns the names of the operators. Without them nodes go by their addresses.
+func (c *Console) fetchOwners(ctx context.Context) owners.Names {
+	members, _ := c.Service.Members(ctx)
+	return owners.Of(roster.FromLists(members, nil))
+}
+
+func newNodeStatus(n client.NodeInfo, names owners.Names) *nodeStatus {
 	m := &nodeStatus{ID: n.ID, Status: n.Status, Expires: certExpiry(n.Cert)}
+	if owner := names[n.Operator]; owner != "" {
+		m.Name = owner + "'s node"
+	}
 	for _, i := range n.Interfaces {
 		if m.Address == "" || i.Address < m.Address { // always the same one of several
 			m.Address = i.Address
@@ -174,7 +187,7 @@ func (c *Console) fetchOrigins(ctx context.Context, nodes []*nodeStatus) (*nodeO
 func (o *nodeOrigins) describe(n *nodeStatus) {
 	n.Platform, n.FirmwareOnly = o.Nodes[n.ID].Platform, o.firmwareOnly[n.ID]
 	if id := o.Nodes[n.ID].Operator; id != "" {
-		n.Operator = &participant{ID: id, Name: cmp.Or(o.Members[id], o.Users[id])}
+		n.Operator = &participant{ID: id, Name: cmp.Or(o.Owners[id], o.Members[id], o.Users[id])}
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -54,11 +55,13 @@ func (c *Console) fetchPlots(ctx context.Context) (*plotSet, error) {
 		}
 	}
 	fetches.Wait()
+	owners := c.fetchOwners(ctx)
 	var names []string
 	var all [][]metricSample
 	for _, n := range list {
 		if known := c.samples.nodeSamples(n.ID); len(known) > 0 {
-			names, all = append(names, newNodeStatus(n).Address), append(all, known)
+			node := newNodeStatus(n, owners)
+			names, all = append(names, strings.TrimSpace(node.Name+" "+node.Address)), append(all, known)
 		}
 	}
 	if len(all) > 0 {

@@ -206,5 +206,5 @@ func (c *Console) cliCommands(id string) map[string]string {
 
 // listActions are the forms of new proposals.
 func (c *Console) listActions(context.Context) ([]action.Action, error) {
-	return action.Actions(), nil
+	return append(listEventForms(), action.Actions()...), nil
 }

@@ -13,6 +13,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
+	"concordat/node/tools/consortium"
 	"concordat/node/tools/webui"
 )
 
@@ -106,7 +107,7 @@ func (c *Console) previewDraft(ctx context.Context, d proposalDraft) (*draftPrev
 	var p *client.Preview
 	err := c.confirmAndSign(ctx, "ask what a proposal would do "+c.describeProposal(ctx, text),
 		func() (err error) {
-			p, err = c.Service.PreviewText(ctx, c.Member, text)
+			p, err = consortium.PreviewAtPrimary(ctx, c.Service, c.Member, text)
 			return err
 		})
 	if err != nil {

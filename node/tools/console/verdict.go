@@ -64,6 +64,8 @@ func (c *Console) fetchVerdict(ctx context.Context) (*verdict, error) {
 	return v, nil
 }
 
+func isSameNode(a, b *nodeStatus) bool { return a.ID == b.ID && a.Status == b.Status }
+
 func hasFullDisk(n *nodeStatus) bool { return n.Disk != nil && n.Disk.State >= capacity.Reserve }
 
 // observe probes the addresses that the person named, and those of the nodes last seen.
@@ -147,6 +149,12 @@ func (c *Console) recordSighting(ctx context.Context, f *health.Facts,
 	if counts != nil {
 		s.Quorum = counts.Quorum()
 	}
-	c.lastSighting.Store(s)
+	last := c.lastSighting.Swap(s)
+	if last == nil || !slices.EqualFunc(last.Nodes, nodes, isSameNode) {
+		c.Service.LearnNodes(ctx)
+		if c.LearnURLs != nil {
+			c.LearnURLs(ctx)
+		}
+	}
 	return nil
 }

@@ -248,6 +248,7 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 	if err != nil {
 		return err
 	}
+	f.fetchRuleOperators(ctx, c)
 	f.Readiness, _ = fetchReadiness(ctx, c, readinessPath) // without it the summary says unknown
 	f.fetchUpgrade(ctx, c)
 	return ready.Err()

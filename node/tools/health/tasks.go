@@ -4,6 +4,7 @@ package health
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
 	"concordat/node/client"
+	"concordat/node/tools/consortium"
 )
 
 // Seating is the response of GET /node/network/vacant_seats.
@@ -23,6 +25,15 @@ type Seating struct {
 
 // VacantSeat is a seat without a node.
 type VacantSeat struct{ ID, Operator string }
+
+// fetchRuleOperators leaves them unknown if the node is too old to tell.
+func (f *Facts) fetchRuleOperators(ctx context.Context, c *client.Client) {
+	rule, _ := consortium.RuleInForce(ctx, c, "set_node_replacement")
+	operators, _ := rule["operators"].([]any)
+	for _, id := range operators {
+		f.RuleOperators = append(f.RuleOperators, fmt.Sprint(id))
+	}
+}
 
 // Owners returns whose nodes the service has.
 func (f *Facts) Owners() owners.Names {
@@ -158,13 +169,12 @@ func (s *Summary) listStrayNodes(f *Facts) {
 		case isStray && len(unrecorded) == 0:
 			s.report(Notice, "a node belongs to no member")
 			s.addTask("%s belongs to no member, and gets every ledger secret: if its member has left, members vote `concordat gov new remove_node --node %.8s`", node, quote(n.ID))
-			continue
 		case isStray:
 			s.addTask("a member has to propose `concordat gov record`: the ledger does not say which nodes belong to %s", quote(strings.Join(unrecorded, ", ")))
 		}
 		if len(f.RuleOperators) > 0 && n.Operator != "" && !slices.Contains(f.RuleOperators, n.Operator) {
 			s.report(Notice, node+" would get no seat after a restart")
-			s.addTask("members have to add the operator of %s to the rule for restarts: `concordat gov new set_node_replacement --operator %s`", node, quote(n.Operator))
+			s.addTask("each restart of %s needs a vote, unless members add its operator to the rule: `concordat gov new set_node_replacement --operator %s`", node, quote(n.Operator))
 		}
 	}
 }

@@ -54,7 +54,7 @@ func (c *consortium) await(o *orgs.Org, line string, parts ...string) {
 		r := o.Run(line)
 		for _, part := range parts {
 			if !strings.Contains(r.Out, part) {
-				return errors.New(r.Out + r.Err)
+				return errors.New(r.Out + r.Errs)
 			}
 		}
 		return nil

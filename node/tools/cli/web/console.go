@@ -64,6 +64,7 @@ func (a app) runConsole(ctx context.Context, f *consoleFlags) error {
 		return err
 	}
 	c.Service.LearnNodes(ctx)
+	c.LearnURLs = func(ctx context.Context) { f.CurrentURL(ctx, c.Service.ServiceCert()) }
 	if f.signer.MemberCert != "" {
 		if c.Member, err = f.signer.LoadMember(&f.ServiceFlags); err != nil {
 			return err

@@ -14,6 +14,13 @@ const known = /** @type {Record<string, string>} */ ({
   "public:ccf.gov.nodes.endorsed_certificates": "Certificate of a node",
   "public:ccf.gov.tls.ca_cert_bundles": "Certificates of authorities",
   "public:ccf.gov.constitution": "Constitution",
+  "public:ccf.gov.members.info": "Record of a member",
+  "public:ccf.gov.members.encryption_public_keys": "Recovery key of a member",
+  "public:ccf.gov.nodes.info": "Record of a node",
+  "public:ccf.gov.nodes.moves": "Move of the node of an operator",
+  "public:ccf.gov.nodes.reserved_seats": "Seat for the node of an operator",
+  "public:ccf.gov.nodes.replacement": "Rule for automatic node replacement",
+  "public:ccf.gov.certificates.renewal": "Rule for automatic certificate renewal",
 });
 
 /** The classes of lines, by their first character. */

@@ -17,6 +17,7 @@ import {
 } from "./shared/ui.js";
 import { Effects, Summary, Warnings } from "./effects.js";
 import { signed } from "./vault.js";
+import { Sentence } from "./verdict.js";
 
 /** @typedef {{name: string, values: Record<string, string>}} Draft */
 
@@ -33,26 +34,27 @@ function requestedDraft([, name = "", ...pairs]) {
 export function New() {
   const { data, error } = useCall("actions");
   const [chosen, choose] = useState(requestedDraft(useRoute()));
-  const [actions, setActions] = useState({ drafts: /** @type {Draft[]} */ ([]), steps: [] });
+  const [actions, setActions] = useState({ drafts: /** @type {Draft[]} */ ([]), steps: [], forms: [], notes: [] });
   const [note, setNote] = useState({ title: "", reason: "" });
   if (!data)
     return html`<section>
       <h1>New proposal</h1>
       <${Fault} text=${error} />
     </section>`;
-  const { drafts, steps } = actions;
+  const { drafts, steps, forms, notes } = actions;
   const action = data.find((/** @type {any} */ a) => a.name === chosen.name);
   /** Keeps the forms if the text of a proposal can be made of them. @param {Draft[]} list */
   const keep = async (list) =>
-    setActions({ drafts: list, steps: (await call("compose", { actions: list })).steps });
+    setActions({ drafts: list, ...(await call("compose", { actions: list })) });
   const pick = (/** @type {string} */ name) => choose({ name, values: {} });
   const add = (/** @type {Draft} */ d) => keep([...drafts, d]).then(() => pick(""));
-  const remove = (/** @type {number} */ i) => keep(drafts.filter((_, j) => j !== i));
+  const remove = (/** @type {number} */ i) => keep(drafts.filter((_, j) => j !== forms[i]));
   const form = { title: note.title.trim(), reason: note.reason.trim(), actions: drafts };
   return html`<section class="composer">
     <${Heading} title="New proposal" about="Its actions take effect together, or not at all." />
     <${Card} title="1. Actions">
       ${steps.length > 0 && html`<${Added} steps=${steps} remove=${remove} />`}
+      ${notes.map((text) => html`<${Notice}><${Sentence} text=${text} /><//>`)}
       <label for="action">${drafts.length ? "Another action" : "What should change?"}</label>
       <${ActionChooser} all=${data} name=${chosen.name} pick=${pick} />
       ${action && html`<${Form} key=${action.name} of=${action} given=${chosen.values} add=${add} />`}
@@ -168,11 +170,17 @@ const DryRun = ({ of: p, opens }) =>
 
 /** @param {{of: any, given: Record<string, string>, add: (d: Draft) => Promise<void>}} p */
 function Form({ of: action, given, add }) {
-  const [values, set] = useState(given);
+  const [typed, set] = useState(given);
+  // The form of a rule starts from the one in force.
+  const rule = useCall("rule", { name: action.name });
+  if (!rule.data && !rule.error) return null;
+  /** @type {Record<string, string>} */
+  const values = { ...rule.data, ...typed };
   const put = (/** @type {string} */ name) => (/** @type {string} */ value) =>
     set((old) => ({ ...old, [name]: value }));
   const filled = Object.fromEntries(Object.entries(values).filter(([, v]) => v));
   return html`<form onSubmit=${(/** @type {Event} */ e) => e.preventDefault()}>
+    <${Fault} text=${rule.error && `${rule.error}. Empty fields get their defaults.`} />
     ${action.fields.map((/** @type {any} */ f) => html`<${Field} of=${f} value=${values[f.name] ?? ""} put=${put(f.name)} />`)}
     ${action.drops && html`<p class="care">⚠ All other open proposals are dropped when this is accepted.</p>`}
     <div class="acts">
