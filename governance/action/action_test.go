@@ -186,6 +186,9 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 		if a.Name == "add_snp_host_data" { // its two arguments belong together
 			valid["security_policy"] = `""`
 		}
+		if a.Name == "move_node" {
+			valid["from"], valid["address"], valid["peer_address"] = `"a:1"`, `"B:1"`, `"[::1]:2"`
+		}
 		if a.Name == "set_ca_cert_bundle" { // only the constitution asks for roots
 			valid["cert_bundle"] = quoted(cert(t, "root"))
 		}

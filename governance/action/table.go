@@ -296,6 +296,7 @@ var actionTable = []Action{
 	},
 	{
 		Name: "move_node", Topic: Nodes, About: "Let a node take its seat to another address",
+		checkArgs:     checkMove,
 		titleTemplate: "Move the node of {operator} to {address}",
 		template:      "Lets the node of {operator} move from {from} to {address}, and to {peer_address} for other nodes. It keeps its seat until it starts there, with the same code and settings.",
 		Fields: []Field{
@@ -626,9 +627,4 @@ var actionTable = []Action{
 			{Name: "host_data", Kind: Text, Required: true, Example: "73973b…", About: "the host data as it is listed"},
 		},
 	},
-}
-
-var movingOperator = Field{
-	Name: "operator", Kind: ID, Of: "operator", Required: true, Example: "operator_cert.pem",
-	About: "whose node it is: the operator's id or certificate",
 }

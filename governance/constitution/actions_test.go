@@ -1,6 +1,7 @@
 package constitution_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -117,6 +118,14 @@ func (c *consortium) commitWrites(f func(tx *kv.Tx)) {
 	c.store.Apply(ledger.TxID{View: 2, Seqno: c.seqno}, tx.WriteSet())
 }
 
+// seatRows are added by the argument seats: alice has a node, and bob a vacant seat that moves.
+var seatRows = [][3]string{
+	{"nodes.replacement", "", `{"operators":["@alice","@bob"]}`},
+	{"nodes.info", "@trusted", `{"status":"Trusted","operator":"@alice","rpc_interfaces":{"i":{"bind_address":"A:1"}},"node_to_node_interface":{"bind_address":"a:2"}}`},
+	{"nodes.vacant_seats", "@retired", `{"node":{"status":"Trusted","operator":"@bob","rpc_interfaces":{"i":{"bind_address":"b:1"}}}}`},
+	{"nodes.moves", "@bob", `{"from":"b:1","address":"c:1","peer_address":"c:2"}`},
+}
+
 // rows are the initial state: table, key ("" for tables with one row), value. $ and @ are as in the
 // transcripts.
 var rows = [][3]string{
@@ -210,6 +219,11 @@ func (c *consortium) play(d *datadriven.TestData, text, name string) string {
 					[]byte(c.expand(`{"cert":$service,"status":"`+a.Vals[0]+`"}`)))
 			case "without":
 				tx.Map("public:ccf.gov." + a.Vals[0]).Clear()
+			case "seats":
+				for _, r := range seatRows {
+					key := cmp.Or(c.expand(r[1]), string(tables.Z8))
+					tables.Bytes{Name: "public:ccf.gov." + r[0]}.Put(tx, key, []byte(c.expand(r[2])))
+				}
 			case "config":
 				tables.Bytes{Name: "public:ccf.gov.service.config"}.Put(tx,
 					string(tables.Z8), []byte(a.Vals[0]))

@@ -1,6 +1,7 @@
 package browser
 
 import (
+	"strings"
 	"testing"
 
 	"concordat/tests/e2e/founding/orgs"
@@ -62,6 +63,11 @@ func TestTheConsoleProposesEachEvent(t *testing.T) {
 	begin("Enable automatic node replacement", "")
 	p.waitText("how many replacements")
 	review("up to 1000 times", "bob (")
+	p.press("Remove")
+
+	begin("The nodes get new code", "")
+	p.typeInto("host data", strings.Repeat("ab", 32))
+	review("public:ccf.gov.nodes.upgrade")
 	p.press("Remove")
 
 	begin("A node moves", "bob")

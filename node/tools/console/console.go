@@ -36,6 +36,8 @@ type Console struct {
 	AllowExpired bool
 	// LearnURLs, unless nil, is called when the nodes have changed, so that a profile remembers them.
 	LearnURLs func(context.Context)
+	// Folder is the organisation's, "" if it is unknown.
+	Folder string
 	// Member signs votes and proposals; nil for people who only look. The key may be in a vault.
 	Member *client.Member
 	// ServiceFlags and Signer are flags that name the service and the member, for the commands that

@@ -17,6 +17,7 @@ import (
 	"concordat/node/tools/founding"
 	"concordat/node/tools/move"
 	"concordat/node/tools/roster"
+	"concordat/node/tools/upgrade"
 )
 
 // event is a form whose values are not the arguments of one action.
@@ -57,6 +58,11 @@ var events = []event{{
 		{Name: "peer_address", Kind: action.Text, About: "where other nodes are to reach it, by default the port plus 1000"},
 		{Name: "from", Kind: action.Text, About: "its present address, if the organisation has several nodes"},
 	}, (*Console).buildMove,
+}, {
+	"upgrade", "The nodes get new code", []action.Field{
+		{Name: "measurement", Kind: action.Hex, About: "of the new code, on SEV-SNP, SGX or TDX"},
+		{Name: "host_data", Kind: action.Hex, About: "of the new code on SEV-SNP, or on the virtual platform the SHA-256 of the program, by default this one"},
+	}, (*Console).buildUpgrade,
 }}
 
 func listEventForms() (forms []action.Action) {
@@ -156,6 +162,23 @@ func (c *Console) buildMove(ctx context.Context,
 	return move.Proposal(o.OperatorID, m), []string{
 		"Once this is accepted, " + o.Name + " stops its node, and runs `concordat up` at the new address",
 	}, err
+}
+
+func (c *Console) buildUpgrade(ctx context.Context,
+	values map[string]string) ([]byte, []string, error) {
+	s, err := upgrade.Fetch(ctx, c.Service, &upgrade.Request{
+		Code:   upgrade.Code{Measurement: values["measurement"], HostData: values["host_data"]},
+		Folder: c.Folder,
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	text, left := s.NextProposal(), s.DescribeStepsLeft()
+	if text == nil {
+		return nil, nil, fmt.Errorf("nothing needs a vote now: %s",
+			cmp.Or(strings.Join(left, " "), "the nodes run that code"))
+	}
+	return text, slices.Concat(s.Notes(), left), nil
 }
 
 // fetchRule returns the values with which a form would leave its rule as it is. There are none for

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 
+	"concordat/governance/organisation"
 	"concordat/node/client"
 )
 
@@ -52,7 +53,7 @@ func (c *Console) listParticipants(ctx context.Context) (*participantList, error
 	}
 	for _, m := range members {
 		r.Members = append(r.Members,
-			participantDetail{*memberParticipant(m), m.Role, formatData(m.Data)})
+			participantDetail{*memberParticipant(m), m.Role, formatData(organisation.OtherData(m.Data))})
 	}
 	for _, u := range users {
 		var row struct {

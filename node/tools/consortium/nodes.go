@@ -68,7 +68,7 @@ func PreviewAtPrimary(ctx context.Context, c *client.Client, m *client.Member,
 	text []byte) (*client.Preview, error) {
 	n, err := fetchNetwork(ctx, c)
 	if err != nil {
-		return nil, err
+		return c.PreviewText(ctx, m, text)
 	}
 	probe, cancel := context.WithTimeout(ctx, primaryTimeout)
 	defer cancel()

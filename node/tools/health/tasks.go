@@ -48,7 +48,7 @@ func (f *Facts) Owners() owners.Names {
 func (s *Summary) nameOwners(f *Facts) {
 	names := f.Owners()
 	for _, line := range []*string{
-		&s.Service, &s.Problem, &s.Nodes, &s.PowerCut, &s.Certificates, &s.SetAside,
+		&s.Service, &s.Problem, &s.Nodes, &s.PowerCut, &s.Certificates, &s.SetAside, &s.Time,
 	} {
 		*line = names.Label(*line)
 	}
@@ -118,7 +118,7 @@ func (s *Summary) listMove(f *Facts, m *tables.OpenMove) {
 	who := cmp.Or(f.Owners()[m.Operator], "operator "+shortIDs([]string{m.Operator}))
 	s.report(Notice, who+" has yet to finish a move")
 	s.addTask("%s has to finish the move from %s to %s: stop the node, and run `concordat up` at the new address; or `concordat node move --cancel`", who, quote(m.From), quote(m.Address))
-	if p := f.findWaiting(m.Operator); p != nil {
+	if p := f.findWaiting(m.Operator); p != nil && p.WaitsBecause != "" {
 		s.addTask("%s", describeWaiting(p))
 	}
 }

@@ -14,7 +14,7 @@ func TestPathsAreRelativeToTheFile(t *testing.T) {
 	path := filepath.Join(dir, FolderFile)
 	for signer, want := range map[string]string{"vault": "vault", "./vault": filepath.Join(dir, "vault")} {
 		fixture.Check(t, (&Profile{ServiceCert: "ca.pem", Memory: dir, Signer: signer}).Write(path))
-		fixture.DeepEqual(t, fixture.Must(Read(path))(t), &Profile{ServiceCert: filepath.Join(dir, "ca.pem"), Memory: dir, Signer: want})
+		fixture.DeepEqual(t, fixture.Must(Read(path))(t), &Profile{ServiceCert: filepath.Join(dir, "ca.pem"), Memory: dir, Signer: want, file: path})
 	}
 }
 
@@ -34,7 +34,7 @@ func TestStore(t *testing.T) {
 	fixture.Check(t, s.Remove("current"))
 	fixture.Returns(s.CurrentName())(t, "")
 	fixture.Fails(t, s.Remove("a"), ErrUnknown)
-	fixture.DeepEqual(t, fixture.Must(s.List())(t), []*Profile{{Name: "b"}})
+	fixture.DeepEqual(t, fixture.Must(s.List())(t), []*Profile{{Name: "b", file: s.path("b")}})
 }
 
 func TestFolderReachesNoFurtherUntilItIsAdopted(t *testing.T) {

@@ -31,6 +31,7 @@ func found(t *testing.T) *consortium {
 	all := orgs.New(t, "alice", "bob", "carol", "first", "second", "third")
 	c := &consortium{T: t, list: all[:3]}
 	for i, o := range c.list {
+		o.UsesUp = true
 		c.spare = append(c.spare, strings.Replace(all[3+i].Address, "127.0.0.1", "localhost", 1))
 		o.Run("concordat init member " + o.Name).Exits(0)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
+	"concordat/tests/fixture"
 )
 
 // newNode returns a node. Its last sign of life is so many seconds ago, or it gave none if that is

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"os/signal"
+	"path/filepath"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -74,6 +75,7 @@ func (a app) runConsole(ctx context.Context, f *consoleFlags) error {
 		return err
 	}
 	if c.Member != nil {
+		c.Folder = filepath.Dir(f.signer.MemberCert)
 		c.Guard.Member, c.Guard.MemberID = c.Member, c.Member.ID
 	}
 	c.ServiceFlags = formatFlag("url", f.URL) + formatFlag("service-cert", f.Cert)

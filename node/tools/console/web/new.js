@@ -34,7 +34,12 @@ function requestedDraft([, name = "", ...pairs]) {
 export function New() {
   const { data, error } = useCall("actions");
   const [chosen, choose] = useState(requestedDraft(useRoute()));
-  const [actions, setActions] = useState({ drafts: /** @type {Draft[]} */ ([]), steps: [], forms: [], notes: [] });
+  const [actions, setActions] = useState({
+    drafts: /** @type {Draft[]} */ ([]),
+    steps: [],
+    forms: [],
+    notes: [],
+  });
   const [note, setNote] = useState({ title: "", reason: "" });
   if (!data)
     return html`<section>
@@ -173,18 +178,21 @@ function Form({ of: action, given, add }) {
   const [typed, set] = useState(given);
   // The form of a rule starts from the one in force.
   const rule = useCall("rule", { name: action.name });
-  if (!rule.data && !rule.error) return null;
   /** @type {Record<string, string>} */
   const values = { ...rule.data, ...typed };
   const put = (/** @type {string} */ name) => (/** @type {string} */ value) =>
     set((old) => ({ ...old, [name]: value }));
-  const filled = Object.fromEntries(Object.entries(values).filter(([, v]) => v));
+  const submit = async () => {
+    const inForce = rule.data ?? (rule.error ? {} : await call("rule", { name: action.name }));
+    const filled = Object.entries({ ...inForce, ...typed }).filter(([, v]) => v);
+    await add({ name: action.name, values: Object.fromEntries(filled) });
+  };
   return html`<form onSubmit=${(/** @type {Event} */ e) => e.preventDefault()}>
     <${Fault} text=${rule.error && `${rule.error}. Empty fields get their defaults.`} />
     ${action.fields.map((/** @type {any} */ f) => html`<${Field} of=${f} value=${values[f.name] ?? ""} put=${put(f.name)} />`)}
     ${action.drops && html`<p class="care">⚠ All other open proposals are dropped when this is accepted.</p>`}
     <div class="acts">
-      <${Act} main act=${() => add({ name: action.name, values: filled })}>Add<//>
+      <${Act} main act=${submit}>Add<//>
     </div>
   </form>`;
 }

@@ -122,7 +122,11 @@ function trustButton(n) {
 export function NodeTable({ verdict: { seen, current }, me }) {
   const canPropose = current && me?.status === "Active";
   const rows = (seen?.nodes ?? []).map((n) => [
-    html`<div>${n.name && html`<div><strong>${n.name}</strong></div>`}<${Line} text=${n.address} />${below(html`<${Id} id=${n.id} />`)}</div>`,
+    html`<div>
+      ${n.name && html`<div><strong>${n.name}</strong></div>`}<${Line}
+        text=${n.address}
+      />${below(html`<${Id} id=${n.id} />`)}
+    </div>`,
     current ? state(n) : formerState(n),
     n.operator ? operator(n.operator) : "–",
     html`<${Line} text=${n.version.replace(/^ccf-[\d.]+-concordat-/, "") || "–"} />`,

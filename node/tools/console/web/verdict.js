@@ -176,7 +176,9 @@ export function Advice({ of: v }) {
         ]
       : states[v.state].advice;
   const { remedy, waiting = [], repairs = [], tasks = [] } = v.summary ?? {};
-  const advice = remedy ? [remedy, ...waiting] : [...waiting, ...tasks, ...(general ?? []), ...repairs];
+  const advice = remedy
+    ? [remedy, ...waiting]
+    : [...waiting, ...tasks, ...(general ?? []), ...repairs];
   return (
     advice.length > 0 &&
     html`<${Card} title="What to do">
