@@ -24,7 +24,7 @@ const (
 	NoFailureLeft    = "NoFailureLeft"
 )
 
-// leaverKnowledge follows the name of whoever has the keys that a service ends.
+// leaverKnowledge says what the keys that a service ends are still good for.
 const leaverKnowledge = "can still read the public ledger, and keeps its copies. Private data from before its nodes left stays open to enough old shares, and to the secrets that those nodes sealed; on the virtual platform, to their operator."
 
 const organisationEffect = "organisation"
@@ -181,7 +181,7 @@ func (s *stateSummary) hasRecords() bool {
 	return false
 }
 
-// formatNode returns "bob's node (1a2b3c4d…)", or "node" and the id if it belongs to nobody.
+// formatNode returns "bob's node (1a2b3c4d…)", or "node" and the id if its owner is unknown.
 func (s *stateSummary) formatNode(id string) string {
 	if s.organisations.ByNode(id) == nil {
 		return "node " + id

@@ -62,7 +62,8 @@ func fetchState(ctx context.Context, c *client.Client, needed string) (*state, e
 		Configuration struct{ RecoveryThreshold int }
 	}
 	err = c.GetJSON(ctx, "/gov/service/info"+apiVersion, &info)
-	return &state{members, roster.FromLists(members, nil), info.Configuration.RecoveryThreshold}, err
+	list := roster.FromLists(members, nil)
+	return &state{members, list, info.Configuration.RecoveryThreshold}, err
 }
 
 const apiVersion = "?api-version=2024-07-01"

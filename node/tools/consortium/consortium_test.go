@@ -72,7 +72,8 @@ func TestRecordsKeepOtherData(t *testing.T) {
 		`{"name":"bob","operator_id":7}`:             `"actions":null`,
 		`["bob"]`:                                    `"actions":null`,
 	} {
-		steps := recordFounders([]client.MemberInfo{memberOf(bob, data)}, []founding.Card{bob, gone})
+		members := []client.MemberInfo{memberOf(bob, data)}
+		steps := recordFounders(members, []founding.Card{bob, gone})
 		fixture.Contains(t, string(Proposal(steps...)), want)
 	}
 	members := []client.MemberInfo{memberOf(bob, `null`), memberOf(gone, `null`)}
