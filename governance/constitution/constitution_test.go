@@ -33,7 +33,7 @@ func TestDefaultsPassTheirOwnCheck(t *testing.T) {
 func TestFilesHaveTheNamesOfTheStartCommand(t *testing.T) {
 	want := []string{
 		"validate.js", "apply.js", "resolve.js", "actions.js", "replacement.js",
-		"renewal.js", "models.js", "roots.js", "recovery.js", "builtin.js", "moves.js", "virtual.js",
+		"renewal.js", "models.js", "roots.js", "recovery.js", "builtin.js", "virtual.js",
 		"roles.js",
 	}
 	for i, f := range append(constitution.Files()[:10], constitution.Virtual(), constitution.Roles()) {
@@ -63,14 +63,12 @@ func TestUpgradesAddWhatIsMissing(t *testing.T) {
 			"set_root_recording", "remove_root_recording", "set_recovery_approval",
 			"remove_recovery_approval", "set_certificate_authority", "remove_certificate_authority",
 			"set_builtin_app", "remove_builtin_app", "set_scitt_configuration",
-			"move_node", "cancel_node_move",
 		},
 		some: {
 			"set_certificate_renewal", "remove_certificate_renewal", "set_model", "remove_model",
 			"set_root_recording", "remove_root_recording", "set_recovery_approval",
 			"remove_recovery_approval", "set_certificate_authority", "remove_certificate_authority",
 			"set_builtin_app", "remove_builtin_app", "set_scitt_configuration",
-			"move_node", "cancel_node_move",
 		},
 		constitution.Default(): nil,
 	} {

@@ -92,6 +92,9 @@ func (a *App) ReplaceProfile(c *cobra.Command, p *profile.Profile) {
 func (a *App) fillFromProfile(c *cobra.Command, p *profile.Profile) {
 	line := commandLine{a, c}
 	c.SetContext(context.WithValue(c.Context(), profileKey{}, p))
+	if c.HasParent() { // a group such as `gov new` owns the flags of its commands
+		c.Parent().SetContext(c.Context())
+	}
 	line.fill("service-cert", p.ServiceCert)
 	if c.Flag("url") != nil {
 		line.fillURLs(p)
