@@ -236,7 +236,7 @@ bench-gate: need-go ## fail when a core workload costs more than a tenth more CP
 	@$(BENCH) -gate $(BASE) -seconds 0.4 -rounds 3 $(BENCH_ARGS)
 
 bench-apps: BASE = 109eb08
-bench-apps: need-go ## real handlers, pages, hot keys and history; fails when one misses its goal (needs npm)
+bench-apps: need-go ## real handlers, pages, hot keys, history and proofs; fails when one misses its goal (needs npm)
 	@$(BENCH) -apps $(BASE) -seconds 0.2 $(BENCH_ARGS)
 
 bench-builtins: need-go ## the built-in ledger and transparency service; fails when one misses its goal

@@ -61,13 +61,13 @@ func runGoals(base, only string, rounds int, length time.Duration) error {
 // measureAll goes on after a failure, so that one run gives all figures that it can.
 func (r goalRun) measureAll() (list []*goal, err error) {
 	for _, measure := range []func() ([]*goal, error){
-		r.measureHandlers, r.measurePages, r.measureHotKeys, r.measureHistory,
+		r.measureHandlers, r.measurePages, r.measureHotKeys, r.measureHistory, r.measureProofs,
 	} {
 		more, failed := measure()
 		list, err = append(list, more...), errors.Join(err, failed)
 	}
 	if len(list) == 0 && err == nil {
-		err = fmt.Errorf("no row begins with %q: they begin with handlers, page, hot key or history",
+		err = fmt.Errorf("no row begins with %q: they begin with handlers, page, hot key, history or provable",
 			r.only)
 	}
 	return list, err

@@ -54,6 +54,8 @@ func TestEveryGoalIsMeasured(t *testing.T) {
 		"page of 20 ÷ one row: JavaScript at 1100 rows", "page of 20 ÷ one row: Go at 1100 rows",
 		"hot key ÷ own keys: short handler", "hot key ÷ own keys: 3 ms handler",
 		"history: ranges of 20 ÷ BASE", "history: one range of 200 ÷ BASE in ranges of 20",
+		"provable write ÷ write with a receipt: JavaScript",
+		"provable write ÷ write with a receipt: Go",
 	})
 }
 

@@ -135,6 +135,14 @@ func TestTheProofOfAForkIsCheckedByItsPageAlone(t *testing.T) {
 	fixture.Equal(t, string(out), "a fork before 7\n", err)
 }
 
+func TestProofsOfAnswersAreCheckedByTheirPage(t *testing.T) {
+	root := fixture.Root(t)
+	out, err := exec.CommandContext(t.Context(), findPython(t), "-B",
+		filepath.Join(root, "tests", "interop", "independent", "answers.py"),
+		filepath.Join(root, "tests", "vectors", "testdata", "proofs.json")).CombinedOutput()
+	fixture.Equal(t, string(out), "31 verdicts agree\n", err)
+}
+
 // expectVerified checks that the verifier accepts some files, and returns its output.
 func expectVerified(t *testing.T, args ...string) string {
 	t.Helper()

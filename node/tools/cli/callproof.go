@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 
 	"concordat/ledger/answer"
 	"concordat/ledger/proof"
@@ -21,7 +22,8 @@ func (f *callFlags) sendForProof(ctx context.Context, c *client.Client, path str
 		response.Header.Get(answer.UnprovenHeader) != answer.UnprovenNotRequested {
 		return response, err
 	}
-	header.Set("x-concordat-wait", answer.Wait)
+	_, options, _ := strings.Cut(header.Get("x-concordat-wait"), ";")
+	header.Set("x-concordat-wait", answer.Wait+";"+options)
 	return f.send(ctx, c, path, header, body)
 }
 

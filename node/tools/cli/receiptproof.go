@@ -35,6 +35,9 @@ func (f *proofFlags) addFlags(c *cobra.Command) {
 
 // load reads what --app and --pin name.
 func (f *proofFlags) load(c *cobra.Command) (err error) {
+	if c.Flags().Changed("receipt") && f.newerReceipt == "" {
+		return usage("--receipt is empty: give it a value, or leave the flag out")
+	}
 	f.app, err = attest.ReadAppFlag(c)
 	if err != nil || f.pinFile == "" {
 		return err

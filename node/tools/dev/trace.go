@@ -163,7 +163,7 @@ func newEvent(c *frontend.Context, t *js.Trace) *Event {
 	if t != nil {
 		e.addTrace(t)
 	}
-	if e.Call != nil && c.Endpoint.ProvenApp != nil { // the node has set the header
+	if e.Call != nil && c.Endpoint.ProvenApp != nil && !c.IsJob() { // the node set it
 		e.Call.Proven, _ = base64.RawURLEncoding.DecodeString(c.Resp.Get(answer.Header))
 	}
 	return e

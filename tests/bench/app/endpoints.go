@@ -5,8 +5,10 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"runtime/pprof"
+	"strings"
 	"time"
 
+	"concordat/ledger/answer"
 	"concordat/node/auth/policy"
 	"concordat/node/http/frontend"
 )
@@ -23,6 +25,10 @@ const (
 func benchEndpoints() []frontend.Endpoint {
 	policies := policy.Set{Now: time.Now}
 	users, tokens := []frontend.Policy{policies.UserCert()}, []frontend.Policy{policies.JWT()}
+	program := answer.App{ // as long as on SEV-SNP
+		Kind: answer.KindProgram, Measurement: strings.Repeat("0", 96),
+		HostData: strings.Repeat("0", 64),
+	}
 	return []frontend.Endpoint{
 		{Verb: "POST", Path: "/bench/{id}", Auth: users, Handler: writeHandler(Map)},
 		{Verb: "POST", Path: "/bench-public/{id}", Auth: users, Handler: writeHandler(publicMap)},
@@ -32,6 +38,10 @@ func benchEndpoints() []frontend.Endpoint {
 		{Verb: "POST", Path: "/go/rows", Auth: users, Handler: writeRows},
 		{Verb: "GET", Path: "/go/row/{key}", Auth: users, Mode: frontend.ReadOnly, Handler: readRow},
 		{Verb: "GET", Path: "/go/page/{key}", Auth: users, Mode: frontend.ReadOnly, Handler: readPage},
+		{
+			Verb: "POST", Path: "/bench-provable/{id}", Auth: users, Handler: writeHandler(Map),
+			ProvenApp: func(*frontend.Context) answer.App { return program },
+		},
 		{Verb: "POST", Path: "/bench-snapshot", Auth: users, Handler: forceSnapshot},
 		{Verb: "GET", Path: "/bench-memory", Auth: users, Mode: frontend.ReadOnly, Handler: reportMemory},
 		{Verb: "GET", Path: "/bench-label/{name}", Auth: users, Mode: frontend.NoTx, Handler: labelGoroutine},
