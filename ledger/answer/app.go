@@ -39,9 +39,28 @@ func (h *AppHasher) AddModule(key, source []byte) { h.addRow("module", key, sour
 func (h *AppHasher) AddEndpoint(key, row []byte) {
 	var value any
 	if json.Unmarshal(row, &value) == nil {
-		row, _ = jsondoc.MarshalInOrder(value) // it was JSON; the keys of maps are sorted
+		row, _ = jsondoc.MarshalInOrder(withoutNegativeZero(value)) // it was JSON; keys get sorted
 	}
 	h.addRow("endpoint", key, row)
+}
+
+// withoutNegativeZero replaces each -0 in decoded JSON by 0, as JSON.stringify does.
+func withoutNegativeZero(value any) any {
+	switch v := value.(type) {
+	case map[string]any:
+		for name := range v {
+			v[name] = withoutNegativeZero(v[name])
+		}
+	case []any:
+		for i := range v {
+			v[i] = withoutNegativeZero(v[i])
+		}
+	case float64:
+		if v == 0 {
+			return 0
+		}
+	}
+	return value
 }
 
 func (h *AppHasher) addRow(kind string, key, value []byte) {

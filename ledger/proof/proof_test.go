@@ -36,7 +36,8 @@ func TestVectors(t *testing.T) {
 		fixture.Equal(t, len(v.Proofs), 31)
 		fixture.Equal(t, answer.BundleDigest(fixture.Must(jsondoc.Parse(v.Bundle))(t)), v.AppDigest)
 		for _, c := range v.Proofs {
-			fixture.FailsOrNoError(t, verifyFile([]byte(c.File), v.Certificates[c.Trust]), c.Why, c.Name)
+			err := verifyFile([]byte(c.File), v.Certificates[c.Trust])
+			fixture.FailsOrNoError(t, err, c.Why, c.Name)
 		}
 	}
 }
@@ -126,10 +127,11 @@ func FuzzParts(f *testing.F) {
 		}
 	}
 	f.Fuzz(func(t *testing.T, file, claims, r []byte) {
-		if p, err := Parse(file); err == nil && (!Resembles(file) || !bytes.Equal(p.Marshal(), file)) {
+		p, err := Parse(file)
+		if err == nil && (!Resembles(file) || !bytes.Equal(p.Marshal(), file)) {
 			t.Error("a second encoding")
 		}
-		p := fixture.Must(Parse((&Proof{Claims: claims, Receipt: r}).Marshal()))(t)
+		p = fixture.Must(Parse((&Proof{Claims: claims, Receipt: r}).Marshal()))(t)
 		if _, err := p.Validate(); err != nil && !isRefusal(err) {
 			t.Error(err)
 		}

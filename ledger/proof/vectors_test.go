@@ -92,7 +92,8 @@ func (n *notary) receipt(form string, claims ledger.Digest, afterRecovery bool) 
 	if afterRecovery {
 		present = n.recovered
 		endorsed := n.parse(keys.EndorseIdentity(rand.Reader, n.service.Cert, present.Issuer))
-		chain, r.Endorsements = append(chain, endorsed), []string{string(keys.CertPEM(endorsed.Raw))}
+		chain = append(chain, endorsed)
+		r.Endorsements = []string{string(keys.CertPEM(endorsed.Raw))}
 	}
 	certified := n.parse(keys.CertifyService(rand.Reader, present.Cert, n.authority))
 	r.CAEndorsement = string(keys.CertPEM(certified.Raw))

@@ -125,11 +125,13 @@ func TestGoAppsManual(t *testing.T) {
 		"<!-- test: stop go -->", hidden(`
 bin/notes call /app/notes/2 --as user0 -X PUT --data '{"txt":"pay"}' || echo "exit $?"
 bin/notes call /app/api
-TX=$(jq -r .receipt.leaf_components.commit_evidence response.json | cut -d: -f2)
+TX=$(bin/notes receipt verify proof.json --output json \
+  --service-cert workspace/sandbox_common/ca_cert.pem | jq -r .transaction_id)
 bin/notes call /app/past/1 --as user0 -H "x-ms-ccf-transaction-id: $TX" --wait
 bin/notes model list --service-cert workspace/sandbox_common/service_cert.pem
 stop go`))
 	expectInOrder(t, runPage(t, fakeCheckout(t), page),
-		"Wrote the folder notes", "response.json is valid", "claims", "key 'text' is missing", "exit 1",
+		"Wrote the folder notes", "proof.json is valid", "the node's program",
+		"key 'text' is missing", "exit 1",
 		`Notes that nobody can take back`, `{"text":"pay the rent","author":"`, "loan-risk")
 }

@@ -17,7 +17,7 @@ import (
 // the rules are in docs/spec/proofs.md).
 
 // ProofsTable is private, and has one empty row. A proven read or refusal writes it, since an entry
-// of the ledger needs a write. Nobody reads it, so it causes no conflict.
+// of the ledger needs a write. It is never read, so it causes no conflict.
 const ProofsTable = "ccf.internal.concordat.proofs"
 
 // CodeNotProvable refuses a request whose answer could not be proven.
@@ -72,7 +72,7 @@ func (c *Context) isProvableRefusal(err error) bool {
 }
 
 // proveAnswer gives the transaction of a provable endpoint the claims of its answer. The stored
-// response of a repeat has them already, and nobody would get those of a job.
+// response of a repeat has them already, and a job has no caller to give them to.
 func (c *Context) proveAnswer() error {
 	if c.Endpoint.ProvenApp == nil || !c.repeats.IsZero() || c.IsJob() {
 		return nil

@@ -38,10 +38,13 @@ func newProvingWorld(t *testing.T, change func(*Config)) *provingWorld {
 		write := Endpoint{
 			Verb: "POST", Path: "/p/{status}", Auth: []Policy{headerPolicy{}}, Handler: w.answer,
 			Idempotency: &Idempotency{},
-			ProvenApp:   func(*Context) answer.App { return answer.App{Kind: "voted", Digest: "d"} },
+			ProvenApp: func(*Context) answer.App {
+				return answer.App{Kind: "voted", Digest: "d"}
+			},
 		}
 		read := write
-		read.Verb, read.Mode, read.Forwarding, read.Idempotency = "GET", ReadOnly, ForwardNever, nil
+		read.Verb, read.Mode = "GET", ReadOnly
+		read.Forwarding, read.Idempotency = ForwardNever, nil
 		c.addToApp(write, read)
 		c.Receipt = func(context.Context, ledger.TxID, ReceiptFormat) ([]byte, error) {
 			return []byte("r"), nil

@@ -2,9 +2,7 @@ package receiptfile
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
-	"strings"
 	"unicode/utf8"
 
 	"concordat/ledger/answer"
@@ -49,12 +47,11 @@ func DescribeAnswer(p *proof.Proof, c *answer.Claims) []Fact {
 	} else {
 		facts = append(facts, describeBody("request", c.Request.Type, p.Request)...)
 	}
-	status := strings.TrimSpace(fmt.Sprint(c.Status, " ", http.StatusText(c.Status)))
 	effect := ", and changed nothing"
 	if c.Wrote {
 		effect = ", and its writes were committed"
 	}
-	facts = append(facts, Fact{"answered", status + effect})
+	facts = append(facts, Fact{"answered", fmt.Sprintf("with status %d%s", c.Status, effect)})
 	return append(facts, describeBody("response", c.Response.Type, p.Response)...)
 }
 

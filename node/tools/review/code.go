@@ -136,6 +136,9 @@ func normalizeNumbers(value any) any {
 		}
 	case json.Number:
 		f, err := v.Float64()
+		if err == nil && f == 0 {
+			return 0 // also for -0, as JSON.stringify writes it
+		}
 		if err == nil && (math.Abs(f) < 1<<53 || strings.ContainsAny(string(v), ".eE")) {
 			return f
 		}

@@ -104,15 +104,15 @@ func testAnswers(m market) {
 		m.buy(language, language).Exits(0).PrintsOnly("yours\n")
 		m.verify(language, "--claims-file", fixture.Save(m, "claims", buyer)).Exits(0).Prints(named,
 			"caller    by user_cert: "+user, "account   "+user, "asked     POST "+path+"?a=%20\n",
-			"request   "+shownBuyer+"\n", "200 OK, and its writes were committed", "response  yours")
+			"request   "+shownBuyer+"\n", "with status 200, and its writes were committed", "response  yours")
 		m.verify(language, "--output", "json").Prints(`"eW91cnM="`, answer.Version)
 
 		m.call("refusal", path, "--as", "user0", "-d", "Eve").Fails().PrintsAnywhere("sold")
-		m.verify("refusal").Exits(0).Prints(named, "request   Eve", "409 Conflict, and changed nothing")
+		m.verify("refusal").Exits(0).Prints(named, "request   Eve", "with status 409, and changed nothing")
 		m.verify("refusal", "--claims-file", fixture.Save(m, "claims", "Eve")).Exits(4)
 
 		m.call("read", path, "--as", "user0").Exits(0)
-		m.verify("read").Exits(0).Prints("200 OK, and changed nothing", "response  "+shownBuyer)
+		m.verify("read").Exits(0).Prints("with status 200, and changed nothing", "response  "+shownBuyer)
 		m.call("none", path).Fails().PrintsStderr("the answer has no proof")
 	}
 	m.call("none", "/go/changed", "-X", "PUT").Fails().PrintsStderr("the proof would lack")
@@ -177,9 +177,14 @@ func testPins(m market) {
 	b := fixture.Must(bundle.Build(other))(m)
 	digest := fixture.Must(b.Digest())(m)
 	proposal := fixture.Save(m, "proposal.json", run(m, "app", "proposal", other).Exits(0).Out)
-	run(m, "gov", "propose", proposal, "--dry-run", "--url", m.Leader().URL,
-		"--service-cert", m.File("service_cert.pem"), "--member-cert", m.File("member0_cert.pem"),
-		"--member-key", m.File("member0_privk.pem")).Prints(digest)
+	gov := func(args ...string) fixture.CommandResult {
+		return run(m, append(append([]string{"gov"}, args...), "--url", m.Leader().URL,
+			"--service-cert", m.File("service_cert.pem"))...).Exits(0)
+	}
+	id := gov("propose", proposal, "--output", "id", "--member-cert", m.File("member0_cert.pem"),
+		"--member-key", m.File("member0_privk.pem")).Out
+	shown := gov("show", strings.TrimSpace(id)).Prints(digest)
+	fixture.Equal(m, strings.Contains(shown.Out, "PreviewDiffers"), false, shown.Out)
 	m.Pass(service.Action{Name: "set_js_app", Args: service.Args{"bundle": b}})
 	attest("pin").Exits(4).PrintsStderr(digest)
 	attest("code").Exits(0)
@@ -294,7 +299,8 @@ func TestEarlierNodesRefuseWhatTheyCannotProve(t *testing.T) {
 
 func TestOptionsThatContradictAProof(t *testing.T) {
 	finish := app.Finish(func(*app.Ctx, ledger.TxID) error { return nil })
-	for _, o := range []app.Option{finish, app.Historical(), app.AfterCommitWithReceipt(app.ReceiptJSON)} {
+	inBody := app.AfterCommitWithReceipt(app.ReceiptJSON)
+	for _, o := range []app.Option{finish, app.Historical(), inBody} {
 		_, err := app.Build(func(a *app.App) error {
 			a.Handle("POST", "/a", buy, app.Auth(app.NoAuth), app.Provable(), o)
 			return nil
