@@ -6,10 +6,9 @@
 // certificate has expired goes on serving, as in CCF, because clients decide what they accept, and
 // the ledger outlives all certificates.
 //
-// It leaves out three kinds on purpose: certificates of members, whose dates mean nothing
-// (governance/DESIGN.md); certificates of users, who renew theirs themselves and get another id by
-// it; and those on channels between nodes, which are checked by key and evidence alone
-// (consensus/channel).
+// It leaves out two kinds on purpose: certificates of members, whose dates mean nothing
+// (governance/DESIGN.md), and those on channels between nodes, which are checked by key and
+// evidence alone (consensus/channel).
 package certs
 
 import (
@@ -28,6 +27,7 @@ const (
 	SelfSigned Kind = "node_self_signed" // if an interface serves it
 	CABundle   Kind = "ca_cert_bundle"   // used to fetch keys of token issuers
 	Authority  Kind = "authority"        // certifies the keys of services
+	User       Kind = "user"
 )
 
 // State is the state of a certificate at some time. The zero value needs no action.
@@ -43,7 +43,9 @@ const (
 // Certificate is one certificate with its purpose.
 type Certificate struct {
 	Kind Kind
-	Name string // id of the node, or name of the bundle; "" for the others
+	Name string // id of the node or user, or name of the bundle; "" for the others
+	// CommonName is the name in a user's certificate.
+	CommonName string
 	// Renewable: members can renew the certificate. It is false only for the self-signed
 	// certificate of a node that they do not trust yet.
 	Renewable bool
@@ -85,9 +87,13 @@ func StateAt(w keys.Validity, now time.Time) State {
 }
 
 // effectiveState is StateAt, but a certificate that is renewed by the rule needs action only if
-// that is overdue: half of the time for it is over.
+// that is overdue: half of the time for it is over. A user's gets the longest notice however
+// short it is, since only a vote renews it.
 func (c *Certificate) effectiveState(now time.Time) State {
 	s := StateAt(c.Window, now)
+	if s == "" && c.Kind == User && c.Window.NotAfter.Sub(now) <= maxNotice {
+		return Soon
+	}
 	if s == Soon && c.RenewalLeadTime > 0 && c.Window.NotAfter.Sub(now) > c.RenewalLeadTime/2 {
 		return ""
 	}
@@ -104,6 +110,7 @@ type Warning struct {
 	// SecondsLeft is negative when the certificate has expired.
 	SecondsLeft int64  `json:"seconds_left"`
 	Message     string `json:"message"`
+	CommonName  string `json:"common_name,omitempty"`
 }
 
 // Check returns the warning about one certificate, nil if there is none.
@@ -116,13 +123,22 @@ func Check(c Certificate, now time.Time) *Warning {
 		Kind: c.Kind, Name: c.Name, State: state, NotBefore: c.Window.NotBefore.UTC(),
 		NotAfter:    c.Window.NotAfter.UTC(),
 		SecondsLeft: int64(c.Window.NotAfter.Sub(now) / time.Second),
-		Message:     formatWarning(c, state, now),
+		Message:     formatWarning(c, state, now), CommonName: c.CommonName,
 	}
 }
 
-// Warnings returns the warnings about a list of certificates, in its order.
+// Warnings returns the warnings about a list of certificates, in its order. Those about users
+// end at MaxUserWarnings.
 func Warnings(list []Certificate, now time.Time) (out []Warning) {
+	users := map[State]int{}
 	for _, c := range list {
+		if c.Kind == User {
+			state := c.effectiveState(now)
+			users[state]++
+			if users[state] > MaxUserWarnings {
+				continue
+			}
+		}
 		if w := Check(c, now); w != nil {
 			out = append(out, *w)
 		}

@@ -65,17 +65,17 @@ func TestSentences(t *testing.T) {
 		at   time.Time
 		want string
 	}{
-		{Certificate{Service, "", true, w, 0}, w.NotAfter.Add(-47*time.Hour - time.Minute),
+		{Certificate{Service, "", "", true, w, 0}, w.NotAfter.Add(-47*time.Hour - time.Minute),
 			"the certificate of the service expires in 47 hours (2026-03-31T23:59:59Z): members should propose set_service_certificate_validity, and hand the new certificate, which GET /node/network shows, to everybody who has the old one"},
-		{Certificate{Node, "ab12", true, w, 0}, w.NotAfter.Add(-20 * day),
+		{Certificate{Node, "ab12", "", true, w, 0}, w.NotAfter.Add(-20 * day),
 			"the certificate of node ab12 expires in 20 days (2026-03-31T23:59:59Z): members should propose set_node_certificate_validity for it, or set_all_nodes_certificate_validity"},
-		{Certificate{Node, "ab12", true, w, 0}, begin.Add(-2 * day),
+		{Certificate{Node, "ab12", "", true, w, 0}, begin.Add(-2 * day),
 			"the certificate of node ab12 becomes valid in 2 days only (2026-01-01T00:00:00Z), and until then clients refuse it: members should propose set_node_certificate_validity for it, or set_all_nodes_certificate_validity with an earlier valid_from"},
-		{Certificate{SelfSigned, "ab12", true, w, 0}, w.NotAfter.Add(-90 * time.Second),
+		{Certificate{SelfSigned, "ab12", "", true, w, 0}, w.NotAfter.Add(-90 * time.Second),
 			"the self-signed certificate of node ab12 expires in 90 seconds (2026-03-31T23:59:59Z): members should propose set_node_certificate_validity for it, or set_all_nodes_certificate_validity"},
-		{Certificate{SelfSigned, "ab12", false, w, 0}, w.NotAfter.Add(2 * time.Minute),
+		{Certificate{SelfSigned, "ab12", "", false, w, 0}, w.NotAfter.Add(2 * time.Minute),
 			"the self-signed certificate of node ab12 expired 2 minutes ago (2026-03-31T23:59:59Z), and clients refuse it: members should trust this node with transition_node_to_trusted, or its operator start it again with a longer node_certificate.initial_validity_days"},
-		{Certificate{CABundle, "idp\n", true, w, 0}, w.NotAfter.Add(3 * day),
+		{Certificate{CABundle, "idp\n", "", true, w, 0}, w.NotAfter.Add(3 * day),
 			`the CA certificate bundle "idp\n", with which keys of token issuers are fetched, expired 3 days ago (2026-03-31T23:59:59Z), and keys cannot be fetched with it: members should propose set_ca_cert_bundle with certificates that last`},
 	} {
 		if got := Check(tt.c, tt.at); got == nil || got.Message != tt.want {
@@ -87,8 +87,8 @@ func TestSentences(t *testing.T) {
 // Fixes the shape that monitors read.
 func TestWarningsAreJSON(t *testing.T) {
 	w := keys.ValidForDays(begin, 1)
-	list := []Certificate{{Service, "", true, keys.ValidForDays(begin, 100), 0}, {
-		Node, "ab12", true, w, 0,
+	list := []Certificate{{Service, "", "", true, keys.ValidForDays(begin, 100), 0}, {
+		Node, "ab12", "", true, w, 0,
 	}}
 	got := fixture.Encode(t, Warnings(list, w.NotAfter.Add(90*time.Second+time.Millisecond)))
 	const want = `[{"certificate":"node","name":"ab12","state":"expired","not_before":"2026-01-01T00:00:00Z","not_after":"2026-01-01T23:59:59Z","seconds_left":-90,"message":"`
@@ -105,7 +105,7 @@ func TestWarningsAreJSON(t *testing.T) {
 func TestJournal(t *testing.T) {
 	var j WarningLog
 	old, renewed := keys.ValidForDays(begin, 6), keys.ValidForDays(begin.Add(6*day), 90)
-	certs := func(w keys.Validity) []Certificate { return []Certificate{{Service, "", true, w, 0}} }
+	certs := func(w keys.Validity) []Certificate { return []Certificate{{Service, "", "", true, w, 0}} }
 	for _, tt := range []struct {
 		at   time.Duration
 		list []Certificate
@@ -149,7 +149,7 @@ func TestJournalWrites(t *testing.T) {
 	var j WarningLog
 	w := keys.ValidForDays(begin, 1)
 	j.Log(slog.New(slog.NewTextHandler(&out, nil)),
-		[]Certificate{{Service, "", true, w, 0}, {Node, "ab12", true, w, 0}}, w.NotAfter.Add(time.Minute))
+		[]Certificate{{Service, "", "", true, w, 0}, {Node, "ab12", "", true, w, 0}}, w.NotAfter.Add(time.Minute))
 	if got := out.String(); strings.Count(got, "level=ERROR") != 2 ||
 		!strings.Contains(got, "set_service_certificate_validity") ||
 		!strings.Contains(got, "node ab12") {

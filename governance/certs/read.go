@@ -20,11 +20,11 @@ const (
 // Tables are the tables that ListWatched reads.
 var Tables = []string{
 	tables.ServiceInfoTable, tables.NodesInfo, tables.NodesEndorsedCerts, tables.CACertBundlesTable,
-	tables.JWTIssuersTable, tables.CertificateRenewal, tables.AuthorityTable,
+	tables.JWTIssuersTable, tables.CertificateRenewal, tables.AuthorityTable, tables.UsersCerts,
 }
 
 // ListWatched finds the certificates that a node watches in the tables: the service's, its
-// authority's and its own. With all set it adds those of other nodes and of CA bundles in use. Only
+// authority's and its own. With all set it adds those of other nodes, CA bundles and users. Only
 // one node of a service should set all, or every node gives the same warnings. Certificates that
 // cannot be read are left out, because the code that needs them reports them.
 func ListWatched(tx *kv.Tx, self string, all bool) (list []Certificate) {
@@ -54,6 +54,7 @@ func ListWatched(tx *kv.Tx, self string, all bool) (list []Certificate) {
 	})
 	if all {
 		list = append(list, issuerCABundles(tx)...)
+		list = append(list, userCertificates(tx)...)
 	}
 	return list
 }

@@ -22,6 +22,8 @@ func describeCertificate(c Certificate) string {
 		return "the certificate of the authority"
 	case Node:
 		return "the certificate of node " + c.Name
+	case User:
+		return fmt.Sprintf("the certificate of user %.64q (%s)", c.CommonName, c.Name)
 	case SelfSigned:
 		return "the self-signed certificate of node " + c.Name
 	}
@@ -45,8 +47,11 @@ func describeValidity(c Certificate, state State, now time.Time) string {
 
 // describeConsequence describes the consequence of an invalid certificate.
 func describeConsequence(k Kind) string {
-	if k == CABundle {
+	switch k {
+	case CABundle:
 		return "keys cannot be fetched with it"
+	case User:
+		return "the service refuses it"
 	}
 	return "clients refuse it"
 }
@@ -75,6 +80,8 @@ func describeRemedy(c Certificate, state State) string {
 			", and hand the new certificate, which GET /node/network shows, to everybody who has the old one"
 	case Authority:
 		return "members should propose set_certificate_authority, and hand the new ca_certificate, which GET /node/network shows, to everybody who has the old one"
+	case User:
+		return "members should propose renew_user with a new certificate, or remove_user"
 	case CABundle:
 		return "members should propose set_ca_cert_bundle with certificates that last"
 	case SelfSigned:

@@ -53,7 +53,7 @@ func (j *WarningLog) Next(list []Certificate, now time.Time) (lines []Line) {
 			logged[p] = before
 		default:
 			logged[p] = loggedWarning{w.State, w.NotAfter, now}
-			lines = append(lines, Line{logLevel(w.State), w.Message, w})
+			lines = append(lines, Line{logLevel(w), w.Message, w})
 		}
 	}
 	j.logged = logged
@@ -61,8 +61,8 @@ func (j *WarningLog) Next(list []Certificate, now time.Time) (lines []Line) {
 }
 
 // logLevel returns error for a certificate that clients refuse, because it needs action at once.
-func logLevel(s State) slog.Level {
-	if s == Soon {
+func logLevel(w *Warning) slog.Level {
+	if w.State == Soon || w.Kind == User {
 		return slog.LevelWarn
 	}
 	return slog.LevelError

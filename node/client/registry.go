@@ -35,6 +35,8 @@ type UserInfo struct {
 	ID   string          `json:"userId"`
 	Cert string          `json:"certificate"`
 	Data json.RawMessage `json:"userData"`
+	// Account is the id of the first certificate of a user who has another one now, or else "".
+	Account string `json:"account,omitempty"`
 }
 
 // Users returns the users of the service.

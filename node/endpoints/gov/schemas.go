@@ -120,7 +120,9 @@ var schemas = jsonObject{
 	"Transaction": objectSchema(jsonObject{
 		"status": oneOf("Unknown", "Pending", "Committed", "Invalid"), "transactionId": text,
 	}),
-	"User":     objectSchema(jsonObject{"certificate": text, "userData": anyValue, "userId": id}),
+	"User": objectSchema(jsonObject{
+		"account?": id, "certificate": text, "userData": anyValue, "userId": id,
+	}),
 	"UserList": listOf("User"),
 	// The deployed form, for case=original. Properties that the service does not know are kept.
 	"StoredJavaScriptEndpoint": jsonObject{

@@ -107,6 +107,7 @@ func getMember(c *frontend.Context) error {
 
 // userView shows the whole row of the user's data, as CCF does.
 type userView struct {
+	Account     string `json:"account,omitempty"` // beyond CCF: only if it is not the id
 	Certificate string `json:"certificate"`
 	UserData    any    `json:"userData"`
 	UserID      string `json:"userId"`
@@ -114,12 +115,16 @@ type userView struct {
 
 func viewUser(tx *kv.Tx, id string) (userView, error) {
 	cert, _ := tables.UserCerts.PEM(tx, id)
+	account := tables.AccountOf(tx, id)
+	if account == id {
+		account = ""
+	}
 	row, ok := tables.Bytes{Name: tables.UsersInfo}.Get(tx, id)
 	if !ok {
-		return userView{cert, nil, id}, nil
+		return userView{account, cert, nil, id}, nil
 	}
 	_, err := jsondoc.Parse(row)
-	return userView{cert, jsondoc.Opaque(row), id}, err
+	return userView{account, cert, jsondoc.Opaque(row), id}, err
 }
 
 func getUser(c *frontend.Context) error {

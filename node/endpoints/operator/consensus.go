@@ -24,6 +24,12 @@ func (h *handlers) consensusEndpoints() []frontend.Endpoint {
 			Forwarding: frontend.ForwardAlways,
 			Redirect:   frontend.RedirectToPrimary, Handler: h.getLag, Doc: &frontend.Doc{},
 		},
+		// Beyond CCF. Only the primary watches all certificates.
+		{
+			Verb: http.MethodGet, Path: "/network/expiry", Mode: noTx,
+			Forwarding: frontend.ForwardAlways,
+			Redirect:   frontend.RedirectToPrimary, Handler: h.getExpiry, Doc: &frontend.Doc{},
+		},
 	}
 }
 

@@ -29,8 +29,10 @@ type schemaMembers = map[string]any
 
 var (
 	warningSchema = object(schemaMembers{
-		"certificate": oneOf("service", "node", "node_self_signed", "ca_cert_bundle", "authority"),
-		"name?":       text, "state": oneOf("expires_soon", "expired", "not_yet_valid"),
+		"certificate": oneOf("service", "node", "node_self_signed", "ca_cert_bundle", "authority",
+			"user"),
+		"common_name?": text,
+		"name?":        text, "state": oneOf("expires_soon", "expired", "not_yet_valid"),
 		"not_before": text, "not_after": text,
 		"seconds_left": Schema{"type": "integer"}, "message": text,
 	})
@@ -193,6 +195,7 @@ var docsByRoute = map[string]frontend.Doc{
 	"GET /network/storage":            responseDoc(storageSchema),
 	"GET /time":                       responseDoc(timeSchema),
 	"DELETE /network/nodes/{node_id}": responseDoc(flag),
+	"GET /network/expiry":             responseDoc(object(schemaMembers{"warnings": list(warningSchema)})),
 	"GET /network/lag":                responseDoc(lagSchema),
 
 	"GET /state": responseDoc(object(schemaMembers{

@@ -370,3 +370,8 @@ func (h *handlers) deleteNode(c *frontend.Context) error {
 	}
 	return c.JSON(true)
 }
+
+func (h *handlers) getExpiry(c *frontend.Context) error {
+	warnings := append([]certs.Warning{}, h.Node.CertificateWarnings()...)
+	return c.JSON(map[string]any{"warnings": warnings})
+}

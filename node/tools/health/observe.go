@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"concordat/governance/certs"
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
 	"concordat/node/client"
@@ -59,6 +60,8 @@ type Facts struct {
 	Seating       Seating
 	Organisations organisation.List
 	RuleOperators []string // of automatic node replacement, if it names any
+	// Expiring has certificates of users and CA bundles: at least those that need renewal.
+	Expiring []certs.Certificate
 
 	Storage []scrub.Report // of the trusted nodes that tell
 	Time    scheduler.Report
@@ -236,6 +239,9 @@ func (f *Facts) fetchDetails(ctx context.Context, c *client.Client) (err error) 
 		return err
 	}
 	if err := f.fetchDuties(ctx, c); err != nil || f.Network.Status != tables.ServiceOpen {
+		return err
+	}
+	if err := f.fetchExpiring(ctx, c); err != nil {
 		return err
 	}
 	if err := f.fetchStorage(ctx, c); err != nil {

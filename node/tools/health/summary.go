@@ -1,6 +1,7 @@
 package health
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -244,7 +245,7 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 		return Behind, "your follower's status cannot be read: " + quote(f.FollowerFault)
 	}
 	alerts := slices.DeleteFunc(slices.Clone(f.Follower.Alerts),
-		func(a alert.Alert) bool { return a.Kind == alert.Vote })
+		func(a alert.Alert) bool { return a.Kind == alert.Vote || isUserExpiry(a) })
 	if i := slices.IndexFunc(alerts, func(a alert.Alert) bool { return a.Kind.IsCritical() }); i >=
 		0 {
 		return Critical, "your follower alerts: " + quote(alerts[i].Text)
@@ -265,8 +266,9 @@ func judgeFollower(f *Facts, now time.Time) (Severity, string) {
 // judgeCertificates names the first to expire of the certificates about which nodes would warn.
 func (s *Summary) judgeCertificates(f *Facts, now time.Time) {
 	due := certs.Warnings(listCertificates(f), now)
+	users := describeExpiringUsers(f, now)
 	if len(due) == 0 {
-		s.Certificates = "none expires soon"
+		s.Certificates = cmp.Or(users, "none expires soon")
 		return
 	}
 	w := slices.MinFunc(due, func(a, b certs.Warning) int { return a.NotAfter.Compare(b.NotAfter) })
@@ -276,6 +278,9 @@ func (s *Summary) judgeCertificates(f *Facts, now time.Time) {
 	}
 	if len(due) > 1 {
 		s.Certificates += fmt.Sprintf(", and %d more need renewal", len(due)-1)
+	}
+	if users != "" {
+		s.Certificates += "; " + users
 	}
 	s.report(NotReady, escape.Plural(len(due), "certificate needs", "certificates need")+" renewal")
 }
@@ -302,6 +307,12 @@ func listCertificates(f *Facts) (list []certs.Certificate) {
 	for _, n := range f.Nodes {
 		if n.Status == string(tables.NodeTrusted) {
 			add("that of node "+shortIDs([]string{n.ID}), n.Cert, leadTime)
+		}
+	}
+	for _, c := range f.Expiring {
+		if c.Kind == certs.CABundle {
+			c.Name = "the CA bundle " + quote(c.Name)
+			list = append(list, c)
 		}
 	}
 	return list

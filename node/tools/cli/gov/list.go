@@ -2,6 +2,7 @@ package gov
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -10,10 +11,12 @@ import (
 	"slices"
 	"strings"
 	"text/tabwriter"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"concordat/governance/action"
+	"concordat/governance/certs"
 	"concordat/governance/organisation"
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
@@ -33,15 +36,32 @@ func (a app) membersCmd() *cobra.Command {
 }
 
 func (a app) usersCmd() *cobra.Command {
-	return newListCmd(a, "users", []string{"ID", "NAME", "DATA"}, (*client.Client).Users,
+	head := []string{"ID", "NAME", "DATA", "VALID UNTIL", "ACCOUNT"}
+	return newListCmd(a, "users", head, (*client.Client).Users,
 		func(u client.UserInfo) []string {
 			var row struct {
 				Data json.RawMessage `json:"user_data"`
 			}
 			// a constitution may keep something else there, which is left out
 			_ = json.Unmarshal(u.Data, &row)
-			return []string{u.ID, client.NameIn(u.Cert), formatData(row.Data)}
+			return []string{
+				u.ID, client.NameIn(u.Cert), formatData(row.Data),
+				formatUserExpiry(u.Cert, time.Now()), cmp.Or(u.Account, "its id"),
+			}
 		})
+}
+
+// formatUserExpiry returns the last day of a certificate, and its state if that needs action.
+func formatUserExpiry(pem string, now time.Time) string {
+	cert, ok := certs.ParseUser([]byte(pem))
+	if !ok {
+		return "unknown"
+	}
+	day := cert.Window.NotAfter.UTC().Format(time.DateOnly)
+	if w := certs.Check(cert, now); w != nil {
+		return day + " (" + strings.ReplaceAll(string(w.State), "_", " ") + ")"
+	}
+	return day
 }
 
 func (a app) nodesCmd() *cobra.Command {

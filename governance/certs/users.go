@@ -1,0 +1,47 @@
+package certs
+
+import (
+	"sort"
+
+	"concordat/governance/tables"
+	"concordat/ledger/keys"
+	"concordat/ledger/kv"
+)
+
+// MaxUserWarnings bounds the warnings about users in each state. So those who expired long ago hide
+// nobody who is about to.
+const MaxUserWarnings = 20
+
+// parsedUsers spares each check the parsing of all users' certificates.
+var parsedUsers keys.Memo[*Certificate]
+
+// ParseUser returns the certificate of a user, false if it cannot be read.
+func ParseUser(pem []byte) (Certificate, bool) {
+	if c, ok := parsedUsers.Get(pem); ok {
+		return *c, true
+	}
+	cert, err := keys.ParseCertPEM(pem)
+	if err != nil {
+		return Certificate{}, false
+	}
+	c := Certificate{
+		Kind: User, Name: keys.CertID(cert.Raw), CommonName: cert.Subject.CommonName,
+		Renewable: true, Window: keys.CertValidity(cert),
+	}
+	parsedUsers.Put(pem, &c)
+	return c, true
+}
+
+// userCertificates returns those of all users, in the order of their expiry.
+func userCertificates(tx *kv.Tx) (list []Certificate) {
+	tx.Map(tables.UsersCerts).ForEach(func(_, pem []byte) bool {
+		if c, ok := ParseUser(pem); ok {
+			list = append(list, c)
+		}
+		return true
+	})
+	sort.SliceStable(list, func(i, j int) bool {
+		return list[i].Window.NotAfter.Before(list[j].Window.NotAfter)
+	})
+	return list
+}
