@@ -91,6 +91,16 @@ var actionTable = []Action{
 		},
 	},
 	{
+		Name: "renew_user", Topic: People, subject: "user",
+		About:         "Replace a user's certificate, and keep the account",
+		titleTemplate: "Renew user {user_id}",
+		template:      "Gives the account and the data of user {user_id} to the holder of {cert}. The certificate before stops working.",
+		Fields: []Field{
+			userID,
+			{Name: "cert", Kind: Certificate, Required: true, Example: "carol_cert.pem", About: "the user's new certificate"},
+		},
+	},
+	{
 		Name: "remove_user", Topic: People, About: "Remove a user", subject: "user",
 		titleTemplate: "Remove user {user_id}", template: "Removes user {user_id}.",
 		Fields: []Field{userID},

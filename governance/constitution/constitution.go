@@ -42,6 +42,8 @@ var (
 	organisations string
 	//go:embed js/upgrade.js
 	upgrade string
+	//go:embed js/accounts.js
+	accounts string
 	//go:embed js/virtual.js
 	virtual string
 	//go:embed js/moves.js
@@ -61,6 +63,7 @@ func Files() []File {
 		{"organisations.js", organisations},
 		{"upgrade.js", upgrade},
 		{"moves.js", moves},
+		{"accounts.js", accounts},
 	}
 }
 
@@ -90,6 +93,7 @@ var addOns = []addOn{
 	{organisations, []string{"admit_organisation", "expel_organisation"}},
 	{upgrade, []string{"set_code_upgrade", "remove_code_upgrade"}},
 	{moves, []string{"move_node", "cancel_node_move"}},
+	{accounts, []string{"renew_user"}},
 }
 
 func (a *addOn) isIncludedIn(constitution string) bool {

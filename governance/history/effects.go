@@ -42,6 +42,8 @@ var effectDescribers = []struct {
 	{tables.MembersInfo, (*entryCheck).describeMemberInfo},
 	{tables.UsersCerts, func(x *entryCheck, r *rowChange) { x.describePerson("user", r) }},
 	{tables.UsersInfo, (*entryCheck).describeUserInfo},
+	{tables.UsersAccounts, namedRowDescriber("account of certificate", true)},
+	{tables.UsersCurrent, namedRowDescriber("certificate of account", true)},
 	{tables.NodesInfo, (*entryCheck).describeNodeInfo},
 	{tables.NodesEndorsedCerts, (*entryCheck).describeNodeCert},
 	{tables.NodesCodeIDs, namedRowDescriber("code id", false)},

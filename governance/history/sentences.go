@@ -168,9 +168,29 @@ func (x *entryCheck) describePeopleChanges() (list []string) {
 	// there may be too many to compare their names
 	for _, r := range x.changedRows(tables.UsersCerts) {
 		name := cmp.Or(certName(r.after), certName(r.before), "user "+shortID(r.key))
-		list = append(list, name+" was "+r.chooseVerb("added as a user", "changed", "removed"))
+		account, _ := x.rowAfter(tables.UsersAccounts, r.key)
+		switch old, renewed := x.replacedUserCert(string(account)); {
+		case !renewed:
+			list = append(list, name+" was "+r.chooseVerb("added as a user", "changed", "removed"))
+		case r.after == nil: // the new certificate has the sentence
+		case certName(old) == name:
+			list = append(list, "the certificate of "+name+" was renewed")
+		default:
+			list = append(list, name+" was given the account of "+
+				cmp.Or(certName(old), "user "+shortID(string(account))))
+		}
 	}
 	return list
+}
+
+// replacedUserCert returns the certificate of an account that has another one after this entry.
+func (x *entryCheck) replacedUserCert(account string) (old []byte, ok bool) {
+	before, _ := x.rowBefore(tables.UsersCurrent, account)
+	after, _ := x.rowAfter(tables.UsersCurrent, account)
+	oldID := cmp.Or(string(before), account)
+	old, was := x.rowBefore(tables.UsersCerts, oldID)
+	_, is := x.rowAfter(tables.UsersCerts, string(after))
+	return old, was && is && oldID != string(after)
 }
 
 // describeRecoveryChanges says whether fewer people are needed to reopen the ledger.

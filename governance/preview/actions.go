@@ -104,6 +104,10 @@ func (r *dryRun) checkSubjects() {
 		if action.Find(a.name).Fields[0].Kind == action.ID {
 			key = action.PlainID(written)
 		}
+		if s.table == tables.UsersCerts && tables.HasRenewed(r.Tx, key) {
+			key = tables.CurrentUserID(r.Tx, key)
+			written = key
+		}
 		switch exists, same := r.compareSubjectRow(s, key); {
 		case a.name == "remove_node" && r.removesVacantSeat(key):
 		case !exists && !same: // a row is stored all the same

@@ -35,6 +35,7 @@ func (c *stateComparison) warnOfLookalikeNames() {
 		switch other, taken := first[confusableSkeleton(p.name)]; {
 		case !taken:
 			first[confusableSkeleton(p.name)] = p
+		case p.kind == "user" && c.accountOf(other.id) == c.accountOf(p.id): // a renewal
 		case other.id != p.id && p.name != "":
 			c.warn(NameTaken,
 				"The name of %s %s looks like that of %s %s, who has another certificate. Nothing proves a name: compare the ids.",
@@ -42,6 +43,14 @@ func (c *stateComparison) warnOfLookalikeNames() {
 				action.NameWithID(other.name, other.id))
 		}
 	}
+}
+
+// accountOf returns the account that a certificate has after the proposal.
+func (c *stateComparison) accountOf(id string) string {
+	if account, ok := c.rowAfter(tables.UsersAccounts, id); ok {
+		return string(account)
+	}
+	return id
 }
 
 // confusableSkeleton returns the same text for names that are easily confused: it drops case,

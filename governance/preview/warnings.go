@@ -282,6 +282,16 @@ func (r *dryRun) checkCertificates(after *stateSummary) {
 			r.checkCertificate(after.formatNode(id), after.certs[id])
 		}
 	}
+	r.checkRenewedUsers()
+}
+
+// checkRenewedUsers warns of a renewal that locks its user out.
+func (r *dryRun) checkRenewedUsers() {
+	for _, a := range r.actions {
+		if pem, ok := a.args.Get("cert").Str(); ok && a.name == "renew_user" {
+			r.checkCertificate("the user", pem)
+		}
+	}
 }
 
 func (r *dryRun) checkCertificate(whose, pem string) {

@@ -17,6 +17,9 @@ func CurrentUserID(tx *kv.Tx, id string) string {
 	return mapUserID(tx, UsersCurrent, AccountOf(tx, id))
 }
 
+// HasRenewed reports whether the user of a certificate has had another one.
+func HasRenewed(tx *kv.Tx, id string) bool { return tx.Map(UsersAccounts).Has([]byte(id)) }
+
 func mapUserID(tx *kv.Tx, table, id string) string {
 	if other, ok := tx.Map(table).Get([]byte(id)); ok {
 		return string(other)

@@ -66,6 +66,9 @@ var listedCertificate = app.Custom("listed_cert", func(c *app.Ctx) (*app.Caller,
 	}
 	digest := sha256.Sum256(cert.Raw)
 	id := hex.EncodeToString(digest[:])
+	if currentCertID(c, id) != id {
+		return nil, app.Deny("Members have replaced this certificate")
+	}
 	has, err := roleOf(c, fingerprint(id))
 	if err == nil && has == noRole {
 		err = app.Deny("The certificate has no role in this ledger")
@@ -103,10 +106,10 @@ func callerRole(c *app.Ctx) (role, error) {
 // roleOf returns the role that the settings or an administrator gave to a user.
 func roleOf(c *app.Ctx, id string) (role, error) {
 	s := settingsOf(c)
-	if slices.Contains(s.administrators, id) {
+	if isNamedAdministrator(c, id) {
 		return administrator, nil
 	}
-	u, _, err := users.Get(c, id)
+	u, _, err := users.Get(c, roleKey(c, id))
 	if u.Issuer != s.issuerOf(id) {
 		return noRole, err
 	}

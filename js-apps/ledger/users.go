@@ -2,7 +2,6 @@ package ledger
 
 import (
 	"slices"
-	"strings"
 
 	"concordat/node/app"
 )
@@ -73,7 +72,7 @@ func readUser(c *app.Ctx, text string) (id string, u user, err error) {
 	if !ok {
 		return "", u, invalidInput("userId must be %s.", userIDForms)
 	}
-	u, _, err = users.Get(c, id)
+	u, _, err = users.Get(c, roleKey(c, id))
 	return id, u, err
 }
 
@@ -115,8 +114,8 @@ func (f userForm) patch(c *app.Ctx, in patchRequest) (out userView, err error) {
 		old.Roles = nil
 	}
 	given.Roles = sortedSet(given.Roles)
-	return f.view(id, given),
-		users.Put(c, id, user{sortedSet(append(old.Roles, given.Roles...)), given.Issuer})
+	all := user{sortedSet(append(old.Roles, given.Roles...)), given.Issuer}
+	return f.view(id, given), users.Put(c, roleKey(c, id), all)
 }
 
 func sortedSet(names []string) []string {
@@ -131,15 +130,14 @@ func deleteUser(c *app.Ctx, in userRequest) (out app.None, err error) {
 	if err != nil || len(u.Roles) == 0 {
 		return out, err
 	}
-	return out, users.Delete(c, id)
+	return out, users.Delete(c, roleKey(c, id))
 }
 
 // checkNotVoted refuses to change an administrator whom members named: it would have no effect.
 func checkNotVoted(c *app.Ctx, id string) (err error) {
-	named := settingsOf(c).administrators
-	voted := slices.Contains(named, id)
-	if named == nil {
-		voted, err = votedUsers.Has(c, strings.ToLower(strings.ReplaceAll(id, ":", "")))
+	voted := isNamedAdministrator(c, id)
+	if settingsOf(c).administrators == nil {
+		voted, err = votedUsers.Has(c, currentCertID(c, id))
 	}
 	if voted {
 		return invalidInput("Members made %s an administrator: only their vote changes that.", id)

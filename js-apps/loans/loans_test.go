@@ -35,7 +35,7 @@ func TestTheDebtsAtAllBanksDecide(t *testing.T) {
 	} {
 		r := a.Do(apptest.Request{
 			Method: step.method, Target: step.target, Body: step.body,
-			Caller: &api.Caller{Policy: "user_cert", ID: step.bank},
+			Caller: &api.Caller{Policy: "user_cert", ID: "renewed", Account: step.bank},
 		})
 		if r.Status != step.status || !strings.Contains(r.Text(), step.says) {
 			t.Fatalf("%+v: %d %s", step, r.Status, r.Text())

@@ -114,6 +114,7 @@ func (v *Version) admitsCaller(tx *kv.Tx, c Caller) bool {
 	id := certID(c.Identity)
 	return v.Callers.Anyone ||
 		allowsID(v.Callers.Users, id) && isUser(tx, id) ||
+		namesRenewedUser(tx, v.Callers.Users, id) ||
 		allowsID(v.Callers.Members, id) && isMember(tx, id) ||
 		hasMatchingToken(c.Identity, v.Callers.Tokens) ||
 		c.Auditor && v.Audits(tx, c.Identity)
@@ -122,13 +123,26 @@ func (v *Version) admitsCaller(tx *kv.Tx, c Caller) bool {
 // Audits reports whether a caller is one of the version's auditors.
 func (v *Version) Audits(tx *kv.Tx, who *frontend.Identity) bool {
 	id := certID(who)
-	return slices.Contains(v.Auditors, id) && (isUser(tx, id) || isMember(tx, id))
+	return slices.Contains(v.Auditors, id) && (isUser(tx, id) || isMember(tx, id)) ||
+		namesRenewedUser(tx, v.Auditors, id)
 }
 
 // allowsUploadBy reports whether a caller may upload the version's file.
 func (v *Version) allowsUploadBy(tx *kv.Tx, who *frontend.Identity) bool {
 	id := certID(who)
-	return isMember(tx, id) || id == v.Owner && isUser(tx, id)
+	return isMember(tx, id) || id == v.Owner && isUser(tx, id) ||
+		namesRenewedUser(tx, []string{v.Owner}, id)
+}
+
+// namesRenewedUser reports whether a list has the id of another certificate of a user's account.
+func namesRenewedUser(tx *kv.Tx, ids []string, id string) bool {
+	if id == "" || !tables.HasRenewed(tx, id) || !isUser(tx, id) {
+		return false
+	}
+	account := tables.AccountOf(tx, id)
+	return slices.ContainsFunc(ids, func(listed string) bool {
+		return tables.AccountOf(tx, listed) == account
+	})
 }
 
 // certID returns the id of the caller's certificate, "" if there is none.

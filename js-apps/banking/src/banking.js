@@ -207,10 +207,21 @@ function callerOf(request) {
   return request.caller;
 }
 function userOf(request) {
-  return callerOf(request).id;
+  const caller = callerOf(request);
+  return caller.account ?? namedUser(caller.id);
+}
+function namedUser(id) {
+  return mapId("public:ccf.gov.users.accounts", id);
+}
+function currentId(user) {
+  return mapId("public:ccf.gov.users.current", user);
+}
+function mapId(table, id) {
+  const other = ccf.kv[table].get(ccf.strToBuf(id));
+  return other === void 0 ? id : ccf.bufToStr(other);
 }
 function dataOf(user) {
-  return users.get(user)?.user_data ?? {};
+  return users.get(currentId(user))?.user_data ?? {};
 }
 function requireMayPay(user) {
   if (dataOf(user).frozen === true) {
@@ -229,21 +240,21 @@ function requireUser(user) {
   }
 }
 function knownUser(user) {
-  return new Table("public:ccf.gov.users.certs").has(user);
+  return new Table("public:ccf.gov.users.certs").has(currentId(user));
 }
 
 // ts/main.ts
 var PAGE = 100;
 var MAX_START = 1e9;
 var open_account = answering((request) => {
-  const user = request.params.user;
+  const user = namedUser(request.params.user);
   requireUser(user);
   const account = open(accountKey(user, name(request.params.account, "account")));
   return { statusCode: 201, body: account };
 });
 var deposit2 = answering((request) => {
   const body = bodyOf(request);
-  const key = accountKey(request.params.user, name(request.params.account, "account"));
+  const key = accountKey(namedUser(request.params.user), name(request.params.account, "account"));
   return { body: deposit(key, amount(body.amount), reference(body.reference)) };
 });
 var balance = answering((request) => {
@@ -265,7 +276,7 @@ var transfer = answering((request) => {
     {
       id: name(body.id, "id"),
       from: ownAccount(request),
-      to: accountKey(name(body.to_user, "to_user"), name(body.to_account, "to_account")),
+      to: accountKey(namedUser(name(body.to_user, "to_user")), name(body.to_account, "to_account")),
       amount: amount(body.amount),
       reference: reference(body.reference)
     },

@@ -1,7 +1,7 @@
 // Who may do what. Identities and roles are governance's: users and their data
 // are written by proposals that members vote on, never by this application.
 import type { Request } from "@microsoft/ccf-app/endpoints.js";
-import { Table } from "./host";
+import { ccf, Table } from "./host";
 import { forbidden, notFound } from "./errors";
 
 interface UserData {
@@ -14,19 +14,36 @@ const users = new Table<{ user_data?: UserData }>("public:ccf.gov.users.info");
 interface CertificateCaller {
   policy: string;
   id: string;
+  account?: string; // older nodes lack it
 }
 
 function callerOf(request: Request): CertificateCaller {
   return request.caller as unknown as CertificateCaller;
 }
 
-// userOf is the id of the calling user.
+// userOf names the calling user, by an id that outlasts its certificate.
 export function userOf(request: Request): string {
-  return callerOf(request).id;
+  const caller = callerOf(request);
+  return caller.account ?? namedUser(caller.id);
+}
+
+// namedUser does the same for the id of any certificate that a user has had.
+export function namedUser(id: string): string {
+  return mapId("public:ccf.gov.users.accounts", id);
+}
+
+// currentId is the id under which governance has a user now.
+function currentId(user: string): string {
+  return mapId("public:ccf.gov.users.current", user);
+}
+
+function mapId(table: string, id: string): string {
+  const other = ccf.kv[table]!.get(ccf.strToBuf(id));
+  return other === undefined ? id : ccf.bufToStr(other);
 }
 
 function dataOf(user: string): UserData {
-  return users.get(user)?.user_data ?? {};
+  return users.get(currentId(user))?.user_data ?? {};
 }
 
 export function requireMayPay(user: string): void {
@@ -51,5 +68,5 @@ export function requireUser(user: string): void {
 }
 
 function knownUser(user: string): boolean {
-  return new Table("public:ccf.gov.users.certs").has(user);
+  return new Table("public:ccf.gov.users.certs").has(currentId(user));
 }

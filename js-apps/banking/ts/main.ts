@@ -2,7 +2,7 @@
 import type { Request, Response } from "@microsoft/ccf-app/endpoints.js";
 import { answering, forbidden, notFound } from "./errors";
 import { deposit as book, find, open, pay } from "./bank";
-import { requireAuditor, requireMayPay, requireUser, userOf } from "./callers";
+import { namedUser, requireAuditor, requireMayPay, requireUser, userOf } from "./callers";
 import { ccf, hex, sha256 } from "./host";
 import * as input from "./input";
 import { accountKey, accounts, claimOf, lineKey, linePrefix, lines, transfers, type Transfer } from "./model";
@@ -13,7 +13,7 @@ const MAX_START = 1e9;
 // ---- members: opening accounts and bringing money in -----------------------
 
 export const open_account = answering((request: Request): Response => {
-  const user = request.params.user!;
+  const user = namedUser(request.params.user!);
   requireUser(user);
   const account = open(accountKey(user, input.name(request.params.account, "account")));
   return { statusCode: 201, body: account };
@@ -21,7 +21,7 @@ export const open_account = answering((request: Request): Response => {
 
 export const deposit = answering((request: Request): Response => {
   const body = input.bodyOf(request);
-  const key = accountKey(request.params.user!, input.name(request.params.account, "account"));
+  const key = accountKey(namedUser(request.params.user!), input.name(request.params.account, "account"));
   return { body: book(key, input.amount(body.amount), input.reference(body.reference)) };
 });
 
@@ -50,7 +50,7 @@ export const transfer = answering((request: Request): Response => {
     {
       id: input.name(body.id, "id"),
       from: ownAccount(request),
-      to: accountKey(input.name(body.to_user, "to_user"), input.name(body.to_account, "to_account")),
+      to: accountKey(namedUser(input.name(body.to_user, "to_user")), input.name(body.to_account, "to_account")),
       amount: input.amount(body.amount),
       reference: input.reference(body.reference),
     },

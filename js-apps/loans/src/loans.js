@@ -2,7 +2,7 @@
 // another, nor the model. Each bank is a user of the service.
 
 /**
- * @typedef {{ caller: { id: string }, params: Record<string, string>, body: { text(): string } }} Call
+ * @typedef {{ caller: { account: string }, params: Record<string, string>, body: { text(): string } }} Call
  * @typedef {{ debt: number, late_payments: number }} Debt
  */
 
@@ -23,7 +23,7 @@ export function report(call) {
     return refuse(400, "InvalidInput", "debt and late_payments are whole numbers from 0 to 10^12");
   }
   const customer = decodeURIComponent(call.params.customer);
-  const debts = { ...debtsOf(customer), [call.caller.id]: { debt, late_payments } };
+  const debts = { ...debtsOf(customer), [call.caller.account]: { debt, late_payments } };
   ccf.kv["loans.debts"].set(ccf.strToBuf(customer), ccf.strToBuf(JSON.stringify(debts)));
   return { statusCode: 204 };
 }
@@ -87,7 +87,7 @@ function debtsOf(customer) {
 
 /** @param {Call} call */
 function keyOf(call) {
-  return ccf.strToBuf(`${call.caller.id}/${decodeURIComponent(call.params.id)}`);
+  return ccf.strToBuf(`${call.caller.account}/${decodeURIComponent(call.params.id)}`);
 }
 
 /** @param {Call} call @returns {Record<string, unknown>} empty if it is no JSON */

@@ -75,7 +75,7 @@ func reportDebt(c *app.Ctx, d debt) (app.None, error) {
 	if !ok {
 		all = map[string]debt{}
 	}
-	all[c.Caller().ID] = d
+	all[c.Caller().Account] = d
 	return app.None{}, debts.Put(c, d.Customer, all)
 }
 
@@ -156,4 +156,4 @@ func readDecision(c *app.Ctx) error {
 	return c.Respond(http.StatusOK, "application/json", text)
 }
 
-func decisionKey(c *app.Ctx) string { return c.Caller().ID + "/" + c.Param("id") }
+func decisionKey(c *app.Ctx) string { return c.Caller().Account + "/" + c.Param("id") }

@@ -10,6 +10,8 @@ const known = /** @type {Record<string, string>} */ ({
   "public:ccf.gov.users.info": "Data of a user",
   "public:ccf.gov.endpoints": "Endpoint of the application",
   "public:ccf.gov.members.certs": "Certificate of a member",
+  "public:ccf.gov.users.accounts": "Account of a certificate",
+  "public:ccf.gov.users.current": "Certificate of an account",
   "public:ccf.gov.users.certs": "Certificate of a user",
   "public:ccf.gov.nodes.endorsed_certificates": "Certificate of a node",
   "public:ccf.gov.tls.ca_cert_bundles": "Certificates of authorities",
