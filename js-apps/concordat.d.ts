@@ -46,6 +46,19 @@ declare namespace concordat {
     ): [key: ArrayBuffer, value: ArrayBuffer][];
   }
 
+  namespace events {
+    interface EmitOptions {
+      /** How long the account can read the event, at least. The default is seven days. */
+      keepSeconds?: number | undefined;
+    }
+
+    /**
+     * Sends a value, of at most 8 KiB as JSON, to one `caller.account` if the transaction commits.
+     * The account reads it at an endpoint that declares "serve_events".
+     */
+    function emit(account: string, value: unknown, options?: EmitOptions): void;
+  }
+
   namespace node {
     /** The id of the node that runs the function. */
     function getId(): string;

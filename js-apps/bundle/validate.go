@@ -58,6 +58,9 @@ func validateBundle(b *Bundle) error {
 			if err := checkTemplateUnique(shapes, strings.ToUpper(verb), route); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}
+			if _, err := ServesEvents(verb, metadata.Endpoints[route][verb]); err != nil {
+				return fmt.Errorf("%s: %w", where, err)
+			}
 			if err := validateEndpoint(metadata.Endpoints[route][verb], names); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}
@@ -196,6 +199,7 @@ var propertyRules = []propertyRule{
 	{"openapi_hidden", true, "true or false", isBool},
 	{"interpreter_reuse", true, `{"key": "a text"}`, isReuse},
 	{"web_globals", true, "true or false", isBool},
+	{"serve_events", true, "true or false", isBool},
 	{"await_promise", true, "true or false", isBool},
 	{"decode_query", true, "true or false", isBool},
 }

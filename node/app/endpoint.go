@@ -22,6 +22,7 @@ type endpoint struct {
 	redirect            frontend.Redirect
 	extraForwardTimeout time.Duration
 	doc                 frontend.Doc
+	servesEvents        bool
 	hidden              bool
 	provable            bool
 	maxBody             int
@@ -50,6 +51,9 @@ func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 		Hidden: e.hidden, Doc: &e.doc,
 		After: e.after, Receipt: e.receipt, Idempotency: e.idempotency,
 		Handler: func(c *frontend.Context) error { return e.serveRequest(e.host, c) },
+	}
+	if e.servesEvents {
+		f.ServeEvents()
 	}
 	if e.authorize != nil {
 		f.Authorize = e.authorizeCaller
@@ -83,6 +87,8 @@ func (e *endpoint) validate() (errs []error) {
 	refuse(e.handler == nil, "there is no handler")
 	refuse(len(e.policies) == 0,
 		"nothing says who may call it: add app.Auth(app.UserCert), or app.Auth(app.NoAuth) for everybody")
+	refuse(e.servesEvents && (e.mode != frontend.ReadOnly || e.after != frontend.AfterRun ||
+		e.finish != nil), "events are only read: remove the options about transactions")
 	refuse(e.maxBody < 0, "app.MaxBody must not be negative")
 	refuse(e.after == frontend.AfterCommitReceipt && e.mode != frontend.ReadWrite,
 		"only transactions that write have a receipt of their own: use app.AfterCommit, or declare the endpoint app.ReadWrite()")

@@ -183,6 +183,7 @@ func (s *Set) RegisterHooks(state *kv.Store) {
 	state.OnRollback(s.proposals.RolledBack)
 	s.models.RegisterHooks(state)
 	s.Scheduler.RegisterHooks(state)
+	s.RegisterEventHooks(state, tables.UsersCerts, tables.MembersCerts, tables.JWTKeysTable)
 	s.builtin.registerHooks(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.NotifyDeployed()
@@ -211,6 +212,7 @@ func (s *Set) OnSnapshotLoaded(tx *kv.Tx) {
 func (s *Set) Run(ctx context.Context, begin func() *kv.Tx) {
 	var workers sync.WaitGroup
 	workers.Go(func() { s.recorder.Run(ctx) })
+	workers.Go(func() { s.SweepEvents(ctx, s.recorder.Now) })
 	workers.Go(func() { s.models.Serve(ctx) })
 	workers.Go(func() { s.Scheduler.Run(ctx, s.Frontend) })
 	workers.Go(func() { s.builtin.run(ctx, begin) })

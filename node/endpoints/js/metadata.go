@@ -137,6 +137,11 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	if e.Mode == frontend.Historical {
 		e.Handler = a.handleHistorical
 	}
+	if serves, err := bundle.ServesEvents(verb, row); err != nil {
+		return frontend.Endpoint{Verb: verb, Path: path, Broken: err}, true
+	} else if serves {
+		e.ServeEvents()
+	}
 	if e.Auth, e.Broken = a.resolvePolicies(m.Policies); e.Broken == nil {
 		m.indexed, e.Broken = bundle.ParseIndexedMaps(m.Indexed)
 	}

@@ -116,6 +116,8 @@ type Endpoint struct {
 	// Style is that of the endpoint's application; nil for the node's own.
 	Style *Style
 
+	servesEvents bool // see ServeEvents
+
 	fullPath string    // with the actor's prefix; what accepted_endpoints matches
 	protocol *Protocol // that it belongs to; nil for an endpoint of the actor itself
 }

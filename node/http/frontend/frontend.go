@@ -91,6 +91,9 @@ type Frontend struct {
 
 	exceptions routeCounters
 
+	mailboxes mailboxWatch
+	pollSlots chan struct{} // one for each waiting reader of events that runs
+
 	conflicts atomic.Uint64
 	queue     conflictQueue
 	slowSlots chan struct{} // one for each slow request that waits for the primary's response
@@ -111,6 +114,7 @@ const appActor = "app"
 func New(cfg Config) (*Frontend, error) {
 	f := &Frontend{
 		cfg: cfg, actors: map[string]*compiledActor{}, rules: map[string]*compiledRules{},
+		pollSlots: make(chan struct{}, maxPolls),
 		slowSlots: make(chan struct{}, maxSlowForwards),
 		keys:      keyIndex{slots: retainedResponses},
 	}
@@ -181,6 +185,7 @@ func (f *Frontend) Handle(ctx context.Context, s *server.Session, req *server.Re
 		return
 	}
 	f.serveWithRetries(c)
+	c.awaitEvents()
 	c.reportIgnoredKey()
 	// an endpoint for OPTIONS answers browsers itself
 	if c.Endpoint == nil && c.Attempt <= maxAttempts {
@@ -203,7 +208,7 @@ func (f *Frontend) Handle(ctx context.Context, s *server.Session, req *server.Re
 //
 // Invariant: the client sees nothing of a discarded attempt, and none of its writes is sequenced.
 func (f *Frontend) serveWithRetries(c *Context) {
-	if f.cfg.Observe != nil {
+	if f.cfg.Observe != nil && !c.polls {
 		defer f.cfg.Observe(c)
 	}
 	path, query := splitTarget(c.Req.Target)

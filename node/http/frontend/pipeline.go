@@ -48,7 +48,7 @@ func (c *Context) runAttempt(a *compiledActor) (done bool) {
 // serveWelcomePage serves the welcome page at "/", for a person who opened it in a browser.
 // Programs get the error.
 func (c *Context) serveWelcomePage(err error) bool {
-	if c.Path != "/" || c.Endpoint != nil || c.Frontend.cfg.Welcome == nil ||
+	if c.Path != "/" || c.Endpoint != nil || c.polls || c.Frontend.cfg.Welcome == nil ||
 		toHTTPError(err).Status != http.StatusNotFound ||
 		c.Req.Method != http.MethodGet && c.Req.Method != http.MethodHead {
 		return false
@@ -90,6 +90,9 @@ func (c *Context) runPipeline(a *compiledActor) error {
 	if done, err := c.resolveEndpoint(a); done || err != nil {
 		return err
 	}
+	if c.polls && !c.Endpoint.servesEvents {
+		return Errorf(http.StatusNotFound, CodeResourceNotFound, "This path has no events now.")
+	}
 	r := c.Frontend.rules[c.Session.Interface.Name]
 	if c.rejectByInterfaceRules(r) {
 		return nil
@@ -125,7 +128,7 @@ func (c *Context) runPipeline(a *compiledActor) error {
 
 // checkAdmission applies back-pressure and refuses a frontend that is not open.
 func (c *Context) checkAdmission(a *compiledActor) error {
-	if l := c.Ledger(); l != nil && !a.Exempt &&
+	if l := c.Ledger(); l != nil && !a.Exempt && !c.polls &&
 		c.Frontend.cfg.MaxUncommitted > 0 && l.CanReplicate() {
 		committed := l.Committed().Seqno // first: commit may overtake a Last read before it
 		if last := l.Last().Seqno; last > committed &&
@@ -340,7 +343,7 @@ func (c *Context) pinView() {
 // the client saw before may be lost.
 func (c *Context) checkSessionConsistency() error {
 	l := c.Ledger()
-	if l == nil {
+	if l == nil || c.Endpoint != nil && c.Endpoint.servesEvents { // those are committed
 		return nil
 	}
 	view := l.View()

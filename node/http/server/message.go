@@ -130,6 +130,10 @@ func (r *Response) Del(name string) {
 	r.Fields = kept
 }
 
+// UnknownLength is the length of a Stream whose parts are sent as they are written. On HTTP/1.1
+// the response must have Close, which ends the body.
+const UnknownLength = -1
+
 // SetLength announces another content-length than the body's: a HEAD handler names the size of the
 // resource without making it.
 func (r *Response) SetLength(n int64) {

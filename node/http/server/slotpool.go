@@ -50,6 +50,7 @@ type slotPool struct {
 	// byClient has the memory of each client.
 	byClient map[clientID]int
 	peak     int
+	parked   int // sessions with a parked request
 }
 
 // clientID is a TLS certificate's hash, or else an address.
@@ -81,6 +82,7 @@ type sessionSlot struct {
 	client                         clientID
 	usage                          [numResources]int
 	runningStreams, sendingStreams int
+	parked                         int // requests, see Session.Park
 }
 
 // States of a sessionSlot. A new one is in stateReading.
@@ -91,7 +93,7 @@ type sessionSlot struct {
 //	reading ↔ responding               no stream runs, and the first sends or the last is done
 //	reading, responding → evicted      evictUntilFits, which also closes the connection
 //
-// Invariant: a running session is never evicted, so no request is cut off while it runs. Eviction
+// Invariant: a running session is evicted only if it is parked, so no work is cut off. Eviction
 // swaps the state word atomically under the pool's lock. An HTTP/1.1 session resumes by the same
 // compare-and-swap, and HTTP/2 streams change the word under that lock, so only one side wins.
 const (
@@ -195,6 +197,8 @@ func (p *slotPool) isEvictable(candidate *sessionSlot, state int64, requester *s
 	kind, rank := state&(1<<stateBits-1), candidate.rank.Load()
 	idle := now-time.Duration(state>>stateBits) >= p.lim.EvictionTimeout
 	switch {
+	case w == resourceSessions && p.parked > limit/2 && candidate.isParkedLocked():
+		return true
 	case kind == stateRunning:
 		return false
 	case rank == rankRegistered:
@@ -226,6 +230,7 @@ func (p *sessionSlot) release() {
 
 func (p *sessionSlot) releaseLocked() {
 	delete(p.pool.slots, p)
+	p.setParkedLocked(0)
 	for w, n := range p.usage {
 		p.addUsage(resourceKind(w), -n)
 	}

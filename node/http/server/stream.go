@@ -15,6 +15,9 @@ var errShortBody = errors.New("a response ended before its announced length")
 // streamBody sends a body that is not in memory. The client has as much time for each block as
 // otherwise for a whole response.
 func (c *conn) streamBody(resp *Response) error {
+	if resp.Length() == UnknownLength {
+		return resp.Stream(flushingWriter{c})
+	}
 	w := &bodyWriter{c: c, remaining: resp.Length()}
 	err := resp.Stream(w)
 	if err == nil && w.remaining > 0 {
@@ -25,6 +28,18 @@ func (c *conn) streamBody(resp *Response) error {
 		_ = c.flushOutput() // earlier responses; the connection ends either way
 	}
 	return err
+}
+
+// flushingWriter writes a body of unknown length to a connection.
+type flushingWriter struct{ c *conn }
+
+// Write implements io.Writer.
+func (w flushingWriter) Write(p []byte) (int, error) {
+	w.c.out = append(w.c.out, p...)
+	if err := w.c.flushOutput(); err != nil {
+		return 0, err
+	}
+	return len(p), nil
 }
 
 // bodyWriter writes a body of known length to a connection.
@@ -68,14 +83,16 @@ func (c *conn) writeBodyPart(p []byte) error {
 
 // streamHTTP2 does the same for an HTTP/2 stream, which is reset when the body breaks off.
 func streamHTTP2(to *http2BodyWriter, resp *Response) {
-	if err := resp.Stream(to); err != nil || to.n != resp.Length() {
+	to.flushes = resp.Length() == UnknownLength
+	if err := resp.Stream(to); err != nil || !to.flushes && to.n != resp.Length() {
 		panic(http.ErrAbortHandler) // the library's way to say it
 	}
 }
 
 type http2BodyWriter struct {
 	streamDeadline
-	n int64
+	n       int64
+	flushes bool
 }
 
 func (c *http2BodyWriter) Write(p []byte) (int, error) {
@@ -84,6 +101,9 @@ func (c *http2BodyWriter) Write(p []byte) (int, error) {
 	}
 	n, err := c.w.Write(p)
 	c.n += int64(n)
+	if err == nil && c.flushes {
+		err = http.NewResponseController(c.w).Flush()
+	}
 	return n, err
 }
 

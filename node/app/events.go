@@ -1,0 +1,49 @@
+package app
+
+import (
+	"bytes"
+	"encoding/json"
+	"net/http"
+	"time"
+
+	"concordat/js-apps/events"
+	"concordat/node/http/frontend"
+)
+
+// Emit sends an event to one account, such as a Caller.Account, if this transaction commits. The
+// value has at most 8 KiB as JSON. The account can read it for the time keep or longer, at an
+// endpoint of App.ServeEvents.
+func (c *Ctx) Emit(account string, value any, keep time.Duration) error {
+	if c.sequenced || c.endpoint.mode != frontend.ReadWrite {
+		return errf("only the handler of an endpoint that writes can emit an event")
+	}
+	var encoded bytes.Buffer
+	encoder := json.NewEncoder(&encoded)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(value); err != nil {
+		return err
+	}
+	now, err := c.Now()
+	if err != nil {
+		return err
+	}
+	return events.Emit(c.fc.Tx(), account, bytes.TrimSpace(encoded.Bytes()), now, keep)
+}
+
+// ServeEvents registers the endpoint for GET at which callers read their own events, by long poll
+// or as server-sent events. The options Auth and Authorize say who may. They are checked again for
+// each page of a stream.
+func (a *App) ServeEvents(path string, opts ...Option) {
+	text := jsonObject{"type": "string"}
+	e := &endpoint{
+		method: http.MethodGet, path: path, mode: frontend.ReadOnly, servesEvents: true,
+		handler: func(*Ctx) error { return nil },
+		doc: frontend.Doc{
+			Summary: "Read the caller's events", Response: jsonObject{"type": "object"},
+			Query: []frontend.QueryDoc{
+				{Name: "after", Schema: text}, {Name: "wait", Schema: jsonObject{"type": "integer"}},
+			},
+		},
+	}
+	a.addEndpoint(e, opts)
+}
