@@ -67,7 +67,7 @@ func TestAnAccountHasOneCertificateAtATime(t *testing.T) {
 
 	w.acceptActions(renew(2, 0))
 	expect(0, data)
-	checkWarnings(t, try(remove(1)).Warnings, "")
+	checkWarnings(t, try(remove(1)).Warnings, preview.NoUserLeft)
 	w.acceptActions(remove(1))
 	w.acceptActions(add(2))
 	expect(2, "")

@@ -156,3 +156,16 @@ func TestReceiptOnTheEngine(t *testing.T) {
 		}
 	}
 }
+
+func TestMoneyAndFreezesOutliveACertificate(t *testing.T) {
+	app := bank(t)
+	app.Put("public:ccf.gov.users.accounts", "alice2", "alice")
+	app.Put("public:ccf.gov.users.current", "alice", "alice2")
+	renewed := &api.Caller{Policy: "user_cert", ID: "alice2", Account: "alice"}
+	do(t, app, renewed, 201, "POST", "/transfers/main", rent)
+	do(t, app, bob, 201, "POST", "/transfers/main",
+		`{"id":"t2","to_user":"alice2","to_account":"main","amount":1}`)
+	fixture.Contains(t, do(t, app, renewed, 200, "GET", "/balance/main", "").Text(), `"balance":71`)
+	app.Put("public:ccf.gov.users.info", "alice2", `{"user_data":{"frozen":true}}`)
+	do(t, app, renewed, 403, "POST", "/transfers/main", rent)
+}

@@ -88,7 +88,7 @@ func (e *endpoint) validate() (errs []error) {
 	refuse(len(e.policies) == 0,
 		"nothing says who may call it: add app.Auth(app.UserCert), or app.Auth(app.NoAuth) for everybody")
 	refuse(e.servesEvents && (e.mode != frontend.ReadOnly || e.after != frontend.AfterRun ||
-		e.finish != nil), "events are only read: remove the options about transactions")
+		e.finish != nil || e.provable), "events are only read: remove the options about transactions")
 	refuse(e.maxBody < 0, "app.MaxBody must not be negative")
 	refuse(e.after == frontend.AfterCommitReceipt && e.mode != frontend.ReadWrite,
 		"only transactions that write have a receipt of their own: use app.AfterCommit, or declare the endpoint app.ReadWrite()")

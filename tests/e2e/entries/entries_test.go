@@ -91,7 +91,7 @@ func TestLedger(t *testing.T) {
 	}{
 		{"collections and tags", testCollectionsAndTags}, {"receipts", testReceipts},
 		{"repeats", testRepeats}, {"bad input", testBadInput}, {"pages", testPages},
-		{"certificates", testCertificates}, {"tokens", testTokens},
+		{"certificates", testCertificates}, {"renewal", testRenewal}, {"tokens", testTokens},
 		{"waitForCommit", testWaitForCommit}, {"ignoreClientRequestId", testIgnoredRequestID},
 	} {
 		t.Run(test.name, func(t *testing.T) { test.run(t, caller{s.On(t), s.HTTP("user0"), nil}) })
@@ -308,6 +308,34 @@ func testCertificates(t *testing.T, admin caller) {
 	fixture.SlicesEqual(t, slices.Sorted(slices.Values(roles)), []string{"Contributor", "Reader"})
 	admin.send("DELETE", "/app/users/"+id, "").Must(204)
 	user.checkRole(401, 401, 401)
+}
+
+func testRenewal(t *testing.T, admin caller) {
+	renew := func(old string) (caller, string) {
+		next := pki.Issue(t, x509.Certificate{}, nil)
+		admin.Pass(service.Action{
+			Name: "renew_user", Args: service.Args{"user_id": old, "cert": string(next.PEM)},
+		})
+		client := service.HTTP(t, admin.Cert(), []tls.Certificate{next.TLS()})
+		return caller{admin.Service, client, nil}, service.CertID(t, next.PEM)
+	}
+	first := pki.Issue(t, x509.Certificate{}, nil).PEM
+	admin.Pass(service.Action{Name: "set_user", Args: service.Args{"cert": string(first)}})
+	second, id := renew(service.CertID(t, first))
+	admin.grant(id, "Contributor")
+	third, id := renew(id)
+	second.checkRole(401, 401, 401)
+	third.checkRole(200, 200, 403)
+	admin.send("DELETE", "/app/users/"+id, "").Must(204)
+	third.checkRole(403, 403, 403)
+
+	named := service.CertID(t, admin.Read("user0_cert.pem"))
+	successor, _ := renew(named)
+	successor.get("/app/users").Must(200)
+	admin.get("/app/users").Must(401)
+	admin.Pass(service.Action{Name: "renew_user", Args: service.Args{
+		"user_id": named, "cert": string(admin.Read("user0_cert.pem")),
+	}})
 }
 
 const someOID = "0a1b2c3d-0000-1111-2222-333344445555"
