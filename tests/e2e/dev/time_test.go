@@ -30,6 +30,5 @@ func TestInspectTimeAndJobs(t *testing.T) {
 		code, out, errs := w.inspect("--inspect", id)
 		fixture.Equal(t, code, 0, out, errs)
 		fixture.Contains(t, out, "same: it wrote")
-		t.Log(out)
 	}
 }

@@ -25,7 +25,8 @@ var runs = app.NewMap("runs", app.String, app.Uint64)
 
 func buildApp(a *app.App) error {
 	open := app.Auth(app.NoAuth)
-	a.Handle("POST", "/schedule/{name}/{count}/{at}", scheduleJobs, open, app.AfterCommit())
+	a.Handle("POST", "/schedule/{name}/{count}/{at}", scheduleJobs, open, app.AfterCommit(),
+		app.Idempotent())
 	a.Handle("POST", "/count/{name}", countRun, app.Auth(app.Scheduler))
 	a.Handle("POST", "/stamp/{at}", recordFalseTime, open, app.AfterCommit())
 	a.Handle("GET", "/runs/{name}", func(c *app.Ctx) error {
