@@ -71,6 +71,7 @@
     }
     removeUser.validate({ user_id });
     setUser.validate({ cert });
+    certId(cert); // set_user lets an empty text pass
   };
 
   /** @type {Action["apply"]} */
