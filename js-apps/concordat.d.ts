@@ -1,5 +1,5 @@
-// Types of the global `concordat`, which @microsoft/ccf-app does not know. Copy this file into an
-// application's sources.
+// Types of the global `concordat`, which @microsoft/ccf-app does not know. `concordat app new`
+// writes this file into an application.
 
 declare namespace concordat {
   /** The type of `request.searchParams`. */

@@ -68,6 +68,8 @@ type Host struct {
 	// SNP serves snp_attestation.verifySnpAttestation.
 	SNP SNPVerifier
 
+	// Clock, when set, is that of an application's Date. It is for tests of applications.
+	Clock func() time.Time
 	// Record, when set, has the time and the random values of a governance script.
 	Record *Record
 

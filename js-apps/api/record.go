@@ -91,6 +91,9 @@ const clockTick = 100 * time.Microsecond
 func scriptTime(i *runtime.Isolate) time.Time {
 	c := owningInterpreter(i).call
 	r := c.host.Record
+	if r == nil && c.host.Clock != nil {
+		return c.host.Clock()
+	}
 	if r == nil {
 		return time.Now()
 	}

@@ -156,6 +156,7 @@ func normalizeAndValidate(b *Bundle) (*Bundle, error) {
 	if err := validateBundle(b); err != nil {
 		return nil, err
 	}
+	b.Metadata = SpreadWebGlobals(b.Metadata)
 	if err := compileModules(b.Modules); err != nil {
 		return nil, err
 	}

@@ -32,13 +32,17 @@ func validateBundle(b *Bundle) error {
 		return err
 	}
 	var metadata struct {
-		Endpoints map[string]map[string]json.RawMessage `json:"endpoints"`
+		Endpoints  map[string]map[string]json.RawMessage `json:"endpoints"`
+		WebGlobals json.RawMessage                       `json:"web_globals"`
 	}
 	if err := json.Unmarshal(b.Metadata, &metadata); err != nil {
 		return withFileName(metadataFile, withJSONPosition(b.Metadata, err))
 	}
 	if metadata.Endpoints == nil {
 		return fmt.Errorf(`%s has no "endpoints"`, metadataFile)
+	}
+	if metadata.WebGlobals != nil && !isBool(metadata.WebGlobals) {
+		return fmt.Errorf("%s: web_globals must be true or false", metadataFile)
 	}
 	if name := findDuplicateMember(b.Metadata); name != "" {
 		return fmt.Errorf("%s: %s appears twice in one object: only the last would count",

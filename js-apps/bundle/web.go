@@ -5,6 +5,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"concordat/ledger/base/jsondoc"
 )
 
 // webGlobalUse finds code that needs a web global. Libraries often catch the ReferenceError, as zod
@@ -17,13 +19,25 @@ var webGlobalUse = sync.OnceValue(func() *regexp.Regexp {
 		`console\.(?:assert|count|debug|dir|group|table|time|trace))\b)`)
 })
 
-// findWebGlobal returns the first web global that a module seems to use; "" for none.
+// findWebGlobal returns a web global that a module seems to use; "" for none.
 func findWebGlobal(source string) string {
-	match := webGlobalUse().FindStringSubmatch(source)
-	if match == nil {
-		return ""
+	const around = 32 // the expression would be slow on a whole module
+	for _, word := range []string{
+		"URL", "new Text", "new DOM", "atob", "btoa", "Clone(", "crypto.", "console.",
+	} {
+		for at := 0; ; at += len(word) {
+			next := strings.Index(source[at:], word)
+			if next < 0 {
+				break
+			}
+			at += next
+			near := source[max(at-around, 0):min(at+around, len(source))]
+			if match := webGlobalUse().FindStringSubmatch(near); match != nil {
+				return strings.Join(match[1:], "")
+			}
+		}
 	}
-	return strings.Join(match[1:], "")
+	return ""
 }
 
 // adviseWebGlobals returns a warning if an endpoint loads a module that uses a web global, and
@@ -41,9 +55,37 @@ func (l *exportLoader) adviseWebGlobals(h handlerRef) string {
 			for _, other := range l.imports[h.storedName()] {
 				l.searched[other] = true
 			}
-			return fmt.Sprintf(`%s uses %s, which this endpoint lacks. Add "web_globals": true to each endpoint of %s, or false if the app brings its own`,
-				replaceUnprintable(name[1:]), global, replaceUnprintable(h.Module))
+			return fmt.Sprintf(`%s uses %s, which this endpoint lacks. Add "web_globals": true at the top of app.json, or false if the app brings its own`,
+				replaceUnprintable(name[1:]), global)
 		}
 	}
 	return ""
+}
+
+const webGlobalsProperty = "web_globals"
+
+// SpreadWebGlobals moves web_globals from the top level of an app.json into each endpoint that does
+// not have it, since a service stores only endpoints. Any other text is returned as it is.
+func SpreadWebGlobals(metadata []byte) []byte {
+	doc, _ := jsondoc.Parse(metadata) // a text that is not JSON has no properties
+	choice := jsondoc.Member{Name: webGlobalsProperty, Value: doc.Get(webGlobalsProperty)}
+	if !isBool(choice.Value.Append(nil)) {
+		return metadata
+	}
+	for _, route := range doc.Get("endpoints").Members() {
+		verbs := route.Value.Members()
+		for k, verb := range verbs {
+			if _, has := verb.Value.Lookup(choice.Name); !has && verb.Value.Kind() == jsondoc.Object {
+				members := append([]jsondoc.Member{choice}, verb.Value.Members()...)
+				verbs[k].Value = jsondoc.NewObject(members...)
+			}
+		}
+	}
+	var rest []jsondoc.Member
+	for _, m := range doc.Members() {
+		if m.Name != choice.Name {
+			rest = append(rest, m)
+		}
+	}
+	return jsondoc.NewObject(rest...).Append(nil)
 }

@@ -85,3 +85,10 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+func TestWebGlobalsReachTheEndpoints(t *testing.T) {
+	b := fixture.Must(parseBundle([]byte(`{"modules": [{"name": "m.js", "module": ""}], "metadata": {
+		"web_globals": true, "endpoints": {"/a": {"get": {"js_module": "m.js", "js_function": "f",
+		"mode": "readonly", "authn_policies": [], "forwarding_required": "never"}}}}}`)))(t)
+	fixture.Contains(t, string(b.Metadata.Endpoints["/a"]["GET"]), `"web_globals":true`)
+}

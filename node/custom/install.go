@@ -100,6 +100,15 @@ func (r *Registry) checkPathConflicts(c *app.Ctx, b *Bundle) error {
 	return nil
 }
 
+// spreadWebGlobals gives the endpoints what the top level of the metadata in body has chosen.
+func (b *Bundle) spreadWebGlobals(body []byte) error {
+	var raw struct{ Metadata json.RawMessage }
+	if err := json.Unmarshal(body, &raw); err != nil {
+		return err
+	}
+	return json.Unmarshal(bundle.SpreadWebGlobals(raw.Metadata), &b.Metadata)
+}
+
 // parseBundle reads a bundle and converts names to their stored form: methods in capitals, modules
 // with a leading slash. It runs the checks of `concordat app proposal`. An endpoint's own js_module
 // stays unchanged, since clients compare it with what they installed.
@@ -115,6 +124,9 @@ func parseBundle(body []byte) (*Bundle, error) {
 		return nil, invalidInputError(`A bundle needs "metadata" with "endpoints".`)
 	case b.Modules == nil:
 		return nil, invalidInputError(`A bundle needs "modules", a list that may be empty.`)
+	}
+	if err := b.spreadWebGlobals(body); err != nil {
+		return nil, frontend.InvalidInput(body, err)
 	}
 	for k := range b.Modules {
 		b.Modules[k].Name = strings.TrimPrefix(b.Modules[k].Name, "/")

@@ -88,7 +88,7 @@ func TestAppsManual(t *testing.T) {
 	page = page.Replace(page.Section(t, deploySection).Text, "", page.Section(t, goSection).Text, "")
 	if !*withNPM {
 		page = page.Replace(" --typescript\n", "\n",
-			"npm install\n", "", "npm run build\n", "", "npm test\n", "true\n")
+			"npm install\n", "", "npm run build\n", "")
 	}
 	page = runBefore(t, page, "## Request and response", devLoop+addExamples(page))
 	page = runBefore(t, page, "## History", `

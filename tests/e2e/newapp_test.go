@@ -15,7 +15,7 @@ var withNPM = flag.Bool("npm", false, "test the new apps that need npm, instead 
 func TestNewApps(t *testing.T) {
 	passes := map[string]string{"--go": "ok  \tmy-app.example"}
 	if *withNPM {
-		passes = map[string]string{"": "pass 2", "--typescript": "pass 2"}
+		passes = map[string]string{"": "3 passed", "--typescript": "3 passed"}
 	}
 	for language, passed := range passes {
 		t.Run(strings.TrimSpace("new "+language), func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"log/slog"
 	"strconv"
 	"sync/atomic"
+	"time"
 
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
@@ -48,6 +49,8 @@ type Config struct {
 	Overrides func(c *frontend.Context) []frontend.Endpoint
 	// Trace records in Context.Trace what each call did; for development.
 	Trace bool
+	// Clock is that of Date; nil for the machine's.
+	Clock func() time.Time
 	// Scripts measures the calls; nil for none.
 	Scripts *metrics.Scripts
 }

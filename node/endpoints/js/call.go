@@ -34,7 +34,7 @@ func modeAccess(m frontend.Mode) api.Access {
 func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	m := c.Endpoint.Data.(*endpointMetadata)
 	o := a.Options(c)
-	h.WebGlobals = m.hasWebGlobals()
+	h.WebGlobals, h.Clock = m.hasWebGlobals(), a.cfg.Clock
 	h.Consensus, h.SNP, h.Log, h.Restrict = a.cfg.Consensus, a.cfg.SNP, a.logScriptLine,
 		a.cfg.Restrict
 	if a.cfg.Historical != nil {

@@ -13,7 +13,8 @@ import (
 func (a *app) appCmd() *cobra.Command {
 	return a.groupCmd("app", "Work with applications", "",
 		"  concordat app new notes\n  concordat app proposal js-apps/banking > banking.json",
-		a.appNewCmd(), gov.DeployCommand(a.App), a.appProposalCmd(), a.appDigestCmd())
+		a.appNewCmd(), a.appTestCmd(), gov.DeployCommand(a.App), a.appProposalCmd(),
+		a.appDigestCmd())
 }
 
 func (a *app) appProposalCmd() *cobra.Command {

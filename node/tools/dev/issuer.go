@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -21,7 +22,6 @@ import (
 
 const (
 	issuerKeyID         = "concordat-dev"
-	tokenHeader         = `{"alg":"ES256","typ":"JWT","kid":"` + issuerKeyID + `"}`
 	tokenLifetime       = time.Hour
 	issuerHeaderTimeout = 10 * time.Second
 )
@@ -30,6 +30,7 @@ const (
 type TokenIssuer struct {
 	Name    string           // the claim iss
 	Key     *keys.PrivateKey // on P-256
+	KeyID   string           // optional; it needs no escapes in JSON
 	Origins []string         // of the web pages that may read tokens; "*" is any
 }
 
@@ -41,7 +42,7 @@ func (i *TokenIssuer) KeySet() (map[string]any, error) {
 	}
 	encode := base64.RawURLEncoding.EncodeToString
 	key := map[string]string{
-		"kid": issuerKeyID, "kty": "EC", "crv": "P-256",
+		"kid": cmp.Or(i.KeyID, issuerKeyID), "kty": "EC", "crv": "P-256",
 		"x": encode(point[1:33]), "y": encode(point[33:]),
 	}
 	return map[string]any{"keys": []any{key}}, nil
@@ -98,8 +99,14 @@ func (i *TokenIssuer) signToken(query url.Values, now time.Time) (string, error)
 	if err != nil {
 		return "", errors.New("exp, nbf and iat are numbers: give seconds since 1970")
 	}
+	return i.Sign(payload)
+}
+
+// Sign returns the token for claims in JSON.
+func (i *TokenIssuer) Sign(payload []byte) (string, error) {
+	header := `{"alg":"ES256","typ":"JWT","kid":"` + cmp.Or(i.KeyID, issuerKeyID) + `"}`
 	encode := base64.RawURLEncoding.EncodeToString
-	signed := encode([]byte(tokenHeader)) + "." + encode(payload)
+	signed := encode([]byte(header)) + "." + encode(payload)
 	digest := sha256.Sum256([]byte(signed))
 	signature, err := i.Key.SignRaw(rand.Reader, digest[:])
 	return signed + "." + encode(signature), err

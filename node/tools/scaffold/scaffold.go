@@ -1,5 +1,6 @@
 // Package scaffold writes a new application into a folder: a small one with a test, which
-// `concordat dev` runs. The files are those below templates, without their suffix.
+// `concordat dev` runs. The files are those below templates, without their suffix, and the
+// declarations of package jsapps.
 package scaffold
 
 import (
@@ -13,6 +14,7 @@ import (
 	"regexp"
 	"strings"
 
+	jsapps "concordat/js-apps"
 	"concordat/ledger/base/textfile"
 )
 
@@ -73,16 +75,25 @@ func (a App) Write(parent string) (files []string, err error) {
 		}
 		name := strings.TrimSuffix(strings.TrimPrefix(template, root+"/"), ".tmpl")
 		files = append(files, name)
-		return a.writeFile(filepath.Join(dir, filepath.FromSlash(name)), template)
+		return a.writeFile(filepath.Join(dir, filepath.FromSlash(name)), templates, template)
 	})
+	if err == nil && a.Language != Go {
+		err = fs.WalkDir(jsapps.Types, ".", func(source string, d fs.DirEntry, err error) error {
+			if err != nil || d.IsDir() {
+				return err
+			}
+			files = append(files, path.Join("types", d.Name()))
+			return a.writeFile(filepath.Join(dir, "types", d.Name()), jsapps.Types, source)
+		})
+	}
 	if err != nil {
 		return nil, errors.Join(err, os.RemoveAll(dir))
 	}
 	return files, nil
 }
 
-func (a App) writeFile(name, template string) error {
-	f, err := templates.Open(template)
+func (a App) writeFile(name string, from fs.FS, template string) error {
+	f, err := from.Open(template)
 	if err != nil {
 		return err
 	}
@@ -114,10 +125,10 @@ func (a App) Steps(program string) Steps {
 	s := Steps{Needs: "Node.js 18 or newer"}
 	switch a.Language {
 	case JavaScript:
-		s.Needs += ", for the test only"
-		s.Run = []string{enter, "npm install", "npm test", program + " dev ."}
+		s.Needs += ", for the types only"
+		s.Run = []string{enter, "npm install", program + " app test", program + " dev ."}
 	case TypeScript:
-		s.Run = []string{enter, "npm install", "npm test", "npm run build", program + " dev ."}
+		s.Run = []string{enter, "npm install", "npm test", program + " dev ."}
 	case Go:
 		program, s.Needs = "bin/"+a.Name, "Go 1.26 or newer"
 		s.Run = []string{

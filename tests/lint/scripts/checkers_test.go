@@ -91,7 +91,10 @@ func eslint(t *testing.T, root string, files []string) string {
 // tsc has the settings of the pages, and knows the globals of Node.js and of applications too.
 func tsc(t *testing.T, root string, files []string) string {
 	own, modules := fixture.Root(t), filepath.Join(*tools, "node_modules")
-	paths := []string{own + "/js-apps/concordat.d.ts", own + "/js-apps/loans/ccf.d.ts"}
+	paths := []string{
+		own + "/js-apps/concordat.d.ts", own + "/js-apps/types/ccf.d.ts",
+		own + "/js-apps/types/test.d.ts",
+	}
 	for _, name := range files {
 		paths = append(paths, filepath.Join(root, name))
 	}

@@ -19,6 +19,9 @@ func (a app) checkBundles(ctx context.Context, text []byte) error {
 		if name, _ := proposed.Name(); name != "set_js_app" || !given {
 			continue
 		}
+		if _, atTop := value.Get("metadata").Lookup("web_globals"); atTop {
+			a.Warn("a service ignores web_globals at the top of a proposal's metadata: put it into each endpoint, as `concordat app proposal` does")
+		}
 		b, err := bundle.Parse(bytes.NewReader(value.Append(nil)))
 		var warnings []string
 		if err == nil {

@@ -34,7 +34,10 @@ type Files struct {
 // Load reads the maps that an application's modules name, inline or in files below its folder.
 // Sources has the modules by their names below src. Unreadable maps are left out: traces then show
 // the compiled file.
-func Load(app string, sources map[string]string) *Files {
+func Load(app string, sources map[string]string) *Files { return LoadBelow(app, "src", sources) }
+
+// LoadBelow is Load for modules whose names begin in another folder of the application.
+func LoadBelow(app, folder string, sources map[string]string) *Files {
 	f := &Files{
 		app: app, file: map[string]string{}, text: map[string][]byte{}, maps: map[string]*Map{},
 		mapPath: map[string]string{},
@@ -49,7 +52,7 @@ func Load(app string, sources map[string]string) *Files {
 	defer root.Close()
 	total := 0
 	for name, source := range sources {
-		base := "src"
+		base := folder
 		if !fileExists(root, path.Join(base, name)) &&
 			fileExists(root, path.Join("dist/src", name)) {
 			base = "dist/src"

@@ -81,6 +81,8 @@ function defineGlobal(name, module, enumerable) {
     configurable: true,
     enumerable,
     get: () => host.require(module)[name],
-    set: (value) => Object.defineProperty(globalThis, name, { value, writable: true }),
+    set(value) {
+      Object.defineProperty(globalThis, name, { value, writable: true });
+    },
   });
 }

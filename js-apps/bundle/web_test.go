@@ -1,0 +1,56 @@
+package bundle_test
+
+import (
+	"strings"
+	"testing"
+	"testing/fstest"
+
+	"concordat/js-apps/apptest"
+	"concordat/js-apps/bundle"
+	"concordat/tests/fixture"
+)
+
+// webApp has more properties at the top level and in its endpoint, and a library.
+func webApp(top, own, library string) fstest.MapFS {
+	return fstest.MapFS{
+		"app.json": {Data: []byte(`{` + top + `"endpoints": {"/": {"get": {` + own + `"js_module": "m.js",
+			"js_function": "f", "mode": "readonly", "authn_policies": [], "await_promise": true}}}}`)},
+		"src/m.js":   {Data: []byte(`import "./lib.js"; export const f = async () => ({body: typeof URL})`)},
+		"src/lib.js": {Data: []byte(library)},
+	}
+}
+
+const withWeb, withoutWeb = `"web_globals": true,`, `"web_globals": false,`
+
+func TestAnEndpointOverridesTheChoiceOfWebGlobals(t *testing.T) {
+	for _, c := range [][3]string{
+		{"", "", "undefined"}, {withWeb, "", "function"}, {"", withWeb, "function"},
+		{withWeb, withoutWeb, "undefined"}, {withoutWeb, withWeb, "function"},
+	} {
+		got := apptest.New(t, webApp(c[0], c[1], "")).Do(apptest.Request{Method: "GET", Target: "/"})
+		fixture.Equal(t, got.Text(), c[2], c)
+	}
+	const bad = `"web_globals": "yes",`
+	for _, app := range []fstest.MapFS{webApp(bad, "", ""), webApp("", bad, "")} {
+		if _, err := bundle.Read(app); err == nil || !strings.Contains(err.Error(), "true or false") {
+			t.Error(err)
+		}
+	}
+}
+
+func TestToolsSayWhenAnAppNeedsWebGlobals(t *testing.T) {
+	const hidden = `try { new URL("a:") } catch {}`
+	for _, c := range [][3]string{
+		{"", hidden, `lib.js uses URL, which this endpoint lacks. Add "web_globals": true`},
+		{"", `() => globalThis.crypto.randomUUID()`, "uses crypto.randomUUID"},
+		{"", `(own) => own.atob(new URLPattern())`, ""},
+		{withWeb, `new URL("a:")`, ""},
+		{withoutWeb, hidden, ""},
+	} {
+		b := fixture.Must(bundle.Read(webApp(c[0], "", c[1])))(t)
+		warned := strings.Join(fixture.Must(b.CheckHandlers(t.Context()))(t), "\n")
+		if !strings.Contains(warned, c[2]) || (c[2] == "") != (warned == "") {
+			t.Errorf("%q: %s", c, warned)
+		}
+	}
+}

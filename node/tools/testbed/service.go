@@ -1,0 +1,156 @@
+// Package testbed runs an application for its tests. It has a node's own routing, authentication,
+// engine, store, history and jobs, but no network, disk, consensus or governance. The test sets the
+// clock and registers the callers.
+//
+// A Service is used by one goroutine. It starts one for the index, which Close ends.
+package testbed
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"concordat/governance/tables"
+	"concordat/js-apps/api"
+	"concordat/js-apps/bundle"
+	"concordat/ledger/answer"
+	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/kv"
+	"concordat/node/auth/policy"
+	"concordat/node/endpoints/js"
+	"concordat/node/endpoints/native"
+	"concordat/node/http/frontend"
+	"concordat/node/models"
+)
+
+// Config names the application: one in JavaScript, or one in Go.
+type Config struct {
+	Bundle *bundle.Bundle
+	Native native.Build
+	// Log gets what the node would log, with the details of exceptions.
+	Log *slog.Logger
+}
+
+// Service is an application on a ledger in memory.
+type Service struct {
+	ctx      context.Context
+	stop     context.CancelFunc
+	indexer  sync.WaitGroup
+	ledger   *memoryLedger
+	apps     *api.Apps
+	frontend *frontend.Frontend
+	clock    atomic.Int64       // milliseconds since 1970
+	holders  map[string]*Caller // of certificates, by role and name
+}
+
+var discardLog = slog.New(slog.DiscardHandler)
+
+// Start deploys an application on an empty ledger. Unless it fails, the caller must call Close.
+func Start(ctx context.Context, c Config) (s *Service, err error) {
+	s = &Service{apps: api.NewApps(), holders: map[string]*Caller{}}
+	s.clock.Store(startTime.UnixMilli())
+	if s.ledger, err = newMemoryLedger(s.Now); err != nil {
+		return nil, err
+	}
+	s.ctx, s.stop = context.WithCancel(ctx)
+	s.indexer.Go(func() { s.ledger.index.Run(s.ctx) })
+	if err := s.deploy(c); err != nil {
+		return nil, errors.Join(err, s.Close())
+	}
+	return s, nil
+}
+
+// Close frees the service's memory.
+func (s *Service) Close() error {
+	s.stop()
+	s.indexer.Wait()
+	s.apps.Close()
+	return errors.Join(s.ledger.index.Close(), s.ledger.store.Close())
+}
+
+func (s *Service) deploy(c Config) error {
+	if err := s.Update(func(tx *kv.Tx) error { return s.writeGenesis(tx, c.Bundle) }); err != nil {
+		return err
+	}
+	actor, err := s.newActor(c)
+	if err != nil {
+		return err
+	}
+	s.frontend, err = frontend.New(frontend.Config{
+		Actors: []frontend.Actor{actor}, Ledger: func() frontend.Ledger { return s.ledger },
+		Receipt: s.ledger.history.Receipt, Clock: s.readClock, Log: c.Log,
+		Observe: func(*frontend.Context) {}, // as in a sandbox, the log then has the value of a panic
+	})
+	return err
+}
+
+func (s *Service) newActor(c Config) (frontend.Actor, error) {
+	l := s.ledger
+	h := native.Host{
+		Policies: policy.Set{Now: s.Now}.ForApps(), AllOf: policy.AllOf, Historical: l.history,
+		Index: l.index, Consensus: l, Now: s.Now, Log: c.Log, NodeID: l.nodeKey.ID(),
+		COSE:        func() (string, string) { return coseIssuer, coseSubject },
+		ServiceKeys: func() ([][]byte, error) { return [][]byte{l.key.SPKI()}, nil },
+		Program:     answer.App{Kind: answer.KindProgram},
+	}
+	if c.Native == nil {
+		return frontend.Actor{Name: "app", Dynamic: js.New(js.Config{
+			Apps: s.apps, Policies: h.Policies, AllOf: h.AllOf, Consensus: l, Historical: l.history,
+			Index: l.index, Log: c.Log, Clock: s.Now,
+			Models: &models.Service{}, // it finds no model on the ledger
+			Self:   api.Self{NodeID: h.NodeID, ServiceKeys: h.ServiceKeys},
+		})}, nil
+	}
+	a, err := c.Native(h)
+	if err != nil {
+		return frontend.Actor{}, err
+	}
+	return frontend.Actor{Name: "app", Endpoints: a.Endpoints, Dynamic: a.Dynamic}, nil
+}
+
+// writeGenesis writes the rows that the default constitution would. b may be nil.
+func (s *Service) writeGenesis(tx *kv.Tx, b *bundle.Bundle) error {
+	tx.Map(tables.JSRuntimeOptions).Put(tables.Z8, []byte(`{"log_exception_details":true}`))
+	if b == nil {
+		return nil
+	}
+	tx.Map(tables.InterpreterFlush).Put([]byte("raw_query"), []byte("true"))
+	for _, m := range b.Modules {
+		tx.Map(tables.ModulesTable).Put([]byte("/"+m.Name), []byte(m.Module))
+	}
+	metadata, err := jsondoc.Parse(b.Metadata)
+	if err != nil {
+		return err
+	}
+	var indexed []string
+	for _, route := range metadata.Get("endpoints").Members() {
+		for _, verb := range route.Value.Members() {
+			key := strings.ToUpper(verb.Name) + " " + route.Name
+			tx.Map(tables.EndpointsTable).Put([]byte(key), answer.EndpointRow(verb.Value))
+			for _, table := range verb.Value.Get("indexed_maps").Items() {
+				name, _ := table.Str()
+				indexed = append(indexed, name)
+			}
+		}
+	}
+	slices.Sort(indexed)
+	return s.ledger.index.Watch("the application", slices.Compact(indexed)...)
+}
+
+// Update runs f in a transaction outside the application, and commits what it wrote.
+func (s *Service) Update(f func(*kv.Tx) error) error {
+	tx := s.ledger.Begin()
+	defer tx.Release()
+	if err := f(tx); err != nil || !tx.Wrote() {
+		return err
+	}
+	_, err := s.ledger.Submit(tx, frontend.SubmitOptions{})
+	return err
+}
+
+// Certificate returns the service's certificate in PEM, under which its receipts are valid.
+func (s *Service) Certificate() []byte { return s.ledger.cert }

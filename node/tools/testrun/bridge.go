@@ -1,0 +1,97 @@
+package testrun
+
+import (
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"strings"
+	"time"
+
+	"concordat/js-apps/api"
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/node/tools/testbed"
+)
+
+// bridge lets harness.js use a service. Each function gets one bridgeArgs in JSON.
+type bridge struct {
+	service *testbed.Service
+	callers []*testbed.Caller // the first is anonymous
+}
+
+// bridgeArgs has the arguments of all functions. Each reads its own.
+type bridgeArgs struct {
+	Caller     int // an index of bridge.callers
+	Name       string
+	Data       json.RawMessage
+	Claims     map[string]any
+	Request    testbed.Request
+	Millis     int64
+	Key, Value []byte
+}
+
+func newBridge(s *testbed.Service) *bridge { return &bridge{s, []*testbed.Caller{{}}} }
+
+func (b *bridge) globals() api.Globals {
+	s, functions := b.service, map[string]api.Native{}
+	for name, f := range map[string]func(bridgeArgs) (any, error){
+		"user":    func(a bridgeArgs) (any, error) { return b.addCaller(s.User(a.Name, a.Data)) },
+		"member":  func(a bridgeArgs) (any, error) { return b.addCaller(s.Member(a.Name, a.Data)) },
+		"token":   func(a bridgeArgs) (any, error) { return b.addCaller(s.Token(a.Claims)) },
+		"events":  func(a bridgeArgs) (any, error) { return s.Events(b.callers[a.Caller]) },
+		"setTime": func(a bridgeArgs) (any, error) { return s.SetTime(time.UnixMilli(a.Millis)) },
+		"call":    b.call,
+		"get":     b.getRow,
+		"set":     b.setRow,
+	} {
+		functions[name] = func(_ *kv.Tx, texts []string) (any, error) {
+			var a bridgeArgs
+			err := json.Unmarshal([]byte(strings.Join(texts, "")), &a)
+			if err != nil || a.Caller < 0 || a.Caller >= len(b.callers) {
+				return nil, errors.New(name + " got a value of a wrong type: see types/test.d.ts")
+			}
+			return f(a)
+		}
+	}
+	return api.Globals{"testBridge": {Functions: functions}}
+}
+
+func (b *bridge) addCaller(c *testbed.Caller, err error) (any, error) {
+	if err != nil {
+		return nil, err
+	}
+	b.callers = append(b.callers, c)
+	return []any{len(b.callers) - 1, c}, nil
+}
+
+func (b *bridge) call(a bridgeArgs) (any, error) {
+	r, err := b.service.Call(b.callers[a.Caller], a.Request)
+	if err != nil {
+		return nil, err
+	}
+	result := map[string]any{"status": r.Status, "headers": r.Headers, "body": r.Body}
+	if r.Claims != (ledger.Digest{}) {
+		result["claims"] = hex.EncodeToString(r.Claims[:])
+	}
+	return result, nil
+}
+
+func (b *bridge) getRow(a bridgeArgs) (value any, err error) {
+	err = b.service.Update(func(tx *kv.Tx) error {
+		if row, ok := tx.Map(a.Name).Get(a.Key); ok {
+			value = append([]byte{}, row...)
+		}
+		return nil
+	})
+	return value, err
+}
+
+func (b *bridge) setRow(a bridgeArgs) (any, error) {
+	if a.Name == "" || strings.HasPrefix(strings.TrimPrefix(a.Name, "public:"), "ccf.internal.") {
+		return nil, errors.New("a test may write the tables of the app and of governance only")
+	}
+	return nil, b.service.Update(func(tx *kv.Tx) error {
+		tx.Map(a.Name).Put(a.Key, a.Value)
+		return nil
+	})
+}
