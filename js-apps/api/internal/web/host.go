@@ -36,7 +36,7 @@ func (h *hostParser) before(u *url.Url, host string) string {
 	if err != nil || !utf8.ValidString(domain) {
 		return invalidHost
 	}
-	h.domain, err = domainProfile.ToASCII(domain)
+	h.domain, err = domainToASCII(domain)
 	switch {
 	case err != nil || h.domain == "" || strings.ContainsFunc(h.domain, isForbiddenInDomain):
 		return invalidHost
@@ -49,6 +49,24 @@ func (h *hostParser) before(u *url.Url, host string) string {
 }
 
 func (h *hostParser) after(*url.Url, string) string { return h.domain }
+
+// domainToASCII adds two refusals of UTS 46 to package idna. That takes an empty or non-ASCII text
+// after "xn--" for Punycode, and misses right-to-left letters that come from the mapping.
+func domainToASCII(domain string) (string, error) {
+	isDot := func(r rune) bool { return strings.ContainsRune(".。．｡", r) }
+	for _, label := range strings.FieldsFunc(domain, isDot) {
+		mapped, _ := domainProfile.ToUnicode("0" + label) // with the digit, it decodes nothing
+		code, isPunycode := strings.CutPrefix(mapped, "0xn--")
+		if isPunycode && (code == "" || utf8.RuneCountInString(code) != len(code)) {
+			return "", ErrInvalidURL
+		}
+	}
+	ascii, err := domainProfile.ToASCII(domain)
+	if err != nil {
+		return "", err
+	}
+	return domainProfile.ToASCII(ascii)
+}
 
 func isForbiddenInDomain(r rune) bool { return url.ForbiddenDomainCodePoint.Test(uint(r)) }
 

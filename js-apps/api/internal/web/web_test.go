@@ -77,6 +77,7 @@ func TestStandards(t *testing.T) {
 		{`new URL("http://127.0.0.+1").host`, "127.0.0.+1"},
 		{`new URL("http://+127.0.0.1")`, "TypeError"},
 		{`new URL("http://a_b.bücher.de").host`, "a_b.xn--bcher-kva.de"},
+		{`["1.2.3.4.xn--", "xn--é-", "aℵ"].some((host) => URL.canParse("http://" + host))`, "false"},
 		{`new URL("#b", "a:/?")`, "a:/?#b"},
 		{`new URL("http://h", "")`, "TypeError"},
 		{`[URL.parse("x"), URL.parse("x", "a:/"), URL.canParse("x"), URL.canParse("a:")]`, ",a:/x,false,true"},
