@@ -133,7 +133,7 @@ func TestAllNodesMove(t *testing.T) {
 	c.await(carol, "concordat status", "bob has to finish the move", "3 of 3 alive")
 	stop(bob)
 	c.await(carol, "concordat status", "bob's node is silent")
-	orgs.RunStep(t, c.list, steps[1])
+	orgs.RunStep(t, []*orgs.Org{bob}, steps[1])
 	c.cutPower(c.list...)
 	c.arrive(1)
 
@@ -150,8 +150,8 @@ func TestAllNodesMove(t *testing.T) {
 		c.arrive(i)
 	}
 
-	// No seed is left. Bob's follower has not been restarted since the others moved.
-	c.await(bob, "concordat follow status --output json", `"https://`+alice.Address)
+	// No seed is left. Bob's follower has learnt the last address while it ran.
+	bob.Follower.WaitOutput(`new source" source=https://` + alice.Address)
 	c.cutPower(c.list...)
 	bob.Run("concordat backup run ../backup").Exits(0)
 	stop(bob)
