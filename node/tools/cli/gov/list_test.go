@@ -42,7 +42,7 @@ func TestListCommands(t *testing.T) {
 	for what, want := range map[string]string{
 		"members": paddedID("2f1a") + "  Active          Participant  {\"a\":1}\n",
 		"users":   paddedID("77") + "        {\"role\":\"auditor\\u001b[2J\"}\n",
-		"nodes":   paddedID("99") + "  Pending  a:1,b:2    \n",
+		"nodes":   paddedID("99") + "  Pending  a:1,b:2           \n",
 	} {
 		flags.gov(t, what).Exits(cmdutil.ExitOK).Prints(want)
 		var list []map[string]any

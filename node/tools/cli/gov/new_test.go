@@ -59,6 +59,9 @@ func TestNewMakesEveryAction(t *testing.T) {
 			case action.Script:
 				value = dir + "/a.js"
 			}
+			if a.Name == "move_node" && f.Kind == action.Text {
+				value = f.Example
+			}
 			if f.Name == "security_policy" {
 				continue // the digest must be that of the policy
 			}
