@@ -56,6 +56,11 @@ func describeStep(name string, args Args, d *Directory) Step {
 	if name == Opening && args["previous_service_identity"] != nil {
 		return d.describeRecovery(args)
 	}
+	if name == "set_member_data" {
+		if step, isRecord := d.describeRecord(args); isRecord {
+			return step
+		}
+	}
 	return Step{name, a.expandTemplate(a.titleTemplate, args, d, true), a.formatSentence(args, d)}
 }
 

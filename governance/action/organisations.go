@@ -1,6 +1,7 @@
 package action
 
 import (
+	"encoding/json"
 	"strings"
 
 	"concordat/governance/organisation"
@@ -59,4 +60,20 @@ func describeAdmission(v Args) string {
 			", whose vote, recovery share, operator and nodes end." + dropsOthersSentence
 	}
 	return s
+}
+
+// describeRecord describes a set_member_data whose data is a record and nothing else.
+func (d *Directory) describeRecord(args Args) (step Step, isRecord bool) {
+	data, _ := json.Marshal(args["member_data"]) // it was just read
+	o := organisation.FromMember(normalizeIfID(args.clippedText("member_id")), data)
+	if !o.Recorded || organisation.OtherData(data) != nil {
+		return step, false
+	}
+	nodes := "no node"
+	if o.OperatorID != "" {
+		nodes = "the nodes of operator " + o.OperatorID
+	}
+	return Step{"set_member_data", "Record the organisation " + o.Name,
+		"Records member " + d.formatSubject("member", o.MemberID, false) + " as the organisation " +
+			o.Name + ", which runs " + nodes + ". It has no other data."}, true
 }

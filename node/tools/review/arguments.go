@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"concordat/governance/action"
+	"concordat/governance/organisation"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/node/tools/image"
@@ -20,7 +21,7 @@ type Argument struct {
 	Text   string `json:"text,omitempty"` // raw
 	// Omitted is the number of lines of the text, if a view leaves it out.
 	Omitted int `json:"omitted,omitempty"`
-	// InDiff: the rows that CompletePreview computes show it, or a fingerprint covers it.
+	// InDiff: the rows that CompletePreview computes show it, or the sentence has it in words.
 	InDiff bool `json:"-"`
 }
 
@@ -67,7 +68,7 @@ func omittedArguments(position int, name string, args jsondoc.Value,
 			list = append(list, files...)
 		} else if truncated || !sentenceCovers(sentence, name, m) {
 			argument := newArgument(position, m.Name, m.Value)
-			argument.InDiff = isKeyOfCard(name, m)
+			argument.InDiff = isKeyOfCard(name, m) || isOnlyRecord(name, m)
 			list = append(list, argument)
 		}
 	}
@@ -78,6 +79,12 @@ func omittedArguments(position int, name string, args jsondoc.Value,
 func isKeyOfCard(name string, m jsondoc.Member) bool {
 	return name == action.Admission && m.Value.Kind() == jsondoc.String &&
 		slices.Contains([]string{"cert", "encryption_pub_key", "operator_cert"}, m.Name)
+}
+
+// isOnlyRecord reports whether an argument is an organisation's record, which has its own sentence.
+func isOnlyRecord(name string, m jsondoc.Member) bool {
+	return name == "set_member_data" && m.Name == "member_data" &&
+		organisation.OtherData(m.Value.Append(nil)) == nil
 }
 
 // newArgument returns a string of several lines as that text, and any other value as JSON.
