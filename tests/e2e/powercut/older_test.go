@@ -91,7 +91,10 @@ func foundByHand(t *testing.T, program string) *consortium {
 		service.Wait(t, o.Name+" is active", func() bool {
 			return o.Run("concordat gov activate --member-cert m_cert.pem --member-key m_privk.pem --url https://"+o.Address).Code == 0
 		})
-		o.Run("concordat login m --member-cert m_cert.pem --member-key m_privk.pem --memory follower --allow virtual --url " + strings.Join(urls, ",")).Exits(0)
+		o.Run("concordat login m --member-cert m_cert.pem --member-key m_privk.pem --memory follower --url " + strings.Join(urls, ",")).Exits(0)
+		if t.Failed() { // without a profile, commands would go to the default address
+			t.FailNow()
+		}
 		command = fmt.Sprintf(`"Join","join":{"target_rpc_address":%q}`, alice.Address)
 	}
 	for _, action := range []string{
