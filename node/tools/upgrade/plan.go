@@ -60,9 +60,7 @@ func (s *State) Plan() []Step {
 // vote moves.
 func (s *State) DescribeStepsLeft() (lines []string) {
 	for _, step := range s.Plan() {
-		isDecided := slices.ContainsFunc(s.seatNode(),
-			func(a consortium.Step) bool { return a.Args["node_id"] == step.Node })
-		if !step.Done && !isDecided {
+		if !step.Done && !s.isReplacedByVote(step.Node) {
 			lines = append(lines, strings.TrimSpace(step.Text+" "+strings.Join(step.Commands, "; ")))
 		}
 	}
@@ -165,6 +163,9 @@ func (s *State) seatStep(n *node, isFirst bool) Step {
 		return step
 	default:
 		step.Text = fmt.Sprintf("Restart %s with the new program and the command %s", n, command)
+	}
+	if needsConfig {
+		step.Text += ", which the first line sets"
 	}
 	hasRule := s.hasRule() || len(s.replacementRule()) > 0
 	switch {

@@ -118,6 +118,17 @@ func TestTheNextVote(t *testing.T) {
 	}
 }
 
+func TestTheRulesForRecoveryWaitForTheLastOlderNode(t *testing.T) {
+	s := newState()
+	for _, change := range []func(*State){voted, allMoved, restarted, unattended} {
+		change(s)
+	}
+	s.trusted[1].code = oldCode
+	fixture.Equal(t, s.nextNames(t), "")
+	s.waiting[0].WaitsBecause = "let members trust it"
+	fixture.Equal(t, s.nextNames(t), "transition_node_to_trusted remove_node set_recovery_approval set_certificate_authority")
+}
+
 func TestEachPlatformHasOneVote(t *testing.T) {
 	digest := strings.Repeat("ab", 48)
 	for format, c := range map[tables.QuoteFormat]struct {

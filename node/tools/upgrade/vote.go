@@ -103,11 +103,17 @@ func (s *State) seatsLeft() []*node {
 
 func knowsUpgrades(n *node) bool { return n.knowsUpgrades }
 
-func (s *State) primaryKnowsUpgrades() bool {
-	return slices.ContainsFunc(s.trusted, func(n *node) bool {
-		return n.knowsUpgrades && n.ID == s.network.Primary
-	})
+// primary returns an empty node during an election.
+func (s *State) primary() *node {
+	for _, n := range s.trusted {
+		if n.ID == s.network.Primary {
+			return n
+		}
+	}
+	return &node{}
 }
+
+func (s *State) primaryKnowsUpgrades() bool { return s.primary().knowsUpgrades }
 
 func (s *State) beginUpgrade() []consortium.Step {
 	if s.votedCode() == s.Code || len(s.seatsLeft()) == 0 ||
@@ -179,8 +185,9 @@ func (s *State) missingRecoveryRules() (actions []consortium.Step) {
 
 // recoveryRules waits until no older node can become the primary, which would make no authority.
 func (s *State) recoveryRules() []consortium.Step {
-	isOlder := func(n *node) bool { return !n.knowsUpgrades && s.successorOf(n) == nil }
-	if !s.unattended || !s.primaryKnowsUpgrades() || slices.ContainsFunc(s.trusted, isOlder) {
+	primary := s.primary()
+	mayBeOlder := func(n *node) bool { return n.code != primary.code && !s.isReplacedByVote(n.ID) }
+	if !s.unattended || !primary.knowsUpgrades || slices.ContainsFunc(s.trusted, mayBeOlder) {
 		return nil
 	}
 	return append(s.missingRecoveryRules(), s.replacementRule()...)
@@ -225,6 +232,11 @@ func (s *State) seatNode() []consortium.Step {
 			act("remove_node", args{"node_id": seat.ID})...)
 	}
 	return nil
+}
+
+func (s *State) isReplacedByVote(id string) bool {
+	return slices.ContainsFunc(s.seatNode(),
+		func(a consortium.Step) bool { return a.Args["node_id"] == id })
 }
 
 // needsMembers reports whether a primary's reason for a node to wait ends only by a vote. Released

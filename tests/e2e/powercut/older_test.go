@@ -37,7 +37,7 @@ func TestAServiceOfTheSecondReleaseBecomesUnattended(t *testing.T) {
 	}
 	c.checkUpgraded()
 	for _, o := range c.orgs {
-		o.StartFollower()
+		o.Follower = o.Start("concordat follow --allow virtual")
 	}
 	c.waitPrints("concordat status", "needs no person", "all is well")
 	var network struct {
@@ -49,7 +49,8 @@ func TestAServiceOfTheSecondReleaseBecomesUnattended(t *testing.T) {
 	c.load = startLoad(t, c.clients)
 	c.first = c.load.waitCommits(t)
 	c.firstReceipt = c.fetchReceipt(c.first)
-	c.cutWithFollowers()
+	c.cut()
+	c.start(c.orgs...)
 	c.checkWell()
 	fixture.Contains(t, c.audit(), "the upgrade is complete", "approved_opening")
 }
@@ -87,7 +88,7 @@ func foundByHand(t *testing.T, program string) *consortium {
 			fixture.Check(t, os.WriteFile(o.Path("service_cert.pem"), fixture.File(t, alice.Path("service_cert.pem")), 0o644))
 		}
 		o.NodeProgram = program
-		o.StartNode()
+		c.start(o)
 		service.Wait(t, o.Name+" is active", func() bool {
 			return o.Run("concordat gov activate --member-cert m_cert.pem --member-key m_privk.pem --url https://"+o.Address).Code == 0
 		})

@@ -126,7 +126,6 @@ func (c *consortium) voteUpgrade(args string) {
 		}
 		return nil
 	})
-	c.Log(r.Errs)
 	c.orgs[2].Run("concordat gov vote " + strings.TrimSpace(r.Out)).Exits(0).Prints("Accepted")
 }
 
