@@ -24,7 +24,7 @@ func TestSchedule(t *testing.T) {
 	namesake := Custom("scheduler", func(*Ctx) (*Caller, error) { return nil, nil })
 	w := newTestServer(t, func(a *App) error {
 		a.Handle("POST", "/schedule", schedule, open)
-		a.Handle("GET", "/schedule", schedule, open)
+		a.Handle("GET", "/schedule", schedule, open, ReadOnly())
 		a.Handle("POST", "/job", echo, Auth(NoAuth, Scheduler))
 		a.Handle("POST", "/namesake", echo, Auth(namesake))
 		return nil

@@ -27,6 +27,7 @@ func TestErrorMappings(t *testing.T) {
 		{refusal.ErrTooManyPending, `503 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`},
 		{refusal.ErrDiskFull, `503 retry-after=10 {"error":{"code":"InsufficientStorage","message":"The disks of the service's nodes are nearly full. Nothing of this request was recorded: send it again when the operators have made room."}}`},
 		{errNoMemory, `503 retry-after=1 {"error":{"code":"InsufficientMemory","message":"This node has no memory for the request now. Nothing of it was recorded: send it again."}}`},
+		{errNoTime, `503 retry-after=1 {"error":{"code":"TimeUnavailable","message":"No majority of the nodes has told this one its clock. Nothing of the request was recorded: send it again."}}`},
 		{errorWithArgs{errScriptTooBig, []any{256}}, `500 {"error":{"code":"InternalError","message":"The script needs more than the 256 MiB that this node has for one: give the node more memory, or let the request do less."}}`},
 		{refusal.ErrReconfiguring, `503 retry-after=1 {"error":{"code":"ReconfigurationInProgress","message":"Another change of the service's nodes is under way. Nothing of this request was recorded: send it again."}}`},
 		{fmt.Errorf("%w: it leaves no node; trust another node first", refusal.ErrWouldStall), `503 retry-after=5 {"error":{"code":"ReconfigurationRefused","message":"Nothing of this request was recorded: this change would stop the service: it leaves no node; trust another node first. Then send it again."}}`},
