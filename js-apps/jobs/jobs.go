@@ -21,7 +21,7 @@ const (
 	Table = "ccf.internal.concordat.jobs"
 	// RetriesTable has those that have failed.
 	RetriesTable = Table + ".retries"
-	// Policy is the authentication policy that admits jobs, and nobody else.
+	// Policy is the authentication policy that admits only jobs.
 	Policy = "scheduler"
 )
 

@@ -22,7 +22,8 @@ func applyTime(s *kv.Store, millis int64) {
 }
 
 func TestOnlyALaterTimeConflicts(t *testing.T) {
-	for other, want := range map[int64]bool{99: false, 499: false, 500: false, 501: true, 1000: true} {
+	conflicts := map[int64]bool{99: false, 499: false, 500: false, 501: true, 1000: true}
+	for other, want := range conflicts {
 		s := newStore(t)
 		tx := s.Begin()
 		Record(tx, max(500, Recorded(tx)))

@@ -81,7 +81,7 @@ func (c *Context) Schedule(at time.Time, path string, body []byte) error {
 	return nil
 }
 
-// IsJob reports whether the request is a job. Nobody gets its response.
+// IsJob reports whether the request is a job. Its response is dropped.
 func (c *Context) IsJob() bool { return c.job != nil }
 
 // jobRun is the job of a request.

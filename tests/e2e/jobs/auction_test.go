@@ -115,7 +115,8 @@ func TestAnAuctionClosesOnceWhileItsPrimaryIsKilled(t *testing.T) {
 	t.Logf("killed %d ms before the deadline, closed %d ms after it",
 		lot.Deadline-killedAt, closing.ClosedAt-lot.Deadline)
 	const furtherElection = 15_000
-	if closing.Price != 120 || closing.ClosedAt < lot.Deadline || closing.ClosedAt > ableAt+furtherElection ||
+	if closing.Price != 120 || closing.ClosedAt < lot.Deadline ||
+		closing.ClosedAt > ableAt+furtherElection ||
 		killedAt < lot.Deadline && closing.Node == killed.ID {
 		t.Errorf("the auction closed with %+v; its deadline was %d", closing, lot.Deadline)
 	}
@@ -138,6 +139,6 @@ func TestAnAuctionClosesOnceWhileItsPrimaryIsKilled(t *testing.T) {
 	code, out := service.Run(t, "receipt", "verify", proof, "--service-cert", cert)
 	fixture.Equal(t, code, 0, out)
 	fixture.Contains(t, strings.Join(strings.Fields(out), " "), "POST /app/bids", "request 150",
-		"409 Conflict", "the auction is closed", service.CertID(t, s.Read(loser+"_cert.pem")))
+		"status 409", "the auction is closed", service.CertID(t, s.Read(loser+"_cert.pem")))
 	checkLedger(t, filepath.Join(survivor.Dir, "ledger"))
 }
