@@ -69,7 +69,6 @@ func (w *eventWorld) read(account, query, accept string) func() string {
 	synctest.Wait()
 	return func() string {
 		synctest.Wait()
-		defer synctest.Wait()
 		return got.String()
 	}
 }
