@@ -105,7 +105,9 @@ func TestWarningsAreJSON(t *testing.T) {
 func TestJournal(t *testing.T) {
 	var j WarningLog
 	old, renewed := keys.ValidForDays(begin, 6), keys.ValidForDays(begin.Add(6*day), 90)
-	certs := func(w keys.Validity) []Certificate { return []Certificate{{Service, "", "", true, w, 0}} }
+	certs := func(w keys.Validity) []Certificate {
+		return []Certificate{{Service, "", "", true, w, 0}}
+	}
 	for _, tt := range []struct {
 		at   time.Duration
 		list []Certificate

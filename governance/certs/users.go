@@ -9,7 +9,7 @@ import (
 )
 
 // MaxUserWarnings bounds the warnings about users in each state. So those who expired long ago hide
-// nobody who is about to.
+// no user who is about to.
 const MaxUserWarnings = 20
 
 // parsedUsers spares each check the parsing of all users' certificates.

@@ -59,7 +59,7 @@ type Caller struct {
 	// Extra is for data from a custom policy to its handlers.
 	Extra any
 	// Account names the caller in rows and events: unlike ID, it outlasts a renewed certificate or
-	// token. It is "" for a caller who is nobody in particular. If a custom policy sets only ID, it
+	// token. It is "" for an anonymous caller. If a custom policy sets only ID, it
 	// is "custom:POLICY:ID".
 	Account string
 }

@@ -23,7 +23,8 @@ func TestRightsFollowARenewedUser(t *testing.T) {
 		for id, want := range map[string]bool{"a3": true, "a2": false, "b2": false} {
 			who := &frontend.Identity{ID: id, CertPEM: "a certificate"}
 			fixture.SlicesEqual(t, []bool{
-				v.admitsCaller(tx, Caller{Identity: who}), v.Audits(tx, who), v.allowsUploadBy(tx, who),
+				v.admitsCaller(tx, Caller{Identity: who}), v.Audits(tx, who),
+				v.allowsUploadBy(tx, who),
 			}, []bool{want, want, want}, listed, id)
 		}
 	}

@@ -36,7 +36,8 @@ func TestAParkedStreamIsSentAtOnceAndEndsWithItsClient(t *testing.T) {
 	for _, client := range []*http.Client{http1, http2Client()} {
 		iface, ended := nodeInterface(), make(chan struct{})
 		iface.HTTP2 = client != http1
-		_, addr := serveOn(t, iface, func(ctx context.Context, s *Session, r *Request, resp *Response) {
+		_, addr := serveOn(t, iface, func(ctx context.Context, s *Session, r *Request,
+			resp *Response) {
 			resp.Close = !r.HTTP2()
 			resp.SetLength(UnknownLength)
 			resp.Stream = func(w io.Writer) error {

@@ -14,7 +14,9 @@ func TestTheUsersOfAnOlderServiceExpireWithAWarning(t *testing.T) {
 	flags := pki.Flags(t, serve(map[string]string{
 		"/gov/service/users": fmt.Sprintf(`{"value":[{"certificate":%q}]}`, pki.Authority(t, "erin").PEM),
 	}))
-	c := fixture.Must(client.New(client.Options{URL: flags[1], ServiceCert: fixture.File(t, flags[3])}))(t)
+	c := fixture.Must(client.New(client.Options{
+		URL: flags[1], ServiceCert: fixture.File(t, flags[3]),
+	}))(t)
 	defer c.Close()
 	f := &Facts{Network: &Network{}}
 	fixture.Check(t, f.fetchExpiring(t.Context(), c))
