@@ -38,6 +38,8 @@ type audit struct {
 	present  *founding.Present
 	progress follow.Progress
 	head     *follow.Signature
+	// isOutdated: members have replaced the authority that was the anchor.
+	isOutdated bool
 }
 
 // dir has the anchor in its name, so that an interrupted audit resumes under no other one.
@@ -55,7 +57,7 @@ func (x *audit) run(ctx context.Context, from follow.Source) error {
 		return err
 	}
 	x.discard()
-	x.anchor = service
+	x.anchor, x.isOutdated = service, true
 	return x.follow(ctx, from)
 }
 
@@ -111,13 +113,15 @@ func (x *audit) read(ctx context.Context, f *follow.Follower) (err error) {
 }
 
 // adopt makes the audited copy the organisation's follower, unless there is one. It reports whether
-// it did. A follower that is there keeps the folder's certificate current; otherwise the copy's
-// takes its place.
+// it did. It drops the folder's certificate unless that may be newer than the copy's.
 func (x *audit) adopt(folder *founding.Folder) (bool, error) {
-	if names, _ := os.ReadDir(x.followerDir); len(names) > 0 {
+	names, _ := os.ReadDir(x.followerDir)
+	if len(names) == 0 || x.isOutdated {
+		folder.Profile.ServiceCert = ""
+	}
+	if len(names) > 0 {
 		return false, nil
 	}
-	folder.Profile.ServiceCert = ""
 	_ = os.Remove(x.followerDir) // it is empty or missing
 	if err := os.Rename(x.dir(), x.followerDir); err != nil {
 		return false, err

@@ -4,12 +4,16 @@ package founding
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/retry"
 	"concordat/node/attest/platform"
+	"concordat/node/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
@@ -49,6 +53,11 @@ func (r *Rebuilt) RunsOtherProgram() bool {
 func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
 	ledgerDir string) (_ *Rebuilt, err error) {
 	defer func() { err = withExitCode(err) }()
+	lock, err := lockFolder(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
 	k, err := openKept(a, c)
 	if err != nil {
 		return nil, err
@@ -75,6 +84,23 @@ func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
 	}
 	describeCopy(a, x, folder.Card.Identity, isNew)
 	return &Rebuilt{folder, x.present, at}, folder.Settle(x.present, at, r.URLs)
+}
+
+// lockInterval is the time between two attempts to lock the folder.
+const lockInterval = 100 * time.Millisecond
+
+// lockFolder waits its turn, since `recover start` and `recover approve` run side by side.
+func lockFolder(ctx context.Context) (*os.File, error) {
+	dir, err := os.Open(".")
+	if err != nil {
+		return nil, err
+	}
+	for !outputs.TryLock(dir) {
+		if err := retry.Sleep(ctx, lockInterval); err != nil {
+			return nil, errors.Join(err, dir.Close())
+		}
+	}
+	return dir, nil
 }
 
 // kept is what an organisation has kept: its folder, or else bare keys.

@@ -3,6 +3,7 @@
 package recovery
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,6 +17,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/backup"
+	"concordat/node/tools/roster"
 )
 
 // keptView is a successor. Services are named by the ids of their keys.
@@ -52,8 +54,30 @@ func describeKept(ctx context.Context, n *contact) (*keptView, error) {
 		Service: keys.CertKeyID(n.service), Previous: keys.CertKeyID(previous), Last: last.String(),
 		SignedAt: fetchSignatureTime(ctx, n.Client, last), Code: n.codeSource,
 	}
-	k.Nodes, k.VacantSeats, err = fetchSeats(ctx, n.Client)
-	return k, err
+	if k.Nodes, k.VacantSeats, err = fetchSeats(ctx, n.Client); err != nil {
+		return nil, err
+	}
+	members, errMembers := n.Members(ctx)
+	nodes, errNodes := n.Machines(ctx)
+	k.Risks = describeStrangers(members, nodes)
+	return k, cmp.Or(errMembers, errNodes)
+}
+
+// describeStrangers names the trusted nodes of no organisation, if all have a record. A recovery
+// without seats trusts any node with listed code, also that of an expelled operator.
+func describeStrangers(members []client.MemberInfo, nodes []client.NodeInfo) (risks []string) {
+	list := roster.FromLists(members, nodes)
+	for _, o := range list {
+		if !o.Recorded {
+			return nil
+		}
+	}
+	for _, n := range nodes {
+		if n.Status == "Trusted" && list.ByNode(n.ID) == nil {
+			risks = append(risks, fmt.Sprintf("node %.8s gets the secrets, and no member's operator runs it: find out whose it is", n.ID))
+		}
+	}
+	return risks
 }
 
 // maxSignatureBytes bounds a signature transaction.
