@@ -79,7 +79,7 @@ func ReadPresent(tx *kv.Tx, allow []string, newVerifier NewVerifier) (*Present, 
 
 func listKeys(tx *kv.Tx, table string) []string { return tables.Bytes{Name: table}.Keys(tx) }
 
-// readCode takes the code of a trusted node that could still join.
+// readCode takes the code of a trusted node that could still join, or that of an upgrade.
 func (p *Present) readCode(tx *kv.Tx, v attest.Verifier) error {
 	var listed *attest.Claims
 	for _, id := range slices.Sorted(maps.Keys(p.seats)) {
@@ -101,6 +101,11 @@ func (p *Present) readCode(tx *kv.Tx, v attest.Verifier) error {
 		return refusal("no node of this service runs code that its members list: ask them")
 	}
 	p.Code.setFrom(listed)
+	next, _, _ := tables.Upgrading.Get(tx) // the audit reports a bad row
+	if attest.Format(next.Format) == listed.Format {
+		p.Code.Measurement = cmp.Or(next.Measurement, p.Code.Measurement)
+		p.Code.HostData = cmp.Or(next.HostData, p.Code.HostData)
+	}
 	if p.Code.IsSNP() {
 		p.Code.Floor = snpfloor.Floor{}
 		tables.SNPTCB.EachReadable(tx, func(cpuid string, row tables.TCBVersion) {

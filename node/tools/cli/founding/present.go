@@ -49,7 +49,7 @@ func writePresent(w io.Writer, p *founding.Present, own string) {
 	writeLine(w, "fingerprint", "%s", founding.KeyFingerprint(p.Trusted()))
 }
 
-const otherProgramWarning = "the service's nodes run another program than this one: run your node with theirs, or it gets no seat"
+const otherProgramWarning = "members have chosen another program than this one: run your node with that"
 
 func presentWarnings(p *founding.Present, id founding.Identity) []string {
 	list := slices.Concat(codeWarnings(&p.Code), p.Warnings)
@@ -79,7 +79,10 @@ func (a app) adviseCode(ctx context.Context, folder *founding.Folder, invited *f
 		}
 		return invited
 	}
-	running := folder.FetchRunningCode(ctx, v)
+	return a.adviseRunningCode(invited, folder.FetchRunningCode(ctx, v))
+}
+
+func (a app) adviseRunningCode(invited *founding.Code, running []founding.Code) *founding.Code {
 	if len(running) == 0 {
 		a.Warn("no node tells which code the service runs now, and members may have replaced that of the invitation")
 		return &founding.Code{Platform: invited.Platform}
