@@ -1,5 +1,4 @@
-// anchor.go finds, in a ledger that nobody has verified yet, the certificate with which to audit
-// it.
+// anchor.go finds, in an unverified ledger, the certificate with which to audit it.
 
 package founding
 

@@ -176,7 +176,8 @@ func addressesOf(n *tables.NodeInfo) *Addresses {
 		raw = n.RPCInterfaces[slices.Min(slices.Collect(maps.Keys(n.RPCInterfaces)))]
 	}
 	var rpc, peer tables.Interface
-	if jsondoc.Unmarshal(raw, &rpc) != nil || jsondoc.Unmarshal(n.NodeToNodeInterface, &peer) != nil {
+	if jsondoc.Unmarshal(raw, &rpc) != nil ||
+		jsondoc.Unmarshal(n.NodeToNodeInterface, &peer) != nil {
 		return nil
 	}
 	if _, _, err := splitAddress(rpc.PublishedAddress); err != nil {

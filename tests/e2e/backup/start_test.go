@@ -45,5 +45,6 @@ func TestRecoverStartFromABucketAtANewAddress(t *testing.T) {
 	alice.Start("concordat recover start " + place + " --address " + alice.Address).
 		WaitOutput("the public ledger is read")
 	alice.Run("concordat recover approve").Exits(0).Prints("the service is open")
-	fixture.Check(t, alice.Client().WaitCommitted(t.Context(), fixture.Must(ledger.ParseTxID(last))(t)))
+	id := fixture.Must(ledger.ParseTxID(last))(t)
+	fixture.Check(t, alice.Client().WaitCommitted(t.Context(), id))
 }

@@ -162,7 +162,8 @@ func (r *Rebuild) auditCopy(ctx context.Context, x *audit, dir, memberKeyID stri
 
 func describeCopy(a *cmdutil.App, x *audit, id founding.Identity, isFollowerNew bool) {
 	fmt.Fprintf(a.Err, "the backup is of your service, %s, and ends at %s, signed at %s\n",
-		founding.KeyFingerprint(x.present.Trusted()), x.head.ID, x.head.Time.UTC().Format(time.RFC3339))
+		founding.KeyFingerprint(x.present.Trusted()), x.head.ID,
+		x.head.Time.UTC().Format(time.RFC3339))
 	if isFollowerNew {
 		a.Warn("your follower begins again from this backup, so it cannot tell what came later: ask the other members whether they have a newer copy")
 	}

@@ -58,7 +58,8 @@ func writeRecoveringFolder() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := os.CopyFS(filepath.Join(dir, founding.NodeDir), os.DirFS(founding.NodeDir)); err != nil {
+	err = os.CopyFS(filepath.Join(dir, founding.NodeDir), os.DirFS(founding.NodeDir))
+	if err != nil {
 		return "", err
 	}
 	return dir, os.WriteFile(filepath.Join(dir, founding.NodeConfigFile), text, 0o644)
