@@ -36,7 +36,8 @@ func TestFilesHaveTheNamesOfTheStartCommand(t *testing.T) {
 		"renewal.js", "models.js", "roots.js", "recovery.js", "builtin.js", "virtual.js",
 		"roles.js",
 	}
-	for i, f := range append(constitution.Files()[:10], constitution.Virtual(), constitution.Roles()) {
+	for i, f := range append(constitution.Files()[:10], constitution.Virtual(),
+		constitution.Roles()) {
 		if f.Name != want[i] || f.Text == "" {
 			t.Errorf("file %d is %q", i, f.Name)
 		}

@@ -82,7 +82,7 @@ const coreFiles = 4
 func findFiles(text string) inventory {
 	v := inventory{replaced: text, isDefault: true, rows: map[string]int{}}
 	files := Files()
-	// rest is the text without the files so far, of which the newest ends at last.
+	// rest is the text without the files so far. The newest ends at last.
 	rest, last, afterCore := text, 0, 0
 	for i, f := range append(files, Virtual(), Roles()) {
 		at, found := findFile(text, f)

@@ -95,7 +95,9 @@ func TestEachChangeSinceTheLastReleaseIsAFix(t *testing.T) {
 	// The first heading is that of the version in the making.
 	headings := regexp.MustCompile(`(?m)^## (\S+)`).FindAllSubmatch(fixture.File(t, "../../CHANGELOG.md"), 2)
 	version := string(headings[1][1])
-	if !slices.ContainsFunc(releases, func(r struct{ version, commit string }) bool { return r.version == version }) {
+	if !slices.ContainsFunc(releases, func(r struct{ version, commit string }) bool {
+		return r.version == version
+	}) {
 		t.Errorf("%s is released: add it to releases, and its files to releasedFiles", version)
 	}
 }

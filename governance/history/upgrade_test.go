@@ -24,7 +24,8 @@ var upgradedPlatforms = []upgradedPlatform{
 	{"tdx", "measurement", "node_code", tables.NodesCodeIDs, newCode, tables.QuoteInfo{Format: tables.QuoteTDX}},
 	{"snp", "measurement", "snp_measurement", tables.NodesSNPMeasurements, newCode, tables.QuoteInfo{Format: tables.QuoteSNP}},
 	{"snp", "host_data", "snp_host_data", tables.NodesSNPHostData, "", tables.QuoteInfo{
-		Format: tables.QuoteSNP, Quote: append(make([]byte, 0xC0), bytes.Repeat([]byte{0x11}, 32)...),
+		Format: tables.QuoteSNP,
+		Quote:  append(make([]byte, 0xC0), bytes.Repeat([]byte{0x11}, 32)...),
 	}},
 	{"azure-snp", "host_data", "snp_host_data", tables.NodesSNPHostData, newCode, tables.QuoteInfo{Format: tables.QuoteAzureSNP}},
 }
@@ -115,7 +116,9 @@ func TestOnlyTheCodeOfAnUpgradeTakesASeatAlone(t *testing.T) {
 		c := &replacementChange{use: tables.Replacement{
 			NodeID: livingNode, Replaces: deadNode, SilentSeconds: 60, Used: 1,
 		}}
-		c.in = tables.NodeInfo{CodeDigest: code, QuoteInfo: p.quote, Operator: operator, Status: tables.NodePending}
+		c.in = tables.NodeInfo{
+			CodeDigest: code, QuoteInfo: p.quote, Operator: operator, Status: tables.NodePending,
+		}
 		c.setAddress("a.example:1")
 		w.trustRow(deadNode, c.in)
 		w.commit(func(tx *kv.Tx) error { return tables.Nodes.Put(tx, livingNode, c.in) })

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"path"
+	"slices"
 	"strings"
 
 	"concordat/node/config"
@@ -31,6 +32,7 @@ func UnattendedConfig(text []byte, platform string) (next []byte, changed []stri
 	// By default, a service would come back with certificates for one day.
 	setDefault("command.recover.initial_service_certificate_validity_days", certificateDays)
 	setDefault("node_certificate.initial_validity_days", certificateDays)
+	changed = append(changed, serveFollowers(doc)...)
 	beside := path.Dir(path.Clean(n.Ledger.Directory))
 	switch strings.ToLower(cmp.Or(string(n.Attestation.Platform), platform)) {
 	case "virtual":
@@ -47,6 +49,33 @@ func UnattendedConfig(text []byte, platform string) (next []byte, changed []stri
 	next, err = json.MarshalIndent(doc, "", "  ")
 	_, _, invalid := config.Read(next)
 	return append(next, '\n'), changed, errors.Join(err, invalid)
+}
+
+// serveFollowers lets the interfaces that serve snapshots serve the ledger too, unless one does
+// already. It returns the keys that it has set.
+func serveFollowers(doc args) (changed []string) {
+	const key, snapshots, chunks = "enabled_operator_features", "SnapshotRead", "LedgerChunkRead"
+	interfaces, _ := findSection(doc, "network.rpc_interfaces.")
+	next := map[string][]any{}
+	for name, value := range interfaces {
+		settings, isObject := value.(args)
+		features, isGiven := settings[key].([]any)
+		if isObject && !isGiven {
+			features = []any{snapshots}
+		}
+		if slices.Contains(features, chunks) {
+			return nil
+		}
+		if slices.Contains(features, snapshots) {
+			next[name] = append(features, chunks)
+		}
+	}
+	for name, features := range next {
+		interfaces[name].(args)[key] = features
+		changed = append(changed, "network.rpc_interfaces."+name+"."+key)
+	}
+	slices.Sort(changed)
+	return changed
 }
 
 // findSection returns the object that holds a key, which it makes if needed, and the name there.

@@ -79,7 +79,8 @@ func TestTheNextVote(t *testing.T) {
 	const begin, seat = "add_virtual_host_data set_code_upgrade", "transition_node_to_trusted remove_node"
 	const drop = "remove_virtual_host_data remove_code_upgrade"
 	olderRules := func(s *State) {
-		s.constitution = constitution.Join(append(constitution.Files()[:10], constitution.Virtual()))
+		s.constitution = constitution.Join(
+			append(constitution.Files()[:10], constitution.Virtual()))
 	}
 	for name, c := range map[string]struct {
 		changes
@@ -179,7 +180,8 @@ func TestTargetCode(t *testing.T) {
 		{tables.QuoteTDX, Code{"", digest}, Code{}},
 	} {
 		got, err := (&State{format: c.on}).targetCode(&Request{Code: c.given, Program: program})
-		if _, misused := errors.AsType[RequestError](err); misused != (c.want == Code{}) || err == nil && got != c.want {
+		_, misused := errors.AsType[RequestError](err)
+		if misused != (c.want == Code{}) || err == nil && got != c.want {
 			t.Errorf("%s, %+v: %v, %v", c.on, c.given, got, err)
 		}
 	}
@@ -191,7 +193,8 @@ func TestTargetCode(t *testing.T) {
 
 func TestUnattendedConfig(t *testing.T) {
 	const form = `{"network": {"node_to_node_interface": {"bind_address": "127.0.0.1:%d"},
-	"rpc_interfaces": {"main": {"bind_address": "127.0.0.1:8000"}}}, "ledger": {"directory": "data/ledger"},
+	"rpc_interfaces": {"main": {"bind_address": "127.0.0.1:8000"},
+	"public": {"bind_address": "127.0.0.1:8002", "enabled_operator_features": []}}}, "ledger": {"directory": "data/ledger"},
 	"command": {"type": "Join", "join": {"target_rpc_address": "127.0.0.1:8001"}}}`
 	for platform, sealed := range map[string]string{"virtual": "data/sealed", "snp": "data/sealed", "tdx": ""} {
 		text, _, err := UnattendedConfig(fmt.Appendf(nil, form, 9000), platform)
@@ -199,6 +202,7 @@ func TestUnattendedConfig(t *testing.T) {
 		n, _, _ := config.Read(text)
 		fixture.Equal(t, n.Command.Type+" "+n.Output.Sealed, "Auto "+sealed)
 		fixture.Equal(t, n.Attestation.VirtualSealingKey != "", platform == "virtual")
+		fixture.Equal(t, strings.Count(string(text), "LedgerChunkRead"), 1)
 		_, changed, _ := UnattendedConfig(text, platform)
 		fixture.Equal(t, len(changed), 0)
 	}

@@ -169,7 +169,8 @@ func configCommand(a *cmdutil.App) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "config FILE",
 		Short: "Prepare an older node's configuration for power cuts",
-		Long: "Sets command.type Auto, sealing where the platform has it, and certificates of 90 days after a recovery. It writes JSON,\n" +
+		Long: "Sets command.type Auto, sealing where the platform has it, and certificates of 90 days after a recovery. For followers,\n" +
+			"interfaces that serve snapshots serve the ledger too, unless one does already. It writes JSON,\n" +
 			"and keeps the former file as FILE.before for the old program. The node reads it at its next start.",
 		Example: "  concordat upgrade config config.json --platform snp",
 		Args:    cmdutil.ExactArgs(1, "the node's configuration"),

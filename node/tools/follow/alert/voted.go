@@ -25,7 +25,8 @@ func (s *Observation) AddConsent(tx *kv.Tx, member, operator string, evidence []
 			s.agreed.Code[e.code()] = e.Node
 		}
 	}
-	s.agreed.addJoinPolicy(tx, func(table, key string) bool { return c.proposalOf(table, key) != "" })
+	s.agreed.addJoinPolicy(tx,
+		func(table, key string) bool { return c.proposalOf(table, key) != "" })
 }
 
 // isAgreed reports whether an alert is about what the member has agreed to.

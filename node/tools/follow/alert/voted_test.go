@@ -35,9 +35,11 @@ func TestWhatAMemberVotedForRaisesNoAlert(t *testing.T) {
 		return func(tx *kv.Tx) error { return tables.CodeIDs.Put(tx, code, tables.AllowedToJoin) }
 	}
 	run := func(id, code, operator string) func(*kv.Tx) error {
-		evidence = append(evidence, alert.Evidence{Node: id, Measurement: code, Format: tables.QuoteSGX})
+		evidence = append(evidence,
+			alert.Evidence{Node: id, Measurement: code, Format: tables.QuoteSGX})
 		return func(tx *kv.Tx) error {
-			return tables.Nodes.Put(tx, id, tables.NodeInfo{Status: tables.NodeTrusted, Operator: operator})
+			return tables.Nodes.Put(tx, id,
+				tables.NodeInfo{Status: tables.NodeTrusted, Operator: operator})
 		}
 	}
 	decide(true, "", list("voted"), "")
