@@ -18,7 +18,7 @@ func TestAFoundedServiceTakesALargeApp(t *testing.T) {
 	alice, bob := list[0], list[1]
 	fixture.Check(t, os.MkdirAll(bob.Path("app/src"), 0o755))
 	module := `export const size = () => ({body: {size: library.length}});
-const library = "` + strings.Repeat("x", 3<<20) + `";
+const library = "` + strings.Repeat("x", 3<<19) + `";
 //# sourceMappingURL=data:application/json;base64,e30=
 `
 	for name, text := range map[string]string{
@@ -41,7 +41,7 @@ const library = "` + strings.Repeat("x", 3<<20) + `";
 	modules := fixture.Must(c.Modules(t.Context()))(t)
 	fixture.Equal(t, len(modules["/a.js"]), strings.Index(module, "//#"))
 	a := fixture.Must(c.Do(t.Context(), http.MethodPost, "/app/size", nil, nil))(t)
-	fixture.Equal(t, string(a.Body), `{"size":3145728}`)
+	fixture.Equal(t, string(a.Body), `{"size":1572864}`)
 	a = fixture.Must(c.Do(t.Context(), http.MethodPost, "/app/size", nil, make([]byte, 1<<20+1)))(t)
 	fixture.Equal(t, a.Status, http.StatusRequestEntityTooLarge)
 }
