@@ -114,6 +114,8 @@ const (
 	CodeArchiveUnavailable = "ArchiveUnavailable"
 	// CodeHistoryUnavailable means that the answer depends on entries that this node cannot read.
 	CodeHistoryUnavailable = "HistoryUnavailable"
+	// CodeNotIdempotent means that a repeat of the request would run again.
+	CodeNotIdempotent = "NotIdempotent"
 	// CodeIdempotencyKeyReused means that the caller has sent another request with this key.
 	CodeIdempotencyKeyReused = "IdempotencyKeyReused"
 	// CodeResponseNotStored means that a repeated request was executed, and its response is gone.

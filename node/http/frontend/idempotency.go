@@ -157,6 +157,15 @@ func unquoteKey(key string) string {
 	return key
 }
 
+// checkIdempotent refuses a request whose client would repeat it, unless that is safe.
+func (c *Context) checkIdempotent() error {
+	if !c.wait.idempotent || c.Endpoint.Idempotency != nil && c.Req.Get(HeaderIdempotencyKey) != "" {
+		return nil
+	}
+	return Errorf(http.StatusBadRequest, CodeNotIdempotent,
+		"A repeat would run again: send an Idempotency-Key to an endpoint that honours it, or leave out ;idempotent.")
+}
+
 // IgnoresKey reports whether the request has an Idempotency-Key that its endpoint does not honour.
 func (c *Context) IgnoresKey() bool {
 	if c.Endpoint == nil || c.Endpoint.Idempotency != nil {

@@ -431,3 +431,24 @@ func TestThePrimaryReportsAKeyThatItIgnores(t *testing.T) {
 	fixture.Equal(t, p.send("POST", "/claim", "a", keyHeader, "k"),
 		"409 x-concordat-idempotency=ignored a")
 }
+
+func TestAnIdempotentRequestRunsOnlyWhereItsKeyCounts(t *testing.T) {
+	const wait = shortWait + ";idempotent"
+	p := newPair(t, addClaims)
+	p.at = newWorld(t, addClaims)
+	fixture.Contains(t, p.send("POST", "/claim", "a", headerWait, wait), CodeNotIdempotent)
+	fixture.Contains(t, p.send("POST", "/claim", "a", keyHeader, "k", headerWait, wait), "504 ")
+
+	p.at = newWorld(t, func(c *Config) { // the primary has another deployment
+		c.addToApp(Endpoint{Verb: "POST", Path: "/claim", Handler: func(*Context) error {
+			t.Error("the handler ran")
+			return nil
+		}})
+	})
+	fixture.Contains(t, p.send("POST", "/claim", "a", keyHeader, "k", headerWait, wait),
+		CodeNotIdempotent)
+
+	c := &Context{Req: &server.Request{}, wait: waitOptions{idempotent: true}}
+	_, err := parseReadHeader(&server.Request{Fields: c.fieldsToForward()})
+	fixture.Fails(t, err, "needs a newer primary", "at a primary of an earlier release")
+}

@@ -104,6 +104,9 @@ func (c *Context) runPipeline(a *compiledActor) error {
 	if err := c.checkProvable(); err != nil {
 		return err
 	}
+	if err := c.checkIdempotent(); err != nil {
+		return err
+	}
 	if err := c.awaitReadBarrier(); err != nil {
 		return err
 	}

@@ -66,6 +66,7 @@ func (f ReceiptFormat) String() string {
 type waitOptions struct {
 	requested, receipt bool
 	proof              bool // implies receipt; see proof.go
+	idempotent         bool // the request may run only if a repeat is safe
 	format             ReceiptFormat
 	timeout            time.Duration
 }
@@ -98,6 +99,9 @@ func (w *waitOptions) parseOption(text string) (ok bool) {
 	switch text {
 	case "":
 		return true
+	case "idempotent":
+		w.idempotent = true
+		return true
 	case "format=json":
 		w.format = ReceiptJSON
 		return w.receipt
@@ -124,7 +128,7 @@ func cutTimeout(text string, fallback time.Duration) (mode string,
 
 func invalidWaitHeader(text string) error {
 	return Errorf(http.StatusBadRequest, CodeInvalidHeaderValue,
-		"Invalid value for %s: %q, expected committed, committed+receipt or committed+proof, optionally followed by ;timeout=<duration up to %s>, "+
+		"Invalid value for %s: %q, expected committed, committed+receipt or committed+proof, optionally followed by ;timeout=<duration up to %s>, by ;idempotent, "+
 			"and for a receipt by ;format=json or ;format=cose", headerWait, text, maxWaitTimeout)
 }
 
