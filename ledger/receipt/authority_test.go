@@ -41,7 +41,7 @@ func TestCOSEOfAnEarlierServiceUnderAnAuthority(t *testing.T) {
 		"a node as the signer":   with(parse([]byte(present.nodeCert(t, old.key)), nil), certified),
 		"a borrowed chain":       borrowed.Marshal(),
 	} {
-		_, err := Verify(forged, trusted, Options{})
+		_, err := verifyVector(t, what, forged, trusted, Options{})
 		fixture.Equal(t, errors.Is(err, ErrInvalid), true, what, err)
 	}
 }

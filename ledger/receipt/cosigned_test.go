@@ -203,7 +203,8 @@ func TestAnEarlierServiceProvesNothingOfLaterTransactions(t *testing.T) {
 			cose.RootHeader{TxID: c.signature, IssuedAt: 1}, proof.Root()))(t)
 		b, err := cose.BuildReceipt(signed, proof.Marshal())
 		fixture.Check(t, err)
-		_, err = Verify(b, present.cert, Options{Identities: [][]byte{endorsement}})
+		_, err = verifyVector(t, c.tx.String()+" under "+c.signature.String(), b, present.cert,
+			Options{Identities: [][]byte{endorsement}})
 		if (err == nil) != (c.want == "") ||
 			err != nil && (!errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s under a signature at %s: %v, want %q", c.tx, c.signature, err, c.want)

@@ -76,8 +76,8 @@ func TestEnvelopesDoNotMislead(t *testing.T) {
 		"nothing in it":          {`{"receipt":{}}`, "are all needed", ErrMalformed},
 		"a text in it":           {`{"receipt":"2.7"}`, "are all needed", ErrMalformed},
 	} {
-		if v, err := Verify([]byte(tt.text), s.cert, Options{}); !errors.Is(err, tt.kind) ||
-			!strings.Contains(err.Error(), tt.want) {
+		v, err := verifyVector(t, what, []byte(tt.text), s.cert, Options{})
+		if !errors.Is(err, tt.kind) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %+v, %v, want %q", what, v, err, tt.want)
 		}
 	}

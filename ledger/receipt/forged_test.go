@@ -143,8 +143,9 @@ func TestOtherSignaturesAreNoRoots(t *testing.T) {
 					want = "a digest without a path, signed by a key on P-256"
 				}
 				for _, m := range []*Memory{nil, known} {
-					if v, err := Verify(r.Marshal(), s.cert, Options{Memory: m}); !errors.Is(err,
-						ErrInvalid) || !strings.Contains(err.Error(), want) {
+					v, err := verifyVector(t, curve.Params().Name+", "+name+", "+form, r.Marshal(),
+						s.cert, Options{Memory: m})
+					if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), want) {
 						t.Errorf("%s, %s, %s: %+v, %v, want %q", curve.Params().Name, name,
 							form, v, err, want)
 					}
@@ -192,7 +193,7 @@ func TestVerdictClaimsOnlyWhatIsProven(t *testing.T) {
 		"of a signature": {signature.Marshal(), Verdict{Proves: ProvesSignature, Digest: root, Root: root}},
 		"TLS 1.2":        {connection.forgedReceipts(t)[alone].Marshal(), Verdict{Proves: ProvesSignature, Digest: ledger.Digest(connection.digest), Root: ledger.Digest(connection.digest)}},
 	} {
-		v, err := Verify(c.receipt, s.cert, Options{})
+		v, err := verifyVector(t, name, c.receipt, s.cert, Options{})
 		if err != nil {
 			t.Errorf("%s: %v", name, err)
 		} else if v.Proves != c.want.Proves || v.TxID != c.want.TxID || v.Digest != c.want.Digest ||
@@ -254,7 +255,8 @@ func TestForgedCOSE(t *testing.T) {
 				"which does not hold 2.10",
 			},
 		} {
-			if v, err := Verify(c.receipt, s.cert, c.o); !fixture.ErrorContains(err, c.want) {
+			v, err := verifyVector(t, curve.Params().Name+", "+name, c.receipt, s.cert, c.o)
+			if !fixture.ErrorContains(err, c.want) {
 				t.Errorf("%s, %s: %+v, %v, want %q", curve.Params().Name, name, v, err, c.want)
 			}
 		}
@@ -281,7 +283,8 @@ func TestNamesAreLiteral(t *testing.T) {
 		if bad == good {
 			t.Fatalf("%s changes nothing", name)
 		}
-		if v, err := Verify([]byte(bad), s.cert, Options{}); !errors.Is(err, ErrInvalid) {
+		v, err := verifyVector(t, name, []byte(bad), s.cert, Options{})
+		if !errors.Is(err, ErrInvalid) {
 			t.Errorf("%s: %+v, %v", name, v, err)
 		}
 	}

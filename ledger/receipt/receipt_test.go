@@ -188,8 +188,8 @@ func (s *service) sign(t testing.TB) {
 
 func TestReceiptRoundTrip(t *testing.T) {
 	s := newService(t)
-	for _, b := range [][]byte{s.json.Marshal(), s.cose} {
-		v := fixture.Must(Verify(b, s.cert, Options{
+	for form, b := range map[string][]byte{"JSON": s.json.Marshal(), "COSE": s.cose} {
+		v := fixture.Must(verifyVector(t, form, b, s.cert, Options{
 			Claims: s.claims, TxID: ledger.TxID{View: 2, Seqno: 7}, At: s.days.NotBefore,
 		}))(t)
 		if v.WriteSetDigest != (ledger.Digest{9}) || v.Root != s.json.Root() {
@@ -213,10 +213,11 @@ func TestOnlyAStampProvesAnInference(t *testing.T) {
 		s := newServiceWith(t, elliptic.P384(), inLeaf)
 		whole := s.json.Marshal()
 		s.json.Components.Claims = nil
-		_, err := Verify(s.json.Marshal(), s.cert, Options{Claims: claims})
+		name := "digest " + inLeaf.Hex()[:8] + ", "
+		_, err := verifyVector(t, name+"left out", s.json.Marshal(), s.cert, Options{Claims: claims})
 		fixture.Equal(t, err == nil, refusal == "", "without the digest:", err)
-		for _, b := range [][]byte{whole, s.cose} {
-			v, err := Verify(b, s.cert, Options{Claims: claims})
+		for form, b := range map[string][]byte{"JSON": whole, "COSE": s.cose} {
+			v, err := verifyVector(t, name+form, b, s.cert, Options{Claims: claims})
 			if refusal == "" {
 				fixture.Equal(t, fixture.Must(v, err)(t).Inference, true)
 			} else if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), refusal) {
@@ -263,7 +264,7 @@ func TestRefusals(t *testing.T) {
 		c.change(s, &alone)
 		after.Claims, after.TxID, after.At = alone.Claims, alone.TxID, alone.At
 		for _, o := range []Options{alone, after} {
-			_, err := Verify(s.json.Marshal(), s.cert, o)
+			_, err := verifyVector(t, c.name, s.json.Marshal(), s.cert, o)
 			if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want) {
 				t.Errorf("%s: %v, want %q", c.name, err, c.want)
 			}
@@ -284,7 +285,8 @@ func TestCOSERefusals(t *testing.T) {
 		"time":          {s.cert, Options{At: s.days.NotBefore.Add(-time.Hour)}, "is valid from"},
 		"identities":    {stranger.cert, Options{Identities: [][]byte{{1, 2}}}, "endorsement 0: malformed"},
 	} {
-		if _, err := Verify(s.cose, c.cert, c.o); !fixture.ErrorContains(err, c.want) {
+		_, err := verifyVector(t, name, s.cose, c.cert, c.o)
+		if !fixture.ErrorContains(err, c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
@@ -294,7 +296,8 @@ func TestCOSERefusals(t *testing.T) {
 }
 
 func TestMalformedJSON(t *testing.T) {
-	good := string(newService(t).json.Marshal())
+	s := newService(t)
+	good := string(s.json.Marshal())
 	for name, change := range map[string][2]string{
 		"no cert":      {`"cert":`, `"x":`},
 		"no proof":     {`"proof":`, `"x":`},
@@ -308,6 +311,7 @@ func TestMalformedJSON(t *testing.T) {
 		if bad == good {
 			t.Fatalf("%s changes nothing", name)
 		}
+		expectVector(t, name, []byte(bad), s.cert, false)
 		if _, err := Parse([]byte(bad)); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%s: %v", name, err)
 		}
