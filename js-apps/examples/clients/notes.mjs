@@ -1,15 +1,9 @@
-// Writes a note. Node's fetch takes certificates from an Agent, which also reuses connections.
+// Writes a note, waits for its commit, and verifies the receipt.
 import { readFileSync } from "node:fs";
-import { Agent, fetch } from "undici";
+import { connect, verify } from "concordat";
 
-/** @param {string} name */
-const pem = (name) => readFileSync(`workspace/sandbox_common/${name}.pem`);
-const dispatcher = new Agent({
-  connect: { ca: pem("service_cert"), cert: pem("user0_cert"), key: pem("user0_privk") },
-});
-const response = await fetch("https://127.0.0.1:8000/app/notes/1", {
-  method: "PUT",
-  body: JSON.stringify({ text: "pay the rent" }),
-  dispatcher,
-});
-console.log(response.status, response.headers.get("x-ms-ccf-transaction-id"));
+const names = ["service_cert", "user0_cert", "user0_privk"];
+const [ca, cert, key] = names.map((name) => readFileSync(`workspace/sandbox_common/${name}.pem`));
+const notes = connect(["https://127.0.0.1:8000"], ca, { cert, key });
+const result = await notes.submit("PUT", "/app/notes/1", { text: "pay the rent" });
+console.log(result.status, (await verify(result.proof, ca)).transactionId);

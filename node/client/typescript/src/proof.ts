@@ -1,0 +1,92 @@
+// The file that proves an answer (docs/spec/proofs.md).
+import { base64urlnopad } from "@scure/base";
+import { concat, equal, sha256Hex, toBytes, toText } from "./bytes.js";
+import { asHexDigest, asObject, asString, check } from "./check.js";
+
+const FILE_VERSION = "concordat-proof/1";
+const CLAIMS_VERSION = "concordat-answer/1";
+const MAX_CLAIMS_BYTES = 4096;
+
+/** The codec takes many times its input in memory, so a large body goes through it in pieces. */
+const PIECE_BYTES = 3 << 14;
+const PIECE_CHARACTERS = 4 << 14;
+
+/** What a node vouches for. Digests are SHA-256 in hex. */
+export interface Claims {
+  version: string;
+  salt: string;
+  app: {
+    kind: "voted" | "custom" | "program";
+    digest?: string;
+    measurement?: string;
+    host_data?: string;
+  };
+  caller: { policy: string; id?: string; account?: string; issuer?: string; subject?: string }[];
+  method: string;
+  target: string;
+  request_type: string;
+  request_digest: string;
+  status: number;
+  response_type: string;
+  response_digest: string;
+  claims_digest?: string;
+  inference?: boolean;
+  wrote: boolean;
+}
+
+export type Proof = Record<"claims" | "request" | "response" | "receipt", Uint8Array>;
+
+export async function encodeProof(proof: Proof): Promise<Uint8Array> {
+  const json = {
+    version: FILE_VERSION,
+    claims: encodePart(proof.claims),
+    request: encodePart(proof.request),
+    response: encodePart(proof.response),
+    receipt_bytes: encodePart(proof.receipt),
+    receipt_digest: await sha256Hex(proof.receipt),
+  };
+  return toBytes(JSON.stringify(json));
+}
+
+/** Reads what `encodeProof` wrote, and nothing else. */
+export async function parseProof(file: Uint8Array, json: Record<string, unknown>): Promise<Proof> {
+  check(json.version === FILE_VERSION, `this library reads only ${FILE_VERSION}`);
+  const proof = {
+    claims: decodePart(asString(json.claims)),
+    request: decodePart(asString(json.request)),
+    response: decodePart(asString(json.response)),
+    receipt: decodePart(asString(json.receipt_bytes)),
+  };
+  check(
+    equal(await encodeProof(proof), file),
+    "the proof was changed or formatted: use the file as it was saved",
+  );
+  return proof;
+}
+
+/** Reads the claims, and compares them with both bodies. It verifies no signature. */
+export async function parseClaims({ claims, request, response }: Proof): Promise<Claims> {
+  check(claims.length <= MAX_CLAIMS_BYTES, "the claims are too long");
+  const json = asObject(JSON.parse(toText(claims)));
+  check(json.version === CLAIMS_VERSION, `this library reads only ${CLAIMS_VERSION}`);
+  asHexDigest(json.salt);
+  check(json.request_digest === (await sha256Hex(request)), "another request was answered");
+  check(json.response_digest === (await sha256Hex(response)), "another response was given");
+  return json as unknown as Claims; // The stamp shows that a node wrote the rest.
+}
+
+function encodePart(bytes: Uint8Array): string {
+  let text = "";
+  for (let start = 0; start < bytes.length; start += PIECE_BYTES) {
+    text += base64urlnopad.encode(bytes.subarray(start, start + PIECE_BYTES));
+  }
+  return text;
+}
+
+export function decodePart(text: string): Uint8Array {
+  const pieces = [];
+  for (let start = 0; start < text.length; start += PIECE_CHARACTERS) {
+    pieces.push(base64urlnopad.decode(text.slice(start, start + PIECE_CHARACTERS)));
+  }
+  return concat(...pieces);
+}

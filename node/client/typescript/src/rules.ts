@@ -1,0 +1,116 @@
+// When a request may be sent again. This is the table of docs/spec/clients.md, without any I/O.
+import { v7 as uuidv7 } from "uuid";
+import type { Result } from "./result.js";
+
+/** What follows an attempt. `resend` and `poll` stay at the node, and `retry` goes to the next. */
+export type Step = "done" | "refused" | "give up" | "retry" | "resend" | "poll" | "redirect";
+
+/** The state of one call. */
+export interface Rules {
+  /** An attempt may have written. */
+  readonly inDoubt: boolean;
+  readonly idempotencyKey?: string;
+  /** Returns the headers of the next attempt. */
+  headers(): Record<string, string>;
+  afterAnswer(answer: Result): Step;
+  /** The request may have arrived, and what became of it is not known. */
+  afterLoss(): Step;
+}
+
+const HANDLER_HEADERS = ["x-concordat-error-id", "x-concordat-unproven", "x-concordat-receipt"];
+
+const isSuccess = ({ status }: Result) => status >= 200 && status < 300;
+
+const isError = (answer: Result, status: number, code: string) =>
+  answer.status === status && answer.error?.code === code;
+
+const isNotExecuted = (answer: Result) =>
+  answer.headers.get("x-concordat-executed") === "no" && !answer.transactionId;
+
+const isRedirect = (answer: Result) => [307, 308].includes(answer.status) && isNotExecuted(answer);
+
+const isUnavailable = (answer: Result) =>
+  isError(answer, 404, "FrontendNotOpen") || (answer.status >= 500 && isNotExecuted(answer));
+
+const isNodeFailure = ({ status, headers }: Result) =>
+  status >= 500 && !HANDLER_HEADERS.some((name) => headers.has(name));
+
+const isOlderNode = (answer: Result) =>
+  isError(answer, 400, "InvalidHeaderValue") &&
+  !answer.transactionId &&
+  answer.error?.message.includes("x-concordat-");
+
+export function readRules(headers: Record<string, string>): Rules {
+  return {
+    inDoubt: false,
+    headers: () => headers,
+    afterLoss: () => "retry",
+    afterAnswer(answer) {
+      if (answer.status === 202 && answer.headers.has("retry-after")) return "poll";
+      if (isSuccess(answer)) return "done";
+      if (isRedirect(answer)) return "redirect";
+      return isUnavailable(answer) || isNodeFailure(answer) ? "retry" : "refused";
+    },
+  };
+}
+
+export class WriteRules implements Rules {
+  inDoubt = false;
+  idempotencyKey?: string;
+  #wantsProof = true;
+  readonly #programChoseKey: boolean;
+  readonly #stackResends: boolean;
+
+  constructor(key: string | null | undefined, stackResends: boolean) {
+    if (key !== null) this.idempotencyKey = key ?? uuidv7();
+    this.#programChoseKey = key !== undefined;
+    this.#stackResends = stackResends;
+  }
+
+  headers(): Record<string, string> {
+    const wait = this.#wantsProof ? "committed+proof" : "committed+receipt";
+    if (!this.idempotencyKey) return { "x-concordat-wait": wait };
+    return { "x-concordat-wait": `${wait};idempotent`, "idempotency-key": this.idempotencyKey };
+  }
+
+  afterLoss(): Step {
+    this.inDoubt = true;
+    return this.idempotencyKey ? "retry" : "give up";
+  }
+
+  afterAnswer(answer: Result): Step {
+    if (isSuccess(answer)) return "done";
+    if (isError(answer, 409, "ResponseNotStored") && answer.transactionId) return "done";
+    if (isRedirect(answer)) return "redirect";
+    const step = this.#askForLess(answer);
+    if (step) return step;
+    // If the stack resends, this may answer the second copy of a request that ran.
+    if (isUnavailable(answer)) return this.#stackResends ? this.afterLoss() : "retry";
+    if (isNodeFailure(answer)) return this.afterLoss();
+    if (isError(answer, 409, "OutcomeUnknown")) this.inDoubt = true;
+    return this.inDoubt ? "give up" : "refused";
+  }
+
+  /** Handles an endpoint or a node that has no proofs, or does not promise to honour keys. */
+  #askForLess(answer: Result): Step | undefined {
+    const lacks = (code: string) => isError(answer, 400, code) && isNotExecuted(answer);
+    const keyed = this.idempotencyKey !== undefined;
+    const needsKey = keyed && (this.inDoubt || this.#programChoseKey || this.#stackResends);
+    if (this.#wantsProof && lacks("NotProvable")) {
+      this.#wantsProof = false;
+      return "resend";
+    }
+    if (keyed && lacks("NotIdempotent")) {
+      if (needsKey) return "give up";
+      this.idempotencyKey = undefined;
+      return "resend";
+    }
+    if ((keyed || this.#wantsProof) && isOlderNode(answer)) {
+      if (needsKey) return "retry";
+      this.idempotencyKey = undefined;
+      this.#wantsProof = false;
+      return "resend";
+    }
+    return undefined;
+  }
+}

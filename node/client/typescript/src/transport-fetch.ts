@@ -1,0 +1,33 @@
+// HTTPS in a browser, which never tells whether a request was sent.
+import { toBuffer } from "./bytes.js";
+import { readBody, type Transport } from "./transport.js";
+
+export const fetchTransport: Transport = {
+  resends: true,
+
+  async send(url, { method, headers, body }, signal) {
+    const response = await fetch(url, {
+      method,
+      headers,
+      body: body && toBuffer(body),
+      signal,
+      credentials: "omit", // or the browser asks its user for a client certificate
+      cache: "no-store",
+      redirect: "error", // A redirect would lose the token, so the client tries its next address.
+    });
+    const bytes = response.body ? await readBody(chunksOf(response.body)) : new Uint8Array();
+    return { status: response.status, headers: response.headers, body: bytes };
+  },
+};
+
+/** Not all browsers can iterate over a stream. */
+async function* chunksOf(stream: ReadableStream<Uint8Array>): AsyncGenerator<Uint8Array> {
+  const reader = stream.getReader();
+  try {
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+      yield chunk.value;
+    }
+  } finally {
+    await reader.cancel();
+  }
+}

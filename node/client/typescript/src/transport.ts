@@ -1,0 +1,39 @@
+// What a client needs of an HTTP stack.
+
+const MAX_RESPONSE_BYTES = 256 << 20;
+
+export interface HttpRequest {
+  method: string;
+  headers: Headers;
+  body?: Uint8Array;
+}
+
+export interface HttpResponse {
+  status: number;
+  headers: Headers;
+  body: Uint8Array;
+}
+
+export interface Transport {
+  /** The stack may send a request twice, and not tell. */
+  readonly resends: boolean;
+  /** Returns a whole response, and follows no redirect. */
+  send(url: string, request: HttpRequest, signal: AbortSignal): Promise<HttpResponse>;
+  close?(): void;
+}
+
+/** A failure before any byte of the request was sent. */
+export class ConnectError extends Error {
+  override readonly name = "ConnectError";
+}
+
+export async function readBody(stream: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+  const chunks = [];
+  let size = 0;
+  for await (const chunk of stream) {
+    size += chunk.length;
+    if (size > MAX_RESPONSE_BYTES) throw new RangeError("the response is larger than 256 MiB");
+    chunks.push(new Uint8Array(chunk));
+  }
+  return new Uint8Array(await new Blob(chunks).arrayBuffer());
+}

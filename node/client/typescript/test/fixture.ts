@@ -1,0 +1,51 @@
+// The shared vectors, and mock nodes on the loopback interface.
+import { execFileSync } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import type { IncomingMessage, ServerResponse } from "node:http";
+import { createServer } from "node:https";
+import type { AddressInfo } from "node:net";
+import { buffer } from "node:stream/consumers";
+import type { TestContext } from "node:test";
+
+export function vectors<T>(name: string): T {
+  const url = new URL(`../../../../../tests/vectors/testdata/${name}.json`, import.meta.url);
+  return JSON.parse(readFileSync(url, "utf8")) as T;
+}
+
+export function newIdentity(name: string, curve = "P-256"): { cert: string; key: string } {
+  const line = `req -x509 -newkey ec -pkeyopt ec_paramgen_curve:${curve} -nodes -keyout -
+    -subj /CN=${name} -addext subjectAltName=IP:127.0.0.1`;
+  const pem = execFileSync("openssl", line.split(/\s+/), { encoding: "utf8", stdio: "pipe" });
+  const start = pem.indexOf("-----BEGIN CERTIFICATE");
+  return { key: pem.slice(0, start), cert: pem.slice(start) };
+}
+
+export type Reply = (response: ServerResponse) => void;
+
+export function reply(status: number, body: unknown = {}, headers = {}): Reply {
+  return (response) => response.writeHead(status, headers).end(JSON.stringify(body));
+}
+
+export const hangUp: Reply = (response) => response.destroy();
+
+/** Starts a node that gives the replies in turn, and then the last one again and again. */
+export async function mockNode(
+  t: TestContext,
+  tls: { cert: string; key: string },
+  ...replies: Reply[]
+) {
+  const requests: (IncomingMessage & { body: Buffer })[] = [];
+  const options = { ...tls, requestCert: true, rejectUnauthorized: false };
+  const server = createServer(options, (request, response) => {
+    const answer = (body: Buffer) => {
+      const next = replies[requests.length] ?? replies.at(-1);
+      requests.push(Object.assign(request, { body }));
+      next?.(response);
+    };
+    buffer(request).then(answer, () => response.destroy());
+  });
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  t.after(() => server.close().closeAllConnections());
+  return { url: `https://127.0.0.1:${(server.address() as AddressInfo).port}`, requests };
+}
