@@ -22,6 +22,8 @@ func firstMatch(t *testing.T, name, pattern string) string {
 func TestAllPartsHaveOneVersion(t *testing.T) {
 	version := firstMatch(t, "node/run/run.go", `^const Version = "(\d+\.\d+\.\d+(?:-dev)?)"$`)
 	for _, place := range []struct{ file, pattern, want string }{
+		{"package.json", `^  "version": "(.*)"`, version},
+		{"node/client/typescript/package.json", `^  "version": "(.*)"`, version},
 		{"CHANGELOG.md", `^## (.*)`, version},
 		{"node/deploy/chart/Chart.yaml", `^version: (.*)`, version},
 		{"node/deploy/chart/Chart.yaml", `^appVersion: "(.*)"`, version},

@@ -102,7 +102,10 @@ func tsc(t *testing.T, root string, files []string) string {
 		"extends": own + "/tests/browser/tsconfig.json", "files": paths, "include": []string{},
 		"compilerOptions": map[string]any{
 			"checkJs": true, "types": []string{"node"}, "typeRoots": []string{modules + "/@types"},
-			"paths": map[string]any{"*": []string{modules + "/*"}},
+			"paths": map[string]any{
+				"*":           []string{modules + "/*"},
+				"concordat/*": []string{modules + "/concordat/dist/src/*"},
+			},
 		},
 	}))
 	output := command("node_modules/.bin/tsc", "--pretty", "false", "-p", config)(t, root, nil)
