@@ -3,6 +3,9 @@
 // commits and fetches receipts. It uses the proxy that HTTPS_PROXY and NO_PROXY name, but never for
 // loopback.
 //
+// Programs begin with [Connect], [Client.Submit], [Client.Read] and [Verify], which are safe by
+// default. [New] and [Client.Do] leave waits and idempotency keys to their caller.
+//
 // It imports no server code, so that programs with it stay small.
 package client
 
@@ -71,6 +74,7 @@ type Client struct {
 	retryTimeout time.Duration
 	maxBodyBytes int    // Options.MaxAnswer
 	cert         []byte // Options.ServiceCert
+	caller       caller
 }
 
 // New makes a client. It does not connect yet.
@@ -135,9 +139,9 @@ func (c *Client) addURL(url string) {
 	}
 }
 
-// At returns a client that sends to one node only, without retries, over the same connections.
+// At returns a client that sends to one node only, over the same connections. Its Do never retries.
 func (c *Client) At(url string) *Client {
-	one := &Client{http: c.http, maxBodyBytes: c.maxBodyBytes, cert: c.cert}
+	one := &Client{http: c.http, maxBodyBytes: c.maxBodyBytes, cert: c.cert, caller: c.caller}
 	one.addURL(url)
 	return one
 }

@@ -54,7 +54,7 @@ func TestHoldersReadsLinearizably(t *testing.T) {
 
 func TestHoldersObeysMaxAnswer(t *testing.T) {
 	s := newTestService(t)
-	node, _ := s.node(answer(http.StatusOK, `{"primary_id":"a","quotes":[{"node_id":"a"}]}`))
+	node, _ := s.node(respond(http.StatusOK, `{"primary_id":"a","quotes":[{"node_id":"a"}]}`))
 	c := fixture.Must(New(Options{URL: node, ServiceCert: s.PEM, MaxAnswer: 10}))(t)
 	defer c.Close()
 	fixture.Fails(t, fixture.Err(c.Holders(t.Context())), "the answer is over 10 bytes")

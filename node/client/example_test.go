@@ -13,8 +13,33 @@ import (
 	"concordat/node/client"
 )
 
-// A user writes to an application, waits until the write is committed, and verifies its receipt.
+// A user writes once, whatever nodes fail meanwhile, and verifies the answer offline.
 func Example() {
+	user := client.Certificate("user0_cert.pem", "user0_privk.pem")
+	notes, err := client.Connect([]string{"https://127.0.0.1:8000"}, "ca_cert.pem", user)
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer notes.Close()
+	note := map[string]string{"text": "pay the rent"}
+	result, err := notes.Submit(context.Background(), "PUT", "/app/notes/1", note)
+	if err != nil {
+		log.Fatal(err) // ErrRefused, ErrNotRun or ErrUnknown
+	}
+
+	trusted, err := os.ReadFile("ca_cert.pem")
+	if err != nil {
+		log.Fatal(err)
+	}
+	verified, err := client.Verify(result.Proof, trusted, client.Expect{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println("the service committed transaction", verified.TxID)
+}
+
+// Step by step, a user writes, waits until the write is committed, and verifies its receipt.
+func ExampleClient_Do() {
 	serviceCert, err := os.ReadFile("service_cert.pem") // the only thing that the client trusts
 	if err != nil {
 		log.Fatal(err)

@@ -15,9 +15,9 @@ func TestAWaitOutlastsAFailover(t *testing.T) {
 		refusal(503, "InternalError", "RPC could not be forwarded to unknown primary."),
 		refusal(503, "PrimaryNotFound", ""),
 		refusal(500, "SessionConsistencyLost", ""),
-		answer(504, "no response"),
+		respond(504, "no response"),
 	} {
-		url, _ := s.node(failure, answer(200, `{"status":"Committed"}`), failure, answer(200, "{}"))
+		url, _ := s.node(failure, respond(200, `{"status":"Committed"}`), failure, respond(200, "{}"))
 		c := s.client(0, url)
 		fixture.Check(t, c.WaitCommitted(t.Context(), id))
 		fixture.Equal(t, string(fixture.Must(c.Receipt(t.Context(), id))(t)), "{}")
@@ -27,9 +27,9 @@ func TestAWaitOutlastsAFailover(t *testing.T) {
 func TestAWaitEndsWithAnyOtherFailure(t *testing.T) {
 	s, id := newTestService(t), ledger.TxID{View: 2, Seqno: 9}
 	for _, failure := range []http.HandlerFunc{
-		answer(503, ""), refusal(500, "InternalError", ""), refusal(404, "ResourceNotFound", ""),
+		respond(503, ""), refusal(500, "InternalError", ""), refusal(404, "ResourceNotFound", ""),
 	} {
-		url, _ := s.node(failure, answer(200, `{"status":"Committed"}`))
+		url, _ := s.node(failure, respond(200, `{"status":"Committed"}`))
 		if s.client(0, url).WaitCommitted(t.Context(), id) == nil {
 			t.Error("the wait went on")
 		}

@@ -14,7 +14,7 @@ import (
 
 func TestAnUploadFollowsTheService(t *testing.T) {
 	state := func(text string, received int) http.HandlerFunc {
-		return answer(200, `{"state":"`+text+`","received":`+strconv.Itoa(received)+`,"reason":"odd"}`)
+		return respond(200, `{"state":"`+text+`","received":`+strconv.Itoa(received)+`,"reason":"odd"}`)
 	}
 	waiting, ready := state("waiting", 0), state("ready", 4096)
 	for name, c := range map[string]struct {

@@ -34,7 +34,7 @@ func (c *Client) Proof(ctx context.Context, request []byte, a *Answer) (*proof.P
 }
 
 func (c *Client) receiptOfAnswer(ctx context.Context, a *Answer) ([]byte, error) {
-	if text := a.Header.Get("X-Concordat-Receipt"); text != "" {
+	if text := a.Header.Get(receiptHeader); text != "" {
 		return base64.RawURLEncoding.DecodeString(text)
 	}
 	if err := c.WaitCommitted(ctx, a.TxID()); err != nil {
@@ -46,7 +46,7 @@ func (c *Client) receiptOfAnswer(ctx context.Context, a *Answer) ([]byte, error)
 // AppDigest returns the digest of the deployed JavaScript application, by a linearizable read.
 func (c *Client) AppDigest(ctx context.Context) (string, error) {
 	a, err := c.Do(ctx, http.MethodGet, "/node/app",
-		http.Header{"X-Concordat-Read": {"linearizable"}}, nil)
+		http.Header{readHeader: {"linearizable"}}, nil)
 	if err != nil {
 		return "", err
 	}

@@ -124,7 +124,7 @@ func (c *Client) followRedirects(ctx context.Context, base string, r *request) (
 		if a, sent, err = c.roundTrip(ctx, target, r); err != nil {
 			return nil, sent, err
 		}
-		if a.Status != http.StatusTemporaryRedirect && a.Status != http.StatusPermanentRedirect {
+		if !isRedirect(a) {
 			return a, true, nil
 		}
 		if target, err = resolveRedirect(target, a.Header.Get("Location")); err != nil {

@@ -57,7 +57,7 @@ func (s *testService) client(retry time.Duration, urls ...string) *Client {
 	}))(s.t)
 }
 
-func answer(status int, body string) http.HandlerFunc {
+func respond(status int, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, _ *http.Request) {
 		w.WriteHeader(status)
 		io.WriteString(w, body)
@@ -65,7 +65,7 @@ func answer(status int, body string) http.HandlerFunc {
 }
 
 func refusal(status int, code, message string) http.HandlerFunc {
-	return answer(status, fmt.Sprintf(`{"error":{"code":%q,"message":%q}}`, code, message))
+	return respond(status, fmt.Sprintf(`{"error":{"code":%q,"message":%q}}`, code, message))
 }
 
 // hangUp reads the request and closes without an answer.
@@ -124,7 +124,7 @@ func TestRedirectionsKeepTheRequest(t *testing.T) {
 
 func TestNodesAreTriedInTurn(t *testing.T) {
 	s := newTestService(t)
-	alive, asked := s.node(answer(200, "here"))
+	alive, asked := s.node(respond(200, "here"))
 	c := s.client(0, s.deadAddress(), alive)
 	for range 2 {
 		fixture.Equal(t, do(t, c, "POST"), "200 here")
@@ -142,11 +142,11 @@ func TestNodesAreTriedInTurn(t *testing.T) {
 func TestWritesRunOnce(t *testing.T) {
 	s := newTestService(t)
 	for what, lost := range map[string]http.HandlerFunc{
-		"no answer": hangUp, "504": answer(504, "late"),
+		"no answer": hangUp, "504": respond(504, "late"),
 		"503": refusal(503, "InternalError", "something else"),
 	} {
-		first, asked := s.node(lost, answer(200, "again"))
-		other, others := s.node(answer(200, "other"))
+		first, asked := s.node(lost, respond(200, "again"))
+		other, others := s.node(respond(200, "other"))
 		if got := do(t, s.client(longRetryTimeout, first, other), "POST"); strings.HasPrefix(got,
 			"200") ||
 			asked.Load() != 1 || others.Load() != 0 {
@@ -166,19 +166,19 @@ func TestUnexecutedRequestsAreRetried(t *testing.T) {
 		refusal(500, "SessionConsistencyLost", ""),
 		refusal(503, "InternalError", "RPC could not be forwarded to unknown primary."),
 	} {
-		node, asked := s.node(r, r, answer(200, "done"))
+		node, asked := s.node(r, r, respond(200, "done"))
 		if got := do(t, s.client(longRetryTimeout, node), "POST"); got != "200 done" ||
 			asked.Load() != 3 {
 			t.Errorf("got %s after %d", got, asked.Load())
 		}
-		node, asked = s.node(r, answer(200, "done"))
+		node, asked = s.node(r, respond(200, "done"))
 		if got := do(t, s.client(0, node), "POST"); strings.HasPrefix(got, "200") ||
 			asked.Load() != 1 {
 			t.Errorf("without retries: %s after %d", got, asked.Load())
 		}
 	}
 	gone, asked := s.deadAddress(), (*atomic.Int64)(nil)
-	backup, asked := s.node(redirect(307, gone), redirect(307, gone), answer(200, "elected"))
+	backup, asked := s.node(redirect(307, gone), redirect(307, gone), respond(200, "elected"))
 	if got := do(t, s.client(longRetryTimeout, backup), "POST"); got != "200 elected" ||
 		asked.Load() != 3 {
 		t.Errorf("sent on to a primary that is gone: %s after %d", got, asked.Load())
@@ -220,7 +220,7 @@ func TestProposalIsSignedAgainWithServiceTime(t *testing.T) {
 					int64(signed.CreatedAt) != theirs {
 					t.Errorf("signed again: %+v, %v; want it created at %d", signed, err, theirs)
 				}
-				answer(200, `{"proposalId":"p","proposalState":"Open"}`)(w, r)
+				respond(200, `{"proposalId":"p","proposalState":"Open"}`)(w, r)
 			})
 		if _, err := s.client(0, node).Propose(t.Context(), m,
 			[]byte("{}")); (err == nil) != (want == 2) || asked.Load() != want {
@@ -237,19 +237,19 @@ func TestTheHeaderDecidesWhetherAWriteIsSentAgain(t *testing.T) {
 		asked    int64
 	}{
 		"any text":              {refusal(503, "InternalError", "new words"), "", 2},
-		"an application's form": {answer(503, "\xa0"), "", 2},
+		"an application's form": {respond(503, "\xa0"), "", 2},
 		"an election":           {refusal(500, "SessionConsistencyLost", ""), "", 2},
 		"forged on an old node": {refusal(503, "InternalError", ""), "2.7", 1},
 		"the caller's mistake":  {refusal(401, "InvalidAuthenticationInfo", ""), "", 1},
 		"a broken endpoint":     {refusal(500, "InternalError", ""), "", 1},
-		"the wrong interface":   {answer(503, ""), "", 1},
+		"the wrong interface":   {respond(503, ""), "", 1},
 		"missing nodes":         {refusal(503, "ReconfigurationRefused", ""), "", 1},
 	} {
 		node, asked := s.node(func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("x-concordat-executed", "no")
 			w.Header().Set(TxIDHeader, tt.txID)
 			tt.response(w, r)
-		}, answer(200, "done"))
+		}, respond(200, "done"))
 		do(t, s.client(longRetryTimeout, node), "POST")
 		fixture.Equal(t, asked.Load(), tt.asked, name)
 	}

@@ -31,7 +31,7 @@ func TestVaultSignatureFormats(t *testing.T) {
 		fixture.Check(t, err)
 		digest := fixture.Must(base64.StdEncoding.DecodeString(sign.Value))(t)
 		raw := fixture.Must(key.SignRaw(rand.Reader, digest))(t)
-		want := fixture.Must(p.Sign(answer(base64.RawURLEncoding.EncodeToString(raw))))(t)
+		want := fixture.Must(p.Sign(respond(base64.RawURLEncoding.EncodeToString(raw))))(t)
 		for _, b := range [][]byte{raw, asDER(t, raw)} {
 			text := base64.StdEncoding.EncodeToString(b)
 			for _, form := range []string{

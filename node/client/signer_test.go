@@ -49,7 +49,7 @@ func TestAVaultSigns(t *testing.T) {
 				signed.Verify(key.Public()) != nil {
 				t.Errorf("%s: %+v %v", what, signed, err)
 			}
-			answer(200, `{"proposalId":"p","proposalState":"Open"}`)(w, r)
+			respond(200, `{"proposalId":"p","proposalState":"Open"}`)(w, r)
 		})
 		_, err = s.client(0, node).Vote(t.Context(), m, "p", BallotYes)
 		if !errors.Is(err, c.err) || asked.Load() != c.sent {

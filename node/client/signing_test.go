@@ -36,7 +36,7 @@ func TestPreparedRequest(t *testing.T) {
 		for _, form := range []*base64.Encoding{
 			base64.RawURLEncoding, base64.URLEncoding, base64.StdEncoding,
 		} {
-			envelope := fixture.Must(p.Sign(answer(form.EncodeToString(raw))))(t)
+			envelope := fixture.Must(p.Sign(respond(form.EncodeToString(raw))))(t)
 			m, err := cose.ParseGov(envelope)
 			if err != nil || m.Verify(key.Public()) != nil || m.Kid != id ||
 				m.Type != cose.TypeBallot || m.ProposalID != "p1" ||
@@ -45,7 +45,7 @@ func TestPreparedRequest(t *testing.T) {
 			}
 		}
 		raw[3] ^= 1
-		fixture.Fails(t, fixture.Err(p.Sign(answer(base64.RawURLEncoding.EncodeToString(raw)))),
+		fixture.Fails(t, fixture.Err(p.Sign(respond(base64.RawURLEncoding.EncodeToString(raw)))),
 			client.ErrSignature, "another signature")
 		for _, bad := range []string{"", "{}", `{"value":1}`, `{"value":"*"}`, `{"value":"AAAA"}`} {
 			if _, err := p.Sign([]byte(bad)); err == nil {
@@ -55,7 +55,7 @@ func TestPreparedRequest(t *testing.T) {
 	}
 }
 
-func answer(value string) []byte {
+func respond(value string) []byte {
 	b, _ := json.Marshal(map[string]string{"value": value})
 	return b
 }

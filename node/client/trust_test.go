@@ -44,7 +44,7 @@ func TestRenewedCertificates(t *testing.T) {
 		{"the node's is of tomorrow", renewed, endorsed(founded, now.Add(24*time.Hour)), outOfTime},
 		{"another service", cert(pki.Key(t), now), endorsed(founded, now), "does not belong to the service"},
 	} {
-		server := tt.shown.Serve(t, answer(http.StatusNoContent, ""))
+		server := tt.shown.Serve(t, respond(http.StatusNoContent, ""))
 		err := get(t, Options{URL: server.URL, ServiceCert: tt.knows})
 		fixture.FailsOrNoError(t, err, tt.want, tt.what)
 		// A member who renews certificates checks everything but the time.

@@ -1,6 +1,7 @@
 package profile
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -15,6 +16,18 @@ import (
 // Store is the folder with a user's named profiles. One of them may be the current one. The store
 // "" is empty, and takes nothing.
 type Store string
+
+// UserStore returns the store of the user with this environment.
+func UserStore(env func(string) string) Store {
+	config := env("XDG_CONFIG_HOME")
+	if home := cmp.Or(env("HOME"), env("USERPROFILE")); !filepath.IsAbs(config) && home != "" {
+		config = filepath.Join(home, ".config")
+	}
+	if !filepath.IsAbs(config) {
+		return ""
+	}
+	return Store(filepath.Join(config, "concordat", "profiles"))
+}
 
 // None stands for no profile. No profile has this name.
 const None = "none"

@@ -54,16 +54,7 @@ func ActiveProfile(c *cobra.Command) *profile.Profile {
 }
 
 // ProfileStore returns the folder in which `concordat login` keeps this user's profiles.
-func (a *App) ProfileStore() profile.Store {
-	config := a.Env("XDG_CONFIG_HOME")
-	if home := cmp.Or(a.Env("HOME"), a.Env("USERPROFILE")); !filepath.IsAbs(config) && home != "" {
-		config = filepath.Join(home, ".config")
-	}
-	if !filepath.IsAbs(config) {
-		return ""
-	}
-	return profile.Store(filepath.Join(config, "concordat", "profiles"))
-}
+func (a *App) ProfileStore() profile.Store { return profile.UserStore(a.Env) }
 
 // ApplyProfile fills in the flags of a command that is about to run.
 func (a *App) ApplyProfile(c *cobra.Command) error {

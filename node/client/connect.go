@@ -1,0 +1,146 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"concordat/ledger/base/textfile"
+	"concordat/ledger/cose"
+	"concordat/node/client/credential"
+	"concordat/node/tools/profile"
+)
+
+// maxConfigBytes bounds a certificate, a pin, and the addresses beside a profile.
+const maxConfigBytes = 1 << 20
+
+// Credential is how a client of Connect says who it is. The zero value is anonymous. Tokens and
+// signatures go with Submit, Read, Pages and Events, and not with Do.
+type Credential struct {
+	certFile, keyFile string
+	signs             bool
+	token             func(context.Context) (string, error)
+}
+
+// Certificate is a TLS client certificate.
+func Certificate(certFile, keyFile string) Credential {
+	return Credential{certFile: certFile, keyFile: keyFile}
+}
+
+// SignedBy signs the body of each write, for the policy user_cose_sign1. Reads are anonymous.
+func SignedBy(certFile, keyFile string) Credential {
+	return Credential{certFile: certFile, keyFile: keyFile, signs: true}
+}
+
+// Token is a bearer token.
+func Token(token string) Credential {
+	return TokenFrom(func(context.Context) (string, error) { return token, nil })
+}
+
+// TokenFrom asks for a bearer token once for each call, possibly from several goroutines.
+func TokenFrom(source func(context.Context) (string, error)) Credential {
+	return Credential{token: source}
+}
+
+// Connect makes a client for the nodes at some addresses. It trusts only trustFile: ca_cert.pem,
+// which outlasts recoveries, service_cert.pem, or the pin of `concordat attest verify`. It sends
+// nothing yet.
+func Connect(urls []string, trustFile string, as Credential) (*Client, error) {
+	text, err := textfile.ReadBounded(trustFile, maxConfigBytes)
+	if err != nil {
+		return nil, err
+	}
+	o := Options{URL: strings.Join(urls, ","), ServiceCert: []byte(parseTrust(text).Service)}
+	signer, err := as.loadKey(&o)
+	if err != nil {
+		return nil, err
+	}
+	c, err := New(o)
+	if err != nil {
+		return nil, err
+	}
+	c.caller = caller{token: as.token, signer: signer}
+	return c, nil
+}
+
+// loadKey returns the key that signs bodies, or puts that for TLS into the options.
+func (as Credential) loadKey(o *Options) (*Member, error) {
+	if as.certFile == "" && as.keyFile == "" {
+		return nil, nil
+	}
+	cert, key, err := credential.Reader{}.ReadPair("user", as.certFile, as.keyFile)
+	if err != nil {
+		return nil, err
+	}
+	if as.signs {
+		return NewMember(cert, key)
+	}
+	o.Identity, err = Identity(cert, key)
+	return nil, err
+}
+
+// ConnectProfile is Connect with the addresses and the certificate of a profile of `concordat
+// login`. It never uses the member's key. The name "" means CONCORDAT_PROFILE, else this folder's
+// profile, else the current one.
+func ConnectProfile(name string, as Credential) (*Client, error) {
+	p, err := findProfile(cmp.Or(name, os.Getenv("CONCORDAT_PROFILE")))
+	if err != nil {
+		return nil, err
+	}
+	return Connect(append(p.URLs, readLearntURLs(p)...), p.ServiceCert, as)
+}
+
+func findProfile(name string) (*profile.Profile, error) {
+	store := profile.UserStore(os.Getenv)
+	if name != "" {
+		return store.Load(name)
+	}
+	p, err := profile.ReadFolder(".")
+	if err != nil || p != nil && len(p.URLs) > 0 {
+		return p, err
+	}
+	name, err = store.CurrentName()
+	if err != nil || name == "" {
+		return nil, cmp.Or(err, errors.New("there is no profile: run `concordat login`"))
+	}
+	return store.Load(name)
+}
+
+// readLearntURLs returns the addresses that commands have kept beside a profile.
+func readLearntURLs(p *profile.Profile) []string {
+	var book struct{ Seeds, Nodes []string }
+	text, err := textfile.ReadBounded(p.NodesFile(), maxConfigBytes)
+	if err != nil || json.Unmarshal(text, &book) != nil || !slices.Equal(book.Seeds, p.URLs) {
+		return nil
+	}
+	return book.Nodes
+}
+
+// caller has the credentials that go into a request. Each may be nil.
+type caller struct {
+	token  func(context.Context) (string, error)
+	signer *Member
+}
+
+func (c caller) authenticate(ctx context.Context, r *request) (err error) {
+	if c.token != nil {
+		token, err := c.token(ctx)
+		if err != nil {
+			return fmt.Errorf("getting a token: %w", err)
+		}
+		r.header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
+	}
+	if c.signer != nil && !r.isIdempotent() {
+		h := cose.RequestHeader{Kid: c.signer.ID, CreatedAt: cose.UnixSeconds(time.Now())}
+		r.header.Set("Content-Type", "application/cose")
+		r.body, err = cose.SignUser(rand.Reader, c.signer.key, h, r.body)
+	}
+	return err
+}

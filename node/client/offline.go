@@ -1,0 +1,95 @@
+package client
+
+import (
+	"encoding/json"
+	"fmt"
+
+	"concordat/ledger"
+	"concordat/ledger/answer"
+	"concordat/ledger/proof"
+	"concordat/ledger/receipt"
+)
+
+// Expect has the demands of Verify. Fields that are zero demand nothing.
+type Expect struct {
+	TxID ledger.TxID
+	// Claims are those whose digest the application set.
+	Claims []byte
+	// App is the digest of the JavaScript application that members deployed.
+	App string
+}
+
+// Verified is what a proof shows. Of a bare receipt there is only the transaction.
+type Verified struct {
+	TxID ledger.TxID
+	// Claims name application, caller, method, target and status: compare them with your own.
+	Claims *answer.Claims
+	// Request and Response are the bodies.
+	Request, Response []byte
+}
+
+// trust has the members of a pin that need no evidence of hardware.
+type trust struct {
+	Service string `json:"service_certificate"`
+	App     string `json:"app"`
+}
+
+// parseTrust reads a pin, and takes any other text for a certificate.
+func parseTrust(text []byte) (t trust) {
+	err := json.Unmarshal(text, &t)
+	if err != nil {
+		return trust{Service: string(text)}
+	}
+	return t
+}
+
+// Verify checks a proof, or the receipt of a transaction, offline. trusted is the content of
+// ca_cert.pem, of service_cert.pem, or of a pin, whose app is then demanded too. Errors about the
+// file are receipt.ErrInvalid or receipt.ErrMalformed.
+func Verify(file, trusted []byte, want Expect) (*Verified, error) {
+	t := parseTrust(trusted)
+	verify := verifyReceipt
+	if proof.Resembles(file) {
+		verify = verifyProof
+	}
+	v, err := verify(file, []byte(t.Service), receipt.Options{TxID: want.TxID, Claims: want.Claims})
+	if err != nil {
+		return nil, err
+	}
+	for _, app := range []string{want.App, t.App} {
+		if app != "" && !v.isAnswerOf(app) {
+			return nil, fmt.Errorf("%w: it proves no answer of app %.64q", receipt.ErrInvalid, app)
+		}
+	}
+	return v, nil
+}
+
+func (v *Verified) isAnswerOf(app string) bool {
+	return v.Claims != nil && v.Claims.App.Kind == answer.KindVoted && v.Claims.App.Digest == app
+}
+
+func verifyProof(file, cert []byte, o receipt.Options) (*Verified, error) {
+	p, err := proof.Parse(file)
+	if err != nil {
+		return nil, err
+	}
+	v, err := p.Verify(cert, o)
+	if err != nil {
+		return nil, err
+	}
+	return &Verified{v.Receipt.TxID, v.Answer, p.Request, p.Response}, nil
+}
+
+func verifyReceipt(file, cert []byte, o receipt.Options) (*Verified, error) {
+	v, err := receipt.Verify(file, cert, o)
+	switch {
+	case err != nil:
+		return nil, err
+	case v.Proves != receipt.ProvesTransaction:
+		return nil, fmt.Errorf("%w: it names no transaction", receipt.ErrInvalid)
+	case v.Wrapped || v.Statement:
+		return nil, fmt.Errorf("%w: it is inside another file: use receipt.Verify",
+			receipt.ErrMalformed)
+	}
+	return &Verified{TxID: v.TxID}, nil
+}

@@ -1,0 +1,105 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// CallOption changes one call.
+type CallOption func(*call)
+
+// WithKey sets the idempotency key of a write, so that a later call can repeat it. Such a write
+// runs only at an endpoint that honours keys.
+func WithKey(key string) CallOption {
+	return func(c *call) { c.key, c.ownKey = key, true }
+}
+
+// WithHeader sets a header of the request.
+func WithHeader(name, value string) CallOption {
+	if strings.EqualFold(name, keyHeader) {
+		return WithKey(value)
+	}
+	return func(c *call) { c.header.Set(name, value) }
+}
+
+// WithProof demands a proof of a read, which then becomes a transaction.
+func WithProof() CallOption { return func(c *call) { c.proof = true } }
+
+// AllowStale lets a read show whatever one node has, committed or not.
+func AllowStale() CallOption { return func(c *call) { c.stale = true } }
+
+// Submit sends a write and waits for its commit. It retries at other nodes wherever that cannot
+// write twice (docs/spec/clients.md), until the context's deadline, or else for a minute. A body of
+// the type []byte is sent as it is, nil is none, and any other is encoded as JSON.
+//
+// Every error is a *CallError. A result has a status of 2xx, or 409 if the write is committed but
+// its answer was lost and too large to store.
+func (c *Client) Submit(ctx context.Context, method, path string, body any,
+	options ...CallOption) (*Result, error) {
+	w := c.newCall(strings.ToUpper(method), path)
+	w.callState = callState{writes: true, proof: true, key: newUUIDv7(time.Now())}
+	err := w.setBody(body)
+	if err != nil {
+		return nil, &CallError{Outcome: ErrNotRun, Cause: err}
+	}
+	return w.run(ctx, options)
+}
+
+// Read gets a resource, with all that was committed before the call and nothing uncommitted. Its
+// time and its errors are those of Submit, but its outcome is never unknown.
+func (c *Client) Read(ctx context.Context, path string, options ...CallOption) (*Result, error) {
+	return c.newCall(http.MethodGet, path).run(ctx, options)
+}
+
+func (r *request) setBody(body any) (err error) {
+	switch body := body.(type) {
+	case nil:
+	case []byte:
+		r.header.Set("Content-Type", "application/octet-stream")
+		r.body = body
+	default:
+		r.header.Set("Content-Type", "application/json")
+		r.body, err = json.Marshal(body)
+	}
+	return err
+}
+
+// validate refuses what no retry could send, or what net/http would resend by itself.
+func (c *call) validate() error {
+	switch {
+	case !strings.HasPrefix(c.path, "/") || strings.ContainsAny(c.path, "# "):
+		return errors.New("begin the path with a slash, and escape # and blanks in it")
+	case c.writes && (c.isIdempotent() || c.method == "" || c.method == http.MethodTrace):
+		return fmt.Errorf("%q is no method for a write: use Read", c.method)
+	case c.ownKey && (!c.writes || c.key == "" || hasControl(c.key)):
+		return errors.New("an idempotency key is a line of text, and only for a write")
+	case c.header["X-Idempotency-Key"] != nil:
+		return errors.New("the service ignores X-Idempotency-Key: use WithKey")
+	}
+	for name, values := range c.header {
+		if name == "" || strings.ContainsAny(name, ": ") || hasControl(name+values[0]) {
+			return fmt.Errorf("the header %q has a character that HTTP does not allow", name)
+		}
+	}
+	_, err := http.NewRequest(c.method, "https://node"+c.path, nil)
+	return err
+}
+
+func hasControl(text string) bool {
+	return strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r == 0x7f })
+}
+
+// newUUIDv7 returns a key with a time (RFC 9562), so that the service can tell if it has expired.
+func newUUIDv7(now time.Time) string {
+	var b [10]byte
+	rand.Read(b[:])
+	b[0], b[2] = 0x70|b[0]&0x0f, 0x80|b[2]&0x3f // version and variant
+	ms := now.UnixMilli()
+	return fmt.Sprintf("%08x-%04x-%x-%x-%x", ms>>16, ms&0xffff, b[:2], b[2:4], b[4:])
+}
