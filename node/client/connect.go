@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/cose"
 	"concordat/node/client/credential"
-	"concordat/node/tools/profile"
+	"concordat/node/client/profile"
 )
 
 // maxConfigBytes bounds a certificate, a pin, and the addresses beside a profile.

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"concordat/ledger/cose"
-	"concordat/node/tools/profile"
+	"concordat/node/client/profile"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )

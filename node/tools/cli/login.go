@@ -15,8 +15,8 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/client/credential"
+	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/profile"
 )
 
 type loginFlags struct {

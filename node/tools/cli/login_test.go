@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger/cose"
 	"concordat/node/client"
-	"concordat/node/tools/profile"
+	"concordat/node/client/profile"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/client/credential"
-	"concordat/node/tools/profile"
+	"concordat/node/client/profile"
 )
 
 // BareKeys is a folder that has the keys of InitMember, and no profile.

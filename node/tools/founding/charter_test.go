@@ -9,8 +9,8 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/node/attest/platform"
+	"concordat/node/client/profile"
 	"concordat/node/config"
-	"concordat/node/tools/profile"
 	"concordat/tests/fixture"
 )
 

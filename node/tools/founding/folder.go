@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/profile"
+	"concordat/node/client/profile"
 )
 
 // Names in an organisation's folder.

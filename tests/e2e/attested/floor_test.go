@@ -11,8 +11,8 @@ import (
 
 	"concordat/node/attest/snp"
 	"concordat/node/client"
+	"concordat/node/client/profile"
 	"concordat/node/tools/founding"
-	"concordat/node/tools/profile"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/profile"
+	"concordat/node/client/profile"
 	"concordat/tests/e2e/founding/orgs"
 	"concordat/tests/fixture"
 	"concordat/tests/service"

@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client"
+	"concordat/node/client/profile"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/profile"
 	"concordat/node/tools/seeds"
 )
 

@@ -14,8 +14,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/witness"
 	"concordat/node/client"
+	"concordat/node/client/profile"
 	"concordat/node/tools/follow"
-	"concordat/node/tools/profile"
 )
 
 // MemoryFlags names what a member's follower remembers, and the risks that the member accepts.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/tools/profile"
+	"concordat/node/client/profile"
 	"concordat/tests/fixture"
 )
 

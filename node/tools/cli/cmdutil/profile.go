@@ -17,7 +17,7 @@ import (
 
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
-	"concordat/node/tools/profile"
+	"concordat/node/client/profile"
 )
 
 // Annotations of the flag --profile. Each has a list.

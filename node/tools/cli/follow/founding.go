@@ -3,9 +3,9 @@ package follow
 import (
 	"github.com/spf13/cobra"
 
+	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/founding"
-	"concordat/node/tools/profile"
 )
 
 // foundedProfile returns the profile of a service that has opened. If the active one still has an

@@ -6,8 +6,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/profile"
 	"concordat/tests/fixture"
 )
 

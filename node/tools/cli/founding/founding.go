@@ -16,12 +16,12 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/client"
 	"concordat/node/client/credential"
+	"concordat/node/client/profile"
 	"concordat/node/endpoints/native"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
-	"concordat/node/tools/profile"
 )
 
 type app struct{ *cmdutil.App }

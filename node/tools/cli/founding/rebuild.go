@@ -13,11 +13,11 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/node/attest/platform"
+	"concordat/node/client/profile"
 	"concordat/node/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
-	"concordat/node/tools/profile"
 )
 
 // Rebuild says how to rebuild the working folder.

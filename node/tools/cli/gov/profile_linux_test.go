@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/tools/profile"
 	"concordat/tests/fixture"
 )
 

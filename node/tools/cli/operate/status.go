@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/client"
+	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/health"
-	"concordat/node/tools/profile"
 )
 
 // statusRunner is one call of `concordat status`.

@@ -3,9 +3,9 @@ package up
 import (
 	"context"
 
+	"concordat/node/client/profile"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/move"
-	"concordat/node/tools/profile"
 )
 
 // prepareNode carries out a move that members have accepted. Whatever fails, the node still starts.

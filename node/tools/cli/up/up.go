@@ -18,11 +18,11 @@ import (
 	"concordat/ledger/base/escape"
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/platform"
+	"concordat/node/client/profile"
 	"concordat/node/config"
 	"concordat/node/outputs"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/founding"
-	"concordat/node/tools/profile"
 )
 
 // Command returns `concordat up`.
