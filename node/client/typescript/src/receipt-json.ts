@@ -8,7 +8,16 @@ import { type Inclusion, MAX_PATH_STEPS, type Receipt, rootPreimage } from "./re
 const MAX_ENDORSEMENTS = 64;
 
 /** With one of these, `concordat receipt verify` would read another receipt in the same file. */
-const FOREIGN_MEMBERS = ["receipt", "root_hex", "leafComponents", "nodeId", "serviceEndorsements"];
+const FOREIGN_MEMBERS = [
+  "receipt",
+  "root_hex",
+  "leafComponents",
+  "nodeId",
+  "serviceEndorsements",
+  "claimsDigest",
+  "commitEvidence",
+  "writeSetDigest",
+];
 
 const asCertificate = (value: unknown) => Certificate.fromPem(asString(value));
 
@@ -22,10 +31,7 @@ export class JsonReceipt implements Receipt {
 
   constructor(json: Record<string, unknown>) {
     check(json.leaf == null, "the receipt names no transaction");
-    check(
-      FOREIGN_MEMBERS.every((name) => json[name] == null),
-      "this is no bare receipt of a node: use `concordat receipt verify`",
-    );
+    checkBare(json);
     this.inclusion = parseInclusion(asObject(json.leaf_components), json.proof);
     this.#nodeId = asString(json.node_id);
     this.#signature = base64.decode(asString(json.signature));
@@ -72,7 +78,13 @@ export class JsonReceipt implements Receipt {
   }
 }
 
+function checkBare(json: Record<string, unknown>): void {
+  const isBare = FOREIGN_MEMBERS.every((name) => json[name] == null);
+  check(isBare, "this is no bare receipt of a node: use `concordat receipt verify`");
+}
+
 function parseInclusion(leaf: Record<string, unknown>, path: unknown): Inclusion {
+  checkBare(leaf);
   return {
     writeSetDigest: asHexDigest(leaf.write_set_digest),
     commitEvidence: asString(leaf.commit_evidence),
