@@ -1,11 +1,36 @@
 package membership
 
-import "concordat/governance/tables"
+import (
+	"slices"
 
-// lacksSeat reports whether the service gives seats, and has none for a node.
+	"concordat/governance/tables"
+)
+
+// isStranger reports whether the ledger of a recovery names its operators, and not that of a node.
+// A recovery without seats would otherwise give the secrets to an expelled operator.
+func (c *joinAttempt) isStranger(row *tables.NodeInfo) bool {
+	if c.service.Status != tables.ServiceRecovering {
+		return false
+	}
+	rule, _, _ := tables.ReplacingNodes.Get(c.tx) // a bad row names nobody
+	if len(rule.Operators) == 0 || slices.Contains(rule.Operators, row.Operator) {
+		return false
+	}
+	hasRecords := false
+	for _, o := range tables.ReadOrganisations(c.tx) {
+		if o.OperatorID != "" && o.OperatorID == row.Operator {
+			return false
+		}
+		hasRecords = hasRecords || o.Recorded
+	}
+	return hasRecords
+}
+
+// lacksSeat reports whether the service gives seats, and has none for a node. Where it gives none,
+// only a stranger lacks one.
 func (c *joinAttempt) lacksSeat(row *tables.NodeInfo) bool {
 	if !tables.JoinsBySeat(c.tx) {
-		return false
+		return c.isStranger(row)
 	}
 	claim, err := tables.ClaimSeat(c.tx, row)
 	return err != nil || claim.Refusal != ""

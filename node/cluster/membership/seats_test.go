@@ -238,3 +238,38 @@ func TestStoppedNodeFreesItsSeatAtOnce(t *testing.T) {
 		})
 	}
 }
+
+func TestARecoveryWithoutSeatsTrustsNoExpelledOperator(t *testing.T) {
+	env := newTestEnv(t, tables.ServiceRecovering)
+	w := &seatedEnv{env, map[string]*Operator{}, map[string]bool{}}
+	for _, name := range []string{"ruled", "recorded", "expelled"} {
+		w.operators[name] = newOperator(t, name)
+	}
+	expect := func(address, operator string, want tables.NodeStatus) {
+		t.Helper()
+		n := newNode(t, address)
+		fixture.Equal(t, fixture.Must(w.ask(n, operator))(t), want, operator)
+		fixture.Must(w.ask(n, operator))(t)
+		row, _ := w.row(n.id)
+		fixture.Equal(t, row.Status, want, "after asking again")
+	}
+	w.put(func(tx *kv.Tx) {
+		fixture.Check(t, tables.ReplacingNodes.Put(tx,
+			tables.ReplacementRule{Operators: []string{w.operators["ruled"].ID}}))
+	})
+	expect("a:1", "", tables.NodeTrusted) // without records, as in CCF
+	w.put(func(tx *kv.Tx) {
+		for id, data := range map[string]string{
+			"bob":   `{"name":"bob","operator_id":"` + w.operators["recorded"].ID + `"}`,
+			"carol": `{"name":"carol","operator_id":""}`,
+			"dave":  `{}`,
+		} {
+			fixture.Check(t,
+				tables.Members.Put(tx, id, tables.MemberInfo{MemberData: jsondoc.Opaque(data)}))
+		}
+	})
+	expect("b:1", "expelled", tables.NodePending)
+	expect("c:1", "", tables.NodePending)
+	expect("d:1", "ruled", tables.NodeTrusted)
+	expect("e:1", "recorded", tables.NodeTrusted)
+}

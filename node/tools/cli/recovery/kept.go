@@ -64,7 +64,7 @@ func describeKept(ctx context.Context, n *contact) (*keptView, error) {
 }
 
 // describeStrangers names the trusted nodes of no organisation, if all have a record. A recovery
-// without seats trusts any node with listed code, also that of an expelled operator.
+// without seats may trust any node with listed code, also that of an expelled operator.
 func describeStrangers(members []client.MemberInfo, nodes []client.NodeInfo) (risks []string) {
 	list := roster.FromLists(members, nodes)
 	for _, o := range list {
