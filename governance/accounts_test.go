@@ -65,7 +65,18 @@ func TestAnAccountHasOneCertificateAtATime(t *testing.T) {
 	fixture.Contains(t, try(add(3), renew(3, 0)).Failure, "belongs to another account")
 	fixture.Contains(t, try(remove(2), renew(2, 3)).Failure, "There is no user")
 
-	w.acceptActions(renew(2, 0))
+	// By a renewal there and back, the account would get the rights of somebody else's certificate.
+	modelOf := func(owner int) string {
+		return actionJSON("set_model", object{
+			"name": "m", "digest": strings.Repeat("5", 64), "size": 9, "licence": "MIT",
+			"owner": ids[owner],
+		})
+	}
+	pems = append(pems, string(w.person("bob").cert))
+	fixture.Contains(t, try(modelOf(3), renew(2, 3)).Failure, "a model names it")
+	fixture.Contains(t, try(renew(2, 4)).Failure, "is a member's")
+
+	w.acceptActions(modelOf(0), renew(2, 0))
 	expect(0, data)
 	checkWarnings(t, try(remove(1)).Warnings, preview.NoUserLeft)
 	w.acceptActions(remove(1))

@@ -74,6 +74,18 @@
     certId(cert); // set_user lets an empty text pass
   };
 
+  /**
+   * An account keeps the rights of each id that it has had, and a renewal proves no key.
+   * @type {(id: string) => boolean}
+   */
+  const hasOwnRights = (id) => {
+    let found = host().kv["public:ccf.gov.members.certs"]?.has(host().strToBuf(id)) === true;
+    host().kv["public:ccf.gov.concordat.models"]?.forEach((row) => {
+      found ||= host().bufToStr(row).includes(id);
+    });
+    return found;
+  };
+
   /** @type {Action["apply"]} */
   const renew = ({ user_id, cert } = {}, proposalId) => {
     const oldId = currentId(plainId(user_id));
@@ -87,6 +99,9 @@
     }
     if ((read("accounts", newId) ?? account) !== account) {
       throw new Error(`Certificate ${newId} belongs to another account: make a new one`);
+    }
+    if (accountOf(newId) !== account && hasOwnRights(newId)) {
+      throw new Error(`Certificate ${newId} is a member's, or a model names it: make a new one`);
     }
     const info = read("info", oldId); // as text, which keeps long integers
     removeUser?.apply({ user_id: oldId }, proposalId);
