@@ -356,3 +356,19 @@ func TestTheEndOfARecoverySaysWhatIsKept(t *testing.T) {
 		fixture.Equal(t, w.overview().Warnings[0], r.Warnings[0])
 	}
 }
+
+func TestWarningWhenAnOlderAppIsDeployedAgain(t *testing.T) {
+	w := openThree(t, 2)
+	app := deploy(map[string][]any{"/user": {"user_cert"}})
+	warns := func(action string) bool {
+		r := w.tryActions(action)
+		fixture.Equal(t, r.Applies, true, r.Failure)
+		return strings.Contains(string(fixture.Encode(t, r.Warnings)), preview.QueryChanges)
+	}
+	fixture.Equal(t, warns(app), false)
+	w.acceptActions(app)
+	fixture.Equal(t, warns(app), false)
+	w.put(func(tx *kv.Tx) { tx.Map(tables.InterpreterFlush).Delete([]byte("raw_query")) })
+	fixture.Equal(t, warns(app), true)
+	fixture.Equal(t, warns(strings.Replace(app, `"mode"`, `"decode_query":true,"mode"`, 1)), false)
+}

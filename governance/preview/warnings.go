@@ -45,6 +45,7 @@ const (
 	WithoutUse             = "WithoutUse"
 	MemberCannotSign       = "MemberCannotSign"
 	EndpointHidden         = "EndpointHidden"
+	QueryChanges           = "QueryChanges"
 	CannotPass             = "CannotPass"
 	Recovery               = "Recovery"
 	NumberRounded          = "NumberRounded"
@@ -105,6 +106,7 @@ func (r *dryRun) runChecks() error {
 	r.checkRecoveryThreshold(after)
 	r.reportSecretRenewal(after)
 	r.checkServiceUsable(after)
+	r.checkQueryForm()
 	r.checkNodes(after)
 	r.checkOrganisations(after)
 	r.checkCertificates(after)

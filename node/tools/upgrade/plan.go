@@ -172,11 +172,15 @@ func (s *State) seatStep(n *node, isFirst bool) Step {
 	case !s.isIdentifiable(n) || s.hasMoved(n) && !s.hasRule():
 		step.Text += ", and have members accept this proposal:"
 		step.Commands = append(step.Commands, replace)
-	case isFirst || !hasRule || needsConfig:
+	case s.unattended:
 		step.Text += ". If it waits for a vote, a member proposes that:"
 		step.Commands = append(step.Commands, s.command()+" --vote")
-	default:
-		step.Text += "."
+	case isFirst || !hasRule:
+		step.Text += ". If it waits, a member runs `" + s.command() + " --vote`, or proposes only its seat:"
+		step.Commands = []string{replace}
+	default: // scripts find the node in this line
+		step.Text += ". Members vote only if it gets no seat:"
+		step.Commands = []string{replace}
 	}
 	return step
 }
@@ -204,6 +208,9 @@ func (s *State) Notes() (notes []string) {
 func DescribeConstitution(before, after string) (lines []string) {
 	if was, is := constitution.Name(before), constitution.Name(after); was != is {
 		lines = append(lines, fmt.Sprintf("The constitution is %s. It becomes %s.", was, is))
+	}
+	if mark := `"raw_query"`; !strings.Contains(before, mark) && strings.Contains(after, mark) {
+		lines = append(lines, `WARNING: from its next deployment on, an app gets request.query as it was sent. If yours does not decode it, first give its endpoints "decode_query": true.`)
 	}
 	fixes := constitution.MissingFixes(after)
 	if len(fixes) > 0 {

@@ -211,3 +211,26 @@ func TestUnattendedConfig(t *testing.T) {
 	_, _, err = UnattendedConfig(fmt.Appendf(nil, form, 9000), "")
 	fixture.Fails(t, err, "--platform")
 }
+
+// Scripts for earlier releases take the node from that line, and run it with --submit.
+func TestEachRestartHasTheLineThatReplacesItsNode(t *testing.T) {
+	for _, change := range []func(*State){voted, olderNodes, noRule, restarted} {
+		s := newState()
+		change(s)
+		var lines []string
+		for _, step := range s.Plan() {
+			if step.Who == ByOperators {
+				line := strings.Join(step.Commands, ";")
+				lines = append(lines, strings.TrimSuffix(line, step.Node))
+			}
+		}
+		fixture.Equal(t, strings.Join(lines, ""), strings.Repeat("concordat node replace --old ", 3))
+	}
+}
+
+func TestANewFormOfTheQueryIsAnnounced(t *testing.T) {
+	today := constitution.Default()
+	older := strings.ReplaceAll(today, "raw_query", "")
+	fixture.Contains(t, strings.Join(DescribeConstitution(older, today), " "), "decode_query")
+	fixture.Equal(t, len(DescribeConstitution(today, today)), 0)
+}

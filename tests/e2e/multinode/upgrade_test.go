@@ -36,10 +36,10 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 		}
 		next := w.nextPlanStep()
 		i := slices.IndexFunc(w.Nodes(), func(n *sandbox.Node) bool {
-			return next.Node == n.ID
+			return strings.HasSuffix(next.Commands[0], n.ID)
 		})
 		old, n := w.Nodes()[i], w.addPendingNode()
-		w.runShell("concordat node replace --old " + old.ID + " --submit" + memberFlags)
+		w.runShell(next.Commands[0] + " --submit" + memberFlags)
 		fixture.Check(w, w.WaitPartOfNetwork(w.Context(), n))
 		w.Write(n, 5) // the old one still runs, but has no part in the service
 		w.Kill(old)
