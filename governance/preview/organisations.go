@@ -121,7 +121,7 @@ func (r *dryRun) checkRuleCoverage(after *stateSummary) {
 			!slices.Contains(r.before.trusted, id)
 		if isNews && !after.ruleNames(operator) {
 			r.warn(RestartNeedsVote,
-				"The replacement rule would not name the operator of %s: each restart of it would need a vote. `concordat gov new set_node_replacement --operator` adds one.", after.formatNode(id))
+				"The replacement rule would not name the operator of %s: each restart of it would need a vote. `concordat gov new set_node_replacement --with` adds one.", after.formatNode(id))
 		}
 	}
 	for _, operator := range after.waiting {

@@ -174,7 +174,7 @@ func (s *Summary) listStrayNodes(f *Facts) {
 		}
 		if len(f.RuleOperators) > 0 && n.Operator != "" && !slices.Contains(f.RuleOperators, n.Operator) {
 			s.report(Notice, node+" would get no seat after a restart")
-			s.addTask("each restart of %s needs a vote, unless members add its operator to the rule: `concordat gov new set_node_replacement --operator %s`", node, quote(n.Operator))
+			s.addTask("each restart of %s needs a vote, unless members add its operator to the rule: `concordat gov new set_node_replacement --with %s`", node, quote(n.Operator))
 		}
 	}
 }

@@ -38,7 +38,7 @@ func TestStatusSaysWhoMustDoWhat(t *testing.T) {
 			"belongs to no member", "remove_node --node bbbbbbbb`", Notice,
 		}, {
 			func(f *Facts) { f.RuleOperators = []string{"a0"} },
-			"bob's node bbbbbbbb… would get no seat", "set_node_replacement --operator b0`", Notice,
+			"bob's node bbbbbbbb… would get no seat", "set_node_replacement --with b0`", Notice,
 		}, {
 			func(f *Facts) { f.Organisations[1] = organisation.Organisation{Name: "bob"} },
 			"all is well", "`concordat gov record`", None,

@@ -111,7 +111,7 @@ func checkRuleEdits(t *testing.T, o *orgs.Org) {
 	other := strings.Repeat("1", 64)
 	const edit = "new set_node_replacement "
 	for line, want := range map[string][2]int{ // operators and uses
-		edit + "--operator " + other:         {4, 1000},
+		edit + "--with " + other:             {4, 1000},
 		edit + "--uses 7":                    {3, 7},
 		edit + "--without operator_cert.pem": {2, 1000},
 		edit + "--reset --operator " + other: {1, 0},

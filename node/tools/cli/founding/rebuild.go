@@ -171,7 +171,7 @@ func describeCopy(a *cmdutil.App, x *audit, id founding.Identity, isFollowerNew 
 		a.Warn(fmt.Sprintf("the service did what its members had not decided, last in %s", x.progress.LastDiscrepancy))
 	}
 	if !x.present.IsInRule(id) {
-		a.Warn("the rule for dead nodes does not name operator_cert.pem: after the opening, members add it with `concordat gov new set_node_replacement --operator`")
+		a.Warn("the rule for dead nodes does not name operator_cert.pem: after the opening, members add it with `concordat gov new set_node_replacement --with`")
 	}
 	if !x.present.Organisations.ByMember(id.MemberID()).Recorded {
 		a.Warn("this ledger has no record of your organisation: members have to accept node/join_proposal.json of each node that comes back")

@@ -62,6 +62,9 @@ func TestNewMakesEveryAction(t *testing.T) {
 			if a.Name == "move_node" && f.Kind == action.Text {
 				value = f.Example
 			}
+			if a.Name == "set_code_upgrade" && f.Kind == action.Choice {
+				value = "snp" // only its code has both parts
+			}
 			if f.Name == "security_policy" {
 				continue // the digest must be that of the policy
 			}
@@ -254,4 +257,31 @@ func TestFieldsHideNoFlag(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Scripts for earlier releases remove an operator or a machine by naming those that stay.
+func TestAGivenListReplacesThatOfTheRule(t *testing.T) {
+	expand := strings.NewReplacer("A", paddedID("a"), "B", paddedID("b"), "C", paddedID("c")).Replace
+	flags := startService(t, &cannedService{answers: map[string]string{
+		"/gov/service/rules": expand(`{"set_node_replacement":{"operators":["A","B"],"machines":["AA","BB"],"uses":9}}`),
+	}})[:4]
+	for _, c := range []struct{ line, operators, machines, says string }{
+		{"--operator A", "A", "AA BB", "takes B out"},
+		{"--operator C", "C", "AA BB", "takes A out"},
+		{"--machine AA", "A B", "AA", "takes BB out"},
+		{"--with C,A", "C A B", "AA BB", "operators, uses"},
+		{"--with C --without A,B", "C", "AA BB", "operators, uses"},
+	} {
+		var p struct {
+			Actions [1]struct {
+				Args struct{ Operators, Machines []string }
+			}
+		}
+		flags.gov(t, strings.Fields("new set_node_replacement "+expand(c.line))...).
+			Exits(cmdutil.ExitOK).PrintsStderr(expand(c.says)).Decode(&p)
+		fixture.Equal(t, strings.Join(p.Actions[0].Args.Operators, " "), expand(c.operators), c.line)
+		fixture.Equal(t, strings.Join(p.Actions[0].Args.Machines, " "), expand(c.machines), c.line)
+	}
+	flags.gov(t, "new", "set_node_replacement", "--reset", "--with", paddedID("c")).
+		Exits(cmdutil.ExitUsage)
 }

@@ -19,8 +19,8 @@ import (
 
 // ruleFlags say how much of the rule in force stays.
 type ruleFlags struct {
-	reset   bool
-	without []string
+	reset         bool
+	with, without []string
 }
 
 const resetUsage = "start from the defaults, not from the rule in force"
@@ -31,8 +31,9 @@ func (f *ruleFlags) addFlags(c *cobra.Command, spec *action.Action) {
 	}
 	c.Flags().BoolVar(&f.reset, "reset", false, resetUsage)
 	if spec.Field("operators") != nil {
+		c.Flags().StringSliceVar(&f.with, "with", nil, "an operator to add to the rule in force")
 		c.Flags().StringSliceVar(&f.without, "without", nil,
-			"an operator or machine to take out of the rule in force; --operator and --machine add to it")
+			"an operator or machine to take out of the rule in force")
 	}
 }
 
@@ -55,20 +56,20 @@ func (r *fieldReader) fetchRule(name string, submits bool) (map[string]any, erro
 	return rule, err
 }
 
-// keepRule adds to an action what it leaves out of a rule, and says so. Lists of flags grow, and
-// lists in JSON replace.
+// keepRule adds to an action what it leaves out of a rule, and says so. A list that is given
+// replaces the one in force: scripts remove an operator by naming the others.
 func (r *fieldReader) keepRule(draft *draftAction, rule map[string]any) {
 	var kept []string
 	for _, field := range slices.Sorted(maps.Keys(rule)) {
-		given, isGiven := draft.Args[field]
-		added, grows := given.([]string)
-		if isGiven && !grows {
+		value := rule[field]
+		if list, isList := value.([]any); isList {
+			value = mapSlice(list, func(item any) string { return fmt.Sprint(item) })
+		}
+		if given, isGiven := draft.Args[field]; isGiven {
+			r.warnOfDropped(field, value, given)
 			continue
 		}
-		draft.Args[field] = rule[field]
-		if present, isList := rule[field].([]any); isList {
-			draft.Args[field] = prependMissing(present, added)
-		}
+		draft.Args[field] = value
 		kept = append(kept, field)
 	}
 	if len(kept) > 0 {
@@ -77,15 +78,31 @@ func (r *fieldReader) keepRule(draft *draftAction, rule map[string]any) {
 	}
 }
 
-// prependMissing keeps the last item last. With a new comma, a diff would show it as removed.
-func prependMissing(present []any, added []string) []string {
-	list := mapSlice(present, func(item any) string { return fmt.Sprint(item) })
-	for _, item := range added {
-		if !slices.Contains(list, item) {
-			list = slices.Insert(list, 0, item)
+// warnOfDropped names the items of a list in force that a flag's list lacks.
+func (r *fieldReader) warnOfDropped(field string, inForce, given any) {
+	before, _ := inForce.([]string)
+	after, isList := given.([]string)
+	for _, item := range before {
+		if isList && !slices.Contains(after, item) {
+			fmt.Fprintf(r.Err, "WARNING: this takes %s out of the rule's %s. To add an operator and keep the others, give --with.\n", escape.Line(item), field)
 		}
 	}
-	return list
+}
+
+// addToRule puts an operator first. With a new comma, a diff would show the last one as removed.
+func (r *fieldReader) addToRule(draft *draftAction, word string) error {
+	id, err := r.resolveID(action.Find(draft.Name).Field("operators"), word)
+	if err != nil {
+		return fmt.Errorf("--with: %w", err)
+	}
+	list, _ := draft.Args["operators"].([]string)
+	if len(list) == 0 {
+		return cmdutil.Usagef("--with: no rule with a list of operators is known: name all of them with --operator")
+	}
+	if !slices.Contains(list, id) {
+		draft.Args["operators"] = slices.Insert(list, 0, id)
+	}
+	return nil
 }
 
 // removeFromRule takes an operator or a machine out of the replacement rule.
@@ -128,6 +145,11 @@ func (m *actionBuilder) setFields(r *fieldReader, draft *draftAction, given []fi
 		}
 	}
 	r.keepRule(draft, rule)
+	for _, word := range m.rule.with {
+		if err := r.addToRule(draft, word); err != nil {
+			return err
+		}
+	}
 	for _, word := range m.rule.without {
 		if err := r.removeFromRule(draft, word); err != nil {
 			return err
