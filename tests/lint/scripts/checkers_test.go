@@ -46,6 +46,9 @@ func languageOf(t *testing.T, path string) language {
 	return ""
 }
 
+// pythonLibrary gets mypy from tests/run/library-python, with the types of its dependencies.
+const pythonLibrary = "node/client/python/"
+
 // checkers are the linters and type checkers. check returns "" if the files are good.
 var checkers = []struct {
 	name        string
@@ -53,7 +56,8 @@ var checkers = []struct {
 	sourcesOnly bool
 	check       func(t *testing.T, root string, files []string) string
 }{
-	{"ruff", python, false, command("python/bin/ruff", "check", "--isolated", "--no-cache")},
+	{"ruff", python, false, command("python/bin/ruff", "check", "--isolated", "--no-cache",
+		"--config", `per-file-target-version = {"`+pythonLibrary+`**" = "py310"}`)},
 	{"mypy", python, true, mypy},
 	{"shellcheck", shell, false, command("shellcheck", "--external-sources")},
 	{"eslint", javaScript, false, eslint},
@@ -78,7 +82,9 @@ func mypy(t *testing.T, root string, files []string) (output string) {
 	check := command("python/bin/mypy", "--strict", "--allow-untyped-calls", "--follow-imports=silent",
 		"--ignore-missing-imports", "--cache-dir", filepath.Join(*tools, "mypy-cache"))
 	for _, name := range files {
-		output += check(t, root, []string{name})
+		if !strings.HasPrefix(name, pythonLibrary) {
+			output += check(t, root, []string{name})
+		}
 	}
 	return output
 }

@@ -1,0 +1,39 @@
+"""Submit to a Concordat ledger, retry safely, and verify its proofs."""
+
+from ._call import new_key
+from ._client import AsyncClient, Client, connect, connect_async
+from ._credentials import Certificate, Credential, Signer, Token
+from ._errors import (
+    CallError,
+    ConcordatError,
+    NotRunError,
+    OutcomeUnknownError,
+    RefusedError,
+    VerificationError,
+)
+from ._proof import Answer, Verdict, verify
+from ._result import Event, Page, Result
+
+__all__ = [
+    "Answer",
+    "AsyncClient",
+    "CallError",
+    "Certificate",
+    "Client",
+    "ConcordatError",
+    "Credential",
+    "Event",
+    "NotRunError",
+    "OutcomeUnknownError",
+    "Page",
+    "RefusedError",
+    "Result",
+    "Signer",
+    "Token",
+    "Verdict",
+    "VerificationError",
+    "connect",
+    "connect_async",
+    "new_key",
+    "verify",
+]

@@ -1,0 +1,172 @@
+"""The rules of one call (docs/spec/clients.md). `Call` does no I/O, and reads no clock."""
+
+import os
+import time
+import uuid
+from dataclasses import dataclass, field
+
+import httpx
+
+from ._errors import CallError, NotRunError, OutcomeUnknownError, RefusedError
+from ._result import Result
+
+PROOF, RECEIPT = "committed+proof", "committed+receipt"
+_FIRST_DELAY_SECONDS, _MAX_DELAY_SECONDS = 0.02, 0.5
+_MAX_REDIRECTS = 20
+_HANDLER_HEADERS = ("x-concordat-error-id", "x-concordat-unproven", "x-concordat-receipt")
+
+
+def new_key() -> str:
+    """Return a new idempotency key. It is a UUIDv7, so a service can tell that it has expired."""
+    key = bytearray((time.time_ns() // 1_000_000).to_bytes(6, "big") + os.urandom(10))
+    key[6] = 0x70 | key[6] & 0x0F  # version
+    key[8] = 0x80 | key[8] & 0x3F  # variant
+    return str(uuid.UUID(bytes=bytes(key)))
+
+
+@dataclass(frozen=True)
+class Failure:
+    """An attempt without a whole response. Unless `sent`, no byte of the request has left."""
+
+    cause: str
+    sent: bool
+
+
+@dataclass
+class Call:
+    """Says what to send next, and judges what came of it."""
+
+    nodes: list[str]
+    node: int
+    method: str
+    path: str = field(repr=False)
+    headers: httpx.Headers = field(repr=False)
+    body: bytes = field(repr=False)
+    wait: str | None = None
+    writes: bool = False
+    key: str | None = None
+    is_programs_key: bool = False
+
+    _in_doubt: bool = False
+    _delay: float = _FIRST_DELAY_SECONDS
+    _location: httpx.URL | None = None
+    _redirects: int = 0
+    _last: Result | None = None
+    _cause: str = "the time was over before the first attempt"
+
+    def request(self) -> httpx.Request:
+        """Return the request of the next attempt."""
+        headers = self.headers.copy()
+        if self.wait:
+            headers["x-concordat-wait"] = self.wait
+        if self.key:
+            headers["x-concordat-wait"] += ";idempotent"
+            headers["idempotency-key"] = self.key
+        return httpx.Request(self.method, self._url(), headers=headers, content=self.body)
+
+    def step(self, attempt: Result | Failure) -> Result | float:
+        """Return the call's result, or the seconds until the next attempt, or raise its error."""
+        if isinstance(attempt, Failure):
+            self._cause = attempt.cause
+            return self._retry_in_doubt() if attempt.sent else self._retry()
+        self._last, self._cause = attempt, _describe(attempt)
+        if not self.writes and attempt.status == 202 and "retry-after" in attempt.headers:
+            return self._back_off()
+        if httpx.codes.is_success(attempt.status):
+            return attempt
+        return self._judge_error(attempt)
+
+    def give_up(self) -> CallError:
+        """Return the error of a call that makes no further attempt."""
+        if not self._in_doubt:
+            return NotRunError(f"the request did not run: {self._cause}", self._last, self.key)
+        return OutcomeUnknownError(
+            f"the request may have run, so do not submit it as a new one: {self._cause}",
+            self._last,
+            self.key,
+        )
+
+    def _judge_error(self, result: Result) -> Result | float:
+        not_run = result.headers.get("x-concordat-executed") == "no" and not result.transaction_id
+        match result.status, result.code:
+            case 409, "ResponseNotStored" if self.writes and result.transaction_id:
+                return result
+            case 307 | 308, _ if not_run:
+                return self._redirect(result.headers.get("location", ""))
+            case 400, "NotProvable" if not_run and self.writes and self.wait == PROOF:
+                self.wait = RECEIPT
+                return 0
+            case 400, "NotIdempotent" if not_run and self.key:
+                if self._needs_key():
+                    raise self.give_up()
+                self.key = None
+                return 0
+            case 400, "InvalidHeaderValue" if self.key and _is_from_older_node(result):
+                if self._needs_key():
+                    return self._retry()
+                self.wait, self.key = RECEIPT, None
+                return 0
+            case 404, "FrontendNotOpen":
+                return self._retry()
+            case 409, "OutcomeUnknown" if self.writes:
+                self._in_doubt = True
+            case status, _ if status >= 500 and not_run:
+                return self._retry()
+            case status, _ if status >= 500 and not _is_from_handler(result):
+                return self._retry_in_doubt()
+        if self._in_doubt:  # a refusal leaves the key unused, and an earlier attempt may yet arrive
+            raise self.give_up()
+        raise RefusedError(f"the service refused the request: {self._cause}", result, self.key)
+
+    def _url(self) -> httpx.URL:
+        return self._location or httpx.URL(self.nodes[self.node] + self.path)
+
+    def _needs_key(self) -> bool:
+        return self._in_doubt or self.is_programs_key
+
+    def _redirect(self, location: str) -> float:
+        try:
+            url = self._url().join(location)
+        except (httpx.InvalidURL, ValueError):
+            return self._retry()
+        if not location or not is_https(url) or self._redirects == _MAX_REDIRECTS:
+            return self._retry()
+        self._location = url
+        self._redirects += 1
+        return 0
+
+    def _retry_in_doubt(self) -> float:
+        self._in_doubt = self.writes
+        delay = self._retry()  # even if this call ends, the next one begins at another node
+        if self.writes and not self.key:
+            raise self.give_up()
+        return delay
+
+    def _retry(self) -> float:
+        self.node = (self.node + 1) % len(self.nodes)
+        self._location, self._redirects = None, 0
+        return self._back_off()
+
+    def _back_off(self) -> float:
+        delay = self._delay
+        self._delay = min(2 * delay, _MAX_DELAY_SECONDS)
+        return delay
+
+
+def is_https(url: httpx.URL) -> bool:
+    return url.scheme == "https" and bool(url.host) and 0 <= (url.port or 0) < 1 << 16
+
+
+def _is_from_older_node(result: Result) -> bool:
+    return not result.transaction_id and "x-concordat-" in (result.message or "")
+
+
+def _is_from_handler(result: Result) -> bool:
+    return any(name in result.headers for name in _HANDLER_HEADERS)
+
+
+def _describe(result: Result) -> str:
+    """Quote the service's words, so that they stay text in a terminal."""
+    if result.status < 300 or result.code is None:
+        return f"status {result.status}"
+    return f"status {result.status}, {result.code!r:.80}: {result.message!r:.400}"

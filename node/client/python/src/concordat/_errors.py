@@ -1,0 +1,55 @@
+"""The errors of the package. None of them holds a credential."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from ._result import Result
+
+
+class ConcordatError(Exception):
+    """The base of all errors of this package."""
+
+
+class VerificationError(ConcordatError):
+    """A receipt or proof is malformed, forged, or about something else."""
+
+
+class CallError(ConcordatError):
+    """A call did not end as committed. `result` is the last response, if one came."""
+
+    def __init__(self, message: str, result: Result | None = None, key: str | None = None) -> None:
+        super().__init__(message)
+        self.result = result
+        self.key = key
+
+
+class RefusedError(CallError):
+    """The service said no."""
+
+    result: Result
+
+    @property
+    def code(self) -> str | None:
+        """The code of the service's error."""
+        return self.result.code
+
+    @property
+    def proof(self) -> bytes:
+        """The proof of the refusal, as in `Result.proof`."""
+        return self.result.proof
+
+
+class NotRunError(CallError):
+    """No node ran the request, and none will. It is safe to submit it again."""
+
+
+class OutcomeUnknownError(CallError):
+    """The request may have written. Submit it again only with `key`, and not if that is None."""
+
+
+def require(condition: object, cause: str) -> None:
+    """Refuse a receipt or proof unless the condition holds."""
+    if not condition:
+        raise VerificationError(cause)

@@ -1,0 +1,146 @@
+"""The file that proves an answer (docs/spec/proofs.md), and `verify`."""
+
+import base64
+import json
+from dataclasses import dataclass, field
+from typing import Any
+
+from cryptography import x509
+from cryptography.exceptions import InvalidSignature
+
+from . import _certificates as certificates
+from ._errors import VerificationError, require
+from ._receipt import Inclusion, parse_digest, parse_receipt, sha256
+
+_MAX_FILE_BYTES = 64 << 20
+_MAX_CLAIMS_BYTES = 4096
+_PARTS = ("claims", "request", "response", "receipt_bytes")
+_INFERENCE = b'{"version":"concordat-inference/'
+
+
+@dataclass(frozen=True)
+class Answer:
+    """Which app answered which request of which caller, and how."""
+
+    app: dict[str, str]
+    caller: list[dict[str, str]]
+    method: str
+    target: str
+    request_type: str
+    request: bytes = field(repr=False)
+    status: int
+    response_type: str
+    response: bytes = field(repr=False)
+    wrote: bool
+
+
+@dataclass(frozen=True)
+class Verdict:
+    """What is proven. A bare receipt has no `answer`."""
+
+    transaction_id: str
+    claims_digest: bytes | None
+    answer: Answer | None
+
+
+def decode_base64url(text: str) -> bytes:
+    return base64.urlsafe_b64decode(text + "=" * (-len(text) % 4))
+
+
+def encode_proof(claims: bytes, request: bytes, response: bytes, receipt: bytes) -> bytes:
+    members = {"version": "concordat-proof/1"}
+    for name, part in zip(_PARTS, (claims, request, response, receipt), strict=True):
+        members[name] = base64.urlsafe_b64encode(part).rstrip(b"=").decode()
+    members["receipt_digest"] = sha256(receipt).hex()
+    return json.dumps(members, separators=(",", ":")).encode()
+
+
+def verify(
+    data: bytes,
+    trusted: certificates.PEM,
+    *,
+    transaction_id: str | None = None,
+    claims: bytes | None = None,
+    app: str | None = None,
+) -> Verdict:
+    """Verify a proof or receipt offline, under `ca_cert.pem`, `service_cert.pem` or a pin.
+
+    The keywords demand a transaction, the claims that the app set, and the digest of an app that
+    members voted for. Any fault of `data` raises `VerificationError`.
+    """
+    cert, pinned_app = certificates.load_trust(trusted)
+    require(len(data) <= _MAX_FILE_BYTES, "the file is too large")
+    is_proof = b'"concordat-proof/' in data and b'"receipt_bytes"' in data
+    try:
+        verdict = (_verify_proof if is_proof else _verify_receipt)(data, cert, claims)
+    except VerificationError:
+        raise
+    except InvalidSignature:
+        raise VerificationError("the signature does not fit the transaction") from None
+    except Exception as cause:  # the parsers of JSON, CBOR and X.509 share no narrower base
+        raise VerificationError("the file is no well-formed receipt or proof") from cause
+    is_demanded = transaction_id in (None, verdict.transaction_id)
+    require(is_demanded, f"the file is about transaction {verdict.transaction_id}")
+    proven = verdict.answer.app if verdict.answer else {}
+    voted = proven.get("digest") if proven.get("kind") == "voted" else None
+    for demanded in app, pinned_app:
+        require(demanded in (None, voted), "the file does not prove an answer of this app")
+    return verdict
+
+
+def _format_transaction(leaf: Inclusion) -> str:
+    view, seqno = leaf.transaction()
+    return f"{view}.{seqno}"
+
+
+def _verify_receipt(data: bytes, trusted: x509.Certificate, demanded: bytes | None) -> Verdict:
+    receipt = parse_receipt(data)
+    leaf = receipt.inclusion
+    if demanded is not None:
+        digest = sha256(demanded)
+        if demanded.startswith(_INFERENCE):
+            digest = leaf.stamp(b"concordat/stamp/v1", demanded)
+        require(leaf.claims_digest in (None, digest), "the receipt is about other claims")
+        leaf.claims_digest = digest  # an app may have taken it out
+    receipt.verify(trusted)
+    return Verdict(_format_transaction(leaf), leaf.claims_digest, None)
+
+
+def _verify_proof(data: bytes, trusted: x509.Certificate, demanded: bytes | None) -> Verdict:
+    members = json.loads(data)
+    claims_text, request, response, receipt_bytes = (decode_base64url(members[p]) for p in _PARTS)
+    is_exact = encode_proof(claims_text, request, response, receipt_bytes) == data
+    require(is_exact, "the proof was changed or formatted: use the file as it was saved")
+    receipt = parse_receipt(receipt_bytes)
+    require(receipt.encode() == receipt_bytes, "the proof's receipt is not as a node writes it")
+    leaf = receipt.inclusion
+    is_stamped = leaf.claims_digest == leaf.stamp(b"concordat/answer/v1", claims_text)
+    require(is_stamped, "no node gave this answer in the transaction of the receipt")
+    require(len(claims_text) <= _MAX_CLAIMS_BYTES, "the claims are too long")
+    claims = json.loads(claims_text)
+    answer = _match_answer(claims, request, response)
+    receipt.verify(trusted)
+    digest = parse_digest(claims["claims_digest"]) if "claims_digest" in claims else None
+    if demanded is not None:
+        require(digest == sha256(demanded), "the proof is about other claims")
+        is_genuine = claims.get("inference") or not demanded.startswith(_INFERENCE)
+        require(is_genuine, "an app set these claims, and no model gave them")
+    return Verdict(_format_transaction(leaf), digest, answer)
+
+
+def _match_answer(claims: dict[str, Any], request: bytes, response: bytes) -> Answer:
+    require(claims["version"] == "concordat-answer/1", "the claims have an unknown version")
+    require(claims["request_digest"] == sha256(request).hex(), "another request was answered")
+    require(claims["response_digest"] == sha256(response).hex(), "another response was given")
+    return Answer(
+        app=dict(claims["app"]),
+        caller=claims["caller"],
+        method=claims["method"],
+        target=claims["target"],
+        request_type=claims["request_type"],
+        request=request,
+        status=claims["status"],
+        response_type=claims["response_type"],
+        response=response,
+        wrote=claims["wrote"],
+    )

@@ -1,0 +1,156 @@
+"""What both clients share: their settings, and how arguments become a call."""
+
+import random
+import re
+import ssl
+import time
+from collections.abc import Awaitable, Mapping, Sequence
+
+import httpx
+from cryptography.hazmat.primitives.serialization import Encoding
+
+from . import _certificates as certificates
+from ._call import PROOF, Call, Failure, is_https, new_key
+from ._credentials import Certificate, Credential, Signer, Token, encode_body
+from ._result import Result
+
+Headers = Mapping[str, str] | None
+
+CALL_TIMEOUT_SECONDS = 60.0
+_ATTEMPT_TIMEOUT_SECONDS = 30.0
+_CONNECT_TIMEOUT_SECONDS = 5.0
+_EVENT_WAIT_SECONDS = 20
+_MAX_BODY_BYTES = 64 << 20
+_COSE = "application/cose"
+_NAME = re.compile(r"[\w!#$%&'*+.^`|~-]+", re.ASCII)
+_VALUE = re.compile(r"([!-~]([ -~]*[!-~])?)?")
+_RESERVED = ("content-length", "idempotency-key", "transfer-encoding", "x-concordat-wait")
+
+
+class Session:
+    """The addresses, trust and credential of a client."""
+
+    def __init__(
+        self, urls: str | Sequence[str], ca: certificates.PEM, credential: Credential | None
+    ) -> None:
+        self._nodes = [_parse_url(u) for u in (urls.split(",") if isinstance(urls, str) else urls)]
+        if not self._nodes:
+            raise ValueError("name the address of at least one node")
+        if not isinstance(credential, Credential | None):
+            raise TypeError("the credential must be a Certificate, a Token or a Signer")
+        self._credential = credential
+        self.node = 0  # where the next call begins; any value is right, so threads need no lock
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # without the system's authorities
+        trusted, _ = certificates.load_trust(ca)
+        self.tls.load_verify_locations(cadata=trusted.public_bytes(Encoding.DER))
+        if isinstance(credential, Certificate):
+            self.tls.load_cert_chain(credential.cert, credential.key)
+
+    def fetch_token(self) -> str | Awaitable[str] | None:
+        if not isinstance(self._credential, Token):
+            return None
+        source = self._credential.source
+        return (source() if callable(source) else source) or ""
+
+    def write(
+        self, method: str, path: str, body: object, key: str | None, headers: Headers
+    ) -> Call:
+        if method.upper() in ("GET", "HEAD", "OPTIONS"):
+            raise ValueError("submit is for writes: use read")
+        if key is not None and not re.fullmatch(r"[!-~]{1,255}", key):
+            raise ValueError("a key needs 1 to 255 visible ASCII characters: use new_key()")
+        call = self._new_call(method, path, body, headers)
+        call.writes, call.wait = True, PROOF
+        call.key, call.is_programs_key = key or new_key(), key is not None
+        return call
+
+    def read(self, path: str, headers: Headers, *, linearizable: bool, proof: bool) -> Call:
+        call = self._new_call("GET", path, None, headers)
+        if proof:
+            call.wait = PROOF
+        elif linearizable:
+            call.headers["x-concordat-read"] = "linearizable"
+        return call
+
+    def poll(self, path: str, cursor: str) -> Call:
+        query = httpx.QueryParams(wait=_EVENT_WAIT_SECONDS, after=cursor)
+        separator = "&" if "?" in path else "?"
+        return self._new_call("GET", f"{path}{separator}{query}", None, None)
+
+    def _new_call(self, method: str, path: str, body: object, extra: Headers) -> Call:
+        if not _NAME.fullmatch(method):
+            raise ValueError("the method must be a word like POST")
+        if not path.startswith("/") or "#" in path or not path.isprintable():
+            raise ValueError("the path must be like /app/notes/1, with special characters escaped")
+        headers = _validate_headers(extra or {})
+        content, content_type = encode_body(body)
+        if isinstance(self._credential, Signer) and headers.get("content-type") != _COSE:
+            content, headers["content-type"] = self._credential.sign(content), _COSE
+        elif content_type:
+            headers.setdefault("content-type", content_type)
+        return Call(self._nodes, self.node, method, path, headers, content)
+
+
+def _parse_url(text: str) -> str:
+    try:
+        url = httpx.URL(text)
+    except httpx.InvalidURL:
+        url = httpx.URL()
+    if not is_https(url) or url.userinfo or url.raw_path != b"/":
+        raise ValueError("each address must be like https://HOST:PORT")
+    return "https://" + url.netloc.decode()
+
+
+def _validate_headers(headers: Mapping[str, str]) -> httpx.Headers:
+    for name, value in headers.items():
+        if not _NAME.fullmatch(name) or not _VALUE.fullmatch(value):
+            raise ValueError("a header must be one line of ASCII, without blanks around it")
+        if name.lower() in _RESERVED:
+            raise ValueError(f"the client sets {name} itself: leave it out")
+    return httpx.Headers(headers)
+
+
+def authorize(call: Call, token: object) -> None:
+    """Add a token. It is validated here, because the HTTP stack would quote a malformed one."""
+    if token is None:
+        return
+    if not isinstance(token, str):
+        raise TypeError("a token must be a str, and only connect_async awaits one")
+    if not re.fullmatch(r"[!-~]+", token.strip()):
+        raise ValueError("a token must be one word of ASCII")
+    call.headers["authorization"] = "Bearer " + token.strip()
+
+
+def jitter(delay: float, deadline: float) -> float:
+    return max(0, min(random.uniform(delay / 2, delay), deadline - time.monotonic()))
+
+
+class Attempt:
+    """One request, with the bounds of its response."""
+
+    def __init__(self, call: Call, deadline: float) -> None:
+        now = time.monotonic()
+        if now >= deadline:
+            raise call.give_up()
+        seconds = min(deadline - now, _ATTEMPT_TIMEOUT_SECONDS)
+        timeout = httpx.Timeout(seconds, connect=min(seconds, _CONNECT_TIMEOUT_SECONDS))
+        self.request = call.request()
+        self.request.extensions["timeout"] = timeout.as_dict()
+        self._deadline = now + seconds
+        self._body = bytearray()
+
+    def receive(self, chunk: bytes) -> None:
+        self._body += chunk
+        if len(self._body) > _MAX_BODY_BYTES:
+            raise httpx.ReadError("the response is too large")
+        if time.monotonic() > self._deadline:
+            raise httpx.ReadTimeout("the response is too slow")
+
+    def result(self, response: httpx.Response) -> Result:
+        return Result(
+            response.status_code, response.headers, bytes(self._body), self.request.content
+        )
+
+    def failure(self, error: Exception) -> Failure:
+        unsent = isinstance(error, httpx.ConnectError | httpx.ConnectTimeout | httpx.PoolTimeout)
+        return Failure(f"{self.request.url.netloc.decode()}: {error!r:.300}", sent=not unsent)

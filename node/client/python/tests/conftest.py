@@ -1,0 +1,159 @@
+"""Mock nodes on loopback, with real TLS, and both clients behind one interface."""
+
+import asyncio
+import datetime
+import inspect
+import ipaddress
+import json
+import socket
+import ssl
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, suppress
+from http.server import BaseHTTPRequestHandler
+from pathlib import Path
+from socketserver import TCPServer
+from types import SimpleNamespace
+from typing import Any
+
+import concordat
+import pytest
+from cryptography import x509
+from cryptography.hazmat.primitives import hashes, serialization
+from cryptography.hazmat.primitives.asymmetric import ec
+
+
+def write_identity(path: Path) -> Path:
+    """Write a self-signed certificate for loopback and its key into one file."""
+    key, name = ec.generate_private_key(ec.SECP256R1()), x509.Name.from_rfc4514_string("CN=mock")
+    now, day = datetime.datetime.now(datetime.timezone.utc), datetime.timedelta(days=1)
+    loopback = x509.SubjectAlternativeName([x509.IPAddress(ipaddress.ip_address("127.0.0.1"))])
+    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now - day, now + day)
+    cert = builder.add_extension(loopback, critical=False).sign(key, hashes.SHA256())
+    pem, form = serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8
+    path.write_bytes(
+        cert.public_bytes(pem) + key.private_bytes(pem, form, serialization.NoEncryption())
+    )
+    return path
+
+
+class Handler(BaseHTTPRequestHandler):
+    server: "Node"
+
+    def do_POST(self) -> None:
+        step = self.server.step
+        self.body = self.rfile.read(int(self.headers.get("content-length", 0)))
+        self.server.seen[-1] = self
+        if step.get("fail") == "silent":
+            self.rfile.read()
+        if "fail" in step:
+            return
+        error = {"error": {"code": step.get("code"), "message": step.get("message")}}
+        body = json.dumps(step.get("body", error)).encode()
+        self.send_response_only(step.get("status", 200))
+        for name, value in step.get("headers", {}).items():
+            self.send_header(name, value)
+        self.send_header("content-length", str(len(body) + step.get("missing_bytes", 0)))
+        self.end_headers()
+        self.wfile.write(body)
+
+    do_GET = do_POST
+
+
+class Node(TCPServer):
+    """Takes a step of its script for each connection, as in retries.json. The last one repeats."""
+
+    def __init__(self, identity: Path, script: list[dict[str, Any]]) -> None:
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.url = f"https://127.0.0.1:{self.server_address[1]}"
+        self.script = script
+        self.step: dict[str, Any] = {}
+        self.seen: list[Handler | None] = []  # None for a connection without a request
+        self.tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self.tls.load_cert_chain(identity)
+
+    def finish_request(self, request: Any, client_address: Any) -> None:
+        self.step = self.script[min(len(self.seen), len(self.script) - 1)]
+        self.seen.append(None)
+        request.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        if self.step.get("fail") != "connect":
+            with suppress(OSError), self.tls.wrap_socket(request, server_side=True) as connection:
+                Handler(connection, client_address, self)
+
+
+class Blocking:
+    """Runs the calls of an AsyncClient to their end."""
+
+    def __init__(self, client: concordat.AsyncClient) -> None:
+        self.client, self.loop = client, asyncio.new_event_loop()
+
+    def __getattr__(self, name: str) -> Any:
+        def call(*args: Any, **options: Any) -> Any:
+            pending = getattr(self.client, name)(*args, **options)
+            if inspect.isasyncgen(pending):
+                return iter(lambda: self.loop.run_until_complete(anext(pending, None)), None)
+            return self.loop.run_until_complete(pending)
+
+        return call
+
+    def close(self) -> None:
+        self.aclose()
+        self.loop.run_until_complete(self.loop.shutdown_asyncgens())
+        self.loop.close()
+
+
+@pytest.fixture
+def ca(tmp_path: Path) -> Path:
+    return write_identity(tmp_path / "ca.pem")
+
+
+@pytest.fixture
+def stranger(tmp_path: Path) -> Path:
+    return write_identity(tmp_path / "stranger.pem")
+
+
+@pytest.fixture
+def cleanup() -> Iterator[ExitStack]:
+    with ExitStack() as stack:
+        yield stack
+
+
+@pytest.fixture
+def serve(ca: Path, cleanup: ExitStack) -> Callable[..., Node]:
+    def start(*script: dict[str, Any], identity: Path = ca) -> Node:
+        node = cleanup.enter_context(Node(identity, list(script)))
+        threading.Thread(target=node.serve_forever, args=[0.005], daemon=True).start()
+        cleanup.callback(node.shutdown)
+        return node
+
+    return start
+
+
+@pytest.fixture(params=["sync", "async"])
+def connect(request: pytest.FixtureRequest, ca: Path, cleanup: ExitStack) -> Callable[..., Any]:
+    def open_client(*nodes: Node, **options: Any) -> Any:
+        urls = [node.url for node in nodes]
+        if request.param == "sync":
+            return cleanup.enter_context(concordat.connect(urls, ca, **options))
+        client = Blocking(concordat.connect_async(urls, ca, **options))
+        cleanup.callback(client.close)
+        return client
+
+    return open_client
+
+
+@pytest.fixture(autouse=True)
+def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
+    """Record the pauses and skip them. Only they move the clock, by 7.5 seconds each."""
+    delays: list[float] = []
+
+    def skip(delay: float, _deadline: float) -> float:
+        if delay:
+            delays.append(delay)
+        return 0
+
+    clock = SimpleNamespace(monotonic=lambda: 7.5 * len(delays), sleep=lambda _: None)
+    monkeypatch.setattr("concordat._client.jitter", skip)
+    monkeypatch.setattr("concordat._client.time", clock)
+    monkeypatch.setattr("concordat._session.time", clock)
+    return delays
