@@ -30,7 +30,7 @@ WAITING    := e2e robustness planted
 COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases
 ALONE      := race-rest mutations-timed floods build engine
 LANE_1     := browser deploy machine
-LANE_2     := node-size compat race-service models interop openapi npm clients onnx oracle alerts
+LANE_2     := node-size compat race-service models interop openapi npm clients libraries onnx oracle alerts
 REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --beside "$(LANE_1)" $(LANE_2)
 
 # One test of these compiles for six systems, or boots machines in emulation. They have only their
@@ -281,6 +281,9 @@ npm: needs build ## applications of public npm packages answer on a node as on t
 clients: needs ## the official clients of the built-in ledger and transparency service use them, unmodified
 	@bash tests/run/clients
 
+libraries: needs ## the client libraries pass their own tests, and move money while nodes die
+	@bash tests/run/libraries
+
 browser: needs ## members, operators and auditors use the pages in Chromium
 	@bash tests/run/browser
 
@@ -296,7 +299,7 @@ compat: build ## replay answers recorded from a running CCF; fails when a number
 image: need-go ## the container image for amd64 and arm64, as an OCI layout in dist/image
 	@node/deploy/images amd64 arm64
 
-packages: build ## .deb, .rpm and archives for Linux, macOS and Windows in dist, with checksums
+packages: build ## .deb, .rpm and archives for Linux, macOS and Windows, and the client libraries, in dist (needs pip and npm)
 	@node/deploy/packages linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
 
 install: build ## the program, its manual and its unit under PREFIX (default /usr/local)

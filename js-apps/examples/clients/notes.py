@@ -1,16 +1,11 @@
-"""Writes a note and reads it, over one connection."""
+"""Writes a note, verifies that the ledger has the write, and reads the note."""
 
-import http.client
-import json
-import ssl
+import concordat
 
 folder = "workspace/sandbox_common/"
-tls = ssl.create_default_context(cafile=folder + "service_cert.pem")
-tls.load_cert_chain(folder + "user0_cert.pem", folder + "user0_privk.pem")
-node = http.client.HTTPSConnection("127.0.0.1", 8000, context=tls)
-node.request("PUT", "/app/notes/1", body=json.dumps({"text": "pay the rent"}))
-response = node.getresponse()
-response.read()
-print(response.status, response.headers["x-ms-ccf-transaction-id"])
-node.request("GET", "/app/notes/1")
-print(json.load(node.getresponse()))
+trusted = folder + "service_cert.pem"
+user = concordat.Certificate(folder + "user0_cert.pem", folder + "user0_privk.pem")
+with concordat.connect("https://127.0.0.1:8000", trusted, user) as service:
+    result = service.submit("PUT", "/app/notes/1", {"text": "pay the rent"})
+    print(result.status, concordat.verify(result.proof, trusted).transaction_id)
+    print(service.read("/app/notes/1").json())
