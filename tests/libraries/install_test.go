@@ -69,6 +69,7 @@ func installTypeScript(t *testing.T) []*program {
 		npm install --prefix . --no-audit --no-fund --ignore-scripts ./concordat-*.tgz`)
 	return []*program{
 		{name: "node", policy: "user_cert", dir: dir, args: []string{"node", "node.mjs"}},
+		{name: "node-signed", policy: "user_cose_sign1", dir: dir, args: []string{"node", "node.mjs", "--signed"}},
 		{name: "chromium", policy: "jwt", dir: dir, args: []string{"node", "chromium.mjs"}},
 	}
 }

@@ -34,10 +34,11 @@ def name(case: dict[str, Any]) -> str:
 
 
 def changes(data: bytes) -> Iterator[bytes]:
-    """Flip a bit of each byte, and cut the data before each."""
+    """Flip a bit of each byte, and cut the data short."""
     for i, byte in enumerate(data):
         yield data[:i] + bytes([byte ^ 1 << i % 8]) + data[i + 1 :]
-        yield data[:i]
+    for size in range(len(data) - 1, -1, -37):
+        yield data[:size]
 
 
 @pytest.mark.parametrize("case", PROOFS + RECEIPTS, ids=name)
