@@ -190,13 +190,14 @@ func mathRandom(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.
 
 // Indexes of the values that an isolate retains for the host (runtime.Isolate.Retain).
 const (
-	engineDateIndex     = iota // the engine's own Date
-	dateFunctionsIndex         // of the engine's own Date
-	sizeGetterIndex            // the getter of KV handles
-	deniedMethodsIndex         // replacements for the methods of KV handles of read-only tables
-	objectProtoIndex           // Object.prototype
-	arrayProtoIndex            // Array.prototype
-	yieldingGlobalIndex        // concordat, where an application's own global replaces it
+	engineDateIndex      = iota // the engine's own Date
+	dateFunctionsIndex          // of the engine's own Date
+	sizeGetterIndex             // the getter of KV handles
+	accountAccessorIndex        // the getter and setter of caller.account
+	deniedMethodsIndex          // replacements for the methods of KV handles of read-only tables
+	objectProtoIndex            // Object.prototype
+	arrayProtoIndex             // Array.prototype
+	yieldingGlobalIndex         // concordat, where an application's own global replaces it
 
 	// Templates, from which objects are copied.
 	requestTemplateIndex

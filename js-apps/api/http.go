@@ -23,7 +23,6 @@ var (
 	nameCaller     = runtime.NewName("caller")
 	namePolicy     = runtime.NewName("policy")
 	nameID         = runtime.NewName("id")
-	nameAccount    = runtime.NewName("account")
 	nameData       = runtime.NewName("data")
 	nameCOSE       = runtime.NewName("cose")
 	nameContent    = runtime.NewName("content")
@@ -91,6 +90,7 @@ var (
 // retainTemplates makes the templates from which the objects of each request are copied.
 func retainTemplates(i *runtime.Isolate) bool {
 	return i.Retain(requestTemplateIndex, newRequestTemplate(i)) &&
+		i.Retain(accountAccessorIndex, i.NewFunction(accountAccessor, nameAccount, 0)) &&
 		i.Retain(callerTemplateIndex, withAccount(i, newTemplate(i, callerNames), "")) &&
 		i.Retain(bodyTemplateIndex, newFunctionObject(i, bodyFunctions)) &&
 		i.Retain(rpcTemplateIndex, newFunctionObject(i, rpcFunctions))
@@ -171,16 +171,6 @@ func callerObject(i *runtime.Isolate, c *Caller) runtime.Value {
 			jsonValue(i, c.Data), i.String(c.Cert), i.String(c.Account))
 	}
 	return withAccount(i, ccfCallerObject(i, c), c.Account)
-}
-
-// withAccount adds the account to a caller. It is not enumerable: code that copies or prints a
-// caller sees the same as in CCF.
-func withAccount(i *runtime.Isolate, caller runtime.Value, account string) runtime.Value {
-	if caller.IsException() {
-		return caller
-	}
-	return completeOrFree(i, caller,
-		i.Define(caller, nameAccount, i.String(account), runtime.Configurable|runtime.Writable))
 }
 
 // ccfCallerObject returns a caller with the properties that it has in CCF.

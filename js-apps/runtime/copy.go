@@ -40,7 +40,7 @@ func (i *Isolate) copyShape(obj, template Value, values []Value) Value {
 	own, all := unsafe.Slice(ptrAt[Value](from.Fprop), n), unsafe.Slice(ptrAt[Value](props), n)
 	for k := copy(all, values); k < n; k++ {
 		all[k] = own[k]
-		Dup(refCountedValue(from.Fshape, k, own[k]))
+		dupProperty(from.Fshape, k, own[k])
 	}
 	to := ptrAt[lib.TJSObject](obj.ptr())
 	lib.Xjs_free(i.tls, i.ctx, to.Fprop)
@@ -68,13 +68,17 @@ func shapeProperty(shape uintptr, k int) *uint32 {
 	return ptrAt[uint32](shape + shapeBytes + 4*hashes + propertyBytes*uintptr(k))
 }
 
-// refCountedValue returns the value that property k of a shape holds a count of: an accessor's is
-// its getter.
-func refCountedValue(shape uintptr, k int, v Value) Value {
-	if *shapeProperty(shape, k)>>flagsShift&lib.MJS_PROP_TMASK == lib.MJS_PROP_GETSET {
-		return taggedValue(lib.EJS_TAG_OBJECT, v.Fu.Fuint641)
+// dupProperty adds a count to what property k of a shape holds. An accessor has the addresses of
+// its getter and setter in place of a value and its tag.
+func dupProperty(shape uintptr, k int, v Value) {
+	if *shapeProperty(shape, k)>>flagsShift&lib.MJS_PROP_TMASK != lib.MJS_PROP_GETSET {
+		Dup(v)
+		return
 	}
-	return v
+	Dup(taggedValue(lib.EJS_TAG_OBJECT, v.Fu.Fuint641))
+	if setter := uint64(v.Ftag); setter != 0 {
+		Dup(taggedValue(lib.EJS_TAG_OBJECT, setter))
+	}
 }
 
 // IsPlain reports an object without behaviour of its own: no proxy, function, wrapped value or

@@ -49,6 +49,8 @@ const (
 	Enumerable   = lib.MJS_PROP_ENUMERABLE
 	// Plain has the flags of a property made by an assignment.
 	Plain = lib.MJS_PROP_C_W_E
+	// OrThrow makes it a TypeError if the object refuses the property.
+	OrThrow = lib.MJS_PROP_THROW
 )
 
 // NewObject returns {}.
@@ -152,11 +154,17 @@ func (i *Isolate) Append(array Value, n int, v Value) bool {
 
 // DefineGetter makes an accessor without a setter and takes getter over.
 func (i *Isolate) DefineGetter(obj Value, name Name, getter Value, flags int32) bool {
+	return i.DefineAccessor(obj, name, getter, Undefined, flags)
+}
+
+// DefineAccessor makes an accessor, and takes both functions over. setter must not be Exception.
+func (i *Isolate) DefineAccessor(obj Value, name Name, getter, setter Value, flags int32) bool {
 	if i.failedBefore(obj, getter) {
+		i.Free(setter)
 		return false
 	}
 	return lib.XJS_DefinePropertyGetSet(i.tls, i.ctx, lib.TJSValue(obj), i.atoms[name],
-		lib.TJSValue(getter), lib.TJSValue(Undefined), flags) >= 0
+		lib.TJSValue(getter), lib.TJSValue(setter), flags) >= 0
 }
 
 // Index reads an element.
