@@ -35,6 +35,7 @@ func codeBlocks(page manual.Page, language string) (blocks []string) {
 // Parts of APPS.md that need something other than its sandbox.
 const (
 	deploySection = "## Deploy to a service"
+	sampleSection = "## The invoice sample"
 	goSection     = "## Apps in Go"
 )
 
@@ -85,7 +86,8 @@ await sh -c 'concordat call /app/api | grep whoami'`, strings.Join(codeBlocks(pa
 // Without -npm the app is the same one in JavaScript, which needs no build.
 func TestAppsManual(t *testing.T) {
 	page := manual.Read(t, "APPS.md")
-	page = page.Replace(page.Section(t, deploySection).Text, "", page.Section(t, goSection).Text, "")
+	page = page.Replace(page.Section(t, deploySection).Text, "", page.Section(t, goSection).Text, "",
+		page.Section(t, sampleSection).Text, "")
 	if !*withNPM {
 		page = page.Replace(" --typescript\n", "\n",
 			"npm install\n", "", "npm run build\n", "")
@@ -103,6 +105,17 @@ concordat receipt verify receipt.cose --transaction $TX --service-cert workspace
 		" 500   PUT /app/notes/1: user_cert ", "receipt.cose is valid",
 		`{"name":"alice"} 200`, " 403", "token's Expiration Time (exp) claim",
 		"failed issuer constraint validation https://issuer.example", `{"text":"paid","author":"`)
+}
+
+// The section runs the sample's own tests too.
+func TestInvoiceSampleManual(t *testing.T) {
+	page := manual.Read(t, "APPS.md").Section(t, sampleSection)
+	source := string(fixture.File(t, fixture.Root(t), "js-apps/invoices/src/invoices.js"))
+	for line := range strings.Lines(strings.Join(codeBlocks(page, "js"), "")) {
+		fixture.Contains(t, source, line)
+	}
+	expectInOrder(t, runPage(t, fakeCheckout(t), page),
+		"409 DuplicateInvoice", "free.json is valid", "refused.json is valid")
 }
 
 // The service is the one that DEPLOY.md founds.

@@ -2,7 +2,7 @@
 // globals.
 import assert from "node:assert/strict";
 import { execFileSync, spawnSync } from "node:child_process";
-import { copyFileSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { copyFileSync, cpSync, mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { after, test } from "node:test";
@@ -129,6 +129,14 @@ for (const [language, flags] of Object.entries({ js: [], ts: ["--typescript"] })
     assert.deepEqual(declared.flatMap((value, n) => [...listDifferences(value, present[n])]), []);
   });
 }
+
+test("the invoice sample has the types of a new app", () => {
+  const dir = newApp("invoices");
+  for (const folder of ["src", "test"]) {
+    cpSync(resolve("../../js-apps/invoices", folder), join(dir, folder), { recursive: true });
+  }
+  compile(dir);
+});
 
 test("zod, valibot, uuid, nanoid and @noble/hashes run unmodified", () => {
   const dir = newApp("packages", "--typescript");
