@@ -60,6 +60,7 @@ func (c *Context) awaitEvents() {
 	}
 	if !r.streams {
 		defer r.Release()
+		c.Query.Params = nil // they can take 20 times the bytes of the request
 		began := metrics.Now()
 		r.longPoll(c)
 		c.began += metrics.Now() - began // that is no latency of the node

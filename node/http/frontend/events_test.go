@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -170,5 +171,28 @@ func TestBadRequestsForEvents(t *testing.T) {
 		}
 		fixture.Contains(t, w.read("", "", "")(), "403 ")
 		fixture.Contains(t, w.read("a", "wait=1", strings.Repeat("x", maxReaderHead))(), "431 ")
+	})
+}
+
+func TestAWaitingReaderKeepsNoParsedQuery(t *testing.T) {
+	liveBytes := func() int64 {
+		var stats runtime.MemStats
+		runtime.GC()
+		runtime.ReadMemStats(&stats)
+		return int64(stats.HeapAlloc)
+	}
+	withEvents(t, func(t *testing.T, w *eventWorld) {
+		const readers = 50
+		query := "wait=60" + strings.Repeat("&a", maxReaderHead/3)
+		for _, accept := range []string{"", eventStreamType} {
+			before := liveBytes()
+			for range readers {
+				w.read("a", query, accept)
+			}
+			if each := (liveBytes() - before) / readers; each > 4*maxReaderHead {
+				t.Errorf("a reader that accepts %q keeps %d bytes", accept, each)
+			}
+		}
+		fixture.Equal(t, w.front.mailboxes.readers, 2*readers)
 	})
 }
