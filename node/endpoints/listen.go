@@ -103,6 +103,14 @@ func setMemoryLimits(l *server.Limits, share int) {
 	if l.Unfinished == 0 {
 		l.Unfinished, l.Reserve = max(share/4*3, 2*l.Body.Bytes), max(share/4, 2*l.Body.Bytes)
 	}
+	// A proposal that can never fit gets 413 at once, before it takes the memory of others.
+	megabytes := (l.Unfinished - 1) >> 20
+	fitting := server.Limit{Bytes: megabytes << 20, Text: fmt.Sprint(megabytes, "MB")}
+	for path, limit := range l.BodyByPath {
+		if limit.Bytes > fitting.Bytes {
+			l.BodyByPath[path] = fitting
+		}
+	}
 }
 
 // ErrUnknownAddress: a node would have to publish the address of its machine, and cannot find it.
