@@ -110,8 +110,12 @@ func TestAnAuctionClosesOnceWhileItsPrimaryIsKilled(t *testing.T) {
 	waitForRuns(s, "cut", otherJobs)
 	ableAt := max(lot.Deadline, time.Now().UnixMilli())
 
-	service.Wait(t, "the winner's event", func() bool { return len(readEvents(s, winner)) > 0 })
-	closing := readEvents(s, winner)[0].Value
+	var told []closingEvent
+	service.Wait(t, "the winner's event", func() bool {
+		told = readEvents(s, winner)
+		return len(told) > 0
+	})
+	closing := told[0].Value
 	t.Logf("killed %d ms before the deadline, closed %d ms after it",
 		lot.Deadline-killedAt, closing.ClosedAt-lot.Deadline)
 	const furtherElection = 15_000

@@ -76,15 +76,15 @@ func TestRequestsAndVotesPassAFloodOfJobs(t *testing.T) {
 	}
 	c.send("POST", "/stamp/%d", due).Must(200)
 	c.send("POST", "/schedule/waker/1/0").Must(200)
-	service.Wait(t, "the first job", func() bool { return c.runs("flood") > 0 })
+	service.Wait(t, "the first job", func() bool { return c.runs("put-back") > 0 })
 	began := time.Now()
 	c.send("POST", "/schedule/meanwhile/1/0").Must(200)
 	s.Pass(service.Action{Name: "trigger_ledger_chunk"})
+	t.Logf("a write and a vote took %v, and ended after %d jobs", time.Since(began),
+		c.runs("put-back"))
 	done := c.runs("flood")
-	t.Logf("a write and a vote took %v, and ended after %d jobs", time.Since(began), done)
-	if done == *floodJobs {
-		t.Error("they waited for all jobs")
-	}
+	fixture.Equal(t, done, 0, "all jobs are still due")
+	c.send("PUT", "/count/ebb").Must(200)
 	for done < *floodJobs {
 		service.Wait(t, "further jobs", func() bool {
 			return c.runs("flood") >= min(done+1000, *floodJobs)

@@ -3,6 +3,7 @@ package jobs
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -28,6 +29,7 @@ func buildApp(a *app.App) error {
 	a.Handle("POST", "/schedule/{name}/{count}/{at}", scheduleJobs, open, app.AfterCommit(),
 		app.Idempotent())
 	a.Handle("POST", "/count/{name}", countRun, app.Auth(app.Scheduler))
+	a.Handle("PUT", "/count/{name}", countRun, open, app.AfterCommit())
 	a.Handle("POST", "/stamp/{at}", recordFalseTime, open, app.AfterCommit())
 	a.Handle("GET", "/runs/{name}", func(c *app.Ctx) error {
 		count, _, err := runs.Get(c, c.Param("name"))
@@ -50,12 +52,20 @@ func scheduleJobs(c *app.Ctx) (err error) {
 	return err
 }
 
-// countRun fails for the name "recovered" in a service that was not.
+// countRun fails for the name "recovered" in a service that was not. A job named "flood" puts
+// itself back until "ebb" is counted.
 func countRun(c *app.Ctx) error {
 	name := c.Param("name")
 	if name == "recovered" {
 		if keys, err := c.ServiceKeys(); err != nil || len(keys) < 2 {
 			return c.Text(http.StatusConflict, "not yet")
+		}
+	}
+	if _, ebb, _ := runs.Get(c, "ebb"); name == "flood" && !ebb {
+		name = "put-back"
+		err := c.Schedule(time.UnixMilli(0), "/count/flood", json.RawMessage(c.Body()))
+		if err != nil {
+			return err
 		}
 	}
 	count, _, err := runs.Get(c, name)
