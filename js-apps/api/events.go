@@ -21,6 +21,9 @@ func emitEvent(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 	if host.Time == nil || host.Access != AppRW {
 		return i.Throw(runtime.TypeError, "Only the handler of a readwrite endpoint can emit")
 	}
+	if host.Restrict != nil {
+		return i.Throw(runtime.TypeError, "A custom endpoint cannot emit")
+	}
 	if !args[0].IsString() {
 		return i.Throw(runtime.TypeError, "Failed to emit: "+events.ErrAccount.Error())
 	}

@@ -39,6 +39,9 @@ func scheduleJob(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runt
 	if host.Time == nil || host.Access != AppRW {
 		return i.Throw(runtime.TypeError, "Only the handler of a readwrite endpoint can schedule")
 	}
+	if host.Restrict != nil {
+		return i.Throw(runtime.TypeError, "A custom endpoint cannot schedule")
+	}
 	if i.TypeOf(args[0]) != "number" && !i.IsDate(args[0]) || !args[1].IsString() {
 		return i.Throw(runtime.TypeError,
 			"The time must be a Date or milliseconds since 1970, and the path a string")

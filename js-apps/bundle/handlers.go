@@ -62,6 +62,8 @@ type handlerRef struct {
 	Await    bool   `json:"await_promise"`
 	// WebGlobals is nil if the endpoint does not say.
 	WebGlobals *bool `json:"web_globals"`
+	// ServeEvents implies Await if it is true.
+	ServeEvents json.RawMessage `json:"serve_events"`
 }
 
 func (h *handlerRef) storedName() string { return "/" + strings.TrimPrefix(h.Module, "/") }
@@ -84,7 +86,7 @@ func (h *handlerRef) checkExported(exports map[string]api.Export) (warning strin
 			h.Function, replaceUnprintable(strings.Join(slices.Sorted(maps.Keys(exports)), ", ")))
 	case kind == api.NoFunction:
 		return "", fmt.Errorf("js_function %q of %s is not a function", h.Function, module)
-	case kind == api.AsyncFunction && !h.Await:
+	case kind == api.AsyncFunction && !h.Await && string(h.ServeEvents) != "true":
 		return fmt.Sprintf(`js_function %q of %s is async, and the endpoint does not wait for it: the answer is empty, and what follows its first await never runs. Add "await_promise": true`, h.Function, module), nil
 	}
 	return "", nil

@@ -7,7 +7,8 @@
 // decides who may install, in the endpoints that call this package. And the tables that scripts may
 // use can be restricted further: by the application, table by table, and always by this package,
 // which denies scripts the registry's own tables. Restrictions can never give more rights:
-// governance is read-only for all applications.
+// governance is read-only for all applications. These scripts cannot schedule jobs, nor emit or
+// serve events, since that would bypass the application's policies.
 //
 // Each change also writes two audit rows, in the same transaction: the caller and endpoint, and the
 // unchanged body of the request. When the body was signed, anybody with the ledger can later verify

@@ -3,6 +3,7 @@ package js
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -137,9 +138,15 @@ func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	if e.Mode == frontend.Historical {
 		e.Handler = a.handleHistorical
 	}
-	if serves, err := bundle.ServesEvents(verb, row); err != nil {
+	serves, err := bundle.ServesEvents(verb, row)
+	if serves && a.cfg.Restrict != nil {
+		err = errors.New("a custom endpoint cannot serve events: remove serve_events")
+	}
+	if err != nil {
 		return frontend.Endpoint{Verb: verb, Path: path, Broken: err}, true
-	} else if serves {
+	}
+	if serves {
+		m.Await = []byte("true") // otherwise the promise of a refusal would admit the reader
 		e.ServeEvents()
 	}
 	if e.Auth, e.Broken = a.resolvePolicies(m.Policies); e.Broken == nil {
