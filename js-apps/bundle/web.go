@@ -75,7 +75,8 @@ func SpreadWebGlobals(metadata []byte) []byte {
 	for _, route := range doc.Get("endpoints").Members() {
 		verbs := route.Value.Members()
 		for k, verb := range verbs {
-			if _, has := verb.Value.Lookup(choice.Name); !has && verb.Value.Kind() == jsondoc.Object {
+			_, has := verb.Value.Lookup(choice.Name)
+			if !has && verb.Value.Kind() == jsondoc.Object {
 				members := append([]jsondoc.Member{choice}, verb.Value.Members()...)
 				verbs[k].Value = jsondoc.NewObject(members...)
 			}

@@ -32,7 +32,8 @@ func TestAnEndpointOverridesTheChoiceOfWebGlobals(t *testing.T) {
 	}
 	const bad = `"web_globals": "yes",`
 	for _, app := range []fstest.MapFS{webApp(bad, "", ""), webApp("", bad, "")} {
-		if _, err := bundle.Read(app); err == nil || !strings.Contains(err.Error(), "true or false") {
+		_, err := bundle.Read(app)
+		if err == nil || !strings.Contains(err.Error(), "true or false") {
 			t.Error(err)
 		}
 	}

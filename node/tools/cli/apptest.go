@@ -71,7 +71,8 @@ func (a *app) runAppTest(ctx context.Context, f appTestFlags, dir string) error 
 	err = suite.Run(ctx, filter, func(test testrun.Result) {
 		report.add(test)
 		if !a.JSON() {
-			_ = a.print(nil, func(w io.Writer) { printAppTest(w, test) }) // Main reports a failed write
+			// Main reports a failed write.
+			_ = a.print(nil, func(w io.Writer) { printAppTest(w, test) })
 		}
 	})
 	if err != nil {

@@ -111,7 +111,9 @@ func (s *Service) trustIssuer(issuer *dev.TokenIssuer) error {
 	if err != nil {
 		return err
 	}
-	return s.Update(func(tx *kv.Tx) error { return governance.ImportJWTKeys(tx, issuer.Name, text) })
+	return s.Update(func(tx *kv.Tx) error {
+		return governance.ImportJWTKeys(tx, issuer.Name, text)
+	})
 }
 
 // Events returns the values of the events that are kept for a caller's account, oldest first.

@@ -83,7 +83,7 @@ func (s *Service) deploy(c Config) error {
 	s.frontend, err = frontend.New(frontend.Config{
 		Actors: []frontend.Actor{actor}, Ledger: func() frontend.Ledger { return s.ledger },
 		Receipt: s.ledger.history.Receipt, Clock: s.readClock, Log: c.Log,
-		Observe: func(*frontend.Context) {}, // as in a sandbox, the log then has the value of a panic
+		Observe: func(*frontend.Context) {}, // as in a sandbox, the log then has a panic's value
 	})
 	return err
 }

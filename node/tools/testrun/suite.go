@@ -105,7 +105,8 @@ func (s *Suite) callHarness(ctx context.Context, function, file string,
 	output := &outputLog{maps: s.appMaps}
 	serviceCtx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	service, err := testbed.Start(serviceCtx, testbed.Config{Bundle: s.bundle, Log: slog.New(output)})
+	service, err := testbed.Start(serviceCtx,
+		testbed.Config{Bundle: s.bundle, Log: slog.New(output)})
 	if err != nil {
 		return r, nil, err
 	}

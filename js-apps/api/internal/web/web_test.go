@@ -205,7 +205,8 @@ func TestLoadingAtTheLimits(t *testing.T) {
 	r := newRig(t)
 	r.expect(`function dive() { try { return dive() } catch { `+use+` } }`, "return dive()", "b=Yw==")
 	outcomes := map[string]bool{}
-	for r.options.HeapBytes = 128 << 10; r.options.HeapBytes < 768<<10; r.options.HeapBytes += 2048 {
+	r.options.HeapBytes = 128 << 10
+	for ; r.options.HeapBytes < 768<<10; r.options.HeapBytes += 2048 {
 		outcomes[r.run("", use)] = true
 	}
 	if len(outcomes) != 2 || !outcomes["b=Yw=="] || !outcomes["InternalError: out of memory"] {
