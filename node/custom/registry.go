@@ -94,10 +94,11 @@ func New(a *app.App, o Options) (*Registry, error) {
 	apps := api.NewApps()
 	apps.Globals, apps.MaxIdleBytes = o.Globals, budget.ProcessPlan().IdleScripts
 	goruntime.SetFinalizer(apps, (*api.Apps).Close)
+	// Members do not vote on these scripts, so they can declare neither models nor indexed maps.
+	host := r.host
+	host.Models, host.Index = nil, nil
 	r.jsApp = js.New(js.Config{
-		Apps: apps, Policies: r.host.Policies, AllOf: r.host.AllOf, Consensus: r.host.Consensus,
-		Historical: r.host.Historical, Log: r.host.Log,
-		Self:   api.Self{NodeID: r.host.NodeID, ServiceKeys: r.host.ServiceKeys},
+		Host: host, Apps: apps,
 		Tables: r.tables, Restrict: r.restrict, Overrides: compiledEndpoints,
 	})
 	a.Dynamic(r)

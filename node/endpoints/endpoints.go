@@ -145,19 +145,21 @@ func New(c Config) (*Set, error) {
 		Interval: c.KeyRefreshInterval, Now: c.Now, Log: c.Log,
 		NotifyPrimary: c.Cluster.RequestTokenKeys,
 	})
+	host := native.Host{
+		Policies: s.appPolicies(policies), AllOf: policy.AllOf, Historical: c.History,
+		Index: c.Index, Consensus: consensusView{c.Cluster}, Now: c.Now, Log: c.Log,
+		COSE: c.COSE, Models: inference, NodeID: c.NodeID, ServiceKeys: c.ServiceKeys,
+		Program: c.Program, SNP: cluster.ScriptVerifier(c.Verifiers),
+	}
 	s.app = js.New(js.Config{
-		Apps: s.apps, Policies: s.appPolicies(policies), AllOf: policy.AllOf,
-		Consensus: consensusView{c.Cluster}, Historical: c.History, Index: c.Index, Log: c.Log,
-		Trace: c.Frontend.Observe != nil, SNP: cluster.ScriptVerifier(c.Verifiers),
-		Scripts: &s.scripts, Models: inference,
-		Self: api.Self{NodeID: c.NodeID, ServiceKeys: c.ServiceKeys},
+		Host: host, Apps: s.apps, Trace: c.Frontend.Observe != nil, Scripts: &s.scripts,
 	})
 	s.recorder = monitor.Recorder{
 		Connections:     func() int64 { return c.Node.Sessions().Active },
 		FrontendMetrics: func() frontend.Metrics { return s.Metrics() },
 		Ledger:          c.Frontend.Ledger, Now: c.Now,
 	}
-	application, err := s.buildAppActor(&c, policies, inference)
+	application, err := s.buildAppActor(&c, policies, host)
 	s.compiled = native.NewCompiled(application.Endpoints, c.Log)
 	if err == nil {
 		c.Frontend.MaxTransaction = c.Settings.Ledger.MaxTransaction.Bytes
@@ -247,18 +249,12 @@ func (s *Set) appPolicies(policies policy.Set) map[string]frontend.Policy {
 // buildAppActor makes the app actor. Endpoints that members deployed come before compiled-in ones,
 // and both before those of models.
 func (s *Set) buildAppActor(c *Config, policies policy.Set,
-	inference *models.Service) (frontend.Actor, error) {
+	host native.Host) (frontend.Actor, error) {
 	a := frontend.Actor{Name: "app", Open: c.AppOpen, Endpoints: c.Endpoints}
-	a.Protocol = inference.Protocol([]frontend.Policy{
+	a.Protocol = host.Models.Protocol([]frontend.Policy{
 		policies.UserCert(), policies.MemberCert(), s.TokenKeys.WrapPolicy(policies.JWT()),
 		policies.NoAuth(),
 	})
-	host := native.Host{
-		Policies: s.appPolicies(policies), AllOf: policy.AllOf, Historical: c.History,
-		Index: c.Index, Consensus: consensusView{c.Cluster}, Now: c.Now, Log: c.Log,
-		COSE: c.COSE, Models: inference, NodeID: c.NodeID, ServiceKeys: c.ServiceKeys,
-		Program: c.Program,
-	}
 	s.builtin.offer(c.Builtins, host, s.app)
 	a.Dynamic = &s.builtin
 	if c.App == nil {

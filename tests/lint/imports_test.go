@@ -19,7 +19,7 @@ var rooms = []struct {
 	{"node", []string{"tests"}},
 	{"node/client", []string{"consensus", "governance", "js-apps", "ledger/store", "ledger/kv", "node/http/server", "node/http/frontend"}},
 	{"node/app", []string{"consensus", "governance", "node/http/server", "node/endpoints/operator", "node/endpoints/gov"}},
-	{"node/endpoints/native", []string{"consensus", "governance", "js-apps", "node/http/server", "node/endpoints/operator", "node/endpoints/gov", "node/tools/cli"}},
+	{"node/endpoints/native", []string{"consensus", "governance", "js-apps/bundle", "js-apps/runtime", "node/http/server", "node/endpoints/operator", "node/endpoints/gov", "node/tools/cli"}},
 	{"node/cluster", []string{"node/http/server", "node/http/frontend", "node/endpoints", "node/auth", "node/recovery", "node/config", "node/tools/cli"}},
 	{"governance/certs", []string{"consensus", "js-apps", "node"}},
 	{"node/history/index", []string{"consensus", "js-apps", "governance", "node/http/server", "node/http/frontend", "node/endpoints/operator"}},

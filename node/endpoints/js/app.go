@@ -19,28 +19,16 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/history"
-	"concordat/node/history/index"
+	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
 	"concordat/node/metrics"
-	"concordat/node/models"
 )
 
 // Config has what the application needs.
 type Config struct {
-	Apps       *api.Apps
-	Policies   map[string]frontend.Policy // those that app.json may name
-	AllOf      func([]frontend.Policy) (frontend.Policy, error)
-	Consensus  api.ConsensusView
-	Historical *history.Cache
-	// Index serves endpoints that declare indexed_maps; nil for none.
-	Index *index.Index
-	// Models serves endpoints that declare models; nil for none.
-	Models *models.Service
-	SNP    api.SNPVerifier
-	Log    *slog.Logger
-	// Self serves concordat.node.
-	Self api.Self
+	// Host has the services, the same as for an application in Go. Scripts lack those that are nil.
+	native.Host
+	Apps *api.Apps
 	// Tables hold the application; Governed by default.
 	Tables Tables
 	// Restrict limits further what scripts may do with a table; nil for CCF's rules alone.
@@ -74,6 +62,7 @@ var GovernedTables = Tables{
 // replaced as a whole.
 type App struct {
 	cfg       Config
+	self      api.Self
 	routes    atomic.Pointer[routeCache]
 	options   atomic.Pointer[optionCache]
 	version   atomic.Pointer[appVersion]
@@ -113,7 +102,10 @@ func New(cfg Config) *App {
 	if cfg.Scripts == nil {
 		cfg.Scripts = &metrics.Scripts{}
 	}
-	return &App{cfg: cfg, deployed: make(chan struct{}, 1), applied: make(chan struct{}, 1)}
+	return &App{
+		cfg: cfg, self: api.Self{NodeID: cfg.NodeID, ServiceKeys: cfg.ServiceKeys},
+		deployed: make(chan struct{}, 1), applied: make(chan struct{}, 1),
+	}
 }
 
 // Routes implements frontend.Dynamic.

@@ -8,6 +8,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/node/auth/policy"
+	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
 	"concordat/tests/fixture"
 )
@@ -53,7 +54,7 @@ func TestOptions(t *testing.T) {
 
 func TestEndpoints(t *testing.T) {
 	set := policy.Set{Now: time.Now}
-	a := New(Config{Policies: set.ForApps(), AllOf: policy.AllOf})
+	a := New(Config{Host: native.Host{Policies: set.ForApps(), AllOf: policy.AllOf}})
 	e, ok := a.parseEndpoint("POST /log/{id}", []byte(`{"js_module":"/m.js","js_function":"f","forwarding_required":"never",
 		"authn_policies":["user_cert",{"all_of":["jwt","user_cert"]}],"mode":"readonly","redirection_strategy":"none"}`))
 	if !ok || e.Broken != nil {
@@ -78,7 +79,7 @@ func TestEndpoints(t *testing.T) {
 // An error in a row is reported when the endpoint is called.
 func TestBrokenEndpoints(t *testing.T) {
 	set := policy.Set{Now: time.Now}
-	a := New(Config{Policies: set.ForApps(), AllOf: policy.AllOf})
+	a := New(Config{Host: native.Host{Policies: set.ForApps(), AllOf: policy.AllOf}})
 	for policies, want := range map[string]string{
 		`["nope"]`:                               "Unknown auth policy: nope",
 		`[{}]`:                                   "Unsupported auth policy",
@@ -119,7 +120,7 @@ func FuzzEndpoint(f *testing.F) {
 	f.Add("GET /x",
 		[]byte(`{"js_module":"/m.js","authn_policies":["no_auth",{"all_of":["jwt"]}],"interpreter_reuse":{"key":"a"}}`))
 	set := policy.Set{Now: time.Now}
-	a := New(Config{Policies: set.ForApps(), AllOf: policy.AllOf})
+	a := New(Config{Host: native.Host{Policies: set.ForApps(), AllOf: policy.AllOf}})
 	f.Fuzz(func(t *testing.T, key string, row []byte) {
 		if e, ok := a.parseEndpoint(key, row); ok && e.Verb == "" {
 			t.Errorf("%q has no verb", key)

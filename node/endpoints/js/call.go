@@ -30,18 +30,30 @@ func modeAccess(m frontend.Mode) api.Access {
 	return api.AppRO
 }
 
+// ProvideServices gives a script the services that every endpoint has.
+func (a *App) ProvideServices(h *api.Host) {
+	h.Consensus, h.SNP = a.cfg.Consensus, a.cfg.SNP
+	h.Clock, h.Restrict = a.cfg.Clock, a.cfg.Restrict
+	if a.cfg.Historical != nil {
+		h.Historical = rangeView{a.cfg.Historical}
+	}
+	if a.self.NodeID != "" {
+		h.Self = &a.self
+	}
+}
+
+// provideForEndpoint also gives those that the endpoint declares. Outside a request c is nil.
+func (a *App) provideForEndpoint(h *api.Host, m *endpointMetadata, c *frontend.Context) {
+	a.ProvideServices(h)
+	h.Index, h.Models, h.WebGlobals = a.newIndexView(m), a.newModelsView(m, c), m.hasWebGlobals()
+}
+
 // callHandler runs the handler and turns its result into the response.
 func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	m := c.Endpoint.Data.(*endpointMetadata)
 	o := a.Options(c)
-	h.WebGlobals, h.Clock = m.hasWebGlobals(), a.cfg.Clock
-	h.Consensus, h.SNP, h.Log, h.Restrict = a.cfg.Consensus, a.cfg.SNP, a.logScriptLine,
-		a.cfg.Restrict
-	if a.cfg.Historical != nil {
-		h.Historical = rangeView{a.cfg.Historical}
-	}
-	h.Index, h.Models, h.Self = a.newIndexView(m), a.newModelsView(m, c), &a.cfg.Self
-	h.Time = c
+	a.provideForEndpoint(h, m, c)
+	h.Time, h.Log = c, a.logScriptLine
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),

@@ -15,6 +15,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/node/auth/policy"
+	"concordat/node/endpoints/native"
 	"concordat/node/history/index"
 	"concordat/node/outputs"
 )
@@ -39,10 +40,10 @@ func TestDeployedMapsAreWatched(t *testing.T) {
 		Committed: func() ledger.TxID { return ledger.TxID{} }, Log: slog.New(slog.DiscardHandler),
 	})
 	defer x.Close()
-	a := New(Config{
+	a := New(Config{Host: native.Host{
 		Policies: policy.Set{Now: time.Now}.ForApps(), AllOf: policy.AllOf, Index: x,
 		Log: slog.New(slog.DiscardHandler),
-	})
+	}})
 	deploy(`{"authn_policies":[],"indexed_maps":["m","n"]}`,
 		`{"authn_policies":[],"indexed_maps":["public:o","m"]}`,
 		`{"authn_policies":["nope"],"indexed_maps":["p"]}`, `{"authn_policies":[]}`)
@@ -84,7 +85,7 @@ func TestRequestLogLinesAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var file bytes.Buffer
 		book := outputs.NewLog(&file)
-		a := New(Config{Log: slog.New(book.Text(slog.LevelInfo))})
+		a := New(Config{Host: native.Host{Log: slog.New(book.Text(slog.LevelInfo))}})
 		lines := func() int { return strings.Count(file.String(), "\n") }
 		for range 3 {
 			a.logScriptLine(slog.LevelInfo, "js", "JS execution complete")

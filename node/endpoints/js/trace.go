@@ -25,6 +25,9 @@ type Trace struct {
 	Historical bool
 	// Inferred has the responses of models, in order; one that failed is nil.
 	Inferred []json.RawMessage
+	// NodeID is that of concordat.node, and ServiceKeys its keys if the script asked for them.
+	NodeID      string
+	ServiceKeys [][]byte
 	// Committed is the commit index that ccf.consensus may have shown.
 	Committed ledger.TxID
 	Lines     []Line
@@ -58,6 +61,9 @@ func (a *App) startTrace(c *frontend.Context, e api.Endpoint, r *api.Request, h 
 	}
 	if h.Consensus != nil {
 		t.Committed = h.Consensus.LastCommitted()
+	}
+	if h.Self != nil {
+		h.Self = t.traceSelf(h.Self)
 	}
 	log := h.Log
 	h.Log = func(level slog.Level, tag, msg string) {
@@ -110,4 +116,14 @@ func (t *Trace) recordResponse(r *api.Response) {
 	if r.Promise {
 		t.addLine(Line{time.Now(), slog.LevelError, unawaitedPromiseMessage})
 	}
+}
+
+// traceSelf returns a view of the node that records its answers.
+func (t *Trace) traceSelf(self *api.Self) *api.Self {
+	t.NodeID = self.NodeID
+	return &api.Self{NodeID: self.NodeID, ServiceKeys: func() ([][]byte, error) {
+		keys, err := self.ServiceKeys()
+		t.ServiceKeys = keys
+		return keys, err
+	}}
 }

@@ -77,10 +77,8 @@ func (a *App) forEachEntryModule(tx *kv.Tx, f func(module string, h *api.Host)) 
 			return true
 		}
 		m := e.Data.(*endpointMetadata)
-		h := api.Host{
-			Tx: tx, Access: modeAccess(e.Mode), Restrict: a.cfg.Restrict, Index: a.newIndexView(m),
-			Models: a.newModelsView(m, nil), WebGlobals: m.hasWebGlobals(),
-		}
+		h := api.Host{Tx: tx, Access: modeAccess(e.Mode)}
+		a.provideForEndpoint(&h, m, nil)
 		for i := range names {
 			if names[i] == m.Module && hosts[i].Access == h.Access &&
 				hosts[i].WebGlobals == h.WebGlobals &&

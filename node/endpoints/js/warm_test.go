@@ -12,6 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/node/auth/policy"
+	"concordat/node/endpoints/native"
 )
 
 // The modules of an application are loaded once it is applied, before any request, and not again
@@ -22,8 +23,11 @@ func TestDeployedApplicationsArePreloaded(t *testing.T) {
 	apps := api.NewApps()
 	defer apps.Close()
 	a := New(Config{
-		Apps: apps, Policies: policy.Set{Now: time.Now}.ForApps(), AllOf: policy.AllOf,
-		Log:      slog.New(slog.DiscardHandler),
+		Apps: apps,
+		Host: native.Host{
+			Policies: policy.Set{Now: time.Now}.ForApps(), AllOf: policy.AllOf,
+			Log: slog.New(slog.DiscardHandler),
+		},
 		Restrict: func(table string) (r api.Restriction) { loaded <- table; return r },
 	})
 	ctx, stop := context.WithCancel(t.Context())

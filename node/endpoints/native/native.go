@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"time"
 
+	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/answer"
 	"concordat/node/history"
@@ -28,6 +29,8 @@ type Host struct {
 	Models *models.Service
 	// Consensus can be used before the node has a ledger. It then knows nothing.
 	Consensus Consensus
+	// SNP verifies evidence of SEV-SNP for scripts.
+	SNP api.SNPVerifier
 	// COSE returns issuer and subject of the service's COSE signatures.
 	COSE func() (issuer, subject string)
 	// NodeID is the id of this node.

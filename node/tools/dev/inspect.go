@@ -27,7 +27,10 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/ledger/txtime"
+	"concordat/node/attest"
+	"concordat/node/cluster"
 	"concordat/node/endpoints/js"
+	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
 	"concordat/node/models"
 )
@@ -164,6 +167,21 @@ func isFrameworkTable(table string) bool {
 	return strings.HasPrefix(table, "ccf.gov.") || strings.HasPrefix(table, "ccf.internal.")
 }
 
+// recordedHost returns the node's services as the request of an event saw them.
+func recordedHost(p *ledgerPrefix, e *Event) native.Host {
+	verifiers := cluster.Verifiers(attest.FormatSNP, func() time.Time { return e.Time })
+	return native.Host{
+		Consensus: replayConsensus{p, e.Call.Committed}, SNP: cluster.ScriptVerifier(verifiers),
+		NodeID: e.Call.NodeID,
+		ServiceKeys: func() ([][]byte, error) {
+			if e.Call.ServiceKeys == nil {
+				return nil, errors.New("the recorded request got no keys of the service")
+			}
+			return e.Call.ServiceKeys, nil
+		},
+	}
+}
+
 // rerunRequest runs the request on the state before the transaction, and fills the report.
 func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) error {
 	c := e.Call
@@ -183,9 +201,8 @@ func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) err
 		options, _ = js.ParseOptions(row) // the defaults, where it cannot be read
 	}
 	run := &Run{Console: []Line{}, Accesses: []Access{}}
-	host := &api.Host{Tx: tx, Access: api.AppRW, Consensus: replayConsensus{
-		p, c.Committed,
-	}, Log: run.recordLog, WebGlobals: c.Web}
+	host := &api.Host{Tx: tx, Access: api.AppRW, Log: run.recordLog, WebGlobals: c.Web}
+	js.New(js.Config{Host: recordedHost(p, e)}).ProvideServices(host)
 	host.Time = recordedTime{tx, txtime.Written(p.writes)}
 	if c.ReadOnly {
 		host.Access = api.AppRO

@@ -80,6 +80,9 @@ type Call struct {
 	Request   *api.Request `json:"request"`
 	// Inferred has the answers of models; nil for an endpoint that declares none.
 	Inferred []json.RawMessage `json:"inferred,omitzero"`
+	// NodeID and ServiceKeys are the answers of concordat.node.
+	NodeID      string   `json:"node_id,omitempty"`
+	ServiceKeys [][]byte `json:"service_keys,omitempty"`
 	// Proven has the claims of a provable answer.
 	Proven []byte `json:"proven,omitempty"`
 }
@@ -186,7 +189,7 @@ func (e *Event) addTrace(t *js.Trace) {
 			Module: t.Endpoint.Module, Function: t.Endpoint.Function, Route: t.Endpoint.Route,
 			Reuse: t.Endpoint.ReuseKey, Await: t.Endpoint.Await, Web: t.WebGlobals,
 			ReadOnly: t.ReadOnly, Past: t.Historical, Tables: t.Tables, Committed: t.Committed,
-			Request: t.Request, Inferred: t.Inferred,
+			Request: t.Request, Inferred: t.Inferred, NodeID: t.NodeID, ServiceKeys: t.ServiceKeys,
 		}
 	}
 }

@@ -20,7 +20,9 @@ import (
 	"concordat/ledger/answer"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
+	"concordat/node/attest"
 	"concordat/node/auth/policy"
+	"concordat/node/cluster"
 	"concordat/node/endpoints/js"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
@@ -96,14 +98,12 @@ func (s *Service) newActor(c Config) (frontend.Actor, error) {
 		COSE:        func() (string, string) { return coseIssuer, coseSubject },
 		ServiceKeys: func() ([][]byte, error) { return [][]byte{l.key.SPKI()}, nil },
 		Program:     answer.App{Kind: answer.KindProgram},
+		SNP:         cluster.ScriptVerifier(cluster.Verifiers(attest.FormatSNP, s.Now)),
 	}
 	if c.Native == nil {
-		return frontend.Actor{Name: "app", Dynamic: js.New(js.Config{
-			Apps: s.apps, Policies: h.Policies, AllOf: h.AllOf, Consensus: l, Historical: l.history,
-			Index: l.index, Log: c.Log, Clock: s.Now,
-			Models: &models.Service{}, // it finds no model on the ledger
-			Self:   api.Self{NodeID: h.NodeID, ServiceKeys: h.ServiceKeys},
-		})}, nil
+		h.Models = &models.Service{} // it finds no model on the ledger
+		scripts := js.New(js.Config{Host: h, Apps: s.apps, Clock: s.Now})
+		return frontend.Actor{Name: "app", Dynamic: scripts}, nil
 	}
 	a, err := c.Native(h)
 	if err != nil {
