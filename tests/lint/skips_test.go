@@ -13,6 +13,11 @@ import (
 	"concordat/tests/fixture"
 )
 
+func TestMain(m *testing.M) {
+	fixture.ExitIfShort("it needs git, bash and make")
+	m.Run()
+}
+
 // maySkip are the files and folders whose skips are right without a flag.
 var maySkip = []string{
 	"tests/fixture/skip.go",

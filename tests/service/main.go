@@ -32,7 +32,7 @@ const asProductEnv = "BE_THE_PRODUCT"
 
 // Main is the TestMain of a package. In the processes that its tests start, it runs the product, or
 // one of other programs, which must not return if it is the one to run. A process with flags of
-// go test runs tests.
+// go test runs tests, but none under -short.
 func Main(m *testing.M, programs ...func()) {
 	if os.Getenv(asProductEnv) != "" &&
 		!strings.HasPrefix(strings.Join(os.Args[1:], " "), "-test.") {
@@ -42,6 +42,7 @@ func Main(m *testing.M, programs ...func()) {
 		}
 		app.Offer("concordat", builtins.All()...)
 	}
+	fixture.ExitIfShort("it starts services")
 	os.Setenv(asProductEnv, "yes") // for the children
 	removeCounter, err := quickkeys.Share()
 	if err != nil {

@@ -37,6 +37,7 @@ func listSearches() (list []search) {
 }
 
 func TestModel(t *testing.T) {
+	fixture.SkipIfShort(t, "needs Spin and a C compiler")
 	searches := listSearches()
 	var settings []string
 	for _, s := range searches {

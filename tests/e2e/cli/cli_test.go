@@ -21,6 +21,7 @@ import (
 	"concordat/node/app"
 	"concordat/node/builtins"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 	services "concordat/tests/service"
 )
 
@@ -34,6 +35,7 @@ func TestMain(m *testing.M) {
 const startTimeout = 60 * time.Second
 
 func TestScripts(t *testing.T) {
+	fixture.SkipIfShort(t, "starts services")
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata",
 		RequireExplicitExec: true,
