@@ -2,9 +2,11 @@ package audit
 
 import (
 	"encoding/binary"
+	"maps"
 	"math/rand"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"concordat/tests/fixture"
@@ -79,12 +81,30 @@ func smallLedger(t *testing.T) (service string, names []string) {
 	return service, names
 }
 
+// forEachSmallLedger runs a test on a ledger of our own, and on a recorded one.
+func forEachSmallLedger(t *testing.T, test func(*testing.T, *flipper)) {
+	run := func(name, service, cert string) {
+		t.Run(name, func(t *testing.T) {
+			var names []string
+			for _, path := range glob(t, service, "ledger", "*") {
+				names = append(names, filepath.Base(path))
+			}
+			o := Options{ServiceCert: fixture.File(t, service, cert)}
+			test(t, newFlipper(t, o, filepath.Join(service, "ledger"), names...))
+		})
+	}
+	run("own", fixture.StoredBackup(t), "service_cert.pem")
+	for _, service := range fixture.Optional(t, "ccf-services/owner_p256") {
+		run("recorded", service, "common/service_cert.pem")
+	}
+}
+
 // TestEveryFlippedByteIsFound changes bytes all over a ledger, one at a time. The audit has only
 // the service certificate.
-func TestEveryFlippedByteIsFound(t *testing.T) {
-	service, names := smallLedger(t)
-	f := newFlipper(t, Options{ServiceCert: fullOptions(t, service).ServiceCert},
-		filepath.Join(service, "ledger"), names...)
+func TestEveryFlippedByteIsFound(t *testing.T) { forEachSmallLedger(t, flipAnyBytes) }
+
+func flipAnyBytes(_ *testing.T, f *flipper) {
+	names := slices.Sorted(maps.Keys(f.files))
 	if os.Getenv("FLIP") == "all" {
 		for _, name := range names {
 			for i := range f.files[name] {
@@ -102,10 +122,10 @@ func TestEveryFlippedByteIsFound(t *testing.T) {
 
 // TestFlippedFramesAreFound changes every byte that holds a ledger together: file headers, tables
 // of positions, entry headers, IVs and sizes.
-func TestFlippedFramesAreFound(t *testing.T) {
-	service, names := smallLedger(t)
-	f := newFlipper(t, Options{ServiceCert: fullOptions(t, service).ServiceCert},
-		filepath.Join(service, "ledger"), names...)
+func TestFlippedFramesAreFound(t *testing.T) { forEachSmallLedger(t, flipFrames) }
+
+func flipFrames(_ *testing.T, f *flipper) {
+	names := slices.Sorted(maps.Keys(f.files))
 	stride := 7
 	if os.Getenv("FLIP") == "all" {
 		stride = 1

@@ -17,10 +17,9 @@ import (
 // TestOneChangedByteIsOneCause changes one byte of an entry at a time. That entry is not proven any
 // more, and all others stay as they were. The change is the first finding, and everything else that
 // is found follows from it.
-func TestOneChangedByteIsOneCause(t *testing.T) {
-	service, names := smallLedger(t)
-	f := newFlipper(t, Options{ServiceCert: fullOptions(t, service).ServiceCert},
-		filepath.Join(service, "ledger"), names...)
+func TestOneChangedByteIsOneCause(t *testing.T) { forEachSmallLedger(t, checkOneCause) }
+
+func checkOneCause(t *testing.T, f *flipper) {
 	rng, altered := rand.New(rand.NewSource(2)), 0
 	for range 80 {
 		at := f.clean.Files[rng.Intn(len(f.clean.Files))]

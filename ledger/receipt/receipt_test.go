@@ -93,28 +93,31 @@ func unwrapAppResponse(t *testing.T, b []byte) ([]byte, Options) {
 	return answer.Receipt, Options{Claims: []byte(answer.Msg)}
 }
 
-func TestEveryFlippedByteOfARecordedReceiptShows(t *testing.T) {
-	dir := fixture.Dir(t, "ccf-services", "recover_twice_log")
-	service := fixture.File(t, filepath.Join(dir, "common", "service_cert.pem"))
-	for _, name := range []string{
-		"epoch2_2.17.json", "epoch2_6.83.json", "epoch2_6.83.receipt.cose",
-	} {
-		b := fixture.File(t, filepath.Join(dir, "receipts", name))
-		o := Options{Memory: new(Memory)}
-		good, err := Verify(b, service, o)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
+func TestEveryFlippedByteOfAReceiptShows(t *testing.T) {
+	s := newService(t)
+	flipReceipt(t, "JSON", s.json.Marshal(), s.cert)
+	flipReceipt(t, "COSE", s.cose, s.cert)
+	for _, dir := range fixture.Optional(t, "ccf-services/recover_twice_log") {
+		service := fixture.File(t, dir, "common", "service_cert.pem")
+		for _, name := range []string{
+			"epoch2_2.17.json", "epoch2_6.83.json", "epoch2_6.83.receipt.cose",
+		} {
+			flipReceipt(t, name, fixture.File(t, dir, "receipts", name), service)
 		}
-		step := 3
-		for i := 0; i < len(b); i += step {
-			b[i] ^= 1
-			v, err := Verify(b, service, o)
-			// A different blank, or the case of a digit, does not change the meaning.
-			if err == nil && *v != *good {
-				t.Errorf("%s: byte %d changed the verdict unnoticed", name, i)
-			}
-			b[i] ^= 1
+	}
+}
+
+func flipReceipt(t *testing.T, name string, b, service []byte) {
+	o := Options{Memory: new(Memory)}
+	good := fixture.Must(Verify(b, service, o))(t, name)
+	for i := 0; i < len(b); i += 3 {
+		b[i] ^= 1
+		v, err := Verify(b, service, o)
+		// A different blank, or the case of a digit, does not change the meaning.
+		if err == nil && *v != *good {
+			t.Errorf("%s: byte %d changed the verdict unnoticed", name, i)
 		}
+		b[i] ^= 1
 	}
 }
 

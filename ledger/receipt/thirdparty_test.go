@@ -3,6 +3,8 @@ package receipt
 import (
 	"bytes"
 	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
@@ -118,9 +120,13 @@ func TestKeysInPlaceOfTheCertificate(t *testing.T) {
 }
 
 func FuzzParseKeys(f *testing.F) {
-	a, b := realKeys(f)
+	a := &fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(f).PublicKey
+	b := &fixture.Must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(f).PublicKey
 	for _, text := range keyForms(f, a, b) {
 		f.Add(text)
+	}
+	for _, path := range fixture.Optional(f, "statements/*.service-key.pem") {
+		f.Add(fixture.File(f, path))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
 		list, err := ParseKeys(text)
@@ -129,13 +135,28 @@ func FuzzParseKeys(f *testing.F) {
 }
 
 func FuzzStatementsAndClaims(f *testing.F) {
-	f.Add(realFile(f, "mst-uvm.transparent.cose"))
-	f.Add(realFile(f, "acl-claims.answer.json"))
-	cert, statement := realFile(f, "mst-uvm.service.pem"), realFile(f, "mst-uvm.statement.cose")
+	m := cose.Sign1{
+		Protected: []byte{0xa1, 1, 0x26}, Unprotected: []byte{0xa0}, Payload: []byte("a statement"),
+		Signature: make([]byte, 64),
+	}
+	s := newServiceWith(f, elliptic.P256(), sha256.Sum256(m.Marshal()))
+	statements := map[string][]byte{string(s.cert): m.Marshal()} // by their services
+	m.Unprotected = slices.Concat([]byte{0xa1, 0x19, 0x01, 0x8a, 0x81}, byteString(s.cose))
+	fixture.Equal(f, fixture.Must(Verify(m.Marshal(), s.cert, Options{}))(f).Statement, true)
+	f.Add(m.Marshal())
+	f.Add(fmt.Appendf(nil, `{"receipt":%s,"applicationClaims":[%s]}`, s.json.Marshal(),
+		`{"kind":"ClaimDigest","digest":{"protocol":"p","value":"00"}}`))
+	for _, cert := range fixture.Optional(f, "statements/mst-uvm.service.pem") {
+		f.Add(realFile(f, "mst-uvm.transparent.cose"))
+		f.Add(realFile(f, "acl-claims.answer.json"))
+		statements[string(fixture.File(f, cert))] = realFile(f, "mst-uvm.statement.cose")
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if v, err := Verify(b, cert, Options{}); err == nil && v.Statement {
-			parts := fixture.Must(cose.ParseTransparent(b))(t)
-			fixture.SlicesEqual(t, parts.Statement, statement)
+		for cert, statement := range statements {
+			if v, err := Verify(b, []byte(cert), Options{}); err == nil && v.Statement {
+				parts := fixture.Must(cose.ParseTransparent(b))(t)
+				fixture.SlicesEqual(t, parts.Statement, statement)
+			}
 		}
 	})
 }

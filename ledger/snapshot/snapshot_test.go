@@ -136,10 +136,9 @@ func TestOlderSnapshotVerifies(t *testing.T) {
 		receipt.Options{}))(t)
 }
 
-func TestEveryFlippedByteOfASnapshotShows(t *testing.T) {
-	file := fixture.Dir(t, "ccf-services", "owner_p256", "snapshots", "snapshot_31_32.committed")
-	cert := fixture.File(t, filepath.Join(filepath.Dir(file), "..", "common", "service_cert.pem"))
-	b := fixture.File(t, file)
+func TestEveryFlippedByteOfASnapshotShows(t *testing.T) { forEachSmallSnapshot(t, flipEntry) }
+
+func flipEntry(t *testing.T, b, cert []byte, _ Name) {
 	good := fixture.Must(Parse(b))(t)
 	fixture.Must(good.Verify(cert, Name{}, receipt.Options{}))(t)
 	for i := 0; i < len(good.Entry); i += 211 {
@@ -276,11 +275,9 @@ func TestManyMapsRoundTrip(t *testing.T) {
 
 // Flips bits anywhere in a file. A flip in the receipt's text may leave its meaning the same. Then
 // nothing that it proves has changed.
-func TestFlippedBitsAreNeverSilent(t *testing.T) {
-	file := fixture.Dir(t, "ccf-services", "owner_p256", "snapshots", "snapshot_31_32.committed")
-	cert := fixture.File(t, filepath.Join(filepath.Dir(file), "..", "common", "service_cert.pem"))
-	b := fixture.File(t, file)
-	name := Name{Seqno: 31, Evidence: 32, Committed: true}
+func TestFlippedBitsAreNeverSilent(t *testing.T) { forEachSmallSnapshot(t, flipAnyBits) }
+
+func flipAnyBits(t *testing.T, b, cert []byte, name Name) {
 	good := fixture.Must(Parse(b))(t)
 	want := fixture.Must(good.Verify(cert, name, receipt.Options{}))(t)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -308,5 +305,20 @@ func TestFlippedBitsAreNeverSilent(t *testing.T) {
 	}
 	if accepted > 30 {
 		t.Errorf("%d changed receipts were accepted", accepted)
+	}
+}
+
+// forEachSmallSnapshot runs a test on a snapshot of our own, and on a recorded one.
+func forEachSmallSnapshot(t *testing.T, test func(t *testing.T, b, cert []byte, name Name)) {
+	run := func(label, service, cert string, seqno ledger.Seqno) {
+		t.Run(label, func(t *testing.T) {
+			name := Name{Seqno: seqno, Evidence: seqno + 1, Committed: true}
+			b := fixture.File(t, service, "snapshots", name.String())
+			test(t, b, fixture.File(t, service, cert), name)
+		})
+	}
+	run("own", fixture.StoredBackup(t), "service_cert.pem", 34)
+	for _, service := range fixture.Optional(t, "ccf-services/owner_p256") {
+		run("recorded", service, "common/service_cert.pem", 31)
 	}
 }

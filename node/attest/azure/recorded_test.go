@@ -76,20 +76,27 @@ func forEachFlip(b []byte, every int, f func(at, bit int)) {
 }
 
 func TestFlippedBitsAreDetected(t *testing.T) {
+	s := newScenario(t)
+	flipEvidence(t, "minted", s.verifier(), s.evidence(t))
 	for name := range recordings {
-		e := recorded(t, name)
-		for part, c := range map[string]struct {
-			bytes []byte
-			every int
-		}{"quote": {e.Quote, 11}, "endorsements": {e.Endorsements, 101}} {
-			forEachFlip(c.bytes, c.every, func(at, bit int) {
-				if _, err := recordedVerifier.Verify(e); err == nil {
-					t.Errorf("%s: bit %d of byte %d of the %s is not covered", name, bit, at, part)
-				}
-			})
+		if len(fixture.Optional(t, "clouds/"+name)) > 0 {
+			flipEvidence(t, name, recordedVerifier, recorded(t, name))
 		}
-		fixture.Must(recordedVerifier.Verify(e))(t, "after the last flip was undone")
 	}
+}
+
+func flipEvidence(t *testing.T, name string, v *azure.Verifier, e *attest.Evidence) {
+	for part, c := range map[string]struct {
+		bytes []byte
+		every int
+	}{"quote": {e.Quote, 11}, "endorsements": {e.Endorsements, 101}} {
+		forEachFlip(c.bytes, c.every, func(at, bit int) {
+			if _, err := v.Verify(e); err == nil {
+				t.Errorf("%s: bit %d of byte %d of the %s is not covered", name, bit, at, part)
+			}
+		})
+	}
+	fixture.Must(v.Verify(e))(t, "after the last flip was undone")
 }
 
 func TestEveryLengthIsRefused(t *testing.T) {

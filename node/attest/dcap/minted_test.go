@@ -340,3 +340,32 @@ func TestReordered(t *testing.T) {
 		t.Error("parts of the quote change places, and nobody minds")
 	}
 }
+
+func init() {
+	dcap.Mint = func(t testing.TB, tee dcap.TEE) ([]byte, *dcap.Collateral) {
+		m := newMint(t, tee)
+		return m.Evidence().Quote, m.Collateral()
+	}
+}
+
+// A bit changes in each byte of a quote before its certificates, and in some of Intel's documents.
+func TestFlippedBitsOfMintedEvidenceAreDetected(t *testing.T) {
+	for _, tee := range []dcap.TEE{dcap.SGX, dcap.TDX} {
+		m := newMint(t, tee)
+		e, v := m.Evidence(), fixture.Must(dcap.New(m.options()))(t)
+		set := fixture.Must(dcap.ParseCollateral(e.Endorsements))(t) // it refers to e
+		flip := func(part string, b []byte, every int) {
+			for at := 0; at < len(b); at += every {
+				b[at] ^= 1
+				if _, err := v.Verify(e); err == nil {
+					t.Errorf("%v: byte %d of the %s is not covered", tee, at, part)
+				}
+				b[at] ^= 1
+			}
+		}
+		flip("quote", e.Quote[:bytes.Index(e.Quote, []byte("-----BEGIN"))], 1)
+		flip("TCB info", set.TCBInfo, 13)
+		flip("QE identity", set.QEIdentity, 13)
+		fixture.Must(v.Verify(e))(t, "after the last flip was undone")
+	}
+}

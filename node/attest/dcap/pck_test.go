@@ -73,8 +73,12 @@ func TestStrictPEM(t *testing.T) {
 
 func FuzzParseChain(f *testing.F) {
 	f.Add([]byte("-----BEGIN CERTIFICATE-----\nMA==\n-----END CERTIFICATE-----\n"))
-	f.Add(recordedChain(f, "sgx/quote0.bin"))
-	f.Add(recordedChain(f, "sgx/untrusted-root-report.bin"))
+	quote, _ := Mint(f, SGX)
+	f.Add(mintedChain(f, quote))
+	if len(fixture.Optional(f, "attestation/sgx")) > 0 {
+		f.Add(recordedChain(f, "sgx/quote0.bin"))
+		f.Add(recordedChain(f, "sgx/untrusted-root-report.bin"))
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := ParseChain(b)
 		if err != nil {
@@ -96,10 +100,16 @@ func FuzzParseChain(f *testing.F) {
 func FuzzParseCRL(f *testing.F) {
 	f.Add([]byte("3003020100"))
 	f.Add([]byte("-----BEGIN X509 CRL-----\nMA==\n-----END X509 CRL-----\n"))
-	set := fixture.Read(f, "attestation", "sgx/endorsements0.bin")
-	begin, end := []byte("-----BEGIN X509 CRL-----"), []byte("-----END X509 CRL-----\n")
-	f.Add(set[bytes.Index(set, begin) : bytes.Index(set, end)+len(end)])
-	c := fixture.Must(ParseChain(recordedChain(f, "sgx/quote0.bin")))(f)
+	quote, minted := Mint(f, SGX)
+	f.Add(minted.PCKCRL)
+	chain := mintedChain(f, quote)
+	for _, path := range fixture.Optional(f, "attestation/sgx/endorsements0.bin") {
+		set := fixture.File(f, path)
+		begin, end := []byte("-----BEGIN X509 CRL-----"), []byte("-----END X509 CRL-----\n")
+		f.Add(set[bytes.Index(set, begin) : bytes.Index(set, end)+len(end)])
+		chain = recordedChain(f, "sgx/quote0.bin")
+	}
+	c := fixture.Must(ParseChain(chain))(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		l, err := ParseCRL(b)
 		if err != nil {

@@ -63,7 +63,13 @@ func FuzzQuote(f *testing.F) {
 	for _, name := range []string{
 		"sgx/quote0.bin", "sgx/untrusted-root-report.bin", "tdx/quote_v4.bin", "tdx/quote_v5.bin",
 	} {
-		f.Add(fixture.Read(f, "attestation", name))
+		for _, path := range fixture.Optional(f, "attestation/"+name) {
+			f.Add(fixture.File(f, path))
+		}
+	}
+	for _, tee := range []TEE{SGX, TDX} {
+		quote, _ := Mint(f, tee)
+		f.Add(quote)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		q, err := ParseQuote(b)

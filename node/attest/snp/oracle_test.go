@@ -57,8 +57,10 @@ func TestAgreesWithGoSEVGuest(t *testing.T) {
 }
 
 func FuzzReport(f *testing.F) {
-	f.Add(readVector(f, "npm.bin"))
-	f.Add(readVector(f, "v2_format_milan.bin"))
+	f.Add(attestTo(f, mint(f, snp.Milan, false), "key").Quote)
+	for _, path := range fixture.Optional(f, "attestation/snp/*.bin") {
+		f.Add(fixture.File(f, path))
+	}
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := snp.ParseReport(b)
 		if err == nil && (r.Product == "" || len(r.ChipID) == 0 || len(r.CPUID) != 8) {
@@ -68,7 +70,10 @@ func FuzzReport(f *testing.F) {
 }
 
 func FuzzEndorsements(f *testing.F) {
-	f.Add(readVector(f, "npm.pem"))
+	f.Add(mint(f, snp.Milan, false).Endorsements().PEM())
+	for _, path := range fixture.Optional(f, "attestation/snp/npm.pem") {
+		f.Add(fixture.File(f, path))
+	}
 	f.Add([]byte(`{"vcekCert":"","certificateChain":"","tcbm":"DB18000000000004"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		e, err := snp.ParseEndorsements(b)

@@ -32,7 +32,7 @@ type uvmSigner struct {
 
 var purpose = asn1.ObjectIdentifier{1, 2, 3, 4}
 
-func newSigner(t *testing.T) *uvmSigner {
+func newSigner(t testing.TB) *uvmSigner {
 	t.Helper()
 	must := func(err error) {
 		fixture.Check(t, err)
@@ -67,7 +67,7 @@ func newSigner(t *testing.T) *uvmSigner {
 	}
 }
 
-func (s *uvmSigner) sign(t *testing.T, header map[any]any, payload []byte) []byte {
+func (s *uvmSigner) sign(t testing.TB, header map[any]any, payload []byte) []byte {
 	t.Helper()
 	protected := fixture.Must(cbor.Marshal(header))(t)
 	digest := fixture.Must(cose.ToBeSigned(cose.ES384, protected, payload))(t)

@@ -65,10 +65,28 @@ func TestRecordedEndorsements(t *testing.T) {
 
 // Only the unsigned header may change (a time stamp, which is not used). The claims never do.
 func TestFlippedUVMBytesAreDetected(t *testing.T) {
-	b := fixture.Read(t, "attestation", "uvm", "int_svn.cose")
+	for _, b := range uvmEndorsements(t) {
+		flipUVM(t, b)
+	}
+}
+
+// uvmEndorsements returns an endorsement of our own, and a recorded one.
+func uvmEndorsements(t testing.TB) [][]byte {
+	s := newSigner(t)
+	payload := `{"x-ms-sevsnpvm-guestsvn": "7", "x-ms-sevsnpvm-launchmeasurement": "` +
+		strings.Repeat("01", 48) + `"}`
+	list := [][]byte{s.sign(t, s.legacyHeader(s.did+"::eku:1.2.3.4"), []byte(payload))}
+	for _, path := range fixture.Optional(t, "attestation/uvm/int_svn.cose") {
+		list = append(list, fixture.File(t, path))
+	}
+	return list
+}
+
+func flipUVM(t *testing.T, b []byte) {
 	about := measurement(t, b)
+	want := fixture.Must(snp.VerifyUVM(b, about))(t)
 	m := fixture.Must(cose.ParseSign1(b))(t)
-	first := bytes.Index(b, m.Unprotected)
+	first := bytes.Index(b, m.Protected) + len(m.Protected)
 	unsigned := func(at int) bool { return at >= first && at < first+len(m.Unprotected) }
 	every, bits := 37, 1
 	if os.Getenv("FLIP") == "all" {
@@ -79,7 +97,7 @@ func TestFlippedUVMBytesAreDetected(t *testing.T) {
 			flipped := slices.Clone(b)
 			flipped[at] ^= 1 << ((at/every + bit) % 8)
 			got, err := snp.VerifyUVM(flipped, about)
-			if err == nil && (!unsigned(at) || *got != recordedMachines["int_svn.cose"].claims) {
+			if err == nil && (!unsigned(at) || *got != *want) {
 				t.Errorf("byte %d is not covered", at)
 			}
 		}
@@ -92,12 +110,19 @@ func TestFlippedUVMBytesAreDetected(t *testing.T) {
 }
 
 func FuzzVerify(f *testing.F) {
-	b := fixture.Read(f, "attestation", "uvm", "int_svn.cose")
-	about := measurement(f, b)
-	f.Add(b)
+	var measurements [][]byte
+	for _, b := range uvmEndorsements(f) {
+		f.Add(b)
+		measurements = append(measurements, measurement(f, b))
+	}
+	// Each process of the fuzzer mints another authority, so only the end of its DID is known.
+	signers := []string{"::eku:1.2.3.4", aci}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		if c, err := snp.VerifyUVM(b, about); err == nil && c.DID != aci {
-			t.Errorf("%+v", c)
+		for i, about := range measurements {
+			c, err := snp.VerifyUVM(b, about)
+			if err == nil && !strings.HasSuffix(c.DID, signers[i]) {
+				t.Errorf("%+v", c)
+			}
 		}
 	})
 }

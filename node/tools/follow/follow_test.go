@@ -485,12 +485,26 @@ func TestEvidenceOfNodes(t *testing.T) {
 
 // No bytes of a source make the follower panic, or keep something else than the ledger.
 func FuzzIntake(f *testing.F) {
-	r := loadRecording(f, "rollback_trio")
-	f.Add(bytes.Join(r.entries[1:r.signs[2].Seqno], nil))
+	var checks []func(*testing.T, []byte)
+	recorded := fixture.Optional(f, "ccf-services/rollback_trio")
+	for _, dir := range append(recorded, fixture.StoredBackup(f)) {
+		r := loadRecordingDir(f, dir)
+		f.Add(bytes.Join(r.entries[1:r.signs[2].Seqno], nil))
+		checks = append(checks, newIntakeCheck(f, r))
+	}
+	f.Fuzz(func(t *testing.T, run []byte) {
+		for _, check := range checks {
+			check(t, run)
+		}
+	})
+}
+
+// newIntakeCheck returns a check that only a ledger's own entries can follow its first signature.
+func newIntakeCheck(f *testing.F, r *recording) func(*testing.T, []byte) {
 	first := &entryBuffer{maxBytes: 1 << 20}
 	fixture.Check(f, first.appendEntries(bytes.Join(r.entries[:2], nil)))
 	at := fixture.Must(audit.NewStream(nil).Next(first.nextBatch(0)))(f)
-	f.Fuzz(func(t *testing.T, run []byte) {
+	return func(t *testing.T, run []byte) {
 		in := &entryBuffer{head: parseSignature(&first.entries[1]), maxBytes: 1 << 20}
 		_ = in.appendEntries(run) // what came before an error is used
 		step := in.nextBatch(0)
@@ -500,5 +514,5 @@ func FuzzIntake(f *testing.F) {
 		for _, e := range step[:len(step)-1] {
 			fixture.Equal(t, string(e.Raw), string(r.entries[e.Seqno-1]))
 		}
-	})
+	}
 }
