@@ -20,6 +20,8 @@ type Action struct {
 	Fields []Field `json:"fields"`
 	// Drops: all other open proposals are dropped when this one is accepted.
 	Drops bool `json:"drops,omitempty"`
+	// Subject is zero for an action that has none, or that fails for an unknown one.
+	Subject Subject `json:"-"`
 
 	// titleTemplate is a heading, and template the sentence for voters. Both have placeholders for
 	// the values of the fields: see expandTemplate.
@@ -28,8 +30,18 @@ type Action struct {
 	describe func(Args) string
 	// checkArgs returns what is wrong with the values together, and the field to name.
 	checkArgs func(Args) (field, why string)
-	// subject is what the action is about, if it is carried out without effect for an unknown one.
-	subject string
+	// saysIfExists: the sentence ends with the condition that there is such a Subject.
+	saysIfExists bool
+}
+
+// Subject is what an action's first field names. For an unknown one the action is still carried
+// out, and has no effect.
+type Subject struct {
+	Noun string
+	// Table has a row under the field's value. A preview warns if there is none.
+	Table string
+	// Changes is the table that the action writes, if that is another one.
+	Changes string
 }
 
 // Topic is a group of actions, as people look for them.

@@ -42,6 +42,21 @@ func TestEveryFieldIsDocumented(t *testing.T) {
 	}
 }
 
+// Voters must learn that a proposal removes what is not there.
+func TestEachRemovalHasItsSubject(t *testing.T) {
+	failIfUnknown := []string{"remove_snp_minimum_tcb_version"}
+	for _, a := range action.Actions() {
+		namesOne := len(a.Fields) > 0 && a.Fields[0].Required
+		if a.Subject.Table != "" && !namesOne {
+			t.Errorf("%s: its first field must name its Subject", a.Name)
+		}
+		if namesOne && strings.HasPrefix(a.Name, "remove_") && a.Subject.Noun == "" &&
+			!slices.Contains(failIfUnknown, a.Name) {
+			t.Errorf("%s needs a Subject in table.go", a.Name)
+		}
+	}
+}
+
 // TestSentences: testdata/sentences has each action with all its arguments. $NAME stands for a
 // certificate. The answer is the title and the sentence, and in a third line the sentence of an
 // action that was tried, if that is another one.

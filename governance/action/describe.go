@@ -74,7 +74,7 @@ func (a *Action) formatSentence(args Args, d *Directory) string {
 		s = a.expandTemplate(a.template, args, d, false)
 	}
 	s += d.describeMentioned(a, args)
-	if a.subject != "" {
+	if a.saysIfExists {
 		s = strings.TrimSuffix(s, ".") + a.noEffectSuffix()
 	}
 	if a.Drops {
@@ -91,11 +91,11 @@ func (a *Action) SentenceShowsField(field string) bool {
 }
 
 // noEffectSuffix returns the end of the sentence for actions that may have no effect.
-func (a *Action) noEffectSuffix() string { return ", if there is such a " + a.subject + "." }
+func (a *Action) noEffectSuffix() string { return ", if there is such a " + a.Subject.Noun + "." }
 
 // MarkEffective changes the sentence to that of an action that had an effect when it was tried.
 func (s *Step) MarkEffective() {
-	if a := Find(s.Name); a != nil && a.subject != "" {
+	if a := Find(s.Name); a != nil && a.saysIfExists {
 		if start, cut := strings.CutSuffix(s.Sentence, a.noEffectSuffix()); cut {
 			s.Sentence = start + "."
 		}

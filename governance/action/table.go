@@ -1,5 +1,7 @@
 package action
 
+import "concordat/governance/tables"
+
 // Fields that several actions have.
 var (
 	memberID = Field{
@@ -68,9 +70,11 @@ var actionTable = []Action{
 		},
 	},
 	{
-		Name: "remove_member", Topic: People, About: "Remove a member", subject: "member",
+		Name: "remove_member", Topic: People, About: "Remove a member",
 		titleTemplate: "Remove member {member_id}", template: "Removes member {member_id}.",
-		Fields: []Field{memberID},
+		Fields:       []Field{memberID},
+		Subject:      Subject{Noun: "member", Table: tables.MembersInfo},
+		saysIfExists: true,
 	},
 	{
 		Name: "set_member_data", Topic: People, About: "Replace what is kept about a member",
@@ -91,7 +95,7 @@ var actionTable = []Action{
 		},
 	},
 	{
-		Name: "renew_user", Topic: People, subject: "user",
+		Name: "renew_user", Topic: People,
 		About:         "Replace a user's certificate, and keep the account",
 		titleTemplate: "Renew user {user_id}",
 		template:      "Gives the account and the data of user {user_id} to the holder of {cert}. The certificate before stops working.",
@@ -99,21 +103,27 @@ var actionTable = []Action{
 			userID,
 			{Name: "cert", Kind: Certificate, Required: true, Example: "carol_cert.pem", About: "the user's new certificate"},
 		},
+		Subject:      Subject{Noun: "user"},
+		saysIfExists: true,
 	},
 	{
-		Name: "remove_user", Topic: People, About: "Remove a user", subject: "user",
+		Name: "remove_user", Topic: People, About: "Remove a user",
 		titleTemplate: "Remove user {user_id}", template: "Removes user {user_id}.",
-		Fields: []Field{userID},
+		Fields:       []Field{userID},
+		Subject:      Subject{Noun: "user", Table: tables.UsersCerts},
+		saysIfExists: true,
 	},
 	{
 		Name: "set_user_data", Topic: People,
-		About: "Replace what is kept about a user", subject: "user",
+		About:         "Replace what is kept about a user",
 		titleTemplate: "Set the data of user {user_id}",
 		template:      "Sets the data of user {user_id} to {user_data}.",
 		Fields: []Field{
 			userID,
 			{Name: "user_data", Flag: "data", Kind: Data, Default: "no data", Example: "role=teller", About: "public data about the user, which the application can read"},
 		},
+		Subject:      Subject{Noun: "user", Table: tables.UsersCerts, Changes: tables.UsersInfo},
+		saysIfExists: true,
 	},
 	{
 		Name: "set_role_definition", Topic: People,
@@ -208,11 +218,13 @@ var actionTable = []Action{
 	},
 	{
 		Name: "remove_model", Topic: Models, About: "Remove a model, or one of its versions",
-		titleTemplate: "Remove model {name}", describe: describeRemoveModel, subject: "model",
+		titleTemplate: "Remove model {name}", describe: describeRemoveModel,
 		Fields: []Field{
 			modelName,
 			{Name: "digest", Kind: Hex, Digits: idDigits, Default: "all versions", Example: "37e7…", About: "the version to remove"},
 		},
+		Subject:      Subject{Noun: "model"},
+		saysIfExists: true,
 	},
 
 	{
@@ -287,13 +299,15 @@ var actionTable = []Action{
 		titleTemplate: "Trust node {node_id}",
 		template:      "Lets node {node_id} take part: it gets the ledger secret, and votes.",
 		Fields:        []Field{nodeID, validFrom, validityDays},
+		Subject:       Subject{Noun: "node", Table: tables.NodesInfo},
 	},
 	{
 		Name: "remove_node", Topic: Nodes, About: "Take a node or a vacant seat out of the service",
-		subject:       "node",
 		titleTemplate: "Remove node {node_id}",
 		template:      "Takes node {node_id} out of the service.",
 		Fields:        []Field{nodeID},
+		Subject:       Subject{Noun: "node", Table: tables.NodesInfo},
+		saysIfExists:  true,
 	},
 	{
 		Name: "set_node_data", Topic: Nodes, About: "Replace what is kept about a node",
@@ -464,6 +478,7 @@ var actionTable = []Action{
 		titleTemplate: "Accept no tokens of {issuer}",
 		template:      "Accepts no tokens of {issuer} any more.",
 		Fields:        []Field{issuer},
+		Subject:       Subject{Noun: "token issuer", Table: tables.JWTIssuersTable},
 	},
 	{
 		Name: "set_ca_cert_bundle", Topic: Tokens,
@@ -481,6 +496,7 @@ var actionTable = []Action{
 		titleTemplate: "Forget the certificates {name}",
 		template:      "Forgets the certificates under the name {name}.",
 		Fields:        []Field{bundle},
+		Subject:       Subject{Noun: "bundle of certificates", Table: tables.CACertBundlesTable},
 	},
 
 	{
@@ -499,6 +515,7 @@ var actionTable = []Action{
 		Fields: []Field{
 			{Name: "measurement", Kind: Text, Required: true, Example: "4c2f…", About: "the measurement as it is listed"},
 		},
+		Subject: Subject{Noun: "measurement", Table: tables.NodesSNPMeasurements},
 	},
 	{
 		Name: "add_snp_host_data", Topic: Code,
@@ -518,6 +535,7 @@ var actionTable = []Action{
 		Fields: []Field{
 			{Name: "host_data", Kind: Text, Required: true, Example: "73973b…", About: "the digest as it is listed"},
 		},
+		Subject: Subject{Noun: "host data", Table: tables.NodesSNPHostData},
 	},
 	{
 		Name: "add_snp_uvm_endorsement", Topic: Code,
@@ -539,6 +557,7 @@ var actionTable = []Action{
 			{Name: "did", Kind: Text, Required: true, Example: "did:x509:…", About: "who signs"},
 			{Name: "feed", Kind: Text, Required: true, Example: "ContainerPlat-AMD-UVM", About: "what is signed"},
 		},
+		Subject: Subject{Noun: "endorser", Table: tables.NodesSNPUVM},
 	},
 	{
 		Name: "set_snp_minimum_tcb_version_hex", Topic: Code,
@@ -583,6 +602,7 @@ var actionTable = []Action{
 		Fields: []Field{
 			{Name: "code_id", Flag: "code", Kind: Text, Required: true, Example: "4c2f…", About: "the code as it is listed"},
 		},
+		Subject: Subject{Noun: "code", Table: tables.NodesCodeIDs},
 	},
 	{
 		Name: "set_intel_tcb_status", Topic: Code,
@@ -600,6 +620,7 @@ var actionTable = []Action{
 		titleTemplate: "Accept {status} of Intel no longer",
 		template:      "Lets no more nodes join on Intel's platforms of status {status}.",
 		Fields:        []Field{status},
+		Subject:       Subject{Noun: "accepted status", Table: tables.NodesIntelTCB},
 	},
 	{
 		Name: "add_virtual_measurement", Topic: Code,
@@ -618,6 +639,7 @@ var actionTable = []Action{
 		Fields: []Field{
 			{Name: "measurement", Kind: Text, Required: true, Example: "4c2f…", About: "the measurement as it is listed"},
 		},
+		Subject: Subject{Noun: "measurement", Table: tables.NodesVirtualMeasurements},
 	},
 	{
 		Name: "add_virtual_host_data", Topic: Code,
@@ -636,5 +658,6 @@ var actionTable = []Action{
 		Fields: []Field{
 			{Name: "host_data", Kind: Text, Required: true, Example: "73973b…", About: "the host data as it is listed"},
 		},
+		Subject: Subject{Noun: "host data", Table: tables.NodesVirtualHostData},
 	},
 }

@@ -1,6 +1,7 @@
 package constitution_test
 
 import (
+	"os/exec"
 	"regexp"
 	"slices"
 	"strings"
@@ -9,6 +10,7 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/constitution"
 	"concordat/tests/fixture"
+	"concordat/tests/revision"
 )
 
 // withColons returns an id as `openssl x509 -fingerprint` prints it.
@@ -90,6 +92,24 @@ func TestActionsAreListed(t *testing.T) {
 			if argument != "a" && action.Find(name).Field(argument) == nil {
 				t.Errorf("%s takes %s too", name, argument)
 			}
+		}
+	}
+}
+
+// An upgrade cannot replace an edited file, so each later action needs a file that it can append.
+func TestEachActionReachesAnEditedConstitution(t *testing.T) {
+	fixture.SkipIfShort(t, "needs git's history")
+	show := exec.Command("git", "show", revision.First+":./js/actions.js")
+	edited := "/* edited */ " + string(fixture.Must(show.Output())(t)) +
+		constitution.Virtual().Text + constitution.Roles().Text
+	scripts := newScripts(t)
+	store := newConsortium(t, scripts).store
+	had := catalogue(t, scripts, store, edited)
+	missing, upgraded := constitution.Missing(edited), constitution.Upgrade(edited)
+	for _, a := range action.Actions() {
+		isAdded := slices.Contains(missing, a.Name) && constitution.HasAction(upgraded, a.Name)
+		if !isAdded && !slices.Contains(had, a.Name) {
+			t.Errorf("%s needs a new file in js, listed in Files and addOns", a.Name)
 		}
 	}
 }

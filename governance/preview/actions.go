@@ -68,60 +68,40 @@ func (r *dryRun) checkArguments() {
 	}
 }
 
-// actionSubject is the row that an action is about. If the row does not exist, the action is still
-// carried out, and has no effect.
-type actionSubject struct {
-	argument, what, table string
-	changes               string // the table that would change, if it is another one
-}
-
-var actionSubjects = map[string]actionSubject{
-	"remove_member":              {argument: "member_id", what: "member", table: tables.MembersInfo},
-	"remove_user":                {argument: "user_id", what: "user", table: tables.UsersCerts},
-	"set_user_data":              {argument: "user_id", what: "user", table: tables.UsersCerts, changes: tables.UsersInfo},
-	"remove_node":                {argument: "node_id", what: "node", table: tables.NodesInfo},
-	"transition_node_to_trusted": {argument: "node_id", what: "node", table: tables.NodesInfo},
-	"remove_ca_cert_bundle":      {argument: "name", what: "bundle of certificates", table: tables.CACertBundlesTable},
-	"remove_jwt_issuer":          {argument: "issuer", what: "token issuer", table: tables.JWTIssuersTable},
-	"remove_node_code":           {argument: "code_id", what: "code", table: tables.NodesCodeIDs},
-	"remove_snp_measurement":     {argument: "measurement", what: "measurement", table: tables.NodesSNPMeasurements},
-	"remove_snp_host_data":       {argument: "host_data", what: "host data", table: tables.NodesSNPHostData},
-	"remove_snp_uvm_endorsement": {argument: "did", what: "endorser", table: tables.NodesSNPUVM},
-	"remove_intel_tcb_status":    {argument: "status", what: "accepted status", table: tables.NodesIntelTCB},
-	"remove_virtual_measurement": {argument: "measurement", what: "measurement", table: tables.NodesVirtualMeasurements},
-	"remove_virtual_host_data":   {argument: "host_data", what: "host data", table: tables.NodesVirtualHostData},
-}
-
 // checkSubjects warns of actions that would have no effect.
 func (r *dryRun) checkSubjects() {
 	for _, a := range r.actions {
-		s, known := actionSubjects[a.name]
-		written, ok := a.args.Get(s.argument).Str()
-		if !known || !ok {
+		spec := action.Find(a.name)
+		if spec == nil || spec.Subject.Table == "" {
+			continue
+		}
+		s := spec.Subject
+		written, ok := a.args.Get(spec.Fields[0].Name).Str()
+		if !ok {
 			continue
 		}
 		key := written
-		if action.Find(a.name).Fields[0].Kind == action.ID {
+		if spec.Fields[0].Kind == action.ID {
 			key = action.PlainID(written)
 		}
-		if s.table == tables.UsersCerts && tables.HasRenewed(r.Tx, key) {
+		if s.Table == tables.UsersCerts && tables.HasRenewed(r.Tx, key) {
 			key = tables.CurrentUserID(r.Tx, key)
 			written = key
 		}
 		switch exists, same := r.compareSubjectRow(s, key); {
 		case a.name == "remove_node" && r.removesVacantSeat(key):
 		case !exists && !same: // a row is stored all the same
-			r.warnAboutAction(&a, WithoutUse, "has no effect: there is no %s %s.", s.what,
+			r.warnAboutAction(&a, WithoutUse, "has no effect: there is no %s %s.", s.Noun,
 				diff.TruncateName(key))
 		case !exists:
-			r.warnAboutAction(&a, DoesNothing, "would do nothing: there is no %s %s.", s.what,
+			r.warnAboutAction(&a, DoesNothing, "would do nothing: there is no %s %s.", s.Noun,
 				diff.TruncateName(key))
 		case same && key != written:
 			r.warnAboutAction(&a, DoesNothing,
-				"would do nothing: the constitution in force does not find %s %s when it is written like that. Write %s.", s.what, diff.TruncateName(written), diff.TruncateName(key))
+				"would do nothing: the constitution in force does not find %s %s when it is written like that. Write %s.", s.Noun, diff.TruncateName(written), diff.TruncateName(key))
 		case same:
 			r.warnAboutAction(&a, DoesNothing, "would do nothing: %s %s would stay as it is.",
-				s.what, diff.TruncateName(key))
+				s.Noun, diff.TruncateName(key))
 		}
 	}
 }
@@ -138,12 +118,12 @@ func (r *dryRun) removesVacantSeat(id string) bool {
 
 // compareSubjectRow reports whether the row exists, before or afterwards, and whether the proposal
 // leaves everything as it is.
-func (r *dryRun) compareSubjectRow(s actionSubject, key string) (exists, same bool) {
-	m := r.Tx.Map(s.table)
+func (r *dryRun) compareSubjectRow(s action.Subject, key string) (exists, same bool) {
+	m := r.Tx.Map(s.Table)
 	_, was := m.Before([]byte(key))
 	exists = was || m.Has([]byte(key))
-	if s.changes != "" {
-		m = r.Tx.Map(s.changes)
+	if s.Changes != "" {
+		m = r.Tx.Map(s.Changes)
 	}
 	before, was := m.Before([]byte(key))
 	after, is := m.Get([]byte(key))
