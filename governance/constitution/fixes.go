@@ -19,6 +19,7 @@ var fixes = []Fix{
 	{"actions.js", "negative limits for scripts are refused", []string{"args[limit] < 0"}},
 	{"actions.js", "token keys that verify nothing are left out", []string{"usable(issuer, jwks)"}},
 	{"actions.js", "weak, repeated and mislabelled token keys are refused", []string{"MIN_RSA_BITS", "kids.has(jwk.kid)", "does not fit the key"}},
+	{"actions.js", "only the key of a token issuer's certificate counts, not its other bytes", []string{"bytesOf", "certifiedKey"}},
 	{"actions.js", "token issuers need HTTPS", []string{"checkIssuer(args.issuer"}},
 	{"actions.js", "CA bundles have only roots", []string{"isValidX509RootCACert"}},
 	{"actions.js", "members' encryption keys are checked", []string{"checkEncryptionKey(args."}},

@@ -133,18 +133,39 @@ function checkX509CertBundle(value, field) {
 // Returns what is wrong with each key, undefined for a good one.
 function checkJwks(jwks, field) {
   const MIN_RSA_BITS = 2048;
-  const hexOf = (base64) => {
-    const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
-    const digits = base64.replaceAll("-", "+").replaceAll("_", "/").replace(/[^A-Za-z0-9+/]/g, "");
-    const bits = digits.replace(/./g, (c) => alphabet.indexOf(c).toString(2).padStart(6, "0"));
-    return (bits.match(/.{8}/g) ?? []).map((byte) => parseInt(byte, 2).toString(16).padStart(2, "0")).join("");
+  const bytesOf = (base64) => {
+    const text = base64.replaceAll("-", "+").replaceAll("_", "/").replace(/[^A-Za-z0-9+/]/g, "");
+    return Uint8Array.fromBase64(text.length % 4 === 1 ? text.slice(0, -1) : text);
   };
-  // The RSA moduli of a key in hexadecimal: n, and that of its certificate (RFC 3279, 2.3.1).
+  // Where the content of the DER element at an offset starts and ends.
+  const elementAt = (der, at) => {
+    const isShort = der[at + 1] < 0x80;
+    const start = at + 2 + (isShort ? 0 : der[at + 1] - 0x80);
+    const size = isShort ? der[at + 1] : der.subarray(at + 2, start).reduce((n, byte) => 256 * n + byte, 0);
+    return { start, end: start + size };
+  };
+  // The key of a certificate that the host has found valid (RFC 5280, 4.1). Nodes and auditors
+  // of all releases must agree, and their ccf.crypto describes only keys without a certificate.
+  const certifiedKey = (der) => {
+    let at = elementAt(der, elementAt(der, 0).start).start;
+    const fieldsBefore = der[at] === 0xa0 ? 6 : 5; // the version is optional
+    for (let i = 0; i < fieldsBefore; i++) {
+      at = elementAt(der, at).end;
+    }
+    return `-----BEGIN PUBLIC KEY-----\n${der.subarray(at, elementAt(der, at).end).toBase64()}\n-----END PUBLIC KEY-----\n`;
+  };
+  // The RSA moduli of a key in hexadecimal: n, and that of its certificate.
   const moduli = (jwk) => {
-    const info = /06092a864886f70d010101(?:0500)?03(?:82..|81)?..0030(?:82..|81)?..02(?:82(....)|81(..)|(..))/g;
-    const der = jwk.x5c ? hexOf(jwk.x5c[0]) : "";
-    const found = [...der.matchAll(info)].map((m) => der.substr(m.index + m[0].length, 2 * parseInt(m[1] ?? m[2] ?? m[3], 16)));
-    return typeof jwk.n === "string" && jwk.e ? [hexOf(jwk.n), ...found] : found;
+    const found = typeof jwk.n === "string" && jwk.e ? [jwk.n] : [];
+    if (jwk.x5c) {
+      const key = certifiedKey(bytesOf(jwk.x5c[0]));
+      try {
+        found.push(ccf.crypto.pubRsaPemToJwk(key).n);
+      } catch {
+        // It is no RSA key.
+      }
+    }
+    return found.map((n) => bytesOf(n).toHex());
   };
   const check = (jwk, field) => {
     checkType(jwk.kid, "string", `${field}.kid`);
