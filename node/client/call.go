@@ -59,7 +59,9 @@ func (c *call) run(ctx context.Context, options []CallOption) (*Result, error) {
 	if last == stepSucceed {
 		return c.result, nil
 	}
-	return nil, &CallError{Outcome: c.outcome(last), Cause: c.cause, Result: c.result, Key: c.key}
+	return nil, &CallError{
+		Outcome: c.outcome(last), Cause: c.cause, Result: c.result, Key: c.key, Body: c.body,
+	}
 }
 
 // tryNodes asks one node after the other, and returns the step that ends the call.

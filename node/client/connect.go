@@ -21,6 +21,8 @@ import (
 // maxConfigBytes bounds a certificate, a pin, and the addresses beside a profile.
 const maxConfigBytes = 1 << 20
 
+const coseType = "application/cose"
+
 // Credential is how a client of Connect says who it is. The zero value is anonymous. Tokens and
 // signatures go with Submit, Read, Pages and Events, and not with Do.
 type Credential struct {
@@ -34,7 +36,8 @@ func Certificate(certFile, keyFile string) Credential {
 	return Credential{certFile: certFile, keyFile: keyFile}
 }
 
-// SignedBy signs the body of each write, for the policy user_cose_sign1. Reads are anonymous.
+// SignedBy signs the body of each write, for the policy user_cose_sign1. Reads are anonymous. A
+// body with the content type application/cose is sent as it is: see CallError.Body.
 func SignedBy(certFile, keyFile string) Credential {
 	return Credential{certFile: certFile, keyFile: keyFile, signs: true}
 }
@@ -137,9 +140,9 @@ func (c caller) authenticate(ctx context.Context, r *request) (err error) {
 		}
 		r.header.Set("Authorization", "Bearer "+strings.TrimSpace(token))
 	}
-	if c.signer != nil && !r.isIdempotent() {
+	if c.signer != nil && !r.isIdempotent() && r.header.Get("Content-Type") != coseType {
 		h := cose.RequestHeader{Kid: c.signer.ID, CreatedAt: cose.UnixSeconds(time.Now())}
-		r.header.Set("Content-Type", "application/cose")
+		r.header.Set("Content-Type", coseType)
 		r.body, err = cose.SignUser(rand.Reader, c.signer.key, h, r.body)
 	}
 	return err

@@ -30,6 +30,8 @@ type CallError struct {
 	Result *Result
 	// Key is the idempotency key, for WithKey. It is "" if the request went without one.
 	Key string
+	// Body is what was sent. A repeat needs the same bytes, and a new signature would differ.
+	Body []byte
 }
 
 func (e *CallError) Error() string { return fmt.Sprintf("%v: %v", e.Outcome, e.Cause) }

@@ -138,6 +138,7 @@ func TestEveryLostAttemptIsSeen(t *testing.T) {
 	fixture.Fails(t, err, ErrUnknown)
 	failed, _ := errors.AsType[*CallError](err)
 	fixture.Equal(t, failed.Key, "k")
+	fixture.Equal(t, string(failed.Body), "1")
 }
 
 func TestACancelledWriteIsUnknownOnceItIsSent(t *testing.T) {
@@ -173,6 +174,10 @@ func TestARetryHasTheSameSignatureAndToken(t *testing.T) {
 	signed := fixture.Must(cose.ParseUser(body))(t)
 	fixture.Check(t, signed.Verify(user.Key.Public()))
 	fixture.Equal(t, string(signed.Payload), "[5]")
+
+	first := body
+	fixture.Must(c.Submit(t.Context(), "POST", "/app/pay", first, WithHeader("content-type", coseType)))(t)
+	fixture.SlicesEqual(t, body, first, "a later call")
 }
 
 func TestMistakesAreNotSent(t *testing.T) {

@@ -159,6 +159,9 @@ func TestADeveloperGetsWhatWasSent(t *testing.T) {
 	if string(got) != "@dev_test.go" {
 		t.Errorf("%s\nsent %.80q", line, got)
 	}
+	// tests/libraries runs such programs.
+	programs := eval[string](p, `document.querySelector(".request .acts").textContent`)
+	fixture.Equal(t, strings.Count(programs, `submit("POST", "/app/echo", "@dev_test.go"`), 2, programs)
 }
 
 // holdNextCall keeps the response to the call that cause brings about from the page.

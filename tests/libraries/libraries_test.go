@@ -30,6 +30,9 @@ func TestNoTransferIsLostOrDoubled(t *testing.T) {
 	for language := range strings.SplitSeq(*languages, ",") {
 		programs = append(programs, installers[language](t)...)
 	}
+	t.Run("the manual", func(t *testing.T) { runManual(t, programs) })
+	t.Run("the page of dev", func(t *testing.T) { runDevPrograms(t, programs) })
+
 	b := foundBank(t)
 	for _, p := range programs {
 		if p.name == "python" {

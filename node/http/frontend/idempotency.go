@@ -159,7 +159,8 @@ func unquoteKey(key string) string {
 
 // checkIdempotent refuses a request whose client would repeat it, unless that is safe.
 func (c *Context) checkIdempotent() error {
-	if !c.wait.idempotent || c.Endpoint.Idempotency != nil && c.Req.Get(HeaderIdempotencyKey) != "" {
+	if !c.wait.idempotent ||
+		c.Endpoint.Idempotency != nil && c.Req.Get(HeaderIdempotencyKey) != "" {
 		return nil
 	}
 	return Errorf(http.StatusBadRequest, CodeNotIdempotent,

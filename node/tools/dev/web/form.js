@@ -15,6 +15,7 @@ import {
   stepDraft,
   userData,
 } from "./examples.js";
+import { fitsLibraries, python, typescript } from "./programs.js";
 import { Receipt } from "./receipt.js";
 import { Body } from "./values.js";
 
@@ -94,6 +95,7 @@ export function Form({ route, routes, service }) {
   const grant = dueUserData(route, callers);
   const names = namesAfter(steps, callers);
   const planned = request(route, draft, names);
+  const mode = route.mode ?? "readwrite";
   const submit = async () => {
     const missing = draft.parameters.find((p) => p.in === "path" && !p.value);
     if (missing) throw new Error(`Fill in ${missing.name}: it is a part of the path.`);
@@ -121,6 +123,8 @@ export function Form({ route, routes, service }) {
       <div class="acts">
         <${Act} main act=${submit}>Send<//>
         ${planned.sign ? html`<span class="soft">${draft.caller} signs the body, as COSE_Sign1.</span>` : html`<${Command} line=${curl(service, planned)} />`}
+        ${fitsLibraries(planned) && html`<${Command} as="in Python" line=${python(service, planned, mode)} />`}
+        ${fitsLibraries(planned) && html`<${Command} as="in TypeScript" line=${typescript(service, planned, mode)} />`}
       </div>
     </section>
     <div role="status">${response && html`<${Response} of=${response} service=${service} />`}</div>

@@ -331,8 +331,8 @@ export const Incomplete = ({ children }) =>
 export const quoted = (text) =>
   /^[\w./:@%+=,-]+$/.test(text) ? text : "'" + text.replaceAll("'", `'\\''`) + "'";
 
-/** The command that does the same as a button. @param {{line: string}} p */
-export function Command({ line }) {
+/** The command that does the same as a button. @param {{line: string, as?: string}} p */
+export function Command({ line, as = "as a command" }) {
   const [copied, set] = useState(false);
   const copy = () =>
     navigator.clipboard.writeText(line).then(
@@ -340,7 +340,7 @@ export function Command({ line }) {
       () => set(false),
     );
   return html`<details>
-    <summary>The same as a command</summary>
+    <summary>${"The same " + as}</summary>
     <pre>${line}</pre>
     <button onClick=${copy}>${copied ? "Copied" : "Copy"}</button>
   </details>`;

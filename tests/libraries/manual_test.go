@@ -1,0 +1,108 @@
+package libraries
+
+import (
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
+	"concordat/tests/manual"
+	"concordat/tests/service"
+)
+
+// language says how to run a source text beside an installed library, whose folder is $LIB.
+type language struct {
+	fence, file, frame, command string
+	generator                   string // in the developer's page
+}
+
+// languageOf has the language of one program of each library.
+var languageOf = map[string]language{
+	"python": {"python", "main.py", "%s", "$LIB/venv/bin/python -X utf8 $LIB/example/main.py", "python"},
+	"node":   {"ts", "main.mjs", "%s", "node $LIB/example/main.mjs", "typescript"},
+	"go":     {"go", "main.go", goFrame, "go build -C $LIB/example && $LIB/example/example", ""},
+}
+
+const goFrame = `package main
+import ("context"; "fmt"; "os"; "concordat/node/client")
+func must[T any](v T, err error) T { if err != nil { panic(err) }; return v }
+var ctx = context.Background()
+func main() { %s }`
+
+// devShell is a shell in the folder with the keys of a running sandbox.
+type devShell struct {
+	*manual.Shell
+	url string
+}
+
+// startDev serves the app that a command puts into the folder app.
+func startDev(t *testing.T, makeApp string) devShell {
+	address := orgs.New(t, "dev")[0].Address
+	_, port, _ := strings.Cut(address, ":")
+	s := devShell{manual.NewShell(t, t.TempDir(), "XDG_CONFIG_HOME="+t.TempDir()), "https://" + address}
+	s.Exec("ln -s " + service.Binary(t) + " concordat; export PATH=$PWD:$PATH; " + makeApp)
+	s.Run(manual.Page{Text: "\n```sh terminal=dev\nconcordat dev app --http-port " + port +
+		"\n```\n\n```text\nServing at " + s.url + "\n```\n"})
+	s.Exec("cd workspace/sandbox_common")
+	return s
+}
+
+func (s devShell) runSource(t *testing.T, p *program, source string) string {
+	l := languageOf[p.name]
+	s.Exec("LIB=" + p.dir + "; mkdir -p $LIB/example")
+	fixture.Write(t, filepath.Join(p.dir, "example", l.file), fmt.Sprintf(l.frame, source))
+	return s.Exec(l.command)
+}
+
+// runManual runs the examples of CLIENTS.md, and again with a pin in the place of ca_cert.pem.
+func runManual(t *testing.T, programs []*program) {
+	s := startDev(t, "concordat app new app")
+	page := manual.Read(t, "CLIENTS.md").Replace("https://127.0.0.1:8000", s.url)
+	for _, prepare := range []string{"true",
+		"concordat attest verify " + s.url + " --allow virtual --pin pin.json --app ../../app\n" +
+			"mv pin.json ca_cert.pem",
+	} {
+		s.Exec(prepare)
+		for _, p := range programs {
+			l, ok := languageOf[p.name]
+			if !ok {
+				continue
+			}
+			source := regexp.MustCompile("(?s)```" + l.fence + "\n(.*?)```").FindStringSubmatch(page.Text)[1]
+			code := regexp.MustCompile(`(?m)^(import .*)?\n`).ReplaceAllString(source, "")
+			fixture.Equal(t, strings.Count(code, "\n") <= 5, true, "five lines", code)
+			fixture.Contains(t, s.runSource(t, p, source), "204 2.")
+		}
+	}
+	s.Exec("stop dev")
+}
+
+// runDevPrograms runs what the developer's page offers, with texts that are hard to quote.
+func runDevPrograms(t *testing.T, programs []*program) {
+	const plain = "\"'); \\n \\ ${a} {b} `c` \"\"\""
+	const text = plain + "\n\u202e\u2028é😀."
+	s := startDev(t, "cp -r "+fixture.Root(t)+"/tests/libraries/testdata/echo app")
+	module := fixture.File(t, fixture.Root(t), "node/tools/dev/web/programs.js")
+	for _, p := range programs {
+		generator := languageOf[p.name].generator
+		if generator == "" {
+			continue
+		}
+		for request, want := range map[string]string{
+			`method: "GET", headers: {"X-Note": body}`:                                      plain,
+			`method: "POST", caller: "user0", headers: {}`:                                  text,
+			`method: "PUT", caller: "user0", sign: true, headers: {"Idempotency-Key": "k"}`: text,
+		} {
+			script := fmt.Sprintf(`%s const body = %s;
+				console.log(%s({url: %q, credentials: "."}, {path: "/app/echo", body, %s}, "readwrite"))`,
+				module, fixture.Encode(t, want), generator, s.url, request)
+			source := s.Exec("node " + fixture.Save(t, "generate.mjs", script))
+			fixture.Equal(t, strings.ContainsAny(source, "\u202e\u2028"), false, source)
+			fixture.Contains(t, s.runSource(t, p, source), "200 "+want)
+		}
+	}
+	s.Exec("stop dev")
+}
