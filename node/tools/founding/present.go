@@ -169,12 +169,18 @@ func (p *Present) URLs() (urls []string) {
 	return urls
 }
 
+// mainInterface returns the interface that `init` writes, or else the first by name.
+func mainInterface[T any](byName map[string]T) T {
+	found, ok := byName[rpcInterface]
+	if !ok && len(byName) > 0 {
+		return byName[slices.Min(slices.Collect(maps.Keys(byName)))]
+	}
+	return found
+}
+
 // addressesOf returns nil unless a row has addresses that others can connect to.
 func addressesOf(n *tables.NodeInfo) *Addresses {
-	raw, ok := n.RPCInterfaces[rpcInterface]
-	if !ok && len(n.RPCInterfaces) > 0 {
-		raw = n.RPCInterfaces[slices.Min(slices.Collect(maps.Keys(n.RPCInterfaces)))]
-	}
+	raw := mainInterface(n.RPCInterfaces)
 	var rpc, peer tables.Interface
 	if jsondoc.Unmarshal(raw, &rpc) != nil ||
 		jsondoc.Unmarshal(n.NodeToNodeInterface, &peer) != nil {

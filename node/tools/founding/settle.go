@@ -88,7 +88,7 @@ func (f *Folder) NodeAddresses() (*Addresses, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", NodeConfigFile, err)
 	}
-	rpc, peer := c.Network.RPC[rpcInterface], c.Network.NodeToNode
+	rpc, peer := mainInterface(c.Network.RPC), c.Network.NodeToNode
 	if rpc.Bind == "" {
 		return nil, fmt.Errorf("%s has no %s: move it away, and this command writes another", NodeConfigFile, rpcInterface)
 	}

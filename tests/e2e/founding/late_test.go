@@ -77,6 +77,29 @@ func TestJoinAfterTheOpening(t *testing.T) {
 	fixture.Check(t, os.Remove(dora.Path("node/config.json")))
 	dora.Run(bare).Exits(0)
 	fixture.Equal(t, string(fixture.File(t, dora.Path("node/config.json"))), config)
+	checkBareKeys(t, bare, dora, erin)
+}
+
+// checkBareKeys joins with only the three keys. They take the place of the fingerprint only for a
+// member who has signed a root of that ledger.
+func checkBareKeys(t *testing.T, join string, active, inactive *orgs.Org) {
+	withKeysOf := func(o *orgs.Org) *orgs.Org {
+		bare := *o
+		bare.Dir = t.TempDir()
+		bare.Run(join).Fails().PrintsStderr("concordat init member")
+		for _, name := range []string{"member_privk.pem", "member_enc_privk.pem", "operator_privk.pem"} {
+			fixture.Check(t, os.WriteFile(bare.Path(name), fixture.File(t, o.Path(name)), 0o600))
+		}
+		return &bare
+	}
+	withKeysOf(inactive).Run(join).Exits(exitRefused).PrintsStderr("never became active")
+	rebuilt := withKeysOf(active)
+	rebuilt.Run(join + " --fingerprint " + strings.Repeat("0", 40)).Exits(exitRefused)
+	rebuilt.Run(join).Exits(0)
+	for _, name := range []string{"ca_cert.pem", "node/config.json", "node/operator_cert.pem"} {
+		fixture.Equal(t, string(fixture.File(t, rebuilt.Path(name))),
+			string(fixture.File(t, active.Path(name))), name)
+	}
 }
 
 // checkLogin logs in from a folder without a service, and then as somebody else.

@@ -30,10 +30,11 @@ const joinInterval = 500 * time.Millisecond
 type lateJoin struct {
 	app
 	*audit
+	*kept
 	flags  *joinFlags
 	urls   []string
 	told   string // the fingerprint, "" for none
-	folder *founding.Folder
+	files  credential.Reader
 	member *client.Member
 	at     *founding.Addresses
 }
@@ -53,17 +54,17 @@ func ParseURLs(text string) (urls []string, err error) {
 
 func (a app) newLateJoin(f *joinFlags, files credential.Reader,
 	addresses string) (j *lateJoin, err error) {
-	j = &lateJoin{app: a, flags: f}
+	j = &lateJoin{app: a, flags: f, files: files}
 	if j.urls, err = ParseURLs(addresses); err != nil {
 		return nil, err
 	}
-	if j.folder, err = founding.OpenFolder(".", a.ProfileStore()); err != nil {
+	if j.kept, err = openKept(a.App, files); err != nil {
 		return nil, err
 	}
 	j.audit = newAudit(j.folder, f.allow)
 	if f.fingerprint != "" {
 		j.told, err = cmdutil.ParseHex("--fingerprint", f.fingerprint, founding.FingerprintDigits)
-	} else if j.anchor == nil {
+	} else if j.anchor == nil && j.bare == nil {
 		err = cmdutil.Usagef("anybody could answer at that address: add --fingerprint with the one that `concordat gov admit` printed, as a member told it to you")
 	}
 	if err != nil {
@@ -75,7 +76,9 @@ func (a app) newLateJoin(f *joinFlags, files credential.Reader,
 	if j.at, err = f.forFolder(j.folder); err != nil {
 		return nil, err
 	}
-	j.member, err = loadMember(j.folder.Profile, files)
+	if j.folder != nil {
+		j.member, err = loadMember(j.folder.Profile, files)
+	}
 	return j, err
 }
 
@@ -157,7 +160,7 @@ func (j *lateJoin) auditNode(ctx context.Context, address string) error {
 		return waitUnlessRefused(cmp.Or(err, errors.New("its service is not open")))
 	}
 	if j.anchor == nil {
-		if j.anchor, err = founding.FindFingerprint(ctx, node, j.told); err != nil {
+		if j.anchor, err = j.findAnchor(ctx, node); err != nil {
 			return waitUnlessRefused(err)
 		}
 	}
@@ -165,6 +168,33 @@ func (j *lateJoin) auditNode(ctx context.Context, address string) error {
 	if errors.As(err, new(*follow.Fault)) {
 		return waitUnlessRefused(err)
 	}
+	return err
+}
+
+// findAnchor needs no fingerprint for a member who has signed a root of this ledger.
+func (j *lateJoin) findAnchor(ctx context.Context, node follow.Source) ([]byte, error) {
+	if j.told != "" {
+		return founding.FindFingerprint(ctx, node, j.told)
+	}
+	cert, err := founding.FindAcknowledged(ctx, node, j.memberKeyID)
+	if errors.Is(err, founding.ErrRefused) {
+		err = fmt.Errorf("%w: your member never became active in the ledger at that address: check it, and add --fingerprint as a member told it to you", founding.ErrRefused)
+	}
+	return cert, err
+}
+
+// rebuild makes a folder of bare keys, once the ledger is verified.
+func (j *lateJoin) rebuild(ctx context.Context) (err error) {
+	if j.folder != nil {
+		return nil
+	}
+	if j.folder, err = j.complete(ctx, j.present); err != nil {
+		return err
+	}
+	if j.at, err = j.flags.forFolder(j.folder); err != nil {
+		return err
+	}
+	j.member, err = loadMember(j.folder.Profile, j.files)
 	return err
 }
 
@@ -178,6 +208,9 @@ func (j *lateJoin) checkPresent(ctx context.Context) error {
 	last := j.progress.LastDiscrepancy.String()
 	if j.progress.Discrepancies > 0 && j.flags.discrepancy != last {
 		return cmdutil.Refused(fmt.Errorf("the service did what its members had not decided, last in %s: ask them, and only then add --accept-discrepancy %[1]s", last))
+	}
+	if err := j.rebuild(ctx); err != nil {
+		return err
 	}
 	id := j.folder.Card.Identity
 	if err := j.present.CheckCard(id); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"concordat/ledger/base/retry"
 	"concordat/node/attest/platform"
+	"concordat/node/client/credential"
 	"concordat/node/client/profile"
 	"concordat/node/outputs"
 	"concordat/node/tools/cli/cmdutil"
@@ -58,7 +59,7 @@ func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
 		return nil, err
 	}
 	defer lock.Close()
-	k, err := openKept(a, c)
+	k, err := openKept(a, cmdutil.CredentialReader(c))
 	if err != nil {
 		return nil, err
 	}
@@ -110,9 +111,9 @@ type kept struct {
 	memberKeyID string
 }
 
-func openKept(a *cmdutil.App, c *cobra.Command) (*kept, error) {
+func openKept(a *cmdutil.App, files credential.Reader) (*kept, error) {
 	if p, err := profile.ReadFolder("."); p == nil && err == nil {
-		bare, err := founding.ReadBareKeys(".", a.ProfileStore(), cmdutil.CredentialReader(c))
+		bare, err := founding.ReadBareKeys(".", a.ProfileStore(), files)
 		if err != nil {
 			return nil, err
 		}
