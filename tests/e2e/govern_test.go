@@ -45,8 +45,9 @@ concordat login sandbox --remove
 
 func TestGovernManual(t *testing.T) {
 	page := manual.Read(t, "GOVERN.md").Replace("https://issuer.example", "https://127.0.0.1:1/tenant")
-	for _, heading := range []string{ // tests/e2e/founding runs these
+	for _, heading := range []string{ // tests/e2e/years runs these
 		"## Admit an organisation", "## Replace lost or stolen keys", "## Expel an organisation",
+		"## Renew a user's certificate",
 	} {
 		page = page.Replace(page.Section(t, heading).Text, "")
 	}

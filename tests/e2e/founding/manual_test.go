@@ -10,22 +10,6 @@ import (
 	"concordat/tests/manual"
 )
 
-// The newcomer's path through docs/DEPLOY.md.
-func TestAppPowerCutAndReceipt(t *testing.T) {
-	t.Parallel()
-	list, _ := orgs.Found(t)
-	page := manual.Read(t, "DEPLOY.md")
-	run := func(heading string) { orgs.RunPage(t, list, page.Section(t, heading)) }
-	run("## Deploy your app")
-	orgs.CutPower(list)
-	run("## Survive a power cut")
-	checkOpen(t, list, 1)
-	run("## Verify a receipt")
-	// The folder's service_cert.pem is of the service before.
-	list[0].Run("concordat backup run ../backup").Exits(0)
-	list[0].Run("concordat backup verify ../backup").Exits(0).Prints("the backup is valid")
-}
-
 // The manual's lines put the files where the units look for them. There is no systemd here, so
 // the test starts node and follower as the units say, below a root of its own.
 func TestTheUnitsFindAFoundedFolder(t *testing.T) {

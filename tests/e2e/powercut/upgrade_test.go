@@ -59,8 +59,8 @@ func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 	fixture.Contains(t, history, "the upgrade is complete")
 }
 
-// An upgrade to code that does not start is given up. The next one takes one vote.
-func TestAnUpgradeIsOneVote(t *testing.T) {
+// An upgrade to code that does not start is given up. Package years has one that succeeds.
+func TestAnUpgradeIsGivenUp(t *testing.T) {
 	t.Parallel()
 	c := found(t)
 	alice := c.orgs[0]
@@ -74,18 +74,7 @@ func TestAnUpgradeIsOneVote(t *testing.T) {
 	alice.Node.WaitOutput("this node is part of the service")
 	c.voteUpgrade(service.Binary(t))
 	c.checkUpgraded()
-
-	next := saveProgram(t, append(fixture.File(t, service.Binary(t)), 0))
-	c.voteUpgrade(next)
-	for _, o := range c.orgs {
-		c.waitPrints("concordat status", "one at a time: "+o.Name+"'s node", "all is well")
-		o.NodeProgram = next
-		c.restart(o)
-		o.Node.WaitOutput("this node is part of the service")
-	}
-	c.waitPrints("concordat upgrade plan "+next, "The upgrade is complete.")
 	c.checkWell()
-	fixture.Contains(t, c.audit(), "the upgrade is complete")
 }
 
 func saveProgram(t *testing.T, content []byte) string {

@@ -294,6 +294,9 @@ func (o *Org) WaitFollowing() {
 	})
 }
 
+// LoseHome gives the organisation an empty home folder, without stored profiles.
+func (o *Org) LoseHome() { o.home = o.t.TempDir() }
+
 // Path returns the path of a file in the organisation's folder.
 func (o *Org) Path(name string) string { return filepath.Join(o.Dir, name) }
 

@@ -1,0 +1,180 @@
+package years
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"concordat/node/tools/founding"
+	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
+	"concordat/tests/manual"
+	"concordat/tests/service"
+)
+
+const (
+	exitRefused = 4
+	seated      = "this node is part of the service"
+	upgraded    = "The upgrade is complete."
+)
+
+func (c *consortium) found() {
+	for _, o := range c.members {
+		o.UsesUp = o.NodeProgram == ""
+	}
+	c.commands = orgs.RunPage(c, c.members, manual.Read(c, "DEPLOY.md").Section(c, "## Found a service"))
+	c.trusted = fixture.File(c, c.alice.Path("ca_cert.pem"))
+	c.deployApp()
+}
+
+// deployApp also hands the user his files, and starts the load.
+func (c *consortium) deployApp() {
+	c.runSection("DEPLOY.md", "## Deploy your app")
+	for _, name := range []string{"dave_cert.pem", "dave_privk.pem", "receipt.json"} {
+		c.copyFile(c.alice.Path(name), c.user.Path(name))
+	}
+	c.load.signIn(c.user.Path("dave"))
+	c.load.start(c.members, c.trusted)
+	c.load.awaitCommits()
+}
+
+func (c *consortium) admitDave() {
+	out := c.runSection("GOVERN.md", "## Admit an organisation")
+	c.members = append(c.members, c.dave)
+	card := fixture.Must(founding.ParseCard(fixture.File(c, c.dave.Path("dave.card"))))(c)
+	fixture.Contains(c, strings.Join(strings.Fields(out), " "),
+		"Admits dave, whose card has the fingerprint "+card.Fingerprint(), "one more yes, of bob (")
+	c.alice.Run("concordat gov admit ../dave/dave.card").Exits(exitRefused).PrintsStderr("in already")
+}
+
+// replaceBob leaves Bob his server, and so his address.
+func (c *consortium) replaceBob() {
+	c.members = []*orgs.Org{c.alice, c.carol, c.dave}
+	c.runSection("GOVERN.md", "## Replace lost or stolen keys")
+	c.checkShutOut(c.bob)
+	c.stop(c.bob.Node)
+	c.newBob.Address = c.bob.Address
+	steps := c.steps("GOVERN.md", "## Admit an organisation",
+		"# dave", "# new-bob", "127.0.0.1:8003", c.newBob.Address)
+	c.runStep(steps[len(steps)-1])
+	c.members = append(c.members, c.newBob)
+}
+
+func (c *consortium) checkShutOut(o *orgs.Org) {
+	c.Helper()
+	o.Run("concordat gov new trigger_snapshot --vote --url https://" + c.carol.Address).Fails().
+		PrintsStderr("member")
+}
+
+// moveBob takes the address that the user's folder does not need.
+func (c *consortium) moveBob() {
+	address := strings.Replace(c.user.Address, "127.0.0.1", "localhost", 1)
+	steps := c.steps("OPERATE.md", "## Move a node", "# bob", "# new-bob",
+		"new.example.com:8000", address)
+	c.runStep(steps[0])
+	c.accept(c.carol, c.dave)
+	c.stop(c.newBob.Node)
+	c.runStep(steps[1])
+	c.newBob.Address = address
+}
+
+// expelAlice leaves her node and follower running until the next event. They must disturb nobody.
+func (c *consortium) expelAlice() {
+	c.members = []*orgs.Org{c.carol, c.dave, c.newBob}
+	c.runSection("GOVERN.md", "## Expel an organisation")
+	c.checkWell()
+	c.checkShutOut(c.alice)
+	c.backUp() // the last backup continues this one, several services later
+}
+
+func (c *consortium) upgradeLines() (propose, plan string) {
+	steps := c.steps("OPERATE.md", "## Upgrade without downtime")
+	return lastLine(steps[0]), lastLine(steps[1])
+}
+
+// upgrade goes to this program with one more byte, which is other code.
+func (c *consortium) upgrade() {
+	c.alice.Node.Kill()
+	next := fixture.Save(c, "concordat", append(fixture.File(c, service.Binary(c)), 0))
+	fixture.Check(c, os.Chmod(next, 0o755))
+	propose, plan := c.upgradeLines()
+	c.carol.Program = next
+	c.run(c.carol, propose)
+	c.accept(c.dave)
+	for _, o := range c.members {
+		c.stop(o.Node)
+		o.Program = next
+		c.run(o, upLine)
+		o.Node.WaitOutput(seated)
+		c.awaitAllAlive()
+	}
+	c.await(c.carol, plan, upgraded)
+}
+
+// awaitAllAlive is what an operator does before a restart. Others' alerts may be open meanwhile.
+func (c *consortium) awaitAllAlive() {
+	c.Helper()
+	c.awaitServing()
+	service.Wait(c, "all nodes are alive", func() bool {
+		return strings.Contains(c.carol.Run("concordat status").Out, "3 of 3 alive, 1 failure left")
+	})
+}
+
+func (c *consortium) renewUser() {
+	c.alice.Node.Kill()
+	c.runSection("GOVERN.md", "## Renew a user's certificate")
+	c.load.signIn(c.user.Path("dave2"))
+	const read = "concordat call /app/notes/1 --cert ../user/dave_cert.pem --key ../user/dave_privk.pem"
+	c.carol.Run(read).Fails().PrintsStderr("401")
+	c.await(c.carol, strings.ReplaceAll(read, "dave", "dave2"), "pay the rent", c.load.account)
+}
+
+// backUp returns when the backup has all that is committed now. It is routine, and does not count.
+func (c *consortium) backUp() {
+	counted := c.commands
+	c.run(c.carol, "concordat gov new "+c.quote("OPERATE.md", "trigger_ledger_chunk")+" --vote")
+	last := regexp.MustCompile(`transaction ([\d.]+)`).FindStringSubmatch(c.run(c.dave, voteLine))[1]
+	line := lastLine(c.steps("OPERATE.md", "## Back up")[0])
+	service.Wait(c, "the backup has "+last, func() bool {
+		c.run(c.carol, line)
+		return c.carol.Run("concordat backup verify ../backup --at-least "+last).Code == 0
+	})
+	c.commands = counted
+}
+
+// loseDisks ends the load before the backup, since what a backup lacks is lost.
+func (c *consortium) loseDisks() {
+	c.load.stop()
+	c.backUp()
+	c.cutPower()
+	for _, o := range c.members {
+		c.keepOnlyKeys(o)
+	}
+	c.load.start(c.members, c.trusted)
+	steps := c.steps("DEPLOY.md", "## Survive the loss of all disks", "# bob, carol", "# new-bob, dave")
+	fixture.Equal(c, len(steps), 3)
+	start := c.carol.Start(lastLine(steps[0]))
+	c.count(lastLine(steps[0]))
+	c.carol.Node, c.carol.Follower = start, start
+	start.WaitOutput("the public ledger is read")
+	var approvals []*orgs.Process
+	for _, o := range c.members {
+		approvals = append(approvals, o.Start(lastLine(steps[1])))
+	}
+	for _, p := range approvals {
+		fixture.Equal(c, p.WaitExit(), 0, p.Output())
+	}
+	c.runStep(steps[2])
+	start.WaitOutput("the other nodes are back")
+}
+
+func (c *consortium) keepOnlyKeys(o *orgs.Org) {
+	kept := []string{"member_privk.pem", "member_enc_privk.pem", "operator_privk.pem"}
+	for _, e := range fixture.Must(os.ReadDir(o.Dir))(c) {
+		if !slices.Contains(kept, e.Name()) {
+			fixture.Check(c, os.RemoveAll(o.Path(e.Name())))
+		}
+	}
+	o.LoseHome()
+}

@@ -1,0 +1,177 @@
+package years
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture"
+	"concordat/tests/revision"
+)
+
+// install gives all members a release.
+func (c *consortium) install(release string) {
+	program := fixture.Must(revision.Build(fixture.Root(c), release, "./node/cmd/concordat"))(c)
+	for _, o := range c.members {
+		o.Program, o.NodeProgram = program, program
+	}
+}
+
+func (c *consortium) foundWithThird() {
+	c.install(revision.Third)
+	c.found()
+}
+
+func (c *consortium) upgradeThird() {
+	for _, o := range c.members {
+		c.stop(o.Follower)
+		o.Program = ""
+		c.count(c.quote("OPERATE.md", "concordat follow"))
+		o.StartFollower()
+	}
+	c.upgradeNodes(false)
+	c.updateApp()
+}
+
+// upgradeNodes restarts the founder's node last, which is likely to be the primary. The first
+// node needs a vote. On the way to unattended recovery any may, depending on who is the primary.
+func (c *consortium) upgradeNodes(isUnattended bool) {
+	propose, plan := c.upgradeLines()
+	if isUnattended {
+		flag := " " + c.quote("OPERATE.md", "--unattended")
+		propose, plan = propose+flag, plan+flag
+		c.run(c.bob, propose) // the default constitution of 0.2.0 cannot list virtual code
+		c.accept(c.carol)
+	}
+	c.run(c.bob, propose)
+	c.accept(c.carol)
+	for _, o := range []*orgs.Org{c.carol, c.bob, c.alice} {
+		c.stop(o.Follower, o.Node)
+		o.NodeProgram, c.unseated = "", o
+		c.run(o, upLine)
+		if isUnattended || o == c.carol {
+			c.voteUntil(propose, func() bool { return strings.Contains(o.Node.Output(), seated) })
+		}
+		o.Node.WaitOutput(seated)
+		c.unseated = nil
+		c.awaitAllAlive()
+	}
+	if isUnattended {
+		c.voteUntil(propose, func() bool { return strings.Contains(c.bob.Run(plan).Out, upgraded) })
+	}
+	c.await(c.bob, plan, upgraded)
+	c.checkConstitution()
+}
+
+// voteUntil passes each further proposal that an upgrade asks for.
+func (c *consortium) voteUntil(propose string, isDone func() bool) {
+	c.Helper()
+	c.poll("the upgrade goes on", func() error {
+		if isDone() {
+			return nil
+		}
+		r := c.bob.Run(propose)
+		if printedProposal.MatchString(r.Out) {
+			c.note(propose, r)
+			c.accept(c.carol)
+		}
+		return errors.New(r.Out + r.Errs)
+	})
+}
+
+// updateApp deploys today's template, which names authors by account and no longer by certificate.
+// That is no part of the upgrade, and does not count.
+func (c *consortium) updateApp() {
+	counted := c.commands
+	c.run(c.bob, "concordat app new notes")
+	c.run(c.bob, "concordat app deploy notes --vote")
+	c.accept(c.carol)
+	c.commands = counted
+}
+
+func (c *consortium) foundAndUpgradeSecond() {
+	c.install(revision.Second)
+	c.foundByHand()
+	c.install(revision.Third) // its tools have profiles, and a template that these nodes can run
+	for _, o := range c.members {
+		c.run(o, fmt.Sprintf("concordat login own --url https://%s,https://%s,https://%s %s",
+			c.alice.Address, c.bob.Address, c.carol.Address, keyFlags(o)))
+	}
+	c.deployApp()
+
+	convert := c.quote("OPERATE.md", "concordat upgrade config FILE")
+	for _, o := range c.members {
+		o.Program = ""
+		c.run(o, strings.Replace(convert, "FILE", "node/config.json --platform virtual", 1))
+	}
+	c.upgradeNodes(true)
+	c.updateApp()
+
+	for _, o := range c.members {
+		c.copyFile(o.Path(o.Name+"_privk.pem"), o.Path("member_privk.pem"))
+		c.copyFile(o.Path(o.Name+"_enc_privk.pem"), o.Path("member_enc_privk.pem"))
+	}
+	c.runSection("spec/upgrade.md", "### Services that were founded by hand")
+	c.trusted = fixture.File(c, c.alice.Path("ca_cert.pem"))
+	for _, o := range c.members {
+		c.stop(o.Node)
+		c.run(o, upLine)
+		o.Node.WaitOutput(seated)
+		c.awaitAllAlive()
+	}
+	// A receipt from before the authority verifies only with the first service's certificate.
+	c.await(c.alice, `concordat call /app/notes/2 --as dave --method PUT --data '{"text": "more"}' `+
+		"--receipt ../user/receipt.json")
+}
+
+func keyFlags(o *orgs.Org) string {
+	return fmt.Sprintf("--member-cert %s_cert.pem --member-key %[1]s_privk.pem", o.Name)
+}
+
+// handWritten is a configuration of 0.2.0, which had no `init`.
+const handWritten = `{
+  "network": {
+    "node_to_node_interface": {"bind_address": %q},
+    "rpc_interfaces": {"main": {"bind_address": %q,
+      "enabled_operator_features": ["LedgerChunkRead", "SnapshotRead"]}}},
+  "operator": {"certificate_file": "operator_cert.pem", "private_key_file": "operator_privk.pem"},
+  "node_certificate": {"initial_validity_days": 90},
+  "ledger": {"directory": "node/ledger"},
+  "command": {%s}
+}`
+
+// foundByHand writes the only files that no command writes.
+func (c *consortium) foundByHand() {
+	var members []string
+	for _, o := range c.members {
+		c.run(o, "concordat keygen --enc-key --name "+o.Name)
+		c.run(o, "concordat keygen --name operator")
+		members = append(members, fmt.Sprintf(`{"certificate_file": %q, "encryption_public_key_file": %q}`,
+			o.Path(o.Name+"_cert.pem"), o.Path(o.Name+"_enc_pubk.pem")))
+	}
+	c.run(c.alice, "concordat gov constitution > constitution.js")
+	command := `"type": "Start", "start": {"constitution_files": ["constitution.js"],
+		"service_configuration": {"recovery_threshold": 2}, "initial_service_certificate_validity_days": 90,
+		"members": [` + strings.Join(members, ",") + `]}`
+	at := " --url https://" + c.alice.Address + " "
+	for _, o := range c.members {
+		config := fmt.Appendf(nil, handWritten, o.PeerAddress(), o.Address, command)
+		fixture.Check(c, os.Mkdir(o.Path("node"), 0o755))
+		fixture.Check(c, os.WriteFile(o.Path("node/config.json"), config, 0o644))
+		if o != c.alice {
+			c.copyFile(c.alice.Path("service_cert.pem"), o.Path("service_cert.pem"))
+		}
+		o.StartNode()
+		c.await(o, "concordat gov activate --url https://"+o.Address+" "+keyFlags(o))
+		command = fmt.Sprintf(`"type": "Join", "join": {"target_rpc_address": %q}`, c.alice.Address)
+	}
+	c.trusted = fixture.File(c, c.alice.Path("service_cert.pem"))
+	c.run(c.alice, "concordat gov draft transition_service_to_open "+
+		"next_service_identity=service_cert.pem > open.json")
+	c.proposal = strings.TrimSpace(
+		c.run(c.alice, "concordat gov propose open.json --vote --output id"+at+keyFlags(c.alice)))
+	c.run(c.bob, voteLine+at+keyFlags(c.bob))
+	c.awaitServing()
+}

@@ -1,0 +1,87 @@
+// Package years lives through the years of a consortium, under load and by the manual's lines.
+package years
+
+import (
+	"sync"
+	"testing"
+	"time"
+
+	"concordat/tests/fixture/watchdog"
+	"concordat/tests/service"
+)
+
+func TestMain(m *testing.M) { service.Main(m) }
+
+// event is what happens between two power cuts.
+type event struct {
+	name string
+	run  func(*consortium)
+	// budget is how many commands it may take. Reviews, votes and approvals do not count.
+	budget int
+}
+
+const (
+	seats    = 3 // before Dave comes, and after Alice has left
+	noBudget = -1
+)
+
+var (
+	admission = event{"a fourth joins", (*consortium).admitDave, 4}
+	lostKeys  = event{"one loses its laptop", (*consortium).replaceBob, 4}
+	move      = event{"a node moves", (*consortium).moveBob, 2}
+	expulsion = event{"the founder leaves", (*consortium).expelAlice, 1}
+	renewal   = event{"a user renews", (*consortium).renewUser, 2}
+	lostDisks = event{"all disks are lost", (*consortium).loseDisks, 3}
+)
+
+// Older services upgrade first, since their constitutions lack the actions of the other events.
+var lives = map[string][]event{
+	"today": {
+		{"three found it", (*consortium).found, noBudget},
+		admission, lostKeys, move, expulsion,
+		{"an upgrade", (*consortium).upgrade, 1 + seats},
+		renewal, lostDisks,
+	},
+	"0.3.0": {
+		{"three found it", (*consortium).foundWithThird, noBudget},
+		// There are two proposals, and followers restart before nodes.
+		{"an upgrade", (*consortium).upgradeThird, 2 + 2*seats},
+		admission, lostKeys, move, expulsion, renewal, lostDisks,
+	},
+	"0.2.0": {
+		// That release cannot come back from a power cut by itself.
+		{"three found and upgrade it", (*consortium).foundAndUpgradeSecond, noBudget},
+		admission, lostKeys, move, expulsion, renewal, lostDisks,
+	},
+}
+
+func TestYears(t *testing.T) {
+	var all sync.WaitGroup // they mostly wait, and t.Parallel would run only one for each core
+	for name, events := range lives {
+		all.Go(func() { t.Run(name, func(t *testing.T) { live(t, events) }) })
+	}
+	all.Wait()
+}
+
+func live(t *testing.T, events []event) {
+	c := newConsortium(t)
+	for _, e := range events {
+		began := time.Now()
+		c.commands = nil
+		e.run(c)
+		if e.budget != noBudget && len(c.commands) > e.budget {
+			t.Errorf("%s takes more than %d commands: %q", e.name, e.budget, c.commands)
+		}
+		c.checkWell()
+		t.Logf("%s: %d commands, %.0f s", e.name, len(c.commands), time.Since(began).Seconds())
+		watchdog.Progress()
+
+		began = time.Now()
+		c.cutPower()
+		c.runStep(c.inAllFolders(c.steps("DEPLOY.md", "## Survive a power cut")[0]))
+		c.checkWell()
+		t.Logf("a power cut: %.0f s", time.Since(began).Seconds())
+		watchdog.Progress()
+	}
+	c.audit(len(events))
+}
