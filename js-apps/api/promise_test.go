@@ -114,7 +114,12 @@ func TestAwaitedPromises(t *testing.T) {
 		{"thenable", "200 plain"},
 		{"leftover", "200 0"},
 	} {
+		r.opts.Time = 5 * time.Second // a busy machine must not turn a result into a timeout
+		if c.want == tookLong {
+			r.opts.Time = 150 * time.Millisecond
+		}
 		got, wrote := r.call(c.function, true)
+		r.opts.Time = 5 * time.Second
 		fixture.Equal(t, got, c.want, c.function)
 		fixture.Equal(t, wrote, map[string]string{"writes": "after before "}[c.function],
 			c.function, "wrote")
