@@ -6,11 +6,11 @@ import "slices"
 type documentedRisk struct{ manual, words string }
 
 var (
-	unseenService = documentedRisk{"OPERATE.md", "Machines that never saw a newer service reopen the older one while all that know of it are off. So after an opening by members or without a majority, do not start the other machines with `self_healing_open`"}
-	staleDisk     = documentedRisk{"OPERATE.md", "A disk that was put back from an older copy has forgotten its transactions, its vote and its veto, and still counts for the majority."}
-	minorityWins  = documentedRisk{"OPERATE.md", "goes on after `failover_timeout` with those that answer. Then a node whose ledger lacks committed transactions can win"}
+	unseenService = documentedRisk{"spec/recovery.md", "Machines that never saw a newer service reopen the older one while all that know of it are off. So after an opening by members or without a majority, do not start the other machines with `self_healing_open`"}
+	staleDisk     = documentedRisk{"spec/recovery.md", "A disk that was put back from an older copy still counts for the majority. But it has forgotten its latest transactions, which node it chose to reopen the service, and any newer service that it knew of."}
+	minorityWins  = documentedRisk{"spec/recovery.md", "goes on after `failover_timeout` with those that answer. Then a node whose ledger lacks committed transactions can win"}
 	noFollower    = documentedRisk{"SECURITY.md", "Members without a follower, with CCF's tools or with `--memory none` are not protected"}
-	shortMemory   = documentedRisk{"SECURITY.md", "A memory ends where its follower was"}
+	shortMemory   = documentedRisk{"SECURITY.md", "A follower remembers the ledger only as far as it has seen it"}
 
 	risks = []documentedRisk{unseenService, staleDisk, minorityWins, noFollower, shortMemory}
 )
