@@ -1,7 +1,6 @@
 package core
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -297,7 +296,7 @@ func (c *Core) Peers() (list []PeerStatus) {
 		return nil
 	}
 	c.eachPeer(func(p PeerStatus, _ uint64) { list = append(list, p) })
-	slices.SortFunc(list, func(a, b PeerStatus) int { return cmp.Compare(a.ID, b.ID) })
+	sort.Slice(list, func(i, j int) bool { return list[i].ID < list[j].ID })
 	return list
 }
 

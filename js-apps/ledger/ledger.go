@@ -79,6 +79,11 @@ func setHeaders(h app.Headers) {
 // route registers an endpoint for the callers that have at least a role.
 func route[In, Out any](a *app.App, method, path string, least role,
 	handle func(*app.Ctx, In) (Out, error), options ...app.Option) {
+	app.JSON(a, method, path, handle, routeOptions(method, least, options)...)
+}
+
+// routeOptions puts the options of all endpoints before those of one.
+func routeOptions(method string, least role, options []app.Option) []app.Option {
 	mode := app.Finish(awaitCommit)
 	if method == "GET" {
 		mode = app.ReadOnly()
@@ -93,7 +98,7 @@ func route[In, Out any](a *app.App, method, path string, least role,
 		return validateQuery(c)
 	})
 	defaults := []app.Option{app.Auth(app.UserCert, app.JWT, listedCertificate), authorize, mode}
-	app.JSON(a, method, path, handle, append(defaults, options...)...)
+	return append(defaults, options...)
 }
 
 // validateQuery refuses a query of which a value would be dropped.

@@ -3,6 +3,7 @@ package kv
 import (
 	"bytes"
 	"slices"
+	"sort"
 	"unsafe"
 
 	"concordat/ledger"
@@ -257,7 +258,7 @@ func (t *Tx) Maps() []MapInfo {
 	for name, o := range infos {
 		list = append(list, MapInfo{name, o.version})
 	}
-	slices.SortFunc(list, func(a, b MapInfo) int { return compareStrings(a.Name, b.Name) })
+	sort.Slice(list, func(i, j int) bool { return list[i].Name < list[j].Name })
 	return list
 }
 

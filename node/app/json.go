@@ -25,12 +25,7 @@ type None struct{}
 // Out is encoded as JSON, members in the order of its fields. A nil pointer, slice or map, and
 // None, answer 204.
 func JSON[In, Out any](a *App, method, path string, f func(*Ctx, In) (Out, error), opts ...Option) {
-	e := &endpoint{method: method, path: path}
-	in := reflect.TypeFor[In]()
-	bound, err := newInputBinding(in)
-	if err != nil {
-		e.registrationErr = err
-	}
+	e, bound := newJSONEndpoint(method, path, reflect.TypeFor[In](), reflect.TypeFor[Out]())
 	e.handler = func(c *Ctx) error {
 		var v In
 		if err := bound.decodeRequest(c, reflect.ValueOf(&v).Elem()); err != nil {
@@ -42,9 +37,16 @@ func JSON[In, Out any](a *App, method, path string, f func(*Ctx, In) (Out, error
 		}
 		return respondJSON(c, out)
 	}
-	bound.describeInput(&e.doc, method, in)
-	describeOutput(&e.doc, reflect.TypeFor[Out]())
 	a.addEndpoint(e, opts)
+}
+
+// newJSONEndpoint returns a described endpoint that has no handler yet.
+func newJSONEndpoint(method, path string, in, out reflect.Type) (*endpoint, *inputBinding) {
+	bound, err := newInputBinding(in)
+	e := &endpoint{method: method, path: path, registrationErr: err}
+	bound.describeInput(&e.doc, method, in)
+	describeOutput(&e.doc, out)
+	return e, bound
 }
 
 func respondJSON(c *Ctx, out any) error {

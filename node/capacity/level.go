@@ -1,7 +1,6 @@
 package capacity
 
 import (
-	"cmp"
 	"slices"
 )
 
@@ -85,6 +84,6 @@ func majorityLevel(nodes []Level) Level {
 	if len(nodes) == 0 {
 		return Ample
 	}
-	slices.SortFunc(nodes, cmp.Compare[Level])
+	slices.Sort(nodes)
 	return nodes[len(nodes)/2]
 }

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
+	"sort"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -62,7 +63,7 @@ func (l *Ledger) list() (found listing) {
 			l.end = max(l.end, endOfComplete(all))
 		}
 	}
-	slices.SortFunc(all, compareNames)
+	sortByFirst(all)
 	found.local = slices.DeleteFunc(slices.Compact(slices.Clone(all)), func(n chunk.Name) bool {
 		return !n.Committed || n.Recovery || n.First < first
 	})
@@ -77,11 +78,13 @@ func (l *Ledger) list() (found listing) {
 	return found
 }
 
-func compareNames(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) }
+func sortByFirst(names []chunk.Name) {
+	sort.Slice(names, func(i, j int) bool { return names[i].First < names[j].First })
+}
 
 // endOfComplete returns the seqno before the oldest file that still grows, or else the last one.
 func endOfComplete(names []chunk.Name) (end ledger.Seqno) {
-	slices.SortFunc(names, compareNames)
+	sortByFirst(names)
 	for _, n := range names {
 		if !n.Committed {
 			return max(end, n.First-1)
@@ -93,7 +96,7 @@ func endOfComplete(names []chunk.Name) (end ledger.Seqno) {
 
 // findGaps returns the parts from next to end that no file has.
 func findGaps(names []chunk.Name, next, end ledger.Seqno) (gaps []File) {
-	slices.SortFunc(names, compareNames)
+	sortByFirst(names)
 	for _, n := range append(names, chunk.Name{First: end + 1}) {
 		if last := min(n.First-1, end); next <= last {
 			gap := chunk.Name{First: next, Last: last, Committed: true}

@@ -6,12 +6,12 @@
 package scrub
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -97,10 +97,13 @@ func (s *Scrubber) SuspectSnapshot(name string) {
 func (s *Scrubber) Damaged() []File {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.SortedFunc(maps.Keys(s.mu.damaged), compareFiles)
+	return sortByName(slices.Collect(maps.Keys(s.mu.damaged)))
 }
 
-func compareFiles(a, b File) int { return cmp.Compare(a.Name, b.Name) }
+func sortByName(files []File) []File {
+	sort.Slice(files, func(i, j int) bool { return files[i].Name < files[j].Name })
+	return files
+}
 
 // HasLedgerDamage reports whether a ledger file is among them, here or in the archive.
 func (s *Scrubber) HasLedgerDamage() bool {
@@ -151,8 +154,7 @@ func (s *Scrubber) takeUrgent(chunks listing, missing []File) []File {
 			urgent = append(urgent, f)
 		}
 	}
-	slices.SortFunc(urgent, compareFiles)
-	return slices.Compact(urgent)
+	return slices.Compact(sortByName(urgent))
 }
 
 // fileKind is Ledger or Snapshots.

@@ -1,13 +1,12 @@
 package snapshots
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
-	"slices"
+	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -253,8 +252,8 @@ func viewsAt(history []ledger.Seqno, at ledger.Seqno) []ledger.Seqno {
 // Collect adds all maps of a state to a snapshot.
 func Collect(ctx context.Context, state *kv.Tx, b *snapshot.Builder) error {
 	list := state.Maps()
-	slices.SortStableFunc(list, func(x, y kv.MapInfo) int { // public maps first
-		return cmp.Compare(domainOrder(x), domainOrder(y))
+	sort.SliceStable(list, func(i, j int) bool { // public maps first
+		return domainOrder(list[i]) < domainOrder(list[j])
 	})
 	var read GCTrigger
 	for _, m := range list {

@@ -4,6 +4,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"slices"
+	"sort"
 	"strings"
 	"time"
 
@@ -198,8 +199,8 @@ func (x *replacementSearch) deadNodes() (ids []string) {
 			ids = append(ids, id)
 		}
 	}
-	slices.SortStableFunc(ids, func(a, b string) int {
-		return int(x.Silent[b]/time.Second) - int(x.Silent[a]/time.Second)
+	sort.SliceStable(ids, func(i, j int) bool {
+		return x.Silent[ids[i]]/time.Second > x.Silent[ids[j]]/time.Second
 	})
 	return ids
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"sort"
 	"strings"
 )
 
@@ -283,6 +284,6 @@ func allowHeader(set map[string]bool) string {
 	for v := range set {
 		list = append(list, v)
 	}
-	slices.SortFunc(list, func(a, b string) int { return verbOrder(a) - verbOrder(b) })
+	sort.Slice(list, func(i, j int) bool { return verbOrder(list[i]) < verbOrder(list[j]) })
 	return strings.Join(append([]string{"OPTIONS"}, list...), ", ")
 }
