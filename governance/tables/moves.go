@@ -73,7 +73,8 @@ func (n *NodeInfo) RPCAddresses() (addresses []string) {
 	for _, name := range slices.Sorted(maps.Keys(n.RPCInterfaces)) {
 		var i Interface
 		if jsondoc.Unmarshal(n.RPCInterfaces[name], &i) == nil {
-			addresses = append(addresses, strings.ToLower(cmp.Or(i.PublishedAddress, i.BindAddress)))
+			address := cmp.Or(i.PublishedAddress, i.BindAddress)
+			addresses = append(addresses, strings.ToLower(address))
 		}
 	}
 	return addresses
@@ -135,7 +136,8 @@ func (m *OpenMove) keepsNames(n *NodeInfo) bool {
 	was[san] = append(was[san], added)
 	for kind, names := range is {
 		for _, name := range names {
-			if !slices.ContainsFunc(was[kind], func(b []byte) bool { return bytes.Equal(b, name) }) {
+			isName := func(b []byte) bool { return bytes.Equal(b, name) }
+			if !slices.ContainsFunc(was[kind], isName) {
 				return false
 			}
 		}

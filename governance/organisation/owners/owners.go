@@ -43,8 +43,12 @@ func Read(tx *kv.Tx) Names {
 	})
 	n := Of(list)
 	if len(n) > 0 {
-		tables.Nodes.EachReadable(tx, func(id string, row tables.NodeInfo) { n.Add(id, row.Operator) })
-		tables.VacantSeats.EachReadable(tx, func(id string, s tables.VacantSeat) { n.Add(id, s.Operator) })
+		tables.Nodes.EachReadable(tx, func(id string, row tables.NodeInfo) {
+			n.Add(id, row.Operator)
+		})
+		tables.VacantSeats.EachReadable(tx, func(id string, s tables.VacantSeat) {
+			n.Add(id, s.Operator)
+		})
 	}
 	return n
 }

@@ -34,7 +34,7 @@ type Console struct {
 	// URLs are the addresses that the person named, and AllowExpired is what Service was made with.
 	URLs         []string
 	AllowExpired bool
-	// LearnURLs, unless nil, is called when the nodes have changed, so that a profile remembers them.
+	// LearnURLs, unless nil, is called when the nodes have changed, so that a profile saves them.
 	LearnURLs func(context.Context)
 	// Folder is the organisation's, "" if it is unknown.
 	Folder string

@@ -25,7 +25,8 @@ type event struct {
 	name, about string
 	fields      []action.Field
 	// build returns a proposal, and what the proposer should check or pass on.
-	build func(*Console, context.Context, map[string]string) (text []byte, notes []string, err error)
+	build func(*Console, context.Context,
+		map[string]string) (text []byte, notes []string, err error)
 }
 
 var (

@@ -52,8 +52,9 @@ func (c *Console) listParticipants(ctx context.Context) (*participantList, error
 		[]participantDetail{}, []participantDetail{}, info.Configuration.RecoveryThreshold,
 	}
 	for _, m := range members {
-		r.Members = append(r.Members,
-			participantDetail{*memberParticipant(m), m.Role, formatData(organisation.OtherData(m.Data))})
+		r.Members = append(r.Members, participantDetail{
+			*memberParticipant(m), m.Role, formatData(organisation.OtherData(m.Data)),
+		})
 	}
 	for _, u := range users {
 		var row struct {

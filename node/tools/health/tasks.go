@@ -131,7 +131,8 @@ func (s *Summary) listOwnTask(f *Facts, o *organisation.Organisation) {
 		func(v VacantSeat) bool { return v.Operator != "" && v.Operator == o.OperatorID })
 	isSilent := slices.ContainsFunc(f.Progress, func(p Progress) bool {
 		return !p.IsAlive() &&
-			slices.Contains(o.Nodes, organisation.Node{ID: p.ID, Status: string(tables.NodeTrusted)})
+			slices.Contains(o.Nodes,
+				organisation.Node{ID: p.ID, Status: string(tables.NodeTrusted)})
 	})
 	isAwaited := o.Reserved && !slices.ContainsFunc(o.Nodes,
 		func(n organisation.Node) bool { return n.Status == string(tables.NodeTrusted) })
@@ -162,7 +163,8 @@ func (s *Summary) listStrayNodes(f *Facts) {
 	for _, n := range f.Nodes {
 		node := "node " + shortIDs([]string{n.ID})
 		isStray := n.Operator != "" && len(f.Organisations) > 0 && !slices.ContainsFunc(
-			f.Organisations, func(o organisation.Organisation) bool { return o.OperatorID == n.Operator })
+			f.Organisations,
+			func(o organisation.Organisation) bool { return o.OperatorID == n.Operator })
 		switch {
 		case n.Status != string(tables.NodeTrusted):
 			continue

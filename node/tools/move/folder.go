@@ -28,7 +28,7 @@ import (
 const (
 	// beforeFile is the way back, if members cancel or correct a move.
 	beforeFile = founding.NodeDir + "/config.before-move.json"
-	// bindFile has --bind by the new address. It concerns only this machine, so members do not vote.
+	// bindFile has --bind by the new address. It concerns only this machine, and needs no vote.
 	bindFile  = founding.NodeDir + "/move-bind.json"
 	hintsFile = founding.NodeDir + "/ledger/" + catchup.SeatHintsName
 )

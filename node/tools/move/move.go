@@ -58,7 +58,8 @@ func Fetch(ctx context.Context, service *client.Client) (*State, error) {
 	for _, n := range rows.Nodes {
 		addresses := n.RPCAddresses()
 		url, _ := seeds.NodeURL(n.RPCInterfaces)
-		if i := slices.Index(addresses, strings.ToLower(strings.TrimPrefix(url, "https://"))); i > 0 {
+		address := strings.ToLower(strings.TrimPrefix(url, "https://"))
+		if i := slices.Index(addresses, address); i > 0 {
 			addresses[0], addresses[i] = addresses[i], addresses[0]
 		}
 		s.Seats = append(s.Seats, Seat{operators[n.ID], addresses})

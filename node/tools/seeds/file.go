@@ -32,5 +32,6 @@ func (b *Book) Write(path string) error {
 	if err != nil {
 		return err
 	}
-	return atomicfile.Write(path, bytes.NewReader(append(text, '\n')), atomicfile.Options{Mode: 0o600})
+	text = append(text, '\n')
+	return atomicfile.Write(path, bytes.NewReader(text), atomicfile.Options{Mode: 0o600})
 }

@@ -1,5 +1,5 @@
 // Package seeds finds the nodes of a service as they are today. The addresses that a person gave
-// are only seeds, and the ledger supplies the rest. No address is trusted: whoever connects to one
+// are only seeds, and the ledger supplies the rest. No address is trusted: a client of one
 // verifies the service's certificate there.
 package seeds
 

@@ -70,7 +70,8 @@ func (c *consortium) accept(voter *orgs.Org, output string) {
 	out := voter.Run("concordat gov vote " + id).Exits(0).Prints("Accepted").Out
 	tx := regexp.MustCompile(`transaction ([\d.]+)`).FindStringSubmatch(out)[1]
 	for _, o := range c.list {
-		fixture.Check(c, o.Client().WaitCommitted(c.Context(), fixture.Must(ledger.ParseTxID(tx))(c)))
+		id := fixture.Must(ledger.ParseTxID(tx))(c)
+		fixture.Check(c, o.Client().WaitCommitted(c.Context(), id))
 	}
 }
 

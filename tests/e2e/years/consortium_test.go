@@ -97,7 +97,7 @@ func (c *consortium) awaitServing() {
 	}
 }
 
-// checkWell demands that nobody has anything left to do, and that writes commit.
+// checkWell demands that no member has anything left to do, and that writes commit.
 func (c *consortium) checkWell() {
 	c.Helper()
 	c.awaitServing()

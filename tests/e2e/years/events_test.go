@@ -79,7 +79,7 @@ func (c *consortium) moveBob() {
 	c.newBob.Address = address
 }
 
-// expelAlice leaves her node and follower running until the next event. They must disturb nobody.
+// expelAlice leaves her node and follower running until the next event. They must do no harm.
 func (c *consortium) expelAlice() {
 	c.members = []*orgs.Org{c.carol, c.dave, c.newBob}
 	c.runSection("GOVERN.md", "## Expel an organisation")

@@ -75,7 +75,8 @@ func (c *consortium) runStep(step manual.Step) (output string) {
 			c.Fatalf("no comment names the folder of %q", line)
 		}
 		for _, name := range names {
-			o := c.folders[slices.IndexFunc(c.folders, func(o *orgs.Org) bool { return o.Name == name })]
+			hasName := func(o *orgs.Org) bool { return o.Name == name }
+			o := c.folders[slices.IndexFunc(c.folders, hasName)]
 			output += c.run(o, line)
 			if line == upLine {
 				o.Node.WaitOutput(strings.TrimSpace(step.Output))

@@ -31,7 +31,7 @@ func readFollowedURLs(p *profile.Profile) []string {
 	return status.SeatURLs
 }
 
-// LearnURLs is like KnownURLs, but first asks the service of a certificate, and remembers its answer.
+// LearnURLs is like KnownURLs, but first asks the service of a certificate, and saves its answer.
 func LearnURLs(ctx context.Context, p *profile.Profile, cert []byte) []string {
 	book, followed := seeds.Read(p.NodesFile(), p.URLs), readFollowedURLs(p)
 	service, err := client.New(client.Options{URL: strings.Join(p.URLs, ","), ServiceCert: cert})

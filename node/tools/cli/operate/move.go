@@ -124,7 +124,7 @@ func (r *moveRunner) run(ctx context.Context) error {
 	return r.submitProposal(ctx, service, out)
 }
 
-// submitProposal tries the proposal first, so that nobody votes on one that would fail.
+// submitProposal tries the proposal first, so that no member votes on one that would fail.
 func (r *moveRunner) submitProposal(ctx context.Context, service *client.Client,
 	out *moveResult) error {
 	m, err := r.signer.LoadMember(&r.ServiceFlags)

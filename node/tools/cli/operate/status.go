@@ -35,8 +35,9 @@ func StatusCommand(base *cmdutil.App) *cobra.Command {
 		Short: "Show a service's health and quorum, and what waits for you",
 		Long: "Prints whether all is well, how many nodes may still fail, whether a power cut needs people, which certificates expire\n" +
 			"soon, and what waits for the member. What a node says without a trusted certificate is marked as unverified.\n\n" +
-			"Exit code 3: the service is not open, a node is silent, a seat is vacant, a file is damaged, or a certificate needs\n" +
-			"renewal. Exit code 4: your follower found a fork or a loss. Exit code 5: your follower lags, or does not run.",
+			"Exit code 3: the service is not open, a node is silent, a seat is vacant, a file is damaged, a certificate needs\n" +
+			"renewal, a clock strays, or a job fails or is late.\n" +
+			"Exit code 4: your follower found a fork or a loss. Exit code 5: your follower lags, or does not run.",
 		Example: "  concordat status\n  concordat status --wait --timeout 1m --output json",
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
