@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sort"
 
+	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 )
@@ -17,7 +18,7 @@ type RowError struct {
 }
 
 func (e *RowError) Error() string {
-	if e.Key == cellKey {
+	if e.Key == ledger.SingleKey {
 		return fmt.Sprintf("the row of %s: %v", e.Table, e.Err)
 	}
 	return fmt.Sprintf("row %q of %s: %v", e.Key, e.Table, e.Err)
@@ -89,19 +90,16 @@ func (t Rows[V]) EachReadable(tx *kv.Tx, f func(key string, v V)) {
 	})
 }
 
-// cellKey is Z8 as a constant, which no call has to convert.
-const cellKey = "\x00\x00\x00\x00\x00\x00\x00\x00"
-
 // Cell is a table with a single JSON row of type V.
 type Cell[V any] struct{ Name string }
 
 // Get reads the row.
 func (t Cell[V]) Get(tx *kv.Tx) (V, bool, error) {
-	return Rows[V](t).Get(tx, cellKey)
+	return Rows[V](t).Get(tx, ledger.SingleKey)
 }
 
 // Put writes the row.
-func (t Cell[V]) Put(tx *kv.Tx, v V) error { return Rows[V](t).Put(tx, cellKey, v) }
+func (t Cell[V]) Put(tx *kv.Tx, v V) error { return Rows[V](t).Put(tx, ledger.SingleKey, v) }
 
 // Bytes is a table of raw rows under text keys: certificates, sources, sets.
 type Bytes struct{ Name string }
