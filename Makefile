@@ -166,6 +166,7 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
 	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
 	$(GOTEST) ./tests/e2e/moves -long -count=1 -v
+	for v in 0.3.0 0.2.0; do $(GOTEST) ./tests/e2e/years -founder $$v -count=1 -v -timeout 1h || exit 1; done
 	GO=$(GO) bash tests/run/engine 200000 $$(date +%s) 30m
 	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
 	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m

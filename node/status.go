@@ -40,6 +40,15 @@ func (n operatorView) Ready(actor string) bool {
 		(actor != "app" || n.appOpen.Load())
 }
 
+// PrimaryID implements operator.Node. Consensus on a removed node names its last primary for ever.
+// Members would take that for a running service, and approve no recovery.
+func (n operatorView) PrimaryID() (string, bool) {
+	if n.cluster.HasLeft() {
+		return "", false
+	}
+	return n.cluster.PrimaryID()
+}
+
 // OwnNodeInfo implements operator.Node.
 func (n operatorView) OwnNodeInfo() tables.NodeInfo {
 	info, _ := n.buildNodeInfo() // no error: the node would not have started

@@ -151,6 +151,11 @@ const observationsPerTimeout = 8
 // ready.
 func (c *Cluster) IsIsolated() bool { return c.contact.isolated.Load() }
 
+// HasLeft reports whether this node is isolated because the group is without it.
+func (c *Cluster) HasLeft() bool {
+	return c.IsIsolated() && !c.cfg.Ledger().Group().Has(c.RaftID())
+}
+
 // monitorContact ends the node if it was removed while it was stalled or partitioned.
 func (c *Cluster) monitorContact(ctx context.Context) {
 	tick := time.NewTicker(max(c.contact.timeout/observationsPerTimeout, time.Millisecond))

@@ -2,13 +2,15 @@
 package years
 
 import (
-	"sync"
+	"flag"
 	"testing"
 	"time"
 
 	"concordat/tests/fixture/watchdog"
 	"concordat/tests/service"
 )
+
+var founder = flag.String("founder", "today", "the version that founds: today, 0.3.0 or 0.2.0")
 
 func TestMain(m *testing.M) { service.Main(m) }
 
@@ -56,14 +58,10 @@ var lives = map[string][]event{
 }
 
 func TestYears(t *testing.T) {
-	var all sync.WaitGroup // they mostly wait, and t.Parallel would run only one for each core
-	for name, events := range lives {
-		all.Go(func() { t.Run(name, func(t *testing.T) { live(t, events) }) })
+	events, ok := lives[*founder]
+	if !ok {
+		t.Fatalf("-founder %s is no known version", *founder)
 	}
-	all.Wait()
-}
-
-func live(t *testing.T, events []event) {
 	c := newConsortium(t)
 	for _, e := range events {
 		began := time.Now()
