@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -28,7 +29,15 @@ var writeAPI = flag.Bool("write-api", false, "write the exported names of the re
 // built lists the packages that other people's programs are built with.
 var built = []string{
 	"node/app", "node/custom", "node/client", "node/attest/pin", "ledger", "ledger/receipt",
-	"ledger/audit", "js-apps/apptest",
+	"ledger/audit", "ledger/scitt", "js-apps/apptest",
+}
+
+// builtIn returns those of built that a revision has.
+func builtIn(root string) []string {
+	return slices.DeleteFunc(slices.Clone(built), func(path string) bool {
+		_, err := os.Stat(filepath.Join(root, path))
+		return err != nil
+	})
 }
 
 // written lists the names of other packages that such programs have to write themselves.
@@ -52,8 +61,15 @@ var changed = map[string]string{
 	"field dcap.Options.Root pck.Root": inDCAP, "field dcap.Policy.Statuses []tcb.Status": inDCAP,
 	"type pck.Root [32]byte": inDCAP, "type tcb.Status string": inDCAP,
 	"type witness.Heir struct": heirIsAlias,
-	"method witness.Root.Missing(*witness.Heir, merkle.Edges) (*witness.Gap, error)": heirIsAlias,
+	"method witness.Root.Missing(*witness.Heir, merkle.Edges) (*witness.Gap, error)":          heirIsAlias,
+	"method witness.Heir.Candidate(string, *witness.Root, merkle.Edges) (*witness.Candidate)": heirIsAlias,
+	"method witness.Heir.VotedCheckpoint(string) (witness.Checkpoint)":                        heirIsAlias,
 }
+
+// notPromised matches what has changed in packages that docs/STABILITY.md does not name. The
+// listing reaches it through other types, but only the follower and the node call it.
+var notPromised = regexp.MustCompile(`^field witness\.Successor\.|` +
+	`^method (witness\.Memory\.DecideApproval|archive\.Archive\.Offload|index\.Index\.Await)\(`)
 
 // What is exported by the packages that others build on, and by the types that they need for it, is
 // still there as it was. Names may be added.
@@ -67,7 +83,7 @@ func TestReleasedAPIIsUnchanged(t *testing.T) {
 		t.Errorf("%s has %d lines only", apiFile, len(released))
 	}
 	for _, line := range released {
-		if !now[line] && changed[line] == "" {
+		if !now[line] && changed[line] == "" && !notPromised.MatchString(line) {
 			t.Errorf("no longer there as it was: %s", line)
 		}
 	}
@@ -77,6 +93,7 @@ func writeReleased(t *testing.T) {
 	t.Helper()
 	lines := releasedExports(t, revision.First)
 	maps.Copy(lines, releasedExports(t, revision.Second))
+	maps.Copy(lines, releasedExports(t, revision.Third))
 	fixture.Write(t, apiFile, strings.Join(slices.Sorted(maps.Keys(lines)), "\n")+"\n")
 }
 
@@ -104,7 +121,7 @@ func exports(t *testing.T, root string) map[string]bool {
 			return os.Open(files[path])
 		})
 	l := &listing{lines: map[string]bool{}, seen: map[*types.TypeName]bool{}}
-	for _, path := range built {
+	for _, path := range builtIn(root) {
 		p := fixture.Must(from.Import(module + path))(t)
 		for _, name := range p.Scope().Names() {
 			if o := p.Scope().Lookup(name); o.Exported() {
@@ -127,7 +144,7 @@ func exports(t *testing.T, root string) map[string]bool {
 func compiled(t *testing.T, root string) map[string]string {
 	t.Helper()
 	cmd := exec.Command("go", "list", "-export", "-deps", "-json=ImportPath,Export")
-	for _, path := range slices.AppendSeq(slices.Clone(built), maps.Keys(written)) {
+	for _, path := range slices.AppendSeq(builtIn(root), maps.Keys(written)) {
 		cmd.Args = append(cmd.Args, "./"+path)
 	}
 	cmd.Dir = root
