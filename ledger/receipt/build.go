@@ -46,7 +46,7 @@ func Build(e *ledger.Entry, evidence string, c *Covering, endorsements []string)
 	if ledger.CommitEvidenceDigest(evidence) != e.Public.CommitEvidenceDigest {
 		return nil, ErrNoEvidence
 	}
-	r.Components = &Components{WriteSetDigest: e.WriteSetDigest(), CommitEvidence: evidence}
+	r.Components = &Components{WriteSetDigest: path.WriteSetDigest, CommitEvidence: evidence}
 	if e.Public.Type.HasClaims() {
 		r.Components.Claims = &path.Claims
 	}

@@ -59,34 +59,6 @@ type Components struct {
 	Claims         *ledger.Digest // absent in entries of type 3
 }
 
-// Marshal writes the receipt as CCF does: sorted keys, no blanks.
-func (r *Receipt) Marshal() []byte {
-	signature := base64.StdEncoding.EncodeToString(r.Signature)
-	w := wireReceipt{
-		Cert: r.Cert, Cosignatures: r.Cosignatures, NodeID: r.NodeID, Endorsements: r.Endorsements,
-		Signature: &signature, Proof: make([]wireStep, 0, len(r.Proof)), Authority: r.CAEndorsement,
-	}
-	if r.Leaf != nil {
-		w.Leaf = hexPointer(*r.Leaf)
-	}
-	if c := r.Components; c != nil {
-		w.Components = &wireComponents{
-			CommitEvidence: &c.CommitEvidence, WriteSetDigest: hexPointer(c.WriteSetDigest),
-		}
-		if c.Claims != nil {
-			w.Components.Claims = hexPointer(*c.Claims)
-		}
-	}
-	for _, s := range r.Proof {
-		if s.Left {
-			w.Proof = append(w.Proof, wireStep{Left: hexPointer(s.Hash)})
-		} else {
-			w.Proof = append(w.Proof, wireStep{Right: hexPointer(s.Hash)})
-		}
-	}
-	return marshalInOrder(w)
-}
-
 // MarshalJSON makes a receipt usable inside other JSON values.
 func (r *Receipt) MarshalJSON() ([]byte, error) { return r.Marshal(), nil }
 
@@ -213,11 +185,6 @@ func (c *Components) leafDigest() ledger.Digest {
 		return leafWithoutClaims(c.WriteSetDigest, evidence)
 	}
 	return ledger.LeafOf(c.WriteSetDigest, evidence, *c.Claims)
-}
-
-func hexPointer(d ledger.Digest) *string {
-	s := d.Hex()
-	return &s
 }
 
 func parseDigest(s *string, what string) (*ledger.Digest, error) {
