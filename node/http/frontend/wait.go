@@ -272,7 +272,8 @@ func (a *commitWaiter) addDeclaredReceipt(resp *server.Response, r []byte) {
 
 func setReceiptHeader(resp *server.Response, r []byte) {
 	if r != nil {
-		resp.Set(headerReceipt, base64.RawURLEncoding.EncodeToString(r))
+		var scratch [4 << 10]byte // EncodeToString would allocate twice
+		resp.Set(headerReceipt, string(base64.RawURLEncoding.AppendEncode(scratch[:0], r)))
 	}
 }
 

@@ -110,6 +110,18 @@ func (r *Response) Check() error {
 	return nil
 }
 
+// isFieldValue takes four bytes at a time, since a receipt has thousands.
+func isFieldValue(s string) bool {
+	common := uint8(classValue)
+	for ; len(s) >= 4; s = s[4:] {
+		common &= charClass[s[0]] & charClass[s[1]] & charClass[s[2]] & charClass[s[3]]
+	}
+	for i := range len(s) {
+		common &= charClass[s[i]]
+	}
+	return common != 0
+}
+
 func checkField(f *Field) error {
 	if f.Name == "" {
 		return fmt.Errorf("response header with an empty name")
@@ -119,10 +131,8 @@ func checkField(f *Field) error {
 			return fmt.Errorf("response header name %q is not a lower-case token", f.Name)
 		}
 	}
-	for i := range len(f.Value) {
-		if charClass[f.Value[i]]&classValue == 0 {
-			return fmt.Errorf("response header %q has a control character in its value", f.Name)
-		}
+	if !isFieldValue(f.Value) {
+		return fmt.Errorf("response header %q has a control character in its value", f.Name)
 	}
 	switch f.Name {
 	case "content-length", "transfer-encoding":
