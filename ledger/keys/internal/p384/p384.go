@@ -115,17 +115,36 @@ func parseScalar(b []byte) (*big.Int, bool) {
 	return x, x.Sign() > 0 && x.Cmp(order) < 0
 }
 
-// addMultiple adds k times the point of the table to sum; scratch is overwritten. k is written with
-// digits from -halfWindow+1 to halfWindow, so that half of the multiples are enough: a digit above
-// halfWindow becomes negative, and the next one grows by one. The last window has a zero bit on
-// top, so it has no carry.
+// addMultiple adds k times the point of the table to sum; scratch is overwritten.
 func (t *Table) addMultiple(sum, scratch *nistec.P384Point, k []byte) {
+	digits := signedDigits(k)
+	// A busy node has few of the points in the processor's cache. This loop only loads them, so
+	// that the waits for memory overlap.
+	for i, digit := range digits {
+		if digit != 0 {
+			scratch.Set(t.rows[i][max(digit, -digit)-1])
+		}
+	}
+	for i, digit := range digits {
+		switch {
+		case digit > 0:
+			sum.Add(sum, t.rows[i][digit-1])
+		case digit < 0:
+			sum.Add(sum, scratch.Negate(t.rows[i][-digit-1]))
+		}
+	}
+}
+
+// signedDigits writes k with digits from -halfWindow+1 to halfWindow, so that half of the multiples
+// are enough: a digit above halfWindow becomes negative, and the next one grows by one. The last
+// window has a zero bit on top, so it has no carry.
+func signedDigits(k []byte) (digits [windows]int) {
 	var words [Size/8 + 1]uint64 // the least significant first
 	for i := range Size / 8 {
 		words[i] = binary.BigEndian.Uint64(k[Size-8*(i+1):])
 	}
 	carry := 0
-	for i := range t.rows {
+	for i := range digits {
 		word, bit := i*windowBits/64, i*windowBits%64
 		bits := words[word] >> bit
 		if bit+windowBits > 64 {
@@ -136,11 +155,7 @@ func (t *Table) addMultiple(sum, scratch *nistec.P384Point, k []byte) {
 		if digit > halfWindow {
 			digit, carry = digit-2*halfWindow, 1
 		}
-		switch {
-		case digit > 0:
-			sum.Add(sum, t.rows[i][digit-1])
-		case digit < 0:
-			sum.Add(sum, scratch.Negate(t.rows[i][-digit-1]))
-		}
+		digits[i] = digit
 	}
+	return digits
 }
