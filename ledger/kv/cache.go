@@ -147,9 +147,17 @@ func (s *cacheShard) findEntry(hash uint64, name string, key []byte) (slot, off 
 	return 0, 0, false
 }
 
-// put replaces or adds an entry.
+// put replaces or adds an entry. A value of the same size takes the place of the old one, unless
+// that will soon be evicted.
 func (s *cacheShard) put(hash uint64, name string, key, value []byte, version ledger.Seqno) {
-	s.invalidate(hash, name, key)
+	if slot, off, ok := s.findEntry(hash, name, key); ok {
+		if e := s.slab[off:]; entryValueLen(e) == len(value) && s.isInNewerHalf(off) {
+			putHeader(e, version, uint32(hash), len(name), len(key), len(value))
+			copy(e[entryHeader+len(name)+len(key):], value)
+			return
+		}
+		s.removeFromIndex(slot)
+	}
 	n := entryHeader + len(name) + len(key) + len(value)
 	if n > MaxCachedEntry || n > s.maxSlab/2 {
 		return
@@ -163,6 +171,11 @@ func (s *cacheShard) put(hash uint64, name string, key, value []byte, version le
 	copy(e[entryHeader+len(name)+len(key):], value)
 	s.live++
 	s.addToIndex(uint32(hash), off)
+}
+
+// isInNewerHalf reports whether the ring can take half its limit before it evicts an entry.
+func (s *cacheShard) isInNewerHalf(off int) bool {
+	return (s.head-uint64(off)-1)%uint64(len(s.slab)) < uint64(s.maxSlab/2)
 }
 
 // reserveSlot makes sure that the index can take another entry. It is at most half full while it

@@ -188,3 +188,27 @@ func TestFilterIsRebuilt(t *testing.T) {
 		t.Errorf("afterwards: %+v", st)
 	}
 }
+
+func TestCacheOverwritesInPlaceAndKeepsWhatIsWritten(t *testing.T) {
+	var s cacheShard
+	s.init(MinCacheBytes / cacheShards)
+	hot, inPlace := []byte("hot"), 0
+	s.put(0, "m", hot, []byte{0}, 0)
+	const writes = 2000 // several laps of the ring
+	for i := uint64(1); i <= writes; i++ {
+		s.put(i, "m", []byte{byte(i), byte(i >> 8)}, make([]byte, 200), i)
+		_, off, ok := s.findEntry(0, "m", hot)
+		e := s.slab[off:]
+		if !ok || entryVersion(e) != i-1 || e[entryHeader+len("m")+len(hot)] != byte(i-1) {
+			t.Fatalf("write %d is not cached", i-1)
+		}
+		head := s.head
+		s.put(0, "m", hot, []byte{byte(i)}, i)
+		if s.head == head {
+			inPlace++
+		}
+	}
+	if inPlace < writes*9/10 {
+		t.Errorf("%d of %d writes took no new space", inPlace, writes)
+	}
+}

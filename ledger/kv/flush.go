@@ -8,6 +8,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/kv/internal/keyset"
@@ -110,14 +111,30 @@ func (s *Store) Start() {
 	})
 }
 
+// After a flush of less than smallFlushBytes the flusher pauses for flushDelay. Clients that wait
+// cause hundreds of commits a second, which all overwrite the rows of the signature and of their
+// maps. One batch for several commits writes those once.
+const (
+	smallFlushBytes = 1 << 20
+	flushDelay      = 20 * time.Millisecond
+)
+
 func (s *Store) runFlusher(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.flusher.signal:
-			if s.Flush() != nil {
-				return // Err and OnFatal report the error
+		}
+		small := s.overlayBytes.Load() < smallFlushBytes
+		if s.Flush() != nil {
+			return // Err and OnFatal report the error
+		}
+		if small {
+			select {
+			case <-ctx.Done():
+				return
+			case <-time.After(flushDelay):
 			}
 		}
 	}
