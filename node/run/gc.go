@@ -24,9 +24,9 @@ const (
 	minGCPercent = 25
 )
 
-// limitHeap keeps Go's heap within its part of the memory budget. GOGC and GOMEMLIMIT in the
+// LimitHeap keeps Go's heap within its part of the memory budget. GOGC and GOMEMLIMIT in the
 // environment switch the pacing off.
-func limitHeap(plan budget.Plan) {
+func LimitHeap(plan budget.Plan) {
 	debug.SetMemoryLimit(plan.GoHeap())
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" {
 		adjustGCPercent(uint64(min(plan.Total/4, maxGarbage)))

@@ -75,7 +75,7 @@ func newLogger(out *outputs.Log, format string, level slog.Level) *slog.Logger {
 }
 
 func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger) error {
-	limitHeap(budget.ProcessPlan())
+	LimitHeap(budget.ProcessPlan())
 	machine, err := p.openPlatform(ctx, c, log)
 	if err != nil {
 		return err

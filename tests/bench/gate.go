@@ -60,6 +60,10 @@ type servicePair [2]*benchService
 
 // startPair starts the scenario with each binary; "" is this program.
 func (p scenario) startPair(binaries [2]string) (pair servicePair, err error) {
+	if os.Getenv("GOGC") == "" { // the same for both: older measured nodes do not pace collections
+		os.Setenv("GOGC", "100")
+		defer os.Unsetenv("GOGC")
+	}
 	for i, binary := range binaries {
 		p.options.binary = binary
 		s, err := p.startPrepared()

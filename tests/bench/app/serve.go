@@ -19,8 +19,10 @@ import (
 	"concordat/js-apps/runtime/image"
 	"concordat/node"
 	"concordat/node/attest/virtual"
+	"concordat/node/budget"
 	"concordat/node/config"
 	"concordat/node/outputs"
+	"concordat/node/run"
 )
 
 // Environment variables of the node.
@@ -106,6 +108,7 @@ func Serve(file string) error {
 	if err := image.WatchWrites(); err != nil { // as in package cli
 		return err
 	}
+	run.LimitHeap(budget.ProcessPlan())
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
 	defer stop()
 	if file := os.Getenv(ProfileVariable); file != "" {
