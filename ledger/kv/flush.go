@@ -20,6 +20,9 @@ type flusher struct {
 	// blocked describes what waits for active transactions to end, or is nil. The transactions that
 	// do not see it block the flush.
 	blocked atomic.Pointer[blockedFlush]
+	// counted is set by Map.Size, which reads the base for each key in the overlay. The flusher
+	// then does not pause.
+	counted atomic.Bool
 
 	// one flush at a time; guards what follows and the flush fields of entries and maps
 	mu   sync.Mutex
@@ -130,7 +133,8 @@ func (s *Store) runFlusher(ctx context.Context) {
 		if s.Flush() != nil {
 			return // Err and OnFatal report the error
 		}
-		if small {
+		counted := s.flusher.counted.Swap(false)
+		if small && !counted {
 			select {
 			case <-ctx.Done():
 				return

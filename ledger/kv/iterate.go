@@ -182,6 +182,7 @@ func (m *Map) ClearWithin(reserve func(bytes int64) bool) bool {
 func (m *Map) Size() int {
 	c, mt := m.txAndMap()
 	mt.readWhole = true
+	c.s.flusher.counted.Store(true)
 	n := c.countKeys(mt.name)
 	for i := range mt.local {
 		w := &mt.local[i]
