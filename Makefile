@@ -202,51 +202,31 @@ fuzz-quick: need-go
 # The nodes of the benchmarks have the engine for JavaScript that build gives them.
 BENCH = flags=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) run $$flags ./tests/bench
 
-bench: build ## ratios against a bare TLS echo, taken in one run
-	@$(BENCH) $(BENCH_ARGS)
+SECTIONS = all
 
-bench-join: build ## how a node joins a service that has a million transactions (long)
-	@$(BENCH) -join 1000000 -rounds 1 $(BENCH_ARGS)
+figures: needs build ## measure tests/bench/RESULTS.md, and write its tables and plots (20 minutes, 14 GB of disk): SECTIONS=a,b for some
+	@$(BENCH) -sections $(SECTIONS) -page tests/bench/RESULTS.md $(BENCH_ARGS)
 
-bench-follow: build ## what a follower costs at 20,000 writes a second, and what ten cost a node
-	@$(BENCH) -follow 20000 -seconds 5 $(BENCH_ARGS)
+bench-sections: needs build ## the same, but only print the tables and check their limits
+	@$(BENCH) -sections $(SECTIONS) $(BENCH_ARGS)
 
-bench-peers: build ## this system beside etcd, immudb, CometBFT, rqlite and Tessera, in turns, 1 and 3 nodes (long)
-	@GO=$(GO) bash tests/run/peers
-	@mkdir -p .cache/bench
-	@for n in 1 3; do $(BENCH) -peers -nodes $$n -seconds 1.5 -json .cache/bench/peers.jsonl $(BENCH_ARGS) || exit 1; done
+bench-etcd: need-go ## the section commit: three nodes beside etcd, and writes with key and receipt
+	@$(BENCH) -sections commit $(BENCH_ARGS)
 
-bench-etcd: need-go ## committed writes of three nodes beside etcd's puts, in turns
-	@$(GO) build -C tests/bench/peers/etcd -o "$(CURDIR)/.cache/peers/etcd" .
-	@$(BENCH) -etcd -seconds 3 $(BENCH_ARGS)
+bench-apps: need-go ## the section apps: real handlers, pages, hot keys, history and proofs (needs npm)
+	@$(BENCH) -sections apps $(BENCH_ARGS)
 
-bench-situations: build ## this system where it has it hard: tokens, new connections, nodes far apart, crowds (long)
-	@mkdir -p .cache/bench
-	@$(BENCH) -situations -seconds 1.5 -json .cache/bench/situations.jsonl $(BENCH_ARGS)
-
-bench-growth: build ## what changes up to ten million keys and transactions, beside a service that stays small (an hour, 30 GB of disk)
-	@$(BENCH) -growth 10000000 -seconds 0.5 -rounds 5 $(BENCH_ARGS)
-
-bench-archive: needs ## how much of a ledger of 10 GB stays on a node's disk beside a bucket (11 GB of disk)
-	@$(GOTEST) ./tests/e2e/backup -run TestOldFilesLiveInTheBucket -count=1 -v -timeout 2h -ledger-mb 10000 $(BENCH_ARGS)
-
-bench-large: need-go ## memory that snapshots, joins and recoveries add to nodes whose state is five times their limit (14 GB of disk)
-	$(GOTEST) ./tests/e2e/floods -run TestSnapshotsOfALargeState -flood 1s -state 5 -count=1 -v -timeout 1h $(BENCH_ARGS)
+bench-builtins: need-go ## the section builtins: the built-in ledger and transparency service
+	@$(BENCH) -sections builtins $(BENCH_ARGS)
 
 bench-gate: need-go ## fail when a core workload costs more than a tenth more CPU than in BASE (default origin/main)
 	@$(BENCH) -gate $(BASE) -seconds 0.4 -rounds 3 $(BENCH_ARGS)
 
-bench-apps: BASE = 109eb08
-bench-apps: need-go ## real handlers, pages, hot keys, history and proofs; fails when one misses its goal (needs npm)
-	@$(BENCH) -apps $(BASE) -seconds 0.2 $(BENCH_ARGS)
+bench: build ## for tuning: many shapes of load beside a bare TLS echo
+	@$(BENCH) $(BENCH_ARGS)
 
-bench-builtins: need-go ## the built-in ledger and transparency service; fails when one misses its goal
-	@$(BENCH) -builtins -seconds 0.3 $(BENCH_ARGS)
-
-bench-onnx: need-go ## models beside onnxruntime; fails when one costs more than its limit (downloads 160 MB)
-	@mkdir -p .cache/onnx-bench
-	@$(GO) build -o .cache/onnx-bench/bench ./tests/onnx/bench
-	@python=$$(bash tests/run/onnx-python) && $$python -B tests/onnx/bench/bench.py .cache/onnx-bench/bench .cache/onnx-bench $(BENCH_ARGS)
+bench-situations: build ## for tuning: tokens, new connections, nodes far apart, crowds (long)
+	@$(BENCH) -situations -seconds 1.5 $(BENCH_ARGS)
 
 engine: need-go ## the rewritten JavaScript engine passes the suites, agrees with the plain one on generated programs, and neither faults on hostile ones
 	@GO=$(GO) bash tests/run/engine 1500

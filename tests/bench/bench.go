@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"concordat/tests/bench/peers"
-	"concordat/tests/bench/replay"
 )
 
 // Rows of the JavaScript app whose endpoints share no interpreter.
@@ -52,21 +51,18 @@ func singleNodeRows() []benchRow {
 	rows = append(rows,
 		benchRow{
 			name: "commit at light load, p50", figure: measureCommitOverhead,
-			unit: "× two signatures and an fsync", aim: "≤ 3",
+			unit: "× two signatures and an fsync",
 		},
 		benchRow{
 			name: "receipt nobody asked for before, p50", figure: measureColdReceipts, unit: "ms",
-			aim: "≤ 10",
 		},
-		benchRow{name: "ledger of a write", figure: measureLedgerPerWrite, unit: "bytes"},
-		benchRow{name: "counting an answer", figure: measureMetricsOverhead, unit: "% of a write's CPU", aim: "≤ 1"},
 		benchRow{name: "node without requests", figure: measureIdleCPU, unit: "% of a core"},
 		benchRow{name: "idle connection", figure: measureConnectionMemory, unit: "KB of memory"})
 	for _, path := range []string{"", pristinePath} {
 		rows = append(rows, benchRow{
 			name:   "first call after deploying: logging" + path,
 			figure: measureFirstCall(writeTwinApp, "/app"+path+"/log/private?id=0"),
-			unit:   "× the second", aim: "≤ 3",
+			unit:   "× the second",
 		})
 	}
 	// the node still moves large values afterwards
@@ -86,20 +82,19 @@ func defaultScenarios() []scenario {
 		{oneNodeIndexed, serviceOptions{nodes: 1, indexed: true}, nil, []benchRow{writeRow(nativeWrite, manyConns...)}},
 		{"one node, 7 MB application", serviceOptions{nodes: 1, app: writeLargeApp}, nil, []benchRow{{
 			name:   "first call after deploying",
-			figure: measureFirstCall(writeLargeApp, "/app/large"), unit: "× the second", aim: "≤ 3",
+			figure: measureFirstCall(writeLargeApp, "/app/large"), unit: "× the second",
 		}}},
 		{"one node, a million keys", serviceOptions{nodes: 1}, prefillKeys(1_000_000), []benchRow{
-			{name: "p99 of writes beside a snapshot, 16 connections", figure: measureTailDuringSnapshot(16), unit: "× without", aim: "≤ 2"},
-			{name: "p99 of writes beside a snapshot, 64 connections", figure: measureTailDuringSnapshot(64), unit: "× without", aim: "≤ 2"},
+			{name: "p99 of writes beside a snapshot, 16 connections", figure: measureTailDuringSnapshot(16), unit: "× without"},
+			{name: "p99 of writes beside a snapshot, 64 connections", figure: measureTailDuringSnapshot(64), unit: "× without"},
 		}},
 		{threeNodes, serviceOptions{nodes: groupSize}, nil, []benchRow{
 			writeRow(nativeWrite, manyConns[0], pipelined),
 			committedWriteRow(committedWrite, lightLoad),
-			{name: "CPU of a backup", figure: measureBackupCPU(manyConns[0]), unit: "× the primary's", aim: "≤ 0.4"},
+			{name: "CPU of a backup", figure: measureBackupCPU(manyConns[0]), unit: "× the primary's"},
 			{name: "CPU of a backup, pipelined", figure: measureBackupCPU(pipelined), unit: "× the primary's"},
-			{name: "rate of catching up", figure: measureCatchUp, unit: "× that of writes", aim: "≥ 2"},
-			{name: "primary killed, until the first write", figure: measureFailover(""), unit: "election timeouts", aim: "≤ 1.5"},
-			{name: "primary killed, until the first commit", figure: measureFailover(waitHeader), unit: "election timeouts", aim: "≤ 2"},
+			{name: "rate of catching up", figure: measureCatchUp, unit: "× that of writes"},
+			{name: "primary killed, until the first write", figure: measureFailover(""), unit: "election timeouts"},
 		}},
 	}
 	for _, n := range []int{5, 7} {
@@ -123,26 +118,23 @@ func mixedRequests(reads int) func(conn, i int) []byte {
 	}
 }
 
-// recoveryPeers measure the private part of a recovery, without a node.
-func recoveryPeers() []peers.Peer { return []peers.Peer{replay.Peer(1000), replay.Peer(300_000)} }
-
-// defaultRatios are the project's goals for defaultScenarios.
+// defaultRatios compare rows of defaultScenarios.
 func defaultRatios() []peers.Ratio {
 	one := func(op, shape string) [3]string { return [3]string{oneNode, op, shape} }
 	three := func(op, shape string) [3]string { return [3]string{threeNodes, op, shape} }
 	native, light := one(nativeWrite, "64"), fmt.Sprintf("1, %d a second", lightRate)
 	return []peers.Ratio{
-		{Name: "native write / echo, 64", Over: native, Under: [3]string{echoName, "echo", "64"}, Aim: "CPU ≤ 1.5"},
-		{Name: "native write / echo, 1", Over: one(nativeWrite, "1"), Under: [3]string{echoName, "echo", "1"}, Aim: "p50 ≤ 1.3"},
-		{Name: "pipelined / closed loop at 64", Over: one(nativeWrite, pipelined.String()), Under: native, Aim: "rate ≥ 3"},
-		{Name: "three nodes' writes / one node's", Over: three(nativeWrite, "64"), Under: native, Aim: "rate ≥ 0.6"},
-		{Name: "three nodes' commits / one node's, light load", Over: three(committedWrite, light), Under: one(committedWrite, light), Aim: "p50 ≤ 3"},
-		{Name: "write with an index / without", Over: [3]string{oneNodeIndexed, nativeWrite, "64"}, Under: native, Aim: "CPU ≤ 1.1"},
-		{Name: "JavaScript write / native write", Over: one(jsWrite, "64"), Under: native, Aim: "rate ≥ 0.35"},
-		{Name: "JavaScript read / native read", Over: one(jsRead, "64"), Under: one(nativeRead, "64"), Aim: "rate ≥ 0.25"},
-		{Name: "pristine / reused interpreter, write", Over: one(pristineWrite, "1"), Under: one(jsWrite, "1"), Aim: "CPU ≤ 1.3"},
-		{Name: "pristine / reused interpreter, read", Over: one(pristineRead, "1"), Under: one(jsRead, "1"), Aim: "CPU ≤ 1.3"},
-		{Name: "read of the past / current read, JavaScript", Over: one(jsRead+" of the past", "64"), Under: one(jsRead, "64"), Aim: "rate ≥ 0.5"},
-		{Name: "read of the past / current read, native", Over: one(nativeRead+" of the past", "64"), Under: one(nativeRead, "64"), Aim: "rate ≥ 0.5"},
+		{Name: "native write / echo, 64", Over: native, Under: [3]string{echoName, "echo", "64"}},
+		{Name: "native write / echo, 1", Over: one(nativeWrite, "1"), Under: [3]string{echoName, "echo", "1"}},
+		{Name: "pipelined / closed loop at 64", Over: one(nativeWrite, pipelined.String()), Under: native},
+		{Name: "three nodes' writes / one node's", Over: three(nativeWrite, "64"), Under: native},
+		{Name: "three nodes' commits / one node's, light load", Over: three(committedWrite, light), Under: one(committedWrite, light)},
+		{Name: "write with an index / without", Over: [3]string{oneNodeIndexed, nativeWrite, "64"}, Under: native},
+		{Name: "JavaScript write / native write", Over: one(jsWrite, "64"), Under: native},
+		{Name: "JavaScript read / native read", Over: one(jsRead, "64"), Under: one(nativeRead, "64")},
+		{Name: "pristine / reused interpreter, write", Over: one(pristineWrite, "1"), Under: one(jsWrite, "1")},
+		{Name: "pristine / reused interpreter, read", Over: one(pristineRead, "1"), Under: one(jsRead, "1")},
+		{Name: "read of the past / current read, JavaScript", Over: one(jsRead+" of the past", "64"), Under: one(jsRead, "64")},
+		{Name: "read of the past / current read, native", Over: one(nativeRead+" of the past", "64"), Under: one(nativeRead, "64")},
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"strings"
 	"time"
@@ -17,23 +18,16 @@ import (
 	"concordat/tests/bench/machine"
 )
 
-// Of a page of the built-in ledger: its entries, and the most µs of CPU that each may cost.
-const (
-	ledgerPageEntries = 1000
-	ledgerEntryBudget = 10
-)
+// ledgerPageEntries is the size of a page of the built-in ledger.
+const ledgerPageEntries = 1000
 
-// runBuiltinGoals measures the built-in applications, and fails when one misses its goal.
-func runBuiltinGoals(only string, rounds int, length time.Duration) error {
-	run := machine.Describe()
-	list, err := goalRun{only: only, rounds: rounds, length: length, shapes: manyConns}.
-		measureBuiltins()
-	fmt.Printf("\nMedians of %d rounds. %s.\n", rounds, run)
-	return errors.Join(err, reportGoals(os.Stdout, list))
+func (r sectionRun) printBuiltins(w io.Writer) error {
+	list, err := r.measureBuiltins()
+	return errors.Join(err, printRatios(w, list))
 }
 
 // measureBuiltins compares with the logging sample in Go, which has a service of its own.
-func (r goalRun) measureBuiltins() (list []*goal, err error) {
+func (r sectionRun) measureBuiltins() (list []*costRatio, err error) {
 	logging, err := startService(serviceOptions{nodes: 1, program: app.Logging})
 	if err != nil {
 		return nil, err
@@ -47,14 +41,14 @@ func (r goalRun) measureBuiltins() (list []*goal, err error) {
 	}
 	defer done()
 	for _, row := range []struct {
-		*goal
+		*costRatio
 		builtin string
-		compare func(*goal, *benchService, measureFunc) error
+		compare func(*costRatio, *benchService, measureFunc) error
 	}{
-		{newGoal("entry ÷ committed write", 1.5, 0), "ledger", r.compareEntries(false)},
-		{newGoal("entry with a request id ÷ committed write", 1.5, 0), "ledger", r.compareEntries(true)},
-		{newGoal("page of 1,000 entries, each ÷ 10 µs", 1, 0), "ledger", r.compareLedgerPage},
-		{newGoal("registration ÷ (two signature checks + committed write)", 1.2, 0), "transparency", r.compareRegistrations},
+		{newCostRatio("entry ÷ committed write"), "ledger", r.compareEntries(false)},
+		{newCostRatio("entry with a request id ÷ committed write"), "ledger", r.compareEntries(true)},
+		{newCostRatio("page of 1,000 entries, each ÷ committed write"), "ledger", r.compareLedgerPage},
+		{newCostRatio("registration ÷ (two signature checks + committed write)"), "transparency", r.compareRegistrations},
 	} {
 		if !r.selects(row.name) {
 			continue
@@ -65,9 +59,9 @@ func (r goalRun) measureBuiltins() (list []*goal, err error) {
 		if err != nil {
 			return list, err
 		}
-		err = row.compare(row.goal, s, write)
+		err = row.compare(row.costRatio, s, write)
 		row.err = errors.Join(row.err, err, s.stop())
-		list = append(list, row.goal)
+		list = append(list, row.costRatio)
 	}
 	if len(list) == 0 {
 		err = fmt.Errorf("no row begins with %q: they begin with entry, page or registration", r.only)
@@ -81,7 +75,7 @@ func withHeader(request []byte, header string) []byte {
 
 // measureLoad returns the CPU for each request. What a node does after a turn, such as indexing,
 // counts for its next one.
-func (r goalRun) measureLoad(s *benchService,
+func (r sectionRun) measureLoad(s *benchService,
 	request func(conn, i int) []byte) (f measureFunc, done func(), err error) {
 	pool, err := s.connectCallers(benchRow{shapes: r.shapes, request: request})
 	if err != nil {
@@ -102,7 +96,7 @@ func (r goalRun) measureLoad(s *benchService,
 }
 
 // compareLoad measures requests to a service in turns with another cost.
-func (r goalRun) compareLoad(g *goal, other measureFunc, s *benchService,
+func (r sectionRun) compareLoad(g *costRatio, other measureFunc, s *benchService,
 	request func(conn, i int) []byte) error {
 	f, done, err := r.measureLoad(s, request)
 	if err != nil {
@@ -121,8 +115,8 @@ func entryRequest() []byte {
 }
 
 // compareEntries measures writes. Azure's clients send an id with each, which the service stores.
-func (r goalRun) compareEntries(withID bool) func(*goal, *benchService, measureFunc) error {
-	return func(g *goal, s *benchService, write measureFunc) error {
+func (r sectionRun) compareEntries(withID bool) func(*costRatio, *benchService, measureFunc) error {
+	return func(g *costRatio, s *benchService, write measureFunc) error {
 		request := entryRequest()
 		return r.compareLoad(g, write, s, func(conn, i int) []byte {
 			if !withID {
@@ -134,7 +128,7 @@ func (r goalRun) compareEntries(withID bool) func(*goal, *benchService, measureF
 }
 
 // compareLedgerPage reads a full page again and again. The node caches no entry of a list.
-func (r goalRun) compareLedgerPage(g *goal, s *benchService, _ measureFunc) error {
+func (r sectionRun) compareLedgerPage(g *costRatio, s *benchService, write measureFunc) error {
 	pool, err := s.connectCallers(benchRow{
 		shapes: r.shapes, request: func(int, int) []byte { return entryRequest() },
 	})
@@ -154,8 +148,10 @@ func (r goalRun) compareLedgerPage(g *goal, s *benchService, _ measureFunc) erro
 		return err
 	}
 	defer c.Close()
-	budget := func(time.Duration) (float64, error) { return ledgerEntryBudget, nil }
-	r.takeTurns(g, [2]measureFunc{budget, func(length time.Duration) (float64, error) {
+	if _, err := write(r.length); err != nil { // takes the CPU that its node used while it was idle
+		return err
+	}
+	r.takeTurns(g, [2]measureFunc{write, func(length time.Duration) (float64, error) {
 		before, entries := s.totalCPU(), 0
 		for end := time.Now().Add(length); entries == 0 || time.Now().Before(end); {
 			n, err := c.readLedgerPage()
@@ -175,14 +171,14 @@ func (c *clientConn) readLedgerPage() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	var page struct{ Entries []struct{} }
-	err = json.Unmarshal(a.Body, &page)
-	return len(page.Entries), err
+	var list struct{ Entries []struct{} }
+	err = json.Unmarshal(a.Body, &list)
+	return len(list.Entries), err
 }
 
 // compareRegistrations sends statements with two certificates on P-256. Each has one signature in
 // its chain and one of its own. All are of one issuer, whose chain the node verifies only once.
-func (r goalRun) compareRegistrations(g *goal, s *benchService, write measureFunc) error {
+func (r sectionRun) compareRegistrations(g *costRatio, s *benchService, write measureFunc) error {
 	signer, err := issuer.Generate("bench", time.Now())
 	if err != nil {
 		return err

@@ -10,11 +10,11 @@ import (
 func TestListsAreTimedAtANodeThatJoins(t *testing.T) {
 	needNodes(t)
 	var out strings.Builder
-	fixture.Check(t, runListsBench(&out, 1))
-	fixture.Contains(t, out.String(), "all entries: ")
+	fixture.Check(t, sectionRun{small: true}.printLists(&out))
+	fixture.Contains(t, out.String(), "| all entries")
 }
 
-func TestEveryGoalOfTheBuiltinsIsMeasured(t *testing.T) {
+func TestEveryRatioOfTheBuiltinsIsMeasured(t *testing.T) {
 	needNodes(t)
 	list := fixture.Must(tinyRun().measureBuiltins())(t)
 	fixture.Equal(t, len(list), 4)

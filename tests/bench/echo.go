@@ -31,9 +31,7 @@ func echoPeer(shapes ...peers.Shape) peers.Peer {
 			return nil, err
 		}
 		return &peers.Target{Servers: []int{c.pid}, Stop: stop, Operations: []peers.Operation{{
-			Name: "echo", Promise: peers.Promise{
-				Means: "it was received", Disk: "no", Replicated: "no", Verifiable: "no",
-			}, Shapes: shapes,
+			Name: "echo", Shapes: shapes,
 			Dial: c.requestDialer(func(int, int) []byte {
 				return postRequest("/", benchValue, "text/plain")
 			}),

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -17,6 +18,7 @@ import (
 	"concordat/node/tools/load"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/bench/machine"
+	"concordat/tests/bench/page"
 	"concordat/tests/bench/peers"
 )
 
@@ -35,23 +37,21 @@ type followBench struct {
 	*benchService
 	program string // this one, which also runs as a follower
 	writers *callerPool
+	out     io.Writer
 	rate    float64
 	rounds  int
 	length  time.Duration
 }
 
-// runFollowBench measures what a follower costs itself ("one"), and what ten cost a node ("ten").
-func runFollowBench(rate, rounds int, length time.Duration, only string) error {
-	fmt.Printf("%s\n\n%d private writes a second asked of one node; %d rounds of %s\n\n",
-		machine.Describe(), rate, rounds, length)
-	fmt.Println("| figure | measured | aim |\n|---|---|---|")
-	f := &followBench{rate: float64(rate), rounds: rounds, length: length}
-	if isSelected("one", only) {
+// printFollowers measures what a follower costs itself ("one"), and what ten cost a node ("ten").
+func (r sectionRun) printFollowers(w io.Writer) error {
+	f := &followBench{out: w, rate: 20_000, rounds: r.rounds, length: r.length}
+	if r.selects("one") {
 		if err := f.withNode(f.measureBacklog, f.runOneFollower); err != nil {
 			return err
 		}
 	}
-	if !isSelected("ten", only) {
+	if !r.selects("ten") {
 		return nil
 	}
 	return f.measureTenFollowers()
@@ -145,9 +145,10 @@ func (f *followBench) measureBacklog() error {
 		return fmt.Errorf("the follower: %w", err)
 	}
 	each := func(d time.Duration) float64 { return float64(d.Microseconds()) / backlogWrites }
-	fmt.Printf("| CPU for each of %d writes that wait: the follower's, and the node's | %.1f µs, %.2f µs | %.0f µs |\n",
-		backlogWrites, each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()),
-		each(f.totalCPU()-before), 1e6/f.rate)
+	page.Head(f.out, "one follower", "measured")
+	page.Row(f.out, "its CPU for each of "+page.Count(backlogWrites)+" old writes, µs",
+		each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()))
+	page.Row(f.out, "the node's CPU for each of them, µs", each(f.totalCPU()-before))
 	return nil
 }
 
@@ -174,7 +175,8 @@ func (f *followBench) measureFollower(pid int, feed *feedTimer) error {
 	if _, _, err := f.writeRound(pid, f.rate, warmupTime); err != nil {
 		return err
 	}
-	if err := f.printFeedLatency(feed, "just after the backlog"); err != nil {
+	var early bytes.Buffer // a row of the second table
+	if err := f.printFeedLatency(&early, feed, "just after the old writes"); err != nil {
 		return err
 	}
 	var rates, costs []float64
@@ -185,30 +187,29 @@ func (f *followBench) measureFollower(pid int, feed *feedTimer) error {
 		}
 		rates, costs = append(rates, sample.PerSecond()), append(costs, cpuPerWrite(sample, used))
 	}
-	cost := machine.Median(costs)
-	fmt.Printf("| writes a second, with one follower | %.0f | |\n", machine.Median(rates))
-	fmt.Printf("| the follower's CPU for a write | %.1f µs, %.0f %% of a core at the asked rate | one core |\n",
-		cost, cost*f.rate/1e4)
-	fmt.Printf("| its peak memory, the backlog included | %d MB | 100 MB |\n", machine.PeakMemory(pid)/1e6)
-	if err := f.printFeedLatency(feed, "at the asked rate"); err != nil {
+	page.Row(f.out, "new writes a second", page.Spread(rates))
+	page.Row(f.out, "its CPU for each, µs", page.Spread(costs))
+	page.Row(f.out, "its peak memory, MB", float64(machine.PeakMemory(pid))/1e6)
+	page.Head(f.out, "from the signature to the consumer", "writes", "p50 ms", "p99 ms", "longest, ms")
+	fmt.Fprint(f.out, &early)
+	if err := f.printFeedLatency(f.out, feed, "under load"); err != nil {
 		return err
 	}
 	if _, _, err := f.writeRound(pid, slowRate, f.length); err != nil {
 		return err
 	}
-	return f.printFeedLatency(feed, fmt.Sprintf("at %d a second", slowRate))
+	return f.printFeedLatency(f.out, feed, fmt.Sprintf("at %d a second", slowRate))
 }
 
 // printFeedLatency prints how long the writes since the last call took from their signatures to the
 // consumer.
-func (f *followBench) printFeedLatency(feed *feedTimer, when string) error {
+func (f *followBench) printFeedLatency(w io.Writer, feed *feedTimer, when string) error {
 	times, err := feed.drainLatencies(f.nodes[0])
 	if err != nil {
 		return err
 	}
 	ms := func(p float64) float64 { return load.Percentile(times, p) / 1000 }
-	fmt.Printf("| from the signature to the line, %d writes %s: median, 99th percentile, most | %.0f ms, %.0f ms, %.0f ms | 100 ms |\n",
-		len(times), when, ms(50), ms(99), ms(100))
+	page.Row(w, when, len(times), ms(50), ms(99), ms(100))
 	return nil
 }
 

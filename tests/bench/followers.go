@@ -1,25 +1,18 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"runtime"
-	"strconv"
 	"sync"
 	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/node/tools/follow"
-	"concordat/tests/bench/app"
+	"concordat/tests/bench/page"
 )
 
 const (
@@ -42,30 +35,28 @@ type pairedRounds struct {
 // time of their connections, but not the garbage collection and the scheduling that they cause. The
 // difference of rounds has all, but it is noisy.
 func (f *followBench) measureTenFollowers() error {
-	dir, err := os.MkdirTemp("", "concordat-profile-")
+	profile, remove, err := profileNodes()
 	if err != nil {
 		return err
 	}
-	defer os.RemoveAll(dir)
-	profile := cmp.Or(os.Getenv(app.ProfileVariable), filepath.Join(dir, "cpu"))
-	os.Setenv(app.ProfileVariable, profile)
+	defer remove()
 	var p pairedRounds
 	if err := f.withNode(func() error { return f.runPairedRounds(&p) }); err != nil {
 		return err
 	}
-	served, err := labelledCPU(profile, followerLabel)
-	if err != nil {
-		return err
-	}
+	samples := readProfile(profile, "-tagfocus=goroutine="+followerLabel)
+	served := time.Duration(samples.number("accounting for #ms")) * time.Millisecond
 	alone, _ := meanAndStdErr(p.alone)
 	more, stdErr := meanAndStdErr(p.extra)
-	fmt.Printf("| writes a second, with ten followers | %.0f | |\n", float64(p.writes)/p.took.Seconds())
-	fmt.Printf("| their connections in the node's profile | %.1f µs a write: %.1f %% of the CPU that it uses, %.1f %% of its %d cores | 3 %% |\n",
-		float64(served.Microseconds())/float64(p.writes), 100*served.Seconds()/p.used.Seconds(),
-		100*served.Seconds()/p.took.Seconds()/float64(runtime.NumCPU()), runtime.NumCPU())
-	fmt.Printf("| the node's CPU for a write in %d pairs of rounds: alone; more with them, ± two standard errors | %.1f µs; %.1f ± %.1f µs | |\n",
-		len(p.extra), alone, more, 2*stdErr)
-	return nil
+	page.Head(f.out, "ten followers", "measured")
+	page.Row(f.out, "writes a second", float64(p.writes)/p.took.Seconds())
+	page.Row(f.out, "the node's CPU for a write without them, µs", alone)
+	page.Row(f.out, "more with them, mean ± two standard errors, µs",
+		fmt.Sprintf("%.1f ± %.1f", more, 2*stdErr))
+	page.Row(f.out, "their connections in the node's profile, µs a write",
+		microsecondsEach(served, p.writes))
+	page.Row(f.out, "the same, % of the CPU that the node uses", 100*served.Seconds()/p.used.Seconds())
+	return samples.err
 }
 
 // runPairedRounds runs pairs of rounds. Which of the two comes first changes, because the node's
@@ -153,18 +144,6 @@ func (c *clientConn) simulateFollower(ctx context.Context, after time.Duration) 
 		_, err = c.roundTrip(getRequest("/node/receipt?transaction_id=" + head.String()))
 	}
 	return err
-}
-
-// labelledCPU returns the CPU time of the goroutines with a label, in a profile.
-func labelledCPU(profile, label string) (time.Duration, error) {
-	out, err := exec.Command("go", "tool", "pprof", "-top", "-nodefraction=0", "-unit=ms",
-		"-tagfocus=goroutine="+label, profile).CombinedOutput()
-	m := regexp.MustCompile(`accounting for (\d+)ms`).FindSubmatch(out)
-	if err != nil || m == nil {
-		return 0, errors.Join(err, fmt.Errorf("go tool pprof found no such samples: %.300s", out))
-	}
-	ms, err := strconv.Atoi(string(m[1]))
-	return time.Duration(ms) * time.Millisecond, err
 }
 
 // meanAndStdErr returns the mean of at least two values, and its standard error.

@@ -28,32 +28,6 @@ func TestGateReportsRegressions(t *testing.T) {
 	}
 }
 
-func TestGrowthReportsScalingLimits(t *testing.T) {
-	r := &growthRun{name: "keys", stages: []growthStage{
-		{Transactions: 10_000, Keys: 10_000, Write: 1},
-		{Transactions: 1_000_000, Keys: 1_000_000, Write: 1.4, Read: 1.2, KeyHeap: 30, Snapshot: 100_000},
-	}}
-	var out strings.Builder
-	r.printTable(&out)
-	for _, want := range []string{
-		"| growing in keys | law | 10000 | 1000000 | kept |",
-		"| write, CPU ÷ with 10,000 keys | ≤ 1.3 | 1 | 1.4 | **no** |",
-		"| read of any key, CPU ÷ with 10,000 keys | ≤ 1.3 | 0 | 1.2 | yes |",
-		"| heap a key, bytes | ≤ 120 | 0 | 30 | yes |",
-		"| snapshot, keys a second | ≥ 166,000 | 0 | 1e+05 | **no** |",
-	} {
-		if !strings.Contains(out.String(), want) {
-			t.Errorf("no line %q in\n%s", want, out.String())
-		}
-	}
-	r.stages = r.stages[:1]
-	out.Reset()
-	if r.printTable(&out); !strings.Contains(out.String(),
-		"| snapshot, keys a second | ≥ 166,000 | 0 |  |") {
-		t.Errorf("a small state is judged by the laws of large ones:\n%s", out.String())
-	}
-}
-
 // The requests are spread over the whole state, and reach every key.
 func TestScatteredRequestsCoverAllKeys(t *testing.T) {
 	const keys = 10_000

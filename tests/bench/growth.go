@@ -5,11 +5,11 @@ import (
 	"fmt"
 	"io"
 	"os"
-	"strings"
 	"time"
 
 	"concordat/tests/bench/app"
 	"concordat/tests/bench/machine"
+	"concordat/tests/bench/page"
 )
 
 // baselineSize is the size with which all others are compared: this many keys, and at first as many
@@ -20,7 +20,6 @@ const baselineSize = keySpace
 // measured in turns, so that other load on the machine affects both.
 type growthRun struct {
 	name   string
-	run    machine.Run
 	stages []growthStage
 	keys   func(transactions int) int
 }
@@ -43,46 +42,30 @@ type growthStage struct {
 	JoinMB       float64 // of the joiner at most
 }
 
-// scalingLimit is a limit that a figure must keep at every size of the service.
-type scalingLimit struct {
-	name, text string
-	figure     func(growthStage) float64
-	limit      float64
-	isMinimum  bool // the limit is a minimum
-	minKeys    int  // keys: below this number, fixed costs are the larger part
+// growthFigures are the rows of the table.
+var growthFigures = []struct {
+	name string
+	of   func(growthStage) float64
+}{
+	{"write, CPU ÷ with 10,000 keys", func(s growthStage) float64 { return s.Write }},
+	{"read of any key, CPU ÷ with 10,000 keys", func(s growthStage) float64 { return s.Read }},
+	{"heap a key, bytes", func(s growthStage) float64 { return s.KeyHeap }},
+	{"live heap, MB", func(s growthStage) float64 { return s.Heap }},
+	{"memory of the process, MB", func(s growthStage) float64 { return s.Resident }},
+	{"garbage collection, % of CPU", func(s growthStage) float64 { return s.GC }},
+	{"ledger, bytes a transaction", func(s growthStage) float64 { return s.Ledger }},
+	{"receipt nobody asked for before, p50 ms", func(s growthStage) float64 { return s.Receipt }},
+	{"written a second to grow so far", func(s growthStage) float64 { return s.Filled }},
+	{"snapshot, keys a second", func(s growthStage) float64 { return s.Snapshot }},
+	{"snapshot, MB", func(s growthStage) float64 { return s.SnapshotMB }},
+	{"a node joins, seconds", func(s growthStage) float64 { return s.Join }},
+	{"memory of the joiner at most, MB", func(s growthStage) float64 { return s.JoinMB }},
 }
 
-// scalingLimits are the limits of the design. A limit of 0 means none.
-var scalingLimits = []scalingLimit{
-	{"write, CPU ÷ with 10,000 keys", "≤ 1.3", func(s growthStage) float64 { return s.Write }, 1.3, false, 0},
-	{"read of any key, CPU ÷ with 10,000 keys", "≤ 1.3", func(s growthStage) float64 { return s.Read }, 1.3, false, 0},
-	{"heap a key, bytes", "≤ 120", func(s growthStage) float64 { return s.KeyHeap }, 120, false, 1_000_000},
-	{"live heap, MB", "", func(s growthStage) float64 { return s.Heap }, 0, false, 0},
-	{"memory of the process, MB", "", func(s growthStage) float64 { return s.Resident }, 0, false, 0},
-	{"garbage collection, % of CPU", "≤ 5", func(s growthStage) float64 { return s.GC }, 5, false, 0},
-	{"ledger, bytes a transaction", "≤ 456: 200 beside the value", func(s growthStage) float64 { return s.Ledger }, valueSize + 200, false, 0},
-	{"receipt nobody asked for before, p50 ms", "≤ 5", func(s growthStage) float64 { return s.Receipt }, 5, false, 0},
-	{"written a second to grow so far", "", func(s growthStage) float64 { return s.Filled }, 0, false, 0},
-	{"snapshot, keys a second", "≥ 166,000", func(s growthStage) float64 { return s.Snapshot }, 166_000, true, 1_000_000},
-	{"snapshot, MB", "", func(s growthStage) float64 { return s.SnapshotMB }, 0, false, 0},
-	{"a node joins, seconds", "", func(s growthStage) float64 { return s.Join }, 0, false, 0},
-	{"memory of the joiner at most, MB", "", func(s growthStage) float64 { return s.JoinMB }, 0, false, 0},
-}
-
-// formatVerdict compares the largest stage with the limit.
-func (l scalingLimit) formatVerdict(s growthStage) string {
-	switch v := l.figure(s); {
-	case l.limit == 0 || s.Keys < l.minKeys:
-		return ""
-	case l.isMinimum && v < l.limit, !l.isMinimum && v > l.limit:
-		return "**no**"
-	}
-	return "yes"
-}
-
-// runGrowthBench grows services up to this number of transactions: one writes a new key each time,
+// printGrowth grows services up to ten million transactions: one writes a new key each time,
 // the other always the same ten thousand keys.
-func runGrowthBench(most, rounds int, length time.Duration, only string) error {
+func (r sectionRun) printGrowth(w io.Writer) error {
+	most := r.size(10_000_000, baselineSize)
 	small, err := scenario{
 		options: serviceOptions{nodes: 1, adjust: disableAutoSnapshots},
 		prepare: prefillKeys(baselineSize),
@@ -91,17 +74,17 @@ func runGrowthBench(most, rounds int, length time.Duration, only string) error {
 		return err
 	}
 	defer small.stop()
-	for _, r := range []*growthRun{
+	for _, g := range []*growthRun{
 		{name: "keys", keys: func(n int) int { return n }},
 		{name: "transactions", keys: func(int) int { return baselineSize }},
 	} {
-		if !strings.HasPrefix(r.name, only) {
+		if !r.selects(g.name) {
 			continue
 		}
-		if err := r.runStages(small, most, rounds, length); err != nil {
-			return fmt.Errorf("growing in %s: %w", r.name, err)
+		if err := g.runStages(small, most, r.rounds, r.length); err != nil {
+			return fmt.Errorf("growing in %s: %w", g.name, err)
 		}
-		r.printTable(os.Stdout)
+		g.printTable(w)
 	}
 	return nil
 }
@@ -114,7 +97,6 @@ func disableAutoSnapshots(config map[string]any) {
 }
 
 func (r *growthRun) runStages(small *benchService, most, rounds int, length time.Duration) error {
-	r.run = machine.Describe()
 	large, err := startService(serviceOptions{nodes: 1, adjust: disableAutoSnapshots})
 	if err != nil {
 		return err
@@ -179,7 +161,7 @@ func (s *growthStage) measureCosts(pair [2]*benchService, rounds int, length tim
 			})
 		}
 		d := &comparison{benchRow: benchRow{
-			name: fmt.Sprintf("%s, %d keys", x.name, s.Keys), maxRatio: scalingLimits[0].limit,
+			name: fmt.Sprintf("%s, %d keys", x.name, s.Keys), maxRatio: maxTimeRatio,
 		}}
 		if err := d.runRounds(pair, [2]benchRow{
 			{request: from(baselineSize), shapes: manyConns},
@@ -239,18 +221,18 @@ func (s *growthStage) measureSnapshotAndJoin(large *benchService) error {
 	return err
 }
 
-// printTable writes a row for each limit.
+// printTable writes a column for each stage.
 func (r *growthRun) printTable(w io.Writer) {
-	fmt.Fprintf(w, "\n%s\n\n| growing in %s | law |", r.run, r.name)
+	head := []string{r.name}
 	for _, s := range r.stages {
-		fmt.Fprintf(w, " %d |", s.Transactions)
+		head = append(head, page.Count(s.Transactions))
 	}
-	fmt.Fprintf(w, " kept |\n|---|---|%s---|\n", strings.Repeat("---|", len(r.stages)))
-	for _, l := range scalingLimits {
-		fmt.Fprintf(w, "| %s | %s |", l.name, l.text)
+	page.Head(w, head...)
+	for _, figure := range growthFigures {
+		row := []any{figure.name}
 		for _, s := range r.stages {
-			fmt.Fprintf(w, " %.3g |", l.figure(s))
+			row = append(row, figure.of(s))
 		}
-		fmt.Fprintf(w, " %s |\n", l.formatVerdict(r.stages[len(r.stages)-1]))
+		page.Row(w, row...)
 	}
 }

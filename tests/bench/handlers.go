@@ -18,10 +18,10 @@ import (
 // handlerNames are the modules in js/handlers.
 var handlerNames = []string{"json", "zod", "sort", "regex", "decimal", "bigint", "sha", "proto"}
 
-func handlerRowName(name string) string { return "handlers: " + name + " ÷ BASE" }
+func handlerRowName(name string) string { return "handlers: " + name + " ÷ " + baseVersion }
 
-// measureHandlers compares the real handlers with the same on a node of BASE.
-func (r goalRun) measureHandlers() (list []*goal, err error) {
+// measureHandlers compares the real handlers with the same on a node of baseVersion.
+func (r sectionRun) measureHandlers() (list []*costRatio, err error) {
 	names := slices.DeleteFunc(slices.Clone(handlerNames), func(name string) bool {
 		return !r.selects(handlerRowName(name))
 	})
@@ -42,13 +42,12 @@ func (r goalRun) measureHandlers() (list []*goal, err error) {
 	}
 	defer pair.stop()
 	for _, name := range names {
-		g := newGoal(handlerRowName(name), 0, 0)
+		g := newCostRatio(handlerRowName(name))
 		r.compareHandler(g, pair, handlerRequest(name))
 		list = append(list, g)
 	}
 	if len(list) == len(handlerNames) {
-		must, aim := limitsBeside(base, 0.62, 0.45)
-		mean := newGoal(handlerRowName("geometric mean"), must, aim)
+		mean := newCostRatio(handlerRowName("geometric mean"))
 		mean.recordMean(list)
 		list = append(list, mean)
 	}
@@ -60,7 +59,7 @@ func handlerRequest(name string) []byte {
 }
 
 // compareHandler measures one request on both services. Each response of each must be the same.
-func (r goalRun) compareHandler(g *goal, pair servicePair, request []byte) {
+func (r sectionRun) compareHandler(g *costRatio, pair servicePair, request []byte) {
 	first, err := pair[0].nodes[0].requestOnce(request)
 	if g.err = err; err != nil {
 		return
@@ -99,22 +98,22 @@ func checkBody(a *load.Response, want []byte) error {
 		a.Body[same:], want[same:])
 }
 
-// recordMean records the geometric means of the medians of other goals.
-func (g *goal) recordMean(parts []*goal) {
-	if i := slices.IndexFunc(parts, func(p *goal) bool { return p.err != nil }); i >= 0 {
+// recordMean records the geometric means of the medians of other ratios.
+func (g *costRatio) recordMean(parts []*costRatio) {
+	if i := slices.IndexFunc(parts, func(p *costRatio) bool { return p.err != nil }); i >= 0 {
 		g.err = fmt.Errorf("%s failed", parts[i].name)
 		return
 	}
-	mean := func(rounds func(*goal) []float64) []float64 {
+	mean := func(rounds func(*costRatio) []float64) []float64 {
 		var sum float64
 		for _, p := range parts {
 			sum += math.Log(machine.Median(rounds(p)))
 		}
 		return []float64{math.Exp(sum / float64(len(parts)))}
 	}
-	g.ratios = mean(func(p *goal) []float64 { return p.ratios })
+	g.ratios = mean(func(p *costRatio) []float64 { return p.ratios })
 	for i := range g.cost {
-		g.cost[i] = mean(func(p *goal) []float64 { return p.cost[i] })
+		g.cost[i] = mean(func(p *costRatio) []float64 { return p.cost[i] })
 	}
 }
 

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"concordat/tests/bench/page"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -8,15 +9,16 @@ import (
 	"time"
 )
 
-// historyParts is the number of ranges in which BASE reads the history. The second release cannot
+// historyParts is the number of ranges in which baseVersion reads the history. It cannot
 // read 100,000 transactions in one.
 const historyParts = 10
 
-// measureHistory compares the CPU for each transaction that a script reads with that of BASE.
-func (r goalRun) measureHistory() (list []*goal, err error) {
+// measureHistory compares the CPU for each transaction of a range with that of baseVersion.
+func (r sectionRun) measureHistory() (list []*costRatio, err error) {
 	part := r.transactions / historyParts
-	whole := fmt.Sprintf("history: one range of %d ÷ BASE in ranges of %d", r.transactions, part)
-	parts := fmt.Sprintf("history: ranges of %d ÷ BASE", part)
+	whole := fmt.Sprintf("history: one range of %s ÷ %s in ranges of %s",
+		page.Count(r.transactions), baseVersion, page.Count(part))
+	parts := fmt.Sprintf("history: ranges of %s ÷ %s", page.Count(part), baseVersion)
 	if !r.selects(whole, parts) {
 		return nil, nil
 	}
@@ -35,22 +37,21 @@ func (r goalRun) measureHistory() (list []*goal, err error) {
 		return nil, err
 	}
 	defer pair.stop()
-	must, aim := limitsBeside(base, 0.7, 0.3)
 	var sizes []int
 	for _, row := range []struct {
 		name string
 		size int
 	}{{parts, part}, {whole, r.transactions}} {
 		if r.selects(row.name) {
-			list, sizes = append(list, newGoal(row.name, must, aim)), append(sizes, row.size)
+			list, sizes = append(list, newCostRatio(row.name)), append(sizes, row.size)
 		}
 	}
 	return list, r.compareHistory(list, sizes, pair)
 }
 
-// compareHistory measures ranges of each size. BASE is slow, so its turn in a round counts for all
-// of them. It is the first in every other round, and else the last.
-func (r goalRun) compareHistory(list []*goal, sizes []int, pair servicePair) error {
+// compareHistory measures ranges of each size. baseVersion is slow, so its turn in a round counts
+// for all of them. It is the first in every other round, and else the last.
+func (r sectionRun) compareHistory(list []*costRatio, sizes []int, pair servicePair) error {
 	for round := range r.rounds {
 		var before float64
 		now := make([]float64, len(list))
@@ -59,7 +60,7 @@ func (r goalRun) compareHistory(list []*goal, sizes []int, pair servicePair) err
 				var err error
 				before, err = pair[0].measureRanges(r.transactions, r.transactions/historyParts)
 				if err != nil {
-					return fmt.Errorf("history in BASE: %w", err)
+					return fmt.Errorf("history in %s: %w", baseVersion, err)
 				}
 				continue
 			}

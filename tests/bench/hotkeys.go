@@ -8,13 +8,13 @@ import (
 )
 
 // measureHotKeys compares writers that change one counter with writers that have one each.
-func (r goalRun) measureHotKeys() (list []*goal, err error) {
+func (r sectionRun) measureHotKeys() (list []*costRatio, err error) {
 	var s *benchService
 	for _, handler := range []struct {
 		name string
 		work time.Duration
 	}{{"short", 0}, {"3 ms", 3 * time.Millisecond}} {
-		g := newGoal("hot key ÷ own keys: "+handler.name+" handler", 2.5, 1.3)
+		g := newCostRatio("hot key ÷ own keys: " + handler.name + " handler")
 		if !r.selects(g.name) {
 			continue
 		}
@@ -34,7 +34,7 @@ func countRequest(key string, steps int) []byte {
 	return postRequest(fmt.Sprintf("/app/js/count/%s/%d", key, steps), "", "text/plain")
 }
 
-func (r goalRun) compareHotKey(g *goal, s *benchService, work time.Duration) {
+func (r sectionRun) compareHotKey(g *costRatio, s *benchService, work time.Duration) {
 	c, err := s.nodes[0].dial()
 	if g.err = err; err != nil {
 		return
@@ -70,9 +70,9 @@ func (r goalRun) compareHotKey(g *goal, s *benchService, work time.Duration) {
 	}
 	// Turns are long: 64 requests of 3 ms on one key take 0.2 s.
 	r.takeTurns(g, measure, 4, 4*r.length)
-	g.refused = refused[1]
-	g.note = fmt.Sprintf("503 for %d of %d; on own keys for %d of %d", refused[1],
-		refused[1]+accepted[1], refused[0], refused[0]+accepted[0])
+	if g.err == nil && refused[1] > 0 {
+		g.err = fmt.Errorf("%d requests got 503, and none may", refused[1])
+	}
 	if g.err == nil {
 		g.err = c.checkCounter(hotKey, accepted[1])
 	}

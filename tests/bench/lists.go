@@ -11,11 +11,12 @@ import (
 	"concordat/node/tools/load"
 	"concordat/tests/bench/app"
 	"concordat/tests/bench/machine"
+	"concordat/tests/bench/page"
 )
 
-// runListsBench times the lists of the built-in ledger at a node that joins after so many entries.
+// printLists times the lists of the built-in ledger at a node that joins after many entries.
 // It fails if a list is incomplete, or is Loading without saying how far the index is.
-func runListsBench(w io.Writer, entries int) (err error) {
+func (r sectionRun) printLists(w io.Writer) (err error) {
 	s, err := startService(serviceOptions{
 		nodes: 1, program: app.Builtins, builtin: "ledger",
 		adjust: func(config map[string]any) { delete(config, "snapshots") }, // the defaults
@@ -24,7 +25,8 @@ func runListsBench(w io.Writer, entries int) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
-	if entries, err = s.appendEntries(entries); err != nil {
+	entries, err := s.appendEntries(r.size(500_000, 1))
+	if err != nil {
 		return err
 	}
 	started := time.Now()
@@ -32,16 +34,16 @@ func runListsBench(w io.Writer, entries int) (err error) {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(w, "%s.\n%d entries. The node joined in %.1f s, with %.1f s of CPU.\n",
-		machine.Describe(), entries, time.Since(started).Seconds(),
-		machine.CPU(joined.pid).Seconds())
+	joinTime := time.Since(started)
+	page.Head(w, "list", "complete after, s", "the node's CPU, s", "responses", "of them `Loading`",
+		"the slowest, s")
 	for _, list := range []struct {
 		name, query string
 		entries     int
 	}{
-		{"the oldest entry", "?collectionId=oldest&toTransactionId=2.100", 1},
-		{"the newest entry", "?collectionId=newest", 1},
-		{"all entries", "", entries},
+		{"the oldest entry, up to a transaction near it", "?collectionId=oldest&toTransactionId=2.100", 1},
+		{"the newest entry, which needs the whole index", "?collectionId=newest", 1},
+		{"all entries, once the index is complete", "", entries},
 	} {
 		started, before := time.Now(), machine.CPU(joined.pid)
 		got, err := joined.followList("/app/transactions" + list.query)
@@ -51,11 +53,12 @@ func runListsBench(w io.Writer, entries int) (err error) {
 		if got.entries != list.entries {
 			return fmt.Errorf("%s: the list has %d, want %d", list.name, got.entries, list.entries)
 		}
-		fmt.Fprintf(w, "%s: %.2f s, %.2f s of CPU; %d responses, %d Loading, the slowest %.2f s\n",
-			list.name, time.Since(started).Seconds(), (machine.CPU(joined.pid) - before).Seconds(),
-			got.responses, got.loading, got.slowest.Seconds())
+		page.Row(w, list.name, time.Since(started).Seconds(),
+			(machine.CPU(joined.pid) - before).Seconds(), got.responses, got.loading,
+			got.slowest.Seconds())
 	}
-	fmt.Fprintf(w, "Its peak memory: %d MiB.\n", machine.PeakMemory(joined.pid)>>20)
+	fmt.Fprintf(w, "\nThe ledger had %s entries. The node joined in %.1f s, and had at most %d MiB resident.\n",
+		page.Count(entries), joinTime.Seconds(), machine.PeakMemory(joined.pid)>>20)
 	return nil
 }
 
@@ -123,21 +126,21 @@ func (c *serverProcess) followList(link string) (got followedList, err error) {
 			return got, err
 		}
 		got.slowest = max(got.slowest, time.Since(sent))
-		var page struct {
+		var list struct {
 			State, NextLink string
 			Entries         []struct{}
 			Progress        struct{ Committed uint64 }
 		}
-		if err := json.Unmarshal(a.Body, &page); err != nil {
+		if err := json.Unmarshal(a.Body, &list); err != nil {
 			return got, err
 		}
-		if page.State == "Loading" {
-			if got.loading++; page.Progress.Committed == 0 {
+		if list.State == "Loading" {
+			if got.loading++; list.Progress.Committed == 0 {
 				return got, fmt.Errorf("a list does not say how far the index is: %s", a.Body)
 			}
 		}
-		got.entries, got.responses = got.entries+len(page.Entries), got.responses+1
-		link = page.NextLink
+		got.entries, got.responses = got.entries+len(list.Entries), got.responses+1
+		link = list.NextLink
 	}
 	return got, nil
 }

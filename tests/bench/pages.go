@@ -9,6 +9,7 @@ import (
 
 	"concordat/node/tools/load"
 	"concordat/tests/bench/app"
+	"concordat/tests/bench/page"
 )
 
 // While pages are read, 5,000 rows a second are written all over their table. They come in few
@@ -22,16 +23,16 @@ const (
 var pageLanguages = []struct{ name, path string }{{"JavaScript", "/app/js"}, {"Go", "/app/go"}}
 
 func pageRowName(language string, rows int) string {
-	return fmt.Sprintf("page of %d ÷ one row: %s at %d rows", app.PageRows, language, rows)
+	return fmt.Sprintf("page of %d ÷ one row: %s at %s rows", app.PageRows, language, page.Count(rows))
 }
 
 // measurePages compares a page with one row, in a table that grows.
-func (r goalRun) measurePages() (list []*goal, err error) {
+func (r sectionRun) measurePages() (list []*costRatio, err error) {
 	var s *benchService
 	filled := 0
 	for _, rows := range r.tableSizes {
 		for _, language := range pageLanguages {
-			g := newGoal(pageRowName(language.name, rows), 3, 1.5)
+			g := newCostRatio(pageRowName(language.name, rows))
 			if !r.selects(g.name) {
 				continue
 			}
@@ -53,7 +54,7 @@ func (r goalRun) measurePages() (list []*goal, err error) {
 	return list, nil
 }
 
-func (r goalRun) comparePage(g *goal, s *benchService, path string, rows int) {
+func (r sectionRun) comparePage(g *costRatio, s *benchService, path string, rows int) {
 	writer, err := s.dialRowWriter(rows)
 	if g.err = err; err != nil {
 		return
@@ -76,8 +77,6 @@ func (r goalRun) comparePage(g *goal, s *benchService, path string, rows int) {
 	if g.err = writer.calibrate(8 * r.length); g.err != nil {
 		return
 	}
-	g.note = fmt.Sprintf("without %.0f %% of a core for the writes",
-		100*writer.cost.Seconds()*rowWritesPerSecond)
 	r.takeTurns(g, measure, len(roundOrder), r.length)
 }
 

@@ -8,12 +8,12 @@ import (
 
 // measureProofs compares provable writes with committed writes that bring a receipt. Both have the
 // same handler, on one node. Only a provable endpoint accepts the request for a proof.
-func (r goalRun) measureProofs() (list []*goal, err error) {
+func (r sectionRun) measureProofs() (list []*costRatio, err error) {
 	var s *benchService
 	for _, app := range []struct{ language, path string }{
 		{"JavaScript", "/app/js/write"}, {"Go", "/app/bench"},
 	} {
-		g := newGoal("provable write ÷ write with a receipt: "+app.language, 1.15, 0)
+		g := newCostRatio("provable write ÷ write with a receipt: " + app.language)
 		if !r.selects(g.name) {
 			continue
 		}
@@ -30,7 +30,7 @@ func (r goalRun) measureProofs() (list []*goal, err error) {
 	return list, nil
 }
 
-func (r goalRun) compareProvable(g *goal, s *benchService, path string) {
+func (r sectionRun) compareProvable(g *costRatio, s *benchService, path string) {
 	var measure [2]measureFunc
 	for i, request := range []func(conn, i int) []byte{
 		writeRequests(path+"/", valueSize, "x-concordat-wait: committed+receipt\r\n"),

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"slices"
+
 	"concordat/tests/bench/peers"
 )
 
@@ -77,21 +79,14 @@ func tailLatencyRow(name string, request func(conn, i int) []byte) benchRow {
 // change the figures of others have scenarios of their own.
 func gatedScenarios() []scenario {
 	one, three := serviceOptions{nodes: 1}, serviceOptions{nodes: groupSize}
-	large := serviceOptions{nodes: 1, app: writeLargeApp}
 	single := peers.Connections(1)
-	timed := func(r benchRow) benchRow {
-		r.unit, r.maxRatio = unitElapsed, maxTimeRatio
-		return r
-	}
-	polls := timed(writeRow("one client that polls for each commit", single...))
-	polls.dial = dialPolling
 	anyKey := func(name string, keys int) scenario {
 		return scenario{"", one, prefillKeys(keys), []benchRow{{
 			name: name, request: scatteredRequests(keys, readKeyRequest), shapes: manyConns,
 		}}}
 	}
 	const million = 1_000_000
-	return []scenario{
+	return slices.Concat([]scenario{
 		{"", one, (*benchService).seedValues, []benchRow{
 			committedWriteRow(committedWrite, manyConns...), writeRow(nativeWrite, manyConns...),
 			writeRow(nativeWrite+", pipelined", pipelined),
@@ -102,8 +97,36 @@ func gatedScenarios() []scenario {
 			tailLatencyRow(jsRead, logReadRequests("/app")),
 		}},
 		{"", three, nil, []benchRow{writeRow("write, three nodes", manyConns...)}},
-		{"", one, nil, []benchRow{timed(committedWriteRow("one client that waits for each commit", single...))}},
-		{"", three, nil, []benchRow{timed(committedWriteRow("one client that waits for each commit, three nodes", single...))}},
+		{"", one, nil, []benchRow{withElapsedTime(committedWriteRow("one client that waits for each commit", single...))}},
+		{"", three, nil, []benchRow{withElapsedTime(committedWriteRow("one client that waits for each commit, three nodes", single...))}},
+	}, everydayScenarios(), []scenario{
+		anyKey("read of any of ten thousand keys", 10_000),
+		anyKey("read of any of a million keys", million),
+		{"", one, prefillKeys(million), []benchRow{{
+			name: "memory for a snapshot", figure: measureSnapshotMemory, unit: unitSnapshotSize,
+			maxRatio: maxMemoryRatio,
+		}}},
+		{"", one, prefillKeys(million), []benchRow{{
+			name: "memory of a joining node", figure: measureJoinMemory, unit: unitSnapshotSize,
+			maxRatio: maxMemoryRatio,
+		}}},
+	})
+}
+
+// withElapsedTime measures a row by the clock.
+func withElapsedTime(r benchRow) benchRow {
+	r.unit, r.maxRatio = unitElapsed, maxTimeRatio
+	return r
+}
+
+// everydayScenarios are in the gate and in RESULTS.md.
+func everydayScenarios() []scenario {
+	one, three := serviceOptions{nodes: 1}, serviceOptions{nodes: groupSize}
+	large := serviceOptions{nodes: 1, app: writeLargeApp}
+	single := peers.Connections(1)
+	polls := withElapsedTime(writeRow("one client that polls for each commit", single...))
+	polls.dial = dialPolling
+	return []scenario{
 		{"", one, nil, []benchRow{polls}},
 		{"", one, (*benchService).seedValuesAndUsers, []benchRow{{
 			name: "write by token", shapes: manyConns, dial: dialWithToken,
@@ -124,15 +147,5 @@ func gatedScenarios() []scenario {
 		{"", large, nil, []benchRow{
 			{name: "call of a 7 MB application", request: callRequests("large"), shapes: single},
 		}},
-		anyKey("read of any of ten thousand keys", 10_000),
-		anyKey("read of any of a million keys", million),
-		{"", one, prefillKeys(million), []benchRow{{
-			name: "memory for a snapshot", figure: measureSnapshotMemory, unit: unitSnapshotSize,
-			maxRatio: maxMemoryRatio,
-		}}},
-		{"", one, prefillKeys(million), []benchRow{{
-			name: "memory of a joining node", figure: measureJoinMemory, unit: unitSnapshotSize,
-			maxRatio: maxMemoryRatio,
-		}}},
 	}
 }

@@ -22,7 +22,6 @@ type scenario struct {
 // benchRow is one benchmarked path: a kind of request, or any other figure.
 type benchRow struct {
 	name        string
-	promise     peers.Promise
 	shapes      []peers.Shape // how load is sent; the gate uses the first
 	request     func(conn, i int) []byte
 	atBackup    bool // sent to a backup
@@ -32,7 +31,6 @@ type benchRow struct {
 	// figure measures something else than load.
 	figure   func(*benchService) (measureFunc, error)
 	unit     string  // of what is counted; "" is CPU time
-	aim      string  // for the figure
 	maxRatio float64 // now ÷ before; 0 is maxCPURatio
 }
 
@@ -114,8 +112,8 @@ func (r benchRow) asOperation(s *benchService) peers.Operation {
 		c = s.nodes[len(s.nodes)-1]
 	}
 	op := peers.Operation{
-		Name: r.name, Promise: r.promise, Shapes: r.shapes, Dial: c.requestDialer(r.request),
-		Unit: r.unit, Aim: r.aim,
+		Name: r.name, Shapes: r.shapes, Dial: c.requestDialer(r.request),
+		Unit: r.unit,
 	}
 	if r.dial != nil {
 		op.Dial = func(n int) (load.Caller, error) { return r.dial(c, r, n) }

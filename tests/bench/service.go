@@ -307,9 +307,10 @@ func prefillKeys(keys int) func(*benchService) error {
 // merging the tables of the state. That takes seconds, and would count as the cost of the next
 // requests.
 func (s *benchService) waitIdle() error {
+	idleCPU := time.Duration(len(s.nodes)) * 40 * time.Millisecond
 	for range 600 {
 		before := s.totalCPU()
-		if time.Sleep(time.Second); s.totalCPU()-before <= 20*time.Millisecond {
+		if time.Sleep(time.Second); s.totalCPU()-before <= idleCPU {
 			return nil
 		}
 	}

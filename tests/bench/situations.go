@@ -55,14 +55,6 @@ func specialScenarios() []scenario {
 		}},
 		{"seven nodes", serviceOptions{nodes: 7}, nil, []benchRow{writes, committedWriteRow(opCommitted, manyConns...)}},
 	}
-	anyKey := func(name string, keys int, cache string) scenario {
-		return scenario{name, serviceOptions{nodes: 1, adjust: withStateCache(cache)},
-			prefillKeys(keys), []benchRow{
-				{name: opRead, shapes: manyConns, request: scatteredRequests(keys, readKeyRequest)},
-			}}
-	}
-	list = append(list, anyKey(fewKeys, 10_000, "256MB"), anyKey(manyKeys, 1_000_000, "256MB"),
-		anyKey(cachedKeys, 1_000_000, "512MB"))
 	for _, ms := range []int{1, 10, 50} { // for a round trip
 		list = append(list, scenario{
 			fmt.Sprintf("%d ms between three nodes", ms),
@@ -73,18 +65,16 @@ func specialScenarios() []scenario {
 	return list
 }
 
-// specialRatios are the project's goals for specialScenarios.
+// specialRatios compare rows of specialScenarios.
 func specialRatios() []peers.Ratio {
 	of := func(where, what string) [3]string { return [3]string{where, what, "64"} }
 	return []peers.Ratio{
-		{Name: "a signature every 10 ms / one a second", Over: of(signsOften, opWrite), Under: of(signsSlow, opWrite), Must: "0.85×", Aim: "0.95×"},
-		{Name: "JavaScript write / native", Over: of(oneNode, "JavaScript write"), Under: of(oneNode, opWrite), Must: "0.35×", Aim: "0.5×"},
-		{Name: "JavaScript read / native", Over: of(oneNode, "JavaScript read"), Under: of(oneNode, opRead), Must: "0.25×", Aim: "0.4×"},
+		{Name: "a signature every 10 ms / one a second", Over: of(signsOften, opWrite), Under: of(signsSlow, opWrite)},
+		{Name: "JavaScript write / native", Over: of(oneNode, "JavaScript write"), Under: of(oneNode, opWrite)},
+		{Name: "JavaScript read / native", Over: of(oneNode, "JavaScript read"), Under: of(oneNode, opRead)},
 		{Name: "beside 10,000 idle connections / alone", Over: of(withIdleConns, opWrite), Under: of(oneNode, opWrite)},
 		{Name: "by token / by certificate", Over: of(oneNode, tokenWrite), Under: of(oneNode, opWrite)},
 		{Name: "forwarded / to the primary", Over: of(threeNodes, forwardedWrite), Under: of(threeNodes, opWrite)},
-		{Name: "read of a million keys / of ten thousand", Over: of(manyKeys, opRead), Under: of(fewKeys, opRead)},
-		{Name: "the same with a cache of 512 MB", Over: of(cachedKeys, opRead), Under: of(fewKeys, opRead)},
 		{Name: "Small Bank / single writes", Over: of(oneNode, "Small Bank"), Under: of(oneNode, opWrite)},
 	}
 }
@@ -114,13 +104,6 @@ func withSignatureRate(rate int) func(config map[string]any) {
 		config["consensus"].(map[string]any)["max_uncommitted_tx_count"] = plenty
 	}
 }
-
-// The services whose keys are read at random.
-const (
-	fewKeys    = "keys: ten thousand"
-	manyKeys   = "keys: a million"
-	cachedKeys = "keys: a million, a cache of 512 MB"
-)
 
 // withStateCache gives a node's state a cache of a size.
 func withStateCache(size string) func(config map[string]any) {

@@ -2,45 +2,40 @@ package main
 
 import (
 	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
 
+	"concordat/tests/bench/machine"
 	"concordat/tests/bench/peers"
+	"concordat/tests/bench/plot"
 )
 
 // concordatScenario is this system as it is measured beside others.
 func concordatScenario() scenario {
-	done := peers.Promise{
-		Means: "a majority has it on disk and a signature covers it", Disk: "yes",
-		Replicated: "yes", Verifiable: "with a receipt, on request",
-	}
-	sequenced := withCommitWait(writeRow(opWrite, peers.Shape{Connections: 64, Depth: 1},
-		pipelined))
-	sequenced.promise = peers.Promise{Means: "it is sequenced; all were committed before the clock stopped", Disk: "soon", Replicated: "soon", Verifiable: "after commit"}
-	whole := committedWriteRow(opCommitted, peers.Connections(64, 1024, 1)...)
-	whole.promise = done
 	return scenario{concordatName, serviceOptions{}, (*benchService).seedValues, []benchRow{
-		sequenced, whole,
+		withCommitWait(writeRow(opWrite, manyConns[0], pipelined)),
+		committedWriteRow(opCommitted, peers.Connections(64, 1024, 1)...),
 		{
 			name: opVerified, shapes: manyConns, dial: dialVerifying,
 			request: writeRequests("/app/bench/", valueSize,
 				"x-concordat-wait: committed+receipt; format=cose\r\n"),
-			promise: peers.Promise{
-				Means: done.Means + "; the client has verified the receipt that came with it",
-				Disk:  "yes", Replicated: "yes", Verifiable: "yes, also offline",
-			},
 		},
-		{name: opRead, shapes: manyConns, request: readRequests(""), promise: peers.Promise{Means: "the primary has it so", Disk: "–", Replicated: "–", Verifiable: "no"}},
-		{name: opLinearRead, shapes: manyConns, request: readRequests("x-concordat-read: linearizable\r\n"), promise: peers.LinearizablePromise},
+		{name: opRead, shapes: manyConns, request: readRequests("")},
+		{name: opLinearRead, shapes: manyConns, request: readRequests("x-concordat-read: linearizable\r\n")},
 	}}
 }
 
-// scriptedScenario has the same writes by the logging app.
+// scriptedScenario has the same writes and reads by the logging app.
 func scriptedScenario() scenario {
 	write := logWriteRequests("/app")
-	return scenario{scriptedName, serviceOptions{}, nil, []benchRow{
+	return scenario{scriptedName, serviceOptions{}, (*benchService).seedValues, []benchRow{
 		withCommitWait(benchRow{name: opWrite, shapes: manyConns, request: write}),
 		{name: opCommitted, shapes: peers.Connections(64, 1), request: func(conn, i int) []byte {
 			return withWaitHeader(write(conn, i))
 		}},
+		{name: opRead, shapes: manyConns, request: logReadRequests("/app")},
 	}}
 }
 
@@ -61,30 +56,32 @@ func comparedSystems() []peers.Peer {
 	}
 }
 
-// systemRatios are the project's goals.
-func systemRatios(nodes int) []peers.Ratio {
-	own := func(op, shape string) [3]string { return [3]string{concordatName, op, shape} }
-	etcd := func(op, shape string) [3]string { return [3]string{peers.Etcd().Name, op, shape} }
-	immudb := [3]string{peers.Immudb().Name, "VerifiedSet", "64"}
-	list := []peers.Ratio{
-		{Name: "sequenced writes / etcd puts, 64", Over: own(opWrite, "64"), Under: etcd("put", "64"), Must: "6×", Aim: "10×"},
-		{Name: "committed writes / etcd puts, 64", Over: own(opCommitted, "64"), Under: etcd("put", "64"), Must: "1.5×", Aim: "3.5×"},
-		{Name: "committed writes / etcd puts, 1024", Over: own(opCommitted, "1024"), Under: etcd("put", "1024"), Must: "4×", Aim: "8×"},
-		{Name: "writes with verified receipt / immudb VerifiedSet, 64", Over: own(opVerified, "64"), Under: immudb, Must: "5×", Aim: "15×"},
-		{Name: "reads / etcd linearizable gets, 64", Over: own(opRead, "64"), Under: etcd("linearizable get", "64"), Must: "5×", Aim: "9×"},
-		{Name: "linearizable reads / etcd's, 64", Over: own(opLinearRead, "64"), Under: etcd("linearizable get", "64"), Must: "2×", Aim: "4×"},
+// systemsPrinter measures all systems with so many nodes, and draws their rates into a file.
+func systemsPrinter(nodes int, plotFile string) func(sectionRun, io.Writer) error {
+	return func(r sectionRun, w io.Writer) error {
+		if err := buildPeers(); err != nil {
+			return err
+		}
+		run := machine.Describe()
+		report, err := r.runPeers(r.selectPeers(comparedSystems()), nodes)
+		if report != nil {
+			report.Print(w)
+		}
+		if err != nil || r.plots == "" {
+			return err
+		}
+		title := "Answers a second, " + map[int]string{1: oneNode, groupSize: threeNodes}[nodes]
+		caption := fmt.Sprintf("Revision %s, %d cores (%s). Each name ends with its connections.",
+			run.Revision, run.Cores, run.Model)
+		svg := plot.Bars(title, caption, report.Bars())
+		return os.WriteFile(filepath.Join(r.plots, plotFile), []byte(svg), 0o644)
 	}
-	if nodes > 1 {
-		comet := [3]string{peers.CometBFT().Name, "broadcast_tx_commit", "256"}
-		list[1].Must, list[1].Aim, list[2].Must, list[2].Aim = "1.6×", "2.5×", "3×", "6×"
-		return append(list, peers.Ratio{Name: "committed writes, 1024 / CometBFT, 256", Over: own(opCommitted, "1024"), Under: comet, Must: "10×", Aim: "30×"})
-	}
-	tessera := func(shape string) [3]string {
-		return [3]string{peers.Tessera().Name, "add, await checkpoint", shape}
-	}
-	return append(list,
-		peers.Ratio{Name: "sequenced write / TLS echo, 64", Over: own(opWrite, "64"), Under: [3]string{echoName, "echo", "64"}, Must: "CPU 1.3×", Aim: "CPU 0.9×"},
-		peers.Ratio{Name: "pipelined / closed loop at 64", Over: own(opWrite, fmt.Sprint(pipelined)), Under: own(opWrite, "64"), Must: "2×", Aim: "3×"},
-		peers.Ratio{Name: "committed writes / Tessera, 64", Over: own(opCommitted, "64"), Under: tessera("64"), Must: "8×", Aim: "25×"},
-		peers.Ratio{Name: "committed writes / Tessera, 1024", Over: own(opCommitted, "1024"), Under: tessera("1024"), Must: "2×", Aim: "5×"})
+}
+
+func (r sectionRun) selectPeers(list []peers.Peer) []peers.Peer {
+	return slices.DeleteFunc(list, func(p peers.Peer) bool { return !r.selects(p.Name) })
+}
+
+func (r sectionRun) runPeers(list []peers.Peer, nodes int) (*peers.Report, error) {
+	return peers.Run(list, peers.Options{Nodes: nodes, Rounds: r.rounds, Length: r.length})
 }

@@ -130,9 +130,8 @@ var outsideTheStages = map[string][]string{
 		"firmware", "node/deploy/firmware/build",
 	},
 	"they measure, which needs a quiet machine": {
-		"bench", "bench-apps", "bench-archive", "bench-etcd", "bench-follow", "bench-gate",
-		"bench-growth", "bench-join", "bench-large", "bench-onnx", "bench-peers",
-		"bench-builtins", "bench-situations", "tests/run/peers",
+		"figures", "bench", "bench-apps", "bench-builtins", "bench-etcd", "bench-gate",
+		"bench-sections", "bench-situations", "tests/run/peers",
 	},
 	"they change the working copy": {"clean", "generate"},
 	"a test here runs it":          {"help"},

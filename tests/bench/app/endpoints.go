@@ -42,6 +42,10 @@ func benchEndpoints() []frontend.Endpoint {
 			Verb: "POST", Path: "/bench-provable/{id}", Auth: users, Handler: writeHandler(Map),
 			ProvenApp: func(*frontend.Context) answer.App { return program },
 		},
+		{
+			Verb: "POST", Path: "/bench-keyed/{id}", Auth: users, Handler: writeHandler(Map),
+			Idempotency: &frontend.Idempotency{},
+		},
 		{Verb: "POST", Path: "/bench-snapshot", Auth: users, Handler: forceSnapshot},
 		{Verb: "GET", Path: "/bench-memory", Auth: users, Mode: frontend.ReadOnly, Handler: reportMemory},
 		{Verb: "GET", Path: "/bench-label/{name}", Auth: users, Mode: frontend.NoTx, Handler: labelGoroutine},

@@ -13,10 +13,10 @@ import (
 
 // Calibration has the best times of the machine, in microseconds.
 type Calibration struct {
-	Sign  float64 `json:"p384_sign_us"`
-	Fsync float64 `json:"fsync_us"`
+	Sign  float64 // on P-384
+	Fsync float64
 	// Count is the time that counting and measuring one response adds to a request.
-	Count float64 `json:"count_us"`
+	Count float64
 }
 
 // Floor returns the least possible time of a commit: two signatures and one fsync, one after

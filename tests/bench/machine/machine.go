@@ -53,13 +53,14 @@ func BusyTime() (busy, stolen time.Duration) {
 
 // Run describes the machine and revision of a run.
 type Run struct {
-	Date     string `json:"date"`
-	Revision string `json:"revision"`
-	Go       string `json:"go"`
-	Model    string `json:"cpu"`
-	Cores    int    `json:"cores"`
-	Kernel   string `json:"kernel"`
-	Load     string `json:"load_average"`
+	Date     string
+	Revision string
+	Go       string
+	Model    string
+	Cores    int
+	Memory   int64 // bytes
+	Kernel   string
+	Load     string
 }
 
 // Describe returns the description of this machine and working copy.
@@ -76,16 +77,26 @@ func Describe() Run {
 	r.Kernel = strings.TrimSpace(string(b))
 	b, _ = os.ReadFile("/proc/loadavg")
 	r.Load, _, _ = strings.Cut(string(b), " ")
+	b, _ = os.ReadFile("/proc/meminfo")
+	_, _ = fmt.Sscanf(string(b), "MemTotal: %d", &r.Memory)
+	r.Memory <<= 10
 	return r
 }
 
-// gitRevision returns the commit, and says when files differ from it.
+// gitRevision returns the commit, and says when files differ from it. The results and their limits
+// do not count.
 func gitRevision() string {
-	out, err := exec.Command("git", "describe", "--always", "--dirty", "--exclude=*").Output()
+	out, err := exec.Command("git", "describe", "--always", "--exclude=*").Output()
 	if err != nil {
 		return "unknown"
 	}
-	return strings.TrimSpace(string(out))
+	commit := strings.TrimSpace(string(out))
+	err = exec.Command("git", "diff", "--quiet", "HEAD", "--", ":!tests/bench/RESULTS.md",
+		":!tests/bench/plots", ":!tests/bench/limits.go").Run()
+	if err != nil {
+		return commit + "-dirty"
+	}
+	return commit
 }
 
 func (r Run) String() string {

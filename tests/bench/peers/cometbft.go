@@ -41,9 +41,8 @@ func startCometBFT(nodes int) (*Target, error) {
 		return nil, err
 	}
 	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{{
-		Name:    "broadcast_tx_commit",
-		Promise: Promise{"more than two thirds of the validators decided on a block with it, and it was run", "yes", "yes, of a service that survives traitors", "with a light client"},
-		Shapes:  Connections(64, 256), Dial: h.httpDialer(address, cometbftWrite, checkRPCResult),
+		Name:   "broadcast_tx_commit",
+		Shapes: Connections(64), Dial: h.httpDialer(address, cometbftWrite, checkRPCResult),
 	}}}, nil
 }
 

@@ -11,14 +11,6 @@ import (
 	"concordat/node/tools/load"
 )
 
-var (
-	majorityPromise = Promise{"a majority has it in its log", "yes", "yes", "no"}
-	// LinearizablePromise is the promise of a linearizable read.
-	LinearizablePromise = Promise{
-		"a majority confirmed that nothing newer was committed", "–", "–", "no",
-	}
-)
-
 // Etcd is etcd, with TLS between clients and servers and between servers.
 func Etcd() Peer { return Peer{"etcd", startEtcd} }
 
@@ -68,8 +60,8 @@ func startEtcd(nodes int) (*Target, error) {
 	}
 	get := func(conn, i int) []byte { return appendField(nil, 1, []byte("0")) }
 	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{
-		{Name: "put", Promise: majorityPromise, Shapes: Connections(64, 1024), Dial: h.grpcDialer(leader, "/etcdserverpb.KV/Put", put)},
-		{Name: "linearizable get", Promise: LinearizablePromise, Shapes: Connections(64), Dial: h.grpcDialer(leader, "/etcdserverpb.KV/Range", get)},
+		{Name: "put", Shapes: Connections(64, 1024), Dial: h.grpcDialer(leader, "/etcdserverpb.KV/Put", put)},
+		{Name: "linearizable get", Shapes: Connections(64), Dial: h.grpcDialer(leader, "/etcdserverpb.KV/Range", get)},
 	}}, nil
 }
 

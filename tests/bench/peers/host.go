@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/keys"
 )
 
-// Binaries is the folder in which `make bench-peers` puts the systems that it builds.
+// Binaries is the folder in which tests/run/peers puts the systems that it builds.
 const Binaries = ".cache/peers"
 
 // processGroup has the processes and files of one system.
@@ -81,7 +81,7 @@ func (h *processGroup) newCommand(binary string, args ...string) (*exec.Cmd, err
 		return nil, err
 	}
 	if _, err := os.Stat(path); err != nil {
-		return nil, fmt.Errorf("%s is not built: run make bench-peers", binary)
+		return nil, fmt.Errorf("%s is not built: run tests/run/peers", binary)
 	}
 	log, err := os.Create(filepath.Join(h.dir, fmt.Sprintf("%s-%d.log", binary, len(h.processes))))
 	if err != nil {

@@ -50,13 +50,6 @@ func startImmudb(nodes int) (*Target, error) {
 			return nil, err
 		}
 	}
-	synced := Promise{"it is synced to disk", "yes", "no", "no"}
-	if nodes > 1 {
-		synced.Means, synced.Replicated = "it is synced to disk, and one replica has it", "yes"
-	}
-	verified := synced
-	verified.Means, verified.Verifiable =
-		verified.Means+"; the client has verified inclusion and consistency", "yes"
 	helper, address, err := h.startImmudbClient(list, ca)
 	if err != nil {
 		h.stopAll()
@@ -64,8 +57,8 @@ func startImmudb(nodes int) (*Target, error) {
 	}
 	return &Target{Servers: h.pids()[:nodes], Helpers: []int{helper}, Stop: h.stopAll,
 		Operations: []Operation{
-			{Name: "Set", Promise: synced, Shapes: Connections(64), Dial: h.immudbSetDialer(primary)},
-			{Name: "VerifiedSet", Promise: verified, Shapes: Connections(64),
+			{Name: "Set", Shapes: Connections(64), Dial: h.immudbSetDialer(primary)},
+			{Name: "VerifiedSet", Shapes: Connections(64),
 				Dial: func(int) (load.Caller, error) {
 					c, err := dialServer(address, nil)
 					return &helperConn{Conn: c}, err

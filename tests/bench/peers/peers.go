@@ -1,6 +1,6 @@
 // Package peers compares this system with others that store data: with the same load, values,
-// connections and machine, in turns. The meaning of a response differs between them, so it is given
-// with every figure.
+// connections and machine, in turns. The meaning of a response differs between them: RESULTS.md
+// says how.
 package peers
 
 import (
@@ -21,14 +21,6 @@ const (
 // Key spreads connections over the keys, so that conflicts are rare.
 func Key(conn, i int) int { return (conn*7919 + i) % KeySpace }
 
-// Promise is the meaning of a response.
-type Promise struct {
-	Means      string `json:"means"`
-	Disk       string `json:"on_disk"`
-	Replicated string `json:"on_a_majority"`
-	Verifiable string `json:"client_can_verify"`
-}
-
 // Shape says how load is sent: the number of connections, and of open requests on each. With a
 // rate, so many requests a second are sent, whatever the responses are.
 type Shape struct{ Connections, Depth, Rate int }
@@ -46,24 +38,23 @@ func (s Shape) String() string {
 		return fmt.Sprintf("%d, %d a second", s.Connections, s.Rate)
 	}
 	if s.Depth > 1 {
-		return fmt.Sprintf("%d x %d", s.Connections, s.Depth)
+		return fmt.Sprintf("%d × %d", s.Connections, s.Depth)
 	}
 	return fmt.Sprint(s.Connections)
 }
 
 // Operation is one kind of request that a system answers.
 type Operation struct {
-	Name    string
-	Promise Promise
-	Shapes  []Shape
+	Name   string
+	Shapes []Shape
 	// Dial opens the connection with this number.
 	Dial func(n int) (load.Caller, error)
 	// WaitCommitted, unless nil, waits until all that was answered is as safe as the system makes
 	// it. Its time counts, so that no work can be delayed until after the measurement.
 	WaitCommitted func() error
-	// Figure, unless nil, measures something else than load, in Unit. Aim is the project's goal.
-	Figure    func(length time.Duration) (float64, error)
-	Unit, Aim string
+	// Figure, unless nil, measures something else than load, in Unit.
+	Figure func(length time.Duration) (float64, error)
+	Unit   string
 }
 
 // Target is a running system.

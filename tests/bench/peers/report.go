@@ -3,18 +3,15 @@ package peers
 import (
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
-	"strings"
 
 	"concordat/tests/bench/machine"
+	"concordat/tests/bench/page"
 	"concordat/tests/bench/plot"
 )
 
 // Report has the measurements of a run.
 type Report struct {
-	Run          machine.Run
 	Options      Options
 	Calibrations []machine.Calibration
 	order        []Peer
@@ -24,43 +21,32 @@ type Report struct {
 // rowSeries is one line of the report's table: the same measurement in all rounds.
 type rowSeries struct {
 	Row
-	promise Promise
-	rows    []Row
+	rows []Row
 }
 
-func (r *Report) addRow(row Row, p Promise) {
+func (r *Report) addRow(row Row) {
 	for _, c := range r.series {
 		if c.System == row.System && c.Operation == row.Operation && c.Shape == row.Shape {
 			c.rows = append(c.rows, row)
 			return
 		}
 	}
-	r.series = append(r.series, &rowSeries{Row: row, promise: p, rows: []Row{row}})
+	r.series = append(r.series, &rowSeries{Row: row, rows: []Row{row}})
 }
 
-// medianRange is a median with the least and the greatest.
-type medianRange struct{ Middle, Least, Most float64 }
-
-func (c *rowSeries) summarize(get func(Row) float64) medianRange {
-	var list []float64
+// rounds returns one figure of each round.
+func (c *rowSeries) rounds(get func(Row) float64) (list []float64) {
 	for _, row := range c.rows {
 		list = append(list, get(row))
 	}
-	slices.Sort(list)
-	return medianRange{list[len(list)/2], list[0], list[len(list)-1]}
+	return list
 }
 
-func (s medianRange) String() string {
-	form := "%.0f (%.0f–%.0f)"
-	switch {
-	case s.Most < 5:
-		form = "%.2f (%.2f–%.2f)"
-	case s.Most < 10:
-		form = "%.1f (%.1f–%.1f)"
-	}
-	return fmt.Sprintf(form, s.Middle, s.Least, s.Most)
-}
+func (c *rowSeries) median(get func(Row) float64) float64 { return machine.Median(c.rounds(get)) }
 
+func clientCPU(r Row) float64   { return r.ClientCPU }
+func refusals(r Row) float64    { return float64(r.Refused) }
+func otherCores(r Row) float64  { return r.Other }
 func perSecond(r Row) float64   { return r.PerSecond }
 func serverCPU(r Row) float64   { return r.ServerCPU }
 func p50Latency(r Row) float64  { return r.P50 }
@@ -69,119 +55,68 @@ func figureValue(r Row) float64 { return r.Figure }
 
 // Print writes the tables in Markdown.
 func (r *Report) Print(w io.Writer) {
-	fmt.Fprintf(w, "\n%s, %d rounds, medians (least–most). %s.\n", r.Options.Title,
-		r.Options.Rounds, r.Run)
-	var sign, fsync []float64
+	page.Head(w, "system", "operation", "connections", "a second", "servers, µs CPU",
+		"client, µs CPU", "p50 ms", "p99 ms", "refused")
+	var figures []*rowSeries
+	var others, sign, fsync []float64
+	for _, c := range r.series {
+		if c.Unit != "" {
+			figures = append(figures, c)
+			continue
+		}
+		others = append(others, c.rounds(otherCores)...)
+		page.Row(w, c.System, c.Operation, c.Shape, page.Spread(c.rounds(perSecond)),
+			c.median(serverCPU), c.median(clientCPU), c.median(p50Latency)/1000,
+			c.median(p99Latency)/1000, int(c.median(refusals)))
+	}
+	if len(figures) > 0 {
+		page.Head(w, "system", "figure", "measured", "unit")
+	}
+	for _, c := range figures {
+		page.Row(w, c.System, c.Operation, page.Spread(c.rounds(figureValue)), c.Unit)
+	}
 	for _, c := range r.Calibrations {
 		sign, fsync = append(sign, c.Sign), append(fsync, c.Fsync)
 	}
-	slices.Sort(sign)
-	slices.Sort(fsync)
-	fmt.Fprintf(w, "One P-384 signature took %.0f µs, one fsync %.0f µs.\n\n", sign[len(sign)/2],
-		fsync[len(fsync)/2])
-	head := "| system | operation | connections | per second | server CPU µs/op | client CPU µs/op | p50 ms | p99 ms | refused | other cores |\n|---|---|---|---|---|---|---|---|---|---|\n"
-	for _, p := range r.order {
-		for _, c := range r.series {
-			if c.System != p.Name || c.Unit != "" {
-				continue
-			}
-			refused := 0
-			for _, row := range c.rows {
-				refused += row.Refused
-			}
-			fmt.Fprintf(w, "%s| %s | %s | %s | %s | %s | %.0f | %.1f | %.1f | %d | %.1f |\n", head,
-				c.System, c.Operation, c.Shape, c.summarize(perSecond), c.summarize(serverCPU),
-				c.summarize(func(r Row) float64 { return r.ClientCPU }).Middle,
-				c.summarize(p50Latency).Middle/1000, c.summarize(p99Latency).Middle/1000, refused,
-				c.summarize(func(r Row) float64 { return r.Other }).Middle)
-			head = ""
-		}
-	}
-	r.printFigures(w)
-	r.printPromises(w)
+	fmt.Fprintf(w, "\nA P-384 signature took %.0f µs, and an fsync %.0f µs. Other work used %.2f cores.\n",
+		machine.Median(sign), machine.Median(fsync), machine.Median(others))
 }
 
-// printFigures writes what was measured beside load.
-func (r *Report) printFigures(w io.Writer) {
-	head := "\n| system | figure | unit | aim | measured |\n|---|---|---|---|---|\n"
+// Bars returns the rates, with a group for each system.
+func (r *Report) Bars() (bars []plot.Bar) {
 	for _, c := range r.series {
-		if c.Unit != "" {
-			fmt.Fprintf(w, "%s| %s | %s | %s | %s | %s |\n", head, c.System, c.Operation, c.Unit,
-				c.Aim, c.summarize(figureValue))
-			head = ""
-		}
+		bars = append(bars, plot.Bar{
+			Name:  fmt.Sprintf("%s: %s, %s", c.System, c.Operation, c.Shape),
+			Value: c.median(perSecond),
+			Group: slices.IndexFunc(r.order, func(p Peer) bool { return p.Name == c.System }),
+		})
 	}
+	return bars
 }
 
-// printPromises writes the meaning of each response.
-func (r *Report) printPromises(w io.Writer) {
-	head := "\n| system | operation | it answers when | on disk | on a majority | client can verify |\n|---|---|---|---|---|---|\n"
-	seen := map[string]bool{}
-	for _, p := range r.order {
-		for _, c := range r.series {
-			if c.System != p.Name || c.promise.Means == "" || seen[c.System+c.Operation] {
-				continue
-			}
-			seen[c.System+c.Operation] = true
-			fmt.Fprintf(w, "%s| %s | %s | %s | %s | %s | %s |\n", head, c.System, c.Operation,
-				c.promise.Means, c.promise.Disk, c.promise.Replicated, c.promise.Verifiable)
-			head = ""
-		}
-	}
-}
-
-// Draw writes bars of rates and of costs to a folder.
-func (r *Report) Draw(dir string) error {
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	for _, x := range []struct {
-		file, title string
-		of          func(Row) float64
-	}{
-		{"rate", "answers a second", perSecond}, {"cpu", "server CPU an answer, µs, all nodes", serverCPU},
-	} {
-		var bars []plot.Bar
-		for group, p := range r.order {
-			for _, c := range r.series {
-				if c.System == p.Name && c.Unit == "" {
-					bars = append(bars, plot.Bar{Name: fmt.Sprintf("%s: %s, %s", c.System,
-						c.Operation, c.Shape), Value: c.summarize(x.of).Middle, Group: group})
-				}
-			}
-		}
-		file := filepath.Join(dir, fmt.Sprintf("%s-%s.svg",
-			strings.ReplaceAll(r.Options.Title, " ", "-"), x.file))
-		if err := os.WriteFile(file, []byte(plot.Bars(fmt.Sprintf("%s (%s)", x.title,
-			r.Options.Title), bars)), 0o644); err != nil {
-			return err
-		}
-	}
-	return nil
+// RateRatio compares the rates of two measurements of the report, which are named as in a Ratio.
+func (r *Report) RateRatio(over, under [3]string) string {
+	return formatRatio(r.findSeries(over), r.findSeries(under), perSecond)
 }
 
 // Ratio compares two measurements.
 type Ratio struct {
-	Name      string
-	Over      [3]string // system, operation, connections
-	Under     [3]string
-	Must, Aim string
+	Name  string
+	Over  [3]string // system, operation, connections
+	Under [3]string
 }
 
 // Ratios writes medians of ratios: of rates, the servers' CPU time, and the times of responses. It
 // compares only measurements of the same round.
 func (r *Report) Ratios(w io.Writer, list []Ratio) {
-	head := "\n| one ÷ the other | must | aim | per second | server CPU an operation | p50 | p99 |\n|---|---|---|---|---|---|---|\n"
+	page.Head(w, "one ÷ the other", "a second", "servers' CPU", "p50", "p99")
 	for _, x := range list {
 		a, b := r.findSeries(x.Over), r.findSeries(x.Under)
 		if a == nil || b == nil {
 			continue
 		}
-		fmt.Fprintf(w, "%s| %s | %s | %s | %s | %s | %s | %s |\n", head, x.Name, x.Must, x.Aim,
-			formatRatio(a, b, perSecond), formatRatio(a, b, serverCPU),
-			formatRatio(a, b, p50Latency),
-			formatRatio(a, b, p99Latency))
-		head = ""
+		page.Row(w, x.Name, formatRatio(a, b, perSecond), formatRatio(a, b, serverCPU),
+			formatRatio(a, b, p50Latency), formatRatio(a, b, p99Latency))
 	}
 }
 
@@ -203,9 +138,5 @@ func formatRatio(a, b *rowSeries, get func(Row) float64) string {
 			}
 		}
 	}
-	if len(list) == 0 {
-		return "–"
-	}
-	slices.Sort(list)
-	return fmt.Sprintf("%.2f (%.2f–%.2f)", list[len(list)/2], list[0], list[len(list)-1])
+	return page.Spread(list)
 }

@@ -55,7 +55,7 @@ func startRqlite(nodes int) (*Target, error) {
 				Key(conn, i), value))
 	}
 	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{
-		{Name: "INSERT OR REPLACE", Promise: majorityPromise, Shapes: Connections(64, 1024), Dial: h.httpDialer(leader, write, checkSQLResult)},
+		{Name: "INSERT OR REPLACE", Shapes: Connections(64), Dial: h.httpDialer(leader, write, checkSQLResult)},
 	}}, nil
 }
 

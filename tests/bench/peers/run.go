@@ -1,10 +1,8 @@
 package peers
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"slices"
 	"sync"
@@ -14,74 +12,51 @@ import (
 	"concordat/tests/bench/machine"
 )
 
-// Options says how long to measure. Each measurement is written to Out as a line of JSON.
+// Options says how long to measure.
 type Options struct {
-	Title  string // of the table and of plots
 	Nodes  int
 	Rounds int
 	Length time.Duration
-	Out    io.Writer
 }
 
 // Row is one measurement.
 type Row struct {
-	Round     int     `json:"round"`
-	System    string  `json:"system"`
-	Nodes     int     `json:"nodes"`
-	Operation string  `json:"operation"`
-	Shape     string  `json:"connections"`
-	PerSecond float64 `json:"per_second"`
-	ServerCPU float64 `json:"server_cpu_us_per_op"` // of all nodes
-	ClientCPU float64 `json:"client_cpu_us_per_op"`
-	P50       float64 `json:"p50_us"`
-	P99       float64 `json:"p99_us"`
-	Refused   int     `json:"refused"`
-	Other     float64 `json:"other_cores"`      // used by processes outside the measurement
-	Stolen    float64 `json:"stolen_cores"`     // by other guests of the host
-	Figure    float64 `json:"figure,omitempty"` // instead of rates and times
-	Unit      string  `json:"unit,omitempty"`
-	Aim       string  `json:"aim,omitempty"`
-}
-
-// roundCalibration is the speed of the machine in the same minute.
-type roundCalibration struct {
-	Round int `json:"round"`
-	machine.Calibration
+	Round     int
+	System    string
+	Operation string
+	Shape     string
+	PerSecond float64
+	ServerCPU float64 // of all nodes
+	ClientCPU float64
+	P50       float64
+	P99       float64
+	Refused   int
+	Other     float64 // used by processes outside the measurement, or by other guests of the host
+	Figure    float64 // instead of rates and times
+	Unit      string
 }
 
 // Run measures all systems in turns, every other round in reverse. Only one runs at a time, since
 // even idle ones would use the cores. When one fails the others go on, and the report is returned
 // with the error.
 func Run(list []Peer, o Options) (*Report, error) {
-	r := &Report{Run: machine.Describe(), Options: o, order: list}
+	r := &Report{Options: o, order: list}
 	var failed []error
-	lines := json.NewEncoder(o.Out)
-	if err := lines.Encode(r.Run); err != nil {
-		return nil, err
-	}
 	for round := range o.Rounds {
 		c, err := machine.Calibrate()
 		if err != nil {
 			return nil, err
 		}
 		r.Calibrations = append(r.Calibrations, c)
-		if err := lines.Encode(roundCalibration{round + 1, c}); err != nil {
-			return nil, err
-		}
 		order := slices.Clone(list)
 		if round%2 == 1 {
 			slices.Reverse(order)
 		}
 		for _, p := range order {
-			rows, err := r.measurePeer(p, round+1)
+			err := r.measurePeer(p, round+1)
 			if err != nil {
 				failed = append(failed, fmt.Errorf("%s, round %d: %w", p.Name, round+1, err))
 				fmt.Fprintln(os.Stderr, failed[len(failed)-1])
-			}
-			for _, row := range rows {
-				if err := lines.Encode(row); err != nil {
-					return nil, err
-				}
 			}
 		}
 	}
@@ -89,28 +64,26 @@ func Run(list []Peer, o Options) (*Report, error) {
 }
 
 // measurePeer measures all operations of a system.
-func (r *Report) measurePeer(p Peer, round int) ([]Row, error) {
+func (r *Report) measurePeer(p Peer, round int) error {
 	t, err := p.Start(r.Options.Nodes)
 	if err != nil || t == nil {
-		return nil, err
+		return err
 	}
 	defer t.Stop()
-	var rows []Row
 	for _, op := range t.Operations {
 		for _, s := range op.Shapes {
 			row := Row{
-				Round: round, System: p.Name, Nodes: len(t.Servers),
-				Operation: op.Name, Shape: s.String(), Unit: op.Unit, Aim: op.Aim,
+				Round: round, System: p.Name,
+				Operation: op.Name, Shape: s.String(), Unit: op.Unit,
 			}
 			if err := t.measureRow(&row, op, s, r.Options.Length); err != nil {
-				return rows, fmt.Errorf("%s, %s connections: %w", op.Name, s, err)
+				return fmt.Errorf("%s, %s connections: %w", op.Name, s, err)
 			}
 			fmt.Fprintf(os.Stderr, "round %d  %-22s %s\n", round, p.Name, row)
-			rows = append(rows, row)
-			r.addRow(row, op.Promise)
+			r.addRow(row)
 		}
 	}
-	return rows, nil
+	return nil
 }
 
 func (r Row) String() string {
@@ -160,8 +133,8 @@ func (t *Target) measureRow(row *Row, op Operation, s Shape, length time.Duratio
 		sample.Percentile(99), sample.Refused
 	row.ServerCPU, row.ClientCPU = float64(server.Microseconds())/n,
 		float64(client.Microseconds())/n
-	row.Other = max(0, (allBusy-busy-server-client).Seconds()/sample.Took.Seconds())
-	row.Stolen = (allStolen - stolen).Seconds() / sample.Took.Seconds()
+	others := allBusy - busy - server - client + allStolen - stolen
+	row.Other = max(0, others.Seconds()/sample.Took.Seconds())
 	return nil
 }
 

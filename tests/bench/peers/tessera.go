@@ -41,12 +41,8 @@ func startTessera(nodes int) (*Target, error) {
 		return postRequest("/add?await", name+strings.Repeat("v", ValueSize-len(name)))
 	}
 	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{{
-		Name: "add, await checkpoint",
-		Promise: Promise{
-			"a signed checkpoint covers it (one each 100 ms, the library's least)",
-			"yes", "no", "yes",
-		},
-		Shapes: Connections(64, 1024),
+		Name:   "add, await checkpoint",
+		Shapes: Connections(1024),
 		Dial:   h.httpDialer(address, add, func(*load.Response) error { return nil }),
 	}}}, nil
 }

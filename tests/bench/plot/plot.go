@@ -27,7 +27,7 @@ type Bar struct {
 }
 
 // Bars draws values from the left, in proportion to their length.
-func Bars(title string, list []Bar) string {
+func Bars(title, caption string, list []Bar) string {
 	var out strings.Builder
 	add := func(format string, args ...any) { fmt.Fprintf(&out, format+"\n", args...) }
 	add(`<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" font-family="sans-serif" font-size="12">`,
@@ -46,6 +46,7 @@ func Bars(title string, list []Bar) string {
 			colors[b.Group%len(colors)])
 		add(`<text x="%.1f" y="%d">%s</text>`, barLeft+long+6, y+13, formatCompact(b.Value))
 	}
+	add(`<text x="10" y="%d">%s</text>`, top+len(list)*(barHeight+barGap)+10, html.EscapeString(caption))
 	return out.String() + "</svg>\n"
 }
 

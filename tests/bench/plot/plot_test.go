@@ -28,7 +28,8 @@ func parseSVG(t *testing.T, text string) map[string]int {
 }
 
 func TestBars(t *testing.T) {
-	text := Bars("rates < b & c", []Bar{{"one", 1, 0}, {"many", 50_000, 1}, {"none", 0, 1}})
+	text := Bars("rates < b & c", "<revision>",
+		[]Bar{{"one", 1, 0}, {"many", 50_000, 1}, {"none", 0, 1}})
 	if got := parseSVG(t, text); got["rect"] != 4 || !strings.Contains(text, ">50k<") {
 		t.Errorf("bars are %s", text)
 	}

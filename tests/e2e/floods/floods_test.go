@@ -115,7 +115,12 @@ func runFlood(s *service.Service, n *sandbox.Node, d time.Duration, loads ...loa
 	}
 	f.stop()
 	f.checkWrites()
-	s.Logf("%d votes passed; answers by status: %v", rounds, f.statuses)
+	answers, refused := 0, f.statuses[http.StatusServiceUnavailable]
+	for _, count := range f.statuses {
+		answers += count
+	}
+	s.Logf("%d votes passed; %d executed, %d refused; by status: %v", rounds, answers-refused,
+		refused, f.statuses)
 	for _, n := range s.Nodes() {
 		s.Logf("node %d: %s", n.Index, memoryUsage(s, n))
 		for _, account := range []string{"scripts", "answers"} {

@@ -87,7 +87,7 @@ type largeService struct {
 // from it, the tool verifies it, and a service recovers from it. It takes five times as much disk.
 func TestSnapshotsOfALargeState(t *testing.T) {
 	if *duration == 0 {
-		t.Skip("run by `make floods` and `make bench-large`")
+		t.Skip("run by `make floods` and `make figures`")
 	}
 	t.Setenv(limitEnv, strconv.Itoa(*limitMiB))
 	dir := t.TempDir()

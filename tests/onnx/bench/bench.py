@@ -1,7 +1,7 @@
 """Runs models here and in onnxruntime, in alternating rounds, and prints a table of the medians.
 
-It fails if a model costs more than its limit. The times of one thread are CPU time. The gain from
-a second thread is by the clock, so it means something only on two idle cores.
+The times of one thread are CPU time. The gain from a second thread is by the clock, so it means
+something only on two idle cores.
 """
 
 import argparse
@@ -9,8 +9,8 @@ import base64
 import json
 import re
 import subprocess
-import sys
 import time
+from pathlib import Path
 from statistics import median
 
 import numpy as np
@@ -65,9 +65,8 @@ def their_seconds(theirs, inputs, runs):
 
 
 def compare(name, args):
-    """Prints the row of a case, and returns whether it keeps its limit."""
-    make, limit = CASES[name]
-    path, inputs = make(args.folder)
+    """Prints the row of a case."""
+    path, inputs = CASES[name](args.folder)
     ours, theirs = Ours([args.program, "-profile", args.profile, path]), session(path)
     got, want = ours.outputs(inputs), theirs.run(None, inputs)[-1]
     difference = np.abs(got[theirs.get_outputs()[-1].name] - want).max()
@@ -77,14 +76,15 @@ def compare(name, args):
         other, one = their_seconds(theirs, inputs, runs), ours.seconds(1, runs)
         gain = one["Wall"] / ours.seconds(2, runs)["Wall"] if not args.profile else 1
         rounds.append((other, one["CPU"], one["CPU"] / other, gain))
+    status = Path(f"/proc/{ours.process.pid}/status").read_text()
+    resident = int(status.split("VmHWM:")[1].split()[0]) * 1024
     ours.process.communicate()
     other, own, ratio, gain = map(median, zip(*rounds))
     print(
-        f"| {name} | {other * 1e3:.3g} | {own * 1e3:.3g} | {ratio:.2f} | {limit} | {gain:.2f} "
-        f"| {difference:.1g} |",
+        f"| {name} | {other * 1e3:.3g} | {own * 1e3:.3g} | {ratio:.2f} | {gain:.2f} "
+        f"| {difference:.1g} | {Path(path).stat().st_size / 1e6:.2g} | {resident / 1e6:.0f} |",
         flush=True,
     )
-    return ratio <= limit
 
 
 def main():
@@ -96,11 +96,12 @@ def main():
     parser.add_argument("--seconds", type=float, default=0.2, help="of each turn in a round")
     parser.add_argument("--profile", default="", help="a file for a CPU profile of one thread")
     args = parser.parse_args()
-    print(f"| model | onnxruntime {onnxruntime.__version__}, ms | here, ms | ratio | limit ", end="")
-    print("| gain from two threads | largest difference |\n|---|---|---|---|---|---|---|")
-    slow = [name for name in CASES if re.search(args.only, name) and not compare(name, args)]
-    if slow:
-        sys.exit("over the limit: " + "; ".join(slow))
+    print(f"| model | onnxruntime {onnxruntime.__version__}, ms | here, ms | ratio ", end="")
+    print("| gain from two threads | largest difference | file, MB | most resident, MB |")
+    print("|---|---|---|---|---|---|---|---|")
+    for name in CASES:
+        if re.search(args.only, name):
+            compare(name, args)
 
 
 if __name__ == "__main__":

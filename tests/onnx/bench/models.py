@@ -91,15 +91,14 @@ def image(folder):
     return made(folder, "resnet18", resnet), {"image": pixels}
 
 
-# Each case has a function from the folder to file and inputs, and the most that it may cost beside
-# onnxruntime.
+# Each case has a function from the folder to file and inputs.
 CASES = {
-    "random forest, 1 row": (rows("forest", 1), 1.0),
-    "random forest, 1,000 rows": (rows("forest", 1000), 1.0),
-    "gradient boosting, 1 row": (rows("boosting", 1), 1.0),
-    "gradient boosting, 1,000 rows": (rows("boosting", 1000), 1.0),
-    "logistic regression, 1,000 rows": (rows("logistic", 1000), 1.2),
-    "all-MiniLM-L6-v2, 128 tokens": (minilm("onnx/model.onnx"), 1.15),
-    "all-MiniLM-L6-v2 in int8, 128 tokens": (minilm("onnx/model_quantized.onnx"), 1.4),
-    "ResNet-18, 1 image": (image, 1.3),
+    "random forest, 1 row": rows("forest", 1),
+    "random forest, 1,000 rows": rows("forest", 1000),
+    "gradient boosting, 1 row": rows("boosting", 1),
+    "gradient boosting, 1,000 rows": rows("boosting", 1000),
+    "logistic regression, 1,000 rows": rows("logistic", 1000),
+    "all-MiniLM-L6-v2, 128 tokens": minilm("onnx/model.onnx"),
+    "all-MiniLM-L6-v2 in int8, 128 tokens": minilm("onnx/model_quantized.onnx"),
+    "ResNet-18, 1 image": image,
 }

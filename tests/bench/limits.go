@@ -1,0 +1,46 @@
+package main
+
+import "concordat/tests/bench/page"
+
+// limits guard the figures of RESULTS.md against regressions, by section. Each leaves room for the
+// noise between runs. Only ratios and sizes have one, since times depend on the machine. A test
+// checks the page against them, so a limit can be changed without a new run.
+var limits = map[string][]page.Limit{
+	"commit": {
+		{Row: "committed writes ÷ etcd's puts", Column: "ratio", Least: 1.5},
+		{Row: "write with key and receipt", Column: "ratio", Most: 2.2},
+	},
+	"apps": {
+		{Row: "handlers: geometric mean", Column: "ratio", Most: 0.68},
+		{Row: "page of 20 ÷ one row: JavaScript", Column: "ratio", Most: 3.6},
+		{Row: "page of 20 ÷ one row: Go", Column: "ratio", Most: 5.2},
+		{Row: "hot key", Column: "ratio", Most: 1.7},
+		{Row: "history", Column: "ratio", Most: 0.45},
+		{Row: "provable write", Column: "ratio", Most: 1.15},
+	},
+	"builtins": {
+		{Row: "entry", Column: "ratio", Most: 1.5},
+		{Row: "page of 1,000 entries", Column: "ratio", Most: 0.2},
+		{Row: "registration", Column: "ratio", Most: 1.8},
+	},
+	"paths": {
+		{Row: "read of any of a million keys", Column: "ratio", Most: 2.4},
+	},
+	"recovery": {
+		{Row: "primary killed", Column: "measured", Most: 2},
+	},
+	"followers": {
+		{Row: "its peak memory", Column: "measured", Most: 120},
+		{Row: "the same, % of the CPU", Column: "measured", Most: 13},
+	},
+	"models": {
+		{Row: "random forest", Column: "ratio", Most: 0.75},
+		{Row: "gradient boosting", Column: "ratio", Most: 0.7},
+		{Row: "logistic regression", Column: "ratio", Most: 0.6},
+		{Row: "all-MiniLM-L6-v2", Column: "ratio", Most: 1.3},
+		{Row: "ResNet-18", Column: "ratio", Most: 1.5},
+	},
+	"growth": {
+		{Row: "write, CPU", Column: "10,000,000", Most: 1.5},
+	},
+}

@@ -1,0 +1,65 @@
+package main
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"concordat/tests/bench/page"
+	"concordat/tests/fixture"
+)
+
+func TestFailuresLoseNoMeasuredSection(t *testing.T) {
+	const slow = "| row | ratio |\n|---|---|\n| hot key | 99 |\n"
+	render := func(apps, lists, floods string) string {
+		return "# Title\n<!-- apps -->\n" + apps + "<!-- end -->\nprose\n<!-- lists -->\n" + lists +
+			"<!-- end -->\n<!-- floods -->\n" + floods + "<!-- end -->\nmore prose\n"
+	}
+	file := filepath.Join(t.TempDir(), "page.md")
+	fixture.Check(t, os.WriteFile(file, []byte(render("old\n", "old\n", "")), 0o644))
+	measure := func(s section) (string, error) {
+		if s.name != "lists" {
+			return slow, nil
+		}
+		fixture.Contains(t, string(fixture.File(t, file)), slow)
+		return "half a table", errors.New("the disk is full")
+	}
+	list := fixture.Must(selectSections("apps,lists,floods"))(t)
+	err := pageRun{file, measure, sectionRun{}.checkLimits}.run(list)
+	fixture.Fails(t, err, "hot key: 99 is above the limit")
+	fixture.Fails(t, err, "history, ratio: there is no such figure")
+	fixture.Fails(t, err, "lists was not measured: the disk is full")
+	fixture.Equal(t, string(fixture.File(t, file)), render(slow, "old\n", slow))
+}
+
+func TestThePageHasEverySectionWithinItsLimits(t *testing.T) {
+	text := string(fixture.File(t, "RESULTS.md"))
+	fixture.Equal(t, strings.Count(text, "<!-- end -->"), len(sections))
+	for _, s := range sections {
+		_, tables, _, err := page.Cut(text, s.name)
+		fixture.Check(t, err)
+		if tables != "" { // a new section is empty until its first run
+			fixture.NoError(t, sectionRun{}.checkLimits(s.name, tables))
+		}
+	}
+	for name := range limits {
+		fixture.Must(selectSections(name))(t)
+	}
+}
+
+func TestPartialRunsDoNotWriteThePage(t *testing.T) {
+	for _, r := range []sectionRun{{small: true}, {only: "page"}} {
+		fixture.Fails(t, r.runSections("all", "RESULTS.md"), "only whole sections")
+	}
+	fixture.Fails(t, sectionRun{}.runSections("apps,app", ""), `no section is named "app"`)
+}
+
+func TestMissingOutputOfATestFails(t *testing.T) {
+	o := testOutput{text: "BenchmarkA/bc-2 \t 9\t 7 tx/s\nBenchmarkA/b-2 \t 3\t 5 ns/op\t 1.5 tx/s\n"}
+	fixture.Equal(t, o.metric("A/b", "tx/s"), 1.5)
+	fixture.Check(t, o.err)
+	o.metric("A/bc", "ns/op")
+	fixture.Fails(t, o.err, "printed nothing like")
+}
