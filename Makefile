@@ -26,7 +26,7 @@ export GOFLAGS ?= -trimpath
 # cores run alone. The rest need about one core each, and run in two lanes: after build, so that
 # neither lane changes bin or the explorer's engine under the other.
 QUICK      := needs-quick lint unit-quick e2e-quick race-quick
-WAITING    := e2e robustness planted
+WAITING    := years e2e robustness planted
 COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases
 ALONE      := race-rest mutations-timed floods build engine
 LANE_1     := browser deploy machine
@@ -100,6 +100,9 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
 	@$(GOTEST) -timeout 30m -p $(E2E_JOBS) $$(bash tests/run/test-packages e2e)
 
+years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.3.0 or 0.2.0 begins with that release
+	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -count=1 -v -timeout 30m
+
 # tagged are the packages that have files for a build tag.
 tagged = $(sort $(addprefix ./,$(dir $(shell git grep -lE '^//go:build .*\b$(1)\b' -- '*.go'))))
 
@@ -166,7 +169,8 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
 	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
 	$(GOTEST) ./tests/e2e/moves -long -count=1 -v
-	for v in 0.3.0 0.2.0; do $(GOTEST) ./tests/e2e/years -founder $$v -count=1 -v -timeout 1h || exit 1; done
+	$(MAKE) years FOUNDER=0.3.0
+	$(MAKE) years FOUNDER=0.2.0
 	GO=$(GO) bash tests/run/engine 200000 $$(date +%s) 30m
 	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
 	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
