@@ -19,8 +19,12 @@ import (
 // callTimeout bounds a call whose context has no deadline.
 const callTimeout = time.Minute
 
+// connectTimeout bounds the wait for a connection: a machine without power refuses none.
+const connectTimeout = 5 * time.Second
+
 var (
 	errOutOfTime = errors.New("no more retries")
+	errSilent    = errors.New("the connection timed out")
 	errNotReady  = errors.New("the service is still preparing the answer")
 )
 
@@ -107,9 +111,16 @@ func (c *call) tryNode(ctx context.Context, target string) step {
 }
 
 func (c *call) attempt(ctx context.Context, target string) step {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	timer := time.AfterFunc(connectTimeout, func() { cancel(errSilent) })
+	defer timer.Stop()
 	// A request counts as sent once it has a connection: HTTP/2 may write it after a cancellation.
 	var connected atomic.Bool
-	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}
+	trace := &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) {
+		connected.Store(true)
+		timer.Stop()
+	}}
 	c.setHeaders(c.header)
 	a, _, err := c.client.roundTrip(httptrace.WithClientTrace(ctx, trace), target, &c.request)
 	if err != nil {

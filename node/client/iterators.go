@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"net/http"
 	"net/url"
 	"strings"
 
@@ -87,6 +88,10 @@ func (c *Client) Events(ctx context.Context, path,
 	return func(yield func(PrivateEvent, error) bool) {
 		for cursor := after; ; {
 			page, err := c.readEvents(ctx, path, cursor)
+			e, answered := errors.AsType[*ServiceError](err)
+			if answered && e.Status == http.StatusUnauthorized {
+				page, err = c.readEvents(ctx, path, cursor) // the token may have expired meanwhile
+			}
 			if errors.Is(err, errOutOfTime) && ctx.Err() == nil {
 				continue
 			}

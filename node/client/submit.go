@@ -36,7 +36,7 @@ func AllowStale() CallOption { return func(c *call) { c.stale = true } }
 
 // Submit sends a write and waits for its commit. It retries at other nodes wherever that cannot
 // write twice (docs/spec/clients.md), until the context's deadline, or else for a minute. A body of
-// the type []byte is sent as it is, nil is none, and any other is encoded as JSON.
+// the type []byte or string is sent as it is, nil is none, and any other is encoded as JSON.
 //
 // Every error is a *CallError. A result has a status of 2xx, or 409 if the write is committed but
 // its answer was lost and too large to store.
@@ -63,6 +63,9 @@ func (r *request) setBody(body any) (err error) {
 	case []byte:
 		r.header.Set("Content-Type", "application/octet-stream")
 		r.body = body
+	case string:
+		r.header.Set("Content-Type", "text/plain")
+		r.body = []byte(body)
 	default:
 		r.header.Set("Content-Type", "application/json")
 		r.body, err = json.Marshal(body)

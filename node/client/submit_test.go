@@ -249,6 +249,50 @@ func TestEventsOutlastAnOutage(t *testing.T) {
 	})
 }
 
+func TestEventsAskForOneNewToken(t *testing.T) {
+	page := mockAttempt{Body: `{"cursor":"C","events":[{"cursor":"C","value":1}]}`}
+	expired, tokens := mockAttempt{Status: 401}, 0
+	c := mockClient(t, func(*http.Request) mockAttempt {
+		return []mockAttempt{expired, page, expired, page, expired, expired}[tokens-1]
+	})
+	c.caller.token = func(context.Context) (string, error) {
+		tokens++
+		return "token", nil
+	}
+	var refused []bool
+	for _, err := range c.Events(t.Context(), "/app/events", "") {
+		refused = append(refused, errors.Is(err, ErrRefused))
+	}
+	fixture.SlicesEqual(t, refused, []bool{false, false, true})
+}
+
+// A machine without power does not refuse a connection: it is silent.
+func TestOnlyConnectingHasAShortTimeLimit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		began := time.Now()
+		c := mockClient(t, func(r *http.Request) mockAttempt {
+			if r.URL.Host == "a.invalid" {
+				<-r.Context().Done()
+				return mockAttempt{Fail: "connect"}
+			}
+			fixture.Equal(t, time.Since(began).Round(time.Second), 5*time.Second)
+			httptrace.ContextClientTrace(r.Context()).GotConn(httptrace.GotConnInfo{})
+			time.Sleep(20 * time.Second)
+			fixture.Check(t, r.Context().Err())
+			return mockAttempt{Status: 409}
+		})
+		fixture.Fails(t, fixture.Err(c.Submit(t.Context(), "POST", "/app/pay", nil)), ErrRefused)
+	})
+}
+
+func TestATextIsSentAsItIs(t *testing.T) {
+	c := mockClient(t, func(r *http.Request) mockAttempt {
+		fixture.Equal(t, string(fixture.Must(io.ReadAll(r.Body))(t)), `{"amount":1}`)
+		return mockAttempt{Status: 200}
+	})
+	fixture.Must(c.Submit(t.Context(), "POST", "/app/pay", `{"amount":1}`))(t)
+}
+
 func TestAProfileGivesAddressesAndTrust(t *testing.T) {
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	t.Setenv("CONCORDAT_PROFILE", "")

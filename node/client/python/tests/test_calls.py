@@ -24,6 +24,7 @@ OUTCOMES = {
 OK, LOST, DOWN = {"status": 200}, {"fail": "lost"}, {"fail": "connect"}
 NOT_RUN = {"x-concordat-executed": "no"}
 IGNORES_KEYS = {"status": 400, "code": "NotIdempotent", "headers": NOT_RUN}
+ONE_EVENT = {"body": {"cursor": "B", "events": [{"cursor": "B", "time": 1, "value": "won"}]}}
 SECRET = "s3cret"
 
 
@@ -75,7 +76,8 @@ def test_a_cut_response_without_a_key_is_unknown(serve: Any, connect: Any) -> No
     client = connect(node, serve(OK))
     with pytest.raises(concordat.OutcomeUnknownError) as raised:
         client.submit("POST", "/app/pay")
-    assert raised.value.key is None
+    with pytest.raises(ValueError, match="key"):
+        client.submit("POST", "/app/pay", key=raised.value.key)
     client.submit("POST", "/app/pay")
     assert len(node.seen) == 2
 
@@ -195,6 +197,30 @@ def test_events_outlast_an_outage(serve: Any, connect: Any) -> None:
     assert len({r.headers["authorization"] for r in requests}) == 4
 
 
+def test_events_ask_for_one_new_token(serve: Any, connect: Any) -> None:
+    expired = {"status": 401}
+    node = serve(expired, ONE_EVENT, expired, ONE_EVENT, expired)
+    events = connect(node, credential=concordat.Token(concordat.new_key)).events("/app/events")
+    assert [next(events).value, next(events).value] == ["won", "won"]
+    with pytest.raises(concordat.RefusedError):
+        next(events)
+    assert len({request.headers["authorization"] for request in node.seen}) == 6
+
+
+def test_a_cursor_in_the_path_moves_on(serve: Any, connect: Any) -> None:
+    node = serve(ONE_EVENT)
+    events = connect(node).events("/app/events?after=A")
+    next(events)
+    next(events)
+    assert [r.path for r in node.seen] == [f"/app/events?after={c}&wait=20" for c in "AB"]
+
+
+def test_a_loading_list_is_read_slowly(serve: Any, connect: Any, pauses: list[float]) -> None:
+    loading = {"body": {"nextLink": "?from=2"}}
+    assert len(list(connect(serve(loading, loading, OK)).pages("/app/list"))) == 3
+    assert pauses == [0.5]
+
+
 @pytest.mark.parametrize("body", [[], None, {"nextLink": 7, "events": [7]}])
 def test_other_responses_are_no_pages(body: object, serve: Any, connect: Any) -> None:
     client = connect(serve({"body": body}))
@@ -245,6 +271,9 @@ def test_profiles(serve: Any, ca: Path, tmp_path: Path, monkeypatch: pytest.Monk
         with pytest.raises(ValueError, match="no such profile"):
             ask(name)
     (store / "current").write_text("bank\n")
+    assert ask() == "stored"
+    local.touch(0o600)
+    local.write_text('{"member_cert": "alice_cert.pem"}')  # as `init member` leaves it
     assert ask() == "stored"
     write(local, serve({"body": "local"}).url)
     assert (ask(), ask("bank")) == ("local", "stored")

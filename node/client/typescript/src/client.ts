@@ -1,7 +1,7 @@
 // The calls of a program.
 import { toBytes } from "./bytes.js";
 import { authorization, type RequestCredential, sign } from "./credential.js";
-import { NotRunError } from "./errors.js";
+import { NotRunError, RefusedError } from "./errors.js";
 import { Nodes } from "./nodes.js";
 import type { Result } from "./result.js";
 import { readRules, type Rules, WriteRules } from "./rules.js";
@@ -93,6 +93,9 @@ export class Client {
       throw new TypeError("submit takes POST, PUT, PATCH or DELETE: use read for GET");
     }
     const key = options.idempotencyKey;
+    if (key === "") {
+      throw new TypeError("the key is empty, so a repeat could write twice: read what happened");
+    }
     if (key != null && !/^[!-~]{1,255}$/.test(key)) {
       throw new TypeError("an idempotency key has 1 to 255 ASCII characters, without blanks");
     }
@@ -127,11 +130,13 @@ export class Client {
   ): AsyncGenerator<Page<T>, void> {
     let next: string | undefined = path;
     while (next !== undefined) {
-      const result = await this.read(next, options);
+      const current: string = next;
+      const result = await this.read(current, options);
       const value = result.json<T & Record<string, unknown>>();
       const link = value.nextLink ?? value["@nextLink"];
-      next = link && typeof link === "string" ? pathOf(new URL(link, urlOf(next))) : undefined;
+      next = link && typeof link === "string" ? pathOf(new URL(link, urlOf(current))) : undefined;
       yield { value, next, result };
+      if (next === current) await backOff(Infinity, options.signal); // The list is still loading.
     }
   }
 
@@ -165,8 +170,14 @@ export class Client {
   }
 
   async #pollEvents(path: string, options: EventOptions): Promise<Result | undefined> {
+    const poll = () =>
+      this.read(path, { ...options, linearizable: false, timeout: CALL_TIMEOUT_MS });
     try {
-      return await this.read(path, { ...options, linearizable: false, timeout: CALL_TIMEOUT_MS });
+      return await poll().catch((error: unknown) => {
+        // The token may have expired during the wait.
+        if (error instanceof RefusedError && error.result.status === 401) return poll();
+        throw error;
+      });
     } catch (error) {
       if (error instanceof NotRunError) return undefined;
       throw error;

@@ -55,7 +55,9 @@ export class OutcomeUnknownError extends CallError {
   override readonly name = "OutcomeUnknownError";
 
   constructor(details: CallDetails) {
-    super("the request may have written", details);
+    // `submit` refuses an empty key, and would take `undefined` as a new request.
+    const { idempotencyKey = "" } = details;
+    super("the request may have written", { ...details, idempotencyKey });
   }
 }
 

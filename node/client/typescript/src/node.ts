@@ -43,7 +43,8 @@ export function connect(
 /**
  * Connects to the service of a profile of `concordat login`. It never uses the member's key.
  *
- * @param name a name, or a path with a slash; by default `CONCORDAT_PROFILE`, or the current profile
+ * @param name a name, or a path with a slash; by default `CONCORDAT_PROFILE`, else this folder's
+ *   profile, else the current one
  */
 export function connectProfile(
   name?: string,

@@ -1,21 +1,45 @@
-// Reads profiles. That of the working folder counts only if it is named: it may come from anybody.
-import { existsSync, readFileSync, statSync } from "node:fs";
+// Reads the command line's profiles (docs/spec/tools.md): the service, and never the member.
+import { existsSync, lstatSync, readFileSync, statSync } from "node:fs";
 import { homedir } from "node:os";
 import { basename, dirname, isAbsolute, join, resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
 
+const FOLDER_FILE = "concordat.profile.json";
 const MAX_FILE_BYTES = 64 << 10;
 
 /** Returns the addresses of a profile's service, and the path of its certificate. */
 export function readProfile(name?: string): { urls: string[]; serviceCert: string } {
-  const file = name && name !== basename(name) ? name : storedFile(name);
+  const file = name && name !== basename(name) ? name : findFile(name);
   const { urls, service_cert: serviceCert } = parse(file) ?? {};
   if (typeof serviceCert !== "string" || !Array.isArray(urls)) {
     throw new TypeError(`the profile ${file} names no service: run concordat login`);
   }
-  return { urls: urls.map(String), serviceCert: resolve(dirname(file), serviceCert) };
+  const known = new Set([...urls.map(String), ...readLearntUrls(file, urls)]);
+  return { urls: [...known], serviceCert: resolve(dirname(file), serviceCert) };
 }
 
-function storedFile(name = process.env.CONCORDAT_PROFILE || undefined): string {
+/** Commands keep the addresses from the ledger beside a profile, since nodes move. */
+function readLearntUrls(file: string, urls: unknown): string[] {
+  try {
+    const { seeds, nodes } = parse(file.replace(/(\.json)?$/, ".nodes")) ?? {};
+    return isDeepStrictEqual(seeds, urls) && Array.isArray(nodes) ? nodes.map(String) : [];
+  } catch {
+    return [];
+  }
+}
+
+function folderNamesService(): boolean {
+  if (!existsSync(FOLDER_FILE)) return false;
+  const info = lstatSync(FOLDER_FILE);
+  const isOwn = !process.geteuid || (info.uid === process.geteuid() && !(info.mode & 0o022));
+  if (!info.isFile() || !isOwn) {
+    throw new TypeError(`${FOLDER_FILE} must be a plain file that only you can write`);
+  }
+  return parse(FOLDER_FILE)?.urls !== undefined;
+}
+
+function findFile(name = process.env.CONCORDAT_PROFILE || undefined): string {
+  if (name === undefined && folderNamesService()) return FOLDER_FILE;
   const config = process.env.XDG_CONFIG_HOME ?? "";
   const store = join(
     isAbsolute(config) ? config : join(homedir(), ".config"),

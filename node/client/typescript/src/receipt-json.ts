@@ -7,10 +7,12 @@ import { type Inclusion, MAX_PATH_STEPS, type Receipt, rootPreimage } from "./re
 
 const MAX_ENDORSEMENTS = 64;
 
-/** With one of these, `concordat receipt verify` would read another receipt in the same file. */
+/** With one of these, `concordat receipt verify` would find more to verify in the same file. */
 const FOREIGN_MEMBERS = [
   "receipt",
   "root_hex",
+  "application_claims",
+  "applicationClaims",
   "leafComponents",
   "nodeId",
   "serviceEndorsements",

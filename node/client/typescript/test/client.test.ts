@@ -1,12 +1,13 @@
 import assert from "node:assert/strict";
 import { createPrivateKey, verify as verifySignature } from "node:crypto";
-import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
 import type { TLSSocket } from "node:tls";
 import { inspect } from "node:util";
 import { decodeCbor, toBeSigned } from "../src/cose.js";
 import { connect, connectProfile, NotRunError, OutcomeUnknownError } from "../src/node.js";
+import { readProfile } from "../src/profile.js";
 import { hangUp, mockNode, newIdentity, type Reply, reply } from "./fixture.js";
 
 const service = newIdentity("service");
@@ -50,7 +51,8 @@ for (const [name, loss] of Object.entries({ hangUp, halfAnswer })) {
     const client = connect(node.url, service.cert, { token: "s3cret" });
     const error = await client.submit("PUT", "/app/x").catch((error: unknown) => error);
     assert.ok(error instanceof OutcomeUnknownError);
-    assert.equal(error.idempotencyKey, undefined);
+    const { idempotencyKey } = error;
+    await assert.rejects(client.submit("PUT", "/app/x", undefined, { idempotencyKey }), TypeError);
     assert.equal(node.requests.length, 2);
     assert.doesNotMatch(inspect([error, client], { depth: null }), /s3cret/);
   });
@@ -126,6 +128,26 @@ test("events resume after their cursor, until a refusal", async (t) => {
   );
 });
 
+test("events ask for one new token", async (t) => {
+  const [expired, page] = [reply(401), reply(200, { cursor: "C", events: [{ cursor: "C" }] })];
+  const node = await mockNode(t, service, expired, page, expired, page, expired);
+  const client = connect(node.url, service.cert, { token: () => crypto.randomUUID() });
+  const events = client.events("/app/events");
+  await events.next();
+  await events.next();
+  await assert.rejects(events.next(), { name: "RefusedError" });
+  assert.equal(new Set(node.requests.map(({ headers }) => headers.authorization)).size, 6);
+});
+
+test("a loading list is read slowly", async (t) => {
+  const node = await mockNode(t, service, reply(200, { nextLink: "/app/x" }));
+  const pages = connect(node.url, service.cert).pages("/app/x");
+  await pages.next();
+  const began = performance.now();
+  await pages.next();
+  assert.ok(performance.now() - began > 200);
+});
+
 test("a signal ends the wait for events", async (t) => {
   const end = new AbortController();
   const node = await mockNode(t, service, () => end.abort());
@@ -150,6 +172,30 @@ test("a profile gives the addresses and the certificate", async (t) => {
   assert.throws(() => connectProfile(`${store}/ca.pem`), /not JSON/);
   process.env.CONCORDAT_PROFILE = "none";
   assert.throws(() => connectProfile(), /names no profile/);
+});
+
+test("a folder's profile comes first, with the addresses that commands have learnt", async (t) => {
+  const moved = await mockNode(t, service, ok);
+  const seeds = [(await mockNode(t, service, hangUp)).url];
+  const [before, folder] = [process.cwd(), mkdtempSync(`${tmpdir()}/member-`)];
+  process.chdir(folder);
+  t.after(() => {
+    process.chdir(before);
+    rmSync(folder, { recursive: true });
+  });
+  Object.assign(process.env, { XDG_CONFIG_HOME: folder, CONCORDAT_PROFILE: "" });
+  const file = "concordat.profile.json";
+  writeFileSync(file, "{}", { mode: 0o600 });
+  assert.throws(() => connectProfile(), /no profile .*current/);
+  writeFileSync(file, JSON.stringify({ urls: seeds, service_cert: "ca.pem" }));
+  writeFileSync("ca.pem", service.cert);
+  writeFileSync("concordat.profile.nodes", JSON.stringify({ seeds, nodes: [moved.url] }));
+  await connectProfile().read("/app/x");
+  writeFileSync("concordat.profile.nodes", JSON.stringify({ seeds: [], nodes: [moved.url] }));
+  assert.deepEqual(readProfile().urls, seeds);
+  chmodSync(file, 0o666);
+  assert.throws(() => connectProfile(), /only you can write/);
+  assert.throws(() => connectProfile("bank"), /no profile .*bank/);
 });
 
 test("bad arguments are refused before anything is sent", async (t) => {

@@ -79,6 +79,15 @@ for (const form of ["JSON", "COSE"]) {
   });
 }
 
+test("claims that were added to a receipt do not pass unchecked", async () => {
+  const { file, trust } = proofs.proofs.find(({ name }) => name === "JSON: under the authority")!;
+  const encoded = (JSON.parse(file) as { receipt_bytes: string }).receipt_bytes;
+  const receipt = Buffer.from(encoded, "base64url").toString();
+  for (const name of ["application_claims", "applicationClaims"]) {
+    await refuses(receipt.replace("{", `{"${name}":[{}],`), proofs.certificates[trust]!);
+  }
+});
+
 test("what is no receipt is refused", async () => {
   const nested = Buffer.concat([Buffer.of(0xd2), Buffer.alloc(500_000, 0x81)]);
   const huge = Buffer.from("d29b00000000ffffffff", "hex");

@@ -83,7 +83,7 @@ class Call:
         return OutcomeUnknownError(
             f"the request may have run, so do not submit it as a new one: {self._cause}",
             self._last,
-            self.key,
+            self.key or "",  # `submit` refuses this, and would take None as a new request
         )
 
     def _judge_error(self, result: Result) -> Result | float:

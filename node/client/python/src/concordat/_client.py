@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import inspect
+import math
 import time
 from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import aclosing, closing
@@ -17,13 +18,15 @@ import httpx
 from ._call import Call, Failure
 from ._certificates import PEM
 from ._credentials import Credential
-from ._errors import NotRunError
+from ._errors import NotRunError, RefusedError
 from ._profile import read_profile
 from ._result import Event, Page, Result, parse_events, parse_page
 from ._session import CALL_TIMEOUT_SECONDS, Attempt, Headers, Session, authorize, jitter
 
 if TYPE_CHECKING:
     from typing_extensions import Self
+
+_LOADING_DELAY_SECONDS = 0.5
 
 
 class _BaseClient:
@@ -92,13 +95,15 @@ class Client(_BaseClient):
             yield page
             if page.next_path is None:
                 return
+            if page.next_path == path:  # the list is still loading
+                time.sleep(jitter(_LOADING_DELAY_SECONDS, math.inf))
             path = page.next_path
 
     def events(self, path: str, *, after: str = "") -> Iterator[Event]:
         """Yield the caller's events after a cursor, through any outage, until a refusal."""
         while True:
             try:
-                result = self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
+                result = self._poll(path, after)
             except NotRunError:
                 continue
             events, after = parse_events(result)
@@ -113,6 +118,15 @@ class Client(_BaseClient):
 
     def __exit__(self, *_: object) -> None:
         self.close()
+
+    def _poll(self, path: str, after: str) -> Result:
+        try:
+            return self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
+        except RefusedError as refusal:
+            if refusal.result.status != 401:
+                raise
+        # The token may have expired during the wait.
+        return self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
 
     def _run(self, call: Call, timeout: float) -> Result:
         authorize(call, self._session.fetch_token())
@@ -172,13 +186,15 @@ class AsyncClient(_BaseClient):
             yield page
             if page.next_path is None:
                 return
+            if page.next_path == path:  # the list is still loading
+                await asyncio.sleep(jitter(_LOADING_DELAY_SECONDS, math.inf))
             path = page.next_path
 
     async def events(self, path: str, *, after: str = "") -> AsyncIterator[Event]:
         """Yield the caller's events after a cursor, through any outage, until a refusal."""
         while True:
             try:
-                result = await self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
+                result = await self._poll(path, after)
             except NotRunError:
                 continue
             events, after = parse_events(result)
@@ -194,6 +210,15 @@ class AsyncClient(_BaseClient):
 
     async def __aexit__(self, *_: object) -> None:
         await self.aclose()
+
+    async def _poll(self, path: str, after: str) -> Result:
+        try:
+            return await self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
+        except RefusedError as refusal:
+            if refusal.result.status != 401:
+                raise
+        # The token may have expired during the wait.
+        return await self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
 
     async def _run(self, call: Call, timeout: float) -> Result:
         token = self._session.fetch_token()

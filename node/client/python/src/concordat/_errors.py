@@ -42,11 +42,11 @@ class RefusedError(CallError):
 
 
 class NotRunError(CallError):
-    """No node ran the request, and none will. It is safe to submit it again."""
+    """No node ran the request, and none will. Submit it again, with your key if you gave one."""
 
 
 class OutcomeUnknownError(CallError):
-    """The request may have written. Submit it again only with `key`, and not if that is None."""
+    """The request may have written. Submit it again only with `key`, and not if that is ""."""
 
 
 def require(condition: object, cause: str) -> None:

@@ -25,7 +25,9 @@ def _find(name: str | None) -> Path:
     local = Path(_FOLDER_FILE)
     if name is None and os.path.lexists(local):
         _check_owner(local)
-        return local
+        profile = _read_json(local)
+        if not isinstance(profile, dict) or profile.get("urls"):  # else it has only keys so far
+            return local
     config = Path(os.environ.get("XDG_CONFIG_HOME", ""))
     store = (config if config.is_absolute() else Path.home() / ".config") / "concordat/profiles"
     if name is None and (store / "current").exists():

@@ -57,6 +57,8 @@ class Session:
     ) -> Call:
         if method.upper() in ("GET", "HEAD", "OPTIONS"):
             raise ValueError("submit is for writes: use read")
+        if key == "":
+            raise ValueError("the key is empty, so a repeat could write twice: read what happened")
         if key is not None and not re.fullmatch(r"[!-~]{1,255}", key):
             raise ValueError("a key needs 1 to 255 visible ASCII characters: use new_key()")
         call = self._new_call(method, path, body, headers)
@@ -73,9 +75,11 @@ class Session:
         return call
 
     def poll(self, path: str, cursor: str) -> Call:
-        query = httpx.QueryParams(wait=_EVENT_WAIT_SECONDS, after=cursor)
-        separator = "&" if "?" in path else "?"
-        return self._new_call("GET", f"{path}{separator}{query}", None, None)
+        path, _, given = path.partition("?")
+        query = httpx.QueryParams(given).set("wait", _EVENT_WAIT_SECONDS)
+        if cursor:
+            query = query.set("after", cursor)
+        return self._new_call("GET", f"{path}?{query}", None, None)
 
     def _new_call(self, method: str, path: str, body: object, extra: Headers) -> Call:
         if not _NAME.fullmatch(method):
