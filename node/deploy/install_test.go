@@ -57,14 +57,19 @@ while read -r name; do [ ! -f "$name" ] || { echo "$name is left"; exit 1; }; do
 echo nothing is left
 `
 
-// firstServiceScript begins with a service and ends with a receipt.
-const firstServiceScript = `concordat dev > dev.log 2>&1 &
+// tutorialScript sends the tutorial's requests to a sandbox, and verifies its receipt.
+func tutorialScript(t *testing.T) string {
+	t.Helper()
+	blocks := append(manualSection(t, "TUTORIAL.md", "## Send a request"),
+		manualSection(t, "TUTORIAL.md", "## Verify a receipt")...)
+	return `(
+concordat dev --users 2 > dev.log 2>&1 &
 SERVICE=$!
+trap 'kill $SERVICE && wait $SERVICE' EXIT
 until grep 'Serving at' dev.log; do kill -0 $SERVICE || { cat dev.log; exit 1; }; sleep 0.2; done
-concordat call '/app/accounts/{user0}/main' --as member0 --method PUT --receipt receipt.json
-kill $SERVICE && wait $SERVICE
-concordat receipt verify receipt.json --service-cert workspace/sandbox_common/service_cert.pem
-`
+cd workspace/sandbox_common
+` + strings.Join(blocks, "") + ")\n"
+}
 
 // TestPackages installs the packages for Debian and for RPM as docs/DEPLOY.md says, uses them, and
 // removes them.
@@ -79,7 +84,7 @@ func TestPackages(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Log(c.mustRun(t, "", filepath.Join(root, "node/deploy/packages"), "linux/amd64"))
-	try := strings.ReplaceAll(smokeTestScript, "FIRST", firstServiceScript)
+	try := strings.ReplaceAll(smokeTestScript, "FIRST", tutorialScript(t))
 	// Debian's database of RPM knows no other packages.
 	rpm := strings.Replace(deploySection(t, "Fedora, RHEL and SUSE")[0], "--install",
 		"--install --nodeps", 1)
@@ -125,7 +130,7 @@ func TestModules(t *testing.T) {
 	install := deploySection(t, "With Go")[0]
 	app := manualSection(t, "spec/packaging.md", "## An application in its own Go module")[0]
 	out := c.mustRun(t, "", "bash", "-ec",
-		withFreePort(t, c, install+firstServiceScript+app)+"./notes version")
+		withFreePort(t, c, install+tutorialScript(t)+app)+"./notes version")
 	for _, want := range []string{"receipt.json is valid", "\ncommit ", "engine: rewritten"} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q: %s", want, out)

@@ -31,6 +31,7 @@ func TestNoTransferIsLostOrDoubled(t *testing.T) {
 		programs = append(programs, installers[language](t)...)
 	}
 	t.Run("the manual", func(t *testing.T) { runManual(t, programs) })
+	t.Run("the tutorial", func(t *testing.T) { runTutorial(t, programs) })
 	t.Run("the page of dev", func(t *testing.T) { runDevPrograms(t, programs) })
 
 	b := foundBank(t)

@@ -1,6 +1,8 @@
 package libraries
 
 import (
+	"crypto/sha256"
+	"encoding/pem"
 	"fmt"
 	"path/filepath"
 	"regexp"
@@ -17,6 +19,10 @@ import (
 type language struct {
 	fence, file, frame, command string
 	generator                   string // in the developer's page
+}
+
+func (l language) findExample(page manual.Page) string {
+	return regexp.MustCompile("(?s)```" + l.fence + "\n(.*?)```").FindStringSubmatch(page.Text)[1]
 }
 
 // languageOf has the language of one program of each library.
@@ -38,15 +44,15 @@ type devShell struct {
 	url string
 }
 
-// startDev serves the app that a command puts into the folder app.
-func startDev(t *testing.T, makeApp string) devShell {
+// startDev runs a command that makes an app, and then `concordat dev` with some arguments.
+func startDev(t *testing.T, makeApp, args string) devShell {
 	address := orgs.New(t, "dev")[0].Address
 	_, port, _ := strings.Cut(address, ":")
 	s := devShell{manual.NewShell(t, t.TempDir(), "XDG_CONFIG_HOME="+t.TempDir()), "https://" + address}
 	s.Exec("ln -s " + service.Binary(t) + " concordat; export PATH=$PWD:$PATH; " + makeApp)
-	s.Run(manual.Page{Text: "\n```sh terminal=dev\nconcordat dev app --http-port " + port +
+	s.Run(manual.Page{Text: "\n```sh terminal=dev\nconcordat dev " + args + " --http-port " + port +
 		"\n```\n\n```text\nServing at " + s.url + "\n```\n"})
-	s.Exec("cd workspace/sandbox_common")
+	s.Exec("cd workspace/sandbox_common; export CONCORDAT_URL=" + s.url)
 	return s
 }
 
@@ -59,7 +65,7 @@ func (s devShell) runSource(t *testing.T, p *program, source string) string {
 
 // runManual runs the examples of CLIENTS.md, and again with a pin in the place of ca_cert.pem.
 func runManual(t *testing.T, programs []*program) {
-	s := startDev(t, "concordat app new app")
+	s := startDev(t, "concordat app new app", "app")
 	page := manual.Read(t, "CLIENTS.md").Replace("https://127.0.0.1:8000", s.url)
 	for _, prepare := range []string{"true",
 		"concordat attest verify " + s.url + " --allow virtual --pin pin.json --app ../../app\n" +
@@ -71,7 +77,7 @@ func runManual(t *testing.T, programs []*program) {
 			if !ok {
 				continue
 			}
-			source := regexp.MustCompile("(?s)```" + l.fence + "\n(.*?)```").FindStringSubmatch(page.Text)[1]
+			source := l.findExample(page)
 			code := regexp.MustCompile(`(?m)^(import .*)?\n`).ReplaceAllString(source, "")
 			fixture.Equal(t, strings.Count(code, "\n") <= 5, true, "five lines", code)
 			fixture.Contains(t, s.runSource(t, p, source), "204 2.")
@@ -80,11 +86,37 @@ func runManual(t *testing.T, programs []*program) {
 	s.Exec("stop dev")
 }
 
+// runTutorial puts the tutorial's transfer into the examples of CLIENTS.md, which verify its receipt.
+func runTutorial(t *testing.T, programs []*program) {
+	s := startDev(t, "true", "--users 2")
+	tutorial := manual.Read(t, "TUTORIAL.md")
+	s.Run(tutorial.Section(t, "## Send a request"))
+	call := regexp.MustCompile(`(?s)concordat call (\S+) .*?--data '(.*?)'`).
+		FindStringSubmatch(tutorial.Section(t, "## Verify a receipt").Text)
+	payee, _ := pem.Decode([]byte(s.Exec("cat user1_cert.pem")))
+	body := strings.ReplaceAll(call[2], "{user1}", fmt.Sprintf("%x", sha256.Sum256(payee.Bytes)))
+	page := manual.Read(t, "CLIENTS.md").Replace("https://127.0.0.1:8000", s.url)
+	balance := 100
+	for _, p := range programs {
+		l, ok := languageOf[p.name]
+		if !ok {
+			continue
+		}
+		transfer := fmt.Sprintf(`"POST", %q, %q`, call[1], strings.ReplaceAll(body, "rent-1", p.name))
+		source := regexp.MustCompile(`"PUT", .*}`).ReplaceAllLiteralString(l.findExample(page), transfer)
+		fixture.Contains(t, s.runSource(t, p, source), "201 2.")
+		balance -= 30
+		fixture.Contains(t, s.Exec("concordat call /app/balance/main --as user0"),
+			fmt.Sprint(`"balance":`, balance))
+	}
+	s.Exec("stop dev")
+}
+
 // runDevPrograms runs what the developer's page offers, with texts that are hard to quote.
 func runDevPrograms(t *testing.T, programs []*program) {
 	const plain = "\"'); \\n \\ ${a} {b} `c` \"\"\""
 	const text = plain + "\n\u202e\u2028é😀."
-	s := startDev(t, "cp -r "+fixture.Root(t)+"/tests/libraries/testdata/echo app")
+	s := startDev(t, "cp -r "+fixture.Root(t)+"/tests/libraries/testdata/echo app", "app")
 	module := fixture.File(t, fixture.Root(t), "node/tools/dev/web/programs.js")
 	for _, p := range programs {
 		generator := languageOf[p.name].generator

@@ -4,6 +4,8 @@ import asyncio
 import json
 import sys
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import concordat
@@ -30,6 +32,18 @@ def save(file: object, result: concordat.Result, moved: int | None) -> None:
     (out / f"{file}.proof").write_bytes(result.proof)
 
 
+@contextmanager
+def expect_refusal() -> Iterator[None]:
+    try:
+        yield
+    except concordat.RefusedError as refusal:
+        save("refusal", refusal.result, None)
+    except concordat.OutcomeUnknownError:
+        pass  # after an election, a refusal ends no doubt
+    else:
+        sys.exit("the overdraft was paid")
+
+
 def run() -> None:
     with concordat.connect(*service, timeout=300) as bank:
         events = (e.value for e in bank.events("/app/events") if e.value["payer"] == name)
@@ -41,10 +55,9 @@ def run() -> None:
             time.sleep(0.05)
         assert bank.read(f"/app/moved/{name}").json() == {"moved": moved}
         save("read", bank.read(f"/app/moved/{name}", proof=True), moved)
-        try:
-            bank.submit(*transfer(1001))
-        except concordat.RefusedError as refusal:
-            save("refusal", refusal.result, None)
+        while not (out / "refusal.proof").exists():
+            with expect_refusal():
+                bank.submit(*transfer(1001))
 
 
 async def run_async() -> None:
@@ -57,10 +70,9 @@ async def run_async() -> None:
             assert (await anext(events))["moved"] == moved
             await asyncio.sleep(0.05)
         save("read", await bank.read(f"/app/moved/{name}", proof=True), moved)
-        try:
-            await bank.submit(*transfer(1001))
-        except concordat.RefusedError as refusal:
-            save("refusal", refusal.result, None)
+        while not (out / "refusal.proof").exists():
+            with expect_refusal():
+                await bank.submit(*transfer(1001))
 
 
 if mode == "async":

@@ -40,6 +40,9 @@ func main() {
 	expectMoved(must(bank.Read(ctx, "/app/moved/"+c.Name)), n)
 
 	_, err := transfer(1001)
+	for errors.Is(err, client.ErrUnknown) { // after an election, a refusal ends no doubt
+		_, err = transfer(1001)
+	}
 	refusal, ok := errors.AsType[*client.CallError](err)
 	if !ok || !errors.Is(err, client.ErrRefused) {
 		log.Fatalf("want a refusal, got %v", err)
