@@ -86,7 +86,7 @@ func runManual(t *testing.T, programs []*program) {
 	s.Exec("stop dev")
 }
 
-// runTutorial puts the tutorial's transfer into the examples of CLIENTS.md, which verify its receipt.
+// runTutorial puts the tutorial's transfer into the examples of CLIENTS.md.
 func runTutorial(t *testing.T, programs []*program) {
 	s := startDev(t, "true", "--users 2")
 	tutorial := manual.Read(t, "TUTORIAL.md")
