@@ -2,6 +2,9 @@ module concordat
 
 go 1.26.0
 
+// Some npm packages have Go files, which ./... would match.
+ignore node_modules
+
 require (
 	filippo.io/nistec v0.0.4
 	github.com/anishathalye/porcupine v1.3.1
