@@ -9,8 +9,9 @@ from typing import Any
 import cbor2
 from cryptography.hazmat.primitives.serialization import Encoding
 from cryptography.x509 import load_der_x509_certificate
-from ledger import Refused, certificate, issued, need, sha
 from proofs import cose_receipt, json_receipt
+
+from ledger import Refused, certificate, issued, need, sha
 
 PARTS = ("claims", "request", "response", "receipt_bytes")
 MEMBERS = {"ca_endorsement", "cert", "leaf_components", "node_id", "proof", "service_endorsements", "signature"}
@@ -78,7 +79,8 @@ def app_digest(bundle: dict[str, Any]) -> str:
             stored = {**endpoint, "js_module": "/" + endpoint["js_module"]}
             rows.append(("endpoint", f"{verb.upper()} {path}", compact(stored, sort_keys=True)))
     lines = sorted(f"{kind} {sha(key.encode()).hex()} {sha(value).hex()}\n" for kind, key, value in rows)
-    return sha(b"concordat/app/v1\n", "".join(lines).encode()).hex()
+    digest: bytes = sha(b"concordat/app/v1\n", "".join(lines).encode())
+    return digest.hex()
 
 
 def main() -> None:
