@@ -211,7 +211,8 @@ func isPassing(err error) bool {
 func isOvertaken(s *client.ServiceError) bool {
 	switch s.Code {
 	case "ProposalNotOpen", "VoteAlreadyExists", "ProposalReplay", "NodeAlreadyRecovering",
-		"ServiceNotWaitingForRecoveryShares":
+		"ServiceNotWaitingForRecoveryShares",
+		"ProposalNotFound": // a later proposal removes an accepted one
 		return true
 	}
 	return false
