@@ -223,6 +223,27 @@ bench-apps: need-go ## the section apps: real handlers, pages, hot keys, history
 bench-builtins: need-go ## the section builtins: the built-in ledger and transparency service
 	@$(BENCH) -sections builtins $(BENCH_ARGS)
 
+bench-peers: SECTIONS = one-node,three-nodes
+bench-peers: bench-sections ## the sections with etcd, immudb, CometBFT, rqlite and Tessera
+
+bench-join: SECTIONS = recovery
+bench-join: bench-sections ## the section recovery: joining, recovering and auditing
+
+bench-follow: SECTIONS = followers
+bench-follow: bench-sections ## the section followers
+
+bench-onnx: SECTIONS = models
+bench-onnx: bench-sections ## the section models, beside onnxruntime (downloads 160 MB)
+
+bench-archive: SECTIONS = archive
+bench-archive: bench-sections ## the section archive: how much of a ledger stays on a node's disk
+
+bench-large: SECTIONS = large
+bench-large: bench-sections ## the section large: a state of five times the memory (14 GB of disk)
+
+bench-growth: SECTIONS = growth
+bench-growth: bench-sections ## the section growth: up to ten million keys (an hour, 30 GB of disk)
+
 bench-gate: need-go ## fail when a core workload costs more than a tenth more CPU than in BASE (default origin/main)
 	@$(BENCH) -gate $(BASE) -seconds 0.4 -rounds 3 $(BENCH_ARGS)
 

@@ -131,7 +131,8 @@ var outsideTheStages = map[string][]string{
 	},
 	"they measure, which needs a quiet machine": {
 		"figures", "bench", "bench-apps", "bench-builtins", "bench-etcd", "bench-gate",
-		"bench-sections", "bench-situations", "tests/run/peers",
+		"bench-sections", "bench-situations", "bench-peers", "bench-join", "bench-follow",
+		"bench-onnx", "bench-archive", "bench-large", "bench-growth", "tests/run/peers",
 	},
 	"they change the working copy": {"clean", "generate"},
 	"a test here runs it":          {"help"},
