@@ -16,8 +16,10 @@ import (
 	"concordat/node/config"
 	"concordat/node/endpoints"
 	"concordat/node/history/index"
+	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/recovery"
+	"concordat/node/scheduler"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/memory"
 	"concordat/tests/fixture/pki"
@@ -43,11 +45,13 @@ func newRenewalFixture(t *testing.T) *renewalFixture {
 			}, Random: rand.Reader},
 		id: id, state: memory.Store(t),
 		secrets: &secret.Chain{}, signer: &rootSigner{},
-		endpoints: &endpoints.Set{},
-		server:    server.NewServer(server.Config{}),
-		index:     &index.Index{},               // no application declares a map
-		rekeyer:   cluster.NewRekeyer(nil, nil), // never runs
-		recovery:  recovery.New(recovery.Config{}),
+		endpoints: &endpoints.Set{
+			Frontend: &frontend.Frontend{}, Scheduler: scheduler.New(scheduler.Config{}),
+		},
+		server:   server.NewServer(server.Config{}),
+		index:    &index.Index{},               // no application declares a map
+		rekeyer:  cluster.NewRekeyer(nil, nil), // never runs
+		recovery: recovery.New(recovery.Config{}),
 	}
 	f.opts.Config.NodeCertificate.Subject,
 		f.opts.Config.Command.Start.ServiceSubject = "CN=Node", "CN=Service"

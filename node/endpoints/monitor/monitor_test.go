@@ -232,6 +232,10 @@ func TestAlertsUseKnownSeries(t *testing.T) {
 		}
 		known[name] = true
 	}
+	ofFollower := regexp.MustCompile(seriesPrefix + `follower_[a-z_]+`)
+	for _, name := range ofFollower.FindAllString(readManualPage(t, "REFERENCE.md"), -1) {
+		known[name] = true
+	}
 	dashboard := readManualPage(t, "monitoring/dashboard.json")
 	if !json.Valid([]byte(dashboard)) {
 		t.Error("the dashboard is no JSON")

@@ -19,7 +19,7 @@ func DeployCommand(base *cmdutil.App) *cobra.Command {
 		Short: "Build the app of a folder, and propose it",
 		Long: "Runs `npm run build` if DIR/package.json has that script, checks the app, and proposes it as a member. Source maps stay out of\n" +
 			"the proposal. The script runs with your rights: if you do not trust it beside your keys, build elsewhere and give --no-build.",
-		Example: "  concordat app deploy notes --title \"Notes 1.0\" --vote",
+		Example: "  concordat app deploy notes --title notes-1.0 --vote",
 		Args:    cmdutil.ExactArgs(1, "the app's folder"),
 		RunE: func(c *cobra.Command, args []string) error {
 			if !noBuild {

@@ -41,7 +41,7 @@ func TestListCommands(t *testing.T) {
 	flags := startService(t, serviceWithParticipants())[:4]
 	for what, want := range map[string]string{
 		"members": paddedID("2f1a") + "  Active          Participant  {\"a\":1}\n",
-		"users":   paddedID("77") + "        {\"role\":\"auditor\\u001b[2J\"}\n",
+		"users":   paddedID("77") + "        {\"role\":\"auditor\\u001b[2J\"}  unknown      its id\n",
 		"nodes":   paddedID("99") + "  Pending  a:1,b:2           \n",
 	} {
 		flags.gov(t, what).Exits(cmdutil.ExitOK).Prints(want)
