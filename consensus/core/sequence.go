@@ -373,8 +373,12 @@ func (c *waiterEstimate) batchDeadline(awaited int, since, now time.Duration) ti
 	return min(c.resubmitDeadline, since+maxBatchDelay)
 }
 
-// hasMostWaiters reports whether so few clients are missing that waiting is not worth it.
+// hasMostWaiters reports whether so few clients are missing that waiting is not worth it. All of a
+// steady crowd will come, and those left behind would wait for a whole further commit.
 func (c *waiterEstimate) hasMostWaiters(awaited int) bool {
+	if c.steady {
+		return awaited >= c.size
+	}
 	return c.size < 2 || awaited >= c.size-c.size/8
 }
 
