@@ -78,7 +78,8 @@ func startCrowd(t *testing.T) (m *loadModel, pause *time.Duration) {
 	const each = 2 * maxResubmitDelay / 64
 	m, pause = newLoadModel(t), new(time.Duration)
 	m.onCommit = func(answered int) {
-		m.queueWrites(answered, *pause, each)
+		m.queueWrites(1, 0, each) // it opens the segment before the pause
+		m.queueWrites(answered-1, *pause, each)
 		*pause = 0
 	}
 	m.onCommit(64)
@@ -90,14 +91,14 @@ func startCrowd(t *testing.T) (m *loadModel, pause *time.Duration) {
 func TestSlowCrowdSharesASignature(t *testing.T) {
 	m, _ := startCrowd(t)
 	m.runSegments(20)
-	if slices.Min(m.perSegment) < 56 {
+	if slices.Min(m.perSegment) < 64 {
 		t.Errorf("signatures covered %v of 64 clients", m.perSegment)
 	}
 }
 
 func TestPauseDoesNotSplitACrowd(t *testing.T) {
 	m, pause := startCrowd(t)
-	*pause = maxResubmitDelay
+	*pause = maxResubmitDelay * 4 / 3
 	m.runSegments(20)
 	small := slices.DeleteFunc(slices.Clone(m.perSegment), func(n int) bool { return n >= 40 })
 	if len(small) != 1 || slices.Min(m.perSegment[5:]) < 56 {
@@ -108,11 +109,12 @@ func TestPauseDoesNotSplitACrowd(t *testing.T) {
 func TestCrowdThatLeftIsNotWaitedFor(t *testing.T) {
 	m, _ := startCrowd(t)
 	m.onCommit = func(int) {}
-	m.runSegments(1) // eight are left in the open segment
+	m.runSegments(1)
+	m.queueWrites(1, 0, 0)
 	from := m.now
 	m.runSegments(1)
 	if waited := m.now - from - modelCommitTime; waited > maxResubmitDelay+time.Millisecond/10 {
-		t.Errorf("the last clients waited %v for the others", waited)
+		t.Errorf("the last client waited %v for the others", waited)
 	}
 }
 

@@ -63,7 +63,6 @@ func TestWaitingClientsShareASignature(t *testing.T) {
 	for len(s.jobs) > 0 {
 		c.commitSegment()
 	}
-	c.commitSegment() // the rest of the crowd
 	for i := range 3 {
 		c.submitAwaited(1)
 		if _, waited := c.commitSegment(); waited > maxResubmitDelay {
