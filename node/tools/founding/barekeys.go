@@ -55,9 +55,12 @@ func (k *BareKeys) MemberKeyID() string { return k.member.ID() }
 // MemberKeyID returns the id of the member's key.
 func (id Identity) MemberKeyID() string { return keyID([]byte(id.MemberCert)) }
 
+// Folder returns the folder of the keys. It has no card and no profile until Rebuild.
+func (k *BareKeys) Folder() *Folder { return k.folder }
+
 // Rebuild writes the certificates, the card and the profile, as InitMember did.
 func (k *BareKeys) Rebuild(ctx context.Context, p *Present) (*Folder, error) {
-	id, err := k.findIdentity(p)
+	id, err := k.FindIdentity(p)
 	if err != nil {
 		return nil, err
 	}
@@ -92,7 +95,8 @@ func (k *BareKeys) Rebuild(ctx context.Context, p *Present) (*Folder, error) {
 // ErrNoMember means that a ledger's present members do not include an organisation.
 var ErrNoMember = refusal("your key is no member's at the end of this ledger: take your newest keys, and the newest backup")
 
-func (k *BareKeys) findIdentity(p *Present) (Identity, error) {
+// FindIdentity returns the organisation that has these keys, and writes nothing.
+func (k *BareKeys) FindIdentity(p *Present) (Identity, error) {
 	recovery, err := k.recovery.PublicPEM()
 	if err != nil {
 		return Identity{}, err

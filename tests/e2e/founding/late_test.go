@@ -77,12 +77,12 @@ func TestJoinAfterTheOpening(t *testing.T) {
 	fixture.Check(t, os.Remove(dora.Path("node/config.json")))
 	dora.Run(bare).Exits(0)
 	fixture.Equal(t, string(fixture.File(t, dora.Path("node/config.json"))), config)
-	checkBareKeys(t, bare, dora, erin)
+	checkBareKeys(t, bare, alice, dora, erin)
 }
 
 // checkBareKeys joins with only the three keys. They take the place of the fingerprint only for a
 // member who has signed a root of that ledger.
-func checkBareKeys(t *testing.T, join string, active, inactive *orgs.Org) {
+func checkBareKeys(t *testing.T, join string, founder, active, inactive *orgs.Org) {
 	withKeysOf := func(o *orgs.Org) *orgs.Org {
 		bare := *o
 		bare.Dir = t.TempDir()
@@ -93,8 +93,16 @@ func checkBareKeys(t *testing.T, join string, active, inactive *orgs.Org) {
 		return &bare
 	}
 	withKeysOf(inactive).Run(join).Exits(exitRefused).PrintsStderr("never became active")
+	withNode := withKeysOf(founder) // active since before the new authority and the recovery
+	fixture.Check(t, os.Mkdir(withNode.Path("node"), 0o700))
+	fixture.Check(t, os.WriteFile(withNode.Path("node/config.json"),
+		fixture.File(t, founder.Path("node/config.json")), 0o600))
+	withNode.Run(join + " --address " + inactive.Address).Exits(exitUsage).
+		PrintsStderr("other addresses")
+	withNode.Run(join).Exits(0)
 	rebuilt := withKeysOf(active)
 	rebuilt.Run(join + " --fingerprint " + strings.Repeat("0", 40)).Exits(exitRefused)
+	rebuilt.Run(join + " --address " + founder.Address).Exits(exitUsage).PrintsStderr("its node at")
 	rebuilt.Run(join).Exits(0)
 	for _, name := range []string{"ca_cert.pem", "node/config.json", "node/operator_cert.pem"} {
 		fixture.Equal(t, string(fixture.File(t, rebuilt.Path(name))),

@@ -73,12 +73,14 @@ func (a app) newLateJoin(f *joinFlags, files credential.Reader,
 	if _, err := attest.NewVerifier(f.allow); err != nil {
 		return nil, err
 	}
+	if j.bare != nil {
+		j.at, err = f.forFolder(j.bare.Folder())
+		return j, err
+	}
 	if j.at, err = f.forFolder(j.folder); err != nil {
 		return nil, err
 	}
-	if j.folder != nil {
-		j.member, err = loadMember(j.folder.Profile, files)
-	}
+	j.member, err = loadMember(j.folder.Profile, files)
 	return j, err
 }
 
@@ -134,6 +136,9 @@ func (j *lateJoin) attempt(ctx context.Context, address string) error {
 	if err := j.checkPresent(ctx); err != nil {
 		return err
 	}
+	if err := j.rebuild(ctx); err != nil {
+		return err
+	}
 	if j.present.Organisations.ByMember(j.folder.Card.MemberID()).Active {
 		return nil
 	}
@@ -183,15 +188,20 @@ func (j *lateJoin) findAnchor(ctx context.Context, node follow.Source) ([]byte, 
 	return cert, err
 }
 
-// rebuild makes a folder of bare keys, once the ledger is verified.
+func (j *lateJoin) identity() (founding.Identity, error) {
+	if j.folder == nil {
+		return j.bare.FindIdentity(j.present)
+	}
+	return j.folder.Card.Identity, nil
+}
+
+// rebuild makes a folder of bare keys. It comes after all checks, since the next run in a folder
+// that has not joined would need a fingerprint.
 func (j *lateJoin) rebuild(ctx context.Context) (err error) {
 	if j.folder != nil {
 		return nil
 	}
 	if j.folder, err = j.complete(ctx, j.present); err != nil {
-		return err
-	}
-	if j.at, err = j.flags.forFolder(j.folder); err != nil {
 		return err
 	}
 	j.member, err = loadMember(j.folder.Profile, j.files)
@@ -209,10 +219,10 @@ func (j *lateJoin) checkPresent(ctx context.Context) error {
 	if j.progress.Discrepancies > 0 && j.flags.discrepancy != last {
 		return cmdutil.Refused(fmt.Errorf("the service did what its members had not decided, last in %s: ask them, and only then add --accept-discrepancy %[1]s", last))
 	}
-	if err := j.rebuild(ctx); err != nil {
+	id, err := j.identity()
+	if err != nil {
 		return err
 	}
-	id := j.folder.Card.Identity
 	if err := j.present.CheckCard(id); err != nil {
 		return err
 	}
