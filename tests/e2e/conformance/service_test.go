@@ -73,6 +73,7 @@ func startThree(now *testing.T, t testing.TB) *testService {
 	s := &testService{rules: standard, Service: service.Start(t, service.Options{
 		Nodes: 3, Members: founders, ChunkSize: "5MB", ElectionTimeout: 2 * time.Second,
 		SignatureDelay: "1000ms",
+		MaxBody:        "1MB", // CCF's default, which only this key applies to proposals too
 		Adjust:         adjustConfig,
 	})}
 	s.clock, s.cert = uint64(time.Now().Unix()), s.Cert() // after the time that opening it took

@@ -91,7 +91,7 @@ func TestVotesAtTheSameMoment(t *testing.T) {
 	}
 	w := startService(t, service.Options{
 		Nodes: 3, Members: 3, Constitution: constitutionWith(""),
-		ElectionTimeout: 5 * time.Second, Adjust: addRedirectingInterface,
+		ElectionTimeout: 5 * time.Second, Adjust: addRedirectingInterface, MaxBody: "1MB",
 	})
 	w.checkForwardAndRedirect()
 	v := &voteStorm{testService: w, nodes: w.connectAll()}
