@@ -105,11 +105,11 @@ var knownSeeds = map[string]int{
 	"let who waits wait for the bucket":                    5,
 	"do not look again when somebody begins to wait":       8,
 	"wait for a token, and then for the crowd":             16,
-	"a node that is not where it says":                     15,
+	"a node that is not where it says":                     69,
 	"code that no living node runs":                        120,
 	"while the service is recovered":                       6,
-	"one use too many":                                     140,
-	"the ledger secret before a new one":                   87,
+	"one use too many":                                     291,
+	"a second change before the first is committed":        21,
 }
 
 // TestMutations proves that the seeds find bugs.
