@@ -92,6 +92,9 @@ func TestPages(t *testing.T) {
 			}
 		}
 		for _, m := range inCode.FindAllStringSubmatch(text, -1) {
+			if m[1] == "node/config.json" { // of an organisation's folder
+				continue
+			}
 			if _, err := os.Stat(filepath.Join(root, m[1])); err != nil {
 				t.Errorf("%s names %s, which is not there", page, m[1])
 			}
