@@ -2,7 +2,6 @@ package history
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -12,13 +11,16 @@ import (
 	"concordat/ledger/base/jsondoc"
 )
 
-// aboutNodes matches the lines that get names. Others may quote what somebody wrote.
-var aboutNodes = regexp.MustCompile(`^(node|seat|operator|the move of|a seat|the seat) `)
+// isAboutNodes reports whether a line gets names. Others may quote what somebody wrote.
+func isAboutNodes(line string) bool {
+	starts := []string{"node ", "seat ", "operator ", "the move of ", "a seat ", "the seat "}
+	return slices.ContainsFunc(starts, func(s string) bool { return strings.HasPrefix(line, s) })
+}
 
 // nameOwners says whose nodes the event is about.
 func (x *entryCheck) nameOwners() {
 	ev := x.event
-	if !slices.ContainsFunc(ev.Effects, aboutNodes.MatchString) {
+	if !slices.ContainsFunc(ev.Effects, isAboutNodes) {
 		return
 	}
 	names := owners.Read(x.tx)
@@ -33,7 +35,7 @@ func (x *entryCheck) nameOwners() {
 	ev.Title = names.Label(ev.Title)
 	for _, lines := range [][]string{ev.Effects, ev.Sentences, ev.Remarks, ev.Discrepancies} {
 		for i, line := range lines {
-			if own, _, _ := strings.Cut(line, ": data "); aboutNodes.MatchString(own) {
+			if own, _, _ := strings.Cut(line, ": data "); isAboutNodes(own) {
 				lines[i] = names.Label(own) + line[len(own):]
 			}
 		}

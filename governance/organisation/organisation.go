@@ -9,7 +9,6 @@ import (
 	"crypto/sha256"
 	"encoding/pem"
 	"fmt"
-	"regexp"
 	"strings"
 
 	"concordat/ledger/base/escape"
@@ -48,13 +47,22 @@ type Node struct {
 	Status string `json:"status"`
 }
 
-var (
-	plainName  = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,39}$`)
-	optionalID = regexp.MustCompile(`^([0-9a-f]{64})?$`)
+const (
+	maxNameLength = 40
+	alphanumerics = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
 )
 
+func hasOnly(text, characters string) bool { return strings.Trim(text, characters) == "" }
+
+func isID(text string) bool {
+	return len(text) == 2*sha256.Size && hasOnly(text, "0123456789abcdef")
+}
+
 // IsName reports whether a name is safe in a file's name, a certificate and a terminal.
-func IsName(name string) bool { return plainName.MatchString(name) }
+func IsName(name string) bool {
+	return name != "" && len(name) <= maxNameLength &&
+		hasOnly(name[:1], alphanumerics) && hasOnly(name, alphanumerics+"._-")
+}
 
 // FromMember reads the record in a member's data, which may be any text.
 func FromMember(id string, data []byte) Organisation {
@@ -66,7 +74,7 @@ func FromMember(id string, data []byte) Organisation {
 	}
 	o.Name = name
 	operator, ok := fields.Get(OperatorField).Str()
-	if ok && optionalID.MatchString(operator) {
+	if ok && (operator == "" || isID(operator)) {
 		o.OperatorID, o.Recorded = operator, true
 	}
 	text, _ := fields.Get(OperatorCertField).Str()

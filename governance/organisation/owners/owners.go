@@ -3,8 +3,9 @@
 package owners
 
 import (
-	"regexp"
+	"slices"
 	"strings"
+	"unicode"
 
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
@@ -67,24 +68,35 @@ func (n Names) find(prefix string) (name string) {
 	return name
 }
 
-// mention matches an id after its noun, or after the ellipsis of the id before it in a list.
-var mention = regexp.MustCompile(`((?:^|'s | )(?:node|operator|seat|seat of)|…) ([0-9a-f]{8,64})\b`)
+// findAtStart returns the name for the id of at least 8 digits with which a word begins, or "".
+func (n Names) findAtStart(word string) string {
+	end := strings.IndexFunc(word+" ", func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_'
+	})
+	if end < 8 {
+		return ""
+	}
+	return n.find(word[:end])
+}
 
 // Label turns each "node 1a2b3c4d" of a sentence into "bob's node 1a2b3c4d", and does the same for
 // seats and operators.
 func (n Names) Label(sentence string) string {
-	return mention.ReplaceAllStringFunc(sentence, func(text string) string {
-		parts := mention.FindStringSubmatch(text)
-		before, id := parts[1], parts[2]
-		name, noun := n.find(id), strings.TrimSpace(before)
-		switch {
-		case name == "" || strings.HasPrefix(before, "'s"):
-			return text
-		case noun == "…":
-			return "… and " + name + "'s node " + id
-		case noun == "seat of":
-			return before + " " + name + "'s node " + id
+	words := strings.Split(sentence, " ")
+	isUnnamed := func(i int, nouns ...string) bool {
+		return i >= 0 && slices.Contains(nouns, words[i]) &&
+			(i == 0 || !strings.HasSuffix(words[i-1], "'s"))
+	}
+	for i := 1; i < len(words); i++ {
+		switch name := n.findAtStart(words[i]); {
+		case name == "":
+		case strings.HasSuffix(words[i-1], "…"): // the id before it in a list
+			words[i] = "and " + name + "'s node " + words[i]
+		case words[i-1] == "of" && isUnnamed(i-2, "seat"):
+			words[i] = name + "'s node " + words[i]
+		case isUnnamed(i-1, "node", "operator", "seat"):
+			words[i-1] = name + "'s " + words[i-1]
 		}
-		return strings.TrimSuffix(before, noun) + name + "'s " + noun + " " + id
-	})
+	}
+	return strings.Join(words, " ")
 }

@@ -43,9 +43,32 @@ func (d *voteCaveats) extractFromPreview(p *client.Preview) {
 	})
 }
 
+// rowTitles says what a row is, for the tables that people read. All others go by their names.
+var rowTitles = map[string]string{
+	"public:ccf.gov.modules":                        "File of the application",
+	"public:ccf.gov.modules_quickjs_bytecode":       "Compiled form of",
+	"public:ccf.gov.users.info":                     "Data of a user",
+	"public:ccf.gov.endpoints":                      "Endpoint of the application",
+	"public:ccf.gov.members.certs":                  "Certificate of a member",
+	"public:ccf.gov.users.accounts":                 "Account of a certificate",
+	"public:ccf.gov.users.current":                  "Certificate of an account",
+	"public:ccf.gov.users.certs":                    "Certificate of a user",
+	"public:ccf.gov.nodes.endorsed_certificates":    "Certificate of a node",
+	"public:ccf.gov.tls.ca_cert_bundles":            "Certificates of authorities",
+	"public:ccf.gov.constitution":                   "Constitution",
+	"public:ccf.gov.members.info":                   "Record of a member",
+	"public:ccf.gov.members.encryption_public_keys": "Recovery key of a member",
+	"public:ccf.gov.nodes.info":                     "Record of a node",
+	"public:ccf.gov.nodes.moves":                    "Move of the node of an operator",
+	"public:ccf.gov.nodes.reserved_seats":           "Seat for the node of an operator",
+	"public:ccf.gov.nodes.replacement":              "Rule for automatic node replacement",
+	"public:ccf.gov.certificates.renewal":           "Rule for automatic certificate renewal",
+}
+
 // rowDiff is a row that would change, fit for a page.
 type rowDiff struct {
 	Table   string     `json:"table"`
+	Title   string     `json:"title,omitempty"`
 	Key     string     `json:"key"`
 	Change  string     `json:"change"`
 	IsFile  bool       `json:"isFile"`
@@ -67,8 +90,8 @@ func extractDiffs(p *client.Preview) []rowDiff {
 		}
 		for _, r := range t.Rows {
 			*list = append(*list, rowDiff{
-				t.Table, escape.Exact(r.Key), r.Change, isFile, diff.RenderNumbered(r.Lines),
-				r.Omitted,
+				t.Table, rowTitles[t.Table], escape.Exact(r.Key), r.Change, isFile,
+				diff.RenderNumbered(r.Lines), r.Omitted,
 			})
 		}
 	}

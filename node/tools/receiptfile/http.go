@@ -3,15 +3,26 @@ package receiptfile
 import (
 	"bytes"
 	"fmt"
-	"regexp"
 )
 
 const receiptHeader = "x-concordat-receipt"
 
-// firstLine matches a status line or a header. `curl -v` puts "< " before both.
-var firstLine = regexp.MustCompile(`^(< )?(HTTP/\d|[A-Za-z0-9]+(-[A-Za-z0-9]+)+[ \t]*:)`)
-
-func isHTTP(text []byte) bool { return firstLine.Match(text) }
+// isHTTP reports whether a text begins with a status line, or with a header whose name has a
+// hyphen. `curl -v` puts "< " before both.
+func isHTTP(text []byte) bool {
+	const alphanumerics = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789"
+	text = bytes.TrimPrefix(text, []byte("< "))
+	if version, ok := bytes.CutPrefix(text, []byte("HTTP/")); ok {
+		return len(version) > 0 && '0' <= version[0] && version[0] <= '9'
+	}
+	name, _, hasColon := bytes.Cut(text, []byte(":"))
+	for part := range bytes.SplitSeq(bytes.TrimRight(name, " \t"), []byte("-")) {
+		if len(part) == 0 || len(bytes.Trim(part, alphanumerics)) > 0 {
+			return false
+		}
+	}
+	return hasColon && bytes.Contains(name, []byte("-"))
+}
 
 // response is a saved response, or some of its headers.
 type response struct {

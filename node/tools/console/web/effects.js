@@ -3,28 +3,6 @@
 
 import { Code, Id, Incomplete, Line, Notice, html } from "./shared/ui.js";
 
-/** Tables whose rows people read: what a row is. All others go by their names. */
-const known = /** @type {Record<string, string>} */ ({
-  "public:ccf.gov.modules": "File of the application",
-  "public:ccf.gov.modules_quickjs_bytecode": "Compiled form of",
-  "public:ccf.gov.users.info": "Data of a user",
-  "public:ccf.gov.endpoints": "Endpoint of the application",
-  "public:ccf.gov.members.certs": "Certificate of a member",
-  "public:ccf.gov.users.accounts": "Account of a certificate",
-  "public:ccf.gov.users.current": "Certificate of an account",
-  "public:ccf.gov.users.certs": "Certificate of a user",
-  "public:ccf.gov.nodes.endorsed_certificates": "Certificate of a node",
-  "public:ccf.gov.tls.ca_cert_bundles": "Certificates of authorities",
-  "public:ccf.gov.constitution": "Constitution",
-  "public:ccf.gov.members.info": "Record of a member",
-  "public:ccf.gov.members.encryption_public_keys": "Recovery key of a member",
-  "public:ccf.gov.nodes.info": "Record of a node",
-  "public:ccf.gov.nodes.moves": "Move of the node of an operator",
-  "public:ccf.gov.nodes.reserved_seats": "Seat for the node of an operator",
-  "public:ccf.gov.nodes.replacement": "Rule for automatic node replacement",
-  "public:ccf.gov.certificates.renewal": "Rule for automatic certificate renewal",
-});
-
 /** The classes of lines, by their first character. */
 const lineKinds = /** @type {Record<string, string>} */ ({
   "+": "added",
@@ -40,7 +18,7 @@ function RowDiff({ of: r }) {
   return html`<div class="file">
     <div class="row apart">
       <h3>
-        ${known[r.table] ?? html`<code><${Line} text=${r.table} /></code>`}
+        ${r.title ?? html`<code><${Line} text=${r.table} /></code>`}
         ${r.key && html`<code><${Line} text=${r.key} /></code>`} is ${r.change}
       </h3>
       <span class="small nowrap"
@@ -107,7 +85,7 @@ function facts(d) {
   for (const id of p.drops) add(`it would drop proposal ${id}`);
   for (const r of d.diffs ?? [])
     add(
-      `${known[r.table] ?? r.table} ${r.key} is ${r.change}`,
+      `${r.title ?? r.table} ${r.key} is ${r.change}`,
       r.lines.flatMap((/** @type {any} */ l) => (l.text[0] === "+" ? [] : l.text)).join("\n"),
     );
   return all;

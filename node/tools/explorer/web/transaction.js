@@ -4,7 +4,6 @@
 import {
   Card,
   Code,
-  Diff,
   Facts,
   Fault,
   Heading,
@@ -16,6 +15,15 @@ import {
 } from "./shared/ui.js";
 import { Did, Sign, When, aboutTime } from "./parts.js";
 import { Reminder } from "./verdict.js";
+
+/** @type {Record<string, string>} */
+const lineClasses = { "+": "added", "-": "removed" };
+
+/** @param {string} line */
+const diffLine = (line) => html`<div class=${lineClasses[line[0]] ?? ""}>${line}</div>`;
+
+/** The difference of two texts. A line that wraps continues indented. @param {{lines: string[]}} p */
+const Diff = ({ lines }) => html`<pre class="code">${lines.map(diffLine)}</pre>`;
 
 /** @param {{id: string, ledger: any}} p */
 export function Transaction({ id, ledger }) {

@@ -310,15 +310,6 @@ export function Time({ at, ago = false }) {
 export const Fault = ({ text }) =>
   html`<div role="alert">${text && html`<${Notice} kind="bad">${text}<//>`}</div>`;
 
-/** @type {Record<string, string>} */
-const changes = { "+": "added", "-": "removed" };
-
-/** @param {string} line */
-const diffLine = (line) => html`<div class=${changes[line[0]] ?? ""}>${line}</div>`;
-
-/** The difference of two texts. A line that wraps continues indented. @param {{lines: string[]}} p */
-export const Diff = ({ lines }) => html`<pre class="code">${lines.map(diffLine)}</pre>`;
-
 /** Code or data of others, in lines as those of a difference. @param {{text: string}} p */
 export const Code = ({ text }) =>
   html`<pre class="code">${text.split("\n").map((l) => html`<div>${l}</div>`)}</pre>`;
