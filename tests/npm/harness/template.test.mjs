@@ -102,8 +102,9 @@ function listPresent(name, paths) {
   return JSON.parse(runTests(dir)[0].output.join("\n"));
 }
 
-/** Members that every function, error or object has, and CCF's private ones. */
-const implicit = /^(length|name|prototype|constructor|toString|toLocaleString|valueOf|isError|_.*)$/;
+/** Members that every function, error or object has, and private ones. */
+const implicit =
+  /^(length|name|prototype|constructor|toString|toLocaleString|valueOf|isError|_.*|concordat:.*)$/;
 
 /** TypeScript puts members of instances on prototypes, and marks RegExp.$1 and its like deprecated. */
 const tolerated = /\.(prototype\.(lastIndex|next|errors)|RegExp\.(\$.|input|last\w+|\w+Context))$/;
