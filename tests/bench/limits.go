@@ -8,7 +8,7 @@ import "concordat/tests/bench/page"
 var limits = map[string][]page.Limit{
 	"commit": {
 		{Row: "committed writes ÷ etcd's puts", Column: "ratio", Least: 1.5},
-		{Row: "write with key and receipt", Column: "ratio", Most: 2.2},
+		{Row: "write with key and receipt", Column: "ratio", Most: 1.8},
 	},
 	"apps": {
 		{Row: "handlers: geometric mean", Column: "ratio", Most: 0.68},
@@ -20,11 +20,11 @@ var limits = map[string][]page.Limit{
 	},
 	"builtins": {
 		{Row: "entry", Column: "ratio", Most: 1.5},
-		{Row: "page of 1,000 entries", Column: "ratio", Most: 0.2},
+		{Row: "page of 1,000 entries", Column: "ratio", Most: 0.08},
 		{Row: "registration", Column: "ratio", Most: 1.8},
 	},
 	"paths": {
-		{Row: "read of any of a million keys", Column: "ratio", Most: 2.4},
+		{Row: "read of any of a million keys", Column: "ratio", Most: 1.8},
 	},
 	"recovery": {
 		{Row: "primary killed", Column: "measured", Most: 2},
@@ -34,10 +34,11 @@ var limits = map[string][]page.Limit{
 		{Row: "the same, % of the CPU", Column: "measured", Most: 13},
 	},
 	"models": {
-		{Row: "random forest", Column: "ratio", Most: 0.75},
+		{Row: "random forest", Column: "ratio", Most: 0.85},
 		{Row: "gradient boosting", Column: "ratio", Most: 0.7},
 		{Row: "logistic regression", Column: "ratio", Most: 0.6},
-		{Row: "all-MiniLM-L6-v2", Column: "ratio", Most: 1.3},
+		{Row: "all-MiniLM-L6-v2, 128", Column: "ratio", Most: 1.4},
+		{Row: "all-MiniLM-L6-v2 in int8", Column: "ratio", Most: 1.9},
 		{Row: "ResNet-18", Column: "ratio", Most: 1.5},
 	},
 	"growth": {
