@@ -298,14 +298,18 @@ type NetworkStatus struct {
 
 // Leader returns the primary of the newest view that any node knows of, if there is one.
 func (c *Cluster) Leader(ctx context.Context) (*sandbox.Node, error) {
+	return c.leaderAmong(ctx, c.unpausedNodes())
+}
+
+func (c *Cluster) leaderAmong(ctx context.Context, nodes []*sandbox.Node) (*sandbox.Node, error) {
 	var best NetworkStatus
-	for _, n := range c.unpausedNodes() {
+	for _, n := range nodes {
 		var s NetworkStatus
 		if c.getJSON(ctx, n, "/node/network", &s) == nil && s.Primary != "" && s.View > best.View {
 			best = s
 		}
 	}
-	for _, n := range c.unpausedNodes() {
+	for _, n := range nodes {
 		if n.ID == best.Primary {
 			return n, nil
 		}

@@ -73,7 +73,7 @@ func (c *Cluster) AddPending(ctx context.Context) (*sandbox.Node, error) {
 func (c *Cluster) trustNode(ctx context.Context, n *sandbox.Node, remove string) error {
 	var last error
 	for {
-		done, err := c.isReplacementDone(ctx, n.ID, remove)
+		done, err := c.isReplacementDone(ctx, n, remove)
 		if done {
 			return nil
 		}
@@ -97,9 +97,11 @@ func (c *Cluster) trustNode(ctx context.Context, n *sandbox.Node, remove string)
 	}
 }
 
-// isReplacementDone asks the primary whether the new node is trusted and the old one is not.
-func (c *Cluster) isReplacementDone(ctx context.Context, id, remove string) (bool, error) {
-	leader, err := c.Leader(ctx)
+// isReplacementDone asks the primary whether the new node is trusted and the old one is not. The
+// new node may be the primary by now, although it is not yet among the cluster's nodes.
+func (c *Cluster) isReplacementDone(ctx context.Context, n *sandbox.Node,
+	remove string) (bool, error) {
+	leader, err := c.leaderAmong(ctx, append(c.unpausedNodes(), n))
 	if err != nil {
 		return false, err
 	}
@@ -116,7 +118,7 @@ func (c *Cluster) isReplacementDone(ctx context.Context, id, remove string) (boo
 	}
 	in, out := false, true
 	for _, m := range group {
-		in = in || m.ID == id && m.Status == "Trusted"
+		in = in || m.ID == n.ID && m.Status == "Trusted"
 		out = out && (m.ID != remove || m.Status != "Trusted")
 	}
 	return in && out, nil
