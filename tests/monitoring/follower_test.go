@@ -13,10 +13,10 @@ func TestFollowersRaiseAlertsButNotForVotes(t *testing.T) {
 		scrapes
 		want []string
 	}{
-		{"alerts/vote", scrapes{"f", now, 3}, nil},
-		{"alerts/fork", scrapes{"f", now, 0}, nil},
-		{"alerts/fork", scrapes{"f", now, 1}, []string{"ConcordatFollowerDistrustsLedger f"}},
-		{"alerts/lag", scrapes{"f", now, 1}, []string{"ConcordatFollowerNeedsAttention f"}},
+		{"alerts/kind/vote", scrapes{"f", now, 3}, nil},
+		{"alerts/kind/fork", scrapes{"f", now, 0}, nil},
+		{"alerts/kind/fork", scrapes{"f", now, 1}, []string{"ConcordatFollowerDistrustsLedger f"}},
+		{"alerts/kind/lag", scrapes{"f", now, 1}, []string{"ConcordatFollowerNeedsAttention f"}},
 		{"verified_seqno", scrapes{"f", now, 9}, nil},
 		{"verified_seqno", scrapes{"f", 60, 9}, []string{"ConcordatFollowerDown f"}},
 	} {

@@ -21,7 +21,7 @@ type scrapes struct {
 	minutes, value int
 }
 
-// database has the scrapes of each series. A key NAME/KIND is a series with the label kind.
+// database has the scrapes of each series. A key NAME/LABEL/VALUE/... gives it more labels.
 type database map[string][]scrapes
 
 func TestOutagesRaiseAnAlert(t *testing.T) {
@@ -48,18 +48,8 @@ func TestOutagesRaiseAnAlert(t *testing.T) {
 // its job.
 func activeAlerts(t *testing.T, series database, at time.Time) (active []string) {
 	t.Helper()
-	groups, errs := rulefmt.Parse(read(t, "monitoring/alerts.yaml"), false, model.UTF8Validation,
-		promql, slog.New(slog.DiscardHandler))
-	if errs != nil {
-		t.Fatal(errs)
-	}
-	e := engine.NewEngine(engine.EngineOpts{MaxSamples: 1e6, Timeout: time.Minute, Parser: promql})
-	for _, rule := range groups.Groups[0].Rules {
-		query, err := e.NewInstantQuery(context.Background(), store(series), nil, rule.Expr, at)
-		if err != nil {
-			t.Fatal(err)
-		}
-		found, err := query.Exec(context.Background()).Vector()
+	for _, rule := range readRules(t) {
+		found, err := series.query(t.Context(), rule.Expr, at)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -68,6 +58,25 @@ func activeAlerts(t *testing.T, series database, at time.Time) (active []string)
 		}
 	}
 	return active
+}
+
+func readRules(t *testing.T) []rulefmt.Rule {
+	t.Helper()
+	groups, errs := rulefmt.Parse(read(t, "monitoring/alerts.yaml"), false, model.UTF8Validation,
+		promql, slog.New(slog.DiscardHandler))
+	if errs != nil {
+		t.Fatal(errs)
+	}
+	return groups.Groups[0].Rules
+}
+
+func (d database) query(ctx context.Context, text string, at time.Time) (engine.Vector, error) {
+	e := engine.NewEngine(engine.EngineOpts{MaxSamples: 1e6, Timeout: time.Minute, Parser: promql})
+	query, err := e.NewInstantQuery(ctx, store(d), nil, text, at)
+	if err != nil {
+		return nil, err
+	}
+	return query.Exec(ctx).Vector()
 }
 
 // store returns a database as the engine reads it.
@@ -90,9 +99,9 @@ func store(series database) storage.Queryable {
 }
 
 func (n scrapes) series(key string, instance int) engine.Series {
-	name, kind, _ := strings.Cut(key, "/")
-	s := engine.Series{Metric: labels.FromStrings("__name__", name,
-		"instance", string(rune('a'+instance)), "job", n.job, "kind", kind).WithoutEmpty()}
+	pairs := append(strings.Split("__name__/"+key, "/"),
+		"instance", string(rune('a'+instance)), "job", n.job)
+	s := engine.Series{Metric: labels.FromStrings(pairs...)}
 	for minute := range int64(n.minutes + 1) {
 		s.Floats = append(s.Floats, engine.FPoint{T: minute * 60_000, F: float64(n.value)})
 	}

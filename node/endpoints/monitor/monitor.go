@@ -188,6 +188,23 @@ func nodeState(r *scrapeState) (out []sample) {
 	return out
 }
 
+// nodeOwner lets alerts name an organisation.
+func nodeOwner(r *scrapeState) []sample {
+	if r.ledger == nil {
+		return nil
+	}
+	self, ok := r.list.ByID(r.Node.ID())
+	if !ok {
+		return nil
+	}
+	owner := tables.ReadOrganisations(r.tx).ByOperator(self.Row.Operator)
+	if owner == nil {
+		return nil
+	}
+	host, _, _ := net.SplitHostPort(self.Address) // "" if the row has no address
+	return []sample{newSample(1, owner.Name, host)}
+}
+
 // votersAlive needs the primary, which alone hears all others.
 func votersAlive(r *scrapeState) []sample {
 	if r.standing.Leadership != membership.Leader {

@@ -112,7 +112,11 @@ func newMemLedger(t *testing.T) memLedger {
 	for i, id := range ids {
 		address := fmt.Sprintf(`{"bind_address":"host%d.example:100"}`, i)
 		fixture.Check(t, tables.Nodes.Put(tx, id, tables.NodeInfo{
-			Status: tables.NodeTrusted, NodeToNodeInterface: jsondoc.Opaque(address),
+			Status: tables.NodeTrusted, NodeToNodeInterface: jsondoc.Opaque(address), Operator: id,
+		}))
+		record := fmt.Sprintf(`{"name":"bank%d","operator_id":%q}`, i, id)
+		fixture.Check(t, tables.Members.Put(tx, id, tables.MemberInfo{
+			Status: tables.MemberActive, MemberData: jsondoc.Opaque(record),
 		}))
 	}
 	fixture.Check(t, errors.Join(tables.ReplacingNodes.Put(tx, tables.ReplacementRule{Uses: 9}),
@@ -164,6 +168,7 @@ func TestSeriesOfAPrimary(t *testing.T) {
 	text := scrape(t, newMemLedger(t))
 	for _, want := range []string{
 		`build_info{go_version="go`, `node_state{state="PartOfNetwork"} 1`,
+		`node_owner{host="host0.example",owner="bank0"} 1`,
 		`node_state{state="Pending"} 0`, "service_open 1", "consensus_has_primary 1",
 		"consensus_is_primary 1", "consensus_view 2", "consensus_primary_changes_total 1",
 		"consensus_voters 3", "consensus_voters_alive 2", "service_recoveries 2",

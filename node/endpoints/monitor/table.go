@@ -19,6 +19,7 @@ type seriesSpec struct {
 var seriesTable = []seriesSpec{
 	{"build_info", "version,go_version,platform", "What runs here; always 1.", buildInfo},
 	{"node_state", "state", "1 for the state that the node is in, 0 for the others.", nodeState},
+	{"node_owner", "owner,host", "The organisation that runs this node, and the node's host for other nodes; 1 if the ledger has its record.", nodeOwner},
 	{"service_open", "", "Whether users are served.", boolSeries(func(r *scrapeState) bool { return r.Node.Ready("app") })},
 	{"service_recoveries", "", "How often the service was recovered; only while users are served.", recoveryCount},
 
