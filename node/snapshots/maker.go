@@ -255,7 +255,7 @@ func Collect(ctx context.Context, state *kv.Tx, b *snapshot.Builder) error {
 	sort.SliceStable(list, func(i, j int) bool { // public maps first
 		return domainOrder(list[i]) < domainOrder(list[j])
 	})
-	var read GCTrigger
+	read := GCTrigger(gcIntervalBytes - firstGCBytes)
 	for _, m := range list {
 		b.BeginMap(m.Name, m.Version)
 		state.Map(m.Name).ForEachVersion(func(r kv.Row) bool {
@@ -284,6 +284,10 @@ type GCTrigger int
 
 // gcIntervalBytes is how much of a state is handled between two collections.
 const gcIntervalBytes = 16 << 20
+
+// firstGCBytes is how much of a state is read before the first collection. That comes before the
+// sort takes its buffer, which can then reuse the garbage of earlier work, such as the scrubber's.
+const firstGCBytes = 512 << 10
 
 // CountBytes counts a row, and collects garbage if that is due.
 func (s *GCTrigger) CountBytes(size int) {
