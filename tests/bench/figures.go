@@ -199,8 +199,12 @@ func measureJoinMemory(s *benchService) (measureFunc, error) {
 	}, err
 }
 
+// minSnapshotGrowth is the buffer of a snapshot's sort. Less growth only means that the node had
+// free pages, and a ratio of two such figures would be noise.
+const minSnapshotGrowth = 16 << 20
+
 // measureSnapshotMemory returns by how much the memory of a node grows while it makes a snapshot. A
-// node frees its garbage after a large snapshot, so one comes first: used again, garbage would hide
+// node collects garbage during a large snapshot, so one comes first: used again, garbage would hide
 // a part of the growth.
 func measureSnapshotMemory(s *benchService) (measureFunc, error) {
 	n := s.nodes[0]
@@ -212,7 +216,8 @@ func measureSnapshotMemory(s *benchService) (measureFunc, error) {
 			return 0, err
 		}
 		size, err := n.takeSnapshot()
-		return float64(machine.PeakMemory(n.pid)-before) / float64(size), err
+		growth := max(machine.PeakMemory(n.pid)-before, minSnapshotGrowth)
+		return float64(growth) / float64(size), err
 	}, err
 }
 

@@ -40,9 +40,10 @@ func TestThePageHasEverySectionWithinItsLimits(t *testing.T) {
 	for _, s := range sections {
 		_, tables, _, err := page.Cut(text, s.name)
 		fixture.Check(t, err)
-		if tables != "" { // a new section is empty until its first run
-			fixture.NoError(t, sectionRun{}.checkLimits(s.name, tables))
+		if !strings.Contains(tables, "|---|") {
+			t.Errorf("the section %s has no table: run make figures SECTIONS=%[1]s", s.name)
 		}
+		fixture.NoError(t, sectionRun{}.checkLimits(s.name, tables))
 	}
 	for name := range limits {
 		fixture.Must(selectSections(name))(t)
