@@ -37,13 +37,27 @@ func checkPort(t *testing.T) int {
 	return 0
 }
 
+// stepTimeout lets a check that hangs write its logs before vmTimeout ends it.
+const stepTimeout = vmTimeout / 2
+
+func printLogsOfFailedCheck(t *testing.T, folder string) {
+	if !t.Failed() {
+		return
+	}
+	for _, file := range fixture.Must(filepath.Glob(filepath.Join(folder, "logs", "*")))(t) {
+		text := fixture.File(t, file)
+		t.Logf("the end of %s:\n%s", filepath.Base(file), text[max(0, len(text)-3000):])
+	}
+}
+
 // These machines are not isolated, so that they reach each other through the host's loopback.
 // Virtual nodes connect to nothing else.
 func TestTheCheckOfHardwareHoldsButIsNotConfidential(t *testing.T) {
 	dir, m := vmImage(t, image.SNP)
 	folder := t.TempDir()
+	t.Cleanup(func() { printLogsOfFailedCheck(t, folder) })
 	out := vmShell(t, folder, "%s --out . --port %d --timeout %s %s",
-		strings.Replace(checkCommand, "dist/machine/snp", dir, 1), checkPort(t), vmTimeout,
+		strings.Replace(checkCommand, "dist/machine/snp", dir, 1), checkPort(t), stepTimeout,
 		strings.Replace(vmFlags, "--isolated", "", 1)).exits(t, 3)
 	fixture.Contains(t, out, "held: the kernel starts, without ACPI's interpreter",
 		"held: a second machine joins", "held: a write is committed, and its receipt verifies",
