@@ -45,6 +45,8 @@ type Claims struct {
 	Method, Target    string
 	Request, Response Content
 	Status            int
+	// Signature is zero unless the request is a signed message.
+	Signature Signature
 	// AppClaims is the claims digest that the application set, zero for none.
 	AppClaims ledger.Digest
 	// Inference: AppClaims is of an inference that the node computed in this transaction.
@@ -66,6 +68,23 @@ type Credential struct {
 type Content struct {
 	Type   string
 	Digest ledger.Digest
+}
+
+// Signature names the last bytes of a signed request. With them a holder of the proof could send
+// the request again. So they are zeros in the proof, and under the digest of the request.
+type Signature struct {
+	Size   int
+	Digest ledger.Digest
+}
+
+// WithoutSignature returns a request with zeros for its last size bytes. It does not change body.
+func WithoutSignature(body []byte, size int) []byte {
+	if size <= 0 {
+		return body
+	}
+	unsigned := make([]byte, len(body))
+	copy(unsigned, body[:max(0, len(body)-size)])
+	return unsigned
 }
 
 // HasBody reports whether HTTP sends the body of a response. Claims have an empty one otherwise.
@@ -97,6 +116,11 @@ func (c *Claims) Encode() ([]byte, error) {
 	e.text(`,"target":`, c.Target)
 	e.text(`,"request_type":`, c.Request.Type)
 	e.digest(`,"request_digest":`, &c.Request.Digest)
+	if c.Signature.Size > 0 {
+		e.literal(`,"signature_size":`)
+		e.b = strconv.AppendInt(e.b, int64(c.Signature.Size), 10)
+		e.digest(`,"signature_digest":`, &c.Signature.Digest)
+	}
 	e.literal(`,"status":`)
 	e.b = strconv.AppendInt(e.b, int64(c.Status), 10)
 	e.text(`,"response_type":`, c.Response.Type)

@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"fmt"
 
+	"concordat/ledger/answer"
 	"concordat/ledger/receipt"
 )
 
@@ -27,10 +28,17 @@ const (
 type Proof struct {
 	// Claims are the bytes in the header x-concordat-proof.
 	Claims []byte
-	// Request and Response are the bodies.
+	// Request and Response are the bodies. A signed request has zeros for its signature.
 	Request, Response []byte
 	// Receipt is JSON or COSE, as a node sends it.
 	Receipt []byte
+}
+
+// New returns the proof of a request as it was sent. It leaves out the request's signature.
+func New(claims, request, response, receipt []byte) *Proof {
+	var w wireClaims
+	_ = json.Unmarshal(claims, &w) // Verify refuses damaged claims
+	return &Proof{claims, answer.WithoutSignature(request, w.SignatureSize), response, receipt}
 }
 
 // Marshal returns the one encoding of the file. No member is named "receipt": a verifier that knows

@@ -23,6 +23,8 @@ type wireClaims struct {
 	Inference, Wrote bool
 	RequestType      string `json:"request_type"`
 	RequestDigest    string `json:"request_digest"`
+	SignatureSize    int    `json:"signature_size"`
+	SignatureDigest  string `json:"signature_digest"`
 	ResponseType     string `json:"response_type"`
 	ResponseDigest   string `json:"response_digest"`
 	AppClaims        string `json:"claims_digest"`
@@ -45,6 +47,9 @@ func ParseClaims(text []byte) (*answer.Claims, error) {
 		Request:  answer.Content{Type: w.RequestType, Digest: digest(w.RequestDigest)},
 		Response: answer.Content{Type: w.ResponseType, Digest: digest(w.ResponseDigest)},
 		Status:   w.Status, Inference: w.Inference, Wrote: w.Wrote,
+	}
+	if w.SignatureSize > 0 {
+		c.Signature = answer.Signature{Size: w.SignatureSize, Digest: digest(w.SignatureDigest)}
 	}
 	if w.AppClaims != "" {
 		c.AppClaims = digest(w.AppClaims)

@@ -15,12 +15,12 @@ import (
 	"concordat/tests/fixture"
 )
 
-func verifyFile(file []byte, cert string) error {
+func verifyFile(file []byte, cert string, o receipt.Options) error {
 	p, err := Parse(file)
 	if err != nil {
 		return err
 	}
-	return fixture.Err(p.Verify([]byte(cert), receipt.Options{}))
+	return fixture.Err(p.Verify([]byte(cert), o))
 }
 
 func isRefusal(err error) bool {
@@ -33,10 +33,12 @@ func TestVectors(t *testing.T) {
 		fixture.Write(t, vectorsFile, append(text, '\n'))
 	}
 	for _, v := range []vectors{loadVectors(t), makeVectors(t)} {
-		fixture.Equal(t, len(v.Proofs), 31)
+		fixture.Equal(t, len(v.Proofs), 40)
 		fixture.Equal(t, answer.BundleDigest(fixture.Must(jsondoc.Parse(v.Bundle))(t)), v.AppDigest)
 		for _, c := range v.Proofs {
-			err := verifyFile([]byte(c.File), v.Certificates[c.Trust])
+			o := receipt.Options{Claims: c.Claims}
+			o.TxID, _ = ledger.ParseTxID(c.TxID) // zero for none
+			err := verifyFile([]byte(c.File), v.Certificates[c.Trust], o)
 			fixture.FailsOrNoError(t, err, c.Why, c.Name)
 		}
 	}
@@ -48,11 +50,11 @@ func TestEveryChangedByteIsRefused(t *testing.T) {
 	for _, form := range []string{"JSON", "COSE"} {
 		p := n.prove(form, answer.Claims{Status: 200}, "a", "bc")
 		file := p.Marshal()
-		fixture.Check(t, verifyFile(file, string(n.service.PEM)))
+		fixture.Check(t, verifyFile(file, string(n.service.PEM), receipt.Options{}))
 		for i := range file {
 			for _, bit := range []byte{1, 0x20} {
 				file[i] ^= bit
-				if !isRefusal(verifyFile(file, string(n.service.PEM))) ||
+				if !isRefusal(verifyFile(file, string(n.service.PEM), receipt.Options{})) ||
 					!Resembles(file) && fixture.Err(receipt.ParseEither(file)) == nil {
 					t.Errorf("%s: byte %d may be %q", form, i, file[i])
 				}
@@ -131,7 +133,7 @@ func FuzzParts(f *testing.F) {
 		if err == nil && (!Resembles(file) || !bytes.Equal(p.Marshal(), file)) {
 			t.Error("a second encoding")
 		}
-		p = fixture.Must(Parse((&Proof{Claims: claims, Receipt: r}).Marshal()))(t)
+		p = fixture.Must(Parse(New(claims, []byte("request"), nil, r).Marshal()))(t)
 		if _, err := p.Validate(); err != nil && !isRefusal(err) {
 			t.Error(err)
 		}

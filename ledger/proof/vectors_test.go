@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"flag"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -15,6 +16,7 @@ import (
 	"concordat/ledger/answer"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
+	"concordat/ledger/cosign"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
@@ -35,11 +37,14 @@ type vectors struct {
 }
 
 type vector struct {
-	Name  string `json:"name"`
-	Trust string `json:"trust"`
-	Valid bool   `json:"valid"`
-	Why   string `json:"why,omitempty"`
-	File  string `json:"file"`
+	Name   string `json:"name"`
+	Trust  string `json:"trust"`
+	Valid  bool   `json:"valid"`
+	Why    string `json:"why,omitempty"`
+	Claims []byte `json:"claims,omitempty"`
+	TxID   string `json:"txid,omitempty"`
+	Sent   []byte `json:"sent,omitempty"`
+	File   string `json:"file"`
 }
 
 func loadVectors(t testing.TB) (v vectors) {
@@ -131,7 +136,8 @@ func makeVectors(t *testing.T) vectors {
 	}}
 	v.AppDigest = answer.BundleDigest(fixture.Must(jsondoc.Parse(v.Bundle))(t))
 	add := func(name, trust, why string, file []byte) {
-		v.Proofs = append(v.Proofs, vector{name, trust, why == "", why, string(file)})
+		v.Proofs = append(v.Proofs,
+			vector{Name: name, Trust: trust, Valid: why == "", Why: why, File: string(file)})
 	}
 	user, asJSON := ledger.Digest{3}.Hex(), answer.Content{Type: "application/json"}
 	refusal := answer.Claims{
@@ -169,6 +175,14 @@ func makeVectors(t *testing.T) vectors {
 		withReceipt(replace(good.Receipt, `"ab0000`, `"AB0000`)))
 	add("text before a certificate", "service", foreign,
 		withReceipt(replace(good.Receipt, `-----BEGIN`, `paid\n-----BEGIN`)))
+	cosigned := fixture.Must(receipt.Parse(good.Receipt))(t)
+	statement := cosign.Statement{
+		Nodes: []string{cosigned.NodeID},
+		Roots: []cosign.Root{{ID: ledger.TxID{View: 2, Seqno: 8}, Root: cosigned.Root()}},
+	}
+	cosigned.Cosignatures = &cosign.Signed{Statement: statement}
+	cosigned.Cosignatures.Add(fixture.Must(cosign.Sign(rand.Reader, n.node.Key, &statement))(t))
+	add("co-signatures", "service", "would stay unchecked", withReceipt(cosigned.Marshal()))
 
 	good = n.prove("COSE", refusal, `{"bid":50}`, `{"error":"zu spät"}`)
 	message := fixture.Must(cose.ParseSign1(good.Receipt))(t)
@@ -204,5 +218,49 @@ func makeVectors(t *testing.T) vectors {
 		Method: "PUT", Target: "/blob", Status: 204, Wrote: true, AppClaims: ledger.Digest{4},
 	}, strings.Repeat("\xff\x00\xfb", 3), "")
 	add("a binary write to a program, by token", "service", "", write.Marshal())
+	v.Proofs = slices.Concat(v.Proofs, n.signedVectors(refusal), n.demandVectors())
 	return v
+}
+
+func newVector(name, why string, p Proof) vector {
+	return vector{Name: name, Trust: "service", Valid: why == "", Why: why, File: string(p.Marshal())}
+}
+
+func (n *notary) signedVectors(c answer.Claims) []vector {
+	signer := cose.RequestHeader{Kid: c.Caller[0].ID}
+	sent := fixture.Must(cose.SignUser(rand.Reader, pki.Key(n), signer, []byte(`{"bid":50}`)))(n)
+	m := fixture.Must(cose.ParseSign1(sent))(n)
+	c.Caller = []answer.Credential{{Policy: "user_cose_sign1", ID: signer.Kid}}
+	c.Request.Type = "application/cose"
+	c.Signature = answer.Signature{Size: len(m.Signature), Digest: sha256.Sum256(m.Signature)}
+	m.Signature = make([]byte, len(m.Signature))
+	p := n.prove("COSE", c, string(m.Marshal()), "{}")
+	genuine, whole, other := newVector("a signed request", "", p), p, p
+	genuine.Sent, whole.Request, other.Request = sent, sent, replace(p.Request, ":50", ":90")
+	return []vector{
+		genuine, newVector("a signed request with its signature", "the request in", whole),
+		newVector("a signed request with another payload", "the request in", other),
+	}
+}
+
+// demandVectors are genuine proofs, of which a verifier demands something.
+func (n *notary) demandVectors() (list []vector) {
+	const inferred = `{"version":"concordat-inference/1"}`
+	for _, c := range []struct {
+		name, set, demanded, txID string
+		inference                 bool
+		why                       string
+	}{
+		{"the app's claims", "paid", "paid", "2.7", false, ""},
+		{"other claims", "paid", "owed", "2.7", false, "the claims shown have"},
+		{"another transaction", "paid", "paid", "2.6", false, "about transaction 2.7"},
+		{"an inference", inferred, inferred, "", true, ""},
+		{"an app's claims as an inference", inferred, inferred, "", false, "no model gave them"},
+	} {
+		claims := answer.Claims{AppClaims: sha256.Sum256([]byte(c.set)), Inference: c.inference}
+		v := newVector("demanded: "+c.name, c.why, n.prove("COSE", claims, "", ""))
+		v.Claims, v.TxID = []byte(c.demanded), c.txID
+		list = append(list, v)
+	}
+	return list
 }

@@ -24,7 +24,7 @@ type Verified struct {
 	TxID ledger.TxID
 	// Claims name application, caller, method, target and status: compare them with your own.
 	Claims *answer.Claims
-	// Request and Response are the bodies.
+	// Request and Response are the bodies. A signed request has zeros for its signature.
 	Request, Response []byte
 }
 

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"slices"
 	"testing"
 
 	"concordat/ledger"
@@ -15,11 +16,13 @@ import (
 type verdictVectors struct {
 	Certificates     map[string]string
 	App              string `json:"app_digest"`
-	Receipts, Proofs []struct {
-		Name, Trust, TxID, File string
-		Valid                   bool
-		Receipt, Claims         []byte
-	}
+	Receipts, Proofs []verdictVector
+}
+
+type verdictVector struct {
+	Name, Trust, TxID, File string
+	Valid                   bool
+	Receipt, Claims, Sent   []byte
 }
 
 func loadVerdicts(t *testing.T, file string) (v verdictVectors) {
@@ -67,4 +70,15 @@ func TestAResultHasItsProofOrItsReceipt(t *testing.T) {
 	fixture.SlicesEqual(t, newResult(p.Request, a).Proof, p.Receipt)
 	a.Header.Set("x-concordat-proof", base64.RawURLEncoding.EncodeToString(p.Claims))
 	fixture.Equal(t, string(newResult(p.Request, a).Proof), file)
+}
+
+func TestTheProofOfASignedRequestLacksItsSignature(t *testing.T) {
+	list := loadVerdicts(t, "proofs.json").Proofs
+	c := list[slices.IndexFunc(list, func(c verdictVector) bool { return c.Sent != nil })]
+	p, sent := fixture.Must(proof.Parse([]byte(c.File)))(t), slices.Clone(c.Sent)
+	a := &Answer{Header: http.Header{}, Body: p.Response}
+	a.Header.Set(receiptHeader, base64.RawURLEncoding.EncodeToString(p.Receipt))
+	a.Header.Set("x-concordat-proof", base64.RawURLEncoding.EncodeToString(p.Claims))
+	fixture.Equal(t, string(newResult(sent, a).Proof), c.File)
+	fixture.SlicesEqual(t, sent, c.Sent) // a retry needs it
 }

@@ -59,8 +59,7 @@ func newResult(request []byte, a *Answer) *Result {
 	r.Proof = receipt
 	if text := a.Header.Get(answer.Header); text != "" {
 		claims, _ := base64.RawURLEncoding.DecodeString(text) // Verify refuses damaged ones
-		p := proof.Proof{Claims: claims, Request: request, Response: a.Body, Receipt: receipt}
-		r.Proof = p.Marshal()
+		r.Proof = proof.New(claims, request, a.Body, receipt).Marshal()
 	}
 	return r
 }

@@ -22,11 +22,11 @@ func (c *Client) Proof(ctx context.Context, request []byte, a *Answer) (*proof.P
 	if err != nil || len(claims) == 0 || a.TxID().IsZero() {
 		return nil, ErrUnproven
 	}
-	p := &proof.Proof{Claims: claims, Request: request, Response: a.Body}
-	p.Receipt, err = c.receiptOfAnswer(ctx, a)
+	receipt, err := c.receiptOfAnswer(ctx, a)
 	if err != nil {
 		return nil, err
 	}
+	p := proof.New(claims, request, a.Body, receipt)
 	if _, err := p.Validate(); err != nil {
 		return nil, err
 	}

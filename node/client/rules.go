@@ -12,6 +12,8 @@ const (
 	waitHeader    = "X-Concordat-Wait"
 	readHeader    = "X-Concordat-Read"
 	receiptHeader = "X-Concordat-Receipt"
+	// readOnlyHeader keeps a GET from writing, which its retries would do again.
+	readOnlyHeader = "X-Concordat-Readonly"
 	// keyHeader is not in its canonical form, which would let net/http resend the request unseen.
 	keyHeader = "idempotency-key"
 )
@@ -44,6 +46,9 @@ func (s *callState) setHeaders(h http.Header) {
 	wait := "committed+receipt"
 	if s.proof {
 		wait = "committed+proof"
+	}
+	if !s.writes {
+		h.Set(readOnlyHeader, "true")
 	}
 	delete(h, keyHeader)
 	switch {

@@ -85,6 +85,7 @@ func (c retryCase) run(t *testing.T) {
 		fixture.Equal(t, r.URL.Scheme, "https")
 		fixture.Equal(t, r.Header.Get(waitHeader), a.Wait)
 		fixture.Equal(t, r.Header.Get(readHeader) == "linearizable", c.Read)
+		fixture.Equal(t, r.Header.Get(readOnlyHeader) == "true", c.Read)
 		fixture.Equal(t, got != "", strings.HasSuffix(a.Wait, ";idempotent"), "has a key")
 		fixture.Equal(t, got == "" || got == key, true, "keeps its key")
 		return a

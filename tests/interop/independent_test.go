@@ -140,7 +140,7 @@ func TestProofsOfAnswersAreCheckedByTheirPage(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), findPython(t), "-B",
 		filepath.Join(root, "tests", "interop", "independent", "answers.py"),
 		filepath.Join(root, "tests", "vectors", "testdata", "proofs.json")).CombinedOutput()
-	fixture.Equal(t, string(out), "31 verdicts agree\n", err)
+	fixture.Equal(t, string(out), "40 verdicts agree\n", err)
 }
 
 // expectVerified checks that the verifier accepts some files, and returns its output.

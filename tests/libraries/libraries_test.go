@@ -3,6 +3,7 @@
 package libraries
 
 import (
+	"bytes"
 	"flag"
 	"fmt"
 	"os"
@@ -73,6 +74,7 @@ func (b *bank) verifyProofs(t *testing.T, p *program) {
 		verdict := fixture.Must(file.Verify(authority, options))(t, p.name)
 		fixture.Equal(t, string(file.Response), fmt.Sprintf(`{"moved":%d}`, i+1), p.name)
 		fixture.Equal(t, verdict.Answer.Caller[0].Policy, p.policy, p.name)
+		fixture.Equal(t, bytes.HasSuffix(file.Request, make([]byte, 64)), p.policy == "user_cose_sign1", p.name)
 	}
 	for path, status := range map[string]string{p.proofPath(1): "200", p.path("refusal.proof"): "409"} {
 		b.orgs[0].Run("concordat receipt verify " + path + " --service-cert " + b.config.CA).

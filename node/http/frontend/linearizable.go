@@ -46,3 +46,16 @@ func (c *Context) linearizableWriteError() error {
 		"%s: %s is for endpoints that cannot write, and %s %s may write: leave the header out, or declare the endpoint readonly.",
 		headerRead, readLinearizable, c.Endpoint.Verb, c.Endpoint.fullPath)
 }
+
+// headerReadOnly forbids a GET to write, so that its client may retry it.
+const headerReadOnly = "x-concordat-readonly"
+
+// checkMayWrite refuses the writes of a handler whose caller only wants to read.
+func (c *Context) checkMayWrite() error {
+	if c.Req.Method != http.MethodGet || c.onlyProves || c.Req.Get(headerReadOnly) == "" {
+		return nil
+	}
+	return Errorf(http.StatusBadRequest, CodeInvalidHeaderValue,
+		"GET %s writes, and a read with "+headerReadOnly+" may not: give the endpoint another method, or send a plain GET.",
+		c.Endpoint.fullPath)
+}

@@ -447,6 +447,9 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	if c.headRequest != nil {
 		return ledger.TxID{}, droppedRun{c.headWritesError()}
 	}
+	if err := c.checkMayWrite(); err != nil {
+		return ledger.TxID{}, droppedRun{err}
+	}
 	if full := c.Frontend.cfg.DiskFull; full != nil && full(c.Actor) {
 		return ledger.TxID{}, refusal.ErrDiskFull
 	}

@@ -9,6 +9,7 @@ import (
 	"net/http"
 
 	"concordat/ledger/answer"
+	"concordat/ledger/cose"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
 )
@@ -141,13 +142,15 @@ func (c *Context) bindClaims() error {
 	if !answer.HasBody(req.Method, resp.Status) {
 		resp.Body = nil
 	}
+	signature := findSignature(req.Body)
+	request := answer.WithoutSignature(req.Body, signature.Size)
 	var credentials [2]answer.Credential
 	claims := answer.Claims{
 		App: c.Endpoint.ProvenApp(c), Caller: appendCredentials(credentials[:0], c.Caller),
 		Method: req.Method, Target: req.Target, Status: resp.Status, Wrote: !c.onlyProves,
-		Request:   answer.Content{Type: req.Get(contentType), Digest: sha256.Sum256(req.Body)},
+		Request:   answer.Content{Type: req.Get(contentType), Digest: sha256.Sum256(request)},
 		Response:  answer.Content{Type: resp.Get(contentType), Digest: sha256.Sum256(resp.Body)},
-		AppClaims: c.opts.Claims, Inference: c.opts.Stamp,
+		AppClaims: c.opts.Claims, Inference: c.opts.Stamp, Signature: signature,
 	}
 	rand.Read(claims.Salt[:])
 	text, err := claims.Encode()
@@ -158,6 +161,20 @@ func (c *Context) bindClaims() error {
 	c.opts.Claims, c.opts.Stamp, c.opts.Answer = sha256.Sum256(text), false, true
 	resp.Set(answer.Header, base64.RawURLEncoding.EncodeToString(text))
 	return nil
+}
+
+// findSignature names the signature of a body that is a signed request. The policy that admitted
+// the caller and the content-type do not count: whoever repeats the request chooses both.
+func findSignature(body []byte) answer.Signature {
+	const maxSize = 132 // on P-521
+	if len(body) == 0 || body[0]>>5 != cose.MajorTag {
+		return answer.Signature{} // without the allocation of an error
+	}
+	m, err := cose.ParseUser(body)
+	if err != nil || len(m.Signature) > maxSize || !bytes.HasSuffix(body, m.Signature) {
+		return answer.Signature{}
+	}
+	return answer.Signature{Size: len(m.Signature), Digest: sha256.Sum256(m.Signature)}
 }
 
 func appendCredentials(list []answer.Credential, id *Identity) []answer.Credential {

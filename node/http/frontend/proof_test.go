@@ -2,6 +2,7 @@ package frontend
 
 import (
 	"context"
+	"crypto/rand"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
@@ -11,9 +12,11 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/answer"
+	"concordat/ledger/cose"
 	"concordat/ledger/proof"
 	"concordat/node/http/server"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // eagerLedger commits as soon as somebody waits.
@@ -45,7 +48,9 @@ func newProvingWorld(t *testing.T, change func(*Config)) *provingWorld {
 		read := write
 		read.Verb, read.Mode = "GET", ReadOnly
 		read.Forwarding, read.Idempotency = ForwardNever, nil
-		c.addToApp(write, read)
+		mayWrite := read
+		mayWrite.Path, mayWrite.Mode = "/w/{status}", ReadWrite
+		c.addToApp(write, read, mayWrite)
 		c.Receipt = func(context.Context, ledger.TxID, ReceiptFormat) ([]byte, error) {
 			return []byte("r"), nil
 		}
@@ -130,6 +135,54 @@ func TestClaimsNameRequestAndResponse(t *testing.T) {
 	fixture.Equal(t, empty.Salt == got.Salt, false)
 	kept := w.claimsOf(w.prove("POST", "/app/p/200?kept"))
 	fixture.Equal(t, kept.Status == 500 && kept.Wrote, true)
+}
+
+// No policy looks at these signatures, but that of another endpoint would accept them.
+func TestClaimsNeedNoSignatureOfARequest(t *testing.T) {
+	w, key := newProvingWorld(t, nil), pki.Key(t)
+	header := cose.RequestHeader{Kid: "k", Type: cose.TypeProposal, CreatedAt: 1}
+	signed := fixture.Must(cose.SignUser(rand.Reader, key, header, []byte("pay")))(t)
+	oversized := fixture.Must(cose.ParseSign1(signed))(t)
+	size := len(oversized.Signature)
+	oversized.Signature = []byte(strings.Repeat("x", 133))
+	for body, withheld := range map[string]int{
+		string(signed):                  size,
+		"\xd8\x12" + string(signed[1:]): size,
+		"\xd9\xd9\xf7" + string(signed): size,
+		string(oversized.Marshal()):     0,
+		"\xd2 is no message":            0,
+
+		string(fixture.Must(cose.SignGov(rand.Reader, key, header, nil))(t)): size,
+	} {
+		want := []byte(body)
+		clear(want[len(want)-withheld:])
+		for _, call := range [][2]string{{"POST", "200"}, {"POST", "409"}, {"GET", "200"}} {
+			c := w.claimsOf(w.call(call[0], "/app/p/"+call[1], body, headerWait, answer.Wait, "user", "u"))
+			fixture.Equal(t, c.Request.Digest, sha256.Sum256(want), call)
+			fixture.Equal(t, c.Signature.Size, withheld)
+			signature := []byte(body[len(body)-withheld:])
+			fixture.Equal(t, c.Signature.Digest == sha256.Sum256(signature), withheld > 0)
+		}
+	}
+}
+
+func TestAReadOnlyRequestCannotWrite(t *testing.T) {
+	primary := newProvingWorld(t, nil)
+	backup := newProvingWorld(t, func(c *Config) { c.Forwarder = &forwardingPair{at: primary.world} })
+	backup.ledger.backup, backup.primary = true, "primary"
+	header := []string{headerReadOnly, "true"}
+	for _, r := range []*server.Response{
+		primary.call("GET", "/app/w/200?write", "", header...),
+		primary.prove("GET", "/app/w/200?write", header...),
+		backup.prove("GET", "/app/w/200?write", header...),
+	} {
+		fixture.Contains(t, formatResponse(r), "400 ", "GET /app/w/{status} writes")
+		fixture.Equal(t, r.Get(answer.Header), "")
+	}
+	fixture.Equal(t, primary.ownRows(), 0)
+	fixture.Equal(t, primary.call("GET", "/app/w/200", "", header...).Status, 200)
+	fixture.Equal(t, primary.claimsOf(primary.prove("GET", "/app/w/200", header...)).Wrote, false)
+	fixture.Equal(t, primary.claimsOf(primary.prove("GET", "/app/w/200?write")).Wrote, true)
 }
 
 func TestAProvenRefusalKeepsNothingOfItsRun(t *testing.T) {

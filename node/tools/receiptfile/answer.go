@@ -47,6 +47,10 @@ func DescribeAnswer(p *proof.Proof, c *answer.Claims) []Fact {
 	} else {
 		facts = append(facts, describeBody("request", c.Request.Type, p.Request)...)
 	}
+	if c.Signature.Size > 0 {
+		facts = append(facts,
+			Fact{"left out", "the request's signature, whose SHA-256 is " + c.Signature.Digest.Hex()})
+	}
 	effect := ", and changed nothing"
 	if c.Wrote {
 		effect = ", and its writes were committed"

@@ -131,12 +131,18 @@ func testSigned(m market) {
 		fixture.Contains(m, r.Header.Get("Access-Control-Expose-Headers"), name)
 		return fixture.Must(base64.RawURLEncoding.DecodeString(r.Header.Get(name)))(m)
 	}
-	p := proof.Proof{
-		Claims: part(answer.Header), Request: body, Response: []byte(r.Body),
-		Receipt: part("x-concordat-receipt"),
-	}
+	p := proof.New(part(answer.Header), body, []byte(r.Body), part("x-concordat-receipt"))
 	fixture.Write(m, m.path("signed"), p.Marshal())
 	m.verify("signed").Exits(0).Prints("by user_cose_sign1: "+signer.Kid, "signed    Carol", "COSE")
+
+	// Here the certificate admits the caller, and nothing looks at the signature.
+	m.call("certified", "/js/2", "--as", "user0", "-d", "@"+fixture.Save(m, "message", body)).Fails()
+	signature := fixture.Must(cose.ParseUser(body))(m).Signature
+	for _, name := range []string{"signed", "certified"} {
+		m.verify(name).Exits(0).Prints(fmt.Sprintf("signature, whose SHA-256 is %x", sha256.Sum256(signature)))
+		held := fixture.Must(proof.Parse(fixture.File(m, m.path(name))))(m).Request
+		service.Send(m, m.HTTP(""), "POST", m.Backups()[0].URL+"/js/3", header, string(held)).Must(401)
+	}
 }
 
 func testForgeries(m market) {

@@ -58,7 +58,8 @@ def cose_leaf(receipt: bytes, trusted: str, is_authority: bool) -> tuple[str, by
     return evidence, cose_receipt(receipt, signer(chain, trusted, is_authority), [])[2]
 
 
-def verify(file: bytes, trusted: str, is_authority: bool) -> None:
+def verify(case: dict[str, Any], trusted: str, is_authority: bool) -> None:
+    file = case["file"].encode()
     members = json.loads(file)
     parts = [base64.urlsafe_b64decode(members[name] + "==") for name in PARTS]
     need(build(parts) == file, "another encoding")
@@ -70,6 +71,11 @@ def verify(file: bytes, trusted: str, is_authority: bool) -> None:
     need(claims["version"] == "concordat-answer/1", "another version")
     need(claims["request_digest"] == sha(request).hex(), "another request")
     need(claims["response_digest"] == sha(response).hex(), "another response")
+    need(case.get("txid") in (None, evidence.split(":")[1]), "another transaction")
+    if "claims" in case:
+        demanded = base64.b64decode(case["claims"])
+        need(claims.get("claims_digest") == sha(demanded).hex(), "other claims")
+        need(claims.get("inference") or not demanded.startswith(b'{"version":"concordat-inference/'), "no inference")
 
 
 def app_digest(bundle: dict[str, Any]) -> str:
@@ -89,7 +95,7 @@ def main() -> None:
     for case in vectors["proofs"]:
         refusal = None
         try:
-            verify(case["file"].encode(), vectors["certificates"][case["trust"]], case["trust"] == "authority")
+            verify(case, vectors["certificates"][case["trust"]], case["trust"] == "authority")
         except Refused as error:
             refusal = error
         need((refusal is None) == case["valid"], f"{case['name']}: {refusal}")

@@ -169,6 +169,7 @@ def test_reads_are_linearizable_by_default(serve: Any, connect: Any) -> None:
     client.read("/app/notes", proof=True)
     asked = [(r.headers["x-concordat-read"], r.headers["x-concordat-wait"]) for r in node.seen]
     assert asked == [("linearizable", None), (None, None), (None, "committed+proof")]
+    assert all(r.headers["x-concordat-readonly"] == "true" for r in node.seen)
 
 
 def test_pages_resume_at_another_node(serve: Any, connect: Any) -> None:

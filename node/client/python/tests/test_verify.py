@@ -4,11 +4,12 @@ import base64
 import json
 from collections.abc import Iterator
 from contextlib import suppress
+from hashlib import sha256
 from pathlib import Path
 from typing import Any
 
 import pytest
-from concordat import VerificationError, verify
+from concordat import Result, VerificationError, verify
 from concordat._cose import decode
 from concordat._proof import decode_base64url, encode_proof
 
@@ -77,6 +78,16 @@ def test_no_changed_byte_of_a_bare_receipt_proves_something_else(first_byte: byt
         with suppress(VerificationError):
             assert verify(changed, case["trusted"]) == verdict
             assert first_byte == b"{"  # only JSON has other spellings, such as upper-case hex
+
+
+def test_the_proof_of_a_signed_request_lacks_its_signature() -> None:
+    case = next(c for c in PROOFS if "sent" in c)
+    parts, sent = json.loads(case["data"]), base64.b64decode(case["sent"])
+    headers = {"x-concordat-proof": parts["claims"], "x-concordat-receipt": parts["receipt_bytes"]}
+    assert Result(409, headers, decode_base64url(parts["response"]), sent).proof == case["data"]
+    answer = verify(case["data"], case["trusted"]).answer
+    assert answer
+    assert answer.signature_digest == sha256(sent[-answer.signature_size :]).hexdigest()
 
 
 def test_demands_and_pins() -> None:

@@ -26,6 +26,9 @@ export interface Claims {
   target: string;
   request_type: string;
   request_digest: string;
+  /** So many bytes at the end of a signed request are zeros in the proof. */
+  signature_size?: number;
+  signature_digest?: string;
   status: number;
   response_type: string;
   response_digest: string;
@@ -46,6 +49,16 @@ export async function encodeProof(proof: Proof): Promise<Uint8Array> {
     receipt_digest: await sha256Hex(proof.receipt),
   };
   return toBytes(JSON.stringify(json));
+}
+
+/** Puts zeros for a signature, with which a holder of the proof could send the request again. */
+export function withoutSignature(request: Uint8Array, claims: Uint8Array): Uint8Array {
+  try {
+    const { signature_size: size } = JSON.parse(toText(claims)) as Claims;
+    return size ? new Uint8Array(request).fill(0, -size) : request;
+  } catch {
+    return request; // `verify` refuses such claims.
+  }
 }
 
 /** Reads what `encodeProof` wrote, and nothing else. */

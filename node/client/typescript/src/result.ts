@@ -1,5 +1,5 @@
 // The answer to a call.
-import { decodePart, encodeProof } from "./proof.js";
+import { decodePart, encodeProof, withoutSignature } from "./proof.js";
 import type { HttpResponse } from "./transport.js";
 
 export class Result {
@@ -43,11 +43,12 @@ export class Result {
 /** Builds the proof of a response, and does not verify it. */
 export async function proofOf(
   response: HttpResponse,
-  request: Uint8Array = new Uint8Array(),
+  sent: Uint8Array = new Uint8Array(),
 ): Promise<Uint8Array | undefined> {
   const receipt = decodeHeader(response.headers.get("x-concordat-receipt"));
   const claims = decodeHeader(response.headers.get("x-concordat-proof"));
   if (!receipt || !claims) return receipt;
+  const request = withoutSignature(sent, claims);
   return encodeProof({ claims, request, response: response.body, receipt });
 }
 

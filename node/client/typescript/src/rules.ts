@@ -43,7 +43,8 @@ const isOlderNode = (answer: Result) =>
 export function readRules(headers: Record<string, string>): Rules {
   return {
     inDoubt: false,
-    headers: () => headers,
+    // A GET that writes would do so at each retry.
+    headers: () => ({ ...headers, "x-concordat-readonly": "true" }),
     afterLoss: () => "retry",
     afterAnswer(answer) {
       if (answer.status === 202 && answer.headers.has("retry-after")) return "poll";

@@ -96,6 +96,7 @@ test("a read is linearizable unless the program says otherwise", async (t) => {
     node.requests.map(({ headers }) => headers["x-concordat-read"] ?? headers["x-concordat-wait"]),
     ["linearizable", undefined, "committed+proof"],
   );
+  assert.ok(node.requests.every(({ headers }) => headers["x-concordat-readonly"] === "true"));
 });
 
 test("pages resume at another node, and take no host from a link", async (t) => {

@@ -3,45 +3,66 @@ import { randomBytes } from "node:crypto";
 import { test } from "node:test";
 import { VerificationError, verify } from "../src/node.js";
 import { decodePart, encodeProof } from "../src/proof.js";
+import { proofOf } from "../src/result.js";
 import { vectors } from "./fixture.js";
 
 interface Vector {
   name: string;
   trust: string;
   valid: boolean;
+  claims?: string;
+  txid?: string;
 }
 
 const proofs = vectors<{
   certificates: Record<string, string>;
   app_digest: string;
-  proofs: (Vector & { file: string })[];
+  proofs: (Vector & { file: string; sent?: string })[];
 }>("proofs");
 
 const receipts = vectors<{
   certificates: Record<string, string>;
-  receipts: (Vector & { receipt: string; claims?: string; txid?: string })[];
+  receipts: (Vector & { receipt: string })[];
 }>("verdicts");
 assert.ok(receipts.receipts.length > 0);
 
 const refuses = (...args: Parameters<typeof verify>) =>
   assert.rejects(verify(...args), VerificationError);
 
-for (const { name, trust, valid, file } of proofs.proofs) {
-  test(`proof: ${name}`, async () => {
-    const trusted = proofs.certificates[trust]!;
-    if (valid) assert.ok((await verify(file, trusted)).answer);
-    else await refuses(file, trusted);
-  });
-}
+const demandsOf = ({ txid, claims }: Vector) => ({
+  transactionId: txid,
+  claims: claims && Buffer.from(claims, "base64"),
+});
 
-for (const { name, trust, valid, receipt, claims, txid } of receipts.receipts) {
-  test(`receipt: ${name}`, async () => {
-    const expected = { transactionId: txid, claims: claims && Buffer.from(claims, "base64") };
-    const args = [Buffer.from(receipt, "base64"), receipts.certificates[trust]!, expected] as const;
-    if (valid) assert.equal((await verify(...args)).transactionId, "2.7");
+for (const vector of proofs.proofs) {
+  test(`proof: ${vector.name}`, async () => {
+    const args = [vector.file, proofs.certificates[vector.trust]!, demandsOf(vector)] as const;
+    if (vector.valid) assert.ok((await verify(...args)).answer);
     else await refuses(...args);
   });
 }
+
+for (const vector of receipts.receipts) {
+  test(`receipt: ${vector.name}`, async () => {
+    const file = Buffer.from(vector.receipt, "base64");
+    const args = [file, receipts.certificates[vector.trust]!, demandsOf(vector)] as const;
+    if (vector.valid) assert.equal((await verify(...args)).transactionId, "2.7");
+    else await refuses(...args);
+  });
+}
+
+test("the proof of a signed request lacks its signature", async () => {
+  const { file, sent } = proofs.proofs.find((vector) => vector.sent)!;
+  const parts = JSON.parse(file) as Record<"claims" | "response" | "receipt_bytes", string>;
+  const headers = new Headers({
+    "x-concordat-proof": parts.claims,
+    "x-concordat-receipt": parts.receipt_bytes,
+  });
+  const request = Buffer.from(sent!, "base64");
+  const proof = await proofOf({ status: 409, headers, body: decodePart(parts.response) }, request);
+  assert.equal(Buffer.from(proof!).toString(), file);
+  assert.equal(request.toString("base64"), sent); // A retry needs it.
+});
 
 async function refusesEachChangedByte(file: Uint8Array, trusted: string) {
   await verify(file, trusted);

@@ -57,6 +57,8 @@ class Call:
     def request(self) -> httpx.Request:
         """Return the request of the next attempt."""
         headers = self.headers.copy()
+        if not self.writes:  # a GET that writes would do so at each retry
+            headers["x-concordat-readonly"] = "true"
         if self.wait:
             headers["x-concordat-wait"] = self.wait
         if self.key:

@@ -20,7 +20,10 @@ _INFERENCE = b'{"version":"concordat-inference/'
 
 @dataclass(frozen=True)
 class Answer:
-    """Which app answered which request of which caller, and how."""
+    """Which app answered which request of which caller, and how.
+
+    The last `signature_size` bytes of a signed `request` are zeros, so it cannot be sent again.
+    """
 
     app: dict[str, str]
     caller: list[dict[str, str]]
@@ -28,6 +31,8 @@ class Answer:
     target: str
     request_type: str
     request: bytes = field(repr=False)
+    signature_size: int
+    signature_digest: str | None
     status: int
     response_type: str
     response: bytes = field(repr=False)
@@ -139,6 +144,8 @@ def _match_answer(claims: dict[str, Any], request: bytes, response: bytes) -> An
         target=claims["target"],
         request_type=claims["request_type"],
         request=request,
+        signature_size=claims.get("signature_size", 0),
+        signature_digest=claims.get("signature_digest"),
         status=claims["status"],
         response_type=claims["response_type"],
         response=response,

@@ -56,7 +56,10 @@ class Result:
             claims = decode_base64url(self.headers.get("x-concordat-proof", ""))
         except ValueError:
             raise VerificationError("the response's proof is not base64url") from None
-        return encode_proof(claims, self.request_body, self.body, receipt) if claims else receipt
+        if not claims:
+            return receipt
+        request = _without_signature(self.request_body, claims)
+        return encode_proof(claims, request, self.body, receipt)
 
     def _error_member(self, name: str) -> str | None:
         try:
@@ -64,6 +67,15 @@ class Result:
         except _MALFORMED:
             return None
         return value if isinstance(value, str) else None
+
+
+def _without_signature(request: bytes, claims: bytes) -> bytes:
+    """Put zeros for a signature, with which a holder of the proof could send the request again."""
+    try:
+        kept = request[: len(request) - json.loads(claims).get("signature_size", 0)]
+    except _MALFORMED:
+        return request  # `verify` refuses such claims
+    return kept.ljust(len(request), b"\0")
 
 
 @dataclass(frozen=True)
