@@ -134,6 +134,7 @@ func FuzzParts(f *testing.F) {
 			t.Error("a second encoding")
 		}
 		p = fixture.Must(Parse(New(claims, []byte("request"), nil, r).Marshal()))(t)
+		IsBareReceipt(r) // must not panic
 		if _, err := p.Validate(); err != nil && !isRefusal(err) {
 			t.Error(err)
 		}

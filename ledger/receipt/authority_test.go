@@ -27,7 +27,7 @@ func TestCOSEOfAnEarlierServiceUnderAnAuthority(t *testing.T) {
 		return fixture.Must(cose.AddSignerChain(old.cose, chain))(t)
 	}
 	good, trusted := with(endorsedBy(present), certified), keys.CertPEM(ca.Cert.Raw)
-	fixture.Equal(t, fixture.Must(Verify(good, trusted, Options{}))(t).Older, 1)
+	fixture.Equal(t, fixture.Must(verifyVector(t, "genuine", good, trusted, Options{}))(t).Older, 1)
 	fixture.Equal(t, fixture.Must(Verify(good, old.cert, Options{}))(t).Older, 0)
 
 	borrowed := fixture.Must(cose.ParseSign1(stranger.cose))(t)

@@ -65,16 +65,32 @@ func (q *cosigningService) cosign(t *testing.T, group, by []*keys.PrivateKey,
 	q.json.Cosignatures = s
 }
 
+// verify checks the receipt as it is now, as a public vector.
+func (q *cosigningService) verify(t *testing.T, name string, o Options) (*Verdict, error) {
+	t.Helper()
+	r := *q.json
+	if r.Cosignatures == nil {
+		return verifyVector(t, name, r.Marshal(), q.cert, o)
+	}
+	if !o.Quantum { // it would be most of the file
+		r.Cosignatures = new(*r.Cosignatures)
+		r.Cosignatures.MLDSA = nil
+	}
+	return verifyForeign(t, name, r.Marshal(), q.cert, o)
+}
+
 // A thief who breaks one node has its key, the service's key and its ML-DSA key. That is enough to
 // forge a receipt that every verifier of CCF's kind accepts. It does not give a majority of the
 // nodes, whatever else the thief invents.
 func TestMajorityWithstandsAStolenNode(t *testing.T) {
 	q := newCosigningService(t)
 	majority := Options{Majority: true, Anchors: q.anchors}
-	if _, err := Verify(q.json.Marshal(), q.cert, majority); err != nil {
+	if _, err := q.verify(t, "genuine", majority); err != nil {
 		t.Fatalf("the honest receipt: %v", err)
 	}
 	honest := q.json.Cosignatures
+	q.json.Cosignatures = nil
+	fixture.Must(q.verify(t, "genuine, bare", Options{}))(t)
 	q.json.Components.WriteSetDigest = ledger.Digest{66} // a transaction that never was
 	q.sign(t)
 	invented := []*keys.PrivateKey{newKey(t), newKey(t)} // nodes that the service's key endorses
@@ -99,7 +115,7 @@ func TestMajorityWithstandsAStolenNode(t *testing.T) {
 		if _, err := Verify(q.json.Marshal(), q.cert, Options{}); err != nil {
 			t.Errorf("%s: the plain verifier refuses, and the test shows nothing: %v", name, err)
 		}
-		if _, err := Verify(q.json.Marshal(), q.cert, majority); !errors.Is(err, ErrInvalid) ||
+		if _, err := q.verify(t, name, majority); !errors.Is(err, ErrInvalid) ||
 			!strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
@@ -131,7 +147,7 @@ func TestNodesThatLeft(t *testing.T) {
 	} {
 		q.signed = c.at
 		q.cosign(t, c.by, c.by, q.quantum)
-		v, err := Verify(q.json.Marshal(), q.cert, majority)
+		v, err := q.verify(t, name, majority)
 		if (err == nil) != (c.want == "") ||
 			err != nil && (!errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), c.want)) {
 			t.Errorf("%s: %+v, %v, want %q", name, v, err, c.want)
@@ -143,7 +159,7 @@ func TestNodesThatLeft(t *testing.T) {
 func TestMLDSAWithstandsABrokenCurve(t *testing.T) {
 	q := newCosigningService(t)
 	quantum := Options{Quantum: true, Anchors: q.anchors}
-	if _, err := Verify(q.json.Marshal(), q.cert, quantum); err != nil {
+	if _, err := q.verify(t, "genuine", quantum); err != nil {
 		t.Fatalf("the honest receipt: %v", err)
 	}
 	q.json.Components.WriteSetDigest = ledger.Digest{66}
@@ -154,26 +170,26 @@ func TestMLDSAWithstandsABrokenCurve(t *testing.T) {
 		Options{Majority: true, Anchors: q.anchors}); err != nil {
 		t.Errorf("all nodes signed, and the test shows nothing: %v", err)
 	}
-	if _, err := Verify(q.json.Marshal(), q.cert, quantum); !errors.Is(err, ErrInvalid) ||
+	if _, err := q.verify(t, "another key", quantum); !errors.Is(err, ErrInvalid) ||
 		!strings.Contains(err.Error(), "not by the key") {
 		t.Errorf("%v", err)
 	}
 	q.json.Cosignatures.MLDSA = nil
-	if _, err := Verify(q.json.Marshal(), q.cert, quantum); !errors.Is(err, ErrInvalid) {
+	if _, err := q.verify(t, "no signature", quantum); !errors.Is(err, ErrInvalid) {
 		t.Errorf("without the signature: %v", err)
 	}
 }
 
 func TestCOSEReceiptsCarryNoCosignatures(t *testing.T) {
 	q := newCosigningService(t)
-	for _, o := range []Options{
-		{Majority: true, Anchors: q.anchors}, {Quantum: true, Anchors: q.anchors},
+	for name, o := range map[string]Options{
+		"majority": {Majority: true, Anchors: q.anchors}, "ML-DSA": {Quantum: true, Anchors: q.anchors},
 	} {
-		if _, err := Verify(q.service.cose, q.cert, o); !errors.Is(err, ErrInvalid) {
+		if _, err := verifyVector(t, name, q.service.cose, q.cert, o); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%+v: %v", o, err)
 		}
 	}
-	if _, err := Verify(q.json.Marshal(), q.cert, Options{Majority: true}); err == nil {
+	if _, err := q.verify(t, "no anchors", Options{Majority: true}); err == nil {
 		t.Error("a majority of nobody knows whom")
 	}
 }

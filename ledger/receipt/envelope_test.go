@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf16"
+
+	"concordat/tests/fixture"
 )
 
 // azureSpelling returns a receipt with the spelling of Azure confidential ledger.
@@ -45,7 +47,11 @@ func TestReceiptsInEnvelopes(t *testing.T) {
 		"of the banking app":      {banking, true},
 		"of it, in UTF-16":        {encodeUTF16(banking), true},
 	} {
-		v, err := Verify([]byte(tt.text), s.cert, Options{Claims: s.claims})
+		verify := verifyForeign
+		if strings.Trim(tt.text, "\ufeff\r\n") == text {
+			verify = verifyVector
+		}
+		v, err := verify(t, what, []byte(tt.text), s.cert, Options{Claims: s.claims})
 		if err != nil || v.TxID.String() != "2.7" || v.Wrapped != tt.wrapped {
 			t.Errorf("%s: %+v, %v", what, v, err)
 		}
@@ -56,6 +62,7 @@ func TestReceiptsInEnvelopes(t *testing.T) {
 func TestEnvelopesDoNotMislead(t *testing.T) {
 	s := newService(t)
 	text := string(s.json.Marshal())
+	expectVector(t, "genuine, bare", []byte(text), s.cert, true)
 	for what, tt := range map[string]struct {
 		text, want string
 		kind       error
@@ -112,21 +119,16 @@ func TestASignatureAsScriptsSeeIt(t *testing.T) {
 	whole, root := s.json.Marshal(), s.json.Root()
 	s.json.Components, s.json.Proof = nil, nil
 	bare := strings.Replace(string(s.json.Marshal()), `"proof":[],`, "", 1)
-	verify := func(root, rest string) (*Verdict, error) {
-		return Verify([]byte(`{"root_hex":"`+root+`",`+rest[1:]), s.cert, Options{})
+	verify := func(name, root, rest string) (*Verdict, error) {
+		return verifyForeign(t, name, []byte(`{"root_hex":"`+root+`",`+rest[1:]), s.cert, Options{})
 	}
 	// For verifiers that do not know root_hex, scripts add the members that they need.
 	withLeaf := `{"leaf":"` + root.Hex() + `","proof":[],` + bare[1:]
-	for _, rest := range []string{bare, withLeaf} {
-		if v, err := verify(root.Hex(), rest); err != nil || v.Proves != ProvesSignature {
-			t.Errorf("%+v, %v", v, err)
-		}
+	for name, rest := range map[string]string{"genuine": bare, "genuine, with a leaf": withLeaf} {
+		fixture.Equal(t, fixture.Must(verify(name, root.Hex(), rest))(t).Proves, ProvesSignature)
 	}
-	for rest, want := range map[string]error{
-		bare: ErrInvalid, withLeaf: ErrMalformed, string(whole): ErrMalformed,
-	} {
-		if _, err := verify(strings.Repeat("0", 64), rest); !errors.Is(err, want) {
-			t.Errorf("another root: %v, want %v", err, want)
-		}
-	}
+	other := strings.Repeat("0", 64)
+	fixture.Fails(t, fixture.Err(verify("another root", other, bare)), ErrInvalid)
+	fixture.Fails(t, fixture.Err(verify("another root than the leaf", other, withLeaf)), ErrMalformed)
+	fixture.Fails(t, fixture.Err(verify("a root and a path", other, string(whole))), ErrMalformed)
 }

@@ -129,7 +129,8 @@ func TestOtherSignaturesAreNoRoots(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384()} {
 		s := newServiceOn(t, curve)
 		known := &Memory{}
-		fixture.Must(Verify(s.json.Marshal(), s.cert, Options{Memory: known}))(t)
+		fixture.Must(verifyVector(t, curve.Params().Name+", genuine", s.json.Marshal(), s.cert,
+			Options{Memory: known}))(t)
 		for name, f := range s.publicSignatures(t) {
 			key := fixture.Must(keys.CertKey(fixture.Must(keys.ParseCertPEM([]byte(f.cert)))(t)))(t)
 			if !keys.VerifyDigestDER(key, f.digest, f.signature) {
@@ -159,16 +160,15 @@ func TestOtherSignaturesAreNoRoots(t *testing.T) {
 func TestCosignaturesProveOnlyTheirRoot(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384()} {
 		q := withCosigners(t, newServiceOn(t, curve))
+		majority, honest := Options{Majority: true, Anchors: q.anchors}, q.json.Cosignatures
+		fixture.Must(q.verify(t, curve.Params().Name+", genuine", majority))(t)
 		for name, f := range q.publicSignatures(t) {
 			for form, r := range f.forgedReceipts(t) {
-				r.Cosignatures = q.json.Cosignatures
-				for _, o := range []Options{
-					{Majority: true, Anchors: q.anchors}, {Quantum: true, Anchors: q.anchors},
-				} {
-					if v, err := Verify(r.Marshal(), q.cert, o); !errors.Is(err, ErrInvalid) {
-						t.Errorf("%s, %s, %s: %+v, %v", curve.Params().Name, name, form, v, err)
-					}
-				}
+				what := curve.Params().Name + ", " + name + ", " + form
+				q.json, r.Cosignatures = r, honest
+				fixture.Fails(t, fixture.Err(q.verify(t, what, majority)), ErrInvalid, what)
+				_, err := Verify(r.Marshal(), q.cert, Options{Quantum: true, Anchors: q.anchors})
+				fixture.Fails(t, err, ErrInvalid, what)
 			}
 		}
 	}
@@ -209,11 +209,11 @@ func TestCosignedSignatureOnP256(t *testing.T) {
 	root := q.json.Root()
 	q.json.Leaf, q.json.Components, q.json.Proof = &root, nil, nil
 	for _, m := range []*Memory{nil, {}} {
-		if _, err := Verify(q.json.Marshal(), q.cert,
+		if _, err := q.verify(t, "demanded",
 			Options{Majority: true, Anchors: q.anchors, Memory: m}); err != nil {
 			t.Errorf("co-signed: %v", err)
 		}
-		if _, err := Verify(q.json.Marshal(), q.cert,
+		if _, err := q.verify(t, "not demanded",
 			Options{Memory: m}); !errors.Is(err, ErrInvalid) {
 			t.Errorf("without asking for co-signatures: %v", err)
 		}
@@ -232,6 +232,7 @@ func TestForgedCOSE(t *testing.T) {
 				cose.RootHeader{TxID: id}, root))(t)
 			return fixture.Must(cose.BuildReceipt(message, proof))(t)
 		}
+		expectVector(t, curve.Params().Name+", genuine", signed(s.key, root, genuine.TxID), s.cert, true)
 		old := newKeyOn(t, curve)
 		at := func(seqno ledger.Seqno) ledger.TxID { return ledger.TxID{View: 2, Seqno: seqno} }
 		identity := fixture.Must(cose.SignIdentity(rand.Reader, s.key,
@@ -260,7 +261,7 @@ func TestForgedCOSE(t *testing.T) {
 				t.Errorf("%s, %s: %+v, %v, want %q", curve.Params().Name, name, v, err, c.want)
 			}
 		}
-		if _, err := Verify(signed(old, root, at(8)), s.cert,
+		if _, err := verifyVector(t, curve.Params().Name+", older key", signed(old, root, at(8)), s.cert,
 			Options{Identities: [][]byte{identity}}); err != nil {
 			t.Errorf("%s: a receipt of an older service: %v", curve.Params().Name, err)
 		}
@@ -271,6 +272,7 @@ func TestForgedCOSE(t *testing.T) {
 func TestNamesAreLiteral(t *testing.T) {
 	s := newService(t)
 	good, seen := string(s.json.Marshal()), strings.Repeat("00", 32)
+	expectVector(t, "genuine", []byte(good), s.cert, true)
 	parts := `"leaf_components":{"commit_evidence":"ce:2.7:00","write_set_digest":"` +
 		s.json.Components.WriteSetDigest.Hex() + `"`
 	for name, bad := range map[string]string{

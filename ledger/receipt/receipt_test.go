@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/answer"
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
@@ -212,6 +213,8 @@ func TestOnlyAStampProvesAnInference(t *testing.T) {
 		digest:                              "an application set these claims",
 		stamp(digest, "ce:2.6:00"):          "the claims shown have",
 		stamp(ledger.Digest{}, "ce:2.7:00"): "the claims shown have",
+
+		answer.Stamp(digest, ledger.CommitEvidenceDigest("ce:2.7:00")): "the claims shown have",
 	} {
 		s := newServiceWith(t, elliptic.P384(), inLeaf)
 		whole := s.json.Marshal()
@@ -293,7 +296,7 @@ func TestCOSERefusals(t *testing.T) {
 			t.Errorf("%s: %v, want %q", name, err, c.want)
 		}
 	}
-	if _, err := Verify([]byte("what"), s.cert, Options{}); !errors.Is(err, ErrMalformed) {
+	if _, err := verifyVector(t, "a word", []byte("what"), s.cert, Options{}); !errors.Is(err, ErrMalformed) {
 		t.Errorf("not a receipt: %v", err)
 	}
 }
@@ -301,6 +304,7 @@ func TestCOSERefusals(t *testing.T) {
 func TestMalformedJSON(t *testing.T) {
 	s := newService(t)
 	good := string(s.json.Marshal())
+	expectVector(t, "genuine", []byte(good), s.cert, true)
 	for name, change := range map[string][2]string{
 		"no cert":      {`"cert":`, `"x":`},
 		"no proof":     {`"proof":`, `"x":`},

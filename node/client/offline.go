@@ -87,8 +87,8 @@ func verifyReceipt(file, cert []byte, o receipt.Options) (*Verified, error) {
 		return nil, err
 	case v.Proves != receipt.ProvesTransaction:
 		return nil, fmt.Errorf("%w: it names no transaction", receipt.ErrInvalid)
-	case v.Wrapped || v.Statement:
-		return nil, fmt.Errorf("%w: it is inside another file: use receipt.Verify",
+	case !proof.IsBareReceipt(file):
+		return nil, fmt.Errorf("%w: it is no bare receipt of a node: use receipt.Verify",
 			receipt.ErrMalformed)
 	}
 	return &Verified{TxID: v.TxID}, nil

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"encoding/base64"
 	"fmt"
 	"net/http"
@@ -21,6 +22,7 @@ type verdictVectors struct {
 
 type verdictVector struct {
 	Name, Trust, TxID, File string
+	Proves                  struct{ TxID string }
 	Valid                   bool
 	Receipt, Claims, Sent   []byte
 }
@@ -40,7 +42,7 @@ func TestVerdictsOfThePublicVectors(t *testing.T) {
 			got, err := Verify(append(c.Receipt, c.File...), []byte(v.Certificates[c.Trust]), want)
 			fixture.Equal(t, err == nil, c.Valid, c.Name, err)
 			if err == nil {
-				fixture.Equal(t, got.TxID.String(), "2.7", c.Name)
+				fixture.Equal(t, got.TxID.String(), cmp.Or(c.Proves.TxID, "2.7"), c.Name)
 			}
 		}
 	}

@@ -48,7 +48,10 @@ def test_shared_verdicts(case: Any) -> None:
     demands: dict[str, Any] = {"claims": claims, "transaction_id": case.get("txid")}
     if case["valid"]:
         verdict = verify(case["data"], case["trusted"], **demands)
-        assert verdict.answer if "file" in case else verdict.transaction_id == "2.7"
+        assert (verdict.answer is not None) == ("file" in case)
+        if "receipt" in case:
+            assert verdict.transaction_id == case["proves"]["txid"]
+            assert (verdict.claims_digest or bytes(32)).hex() == case["proves"]["claims_digest"]
     else:
         with pytest.raises(VerificationError):
             verify(case["data"], case["trusted"], **demands)
@@ -70,14 +73,14 @@ def test_a_new_checksum_hides_no_change_of_the_receipt(case: Any) -> None:
             verify(encode_proof(claims, request, response, changed), case["trusted"])
 
 
-@pytest.mark.parametrize("first_byte", [b"{", b"\xd2"])
-def test_no_changed_byte_of_a_bare_receipt_proves_something_else(first_byte: bytes) -> None:
-    case = next(c for c in RECEIPTS if c["valid"] and c["data"].startswith(first_byte))
+@pytest.mark.parametrize("form", ["JSON", "COSE"])
+def test_no_changed_byte_of_a_bare_receipt_proves_something_else(form: str) -> None:
+    case = next(c for c in RECEIPTS if c["name"] == f"ReceiptRoundTrip: {form}")
     verdict = verify(case["data"], case["trusted"])
     for changed in changes(case["data"]):
         with suppress(VerificationError):
             assert verify(changed, case["trusted"]) == verdict
-            assert first_byte == b"{"  # only JSON has other spellings, such as upper-case hex
+            assert form == "JSON"  # only JSON has other spellings, such as upper-case hex
 
 
 def test_the_proof_of_a_signed_request_lacks_its_signature() -> None:

@@ -1,12 +1,13 @@
 // The COSE form of a receipt, which the service signs.
 import { encode, Tagged } from "cborg";
-import { sha256, toText } from "./bytes.js";
+import { equal, sha256, toText } from "./bytes.js";
 import { Certificate } from "./certificate.js";
 import { asArray, asBytes, asDigest, asMap, asString, check } from "./check.js";
 import { decodeCbor, Label, SIGN1_TAG, toBeSigned } from "./cose.js";
 import {
   type Inclusion,
   MAX_PATH_STEPS,
+  NOT_BARE,
   parseTransactionId,
   type Receipt,
   rootPreimage,
@@ -39,6 +40,7 @@ export class CoseReceipt implements Receipt {
     const chain = labels.get(Label.x5chain) ?? [];
     const certificates = chain instanceof Uint8Array ? [chain] : asArray(chain, 0, 2);
     this.#chain = certificates.map((der) => Certificate.fromDer(asBytes(der)));
+    check(equal(this.encode(), bytes), NOT_BARE);
   }
 
   encode(): Uint8Array {
@@ -58,6 +60,7 @@ export class CoseReceipt implements Receipt {
     );
     const signer = await this.#resolveSigner(trusted);
     check(keyId === (await signer.keyId()), "another service signed the receipt");
+    check(keyId === (await (this.#chain[0] ?? signer).keyId()), "the chain is another signer's");
     check(algorithm === signer.curve.coseAlgorithm, "the algorithm does not fit the service's key");
     const root = await sha256(await rootPreimage(this.inclusion));
     check(

@@ -3,22 +3,19 @@ import { base64, hex } from "@scure/base";
 import { toBytes } from "./bytes.js";
 import { Certificate } from "./certificate.js";
 import { asArray, asHexDigest, asObject, asString, check } from "./check.js";
-import { type Inclusion, MAX_PATH_STEPS, type Receipt, rootPreimage } from "./receipt.js";
+import { type Inclusion, MAX_PATH_STEPS, NOT_BARE, type Receipt, rootPreimage } from "./receipt.js";
 
 const MAX_ENDORSEMENTS = 64;
 
-/** With one of these, `concordat receipt verify` would find more to verify in the same file. */
-const FOREIGN_MEMBERS = [
-  "receipt",
-  "root_hex",
-  "application_claims",
-  "applicationClaims",
-  "leafComponents",
-  "nodeId",
-  "serviceEndorsements",
-  "claimsDigest",
-  "commitEvidence",
-  "writeSetDigest",
+const MEMBERS = [
+  "ca_endorsement",
+  "cert",
+  "is_signature_transaction",
+  "leaf_components",
+  "node_id",
+  "proof",
+  "service_endorsements",
+  "signature",
 ];
 
 const asCertificate = (value: unknown) => Certificate.fromPem(asString(value));
@@ -33,7 +30,7 @@ export class JsonReceipt implements Receipt {
 
   constructor(json: Record<string, unknown>) {
     check(json.leaf == null, "the receipt names no transaction");
-    checkBare(json);
+    checkMembers(json, MEMBERS);
     this.inclusion = parseInclusion(asObject(json.leaf_components), json.proof);
     this.#nodeId = asString(json.node_id);
     this.#signature = base64.decode(asString(json.signature));
@@ -80,18 +77,20 @@ export class JsonReceipt implements Receipt {
   }
 }
 
-function checkBare(json: Record<string, unknown>): void {
-  const isBare = FOREIGN_MEMBERS.every((name) => json[name] == null);
-  check(isBare, "this is no bare receipt of a node: use `concordat receipt verify`");
+/** Refuses what would stay unchecked, such as co-signatures. */
+function checkMembers(json: unknown, known: string[]): void {
+  const isBare = Object.keys(asObject(json)).every((name) => known.includes(name));
+  check(isBare, NOT_BARE);
 }
 
 function parseInclusion(leaf: Record<string, unknown>, path: unknown): Inclusion {
-  checkBare(leaf);
+  checkMembers(leaf, ["claims_digest", "commit_evidence", "write_set_digest"]);
   return {
     writeSetDigest: asHexDigest(leaf.write_set_digest),
     commitEvidence: asString(leaf.commit_evidence),
     claimsDigest: leaf.claims_digest == null ? undefined : asHexDigest(leaf.claims_digest),
     path: asArray(path, 0, MAX_PATH_STEPS).map((step) => {
+      checkMembers(step, ["left", "right"]);
       const { left, right } = asObject(step);
       check((left == null) !== (right == null), "a step needs exactly one of left and right");
       return { left: left != null, sibling: asHexDigest(left ?? right) };

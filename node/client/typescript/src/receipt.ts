@@ -3,6 +3,7 @@ import { concat, type Data, sha256, toBytes } from "./bytes.js";
 import type { Certificate } from "./certificate.js";
 import { check } from "./check.js";
 
+export const NOT_BARE = "this is no bare receipt of a node: use `concordat receipt verify`";
 export const MAX_PATH_STEPS = 64;
 const MAX_EVIDENCE_BYTES = 1024;
 

@@ -22,7 +22,7 @@ const proofs = vectors<{
 
 const receipts = vectors<{
   certificates: Record<string, string>;
-  receipts: (Vector & { receipt: string })[];
+  receipts: (Vector & { receipt: string; proves?: Record<string, string> })[];
 }>("verdicts");
 assert.ok(receipts.receipts.length > 0);
 
@@ -46,8 +46,9 @@ for (const vector of receipts.receipts) {
   test(`receipt: ${vector.name}`, async () => {
     const file = Buffer.from(vector.receipt, "base64");
     const args = [file, receipts.certificates[vector.trust]!, demandsOf(vector)] as const;
-    if (vector.valid) assert.equal((await verify(...args)).transactionId, "2.7");
-    else await refuses(...args);
+    if (!vector.valid) return refuses(...args);
+    const { txid: transactionId, write_set_digest: writeSetDigest } = vector.proves!;
+    assert.deepEqual(await verify(...args), { transactionId, writeSetDigest });
   });
 }
 

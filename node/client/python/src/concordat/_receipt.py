@@ -28,8 +28,18 @@ _MAX_ENDORSEMENTS = 64
 _DIGEST_BYTES = 32
 _CCF_TREE, _ISSUED_AT, _INCLUSION, _LEAF, _PATH = 2, 6, -1, 1, 2
 
-# Other verifiers give these members a meaning, so they must not pass unchecked.
-_FOREIGN_MEMBERS = re.compile(r"leaf|root_hex|application_claims|.*[A-Z].*")
+_NOT_BARE = "this is no bare receipt of a transaction: use `concordat receipt verify`"
+_MEMBERS = {
+    "ca_endorsement",
+    "cert",
+    "is_signature_transaction",
+    "leaf_components",
+    "node_id",
+    "proof",
+    "service_endorsements",
+    "signature",
+}
+_LEAF_MEMBERS = {"claims_digest", "commit_evidence", "write_set_digest"}
 
 
 def sha256(*parts: bytes) -> bytes:
@@ -78,17 +88,14 @@ class Inclusion:
         return digest
 
 
-def _check_members(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
-    members = dict(pairs)
-    require(len(members) == len(pairs), "the receipt has a member twice")
-    is_foreign = any(map(_FOREIGN_MEMBERS.fullmatch, members))
-    require(
-        not is_foreign, "this is no bare receipt of a transaction: use `concordat receipt verify`"
-    )
-    return {name: value for name, value in pairs if value is not None}
+def _check_members(members: dict[str, Any], known: set[str]) -> dict[str, Any]:
+    """Refuse what would stay unchecked, such as co-signatures. Null counts as absent."""
+    require(members.keys() <= known, _NOT_BARE)
+    return {name: value for name, value in members.items() if value is not None}
 
 
 def _parse_step(step: dict[str, str]) -> tuple[bool, bytes]:
+    step = _check_members(step, {"left", "right"})
     is_left = "left" in step
     require(is_left != ("right" in step), "a step needs exactly one of left and right")
     return is_left, parse_digest(step["left" if is_left else "right"])
@@ -106,8 +113,8 @@ class JSONReceipt:
     """A root that a node has signed."""
 
     def __init__(self, data: bytes) -> None:
-        members = json.loads(data, object_pairs_hook=_check_members)
-        leaf, steps = members["leaf_components"], members["proof"]
+        members = _check_members(json.loads(data.decode("utf-8-sig")), _MEMBERS)
+        leaf, steps = _check_members(members["leaf_components"], _LEAF_MEMBERS), members["proof"]
         endorsements = members.get("service_endorsements", [])
         require(isinstance(steps, list) and isinstance(endorsements, list), "a list is malformed")
         require(len(endorsements) <= _MAX_ENDORSEMENTS, "the receipt has too many endorsements")
@@ -126,7 +133,7 @@ class JSONReceipt:
         require(is_exact, "the signature is not base64")
 
     def verify(self, trusted: x509.Certificate) -> None:
-        certified = _parse_pem(self._ca_endorsement) if self._ca_endorsement else None
+        certified = None if self._ca_endorsement is None else _parse_pem(self._ca_endorsement)
         service = certificates.resolve_service(trusted, certified)
         require(certificates.key_id(self._node) == self._node_id, "the node's id is another key's")
         require(not certificates.constraints(self._node).ca, "the signer is no node")
@@ -199,6 +206,7 @@ class COSEReceipt:
         proofs = cose.check_labels(unprotected[cose.PROOFS])
         self.inclusion = _parse_cose_inclusion(proofs[_INCLUSION])
         self._chain = _parse_chain(unprotected.get(cose.X5CHAIN))
+        require(self.encode() == data, _NOT_BARE)
 
     def verify(self, trusted: x509.Certificate) -> None:
         signer = certificates.resolve_service(trusted, self._chain[-1] if self._chain else None)

@@ -1,0 +1,39 @@
+package proof
+
+import (
+	"bytes"
+	"slices"
+
+	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/keys"
+)
+
+// IsBareReceipt reports whether a file is a receipt and nothing else, as docs/spec/clients.md
+// defines that. It verifies nothing.
+func IsBareReceipt(file []byte) bool {
+	doc, err := jsondoc.Parse(bytes.TrimPrefix(file, []byte("\ufeff")))
+	if err != nil {
+		return isBareCOSE(file)
+	}
+	for _, step := range doc.Get("proof").Items() {
+		if !hasOnly(step, "left", "right") {
+			return false
+		}
+	}
+	if text, ok := doc.Get("ca_endorsement").Str(); ok {
+		_, err = keys.ParseCertPEM([]byte(text))
+	}
+	leaf := doc.Get("leaf_components")
+	return err == nil && hasOnly(leaf, "claims_digest", "commit_evidence", "write_set_digest") &&
+		hasOnly(doc, "ca_endorsement", "cert", "is_signature_transaction", "leaf_components",
+			"node_id", "proof", "service_endorsements", "signature")
+}
+
+func hasOnly(object jsondoc.Value, names ...string) bool {
+	for _, m := range object.Members() {
+		if !slices.Contains(names, m.Name) {
+			return false
+		}
+	}
+	return object.Kind() == jsondoc.Object
+}
