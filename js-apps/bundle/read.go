@@ -22,10 +22,11 @@ import (
 // stay far below them.
 const (
 	MaxMetadataBytes = 4 << 20
-	MaxTotalBytes    = 16 << 20 // of all modules
+	MaxTotalBytes    = 16 << 20 // of all modules, without source maps
 	MaxModules       = 4096
 	MaxDepth         = 32 // folders below src
-	// maxTextBytes bounds a bundle.json, in which sources are escaped.
+	// maxTextBytes bounds a bundle.json, in which sources are escaped, and all modules with their
+	// source maps.
 	maxTextBytes = 4 * MaxTotalBytes
 )
 
@@ -157,7 +158,7 @@ func normalizeAndValidate(b *Bundle) (*Bundle, error) {
 		return nil, err
 	}
 	b.Metadata = SpreadWebGlobals(b.Metadata)
-	if err := compileModules(b.Modules); err != nil {
+	if err := compileModules(b.WithoutSourceMaps().Modules); err != nil {
 		return nil, err
 	}
 	return b, nil
@@ -181,7 +182,7 @@ func compileModules(modules []Module) error {
 
 func readModules(app fs.FS) ([]Module, error) {
 	var modules []Module
-	total := 0
+	total, withMaps := 0, 0
 	err := fs.WalkDir(app, sourceFolder, func(name string, d fs.DirEntry, err error) error {
 		if err != nil {
 			return err
@@ -201,9 +202,9 @@ func readModules(app fs.FS) ([]Module, error) {
 		if !d.Type().IsRegular() {
 			return fmt.Errorf("%s is not a regular file", name)
 		}
-		text, err := readFile(app, name, MaxTotalBytes-total)
+		text, err := readFile(app, name, maxTextBytes-withMaps)
 		if errors.Is(err, errTooLong) {
-			return totalSizeError(name)
+			return fmt.Errorf("%s: with it the modules and source maps are over the limit of %d bytes together: build without inline maps, and leave out what no endpoint imports", name, maxTextBytes)
 		}
 		if err != nil {
 			return err
@@ -211,10 +212,13 @@ func readModules(app fs.FS) ([]Module, error) {
 		if len(modules) == MaxModules {
 			return fmt.Errorf("more than %d modules", MaxModules)
 		}
-		total += len(text)
-		modules = append(modules, Module{
-			Name: strings.TrimPrefix(name, sourceFolder+"/"), Module: string(text),
-		})
+		m := Module{Name: strings.TrimPrefix(name, sourceFolder+"/"), Module: string(text)}
+		withMaps += len(m.Module)
+		total += len(stripSourceMaps(m.Module))
+		if total > MaxTotalBytes {
+			return totalSizeError(name)
+		}
+		modules = append(modules, m)
 		return nil
 	})
 	if errors.Is(err, fs.ErrNotExist) {

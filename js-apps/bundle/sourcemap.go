@@ -1,13 +1,17 @@
 package bundle
 
-import (
-	"regexp"
-	"strings"
-)
+import "strings"
 
-// inlineSourceMap matches the comment in which a compiler embeds a source map. It admits no
-// character that could end a string or a comment, so as the last line of a module it is never code.
-var inlineSourceMap = regexp.MustCompile(`^//[#@] sourceMappingURL=data:[\w/;,=+%.-]*$`)
+// sourceMapCharacters has none that could end a string or a comment.
+const sourceMapCharacters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_/;,=+%.-"
+
+// isSourceMap reports whether a line is the comment in which a compiler embeds a source map. As the
+// last line of a module, that is never code.
+func isSourceMap(line string) bool {
+	mark, data, found := strings.Cut(line, " sourceMappingURL=data:")
+	return found && (mark == "//#" || mark == "//@") &&
+		strings.TrimLeft(data, sourceMapCharacters) == ""
+}
 
 // WithoutSourceMaps returns the bundle as it is proposed. An inline source map is often larger than
 // its module, and would publish the original sources, comments included.
@@ -23,7 +27,7 @@ func stripSourceMaps(source string) string {
 	for {
 		trimmed := strings.TrimRight(source, " \t\r\n")
 		lastLine := strings.LastIndexByte(trimmed, '\n') + 1
-		if !inlineSourceMap.MatchString(trimmed[lastLine:]) {
+		if !isSourceMap(trimmed[lastLine:]) {
 			return source
 		}
 		source = source[:lastLine]

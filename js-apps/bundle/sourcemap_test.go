@@ -34,3 +34,14 @@ func TestCodeThatResemblesASourceMapStays(t *testing.T) {
 		fixture.Equal(t, stripSourceMaps(source), source)
 	}
 }
+
+func TestASourceMapDoesNotCountTowardsTheLimit(t *testing.T) {
+	f := app(endpoints("/a", "get", goodEndpoint), "src/a.js")
+	code := strings.Repeat(" ", MaxTotalBytes-len(f["src/m.js"].Data)-1) + "\n"
+	f["src/a.js"].Data = []byte(code + mapComment)
+	fixture.Must(Read(f))(t)
+	f["src/a.js"].Data = []byte(" " + code + mapComment)
+	fixture.Fails(t, fixture.Err(Read(f)), "over the limit of 16777216 bytes")
+	f["src/a.js"].Data = []byte(mapComment + strings.Repeat("A", maxTextBytes))
+	fixture.Fails(t, fixture.Err(Read(f)), "modules and source maps are over the limit")
+}

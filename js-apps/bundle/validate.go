@@ -85,7 +85,8 @@ func validateModules(modules []Module) (map[string]bool, error) {
 		case names[m.Name]:
 			return nil, fmt.Errorf("module %q appears twice", m.Name)
 		}
-		if total += len(m.Module); total > MaxTotalBytes {
+		total += len(stripSourceMaps(m.Module))
+		if total > MaxTotalBytes {
 			return nil, totalSizeError(fmt.Sprintf("module %q", m.Name))
 		}
 		names[m.Name] = true
