@@ -1,6 +1,7 @@
 package testbed
 
 import (
+	"encoding/base64"
 	"fmt"
 	"testing"
 	"testing/fstest"
@@ -65,4 +66,15 @@ func TestAnAsyncFunctionCanRefuseAReaderOfEvents(t *testing.T) {
 	}
 	b := fixture.Must(bundle.Read(allFeatures))(t)
 	fixture.Equal(t, fmt.Sprint(fixture.Must(b.CheckHandlers(t.Context()))(t)), "[]")
+}
+
+func TestClaimsNameTheAppAsItIsProposed(t *testing.T) {
+	b := fixture.Must(bundle.Read(allFeatures))(t)
+	b.Modules[0].Module += "\n//# sourceMappingURL=data:application/json;base64,e30="
+	s := fixture.Must(Start(t.Context(), Config{Bundle: b, Log: discardLog}))(t)
+	defer s.Close()
+	alice := fixture.Must(s.User("alice", nil))(t)
+	r := fixture.Must(s.Call(alice, Request{Method: "POST", Target: "/app/order/200/succeeds"}))(t)
+	claims := fixture.Must(base64.RawURLEncoding.DecodeString(r.Headers[answer.Header]))(t)
+	fixture.Contains(t, claims, fixture.Must(b.Digest())(t))
 }

@@ -119,7 +119,7 @@ func (s *Service) writeGenesis(tx *kv.Tx, b *bundle.Bundle) error {
 		return nil
 	}
 	tx.Map(tables.InterpreterFlush).Put([]byte("raw_query"), []byte("true"))
-	for _, m := range b.Modules {
+	for _, m := range b.WithoutSourceMaps().Modules {
 		tx.Map(tables.ModulesTable).Put([]byte("/"+m.Name), []byte(m.Module))
 	}
 	metadata, err := jsondoc.Parse(b.Metadata)
