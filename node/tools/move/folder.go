@@ -91,11 +91,14 @@ func (f Folder) Prepare(ctx context.Context, urls []string, cert []byte) (note s
 	defer service.Close()
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	state, err := Fetch(ctx, service)
-	if err != nil {
-		return "", nil // as after a power cut
+	for _, url := range urls {
+		node := service.At(url)
+		state, err := Fetch(ctx, node)
+		if err == nil && !seeds.IsRemoved(ctx, node) {
+			return f.follow(state, probePlace)
+		}
 	}
-	return f.follow(state, probePlace)
+	return "", nil // as after a power cut
 }
 
 func (f Folder) readHints() (urls []string) {

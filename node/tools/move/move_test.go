@@ -1,7 +1,9 @@
 package move
 
 import (
+	"fmt"
 	"net"
+	"net/http"
 	"testing"
 
 	"concordat/governance/tables"
@@ -51,6 +53,26 @@ func TestAMoveIsCarriedOutCorrectedAndUndone(t *testing.T) {
 	s.Moves, s.Seats[0].Addresses = nil, []string{"new:5", "new:3"}
 	fixture.Equal(t, start(), moved)
 	fixture.Equal(t, len(f.read(beforeFile)), 0)
+}
+
+// A removed node that was left running shows for ever the seats of the day when it left.
+func TestARemovedNodeUndoesNoMove(t *testing.T) {
+	f, s := newFolder(t)
+	s.allow("new")
+	fixture.Must(f.follow(s, func(object) place { return here }))(t)
+	authority := pki.Authority(t, "service")
+	fixture.Check(t, f.write("node/service_cert.pem", authority.PEM))
+	serveOldSeat := func(status tables.NodeStatus) string {
+		return pki.Host(t, "127.0.0.1", authority).Serve(t, func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"status":%q,"seats":[{"operator":%q,"rpc_addresses":["old:1","old:3"]}]}`,
+				status, f.Operator())
+		}).URL
+	}
+	urls := []string{serveOldSeat(tables.NodeRetired)}
+	fixture.Returns(f.Prepare(t.Context(), urls, nil))(t, "")
+	fixture.Contains(t, f.read(founding.NodeConfigFile), `"new:5"`)
+	urls = append(urls, serveOldSeat(tables.NodeTrusted))
+	fixture.Contains(t, fixture.Must(f.Prepare(t.Context(), urls, nil))(t), "was cancelled")
 }
 
 func TestTheOldMachineKeepsItsNode(t *testing.T) {

@@ -128,3 +128,11 @@ func fetchNodes(ctx context.Context, node *client.Client) (trusted, retired []st
 	slices.Sort(trusted)
 	return wellFormed(slices.Compact(trusted), MaxNodes), retired
 }
+
+// IsRemoved reports whether a node says that members have retired it. If it is left running, it
+// shows for ever an open service, as that was when it left.
+func IsRemoved(ctx context.Context, node *client.Client) bool {
+	var self struct{ Status tables.NodeStatus }
+	err := node.GetJSON(ctx, "/node/network/nodes/self", &self)
+	return err == nil && self.Status == tables.NodeRetired
+}
