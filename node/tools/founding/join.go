@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"concordat/node/client"
+	"concordat/node/tools/seeds"
 )
 
 // Found signs a charter as its founder, and writes the invitation and the first node's folder. It
@@ -152,7 +153,7 @@ func isOpenAt(ctx context.Context, url string, trusted []byte) bool {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	info, err := c.ServiceInfo(ctx)
-	return err == nil && info.Status == "Open"
+	return err == nil && info.Status == "Open" && !seeds.IsRemoved(ctx, c)
 }
 
 // Complete does the member's part until the service is open, and then makes the profile trust the
