@@ -21,6 +21,7 @@ import (
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/seeds"
 )
 
 // joinInterval is the time between two attempts.
@@ -156,6 +157,9 @@ func (j *lateJoin) auditNode(ctx context.Context, address string) error {
 	if err != nil {
 		return waitUnlessRefused(err)
 	}
+	if isRemoved(ctx, address, named) {
+		return waitUnlessRefused(errors.New("members have removed it: name another one"))
+	}
 	node, err := follow.NewNode(address, named)
 	if err != nil {
 		return waitUnlessRefused(err)
@@ -174,6 +178,15 @@ func (j *lateJoin) auditNode(ctx context.Context, address string) error {
 		return waitUnlessRefused(err)
 	}
 	return err
+}
+
+func isRemoved(ctx context.Context, address string, serviceCert []byte) bool {
+	c, err := client.New(client.Options{URL: address, ServiceCert: serviceCert})
+	if err != nil {
+		return false // the audit reports that
+	}
+	defer c.Close()
+	return seeds.IsRemoved(ctx, c)
 }
 
 // findAnchor needs no fingerprint for a member who has signed a root of this ledger.
