@@ -243,7 +243,7 @@ func (n *notary) signedVectors(c answer.Claims) []vector {
 	}
 }
 
-// demandVectors are genuine proofs, of which a verifier demands something.
+// demandVectors are genuine proofs with the demands of a verifier.
 func (n *notary) demandVectors() (list []vector) {
 	const inferred = `{"version":"concordat-inference/1"}`
 	for _, c := range []struct {

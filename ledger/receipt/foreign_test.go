@@ -113,7 +113,9 @@ func TestUnsignedParts(t *testing.T) {
 		m.Unprotected = slices.Concat(cose.AppendInt([]byte{0xa2}, label), value, m.Unprotected[1:])
 		return m.Marshal()
 	}
-	chain := func(of *service) []byte { return label(33, cose.AppendBytes(nil, pki.Parse(t, of.cert).Raw)) }
+	chain := func(of *service) []byte {
+		return label(33, cose.AppendBytes(nil, pki.Parse(t, of.cert).Raw))
+	}
 	digest := `"claims_digest":"` + strings.Repeat("11", sha256.Size) + `"`
 	for name, c := range map[string]struct {
 		file        []byte

@@ -163,7 +163,9 @@ func TestFullVerdictsOfThePublicVectors(t *testing.T) {
 		if f == nil {
 			continue
 		}
-		o := Options{Claims: c.Claims, Majority: f.Majority, Quantum: f.Quantum, Identities: f.Identities}
+		o := Options{
+			Claims: c.Claims, Majority: f.Majority, Quantum: f.Quantum, Identities: f.Identities,
+		}
 		o.TxID, _ = ledger.ParseTxID(c.TxID) // zero for none
 		if f.Anchors != "" {
 			o.Anchors = fixture.Must(cosign.ParseAnchors([]byte(v.Anchors[f.Anchors])))(t)

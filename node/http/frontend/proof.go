@@ -164,7 +164,7 @@ func (c *Context) bindClaims() error {
 }
 
 // findSignature names the signature of a body that is a signed request. The policy that admitted
-// the caller and the content-type do not count: whoever repeats the request chooses both.
+// the caller and the content-type do not count: a holder of the proof could choose others.
 func findSignature(body []byte) answer.Signature {
 	const maxSize = 132 // on P-521
 	if len(body) == 0 || body[0]>>5 != cose.MajorTag {

@@ -168,7 +168,8 @@ func TestClaimsNeedNoSignatureOfARequest(t *testing.T) {
 
 func TestAReadOnlyRequestCannotWrite(t *testing.T) {
 	primary := newProvingWorld(t, nil)
-	backup := newProvingWorld(t, func(c *Config) { c.Forwarder = &forwardingPair{at: primary.world} })
+	link := &forwardingPair{at: primary.world}
+	backup := newProvingWorld(t, func(c *Config) { c.Forwarder = link })
 	backup.ledger.backup, backup.primary = true, "primary"
 	header := []string{headerReadOnly, "true"}
 	for _, r := range []*server.Response{
