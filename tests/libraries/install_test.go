@@ -29,7 +29,7 @@ func install(t *testing.T, folder, script string) (dir string) {
 func installGo(t *testing.T) []*program {
 	dir := install(t, "testdata/go", `cp "$ROOT"/go.{mod,sum} .
 		go mod edit -module teller -require concordat@v0.0.0 -replace "concordat=$ROOT"
-		go build -o teller .`)
+		go build -ldflags=-s -o teller .`)
 	return []*program{{name: "go", policy: "user_cert", dir: dir, args: []string{"./teller"}}}
 }
 
@@ -65,8 +65,8 @@ func runPythonExample(t *testing.T, dir string, c config) {
 }
 
 func installTypeScript(t *testing.T) []*program {
-	dir := install(t, "typescript", `"$ROOT/node/client/typescript/pack" "$PWD"
-		npm install --prefix . --no-audit --no-fund --ignore-scripts ./concordat-*.tgz`)
+	dir := install(t, "typescript", `cp "$(bash "$ROOT/tests/run/typescript-package")" .
+		npm install --prefix . --prefer-offline --no-audit --no-fund --ignore-scripts ./concordat-*.tgz`)
 	return []*program{
 		{name: "node", policy: "user_cert", dir: dir, args: []string{"node", "node.mjs"}},
 		{name: "node-signed", policy: "user_cose_sign1", dir: dir, args: []string{"node", "node.mjs", "--signed"}},

@@ -27,9 +27,9 @@ func (l language) findExample(page manual.Page) string {
 
 // languageOf has the language of one program of each library.
 var languageOf = map[string]language{
-	"python": {"python", "main.py", "%s", "$LIB/venv/bin/python -X utf8 $LIB/example/main.py", "python"},
+	"python": {"python", "main.py", "%s", "$LIB/venv/bin/python -I -X utf8 $LIB/example/main.py", "python"},
 	"node":   {"ts", "main.mjs", "%s", "node $LIB/example/main.mjs", "typescript"},
-	"go":     {"go", "main.go", goFrame, "go build -C $LIB/example && $LIB/example/example", ""},
+	"go":     {"go", "main.go", goFrame, "go build -C $LIB/example -ldflags=-s && $LIB/example/example", ""},
 }
 
 const goFrame = `package main
