@@ -4,6 +4,7 @@ package follow
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -33,15 +34,20 @@ func (v *verifier) recordAuthority(ev *history.Event) {
 	v.trustChanged = true
 }
 
+func (k *rootWriter) updateAuthorityFiles() error {
+	return cmp.Or(k.updateAuthorityFile(k.opts.AuthorityFile),
+		k.updateAuthorityFile(k.opts.NodeAuthorityFile))
+}
+
 // updateAuthorityFile replaces an authority that members have replaced. It leaves any other content
 // alone, such as a newer authority than the copy has.
-func (k *rootWriter) updateAuthorityFile() error {
+func (k *rootWriter) updateAuthorityFile(path string) error {
 	v := k.follower.view.Load()
-	if k.opts.AuthorityFile == "" || v.VotedAuthority == "" || v.Goal != nil {
+	if path == "" || v.VotedAuthority == "" || v.Goal != nil {
 		return nil
 	}
 	replaced := v.Authorities[:len(v.Authorities)-1]
-	old, err := readUpTo(k.opts.AuthorityFile, witness.MaxFile)
+	old, err := readUpTo(path, witness.MaxFile)
 	if err != nil || !slices.Contains(replaced, keyID(old)) ||
 		bytes.Count(old, []byte("-----BEGIN")) != 1 {
 		return nil
@@ -50,11 +56,11 @@ func (k *rootWriter) updateAuthorityFile() error {
 	if err := k.follower.syncCopy(); err != nil {
 		return err
 	}
-	if err := rewriteFile(k.opts.AuthorityFile, v.VotedAuthority); err != nil {
-		return fmt.Errorf("members have replaced it, and %s still has the old one: %w: let the follower write there", k.opts.AuthorityFile, err)
+	if err := rewriteFile(path, v.VotedAuthority); err != nil {
+		return fmt.Errorf("members have replaced it, and %s still has the old one: %w: let the follower write there", path, err)
 	}
 	k.follower.opts.Log.Warn("members have replaced the certificate authority: give the new file to your clients",
-		"file", k.opts.AuthorityFile)
+		"file", path)
 	return nil
 }
 

@@ -90,7 +90,7 @@ func TestOnlyAnAuthorityThatMembersReplacedIsRewritten(t *testing.T) {
 	update := func(content []byte) string {
 		file := fixture.Save(t, "ca_cert.pem", content)
 		w := rootWriter{Watcher: &Watcher{follower: f, opts: WatchOptions{AuthorityFile: file}}}
-		fixture.Check(t, w.updateAuthorityFile())
+		fixture.Check(t, w.updateAuthorityFiles())
 		return string(fixture.File(t, file))
 	}
 	fixture.Equal(t, update(old), string(old), "without a vote")

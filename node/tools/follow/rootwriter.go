@@ -42,7 +42,7 @@ func (k *rootWriter) updateMemory(ctx context.Context) {
 		}
 	}
 	alertOnError("the memory", k.advanceRoot(ctx))
-	alertOnError("the certificate authority", k.updateAuthorityFile())
+	alertOnError("the certificate authority", k.updateAuthorityFiles())
 	root := k.root.Load()
 	if root != nil {
 		alerts = append(alerts, checkpointAlerts(root, k.follower.Head(), k.isPatient(root))...)

@@ -26,6 +26,8 @@ type WatchOptions struct {
 	Operator string
 	// AuthorityFile, unless "", gets the new certificate when members replace the authority in it.
 	AuthorityFile string
+	// NodeAuthorityFile is the same for the organisation's node.
+	NodeAuthorityFile string
 	// Exchanges are folders and addresses at which other followers have their roots.
 	Exchanges []string
 	// Interval is the time between two roots, and between two exchanges.

@@ -24,6 +24,7 @@ import (
 const (
 	InvitationFile = "service.invitation" // the one that the founder sends
 	AuthorityFile  = "ca_cert.pem"
+	NodeTrustFile  = NodeDir + "/" + serviceCertFile
 	NodeDir        = "node"
 	NodeConfigFile = NodeDir + "/config.json"
 

@@ -22,9 +22,11 @@ func TestAPowerCutAfterANewAuthority(t *testing.T) {
 		o.WaitFollowing()
 	}
 	old := fixture.File(t, bob.Path("ca_cert.pem"))
+	fixture.Write(t, bob.Path("node/service_cert.pem"), old) // as after `join URL`
 	waitReplaced := func(o *orgs.Org) {
 		service.Wait(t, o.Name+" has the new authority", func() bool {
-			return !bytes.Equal(fixture.File(t, o.Path("ca_cert.pem")), old)
+			return !bytes.Equal(fixture.File(t, o.Path("ca_cert.pem")), old) &&
+				!bytes.Equal(fixture.File(t, o.Path("node/service_cert.pem")), old)
 		})
 	}
 	id := alice.Run("concordat gov new set_certificate_authority --vote --output id").Exits(0).Out

@@ -345,6 +345,7 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 	}
 	if filepath.Base(f.cert) == founding.AuthorityFile {
 		watchOpts.AuthorityFile = f.cert
+		watchOpts.NodeAuthorityFile = filepath.Join(filepath.Dir(f.cert), founding.NodeTrustFile)
 	}
 	watcher, err := follow.NewWatcher(f.dir, watchOpts)
 	if err != nil {
