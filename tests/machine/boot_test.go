@@ -2,11 +2,11 @@ package machine
 
 import (
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -22,11 +22,14 @@ func bootCheckScript(t *testing.T) string {
 // checkCommand is the manual's command for hardware.
 const checkCommand = "concordat image check dist/machine/snp"
 
+// portBlocks keeps two tests from one block: a check's ports are free while its machine is off.
+var portBlocks atomic.Int32
+
 // checkPort returns a free port below those that the system hands out, since the check takes the
 // next ones too.
 func checkPort(t *testing.T) int {
 	for range 100 {
-		port := 11000 + 10*rand.IntN(100)
+		port := 11000 + (os.Getpid()*31+int(portBlocks.Add(1)))%100*10
 		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err == nil {
 			fixture.Check(t, l.Close())
