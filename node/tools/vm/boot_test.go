@@ -23,6 +23,7 @@ func TestEachFirmwareIsNamedWithWhomItTrusts(t *testing.T) {
 		args, warning string // or the error
 	}{
 		{Machine{Manifest: snp}, files, ""},
+		{Machine{Manifest: snp}, "-cpu max,tsc=off", ""},
 		{Machine{Manifest: snp}, "addr=0x810c00,file=/i/digests", ""},
 		{Machine{Manifest: snp, Confidential: true}, "-kernel /i/vmlinuz", ""},
 		{Machine{Manifest: snp, Confidential: true, Firmware: "/f"}, "-bios /i/OVMF.fd", "has no effect"},

@@ -96,6 +96,10 @@ func (m *Machine) processorArgs() []string {
 	switch {
 	case !m.Confidential && tdx && m.OwnFirmware(): // as on TDX, which has no 8259
 		return []string{"-accel", "tcg", "-machine", "q35,pic=off", "-cpu", "max"}
+	case !m.Confidential && m.OwnFirmware():
+		// Here Linux can calibrate the TSC only against the PIT. If the host preempts QEMU
+		// meanwhile, the machine's clock runs many times too fast.
+		return []string{"-accel", "tcg", "-machine", "q35", "-cpu", "max,tsc=off"}
 	case !m.Confidential:
 		return []string{"-accel", "tcg", "-machine", "q35", "-cpu", "max"}
 	case tdx:
