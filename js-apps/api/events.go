@@ -46,8 +46,13 @@ func emitEvent(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 	return runtime.Undefined
 }
 
-// eventValue returns a value as JSON. !ok means that an exception is pending.
 func eventValue(i *runtime.Isolate, v runtime.Value) (text string, ok bool) {
+	return requireJSON(i, v, "An event")
+}
+
+// requireJSON returns a value as JSON, or throws an error that begins with what. !ok means that an
+// exception is pending.
+func requireJSON(i *runtime.Isolate, v runtime.Value, what string) (text string, ok bool) {
 	_, isBinary := i.Bytes(v)
 	encoded := i.Stringify(v)
 	defer i.Free(encoded)
@@ -55,7 +60,7 @@ func eventValue(i *runtime.Isolate, v runtime.Value) (text string, ok bool) {
 		return "", false
 	}
 	if isBinary || !encoded.IsString() {
-		i.Throw(runtime.TypeError, "An event must be a value that JSON can hold")
+		i.Throw(runtime.TypeError, what+" must be a value that JSON can hold")
 		return "", false
 	}
 	return i.Text(encoded)

@@ -82,15 +82,5 @@ func jobBody(i *runtime.Isolate, v runtime.Value) (text string, ok bool) {
 	if v.IsUndefined() {
 		return "", true
 	}
-	_, isBinary := i.Bytes(v)
-	encoded := i.Stringify(v)
-	defer i.Free(encoded)
-	if encoded.IsException() {
-		return "", false
-	}
-	if isBinary || !encoded.IsString() {
-		i.Throw(runtime.TypeError, "The body must be a value that JSON can hold")
-		return "", false
-	}
-	return i.Text(encoded)
+	return requireJSON(i, v, "The body")
 }
