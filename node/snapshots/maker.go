@@ -61,6 +61,7 @@ type Maker struct {
 
 	maxSize  uint64 // snapshot.MaxEntry, less in tests
 	tooLarge atomic.Bool
+	lastSize int64 // of the newest snapshot that Run has made
 }
 
 // Due is a committed signature transaction at which a snapshot is due.
@@ -147,6 +148,9 @@ func (m *Maker) dropQueued() {
 func (m *Maker) makeSnapshot(ctx context.Context,
 	d *Due) (name snapshot.Name, size int64, err error) {
 	began := time.Since(m.start)
+	if m.lastSize > gcIntervalBytes {
+		runtime.GC() // so that the sort reuses the garbage of earlier work, such as the scrubber's
+	}
 	file, digest, err := m.writeEntry(ctx, d)
 	now := time.Since(m.start)
 	m.cooldownUntil.Store(int64(now + cooldownFactor*(now-began)))
@@ -156,6 +160,7 @@ func (m *Maker) makeSnapshot(ctx context.Context,
 	if err != nil {
 		return name, 0, err
 	}
+	m.lastSize = file.size
 	evidence, receipt, err := m.prove(ctx, snapshot.Evidence{Hash: digest, Version: d.ID.Seqno})
 	if err != nil {
 		return name, 0, errors.Join(err, file.abort())
@@ -255,7 +260,7 @@ func Collect(ctx context.Context, state *kv.Tx, b *snapshot.Builder) error {
 	sort.SliceStable(list, func(i, j int) bool { // public maps first
 		return domainOrder(list[i]) < domainOrder(list[j])
 	})
-	read := GCTrigger(gcIntervalBytes - firstGCBytes)
+	var read GCTrigger
 	for _, m := range list {
 		b.BeginMap(m.Name, m.Version)
 		state.Map(m.Name).ForEachVersion(func(r kv.Row) bool {
@@ -284,10 +289,6 @@ type GCTrigger int
 
 // gcIntervalBytes is how much of a state is handled between two collections.
 const gcIntervalBytes = 16 << 20
-
-// firstGCBytes is how much of a state is read before the first collection. That comes before the
-// sort takes its buffer, which can then reuse the garbage of earlier work, such as the scrubber's.
-const firstGCBytes = 512 << 10
 
 // CountBytes counts a row, and collects garbage if that is due.
 func (s *GCTrigger) CountBytes(size int) {
