@@ -54,22 +54,29 @@ const hexDigits = "0123456789abcdef"
 // other control characters, everything else as it is. Bytes that are not UTF-8 become U+FFFD.
 func AppendString(dst []byte, s string) []byte {
 	dst = append(dst, '"')
-	for i := 0; i < len(s); {
-		c := s[i]
-		if c >= utf8.RuneSelf {
-			r, n := utf8.DecodeRuneInString(s[i:])
-			dst = utf8.AppendRune(dst, r)
-			i += n
-			continue
+	for {
+		n := plainPrefixLen(s)
+		dst, s = append(dst, s[:n]...), s[n:]
+		switch {
+		case s == "":
+			return append(dst, '"')
+		case s[0] < utf8.RuneSelf:
+			dst, s = appendEscape(dst, s[0]), s[1:]
+		default:
+			r, size := utf8.DecodeRuneInString(s)
+			dst, s = utf8.AppendRune(dst, r), s[size:]
 		}
-		i++
-		if c >= 0x20 && c != '"' && c != '\\' {
-			dst = append(dst, c)
-			continue
-		}
-		dst = appendEscape(dst, c)
 	}
-	return append(dst, '"')
+}
+
+// plainPrefixLen counts the leading bytes that are ASCII and need no escape.
+func plainPrefixLen(s string) int {
+	for i := range len(s) {
+		if c := s[i]; c < ' ' || c >= utf8.RuneSelf || c == '"' || c == '\\' {
+			return i
+		}
+	}
+	return len(s)
 }
 
 func appendEscape(dst []byte, c byte) []byte {

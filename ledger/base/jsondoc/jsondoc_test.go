@@ -136,13 +136,16 @@ func TestPlain(t *testing.T) {
 	}
 }
 
-// Rendered texts are valid JSON for the same text, and valid UTF-8.
+// Rendered texts are valid JSON for the same text, and valid UTF-8. Both writers agree.
 func FuzzPlain(f *testing.F) {
-	for _, s := range []string{"", "a\xff", "\u2028", `\u2028`, "\\", "\ufffd", "<>&"} {
+	for _, s := range []string{
+		"", "a\xff", "\u2028", `\u2028`, "\\", "\ufffd", "<>&", "a\x1f b\"\nc\x7f\x80dé\xc3",
+	} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
 		b := fixture.Must(MarshalInOrder(s))(t)
+		fixture.Equal(t, string(AppendString(nil, s)), string(b))
 		var back string
 		if err := json.Unmarshal(b, &back); err != nil || !utf8.Valid(b) {
 			t.Fatalf("%q became %q: %v", s, b, err)
