@@ -96,86 +96,86 @@ func HasBody(method string, status int) bool {
 // ErrUnencodable means that claims are too long, or have a text that JSON would change.
 var ErrUnencodable = errors.New("the claims of an answer must be at most 4 KiB of UTF-8")
 
-// Encode returns the one encoding of the claims.
-func (c *Claims) Encode() ([]byte, error) {
-	e := encoder{b: make([]byte, 0, 896)}
-	e.text(`{"version":`, Version)
-	e.digest(`,"salt":`, &c.Salt)
-	e.text(`,"app":{"kind":`, c.App.Kind)
-	e.optionalText(`,"digest":`, c.App.Digest)
-	e.optionalText(`,"measurement":`, c.App.Measurement)
-	e.optionalText(`,"host_data":`, c.App.HostData)
-	e.literal(`},"caller":[`)
+// Append appends the one encoding of the claims. It allocates nothing if b has room.
+func (c *Claims) Append(b []byte) ([]byte, error) {
+	var e encoder
+	start := len(b)
+	b = e.text(b, `{"version":`, Version)
+	b = appendDigest(b, `,"salt":`, &c.Salt)
+	b = e.text(b, `,"app":{"kind":`, c.App.Kind)
+	b = e.optionalText(b, `,"digest":`, c.App.Digest)
+	b = e.optionalText(b, `,"measurement":`, c.App.Measurement)
+	b = e.optionalText(b, `,"host_data":`, c.App.HostData)
+	b = append(b, `},"caller":[`...)
 	for i := range c.Caller {
 		if i > 0 {
-			e.literal(",")
+			b = append(b, ',')
 		}
-		e.credential(&c.Caller[i])
+		b = e.credential(b, &c.Caller[i])
 	}
-	e.text(`],"method":`, c.Method)
-	e.text(`,"target":`, c.Target)
-	e.text(`,"request_type":`, c.Request.Type)
-	e.digest(`,"request_digest":`, &c.Request.Digest)
+	b = e.text(b, `],"method":`, c.Method)
+	b = e.text(b, `,"target":`, c.Target)
+	b = e.text(b, `,"request_type":`, c.Request.Type)
+	b = appendDigest(b, `,"request_digest":`, &c.Request.Digest)
 	if c.Signature.Size > 0 {
-		e.literal(`,"signature_size":`)
-		e.b = strconv.AppendInt(e.b, int64(c.Signature.Size), 10)
-		e.digest(`,"signature_digest":`, &c.Signature.Digest)
+		b = append(b, `,"signature_size":`...)
+		b = strconv.AppendInt(b, int64(c.Signature.Size), 10)
+		b = appendDigest(b, `,"signature_digest":`, &c.Signature.Digest)
 	}
-	e.literal(`,"status":`)
-	e.b = strconv.AppendInt(e.b, int64(c.Status), 10)
-	e.text(`,"response_type":`, c.Response.Type)
-	e.digest(`,"response_digest":`, &c.Response.Digest)
+	b = append(b, `,"status":`...)
+	b = strconv.AppendInt(b, int64(c.Status), 10)
+	b = e.text(b, `,"response_type":`, c.Response.Type)
+	b = appendDigest(b, `,"response_digest":`, &c.Response.Digest)
 	if !c.AppClaims.IsZero() {
-		e.digest(`,"claims_digest":`, &c.AppClaims)
+		b = appendDigest(b, `,"claims_digest":`, &c.AppClaims)
 	}
 	if c.Inference {
-		e.literal(`,"inference":true`)
+		b = append(b, `,"inference":true`...)
 	}
 	if c.Wrote {
-		e.literal(`,"wrote":true}`)
+		b = append(b, `,"wrote":true}`...)
 	} else {
-		e.literal(SuffixWithoutWrites)
+		b = append(b, SuffixWithoutWrites...)
 	}
-	if e.invalid || len(e.b) > MaxClaims {
+	if e.invalid || len(b)-start > MaxClaims {
 		return nil, ErrUnencodable
 	}
-	return e.b, nil
+	return b, nil
 }
 
 // SuffixWithoutWrites ends the encoded claims of a read or a refusal.
 const SuffixWithoutWrites = `,"wrote":false}`
 
-// encoder appends JSON values, each after a literal prefix.
+// encoder appends JSON values, each after a literal prefix. It does not hold the buffer, which
+// would then escape to the heap.
 type encoder struct {
-	b       []byte
 	invalid bool // a text was not UTF-8
 }
 
-func (e *encoder) literal(text string) { e.b = append(e.b, text...) }
-
-func (e *encoder) text(prefix, value string) {
+func (e *encoder) text(b []byte, prefix, value string) []byte {
 	e.invalid = e.invalid || !utf8.ValidString(value)
-	e.b = jsondoc.AppendString(append(e.b, prefix...), value)
+	return jsondoc.AppendString(append(b, prefix...), value)
 }
 
-func (e *encoder) optionalText(prefix, value string) {
-	if value != "" {
-		e.text(prefix, value)
+func (e *encoder) optionalText(b []byte, prefix, value string) []byte {
+	if value == "" {
+		return b
 	}
+	return e.text(b, prefix, value)
 }
 
-func (e *encoder) digest(prefix string, d *ledger.Digest) {
-	e.literal(prefix)
-	e.b = append(hex.AppendEncode(append(e.b, '"'), d[:]), '"')
+func (e *encoder) credential(b []byte, c *Credential) []byte {
+	b = e.text(b, `{"policy":`, c.Policy)
+	b = e.optionalText(b, `,"id":`, c.ID)
+	b = e.optionalText(b, `,"account":`, c.Account)
+	b = e.optionalText(b, `,"issuer":`, c.Issuer)
+	b = e.optionalText(b, `,"subject":`, c.Subject)
+	return append(b, '}')
 }
 
-func (e *encoder) credential(c *Credential) {
-	e.text(`{"policy":`, c.Policy)
-	e.optionalText(`,"id":`, c.ID)
-	e.optionalText(`,"account":`, c.Account)
-	e.optionalText(`,"issuer":`, c.Issuer)
-	e.optionalText(`,"subject":`, c.Subject)
-	e.literal("}")
+func appendDigest(b []byte, prefix string, d *ledger.Digest) []byte {
+	b = append(b, prefix...)
+	return append(hex.AppendEncode(append(b, '"'), d[:]), '"')
 }
 
 // Stamp returns the claims digest in the leaf of a provable answer, from the SHA-256 of its claims

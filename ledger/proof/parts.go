@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// wireClaims are claims as answer.Claims.Encode writes them.
+// wireClaims are claims as answer.Claims.Append writes them.
 type wireClaims struct {
 	Version, Salt    string
 	App              answer.App

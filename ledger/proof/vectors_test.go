@@ -119,7 +119,7 @@ func stampOf(claims []byte) ledger.Digest {
 func (n *notary) prove(form string, c answer.Claims, request, response string) Proof {
 	p := Proof{Request: []byte(request), Response: []byte(response)}
 	c.Request.Digest, c.Response.Digest = sha256.Sum256(p.Request), sha256.Sum256(p.Response)
-	p.Claims = fixture.Must(c.Encode())(n)
+	p.Claims = fixture.Must(c.Append(nil))(n)
 	p.Receipt = n.receipt(form, stampOf(p.Claims), false)
 	return p
 }

@@ -153,13 +153,14 @@ func (c *Context) bindClaims() error {
 		AppClaims: c.opts.Claims, Inference: c.opts.Stamp, Signature: signature,
 	}
 	rand.Read(claims.Salt[:])
-	text, err := claims.Encode()
+	var scratch [1 << 10]byte // most claims fit
+	text, err := claims.Append(scratch[:0])
 	if err != nil {
 		return droppedRun{Errorf(http.StatusBadRequest, CodeNotProvable,
 			"Nothing of this request was recorded, since %v: shorten or escape its path, query and content-type.", err)}
 	}
 	c.opts.Claims, c.opts.Stamp, c.opts.Answer = sha256.Sum256(text), false, true
-	resp.Set(answer.Header, base64.RawURLEncoding.EncodeToString(text))
+	resp.Set(answer.Header, encodeHeaderValue(text))
 	return nil
 }
 

@@ -272,9 +272,14 @@ func (a *commitWaiter) addDeclaredReceipt(resp *server.Response, r []byte) {
 
 func setReceiptHeader(resp *server.Response, r []byte) {
 	if r != nil {
-		var scratch [4 << 10]byte // EncodeToString would allocate twice
-		resp.Set(headerReceipt, string(base64.RawURLEncoding.AppendEncode(scratch[:0], r)))
+		resp.Set(headerReceipt, encodeHeaderValue(r))
 	}
+}
+
+// encodeHeaderValue returns base64url without padding. EncodeToString would allocate twice.
+func encodeHeaderValue(b []byte) string {
+	var scratch [4 << 10]byte
+	return string(base64.RawURLEncoding.AppendEncode(scratch[:0], b))
 }
 
 func (a *commitWaiter) respondWithError(ctx context.Context, resp *server.Response, cause error) {
