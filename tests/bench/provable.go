@@ -1,9 +1,11 @@
 package main
 
 import (
+	"slices"
 	"time"
 
 	"concordat/ledger/answer"
+	"concordat/node/tools/load"
 )
 
 // measureProofs compares provable writes with committed writes that bring a receipt. Both have the
@@ -24,36 +26,59 @@ func (r sectionRun) measureProofs() (list []*costRatio, err error) {
 			}
 			defer s.stop()
 		}
-		r.compareProvable(g, s, app.path)
+		g.err = r.compareProvable(g, s, app.path)
 		list = append(list, g)
 	}
 	return list, nil
 }
 
-func (r sectionRun) compareProvable(g *costRatio, s *benchService, path string) {
-	var measure [2]measureFunc
+func (r sectionRun) compareProvable(g *costRatio, s *benchService, path string) error {
+	var callers [2][]load.Caller
 	for i, request := range []func(conn, i int) []byte{
 		writeRequests(path+"/", valueSize, "x-concordat-wait: committed+receipt\r\n"),
 		writeRequests(path+"-provable/", valueSize, "x-concordat-wait: "+answer.Wait+"\r\n"),
 	} {
 		writers, err := s.connectCallers(benchRow{shapes: r.shapes, request: request})
 		if err != nil {
-			g.err = err
-			return
+			return err
 		}
 		defer writers.closeAll()
-		measure[i] = func(length time.Duration) (float64, error) {
-			before := s.totalCPU()
-			sample, err := sendLoad(length, writers.callers...)
-			used := s.totalCPU() - before
-			return microsecondsEach(used, len(sample.Times)), checkAccepted(sample, err)
-		}
-		_, g.err = measure[i](r.length) // fills caches and pools
-		if g.err != nil {
-			return
+		callers[i] = writers.callers
+		err = checkAccepted(sendLoad(r.length, callers[i]...)) // fills caches and pools
+		if err != nil {
+			return err
 		}
 	}
-	r.takeTurns(g, measure, 8, 2*r.length)
+	for range r.rounds {
+		cost, err := r.measureInterleaved(s, callers)
+		if err != nil {
+			return err
+		}
+		g.recordRound(cost)
+	}
+	return nil
+}
+
+// measureInterleaved returns the CPU for a request of each of two loads on one service. They may
+// differ by less than a snapshot or a compaction adds to a turn, so they take many short turns.
+// It divides totals: a turn that the disk stalls has few requests, and would dominate a mean.
+func (r sectionRun) measureInterleaved(s *benchService,
+	callers [2][]load.Caller) (cost [2]float64, err error) {
+	var used [2]time.Duration
+	var requests [2]int
+	for _, i := range slices.Repeat(roundOrder, r.size(20, 1)) {
+		before := s.totalCPU()
+		sample, err := sendLoad(r.length/2, callers[i]...)
+		if err := checkAccepted(sample, err); err != nil {
+			return cost, err
+		}
+		used[i] += s.totalCPU() - before
+		requests[i] += len(sample.Times)
+	}
+	for i := range cost {
+		cost[i] = microsecondsEach(used[i], requests[i])
+	}
+	return cost, nil
 }
 
 func writeProvableApp(dir string, _ int) error {
