@@ -51,7 +51,7 @@ func (r sectionRun) compareStateSizes(g *costRatio, cache string) {
 		defer done()
 		measure[i] = f
 	}
-	r.takeTurns(g, measure, 4, r.length)
+	r.takeTurns(g, measure, 8, r.length)
 }
 
 // printScenarios measures all rounds of a scenario on one service.

@@ -37,7 +37,7 @@ var sections = []section{
 	{"builtins", sectionRun.printBuiltins, 3, 0.3},
 	{"followers", sectionRun.printFollowers, 3, 3},
 	{"options", sectionRun.printOptions, 0, 1.5},
-	{"models", sectionRun.printModels, 7, 0.1},
+	{"models", sectionRun.printModels, 15, 0.1},
 	{"profile", sectionRun.printProfile, 0, 6},
 	{"explorer", sectionRun.printExplorer, 0, 0},
 	{"recovery", sectionRun.printRecovery, 3, 0.5},
