@@ -49,6 +49,7 @@ type endpointSpec struct {
 	WebGlobals bool                  `json:"web_globals"`
 	Reuse      *struct{ Key string } `json:"interpreter_reuse"`
 	Models     []string              `json:"models"`
+	Indexed    []string              `json:"indexed_maps"`
 	Policies   []any                 `json:"authn_policies"`
 }
 
@@ -159,6 +160,9 @@ func (a *App) runRequest(r Request, job *jobs.Job) *Response {
 	}
 	if e.Mode == "readwrite" {
 		host.Access = api.AppRW
+	}
+	if e.Indexed != nil {
+		host.Index = api.Offline{}
 	}
 	if e.Models != nil {
 		host.Models = modelsView{e.Models, a.models}

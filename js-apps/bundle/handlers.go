@@ -64,14 +64,16 @@ type handlerRef struct {
 	WebGlobals *bool `json:"web_globals"`
 	// ServeEvents implies Await if it is true.
 	ServeEvents json.RawMessage `json:"serve_events"`
+	Indexed     json.RawMessage `json:"indexed_maps"`
+	Models      json.RawMessage `json:"models"`
 }
 
 func (h *handlerRef) storedName() string { return "/" + strings.TrimPrefix(h.Module, "/") }
 
 // entryModule is a module, and the globals with which it is loaded.
 type entryModule struct {
-	name       string
-	webGlobals bool
+	name                      string
+	webGlobals, index, models bool
 }
 
 // checkExported checks the function against the exports of its module.
@@ -150,16 +152,26 @@ func (l *exportLoader) Module(name string) ([]byte, bool) {
 func (l *exportLoader) loadExports(ctx context.Context,
 	h handlerRef) (exports map[string]api.Export,
 	ok bool, err error) {
-	entry := entryModule{h.storedName(), h.WebGlobals != nil && *h.WebGlobals}
+	entry := entryModule{
+		name: h.storedName(), webGlobals: h.WebGlobals != nil && *h.WebGlobals,
+		index: h.Indexed != nil, models: ParseModels(h.Models) != nil,
+	}
 	if exports, done := l.exportCache[entry]; done {
 		return exports, exports != nil, nil
 	}
 	tx := l.store.Begin()
 	defer tx.Release()
 	l.loading = entry.name
-	exports, ok, err = api.Exports(ctx, entry.name, l, &api.Host{
+	host := &api.Host{
 		Tx: tx, Access: api.AppRW, Log: l.collectWarning, WebGlobals: entry.webGlobals,
-	})
+	}
+	if entry.index {
+		host.Index = api.Offline{}
+	}
+	if entry.models {
+		host.Models = api.Offline{}
+	}
+	exports, ok, err = api.Exports(ctx, entry.name, l, host)
 	if !ok {
 		exports = nil
 	}

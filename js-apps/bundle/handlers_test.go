@@ -24,6 +24,9 @@ func TestHandlers(t *testing.T) {
 		{"export const put = async () => 1", "", `Add "await_promise": true`, ""},
 		{"export async function put() {}", awaits, "", ""},
 		{`const t = ccf.kv["notes"]; t.get(ccf.strToBuf("a")); export function put() {}`, "", "", ""},
+		{"const {infer} = concordat.models; export function put() {}", `,"models":["m"]`, "", ""},
+		{"concordat.index.getSeqnos; export function put() {}", `,"indexed_maps":["m"]`, "", ""},
+		{"const {infer} = concordat.models; export function put() {}", "", "TypeError", ""},
 		// A module that a node may load, but an empty service cannot, gives no error.
 		{`if (!ccf.kv["notes"].has(ccf.strToBuf("a"))) throw new Error("empty"); export let get = 1; export class A {}`, "", "threw, and the rest of it did not run: Error: empty", ""},
 		{"const d = new TextDecoder(); var put = () => d; export { put }", "", "/notes.js, or of a module it imports, threw, and the rest of it did not run: ReferenceError: ", ""},

@@ -21,6 +21,8 @@ type Trace struct {
 	Tables   Tables // those of the application
 	// WebGlobals is set when the endpoint has them.
 	WebGlobals bool
+	// Indexed is set when the endpoint has concordat.index.
+	Indexed bool
 	// Historical is set when the handler ran on a historical state.
 	Historical bool
 	// Inferred has the responses of models, in order; one that failed is nil.
@@ -58,6 +60,7 @@ func (a *App) startTrace(c *frontend.Context, e api.Endpoint, r *api.Request, h 
 	t := &Trace{
 		Start: time.Now(), Endpoint: e, Request: r, ReadOnly: h.Access == api.AppRO,
 		Tables: a.cfg.Tables, Historical: h.HistoricalState != nil, WebGlobals: h.WebGlobals,
+		Indexed: h.Index != nil,
 	}
 	if h.Consensus != nil {
 		t.Committed = h.Consensus.LastCommitted()

@@ -207,6 +207,9 @@ func (r *Rerun) rerunRequest(ctx context.Context, p *ledgerPrefix, e *Event) err
 	if c.ReadOnly {
 		host.Access = api.AppRO
 	}
+	if c.Indexed {
+		host.Index = api.Offline{}
+	}
 	if c.Inferred != nil {
 		host.Models = &recordedInferences{c.Inferred}
 	}

@@ -73,6 +73,7 @@ type Call struct {
 	Reuse     *string      `json:"reuse,omitempty"`
 	Await     bool         `json:"await,omitempty"`
 	Web       bool         `json:"web_globals,omitempty"`
+	Indexed   bool         `json:"indexed,omitempty"`
 	ReadOnly  bool         `json:"read_only,omitempty"`
 	Past      bool         `json:"past,omitempty"`
 	Tables    js.Tables    `json:"tables"`
@@ -190,6 +191,7 @@ func (e *Event) addTrace(t *js.Trace) {
 			Reuse: t.Endpoint.ReuseKey, Await: t.Endpoint.Await, Web: t.WebGlobals,
 			ReadOnly: t.ReadOnly, Past: t.Historical, Tables: t.Tables, Committed: t.Committed,
 			Request: t.Request, Inferred: t.Inferred, NodeID: t.NodeID, ServiceKeys: t.ServiceKeys,
+			Indexed: t.Indexed,
 		}
 	}
 }
