@@ -36,7 +36,8 @@ func digest(text string) string { return fmt.Sprintf("%x", sha256.Sum256([]byte(
 func rewriteFile(name, text string) (string, error) {
 	if digest(text) != inputs[name] {
 		return "", fmt.Errorf("%s of %s is not the file that the rewrite was tested with: "+
-			"see js-apps/DESIGN.md for a new version of the engine", name, engineModule)
+			"give make ENGINE=plain, or see js-apps/DESIGN.md for a new version of the engine",
+			name, engineModule)
 	}
 	switch name {
 	case translatedFile:

@@ -54,6 +54,9 @@ func main() {
 
 // generate writes the module and a go.mod that uses it, whose relative path it returns.
 func generate() (string, error) {
+	if err := checkNoWorkspace(); err != nil {
+		return "", err
+	}
 	root, err := findModule("list", "-m", "-json")
 	if err != nil {
 		return "", err
@@ -81,6 +84,18 @@ func generate() (string, error) {
 		return "", err
 	}
 	return filepath.Rel(here, modfile)
+}
+
+// checkNoWorkspace fails below a go.work, where the Go command refuses -modfile.
+func checkNoWorkspace() error {
+	out, err := exec.Command("go", "env", "GOWORK").Output()
+	if err != nil {
+		return fmt.Errorf("go env: %w", err)
+	}
+	if file := strings.TrimSpace(string(out)); file != "" && file != "off" {
+		return fmt.Errorf("the workspace %s allows only the plain engine: export GOWORK=off", file)
+	}
+	return nil
 }
 
 // findModule returns the folder of the module that a Go command describes.

@@ -79,8 +79,17 @@ func TestUnknownShapesAreRefused(t *testing.T) {
 func TestOtherInputIsRefused(t *testing.T) {
 	_, err := rewriteFile(translatedFile, header+"}")
 	fixture.Equal(t, err != nil && strings.Contains(err.Error(), "was tested with"), true)
+	fixture.Fails(t, err, "ENGINE=plain")
 	_, err = rewriteFunctions("package p\nfunc _set_value() {}", "", rewriteBody)
 	fixture.Equal(t, err != nil && strings.Contains(err.Error(), "has changed"), true)
+}
+
+func TestAWorkspaceIsRefusedWithAdvice(t *testing.T) {
+	t.Setenv("GOWORK", "")
+	t.Chdir(fixture.Tree(t, t.TempDir(), map[string]string{
+		"go.work": "use .\nuse ./b\n", "go.mod": "module a\n", "b/go.mod": "module b\n",
+	}))
+	fixture.Fails(t, fixture.Err(generate()), "export GOWORK=off")
 }
 
 func TestWhatTakesLongCanBeHalted(t *testing.T) {
