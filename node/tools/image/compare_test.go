@@ -110,3 +110,15 @@ func FuzzCompare(f *testing.F) {
 		}
 	})
 }
+
+// Go's own settings are the same for both engines.
+func TestThePlainEngineIsAmongTheSettings(t *testing.T) {
+	const plain = "GOAMD64=v1\ndep\tmodernc.org/libquickjs\tv0.14.0"
+	const rewritten = plain + "\n=>\t./.cache/engine/libquickjs\t(devel)\t"
+	wanted := map[string]string{plain: "GOAMD64=v1 ENGINE=plain", rewritten: "GOAMD64=v1"}
+	for info, want := range wanted {
+		_, settings, err := describeProgram(fakeProgram("go1.26.1", info, elf.PT_NULL))
+		fixture.Check(t, err)
+		fixture.Equal(t, settings, want)
+	}
+}

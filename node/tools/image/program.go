@@ -28,6 +28,11 @@ func describeProgram(program []byte) (compiler, settings string, err error) {
 	for _, s := range info.Settings {
 		words = append(words, s.Key+"="+s.Value)
 	}
+	for _, m := range info.Deps {
+		if m.Path == "modernc.org/libquickjs" && m.Replace == nil {
+			words = append(words, "ENGINE=plain") // as other members must give it to make
+		}
+	}
 	return info.GoVersion, strings.Join(words, " "), nil
 }
 
