@@ -127,6 +127,9 @@ func moduleVersion(modules []*debug.Module) string {
 		if m.Replace != nil {
 			m = m.Replace
 		}
+		if m.Version == "(devel)" { // a folder
+			return ""
+		}
 		if i := strings.LastIndexByte(m.Version, '-'); len(m.Version)-i == 1+shortCommitDigits {
 			return m.Version[i+1:]
 		}

@@ -27,7 +27,7 @@ func TestCommitOfConcordat(t *testing.T) {
 			Path: "git.example/acme/concordat.git", Version: "v0.0.0-20261223010203-cba987654321",
 		})[1]},
 		"v1.0.0-rc1": {Settings: recorded, Deps: of(&debug.Module{Version: "v1.0.0-rc1"})},
-		"":           {Settings: recorded, Deps: of(&debug.Module{Path: "../concordat"})},
+		"":           {Settings: recorded, Deps: of(&debug.Module{Path: "../c", Version: "(devel)"})},
 	} {
 		fixture.Equal(t, buildCommit(&info), want)
 	}
