@@ -34,8 +34,11 @@ var limits = map[string][]page.Limit{
 		{Row: "the same, % of the CPU", Column: "measured", Most: 13},
 	},
 	"models": {
-		{Row: "random forest", Column: "ratio", Most: 0.85},
-		{Row: "gradient boosting", Column: "ratio", Most: 0.7},
+		// One row takes about 10 µs, and its ratio differs by half between runs of the same code.
+		{Row: "random forest, 1 row", Column: "ratio", Most: 1.1},
+		{Row: "gradient boosting, 1 row", Column: "ratio", Most: 1.1},
+		{Row: "random forest, 1,000 rows", Column: "ratio", Most: 0.7},
+		{Row: "gradient boosting, 1,000 rows", Column: "ratio", Most: 0.7},
 		{Row: "logistic regression", Column: "ratio", Most: 0.6},
 		{Row: "all-MiniLM-L6-v2, 128", Column: "ratio", Most: 1.4},
 		{Row: "all-MiniLM-L6-v2 in int8", Column: "ratio", Most: 1.9},
