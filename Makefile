@@ -27,7 +27,8 @@ export GOFLAGS ?= -trimpath
 # neither lane changes bin or the explorer's engine under the other.
 QUICK      := needs-quick lint unit-quick e2e-quick race-quick
 WAITING    := years e2e robustness planted
-COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases
+COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases \
+              machine-firmware
 ALONE      := race-rest mutations-timed floods build engine
 LANE_1     := browser deploy machine
 LANE_2     := node-size compat race-service models interop openapi npm clients libraries onnx oracle alerts
@@ -186,6 +187,10 @@ image-sgx: build ## the container image of the signed enclave, as an OCI layout 
 
 machine: need-go ## the machine image boots in emulation, loses power, and has the predicted registers
 	@bash tests/run/machine
+
+# The part of the machine's tests that has no time limit: the source gives the pinned firmware.
+machine-firmware:
+	@bash tests/run/machine firmware
 
 machine-image: need-go ## the image for SEV-SNP, TDX and Azure in dist/machine, with its measurements: FOR=snp AGAINST=FILE compares
 	@GO=$(GO) node/deploy/machine-image
