@@ -37,6 +37,8 @@ type App struct {
 	// Consensus and Historical serve ccf.consensus and ccf.historical.
 	Consensus  api.ConsensusView
 	Historical api.HistoricalView
+	// Index serves concordat.index at endpoints with indexed_maps. Without it they lack that global.
+	Index api.IndexView
 }
 
 // endpointSpec is one endpoint of app.json.
@@ -162,7 +164,7 @@ func (a *App) runRequest(r Request, job *jobs.Job) *Response {
 		host.Access = api.AppRW
 	}
 	if e.Indexed != nil {
-		host.Index = api.Offline{}
+		host.Index = a.Index
 	}
 	if e.Models != nil {
 		host.Models = modelsView{e.Models, a.models}
