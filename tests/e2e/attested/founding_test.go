@@ -2,7 +2,6 @@ package attested
 
 import (
 	"io"
-	"net"
 	"strings"
 	"testing"
 
@@ -27,13 +26,9 @@ func newFounder(t *testing.T, attestation map[string]any) *founder {
 	f := &founder{t: t, dir: t.TempDir(), binary: service.Binary(t), attestation: attestation}
 	t.Chdir(f.dir)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
-	address := func() string {
-		l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
-		defer l.Close()
-		return l.Addr().String()
-	}
 	f.run("init member alice").Exits(0)
-	f.initService = "init service alice.card --address " + address() + " --peer-address " + address()
+	f.initService = "init service alice.card --address " + service.FixedAddress(t) +
+		" --peer-address " + service.FixedAddress(t)
 	return f
 }
 

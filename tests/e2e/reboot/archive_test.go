@@ -15,7 +15,7 @@ func TestMachinesComeBackWithoutTheirOldFiles(t *testing.T) {
 	s, all := found(t, 3)
 	s.WriteValues(all[0].Node, 5)
 	old := s.Written()
-	backup, listen := t.TempDir(), fixedAddress(t)
+	backup, listen := t.TempDir(), service.FixedAddress(t)
 	url, stopGateway := s.ServeBackup(nil, backup, "--listen", listen)
 	for _, m := range all {
 		m.Stop()

@@ -6,8 +6,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -29,26 +27,12 @@ type machine struct {
 	config  map[string]any
 }
 
-// fixedAddress returns a free address below the range from which the system hands out ports, so
-// that no connection takes it while its node is down.
-func fixedAddress(t *testing.T) string {
-	for range 100 {
-		address := fmt.Sprintf("127.0.0.1:%d", 5000+rand.IntN(3000))
-		if l, err := net.Listen("tcp", address); err == nil {
-			fixture.Check(t, l.Close())
-			return address
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
-}
-
 // found returns an open service with the drill's application and a rule for dead nodes. Only a node
 // that stops cleanly, or a vacant seat, makes room in time.
 func found(t *testing.T, size int) (s *drill.Service, machines []*machine) {
 	s = drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, ""))
 	s.Adjust = func(config map[string]any) {
-		m := &machine{s: s, address: fixedAddress(t), config: config}
+		m := &machine{s: s, address: service.FixedAddress(t), config: config}
 		machines = append(machines, m)
 		command := service.ConfigObject(config, "command")
 		command["type"], command["service_certificate_file"] = "Auto", "service_cert.pem"
@@ -57,7 +41,8 @@ func found(t *testing.T, size int) (s *drill.Service, machines []*machine) {
 			dir := filepath.Join(s.Dir, fmt.Sprintf("node_%d", len(s.Nodes)))
 			fixture.Write(t, filepath.Join(dir, "service_cert.pem"), s.Cert)
 		}
-		service.ConfigObject(config, "network", "node_to_node_interface")["bind_address"] = fixedAddress(t)
+		peers := service.ConfigObject(config, "network", "node_to_node_interface")
+		peers["bind_address"] = service.FixedAddress(t)
 		service.ConfigObject(service.Interfaces(config), "primary_rpc_interface")["bind_address"] = m.address
 		service.ConfigObject(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
 		config["attestation"] = map[string]any{"virtual_sealing_key_file": "sealing.key"}

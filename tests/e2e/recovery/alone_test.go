@@ -10,6 +10,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/service"
 )
 
 // Every ledger is lost, and one snapshot is left. Until the members' shares have proven it, the
@@ -160,7 +161,8 @@ func TestAfterAPowerCut(t *testing.T) {
 	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
 
-	addresses, lost := []string{freeAddress(t), freeAddress(t), freeAddress(t)}, s.Cert
+	addresses := []string{service.FixedAddress(t), service.FixedAddress(t), service.FixedAddress(t)}
+	lost := s.Cert
 	m.healing, m.failover, m.own = addresses, "1s", addresses[0]
 	early := s.Recover(behind.Files())
 	early.WaitLog("more than half of the nodes have to answer")

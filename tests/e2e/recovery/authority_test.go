@@ -134,7 +134,7 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	s.KillAll()
 	verifyFilesUnderAuthority(t, s, n, ca, snapshots[0])
 
-	m.own = freeAddress(t)
+	m.own = service.FixedAddress(t)
 	m.healing = []string{m.own}
 	n = s.TryRecover(n.Files())
 	s.ReadIdentity(n)

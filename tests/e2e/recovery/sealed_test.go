@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -209,7 +208,7 @@ func breakLastSeal(t *testing.T, dir string) {
 func TestWithoutMembers(t *testing.T) {
 	s, m, first := killedSealedService(t)
 
-	addresses := []string{freeAddress(t), freeAddress(t)}
+	addresses := []string{service.FixedAddress(t), service.FixedAddress(t)}
 	slices.Sort(addresses)
 	m.healing, m.own = addresses[:1], addresses[0]
 	n := s.Recover(first.Files())
@@ -258,9 +257,9 @@ func TestUnattendedOpeningWaitsToBePrimary(t *testing.T) {
 	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
 
-	m.own = freeAddress(t)
+	m.own = service.FixedAddress(t)
 	// the other one is gone for good
-	m.healing, m.failover, m.minority = []string{m.own, freeAddress(t)}, "15s", true
+	m.healing, m.failover, m.minority = []string{m.own, service.FixedAddress(t)}, "15s", true
 	n := s.Recover(first.Files())
 	m.own = ""
 	s.Add(n, drill.NodeFiles{})
@@ -275,12 +274,4 @@ func TestUnattendedOpeningWaitsToBePrimary(t *testing.T) {
 		s.CheckLatestValues(n)
 	}
 	fixture.Equal(t, len(s.Live()), 3, "of 3 nodes live")
-}
-
-// freeAddress returns an address on which nothing listens.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
-	defer l.Close()
-	return l.Addr().String()
 }

@@ -9,6 +9,7 @@ import (
 	"concordat/node/recovery/election"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/service"
 )
 
 // After a power cut one machine of three is back, and members open the service there. Power fails
@@ -38,7 +39,7 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 	cut()
 	newer := second.Files()
 
-	a, b, c := freeAddress(t), freeAddress(t), freeAddress(t)
+	a, b, c := service.FixedAddress(t), service.FixedAddress(t), service.FixedAddress(t)
 	m.healing, m.minority = []string{a, b, c}, true
 	boot := func(address string, files drill.NodeFiles) *drill.Node {
 		m.own = address
@@ -48,7 +49,12 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 		t.Helper()
 		n.WaitLog(why)
 		address := strings.TrimPrefix(fixture.Must(n.URL())(t), "https://")
-		shown := fixture.Must(election.ProbeHTTP(t.Context(), address))(t)
+		var shown election.Candidate
+		// Until its certificate is endorsed, a node shows only its lineage.
+		service.Wait(t, "the node shows its ballot", func() bool {
+			shown = fixture.Must(election.ProbeHTTP(t.Context(), address))(t)
+			return shown.Key != ""
+		})
 		if shown.Open || shown.Choice != "" || shown.Veto.Address == "" {
 			t.Errorf("it shows %+v:\n%s", shown, n.Log())
 		}

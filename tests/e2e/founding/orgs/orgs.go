@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -57,18 +56,14 @@ func New(t testing.TB, names ...string) (list []*Org) {
 	return list
 }
 
-// freePorts finds ports in a row that are free, as are those 1000 above. They are below the range
-// from which the system hands out ports, so that none is taken while its node is down.
+// freePorts reserves ports in a row, and those 1000 above. They are below the range from which the
+// system hands out ports, so that none is taken while its node is down.
 func freePorts(t testing.TB, n int) int {
 	t.Helper()
-	isFree := func(port int) bool {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		return err == nil && l.Close() == nil
-	}
 	for range 100 {
 		first, free := 12000+2000*rand.IntN(9)+10*rand.IntN(100), true
 		for k := range n {
-			free = free && isFree(first+k) && isFree(first+k+1000)
+			free = free && service.ReservePort(t, first+k) && service.ReservePort(t, first+k+1000)
 		}
 		if free {
 			return first
