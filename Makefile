@@ -134,7 +134,7 @@ race-service: needs-quick
 flip: need-go ## change every byte of a recorded ledger and every bit of evidence, one at a time; each must be noticed (slow)
 	FLIP=all $(GO) test -timeout 3h -run 'Flipped|LastSignature' ./ledger/audit ./node/attest/snp ./node/attest/azure
 
-mutations: mutations-virtual mutations-timed ## bugs put in on purpose: simulators, model and tests must catch each
+mutations: mutations-virtual mutations-timed ## bugs put in on purpose: simulators, model and tests must catch every fourth, and with SOAK=1 each
 
 mutations-virtual: need-go
 	$(GOTEST) ./tests/sim ./governance/certs ./ledger/snapshot ./node/transfer ./node/recovery/election ./tests/sim/recoveries/auto -run TestMutations -mutations -count=1 -timeout 60m
@@ -149,7 +149,7 @@ spin: needs ## the model checker Spin searches all states of a model of recovery
 robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off and without disks, under load
 	$(GOTEST) ./tests/robustness -processes -count=1 -timeout 40m $(ROBUSTNESS_ARGS)
 
-planted: need-go ## bugs put into real nodes on purpose: a history must show each
+planted: need-go ## bugs put into real nodes on purpose: a history must show one, and with SOAK=1 each
 	$(GOTEST) ./tests/robustness -planted -run TestHarnessFindsPlantedBugs -count=1 -timeout 40m
 
 storms: need-go ## a rekey every second for a minute, a thousand proposals voted on at once: three real nodes
@@ -163,7 +163,8 @@ powercuts: need-go ## power cuts with a lasting fault, then at random moments of
 damage: need-go ## each kind of file of a node, a follower and a backup is removed, cut and changed: SEED=N repeats a run
 	$(GOTEST) ./tests/e2e/damage -whole -seed $(or $(SEED),$$(date +%s)) -count=1 -v -timeout 2h $(DAMAGE_ARGS)
 
-soak: storms powercuts damage ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts and of dying nodes, whole storms and floods
+soak: storms powercuts damage ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts and of dying nodes, whole storms and floods, and the long forms of all stages
+	$(MAKE) test-all SOAK=1
 	$(MAKE) floods FLOOD=10m
 	$(GOTEST) ./tests/e2e/jobs -run Flood -jobs 1000000 -count=1 -v -timeout 1h
 	bash tests/run/machine -long -run UnderAHostsFirmware
@@ -259,7 +260,7 @@ bench-situations: build ## for tuning: tokens, new connections, nodes far apart,
 	@$(BENCH) -situations -seconds 1.5 $(BENCH_ARGS)
 
 engine: need-go ## the rewritten JavaScript engine passes the suites, agrees with the plain one on generated programs, and neither faults on hostile ones
-	@GO=$(GO) bash tests/run/engine 1500
+	@GO=$(GO) bash tests/run/engine $(if $(filter 1,$(SOAK)),1500,400)
 
 node-size: build ## concordat-node keeps within its limit of machine code
 	@$(GOTEST) ./tests/lint -count=1 -v -run TestTheBuiltNodeStaysSmall -node "$(abspath $(dir $(BIN)))/concordat-node"

@@ -10,10 +10,11 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/soak"
 )
 
 // flips is the number of bytes that the short run changes. FLIP=all changes every one.
-const flips = 400
+var flips = soak.Choose(100, 400)
 
 // flipper changes single bytes of a ledger directory of its own.
 type flipper struct {
@@ -126,7 +127,7 @@ func TestFlippedFramesAreFound(t *testing.T) { forEachSmallLedger(t, flipFrames)
 
 func flipFrames(_ *testing.T, f *flipper) {
 	names := slices.Sorted(maps.Keys(f.files))
-	stride := 7
+	stride := soak.Choose(23, 7)
 	if os.Getenv("FLIP") == "all" {
 		stride = 1
 	}

@@ -11,6 +11,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/soak"
 )
 
 // A failing run prints its seed. -kv.seed N runs only that seed.
@@ -75,12 +76,20 @@ const (
 	modelKeys = 12
 )
 
+// modelSeeds returns the number of seeds. Under the race detector each takes ten times as long.
+func modelSeeds() uint64 {
+	if testing.Short() {
+		return soak.Choose(*seedsFlag/3, *seedsFlag)
+	}
+	return *seedsFlag
+}
+
 func TestModel(t *testing.T) {
 	if *seedFlag != 0 {
 		runModel(t, *seedFlag, NewMemBase())
 		return
 	}
-	for seed := uint64(1); seed <= *seedsFlag; seed++ {
+	for seed := uint64(1); seed <= modelSeeds(); seed++ {
 		runModel(t, seed, NewMemBase())
 		if t.Failed() {
 			t.Fatalf("replay with -run %s -kv.seed %d", t.Name(), seed)

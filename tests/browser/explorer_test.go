@@ -20,6 +20,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/tools/explorer"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/soak"
 	"concordat/tests/service"
 )
 
@@ -65,7 +66,7 @@ func nativeOverview(t *testing.T, dir string, cert []byte) (o map[string]any) {
 func TestBothEnginesReportTheSame(t *testing.T) {
 	dirs := append(fixture.Glob(t, "ccf-services/*/ledger*"), fixture.Glob(t, "ccf-ledgers/*/ledger")...)
 	p := openHostedSite(t, buildSite(t))
-	for _, dir := range dirs {
+	for _, dir := range soak.Sample(dirs, 3) {
 		cert := fixture.File(t, filepath.Join(dir, "../common/service_cert.pem"))
 		if got, want := p.verifyInPage(dir, cert), nativeOverview(t, dir,
 			cert); !reflect.DeepEqual(got, want) {

@@ -15,9 +15,10 @@ import (
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/tensor"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/soak"
 )
 
-var rounds = flag.Int("rounds", 40, "how often each case is damaged")
+var rounds = flag.Int("rounds", soak.Choose(10, 40), "how often each case is damaged")
 
 // The cases reach deeper into the operators than made-up models do. With a few bytes changed they
 // are refused, or they answer; nothing panics.

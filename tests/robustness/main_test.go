@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/soak"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/disk"
 	"concordat/tests/service"
@@ -27,7 +28,7 @@ var (
 	keepDir  = flag.String("keep", "", "keep all ledgers and logs in this folder")
 	election = flag.Duration("election", cluster.DefaultElectionTimeout,
 		"election timeout of the nodes")
-	rounds = flag.Int("leaders", 10, "how many leaders are killed in a row")
+	rounds = flag.Int("leaders", soak.Choose(3, 10), "how many leaders are killed in a row")
 	dying  = flag.Duration("deaths", 0,
 		"how long nodes go on dying at random, after each kind of death")
 )

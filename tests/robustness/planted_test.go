@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/soak"
 )
 
 var planted = flag.Bool("planted", false,
@@ -28,15 +29,16 @@ var (
 	onePause   = []string{"-test.run", "TestHistories/7-", "-fault", string(pauseBackup)}
 )
 
+// The short form of the test plants only the first of these.
 var bugs = []bug{
+	{"a wait covers only writes", "node/http/frontend/confirm.go", " || c.waitsForCommit()", "",
+		"a refusal fits no serial order", oneCut},
 	{"linearizable reads ask nobody", "consensus/peers.go",
 		"\tfor {\n\t\tresponse := make(chan readIndexResult, 1)",
 		"\tif ctx.Err() == nil {\n\t\treturn r.Committed().Seqno, nil\n\t}\n\tfor {\n\t\tresponse := make(chan readIndexResult, 1)",
 		"not linearizable", manyFaults},
 	{"Committed once it is sequenced", "consensus/core/status.go", "\t\treturn StatusPending\n", "\t\treturn StatusCommitted\n", "reported (both )?Committed", manyFaults},
 	{"Invalid because it is unknown", "consensus/core/status.go", "\treturn StatusUnknown\n", "\treturn StatusInvalid\n", "reported (both Committed and )?Invalid", manyFaults},
-	{"a wait covers only writes", "node/http/frontend/confirm.go", " || c.waitsForCommit()", "",
-		"a refusal fits no serial order", oneCut},
 	{"a trace id is taken for a retry", "node/http/frontend/idempotency.go",
 		"name != headerAzureID ||", "true ||", "a write was dropped", onePause},
 }
@@ -46,7 +48,7 @@ func TestHarnessFindsPlantedBugs(t *testing.T) {
 	if !*planted {
 		t.Skip("builds and breaks several services: run it with -planted")
 	}
-	for _, b := range bugs {
+	for _, b := range soak.Sample(bugs, len(bugs)) {
 		t.Run(b.name, func(t *testing.T) {
 			node := filepath.Join(t.TempDir(), "concordat")
 			build := exec.Command("go", "build", "-overlay", b.overlay(t), "-o", node,

@@ -14,6 +14,7 @@ import (
 	"concordat/ledger/base/retry"
 	"concordat/node/client"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/soak"
 	"concordat/tests/service"
 )
 
@@ -39,9 +40,12 @@ export function list() {
 
 const (
 	writersPerNode = 2
-	writeInterval  = 100 * time.Millisecond
 	failureDelay   = 300 * time.Millisecond
 )
+
+// writeInterval is the pause of each writer. Three nodes and three followers sign or verify each
+// commit, which is most of the processor time of these tests.
+var writeInterval = soak.Choose(400*time.Millisecond, 100*time.Millisecond)
 
 // load has clients that write through all power cuts, each key once.
 type load struct {
