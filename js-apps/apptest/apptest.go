@@ -37,7 +37,7 @@ type App struct {
 	// Consensus and Historical serve ccf.consensus and ccf.historical.
 	Consensus  api.ConsensusView
 	Historical api.HistoricalView
-	// Index serves concordat.index at endpoints with indexed_maps. Without it they lack that global.
+	// Index serves concordat.index at endpoints with indexed_maps. If nil, they lack it.
 	Index api.IndexView
 }
 
