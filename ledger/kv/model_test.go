@@ -76,7 +76,7 @@ const (
 	modelKeys = 12
 )
 
-// modelSeeds returns the number of seeds. Under the race detector each takes ten times as long.
+// modelSeeds returns the number of seeds. The race stage, which is slow, runs with -short.
 func modelSeeds() uint64 {
 	if testing.Short() {
 		return soak.Choose(*seedsFlag/3, *seedsFlag)
