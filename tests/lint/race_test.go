@@ -5,6 +5,7 @@ import (
 	"go/parser"
 	"go/token"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -31,6 +32,33 @@ func TestPackagesWithGoroutinesRunUnderTheRaceDetector(t *testing.T) {
 	if seen == 0 {
 		t.Error("no package starts goroutines")
 	}
+}
+
+// A test that is renamed would leave the race stages, and go test would not object.
+func TestEachPatternOfTheRaceStagesSelectsATest(t *testing.T) {
+	selected := outputLines(t, "bash", "tests/run/race", "selected")
+	if len(selected) == 0 {
+		t.Error("no package has a pattern")
+	}
+	for _, line := range selected {
+		dir, patterns, _ := strings.Cut(line, " ")
+		names := listTestNames(t, filepath.Join(fixture.Root(t), dir))
+		for pattern := range strings.SplitSeq(patterns, "|") {
+			if !slices.ContainsFunc(names, regexp.MustCompile(pattern).MatchString) {
+				t.Errorf("no test of %s matches %s: correct tests/run/race", dir, pattern)
+			}
+		}
+	}
+}
+
+func listTestNames(t *testing.T, dir string) (names []string) {
+	declaration := regexp.MustCompile(`(?m)^func (Test\w+)\(`)
+	for _, path := range fixture.Find(t, dir, "*_test.go") {
+		for _, match := range declaration.FindAllSubmatch(fixture.File(t, path), -1) {
+			names = append(names, string(match[1]))
+		}
+	}
+	return names
 }
 
 func startsGoroutines(t *testing.T, path string) bool {
