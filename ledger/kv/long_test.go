@@ -141,7 +141,7 @@ func (h *longRun) checkReads(tx *Tx) {
 // Rows leave the cache, the filter is rebuilt, tables grow, and old snapshots hold back the base.
 // No read may show any of that.
 func TestLongHistory(t *testing.T) {
-	for seed := uint64(1); seed <= modelSeeds()/20; seed++ {
+	for seed := uint64(1); seed <= max(1, modelSeeds()/20); seed++ {
 		h := &longRun{
 			t: t, rng: rand.New(rand.NewPCG(seed, 11)),
 			s: New(NewMemBase(), Options{CacheBytes: 1}), view: 2,
