@@ -101,10 +101,7 @@ func timestampedWrite(n, i int) []byte {
 		benchValue[len(timestampPrefix)+timestampDigits:])
 }
 
-func enableLedgerServing(config map[string]any) {
-	sandbox.ServeFiles(0, config)
-	config["idle_connection_timeout"] = "1h" // writers wait while a slow follower catches up
-}
+func enableLedgerServing(config map[string]any) { sandbox.ServeFiles(0, config) }
 
 // writeRound writes for a while. It returns the answered writes, and the CPU time of a process.
 func (f *followBench) writeRound(pid int, rate float64, length time.Duration) (load.Sample,

@@ -93,7 +93,6 @@ func (r sectionRun) printGrowth(w io.Writer) error {
 // would take gigabytes.
 func disableAutoSnapshots(config map[string]any) {
 	config["snapshots"] = map[string]any{"tx_count": 1_000_000_000}
-	config["idle_connection_timeout"] = "1h" // the run may be stopped for a while
 }
 
 func (r *growthRun) runStages(small *benchService, most, rounds int, length time.Duration) error {

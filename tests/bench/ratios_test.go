@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"concordat/node/config"
 	"concordat/tests/bench/peers"
 	"concordat/tests/fixture"
 )
@@ -56,6 +57,16 @@ func TestEveryRatioIsMeasured(t *testing.T) {
 		"provable write ÷ write with a receipt: JavaScript",
 		"provable write ÷ write with a receipt: Go",
 	})
+}
+
+// On a slow machine it takes minutes to fill the second service of a ratio.
+func TestNodesKeepTheIdleConnectionsOfAMeasurement(t *testing.T) {
+	needNodes(t)
+	s := fixture.Must(startService(serviceOptions{nodes: 1}))(t)
+	defer s.stop()
+	node, _, err := config.Read(fixture.File(t, s.Nodes()[0].Dir, "config.json"))
+	fixture.Check(t, err)
+	fixture.Equal(t, node.IdleTimeout.Duration, connTimeout)
 }
 
 func TestWrongAnswersFailARatio(t *testing.T) {

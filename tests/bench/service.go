@@ -101,6 +101,8 @@ func startService(x serviceOptions) (s *benchService, err error) {
 		ChunkSize: "5MB", MaxBody: "64MB", Bare: true, Log: func(string, ...any) {},
 		Adjust: func(_ int, config map[string]any) {
 			setMaxSessions(config, maxSessions)
+			// Connections are idle while another service is filled, or a follower catches up.
+			config["idle_connection_timeout"] = "1h"
 			if x.adjust != nil {
 				x.adjust(config)
 			}

@@ -117,7 +117,6 @@ const idleConnCount = 10_000
 
 // allowIdleConns configures a node to keep idleConnCount idle connections open.
 func allowIdleConns(config map[string]any) {
-	config["idle_connection_timeout"] = "1h"
 	setMaxSessions(config, idleConnCount+maxSessions)
 }
 
