@@ -1,6 +1,11 @@
 package main
 
-import "concordat/tests/bench/page"
+import (
+	"slices"
+	"strings"
+
+	"concordat/tests/bench/page"
+)
 
 // limits guard the figures of RESULTS.md against regressions, by section. Each leaves room for the
 // noise between runs. Only ratios and sizes have one, since times depend on the machine. A test
@@ -47,4 +52,26 @@ var limits = map[string][]page.Limit{
 	"growth": {
 		{Row: "write, CPU", Column: "10,000,000", Most: 1.5},
 	},
+}
+
+// xeon is the second processor whose figures are known. It has AVX-512, which onnxruntime can use,
+// and this engine cannot.
+const xeon = "Intel(R) Xeon(R) Processor @ 2.00GHz"
+
+// mostOnXeon has the upper limits that differ there, by row.
+var mostOnXeon = map[string]float64{
+	"all-MiniLM-L6-v2, 128": 1.9,
+	"ResNet-18":             2.45,
+}
+
+// limitsOf returns the limits of a section, for the processor that is named below its tables.
+func limitsOf(section, tables string) []page.Limit {
+	list := slices.Clone(limits[section])
+	for i, l := range list {
+		most, differs := mostOnXeon[l.Row]
+		if differs && strings.Contains(tables, xeon) {
+			list[i].Most = most
+		}
+	}
+	return list
 }

@@ -144,7 +144,7 @@ func (r sectionRun) checkLimits(section, tables string) error {
 		return nil
 	}
 	var missed []error
-	for _, l := range limits[section] {
+	for _, l := range limitsOf(section, tables) {
 		err := l.Check(tables)
 		if err != nil && (r.only == "" || !errors.Is(err, page.ErrNoFigure)) {
 			missed = append(missed, fmt.Errorf("%s misses tests/bench/limits.go: %w", section, err))

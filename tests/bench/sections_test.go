@@ -50,6 +50,16 @@ func TestThePageHasEverySectionWithinItsLimits(t *testing.T) {
 	}
 }
 
+func TestTheLimitsOfTheXeonHoldOnlyThere(t *testing.T) {
+	check := func(ratio, processor string) error {
+		tables := "| row | ratio |\n|---|---|\n| ResNet-18 | " + ratio + " |\n\n(" + processor + ")"
+		return sectionRun{only: "ResNet"}.checkLimits("models", tables)
+	}
+	fixture.NoError(t, check("1.83", xeon))
+	fixture.Fails(t, check("2.50", xeon), "above the limit of 2.45")
+	fixture.Fails(t, check("1.83", "AMD EPYC"), "above the limit of 1.5")
+}
+
 func TestPartialRunsDoNotWriteThePage(t *testing.T) {
 	for _, r := range []sectionRun{{small: true}, {only: "page"}} {
 		fixture.Fails(t, r.runSections("all", "RESULTS.md"), "only whole sections")
