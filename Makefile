@@ -38,6 +38,9 @@ REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --bes
 # own time limits, and not the five minutes after which tests/run/stages takes a test as hanging.
 deploy machine: export HANG_TIMEOUT = 0
 
+# These run the long forms of tests (tests/fixture/soak).
+powercuts soak: export SOAK = 1
+
 .DEFAULT_GOAL := help
 .PHONY: $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*/\1/p' $(MAKEFILE_LIST))
 
@@ -164,7 +167,7 @@ damage: need-go ## each kind of file of a node, a follower and a backup is remov
 	$(GOTEST) ./tests/e2e/damage -whole -seed $(or $(SEED),$$(date +%s)) -count=1 -v -timeout 2h $(DAMAGE_ARGS)
 
 soak: storms powercuts damage ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts and of dying nodes, whole storms and floods, and the long forms of all stages
-	$(MAKE) test-all SOAK=1
+	$(MAKE) test-all
 	$(MAKE) floods FLOOD=10m
 	$(GOTEST) ./tests/e2e/jobs -run Flood -jobs 1000000 -count=1 -v -timeout 1h
 	bash tests/run/machine -long -run UnderAHostsFirmware

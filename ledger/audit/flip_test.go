@@ -13,8 +13,8 @@ import (
 	"concordat/tests/fixture/soak"
 )
 
-// flips is the number of bytes that the short run changes. FLIP=all changes every one.
-var flips = soak.Choose(100, 400)
+// flips returns the number of bytes that the short run changes. FLIP=all changes every one.
+func flips() int { return soak.Choose(100, 400) }
 
 // flipper changes single bytes of a ledger directory of its own.
 type flipper struct {
@@ -115,7 +115,7 @@ func flipAnyBytes(_ *testing.T, f *flipper) {
 		return
 	}
 	rng := rand.New(rand.NewSource(1))
-	for range flips {
+	for range flips() {
 		name := names[rng.Intn(len(names))]
 		f.check(name, rng.Intn(len(f.files[name])), 1<<rng.Intn(8))
 	}

@@ -43,9 +43,11 @@ const (
 	failureDelay   = 300 * time.Millisecond
 )
 
-// writeInterval is the pause of each writer. Three nodes and three followers sign or verify each
-// commit, which is most of the processor time of these tests.
-var writeInterval = soak.Choose(400*time.Millisecond, 100*time.Millisecond)
+// writeInterval returns the pause of each writer. Three nodes and three followers sign or verify
+// each commit, which is most of the processor time of these tests.
+func writeInterval() time.Duration {
+	return soak.Choose(400*time.Millisecond, 100*time.Millisecond)
+}
 
 // load has clients that write through all power cuts, each key once.
 type load struct {
@@ -71,7 +73,7 @@ func startLoad(t *testing.T, clients []*client.Client) *load {
 }
 
 func (l *load) write(ctx context.Context, c *client.Client, node, writer int) {
-	for n := 0; retry.Sleep(ctx, writeInterval) == nil; n++ {
+	for n := 0; retry.Sleep(ctx, writeInterval()) == nil; n++ {
 		key, value := fmt.Sprintf("%d-%d", writer, n), fmt.Sprintf("value %d of %d", n, writer)
 		id, err := service.SendCommitted(ctx, c, http.MethodPut, "/app/values/"+key, value)
 		if err != nil {
