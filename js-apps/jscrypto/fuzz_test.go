@@ -7,13 +7,23 @@ import (
 	"time"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
-// seedPEM adds every recorded key and certificate, if present.
+// seedPEM adds a key of each type and a certificate, and the recorded ones if they are present.
 func seedPEM(f *testing.F) {
 	f.Add("")
 	f.Add("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n")
 	f.Add("-----BEGIN PUBLIC KEY-----\n-----END PUBLIC KEY-----\n")
+	f.Add(string(pki.Authority(f, "seed").PEM))
+	for _, pair := range []KeyPair{
+		fixture.Must(GenerateRSAKeyPair(rand.Reader, rsaStandardBits, defaultExponent))(f),
+		fixture.Must(GenerateECDSAKeyPair(rand.Reader, "secp256r1"))(f),
+		fixture.Must(GenerateEdDSAKeyPair(rand.Reader, "curve25519"))(f),
+	} {
+		f.Add(pair.PrivateKey)
+		f.Add(pair.PublicKey)
+	}
 	for _, path := range fixture.Optional(f, "js-probes/keys/*.pem") {
 		f.Add(string(fixture.File(f, path)))
 	}

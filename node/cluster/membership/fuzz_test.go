@@ -22,6 +22,7 @@ func recordedBodies(f *testing.F, pick func(r *recorded) []byte) {
 func FuzzParseRequest(f *testing.F) {
 	recordedBodies(f, func(r *recorded) []byte { return r.Request.Body })
 	f.Add([]byte(`{}`))
+	f.Add(fixture.Must(Encode(&newNode(f, here).info, nil))(f))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		req, err := ParseRequest(body)
 		if err != nil {
@@ -43,6 +44,8 @@ func FuzzParseRequest(f *testing.F) {
 func FuzzParseAnswer(f *testing.F) {
 	recordedBodies(f, func(r *recorded) []byte { return []byte(r.Response.BodyText) })
 	f.Add([]byte(`{"node_id":"x","node_status":"Pending"}`))
+	trusted := newTestEnv(f, tables.ServiceOpening).joined(newNode(f, here), true)
+	f.Add(fixture.Must(trusted.Encode())(f))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		a, err := ParseResponse(body)
 		if err != nil {
