@@ -68,8 +68,8 @@ func IsValidX509RootCACert(text string) bool {
 
 // IsValidX509CertChain reports whether the first certificate of chain leads, through the others of
 // chain, to one of trusted at the given time. A trusted intermediate is enough, even if it is the
-// first certificate itself. A user's certificate cannot be its own trust anchor (probes
-// chain-inter-trusted and chain-leaf-trusted).
+// first certificate itself. As in CCF, a user's certificate that another one has issued cannot be
+// its own trust anchor.
 func IsValidX509CertChain(chain, trusted string, now time.Time) bool {
 	certs, err := splitBundle(chain)
 	if err != nil {

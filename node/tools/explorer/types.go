@@ -13,7 +13,7 @@ type Overview struct {
 	Sentence string `json:"sentence"`
 	// Causes are what is wrong or worth knowing, the worst first.
 	Causes []Cause `json:"causes"`
-	// Verdicts are those on all entries, in order.
+	// Verdicts cover all entries of the ledger, in order.
 	Verdicts []Stretch `json:"verdicts"`
 	More     int       `json:"more_findings,omitempty"`
 	// NotProven is what the verdict does not prove.
@@ -121,9 +121,9 @@ type Row struct {
 	Tables   []string `json:"tables"`
 	Size     int      `json:"size"`
 	Private  int      `json:"private_bytes"`
-	// Time is that in the signature which covers it, by the primary's clock; "" if there is none.
+	// Time is the primary's time in the signature that covers the transaction; "" if none does.
 	Time string `json:"time,omitempty"`
-	// Actions are the names of those of a new proposal. ProposerTitle is only a claim.
+	// Actions are the names of a new proposal's actions. ProposerTitle is only a claim.
 	Actions       []string `json:"actions,omitempty"`
 	ProposerTitle string   `json:"proposer_title,omitempty"`
 }

@@ -43,7 +43,7 @@ type Options struct {
 	App            func() (*bundle.Bundle, error) // the app to deploy; nil for none
 	Nodes          int                            // 0 means 1
 	Members, Users int
-	// of the first node's HTTP interface; the others follow in order. 0 lets the system choose
+	// Port is the first node's HTTP port; other nodes get the next ones. 0 lets the system choose.
 	Port           int
 	Constitution   []string // texts, in order
 	SignatureDelay string   // as in the configuration file
