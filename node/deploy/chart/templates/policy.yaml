@@ -32,7 +32,7 @@ spec:
         variables.isScale ||
         object.spec.template.metadata.?annotations[?'concordat/config'].hasValue() ||
         !oldObject.spec.template.metadata.?annotations[?'concordat/config'].hasValue()
-      message: 'chart 0.1 could take the quorum away: see "From chart 0.1" in docs/spec/packaging.md'
+      message: 'chart 0.1 could take the quorum away: see "From chart 0.1" in CHANGELOG.md'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding
