@@ -83,7 +83,7 @@ func (c *consortium) poll(what string, step func() error) {
 	service.RetryUntil(c, what, func() error {
 		err := step()
 		if err != nil {
-			time.Sleep(writeInterval)
+			time.Sleep(writeInterval())
 		}
 		return err
 	})
