@@ -28,7 +28,7 @@ const (
 	// DefaultSoftLimit is the bytes cached when the configuration names none.
 	DefaultSoftLimit = 512 << 20
 	// maxFetches bounds the fetches that run at the same time. One request may hold no more than
-	// its share of the soft limit, so that all of them fit within it.
+	// its share of the soft limit, so that all of them fit within it, apart from txOverhead.
 	maxFetches = 4
 	// maxHandles bounds the requests known at once. A new request evicts a finished one; while
 	// all are unfinished, it must wait.

@@ -122,11 +122,20 @@ func (w observingSource) ReadEntry(s ledger.Seqno) ([]byte, error) {
 	return w.Source.ReadEntry(s)
 }
 
-// Many long ranges, each of an allowed size, never hold more together than the cache may. All are
-// answered.
+// sizeOfRange returns what a cache counts for all entries of a ledger, with txOverhead.
+func sizeOfRange(t *testing.T, b *memLedger) int {
+	c, _, _ := newTrackingCache(t, b, 0)
+	fixture.Must(awaitRange(t, c, 0, 1, uint64(len(b.entries))))(t)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.bytes
+}
+
+// Many long ranges, each of which fills its share, never hold more together than the cache may. All
+// are answered.
 func TestUnfinishedRangesFitTheSoftLimit(t *testing.T) {
-	const limit = 8 << 20
 	b := newLedgerSignedEvery(t, 2000, 100)
+	limit := maxFetches * sizeOfRange(t, b)
 	c, _, _ := newTrackingCache(t, b, limit)
 	most := 0
 	c.cfg.Source = observingSource{b, func() {
