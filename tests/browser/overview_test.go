@@ -54,6 +54,15 @@ func (p *tab) patchVerdict(statement string) {
 			const v = await answer.json(); `+statement+`; return Response.json(v) }; true }`)
 }
 
+// waitFailedCall waits until a further call of the page to a path has failed.
+func waitFailedCall(p *tab, path string) {
+	p.Helper()
+	eval[bool](p, `{ const send = fetch; globalThis.failed = false;
+		globalThis.fetch = async (to, how) => { const answer = await send(to, how);
+			failed ||= to === "`+path+`" && !answer.ok; return answer } } true`)
+	service.Wait(p, "a call to "+path+" fails", func() bool { return eval[bool](p, "failed") })
+}
+
 // TestTheConsoleFollowsAServiceIntoAnOutage: from healthy over a dead node to no node at all.
 func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 	const markup = "<img src=x onerror=alert(1)>"
@@ -94,9 +103,11 @@ func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 	p.waitText("covers only a cloud's firmware")
 	p.waitText("⚠ SEV-SNP")
 	// The warning about the platform outlasts a failure to fetch the quotes.
-	eval[bool](p, `{ const send = unpatched; unpatched = async (to, how) => to !== "/api/service" ?
-		send(to, how) : Response.json({ ...await (await send(to, how)).json(), virtual: false,
-			fingerprint: "without quotes" }) } true`)
+	eval[bool](p, `{ const send = unpatched; unpatched = async (to, how) => {
+		const answer = await send(to, how);
+		if (to !== "/api/service" || !answer.ok) return answer;
+		return Response.json({ ...await answer.json(), virtual: false, fingerprint: "without quotes" }) }
+		} true`)
 	p.patchVerdict("")
 	p.waitText("without quotes")
 	fixture.Contains(t, p.text(), "runs on the virtual platform")
@@ -129,6 +140,7 @@ func TestTheConsoleFollowsAServiceIntoAnOutage(t *testing.T) {
 		s.Kill(n)
 	}
 	p.waitText("Service unreachable")
+	waitFailedCall(p, "/api/service")
 	text := p.text()
 	fixture.Contains(t, text, "Last seen", "of 3 nodes alive", "was primary", "concordat recover plan",
 		"You are member0")
