@@ -39,6 +39,8 @@ type App struct {
 	Historical api.HistoricalView
 	// Index serves concordat.index at endpoints with indexed_maps. If nil, they lack it.
 	Index api.IndexView
+	// SNP serves snp_attestation.verifySnpAttestation. If nil, that function throws.
+	SNP api.SNPVerifier
 }
 
 // endpointSpec is one endpoint of app.json.
@@ -158,7 +160,7 @@ func (a *App) runRequest(r Request, job *jobs.Job) *Response {
 	clock := &requestTime{app: a, tx: tx}
 	host := &api.Host{
 		Tx: tx, Access: api.AppRO, Consensus: a.Consensus, Historical: a.Historical,
-		HistoricalState: r.Past, Time: clock, WebGlobals: e.WebGlobals,
+		HistoricalState: r.Past, Time: clock, WebGlobals: e.WebGlobals, SNP: a.SNP,
 	}
 	if e.Mode == "readwrite" {
 		host.Access = api.AppRW

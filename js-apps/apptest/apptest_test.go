@@ -1,6 +1,7 @@
 package apptest_test
 
 import (
+	"fmt"
 	"testing"
 	"testing/fstest"
 
@@ -35,4 +36,25 @@ func TestAnAppThatTestsForTheIndexRunsWithoutOne(t *testing.T) {
 		return {body: index ? index.getSeqnos("m", ccf.strToBuf("k"), 1, 2).seqnos : [1, 2]};
 	}`)
 	fixture.Equal(t, app.Do(getF).Text(), "[1,2]")
+}
+
+// refusingVerifier refuses all evidence, and says what it was given.
+type refusingVerifier struct{}
+
+func (refusingVerifier) VerifySNP(evidence, endorsements, _ []byte,
+	_ *string) (*api.SNPResult, error) {
+	return nil, fmt.Errorf("%d bytes, endorsed by %s", len(evidence), endorsements)
+}
+
+func TestAttestationsGoToTheVerifierOfTheTest(t *testing.T) {
+	app := newIndexedApp(t, `export function f() {
+		try {
+			snp_attestation.verifySnpAttestation(new ArrayBuffer(1184), ccf.strToBuf("nobody"));
+		} catch (e) {
+			return {body: e.message};
+		}
+	}`)
+	fixture.Contains(t, app.Do(getF).Text(), "cannot be verified here")
+	app.SNP = refusingVerifier{}
+	fixture.Equal(t, app.Do(getF).Text(), "1184 bytes, endorsed by nobody")
 }
