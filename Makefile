@@ -18,8 +18,9 @@ SKIPPED    := .cache/skipped
 # lint vets everything. go test would do a part of that again, for all dependencies.
 GOTEST     := $(GO) test -vet=off
 export CGO_ENABLED ?= 0
-# Without paths in it a build is the same in every clone, and found in the cache there.
-export GOFLAGS ?= -trimpath
+# Without paths in it a build is the same in every clone, and found in the cache there. The
+# flags of the environment come last, so -trimpath=false turns that off.
+export GOFLAGS := $(strip -trimpath $(filter-out -trimpath,$(GOFLAGS)))
 
 # The stages of make test, and those that make test-all adds. The first of them mostly wait for
 # processes. Beside them run those that only compute, and have no time limits. Those that need all
