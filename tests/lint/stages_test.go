@@ -158,3 +158,17 @@ func TestHelpListsTargets(t *testing.T) {
 	help := strings.Join(outputLines(t, "make", "help"), "\n")
 	fixture.Contains(t, help, " test ", " test-all ", " e2e-quick ")
 }
+
+// Programs are built with -trimpath. Tests without it would compile each dependency once more.
+func TestMakeAddsTrimpathToTheFlagsOfTheEnvironment(t *testing.T) {
+	for given, want := range map[string]string{
+		"":                          "-trimpath",
+		"-buildvcs=false":           "-trimpath -buildvcs=false",
+		"-trimpath -buildvcs=false": "-trimpath -buildvcs=false", // as in a nested make
+		"-trimpath=false":           "-trimpath -trimpath=false",
+	} {
+		lines := outputLines(t, "env", "GOFLAGS="+given, "MAKEFLAGS=", "make", "--silent",
+			"--eval=goflags: ; @printenv GOFLAGS", "goflags")
+		fixture.Equal(t, strings.Join(lines, "\n"), want, "with GOFLAGS="+given)
+	}
+}
