@@ -66,9 +66,14 @@ func newSealingConsortium(t *testing.T, threshold int,
 }
 
 // killedSealedService is a service of one node that had sealed its secret before it was killed.
-func killedSealedService(t *testing.T) (*drill.Service, *sealingMachine, *drill.Node) {
+// Its members had passed these actions.
+func killedSealedService(t *testing.T,
+	actions ...drill.Action) (*drill.Service, *sealingMachine, *drill.Node) {
 	s, m := newSealingConsortium(t, 1, "", "")
 	first := openService(s, 1)
+	for _, action := range actions {
+		s.Pass(first, action)
+	}
 	s.WriteValues(first, 5)
 	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
@@ -246,28 +251,39 @@ func TestWithoutMembers(t *testing.T) {
 	auditLedgers(s, t, winner)
 }
 
+// TestWithoutMajority: the other machine is gone for good, and the operator lets this one go on.
+func TestWithoutMajority(t *testing.T) {
+	s, m, first := killedSealedService(t, unattended)
+	m.own = service.FixedAddress(t)
+	m.healing, m.failover, m.minority = []string{m.own, service.FixedAddress(t)}, "1s", true
+	n := s.TryRecover(first.Files())
+	s.ReadIdentity(n)
+	s.WaitOpen()
+	s.CheckLatestValues(n)
+}
+
 // TestUnattendedOpeningWaitsToBePrimary: nodes joined while this one waited for others, and one of
 // them is primary when this one wants to open the service. It waits until it is primary again, and
 // members may still be faster.
 func TestUnattendedOpeningWaitsToBePrimary(t *testing.T) {
-	s, m := newSealingConsortium(t, 1, "", "")
-	first := openService(s, 1)
-	s.Pass(first, unattended)
-	s.WriteValues(first, 5)
-	m.previous = waitSealed(t, first, 1)
-	s.KillAll()
-
-	m.own = service.FixedAddress(t)
-	// the other one is gone for good
-	m.healing, m.failover, m.minority = []string{m.own, service.FixedAddress(t)}, "15s", true
-	n := s.Recover(first.Files())
+	s, m, first := killedSealedService(t, unattended)
+	lost := first.Files()
+	lost.Identity = s.Cert
+	m.healing = []string{service.FixedAddress(t), service.FixedAddress(t)}
+	slices.Sort(m.healing) // of equal ledgers, the one at the greater address is elected
+	m.own = m.healing[1]
+	n := s.Recover(lost)
 	m.own = ""
 	s.Add(n, drill.NodeFiles{})
 	s.Add(n, drill.NodeFiles{})
 	for s.Leader() == n {
 		n.Pause(4 * time.Second)
 	}
+	// The election has no quorum until this node starts, however long the steps above take.
+	m.own = m.healing[0]
+	voter := s.TryRecover(lost)
 	n.WaitLog("another node leads now")
+	voter.Kill()
 	s.Pass(s.Leader(), s.OpenAction())
 	s.WaitOpen()
 	for _, n := range s.Live() {
