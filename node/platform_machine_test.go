@@ -4,7 +4,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,21 +17,17 @@ import (
 	"concordat/node/config"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
+	"concordat/tests/fixture/ports"
 )
 
 func TestAProcessThatClosesEvidenceHasOneNode(t *testing.T) {
-	var addresses [2]any
-	for i := range addresses {
-		l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
-		addresses[i] = l.Addr().String()
-		fixture.Check(t, l.Close())
-	}
+	addresses := []any{ports.Address(t), ports.Address(t)}
 	dir := fixture.Tree(t, t.TempDir(), map[string]string{
 		"c.js": constitution.Default(), "m.pem": string(pki.Service(t, keys.ValidForDays(time.Now(), 1)).PEM),
 	})
 	c, _, err := config.Read(fmt.Appendf(nil, `{"network":{"node_to_node_interface":{"bind_address":%q},
 "rpc_interfaces":{"main":{"bind_address":%q}}},"command":{"type":"Auto",
-"start":{"constitution_files":["c.js"],"members":[{"certificate_file":"m.pem"}]}}}`, addresses[:]...))
+"start":{"constitution_files":["c.js"],"members":[{"certificate_file":"m.pem"}]}}}`, addresses...))
 	fixture.Check(t, err)
 	calls, failure := 0, errors.New("it stays open")
 	o := Options{

@@ -3,7 +3,6 @@ package node
 import (
 	"crypto/rand"
 	"fmt"
-	"net"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"concordat/node/outputs"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
+	"concordat/tests/fixture/ports"
 )
 
 // countOwnGoroutines counts the goroutines that code of this module started.
@@ -32,18 +32,13 @@ func countOwnGoroutines() (n int) {
 }
 
 func TestARestartKeepsThePIDFileAndLeavesNothingBehind(t *testing.T) {
-	var addresses [2]any
-	for i := range addresses {
-		l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
-		addresses[i] = l.Addr().String()
-		fixture.Check(t, l.Close())
-	}
+	addresses := []any{ports.Address(t), ports.Address(t)}
 	dir := fixture.Tree(t, t.TempDir(), map[string]string{
 		"c.js": constitution.Default(), "m.pem": string(pki.Service(t, keys.ValidForDays(time.Now(), 1)).PEM),
 	})
 	c, _, err := config.Read(fmt.Appendf(nil, `{"network":{"node_to_node_interface":{"bind_address":%q},
 "rpc_interfaces":{"main":{"bind_address":%q}}},"command":{"type":"Auto",
-"start":{"constitution_files":["c.js"],"members":[{"certificate_file":"m.pem"}]}}}`, addresses[:]...))
+"start":{"constitution_files":["c.js"],"members":[{"certificate_file":"m.pem"}]}}}`, addresses...))
 	fixture.Check(t, err)
 	before := countOwnGoroutines()
 	r := fixture.Must(StartAuto(Options{

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 )
 
 // buildImage builds the image for amd64 in a copy of the repository.
@@ -69,7 +70,7 @@ func TestImage(t *testing.T) {
 		t.Error(err)
 	}
 	c := &cluster{dir: t.TempDir(), env: os.Environ()}
-	address := freeAddress(t)
+	address := ports.Address(t)
 	c.writeRuncBundle(t, image, address)
 	name := "concordat-" + strconv.Itoa(os.Getpid())
 	container := c.startDaemon(t, "runc", "run", "--bundle", c.dir, name)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"
 )
 
@@ -106,7 +107,7 @@ func TestPackages(t *testing.T) {
 // withFreePort makes a script use a port that is free.
 func withFreePort(t *testing.T, c *cluster, script string) string {
 	t.Helper()
-	_, port, _ := strings.Cut(freeAddress(t), ":")
+	_, port, _ := strings.Cut(ports.Address(t), ":")
 	c.env = append(c.env, "CONCORDAT_URL=https://127.0.0.1:"+port)
 	return strings.ReplaceAll(script, "concordat dev", "concordat dev --http-port "+port)
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 )
 
 // container is what the tests read of a pod's container.
@@ -172,8 +173,8 @@ func testNodes(r *release) {
 	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "true").Run() != nil {
 		fixture.Missing(r.t, "root and a mount namespace, for the names of pods")
 	}
-	_, port, _ := strings.Cut(freeAddress(r.t), ":")
-	_, nodePort, _ := strings.Cut(freeAddress(r.t), ":")
+	_, port, _ := strings.Cut(ports.Address(r.t), ":")
+	_, nodePort, _ := strings.Cut(ports.Address(r.t), ":")
 	n := network{r, port}
 	r.env = append(r.env, "CONCORDAT_URL=https://127.0.0.1:"+port)
 	hosts := "127.0.0.1 localhost ledger.nodes.svc\n"
@@ -214,7 +215,7 @@ func testNodes(r *release) {
 
 // testExistingFolder puts the folder of `init service` on a pod's volume, and opens its service.
 func testExistingFolder(r *release) {
-	address, peer := freeAddress(r.t), freeAddress(r.t)
+	address, peer := ports.Address(r.t), ports.Address(r.t)
 	r.env = append(r.env, "HOME="+r.dir, "XDG_CONFIG_HOME="+r.dir, "XDG_STATE_HOME="+r.dir)
 	r.do("concordat init member alice; concordat init service alice.card --address " + address +
 		" --peer-address " + peer)

@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 )
 
 // cluster is a folder and an environment for programs. That of startCluster has Kubernetes' real
@@ -42,7 +43,7 @@ func startCluster(t *testing.T) *cluster {
 		"HOME=" + c.dir,
 		"GOGC=400",
 	}
-	store, peer, port := freeAddress(t), freeAddress(t), freeAddress(t)
+	store, peer, port := ports.Address(t), ports.Address(t), ports.Address(t)
 	c.startDaemon(t, "etcd", "--data-dir=etcd", "--listen-client-urls=http://"+store,
 		"--advertise-client-urls=http://"+store, "--listen-peer-urls=http://"+peer,
 		"--initial-advertise-peer-urls=http://"+peer, "--initial-cluster=default=http://"+peer)
@@ -93,17 +94,6 @@ func requirePrograms(t *testing.T, programs ...string) {
 			fixture.Missing(t, name+": `make deploy` installs what it can")
 		}
 	}
-}
-
-// freeAddress returns an address that was free just now.
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer l.Close()
-	return l.Addr().String()
 }
 
 func (c *cluster) writeFile(t *testing.T, name, text string) {

@@ -6,13 +6,14 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"
 )
 
 // runPage runs a page for a reader who has installed the program, with its nodes at free ports.
 func runPage(t *testing.T, dir string, page manual.Page) string {
 	t.Helper()
-	first := freePorts(t, 4)
+	first := ports.Reserve(t, 4)
 	page.Text = scriptWithPort(fmt.Sprint(first), []string{page.Text})
 	for i := 1; i < 4; i++ {
 		page = page.Replace(fmt.Sprint("127.0.0.1:", 8000+i), fmt.Sprint("127.0.0.1:", first+i),

@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"concordat/tests/fixture/ports"
 )
 
 var withNPM = flag.Bool("npm", false, "test the new apps that need npm, instead of the one in Go")
@@ -19,7 +21,7 @@ func TestNewApps(t *testing.T) {
 	}
 	for language, passed := range passes {
 		t.Run(strings.TrimSpace("new "+language), func(t *testing.T) {
-			dir, port := fakeCheckout(t), fmt.Sprint(freePorts(t, 1))
+			dir, port := fakeCheckout(t), fmt.Sprint(ports.Reserve(t, 1))
 			env := []string{
 				"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"),
 				"CONCORDAT_URL=https://127.0.0.1:" + port, "XDG_CONFIG_HOME=" + t.TempDir(),

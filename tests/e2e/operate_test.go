@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"concordat/tests/e2e/founding/orgs"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"
 	"concordat/tests/service"
 )
@@ -96,7 +97,7 @@ concordat backup verify follower --service-cert ca_cert.pem`)
 }
 
 func TestNodeAndRecoverySpecs(t *testing.T) {
-	address := fmt.Sprint("127.0.0.1:", freePorts(t, 1))
+	address := ports.Address(t)
 	shell := shellWithHome(t, t.TempDir(), "CONCORDAT_URL=https://"+address)
 	for _, name := range []string{"spec/node.md", "spec/recovery.md"} {
 		shell.Run(manual.Read(t, name).Replace("127.0.0.1:8000", address))

@@ -5,7 +5,6 @@ package e2e
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,27 +36,6 @@ func fakeCheckout(t *testing.T) string {
 		fixture.Check(t, os.Symlink(from, filepath.Join(dir, to)))
 	}
 	return dir
-}
-
-// freePorts finds this many free ports in a row.
-func freePorts(t *testing.T, n int) int {
-	t.Helper()
-search:
-	for range 100 {
-		l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
-		first := l.Addr().(*net.TCPAddr).Port
-		defer l.Close()
-		for k := 1; k < n; k++ {
-			l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", first+k))
-			if err != nil {
-				continue search
-			}
-			defer l.Close()
-		}
-		return first
-	}
-	t.Fatal("no ports in a row are free")
-	return 0
 }
 
 // pageTimeout bounds the time of one page. Each page starts one service.

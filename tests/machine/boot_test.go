@@ -2,16 +2,15 @@ package machine
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"syscall"
 	"testing"
 
 	"concordat/node/tools/image"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"
 )
 
@@ -22,23 +21,8 @@ func bootCheckScript(t *testing.T) string {
 // checkCommand is the manual's command for hardware.
 const checkCommand = "concordat image check dist/machine/snp"
 
-// portBlocks keeps two tests from one block: a check's ports are free while its machine is off.
-var portBlocks atomic.Int32
-
-// checkPort returns a free port below those that the system hands out, since the check takes the
-// next ones too.
-func checkPort(t *testing.T) int {
-	for range 100 {
-		port := 11000 + (os.Getpid()*31+int(portBlocks.Add(1)))%100*10
-		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		if err == nil {
-			fixture.Check(t, l.Close())
-			return port
-		}
-	}
-	t.Fatal("no port is free")
-	return 0
-}
+// checkPort reserves the ports of one check, and returns the first.
+func checkPort(t *testing.T) int { return ports.Reserve(t, 10) }
 
 // stepTimeout lets a check that hangs write its logs before vmTimeout ends it.
 const stepTimeout = vmTimeout / 2
@@ -109,7 +93,7 @@ func manualScript(t *testing.T) (script string) {
 
 func TestTheManual(t *testing.T) {
 	dir, _ := vmImage(t, image.SNP)
-	address := fmt.Sprint("127.0.0.1:", vmFreePort(t))
+	address := ports.Address(t)
 	script := strings.NewReplacer("127.0.0.1:8000", address, "dist/machine/snp", dir,
 		"image run", "image run "+vmFlags+" --publish "+address,
 	).Replace(manualScript(t))

@@ -10,6 +10,7 @@ import (
 	"concordat/node/tools/image"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/ntp"
+	"concordat/tests/fixture/ports"
 )
 
 // The founder runs in the image for TDX, and a second node beside the machine. The machine is not
@@ -23,7 +24,7 @@ func TestAPrimaryHandsOverAtPowerOff(t *testing.T) {
 	names := fmt.Sprintf(`alice=127.0.0.1:%d peer=127.0.0.1:%d bob=127.0.0.1:%d gateway=10.0.2.2:%d
 no_elections() {
   jq '.consensus.election_timeout = "10min"' node/config.json >new && mv new node/config.json
-}`, vmFreePort(t), vmFreePort(t), vmFreePort(t), vmFreePort(t))
+}`, ports.Reserve(t, 1), ports.Reserve(t, 1), ports.Reserve(t, 1), ports.Reserve(t, 1))
 	shell := func(format string, args ...any) *vmProcess {
 		return vmShell(t, root, "%s\n%s", names, fmt.Sprintf(format, args...))
 	}

@@ -7,7 +7,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,12 +39,6 @@ func vmImage(t *testing.T, target image.Target) (string, *image.Manifest) {
 	t.Parallel()
 	dir := filepath.Join(*imagesFlag, string(target))
 	return dir, fixture.Must(image.ReadManifest(dir))(t)
-}
-
-func vmFreePort(t *testing.T) int {
-	l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
-	defer l.Close()
-	return l.Addr().(*net.TCPAddr).Port
 }
 
 // vmProcess is a process with all that it printed.

@@ -8,14 +8,12 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"testing"
 
 	"concordat/node/attest/dcap"
@@ -23,6 +21,7 @@ import (
 	"concordat/node/tools/image"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
 
@@ -79,21 +78,8 @@ func newEmulation(t *testing.T) *bench {
 	return b
 }
 
-var portBlocks atomic.Int32
-
-// freePort returns the first of ten ports, below those of the system and of the other tests.
-func freePort(t *testing.T) string {
-	for range 100 {
-		port := strconv.Itoa(10000 + (os.Getpid()*31+int(portBlocks.Add(1)))%100*10)
-		l, err := net.Listen("tcp", "127.0.0.1:"+port)
-		if err == nil {
-			fixture.Check(t, l.Close())
-			return port
-		}
-	}
-	t.Fatal("no port is free")
-	return ""
-}
+// freePort reserves the ports of one check, and returns the first.
+func freePort(t *testing.T) string { return strconv.Itoa(ports.Reserve(t, 10)) }
 
 func (b *bench) command(args ...string) *exec.Cmd {
 	return b.onServer(service.Command(b.t, args...))

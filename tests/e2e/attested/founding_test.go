@@ -8,6 +8,7 @@ import (
 	"concordat/node/tools/cli"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
 
@@ -27,8 +28,8 @@ func newFounder(t *testing.T, attestation map[string]any) *founder {
 	t.Chdir(f.dir)
 	t.Setenv("XDG_CONFIG_HOME", t.TempDir())
 	f.run("init member alice").Exits(0)
-	f.initService = "init service alice.card --address " + service.FixedAddress(t) +
-		" --peer-address " + service.FixedAddress(t)
+	f.initService = "init service alice.card --address " + ports.Address(t) +
+		" --peer-address " + ports.Address(t)
 	return f
 }
 

@@ -2,7 +2,6 @@ package follow
 
 import (
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,6 +12,7 @@ import (
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
 
@@ -85,11 +85,10 @@ func newStoppedSealedService(t *testing.T, rules ...drill.Action) (*sealedServic
 		command := service.ConfigObject(config, "command", "recover")
 		command["previous_sealed_ledger_secret_location"] = sealed
 		if s.unattended {
-			l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
-			fixture.Check(t, l.Close())
-			command["self_healing_open"] = map[string]any{"addresses": []string{l.Addr().String()}}
+			address := ports.Address(t)
+			command["self_healing_open"] = map[string]any{"addresses": []string{address}}
 			service.ConfigObject(config, "network")["rpc_interfaces"] = map[string]any{
-				"primary_rpc_interface": map[string]any{"bind_address": l.Addr().String()},
+				"primary_rpc_interface": map[string]any{"bind_address": address},
 			}
 		}
 		sandbox.ServeFiles(0, config)

@@ -6,6 +6,7 @@ import (
 
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
 
@@ -15,7 +16,7 @@ func TestMachinesComeBackWithoutTheirOldFiles(t *testing.T) {
 	s, all := found(t, 3)
 	s.WriteValues(all[0].Node, 5)
 	old := s.Written()
-	backup, listen := t.TempDir(), service.FixedAddress(t)
+	backup, listen := t.TempDir(), ports.Address(t)
 	url, stopGateway := s.ServeBackup(nil, backup, "--listen", listen)
 	for _, m := range all {
 		m.Stop()

@@ -14,6 +14,7 @@ import (
 	"concordat/node/boot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
 
@@ -32,7 +33,7 @@ type machine struct {
 func found(t *testing.T, size int) (s *drill.Service, machines []*machine) {
 	s = drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, ""))
 	s.Adjust = func(config map[string]any) {
-		m := &machine{s: s, address: service.FixedAddress(t), config: config}
+		m := &machine{s: s, address: ports.Address(t), config: config}
 		machines = append(machines, m)
 		command := service.ConfigObject(config, "command")
 		command["type"], command["service_certificate_file"] = "Auto", "service_cert.pem"
@@ -42,7 +43,7 @@ func found(t *testing.T, size int) (s *drill.Service, machines []*machine) {
 			fixture.Write(t, filepath.Join(dir, "service_cert.pem"), s.Cert)
 		}
 		peers := service.ConfigObject(config, "network", "node_to_node_interface")
-		peers["bind_address"] = service.FixedAddress(t)
+		peers["bind_address"] = ports.Address(t)
 		service.ConfigObject(service.Interfaces(config), "primary_rpc_interface")["bind_address"] = m.address
 		service.ConfigObject(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
 		config["attestation"] = map[string]any{"virtual_sealing_key_file": "sealing.key"}

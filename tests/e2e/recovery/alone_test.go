@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
-	"concordat/tests/service"
+	"concordat/tests/fixture/ports"
 )
 
 // Every ledger is lost, and one snapshot is left. Until the members' shares have proven it, the
@@ -161,7 +161,7 @@ func TestAfterAPowerCut(t *testing.T) {
 	m.previous = waitSealed(t, first, 1)
 	s.KillAll()
 
-	addresses := []string{service.FixedAddress(t), service.FixedAddress(t), service.FixedAddress(t)}
+	addresses := []string{ports.Address(t), ports.Address(t), ports.Address(t)}
 	lost := s.Cert
 	m.healing, m.failover, m.own = addresses, "1s", addresses[0]
 	early := s.Recover(behind.Files())

@@ -16,6 +16,7 @@ import (
 	"concordat/node/client"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
 
@@ -134,7 +135,7 @@ func TestAuthorityOutlastsRecoveries(t *testing.T) {
 	s.KillAll()
 	verifyFilesUnderAuthority(t, s, n, ca, snapshots[0])
 
-	m.own = service.FixedAddress(t)
+	m.own = ports.Address(t)
 	m.healing = []string{m.own}
 	n = s.TryRecover(n.Files())
 	s.ReadIdentity(n)

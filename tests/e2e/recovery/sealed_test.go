@@ -17,6 +17,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
 
@@ -213,7 +214,7 @@ func breakLastSeal(t *testing.T, dir string) {
 func TestWithoutMembers(t *testing.T) {
 	s, m, first := killedSealedService(t)
 
-	addresses := []string{service.FixedAddress(t), service.FixedAddress(t)}
+	addresses := []string{ports.Address(t), ports.Address(t)}
 	slices.Sort(addresses)
 	m.healing, m.own = addresses[:1], addresses[0]
 	n := s.Recover(first.Files())
@@ -254,8 +255,8 @@ func TestWithoutMembers(t *testing.T) {
 // TestWithoutMajority: the other machine is gone for good, and the operator lets this one go on.
 func TestWithoutMajority(t *testing.T) {
 	s, m, first := killedSealedService(t, unattended)
-	m.own = service.FixedAddress(t)
-	m.healing, m.failover, m.minority = []string{m.own, service.FixedAddress(t)}, "1s", true
+	m.own = ports.Address(t)
+	m.healing, m.failover, m.minority = []string{m.own, ports.Address(t)}, "1s", true
 	n := s.TryRecover(first.Files())
 	s.ReadIdentity(n)
 	s.WaitOpen()
@@ -269,7 +270,7 @@ func TestUnattendedOpeningWaitsToBePrimary(t *testing.T) {
 	s, m, first := killedSealedService(t, unattended)
 	lost := first.Files()
 	lost.Identity = s.Cert
-	m.healing = []string{service.FixedAddress(t), service.FixedAddress(t)}
+	m.healing = []string{ports.Address(t), ports.Address(t)}
 	slices.Sort(m.healing) // of equal ledgers, the one at the greater address is elected
 	m.own = m.healing[1]
 	n := s.Recover(lost)

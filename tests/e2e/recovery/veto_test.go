@@ -9,6 +9,7 @@ import (
 	"concordat/node/recovery/election"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/service"
 )
 
@@ -39,7 +40,7 @@ func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
 	cut()
 	newer := second.Files()
 
-	a, b, c := service.FixedAddress(t), service.FixedAddress(t), service.FixedAddress(t)
+	a, b, c := ports.Address(t), ports.Address(t), ports.Address(t)
 	m.healing, m.minority = []string{a, b, c}, true
 	boot := func(address string, files drill.NodeFiles) *drill.Node {
 		m.own = address

@@ -6,7 +6,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,6 +20,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/tools/follow"
 	"concordat/tests/fixture"
+	"concordat/tests/fixture/ports"
 	"concordat/tests/manual"
 	"concordat/tests/service"
 )
@@ -44,7 +44,7 @@ type Org struct {
 // New makes an empty folder for each name, side by side. The nodes get neighbouring ports.
 func New(t testing.TB, names ...string) (list []*Org) {
 	t.Helper()
-	root, port := t.TempDir(), freePorts(t, len(names))
+	root, port := t.TempDir(), ports.Reserve(t, len(names))
 	for i, name := range names {
 		o := &Org{
 			Name: name, Dir: filepath.Join(root, name), t: t, home: t.TempDir(),
@@ -54,23 +54,6 @@ func New(t testing.TB, names ...string) (list []*Org) {
 		list = append(list, o)
 	}
 	return list
-}
-
-// freePorts reserves ports in a row, and those 1000 above. They are below the range from which the
-// system hands out ports, so that none is taken while its node is down.
-func freePorts(t testing.TB, n int) int {
-	t.Helper()
-	for range 100 {
-		first, free := 12000+2000*rand.IntN(9)+10*rand.IntN(100), true
-		for k := range n {
-			free = free && service.ReservePort(t, first+k) && service.ReservePort(t, first+k+1000)
-		}
-		if free {
-			return first
-		}
-	}
-	t.Fatal("no ports in a row are free")
-	return 0
 }
 
 // Found runs "Found a service" of docs/DEPLOY.md, and waits until all three followers follow the
@@ -88,12 +71,12 @@ var decided = regexp.MustCompile(`(?m)^([0-9a-f]{64}) .*\(transaction ([\d.]+), 
 // proposal in place of ID. It returns the lines that ran.
 func RunPage(t testing.TB, list []*Org, page manual.Page) (lines []string) {
 	t.Helper()
-	var ports []string
+	var pairs []string
 	for i, o := range list {
-		ports = append(ports, fmt.Sprintf("127.0.0.1:%d", 8000+i), o.Address)
+		pairs = append(pairs, fmt.Sprintf("127.0.0.1:%d", 8000+i), o.Address)
 	}
 	proposal := ""
-	for _, step := range page.Replace(ports...).Steps() {
+	for _, step := range page.Replace(pairs...).Steps() {
 		step.Script = strings.ReplaceAll(step.Script, " ID\n", " "+proposal+"\n")
 		ran, out := RunStep(t, list, step)
 		lines = append(lines, ran...)
