@@ -22,11 +22,14 @@ export CGO_ENABLED ?= 0
 # flags of the environment come last, so -trimpath=false turns that off.
 export GOFLAGS := $(strip -trimpath $(filter-out -trimpath,$(GOFLAGS)))
 
-# The stages of make test, and those that make test-all adds. The first of them mostly wait for
-# processes. Beside them run those that only compute, and have no time limits. Those that need all
-# cores run alone. The rest need about one core each, and run in two lanes: after build, so that
-# neither lane changes bin or the explorer's engine under the other.
-QUICK      := needs-quick lint unit-quick e2e-quick race-quick
+# The stages of make test. lint takes the cores while tests wait. It follows unit-quick, so that
+# the two do not compile the same packages at once.
+QUICK      := needs-quick unit-quick --background lint e2e-quick race-quick --wait
+
+# The stages that make test-all adds. The first of them mostly wait for processes. Beside them run
+# those that only compute, and have no time limits. Those that need all cores run alone. The rest
+# need about one core each, and run in two lanes: after build, so that neither lane changes bin or
+# the explorer's engine under the other.
 WAITING    := years e2e robustness planted
 COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases \
               machine-firmware
@@ -38,6 +41,10 @@ REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --bes
 # One test of these compiles for six systems, or boots machines in emulation. They have only their
 # own time limits, and not the five minutes after which tests/run/stages takes a test as hanging.
 deploy machine: export HANG_TIMEOUT = 0
+
+# The linters spend much of their time on garbage collection.
+lint lint-modules: export GOGC = 400
+lint lint-modules: export GOMEMLIMIT = 4GiB
 
 # These run the long forms of tests (tests/fixture/soak).
 powercuts soak: export SOAK = 1
