@@ -30,8 +30,8 @@ const growthSection = "growth"
 // sections are in the order of a run. Those that keep the disk busy afterwards come last.
 var sections = []section{
 	{"commit", sectionRun.printCommit, 15, 2},
-	{"one-node", systemsPrinter(1, "peers-1-node.svg"), 3, 1},
-	{"three-nodes", systemsPrinter(groupSize, "peers-3-nodes.svg"), 3, 1},
+	{"one-node", systemsPrinter(1, "peers-1-node.svg"), 7, 1},
+	{"three-nodes", systemsPrinter(groupSize, "peers-3-nodes.svg"), 7, 1},
 	{"paths", sectionRun.printPaths, 3, 0.3},
 	{"apps", sectionRun.printApps, 3, 0.2},
 	{"builtins", sectionRun.printBuiltins, 3, 0.3},
