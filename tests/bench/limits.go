@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -54,23 +55,29 @@ var limits = map[string][]page.Limit{
 	},
 }
 
-// xeon is the second processor whose figures are known. It has AVX-512, which onnxruntime can use,
-// and this engine cannot.
-const xeon = "Intel(R) Xeon(R) Processor @ 2.00GHz"
+// These processors have AVX-512, which onnxruntime can use, and this engine cannot. The names are
+// those that their virtual machines report.
+const (
+	xeon2GHz = "Intel(R) Xeon(R) Processor @ 2.00GHz"
+	xeonAMX  = "Intel(R) Xeon(R) Processor"
+)
 
-// mostOnXeon has the upper limits that differ there, by row.
-var mostOnXeon = map[string]float64{
-	"all-MiniLM-L6-v2, 128": 1.9,
-	"ResNet-18":             2.45,
+// mostByProcessor has the upper limits that differ on a processor, by row. Each is a tenth above
+// the greatest figure that was measured there.
+var mostByProcessor = map[string]map[string]float64{
+	xeon2GHz: {"all-MiniLM-L6-v2, 128": 1.9, "ResNet-18": 2.45},
+	xeonAMX:  {"random forest, 1 row": 1.3, "all-MiniLM-L6-v2 in int8": 3.15, "ResNet-18": 1.85},
 }
 
 // limitsOf returns the limits of a section, for the processor that is named below its tables.
 func limitsOf(section, tables string) []page.Limit {
 	list := slices.Clone(limits[section])
-	for i, l := range list {
-		most, differs := mostOnXeon[l.Row]
-		if differs && strings.Contains(tables, xeon) {
-			list[i].Most = most
+	for processor, most := range mostByProcessor {
+		if !strings.Contains(tables, "("+processor+")") {
+			continue
+		}
+		for i, l := range list {
+			list[i].Most = cmp.Or(most[l.Row], l.Most)
 		}
 	}
 	return list

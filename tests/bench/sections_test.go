@@ -50,13 +50,14 @@ func TestThePageHasEverySectionWithinItsLimits(t *testing.T) {
 	}
 }
 
-func TestTheLimitsOfTheXeonHoldOnlyThere(t *testing.T) {
+func TestTheLimitsOfAProcessorHoldOnlyThere(t *testing.T) {
 	check := func(ratio, processor string) error {
 		tables := "| row | ratio |\n|---|---|\n| ResNet-18 | " + ratio + " |\n\n(" + processor + ")"
 		return sectionRun{only: "ResNet"}.checkLimits("models", tables)
 	}
-	fixture.NoError(t, check("1.83", xeon))
-	fixture.Fails(t, check("2.50", xeon), "above the limit of 2.45")
+	fixture.Fails(t, check("2.50", xeon2GHz), "above the limit of 2.45")
+	fixture.NoError(t, check("2.00", xeon2GHz)) // its name begins with the other's
+	fixture.Fails(t, check("2.00", xeonAMX), "above the limit of 1.85")
 	fixture.Fails(t, check("1.83", "AMD EPYC"), "above the limit of 1.5")
 }
 
