@@ -20,7 +20,8 @@ GOTEST     := $(GO) test -vet=off
 export CGO_ENABLED ?= 0
 # Without paths in it a build is the same in every clone, and found in the cache there. The
 # flags of the environment come last, so -trimpath=false turns that off.
-export GOFLAGS := $(strip -trimpath $(filter-out -trimpath,$(GOFLAGS)))
+override GOFLAGS := $(strip -trimpath $(filter-out -trimpath,$(GOFLAGS)))
+export GOFLAGS
 
 # The stages of make test. lint takes the cores while tests wait. It follows unit-quick, so that
 # the two do not compile the same packages at once.

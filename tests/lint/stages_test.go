@@ -160,15 +160,18 @@ func TestHelpListsTargets(t *testing.T) {
 }
 
 // Programs are built with -trimpath. Tests without it would compile each dependency once more.
-func TestMakeAddsTrimpathToTheFlagsOfTheEnvironment(t *testing.T) {
+func TestMakeAddsTrimpathToTheUsersFlags(t *testing.T) {
 	for given, want := range map[string]string{
 		"":                          "-trimpath",
 		"-buildvcs=false":           "-trimpath -buildvcs=false",
 		"-trimpath -buildvcs=false": "-trimpath -buildvcs=false", // as in a nested make
 		"-trimpath=false":           "-trimpath -trimpath=false",
 	} {
-		lines := outputLines(t, "env", "GOFLAGS="+given, "MAKEFLAGS=", "make", "--silent",
-			"--eval=goflags: ; @printenv GOFLAGS", "goflags")
-		fixture.Equal(t, strings.Join(lines, "\n"), want, "with GOFLAGS="+given)
+		variable := "GOFLAGS=" + given
+		for _, command := range [][2]string{{variable, "make"}, {"make", variable}} {
+			lines := outputLines(t, "env", "MAKEFLAGS=", command[0], command[1], "--silent",
+				"--eval=goflags: ; @printenv GOFLAGS", "goflags")
+			fixture.Equal(t, strings.Join(lines, "\n"), want, command)
+		}
 	}
 }
