@@ -15,8 +15,9 @@ FLOOD      ?= 15s
 E2E_JOBS   ?= 3
 STATICCHECK := .cache/staticcheck/staticcheck
 SKIPPED    := .cache/skipped
-# lint vets everything. go test would do a part of that again, for all dependencies.
-GOTEST     := $(GO) test -vet=off
+# lint vets everything. go test would do a part of that again, for all dependencies. The compiler
+# collects less garbage, which saves about a tenth of its time; the tests keep Go's default.
+GOTEST     := $(GO) test -vet=off -toolexec 'env GOGC=400'
 export CGO_ENABLED ?= 0
 # Without paths in it a build is the same in every clone, and found in the cache there. The
 # flags of the environment come last, so -trimpath=false turns that off.
