@@ -14,9 +14,11 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 )
 
-// callTimeout bounds a call whose context has no deadline.
+// callTimeout is how long a call retries if its context has no deadline. An attempt whose bytes
+// still move then is not cut off.
 const callTimeout = time.Minute
 
 // connectTimeout bounds the wait for a connection: a machine without power refuses none.
@@ -35,6 +37,9 @@ type call struct {
 	client *Client
 	result *Result // of the last attempt that got an answer
 	cause  error   // why the last attempt failed
+	// lastAttemptBy is when the retries end. It is zero if only the context ends them.
+	lastAttemptBy time.Time
+	pause         time.Duration // that the last attempt's answer asked for
 }
 
 func (c *Client) newCall(method, path string) *call {
@@ -45,14 +50,14 @@ func (c *Client) newCall(method, path string) *call {
 
 func (c *call) run(ctx context.Context, options []CallOption) (*Result, error) {
 	if _, ok := ctx.Deadline(); !ok {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, callTimeout)
-		defer cancel()
+		limitRetries(c)
 	}
 	for _, apply := range options {
 		apply(c)
 	}
-	err := c.client.caller.authenticate(ctx, &c.request)
+	limited, cancel := c.untilLastAttempt(ctx)
+	err := c.client.caller.authenticate(limited, &c.request)
+	cancel()
 	if err == nil {
 		err = c.validate()
 	}
@@ -68,9 +73,22 @@ func (c *call) run(ctx context.Context, options []CallOption) (*Result, error) {
 	}
 }
 
+// limitRetries is the option that ends a call's retries after callTimeout.
+func limitRetries(c *call) { c.lastAttemptBy = time.Now().Add(callTimeout) }
+
+// untilLastAttempt returns the context for all of a call that transfers nothing.
+func (c *call) untilLastAttempt(ctx context.Context) (context.Context, context.CancelFunc) {
+	if c.lastAttemptBy.IsZero() {
+		return context.WithCancel(ctx)
+	}
+	return context.WithDeadline(ctx, c.lastAttemptBy)
+}
+
 // tryNodes asks one node after the other, and returns the step that ends the call.
 func (c *call) tryNodes(ctx context.Context) step {
 	backoff := retry.Backoff{Min: initialBackoff, Max: maxBackoff}
+	pauses, cancel := c.untilLastAttempt(ctx)
+	defer cancel()
 	urls := *c.client.urls.Load()
 	at := int(c.client.preferred.Load()) % len(urls)
 	for {
@@ -83,16 +101,22 @@ func (c *call) tryNodes(ctx context.Context) step {
 			return next
 		}
 		half := backoff.Next() / 2
-		err := retry.Sleep(ctx, half+rand.N(half))
+		err := retry.Sleep(pauses, c.pause+half+rand.N(half))
 		if err != nil {
 			c.cause = fmt.Errorf("%w; %w: %w", c.cause, errOutOfTime, err)
 			return stepGiveUp
 		}
+		ctx = silence.Mute(ctx) // a series of refusals is no progress
 	}
 }
 
 // tryNode makes the attempts that need no pause.
 func (c *call) tryNode(ctx context.Context, target string) step {
+	if !c.lastAttemptBy.IsZero() { // silence must not outlast the call's time
+		var timer *silence.Timer
+		ctx, timer = silence.WithTimeout(ctx, time.Until(c.lastAttemptBy))
+		defer timer.Stop()
+	}
 	for range maxRedirects {
 		switch next := c.attempt(ctx, target); next {
 		case stepResend:
@@ -123,6 +147,7 @@ func (c *call) attempt(ctx context.Context, target string) step {
 	}}
 	c.setHeaders(c.header)
 	a, _, err := c.client.roundTrip(httptrace.WithClientTrace(ctx, trace), target, &c.request)
+	c.pause = retryAfter(a)
 	if err != nil {
 		c.cause = err
 		return c.afterFailure(connected.Load())

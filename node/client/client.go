@@ -10,6 +10,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
@@ -25,6 +26,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/scitt"
 )
 
@@ -32,7 +34,7 @@ import (
 const (
 	maxResponseBytes = 64 << 20 // bytes of one response's body
 	maxRedirects     = 20       // as many as CCF's own tools allow
-	requestTimeout   = 30 * time.Second
+	silenceTimeout   = 30 * time.Second
 	pollInterval     = 20 * time.Millisecond
 	// less than the time after which a node closes idle connections
 	idleTimeout    = 30 * time.Second
@@ -57,8 +59,15 @@ type Options struct {
 	// run, for example because there is no primary just now, or if it only reads. 0 means no
 	// repetition.
 	Retry time.Duration
-	// Timeout bounds one attempt. 0 means 30 seconds.
+	// RetryBusy is how long a request may be repeated that a busy service did not run, and asked
+	// for again with Retry-After. It matters only if it is longer than Retry.
+	RetryBusy time.Duration
+	// Timeout bounds one attempt. With 0 an attempt lasts as long as its bytes move, and ends after
+	// 30 seconds of silence.
 	Timeout time.Duration
+	// Progress, unless nil, is called while a large body is sent or received, possibly from several
+	// goroutines at once.
+	Progress func(Transfer)
 	// MaxAnswer bounds the bytes of one response's body. 0 means 64 MiB.
 	MaxAnswer int
 	// Demand, unless nil, decides by the evidence of a node whether anything is sent to it. It is
@@ -71,15 +80,21 @@ type Client struct {
 	urls         atomic.Pointer[[]string]
 	preferred    atomic.Int64 // index in urls of the node to try first
 	http         *http.Client
+	transport    *http.Transport // below http
 	retryTimeout time.Duration
-	maxBodyBytes int    // Options.MaxAnswer
-	cert         []byte // Options.ServiceCert
+	busyTimeout  time.Duration // Options.RetryBusy
+	maxBodyBytes int           // Options.MaxAnswer
+	cert         []byte        // Options.ServiceCert
 	caller       caller
+	progress     func(Transfer) // Options.Progress
 }
 
 // New makes a client. It does not connect yet.
 func New(o Options) (*Client, error) {
-	c := &Client{retryTimeout: o.Retry, maxBodyBytes: o.MaxAnswer, cert: o.ServiceCert}
+	c := &Client{
+		retryTimeout: o.Retry, busyTimeout: o.RetryBusy, maxBodyBytes: o.MaxAnswer,
+		cert: o.ServiceCert, progress: o.Progress,
+	}
 	for url := range strings.SplitSeq(o.URL, ",") {
 		if err := c.parseAndAddURL(strings.TrimSpace(url)); err != nil {
 			return nil, err
@@ -96,19 +111,16 @@ func New(o Options) (*Client, error) {
 	if o.Identity != nil {
 		conf.Certificates = []tls.Certificate{*o.Identity}
 	}
-	if o.Timeout == 0 {
-		o.Timeout = requestTimeout
-	}
-	c.http = newHTTPClient(conf, o.Timeout)
+	c.useTransport(newTransport(conf), o.Timeout)
 	if o.Expired {
 		d := newExpiredCertDialer(conf, o.ServiceCert)
-		c.http.Transport.(*http.Transport).DialTLSContext = d.dial
+		c.transport.DialTLSContext = d.dial
 	}
 	if o.Demand != nil {
 		d := &attestingDialer{
 			conf: conf, verify: o.Demand, verifiedKeys: map[[sha256.Size]byte]bool{},
 		}
-		c.http.Transport.(*http.Transport).DialTLSContext = d.dial
+		c.transport.DialTLSContext = d.dial
 	}
 	return c, nil
 }
@@ -141,21 +153,29 @@ func (c *Client) addURL(url string) {
 
 // At returns a client that sends to one node only, over the same connections. Its Do never retries.
 func (c *Client) At(url string) *Client {
-	one := &Client{http: c.http, maxBodyBytes: c.maxBodyBytes, cert: c.cert, caller: c.caller}
+	one := &Client{
+		http: c.http, transport: c.transport, maxBodyBytes: c.maxBodyBytes, cert: c.cert,
+		caller: c.caller, progress: c.progress,
+	}
 	one.addURL(url)
 	return one
 }
 
-// newHTTPClient makes a client that does not follow redirections; followRedirects does. net/http
-// would drop the authorization header on the way to another host, but every host with a certificate
-// of the service may have it.
-func newHTTPClient(conf *tls.Config, timeout time.Duration) *http.Client {
-	return &http.Client{
-		Timeout: timeout,
-		Transport: &http.Transport{
-			TLSClientConfig: conf, MaxIdleConnsPerHost: 64, IdleConnTimeout: idleTimeout,
-			ForceAttemptHTTP2: true, DialContext: dial,
-		},
+func newTransport(conf *tls.Config) *http.Transport {
+	return &http.Transport{
+		TLSClientConfig: conf, MaxIdleConnsPerHost: 64, IdleConnTimeout: idleTimeout,
+		ForceAttemptHTTP2: true, DialContext: dial,
+	}
+}
+
+// useTransport makes the HTTP client; timeout is as in Options. It does not follow redirections;
+// followRedirects does. net/http would drop the authorization header on the way to another host,
+// but every host with a certificate of the service may have it.
+func (c *Client) useTransport(transport *http.Transport, timeout time.Duration) {
+	c.transport = transport
+	c.http = &http.Client{
+		Timeout:   timeout,
+		Transport: &silence.Transport{Base: transport, Timeout: cmp.Or(timeout, silenceTimeout)},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
 		},

@@ -37,7 +37,7 @@ func dial(ctx context.Context, network, address string) (net.Conn, error) {
 	if via == nil || isLoopback(target.Hostname()) {
 		return new(net.Dialer).DialContext(ctx, network, address)
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, silenceTimeout)
 	defer cancel()
 	conn, err := dialProxy(ctx, via, address)
 	if err != nil {

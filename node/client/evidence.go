@@ -104,11 +104,11 @@ func (c *Client) Holders(ctx context.Context) ([]*Evidence, error) {
 
 // withOwnConnections returns the same client with connections of its own.
 func (c *Client) withOwnConnections() *Client {
-	own := &Client{retryTimeout: c.retryTimeout, maxBodyBytes: c.maxBodyBytes, cert: c.cert}
-	own.http = &http.Client{
-		Timeout: c.http.Timeout, Transport: c.http.Transport.(*http.Transport).Clone(),
-		CheckRedirect: c.http.CheckRedirect,
+	own := &Client{
+		retryTimeout: c.retryTimeout, busyTimeout: c.busyTimeout, maxBodyBytes: c.maxBodyBytes,
+		cert: c.cert,
 	}
+	own.useTransport(c.transport.Clone(), c.http.Timeout)
 	own.urls.Store(c.urls.Load())
 	own.preferred.Store(c.preferred.Load())
 	return own
@@ -205,7 +205,8 @@ func fetchPeerEvidence(conn net.Conn, address string) (*Evidence, error) {
 func ServiceOf(ctx context.Context, url string) ([]byte, error) {
 	// the caller checks, see above
 	unverified := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
-	c := &Client{http: newHTTPClient(unverified, evidenceTimeout)}
+	c := new(Client)
+	c.useTransport(newTransport(unverified), evidenceTimeout)
 	defer c.Close()
 	if err := c.parseAndAddURL(url); err != nil {
 		return nil, err

@@ -9,14 +9,17 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 )
 
 // failoverTimeout is how long a wait for a commit or a receipt goes on without a primary.
 const failoverTimeout = 30 * time.Second
 
 // getAcrossFailover sends a GET, and retries it while the node cannot reach a primary. A backup
-// forwards even the reads of a session that has written.
+// forwards even the reads of a session that has written. The request is a poll, so its
+// response is no progress for the caller's timers.
 func (c *Client) getAcrossFailover(ctx context.Context, path string) (*Answer, error) {
+	ctx = silence.Mute(ctx)
 	deadline := time.Now().Add(failoverTimeout)
 	backoff := retry.Backoff{Min: initialBackoff, Max: maxBackoff}
 	for {

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/base/retry"
 )
 
-// eventWaitSeconds is how long a node holds a request for events. It is less than requestTimeout.
+// eventWaitSeconds is how long a node holds a request for events. It is less than silenceTimeout.
 const eventWaitSeconds = "20"
 
 // Page is a part of a list.
@@ -110,14 +110,12 @@ func (c *Client) Events(ctx context.Context, path,
 }
 
 func (c *Client) readEvents(ctx context.Context, path, cursor string) (page eventPage, err error) {
-	ctx, cancel := context.WithTimeout(ctx, callTimeout) // the next call gets a new token
-	defer cancel()
 	separator := "?"
 	if strings.Contains(path, "?") {
 		separator = "&"
 	}
 	// The header wins over an `after` in the path, which would repeat one page for ever.
-	options := []CallOption{AllowStale()}
+	options := []CallOption{AllowStale(), limitRetries} // the next call gets a new token
 	if cursor != "" {
 		options = append(options, WithHeader("Last-Event-ID", cursor))
 	}

@@ -88,7 +88,8 @@ func (c *Client) UploadModel(ctx context.Context, name, digest string, file io.R
 		case ctx.Err() != nil && u.status.State != "":
 			return fmt.Errorf("the upload is at the step %q: %w", u.status.State, ctx.Err())
 		case !errors.As(err, new(transientError)) || u.status.State == "" && !isServiceError(err) ||
-			time.Since(lastProgress) > uploadStallTimeout || retry.Sleep(ctx, maxBackoff) != nil:
+			time.Since(lastProgress) > uploadStallTimeout ||
+			retry.Sleep(ctx, maxBackoff+u.pause) != nil:
 			return err
 		}
 	}
@@ -111,7 +112,8 @@ type modelUpload struct {
 	size int64
 
 	part   []byte
-	starts int // how often the first part was taken
+	starts int           // how often the first part was taken
+	pause  time.Duration // that the last response asked for
 	status struct {
 		State    string
 		Received int64
@@ -182,6 +184,7 @@ func (u *modelUpload) sendRequest(ctx context.Context, method, path string,
 		header = http.Header{"Content-Type": {"application/octet-stream"}}
 	}
 	a, err := u.c.Do(ctx, method, path, header, part)
+	u.pause = retryAfter(a)
 	if err != nil {
 		return nil, transientError{err}
 	}

@@ -12,10 +12,12 @@ import (
 	"net/http/httptrace"
 	"net/url"
 	"slices"
+	"strconv"
 	"sync/atomic"
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 )
 
 // request is a request of Do, which may take several connections.
@@ -33,22 +35,54 @@ func (r *request) isIdempotent() bool {
 
 // Do sends one request to the first node that can be reached, and follows redirections to other
 // nodes of the service. Only transport failures are errors; see Answer.Err. With Options.Retry it
-// repeats requests that certainly did not run, and reads that got no response.
+// repeats requests that certainly did not run, and reads that got no response. It never repeats one
+// sooner than Retry-After says.
 func (c *Client) Do(ctx context.Context, method, path string, header http.Header,
 	body []byte) (*Answer, error) {
 	r := &request{method, path, header, body}
-	deadline := time.Now().Add(c.retryTimeout)
+	began := time.Now()
 	backoff := retry.Backoff{Min: initialBackoff, Max: maxBackoff}
 	for {
 		a, retryable, err := c.tryEachNode(ctx, r)
-		delay := backoff.Next()
-		if !retryable || ctx.Err() != nil || !time.Now().Add(delay).Before(deadline) {
+		delay, timeout := backoff.Next()+retryAfter(a), c.retryTimeout
+		if isBusy(a) {
+			timeout = max(timeout, c.busyTimeout)
+		}
+		if !retryable || ctx.Err() != nil || time.Since(began)+delay >= timeout {
 			return a, err
 		}
 		if retry.Sleep(ctx, delay) != nil {
 			return a, err
 		}
+		ctx = silence.Mute(ctx) // a series of refusals is no progress
 	}
+}
+
+// maxRetryAfterSeconds bounds the pause that a response can ask for.
+const maxRetryAfterSeconds = 60
+
+// retryAfter returns the pause that a 503 asks for, and 0 for any other response or for none.
+func retryAfter(a *Answer) time.Duration {
+	if a == nil || a.Status != http.StatusServiceUnavailable {
+		return 0
+	}
+	seconds, err := strconv.ParseUint(a.Header.Get("Retry-After"), 10, 32)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(min(seconds, maxRetryAfterSeconds)) * time.Second
+}
+
+// busyCodes are those of refusals that end by themselves, when the service has worked off its load.
+var busyCodes = []string{"TooManyPendingTransactions", "InsufficientMemory"}
+
+// isBusy reports whether the service refused a request for its load, and said when to retry.
+func isBusy(a *Answer) bool {
+	if retryAfter(a) == 0 {
+		return false
+	}
+	e, failed := errors.AsType[*ServiceError](a.Err())
+	return failed && slices.Contains(busyCodes, e.Code)
 }
 
 // tryEachNode sends the request to one node after the other until one responds. retryable reports
@@ -161,6 +195,7 @@ func (c *Client) roundTrip(ctx context.Context, target string, r *request) (a *A
 	for k, v := range r.header {
 		req.Header[k] = v
 	}
+	c.reportSending(req, r.body)
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return nil, wrote.Load(), fmt.Errorf("%s %s: %w%s", r.method, r.path, err,
@@ -170,7 +205,8 @@ func (c *Client) roundTrip(ctx context.Context, target string, r *request) (a *A
 	limit := cmp.Or(c.maxBodyBytes, maxResponseBytes)
 	body := bytes.NewBuffer(make([]byte, 0, min(max(resp.ContentLength, 0), maxPreallocBytes)+
 		bytes.MinRead))
-	if _, err := body.ReadFrom(io.LimitReader(resp.Body, int64(limit)+1)); err != nil {
+	in := c.reportReading(resp.Body, Transfer{Total: resp.ContentLength})
+	if _, err := body.ReadFrom(io.LimitReader(in, int64(limit)+1)); err != nil {
 		return nil, true, fmt.Errorf("%s %s: reading the answer: %w", r.method, r.path, err)
 	}
 	if body.Len() > limit {

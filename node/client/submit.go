@@ -35,8 +35,9 @@ func WithProof() CallOption { return func(c *call) { c.proof = true } }
 func AllowStale() CallOption { return func(c *call) { c.stale = true } }
 
 // Submit sends a write and waits for its commit. It retries at other nodes wherever that cannot
-// write twice (docs/spec/clients.md), until the context's deadline, or else for a minute. A body of
-// the type []byte or string is sent as it is, nil is none, and any other is encoded as JSON.
+// write twice (docs/spec/clients.md), until the context's deadline, or else for a minute, after
+// which only an attempt whose bytes still move goes on. A body of the type []byte or string is sent
+// as it is, nil is none, and any other is encoded as JSON.
 //
 // Every error is a *CallError. A result has a status of 2xx, or 409 if the write is committed but
 // its answer was lost and too large to store.

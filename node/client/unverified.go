@@ -5,20 +5,25 @@ import (
 	"crypto/tls"
 	"net/http"
 	"strings"
+	"time"
 )
 
-// maxUnverifiedBytes bounds a response that anybody may have written.
-const maxUnverifiedBytes = 1 << 20
+// Bounds of a response that anybody may have written. Its time is a total, so that a stranger
+// cannot hold a command with a trickle.
+const (
+	maxUnverifiedBytes = 1 << 20
+	unverifiedTimeout  = 30 * time.Second
+)
 
 // GetUnverifiedJSON reads a resource from whatever answers at an address, and shows it no
 // credentials. The result is fit only to tell people, marked as unverified, what a node says that
 // has no trusted certificate yet, or none at all: the address may begin with http://.
 func GetUnverifiedJSON(ctx context.Context, url, path string, v any) error {
 	unverified := &tls.Config{InsecureSkipVerify: true, MinVersion: tls.VersionTLS12}
-	c := &Client{http: newHTTPClient(unverified, requestTimeout), maxBodyBytes: maxUnverifiedBytes}
-	transport := c.http.Transport.(*http.Transport)
-	defer transport.CloseIdleConnections()
-	c.http.Transport = noRedirects{transport}
+	c := &Client{maxBodyBytes: maxUnverifiedBytes}
+	c.useTransport(newTransport(unverified), unverifiedTimeout)
+	defer c.transport.CloseIdleConnections()
+	c.http.Transport = noRedirects{c.http.Transport}
 	c.addURL(strings.TrimRight(url, "/"))
 	return c.GetJSON(ctx, path, v)
 }
