@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
+	"maps"
 	"net"
 	"net/netip"
 	"path"
@@ -142,12 +143,16 @@ func inNode(name string) string { return path.Join(NodeDir, name) }
 // nodeFiles are the content of a node's folder, apart from the operator's key.
 type nodeFiles struct {
 	config object
-	// earlierConfig is what earlier releases wrote for the same arguments. A folder keeps it.
-	earlierConfig object
-	others        []file
+	// earlierConfigs are what releases have written for the same arguments. A folder keeps its own.
+	earlierConfigs []object
+	others         []file
 	// trusted is the first content of the service's certificate, which the node keeps current.
 	trusted string
 }
+
+// KeptSnapshots is files_cleanup.max_snapshots in a new folder. A backup can prove the newest
+// snapshot only later, so it copies the second. The third is there in case that one is damaged.
+const KeptSnapshots = 3
 
 // nodeConfig returns the configuration for every boot. section is the one of the first boot.
 func nodeConfig(c *Charter, at Addresses, name string, section object) object {
@@ -200,14 +205,20 @@ func nodeConfig(c *Charter, at Addresses, name string, section object) object {
 		"snapshots": object{
 			"directory": inNode("snapshots"), "backup_fetch": object{"enabled": true},
 		},
-		"attestation":  attestation,
-		"output_files": output,
+		"files_cleanup": object{"max_snapshots": KeptSnapshots},
+		"attestation":   attestation,
+		"output_files":  output,
 	}
 }
 
 func (n *nodeFiles) setConfig(c *Charter, at Addresses, name string, section object) {
 	n.config = nodeConfig(c, at, name, section)
-	n.earlierConfig = nodeConfig(c, at.bindPublished(), name, section)
+	for _, bound := range []Addresses{at, at.bindPublished()} {
+		limited := nodeConfig(c, bound, name, section)
+		unlimited := maps.Clone(limited)
+		delete(unlimited, "files_cleanup")
+		n.earlierConfigs = append(n.earlierConfigs, limited, unlimited)
+	}
 }
 
 func founderFiles(c *Charter, at Addresses, constitution string) nodeFiles {
@@ -258,8 +269,10 @@ func (f *Folder) writeNode(n nodeFiles) error {
 		files = append(files, file{name: inNode(serviceCertFile), content: []byte(n.trusted)})
 	}
 	existing, _ := readFile(f.path(NodeConfigFile)) // createFiles refuses an unreadable one
-	if bytes.Equal(existing, encodeFile(n.earlierConfig)) {
-		n.config = n.earlierConfig
+	for _, earlier := range n.earlierConfigs {
+		if bytes.Equal(existing, encodeFile(earlier)) {
+			n.config = earlier
+		}
 	}
 	err = f.createFiles(append(files, file{name: NodeConfigFile, content: encodeFile(n.config)}))
 	if err != nil {
