@@ -114,7 +114,7 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
 	@$(GOTEST) -timeout 30m -p $(E2E_JOBS) $$(bash tests/run/test-packages e2e)
 
-years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.3.0 or 0.2.0 begins with that release
+years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.4.0, 0.3.0 or 0.2.0 begins with that release
 	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -count=1 -v -timeout 30m
 
 # tagged are the packages that have files for a build tag.
@@ -184,6 +184,7 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
 	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
 	$(GOTEST) ./tests/e2e/moves -long -count=1 -v
+	$(MAKE) years FOUNDER=0.4.0
 	$(MAKE) years FOUNDER=0.3.0
 	$(MAKE) years FOUNDER=0.2.0
 	GO=$(GO) bash tests/run/engine 200000 $$(date +%s) 30m

@@ -32,6 +32,11 @@ var releasedFiles = []struct {
 	{"0.3.0", "models.js", 4959, "521e2034ad878aca1b5b49272a2a33ac9d388427cb55207ad84be209710eb1e0"},
 	{"0.3.0", "recovery.js", 2830, "39a51efaf87753b2abeccdec5b05022fe5f464fdf4fb9dbaa1347fc9623ab7c2"},
 	{"0.3.0", "resolve.js", 1335, "e9e818574c5b0d81b5cc231b68f8500c3441700b773840d343e22784bef9e562"},
+	{"0.4.0", "accounts.js", 5990, "57a758ffecb9a6283023fc35a251fdd8165f0de0501760ab2fbc30c1f459230d"},
+	{"0.4.0", "actions.js", 39717, "94c69ba64be6228eba3803885d309f630c8ced3d099af52c44bda2d579d22859"},
+	{"0.4.0", "moves.js", 4852, "1abd060a0fbc2bfb75fd89aca2b57ed8c16326cc0e95fe14a4fc73dfb263c828"},
+	{"0.4.0", "organisations.js", 12087, "0338134787340f2cbffe8c1c3f934fe0f16c09987e91e4a6c2d64b5af7825627"},
+	{"0.4.0", "upgrade.js", 3280, "df4eda2223f87c74952c41b7b88ee05e9fc831c05684f013c457aa5de34c7a20"},
 }
 
 // headBytes is how much of its first line a file keeps in all releases. It is found by that.

@@ -13,6 +13,7 @@ import (
 
 var releases = []struct{ version, commit string }{
 	{"0.1.0", revision.First}, {"0.2.0", revision.Second}, {"0.3.0", revision.Third},
+	{"0.4.0", revision.Fourth},
 }
 
 func git(t *testing.T, args ...string) string {
@@ -40,7 +41,11 @@ func TestEachReleasedDefaultBecomesTodays(t *testing.T) {
 		} {
 			text := Join(slices.Concat(files, filesAt(t, r.commit, extras...))) + "\n"
 			want := Join(append(Files(), extras...))
-			fixture.Equal(t, Name(text), "the default of "+r.version+suffix)
+			name := "the default of " + r.version
+			if strings.TrimSpace(text) == strings.TrimSpace(want) { // no file has changed since
+				name = "this program's default"
+			}
+			fixture.Equal(t, Name(text), name+suffix)
 			fixture.Equal(t, Upgrade(text) == want, true, r.version, suffix)
 			for _, later := range releases[i+1:] { // their --upgrade appended what was missing
 				grown := text + Join(filesAt(t, later.commit, Files()[len(files):]...))

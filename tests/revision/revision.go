@@ -16,6 +16,7 @@ const (
 	First  = "01415f1f1de0"
 	Second = "109eb085420d"
 	Third  = "859a509f98da"
+	Fourth = "41070105cb77"
 )
 
 // buildScript builds the package $2 as the file $1, with the engine for JavaScript that the

@@ -35,9 +35,9 @@ func TestAnUnreachableNodeIsNotTrusted(t *testing.T) {
 	w.Write(w.Leader(), 3)
 }
 
-// Such a node does not know the request to dial back.
+// Nodes before 0.4.0 do not know the request to dial back.
 func TestANodeOfAnEarlierReleaseIsReached(t *testing.T) {
-	for _, release := range []string{revision.First, revision.Third} {
+	for _, release := range []string{revision.First, revision.Third, revision.Fourth} {
 		t.Run(release, func(t *testing.T) {
 			released := fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
 			w := startService(t, service.Options{Nodes: 1, JoinerBinary: released})

@@ -14,11 +14,17 @@ import (
 	"concordat/tests/service"
 )
 
-// The last release founds a service, which is upgraded as docs/OPERATE.md says. It loses power with
-// one, two and three new nodes. Alice never votes, since the others are a majority.
+// A release founds a service, which is upgraded as docs/OPERATE.md says. It loses power with one,
+// two and three new nodes. Alice never votes, since the others are a majority.
 func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.Third, "./node/cmd/concordat"))(t)
+	t.Run("0.4.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Fourth) })
+	t.Run("0.3.0", func(t *testing.T) { upgradeWithPowerCuts(t, revision.Third) })
+}
+
+func upgradeWithPowerCuts(t *testing.T, release string) {
+	t.Parallel()
+	released := fixture.Must(revision.Build(fixture.Root(t), release, "./node/cmd/concordat"))(t)
 	list := newOrgs(t)
 	for _, o := range list {
 		o.Program, o.NodeProgram = released, released
@@ -31,14 +37,17 @@ func TestPowerCutsDuringAnUpgrade(t *testing.T) {
 		o.Program = ""
 		o.StartFollower()
 	}
-	c.waitPrints("concordat upgrade plan", "the default of 0.3.0", "it can be carried out")
+	c.waitPrints("concordat upgrade plan", "it can be carried out")
+	if release == revision.Third {
+		c.waitPrints("concordat upgrade plan", "the default of 0.3.0")
+	}
 	c.voteUpgrade("")
 	for i, o := range list {
 		o.NodeProgram = ""
 		// On hardware, other code gets another key.
 		fixture.Check(t, os.Remove(o.Path("node/virtual_sealing.key")))
 		c.restart(o)
-		if i == 0 { // the released primary admits no code that no living node runs
+		if i == 0 && release == revision.Third { // it admits no code that no living node runs
 			c.voteUpgrade("")
 		}
 		o.Node.WaitOutput("this node is part of the service")

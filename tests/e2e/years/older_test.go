@@ -19,6 +19,32 @@ func (c *consortium) install(release string) {
 	}
 }
 
+// foundWithFourth leaves NodeProgram empty, so that the members run `concordat up`.
+func (c *consortium) foundWithFourth() {
+	c.install(revision.Fourth)
+	for _, o := range c.members {
+		o.NodeProgram = ""
+	}
+	c.found()
+}
+
+// upgradeFourth takes one vote, and one restart of each organisation.
+func (c *consortium) upgradeFourth() {
+	propose, plan := c.upgradeLines()
+	c.bob.Program = ""
+	c.run(c.bob, propose)
+	c.accept(c.carol)
+	for _, o := range c.members {
+		c.stop(o.Node)
+		o.Program = ""
+		c.run(o, upLine)
+		o.Node.WaitOutput(seated)
+		c.awaitAllAlive()
+	}
+	c.await(c.bob, plan, upgraded)
+	c.checkConstitution()
+}
+
 func (c *consortium) foundWithThird() {
 	c.install(revision.Third)
 	c.found()

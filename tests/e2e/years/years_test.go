@@ -10,7 +10,8 @@ import (
 	"concordat/tests/service"
 )
 
-var founder = flag.String("founder", "today", "the version that founds: today, 0.3.0 or 0.2.0")
+var founder = flag.String("founder", "today",
+	"the version that founds: today, 0.4.0, 0.3.0 or 0.2.0")
 
 func TestMain(m *testing.M) { service.Main(m) }
 
@@ -36,13 +37,18 @@ var (
 	lostDisks = event{"all disks are lost", (*consortium).loseDisks, 3}
 )
 
-// Older services upgrade first, since their constitutions lack the actions of the other events.
+// Services before 0.4.0 upgrade first, since their constitutions lack the actions of other events.
 var lives = map[string][]event{
 	"today": {
 		{"three found it", (*consortium).found, noBudget},
 		admission, lostKeys, move, expulsion,
 		{"an upgrade", (*consortium).upgrade, 1 + seats},
 		renewal, lostDisks,
+	},
+	"0.4.0": {
+		{"three found it", (*consortium).foundWithFourth, noBudget},
+		{"an upgrade", (*consortium).upgradeFourth, 1 + seats},
+		admission, lostKeys, move, expulsion, renewal, lostDisks,
 	},
 	"0.3.0": {
 		{"three found it", (*consortium).foundWithThird, noBudget},
