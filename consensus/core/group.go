@@ -1,9 +1,9 @@
 package core
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
-	"sort"
 
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
@@ -39,7 +39,7 @@ func (c *Core) voterChangesFrom(voters []uint64, ws ledger.WriteSet) []NodeChang
 			list = append(list, n)
 		}
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i].ID < list[j].ID })
+	slices.SortFunc(list, func(a, b NodeChange) int { return cmp.Compare(a.ID, b.ID) })
 	return list
 }
 
@@ -296,7 +296,7 @@ func (c *Core) Peers() (list []PeerStatus) {
 		return nil
 	}
 	c.eachPeer(func(p PeerStatus, _ uint64) { list = append(list, p) })
-	sort.Slice(list, func(i, j int) bool { return list[i].ID < list[j].ID })
+	slices.SortFunc(list, func(a, b PeerStatus) int { return cmp.Compare(a.ID, b.ID) })
 	return list
 }
 

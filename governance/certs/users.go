@@ -1,7 +1,7 @@
 package certs
 
 import (
-	"sort"
+	"slices"
 
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
@@ -40,8 +40,8 @@ func userCertificates(tx *kv.Tx) (list []Certificate) {
 		}
 		return true
 	})
-	sort.SliceStable(list, func(i, j int) bool {
-		return list[i].Window.NotAfter.Before(list[j].Window.NotAfter)
+	slices.SortStableFunc(list, func(a, b Certificate) int {
+		return a.Window.NotAfter.Compare(b.Window.NotAfter)
 	})
 	return list
 }

@@ -110,7 +110,6 @@ func OtherData(data []byte) []byte {
 // operator, so a lookup returns nil unless exactly one matches.
 type List []Organisation
 
-//go:noinline
 func (l List) findOnly(matches func(*Organisation) bool) (found *Organisation) {
 	for i := range l {
 		if !matches(&l[i]) {

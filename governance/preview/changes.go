@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"sort"
 	"strings"
 
 	"concordat/governance/tables"
@@ -173,7 +172,7 @@ func sortedWrites(m ledger.MapWrites) []rowWrite {
 	for _, key := range m.Removes {
 		list = append(list, rowWrite{key: key, remove: true})
 	}
-	sort.Slice(list, func(i, j int) bool { return bytes.Compare(list[i].key, list[j].key) < 0 })
+	slices.SortFunc(list, func(a, b rowWrite) int { return bytes.Compare(a.key, b.key) })
 	return list
 }
 

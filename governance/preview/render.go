@@ -2,6 +2,7 @@ package preview
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/sha256"
 	"crypto/x509"
@@ -9,7 +10,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -174,7 +174,7 @@ func (r *dryRun) normalizeJSON(doc jsondoc.Value) (_ jsondoc.Value, depth int) {
 	for i := range members {
 		inner(&members[i].Value)
 	}
-	sort.Slice(members, func(i, j int) bool { return members[i].Name < members[j].Name })
+	slices.SortFunc(members, func(a, b jsondoc.Member) int { return cmp.Compare(a.Name, b.Name) })
 	s, _ := doc.Str()
 	if certs := r.parseCertificates(s); len(certs) > 0 {
 		doc = jsondoc.NewString(formatCertificates(certs, ", ", "; "))

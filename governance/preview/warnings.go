@@ -75,9 +75,6 @@ const (
 // minRemainingValidity is the shortest remaining validity of a new certificate without a warning.
 const minRemainingValidity = 24 * time.Hour
 
-// warn is not inlined: each call would have the code that appends.
-//
-//go:noinline
 func (r *dryRun) warn(code, format string, args ...any) {
 	r.result.Warnings = append(r.result.Warnings,
 		Warning{Code: code, Text: fmt.Sprintf(format, args...)})

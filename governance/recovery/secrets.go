@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"sort"
 
 	"concordat/governance"
 	"concordat/governance/tables"
@@ -189,7 +188,7 @@ func DistributeSecrets(tx *kv.Tx, links []secret.Link, rand io.Reader) error {
 
 func sealSecrets(links []secret.Link, pem string, rand io.Reader) ([]tables.NodeSecret, error) {
 	var part []tables.NodeSecret
-	for _, l := range sortByStart(slices.Clone(links)) {
+	for _, l := range slices.SortedFunc(slices.Values(links), byStart) {
 		sealed, err := keys.EncryptTo(rand, []byte(pem), l.Secret.Bytes())
 		if err != nil {
 			return nil, err
@@ -202,9 +201,14 @@ func sealSecrets(links []secret.Link, pem string, rand io.Reader) ([]tables.Node
 	return part, nil
 }
 
-func sortByStart(links []secret.Link) []secret.Link {
-	sort.Slice(links, func(i, j int) bool { return links[i].Start < links[j].Start })
-	return links
+func byStart(a, b secret.Link) int {
+	switch {
+	case a.Start < b.Start:
+		return -1
+	case a.Start > b.Start:
+		return 1
+	}
+	return 0
 }
 
 // OpenNodeSecrets opens a node's part of a row of tables.EncryptedSecretsTable, oldest secret
@@ -233,5 +237,6 @@ func OpenNodeSecrets(row []byte, nodeID string, key *keys.EncryptionKey) ([]secr
 			Start: *p.Version, Secret: s, PreviousStored: p.PreviousSecretStoredVersion,
 		})
 	}
-	return sortByStart(links), nil
+	slices.SortFunc(links, byStart)
+	return links, nil
 }

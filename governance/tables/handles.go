@@ -31,20 +31,14 @@ type Rows[V any] struct{ Name string }
 
 // Get reads one row.
 func (t Rows[V]) Get(tx *kv.Tx, key string) (v V, ok bool, err error) {
-	ok, err = Bytes(t).getJSON(tx, key, &v)
-	return v, ok, err
-}
-
-// getJSON, decodeRow and putJSON are not generic, so that all types of rows share their code.
-func (t Bytes) getJSON(tx *kv.Tx, key string, v any) (bool, error) {
-	b, ok := t.Get(tx, key)
+	b, ok := tx.Map(t.Name).Get([]byte(key))
 	if !ok {
-		return false, nil
+		return v, false, nil
 	}
-	return true, t.decodeRow(key, b, v)
+	return v, true, t.decodeRow(key, b, &v)
 }
 
-func (t Bytes) decodeRow(key string, b []byte, v any) error {
+func (t Rows[V]) decodeRow(key string, b []byte, v *V) error {
 	if err := jsondoc.Unmarshal(b, v); err != nil {
 		return &RowError{Table: t.Name, Key: key, Err: translateJSONError(err)}
 	}
@@ -52,9 +46,7 @@ func (t Bytes) decodeRow(key string, b []byte, v any) error {
 }
 
 // Put writes one row.
-func (t Rows[V]) Put(tx *kv.Tx, key string, v V) error { return Bytes(t).putJSON(tx, key, v) }
-
-func (t Bytes) putJSON(tx *kv.Tx, key string, v any) error {
+func (t Rows[V]) Put(tx *kv.Tx, key string, v V) error {
 	b, err := jsondoc.Marshal(v)
 	if err != nil {
 		return &RowError{Table: t.Name, Key: key, Err: err}
@@ -71,7 +63,7 @@ func (t Rows[V]) Each(tx *kv.Tx, f func(key string, v V) bool) error {
 	var err error
 	Bytes(t).Each(tx, func(key string, b []byte) bool {
 		var v V
-		if err = Bytes(t).decodeRow(key, b, &v); err != nil {
+		if err = t.decodeRow(key, b, &v); err != nil {
 			return false
 		}
 		return f(key, v)
@@ -83,7 +75,7 @@ func (t Rows[V]) Each(tx *kv.Tx, f func(key string, v V) bool) error {
 func (t Rows[V]) EachReadable(tx *kv.Tx, f func(key string, v V)) {
 	Bytes(t).Each(tx, func(key string, b []byte) bool {
 		var v V
-		if Bytes(t).decodeRow(key, b, &v) == nil {
+		if t.decodeRow(key, b, &v) == nil {
 			f(key, v)
 		}
 		return true

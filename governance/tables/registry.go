@@ -120,14 +120,10 @@ func rawTable(name string) Table { return Table{Name: name, Writer: Script} }
 
 func rawCell(name string) Table { return Table{Name: name, Single: true, Writer: Script} }
 
-// jsonTable and jsonCell are not inlined: each call would have its own copy of the closures.
-//
-//go:noinline
 func jsonTable[V any](name string, w Writer) Table {
 	return Table{Name: name, Writer: w, Reencode: reencodeRow[V], validate: decodeAs[V]}
 }
 
-//go:noinline
 func jsonCell[V any](name string, w Writer) Table {
 	return Table{
 		Name: name, Single: true, Writer: w, Reencode: reencodeRow[V], validate: decodeAs[V],

@@ -44,9 +44,6 @@ func requireArgs(n int, f runtime.HostFunc) runtime.HostFunc {
 }
 
 // requireArgsBetween refuses fewer or more arguments, with CCF's text.
-// It is not inlined: each call would have a copy of the closure.
-//
-//go:noinline
 func requireArgsBetween(lo, hi int, f runtime.HostFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
 		if n := len(args); n < lo || n > hi {
@@ -66,9 +63,6 @@ func argCountMessage(n, lo, hi int) string {
 
 // markImpure marks a function whose result depends on the request. A module that calls it while
 // loading is loaded again for each request.
-// It is not inlined: each call would have a copy of the closure.
-//
-//go:noinline
 func markImpure(f runtime.HostFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
 		owningInterpreter(i).impure = true

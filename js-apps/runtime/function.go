@@ -20,9 +20,6 @@ type FuncID int16
 var funcs []HostFunc
 
 // Register makes f available to the engine. Call it only during package initialisation.
-// It is not inlined: each call would have the code that appends.
-//
-//go:noinline
 func Register(f HostFunc) FuncID {
 	funcs = append(funcs, f)
 	return FuncID(len(funcs) - 1)

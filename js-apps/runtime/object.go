@@ -16,9 +16,6 @@ var (
 )
 
 // NewName registers a property name. Call it only during package initialisation.
-// It is not inlined: each call would have the code that appends.
-//
-//go:noinline
 func NewName(text string) Name {
 	names = append(names, text)
 	nameByText[text] = Name(len(names) - 1)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
-	"sort"
 
 	"concordat/ledger"
 )
@@ -184,10 +183,9 @@ func (d *Dir) recordDamage(info Info, err error) {
 // indexFiles sorts the files and sets aside those that add nothing: copies in a second directory,
 // and open files whose entries are in a committed one.
 func (d *Dir) indexFiles(found []Info) {
-	sort.SliceStable(found, func(i, j int) bool {
-		a, b := &found[i], &found[j]
+	slices.SortStableFunc(found, func(a, b Info) int {
 		return cmp.Or(cmp.Compare(a.First, b.First), cmpBool(b.Committed, a.Committed),
-			cmp.Compare(b.Last, a.Last)) < 0
+			cmp.Compare(b.Last, a.Last))
 	})
 	for _, info := range found {
 		last := d.Last()

@@ -1,11 +1,11 @@
 package chunk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"path/filepath"
 	"slices"
-	"sort"
 
 	"concordat/ledger"
 )
@@ -67,7 +67,7 @@ func (w *Writer) Adopt(upTo ledger.Seqno) error {
 			infos = append(infos, i)
 		}
 	}
-	sort.Slice(infos, func(i, j int) bool { return infos[i].First < infos[j].First })
+	slices.SortFunc(infos, func(a, b Info) int { return cmp.Compare(a.First, b.First) })
 	w.mu.completed.infos = infos
 	return nil
 }

@@ -3,7 +3,6 @@ package kv
 import (
 	"bytes"
 	"slices"
-	"sort"
 	"unsafe"
 
 	"concordat/ledger"
@@ -259,7 +258,7 @@ func (t *Tx) Maps() []MapInfo {
 	for name, o := range infos {
 		list = append(list, MapInfo{name, o.version})
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i].Name < list[j].Name })
+	slices.SortFunc(list, func(a, b MapInfo) int { return compareStrings(a.Name, b.Name) })
 	return list
 }
 

@@ -1,8 +1,8 @@
 package prefix
 
 import (
+	"cmp"
 	"slices"
-	"sort"
 
 	"concordat/ledger"
 )
@@ -70,8 +70,8 @@ func (a *Prepared) openWith(secret Secret) {
 		c.Writes = private // the usual case
 	case len(private) > 0:
 		c.Writes = append(slices.Clone(c.Writes), private...)
-		sort.SliceStable(c.Writes, func(i, j int) bool {
-			return c.Writes[i].Name < c.Writes[j].Name
+		slices.SortStableFunc(c.Writes, func(a, b ledger.MapWrites) int {
+			return cmp.Compare(a.Name, b.Name)
 		})
 	}
 	c.Signature, a.leaf = IsSignature(c.Entry), c.Entry.Leaf()

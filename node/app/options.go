@@ -22,9 +22,6 @@ func Historical() Option { return func(e *endpoint) { e.mode = frontend.Historic
 
 // Auth lists the policies of an endpoint: the first that accepts the request names the caller.
 // Every endpoint must have this option; Auth(NoAuth) admits everybody.
-// It is not inlined: each call would have a copy of the closure.
-//
-//go:noinline
 func Auth(policies ...Policy) Option {
 	return func(e *endpoint) { e.policies = append(e.policies, policies...) }
 }

@@ -12,7 +12,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sort"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -59,7 +58,7 @@ func listSetAside(dir string) (sets []fileSet) {
 }
 
 func (s fileSet) sorted() fileSet {
-	sort.SliceStable(s, func(i, j int) bool { return s[i].name.First < s[j].name.First })
+	slices.SortStableFunc(s, func(a, b file) int { return cmp.Compare(a.name.First, b.name.First) })
 	return s
 }
 

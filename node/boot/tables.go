@@ -8,7 +8,6 @@ import (
 	"errors"
 	"maps"
 	"slices"
-	"sort"
 
 	"concordat/governance/approval"
 	"concordat/governance/tables"
@@ -44,7 +43,7 @@ func listSeats(seats tables.Seats) (list []Seat) {
 	for id, s := range seats {
 		list = append(list, Seat{Address: answerAddress(s.Node), Voting: s.Voting, Node: id})
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i].Address < list[j].Address })
+	slices.SortFunc(list, func(a, b Seat) int { return cmp.Compare(a.Address, b.Address) })
 	return list
 }
 

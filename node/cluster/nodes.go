@@ -1,10 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"crypto/rand"
 	"math/big"
 	"net"
-	"sort"
+	"slices"
 
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
@@ -69,7 +70,9 @@ func (n *Nodes) retiredAddresses() (list []peer.Address) {
 			retired = append(retired, m)
 		}
 	}
-	sort.Slice(retired, func(i, j int) bool { return retired[i].Written > retired[j].Written })
+	slices.SortFunc(retired, func(a, b membership.Member) int {
+		return cmp.Compare(b.Written, a.Written)
+	})
 	for _, m := range retired[:min(len(retired), maxRetiredSources)] {
 		list = append(list, peerAddress(&m))
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io/fs"
 	"slices"
-	"sort"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -63,7 +62,7 @@ func (l *Ledger) list() (found listing) {
 			l.end = max(l.end, endOfComplete(all))
 		}
 	}
-	sortByFirst(all)
+	slices.SortFunc(all, compareNames)
 	found.local = slices.DeleteFunc(slices.Compact(slices.Clone(all)), func(n chunk.Name) bool {
 		return !n.Committed || n.Recovery || n.First < first
 	})
@@ -78,13 +77,11 @@ func (l *Ledger) list() (found listing) {
 	return found
 }
 
-func sortByFirst(names []chunk.Name) {
-	sort.Slice(names, func(i, j int) bool { return names[i].First < names[j].First })
-}
+func compareNames(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) }
 
 // endOfComplete returns the seqno before the oldest file that still grows, or else the last one.
 func endOfComplete(names []chunk.Name) (end ledger.Seqno) {
-	sortByFirst(names)
+	slices.SortFunc(names, compareNames)
 	for _, n := range names {
 		if !n.Committed {
 			return max(end, n.First-1)
@@ -96,7 +93,7 @@ func endOfComplete(names []chunk.Name) (end ledger.Seqno) {
 
 // findGaps returns the parts from next to end that no file has.
 func findGaps(names []chunk.Name, next, end ledger.Seqno) (gaps []File) {
-	sortByFirst(names)
+	slices.SortFunc(names, compareNames)
 	for _, n := range append(names, chunk.Name{First: end + 1}) {
 		if last := min(n.First-1, end); next <= last {
 			gap := chunk.Name{First: next, Last: last, Committed: true}

@@ -6,12 +6,12 @@
 package scrub
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"sort"
 	"sync"
 	"time"
 
@@ -97,13 +97,10 @@ func (s *Scrubber) SuspectSnapshot(name string) {
 func (s *Scrubber) Damaged() []File {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return sortByName(slices.Collect(maps.Keys(s.mu.damaged)))
+	return slices.SortedFunc(maps.Keys(s.mu.damaged), compareFiles)
 }
 
-func sortByName(files []File) []File {
-	sort.Slice(files, func(i, j int) bool { return files[i].Name < files[j].Name })
-	return files
-}
+func compareFiles(a, b File) int { return cmp.Compare(a.Name, b.Name) }
 
 // HasLedgerDamage reports whether a ledger file is among them, here or in the archive.
 func (s *Scrubber) HasLedgerDamage() bool {
@@ -154,7 +151,8 @@ func (s *Scrubber) takeUrgent(chunks listing, missing []File) []File {
 			urgent = append(urgent, f)
 		}
 	}
-	return slices.Compact(sortByName(urgent))
+	slices.SortFunc(urgent, compareFiles)
+	return slices.Compact(urgent)
 }
 
 // fileKind is Ledger or Snapshots.

@@ -5,7 +5,7 @@ import (
 	"crypto/x509"
 	"errors"
 	"log/slog"
-	"sort"
+	"slices"
 	"time"
 
 	"concordat/ledger"
@@ -209,10 +209,16 @@ func (c *Chooser) usableOffers(offers []Offer, after, notAfter ledger.Seqno) (li
 			list = append(list, o)
 		}
 	}
-	sort.SliceStable(list, func(i, j int) bool {
-		a, _ := snapshot.ParseName(list[i].Name)
-		b, _ := snapshot.ParseName(list[j].Name)
-		return isNewer(a, b)
+	slices.SortStableFunc(list, func(a, b Offer) int {
+		an, _ := snapshot.ParseName(a.Name)
+		bn, _ := snapshot.ParseName(b.Name)
+		switch {
+		case isNewer(an, bn):
+			return -1
+		case isNewer(bn, an):
+			return 1
+		}
+		return 0
 	})
 	return list
 }

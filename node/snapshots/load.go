@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sort"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -266,7 +265,15 @@ func Find(dirs []string, notAfter ledger.Seqno) ([]string, error) {
 			}
 		}
 	}
-	sort.SliceStable(all, func(i, j int) bool { return isNewer(all[i].name, all[j].name) })
+	slices.SortStableFunc(all, func(a, b namedPath) int {
+		switch {
+		case isNewer(a.name, b.name):
+			return -1
+		case isNewer(b.name, a.name):
+			return 1
+		}
+		return 0
+	})
 	paths := make([]string, len(all))
 	for i := range all {
 		paths[i] = all[i].path

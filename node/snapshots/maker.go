@@ -1,12 +1,13 @@
 package snapshots
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"log/slog"
 	"runtime"
-	"sort"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -257,8 +258,8 @@ func viewsAt(history []ledger.Seqno, at ledger.Seqno) []ledger.Seqno {
 // Collect adds all maps of a state to a snapshot.
 func Collect(ctx context.Context, state *kv.Tx, b *snapshot.Builder) error {
 	list := state.Maps()
-	sort.SliceStable(list, func(i, j int) bool { // public maps first
-		return domainOrder(list[i]) < domainOrder(list[j])
+	slices.SortStableFunc(list, func(x, y kv.MapInfo) int { // public maps first
+		return cmp.Compare(domainOrder(x), domainOrder(y))
 	})
 	var read GCTrigger
 	for _, m := range list {

@@ -9,7 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"sort"
+	"slices"
 	"sync"
 	"syscall"
 	"time"
@@ -167,7 +167,7 @@ func (p *Pruner) committedChunks() (list []chunk.Name) {
 			list = append(list, n)
 		}
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i].First < list[j].First })
+	slices.SortFunc(list, func(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) })
 	return list
 }
 

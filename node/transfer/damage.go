@@ -3,6 +3,7 @@
 package transfer
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -116,7 +117,7 @@ func (s *suspectSet) add(paths []string) bool {
 			s.namesIn(dir)[base], s.files = true, append(s.files, n)
 		}
 	}
-	sort.Slice(s.files, func(i, j int) bool { return s.files[i].First < s.files[j].First })
+	slices.SortFunc(s.files, func(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) })
 	return len(s.files) > before
 }
 

@@ -186,8 +186,6 @@ func (t *Tensor) Size() int64 {
 func (t *Tensor) String() string { return t.typ.String() + " " + t.shape.String() }
 
 // Data returns the elements themselves. It returns nil if t is nil or has another type.
-//
-//go:noinline
 func Data[T Element](t *Tensor) []T {
 	if t == nil || t.typ != TypeOf[T]() {
 		return nil

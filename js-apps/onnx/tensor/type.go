@@ -67,11 +67,6 @@ type Number interface{ Float | Integer }
 type Element interface{ Number | bool | string }
 
 // TypeOf returns the Type of a Go type.
-//
-// The compiler does not reduce its switch to a constant. Inlined, it would be in each instance of
-// each operator.
-//
-//go:noinline
 func TypeOf[T Element]() Type {
 	switch any((*T)(nil)).(type) {
 	case *float32:

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 
 	"concordat/node/http/frontend"
@@ -15,7 +14,9 @@ import (
 // the given order. The same policy twice is an error, with CCF's text.
 func AllOf(parts []frontend.Policy) (frontend.Policy, error) {
 	sorted := slices.Clone(parts)
-	sort.SliceStable(sorted, func(i, j int) bool { return sorted[i].Name() < sorted[j].Name() })
+	slices.SortStableFunc(sorted, func(a, b frontend.Policy) int {
+		return strings.Compare(a.Name(), b.Name())
+	})
 	p := &allOf{parts: sorted}
 	for i, part := range sorted {
 		if i > 0 && sorted[i-1].Name() == part.Name() {

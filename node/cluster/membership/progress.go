@@ -1,7 +1,8 @@
 package membership
 
 import (
-	"sort"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -53,6 +54,6 @@ func (p *Progress) List() []Report {
 	for _, r := range p.reports {
 		list = append(list, r)
 	}
-	sort.Slice(list, func(i, j int) bool { return list[i].NodeID < list[j].NodeID })
+	slices.SortFunc(list, func(a, b Report) int { return strings.Compare(a.NodeID, b.NodeID) })
 	return list
 }

@@ -4,7 +4,6 @@ import (
 	"encoding/pem"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -199,8 +198,8 @@ func (x *replacementSearch) deadNodes() (ids []string) {
 			ids = append(ids, id)
 		}
 	}
-	sort.SliceStable(ids, func(i, j int) bool {
-		return x.Silent[ids[i]]/time.Second > x.Silent[ids[j]]/time.Second
+	slices.SortStableFunc(ids, func(a, b string) int {
+		return int(x.Silent[b]/time.Second) - int(x.Silent[a]/time.Second)
 	})
 	return ids
 }

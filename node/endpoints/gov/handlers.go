@@ -117,9 +117,6 @@ func (h *Handlers) Endpoints() []frontend.Endpoint {
 	return e
 }
 
-// writeEndpoint is not inlined: each call would have a copy of the closure.
-//
-//go:noinline
 func writeEndpoint(path string, policy frontend.Policy, handler handlerFunc) frontend.Endpoint {
 	return frontend.Endpoint{
 		Verb: http.MethodPost, Path: path, Auth: []frontend.Policy{policy},
@@ -128,9 +125,6 @@ func writeEndpoint(path string, policy frontend.Policy, handler handlerFunc) fro
 	}
 }
 
-// readEndpoint is not inlined: each call would have a copy of the closure.
-//
-//go:noinline
 func readEndpoint(path string, handler handlerFunc) frontend.Endpoint {
 	return frontend.Endpoint{
 		Verb: http.MethodGet, Path: path, Mode: frontend.ReadOnly, Hidden: true,

@@ -39,17 +39,12 @@ func allowExtraMembers(shape jsonObject) jsonObject {
 	return shape
 }
 
-// mapOf and the functions below are not inlined: each copy would have the code that builds a map.
-//
-//go:noinline
 func mapOf(schema jsonObject) jsonObject {
 	return jsonObject{"type": "object", "additionalProperties": schema}
 }
 
-//go:noinline
 func arrayOf(schema jsonObject) jsonObject { return jsonObject{"type": "array", "items": schema} }
 
-//go:noinline
 func listOf(name string) jsonObject {
 	return objectSchema(jsonObject{
 		"value": arrayOf(schemaRef(name)), "nextLink?": jsonObject{
@@ -58,7 +53,6 @@ func listOf(name string) jsonObject {
 	})
 }
 
-//go:noinline
 func oneOf(values ...string) jsonObject { return jsonObject{"type": "string", "enum": values} }
 
 // schemas are the shapes of responses and payloads.

@@ -22,7 +22,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"sort"
 	"strings"
 	"sync"
 	"time"
@@ -334,9 +333,8 @@ func (x *Index) Watermarks() []Watermark {
 			}
 		}
 	}
-	sort.Slice(list, func(i, j int) bool {
-		a, b := list[i], list[j]
-		return cmp.Or(cmp.Compare(a.Map, b.Map), cmp.Compare(a.Name, b.Name)) < 0
+	slices.SortFunc(list, func(a, b Watermark) int {
+		return cmp.Or(cmp.Compare(a.Map, b.Map), cmp.Compare(a.Name, b.Name))
 	})
 	return list
 }

@@ -1,6 +1,7 @@
 package frontend
 
 import (
+	"cmp"
 	"container/heap"
 	"slices"
 	"sort"
@@ -68,7 +69,7 @@ func (r *keyReserve) read(tx *kv.Tx) (err error) {
 		keys = append(keys, ownedKey{row.owner, row.key, row.number})
 		return err == nil
 	})
-	sort.Slice(keys, func(i, j int) bool { return keys[i].number < keys[j].number })
+	slices.SortFunc(keys, func(a, b ownedKey) int { return cmp.Compare(a.number, b.number) })
 	*r = keyReserve{size: uint64(len(keys)), byOwner: map[shortDigest]*reserveShare{}}
 	for _, k := range keys {
 		r.add(k)

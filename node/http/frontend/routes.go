@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
-	"sort"
 	"strings"
 )
 
@@ -284,6 +283,6 @@ func allowHeader(set map[string]bool) string {
 	for v := range set {
 		list = append(list, v)
 	}
-	sort.Slice(list, func(i, j int) bool { return verbOrder(list[i]) < verbOrder(list[j]) })
+	slices.SortFunc(list, func(a, b string) int { return verbOrder(a) - verbOrder(b) })
 	return strings.Join(append([]string{"OPTIONS"}, list...), ", ")
 }

@@ -1,9 +1,10 @@
 package private
 
 import (
+	"cmp"
 	"context"
 	"iter"
-	"sort"
+	"slices"
 
 	"concordat/ledger"
 	"concordat/ledger/kv"
@@ -193,7 +194,7 @@ func (w *shadowWriter) writeBuffer(f *changeBuffer) error {
 		w.batch = append(w.batch, part)
 		w.s.rows += uint64(len(m.rows))
 	}
-	sort.Slice(w.batch, func(i, j int) bool { return w.batch[i].Name < w.batch[j].Name })
+	slices.SortFunc(w.batch, func(a, b kv.MapBatch) int { return cmp.Compare(a.Name, b.Name) })
 	err := w.s.base.Write(w.batch)
 	clear(w.batch)
 	return err

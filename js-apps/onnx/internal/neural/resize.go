@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"sort"
 
 	"concordat/js-apps/onnx/internal/array"
 	"concordat/js-apps/onnx/internal/op"
@@ -143,7 +142,7 @@ func (r resizeOp) planAxes(c *op.Call) ([]axisResize, error) {
 	if err := r.roundSizes(all, len(sizes) > 0 && r.policy != "stretch"); err != nil {
 		return nil, err
 	}
-	sort.Slice(all, func(i, j int) bool { return all[i].axis < all[j].axis })
+	slices.SortFunc(all, func(a, b axisResize) int { return a.axis - b.axis })
 	return all, nil
 }
 

@@ -73,9 +73,6 @@ func (c *Call) ParallelRanges(count, size int, f func(worker, from, to int)) err
 func (c *Call) InputCount() int { return len(c.step.in) }
 
 // Input returns an input, or nil if it is left out or taken. It has the type that Build saw.
-// It is not inlined: each call would have its bounds checks.
-//
-//go:noinline
 func (c *Call) Input(i int) *tensor.Tensor {
 	if i >= len(c.step.in) {
 		return nil

@@ -205,10 +205,7 @@ func withZeroDivisorCheck[T tensor.Number](z binaryOp[T, T, T]) op.Func {
 	}
 }
 
-// foldInputs applies an operation to any number of inputs, from the first to the last. Each
-// inlined call would have a copy of the closure, for each type.
-//
-//go:noinline
+// foldInputs applies an operation to any number of inputs, from the first to the last.
 func foldInputs[T tensor.Number](z binaryOp[T, T, T], mean bool) op.Func {
 	return func(c *op.Call) error {
 		if c.InputCount() == 2 && !mean {

@@ -72,9 +72,6 @@ func buildFloatMap[R, S tensor.Element](
 	return elementwiseFunc(double)
 }
 
-// elementwiseFunc is not inlined: each call would have a copy of the closure, for each type.
-//
-//go:noinline
 func elementwiseFunc[R, T tensor.Element](f func(dst []R, x []T)) op.Func {
 	return func(c *op.Call) error {
 		dst, err := op.MakeOutputInPlace[R](c, 0, c.Input(0).Shape())
