@@ -9,8 +9,9 @@ import (
 )
 
 // limits guard the figures of RESULTS.md against regressions, by section. Each leaves room for the
-// noise between runs. Only ratios and sizes have one, since times depend on the machine. A test
-// checks the page against them, so a limit can be changed without a new run.
+// noise between runs. Only ratios, sizes and times that a link decides have one, since other times
+// depend on the machine. A test checks the page against them, so a limit can be changed without a
+// new run.
 var limits = map[string][]page.Limit{
 	"commit": {
 		{Row: "committed writes ÷ etcd's puts", Column: "ratio", Least: 1.5},
@@ -49,6 +50,16 @@ var limits = map[string][]page.Limit{
 		{Row: "all-MiniLM-L6-v2, 128", Column: "ratio", Most: 1.4},
 		{Row: "all-MiniLM-L6-v2 in int8", Column: "ratio", Most: 1.9},
 		{Row: "ResNet-18", Column: "ratio", Most: 1.5},
+	},
+	"sites": {
+		{Row: "bytes on all links", Column: "ratio", Most: 2.6},
+		{Row: "large writes", Column: "ratio", Most: 1.1},
+		{Row: "light client at the primary", Column: "Concordat", Most: 1.1},
+		{Row: "light client at a backup", Column: "Concordat", Most: 2.15},
+		{Row: "small writes on 512", Column: "Concordat", Least: 0.8},
+		{Row: "small writes on 512", Column: "ratio", Least: 1},
+		{Row: "flood of", Column: "another's write, s", Most: 5},
+		{Row: "flood of", Column: "a vote, s", Most: 5},
 	},
 	"growth": {
 		{Row: "write, CPU", Column: "10,000,000", Most: 1.5},

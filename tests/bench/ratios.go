@@ -36,6 +36,8 @@ type sectionRun struct {
 	length time.Duration
 	small  bool   // the run only shows that measuring works
 	plots  string // their folder; "" for none
+	// program is the concordat that the section sites runs.
+	program string
 	// buildBase returns this program as it was in baseVersion.
 	buildBase    func() (string, error)
 	shapes       []peers.Shape // of readers and writers

@@ -43,6 +43,7 @@ var sections = []section{
 	{"recovery", sectionRun.printRecovery, 3, 0.5},
 	{"lists", sectionRun.printLists, 0, 0},
 	{"floods", sectionRun.printFloods, 0, 15},
+	{"sites", sectionRun.printSites, 3, 4},
 	{"archive", sectionRun.printArchive, 0, 0},
 	{"large", sectionRun.printLargeState, 0, 0},
 	{growthSection, sectionRun.printGrowth, 5, 0.5},

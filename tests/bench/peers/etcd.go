@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"os/exec"
+	"slices"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
@@ -23,53 +25,72 @@ func startEtcd(nodes int) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	clients, others, rest := list[:nodes], list[nodes:2*nodes], list[2*nodes:]
-	var cluster []string
-	for i, p := range others {
-		cluster = append(cluster, fmt.Sprintf("n%d=https://%s", i, loopbackAddress(p)))
+	var servers []etcdServer
+	for ports := range slices.Chunk(list, 3) {
+		servers = append(servers, etcdServer{
+			client: loopbackAddress(ports[0]), peer: loopbackAddress(ports[1]),
+			http: loopbackAddress(ports[2]), start: (*exec.Cmd).Start,
+		})
 	}
-	for i := range nodes {
-		client, other := "https://"+loopbackAddress(clients[i]), "https://"+
-			loopbackAddress(others[i])
-		if err := h.startServer("etcd", "--name", fmt.Sprintf("n%d", i),
-			"--data-dir", fmt.Sprintf("data%d", i),
-			// With HTTP on a separate port, gRPC does not use net/http, which is faster.
-			"--listen-client-urls", client, "--listen-client-http-urls",
-			"https://"+loopbackAddress(rest[i]),
-			"--advertise-client-urls", client, "--listen-peer-urls", other,
-			"--initial-advertise-peer-urls", other,
-			"--initial-cluster", strings.Join(cluster, ","), "--cert-file", h.cert,
-			"--key-file", h.key, "--peer-cert-file", h.cert, "--peer-key-file", h.key,
-			"--peer-trusted-ca-file", h.cert, "--quota-backend-bytes", "8000000000", "--log-level",
-			"error"); err != nil {
-			h.stopAll()
-			return nil, err
-		}
-	}
-	leader := ""
-	if err := retryUntilReady("etcd has no leader", func() (err error) {
-		leader, err = h.findEtcdLeader(clients)
-		return err
-	}); err != nil {
+	leading, err := h.startEtcdServers(servers)
+	if err != nil {
 		h.stopAll()
 		return nil, err
 	}
+	leader := servers[leading].client
 	value := bytes.Repeat([]byte("v"), ValueSize)
 	put := func(conn, i int) []byte {
 		return appendField(appendField(nil, 1, fmt.Append(nil, Key(conn, i))), 2, value)
 	}
 	get := func(conn, i int) []byte { return appendField(nil, 1, []byte("0")) }
 	return &Target{Servers: h.pids(), Stop: h.stopAll, Operations: []Operation{
-		{Name: "put", Shapes: Connections(64, 1024), Dial: h.grpcDialer(leader, "/etcdserverpb.KV/Put", put)},
+		{Name: "put", Shapes: Connections(64, 1024), Dial: h.grpcDialer(leader, etcdPut, put)},
 		{Name: "linearizable get", Shapes: Connections(64), Dial: h.grpcDialer(leader, "/etcdserverpb.KV/Range", get)},
 	}}, nil
+}
+
+const etcdPut = "/etcdserverpb.KV/Put"
+
+// etcdServer has the addresses of one server, and the way to start it.
+type etcdServer struct {
+	client, peer string
+	// With HTTP on a separate port, gRPC does not use net/http, which is faster.
+	http  string
+	start func(*exec.Cmd) error
+}
+
+// startEtcdServers returns the index of the leader.
+func (h *processGroup) startEtcdServers(servers []etcdServer) (leader int, err error) {
+	var cluster []string
+	for i, s := range servers {
+		cluster = append(cluster, fmt.Sprintf("n%d=https://%s", i, s.peer))
+	}
+	for i, s := range servers {
+		client, peer := "https://"+s.client, "https://"+s.peer
+		if err := h.startServerWith(s.start, "etcd", "--name", fmt.Sprintf("n%d", i),
+			"--data-dir", fmt.Sprintf("data%d", i),
+			"--listen-client-urls", client, "--listen-client-http-urls", "https://"+s.http,
+			"--advertise-client-urls", client, "--listen-peer-urls", peer,
+			"--initial-advertise-peer-urls", peer,
+			"--initial-cluster", strings.Join(cluster, ","), "--cert-file", h.cert,
+			"--key-file", h.key, "--peer-cert-file", h.cert, "--peer-key-file", h.key,
+			"--peer-trusted-ca-file", h.cert, "--quota-backend-bytes", "8000000000", "--log-level",
+			"error"); err != nil {
+			return 0, err
+		}
+	}
+	err = retryUntilReady("etcd has no leader", func() (err error) {
+		leader, err = h.findEtcdLeader(servers)
+		return err
+	})
+	return leader, err
 }
 
 // grpcDialer dials connections that call one method.
 func (h *processGroup) grpcDialer(address, method string,
 	next func(conn, i int) []byte) func(int) (load.Caller, error) {
 	return func(n int) (load.Caller, error) {
-		c, err := dialServer(address, h.tlsForProtocol("h2"))
+		c, err := dialServerWith(h.dialTCP, address, h.tlsForProtocol("h2"))
 		if err != nil {
 			return nil, err
 		}
@@ -103,22 +124,22 @@ func callOnce(c load.Caller, err error) ([]byte, error) {
 }
 
 // findEtcdLeader finds the leader by asking every node.
-func (h *processGroup) findEtcdLeader(clients []int) (string, error) {
-	for _, p := range clients {
-		b, err := callOnce(h.grpcDialer(loopbackAddress(p), "/etcdserverpb.Maintenance/Status",
+func (h *processGroup) findEtcdLeader(servers []etcdServer) (int, error) {
+	for i, s := range servers {
+		b, err := callOnce(h.grpcDialer(s.client, "/etcdserverpb.Maintenance/Status",
 			func(int, int) []byte {
 				return nil
 			})(0))
 		if err != nil {
-			return "", err
+			return 0, err
 		}
 		head, _ := protoField(b, 1)
 		_, self := protoField(head, 2)
 		if _, leader := protoField(b, 4); leader != 0 && leader == self {
-			return loopbackAddress(p), nil
+			return i, nil
 		}
 	}
-	return "", errors.New("no node says that it leads")
+	return 0, errors.New("no node says that it leads")
 }
 
 // protoField returns a field of a protobuf message: bytes or a number.

@@ -29,14 +29,26 @@ type grpcConn struct {
 	head   bytes.Buffer
 	pack   *hpack.Encoder
 	stream uint32
+	// The server takes so many more bytes on the connection and on the open stream, and so many on
+	// a new stream.
+	connWindow, streamWindow, initialWindow int
 }
+
+// The defaults of HTTP/2.
+const (
+	defaultWindow = 65_535
+	maxFrameSize  = 16_384
+)
 
 // grpcWindow is more than a server sends in any run.
 const grpcWindow = 1 << 30
 
 // newGRPC begins HTTP/2 on a connection. A TLS connection has negotiated it.
 func newGRPC(c net.Conn) (*grpcConn, error) {
-	g := &grpcConn{conn: c, out: bufio.NewWriter(c), stream: 1}
+	g := &grpcConn{
+		conn: c, out: bufio.NewWriter(c), stream: 1, connWindow: defaultWindow,
+		initialWindow: defaultWindow,
+	}
 	g.frames = http2.NewFramer(g.out, bufio.NewReaderSize(c, 16<<10))
 	g.frames.ReadMetaHeaders = hpack.NewDecoder(4096, nil)
 	g.pack = hpack.NewEncoder(&g.head)
@@ -67,9 +79,66 @@ func (g *grpcConn) Send() error {
 	msg := g.Next()
 	// not compressed, length
 	data := binary.BigEndian.AppendUint32(make([]byte, 1, 5+len(msg)), uint32(len(msg)))
-	err := g.frames.WriteData(g.stream, true, append(data, msg...))
+	err := g.writeData(append(data, msg...))
 	g.stream += 2
 	return err
+}
+
+// writeData sends the body of a call, as fast as the server's windows allow.
+func (g *grpcConn) writeData(data []byte) error {
+	for g.streamWindow = g.initialWindow; len(data) > 0; {
+		n := min(len(data), maxFrameSize, g.connWindow, g.streamWindow)
+		if n <= 0 {
+			if err := g.awaitControlFrame(); err != nil {
+				return err
+			}
+			continue
+		}
+		if err := g.frames.WriteData(g.stream, n == len(data), data[:n]); err != nil {
+			return err
+		}
+		data, g.connWindow, g.streamWindow = data[n:], g.connWindow-n, g.streamWindow-n
+	}
+	return nil
+}
+
+func (g *grpcConn) awaitControlFrame() error {
+	if err := g.out.Flush(); err != nil {
+		return err
+	}
+	f, err := g.frames.ReadFrame()
+	if err != nil {
+		return err
+	}
+	return g.handleControlFrame(f)
+}
+
+// handleControlFrame handles a frame that is no part of a response.
+func (g *grpcConn) handleControlFrame(f http2.Frame) error {
+	switch f := f.(type) {
+	case *http2.WindowUpdateFrame:
+		switch f.StreamID {
+		case 0:
+			g.connWindow += int(f.Increment)
+		case g.stream:
+			g.streamWindow += int(f.Increment)
+		}
+	case *http2.SettingsFrame:
+		if size, ok := f.Value(http2.SettingInitialWindowSize); ok {
+			g.streamWindow += int(size) - g.initialWindow
+			g.initialWindow = int(size)
+		}
+		if !f.IsAck() {
+			return errors.Join(g.frames.WriteSettingsAck(), g.out.Flush())
+		}
+	case *http2.PingFrame:
+		if !f.IsAck() {
+			return errors.Join(g.frames.WritePing(true, f.Data), g.out.Flush())
+		}
+	case *http2.RSTStreamFrame, *http2.GoAwayFrame, *http2.MetaHeadersFrame:
+		return fmt.Errorf("the server ended the call: %v", f)
+	}
+	return nil
 }
 
 // Flush implements load.Caller.
@@ -93,16 +162,8 @@ func (g *grpcConn) Receive() (refused bool, err error) {
 			if f.StreamEnded() {
 				return g.parseTrailer(f)
 			}
-		case *http2.SettingsFrame:
-			if !f.IsAck() {
-				err = errors.Join(g.frames.WriteSettingsAck(), g.out.Flush())
-			}
-		case *http2.PingFrame:
-			if !f.IsAck() {
-				err = errors.Join(g.frames.WritePing(true, f.Data), g.out.Flush())
-			}
-		case *http2.RSTStreamFrame, *http2.GoAwayFrame:
-			err = fmt.Errorf("the server ended the call: %v", f)
+		default:
+			err = g.handleControlFrame(f)
 		}
 		if err != nil {
 			return false, err

@@ -18,14 +18,19 @@ import (
 // Uses the standard library's HTTP/2 as a server. It answers like gRPC: a message, and a trailer
 // with the status.
 func TestCallsOfGRPC(t *testing.T) {
+	t.Run("small", func(t *testing.T) { testCalls(t, strings.Repeat("v", 300)) })
+	t.Run("larger than the windows", func(t *testing.T) { testCalls(t, strings.Repeat("v", 3<<20)) })
+}
+
+func testCalls(t *testing.T, value string) {
 	var calls atomic.Int64
 	s := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		b, err := io.ReadAll(r.Body)
 		text, _ := protoField(b[5:], 2)
 		if err != nil || r.URL.Path != "/a.B/C" ||
 			r.Header.Get("content-type") != "application/grpc" ||
-			string(text) != strings.Repeat("v", 300) {
-			t.Errorf("the server got %s %v %q: %v", r.URL.Path, r.Header, b, err)
+			string(text) != value {
+			t.Errorf("the server got %s %v %.400q: %v", r.URL.Path, r.Header, b, err)
 		}
 		w.Header().Set("Trailer", "Grpc-Status")
 		answer := appendField(nil, 1, []byte("yes"))
@@ -49,7 +54,7 @@ func TestCallsOfGRPC(t *testing.T) {
 	g := fixture.Must(newGRPC(conn))(t)
 	defer g.Close()
 	g.Method, g.Next = "/a.B/C", func() []byte {
-		return appendField(nil, 2, []byte(strings.Repeat("v", 300)))
+		return appendField(nil, 2, []byte(value))
 	}
 	seen := fixture.Must(load.ClosedLoop([]load.Caller{g}, 1, 200*time.Millisecond))(t)
 	if n := int(calls.Load()); len(seen.Times) == 0 || len(seen.Times)+seen.Refused != n ||

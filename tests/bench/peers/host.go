@@ -26,16 +26,20 @@ type processGroup struct {
 	cert, key string // paths, for all its servers
 	tls       *tls.Config
 	processes []*exec.Cmd
+	dialTCP   func(address string) (net.Conn, error) // of clients that speak gRPC
 }
 
-func newProcessGroup() (*processGroup, error) {
+// newProcessGroup makes a group whose servers are on loopback, or on these hosts.
+func newProcessGroup(hosts ...string) (*processGroup, error) {
 	dir, err := os.MkdirTemp("", "concordat-peer-")
 	if err != nil {
 		return nil, err
 	}
-	h := &processGroup{dir: dir, cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir,
-		"key.pem")}
-	if err := h.generateIdentity(); err != nil {
+	h := &processGroup{
+		dir: dir, cert: filepath.Join(dir, "cert.pem"), key: filepath.Join(dir, "key.pem"),
+		dialTCP: dialTCP,
+	}
+	if err := h.generateIdentity(hosts); err != nil {
 		h.stopAll()
 		return nil, err
 	}
@@ -43,13 +47,16 @@ func newProcessGroup() (*processGroup, error) {
 }
 
 // generateIdentity makes one P-384 certificate, as the nodes of this project have.
-func (h *processGroup) generateIdentity() error {
+func (h *processGroup) generateIdentity(hosts []string) error {
 	key, err := keys.Generate(elliptic.P384(), rand.Reader)
 	if err != nil {
 		return err
 	}
-	cert, err := keys.NodeSelfCert(rand.Reader, key,
-		"CN=peer", []keys.SAN{keys.HostSAN("127.0.0.1"), keys.HostSAN("localhost")},
+	names := []keys.SAN{keys.HostSAN("127.0.0.1"), keys.HostSAN("localhost")}
+	for _, host := range hosts {
+		names = append(names, keys.HostSAN(host))
+	}
+	cert, err := keys.NodeSelfCert(rand.Reader, key, "CN=peer", names,
 		keys.ValidForDays(time.Now().Add(-time.Hour), 2))
 	if err != nil {
 		return err
@@ -95,11 +102,16 @@ func (h *processGroup) newCommand(binary string, args ...string) (*exec.Cmd, err
 
 // startServer runs a server.
 func (h *processGroup) startServer(binary string, args ...string) error {
+	return h.startServerWith((*exec.Cmd).Start, binary, args...)
+}
+
+func (h *processGroup) startServerWith(start func(*exec.Cmd) error, binary string,
+	args ...string) error {
 	cmd, err := h.newCommand(binary, args...)
 	if err != nil {
 		return err
 	}
-	if err := cmd.Start(); err != nil {
+	if err := start(cmd); err != nil {
 		return err
 	}
 	h.processes = append(h.processes, cmd)

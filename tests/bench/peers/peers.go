@@ -96,7 +96,16 @@ const connTimeout = 2 * time.Minute
 
 // dialServer opens a connection; without a configuration it has no TLS.
 func dialServer(address string, conf *tls.Config) (net.Conn, error) {
-	c, err := net.DialTimeout("tcp", address, 10*time.Second)
+	return dialServerWith(dialTCP, address, conf)
+}
+
+func dialTCP(address string) (net.Conn, error) {
+	return net.DialTimeout("tcp", address, 10*time.Second)
+}
+
+func dialServerWith(dial func(string) (net.Conn, error), address string,
+	conf *tls.Config) (net.Conn, error) {
+	c, err := dial(address)
 	if err != nil {
 		return nil, err
 	}

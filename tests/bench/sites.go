@@ -1,0 +1,235 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+
+	"concordat/node/tools/load"
+	"concordat/tests/bench/page"
+	"concordat/tests/bench/peers"
+	"concordat/tests/sites"
+	"concordat/tests/wan"
+)
+
+// The links of the section sites.
+var (
+	siteLink  = wan.Link{Mbit: 100, RoundTrip: 80 * time.Millisecond}
+	floodLink = wan.Link{Mbit: 10, RoundTrip: siteLink.RoundTrip}
+)
+
+// siteRow is measured on a service of its own, so that no row pays for what another left.
+type siteRow struct {
+	name    string
+	measure func(*sites.Service) (cells []any, err error)
+}
+
+// printSites measures a founded service whose nodes are joined by slow links.
+func (r sectionRun) printSites(w io.Writer) error {
+	return errors.Join(
+		r.printSiteRows(w, siteLink, []string{
+			"small writes beside 1 GB of state", "ratio", "MB on all links", "MB of ledger",
+		}, siteRow{"bytes on all links ÷ bytes of ledger", r.measureSiteBytes}),
+		r.printSiteRows(w, siteLink, []string{"committed writes", "Concordat", "etcd", "ratio"},
+			siteRow{"large writes: seconds for 40 of 900 kB, by 8 clients", r.compareLargeWrites},
+			siteRow{"light client at the primary: round trips", r.compareLightClients(false)},
+			siteRow{"light client at a backup: round trips", r.compareLightClients(true)},
+			siteRow{"small writes on 512 connections ÷ one each round trip", r.compareSmallWrites}),
+		r.printSiteRows(w, floodLink, []string{
+			"one user floods links of 10 Mbit/s", "another's write, s", "a vote, s",
+			"accepted, Mbit/s", "refused, a second",
+		},
+			siteRow{"flood of large writes at the primary", r.measureFlood(sites.LargeValue, 32, false)},
+			siteRow{"flood of small writes at the primary", r.measureFlood(sites.SmallValue, 256, false)},
+			siteRow{"flood of large writes at a backup", r.measureFlood(sites.LargeValue, 32, true)},
+			siteRow{"flood of small writes at a backup", r.measureFlood(sites.SmallValue, 256, true)}))
+}
+
+// printSiteRows prints a table of the selected rows. It goes on after one that fails.
+func (r sectionRun) printSiteRows(w io.Writer, link wan.Link, head []string, rows ...siteRow) error {
+	rows = slices.DeleteFunc(rows, func(row siteRow) bool { return !r.selects(row.name) })
+	if len(rows) > 0 {
+		page.Head(w, head...)
+	}
+	var failed []error
+	for _, row := range rows {
+		cells, err := r.measureAtSites(link, row)
+		if cells != nil {
+			page.Row(w, append([]any{row.name}, cells...)...)
+		}
+		if err != nil {
+			failed = append(failed, fmt.Errorf("%s: %w", row.name, err))
+		}
+	}
+	return errors.Join(failed...)
+}
+
+func (r sectionRun) measureAtSites(link wan.Link, row siteRow) ([]any, error) {
+	dir, err := os.MkdirTemp("", "concordat-sites-")
+	if err != nil {
+		return nil, err
+	}
+	if os.Getenv("BENCH_KEEP") == "" {
+		defer os.RemoveAll(dir)
+	} else {
+		fmt.Fprintf(os.Stderr, "bench: %s: folders and logs stay in %s\n", row.name, dir)
+	}
+	s, err := sites.Found(sites.Options{
+		Program: r.program, App: "js-apps/logging", Dir: dir, Link: link,
+	})
+	if err != nil {
+		return nil, err
+	}
+	cells, err := row.measure(s)
+	return cells, errors.Join(err, s.Close())
+}
+
+func (r sectionRun) measureSiteBytes(s *sites.Service) ([]any, error) {
+	if err := s.LoadState(r.size(1e9, 20e6), siteLink); err != nil {
+		return nil, err
+	}
+	t, err := s.MeasureSmallWrites(r.size(30_000, 6000))
+	if err != nil {
+		return nil, err
+	}
+	return []any{t.Copies(), float64(t.Sent) / 1e6, float64(t.Ledger) / 1e6}, nil
+}
+
+// siteTurn measures one system on the connections of a dialer.
+type siteTurn func(dial sites.Dialer, roundTrip time.Duration) (float64, error)
+
+// compareAtSites starts etcd at the service's sites, and lets the two take turns.
+func (r sectionRun) compareAtSites(s *sites.Service, size int, atBackup bool,
+	turn siteTurn) ([]any, error) {
+	if err := buildPeers("etcd"); err != nil {
+		return nil, err
+	}
+	etcd, err := peers.StartEtcdAt(s.Orgs[0].Site, s.Orgs[1].Site, s.Orgs[2].Site)
+	if err != nil {
+		return nil, err
+	}
+	defer etcd.Stop()
+	org, err := chooseOrg(s, atBackup)
+	if err != nil {
+		return nil, err
+	}
+	roundTrip, err := measureRoundTrip(s.Orgs[0].Site, s.Orgs[1].Site)
+	if err != nil {
+		return nil, err
+	}
+	dialers := []sites.Dialer{
+		org.Writer(sites.Writes{User: sites.Dave, Size: size}), etcd.Writer(size, atBackup),
+	}
+	var figures [2][]float64
+	var ratios []float64
+	for round := range r.rounds {
+		for _, i := range []int{round % 2, 1 - round%2} {
+			if err := s.AwaitQuiet(); err != nil {
+				return nil, err
+			}
+			figure, err := turn(dialers[i], roundTrip)
+			if err != nil {
+				return nil, fmt.Errorf("%s: %w", []string{concordatName, "etcd"}[i], err)
+			}
+			figures[i] = append(figures[i], figure)
+		}
+		ratios = append(ratios, figures[0][round]/figures[1][round])
+	}
+	return []any{page.Spread(figures[0]), page.Spread(figures[1]), page.Spread(ratios)}, nil
+}
+
+func chooseOrg(s *sites.Service, isBackup bool) (*sites.Org, error) {
+	primary, backups, err := s.Roles()
+	if err == nil && isBackup {
+		return backups[0], nil
+	}
+	return primary, err
+}
+
+// measureRoundTrip returns the shortest of some TCP handshakes. It has the link's delay, and the
+// little that carrying the packets adds.
+func measureRoundTrip(from, to *wan.Site) (time.Duration, error) {
+	l, err := to.Listen(0)
+	if err != nil {
+		return 0, err
+	}
+	defer l.Close()
+	times := make([]time.Duration, 10)
+	for i := range times {
+		began := time.Now()
+		c, err := from.Dial(l.Addr().String())
+		if err != nil {
+			return 0, err
+		}
+		times[i] = time.Since(began)
+		_ = c.Close()
+	}
+	return slices.Min(times), nil
+}
+
+func (r sectionRun) compareLargeWrites(s *sites.Service) ([]any, error) {
+	return r.compareAtSites(s, sites.LargeValue, false,
+		func(dial sites.Dialer, _ time.Duration) (float64, error) {
+			took, err := dial.WriteAll(40, 8)
+			return took.Seconds(), err
+		})
+}
+
+func (r sectionRun) compareLightClients(atBackup bool) func(*sites.Service) ([]any, error) {
+	return func(s *sites.Service) ([]any, error) {
+		return r.compareAtSites(s, sites.SmallValue, atBackup,
+			func(dial sites.Dialer, roundTrip time.Duration) (float64, error) {
+				sample, err := sampleWrites(dial, 1, r.length/2)
+				return sample.Percentile(50) / float64(roundTrip.Microseconds()), err
+			})
+	}
+}
+
+func (r sectionRun) compareSmallWrites(s *sites.Service) ([]any, error) {
+	const connections = 512
+	return r.compareAtSites(s, sites.SmallValue, false,
+		func(dial sites.Dialer, roundTrip time.Duration) (float64, error) {
+			sample, err := sampleWrites(dial, connections, r.length)
+			return sample.PerSecond() * roundTrip.Seconds() / connections, err
+		})
+}
+
+// sampleWrites keeps one write open on each connection. A quarter of the time before that is not
+// measured: TCP begins slowly after a pause.
+func sampleWrites(dial sites.Dialer, connections int,
+	length time.Duration) (sample load.Sample, err error) {
+	err = dial.With(connections, func(callers []load.Caller) error {
+		if _, err := load.ClosedLoop(callers, 1, length/4); err != nil {
+			return err
+		}
+		sample, err = load.ClosedLoop(callers, 1, length)
+		if err == nil && len(sample.Times) == 0 {
+			err = errors.New("all writes were refused")
+		}
+		return err
+	})
+	return sample, err
+}
+
+func (r sectionRun) measureFlood(size, connections int,
+	atBackup bool) func(*sites.Service) ([]any, error) {
+	return func(s *sites.Service) ([]any, error) {
+		org, err := chooseOrg(s, atBackup)
+		if err != nil {
+			return nil, err
+		}
+		w, err := s.MeasureFlood(sites.Flood{
+			At: org, Size: size, Connections: connections, Length: 4 * r.length,
+		})
+		if w.Took == 0 {
+			return nil, err
+		}
+		return []any{
+			w.Write.Seconds(), w.Vote.Seconds(), float64(w.Accepted) * float64(size) * 8e-6 / w.Took.Seconds(),
+			float64(w.Refused) / w.Took.Seconds(),
+		}, err
+	}
+}
