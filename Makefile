@@ -24,25 +24,37 @@ export CGO_ENABLED ?= 0
 override GOFLAGS := $(strip -trimpath $(filter-out -trimpath,$(GOFLAGS)))
 export GOFLAGS
 
-# The stages of make test. lint takes the cores while tests wait. It follows unit-quick, so that
-# the two do not compile the same packages at once.
-QUICK      := needs-quick unit-quick --background lint e2e-quick race-quick --wait
+# The stages of make test. They need no linter, race detector or C compiler.
+QUICK      := needs-quick unit-quick e2e-quick
 
-# The stages that make test-all adds. The first of them mostly wait for processes. Beside them run
+# The stages that CI always runs after those. lint takes the cores while tests wait.
+CHECKS     := needs-cgo --background lint race-quick --wait
+
+# The other stages of make test-all. The first of them mostly wait for processes. Beside them run
 # those that only compute, and have no time limits. Those that need all cores run alone. The rest
 # need about one core each, and run in two lanes: after build, so that neither lane changes bin or
 # the explorer's engine under the other.
-WAITING    := years e2e robustness planted
+WAITING    := years e2e slow robustness planted
 COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases \
               machine-firmware
-ALONE      := race-rest mutations-timed floods build engine
+ALONE      := race-rest mutations-timed floods engine
 LANE_1     := browser deploy machine
 LANE_2     := node-size compat race-service models interop openapi npm clients libraries onnx oracle alerts
-REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(ALONE) --beside "$(LANE_1)" $(LANE_2)
 
-# One test of these compiles for six systems, or boots machines in emulation. They have only their
-# own time limits, and not the five minutes after which tests/run/stages takes a test as hanging.
-deploy machine: export HANG_TIMEOUT = 0
+# CI may lack the time for the last stages, so it derives TURN from the commit. TURN chooses the
+# first of the three groups, and what is left of it chooses the first stage of each list.
+TURN       := 0
+rotate     = $(shell bash tests/run/schedule rotate $$(($(1))) $(2))
+in_turn    = $(call rotate,$(TURN) / 3,$(1))
+GROUP_1    = --background "$(call in_turn,$(COMPUTING))" $(call in_turn,$(WAITING))
+GROUP_2    = $(call in_turn,$(ALONE))
+GROUP_3    = --beside "$(call in_turn,$(LANE_1))" $(call in_turn,$(LANE_2))
+REST       = needs build $(foreach n,$(call rotate,$(TURN),1 2 3),$(GROUP_$(n)) --wait)
+
+# One test of these compiles for six systems, builds firmware, installs packages, or boots machines
+# in emulation. They have only their own time limits, and not the five minutes after which
+# tests/run/stages takes a test as hanging.
+deploy machine machine-firmware onnx-cases: export HANG_TIMEOUT = 0
 
 # The linters spend much of their time on garbage collection.
 lint lint-modules: export GOGC = 400
@@ -70,6 +82,9 @@ needs: need-go
 needs-quick: need-go
 	@bash tests/run/needs quick
 
+needs-cgo: need-go
+	@bash tests/run/needs cgo
+
 build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node; ENGINE=plain keeps the plain JavaScript engine
 	@GO=$(GO) node/tools/explorer/build
 	@engine=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) build -trimpath $$engine -o $(dir $(BIN)) ./node/cmd/concordat && \
@@ -78,17 +93,30 @@ build: need-go ## build bin/concordat, with the explorer's engine for web pages,
 dev: build ## run a one-node consortium with the banking app on it, until interrupted
 	@$(BIN) dev $(DEV_ARGS)
 
-test: recorded ## the tests to run for every change
+test: recorded ## unit tests and quick end-to-end tests, for every change
 	@bash tests/run/stages $(QUICK)
 	@$(COUNT_SKIPPED)
 
-test-rest: recorded ## all the others
-	@bash tests/run/stages $(REST)
+test-checks: ## lint and race-quick, which CI always runs after make test (needs a C compiler)
+	@bash tests/run/stages $(CHECKS)
+
+test-rest: recorded ## all stages but those of make test
+	@bash tests/run/stages $(CHECKS) $(REST)
 	@$(COUNT_SKIPPED)
 
-test-all: recorded ## both: everything that must pass before a change lands
-	@bash tests/run/stages $(QUICK) $(REST)
+test-all: recorded ## all stages: everything that must pass before a change lands
+	@bash tests/run/stages $(QUICK) $(CHECKS) $(REST)
 	@$(COUNT_SKIPPED)
+
+test-some: recorded ## the stages in STAGES="a b" and those that they follow, arranged as in make test-all
+	@bash tests/run/stages --only "$(STAGES)" $(QUICK) $(CHECKS) $(REST)
+
+# The stages after test-checks, as far as they are expected to end by DEADLINE, in Unix time.
+test-until: recorded
+	@bash tests/run/stages --deadline "$(DEADLINE)" $(REST)
+
+times: ## take the reference times of stages from the output of a run, in the file LOG
+	@bash tests/run/schedule learn "$(LOG)"
 
 COUNT_SKIPPED = n=$$(ls $(SKIPPED) 2>/dev/null | wc -l); [ $$n = 0 ] || echo "skipped: $$n tests and parts of tests, which need recordings that are not in the repository"
 
@@ -104,11 +132,16 @@ unit: need-go ## go test ./...: unit, simulation, transcript and end-to-end test
 	@bash tests/run/ccf-python >/dev/null
 	$(GOTEST) -timeout 30m ./...
 
-unit-quick: need-go ## the tests beside the code, rules, vectors, bad disks and the simulator
-	@$(GOTEST) -timeout 30m $$(bash tests/run/test-packages unit-quick)
+SLOW_TESTS = $$(bash tests/run/slow-tests pattern)
 
-e2e-quick: need-go ## README and manuals line by line, nodes that die and are upgraded, enclaves
-	@$(GOTEST) -timeout 30m $$(bash tests/run/test-packages e2e-quick)
+unit-quick: need-go ## the tests beside the code, rules, vectors, bad disks and the simulator
+	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages unit-quick)
+
+e2e-quick: need-go ## README and manuals line by line, nodes that die and are replaced, enclaves
+	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages e2e-quick)
+
+slow: needs ## the tests that those two leave out: earlier releases, other targets, further tools
+	@$(GOTEST) -timeout 30m -run "$(SLOW_TESTS)" $$(bash tests/run/slow-tests folders)
 
 e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
@@ -135,13 +168,13 @@ lint-scripts: needs ## linters and type checkers for Python, shell and JavaScrip
 
 race: race-quick race-rest race-service ## all that runs under the race detector (needs a C compiler)
 
-race-quick: needs-quick
+race-quick: needs-cgo
 	@bash tests/run/race quick
 
-race-rest: needs-quick
+race-rest: needs-cgo
 	@bash tests/run/race rest
 
-race-service: needs-quick
+race-service: needs-cgo
 	@bash tests/run/race service
 
 flip: need-go ## change every byte of a recorded ledger and every bit of evidence, one at a time; each must be noticed (slow)
@@ -319,7 +352,7 @@ alerts: need-go ## Prometheus' own parser judges the alerts and the dashboard in
 openapi: need-go ## the public openapi-spec-validator judges the OpenAPI documents of running services
 	@bash tests/run/openapi
 
-compat: build ## replay answers recorded from a running CCF; fails when a number falls
+compat: needs build ## replay answers recorded from a running CCF; fails when a number falls
 	@$(GO) run ./tests/compat $(COMPAT_ARGS)
 
 image: need-go ## the container image for amd64 and arm64, as an OCI layout in dist/image

@@ -35,22 +35,29 @@ test:
 	@echo "ran test beside:" $$(ls .. | grep -x shared). && [ "$$FAIL" != test ]
 skipped:
 	@echo "ran skipped for" $$(ls .cache/skipped). && [ "$$FAIL" != skipped ]
-test-rest:
-	@echo "ran test-rest beside:" $$(ls .. | grep -x shared). && [ "$$FAIL" != test-rest ]
+test-checks:
+	@echo "ran test-checks." && [ "$$FAIL" != test-checks ]
+test-until:
+	@echo "ran test-until beside:" $$(ls .. | grep -x shared). && [ "$$FAIL" != test-until ]
 `
 
 // sampleGo notes how it is called. It fails for the package FAIL, and finds no test in EMPTY.
 const sampleGo = `#!/usr/bin/env bash
-echo "ran go $([ "$2" != -race ] || echo 'with race ')${*: -2}"
+echo "ran go ${*: -2}"
 [ "${*: -1}" != "./$EMPTY" ] || echo "ok [no tests to run]"
-[ "${*: -1}" != "./$FAIL" ] || [ "$2" != "${FAIL_WITH:--vet=off}" ]
+[ "${*: -1}" != "./$FAIL" ]
 `
+
+const commitSample = "git init -q && git add . && git -c user.name=a " +
+	"-c user.email=a@example.com -c commit.gpgsign=false commit -qm sample"
 
 // sampleRepository has the real scripts, and stand-ins for the Makefile and for Go.
 func sampleRepository(t *testing.T, hasRecordings bool, marks ...string) string {
-	files := map[string]string{"Makefile": sampleTargets, "bin/go": sampleGo}
+	files := map[string]string{
+		"Makefile": sampleTargets, "bin/go": sampleGo, "tests/run/times.txt": "skipped 2:00\n",
+	}
 	for _, name := range []string{
-		".ci/run", "tests/run/stages", "tests/run/skipped", "tests/run/race",
+		".ci/run", "tests/run/stages", "tests/run/skipped", "tests/run/schedule",
 	} {
 		files[name] = string(fixture.File(t, fixture.Root(t), name))
 	}
@@ -59,8 +66,7 @@ func sampleRepository(t *testing.T, hasRecordings bool, marks ...string) string 
 	}
 	dir := fixture.Tree(t, filepath.Join(t.TempDir(), "main"), files)
 	fixture.Check(t, os.Chmod(filepath.Join(dir, "bin/go"), 0o700))
-	_, err := runIn(t, dir, "git init -q && git add . && git -c user.name=a "+
-		"-c user.email=a@example.com -c commit.gpgsign=false commit -qm sample")
+	_, err := runIn(t, dir, commitSample)
 	fixture.Check(t, err)
 	for _, mark := range marks {
 		fixture.Check(t, os.MkdirAll(filepath.Join(dir, ".cache/skipped", mark), 0o755))
@@ -81,17 +87,18 @@ func runIn(t *testing.T, dir, command string) (lines []string, err error) {
 
 func TestCIRunsMakeTestWithoutRecordings(t *testing.T) {
 	want := []string{
-		"ran test beside: .", "ran skipped for a.TestA.", "ran test-rest beside: shared.",
+		"ran test beside: .", "ran test-checks.", "ran skipped for a.TestA.",
+		"ran test-until beside: shared.",
 	}
 	dir := sampleRepository(t, true, "stale.TestB")
 	fixture.SlicesEqual(t, fixture.Must(runIn(t, dir, "bash .ci/run"))(t), want)
-	for _, target := range []string{"test", "skipped", "test-rest"} {
+	for _, target := range []string{"test", "test-checks", "skipped", "test-until"} {
 		ran, err := runIn(t, dir, "FAIL="+target+" bash .ci/run")
 		fixture.Fails(t, err, "exit status 1", target)
 		fixture.SlicesEqual(t, ran, want, "after a failure of", target)
 	}
 	fixture.SlicesEqual(t, fixture.Must(runIn(t, sampleRepository(t, false), "bash .ci/run"))(t),
-		[]string{"ran test beside: .", "ran test-rest beside: ."})
+		[]string{"ran test beside: .", "ran test-checks.", "ran test-until beside: ."})
 }
 
 func TestSkippedTestsRunWithRecordings(t *testing.T) {
@@ -99,11 +106,8 @@ func TestSkippedTestsRunWithRecordings(t *testing.T) {
 		"ledger:audit.FuzzB", "node:transfer.TestC")
 	want := []string{
 		"ran go ^(FuzzB|TestA)$ ./ledger/audit", "ran go ^(TestC)$ ./node/transfer",
-		"ran go with race ^(TestC)$ ./node/transfer",
 	}
-	for _, fault := range []string{
-		"", "FAIL=ledger/audit", "FAIL=node/transfer", "FAIL=node/transfer FAIL_WITH=-race",
-	} {
+	for _, fault := range []string{"", "FAIL=ledger/audit", "FAIL=node/transfer"} {
 		ran, err := runIn(t, dir, fault+" bash tests/run/skipped")
 		fixture.Equal(t, err != nil, fault != "", fault, err)
 		fixture.SlicesEqual(t, slices.Sorted(slices.Values(ran)), want, fault)

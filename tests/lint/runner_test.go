@@ -28,7 +28,9 @@ watched:
 // runStages gives arguments to tests/run/stages, in a folder with the sample's targets.
 func runStages(t *testing.T, allowSkip string, args ...string) (string, error) {
 	run := filepath.Join(fixture.Root(t), "tests/run")
-	dir := fixture.Tree(t, t.TempDir(), map[string]string{"Makefile": sampleStages})
+	dir := fixture.Tree(t, t.TempDir(), map[string]string{
+		"Makefile": sampleStages, "tests/run/times.txt": "",
+	})
 	fixture.Check(t, exec.Command("mkfifo", filepath.Join(dir, "pipe")).Run())
 	cmd := exec.CommandContext(t.Context(), "bash", append([]string{run + "/stages"}, args...)...)
 	cmd.Dir = dir

@@ -3,6 +3,7 @@ package lint
 import (
 	"maps"
 	"path"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,8 +34,8 @@ func makeRules(t *testing.T) map[string]makeRule {
 }
 
 // stagesOf returns the stages that a target gives to tests/run/stages.
-func stagesOf(t *testing.T, target string) (stages []string) {
-	for _, line := range outputLines(t, "make", "--dry-run", target) {
+func stagesOf(t *testing.T, target string, variables ...string) (stages []string) {
+	for _, line := range outputLines(t, "make", append(variables, "--dry-run", target)...) {
 		if _, args, ok := strings.Cut(line, "tests/run/stages"); ok {
 			for _, m := range stageName.FindAllStringSubmatch(args, -1) {
 				stages = append(stages, m[1])
@@ -83,6 +84,32 @@ func TestEachStageRunsOnce(t *testing.T) {
 	}
 }
 
+func TestMakeTestNeedsNoLinterAndNoCompilerOfC(t *testing.T) {
+	forbidden := regexp.MustCompile(`STATICCHECK|\) vet|-race|CGO_ENABLED=1|needs cgo`)
+	for name, commands := range reached(t, stagesOf(t, "test")...) {
+		if found := forbidden.FindString(commands); found != "" {
+			t.Errorf("make test runs %s, which has %q", name, found)
+		}
+	}
+	fixture.SlicesEqual(t, stagesOf(t, "test-checks"), []string{"needs-cgo", "lint", "race-quick"})
+}
+
+// A test that is renamed would return to make test, and go test would not object.
+func TestEachSlowTestExistsOnceInAQuickFolder(t *testing.T) {
+	quick := slices.Concat(outputLines(t, "bash", "tests/run/test-packages", "unit-quick"),
+		outputLines(t, "bash", "tests/run/test-packages", "e2e-quick"))
+	var declared []string
+	for _, dir := range outputLines(t, "bash", "tests/run/slow-tests", "folders") {
+		fixture.Equal(t, slices.Contains(quick, dir), true, dir, "is in a quick stage")
+		declared = append(declared, listTestNames(t, filepath.Join(fixture.Root(t), dir))...)
+	}
+	pattern := outputLines(t, "bash", "tests/run/slow-tests", "pattern")[0]
+	isSlow := regexp.MustCompile(pattern).MatchString
+	declared = slices.DeleteFunc(declared, func(name string) bool { return !isSlow(name) })
+	fixture.SlicesEqual(t, slices.Sorted(slices.Values(declared)),
+		slices.Sorted(strings.SplitSeq(strings.Trim(pattern, "^()$"), "|")))
+}
+
 func TestEveryTestPackageIsInAStage(t *testing.T) {
 	stageOf, stages := map[string]string{}, stagesOf(t, "test-all")
 	for _, line := range outputLines(t, "bash", "tests/run/test-packages") {
@@ -110,7 +137,10 @@ func TestEveryTestPackageIsInAStage(t *testing.T) {
 
 // outsideTheStages has the targets and scripts that no stage names, by the reason.
 var outsideTheStages = map[string][]string{
-	"they run the stages": {".ci/run", "tests/run/stages", "test", "test-rest", "test-all", "recorded"},
+	"they run the stages": {
+		".ci/run", "tests/run/stages", "tests/run/schedule", "test", "test-checks", "test-rest",
+		"test-all", "test-some", "test-until", "recorded",
+	},
 	".ci/run runs them, after make test without recordings": {"skipped", "tests/run/skipped"},
 	"stages run the same, in parts or shorter": {
 		"unit", "race", "mutations", "fuzz", "flip", "storms", "powercuts", "damage", "soak",
@@ -134,7 +164,7 @@ var outsideTheStages = map[string][]string{
 		"bench-sections", "bench-situations", "bench-peers", "bench-join", "bench-follow",
 		"bench-onnx", "bench-archive", "bench-large", "bench-growth", "tests/run/peers",
 	},
-	"they change the working copy": {"clean", "generate"},
+	"they change the working copy": {"clean", "generate", "times"},
 	"a test here runs it":          {"help"},
 }
 
