@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -35,58 +36,113 @@ type fileCursor struct {
 // node has not committed that seqno. It returns about a megabyte, or one larger entry of at most
 // maxEntry bytes. Any goroutine may call it.
 func (r *Remote) Entries(ctx context.Context, from ledger.Seqno, maxEntry int) ([]byte, error) {
-	if !r.filesOnly.Load() {
-		path := "/node/ledger_entries?since=" + strconv.FormatUint(from, 10)
-		a, err := r.Client.Do(ctx, http.MethodGet, path, nil, nil)
-		if err != nil {
-			return nil, err
-		}
-		if err := a.Err(); err == nil {
-			return a.Body, nil
-		} else if a.Status != http.StatusNotFound {
-			return nil, err
-		}
-		r.filesOnly.Store(isNotServed(a))
+	return r.Resume(ctx, new(Transfer), from, maxEntry)
+}
+
+// Resume is Entries for a caller that may give up and come back: it goes on where the transfer
+// stopped. A connection that breaks is no error while each new one brings more bytes.
+func (r *Remote) Resume(ctx context.Context, t *Transfer, from ledger.Seqno,
+	maxEntry int) ([]byte, error) {
+	if t.seqno != from {
+		*t = Transfer{OnBytes: t.OnBytes, seqno: from}
 	}
-	run, err := r.fetchEntriesFromFiles(ctx, from, maxEntry)
+	for {
+		run, err := r.fetchEntries(ctx, t, maxEntry)
+		if !errors.Is(err, errResumable) || ctx.Err() != nil {
+			return run, err
+		}
+	}
+}
+
+// FirstEntry is Entries for a caller that needs only the first. Nodes then send no others, unless
+// they are too old for that.
+func (r *Remote) FirstEntry(ctx context.Context, seqno ledger.Seqno, maxEntry int) ([]byte, error) {
+	if !r.filesOnly.Load() {
+		entry, err := r.fetchInParts(ctx, &Transfer{seqno: seqno}, maxEntry)
+		if !errors.Is(err, errNoParts) {
+			return entry, err
+		}
+	}
+	return r.Entries(ctx, seqno, maxEntry)
+}
+
+// fetchEntries tries the routes from the cheapest on: whole entries, one entry in parts, and files.
+func (r *Remote) fetchEntries(ctx context.Context, t *Transfer, maxEntry int) ([]byte, error) {
+	if !r.filesOnly.Load() && t.part == nil && t.scan == nil {
+		a, err := t.get(ctx, r.Client, entriesPath(t.seqno), nil)
+		switch {
+		case err != nil:
+			return nil, err
+		case a.broke != nil:
+			return t.splitBrokenRun(a)
+		case a.Err() == nil:
+			return a.Body, nil
+		case a.Status != http.StatusNotFound:
+			return nil, a.Err()
+		}
+		r.filesOnly.Store(isNotServed(a.Answer))
+	}
+	if !r.filesOnly.Load() && t.scan == nil {
+		if entry, err := r.fetchInParts(ctx, t, maxEntry); !errors.Is(err, errNoParts) {
+			return entry, err
+		}
+	}
+	t.part = nil
+	run, err := r.fetchEntriesFromFiles(ctx, t, maxEntry)
 	if e, ok := errors.AsType[*client.ServiceError](err); ok && e.Status == http.StatusGone {
-		return r.fetchArchivedEntry(ctx, from, maxEntry)
+		return nil, fmt.Errorf("entry %d is only in the service's backup, and this node does not send it: upgrade the node, or name a restored backup as a source", t.seqno)
 	}
 	return run, err
 }
 
-// fetchArchivedEntry fetches one entry in parts. Nodes do not serve the files of their archive.
-func (r *Remote) fetchArchivedEntry(ctx context.Context, seqno ledger.Seqno,
-	maxEntry int) (entry []byte, err error) {
+func entriesPath(since ledger.Seqno) string {
+	return "/node/ledger_entries?since=" + strconv.FormatUint(since, 10)
+}
+
+// errNoParts: the node lacks the entry, or is of a release that ignores the parameter offset.
+var errNoParts = errors.New("the node does not send this entry in parts")
+
+// fetchInParts fetches the rest of one entry.
+func (r *Remote) fetchInParts(ctx context.Context, t *Transfer, maxEntry int) ([]byte, error) {
 	for {
-		path := fmt.Sprintf("/node/ledger_entries?since=%d&offset=%d", seqno, len(entry))
-		a, err := r.Client.Do(ctx, http.MethodGet, path, nil, nil)
-		if err != nil {
-			return nil, err
-		}
-		if err := a.Err(); err != nil {
-			return nil, fmt.Errorf("entry %d is only in the service's backup, and this node does not send it (%w): upgrade the node, or name a restored backup as a source", seqno, err)
-		}
-		entry = append(entry, a.Body...)
-		h, err := ledger.ParseHeader(entry)
+		offset := len(t.part)
+		a, err := t.get(ctx, r.Client, fmt.Sprintf("%s&offset=%d", entriesPath(t.seqno), offset), nil)
 		switch {
 		case err != nil:
-			return nil, fmt.Errorf("entry %d: %w", seqno, err)
+			return nil, err
+		case a.Status == http.StatusNotFound, a.Status == http.StatusNoContent:
+			return nil, errNoParts
+		case a.Err() != nil:
+			return nil, a.Err()
+		}
+		entry := append(t.part, a.Body...)
+		t.part = nil // unless all is well
+		h, err := ledger.ParseHeader(entry)
+		announced := uint64(max(a.announced, int64(len(a.Body))))
+		switch {
+		case err != nil:
+			return nil, fmt.Errorf("entry %d: %w", t.seqno, cmp.Or(a.broke, err))
 		case h.Total() > uint64(maxEntry):
-			return nil, fmt.Errorf("entry %d: it is larger than allowed", seqno)
-		case h.Total() == uint64(len(entry)):
+			return nil, fmt.Errorf("entry %d: it is larger than allowed", t.seqno)
+		case offset > 0 && announced >= h.Total():
+			return nil, errNoParts
+		case h.Total() == uint64(len(entry)), offset == 0 && h.Total() < uint64(len(entry)):
 			return entry, nil
-		case h.Total() < uint64(len(entry)) || len(a.Body) < entryRangeSize:
-			return nil, fmt.Errorf("entry %d has %d bytes, and the node sent %d", seqno, h.Total(),
+		case h.Total() < uint64(len(entry)), a.broke == nil && len(a.Body) < entryRangeSize:
+			return nil, fmt.Errorf("entry %d has %d bytes, and the node sent %d", t.seqno, h.Total(),
 				len(entry))
 		}
+		t.part = entry
 	}
 }
 
 // fetchEntriesFromFiles does the same as Entries by the routes of CCF, which serve ledger files.
-func (r *Remote) fetchEntriesFromFiles(ctx context.Context, from ledger.Seqno,
+func (r *Remote) fetchEntriesFromFiles(ctx context.Context, t *Transfer,
 	maxEntry int) ([]byte, error) {
-	at := fileCursor{offset: chunkHeaderSize}
+	if t.scan != nil {
+		return r.scanFile(ctx, t, t.scan)
+	}
+	at, from := fileCursor{offset: chunkHeaderSize}, t.seqno
 	if m := r.cursor.Load(); m != nil && m.seqno <= from {
 		at = *m
 	}
@@ -99,9 +155,10 @@ func (r *Remote) fetchEntriesFromFiles(ctx context.Context, from ledger.Seqno,
 			return nil, err
 		}
 	}
-	run, err := r.scanFile(ctx, &entryScan{cursor: at, from: from, maxEntry: maxEntry})
-	if err != nil && at.file != 0 && ctx.Err() == nil { // the entry may be in the next file
-		run, err = r.scanFile(ctx, &entryScan{
+	run, err := r.scanFile(ctx, t, &entryScan{cursor: at, from: from, maxEntry: maxEntry})
+	if err != nil && at.file != 0 && t.scan == nil && ctx.Err() == nil {
+		// the entry may be in the next file
+		run, err = r.scanFile(ctx, t, &entryScan{
 			cursor: fileCursor{offset: chunkHeaderSize}, from: from, maxEntry: maxEntry,
 		})
 	}
@@ -116,21 +173,24 @@ type entryScan struct {
 	maxEntry int
 }
 
-func (r *Remote) scanFile(ctx context.Context, s *entryScan) ([]byte, error) {
+// scanFile leaves the scan in the transfer if a request fails after others have brought bytes.
+func (r *Remote) scanFile(ctx context.Context, t *Transfer, s *entryScan) ([]byte, error) {
 	path := chunkRoute.path + strconv.FormatUint(s.from, 10) + "&include_committed_prefix=true"
 	for {
 		start := s.cursor.offset + int64(len(s.buf))
 		h := http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", start, start+entryRangeSize-1)}}
-		a, err := r.Client.Do(ctx, http.MethodGet, path, h, nil)
-		switch {
-		case err != nil:
+		a, err := t.get(ctx, r.Client, path, h)
+		if err != nil {
 			return nil, err
-		case isNotServed(a):
+		}
+		t.scan = nil
+		switch {
+		case isNotServed(a.Answer):
 			return nil, chunkRoute.notServedError()
 		case a.Status == http.StatusNotFound:
 			return nil, fmt.Errorf("a ledger file with entry %d is %w: also name a node or a folder that has it", s.from, ErrNotFound)
 		}
-		last, err := s.appendRange(a)
+		last, err := s.appendRange(a.Answer)
 		if err != nil {
 			return nil, err
 		}
@@ -142,6 +202,7 @@ func (r *Remote) scanFile(ctx context.Context, s *entryScan) ([]byte, error) {
 		if len(run) > 0 || err != nil {
 			return run, err
 		}
+		t.scan = s
 	}
 }
 

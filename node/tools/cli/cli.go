@@ -179,7 +179,7 @@ func (a *app) rootCmd() *cobra.Command {
 		if err := refuseEmptySafeguards(c); err != nil {
 			return err
 		}
-		return a.ApplyProfile(c)
+		return a.applyProfileAndShortcut(c)
 	}
 	root.AddCommand(
 		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), web.ConsoleCommand(a.App),

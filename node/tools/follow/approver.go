@@ -113,7 +113,7 @@ func newRefusalOf(objection witness.Objection, format string, args ...any) *witn
 // of the two at least one sees the other's checkpoint.
 func (a *approver) consider(ctx context.Context, source *trackedSource, node approvalSource,
 	s *auditedSuccessor) *witness.Refusal {
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	limited, cancel := context.WithTimeout(ctx, source.requestTimeout())
 	defer cancel()
 	status, speakers, err := node.fetchApprovals(limited, s.service)
 	// an election can take an approval back, and then it is sent again
@@ -135,7 +135,7 @@ func (a *approver) consider(ctx context.Context, source *trackedSource, node app
 	if found.NotReady == "" || found.NotAllowed != "" {
 		found.Running = a.follower.newSearch().findRunning(ctx, s.service)
 	}
-	reading, cancel := context.WithTimeout(ctx, requestTimeout)
+	reading, cancel := context.WithTimeout(ctx, source.requestTimeout())
 	defer cancel()
 	successor := witness.AuditedSuccessor(s.id, s.edge, a.follower.sourceEdges(reading, source))
 	point := successor.VotedCheckpoint(s.service)
@@ -222,7 +222,7 @@ func (a *approver) signAndSend(ctx context.Context, node approvalSource,
 		}
 		a.signed, a.message = statement, seal.Message
 	}
-	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	limited, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	if err := node.sendApproval(limited, s.service, a.memberID(), a.message); err != nil {
 		return newRefusalOf(witness.NotYet, "it has not taken the approval: %v", err)

@@ -74,7 +74,7 @@ func (c *checkInSender) isMember() (listed bool) {
 
 // signAndSend tells all nodes, so that none of them alone has to remember it.
 func (c *checkInSender) signAndSend(ctx context.Context) {
-	nodes, _ := c.nodeClients(c.said.Service)
+	nodes, _ := c.listNodes(c.said.Service)
 	if c.message == nil && len(nodes) > 0 {
 		limited, cancel := context.WithTimeout(ctx, signTimeout)
 		defer cancel()
@@ -85,12 +85,14 @@ func (c *checkInSender) signAndSend(ctx context.Context) {
 		c.message = seal.Message
 	}
 	ready := c.ready && c.follower.acceptsEvidence()
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
 	var calls sync.WaitGroup
 	for _, node := range nodes {
-		// Nodes that are down have their own alert, and older ones take no check-in.
-		calls.Go(func() { _ = node.CheckIn(ctx, c.memberID(), c.message, ready) })
+		calls.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, node.source.requestTimeout())
+			defer cancel()
+			// Nodes that are down have their own alert, and older ones take no check-in.
+			_ = node.Client.CheckIn(ctx, c.memberID(), c.message, ready)
+		})
 	}
 	calls.Wait()
 }

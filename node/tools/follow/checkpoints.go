@@ -75,8 +75,8 @@ func (f *Follower) checkpointClaim(ctx context.Context, v *verifiedView, s *trac
 	}
 }
 
-// sourceEdges returns what a source says about its Merkle tree. A node that serves no entries still
-// serves its edges.
+// sourceEdges returns what a source says about its Merkle tree. A node is asked for entries only
+// if it serves no edges, because those are much smaller.
 func (f *Follower) sourceEdges(ctx context.Context, s *trackedSource) merkle.Edges {
 	inEntries := witness.LedgerEdges(func(from ledger.Seqno, use func(*ledger.Entry) error) error {
 		run, err := s.Entries(ctx, from, f.opts.MaxUnsigned)
@@ -94,11 +94,12 @@ func (f *Follower) sourceEdges(ctx context.Context, s *trackedSource) merkle.Edg
 		return err
 	})
 	return func(index uint64) (*merkle.Branch, error) {
-		edge, err := inEntries(index)
-		if n, ok := s.Source.(*Node); ok && err != nil {
-			return n.conn.Load().Client.Edges(ctx)(index)
+		if n, ok := s.Source.(*Node); ok {
+			if edge, err := n.edges(ctx).At(index); err == nil {
+				return edge, nil
+			}
 		}
-		return edge, err
+		return inEntries(index)
 	}
 }
 

@@ -53,8 +53,8 @@ func (r *statusReporter) markCommit(ctx context.Context) {
 	}
 	r.drift.markedAt = time.Now()
 	// A failure only delays the next mark. A silent service has an alert of its own.
-	_ = r.callAnyNode(ctx, keyID(head.Service), func(ctx context.Context, c *client.Client) error {
-		committed, err := fetchConfirmedCommit(ctx, c)
+	_ = r.callAnyNode(ctx, keyID(head.Service), func(ctx context.Context, c *nodeConn) error {
+		committed, err := fetchConfirmedCommit(ctx, c.Client)
 		if err == nil {
 			r.drift.Mark(committed.Seqno, r.drift.markedAt.UnixMilli())
 		}

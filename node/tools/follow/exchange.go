@@ -178,7 +178,7 @@ func (x *rootExchange) parseFile(from string, text []byte, err error) *peerFile 
 // fetchRoot reads a root over HTTP. It follows no redirection, so that another organisation cannot
 // point this follower at addresses in its own network.
 func fetchRoot(ctx context.Context, address string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
 	if err != nil {

@@ -64,6 +64,10 @@ type Options struct {
 	Sources []Source
 	// Learn makes those only seeds: the nodes that the copy names become sources too.
 	Learn bool
+	// Organisation tells which sources are its own nodes. Those are read while they keep up.
+	Organisation Organisation
+	// OnTransfer gets a sentence now and then while a long read is on its way. Nil means the log.
+	OnTransfer func(string)
 	// ServiceCert is the PEM certificate of the service, of one that it was recovered from, or of
 	// the authority that certified one of them.
 	ServiceCert []byte
@@ -103,15 +107,16 @@ type Signature struct {
 // Follower follows one ledger. One goroutine calls Run or CatchUp, and then Close. Any goroutine
 // may call the other methods.
 type Follower struct {
-	opts      Options
-	lock      *os.File
-	macFiles  macStore
-	sources   []*trackedSource
-	verifier  *verifier                    // owned by the goroutine of Run
-	view      atomic.Pointer[verifiedView] // written by that goroutine
-	writing   atomic.Bool                  // that goroutine is storing a batch, and reads no source
-	savedHead atomic.Pointer[Signature]    // the head of the saved state
-	retrying  atomic.Int32                 // goroutines that wait in waitToRetry
+	opts        Options
+	lock        *os.File
+	macFiles    macStore
+	sources     []*trackedSource
+	verifier    *verifier                    // owned by the goroutine of Run
+	view        atomic.Pointer[verifiedView] // written by that goroutine
+	readsOthers bool                         // that goroutine has logged a fallback from the own node
+	writing     atomic.Bool                  // that goroutine is storing a batch, and reads no source
+	savedHead   atomic.Pointer[Signature]    // the head of the saved state
+	retrying    atomic.Int32                 // goroutines that wait in waitToRetry
 
 	allSources      atomic.Pointer[[]*trackedSource] // with the learnt ones; written by Run
 	sourcesOutdated atomic.Bool
@@ -156,6 +161,9 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	}
 	o.MaxUnsigned = cmp.Or(o.MaxUnsigned, DefaultMaxUnsigned)
 	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	if o.OnTransfer == nil {
+		o.OnTransfer = func(text string) { o.Log.Info(text) }
+	}
 	if o.FS == nil {
 		o.FS = chunk.OS
 	}

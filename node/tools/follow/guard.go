@@ -196,7 +196,7 @@ func (g *Guard) checkWithoutMemory(ctx context.Context, info *client.ServiceInfo
 // checkNotJoining refuses a node that may show the old service open, and forward to a new one.
 // Without a memory another certificate proves nothing: the member may trust that of a gateway.
 func (g *Guard) checkNotJoining(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	var node struct{ State string }
 	_ = g.Service.GetJSON(ctx, "/node/state", &node) // a gateway may lack the route

@@ -68,12 +68,14 @@ func (f *Follower) planSources() (added []string, dropped []*trackedSource) {
 
 // checkSources tells the goroutine of Run to end its read, if the sources are to change.
 func (f *Follower) checkSources(context.Context) {
+	f.markOwnSources()
 	added, dropped := f.planSources()
 	f.sourcesOutdated.Store(len(added)+len(dropped) > 0)
 }
 
 // learnSources changes the sources. The goroutine of Run calls it between two reads.
 func (f *Follower) learnSources() {
+	defer f.markOwnSources()
 	if !f.opts.Learn {
 		return
 	}

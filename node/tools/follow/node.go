@@ -15,6 +15,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/keys"
+	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/boot"
 	"concordat/node/client"
@@ -30,6 +31,9 @@ type Node struct {
 // nodeConn has the connections to a node of one service.
 type nodeConn struct {
 	backup.Remote
+	// writer has connections of its own. A backup forwards the reads of a connection that has
+	// written, and would then claim the primary's commit.
+	writer    *client.Client
 	service   []byte
 	openClaim atomic.Pointer[Claim] // nil until the node said that its service is open
 	// seated is set once the node has shown that it is in no successor without a quorum of seats.
@@ -45,24 +49,34 @@ func NewNode(url string, serviceCert []byte) (*Node, error) {
 // connectToService makes a client for the nodes of a service. It ignores the dates in their
 // certificates: the ledger proves itself, also if this machine's clock is wrong.
 func (n *Node) connectToService(service []byte) error {
-	c, err := client.New(client.Options{
+	o := client.Options{
 		URL: n.url, ServiceCert: service, Expired: true, MaxAnswer: backup.MaxResponse,
-	})
+	}
+	reader, err := client.New(o)
 	if err != nil {
 		return err
 	}
-	conn := &nodeConn{Remote: backup.Remote{Client: c}, service: service}
+	writer, err := client.New(o)
+	if err != nil {
+		return err
+	}
+	conn := &nodeConn{Remote: backup.Remote{Client: reader}, writer: writer, service: service}
 	old := n.conn.Swap(conn)
 	if old != nil {
-		old.Client.Close()
+		old.close()
 	}
 	return nil
+}
+
+func (l *nodeConn) close() {
+	l.Client.Close()
+	l.writer.Close()
 }
 
 func (n *Node) String() string { return n.url }
 
 // Close ends idle connections.
-func (n *Node) Close() { n.conn.Load().Client.Close() }
+func (n *Node) Close() { n.conn.Load().close() }
 
 // Claim implements Source. A node of another service is asked which one that is, because a
 // recovered service has a new certificate. Only its ledger can show whether it may be followed.
@@ -144,18 +158,35 @@ func (n *Node) Entries(ctx context.Context, from ledger.Seqno, maxEntry int) ([]
 	return n.conn.Load().Entries(ctx, from, maxEntry)
 }
 
-// clientOf returns a client that speaks only to nodes which a service has endorsed.
-func (n *Node) clientOf(service string) (*client.Client, error) {
+// resume implements resumableSource.
+func (n *Node) resume(ctx context.Context, t *backup.Transfer, from ledger.Seqno,
+	maxEntry int) ([]byte, error) {
+	return n.conn.Load().Resume(ctx, t, from, maxEntry)
+}
+
+func (n *Node) edges(ctx context.Context) merkle.Edges { return n.conn.Load().Client.Edges(ctx) }
+
+// fetchFirstEntry is Source.Entries for a caller that needs only the first.
+func fetchFirstEntry(ctx context.Context, s Source, seqno ledger.Seqno,
+	maxEntry int) ([]byte, error) {
+	if n, isNode := s.(*Node); isNode {
+		return n.conn.Load().FirstEntry(ctx, seqno, maxEntry)
+	}
+	return s.Entries(ctx, seqno, maxEntry)
+}
+
+// connTo returns clients that speak only to nodes which a service has endorsed.
+func (n *Node) connTo(service string) (*nodeConn, error) {
 	conn := n.conn.Load()
 	if keyID(conn.service) != service {
 		return nil, errors.New("the node has gone on to another service")
 	}
-	return conn.Client, nil
+	return conn, nil
 }
 
 func (n *Node) fetchApprovals(ctx context.Context,
 	service string) (*witness.ApprovalStatus, []string, error) {
-	c, err := n.clientOf(service)
+	c, err := n.connTo(service)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -170,18 +201,18 @@ func (n *Node) fetchApprovals(ctx context.Context,
 		defer mu.Unlock()
 		nodes = append(nodes, id)
 	}}
-	s, err := c.RecoveryApprovals(httptrace.WithClientTrace(ctx, trace))
+	s, err := c.writer.RecoveryApprovals(httptrace.WithClientTrace(ctx, trace))
 	mu.Lock()
 	defer mu.Unlock()
 	return s, slices.Clone(nodes), err
 }
 
 func (n *Node) sendApproval(ctx context.Context, service, member string, message []byte) error {
-	c, err := n.clientOf(service)
+	c, err := n.connTo(service)
 	if err != nil {
 		return err
 	}
-	return c.ApproveRecovery(ctx, member, message)
+	return c.writer.ApproveRecovery(ctx, member, message)
 }
 
 func (n *Node) probePrimary(ctx context.Context) *openService {
@@ -189,9 +220,9 @@ func (n *Node) probePrimary(ctx context.Context) *openService {
 }
 
 // checkPrimary returns nil if a node's service is open, and the node knows a primary.
-func checkPrimary(ctx context.Context, c *client.Client) error {
+func checkPrimary(ctx context.Context, c *nodeConn) error {
 	var network networkView
-	err := c.GetJSON(ctx, "/node/network", &network)
+	err := c.Client.GetJSON(ctx, "/node/network", &network)
 	if err == nil && !network.hasPrimary() {
 		err = client.ErrNoLeader
 	}

@@ -12,12 +12,15 @@ import (
 
 // probeSource requests the claim of a source, and does what else core.Probe asks for.
 func (f *Follower) probeSource(ctx context.Context, s *trackedSource) {
-	limited, stop := context.WithTimeout(ctx, core.ProbeTimeout)
-	defer stop()
 	v := f.view.Load()
 	probe := s.prober.Begin(s.loadState(), v.headSeqno(), v.store)
+	began := time.Now()
+	limited, stop := context.WithTimeout(ctx, core.ProbeTimeout)
 	claim, err := s.Claim(limited)
-	probe.Claimed(claim, err)
+	stop()
+	probe.Claimed(claim, time.Since(began), err)
+	limited, stop = context.WithTimeout(ctx, core.ProbeTimeout)
+	defer stop()
 	if probe.NeedsComparison(time.Now()) {
 		fault, comparedAt := f.compareLedger(limited, v, s, claim), time.Now()
 		if fault == nil {
@@ -82,7 +85,7 @@ func (f *Follower) compareLedger(ctx context.Context, v *verifiedView, s *tracke
 		return core.NewFault(Foreign, "it is a node of another service, %s", id)
 	}
 	seqno := min(claim.Commit.Seqno, v.headSeqno())
-	if seqno == 0 {
+	if seqno == 0 || f.showsSameRoot(ctx, v, s, seqno) {
 		return nil
 	}
 	found := f.compareEntry(ctx, v, s, seqno)
@@ -102,9 +105,25 @@ func (f *Follower) compareLedger(ctx context.Context, v *verifiedView, s *tracke
 	return found
 }
 
+// showsSameRoot reports whether a node's Merkle tree is that of the copy, up to a signature. That
+// takes about a kilobyte, while a signature has a digest for each transaction since the last one.
+func (f *Follower) showsSameRoot(ctx context.Context, v *verifiedView, s *trackedSource,
+	seqno ledger.Seqno) bool {
+	node, isNode := s.Source.(*Node)
+	if !isNode {
+		return false
+	}
+	edge, err := node.edges(ctx).At(seqno)
+	if err != nil {
+		return false
+	}
+	ours, err := f.readTransaction(v, seqno)
+	return err == nil && edge.Leaf == ours.Entry.Leaf() && edge.Before().Root() == ours.Root
+}
+
 func (f *Follower) compareEntry(ctx context.Context, v *verifiedView, s *trackedSource,
 	seqno ledger.Seqno) *Fault {
-	run, err := s.Entries(ctx, seqno, f.opts.MaxUnsigned)
+	run, err := fetchFirstEntry(ctx, s.Source, seqno, f.opts.MaxUnsigned)
 	if err != nil || len(run) == 0 {
 		return nil // it may lack old files, and still be of use for later ones
 	}

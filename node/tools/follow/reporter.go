@@ -105,7 +105,7 @@ func (r *statusReporter) observeTables(p *Progress, s *Status) (observed *alert.
 		observed.AddConsent(tx, r.memberID(), r.opts.Operator, evidence)
 		row, _, _ := tables.MemberRoots.Get(tx, r.memberID()) // the audit reports a bad row
 		s.Recorded, s.NodeURLs = row.Seqno, trustedNodeURLs(tx)
-		s.SeatURLs = seatURLs(tx)
+		s.SeatURLs, s.OwnNodes = seatURLs(tx), r.follower.readOwnSeats(tx)
 	})
 	if err != nil { // the next observation reads the same transactions again
 		observed.Nodes = alert.Nodes{}
@@ -199,7 +199,7 @@ func (r *statusReporter) hasPrimary(ctx context.Context) bool {
 	if head := r.follower.Head(); head != nil {
 		service = head.Service
 	}
-	if _, some := r.nodeClients(keyID(service)); !some {
+	if _, some := r.listNodes(keyID(service)); !some {
 		return true
 	}
 	return r.callAnyNode(ctx, keyID(service), checkPrimary) == nil

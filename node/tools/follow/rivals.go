@@ -14,7 +14,6 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
-	"concordat/node/tools/follow/internal/core"
 )
 
 // rival is another service of the ledger than that of the memory's root.
@@ -102,11 +101,15 @@ func firstCert(text []byte) []byte {
 	return keys.CertPEM(cert.Raw)
 }
 
+// proofTimeout bounds the comparison with a rival, which takes some dozens of round trips. It is a
+// total, so that a rival cannot hold up the exchange of roots.
+const proofTimeout = 45 * time.Second
+
 // compareRival returns nil if a rival's commits are on one history with a root, or if it does not
 // tell. The next exchange asks again.
 func (x *rootExchange) compareRival(ctx context.Context, own *witness.Root,
 	r *rival) *witness.Proof {
-	ctx, cancel := context.WithTimeout(ctx, core.ProbeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, proofTimeout)
 	defer cancel()
 	other, err := x.fetchCommittedRoot(ctx, r)
 	if err != nil {
@@ -151,7 +154,7 @@ func (x *rootExchange) fetchCommittedRoot(ctx context.Context, r *rival) (*witne
 func (x *rootExchange) fetchLastSigned(ctx context.Context,
 	r *rival) (signature, before *ledger.Entry, err error) {
 	for back := range min(maxIdleSignatures, r.claim.Commit.Seqno) {
-		e, err := x.fetchEntry(ctx, r.source, r.claim.Commit.Seqno-back)
+		e, err := x.fetchEntry(ctx, r.source.Source, r.claim.Commit.Seqno-back)
 		switch {
 		case err != nil:
 			return nil, nil, err
@@ -166,7 +169,7 @@ func (x *rootExchange) fetchLastSigned(ctx context.Context,
 
 func (x *rootExchange) fetchEntry(ctx context.Context, s Source,
 	seqno ledger.Seqno) (*ledger.Entry, error) {
-	run, err := s.Entries(ctx, seqno, x.follower.opts.MaxUnsigned)
+	run, err := fetchFirstEntry(ctx, s, seqno, x.follower.opts.MaxUnsigned)
 	if err != nil {
 		return nil, err
 	}

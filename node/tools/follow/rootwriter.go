@@ -14,7 +14,6 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
-	"concordat/node/client"
 	"concordat/node/tools/follow/alert"
 )
 
@@ -213,8 +212,8 @@ func (k *rootWriter) addCommitEvidence(ctx context.Context, root *witness.Root) 
 		k.withoutEvidence = root.ID
 		return root
 	}
-	_ = k.callAnyNode(ctx, root.Service, func(ctx context.Context, c *client.Client) error {
-		text, err := c.OwnReceipt(ctx, before.ID)
+	_ = k.callAnyNode(ctx, root.Service, func(ctx context.Context, c *nodeConn) error {
+		text, err := c.Client.OwnReceipt(ctx, before.ID)
 		if err != nil {
 			return err
 		}
@@ -272,8 +271,8 @@ func (k *rootWriter) recordOnLedger(ctx context.Context, root *witness.Root) {
 		return
 	}
 	k.recordedAt = time.Now()
-	err := k.callAnyNode(ctx, root.Service, func(ctx context.Context, c *client.Client) error {
-		return c.RecordRoot(ctx, root)
+	err := k.callAnyNode(ctx, root.Service, func(ctx context.Context, c *nodeConn) error {
+		return c.writer.RecordRoot(ctx, root)
 	})
 	if err != nil && ctx.Err() == nil {
 		k.follower.opts.Log.Warn("the root is not recorded on the ledger", "root", root.ID.String(),

@@ -19,7 +19,7 @@ const syncInterval = time.Second
 
 // Run follows the ledger until the context ends. An error is about the follower's own files.
 func (f *Follower) Run(ctx context.Context) error {
-	ctx, stop := context.WithCancel(ctx)
+	ctx, stop := context.WithCancel(f.withShortcut(ctx))
 	var all sync.WaitGroup
 	defer f.publishEnd()
 	defer all.Wait()
@@ -75,6 +75,7 @@ func (f *Follower) readNextSource(ctx context.Context, scheduler *core.Scheduler
 		return retry.Sleep(ctx, PollInterval)
 	}
 	s := f.listSources()[read.Source]
+	f.logFallback(s)
 	err := f.runRead(ctx, s, read)
 	stall := scheduler.Finish(read, s.loadState())
 	if err == nil && stall != nil {
@@ -110,14 +111,15 @@ func (f *Follower) finishRead(s *trackedSource, err error) error {
 	return f.verifier.saveIfOnRoute()
 }
 
-// CatchUp reads from each source in order what it has now. If a source was not followed to its end,
-// the error has a *Fault.
+// CatchUp reads from each source in order what it has now, and from own nodes first. If a source
+// was not followed to its end, the error has a *Fault.
 func (f *Follower) CatchUp(ctx context.Context) error {
 	defer f.publishEnd()
 	f.verifier.stopped = ctx.Done()
+	ctx = f.withShortcut(ctx)
+	f.markOwnSources()
 	faults := map[*trackedSource]*Fault{}
-	for i := 0; i < len(f.listSources()); i++ {
-		s := f.listSources()[i]
+	for s := f.nextUnread(faults); s != nil; s = f.nextUnread(faults) {
 		if err := f.catchUpWith(ctx, s); err != nil {
 			return err
 		}
@@ -132,6 +134,20 @@ func (f *Follower) CatchUp(ctx context.Context) error {
 	}
 	err := f.verifier.store.files.Wait()
 	return cmp.Or(ctx.Err(), err, failed)
+}
+
+// nextUnread returns the next source of a single pass, nil at its end.
+func (f *Follower) nextUnread(read map[*trackedSource]*Fault) (next *trackedSource) {
+	for _, s := range f.listSources() {
+		if _, done := read[s]; done {
+			continue
+		}
+		if s.loadState().IsOwn {
+			return s
+		}
+		next = cmp.Or(next, s)
+	}
+	return next
 }
 
 // catchUpWith probes a source, and reads it up to its claim. An error is no fault of the source.

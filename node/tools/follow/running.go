@@ -58,7 +58,7 @@ func (u nodeURL) probePrimary(ctx context.Context) *openService {
 		return nil
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	var network networkView
 	err = c.GetJSON(ctx, "/node/network", &network)
@@ -70,7 +70,7 @@ func (u nodeURL) probePrimary(ctx context.Context) *openService {
 
 // fetchServiceCert returns the first certificate that a stranger calls its service's, or nil.
 func (u nodeURL) fetchServiceCert(ctx context.Context) *x509.Certificate {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, contactTimeout)
 	defer cancel()
 	text, err := client.ServiceOf(ctx, string(u))
 	if err != nil {

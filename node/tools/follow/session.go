@@ -8,6 +8,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/retry"
+	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/internal/core"
 )
 
@@ -32,8 +33,9 @@ type readSession struct {
 	*verifier
 	source *trackedSource
 	// until is the seqno at which the session ends. With 0 it goes on when the source has no more.
-	until  ledger.Seqno
-	buffer *entryBuffer
+	until ledger.Seqno
+	*intake
+	meter transferMeter
 }
 
 // readFrom reads from a source until it fails or the context ends. An error other than a *Fault is
@@ -43,15 +45,19 @@ func (v *verifier) readFrom(ctx context.Context, from *trackedSource, until ledg
 	if from.lookahead != nil && from.lookahead.isVoid(v.headSeqno(), from.loadState().Claim) {
 		from.lookahead = nil
 	}
-	s.resetBuffer()
+	s.resumeIntake()
 	for ctx.Err() == nil && (until == 0 || v.headSeqno() < until) {
 		if err := v.store.backgroundError(); err != nil {
 			return err
 		}
 		requestedAt := time.Now()
 		n, err := s.fetchAndProcess(ctx)
-		if f := (*Fault)(nil); errors.As(err, &f) && (f.Kind == Lies || f.Kind == Differs) {
+		fault, isFault := errors.AsType[*Fault](err)
+		if isFault && (fault.Kind == Lies || fault.Kind == Differs) {
 			from.lookahead = nil
+		}
+		if isFault && fault.Kind == Unreachable {
+			s.pauseIntake()
 		}
 		if err != nil {
 			from.failedRange = core.Range{From: max(v.headSeqno(), 1), To: s.buffer.nextSeqno()}
@@ -61,6 +67,7 @@ func (v *verifier) readFrom(ctx context.Context, from *trackedSource, until ledg
 			_ = retry.Sleep(ctx, PollInterval-time.Since(requestedAt)) // the loop checks ctx
 		}
 	}
+	s.pauseIntake()
 	return nil
 }
 
@@ -70,6 +77,7 @@ func (s *readSession) isLookingAhead() bool {
 
 // resetBuffer drops the entries that wait, so that they are requested again.
 func (s *readSession) resetBuffer() {
+	s.intake = &intake{transfer: backup.Transfer{OnBytes: s.countBytes}}
 	s.buffer = &entryBuffer{head: s.Signed, maxBytes: s.opts.MaxUnsigned, losses: s.Losses}
 	if s.isLookingAhead() {
 		s.buffer.head = s.source.lookahead.head
@@ -80,7 +88,7 @@ func (s *readSession) resetBuffer() {
 func (s *readSession) fetchAndProcess(ctx context.Context) (int, error) {
 	run, err := s.fetchEntries(ctx)
 	switch {
-	case ctx.Err() != nil:
+	case ctx.Err() != nil && len(run) == 0:
 		return 0, nil
 	case err != nil:
 		return 0, core.NewFault(Unreachable, "%v", err)
@@ -104,15 +112,29 @@ func (s *readSession) fetchAndProcess(ctx context.Context) (int, error) {
 // one does that was recovered from a snapshot alone. The head is then taken from the copy: the next
 // root shows whether the source continues it.
 func (s *readSession) fetchEntries(ctx context.Context) ([]byte, error) {
-	run, err := s.source.Entries(ctx, s.buffer.nextSeqno(), s.opts.MaxUnsigned)
-	if err == nil || ctx.Err() != nil || s.buffer.head == nil || len(s.buffer.entries) > 0 {
+	run, err := s.fetchFrom(ctx, s.buffer.nextSeqno())
+	if err == nil || ctx.Err() != nil || s.buffer.head == nil || s.size() > 0 {
 		return run, err
 	}
-	rest, failed := s.source.Entries(ctx, s.buffer.nextSeqno()+1, s.opts.MaxUnsigned)
+	rest, failed := s.fetchFrom(ctx, s.buffer.nextSeqno()+1)
 	if failed == nil && len(rest) > 0 {
 		return slices.Concat(s.buffer.head.Entry, rest), nil
 	}
 	return nil, err
+}
+
+func (s *readSession) fetchFrom(ctx context.Context, from ledger.Seqno) (run []byte, err error) {
+	uncounted := 0
+	if source, ok := s.source.Source.(resumableSource); ok {
+		run, err = source.resume(ctx, &s.transfer, from, s.opts.MaxUnsigned)
+	} else {
+		run, err = s.source.Entries(ctx, from, s.opts.MaxUnsigned)
+		uncounted = len(run)
+	}
+	if err == nil {
+		s.countBytes(uncounted)
+	}
+	return run, err
 }
 
 // processBatches applies or looks ahead over the buffered entries, as far as signatures cover them.
@@ -151,6 +173,7 @@ func (s *readSession) applyBatch(batch []ledger.Entry) error {
 		return err
 	}
 	s.buffer.discardBefore(s.Signed)
+	clear(s.paused) // those intakes continue an older head
 	s.source.updateState(s.Follower, func(c *core.Source) { c.Delivered(s.headSeqno()) })
 	if ahead != nil {
 		ahead.from = s.headSeqno()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/internal/core"
 )
 
@@ -19,6 +20,12 @@ type Source interface {
 	// Entries returns committed entries from a seqno on, back to back, or none if it does not have
 	// that one yet. They are about a megabyte, or one entry of at most maxEntry bytes.
 	Entries(ctx context.Context, from ledger.Seqno, maxEntry int) ([]byte, error)
+}
+
+// resumableSource is a Source that tells of its bytes as they arrive, and can go on with a response
+// that was interrupted.
+type resumableSource interface {
+	resume(ctx context.Context, t *backup.Transfer, from ledger.Seqno, maxEntry int) ([]byte, error)
 }
 
 // Claim is what a source says about its ledger. Commit is its newest committed signature. Service
@@ -70,6 +77,11 @@ func (s *trackedSource) updateState(f *Follower, event func(*core.Source)) {
 	} else if now == nil && before != nil {
 		f.opts.Log.Info("a source is in order again", "source", s.String())
 	}
+}
+
+// requestTimeout returns how long a small request to the source may take.
+func (s *trackedSource) requestTimeout() time.Duration {
+	return nearbyTimeout + s.loadState().Slack()
 }
 
 // recordFault records the fault with which a read ended.

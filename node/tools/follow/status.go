@@ -14,6 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/node/metrics"
 	"concordat/node/tools/follow/alert"
+	"concordat/node/tools/ownnode"
 )
 
 // Status is how a follower is doing, for people and their monitors.
@@ -40,6 +41,8 @@ type Status struct {
 	NodeURLs []string `json:"node_urls,omitempty"`
 	// SeatURLs are those at which members reach the seats in the copy.
 	SeatURLs []string `json:"seat_urls,omitempty"`
+	// OwnNodes are the interfaces of the organisation's seats in the copy.
+	OwnNodes []ownnode.Interface `json:"own_nodes,omitempty"`
 	// Discrepancies is nil if there are none. It also has those that were acknowledged.
 	Discrepancies *Discrepancies `json:"discrepancies,omitempty"`
 	// Electorate has the changes of the members in the copy.

@@ -36,6 +36,7 @@ type verifier struct {
 	secrets *audit.Secrets
 	store   *ledgerCopy
 	stopped <-chan struct{} // ends the wait for a full disk
+	paused  map[*trackedSource]pausedIntake
 
 	unsavedBytes int  // bytes since the state was saved
 	trustChanged bool // there is a new service or authority since then

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,8 +78,11 @@ func NewWatcher(dir string, o WatchOptions) (*Watcher, error) {
 const (
 	// reportInterval is the time between two updates of the alerts.
 	reportInterval = time.Second
-	// requestTimeout bounds one request to a node.
-	requestTimeout = 3 * time.Second
+	// nearbyTimeout bounds a small request to a source nearby. Others get their Slack on top.
+	nearbyTimeout = 3 * time.Second
+	// contactTimeout bounds a small request on a new connection, over a link that is not known. With
+	// a round trip of 300 ms, each lost packet of the handshakes costs a second or more.
+	contactTimeout = 8 * time.Second
 	// signTimeout bounds one signature of a vault.
 	signTimeout = 20 * time.Second
 	// shutdownTimeout bounds what the watcher waits for when the follower ends.
@@ -88,7 +92,7 @@ const (
 // Run watches until the context or the follower ends. It then remembers the last root. What goes
 // wrong is an alert, and never ends the follower.
 func (w *Watcher) Run(ctx context.Context, f *Follower) error {
-	w.follower = f
+	w.follower, ctx = f, f.withShortcut(ctx)
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	var loops sync.WaitGroup
@@ -133,28 +137,43 @@ func (w *Watcher) memberID() string {
 	return w.opts.Member.ID
 }
 
-// nodeClients returns clients of the sources that are nodes of a service, and whether any source is
-// a node at all.
-func (w *Watcher) nodeClients(service string) (list []*client.Client, some bool) {
+// serviceNode is a source that is a node of a certain service.
+type serviceNode struct {
+	*nodeConn
+	source *trackedSource
+}
+
+// listNodes returns the sources that are nodes of a service, and whether any source is a node at
+// all. Those that answer come first, and among them the organisation's own.
+func (w *Watcher) listNodes(service string) (list []serviceNode, some bool) {
+	var own, others, unreachable []serviceNode
 	for _, s := range w.follower.listSources() {
-		if n, ok := s.Source.(*Node); ok {
-			if conn := n.conn.Load(); keyID(conn.service) == service {
-				list = append(list, conn.Client)
-			}
-			some = true
+		n, isNode := s.Source.(*Node)
+		if !isNode {
+			continue
+		}
+		some = true
+		switch node, state := (serviceNode{n.conn.Load(), s}), s.loadState(); {
+		case keyID(node.service) != service:
+		case state.ProbeFault != nil && state.ProbeFault.Kind == Unreachable:
+			unreachable = append(unreachable, node)
+		case state.IsOwn:
+			own = append(own, node)
+		default:
+			others = append(others, node)
 		}
 	}
-	return list, some
+	return slices.Concat(own, others, unreachable), some
 }
 
 // callAnyNode calls the nodes of a service in order until one call succeeds.
 func (w *Watcher) callAnyNode(ctx context.Context, service string,
-	call func(context.Context, *client.Client) error) error {
+	call func(context.Context, *nodeConn) error) error {
 	err := errors.New("no node of the service is known")
-	nodes, _ := w.nodeClients(service)
-	for _, c := range nodes {
-		limited, cancel := context.WithTimeout(ctx, requestTimeout)
-		err = call(limited, c)
+	nodes, _ := w.listNodes(service)
+	for _, node := range nodes {
+		limited, cancel := context.WithTimeout(ctx, node.source.requestTimeout())
+		err = call(limited, node.nodeConn)
 		cancel()
 		if err == nil {
 			break

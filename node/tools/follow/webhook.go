@@ -17,10 +17,11 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/silence"
 )
 
 const (
-	// hookTimeout bounds one request to a webhook.
+	// hookTimeout is how long a request to a webhook may make no progress.
 	hookTimeout = 30 * time.Second
 	// minHookBackoff and maxHookBackoff bound the time between two attempts.
 	minHookBackoff, maxHookBackoff = 250 * time.Millisecond, time.Minute
@@ -88,7 +89,9 @@ func NewHook(address string, secret []byte) (*Hook, error) {
 		return nil, fmt.Errorf("the secret of webhooks must have at least %d bytes", minKeyBytes)
 	}
 	return &Hook{rawSecret: !encoded, url: u, secret: secret, client: &http.Client{
-		Timeout: hookTimeout, Transport: http.DefaultTransport.(*http.Transport).Clone(),
+		Transport: &silence.Transport{
+			Base: http.DefaultTransport.(*http.Transport).Clone(), Timeout: hookTimeout,
+		},
 		// the rows are for this address only
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse

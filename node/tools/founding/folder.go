@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/client/profile"
+	"concordat/node/tools/ownnode"
 )
 
 // Names in an organisation's folder.
@@ -26,7 +27,7 @@ const (
 	AuthorityFile  = "ca_cert.pem"
 	NodeTrustFile  = NodeDir + "/" + serviceCertFile
 	NodeDir        = "node"
-	NodeConfigFile = NodeDir + "/config.json"
+	NodeConfigFile = ownnode.ConfigFile
 
 	// acceptedFile is a copy of the invitation that no file from others takes the place of.
 	acceptedFile     = "accepted.json"

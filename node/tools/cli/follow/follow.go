@@ -27,6 +27,7 @@ import (
 	"concordat/ledger/keys"
 	evidence "concordat/node/attest"
 	"concordat/node/client/credential"
+	"concordat/node/client/profile"
 	"concordat/node/cluster"
 	"concordat/node/tools/cli/attest"
 	"concordat/node/tools/cli/cmdutil"
@@ -55,6 +56,8 @@ type followFlags struct {
 	hookMaxBytes      uint32
 
 	watch watchFlags
+
+	profile *profile.Profile // the active one, or nil
 }
 
 // app is the invocation of the program that runs a command of this package.
@@ -71,7 +74,8 @@ func Command(base *cmdutil.App) *cobra.Command {
 			"of ledger files. It trusts none of them. It checks signatures, Merkle roots, members' decisions and nodes' evidence,\n" +
 			"and keeps the ledger in DIR/ledger, from which a service can be recovered. After an interruption, run the same\n" +
 			"command again to continue. It follows a recovered service if members opened it, and if it has all that was verified.\n\n" +
-			"Without sources it is the follower of the profile's member: it follows the profile's addresses into its --memory.\n\n" +
+			"Without sources it is the follower of the profile's member: it follows the profile's addresses into its --memory.\n" +
+			"It reads the ledger from your organisation's node while that keeps up, and only roots from the others.\n\n" +
 			"The feed has a line of JSON for each committed transaction. It goes to a file or standard output (--feed), to\n" +
 			"webhooks (--webhook), and to programs of this machine as Server-Sent Events (--listen, GET /feed).\n\n" +
 			"The newest root goes to DIR/memory, signed by the member. That member's commands then give no vote and no share to\n" +
@@ -89,6 +93,7 @@ func Command(base *cmdutil.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			f.profile = cmdutil.ActiveProfile(c)
 			ctx, stop := cmdutil.CancelOnSignal(c.Context())
 			defer stop()
 			if a.Env("GOGC") == "" {
@@ -343,6 +348,7 @@ func (a app) runFollow(ctx context.Context, f *followFlags, files credential.Rea
 	if err != nil {
 		return err
 	}
+	o.Organisation = f.organisation(watchOpts)
 	if filepath.Base(f.cert) == founding.AuthorityFile {
 		watchOpts.AuthorityFile = f.cert
 		watchOpts.NodeAuthorityFile = filepath.Join(filepath.Dir(f.cert), founding.NodeTrustFile)

@@ -7,6 +7,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/founding"
 )
 
 // sourcesOfProfile returns the sources to follow: the arguments, or else the profile's addresses.
@@ -27,6 +29,22 @@ func (a app) sourcesOfProfile(c *cobra.Command, f *followFlags, args []string) (
 	}
 	f.learn = true
 	return cmdutil.KnownURLs(p), nil
+}
+
+// organisation returns whose follower this is: that of the member who signs, or else of the profile.
+func (f *followFlags) organisation(w follow.WatchOptions) (o follow.Organisation) {
+	cert := f.watch.signer.MemberCert
+	if cert == "" && f.profile != nil {
+		cert = f.profile.MemberCert
+	}
+	if cert != "" {
+		o.Dir = filepath.Dir(cert)
+		o.Operator = founding.ReadOperatorID(o.Dir)
+	}
+	if w.Member != nil {
+		o.Member = w.Member.ID
+	}
+	return o
 }
 
 // folderOfProfile returns a follower's folder: the argument, or else the profile's.

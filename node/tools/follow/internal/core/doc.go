@@ -9,6 +9,14 @@
 // sources are probed all the time. A read fetches entries into the copy, from one source at a time.
 // The head is the newest verified signature.
 //
+// # The own node
+//
+// While a node of the follower's organisation is ready and keeps up, only that one is read, and the
+// links between sites carry only probes. It keeps up while the head reaches what others claimed
+// within LagTimeout. Each verified byte adds the time that it takes at minRate, so a node behind a
+// slow link keeps up too: the follower would share that link. Otherwise all sources are read in
+// turn, until the own node has what the copy had a short time ago. See preference.
+//
 // # States of a Source
 //
 //	unprobed     no probe has ended yet
@@ -23,7 +31,9 @@
 //	unprobed    -> ready        a probe finds none
 //	excluded    -> ready        a probe finds none, and no backoff is left
 //	ready       -> being read   Scheduler.Next
-//	being read  -> ready        a round ends, and another source claims more than the head, or
+//	being read  -> ready        a round ends, and another source claims more than the head (if bytes
+//	                            flow, only after the turn timeout); or the follower leaves its
+//	                            own node or returns to it; or
 //	                            a source has a Drops fault, on which the follower may have to act
 //	being read  -> backing off  it fails, or withholds what it claims for a round (Stalls)
 //	backing off -> ready        the backoff has passed; each fault doubles it until a delivery
@@ -43,6 +53,7 @@
 //  5. One honest source that delivers within MinStallTimeout suffices, whatever the others do: once
 //     it claims more than the head, each other source is read for at most two short rounds. A
 //     slower one suffices while the others send nothing, because the stall timeout then grows.
+//     A source whose bytes flow is read for a turn instead, and the own node while it keeps up.
 //  6. A source that is honest again loses its fault, even if it is never read again.
 //
 // A source that feeds a lookahead for ever can starve an honest one that is slower than

@@ -8,8 +8,9 @@ import (
 )
 
 const (
-	// ProbeInterval is the time between two probes of a source, and ProbeTimeout bounds one.
-	ProbeInterval, ProbeTimeout = time.Second, 10 * time.Second
+	// ProbeInterval is the time between two probes of a source. ProbeTimeout is how long the
+	// request for the claim may take, and the rest of the probe again.
+	ProbeInterval, ProbeTimeout = time.Second, 15 * time.Second
 	// CompareInterval is the time after which a source is compared with the copy again.
 	CompareInterval = 10 * time.Second
 	// MaxMisses is how often in a row a source must fail to send old entries to be taken to lack
@@ -42,6 +43,7 @@ type Probe struct {
 	copyID any
 
 	claim      Claim
+	latency    time.Duration
 	fault      *Fault
 	recheck    Range // what is left of before.recheck
 	rechecking bool
@@ -53,13 +55,14 @@ func (r *Prober) Begin(s Source, head ledger.Seqno, copyID any) *Probe {
 	return &Probe{prober: r, before: s, head: head, copyID: copyID, recheck: s.recheck}
 }
 
-// Claimed records the response to the request for the claim. After an error the old claim stays.
-func (p *Probe) Claimed(claim Claim, err error) {
+// Claimed records the response to the request for the claim, and how long it took. After an error
+// the old claim stays.
+func (p *Probe) Claimed(claim Claim, latency time.Duration, err error) {
 	if err != nil {
 		p.claim, p.fault = p.before.Claim, NewFault(Unreachable, "%v", err)
 		return
 	}
-	p.claim = claim
+	p.claim, p.latency = claim, latency
 }
 
 // NeedsComparison reports whether the source must be compared with the copy now.

@@ -143,7 +143,7 @@ func (m *sim) runProbe(s *simSource) *Probe {
 	case stalling, forging, endless, foreign:
 		claim.Commit.Seqno += inflatedClaim
 	}
-	p.Claimed(claim, err)
+	p.Claimed(claim, 0, err)
 	var fault *Fault
 	if p.NeedsComparison(m.now) {
 		switch s.behaviour {

@@ -31,6 +31,8 @@ func (r Range) isEmpty() bool { return r.From > r.To }
 type Source struct {
 	// IsFolder marks files on this machine, which cannot show that the service has no more.
 	IsFolder bool
+	// IsOwn marks a node of the follower's organisation.
+	IsOwn bool
 	// Claim is that of the last probe that got one.
 	Claim Claim
 	// ProbeFault was found by the last probe, and ReadFault ended a read. Each may be nil.
@@ -41,6 +43,23 @@ type Source struct {
 	recheck Range        // what it must serve as the copy has it, to clear a lasting ReadFault
 	backoff retry.Backoff
 	retryAt time.Time // the end of the backoff
+
+	received uint64        // bytes that reads have got
+	heard    uint64        // calls of Received
+	latency  time.Duration // of the last request for its claim that succeeded
+}
+
+// slackRoundTrips is about what a new connection takes on a link that loses packets, and maxSlack
+// bounds the time that a source can gain by answering slowly.
+const slackRoundTrips, maxSlack = 16, 8 * time.Second
+
+// Slack returns how much longer than a source nearby this one may take.
+func (s Source) Slack() time.Duration { return min(slackRoundTrips*s.latency, maxSlack) }
+
+// Received records that a read has got some bytes, or a response with none.
+func (s *Source) Received(bytes int) {
+	s.received += uint64(bytes)
+	s.heard++
 }
 
 // Fault returns the fault that the status shows, nil if there is none.
@@ -95,6 +114,7 @@ func (s *Source) ReadFailed(fault *Fault, suspect Range, now time.Time) {
 // ProbeEnded records the result of a probe. Reads may have changed the source since it began.
 func (s *Source) ProbeEnded(p *Probe) {
 	s.Claim, s.ProbeFault, s.probed = p.claim, p.fault, true
+	s.latency = cmp.Or(p.latency, s.latency)
 	if s.ReadFault != nil && IsTransient(s.ReadFault) && p.fault == nil &&
 		p.claim.Commit.Seqno <= p.head {
 		s.ReadFault = nil // it withholds nothing
@@ -108,7 +128,9 @@ func (s *Source) ProbeEnded(p *Probe) {
 }
 
 // Reset forgets the claim, the faults and the backoff, which are void once the copy is truncated.
-func (s *Source) Reset() { *s = Source{IsFolder: s.IsFolder, reached: s.reached} }
+func (s *Source) Reset() {
+	*s = Source{IsFolder: s.IsFolder, IsOwn: s.IsOwn, reached: s.reached, received: s.received}
+}
 
 // Target returns the furthest commit that a source without a fault claims, or the head if that is
 // as far. The follower has caught up when its head is there.

@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/client/profile"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/ownnode"
+)
+
+// applyProfileAndShortcut fills in the flags of a command, and lets all of its requests reach the
+// organisation's own node where that is bound.
+func (a *app) applyProfileAndShortcut(c *cobra.Command) error {
+	var active *profile.Profile
+	c.SetContext(ownnode.WithShortcut(c.Context(), func() []ownnode.Interface {
+		if active != nil {
+			return findOwnInterfaces(active)
+		}
+		// Commands such as join work in a folder that they may just have written.
+		if p, _ := profile.ReadFolder("."); p != nil {
+			return findOwnInterfaces(p)
+		}
+		return nil
+	}))
+	err := a.ApplyProfile(c)
+	active = cmdutil.ActiveProfile(c)
+	return err
+}
+
+// findOwnInterfaces looks beside the files of a profile for the node's configuration. If the node
+// runs from a copy of that elsewhere, the follower knows its interfaces from the ledger.
+func findOwnInterfaces(p *profile.Profile) (list []ownnode.Interface) {
+	var dirs []string
+	for _, path := range []string{p.MemberCert, p.ServiceCert, p.Memory} {
+		if dir := filepath.Dir(path); path != "" && !slices.Contains(dirs, dir) {
+			dirs, list = append(dirs, dir), append(list, ownnode.InFolder(dir)...)
+		}
+	}
+	if p.Memory == "" {
+		return list
+	}
+	if status, err := follow.MemoryIn(p.Memory).Status(); err == nil {
+		list = append(list, status.OwnNodes...)
+	}
+	return list
+}
