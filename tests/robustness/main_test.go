@@ -14,6 +14,7 @@ import (
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/disk"
 	"concordat/tests/service"
+	"concordat/tests/wan/wantest"
 )
 
 var (
@@ -40,6 +41,7 @@ func init() { flag.StringVar(&binary, "binary", "", "run this node instead of bu
 
 func TestMain(m *testing.M) {
 	disk.Main()
+	wantest.Main()
 	service.Main(m)
 }
 
@@ -89,11 +91,17 @@ func startCluster(t *testing.T, nodes int, change ...func(*cluster.Options)) *cl
 		Nodes: nodes, ElectionTimeout: *election,
 		Log: func(string, ...any) {},
 	}
+	o.Sites, o.Link = wantest.Chosen(t)
 	for _, f := range change {
 		f(&o)
 	}
 	c := fixture.Must(cluster.Start(context.Background(), o))(t)
-	t.Cleanup(func() { _ = c.Stop() })
+	t.Cleanup(func() {
+		_ = c.Stop()
+		if o.Sites != nil && nodes > 1 && o.Sites.Sent() == 0 {
+			t.Error("nothing passed the links")
+		}
+	})
 	t.Logf("%d nodes are up after %.1f s", nodes, time.Since(started).Seconds())
 	return c
 }

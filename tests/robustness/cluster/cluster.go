@@ -22,6 +22,7 @@ import (
 	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/disk"
 	"concordat/tests/robustness/proxy"
+	"concordat/tests/wan"
 )
 
 // Options are the settings of a cluster. Binary and Dir are required.
@@ -51,6 +52,9 @@ type Options struct {
 	// Latency delays everything between two nodes by this time, one way, from the start. A bare
 	// service has proxies for that.
 	Latency time.Duration
+	// Sites, unless nil, gives each node a site with this Link. This process must be attached to it.
+	Sites *wan.Net
+	Link  wan.Link
 }
 
 // DefaultElectionTimeout is long enough for a busy machine with two processors.
@@ -69,6 +73,7 @@ type Cluster struct {
 	disks  map[int]*disk.Disk
 	pids   map[int]int
 	paused map[int]bool
+	sites  map[int]*wan.Site
 }
 
 // Start starts the service, opens it and deploys the app.
@@ -82,7 +87,10 @@ func Start(ctx context.Context, o Options) (*Cluster, error) {
 	if o.SignatureDelay == "" {
 		o.SignatureDelay = "1000ms"
 	}
-	c := &Cluster{opts: o, disks: map[int]*disk.Disk{}, pids: map[int]int{}, paused: map[int]bool{}}
+	c := &Cluster{
+		opts: o, disks: map[int]*disk.Disk{}, pids: map[int]int{}, paused: map[int]bool{},
+		sites: map[int]*wan.Site{},
+	}
 	if !o.Bare || o.Latency > 0 {
 		c.Net = proxy.NewWithLatency(o.Latency)
 	}
@@ -135,13 +143,13 @@ func (c *Cluster) adjustConfig(node int, config map[string]any) {
 		"election_timeout": fmt.Sprintf("%dms", c.opts.ElectionTimeout.Milliseconds()),
 	}
 	config["ledger"] = map[string]any{"chunk_size": c.opts.ChunkSize}
+	site, _ := c.siteOf(node) // startProcess reports the error
+	if site != nil {
+		moveToSite(config, site)
+	}
 	if c.Net != nil {
 		config["output_files"].(map[string]any)["node_to_node_address_file"] = peerFile
-		dir := filepath.Join(c.opts.Dir, fmt.Sprintf("sandbox_%d", node))
-		address, err := c.Net.Listen(node, func() (string, error) {
-			return peerAddress(dir)
-		}, func() int { return c.nodePID(node) })
-		if err == nil {
+		if address, err := c.openProxy(node, site); err == nil {
 			network := config["network"].(map[string]any)
 			network["node_to_node_interface"].(map[string]any)["published_address"] = address
 		}
@@ -149,6 +157,16 @@ func (c *Cluster) adjustConfig(node int, config map[string]any) {
 	if c.opts.Adjust != nil {
 		c.opts.Adjust(node, config)
 	}
+}
+
+// openProxy returns the address that a node publishes. Its site may be nil.
+func (c *Cluster) openProxy(node int, site *wan.Site) (string, error) {
+	dir := filepath.Join(c.opts.Dir, fmt.Sprintf("sandbox_%d", node))
+	target := func() (string, error) { return peerAddress(dir) }
+	if site != nil {
+		return c.Net.ListenAt(node, target, site)
+	}
+	return c.Net.Listen(node, target, func() int { return c.nodePID(node) })
 }
 
 func peerAddress(dir string) (string, error) {
@@ -167,6 +185,17 @@ func peerAddress(dir string) (string, error) {
 }
 
 func (c *Cluster) startProcess(node int, cmd *exec.Cmd) error {
+	site, err := c.siteOf(node)
+	if err != nil {
+		return err
+	}
+	if site != nil {
+		return site.Run(func() error { return c.startHere(node, cmd) })
+	}
+	return c.startHere(node, cmd)
+}
+
+func (c *Cluster) startHere(node int, cmd *exec.Cmd) error {
 	if c.opts.JoinerBinary != "" && node >= c.opts.Nodes {
 		cmd.Path = c.opts.JoinerBinary
 	}

@@ -21,6 +21,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"concordat/tests/wan"
 )
 
 // Net is the network. Its user numbers the nodes.
@@ -36,8 +38,10 @@ type Net struct {
 // nodeProxy is the listener in front of one node.
 type nodeProxy struct {
 	listener net.Listener
-	target   func() (string, error) // the address on which the node really listens
-	pid      func() int
+	dial     func() (net.Conn, error) // reaches the address on which the node really listens
+	// One of these tells the node's connections from others.
+	pid  func() int
+	site *wan.Site
 }
 
 // pathState is the state of the path from one node to another.
@@ -74,38 +78,68 @@ func (n *Net) Listen(id int, target func() (string, error), pid func() int) (str
 	if err != nil {
 		return "", err
 	}
-	n.mu.Lock()
-	n.nodes[id] = &nodeProxy{listener: l, target: target, pid: pid}
-	n.mu.Unlock()
-	go n.acceptLoop(id, l, target) // ends when the listener is closed
-	return l.Addr().String(), nil
+	dial := func(address string) (net.Conn, error) { return net.Dial("tcp", address) }
+	return n.add(id, &nodeProxy{listener: l, dial: targetDialer(dial, target), pid: pid}), nil
 }
 
-func (n *Net) acceptLoop(id int, l net.Listener, target func() (string, error)) {
+// ListenAt is Listen for a network in which each node has a site of its own. The proxy stands at
+// that site, so each connection passes the links once, and comes from the address of its node.
+func (n *Net) ListenAt(id int, target func() (string, error), site *wan.Site) (string, error) {
+	l, err := site.Listen(proxyPort)
+	if err != nil {
+		return "", err
+	}
+	return n.add(id, &nodeProxy{listener: l, dial: targetDialer(site.Dial, target), site: site}), nil
+}
+
+// proxyPort is the port of a proxy at a site.
+const proxyPort = 9000
+
+func targetDialer(dial func(string) (net.Conn, error),
+	target func() (string, error)) func() (net.Conn, error) {
+	return func() (net.Conn, error) {
+		address, err := target()
+		if err != nil {
+			return nil, err
+		}
+		return dial(address)
+	}
+}
+
+// add returns the address of the new proxy.
+func (n *Net) add(id int, p *nodeProxy) string {
+	n.mu.Lock()
+	n.nodes[id] = p
+	n.mu.Unlock()
+	go n.acceptLoop(id, p) // ends when the listener is closed
+	return p.listener.Addr().String()
+}
+
+func (n *Net) acceptLoop(id int, p *nodeProxy) {
 	for {
-		c, err := l.Accept()
+		c, err := p.listener.Accept()
 		if err != nil {
 			return
 		}
-		go n.proxyConn(id, c.(*net.TCPConn), target) // ends with the connection
+		go n.proxyConn(id, c.(*net.TCPConn), p) // ends with the connection
 	}
 }
 
 // proxyConn forwards one connection.
-func (n *Net) proxyConn(to int, c *net.TCPConn, target func() (string, error)) {
+func (n *Net) proxyConn(to int, c *net.TCPConn, p *nodeProxy) {
 	defer c.Close()
-	from, ok := n.identifyDialer(c)
+	identify := n.identifyDialer
+	if p.site != nil {
+		identify = n.identifySite
+	}
+	from, ok := identify(c)
 	if !ok {
 		return
 	}
 	if n.waitHealed(from, to) != nil { // not even the first packet arrives
 		return
 	}
-	address, err := target()
-	if err != nil {
-		return
-	}
-	s, err := net.Dial("tcp", address)
+	s, err := p.dial()
 	if err != nil {
 		return
 	}
@@ -135,6 +169,20 @@ func (n *Net) identifyDialer(c net.Conn) (int, bool) {
 		n.mu.Unlock()
 	}
 	return id, ok
+}
+
+// identifySite returns the node from whose site a connection comes.
+func (n *Net) identifySite(c net.Conn) (int, bool) {
+	from := c.RemoteAddr().(*net.TCPAddr).AddrPort().Addr().Unmap()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for id, node := range n.nodes {
+		if node.site.Addr == from {
+			return id, true
+		}
+	}
+	n.unknownDialers = append(n.unknownDialers, "a process at "+from.String())
+	return 0, false
 }
 
 // nodesByPID returns the nodes that have started, by the ids of their processes.
