@@ -19,7 +19,7 @@ import (
 // consortium has the people of the manual.
 type consortium struct {
 	*testing.T
-	alice, bob, carol, dave, newBob *orgs.Org
+	alice, bob, carol, dave, erin, newBob *orgs.Org
 	// user is the folder of the app's user, which outlasts the organisations' disks.
 	user *orgs.Org
 	// folders has all of those, and members those who take part now.
@@ -37,11 +37,13 @@ type consortium struct {
 }
 
 func newConsortium(t *testing.T) *consortium {
-	all := orgs.New(t, "alice", "bob", "carol", "dave", "new-bob", "user")
-	return &consortium{
+	all := orgs.New(t, "alice", "bob", "carol", "dave", "new-bob", "user", "erin")
+	c := &consortium{
 		T: t, alice: all[0], bob: all[1], carol: all[2], dave: all[3], newBob: all[4], user: all[5],
-		folders: all, members: all[:seats:seats], load: &load{t: t, stop: func() {}},
+		erin: all[6], folders: all, members: all[:seats:seats], load: &load{t: t, stop: func() {}},
 	}
+	c.spreadOverSites()
+	return c
 }
 
 // pollInterval is long, because most attempts start a process.

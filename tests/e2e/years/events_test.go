@@ -48,6 +48,20 @@ func (c *consortium) admitDave() {
 	c.alice.Run("concordat gov admit ../dave/dave.card").Exits(exitRefused).PrintsStderr("in already")
 }
 
+// admitErin needs a third vote.
+func (c *consortium) admitErin() {
+	c.runSection("GOVERN.md", "## Admit an organisation", "dave", "erin", "# bob", "# bob, carol",
+		"127.0.0.1:8003", c.erin.Address)
+	c.members = append(c.members, c.erin)
+}
+
+func (c *consortium) expelErin() {
+	c.members = []*orgs.Org{c.alice, c.bob, c.carol, c.dave}
+	c.runSection("GOVERN.md", "## Expel an organisation", "alice", "erin", "new-bob", "bob")
+	c.checkShutOut(c.erin)
+	c.erin.Node.Kill()
+}
+
 // replaceBob leaves Bob his server, and so his address.
 func (c *consortium) replaceBob() {
 	c.members = []*orgs.Org{c.alice, c.carol, c.dave}
@@ -75,8 +89,8 @@ func (c *consortium) moveBob() {
 	c.runStep(steps[0])
 	c.accept(c.carol, c.dave)
 	c.stop(c.newBob.Node)
-	c.runStep(steps[1])
 	c.newBob.Address = address
+	c.runStep(steps[1])
 }
 
 // expelAlice leaves her node and follower running until the next event. They must do no harm.

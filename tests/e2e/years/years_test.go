@@ -3,17 +3,24 @@ package years
 
 import (
 	"flag"
+	"slices"
 	"testing"
 	"time"
 
 	"concordat/tests/fixture/watchdog"
 	"concordat/tests/service"
+	"concordat/tests/wan/wantest"
 )
 
 var founder = flag.String("founder", "today",
 	"the version that founds: today, 0.4.0, 0.3.0 or 0.2.0")
 
-func TestMain(m *testing.M) { service.Main(m) }
+var five = flag.Bool("five", false, "a fifth organisation joins after the fourth, and leaves again")
+
+func TestMain(m *testing.M) {
+	wantest.Main()
+	service.Main(m)
+}
 
 // event is what happens between two power cuts.
 type event struct {
@@ -67,6 +74,12 @@ func TestYears(t *testing.T) {
 	events, ok := lives[*founder]
 	if !ok {
 		t.Fatalf("-founder %s is no known version", *founder)
+	}
+	if *five {
+		fourth := slices.IndexFunc(events, func(e event) bool { return e.name == admission.name })
+		events = slices.Insert(slices.Clone(events), fourth+1,
+			event{"a fifth joins", (*consortium).admitErin, 4},
+			event{"the fifth leaves", (*consortium).expelErin, 1})
 	}
 	c := newConsortium(t)
 	for _, e := range events {

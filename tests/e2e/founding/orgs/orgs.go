@@ -36,6 +36,8 @@ type Org struct {
 	// UsesUp runs the manual's `concordat up` as it is. Otherwise node and follower are started
 	// apart, so that a test can stop each, or run earlier releases.
 	UsesUp bool
+	// Launch starts each process, unless it is nil.
+	Launch func(*exec.Cmd) error
 
 	t    testing.TB
 	home string
@@ -201,13 +203,20 @@ func (o *Org) command(line string) *exec.Cmd {
 	return cmd
 }
 
+func (o *Org) launch(cmd *exec.Cmd) error {
+	if o.Launch != nil {
+		return o.Launch(cmd)
+	}
+	return cmd.Start()
+}
+
 // Run runs a line that ends by itself.
 func (o *Org) Run(line string) fixture.CommandResult {
 	o.t.Helper()
 	return fixture.Command(o.t, []string{o.Name + ":", line}, func(out, errs io.Writer) int {
 		cmd := o.command(line)
 		cmd.Stdout, cmd.Stderr = out, errs
-		fixture.Check(o.t, cmd.Start())
+		fixture.Check(o.t, o.launch(cmd))
 		return o.watch(line, cmd, new(fixture.Log)).WaitExit()
 	})
 }
@@ -215,7 +224,7 @@ func (o *Org) Run(line string) fixture.CommandResult {
 // Start starts a line that keeps running. It ends with the test at the latest.
 func (o *Org) Start(line string) *Process {
 	o.t.Helper()
-	return o.startWith(line, (*exec.Cmd).Start)
+	return o.startWith(line, o.launch)
 }
 
 func (o *Org) startWith(line string, start func(*exec.Cmd) error) *Process {
