@@ -1,5 +1,5 @@
 // Package sites founds a service whose three organisations are joined by slow links, and measures
-// it. Its tests guard the bytes that cross the links; tests/bench has the times.
+// it. tests/e2e/sites guards the bytes that cross the links, and tests/bench has the times.
 //
 // The service is made by the commands of docs/DEPLOY.md, with any release of the program since
 // 0.4.0. Each site has a node and a follower, and clients stand at the site of the node that they
