@@ -13,6 +13,10 @@ import (
 // Message is a message between peers.
 type Message = core.Message
 
+// IsOrdered reports whether a message must keep its place among the other ordered messages to its
+// peer. No other message may wait for those.
+func IsOrdered(m *Message) bool { return core.IsOrdered(m) }
+
 // Limits of a message, checked before anything is allocated for it.
 const (
 	// MaxMessage is the length of the longest message: a segment with one entry of the largest

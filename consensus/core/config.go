@@ -66,8 +66,11 @@ const (
 	SegmentTx    = 5000
 	SegmentBytes = 4 << 20
 	// InFlight is W: the number of signed but uncommitted segments at which adaptive closing
-	// pauses. Four keep signer, disk and network busy.
+	// pauses. Four keep signer, disk and a near network busy; see inFlightLimit for a far one.
 	InFlight = 4
+	// MinWindow is the number of bytes that may be on their way to a peer, beside as many as its
+	// link has lately carried.
+	MinWindow = 1 << 20
 	// SigRate and SigBurst bound adaptive signatures for which no client waits. 50 a second add at
 	// most some 8 GB a day to the ledger, and 20 at once are enough for a person who works by hand.
 	SigRate  = 50
@@ -100,7 +103,7 @@ const (
 	firstView         = 2
 	maxSizePerMsg     = 1 << 20
 	maxCommittedReady = 16 << 20
-	maxInflightMsgs   = 64
+	maxInflightMsgs   = 256
 	maxInflightBytes  = 32 << 20
 	maxRaftBytes      = 128 << 20
 )
@@ -146,6 +149,7 @@ type Config struct {
 	RaftBytes      uint64
 	TailBytes      int
 	MaxLogSegments int
+	MinWindow      int
 
 	ElectionTick, HeartbeatTick int
 
@@ -170,6 +174,7 @@ func (c Config) withDefaults() Config {
 	c.RaftBytes = orDefault(c.RaftBytes, maxRaftBytes)
 	c.TailBytes = orDefault(c.TailBytes, TailBytes)
 	c.MaxLogSegments = orDefault(c.MaxLogSegments, MaxLogSegments)
+	c.MinWindow = orDefault(c.MinWindow, MinWindow)
 	c.ElectionTick = orDefault(c.ElectionTick, ElectionTick)
 	c.HeartbeatTick = orDefault(c.HeartbeatTick, HeartbeatTick)
 	return c

@@ -76,6 +76,10 @@ type Core struct {
 	ticks                  uint64
 	lastHeard, lastOffered map[uint64]uint64
 
+	// The round trip to each peer, and as a leader that to the nearest quorum.
+	roundTrips      map[uint64]time.Duration
+	quorumRoundTrip time.Duration
+
 	// ReadIndex requests by number, and the readers that wait for the next request.
 	reads               map[uint64]*readRequest
 	queuedReaders       []func(at ledger.Seqno, ok bool)
@@ -91,6 +95,8 @@ type Core struct {
 	bucket        tokenBucket
 	waiters       waiterEstimate
 	holdUntil     time.Duration // adaptive closing waits for a Wake then; 0: it does not wait
+	lastClosedAt  time.Duration // when adaptive closing last closed a segment
+	flows         map[uint64]*appendFlow
 	// The segments that are not in the log yet, in order. The last is Open, those before it are
 	// Closed. The first Closed one may be Signing. Those before it are Ready or Held.
 	pipeline      []*segment
@@ -131,6 +137,7 @@ func New(cfg Config) (*Core, error) {
 		undoPrunedTo: o.Index,
 		lastHeard:    map[uint64]uint64{}, lastOffered: map[uint64]uint64{},
 		reads: map[uint64]*readRequest{}, firstRead: 1,
+		flows: map[uint64]*appendFlow{}, roundTrips: map[uint64]time.Duration{},
 	}
 	c.tip = o.Mark()
 	c.tip.Rotation.ChunkSize = cfg.ChunkSize
@@ -172,6 +179,8 @@ func (c *Core) Tick(now time.Duration) {
 	c.rawNode.Tick()
 	c.heldAtApplied = noIndex
 	c.tickTimeouts()
+	c.tickFlows()
+	c.tickRoundTrips()
 	c.processReady()
 	c.Wake(now)
 }
@@ -243,8 +252,13 @@ func (c *Core) routeMessage(m *Message, job *Append) {
 	case raft.LocalApplyThread:
 		c.applyConfChanges(m)
 	default:
-		if m.GetType() == raftpb.MsgSnap {
+		switch m.GetType() {
+		case raftpb.MsgApp:
+			c.sendAppend(m)
+			return
+		case raftpb.MsgSnap:
 			c.lastOffered[m.GetTo()] = c.ticks
+			delete(c.flows, m.GetTo())
 		}
 		c.attachLeaveJointEntry(m)
 		if m.GetFrom() == c.cfg.ID { // a read of another node is not forwarded
@@ -333,6 +347,7 @@ func (c *Core) stepDownIfDeposed() {
 	c.setVoters(c.logVoters())
 	c.leadTerm, c.pipeline, c.proposed, c.holdUntil, c.transfer = 0, nil, nil, 0, nil
 	c.freeSegments = nil // a slot of a dropped segment may still be being sealed
+	clear(c.flows)
 	c.rollbackToTip()
 	c.failRootWaiters()
 	c.effects.RoleChanged = true

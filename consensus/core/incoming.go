@@ -39,6 +39,9 @@ func (c *Core) Step(m *Message) error {
 	if c.grantVoteAsRemoved(m) {
 		return nil
 	}
+	if m.GetType() == raftpb.MsgAppResp && !c.observeAppendResponse(m) {
+		return nil
+	}
 	c.confirmOrigin(m)
 	err := c.rawNode.Step(m)
 	c.processReady()

@@ -48,7 +48,7 @@ func describeMessage(m *Message) string {
 				m.GetRejectHint(), m.GetLogTerm())
 		}
 		if m.GetIndex() == 0 {
-			return who + "there is a newer view"
+			return who + "I have nothing, or there is a newer view"
 		}
 		return who + fmt.Sprintf("I have up to %d", m.GetIndex())
 	case raftpb.MsgSnap:

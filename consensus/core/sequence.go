@@ -182,7 +182,7 @@ func (c *Core) MayCloseSegment() bool {
 	if c.isSegmentFull(seg) {
 		return true
 	}
-	return seg.count > 0 && c.holdUntil == 0 && c.isSignerIdle() && c.inFlight() < c.cfg.InFlight
+	return seg.count > 0 && c.holdUntil == 0 && c.isSignerIdle() && c.inFlight() < c.inFlightLimit()
 }
 
 // IsCloseDelayed reports whether adaptive closing waits for a Wake.
@@ -206,29 +206,36 @@ func (c *Core) CloseSegmentIfDue(now time.Duration) {
 		seg.since, seg.sinceSet = now, true
 	}
 	due := seg.since + c.cfg.SigDelay
-	batchDeadline := now
-	if !c.waiters.hasMostWaiters(seg.awaited) {
-		batchDeadline = c.waiters.batchDeadline(seg.awaited, seg.since, now)
-	}
+	batchDeadline := c.batchDeadline(seg, now)
 	switch {
 	case c.isSegmentFull(seg) || now >= due:
 		c.bucket.tryTake(now)
-		c.closeSegment()
-		return
 	case now < batchDeadline:
-		c.holdUntil = min(batchDeadline, due)
+		c.holdSegment(min(batchDeadline, due))
+		return
 	case c.isTokenExempt(seg):
 		c.bucket.forceTake(now)
-		c.closeSegment()
+	case !c.bucket.tryTake(now):
+		c.holdSegment(min(c.bucket.nextTokenAt(), due))
 		return
-	case c.bucket.tryTake(now):
-		c.closeSegment()
-		return
-	default:
-		c.holdUntil = min(c.bucket.nextTokenAt(), due)
 	}
-	c.effects.WakeAt = c.holdUntil
+	c.lastClosedAt = now
+	c.closeSegment()
 }
+
+// batchDeadline returns the time until which the open segment waits for more transactions.
+func (c *Core) batchDeadline(seg *segment, now time.Duration) time.Duration {
+	switch {
+	case c.isQuorumFar():
+		return min(c.lastClosedAt, seg.since) + segmentInterval
+	case c.waiters.hasMostWaiters(seg.awaited):
+		return now
+	}
+	return c.waiters.batchDeadline(seg.awaited, seg.since, now)
+}
+
+// holdSegment keeps the segment open until a Wake.
+func (c *Core) holdSegment(until time.Duration) { c.holdUntil, c.effects.WakeAt = until, until }
 
 // Wake checks again whether the open segment should close.
 func (c *Core) Wake(now time.Duration) {

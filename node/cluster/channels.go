@@ -100,8 +100,8 @@ func (c *Channels) deliverRaftMessage(from uint64, payload []byte) error {
 	return err
 }
 
-// Send implements consensus.Transport. Messages without entries must never wait for messages with
-// entries: without heartbeats and votes in time, the group elects another primary.
+// Send implements consensus.Transport. Appends take the bulk connection, also the empty ones: a
+// backup refuses one that has overtaken others, and then gets those again.
 func (c *Channels) Send(messages []*consensus.Message) {
 	for _, m := range messages {
 		payload, err := consensus.MarshalMessage(m)
@@ -109,7 +109,7 @@ func (c *Channels) Send(messages []*consensus.Message) {
 			c.cfg.Log.Error("a message to another node is too long", "err", err)
 			continue
 		}
-		c.manager.Send(m.GetTo(), len(m.GetEntries()) == 0, payload)
+		c.manager.Send(m.GetTo(), !consensus.IsOrdered(m), payload)
 	}
 }
 

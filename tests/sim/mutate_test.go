@@ -70,6 +70,10 @@ var mutations = []mutant.Bug{
 		coreDir + "core.go",
 		"c.leadTerm, c.pipeline, c.proposed, c.holdUntil, c.transfer = 0, nil, nil, 0, nil\n\tc.freeSegments = nil",
 		"c.leadTerm, c.proposed, c.holdUntil, c.transfer = 0, nil, 0, nil\n\tc.freeSegments = nil"},
+	{"let an empty append overtake the others", coreDir + "flow.go", "return m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgSnap", "return len(m.GetEntries()) > 0"},
+	{"put entries into a probe", coreDir + "flow.go", "c.sendEmptyAppend(peer, f, m.GetIndex())", "c.emitAppend(f, m)"},
+	{"take any acknowledgement for that of the probe", coreDir + "flow.go", "return m.GetIndex() >= f.sent", "return true"},
+	{"forget what was sent when a peer refuses", coreDir + "flow.go", "f.rewind(max(end, p.Match))", "f.rewind(min(end, p.Match))"},
 	{"no new chunk for a recovered service", coreDir + "sequence.go", "if r.StartsChunk {", "if r.StartsChunk && r.Tx == nil {"},
 }
 

@@ -17,7 +17,8 @@ import (
 type network struct {
 	blocks  []linkBlock
 	sent    int
-	arrived map[[2]int]int // for each link, the latest message that arrived
+	arrived map[[2]int]int   // for each link, the latest message that arrived
+	links   map[[2]int]*link // in a run with a linkPlan
 }
 
 // linkBlock stops messages on some links for some time.
@@ -67,6 +68,9 @@ func (w *world) sendMessage(from *node, m *core.Message) {
 		panic(err)
 	}
 	switch {
+	case w.links != nil:
+		w.sendOverLink(from, to, m, b)
+		return
 	case w.isBlocked(from, to):
 		w.stats.Cut++
 		w.reportDrop(from, m)

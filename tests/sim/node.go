@@ -42,6 +42,7 @@ type node struct {
 	image        *simfs.FS // its disk at an earlier time
 	faulty       bool      // its disk is about to fail
 
+	inbox   []arrivedMessage // from links, oldest first
 	work    []core.DiskWork
 	writing bool
 
@@ -130,6 +131,9 @@ func (n *node) startCore(cfg core.Config, writer *chunk.Writer) {
 	cfg.MaxUncommittedTx, cfg.RaftBytes, cfg.TailBytes, cfg.MaxLogSegments = w.maxPending,
 		w.raftBytes, w.tailBytes, w.kept
 	cfg.ElectionTick = electionTick
+	if w.links != nil {
+		cfg.MinWindow = w.links.minWindow
+	}
 	c, err := core.New(cfg)
 	if err != nil {
 		w.failf("%s cannot start: %v", n, err)
@@ -140,6 +144,9 @@ func (n *node) startCore(cfg core.Config, writer *chunk.Writer) {
 	n.compared = min(cfg.Origin.Last.Seqno, w.reference.lastID().Seqno)
 	n.scheduleAfter(w.jitter(tick), n.runTick)
 	n.scheduleAfter(w.jitter(5*tick), n.flushStore)
+	if w.links != nil {
+		n.measureRoundTrips()
+	}
 	if w.autoReplace {
 		n.startReplacer()
 	}

@@ -78,6 +78,7 @@ func drawPlan(rng *rand.Rand) runPlan {
 // Stats counts the events of a run. In a full run none may be zero.
 type Stats struct {
 	Messages, Lost, Cut, Delayed, Duplicated, Reordered                     int
+	SegmentsOnLinks, SegmentsResent, BrokenLinks                            int
 	OneWay, FullPartition, PartialPartition, Flapping, Isolated, ChangesCut int
 	ElectedCut, Stranded, PowerChecks                                       int
 	Crashes, CrashesInSync, DiskLost, DiskKept, DiskDamaged, DiskRolledBack int

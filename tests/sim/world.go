@@ -50,7 +50,8 @@ type world struct {
 	// disasterAt is when all machines fail; 0 for never. origin is the last entry before the
 	// service was created, or recovered.
 	disasterAt  time.Duration
-	autoReplace bool // new nodes take the seats of dead ones, by the members' rule
+	links       *linkPlan // nil for a network without connections
+	autoReplace bool      // new nodes take the seats of dead ones, by the members' rule
 	origin      ledger.TxID
 	runningNode *node // the node of the running event
 
@@ -109,7 +110,7 @@ func newWorld(seed uint64, trace func(string)) *world {
 	w.runPlan = drawPlan(w.rng)
 	w.disasterAt, w.autoReplace = drawDisaster(seed, w.length), drawAutoReplace(seed)
 	w.history.init()
-	w.net.arrived = map[[2]int]int{}
+	w.links, w.net.arrived, w.net.links = drawLinks(seed), map[[2]int]int{}, map[[2]int]*link{}
 	w.reference = newReferenceLedger(&w.runPlan, &w.sealed)
 	h := fnv.New64a()
 	w.hash = h
