@@ -67,6 +67,7 @@ func (n *Node) onSnapshotLoaded() {
 // onSignatureCommitted notes a signature transaction that the group has committed, perhaps before
 // clients may be told so. With one of its first, a new primary refreshes token keys.
 func (n *Node) onSignatureCommitted(id ledger.TxID, _ ledger.MapWrites) {
+	n.writes.Committed(id)
 	n.history.Signed(id.Seqno)
 	if n.cluster.OnSignatureCommitted() {
 		n.endpoints.TokenKeys.Wake()

@@ -26,6 +26,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/node/admission"
 	"concordat/node/archive"
 	"concordat/node/attest"
 	"concordat/node/boot"
@@ -38,6 +39,7 @@ import (
 	"concordat/node/endpoints/operator"
 	"concordat/node/history"
 	"concordat/node/history/index"
+	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/outputs"
 	"concordat/node/recovery"
@@ -53,6 +55,8 @@ type Node struct {
 	id   *nodeIdentity
 	// budget divides the memory of the process.
 	budget *budget.Budget
+	// writes admits writes by the time that their commit will take.
+	writes *admission.Gate
 
 	verifiers     attest.Registry // whose evidence this node can verify
 	peerVerifiers attest.Registry // the same, of nodes that joined before
@@ -136,6 +140,7 @@ func Start(o Options) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{opts: o, budget: budget.New(budget.ProcessPlan()), failed: make(chan error, 1)}
+	n.writes = frontend.NewWriteGate(o.Config.Consensus.MaxUncommitted)
 	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.stage.Store(operator.Initialized)
 	if err := n.start(); err != nil {

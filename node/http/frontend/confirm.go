@@ -139,8 +139,10 @@ func (c *Context) confirmSnapshot() error {
 // each of its snapshots in that view was the service's newest state when it began.
 func leadsView(l Ledger, view ledger.View) bool { return l.CanReplicate() && l.View() == view }
 
-// releaseRun gives up what others may wait for: the snapshot, the turn and governance's lock.
+// releaseRun gives up what others may wait for: the snapshot, the turn, the permit to write and
+// governance's lock.
 func (c *Context) releaseRun() {
+	c.admission.permit.Release()
 	c.releaseTx()
 	c.endTurn()
 	c.releaseRetained()

@@ -65,6 +65,7 @@ type Context struct {
 	ticket          *ticket        // nil until the request queues
 	queued          bool           // it must wait for its turn before it runs
 	execution       execution
+	admission       admissionState
 	reader          *eventReader // nil unless the request reads events
 	polls           bool         // it runs again for a reader that waits
 	knowsPathStyle  bool

@@ -50,7 +50,7 @@ var errorMappings = []errorMapping{
 	{refusal.ErrStopped, noRetry, unavailable, CodeTransactionReplicationFailed,
 		"Transaction failed to replicate.", ""},
 	{refusal.ErrTooManyPending, noRetry, unavailable, CodeTooManyPendingTransactions,
-		"Too many transactions pending commit on the service.", ""},
+		"Too many transactions pending commit on the service.", "1"},
 	{refusal.ErrDiskFull, noRetry, unavailable, CodeInsufficientStorage,
 		"The disks of the service's nodes are nearly full. Nothing of this request was recorded: send it again when the operators have made room.", "10"},
 	{errNoMemory, noRetry, unavailable, CodeInsufficientMemory,

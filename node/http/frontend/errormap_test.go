@@ -24,7 +24,7 @@ func TestErrorMappings(t *testing.T) {
 		{refusal.ErrConflict, `503 retry-after=3 {"error":{"code":"TransactionCommitAttemptsExceedLimit","message":"Transaction continued to conflict after 30 attempts. Retry later."}}`},
 		{refusal.ErrNotPrimary, lost},
 		{refusal.ErrStopped, lost},
-		{refusal.ErrTooManyPending, `503 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`},
+		{refusal.ErrTooManyPending, `503 retry-after=1 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`},
 		{refusal.ErrDiskFull, `503 retry-after=10 {"error":{"code":"InsufficientStorage","message":"The disks of the service's nodes are nearly full. Nothing of this request was recorded: send it again when the operators have made room."}}`},
 		{errNoMemory, `503 retry-after=1 {"error":{"code":"InsufficientMemory","message":"This node has no memory for the request now. Nothing of it was recorded: send it again."}}`},
 		{errNoTime, `503 retry-after=1 {"error":{"code":"TimeUnavailable","message":"No majority of the nodes has told this one its clock. Nothing of the request was recorded: send it again."}}`},

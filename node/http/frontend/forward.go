@@ -49,6 +49,11 @@ func (c *Context) forwardIfNeeded(r *compiledRules, primary bool) (bool, error) 
 	if c.Endpoint.Slow > 0 {
 		return true, c.forwardSlowRequest(timeout)
 	}
+	permit, err := c.admitForwarding()
+	if err != nil {
+		return true, err
+	}
+	defer c.endForwarding(&permit)
 	return true, c.forwardToPrimary(timeout)
 }
 

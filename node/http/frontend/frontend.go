@@ -12,6 +12,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/refusal"
 	"concordat/ledger/txtime"
+	"concordat/node/admission"
 	"concordat/node/budget"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
@@ -69,6 +70,9 @@ type Config struct {
 	Clock func() (time.Time, error)
 	// Budget bounds the memory of requests; nil for no bound.
 	Budget *budget.Budget
+	// Writes admits writes by the time that their commit will take; nil admits all. Its owner
+	// tells it of each commit.
+	Writes *admission.Gate
 	// Receipt renders the receipt of a committed transaction, for responses that wait for it; nil
 	// when not offered. A signature transaction has no COSE receipt: receipt.ErrNoCOSE.
 	Receipt func(ctx context.Context, id ledger.TxID, f ReceiptFormat) ([]byte, error)
@@ -96,7 +100,8 @@ type Frontend struct {
 
 	conflicts atomic.Uint64
 	queue     conflictQueue
-	slowSlots chan struct{} // one for each slow request that waits for the primary's response
+	slowSlots chan struct{}   // one for each slow request that waits for the primary's response
+	forwards  *admission.Gate // admits the writes that a backup forwards
 	keys      keyIndex
 	times     txtime.Issuer
 }
@@ -116,6 +121,7 @@ func New(cfg Config) (*Frontend, error) {
 		cfg: cfg, actors: map[string]*compiledActor{}, rules: map[string]*compiledRules{},
 		pollSlots: make(chan struct{}, maxPolls),
 		slowSlots: make(chan struct{}, maxSlowForwards),
+		forwards:  admission.NewGate(maxForwardedWrites),
 		keys:      keyIndex{slots: retainedResponses},
 	}
 	for _, a := range cfg.Actors {
@@ -202,7 +208,8 @@ func (f *Frontend) Handle(ctx context.Context, s *server.Session, req *server.Re
 //   - with another conflict, a passed read barrier, or reads that proved stale or rolled back:
 //     the next follows;
 //   - with a cause whose policy is retryWithBackoff: the next follows after waitBackoff;
-//   - without enough memory: the next follows once awaitMemory has got it.
+//   - without enough memory: the next follows once awaitMemory has got it;
+//   - with a write that is not admitted: the next follows once awaitWriteAdmission has its permit.
 //
 // After maxAttempts the response is that of refusal.ErrConflict.
 //
@@ -223,6 +230,7 @@ func (f *Frontend) serveWithRetries(c *Context) {
 	}
 	defer c.releaseRetained()
 	defer c.endTurn()
+	defer c.admission.permit.Release()
 	for c.Attempt = 1; c.Attempt <= maxAttempts; c.Attempt++ {
 		if done := c.runAttempt(a); done {
 			return

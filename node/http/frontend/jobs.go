@@ -149,6 +149,8 @@ func (f *Frontend) RunJob(ctx context.Context, job jobs.Job) (JobResult, error) 
 		err = ErrJobEarly
 	case c.lacksTime():
 		err = errNoTime
+	case c.admission.refused:
+		err = refusal.ErrTooManyPending
 	default:
 		result.ID, err = f.newJobContext(ctx, job).postponeJob()
 	}

@@ -160,17 +160,24 @@ func (c *Context) releaseAttemptLeases() {
 	}
 }
 
+// dropRun gives up all that a run has, before its request waits in a queue.
+func (c *Context) dropRun() {
+	c.releaseTx()
+	c.releaseAttemptLeases()
+	if c.memory != nil {
+		c.memory.response.Release()
+	}
+	c.releaseRetained()
+	c.Kept, c.Trace, c.lastWrites, c.localCommit = nil, nil, nil, nil
+	c.Resp.Reset()
+}
+
 // awaitMemory drops a run that lacked memory, and queues for it. After nil the request runs again.
 func (c *Context) awaitMemory() error {
 	m, limit := c.memory, c.Frontend.cfg.Budget.Plan.MaxScript()
 	lease, size := m.failed, m.neededSize
 	m.failed = nil
-	c.releaseTx()
-	c.releaseAttemptLeases()
-	m.response.Release()
-	c.releaseRetained()
-	c.Kept, c.Trace, c.lastWrites, c.localCommit = nil, nil, nil, nil
-	c.Resp.Reset()
+	c.dropRun()
 	if lease == &m.script && size > limit {
 		return errorWithArgs{errScriptTooBig, []any{limit >> 20}}
 	}

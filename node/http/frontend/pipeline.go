@@ -14,13 +14,18 @@ import (
 )
 
 // runAttempt is one attempt. It returns false when the request should run again: the transaction
-// conflicted, what it read was stale or rolled back, or it has waited for memory.
+// conflicted, what it read was stale or rolled back, or it has waited for memory or admission.
 func (c *Context) runAttempt(a *compiledActor) (done bool) {
 	defer c.releaseTx()
 	err := c.runPipeline(a)
 	c.releaseTime()
 	if c.lacksMemory() {
 		if err = c.awaitMemory(); err == nil {
+			return false
+		}
+	}
+	if c.admission.wanted > 0 {
+		if err = c.awaitWriteAdmission(); err == nil {
 			return false
 		}
 	}
@@ -467,6 +472,9 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	if c.yieldToTurns() {
 		return ledger.TxID{}, refusal.ErrConflict
 	}
+	if err := c.admitWrite(); err != nil {
+		return ledger.TxID{}, err
+	}
 	tx := c.tx
 	c.tx = nil // Submit releases it
 	opts := c.opts
@@ -478,6 +486,7 @@ func (c *Context) submitTx() (ledger.TxID, error) {
 	}
 	c.written = id
 	c.holdWriteLeases(id)
+	c.admission.permit.HoldUntil(id)
 	return id, nil
 }
 

@@ -142,7 +142,7 @@ func TestConflicts(t *testing.T) {
 	w.ledger.conflicts = 0
 	for err, want := range map[error]string{
 		refusal.ErrNotPrimary:      `503 {"error":{"code":"TransactionReplicationFailed","message":"Transaction failed to replicate."}}`,
-		refusal.ErrTooManyPending:  `503 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`,
+		refusal.ErrTooManyPending:  `503 retry-after=1 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`,
 		errors.New("disk is full"): `500 {"error":{"code":"InternalError","message":"disk is full"}}`,
 	} {
 		w.ledger.refuse = err
@@ -157,7 +157,7 @@ func TestBackPressure(t *testing.T) {
 			t.Fatalf("%d: %s", i, formatResponse(r))
 		}
 	}
-	const full = `503 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`
+	const full = `503 retry-after=1 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`
 	for _, target := range []string{"/app/get", "/gov/root"} {
 		fixture.Equal(t, w.send("GET", target, ""), full, target)
 	}

@@ -78,7 +78,7 @@ func TestAStyleCoversTheNodesOwnErrors(t *testing.T) {
 			fixture.Equal(t, formatResponse(resp), want, target)
 		}
 		w.front.cfg.MaxUncommitted = 1
-		fixture.Equal(t, send("POST", "/t/1"), "503 id=#503 TooManyPendingTransactions")
+		fixture.Equal(t, send("POST", "/t/1"), "503 id=#503 retry-after=1 TooManyPendingTransactions")
 	}
 }
 

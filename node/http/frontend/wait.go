@@ -31,6 +31,10 @@ const (
 
 	defaultWaitTimeout = 10 * time.Second
 	maxWaitTimeout     = 60 * time.Second // of either header
+	// A large request waits longer by default, since after a timeout its client would send it again
+	// while the first copy is on its way to the backups. The libraries wait 30 s for a response.
+	bodyBytesPerSecond = 256 << 10
+	maxBodyWait        = 15 * time.Second
 )
 
 // After says for what an endpoint's responses wait.
@@ -73,10 +77,11 @@ type waitOptions struct {
 
 func parseWaitHeader(req *server.Request) (waitOptions, error) {
 	text, ok := req.Lookup(headerWait)
+	forBody := min(time.Duration(len(req.Body)/bodyBytesPerSecond)*time.Second, maxBodyWait)
+	w := waitOptions{requested: ok, timeout: defaultWaitTimeout + forBody}
 	if !ok {
-		return waitOptions{timeout: defaultWaitTimeout}, nil
+		return w, nil
 	}
-	w := waitOptions{requested: true, timeout: defaultWaitTimeout}
 	parts := strings.Split(text, ";")
 	switch strings.TrimSpace(parts[0]) {
 	case "committed":
