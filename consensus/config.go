@@ -69,11 +69,13 @@ type (
 
 // Transport sends messages to peers and fetches entries from them.
 type Transport interface {
-	// Send sends messages to the peers in m.To, in order. It never blocks and may drop them. It
-	// runs outside the lock, and so may MarshalMessage.
+	// Send sends messages to the peers in m.To. Those of which IsOrdered says so keep their order,
+	// and so do the others among themselves. It never blocks and may drop them. It runs outside the
+	// lock, and so may MarshalMessage.
 	Send([]*Message)
 	// Fetch asks a peer for committed entries. f gets them in order, in pieces of whole entries. An
-	// error of f ends the fetch.
+	// error of f ends the fetch. Bytes that arrive within a piece are reported to the timer of
+	// package silence in ctx.
 	Fetch(ctx context.Context, peer uint64, first, last ledger.Seqno,
 		f func(entries []byte) error) error
 }
@@ -174,7 +176,7 @@ type Config struct {
 	// FetchBytes bounds the entries that a follower fetches at once; 0 means MaxFetchBytes.
 	FetchBytes int
 	// Congested reports that this node has no memory for further entries; nil for never. A follower
-	// then drops those that come, and the leader sends them again.
+	// then lets those that come wait in their connection.
 	Congested func() bool
 	// Tick is Raft's tick; ElectionTick and HeartbeatTick are numbers of ticks.
 	Tick                        time.Duration

@@ -11,12 +11,13 @@ import (
 
 	"concordat/consensus/core"
 	"concordat/ledger"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/chunk"
 )
 
 const (
-	// fetchIdleTimeout is how long a peer may send nothing. A peer needs much less to read a piece,
-	// and a connection that hangs is detected in this time.
+	// fetchIdleTimeout is how long a peer may send no bytes. A peer needs much less to read a
+	// piece, and a connection that hangs is detected in this time.
 	fetchIdleTimeout = 10 * time.Second
 	// fetchReportInterval is the interval between log lines about the progress of a fetch.
 	fetchReportInterval = 2 * time.Second
@@ -30,9 +31,17 @@ var errGapTooLarge = errors.New("this node is too far behind the others to catch
 func (r *Replica) runFetch() {
 	var a fetchAttempts
 	for {
+		var recheck <-chan time.Time
+		if a.fetched != nil {
+			recheck = time.After(fetchIdleTimeout)
+		}
 		select {
 		case <-r.quit:
 			return
+		case <-recheck:
+			if r.Committed().Seqno >= a.fetched.first { // raft has brought the entries meanwhile
+				a.fetched = nil
+			}
 		case <-r.wakeFetch:
 		}
 		if err := r.fetchPending(&a); err != nil {
@@ -46,6 +55,18 @@ func (r *Replica) runFetch() {
 type fetchAttempts struct {
 	failed     int
 	overflowed bool // a peer sent more than fits
+	// fetched has the entries that an interrupted fetch got; nil for none. They are committed, so
+	// the next fetch goes on after them, whichever peer and leader it has.
+	fetched *fetchBuffer
+}
+
+// bufferFor returns the buffer into which a fetch continues.
+func (a *fetchAttempts) bufferFor(f *core.Fetch, maxBytes int) *fetchBuffer {
+	if b := a.fetched; b == nil || b.refused || b.first != f.From || b.next > f.To.Last.Seqno+1 {
+		a.fetched = &fetchBuffer{maxBytes: maxBytes, first: f.From, next: f.From}
+	}
+	a.fetched.last = f.To.Last.Seqno
+	return a.fetched
 }
 
 // fetchPending fetches until the core has no request left.
@@ -57,7 +78,9 @@ func (r *Replica) fetchPending(a *fetchAttempts) error {
 			return nil
 		}
 		peer := r.pickFetchPeer(f, a.failed)
-		buf, err := r.fetchGap(f, peer)
+		buf := a.bufferFor(f, r.cfg.FetchBytes)
+		err := r.fetchGap(buf, peer)
+		interrupted := err != nil
 		if errors.Is(err, errGapTooLarge) {
 			if a.overflowed { // two peers sent too much, or the only one did
 				return err
@@ -73,7 +96,9 @@ func (r *Replica) fetchPending(a *fetchAttempts) error {
 		if err == nil {
 			*a = fetchAttempts{}
 		} else if !errors.Is(err, core.ErrStale) {
-			a.failed++
+			if a.failed++; !interrupted { // the entries may be the fault
+				a.fetched = nil
+			}
 			r.log.Warn("entries that this node lacks could not be fetched; it asks again",
 				"peer", peer, "first", f.From, "last", f.To.Last.Seqno, "err", err)
 			r.withCore(func(c *core.Core) { c.FetchFailed(f) })
@@ -139,60 +164,58 @@ func signedRoot(e *ledger.Entry) (root ledger.Digest, err error) {
 	return root, fmt.Errorf("the entry %v, which is to be the last, is no signature", e.ID())
 }
 
-// fetchGap collects the entries of one gap in memory.
-func (r *Replica) fetchGap(f *core.Fetch, peer uint64) (*fetchBuffer, error) {
+// fetchGap collects the entries that a buffer still lacks.
+func (r *Replica) fetchGap(buf *fetchBuffer, peer uint64) error {
+	if buf.next > buf.last {
+		return nil
+	}
 	ctx, cancel := context.WithCancelCause(context.Background())
 	defer cancel(nil)
-	watch := make(chan struct{})
-	defer close(watch)
-	progress := make(chan struct{}, 1)
-	go r.watchFetch(cancel, progress, watch)
-	buf := &fetchBuffer{maxBytes: r.cfg.FetchBytes, next: f.From, last: f.To.Last.Seqno,
-		started: r.now(), now: r.now, report: func(buf *fetchBuffer) {
+	go r.watchFetch(ctx, cancel)
+	ctx, timer := silence.WithTimeout(ctx, fetchIdleTimeout)
+	defer timer.Stop()
+	began, reported, had := r.now(), r.now(), len(buf.entries)
+	err := r.cfg.Transport.Fetch(ctx, peer, buf.next, buf.last, func(entries []byte) error {
+		timer.Progress()
+		err := buf.appendEntries(entries)
+		buf.refused = err != nil
+		if now := r.now(); err == nil && now-reported >= fetchReportInterval {
+			reported = now
 			r.log.Info("fetching entries that this node lacks", "peer", peer,
-				"seqno", buf.next-1, "to", buf.last,
-				"bytes", len(buf.entries), "mb_per_second", buf.megabytesPerSecond())
-		}}
-	err := r.cfg.Transport.Fetch(ctx, peer, f.From, f.To.Last.Seqno, func(entries []byte) error {
-		notify(progress)
-		return buf.appendEntries(entries)
+				"seqno", buf.next-1, "to", buf.last, "bytes", len(buf.entries),
+				"mb_per_second", float64(len(buf.entries)-had)/1e6/(now-began).Seconds())
+		}
+		return err
 	})
 	switch {
 	case buf.overflowed:
-		return nil, fmt.Errorf("%w: it lacks entries %d to %d, and %d bytes only reach %d",
-			errGapTooLarge, f.From, buf.last, buf.maxBytes, buf.next-1)
+		return fmt.Errorf("%w: it lacks entries %d to %d, and %d bytes only reach %d",
+			errGapTooLarge, buf.first, buf.last, buf.maxBytes, buf.next-1)
 	case err != nil && context.Cause(ctx) != nil:
-		return nil, context.Cause(ctx)
+		return context.Cause(ctx)
 	case err != nil:
-		return nil, err
+		return err
 	case buf.next != buf.last+1:
-		return nil, fmt.Errorf("the peer sent entries up to %d of %d", buf.next-1, buf.last)
+		return fmt.Errorf("the peer sent entries up to %d of %d", buf.next-1, buf.last)
 	}
-	return buf, nil
+	return nil
 }
 
-// watchFetch ends a fetch when the replica stops, when no entries come for a long time, or when the
-// core requests another one.
-func (r *Replica) watchFetch(cancel context.CancelCauseFunc, progress, done <-chan struct{}) {
-	idle := time.NewTimer(fetchIdleTimeout)
-	defer idle.Stop()
+// watchFetch ends a fetch when the replica stops, or when the core requests another one.
+func (r *Replica) watchFetch(ctx context.Context, cancel context.CancelCauseFunc) {
 	for {
 		select {
-		case <-done:
+		case <-ctx.Done():
 			return
 		case <-r.quit:
 			cancel(ErrStopped)
-			return
-		case <-progress:
-			idle.Reset(fetchIdleTimeout)
-		case <-idle.C:
-			cancel(fmt.Errorf("the peer sent nothing for %v", fetchIdleTimeout))
 			return
 		case <-r.wakeFetch: // for the same fetch, or for another one
 			another := false
 			r.withCore(func(*core.Core) { another = r.mu.fetch != nil })
 			if another {
 				cancel(core.ErrStale)
+				notify(r.wakeFetch) // in case the fetch has just ended by itself
 				return
 			}
 		}
@@ -201,15 +224,12 @@ func (r *Replica) watchFetch(cancel context.CancelCauseFunc, progress, done <-ch
 
 // fetchBuffer collects the fetched entries of one gap.
 type fetchBuffer struct {
-	maxBytes   int
-	next, last ledger.Seqno
-	entries    []byte
-	lastOffset int // offset of the last of them
-	overflowed bool
-
-	started, reported time.Duration
-	now               func() time.Duration
-	report            func(*fetchBuffer)
+	maxBytes          int
+	first, next, last ledger.Seqno
+	entries           []byte
+	lastOffset        int // offset of the last of them
+	// refused says that a piece was not taken, and overflowed that it was too large for that.
+	refused, overflowed bool
 }
 
 // appendEntries adds a piece of whole entries. It only reads their headers.
@@ -230,15 +250,7 @@ func (b *fetchBuffer) appendEntries(piece []byte) error {
 		}
 	}
 	b.entries = append(b.entries, piece...)
-	if now := b.now(); now-max(b.started, b.reported) >= fetchReportInterval {
-		b.reported = now
-		b.report(b)
-	}
 	return nil
-}
-
-func (b *fetchBuffer) megabytesPerSecond() float64 {
-	return float64(len(b.entries)) / 1e6 / max((b.now()-b.started).Seconds(), 1e-3)
 }
 
 // ReadRange returns entries from first on, back to back, for a peer that fetches. It returns

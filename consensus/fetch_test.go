@@ -56,6 +56,8 @@ func TestACongestedFollowerTakesNoEntriesUntilItHasMemory(t *testing.T) {
 		})
 		c.write(1)
 		m, view := c.follower(), c.primary().Last().View
+		time.Sleep(time.Second)
+		c.net.set(func() { clear(c.net.appended) })
 		congested.Store(m.id)
 		c.write(1)
 		before := m.Last()
@@ -64,7 +66,15 @@ func TestACongestedFollowerTakesNoEntriesUntilItHasMemory(t *testing.T) {
 		fixture.Equal(t, m.Last(), before)
 		congested.Store(0)
 		fixture.Equal(t, c.write(1).View, view, "the view")
+		leader := c.primary().id
 		c.expectAgreement()
+		c.net.set(func() {
+			for id, bytes := range c.net.appended {
+				if id != leader {
+					fixture.Equal(t, c.net.appended[m.id], bytes, "bytes, beside the other follower's")
+				}
+			}
+		})
 	})
 }
 
@@ -116,6 +126,32 @@ func TestFailedFetchIsRetried(t *testing.T) {
 	})
 }
 
+// A fetch whose connection breaks again and again goes on where it was, at any peer.
+func TestAnInterruptedFetchResumes(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, shrinkTail)
+		m := c.lagFollower(30)
+		pieces, seen := 0, map[string]bool{}
+		c.net.set(func() {
+			c.net.corrupt = func(entries []byte) ([]byte, error) {
+				if pieces++; pieces%3 == 0 {
+					return nil, errors.New("the connection was lost")
+				}
+				if seen[string(entries)] {
+					t.Error("a piece was fetched twice")
+				}
+				seen[string(entries)] = true
+				return entries, nil
+			}
+		})
+		c.net.isolate(m.id, false)
+		c.expectAgreement()
+		if pieces < 4 {
+			t.Errorf("%d pieces: the fetch was not interrupted", pieces)
+		}
+	})
+}
+
 // A node does not wait for ever for a peer that sends nothing, but it waits for a slow one. The log
 // shows the progress.
 func TestFetchIdleTimeout(t *testing.T) {
@@ -138,7 +174,7 @@ func TestFetchIdleTimeout(t *testing.T) {
 		c.net.set(func() { c.net.hang, c.net.slow = 1, 500*time.Millisecond })
 		c.net.isolate(m.id, false)
 		c.expectAgreement()
-		fixture.Contains(t, log.String(), "the peer sent nothing for 10s",
+		fixture.Contains(t, log.String(), "no progress for 10s",
 			"fetching entries that this node lacks", "mb_per_second=",
 			"this node has caught up from a peer")
 	})

@@ -13,21 +13,22 @@ import (
 	"concordat/ledger"
 )
 
-// network delivers messages between replicas of one process, as bytes, in order on each link. It
-// loses messages when the test says so.
+// network delivers messages between replicas of one process, as bytes, in order on each
+// connection. It loses messages when the test says so.
 type network struct {
 	t testing.TB
 
-	mu      sync.Mutex
-	nodes   map[uint64]*consensus.Replica
-	cut     map[[2]uint64]bool
-	delay   time.Duration // longest delay of a message
-	loss    float64
-	double  float64
-	random  *rand.Rand
-	links   map[[2]uint64]chan []byte
-	forged  int
-	fetches int // number of fetched pieces of ledger
+	mu       sync.Mutex
+	nodes    map[uint64]*consensus.Replica
+	cut      map[[2]uint64]bool
+	delay    time.Duration // longest delay of a message
+	loss     float64
+	double   float64
+	random   *rand.Rand
+	links    map[connection]chan []byte
+	forged   int
+	appended map[uint64]int // bytes of entries that came to each node in messages
+	fetches  int            // number of fetched pieces of ledger
 	// hang is the number of further fetches that get nothing, slow the time for each piece.
 	hang int
 	slow time.Duration
@@ -37,11 +38,18 @@ type network struct {
 	running sync.WaitGroup
 }
 
+// connection is one of the two of a link.
+type connection struct {
+	link    [2]uint64
+	ordered bool
+}
+
 func newNetwork(t testing.TB) *network {
 	n := &network{
 		t: t, nodes: map[uint64]*consensus.Replica{}, cut: map[[2]uint64]bool{},
-		links:  map[[2]uint64]chan []byte{},
-		random: rand.New(rand.NewPCG(1, 2)), closed: make(chan struct{}),
+		links:    map[connection]chan []byte{},
+		appended: map[uint64]int{},
+		random:   rand.New(rand.NewPCG(1, 2)), closed: make(chan struct{}),
 	}
 	t.Cleanup(func() {
 		close(n.closed)
@@ -83,19 +91,18 @@ func (s testTransport) Send(batch []*consensus.Message) {
 			s.t.Error(err)
 			continue
 		}
-		s.post(m.GetTo(), b)
+		s.post(connection{[2]uint64{s.id, m.GetTo()}, consensus.IsOrdered(m)}, b)
 	}
 }
 
-func (s testTransport) post(to uint64, b []byte) {
+func (s testTransport) post(over connection, b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	link := [2]uint64{s.id, to}
-	q := s.links[link]
+	q := s.links[over]
 	if q == nil {
 		q = make(chan []byte, 1000)
-		s.links[link] = q
-		s.running.Go(func() { s.deliver(link, q) })
+		s.links[over] = q
+		s.running.Go(func() { s.deliver(over.link, q) })
 	}
 	select {
 	case q <- b:
@@ -143,6 +150,11 @@ func (n *network) arrive(link [2]uint64, b []byte) {
 		n.t.Error(err)
 		return
 	}
+	n.set(func() {
+		for _, e := range m.GetEntries() {
+			n.appended[link[1]] += len(e.GetData())
+		}
+	})
 	err = to.Receive(m)
 	if forged := (*consensus.Forged)(nil); errors.As(err, &forged) {
 		n.t.Log(err)

@@ -93,18 +93,48 @@ func (r *Replica) nextVerifyJob() (j *core.VerifyJob) {
 
 // Receive handles a message from the channel of the peer m.From, which the caller has checked. A
 // *Forged means that no honest peer sends it: the caller counts it and closes the channel.
-// ErrUnknownPeer means that the message was dropped.
+// ErrUnknownPeer means that the message was dropped. Entries wait here while Config.Congested holds.
 func (r *Replica) Receive(m *Message) error {
 	if m.GetType() == raftpb.MsgTimeoutNow && r.leaving.Load() {
 		return nil // the peer remains the leader
 	}
-	if m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0 &&
-		r.cfg.Congested != nil && r.cfg.Congested() {
-		return nil
+	if m.GetType() == raftpb.MsgApp && r.cfg.Congested != nil && r.cfg.Congested() {
+		// Entries wait, since the leader would send dropped ones again. Empty appends are dropped:
+		// leaders of 0.4.0 and earlier send them on the connection of the heartbeats.
+		if len(m.GetEntries()) == 0 || !r.awaitMemory() {
+			return nil
+		}
 	}
 	err := ErrStopped // also after a broken invariant
 	r.withCore(func(c *core.Core) { err = c.Step(m) })
 	return err
+}
+
+// congestionPollInterval is the interval at which an append that waits for memory looks again.
+const congestionPollInterval = 10 * time.Millisecond
+
+// awaitMemory waits until this node is no longer congested. It gives up when the replica stops, or
+// when another append begins to wait: that one came over a newer connection.
+func (r *Replica) awaitMemory() (ok bool) {
+	own := r.congestedAppends.Add(1)
+	poll := time.NewTicker(congestionPollInterval)
+	defer poll.Stop()
+	for r.cfg.Congested() {
+		select {
+		case <-r.quit:
+			return false
+		case <-poll.C:
+		}
+		if r.congestedAppends.Load() != own {
+			return false
+		}
+	}
+	return true
+}
+
+// ObserveRoundTrip reports how long a message to a peer and its response take on an idle link.
+func (r *Replica) ObserveRoundTrip(peer uint64, d time.Duration) {
+	r.withCore(func(c *core.Core) { c.ObserveRoundTrip(peer, d) })
 }
 
 // Unreachable reports that messages to a peer do not arrive.

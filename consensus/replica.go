@@ -54,6 +54,9 @@ type Replica struct {
 	// them, so that a submitter need not wait for the lock a second time.
 	sealedSlots atomic.Int64
 
+	// congestedAppends counts the appends that have waited for memory. Only the newest still does.
+	congestedAppends atomic.Uint64
+
 	// state has the values that readers need without the lock.
 	state atomic.Pointer[publishedState]
 

@@ -52,7 +52,7 @@ func (r *Remote) EndorsedBy(service *x509.Certificate) bool {
 // Limits bound the resources of a connection. Zero fields get the defaults.
 type Limits struct {
 	HandshakeTimeout time.Duration // for TLS; the proof has the same time again
-	WriteTimeout     time.Duration // for writing one buffer
+	WriteTimeout     time.Duration // how long the other side may take no bytes
 	MaxFrame         int           // payload of one frame that is accepted
 	SplitAt          int           // payload of one frame that is sent
 	MaxMessage       int           // a reassembled message

@@ -5,7 +5,9 @@ import (
 	"crypto/tls"
 	"errors"
 	"net"
+	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -65,7 +67,11 @@ func (c *Conn) Flush() error {
 // SetReadDeadline sets the deadline of all later reads; zero for none.
 func (c *Conn) SetReadDeadline(t time.Time) error { return c.buffered.SetReadDeadline(t) }
 
-// SetWriteTimeout sets the timeout for writing one buffer.
+// OnReceive makes the reading goroutine call f with the number of bytes whenever some arrive, also
+// in the middle of a message. A nil f ends that. Any goroutine may call it.
+func (c *Conn) OnReceive(f func(n int)) { c.buffered.onReceive.Store(&f) }
+
+// SetWriteTimeout sets how long the other side may take no bytes.
 func (c *Conn) SetWriteTimeout(d time.Duration) {
 	c.buffered.mu.Lock()
 	defer c.buffered.mu.Unlock()
@@ -81,6 +87,7 @@ type bufferedConn struct {
 	net.Conn
 	in           *bufio.Reader
 	writeTimeout time.Duration
+	onReceive    atomic.Pointer[func(n int)]
 
 	mu        sync.Mutex // TLS may answer a key update from the reading goroutine
 	buffering bool
@@ -90,6 +97,8 @@ type bufferedConn struct {
 const (
 	readBuffer  = 32 << 10
 	writeBuffer = 128 << 10
+	// writeAttempts is the number of attempts in a row without progress after which a write fails.
+	writeAttempts = 4
 )
 
 func newBufferedConn(nc net.Conn, writeTimeout time.Duration) *bufferedConn {
@@ -99,7 +108,13 @@ func newBufferedConn(nc net.Conn, writeTimeout time.Duration) *bufferedConn {
 }
 
 // Read implements net.Conn.
-func (b *bufferedConn) Read(p []byte) (int, error) { return b.in.Read(p) }
+func (b *bufferedConn) Read(p []byte) (int, error) {
+	n, err := b.in.Read(p)
+	if f := b.onReceive.Load(); f != nil && *f != nil {
+		(*f)(n)
+	}
+	return n, err
+}
 
 // Write implements net.Conn. After the handshake it only collects.
 func (b *bufferedConn) Write(p []byte) (int, error) {
@@ -123,18 +138,26 @@ func (b *bufferedConn) flush() error {
 	return b.flushLocked()
 }
 
-// flushLocked writes the collected bytes. Each buffer has its own deadline, so a long message may
-// take long as long as it makes progress.
+// flushLocked writes the collected bytes. It fails only if the other side takes none for the write
+// timeout. The kernel wakes a writer only when a third of its buffer is free, which on a thin link
+// can take longer than that. So a write that waits is begun anew several times.
 func (b *bufferedConn) flushLocked() error {
-	if len(b.pending) == 0 {
-		return nil
-	}
-	if err := b.Conn.SetWriteDeadline(time.Now().Add(b.writeTimeout)); err != nil {
-		return err
-	}
-	_, err := b.Conn.Write(b.pending)
+	rest := b.pending
 	b.pending = b.pending[:0]
-	return err
+	for idle := 0; len(rest) > 0; {
+		deadline := time.Now().Add(b.writeTimeout / writeAttempts)
+		if err := b.Conn.SetWriteDeadline(deadline); err != nil {
+			return err
+		}
+		n, err := b.Conn.Write(rest)
+		if rest, idle = rest[n:], idle+1; n > 0 {
+			idle = 0
+		}
+		if err != nil && (idle == writeAttempts || !errors.Is(err, os.ErrDeadlineExceeded)) {
+			return err
+		}
+	}
+	return nil
 }
 
 // finishHandshake ends the handshake and starts to collect writes.

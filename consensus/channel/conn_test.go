@@ -5,11 +5,14 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"io"
 	"net"
+	"os"
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"concordat/tests/fixture"
@@ -144,4 +147,39 @@ func expectMessages(c *Conn, count int, want []byte) error {
 		}
 	}
 	return nil
+}
+
+func TestAWriteEndsOnSilenceAndNotOnItsLength(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		near, far := net.Pipe()
+		defer near.Close()
+		b := newBufferedConn(near, 10*time.Second)
+		fixture.Check(t, b.finishHandshake())
+		go func() { // a kilobyte every seven seconds, and then nothing
+			for range writeBuffer >> 10 {
+				time.Sleep(7 * time.Second)
+				_, _ = io.ReadFull(far, make([]byte, 1<<10))
+			}
+		}()
+		fixture.Must(b.Write(make([]byte, writeBuffer)))(t)
+		began := time.Now()
+		_, err := b.Write(make([]byte, writeBuffer))
+		fixture.Equal(t, errors.Is(err, os.ErrDeadlineExceeded), true, err)
+		fixture.Equal(t, time.Since(began), 10*time.Second)
+	})
+}
+
+func TestBytesAreReportedBeforeTheirMessageIsComplete(t *testing.T) {
+	dialed, accepted := connected(t, newMember(t), newMember(t))
+	var received atomic.Int64
+	accepted.OnReceive(func(n int) { received.Add(int64(n)) })
+	ended := make(chan error)
+	go func() {
+		_, _, err := accepted.Read()
+		ended <- err
+	}()
+	fixture.Check(t, dialed.Write(1, make([]byte, writeBuffer*3/2))) // its end is never flushed
+	fixture.Eventually(t, "bytes are reported", func() bool { return received.Load() >= writeBuffer })
+	fixture.Check(t, dialed.Close())
+	fixture.Equal(t, <-ended != nil, true)
 }

@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 )
 
 // Config has what a Monitor needs.
@@ -81,6 +82,8 @@ type timedReport struct {
 
 const (
 	pollInterval = time.Second
+	// pollTimeout is how long the nodes of a poll may be silent.
+	pollTimeout = 2 * time.Second
 	// reportTTL is how long a node's last report counts. After that the node counts as gone.
 	reportTTL = 10 * time.Second
 	// reminderInterval is the time between two reminders for operators.
@@ -176,8 +179,8 @@ func (w *Monitor) logLocalLevel(r Report) {
 
 // pollPeers fetches the reports of the other nodes, all at the same time.
 func (w *Monitor) pollPeers(ctx context.Context, groups ...[]string) {
-	ctx, cancel := context.WithTimeout(ctx, pollInterval)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, pollTimeout)
+	defer timer.Stop()
 	var mu sync.Mutex // guards lastReports
 	var wg sync.WaitGroup
 	seen := map[string]bool{w.cfg.ID: true}

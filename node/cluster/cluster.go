@@ -167,6 +167,11 @@ func New(cfg Config) (*Cluster, error) {
 				r.Unreachable(to)
 			}
 		},
+		RoundTrip: func(to uint64, d time.Duration) {
+			if r := cfg.Ledger(); r != nil {
+				r.ObserveRoundTrip(to, d)
+			}
+		},
 		Dialed: c.refusals.recordDial,
 		Serve:  peerServer{c}.streamHandlers(),
 		ServeUnary: map[peer.Kind]peer.UnaryHandler{

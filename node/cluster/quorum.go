@@ -8,11 +8,12 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/base/silence"
 	"concordat/node/cluster/peer"
 )
 
-// quorumCheckTimeout bounds the wait for the responses of other voters. It delays a stop only if
-// too few answer.
+// quorumCheckTimeout is how long the other voters may be silent. It delays a stop only if too few
+// answer.
 const quorumCheckTimeout = 2 * time.Second
 
 // CheckQuorum returns an error if the voters that stay when this node stops are no quorum. From now
@@ -35,8 +36,8 @@ func (c *Cluster) CheckQuorum(ctx context.Context) error {
 
 // countStaying counts the other voters that answer and do not stop, up to enough.
 func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int) (staying int) {
-	ctx, cancel := context.WithTimeout(ctx, quorumCheckTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, quorumCheckTimeout)
+	defer timer.Stop()
 	stays := make(chan bool, len(voters))
 	for _, id := range voters {
 		go func() { // ends with ctx
@@ -44,7 +45,7 @@ func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int)
 				stays <- false
 				return
 			}
-			stopping, err := c.pingNode(ctx, id)
+			stopping, err := c.pingNode(ctx, id, c.manager.CallOnce)
 			stays <- err == nil && !stopping
 		}()
 	}
@@ -56,18 +57,27 @@ func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int)
 	return staying
 }
 
-// Ping implements frontend.Forwarder.
+// Ping implements frontend.Forwarder. The call may wait behind forwarded requests, or for a new
+// connection. So a response to a ping of Raft's connection counts too.
 func (c *Channels) Ping(ctx context.Context, nodeID string) error {
-	_, err := c.pingNode(ctx, nodeID)
+	began := time.Now()
+	_, err := c.pingNode(ctx, nodeID, c.manager.CallUnary)
+	if err != nil && c.manager.AnsweredSince(nodeID, began) {
+		return nil
+	}
 	return err
 }
 
-func (c *Channels) pingNode(ctx context.Context, nodeID string) (stopping bool, err error) {
+// unaryCall is a method of peer.Manager that returns a whole response.
+type unaryCall func(context.Context, peer.Address, peer.Kind, []byte) ([]byte, error)
+
+func (c *Channels) pingNode(ctx context.Context, nodeID string,
+	call unaryCall) (stopping bool, err error) {
 	a, ok := c.findAddress(nodeID)
 	if !ok {
 		return false, channel.ErrUnknown
 	}
-	response, err := c.manager.CallUnary(ctx, a, peer.KindPing, nil)
+	response, err := call(ctx, a, peer.KindPing, nil)
 	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
 		return false, nil // a node of an older release, which is alive
 	}

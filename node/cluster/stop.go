@@ -7,23 +7,25 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/base/silence"
 	"concordat/node/cluster/peer"
 )
 
-// stopNoticeTimeout bounds the wait for nodes that do not answer. They find out by the silence.
-const stopNoticeTimeout = time.Second
+// stopNoticeTimeout is how long the other nodes may be silent. Those that get no notice find out by
+// the silence of this one.
+const stopNoticeTimeout = 2 * time.Second
 
 // Close ends all channels, and waits for the calls on them. The replica must have stopped. A node
 // that frees its seat first tells all others, because any of them may be the next primary.
 // A node that fails says nothing, so that the rule's backoff holds for one that fails again.
 func (c *Channels) Close() error {
 	if c.cfg.FreesSeat && c.stopping.Load() {
-		ctx, cancel := context.WithTimeout(context.Background(), stopNoticeTimeout)
-		defer cancel()
+		ctx, timer := silence.WithTimeout(context.Background(), stopNoticeTimeout)
+		defer timer.Stop()
 		var calls sync.WaitGroup
 		for _, a := range c.peerAddresses() {
 			calls.Go(func() {
-				_, _ = c.manager.CallUnary(ctx, a, peer.KindStopped, nil) // older nodes refuse it
+				_, _ = c.manager.CallOnce(ctx, a, peer.KindStopped, nil) // older nodes refuse it
 			})
 		}
 		calls.Wait()

@@ -13,6 +13,7 @@ import (
 	"concordat/consensus/channel"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/peer"
 	"concordat/node/history"
@@ -22,8 +23,9 @@ import (
 const (
 	// maxStorageReport is the largest accepted response to peer.KindStorage.
 	maxStorageReport = 16 << 10
-	// storageTimeout bounds one poll of all nodes, and storageTTL is how long its result is cached.
-	storageTimeout = time.Second
+	// storageTimeout is how long the nodes of a poll may be silent, and storageTTL how long its
+	// result is cached.
+	storageTimeout = 2 * time.Second
 	storageTTL     = 250 * time.Millisecond
 )
 
@@ -86,8 +88,8 @@ func (c *Cluster) PollStorage(ctx context.Context) []scrub.Report {
 	if c.cfg.Now().Sub(cache.polledAt).Abs() < storageTTL {
 		return cache.reports
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), storageTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(context.WithoutCancel(ctx), storageTimeout)
+	defer timer.Stop()
 	members := c.Members().Members
 	reports := make([]scrub.Report, len(members))
 	var all sync.WaitGroup

@@ -78,6 +78,9 @@ func Mute(ctx context.Context) context.Context {
 // Progress calls Timer.Progress of the context's timer, if it has one.
 func Progress(ctx context.Context) { timerOf(ctx).Progress() }
 
+// Received calls Timer.Received of the context's timer, if it has one.
+func Received(ctx context.Context, n int) { timerOf(ctx).Received(n) }
+
 // Stop ends the context and releases the timer.
 func (t *Timer) Stop() {
 	t.mu.Lock()

@@ -23,6 +23,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/cosign"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -195,11 +196,11 @@ func (c *Collector) collectSignatures(ctx context.Context, s *cosign.Statement,
 }
 
 // requestSignatures adds the signatures of other nodes. It stops when a majority of each group has
-// signed and stragglerTimeout has passed, or after roundTimeout.
+// signed and stragglerTimeout has passed, or after a silence of roundTimeout.
 func (c *Collector) requestSignatures(ctx context.Context, signed *cosign.Signed,
 	groups [][]string) {
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, roundTimeout)
+	defer timer.Stop()
 	request, err := jsondoc.Marshal(&cosign.Signed{Statement: signed.Statement})
 	if err != nil {
 		return
@@ -212,7 +213,7 @@ func (c *Collector) requestSignatures(ctx context.Context, signed *cosign.Signed
 		}
 		signed.Add(n)
 		if signed.Complete(groups...) == nil {
-			time.AfterFunc(stragglerTimeout, cancel)
+			time.AfterFunc(stragglerTimeout, timer.Stop)
 		}
 	})
 }

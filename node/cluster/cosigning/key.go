@@ -8,6 +8,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/cosign"
 	"concordat/ledger/mldsa"
 )
@@ -69,8 +70,8 @@ func publishedKey(l Ledger) (*mldsa.PublicKey, error) {
 // fetchKey asks the other nodes for the key, and counts those that did not answer.
 func (c *Collector) fetchKey(ctx context.Context,
 	published *mldsa.PublicKey) (silent int, found bool) {
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, roundTimeout)
+	defer timer.Stop()
 	silent = c.cfg.Broadcast(ctx, RequestSeed, nil, func(response []byte) {
 		if len(response) != mldsa.SeedSize {
 			return
@@ -79,7 +80,7 @@ func (c *Collector) fetchKey(ctx context.Context,
 		if key.Public().ID() == published.ID() {
 			c.mldsaKey.Store(key)
 			found = true
-			cancel()
+			timer.Stop()
 		}
 	})
 	return silent, found

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"concordat/ledger/base/silence"
 )
 
 // A node that started from a snapshot copies the ledger before it from other nodes, later. Until a
@@ -82,8 +84,8 @@ type reportSummary struct {
 
 func (h *LedgerCoverage) pollNodes(ctx context.Context, trusted []string) (r reportSummary) {
 	// If a client disconnects, the nodes must not look as if they were off.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pollTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(context.WithoutCancel(ctx), pollTimeout)
+	defer timer.Stop()
 	reports, failed := make([]LedgerReport, len(trusted)), make([]error, len(trusted))
 	var all sync.WaitGroup
 	for i, id := range trusted {

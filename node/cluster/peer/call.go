@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/base/silence"
 )
 
 // connPool holds the call connections to one node. It counts those in use, and keeps idle ones for
@@ -188,7 +189,8 @@ func (m *Manager) closeIdleConns(now time.Time) {
 // Call sends a request to another node and passes each piece of the response to f, in order, on the
 // caller's goroutine. f may keep the piece. Call works without SetPeers. An error of f ends the
 // call and is returned. When ctx ends, the connection is closed and the handler at the other node
-// is cancelled.
+// is cancelled. A timer of package silence in ctx learns of each step of the dial, and of the bytes
+// of the response as they arrive.
 //
 // Errors: *RemoteError if the other node answered with an error; ErrNotSent if the request did not
 // get there; ErrInterrupted if that is unknown.
@@ -211,7 +213,7 @@ func (m *Manager) Call(ctx context.Context, a Address, k Kind, req []byte,
 	}
 	m.counts.made.Add(1)
 	stop := context.AfterFunc(ctx, func() { _ = c.link.conn.Close() })
-	err = c.roundTrip(k, req, f)
+	err = c.roundTrip(ctx, k, req, f)
 	var answered *RemoteError
 	if stop() && (err == nil || errors.As(err, &answered)) {
 		p.putIdle(c)
@@ -235,7 +237,7 @@ func (m *Manager) CallOnce(ctx context.Context, a Address, k Kind,
 	defer c.close()
 	defer context.AfterFunc(ctx, c.close)()
 	m.counts.made.Add(1)
-	err = c.roundTrip(k, req, func(piece []byte) error {
+	err = c.roundTrip(ctx, k, req, func(piece []byte) error {
 		response = append(response, piece[:min(len(piece), maxErrorText-len(response))]...)
 		return nil
 	})
@@ -243,7 +245,9 @@ func (m *Manager) CallOnce(ctx context.Context, a Address, k Kind,
 }
 
 // roundTrip sends a request and reads its response to the end.
-func (c *callConn) roundTrip(k Kind, req []byte, f func([]byte) error) error {
+func (c *callConn) roundTrip(ctx context.Context, k Kind, req []byte, f func([]byte) error) error {
+	c.link.conn.OnReceive(func(n int) { silence.Received(ctx, n) })
+	defer c.link.conn.OnReceive(nil)
 	message := append(make([]byte, 0, 1+len(req)), byte(k))
 	err := c.link.conn.Write(wireRequest, append(message, req...))
 	if err == nil {

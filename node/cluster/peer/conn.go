@@ -4,8 +4,10 @@ import (
 	"context"
 	"fmt"
 	"sync/atomic"
+	"time"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/base/silence"
 )
 
 // admittedConn is a connection that was admitted, in either direction.
@@ -116,16 +118,27 @@ func (m *Manager) dial(ctx context.Context, a Address, purpose byte) (*admittedC
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(m.ctx, cancel)()
-	dialing, giveUp := context.WithTimeout(ctx, m.limits.Dial)
+	dialing, giveUp := context.WithTimeout(ctx, m.dialTimeout(purpose))
 	defer giveUp()
 	nc, err := m.cfg.Dial(dialing, a.Address)
 	if err != nil {
 		return nil, fmt.Errorf("dialling %s: %w", a.Address, err)
 	}
+	silence.Progress(ctx)
 	var level Level
 	conn, err := channel.Dial(ctx, nc, m.channelConfig(&level), a.NodeID, purpose)
 	if err != nil {
 		return nil, fmt.Errorf("connecting to %s: %w", a.Address, err)
 	}
+	silence.Progress(ctx)
 	return m.registerConn(conn, level)
+}
+
+// dialTimeout returns the time for a TCP connect. A queue dials again and again, and so sooner than
+// the kernel would repeat a lost packet. A call has one attempt, which outlasts two lost packets.
+func (m *Manager) dialTimeout(purpose byte) time.Duration {
+	if purpose == purposeCall {
+		return 2 * m.limits.Dial
+	}
+	return m.limits.Dial
 }

@@ -37,6 +37,7 @@ const (
 	callStallTimeout  = time.Minute
 	backoffResetAfter = 2 * time.Second // a connection that lasted this long was good
 	acceptRetryDelay  = 100 * time.Millisecond
+	roundTripSamples  = 5 // pings of which the shortest is the round trip
 )
 
 // withDefaults fills the fields that are zero.

@@ -281,6 +281,18 @@ func (m *Manager) Connected(nodeID string) bool {
 	return false
 }
 
+// AnsweredSince reports whether a peer has answered a ping of the urgent connection since a time.
+func (m *Manager) AnsweredSince(nodeID string, since time.Time) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	p := m.peers[m.raftIDs[nodeID]]
+	if p == nil {
+		return false
+	}
+	at := p.urgent.pongAt.Load()
+	return at != nil && at.After(since)
+}
+
 func (m *Manager) listConns() []*admittedConn {
 	m.mu.Lock()
 	defer m.mu.Unlock()

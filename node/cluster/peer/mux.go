@@ -120,7 +120,7 @@ func (m *Manager) ensureMux(ctx context.Context, p *connPool, a Address) (*muxCo
 
 // dialAndRead opens the mux, and reads until it ends.
 func (mc *muxConn) dialAndRead(m *Manager, a Address) {
-	ctx, cancel := context.WithTimeout(m.ctx, m.limits.Dial+m.limits.PingTimeout)
+	ctx, cancel := context.WithTimeout(m.ctx, m.dialTimeout(purposeCall)+m.limits.PingTimeout)
 	l, err := m.dial(ctx, a, purposeCall)
 	if err == nil {
 		if err = l.negotiateMux(ctx); err != nil {

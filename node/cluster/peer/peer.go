@@ -147,6 +147,9 @@ type Config struct {
 	// Unreachable, if set, is called when messages for a node were lost because it cannot be
 	// reached. It must not block.
 	Unreachable func(to uint64)
+	// RoundTrip, if set, is called after each response to a ping, with the shortest recent round
+	// trip to that node. It must not block for long.
+	RoundTrip func(to uint64, d time.Duration)
 	// Dialed, if set, is called after each attempt to connect to a peer for its Raft messages. It
 	// must not block.
 	Dialed     func(nodeID string, err error)

@@ -432,3 +432,21 @@ func TestRaftID(t *testing.T) {
 		fixture.Equal(t, RaftID(in), want, "RaftID", in)
 	}
 }
+
+func TestPingsMeasureTheRoundTrip(t *testing.T) {
+	var measured atomic.Uint64
+	a := newNode(t, func(c *Config) {
+		c.Limits.Ping = time.Millisecond
+		c.RoundTrip = func(to uint64, d time.Duration) {
+			if d > 0 {
+				measured.Store(to)
+			}
+		}
+	})
+	b, began := newNode(t, nil), time.Now()
+	fixture.Equal(t, a.m.AnsweredSince(b.id, began), false)
+	peers(a, b)
+	fixture.Eventually(t, "a round trip", func() bool { return measured.Load() == b.raftID() })
+	fixture.Equal(t, a.m.AnsweredSince(b.id, began), true)
+	fixture.Equal(t, a.m.AnsweredSince(b.id, time.Now().Add(time.Hour)), false)
+}

@@ -56,6 +56,7 @@ type sendQueue struct {
 	lastError string        // the last log line; owned by connectLoop
 	sibling   *sendQueue    // of an urgent queue: the bulk one, which shares its path
 	current   atomic.Pointer[admittedConn]
+	pongAt    atomic.Pointer[time.Time] // when the last ping was answered
 
 	mu    sync.Mutex
 	queue [][]byte
@@ -212,11 +213,12 @@ var errPeerClosed = errors.New("the other node ended the connection")
 
 // queueSender sends the messages of a queue through one connection.
 type queueSender struct {
-	queue       *sendQueue
-	link        *admittedConn
-	pingPending atomic.Bool   // a ping is on its way
-	readerDone  chan struct{} // readPongs has ended
-	readErr     error         // the reason; read it after readerDone
+	queue      *sendQueue
+	link       *admittedConn
+	pingedAt   atomic.Pointer[time.Time] // nil unless a ping is on its way
+	roundTrips []time.Duration           // of the last pings; owned by readPongs
+	readerDone chan struct{}             // readPongs has ended
+	readErr    error                     // the reason; read it after readerDone
 }
 
 // readPongs reads what comes back: answers to pings, and the end of the connection. If a ping is
@@ -238,7 +240,21 @@ func (s *queueSender) readPongs() {
 		if s.readErr = s.link.conn.SetReadDeadline(time.Time{}); s.readErr != nil {
 			return
 		}
-		s.pingPending.Store(false)
+		if pingedAt := s.pingedAt.Swap(nil); pingedAt != nil {
+			s.recordPong(*pingedAt)
+		}
+	}
+}
+
+// recordPong reports the shortest of the last round trips. The others include a wait in a queue,
+// or for a processor.
+func (s *queueSender) recordPong(pingedAt time.Time) {
+	q, now := s.queue, time.Now()
+	q.pongAt.Store(&now)
+	kept := s.roundTrips[max(0, len(s.roundTrips)+1-roundTripSamples):]
+	s.roundTrips = append(kept, now.Sub(pingedAt))
+	if report := q.m.cfg.RoundTrip; report != nil {
+		report(q.to.RaftID, slices.Min(s.roundTrips))
 	}
 }
 
@@ -300,10 +316,11 @@ func (s *queueSender) sendBatch(batch [][]byte) error {
 // sendPing sends a ping. Without pings it would take minutes to notice a path that drops all
 // packets, and minutes more to use it again after it has healed.
 func (s *queueSender) sendPing() error {
-	if !s.pingPending.CompareAndSwap(false, true) {
+	now := time.Now()
+	if !s.pingedAt.CompareAndSwap(nil, &now) {
 		return nil // readPongs waits for the response
 	}
-	deadline := time.Now().Add(s.queue.m.limits.PingTimeout)
+	deadline := now.Add(s.queue.m.limits.PingTimeout)
 	if err := s.link.conn.SetReadDeadline(deadline); err != nil {
 		return err
 	}
