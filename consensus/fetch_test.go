@@ -65,6 +65,7 @@ func TestACongestedFollowerTakesNoEntriesUntilItHasMemory(t *testing.T) {
 		time.Sleep(time.Minute)
 		fixture.Equal(t, m.Last(), before)
 		congested.Store(0)
+		time.Sleep(time.Second) // the full queue of the connection empties
 		fixture.Equal(t, c.write(1).View, view, "the view")
 		leader := c.primary().id
 		c.expectAgreement()
