@@ -49,7 +49,8 @@ func (r sectionRun) printSites(w io.Writer) error {
 }
 
 // printSiteRows prints a table of the selected rows. It goes on after one that fails.
-func (r sectionRun) printSiteRows(w io.Writer, link wan.Link, head []string, rows ...siteRow) error {
+func (r sectionRun) printSiteRows(w io.Writer, link wan.Link, head []string,
+	rows ...siteRow) error {
 	rows = slices.DeleteFunc(rows, func(row siteRow) bool { return !r.selects(row.name) })
 	if len(rows) > 0 {
 		page.Head(w, head...)
@@ -227,9 +228,9 @@ func (r sectionRun) measureFlood(size, connections int,
 		if w.Took == 0 {
 			return nil, err
 		}
+		mbit, seconds := float64(w.Accepted)*float64(size)*8/1e6, w.Took.Seconds()
 		return []any{
-			w.Write.Seconds(), w.Vote.Seconds(), float64(w.Accepted) * float64(size) * 8e-6 / w.Took.Seconds(),
-			float64(w.Refused) / w.Took.Seconds(),
+			w.Write.Seconds(), w.Vote.Seconds(), mbit / seconds, float64(w.Refused) / seconds,
 		}, err
 	}
 }

@@ -49,7 +49,8 @@ func (o *Org) connect(user string) (*load.HTTP, error) {
 	secure := tls.Client(c, &tls.Config{
 		RootCAs: roots, ServerName: o.Addr.String(), Certificates: []tls.Certificate{identity},
 	})
-	if err := errors.Join(c.SetDeadline(time.Now().Add(connTimeout)), secure.Handshake()); err != nil {
+	deadline := time.Now().Add(connTimeout)
+	if err := errors.Join(c.SetDeadline(deadline), secure.Handshake()); err != nil {
 		return nil, errors.Join(err, c.Close())
 	}
 	return load.NewHTTP(secure), nil

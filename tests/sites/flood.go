@@ -21,8 +21,8 @@ type Flood struct {
 
 // Waits is what the others saw during a flood.
 type Waits struct {
-	// Write is the longest of another user's committed writes, at all nodes. Refusals count with their
-	// retries.
+	// Write is the longest of another user's committed writes, at all nodes. Refusals count
+	// with their retries.
 	Write time.Duration
 	// Vote is the longest run of `concordat gov vote`. Each member votes once.
 	Vote time.Duration

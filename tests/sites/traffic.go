@@ -14,7 +14,7 @@ type Traffic struct {
 	Sent, Ledger int64
 }
 
-// Copies returns how often the new part of the ledger could have crossed a link. Two backups need 2.
+// Copies returns how many times the new part of the ledger was sent. Two backups need 2.
 func (t Traffic) Copies() float64 { return float64(t.Sent) / float64(t.Ledger) }
 
 // String is for messages.

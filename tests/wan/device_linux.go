@@ -44,15 +44,17 @@ func configureDevice(address netip.Prefix) error {
 			_ = r.SetInet4Addr(value) // fails only for another length
 		})
 	}
+	setQueue := func(r *unix.Ifreq) { r.SetUint32(deviceQueue) }
 	return errors.Join(
 		setAddress(unix.SIOCSIFADDR, address.Addr().AsSlice()),
 		setAddress(unix.SIOCSIFNETMASK, net.CIDRMask(address.Bits(), 32)),
-		changeInterface(deviceName, unix.SIOCSIFTXQLEN, func(r *unix.Ifreq) { r.SetUint32(deviceQueue) }),
+		changeInterface(deviceName, unix.SIOCSIFTXQLEN, setQueue),
 		raiseInterface(deviceName))
 }
 
 func raiseInterface(name string) error {
-	return changeInterface(name, unix.SIOCSIFFLAGS, func(r *unix.Ifreq) { r.SetUint16(unix.IFF_UP) })
+	setUp := func(r *unix.Ifreq) { r.SetUint16(unix.IFF_UP) }
+	return changeInterface(name, unix.SIOCSIFFLAGS, setUp)
 }
 
 // changeInterface changes an interface of this thread's namespace.

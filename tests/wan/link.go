@@ -14,10 +14,10 @@ type Link struct {
 	// RoundTrip is the time there and back between two sites with this link. If their links differ,
 	// it is the mean of both.
 	RoundTrip time.Duration
-	// Queue is the longest that a packet waits for its turn; later ones are dropped. 0 means 100 ms.
+	// Queue is the longest wait for the link; further packets are dropped. 0 means 100 ms.
 	Queue time.Duration
-	// Loss is the share of packets that are lost in each direction, and 1 cuts the site off. Between
-	// two sites the greater share holds.
+	// Loss is the share of packets that are lost in each direction, and 1 cuts the site off.
+	// Between two sites the greater share holds.
 	Loss float64
 }
 
@@ -68,8 +68,8 @@ func (w *wire) occupy(l Link, now time.Time, size int) (passed time.Time, ok boo
 	if w.busyUntil.Sub(now) > queue {
 		return now, false
 	}
-	microseconds := float64(8*size) / l.Mbit
-	w.busyUntil = later(w.busyUntil, now).Add(time.Duration(microseconds * float64(time.Microsecond)))
+	duration := time.Duration(float64(8*size) / l.Mbit * float64(time.Microsecond))
+	w.busyUntil = later(w.busyUntil, now).Add(duration)
 	return w.busyUntil, true
 }
 

@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// A frame is what a TUN device reads and writes: a virtio_net_hdr, and then an IP packet. The packet
-// may stand for several TCP segments, which the kernel hands over at once. That saves most of the
-// CPU.
+// A frame is what a TUN device reads and writes: a virtio_net_hdr, and then an IP packet. The
+// packet may stand for several TCP segments, which the kernel hands over at once. That saves most
+// of the CPU.
 const (
 	frameHeaderSize   = 10
 	segmentSizeOffset = 4 // of gso_size, which is 0 for a single packet

@@ -70,8 +70,8 @@ func (n *Net) Add(link Link) (*Site, error) {
 	return s, nil
 }
 
-// Attach lets this process reach all sites as if it stood at each: its packets pass no link, and are
-// not counted. The process must have called Isolate, and can be attached to one network at a time.
+// Attach lets this process reach all sites as if it stood at each: its packets pass no link, and
+// are not counted. The process must have called Isolate, and can have one network at a time.
 func (n *Net) Attach() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

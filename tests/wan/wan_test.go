@@ -48,16 +48,19 @@ func transfer(t *testing.T, sender, receiver net.Conn, size int) time.Duration {
 // The times are only lower bounds, which hold on a machine of any speed.
 func TestALinkDelaysLimitsAndCounts(t *testing.T) {
 	const size, roundTrip = 2_000_000, 40 * time.Millisecond
-	from, to, sender, receiver := connect(t, wan.Link{Mbit: 20, RoundTrip: roundTrip, Queue: time.Minute})
-	if took := transfer(t, sender, receiver, 1) + transfer(t, receiver, sender, 1); took < roundTrip {
+	link := wan.Link{Mbit: 20, RoundTrip: roundTrip, Queue: time.Minute}
+	from, to, sender, receiver := connect(t, link)
+	took := transfer(t, sender, receiver, 1) + transfer(t, receiver, sender, 1)
+	if took < roundTrip {
 		t.Errorf("a round trip took %v", took)
 	}
 	if took := transfer(t, sender, receiver, size); took < 800*time.Millisecond {
 		t.Errorf("2 MB took %v at 20 Mbit/s", took)
 	}
 	const withHeaders = size * 1500 / 1448
-	if from.Sent() < withHeaders || from.Sent() > size*3/2 || to.Sent() == 0 || to.Sent() > size/20 {
-		t.Errorf("the sites sent %d and %d bytes for %d", from.Sent(), to.Sent(), size)
+	data, acks := from.Sent(), to.Sent()
+	if data < withHeaders || data > size*3/2 || acks == 0 || acks > size/20 {
+		t.Errorf("the sites sent %d and %d bytes for %d", data, acks, size)
 	}
 }
 

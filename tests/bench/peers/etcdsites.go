@@ -26,7 +26,8 @@ func StartEtcdAt(sites ...*wan.Site) (*EtcdAtSites, error) {
 	for _, s := range sites {
 		hosts = append(hosts, s.Addr.String())
 		e.servers = append(e.servers, etcdServer{
-			client: s.HostPort(2379), peer: s.HostPort(2380), http: s.HostPort(2381), start: s.Start,
+			client: s.HostPort(2379), peer: s.HostPort(2380), http: s.HostPort(2381),
+			start: s.Start,
 		})
 	}
 	var err error

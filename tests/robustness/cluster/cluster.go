@@ -52,7 +52,7 @@ type Options struct {
 	// Latency delays everything between two nodes by this time, one way, from the start. A bare
 	// service has proxies for that.
 	Latency time.Duration
-	// Sites, unless nil, gives each node a site with this Link. This process must be attached to it.
+	// Sites, unless nil, gives each node a site with this Link. The process must be attached.
 	Sites *wan.Net
 	Link  wan.Link
 }

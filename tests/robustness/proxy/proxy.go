@@ -89,7 +89,8 @@ func (n *Net) ListenAt(id int, target func() (string, error), site *wan.Site) (s
 	if err != nil {
 		return "", err
 	}
-	return n.add(id, &nodeProxy{listener: l, dial: targetDialer(site.Dial, target), site: site}), nil
+	dial := targetDialer(site.Dial, target)
+	return n.add(id, &nodeProxy{listener: l, dial: dial, site: site}), nil
 }
 
 // proxyPort is the port of a proxy at a site.
