@@ -137,7 +137,7 @@ SLOW_TESTS = $$(bash tests/run/slow-tests pattern)
 unit-quick: need-go ## the tests beside the code, rules, vectors, bad disks and the simulator
 	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages unit-quick)
 
-e2e-quick: need-go ## README and manuals line by line, nodes that die and are replaced, enclaves
+e2e-quick: need-go ## README and manuals line by line, nodes that die and are replaced, simulated enclaves
 	@$(GOTEST) -timeout 30m -skip "$(SLOW_TESTS)" $$(bash tests/run/test-packages e2e-quick)
 
 slow: needs ## the tests that those two leave out: earlier releases, other targets, further tools
