@@ -29,7 +29,8 @@ var writeAPI = flag.Bool("write-api", false, "write the exported names of the re
 // built lists the packages that other people's programs are built with.
 var built = []string{
 	"node/app", "node/custom", "node/client", "node/attest/pin", "ledger", "ledger/receipt",
-	"ledger/audit", "ledger/scitt", "js-apps/apptest",
+	"ledger/audit", "ledger/scitt", "js-apps/apptest", "node/app/apptest", "ledger/proof",
+	"ledger/answer",
 }
 
 // builtIn returns those of built that a revision has.
@@ -94,6 +95,7 @@ func writeReleased(t *testing.T) {
 	lines := releasedExports(t, revision.First)
 	maps.Copy(lines, releasedExports(t, revision.Second))
 	maps.Copy(lines, releasedExports(t, revision.Third))
+	maps.Copy(lines, releasedExports(t, revision.Fourth))
 	fixture.Write(t, apiFile, strings.Join(slices.Sorted(maps.Keys(lines)), "\n")+"\n")
 }
 
