@@ -65,17 +65,15 @@ func TestACongestedFollowerTakesNoEntriesUntilItHasMemory(t *testing.T) {
 		time.Sleep(time.Minute)
 		fixture.Equal(t, m.Last(), before)
 		congested.Store(0)
-		time.Sleep(time.Second) // the full queue of the connection empties
 		fixture.Equal(t, c.write(1).View, view, "the view")
-		leader := c.primary().id
-		c.expectAgreement()
+		time.Sleep(time.Second)
 		c.net.set(func() {
-			for id, bytes := range c.net.appended {
-				if id != leader {
-					fixture.Equal(t, c.net.appended[m.id], bytes, "bytes, beside the other follower's")
-				}
+			fixture.Equal(t, len(c.net.appended), 2)
+			for _, bytes := range c.net.appended {
+				fixture.Equal(t, c.net.appended[m.id], bytes, "no entry came twice")
 			}
 		})
+		c.expectAgreement()
 	})
 }
 
