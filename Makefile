@@ -34,7 +34,7 @@ CHECKS     := needs-cgo --background lint race-quick --wait
 # those that only compute, and have no time limits. Those that need all cores run alone. The rest
 # need about one core each, and run in two lanes: after build, so that neither lane changes bin or
 # the explorer's engine under the other.
-WAITING    := years e2e slow robustness planted
+WAITING    := years sites e2e slow robustness planted
 COMPUTING  := mutations-virtual spin lint-modules lint-scripts onnx-bits vuln fuzz-quick onnx-cases \
               machine-firmware
 ALONE      := race-rest mutations-timed floods engine
@@ -147,8 +147,11 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 	@bash tests/run/ccf-python >/dev/null
 	@$(GOTEST) -timeout 30m -p $(E2E_JOBS) $$(bash tests/run/test-packages e2e)
 
-years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.4.0, 0.3.0 or 0.2.0 begins with that release
-	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -count=1 -v -timeout 30m
+years: need-go ## a consortium's life by the manual, with a power cut after each event: FOUNDER=0.4.0, 0.3.0 or 0.2.0 begins with that release, FIVE=1 has five nodes for a while, LINKS=100mbit,80ms runs it over slow links
+	$(GOTEST) ./tests/e2e/years -founder $(or $(FOUNDER),today) -five=$(or $(FIVE),0) -count=1 -v -timeout 30m
+
+sites: need-go ## each byte crosses each slow link once: large writes, a backup that catches up, small writes beside state (needs root)
+	$(GOTEST) -count=1 -timeout 30m $$(bash tests/run/test-packages sites)
 
 # tagged are the packages that have files for a build tag.
 tagged = $(sort $(addprefix ./,$(dir $(shell git grep -lE '^//go:build .*\b$(1)\b' -- '*.go'))))
@@ -192,7 +195,7 @@ mutations-timed: need-go
 spin: needs ## the model checker Spin searches all states of a model of recovery, also with each safeguard taken away
 	$(GOTEST) ./tests/spin -count=1 -timeout 30m
 
-robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off and without disks, under load
+robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off and without disks, under load: LINKS=100mbit,80ms runs them over slow links
 	$(GOTEST) ./tests/robustness -processes -count=1 -timeout 40m $(ROBUSTNESS_ARGS)
 
 planted: need-go ## bugs put into real nodes on purpose: a history must show one, and with SOAK=1 each
@@ -220,6 +223,8 @@ soak: storms powercuts damage ## what is run now and then, hours: 5000 simulatio
 	$(MAKE) years FOUNDER=0.4.0
 	$(MAKE) years FOUNDER=0.3.0
 	$(MAKE) years FOUNDER=0.2.0
+	$(MAKE) years FIVE=1 LINKS=100mbit,80ms
+	$(MAKE) robustness LINKS=100mbit,80ms
 	GO=$(GO) bash tests/run/engine 200000 $$(date +%s) 30m
 	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
 	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
@@ -261,7 +266,7 @@ BENCH = flags=$$(GO=$(GO) js-apps/runtime/engineflags) && $(GO) run $$flags ./te
 
 SECTIONS = all
 
-figures: needs build ## measure tests/bench/RESULTS.md, and write its tables and plots (30 minutes, 14 GB of disk): SECTIONS=a,b for some
+figures: needs build ## measure tests/bench/RESULTS.md, and write its tables and plots (root, 40 minutes, 14 GB of disk): SECTIONS=a,b for some
 	@$(BENCH) -sections $(SECTIONS) -page tests/bench/RESULTS.md $(BENCH_ARGS)
 
 bench-sections: needs build ## the same, but only print the tables and check their limits
