@@ -52,9 +52,7 @@ func (f *Follower) withShortcut(ctx context.Context) context.Context {
 func (f *Follower) markOwnSources() {
 	own := f.readOwnInterfaces()
 	for _, s := range f.listSources() {
-		isOwn := slices.ContainsFunc(own, func(i ownnode.Interface) bool {
-			return i.HasURL(s.String())
-		})
+		isOwn := ownnode.HasURL(own, s.String())
 		s.updateState(f, func(c *core.Source) { c.IsOwn = isOwn })
 	}
 }

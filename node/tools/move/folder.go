@@ -5,21 +5,26 @@ package move
 import (
 	"bytes"
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/founding"
+	"concordat/node/tools/ownnode"
 	"concordat/node/tools/seeds"
 	"concordat/node/transfer/catchup"
 )
@@ -33,8 +38,14 @@ const (
 	hintsFile = founding.NodeDir + "/ledger/" + catchup.SeatHintsName
 )
 
-// probeTimeout bounds one request or dial, and fetchTimeout how long the node's start is held up.
-const probeTimeout, fetchTimeout = 3 * time.Second, 10 * time.Second
+const (
+	// probeTimeout bounds a dial of this machine's own address, and the wait for its arrival.
+	probeTimeout = 3 * time.Second
+	// headStart is how long one node is asked alone, and silenceTimeout how long it may be silent.
+	headStart, silenceTimeout = time.Second, 6 * time.Second
+	// fetchTimeout bounds how long nodes that do answer can hold up the start of this one.
+	fetchTimeout = 30 * time.Second
+)
 
 // Folder is the path of an organisation's folder.
 type Folder string
@@ -68,37 +79,83 @@ func (f Folder) SaveBind(address, bind string) error {
 	return f.write(bindFile, encode(map[string]string{address: bind}))
 }
 
+// Outcome is what became of a move.
+type Outcome struct {
+	Note string // "" if there is nothing to say
+	// Trial is nil unless it is unknown whether this is the old machine or the new one.
+	Trial *Trial
+}
+
 // Prepare readies the folder of a node that does not run. It hands the node the known addresses,
-// and carries out or undoes a move. note says what became of that. While no node answers, the
-// configuration stays as it is. urls and cert add to what the node's own files say.
-func (f Folder) Prepare(ctx context.Context, urls []string, cert []byte) (note string, err error) {
+// and carries out or undoes a move. While no node answers, the configuration stays as it is. urls
+// and cert add to what the node's own files say.
+func (f Folder) Prepare(ctx context.Context, urls []string, cert []byte) (Outcome, error) {
 	ownCert := f.read(founding.NodeDir + "/service_cert.pem")
 	book := seeds.Book{Seeds: urls}
 	urls = book.URLs(f.readHints()...)
 	if ownCert == nil || len(urls) == 0 { // the node has yet to found or join its service
-		return "", nil
+		return Outcome{}, nil
 	}
 	if err := f.writeHints(urls); err != nil {
-		return "", err
+		return Outcome{}, err
+	}
+	own := ownnode.InFolder(string(f))
+	urls = slices.DeleteFunc(urls, func(url string) bool { return ownnode.HasURL(own, url) })
+	if len(urls) == 0 {
+		return Outcome{}, nil
 	}
 	service, err := client.New(client.Options{
 		URL: strings.Join(urls, ","), ServiceCert: slices.Concat(cert, []byte("\n"), ownCert),
-		Timeout: probeTimeout,
 	})
 	if err != nil {
-		return "", err
+		return Outcome{}, err
 	}
 	defer service.Close()
+	state := fetchFromAny(ctx, service, urls)
+	if state == nil {
+		return Outcome{}, nil // as after a power cut
+	}
+	outcome, err := f.follow(state, probePlace)
+	if outcome.Trial != nil {
+		outcome.Trial.service = service
+	}
+	return outcome, err
+}
+
+// fetchFromAny returns the state as the first node has it that answers and is not removed, or nil.
+// It gives each node a head start, and then asks the next one too, since dead machines are silent.
+func fetchFromAny(ctx context.Context, service *client.Client, urls []string) *State {
+	var all sync.WaitGroup
+	defer all.Wait()
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()
-	for _, url := range urls {
-		node := service.At(url)
-		state, err := Fetch(ctx, node)
-		if err == nil && !seeds.IsRemoved(ctx, node) {
-			return f.follow(state, probePlace)
+	results := make(chan *State, len(urls))
+	for asked, ended := 0, 0; ended < len(urls); {
+		if asked < len(urls) {
+			node := service.At(urls[asked])
+			all.Go(func() { results <- fetchUnlessRemoved(ctx, node) })
+			asked++
+		}
+		select {
+		case state := <-results:
+			if state != nil {
+				return state
+			}
+			ended++
+		case <-time.After(headStart):
 		}
 	}
-	return "", nil // as after a power cut
+	return nil
+}
+
+func fetchUnlessRemoved(ctx context.Context, node *client.Client) *State {
+	ctx, timer := silence.WithTimeout(ctx, silenceTimeout)
+	defer timer.Stop()
+	state, err := Fetch(ctx, node)
+	if err != nil || seeds.IsRemoved(ctx, node) || ctx.Err() != nil {
+		return nil
+	}
+	return state
 }
 
 func (f Folder) readHints() (urls []string) {
@@ -125,7 +182,8 @@ const (
 	here
 )
 
-// probePlace listens as an interface would, and dials its published address.
+// probePlace listens as an interface would, and sends a token to its published address. Others may
+// connect meanwhile, and another machine may answer there.
 func probePlace(i object) place {
 	l, err := net.Listen("tcp", boundAt(i))
 	if err != nil {
@@ -137,17 +195,28 @@ func probePlace(i object) place {
 		return unproven
 	}
 	defer out.Close()
-	_ = l.(*net.TCPListener).SetDeadline(time.Now().Add(probeTimeout)) // it is open
-	in, err := l.Accept()
-	if err != nil {
+	token, deadline := rand.Text(), time.Now().Add(probeTimeout)
+	if _, err := io.WriteString(out, token); err != nil {
 		return unproven
 	}
-	defer in.Close()
-	return here
+	_ = l.(*net.TCPListener).SetDeadline(deadline) // it is open
+	for {
+		in, err := l.Accept()
+		if err != nil {
+			return unproven
+		}
+		got := make([]byte, len(token))
+		_ = in.SetDeadline(deadline) // it is open
+		_, _ = io.ReadFull(in, got)  // a part is not the token
+		_ = in.Close()               // nothing was written
+		if string(got) == token {
+			return here
+		}
+	}
 }
 
 // follow makes the configuration fit the state. After a crash it can be repeated.
-func (f Folder) follow(s *State, probe func(object) place) (note string, err error) {
+func (f Folder) follow(s *State, probe func(object) place) (Outcome, error) {
 	current := parseConfiguration(f.read(founding.NodeConfigFile))
 	before, operator := parseConfiguration(f.read(beforeFile)), f.Operator()
 	hasSeat := func(c configuration) bool {
@@ -160,34 +229,63 @@ func (f Folder) follow(s *State, probe func(object) place) (note string, err err
 	case m != nil && current.interfaceAt(m.From) != nil:
 		return f.carryOut(&m.Move, current, current, probe)
 	case hasSeat(current):
-		return "", os.RemoveAll(filepath.Join(string(f), beforeFile))
+		return Outcome{}, os.RemoveAll(filepath.Join(string(f), beforeFile))
 	case m != nil && before.interfaceAt(m.From) != nil:
 		return f.carryOut(&m.Move, current, before, probe)
 	case hasSeat(before):
-		return "the move was cancelled: the node returns to " + publishedAt(before.interfaces()[0]),
-			f.write(founding.NodeConfigFile, encode(current.withPlaceOf(before)))
+		note := "the move was cancelled: the node returns to " + publishedAt(before.interfaces()[0])
+		return Outcome{Note: note}, f.writePlace(before)
 	}
-	return "", nil
+	return Outcome{}, nil
+}
+
+// writePlace gives the node's configuration the addresses and names of another one.
+func (f Folder) writePlace(other configuration) error {
+	current := parseConfiguration(f.read(founding.NodeConfigFile))
+	if current == nil {
+		return fmt.Errorf("%s cannot be read", founding.NodeConfigFile)
+	}
+	next := encode(current.withPlaceOf(other))
+	if bytes.Equal(next, encode(current)) {
+		return nil
+	}
+	return f.write(founding.NodeConfigFile, next)
 }
 
 // carryOut leaves the node where it is if this is the old machine, which may just have rebooted.
+// Where nothing shows which machine it is, the node begins a trial with the address that it has.
 func (f Folder) carryOut(m *tables.Move, current, old configuration,
-	probe func(object) place) (note string, err error) {
+	probe func(object) place) (Outcome, error) {
 	var binds map[string]string
 	_ = json.Unmarshal(f.read(bindFile), &binds) // without it the default counts
 	to, err := founding.NewAddresses(m.Address, m.PeerAddress, binds[m.Address])
 	if err != nil {
-		return "", fmt.Errorf("the move that members accepted: %w", err)
+		return Outcome{}, fmt.Errorf("the move that members accepted: %w", err)
 	}
 	next := current.withPlaceOf(old)
 	next.relocate(m.From, to)
-	found := probe(next.interfaceAt(m.Address))
-	if found == elsewhere || found == unproven && probe(old.interfaceAt(m.From)) == here {
-		return fmt.Sprintf("the node does not move yet, because this machine cannot serve %s: free that port, take this folder to that machine, or behind NAT repeat `concordat node move` with --bind", m.Address), nil
+	atNew, atOld := probe(next.interfaceAt(m.Address)), elsewhere
+	if atNew == unproven {
+		atOld = probe(old.interfaceAt(m.From))
+	}
+	stays := Outcome{Note: fmt.Sprintf("the node does not move yet, because this machine cannot serve %s: free that port, take this folder to that machine, or behind NAT repeat `concordat node move` with --bind", m.Address)}
+	switch {
+	case atNew == elsewhere:
+		return stays, nil
+	case atOld == here:
+		return stays, f.writePlace(old)
 	}
 	if err := f.write(beforeFile, encode(old)); err != nil {
-		return "", err
+		return Outcome{}, err
 	}
-	return fmt.Sprintf("the node moves from %s to %s", m.From, m.Address),
-		f.write(founding.NodeConfigFile, encode(next))
+	outcome := Outcome{Note: fmt.Sprintf("the node moves from %s to %s", m.From, m.Address)}
+	if atOld != unproven {
+		return outcome, f.writePlace(next)
+	}
+	outcome.Trial = &Trial{folder: f, move: *m, tried: next, other: old}
+	if current.interfaceAt(m.From) != nil {
+		outcome.Trial.tried, outcome.Trial.other = old, next
+		outcome.Note = fmt.Sprintf("this machine reaches neither %s nor %s, as behind NAT: the node starts at the first, and moves if the primary does not reach it there", m.From, m.Address)
+	}
+	return outcome, f.writePlace(outcome.Trial.tried)
 }

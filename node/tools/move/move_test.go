@@ -69,23 +69,25 @@ func TestARemovedNodeUndoesNoMove(t *testing.T) {
 		}).URL
 	}
 	urls := []string{serveOldSeat(tables.NodeRetired)}
-	fixture.Returns(f.Prepare(t.Context(), urls, nil))(t, "")
+	fixture.Returns(f.Prepare(t.Context(), urls, nil))(t, Outcome{})
 	fixture.Contains(t, f.read(founding.NodeConfigFile), `"new:5"`)
 	urls = append(urls, serveOldSeat(tables.NodeTrusted))
-	fixture.Contains(t, fixture.Must(f.Prepare(t.Context(), urls, nil))(t), "was cancelled")
+	fixture.Contains(t, fixture.Must(f.Prepare(t.Context(), urls, nil))(t).Note, "was cancelled")
 }
 
 func TestTheOldMachineKeepsItsNode(t *testing.T) {
 	for places, moves := range map[[2]place]bool{
 		{here, elsewhere}: false, {here, unproven}: false, {elsewhere, elsewhere}: false,
-		{here, here}: true, {unproven, unproven}: true,
+		{unproven, unproven}: false, {unproven, elsewhere}: false,
+		{here, here}: true, {unproven, here}: true, {elsewhere, unproven}: true,
 	} {
 		f, s := newFolder(t)
 		s.allow("new")
-		fixture.Must(f.follow(s, func(i object) place {
+		outcome := fixture.Must(f.follow(s, func(i object) place {
 			return map[string]place{"old:1": places[0], "new:5": places[1]}[publishedAt(i)]
 		}))(t)
 		fixture.Equal(t, string(f.read(founding.NodeConfigFile)) != original, moves, places)
+		fixture.Equal(t, outcome.Trial != nil, places == [2]place{unproven, unproven}, places)
 	}
 	taken := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer taken.Close()

@@ -34,13 +34,19 @@ type Interface struct {
 	Bind      string `json:"bind_address"`
 }
 
-// HasURL reports whether an address as https://HOST:PORT is the published one.
-func (i Interface) HasURL(url string) bool {
-	return strings.EqualFold(strings.TrimRight(url, "/"), "https://"+i.Published)
+// HasURL reports whether some interface has published an address, given as https://HOST:PORT.
+func HasURL(list []Interface, url string) bool {
+	return indexOf(list, strings.TrimPrefix(strings.TrimRight(url, "/"), "https://")) >= 0
+}
+
+func indexOf(list []Interface, published string) int {
+	return slices.IndexFunc(list, func(i Interface) bool {
+		return strings.EqualFold(i.Published, published)
+	})
 }
 
 // InFolder returns the interfaces of the node in an organisation's folder, none if it has no node.
-func InFolder(dir string) (list []Interface) {
+func InFolder(dir string) []Interface {
 	text, err := textfile.ReadBounded(filepath.Join(dir, ConfigFile), textfile.MaxTextSize)
 	if err != nil {
 		return nil
@@ -49,6 +55,11 @@ func InFolder(dir string) (list []Interface) {
 	if err != nil {
 		return nil // the node reports that
 	}
+	return InConfig(c)
+}
+
+// InConfig returns the interfaces of a configuration.
+func InConfig(c *config.Node) (list []Interface) {
 	for _, name := range slices.Sorted(maps.Keys(c.Network.RPC)) {
 		i := c.Network.RPC[name]
 		list = append(list, Interface{cmp.Or(i.Published, i.Bind), i.Bind})
@@ -112,7 +123,7 @@ type dialer struct {
 
 func (d *dialer) dial(ctx context.Context, address string) net.Conn {
 	list := d.find()
-	at := slices.IndexFunc(list, func(i Interface) bool { return i.HasURL("https://" + address) })
+	at := indexOf(list, address)
 	if at < 0 {
 		return nil
 	}

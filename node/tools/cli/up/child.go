@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"sync"
 	"syscall"
 	"time"
 
@@ -31,6 +32,9 @@ type child struct {
 	name string
 	// command returns the command for one start, made with exec.CommandContext.
 	command func(context.Context) (*exec.Cmd, error)
+	// prepare, unless nil, runs before each start. It may return a function to run beside the
+	// process, which reports whether that must be stopped and started again.
+	prepare func(context.Context) (watch func(context.Context) (restart bool))
 	// mustStart: a first start that fails by itself is not repeated.
 	mustStart bool
 	say       func(format string, args ...any)
@@ -41,10 +45,12 @@ func (c *child) supervise(ctx context.Context) error {
 	backoff := retry.Backoff{Min: minRestartDelay, Max: maxRestartDelay}
 	for isFirst := true; ; isFirst = false {
 		began := time.Now()
-		err := c.runOnce(ctx)
+		err := c.runWatched(ctx)
 		switch {
 		case ctx.Err() != nil:
 			return err
+		case err == nil: // it was stopped for a restart
+			continue
 		case time.Since(began) >= settleDelay:
 			backoff.Reset()
 		case isFirst && c.mustStart && !errors.Is(err, errEnded):
@@ -56,6 +62,25 @@ func (c *child) supervise(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+// runWatched is runOnce with the child's preparation.
+func (c *child) runWatched(ctx context.Context) error {
+	var watcher sync.WaitGroup
+	defer watcher.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	if c.prepare == nil {
+		return c.runOnce(ctx)
+	}
+	if watch := c.prepare(ctx); watch != nil {
+		watcher.Go(func() {
+			if watch(ctx) {
+				stop()
+			}
+		})
+	}
+	return c.runOnce(ctx)
 }
 
 // errEnded means that somebody else stopped or killed a process.

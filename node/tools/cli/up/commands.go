@@ -78,9 +78,6 @@ func (s *Site) newCommand(ctx context.Context, line []string) (cmd *exec.Cmd, er
 
 // nodeCommand keeps the terminal's signals from the node, since they would kill an enclave.
 func (s *Site) nodeCommand(ctx context.Context, more []string) (*exec.Cmd, error) {
-	if len(more) == 0 {
-		s.prepareNode(ctx)
-	}
 	cmd, err := s.newCommand(ctx, slices.Concat(s.nodeLine, more))
 	if err != nil {
 		return nil, err

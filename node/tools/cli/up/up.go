@@ -213,7 +213,7 @@ func (s *Site) runFirstBoot(ctx context.Context, first *FirstBoot) error {
 		first.AwaitEnd(ctx)
 		stop()
 	}()
-	err := s.newNode(first.Args).runOnce(ctx)
+	err := s.newNode(first.Args).runWatched(ctx)
 	stop()
 	<-awaited
 	if err != nil {
@@ -223,9 +223,13 @@ func (s *Site) runFirstBoot(ctx context.Context, first *FirstBoot) error {
 }
 
 func (s *Site) newNode(args []string) *child {
-	return &child{name: "node", say: s.say, command: func(ctx context.Context) (*exec.Cmd, error) {
+	node := &child{name: "node", say: s.say, command: func(ctx context.Context) (*exec.Cmd, error) {
 		return s.nodeCommand(ctx, args)
 	}}
+	if len(args) == 0 {
+		node.prepare = s.prepareNode
+	}
+	return node
 }
 
 func (s *Site) say(format string, args ...any) {

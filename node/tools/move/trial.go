@@ -1,0 +1,82 @@
+// trial.go finds out on which machine a folder is, where neither machine reaches its own address.
+// The primary dials each node that asks for a seat, so it can tell.
+
+package move
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger/base/retry"
+	"concordat/node/client"
+)
+
+const (
+	// trialInterval is the time between two questions to the service during a trial.
+	trialInterval = time.Second
+	// trialFailures is how often in a row the primary must say that it does not reach the node. A
+	// router may come up a little later than the machine behind it.
+	trialFailures = 15
+	// askingTimeout is how long a node counts as asking for a seat after its last request.
+	askingTimeout = 10 * time.Second
+)
+
+// Trial is a start of the node at one of the two addresses of an open move.
+type Trial struct {
+	folder Folder
+	move   tables.Move
+	// tried is the configuration of this start, and other the one with the other address.
+	tried, other configuration
+	service      *client.Client
+}
+
+// Await watches the node that was started for the trial. If the primary does not reach it, Await
+// gives the configuration the other address, and returns a note: the node must start again then. It
+// returns "" once the move is over, or when the context ends.
+func (t *Trial) Await(ctx context.Context) (note string, err error) {
+	defer t.service.Close()
+	operator := t.folder.Operator()
+	for failures := 0; failures < trialFailures; {
+		if retry.Sleep(ctx, trialInterval) != nil {
+			return "", nil
+		}
+		switch isOpen, isMissed, err := t.observe(ctx, operator); {
+		case err == nil && !isOpen:
+			return "", nil
+		case err == nil && isMissed:
+			failures++
+		default:
+			failures = 0
+		}
+	}
+	from, to := t.move.From, t.move.Address
+	if t.tried.interfaceAt(from) == nil {
+		from, to = to, from
+	}
+	return fmt.Sprintf("the primary does not reach the node at %s, so it tries %s", from, to),
+		t.folder.writePlace(t.other)
+}
+
+// observe reports whether the move is still open, and whether the primary fails to dial a node of
+// the operator that asks for a seat.
+func (t *Trial) observe(ctx context.Context, operator string) (isOpen, isMissed bool, err error) {
+	var state State
+	if err := t.service.GetJSON(ctx, "/node/network/vacant_seats", &state); err != nil {
+		return false, false, err
+	}
+	type node struct {
+		Operator     string
+		Unreachable  bool
+		SilentMillis *int64 `json:"last_received_ms"`
+	}
+	var lag struct{ Nodes []node }
+	err = t.service.GetJSON(ctx, "/node/network/lag", &lag)
+	m := state.MoveOf(operator)
+	return m != nil && m.Move == t.move, slices.ContainsFunc(lag.Nodes, func(n node) bool {
+		return n.Operator == operator && n.Unreachable &&
+			n.SilentMillis != nil && *n.SilentMillis < askingTimeout.Milliseconds()
+	}), err
+}
