@@ -37,6 +37,7 @@ func (n *Node) Warnings() []string {
 			}
 		}
 	}
+	list = append(list, n.NameWarnings()...)
 	return append(list, n.shortValidityWarnings()...)
 }
 

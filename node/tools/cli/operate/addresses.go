@@ -25,6 +25,10 @@ func checkAddresses(ctx context.Context, m *Machine, c *config.Node, report repo
 			report(Warning, "%s: %s: set the host of its bind_address to 0.0.0.0", key, problem)
 		}
 	}
+	for _, warning := range c.NameWarnings() {
+		good = false
+		report(Warning, "%s", warning)
+	}
 	if good {
 		peer := c.Network.NodeToNode
 		report(OK, "firewalls and NAT were not checked: a node that joins stays Pending until the primary reaches it at %s",

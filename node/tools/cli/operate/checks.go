@@ -59,6 +59,10 @@ type Machine struct {
 	Confine func(*config.Node) error
 	// ProbeCollateral probes a server of Intel's collateral.
 	ProbeCollateral func(ctx context.Context, url string) error
+	// ListOtherNodes returns the other nodes as https://HOST:PORT. The configuration may be nil.
+	ListOtherNodes func(context.Context, *config.Node) []string
+	// RoundTrip measures the round trip to one of them. Several goroutines call it at once.
+	RoundTrip func(ctx context.Context, url string) (time.Duration, error)
 }
 
 // reportFunc records one finding of a check.
@@ -82,6 +86,7 @@ var machineChecks = []machineCheck{
 	{"files", true, checkFiles},
 	{"certificates", true, checkCertificates},
 	{"collateral", true, checkCollateral},
+	{"links", false, checkLinks},
 }
 
 // RunChecks runs all checks. c is nil for none that needs a configuration.

@@ -37,6 +37,15 @@ func healthyMachine(t *testing.T) *Machine {
 		Confine:         func(*config.Node) error { return nil },
 		ReadBounded:     func(string) ([]byte, error) { return cert, nil },
 		ProbeCollateral: func(context.Context, string) error { return nil },
+		ListOtherNodes: func(_ context.Context, c *config.Node) []string {
+			if c == nil {
+				return nil
+			}
+			return []string{"https://b:2"}
+		},
+		RoundTrip: func(context.Context, string) (time.Duration, error) {
+			return 300 * time.Millisecond, nil
+		},
 		Resolve: func(context.Context, string, string) ([]netip.Addr, error) {
 			return nil, errors.New("no DNS")
 		},
@@ -50,6 +59,7 @@ func joinConfig() *config.Node {
 	c.Command.Type, c.Command.ServiceCert = "Join", "service.pem"
 	c.Ledger.FreeWarning.Bytes, c.Ledger.FreeReserve.Bytes = 4<<30, 1<<30
 	c.Attestation.PCCS = "https://cache.example"
+	c.Consensus.ElectionTimeout.Duration = 3 * time.Second
 	c.Output.PID, c.NodeDataFile = "node.pid", "data.json"
 	return c
 }
@@ -81,6 +91,15 @@ func TestFindings(t *testing.T) {
 	}{
 		{"platform", Fault, "broken", func(m *Machine, _ *config.Node) {
 			m.Platform = func(platform.Kind) (platform.Kind, error) { return "", broken }
+		}},
+		{"links", Warning, "election_timeout to at least 3s", func(_ *Machine, c *config.Node) {
+			c.Consensus.ElectionTimeout.Duration = time.Second
+		}},
+		{"links", Warning, "b:2 was not measured: broken", func(m *Machine, _ *config.Node) {
+			m.RoundTrip = func(context.Context, string) (time.Duration, error) { return 0, broken }
+		}},
+		{"addresses", Warning, `add "dNSName:a"`, func(_ *Machine, c *config.Node) {
+			c.NodeCertificate.SANs = []string{"dNSName:ledger.example.com"}
 		}},
 		{"platform", Warning, "keep secrets only on", func(m *Machine, _ *config.Node) {
 			m.Platform = func(platform.Kind) (platform.Kind, error) { return platform.Virtual, nil }

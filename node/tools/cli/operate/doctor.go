@@ -46,7 +46,8 @@ func (p Doctor) Command() *cobra.Command {
 		Use:   "doctor",
 		Short: "Examine this machine before a node starts on it",
 		Long: "Checks the platform, the clock and the disk. With a configuration file it also checks that its addresses are free, that its files can be read,\n" +
-			"and that its certificates are valid for long enough. It asks another machine only if the configuration names a server of its own for Intel's collateral.\n" +
+			"and that its certificates are valid for long enough. It measures the round trip to each other node of the configuration's or\n" +
+			"the folder's service. Apart from those it asks only a server for Intel's collateral that the configuration names.\n" +
 			"The exit code is 1 if something keeps a node from starting.",
 		Example: "  concordat doctor\n  concordat doctor --config config.json --output json",
 		Args:    cmdutil.ExactArgs(0, "no arguments"),
@@ -110,6 +111,7 @@ func (p Doctor) localMachine(ports *boundPorts) *Machine {
 		ReadBounded: func(name string) ([]byte, error) {
 			return textfile.ReadBounded(name, maxFileBytes)
 		},
+		ListOtherNodes: listOtherNodes, RoundTrip: measureRoundTrip,
 		ProbeCollateral: func(ctx context.Context, url string) error {
 			return (&fetch.Fetcher{Now: time.Now}).ProbePCCS(ctx, url)
 		},
