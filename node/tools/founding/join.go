@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/tools/seeds"
 )
@@ -73,9 +74,10 @@ func (f *Folder) HasAccepted(inv *Invitation) bool {
 }
 
 // Join verifies the service of an invitation, pins it and activates the member. It writes the
-// node's folder, unless at is nil. It waits for the service until a deadline, unless that is zero.
+// node's folder, unless at is nil. It gives up when the service has sent nothing new for a
+// timeout, unless that is zero.
 func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Actor,
-	deadline time.Time) error {
+	timeout time.Duration) error {
 	if err := f.CheckInvitation(inv); err != nil {
 		return err
 	}
@@ -87,7 +89,7 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 		return err
 	}
 	defer s.close()
-	if err := s.poll(ctx, deadline, func(context.Context) error { return nil }); err != nil {
+	if err := s.poll(ctx, timeout, func(context.Context) error { return nil }); err != nil {
 		return err
 	}
 	if !f.HasAccepted(inv) {
@@ -106,7 +108,7 @@ func (f *Folder) Join(ctx context.Context, inv *Invitation, at *Addresses, a Act
 	if err := f.pin(s.serviceCert); err != nil {
 		return err
 	}
-	if err := s.poll(ctx, deadline, s.activate); err != nil || !s.isOpen() {
+	if err := s.poll(ctx, timeout, s.activate); err != nil || !s.isOpen() {
 		return err
 	}
 	return f.finish(s)
@@ -140,7 +142,7 @@ func (f *Folder) restoreNode(ctx context.Context, inv *Invitation, at *Addresses
 	return f.writeNode(joinerFiles(&inv.Charter, *at, target, string(trusted)))
 }
 
-// probeTimeout bounds the wait for a machine that is off, and so does not even refuse.
+// probeTimeout bounds the silence of a machine that is off, and so does not even refuse.
 const probeTimeout = 5 * time.Second
 
 // isOpenAt reports whether a node is part of the trusted service, and that is open.
@@ -150,8 +152,8 @@ func isOpenAt(ctx context.Context, url string, trusted []byte) bool {
 		return false
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, probeTimeout)
+	defer timer.Stop()
 	info, err := c.ServiceInfo(ctx)
 	return err == nil && info.Status == "Open" && !seeds.IsRemoved(ctx, c)
 }
@@ -170,7 +172,7 @@ func (f *Folder) Complete(ctx context.Context, inv *Invitation, a Actor) error {
 	defer s.close()
 	pin := func(context.Context) error { return f.pin(s.serviceCert) }
 	for _, step := range []func(context.Context) error{pin, s.open} {
-		if err := s.poll(ctx, time.Time{}, step); err != nil {
+		if err := s.poll(ctx, 0, step); err != nil {
 			return err
 		}
 	}

@@ -32,6 +32,28 @@ type Addresses struct {
 	RPC, Peer         string
 	rpcBind, peerBind string
 	isBindGiven       bool
+	// otherNames are further hosts for the node's certificate, with commas between them.
+	otherNames string
+}
+
+// certificateSection returns node_certificate. Its subject_alt_names take the place of the
+// published host, so they begin with that.
+func (a Addresses) certificateSection(days int) object {
+	section := object{"initial_validity_days": days}
+	if a.otherNames == "" {
+		return section
+	}
+	own, _, _ := net.SplitHostPort(a.RPC) // it has been validated
+	var names []string
+	for host := range strings.SplitSeq(own+","+a.otherNames, ",") {
+		kind := "dNSName:"
+		if _, err := netip.ParseAddr(host); err == nil {
+			kind = "iPAddress:"
+		}
+		names = append(names, kind+host)
+	}
+	section["subject_alt_names"] = names
+	return section
 }
 
 // Binds returns where the node listens for clients, and for other nodes.
@@ -59,7 +81,10 @@ func NewAddresses(rpc, peer, bind string) (Addresses, error) {
 	if err != nil {
 		return Addresses{}, fmt.Errorf("--peer-address: %w", err)
 	}
-	a := Addresses{rpc, peer, defaultBind(host, port), defaultBind(peerHost, peerPort), bind != ""}
+	a := Addresses{
+		RPC: rpc, Peer: peer, isBindGiven: bind != "",
+		rpcBind: defaultBind(host, port), peerBind: defaultBind(peerHost, peerPort),
+	}
 	if port == peerPort { // only the hosts tell the two apart
 		a = a.bindPublished()
 	}
@@ -200,7 +225,7 @@ func nodeConfig(c *Charter, at Addresses, name string, section object) object {
 			"certificate_file": inNode(operatorCertFile),
 			"private_key_file": inNode(operatorKeyFile),
 		},
-		"node_certificate": object{"initial_validity_days": days},
+		"node_certificate": at.certificateSection(days),
 		"ledger":           object{"directory": inNode("ledger"), "state_directory": inNode("state")},
 		"snapshots": object{
 			"directory": inNode("snapshots"), "backup_fetch": object{"enabled": true},

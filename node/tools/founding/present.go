@@ -189,10 +189,10 @@ func addressesOf(n *tables.NodeInfo) *Addresses {
 	if _, _, err := splitAddress(rpc.PublishedAddress); err != nil {
 		return nil
 	}
-	return &Addresses{
+	return new(Addresses{
 		RPC: rpc.PublishedAddress, Peer: cmp.Or(peer.PublishedAddress, peer.BindAddress),
 		rpcBind: rpc.BindAddress, peerBind: peer.BindAddress, isBindGiven: true,
-	}
+	}.WithNames(requestedHosts(n)))
 }
 
 // SeatOf returns the addresses of an organisation's seat, nil if it has none.

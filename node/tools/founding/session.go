@@ -57,13 +57,17 @@ type session struct {
 }
 
 // poll reads the ledger and calls step, until that succeeds or fails for good. It stops waiting
-// after a deadline, unless that is zero.
-func (s *session) poll(ctx context.Context, deadline time.Time,
+// when the ledger has not grown for a timeout, unless that is zero.
+func (s *session) poll(ctx context.Context, timeout time.Duration,
 	step func(context.Context) error) error {
 	backoff, said := retry.Backoff{Min: minPollDelay, Max: maxPollDelay}, ""
-	for {
+	for grownAt := time.Now(); ; {
 		before := s.signed
 		err := s.refresh(ctx)
+		if s.signed != before {
+			grownAt = time.Now()
+			backoff.Reset()
+		}
 		if err == nil && (s.signed >= s.awaited || s.isOpen()) {
 			err = step(ctx)
 		} else if err == nil {
@@ -74,14 +78,11 @@ func (s *session) poll(ctx context.Context, deadline time.Time,
 		case err != nil && ctx.Err() != nil:
 			return ctx.Err()
 		case errors.Is(err, errActed):
-		case !waits, !deadline.IsZero() && time.Now().After(deadline):
+		case !waits, timeout > 0 && time.Since(grownAt) > timeout:
 			return err
 		case err.Error() != said:
 			said = err.Error()
 			s.Say(said)
-		}
-		if s.signed != before {
-			backoff.Reset()
 		}
 		if err := backoff.Sleep(ctx); err != nil {
 			return err

@@ -92,10 +92,10 @@ func (f *Folder) NodeAddresses() (*Addresses, error) {
 	if rpc.Bind == "" {
 		return nil, fmt.Errorf("%s has no %s: move it away, and this command writes another", NodeConfigFile, rpcInterface)
 	}
-	return &Addresses{
+	return new(Addresses{
 		RPC: cmp.Or(rpc.Published, rpc.Bind), Peer: cmp.Or(peer.Published, peer.Bind),
 		rpcBind: rpc.Bind, peerBind: peer.Bind,
-	}, nil
+	}.WithNames(configuredHosts(c.NodeCertificate.SANs))), nil
 }
 
 // IsSame reports whether a node has the same addresses with both.

@@ -14,11 +14,13 @@ import (
 
 	"concordat/governance/history/replay"
 	"concordat/ledger/base/atomicfile"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
 	evidence "concordat/node/attest"
 	"concordat/node/attest/dcap"
 	"concordat/node/cluster"
 	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/founding"
 )
@@ -33,6 +35,7 @@ type audit struct {
 	allow  []string
 	// remembers: it writes a memory, which recover approve needs.
 	remembers bool
+	say       func(string) // tells how a long audit is doing
 
 	// The results of run.
 	present  *founding.Present
@@ -71,7 +74,7 @@ func (x *audit) follow(ctx context.Context, from follow.Source) error {
 	scripts.VerifySNP(cluster.ScriptVerifier(cluster.Verifiers(evidence.FormatSNP, time.Now)))
 	f, err := follow.Open(ctx, follow.Options{
 		Dir: x.dir(), Sources: []follow.Source{from}, ServiceCert: x.anchor, MACKey: key,
-		Replay: scripts, Verify: x.newPolicy().VerifyNode,
+		Replay: scripts, Verify: x.newPolicy().VerifyNode, OnTransfer: x.say,
 	})
 	if err != nil {
 		return err
@@ -91,10 +94,11 @@ func (x *audit) newPolicy() *attest.Policy {
 }
 
 func (x *audit) read(ctx context.Context, f *follow.Follower) (err error) {
-	if err := f.CatchUp(ctx); err != nil {
+	err = f.CatchUp(ctx)
+	x.progress, x.head = f.Progress(), f.Head()
+	if err != nil {
 		return err
 	}
-	x.progress, x.head = f.Progress(), f.Head()
 	if x.head == nil {
 		return fmt.Errorf("%w: this ledger has no signature", founding.ErrRefused)
 	}
@@ -139,8 +143,9 @@ func (x *audit) discard() {
 // defaultFollowerDir is where `init member` has the follower.
 const defaultFollowerDir = "follower"
 
-func newAudit(folder *founding.Folder, allow []string) *audit {
+func newAudit(a *cmdutil.App, folder *founding.Folder, allow []string) *audit {
 	x := &audit{followerDir: defaultFollowerDir, allow: allow}
+	x.say = func(text string) { fmt.Fprintln(a.Err, escape.Line(text)) }
 	if folder != nil {
 		x.followerDir = cmp.Or(folder.Profile.Memory, x.followerDir)
 		x.anchor, x.allow = folder.TrustedCert(), slices.Concat(allow, folder.Profile.Allow)

@@ -191,4 +191,7 @@ func writeNextCommands(w io.Writer, code *founding.Code, at *founding.Addresses)
 
 func writeAddresses(w io.Writer, at *founding.Addresses) {
 	fmt.Fprintf(w, "your node must be reachable at %s, and for other nodes at %s\n", at.RPC, at.Peer)
+	if names := at.OtherNames(); len(names) > 0 {
+		fmt.Fprintf(w, "its certificate also has %s\n", strings.Join(names, " and "))
+	}
 }

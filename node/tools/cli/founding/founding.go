@@ -86,7 +86,7 @@ func withExitCode(err error) error {
 }
 
 // addressFlags say where an organisation's node is.
-type addressFlags struct{ rpc, peer, bind string }
+type addressFlags struct{ rpc, peer, bind, balancer string }
 
 func (f *addressFlags) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&f.rpc, "address", "", "HOST:PORT at which clients and members reach your node")
@@ -94,6 +94,8 @@ func (f *addressFlags) addFlags(c *cobra.Command) {
 		"HOST:PORT at which other nodes reach it (default: the same host, and the port plus 1000)")
 	c.Flags().StringVar(&f.bind, "bind", "",
 		"HOST or HOST:PORT to listen at, as behind NAT (default: all interfaces for a name other than localhost if the two ports differ, else that address)")
+	c.Flags().StringVar(&f.balancer, "balancer", "",
+		"HOST of a load balancer that passes TLS through, or several with commas; your node's certificate then has it beside its own")
 }
 
 var errNoAddress = cmdutil.Usagef("say where others reach your node: --address HOST:PORT")
@@ -101,17 +103,33 @@ var errNoAddress = cmdutil.Usagef("say where others reach your node: --address H
 // forFolder returns the addresses of the folder's node, or else of the flags, or else nil. The
 // folder may be nil.
 func (f *addressFlags) forFolder(folder *founding.Folder) (at *founding.Addresses, err error) {
-	if *f != (addressFlags{}) {
+	balancers, err := founding.ParseBalancers(f.balancer)
+	if err != nil {
+		return nil, cmdutil.UsageError(err)
+	}
+	if f.rpc+f.peer+f.bind != "" {
 		at, err = f.parse()
 	}
 	if err != nil || folder == nil || !folder.HasNode() {
 		return at, err
 	}
 	own, err := folder.NodeAddresses()
-	if err == nil && at != nil && !at.IsSame(*own) {
+	if err == nil && (at != nil && !at.IsSame(*own) || !own.HasNames(balancers)) {
 		return nil, cmdutil.Usagef("%s has other addresses: leave yours out; or, if that node has no seat, stop it and remove that file", founding.NodeConfigFile)
 	}
 	return own, err
+}
+
+// withSeat completes the result of forFolder by the organisation's seat. Both may be nil.
+func (f *addressFlags) withSeat(at, seat *founding.Addresses) *founding.Addresses {
+	balancers, _ := founding.ParseBalancers(f.balancer) // forFolder has refused bad ones
+	switch {
+	case at != nil:
+		return new(at.InheritNames(seat))
+	case seat != nil && len(balancers) > 0:
+		return new(seat.WithNames(balancers))
+	}
+	return seat
 }
 
 func (f *addressFlags) parse() (*founding.Addresses, error) {
@@ -122,7 +140,11 @@ func (f *addressFlags) parse() (*founding.Addresses, error) {
 	if err != nil {
 		return nil, cmdutil.UsageError(err)
 	}
-	return &at, nil
+	balancers, err := founding.ParseBalancers(f.balancer)
+	if err != nil {
+		return nil, cmdutil.UsageError(err)
+	}
+	return new(at.WithNames(balancers)), nil
 }
 
 // programDigest returns the host data of a virtual node that this program runs.

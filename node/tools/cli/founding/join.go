@@ -110,6 +110,8 @@ func (f *joinFlags) nodeAddresses(folder *founding.Folder, inv *founding.Invitat
 	switch {
 	case founds && f.rpc != "" && f.rpc != inv.Address:
 		return nil, cmdutil.Usagef("you are the founder, and your node is at %s: leave --address out", inv.Address)
+	case founds && f.balancer != "":
+		return nil, cmdutil.Usagef("you are the founder: give --balancer to `concordat init service`")
 	case founds, accepted && f.addressFlags == addressFlags{}:
 		return nil, nil
 	case f.rpc == inv.Address && inv.Founder != folder.Card.Name:
@@ -144,11 +146,11 @@ func (a app) runJoin(ctx context.Context, f *joinFlags, files credential.Reader,
 	if err != nil {
 		return err
 	}
-	var deadline time.Time
-	if !f.wait {
-		deadline = time.Now().Add(joinTimeout)
+	timeout := joinTimeout
+	if f.wait {
+		timeout = 0
 	}
-	if err := folder.Join(ctx, inv, at, actor, deadline); err != nil {
+	if err := folder.Join(ctx, inv, at, actor, timeout); err != nil {
 		return err
 	}
 	code := a.adviseCode(ctx, folder, &inv.Code, actor.PastVerifier)

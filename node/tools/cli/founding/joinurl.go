@@ -38,6 +38,11 @@ type lateJoin struct {
 	files  credential.Reader
 	member *client.Member
 	at     *founding.Addresses
+
+	// isInterrupted: the last audit ended early for no fault in the ledger.
+	isInterrupted bool
+	// deadline is when join stops waiting. It moves on while an interrupted audit advances.
+	deadline time.Time
 }
 
 // ParseURLs reads the addresses of nodes, separated by commas.
@@ -62,7 +67,7 @@ func (a app) newLateJoin(f *joinFlags, files credential.Reader,
 	if j.kept, err = openKept(a.App, files); err != nil {
 		return nil, err
 	}
-	j.audit = newAudit(j.folder, f.allow)
+	j.audit = newAudit(a.App, j.folder, f.allow)
 	if f.fingerprint != "" {
 		j.told, err = cmdutil.ParseHex("--fingerprint", f.fingerprint, founding.FingerprintDigits)
 	} else if j.anchor == nil && j.bare == nil {
@@ -91,8 +96,12 @@ func (a app) runJoinURL(ctx context.Context, f *joinFlags, files credential.Read
 	if err != nil {
 		return err
 	}
+	err = j.poll(ctx)
+	if err != nil && j.isInterrupted {
+		return err // the next run goes on with the copy
+	}
 	defer j.discard()
-	if err := j.poll(ctx); err != nil {
+	if err != nil {
 		return err
 	}
 	if _, err := j.adopt(j.folder); err != nil {
@@ -107,7 +116,8 @@ func (a app) runJoinURL(ctx context.Context, f *joinFlags, files credential.Read
 
 // poll asks the nodes in turn, since each may be down or behind.
 func (j *lateJoin) poll(ctx context.Context) error {
-	deadline, said := time.Now().Add(joinTimeout), map[string]bool{}
+	j.deadline = time.Now().Add(joinTimeout)
+	said := map[string]bool{}
 	for {
 		var last error
 		for _, address := range j.urls {
@@ -120,7 +130,7 @@ func (j *lateJoin) poll(ctx context.Context) error {
 				fmt.Fprintln(j.Err, text)
 			}
 		}
-		if !j.flags.wait && time.Now().After(deadline) {
+		if !j.flags.wait && time.Now().After(j.deadline) {
 			return cmdutil.NotReady(fmt.Errorf("still %v: run this command again then, or add --wait", last))
 		}
 		if err := retry.Sleep(ctx, joinInterval); err != nil {
@@ -173,7 +183,13 @@ func (j *lateJoin) auditNode(ctx context.Context, address string) error {
 			return waitUnlessRefused(err)
 		}
 	}
+	before := j.progress.Head.Seqno
 	err = j.run(ctx, node)
+	isCut := ctx.Err() != nil || errors.As(err, new(*follow.Fault)) && !errors.Is(err, follow.ErrRefused)
+	j.isInterrupted = err != nil && isCut && j.progress.Head.Seqno > 0
+	if j.progress.Head.Seqno > before && (j.isInterrupted || before == 0) {
+		j.deadline = time.Now().Add(joinTimeout)
+	}
 	if errors.As(err, new(*follow.Fault)) {
 		return waitUnlessRefused(err)
 	}
@@ -239,10 +255,7 @@ func (j *lateJoin) checkPresent(ctx context.Context) error {
 	if err := j.present.CheckCard(id); err != nil {
 		return err
 	}
-	if j.at == nil {
-		j.at = j.present.SeatOf(id)
-	}
-	if j.at == nil {
+	if j.at = j.flags.withSeat(j.at, j.present.SeatOf(id)); j.at == nil {
 		return errNoAddress
 	}
 	if err := j.present.CheckAddresses(id, j.at); err != nil {

@@ -67,7 +67,7 @@ func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
 	if err != nil {
 		return nil, err
 	}
-	x := newAudit(k.folder, r.Allow)
+	x := newAudit(a, k.folder, r.Allow)
 	defer x.discard()
 	if err := r.auditCopy(ctx, x, ledgerDir, k.memberKeyID); err != nil {
 		return nil, err
@@ -80,9 +80,7 @@ func (r *Rebuild) Run(ctx context.Context, a *cmdutil.App, c *cobra.Command,
 	if err != nil {
 		return nil, err
 	}
-	if at == nil {
-		at = x.present.SeatOf(folder.Card.Identity)
-	}
+	at = r.withSeat(at, x.present.SeatOf(folder.Card.Identity))
 	describeCopy(a, x, folder.Card.Identity, isNew)
 	return &Rebuilt{folder, x.present, at}, folder.Settle(x.present, at, r.URLs)
 }
