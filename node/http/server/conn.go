@@ -395,8 +395,20 @@ func (c *conn) flushOutput() error {
 	return err
 }
 
-// writeToSocket writes to the client, within the time that it has for reading.
-func (c *conn) writeToSocket(p []byte) (int, error) {
+// writeToSocket writes to the client, for as long as that keeps reading.
+func (c *conn) writeToSocket(p []byte) (int, error) { return writeInPieces(p, c.writePiece) }
+
+// writeInPieces lets write give each piece of p a deadline of its own.
+func writeInPieces(p []byte, write func([]byte) (int, error)) (written int, err error) {
+	for written < len(p) && err == nil {
+		var n int
+		n, err = write(p[written:min(written+writePieceBytes, len(p))])
+		written += n
+	}
+	return written, err
+}
+
+func (c *conn) writePiece(p []byte) (int, error) {
 	now := c.cachedNow()
 	if now.Sub(c.writeDeadlineSetAt) >= deadlineResetInterval {
 		if err := c.nc.SetWriteDeadline(now.Add(writeTimeout)); err != nil {

@@ -208,14 +208,18 @@ func (h *http2Handler) writeResponse(w http.ResponseWriter, resp *Response, head
 		header.Set("Connection", "close") // becomes GOAWAY
 	}
 	w.WriteHeader(resp.Status)
+	newBodyWriter := func() *http2BodyWriter {
+		return &http2BodyWriter{streamDeadline: streamDeadline{
+			w: w, slot: h.connSession.slot, timeout: h.srv.streamIdleTimeout,
+		}}
+	}
 	switch {
 	case headOnly:
 	case resp.Stream != nil:
-		streamHTTP2(&http2BodyWriter{streamDeadline: streamDeadline{
-			w: w, slot: h.connSession.slot, timeout: h.srv.streamIdleTimeout,
-		}},
-			resp)
+		streamHTTP2(newBodyWriter(), resp)
+	case len(resp.Body) > writePieceBytes:
+		newBodyWriter().Write(resp.Body) // fails when the client is gone
 	default:
-		w.Write(resp.Body) // fails when the client is gone
+		w.Write(resp.Body) // likewise
 	}
 }

@@ -105,7 +105,10 @@ const (
 	protoHTTP2        = "HTTP/2"
 	// a client that cannot finish its handshake in this time blocks a session slot
 	handshakeTimeout = 20 * time.Second
-	writeTimeout     = 60 * time.Second // for a client that does not read its responses
+	// A client has writeTimeout for each writePieceBytes of a response. So a large response crosses
+	// a thin link, and a client that reads nothing, or only a trickle, loses its connection.
+	writeTimeout    = 60 * time.Second
+	writePieceBytes = 2 * batchBytes
 	// for an HTTP/2 stream without progress: enough for a handler and the wait for commit
 	streamIdleTimeout = 4 * time.Minute
 	// without Limits.Target, a request target would grow without end

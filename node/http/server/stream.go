@@ -12,8 +12,7 @@ import (
 // announced length.
 var errShortBody = errors.New("a response ended before its announced length")
 
-// streamBody sends a body that is not in memory. The client has as much time for each block as
-// otherwise for a whole response.
+// streamBody sends a body that is not in memory.
 func (c *conn) streamBody(resp *Response) error {
 	if resp.Length() == UnknownLength {
 		return resp.Stream(flushingWriter{c})
@@ -96,10 +95,7 @@ type http2BodyWriter struct {
 }
 
 func (c *http2BodyWriter) Write(p []byte) (int, error) {
-	if err := c.extendDeadline(); err != nil {
-		return 0, err
-	}
-	n, err := c.w.Write(p)
+	n, err := writeInPieces(p, c.writePiece)
 	c.n += int64(n)
 	if err == nil && c.flushes {
 		err = http.NewResponseController(c.w).Flush()
@@ -125,6 +121,13 @@ func (m *streamDeadline) extendDeadline() error {
 	m.slot.recordProgress(now)
 	// it ends the stream in both directions
 	return http.NewResponseController(m.w).SetWriteDeadline(now.Add(m.timeout))
+}
+
+func (m *streamDeadline) writePiece(p []byte) (int, error) {
+	if err := m.extendDeadline(); err != nil {
+		return 0, err
+	}
+	return m.w.Write(p)
 }
 
 // deadlineBody is a request body whose reads extend the stream's deadline.
