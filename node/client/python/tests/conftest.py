@@ -147,9 +147,9 @@ def pauses(monkeypatch: pytest.MonkeyPatch) -> list[float]:
     """Record the pauses and skip them. Only they move the clock, by 7.5 seconds each."""
     delays: list[float] = []
 
-    def skip(delay: float, _deadline: float) -> float:
+    def skip(delay: float, _limit: float, retry_after: float = 0) -> float:
         if delay:
-            delays.append(delay)
+            delays.append(retry_after + delay)
         return 0
 
     clock = SimpleNamespace(monotonic=lambda: 7.5 * len(delays), sleep=lambda _: None)

@@ -13,6 +13,7 @@ from typing import Any
 
 import concordat
 import pytest
+from concordat._session import Attempt, jitter
 
 VECTORS = Path(__file__).parents[4] / "tests/vectors/testdata"
 CASES = json.loads((VECTORS / "retries.json").read_text())["cases"]
@@ -85,6 +86,50 @@ def test_a_cut_response_without_a_key_is_unknown(serve: Any, connect: Any) -> No
 def test_a_silent_node_does_not_hold_a_call(serve: Any, connect: Any) -> None:
     with pytest.raises(concordat.NotRunError, match="Timeout"):
         connect(serve({"fail": "silent"}), timeout=0.2).read("/app/notes")
+
+
+def test_retry_after_is_honoured(serve: Any, connect: Any, pauses: list[float]) -> None:
+    def busy(seconds: str) -> dict[str, Any]:
+        return {"status": 503, "headers": {**NOT_RUN, "retry-after": seconds}}
+
+    connect(serve(busy("4"), DOWN, busy("soon"), busy("9999"), OK)).submit("POST", "/app/pay")
+    assert pauses == pytest.approx([4.02, 0.04, 0.08, 60.16])
+    assert 4 < jitter(0.02, 60, 4) < 4.03
+    assert jitter(0.02, 1, 4) == 1
+    with pytest.raises(concordat.NotRunError):
+        connect(serve(busy("4"))).submit("POST", "/app/pay")
+
+
+@pytest.mark.parametrize(
+    ("bytes_per_second", "timeout", "succeeds"),
+    [(5_000, None, True), (5_000, 60, False), (100, None, False)],
+)
+def test_only_a_given_timeout_cuts_a_transfer_off(
+    bytes_per_second: int,
+    timeout: float | None,
+    succeeds: bool,
+    serve: Any,
+    connect: Any,
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    received, receive = [], Attempt.receive
+
+    def count(attempt: Attempt, chunk: bytes) -> None:
+        received.append(len(chunk))
+        receive(attempt, chunk)
+
+    monkeypatch.setattr(Attempt, "receive", count)
+    monkeypatch.setattr(
+        "concordat._session.time.monotonic", lambda: sum(received) / bytes_per_second
+    )
+    node, body = serve({"body": "x" * 1_000_000}), bytes(range(256)) * 1000
+    client = connect(node, timeout=timeout)
+    if succeeds:
+        assert len(client.submit("POST", "/app/pay", body).json()) == 1_000_000
+        assert [request.body for request in node.seen] == [body]
+    else:
+        with pytest.raises(concordat.OutcomeUnknownError, match="too slow"):
+            client.submit("POST", "/app/pay", body)
 
 
 def test_responses_are_bounded(serve: Any, connect: Any, monkeypatch: pytest.MonkeyPatch) -> None:

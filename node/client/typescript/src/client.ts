@@ -17,7 +17,10 @@ const RESERVED_HEADERS = ["idempotency-key", "x-concordat-wait", "x-concordat-re
 const ANY_ORIGIN = "https://node.invalid";
 
 export interface ClientOptions {
-  /** Milliseconds for a call with all its retries. The default is a minute. */
+  /**
+   * Milliseconds for a call with all its retries. Without it a call retries for a minute, and goes
+   * on while its bytes move.
+   */
   timeout?: number;
 }
 
@@ -62,7 +65,7 @@ export class Client {
   readonly #nodes: Nodes;
   readonly #transport: Transport;
   readonly #credential: RequestCredential;
-  readonly #timeout: number;
+  readonly #timeout: number | undefined;
   #closed = false;
 
   constructor(
@@ -74,7 +77,7 @@ export class Client {
     this.#nodes = new Nodes(urls, transport);
     this.#transport = transport;
     this.#credential = credential;
-    this.#timeout = options.timeout ?? CALL_TIMEOUT_MS;
+    this.#timeout = options.timeout;
   }
 
   /**
@@ -107,7 +110,8 @@ export class Client {
       request.body = await sign(this.#credential.signer, bytes);
       headers.set("content-type", COSE);
     }
-    return this.#call(path, request, new WriteRules(key, this.#transport.resends), options);
+    const rules = new WriteRules(key, this.#transport.resends);
+    return this.#call(path, request, rules, options.signal, options.timeout ?? this.#timeout);
   }
 
   /**
@@ -120,7 +124,8 @@ export class Client {
     if (options.proof) consistency["x-concordat-wait"] = "committed+proof";
     else if (options.linearizable ?? true) consistency["x-concordat-read"] = "linearizable";
     const request = { method: "GET", headers: new Headers(options.headers) };
-    return this.#call(path, request, readRules(consistency), options);
+    const timeout = options.timeout ?? this.#timeout;
+    return this.#call(path, request, readRules(consistency), options.signal, timeout);
   }
 
   /** Reads the pages of a list, following `nextLink` or `@nextLink` at any node. */
@@ -170,8 +175,10 @@ export class Client {
   }
 
   async #pollEvents(path: string, options: EventOptions): Promise<Result | undefined> {
-    const poll = () =>
-      this.read(path, { ...options, linearizable: false, timeout: CALL_TIMEOUT_MS });
+    const poll = () => {
+      const request = { method: "GET", headers: new Headers(options.headers) };
+      return this.#call(path, request, readRules({}), options.signal, undefined);
+    };
     try {
       return await poll().catch((error: unknown) => {
         // The token may have expired during the wait.
@@ -184,20 +191,28 @@ export class Client {
     }
   }
 
-  async #call(path: string, request: HttpRequest, rules: Rules, options: CallOptions) {
+  async #call(
+    path: string,
+    request: HttpRequest,
+    rules: Rules,
+    cancel: AbortSignal | undefined,
+    total: number | undefined,
+  ) {
     const target = pathOf(urlOf(path));
-    const timeout = options.timeout ?? this.#timeout;
+    const timeout = total ?? CALL_TIMEOUT_MS;
     const reserved = RESERVED_HEADERS.find((name) => request.headers.has(name));
     if (reserved) throw new TypeError(`the header ${reserved} is reserved: use the call's options`);
     if (!(timeout > 0)) throw new TypeError("a timeout is a positive number of milliseconds");
     if (this.#closed) throw new TypeError("the client is closed");
-    return withTimeout(timeout, options.signal, async (signal) => {
+    const deadline = performance.now() + timeout;
+    return withTimeout(timeout, cancel, async (signal) => {
       const { token } = this.#credential;
       if (token !== undefined) {
         const bearer = await Promise.race([authorization(token), whenAborted(signal)]);
         if (bearer) request.headers.set("authorization", bearer);
       }
-      return this.#nodes.call({ path: target, request, rules, signal });
+      const cutOff = total === undefined ? cancel : signal;
+      return this.#nodes.call({ path: target, request, rules, signal, deadline, cutOff });
     });
   }
 }

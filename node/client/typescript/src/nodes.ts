@@ -2,17 +2,22 @@
 import { type CallDetails, NotRunError, OutcomeUnknownError, RefusedError } from "./errors.js";
 import { proofOf, Result } from "./result.js";
 import type { Rules, Step } from "./rules.js";
-import { backOff, withTimeout } from "./time.js";
+import { backOff, withSilenceTimeout } from "./time.js";
 import { ConnectError, type HttpRequest, type Transport } from "./transport.js";
 
-const ATTEMPT_TIMEOUT_MS = 30_000;
+const SILENCE_TIMEOUT_MS = 30_000;
+const MAX_RETRY_AFTER_SECONDS = 60;
 const MAX_REDIRECTS = 20;
 
 export interface Call {
   path: string;
   request: HttpRequest;
   rules: Rules;
+  /** Ends the retries, at `deadline` on the clock of `performance` at the latest. */
   signal: AbortSignal;
+  deadline: number;
+  /** Also ends an attempt whose bytes move. */
+  cutOff: AbortSignal | undefined;
 }
 
 export class Nodes {
@@ -56,20 +61,22 @@ export class Nodes {
         redirects = 0;
       }
       if (step === "give up") break;
-      await backOff(pauses++, signal);
+      await backOff(pauses++, signal, retryAfterMs(result));
     }
     throw rules.inDoubt ? new OutcomeUnknownError(details) : new NotRunError(details);
   }
 
   async #attempt(
     url: string,
-    { request, rules, signal }: Call,
+    { request, rules, deadline, cutOff }: Call,
   ): Promise<CallDetails & { step: Step }> {
     const headers = new Headers(request.headers);
     for (const [name, value] of Object.entries(rules.headers())) headers.set(name, value);
     try {
-      const response = await withTimeout(ATTEMPT_TIMEOUT_MS, signal, (attemptSignal) =>
-        this.#transport.send(url, { ...request, headers }, attemptSignal),
+      const silence = Math.min(SILENCE_TIMEOUT_MS, deadline - performance.now());
+      const sent = request.body?.length ?? 0;
+      const response = await withSilenceTimeout(silence, sent, cutOff, (signal, onReceived) =>
+        this.#transport.send(url, { ...request, headers, onReceived }, signal),
       );
       const result = new Result(response, await proofOf(response, request.body));
       return { step: rules.afterAnswer(result), result };
@@ -77,6 +84,11 @@ export class Nodes {
       return { step: cause instanceof ConnectError ? "retry" : rules.afterLoss(), cause };
     }
   }
+}
+
+function retryAfterMs(result: Result | undefined): number {
+  const text = result?.status === 503 ? (result.headers.get("retry-after") ?? "") : "";
+  return /^\d{1,9}$/.test(text) ? 1000 * Math.min(Number(text), MAX_RETRY_AFTER_SECONDS) : 0;
 }
 
 function parseHttps(text: string | null | undefined, base?: string): URL | undefined {

@@ -5,7 +5,7 @@ import { readBody, type Transport } from "./transport.js";
 export const fetchTransport: Transport = {
   resends: true,
 
-  async send(url, { method, headers, body }, signal) {
+  async send(url, { method, headers, body, onReceived }, signal) {
     const response = await fetch(url, {
       method,
       headers,
@@ -15,7 +15,9 @@ export const fetchTransport: Transport = {
       cache: "no-store",
       redirect: "error", // A redirect would lose the token, so the client tries its next address.
     });
-    const bytes = response.body ? await readBody(chunksOf(response.body)) : new Uint8Array();
+    const bytes = response.body
+      ? await readBody(chunksOf(response.body), onReceived)
+      : new Uint8Array();
     return { status: response.status, headers: response.headers, body: bytes };
   },
 };

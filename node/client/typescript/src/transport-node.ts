@@ -35,7 +35,11 @@ export class NodeTransport implements Transport {
     for (const [name, values = []] of Object.entries(response.headersDistinct)) {
       for (const value of values) headers.append(name, value);
     }
-    return { status: response.statusCode ?? 0, headers, body: await readBody(response) };
+    return {
+      status: response.statusCode ?? 0,
+      headers,
+      body: await readBody(response, request.onReceived),
+    };
   }
 
   close(): void {

@@ -6,6 +6,8 @@ export interface HttpRequest {
   method: string;
   headers: Headers;
   body?: Uint8Array;
+  /** Is told of each part of the response's body. */
+  onReceived?: (bytes: number) => void;
 }
 
 export interface HttpResponse {
@@ -27,11 +29,15 @@ export class ConnectError extends Error {
   override readonly name = "ConnectError";
 }
 
-export async function readBody(stream: AsyncIterable<Uint8Array>): Promise<Uint8Array> {
+export async function readBody(
+  stream: AsyncIterable<Uint8Array>,
+  onReceived?: (bytes: number) => void,
+): Promise<Uint8Array> {
   const chunks = [];
   let size = 0;
   for await (const chunk of stream) {
     size += chunk.length;
+    onReceived?.(chunk.length);
     if (size > MAX_RESPONSE_BYTES) throw new RangeError("the response is larger than 256 MiB");
     chunks.push(new Uint8Array(chunk));
   }

@@ -1,6 +1,7 @@
 """The rules of one call (docs/spec/clients.md). `Call` does no I/O, and reads no clock."""
 
 import os
+import re
 import time
 import uuid
 from dataclasses import dataclass, field
@@ -13,6 +14,7 @@ from ._result import Result
 PROOF, RECEIPT = "committed+proof", "committed+receipt"
 _FIRST_DELAY_SECONDS, _MAX_DELAY_SECONDS = 0.02, 0.5
 _MAX_REDIRECTS = 20
+_MAX_RETRY_AFTER_SECONDS = 60
 _HANDLER_HEADERS = ("x-concordat-error-id", "x-concordat-unproven", "x-concordat-receipt")
 
 
@@ -46,6 +48,7 @@ class Call:
     writes: bool = False
     key: str | None = None
     is_programs_key: bool = False
+    retry_after: int = 0  # seconds that the last attempt's answer adds to the pause
 
     _in_doubt: bool = False
     _delay: float = _FIRST_DELAY_SECONDS
@@ -68,6 +71,7 @@ class Call:
 
     def step(self, attempt: Result | Failure) -> Result | float:
         """Return the call's result, or the seconds until the next attempt, or raise its error."""
+        self.retry_after = _parse_retry_after(attempt)
         if isinstance(attempt, Failure):
             self._cause = attempt.cause
             return self._retry_in_doubt() if attempt.sent else self._retry()
@@ -157,6 +161,13 @@ class Call:
 
 def is_https(url: httpx.URL) -> bool:
     return url.scheme == "https" and bool(url.host) and 0 <= (url.port or 0) < 1 << 16
+
+
+def _parse_retry_after(attempt: Result | Failure) -> int:
+    if isinstance(attempt, Failure) or attempt.status != 503:
+        return 0
+    text = attempt.headers.get("retry-after", "")
+    return min(int(text), _MAX_RETRY_AFTER_SECONDS) if re.fullmatch("[0-9]{1,9}", text) else 0
 
 
 def _is_from_older_node(result: Result) -> bool:

@@ -21,7 +21,7 @@ from ._credentials import Credential
 from ._errors import NotRunError, RefusedError
 from ._profile import read_profile
 from ._result import Event, Page, Result, parse_events, parse_page
-from ._session import CALL_TIMEOUT_SECONDS, Attempt, Headers, Session, authorize, jitter
+from ._session import Attempt, Deadline, Headers, Session, authorize, jitter
 
 if TYPE_CHECKING:
     from typing_extensions import Self
@@ -36,10 +36,13 @@ class _BaseClient:
         ca: PEM,
         credential: Credential | None = None,
         *,
-        timeout: float = CALL_TIMEOUT_SECONDS,
+        timeout: float | None = None,
     ) -> None:
-        """Trust only `ca`, and give each call `timeout` seconds. Nothing is sent yet."""
-        if not timeout > 0:
+        """Trust only `ca`, and give each call `timeout` seconds. Nothing is sent yet.
+
+        Without a `timeout` a call retries for a minute, and goes on while its bytes move.
+        """
+        if timeout is not None and not timeout > 0:
             raise ValueError("the timeout must be a positive number of seconds")
         self._session = Session(urls, ca, credential)
         self._timeout = timeout
@@ -51,7 +54,7 @@ class _BaseClient:
         name: str | None = None,
         credential: Credential | None = None,
         *,
-        timeout: float = CALL_TIMEOUT_SECONDS,
+        timeout: float | None = None,
     ) -> Self:
         """Take addresses and trust from a profile, by default the one that commands use."""
         return cls(*read_profile(name), credential, timeout=timeout)
@@ -121,16 +124,16 @@ class Client(_BaseClient):
 
     def _poll(self, path: str, after: str) -> Result:
         try:
-            return self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
+            return self._run(self._session.poll(path, after), None)
         except RefusedError as refusal:
             if refusal.result.status != 401:
                 raise
         # The token may have expired during the wait.
-        return self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
+        return self._run(self._session.poll(path, after), None)
 
-    def _run(self, call: Call, timeout: float) -> Result:
+    def _run(self, call: Call, timeout: float | None) -> Result:
         authorize(call, self._session.fetch_token())
-        deadline = time.monotonic() + timeout
+        deadline = Deadline(timeout)
         while True:
             try:
                 step = call.step(self._send(Attempt(call, deadline)))
@@ -138,7 +141,7 @@ class Client(_BaseClient):
                 self._session.node = call.node
             if isinstance(step, Result):
                 return step
-            time.sleep(jitter(step, deadline))
+            time.sleep(jitter(step, deadline.left(), call.retry_after))
 
     def _send(self, attempt: Attempt) -> Result | Failure:
         try:
@@ -213,17 +216,17 @@ class AsyncClient(_BaseClient):
 
     async def _poll(self, path: str, after: str) -> Result:
         try:
-            return await self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
+            return await self._run(self._session.poll(path, after), None)
         except RefusedError as refusal:
             if refusal.result.status != 401:
                 raise
         # The token may have expired during the wait.
-        return await self._run(self._session.poll(path, after), CALL_TIMEOUT_SECONDS)
+        return await self._run(self._session.poll(path, after), None)
 
-    async def _run(self, call: Call, timeout: float) -> Result:
+    async def _run(self, call: Call, timeout: float | None) -> Result:
         token = self._session.fetch_token()
         authorize(call, await token if inspect.isawaitable(token) else token)
-        deadline = time.monotonic() + timeout
+        deadline = Deadline(timeout)
         while True:
             try:
                 step = call.step(await self._send(Attempt(call, deadline)))
@@ -231,7 +234,7 @@ class AsyncClient(_BaseClient):
                 self._session.node = call.node
             if isinstance(step, Result):
                 return step
-            await asyncio.sleep(jitter(step, deadline))
+            await asyncio.sleep(jitter(step, deadline.left(), call.retry_after))
 
     async def _send(self, attempt: Attempt) -> Result | Failure:
         try:

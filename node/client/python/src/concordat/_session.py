@@ -4,7 +4,7 @@ import random
 import re
 import ssl
 import time
-from collections.abc import Awaitable, Mapping, Sequence
+from collections.abc import AsyncIterator, Awaitable, Iterator, Mapping, Sequence
 
 import httpx
 from cryptography.hazmat.primitives.serialization import Encoding
@@ -16,8 +16,12 @@ from ._result import Result
 
 Headers = Mapping[str, str] | None
 
-CALL_TIMEOUT_SECONDS = 60.0
-_ATTEMPT_TIMEOUT_SECONDS = 30.0
+_CALL_TIMEOUT_SECONDS = 60.0
+_SILENCE_TIMEOUT_SECONDS = 30.0
+_MIN_BYTES_PER_SECOND = 1 << 10  # below this rate a node counts as silent
+# Written bytes wait in the system's buffers, and get the time that a bad link needs for them.
+_DRAIN_BYTES_PER_SECOND, _MAX_BUFFERED_BYTES = 32 << 10, 4 << 20
+_PIECE_BYTES = 64 << 10
 _CONNECT_TIMEOUT_SECONDS = 5.0
 _EVENT_WAIT_SECONDS = 20
 _MAX_BODY_BYTES = 64 << 20
@@ -125,29 +129,63 @@ def authorize(call: Call, token: object) -> None:
     call.headers["authorization"] = "Bearer " + token.strip()
 
 
-def jitter(delay: float, deadline: float) -> float:
-    return max(0, min(random.uniform(delay / 2, delay), deadline - time.monotonic()))
+class Deadline:
+    """The end of a call. Unless the program chose it, it cuts off no attempt whose bytes move."""
+
+    def __init__(self, timeout: float | None) -> None:
+        self.is_total = timeout is not None
+        self._at = time.monotonic() + (timeout or _CALL_TIMEOUT_SECONDS)
+
+    def left(self) -> float:
+        return self._at - time.monotonic()
+
+
+def jitter(delay: float, limit: float, retry_after: float = 0) -> float:
+    return max(0, min(retry_after + random.uniform(delay / 2, delay), limit))
+
+
+class _Pieces(httpx.SyncByteStream, httpx.AsyncByteStream):
+    """A request's body in pieces, since httpx gives each piece the whole timeout of a write."""
+
+    def __init__(self, body: bytes, deadline: Deadline) -> None:
+        self._body, self._deadline = body, deadline
+
+    def __iter__(self) -> Iterator[bytes]:
+        for at in range(0, len(self._body), _PIECE_BYTES):
+            if self._deadline.is_total and self._deadline.left() < 0:
+                raise httpx.WriteTimeout("the request is too slow")
+            yield self._body[at : at + _PIECE_BYTES]
+
+    async def __aiter__(self) -> AsyncIterator[bytes]:
+        for piece in self:
+            yield piece
 
 
 class Attempt:
     """One request, with the bounds of its response."""
 
-    def __init__(self, call: Call, deadline: float) -> None:
-        now = time.monotonic()
-        if now >= deadline:
+    def __init__(self, call: Call, deadline: Deadline) -> None:
+        left = deadline.left()
+        if left <= 0:
             raise call.give_up()
-        seconds = min(deadline - now, _ATTEMPT_TIMEOUT_SECONDS)
-        timeout = httpx.Timeout(seconds, connect=min(seconds, _CONNECT_TIMEOUT_SECONDS))
+        silence = min(left, _SILENCE_TIMEOUT_SECONDS)
+        seconds = silence + min(len(call.body), _MAX_BUFFERED_BYTES) / _DRAIN_BYTES_PER_SECOND
+        if deadline.is_total:
+            seconds = min(seconds, left)
+        timeout = httpx.Timeout(seconds, connect=min(left, _CONNECT_TIMEOUT_SECONDS), pool=silence)
         self.request = call.request()
+        self.request.stream = _Pieces(call.body, deadline)
         self.request.extensions["timeout"] = timeout.as_dict()
-        self._deadline = now + seconds
+        self._deadline = deadline
+        self._due = time.monotonic() + silence + len(call.body) / _MIN_BYTES_PER_SECOND
         self._body = bytearray()
 
     def receive(self, chunk: bytes) -> None:
         self._body += chunk
         if len(self._body) > _MAX_BODY_BYTES:
             raise httpx.ReadError("the response is too large")
-        if time.monotonic() > self._deadline:
+        self._due += len(chunk) / _MIN_BYTES_PER_SECOND
+        if time.monotonic() > self._due or (self._deadline.is_total and self._deadline.left() < 0):
             raise httpx.ReadTimeout("the response is too slow")
 
     def result(self, response: httpx.Response) -> Result:
