@@ -25,6 +25,8 @@ type request struct {
 	method, path string
 	header       http.Header
 	body         []byte
+	// partial accepts the first bytes of a response that broke off, and broken says that it did.
+	partial, broken bool
 }
 
 // isIdempotent reports whether running the request twice has the same effect as once.
@@ -39,7 +41,20 @@ func (r *request) isIdempotent() bool {
 // sooner than Retry-After says.
 func (c *Client) Do(ctx context.Context, method, path string, header http.Header,
 	body []byte) (*Answer, error) {
-	r := &request{method, path, header, body}
+	return c.send(ctx, &request{method: method, path: path, header: header, body: body})
+}
+
+// GetRange is Do for the bytes from first to last of a resource. If the response breaks off after
+// some of them, it returns these as the body, and broken: the caller then asks for the rest.
+func (c *Client) GetRange(ctx context.Context, path string, first, last int64) (a *Answer,
+	broken bool, err error) {
+	header := http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", first, last)}}
+	r := &request{method: http.MethodGet, path: path, header: header, partial: true}
+	a, err = c.send(ctx, r)
+	return a, r.broken, err
+}
+
+func (c *Client) send(ctx context.Context, r *request) (*Answer, error) {
 	began := time.Now()
 	backoff := retry.Backoff{Min: initialBackoff, Max: maxBackoff}
 	for {
@@ -206,12 +221,15 @@ func (c *Client) roundTrip(ctx context.Context, target string, r *request) (a *A
 	body := bytes.NewBuffer(make([]byte, 0, min(max(resp.ContentLength, 0), maxPreallocBytes)+
 		bytes.MinRead))
 	in := c.reportReading(resp.Body, Transfer{Total: resp.ContentLength})
-	if _, err := body.ReadFrom(io.LimitReader(in, int64(limit)+1)); err != nil {
+	_, err = body.ReadFrom(io.LimitReader(in, int64(limit)+1))
+	resumable := r.partial && resp.StatusCode/100 == 2 && body.Len() > 0 && ctx.Err() == nil
+	if err != nil && !resumable {
 		return nil, true, fmt.Errorf("%s %s: reading the answer: %w", r.method, r.path, err)
 	}
 	if body.Len() > limit {
 		return nil, true, fmt.Errorf("%s %s: the answer is over %d bytes", r.method, r.path, limit)
 	}
+	r.broken = err != nil
 	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: body.Bytes()}, true, nil
 }
 

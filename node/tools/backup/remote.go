@@ -118,7 +118,8 @@ func isNotServed(a *client.Answer) bool {
 }
 
 // Fetch implements Source. It requests the file by its content, not by its name. Any node may
-// answer, because committed chunks are the same on all of them.
+// answer, because committed chunks are the same on all of them. After a response that broke off,
+// it goes on with the next byte.
 func (r *Remote) Fetch(ctx context.Context, o Object, to io.Writer) error {
 	s, path := &snapshotRoute, snapshotRoute.path+"/"+o.Name
 	if first, ok := strings.CutPrefix(o.Name, "ledger_"); ok {
@@ -130,8 +131,7 @@ func (r *Remote) Fetch(ctx context.Context, o Object, to io.Writer) error {
 	}
 	for at := int64(0); at < o.Size; {
 		end := min(at+fetchRangeSize, o.Size)
-		h := http.Header{"Range": {fmt.Sprintf("bytes=%d-%d", at, end-1)}}
-		a, err := cmp.Or(o.node, r.Client).Do(ctx, http.MethodGet, path, h, nil)
+		a, broken, err := cmp.Or(o.node, r.Client).GetRange(ctx, path, at, end-1)
 		if err == nil && a.Status == http.StatusNotFound {
 			err = fmt.Errorf("the node has removed the file: %w", ErrNotFound)
 		}
@@ -140,6 +140,9 @@ func (r *Remote) Fetch(ctx context.Context, o Object, to io.Writer) error {
 		}
 		if err != nil {
 			return err
+		}
+		if broken && (at == 0 || a.Status == http.StatusPartialContent) {
+			end = min(end, at+int64(len(a.Body)))
 		}
 		if a.Header.Get(s.header) != o.Name || int64(len(a.Body)) != end-at {
 			return fmt.Errorf("asked for bytes %d to %d of %s, and got %d bytes of %.80q: the node's files changed meanwhile; run the backup again",

@@ -293,13 +293,16 @@ func (s *Bucket) Replace(ctx context.Context, name string, content []byte) error
 // Open implements backup.Store.
 func (s *Bucket) Open(ctx context.Context, name string) (io.ReadCloser, error) {
 	o, err := s.client.GetObject(ctx, s.bucket, s.prefix+name, minio.GetObjectOptions{})
+	var info minio.ObjectInfo
 	if err == nil {
-		_, err = o.Stat() // the request is sent only now
+		info, err = o.Stat() // the request is sent only now
 	}
 	if err != nil {
 		return nil, s.wrapError(name, err)
 	}
-	return o, nil
+	return &resumingObject{
+		ctx: ctx, bucket: s, name: name, etag: info.ETag, size: info.Size, in: o,
+	}, nil
 }
 
 // List implements backup.Store.

@@ -12,7 +12,11 @@ import (
 // OpenRange implements RangeStore, with one request.
 func (s *Bucket) OpenRange(ctx context.Context, name string, first, last int64) (io.ReadCloser,
 	int64, error) {
-	var o minio.GetObjectOptions
+	return s.openRange(ctx, name, first, last, minio.GetObjectOptions{})
+}
+
+func (s *Bucket) openRange(ctx context.Context, name string, first, last int64,
+	o minio.GetObjectOptions) (io.ReadCloser, int64, error) {
 	if err := o.SetRange(first, last); err != nil {
 		return nil, 0, err
 	}
