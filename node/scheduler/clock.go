@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger/base/retry"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/txtime"
 	"concordat/node/http/frontend"
 )
@@ -137,8 +138,8 @@ func (c *Clock) fetchReading(id string) (r Reading) {
 	if id == c.NodeID {
 		return c.Reading()
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), surveyTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(context.Background(), surveyTimeout)
+	defer timer.Stop()
 	if err := c.FetchPeer(ctx, id, &r); err != nil {
 		return Reading{}
 	}

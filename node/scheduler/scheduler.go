@@ -2,7 +2,7 @@
 // (DESIGN.md).
 //
 // Goroutines: Scheduler.Run has one for each table of jobs, and one that watches the ledger's time.
-// A survey of clocks has one for each other voter, for at most surveyTimeout.
+// A survey of clocks has one for each other voter, until it is silent for surveyTimeout.
 package scheduler
 
 import (

@@ -10,6 +10,7 @@ import (
 	"concordat/governance/electorate"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )
@@ -43,7 +44,7 @@ type checkIn struct {
 }
 
 const (
-	// peerTimeout is how long another node may take for its report.
+	// peerTimeout is how long a survey may make no progress. The steps of a new connection count.
 	peerTimeout = 2 * time.Second
 	// surveyInterval is the least time between two surveys, since anybody may ask for one.
 	surveyInterval = 250 * time.Millisecond
@@ -160,8 +161,8 @@ func (m *Monitor) AddNodes(r *Report) {
 
 // fetchReports has no caller's context, because all callers share its result.
 func (m *Monitor) fetchReports(nodes []Node) []PeerReport {
-	ctx, cancel := context.WithTimeout(context.Background(), peerTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(context.Background(), peerTimeout)
+	defer timer.Stop()
 	reports := make([]PeerReport, len(nodes))
 	var calls sync.WaitGroup
 	for i, n := range nodes {
