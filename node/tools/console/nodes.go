@@ -11,6 +11,7 @@ import (
 	"concordat/governance/action"
 	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/firmware"
 	"concordat/ledger/keys"
 	"concordat/node/capacity"
@@ -195,8 +196,8 @@ func (o *nodeOrigins) describe(n *nodeStatus) {
 // asked: anybody who asks to join chooses an address. The primary also knows the disks of nodes
 // that cannot be reached from here.
 func (c *Console) addSelfReports(ctx context.Context, nodes []*nodeStatus) {
-	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, historyTimeout)
+	defer timer.Stop()
 	var fetches sync.WaitGroup
 	disks := make([]map[string]capacity.Report, len(nodes))
 	for i, n := range nodes {

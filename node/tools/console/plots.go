@@ -10,13 +10,14 @@ import (
 	"sync"
 	"time"
 
+	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/metrics"
 )
 
 const (
 	sampleInterval = 5 * time.Second
-	// historyTimeout is how long the plots wait for a node.
+	// historyTimeout is how long the plots wait for a node that is silent.
 	historyTimeout = 3 * time.Second
 	// maxPoints of a plot. Its table has as many rows.
 	maxPoints = 120
@@ -75,8 +76,8 @@ func (c *Console) fetchPlots(ctx context.Context) (*plotSet, error) {
 // fetchHistory fetches from a node what it counted since the last time. A node that does not answer
 // has a gap.
 func (c *Console) fetchHistory(ctx context.Context, n *client.NodeInfo) {
-	ctx, cancel := context.WithTimeout(ctx, historyTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, historyTimeout)
+	defer timer.Stop()
 	since := int64(0)
 	if known := c.samples.nodeSamples(n.ID); len(known) > 0 {
 		since = known[len(known)-1].at - 1 // with the last one, from which rates are counted

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/silence"
 	"concordat/node/capacity"
 	"concordat/node/client"
 	"concordat/node/tools/health"
 )
 
-// verdictTimeout bounds each of the two steps of a verdict: the probes, and the list of nodes.
+// verdictTimeout is how long each of the two steps of a verdict may make no progress: the probes,
+// and the list of nodes.
 const verdictTimeout = 8 * time.Second
 
 // verdict is how the service is doing: the summary of `concordat status`, with the nodes.
@@ -70,8 +72,8 @@ func hasFullDisk(n *nodeStatus) bool { return n.Disk != nil && n.Disk.State >= c
 
 // observe probes the addresses that the person named, and those of the nodes last seen.
 func (c *Console) observe(ctx context.Context) (*health.Facts, error) {
-	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, verdictTimeout)
+	defer timer.Stop()
 	t := health.Target{URLs: slices.Clone(c.URLs), ServiceCert: c.Service.ServiceCert()}
 	if c.Member != nil {
 		t.MemberID = c.Member.ID
@@ -137,8 +139,8 @@ func classify(f *health.Facts, s *health.Summary) (state, reason string) {
 // recordSighting keeps what the service says about its nodes.
 func (c *Console) recordSighting(ctx context.Context, f *health.Facts,
 	counts *health.Counts) error {
-	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, verdictTimeout)
+	defer timer.Stop()
 	nodes, err := c.describeNodes(ctx, f)
 	if err != nil {
 		return err

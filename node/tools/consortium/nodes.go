@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/tools/founding"
 	"concordat/node/tools/roster"
@@ -59,7 +60,7 @@ func JoinLine(ctx context.Context, c *client.Client, replaces string) (string, e
 	return founding.JoinLine(urls, []byte(cmp.Or(n.Authority, n.Service))), nil
 }
 
-// primaryTimeout bounds the wait for a primary that this machine may be unable to reach.
+// primaryTimeout bounds the silence of a primary that this machine may be unable to reach.
 const primaryTimeout = 3 * time.Second
 
 // PreviewAtPrimary tries a proposal at the primary, which alone knows who answers. If that is not
@@ -70,8 +71,8 @@ func PreviewAtPrimary(ctx context.Context, c *client.Client, m *client.Member,
 	if err != nil {
 		return c.PreviewText(ctx, m, text)
 	}
-	probe, cancel := context.WithTimeout(ctx, primaryTimeout)
-	defer cancel()
+	probe, timer := silence.WithTimeout(ctx, primaryTimeout)
+	defer timer.Stop()
 	for _, url := range n.urls(func(id string) bool { return id == n.Primary }) {
 		primary := c.At(url)
 		if _, err := primary.ServiceInfo(probe); err == nil {

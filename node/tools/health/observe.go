@@ -16,6 +16,7 @@ import (
 	"concordat/governance/certs"
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
+	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/recovery/readiness"
 	"concordat/node/scheduler"
@@ -117,7 +118,9 @@ func (p *Progress) IsAlive() bool {
 	return !p.Stopped && p.SilentMillis != nil && *p.SilentMillis < SilenceTimeout.Milliseconds()
 }
 
-// probeTimeout bounds the first request to each address, and requestTimeout each later one.
+// probeTimeout is how long the first requests to an address may make no progress, and
+// requestTimeout the later ones. Each step of a connection counts: on a bad link, the steps of one
+// probe take longer than that together.
 const (
 	probeTimeout   = 3 * time.Second
 	requestTimeout = 10 * time.Second
@@ -128,9 +131,7 @@ func Observe(ctx context.Context, t Target) (*Facts, error) {
 	var found []*Facts
 	var clients []*client.Client
 	for _, url := range t.URLs {
-		c, err := client.New(client.Options{
-			URL: url, ServiceCert: t.ServiceCert, Timeout: requestTimeout,
-		})
+		c, err := client.New(client.Options{URL: url, ServiceCert: t.ServiceCert})
 		if err != nil {
 			return nil, err
 		}
@@ -143,8 +144,8 @@ func Observe(ctx context.Context, t Target) (*Facts, error) {
 	var probes sync.WaitGroup
 	for i, f := range found {
 		probes.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-			defer cancel()
+			ctx, timer := silence.WithTimeout(ctx, probeTimeout)
+			defer timer.Stop()
 			f.probe(ctx, clients[i], t.URLs[i])
 			f.probeBoot(ctx, t.URLs[i])
 		})
@@ -157,6 +158,8 @@ func Observe(ctx context.Context, t Target) (*Facts, error) {
 		}
 	}
 	if f.Network != nil && f.Unverified == nil {
+		ctx, timer := silence.WithTimeout(ctx, requestTimeout)
+		defer timer.Stop()
 		f.Fault = f.fetchDetails(ctx, clients[slices.Index(found, f)])
 	}
 	f.readFollower()

@@ -12,6 +12,7 @@ import (
 	"concordat/governance/organisation"
 	"concordat/governance/organisation/owners"
 	"concordat/governance/tables"
+	"concordat/node/boot"
 	"concordat/node/client"
 	"concordat/node/tools/consortium"
 )
@@ -106,6 +107,31 @@ func (f *Facts) findWaiting(operator string) *Progress {
 	return nil
 }
 
+// findStarting returns what a node at an organisation's address says while it boots, or nil. The
+// primary does not hear of a node that reads its disk or fetches the ledger.
+func (f *Facts) findStarting(o *organisation.Organisation) *Seat {
+	for _, n := range f.Nodes {
+		isOwn := func(own organisation.Node) bool { return own.ID == n.ID }
+		if !slices.ContainsFunc(o.Nodes, isOwn) && (n.Operator == "" || n.Operator != o.OperatorID) {
+			continue
+		}
+		for _, published := range n.Interfaces {
+			if i := slices.IndexFunc(f.Seats, func(s Seat) bool {
+				return s.Address == published.Address && startPhases[s.Phase] != ""
+			}); i >= 0 {
+				return &f.Seats[i]
+			}
+		}
+	}
+	return nil
+}
+
+// startPhases are the phases of a boot that lead into a running service without anybody's help.
+var startPhases = map[boot.Phase]string{
+	boot.Reading: "it reads its disk", boot.Waiting: "it looks for the service",
+	boot.Joining: "it asks to join, or fetches the ledger",
+}
+
 func describeWaiting(p *Progress) string {
 	if p.WaitsBecause == "" {
 		return "node " + shortIDs([]string{p.ID}) +
@@ -139,7 +165,7 @@ func (s *Summary) listOwnTask(f *Facts, o *organisation.Organisation) {
 	if !o.Active || isAwaited {
 		s.report(Notice, o.Name+" has yet to start")
 	}
-	switch waiting := f.findWaiting(o.OperatorID); {
+	switch waiting, starting := f.findWaiting(o.OperatorID), f.findStarting(o); {
 	case !o.Active && isAwaited:
 		s.addTask("%s is admitted, and has to run `concordat join URL` and `concordat up`; or members undo that with `concordat gov expel %[1]s`", o.Name)
 	case !o.Active:
@@ -147,6 +173,8 @@ func (s *Summary) listOwnTask(f *Facts, o *organisation.Organisation) {
 	case isMoving:
 	case waiting != nil:
 		s.addTask("%s", describeWaiting(waiting))
+	case (isAwaited || isVacant || isSilent) && starting != nil:
+		s.addTask("(unverified) %s's node runs, and needs time: %s", o.Name, startPhases[starting.Phase])
 	case isAwaited || isVacant || isSilent:
 		s.addTask("%s has to start its node: `concordat up`", o.Name)
 	}

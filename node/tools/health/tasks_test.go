@@ -7,6 +7,7 @@ import (
 
 	"concordat/governance/organisation"
 	"concordat/governance/tables"
+	"concordat/node/boot"
 	"concordat/node/client"
 	"concordat/tests/fixture"
 )
@@ -31,6 +32,18 @@ func TestStatusSaysWhoMustDoWhat(t *testing.T) {
 			func(f *Facts) { f.Progress[1].Stopped = true },
 			"bob's node is silent", "bob has to start its node", NotReady,
 		}, {
+			func(f *Facts) {
+				f.Progress[1].SilentMillis = nil
+				f.Seats = []Seat{{Address: "bob:8000", Phase: boot.Joining}}
+			},
+			"bob's node is silent", "bob's node runs, and needs time: it asks to join, or fetches", NotReady,
+		}, {
+			func(f *Facts) {
+				f.Progress[1].SilentMillis = nil
+				f.Seats = []Seat{{Address: "other:8000", Phase: boot.Joining}}
+			},
+			"bob's node is silent", "bob has to start its node", NotReady,
+		}, {
 			func(f *Facts) { f.Seating.Moves = []tables.OpenMove{{Operator: "b0"}} },
 			"bob has yet to finish a move", "bob has to finish the move", Notice,
 		}, {
@@ -51,6 +64,8 @@ func TestStatusSaysWhoMustDoWhat(t *testing.T) {
 		for _, name := range []string{"alice", "bob"} {
 			id, operator := strings.Repeat(name[:1], 64), name[:1]+"0"
 			f.Nodes = append(f.Nodes, client.NodeInfo{ID: id, Status: "Trusted", Operator: operator})
+			fixture.Decode(t, []byte(`{"rpcInterfaces":{"i":{"publishedAddress":"`+name+`:8000"}}}`),
+				&f.Nodes[len(f.Nodes)-1])
 			f.Progress = append(f.Progress, Progress{ID: id, Status: "Trusted", SilentMillis: new(int64)})
 			f.Organisations = append(f.Organisations, organisation.Organisation{
 				Name: name, MemberID: name, OperatorID: operator, Recorded: true, Active: true,

@@ -13,6 +13,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/config"
 )
@@ -23,7 +24,8 @@ const (
 	// maxFormer bounds the addresses that are kept after the ledger has dropped them. A recovery
 	// drops all nodes but one, and they come back.
 	maxFormer = 8
-	// probeTimeout bounds the request to one address, and refreshTimeout those to all.
+	// probeTimeout is how long the request to one address may make no progress. refreshTimeout
+	// bounds those to all; the addresses that are known stay if it passes.
 	probeTimeout, refreshTimeout = 2 * time.Second, 10 * time.Second
 )
 
@@ -110,8 +112,8 @@ func (b *Book) Refresh(ctx context.Context, service *client.Client, hints ...str
 
 // fetchNodes leaves pending nodes out, because anybody can ask to join with any address.
 func fetchNodes(ctx context.Context, node *client.Client) (trusted, retired []string) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, probeTimeout)
+	defer timer.Stop()
 	var list struct{ Nodes []tables.NodeInfo }
 	if node.GetJSON(ctx, "/node/network/nodes", &list) != nil {
 		return nil, nil

@@ -15,6 +15,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/tools/consortium"
 	"concordat/node/tools/health"
@@ -224,7 +225,7 @@ func (s *State) fetchVacantSeats(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-// probeTimeout bounds a request to a node's own address, which this machine may not reach.
+// probeTimeout bounds the silence of a node's own address, which this machine may not reach.
 const probeTimeout = 3 * time.Second
 
 // fetchUpgrade asks for the upgrade in force, and so learns which programs know of upgrades. If
@@ -247,8 +248,8 @@ func (s *State) fetchUpgrade(ctx context.Context, c *client.Client) error {
 }
 
 func (s *State) probeUpgrade(ctx context.Context, c *client.Client, n *node) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, probeTimeout)
+	defer timer.Stop()
 	u, err := health.FetchUpgrade(ctx, c)
 	if err == nil || client.NotThere(err) {
 		n.knowsUpgrades = err == nil
