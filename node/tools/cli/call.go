@@ -25,7 +25,7 @@ import (
 // sandboxFolder has the certificates of the service that `concordat dev` runs here.
 const sandboxFolder = "workspace/sandbox_common"
 
-// receiptTimeout is how long a call waits for its receipt.
+// receiptTimeout is how long a call waits for the receipt of a committed transaction.
 const receiptTimeout = 30 * time.Second
 
 type callFlags struct {
@@ -140,12 +140,12 @@ func (a *app) runCall(ctx context.Context, f *callFlags, path string) error {
 		}
 	}
 	if f.receipt != "" && isOfProvableEndpoint(response) {
-		return errors.Join(statusErr, f.saveProof(ctx, c, body, response))
+		return errors.Join(statusErr, f.saveProof(ctx, a.Err, c, body, response))
 	}
 	if statusErr != nil || f.receipt == "" {
 		return statusErr
 	}
-	return f.saveReceipt(ctx, c, response)
+	return f.saveReceipt(ctx, a.Err, c, response)
 }
 
 // send sends the request, and with --wait repeats it until its response is final.
@@ -264,17 +264,17 @@ func (f *callFlags) expandNames(text string) string {
 }
 
 // saveReceipt waits until the transaction has a receipt, and writes it.
-func (f *callFlags) saveReceipt(ctx context.Context, c *client.Client,
+func (f *callFlags) saveReceipt(ctx context.Context, stderr io.Writer, c *client.Client,
 	response *client.Answer) error {
 	id := response.TxID()
 	if id.IsZero() {
 		return fmt.Errorf("the answer names no transaction, so it has no receipt")
 	}
-	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
-	defer cancel()
-	if err := c.WaitCommitted(ctx, id); err != nil {
+	if err := cmdutil.WaitCommitted(ctx, stderr, c, id); err != nil {
 		return cmdutil.NotReady(err)
 	}
+	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
+	defer cancel()
 	r, err := c.Receipt(ctx, id)
 	if err == nil {
 		err = os.WriteFile(f.receipt, append(bytes.TrimSpace(r), '\n'), 0o644)

@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"strings"
@@ -34,19 +35,19 @@ func isOfProvableEndpoint(response *client.Answer) bool {
 }
 
 // saveProof writes the proof of an answer. Only its owner may read the file, which has both bodies.
-func (f *callFlags) saveProof(ctx context.Context, c *client.Client, request []byte,
-	response *client.Answer) error {
+func (f *callFlags) saveProof(ctx context.Context, stderr io.Writer, c *client.Client,
+	request []byte, response *client.Answer) error {
 	switch response.Header.Get(answer.UnprovenHeader) {
 	case answer.UnprovenAnonymous:
 		return fmt.Errorf("%w: reads and refusals are proven only to users, members and holders of tokens, at endpoints that authenticate them", client.ErrUnproven)
 	case answer.UnprovenStatus:
 		return fmt.Errorf("%w: status %d is never proven", client.ErrUnproven, response.Status)
 	}
-	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
-	defer cancel()
-	if err := c.WaitCommitted(ctx, response.TxID()); err != nil {
+	if err := cmdutil.WaitCommitted(ctx, stderr, c, response.TxID()); err != nil {
 		return cmdutil.NotReady(err)
 	}
+	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
+	defer cancel()
 	p, err := c.Proof(ctx, request, response)
 	if err == nil {
 		err = writeProof(f.receipt, p)

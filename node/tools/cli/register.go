@@ -26,6 +26,7 @@ import (
 	"concordat/ledger/scitt"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/commitwait"
 	"concordat/node/tools/issuer"
 )
 
@@ -207,8 +208,6 @@ func createIssuerFiles() error {
 // registerStatement returns the entry of a statement, and the statement with its receipt.
 func registerStatement(ctx context.Context, c *client.Client, header http.Header,
 	statement []byte) (id ledger.TxID, transparent []byte, err error) {
-	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
-	defer cancel()
 	post := header.Clone()
 	post.Set("Content-Type", "application/cose")
 	post.Set("Idempotency-Key", fmt.Sprintf("%x", sha256.Sum256(statement)))
@@ -225,6 +224,13 @@ func registerStatement(ctx context.Context, c *client.Client, header http.Header
 	if id = response.TxID(); id.IsZero() {
 		return id, nil, errors.New("the answer names no transaction: this is no transparency service")
 	}
+	if len(response.Body) == 0 {
+		if err := commitwait.Wait(ctx, c, id, nil); err != nil {
+			return id, nil, cmdutil.NotReady(fmt.Errorf("entry %s has no receipt yet: %w", id, err))
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, receiptTimeout)
+	defer cancel()
 	for len(response.Body) == 0 { // each of these requests waits in the node
 		if response, err = c.Do(ctx, http.MethodGet, "/app/entries/"+id.String(), header,
 			nil); err != nil {

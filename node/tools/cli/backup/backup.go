@@ -157,6 +157,7 @@ func (a app) openSource(f *runFlags, cert []byte, staging string) (from backup.S
 	}
 	c, err := client.New(client.Options{
 		URL: f.url, ServiceCert: cert, Retry: cmdutil.PrimaryWaitTimeout,
+		RetryBusy: cmdutil.BusyWaitTimeout, Progress: cmdutil.TransferPrinter(a.Err),
 	})
 	if err != nil {
 		return nil, nil, err
@@ -168,16 +169,19 @@ func (a app) openSource(f *runFlags, cert []byte, staging string) (from backup.S
 	return &backup.Remote{Client: c, OnWait: onWait}, c.Close, nil
 }
 
-// progressStep is the number of bytes between two lines of progress.
-const progressStep = 64 << 20
+// A line of progress is due after progressStep bytes, or on a thin link after progressInterval.
+const (
+	progressStep     = 64 << 20
+	progressInterval = 10 * time.Second
+)
 
 func (a app) progressPrinter(verb string) func(backup.Progress) {
-	next := int64(progressStep)
+	next, printedAt := int64(progressStep), time.Now()
 	return func(p backup.Progress) {
-		if p.Bytes < next {
+		if p.Bytes < next && time.Since(printedAt) < progressInterval {
 			return
 		}
-		next = p.Bytes + progressStep
+		next, printedAt = p.Bytes+progressStep, time.Now()
 		of := ""
 		if p.Target > 0 {
 			of = fmt.Sprintf(" of %d", p.Target)

@@ -50,6 +50,9 @@ func (s *ServiceFlags) AddExpiredFlag(c *cobra.Command) {
 // default length of an election.
 const PrimaryWaitTimeout = 20 * time.Second
 
+// BusyWaitTimeout is how long a command repeats a request that the service refuses for its load.
+const BusyWaitTimeout = 2 * time.Minute
+
 // ReadServiceCert reads the certificate that --service-cert names, as PEM. It asks for no
 // passphrase.
 func ReadServiceCert(name string) ([]byte, error) {
@@ -69,10 +72,11 @@ func (s *ServiceFlags) Connect() (*client.Client, error) {
 	}
 	o := client.Options{
 		URL: s.URL, ServiceCert: cert, Expired: s.AllowExpired, Identity: s.Identity,
-		Demand: s.VerifyEvidence,
+		Demand: s.VerifyEvidence, RetryBusy: BusyWaitTimeout,
 	}
 	if s.cmd != nil {
 		o.URL = s.CurrentURL(s.cmd.Context(), cert)
+		o.Progress = TransferPrinter(s.cmd.ErrOrStderr())
 	}
 	if strings.Contains(o.URL, ",") {
 		o.Retry = PrimaryWaitTimeout

@@ -55,7 +55,7 @@ func (w *WaitFlags) Poll(ctx context.Context, attempt func(context.Context) erro
 		}
 		if last == nil || ctx.Err() == nil { // an attempt that was cut short knows less
 			last = err
-			progress.report(err, time.Now())
+			progress.report(err.Error(), time.Now())
 		}
 		if retry.Sleep(ctx, waitInterval) != nil {
 			break
@@ -74,8 +74,8 @@ type waitProgress struct {
 	printedAt time.Time
 }
 
-func (p *waitProgress) report(reason error, now time.Time) {
-	line := escape.Line(reason.Error())
+func (p *waitProgress) report(reason string, now time.Time) {
+	line := escape.Line(reason)
 	if line != p.printed && now.Sub(p.printedAt) >= progressInterval {
 		fmt.Fprintln(p.out, "waiting:", line)
 		p.printed, p.printedAt = line, now

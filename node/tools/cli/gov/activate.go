@@ -74,7 +74,7 @@ func explainActivationError(ctx context.Context, service *client.Client, member 
 // reportActivation waits for the commit of an acknowledgement and prints it.
 func (a app) reportActivation(ctx context.Context, f *memberFlags, service *client.Client,
 	member string, id ledger.TxID) error {
-	committed, waitErr := f.waitCommitted(ctx, service, id)
+	committed, waitErr := a.waitCommitted(ctx, f, service, id)
 	out := map[string]any{
 		"member_id": member, "transaction_id": id.String(), "committed": committed,
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,15 +24,11 @@ import (
 type memberFlags struct {
 	cmdutil.ServiceFlags
 	vaultFlags
-	signer  cmdutil.SignerFlags
-	memory  cmdutil.MemoryFlags // only for proposals and ballots
-	wait    bool
-	timeout time.Duration
+	signer cmdutil.SignerFlags
+	memory cmdutil.MemoryFlags // only for proposals and ballots
+	wait   bool
+	commit cmdutil.CommitFlags
 }
-
-// commitTimeout is how long a command waits for commit by default: ten times the longest time that
-// a signature may take by default.
-const commitTimeout = 10 * time.Second
 
 func (f *memberFlags) addFlags(c *cobra.Command, env func(string) string) {
 	f.ServiceFlags.AddFlags(c, env)
@@ -47,18 +42,16 @@ func (f *memberFlags) addFlags(c *cobra.Command, env func(string) string) {
 func (f *memberFlags) addSignerFlags(c *cobra.Command) {
 	f.signer.AddFlags(c)
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
-	c.Flags().DurationVar(&f.timeout, "timeout", commitTimeout,
-		"how long to wait for the commit; exit code 3 if that was not long enough")
+	f.commit.AddFlags(c)
 }
 
 func (f *memberFlags) connectAsMember() (*client.Client, *client.Member, error) {
-	switch {
-	case f.signer.MemberCert == "" || f.signer.IsManual():
+	if f.signer.MemberCert == "" || f.signer.IsManual() {
 		return nil, nil,
 			cmdutil.Usagef("--member-cert and --member-key are missing: name the files of the member who signs, or keep them with `concordat login`")
-	case f.timeout <= 0:
-		return nil, nil, cmdutil.Usagef("--timeout %s: want more than 0, or --wait=false",
-			f.timeout)
+	}
+	if err := f.commit.Validate(); err != nil {
+		return nil, nil, err
 	}
 	m, err := f.signer.LoadMember(&f.ServiceFlags)
 	if err != nil {
@@ -70,18 +63,16 @@ func (f *memberFlags) connectAsMember() (*client.Client, *client.Member, error) 
 
 // waitCommitted waits until a transaction is committed, and reports whether it is. An error tells
 // why not.
-func (f *memberFlags) waitCommitted(ctx context.Context, service *client.Client,
+func (a app) waitCommitted(ctx context.Context, f *memberFlags, service *client.Client,
 	id ledger.TxID) (bool, error) {
 	if !f.wait || id.IsZero() {
 		return false, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.timeout)
-	defer cancel()
-	err := service.WaitCommitted(ctx, id)
+	err := f.commit.Wait(ctx, a.Err, service, id)
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return false,
-			cmdutil.NotReady(fmt.Errorf("transaction %s is not committed after %s: it may still commit, ask again with a longer --timeout", id, f.timeout))
+			cmdutil.NotReady(fmt.Errorf("transaction %s is not committed after %s: it may still commit, ask again with a longer --timeout", id, f.commit.Limit()))
 	case err != nil && !errors.Is(err, client.ErrInvalid):
 		return false,
 			cmdutil.NotReady(fmt.Errorf("the service recorded it as transaction %s, but does not tell whether that is committed: %w. Ask another node with --url", id, err))
@@ -110,7 +101,7 @@ func (a app) sendAndReport(ctx context.Context, f *memberFlags,
 // reportProposal waits for the commit of a result and prints it.
 func (a app) reportProposal(ctx context.Context, f *memberFlags, service *client.Client,
 	p *client.Proposal) error {
-	committed, waitErr := f.waitCommitted(ctx, service, p.TxID)
+	committed, waitErr := a.waitCommitted(ctx, f, service, p.TxID)
 	result := newProposalView(p, committed)
 	if waitErr == nil {
 		result.CannotPass = briefing.New(service).CannotPass(ctx, p)

@@ -8,11 +8,13 @@ import (
 
 	"concordat/governance/action"
 	"concordat/governance/tables"
+	"concordat/ledger/base/silence"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 )
 
-// identityTimeout bounds the question for the previous identity. A draft needs no service.
+// identityTimeout is how long the question for the previous identity may make no progress. A draft
+// needs no service.
 const identityTimeout = 3 * time.Second
 
 // completeIdentities asks the service for the identities that the flags leave open: its own in the
@@ -55,8 +57,8 @@ func (m *actionBuilder) fetchIdentity(ctx context.Context, authority string) ([]
 // fetchPreviousIdentity returns the service that a recovery continues. It is nil if no recovery
 // waits for a vote, or if the service does not answer.
 func fetchPreviousIdentity(ctx context.Context, service *client.Client) *x509.Certificate {
-	ctx, cancel := context.WithTimeout(ctx, identityTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, identityTimeout)
+	defer timer.Stop()
 	var answer struct {
 		Status   tables.ServiceStatus `json:"service_status"`
 		Previous string               `json:"previous_service_identity"`

@@ -7,19 +7,20 @@ import (
 	"time"
 
 	"concordat/ledger/base/escape"
+	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
 	"concordat/node/tools/cli/cmdutil"
 )
 
-// overviewTimeout bounds the requests for an overview.
+// overviewTimeout is how long the requests for an overview may make no progress.
 const overviewTimeout = 20 * time.Second
 
 // showOverview prints the overview of the service on standard error, since scripts read standard
 // output. If the node does not give it, the member is told so, and the command goes on.
 func (a app) showOverview(ctx context.Context, service *client.Client) {
-	ctx, cancel := context.WithTimeout(ctx, overviewTimeout)
-	defer cancel()
+	ctx, timer := silence.WithTimeout(ctx, overviewTimeout)
+	defer timer.Stop()
 	text, err := briefing.New(service).Overview(ctx)
 	if err != nil {
 		text = "WARNING: the state of the service cannot be shown: " + escape.Line(err.Error()) + "\n"
@@ -37,8 +38,8 @@ func (a app) showOverviewIfOpening(ctx context.Context, service *client.Client, 
 // showOverviewBeforeVote is like showOverviewIfOpening for a submitted proposal. If its text cannot
 // be read, the vote itself reports why.
 func (a app) showOverviewBeforeVote(ctx context.Context, service *client.Client, id string) {
-	fetchCtx, cancel := context.WithTimeout(ctx, overviewTimeout)
-	defer cancel()
+	fetchCtx, timer := silence.WithTimeout(ctx, overviewTimeout)
+	defer timer.Stop()
 	if text, err := service.Actions(fetchCtx, id); err == nil {
 		a.showOverviewIfOpening(ctx, service, text)
 	}

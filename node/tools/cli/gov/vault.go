@@ -133,9 +133,8 @@ func (a app) readPrepared(f *memberFlags, kinds ...string) (*client.Prepared, []
 		return nil, nil,
 			cmdutil.Usagef(
 				"--signature is missing: name the file with the signature from the vault")
-	case f.wait && f.timeout <= 0:
-		return nil, nil, cmdutil.Usagef("--timeout %s: want more than 0, or --wait=false",
-			f.timeout)
+	case f.wait && f.commit.Validate() != nil:
+		return nil, nil, f.commit.Validate()
 	}
 	text, err := a.ReadText(f.finish)
 	if err != nil {

@@ -17,6 +17,7 @@ import (
 	"concordat/governance/action"
 	"concordat/js-apps/onnx"
 	"concordat/ledger/base/escape"
+	"concordat/ledger/base/silence"
 	"concordat/node/client"
 	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/gov"
@@ -91,6 +92,7 @@ type uploadFlags struct {
 	name    string
 	signer  cmdutil.SignerFlags
 	timeout time.Duration
+	isTotal bool // the user gave --timeout
 }
 
 func (a app) uploadCmd() *cobra.Command {
@@ -104,6 +106,7 @@ func (a app) uploadCmd() *cobra.Command {
 			"  concordat model upload loan-risk.onnx --cert carol_cert.pem --key carol_privk.pem",
 		Args: cmdutil.ExactArgs(1, "the model's ONNX file"),
 		RunE: func(c *cobra.Command, args []string) error {
+			f.isTotal = c.Flags().Changed("timeout")
 			return a.runUpload(c.Context(), &f, args[0])
 		},
 	}
@@ -114,7 +117,8 @@ func (a app) uploadCmd() *cobra.Command {
 	c.Flags().StringVar(&f.signer.MemberCert, "cert", "",
 		"certificate of the owner, instead of a member's")
 	c.Flags().StringVar(&f.signer.MemberKey, "key", "", "private key of the owner")
-	c.Flags().DurationVar(&f.timeout, "timeout", time.Hour, "how long all of it may take")
+	c.Flags().DurationVar(&f.timeout, "timeout", time.Hour,
+		"how long all of it may take. Unless it is given, only time without progress counts")
 	return c
 }
 
@@ -137,19 +141,28 @@ func (a app) runUpload(ctx context.Context, f *uploadFlags, name string) error {
 	}
 	defer file.Close()
 	a.warnOfExternalData(file)
-	ctx, cancel := context.WithTimeout(ctx, f.timeout)
-	defer cancel()
+	if f.isTotal {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.timeout)
+		defer cancel()
+	}
+	ctx, timer := silence.WithTimeout(ctx, f.timeout)
+	defer timer.Stop()
 	model := f.name
 	if model == "" {
 		model, err = fetchVotedName(ctx, service, file)
 	}
 	if err == nil {
-		err = service.UploadModel(ctx, model, file.digest, file, file.size)
+		parts := &uploadProgress{
+			file: file, timer: timer, print: cmdutil.TransferPrinter(a.Err),
+			sent: client.Transfer{Sending: true, Total: file.size, Began: time.Now()},
+		}
+		err = service.UploadModel(silence.Mute(ctx), model, file.digest, parts, file.size)
 	}
 	switch {
 	case errors.Is(err, client.ErrModelRefused):
 		return cmdutil.Refused(err)
-	case errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(silence.Explain(ctx, err), context.DeadlineExceeded):
 		return cmdutil.NotReady(fmt.Errorf("the model is not ready after %s: %w: run the command again to go on", f.timeout, err))
 	case err != nil:
 		return err
@@ -158,6 +171,24 @@ func (a app) runUpload(ctx context.Context, f *uploadFlags, name string) error {
 	return a.Print(out, func(w io.Writer) {
 		fmt.Fprintf(w, "model %s is ready in version %s\n", escape.Line(model), file.digest)
 	})
+}
+
+// uploadProgress is the file of an upload. The service has all bytes before a part that is read.
+type uploadProgress struct {
+	file  io.ReaderAt
+	timer *silence.Timer
+	print func(client.Transfer)
+	sent  client.Transfer
+}
+
+// ReadAt implements io.ReaderAt.
+func (p *uploadProgress) ReadAt(part []byte, at int64) (int, error) {
+	if at > p.sent.Done {
+		p.timer.Progress()
+	}
+	p.sent.Done = at
+	p.print(p.sent)
+	return p.file.ReadAt(part, at)
 }
 
 // fetchVotedName returns the name under which members voted a file in.

@@ -214,9 +214,6 @@ func (r *replacement) describeProposal() string {
 // ballotYes is the vote of the member who proposes.
 const ballotYes = "export function vote(proposal, proposerId) { return true; }"
 
-// commitTimeout is how long the command waits until the service has committed the proposal.
-const commitTimeout = 10 * time.Second
-
 func (r *replaceRunner) submitProposal(ctx context.Context, service *client.Client,
 	out *replacement) error {
 	m, err := r.signer.LoadMember(&r.ServiceFlags)
@@ -246,9 +243,7 @@ func (f *proposerFlags) proposeAndVote(ctx context.Context, a *cmdutil.App, serv
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
-	defer cancel()
-	err = service.WaitCommitted(ctx, p.TxID)
+	err = cmdutil.WaitCommitted(ctx, a.Err, service, p.TxID)
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = cmdutil.NotReady(err)
 	}

@@ -33,8 +33,9 @@ const (
 
 type approveFlags struct {
 	shareFlags
-	backup backupFlags
-	yes    bool
+	timeout time.Duration
+	backup  backupFlags
+	yes     bool
 }
 
 func (a app) approveCmd() *cobra.Command {

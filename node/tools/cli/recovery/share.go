@@ -8,7 +8,6 @@ import (
 	"io"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -33,14 +32,11 @@ type shareFlags struct {
 	signer                  cmdutil.SignerFlags
 	recoveryKey, share      string
 	dryRun, wait, checkOnly bool
-	timeout                 time.Duration
+	commit                  cmdutil.CommitFlags
 	pin                     string
 	policy                  attest.Policy
 	memory                  cmdutil.MemoryFlags
 }
-
-// commitTimeout is how long a command waits for commit by default.
-const commitTimeout = 10 * time.Second
 
 func (a app) submitShareCmd() *cobra.Command {
 	var f shareFlags
@@ -69,8 +65,7 @@ func (a app) submitShareCmd() *cobra.Command {
 	f.addFlags(c, a.Env)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "open the share and submit nothing")
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
-	c.Flags().DurationVar(&f.timeout, "timeout", commitTimeout,
-		"how long to wait for the commit; exit code 3 if that was not long enough")
+	f.commit.AddFlags(c)
 	return c
 }
 
@@ -108,7 +103,6 @@ func (a app) checkShareCmd() *cobra.Command {
 		"private encryption key of that member, which opens the share")
 	c.Flags().StringVar(&f.share, "share", "",
 		"file with the share in base64, opened elsewhere, or -; instead of --recovery-key")
-	f.timeout = commitTimeout
 	return c
 }
 
@@ -121,10 +115,8 @@ func (f *shareFlags) validate() error {
 		return cmdutil.Usagef("--member-key or --signer is needed to sign; --dry-run does without")
 	case (f.recoveryKey == "") == (f.share == ""):
 		return cmdutil.Usagef("one of --recovery-key and --share is needed: the key that opens the share, or the opened share")
-	case f.timeout <= 0:
-		return cmdutil.Usagef("--timeout %s: want more than 0, or --wait=false", f.timeout)
 	}
-	return nil
+	return f.commit.Validate()
 }
 
 // shareReport is the output of submit-share.
@@ -334,7 +326,7 @@ func (a app) sendShare(ctx context.Context, f *shareFlags, service *client.Clien
 	out.TxID = cmdutil.FormatTxID(s.TxID)
 	var waitErr error
 	if f.wait && !s.TxID.IsZero() {
-		waitErr = waitCommitted(ctx, f, service, s)
+		waitErr = a.waitCommitted(ctx, f, service, s)
 		out.Committed = waitErr == nil
 	}
 	return errors.Join(a.Print(out, out.writeText), waitErr)
@@ -377,11 +369,9 @@ func explainSubmitError(err error) error {
 	return err
 }
 
-func waitCommitted(ctx context.Context, f *shareFlags, service *client.Client,
+func (a app) waitCommitted(ctx context.Context, f *shareFlags, service *client.Client,
 	s *client.Submission) error {
-	ctx, cancel := context.WithTimeout(ctx, f.timeout)
-	defer cancel()
-	err := service.WaitCommitted(ctx, s.TxID)
+	err := f.commit.Wait(ctx, a.Err, service, s.TxID)
 	if err == nil || errors.Is(err, client.ErrInvalid) {
 		return err
 	}
