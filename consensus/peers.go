@@ -93,7 +93,8 @@ func (r *Replica) nextVerifyJob() (j *core.VerifyJob) {
 
 // Receive handles a message from the channel of the peer m.From, which the caller has checked. A
 // *Forged means that no honest peer sends it: the caller counts it and closes the channel.
-// ErrUnknownPeer means that the message was dropped. Entries wait here while Config.Congested holds.
+// ErrUnknownPeer means that the message was dropped. Entries wait here while Config.Congested
+// holds.
 func (r *Replica) Receive(m *Message) error {
 	if m.GetType() == raftpb.MsgTimeoutNow && r.leaving.Load() {
 		return nil // the peer remains the leader

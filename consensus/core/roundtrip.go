@@ -10,7 +10,7 @@ import (
 
 const (
 	// segmentInterval is the least time between two segments of a group whose quorum is far away.
-	// A write waits half of it on average, and the nodes sign and verify at most 166 times a second.
+	// A write waits half of it on average, and the primary signs at most 166 times a second.
 	segmentInterval = 6 * time.Millisecond
 	// maxExtraInFlight bounds the segments that a long round trip adds to Config.InFlight.
 	maxExtraInFlight = 64

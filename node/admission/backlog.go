@@ -79,7 +79,7 @@ func (b *backlog) add(size int) share {
 	return share{size: size}
 }
 
-// tryAdd admits a request if there is room and nobody waits for it.
+// tryAdd admits a request if there is room and no other waits for it.
 func (b *backlog) tryAdd(size int) (s share, ok bool) {
 	if len(b.turns) > 0 || !b.hasRoom(size) {
 		return s, false

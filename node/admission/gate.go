@@ -49,7 +49,7 @@ type Permit struct {
 // Size returns the admitted bytes, 0 for no permit.
 func (p *Permit) Size() int { return p.share.size }
 
-// TryAdmit admits size bytes if there is room and nobody waits.
+// TryAdmit admits size bytes if there is room and no request waits.
 func (g *Gate) TryAdmit(size int) (Permit, bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -1,11 +1,11 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"sort"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -93,7 +93,7 @@ func (p *LedgerReader) firstServed() ledger.Seqno {
 			}
 		}
 	}
-	sort.Slice(files, func(i, j int) bool { return files[i].First < files[j].First })
+	slices.SortFunc(files, func(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) })
 	first, last := p.StartupSeqno()+1, p.StartupSeqno()
 	for _, file := range files {
 		if file.First > last+1 {
