@@ -19,6 +19,8 @@ import (
 	"strings"
 
 	"golang.org/x/net/proxy"
+
+	"concordat/node/client/shortcut"
 )
 
 // maxProxyResponseBytes bounds the response to CONNECT.
@@ -29,6 +31,9 @@ var proxyFor = http.ProxyFromEnvironment
 
 // dial returns a connection to HOST:PORT. Loopback is never reached through a proxy.
 func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if conn := shortcut.Dial(ctx, address); conn != nil {
+		return conn, nil
+	}
 	target := &url.URL{Scheme: "https", Host: address}
 	via, err := proxyFor(&http.Request{URL: target})
 	if err != nil {
